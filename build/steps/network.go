@@ -83,10 +83,7 @@ func writeFiles(dir string, spec jail.Spec, extra []executor.HostIP, at []networ
 // hosts returns the step's /etc/hosts.
 func hosts(spec jail.Spec, extra []executor.HostIP, at []network.Attachment) string {
 	var b strings.Builder
-	if platform.OS != "freebsd" || spec.HostNetwork { // a jail with a network stack of its own has no 127.0.0.1
-		b.WriteString("127.0.0.1\tlocalhost\n")
-	}
-	b.WriteString("::1\tlocalhost ip6-localhost ip6-loopback\n")
+	b.WriteString("127.0.0.1\tlocalhost\n::1\tlocalhost ip6-localhost ip6-loopback\n")
 	for _, h := range extra {
 		fmt.Fprintf(&b, "%s\t%s\n", h.IP, h.Host)
 	}
