@@ -95,7 +95,7 @@ func (b *BuildRoots) write(id string, r buildRoot) error {
 
 // maker returns the rootMaker of a root, also if new ones have another.
 func (b *BuildRoots) maker(r buildRoot) rootMaker {
-	return b.store.containers.makerOf(container{Kind: r.Kind})
+	return withoutSync(b.store.containers.makerOf(container{Kind: r.Kind}))
 }
 
 // Create creates a root of layers that the store has, lowest first.

@@ -14,3 +14,6 @@ func makerOfKind(kind string, _ *slog.Logger) rootMaker {
 	}
 	return nil
 }
+
+// withoutSync returns m: only overlays wait for other files when they are unmounted.
+func withoutSync(m rootMaker) rootMaker { return m }

@@ -55,7 +55,21 @@ func makerOfKind(kind string, log *slog.Logger) rootMaker {
 //
 // The mount is made from within that directory with these short relative names,
 // because all options together are limited to one page.
-type overlay struct{ log *slog.Logger }
+type overlay struct {
+	log      *slog.Logger
+	volatile bool // see withoutSync
+}
+
+// withoutSync returns m for roots that need not survive a power failure. Normally, unmounting an
+// overlay writes everything on the file system below it to disk. A volatile one does not, and
+// ignores fsync(2) (Linux, filesystems/overlayfs.rst, "Volatile mount").
+func withoutSync(m rootMaker) rootMaker {
+	if o, ok := m.(overlay); ok {
+		o.volatile = true
+		return o
+	}
+	return m
+}
 
 const (
 	upperName = "upper"
@@ -103,8 +117,18 @@ func (o overlay) mount(_ context.Context, dir string, layers []tree) error {
 	if _, err := os.Stat("/sys/module/overlay/parameters/index"); err == nil {
 		options += ",index=off" // an index ties the upper directory to its layers' file handles
 	}
-	if len(options) >= os.Getpagesize() {
+	const volatile = ",volatile"
+	if len(options+volatile) >= os.Getpagesize() {
 		return errInvalid("the image has %d layers, more than an overlay mount can name", len(layers))
+	}
+	if o.volatile {
+		// An earlier volatile mount has left a mark with which the kernel refuses another.
+		if err := os.RemoveAll(filepath.Join(dir, workName, "work", "incompat")); err != nil {
+			return err
+		}
+		if err := mountFrom(dir, options+volatile); !errors.Is(err, unix.EINVAL) { // unknown before Linux 5.10
+			return err
+		}
 	}
 	return mountFrom(dir, options)
 }
