@@ -152,7 +152,7 @@ func (m *Manager) runCreate(ctx context.Context, spec Spec) (pid int, err error)
 		Errors:  file(errorFile),
 		Timeout: runtimeLimit,
 		Init: shim.Init{
-			End: m.endCommand(spec.ID), TTY: spec.TTY, Stdin: spec.OpenStdin, StdinOnce: spec.StdinOnce,
+			End: m.endCommand(spec.ID), TTY: spec.TTY, Stdin: spec.OpenStdin, StdinOnce: spec.StdinOnce, Transient: spec.BuildStep,
 			LogMaxSize: spec.LogMaxSize, LogMaxFiles: spec.LogMaxFiles, LogCompress: spec.LogCompress, Attached: spec.Attached,
 		},
 	}

@@ -63,7 +63,7 @@ type Spec struct {
 	LogMaxSize  int64               // bytes per log file before it rotates; 0 is the default
 	LogMaxFiles int                 // files kept, the current one included; 0 is the default
 	Attached    bool                // a client will attach, and wants all output
-	BuildStep   bool                // the root becomes part of an image, so it gets no files like /.dockerenv
+	BuildStep   bool                // its root gets no files like /.dockerenv, and its records are not synced to disk
 	LogCompress bool                // compress the files that are complete
 	Syslog      *syslog.Destination // send the output there, too; may be nil
 	// Log names a log that continues after the container: it is kept until ForgetLog, and later

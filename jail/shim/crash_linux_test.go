@@ -150,7 +150,7 @@ func TestUnpublishedExit(t *testing.T) {
 	if err := h.dir.writeInit(id, Init{Pid: 1 << 30, Ticks: 1}); err != nil {
 		t.Fatal(err)
 	}
-	if err := h.dir.writeEnded(id, want); err != nil {
+	if err := h.dir.writeEnded(id, Init{}, want); err != nil {
 		t.Fatal(err)
 	}
 	h.startShim()

@@ -61,6 +61,15 @@ type Init struct {
 	LogMaxFiles int      `json:",omitempty"`
 	LogCompress bool     `json:",omitempty"`
 	Attached    bool     `json:",omitempty"` // a client will attach, and wants all output
+	Transient   bool     `json:",omitempty"` // it is deleted after a reboot, so its records need not survive one
+}
+
+// writeFile replaces one of the container's records, and syncs it to disk unless the container is transient.
+func (v Init) writeFile(path string, data []byte, mode fs.FileMode) error {
+	if v.Transient {
+		return atomicfile.Write(path, data, mode)
+	}
+	return atomicfile.WriteDurably(path, data, mode)
 }
 
 // Started records when the first process was started. It is not synced to disk, because it is
@@ -113,7 +122,7 @@ func (d Dir) ReadExit(id string) (v Exit, ok bool, err error) {
 // writeInit syncs the record to disk. Without it, the end of the container could not be
 // detected after a power failure.
 func (d Dir) writeInit(id string, v Init) error {
-	return writeJSON(atomicfile.WriteDurably, d.file(id, initName), v)
+	return writeJSON(v.writeFile, d.file(id, initName), v)
 }
 
 func (d Dir) writeStarted(id string, v Started) error {
@@ -140,8 +149,8 @@ func (d Dir) hasExit(id string) (bool, error) {
 // writeEnded records an exit that is not published yet, because the log still lacks output. It
 // syncs to disk: there is no other copy of the status, and without it a task that has
 // succeeded would run again.
-func (d Dir) writeEnded(id string, e Exit) error {
-	return writeJSON(atomicfile.WriteDurably, d.file(id, endedName), e)
+func (d Dir) writeEnded(id string, of Init, e Exit) error {
+	return writeJSON(of.writeFile, d.file(id, endedName), e)
 }
 
 // reserveEnded makes sure that writeEnded succeeds on a full disk.

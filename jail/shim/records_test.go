@@ -99,7 +99,7 @@ func TestFirstExitKept(t *testing.T) {
 	for name, write := range map[string]func(Dir, Exit) error{
 		"by the daemon": func(d Dir, e Exit) error { return d.WriteExit("c", e) },
 		"by the shim": func(d Dir, e Exit) error {
-			if err := d.writeEnded("c", e); err != nil {
+			if err := d.writeEnded("c", Init{}, e); err != nil {
 				return err
 			}
 			return d.publishEnded("c")

@@ -24,7 +24,7 @@ const endLimit = 30 * time.Second
 func (s *server) supervise(c *container, wait func() Exit) {
 	e := wait()
 	s.notify(c.id)
-	retryWrite(c, func() error { return s.dir.writeEnded(c.id, e) })
+	retryWrite(c, func() error { return s.dir.writeEnded(c.id, c.init, e) })
 	s.endOthers(c)
 	close(c.ended)
 	c.drain()
