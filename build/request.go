@@ -21,6 +21,10 @@ import (
 // Options are those of a build without buildx.
 type Options = request.Options
 
+// skipHistory keeps the builds of clients without buildx out of BuildKit's history. Only buildx can show that, and
+// each record waits for the disk several times.
+const skipHistory = true
+
 // Build builds an image as a client of its own solver, and returns the ID. It writes progress to out.
 func (b *Builder) Build(ctx context.Context, archive io.ReadCloser, o Options, out io.Writer) (id string, err error) {
 	if o.Remote != "" {
@@ -37,6 +41,7 @@ func (b *Builder) Build(ctx context.Context, archive io.ReadCloser, o Options, o
 	}
 	id, err = request.Solve(ctx, c, client.SolveOpt{
 		FrontendAttrs: attrs, Session: []session.Attachable{credentialServer{of: o.Auth}}, AllowedEntitlements: o.Entitlements(), CacheExports: caches, Exports: request.Image(o.Tags),
+		Internal: skipHistory,
 	}, out, progressui.PlainMode)
 	return id, withExitCode(err)
 }

@@ -42,7 +42,7 @@ func (b *Builder) BuildInSession(ctx context.Context, session string, archive io
 	}
 	req := &controlapi.SolveRequest{
 		Ref: identity.NewID(), Session: session, Frontend: "dockerfile.v0", FrontendAttrs: attrs, Entitlements: o.Entitlements(),
-		Cache: &controlapi.CacheOptions{},
+		Cache: &controlapi.CacheOptions{}, Internal: skipHistory,
 	}
 	if o.InlineCache() {
 		req.Cache.Exports = append(req.Cache.Exports, &controlapi.CacheOptionsEntry{Type: "inline"})
