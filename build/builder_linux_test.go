@@ -6,17 +6,21 @@ import (
 	"archive/tar"
 	"bytes"
 	"context"
+	"errors"
 	"io"
 	"log/slog"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
+	"github.com/containerd/errdefs"
 	"github.com/google/go-containerregistry/pkg/authn"
 	"github.com/google/go-containerregistry/pkg/name"
 	"github.com/google/go-containerregistry/pkg/v1/random"
 	"github.com/google/go-containerregistry/pkg/v1/remote"
+	"golang.org/x/sys/unix"
 
 	"satld/image"
 	"satld/internal/events"
@@ -141,5 +145,50 @@ func TestDamagedCache(t *testing.T) {
 	build()
 	if left, err := image.MountsBelow(state); err != nil || len(left) > 0 {
 		t.Errorf("still mounted: %v, %v", left, err)
+	}
+}
+
+// Builds that fill the disk leave no image, and Prune frees their space.
+func TestFullDisk(t *testing.T) {
+	state := t.TempDir()
+	if err := unix.Mount("tmpfs", state, "tmpfs", 0, "size=20m"); err != nil {
+		t.Skipf("SKIPPED: cannot mount a small disk: %v", err)
+	}
+	defer func() {
+		if err := unix.Unmount(state, unix.MNT_DETACH); err != nil {
+			t.Error(err)
+		}
+	}()
+	images, b := openBuilder(t, state, Config{Networks: noNetworks{}})
+	defer closeBuilder(t, images, b)
+	build := func(copies int) error {
+		dockerfile := "FROM scratch\n" + strings.Repeat("WORKDIR next\nCOPY large .\n", copies)
+		_, err := b.Build(t.Context(), contextOf(t, dockerfile, [2]string{"large", strings.Repeat("x", 4<<20)}), Options{Tags: []string{"made:1"}}, io.Discard)
+		return err
+	}
+	for range 3 {
+		if err := build(6); err == nil || !strings.Contains(err.Error(), "no space left") {
+			t.Fatalf("a build that is too large: %v", err)
+		}
+	}
+	if _, err := images.Get("made:1"); !errdefs.IsNotFound(err) {
+		t.Errorf("the image of the failed builds: %v", err)
+	}
+	// BuildKit releases the results of a build in the background.
+	for deadline := time.Now().Add(time.Minute); ; time.Sleep(10 * time.Millisecond) {
+		var disk unix.Statfs_t
+		_, err := b.Prune(t.Context(), Prune{All: true})
+		if err := errors.Join(err, unix.Statfs(state, &disk)); err != nil {
+			t.Fatal(err)
+		}
+		if disk.Bavail > disk.Blocks*4/5 {
+			break
+		}
+		if time.Now().After(deadline) {
+			t.Fatalf("only %d of %d blocks are free after pruning", disk.Bavail, disk.Blocks)
+		}
+	}
+	if err := build(1); err != nil {
+		t.Errorf("a build that fits: %v", err)
 	}
 }

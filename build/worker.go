@@ -10,6 +10,7 @@ import (
 	"io/fs"
 	"slices"
 
+	"github.com/moby/buildkit/client"
 	"github.com/moby/buildkit/client/llb/sourceresolver"
 	"github.com/moby/buildkit/exporter"
 	"github.com/moby/buildkit/frontend"
@@ -56,6 +57,12 @@ func (w *worker) Exporter(name string, sessions *session.Manager) (exporter.Expo
 		return imageExporter{w}, nil
 	}
 	return w.Worker.Exporter(name, sessions)
+}
+
+// Prune implements BuildKit's worker.Worker. It also works on a full disk.
+func (w *worker) Prune(ctx context.Context, deleted chan client.UsageInfo, what ...client.PruneInfo) error {
+	w.images.BuildRoots().MakeRoom()
+	return w.Worker.Prune(ctx, deleted, what...)
 }
 
 // ResolveSourceMetadata implements BuildKit's worker.Worker. For a base image it returns the config.

@@ -162,7 +162,11 @@ func (b *BuildRoots) Mount(ctx context.Context, id string) (root string, release
 		if r.damaged {
 			return "", nil, errNotFound("root %s of a build is damaged", id)
 		}
+		if err := b.reserve().create(); err != nil {
+			return "", nil, fmt.Errorf("reserving space for the build cache: %w", err)
+		}
 		if err := b.maker(r).mount(ctx, b.path(id), b.store.layers.trees(r.Layers)); err != nil {
+			b.MakeRoom()
 			return "", nil, fmt.Errorf("mounting root %s of a build: %w", id, err)
 		}
 		// Layers do not contain the root itself. Copies of it must not depend on when it was mounted.
@@ -186,6 +190,7 @@ func (b *BuildRoots) Mount(ctx context.Context, id string) (root string, release
 
 // release undoes one Mount.
 func (b *BuildRoots) release(ctx context.Context, id string) error {
+	b.MakeRoom() // the step may have filled the disk
 	defer b.busy.Lock(id)()
 	r, err := b.get(id)
 	if err != nil {

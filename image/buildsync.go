@@ -27,6 +27,7 @@ func (b *BuildRoots) Begin() (dir string, err error) {
 	if b.unsynced {
 		return dir, nil
 	}
+	b.MakeRoom()
 	if err := atomicfile.WriteDurably(filepath.Join(b.dir, unsyncedName), []byte(platform.BootID()), fileMode); err != nil {
 		return "", fmt.Errorf("opening build cache: %w", err)
 	}
@@ -35,6 +36,14 @@ func (b *BuildRoots) Begin() (dir string, err error) {
 	}
 	b.unsynced = true
 	return dir, nil
+}
+
+// MakeRoom frees a little space if the disk is full, so that the builder can record what it deletes.
+// No root can be mounted until that space is reserved again.
+func (b *BuildRoots) MakeRoom() { b.reserve().dropIfFull() }
+
+func (b *BuildRoots) reserve() reserve {
+	return reserve{filepath.Join(b.dir, solverName, "reserve"), buildReserve, b.store.log}
 }
 
 // Unsynced reports whether the last user of the build cache has not closed the store, so that something

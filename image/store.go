@@ -93,7 +93,7 @@ func Open(c Config) (*Store, error) {
 		layers: map[string]layer{}, holds: map[string]int{},
 	}
 	s.images = &catalog{
-		dir: dir, log: c.Logger, layers: s.layers, reserve: reserve{filepath.Join(dir, "reserve"), c.Logger},
+		dir: dir, log: c.Logger, layers: s.layers, reserve: reserve{filepath.Join(dir, "reserve"), indexReserve, c.Logger},
 		configs: map[string]config{},
 	}
 	s.containers = &containerRoots{
