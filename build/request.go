@@ -35,6 +35,9 @@ func (b *Builder) Build(ctx context.Context, archive io.ReadCloser, o Options, o
 		return "", err
 	}
 	defer func() { err = errors.Join(err, done()) }()
+	if archive != nil {
+		attrs[classicContext] = ""
+	}
 	var caches []client.CacheOptionsEntry
 	if o.InlineCache() {
 		caches = append(caches, client.CacheOptionsEntry{Type: "inline"})

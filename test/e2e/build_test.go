@@ -26,7 +26,7 @@ func TestBuild(t *testing.T) {
 	for _, test := range []struct {
 		name string
 		run  func(t *testing.T, d *daemon, dir string)
-	}{{"cache", buildTwice}, {"failure", buildFails}, {"interrupt", buildInterrupted}, {"buildx", buildWithSession}} {
+	}{{"cache", buildTwice}, {"dockerignore", buildIgnoring}, {"failure", buildFails}, {"interrupt", buildInterrupted}, {"buildx", buildWithSession}} {
 		t.Run(test.name, func(t *testing.T) { test.run(t, d.forTest(t), t.TempDir()) })
 	}
 }
@@ -72,6 +72,24 @@ CMD ["cat", "/who", "data"]
 	d.docker("image", "prune", "-f")
 	if got := d.docker("images", "-aq", "-f", "dangling=true"); got != "" {
 		t.Errorf("images are left: %s", got)
+	}
+}
+
+// The client sends the Dockerfile and .dockerignore even if they are ignored. A Dockerfile outside of the context
+// gets a new name in each build.
+func buildIgnoring(t *testing.T, d *daemon, dir string) {
+	outside := filepath.Join(t.TempDir(), "Dockerfile")
+	for _, path := range []string{outside, filepath.Join(dir, "Dockerfile")} {
+		writeFile(t, path, "FROM app:1\nCOPY . /src\n")
+	}
+	writeFile(t, filepath.Join(dir, "data"), "one\n")
+	writeFile(t, filepath.Join(dir, ".dockerignore"), "*\n!data\n")
+	id := d.docker("build", "-q", dir)
+	if got := d.docker("run", "--rm", id, "ls", "-A", "/src"); got != "data" {
+		t.Errorf("the image has the files %q", got)
+	}
+	if again := d.docker("build", "-q", "-f", outside, dir); again != id {
+		t.Errorf("the same Dockerfile in another place made %s, not %s", again, id)
 	}
 }
 
