@@ -36,9 +36,16 @@ func OverlayAddr6(subnet, subnet6 netip.Prefix, a netip.Addr) netip.Addr {
 	return netip.AddrFrom16(out)
 }
 
-// gateway6 returns the bridge's IPv6 address: the first one of the subnet, unless the user chose
-// another. It is invalid if the network has no IPv6 subnet.
+// addr6 returns the IPv6 address that goes with an IPv4 address of an overlay network, such as
+// that of a Peer. Both have the same MAC address. It is invalid if the network has no IPv6 subnet.
+func (n Network) addr6(a netip.Addr) netip.Addr { return OverlayAddr6(n.Subnet, n.Subnet6, a) }
+
+// gateway6 returns the bridge's IPv6 address: this node's in an overlay network, and otherwise the
+// first one of the subnet, unless the user chose another. It is invalid if the network has no IPv6 subnet.
 func (n Network) gateway6() netip.Addr {
+	if n.VNI != 0 {
+		return n.addr6(n.Gateway)
+	}
 	if n.Gateway6.IsValid() || !n.Subnet6.IsValid() {
 		return n.Gateway6
 	}

@@ -26,3 +26,24 @@ func TestOverlayAddr6(t *testing.T) {
 		t.Errorf("a network without an IPv6 subnet: got %s", got)
 	}
 }
+
+// The bridge and the containers of an overlay network get the IPv6 addresses that other nodes expect.
+func TestOverlayIPv6Addresses(t *testing.T) {
+	f := newFakeLinks()
+	m := open(t, t.TempDir(), f)
+	n := overlayNetwork()
+	n.Subnet6 = netip.MustParsePrefix("fd00:1::/64")
+	n, err := m.Ensure(t.Context(), n)
+	if err != nil || f.bridges[n.Bridge].Gateway6.String() != "fd00:1::4" {
+		t.Fatalf("Ensure = %+v, %v", n, err)
+	}
+	if _, _, err := m.Attach(t.Context(), "c1", []Place{{NetworkID: n.ID, Addr: netip.MustParseAddr("10.89.1.17")}}); err != nil {
+		t.Fatal(err)
+	}
+	if w := f.wired["c1"][0]; w.Addr6.String() != "fd00:1::11/64" || w.Gateway6 != n.Gateway6 || !w.Default6 {
+		t.Errorf("got link %+v", w)
+	}
+	if got := n.mtuOver(1280); got != 1280 {
+		t.Errorf("MTU on a small carrier = %d, want 1280", got)
+	}
+}

@@ -78,7 +78,11 @@ func (n Network) mtuOver(carrier int) int {
 	if n.Encrypted {
 		carrier = (carrier - wireGuardHeaders) / wireGuardBlock * wireGuardBlock
 	}
-	return min(max(carrier-vxlanHeaders, minOverlayMTU), maxOverlayMTU)
+	least := minOverlayMTU
+	if n.Subnet6.IsValid() {
+		least = minIPv6MTU
+	}
+	return min(max(carrier-vxlanHeaders, least), maxOverlayMTU)
 }
 
 // reserved reports whether containers only get an address if they ask for it.
@@ -107,7 +111,7 @@ func (n Network) update(to Network) (Network, error) {
 type Place struct {
 	NetworkID string
 	Addr      netip.Addr // invalid: the node picks one, except in overlay networks
-	Addr6     netip.Addr // invalid: the node picks one if the network has an IPv6 subnet
+	Addr6     netip.Addr // invalid: the node picks one if the network has an IPv6 subnet; follows from Addr in overlay networks
 	MAC       string     // "": derived from Addr
 	LinkLocal string     // further addresses in 169.254.0.0/16, separated by spaces; Linux only
 	// Priority decides which network has the container's default route: the one with
@@ -124,7 +128,8 @@ func Anywhere(networkIDs ...string) []Place {
 	return places
 }
 
-// Peer is an address of an overlay network on another node.
+// Peer is an address of an overlay network on another node. If the network has an IPv6 subnet,
+// the peer also has the address that Network.addr6 returns.
 type Peer struct {
 	Addr netip.Addr
 	Host netip.Addr // the node's own address, outside the overlay

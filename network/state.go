@@ -127,6 +127,9 @@ func (s *state) lease(containerID string, places []Place, now time.Time) (at []A
 		if err != nil || wait > 0 {
 			return nil, wait, err
 		}
+		if n.VNI != 0 {
+			place.Addr6 = n.addr6(addr)
+		}
 		addr6, err := s.chooseIPv6(n.Network, place.Addr6, taken)
 		if err != nil {
 			return nil, 0, err

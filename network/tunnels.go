@@ -27,6 +27,9 @@ const (
 	// the limit of a vxlan on Linux.
 	minOverlayMTU = 576
 	maxOverlayMTU = 65535 - vxlanHeaders
+	// minIPv6MTU is the least that IPv6 needs (RFC 8200). On a carrier that is too small for
+	// it, the tunnel's datagrams are fragmented.
+	minIPv6MTU = 1280
 )
 
 // tunnels connects the overlay networks of this node to other nodes.
