@@ -84,10 +84,32 @@ func (l *netlinkLinks) bridgeIPv6(link netlink.Link, n Network) error {
 	if err := addIPv6(l.host, link, netip.PrefixFrom(n.Gateway6, n.Subnet6.Bits())); err != nil {
 		return err
 	}
+	if n.VNI != 0 {
+		if err := l.dropOldGateways(link, n); err != nil {
+			return err
+		}
+	}
 	if n.Internal {
 		return nil
 	}
 	return forwardIPv6()
+}
+
+// dropOldGateways deletes the IPv6 addresses that this node had earlier in an overlay network.
+// The cluster may give them to tasks.
+func (l *netlinkLinks) dropOldGateways(bridge netlink.Link, n Network) error {
+	has, err := retried(func() ([]netlink.Addr, error) { return l.host.AddrList(bridge, netlink.FAMILY_V6) })
+	if err != nil {
+		return fmt.Errorf("list addresses: %w", err)
+	}
+	for _, a := range has {
+		if p, ok := prefixOf(a.IPNet); ok && n.Subnet6.Contains(p.Addr()) && p.Addr() != n.Gateway6 {
+			if err := l.host.AddrDel(bridge, &a); err != nil {
+				return fmt.Errorf("delete address %s: %w", p, err)
+			}
+		}
+	}
+	return nil
 }
 
 // forwardIPv6 makes the host forward IPv6 packets. A host that forwards ignores the routes that

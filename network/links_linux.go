@@ -61,15 +61,17 @@ func (l *netlinkLinks) add(link netlink.Link, label string) error {
 }
 
 func (l *netlinkLinks) ensureBridge(_ context.Context, n Network) error {
+	mac, err := net.ParseMAC(macOf(n.Gateway))
+	if err != nil {
+		return err
+	}
 	link, err := l.host.LinkByName(n.Bridge)
 	if notFound(err) {
 		attrs := netlink.NewLinkAttrs()
 		attrs.Name = n.Bridge
 		// Without an address of its own, a bridge's would change as ports come
 		// and go.
-		if attrs.HardwareAddr, err = net.ParseMAC(macOf(n.Gateway)); err != nil {
-			return err
-		}
+		attrs.HardwareAddr = mac
 		if n.VNI == 0 && n.MTU != 0 {
 			attrs.MTU = n.MTU
 		}
@@ -87,6 +89,12 @@ func (l *netlinkLinks) ensureBridge(_ context.Context, n Network) error {
 	if link.Attrs().Alias == "" {
 		if err := l.host.LinkSetAlias(link, l.mark.label("n", n.ID)); err != nil {
 			return fmt.Errorf("set its alias: %w", err)
+		}
+	}
+	// Other nodes derive the MAC address from this node's address, which the cluster may change.
+	if n.VNI != 0 && link.Attrs().HardwareAddr.String() != mac.String() {
+		if err := l.host.LinkSetHardwareAddr(link, mac); err != nil {
+			return fmt.Errorf("set its MAC address: %w", err)
 		}
 	}
 	if err := setAddr(l.host, link, netip.PrefixFrom(n.Gateway, n.Subnet.Bits())); err != nil {

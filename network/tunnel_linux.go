@@ -4,6 +4,7 @@ package network
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net"
 	"net/netip"
@@ -15,8 +16,8 @@ import (
 
 // tunnel implements links with a VXLAN interface, which is a member of the
 // network's bridge. It neither learns addresses nor floods: forwarding entries
-// determine the node for each frame, and the kernel answers ARP requests from the
-// neighbour entries.
+// determine the node for each frame, and the kernel answers ARP requests and
+// neighbour solicitations from the neighbour entries.
 func (l *netlinkLinks) tunnel(_ context.Context, n Network, local netip.Addr, peers []Peer) error {
 	name := l.mark.tunnel(n.ID)
 	link, err := l.host.LinkByName(name)
@@ -43,7 +44,14 @@ func (l *netlinkLinks) tunnel(_ context.Context, n Network, local netip.Addr, pe
 	if err := l.plugTunnel(n, link); err != nil {
 		return err
 	}
-	return l.syncPeers(link.Attrs().Index, peers)
+	if n.Subnet6.IsValid() {
+		// The kernel refuses IPv6 neighbours while IPv6 is off. The link needs no address.
+		conf := "net/ipv6/conf/" + name + "/"
+		if err := errors.Join(setSysctl(conf+"addr_gen_mode", "1"), switchIPv6On(conf)); err != nil {
+			return fmt.Errorf("enable IPv6 on %s: %w", name, err)
+		}
+	}
+	return l.syncPeers(n, link.Attrs().Index, peers)
 }
 
 func (l *netlinkLinks) addTunnel(n Network, name string, local netip.Addr) (netlink.Link, error) {
@@ -93,16 +101,19 @@ type entry struct{ ip, mac string }
 
 // syncPeers gives the link exactly three entries for each peer: the neighbour,
 // which maps its IP address to its MAC; the node that receives its frames; and the
-// bridge's entry that sends them to this port.
-func (l *netlinkLinks) syncPeers(index int, peers []Peer) error {
+// bridge's entry that sends them to this port. With IPv6 there is a second neighbour.
+func (l *netlinkLinks) syncPeers(n Network, index int, peers []Peer) error {
 	neighbours, remotes, ports := make(map[entry]bool), make(map[entry]bool), make(map[entry]bool)
 	for _, p := range peers {
 		mac := macOf(p.Addr)
 		neighbours[entry{p.Addr.String(), mac}] = true
+		if a := n.addr6(p.Addr); a.IsValid() {
+			neighbours[entry{a.String(), mac}] = true
+		}
 		remotes[entry{p.Host.String(), mac}] = true
 		ports[entry{"", mac}] = true
 	}
-	has, err := retried(func() ([]netlink.Neigh, error) { return l.host.NeighList(index, unix.AF_INET) })
+	has, err := retried(func() ([]netlink.Neigh, error) { return l.host.NeighList(index, unix.AF_UNSPEC) })
 	if err != nil {
 		return fmt.Errorf("list neighbours: %w", err)
 	}
@@ -113,7 +124,9 @@ func (l *netlinkLinks) syncPeers(index int, peers []Peer) error {
 	for _, e := range append(has, frames...) {
 		key, want := entry{"", e.HardwareAddr.String()}, neighbours
 		switch {
-		case e.Family == unix.AF_INET:
+		case e.Family == unix.AF_INET6 && e.IP.IsMulticast():
+			continue // the kernel's own
+		case e.Family != unix.AF_BRIDGE:
 			key.ip = e.IP.String()
 		case e.Flags&netlink.NTF_SELF != 0:
 			key.ip, want = e.IP.String(), remotes
@@ -133,7 +146,11 @@ func (l *netlinkLinks) syncPeers(index int, peers []Peer) error {
 		}
 	}
 	for e := range neighbours {
-		if err := l.setNeighbour(index, unix.AF_INET, 0, e); err != nil {
+		family := unix.AF_INET
+		if netip.MustParseAddr(e.ip).Is6() {
+			family = unix.AF_INET6
+		}
+		if err := l.setNeighbour(index, family, 0, e); err != nil {
 			return err
 		}
 	}
@@ -162,7 +179,7 @@ func (l *netlinkLinks) setNeighbour(index, family, flags int, e entry) error {
 	if e.ip != "" {
 		n.IP = netip.MustParseAddr(e.ip).AsSlice() // of 4 bytes for IPv4
 	}
-	if family == unix.AF_INET {
+	if family != unix.AF_BRIDGE {
 		n.Type = unix.RTN_UNICAST
 	}
 	if err := l.host.NeighSet(n); err != nil {
