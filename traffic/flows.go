@@ -41,7 +41,12 @@ func endedFlows(b Backend) (flows []redirect.Flow) {
 		return nil
 	}
 	for k, p := range b.published() {
-		flows = append(flows, redirect.Flow{Key: k, Endpoint: netip.AddrPortFrom(b.Endpoints[0].addrFor(k), p.Target), All: true})
+		flows = append(flows, redirect.Flow{Key: k, Endpoint: netip.AddrPortFrom(b.Endpoints[0].Addr, p.Target), All: true})
+		for _, e := range b.Endpoints {
+			if k.IPv6() && e.Addr6.IsValid() {
+				flows = append(flows, redirect.Flow{Key: k, Endpoint: netip.AddrPortFrom(e.Addr6, p.Target), All: true})
+			}
+		}
 	}
 	return flows
 }

@@ -58,13 +58,16 @@ func (b Backend) Check() error {
 	return nil
 }
 
-// addrFor returns the address that receives the connections to a published port. Those over IPv6
-// go to the container's IPv4 address if it has no other.
-func (e Endpoint) addrFor(k redirect.Key) netip.Addr {
-	if k.IPv6() && e.Addr6.IsValid() {
-		return e.Addr6
+// addr6 returns the address that receives the backend's connections over IPv6: its first IPv6
+// address in a network of this node that is not internal. That network has its default route
+// for IPv6. Without one, they go to its first IPv4 address.
+func (b Backend) addr6(subnets []redirect.Subnet) netip.Addr {
+	for _, e := range b.Endpoints {
+		if e.Addr6.IsValid() && slices.ContainsFunc(subnets, func(s redirect.Subnet) bool { return !s.Internal && s.Prefix.Contains(e.Addr6) }) {
+			return e.Addr6
+		}
 	}
-	return e.Addr
+	return b.Endpoints[0].Addr
 }
 
 // published yields the backend's published ports in each address family.
@@ -115,7 +118,11 @@ func Plan(backends []Backend, subnets []redirect.Subnet) redirect.Rules {
 			c := claims[k][b.group()]
 			c.targets = append(c.targets, p.Target)
 			c.proxied = c.proxied || p.ProxyProtocol
-			if at := netip.AddrPortFrom(b.Endpoints[0].addrFor(k), p.Target); inPool {
+			at := netip.AddrPortFrom(addr, p.Target)
+			if k.IPv6() {
+				at = netip.AddrPortFrom(b.addr6(subnets), p.Target)
+			}
+			if inPool {
 				c.endpoints = append(c.endpoints, at)
 				if !p.ProxyProtocol {
 					c.plain = append(c.plain, at)
@@ -149,9 +156,9 @@ func placed(backends []Backend, subnets []redirect.Subnet) (_ []redirect.Subnet,
 		switch {
 		case len(b.Endpoints) == 0 || len(b.Ports) == 0:
 		case b.Remote:
-			there = append(there, b.Endpoints[0].Addr)
+			there = append(there, b.Endpoints[0].Addr, b.addr6(subnets))
 		default:
-			here = append(here, b.Endpoints[0].Addr)
+			here = append(here, b.Endpoints[0].Addr, b.addr6(subnets))
 		}
 	}
 	slices.SortFunc(here, netip.Addr.Compare)

@@ -104,6 +104,13 @@ func TestCheck(t *testing.T) {
 // Connections over IPv6 go to the IPv6 addresses of containers, or to their IPv4 addresses if they
 // have no other.
 func TestPlanIPv6(t *testing.T) {
+	subnets := []redirect.Subnet{
+		{Bridge: "a", Prefix: netip.MustParsePrefix("fd00::/64")},
+		{Bridge: "b", Prefix: netip.MustParsePrefix("fd01::/64"), Internal: true},
+	}
+	also := func(addr6 string) func(b *Backend) {
+		return func(b *Backend) { b.Endpoints = append(b.Endpoints, Endpoint{Addr6: netip.MustParseAddr(addr6)}) }
+	}
 	dual := func(b *Backend) { b.Endpoints[0].Addr6 = netip.MustParseAddr("fd00::2") }
 	on := func(host string) func(b *Backend) {
 		return func(b *Backend) { b.Ports = b.Ports[:1]; b.Ports[0].HostIP = netip.MustParseAddr(host) }
@@ -114,12 +121,15 @@ func TestPlanIPv6(t *testing.T) {
 	}{
 		{task(2, serving), "[::]:8080/tcp->[10.88.0.2:80]"},
 		{task(2, serving, dual), "[::]:8080/tcp->[[fd00::2]:80]"},
+		{task(2, serving, also("fd01::2"), also("fd00::2")), "[::]:8080/tcp->[[fd00::2]:80]"},
+		{task(2, serving, also("fd01::2")), "[::]:8080/tcp->[10.88.0.2:80]"},
+		{task(2, serving, also("fd02::2")), "[::]:8080/tcp->[10.88.0.2:80]"}, // this node is not in that network
 		{task(2, dual), "[::]:8080/tcp->[]"},
 		{task(2, serving, dual, on("::1")), "[::1]:8080/tcp->[[fd00::2]:80]"},
 		{task(2, serving, dual, on("0.0.0.0")), ""},
 	} {
 		got := ""
-		for _, p := range Plan([]Backend{c.task}, nil).Family(true).Pools {
+		for _, p := range Plan([]Backend{c.task}, subnets).Family(true).Pools {
 			if p.Proto == "tcp" {
 				got += fmt.Sprintf("%s->%v", p.Key(), p.Endpoints)
 			}
@@ -127,6 +137,14 @@ func TestPlanIPv6(t *testing.T) {
 		if got != c.want {
 			t.Errorf("%q, want %q", got, c.want)
 		}
+	}
+	// Only the task on this node sees the client's address.
+	remote := task(3, serving, also("fd00::3"), func(b *Backend) { b.Remote = true })
+	if r := Plan([]Backend{task(2, serving, dual), remote}, subnets); !r.Subnets[0].Remote || fmt.Sprint(r.Local) != "[fd00::2]" {
+		t.Errorf("got networks %+v with the local endpoints %v", r.Subnets, r.Local)
+	}
+	if flows := endedFlows(remote); !slices.ContainsFunc(flows, func(f redirect.Flow) bool { return f.Endpoint.String() == "[fd00::3]:80" }) {
+		t.Errorf("connections over IPv6 to an ended task are not cut: %v", flows)
 	}
 }
 

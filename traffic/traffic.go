@@ -41,7 +41,7 @@ type Backend struct {
 	ServiceName   string
 	Slot          uint64
 	App           string     // the application that it belongs to, see AppOf
-	Endpoints     []Endpoint // the first one receives published traffic
+	Endpoints     []Endpoint // the first one receives published traffic; for IPv6 see addr6
 	Ports         []redirect.Port
 	Links         map[string]string `json:",omitempty"` // names of containers by the aliases that only this one resolves
 	NotReadyNames bool              // service label satl.dns.not-ready=true: tasks.<service> lists it while it starts

@@ -177,8 +177,8 @@ func (p *planner) redirected(s redirect.Subnet) {
 }
 
 // remote translates the source of connections to tasks on other nodes, in networks where
-// this node has tasks, too. These are only tasks whose own networks are all internal, so
-// there are few rules. The packet continues in postrouting if it is for one of them.
+// this node has tasks, too. In IPv4 these are only tasks whose own networks are all
+// internal. The packet continues in postrouting if it is for one of them.
 func (p *planner) remote() {
 	for _, a := range p.Local {
 		p.add(remoteChain, `%s daddr %s return`, p.family, a)
