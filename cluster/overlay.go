@@ -12,6 +12,7 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 
 	"satld/executor"
+	"satld/network"
 )
 
 // An overlay network spans all nodes. The store has its subnet, its VXLAN number and the
@@ -77,20 +78,15 @@ func (p subnetPool) free(ingress bool, overlaps func(netip.Prefix) bool) (netip.
 
 var errPoolEmpty = errors.New("the pool of overlay networks has no free subnet: choose one with --subnet")
 
-// subnetOf returns the subnet that a network has or requests, or an invalid prefix.
-func subnetOf(n *api.Network) netip.Prefix {
-	for _, ipam := range []*api.IPAMOptions{n.IPAM, n.Spec.IPAM} {
-		if ipam != nil && len(ipam.Configs) > 0 && ipam.Configs[0].Subnet != "" {
-			p, err := netip.ParsePrefix(ipam.Configs[0].Subnet)
-			if err == nil {
-				return p.Masked()
-			}
-		}
+// subnetsOf returns the subnets that a network has or requests. A missing one is invalid.
+func subnetsOf(n *api.Network) (v4, v6 netip.Prefix) {
+	if v4, v6 = executor.SubnetsOf(n.IPAM); v4.IsValid() {
+		return v4, v6
 	}
-	return netip.Prefix{}
+	return executor.SubnetsOf(n.Spec.IPAM)
 }
 
-// completeOverlay gives an overlay network its subnet and VXLAN number, unless it has them.
+// completeOverlay gives an overlay network its subnets and VXLAN number, unless it has them.
 // others are all other networks; nodes are those that will be in it.
 func completeOverlay(n *api.Network, others []*api.Network, nodes []*api.Node, pool subnetPool) error {
 	if _, _, done := executor.OverlayOf(n); done || !executor.IsOverlay(n) {
@@ -102,7 +98,9 @@ func completeOverlay(n *api.Network, others []*api.Network, nodes []*api.Node, p
 		if o.ID == n.ID {
 			continue
 		}
-		taken.add(subnetOf(o), "network "+o.Spec.Annotations.Name)
+		v4, v6 := subnetsOf(o)
+		taken.add(v4, "network "+o.Spec.Annotations.Name)
+		taken.add(v6, "network "+o.Spec.Annotations.Name)
 		if _, vni, ok := executor.OverlayOf(o); ok {
 			numbers[vni] = true
 		}
@@ -111,7 +109,7 @@ func completeOverlay(n *api.Network, others []*api.Network, nodes []*api.Node, p
 	for _, node := range nodes {
 		known.add(networkPoolOf(node), fmt.Sprintf("the network pool of node %s (its --network-pool)", NodeName(node)))
 	}
-	subnet := subnetOf(n)
+	subnet, subnet6 := subnetsOf(n)
 	if subnet.IsValid() {
 		if err := checkOverlay(subnet, known); err != nil {
 			return err
@@ -125,14 +123,19 @@ func completeOverlay(n *api.Network, others []*api.Network, nodes []*api.Node, p
 			}
 		}
 	}
+	configs := []*api.IPAMConfig{{Subnet: subnet.String(), Gateway: subnet.Addr().Next().String()}}
+	if n.Spec.Ipv6Enabled {
+		subnet6 = cmp.Or(subnet6, network.LocalSubnet(n.ID))
+		if err := checkOverlay6(subnet, subnet6, taken); err != nil {
+			return err
+		}
+		configs = append(configs, &api.IPAMConfig{Family: api.IPAMConfig_IPV6, Subnet: subnet6.String(), Gateway: subnet6.Addr().Next().String()})
+	}
 	vni := uint32(firstVNI)
 	for numbers[vni] {
 		vni++
 	}
-	n.IPAM = &api.IPAMOptions{
-		Driver:  &api.Driver{Name: "default"},
-		Configs: []*api.IPAMConfig{{Subnet: subnet.String(), Gateway: subnet.Addr().Next().String()}},
-	}
+	n.IPAM = &api.IPAMOptions{Driver: &api.Driver{Name: "default"}, Configs: configs}
 	executor.SetVNI(n, vni)
 	return nil
 }

@@ -16,6 +16,7 @@ import (
 	"pgregory.net/rapid"
 
 	"satld/executor"
+	"satld/network"
 )
 
 func overlay(id, subnet string) *api.Network {
@@ -24,6 +25,11 @@ func overlay(id, subnet string) *api.Network {
 		n.Spec.IPAM = &api.IPAMOptions{Configs: []*api.IPAMConfig{{Subnet: subnet}}}
 	}
 	return n
+}
+
+func subnetOf(n *api.Network) netip.Prefix {
+	v4, _ := subnetsOf(n)
+	return v4
 }
 
 // bridgeNet returns a network that is local to each node.
@@ -53,6 +59,33 @@ func rangeOf(ranges ...string) subnetPool {
 		p.ranges = append(p.ranges, netip.MustParsePrefix(r))
 	}
 	return p
+}
+
+func TestOverlayIPv6Subnet(t *testing.T) {
+	dual := func(id, subnets string) *api.Network {
+		n := overlay(id, "")
+		n.Spec.Ipv6Enabled, n.Spec.IPAM = true, &api.IPAMOptions{}
+		for s := range strings.FieldsSeq(subnets) {
+			n.Spec.IPAM.Configs = append(n.Spec.IPAM.Configs, &api.IPAMConfig{Subnet: s})
+		}
+		return n
+	}
+	for subnets, want := range map[string]string{
+		"":                       "10.2.0.0/24 " + network.LocalSubnet("new").String(),
+		"fd01::/120":             "10.2.0.0/24 fd01::/120",
+		"fd01::5/64 10.3.0.0/16": "10.3.0.0/16 fd01::/64",
+		"fd01::/121":             "use a /120 or larger",
+		"10.3.0.0/16 fd01::/120": "use a /112 or larger",
+		"fd00::/48":              "overlaps fd00::/64 of network old",
+	} {
+		n := dual("new", subnets)
+		err := completeOverlay(n, []*api.Network{dual("old", "fd00::/64")}, nil, rangeOf("10.2.0.0/16"))
+		v4, _, _ := executor.OverlayOf(n)
+		_, v6 := executor.SubnetsOf(n.IPAM)
+		if got := fmt.Sprint(v4, v6, err); !strings.Contains(got, want) {
+			t.Errorf("%q: got %s, want %s", subnets, got, want)
+		}
+	}
 }
 
 // A cluster's subnets come from all its ranges, and have the size that it was created with.

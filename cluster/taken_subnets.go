@@ -78,7 +78,20 @@ func checkOverlay(subnet netip.Prefix, taken takenSubnets) error {
 	case a.IsLoopback() || a.IsMulticast() || a.IsLinkLocalUnicast() || a.As4()[0] == 0 || a.As4()[0] >= 240:
 		return fmt.Errorf("subnet %s is not a range of addresses for hosts", subnet)
 	}
-	for _, o := range taken {
+	return taken.check(subnet)
+}
+
+// checkOverlay6 is like checkOverlay for the IPv6 subnet of a network.
+func checkOverlay6(subnet, subnet6 netip.Prefix, taken takenSubnets) error {
+	if longest := 128 - 32 + subnet.Bits(); subnet6.Bits() > longest {
+		return fmt.Errorf("subnet %s is too small: an overlay network needs an IPv6 address for each one in %s: use a /%d or larger", subnet6, subnet, longest)
+	}
+	return taken.check(subnet6)
+}
+
+// check returns an error if the subnet overlaps one that is taken.
+func (t takenSubnets) check(subnet netip.Prefix) error {
+	for _, o := range t {
 		switch {
 		case !o.subnet.Overlaps(subnet):
 		case strings.HasPrefix(o.owner, "network "):

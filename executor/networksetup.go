@@ -13,6 +13,7 @@ import (
 	cerrdefs "github.com/containerd/errdefs"
 	"github.com/moby/swarmkit/v2/api"
 
+	"satld/internal/platform"
 	"satld/network"
 	"satld/traffic"
 )
@@ -172,11 +173,15 @@ func (m *networkSetup) join(ctx context.Context, at *api.NetworkAttachment) (ok 
 	if !complete || !ok {
 		return false, nil
 	}
+	_, subnet6 := SubnetsOf(at.Network.IPAM)
+	if subnet6.IsValid() && !platform.IPv6() {
+		return true, fmt.Errorf("subnet %s: this host has no IPv6", subnet6)
+	}
 	_, err = m.networks.Ensure(ctx, network.Network{
 		ID: at.Network.ID, Name: at.Network.Spec.Annotations.Name, Internal: at.Network.Spec.Internal,
 		App:    traffic.AppOf(at.Network.Spec.Annotations.Labels),
 		Subnet: subnet, Gateway: own.Addr(), VNI: vni, Isolated: at.Network.Spec.Ingress, Port: int(m.vxlanPort.Load()),
-		Encrypted: IsEncrypted(at.Network),
+		Subnet6: subnet6, Encrypted: IsEncrypted(at.Network),
 	})
 	return true, err
 }

@@ -72,6 +72,22 @@ func OverlayOf(n *api.Network) (subnet netip.Prefix, vni uint32, ok bool) {
 	return subnet.Masked(), uint32(id), err == nil
 }
 
+// SubnetsOf returns the IPv4 and the IPv6 subnet in a network's settings, which may be nil.
+// A missing one is invalid.
+func SubnetsOf(ipam *api.IPAMOptions) (v4, v6 netip.Prefix) {
+	if ipam == nil {
+		return v4, v6
+	}
+	for _, c := range ipam.Configs {
+		if p, err := netip.ParsePrefix(c.Subnet); err == nil && p.Addr().Is4() {
+			v4 = p.Masked()
+		} else if err == nil {
+			v6 = p.Masked()
+		}
+	}
+	return v4, v6
+}
+
 // AttachmentAddr returns the address of an attachment, and whether it has one yet.
 func AttachmentAddr(at *api.NetworkAttachment) (netip.Prefix, bool) {
 	if len(at.Addresses) == 0 {
@@ -164,6 +180,8 @@ func RemoteBackend(t *api.Task) (b traffic.Backend, ok bool) {
 			continue
 		}
 		e := traffic.Endpoint{NetworkID: at.Network.ID, Addr: p.Addr(), Aliases: at.Aliases, Nameless: at.Network.Spec.Ingress}
+		subnet, subnet6 := SubnetsOf(at.Network.IPAM)
+		e.Addr6 = network.OverlayAddr6(subnet, subnet6, e.Addr)
 		if e.Nameless { // the first endpoint gets published traffic
 			b.Endpoints = append([]traffic.Endpoint{e}, b.Endpoints...)
 		} else {

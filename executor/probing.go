@@ -3,6 +3,7 @@
 package executor
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"net/netip"
@@ -68,8 +69,8 @@ func (p *probes) target(r Record, pid int) probe.Target {
 		t.Addr, t.Addr6, t.Shared = netip.AddrFrom4([4]byte{127, 0, 0, 1}), netip.IPv6Loopback(), true
 		return t
 	}
-	if at := p.networks.Attachments(r.runtimeID()); len(at) > 0 {
-		t.Addr, t.Addr6 = at[0].Addr.Addr(), at[0].Addr6.Addr()
+	for _, at := range p.networks.Attachments(r.runtimeID()) { // the first address of each family
+		t.Addr, t.Addr6 = cmp.Or(t.Addr, at.Addr.Addr()), cmp.Or(t.Addr6, at.Addr6.Addr())
 	}
 	return t
 }
