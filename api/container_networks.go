@@ -144,6 +144,10 @@ func (n joinable) endpoint(ep *network.EndpointSettings) (e executor.Endpoint, e
 		if e.Wanted6, err = n.chosenIPv6(ipam.IPv6Address); err != nil {
 			return e, err
 		}
+		if n.VNI != 0 {
+			e.Wanted, err = n.pairedIPv4(e.Wanted6, ipam.IPv4Address)
+			return e, err
+		}
 	}
 	switch {
 	case ipam.IPv4Address == "":
@@ -202,7 +206,8 @@ func (j *networkJoiner) ensureBridge(ctx context.Context, name string) (joinable
 	if executor.IsOverlay(stored) {
 		// The node joins it once it gets an address there.
 		n := satlnetwork.Network{ID: stored.ID, Name: stored.Spec.Annotations.Name, Internal: stored.Spec.Internal, App: traffic.AppOf(stored.Spec.Annotations.Labels)}
-		n.Subnet, _, _ = executor.OverlayOf(stored)
+		n.Subnet, n.VNI, _ = executor.OverlayOf(stored)
+		_, n.Subnet6 = executor.SubnetsOf(stored.IPAM)
 		return joinable{n, false, fixed}, nil
 	}
 	spec, err := bridgeSpec(stored)

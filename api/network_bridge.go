@@ -18,6 +18,7 @@ import (
 // Docker's options for networks of driver bridge.
 const (
 	optionMTU        = "com.docker.network.driver.mtu"
+	optionIPv6       = "com.docker.network.enable_ipv6" // also for overlay networks
 	optionICC        = "com.docker.network.bridge.enable_icc"
 	optionMasquerade = "com.docker.network.bridge.enable_ip_masquerade"
 	optionHostIPv4   = "com.docker.network.bridge.host_binding_ipv4"

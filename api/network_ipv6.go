@@ -4,6 +4,8 @@ package api
 
 import (
 	"net/netip"
+	"slices"
+	"strconv"
 	"strings"
 
 	dockernet "github.com/docker/docker/api/types/network"
@@ -32,14 +34,30 @@ func subnetsOf(ipam *api.IPAMOptions) (v4, v6 *api.IPAMConfig) {
 	return v4, v6
 }
 
+// defaultIPv6 sets EnableIPv6 if a request asks for IPv6 in another way. `docker stack deploy`
+// cannot send that field, only options and subnets.
+func defaultIPv6(req *dockernet.CreateRequest) error {
+	enabled := req.Driver == "overlay" && req.IPAM != nil &&
+		slices.ContainsFunc(req.IPAM.Config, func(c dockernet.IPAMConfig) bool { return isIPv6(c.Subnet) })
+	if value, ok := req.Options[optionIPv6]; ok {
+		var err error
+		if enabled, err = strconv.ParseBool(value); err != nil {
+			return errInvalid("invalid value %q of network option %s: must be true or false", value, optionIPv6)
+		}
+		delete(req.Options, optionIPv6)
+	}
+	if req.EnableIPv6 == nil {
+		req.EnableIPv6 = &enabled
+	}
+	return nil
+}
+
 // admitIPv6 refuses a network whose IPv6 settings are not supported.
 func admitIPv6(req *dockernet.CreateRequest) error {
 	enabled := req.EnableIPv6 != nil && *req.EnableIPv6
 	switch {
 	case enabled && platform.OS == "freebsd":
 		return errNotSupported("IPv6 is not supported in networks on FreeBSD")
-	case enabled && req.Driver == "overlay":
-		return errNotSupported("IPv6 is not supported in overlay networks")
 	case req.IPAM == nil:
 		return nil
 	}
@@ -63,7 +81,9 @@ func setIPv6(n *network.Network, c *api.IPAMConfig) (err error) {
 	if n.Subnet6, err = netip.ParsePrefix(c.Subnet); err != nil || !n.Subnet6.Addr().Is6() || n.Subnet6.Addr().Is4In6() || n.Subnet6.Addr().IsMulticast() || n.Subnet6.Bits() > 126 {
 		return errInvalid("invalid subnet %q: must be an IPv6 prefix with room for containers", c.Subnet)
 	}
-	n.Subnet6 = n.Subnet6.Masked()
+	if n.Subnet6 = n.Subnet6.Masked(); !n.Subnet6.Addr().IsGlobalUnicast() {
+		return errInvalid("invalid subnet %s: must have global or unique local addresses", n.Subnet6)
+	}
 	if c.Range != "" {
 		if n.Range6, err = netip.ParsePrefix(c.Range); err != nil || n.Range6.Bits() < n.Subnet6.Bits() || !n.Subnet6.Contains(n.Range6.Addr()) {
 			return errInvalid("invalid IP range %q: must be in subnet %s", c.Range, n.Subnet6)
@@ -100,6 +120,20 @@ func (n joinable) chosenIPv6(text string) (netip.Addr, error) {
 		return addr, errInvalid("user specified IP address is supported on user defined networks only")
 	case !n.Subnet6.Contains(addr):
 		return addr, errInvalid("Invalid address %s: It does not belong to any of this network's subnets", addr)
+	}
+	return addr, nil
+}
+
+// pairedIPv4 returns the IPv4 address that a container needs to get addr6 in an overlay network.
+// chosen is the one that the user wants, or "".
+func (n joinable) pairedIPv4(addr6 netip.Addr, chosen string) (netip.Addr, error) {
+	addr := network.OverlayAddr4(n.Subnet, n.Subnet6, addr6)
+	switch {
+	case !addr.IsValid():
+		used := netip.PrefixFrom(n.Subnet6.Addr(), 128-32+n.Subnet.Bits())
+		return addr, errInvalid("invalid address %s: overlay network %s uses only %s, one address for each in %s", addr6, n.Name, used, n.Subnet)
+	case chosen != "" && chosen != addr.String():
+		return addr, errInvalid("invalid address %s: in overlay network %s it goes with %s, not with %s", addr6, n.Name, addr, chosen)
 	}
 	return addr, nil
 }

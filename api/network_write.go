@@ -88,6 +88,10 @@ func (h *networkHandler) plan(req *dockernet.CreateRequest) (*api.Network, netwo
 	}
 	stored := &api.Network{ID: identity.NewID(), Spec: spec, DriverState: &api.Driver{Name: req.Driver}}
 	wanted, err := bridgeSpec(stored) // also checks the addresses of an overlay network
+	// The first address is reserved in any case.
+	if g := wanted.Gateway6; err == nil && executor.IsOverlay(stored) && g.IsValid() && g != wanted.Subnet6.Addr().Next() {
+		err = errNotSupported("gateway %s is not supported: in an overlay network, each node is the gateway of its containers", g)
+	}
 	return stored, wanted, err
 }
 
@@ -126,6 +130,9 @@ func (h *networkHandler) admit(req *dockernet.CreateRequest) error {
 		req.Driver = "bridge"
 	}
 	req.ConfigFrom = nil
+	if err := defaultIPv6(req); err != nil {
+		return err
+	}
 	if err := admitIPv6(req); err != nil {
 		return err
 	}

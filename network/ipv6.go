@@ -36,6 +36,18 @@ func OverlayAddr6(subnet, subnet6 netip.Prefix, a netip.Addr) netip.Addr {
 	return netip.AddrFrom16(out)
 }
 
+// OverlayAddr4 is the inverse of OverlayAddr6. The result is invalid if no address of subnet goes with a.
+func OverlayAddr4(subnet, subnet6 netip.Prefix, a netip.Addr) netip.Addr {
+	out, from, addr := subnet.Masked().Addr().As4(), subnet6.Masked().Addr().As16(), a.As16()
+	for i := range out {
+		out[i] |= addr[12+i] &^ from[12+i]
+	}
+	if a4 := netip.AddrFrom4(out); OverlayAddr6(subnet, subnet6, a4) == a {
+		return a4
+	}
+	return netip.Addr{}
+}
+
 // addr6 returns the IPv6 address that goes with an IPv4 address of an overlay network, such as
 // that of a Peer. Both have the same MAC address. It is invalid if the network has no IPv6 subnet.
 func (n Network) addr6(a netip.Addr) netip.Addr { return OverlayAddr6(n.Subnet, n.Subnet6, a) }
