@@ -182,9 +182,30 @@ func (p *project) open(docker *command.DockerCli) error {
 			delete(service, "build")
 		}
 	}
+	networks, _ := file["networks"].(map[string]any)
+	for _, n := range networks {
+		if network, ok := n.(map[string]any); ok {
+			ipv6AsOption(network)
+		}
+	}
 	if text, err = yaml.Marshal(file); err != nil {
 		return err
 	}
 	docker.SetIn(streams.NewIn(io.NopCloser(bytes.NewReader(text))))
 	return os.Chdir(p.dir)
+}
+
+// ipv6AsOption replaces a network's key enable_ipv6, which stacks do not have, by Docker's driver option.
+func ipv6AsOption(network map[string]any) {
+	enabled, ok := network["enable_ipv6"]
+	if !ok {
+		return
+	}
+	if network["driver_opts"] == nil {
+		network["driver_opts"] = map[string]any{}
+	}
+	if options, ok := network["driver_opts"].(map[string]any); ok { // otherwise the loader refuses the file
+		options["com.docker.network.enable_ipv6"] = fmt.Sprint(enabled)
+		delete(network, "enable_ipv6")
+	}
 }

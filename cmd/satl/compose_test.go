@@ -11,8 +11,9 @@ import (
 func TestComposeConfig(t *testing.T) {
 	dir, other := filepath.Join(t.TempDir(), "My.Shop"), t.TempDir()
 	for path, text := range map[string]string{
-		filepath.Join(dir, "compose.yml"): "name: tiny\nservices:\n  web:\n    build: {context: ., secrets: [token]}\n    image: app:${TAG:-1}\n    env_file: web.env\n",
-		filepath.Join(dir, "web.env"):     "PLACE=here\n", filepath.Join(other, "web.env"): "PLACE=there\n",
+		filepath.Join(dir, "compose.yml"): "name: tiny\nservices:\n  web:\n    build: {context: ., secrets: [token]}\n    image: app:${TAG:-1}\n    env_file: web.env\n" +
+			"networks:\n  default: {enable_ipv6: true}\n",
+		filepath.Join(dir, "web.env"): "PLACE=here\n", filepath.Join(other, "web.env"): "PLACE=there\n",
 	} {
 		if err := os.MkdirAll(filepath.Join(filepath.Dir(path), "below"), 0o755); err != nil {
 			t.Fatal(err)
@@ -23,7 +24,7 @@ func TestComposeConfig(t *testing.T) {
 	}
 	t.Chdir(filepath.Join(dir, "below"))
 	d, _ := answering(t, nil)
-	expect(t, d, 0, []string{"image: app:1", "PLACE: here"}, nil, "compose", "config")
+	expect(t, d, 0, []string{"image: app:1", "PLACE: here", `com.docker.network.enable_ipv6: "true"`}, nil, "compose", "config")
 	expect(t, d, 0, []string{"PLACE: there"}, nil, "compose", "--project-directory", other, "config")
 	expect(t, d, 0, nil, nil, "compose", "config", "-q")
 	expect(t, d, 1, nil, []string{"no such file"}, "compose", "-f", "missing.yml", "config")

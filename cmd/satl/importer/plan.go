@@ -262,12 +262,24 @@ func (p *planner) networks() {
 		step := Step{Kind: Network, Name: n.Name, Action: Create}
 		if i := slices.IndexFunc(p.dst.Networks, func(have network.Summary) bool { return have.Name == n.Name }); i >= 0 {
 			step.Action = Exists
-			if d := differences(networkOptions(n, p.src.Pools), networkOptions(p.dst.Networks[i], nil)); len(d) > 0 {
+			if d := networkDifferences(networkOptions(n, p.src.Pools), p.dst.Networks[i]); len(d) > 0 {
 				step.Action, step.Reason = Differs, "satld has a network of this name with other settings: "+strings.Join(d, ", ")
 			}
 		}
 		p.add(step)
 	}
+}
+
+// networkDifferences returns the settings in which an existing network is not as wanted. It may
+// have further subnets, which satld has chosen.
+func networkDifferences(want network.CreateOptions, n network.Summary) []string {
+	missing := func(c network.IPAMConfig) bool {
+		return !slices.ContainsFunc(n.IPAM.Config, func(has network.IPAMConfig) bool { return has.Subnet == c.Subnet })
+	}
+	if !slices.ContainsFunc(ipamConfig(want.IPAM), missing) {
+		want.IPAM = nil
+	}
+	return differences(want, networkOptions(n, nil))
 }
 
 // imported reports whether to create a network of the source on satld. The others exist there or belong to one
@@ -280,9 +292,6 @@ func networkOptions(n network.Summary, pools []string) network.CreateOptions {
 	o := network.CreateOptions{
 		Driver: n.Driver, Scope: n.Scope, Internal: n.Internal, Attachable: n.Attachable, Labels: n.Labels, Options: make(map[string]string),
 	}
-	if n.EnableIPv6 {
-		o.EnableIPv6 = &n.EnableIPv6
-	}
 	for name, value := range n.Options {
 		if name != "com.docker.network.driver.overlay.vxlanid_list" { // set by the cluster
 			o.Options[name] = value
@@ -290,6 +299,9 @@ func networkOptions(n network.Summary, pools []string) network.CreateOptions {
 	}
 	for _, c := range n.IPAM.Config {
 		subnet, err := netip.ParsePrefix(c.Subnet)
+		if subnet.Addr().Is6() {
+			n.EnableIPv6, c.Gateway = true, "" // each node is a gateway
+		}
 		chosen := pools == nil || slices.ContainsFunc(pools, func(pool string) bool {
 			in, poolErr := netip.ParsePrefix(pool)
 			return err == nil && poolErr == nil && in.Overlaps(subnet)
@@ -297,6 +309,9 @@ func networkOptions(n network.Summary, pools []string) network.CreateOptions {
 		if !chosen {
 			o.IPAM = &network.IPAM{Config: append(ipamConfig(o.IPAM), network.IPAMConfig{Subnet: c.Subnet, Gateway: c.Gateway, IPRange: c.IPRange})}
 		}
+	}
+	if n.EnableIPv6 {
+		o.EnableIPv6 = &n.EnableIPv6
 	}
 	return o
 }

@@ -250,6 +250,23 @@ func TestPlanAgain(t *testing.T) {
 	}
 }
 
+// An IPv6 subnet is kept, and the next import recognises the network.
+func TestNetworkWithIPv6(t *testing.T) {
+	with := func(v4, v6 string) network.Summary {
+		return network.Summary{Driver: "overlay", EnableIPv6: true, IPAM: network.IPAM{Config: []network.IPAMConfig{{Subnet: v4}, {Subnet: v6, Gateway: "fd00::2"}}}}
+	}
+	got := networkOptions(with("10.0.3.0/24", "fd00::/64"), []string{"10.0.0.0/8"})
+	if c := ipamConfig(got.IPAM); got.EnableIPv6 == nil || len(c) != 1 || c[0].Subnet != "fd00::/64" || c[0].Gateway != "" {
+		t.Errorf("got %+v with the subnets %+v", got, c)
+	}
+	if d := networkDifferences(got, with("10.89.0.0/24", "fd00::/64")); len(d) > 0 {
+		t.Errorf("the imported network differs in %v", d)
+	}
+	if len(networkDifferences(got, with("10.89.0.0/24", "fd00::/80"))) == 0 {
+		t.Error("a network with another subnet does not differ")
+	}
+}
+
 func TestNetworkOptions(t *testing.T) {
 	n := network.Summary{Driver: "overlay", IPAM: network.IPAM{Config: []network.IPAMConfig{{Subnet: "172.30.0.0/16"}, {Subnet: "10.0.3.0/24"}}},
 		Options: map[string]string{"encrypted": "", "com.docker.network.driver.overlay.vxlanid_list": "4097"}}
