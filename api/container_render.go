@@ -121,6 +121,9 @@ func portMap(c executor.Snapshot) nat.PortMap {
 			ports[p] = nil
 		}
 	}
+	if c.OnlyInternal {
+		return ports
+	}
 	for _, b := range c.Ports {
 		p := nat.Port(fmt.Sprintf("%d/%s", b.Target, b.Proto))
 		for _, k := range b.Keys() {

@@ -101,8 +101,21 @@ func (b *backends) backend(r Record) traffic.Backend {
 		e, _ := r.endpoint(a.NetworkID)
 		out.Endpoints = append(out.Endpoints, traffic.Endpoint{NetworkID: a.NetworkID, Addr: a.Addr.Addr(), Addr6: a.Addr6.Addr(), Aliases: r.aliasesIn(e), Nameless: e.Ingress, Priority: e.Priority})
 	}
-	out.Ports, out.Links = slices.Clone(r.Ports), r.links()
+	if out.Links = r.links(); !b.onlyInternal(r) {
+		out.Ports = slices.Clone(r.Ports)
+	}
 	return out
+}
+
+// onlyInternal reports whether all networks of a container are internal. As in Docker, its ports
+// are not published then.
+func (b *backends) onlyInternal(r Record) bool {
+	at := b.networks.Attachments(r.runtimeID())
+	if len(at) == 0 {
+		return false
+	}
+	first, _ := b.networks.Get(at[0].NetworkID) // internal networks come last
+	return first.Internal
 }
 
 // announce publishes the networks of a container that is about to start. Its process may resolve

@@ -37,14 +37,15 @@ type Snapshot struct {
 	Slot                                   uint64
 
 	// Config and HostConfig have defaults filled in.
-	Config      *container.Config
-	HostConfig  *container.HostConfig
-	Endpoints   []Endpoint           // the networks that it belongs to
-	Networks    []network.Attachment // its interfaces there, while it runs
-	HostNetwork bool
-	Ports       []redirect.Port
-	Mounts      []container.MountPoint
-	Args        []string // path and arguments of the main process
+	Config       *container.Config
+	HostConfig   *container.HostConfig
+	Endpoints    []Endpoint           // the networks that it belongs to
+	Networks     []network.Attachment // its interfaces there, while it runs
+	HostNetwork  bool
+	OnlyInternal bool // all its networks are internal: Ports are reserved, but not published
+	Ports        []redirect.Port
+	Mounts       []container.MountPoint
+	Args         []string // path and arguments of the main process
 
 	// Health is nil if there is no probe.
 	Health   *healthcheck.Health
@@ -85,7 +86,7 @@ func (a *containerAPI) snapshot(c *Container) Snapshot {
 		Error: r.Error, Pid: pid, RestartCount: r.Restarts,
 		TaskID: r.TaskID, ServiceID: r.ServiceID, ServiceName: r.ServiceName, NodeID: r.NodeID, Slot: r.Slot,
 		Config: r.Config, HostConfig: r.HostConfig, Ports: r.Ports, Args: r.Args,
-		Endpoints: r.Endpoints, Networks: a.networks.Attachments(r.runtimeID()), HostNetwork: r.Host,
+		Endpoints: r.Endpoints, Networks: a.networks.Attachments(r.runtimeID()), HostNetwork: r.Host, OnlyInternal: a.backends.onlyInternal(r),
 	}
 	if s.Stopping = r.Phase.stops(); r.State.Live() {
 		s.Root = a.probes.hostRoot(r, pid)

@@ -146,6 +146,19 @@ func TestIPv6Networks(t *testing.T) {
 			t.Errorf("%s reaches a container in another network: %s", name, out)
 		}
 	}
-	d.docker("rm", "-f", "server", "near", "far", "shut", "http6", "exec6", "plain")
+	// A container publishes ports only while it is in a network that is not internal.
+	port = d.port(1)
+	d.docker("run", "-d", "--name", "hidden", "--network", "closed", "-p", fmt.Sprintf("%d:80", port), "app:1")
+	for _, verb := range []string{"connect", "disconnect"} {
+		d.docker("network", verb, "left", "hidden")
+		want := verb == "connect"
+		for _, host := range []string{"127.0.0.1", uplink, "::1", uplink6} {
+			eventually(t, 10*time.Second, "the port on "+host+" follows the "+verb, func() bool { return answersAt(host, port) == want })
+		}
+		if ports := d.docker("port", "hidden"); (ports != "") != want {
+			t.Errorf("after the %s, docker port shows %q", verb, ports)
+		}
+	}
+	d.docker("rm", "-f", "hidden", "server", "near", "far", "shut", "http6", "exec6", "plain")
 	d.docker("network", "rm", "left", "right", "closed")
 }
