@@ -49,6 +49,7 @@ func TestTrafficAcrossNodes(t *testing.T) {
 		t.Logf("%s: %v", addr, seen)
 	}
 	s.checkClientAddresses()
+	s.checkOverlayIPv6()
 	// A task on the worker fails and leaves the managers' pools.
 	container := c.docker("ps", "-q", "--filter", "name=web")
 	c.docker("exec", container, "touch", "/tmp/bad")

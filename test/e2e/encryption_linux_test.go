@@ -16,6 +16,8 @@ import (
 
 	"github.com/vishvananda/netns"
 	"golang.org/x/sys/unix"
+
+	"satld/internal/platform"
 )
 
 // capture looks for texts in all packets on the wire of a node.
@@ -106,8 +108,9 @@ func TestEncryptedNetwork(t *testing.T) {
 	a.docker("swarm", "init", "--advertise-addr", s.addr(0))
 	s.join(1, "worker")
 	wire := s.capture(1, "words-in-open", "words-in-secret")
-	a.docker("network", "create", "-d", "overlay", "--attachable", "open")
-	a.docker("network", "create", "-d", "overlay", "--attachable", "--opt", "encrypted", "secret")
+	ipv6 := fmt.Sprint("--ipv6=", platform.IPv6())
+	a.docker("network", "create", "-d", "overlay", "--attachable", ipv6, "open")
+	a.docker("network", "create", "-d", "overlay", "--attachable", ipv6, "--opt", "encrypted", "secret")
 	if got := a.docker("network", "inspect", "-f", "{{json .Options}}", "secret"); !strings.Contains(got, `"encrypted":""`) {
 		t.Errorf("inspect shows the options %s", got)
 	}
@@ -119,6 +122,13 @@ func TestEncryptedNetwork(t *testing.T) {
 			_, _, err := a.try("run", "--rm", "--network", network, "app:1", "/app", "-probe", fmt.Sprintf("http://%s/words-in-%s", at, network))
 			return err == nil
 		})
+		if platform.IPv6() {
+			at6 := path(b.inspect("", network), "NetworkSettings", "Networks", network, "GlobalIPv6Address")
+			eventually(t, 30*time.Second, "it does so over IPv6 in network "+network, func() bool {
+				_, _, err := a.try("run", "--rm", "--network", network, "app:1", "/app", "-probe", fmt.Sprintf("http://[%s]/words-in-%s", at6, network))
+				return err == nil
+			})
+		}
 	}
 	eventually(t, 10*time.Second, "the text in the unencrypted network is found", func() bool { return wire.has("words-in-open") })
 
