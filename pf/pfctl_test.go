@@ -112,7 +112,10 @@ func (m *memory) anchor(name string, args []string, stdin string) (out, said str
 		for line := range strings.Lines(stdin) { // tables of before stay
 			if rest, ok := strings.CutPrefix(line, "table <"); ok {
 				table, rest, _ := strings.Cut(rest, ">")
-				_, endpoints, _ := strings.Cut(rest, "{")
+				_, endpoints, listed := strings.Cut(rest, "{")
+				if !listed && a.tables[table] != nil { // it keeps its entries
+					continue
+				}
 				a.tables[table] = strings.FieldsFunc(strings.Trim(endpoints, "}\n "), func(c rune) bool { return c == ',' || c == ' ' || c == '}' })
 			}
 		}

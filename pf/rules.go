@@ -154,11 +154,11 @@ func rdrText(r redirect.Rules, host hostConfig, what extent) string {
 	r = r.Normalise()
 	var tables, translation, filter strings.Builder
 	for _, t := range tablesOf(r) {
-		fmt.Fprintf(&tables, "table <%s> persist", t.name)
+		list := "{ }" // without a list, an existing table would keep its entries (pf.conf(5), TABLES)
 		if what == withEndpoints && len(t.entries) > 0 {
-			fmt.Fprintf(&tables, " { %s }", strings.Join(t.entries, ", "))
+			list = "{ " + strings.Join(t.entries, ", ") + " }"
 		}
-		tables.WriteString("\n")
+		fmt.Fprintf(&tables, "table <%s> persist %s\n", t.name, list)
 	}
 	for _, s := range r.Subnets {
 		// DNS queries of tasks to their gateway are for our server.

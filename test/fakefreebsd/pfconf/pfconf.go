@@ -28,6 +28,7 @@ type Ruleset struct {
 type Table struct {
 	Name    string
 	Persist bool
+	Listed  bool     // it has a list of addresses, which may be empty
 	Addrs   []string // those with a "!" are exceptions
 }
 
@@ -50,7 +51,7 @@ const (
 )
 
 var (
-	tableForm  = regexp.MustCompile(`^table <(` + tableName + `)> (persist|const)(?: \{ (.+) \})?$`)
+	tableForm  = regexp.MustCompile(`^table <(` + tableName + `)> (persist|const)(?: \{(?: (.+))? \})?$`)
 	anchorForm = regexp.MustCompile(`^((?:nat-|rdr-)?anchor) "(.+)"$`)
 	ruleForm   = regexp.MustCompile(`^(nat|no nat|no rdr|rdr pass|pass in quick|block (?:drop|return) (?:in|out) quick)(?: on ((?:! )?` + iface + `))?(?: inet)?` +
 		`(?: proto (tcp|udp))? from ` + host + ` to ` + host + `(?: port (\d{1,5}))?(?: tag(?:ged)? \w+)?` +
@@ -82,7 +83,7 @@ func (s *Ruleset) add(line string) (stage int, err error) {
 		return 1, nil
 	}
 	if m := tableForm.FindStringSubmatch(line); m != nil {
-		t := Table{Name: m[1], Persist: m[2] == "persist"}
+		t := Table{Name: m[1], Persist: m[2] == "persist", Listed: strings.HasSuffix(line, "}")}
 		for _, a := range strings.Split(m[3], ", ") {
 			if _, err := ParseAddr(a); err != nil && m[3] != "" {
 				return 0, err

@@ -59,6 +59,9 @@ func (p *PF) Load(anchor, text string) error {
 		maps.DeleteFunc(next.Tables, func(_ string, t *Table) bool { return !t.Persist })
 	}
 	for _, t := range rules.Tables {
+		if !t.Listed && next.Tables[t.Name] != nil { // it keeps its addresses
+			continue
+		}
 		next.Tables[t.Name] = &Table{Persist: t.Persist}
 		next.Tables[t.Name].Set(t.Addrs)
 	}
