@@ -111,7 +111,8 @@ func (f *Forwarder) Apply(ctx context.Context, rules redirect.Rules) error {
 		if f.pools[k] == nil {
 			f.pools[k] = &pool{key: k}
 		}
-		f.pools[k].set(p, p.Proxied() && !rules.Internal(p))
+		f.pools[k].private = p.Proxied() && rules.Internal(p)
+		f.pools[k].set(p, p.Proxied() && !f.pools[k].private)
 	}
 	for k, p := range f.pools {
 		if !wanted[k] {

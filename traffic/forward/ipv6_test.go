@@ -98,6 +98,20 @@ func TestPlacesOfIPv6(t *testing.T) {
 	}
 }
 
+// With pf, the host's own addresses are served, too. That must not open an internal network.
+func TestInternalPoolStaysOnLoopback(t *testing.T) {
+	f := New(Config{})
+	f.closed, f.addrs = true, []netip.Addr{netip.MustParseAddr("2001:db8::1")} // does not listen
+	p := at6(8080)
+	p.Endpoints = []netip.AddrPort{netip.MustParseAddrPort("10.88.0.2:80")}
+	rules := pools(p)
+	rules.Subnets = []redirect.Subnet{{Bridge: "b", Prefix: netip.MustParsePrefix("10.88.0.0/20"), Internal: true}}
+	must(t, f.Apply(t.Context(), rules))
+	if got := f.addrsOf(f.pools[p.Key()]); len(got) != 1 || got[0] != loopback6 {
+		t.Errorf("served on %v, want ::1 only", got)
+	}
+}
+
 // echo answers datagrams with its name and their text.
 func echo(t *testing.T, name string) netip.AddrPort {
 	t.Helper()

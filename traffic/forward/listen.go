@@ -57,7 +57,7 @@ func (f *Forwarder) addrsOf(p *pool) (out []netip.Addr) {
 		return nil
 	}
 	for _, a := range append([]netip.Addr{loopback, loopback6}, f.addrs...) {
-		if a.Is6() == p.key.IPv6() && (p.key.AnyHost() || a == p.key.HostIP) {
+		if a.Is6() == p.key.IPv6() && (p.key.AnyHost() || a == p.key.HostIP) && (!p.private || a.IsLoopback()) {
 			out = append(out, a)
 		}
 	}

@@ -20,6 +20,9 @@ type pool struct {
 	// after the port is no longer proxied, until the next Apply: by then the packet filter
 	// redirects it.
 	public bool
+	// private is set if the port is served on loopback addresses only. It leads into an internal
+	// network, and no redirect would keep other hosts from a listener on another address.
+	private bool
 }
 
 // endpoint is an address in a pool. Its context ends when it leaves the pool, and
