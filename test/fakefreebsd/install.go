@@ -27,7 +27,7 @@ type Fake struct {
 
 // tools are the programs in Bin.
 var tools = []string{
-	"ocijail", "jls", "jail", "ps", "ifconfig", "route", "netstat", "arp", "pfctl", "zfs", "mount", "umount", "sysctl", "kldstat", "rctl", "cpuset", "pkg",
+	"ocijail", "jls", "jail", "ps", "ifconfig", "route", "netstat", "arp", "ndp", "pfctl", "zfs", "mount", "umount", "sysctl", "kldstat", "rctl", "cpuset", "pkg",
 }
 
 // MainRuleset is the pf.conf of a new host.
@@ -86,6 +86,7 @@ func Install(t testing.TB) *Fake {
 		PF: world.PF{Anchors: make(map[string]*world.Anchor)},
 		Sysctls: map[string]string{
 			"kern.racct.enable": "0", "net.inet.ip.forwarding": "0", "net.pf.filter_local": "0", "kern.boot_id": "6f1d0f6e-2f6e-11f0-8f0a-589cfc000001",
+			"net.inet6.ip6.forwarding": "0",
 		},
 		Knobs: world.Knobs{Release: 15},
 	}

@@ -3,7 +3,7 @@
 package fakefreebsd
 
 import (
-	"fmt"
+	"net"
 	"net/netip"
 	"slices"
 	"strings"
@@ -43,7 +43,9 @@ func (f *Fake) Packet(proto, from, to string) (v Verdict) {
 func (f *Fake) States(addr string) []world.State {
 	f.t.Helper()
 	return slices.DeleteFunc(f.World().PF.States, func(s world.State) bool {
-		return addr != "" && !slices.ContainsFunc([]string{s.Client, s.Dialled, s.Backend}, func(e string) bool { return strings.HasPrefix(e, addr+":") })
+		return addr != "" && !slices.ContainsFunc([]string{s.Client, s.Dialled, s.Backend}, func(e string) bool {
+			return strings.HasPrefix(e, net.JoinHostPort(addr, ""))
+		})
 	})
 }
 
@@ -191,7 +193,7 @@ func translate(w *world.World, p pfconf.Packet) (v Verdict, passed bool) {
 		return Verdict{Dropped: w.Knobs.Release >= 15}, false
 	}
 	t.Next++
-	return Verdict{Backend: netip.MustParseAddrPort(fmt.Sprintf("%s:%s", t.Addrs[t.Next%len(t.Addrs)], r.TargetPort))}, true
+	return Verdict{Backend: netip.MustParseAddrPort(net.JoinHostPort(t.Addrs[t.Next%len(t.Addrs)], r.TargetPort))}, true
 }
 
 // filter applies the first matching filter rule for arriving packets.

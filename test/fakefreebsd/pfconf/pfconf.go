@@ -40,22 +40,23 @@ type Rule struct {
 
 	// On is the name or group of an interface. On, From and To may begin with
 	// "! ". Empty fields match everything.
-	On, Proto, From, To, Port string
-	Target, TargetPort        string
+	On, Family, Proto, From, To, Port string
+	Target, TargetPort                string
 }
 
 const (
 	iface     = `[A-Za-z][\w.-]{0,14}`
 	tableName = `[\w.-]{1,31}` // PF_TABLE_NAME_SIZE without the terminating zero
-	host      = `((?:! )?(?:any|\(self\)|<` + tableName + `>|[\d./]+))`
+	host      = `((?:! )?(?:any|\(self\)|<` + tableName + `>|[\da-f:./]+))`
 )
 
 var (
 	tableForm  = regexp.MustCompile(`^table <(` + tableName + `)> (persist|const)(?: \{(?: (.+))? \})?$`)
 	anchorForm = regexp.MustCompile(`^((?:nat-|rdr-)?anchor) "(.+)"$`)
-	ruleForm   = regexp.MustCompile(`^(nat|no nat|no rdr|rdr pass|pass in quick|block (?:drop|return) (?:in|out) quick)(?: on ((?:! )?` + iface + `))?(?: inet)?` +
-		`(?: proto (tcp|udp))? from ` + host + ` to ` + host + `(?: port (\d{1,5}))?(?: tag(?:ged)? \w+)?` +
-		`(?: -> (<` + tableName + `>|\(` + iface + `\)|[\d.]+)(?: port (\d{1,5}) round-robin)?)?$`)
+	ruleForm   = regexp.MustCompile(`^(nat|no nat|no rdr|rdr pass|pass (?:in )?quick|block (?:drop|return) (?:in|out) quick)(?: on ((?:! )?` + iface + `))?(?: (inet6?))?` +
+		`(?: proto (tcp|udp|ipv6-icmp))? from ` + host + ` to ` + host + `(?: port (\d{1,5}))?(?: tag(?:ged)? \w+)?` +
+		`(?: icmp6-type \{ neighbrsol, neighbradv \} no state)?` +
+		`(?: -> (<` + tableName + `>|\(` + iface + `(?::0)?\)|[\da-f:.]+)(?: port (\d{1,5}) round-robin)?)?$`)
 )
 
 // Parse parses a ruleset. The error is that of the first wrong line.
@@ -100,7 +101,7 @@ func (s *Ruleset) add(line string) (stage int, err error) {
 	if m := anchorForm.FindStringSubmatch(line); m != nil {
 		r.Action, r.Anchor = m[1], m[2]
 	} else if m := ruleForm.FindStringSubmatch(line); m != nil {
-		r.Action, r.On, r.Proto, r.From, r.To, r.Port, r.Target, r.TargetPort = m[1], m[2], m[3], m[4], m[5], m[6], m[7], m[8]
+		r.Action, r.On, r.Family, r.Proto, r.From, r.To, r.Port, r.Target, r.TargetPort = m[1], m[2], m[3], m[4], m[5], m[6], m[7], m[8], m[9]
 		if err := r.check(); err != nil {
 			return 0, err
 		}
@@ -129,13 +130,21 @@ func (r Rule) check() error {
 		}
 	}
 	for _, h := range []string{r.From, r.To, r.Target} {
-		if h = strings.TrimPrefix(h, "! "); h != "" && h[0] >= '0' && h[0] <= '9' {
-			if _, err := ParseAddr(h); err != nil {
+		if h = strings.TrimPrefix(h, "! "); h != "" && h != "any" && h[0] != '<' && h[0] != '(' {
+			p, err := ParseAddr(h)
+			if err != nil {
 				return err
+			}
+			if !r.hasFamilyOf(p.Addr()) {
+				return errors.New("rule expands to no valid combination")
 			}
 		}
 	}
 	return nil
+}
+
+func (r Rule) hasFamilyOf(a netip.Addr) bool {
+	return r.Family == "" || a.Is6() == (r.Family == "inet6")
 }
 
 // Translation reports whether `pfctl -s nat` lists the rule, and not `-s rules`.
@@ -168,7 +177,7 @@ type Packet struct {
 // Matches reports whether the rule applies to a packet.
 func (r Rule) Matches(p Packet) bool {
 	on, not := strings.CutPrefix(r.On, "! ")
-	return (r.On == "" || slices.Contains(p.On, on) != not) && (r.Proto == "" || r.Proto == p.Proto) &&
+	return (r.On == "" || slices.Contains(p.On, on) != not) && (r.Proto == "" || r.Proto == p.Proto) && r.hasFamilyOf(p.To.Addr()) &&
 		(r.Port == "" || r.Port == fmt.Sprint(p.To.Port())) && p.holds(r.From, p.From.Addr()) && p.holds(r.To, p.To.Addr())
 }
 

@@ -22,6 +22,7 @@ func TestParseRefuses(t *testing.T) {
 		"nat on a-name-of-sixteen inet from 10.0.0.0/8 to any -> (vtnet0)":                                             "syntax error",
 		"rdr pass inet proto tcp from any to 10.0.0.300 port 80 -> <t> port 80 round-robin":                            "could not parse host",
 		"table <t> persist { 10.0.0.1, what? }":                                                                        "could not parse host",
+		"no rdr inet from any to fd00::1":                                                                              "no valid combination",
 		"pass inn all":                                                                                                 "syntax error",
 		"block return in quick on vtnet0 inet proto tcp from any to any port 80\nblock drop in quick fromm any to any": "stdin:2: syntax error",
 	} {
@@ -42,6 +43,7 @@ func TestMatches(t *testing.T) {
 		"on satlg inet proto tcp from <inside> to (self) port 80":   true,
 		"on ! satlg inet from any to any":                           false,
 		"on ! lo0 inet from any to any":                             true,
+		"inet6 from any to any":                                     false,
 		"proto udp from any to any":                                 false,
 		"proto tcp from any to any port 81":                         false,
 		"from ! 10.88.0.0/20 to any":                                false,

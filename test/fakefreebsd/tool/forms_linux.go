@@ -15,6 +15,7 @@ var forms []form
 
 func init() {
 	const oci = "ocijail --root ROOT --log-format json "
+	const inet6 = " inet6 ADDR alias no_dad -accept_rtadv auto_linklocal -ifdisabled"
 	forms = []form{
 		{oci + "create -b BUNDLE --pid-file PIDFILE ID", create},
 		{oci + "create -b BUNDLE --pid-file PIDFILE --console-socket CONSOLE ID", create},
@@ -67,13 +68,20 @@ func init() {
 		{"ifconfig IF create", ifconfigCreate},
 		{"ifconfig IF create vxlanid VNI vxlanlocal LOCAL vxlanremote REMOTE vxlanlocalport 4789 vxlanremoteport 4789 -vxlanlearn", ifconfigCreate},
 		{"ifconfig IF destroy", ifconfigDestroy},
+		{"ifconfig IF" + inet6, ifconfigInet6},
+		{"ifconfig -j JAIL IF" + inet6, ifconfigInet6},
 		{"ifconfig IF ...", ifconfigSet},
 		{"ifconfig -j JAIL IF ...", ifconfigSet},
 		{"route -j JAIL add default GATEWAY", route},
+		{"route -j JAIL add -inet6 default GATEWAY", route},
+		{"netstat -rn", netstat},
 		{"netstat -rn -f inet", netstat},
 		{"arp -an -i IF", arp},
-		{"arp -d ADDR", arpDelete},
-		{"arp -f /dev/stdin", arpAdd},
+		{"arp -d ADDR", unpublish},
+		{"arp -f /dev/stdin", publish},
+		{"ndp -an", ndp},
+		{"ndp -d ADDR", unpublish},
+		{"ndp -f /dev/stdin", publish},
 
 		{"pfctl -a ANCHOR -f -", pfLoad},
 		{"pfctl -a ANCHOR -F all", pfFlush},

@@ -74,6 +74,10 @@ func (c *call) show(l *world.Link) {
 	}
 	for _, text := range l.Inet {
 		p := netip.MustParsePrefix(text)
+		if p.Addr().Is6() {
+			c.printf("\tinet6 %s prefixlen %d\n", p.Addr(), p.Bits())
+			continue
+		}
 		c.printf("\tinet %s netmask 0x%s\n", p.Addr(), net.CIDRMask(p.Bits(), 32))
 	}
 	for _, name := range slices.Sorted(maps.Keys(l.Members)) {
@@ -200,6 +204,15 @@ func (c *call) leaveBridge(l *world.Link) {
 		delete(b.Members, l.Name)
 		maps.DeleteFunc(b.Static, func(_, at string) bool { return at == l.Name })
 	}
+}
+
+// ifconfigInet6 adds an IPv6 address that is usable at once.
+func ifconfigInet6(c *call) error {
+	l, err := c.link()
+	if err != nil {
+		return err
+	}
+	return addAddress(c, l, c.arg["ADDR"])
 }
 
 // ifconfigSet runs any number of commands on an interface.

@@ -95,19 +95,37 @@ func arp(c *call) error {
 		return err
 	}
 	for _, p := range b.Inet {
-		c.printf("? (%s) at %s on %s permanent [bridge]\n", netip.MustParsePrefix(p).Addr(), b.MAC, b.Name)
+		if a := netip.MustParsePrefix(p).Addr(); a.Is4() {
+			c.printf("? (%s) at %s on %s permanent [bridge]\n", a, b.MAC, b.Name)
+		}
 	}
 	for _, a := range slices.Sorted(maps.Keys(b.Published)) {
-		c.printf("? (%s) at %s on %s permanent published [bridge]\n", a, b.Published[a], b.Name)
+		if netip.MustParseAddr(a).Is4() {
+			c.printf("? (%s) at %s on %s permanent published [bridge]\n", a, b.Published[a], b.Name)
+		}
 	}
 	return nil
 }
 
-// arpAdd publishes addresses from lines "ADDR MAC pub".
-func arpAdd(c *call) error {
+// ndp lists the proxy entries for IPv6 of all bridges.
+func ndp(c *call) error {
+	c.printf("Neighbor                             Linklayer Address  Netif Expire    S Flags\n")
+	for _, b := range c.w.Links {
+		for _, a := range slices.Sorted(maps.Keys(b.Published)) {
+			if netip.MustParseAddr(a).Is6() {
+				c.printf("%-36s %s %s permanent R p\n", a, b.Published[a], b.Name)
+			}
+		}
+	}
+	return nil
+}
+
+// publish adds proxy entries from lines "ADDR MAC pub" of arp, or "ADDR MAC proxy" of ndp.
+func publish(c *call) error {
+	flag := map[string]string{"arp": "pub", "ndp": "proxy"}[c.Tool]
 	for line := range strings.Lines(c.Stdin) {
 		f := strings.Fields(line)
-		if len(f) != 3 || f[2] != "pub" {
+		if len(f) != 3 || f[2] != flag {
 			return fmt.Errorf("bad line: %s", line)
 		}
 		b, err := c.bridgeFor(f[0])
@@ -125,7 +143,7 @@ func arpAdd(c *call) error {
 	return nil
 }
 
-func arpDelete(c *call) error {
+func unpublish(c *call) error {
 	addr := c.arg["ADDR"]
 	b, err := c.bridgeFor(addr)
 	if err != nil {
@@ -151,7 +169,7 @@ func (c *call) bridgeFor(addr string) (*world.Link, error) {
 }
 
 // setNeighbour changes a permanent neighbour entry of this kernel, on a bridge
-// and on the tunnels in it, which answer ARP requests from that entry.
+// and on the tunnels in it, which answer requests from that entry.
 func (c *call) setNeighbour(b *world.Link, addr, mac string, set func(*netlink.Handle, *netlink.Neigh) error) error {
 	hw, err := net.ParseMAC(mac)
 	for _, l := range c.w.Links {
@@ -159,7 +177,7 @@ func (c *call) setNeighbour(b *world.Link, addr, mac string, set func(*netlink.H
 			continue
 		}
 		err = errors.Join(err, onLink(c.w, l, func(h *netlink.Handle, link netlink.Link) error {
-			return set(h, &netlink.Neigh{LinkIndex: link.Attrs().Index, Family: unix.AF_INET, State: netlink.NUD_PERMANENT, Type: unix.RTN_UNICAST, IP: net.ParseIP(addr).To4(), HardwareAddr: hw})
+			return set(h, &netlink.Neigh{LinkIndex: link.Attrs().Index, State: netlink.NUD_PERMANENT, Type: unix.RTN_UNICAST, IP: net.ParseIP(addr), HardwareAddr: hw})
 		}))
 	}
 	return err

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"maps"
 	"os"
+	"regexp"
 	"slices"
 
 	"satld/test/fakefreebsd/pfconf"
@@ -133,6 +134,9 @@ func pfKill(c *call) error {
 	return nil
 }
 
+// ipv6Port matches an IPv6 address and port, which pfctl prints as ADDR[PORT].
+var ipv6Port = regexp.MustCompile(`\[(\S+)\]:(\d+)`)
+
 func pfStates(c *call) error {
 	for _, s := range c.w.PF.States {
 		flow := s.Client + " -> " + s.Dialled
@@ -152,7 +156,7 @@ func pfStates(c *call) error {
 			ends = [2]string{"SYN_SENT", "CLOSED"}
 		}
 		c.printf("all %s %s       %s:%s\n   age 00:00:01, expires in 00:00:59, %d:%d pkts, 60:60 bytes, rule 0\n   id: %s creatorid: 5242698a\n",
-			s.Proto, flow, ends[0], ends[1], s.Packets, s.Packets, s.ID)
+			s.Proto, ipv6Port.ReplaceAllString(flow, "$1[$2]"), ends[0], ends[1], s.Packets, s.Packets, s.ID)
 	}
 	return nil
 }

@@ -107,7 +107,7 @@ func addAddress(c *call, l *world.Link, text string) error {
 		l.Inet = append(l.Inet, text)
 	}
 	return onLink(c.w, l, func(h *netlink.Handle, link netlink.Link) error {
-		return h.AddrReplace(link, &netlink.Addr{IPNet: &net.IPNet{IP: p.Addr().AsSlice(), Mask: net.CIDRMask(p.Bits(), 32)}})
+		return h.AddrReplace(link, &netlink.Addr{IPNet: &net.IPNet{IP: p.Addr().AsSlice(), Mask: net.CIDRMask(p.Bits(), p.Addr().BitLen())}, Flags: unix.IFA_F_NODAD})
 	})
 }
 
@@ -201,7 +201,7 @@ func (c *call) returnToHost(l *world.Link) error {
 	if err != nil && !errors.As(err, new(netlink.LinkNotFoundError)) { // a killed tool recorded a move that it did not make
 		return err
 	}
-	l.Jail, l.Inet, l.Up, l.Gateway = "", nil, false, ""
+	l.Jail, l.Inet, l.Up, l.Gateway, l.Gateway6 = "", nil, false, "", ""
 	return nil
 }
 
@@ -216,11 +216,15 @@ func route(c *call) error {
 		if l.Jail != c.arg["JAIL"] || !slices.ContainsFunc(l.Inet, func(p string) bool { return netip.MustParsePrefix(p).Contains(gateway) }) {
 			continue
 		}
-		if l.Gateway != "" {
+		current := &l.Gateway
+		if gateway.Is6() {
+			current = &l.Gateway6
+		}
+		if *current != "" {
 			c.printf("%s fib 0: route already in table\n", line)
 			return errors.New("message indicates error: File exists")
 		}
-		l.Gateway = gateway.String()
+		*current = gateway.String()
 		return onLink(c.w, l, func(h *netlink.Handle, link netlink.Link) error {
 			return h.RouteAdd(&netlink.Route{Gw: gateway.AsSlice(), LinkIndex: link.Attrs().Index})
 		})
@@ -229,7 +233,7 @@ func route(c *call) error {
 	return errors.New("message indicates error: Network is unreachable")
 }
 
-// netstat lists the routes for IPv4.
+// netstat lists the routes, of both families in one table.
 func netstat(c *call) error {
 	c.printf("Routing tables\n\nInternet:\n%-18s %-18s %-9s %10s %s\n", "Destination", "Gateway", "Flags", "Netif", "Expire")
 	for i, l := range c.w.Links {
@@ -241,6 +245,9 @@ func netstat(c *call) error {
 		}
 		for _, text := range l.Inet {
 			p := netip.MustParsePrefix(text)
+			if p.Addr().Is6() && slices.Contains(c.Args, "inet") {
+				continue
+			}
 			c.printf("%-18s link#%-13d %-9s %10s\n", p.Masked(), i+1, "U", l.Name)
 			c.printf("%-18s link#%-13d %-9s %10s\n", p.Addr(), i+1, "UHS", "lo0")
 		}

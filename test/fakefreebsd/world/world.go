@@ -78,11 +78,12 @@ type Link struct {
 	Up          bool
 	Description string
 	Groups      []string
-	Inet        []string // addresses with prefix length
+	Inet        []string // addresses of both families with prefix length
 	Gateway     string   // of the default route through the interface
+	Gateway6    string   // the same for IPv6
 
 	// For a bridge: the members with their settings, the member of each static
-	// address, and the MAC of each address with proxy ARP.
+	// address, and the MAC of each address with proxy ARP or NDP.
 	Members   map[string]Port
 	Static    map[string]string
 	Published map[string]string
