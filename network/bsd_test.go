@@ -18,7 +18,7 @@ import (
 	"satld/internal/command"
 )
 
-// bsd simulates ifconfig(8), route(8), netstat(1), sysctl(8), arp(8) and
+// bsd simulates ifconfig(8), route(8), netstat(1), sysctl(8), arp(8), ndp(8) and
 // jexec(8) on a FreeBSD host, as observed on FreeBSD 14 and 15.
 type bsd struct {
 	mu                       sync.Mutex // held by run and remove
@@ -32,7 +32,8 @@ type bsd struct {
 type bsdLink struct {
 	name, unit, descr, ether, jail string
 	groups, members                []string
-	inet                           []netip.Prefix
+	ipv6                           bool // not ifdisabled
+	inet, inet6                    []netip.Prefix
 	up, neverRuns                  bool // neverRuns: it never becomes RUNNING
 	mtu                            int
 
@@ -41,11 +42,12 @@ type bsdLink struct {
 	off    map[string][]string   // flags of a bridge's members that differ from the defaults
 	addrs  map[string]port       // a bridge's address table
 	arp    map[netip.Addr]string // ARP entries published on a bridge
+	ndp    map[string]string     // its proxy entries for IPv6
 }
 
 type bsdJail struct {
-	lo0   bool
-	route string
+	lo0           bool
+	route, route6 string
 }
 
 func newBSD() *bsd {
@@ -100,17 +102,19 @@ func (b *bsd) do(args []string, stdin string) (out, said string) {
 	switch tool, args := args[0], args[1:]; tool {
 	case "arp":
 		return b.arp(args, stdin)
+	case "ndp":
+		return b.ndp(args, stdin), ""
 	case "sysctl":
 		if rest, ok := strings.CutPrefix(args[1], "net.link.vxlan."); ok {
 			return b.table(rest)
 		}
-		if args[1] == "net.inet.ip.forwarding" {
+		if strings.HasSuffix(args[1], ".forwarding") {
 			return map[bool]string{true: "1\n", false: "0\n"}[b.forwarding], ""
 		}
 		return "Format: Length:16 Dump:0x9ddf94fc2b8f207dec6c355de7653ff1\n", ""
 	case "netstat":
 		for _, l := range b.links {
-			for _, p := range l.inet {
+			for _, p := range slices.Concat(l.inet, l.inet6) {
 				out += fmt.Sprintf("%s link#1 U %.8s\n%s link#2 UHS lo0\n", p.Masked(), l.name, p.Addr())
 			}
 		}
@@ -138,14 +142,15 @@ func (b *bsd) tool(tool, jail string, args []string) (out, said string) {
 		return "", "ifconfig: jail not found: No such file or directory"
 	}
 	switch {
-	case tool == "route" && args[0] == "change":
-		j.route = args[2]
-		return "", ""
 	case tool == "route":
-		if j.route != "" {
-			return "", "add net default: gateway " + args[2] + " fib 0: route already in table"
+		route, gateway := &j.route, args[len(args)-1]
+		if args[1] == "-inet6" {
+			route = &j.route6
 		}
-		j.route = args[2]
+		if args[0] == "add" && *route != "" {
+			return "", "add net default: gateway " + gateway + " fib 0: route already in table"
+		}
+		*route = gateway
 		return "", ""
 	case args[0] == "-a":
 		for _, l := range b.links {
@@ -233,6 +238,12 @@ func (b *bsd) tool(tool, jail string, args []string) (out, said string) {
 			}
 		case "inet":
 			l.inet = []netip.Prefix{netip.MustParsePrefix(arg)}
+		case "inet6":
+			addr, _, _ := strings.Cut(arg, "/")
+			l.inet6, used = slices.DeleteFunc(l.inet6, func(p netip.Prefix) bool { return p.Addr().String() == addr }), len(args)
+			if args[2] == "alias" {
+				l.inet6, l.ipv6 = append(l.inet6, netip.MustParsePrefix(arg)), true
+			}
 		case "addm":
 			said = b.addm(l, arg)
 		case "vnet":
@@ -254,7 +265,7 @@ func (b *bsd) create(unit string, with ...string) (out, said string) {
 		return "", "ifconfig: interface " + unit + " already exists"
 	}
 	if strings.HasPrefix(unit, "bridge") {
-		b.links = append(b.links, &bsdLink{name: unit, unit: unit, mtu: 1500, off: map[string][]string{}, addrs: map[string]port{}, arp: map[netip.Addr]string{}})
+		b.links = append(b.links, &bsdLink{name: unit, unit: unit, mtu: 1500, off: map[string][]string{}, addrs: map[string]port{}, arp: map[netip.Addr]string{}, ndp: map[string]string{}})
 		return "", ""
 	}
 	if strings.HasPrefix(unit, "vxlan") {
@@ -307,6 +318,14 @@ func (b *bsd) show(l *bsdLink) string {
 	}
 	for _, p := range l.inet {
 		out += fmt.Sprintf("\tinet %s netmask 0x%08x\n", p.Addr(), ^uint32(0)<<(32-p.Bits()))
+	}
+	for _, p := range l.inet6 {
+		out += fmt.Sprintf("\tinet6 %s prefixlen %d\n", p.Addr(), p.Bits())
+	}
+	if l.ipv6 {
+		out += "\tinet6 fe80::1%" + l.name + " prefixlen 64 scopeid 0x3\n\tnd6 options=21<PERFORMNUD,AUTO_LINKLOCAL>\n"
+	} else {
+		out += "\tnd6 options=9<PERFORMNUD,IFDISABLED>\n"
 	}
 	for _, m := range l.members {
 		flags := "LEARNING,DISCOVER,AUTOEDGE"
@@ -422,4 +441,26 @@ func (b *bsd) arp(args []string, stdin string) (out, said string) {
 		l.arp[netip.MustParseAddr(f[0])] = f[1]
 	}
 	return "", ""
+}
+
+// ndp simulates ndp(8) with -an, -d ADDR or -f FILE, and returns the entries.
+func (b *bsd) ndp(args []string, stdin string) string {
+	out := "Neighbor  Linklayer Address  Netif Expire    S Flags\n2001:db8::9 58:9c:fc:00:00:01 vtnet0 permanent R p\n"
+	for _, l := range b.links {
+		if args[0] == "-d" {
+			delete(l.ndp, args[1])
+		}
+		for _, p := range l.inet6 {
+			out += fmt.Sprintf("%s %s %s permanent R \n", p.Addr(), l.ether, l.name)
+			for line := range strings.Lines(stdin) {
+				if f := strings.Fields(line); l.jail == "" && p.Contains(netip.MustParseAddr(f[0])) {
+					l.ndp[f[0]] = f[1]
+				}
+			}
+		}
+		for addr, mac := range l.ndp {
+			out += fmt.Sprintf("%s %s %s permanent N p\n", addr, mac, l.name)
+		}
+	}
+	return out
 }

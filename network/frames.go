@@ -116,18 +116,34 @@ func parseARP(text string) map[netip.Addr]string {
 	return out
 }
 
-// arpChanges returns the addresses whose entries must be deleted, and arp(8)'s
-// input that adds the missing ones.
-func arpChanges(has map[netip.Addr]string, peers []Peer) (gone []string, lines string) {
-	want := make(map[netip.Addr]bool)
-	for _, p := range peers {
-		want[p.Addr] = true
-		if mac := macOf(p.Addr); has[p.Addr] != mac {
-			lines += fmt.Sprintf("%s %s pub\n", p.Addr, mac)
+// parseNDP parses `ndp -an` and returns the proxy entries of a bridge, for which the
+// host answers neighbour solicitations.
+//
+//	fd00:1::8    02:42:0a:59:01:08 sb0123456789 permanent R p
+func parseNDP(text, bridge string) map[netip.Addr]string {
+	out := make(map[netip.Addr]string)
+	for line := range strings.Lines(text) {
+		f := strings.Fields(line)
+		if len(f) < 6 || f[2] != bridge || !strings.Contains(f[5], "p") {
+			continue
+		}
+		if addr, err := netip.ParseAddr(f[0]); err == nil {
+			out[addr] = f[1]
+		}
+	}
+	return out
+}
+
+// neighbourChanges returns the addresses whose entries must be deleted, and the input
+// of arp(8) or ndp(8) that adds the missing ones with a flag.
+func neighbourChanges(has, want map[netip.Addr]string, flag string) (gone []string, lines string) {
+	for _, addr := range slices.SortedFunc(maps.Keys(want), netip.Addr.Compare) {
+		if has[addr] != want[addr] {
+			lines += fmt.Sprintf("%s %s %s\n", addr, want[addr], flag)
 		}
 	}
 	for addr := range has {
-		if !want[addr] {
+		if want[addr] == "" {
 			gone = append(gone, addr.String())
 		}
 	}

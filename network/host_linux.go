@@ -21,7 +21,7 @@ func (l *netlinkLinks) boot(context.Context) (string, error) {
 }
 
 // warnings returns none: prepare sets everything that is needed.
-func (l *netlinkLinks) warnings(context.Context) []string { return nil }
+func (l *netlinkLinks) warnings(context.Context, []Network) []string { return nil }
 
 func (l *netlinkLinks) used(context.Context) ([]usedPrefix, error) {
 	all, err := retried(func() ([]netlink.Link, error) { return l.host.LinkList() })

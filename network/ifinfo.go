@@ -21,6 +21,8 @@ type ifInfo struct {
 	MTU         int
 	Ether       string
 	Inet        []netip.Prefix
+	Inet6       []netip.Prefix      // without link-local addresses
+	NoIPv6      bool                // IPv6 is switched off (ifdisabled)
 	Members     []string            // of a bridge
 	Ports       map[string][]string // flags of each member: LEARNING, PRIVATE
 	VXLAN       string              // of a tunnel: its number and both ends, as printed
@@ -51,6 +53,14 @@ func parseIfconfig(text string) []ifInfo {
 			if p, ok := parseInet(fields[1], strings.Join(mask[:min(1, len(mask))], "")); ok {
 				this.Inet = append(this.Inet, p)
 			}
+		case len(fields) > 3 && fields[0] == "inet6":
+			_, length, _ := strings.Cut(line, " prefixlen ")
+			length, _, _ = strings.Cut(length, " ")
+			if p, err := netip.ParsePrefix(fields[1] + "/" + length); err == nil { // refuses the zone of a link-local address
+				this.Inet6 = append(this.Inet6, p)
+			}
+		case len(fields) > 1 && fields[0] == "nd6":
+			this.NoIPv6 = slices.Contains(flagsIn(line), "IFDISABLED")
 		case len(fields) > 1 && fields[0] == "member:":
 			this.Members = append(this.Members, fields[1])
 			if this.Ports == nil {
@@ -102,8 +112,8 @@ func parseInet(addr, mask string) (netip.Prefix, bool) {
 	return netip.PrefixFrom(a, bits.LeadingZeros32(^uint32(m))), true
 }
 
-// parseNetstat parses `netstat -rn -f inet` and returns all routes except for the
-// default one. netstat truncates names of interfaces to eight characters.
+// parseNetstat parses `netstat -rn` and returns all routes except for the
+// default ones. netstat truncates names of interfaces to eight characters.
 func parseNetstat(text string) []usedPrefix {
 	var out []usedPrefix
 	for lines := bufio.NewScanner(strings.NewReader(text)); lines.Scan(); {
@@ -119,7 +129,7 @@ func parseNetstat(text string) []usedPrefix {
 			}
 			p = netip.PrefixFrom(a, a.BitLen())
 		}
-		if p.Addr().Is4() && p.Bits() > 0 {
+		if p.Bits() > 0 {
 			out = append(out, usedPrefix{p.Masked(), fields[3]})
 		}
 	}
@@ -132,7 +142,7 @@ func (m mark) usedBy(all []ifInfo, routes []usedPrefix) []usedPrefix {
 	var mine []netip.Prefix
 	var out []usedPrefix
 	for _, i := range all {
-		for _, p := range i.Inet {
+		for _, p := range slices.Concat(i.Inet, i.Inet6) {
 			if m.owns(i) {
 				mine = append(mine, p.Masked())
 			} else {
@@ -159,7 +169,7 @@ func (m mark) owns(i ifInfo) bool {
 // uplinks returns the names of the interfaces that lead out of the host.
 func (m mark) uplinks(all []ifInfo) (names []string) {
 	for _, i := range all {
-		if i.Up && !i.Loopback && len(i.Inet) > 0 && !m.owns(i) {
+		if i.Up && !i.Loopback && len(i.Inet)+len(i.Inet6) > 0 && !m.owns(i) {
 			names = append(names, i.Name)
 		}
 	}

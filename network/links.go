@@ -15,8 +15,8 @@ type links interface {
 	boot(ctx context.Context) (string, error)
 	// prepare configures the host to route for containers.
 	prepare(ctx context.Context) error
-	// warnings describes settings of the host that block traffic.
-	warnings(ctx context.Context) []string
+	// warnings describes settings of the host that block traffic of the networks.
+	warnings(ctx context.Context, nets []Network) []string
 	// used returns the prefixes of the host's addresses and routes, except for
 	// those of our interfaces and the default route.
 	used(ctx context.Context) ([]usedPrefix, error)

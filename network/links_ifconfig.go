@@ -57,15 +57,21 @@ func (l *ifconfigLinks) prepare(ctx context.Context) error { return l.maker.remo
 
 // warnings reports disabled forwarding, without which no packets pass between
 // the bridges and the outside.
-func (l *ifconfigLinks) warnings(ctx context.Context) []string {
-	out, err := l.run(ctx, command.New("sysctl", "-n", "net.inet.ip.forwarding"))
-	switch {
-	case err != nil:
-		return []string{fmt.Sprintf("cannot find out whether this host forwards packets: %v", err)}
-	case strings.TrimSpace(out) == "0":
-		return []string{"this host does not forward packets (net.inet.ip.forwarding=0): tasks have no way out and published ports no way in until you run: sysrc gateway_enable=YES; service routing restart"}
+func (l *ifconfigLinks) warnings(ctx context.Context, nets []Network) (out []string) {
+	check := func(what, oid, advice string) {
+		switch value, err := l.run(ctx, command.New("sysctl", "-n", oid)); {
+		case err != nil:
+			out = append(out, fmt.Sprintf("cannot find out whether this host forwards %s: %v", what, err))
+		case strings.TrimSpace(value) == "0":
+			out = append(out, fmt.Sprintf("this host does not forward %s (%s=0): tasks have no way out and published ports no way in until you run: %s", what, oid, advice))
+		}
 	}
-	return nil
+	check("packets", "net.inet.ip.forwarding", "sysrc gateway_enable=YES; service routing restart")
+	if slices.ContainsFunc(nets, func(n Network) bool { return n.Subnet6.IsValid() && !n.Internal }) {
+		check("IPv6 packets", "net.inet6.ip6.forwarding",
+			"sysrc ipv6_gateway_enable=YES; sysctl net.inet6.ip6.forwarding=1 (if a router advertises this host's default route, first see docs/freebsd.md)")
+	}
+	return out
 }
 
 func (l *ifconfigLinks) used(ctx context.Context) ([]usedPrefix, error) {
@@ -73,7 +79,7 @@ func (l *ifconfigLinks) used(ctx context.Context) ([]usedPrefix, error) {
 	if err != nil {
 		return nil, err
 	}
-	routes, err := l.run(ctx, command.New("netstat", "-rn", "-f", "inet"))
+	routes, err := l.run(ctx, command.New("netstat", "-rn"))
 	if err != nil {
 		return nil, fmt.Errorf("list routes: %w", err)
 	}
@@ -122,7 +128,7 @@ func (l *ifconfigLinks) ensureBridge(ctx context.Context, n Network) error {
 			return err
 		}
 	}
-	return l.runAll(ctx, bridgeCommands(n, bridge))
+	return l.runAll(ctx, append(bridgeCommands(n, bridge), bridgeCommands6(n, bridge)...))
 }
 
 func (l *ifconfigLinks) deleteLink(ctx context.Context, name string) error {
@@ -149,4 +155,33 @@ func bridgeCommands(n Network, is ifInfo) (out [][]string) {
 		out = append(out, []string{"ifconfig", n.Bridge, "inet", addr.String(), "up"})
 	}
 	return out
+}
+
+// bridgeCommands6 returns the commands that correct a bridge's IPv6 address. Unlike an IPv4
+// address, a new one does not replace the one that this node had before.
+func bridgeCommands6(n Network, is ifInfo) (out [][]string) {
+	if !n.Subnet6.IsValid() {
+		return nil
+	}
+	addr := netip.PrefixFrom(n.Gateway6, n.Subnet6.Bits())
+	if !slices.Contains(is.Inet6, addr) || is.NoIPv6 {
+		out = append(out, append([]string{"ifconfig"}, inet6Args(n.Bridge, addr)...))
+	}
+	for _, old := range is.Inet6 {
+		if old.Addr() != n.Gateway6 && n.Subnet6.Contains(old.Addr()) {
+			out = append(out, []string{"ifconfig", n.Bridge, "inet6", old.Addr().String(), "-alias"})
+		}
+	}
+	return out
+}
+
+// inet6Args returns the arguments of ifconfig that switch IPv6 on for an interface and add an
+// address. ifconfig applies the flags in their order, and the address last:
+//
+//   - no_dad makes addresses usable at once. The state file already rules out duplicates.
+//   - -accept_rtadv keeps containers from offering themselves as routers.
+//   - auto_linklocal is off for bridges by default, but without a link-local address the kernel
+//     does not answer for other nodes' addresses (nd6_proxy_fill_sdl in sys/netinet6/nd6_nbr.c).
+func inet6Args(name string, addr netip.Prefix) []string {
+	return []string{name, "inet6", addr.String(), "alias", "no_dad", "-accept_rtadv", "auto_linklocal", "-ifdisabled"}
 }

@@ -39,11 +39,11 @@ func newFakeLinks() *fakeLinks {
 	return &fakeLinks{foreign: map[string]bool{}, bridges: map[string]Network{}, wired: map[string][]wire{}, peers: map[string][]Peer{}}
 }
 
-func (f *fakeLinks) boot(context.Context) (string, error)       { return "boot", nil }
-func (f *fakeLinks) warnings(context.Context) []string          { return nil }
-func (f *fakeLinks) prepare(context.Context) error              { return nil }
-func (f *fakeLinks) close() error                               { return nil }
-func (f *fakeLinks) used(context.Context) ([]usedPrefix, error) { return f.hostUses, nil }
+func (f *fakeLinks) boot(context.Context) (string, error)         { return "boot", nil }
+func (f *fakeLinks) warnings(context.Context, []Network) []string { return nil }
+func (f *fakeLinks) prepare(context.Context) error                { return nil }
+func (f *fakeLinks) close() error                                 { return nil }
+func (f *fakeLinks) used(context.Context) ([]usedPrefix, error)   { return f.hostUses, nil }
 func (f *fakeLinks) owned(context.Context) (out []ownedLink, err error) {
 	for name, n := range f.bridges {
 		out = append(out, ownedLink{name, "n", n.ID})

@@ -65,16 +65,30 @@ func (l *ifconfigLinks) connect(ctx context.Context, p pair) error {
 	if err := l.runAll(ctx, commands); err != nil {
 		return err
 	}
-	if _, err := l.inJail(ctx, p.jail, "ifconfig", p.inner, "inet", p.Addr.String(), "up"); err != nil {
-		return err
+	return l.configure(ctx, p)
+}
+
+// configure gives the inner end of a pair its addresses and default routes.
+func (l *ifconfigLinks) configure(ctx context.Context, p pair) error {
+	_, err := l.inJail(ctx, p.jail, "ifconfig", p.inner, "inet", p.Addr.String(), "up")
+	if err == nil && p.Default {
+		err = l.setRoute(ctx, p.jail, "default", p.Gateway.String())
 	}
-	if !p.Default {
-		return nil
+	if err == nil && p.Addr6.IsValid() {
+		_, err = l.inJail(ctx, p.jail, "ifconfig", inet6Args(p.inner, p.Addr6)...)
 	}
-	_, err = l.inJail(ctx, p.jail, "route", "add", "default", p.Gateway.String())
+	if err == nil && p.Default6 {
+		err = l.setRoute(ctx, p.jail, "-inet6", "default", p.Gateway6.String())
+	}
+	return err
+}
+
+// setRoute adds or replaces a route of a jail.
+func (l *ifconfigLinks) setRoute(ctx context.Context, jail string, route ...string) error {
+	_, err := l.inJail(ctx, jail, "route", append([]string{"add"}, route...)...)
 	if command.ErrorContains(err, "already in table") {
 		// From an interrupted attempt, or of a network that now comes second.
-		_, err = l.inJail(ctx, p.jail, "route", "change", "default", p.Gateway.String())
+		_, err = l.inJail(ctx, jail, "route", append([]string{"change"}, route...)...)
 	}
 	return err
 }

@@ -25,6 +25,9 @@ func (l *ifconfigLinks) faults(ctx context.Context, nets []Network, wires map[st
 			if !slices.Contains(bridge.Inet, want) {
 				out = append(out, bridgeFault(n, "had lost its address "+want.String()))
 			}
+			if len(bridgeCommands6(n, bridge)) > 0 {
+				out = append(out, bridgeFault(n, "had wrong IPv6 settings"))
+			}
 			if !bridge.Up {
 				out = append(out, bridgeFault(n, "was down"))
 			}

@@ -100,7 +100,7 @@ func (l *ifconfigLinks) syncTunnel(ctx context.Context, n Network, name string, 
 	if err := l.tables.syncBridge(ctx, n.Bridge, name, want); err != nil {
 		return fmt.Errorf("addresses of bridge %s: %w", n.Bridge, err)
 	}
-	if err := l.tables.syncARP(ctx, n.Bridge, peers); err != nil {
+	if err := l.tables.syncNeighbours(ctx, n, peers); err != nil {
 		return fmt.Errorf("neighbours on bridge %s: %w", n.Bridge, err)
 	}
 	if link.Running {

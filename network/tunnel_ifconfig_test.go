@@ -290,7 +290,7 @@ func FuzzFrames(f *testing.F) {
 				t.Errorf("parsed an invalid entry: %q to %v", mac, to)
 			}
 		}
-		arpChanges(parseARP(arp), nil)
+		neighbourChanges(parseARP(arp), parseNDP(arp, "sb0"), "pub")
 		bridgeAddrs(parseBridgeAddrs(addrs), nil, "sx0")
 	})
 }

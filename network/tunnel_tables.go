@@ -15,8 +15,8 @@ import (
 
 // tunnelTables decides where frames for other nodes go on FreeBSD. The bridge's
 // addresses select the frames that enter the tunnel, and the tunnel's entries the
-// node to which each is sent. This host answers ARP requests for addresses on
-// other nodes.
+// node to which each is sent. This host answers ARP requests and neighbour
+// solicitations for addresses on other nodes.
 //
 // Its methods must not run concurrently.
 type tunnelTables struct {
@@ -95,24 +95,44 @@ func (t *tunnelTables) syncBridge(ctx context.Context, bridge, tunnel string, wa
 	return nil
 }
 
-// syncARP makes this host answer ARP requests on the bridge for exactly the
-// peers.
-func (t *tunnelTables) syncARP(ctx context.Context, bridge string, peers []Peer) error {
-	out, err := t.run(ctx, command.New("arp", "-an", "-i", bridge))
+// syncNeighbours makes this host answer ARP requests and neighbour solicitations on
+// a network's bridge for exactly the peers.
+func (t *tunnelTables) syncNeighbours(ctx context.Context, n Network, peers []Peer) error {
+	want := make(map[netip.Addr]string)
+	for _, p := range peers {
+		want[p.Addr] = macOf(p.Addr)
+	}
+	out, err := t.run(ctx, command.New("arp", "-an", "-i", n.Bridge))
 	if err != nil {
 		return err
 	}
-	gone, lines := arpChanges(parseARP(out), peers)
+	if err := t.publish(ctx, "arp", "pub", parseARP(out), want); err != nil || !n.Subnet6.IsValid() {
+		return err
+	}
+	want6 := make(map[netip.Addr]string)
+	for addr, mac := range want {
+		want6[n.addr6(addr)] = mac
+	}
+	if out, err = t.run(ctx, command.New("ndp", "-an")); err != nil {
+		return err
+	}
+	return t.publish(ctx, "ndp", "proxy", parseNDP(out, n.Bridge), want6)
+}
+
+// publish turns the entries in has into want with arp(8) or ndp(8). flag is the tool's
+// word for an entry that the host answers for.
+func (t *tunnelTables) publish(ctx context.Context, tool, flag string, has, want map[netip.Addr]string) error {
+	gone, lines := neighbourChanges(has, want, flag)
 	for _, addr := range gone {
-		if _, err := t.run(ctx, command.New("arp", "-d", addr)); err != nil {
+		if _, err := t.run(ctx, command.New(tool, "-d", addr)); err != nil {
 			return err
 		}
 	}
 	if lines == "" {
 		return nil
 	}
-	set := command.New("arp", "-f", "/dev/stdin")
+	set := command.New(tool, "-f", "/dev/stdin")
 	set.Stdin = lines
-	_, err = t.run(ctx, set)
+	_, err := t.run(ctx, set)
 	return err
 }

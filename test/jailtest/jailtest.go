@@ -179,7 +179,7 @@ func (j *Jail) Serve(t testing.TB, network, addr, text string) {
 }
 
 func serve(network, addr, text string) error {
-	if network == "udp4" {
+	if strings.HasPrefix(network, "udp") {
 		c, err := net.ListenPacket(network, addr)
 		if err != nil {
 			return err
@@ -238,7 +238,7 @@ func (j *Jail) Talk(t testing.TB, network, addr string) (*Talk, error) {
 // server's first line.
 func (j *Jail) Ask(t testing.TB, addr string) (string, error) {
 	t.Helper()
-	k, err := j.Talk(t, "tcp4", addr)
+	k, err := j.Talk(t, "tcp", addr)
 	if err == nil {
 		k.in.Close()
 	}
@@ -274,7 +274,7 @@ func talk(network, addr string) error {
 	answers := bufio.NewReader(c)
 	hear := func() {
 		_ = c.SetReadDeadline(time.Now().Add(3 * time.Second))
-		if network == "udp4" {
+		if strings.HasPrefix(network, "udp") {
 			_ = c.SetReadDeadline(time.Now().Add(500 * time.Millisecond))
 			buf := make([]byte, 100)
 			n, err := c.Read(buf)
@@ -292,7 +292,7 @@ func talk(network, addr string) error {
 		}
 		fmt.Print(line)
 	}
-	if network == "udp4" {
+	if strings.HasPrefix(network, "udp") {
 		fmt.Println("connected")
 	} else {
 		hear()
