@@ -7,7 +7,7 @@
 // the operator's pf.conf must have lines that evaluate the anchors, and New fails if one is
 // missing.
 //
-// For each published port there is a rule, whose text does not depend on the endpoints,
+// For each published port and address family there is a rule, whose text does not depend on the endpoints,
 // and a table of the endpoints. When they change, the entries of the table are replaced in
 // one step. Rules need no separate check: pfctl(8) checks a text before it loads it, and
 // loads it in one transaction.
@@ -114,7 +114,9 @@ func (r *Redirector) pfctl(ctx context.Context, c call) (string, error) {
 // Apply replaces the contents of the anchors with rules. Applying the same rules again is a
 // repair: it loads both anchors as a whole.
 func (r *Redirector) Apply(ctx context.Context, rules redirect.Rules) error {
-	rules = rules.Family(false) // jails have no IPv6 addresses; package forward serves IPv6 clients
+	if !hasIPv6(rules.Subnets) {
+		rules = rules.Family(false) // package forward serves all IPv6 clients, and the kernel may lack IPv6
+	}
 	if err := check(rules); err != nil {
 		return err
 	}

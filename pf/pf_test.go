@@ -130,6 +130,32 @@ func TestTablesMatchRules(t *testing.T) {
 	})
 }
 
+// An IPv6 pool is redirected while all of its endpoints have IPv6 addresses.
+func TestIPv6PoolFollowsItsEndpoints(t *testing.T) {
+	m := newMemory()
+	r := open(t, m)
+	const empty = "satl_cv6_8080_tcp [::/0]\nsatl_pv6_8080_tcp_80 []"
+	dual := []redirect.Subnet{back, back6}
+	for i, c := range []struct {
+		subnets []redirect.Subnet
+		pool    redirect.Pool
+		want    string
+	}{
+		{dual, web(), empty},
+		{dual, web("10.88.0.2:80"), "satl_cv6_8080_tcp []"},
+		{dual, web("10.88.0.2:80", "[fd00:1::2]:80"), "satl_cv6_8080_tcp []"},
+		{dual, web("[fd00:1::2]:80"), "satl_cv6_8080_tcp []\nsatl_pv6_8080_tcp_80 [fd00:1::2]"},
+		{dual, web(), empty},
+		{dual[:1], web(), ""},
+	} {
+		c.pool.HostIP = netip.IPv6Unspecified()
+		must(t, r.Apply(t.Context(), redirect.Rules{Subnets: c.subnets, Pools: []redirect.Pool{c.pool}}))
+		if got := m.holds("satl/rdr"); got != c.want {
+			t.Errorf("step %d: tables are\n%s\nwant\n%s", i, got, c.want)
+		}
+	}
+}
+
 // Case pool-5: nothing is written outside our anchors.
 func TestOnlyOurAnchorsAreWritten(t *testing.T) {
 	m := newMemory()
@@ -189,7 +215,7 @@ func TestAudit(t *testing.T) {
 		"endpoint replaced": func(m *memory) {
 			m.anchors["satl/rdr"].tables["satl_p8080_tcp_80"] = []string{"10.88.0.2", "10.88.0.9"}
 		},
-		"closed by another program": func(m *memory) { m.anchors["satl/rdr"].tables["satl_c8080_tcp"] = []string{everyAddress} },
+		"closed by another program": func(m *memory) { m.anchors["satl/rdr"].tables["satl_c8080_tcp"] = []string{"0.0.0.0/0"} },
 		"table killed":              func(m *memory) { delete(m.anchors["satl/rdr"].tables, "satl_p8080_tcp_80") },
 	} {
 		m := newMemory()

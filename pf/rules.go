@@ -4,7 +4,10 @@ package pf
 
 import (
 	"cmp"
+	"crypto/sha256"
+	"encoding/base32"
 	"fmt"
+	"net/netip"
 	"slices"
 	"strings"
 
@@ -17,12 +20,22 @@ const maxTableName = 31
 // tag marks redirected packets until they leave the host.
 const tag = "satl"
 
-// everyAddress is the entry that turns a pool's rule off.
-const everyAddress = "0.0.0.0/0"
+// family returns pf's name for the family of an address.
+func family(a netip.Addr) string {
+	if a.Is6() {
+		return "inet6"
+	}
+	return "inet"
+}
+
+// hasIPv6 reports whether one of the subnets is one of IPv6.
+func hasIPv6(subnets []redirect.Subnet) bool {
+	return slices.ContainsFunc(subnets, func(s redirect.Subnet) bool { return s.Prefix.Addr().Is6() })
+}
 
 // pool is a published port in pf: a rule and two tables. The first table has the addresses
 // of the endpoints. The second one, the closed table, turns the rule off while there are
-// no endpoints: it then has the entry everyAddress.
+// no endpoints: it then matches every address.
 //
 // Without the closed table, connections to an empty pool would not be refused. Up to
 // FreeBSD 14 a packet that matches an rdr rule with an empty table goes to the host's own
@@ -58,6 +71,15 @@ func newPool(p redirect.Pool) pool {
 	return out
 }
 
+// forwarded reports whether package forward serves the pool instead of an rdr rule. For IPv6
+// this depends on the endpoints: pf cannot redirect to those that have only an IPv4 address.
+func (p pool) forwarded() bool { return p.ProxyProtocol || p.Proxied() }
+
+// match returns the part of a rule that selects packets from a source to the published port.
+func (p pool) match(from string) string {
+	return fmt.Sprintf("%s proto %s from %s to %s port %d", family(p.HostIP), p.Proto, from, p.destination(), p.Published)
+}
+
 // table returns the name of the table with the addresses, such as satl_p8080_tcp_80.
 func (p pool) table() string {
 	return fmt.Sprintf("satl_%s_%s_%d", p.tableInfix("p"), p.Proto, p.target)
@@ -67,20 +89,29 @@ func (p pool) table() string {
 func (p pool) closedTable() string { return fmt.Sprintf("satl_%s_%s", p.tableInfix("c"), p.Proto) }
 
 // tableInfix returns the published port for a table's name. It includes the host address
-// in hexadecimal if the port is published on a single one.
+// in hexadecimal if the port is published on a single one. Of an IPv6 address, only a hash fits.
 func (p pool) tableInfix(kind string) string {
-	if p.Key().AnyHost() {
+	switch k := p.Key(); {
+	case k.AnyHost() && k.IPv6():
+		return fmt.Sprintf("%sv6_%d", kind, p.Published)
+	case k.AnyHost():
 		return fmt.Sprintf("%s%d", kind, p.Published)
+	case k.IPv6():
+		sum := sha256.Sum256(p.HostIP.AsSlice())
+		return fmt.Sprintf("%sv%.7s_%d", kind, base32.StdEncoding.EncodeToString(sum[:]), p.Published)
 	}
 	return fmt.Sprintf("%s%x_%d", kind, p.HostIP.As4(), p.Published)
 }
 
 // closedEntries returns the entries of the closed table.
 func (p pool) closedEntries() []string {
-	if len(p.addrs) == 0 {
-		return []string{everyAddress}
+	switch {
+	case len(p.addrs) > 0:
+		return nil
+	case p.Key().IPv6():
+		return []string{"::/0"}
 	}
-	return nil
+	return []string{"0.0.0.0/0"}
 }
 
 // destination returns the destination that the pool's rule matches: "(self)" is the
@@ -115,7 +146,7 @@ type table struct {
 // tables returns the pool's tables: that of the addresses and the closed table.
 func (p pool) tables() []table {
 	closed := table{p.closedTable(), p.closedEntries()}
-	if p.ProxyProtocol { // package forward has the addresses
+	if p.forwarded() { // package forward has the addresses
 		return []table{closed}
 	}
 	return []table{{p.table(), p.addrs}, closed}
@@ -160,39 +191,43 @@ func rdrText(r redirect.Rules, host hostConfig, what extent) string {
 		}
 		fmt.Fprintf(&tables, "table <%s> persist %s\n", t.name, list)
 	}
-	for _, s := range r.Subnets {
-		// DNS queries of tasks to their gateway are for our server.
+	ipv4 := r.Family(false)
+	for _, s := range ipv4.Subnets {
+		// DNS queries of tasks to their gateway are for our server, which has no IPv6 address.
 		for _, proto := range []string{"tcp", "udp"} {
 			fmt.Fprintf(&translation, "no rdr on %s inet proto %s from any to %s port 53\n", s.Bridge, proto, s.Gateway())
 		}
 	}
 	// Connections of the host to itself arrive on lo0. Redirecting them there breaks them
-	// unless pf filters local connections. Those to 127.0.0.1 are never redirected, even
+	// unless pf filters local connections. Those to 127.0.0.1 and ::1 are never redirected, even
 	// if they arrive from outside.
 	on := "on ! lo0 "
 	if host.local {
 		on = ""
 	}
-	if len(r.Pools) > 0 {
+	if len(ipv4.Pools) > 0 {
 		translation.WriteString("no rdr inet from any to 127.0.0.0/8\n")
 	}
+	if len(r.Pools) > len(ipv4.Pools) {
+		translation.WriteString("no rdr inet6 from any to ::1\n")
+	}
 	dns := func(p pool) {
-		for _, s := range r.Subnets {
-			if p.Published == 53 && (p.Key().AnyHost() || p.HostIP == s.Gateway()) {
+		for _, s := range ipv4.Subnets {
+			if p.Published == 53 && !p.Key().IPv6() && (p.Key().AnyHost() || p.HostIP == s.Gateway()) {
 				fmt.Fprintf(&filter, "pass in quick on %s inet proto %s from %s to %s port 53\n", s.Bridge, p.Proto, s.Prefix, s.Gateway())
 			}
 		}
 	}
 	for _, p := range poolsOf(r) {
 		dns(p)
-		if p.ProxyProtocol {
+		if p.forwarded() {
 			p.filterProxied(&filter, r.Subnets)
 			continue
 		}
-		fmt.Fprintf(&translation, "no rdr inet proto %s from <%s> to %s port %d\n", p.Proto, p.closedTable(), p.destination(), p.Published)
-		fmt.Fprintf(&translation, "rdr pass %sinet proto %s from any to %s port %d tag %s -> <%s> port %d round-robin\n", on, p.Proto, p.destination(), p.Published, tag, p.table(), p.target)
+		fmt.Fprintf(&translation, "no rdr %s\n", p.match("<"+p.closedTable()+">"))
+		fmt.Fprintf(&translation, "rdr pass %s%s tag %s -> <%s> port %d round-robin\n", on, p.match("any"), tag, p.table(), p.target)
 		// Redirected packets skip the filter rules ("rdr pass"); others are refused.
-		fmt.Fprintf(&filter, "block return in quick on ! lo0 inet proto %s from any to %s port %d\n", p.Proto, p.destination(), p.Published)
+		fmt.Fprintf(&filter, "block return in quick on ! lo0 %s\n", p.match("any"))
 	}
 	isolate(&tables, &filter, r.Subnets, host)
 	return tables.String() + translation.String() + filter.String()
@@ -201,14 +236,13 @@ func rdrText(r redirect.Rules, host hostConfig, what extent) string {
 // filterProxied adds the filter rules of a port that package forward serves on the host. Tasks
 // in internal networks may not use it: it leads out of them.
 func (p pool) filterProxied(filter *strings.Builder, subnets []redirect.Subnet) {
-	port := fmt.Sprintf("to %s port %d\n", p.destination(), p.Published)
-	fmt.Fprintf(filter, "block return in quick on ! lo0 inet proto %s from <%s> %s", p.Proto, p.closedTable(), port)
+	fmt.Fprintf(filter, "block return in quick on ! lo0 %s\n", p.match("<"+p.closedTable()+">"))
 	for _, s := range subnets {
-		if s.Internal {
-			fmt.Fprintf(filter, "block drop in quick on %s inet proto %s from any %s", s.Bridge, p.Proto, port)
+		if s.Internal && s.Prefix.Addr().Is6() == p.Key().IPv6() {
+			fmt.Fprintf(filter, "block drop in quick on %s %s\n", s.Bridge, p.match("any"))
 		}
 	}
-	fmt.Fprintf(filter, "pass in quick on ! lo0 inet proto %s from any %s", p.Proto, port)
+	fmt.Fprintf(filter, "pass in quick on ! lo0 %s\n", p.match("any"))
 }
 
 // isolate adds the rules that separate networks, as package nft does. Only answers and
@@ -218,7 +252,7 @@ func (p pool) filterProxied(filter *strings.Builder, subnets []redirect.Subnet) 
 //
 // Redirected packets skip the inbound rules. Rules match the interface group instead of
 // the bridge because, if net.link.bridge.pfil_member is set, packets between tasks on a
-// bridge arrive on its ports.
+// bridge arrive on its ports. The tables have addresses of both families.
 func isolate(tables, filter *strings.Builder, subnets []redirect.Subnet, host hostConfig) {
 	if len(subnets) == 0 {
 		return
@@ -231,24 +265,32 @@ func isolate(tables, filter *strings.Builder, subnets []redirect.Subnet, host ho
 		}
 	}
 	fmt.Fprintf(tables, "table <satl_inside> const { %s }\n", strings.Join(inside, ", "))
-	fmt.Fprintf(filter, "block drop in quick on ! %s inet from any to <satl_inside>\n", host.group)
+	fmt.Fprintf(filter, "block drop in quick on ! %s from any to <satl_inside>\n", host.group)
 	if i := slices.IndexFunc(subnets, func(s redirect.Subnet) bool { return s.Underlay.IsValid() }); i >= 0 {
 		fmt.Fprintf(filter, "block drop in quick on ! %s inet from any to %s\n", host.group, subnets[i].Underlay)
 	}
-	if len(subnets) > 1 {
-		for i, s := range subnets {
-			others := slices.Concat(inside[:2*i], inside[2*i+2:])
-			fmt.Fprintf(tables, "table <satl_x_%s> const { %s }\n", s.Bridge, strings.Join(others, ", "))
-			fmt.Fprintf(filter, "block drop in quick on %s inet from any to <satl_x_%s>\n", s.Bridge, s.Bridge)
+	for first, end := 0, 0; first < len(subnets); first = end {
+		bridge := subnets[first].Bridge
+		for end < len(subnets) && subnets[end].Bridge == bridge {
+			end++
+		}
+		if others := slices.Concat(inside[:2*first], inside[2*end:]); len(others) > 0 {
+			fmt.Fprintf(tables, "table <satl_x_%s> const { %s }\n", bridge, strings.Join(others, ", "))
+			fmt.Fprintf(filter, "block drop in quick on %s from any to <satl_x_%s>\n", bridge, bridge)
 		}
 	}
 	if len(internal) > 0 {
 		fmt.Fprintf(tables, "table <satl_internal> const { %s }\n", strings.Join(internal, ", "))
-		fmt.Fprintf(filter, "block drop out quick on ! %s inet from <satl_internal> to any\n", host.group)
+		fmt.Fprintf(filter, "block drop out quick on ! %s from <satl_internal> to any\n", host.group)
+	}
+	if hasIPv6(subnets) {
+		// Unlike ARP, neighbour discovery passes through pf. It may use link-local addresses, which
+		// the next rules would block. The rules above keep it from crossing networks.
+		fmt.Fprintf(filter, "pass quick on %s inet6 proto ipv6-icmp from any to any icmp6-type { neighbrsol, neighbradv } no state\n", host.group)
 	}
 	for _, s := range subnets {
 		if s.Internal {
-			fmt.Fprintf(filter, "block drop out quick on %s inet from ! %s to any\n", s.Bridge, s.Prefix)
+			fmt.Fprintf(filter, "block drop out quick on %s %s from ! %s to any\n", s.Bridge, family(s.Prefix.Addr()), s.Prefix)
 		}
 	}
 }
@@ -278,19 +320,23 @@ func natText(r redirect.Rules, host hostConfig) string {
 		fmt.Fprintf(&b, "table <satl_networks> const { %s }\n", strings.Join(all, ", "))
 	}
 	for _, s := range r.Subnets {
-		from := "<satl_networks>"
+		af, from := family(s.Prefix.Addr()), "<satl_networks>"
 		if s.Remote && !s.Internal {
 			from = "any"
 			for _, a := range r.LocalIn(s) {
-				fmt.Fprintf(&b, "no nat on %s inet from ! <satl_networks> to %s tagged %s\n", s.Bridge, a, tag)
+				fmt.Fprintf(&b, "no nat on %s %s from ! <satl_networks> to %s tagged %s\n", s.Bridge, af, a, tag)
 			}
 		}
-		fmt.Fprintf(&b, "nat on %s inet from %s to %s tagged %s -> %s\n", s.Bridge, from, s.Prefix, tag, s.Gateway())
+		fmt.Fprintf(&b, "nat on %s %s from %s to %s tagged %s -> %s\n", s.Bridge, af, from, s.Prefix, tag, s.Gateway())
 		if s.Internal {
 			continue
 		}
 		for _, up := range host.uplinks {
-			fmt.Fprintf(&b, "nat on %s inet from %s to any -> (%s)\n", up, s.Prefix, up)
+			to := up
+			if s.Prefix.Addr().Is6() {
+				to += ":0" // or pf would also use the link-local address (sys/netpfil/pf/pf_if.c)
+			}
+			fmt.Fprintf(&b, "nat on %s %s from %s to any -> (%s)\n", up, af, s.Prefix, to)
 		}
 	}
 	return b.String()
@@ -298,11 +344,6 @@ func natText(r redirect.Rules, host hostConfig) string {
 
 // check returns an error if the anchors cannot express the rules.
 func check(r redirect.Rules) error {
-	for _, p := range r.Pools {
-		if p.Key().IPv6() {
-			return fmt.Errorf("pool %s: host address is not IPv4", p.Key())
-		}
-	}
 	for _, p := range poolsOf(r) {
 		if err := p.Check(); err != nil {
 			return err
@@ -312,8 +353,8 @@ func check(r redirect.Rules) error {
 		}
 	}
 	for _, s := range r.Subnets {
-		if !plainName(s.Bridge) || !s.Prefix.IsValid() || !s.Prefix.Addr().Is4() {
-			return fmt.Errorf("network on bridge %q with subnet %s: needs an IPv4 subnet and a bridge name without special characters", s.Bridge, s.Prefix)
+		if !plainName(s.Bridge) || !s.Prefix.IsValid() {
+			return fmt.Errorf("network on bridge %q with subnet %s: needs a subnet and a bridge name without special characters", s.Bridge, s.Prefix)
 		}
 	}
 	return nil

@@ -34,6 +34,10 @@ var (
 	closed = redirect.Subnet{Bridge: "sbbbbbbbbbbb", Prefix: netip.MustParsePrefix("10.0.2.0/24"), BridgeAddr: netip.MustParseAddr("10.0.2.7"), Remote: true, Internal: true}
 	here   = hostConfig{group: "satl01234567g", uplinks: []string{"vtnet0"}}
 	wide   = hostConfig{group: "satl01234567g", uplinks: []string{"ice0", "vtnet0.7"}, local: true}
+
+	back6     = redirect.Subnet{Bridge: back.Bridge, Prefix: netip.MustParsePrefix("fd00:1::/64")}
+	internal6 = redirect.Subnet{Bridge: internal.Bridge, Prefix: netip.MustParsePrefix("fd00:2::/64"), Internal: true}
+	host6     = netip.MustParseAddr("2001:db8::1")
 )
 
 func web(endpoints ...string) redirect.Pool {
@@ -57,6 +61,15 @@ func TestGolden(t *testing.T) {
 		{Port: redirect.Port{Proto: "tcp", HostIP: hostIP, Published: 8080}, Endpoints: ports("10.88.0.9:80")},
 		{Port: redirect.Port{Proto: "tcp", HostIP: netip.MustParseAddr("127.0.0.1"), Published: 9000}, Endpoints: ports("10.88.0.9:80")},
 	}
+	any6 := netip.IPv6Unspecified()
+	pools6 := []redirect.Pool{
+		web("10.88.16.2:80"),
+		{Port: redirect.Port{Proto: "tcp", HostIP: any6, Published: 8080}, Endpoints: ports("[fd00:1::2]:80", "[fd00:1::3]:80")},
+		{Port: redirect.Port{Proto: "tcp", HostIP: any6, Published: 8081}, Endpoints: ports("[fd00:1::2]:80", "10.88.0.2:80")},
+		{Port: redirect.Port{Proto: "udp", HostIP: any6, Published: 53, Target: 53}},
+		{Port: redirect.Port{Proto: "tcp", HostIP: host6, Published: 8082}, Endpoints: ports("[fd00:1::4]:80")},
+		{Port: redirect.Port{Proto: "tcp", HostIP: netip.IPv6Loopback(), Published: 9000}, Endpoints: ports("[fd00:1::4]:80")},
+	}
 	for name, c := range map[string]struct {
 		rules redirect.Rules
 		at    hostConfig
@@ -69,6 +82,7 @@ func TestGolden(t *testing.T) {
 		"closed":   {redirect.Rules{Subnets: []redirect.Subnet{front, internal}, Pools: []redirect.Pool{proxied()}}, here},
 		"shared":   {redirect.Rules{Subnets: []redirect.Subnet{front, across}, Local: []netip.Addr{netip.MustParseAddr("10.0.1.21")}, Pools: []redirect.Pool{web("10.0.1.20:80", "10.0.1.21:80")}}, here},
 		"local":    {redirect.Rules{Subnets: []redirect.Subnet{front}, Pools: pools[:1]}, wide},
+		"ipv6":     {redirect.Rules{Subnets: []redirect.Subnet{front, back, back6, internal, internal6}, Pools: pools6}, here},
 		"stranded": {redirect.Rules{Subnets: []redirect.Subnet{front, internal}}, hostConfig{group: "satl01234567g"}},
 	} {
 		got := "# satl/nat\n" + natText(c.rules, c.at) + "# satl/rdr\n" + rdrText(c.rules, c.at, withEndpoints)
@@ -167,7 +181,7 @@ func TestCheck(t *testing.T) {
 		{Pools: []redirect.Pool{{Port: redirect.Port{Proto: "icmp", Published: 1}}}},
 		{Pools: []redirect.Pool{web("[2001:db8::1]:80")}},
 		{Pools: []redirect.Pool{web("10.0.0.1:0")}},
-		{Pools: []redirect.Pool{{Port: redirect.Port{Proto: "tcp", HostIP: netip.MustParseAddr("2001:db8::1"), Published: 1}}}},
+		{Pools: []redirect.Pool{{Port: redirect.Port{Proto: "tcp", HostIP: netip.MustParseAddr("fe80::1%lo0"), Published: 1}}}},
 		{Subnets: []redirect.Subnet{{Bridge: "a b", Prefix: front.Prefix}}},
 		{Subnets: []redirect.Subnet{{Bridge: "7up", Prefix: front.Prefix}}},
 		{Subnets: []redirect.Subnet{{Bridge: "satl0"}}},
@@ -177,7 +191,9 @@ func TestCheck(t *testing.T) {
 		}
 	}
 	longest := redirect.Pool{Port: redirect.Port{Proto: "sctp", HostIP: netip.MustParseAddr("255.255.255.255"), Published: 65535}, Endpoints: ports("10.0.0.1:65535")}
-	r := redirect.Rules{Pools: []redirect.Pool{longest}, Subnets: []redirect.Subnet{front, back, internal}}
+	longest6 := longest
+	longest6.HostIP, longest6.Endpoints = host6, ports("[fd00:1::2]:65535")
+	r := redirect.Rules{Pools: []redirect.Pool{longest, longest6}, Subnets: []redirect.Subnet{front, back, internal}}
 	if err := check(r); err != nil {
 		t.Error(err)
 	}

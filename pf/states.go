@@ -47,7 +47,7 @@ type ends struct {
 
 func (f pfState) ends() ends { return ends{f.Proto, f.client, f.Answers} }
 
-// parseStates returns the states that have IPv4 addresses and ports.
+// parseStates returns the states that have addresses and ports.
 func parseStates(text string) (out []pfState) {
 	for line := range strings.Lines(text) {
 		f := strings.Fields(line)
@@ -76,12 +76,12 @@ func parseState(f []string) (pfState, bool) {
 	if at < 3 || at > 4 || len(f) < at+3 {
 		return pfState{}, false
 	}
-	left, err := netip.ParseAddrPort(f[2])
+	left, err := parseHost(f[2])
 	changed := left
 	if at == 4 && err == nil {
-		changed, err = netip.ParseAddrPort(strings.Trim(f[3], "()"))
+		changed, err = parseHost(strings.Trim(f[3], "()"))
 	}
-	right, rightErr := netip.ParseAddrPort(f[at+1])
+	right, rightErr := parseHost(f[at+1])
 	if err != nil || rightErr != nil {
 		return pfState{}, false
 	}
@@ -92,6 +92,14 @@ func parseState(f []string) (pfState, bool) {
 	answered, _, _ := strings.Cut(f[len(f)-1], ":")
 	conn := redirect.Connection{Proto: f[1], Dialled: changed, Answers: left, HalfOpen: f[1] == "tcp" && answered == "CLOSED"}
 	return pfState{Connection: conn, in: true, client: right}, true
+}
+
+// parseHost parses an address and port as pfctl prints them: 192.0.2.1:80 or 2001:db8::1[80].
+func parseHost(text string) (netip.AddrPort, error) {
+	if addr, port, ok := strings.Cut(text, "["); ok {
+		text = "[" + addr + "]:" + strings.TrimSuffix(port, "]")
+	}
+	return netip.ParseAddrPort(text)
 }
 
 // statesToKill returns the IDs of the states that the flows select: first the inbound
@@ -200,7 +208,7 @@ func (r *Redirector) killByPfctl(ctx context.Context, ids []string) error {
 	return work.Wait()
 }
 
-// HostAddrs returns the host's IPv4 addresses except those of the loopback.
+// HostAddrs returns the host's addresses except those of the loopback and link-local ones of IPv6.
 func HostAddrs() (out []netip.Addr, err error) {
 	all, err := net.InterfaceAddrs()
 	if err != nil {
@@ -208,11 +216,11 @@ func HostAddrs() (out []netip.Addr, err error) {
 	}
 	for _, a := range all {
 		n, ok := a.(*net.IPNet)
-		if !ok || n.IP.To4() == nil || n.IP.IsLoopback() {
+		if !ok || n.IP.IsLoopback() || n.IP.To4() == nil && n.IP.IsLinkLocalUnicast() {
 			continue
 		}
-		if ip, ok := netip.AddrFromSlice(n.IP.To4()); ok {
-			out = append(out, ip)
+		if ip, ok := netip.AddrFromSlice(n.IP); ok {
+			out = append(out, ip.Unmap())
 		}
 	}
 	return out, nil

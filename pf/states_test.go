@@ -27,7 +27,7 @@ func TestStates(t *testing.T) {
 	for _, s := range states {
 		ids = append(ids, s.id)
 	}
-	if got := strings.Join(ids, " "); got != "01 02 03 04 05 06 07 08 10 11 12 13" {
+	if got := strings.Join(ids, " "); got != "01 02 03 04 05 06 07 08 09 10 11 12 13" {
 		t.Fatalf("states: got %+v", states)
 	}
 	if s := states[0]; s.Proto != "udp" || s.Answers.String() != "10.89.0.2:5300" || s.Dialled.String() != "10.89.0.1:5300" || s.HalfOpen {
@@ -118,6 +118,27 @@ all udp 10.0.1.7:60005 (198.51.100.7:4003) -> 10.0.1.20:5300       MULTIPLE:MULT
 		// States whose counterparts an earlier attempt has killed.
 		if got, want := strings.Join(statesToKill(parseStates(listing+left), []redirect.Flow{c.flow}, h), " "), strings.TrimSpace(c.want+" 13 14"); got != want {
 			t.Errorf("row %d: %s, want %s", i, got, want)
+		}
+	}
+}
+
+func TestIPv6States(t *testing.T) {
+	const listing = `all udp fd00:1::2[53] (2001:db8::1[5300]) <- 2001:db8::7[4000]       MULTIPLE:MULTIPLE
+   id: 01 creatorid: 1
+all udp fd00:1::1[60000] (2001:db8::7[4000]) -> fd00:1::2[53]       MULTIPLE:MULTIPLE
+   id: 02 creatorid: 1
+all udp fd00:1::3[53] (2001:db8::1[5300]) <- 2001:db8::7[4001]       MULTIPLE:MULTIPLE
+   id: 03 creatorid: 1
+all udp fd00:1::1[60001] -> fd00:1::2[53]       MULTIPLE:MULTIPLE
+   id: 04 creatorid: 1
+all ipv6-icmp ff02::1:ff00:2[135] <- fd00:1::3       NO_TRAFFIC:NO_TRAFFIC
+   id: 05 creatorid: 1
+`
+	h := redirect.HostView{Subnets: []redirect.Subnet{back6}, Local: anyOf(host6, back6.Gateway())}
+	for host, want := range map[netip.Addr]string{netip.IPv6Unspecified(): "01 02", host6: "01 02", netip.IPv4Unspecified(): ""} {
+		flow := redirect.Flow{Key: redirect.Key{Proto: "udp", HostIP: host, Published: 5300}, Keep: ports("[fd00:1::3]:53")}
+		if got := strings.Join(statesToKill(parseStates(listing), []redirect.Flow{flow}, h), " "); got != want {
+			t.Errorf("%s: %s, want %s", flow.Key, got, want)
 		}
 	}
 }

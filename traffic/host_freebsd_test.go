@@ -103,6 +103,9 @@ func newHost(t *testing.T) *host {
 	n.Table = New(Config{Redirector: both{filter, local}, Subnets: func() (out []redirect.Subnet) {
 		for _, x := range m.List() {
 			out = append(out, redirect.Subnet{Bridge: x.Bridge, Prefix: x.Subnet, Internal: x.Internal, BridgeAddr: x.Gateway})
+			if x.Subnet6.IsValid() {
+				out = append(out, redirect.Subnet{Bridge: x.Bridge, Prefix: x.Subnet6, Internal: x.Internal, BridgeAddr: x.Gateway6})
+			}
 		}
 		return out
 	}})
