@@ -11,7 +11,6 @@ import (
 	dockernet "github.com/docker/docker/api/types/network"
 	"github.com/moby/swarmkit/v2/api"
 
-	"satld/internal/platform"
 	"satld/network"
 )
 
@@ -55,10 +54,7 @@ func defaultIPv6(req *dockernet.CreateRequest) error {
 // admitIPv6 refuses a network whose IPv6 settings are not supported.
 func admitIPv6(req *dockernet.CreateRequest) error {
 	enabled := req.EnableIPv6 != nil && *req.EnableIPv6
-	switch {
-	case enabled && platform.OS == "freebsd":
-		return errNotSupported("IPv6 is not supported in networks on FreeBSD")
-	case req.IPAM == nil:
+	if req.IPAM == nil {
 		return nil
 	}
 	for _, c := range req.IPAM.Config {

@@ -7,11 +7,13 @@ import (
 	"net/netip"
 	"os"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 
 	"github.com/vishvananda/netlink"
 
+	"satld/internal/platform"
 	"satld/test/nettest"
 )
 
@@ -63,13 +65,18 @@ func TestTwoNodes(t *testing.T) {
 	a.startWithImages()
 	b.startWithImages()
 	b.docker("swarm", "join", "--token", a.docker("swarm", "join-token", "-q", "worker"), hostAddr+":2377")
-	a.docker("network", "create", "-d", "overlay", "back")
+	a.docker("network", "create", "-d", "overlay", "--ipv6="+strconv.FormatBool(platform.IPv6()), "back")
 	a.createWeb("--mode", "global", "--network", "back")
 	a.awaitRunning("web", 2)
 	one := func(r *testHost) string { return r.docker("ps", "-q", "--no-trunc", "--filter", "name=web") }
 	here, there := one(a), one(b)
 	remoteAddr := b.addrIn(there, "ingress")
 	backAddrs := []string{a.addrIn(here, "back"), b.addrIn(there, "back")}
+	if platform.IPv6() {
+		const addr6 = "[{{.NetworkSettings.Networks.back.GlobalIPv6Address}}]"
+		backAddrs = append(backAddrs, a.docker("inspect", "-f", addr6, here), b.docker("inspect", "-f", addr6, there))
+		a.awaitPool("satl_pv6_8080_tcp_80", []string{strings.Trim(backAddrs[2], "[]"), strings.Trim(backAddrs[3], "[]")})
+	}
 	for r, endpoints := range map[*testHost][]string{a: {backAddrs[0], remoteAddr}, b: {a.addrIn(here, "ingress"), backAddrs[1]}} {
 		r.awaitPool(webTable, endpoints)
 		for _, m := range endpoints {
