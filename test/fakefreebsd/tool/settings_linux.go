@@ -73,14 +73,14 @@ func onLink(w *world.World, l *world.Link, f func(h *netlink.Handle, link netlin
 }
 
 // setState brings an interface up or down. It also removes 127.0.0.1 from lo,
-// which Linux adds by itself and FreeBSD does not.
+// which Linux adds by itself and FreeBSD does not, unless it was configured.
 func setState(w *world.World, l *world.Link) error {
 	return onLink(w, l, func(h *netlink.Handle, link netlink.Link) error {
 		if !l.Up {
 			return h.LinkSetDown(link)
 		}
 		err := h.LinkSetUp(link)
-		if err == nil && l.Kind == "lo" {
+		if err == nil && l.Kind == "lo" && len(l.Inet) == 0 {
 			err = h.AddrDel(link, &netlink.Addr{IPNet: &net.IPNet{IP: net.IPv4(127, 0, 0, 1), Mask: net.CIDRMask(8, 32)}})
 		}
 		if err == unix.EADDRNOTAVAIL { // it was removed before
