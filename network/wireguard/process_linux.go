@@ -138,9 +138,29 @@ func Process(args []string) error {
 }
 
 // movedTUN is a TUN device whose interface is in another namespace, where its MTU cannot be read.
-type movedTUN struct{ tun.Device }
+type movedTUN struct {
+	tun.Device
+	fd int32
+}
 
 func (movedTUN) MTU() (int, error) { return linkMTU, nil }
+
+// Read returns all waiting packets that fit, so that they are encrypted and sent together. wireguard-go reads once,
+// and counts on large TCP segments for its batches. But the kernel splits those when it wraps them in VXLAN.
+func (t movedTUN) Read(bufs [][]byte, sizes []int, offset int) (n int, err error) {
+	for {
+		more, err := t.Device.Read(bufs[n:], sizes[n:], offset)
+		if n += more; err != nil || n == len(bufs) || !t.readable() {
+			return n, err
+		}
+	}
+}
+
+// readable reports whether a packet is waiting. Errors are left to the next read.
+func (t movedTUN) readable() bool {
+	n, err := unix.Poll([]unix.PollFd{{Fd: t.fd, Events: unix.POLLIN}}, 0)
+	return err == nil && n > 0
+}
 
 // openTUN creates a TUN interface, which exists until the process ends or the interface is deleted.
 func openTUN(name string) (tun.Device, error) {
@@ -157,7 +177,7 @@ func openTUN(name string) (tun.Device, error) {
 		return nil, errors.Join(err, unix.Close(fd))
 	}
 	dev, _, err := tun.CreateUnmonitoredTUNFromFD(fd)
-	return movedTUN{dev}, err
+	return movedTUN{dev, int32(fd)}, err
 }
 
 func moveLink(name, path string) error {
