@@ -4,6 +4,7 @@ package wireguard
 
 import (
 	"context"
+	"fmt"
 	"net/netip"
 	"slices"
 	"strconv"
@@ -31,8 +32,8 @@ type device struct {
 type devices interface {
 	// list returns the interfaces. It deletes those that were not finished.
 	list(ctx context.Context) ([]device, error)
-	// create creates an interface without peers.
-	create(ctx context.Context, d device) error
+	// create creates an interface without peers, and returns the UDP port that it has found free.
+	create(ctx context.Context, generation int64, private wgtypes.Key, taken []uint16) (port uint16, err error)
 	// setPeers changes the peers of an interface.
 	setPeers(ctx context.Context, generation int64, changes []peerChange) error
 	// route gives this node its inner address and makes the routes to others' the only ones.
@@ -40,6 +41,21 @@ type devices interface {
 	remove(ctx context.Context, generation int64) error
 	// clear removes everything.
 	clear(ctx context.Context) error
+}
+
+// bindFreePort calls bind with one port after another, as long as it reports that the port is in use. Only the interface
+// itself can find that out: a port that was tried with another socket can be taken by then, or still be held by a
+// child process that has inherited the socket. It skips those in taken, because Linux logs each failure.
+func bindFreePort(taken []uint16, bind func(port int) (inUse bool, err error)) (uint16, error) {
+	for port := firstPort; port <= lastPort; port++ {
+		if slices.Contains(taken, uint16(port)) {
+			continue
+		}
+		if inUse, err := bind(port); !inUse {
+			return uint16(port), err
+		}
+	}
+	return 0, fmt.Errorf("no UDP port from %d to %d is free", firstPort, lastPort)
 }
 
 // peerChange adds or changes a peer, or removes it.

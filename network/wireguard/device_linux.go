@@ -10,6 +10,7 @@ import (
 	"net"
 	"net/netip"
 	"os"
+	"strings"
 	"time"
 
 	"github.com/vishvananda/netlink"
@@ -102,24 +103,37 @@ func deviceOf(generation int64, has *wgtypes.Device) device {
 	return d
 }
 
-func (d *netlinkDevices) create(ctx context.Context, want device) error {
-	name, port := d.name(want.Generation), int(want.Port)
+func (d *netlinkDevices) create(ctx context.Context, generation int64, private wgtypes.Key, taken []uint16) (port uint16, err error) {
+	name := d.name(generation)
 	if err := d.addLink(ctx, name); err != nil {
-		return fmt.Errorf("create the WireGuard interface %s: %w", name, err)
+		return 0, fmt.Errorf("create the WireGuard interface %s: %w", name, err)
 	}
-	return d.control(func(c *wgctrl.Client) error {
-		if err := c.ConfigureDevice(name, wgtypes.Config{PrivateKey: &want.private, ListenPort: &port}); err != nil {
-			return fmt.Errorf("configure %s to receive on UDP port %d: %w", name, port, err)
-		}
+	err = d.control(func(c *wgctrl.Client) error {
 		link, err := netlink.LinkByName(name)
-		if err == nil {
-			err = netlink.LinkSetUp(link)
-		}
 		if err != nil {
-			return fmt.Errorf("bring up %s, which receives on UDP port %d: %w", name, port, err)
+			return err
 		}
-		return nil
+		if err := netlink.LinkSetUp(link); err != nil { // the kernel binds no port while it is down
+			return err
+		}
+		port, err = bindFreePort(taken, func(port int) (bool, error) {
+			err := c.ConfigureDevice(name, wgtypes.Config{ListenPort: &port})
+			return portInUse(err), err
+		})
+		if err != nil {
+			return err
+		}
+		return c.ConfigureDevice(name, wgtypes.Config{PrivateKey: &private}) // last, because list considers an interface with a key finished
 	})
+	if err != nil {
+		return 0, fmt.Errorf("configure the WireGuard interface %s: %w", name, err)
+	}
+	return port, nil
+}
+
+// portInUse reports whether an error of wgctrl is EADDRINUSE. That of a Process is only text.
+func portInUse(err error) bool {
+	return errors.Is(err, unix.EADDRINUSE) || err != nil && strings.HasSuffix(err.Error(), fmt.Sprintf("errno=-%d", int(unix.EADDRINUSE)))
 }
 
 // addLink creates an interface in the underlay. Its own datagrams use the host's network.

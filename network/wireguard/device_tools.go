@@ -110,18 +110,20 @@ func parseDump(text string) (d device, err error) {
 	return d, nil
 }
 
-func (d *toolDevices) create(ctx context.Context, want device) error {
-	name := d.name(want.Generation)
+func (d *toolDevices) create(ctx context.Context, generation int64, private wgtypes.Key, taken []uint16) (uint16, error) {
+	name := d.name(generation)
 	if err := d.host.CreateLink(ctx, "wg", name); err != nil {
-		return fmt.Errorf("create the WireGuard interface %s: %w", name, err)
+		return 0, fmt.Errorf("create the WireGuard interface %s: %w", name, err)
 	}
 	if _, err := d.run(ctx, "ifconfig", name, "mtu", strconv.Itoa(linkMTU), "up"); err != nil {
-		return err
+		return 0, err
 	}
-	set := command.New("wg", "set", name, "listen-port", strconv.Itoa(int(want.Port)), "private-key", "/dev/stdin")
-	set.Stdin = want.private.String() + "\n"
-	_, err := d.host.Run(ctx, set) // last, because list considers an interface with a key finished
-	return err
+	return bindFreePort(taken, func(port int) (bool, error) {
+		set := command.New("wg", "set", name, "listen-port", strconv.Itoa(port), "private-key", "/dev/stdin")
+		set.Stdin = private.String() + "\n"
+		_, err := d.host.Run(ctx, set) // last, because list considers an interface with a key finished
+		return command.ErrorContains(err, "already in use"), err
+	})
 }
 
 func (d *toolDevices) setPeers(ctx context.Context, generation int64, changes []peerChange) error {

@@ -29,6 +29,9 @@ func (f *fakeHost) Run(_ context.Context, c command.Command) (string, error) {
 	if c.Argv[0] == "wg" && c.Argv[1] == "show" {
 		return f.dumps[c.Argv[2]], nil
 	}
+	if strings.Contains(c.String(), "listen-port 4790") {
+		return "", &command.Error{Command: c, Stderr: "Unable to modify interface: Address already in use"}
+	}
 	if c.Argv[0] == "ifconfig" && len(c.Argv) == 2 && !slices.Contains(f.links, c.Argv[1]) {
 		return "", &command.Error{Command: c, Stderr: "ifconfig: interface " + c.Argv[1] + " does not exist"}
 	}
@@ -75,8 +78,10 @@ func TestToolDevices(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	if port, err := d.create(ctx, 35, private, []uint16{4791}); port != 4792 || err != nil {
+		t.Errorf("port %d, %v, want the one after those in use", port, err)
+	}
 	for i, err := range []error{
-		d.create(ctx, device{Interface{Key: Key{Generation: 35, Port: 4790}}, private}),
 		d.setPeers(ctx, 35, []peerChange{{Peer: peer(1)}, {Peer: peer(3)}}),
 		d.route(ctx, inner(2), map[netip.Addr]int64{inner(1): 35}),
 		d.route(ctx, inner(2), map[netip.Addr]int64{inner(1): 36}),
@@ -90,7 +95,7 @@ func TestToolDevices(t *testing.T) {
 	}
 	want := `create wg sw0000000z
 ifconfig sw0000000z mtu 65000 up
-wg set sw0000000z listen-port 4790 private-key /dev/stdin < key
+wg set sw0000000z listen-port 4792 private-key /dev/stdin < key
 wg set sw0000000z peer key1 endpoint 192.0.2.1:4790 persistent-keepalive off allowed-ips 198.18.0.1/32
 wg set sw0000000z peer key3 endpoint 192.0.2.3:4790 persistent-keepalive 25 allowed-ips 198.18.0.3/32
 block

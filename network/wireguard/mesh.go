@@ -8,7 +8,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"net"
 	"slices"
 	"sync"
 	"time"
@@ -19,7 +18,8 @@ import (
 )
 
 // The interfaces receive on UDP ports from firstPort to lastPort: usually on the first, and while keys
-// change also on the second. Several daemons on a host use further ones.
+// change also on the second. A change that begins within drainTime of the last one needs a third.
+// Several daemons on a host use further ones.
 const (
 	firstPort = 4790
 	lastPort  = 4999
@@ -221,7 +221,7 @@ func (m *Mesh) connectAll(ctx context.Context, c Cluster, p plan, interfaces map
 		if _, exists := interfaces[g]; exists {
 			continue
 		}
-		i, err := m.create(ctx, g)
+		i, err := m.create(ctx, g, interfaces)
 		if err == nil {
 			interfaces[g] = i
 			err = m.connect(ctx, i, p.peers[g])
@@ -271,38 +271,26 @@ func (m *Mesh) connect(ctx context.Context, i Interface, want []Peer) error {
 }
 
 // create creates the interface of a generation. If it existed before, it gets the same key.
-func (m *Mesh) create(ctx context.Context, generation int64) (i Interface, err error) {
+func (m *Mesh) create(ctx context.Context, generation int64, others map[int64]Interface) (i Interface, err error) {
 	private, again := m.keys[generation]
 	if !again {
 		if private, err = wgtypes.GeneratePrivateKey(); err != nil {
 			return i, err
 		}
 	}
-	port, err := freePort()
+	var taken []uint16
+	for _, other := range others {
+		taken = append(taken, other.Port)
+	}
+	port, err := m.devices.create(ctx, generation, private, taken)
 	if err != nil {
 		return i, err
 	}
 	i.Restored = again
 	i.Key = Key{Generation: generation, Public: private.PublicKey().String(), Port: port}
-	if err := m.devices.create(ctx, device{i, private}); err != nil {
-		return i, err
-	}
 	m.keys[generation] = private
 	if m.lost[generation] = again; again {
 		m.log.Warn("an interface of encrypted networks was missing: created it again", "port", port)
 	}
 	return i, nil
-}
-
-// freePort returns a UDP port that no other program uses.
-func freePort() (uint16, error) {
-	var last error
-	for port := firstPort; port <= lastPort; port++ {
-		c, err := net.ListenUDP("udp", &net.UDPAddr{Port: port})
-		if err == nil {
-			return uint16(port), c.Close()
-		}
-		last = err
-	}
-	return 0, errors.Join(fmt.Errorf("no UDP port from %d to %d is free", firstPort, lastPort), last)
 }

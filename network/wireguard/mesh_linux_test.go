@@ -286,3 +286,20 @@ func TestNothingIsLost(t *testing.T) {
 	l.change(func(cl *Cluster) { *cl = Cluster{} })
 	await(t, "nothing is left without encrypted networks", func() bool { return !a.underlay.Exists() && !b.underlay.Exists() })
 }
+
+// Interfaces that are created at the same moment each get a port at the first attempt.
+func TestPortsDoNotConflict(t *testing.T) {
+	_, nodes := cluster(t, 3)
+	for _, n := range nodes {
+		n.stop()
+	}
+	var all sync.WaitGroup
+	for _, n := range nodes {
+		all.Go(func() {
+			if _, err := n.mesh.create(t.Context(), 2000, nil); err != nil {
+				t.Error(err)
+			}
+		})
+	}
+	all.Wait()
+}
