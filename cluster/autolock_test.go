@@ -3,6 +3,8 @@
 package cluster
 
 import (
+	"bytes"
+	"encoding/pem"
 	"errors"
 	"strings"
 	"testing"
@@ -59,6 +61,57 @@ func openRunning(t testing.TB, dir string) *running {
 func awaitReady(t testing.TB, n *running) {
 	t.Helper()
 	eventually(t, 20*time.Second, "node is ready", func() string { return nodeState(n, api.NodeStatus_READY) })
+}
+
+// privateKey returns the TLS key in a node's key file.
+func privateKey(t testing.TB, n *running) []byte {
+	t.Helper()
+	_, key, err := n.m().id.keys.Read()
+	if err != nil {
+		t.Fatal(err)
+	}
+	block, _ := pem.Decode(key)
+	return block.Bytes
+}
+
+func awaitNewPrivateKey(t testing.TB, n *running, old []byte) {
+	t.Helper()
+	eventually(t, 30*time.Second, "the private key is replaced", func() string {
+		if bytes.Equal(privateKey(t, n), old) {
+			return "not yet"
+		}
+		return ""
+	})
+}
+
+// TestAutolockRenewsKey checks that a key that was in plain text is replaced, even if the manager ends right after
+// it was locked, and that no renewal leaves a key unprotected.
+func TestAutolockRenewsKey(t *testing.T) {
+	t.Parallel()
+	dir := stateDir(t)
+	n := startNode(t, dir, newFake(), nil)
+	old := privateKey(t, n)
+	key := setAutolock(t, n, true, false)
+	n.stop()
+	n = openRunning(t, dir)
+	if err := n.Unlock(t.Context(), key); err != nil {
+		t.Fatal(err)
+	}
+	awaitReady(t, n)
+	awaitNewPrivateKey(t, n, old)
+
+	c, unlock := clusterOf(n).Copy(), n.m().id.keys.unlockKey()
+	if _, err := n.Control().UpdateCluster(t.Context(), &api.UpdateClusterRequest{
+		ClusterID: c.ID, Spec: &c.Spec, ClusterVersion: &c.Meta.Version, Rotation: api.KeyRotation{ManagerUnlockKey: true},
+	}); err != nil {
+		t.Fatal(err)
+	}
+	old = privateKey(t, n)
+	n.m().cert.Renew()
+	awaitNewPrivateKey(t, n, old)
+	if unlock == nil || !bytes.Equal(n.m().id.keys.unlockKey(), unlock) {
+		t.Error("a renewal has dropped the unlock key, although no client has read the next one")
+	}
 }
 
 func TestAutolock(t *testing.T) {
@@ -144,6 +197,7 @@ func TestAutolockOnAllManagers(t *testing.T) {
 	}
 	a, b, c := nodes[0], nodes[1], nodes[2]
 	join(t, b, a, api.NodeRoleManager)
+	exposed := privateKey(t, b)
 	key := setAutolock(t, a, true, false)
 	join(t, c, a, api.NodeRoleWorker)
 	protected := func(n *running, want bool) {
@@ -156,6 +210,7 @@ func TestAutolockOnAllManagers(t *testing.T) {
 		})
 	}
 	protected(b, true)
+	awaitNewPrivateKey(t, b, exposed)
 	protected(c, false)
 	if err := setRole(t, a, c.NodeID(), api.NodeRoleManager); err != nil {
 		t.Fatal(err)

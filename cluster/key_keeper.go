@@ -7,31 +7,45 @@ import (
 	"context"
 	"crypto/sha256"
 	"encoding/binary"
+	"errors"
+	"fmt"
+	"io/fs"
 	"log/slog"
+	"os"
+	"path/filepath"
 	"time"
 
 	"github.com/moby/swarmkit/v2/api"
 	"github.com/moby/swarmkit/v2/ca"
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
+	"satld/internal/atomicfile"
 	"satld/raft"
 )
 
 // keysPeriod is how often the keys are checked without an event, and after a failure.
 const keysPeriod = 10 * time.Second
 
+// exposedFile, beside the key file, has the certificate whose private key was on the disk in plain text before
+// autolock was turned on. It exists until the certificate is renewed, which also replaces the key.
+const exposedFile = "exposed.crt"
+
 // keyKeeper protects a manager's key file with the cluster's unlock key, and then encrypts the store
-// with the new key that the file got. Each step can be interrupted; the next start continues.
+// with the new key that the file got. It also replaces a private key that was unprotected.
+// Each step can be interrupted; the next start continues.
 type keyKeeper struct {
 	id    *identity
 	store *store.MemoryStore
 	raft  *raft.Proposer
+	cert  *certRenewer
 	log   *slog.Logger
+
+	renewing []byte // the certificate whose renewal was requested
 }
 
 func (k *keyKeeper) run(ctx context.Context) error {
 	repeat(ctx, k.store, keysPeriod, func() {
-		if err := k.pass(); err != nil {
+		if err := errors.Join(k.pass(), k.renewExposed()); err != nil {
 			k.log.Error("cannot change the keys of the cluster's state on this node; trying again", "err", err)
 		}
 	}, api.EventUpdateCluster{}, api.EventCreateCluster{})
@@ -45,6 +59,11 @@ func (k *keyKeeper) pass() error {
 	}
 	changed := false
 	if wanted.usable() {
+		if wanted.KEK != nil && k.id.keys.unlockKey() == nil {
+			if err := k.markExposed(); err != nil {
+				return fmt.Errorf("record that this node's key must be replaced: %w", err)
+			}
+		}
 		var err error
 		if changed, err = k.id.keys.setUnlockKey(wanted.KEKData); err != nil {
 			return err
@@ -65,6 +84,49 @@ func (k *keyKeeper) pass() error {
 	}
 	k.log.Info("cluster store encrypted with a new key")
 	return k.id.keys.dropStoreKeys(keys[1:])
+}
+
+// markExposed writes exposedFile.
+func (k *keyKeeper) markExposed() error {
+	cert, err := os.ReadFile(k.id.paths.Node.Cert)
+	if err != nil {
+		return err
+	}
+	return atomicfile.WriteDurably(filepath.Join(k.id.keys.dir, exposedFile), cert, 0o600)
+}
+
+// renewExposed requests a renewal as long as this node has the certificate in exposedFile.
+func (k *keyKeeper) renewExposed() error {
+	path := filepath.Join(k.id.keys.dir, exposedFile)
+	exposed, err := os.ReadFile(path)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	cert, err := os.ReadFile(k.id.paths.Node.Cert)
+	if err != nil {
+		return err
+	}
+	if !bytes.Equal(cert, exposed) {
+		return os.Remove(path)
+	}
+	if k.id.keys.unlockKey() != nil && !bytes.Equal(cert, k.renewing) {
+		k.renewing = cert
+		k.cert.Renew() // retries until it succeeds
+	}
+	return nil
+}
+
+// keyInUse returns the unlock key that protects the files of a manager with a new certificate. While no client has
+// read the cluster's, that is the previous one, which only the key file still has.
+func (k *keyKeeper) keyInUse() ca.KEKData {
+	if wanted := clusterUnlockKey(k.store, k.id.clusterID()); wanted.usable() {
+		return wanted.KEKData
+	}
+	_, previous := k.id.keys.GetCurrentState()
+	return previous
 }
 
 // current reports whether this manager's key file is protected as the store says.

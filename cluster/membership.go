@@ -189,11 +189,12 @@ func (m *membership) connect(joined bool) (err error) {
 // connectManager creates the parts that only a manager has.
 func (m *membership) connectManager(access *access, applied appliedIndex, joined bool) {
 	m.traffic.directory = &peers.Directory{Boot: m.cfg.reports.Boot()}
+	m.keeper = &keyKeeper{id: m.id, store: m.store, raft: m.raft, cert: m.cert, log: m.log}
 	m.leadership = &leadership{
 		access: access, quorum: m.quorum, store: m.store, stateDir: m.cfg.StateDir, pool: m.cfg.OverlayPool, certValidity: m.cfg.CertValidity, log: m.log,
 		rotation:   m.cfg.KeyRotation,
 		wanted:     m.record.get().Seed,
-		dispatcher: dispatcher.New(), ca: &caServer{Server: ca.NewServer(m.store, m.id.sec), unlockKey: func() unlockKey { return clusterUnlockKey(m.store, m.id.clusterID()) }}, logs: logbroker.New(m.store),
+		dispatcher: dispatcher.New(), ca: &caServer{Server: ca.NewServer(m.store, m.id.sec), unlockKey: m.keeper.keyInUse}, logs: logbroker.New(m.store),
 		up: make(chan struct{}),
 	}
 	m.ready.leaderUp, m.agent.leaderUp = m.leadership.up, m.leadership.up
@@ -201,7 +202,6 @@ func (m *membership) connectManager(access *access, applied appliedIndex, joined
 		self: m.id.nodeID(), advertise: m.advertise, raft: m.raft, conns: m.conns, managers: m.managers,
 		calls: m.calls, applied: applied, cert: m.cert, log: m.log,
 	}
-	m.keeper = &keyKeeper{id: m.id, store: m.store, raft: m.raft, log: m.log}
 	m.joiner.caughtUp.Store(!m.raft.Empty() || !joined)
 	m.servers.addManagerServices(m.leadership)
 	m.conns.unary = append(m.conns.unary, m.quorum.untilReplaced)

@@ -54,7 +54,7 @@ func (dispatcherServer) Tasks(*api.TasksRequest, api.Dispatcher_TasksServer) err
 // caServer is SwarmKit's certificate authority with the checks of request_checks.go.
 type caServer struct {
 	*ca.Server
-	unlockKey func() unlockKey
+	unlockKey func() ca.KEKData
 	// issuing is held for reading by requests for certificates, and for writing by Stop. If a
 	// request were underway at a Stop, SwarmKit would dereference nil and never release its
 	// lock.
@@ -76,13 +76,9 @@ func (a *caServer) IssueNodeCertificate(ctx context.Context, r *api.IssueNodeCer
 	return a.Server.IssueNodeCertificate(ctx, r)
 }
 
-// GetUnlockKey returns the key that protects the files of a manager with a new certificate. That is none
-// while no client has read the cluster's.
+// GetUnlockKey returns the key that protects the files of a manager with a new certificate.
 func (a *caServer) GetUnlockKey(context.Context, *api.GetUnlockKeyRequest) (*api.GetUnlockKeyResponse, error) {
 	key := a.unlockKey()
-	if !key.usable() {
-		key.KEK = nil
-	}
 	return &api.GetUnlockKeyResponse{UnlockKey: key.KEK, Version: api.Version{Index: key.Version}}, nil
 }
 
