@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"log/slog"
 	"net/netip"
+	"strings"
 	"sync"
 	"sync/atomic"
 
@@ -211,6 +212,8 @@ func (c *controller) setReported(text string) (changed bool) {
 func (c *controller) endError(ctr *Container) error {
 	rec := ctr.record()
 	switch {
+	case strings.HasPrefix(rec.failure(), memoryRefused):
+		return errors.New(rec.failure())
 	case rec.failure() != "":
 		return &exitError{code: rec.ExitCode, cause: fmt.Errorf("%w%s", errUnhealthy, trimUnhealthy(rec.failure())), status: containerStatus(ctr)}
 	case c.task.JobIteration != nil && rec.ExitCode == 0: // it may have completed before the shutdown, and must not run twice

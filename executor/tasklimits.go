@@ -23,16 +23,28 @@ func setTaskLimits(r *container.Resources, t *api.Task) {
 	}
 }
 
-// updateLimits applies the limits of a task's spec, which may change while the task runs. If the system
-// refuses them, the old ones stay, and the next update or start of the daemon tries again.
+// memoryRefused begins the reason for which a task fails if it cannot get a lower memory limit.
+const memoryRefused = "cannot lower the memory limit of the running task: "
+
+// updateLimits applies the limits of a task's spec, which may change while the task runs. cgroup v1 refuses a
+// memory limit below what the task uses, whereas cgroup v2 and rctl kill the task. It is then stopped and fails, so
+// that its successor gets the limit. After other errors the old limits stay, and the next update or start of the
+// daemon tries again.
 func (e *taskExecutor) updateLimits(ctx context.Context, c *Container, t *api.Task) {
 	rec := c.record()
 	host := *rec.HostConfig // snapshots refer to the old one
 	setTaskLimits(&host.Resources, t)
-	if !rec.State.Live() || reflect.DeepEqual(host.Resources, rec.HostConfig.Resources) {
+	if !rec.State.Live() || rec.Phase.stops() || reflect.DeepEqual(host.Resources, rec.HostConfig.Resources) {
 		return
 	}
 	err := e.runtime.Update(ctx, rec.runtimeID(), changedLimits(rec.HostConfig.Resources, host.Resources))
+	lower := host.Memory > 0 && (rec.HostConfig.Memory == 0 || host.Memory < rec.HostConfig.Memory)
+	if err != nil && lower && ctx.Err() == nil && c.record().State.Live() {
+		e.log.with(rec).Warn("cannot lower the memory limit of a running task: stopping", "err", err)
+		e.records.updateAsync(c, func(r *Record) { r.beginStop(r.plannedStop(), memoryRefused+err.Error()) })
+		e.bg.Go(func() { e.supervisor.resumeStop(c) })
+		return
+	}
 	if err == nil {
 		err = e.records.update(c, func(r *Record) { r.HostConfig = &host })
 	}

@@ -47,7 +47,7 @@ func TestStatsAndUpdate(t *testing.T) {
 func TestLimitsOfService(t *testing.T) {
 	t.Parallel()
 	d := loaded(t)
-	d.docker("service", "create", "-q", "--name", "web", "--limit-memory", "64m", "app:1", "sleep", "1000")
+	d.docker("service", "create", "-q", "--name", "web", "--limit-memory", "64m", "--stop-signal", "KILL", "--restart-delay", "1ms", "app:1", "sleep", "1000")
 	tasks := func() string { return d.docker("service", "ps", "-q", "--no-trunc", "web") }
 	before := tasks()
 	for _, c := range []struct{ flags, limit string }{
@@ -60,5 +60,16 @@ func TestLimitsOfService(t *testing.T) {
 		if after := tasks(); after != before {
 			t.Errorf("%s: tasks %q, want %q", c.flags, after, before)
 		}
+	}
+
+	// A task that uses more than its new limit is replaced: cgroup v2 kills it, and v1 refuses the limit.
+	d.docker("exec", d.docker("ps", "-q"), "busybox", "dd", "if=/dev/zero", "of=/dev/shm/ballast", "bs=1M", "count=36")
+	d.docker("service", "update", "-d", "--limit-memory=16m", "web")
+	eventually(t, time.Minute, "a task is limited to 16MiB", func() bool {
+		out, _, err := d.try("stats", "--no-stream", "--format", "{{.MemUsage}}")
+		return err == nil && strings.Contains(out, " / 16MiB")
+	})
+	if why := d.docker("service", "ps", "--no-trunc", "--format", "{{.Error}}", "web"); why != "" && !strings.Contains(why, "memory") {
+		t.Errorf("errors of the tasks: %q", why)
 	}
 }
