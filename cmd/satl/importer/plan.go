@@ -287,7 +287,7 @@ func networkDifferences(want network.CreateOptions, n network.Summary) []string 
 func imported(n network.Summary) bool { return n.Driver == "overlay" && !n.Ingress }
 
 // networkOptions returns the options with which a network was created. Subnets inside of pools were chosen
-// by the cluster, and satld chooses its own. Without pools, no subnet is returned.
+// by the cluster, and satld chooses its own.
 func networkOptions(n network.Summary, pools []string) network.CreateOptions {
 	o := network.CreateOptions{
 		Driver: n.Driver, Scope: n.Scope, Internal: n.Internal, Attachable: n.Attachable, Labels: n.Labels, Options: make(map[string]string),
@@ -302,7 +302,7 @@ func networkOptions(n network.Summary, pools []string) network.CreateOptions {
 		if subnet.Addr().Is6() {
 			n.EnableIPv6, c.Gateway = true, "" // each node is a gateway
 		}
-		chosen := pools == nil || slices.ContainsFunc(pools, func(pool string) bool {
+		chosen := slices.ContainsFunc(pools, func(pool string) bool {
 			in, poolErr := netip.ParsePrefix(pool)
 			return err == nil && poolErr == nil && in.Overlaps(subnet)
 		})
@@ -342,7 +342,7 @@ func (p *planner) volume(v *volume.Volume) Step {
 	if i := slices.IndexFunc(p.dst.Volumes, func(have *volume.Volume) bool { return have.Name == v.Name }); i >= 0 {
 		have := p.dst.Volumes[i]
 		switch {
-		case p.dst.uses(v.Name), p.src.NoArchives, v.Options["device"] != "", have.Labels[importedLabel] != "" && len(p.usedBy(v.Name)) == 0:
+		case p.dst.uses(v.Name), p.src.SatL, v.Options["device"] != "", have.Labels[importedLabel] != "" && len(p.usedBy(v.Name)) == 0:
 			step.Action = Exists
 			return step
 		case have.Labels[pendingLabel] == "":
@@ -356,7 +356,7 @@ func (p *planner) volume(v *volume.Volume) Step {
 		step.Action, step.Reason = Blocked, "satld has no volume driver "+v.Driver
 	case v.Options["device"] != "":
 		step.Action = Create // its data is on the device
-	case p.src.NoArchives:
+	case p.src.SatL:
 		step.Action, step.Reason = Blocked, fmt.Sprintf("the source's API cannot read volumes; stop its services, and run there, as root: tar -C %s -c . | satl volume import %s -", v.Mountpoint, v.Name)
 	default:
 		if by := p.users(v.Name); len(by) > 0 {
@@ -391,12 +391,14 @@ func (p *planner) images() {
 		case to.InRegistry && !from.local(ref):
 			step.Reason = "in a registry"
 		case to.ID != "" && (from.ID == "" || from.same(to)):
+		case to.ID != "" && p.src.SatL: // it cannot be copied, so the user has built it again
+			step.Notes = []string{"satld has another image of this name, which services will use"}
 		case to.ID != "":
 			step.Action, step.Reason = Differs, "satld has another image of this name; remove or rename it"
-		case from.ID != "" && !p.src.NoArchives:
+		case from.ID != "" && !p.src.SatL:
 			step.Action = Copy
 		default:
-			step.Action, step.Reason = Blocked, "neither in a registry that satld can reach, nor readable on the source"
+			step.Action, step.Reason = Blocked, "neither in a registry that satld can reach, nor readable on the source; push it, or build it on satld"
 		}
 		p.add(step)
 	}

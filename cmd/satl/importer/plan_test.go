@@ -165,7 +165,7 @@ func TestPlan(t *testing.T) {
 		},
 		{
 			name: "SatL", opts: stop, want: change("image shop/db:1 blocked", "volume data blocked", "service shop_db blocked"), says: "tar -C",
-			edit: func(src *Source, _ *Target) { src.NoArchives = true },
+			edit: func(src *Source, _ *Target) { src.SatL = true },
 		},
 		{
 			name: "one service", opts: Options{StopSource: true, Names: []string{"shop_web"}},

@@ -113,6 +113,9 @@ func (i *Importer) tryHelper(ctx context.Context, secrets []swarm.Secret, ref st
 			Placement:     &swarm.Placement{Constraints: []string{"node.id==" + i.src.Info.Swarm.NodeID}},
 		},
 	}
+	if i.src.SatL { // its exec has the environment of the service, without that of the image
+		spec.TaskTemplate.ContainerSpec.Env = []string{"PATH=/bin:/usr/bin:/usr/local/bin"}
+	}
 	for n, s := range secrets {
 		spec.TaskTemplate.ContainerSpec.Secrets = append(spec.TaskTemplate.ContainerSpec.Secrets, &swarm.SecretReference{
 			SecretID: s.ID, SecretName: s.Spec.Name, File: &swarm.SecretReferenceFileTarget{Name: secretFile(n), UID: "0", GID: "0", Mode: 0o400},
@@ -177,7 +180,7 @@ func (i *Importer) read(ctx context.Context, id, path string) ([]byte, error) {
 	}
 }
 
-// removeHelpers removes what this or an interrupted import has created on the source. SatL ignores filters, so
+// removeHelpers removes what this or an interrupted import has created on the source. SatL has no filters, so
 // the labels are compared here.
 func (i *Importer) removeHelpers(ctx context.Context) error {
 	services, err := i.Source.ServiceList(ctx, swarm.ServiceListOptions{})

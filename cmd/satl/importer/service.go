@@ -101,10 +101,10 @@ func publishedPorts(spec swarm.ServiceSpec) (ports []string) {
 	return ports
 }
 
-// sameMachine reports whether both daemons seem to run on one machine.
+// sameMachine reports whether both daemons seem to run on one machine. SatL does not report its kernel.
 func (p *planner) sameMachine() bool {
 	a, b := p.src.Info, p.dst.Info
-	return a.Name == b.Name && a.KernelVersion == b.KernelVersion && a.NCPU == b.NCPU && a.MemTotal == b.MemTotal
+	return a.Name == b.Name && (p.src.SatL || a.KernelVersion == b.KernelVersion) && a.NCPU == b.NCPU && a.MemTotal == b.MemTotal
 }
 
 // notes returns what will be different for a service on satld, besides the warnings of satld itself.

@@ -112,8 +112,8 @@ func volumePattern(source string) *regexp.Regexp {
 	return regexp.MustCompile("^" + strings.Join(parts, ".+") + "$")
 }
 
-// ignored are settings that satld may add to a service, or that do not belong to what it runs.
-var ignored = regexp.MustCompile(`^TaskTemplate\.(ContainerSpec\.Healthcheck|Placement\.Platforms|ForceUpdate)`)
+// ignored are settings that satld may add to a service or a network, or that do not belong to what a service runs.
+var ignored = regexp.MustCompile(`^TaskTemplate\.(ContainerSpec\.(Healthcheck|Isolation)|Placement\.Platforms|ForceUpdate)|^IPAM\.`)
 
 // differences returns the settings in which two values of Docker's API differ, such as
 // Mode.Replicated.Replicas. It does not return the values, which can be passwords. Missing and zero

@@ -39,10 +39,10 @@ type State struct {
 // Source is the state of the side to copy from.
 type Source struct {
 	State
-	Pools      []string            // from which the cluster chooses the subnets of its networks
-	Users      map[string][]User   // running containers, by volume
-	Elsewhere  map[string][]string // other nodes with running tasks of a service, by the service's ID
-	NoArchives bool                // whether the API can read neither volumes nor images, as that of SatL
+	Pools     []string            // from which the cluster chooses the subnets of its networks
+	Users     map[string][]User   // running containers, by volume
+	Elsewhere map[string][]string // other nodes with running tasks of a service, by the service's ID
+	SatL      bool                // whether it is SatL, whose API can read neither volumes nor images
 }
 
 // User is a running container that has a volume.
@@ -115,10 +115,10 @@ func readState(ctx context.Context, c client.APIClient) (s State, err error) {
 	return s, nil
 }
 
-// networkName returns the name of a network by its ID, or "".
+// networkName returns the name of a network by its ID, or "". SatL's services have the name instead of the ID.
 func (s *State) networkName(id string) string {
 	for _, n := range s.Networks {
-		if n.ID == id {
+		if n.ID == id || n.Name == id {
 			return n.Name
 		}
 	}
@@ -155,7 +155,9 @@ func readSource(ctx context.Context, c client.APIClient) (s Source, err error) {
 	if err != nil {
 		return s, err
 	}
-	s.NoArchives = version.Platform.Name == "SatL"
+	if s.SatL = version.Platform.Name == "SatL"; s.SatL {
+		s.translateSatL()
+	}
 	containers, err := c.ContainerList(ctx, container.ListOptions{})
 	if err != nil {
 		return s, err
