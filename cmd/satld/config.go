@@ -273,7 +273,7 @@ func (c Config) checkNetworks() error {
 
 // checkCluster checks what other nodes see of this one.
 func (c Config) checkCluster() error {
-	if c.CertValidity < duration(ca.MinNodeCertExpiration) {
+	if c.CertValidity < duration(time.Minute) {
 		return invalid("cert-validity", c.CertValidity.String(), "must be at least 1h")
 	}
 	if c.KeyRotation < duration(time.Second) {

@@ -206,7 +206,7 @@ func (d *daemon) openCluster(ctx context.Context) error {
 		StateDir: d.cfg.StateDir, ListenAddr: d.cfg.ListenAddr, AdvertiseAddr: d.cfg.AdvertiseAddr,
 		Hostname: d.hostname, Executor: d.exec, Logger: d.log, ForceNewCluster: d.cfg.ForceNewCluster,
 		Traffic: d.traffic, Reach: d.reach, KeyRotation: d.cfg.keyRotation(), NodeHealth: d.cfg.NodeHealth.settings(),
-		OverlayPool: netip.MustParsePrefix(d.cfg.OverlayPool), CertValidity: time.Duration(d.cfg.CertValidity),
+		OverlayPool: netip.MustParsePrefix(d.cfg.OverlayPool), CertValidity: d.cfg.certValidity(),
 	})
 	if err != nil {
 		return err
@@ -310,6 +310,9 @@ func (d *daemon) run(ctx context.Context, reload func(context.Context) error) er
 func (d *daemon) logStarted() {
 	for _, w := range append(d.host.warnings(), d.warnings()...) {
 		d.log.Warn(w)
+	}
+	if w := d.cfg.certValidityWarning(); w != "" {
+		d.log.Warn("configuration: " + w)
 	}
 	for _, n := range d.cfg.satlNotes() {
 		d.log.Info("configuration: " + n)

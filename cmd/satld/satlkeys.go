@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/moby/swarmkit/v2/ca"
 	"github.com/pelletier/go-toml/v2"
 	"github.com/spf13/pflag"
 
@@ -109,4 +110,18 @@ func (c Config) satlNotes() (notes []string) {
 		notes = append(notes, fmt.Sprintf("RUST_LOG=%s has no effect: use --log-level", v))
 	}
 	return notes
+}
+
+// certValidity returns how long certificates are valid. SatL allows down to a minute, but SwarmKit would turn
+// anything under an hour into 90 days.
+func (c Config) certValidity() time.Duration {
+	return max(time.Duration(c.CertValidity), ca.MinNodeCertExpiration)
+}
+
+// certValidityWarning returns a warning if certificates are valid for longer than configured, or "".
+func (c Config) certValidityWarning() string {
+	if c.certValidity() == time.Duration(c.CertValidity) {
+		return ""
+	}
+	return fmt.Sprintf("cert_validity = %q is below the minimum: using 1h", c.CertValidity)
 }

@@ -75,3 +75,15 @@ func TestSatLDefaults(t *testing.T) {
 		t.Errorf("the default file may be missing: %v", err)
 	}
 }
+
+func TestShortCertValidity(t *testing.T) {
+	for value, warns := range map[string]bool{"1m": true, "59m": true, "1h": false} {
+		c, err := load("linux", []string{"--cert-validity", value})
+		if err != nil || c.certValidity() != time.Hour || (c.certValidityWarning() != "") != warns {
+			t.Errorf("%s: %v, valid for %s, warning %q", value, err, c.certValidity(), c.certValidityWarning())
+		}
+	}
+	if _, err := load("linux", []string{"--cert-validity", "59s"}); err == nil {
+		t.Error("59s is accepted")
+	}
+}

@@ -31,6 +31,9 @@ does not start the daemon.
 				return err
 			}
 			fmt.Fprintln(stdout, "configuration is valid")
+			if w := cfg.certValidityWarning(); w != "" {
+				fmt.Fprintln(stdout, "warning: "+w)
+			}
 			for _, n := range cfg.satlNotes() {
 				fmt.Fprintln(stdout, n)
 			}
