@@ -88,6 +88,25 @@ func newCompose(root *cobra.Command, docker *command.DockerCli) *cobra.Command {
 	return group
 }
 
+// findStackFile makes `stack deploy` and `stack config` without --compose-file use the file of `satl compose`, as in SatL.
+func findStackFile(root *cobra.Command, docker *command.DockerCli) {
+	for _, path := range []string{"stack deploy", "stack config"} {
+		find(root, path).PreRunE = func(cmd *cobra.Command, _ []string) error {
+			if cmd.Flags().Changed("compose-file") {
+				return nil
+			}
+			p := project{name: "stack"}                      // the name is not used
+			if err := p.find(); err != nil || p.file == "" { // docker reports a missing file
+				return err
+			}
+			if err := p.open(docker); err != nil {
+				return err
+			}
+			return cmd.Flags().Set("compose-file", "-")
+		}
+	}
+}
+
 // runOther runs a command of docker's with flags such as "detach=false".
 func runOther(cmd, other *cobra.Command, args []string, flags ...string) error {
 	other.SetContext(cmd.Context())

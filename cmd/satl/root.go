@@ -54,6 +54,7 @@ func newRoot(docker *command.DockerCli) (root *cobra.Command, options *cliflags.
 	root.SetVersionTemplate("satl version {{.Version}}\n")
 	root.Annotations = nil // links to docker's documentation
 	setGlobalFlags(root, options)
+	commands.AddCommands(root, docker)
 	connect := addHostFlag(root, docker, options)
 	root.PersistentPreRunE = func(cmd *cobra.Command, _ []string) error {
 		if err := connect(); err != nil {
@@ -62,7 +63,6 @@ func newRoot(docker *command.DockerCli) (root *cobra.Command, options *cliflags.
 		return checkSupported(cmd, docker)
 	}
 
-	commands.AddCommands(root, docker)
 	for _, path := range slices.Concat(removed, replaced) {
 		remove(root, path)
 	}
@@ -94,6 +94,7 @@ func newRoot(docker *command.DockerCli) (root *cobra.Command, options *cliflags.
 	extendImport(root, docker)
 	addHealthDetails(root, docker)
 	checkBeforeDeploy(root, docker)
+	findStackFile(root, docker)
 	rebrandHints(root, docker)
 	visit(root, func(c *cobra.Command) {
 		c.DisableFlagsInUseLine = true

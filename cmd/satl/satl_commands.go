@@ -9,6 +9,7 @@ import (
 	"github.com/docker/docker/api/types/swarm"
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
+	"strings"
 )
 
 // addSatLCommands adds the commands and flags that SatL has and docker does not.
@@ -56,12 +57,14 @@ func addUnlockKey(unlock *cobra.Command, docker command.Cli) {
 	}
 }
 
-// addHostFlag accepts --host after the command too, except in `service create`, where it has docker's
-// meaning. It returns a function that connects to the daemon that was named there.
+// addHostFlag accepts --host after the command too. It returns a function that connects to the daemon that
+// was named there.
 func addHostFlag(root *cobra.Command, docker *command.DockerCli, options *cliflags.ClientOptions) (connect func() error) {
 	var after string
 	root.PersistentFlags().StringVar(&after, "host", "", "Daemon socket to connect to")
 	_ = root.PersistentFlags().MarkHidden("host") // the help of satl itself has it
+	own := find(root, "service create").Flags().Lookup("host")
+	own.Value = hostOrDaemon{own.Value, &after}
 	return func() error {
 		if after == "" {
 			return nil
@@ -73,4 +76,20 @@ func addHostFlag(root *cobra.Command, docker *command.DockerCli, options *clifla
 		options.Hosts = []string{host}
 		return docker.Initialize(options)
 	}
+}
+
+// hostOrDaemon is the value of --host in `service create`: a line of /etc/hosts as in docker, unless it is a URL or
+// the path of a socket.
+type hostOrDaemon struct {
+	pflag.Value
+	daemon *string
+}
+
+// Set implements pflag.Value.
+func (h hostOrDaemon) Set(value string) error {
+	if strings.Contains(value, "://") || strings.HasPrefix(value, "/") {
+		*h.daemon = value
+		return nil
+	}
+	return h.Value.Set(value)
 }

@@ -43,3 +43,22 @@ func TestSatLCommands(t *testing.T) {
 		}
 	}
 }
+
+func TestHostInServiceCreate(t *testing.T) {
+	other, _ := answering(t, nil)
+	d, body := answering(t, map[string]any{"POST /services/create": map[string]string{"ID": "svc"}})
+	expect(t, other, 0, []string{"svc"}, nil,
+		"service", "create", "-d", "--no-resolve-image", "--host", "unix://"+d.socket, "--host", "db:192.0.2.1", "app:1")
+	if got := body("POST /services/create"); !strings.Contains(got, `"Hosts":["192.0.2.1 db"]`) {
+		t.Errorf("spec %s", got)
+	}
+}
+
+func TestStackFindsFile(t *testing.T) {
+	d, _ := answering(t, nil)
+	t.Chdir(t.TempDir())
+	if err := os.WriteFile("compose.yaml", []byte("name: shop\nservices: {web: {image: 'app:1'}}\n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	expect(t, d, 0, []string{"image: app:1"}, nil, "stack", "config")
+}
