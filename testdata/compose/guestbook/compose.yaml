@@ -10,7 +10,8 @@ services:
       - source: db_password
         target: db_password
     healthcheck:
-      test: ["CMD-SHELL", "busybox wget -q -O /dev/null http://127.0.0.1:8080/"]
+      test: ["CMD-SHELL", "set -- $$(busybox hostname -i); busybox wget -q -O /dev/null http://$$1:8080/"]
+      # The tutorial has 5s, 3s and 2, and neither start_period nor update_config. These suit a slow machine.
       interval: 2s
       timeout: 10s
       retries: 3
