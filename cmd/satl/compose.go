@@ -18,6 +18,7 @@ import (
 	composeloader "github.com/docker/cli/cli/compose/loader"
 	"github.com/docker/cli/cli/streams"
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 	"gopkg.in/yaml.v3"
 )
 
@@ -88,21 +89,25 @@ func newCompose(root *cobra.Command, docker *command.DockerCli) *cobra.Command {
 	return group
 }
 
-// findStackFile makes `stack deploy` and `stack config` without --compose-file use the file of `satl compose`, as in SatL.
+// findStackFile makes `stack deploy` and `stack config` find and read their file as `satl compose` does, as in SatL.
+// Several files are left to docker.
 func findStackFile(root *cobra.Command, docker *command.DockerCli) {
 	for _, path := range []string{"stack deploy", "stack config"} {
 		find(root, path).PreRunE = func(cmd *cobra.Command, _ []string) error {
-			if cmd.Flags().Changed("compose-file") {
+			files := cmd.Flag("compose-file").Value.(pflag.SliceValue)
+			p := project{name: "stack"} // the name is not used
+			if named := files.GetSlice(); len(named) > 1 {
 				return nil
+			} else if len(named) == 1 {
+				p.file = named[0]
 			}
-			p := project{name: "stack"}                      // the name is not used
 			if err := p.find(); err != nil || p.file == "" { // docker reports a missing file
 				return err
 			}
 			if err := p.open(docker); err != nil {
 				return err
 			}
-			return cmd.Flags().Set("compose-file", "-")
+			return files.Replace([]string{"-"})
 		}
 	}
 }
@@ -171,8 +176,7 @@ func (p *project) find() error {
 }
 
 // open makes the file docker's standard input, because docker then looks for relative paths in the
-// current directory, and goes to the project's directory. It leaves out what stacks do not have: the project's
-// name and how to build images.
+// current directory, and goes to the project's directory. The file is translated by asStackFile.
 func (p *project) open(docker *command.DockerCli) error {
 	if err := p.find(); err != nil {
 		return err
@@ -194,37 +198,16 @@ func (p *project) open(docker *command.DockerCli) error {
 	if err != nil {
 		return fmt.Errorf("%s: %w", p.file, err)
 	}
-	delete(file, "name")
-	services, _ := file["services"].(map[string]any)
-	for _, s := range services {
-		if service, ok := s.(map[string]any); ok {
-			delete(service, "build")
-		}
+	warnings, err := asStackFile(file)
+	if err != nil {
+		return fmt.Errorf("%s: %w", p.file, err)
 	}
-	networks, _ := file["networks"].(map[string]any)
-	for _, n := range networks {
-		if network, ok := n.(map[string]any); ok {
-			ipv6AsOption(network)
-		}
+	for _, w := range warnings {
+		fmt.Fprintln(docker.Err(), "WARNING:", w)
 	}
 	if text, err = yaml.Marshal(file); err != nil {
 		return err
 	}
 	docker.SetIn(streams.NewIn(io.NopCloser(bytes.NewReader(text))))
 	return os.Chdir(p.dir)
-}
-
-// ipv6AsOption replaces a network's key enable_ipv6, which stacks do not have, by Docker's driver option.
-func ipv6AsOption(network map[string]any) {
-	enabled, ok := network["enable_ipv6"]
-	if !ok {
-		return
-	}
-	if network["driver_opts"] == nil {
-		network["driver_opts"] = map[string]any{}
-	}
-	if options, ok := network["driver_opts"].(map[string]any); ok { // otherwise the loader refuses the file
-		options["com.docker.network.enable_ipv6"] = fmt.Sprint(enabled)
-		delete(network, "enable_ipv6")
-	}
 }

@@ -11,7 +11,7 @@ import (
 func TestComposeConfig(t *testing.T) {
 	dir, other := filepath.Join(t.TempDir(), "My.Shop"), t.TempDir()
 	for path, text := range map[string]string{
-		filepath.Join(dir, "compose.yml"): "name: tiny\nservices:\n  web:\n    build: {context: ., secrets: [token]}\n    image: app:${TAG:-1}\n    env_file: web.env\n" +
+		filepath.Join(dir, "compose.yml"): "name: tiny\nservices:\n  web:\n    image: app:${TAG:-1}\n    env_file: web.env\n" +
 			"networks:\n  default: {enable_ipv6: true}\n",
 		filepath.Join(dir, "web.env"): "PLACE=here\n", filepath.Join(other, "web.env"): "PLACE=there\n",
 	} {
@@ -30,6 +30,36 @@ func TestComposeConfig(t *testing.T) {
 	expect(t, d, 1, nil, []string{"no such file"}, "compose", "-f", "missing.yml", "config")
 	t.Chdir(t.TempDir())
 	expect(t, d, 1, nil, []string{"no Compose file"}, "compose", "up")
+}
+
+func TestComposeKeysInStacks(t *testing.T) {
+	d, _ := answering(t, nil)
+	file := filepath.Join(t.TempDir(), "shop.yml")
+	for _, c := range []struct {
+		keys        string
+		code        int
+		out, stderr []string
+	}{
+		{`restart: no`, 0, []string{"condition: none"}, nil},
+		{`restart: always`, 0, nil, nil},
+		{`restart: "on-failure:3"`, 0, []string{"condition: on-failure", "max_attempts: 3"}, nil},
+		{`restart: no, deploy: {restart_policy: {condition: any}}`, 0, []string{"condition: any"}, []string{"services.web.restart has no effect"}},
+		{`restart: "on-failure:x"`, 1, nil, []string{"services.web.restart: invalid value"}},
+		{`restart: no, deploy: 3`, 1, nil, []string{"services.web.deploy must be"}},
+		{`build: {context: ., secrets: [token]}`, 0, nil, []string{"services.web.build has no effect"}},
+		{`depends_on: [db]`, 0, nil, []string{"services.web.depends_on has no effect"}},
+		{`depends_on: {db: {condition: service_started}}`, 0, nil, []string{"services.web.depends_on has no effect"}},
+		{`depends_on: {db: {condition: service_healthy}}`, 1, nil, []string{"services.web.depends_on.db", "satl.start.after"}},
+		{`ports: ["80:80"], deploy: {endpoint_mode: dnsrr}`, 0, []string{"web:\n    image"}, nil},
+		{`ports: [{target: 80, mode: host}], deploy: {endpoint_mode: dnsrr}`, 0, []string{"endpoint_mode: dnsrr"}, nil},
+	} {
+		t.Run(c.keys, func(t *testing.T) {
+			if err := os.WriteFile(file, []byte("name: shop\nservices: {web: {image: app, "+c.keys+"}}\n"), 0o644); err != nil {
+				t.Fatal(err)
+			}
+			expect(t, d, c.code, c.out, c.stderr, "stack", "config", "-c", file)
+		})
+	}
 }
 
 func TestProjectName(t *testing.T) {
