@@ -5,9 +5,12 @@ package build
 import (
 	"context"
 	"fmt"
+	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/moby/buildkit/client"
+	"github.com/moby/buildkit/util/disk"
 )
 
 // Usage returns the records of the build cache. Neither it nor Prune starts the solver if there never was
@@ -57,4 +60,37 @@ func (b *Builder) Prune(ctx context.Context, p Prune) (deleted []client.UsageInf
 		return deleted, fmt.Errorf("pruning build cache: %w", err)
 	}
 	return deleted, nil
+}
+
+// dropContexts deletes the files that are kept of clients' contexts. If satld was killed during a transfer, they
+// no longer match their recorded checksums, and builds would get the cached results of other files.
+func (e *engine) dropContexts(ctx context.Context) error {
+	return e.worker.Prune(ctx, nil, client.PruneInfo{All: true, Filter: []string{"type==" + string(client.UsageRecordTypeLocalSource)}})
+}
+
+// almostFull is the free space, in bytes, below which unused files are deleted at once.
+const almostFull = 64 << 20
+
+// collectWhenFull deletes the files of failed steps as soon as they are released, if the disk of dir is almost full.
+// BuildKit does that only once a minute, and the cluster's store needs the space, too.
+func (e *engine) collectWhenFull(ctx context.Context, dir string) {
+	var running sync.Mutex
+	var waiting atomic.Bool // a collection has not begun yet, and so will see the latest change
+	e.stores.names.RegisterMutationCallback(func(released bool) {
+		if !released {
+			return
+		}
+		if space, err := disk.GetDiskStat(dir); err == nil && space.Available > almostFull || waiting.Swap(true) || !e.beginCall() {
+			return
+		}
+		go func() { // the caller holds a lock that the collection needs
+			defer e.calls.Done()
+			running.Lock()
+			defer running.Unlock()
+			waiting.Store(false)
+			if _, err := e.stores.names.GarbageCollect(ctx); err != nil && ctx.Err() == nil {
+				e.Logger.Warn("cannot delete unused files of builds yet", "err", err)
+			}
+		}()
+	})
 }

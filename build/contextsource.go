@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"runtime"
 	"time"
 
 	"github.com/moby/buildkit/cache"
@@ -38,6 +39,10 @@ type clientContext struct{ source.SourceInstance }
 // Snapshot implements source.SourceInstance.
 func (c clientContext) Snapshot(ctx context.Context, g session.Group) (_ cache.ImmutableRef, err error) {
 	ref, err := c.SourceInstance.Snapshot(ctx, g)
+	if err != nil {
+		// fsutil does not close the files that it was writing. They keep their space until their finalizers run.
+		runtime.GC()
+	}
 	if err != nil || ref == nil {
 		return ref, err
 	}

@@ -41,18 +41,24 @@ type engine struct {
 	uploads  *uploads
 
 	mu     sync.Mutex
-	calls  sync.WaitGroup // of clients
+	calls  sync.WaitGroup // of clients, and collections of garbage
 	closed bool
 }
 
 // openEngine opens the build cache and returns an engine. The containers of earlier builds must be gone. If the
 // cache cannot be opened, openEngine deletes it and begins a new one.
 func openEngine(ctx context.Context, cfg Config) (*engine, error) {
+	killed := cfg.Images.BuildRoots().Unsynced()
 	dir, err := cfg.Images.BuildRoots().Begin()
 	if err != nil {
 		return nil, err
 	}
 	e, err := open(ctx, cfg, dir)
+	if err == nil && killed {
+		if err = e.dropContexts(context.WithoutCancel(ctx)); err != nil {
+			err = errors.Join(err, e.close())
+		}
+	}
 	if err != nil && ctx.Err() == nil {
 		cfg.Logger.Error("cannot open build cache; beginning a new one", "err", err)
 		if err := emptyDir(dir); err != nil {
@@ -99,6 +105,7 @@ func open(ctx context.Context, cfg Config, dir string) (_ *engine, err error) {
 	if err != nil {
 		return nil, errors.Join(err, e.stores.Close())
 	}
+	e.collectWhenFull(ctx, dir)
 	server := grpc.NewServer(
 		grpc.MaxRecvMsgSize(maxMessage), grpc.MaxSendMsgSize(maxMessage),
 		grpc.ChainUnaryInterceptor(e.countCall, grpcerrors.UnaryServerInterceptor),

@@ -130,6 +130,12 @@ func TestBuildAfterCrash(t *testing.T) {
 	t.Setenv("DOCKER_BUILDKIT", "0")
 	d, dir := loaded(t), t.TempDir()
 	writeFile(t, filepath.Join(dir, "Dockerfile"), "FROM app:1\nRUN echo kept > /kept\nRUN sleep 600\n")
+	other := buildclient.Build{Socket: d.sock, Dir: t.TempDir(), Name: "other:1"}
+	writeFile(t, filepath.Join(other.Dir, "Dockerfile"), "FROM app:1\nCOPY data /\n")
+	writeFile(t, filepath.Join(other.Dir, "data"), "old")
+	if _, err := other.Run(t.Context()); err != nil {
+		t.Fatal(err)
+	}
 	cmd, _ := d.startDocker("build", dir)
 	eventually(t, 20*time.Second, "the second step runs", func() bool {
 		out, _ := exec.Command("pgrep", "-f", "^sleep 600$").Output()
@@ -137,6 +143,17 @@ func TestBuildAfterCrash(t *testing.T) {
 	})
 	d.kill()
 	_ = cmd.Wait() // the connection is lost
+	// A transfer that the crash interrupts has replaced a file of a context, but not its checksum.
+	received, err := filepath.Glob(filepath.Join(d.state, "builds", "*", "*", "data"))
+	if err != nil || len(received) == 0 {
+		t.Fatalf("satld has not kept the context: %v", err)
+	}
+	for _, path := range append(received, filepath.Join(other.Dir, "data")) {
+		writeFile(t, path, "newer")
+		if err := os.Chtimes(path, time.Time{}, time.Unix(1e9, 0)); err != nil {
+			t.Fatal(err)
+		}
+	}
 	d.start()
 	if left, err := imagestore.MountsBelow(filepath.Join(d.state, "builds")); err != nil || len(left) > 0 || buildSteps(t, d) > 0 {
 		t.Errorf("left by the killed daemon: mounts %v, %d steps, %v", left, buildSteps(t, d), err)
@@ -144,6 +161,12 @@ func TestBuildAfterCrash(t *testing.T) {
 	writeFile(t, filepath.Join(dir, "Dockerfile"), "FROM app:1\nRUN echo kept > /kept\nRUN cat /kept\n")
 	if out := d.docker("build", dir); strings.Count(out, "CACHED") < 1 || !strings.Contains(out, " kept\n") {
 		t.Errorf("build after the crash: %s", out)
+	}
+	if _, err := other.Run(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	if got := d.docker("run", "--rm", other.Name, "cat", "/data"); got != "newer" {
+		t.Errorf("after an interrupted transfer, the image has %q", got)
 	}
 	checkNoBuild(t, d)
 }

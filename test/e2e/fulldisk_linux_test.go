@@ -15,6 +15,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"satld/api/satl"
+	"satld/test/buildclient"
 )
 
 // While the state directory is full, changes are refused; reads still work at
@@ -49,6 +50,26 @@ func TestFullDisk(t *testing.T) {
 		return err == nil
 	})
 	eventually(t, 30*time.Second, "two tasks run", func() bool { return len(d.running("web")) == 2 })
+	checkLargeBuilds(t, d, disk)
+}
+
+// checkLargeBuilds checks that a step and a context that fill the disk give their space back.
+func checkLargeBuilds(t *testing.T, d *daemon, disk string) {
+	b := buildclient.Build{Socket: d.sock, Dir: t.TempDir(), Name: "large:1"}
+	large := filepath.Join(b.Dir, "large")
+	if err := errors.Join(os.WriteFile(large, nil, 0o600), os.Truncate(large, 200<<20)); err != nil {
+		t.Fatal(err)
+	}
+	for step, want := range map[string]string{"RUN cat /dev/zero > /large": "exit code: 1", "COPY large /": "no space left"} {
+		writeFile(t, filepath.Join(b.Dir, "Dockerfile"), "FROM app:1\n"+step)
+		if _, err := b.Run(t.Context()); err == nil || !strings.Contains(err.Error(), want) {
+			t.Fatalf("%s: %v", step, err)
+		}
+		eventually(t, 10*time.Second, "there is space again after "+step, func() bool {
+			var fs unix.Statfs_t
+			return unix.Statfs(disk, &fs) == nil && fs.Bavail > fs.Blocks/2
+		})
+	}
 }
 
 // fillDisk writes a file until the disk is full. free deletes it.
