@@ -173,7 +173,7 @@ func TestPlan(t *testing.T) {
 		},
 		{name: "all volumes", opts: Options{StopSource: true, AllVolumes: true}, want: append(slices.Clone(moved), "volume other copy"), quiet: true},
 		{
-			name: "constraints", opts: stop, want: moved, says: "no node of satld matches",
+			name: "constraints", opts: stop, want: change("volume data skipped", "service shop_db blocked"), says: "no node of satld matches",
 			edit: func(src *Source, _ *Target) {
 				service(src, "shop_db").TaskTemplate.Placement = &swarm.Placement{Constraints: []string{"node.hostname==old"}}
 			},

@@ -75,6 +75,10 @@ func (p *planner) problems(service swarm.Service, spec swarm.ServiceSpec) (probl
 		problems = append(problems, fmt.Sprintf("port %s is in use by this service on the source, which is the same machine; "+
 			"use --stop-source to stop it there, or --stopped to start it later", strings.Join(used, ", ")))
 	}
+	if at := spec.TaskTemplate.Placement; at != nil && !p.placeable(at.Constraints) && running(service.Spec) && p.canStop(spec) && !p.opts.Stopped {
+		problems = append(problems, "it would run nowhere, because no node of satld matches its constraints ("+strings.Join(at.Constraints, ", ")+"); "+
+			"add such a node or label, or use --stopped to change them before you start it")
+	}
 	return problems
 }
 
