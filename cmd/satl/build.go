@@ -71,9 +71,7 @@ func (b *buildCommand) run(cmd *cobra.Command, args []string) error {
 			return fmt.Errorf("satl: builds do not support --%s", name)
 		}
 	}
-	if err := checkStoreFlags(b.flags); err != nil {
-		return err
-	}
+	warnOfStoreFlags(b.flags, b.docker.Err())
 	o, err := b.options()
 	if err != nil {
 		return err

@@ -261,7 +261,7 @@ func TestExitCodesAndMessages(t *testing.T) {
 		{[]string{"nosuch"}, 1, "", "satl: unknown command: satl nosuch\n\nRun 'satl --help'"},
 		{[]string{"build", "--help"}, 0, "Build an image from a Satlfile or Dockerfile", ""},
 		{[]string{"build", "nosuch"}, 1, "", `path "nosuch" not found`},
-		{[]string{"build", "--store", "/x"}, 1, "", "satl: --store is not supported"},
+		{[]string{"build", "--store", "/x"}, 1, "", "WARNING: --store has no effect"},
 		{[]string{"build", "--push"}, 1, "", "satl: --push needs the name"},
 		{[]string{"build", "-u", "me"}, 1, "", "satl: --username and --password-stdin need each other"},
 		{[]string{"build", "--squash"}, 1, "", "satl: "},

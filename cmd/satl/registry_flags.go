@@ -68,14 +68,13 @@ func addStoreFlags(f *pflag.FlagSet) {
 	}
 }
 
-// checkStoreFlags returns an error if a flag asks for a store that does not exist.
-func checkStoreFlags(f *pflag.FlagSet) error {
+// warnOfStoreFlags prints a warning if a flag names another place than the daemon's.
+func warnOfStoreFlags(f *pflag.FlagSet, stderr io.Writer) {
 	for name, value := range stores {
 		if f.Lookup(name).Value.String() != value {
-			return fmt.Errorf("satl: --%s is not supported: the daemon keeps images and its build cache below its state directory", name)
+			fmt.Fprintf(stderr, "WARNING: --%s has no effect: the daemon keeps images and its build cache in its state directory\n", name)
 		}
 	}
-	return nil
 }
 
 // extendPush adds SatL's flags to `satl push`.
@@ -86,9 +85,7 @@ func extendPush(root *cobra.Command, docker *command.DockerCli) {
 		addStoreFlags(c.Flags())
 		inner := c.RunE
 		c.RunE = func(cmd *cobra.Command, args []string) error {
-			if err := checkStoreFlags(cmd.Flags()); err != nil {
-				return err
-			}
+			warnOfStoreFlags(cmd.Flags(), docker.Err())
 			if err := l.apply(docker, args[0]); err != nil {
 				return err
 			}

@@ -3,13 +3,14 @@
 package main
 
 import (
+	"strings"
+
 	"github.com/docker/cli/cli"
 	"github.com/docker/cli/cli/command"
 	cliflags "github.com/docker/cli/cli/flags"
 	"github.com/docker/docker/api/types/swarm"
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
-	"strings"
 )
 
 // addSatLCommands adds the commands and flags that SatL has and docker does not.
@@ -26,6 +27,15 @@ func addSatLCommands(root *cobra.Command, docker *command.DockerCli) {
 		return pflag.NormalizedName(name)
 	})
 	addUnlockKey(find(root, "swarm unlock"), docker)
+	find(root, "swarm update").Args = autolockValue
+}
+
+// autolockValue accepts SatL's `--autolock false` besides docker's `--autolock=false`, and no other argument.
+func autolockValue(cmd *cobra.Command, args []string) error {
+	if len(args) == 1 && cmd.Flags().Changed("autolock") {
+		return cmd.Flags().Set("autolock", args[0])
+	}
+	return cli.NoArgs(cmd, args)
 }
 
 // newCA returns `satl ca`, which is docker's `swarm ca`.

@@ -62,3 +62,15 @@ func TestStackFindsFile(t *testing.T) {
 	}
 	expect(t, d, 0, []string{"image: app:1"}, nil, "stack", "config")
 }
+
+func TestAutolockValue(t *testing.T) {
+	locked := map[string]any{"Spec": map[string]any{"EncryptionConfig": map[string]bool{"AutoLockManagers": true}}}
+	d, body := answering(t, map[string]any{"GET /swarm": locked, "POST /swarm/update": struct{}{}})
+	for _, value := range []string{"true", "false"} {
+		expect(t, d, 0, nil, nil, "swarm", "update", "--autolock", value)
+		if got := body("POST /swarm/update"); !strings.Contains(got, `"AutoLockManagers":`+value) {
+			t.Errorf("--autolock %s: spec %s", value, got)
+		}
+	}
+	expect(t, d, 1, nil, []string{`invalid argument "perhaps"`}, "swarm", "update", "--autolock", "perhaps")
+}
