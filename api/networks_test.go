@@ -253,6 +253,24 @@ func TestIngressNetwork(t *testing.T) {
 	f.create(t, publishing)
 }
 
+func TestWarningOfUnencryptedIngress(t *testing.T) {
+	const encrypted = `,"Options":{"encrypted":""}`
+	for _, c := range []struct {
+		ingress, back, mode string
+		want                bool
+	}{{"", encrypted, "ingress", true}, {"", encrypted, "host", false}, {"", "", "ingress", false}, {encrypted, encrypted, "ingress", false}} {
+		f := newNetworkFixture(t)
+		f.must(t, 204, "DELETE", "/networks/ingress", "")
+		f.must(t, 201, "POST", "/networks/create", `{"Name":"ingress","Driver":"overlay","Ingress":true`+c.ingress+`}`)
+		f.must(t, 201, "POST", "/networks/create", `{"Name":"back","Driver":"overlay"`+c.back+`}`)
+		_, warnings := f.create(t, `{"Name":"web","TaskTemplate":{"ContainerSpec":{"Image":"bb:1"},"Networks":[{"Target":"back"}]},
+			"EndpointSpec":{"Ports":[{"TargetPort":80,"PublishedPort":8080,"PublishMode":"`+c.mode+`"}]}}`)
+		if got := strings.Contains(strings.Join(warnings, " "), "not encrypted"); got != c.want {
+			t.Errorf("%+v: warnings %q", c, warnings)
+		}
+	}
+}
+
 func TestNetworkInUse(t *testing.T) {
 	f := newNetworkFixture(t)
 	made := into[dockernet.CreateResponse](t, f.must(t, 201, "POST", "/networks/create", `{"Name":"back","Driver":"overlay"}`))

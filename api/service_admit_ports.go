@@ -4,10 +4,12 @@ package api
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/docker/docker/api/types/swarm"
 	"github.com/moby/swarmkit/v2/api"
+	"github.com/moby/swarmkit/v2/manager/state/store"
 
 	"satld/executor"
 	"satld/healthcheck"
@@ -103,6 +105,27 @@ func (h *serviceHandler) portWarnings(spec *swarm.ServiceSpec, current *api.Serv
 		}
 	}
 	return warnings
+}
+
+// encryptionWarnings warns if a service in an encrypted network gets connections through an ingress network that is not.
+func (h *serviceHandler) encryptionWarnings(spec *api.ServiceSpec) (warnings []string) {
+	if spec.Endpoint == nil || !slices.ContainsFunc(spec.Endpoint.Ports, func(p *api.PortConfig) bool { return p.PublishMode == api.PublishModeIngress }) {
+		return nil
+	}
+	var plainIngress, encrypted bool
+	h.cluster.Store().View(func(tx store.ReadTx) {
+		networks, _ := store.FindNetworks(tx, store.All) // fails only for other selectors
+		for _, n := range networks {
+			attached := slices.ContainsFunc(spec.Task.Networks, func(a *api.NetworkAttachmentConfig) bool { return a.Target == n.ID })
+			encrypted = encrypted || attached && executor.IsEncrypted(n)
+			plainIngress = plainIngress || n.Spec.Ingress && !executor.IsEncrypted(n)
+		}
+	})
+	if !plainIngress || !encrypted {
+		return nil
+	}
+	return []string{"connections to published ports reach tasks on other nodes through the ingress network, which is not encrypted: " +
+		"to change that, create it again with --ingress --opt encrypted"}
 }
 
 // publishingContainers returns the names of running `docker run` containers by

@@ -181,6 +181,7 @@ func (h *serviceHandler) admit(ctx context.Context, spec *swarm.ServiceSpec, cur
 		return nil, admission{}, errInvalid("%v", err)
 	}
 	admitted.warnings = append(admitted.warnings, h.portWarnings(spec, current)...)
+	admitted.warnings = append(admitted.warnings, h.encryptionWarnings(&grpcSpec)...)
 	return &grpcSpec, admitted, nil
 }
 

@@ -130,6 +130,18 @@ func TestEncryptedNetwork(t *testing.T) {
 			})
 		}
 	}
+	a.mustCall("DELETE", "/networks/ingress", nil, nil)
+	a.docker("network", "create", "-d", "overlay", "--ingress", "--opt", "encrypted", "ingress")
+	a.createChecked("web", "--no-resolve-image", "--publish", "8080:80", "--constraint", "node.role==worker")
+	eventually(t, 30*time.Second, "a published port leads to the other node", func() bool {
+		_, err := s.fetch(s.addr(0) + ":8080/words-in-secret")
+		return err == nil
+	})
+	a.docker("service", "rm", "web")
+	eventually(t, 30*time.Second, "the ingress network can be removed", func() bool {
+		status, _ := a.call("DELETE", "/networks/ingress", nil)
+		return status == 204
+	})
 	eventually(t, 10*time.Second, "the text in the unencrypted network is found", func() bool { return wire.has("words-in-open") })
 
 	replaced := func(d *daemon) int { return strings.Count(d.fullLog(), "replaced the keys") }
