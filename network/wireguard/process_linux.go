@@ -106,7 +106,7 @@ func Process(args []string) error {
 	if err != nil {
 		return fmt.Errorf("create interface %s: %w", *name, err)
 	}
-	dev := wgdevice.NewDevice(link, conn.NewDefaultBind(), quietLogger(*name))
+	dev := wgdevice.NewDevice(link, fragmentingBind{conn.NewDefaultBind()}, quietLogger(*name))
 	defer dev.Close()
 	if err := dev.Up(); err != nil {
 		return fmt.Errorf("start %s: %w", *name, err)
@@ -135,6 +135,24 @@ func Process(args []string) error {
 	case err := <-failed:
 		return err
 	}
+}
+
+// fragmentingBind also sends datagrams that are larger than the path's MTU.
+type fragmentingBind struct{ conn.Bind }
+
+// Send implements conn.Bind. The kernel fragments single datagrams, but refuses a batch (UDP_SEGMENT in udp(7)). The
+// peer drops those that it gets twice.
+func (b fragmentingBind) Send(datagrams [][]byte, to conn.Endpoint) error {
+	err := b.Bind.Send(datagrams, to)
+	if !errors.Is(err, unix.EMSGSIZE) && !errors.Is(err, unix.EINVAL) { // which one depends on the kernel's version
+		return err
+	}
+	for i := range datagrams {
+		if err := b.Bind.Send(datagrams[i:i+1], to); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // movedTUN is a TUN device whose interface is in another namespace, where its MTU cannot be read.
