@@ -62,11 +62,27 @@ func (f *Forwarder) accept(l *net.TCPListener, p *pool) {
 	}
 }
 
+// hasRoom reports whether a port may have another connection. The last eighth of the limit is kept for ports that have
+// less than that, so that the clients of one service cannot lock out those of all others. The caller holds mu.
+func (f *Forwarder) hasRoom(port redirect.Key) bool {
+	free, kept := f.cfg.Limit-len(f.conns), f.cfg.Limit/8
+	if free > kept {
+		return true
+	}
+	own := 0
+	for c := range f.conns {
+		if c.key.Published == port.Published {
+			own++
+		}
+	}
+	return free > 0 && own < kept
+}
+
 // add registers a connection, or resets it and returns false if there are too many.
 func (f *Forwarder) add(c *conn) bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if f.closed || len(f.conns) >= f.cfg.Limit {
+	if f.closed || !f.hasRoom(c.key) {
 		if now := time.Now(); !f.closed && now.Sub(f.warnedFull) > warnFullEvery {
 			f.warnedFull = now
 			f.log.Warn("too many forwarded connections to published ports; refusing more", "limit", f.cfg.Limit)

@@ -426,6 +426,27 @@ func TestLimit(t *testing.T) {
 	}
 }
 
+func TestBusyPortLeavesRoom(t *testing.T) {
+	f, a := start(t, func(c *Config) { c.Limit = 8 }), serve(t, 2)
+	busy := free(t)
+	must(t, f.Apply(t.Context(), pools(at(busy, a))))
+	for range 7 {
+		c, err := dial(t, loopback, busy)
+		must(t, err)
+		if name, err := hear(c); name != "2" {
+			t.Fatal(name, err)
+		}
+	}
+	if name, err := ask(t, loopback, busy); err == nil {
+		t.Errorf("the busy port got the last connection: %q", name)
+	}
+	other := free(t)
+	must(t, f.Apply(t.Context(), pools(at(busy, a), at(other, a))))
+	if name, err := ask(t, loopback, other); name != "2" {
+		t.Errorf("another port: %q, %v", name, err)
+	}
+}
+
 // When the daemon stops, all connections end, even those that are being set up, and no new
 // ones are served.
 func TestStop(t *testing.T) {
