@@ -16,7 +16,10 @@ import (
 
 // setTaskLimits sets the limits of a task's spec.
 func setTaskLimits(r *container.Resources, t *api.Task) {
-	r.Memory, r.MemorySwap, r.NanoCPUs = 0, 0, 0
+	r.Memory, r.MemorySwap, r.NanoCPUs, r.PidsLimit = 0, 0, 0, nil
+	if c := t.Spec.GetContainer(); c != nil && c.PidsLimit != 0 {
+		r.PidsLimit = &c.PidsLimit
+	}
 	if t.Spec.Resources != nil && t.Spec.Resources.Limits != nil {
 		r.Memory, r.NanoCPUs = t.Spec.Resources.Limits.MemoryBytes, t.Spec.Resources.Limits.NanoCPUs
 		limitSwap(r)
@@ -66,6 +69,9 @@ func changedLimits(from, to container.Resources) jail.Limits {
 	}
 	if from.NanoCPUs > 0 && to.NanoCPUs == 0 {
 		l.CPUQuota = -1
+	}
+	if from.PidsLimit != nil && to.PidsLimit == nil {
+		l.Pids = -1
 	}
 	return l
 }

@@ -123,9 +123,6 @@ func taskHostConfig(t *api.Task, spec *api.ContainerSpec) *container.HostConfig 
 	for _, u := range spec.Ulimits {
 		h.Ulimits = append(h.Ulimits, &container.Ulimit{Name: u.Name, Soft: u.Soft, Hard: u.Hard})
 	}
-	if spec.PidsLimit != 0 {
-		h.PidsLimit = &spec.PidsLimit
-	}
 	if l := t.LogDriver; l != nil {
 		h.LogConfig = container.LogConfig{Type: l.Name, Config: l.Options}
 	}

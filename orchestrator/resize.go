@@ -23,6 +23,9 @@ func (r resizePlanner) plan() (changes []Change, next time.Time) {
 			}
 			resized := t.Copy()
 			resized.Spec.Resources = r.Service.Spec.Task.Resources.Copy()
+			if has, wants := resized.Spec.GetContainer(), r.Service.Spec.Task.GetContainer(); has != nil && wants != nil {
+				has.PidsLimit = wants.PidsLimit // SwarmKit keeps this limit apart from the others
+			}
 			if IsOutdated(resized, r.Service, r.Nodes[t.NodeID]) || !free.take(t.NodeID, growth(t, resized)) {
 				continue
 			}

@@ -61,6 +61,13 @@ func TestLimitsOfService(t *testing.T) {
 			t.Errorf("%s: tasks %q, want %q", c.flags, after, before)
 		}
 	}
+	id := d.docker("ps", "-q")
+	for _, c := range []struct{ limit, want string }{{"50", "50"}, {"0", "max"}} {
+		d.docker("service", "update", "-d", "--limit-pids", c.limit, "web")
+		eventually(t, 30*time.Second, "the same task has the limit of processes "+c.want, func() bool {
+			return d.docker("exec", id, "sh", "-c", "cd /sys/fs/cgroup; cat pids.max 2>/dev/null || cat pids/pids.max") == c.want
+		})
+	}
 
 	// A task that uses more than its new limit is replaced: cgroup v2 kills it, and v1 refuses the limit.
 	d.docker("exec", d.docker("ps", "-q"), "busybox", "dd", "if=/dev/zero", "of=/dev/shm/ballast", "bs=1M", "count=36")
