@@ -131,7 +131,8 @@ func (h *systemHandler) swarmInfo(ctx context.Context) swarm.Info {
 	shown := renderSwarm(object).ClusterInfo
 	info.Cluster = &shown
 	if object.Spec.EncryptionConfig.AutoLockManagers && !c.UsesUnlockKey() {
-		info.Warnings = append(info.Warnings, "WARNING: autolock has no effect until the unlock key has been read: run `docker swarm unlock-key`")
+		info.Warnings = append(info.Warnings, "WARNING: autolock has no effect until the unlock key has been read: run `docker swarm unlock-key`. "+
+			"If you have, this manager cannot write its key file: see the log")
 	}
 	if info.Managers == 2 {
 		info.Warnings = append(info.Warnings, "WARNING: Running Swarm in a two-manager configuration. This configuration provides no fault tolerance, and poses a high risk to lose control over the cluster.")

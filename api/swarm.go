@@ -59,7 +59,9 @@ func (h *swarmHandler) unlockKey(w http.ResponseWriter, r *http.Request) error {
 	if err := http.NewResponseController(w).Flush(); err != nil {
 		return err
 	}
-	return h.cluster.UseUnlockKey(context.WithoutCancel(r.Context()))
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(r.Context()), controlTimeout)
+	defer cancel()
+	return h.cluster.UseUnlockKey(ctx)
 }
 
 // init makes this node a cluster of its own, with the settings in the request, and returns its ID.
