@@ -56,7 +56,7 @@ func destroy(t *testing.T, m *Manager) {
 }
 
 // TestHostJailsReachEachOther checks what jails with networks can and cannot
-// reach, and that they have no 127.0.0.1.
+// reach.
 func TestHostJailsReachEachOther(t *testing.T) {
 	m := freebsd(t, t.TempDir())
 	defer destroy(t, m)
@@ -71,7 +71,7 @@ func TestHostJailsReachEachOther(t *testing.T) {
 		t.Errorf("second Attach = %v, %v", again, err)
 	}
 	a.Serve(t, "tcp4", "0.0.0.0:80", "a")
-	backA, frontA := atA[0].Addr.Addr().String(), atA[1].Addr.Addr().String()
+	frontA, backA := atA[0].Addr.Addr().String(), atA[1].Addr.Addr().String() // internal networks come last
 	for _, from := range []*jailtest.Jail{nil, a, b} {
 		if got, err := from.Ask(t, backA+":80"); got != "a" {
 			t.Errorf("%v to %s: got %q, %v", from, backA, got, err)

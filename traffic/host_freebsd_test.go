@@ -267,12 +267,14 @@ func TestHostFlows(t *testing.T) {
 			t.Errorf("a new one: %q, %v", got, err)
 		}
 	}
+	home, _ := n.net.Get(network.DefaultID)
 	states := func(addr netip.Addr) string {
 		out, err := jailtest.Run("pfctl", "-ss")
 		must(t, err)
 		var found []string
 		for line := range strings.Lines(out) {
-			if strings.Contains(line, addr.String()+":") {
+			// The host's own connections are not redirected, so their states are not cut.
+			if strings.Contains(line, addr.String()+":") && !strings.Contains(line, home.Gateway.String()+":") {
 				found = append(found, line)
 			}
 		}
