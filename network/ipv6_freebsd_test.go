@@ -34,7 +34,6 @@ func TestHostIPv6(t *testing.T) {
 		Subnet: netip.MustParsePrefix("10.67.1.0/24"), Subnet6: netip.MustParsePrefix("fd66::/64")})
 	jailtest.Must(t, err)
 	task := jailtest.New(t, "nth6")
-	defer func() { jailtest.Must(t, task.Remove()) }()
 	for range 2 {
 		_, _, err = m.Attach(t.Context(), task.Name, []Place{{NetworkID: n.ID, Addr: near}})
 		jailtest.Must(t, err)
@@ -77,5 +76,7 @@ func TestHostIPv6(t *testing.T) {
 	expect("tunnel", task, n.addr6(far), "far")
 	expect("tunnel", nil, n.addr6(far), "far")
 	expect("tunnel", node, n.addr6(near), "near")
+	jailtest.Must(t, task.Remove())
+	untilDetached(t, m, task) // while its connections can still close through the tunnel
 	setPeers()
 }
