@@ -166,7 +166,8 @@ func (d *toolDevices) route(ctx context.Context, inner netip.Addr, routes map[ne
 		if d.routes[addr] == generation {
 			continue
 		}
-		to := []string{"-host", addr.String(), "-interface", d.name(generation)}
+		// Without -ifp, a change can succeed and leave the route on the old interface.
+		to := []string{"-host", addr.String(), "-interface", d.name(generation), "-ifp", d.name(generation)}
 		_, err := d.run(ctx, append([]string{"route", "-n", "change"}, to...)...)
 		if command.ErrorContains(err, "not in table") {
 			_, err = d.run(ctx, append([]string{"route", "-n", "add"}, to...)...)

@@ -101,10 +101,10 @@ wg set sw0000000z peer key3 endpoint 192.0.2.3:4790 persistent-keepalive 25 allo
 block
 create lo sw00000000
 ifconfig sw00000000 inet 198.18.0.2/32 up
-route -n add -host 198.18.0.1 -interface sw0000000z
+route -n add -host 198.18.0.1 -interface sw0000000z -ifp sw0000000z
 block
 ifconfig sw00000000 inet 198.18.0.2/32 up
-route -n change -host 198.18.0.1 -interface sw000000010
+route -n change -host 198.18.0.1 -interface sw000000010 -ifp sw000000010
 wg set sw0000000z peer key3 remove
 block
 ifconfig sw00000000 inet 198.18.0.2/32 up
