@@ -147,10 +147,14 @@ func (b *bsd) tool(tool, jail string, args []string) (out, said string) {
 		if args[1] == "-inet6" {
 			route = &j.route6
 		}
-		if args[0] == "add" && *route != "" {
-			return "", "add net default: gateway " + gateway + " fib 0: route already in table"
+		switch {
+		case args[0] == "change" && *route == "":
+			return "", "change net default: gateway " + gateway + " fib 0: not in table"
+		case args[0] == "add" && *route != "":
+			*route += " " + gateway // multipath
+		default:
+			*route = gateway
 		}
-		*route = gateway
 		return "", ""
 	case args[0] == "-a":
 		for _, l := range b.links {

@@ -83,12 +83,12 @@ func (l *ifconfigLinks) configure(ctx context.Context, p pair) error {
 	return err
 }
 
-// setRoute adds or replaces a route of a jail.
+// setRoute adds or replaces a route of a jail. It tries to replace first: a kernel with
+// multipath routing, which is the default, would add a second gateway to an existing route.
 func (l *ifconfigLinks) setRoute(ctx context.Context, jail string, route ...string) error {
-	_, err := l.inJail(ctx, jail, "route", append([]string{"add"}, route...)...)
-	if command.ErrorContains(err, "already in table") {
-		// From an interrupted attempt, or of a network that now comes second.
-		_, err = l.inJail(ctx, jail, "route", append([]string{"change"}, route...)...)
+	_, err := l.inJail(ctx, jail, "route", append([]string{"change"}, route...)...)
+	if refused := new(command.Error); errors.As(err, &refused) && refused.Status > 0 {
+		_, err = l.inJail(ctx, jail, "route", append([]string{"add"}, route...)...)
 	}
 	return err
 }

@@ -74,6 +74,8 @@ func init() {
 		{"ifconfig -j JAIL IF ...", ifconfigSet},
 		{"route -j JAIL add default GATEWAY", route},
 		{"route -j JAIL add -inet6 default GATEWAY", route},
+		{"route -j JAIL change default GATEWAY", route},
+		{"route -j JAIL change -inet6 default GATEWAY", route},
 		{"netstat -rn", netstat},
 		{"netstat -rn -f inet", netstat},
 		{"arp -an -i IF", arp},

@@ -205,13 +205,17 @@ func (c *call) returnToHost(l *world.Link) error {
 	return nil
 }
 
-// route adds the default route of a VNET.
+// route adds or changes the default route of a VNET.
 func route(c *call) error {
 	gateway, err := netip.ParseAddr(c.arg["GATEWAY"])
 	if err != nil {
 		return err
 	}
-	line := fmt.Sprintf("add net default: gateway %s", gateway)
+	verb := "add"
+	if slices.Contains(c.Args, "change") {
+		verb = "change"
+	}
+	line := fmt.Sprintf("%s net default: gateway %s", verb, gateway)
 	for _, l := range c.w.Links {
 		if l.Jail != c.arg["JAIL"] || !slices.ContainsFunc(l.Inet, func(p string) bool { return netip.MustParsePrefix(p).Contains(gateway) }) {
 			continue
@@ -220,13 +224,17 @@ func route(c *call) error {
 		if gateway.Is6() {
 			current = &l.Gateway6
 		}
-		if *current != "" {
+		if verb == "change" && *current == "" {
+			c.printf("%s fib 0: not in table\n", line)
+			return errors.New("route has not been found")
+		}
+		if verb == "add" && *current != "" {
 			c.printf("%s fib 0: route already in table\n", line)
 			return errors.New("message indicates error: File exists")
 		}
 		*current = gateway.String()
 		return onLink(c.w, l, func(h *netlink.Handle, link netlink.Link) error {
-			return h.RouteAdd(&netlink.Route{Gw: gateway.AsSlice(), LinkIndex: link.Attrs().Index})
+			return h.RouteReplace(&netlink.Route{Gw: gateway.AsSlice(), LinkIndex: link.Attrs().Index})
 		})
 	}
 	c.printf("%s fib 0: Network is unreachable\n", line)
