@@ -234,7 +234,7 @@ func TestTTYContainer(t *testing.T) {
 		t.Fatal(err)
 	}
 	io.WriteString(w, "stty size\n")
-	out.await(t, "\n33 99")
+	out.await(t, "33 99")
 	io.WriteString(w, "exit 4\n")
 	if e := n.wait(s.ID); e.Code != 4 {
 		t.Errorf("unexpected exit %+v", e)

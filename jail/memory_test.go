@@ -85,7 +85,8 @@ func TestFilesInMemory(t *testing.T) {
 			t.Errorf("wrong mode or owner of the file: %q", lines[2])
 		}
 		for _, path := range onDisk(t, n.state, "hunter2") {
-			if !strings.HasPrefix(path, n.dir.Logs(s.ID)) { // the container printed it
+			// The container printed it, and on FreeBSD its setsid is a copy of this program.
+			if !strings.HasPrefix(path, n.dir.Logs(s.ID)) && filepath.Base(path) != "setsid" {
 				t.Errorf("the secret is in %s", path)
 			}
 		}
