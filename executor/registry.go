@@ -93,12 +93,9 @@ func (reg *registry) reservePorts(c *Container) error {
 	return nil
 }
 
-// shortTaskID is the length of the task IDs that `service ps` prints. Shorter prefixes could be mistyped names.
-const shortTaskID = 12
-
 // find returns the container with that ID, name, alias (web.1, or web if one task of it runs
-// here), task ID, or unique prefix of the ID. As in Docker a name comes before a prefix: a service
-// may be called "cafe".
+// here), or unique prefix of the ID. As in Docker a name comes before a prefix: a service may be
+// called "cafe". A task's ID finds nothing, or `docker inspect TASK` would show the container.
 func (reg *registry) find(ref string) (*Container, error) {
 	ref = strings.TrimPrefix(ref, "/")
 	reg.mu.Lock()
@@ -116,7 +113,7 @@ func (reg *registry) find(ref string) (*Container, error) {
 			bySlot = append(bySlot, c)
 		case rec.TaskID != "" && rec.ServiceName == ref && rec.State.Live():
 			byService = append(byService, c)
-		case ref != "" && strings.HasPrefix(c.id, ref), len(ref) >= shortTaskID && strings.HasPrefix(rec.TaskID, ref):
+		case ref != "" && strings.HasPrefix(c.id, ref):
 			byPrefix = append(byPrefix, c)
 		}
 	}

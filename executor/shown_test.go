@@ -14,7 +14,7 @@ import (
 func TestServiceNamedLikeAnID(t *testing.T) {
 	reg := newRegistry()
 	for _, r := range []Record{
-		{ID: "cafe0123", Name: "other.1.t1", TaskID: "ffiuaiyz6h64wfgi3s3ptt72n", ServiceName: "other", Slot: 1, State: Running},
+		{ID: "cafe0123", Name: "other.1.t1", TaskID: "t1", ServiceName: "other", Slot: 1, State: Running},
 		{ID: "0123cafe", Name: "cafe.1.t2", TaskID: "t2", ServiceName: "cafe", Slot: 1, State: Running},
 		{ID: "ffff0000", Name: "fff", State: Running},
 	} {
@@ -22,7 +22,6 @@ func TestServiceNamedLikeAnID(t *testing.T) {
 	}
 	for ref, want := range map[string]string{
 		"cafe": "0123cafe", "cafe.1": "0123cafe", "/cafe.1.t2": "0123cafe", "cafe0": "cafe0123", "fff": "ffff0000", "ff": "ffff0000",
-		"ffiuaiyz6h64": "cafe0123", "ffiuaiyz6h64wfgi3s3ptt72n": "cafe0123",
 	} {
 		if c, err := reg.find(ref); err != nil || c.id != want {
 			t.Errorf("find(%s) = %v, %v; want %s", ref, c, err, want)
