@@ -37,7 +37,14 @@ func join(t testing.TB, n, to *running, role api.NodeRole) {
 	err := withLeader(func() error {
 		return n.Join(t.Context(), JoinOptions{Managers: []string{to.AdvertiseAddr()}, Token: token(t, to, role)})
 	})
-	if err != nil {
+	if err != nil && strings.Contains(err.Error(), "continue in the background") { // on an overloaded machine
+		eventually(t, time.Minute, "the node has joined", func() string {
+			if !n.m().admitted() {
+				return "not yet"
+			}
+			return ""
+		})
+	} else if err != nil {
 		t.Fatal(err)
 	}
 }
