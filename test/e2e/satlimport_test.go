@@ -7,8 +7,11 @@ import (
 	"fmt"
 	"io"
 	"maps"
+	"net"
 	"net/http"
 	"net/http/httptest"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
@@ -23,6 +26,7 @@ import (
 const satlWeb = `{"Name":"shop_web","Labels":{"com.docker.compose.project":"shop","com.docker.compose.service":"web"},
 	"TaskTemplate":{"ContainerSpec":{"Image":"app:1","Command":["/app"],"TTY":false,"OpenStdin":false,"ReadOnly":false,
 			"Healthcheck":{"Test":["CMD-SHELL","true"],"Interval":1000000000,"Timeout":30000000000,"Retries":2,"StartPeriod":0},
+			"Mounts":[{"Type":"volume","Source":"data","Target":"/data"}],
 			"Secrets":[{"File":{"Name":"password","UID":"0","GID":"0","Mode":292},"SecretID":"s1","SecretName":"password"}],
 			"Configs":[{"File":{"Name":"/page","UID":"0","GID":"0","Mode":292},"ConfigID":"c1","ConfigName":"page"}]},
 		"Resources":{},"RestartPolicy":{"Condition":"any","Delay":5000000000,"MaxAttempts":0,"Window":0},"Placement":{"MaxReplicas":0},
@@ -37,11 +41,9 @@ var satlAnswers = map[string]string{
 	"GET /nodes":   `[{"ID":"node1","Status":{"State":"ready"}}]`,
 	"GET /secrets": `[{"ID":"s1","Spec":{"Name":"password"}}]`,
 	"GET /configs": `[{"ID":"c1","Spec":{"Name":"page","Data":"aGVsbG8="}}]`,
-	"GET /volumes": `{"Volumes":[],"Warnings":[]}`,
 	"GET /networks": `[{"Name":"local","Id":"n0","Scope":"local","Driver":"bridge"},
 		{"Name":"shop_default","Id":"n1","Scope":"swarm","Driver":"overlay","Options":{},"Labels":{"com.docker.compose.project":"shop"},
 		"IPAM":{"Driver":"default","Options":{},"Config":[{"Subnet":"172.29.77.0/24","Gateway":"172.29.77.3"}]},"Vni":4097}]`,
-	"GET /containers/json":              `[]`,
 	"GET /images/app:1/json":            `{"Id":"sha256:1","Config":{"Labels":null},"Os":"freebsd","Platform":"freebsd/amd64"}`,
 	"POST /containers/satl-import/exec": `{"Id":"e1"}`,
 	"GET /exec/e1/json":                 `{"Running":false,"ExitCode":0}`,
@@ -50,6 +52,7 @@ var satlAnswers = map[string]string{
 // fakeSatL answers what `satl import` asks, as the source code of SatL does.
 type fakeSatL struct {
 	info string
+	data string // the directory of its volume
 
 	mu       sync.Mutex
 	services map[string]swarm.Service // their names are also their IDs, and those of their containers
@@ -70,6 +73,12 @@ func (f *fakeSatL) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		fmt.Fprint(w, satlAnswers[request])
 	case request == "GET /info":
 		fmt.Fprint(w, f.info)
+	case request == "GET /volumes":
+		fmt.Fprintf(w, `{"Volumes":[{"Name":"data","Driver":"local","Mountpoint":%q}],"Warnings":[]}`, f.data)
+	case request == "GET /containers/json" && *f.services["shop_web"].Spec.Mode.Replicated.Replicas > 0:
+		fmt.Fprint(w, `[{"Id":"shop_web","Names":["/shop_web.1"],"Mounts":[{"Type":"volume","Name":"data"}]}]`)
+	case request == "GET /containers/json":
+		fmt.Fprint(w, `[]`)
 	case request == "GET /services":
 		err = json.NewEncoder(w).Encode(slices.Collect(maps.Values(f.services)))
 	case request == "GET /services/shop_web":
@@ -107,7 +116,7 @@ func (f *fakeSatL) tasks() (tasks []swarm.Task) {
 	for id, s := range f.services {
 		for range *s.Spec.Mode.Replicated.Replicas {
 			status := swarm.TaskStatus{State: swarm.TaskStateRunning, ContainerStatus: &swarm.ContainerStatus{ContainerID: id}}
-			tasks = append(tasks, swarm.Task{ServiceID: id, NodeID: "node1", Status: status})
+			tasks = append(tasks, swarm.Task{ID: id, ServiceID: id, NodeID: "node1", Status: status})
 		}
 	}
 	return tasks
@@ -135,6 +144,11 @@ func TestImportFromSatL(t *testing.T) {
 	f := &fakeSatL{
 		info:     d.docker("info", "--format", `{"Name":"{{.Name}}","NCPU":{{.NCPU}},"MemTotal":{{.MemTotal}},"Swarm":{"NodeID":"node1"}}`),
 		services: make(map[string]swarm.Service),
+		data:     t.TempDir(),
+	}
+	writeFile(t, filepath.Join(f.data, "rows"), strings.Repeat("row\n", 100000))
+	if err := os.Chown(filepath.Join(f.data, "rows"), 88, 89); err != nil {
+		t.Fatal(err)
 	}
 	ofRun := strings.NewReplacer("shop_web", "once", `"com.docker.compose.project":"shop"`, `"satl.autostart":"true"`).Replace(satlWeb)
 	for _, spec := range []string{satlWeb, ofRun} {
@@ -142,17 +156,23 @@ func TestImportFromSatL(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	source := httptest.NewServer(f)
+	socket, err := net.Listen("unix", filepath.Join(filepath.Dir(d.sock), "source.sock"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	source := &httptest.Server{Listener: socket, Config: &http.Server{Handler: f, ReadHeaderTimeout: time.Minute}}
+	source.Start()
 	defer source.Close()
 	for _, c := range []struct {
 		args, want string
 		code       int
 	}{
 		{"--dry-run shop", "port 18091 is in use", 1},
+		{"--dry-run", "in use by shop_web.1", 1},
 		{"--stop-source", "stopping service shop_web", 0},
 		{"--dry-run", "exists", 0},
 	} {
-		out, code := d.satl(append([]string{"import", "--from", "tcp://" + source.Listener.Addr().String()}, strings.Fields(c.args)...)...)
+		out, code := d.satl(append([]string{"import", "--from", "unix://" + source.Listener.Addr().String()}, strings.Fields(c.args)...)...)
 		if code != c.code || !strings.Contains(out, c.want) {
 			t.Fatalf("satl import %s: exit code %d, want %d and %q\n%s", c.args, code, c.code, c.want, out)
 		}
@@ -163,6 +183,7 @@ func TestImportFromSatL(t *testing.T) {
 		{d.docker("stack", "ls", "--format", "{{.Name}}"), "shop"},
 		{d.docker("network", "inspect", "-f", "{{(index .IPAM.Config 0).Subnet}}", "shop_default"), "172.29.77.0/24"},
 		{d.docker("exec", d.docker("ps", "-q"), "busybox", "cat", "/run/secrets/password", "/page"), "s3crethello"},
+		{d.docker("exec", d.docker("ps", "-q"), "busybox", "stat", "-c", "%u:%g %s", "/data/rows"), "88:89 400000"},
 	} {
 		if c[0] != c[1] {
 			t.Errorf("got %q, want %q", c[0], c[1])

@@ -339,10 +339,11 @@ func (p *planner) volumes() {
 
 func (p *planner) volume(v *volume.Volume) Step {
 	step := Step{Kind: Volume, Name: v.Name, Action: Copy}
+	byHand := p.src.SatL && !p.src.Readable[v.Name]
 	if i := slices.IndexFunc(p.dst.Volumes, func(have *volume.Volume) bool { return have.Name == v.Name }); i >= 0 {
 		have := p.dst.Volumes[i]
 		switch {
-		case p.dst.uses(v.Name), p.src.SatL, v.Options["device"] != "", have.Labels[importedLabel] != "" && len(p.usedBy(v.Name)) == 0:
+		case p.dst.uses(v.Name), byHand && have.Labels[pendingLabel] == "", v.Options["device"] != "", have.Labels[importedLabel] != "" && len(p.usedBy(v.Name)) == 0:
 			step.Action = Exists
 			return step
 		case have.Labels[pendingLabel] == "":
@@ -356,8 +357,8 @@ func (p *planner) volume(v *volume.Volume) Step {
 		step.Action, step.Reason = Blocked, "satld has no volume driver "+v.Driver
 	case v.Options["device"] != "":
 		step.Action = Create // its data is on the device
-	case p.src.SatL:
-		step.Action, step.Reason = Blocked, fmt.Sprintf("the source's API cannot read volumes; stop its services, and run there, as root: tar -C %s -c . | satl volume import %s -", v.Mountpoint, v.Name)
+	case byHand:
+		step.Action, step.Reason = Blocked, fmt.Sprintf("the source's API cannot read volumes; import as root on its machine, or stop its services and run there: tar -C %s -c . | satl volume import %s -", v.Mountpoint, v.Name)
 	default:
 		if by := p.users(v.Name); len(by) > 0 {
 			step.Action, step.Reason = Blocked, "in use by "+strings.Join(by, ", ")+": stop them first, or use --stop-source to stop services"

@@ -136,6 +136,16 @@ func (i *Importer) copyVolume(ctx context.Context, name string) (err error) {
 			return fmt.Errorf("container %s uses it: stop it first", c.Names)
 		}
 	}
+	if slices.ContainsFunc(i.dst.Volumes, func(v *volume.Volume) bool { return v.Name == name }) { // the plan allows that only for a pending one
+		if err := i.Satld(ctx, http.MethodDelete, "/volumes/"+url.PathEscape(name), nil, nil); err != nil {
+			return fmt.Errorf("remove the copy of an interrupted import: %w", err)
+		}
+	}
+	if i.src.Readable[name] {
+		archive := archiveDirectory(ctx, v.Mountpoint)
+		defer archive.Close()
+		return i.importVolume(ctx, v, archive)
+	}
 	image, err := i.anyImage(ctx)
 	if err != nil {
 		return err
@@ -152,11 +162,6 @@ func (i *Importer) copyVolume(ctx context.Context, name string) (err error) {
 		defer cancel()
 		err = errors.Join(err, i.removeContainer(cleanup, created.ID))
 	}()
-	if slices.ContainsFunc(i.dst.Volumes, func(v *volume.Volume) bool { return v.Name == name }) { // the plan allows that only for a pending one
-		if err := i.Satld(ctx, http.MethodDelete, "/volumes/"+url.PathEscape(name), nil, nil); err != nil {
-			return fmt.Errorf("remove the copy of an interrupted import: %w", err)
-		}
-	}
 	archive, _, err := i.Source.CopyFromContainer(ctx, created.ID, volumePath+"/.")
 	if err != nil {
 		return err

@@ -43,6 +43,7 @@ type Source struct {
 	Users     map[string][]User   // running containers, by volume
 	Elsewhere map[string][]string // other nodes with running tasks of a service, by the service's ID
 	SatL      bool                // whether it is SatL, whose API can read neither volumes nor images
+	Readable  map[string]bool     // volumes of SatL whose directories this process can read
 }
 
 // User is a running container that has a volume.
@@ -157,8 +158,13 @@ func readSource(ctx context.Context, c client.APIClient) (s Source, err error) {
 	}
 	if s.SatL = version.Platform.Name == "SatL"; s.SatL {
 		s.translateSatL()
+		s.findDirectories(c.DaemonHost())
 	}
 	containers, err := c.ContainerList(ctx, container.ListOptions{})
+	if err != nil {
+		return s, err
+	}
+	tasks, err := c.TaskList(ctx, swarm.TaskListOptions{})
 	if err != nil {
 		return s, err
 	}
@@ -167,19 +173,19 @@ func readSource(ctx context.Context, c client.APIClient) (s Source, err error) {
 		for _, m := range running.Mounts {
 			if m.Type == mount.TypeVolume {
 				user := User{strings.TrimPrefix(strings.Join(running.Names[:min(1, len(running.Names))], ""), "/"), running.Labels["com.docker.swarm.service.id"]}
+				if i := slices.IndexFunc(tasks, func(t swarm.Task) bool { return t.ID == running.ID }); i >= 0 { // in SatL, which has no such label
+					user.ServiceID = tasks[i].ServiceID
+				}
 				s.Users[m.Name] = append(s.Users[m.Name], user)
 			}
 		}
 	}
-	return s, s.findTasks(ctx, c)
+	s.findTasks(tasks)
+	return s, nil
 }
 
 // findTasks finds the nodes on which tasks run.
-func (s *Source) findTasks(ctx context.Context, c client.APIClient) error {
-	tasks, err := c.TaskList(ctx, swarm.TaskListOptions{})
-	if err != nil {
-		return err
-	}
+func (s *Source) findTasks(tasks []swarm.Task) {
 	hosts := make(map[string]string)
 	for _, n := range s.Nodes {
 		hosts[n.ID] = n.Description.Hostname
@@ -196,7 +202,6 @@ func (s *Source) findTasks(ctx context.Context, c client.APIClient) error {
 	for _, on := range s.Elsewhere {
 		slices.Sort(on)
 	}
-	return nil
 }
 
 // readImages returns the images of a side by reference.
