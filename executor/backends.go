@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"satld/healthcheck"
+	"satld/network"
 	"satld/traffic"
 )
 
@@ -97,11 +98,12 @@ func (b *backends) backend(r Record) traffic.Backend {
 	if r.Config != nil {
 		out.App = traffic.AppOf(r.Config.Labels)
 	}
-	for _, a := range b.networks.Attachments(r.runtimeID()) {
+	attachments := b.networks.Attachments(r.runtimeID())
+	for _, a := range attachments {
 		e, _ := r.endpoint(a.NetworkID)
 		out.Endpoints = append(out.Endpoints, traffic.Endpoint{NetworkID: a.NetworkID, Addr: a.Addr.Addr(), Addr6: a.Addr6.Addr(), Aliases: r.aliasesIn(e), Nameless: e.Ingress, Priority: e.Priority})
 	}
-	if out.Links = r.links(); !b.onlyInternal(r) {
+	if out.Links = r.links(); !b.onlyInternal(attachments) {
 		out.Ports = slices.Clone(r.Ports)
 	}
 	return out
@@ -109,8 +111,7 @@ func (b *backends) backend(r Record) traffic.Backend {
 
 // onlyInternal reports whether all networks of a container are internal. As in Docker, its ports
 // are not published then.
-func (b *backends) onlyInternal(r Record) bool {
-	at := b.networks.Attachments(r.runtimeID())
+func (b *backends) onlyInternal(at []network.Attachment) bool {
 	if len(at) == 0 {
 		return false
 	}

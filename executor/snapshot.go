@@ -86,8 +86,9 @@ func (a *containerAPI) snapshot(c *Container) Snapshot {
 		Error: r.Error, Pid: pid, RestartCount: r.Restarts,
 		TaskID: r.TaskID, ServiceID: r.ServiceID, ServiceName: r.ServiceName, NodeID: r.NodeID, Slot: r.Slot,
 		Config: r.Config, HostConfig: r.HostConfig, Ports: r.Ports, Args: r.Args,
-		Endpoints: r.Endpoints, Networks: a.networks.Attachments(r.runtimeID()), HostNetwork: r.Host, OnlyInternal: a.backends.onlyInternal(r),
+		Endpoints: r.Endpoints, Networks: a.networks.Attachments(r.runtimeID()), HostNetwork: r.Host,
 	}
+	s.OnlyInternal = a.backends.onlyInternal(s.Networks)
 	if s.Stopping = r.Phase.stops(); r.State.Live() {
 		s.Root = a.probes.hostRoot(r, pid)
 	}
