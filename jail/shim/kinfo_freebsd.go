@@ -21,6 +21,7 @@ const (
 	kiStart = 336 // struct timeval
 	kiStat  = 388 // char
 	kiComm  = 447 // char[20], the base name of what was executed last
+	kiJail  = 592 // int
 )
 
 const zombie = 5 // SZOMB (sys/proc.h)
@@ -40,11 +41,14 @@ func procOf(pid int) (kinfo, error) {
 	return k, nil
 }
 
-// start returns when the process started, in microseconds since the epoch.
+// start returns when the process started, in microseconds since the epoch. The kernel adds the
+// current boot time at each read, so the value changes whenever the clock is set.
 func (k kinfo) start() uint64 {
 	sec, usec := binary.LittleEndian.Uint64(k[kiStart:]), binary.LittleEndian.Uint64(k[kiStart+8:])
 	return sec*1e6 + usec
 }
+
+func (k kinfo) jail() int { return int(binary.LittleEndian.Uint32(k[kiJail:])) }
 
 func (k kinfo) zombie() bool { return k[kiStat] == zombie }
 

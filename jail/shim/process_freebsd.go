@@ -3,8 +3,6 @@
 package shim
 
 import (
-	"time"
-
 	"golang.org/x/sys/unix"
 
 	"satld/jail/reap"
@@ -16,26 +14,6 @@ const commandSetsid = false
 // becomeReaper makes this process adopt the orphans among its descendants, including those in
 // jails.
 func becomeReaper() error { return reap.Become() }
-
-// StartTicks returns when a process started, in microseconds since the epoch.
-// Together with the pid it identifies a process. The error is ESRCH if the process
-// has ended.
-func StartTicks(pid int) (uint64, error) {
-	k, err := procOf(pid)
-	if err != nil {
-		return 0, err
-	}
-	if k.zombie() {
-		return 0, unix.ESRCH
-	}
-	return k.start(), nil
-}
-
-// StartTime returns when a process started.
-func StartTime(pid int) (time.Time, error) {
-	us, err := StartTicks(pid)
-	return time.UnixMicro(int64(us)), err
-}
 
 // Comm returns the base name of the program that the process executed last, cut to CommMax
 // bytes. It is also known for a zombie, and "" after the process was reaped.

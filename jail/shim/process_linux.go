@@ -49,6 +49,9 @@ func StartTicks(pid int) (uint64, error) {
 	return s.Start, nil
 }
 
+// migrateTicks returns the Ticks of a record, which have the same unit in all releases.
+func migrateTicks(_ string, v Init) uint64 { return v.Ticks }
+
 // StartTime returns when a process started, with an accuracy of about a second.
 func StartTime(pid int) (time.Time, error) {
 	ticks, err := StartTicks(pid)

@@ -95,6 +95,7 @@ func (d Dir) ReadInit(id string) (v Init, ok bool, err error) {
 	if ok && v.Pid <= 0 {
 		return v, false, fmt.Errorf("read %s: %w: it has no pid", path, ErrDamaged)
 	}
+	v.Ticks = migrateTicks(id, v)
 	return v, ok, err
 }
 
