@@ -19,6 +19,7 @@ type ifInfo struct {
 	Running     bool
 	Loopback    bool
 	MTU         int
+	Groups      []string
 	Ether       string
 	Inet        []netip.Prefix
 	Inet6       []netip.Prefix      // without link-local addresses
@@ -67,6 +68,8 @@ func parseIfconfig(text string) []ifInfo {
 				this.Ports = make(map[string][]string)
 			}
 			this.Ports[fields[1]] = flagsIn(line)
+		case len(fields) > 1 && fields[0] == "groups:":
+			this.Groups = fields[1:]
 		case len(fields) > 1 && fields[0] == "ether":
 			this.Ether = fields[1]
 		case len(fields) > 1 && fields[0] == "vxlan":

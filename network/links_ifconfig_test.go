@@ -315,6 +315,7 @@ func TestIfconfigRepair(t *testing.T) {
 		{"bridge satl0 of network satl0 was gone; link " + outer + " was not in bridge satl0", func() {
 			b.links = slices.DeleteFunc(b.links, func(l *bsdLink) bool { return l.name == "satl0" })
 		}},
+		{"link " + outer + " was not in group " + PortGroup("satl0"), func() { b.link("", outer).groups = []string{m.Group()} }}, // as earlier releases create it
 		{"link " + outer + " was gone", func() { b.do([]string{"ifconfig", outer, "destroy"}, "") }},
 	} {
 		c.change()

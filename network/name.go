@@ -68,6 +68,10 @@ func (m mark) unit(u unfinished, attempt int) int {
 // a letter because the name of a group must not end in a digit (ifconfig(8)).
 func (m mark) group() string { return "satl" + string(m) + "g" }
 
+// PortGroup returns the interface group of a bridge's ports on FreeBSD. A frame that is addressed
+// to a port arrives there instead of on the bridge, so a packet filter must match both.
+func PortGroup(bridge string) string { return "sp" + hash(12, bridge) + "g" }
+
 // bridge returns the name of a network's bridge. attempt is above 0 after a
 // collision.
 func (m mark) bridge(networkID string, attempt int) string {

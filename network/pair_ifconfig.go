@@ -199,7 +199,7 @@ func (p pair) hostCommands(all []ifInfo) ([][]string, error) {
 		}
 		out = append(out, set)
 	}
-	out = append(out, p.joinCommands(bridge, outer.Up)...)
+	out = append(out, p.joinCommands(bridge, outer)...)
 	if here {
 		out = append(out, []string{"ifconfig", p.inner, "vnet", p.jail})
 	}
@@ -208,7 +208,7 @@ func (p pair) hostCommands(all []ifInfo) ([][]string, error) {
 
 // joinCommands returns the commands that add the outer end to its bridge and bring
 // it up, as far as necessary. A bridge's private ports cannot reach each other.
-func (p pair) joinCommands(bridge ifInfo, up bool) (out [][]string) {
+func (p pair) joinCommands(bridge, outer ifInfo) (out [][]string) {
 	var set []string
 	if !slices.Contains(bridge.Members, p.outer) {
 		set = append(set, "addm", p.outer)
@@ -219,8 +219,21 @@ func (p pair) joinCommands(bridge ifInfo, up bool) (out [][]string) {
 	if len(set) > 0 {
 		out = append(out, append([]string{"ifconfig", p.Bridge}, set...))
 	}
-	if !up {
-		out = append(out, []string{"ifconfig", p.outer, "up"})
+	return append(out, portCommands(p.Bridge, outer, !outer.Up)...)
+}
+
+// portCommands returns the command, if one is needed, that adds a port to the group of its bridge
+// and then, with up, brings it up.
+func portCommands(bridge string, port ifInfo, up bool) [][]string {
+	var set []string
+	if group := PortGroup(bridge); !slices.Contains(port.Groups, group) {
+		set = append(set, "group", group)
 	}
-	return out
+	if up {
+		set = append(set, "up")
+	}
+	if len(set) == 0 {
+		return nil
+	}
+	return [][]string{append([]string{"ifconfig", port.Name}, set...)}
 }

@@ -46,6 +46,9 @@ func (l *ifconfigLinks) faults(ctx context.Context, nets []Network, wires map[st
 			if bridge, _ := find(all, p.Bridge); !slices.Contains(bridge.Members, p.outer) {
 				out = append(out, linkFault(p.outer, jail, "was not in bridge "+p.Bridge))
 			}
+			if group := PortGroup(p.Bridge); !slices.Contains(outer.Groups, group) {
+				out = append(out, linkFault(p.outer, jail, "was not in group "+group))
+			}
 			if !outer.Up {
 				out = append(out, linkFault(p.outer, jail, "was down"))
 			}
@@ -81,7 +84,7 @@ func (l *ifconfigLinks) join(ctx context.Context, jail string, wires []wire) err
 		if !bridged {
 			return fmt.Errorf("find bridge %s: it does not exist", p.Bridge)
 		}
-		if err := l.runAll(ctx, p.joinCommands(bridge, outer.Up)); err != nil {
+		if err := l.runAll(ctx, p.joinCommands(bridge, outer)); err != nil {
 			return err
 		}
 	}

@@ -140,10 +140,7 @@ func plugCommands(bridge, link ifInfo) (out [][]string) {
 	if link.Up && !link.Running {
 		out = append(out, []string{"ifconfig", link.Name, "down"})
 	}
-	if !link.Up || !link.Running {
-		out = append(out, []string{"ifconfig", link.Name, "up"})
-	}
-	return out
+	return append(out, portCommands(bridge.Name, link, !link.Up || !link.Running)...)
 }
 
 func (l *ifconfigLinks) mtuOf(ctx context.Context, local netip.Addr) (int, error) {

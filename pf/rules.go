@@ -198,6 +198,11 @@ func rdrText(r redirect.Rules, host hostConfig, what extent) string {
 			fmt.Fprintf(&translation, "no rdr on %s inet proto %s from any to %s port 53\n", s.Bridge, proto, s.Gateway())
 		}
 	}
+	for _, bridge := range internalBridges(r.Subnets) {
+		for _, on := range entrances(bridge) { // the filter rules must see a forged source
+			fmt.Fprintf(&translation, "no rdr on %s from ! <satl_i_%s> to any\n", on, bridge)
+		}
+	}
 	// Connections of the host to itself arrive on lo0. Redirecting them there breaks them
 	// unless pf filters local connections. Those to 127.0.0.1 and ::1 are never redirected, even
 	// if they arrive from outside.
@@ -239,65 +244,12 @@ func (p pool) filterProxied(filter *strings.Builder, subnets []redirect.Subnet) 
 	fmt.Fprintf(filter, "block return in quick on ! lo0 %s\n", p.match("<"+p.closedTable()+">"))
 	for _, s := range subnets {
 		if s.Internal && s.Prefix.Addr().Is6() == p.Key().IPv6() {
-			fmt.Fprintf(filter, "block drop in quick on %s %s\n", s.Bridge, p.match("any"))
+			for _, on := range entrances(s.Bridge) {
+				fmt.Fprintf(filter, "block drop in quick on %s %s\n", on, p.match("any"))
+			}
 		}
 	}
 	fmt.Fprintf(filter, "pass in quick on ! lo0 %s\n", p.match("any"))
-}
-
-// isolate adds the rules that separate networks, as package nft does. Only answers and
-// redirected connections may enter a network. Packets from our other networks, and from
-// neighbours of the host that have added a route, are dropped. Nothing may leave an
-// internal network.
-//
-// Redirected packets skip the inbound rules. Rules match the interface group instead of
-// the bridge because, if net.link.bridge.pfil_member is set, packets between tasks on a
-// bridge arrive on its ports. The tables have addresses of both families.
-func isolate(tables, filter *strings.Builder, subnets []redirect.Subnet, host hostConfig) {
-	if len(subnets) == 0 {
-		return
-	}
-	var inside, internal []string
-	for _, s := range subnets {
-		inside = append(inside, tasksOf(s)...)
-		if s.Internal {
-			internal = append(internal, tasksOf(s)...)
-		}
-	}
-	fmt.Fprintf(tables, "table <satl_inside> const { %s }\n", strings.Join(inside, ", "))
-	fmt.Fprintf(filter, "block drop in quick on ! %s from any to <satl_inside>\n", host.group)
-	if i := slices.IndexFunc(subnets, func(s redirect.Subnet) bool { return s.Underlay.IsValid() }); i >= 0 {
-		fmt.Fprintf(filter, "block drop in quick on ! %s inet from any to %s\n", host.group, subnets[i].Underlay)
-	}
-	for first, end := 0, 0; first < len(subnets); first = end {
-		bridge := subnets[first].Bridge
-		for end < len(subnets) && subnets[end].Bridge == bridge {
-			end++
-		}
-		if others := slices.Concat(inside[:2*first], inside[2*end:]); len(others) > 0 {
-			fmt.Fprintf(tables, "table <satl_x_%s> const { %s }\n", bridge, strings.Join(others, ", "))
-			fmt.Fprintf(filter, "block drop in quick on %s from any to <satl_x_%s>\n", bridge, bridge)
-		}
-	}
-	if len(internal) > 0 {
-		fmt.Fprintf(tables, "table <satl_internal> const { %s }\n", strings.Join(internal, ", "))
-		fmt.Fprintf(filter, "block drop out quick on ! %s from <satl_internal> to any\n", host.group)
-	}
-	if hasIPv6(subnets) {
-		// Unlike ARP, neighbour discovery passes through pf. It may use link-local addresses, which
-		// the next rules would block. The rules above keep it from crossing networks.
-		fmt.Fprintf(filter, "pass quick on %s inet6 proto ipv6-icmp from any to any icmp6-type { neighbrsol, neighbradv } no state\n", host.group)
-	}
-	for _, s := range subnets {
-		if s.Internal {
-			fmt.Fprintf(filter, "block drop out quick on %s %s from ! %s to any\n", s.Bridge, family(s.Prefix.Addr()), s.Prefix)
-		}
-	}
-}
-
-// tasksOf returns the table entries for a subnet without the bridge's own address.
-func tasksOf(s redirect.Subnet) []string {
-	return []string{s.Prefix.String(), "!" + s.Gateway().String()}
 }
 
 // natText returns the text of the anchor satl/nat. It translates outgoing connections, and
@@ -318,6 +270,11 @@ func natText(r redirect.Rules, host hostConfig) string {
 			all = append(all, s.Prefix.String())
 		}
 		fmt.Fprintf(&b, "table <satl_networks> const { %s }\n", strings.Join(all, ", "))
+	}
+	for _, s := range r.Subnets {
+		if s.Internal { // the filter rules see translated packets, and must recognise the source
+			fmt.Fprintf(&b, "no nat on ! %s %s from %s to any\n", s.Bridge, family(s.Prefix.Addr()), s.Prefix)
+		}
 	}
 	for _, s := range r.Subnets {
 		af, from := family(s.Prefix.Addr()), "<satl_networks>"
