@@ -27,7 +27,7 @@ func main() {
 	flag.StringVar(&p.source, "source", ".", "`directory` of this source tree")
 	flag.StringVar(&p.binaries, "binaries", "", "`directory` with satld and satl for FreeBSD")
 	flag.StringVar(&p.out, "out", "", "`directory` to write to")
-	flag.StringVar(&p.arch, "arch", "amd64", "`machine`, as in pkg's ABI")
+	flag.StringVar(&p.arch, "arch", "amd64", "`machine`, as in GOARCH or pkg's ABI")
 	flag.StringVar(&p.www, "www", "https://satld.example.org/", "`URL` of the project, which pkg requires")
 	flag.StringVar(&p.maintainer, "maintainer", "root@localhost", "email `address` of the package's maintainer")
 	epoch := flag.Int64("time", 0, "modification time of the files, in `seconds` since 1970")

@@ -81,7 +81,7 @@ func (p pkg) manifest(files []staged) (manifest, error) {
 		Name: "satld", Origin: "sysutils/satld", Version: p.version, Comment: "Services as jails behind the Docker API",
 		Maintainer: p.maintainer, WWW: p.www, Prefix: prefix, LicenseLogic: "single", Licenses: []string{"BSD2CLAUSE"},
 		// The binaries are static and run on any supported release.
-		ABI:  "FreeBSD:*:" + p.arch,
+		ABI:  "FreeBSD:*:" + abiArch(p.arch),
 		Desc: description, Categories: []string{"sysutils"},
 		Deps:        map[string]dependency{"ocijail": {Origin: "sysutils/ocijail", Version: "0.6.0"}},
 		Messages:    []message{{Message: string(said), Type: "install"}},
@@ -94,6 +94,14 @@ func (p pkg) manifest(files []staged) (manifest, error) {
 		m.Files[f.path] = fileEntry{Sum: "1$" + f.sum(), Uname: "root", Gname: "wheel", Perm: permission(f.mode)}
 	}
 	return m, nil
+}
+
+// abiArch returns pkg's name for a machine that Go and uname -m call arch.
+func abiArch(arch string) string {
+	if arch == "arm64" {
+		return "aarch64"
+	}
+	return arch
 }
 
 func permission(mode os.FileMode) string {

@@ -1,0 +1,33 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+package main
+
+import (
+	"regexp"
+	"strings"
+	"testing"
+)
+
+// sysrc(8) sets only names of shell variables, so it cannot write the loader's tunables.
+func TestSysrcNames(t *testing.T) {
+	calls, variable := regexp.MustCompile(`(?m)^\s*sysrc [^#;\n]*`), regexp.MustCompile(`^\w+\+?$`)
+	for _, file := range []string{"../../packaging/freebsd/guest-setup", "../../packaging/freebsd/pkg-message", "../../docs/freebsd.md"} {
+		found := calls.FindAllString(read(t, file), -1)
+		if len(found) == 0 {
+			t.Errorf("%s does not call sysrc", file)
+		}
+		for _, word := range strings.Fields(strings.Join(found, " ")) {
+			if name, _, sets := strings.Cut(word, "="); sets && !variable.MatchString(name) {
+				t.Errorf("%s: sysrc refuses the name %s", file, name)
+			}
+		}
+	}
+}
+
+func TestABI(t *testing.T) {
+	for arch, want := range map[string]string{"amd64": "FreeBSD:*:amd64", "arm64": "FreeBSD:*:aarch64", "aarch64": "FreeBSD:*:aarch64"} {
+		if m, err := (pkg{source: "../..", arch: arch}).manifest(nil); err != nil || m.ABI != want {
+			t.Errorf("%s: ABI %q, %v, want %s", arch, m.ABI, err, want)
+		}
+	}
+}
