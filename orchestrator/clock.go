@@ -31,6 +31,28 @@ func (c clockPlanner) plan() (changes []Change, next time.Time) {
 	return changes, time.Time{}
 }
 
+// minStep is the smallest step of the clock that restarts time limits. Some hypervisors make small
+// steps so often that a limit would never end.
+const minStep = 10 * time.Second
+
+// stepDetector notices that the clock is set forward, which would end all time limits at once.
+type stepDetector struct {
+	base   time.Time
+	offset time.Duration // of the wall clock from the monotonic one, at the last look
+	last   time.Time
+}
+
+// observe takes the wall clock and the monotonic time since base. It returns when the clock was
+// last set forward, or zero.
+func (d *stepDetector) observe(wall time.Time, elapsed time.Duration) time.Time {
+	offset := wall.Sub(d.base) - elapsed
+	if offset-d.offset >= minStep || d.last.After(wall) {
+		d.last = wall
+	}
+	d.offset = offset
+	return d.last
+}
+
 // ahead reports whether any relevant timestamp of a task lies in the future.
 func ahead(t *api.Task, now time.Time) bool {
 	stamps := append(labelTimes(t), createdAt(t), since(t), labelTime(t, LabelStopped), labelTime(t, LabelGranted))

@@ -153,3 +153,44 @@ func TestTimesInTheFuture(t *testing.T) {
 		t.Errorf("the second pass planned %+v", changes)
 	}
 }
+
+func TestStepDetector(t *testing.T) {
+	wall := time.Unix(1e9, 0)
+	d, want := stepDetector{base: wall}, time.Time{}
+	for i, row := range []struct {
+		step     time.Duration
+		restarts bool
+	}{{0, false}, {6 * time.Second, false}, {6 * time.Second, false}, {-time.Hour, false}, {time.Hour, true}, {0, false}, {-time.Hour, true}} {
+		if wall = wall.Add(time.Minute + row.step); row.restarts {
+			want = wall
+		}
+		if got := d.observe(wall, time.Duration(i+1)*time.Minute); !got.Equal(want) {
+			t.Errorf("row %d: %v, want %v", i, got, want)
+		}
+	}
+}
+
+// A clock that is set forward neither fails a starting task, nor proves a new one, nor starts one
+// while its predecessor is stopping.
+func TestClockSetForwardInARollout(t *testing.T) {
+	simulate(t, 1, func(s *sim) {
+		s.setScript(func(*api.Task) script { return script{start: 4 * time.Second, stop: 4 * time.Second} })
+		s.create(simSpec(1, func(spec *api.ServiceSpec) {
+			spec.Update.Order, spec.Update.Monitor = api.UpdateConfig_STOP_FIRST, gogotypes.DurationProto(20*time.Second)
+		}))
+		s.awaitServing("v1", 1)
+		s.watch.reset()
+		s.image("v2")
+		for _, stage := range []string{"stopping", "starting", "monitored"} {
+			time.Sleep(3 * time.Second)
+			v, now := s.view(), time.Now().Add(time.Hour)
+			if changes, _ := Plan(v, now); len(changes) == 0 {
+				t.Errorf("%s: no limit ends in an hour: %s", stage, s.dump())
+			}
+			v.Stepped = now
+			if changes, _ := Plan(v, now); len(changes) > 0 {
+				t.Errorf("%s: after the step, %s", stage, changes[0].Reason)
+			}
+		}
+	})
+}

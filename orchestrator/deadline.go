@@ -23,7 +23,7 @@ func (sl *slot) stopsUntil(t *api.Task) (until time.Time) {
 		if told.IsZero() {
 			told = createdAt(t)
 		}
-		until = later(until, told.Add(stopBound(o)))
+		until = later(until, later(told, sl.stepped).Add(stopBound(o)))
 	}
 	return until
 }
@@ -78,7 +78,7 @@ func (sl *slot) startDeadline(t *api.Task, now time.Time) (at time.Time, limit t
 	default:
 		return time.Time{}, 0
 	}
-	return begin.Add(limit), limit
+	return later(begin, sl.stepped).Add(limit), limit
 }
 
 // startLimit returns how long a task may be STARTING: the longest time until

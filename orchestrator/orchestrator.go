@@ -36,12 +36,13 @@ type Orchestrator struct {
 	store  *store.MemoryStore
 	leader string
 	log    *slog.Logger
+	steps  stepDetector
 }
 
 // New returns an orchestrator; Run starts it. leader is the ID of this node. It
 // never counts as down; see asSeenBy.
 func New(s *store.MemoryStore, leader string, log *slog.Logger) *Orchestrator {
-	return &Orchestrator{store: s, leader: leader, log: log}
+	return &Orchestrator{store: s, leader: leader, log: log, steps: stepDetector{base: time.Now()}}
 }
 
 // agenda holds when the loop has to look at services. A full pass derives all of
@@ -164,7 +165,7 @@ func (o *Orchestrator) full(a *agenda, now time.Time) (err error) {
 		return err
 	}
 	for id, v := range views {
-		changes, next := Plan(v, now)
+		changes, next := o.plan(v)
 		switch {
 		case len(changes) > 0:
 			a.schedule(id, now)
@@ -173,6 +174,13 @@ func (o *Orchestrator) full(a *agenda, now time.Time) (err error) {
 		}
 	}
 	return nil
+}
+
+// plan calls Plan with the current time.
+func (o *Orchestrator) plan(v View) ([]Change, time.Time) {
+	now := time.Now()
+	v.Stepped = o.steps.observe(now.Round(0), now.Sub(o.steps.base))
+	return Plan(v, now)
 }
 
 // settle plans and writes until nothing is left to do for a service. It returns
@@ -188,7 +196,7 @@ func (o *Orchestrator) settle(ctx context.Context, serviceID string) (time.Time,
 		if err != nil {
 			return time.Time{}, fmt.Errorf("read service %s: %w", serviceID, err)
 		}
-		changes, next := Plan(v, time.Now())
+		changes, next := o.plan(v)
 		if len(changes) == 0 {
 			return next, nil
 		}

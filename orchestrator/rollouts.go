@@ -229,7 +229,7 @@ func (r rolloutPlanner) provenAt(t *api.Task) (at time.Time, ok bool) {
 	if !serving(t) || t.DesiredState != api.TaskStateRunning {
 		return time.Time{}, false
 	}
-	return since(t).Add(r.rollout.config.window), true
+	return later(since(t), r.Stepped).Add(r.rollout.config.window), true
 }
 
 // yields reports whether an old task stops before the new one is proven.

@@ -6,6 +6,7 @@ import (
 	"cmp"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/moby/swarmkit/v2/api"
 )
@@ -27,6 +28,7 @@ type slot struct {
 	tasks    []*api.Task // newest first, without those marked for removal
 	gone     []*api.Task // marked for removal
 	stopping []*api.Task // those of both that were told to stop and may still run
+	stepped  time.Time   // View.Stepped
 }
 
 // slotsOf returns the slots that have tasks, by key.
@@ -40,7 +42,7 @@ func slotsOf(v View) (slots []*slot) {
 		}
 		sl := byKey[key]
 		if sl == nil {
-			sl = &slot{key: key}
+			sl = &slot{key: key, stepped: v.Stepped}
 			byKey[key] = sl
 			slots = append(slots, sl)
 		}

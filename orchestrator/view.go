@@ -5,6 +5,7 @@ package orchestrator
 import (
 	"errors"
 	"sync"
+	"time"
 
 	"github.com/moby/swarmkit/v2/api"
 	swarm "github.com/moby/swarmkit/v2/manager/orchestrator"
@@ -21,6 +22,8 @@ type View struct {
 	Balance *balance             // nil unless its tasks may move
 	Free    room                 // on the nodes of tasks that reserve less than the service wants
 	Awaits  []string             // services that must be healthy before its first tasks start, and are not
+	// Stepped is when the clock was last set forward. Time limits that were running begin again then.
+	Stepped time.Time
 }
 
 // asSeenBy returns a node as the leader sees it. The leader's own node is never
