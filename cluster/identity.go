@@ -45,7 +45,7 @@ func openIdentity(ctx context.Context, dir string, fresh bool, validity time.Dur
 	}
 	root, err := ca.GetLocalRootCA(paths.RootCA)
 	if err != nil {
-		return nil, fmt.Errorf("read the cluster's root certificate in %s: %w; restore the directory from a copy", dir, err)
+		return nil, fmt.Errorf("read the cluster's root certificate in %s: %w", dir, withCertificateAdvice(err))
 	}
 	if err := removeUnfinished(dir); err != nil {
 		return nil, err
@@ -60,7 +60,7 @@ func openIdentity(ctx context.Context, dir string, fresh bool, validity time.Dur
 		sec, cancel, err = ca.LoadSecurityConfig(ctx, root, keys.KeyReadWriter, true)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("read this node's certificate in %s: %w; restore the directory from a copy", dir, err)
+		return nil, fmt.Errorf("read this node's certificate in %s: %w", dir, withCertificateAdvice(err))
 	}
 	return &identity{sec: sec, keys: keys, paths: paths, close: cancel}, nil
 }
@@ -73,7 +73,7 @@ func createIdentity(paths *ca.SecurityConfigPaths, keys keyFile, validity time.D
 	if id == "" {
 		id = swarmid.NewID()
 	}
-	root, err := ca.CreateRootCA(ca.DefaultRootCN)
+	root, err := createRoot(validity)
 	if err != nil {
 		return nil, fmt.Errorf("create root certificate: %w", err)
 	}
@@ -90,9 +90,6 @@ func createIdentity(paths *ca.SecurityConfigPaths, keys keyFile, validity time.D
 		return nil, err
 	}
 	if err := ca.SaveRootCA(root, paths.RootCA); err != nil {
-		return nil, err
-	}
-	if root, err = ca.NewRootCA(root.Certs, signer.Cert, signer.Key, validity, nil); err != nil {
 		return nil, err
 	}
 	pair, issuer, err := root.IssueAndSaveNewCertificates(keys, id, ca.ManagerRole, swarmid.NewID())
