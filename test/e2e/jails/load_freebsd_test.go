@@ -1,0 +1,72 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+//go:build freebsdhost
+
+package jails
+
+import (
+	"bufio"
+	"context"
+	"fmt"
+	"io"
+	"net/netip"
+	"os"
+	"os/exec"
+	"testing"
+	"time"
+
+	"satld/test/jailtest"
+	"satld/test/loadgen"
+)
+
+// loadEnv makes the test binary send requests to an address until its stdin ends.
+const loadEnv = "SATL_TEST_LOAD"
+
+func TestMain(m *testing.M) {
+	addr := os.Getenv(loadEnv)
+	if addr == "" {
+		os.Exit(m.Run())
+	}
+	ctx, stop := context.WithTimeout(context.Background(), 30*time.Minute)
+	go func() {
+		io.Copy(io.Discard, os.Stdin)
+		stop()
+	}()
+	fmt.Println("ready")
+	report := loadgen.Run(ctx, loadgen.Config{Addr: addr, Rate: 10, Timeout: time.Minute})
+	fmt.Print(report)
+	if report.Requests == 0 || len(report.Failures) > 0 {
+		os.Exit(1)
+	}
+}
+
+// startLoad sends requests to a published port from a jail outside satld's networks, so that they
+// pass through pf. finish fails the test if any request has failed.
+func startLoad(t *testing.T, port uint16) (finish func()) {
+	t.Helper()
+	host := netip.MustParsePrefix("10.67.251.1/24")
+	client := jailtest.New(t, fmt.Sprint("satlLoad", os.Getpid()))
+	client.Join(t, "951", host, netip.MustParsePrefix("10.67.251.2/24"))
+	self, err := os.Executable()
+	jailtest.Must(t, err)
+	cmd := exec.Command("jexec", client.Name, self)
+	cmd.Env = append(os.Environ(), loadEnv+"="+netip.AddrPortFrom(host.Addr(), port).String())
+	cmd.Stderr = os.Stderr
+	in, err := cmd.StdinPipe()
+	jailtest.Must(t, err)
+	pipe, err := cmd.StdoutPipe()
+	jailtest.Must(t, err)
+	jailtest.Must(t, cmd.Start())
+	out := bufio.NewReader(pipe)
+	_, err = out.ReadString('\n')
+	jailtest.Must(t, err)
+	return func() {
+		in.Close()
+		report, err := io.ReadAll(out)
+		jailtest.Must(t, err)
+		t.Logf("load: %s", report)
+		if err := cmd.Wait(); err != nil {
+			t.Errorf("requests failed: %v", err)
+		}
+	}
+}
