@@ -11,6 +11,7 @@ import (
 	"net/http"
 
 	dockerevents "github.com/docker/docker/api/types/events"
+	"github.com/docker/docker/pkg/stdcopy"
 
 	"satld/executor"
 	"satld/internal/events"
@@ -63,17 +64,20 @@ func (h *containerHandler) attach(w http.ResponseWriter, r *http.Request) error 
 	if err != nil {
 		return err
 	}
+	delivered := h.deliveries.begin(r, t)
 	st, err := hijack(w, r, streamType(r, t.tty()))
 	if err != nil {
+		delivered(err)
 		return err
 	}
-	h.serveAttached(r.Context(), st, t, t.tty())
+	h.serveAttached(r.Context(), st, t, t.tty(), delivered)
 	return nil
 }
 
 // serveAttached copies between a container and a client until one of them ends, and closes the
-// stream. raw means that the client expects one stream without frames.
-func (h *containerHandler) serveAttached(ctx context.Context, st *stream, t attachTarget, raw bool) {
+// stream. raw means that the client expects one stream without frames. delivered gets the result
+// before the stream is closed, which waits for the client.
+func (h *containerHandler) serveAttached(ctx context.Context, st *stream, t attachTarget, raw bool, delivered func(error)) {
 	defer st.finish()
 	c := t.container
 	a := attachment{containers: h.containers, stream: st, seen: c, tty: t.tty(), keys: t.keys, logs: t.logs, live: t.live}
@@ -91,12 +95,16 @@ func (h *containerHandler) serveAttached(ctx context.Context, st *stream, t atta
 	err := a.run(context.WithoutCancel(ctx))
 	if errors.Is(err, errDetached) {
 		h.events.Publish(containerEvent(c, dockerevents.ActionDetach, nil))
-		return
+		err = nil
 	}
 	if err != nil {
 		h.log.Warn("attach failed", "container", shortID(c.ID), "err", err)
+		if !raw && errors.Is(err, jail.ErrOutputLost) {
+			stdout = stdcopy.NewStdWriter(st, stdcopy.Systemerr) // clients fail on this frame
+		}
 		fmt.Fprintln(stdout, "Error attaching:", err)
 	}
+	delivered(err)
 }
 
 // errDetached means that the client detached or disconnected. The container continues.

@@ -31,7 +31,7 @@ func (h *containerHandler) attachWebsocket(w http.ResponseWriter, r *http.Reques
 		if !t.stdin {
 			go func() { _, _ = io.Copy(io.Discard, st) }() // to see the client close the websocket
 		}
-		h.serveAttached(r.Context(), st, t, true)
+		h.serveAttached(r.Context(), st, t, true, func(error) {})
 	}}
 	server.ServeHTTP(hijackable{w}, r)
 	return nil

@@ -179,6 +179,10 @@ func (h *containerHandler) wait(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
+	var output *delivery
+	if condition != container.WaitConditionNotRunning {
+		output = h.deliveries.claim(r)
+	}
 	w.Header().Set("Content-Type", "application/json")
 	if headFirst {
 		w.WriteHeader(http.StatusOK)
@@ -190,6 +194,9 @@ func (h *containerHandler) wait(w http.ResponseWriter, r *http.Request) error {
 	case <-r.Context().Done():
 		return r.Context().Err()
 	case res := <-end:
+		if output != nil && res.Err == nil {
+			res.Err = output.await(r.Context())
+		}
 		out := container.WaitResponse{StatusCode: int64(res.ExitCode)}
 		if res.Err != nil {
 			out.Error = &container.WaitExitError{Message: res.Err.Error()}

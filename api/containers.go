@@ -101,6 +101,7 @@ type containerHandler struct {
 	runtime    string // the OCI runtime, by name or path
 	events     *events.Log
 	log        *slog.Logger
+	deliveries deliveries
 }
 
 type containerImages interface {

@@ -103,7 +103,7 @@ func New(cfg Config) *Server {
 	catalog := &networkCatalog{cfg.Cluster, cfg.Networks, cfg.NetworkName}
 	joiner := &networkJoiner{cfg.Cluster, cfg.Networks, access, cfg.NetworkName}
 	execs := new(execRegistry)
-	containers := &containerHandler{cfg.Containers, cfg.Images, catalog, joiner, execs, cfg.Runtime, cfg.Events, log}
+	containers := &containerHandler{cfg.Containers, cfg.Images, catalog, joiner, execs, cfg.Runtime, cfg.Events, log, deliveries{}}
 	images := &imageHandler{cfg.Images, cfg.Containers, cfg.Events, log}
 	s := &Server{
 		router:     newRouter(access, cfg.Version, log),

@@ -28,6 +28,7 @@ func (a *containerAPI) Attach(ctx context.Context, ref string, o AttachOptions) 
 	if err != nil {
 		return err
 	}
+	defer c.addReader()()
 	c.mu.Lock()
 	rec, began := c.rec, c.began
 	c.mu.Unlock()
@@ -57,15 +58,14 @@ func (a *containerAPI) Attach(ctx context.Context, ref string, o AttachOptions) 
 	defer c.attaching.Add(-1)
 	select {
 	case <-began:
-	case <-c.gone:
-		return nil
+	case <-c.gone: // it may have run before
 	case <-ctx.Done():
 		return ctx.Err()
 	case <-a.bg.ctx.Done():
 		return errDaemonStopping
 	}
 	if c.record().Started.Equal(rec.Started) {
-		return nil // the start failed
+		return nil // it was not started
 	}
 	return attach(jail.FromStart)
 }

@@ -41,6 +41,9 @@ type Container struct {
 	unsaved    bool           // the record has changed since the write in the background began
 	written    chan struct{}  // closed when that write is done; nil while there is none
 
+	readers     int           // clients that read the output
+	readersGone chan struct{} // closed when readers drops to 0
+
 	publishing sync.Mutex         // held while a change is published
 	supersede  context.CancelFunc // ends the wait of the previous update
 	published  published          // what the traffic system knows of this run

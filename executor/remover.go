@@ -212,13 +212,30 @@ func (r *remover) eraseAfterJail(c *Container) {
 	r.bg.retry(log, "remove files of container", func(ctx context.Context) error { return r.erase(ctx, c, rec.runtimeID()) })
 }
 
-// erase removes all that is left of a container, and finally its record, which is not written
-// again.
+// erase removes all that is left of a container. If clients still read its output, that is removed
+// after them, in the background.
 func (r *remover) erase(ctx context.Context, c *Container, run string) error {
 	if err := r.deleteResources(ctx, c.id, run); err != nil {
 		return err
 	}
 	if err := r.volumes.release(ctx, c.record()); err != nil {
+		return err
+	}
+	done, reading := c.beingRead()
+	if !reading {
+		return r.eraseOutput(ctx, c, run)
+	}
+	r.bg.Go(func() {
+		if wait(r.bg.ctx, done, -1) { // otherwise the next daemon finds the record, and continues
+			r.bg.retry(r.log.with(c.record()), "remove output of container", func(ctx context.Context) error { return r.eraseOutput(ctx, c, run) })
+		}
+	})
+	return nil
+}
+
+// eraseOutput removes a container's output, and finally its record, which is not written again.
+func (r *remover) eraseOutput(ctx context.Context, c *Container, run string) error {
+	if err := r.forget(ctx, c.id, run); err != nil {
 		return err
 	}
 	defer c.lockFiles()()
@@ -227,17 +244,25 @@ func (r *remover) erase(ctx context.Context, c *Container, run string) error {
 	return err
 }
 
-// deleteResources removes the last run of a container, its root and its output.
+// deleteResources removes the last run of a container and its root.
 func (r *remover) deleteResources(ctx context.Context, id, run string) error {
 	if err := r.deleteRun(ctx, run); err != nil {
 		return err
 	}
-	return errors.Join(r.images.Release(ctx, id), r.runtime.Forget(ctx, run), r.runtime.ForgetLog(ctx, id))
+	return r.images.Release(ctx, id)
+}
+
+// forget removes a container's output, and the exit status of its last run.
+func (r *remover) forget(ctx context.Context, id, run string) error {
+	return errors.Join(r.runtime.Forget(ctx, run), r.runtime.ForgetLog(ctx, id))
 }
 
 // purge removes a container that is not in the registry.
 func (r *remover) purge(ctx context.Context, id, run string) error {
 	if err := r.deleteResources(ctx, id, run); err != nil {
+		return err
+	}
+	if err := r.forget(ctx, id, run); err != nil {
 		return err
 	}
 	return removeDir(r.records.dir, id)

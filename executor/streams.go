@@ -130,6 +130,7 @@ func (a *containerAPI) Logs(ctx context.Context, ref string, q jail.LogQuery, ea
 	if err != nil {
 		return err
 	}
+	defer c.addReader()()
 	c.mu.Lock()
 	began := c.began
 	c.mu.Unlock()
@@ -144,15 +145,14 @@ func (a *containerAPI) Logs(ctx context.Context, ref string, q jail.LogQuery, ea
 	}
 	select {
 	case <-began:
-		if err = a.runtime.Logs(ctx, c.runtimeID(), q, each); cerrdefs.IsNotFound(err) {
-			return nil // the start failed
-		}
-		return err
-	case <-c.gone:
-		return nil
+	case <-c.gone: // it may have run before
 	case <-ctx.Done():
 		return ctx.Err()
 	}
+	if err = a.runtime.Logs(ctx, c.runtimeID(), q, each); cerrdefs.IsNotFound(err) {
+		return nil // it was not started
+	}
+	return err
 }
 
 // Resize sets the size of the container's terminal, in characters.

@@ -37,7 +37,13 @@ func (o *output) Attach(ctx context.Context, id string, from OutputFrom, stdin i
 			return fmt.Errorf("attach to container %s: %w", id, err)
 		}
 	}
-	return f.read(ctx, r, func(p logfile.Piece) error {
+	rotated := fmt.Errorf("%w: the container's log was rotated before all of it was read", ErrOutputLost)
+	begun := from == FromStart // otherwise the output begins with whatever the log has
+	err = f.read(ctx, r, func(p logfile.Piece) error {
+		if r.Skipped() && begun {
+			return rotated
+		}
+		begun = true
 		w := stdout
 		if p.Stream == logfile.Stderr {
 			w = stderr
@@ -48,6 +54,15 @@ func (o *output) Attach(ctx context.Context, id string, from OutputFrom, stdin i
 		_, err := w.Write(p.Data)
 		return err
 	})
+	switch {
+	case err != nil:
+		return err
+	case r.Skipped() && begun:
+		return rotated
+	case o.dir.OutputLost(id):
+		return fmt.Errorf("%w: the container's log could not be written; is the disk full?", ErrOutputLost)
+	}
+	return nil
 }
 
 // copyStdin copies r to a container's stdin in the background, if it has one.

@@ -14,6 +14,9 @@ import (
 // once.
 var ErrCreateInterrupted = errors.New("the shim died while it created the container")
 
+// ErrOutputLost is returned by Attach if the caller has not received all output.
+var ErrOutputLost = errors.New("the output is incomplete")
+
 // errShimLost means that the shim died during a request. It may have done what was
 // requested.
 var errShimLost = errors.New("the shim died")

@@ -95,19 +95,28 @@ func (d stateDir) logDir(id string, q LogQuery) (string, error) {
 	return d.Logs(id), d.exists(id)
 }
 
+// logReader returns a reader at the beginning of a container's log. It reads a shared log
+// directly, because the link to that is removed when the container is restarted.
+func (d stateDir) logReader(id string) *logfile.Reader {
+	if target, err := os.Readlink(d.Logs(id)); err == nil {
+		return logfile.NewReader(filepath.Join(d.Container(id), target))
+	}
+	return logfile.NewReader(d.Logs(id))
+}
+
 // outputFrom returns a reader at a place in a container's output.
 func (d stateDir) outputFrom(id string, from OutputFrom) (*logfile.Reader, error) {
 	switch from {
 	case FromStart:
 		return d.ownOutput(id)
 	case FromLog:
-		return logfile.NewReader(d.Logs(id)), nil
+		return d.logReader(id), nil
 	}
 	end, err := logfile.End(d.Logs(id))
 	if err != nil {
 		return nil, err
 	}
-	r := logfile.NewReader(d.Logs(id))
+	r := d.logReader(id)
 	if err := r.SkipTo(end); err != nil {
 		r.Close()
 		return nil, err
@@ -117,7 +126,7 @@ func (d stateDir) outputFrom(id string, from OutputFrom) (*logfile.Reader, error
 
 // ownOutput returns a reader at the beginning of a container's own output.
 func (d stateDir) ownOutput(id string) (*logfile.Reader, error) {
-	r := logfile.NewReader(d.Logs(id))
+	r := d.logReader(id)
 	b, err := os.ReadFile(d.file(id, shim.LogBeginName))
 	if errors.Is(err, fs.ErrNotExist) {
 		return r, nil // the log is not shared

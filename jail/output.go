@@ -42,6 +42,10 @@ func (f *follower) connect(ctx context.Context) error {
 	const interval = 20 * time.Millisecond
 	for ctx.Err() == nil {
 		run, live, err := f.output.dir.live(f.id)
+		if isNotFound(err) { // the next run has replaced this one; a shared log is still there
+			f.done = true
+			return nil
+		}
 		if err != nil {
 			return err
 		}

@@ -14,7 +14,7 @@ import (
 var buffers = sync.Pool{New: func() any { return new([32 << 10]byte) }}
 
 // copy implements Take with read(2) and write(2). The caller holds the lock and has opened the
-// file.
+// file. With an error, it returns how much has left the pipe.
 func (w *Writer) copy(fd int, s Stream) (int, error) {
 	buf := buffers.Get().(*[32 << 10]byte)
 	defer buffers.Put(buf)
@@ -22,9 +22,9 @@ func (w *Writer) copy(fd int, s Stream) (int, error) {
 	if n <= 0 || err != nil {
 		return 0, err
 	}
-	n, err = w.raw[s].WriteAt(buf[:n], w.size[s])
-	if n > 0 {
-		if err := w.appended(s, int64(n)); err != nil {
+	written, err := w.raw[s].WriteAt(buf[:n], w.size[s])
+	if written > 0 {
+		if err := w.appended(s, int64(written)); err != nil {
 			return n, err
 		}
 	}

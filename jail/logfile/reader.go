@@ -25,6 +25,7 @@ type Reader struct {
 	snap *Snapshot // has the segments to read first; may be nil
 	// bounded makes the reader stop at the end of the snapshot.
 	bounded bool
+	skipped bool // see Skipped
 
 	n    int // current segment; 0 before the first
 	idx  *os.File
@@ -78,6 +79,13 @@ func (r *Reader) Next() (Piece, error) {
 	}
 }
 
+// Skipped reports whether the reader has passed over removed output since the last call.
+func (r *Reader) Skipped() bool {
+	skipped := r.skipped
+	r.skipped = false
+	return skipped
+}
+
 // record returns the record at pos, with the length that remains to be read.
 func (r *Reader) record() (record, error) {
 	if r.bounded && r.snap.last(r.n) && r.pos+recordSize > r.snap.end {
@@ -114,6 +122,7 @@ func (r *Reader) piece(rec record) (Piece, error) {
 		var err error
 		if f, err = openStream(r.dir, r.n, rec.stream); err != nil {
 			if errors.Is(err, fs.ErrNotExist) { // the segment was removed just now, or the whole log
+				r.skipped = true
 				if later, err := r.hasAfter(r.n); err != nil || !later {
 					return Piece{}, cmp.Or(err, io.EOF)
 				}
@@ -174,6 +183,7 @@ func (r *Reader) openAfter(n int) error {
 		if err != nil {
 			return fmt.Errorf("open log index: %w", err)
 		}
+		r.skipped = r.skipped || next > n+1
 		r.n, r.idx, r.pos, r.part, r.off = next, f, 0, 0, [3]int64{}
 		return nil
 	}

@@ -230,6 +230,13 @@ func (w *Writer) Write(s Stream, p []byte) error {
 	return nil
 }
 
+// Indexed reports whether readers find all that was written. On a full disk they may not.
+func (w *Writer) Indexed() bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.indexed == w.size
+}
+
 // Close closes the files.
 func (w *Writer) Close() {
 	w.mu.Lock()

@@ -34,6 +34,7 @@ type container struct {
 	started atomic.Bool   // by this shim
 	copies  sync.WaitGroup
 	pieces  atomic.Int64 // number of pieces of output moved to the log
+	lossy   atomic.Bool  // output was discarded
 	readers *readers
 
 	mu        sync.Mutex
@@ -88,7 +89,10 @@ func (c *container) copyOutput(f *os.File, s logfile.Stream) {
 						slog.Error("cannot write log: discarding output", "container", c.id, "stream", s, "err", err)
 						discarding = true
 					}
-					n, err = logfile.Discard(int(fd))
+					taken := n
+					if n, err = logfile.Discard(int(fd)); n > 0 || taken > 0 {
+						c.lossy.Store(true)
+					}
 				} else if n > 0 {
 					discarding = false
 				}
@@ -113,6 +117,7 @@ func (c *container) copyConsole(f *os.File) {
 			if n > 0 {
 				if werr := c.log.Write(logfile.Stdout, buf[:n]); werr != nil {
 					slog.Error("cannot write log: discarding output", "container", c.id, "err", werr)
+					c.lossy.Store(true)
 				}
 				c.pieces.Add(1)
 				c.notify()
@@ -168,6 +173,9 @@ func (c *container) drain() {
 	}
 	c.closeFiles()
 	c.log.Close()
+	if !c.log.Indexed() {
+		c.lossy.Store(true)
+	}
 }
 
 // awaitOutput waits until done is closed, or no more output arrives. It reports whether done

@@ -24,6 +24,7 @@ const (
 	startedName = "started.json"
 	endedName   = "ended.json" // renamed to exitName when the log is complete
 	exitName    = "exit.json"
+	lossyName   = "output.lost" // exists if output was discarded
 
 	// LogBeginName is a file with the position in a shared log at which a container's own output
 	// begins. The daemon writes it.
@@ -171,6 +172,22 @@ func (d Dir) publishEnded(id string) error {
 		return err
 	}
 	return os.Rename(d.file(id, endedName), d.file(id, exitName))
+}
+
+// markOutputLost records that a container's log lacks output. The disk is probably full, so the
+// marker is a hard link, which needs neither an inode nor a block.
+func (d Dir) markOutputLost(id string) error {
+	if d.OutputLost(id) {
+		return nil
+	}
+	return os.Link(d.file(id, endedName), d.file(id, lossyName))
+}
+
+// OutputLost reports whether output of an ended container was discarded because its log could
+// not be written.
+func (d Dir) OutputLost(id string) bool {
+	_, err := os.Lstat(d.file(id, lossyName))
+	return err == nil
 }
 
 func readJSON(path string, v any) (bool, error) {

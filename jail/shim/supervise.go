@@ -28,6 +28,9 @@ func (s *server) supervise(c *container, wait func() Exit) {
 	s.endOthers(c)
 	close(c.ended)
 	c.drain()
+	if c.lossy.Load() {
+		retryWrite(c, func() error { return s.dir.markOutputLost(c.id) })
+	}
 	c.sealForward(s.dir)
 	retryWrite(c, func() error { return s.dir.publishEnded(c.id) })
 	close(c.drained)
