@@ -28,6 +28,7 @@ type Container struct {
 	ready chan struct{} // closed when the run is ready for traffic: the STARTING to RUNNING gate
 	began chan struct{} // closed when the next run begins or fails to begin; renewed when it is over
 	done  chan struct{} // closed when no process of this run is left
+	stuck chan struct{} // closed when the run of a task has survived SIGKILL for killTimeout
 	exit  *runExit      // of this run; valid when done is closed
 	gone  chan struct{} // closed when the container is removed
 
@@ -73,6 +74,7 @@ func newContainer(rec Record) *Container {
 // newRun resets what belongs to one run of the main process. The caller holds the lock.
 func (c *Container) newRun() {
 	c.ready, c.done, c.exit = make(chan struct{}), make(chan struct{}), new(runExit)
+	c.stuck = make(chan struct{})
 	c.pending, c.health = nil, nil
 	c.signalled, c.published, c.requesting = 0, unpublished, false
 }

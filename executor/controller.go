@@ -157,6 +157,8 @@ func (c *controller) Start(ctx context.Context) error {
 		return nil
 	case <-done:
 		return c.endError(ctr) // nil if it exited with 0 before it passed a probe: Wait reports that
+	case <-ctr.abandoned():
+		return abandonedError(ctr)
 	case <-ctr.gone:
 		return c.removedError()
 	case <-ctx.Done():
@@ -190,6 +192,8 @@ func (c *controller) Wait(ctx context.Context) error {
 				return ctx.Err()
 			}
 			return c.endError(ctr)
+		case <-ctr.abandoned():
+			return abandonedError(ctr)
 		case <-ctr.gone:
 			return c.removedError()
 		case <-changed:

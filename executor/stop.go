@@ -212,7 +212,8 @@ func (s *supervisor) kill(ctx context.Context, c *Container, done <-chan struct{
 			return ctx.Err()
 		}
 		if time.Now().After(deadline) {
-			return errors.Join(fmt.Errorf("container %s still running %s after SIGKILL", shortID(c.id), killTimeout), err)
+			s.abandon(c)
+			return errors.Join(errStuck(c), err)
 		}
 	}
 }
