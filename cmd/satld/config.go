@@ -28,6 +28,7 @@ import (
 	"satld/cluster"
 	"satld/image"
 	"satld/internal/platform"
+	"satld/internal/textfile"
 	"satld/internal/zfs"
 	"satld/network/wireguard"
 )
@@ -175,6 +176,10 @@ func (c *Config) readFile(path string) error {
 	if err != nil {
 		return fmt.Errorf("read configuration: %w", err)
 	}
+	guess := textfile.Guess(data)
+	if data, err = textfile.Decode(data); err != nil {
+		return fmt.Errorf("configuration %s: %w", path, err)
+	}
 	file := struct {
 		*Config
 		satlKeys
@@ -198,6 +203,9 @@ func (c *Config) readFile(path string) error {
 	}
 	if err != nil {
 		return fmt.Errorf("configuration %s: %w", path, err)
+	}
+	if guess != "" {
+		notes = append(notes, guess)
 	}
 	c.notes = strings.Join(notes, "\n")
 	return nil

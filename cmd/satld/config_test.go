@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"satld/cluster/peers"
+	"satld/internal/textfile"
 )
 
 func writeConfig(t *testing.T, text string) string {
@@ -31,6 +32,14 @@ func TestFlagsWinOverFile(t *testing.T) {
 	}
 	if c.Socket != "/run/flag.sock" || c.NetworkName != "file0" || c.StateDir != "/var/lib/satl" {
 		t.Errorf("got %+v", c)
+	}
+}
+
+func TestFileInEveryEncoding(t *testing.T) {
+	for _, text := range textfile.Encodings("state_dir = \"/srv/büro\"\r\n\r\n") {
+		if c, err := load("linux", []string{"--config", writeConfig(t, string(text))}); err != nil || c.StateDir != "/srv/büro" {
+			t.Errorf("%q: %q, %v", text, c.StateDir, err)
+		}
 	}
 }
 

@@ -12,10 +12,13 @@ import (
 	"io/fs"
 	"os"
 	"path"
+	"slices"
 	"strconv"
 	"strings"
 	"syscall"
 	"time"
+
+	"satld/internal/textfile"
 )
 
 // Limits of a status file. Rules: docs/health.md, "Status files".
@@ -112,7 +115,11 @@ func parseStatus(data []byte, now time.Time) (outcome, problem string) {
 	if len(data) > maxStatus {
 		return StatusMalformed, fmt.Sprintf("it is longer than %d bytes", maxStatus)
 	}
-	lines := bytes.Split(bytes.TrimSuffix(data, []byte("\n")), []byte("\n"))
+	text, err := textfile.Decode(data)
+	if err != nil {
+		return StatusMalformed, err.Error()
+	}
+	lines := slices.DeleteFunc(bytes.Split(text, []byte("\n")), func(line []byte) bool { return len(bytes.TrimSpace(line)) == 0 })
 	if len(lines) != 2 {
 		return StatusMalformed, "it does not have two lines"
 	}

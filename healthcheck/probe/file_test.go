@@ -38,7 +38,10 @@ func TestStatusFile(t *testing.T) {
 		{"empty", "", "malformed", "it does not have two lines"},
 		{"one line", "healthy\n", "malformed", "it does not have two lines"},
 		{"three lines", "healthy\n1771234567\nx\n", "malformed", "it does not have two lines"},
-		{"a blank first", "\nhealthy\n1771234567\n", "malformed", "it does not have two lines"},
+		{"blank lines", "\nhealthy\n \n1771234567\n\n", "healthy", ""},
+		{"a byte order mark", "\ufeffhealthy\r\n1771234567\r\n\r\n", "healthy", ""},
+		{"UTF-16", "\xff\xfe" + strings.Join(strings.Split("healthy\r\n1771234567", ""), "\x00") + "\x00", "healthy", ""},
+		{"half of UTF-16", "\xff\xfeh", "malformed", "the text is damaged UTF-16: save it as UTF-8"},
 		{"long", "healthy\n1771234567" + strings.Repeat(" ", 300), "malformed", "it is longer than 256 bytes"},
 	} {
 		if word, problem := parseStatus([]byte(c.text), now); word != c.word || problem != c.problem {
