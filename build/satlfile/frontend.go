@@ -6,6 +6,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"regexp"
 	"strings"
 
@@ -14,6 +15,8 @@ import (
 	"github.com/moby/buildkit/solver/errdefs"
 	"github.com/moby/buildkit/solver/pb"
 	"github.com/opencontainers/go-digest"
+
+	"satld/internal/textfile"
 )
 
 // ABIArg is the build argument with the ABI of the packages that PKG installs.
@@ -109,7 +112,7 @@ func (t *translator) ranges(info *pb.SourceInfo, of []*pb.Range) []*pb.Range {
 	return ranges
 }
 
-// reader translates the build file when the frontend reads it.
+// reader decodes the build file and .dockerignore when the frontend reads them, and translates the build file.
 type reader struct {
 	client.Reference
 	t *translator
@@ -118,8 +121,15 @@ type reader struct {
 // ReadFile implements client.Reference.
 func (r reader) ReadFile(ctx context.Context, req client.ReadRequest) ([]byte, error) {
 	text, err := r.Reference.ReadFile(ctx, req)
-	if err != nil || req.Filename != r.t.file || req.Range != nil {
+	ignores := strings.HasSuffix(req.Filename, ".dockerignore")
+	if err != nil || req.Range != nil || !ignores && !strings.EqualFold(req.Filename, r.t.file) {
 		return text, err
+	}
+	if text, err = textfile.Unwrap(text); err != nil {
+		return nil, fmt.Errorf("%s: %w", req.Filename, err)
+	}
+	if ignores {
+		return text, nil
 	}
 	d, err := Translate(req.Filename, text, r.t.BuildOpts().Opts["build-arg:"+ABIArg])
 	if err != nil {
