@@ -3,6 +3,7 @@
 package api
 
 import (
+	"archive/tar"
 	"bytes"
 	"io"
 	"net/http"
@@ -23,6 +24,7 @@ type backupHandler struct {
 
 func (h *backupHandler) routes(r routes) {
 	r.managersOnly().whileLoading().post("/satl/v1/swarm/backup", h.backup) // it needs no leader
+	r.managersOnly().whileLoading().get("/satl/v1/swarm/backup", h.backup)
 }
 
 func (h *backupHandler) backup(w http.ResponseWriter, r *http.Request) error {
@@ -38,6 +40,10 @@ func (h *backupHandler) backup(w http.ResponseWriter, r *http.Request) error {
 		return err
 	}
 	w.Header().Set("Content-Type", "application/octet-stream")
+	if _, err := tar.NewReader(bytes.NewReader(archive.Bytes())).Next(); err == nil {
+		w.Header().Set("Content-Type", "application/x-tar")
+		w.Header().Set(satl.WarningHeader, "the backup is not encrypted, and contains the cluster's secrets and keys: use a passphrase (--passphrase-file) or autolock")
+	}
 	w.Header().Set("Content-Length", strconv.Itoa(archive.Len()))
 	_, err := archive.WriteTo(w)
 	return err

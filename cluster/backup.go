@@ -63,7 +63,7 @@ type BackupInfo struct {
 
 // Backup writes the whole state of the cluster as this manager knows it. That includes the key
 // of the root certificate and this manager's identity. It is encrypted with a passphrase, or with
-// the cluster's unlock key if that is "".
+// the cluster's unlock key if that is "". With neither, it is a plain tar archive.
 func (n *Node) Backup(w io.Writer, passphrase string, now time.Time) error {
 	m := n.current.Load()
 	if m.locked {
@@ -188,7 +188,7 @@ func checkCertificates(info BackupInfo, parts map[string][]byte) error {
 // cluster. It becomes the only manager of the cluster, in the state that the cluster had at
 // the time of the backup. The caller holds LockState on stateDir. An error leaves everything
 // as it was. After a crash, either nothing has changed or the next start completes the
-// restore. passphrase is called if the backup is encrypted.
+// restore. passphrase is called if the backup is encrypted, and may return an undecoded file.
 //
 // The first start needs no unlock key, even if the cluster has one.
 func Restore(stateDir string, r io.Reader, passphrase func() (string, error), log *slog.Logger) (BackupInfo, error) {

@@ -5,7 +5,6 @@ package cluster
 import (
 	"bytes"
 	"errors"
-	"io"
 	"os"
 	"path/filepath"
 	"strings"
@@ -31,18 +30,14 @@ func backup(t testing.TB, n *running) []byte {
 	return b.Bytes()
 }
 
-// oldBackup returns a backup that is not encrypted, as earlier versions wrote it.
-func oldBackup(t testing.TB, n *running) []byte {
+// plainBackup returns a backup that is not encrypted.
+func plainBackup(t testing.TB, n *running) []byte {
 	t.Helper()
-	r, err := decryptBackup(bytes.NewReader(backup(t, n)), ask)
-	if err != nil {
+	var b bytes.Buffer
+	if err := n.Backup(&b, "", time.Now()); err != nil {
 		t.Fatal(err)
 	}
-	b, err := io.ReadAll(r)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return b
+	return b.Bytes()
 }
 
 func clusterOf(n *running) (c *api.Cluster) {
@@ -121,7 +116,7 @@ func TestRestoreRefused(t *testing.T) {
 	t.Parallel()
 	n := startNode(t, stateDir(t), newFake(), nil)
 	create(t, n, replicas("web", 1))
-	good := oldBackup(t, n)
+	good := plainBackup(t, n)
 	n.stop()
 	dir := stateDir(t)
 	refuse := func(what string, data []byte, want string) {
@@ -162,7 +157,7 @@ func TestRestoreRefused(t *testing.T) {
 		return b.Bytes()
 	}
 	other := startNode(t, stateDir(t), newFake(), nil)
-	_, others, err := readBackup(bytes.NewReader(oldBackup(t, other)))
+	_, others, err := readBackup(bytes.NewReader(plainBackup(t, other)))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -193,9 +188,6 @@ func TestEncryptedBackup(t *testing.T) {
 	t.Parallel()
 	n := startNode(t, stateDir(t), newFake(), nil)
 	createSecret(t, n)
-	if err := n.Backup(io.Discard, "", time.Now()); !errors.Is(err, errNoPassphrase) {
-		t.Errorf("without a passphrase: %v", err)
-	}
 	withPassphrase := backup(t, n)
 	key := setAutolock(t, n, true, false)
 	var withKey bytes.Buffer

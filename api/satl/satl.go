@@ -20,9 +20,12 @@ type Stack struct {
 	Services []swarm.ServiceSpec
 }
 
+// WarningHeader has a warning for the user in a response whose body is an archive.
+const WarningHeader = "Satl-Warning"
+
 // BackupRequest is the body of POST /satl/v1/swarm/backup, and optional.
 type BackupRequest struct {
-	Passphrase string // encrypts the backup; "" selects the cluster's unlock key
+	Passphrase string // encrypts the backup; "" selects the cluster's unlock key, if it has one
 }
 
 // Service is the response of GET /satl/v1/services/{id}: details that Docker's API

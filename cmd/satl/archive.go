@@ -13,6 +13,7 @@ import (
 
 	"github.com/docker/cli/cli/command"
 
+	"satld/api/satl"
 	"satld/internal/atomicfile"
 )
 
@@ -25,6 +26,9 @@ func saveArchive(ctx context.Context, docker command.Cli, method, path string, i
 			return err
 		}
 		defer resp.Body.Close()
+		if warning := resp.Header.Get(satl.WarningHeader); warning != "" {
+			fmt.Fprintln(docker.Err(), "WARNING:", warning)
+		}
 		if _, err := io.Copy(w, resp.Body); err != nil {
 			return fmt.Errorf("read the archive from satld: %w", err)
 		}

@@ -3,7 +3,6 @@
 package main
 
 import (
-	"bufio"
 	"fmt"
 	"io"
 	"net/http"
@@ -15,6 +14,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"satld/api/satl"
+	"satld/internal/textfile"
 )
 
 // newBackup returns `satl swarm backup`.
@@ -28,15 +28,15 @@ func newBackup(docker command.Cli) *cobra.Command {
 The backup contains services, networks, secrets, nodes, join tokens and the key of the
 cluster's certificate authority. It is encrypted with the passphrase in the given file or,
 if the cluster has autolock, with the current unlock key. Keep either of them elsewhere:
-without it, the backup is useless.
+without it, the backup is useless. With neither, it is not encrypted.
 
 Run this on any manager; it works even while the cluster has no leader. To restore the
 backup, run 'satld restore FILE'.`,
 		Args: cli.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			var in satl.BackupRequest
-			if passphraseFile != "" {
-				text, err := readPassphrase(docker.In(), passphraseFile)
+			if cmd.Flags().Changed("passphrase-file") { // an unset variable in a script must not turn encryption off
+				text, err := readPassphrase(docker, passphraseFile)
 				if err != nil {
 					return err
 				}
@@ -50,22 +50,32 @@ backup, run 'satld restore FILE'.`,
 }
 
 // readPassphrase returns the first line of a file, or of standard input if the file is "-".
-func readPassphrase(in io.Reader, file string) (string, error) {
+func readPassphrase(docker command.Streams, file string) (string, error) {
+	var in io.Reader = docker.In()
 	if file != "-" {
 		f, err := os.Open(file)
 		if err != nil {
-			return "", err
+			return "", fmt.Errorf("--passphrase-file: %w", err)
 		}
 		defer f.Close()
 		in = f
 	}
-	line, err := bufio.NewReader(in).ReadString('\n')
-	if err != nil && err != io.EOF {
+	head, err := textfile.ReadHead(in)
+	if err != nil {
 		return "", fmt.Errorf("read the passphrase: %w", err)
 	}
-	line = strings.TrimRight(line, "\r\n")
+	line, err := textfile.FirstLine(head)
+	if err != nil {
+		return "", fmt.Errorf("read the passphrase in %s: %w", file, err)
+	}
+	if guess := textfile.Guess(head); guess != "" {
+		fmt.Fprintf(docker.Err(), "WARNING: %s: %s\n", file, guess)
+	}
 	if line == "" {
 		return "", fmt.Errorf("the first line of %s is empty: want a passphrase", file)
+	}
+	if line != strings.TrimSpace(line) {
+		fmt.Fprintln(docker.Err(), "WARNING: the passphrase begins or ends with white space, which a restore needs too")
 	}
 	return line, nil
 }

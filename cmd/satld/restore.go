@@ -3,7 +3,6 @@
 package main
 
 import (
-	"bufio"
 	"context"
 	"errors"
 	"fmt"
@@ -16,6 +15,7 @@ import (
 
 	"satld/cluster"
 	"satld/internal/platform"
+	"satld/internal/textfile"
 )
 
 // restore is `satld restore FILE [flags]`. It restores a backup to the state
@@ -54,24 +54,26 @@ func restore(args []string, out, errOut io.Writer) error {
 	return nil
 }
 
-// readPassphrase reads the passphrase of a backup from a terminal, or else the first line of in.
+// readPassphrase returns the undecoded passphrase of a backup: a line from a terminal or a pipe, or a whole file.
 func readPassphrase(in *os.File, prompt io.Writer) (string, error) {
-	var line string
-	var err error
-	if term.IsTerminal(int(in.Fd())) {
+	var data []byte
+	info, err := in.Stat()
+	switch {
+	case err != nil:
+	case term.IsTerminal(int(in.Fd())):
 		fmt.Fprint(prompt, "Passphrase or unlock key of the backup: ")
-		var b []byte
-		b, err = term.ReadPassword(int(in.Fd()))
+		data, err = term.ReadPassword(int(in.Fd()))
 		fmt.Fprintln(prompt)
-		line = string(b)
-	} else if line, err = bufio.NewReader(in).ReadString('\n'); err == io.EOF {
-		err = nil
+	case info.Mode().IsRegular():
+		data, err = io.ReadAll(in)
+	default:
+		data, err = textfile.ReadHead(in)
 	}
 	if err != nil {
 		return "", fmt.Errorf("read the passphrase of the backup: %w", err)
 	}
-	if line = strings.TrimRight(line, "\r\n"); line == "" {
+	if strings.TrimRight(string(data), "\r\n") == "" {
 		return "", errors.New("the backup is encrypted: enter its passphrase, or the cluster's unlock key, on standard input")
 	}
-	return line, nil
+	return string(data), nil
 }

@@ -185,7 +185,7 @@ func TestBackupRestore(t *testing.T) {
 	a.createChecked("web", "--replicas", "2", "-p", "8080:80")
 	eventually(t, 30*time.Second, "every node has a task", func() bool { return len(a.placement("web")) == 2 })
 	file := filepath.Join(a.dir, "cluster.age")
-	if _, stderr, err := a.client(filepath.Join(bin, "satl"), nil, "swarm", "backup", file); err == nil || !strings.Contains(stderr, "needs a passphrase") {
+	if _, stderr, err := a.client(filepath.Join(bin, "satl"), nil, "swarm", "backup", file); err != nil || !strings.Contains(stderr, "not encrypted") {
 		t.Errorf("backup without a passphrase: %v %s", err, stderr)
 	}
 	if out, stderr, err := a.client(filepath.Join(bin, "satl"), []byte("correct horse\n"), "swarm", "backup", "--passphrase-file", "-", file); err != nil {
