@@ -6,6 +6,8 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+
+	"satld/cmd/satl/compose"
 )
 
 func TestComposeConfig(t *testing.T) {
@@ -49,7 +51,11 @@ func TestComposeKeysInStacks(t *testing.T) {
 		{`build: {context: ., secrets: [token]}`, 0, nil, []string{"services.web.build has no effect"}},
 		{`depends_on: [db]`, 0, nil, []string{"services.web.depends_on has no effect"}},
 		{`depends_on: {db: {condition: service_started}}`, 0, nil, []string{"services.web.depends_on has no effect"}},
-		{`depends_on: {db: {condition: service_healthy}}`, 1, nil, []string{"services.web.depends_on.db", "satl.start.after"}},
+		{`depends_on: {db: {condition: service_healthy}}`, 1, nil, []string{"services.web.depends_on.db", "no such service"}},
+		{`depends_on: {db: {condition: service_healthy}}, deploy: {labels: [satl.start.after=dns]}}, db: {image: db`, 0, []string{"satl.start.after: dns,db"}, nil},
+		{`depends_on: {db: {condition: service_completed_successfully}}`, 1, nil, []string{"satl compose up"}},
+		{`mem_limit: 1m, cpus: 0.5`, 0, []string{`memory: "1048576"`, `cpus: "0.5"`}, nil},
+		{`scale: 2, deploy: {replicas: 3}`, 1, nil, []string{"scale differs from deploy.replicas"}},
 		{`ports: ["80:80"], deploy: {endpoint_mode: dnsrr}`, 0, []string{"web:\n    image"}, nil},
 		{`ports: [{target: 80, mode: host}], deploy: {endpoint_mode: dnsrr}`, 0, []string{"endpoint_mode: dnsrr"}, nil},
 	} {
@@ -68,21 +74,21 @@ func TestProjectName(t *testing.T) {
 	if err := os.Mkdir(dir, 0o755); err != nil {
 		t.Fatal(err)
 	}
-	check := func(p project, want string) {
+	check := func(o compose.Options, want string) {
 		t.Helper()
-		if err := p.find(); err != nil || p.name != want {
-			t.Errorf("%q, %v; want %q", p.name, err, want)
+		if s, err := o.Find(nil); err != nil || s.Name != want {
+			t.Errorf("%+v: %v; want %q", o, err, want)
 		}
 	}
 	t.Chdir(dir)
-	check(project{}, "myshop")
+	check(compose.Options{}, "myshop")
 	if err := os.WriteFile(file, []byte("name: shop\nservices: {}\n"), 0o644); err != nil {
 		t.Fatal(err)
 	}
-	check(project{}, "shop")
+	check(compose.Options{}, "shop")
 	t.Chdir("/")
-	check(project{file: file}, "shop")
+	check(compose.Options{Files: []string{file}}, "shop")
 	t.Setenv("COMPOSE_PROJECT_NAME", "store")
-	check(project{file: file}, "store")
-	check(project{name: "mine"}, "mine")
+	check(compose.Options{Files: []string{file}}, "store")
+	check(compose.Options{Name: "mine"}, "mine")
 }

@@ -14,6 +14,7 @@ import (
 	"os/signal"
 	"runtime"
 	"runtime/debug"
+	"strings"
 	"syscall"
 	"time"
 
@@ -51,6 +52,7 @@ func run(ctx context.Context, args []string) error {
 		return err
 	}
 	logrus.SetOutput(docker.Err())
+	logrus.SetFormatter(plainLog{})
 
 	root, options := newRoot(docker)
 	top := cli.NewTopLevelCommand(root, docker, options, root.Flags())
@@ -70,6 +72,17 @@ func run(ctx context.Context, args []string) error {
 	}
 	cmd.SetArgs(args)
 	return cmd.ExecuteContext(ctx)
+}
+
+// plainLog prints the log messages of libraries like satl's own warnings.
+type plainLog struct{}
+
+// Format implements logrus.Formatter.
+func (plainLog) Format(e *logrus.Entry) ([]byte, error) {
+	if len(e.Data) > 0 {
+		return new(logrus.TextFormatter).Format(e)
+	}
+	return fmt.Appendf(nil, "%s: %s\n", strings.ToUpper(e.Level.String()), e.Message), nil
 }
 
 // errorText returns the text to print for an error, or "" if a signal ended the command.

@@ -39,7 +39,7 @@ func checkBeforeDeploy(root *cobra.Command, docker command.Cli) {
 		if err != nil {
 			return err
 		}
-		if err := checkStack(cmd.Context(), docker, opts.Namespace, file); err != nil {
+		if err := checkStack(cmd.Context(), docker, opts.Namespace, file, func(*swarm.ServiceSpec) {}); err != nil {
 			return fmt.Errorf("nothing was deployed: %w", err)
 		}
 		return stackswarm.RunDeploy(cmd.Context(), docker, cmd.Flags(), &opts, file) //nolint:staticcheck // see above
@@ -61,8 +61,8 @@ func deployOptions(cmd *cobra.Command, stack string) options.Deploy { //nolint:s
 }
 
 // checkStack converts a Compose file as `stack deploy` does, and has the daemon check the
-// result.
-func checkStack(ctx context.Context, docker command.Cli, name string, file *composetypes.Config) error {
+// result. complete adds to each spec.
+func checkStack(ctx context.Context, docker command.Cli, name string, file *composetypes.Config, complete func(*swarm.ServiceSpec)) error {
 	stack := convert.NewNamespace(name)
 	secrets, err := convert.Secrets(stack, file.Secrets)
 	if err != nil {
@@ -95,7 +95,9 @@ func checkStack(ctx context.Context, docker command.Cli, name string, file *comp
 		in.Networks = append(in.Networks, network.CreateRequest{Name: name, CreateOptions: n})
 	}
 	for _, name := range slices.Sorted(maps.Keys(services)) {
-		in.Services = append(in.Services, services[name])
+		spec := services[name]
+		complete(&spec)
+		in.Services = append(in.Services, spec)
 	}
 	return call(ctx, docker, http.MethodPost, "/stacks/check", &in, nil)
 }

@@ -1,0 +1,178 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+package compose
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"strconv"
+	"strings"
+
+	"github.com/compose-spec/compose-go/v2/types"
+	"github.com/docker/docker/api/types/mount"
+	"github.com/docker/docker/api/types/swarm"
+	"github.com/docker/docker/client"
+	"github.com/docker/go-units"
+	"github.com/sirupsen/logrus"
+)
+
+// extras are settings that the API has, but docker's conversion of a stack file lacks.
+type extras struct {
+	tmpfs            map[string][]mount.Mount // by service
+	secrets, configs map[string]string        // content that is in no file, by name in the cluster
+}
+
+// addExtras checks and collects the extras of the model.
+func (p *Project) addExtras() error {
+	p.extras = extras{map[string][]mount.Mount{}, map[string]string{}, map[string]string{}}
+	for name, s := range p.model.Services {
+		for _, text := range s.Tmpfs {
+			m, err := parseTmpfs(name, text)
+			if err != nil {
+				return fmt.Errorf("services.%s.tmpfs: %s: %w", name, text, err)
+			}
+			p.tmpfs[name] = append(p.tmpfs[name], m)
+		}
+	}
+	var errs []error
+	// inline returns the file for docker's conversion to read.
+	inline := func(path string, o types.FileObjectConfig, content map[string]string) string {
+		if o.File != "" || o.External {
+			return o.File
+		}
+		if o.Content == "" {
+			errs = append(errs, fmt.Errorf("%s: %s is empty or not set", path, cmp.Or(o.Environment, "content")))
+		}
+		content[o.Name] = o.Content
+		return os.DevNull
+	}
+	for name, s := range p.Stack.Secrets {
+		s.File = inline("secrets."+name, types.FileObjectConfig(p.model.Secrets[name]), p.secrets)
+		p.Stack.Secrets[name] = s
+	}
+	for name, c := range p.Stack.Configs {
+		c.File = inline("configs."+name, types.FileObjectConfig(p.model.Configs[name]), p.configs)
+		p.Stack.Configs[name] = c
+	}
+	return errors.Join(errs...)
+}
+
+// parseTmpfs parses an item of the key tmpfs, such as /run:size=1m,exec.
+func parseTmpfs(service, text string) (m mount.Mount, err error) {
+	target, options, _ := strings.Cut(text, ":")
+	m = mount.Mount{Type: mount.TypeTmpfs, Target: target, TmpfsOptions: &mount.TmpfsOptions{}}
+	owned := strings.Contains(options, "id=") // a mode without its uid or gid would lock the task out
+	for _, option := range list(options) {
+		switch key, value, _ := strings.Cut(option, "="); {
+		case key == "ro", key == "rw":
+			m.ReadOnly = key == "ro"
+		case key == "noexec", key == "nosuid", key == "nodev": // the defaults
+		case key == "exec":
+			m.TmpfsOptions.Options = [][]string{{key}}
+		case key == "size" && !strings.HasSuffix(value, "%"):
+			m.TmpfsOptions.SizeBytes, err = units.RAMInBytes(value)
+		case key == "mode" && !owned:
+			var mode uint64
+			mode, err = strconv.ParseUint(value, 8, 12)
+			m.TmpfsOptions.Mode = fs.FileMode(mode)
+		default:
+			logrus.Warnf("services.%s.tmpfs: %s has no effect on a service", service, option)
+		}
+		if err != nil {
+			return m, err
+		}
+	}
+	return m, nil
+}
+
+// Client adds a project's extras to the specs that docker's `stack deploy` sends.
+type Client struct {
+	client.APIClient
+	project *Project
+	creates map[string]bool // sources of bind mounts that nodes create
+}
+
+// Client returns the client for a deployment. deployed are the project's services before it.
+//
+// Nodes do not create the source of a bind mount that existed here before the first deployment: on another node, an
+// empty directory would stand in for its data.
+func (p *Project) Client(api client.APIClient, deployed []swarm.Service) Client {
+	c := Client{api, p, map[string]bool{}}
+	for _, s := range p.model.Services {
+		for _, v := range s.Volumes {
+			if v.Type == types.VolumeTypeBind {
+				_, err := os.Stat(v.Source)
+				c.creates[v.Source] = errors.Is(err, fs.ErrNotExist)
+			}
+		}
+	}
+	for _, s := range deployed {
+		for _, m := range s.Spec.TaskTemplate.ContainerSpec.Mounts {
+			if m.BindOptions != nil && m.BindOptions.CreateMountpoint {
+				c.creates[m.Source] = true
+			}
+		}
+	}
+	return c
+}
+
+// Complete adds the extras to the spec of a service.
+func (c Client) Complete(spec *swarm.ServiceSpec) {
+	s, container := c.project.model.Services[strings.TrimPrefix(spec.Name, c.project.Name+"_")], spec.TaskTemplate.ContainerSpec
+	container.Groups = s.GroupAdd
+	if len(s.DNSOpts) > 0 {
+		container.DNSConfig = cmp.Or(container.DNSConfig, &swarm.DNSConfig{})
+		container.DNSConfig.Options = s.DNSOpts
+	}
+	for i, v := range s.Volumes {
+		m := &container.Mounts[i]
+		if v.Tmpfs != nil {
+			m.TmpfsOptions.Mode = fs.FileMode(v.Tmpfs.Mode)
+		}
+		if v.Bind != nil && bool(v.Bind.CreateHostPath) && c.creates[m.Source] {
+			m.BindOptions = cmp.Or(m.BindOptions, &mount.BindOptions{})
+			m.BindOptions.CreateMountpoint = true
+		}
+	}
+	container.Mounts = append(container.Mounts, c.project.tmpfs[s.Name]...)
+}
+
+// ServiceCreate implements client.ServiceAPIClient.
+func (c Client) ServiceCreate(ctx context.Context, spec swarm.ServiceSpec, o swarm.ServiceCreateOptions) (swarm.ServiceCreateResponse, error) {
+	c.Complete(&spec)
+	return c.APIClient.ServiceCreate(ctx, spec, o)
+}
+
+// ServiceUpdate implements client.ServiceAPIClient.
+func (c Client) ServiceUpdate(ctx context.Context, id string, v swarm.Version, spec swarm.ServiceSpec, o swarm.ServiceUpdateOptions) (swarm.ServiceUpdateResponse, error) {
+	c.Complete(&spec)
+	return c.APIClient.ServiceUpdate(ctx, id, v, spec, o)
+}
+
+// SecretCreate implements client.SecretAPIClient.
+func (c Client) SecretCreate(ctx context.Context, spec swarm.SecretSpec) (swarm.SecretCreateResponse, error) {
+	spec.Data = append(spec.Data, c.project.secrets[spec.Name]...)
+	return c.APIClient.SecretCreate(ctx, spec)
+}
+
+// SecretUpdate implements client.SecretAPIClient.
+func (c Client) SecretUpdate(ctx context.Context, id string, v swarm.Version, spec swarm.SecretSpec) error {
+	spec.Data = append(spec.Data, c.project.secrets[spec.Name]...)
+	return c.APIClient.SecretUpdate(ctx, id, v, spec)
+}
+
+// ConfigCreate implements client.ConfigAPIClient.
+func (c Client) ConfigCreate(ctx context.Context, spec swarm.ConfigSpec) (swarm.ConfigCreateResponse, error) {
+	spec.Data = append(spec.Data, c.project.configs[spec.Name]...)
+	return c.APIClient.ConfigCreate(ctx, spec)
+}
+
+// ConfigUpdate implements client.ConfigAPIClient.
+func (c Client) ConfigUpdate(ctx context.Context, id string, v swarm.Version, spec swarm.ConfigSpec) error {
+	spec.Data = append(spec.Data, c.project.configs[spec.Name]...)
+	return c.APIClient.ConfigUpdate(ctx, id, v, spec)
+}

@@ -1,0 +1,184 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+package compose
+
+import (
+	"fmt"
+	"maps"
+	"net"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/compose-spec/compose-go/v2/types"
+	stacktypes "github.com/docker/cli/cli/compose/types"
+	"github.com/mattn/go-shellwords"
+	"github.com/sirupsen/logrus"
+)
+
+// unusedKeys of a service only get a warning: docker's stacks ignore them too, or they do not change what a task does.
+var unusedKeys = slices.Concat(stacktypes.UnsupportedProperties, []string{
+	"annotations", "attach", "container_name", "cpu_shares", "develop", "mem_swappiness", "memswap_limit", "platform", "pull_policy",
+	"networks.*.ipv4_address", "networks.*.ipv6_address", "networks.*.priority", "volumes.*.volume.labels", "volumes.*.bind.recursive",
+})
+
+var commandKeys = []string{"services.*.command", "services.*.entrypoint"}
+
+// dropUnused removes unusedKeys and returns the warnings.
+func dropUnused(file mapping) (warnings []string) {
+	for _, key := range unusedKeys {
+		if key == "build" || key == "restart" { // asStackFile handles them
+			continue
+		}
+		each(file, "services.*."+key, func(parent mapping, key, path string) {
+			delete(parent, key)
+			warnings = append(warnings, path+" has no effect on a service")
+		})
+	}
+	return warnings
+}
+
+// guardValues handles values that compose-go would damage when it makes a model of a file.
+func guardValues(file mapping) {
+	// It takes a variable or label x-NAME for an extension, except in a list.
+	for _, pattern := range []string{"services.*.environment", "*.*.labels", "services.*.deploy.labels"} {
+		each(file, pattern, func(parent mapping, key, _ string) {
+			values, _ := parent[key].(mapping)
+			var items []any
+			for name, value := range values {
+				if value != nil {
+					name = fmt.Sprintf("%s=%v", name, value)
+				}
+				items = append(items, name)
+			}
+			if items != nil {
+				parent[key] = items
+			}
+		})
+	}
+	for _, pattern := range commandKeys {
+		each(file, pattern, func(service mapping, key, path string) {
+			line, _ := service[key].(string)
+			words := shellwords.NewParser()
+			if _, err := words.Parse(line); err == nil && words.Position >= 0 { // compose-go reports the error
+				logrus.Warnf("%s ends at its first ; & | < or >: quote that, or use sh -c", path)
+			}
+		})
+	}
+}
+
+// asStackKeys rewrites the keys of a model whose form differs in a stack file.
+func (p *Project) asStackKeys(file mapping) {
+	for _, done := range []string{
+		"services.*.profiles", "services.*.label_file", // by compose-go
+		"services.*.group_add", "services.*.dns_opt", "secrets.*.environment", "configs.*.environment", "configs.*.content", // by Client
+	} {
+		each(file, done, func(parent mapping, key, _ string) { delete(parent, key) })
+	}
+	dropExtensions(file)
+	each(file, "services.*.deploy.resources.*.cpus", func(parent mapping, key, _ string) { parent[key] = fmt.Sprint(parent[key]) })
+	for pattern, base := range map[string]int{"secrets.*.mode": 8, "configs.*.mode": 8, "volumes.*.tmpfs.size": 10} {
+		each(file, "services.*."+pattern, func(parent mapping, key, _ string) {
+			if n, err := strconv.ParseInt(fmt.Sprint(parent[key]), base, 0); err == nil { // else the schema refuses it
+				parent[key] = int(n)
+			}
+		})
+	}
+	// The next two are defaults that compose-go spells out. In a spec they would replace the tasks of deployed services.
+	each(file, "services.*.volumes.*.bind", func(volume mapping, key, _ string) {
+		if bind := section(volume, key); bind["propagation"] == nil && bind["recursive"] == nil {
+			delete(volume, key)
+		}
+	})
+	each(file, "services.*.secrets.*.target", func(secret mapping, key, _ string) {
+		if secret[key] == fmt.Sprint("/run/secrets/", secret["source"]) {
+			delete(secret, key)
+		}
+	})
+	// Without default names, the output of `compose config` can be deployed as another stack.
+	for _, kind := range []string{"networks", "volumes", "secrets", "configs"} {
+		each(file, kind+".*", func(all mapping, key, _ string) {
+			if o := section(all, key); o["name"] == p.Name+"_"+key && o["external"] == nil {
+				delete(o, "name")
+			}
+		})
+	}
+	for _, pattern := range commandKeys {
+		each(file, pattern, func(service mapping, key, path string) {
+			if words, _ := service[key].([]any); len(words) == 0 {
+				delete(service, key)
+				logrus.Warnf("%s is empty, which has no effect on a service", path)
+			}
+		})
+	}
+	for _, name := range p.model.ServiceNames() {
+		service := section(section(file, "services"), name)
+		service["ports"] = stackPorts(p.model.Services[name])
+		for other, on := range p.model.Services[name].DependsOn {
+			if on.Condition == types.ServiceConditionCompletedSuccessfully { // see Stages
+				delete(section(service, "depends_on"), other)
+			}
+		}
+	}
+}
+
+// dropExtensions removes x- keys in the places where only Compose allows them.
+func dropExtensions(file mapping) {
+	for _, place := range []string{"deploy", "healthcheck", "logging", "volumes.*", "networks.*"} {
+		each(file, "services.*."+place+".*", func(parent mapping, key, _ string) {
+			if strings.HasPrefix(key, "x-") {
+				delete(parent, key)
+			}
+		})
+	}
+}
+
+// stackPorts returns the list ports of a stack file.
+func stackPorts(s types.ServiceConfig) []any {
+	ports, seen := []any{}, map[string]bool{}
+	for _, p := range s.Ports {
+		short := fmt.Sprintf("%s:%d/%s", p.Published, p.Target, p.Protocol)
+		if p.HostIP != "" && !net.ParseIP(p.HostIP).IsUnspecified() {
+			logrus.Warnf("services.%s.ports: %s has no effect: %s is published on all addresses", s.Name, p.HostIP, short)
+		}
+		if seen[p.Mode+short] { // with another address
+			continue
+		}
+		seen[p.Mode+short] = true
+		long := mapping{"mode": p.Mode, "target": int(p.Target), "protocol": p.Protocol}
+		switch n, err := strconv.Atoi(p.Published); {
+		case err == nil:
+			long["published"] = n
+		case p.Published != "" && p.Mode == "ingress": // only the short form has ranges
+			ports = append(ports, short)
+			continue
+		case p.Published != "":
+			long["published"] = p.Published // which the schema refuses
+		}
+		ports = append(ports, long)
+	}
+	return ports
+}
+
+// each calls do for every key that matches a pattern such as services.*.image. A star also matches the items of a list.
+func each(file mapping, pattern string, do func(parent mapping, key, path string)) {
+	var walk func(node any, path string, rest []string)
+	walk = func(node any, path string, rest []string) {
+		if items, ok := node.([]any); ok && rest[0] == "*" && len(rest) > 1 {
+			for i, item := range items {
+				walk(item, path+strconv.Itoa(i)+".", rest[1:])
+			}
+		}
+		m, _ := node.(mapping)
+		for _, key := range slices.Sorted(maps.Keys(m)) {
+			switch {
+			case rest[0] != "*" && rest[0] != key:
+			case len(rest) == 1:
+				do(m, key, path+key)
+			default:
+				walk(m[key], path+key+".", rest[1:])
+			}
+		}
+	}
+	walk(file, "", strings.Split(pattern, "."))
+}

@@ -1,0 +1,95 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+package compose
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/compose-spec/compose-go/v2/types"
+	stacktypes "github.com/docker/cli/cli/compose/types"
+)
+
+// Stage is a group of services that are deployed together. The daemon's start order cannot wait for the end of a
+// running task, so the client does that between two stages.
+type Stage struct {
+	After    []string                   // services that must have completed
+	Services []stacktypes.ServiceConfig // each after its dependencies
+}
+
+// prepareOrder removes dependencies on services that will not run, and lets services end that others wait for.
+func (p *Project) prepareOrder() {
+	for _, s := range p.model.Services {
+		for name, on := range s.DependsOn {
+			switch other, ok := p.model.Services[name]; {
+			case !ok || other.GetScale() == 0:
+				delete(s.DependsOn, name)
+			case !on.Required:
+				s.DependsOn[name] = types.ServiceDependency{Condition: types.ServiceConditionStarted}
+			case on.Condition == types.ServiceConditionCompletedSuccessfully:
+				p.model.Services[name] = runOnce(other)
+			}
+		}
+	}
+}
+
+// runOnce sets the defaults of a service that is meant to end.
+func runOnce(s types.ServiceConfig) types.ServiceConfig {
+	s.Deploy = cmp.Or(s.Deploy, &types.DeployConfig{})
+	if s.Deploy.RestartPolicy == nil {
+		s.Restart = cmp.Or(s.Restart, types.RestartPolicyNo)
+	}
+	if !strings.HasSuffix(s.Deploy.Mode, "-job") { // a rollout takes the end of a task for a failure
+		s.Deploy.UpdateConfig = cmp.Or(s.Deploy.UpdateConfig, &types.UpdateConfig{})
+		s.Deploy.UpdateConfig.FailureAction = cmp.Or(s.Deploy.UpdateConfig.FailureAction, "continue")
+	}
+	return s
+}
+
+// Stages returns the stages of the project, at least one.
+func (p *Project) Stages() []Stage {
+	stages, placed := make([]Stage, 1), map[string]int{}
+	services := map[string]stacktypes.ServiceConfig{}
+	for _, s := range p.Stack.Services {
+		services[s.Name] = s
+	}
+	var place func(name string) int // compose-go has refused cycles
+	place = func(name string) int {
+		n, ok := placed[name]
+		if ok {
+			return n
+		}
+		var after []string
+		for other, on := range p.model.Services[name].DependsOn {
+			if n = max(n, place(other)); on.Condition == types.ServiceConditionCompletedSuccessfully {
+				n, after = max(n, place(other)+1), append(after, other)
+			}
+		}
+		if n == len(stages) {
+			stages = append(stages, Stage{})
+		}
+		after = append(after, stages[n].After...)
+		slices.Sort(after)
+		placed[name], stages[n] = n, Stage{slices.Compact(after), append(stages[n].Services, services[name])}
+		return n
+	}
+	for _, name := range slices.Sorted(maps.Keys(services)) {
+		place(name)
+	}
+	return stages
+}
+
+// StartsAfter returns the services that must be healthy before a service starts, directly or through others.
+func (p *Project) StartsAfter(name string) []string {
+	names := []string{name}
+	for i := 0; i < len(names); i++ {
+		for other, on := range p.model.Services[names[i]].DependsOn {
+			if on.Condition == types.ServiceConditionHealthy && !slices.Contains(names, other) {
+				names = append(names, other)
+			}
+		}
+	}
+	return names[1:]
+}

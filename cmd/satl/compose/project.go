@@ -1,0 +1,140 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+package compose
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/compose-spec/compose-go/v2/cli"
+	"github.com/compose-spec/compose-go/v2/loader"
+	"github.com/compose-spec/compose-go/v2/types"
+	stackloader "github.com/docker/cli/cli/compose/loader"
+	stacktypes "github.com/docker/cli/cli/compose/types"
+	"github.com/sirupsen/logrus"
+	"gopkg.in/yaml.v3"
+)
+
+// Project is a Compose project as a stack.
+type Project struct {
+	Name  string
+	Stack *stacktypes.Config
+
+	model *types.Project // also has what a stack file cannot express
+	extras
+}
+
+// Load returns the services of the active profiles, or else the named ones and their dependencies.
+func (s *Source) Load(ctx context.Context, services []string) (*Project, error) {
+	files := s.details.ConfigFiles
+	if len(files) == 0 {
+		return nil, fmt.Errorf("no Compose file (%s) in this directory or its parents: use --file", strings.Join(cli.DefaultFileNames, ", "))
+	}
+	model, err := s.loadModel(ctx, services)
+	if err == nil {
+		return s.translate(model)
+	}
+	// Some valid stack files are not valid for Compose, such as one with container_name and several replicas.
+	if len(files) > 1 || len(services) > 0 {
+		return nil, err
+	}
+	stack, warnings, stackErr := s.loadStack(files[0].Content, nil)
+	if stackErr != nil {
+		return nil, err
+	}
+	logrus.Warnf("%v: the file is read as by 'satl stack deploy'", err)
+	warn(warnings)
+	return &Project{Name: s.Name, Stack: stack, model: &types.Project{}}, nil
+}
+
+// loadModel runs the steps of compose-go's loader one by one, because it refuses capital letters in a name.
+func (s *Source) loadModel(ctx context.Context, services []string) (_ *types.Project, err error) {
+	defer func() { // compose-go panics on some values of an unexpected type, such as an empty pid
+		if p := recover(); p != nil {
+			err = fmt.Errorf("%s: a value has the wrong type: %v", s.details.ConfigFiles[0].Filename, p)
+		}
+	}()
+	options := []func(*loader.Options){loader.WithDiscardEnvFiles, func(o *loader.Options) {
+		o.SetProjectName(loader.NormalizeProjectName(s.Name), true)
+		o.Interpolate.LookupValue = s.details.LookupEnv
+		o.SkipNormalization, o.Profiles, o.SelectedServices = true, s.profiles, services
+	}}
+	details := s.details
+	details.Environment = details.Environment.Clone() // the loader sets its form of the name
+	file, err := loader.LoadModelWithContext(ctx, details, options...)
+	if err != nil {
+		return nil, err
+	}
+	file["name"] = s.Name
+	if file, err = loader.Normalize(file, s.details.Environment); err != nil {
+		return nil, err
+	}
+	guardValues(file)
+	model, err := loader.ModelToProject(file, loader.ToOptions(&s.details, options), s.details)
+	if err == nil && len(model.DisabledServices) > 0 { // their files need not exist
+		used := model.WithoutUnnecessaryResources()
+		model.Secrets, model.Configs = used.Secrets, used.Configs
+	}
+	return model, err
+}
+
+// translate passes a model through docker's loader of stack files, whose schema refuses every key that is not
+// handled on the way.
+func (s *Source) translate(model *types.Project) (*Project, error) {
+	p := &Project{Name: s.Name, model: model}
+	p.prepareOrder()
+	text, err := yaml.Marshal(model)
+	if err != nil {
+		return nil, err
+	}
+	var warnings []string
+	if p.Stack, warnings, err = s.loadStack(text, p.asStackKeys); err != nil {
+		return nil, err
+	}
+	warn(warnings)
+	return p, p.addExtras()
+}
+
+// loadStack loads a stack file. With prepare, the text is a model, whose variables are already replaced.
+func (s *Source) loadStack(text []byte, prepare func(mapping)) (*stacktypes.Config, []string, error) {
+	file, err := stackloader.ParseYAML(text)
+	if err != nil {
+		return nil, nil, err
+	}
+	env := s.details.Environment
+	if prepare != nil {
+		prepare(file)
+		env = nil // the loader would fill in empty variables
+	}
+	unused := dropUnused(file)
+	warnings, err := asStackFile(file)
+	if err != nil {
+		return nil, nil, err
+	}
+	stack, err := stackloader.Load(
+		stacktypes.ConfigDetails{WorkingDir: s.details.WorkingDir, ConfigFiles: []stacktypes.ConfigFile{{Config: file}}, Environment: env},
+		func(o *stackloader.Options) { o.SkipInterpolation = prepare != nil })
+	if forbidden := new(stackloader.ForbiddenPropertiesError); errors.As(err, &forbidden) {
+		err = fmt.Errorf("%s is not allowed", strings.Join(slices.Sorted(maps.Keys(forbidden.Properties)), ", "))
+	}
+	if err != nil {
+		return nil, nil, fmt.Errorf("the project cannot run as services: %w", err)
+	}
+	return stack, append(warnings, unused...), nil
+}
+
+// Defines reports whether the files have a service, in any profile.
+func (p *Project) Defines(name string) bool {
+	_, disabled := p.model.DisabledServices[name]
+	return disabled || slices.ContainsFunc(p.Stack.Services, func(s stacktypes.ServiceConfig) bool { return s.Name == name })
+}
+
+func warn(warnings []string) {
+	for _, w := range warnings {
+		logrus.Warn(w)
+	}
+}

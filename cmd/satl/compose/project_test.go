@@ -1,0 +1,151 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+package compose
+
+import (
+	"fmt"
+	"maps"
+	"os"
+	"strings"
+	"testing"
+
+	"github.com/sirupsen/logrus"
+	"gopkg.in/yaml.v3"
+
+	"satld/internal/textfile"
+)
+
+type files = map[string]string
+
+// load loads a project from a new directory, and also returns its warnings.
+func load(t *testing.T, o Options, dir files, services ...string) (*Project, string, error) {
+	t.Helper()
+	t.Chdir(t.TempDir())
+	for name, text := range dir {
+		if err := os.WriteFile(name, []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	var log strings.Builder
+	logrus.SetOutput(&log)
+	defer logrus.SetOutput(os.Stderr)
+	s, err := o.Find(nil)
+	if err != nil {
+		return nil, "", err
+	}
+	p, err := s.Load(t.Context(), services)
+	return p, log.String(), err
+}
+
+func TestVariablesInEveryEncoding(t *testing.T) {
+	t.Setenv("SHELL_WINS", "shell")
+	t.Setenv("EMPTY", "shell")
+	project := files{
+		".env":  "PW=sécret\nSHELL_WINS=file\nexport PRICE='$5 ${PW}'\n",
+		"a.env": "QUOTED=\"ä b\" # comment\nN=1 # one\nM=1\n",
+		"b.env": "M=2\nSUM=$N+$M # ü\n",
+		"c.env": "RAW=\"ö\" # $N\n",
+		"compose.yaml": `services:
+  web:
+    image: app # é
+    env_file: [a.env, b.env, {path: c.env, format: raw}, {path: none.env, required: false}]
+    environment: ["PASSWORD=${PW}", SHELL_WINS, PRICE, EMPTY=, LITERAL=$$PW]
+`}
+	want := files{"PASSWORD": "sécret", "SHELL_WINS": "shell", "PRICE": "$5 ${PW}", "EMPTY": "", "LITERAL": "$PW",
+		"QUOTED": "ä b", "N": "1", "M": "2", "SUM": "1+2", "RAW": `"ö" # $N`}
+	for i := range textfile.Encodings(project[".env"]) {
+		saved, got := files{}, files{}
+		for name, text := range project {
+			saved[name] = string(textfile.Encodings(strings.ReplaceAll(text, "\n", "\r\n"))[i])
+		}
+		p, _, err := load(t, Options{}, saved)
+		if err != nil {
+			t.Fatalf("encoding %d: %v", i, err)
+		}
+		for key, value := range p.Stack.Services[0].Environment {
+			got[key] = *value
+		}
+		if !maps.Equal(got, want) {
+			t.Errorf("encoding %d: %q, want %q", i, got, want)
+		}
+	}
+}
+
+func TestKeys(t *testing.T) {
+	for _, c := range []struct {
+		keys, top     string // of the service and the file
+		more          files
+		want, problem string // in the stack, or "" for an error; in the warnings or the error
+	}{
+		{keys: "mem_limit: 1m, cpus: 0.1, pids_limit: 9, scale: 2", want: `replicas: 2 resources: limits: cpus: "0.1" memory: "1048576" pids: 9`},
+		{keys: "restart: $R", more: files{".env": "R=on-failure:2"}, want: "max_attempts: 2"},
+		{keys: "user: a", more: files{"compose.override.yaml": "services: {web: {user: b}}"}, want: "user: b"},
+		{keys: "extends: {file: b.yml, service: b}", more: files{"b.yml": "services: {b: {user: b}}"}, want: "user: b"},
+		{more: files{".env": "COMPOSE_FILE=b.yml", "b.yml": "services: {b: {image: other}}"}, want: "image: other"},
+		{keys: "user: $COMPOSE_PROJECT_NAME", top: "name: MyShop\nvolumes: {data: }", want: "user: MyShop networks: default: {} volumes: data: {}"},
+		{keys: "command: '', entrypoint: []", want: "image: app", problem: "services.web.entrypoint is empty"},
+		{keys: "volumes: ['/a:/b'], working_dir: /b", want: "source: /a target: /b working_dir"},
+		{keys: "secrets: [{source: s, mode: 0440}]", top: "secrets: {s: {external: true}}", want: "source: s mode: 288"},
+		{keys: "ports: ['127.0.0.1:81:80', '[::1]:81:80']", want: "target: 80 published: 81", problem: "published on all addresses"},
+		{keys: "ports: ['81-82:80']", want: "target: 80 published: 82"},
+		{keys: "devices: [/dev/fuse]", want: "image: app", problem: "services.web.devices has no effect"},
+		{keys: "user: $NOT_SET", want: "image: app", problem: "NOT_SET"},
+		{keys: "container_name: w, deploy: {replicas: 2}, user: $U", more: files{".env": "U=u"}, want: "user: u", problem: "read as by 'satl stack deploy'"},
+		{keys: "labels: {x-team: a}", want: "labels: x-team: a"},
+		{keys: "command: a & b", want: "command: - a image", problem: "services.web.command ends at"},
+		{keys: "pid: ", want: "image: app", problem: "pid has no effect"},
+		{more: files{".env": "A='"}, want: "image: app", problem: "the file is skipped"},
+		{keys: "user: $A", more: files{".env": "A='"}, problem: "unterminated"},
+		{keys: "user: '${NOT_SET:?name a user}'", problem: "name a user"},
+		{keys: "imgae: x", problem: "imgae"},
+		{keys: "cpuset: '0'", problem: "cpuset is not allowed"},
+		{keys: "post_start: [{command: x}]", problem: "post_start is not allowed"},
+		{keys: "tmpfs: ['/t:size=x']", problem: "services.web.tmpfs"},
+		{keys: "secrets: [s]", top: "secrets: {s: {environment: NOT_SET}}", problem: "secrets.s: NOT_SET is empty or not set"},
+	} {
+		dir := files{"compose.yaml": "services: {web: {image: app, " + c.keys + "}}\n" + c.top}
+		maps.Copy(dir, c.more)
+		var text []byte
+		p, problem, err := load(t, Options{}, dir)
+		if err == nil {
+			text, err = yaml.Marshal(p.Stack)
+		}
+		if err != nil {
+			problem = err.Error()
+		}
+		has := func(got, want string) bool { return (got == "") == (want == "") && strings.Contains(got, want) }
+		if got := strings.Join(strings.Fields(string(text)), " "); !has(got, c.want) || !has(problem, c.problem) {
+			t.Errorf("%q:\ngot %s, %q\nwant %s, %q", dir, got, problem, c.want, c.problem)
+		}
+	}
+}
+
+func TestProfilesAndStages(t *testing.T) {
+	const file = `services:
+  api: {image: app, depends_on: {migrate: {condition: service_completed_successfully}}}
+  migrate: {image: app, depends_on: {sql: {condition: service_healthy}}}
+  sql: {image: app}
+  tool: {image: app, profiles: [debug], depends_on: [sql]}
+`
+	for _, c := range []struct{ env, profiles, services, want string }{
+		{want: "[] sql migrate [migrate] api"},
+		{profiles: "debug", want: "[] sql migrate tool [migrate] api"},
+		{env: "COMPOSE_PROFILES=x, debug", want: "[] sql migrate tool [migrate] api"},
+		{services: "tool", want: "[] sql tool"},
+	} {
+		p, _, err := load(t, Options{Profiles: list(c.profiles)}, files{"compose.yaml": file, ".env": c.env}, list(c.services)...)
+		if err != nil {
+			t.Fatal(err)
+		}
+		var got []string
+		for _, stage := range p.Stages() {
+			got = append(got, fmt.Sprint(stage.After))
+			for _, s := range stage.Services {
+				got = append(got, s.Name)
+			}
+		}
+		if strings.Join(got, " ") != c.want || !p.Defines("tool") || !p.Defines("api") || p.Defines("gone") {
+			t.Errorf("%+v: %s", c, got)
+		}
+	}
+}

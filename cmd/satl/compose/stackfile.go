@@ -1,0 +1,199 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+package compose
+
+import (
+	"fmt"
+	"io"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+
+	stackloader "github.com/docker/cli/cli/compose/loader"
+	"gopkg.in/yaml.v3"
+)
+
+// mapping is a part of a parsed Compose file.
+type mapping = map[string]any
+
+// StackFile returns a file, or stdin for "-", as docker's `stack deploy` accepts it. Variables are left to docker.
+func StackFile(name string, stdin io.Reader) ([]byte, error) {
+	text, err := readFile(name, stdin)
+	if err != nil {
+		return nil, err
+	}
+	file, err := stackloader.ParseYAML(text)
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", name, err)
+	}
+	warnings, err := asStackFile(file)
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", name, err)
+	}
+	warn(warnings)
+	return yaml.Marshal(file)
+}
+
+// asStackFile replaces what Compose and SatL accept in a file, but docker's stacks do not. It returns warnings about
+// keys without effect. Values of the wrong type stay, for docker's loader to refuse.
+func asStackFile(file mapping) (warnings []string, err error) {
+	delete(file, "name")
+	services, _ := file["services"].(mapping)
+	order := func(service mapping) (string, error) { return dependenciesAsOrder(service, services) }
+	for _, name := range slices.Sorted(maps.Keys(services)) {
+		service, ok := services[name].(mapping)
+		if !ok {
+			continue
+		}
+		for _, translate := range []func(mapping) (string, error){dropBuild, order, restartAsPolicy, limitsAsDeploy} {
+			warning, err := translate(service)
+			if err != nil {
+				return nil, fmt.Errorf("services.%s.%w", name, err)
+			}
+			if warning != "" {
+				warnings = append(warnings, "services."+name+"."+warning)
+			}
+		}
+		// Names resolve to tasks in both modes, but SwarmKit publishes no ingress ports in this one.
+		if deploy, _ := service["deploy"].(mapping); deploy["endpoint_mode"] == "dnsrr" && hasIngressPort(service) {
+			delete(deploy, "endpoint_mode")
+		}
+	}
+	networks, _ := file["networks"].(mapping)
+	for _, n := range networks {
+		if network, _ := n.(mapping); network["enable_ipv6"] != nil {
+			section(network, "driver_opts")["com.docker.network.enable_ipv6"] = fmt.Sprint(network["enable_ipv6"])
+			delete(network, "enable_ipv6")
+		}
+	}
+	return warnings, nil
+}
+
+// section returns the mapping under a key, and creates a missing one. If the key has another type, the result is not
+// part of the file.
+func section(m mapping, key string) mapping {
+	if inner, ok := m[key].(mapping); ok {
+		return inner
+	}
+	inner := mapping{}
+	if m[key] == nil {
+		m[key] = inner
+	}
+	return inner
+}
+
+func hasIngressPort(service mapping) bool {
+	ports, _ := service["ports"].([]any)
+	return slices.ContainsFunc(ports, func(p any) bool {
+		long, _ := p.(mapping)
+		return long["mode"] != "host"
+	})
+}
+
+func dropBuild(service mapping) (warning string, err error) {
+	if service["build"] == nil {
+		return "", nil
+	}
+	delete(service, "build")
+	return "build has no effect: build the image with 'satl build'", nil
+}
+
+// labelAfter is the service label for the start order.
+const labelAfter = "satl.start.after"
+
+// dependenciesAsOrder replaces depends_on by labelAfter. Only service_healthy waits, because a service that
+// merely has to be started may need this one to become healthy.
+func dependenciesAsOrder(service, services mapping) (warning string, err error) {
+	const noEffect = "depends_on has no effect without a condition such as service_healthy, or with required: false"
+	long, ok := service["depends_on"].(mapping)
+	if !ok && service["depends_on"] != nil {
+		warning = noEffect
+	}
+	delete(service, "depends_on")
+	for _, name := range slices.Sorted(maps.Keys(long)) {
+		switch on, _ := long[name].(mapping); {
+		case on["condition"] == nil, on["condition"] == "service_started", on["required"] == false:
+			warning = noEffect
+		case on["condition"] != "service_healthy":
+			return "", fmt.Errorf("depends_on.%s: condition %v is not supported in a stack file: use 'satl compose up'", name, on["condition"])
+		case services[name] == nil:
+			return "", fmt.Errorf("depends_on.%s: the file has no such service", name)
+		default:
+			startAfter(section(service, "deploy"), name)
+		}
+	}
+	return warning, nil
+}
+
+// startAfter adds a service to labelAfter.
+func startAfter(deploy mapping, name string) {
+	if items, ok := deploy["labels"].([]any); ok {
+		delete(deploy, "labels")
+		for _, item := range items {
+			key, value, _ := strings.Cut(fmt.Sprint(item), "=")
+			section(deploy, "labels")[key] = value
+		}
+	}
+	labels := section(deploy, "labels")
+	if names, _ := labels[labelAfter].(string); !slices.Contains(list(names), name) {
+		labels[labelAfter] = strings.Join(append(list(names), name), ",")
+	}
+}
+
+// limitsAsDeploy moves keys such as mem_limit to their places under deploy.
+func limitsAsDeploy(service mapping) (warning string, err error) {
+	for _, k := range []struct {
+		from, to string
+		text     bool // the schema wants a string
+	}{
+		{"mem_limit", "resources.limits.memory", true}, {"mem_reservation", "resources.reservations.memory", true},
+		{"cpus", "resources.limits.cpus", true}, {"pids_limit", "resources.limits.pids", false}, {"scale", "replicas", false},
+	} {
+		value := service[k.from]
+		if value == nil {
+			continue
+		}
+		delete(service, k.from)
+		if k.text {
+			value = fmt.Sprint(value)
+		}
+		parent, path := section(service, "deploy"), strings.Split(k.to, ".")
+		for ; len(path) > 1; path = path[1:] {
+			parent = section(parent, path[0])
+		}
+		if old := parent[path[0]]; old != nil && fmt.Sprint(old) != fmt.Sprint(value) {
+			return "", fmt.Errorf("%s differs from deploy.%s: remove one of them", k.from, k.to)
+		}
+		parent[path[0]] = value
+	}
+	return "", nil
+}
+
+// restartAsPolicy replaces the key restart by deploy.restart_policy.
+func restartAsPolicy(service mapping) (warning string, err error) {
+	value, ok := service["restart"].(string)
+	if !ok {
+		return "", nil
+	}
+	delete(service, "restart")
+	deploy := section(service, "deploy")
+	condition, count, _ := strings.Cut(value, ":")
+	attempts, countErr := strconv.ParseUint(count, 10, 31)
+	switch {
+	case deploy["restart_policy"] != nil:
+		return "restart has no effect: deploy.restart_policy replaces it", nil
+	case value == "always", value == "unless-stopped": // the default of services
+	case value == "no":
+		deploy["restart_policy"] = mapping{"condition": "none"}
+	case value == "on-failure":
+		deploy["restart_policy"] = mapping{"condition": condition}
+	case condition == "on-failure" && countErr == nil:
+		deploy["restart_policy"] = mapping{"condition": condition, "max_attempts": attempts}
+	case strings.Contains(value, "$"): // the loader replaces variables later
+		return "restart has no effect with a variable: use deploy.restart_policy", nil
+	default:
+		return "", fmt.Errorf("restart: invalid value %q: must be no, always, unless-stopped or on-failure[:N]", value)
+	}
+	return "", nil
+}
