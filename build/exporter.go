@@ -19,6 +19,7 @@ import (
 	"github.com/moby/buildkit/util/progress"
 	ocispecs "github.com/opencontainers/image-spec/specs-go/v1"
 
+	"satld/image"
 	"satld/internal/events"
 )
 
@@ -57,12 +58,18 @@ func (e *imageExport) Attrs() map[string]string { return e.attrs }
 
 // Export implements exporter.ExporterInstance.
 func (e *imageExport) Export(ctx context.Context, src *exporter.Source, inlineCache exptypes.InlineCache, _ string) (map[string]string, exporter.DescriptorReference, error) {
-	ref, raw, base := src.Ref, src.Metadata[exptypes.ExporterImageConfigKey], src.Metadata[exptypes.ExporterImageBaseConfigKey]
+	ref, raw, rawBase := src.Ref, src.Metadata[exptypes.ExporterImageConfigKey], src.Metadata[exptypes.ExporterImageBaseConfigKey]
 	if len(src.Refs) > 1 {
 		return nil, nil, errors.New("an image for several platforms cannot be stored: build one at a time")
 	}
 	for platform, r := range src.Refs {
-		ref, raw, base = r, src.Metadata[exptypes.ExporterImageConfigKey+"/"+platform], src.Metadata[exptypes.ExporterImageBaseConfigKey+"/"+platform]
+		ref, raw, rawBase = r, src.Metadata[exptypes.ExporterImageConfigKey+"/"+platform], src.Metadata[exptypes.ExporterImageBaseConfigKey+"/"+platform]
+	}
+	var base ocispecs.Image
+	if len(rawBase) > 0 {
+		if err := json.Unmarshal(rawBase, &base); err != nil {
+			return nil, nil, fmt.Errorf("reading config of base image: %w", err)
+		}
 	}
 	stack, times, err := e.layers(ctx, ref)
 	if err != nil {
@@ -73,7 +80,7 @@ func (e *imageExport) Export(ctx context.Context, src *exporter.Source, inlineCa
 		return nil, nil, err
 	}
 	if latest != nil {
-		release, err := e.clampTimes(ctx, *latest, stack, times, base)
+		release, err := e.clampTimes(ctx, *latest, stack, times, len(base.RootFS.DiffIDs))
 		defer release()
 		if err != nil {
 			return nil, nil, err
@@ -83,7 +90,7 @@ func (e *imageExport) Export(ctx context.Context, src *exporter.Source, inlineCa
 	if err != nil {
 		return nil, nil, err
 	}
-	config, err := completeConfig(raw, stack, times, records)
+	config, err := completeConfig(raw, base, stack, times, records)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -123,12 +130,15 @@ func (e *imageExport) layers(ctx context.Context, ref cache.ImmutableRef) (stack
 
 // completeConfig completes the config that the frontend made. times are those of the last layers, and are
 // used where the config has none, so that an unchanged build makes the same image. records are from cacheRecords.
-func completeConfig(raw []byte, stack []string, times []time.Time, records []byte) ([]byte, error) {
+func completeConfig(raw []byte, base ocispecs.Image, stack []string, times []time.Time, records []byte) ([]byte, error) {
 	fields := map[string]json.RawMessage{}
 	var config ocispecs.Image
 	if err := errors.Join(json.Unmarshal(raw, &fields), json.Unmarshal(raw, &config)); err != nil {
 		return nil, fmt.Errorf("reading config of result: %w", err)
 	}
+	inherited := min(len(base.History), len(config.History))
+	config.History = append(image.FitHistory(config.History[:inherited], len(base.RootFS.DiffIDs), ocispecs.History{Created: base.Created},
+		func(h *ocispecs.History) *bool { return &h.EmptyLayer }), config.History[inherited:]...)
 	last := time.Unix(0, 0).UTC()
 	n := 0
 	for i, h := range config.History {

@@ -17,7 +17,7 @@ func TestWithLayers(t *testing.T) {
 	raw := `{"architecture":"x","os":"y","new":[1],"history":[
 		{"created":"1970-01-01T00:00:01Z"},{"created":"1970-01-01T00:00:02Z"},
 		{"created_by":"ENV","empty_layer":true},{"created_by":"RUN"},{"created_by":"COPY"},{"created_by":"CMD","empty_layer":true}]}`
-	out, err := completeConfig([]byte(raw), []string{"a", "b", "c", "d"}, []time.Time{made(9), made(10), made(11)}, nil)
+	out, err := completeConfig([]byte(raw), ocispecs.Image{}, []string{"a", "b", "c", "d"}, []time.Time{made(9), made(10), made(11)}, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -37,7 +37,7 @@ func TestWithLayers(t *testing.T) {
 	if config.Created.Unix() != 11 || len(config.RootFS.DiffIDs) != 4 || fields["new"] == nil {
 		t.Errorf("config %s", out)
 	}
-	if _, err := completeConfig([]byte(raw), []string{"a"}, nil, nil); err == nil {
+	if _, err := completeConfig([]byte(raw), ocispecs.Image{}, []string{"a"}, nil, nil); err == nil {
 		t.Error("a history with more layers is accepted")
 	}
 }

@@ -4,14 +4,11 @@ package build
 
 import (
 	"context"
-	"encoding/json"
-	"fmt"
 	"time"
 
 	"github.com/moby/buildkit/exporter"
 	"github.com/moby/buildkit/exporter/util/epoch"
 	"github.com/moby/buildkit/util/progress"
-	ocispecs "github.com/opencontainers/image-spec/specs-go/v1"
 )
 
 // sourceDate returns the time of the build argument SOURCE_DATE_EPOCH, or nil if there is none.
@@ -25,17 +22,11 @@ func sourceDate(src *exporter.Source, attrs map[string]string) (*time.Time, erro
 
 // clampTimes replaces the layers of a result that are not from its base image by copies without files newer than
 // latest, and changes the times at which layers were made likewise. The copies are kept until release is called.
-func (e *imageExport) clampTimes(ctx context.Context, latest time.Time, stack []string, times []time.Time, baseConfig []byte) (release func(), err error) {
+func (e *imageExport) clampTimes(ctx context.Context, latest time.Time, stack []string, times []time.Time, baseLayers int) (release func(), err error) {
 	var copies []func()
 	release = func() {
 		for _, r := range copies {
 			r()
-		}
-	}
-	var base ocispecs.Image
-	if len(baseConfig) > 0 {
-		if err := json.Unmarshal(baseConfig, &base); err != nil {
-			return release, fmt.Errorf("reading config of base image: %w", err)
 		}
 	}
 	for i, t := range times {
@@ -44,7 +35,7 @@ func (e *imageExport) clampTimes(ctx context.Context, latest time.Time, stack []
 		}
 	}
 	done := progress.OneOff(ctx, "applying SOURCE_DATE_EPOCH")
-	for i := len(base.RootFS.DiffIDs); i < len(stack); i++ {
+	for i := baseLayers; i < len(stack); i++ {
 		clamped, free, err := e.w.images.ClampTimes(ctx, stack[i], latest)
 		if err != nil {
 			return release, done(err)

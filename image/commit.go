@@ -98,6 +98,7 @@ func (s *Store) committed(c container, layer string, commit Commit) v1.ConfigFil
 			out.RootFS.DiffIDs = append(out.RootFS.DiffIDs, v1.Hash{Algorithm: "sha256", Hex: hexOf(id)})
 		}
 	}
+	out.History = historyOf(&out) // a removed parent has left layers, but no history
 	return out
 }
 

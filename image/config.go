@@ -37,6 +37,7 @@ func parseConfig(raw []byte, id string) (config, error) {
 			return config{}, errInvalid("invalid image config: layer %q is not a SHA-256 digest", l)
 		}
 	}
+	parsed.History = historyOf(parsed)
 	return config{id: digest, raw: raw, parsed: *parsed}, nil
 }
 

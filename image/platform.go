@@ -55,7 +55,8 @@ func describe(all []ocispec.Platform) string {
 	return strings.Join(names, " or ")
 }
 
-// choose returns the manifest for the first of the platforms that has one.
+// choose returns the manifest for the first of the platforms that has one, or else the first image that
+// names no platform.
 func choose(manifests []v1.Descriptor, wanted []ocispec.Platform) (v1.Descriptor, bool) {
 	for _, want := range wanted {
 		for _, m := range manifests {
@@ -63,6 +64,11 @@ func choose(manifests []v1.Descriptor, wanted []ocispec.Platform) (v1.Descriptor
 				(m.MediaType == "" || m.MediaType.IsImage() || m.MediaType.IsIndex()) {
 				return m, true
 			}
+		}
+	}
+	for _, m := range manifests {
+		if m.Platform == nil && m.MediaType.IsImage() {
+			return m, true
 		}
 	}
 	return v1.Descriptor{}, false
