@@ -183,8 +183,11 @@ func (h *swarmHandler) inspect(w http.ResponseWriter, r *http.Request) error {
 // update changes labels, task history, heartbeat, certificate expiry and autolock, and rotates
 // join tokens and the unlock key.
 func (h *swarmHandler) update(w http.ResponseWriter, r *http.Request) error {
-	var spec swarm.Spec
-	if err := decodeJSON(w, r, &spec); err != nil {
+	var in struct {
+		swarm.Spec
+		EncryptionConfig struct{ AutoLockManagers *bool } // nil if the client left it out
+	}
+	if err := decodeJSON(w, r, &in); err != nil {
 		return err
 	}
 	version, err := queryVersion(r, "swarm")
@@ -196,6 +199,16 @@ func (h *swarmHandler) update(w http.ResponseWriter, r *http.Request) error {
 		if rotate[i], err = queryStrictBool(r, name); err != nil {
 			return err
 		}
+	}
+	spec := in.Spec
+	if autolock := in.EncryptionConfig.AutoLockManagers; autolock != nil {
+		spec.EncryptionConfig.AutoLockManagers = *autolock
+	} else if rotate[2] { // a request for a new key must not turn autolock off
+		current, err := clusterObject(r.Context(), h.cluster.Control())
+		if err != nil {
+			return err
+		}
+		spec.EncryptionConfig.AutoLockManagers = current.Spec.EncryptionConfig.AutoLockManagers
 	}
 	if rotate[2] && !spec.EncryptionConfig.AutoLockManagers {
 		return errInvalid("cannot rotate the unlock key: autolock is not turned on")

@@ -231,6 +231,13 @@ func TestSwarm(t *testing.T) {
 	if code, got := update("&rotateManagerUnlockKey=1", func(*swarm.Spec) {}); code != 200 {
 		t.Errorf("rotating the unlock key: %d %s", code, got)
 	}
+	// docker-py sends no spec with a rotation.
+	rotate := fmt.Sprintf("/swarm/update?rotateManagerUnlockKey=True&version=%d", into[swarm.Swarm](t, f.must(t, 200, "GET", "/swarm", "")).Version.Index)
+	f.refused(t, 400, "autolock is not turned on", "POST", rotate, `{"EncryptionConfig":{"AutoLockManagers":false}}`)
+	f.must(t, 200, "POST", rotate, `{}`)
+	if sw := into[swarm.Swarm](t, f.must(t, 200, "GET", "/swarm", "")); !sw.Spec.EncryptionConfig.AutoLockManagers {
+		t.Error("a rotation without a spec turned autolock off")
+	}
 }
 
 // A locked manager answers like Docker's, and still serves its containers.
