@@ -48,6 +48,9 @@ type stream struct {
 	// in holds input that arrived with the request, then reads from conn.
 	in *bufio.Reader
 
+	headerSent time.Time
+	headerRead sync.Once // see awaitHeaderRead
+
 	reading sync.Mutex  // held while reading
 	ended   atomic.Bool // Read returns io.EOF, see endInput
 	gone    atomic.Bool // the client has disconnected or detached; output is discarded
@@ -83,6 +86,7 @@ func hijack(w http.ResponseWriter, r *http.Request, contentType string) (*stream
 		return nil, fmt.Errorf("send header of %s response: %w", r.URL.Path, err)
 	}
 	_ = conn.SetWriteDeadline(time.Time{})
+	st.headerSent = time.Now()
 	return st, nil
 }
 
@@ -121,6 +125,7 @@ func (st *stream) Write(p []byte) (int, error) {
 	}
 	st.writing.Add(1)
 	defer st.writing.Add(-1)
+	st.headerRead.Do(st.awaitHeaderRead)
 	n, err := st.conn.Write(p)
 	st.sent.Add(int64(n))
 	if err != nil {
