@@ -1,0 +1,33 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+package build
+
+import (
+	"archive/tar"
+	"bytes"
+	"errors"
+	"io"
+	"strings"
+	"testing"
+	"time"
+)
+
+func TestContextWithExtendedHeader(t *testing.T) {
+	images, b := openBuilder(t, t.TempDir(), Config{Networks: noNetworks{}})
+	defer closeBuilder(t, images, b)
+	for name, first := range map[string]tar.Header{
+		"fractional time": {Name: "first", Format: tar.FormatPAX, ModTime: time.Unix(1e9, 5e8)},
+		"long name":       {Name: strings.Repeat("n", 200), Format: tar.FormatGNU},
+		"long record":     {Name: "first", PAXRecords: map[string]string{"comment": strings.Repeat("c", 100_000)}},
+	} {
+		var head bytes.Buffer
+		w := tar.NewWriter(&head)
+		if err := errors.Join(w.WriteHeader(&first), w.Flush()); err != nil {
+			t.Fatal(err)
+		}
+		archive := io.MultiReader(&head, contextOf(t, "FROM scratch\nCOPY "+first.Name+" /\n"))
+		if _, err := b.Build(t.Context(), io.NopCloser(archive), Options{}, io.Discard); err != nil {
+			t.Errorf("%s: %.200v", name, err)
+		}
+	}
+}
