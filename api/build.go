@@ -3,6 +3,7 @@
 package api
 
 import (
+	"cmp"
 	"context"
 	"encoding/base64"
 	"encoding/json"
@@ -20,12 +21,12 @@ import (
 
 	"github.com/distribution/reference"
 	buildtypes "github.com/docker/docker/api/types/build"
-	"github.com/docker/docker/api/types/network"
 	"github.com/docker/docker/api/types/registry"
 	"github.com/moby/buildkit/client"
 
 	"satld/build"
 	"satld/image"
+	"satld/network"
 )
 
 // Builder builds images: build.Builder.
@@ -44,6 +45,7 @@ type Builder interface {
 // buildHandler serves `docker build`, with and without buildx.
 type buildHandler struct {
 	builder Builder
+	joiner  *networkJoiner
 	running sync.Map // the functions that cancel builds, by the ID that the client chose
 	uploads uploads
 }
@@ -93,6 +95,9 @@ func (h *buildHandler) build(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
+	if o.Network, err = h.network(r.Context(), o.Network); err != nil {
+		return err
+	}
 	// The context is still being read when the first output is sent.
 	if err := http.NewResponseController(w).EnableFullDuplex(); err != nil && !errors.Is(err, http.ErrNotSupported) {
 		return err
@@ -114,6 +119,23 @@ func (h *buildHandler) build(w http.ResponseWriter, r *http.Request) error {
 	}
 	out.built(id, o.Tags)
 	return out.end(nil)
+}
+
+// network returns the value of build.Options.Network for a client's network mode.
+func (h *buildHandler) network(ctx context.Context, mode string) (string, error) {
+	if strings.HasPrefix(mode, "container:") {
+		return "", errNotSupported("the network of a container is not supported for builds: use a bridge network, host or none")
+	}
+	n, err := h.joiner.find(ctx, cmp.Or(mode, network.DefaultID))
+	switch {
+	case err != nil || n.ID == network.DefaultID:
+		return "", err
+	case n.host || n.ID == network.NoneID:
+		return n.Name, nil
+	case n.Bridge == "" || n.VNI != 0:
+		return "", errNotSupported("overlay network %s is not supported for builds: use a bridge network, host or none", n.Name)
+	}
+	return n.ID, nil
 }
 
 // cancel ends a build. Only clients with a session need that; others close the connection.
@@ -156,13 +178,6 @@ func buildOptions(r *http.Request) (build.Options, error) {
 	}
 	if _, err := image.ParsePlatform(o.Platform); err != nil {
 		return o, err
-	}
-	switch o.Network {
-	case "", "host", "none":
-	case "default", network.NetworkBridge:
-		o.Network = ""
-	default:
-		return o, errNotSupported("network %q is not supported for builds: use default, host or none", o.Network)
 	}
 	for _, t := range q["t"] {
 		if t == "" {

@@ -50,7 +50,7 @@ func TestBuildOptions(t *testing.T) {
 	for query, says := range map[string]string{
 		"t=A": "lowercase", "t=scratch": "reserved", "memory=x": "invalid memory", "buildargs=x": "invalid buildargs",
 		"platform=plan9/386": "not supported", "squash=1": "squashing", "outputs=x": "outputs", "remote=client-session&version=2": "session", "session=x": "session",
-		"networkmode=mine": "default, host or none", "securityopt=x": "security options",
+		"securityopt=x": "security options",
 	} {
 		if _, err := options(query); err == nil || !strings.Contains(err.Error(), says) {
 			t.Errorf("%s: got %v, want %s", query, err, says)

@@ -144,7 +144,7 @@ func New(cfg Config) *Server {
 		containers,
 		&execHandler{cfg.Containers, execs, cfg.Events, log},
 		images,
-		&buildHandler{builder: cfg.Builder},
+		&buildHandler{builder: cfg.Builder, joiner: joiner},
 		&distributionHandler{cfg.Images},
 		dockerVolumes,
 		volumes,

@@ -16,7 +16,6 @@ import (
 	"satld/image"
 	"satld/internal/events"
 	"satld/jail"
-	"satld/network"
 )
 
 // Images is the image store.
@@ -30,10 +29,7 @@ type Images interface {
 }
 
 // Networks connects steps: network.Manager.
-type Networks interface {
-	steps.Networks
-	Get(id string) (network.Network, bool)
-}
+type Networks = steps.Networks
 
 // Config has what a Builder needs. All fields are required.
 type Config struct {

@@ -12,33 +12,48 @@ import (
 )
 
 // BuildKit has no limits for steps, but passes on the name of a cgroup for them. The limits of a build
-// travel in it, as JSON after limitsPrefix.
+// travel in it, as JSON after limitsPrefix. So does a network other than BuildKit's own three.
 
 const limitsPrefix = "satld-limits:"
 
 type limited struct {
-	Parent string
-	Limits jail.Limits
+	Parent  string
+	Limits  jail.Limits
+	Network string `json:",omitempty"`
 }
 
 // EncodeLimits returns the cgroup parent of steps with these limits.
 func EncodeLimits(parent string, l jail.Limits) (string, error) {
-	if reflect.ValueOf(l).IsZero() {
-		return parent, nil
+	return limited{Parent: parent, Limits: l}.encode()
+}
+
+func (l limited) encode() (string, error) {
+	if reflect.ValueOf(l.Limits).IsZero() && l.Network == "" {
+		return l.Parent, nil
 	}
-	data, err := json.Marshal(limited{parent, l})
+	data, err := json.Marshal(l)
 	return limitsPrefix + string(data), err
 }
 
 // DecodeLimits returns what EncodeLimits got.
 func DecodeLimits(parent string) (string, jail.Limits, error) {
+	l, err := decode(parent)
+	return l.Parent, l.Limits, err
+}
+
+// DecodeNetwork returns the ID of the network in a step's cgroup parent, or "".
+func DecodeNetwork(parent string) (string, error) {
+	l, err := decode(parent)
+	return l.Network, err
+}
+
+func decode(parent string) (l limited, err error) {
 	text, ok := strings.CutPrefix(parent, limitsPrefix)
 	if !ok {
-		return parent, jail.Limits{}, nil
+		return limited{Parent: parent}, nil
 	}
-	var l limited
 	if err := json.Unmarshal([]byte(text), &l); err != nil {
-		return "", l.Limits, fmt.Errorf("limits of build step: %w", err)
+		return limited{}, fmt.Errorf("limits of build step: %w", err)
 	}
-	return l.Parent, l.Limits, nil
+	return l, nil
 }

@@ -10,13 +10,13 @@ import (
 )
 
 func TestLimits(t *testing.T) {
-	for _, want := range []limited{{}, {Parent: "/a"}, {"/a", jail.Limits{MemoryBytes: 5, CPUs: "0-1"}}, {"", jail.Limits{CPUShares: 2}}} {
+	for _, want := range []limited{{}, {Parent: "/a"}, {Parent: "/a", Limits: jail.Limits{MemoryBytes: 5, CPUs: "0-1"}}, {Limits: jail.Limits{CPUShares: 2}}} {
 		encoded, err := EncodeLimits(want.Parent, want.Limits)
 		if err != nil {
 			t.Fatal(err)
 		}
 		parent, l, err := DecodeLimits(encoded)
-		if got := (limited{parent, l}); err != nil || !reflect.DeepEqual(got, want) {
+		if got := (limited{Parent: parent, Limits: l}); err != nil || !reflect.DeepEqual(got, want) {
 			t.Errorf("%q: got %+v, %v, want %+v", encoded, got, err, want)
 		}
 	}

@@ -28,7 +28,7 @@ type Options struct {
 	// Auth returns the client's credentials for a registry's host.
 	Auth func(host string) image.Auth
 
-	Network      string // host, none, or "" for the node's own
+	Network      string // host, none, the ID of a bridge network, or "" for the node's own
 	ExtraHosts   []string
 	ShmSize      int64
 	Ulimits      []*units.Ulimit
@@ -72,7 +72,11 @@ func (o Options) Attrs() (map[string]string, error) {
 	for i, u := range o.Ulimits {
 		limits[i] = u.String()
 	}
-	parent, err := EncodeLimits(o.CgroupParent, o.Limits)
+	mode, bridge := o.Network, ""
+	if mode != "host" && mode != "none" {
+		mode, bridge = "", o.Network
+	}
+	parent, err := limited{o.CgroupParent, o.Limits, bridge}.encode()
 	if err != nil {
 		return nil, err
 	}
@@ -81,7 +85,7 @@ func (o Options) Attrs() (map[string]string, error) {
 	}
 	for name, value := range map[string]string{
 		"context": o.Remote, "filename": o.Dockerfile, "target": o.Target, "platform": o.Platform, "cache-from": strings.Join(o.CacheFrom, ","),
-		"force-network-mode": o.Network, "add-hosts": commaSeparated(hosts), "ulimit": commaSeparated(limits), "cgroup-parent": parent,
+		"force-network-mode": mode, "add-hosts": commaSeparated(hosts), "ulimit": commaSeparated(limits), "cgroup-parent": parent,
 	} {
 		if value != "" {
 			attrs[name] = value

@@ -27,6 +27,7 @@ import (
 
 // Networks connects containers: network.Manager.
 type Networks interface {
+	Get(id string) (network.Network, bool)
 	Lease(ctx context.Context, containerID string, places []network.Place) ([]network.Attachment, error)
 	Attach(ctx context.Context, containerID string, places []network.Place) (netns string, at []network.Attachment, err error)
 	Detach(ctx context.Context, containerID string) error
@@ -154,9 +155,13 @@ func (e *Executor) run(ctx context.Context, step Step, id string, root executor.
 	if err := fill(&spec, p); err != nil {
 		return err
 	}
+	chosen, err := e.chosenNetwork(p.Meta)
+	if err != nil {
+		return err
+	}
 	ended := false
 	defer func() {
-		if !ended || platform.OS != "linux" {
+		if !ended || platform.OS != "linux" || chosen.ID != "" { // a user may remove the network right after the build
 			err = errors.Join(err, e.remove(clean, id))
 			return
 		}
@@ -167,7 +172,7 @@ func (e *Executor) run(ctx context.Context, step Step, id string, root executor.
 			}
 		})
 	}()
-	if err := e.create(ctx, spec, dir, p.Meta); err != nil {
+	if err := e.create(ctx, spec, dir, p.Meta, chosen); err != nil {
 		return err
 	}
 	if _, err := e.Runtime.Start(ctx, id); err != nil {
@@ -290,9 +295,9 @@ func (e *Executor) Exec(ctx context.Context, id string, p executor.ProcessInfo) 
 const createAttempts = 3
 
 // create creates the container and connects it, in the order of the system: see package executor.
-func (e *Executor) create(ctx context.Context, spec jail.Spec, dir string, m executor.Meta) error {
+func (e *Executor) create(ctx context.Context, spec jail.Spec, dir string, m executor.Meta, chosen network.Network) error {
 	for try := 1; ; try++ {
-		err := e.tryCreate(ctx, spec, dir, m)
+		err := e.tryCreate(ctx, spec, dir, m, chosen)
 		if !errors.Is(err, jail.ErrCreateInterrupted) || try == createAttempts || platform.OS == "freebsd" { // where a name is used only once
 			return err
 		}

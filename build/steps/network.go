@@ -3,6 +3,7 @@
 package steps
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io/fs"
@@ -13,16 +14,17 @@ import (
 	"github.com/moby/buildkit/executor"
 	"github.com/moby/buildkit/solver/pb"
 
+	"satld/build/request"
 	"satld/internal/platform"
 	"satld/jail"
 	"satld/network"
 )
 
-func (e *Executor) tryCreate(ctx context.Context, spec jail.Spec, dir string, m executor.Meta) error {
+func (e *Executor) tryCreate(ctx context.Context, spec jail.Spec, dir string, m executor.Meta, chosen network.Network) error {
 	var at []network.Attachment
 	var err error
 	jailFirst := platform.OS == "freebsd"
-	networks := network.Anywhere(network.DefaultID)
+	networks := network.Anywhere(cmp.Or(chosen.ID, network.DefaultID))
 	switch m.NetMode {
 	case pb.NetMode_HOST:
 		spec.HostNetwork = true
@@ -39,7 +41,7 @@ func (e *Executor) tryCreate(ctx context.Context, spec jail.Spec, dir string, m 
 	if err != nil {
 		return fmt.Errorf("connecting build step: %w", err)
 	}
-	files, err := writeFiles(dir, spec, m.ExtraHosts, at)
+	files, err := writeFiles(dir, spec, m.ExtraHosts, at, chosen.Name)
 	if err != nil {
 		return fmt.Errorf("creating files of build step: %w", err)
 	}
@@ -55,10 +57,26 @@ func (e *Executor) tryCreate(ctx context.Context, spec jail.Spec, dir string, m 
 	return nil
 }
 
+// chosenNetwork returns the user's network that a step joins, or the zero value.
+func (e *Executor) chosenNetwork(m executor.Meta) (network.Network, error) {
+	id, err := request.DecodeNetwork(m.CgroupParent)
+	if id == "" || err != nil {
+		return network.Network{}, err
+	}
+	n, ok := e.Networks.Get(id)
+	if !ok {
+		return n, fmt.Errorf("connecting build step: network %s not found", id)
+	}
+	return n, nil
+}
+
 // writeFiles writes the files that depend on the network, and returns their mounts.
-func writeFiles(dir string, spec jail.Spec, extra []executor.HostIP, at []network.Attachment) (mounts []jail.Mount, err error) {
+func writeFiles(dir string, spec jail.Spec, extra []executor.HostIP, at []network.Attachment, networkName string) (mounts []jail.Mount, err error) {
 	resolv := []byte("options ndots:0\n")
 	if len(at) > 0 {
+		if networkName != "" { // a step sees the names of all networks, and NAME.NETWORK selects its own
+			resolv = []byte("search " + networkName + "\n")
+		}
 		resolv = []byte("nameserver " + at[0].Gateway.String() + "\n" + string(resolv))
 	} else if spec.HostNetwork {
 		if resolv, err = os.ReadFile("/etc/resolv.conf"); err != nil && !os.IsNotExist(err) {
