@@ -85,13 +85,17 @@ func layerProgress(out progress.Writer) image.Progress {
 	}
 }
 
+// registryHost returns the name under which BuildKit asks clients for the credentials of an image's registry.
+func registryHost(named reference.Named) string {
+	if host := reference.Domain(named); host != "docker.io" {
+		return host
+	}
+	return "registry-1.docker.io"
+}
+
 // credentials returns those that a client has for the registry of an image.
 func credentials(named reference.Named, sessions *session.Manager, g session.Group) image.Auth {
-	host := reference.Domain(named)
-	if host == "docker.io" {
-		host = "registry-1.docker.io" // for which clients have BuildKit's name
-	}
-	_, user, secret, err := auth.CredentialsFunc(sessions, g)(host)
+	_, user, secret, err := auth.CredentialsFunc(sessions, g)(registryHost(named))
 	switch {
 	case err != nil: // the registry may not need any
 		return image.Auth{}

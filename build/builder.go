@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/containerd/errdefs"
+	v1 "github.com/google/go-containerregistry/pkg/v1"
 
 	"satld/build/steps"
 	"satld/image"
@@ -24,6 +25,7 @@ type Images interface {
 	Get(ref string) (image.Image, error)
 	RawConfig(ref string) ([]byte, error)
 	Pull(ctx context.Context, ref, platform string, auth image.Auth, progress image.Progress) (image.Image, error)
+	Digest(ctx context.Context, ref string, auth image.Auth) (v1.Descriptor, []v1.Platform, error)
 	AddBuilt(config []byte, names []string) (image.Image, error)
 	ClampTimes(ctx context.Context, diffID string, latest time.Time) (clamped string, release func(), err error)
 }

@@ -39,6 +39,7 @@ type engine struct {
 	steps    *steps.Executor
 	worker   *worker
 	uploads  *uploads
+	reports  reports
 
 	mu     sync.Mutex
 	calls  sync.WaitGroup // of clients, and collections of garbage

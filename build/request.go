@@ -5,13 +5,14 @@ package build
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io"
 
+	"github.com/distribution/reference"
 	"github.com/moby/buildkit/client"
 	gatewayapi "github.com/moby/buildkit/frontend/gateway/pb"
 	"github.com/moby/buildkit/session"
 	"github.com/moby/buildkit/session/auth"
-	"github.com/moby/buildkit/util/progress/progressui"
 	"google.golang.org/grpc"
 
 	"satld/build/request"
@@ -25,10 +26,21 @@ type Options = request.Options
 // each record waits for the disk several times.
 const skipHistory = true
 
-// Build builds an image as a client of its own solver, and returns the ID. It writes progress to out.
+// Build builds an image as a client of its own solver, and returns the ID. It writes progress to out, as
+// Docker's classic builder does.
 func (b *Builder) Build(ctx context.Context, archive io.ReadCloser, o Options, out io.Writer) (id string, err error) {
 	if o.Remote != "" {
 		archive = nil
+	}
+	e, err := b.get()
+	if err != nil {
+		return "", err
+	}
+	if len(o.CacheFrom) > 0 && !o.NoCache {
+		if err := b.findCacheSource(ctx, o); err != nil {
+			fmt.Fprintf(out, "[Warning] building without cache: no image of --cache-from is available: %v\n", err)
+			o.CacheFrom, o.NoCache = nil, true
+		}
 	}
 	c, attrs, done, err := b.begin(ctx, archive, o)
 	if err != nil {
@@ -42,11 +54,34 @@ func (b *Builder) Build(ctx context.Context, archive io.ReadCloser, o Options, o
 	if o.InlineCache() {
 		caches = append(caches, client.CacheOptionsEntry{Type: "inline"})
 	}
-	id, err = request.Solve(ctx, c, client.SolveOpt{
+	id, err = e.reports.solve(ctx, c, client.SolveOpt{
 		FrontendAttrs: attrs, Session: []session.Attachable{credentialServer{of: o.Auth}}, AllowedEntitlements: o.Entitlements(), CacheExports: caches, Exports: request.Image(o.Tags),
 		Internal: skipHistory,
-	}, out, progressui.PlainMode)
+	}, out)
 	return id, withExitCode(err)
+}
+
+// findCacheSource returns an error unless an image of o.CacheFrom is on this node or in its registry. For
+// Docker's classic builder these images replace the node's cache, so without them every step runs.
+func (b *Builder) findCacheSource(ctx context.Context, o Options) (missing error) {
+	for _, ref := range o.CacheFrom {
+		if _, err := b.cfg.Images.Get(ref); err == nil {
+			return nil
+		}
+		named, err := reference.ParseNormalizedNamed(ref)
+		if err == nil {
+			var login image.Auth
+			if o.Auth != nil {
+				login = o.Auth(registryHost(named))
+			}
+			_, _, err = b.cfg.Images.Digest(ctx, ref, login)
+		}
+		if err == nil {
+			return nil
+		}
+		missing = errors.Join(missing, fmt.Errorf("%s: %w", ref, err))
+	}
+	return missing
 }
 
 // begin returns a client of the solver and the options for the Dockerfile frontend. The context is archive, unless

@@ -28,7 +28,7 @@ func TestCacheInImage(t *testing.T) {
 		if err != nil {
 			t.Fatalf("%v\n%s", err, out.String())
 		}
-		if cached := strings.Contains(out.String(), "CACHED"); cached != (o.CacheFrom != nil) {
+		if cached := strings.Contains(out.String(), "Using cache"); cached != (o.CacheFrom != nil) {
 			t.Errorf("cache used: %t\n%s", cached, out.String())
 		}
 		then(images)

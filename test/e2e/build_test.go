@@ -53,14 +53,14 @@ CMD ["cat", "/who", "data"]
 		t.Helper()
 		return d.docker("build", "-t", "built:1", "--build-arg", "WHO=me", dir)
 	}
-	if out := build(); strings.Contains(out, "CACHED") || !strings.HasSuffix(out, "Successfully tagged built:1") {
+	if out := build(); strings.Contains(out, "Using cache") || !strings.HasSuffix(out, "Successfully tagged built:1") {
 		t.Errorf("first build: %s", out)
 	}
 	if got := d.docker("run", "--rm", "built:1"); got != "me\none" {
 		t.Errorf("the image prints %q", got)
 	}
 	id := d.inspect("image", "built:1")["Id"]
-	if out := build(); strings.Count(out, "CACHED") != 6 || d.inspect("image", "built:1")["Id"] != id {
+	if out := build(); strings.Count(out, "Using cache") != 5 || d.inspect("image", "built:1")["Id"] != id {
 		t.Errorf("unchanged build: %s", out)
 	}
 	writeFile(t, filepath.Join(dir, "data"), "two\n")
@@ -96,7 +96,7 @@ func buildIgnoring(t *testing.T, d *daemon, dir string) {
 func buildFails(t *testing.T, d *daemon, dir string) {
 	writeFile(t, filepath.Join(dir, "Dockerfile"), "FROM app:1\nRUN echo last words >&2; exit 3\n")
 	out, stderr, err := d.try("build", "-t", "failed:1", dir)
-	if err == nil || !strings.Contains(out, "last words") || !strings.Contains(out, "Dockerfile:2") || !strings.Contains(stderr, "exit code: 3") {
+	if err == nil || !strings.Contains(out, "last words") || !strings.Contains(out, "Dockerfile:2") || !strings.Contains(stderr, "returned a non-zero code: 3") {
 		t.Errorf("%v\n%s\n%s", err, out, stderr)
 	}
 	d.refused("No such image", "image", "inspect", "failed:1")
@@ -159,7 +159,7 @@ func TestBuildAfterCrash(t *testing.T) {
 		t.Errorf("left by the killed daemon: mounts %v, %d steps, %v", left, buildSteps(t, d), err)
 	}
 	writeFile(t, filepath.Join(dir, "Dockerfile"), "FROM app:1\nRUN echo kept > /kept\nRUN cat /kept\n")
-	if out := d.docker("build", dir); strings.Count(out, "CACHED") < 1 || !strings.Contains(out, " kept\n") {
+	if out := d.docker("build", dir); strings.Count(out, "Using cache") < 1 || !strings.Contains(out, "\nkept\n") {
 		t.Errorf("build after the crash: %s", out)
 	}
 	if _, err := other.Run(t.Context()); err != nil {

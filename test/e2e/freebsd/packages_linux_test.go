@@ -20,7 +20,7 @@ func TestBuildPackages(t *testing.T) {
 	write := func(text string) { nettest.Must(t, os.WriteFile(file, []byte(text), 0o644)) }
 
 	write("FROM app:1\nCOPY Satlfile /\nRUN /usr/local/bin/greet > /greeting\nPKG greet\nPKG hello\nCMD cat /greeting; /usr/local/bin/hello; find /var\n")
-	if out := r.docker("build", "-t", "made:1", "-f", file, dir); !strings.Contains(out, "Installing greet...") || !strings.Contains(out, "] PKG greet hello\n") {
+	if out := r.docker("build", "-t", "made:1", "-f", file, dir); !strings.Contains(out, "Installing greet...") || !strings.Contains(out, " : PKG greet hello\n") {
 		t.Errorf("the output lacks the step or what pkg says:\n%s", out)
 	}
 	if got := r.docker("run", "--rm", "made:1"); got != "greet\nhello\n/var\n/var/db\n/var/db/pkg\n/var/run\n/var/run/ld-elf.so.hints" {

@@ -1,0 +1,52 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+package e2e
+
+import (
+	"path/filepath"
+	"strings"
+	"testing"
+)
+
+// Clients without BuildKit parse the output of Docker's classic builder.
+func TestClassicBuildOutput(t *testing.T) {
+	t.Setenv("DOCKER_BUILDKIT", "0")
+	d, dir := loaded(t), t.TempDir()
+	file := filepath.Join(dir, "Dockerfile")
+	expect := func(want string, args ...string) {
+		t.Helper()
+		if out := d.docker(append([]string{"build", dir}, args...)...); !strings.Contains(out, want+"Successfully built ") {
+			t.Errorf("build %v printed\n%s\nwant\n%s", args, out, want)
+		}
+	}
+	writeFile(t, file, `# syntax=docker/dockerfile:1
+ARG TAG=1
+FROM app:$TAG AS base
+ENV A=b
+RUN printf \
+out
+FROM app:2 AS unused
+RUN false
+FROM base
+RUN echo err >&2
+ONBUILD RUN echo triggered
+`)
+	const (
+		cached = " ---> Using cache\n"
+		begin  = "Step 1/9 : ARG TAG=1\nStep 2/9 : FROM app:$TAG AS base\nStep 3/9 : ENV A=b\n"
+		first  = "Step 4/9 : RUN printf out\n"
+		second = "Step 7/9 : FROM base\nStep 8/9 : RUN echo err >&2\n"
+		end    = "Step 9/9 : ONBUILD RUN echo triggered\n"
+		red    = "\x1b[91merr\n\x1b[0m"
+	)
+	expect(begin+first+"out\n", "--target", "base")
+	expect(begin+cached+first+cached+second+red+end, "-t", "localhost:1/made")
+	expect(begin+cached+first+cached+second+cached+end, "--cache-from", "localhost:1/made")
+	expect(begin+first+"out\n"+second+red+end, "--cache-from", "localhost:1/missing")
+
+	writeFile(t, file, "FROM localhost:1/made\nUSER web\n")
+	expect("Step 1/2 : FROM localhost:1/made\nStep 1/2 : ONBUILD RUN echo triggered\ntriggered\nStep 2/2 : USER web\n")
+
+	writeFile(t, file, "FROM app:1\nRUN exit 3\n")
+	d.refused("The command '/bin/sh -c exit 3' returned a non-zero code: 3", "build", dir)
+}
