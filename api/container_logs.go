@@ -81,6 +81,9 @@ func (h *containerHandler) logs(w http.ResponseWriter, r *http.Request) error {
 			return nil
 		}
 	}
+	if !o.query.Follow {
+		awaitEarlyLog(r.Context(), c, h.containers.Get)
+	}
 	if err := out.copy(r.Context(), h.containers, c.ID); err != nil && r.Context().Err() == nil {
 		out.fail(err)
 		h.log.Warn("log stream aborted", "container", shortID(c.ID), "err", err)
