@@ -114,7 +114,9 @@ func (h *buildHandler) build(w http.ResponseWriter, r *http.Request) error {
 	out := &buildOutput{progressStream: newProgressStream(w, cancel), quiet: queryBool(r, "q")}
 	id, err := h.builder.Build(ctx, r.Body, o, out)
 	if err != nil {
-		out.text(out.hidden.String())
+		if out.hidden.Len() > 0 {
+			out.text(out.hidden.String())
+		}
 		return out.end(err)
 	}
 	out.built(id, o.Tags)

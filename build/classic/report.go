@@ -12,6 +12,7 @@ import (
 	"strings"
 	"sync"
 
+	cerrdefs "github.com/containerd/errdefs"
 	"github.com/moby/buildkit/client"
 	gatewayapi "github.com/moby/buildkit/frontend/gateway/pb"
 	"github.com/moby/buildkit/solver/errdefs"
@@ -148,7 +149,7 @@ func (r *Report) endLine() {
 }
 
 // End writes the remaining steps or, if the build has failed with err, the lines of the Dockerfile that did.
-// It returns err, with Docker's text if a command has failed.
+// It returns err, with Docker's text if a command has failed. An invalid Dockerfile is ErrInvalidArgument.
 func (r *Report) End(err error) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -157,8 +158,15 @@ func (r *Report) End(err error) error {
 		r.show(r.plan.last, false)
 		return nil
 	}
+	var source strings.Builder
 	for _, s := range errdefs.Sources(err) {
-		_ = s.Print(r.out) // err is more important
+		_ = s.Print(&source) // to memory
+	}
+	if lines := strings.TrimSuffix(source.String(), "\n"); lines != "" {
+		if r.current == nil && len(r.noted) == 0 { // without output, the API can still refuse the request
+			return cerrdefs.ErrInvalidArgument.WithMessage(err.Error() + "\n" + lines)
+		}
+		r.line(lines)
 	}
 	var exit *gatewayapi.ExitError
 	var at *errdefs.VertexError

@@ -49,4 +49,10 @@ ONBUILD RUN echo triggered
 
 	writeFile(t, file, "FROM app:1\nRUN exit 3\n")
 	d.refused("The command '/bin/sh -c exit 3' returned a non-zero code: 3", "build", dir)
+
+	for _, invalid := range []string{"", "FROM app:1\nRNU true\n"} {
+		writeFile(t, file, invalid)
+		d.refused("Error response from daemon", "build", dir) // an HTTP status, not a message in the stream
+	}
+	d.refused(">>> RNU true", "build", dir)
 }
