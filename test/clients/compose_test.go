@@ -27,6 +27,9 @@ var projects = []struct {
 
 func TestCompose(t *testing.T) {
 	if _, err := os.Stat(filepath.Join(scratch, "bin/docker-compose")); err != nil && skipReason == "" {
+		if *full {
+			t.Fatal("Docker Compose can be neither found nor installed")
+		}
 		t.Skip("SKIPPED: Docker Compose can be neither found nor installed")
 	}
 	t.Parallel()

@@ -10,7 +10,7 @@
 // compared with those that dockerd has built, see testdata/dockerfiles. If Docker Compose is
 // missing, scripts/compose installs or builds it in bin/. If dockerd is installed, a stack
 // moves from it to satld with `satl import`. `make clients` runs
-// everything on both engines and prints a comparison. Tests of the client
-// libraries that pass on Docker's daemon must pass on satld too, except for
-// those that known.txt lists with a reason.
+// everything on both engines and prints a comparison. Each test of a client must pass
+// on satld, with or without dockerd, unless known.txt lists it. A suite that cannot run fails.
+// To run some of docker-py's tests, set RUN=TestDockerPy and PYTEST_ADDOPTS='-k NAME'.
 package clients

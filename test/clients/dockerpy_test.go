@@ -30,13 +30,9 @@ func TestDockerPy(t *testing.T) {
 		t.Skip("SKIPPED: needs -full")
 	}
 	python, err := findPython()
-	if err != nil {
-		skipLoudly(t, err)
-	}
+	nettest.Must(t, err)
 	source, err := checkout(t, *dockerPy, dockerPyCommit)
-	if err != nil {
-		skipLoudly(t, err)
-	}
+	nettest.Must(t, err)
 	runSuite(t, "docker-py", func(t *testing.T, e *engine) outcomes {
 		for _, image := range []string{"alpine:3.10", "alpine", "busybox"} {
 			e.docker(t, "pull", "-q", image)
@@ -54,12 +50,13 @@ func TestDockerPy(t *testing.T) {
 		cmd.Dir = dir
 		// The newest API version that Debian's dockerd supports.
 		cmd.Env = append(cmd.Env, "DOCKER_TEST_API_VERSION=1.41", "PYTHONPATH="+dir, "PYTHONDONTWRITEBYTECODE=1")
-		out, _ := cmd.CombinedOutput() // its status is 1 if a test fails
+		out, err := cmd.CombinedOutput()
 		keep(t, e.name+"-docker-py.log", out)
-		data, err := os.ReadFile(report)
-		if err != nil {
+		if err != nil && cmd.ProcessState.ExitCode() != 1 { // 1 means that all tests have run, and some failed
 			t.Fatalf("the tests did not finish: %v\n%s", err, out)
 		}
+		data, err := os.ReadFile(report)
+		nettest.Must(t, err)
 		results, err := parseJUnit(data)
 		nettest.Must(t, err)
 		return results
@@ -142,13 +139,6 @@ E   last
 	if got := fmt.Sprint(results); err != nil || got != "map[a.B.c:{passed } a.B.d:{failed last} a.B.e:{skipped why}]" {
 		t.Errorf("%s, %v", got, err)
 	}
-}
-
-// skipLoudly skips a test that was asked for but cannot run.
-func skipLoudly(t *testing.T, err error) {
-	t.Helper()
-	fmt.Fprintf(os.Stderr, "\n*** %s: SKIPPED: %v ***\n\n", t.Name(), err)
-	t.Skip("SKIPPED: ", err)
 }
 
 // keep writes a log to the test's artifacts, which -artifacts keeps.

@@ -34,15 +34,11 @@ func TestLazydocker(t *testing.T) {
 	}
 	program := filepath.Join(t.TempDir(), "lazydocker")
 	source, err := checkout(t, *lazydocker, lazydockerCommit)
-	if err == nil {
-		build := exec.Command("go", "build", "-o", program, ".")
-		build.Dir, build.Env = source, append(os.Environ(), "CGO_ENABLED=0") // its modules are in its repository
-		if out, failure := build.CombinedOutput(); failure != nil {
-			err = fmt.Errorf("build lazydocker: %w: %s", failure, out)
-		}
-	}
-	if err != nil {
-		skipLoudly(t, err)
+	nettest.Must(t, err)
+	build := exec.Command("go", "build", "-o", program, ".")
+	build.Dir, build.Env = source, append(os.Environ(), "CGO_ENABLED=0") // its modules are in its repository
+	if out, err := build.CombinedOutput(); err != nil {
+		t.Fatalf("build lazydocker: %v: %s", err, out)
 	}
 	runSuite(t, "lazydocker", func(t *testing.T, e *engine) outcomes {
 		e.docker(t, "run", "-d", "--name", "busy", "busybox", "sh", "-c", "while :; do :; done")

@@ -46,8 +46,12 @@ func TestMain(m *testing.M) {
 	os.Exit(testMain(m))
 }
 
-// skipAll runs the tests that need no engine, and says why the others are skipped.
+// skipAll runs the tests that need no engine, and says why the others are skipped. With -full it fails.
 func skipAll(m *testing.M, reason string) int {
+	if *full {
+		fmt.Fprintln(os.Stderr, "clients: cannot run:", reason)
+		return 1
+	}
 	skipReason = reason
 	fmt.Fprintf(os.Stderr, "\n*** clients: SKIPPED: %s ***\n\n", reason)
 	return m.Run()

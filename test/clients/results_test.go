@@ -5,7 +5,6 @@
 package clients
 
 import (
-	_ "embed"
 	"fmt"
 	"maps"
 	"os"
@@ -14,6 +13,8 @@ import (
 	"sync"
 	"testing"
 	"text/tabwriter"
+
+	"satld/test/nettest"
 )
 
 // outcome is the result of one test of a suite.
@@ -29,6 +30,9 @@ const (
 	failed  result = "failed"
 	skipped result = "skipped"
 )
+
+// notRun is the outcome of a test that a suite has not reported.
+var notRun = outcome{failed, "it has no result"}
 
 // outcomes holds results by the name of the test.
 type outcomes map[string]outcome
@@ -84,90 +88,38 @@ func printSummary() {
 	}
 }
 
-//go:embed known.txt
-var knownFile string
-
-// known returns the accepted failures of a suite on satld, with their reasons.
-func known(suite string) map[string]string {
-	list := map[string]string{}
-	for line := range strings.Lines(knownFile) {
-		fields := strings.Fields(line)
-		if len(fields) > 2 && fields[0] == suite {
-			list[fields[1]] = strings.Join(fields[2:], " ")
-		}
-	}
-	return list
-}
-
-// comparison is what a suite's results on both engines mean for satld.
-type comparison struct {
-	worse    []string // pass on dockerd only, and are not accepted
-	accepted []string // pass on dockerd only, and are
-	resolved []string // are accepted as failures, but pass
-}
-
-func compare(satld, dockerd outcomes, known map[string]string) (c comparison) {
-	for _, test := range slices.Sorted(maps.Keys(dockerd)) {
-		if dockerd[test].result != passed || satld[test].result == passed {
-			continue
-		}
-		if known[test] != "" {
-			c.accepted = append(c.accepted, test)
-		} else {
-			c.worse = append(c.worse, test)
-		}
-	}
-	for _, test := range slices.Sorted(maps.Keys(known)) {
-		if satld[test].result == passed {
-			c.resolved = append(c.resolved, test)
-		}
-	}
-	return c
-}
-
-func TestCompare(t *testing.T) {
-	good, bad := outcome{result: passed}, outcome{result: failed}
-	got := compare(
-		outcomes{"both": good, "fails": bad, "accepted": bad, "resolved": good, "fails on both": bad},
-		outcomes{"both": good, "fails": good, "accepted": good, "resolved": good, "fails on both": bad, "missing": good},
-		map[string]string{"accepted": "why", "resolved": "why"})
-	if s := fmt.Sprint(got); s != "{[fails missing] [accepted] [resolved]}" {
-		t.Errorf("compare: %s", s)
-	}
-}
-
-// runSuite runs a client library's tests on all engines, and fails the test if
-// satld is worse than dockerd.
+// runSuite runs a client's tests on all engines, and fails the test if satld is worse than known.txt records.
 func runSuite(t *testing.T, name string, run func(t *testing.T, e *engine) outcomes) {
 	t.Helper()
+	known, err := parseKnown(knownFile, name)
+	nettest.Must(t, err)
 	t.Run("engines", func(t *testing.T) {
 		for _, engine := range engineNames() {
 			t.Run(engine, func(t *testing.T) {
 				t.Parallel()
-				add(name, engine, run(t, startEngine(t, engine)))
+				results := run(t, startEngine(t, engine))
+				if len(results) == 0 {
+					t.Error("no test has run")
+				}
+				add(name, engine, results)
+				var list strings.Builder
+				for _, test := range slices.Sorted(maps.Keys(results)) {
+					fmt.Fprintln(&list, test, results[test].result, results[test].reason)
+				}
+				keep(t, engine+"-"+name+".txt", []byte(list.String()))
 			})
 		}
 	})
-	satld, dockerd := summary[name]["satld"], summary[name]["dockerd"]
-	if satld == nil || dockerd == nil {
-		for engine, results := range summary[name] {
-			for _, test := range slices.Sorted(maps.Keys(results)) {
-				if results[test].result == failed {
-					t.Logf("%s fails on %s: %s", test, engine, results[test].reason)
-				}
-			}
-		}
+	satld := summary[name]["satld"]
+	if satld == nil { // it was not selected, or its subtest has failed
 		return
 	}
-	accepted := known(name)
-	c := compare(satld, dockerd, accepted)
-	for _, test := range c.accepted {
-		t.Logf("accepted: %s: %s", test, accepted[test])
+	for _, test := range slices.Sorted(maps.Keys(known)) {
+		if satld[test].result == passed {
+			t.Logf("%s passes, though known.txt lists it", test)
+		}
 	}
-	for _, test := range c.resolved {
-		t.Logf("*** %s passes: delete it from known.txt ***", test)
-	}
-	for _, test := range c.worse {
-		t.Errorf("%s passes on dockerd, but not on satld: %s", test, satld[test].reason)
+	for _, problem := range compare(satld, summary[name]["dockerd"], known) {
+		t.Error(problem)
 	}
 }

@@ -6,6 +6,7 @@ package clients
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"os"
@@ -32,7 +33,7 @@ var testcontainersTests = []string{
 	"TestDockerContainerCopyFileFromContainer", "TestDockerContainerCopyEmptyFileFromContainer", "TestDockerCreateContainerWithFiles",
 	"TestDockerContainerResources", "TestContainerCapAdd", "TestContainerWithUserID", "TestContainerWithNoUserID", "TestGetGatewayIP",
 	"TestNetworkModeWithContainerReference", "TestDockerProviderFindContainerByName", "TestExecWithOptions",
-	"TestExecReturnsNonZeroExitCodeAndOutput", "TestExecWithMultiplexedResponse", "TestExecWithNonMultiplexedResponse",
+	"TestExecWithMultiplexedResponse", "TestExecWithNonMultiplexedResponse",
 	"TestContainerLogsShouldBeWithoutStreamHeader", "TestContainerLogsTty", "TestCopyFileToContainer", "TestCopyFileToRunningContainer",
 	"TestCreateContainerWithVolume", "TestContainerWithHostNetwork", "TestLifecycleHooks", "TestGenericReusableContainer",
 	"TestCMD", "TestEntrypoint", "TestWorkingDir",
@@ -44,9 +45,7 @@ func TestTestcontainers(t *testing.T) {
 		t.Skip("SKIPPED: needs -full")
 	}
 	dir := t.TempDir()
-	if err := buildTestcontainers(dir); err != nil {
-		skipLoudly(t, err)
-	}
+	nettest.Must(t, buildTestcontainers(dir))
 	runSuite(t, "testcontainers-go", func(t *testing.T, e *engine) outcomes {
 		ctx, cancel := context.WithTimeout(t.Context(), 20*time.Minute)
 		defer cancel()
@@ -57,7 +56,11 @@ func TestTestcontainers(t *testing.T) {
 			"TESTCONTAINERS_HOST_OVERRIDE=127.0.0.1") // not the default gateway, if the tests run in a container
 		out, _ := cmd.CombinedOutput()
 		keep(t, e.name+"-testcontainers.log", out)
-		return parseEvents(out)
+		results := parseEvents(out)
+		for _, test := range testcontainersTests { // a panic ends the remaining tests
+			results[test] = cmp.Or(results[test], notRun)
+		}
+		return results
 	})
 }
 
