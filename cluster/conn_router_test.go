@@ -4,10 +4,10 @@ package cluster
 
 import (
 	"crypto/tls"
-	"errors"
 	"fmt"
+	"io"
 	"net"
-	"os"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -27,35 +27,29 @@ func TestManyAnonymousConnections(t *testing.T) {
 	testutil.Slow(t, "waits for silent connections to time out")
 	n := startNode(t, stateDir(t), newFake(), nil)
 	const many = maxAnonymous + 100
-	silent := make([]net.Conn, 0, many)
+	// Each connection has a reader that waits for its end. Polling with a short deadline would not
+	// do: on a busy machine it expires before the read, and a closed connection looks open.
+	var closed atomic.Int64
 	for range many {
 		c, err := net.Dial("tcp", n.AdvertiseAddr())
 		if err != nil {
 			t.Fatal(err)
 		}
 		defer c.Close()
-		silent = append(silent, c)
-	}
-	closed := func() (count int) {
-		for _, c := range silent {
-			if c.SetReadDeadline(time.Now().Add(time.Millisecond)) != nil {
-				continue
-			}
-			if _, err := c.Read(make([]byte, 1)); !errors.Is(err, os.ErrDeadlineExceeded) {
-				count++
-			}
-		}
-		return count
+		go func() {
+			io.Copy(io.Discard, c)
+			closed.Add(1)
+		}()
 	}
 	eventually(t, 5*time.Second, "the first have given way", func() string {
-		if got := closed(); got < many-maxAnonymous {
+		if got := closed.Load(); got < many-maxAnonymous {
 			return fmt.Sprintf("%d are closed", got)
 		}
 		return ""
 	})
 	join(t, startNode(t, stateDir(t), newFake(), nil), n, api.NodeRoleManager)
 	eventually(t, 2*handshakeTimeout, "none is left that never said who comes", func() string {
-		if got := closed(); got < many {
+		if got := closed.Load(); got < many {
 			return fmt.Sprintf("%d are closed", got)
 		}
 		return ""
