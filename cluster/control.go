@@ -14,67 +14,34 @@ import (
 	"github.com/moby/swarmkit/v2/manager/state/store"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
+
+	"satld/internal/limits"
 )
 
 // control is SwarmKit's control API with additional checks. It replaces the methods that need
 // SwarmKit's own raft.
 type control struct {
-	*controlapi.Server
+	api.ControlServer
 	store  *store.MemoryStore
 	quorum *quorum
 	log    *slog.Logger
-	// writing holds a value while a service is created or updated. SwarmKit checks that
-	// published ports are free before the transaction, so two concurrent requests could get
-	// the same port. Only the leader runs these methods, so one lock is enough for the
-	// cluster.
-	writing chan struct{}
 }
 
 var _ api.ControlServer = (*control)(nil)
 
 func newControl(q *quorum, sec *ca.SecurityConfig, log *slog.Logger) *control {
+	swarmkit := controlapi.NewServer(q.MemoryStore(), nil, sec, nil, drivers.New(nil))
 	return &control{
-		Server:  controlapi.NewServer(q.MemoryStore(), nil, sec, nil, drivers.New(nil)),
-		store:   q.MemoryStore(),
-		quorum:  q,
-		log:     log,
-		writing: make(chan struct{}, 1),
+		ControlServer: limited{swarmkit, q.MemoryStore(), make(chan struct{}, 1)},
+		store:         q.MemoryStore(),
+		quorum:        q,
+		log:           log,
 	}
 }
-
-// CreateService creates services one at a time.
-func (c *control) CreateService(ctx context.Context, r *api.CreateServiceRequest) (*api.CreateServiceResponse, error) {
-	if err := c.lock(ctx); err != nil {
-		return nil, err
-	}
-	defer c.unlock()
-	return c.Server.CreateService(ctx, r)
-}
-
-// UpdateService updates services one at a time.
-func (c *control) UpdateService(ctx context.Context, r *api.UpdateServiceRequest) (*api.UpdateServiceResponse, error) {
-	if err := c.lock(ctx); err != nil {
-		return nil, err
-	}
-	defer c.unlock()
-	return c.Server.UpdateService(ctx, r)
-}
-
-// lock locks writing, or returns an error if ctx is done first.
-func (c *control) lock(ctx context.Context) error {
-	select {
-	case c.writing <- struct{}{}:
-		return nil
-	case <-ctx.Done():
-		return status.FromContextError(ctx.Err()).Err()
-	}
-}
-
-func (c *control) unlock() { <-c.writing }
 
 // GetNode adds the manager's status to SwarmKit's answer.
 func (c *control) GetNode(ctx context.Context, r *api.GetNodeRequest) (*api.GetNodeResponse, error) {
-	resp, err := c.Server.GetNode(ctx, r)
+	resp, err := c.ControlServer.GetNode(ctx, r)
 	if err == nil {
 		resp.Node.ManagerStatus = c.quorum.status(resp.Node.ID)
 	}
@@ -83,7 +50,7 @@ func (c *control) GetNode(ctx context.Context, r *api.GetNodeRequest) (*api.GetN
 
 // ListNodes adds the managers' status to SwarmKit's answer.
 func (c *control) ListNodes(ctx context.Context, r *api.ListNodesRequest) (*api.ListNodesResponse, error) {
-	resp, err := c.Server.ListNodes(ctx, r)
+	resp, err := c.ControlServer.ListNodes(ctx, r)
 	if err == nil {
 		for _, n := range resp.Nodes {
 			n.ManagerStatus = c.quorum.status(n.ID)
@@ -99,19 +66,22 @@ func (c *control) UpdateCluster(ctx context.Context, r *api.UpdateClusterRequest
 			return nil, err
 		}
 	}
-	return c.Server.UpdateCluster(ctx, r)
+	return c.ControlServer.UpdateCluster(ctx, r)
 }
 
 // UpdateNode refuses to demote the last manager, and any manager if the others would then have
-// no reachable majority.
+// no reachable majority. It also limits the size of the spec.
 func (c *control) UpdateNode(ctx context.Context, r *api.UpdateNodeRequest) (*api.UpdateNodeResponse, error) {
-	if r.Spec == nil || r.Spec.DesiredRole != api.NodeRoleWorker {
-		return c.Server.UpdateNode(ctx, r)
-	}
 	var node *api.Node
 	c.store.View(func(tx store.ReadTx) { node = store.GetNode(tx, r.NodeID) })
-	if node == nil || node.Spec.DesiredRole != api.NodeRoleManager {
-		return c.Server.UpdateNode(ctx, r)
+	if node == nil || r.Spec == nil {
+		return c.ControlServer.UpdateNode(ctx, r)
+	}
+	if err := limits.ObjectSpec.CheckChange("the spec of the node", limits.Size(&node.Spec), limits.Size(r.Spec)); err != nil {
+		return nil, err
+	}
+	if r.Spec.DesiredRole != api.NodeRoleWorker || node.Spec.DesiredRole != api.NodeRoleManager {
+		return c.ControlServer.UpdateNode(ctx, r)
 	}
 	if len(c.quorum.raft.Members()) <= 1 {
 		return nil, status.Error(codes.FailedPrecondition, "attempting to demote the last manager of the swarm")
@@ -159,7 +129,7 @@ func (c *control) RemoveNode(ctx context.Context, r *api.RemoveNodeRequest) (*ap
 	if node != nil && !r.Force && node.Status.State != api.NodeStatus_DOWN {
 		return nil, status.Errorf(codes.FailedPrecondition, "node %s is not down and can't be removed", node.ID)
 	}
-	return c.Server.RemoveNode(ctx, r)
+	return c.ControlServer.RemoveNode(ctx, r)
 }
 
 // RemoveNetwork refuses networks that contain containers without a task, which SwarmKit does
@@ -174,12 +144,12 @@ func (c *control) RemoveNetwork(ctx context.Context, r *api.RemoveNetworkRequest
 	case user != "":
 		return nil, status.Errorf(codes.FailedPrecondition, "network %s is in use by a container on node %s", r.NetworkID, user)
 	}
-	return c.Server.RemoveNetwork(ctx, r)
+	return c.ControlServer.RemoveNetwork(ctx, r)
 }
 
 // RemoveService removes a service and the reports about its rollouts.
 func (c *control) RemoveService(ctx context.Context, r *api.RemoveServiceRequest) (*api.RemoveServiceResponse, error) {
-	resp, err := c.Server.RemoveService(ctx, r)
+	resp, err := c.ControlServer.RemoveService(ctx, r)
 	if err != nil {
 		return nil, err
 	}

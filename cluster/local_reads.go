@@ -96,23 +96,23 @@ func (r *localReads) subtractLostTasks(ctx context.Context, statuses []*api.List
 	if err != nil {
 		return err
 	}
-	down := map[string]bool{}
+	var down []string
 	for _, n := range nodes.Nodes {
 		if leads := n.ManagerStatus != nil && n.ManagerStatus.Leader; n.Status.State == api.NodeStatus_DOWN && !leads {
-			down[n.ID] = true
+			down = append(down, n.ID)
 		}
 	}
 	if len(down) == 0 {
 		return nil
 	}
-	tasks, err := r.ListTasks(ctx, &api.ListTasksRequest{})
+	tasks, err := r.ListTasks(ctx, &api.ListTasksRequest{Filters: &api.ListTasksRequest_Filters{NodeIDs: down}})
 	if err != nil {
 		return err
 	}
 	lost := map[string]uint64{}
 	for _, t := range tasks.Tasks {
 		// Tasks of jobs are left alone: only the last execution counts there.
-		if down[t.NodeID] && t.Status.State == api.TaskStateRunning && t.JobIteration == nil {
+		if t.Status.State == api.TaskStateRunning && t.JobIteration == nil {
 			lost[t.ServiceID]++
 		}
 	}

@@ -24,6 +24,7 @@ import (
 	"google.golang.org/grpc"
 
 	"satld/cluster/peers"
+	"satld/internal/limits"
 	"satld/raft"
 )
 
@@ -274,6 +275,7 @@ func (m *membership) run(ctx context.Context) error {
 		if m.raft != nil {
 			g.Go(func() error { return m.joiner.run(ctx) })
 			g.Go(func() error { return m.tuneRaft(ctx) })
+			g.Go(func() error { return limits.PaceCollector(ctx) })
 			g.Go(func() error { return m.keeper.run(ctx) })
 			g.Go(func() error { return m.local.watch(ctx, m.ready) })
 		}

@@ -11,6 +11,8 @@ import (
 	"github.com/moby/swarmkit/v2/manager/state/store"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
+
+	"satld/internal/limits"
 )
 
 // createNetwork stores a network. It gives an overlay network its subnet and
@@ -44,6 +46,9 @@ func createNetwork(s *store.MemoryStore, network *api.Network, defaultPool netip
 		}
 		if err := completeOverlay(network, withStopping(others, tasks), nodes, pool); err != nil {
 			return status.Error(codes.InvalidArgument, err.Error())
+		}
+		if err := limits.CheckNetwork(tx, network); err != nil {
+			return err
 		}
 		return store.CreateNetwork(tx, network)
 	})

@@ -1,0 +1,66 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+// Package limits bounds what requests can make a manager keep in memory.
+//
+// SwarmKit's store returns a deep copy for each read, and several components read all
+// tasks at once, so a manager needs many times the size of what it stores. The limits are
+// chosen for a manager with 2 GiB. docs/api.md lists them.
+package limits
+
+import (
+	"fmt"
+
+	"github.com/docker/go-units"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+)
+
+// Limit is a named bound on a size.
+type Limit struct {
+	Name  string
+	Bytes int64
+}
+
+// Requests that would exceed one of these limits are refused.
+var (
+	// ServiceSpec bounds the spec of a service.
+	ServiceSpec = Limit{"service spec", 1 << 20}
+	// ObjectSpec bounds any other spec, without the data of a secret or config.
+	ObjectSpec = Limit{"object spec", 256 << 10}
+	// Templates bounds what the templates of a service, secret or config can produce.
+	Templates = Limit{"template output", 16 << 20}
+	// Workload bounds all services with the tasks that they ask for, and all networks.
+	Workload = Limit{"workload", 48 << 20}
+	// Networks bounds all networks. A node has a copy of each, and must fit into a raft entry.
+	Networks = Limit{"networks", 8 << 20}
+	// Payloads bounds all secrets and configs.
+	Payloads = Limit{"secrets and configs", 64 << 20}
+)
+
+// These limits bound what grows without a request.
+var (
+	// History bounds the tasks that were replaced. The oldest are deleted.
+	History = Limit{"task history", 16 << 20}
+	// Tasks bounds all tasks in the store. Beyond it, large services get no further slots.
+	Tasks = Limit{"stored tasks", Workload.Bytes + History.Bytes}
+)
+
+// ServiceTasks bounds the replicas of a service and the completions of a job.
+const ServiceTasks = 10_000
+
+// String describes the limit for messages.
+func (l Limit) String() string { return fmt.Sprintf("the limit %q of %s", l.Name, format(l.Bytes)) }
+
+// Check returns an error with codes.InvalidArgument if size exceeds the limit.
+func (l Limit) Check(what string, size int64) error { return l.CheckChange(what, 0, size) }
+
+// CheckChange is like Check, but accepts a size that does not grow, so that what older versions
+// have stored can be reduced step by step.
+func (l Limit) CheckChange(what string, before, after int64) error {
+	if after <= max(l.Bytes, before) {
+		return nil
+	}
+	return status.Errorf(codes.InvalidArgument, "%s would take %s, more than %v", what, format(after), l)
+}
+
+func format(bytes int64) string { return units.BytesSize(float64(bytes)) }
