@@ -34,7 +34,7 @@ func (n *Proposer) Backup(w io.Writer) (Position, error) {
 // self is the only server of that cluster. change adapts the content. Restore returns an error
 // if the snapshot is incomplete. The state is encrypted with key.
 func Restore(dir string, key Key, self Server, at Position, snapshot io.Reader, log *slog.Logger, change func(store.Tx) error) (err error) {
-	_, all, err := readSnapshot(snapshot)
+	_, all, err := readSnapshot(snapshot, newTaskLedger())
 	if err != nil {
 		return err
 	}

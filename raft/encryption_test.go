@@ -399,7 +399,7 @@ func FuzzSnapshot(f *testing.F) {
 	f.Add([]byte(snapshotMagic))
 	f.Add(append(good.Bytes()[:16:16], 0x0f, 0xff, 0xff, 0xff))
 	f.Fuzz(func(t *testing.T, b []byte) {
-		_, _, _ = readSnapshot(bytes.NewReader(b))
+		_, _, _ = readSnapshot(bytes.NewReader(b), newTaskLedger())
 		l := &hraft.Log{Extensions: append([]byte{encryptedVersion}, b[:min(4, len(b))]...), Data: b}
 		if decryptEntry(newKeyring([]Key{testKey}), l) == nil {
 			t.Error("accepted an entry that was not encrypted with the key")

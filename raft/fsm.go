@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"log/slog"
 	"sync"
+	"sync/atomic"
 
 	hraft "github.com/hashicorp/raft"
 	"github.com/moby/swarmkit/v2/api"
@@ -18,6 +19,8 @@ import (
 type fsm struct {
 	store *store.MemoryStore
 	log   *slog.Logger
+	tasks atomic.Pointer[taskLedger] // replaced by Restore
+	busy  sync.RWMutex               // see pacedLog
 
 	mu sync.Mutex
 	// applied is the index of the last command that was applied or ignored.
@@ -42,7 +45,9 @@ type proposal struct {
 }
 
 func newFSM(log *slog.Logger) *fsm {
-	return &fsm{log: log, waiting: map[uint64]*proposal{}, undecided: map[uint64]struct{}{}}
+	f := &fsm{log: log, waiting: map[uint64]*proposal{}, undecided: map[uint64]struct{}{}}
+	f.tasks.Store(newTaskLedger())
+	return f
 }
 
 // register accepts a proposal, or returns the reason why it cannot.
@@ -103,6 +108,9 @@ func (f *fsm) leads() bool {
 // Apply implements hraft.FSM. Its result is only logged; the proposer learns
 // the outcome through its proposal.
 func (f *fsm) Apply(l *hraft.Log) any {
+	f.busy.Lock()
+	defer f.busy.Unlock()
+	tasks := f.tasks.Load()
 	base, err := entryBase(l)
 	var req api.InternalRaftRequest
 	if err == nil {
@@ -125,6 +133,7 @@ func (f *fsm) Apply(l *hraft.Log) any {
 		f.mu.Unlock()
 		if mine && fresh {
 			p.commit()
+			tasks.record(req.Action)
 			p.done <- nil
 			return nil
 		}
@@ -138,9 +147,14 @@ func (f *fsm) Apply(l *hraft.Log) any {
 	f.rejectWaiting()
 	f.mu.Unlock()
 
+	for _, a := range req.Action {
+		tasks.shed(a.GetTask())
+	}
 	err = f.store.ApplyStoreActions(req.Action)
 	if err != nil {
 		f.log.Warn("ignoring transaction that contradicts the store", "index", l.Index, "err", err)
+	} else {
+		tasks.record(req.Action)
 	}
 
 	f.mu.Lock()

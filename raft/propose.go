@@ -18,8 +18,11 @@ import (
 var _ state.Proposer = (*Proposer)(nil)
 
 // ProposeValue implements state.Proposer. It returns nil after it has called commit. Otherwise
-// it returns a *WriteError, or another error if the actions cannot be encoded.
+// it returns a *WriteError, or another error if the actions cannot be encoded or exceed a limit.
 func (n *Proposer) ProposeValue(ctx context.Context, actions []api.StoreAction, commit func()) error {
+	if err := n.fsm.tasks.Load().admit(n.store, actions); err != nil {
+		return err
+	}
 	p, err := n.fsm.register(requestID(), commit)
 	if storageErr := n.disk.Err(); err != nil && storageErr != nil {
 		return &WriteError{Reason: ErrStorage, Cause: storageErr}

@@ -204,7 +204,7 @@ func (n *Proposer) newRaft() (r *hraft.Raft, err error) {
 			r, err = nil, fmt.Errorf("%v", p)
 		}
 	}()
-	return hraft.NewRaft(n.raftConfig(n.leader), n.fsm, n.logStore(), n.disk, n.snaps, newOutageTransport(n.transport, n.disk.Hung, n.answered, n.closed))
+	return hraft.NewRaft(n.raftConfig(n.leader), n.fsm, pacedLog{n.logStore(), &n.fsm.busy}, n.disk, n.snaps, newOutageTransport(n.transport, n.disk.Hung, n.answered, n.closed))
 }
 
 func (n *Proposer) raftConfig(notify chan<- bool) *hraft.Config {
@@ -237,9 +237,9 @@ func (n *Proposer) Tuned() (snapshotThreshold, trailingLogs uint64) {
 }
 
 // logStore returns the log with a cache of the newest entries, which raft reads back right
-// after it has written them.
+// after it has written them. It is small because an entry can have megabytes.
 func (n *Proposer) logStore() hraft.LogStore {
-	cache, err := hraft.NewLogCache(128, n.disk)
+	cache, err := hraft.NewLogCache(16, n.disk)
 	if err != nil {
 		return n.disk // only a capacity below 1 is an error
 	}

@@ -4,7 +4,6 @@ package raft
 
 import (
 	"bufio"
-	"bytes"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -13,6 +12,8 @@ import (
 	hraft "github.com/hashicorp/raft"
 	"github.com/moby/swarmkit/v2/api"
 	"github.com/moby/swarmkit/v2/manager/state/store"
+
+	"satld/internal/limits"
 )
 
 // A snapshot is a header (magic, index of the last command) followed by chunks.
@@ -23,8 +24,7 @@ import (
 const (
 	snapshotMagic = "satlsnap"
 	// chunkObjects is the maximum number of tasks in a chunk.
-	chunkObjects = 256
-	maxChunk     = 256 << 20
+	chunkObjects = 16
 )
 
 // snapshot is the store at one index. The read transaction is an immutable
@@ -95,7 +95,8 @@ func split(all *api.StoreSnapshot) []*api.StoreSnapshot {
 	return parts
 }
 
-func readSnapshot(r io.Reader) (index uint64, all *api.StoreSnapshot, err error) {
+// readSnapshot decodes a snapshot, and enters its tasks into an empty ledger.
+func readSnapshot(r io.Reader, tasks *taskLedger) (index uint64, all *api.StoreSnapshot, err error) {
 	in := bufio.NewReaderSize(r, 64<<10)
 	head := make([]byte, len(snapshotMagic)+8)
 	if _, err := io.ReadFull(in, head); err != nil {
@@ -106,7 +107,6 @@ func readSnapshot(r io.Reader) (index uint64, all *api.StoreSnapshot, err error)
 	}
 	index = binary.BigEndian.Uint64(head[len(snapshotMagic):])
 	all = &api.StoreSnapshot{}
-	var chunk bytes.Buffer // grows with what is read, whatever the length says
 	for {
 		var size [4]byte
 		if _, err := io.ReadFull(in, size[:]); err != nil {
@@ -116,23 +116,45 @@ func readSnapshot(r io.Reader) (index uint64, all *api.StoreSnapshot, err error)
 		if n == 0 {
 			return index, all, nil
 		}
-		if n > maxChunk {
-			return 0, nil, fmt.Errorf("read snapshot: chunk of %d bytes is too large", n)
-		}
-		chunk.Reset()
-		if _, err := io.CopyN(&chunk, in, int64(n)); err != nil {
-			return 0, nil, fmt.Errorf("read chunk of snapshot: %w", err)
-		}
-		if err := all.Unmarshal(chunk.Bytes()); err != nil {
-			return 0, nil, fmt.Errorf("decode chunk of snapshot: %w", err)
+		for left := int(n); left > 0; {
+			known := len(all.Tasks)
+			read, err := readObject(in, min(left, maxEntry), all)
+			if err != nil {
+				return 0, nil, fmt.Errorf("read chunk of snapshot: %w", err)
+			}
+			left -= read
+			for _, t := range all.Tasks[known:] {
+				tasks.shed(t)
+				tasks.set(t, limits.Stored(t))
+			}
 		}
 	}
+}
+
+// readObject adds the next object of a chunk to all, and returns its size of at most limit
+// bytes. A whole chunk may not fit into memory.
+func readObject(in *bufio.Reader, limit int, all *api.StoreSnapshot) (int, error) {
+	// An object is a protobuf field: a tag of one byte, a length, and the content.
+	head, err := in.Peek(1 + binary.MaxVarintLen32)
+	if err != nil {
+		return 0, err
+	}
+	length, n := binary.Uvarint(head[1:])
+	if n <= 0 || uint64(1+n)+length > uint64(limit) {
+		return 0, errors.New("an object has an invalid length")
+	}
+	field := make([]byte, 1+n+int(length))
+	if _, err := io.ReadFull(in, field); err != nil {
+		return 0, err
+	}
+	return len(field), all.Unmarshal(field)
 }
 
 // Restore implements hraft.FSM.
 func (f *fsm) Restore(r io.ReadCloser) error {
 	defer r.Close()
-	index, all, err := readSnapshot(r)
+	tasks := newTaskLedger()
+	index, all, err := readSnapshot(r, tasks)
 	if err != nil {
 		return err
 	}
@@ -148,5 +170,6 @@ func (f *fsm) Restore(r io.ReadCloser) error {
 		return fmt.Errorf("restore the store: %w", err)
 	}
 	f.applied = index
+	f.tasks.Store(tasks)
 	return nil
 }
