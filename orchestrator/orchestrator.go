@@ -14,6 +14,8 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 	"github.com/moby/swarmkit/v2/manager/state"
 	"github.com/moby/swarmkit/v2/manager/state/store"
+
+	"satld/internal/limits"
 )
 
 const (
@@ -26,6 +28,8 @@ const (
 	// retryWait is the wait after a write that failed or whose outcome is
 	// unknown.
 	retryWait = 200 * time.Millisecond
+	// limitWarning is the time between warnings that there is no room for tasks.
+	limitWarning = time.Minute
 	// maxRounds is how often a service is planned before the others get their
 	// turn.
 	maxRounds = 16
@@ -50,6 +54,8 @@ func New(s *store.MemoryStore, leader string, log *slog.Logger) *Orchestrator {
 type agenda struct {
 	services map[string]time.Time // by service ID
 	full     time.Time            // of the next full pass
+	created  int64                // size of the tasks created since the last one
+	warned   time.Time            // see limitWarning
 }
 
 // schedule schedules a look at a service, unless an earlier one is scheduled.
@@ -116,6 +122,9 @@ func (a *agenda) note(event events.Event) {
 		a.schedule(e.Service.ID, now)
 	case api.EventCreateTask:
 		a.schedule(e.Task.ServiceID, now)
+		if a.created += limits.Stored(e.Task); a.created > limits.History.Bytes/2 {
+			a.full = now // as much may have become history
+		}
 	case api.EventUpdateTask:
 		a.schedule(e.Task.ServiceID, now)
 	case api.EventDeleteTask:
@@ -129,10 +138,16 @@ func (a *agenda) note(event events.Event) {
 func (o *Orchestrator) pass(ctx context.Context, a *agenda) {
 	begun := time.Now()
 	if !a.full.After(begun) {
-		if err := o.full(a, begun); err != nil {
+		history, err := o.full(a, begun)
+		if err != nil {
 			o.log.Error("cannot read services", "err", err)
 		}
-		a.full = begun.Add(max(fullPeriod, fullShare*time.Since(begun)))
+		a.full, a.created = begun.Add(max(fullPeriod, fullShare*time.Since(begun))), 0
+		if len(history) > 0 {
+			if err := o.write(ctx, View{}, history); err != nil && ctx.Err() == nil {
+				o.log.Warn("cannot delete task history; will retry", "err", err)
+			}
+		}
 	}
 	for id, at := range a.services {
 		if at.After(begun) {
@@ -142,6 +157,13 @@ func (o *Orchestrator) pass(ctx context.Context, a *agenda) {
 		next, err := o.settle(ctx, id)
 		if ctx.Err() != nil {
 			return
+		}
+		if cerrdefs.IsResourceExhausted(err) {
+			if time.Since(a.warned) > limitWarning {
+				a.warned = time.Now()
+				o.log.Warn("cannot create tasks", "service_id", id, "err", err)
+			}
+			continue // the next full pass retries
 		}
 		if err != nil {
 			// The outcome may be unknown, so the service is read again.
@@ -157,12 +179,13 @@ func (o *Orchestrator) pass(ctx context.Context, a *agenda) {
 	}
 }
 
-// full schedules a look at each service that needs changes, now or later.
-func (o *Orchestrator) full(a *agenda, now time.Time) (err error) {
+// full schedules a look at each service that needs changes, now or later. It
+// returns the changes that keep the task history within its limit.
+func (o *Orchestrator) full(a *agenda, now time.Time) (history []Change, err error) {
 	var views map[string]View
 	o.store.View(func(tx store.ReadTx) { views, err = allViews(tx, o.leader) })
 	if err != nil {
-		return err
+		return nil, err
 	}
 	for id, v := range views {
 		changes, next := o.plan(v)
@@ -173,7 +196,7 @@ func (o *Orchestrator) full(a *agenda, now time.Time) (err error) {
 			a.schedule(id, next)
 		}
 	}
-	return nil
+	return planHistory(views, limits.History.Bytes), nil
 }
 
 // plan calls Plan with the current time.

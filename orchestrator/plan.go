@@ -4,6 +4,7 @@ package orchestrator
 
 import (
 	"errors"
+	"slices"
 	"time"
 
 	"github.com/moby/swarmkit/v2/api"
@@ -108,13 +109,6 @@ func (c Change) holds(tx store.ReadTx, v View) error {
 			}
 		}
 	}
-	if len(c.Create) == 0 {
-		return nil
-	}
-	known := make(map[string]bool, len(v.Tasks))
-	for _, t := range v.Tasks {
-		known[t.ID] = true
-	}
 	for _, t := range c.Create {
 		by := store.BySlot(t.ServiceID, t.Slot)
 		if t.Slot == 0 {
@@ -125,7 +119,7 @@ func (c Change) holds(tx store.ReadTx, v View) error {
 			return err
 		}
 		for _, o := range there {
-			if o.ServiceID == t.ServiceID && !known[o.ID] {
+			if o.ServiceID == t.ServiceID && !slices.ContainsFunc(v.Tasks, func(known *api.Task) bool { return known.ID == o.ID }) {
 				return errChanged
 			}
 		}

@@ -34,7 +34,7 @@ type slot struct {
 // slotsOf returns the slots that have tasks, by key.
 func slotsOf(v View) (slots []*slot) {
 	byKey := map[slotKey]*slot{}
-	global := isGlobal(v.Service)
+	global := isGlobal(v.Service) || v.Service.Spec.GetGlobalJob() != nil
 	for _, t := range v.Tasks {
 		key := slotKey{number: t.Slot}
 		if global {
