@@ -3,6 +3,7 @@
 package api
 
 import (
+	"bytes"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -14,9 +15,17 @@ import (
 	"github.com/containerd/errdefs"
 )
 
-// maxBody limits a JSON request body. The largest are service specs, which
-// SwarmKit's store limits to 1.5 MiB.
-const maxBody = 4 << 20
+const (
+	// maxBody limits a JSON request body, in bytes.
+	maxBody = 4 << 20
+	// maxEntries limits the entries of its lists: three bytes, "{},", can decode to hundreds.
+	maxEntries = 250_000
+	// smallBody is the size up to which a body does not wait for its turn.
+	smallBody = 16 << 10
+)
+
+// decoding holds the turns of requests with larger bodies.
+var decoding = make(turns, largeRequests)
 
 // decodeJSON decodes the request body into out. It refuses an empty body, another
 // Content-Type than JSON, trailing data, and strings that contain NUL.
@@ -47,26 +56,68 @@ func decodeBody(w http.ResponseWriter, r *http.Request, out any) (empty bool, er
 	if media != "application/json" {
 		return false, errInvalid("unsupported Content-Type header (%s): must be 'application/json'", contentType)
 	}
-	if w != nil {
-		c := http.NewResponseController(w)
-		_ = c.SetReadDeadline(time.Now().Add(bodyTimeout)) // not every connection supports deadlines
-		defer func() { _ = c.SetReadDeadline(time.Time{}) }()
+	body := http.MaxBytesReader(w, r.Body, maxBody)
+	var data bytes.Buffer
+	if err := readInTime(w, &data, io.LimitReader(body, smallBody)); err != nil {
+		return false, err
 	}
-	dec := json.NewDecoder(http.MaxBytesReader(w, r.Body, maxBody))
+	if data.Len() == smallBody {
+		if err := decoding.take(r.Context()); err != nil {
+			return false, err
+		}
+		defer decoding.release()
+		if err := readInTime(w, &data, body); err != nil {
+			return false, err
+		}
+	}
+	if n := listEntries(data.Bytes()); n > maxEntries {
+		return false, errInvalid(`the request has %d list entries, more than the limit "request entries" of %d`, n, maxEntries)
+	}
+	dec := json.NewDecoder(&data)
 	if err := dec.Decode(out); err != nil {
 		return false, jsonError(err)
 	}
-	switch _, err := dec.Token(); {
-	case err == nil:
-		return false, errInvalid("unexpected content after JSON")
-	case errors.Is(err, io.EOF):
-		return false, refuseNUL(out)
-	default:
-		if tooBig := new(http.MaxBytesError); errors.As(err, &tooBig) {
-			return false, jsonError(err)
-		}
+	if _, err := dec.Token(); !errors.Is(err, io.EOF) {
 		return false, errInvalid("unexpected content after JSON")
 	}
+	return false, refuseNUL(out)
+}
+
+// readInTime appends a request's body to data, within bodyTimeout.
+func readInTime(w http.ResponseWriter, data *bytes.Buffer, body io.Reader) error {
+	c := http.NewResponseController(w)
+	_ = c.SetReadDeadline(time.Now().Add(bodyTimeout)) // not every connection supports deadlines
+	defer func() { _ = c.SetReadDeadline(time.Time{}) }()
+	if _, err := data.ReadFrom(body); err != nil {
+		return jsonError(err)
+	}
+	return nil
+}
+
+// listEntries counts the entries of all lists in a JSON text. An empty list counts as one.
+func listEntries(text []byte) (n int) {
+	var open []byte // the enclosing brackets
+	quoted := false
+	for i := 0; i < len(text); i++ {
+		switch c := text[i]; {
+		case c == '\\':
+			i++
+		case c == '"':
+			quoted = !quoted
+		case quoted:
+		case c == '{':
+			open = append(open, c)
+		case c == '[':
+			open = append(open, c)
+			n++
+		case len(open) == 0:
+		case c == '}' || c == ']':
+			open = open[:len(open)-1]
+		case c == ',' && open[len(open)-1] == '[':
+			n++
+		}
+	}
+	return n
 }
 
 func jsonError(err error) error {
@@ -84,6 +135,28 @@ func writeJSON(w http.ResponseWriter, status int, v any) error {
 	w.Header().Set("Content-Type", "application/json")
 	w.WriteHeader(status)
 	return encodeJSON(w, v)
+}
+
+// writeList sends a list as JSON with status 200. It encodes one element at a time, because
+// the text can be six times as large as the list.
+func writeList[T any](w http.ResponseWriter, list []T) error {
+	w.Header().Set("Content-Type", "application/json")
+	text := bytes.NewBufferString("[")
+	for i := range list {
+		if i > 0 {
+			text.WriteByte(',')
+		}
+		if err := encodeJSON(text, &list[i]); err != nil {
+			return err
+		}
+		text.Truncate(text.Len() - 1) // the encoder's newline
+		if _, err := text.WriteTo(w); err != nil {
+			return err
+		}
+	}
+	text.WriteString("]\n")
+	_, err := text.WriteTo(w)
+	return err
 }
 
 func encodeJSON(w io.Writer, v any) error {

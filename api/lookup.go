@@ -11,11 +11,7 @@ import (
 	"google.golang.org/grpc"
 )
 
-// maxList raises gRPC's limit for lists to Docker's 16 MiB.
-var maxList = grpc.MaxCallRecvMsgSize(16 << 20)
-
-// anySize removes the limit for lists that include contents, which are read from
-// this node's own store.
+// anySize removes gRPC's limit for lists: whatever the store has accepted can be listed.
 var anySize = grpc.MaxCallRecvMsgSize(math.MaxInt32)
 
 // convertLabelFilters converts "key=value" and "key" to the control API's map, where
@@ -55,7 +51,7 @@ func findUnique[T any](what, input string, get func(id string) (*T, error), byNa
 // findService finds a service by ID, name, or unique prefix of its ID.
 func findService(ctx context.Context, control api.ControlClient, input string) (*api.Service, error) {
 	list := func(f *api.ListServicesRequest_Filters) ([]*api.Service, error) {
-		resp, err := control.ListServices(ctx, &api.ListServicesRequest{Filters: f}, maxList)
+		resp, err := control.ListServices(ctx, &api.ListServicesRequest{Filters: f}, anySize)
 		if err != nil {
 			return nil, err
 		}
@@ -80,7 +76,7 @@ func findService(ctx context.Context, control api.ControlClient, input string) (
 // findTask finds a task by ID, name (web.1.<id>), or unique prefix of its ID.
 func findTask(ctx context.Context, control api.ControlClient, input string) (*api.Task, error) {
 	list := func(f *api.ListTasksRequest_Filters) ([]*api.Task, error) {
-		resp, err := control.ListTasks(ctx, &api.ListTasksRequest{Filters: f}, maxList)
+		resp, err := control.ListTasks(ctx, &api.ListTasksRequest{Filters: f}, anySize)
 		if err != nil {
 			return nil, err
 		}
@@ -109,7 +105,7 @@ func findNode(ctx context.Context, control api.ControlClient, self, input string
 		input = self
 	}
 	list := func(f *api.ListNodesRequest_Filters) ([]*api.Node, error) {
-		resp, err := control.ListNodes(ctx, &api.ListNodesRequest{Filters: f}, maxList)
+		resp, err := control.ListNodes(ctx, &api.ListNodesRequest{Filters: f}, anySize)
 		if err != nil {
 			return nil, err
 		}

@@ -49,9 +49,9 @@ type bridgeLister interface {
 
 func (h *networkHandler) routes(r routes) {
 	managers := r.managersOnly().alsoInactive()
-	r.get("/networks", h.list)
-	r.get("/networks/", h.list)
-	r.get("/networks/{id:.+}", h.inspect)
+	r.get("/networks", r.reading.serve(h.list))
+	r.get("/networks/", r.reading.serve(h.list))
+	r.get("/networks/{id:.+}", r.reading.serve(h.inspect))
 	managers.post("/networks/create", h.create)
 	managers.post("/networks/prune", h.prune)
 	r.post("/networks/{id:.*}/connect", h.connect)

@@ -28,7 +28,7 @@ type nodeHandler struct {
 
 func (h *nodeHandler) routes(r routes) {
 	managers := r.managersOnly()
-	managers.get("/nodes", h.list)
+	managers.get("/nodes", r.reading.serve(h.list))
 	managers.get("/nodes/{id}", h.inspect)
 	managers.post("/nodes/{id}/update", h.update)
 	managers.del("/nodes/{id}", h.remove)
@@ -71,7 +71,7 @@ func (h *nodeHandler) list(w http.ResponseWriter, r *http.Request) error {
 		}
 		f.Memberships = append(f.Memberships, api.NodeSpec_Membership(membership))
 	}
-	resp, err := h.cluster.Control().ListNodes(r.Context(), &api.ListNodesRequest{Filters: f}, maxList)
+	resp, err := h.cluster.Control().ListNodes(r.Context(), &api.ListNodesRequest{Filters: f}, anySize)
 	if err != nil {
 		return err
 	}

@@ -38,7 +38,7 @@ type payloadFilters struct {
 func (p *payload[Stored, Shown, Spec]) routes(r routes) {
 	managers := r.managersOnly()
 	at := "/" + p.what + "s"
-	managers.get(at, p.serveList)
+	managers.get(at, r.reading.serve(p.serveList))
 	managers.post(at+"/create", p.serveCreate)
 	managers.get(at+"/{id}", p.serveInspect)
 	managers.del(at+"/{id}", p.serveRemove)
@@ -62,7 +62,7 @@ func (p *payload[Stored, Shown, Spec]) serveList(w http.ResponseWriter, r *http.
 		shown = append(shown, p.render(x))
 	}
 	slices.SortFunc(shown, func(a, b Shown) int { return p.created(a).Compare(p.created(b)) })
-	return writeJSON(w, http.StatusOK, shown)
+	return writeList(w, shown)
 }
 
 func (p *payload[Stored, Shown, Spec]) serveInspect(w http.ResponseWriter, r *http.Request) error {

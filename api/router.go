@@ -30,10 +30,11 @@ type router struct {
 	access  clusterAccess
 	version string // satld's own
 	log     *slog.Logger
+	reading turns // of requests that copy much of the store
 }
 
 func newRouter(access clusterAccess, version string, log *slog.Logger) *router {
-	rt := &router{mux: mux.NewRouter(), access: access, version: version, log: log}
+	rt := &router{mux: mux.NewRouter(), access: access, version: version, log: log, reading: make(turns, largeRequests)}
 	notFound := http.HandlerFunc(rt.notFound)
 	rt.mux.NotFoundHandler, rt.mux.MethodNotAllowedHandler = notFound, notFound
 	return rt

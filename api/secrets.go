@@ -19,7 +19,7 @@ func secrets(control func() api.ControlClient) *payload[api.Secret, swarm.Secret
 		list: func(ctx context.Context, f payloadFilters) ([]*api.Secret, error) {
 			resp, err := control().ListSecrets(ctx, &api.ListSecretsRequest{Filters: &api.ListSecretsRequest_Filters{
 				Names: f.Names, NamePrefixes: f.NamePrefixes, IDPrefixes: f.IDPrefixes, Labels: f.Labels,
-			}}, maxList)
+			}}, anySize)
 			if err != nil {
 				return nil, err
 			}

@@ -28,7 +28,7 @@ func admit(spec *swarm.ServiceSpec) (admission, error) {
 		key   string // of a Compose file
 		check func(*swarm.ServiceSpec) error
 	}{
-		{"", admitRuntime}, {"", admitName}, {"deploy.mode", admitMode}, {"labels", admitServiceLabels}, {"labels", admitScheduling},
+		{"", admitRuntime}, {"", admitName}, {"labels", admitServiceLabels}, {"labels", admitScheduling},
 		{"", admitContainer}, {"volumes", admitMounts}, {"deploy.resources", admitResources},
 		{"deploy.restart_policy", admitRestart}, {"deploy.placement", admitPlacement}, {"logging", admitLogDriver}, {"ports", admitPorts},
 	} {
@@ -106,25 +106,6 @@ func admitName(spec *swarm.ServiceSpec) error {
 		return errInvalid("invalid service name %q: name must be 63 characters or fewer", spec.Name)
 	case !serviceName.MatchString(spec.Name):
 		return errInvalid("invalid service name %q: name must be valid as a DNS name component", spec.Name)
-	}
-	return nil
-}
-
-// maxTasks is the maximum number of tasks of a service. Each takes some 5 KiB of
-// every manager's memory, so a typo in the number of replicas could bring the
-// cluster down, again after every restart.
-const maxTasks = 100_000
-
-func admitMode(spec *swarm.ServiceSpec) error {
-	tasks := uint64(0)
-	switch m := spec.Mode; {
-	case m.Replicated != nil && m.Replicated.Replicas != nil:
-		tasks = *m.Replicated.Replicas
-	case m.ReplicatedJob != nil && m.ReplicatedJob.MaxConcurrent != nil:
-		tasks = *m.ReplicatedJob.MaxConcurrent
-	}
-	if tasks > maxTasks {
-		return errInvalid("invalid number of replicas: %d: a service can have at most %d tasks", tasks, maxTasks)
 	}
 	return nil
 }

@@ -105,8 +105,6 @@ func TestAdmitRefuses(t *testing.T) {
 		{inTask(`"LogDriver":{"Options":{"max-size":"lots"}}`), 400, "invalid size: 'lots'"},
 		{inTask(`"LogDriver":{"Options":{"max-file":"0"}}`), 400, "max-file"},
 		{inService(`"EndpointSpec":{"Mode":"anycast"}`), 400, "resolution mode"},
-		{inService(`"Mode":{"Replicated":{"Replicas":100001}}`), 400, "100000 tasks"},
-		{inService(`"Mode":{"ReplicatedJob":{"MaxConcurrent":4000000000,"TotalCompletions":4000000000}}`), 400, "100000 tasks"},
 		{inService(`"EndpointSpec":{"Ports":[{"Protocol":"icmp","TargetPort":80}]}`), 400, "protocol"},
 		{inService(`"EndpointSpec":{"Ports":[{"PublishMode":"mesh","TargetPort":80}]}`), 400, "publish mode"},
 		{inService(`"EndpointSpec":{"Ports":[{"PublishedPort":8080}]}`), 400, "target port 0"},

@@ -20,8 +20,8 @@ type serviceDetailHandler struct {
 
 func (h *serviceDetailHandler) routes(r routes) {
 	r = r.managersOnly()
-	r.get("/satl/v1/services/{id}", h.details)
-	r.get("/satl/v1/services/{id}/versions", h.versions)
+	r.get("/satl/v1/services/{id}", r.reading.serve(h.details))
+	r.get("/satl/v1/services/{id}/versions", r.reading.serve(h.versions))
 }
 
 // details returns the effective probe and the restart budget of a service.

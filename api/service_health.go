@@ -44,7 +44,8 @@ type serviceHealthHandler struct {
 }
 
 func (h *serviceHealthHandler) routes(r routes) {
-	r.managersOnly().get("/satl/v1/services/{id}/health", h.health)
+	// It waits for other nodes, so it has turns of its own.
+	r.managersOnly().get("/satl/v1/services/{id}/health", make(turns, 2*largeRequests).serve(h.health))
 }
 
 // health returns the live table of a service. It combines the store with what the

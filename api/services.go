@@ -34,8 +34,8 @@ type imagePinner interface {
 
 func (h *serviceHandler) routes(r routes) {
 	managers := r.managersOnly()
-	managers.get("/services", h.list)
-	managers.get("/services/{id}", h.inspect)
+	managers.get("/services", r.reading.serve(h.list))
+	managers.get("/services/{id}", r.reading.serve(h.inspect))
 	managers.post("/services/create", h.create)
 	managers.post("/services/{id}/update", h.update)
 	managers.del("/services/{id}", h.remove)
@@ -79,7 +79,7 @@ func (h *serviceHandler) list(w http.ResponseWriter, r *http.Request) error {
 	resp, err := control.ListServices(r.Context(), &api.ListServicesRequest{Filters: &api.ListServicesRequest_Filters{
 		NamePrefixes: args.Get("name"), IDPrefixes: args.Get("id"),
 		Labels: convertLabelFilters(args.Get("label")), Runtimes: runtimes,
-	}}, maxList)
+	}}, anySize)
 	if err != nil {
 		return err
 	}
@@ -98,7 +98,7 @@ func (h *serviceHandler) list(w http.ResponseWriter, r *http.Request) error {
 	}
 	slices.SortFunc(services, func(a, b swarm.Service) int { return a.CreatedAt.Compare(b.CreatedAt) })
 	if withStatus && sinceVersion(r, "1.41") {
-		statuses, err := control.ListServiceStatuses(r.Context(), &api.ListServiceStatusesRequest{Services: ids}, maxList)
+		statuses, err := control.ListServiceStatuses(r.Context(), &api.ListServiceStatusesRequest{Services: ids}, anySize)
 		if err != nil {
 			return err
 		}
@@ -112,7 +112,7 @@ func (h *serviceHandler) list(w http.ResponseWriter, r *http.Request) error {
 			services[i].ServiceStatus = byID[services[i].ID]
 		}
 	}
-	return writeJSON(w, http.StatusOK, services)
+	return writeList(w, services)
 }
 
 // modeName returns the mode of a service as the mode filter names it.

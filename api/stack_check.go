@@ -10,10 +10,12 @@ import (
 	"strings"
 
 	"github.com/docker/docker/api/types/swarm"
+	"github.com/docker/docker/daemon/cluster/convert"
 	"github.com/moby/swarmkit/v2/api"
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
 	"satld/api/satl"
+	"satld/internal/limits"
 )
 
 // stackLabel is the label that `stack deploy` sets to the stack's name.
@@ -86,6 +88,7 @@ func (h *stackHandler) check(w http.ResponseWriter, r *http.Request) error {
 	for _, spec := range stack.Services {
 		others[spec.Name] = spec.Labels
 	}
+	var specs []*api.ServiceSpec
 	for i := range stack.Services {
 		spec := &stack.Services[i]
 		if _, err := admit(spec); err != nil {
@@ -94,6 +97,11 @@ func (h *stackHandler) check(w http.ResponseWriter, r *http.Request) error {
 		if err := admitStartOrder(spec, others); err != nil {
 			return inStack(spec, err)
 		}
+		converted, err := convert.ServiceSpecToGRPC(*spec)
+		if err != nil {
+			return inStack(spec, errInvalid("%v", err))
+		}
+		specs = append(specs, &converted)
 		for _, n := range spec.TaskTemplate.Networks {
 			if planned[n.Target] {
 				continue
@@ -105,6 +113,10 @@ func (h *stackHandler) check(w http.ResponseWriter, r *http.Request) error {
 		if err := claimPorts(ports, spec); err != nil {
 			return inStack(spec, under("ports", err))
 		}
+	}
+	h.cluster.Store().View(func(tx store.ReadTx) { err = limits.CheckServices(tx, specs...) })
+	if err != nil {
+		return err
 	}
 	w.WriteHeader(http.StatusNoContent)
 	return nil

@@ -13,6 +13,7 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 
 	"satld/cluster"
+	"satld/internal/limits"
 )
 
 // swarmHandler serves /swarm.
@@ -80,6 +81,9 @@ func (h *swarmHandler) init(w http.ResponseWriter, r *http.Request) error {
 	}
 	availability, err := availabilityOf(in.Availability)
 	if err != nil {
+		return err
+	}
+	if err := limits.ObjectSpec.Check("the spec of the cluster", limits.Size(&in)); err != nil {
 		return err
 	}
 	named := in.Spec
@@ -155,7 +159,7 @@ func (h *swarmHandler) leave(_ http.ResponseWriter, r *http.Request) error {
 
 // clusterObject returns the store's cluster object without its secrets.
 func clusterObject(ctx context.Context, control api.ControlClient) (*api.Cluster, error) {
-	resp, err := control.ListClusters(ctx, &api.ListClustersRequest{}, maxList)
+	resp, err := control.ListClusters(ctx, &api.ListClustersRequest{}, anySize)
 	if err != nil {
 		return nil, err
 	}

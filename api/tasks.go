@@ -30,7 +30,7 @@ type taskHandler struct {
 
 func (h *taskHandler) routes(r routes) {
 	managers := r.managersOnly()
-	managers.get("/tasks", h.list)
+	managers.get("/tasks", r.reading.serve(h.list))
 	managers.get("/tasks/{id}", h.inspect)
 }
 
@@ -49,7 +49,7 @@ func (h *taskHandler) list(w http.ResponseWriter, r *http.Request) error {
 			return err
 		}
 	}
-	resp, err := h.cluster.Control().ListTasks(r.Context(), &api.ListTasksRequest{Filters: f}, maxList)
+	resp, err := h.cluster.Control().ListTasks(r.Context(), &api.ListTasksRequest{Filters: f}, anySize)
 	if err != nil {
 		return err
 	}
@@ -67,7 +67,7 @@ func (h *taskHandler) list(w http.ResponseWriter, r *http.Request) error {
 		}
 		tasks = append(tasks, shown)
 	}
-	return writeJSON(w, http.StatusOK, tasks)
+	return writeList(w, tasks)
 }
 
 // withoutOutdated returns the tasks that match the specs of their services. SwarmKit's own filter leaves out some

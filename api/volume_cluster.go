@@ -47,8 +47,8 @@ type volumeRouter struct {
 }
 
 func (h *volumeRouter) routes(r routes) {
-	r = r.whileLoading() // this node's volumes are always available
-	r.get("/satl/v1/volumes", h.list)
+	r = r.whileLoading()                                                // this node's volumes are always available
+	r.get("/satl/v1/volumes", make(turns, largeRequests).serve(h.list)) // waits for other nodes
 	r.post("/satl/v1/volumes/{name}/rollback", h.rollback)
 	r.post("/satl/v1/volumes/{name}/move", h.move)
 	h.local.register(r, h.forward)

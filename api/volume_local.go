@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
+	"maps"
 	"net/http"
 	"slices"
 	"strings"
@@ -16,6 +17,7 @@ import (
 	"github.com/containerd/errdefs"
 
 	"satld/api/satl"
+	"satld/internal/limits"
 	"satld/volume"
 )
 
@@ -244,6 +246,9 @@ func (h *localVolumes) export(w http.ResponseWriter, r *http.Request) error {
 // its query.
 func (h *localVolumes) importArchive(w http.ResponseWriter, r *http.Request) error {
 	spec := volume.Spec{Name: pathVar(r, "name"), Labels: queryMap(r, "label"), Options: queryMap(r, "option")}
+	if err := limits.ObjectSpec.Check(volumeSpec, limits.Size(&spec)); err != nil {
+		return err
+	}
 	respondBeforeBody(w)
 	v, err := h.volumes.Import(r.Context(), spec, r.Body)
 	if errors.Is(err, io.ErrUnexpectedEOF) || errors.Is(err, tar.ErrHeader) {
@@ -296,6 +301,15 @@ func (h *localVolumes) update(w http.ResponseWriter, r *http.Request) error {
 	if err := decodeJSON(w, r, &in); err != nil {
 		return err
 	}
+	old, err := h.volumes.Get(pathVar(r, "name"))
+	if err != nil {
+		return err
+	}
+	size := limits.Size(&volume.Spec{Labels: old.Labels, Options: old.Options})
+	next := volume.Spec{Labels: edited(old.Labels, in.RemoveLabels, in.AddLabels), Options: edited(old.Options, nil, in.Options)}
+	if err := limits.ObjectSpec.CheckChange(volumeSpec, size, limits.Size(&next)); err != nil {
+		return err
+	}
 	if len(in.Options) > 0 {
 		if err := volume.CheckLabels(in.AddLabels, nil); err != nil { // before anything changes
 			return err
@@ -309,4 +323,15 @@ func (h *localVolumes) update(w http.ResponseWriter, r *http.Request) error {
 		return err
 	}
 	return writeJSON(w, http.StatusOK, h.render(v))
+}
+
+// edited returns a copy of m without the keys in remove, and with the entries of add.
+func edited(m map[string]string, remove []string, add map[string]string) map[string]string {
+	out := make(map[string]string, len(m))
+	maps.Copy(out, m)
+	for _, key := range remove {
+		delete(out, key)
+	}
+	maps.Copy(out, add)
+	return out
 }

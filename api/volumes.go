@@ -17,6 +17,7 @@ import (
 
 	"satld/cluster/volumeops"
 	"satld/internal/events"
+	"satld/internal/limits"
 	"satld/volume"
 )
 
@@ -65,6 +66,9 @@ func (h *volumeHandler) register(r routes, wrap func(handlerFunc) handlerFunc) {
 // noClusterVolumes is the error for requests that only CSI volumes support.
 const noClusterVolumes = "cluster volumes (CSI) are not supported"
 
+// volumeSpec names what limits.ObjectSpec bounds in a volume.
+const volumeSpec = "the labels and options of the volume"
+
 func (h *volumeHandler) create(w http.ResponseWriter, r *http.Request) error {
 	var in volumetypes.CreateOptions
 	if err := decodeJSON(w, r, &in); err != nil {
@@ -72,6 +76,9 @@ func (h *volumeHandler) create(w http.ResponseWriter, r *http.Request) error {
 	}
 	if in.ClusterVolumeSpec != nil {
 		return errNotSupported(noClusterVolumes)
+	}
+	if err := limits.ObjectSpec.Check(volumeSpec, limits.Size(&in)); err != nil {
+		return err
 	}
 	// A client that disconnects does not interrupt the creation.
 	v, created, err := h.volumes.Create(context.WithoutCancel(r.Context()), volume.Spec{Name: in.Name, Driver: in.Driver, Labels: in.Labels, Options: in.DriverOpts}, "")
