@@ -40,6 +40,7 @@ type daemon struct {
 	extra   []string
 	env     []string // added to the environment of the tests
 	netns   string   // network namespace it runs in; "" is the machine's
+	cgroup  string   // directory of the cgroup it starts in; "" is that of the tests
 }
 
 // daemons numbers the daemons of this test process. processOffset keeps test
@@ -138,6 +139,9 @@ func (d *daemon) start() {
 		// `ip netns exec` would also create a mount namespace, and a restarted
 		// daemon would not see the mounts of its containers.
 		argv = append([]string{"nsenter", "--net=" + netnsDir + d.netns, "--"}, argv...)
+	}
+	if d.cgroup != "" {
+		argv = append([]string{"sh", "-c", `echo $$ >"$0"/cgroup.procs && exec "$@"`, d.cgroup}, argv...)
 	}
 	d.cmd = exec.Command(argv[0], argv[1:]...)
 	d.cmd.Stdout, d.cmd.Stderr = d.log, d.log

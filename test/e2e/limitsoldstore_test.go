@@ -1,0 +1,100 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+package e2e
+
+import (
+	"context"
+	"encoding/base64"
+	"encoding/pem"
+	"errors"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/moby/swarmkit/v2/api"
+	"github.com/moby/swarmkit/v2/manager/encryption"
+	"github.com/moby/swarmkit/v2/manager/orchestrator"
+	"github.com/moby/swarmkit/v2/manager/state/store"
+
+	"satld/raft"
+)
+
+// editStore kills the daemon and writes to its store, without the checks of the API.
+func (d *daemon) editStore(edit func(*store.MemoryStore) error) {
+	d.t.Helper()
+	must := func(err error) {
+		d.t.Helper()
+		if err != nil {
+			d.t.Fatal(err)
+		}
+	}
+	id, addr, _ := strings.Cut(d.docker("node", "inspect", "-f", "{{.ID}} {{.ManagerStatus.Addr}}", "self"), " ")
+	d.kill()
+	text, err := os.ReadFile(filepath.Join(d.state, "certificates", "swarm-node.key"))
+	must(err)
+	block, _ := pem.Decode(text)
+	key, err := base64.StdEncoding.DecodeString(block.Headers["satl-store-keys"])
+	must(err)
+	key, err = encryption.Decrypt(key, encryption.NoopCrypter)
+	must(err)
+	n, err := raft.Open(raft.Config{Dir: filepath.Join(d.state, "raft"), ID: id, Addr: addr, Keys: []raft.Key{raft.Key(key)}, Logger: slog.New(slog.DiscardHandler)})
+	must(err)
+	ctx, cancel := context.WithCancel(d.t.Context())
+	defer cancel()
+	must(errors.Join(n.Run(ctx, func(context.Context) error {
+		defer cancel()
+		return edit(n.Store())
+	}), n.Close()))
+}
+
+// Older versions accepted a service with 100,000 labels and 500 replicas, and were killed while they
+// created its tasks.
+func TestLimitsOldStore(t *testing.T) {
+	d := capped(t)
+	d.create("web", nil)
+	web := d.awaitTask(30*time.Second, "web", "runs", func(t task) bool { return !notRunning(t) })
+	d.create("huge", nil, onNoNode, replicas(0))
+	id := d.service("huge").ID
+	d.editStore(func(s *store.MemoryStore) error {
+		var tasks []*api.Task
+		err := s.Update(func(tx store.Tx) error {
+			huge := store.GetService(tx, id)
+			for slot := range uint64(100) {
+				tasks = append(tasks, orchestrator.NewTask(nil, huge, slot+1, ""))
+				if err := store.CreateTask(tx, tasks[slot]); err != nil {
+					return err
+				}
+			}
+			// The tasks share this spec. They grow afterwards, because the store refuses to create them so.
+			huge.Spec.Task.GetContainer().Labels = manyLabels(100_000)
+			huge.Spec.GetReplicated().Replicas = 500
+			return store.UpdateService(tx, huge)
+		})
+		for _, t := range tasks {
+			err = errors.Join(err, s.Update(func(tx store.Tx) error { return store.UpdateTask(tx, t) }))
+		}
+		return err
+	})
+	d.start()
+	eventually(t, 2*time.Minute, "the log names the limit", func() bool {
+		log, err := os.ReadFile(d.log.Name())
+		return err == nil && strings.Contains(string(log), "service huge gets no further tasks")
+	})
+	d.awaitTasks("the excess tasks are gone", func(all, _ int) bool { return all == 2 })
+	if got := len(d.service("huge").Spec.TaskTemplate.ContainerSpec.Labels); got != 100_000 {
+		t.Errorf("the service has %d labels, want all", got)
+	}
+	d.refused("the largest is service huge", "service", "scale", "-d", "huge=501")
+	d.docker("service", "scale", "-d", "huge=400")
+	d.docker("service", "scale", "-d", "huge=1")
+	d.refused(`the limit "workload"`, "service", "rollback", "-d", "huge")
+	d.docker("service", "rm", "huge")
+	d.awaitTasks("one task is left", func(all, _ int) bool { return all == 1 })
+	if now := d.running("web"); len(now) != 1 || now[0].Status.ContainerStatus != web.Status.ContainerStatus {
+		t.Errorf("the running task was %+v, and is now %+v", web, now)
+	}
+	d.logPeak("the removal")
+}
