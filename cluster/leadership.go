@@ -89,8 +89,8 @@ func (l *leadership) run(ctx context.Context) error {
 	}
 	c := l.start(ctx)
 	defer c.stop()
-	if err := l.awaitDispatcher(ctx); err != nil {
-		return nil // ctx is done
+	if ctx.Err() != nil {
+		return nil
 	}
 	l.starts.Add(1)
 	l.upOnce.Do(func() { close(l.up) })
@@ -142,6 +142,10 @@ func (l *leadership) start(ctx context.Context) *components {
 	logFailure("log broker", l.logs.Start(ctx))
 	c.stops = append(c.stops, func() { _ = l.logs.Stop() })
 	c.add(func() { logFailure("certificate authority", l.ca.Run(ctx)) }, func() { _ = l.ca.Stop() })
+
+	// In a large store the others hold its lock for long, and the dispatcher panics if a node's
+	// heartbeat expires while it waits for that lock to start.
+	logFailure("dispatcher", l.awaitDispatcher(leading))
 
 	roles := &roleManager{store: l.store, raft: l.quorum.raft, self: l.quorum.self, log: l.log}
 	run("role manager", roles.run)
