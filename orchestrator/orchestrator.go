@@ -241,6 +241,8 @@ func (o *Orchestrator) write(ctx context.Context, v View, changes []Change) erro
 			}
 			err := batch.Update(func(tx store.Tx) error { return c.apply(tx, v) })
 			switch {
+			case errors.Is(err, errServiceChanged):
+				return nil // each further check would copy the service, with the store locked
 			case errors.Is(err, errChanged):
 				continue
 			case err != nil:

@@ -4,6 +4,7 @@ package orchestrator
 
 import (
 	"errors"
+	"fmt"
 	"slices"
 	"time"
 
@@ -59,6 +60,9 @@ func Plan(v View, now time.Time) (changes []Change, next time.Time) {
 // written.
 var errChanged = errors.New("the store changed meanwhile")
 
+// errServiceChanged is an errChanged that holds for all further changes of a plan.
+var errServiceChanged = fmt.Errorf("the service was updated: %w", errChanged)
+
 // apply writes the change in a transaction. It returns errChanged before it
 // writes anything.
 func (c Change) apply(tx store.Tx, v View) error {
@@ -95,7 +99,7 @@ func (c Change) holds(tx store.ReadTx, v View) error {
 	if v.Service != nil {
 		now := store.GetService(tx, v.Service.ID)
 		if now == nil || now.Meta.Version != v.Service.Meta.Version {
-			return errChanged
+			return errServiceChanged
 		}
 	}
 	if v.Service == nil && len(v.Tasks) > 0 && store.GetService(tx, v.Tasks[0].ServiceID) != nil {
