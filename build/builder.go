@@ -17,6 +17,7 @@ import (
 	"satld/image"
 	"satld/internal/events"
 	"satld/jail"
+	"satld/network"
 )
 
 // Images is the image store.
@@ -31,7 +32,10 @@ type Images interface {
 }
 
 // Networks connects steps: network.Manager.
-type Networks = steps.Networks
+type Networks interface {
+	steps.Networks
+	Get(id string) (network.Network, bool)
+}
 
 // Config has what a Builder needs. All fields are required.
 type Config struct {

@@ -27,7 +27,6 @@ import (
 
 // Networks connects containers: network.Manager.
 type Networks interface {
-	Get(id string) (network.Network, bool)
 	Lease(ctx context.Context, containerID string, places []network.Place) ([]network.Attachment, error)
 	Attach(ctx context.Context, containerID string, places []network.Place) (netns string, at []network.Attachment, err error)
 	Detach(ctx context.Context, containerID string) error
@@ -41,6 +40,8 @@ type Config struct {
 	Logger   *slog.Logger
 	// UnmountHeld unmounts the roots that dying jails held when their steps ended.
 	UnmountHeld func(context.Context) error
+	// FindNetwork looks up the network that a build has chosen. Without it, builds cannot choose one.
+	FindNetwork func(id string) (network.Network, bool)
 }
 
 // Executor runs steps. It is safe for concurrent use.

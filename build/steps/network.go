@@ -63,11 +63,12 @@ func (e *Executor) chosenNetwork(m executor.Meta) (network.Network, error) {
 	if id == "" || err != nil {
 		return network.Network{}, err
 	}
-	n, ok := e.Networks.Get(id)
-	if !ok {
-		return n, fmt.Errorf("connecting build step: network %s not found", id)
+	if e.FindNetwork != nil {
+		if n, ok := e.FindNetwork(id); ok {
+			return n, nil
+		}
 	}
-	return n, nil
+	return network.Network{}, fmt.Errorf("connecting build step: network %s not found", id)
 }
 
 // writeFiles writes the files that depend on the network, and returns their mounts.
