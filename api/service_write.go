@@ -180,6 +180,14 @@ func (h *serviceHandler) admit(ctx context.Context, spec *swarm.ServiceSpec, cur
 	if err != nil {
 		return nil, admission{}, errInvalid("%v", err)
 	}
+	for i, m := range spec.TaskTemplate.ContainerSpec.Mounts { // Docker's conversion drops CreateMountpoint
+		if stored := &grpcSpec.Task.GetContainer().Mounts[i]; m.BindOptions != nil && m.BindOptions.CreateMountpoint {
+			if stored.BindOptions == nil {
+				stored.BindOptions = &api.Mount_BindOptions{}
+			}
+			stored.BindOptions.CreateMountpoint = true
+		}
+	}
 	admitted.warnings = append(admitted.warnings, h.portWarnings(spec, current)...)
 	admitted.warnings = append(admitted.warnings, h.encryptionWarnings(&grpcSpec)...)
 	return &grpcSpec, admitted, nil
