@@ -134,14 +134,15 @@ func (r *testHost) names() map[string]string {
 }
 
 var (
-	endpoints = regexp.MustCompile(`(table <satl_[pc][^>]*> persist) \{[^}]*\}`)
-	markOf    = regexp.MustCompile(`satl[0-9a-f]{8}g`)
-	links     = regexp.MustCompile(`\b(sv|se)[0-9a-f]{12,13}\b`)
-	bridges   = regexp.MustCompile(`sb[0-9a-f]{10}\b`)
-	units     = regexp.MustCompile(`\b(bridge|epair)(\d+)([ab]?)\b`)
-	macs      = regexp.MustCompile(`02:42(:[0-9a-f]{2}){4}`)
-	longID    = regexp.MustCompile(`\b[0-9a-z]{25}\b`)
-	bigTime   = regexp.MustCompile(`\b1[0-9]{12,18}\b`)
+	endpoints  = regexp.MustCompile(`(table <satl_[pc][^>]*> persist) \{[^}]*\}`)
+	markOf     = regexp.MustCompile(`satl[0-9a-f]{8}g`)
+	links      = regexp.MustCompile(`\b(sv|se)[0-9a-f]{12,13}\b`)
+	bridges    = regexp.MustCompile(`sb[0-9a-f]{10}\b`)
+	portGroups = regexp.MustCompile(`\bsp[0-9a-f]{12}g\b`)
+	units      = regexp.MustCompile(`\b(bridge|epair)(\d+)([ab]?)\b`)
+	macs       = regexp.MustCompile(`02:42(:[0-9a-f]{2}){4}`)
+	longID     = regexp.MustCompile(`\b[0-9a-z]{25}\b`)
+	bigTime    = regexp.MustCompile(`\b1[0-9]{12,18}\b`)
 )
 
 // golden compares a text with a file in testdata, after replacing what differs
@@ -171,6 +172,7 @@ func (r *testHost) golden(file, got string, names map[string]string) {
 		}
 	}
 	got = bridges.ReplaceAllString(got, "sbBRIDGE")
+	got = portGroups.ReplaceAllString(got, "spPORTS")
 	got = links.ReplaceAllStringFunc(got, func(s string) string { return s[:2] + "LINK" })
 	got = units.ReplaceAllString(got, "${1}N${3}")
 	got = macs.ReplaceAllString(got, "02:42:MAC")
