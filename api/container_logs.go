@@ -5,6 +5,7 @@ package api
 import (
 	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"maps"
@@ -87,6 +88,9 @@ func (h *containerHandler) logs(w http.ResponseWriter, r *http.Request) error {
 	if err := out.copy(r.Context(), h.containers, c.ID); err != nil && r.Context().Err() == nil {
 		out.fail(err)
 		h.log.Warn("log stream aborted", "container", shortID(c.ID), "err", err)
+		if tty && errors.Is(err, jail.ErrOutputLost) {
+			panic(http.ErrAbortHandler) // a raw stream has no frame for errors
+		}
 	}
 	return nil
 }

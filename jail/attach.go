@@ -37,11 +37,10 @@ func (o *output) Attach(ctx context.Context, id string, from OutputFrom, stdin i
 			return fmt.Errorf("attach to container %s: %w", id, err)
 		}
 	}
-	rotated := fmt.Errorf("%w: the container's log was rotated before all of it was read", ErrOutputLost)
 	begun := from == FromStart // otherwise the output begins with whatever the log has
 	err = f.read(ctx, r, func(p logfile.Piece) error {
 		if r.Skipped() && begun {
-			return rotated
+			return errRotated
 		}
 		begun = true
 		w := stdout
@@ -58,7 +57,7 @@ func (o *output) Attach(ctx context.Context, id string, from OutputFrom, stdin i
 	case err != nil:
 		return err
 	case r.Skipped() && begun:
-		return rotated
+		return errRotated
 	case o.dir.OutputLost(id):
 		return fmt.Errorf("%w: the container's log could not be written; is the disk full?", ErrOutputLost)
 	}

@@ -14,8 +14,10 @@ import (
 // once.
 var ErrCreateInterrupted = errors.New("the shim died while it created the container")
 
-// ErrOutputLost is returned by Attach if the caller has not received all output.
+// ErrOutputLost is returned by Attach and Logs if the caller has not received all output.
 var ErrOutputLost = errors.New("the output is incomplete")
+
+var errRotated = fmt.Errorf("%w: the container's log was rotated before all of it was read", ErrOutputLost)
 
 // errShimLost means that the shim died during a request. It may have done what was
 // requested.

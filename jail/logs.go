@@ -32,7 +32,8 @@ type LogQuery struct {
 
 // Logs implements Runtime. Lines come in the order in which they arrived. Without Follow, Logs
 // returns the content of the log at the call, including an unfinished line, however fast the
-// container writes. Tail counts back from the same moment.
+// container writes. Tail counts back from the same moment. A follower that falls behind the
+// rotation gets the rest of the output, and then ErrOutputLost.
 func (o *output) Logs(ctx context.Context, id string, q LogQuery, each func(LogLine) error) error {
 	if err := checkID(id); err != nil {
 		return err
@@ -66,10 +67,12 @@ func (o *output) Logs(ctx context.Context, id string, q LogQuery, each func(LogL
 	selected := logSelection{query: q, skip: skip, each: each}
 	var lines logfile.Lines
 	addPiece := func(p logfile.Piece) error { return lines.Add(p, selected.add) }
+	skipped := false
 	if f != nil {
 		r := snapshot.Follower()
 		defer r.Close()
 		err = f.read(ctx, r, addPiece)
+		skipped = r.Skipped()
 	} else {
 		r := snapshot.Reader()
 		defer r.Close()
@@ -78,7 +81,10 @@ func (o *output) Logs(ctx context.Context, id string, q LogQuery, each func(LogL
 	if err == nil {
 		err = lines.Flush(selected.add)
 	}
-	return ignorePastUntil(err)
+	if err = ignorePastUntil(err); err == nil && skipped {
+		return errRotated
+	}
+	return err
 }
 
 // errPastUntil stops reading at the first line after LogQuery.Until.

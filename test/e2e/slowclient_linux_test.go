@@ -54,6 +54,7 @@ func TestSlowClient(t *testing.T) {
 	t.Parallel()
 	d := loaded(t)
 	const size, script = 5_000_000, "head -c 5000000 /dev/zero"
+	const gate = "echo; until [ -e /tmp/go ]; do sleep 0.05; done; "
 	run := func(name, script string, flags ...string) []string {
 		return append(append([]string{"run", "--name", name, "--log-opt", "max-size=1m", "--log-opt", "max-file=6"}, flags...), "app:1", "sh", "-c", script)
 	}
@@ -76,7 +77,7 @@ func TestSlowClient(t *testing.T) {
 	d.docker("rm", "removed")
 	complete("run, then rm", finish)
 
-	d.docker(run("followed", "echo; until [ -e /tmp/go ]; do sleep 0.05; done; head -c 4999999 /dev/zero", "--rm", "-d")...)
+	d.docker(run("followed", gate+"head -c 4999999 /dev/zero", "--rm", "-d")...)
 	finish = d.stalledClient("logs", "-f", "followed")
 	d.docker("exec", "-d", "followed", "touch", "/tmp/go")
 	awaitRemoval("followed")
@@ -93,6 +94,14 @@ func TestSlowClient(t *testing.T) {
 			t.Errorf("%s, with a log that later runs have rotated: %d bytes, %v: %s", tty, n, err, stderr)
 		}
 		d.docker("rm", "rotated")
+
+		d.docker(run("outrun", gate+"head -c 15000000 /dev/zero", "--rm", "-d", tty)...)
+		finish = d.stalledClient("logs", "-f", "outrun")
+		d.docker("exec", "-d", "outrun", "touch", "/tmp/go")
+		awaitRemoval("outrun")
+		if n, _, err := finish(); err == nil {
+			t.Errorf("%s: logs -f fell behind the rotation, but succeeded with %d bytes", tty, n)
+		}
 	}
 
 	finish = d.stalledClient(run("cut", script, "--rm")...)
