@@ -56,11 +56,11 @@ test-quick:
 test-race: setup
 	CGO_ENABLED=1 $(GO) test -race -timeout 30m $$($(GO) list ./... | grep -v /test/e2e)
 
-# The end-to-end tests that kill leaders, with more kills than in make test. Results are in
-# docs/performance.md.
+# The end-to-end tests that kill leaders, with more kills than in make test, and those that
+# fill a manager to its limits. Results are in docs/performance.md.
 soak: setup
-	$(GO) test -count=1 -timeout 60m -parallel 1 -v ./test/e2e -run '^(TestSoak|TestLostNode|TestHistory|TestSevenManagers|TestRebalance)$$' \
-		-seven -rebalance -election 5s -rate 40 -kills 30 -lost 5 -history-kills 20 -history-operations 20000
+	$(GO) test -count=1 -timeout 60m -parallel 1 -v ./test/e2e -run '^(TestSoak|TestLostNode|TestHistory|TestSevenManagers|TestRebalance|TestLimitsFit)$$' \
+		-seven -rebalance -all-limits -election 5s -rate 40 -kills 30 -lost 5 -history-kills 20 -history-operations 20000
 
 # Dockerfiles, Compose files, the test suites of client libraries and lazydocker; see test/clients. DOCKER_PY and
 # LAZYDOCKER are the URLs or directories of their repositories. RUN selects tests, as in go test.
