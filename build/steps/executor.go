@@ -216,8 +216,9 @@ func (e *Executor) follow(ctx context.Context, id string, p executor.ProcessInfo
 	go e.control(ctx, p.Resize, p.Signal, func(w executor.WinSize) error {
 		return e.Runtime.Resize(ctx, id, uint16(w.Cols), uint16(w.Rows))
 	}, func(s syscall.Signal) error { return e.Runtime.Kill(ctx, id, int(s)) })
-	if err := e.Runtime.Attach(ctx, id, jail.FromStart, reader(p.Stdin), writer(p.Stdout), writer(p.Stderr)); err != nil {
-		return false, err
+	outputErr := e.Runtime.Attach(ctx, id, jail.FromStart, reader(p.Stdin), writer(p.Stdout), writer(p.Stderr))
+	if outputErr != nil && !errors.Is(outputErr, jail.ErrOutputLost) {
+		return false, outputErr
 	}
 	exit, err := e.Runtime.Wait(ctx, id)
 	if err != nil {
@@ -227,9 +228,9 @@ func (e *Executor) follow(ctx context.Context, id string, p executor.ProcessInfo
 		if exit.OOMKilled {
 			err.Err = errors.New("killed: out of memory")
 		}
-		return true, err
+		return true, errors.Join(err, outputErr)
 	}
-	return true, nil
+	return true, outputErr
 }
 
 // exitError returns nil if a step may end with this code.
