@@ -4,6 +4,7 @@ package cluster
 
 import (
 	"context"
+	"slices"
 	"testing"
 
 	"github.com/moby/swarmkit/v2/api"
@@ -34,15 +35,15 @@ func (s shown) GetNode(ctx context.Context, in *api.GetNodeRequest) (*api.GetNod
 	return nil, err
 }
 
-func (shown) ListTasks(context.Context, *api.ListTasksRequest) (*api.ListTasksResponse, error) {
+func (shown) ListTasks(_ context.Context, in *api.ListTasksRequest) (*api.ListTasksResponse, error) {
 	task := func(service, node string, state api.TaskState) *api.Task {
 		return &api.Task{ServiceID: service, NodeID: node, Status: api.TaskStatus{State: state}}
 	}
-	return &api.ListTasksResponse{Tasks: []*api.Task{
+	return &api.ListTasksResponse{Tasks: slices.DeleteFunc([]*api.Task{
 		task("web", "here", api.TaskStateRunning), task("web", "gone", api.TaskStateRunning),
 		task("web", "gone", api.TaskStateFailed), task("web", "worker", api.TaskStateRunning),
 		task("db", "here", api.TaskStateRunning), task("lost", "gone", api.TaskStateRunning), task("lost", "", api.TaskStatePending),
-	}}, nil
+	}, func(t *api.Task) bool { return in.Filters != nil && !slices.Contains(in.Filters.NodeIDs, t.NodeID) })}, nil
 }
 
 func (shown) ListServiceStatuses(context.Context, *api.ListServiceStatusesRequest) (*api.ListServiceStatusesResponse, error) {
