@@ -71,7 +71,7 @@ func (d deployment) Client() client.APIClient { return d.client }
 
 // check returns an error if a part of the project cannot be deployed. otherName is its name without env files.
 func (d deployment) check(ctx context.Context, otherName string) error {
-	p := d.project
+	p, stages := d.project, d.project.Stages()
 	for _, s := range p.Stack.Services {
 		if s.Image == "" {
 			return fmt.Errorf("services.%s has no image: build one with 'satl build', and name it in the file", s.Name)
@@ -79,7 +79,7 @@ func (d deployment) check(ctx context.Context, otherName string) error {
 		if _, err := reference.ParseAnyReference(s.Image); err != nil {
 			return fmt.Errorf("services.%s.image: %q: %w", s.Name, s.Image, err)
 		}
-		for _, stage := range p.Stages() {
+		for _, stage := range stages {
 			if slices.Contains(stage.After, s.Name) && !canComplete(s.Deploy) {
 				return fmt.Errorf("services.%s: others wait until it has completed, so it cannot be global, always restart, or have a failure_action other than continue", s.Name)
 			}
