@@ -7,11 +7,9 @@ import (
 	"strings"
 
 	"github.com/docker/docker/api/types/container"
-	"github.com/moby/sys/signal"
 
 	"satld/executor"
 	"satld/internal/platform"
-	"satld/jail"
 	"satld/jail/cgroup"
 	"satld/jail/seccomp"
 )
@@ -43,7 +41,7 @@ func admitRun(c *container.Config, h *container.HostConfig, runtime string) (war
 
 // checkRun refuses invalid options with 400.
 func checkRun(c *container.Config, h *container.HostConfig) error {
-	if err := checkEnv(c.Env); err != nil {
+	if err := checkOptions(c, h); err != nil {
 		return err
 	}
 	for _, name := range ownLabels(c.Labels) {
@@ -52,20 +50,6 @@ func checkRun(c *container.Config, h *container.HostConfig) error {
 		}
 	}
 	if err := admitJail(c.Labels, platform.OS); err != nil {
-		return err
-	}
-	if c.StopSignal != "" {
-		if _, err := signal.ParseSignal(c.StopSignal); err != nil {
-			return errInvalid("%v", err)
-		}
-	}
-	if c.WorkingDir != "" && !strings.HasPrefix(c.WorkingDir, "/") {
-		return errInvalid("the working directory '%s' is invalid, it needs to be an absolute path", c.WorkingDir)
-	}
-	if err := cmp.Or(
-		checkOneLine("hostname", c.Hostname, c.Domainname), checkOneLine("extra host", h.ExtraHosts...),
-		checkOneLine("name server", h.DNS...), checkOneLine("search domain", h.DNSSearch...), checkOneLine("DNS option", h.DNSOptions...),
-	); err != nil {
 		return err
 	}
 	if err := container.ValidateRestartPolicy(h.RestartPolicy); err != nil {
@@ -80,19 +64,7 @@ func checkRun(c *container.Config, h *container.HostConfig) error {
 	if err := checkConsoleSize(&h.ConsoleSize); err != nil {
 		return err
 	}
-	if h.OomScoreAdj < -1000 || h.OomScoreAdj > 1000 {
-		return errInvalid("Invalid value %d, range for oom score adj is [-1000, 1000]", h.OomScoreAdj)
-	}
-	for _, u := range h.Ulimits {
-		if u == nil || u.Name == "" || u.Soft > u.Hard && u.Hard != -1 {
-			return errInvalid("invalid ulimit: %v: the soft limit exceeds the hard limit", u)
-		}
-		if err := jail.CheckUlimit(u.Name); err != nil {
-			return err
-		}
-	}
-	if err := cmp.Or(checkDevices(&h.Resources), jail.CheckCapabilities(h.CapAdd, h.CapDrop),
-		jail.CheckSysctls(h.Sysctls, h.NetworkMode.IsHost(), h.IpcMode.IsHost(), h.UTSMode.IsHost())); err != nil {
+	if err := checkDevices(&h.Resources); err != nil {
 		return err
 	}
 	for _, o := range h.SecurityOpt {

@@ -11,7 +11,6 @@ import (
 	"github.com/docker/docker/api/types/swarm"
 
 	"satld/api/satl"
-	"satld/executor"
 	"satld/healthcheck"
 )
 
@@ -46,10 +45,7 @@ func explain(spec *swarm.ServiceSpec) (satl.Explanation, error) {
 	if err != nil || !probe.Probed {
 		return e, err
 	}
-	grace := executor.DefaultGrace
-	if g := spec.TaskTemplate.ContainerSpec.StopGracePeriod; g != nil {
-		grace = *g
-	}
+	grace := stopGrace(spec)
 	e.Probe = shownProbe(probe, grace)
 	bounds := boundsOf(probe.Settings, grace)
 	bounds.FirstPass = probe.FirstProbe

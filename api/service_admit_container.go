@@ -5,15 +5,13 @@ package api
 import (
 	"cmp"
 	"maps"
-	"net/netip"
 	"strings"
-	"unicode"
+	"time"
 
 	"github.com/distribution/reference"
 	"github.com/docker/docker/api/types/container"
 	"github.com/docker/docker/api/types/mount"
 	"github.com/docker/docker/api/types/swarm"
-	"github.com/moby/sys/signal"
 
 	"satld/executor"
 	"satld/internal/platform"
@@ -30,42 +28,44 @@ func admitContainer(spec *swarm.ServiceSpec) error {
 		return under("image", errInvalid("ContainerSpec: image reference must be provided"))
 	case c.Isolation != "" && !c.Isolation.IsDefault() && !c.Isolation.IsProcess():
 		return under("isolation", errNotSupported("isolation %q is not supported", c.Isolation))
-	case c.StopGracePeriod != nil && *c.StopGracePeriod < 0:
-		return under("stop_grace_period", errInvalid("invalid ContainerSpec: StopGracePeriod cannot be negative"))
-	case c.OomScoreAdj < -1000 || c.OomScoreAdj > 1000:
-		return under("oom_score_adj", errInvalid("invalid ContainerSpec: OomScoreAdj must be between -1000 and 1000, not %d", c.OomScoreAdj))
 	}
 	if _, err := reference.ParseNormalizedNamed(c.Image); err != nil {
 		return under("image", errInvalid("ContainerSpec: %q is not a valid repository/tag", c.Image))
 	}
-	if c.StopSignal != "" {
-		if _, err := signal.ParseSignal(c.StopSignal); err != nil {
-			return under("stop_signal", errInvalid("invalid ContainerSpec: StopSignal: %v", err))
-		}
-	}
-	if err := checkEnv(c.Env); err != nil {
-		return under("environment", err)
-	}
-	for _, u := range c.Ulimits {
-		if err := admitUlimit(u); err != nil {
-			return under("ulimits", err)
+	for _, h := range c.Hosts {
+		if len(strings.Fields(h)) < 2 {
+			return under("extra_hosts", errInvalid("invalid extra host %q: must be an address and a name", h))
 		}
 	}
 	return cmp.Or(
+		checkOptions(asContainer(c)),
 		under("security_opt", admitPrivileges(c.Privileges, platform.OS)),
 		under("secrets or configs", admitFiles(c)),
-		under("extra_hosts or dns", admitNames(c)),
 	)
 }
 
-func admitUlimit(u *container.Ulimit) error {
-	if u == nil {
-		return errInvalid("invalid ContainerSpec: Ulimits has an empty entry")
+// asContainer returns the options that checkOptions checks, as the container of a task gets them.
+func asContainer(c *swarm.ContainerSpec) (*container.Config, *container.HostConfig) {
+	h := &container.HostConfig{
+		ExtraHosts: executor.HostsEntries(c.Hosts), OomScoreAdj: int(c.OomScoreAdj), Sysctls: c.Sysctls,
+		CapAdd: c.CapabilityAdd, CapDrop: c.CapabilityDrop, Resources: container.Resources{Ulimits: c.Ulimits},
 	}
-	if _, err := u.GetRlimit(); err != nil {
-		return errInvalid("invalid ulimit %q: %v", u.Name, err)
+	if d := c.DNSConfig; d != nil {
+		h.DNS, h.DNSSearch, h.DNSOptions = d.Nameservers, d.Search, d.Options
 	}
-	return nil
+	return &container.Config{Env: c.Env, WorkingDir: c.Dir, StopSignal: c.StopSignal, Hostname: c.Hostname}, h
+}
+
+// stopGrace returns the grace period of a service's tasks. A negative one never ends.
+func stopGrace(spec *swarm.ServiceSpec) time.Duration {
+	switch grace := spec.TaskTemplate.ContainerSpec.StopGracePeriod; {
+	case grace == nil:
+		return executor.DefaultGrace
+	case *grace < 0:
+		return never
+	default:
+		return *grace
+	}
 }
 
 // admitPrivileges refuses all profiles but seccomp's. system is the operating system
@@ -77,10 +77,12 @@ func admitPrivileges(p *swarm.Privileges, system string) error {
 		return errNotSupported("credential specs are not supported")
 	case p.SELinuxContext != nil && *p.SELinuxContext != (swarm.SELinuxContext{Disable: true}): // satld never labels containers
 		return errNotSupported("SELinux contexts are not supported")
+	case p.AppArmor != nil && p.AppArmor.Mode == swarm.AppArmorModeDisabled: // no container has a profile
+		return admitSeccomp(p, system)
 	case p.AppArmor != nil && p.AppArmor.Mode != "" && p.AppArmor.Mode != swarm.AppArmorModeDefault:
 		return errNotSupported("AppArmor profiles are not supported")
 	default:
-		p.AppArmor = nil // the executor refuses any value, and this one means the default
+		p.AppArmor = nil // older nodes refuse any value, and this one means the default
 		return admitSeccomp(p, system)
 	}
 	return nil
@@ -112,39 +114,6 @@ func admitSeccomp(p *swarm.Privileges, system string) error {
 // noSeccomp explains why jails cannot have a seccomp profile. Mode unconfined is
 // accepted.
 const noSeccomp = "seccomp profiles (FreeBSD has no system call filter; a jail is confined by its parameters)"
-
-// admitNames checks extra hosts ("IP name...") and resolver settings.
-func admitNames(c *swarm.ContainerSpec) error {
-	for _, h := range c.Hosts {
-		fields := strings.Fields(h)
-		if len(fields) < 2 {
-			return errInvalid("invalid extra host %q: must be an address and a name", h)
-		}
-		if _, err := netip.ParseAddr(fields[0]); err != nil {
-			return errInvalid("invalid extra host %q: %v", h, err)
-		}
-	}
-	if err := checkOneLine("hostname", c.Hostname); err != nil || c.DNSConfig == nil {
-		return err
-	}
-	for _, n := range c.DNSConfig.Nameservers {
-		if _, err := netip.ParseAddr(n); err != nil {
-			return errInvalid("invalid name server %q: %v", n, err)
-		}
-	}
-	return cmp.Or(checkOneLine("search domain", c.DNSConfig.Search...), checkOneLine("DNS option", c.DNSConfig.Options...))
-}
-
-// checkOneLine refuses control characters, which could add lines to /etc/hosts or
-// /etc/resolv.conf.
-func checkOneLine(what string, values ...string) error {
-	for _, v := range values {
-		if strings.ContainsFunc(v, unicode.IsControl) {
-			return errInvalid("invalid %s %q: contains a control character", what, v)
-		}
-	}
-	return nil
-}
 
 // admitMounts checks the mounts. The names of volumes can contain templates, which the node
 // expands.
@@ -210,7 +179,7 @@ func admitResources(spec *swarm.ServiceSpec) error {
 	if r == nil {
 		return nil
 	}
-	if l := r.Limits; l != nil && (l.NanoCPUs < 0 || l.MemoryBytes < 0 || l.Pids < -1) {
+	if l := r.Limits; l != nil && (l.NanoCPUs < 0 || l.MemoryBytes < 0) {
 		return errInvalid("invalid resource limits: cannot be negative")
 	}
 	if res := r.Reservations; res != nil {

@@ -169,12 +169,16 @@ func startsFirst(c *swarm.UpdateConfig) bool {
 
 // graceWarning warns about a long stop grace period.
 func graceWarning(spec *swarm.ServiceSpec) string {
-	grace := spec.TaskTemplate.ContainerSpec.StopGracePeriod
-	if grace == nil || *grace <= longGrace {
+	grace := stopGrace(spec)
+	if grace <= longGrace {
 		return ""
 	}
+	if grace == never {
+		return fmt.Sprintf("service %s: an unhealthy task that ignores its stop signal is never replaced, because a negative stop grace period has no end "+
+			"(it is out of traffic at once)", spec.Name)
+	}
 	return fmt.Sprintf("service %s: an unhealthy task that ignores its stop signal is replaced only after the stop grace period of %v "+
-		"(it is out of traffic at once)", spec.Name, *grace)
+		"(it is out of traffic at once)", spec.Name, grace)
 }
 
 // durationOf converts one of SwarmKit's defaults, which are always valid.

@@ -10,7 +10,6 @@ import (
 
 	"github.com/docker/docker/api/types/registry"
 	"github.com/docker/docker/api/types/swarm"
-	"github.com/docker/docker/daemon/cluster/convert"
 	"github.com/docker/docker/pkg/namesgenerator"
 	"github.com/moby/swarmkit/v2/api"
 
@@ -173,24 +172,21 @@ func (h *serviceHandler) admit(ctx context.Context, spec *swarm.ServiceSpec, cur
 			return nil, admission{}, inStack(spec, err)
 		}
 	}
-	if err := h.resolveNetworks(ctx, spec); err != nil {
+	onHost, err := h.resolveNetworks(ctx, spec)
+	if err != nil {
 		return nil, admission{}, err
 	}
-	grpcSpec, err := convert.ServiceSpecToGRPC(*spec)
+	grpcSpec, err := storedSpec(spec)
 	if err != nil {
-		return nil, admission{}, errInvalid("%v", err)
+		return nil, admission{}, err
 	}
-	for i, m := range spec.TaskTemplate.ContainerSpec.Mounts { // Docker's conversion drops CreateMountpoint
-		if stored := &grpcSpec.Task.GetContainer().Mounts[i]; m.BindOptions != nil && m.BindOptions.CreateMountpoint {
-			if stored.BindOptions == nil {
-				stored.BindOptions = &api.Mount_BindOptions{}
-			}
-			stored.BindOptions.CreateMountpoint = true
-		}
+	if onHost && admitted.published != "" {
+		admitted.warnings = append(admitted.warnings, fmt.Sprintf("service %s: published ports are discarded when using host network mode", spec.Name))
+	} else {
+		admitted.warnings = append(admitted.warnings, h.portWarnings(spec, current)...)
 	}
-	admitted.warnings = append(admitted.warnings, h.portWarnings(spec, current)...)
-	admitted.warnings = append(admitted.warnings, h.encryptionWarnings(&grpcSpec)...)
-	return &grpcSpec, admitted, nil
+	admitted.warnings = append(admitted.warnings, h.encryptionWarnings(grpcSpec)...)
+	return grpcSpec, admitted, nil
 }
 
 // logAdmission logs the warnings about a spec and the defaults written into it.

@@ -58,8 +58,15 @@ func clientVersion(v *api.Version) uint64 {
 // renderService renders a service.
 func renderService(svc *api.Service) (swarm.Service, error) {
 	out, err := convert.ServiceFromGRPC(*svc)
+	if err != nil {
+		return out, err
+	}
 	out.Version.Index = serviceVersion(svc)
-	return out, err
+	showConsistency(&out.Spec.TaskTemplate, &svc.Spec.Task)
+	if out.PreviousSpec != nil {
+		showConsistency(&out.PreviousSpec.TaskTemplate, &svc.PreviousSpec.Task)
+	}
+	return out, nil
 }
 
 func (h *serviceHandler) list(w http.ResponseWriter, r *http.Request) error {

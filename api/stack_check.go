@@ -10,7 +10,6 @@ import (
 	"strings"
 
 	"github.com/docker/docker/api/types/swarm"
-	"github.com/docker/docker/daemon/cluster/convert"
 	"github.com/moby/swarmkit/v2/api"
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
@@ -97,11 +96,11 @@ func (h *stackHandler) check(w http.ResponseWriter, r *http.Request) error {
 		if err := admitStartOrder(spec, others); err != nil {
 			return inStack(spec, err)
 		}
-		converted, err := convert.ServiceSpecToGRPC(*spec)
+		converted, err := storedSpec(spec)
 		if err != nil {
-			return inStack(spec, errInvalid("%v", err))
+			return inStack(spec, err)
 		}
-		specs = append(specs, &converted)
+		specs = append(specs, converted)
 		for _, n := range spec.TaskTemplate.Networks {
 			if planned[n.Target] {
 				continue

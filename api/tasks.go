@@ -141,6 +141,7 @@ func renderTask(t *api.Task, now time.Time) (swarm.Task, error) {
 	if err != nil {
 		return out, err
 	}
+	showConsistency(&out.Spec, &asked.Spec)
 	shown := make(map[string]string, len(out.Labels))
 	for name, value := range out.Labels {
 		if !strings.HasPrefix(name, "satl.") || name == cluster.ReadyLabel {

@@ -100,28 +100,41 @@ func replaceLines(text string, old, now []string) string {
 
 // resolvConf returns the container's resolv.conf. It lists the DNS servers of the spec, or
 // else this node's own, which forwards queries for other names. In the host's network it is
-// the host's file.
+// the host's file, with the search domains and options of the spec.
 func (w *specWriter) resolvConf(r Record) (string, error) {
-	if r.Host && len(r.HostConfig.DNS) == 0 {
+	h := r.HostConfig
+	var text string
+	if r.Host && len(h.DNS) == 0 {
 		data, err := os.ReadFile("/etc/resolv.conf")
 		if err != nil && !os.IsNotExist(err) {
 			return "", fmt.Errorf("read resolv.conf of the host: %w", err)
 		}
-		return string(data), nil
+		text = string(data)
+	} else {
+		text = strings.Join(append(r.nameservers(w.networks.Attachments(r.runtimeID())), "options ndots:0\n"), "\n")
 	}
+	if len(h.DNSSearch) > 0 { // "." stands for none
+		text = setResolver(text, "search", slices.DeleteFunc(slices.Clone(h.DNSSearch), func(domain string) bool { return domain == "." }))
+	}
+	if len(h.DNSOptions) > 0 {
+		text = setResolver(text, "options", h.DNSOptions)
+	}
+	return text, nil
+}
+
+// setResolver replaces the lines of resolv.conf that begin with a keyword. Without values it
+// only removes them.
+func setResolver(text, keyword string, values []string) string {
 	var b strings.Builder
-	for _, line := range r.nameservers(w.networks.Attachments(r.runtimeID())) {
-		b.WriteString(line + "\n")
+	for line := range strings.Lines(text) {
+		if fields := strings.Fields(line); len(fields) == 0 || fields[0] != keyword {
+			b.WriteString(strings.TrimSuffix(line, "\n") + "\n")
+		}
 	}
-	if len(r.HostConfig.DNSSearch) > 0 {
-		fmt.Fprintf(&b, "search %s\n", strings.Join(r.HostConfig.DNSSearch, " "))
+	if len(values) > 0 {
+		fmt.Fprintf(&b, "%s %s\n", keyword, strings.Join(values, " "))
 	}
-	options := r.HostConfig.DNSOptions
-	if len(options) == 0 {
-		options = []string{"ndots:0"}
-	}
-	fmt.Fprintf(&b, "options %s\n", strings.Join(options, " "))
-	return b.String(), nil
+	return b.String()
 }
 
 // setHostname gives a container in the host's network or UTS namespace the host's name, as Docker
@@ -166,6 +179,9 @@ func (r Record) nameservers(at []network.Attachment) (lines []string) {
 	return lines
 }
 
+// HostGateway stands in an extra host for the address at which a container reaches its node.
+const HostGateway = "host-gateway"
+
 // hostsLines returns the lines of /etc/hosts that are the container's own: extra hosts, and its
 // names for each of its addresses.
 func (r Record) hostsLines(at []network.Attachment) (lines []string) {
@@ -174,8 +190,14 @@ func (r Record) hostsLines(at []network.Attachment) (lines []string) {
 		if !ok {
 			continue
 		}
-		if ip == "host-gateway" && len(at) > 0 {
+		switch {
+		case ip != HostGateway:
+		case len(at) > 0:
 			ip = at[0].Gateway.String()
+		case r.Host:
+			ip = "127.0.0.1"
+		default:
+			continue // without a network, no address leads to the host
 		}
 		lines = append(lines, strings.Trim(ip, "[]")+"\t"+name)
 	}

@@ -101,7 +101,7 @@ func (e *taskExecutor) description() *api.NodeDescription {
 
 // Plugins holds the built-in drivers by their kind in Docker.
 var Plugins = map[string][]string{
-	"Log":     {"json-file", "local", "none"},
+	"Log":     LogDrivers(),
 	"Network": {"bridge", "host", "null", "overlay"},
 	"Volume":  {"local"},
 }

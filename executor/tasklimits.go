@@ -17,7 +17,7 @@ import (
 // setTaskLimits sets the limits of a task's spec.
 func setTaskLimits(r *container.Resources, t *api.Task) {
 	r.Memory, r.MemorySwap, r.NanoCPUs, r.PidsLimit = 0, 0, 0, nil
-	if c := t.Spec.GetContainer(); c != nil && c.PidsLimit != 0 {
+	if c := t.Spec.GetContainer(); c != nil && c.PidsLimit > 0 {
 		r.PidsLimit = &c.PidsLimit
 	}
 	if t.Spec.Resources != nil && t.Spec.Resources.Limits != nil {

@@ -12,7 +12,7 @@ import (
 
 // taskMount translates a mount of a service to one of `run`.
 func taskMount(m api.Mount) mount.Mount {
-	out := mount.Mount{Type: mount.Type(strings.ToLower(m.Type.String())), Source: m.Source, Target: m.Target, ReadOnly: m.ReadOnly}
+	out := mount.Mount{Type: mount.Type(strings.ToLower(m.Type.String())), Source: m.Source, Target: m.Target, ReadOnly: m.ReadOnly, Consistency: MountConsistency(m)}
 	if b := m.BindOptions; b != nil {
 		out.BindOptions = &mount.BindOptions{
 			Propagation:            mount.Propagation(strings.ToLower(b.Propagation.String())),
@@ -36,4 +36,12 @@ func taskMount(m api.Mount) mount.Mount {
 		}
 	}
 	return out
+}
+
+// MountConsistency returns the consistency of a service's mount in Docker's form, "" for the default.
+func MountConsistency(m api.Mount) mount.Consistency {
+	if m.Consistency == api.MountConsistencyDefault {
+		return ""
+	}
+	return mount.Consistency(strings.ToLower(m.Consistency.String()))
 }

@@ -58,6 +58,9 @@ func taskRecord(t *api.Task, spec *api.ContainerSpec) (Record, error) {
 		return Record{}, err
 	}
 	r.setNetworks(t)
+	if r.Host {
+		r.Ports = nil // it listens on the host itself
+	}
 	labels := maps.Clone(spec.Labels)
 	if labels == nil {
 		labels = make(map[string]string)
@@ -78,6 +81,9 @@ func taskRecord(t *api.Task, spec *api.ContainerSpec) (Record, error) {
 	}
 	if spec.StopGracePeriod != nil {
 		seconds := int(duration(spec.StopGracePeriod).Round(time.Second) / time.Second)
+		if duration(spec.StopGracePeriod) < 0 {
+			seconds = -1 // it never ends
+		}
 		r.Config.StopTimeout = &seconds
 	}
 	r.HostConfig = taskHostConfig(t, spec)
@@ -88,9 +94,9 @@ func taskRecord(t *api.Task, spec *api.ContainerSpec) (Record, error) {
 // checkSupported returns an error for options that are not supported. They must not be ignored
 // silently.
 func checkSupported(spec *api.ContainerSpec) error {
-	switch {
-	case spec.Privileges != nil && (spec.Privileges.CredentialSpec != nil || spec.Privileges.SELinuxContext != nil || spec.Privileges.Apparmor != nil):
-		return errors.New("credential specs, SELinux contexts and AppArmor profiles are not supported")
+	switch p := spec.Privileges; {
+	case p != nil && (p.CredentialSpec != nil || p.SELinuxContext != nil && !p.SELinuxContext.Disable):
+		return errors.New("credential specs and SELinux contexts are not supported")
 	case spec.Isolation == api.ContainerIsolationHyperV:
 		return errors.New("hyper-v isolation is not supported")
 	}
@@ -110,7 +116,7 @@ func checkSupported(spec *api.ContainerSpec) error {
 func taskHostConfig(t *api.Task, spec *api.ContainerSpec) *container.HostConfig {
 	h := &container.HostConfig{
 		NetworkMode: "default", CapAdd: spec.CapabilityAdd, CapDrop: spec.CapabilityDrop,
-		GroupAdd: spec.Groups, ExtraHosts: hostsEntries(spec.Hosts), ReadonlyRootfs: spec.ReadOnly,
+		GroupAdd: spec.Groups, ExtraHosts: HostsEntries(spec.Hosts), ReadonlyRootfs: spec.ReadOnly,
 		Sysctls: spec.Sysctls, OomScoreAdj: int(spec.OomScoreAdj), PortBindings: nat.PortMap{},
 	}
 	if spec.Init != nil {
@@ -143,6 +149,12 @@ func securityOptions(p *api.Privileges) (options []string) {
 	}
 	if p.NoNewPrivileges {
 		options = append(options, "no-new-privileges")
+	}
+	if p.SELinuxContext != nil && p.SELinuxContext.Disable {
+		options = append(options, "label=disable")
+	}
+	if p.Apparmor != nil && p.Apparmor.Mode == api.Privileges_AppArmorOpts_DISABLED {
+		options = append(options, "apparmor=unconfined")
 	}
 	if s := p.Seccomp; s != nil {
 		switch s.Mode {
@@ -178,9 +190,9 @@ func duration(d *gogotypes.Duration) time.Duration {
 	return v
 }
 
-// hostsEntries translates extra hosts from the form of services ("IP name...") to that of
+// HostsEntries translates extra hosts from the form of services ("IP name...") to that of
 // containers ("name:IP").
-func hostsEntries(hosts []string) []string {
+func HostsEntries(hosts []string) []string {
 	var out []string
 	for _, h := range hosts {
 		fields := strings.Fields(h)

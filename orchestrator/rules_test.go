@@ -41,6 +41,7 @@ func TestSuccessorWaitsForStop(t *testing.T) {
 		"Docker's grace":           {stoppingTask(1, "n1", 20*time.Second), 50 * time.Second},
 		"a grace of its own":       {withGrace(stoppingTask(1, "n1", 20*time.Second), 30*time.Second), 70 * time.Second},
 		"the longest there is":     {withGrace(stoppingTask(1, "n1", 0), math.MaxInt64), math.MaxInt64},
+		"a grace without end":      {withGrace(stoppingTask(1, "n1", 0), -time.Second), math.MaxInt64},
 		"one that is to be gone":   {removed, 50 * time.Second},
 		"the time is not recorded": {unlabelled, 65 * time.Second}, // counted from the successor's creation
 		"it has ended":             {dead, 0},

@@ -119,6 +119,9 @@ const stopSlack = time.Minute
 func stopBound(t *api.Task) time.Duration {
 	grace := 10 * time.Second
 	if c := t.Spec.GetContainer(); c != nil {
+		if g := c.StopGracePeriod; g.GetSeconds() < 0 || g.GetNanos() < 0 { // it never ends
+			return math.MaxInt64
+		}
 		grace = duration(c.StopGracePeriod, grace)
 	}
 	return min(grace, math.MaxInt64-stopSlack) + stopSlack

@@ -1,0 +1,65 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+package executor
+
+import (
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/docker/docker/api/types/container"
+	gogotypes "github.com/gogo/protobuf/types"
+	"github.com/moby/swarmkit/v2/api"
+	"github.com/moby/swarmkit/v2/manager/scheduler"
+)
+
+func TestTaskGetsTheOptionsOfRun(t *testing.T) {
+	task := hostTask(nil)
+	task.Endpoint = &api.Endpoint{Ports: []*api.PortConfig{{TargetPort: 80, PublishedPort: 8080, PublishMode: api.PublishModeHost}}}
+	spec := task.Spec.GetContainer()
+	spec.StopGracePeriod, spec.PidsLimit, spec.Hosts = gogotypes.DurationProto(-time.Millisecond), -2, []string{"host-gateway db"}
+	spec.Privileges = &api.Privileges{
+		SELinuxContext: &api.Privileges_SELinuxContext{Disable: true},
+		Apparmor:       &api.Privileges_AppArmorOpts{Mode: api.Privileges_AppArmorOpts_DISABLED},
+	}
+	r, err := taskRecord(task, spec)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if r.grace() >= 0 || r.HostConfig.PidsLimit != nil || len(r.Ports) > 0 {
+		t.Errorf("grace %v, limit of processes %v, ports %v; want none of them", r.grace(), r.HostConfig.PidsLimit, r.Ports)
+	}
+	if got, want := r.HostConfig.SecurityOpt, []string{"label=disable", "apparmor=unconfined"}; !slices.Equal(got, want) {
+		t.Errorf("security options %q, want %q", got, want)
+	}
+	if got, want := r.hostsLines(nil), []string{"127.0.0.1\tdb"}; !slices.Equal(got, want) {
+		t.Errorf("hosts %q, want %q", got, want)
+	}
+}
+
+func TestSchedulerFindsEachLogDriver(t *testing.T) {
+	node := scheduler.NodeInfo{Node: &api.Node{Description: new(taskExecutor).description()}}
+	for _, driver := range LogDrivers() {
+		task := webTask(nil)
+		task.Spec.LogDriver = &api.Driver{Name: driver}
+		if f := new(scheduler.PluginFilter); f.SetTask(task) && !f.Check(&node) {
+			t.Errorf("no node is suitable for a task with log driver %s", driver)
+		}
+	}
+}
+
+func TestResolverOptions(t *testing.T) {
+	w := specWriter{networks: new(fakeNetworks)}
+	for want, h := range map[string]container.HostConfig{
+		"nameserver ::1\noptions ndots:0\n":            {DNSSearch: []string{"."}},
+		"nameserver ::1\nsearch a b\noptions rotate\n": {DNSSearch: []string{"a", "b"}, DNSOptions: []string{"rotate"}},
+	} {
+		h.DNS = []string{"::1"}
+		if got, err := w.resolvConf(Record{HostConfig: &h}); got != want || err != nil {
+			t.Errorf("got %q, %v, want %q", got, err, want)
+		}
+	}
+	if got, want := setResolver("search old\n# text\nnameserver ::1", "search", []string{"a"}), "# text\nnameserver ::1\nsearch a\n"; got != want {
+		t.Errorf("in the host's file: got %q, want %q", got, want)
+	}
+}
