@@ -3,6 +3,8 @@
 package main
 
 import (
+	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"net/http"
@@ -120,8 +122,12 @@ A worker only knows its own volumes: use a manager to see all.`,
 	cmd.Flags().VarP(&filter, "filter", "f", "Filter by name, label, driver, node, or dangling=true for unused volumes")
 	quiet := cmd.Flags().BoolP("quiet", "q", false, "Only display volume names")
 	noTrunc := cmd.Flags().Bool("no-trunc", false, "Don't truncate output")
+	cluster := cmd.Flags().Bool("cluster", false, "Only display cluster (CSI) volumes, which satld does not have")
 	format := rowFormatFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
+		if *cluster {
+			return listClusterVolumes(cmd.Context(), docker, filter.Value(), *format, *quiet)
+		}
 		matches, err := volumeFilter(filter.Value())
 		if err != nil {
 			return err
@@ -159,6 +165,20 @@ A worker only knows its own volumes: use a manager to see all.`,
 		return nil
 	}
 	return cmd
+}
+
+// listClusterVolumes prints what `docker volume ls --cluster` does.
+func listClusterVolumes(ctx context.Context, docker command.Cli, filter filters.Args, format string, quiet bool) error {
+	list, err := docker.Client().VolumeList(ctx, volumetypes.ListOptions{Filters: filter})
+	if err != nil {
+		return err
+	}
+	format = cmp.Or(format, "table {{.Name}}\t{{.Group}}\t{{.Driver}}\t{{.Availability}}\t{{.Status}}")
+	if quiet {
+		format = formatter.TableFormatKey
+	}
+	return formatter.VolumeWrite(formatter.Context{Output: docker.Out(), Format: formatter.NewVolumeFormat(format, quiet)},
+		slices.DeleteFunc(list.Volumes, func(v *volumetypes.Volume) bool { return v.ClusterVolume == nil }))
 }
 
 // volumeFilter returns a function that reports whether a volume matches the filters.
@@ -232,8 +252,15 @@ func newVolumeUpdate(docker command.Cli) *cobra.Command {
 	cmd.Flags().Var(&add, "label-add", "Add or change a label")
 	cmd.Flags().Var(&remove, "label-rm", "Remove a label")
 	addFlags(cmd, volumeFlags)
+	cmd.Flags().String("availability", "active", "Availability of a cluster (CSI) volume, which satld does not have")
 	node := nodeFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		if cmd.Flags().Changed("availability") {
+			if err := call(cmd.Context(), docker, http.MethodGet, volumePath(args[0], "", *node, nil), nil, nil); err != nil {
+				return err
+			}
+			return fmt.Errorf("cannot change the availability of %s: it is a local volume, and only cluster (CSI) volumes have one", args[0])
+		}
 		in := satl.UpdateVolume{AddLabels: opts.ConvertKVStringsToMap(add.GetSlice()), RemoveLabels: remove.GetSlice(), Options: opts.ConvertKVStringsToMap(options.GetSlice())}
 		for f, value := range given(cmd, volumeFlags) {
 			if value == "" {

@@ -242,3 +242,21 @@ func TestVolumeFlagsSetKnownLabels(t *testing.T) {
 		}
 	}
 }
+
+// Docker's flags for CSI volumes work as on a daemon that has none.
+func TestClusterVolumeFlags(t *testing.T) {
+	data := map[string]string{"Name": "data"}
+	d, body := answering(t, map[string]any{
+		"GET /volumes": map[string]any{"Volumes": []any{data}}, "GET /satl/v1/volumes/data": data, "POST /satl/v1/volumes/data/update": data,
+	})
+	for flag, want := range map[string]string{"--quiet=false": "VOLUME NAME   GROUP     DRIVER    AVAILABILITY   STATUS\n", "-q": ""} {
+		if out, stderr, code := runSatl(t, []string{envHost + "=" + d.socket}, "volume", "ls", "--cluster", flag); out != want || code != 0 {
+			t.Errorf("volume ls --cluster %s: exit %d, %q, want %q\n%s", flag, code, out, want, stderr)
+		}
+	}
+	expect(t, d, 1, nil, []string{"no such thing"}, "volume", "update", "--availability", "drain", "nope")
+	expect(t, d, 1, nil, []string{"availability of data: it is a local volume"}, "volume", "update", "--availability", "drain", "--label-add", "a=b", "data")
+	if sent := body("POST /satl/v1/volumes/data/update"); sent != "" {
+		t.Errorf("a refused update sent %s", sent)
+	}
+}
