@@ -54,9 +54,6 @@ func drop[T any](a *resourceAdmission, option *T, used, supported bool, warning 
 
 func (a *resourceAdmission) memory() error {
 	r := a.r
-	if r.MemorySwappiness != nil && *r.MemorySwappiness == -1 {
-		r.MemorySwappiness = nil // older clients send -1 for the default
-	}
 	const discarded = " capabilities or the cgroup is not mounted. Limitation discarded."
 	if r.Memory != 0 && r.Memory < minMemory {
 		return errInvalid("Minimum memory limit allowed is 6MB")
@@ -74,9 +71,10 @@ func (a *resourceAdmission) memory() error {
 	case r.MemorySwap < -1:
 		return errInvalid("Invalid memoryswap limit %d: only -1 means unlimited", r.MemorySwap)
 	}
-	drop(a, &r.MemorySwappiness, r.MemorySwappiness != nil, a.can.Swappiness,
+	swappiness := r.MemorySwappiness != nil && *r.MemorySwappiness != -1 // clients send -1 for the default
+	drop(a, &r.MemorySwappiness, swappiness, a.can.Swappiness,
 		"Your kernel does not support memory swappiness capabilities or the cgroup is not mounted. Memory swappiness discarded.")
-	if s := r.MemorySwappiness; s != nil && (*s < 0 || *s > 100) {
+	if s := r.MemorySwappiness; s != nil && (*s < -1 || *s > 100) {
 		return errInvalid("Invalid value: %d, valid memory swappiness range is 0-100", *s)
 	}
 	drop(a, &r.MemoryReservation, r.MemoryReservation > 0, a.can.MemoryReservation, "Your kernel does not support memory soft limit"+discarded)

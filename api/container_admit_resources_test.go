@@ -143,3 +143,13 @@ func TestCreateChecksProcessOptions(t *testing.T) {
 		}
 	}
 }
+
+// Inspect shows the -1 that clients send for the default swappiness, whatever the kernel supports.
+func TestDefaultSwappinessIsKept(t *testing.T) {
+	unset, support := int64(-1), fullSupport
+	support.Swappiness = false
+	r := container.Resources{MemorySwappiness: &unset}
+	if warnings, err := admitLimits(&r, support, false); err != nil || len(warnings) > 0 || r.MemorySwappiness == nil {
+		t.Errorf("swappiness %v, warnings %q, error %v", r.MemorySwappiness, warnings, err)
+	}
+}

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/docker/docker/api/types/container"
+	"github.com/docker/docker/api/types/mount"
 	"github.com/docker/docker/api/types/storage"
 	"github.com/docker/go-connections/nat"
 	"github.com/docker/go-units"
@@ -46,7 +47,7 @@ func containerSummary(c executor.Snapshot, image string, names func(string) stri
 		State:           c.State.String(),
 		Status:          containerStatus(c, now),
 		NetworkSettings: &container.NetworkSettingsSummary{Networks: endpoints(c, names)},
-		Mounts:          append([]container.MountPoint{}, c.Mounts...),
+		Mounts:          shownMounts(c),
 	}
 	sum.HostConfig.NetworkMode = string(networkMode(c))
 	if c.HostConfig != nil {
@@ -107,6 +108,22 @@ func shownLabels(c executor.Snapshot) map[string]string {
 		})
 	}
 	return labels
+}
+
+// shownMounts returns a container's mounts. Unlike Docker's list it includes those of --tmpfs, in the
+// form of --mount type=tmpfs.
+func shownMounts(c executor.Snapshot) []container.MountPoint {
+	mounts := append([]container.MountPoint{}, c.Mounts...)
+	if c.HostConfig == nil {
+		return mounts
+	}
+	for _, target := range slices.Sorted(maps.Keys(c.HostConfig.Tmpfs)) {
+		options := strings.Split(c.HostConfig.Tmpfs[target], ",")
+		options = slices.DeleteFunc(options, func(o string) bool { return o != "ro" && o != "rw" })
+		writable := len(options) == 0 || options[len(options)-1] == "rw"
+		mounts = append(mounts, container.MountPoint{Type: mount.TypeTmpfs, Destination: target, RW: writable})
+	}
+	return mounts
 }
 
 // portMap returns the published ports of a running container, and its exposed ports
@@ -203,7 +220,7 @@ func containerJSON(c executor.Snapshot, driver string, names func(string) string
 	config.Labels = shownLabels(c)
 	return &container.InspectResponse{
 		ContainerJSONBase: base,
-		Mounts:            append([]container.MountPoint{}, c.Mounts...),
+		Mounts:            shownMounts(c),
 		Config:            &config,
 		NetworkSettings:   networkSettings(c, names),
 	}

@@ -394,3 +394,21 @@ func TestContainerRefusals(t *testing.T) {
 		}
 	}
 }
+
+// Scripts read the address of a task from IPAMConfig, and find mounts of --tmpfs in Mounts.
+func TestContainerInspectAddressAndTmpfs(t *testing.T) {
+	c, names := webTask(), func(string) string { return "satl0" }
+	c.HostConfig.Tmpfs = map[string]string{"/a": "", "/b": "size=1m,ro", "/c": "ro,rw"}
+	want := []container.MountPoint{{Type: "tmpfs", Destination: "/a", RW: true}, {Type: "tmpfs", Destination: "/b"}, {Type: "tmpfs", Destination: "/c", RW: true}}
+	shown := containerJSON(c, "overlay", names)
+	if listed := containerSummary(c, "", names, c.Started).Mounts; !slices.Equal(shown.Mounts, want) || !slices.Equal(listed, want) {
+		t.Errorf("mounts are %+v, in the list %+v, want %+v", shown.Mounts, listed, want)
+	}
+	if ipam := shown.NetworkSettings.Networks["satl0"].IPAMConfig; ipam == nil || ipam.IPv4Address != "10.88.0.3" {
+		t.Errorf("IPAMConfig of a task is %+v", ipam)
+	}
+	c.TaskID = ""
+	if ipam := endpoints(c, names)["satl0"].IPAMConfig; ipam != nil {
+		t.Errorf("a container without a fixed address shows %+v", ipam)
+	}
+}

@@ -49,6 +49,11 @@ func endpoints(c executor.Snapshot, names func(string) string) map[string]*netwo
 				if at.Gateway6.IsValid() {
 					ep.IPv6Gateway = at.Gateway6.String()
 				}
+				// As in Docker. Other containers show only addresses that were asked for: a client that
+				// recreates one would request the address as a fixed one, which most networks refuse.
+				if c.TaskID != "" {
+					ep.IPAMConfig = &network.EndpointIPAMConfig{IPv4Address: ep.IPAddress, IPv6Address: ep.GlobalIPv6Address}
+				}
 			}
 		}
 		out[names(e.NetworkID)] = ep
