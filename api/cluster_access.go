@@ -69,7 +69,8 @@ const controlTimeout = 20 * time.Second
 
 // managersOnly wraps a handler that reads or changes the cluster: a worker
 // refuses the request, and a manager gives it controlTimeout.
-// An inactive node refuses it too, unless the request can be about networks of this node alone.
+// An inactive node refuses it too, unless the request can be about networks of this node alone, or
+// creates a cluster (ensureCluster).
 func (a clusterAccess) managersOnly(h handlerFunc, local bool) handlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) error {
 		if err := a.mustManage(local); err != nil {
@@ -79,6 +80,21 @@ func (a clusterAccess) managersOnly(h handlerFunc, local bool) handlerFunc {
 		defer cancel()
 		return h(w, r.WithContext(ctx))
 	}
+}
+
+// clusterFounder can make an inactive node a cluster.
+type clusterFounder interface {
+	Active() bool
+	Init(ctx context.Context, o cluster.InitOptions) error
+}
+
+// ensureCluster makes an inactive node a cluster of one. Handlers call it when they have admitted a
+// new object of the cluster, so that an invalid request leaves the node inactive.
+func ensureCluster(ctx context.Context, c clusterFounder) error {
+	if c.Active() {
+		return nil
+	}
+	return c.Init(ctx, cluster.InitOptions{Implicit: true})
 }
 
 // errInactive is Docker's error for a node that is in no cluster.

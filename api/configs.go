@@ -13,9 +13,9 @@ import (
 )
 
 // configs serves /configs. Lists include the contents, so they have no size limit.
-func configs(control func() api.ControlClient) *payload[api.Config, swarm.Config, swarm.ConfigSpec] {
+func configs(control func() api.ControlClient, founder clusterFounder) *payload[api.Config, swarm.Config, swarm.ConfigSpec] {
 	return &payload[api.Config, swarm.Config, swarm.ConfigSpec]{
-		what: "config", filters: []string{"id", "name", "label"},
+		what: "config", cluster: founder, filters: []string{"id", "name", "label"},
 		list: func(ctx context.Context, f payloadFilters) ([]*api.Config, error) {
 			resp, err := control().ListConfigs(ctx, &api.ListConfigsRequest{Filters: &api.ListConfigsRequest_Filters{
 				Names: f.Names, NamePrefixes: f.NamePrefixes, IDPrefixes: f.IDPrefixes, Labels: f.Labels,

@@ -47,8 +47,8 @@ func (h *networkHandler) create(w http.ResponseWriter, r *http.Request) error {
 		}
 	}
 	if executor.IsOverlay(stored) {
-		if !h.cluster.Active() {
-			return errInactive
+		if err := ensureCluster(r.Context(), h.cluster); err != nil {
+			return err
 		}
 		// The leader assigns the subnet, and nodes create the network once they get
 		// an address in it.

@@ -20,8 +20,8 @@ type networkHandler struct {
 	cluster interface {
 		clusterStore
 		clusterNetworks
+		clusterFounder
 		Manager() bool
-		Active() bool
 	}
 	networks   Networks
 	containers networkContainers

@@ -16,6 +16,7 @@ import (
 type payload[Stored, Shown, Spec any] struct {
 	what    string   // "secret"
 	filters []string // accepted by the list
+	cluster clusterFounder
 
 	list   func(ctx context.Context, f payloadFilters) ([]*Stored, error)
 	get    func(ctx context.Context, id string) (*Stored, error)
@@ -39,7 +40,7 @@ func (p *payload[Stored, Shown, Spec]) routes(r routes) {
 	managers := r.managersOnly()
 	at := "/" + p.what + "s"
 	managers.get(at, r.reading.serve(p.serveList))
-	managers.post(at+"/create", p.serveCreate)
+	managers.alsoInactive().post(at+"/create", p.serveCreate)
 	managers.get(at+"/{id}", p.serveInspect)
 	managers.del(at+"/{id}", p.serveRemove)
 	managers.post(at+"/{id}/update", p.serveUpdate)
@@ -79,6 +80,9 @@ func (p *payload[Stored, Shown, Spec]) serveCreate(w http.ResponseWriter, r *htt
 		return err
 	}
 	if err := p.admit(r, in); err != nil {
+		return err
+	}
+	if err := ensureCluster(r.Context(), p.cluster); err != nil {
 		return err
 	}
 	id, err := p.create(r.Context(), in)

@@ -13,9 +13,9 @@ import (
 )
 
 // secrets serves /secrets. Responses never contain the secret data.
-func secrets(control func() api.ControlClient) *payload[api.Secret, swarm.Secret, swarm.SecretSpec] {
+func secrets(control func() api.ControlClient, founder clusterFounder) *payload[api.Secret, swarm.Secret, swarm.SecretSpec] {
 	return &payload[api.Secret, swarm.Secret, swarm.SecretSpec]{
-		what: "secret", filters: []string{"id", "name", "names", "label"},
+		what: "secret", cluster: founder, filters: []string{"id", "name", "names", "label"},
 		list: func(ctx context.Context, f payloadFilters) ([]*api.Secret, error) {
 			resp, err := control().ListSecrets(ctx, &api.ListSecretsRequest{Filters: &api.ListSecretsRequest_Filters{
 				Names: f.Names, NamePrefixes: f.NamePrefixes, IDPrefixes: f.IDPrefixes, Labels: f.Labels,

@@ -138,8 +138,8 @@ func New(cfg Config) *Server {
 		&serviceHandler{cfg.Cluster, catalog, cfg.Containers, cfg.Images, cfg.NodeName, cfg.portBusy, log},
 		&taskHandler{cfg.Cluster},
 		&taskLogHandler{cfg.Cluster, access, cfg.Containers, cfg.Events, log},
-		secrets(cfg.Cluster.Control),
-		configs(cfg.Cluster.Control),
+		secrets(cfg.Cluster.Control, cfg.Cluster),
+		configs(cfg.Cluster.Control, cfg.Cluster),
 
 		containers,
 		&execHandler{cfg.Containers, execs, cfg.Events, log},

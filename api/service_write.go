@@ -37,6 +37,9 @@ func (h *serviceHandler) create(w http.ResponseWriter, r *http.Request) error {
 		grpcSpec.Task.GetContainer().PullOptions = &api.ContainerSpec_PullOptions{RegistryAuth: auth}
 	}
 	h.pinImage(grpcSpec.Task.GetContainer())
+	if err := ensureCluster(r.Context(), h.cluster); err != nil {
+		return err
+	}
 	resp, err := h.cluster.Control().CreateService(r.Context(), &api.CreateServiceRequest{Spec: grpcSpec})
 	if err != nil {
 		return err

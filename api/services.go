@@ -18,6 +18,7 @@ type serviceHandler struct {
 		clusterControl
 		clusterStore
 		clusterNetworks
+		clusterFounder
 	}
 	networks   *networkCatalog
 	containers containerLister
@@ -36,7 +37,7 @@ func (h *serviceHandler) routes(r routes) {
 	managers := r.managersOnly()
 	managers.get("/services", r.reading.serve(h.list))
 	managers.get("/services/{id}", r.reading.serve(h.inspect))
-	managers.post("/services/create", h.create)
+	managers.alsoInactive().post("/services/create", h.create)
 	managers.post("/services/{id}/update", h.update)
 	managers.del("/services/{id}", h.remove)
 }

@@ -333,21 +333,40 @@ func TestMembership(t *testing.T) {
 	f.refused(t, 503, "participating as a manager", "POST", "/swarm/leave", "")
 }
 
-// After it has left its cluster, a node answers as Docker's: it is inactive, and refuses everything
-// about clusters, but not its own networks.
+// After it has left its cluster, a node answers as Docker's: it is inactive, and refuses to show
+// a cluster, but serves its own networks.
 func TestInactiveNode(t *testing.T) {
 	f := newFixture(t)
 	f.cluster.inactive = true
 	for _, path := range []string{"/swarm", "/services", "/nodes", "/tasks", "/secrets", "/configs"} {
 		f.refused(t, 503, `This node is not a swarm manager. Use "docker swarm init"`, "GET", path, "")
 	}
-	f.refused(t, 503, "This node is not a swarm manager", "POST", "/networks/create", `{"Name":"wide","Driver":"overlay"}`)
 	f.must(t, 201, "POST", "/networks/create", `{"Name":"near"}`)
 	info := into[system.Info](t, f.must(t, 200, "GET", "/info", "")).Swarm
 	if !reflect.DeepEqual(info, swarm.Info{LocalNodeState: swarm.LocalNodeStateInactive}) {
 		t.Errorf("info: got %+v, want an inactive node", info)
 	}
 	f.must(t, 200, "POST", "/swarm/init", `{}`)
+}
+
+// A new object of the cluster makes an inactive node a cluster of one. An invalid one does not.
+func TestCreateOnInactiveNode(t *testing.T) {
+	for path, c := range map[string]struct{ valid, invalid string }{
+		"/services/create": {`{"Name":"web","TaskTemplate":{"ContainerSpec":{"Image":"app:1"}}}`, `{"Name":"web"}`},
+		"/secrets/create":  {`{"Name":"key","Data":"eA=="}`, `{"Name":"key","Data":"eA==","Templating":{"Name":"none"}}`},
+		"/configs/create":  {`{"Name":"conf","Data":"eA=="}`, `{"Name":"conf","Data":"eA==","Templating":{"Name":"none"}}`},
+		"/networks/create": {`{"Name":"wide","Driver":"overlay"}`, `{"Name":"a b","Driver":"overlay"}`},
+	} {
+		f := newFixture(t)
+		f.cluster.inactive = true
+		if code, _, body := f.do(t, "POST", path, c.invalid); code < 400 || code == 503 || len(f.cluster.inits) > 0 {
+			t.Errorf("%s, invalid: status %d, %s, inits %+v", path, code, body, f.cluster.inits)
+		}
+		f.must(t, 201, "POST", path, c.valid)
+		if want := []cluster.InitOptions{{Implicit: true}}; !reflect.DeepEqual(f.cluster.inits, want) {
+			t.Errorf("%s: inits %+v, want %+v", path, f.cluster.inits, want)
+		}
+	}
 }
 
 // Errors of other nodes and of SwarmKit have their own text only.

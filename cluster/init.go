@@ -19,12 +19,18 @@ type InitOptions struct {
 	Pools      []netip.Prefix // for the subnets of overlay networks
 	SubnetSize uint32         // prefix length of such a subnet
 	VXLANPort  uint32         // UDP port of overlay networks
+	// Implicit only makes an inactive node a cluster of one, as at its first start: Init and Join
+	// stay possible. It has no effect on other nodes, and excludes the other options.
+	Implicit bool
 }
 
 // Init implements Docker's `swarm init`. A node has been a cluster since its first start, and
 // keeps it unless the options require another one. Init returns an error if the cluster is in
 // use, or if an operator has chosen it with an earlier Init or Join.
 func (n *Node) Init(ctx context.Context, o InitOptions) error {
+	if o.Implicit {
+		return n.activate()
+	}
 	if !n.changing.TryLock() {
 		return errChanging
 	}
@@ -67,6 +73,24 @@ func (n *Node) Init(ctx context.Context, o InitOptions) error {
 		at.listener.drop()
 	}
 	return err
+}
+
+// activate makes the store of an inactive node that of a cluster. It waits for other changes,
+// because several requests may need the cluster at once.
+func (n *Node) activate() error {
+	n.changing.Lock()
+	defer n.changing.Unlock()
+	file := n.current.Load().record
+	record := file.get()
+	if !record.Inactive {
+		return nil
+	}
+	record.Inactive = false
+	if err := file.set(record); err != nil {
+		return fmt.Errorf("create a cluster of one node: %w", err)
+	}
+	n.log.Info("created a cluster of one node", "node_id", n.NodeID())
+	return nil
 }
 
 // checkNoOverlay returns an error if this node's cluster has overlay networks, whose subnets a

@@ -98,8 +98,11 @@ func TestInit(t *testing.T) {
 	if a.Active() {
 		t.Error("the node is active after a restart")
 	}
-	if err := a.Init(t.Context(), InitOptions{}); err != nil || !a.Active() {
-		t.Errorf("init after leaving: %v, active: %t", err, a.Active())
+	// An implicit init can be repeated, and does not prevent an explicit one.
+	for _, o := range []InitOptions{{Implicit: true}, {Implicit: true}, {}, {Implicit: true}} {
+		if err := a.Init(t.Context(), o); err != nil || !a.Active() {
+			t.Errorf("init with %+v after leaving: %v, active: %t", o, err, a.Active())
+		}
 	}
 	if c := createdCluster(t, a); c.SubnetSize != overlayBits || c.VXLANUDPPort != defaultVXLANPort {
 		t.Errorf("the next cluster has subnet size %d, port %d", c.SubnetSize, c.VXLANUDPPort)

@@ -39,6 +39,12 @@ func checkBeforeDeploy(root *cobra.Command, docker command.Cli) {
 		if err != nil {
 			return err
 		}
+		// The daemon creates a cluster for a new service, but docker's code refuses an inactive node before that.
+		if s := docker.ServerInfo().SwarmStatus; s != nil && s.NodeState == swarm.LocalNodeStateInactive {
+			if _, err := docker.Client().SwarmInit(cmd.Context(), swarm.InitRequest{}); err != nil {
+				return fmt.Errorf("create a cluster for the stack: %w", err)
+			}
+		}
 		if err := checkStack(cmd.Context(), docker, opts.Namespace, file, func(*swarm.ServiceSpec) {}); err != nil {
 			return fmt.Errorf("nothing was deployed: %w", err)
 		}
