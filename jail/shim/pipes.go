@@ -74,7 +74,8 @@ func (p *pipes) open(d Dir, id string, stdin bool) (err error) {
 			}
 			mode = unix.O_WRONLY
 		}
-		if p.ours[i], err = openFifo(d.file(id, name), mode); err != nil {
+		p.ours[i], err = openFifo(d.file(id, name), mode)
+		if err != nil && !errors.Is(err, unix.ENXIO) { // ENXIO: the container has closed its stdin
 			return err
 		}
 	}
