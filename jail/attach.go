@@ -66,7 +66,7 @@ func (o *output) Attach(ctx context.Context, id string, from OutputFrom, stdin i
 
 // copyStdin copies r to a container's stdin in the background, if it has one.
 func (o *output) copyStdin(ctx context.Context, id string, r io.Reader) error {
-	w, err := o.shim.Stdin(ctx, id)
+	w, err := o.shim.holder(ctx, id).Stdin(ctx, id)
 	if shim.IsKind(err, shim.KindNotFound) {
 		return nil
 	}
@@ -88,7 +88,7 @@ func (o *output) Resize(ctx context.Context, id string, width, height uint16) er
 	if err := o.dir.exists(id); err != nil {
 		return err
 	}
-	err := o.shim.retry(ctx, func() error { return o.shim.Resize(ctx, id, width, height) })
+	err := o.shim.retry(ctx, func() error { return o.shim.holder(ctx, id).Resize(ctx, id, width, height) })
 	if shim.IsKind(err, shim.KindNotFound) {
 		return notRunning(id)
 	}

@@ -264,7 +264,7 @@ func TestSecondShimInOneDirectory(t *testing.T) {
 	m.cancel() // Close would end the shim of the other Manager
 	m.done.Wait()
 	m.probes.runner.close()
-	if err := ShimMain(context.Background(), []string{"--state-dir", n.state + "/jail"}); err == nil || !strings.Contains(err.Error(), "another one runs") {
+	if err := ShimMain(context.Background(), n.shim.argv[2:]); err == nil || !strings.Contains(err.Error(), "another one runs") {
 		t.Errorf("a second shim: %v", err)
 	}
 }

@@ -183,11 +183,7 @@ func (m *Manager) forwardOutput(ctx context.Context, spec Spec) error {
 	if spec.Syslog == nil {
 		return nil
 	}
-	err := m.shim.Forward(ctx, spec.ID, *spec.Syslog)
-	if shim.IsKind(err, shim.KindUnsupported) {
-		return unsupported("the running shim is older than satld and cannot send output to syslog: stop all containers, and restart satld")
-	}
-	if err != nil {
+	if err := m.shim.Forward(ctx, spec.ID, *spec.Syslog); err != nil {
 		return fmt.Errorf("send output of container %s to syslog: %w", spec.ID, err)
 	}
 	return nil

@@ -45,7 +45,7 @@ func (e *exits) Wait(ctx context.Context, id string) (Exit, error) {
 			return Exit{}, err // damaged: the exit may never be recorded
 		}
 		var recheck <-chan time.Time
-		if shimErr, _ := e.shim.Unavailable(); shimErr == nil {
+		if shimErr, _ := e.shim.holder(ctx, id).Unavailable(); shimErr == nil {
 			missing = 0
 		} else {
 			if made && !alive(init) {

@@ -28,7 +28,7 @@ func (m *Manager) Start(ctx context.Context, id string) (time.Time, error) {
 	req.Timeout = runtimeLimit
 	var at time.Time
 	err = m.shim.retry(ctx, func() (err error) {
-		at, err = m.shim.Start(ctx, id, req)
+		at, err = m.shim.holder(ctx, id).Start(ctx, id, req)
 		return err
 	})
 	switch {
@@ -151,7 +151,7 @@ func (m *Manager) Delete(ctx context.Context, id string) error {
 // repeated after a failure or a crash at any step.
 func (m *Manager) remove(ctx context.Context, id string) error {
 	// A create that an earlier daemon requested may still be running.
-	if err := m.shim.retry(ctx, func() error { return m.shim.AwaitCreate(ctx, id) }); err != nil {
+	if err := m.shim.tellAll(ctx, id, (*shim.Client).AwaitCreate); err != nil {
 		return fmt.Errorf("delete container %s: %w", id, err)
 	}
 	defer m.guard.refuse(id, notRunning(id))()
@@ -165,7 +165,7 @@ func (m *Manager) remove(ctx context.Context, id string) error {
 		return err
 	}
 	m.probes.runner.forget(id)
-	if err := m.shim.retry(ctx, func() error { return m.shim.Forget(ctx, id) }); err != nil {
+	if err := m.shim.tellAll(ctx, id, (*shim.Client).Forget); err != nil {
 		return fmt.Errorf("delete container %s: %w", id, err)
 	}
 	if err := m.dir.exists(id); err != nil {

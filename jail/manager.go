@@ -28,6 +28,8 @@ type Config struct {
 	ShimTimeout time.Duration
 	InitPath    string // satl-init; "" looks beside Self and beside this program
 	Logger      *slog.Logger
+
+	generation *shim.Generation // of the shim; nil is that of Self
 }
 
 // Manager runs the node's containers and implements Runtime. All its state is on
@@ -115,6 +117,13 @@ func (cfg Config) resolve() (Config, error) {
 			return cfg, fmt.Errorf("find this program: %w", err)
 		}
 	}
+	if cfg.generation == nil {
+		g, err := shim.GenerationOf(cfg.Self)
+		if err != nil {
+			return cfg, err
+		}
+		cfg.generation = &g
+	}
 	if cfg.ShimArgs == nil {
 		cfg.ShimArgs = []string{"shim"}
 	}
@@ -161,6 +170,9 @@ func (m *Manager) startBackground(ctx context.Context) error {
 	m.done.Go(func() { m.shim.Watch(run, m.shim.changed) })
 	listening := make(chan struct{})
 	m.done.Go(func() { m.shim.listen(run, sync.OnceFunc(func() { close(listening) })) })
+	for _, e := range m.shim.earlier {
+		m.done.Go(func() { m.shim.attend(run, e) })
+	}
 	m.done.Go(func() { m.host.work(run) })
 	select {
 	case <-listening:
@@ -171,7 +183,7 @@ func (m *Manager) startBackground(ctx context.Context) error {
 	return nil
 }
 
-// Close disconnects from the containers, which keep running. The shim ends if it
+// Close disconnects from the containers, which keep running. Each shim ends if it
 // holds no container.
 func (m *Manager) Close() error {
 	m.cancel()

@@ -56,14 +56,15 @@ func (f *follower) connect(ctx context.Context) error {
 		if live {
 			f.run = run
 		}
-		more, advance, held, err := f.output.shim.Follow(ctx, f.id, f.reads)
+		holder := f.output.shim.holder(ctx, f.id)
+		more, advance, held, err := holder.Follow(ctx, f.id, f.reads)
 		if err == nil && (held || !live) {
 			f.more, f.advance, f.done = more, advance, !held
 			return nil
 		}
 		// If the shim does not hold a live container, that has just ended, or a new shim
 		// has not taken it over yet. Check again.
-		if shimErr, _ := f.output.shim.Unavailable(); err != nil && shimErr != nil {
+		if shimErr, _ := holder.Unavailable(); err != nil && shimErr != nil {
 			return err
 		}
 		select {

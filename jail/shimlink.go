@@ -7,11 +7,9 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"io/fs"
 	"log/slog"
 	"os"
 	"os/exec"
-	"path/filepath"
 	"strings"
 	"sync"
 	"syscall"
@@ -20,23 +18,30 @@ import (
 	"satld/jail/shim"
 )
 
-// shimStartLimit bounds the start of a shim.
-const shimStartLimit = 20 * time.Second
+const (
+	shimStartLimit = 20 * time.Second // bounds the start of a shim
+	shimEndLimit   = 5 * time.Second  // bounds the wait for a shim that is ending
+)
 
-// shimLink sends requests to the node's shim, and starts one if none runs.
+// shimLink sends requests to the node's shim, and starts one if none runs. That shim runs
+// the daemon's own program, and gets all new containers.
 type shimLink struct {
 	*shim.Client
-	dir      shim.Dir
-	argv     []string  // starts the shim
-	changes  *notifier // told when a container may have ended
-	log      *slog.Logger
-	starting sync.Mutex // held while a shim is started
+	generation shim.Generation
+	earlier    map[shim.Generation]*earlierShim // constant after open
+	dir        shim.Dir
+	argv       []string  // starts the shim
+	changes    *notifier // told when a container may have ended
+	log        *slog.Logger
+	starting   sync.Mutex // held while a shim is started
 }
 
 func newShimLink(cfg Config, dir shim.Dir, changes *notifier) *shimLink {
 	argv := append([]string{cfg.Self}, cfg.ShimArgs...)
+	g := *cfg.generation
 	return &shimLink{
-		Client: shim.NewClient(dir, cfg.ShimTimeout), dir: dir, argv: append(argv, "--state-dir", string(dir)),
+		Client: shim.NewClientOf(dir, g, cfg.ShimTimeout), generation: g, earlier: make(map[shim.Generation]*earlierShim),
+		dir: dir, argv: append(argv, "--state-dir", string(dir), shim.GenerationFlag, string(g)),
 		changes: changes, log: cfg.Logger,
 	}
 }
@@ -44,6 +49,9 @@ func newShimLink(cfg Config, dir shim.Dir, changes *notifier) *shimLink {
 // open starts the shim unless one runs. It returns nil if the shim does not respond: it may do
 // so later, and until then requests fail.
 func (l *shimLink) open(ctx context.Context) error {
+	if err := l.findEarlier(ctx); err != nil {
+		return err
+	}
 	err := l.ensure(ctx)
 	if errors.Is(err, shim.ErrNotResponding) {
 		l.MarkUnavailable(err)
@@ -53,11 +61,15 @@ func (l *shimLink) open(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	l.restoreRecords(ctx, l.Client)
+	return nil
+}
+
+func (l *shimLink) restoreRecords(ctx context.Context, c *shim.Client) {
 	// An older shim does not support RestoreRecords.
-	if err := l.RestoreRecords(ctx); err != nil && !shim.IsKind(err, shim.KindUnsupported) {
+	if err := c.RestoreRecords(ctx); err != nil && !shim.IsKind(err, shim.KindUnsupported) {
 		l.log.Warn("cannot restore lost records of running containers", "err", err)
 	}
-	return nil
 }
 
 // changed logs that the shim no longer responds, or that it responds again if why is nil. It
@@ -99,10 +111,7 @@ func (l *shimLink) listen(ctx context.Context, listening func()) {
 				l.changes.notifyAll()
 			}
 		}
-		select {
-		case <-time.After(wait):
-		case <-ctx.Done():
-		}
+		pause(ctx, wait)
 	}
 }
 
@@ -194,9 +203,24 @@ func (l *shimLink) retry(ctx context.Context, request func() error) error {
 	return l.call(ctx, request)
 }
 
-// quit asks the shim to end, and reports whether it did. It does not if it holds containers.
+// quit asks all shims to end, and reports whether they did. Those that hold containers do not.
 func (l *shimLink) quit(ctx context.Context) (ended bool, err error) {
-	busy, err := l.Quit(ctx)
+	ended, err = l.quitOne(ctx, l.Client, l.generation)
+	for g, e := range l.earlier {
+		if !l.dir.Runs(g) {
+			continue
+		}
+		gone, quitErr := l.quitOne(ctx, e.Client, g)
+		if quitErr != nil && l.awaitEnd(ctx, g) { // attend had already asked it
+			continue
+		}
+		ended, err = ended && gone, errors.Join(err, quitErr)
+	}
+	return ended, err
+}
+
+func (l *shimLink) quitOne(ctx context.Context, c *shim.Client, g shim.Generation) (ended bool, err error) {
+	busy, err := c.Quit(ctx)
 	if errors.Is(err, shim.ErrNotResponding) {
 		l.log.Warn("leaving unresponsive shim running", "err", err)
 		return false, nil
@@ -204,15 +228,17 @@ func (l *shimLink) quit(ctx context.Context) (ended bool, err error) {
 	if err != nil {
 		return false, fmt.Errorf("end the shim: %w", err)
 	}
-	if busy {
-		return false, nil
-	}
-	// A shim removes its socket last.
-	for ctx.Err() == nil {
-		if _, err := os.Lstat(filepath.Join(string(l.dir), "shim.sock")); errors.Is(err, fs.ErrNotExist) {
-			break
+	return !busy && l.awaitEnd(ctx, g), nil
+}
+
+// awaitEnd reports whether a shim ends within shimEndLimit.
+func (l *shimLink) awaitEnd(ctx context.Context, g shim.Generation) bool {
+	ctx, cancel := context.WithTimeout(ctx, shimEndLimit)
+	defer cancel()
+	for l.dir.Runs(g) {
+		if !pause(ctx, 2*time.Millisecond) {
+			return false
 		}
-		time.Sleep(2 * time.Millisecond)
 	}
-	return true, nil
+	return true
 }

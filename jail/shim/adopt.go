@@ -9,8 +9,13 @@ import (
 	"satld/jail/logfile"
 )
 
-// adoptAll takes over the containers of an earlier shim that was killed.
+// adoptAll takes over the containers of shims that were killed.
 func (s *server) adoptAll() {
+	s.adopting.Lock()
+	defer s.adopting.Unlock()
+	if err := s.dir.succeed(s.generation); err != nil {
+		slog.Warn("cannot replace files of earlier shims", "err", err)
+	}
 	entries, err := os.ReadDir(s.dir.Containers())
 	if err != nil {
 		return // there are no containers yet
@@ -26,6 +31,9 @@ func (s *server) adopt(id string) error {
 	init, ok, err := s.dir.ReadInit(id)
 	if !ok || err != nil {
 		return err
+	}
+	if s.holds(id) || init.Shim != s.generation && s.dir.Runs(init.Shim) {
+		return nil
 	}
 	if _, ok, err := s.dir.ReadExit(id); ok || err != nil {
 		return err
@@ -56,6 +64,12 @@ func (s *server) adopt(id string) error {
 		}
 		if p.ours[2] != nil {
 			c.copyOutput(p.ours[2], logfile.Stderr)
+		}
+	}
+	if init.Shim != s.generation { // so that the next generation leaves it alone
+		c.init.Shim = s.generation
+		if err := s.dir.writeInit(id, c.init); err != nil {
+			slog.Error("cannot record adoption", "container", id, "err", err)
 		}
 	}
 	s.add(c)

@@ -17,14 +17,18 @@ import (
 // fail at once while the shim does not respond (see Watch).
 type Client struct {
 	dir          Dir
+	generation   Generation
 	timeout      time.Duration
 	availability availability
 }
 
 // NewClient returns a client. The shim counts as not responding if it does not answer Hello
 // within timeout; 0 means DefaultTimeout.
-func NewClient(dir Dir, timeout time.Duration) *Client {
-	c := &Client{dir: dir, timeout: cmp.Or(timeout, DefaultTimeout)}
+func NewClient(dir Dir, timeout time.Duration) *Client { return NewClientOf(dir, "", timeout) }
+
+// NewClientOf is like NewClient, for the shim of one generation.
+func NewClientOf(dir Dir, g Generation, timeout time.Duration) *Client {
+	c := &Client{dir: dir, generation: g, timeout: cmp.Or(timeout, DefaultTimeout)}
 	c.availability.init()
 	return c
 }
@@ -43,7 +47,7 @@ func (c *Client) Hello(ctx context.Context) (pid, containers int, err error) {
 
 // peer returns the shim's pid without a request, or 0 if it is unknown.
 func (c *Client) peer() int {
-	cn, err := dial(context.Background(), string(c.dir))
+	cn, err := dial(context.Background(), string(c.dir), c.generation.socketName())
 	if err != nil {
 		return 0
 	}
@@ -91,6 +95,12 @@ func (c *Client) Forget(ctx context.Context, id string) error {
 // RestoreRecords makes the shim write missing and damaged records of its containers again.
 func (c *Client) RestoreRecords(ctx context.Context) error {
 	_, err := c.do(ctx, request{Op: opRecord})
+	return err
+}
+
+// Adopt makes the shim take over the containers of other shims that have ended.
+func (c *Client) Adopt(ctx context.Context) error {
+	_, err := c.do(ctx, request{Op: opAdopt})
 	return err
 }
 

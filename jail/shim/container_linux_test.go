@@ -65,7 +65,7 @@ func TestLifecycle(t *testing.T) {
 	if err := h.shim.Wait(); err != nil {
 		t.Errorf("the shim: %v", err)
 	}
-	if _, err := os.Lstat(filepath.Join(string(h.dir), socketName)); err == nil {
+	if _, err := os.Lstat(filepath.Join(string(h.dir), h.generation.socketName())); err == nil {
 		t.Error("the socket was not removed")
 	}
 }

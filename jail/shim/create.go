@@ -39,7 +39,7 @@ func (s *server) create(id string, req CreateRequest) (pid int, err error) {
 	if pid, err = awaitPid(req.PidFile); err != nil {
 		return 0, err
 	}
-	c.init.Pid = pid
+	c.init.Pid, c.init.Shim = pid, s.generation
 	c.init.Ticks, _ = StartTicks(pid) // 0 if it has already ended: no process matches that
 	c.init.OOMFile = oomFile(pid)
 	c.init.Waiting = commandLine(pid)

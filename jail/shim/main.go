@@ -34,6 +34,7 @@ const (
 func Main(ctx context.Context, args []string) error {
 	fs := flag.NewFlagSet("shim", flag.ContinueOnError)
 	dir := fs.String("state-dir", "", "state directory of the containers")
+	generation := fs.String(strings.TrimPrefix(GenerationFlag, "--"), "", "name that distinguishes this shim from others in the state directory")
 	jid := fs.Int(strings.TrimPrefix(InJailFlag, "--"), 0, "enter this jail instead of running the shim")
 	setting := fs.String(strings.TrimPrefix(SetFlag, "--"), "", "in the jail, set `NAME=NUMBER` by sysctl")
 	if err := fs.Parse(args); err != nil {
@@ -42,8 +43,8 @@ func Main(ctx context.Context, args []string) error {
 	if *jid > 0 {
 		return setInJail(*jid, *setting)
 	}
-	if *dir == "" || fs.NArg() > 0 {
-		return errors.New("usage: shim --state-dir DIR")
+	if *dir == "" || fs.NArg() > 0 || strings.Contains(*generation, "/") {
+		return errors.New("usage: shim --state-dir DIR [--generation NAME]")
 	}
 	slog.SetDefault(slog.New(slog.NewTextHandler(os.Stderr, nil))) // the daemon redirects stderr to Dir.ShimLog
 	debug.SetGCPercent(25)
@@ -52,7 +53,7 @@ func Main(ctx context.Context, args []string) error {
 	// Catch these signals instead of ignoring them: containers would inherit SIG_IGN.
 	signal.Notify(make(chan os.Signal, 1), syscall.SIGHUP, syscall.SIGINT, syscall.SIGQUIT, syscall.SIGPIPE, syscall.SIGTERM)
 	ready := reporter()
-	if err := run(ctx, Dir(*dir), func() { ready("ok") }); err != nil {
+	if err := run(ctx, Dir(*dir), Generation(*generation), func() { ready("ok") }); err != nil {
 		ready(err.Error())
 		return err
 	}
@@ -75,8 +76,8 @@ func reporter() func(text string) {
 }
 
 // run runs the shim. It calls ready when it listens, and returns when it has ended.
-func run(ctx context.Context, dir Dir, ready func()) error {
-	lock, err := os.OpenFile(dirFile(dir, lockName), os.O_RDWR|os.O_CREATE, 0o600)
+func run(ctx context.Context, dir Dir, g Generation, ready func()) error {
+	lock, err := os.OpenFile(dirFile(dir, g.lockName()), os.O_RDWR|os.O_CREATE, 0o600)
 	if err != nil {
 		return fmt.Errorf("shim: %w", err)
 	}
@@ -87,12 +88,12 @@ func run(ctx context.Context, dir Dir, ready func()) error {
 	if err := becomeReaper(); err != nil {
 		return fmt.Errorf("shim: become the parent of orphans: %w", err)
 	}
-	s := newServer(dir)
+	s := newServer(dir, g)
 	children := make(chan os.Signal, 16)
 	signal.Notify(children, syscall.SIGCHLD)
 	go s.reaper.run(children)
 	s.adoptAll()
-	l, err := listenPrivately(dir)
+	l, err := listenPrivately(dir, g)
 	if err != nil {
 		return fmt.Errorf("shim: listen in %s: %w", dir, err)
 	}
@@ -106,16 +107,16 @@ func run(ctx context.Context, dir Dir, ready func()) error {
 	})
 	defer stop()
 	s.serve(l)
-	os.Remove(dirFile(dir, socketName))
+	os.Remove(dirFile(dir, g.socketName()))
 	return nil
 }
 
 // listenPrivately creates the shim's socket, for its own user only. The caller holds the
 // lock, so an existing socket belongs to an earlier shim.
-func listenPrivately(dir Dir) (net.Listener, error) {
-	os.Remove(dirFile(dir, socketName))
+func listenPrivately(dir Dir, g Generation) (net.Listener, error) {
+	os.Remove(dirFile(dir, g.socketName()))
 	defer unix.Umask(unix.Umask(0o177))
-	l, err := listen(string(dir), socketName)
+	l, err := listen(string(dir), g.socketName())
 	if err != nil {
 		return nil, err
 	}

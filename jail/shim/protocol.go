@@ -32,6 +32,7 @@ const (
 	opForget      = "forget"  // release a deleted container
 	opForward     = "forward" // send the output to a syslog server, too
 	opRecord      = "record"  // restore missing and damaged records
+	opAdopt       = "adopt"   // take over the containers of other shims that have ended
 	opQuit        = "quit"    // end the shim, if it holds no container
 )
 
@@ -61,7 +62,7 @@ type CreateRequest struct {
 	// Rows and Columns are the size of the terminal, if there is one.
 	Rows    uint16 `json:",omitempty"`
 	Columns uint16 `json:",omitempty"`
-	Init    Init   // the shim fills in Pid, Ticks, Waiting and OOMFile
+	Init    Init   // the shim fills in Pid, Ticks, Waiting, OOMFile and Shim
 }
 
 // ConsoleArg is the placeholder for the path of the console socket in CreateRequest.Argv.

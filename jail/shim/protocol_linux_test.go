@@ -15,7 +15,7 @@ import (
 
 func (h *host) dial() net.Conn {
 	h.t.Helper()
-	cn, err := dial(h.ctx, string(h.dir))
+	cn, err := dial(h.ctx, string(h.dir), h.generation.socketName())
 	if err != nil {
 		h.t.Fatal(err)
 	}

@@ -18,8 +18,6 @@ import (
 type Dir string
 
 const (
-	socketName  = "shim.sock"
-	lockName    = "shim.lock"
 	initName    = "init.json"
 	startedName = "started.json"
 	endedName   = "ended.json" // renamed to exitName when the log is complete
@@ -54,15 +52,16 @@ type Init struct {
 	OOMFile string `json:",omitempty"` // see cgroup.OOMFile
 	// End is a command that ends the container's other processes after the first one, if the
 	// kernel does not do that.
-	End         []string `json:",omitempty"`
-	TTY         bool     `json:",omitempty"`
-	Stdin       bool     `json:",omitempty"`
-	StdinOnce   bool     `json:",omitempty"`
-	LogMaxSize  int64    `json:",omitempty"`
-	LogMaxFiles int      `json:",omitempty"`
-	LogCompress bool     `json:",omitempty"`
-	Attached    bool     `json:",omitempty"` // a client will attach, and wants all output
-	Transient   bool     `json:",omitempty"` // it is deleted after a reboot, so its records need not survive one
+	End         []string   `json:",omitempty"`
+	TTY         bool       `json:",omitempty"`
+	Stdin       bool       `json:",omitempty"`
+	StdinOnce   bool       `json:",omitempty"`
+	LogMaxSize  int64      `json:",omitempty"`
+	LogMaxFiles int        `json:",omitempty"`
+	LogCompress bool       `json:",omitempty"`
+	Attached    bool       `json:",omitempty"` // a client will attach, and wants all output
+	Shim        Generation `json:",omitempty"` // the shim that holds it
+	Transient   bool       `json:",omitempty"` // it is deleted after a reboot, so its records need not survive one
 }
 
 // writeFile replaces one of the container's records, and syncs it to disk unless the container is transient.

@@ -20,9 +20,11 @@ import (
 // server is the running shim. Its lock guards only the maps, so no request waits for the
 // command of another one.
 type server struct {
-	dir    Dir
-	reaper *reaper
-	done   chan struct{} // closed when the shim should end
+	dir        Dir
+	generation Generation
+	reaper     *reaper
+	done       chan struct{} // closed when the shim should end
+	adopting   sync.Mutex    // held by adoptAll
 
 	mu         sync.Mutex
 	forwarders atomic.Int32 // running ones
@@ -32,9 +34,9 @@ type server struct {
 	listeners  map[chan string]struct{} // of events
 }
 
-func newServer(dir Dir) *server {
+func newServer(dir Dir, g Generation) *server {
 	return &server{
-		dir: dir, reaper: newReaper(), done: make(chan struct{}),
+		dir: dir, generation: g, reaper: newReaper(), done: make(chan struct{}),
 		containers: make(map[string]*container), creating: make(map[string]chan struct{}), listeners: make(map[chan string]struct{}),
 	}
 }
@@ -43,6 +45,13 @@ func (s *server) container(id string) *container {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.containers[id]
+}
+
+// holds reports whether the shim holds a container or is creating it.
+func (s *server) holds(id string) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.containers[id] != nil || s.creating[id] != nil
 }
 
 func (s *server) add(c *container) {
@@ -158,6 +167,8 @@ func (s *server) handle(req request) (resp response, err error) {
 		err = s.forward(req.ID, forwardRecord{To: *req.Forward, Next: next})
 	case opRecord:
 		err = s.restoreRecords()
+	case opAdopt:
+		s.adoptAll()
 	case opQuit:
 		resp.Busy = !s.quit()
 	default:

@@ -43,14 +43,14 @@ func listen(dir, name string) (*net.UnixListener, error) {
 	return l.(*net.UnixListener), nil
 }
 
-// dial connects to the shim of the state directory dir. It never waits.
-func dial(_ context.Context, dir string) (*net.UnixConn, error) {
-	f, fd, err := socketAt(dir, socketName, unix.SYS_CONNECTAT)
+// dial connects to the socket name in dir. It never waits.
+func dial(_ context.Context, dir, name string) (*net.UnixConn, error) {
+	f, fd, err := socketAt(dir, name, unix.SYS_CONNECTAT)
 	if err != nil {
 		return nil, err
 	}
 	defer f.Close()
-	file := os.NewFile(uintptr(fd), filepath.Join(dir, socketName))
+	file := os.NewFile(uintptr(fd), filepath.Join(dir, name))
 	defer file.Close()
 	cn, err := net.FileConn(file)
 	if err != nil {

@@ -31,9 +31,9 @@ func listen(dir, name string) (*net.UnixListener, error) {
 	return net.ListenUnix("unix", &net.UnixAddr{Name: path, Net: "unix"})
 }
 
-// dial connects to the shim of the state directory dir.
-func dial(ctx context.Context, dir string) (*net.UnixConn, error) {
-	f, path, err := short(dir, socketName)
+// dial connects to the socket name in dir.
+func dial(ctx context.Context, dir, name string) (*net.UnixConn, error) {
+	f, path, err := short(dir, name)
 	if err != nil {
 		return nil, err
 	}

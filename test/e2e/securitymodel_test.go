@@ -42,7 +42,7 @@ func TestSecurityModel(t *testing.T) {
 	for _, at := range d.listeners() {
 		row := rows[at]
 		switch {
-		case strings.HasSuffix(at, "/shim.sock"):
+		case strings.Contains(at, "/shim-") && strings.HasSuffix(at, ".sock"):
 			row = "sockets in the state directory"
 		case strings.HasSuffix(at, ":53"):
 			row = "DNS"
