@@ -380,7 +380,8 @@ func (a *containerAPI) Size(ctx context.Context, ref string) (rw, root int64, er
 	if err != nil {
 		return 0, 0, err
 	}
-	if rw, err = a.images.Usage(ctx, c.id); err != nil {
+	// A container gets its root at its first start.
+	if rw, err = a.images.Usage(ctx, c.id); err != nil && !cerrdefs.IsNotFound(err) {
 		return 0, 0, err
 	}
 	img, err := a.images.Get(c.record().ImageID)
