@@ -23,6 +23,7 @@ import (
 // only packages of lower layers. Packages on one line do not import each other.
 var layers = [][]string{
 	{"cmd/satld", "cmd/satl", "cmd/satl-init"},
+	{"api/wire", "apps", "dns", "events", "forward", "mesh", "nft", "platform", "redirect"}, // aliases under former paths
 	{"api"},
 	{"cluster/volumeops"},
 	{"cluster/imagecopy"},

@@ -53,8 +53,8 @@ type Manager struct {
 // Manager. It returns ErrConflict if the bridge's name is taken, or if the pool
 // overlaps with prefixes that the host uses, such as another daemon's networks.
 func Open(ctx context.Context, cfg Config) (_ *Manager, err error) {
-	cfg.Name = cmp.Or(cfg.Name, "satl0")
-	cfg.Pool = cmp.Or(cfg.Pool, netip.MustParsePrefix("10.88.0.0/16"))
+	cfg.Name = cmp.Or(cfg.Name, DefaultName)
+	cfg.Pool = cmp.Or(cfg.Pool, DefaultPool)
 	cfg.Logger = cmp.Or(cfg.Logger, slog.Default())
 	if err := errors.Join(checkPool(cfg.Pool), checkIfName(cfg.Name)); err != nil {
 		return nil, err

@@ -1,0 +1,39 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+// Package command keeps the import path of internal/command from release 9a80fcb.
+//
+// Deprecated: it gets no new names.
+package command
+
+import (
+	"context"
+
+	"satld/internal/command"
+)
+
+// Command is command.Command.
+type Command = command.Command
+
+// Error is command.Error.
+type Error = command.Error
+
+// Patience is command.AdaptiveTimeout.
+type Patience = command.AdaptiveTimeout
+
+// Runner is command.Runner.
+type Runner = command.Runner
+
+// Bound is command.DefaultTimeout.
+const Bound = command.DefaultTimeout
+
+// Calm is command.DecayAfter.
+const Calm = command.DecayAfter
+
+// Of is command.New.
+func Of(argv ...string) Command { return command.New(argv...) }
+
+// Run is command.Run.
+func Run(ctx context.Context, c Command) (string, error) { return command.Run(ctx, c) }
+
+// Says is command.ErrorContains.
+func Says(err error, text string) bool { return command.ErrorContains(err, text) }
