@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 
+	"satld/image"
 	"satld/jail"
 	"satld/network"
 )
@@ -37,7 +38,12 @@ func (w *specWriter) writeFiles(r Record) ([]jail.Mount, error) {
 		{"hostname", r.hostname() + "\n"},
 	}
 	for _, f := range files {
-		if err := os.WriteFile(filepath.Join(w.dir, r.ID, f.name), []byte(f.text), 0o644); err != nil {
+		path := filepath.Join(w.dir, r.ID, f.name)
+		err := image.ClearFlags(path) // of the last run
+		if err == nil {
+			err = os.WriteFile(path, []byte(f.text), 0o644)
+		}
+		if err != nil {
 			return nil, fmt.Errorf("write %s of container %s: %w", f.name, r.Name, err)
 		}
 	}

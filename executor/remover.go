@@ -13,6 +13,7 @@ import (
 
 	dockerevents "github.com/docker/docker/api/types/events"
 
+	"satld/image"
 	"satld/jail"
 )
 
@@ -282,7 +283,9 @@ func removeDir(dir, id string) error {
 		return err
 	}
 	for _, e := range entries { // not RemoveAll, which would also delete what is mounted here
-		if rerr := os.Remove(filepath.Join(dir, id, e.Name())); !errors.Is(rerr, os.ErrNotExist) {
+		path := filepath.Join(dir, id, e.Name())
+		err = errors.Join(err, image.ClearFlags(path)) // the container could write to its hosts file and others
+		if rerr := os.Remove(path); !errors.Is(rerr, os.ErrNotExist) {
 			err = errors.Join(err, rerr)
 		}
 	}

@@ -17,7 +17,8 @@ import (
 // point. If anything is mounted at or below path, it deletes nothing and returns a
 // busyError with a list. While deleting, it does not enter a directory on another
 // device or, on Linux, behind any mount, including bind mounts of the same device.
-// Symbolic links are deleted, not followed. A missing path is not an error.
+// Symbolic links are deleted, not followed. File flags such as schg are cleared. A
+// missing path is not an error.
 //
 // path must be absolute, clean and at least two levels deep, so that an empty
 // name passed by mistake cannot mean the working directory.
@@ -45,7 +46,7 @@ func removeTree(path string) error {
 		return fmt.Errorf("deleting %s: %w", path, err)
 	}
 	defer dir.Close()
-	return removeAt(dir, filepath.Base(path))
+	return removeEntry(dir, filepath.Base(path), overrideFlags)
 }
 
 // removeAll deletes the given names in dir.
@@ -62,8 +63,24 @@ func errMounted(path string, mounts []string) error {
 	return &busyError{What: path, Mounts: mounts}
 }
 
-// removeAt deletes the entry base of parent.
-func removeAt(parent *os.File, base string) error {
+// flagPolicy is what a deletion does with files whose flags forbid it.
+type flagPolicy bool
+
+const (
+	respectFlags  flagPolicy = false // for files that a container still uses, which may be the host's
+	overrideFlags flagPolicy = true
+)
+
+// removeAt deletes the entry base of parent, unless file flags forbid that.
+func removeAt(parent *os.File, base string) error { return removeEntry(parent, base, respectFlags) }
+
+// notDirectory reports whether opening a directory failed because it is a link or another file.
+func notDirectory(err error) bool {
+	return errors.Is(err, unix.ENOTDIR) || errors.Is(err, unix.ELOOP) || errors.Is(err, unix.EMLINK)
+}
+
+// removeEntry deletes the entry base of parent.
+func removeEntry(parent *os.File, base string, flags flagPolicy) error {
 	fd := int(parent.Fd())
 	path := filepath.Join(parent.Name(), base)
 	err := unix.Unlinkat(fd, base, 0)
@@ -79,14 +96,24 @@ func removeAt(parent *os.File, base string) error {
 	switch {
 	case errors.Is(openErr, unix.EXDEV):
 		return errMounted(path, []string{path})
-	case errors.Is(openErr, unix.ENOTDIR): // not a directory: report the first error
+	case notDirectory(openErr):
+		if flags == overrideFlags {
+			if err = unlinkProtected(parent, base); err == nil {
+				return nil
+			}
+		}
 		return fmt.Errorf("deleting %s: %w", path, err)
 	case openErr != nil:
 		return fmt.Errorf("deleting %s: %w", path, openErr)
 	}
 	d := os.NewFile(uintptr(dir), path)
 	defer d.Close()
-	if err := removeEntries(d); err != nil {
+	if flags == overrideFlags {
+		if _, err := clearFlags(d); err != nil {
+			return fmt.Errorf("deleting %s: %w", path, err)
+		}
+	}
+	if err := removeEntries(d, flags); err != nil {
 		return err
 	}
 	err = unix.Unlinkat(fd, base, unix.AT_REMOVEDIR)
@@ -100,11 +127,11 @@ func removeAt(parent *os.File, base string) error {
 }
 
 // removeEntries empties the directory d.
-func removeEntries(d *os.File) error {
+func removeEntries(d *os.File, flags flagPolicy) error {
 	for {
 		names, err := d.Readdirnames(1024)
 		for _, name := range names {
-			if err := removeAt(d, name); err != nil {
+			if err := removeEntry(d, name, flags); err != nil {
 				return err
 			}
 		}

@@ -37,8 +37,8 @@ func CopyTree(ctx context.Context, from string, to *os.File) error {
 
 // RemoveTree deletes path and everything below it, but never crosses a mount point. If
 // anything is mounted at or below path, it deletes nothing and returns an
-// errdefs.ErrFailedPrecondition. A missing path is not an error. path must be absolute and
-// clean.
+// errdefs.ErrFailedPrecondition. File flags are cleared. A missing path is not an error. path must
+// be absolute and clean.
 func RemoveTree(path string) error { return removeTree(path) }
 
 // TreeSize returns the bytes of the regular files below dir, each inode once.

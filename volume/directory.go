@@ -287,6 +287,9 @@ func (d directories) rollback(ctx context.Context, path, name string, _ []string
 
 // replace makes the directory next the data, and moves the data to directoryReplaced.
 func (d directories) replace(path, next string) error {
+	if err := image.ClearFlags(path); err != nil {
+		return err
+	}
 	err := os.Rename(path, beside(path, directoryReplaced))
 	if err == nil || errors.Is(err, fs.ErrNotExist) {
 		err = os.Rename(next, path)

@@ -20,6 +20,7 @@ import (
 	"github.com/moby/buildkit/identity"
 
 	"satld/build/satlfile"
+	"satld/image"
 	"satld/internal/platform"
 	"satld/jail"
 	"satld/network"
@@ -75,7 +76,11 @@ func (e *Executor) begin() error {
 
 // New returns an Executor.
 func New(c Config) (*Executor, error) {
-	if err := os.RemoveAll(c.Dir); err != nil {
+	dir, err := filepath.Abs(c.Dir)
+	if err == nil {
+		c.Dir, err = dir, image.RemoveTree(dir)
+	}
+	if err != nil {
 		return nil, fmt.Errorf("deleting files of earlier builds: %w", err)
 	}
 	if err := os.MkdirAll(c.Dir, 0o700); err != nil {
@@ -130,7 +135,7 @@ func (e *Executor) run(ctx context.Context, step Step, id string, root executor.
 	spec := jail.Spec{ID: id, OS: step.OS, Attached: true, BuildStep: true}
 	files := &places{}
 	clean := context.WithoutCancel(ctx)
-	defer func() { err = errors.Join(err, files.release(), os.RemoveAll(dir)) }()
+	defer func() { err = errors.Join(err, files.release(), image.RemoveTree(dir)) }()
 	if spec.Rootfs, err = files.root(ctx, root); err != nil {
 		return err
 	}
