@@ -5,15 +5,18 @@ package image
 import (
 	"archive/tar"
 	"compress/gzip"
+	"errors"
 	"hash"
 	"hash/crc64"
 	"io"
+	"path"
+	"strings"
 
 	"github.com/vbatts/tar-split/tar/storage"
 )
 
 // archiveRecord records an archive without the content of its files while it is written, in the
-// format in which splitLayer records one that is read.
+// format of tar-split.
 type archiveRecord struct {
 	archive io.Writer // gets everything
 
@@ -28,6 +31,49 @@ type archiveRecord struct {
 func newArchiveRecord(w io.Writer) (*archiveRecord, error) {
 	zip, err := gzip.NewWriterLevel(w, gzip.BestSpeed)
 	return &archiveRecord{zip: zip, entries: storage.NewJSONPacker(zip), sum: crc64.New(storage.CRCTable)}, err
+}
+
+// maxSegment is the size from which recorded bytes are not kept in memory any longer.
+const maxSegment = 1 << 20
+
+// copy passes on and records a whole archive.
+func (r *archiveRecord) copy(archive io.Reader) error {
+	archive = io.TeeReader(archive, r)
+	buf := make([]byte, 128<<10)
+	discard := struct{ io.Writer }{io.Discard} // without ReadFrom, which has a small buffer
+	for tr := tar.NewReader(archive); ; {
+		hdr, err := tr.Next()
+		if errors.Is(err, io.EOF) {
+			break
+		}
+		if err != nil {
+			return err
+		}
+		if !unpackedAsIs(hdr) {
+			hdr.Size = 0 // Next reads its data, which is recorded like a header
+		}
+		if err := r.file(hdr); err != nil {
+			return err
+		}
+		if _, err := io.CopyBuffer(discard, io.LimitReader(tr, hdr.Size), buf); err != nil {
+			return err
+		}
+	}
+	if _, err := io.CopyBuffer(discard, archive, buf); err != nil { // what pads it
+		return err
+	}
+	return r.close()
+}
+
+// unpackedAsIs reports whether an entry becomes a file with the same bytes as in the archive. A
+// sparse entry does not: it lacks the holes.
+func unpackedAsIs(hdr *tar.Header) bool {
+	for key := range hdr.PAXRecords {
+		if strings.HasPrefix(key, "GNU.sparse.") {
+			return false
+		}
+	}
+	return (hdr.Typeflag == tar.TypeReg || hdr.Typeflag == tar.TypeCont) && !strings.HasPrefix(path.Base(hdr.Name), whiteoutPrefix)
 }
 
 // file must be called between the header of each file and its content.
@@ -52,6 +98,11 @@ func (r *archiveRecord) Write(b []byte) (int, error) {
 		}
 	}
 	r.other = append(r.other, b[len(body):]...)
+	if len(r.other) >= maxSegment {
+		if err := r.flush(); err != nil {
+			return 0, err
+		}
+	}
 	return r.archive.Write(b)
 }
 

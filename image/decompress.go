@@ -3,6 +3,7 @@
 package image
 
 import (
+	"archive/tar"
 	"bufio"
 	"compress/bzip2"
 	"compress/flate"
@@ -14,7 +15,6 @@ import (
 	"github.com/klauspost/compress/gzip"
 	"github.com/klauspost/compress/zstd"
 	"github.com/moby/go-archive/compression"
-	splittar "github.com/vbatts/tar-split/archive/tar"
 	"github.com/vbatts/tar-split/tar/storage"
 )
 
@@ -51,7 +51,7 @@ func archiveFault(err error) error {
 	var corrupt flate.CorruptInputError
 	var bz bzip2.StructuralError
 	for _, fault := range []error{
-		storage.ErrDuplicatePath, splittar.ErrHeader, stdgzip.ErrHeader, stdgzip.ErrChecksum,
+		storage.ErrDuplicatePath, tar.ErrHeader, stdgzip.ErrHeader, stdgzip.ErrChecksum,
 		zstd.ErrMagicMismatch, zstd.ErrCRCMismatch, zstd.ErrReservedBlockType, zstd.ErrWindowSizeExceeded,
 		zstd.ErrDecoderSizeExceeded, zstd.ErrCompressedSizeTooBig, zstd.ErrBlockTooSmall, zstd.ErrUnexpectedBlockSize,
 	} {

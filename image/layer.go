@@ -109,16 +109,13 @@ func splitLayer(ctx context.Context, split io.Writer, archive io.Reader, unpack 
 	}
 	defer plain.Close()
 	source := &hashReader{r: plain, sum: sha256.New()}
-	zip, err := gzip.NewWriterLevel(split, gzip.BestSpeed)
+	record, err := newArchiveRecord(split)
 	if err != nil {
 		return nil, 0, err
 	}
-	// asm reads source in a goroutine that ends once the returned stream was
-	// read to its end or to an error.
-	stream, err := asm.NewInputTarStream(source, storage.NewJSONPacker(zip), nil)
-	if err != nil {
-		return nil, 0, err
-	}
+	stream, w := io.Pipe()
+	record.archive = w
+	go func() { w.CloseWithError(record.copy(source)) }() // ends once stream was read to its end or to an error
 	size, err = unpack(stream)
 	if err != nil {
 		source.stop(err)
@@ -132,9 +129,6 @@ func splitLayer(ctx context.Context, split io.Writer, archive io.Reader, unpack 
 	}
 	if err != nil {
 		return nil, 0, archiveFault(err)
-	}
-	if err := zip.Close(); err != nil {
-		return nil, 0, fmt.Errorf("unpacking layer: %w", err)
 	}
 	return source.sum.Sum(nil), size, nil
 }
@@ -156,6 +150,20 @@ func writeLayer(dir string, w io.Writer) error {
 	}
 	defer root.Close()
 	return asm.WriteOutputTarStream(rootGetter{root}, storage.NewJSONUnpacker(unzip), w)
+}
+
+// writeCheckedLayer is like writeLayer, but returns an error at the end if the archive does not have
+// the digest diffID.
+func writeCheckedLayer(dir, diffID string, w io.Writer) error {
+	sum := sha256.New()
+	if err := writeLayer(dir, io.MultiWriter(w, sum)); err != nil {
+		return err
+	}
+	if got := "sha256:" + hex.EncodeToString(sum.Sum(nil)); got != diffID {
+		return fmt.Errorf("its files were changed, or an earlier satld unpacked its sparse files: the digest is %s now; "+
+			"remove the images with this layer, and pull or load them again", got)
+	}
+	return nil
 }
 
 // rootGetter opens a layer's files for asm.

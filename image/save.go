@@ -5,8 +5,6 @@ package image
 import (
 	"archive/tar"
 	"context"
-	"crypto/sha256"
-	"encoding/hex"
 	"encoding/json"
 	"fmt"
 	"io"
@@ -63,13 +61,9 @@ func blobName(id string) string { return "blobs/sha256/" + hexOf(id) }
 // saveLayer writes the archive of the layer in dir. The archive's length must be
 // known first, so it is generated twice; the first pass also detects changed files.
 func saveLayer(ctx context.Context, tw *tar.Writer, dir, diffID string) error {
-	sum := sha256.New()
-	count := &counter{ctx: ctx, w: sum}
-	if err := writeLayer(dir, count); err != nil {
+	count := &counter{ctx: ctx, w: io.Discard}
+	if err := writeCheckedLayer(dir, diffID, count); err != nil {
 		return err
-	}
-	if got := "sha256:" + hex.EncodeToString(sum.Sum(nil)); got != diffID {
-		return fmt.Errorf("its files were changed: the digest is %s now", got)
 	}
 	if err := tw.WriteHeader(memberHeader(blobName(diffID), count.n)); err != nil {
 		return err

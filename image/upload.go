@@ -63,7 +63,7 @@ func (u *upload) MediaType() (types.MediaType, error) { return types.DockerLayer
 // Uncompressed implements v1.Layer.
 func (u *upload) Uncompressed() (io.ReadCloser, error) {
 	r, w := io.Pipe()
-	go func() { w.CloseWithError(writeLayer(u.dir, w)) }() // ends when r is closed
+	go func() { w.CloseWithError(writeCheckedLayer(u.dir, u.layer.DiffID, w)) }() // ends when r is closed
 	return r, nil
 }
 
