@@ -103,7 +103,7 @@ func changes(calls []call) (lines []string) {
 				continue
 			}
 		case "ocijail":
-			if verb("exec", "state", "list") { // exec runs probes, whose number varies
+			if verb("exec", "state", "list", "--version") { // exec runs probes, whose number varies
 				continue
 			}
 		case "pfctl":

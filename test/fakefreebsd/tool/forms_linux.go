@@ -17,6 +17,7 @@ func init() {
 	const oci = "ocijail --root ROOT --log-format json "
 	const inet6 = " inet6 ADDR alias no_dad -accept_rtadv auto_linklocal -ifdisabled"
 	forms = []form{
+		{"ocijail --version", ocijailVersion},
 		{oci + "create -b BUNDLE --pid-file PIDFILE ID", create},
 		{oci + "create -b BUNDLE --pid-file PIDFILE --console-socket CONSOLE ID", create},
 		{oci + "start ID", start},
@@ -28,6 +29,7 @@ func init() {
 		{"jail -R NAME", jail},
 		{"ps -ax -o jid= -o pid= -o stat=", ps},
 		{"ps -J NAME -o pid=", psOfJail},
+		{"ps -S -J NAME -o time=", psTimes},
 		{"rctl", rctl},
 		{"rctl -a RULE", rctl},
 		{"rctl -r FILTER", rctl},
@@ -51,6 +53,8 @@ func init() {
 		{"zfs destroy NAME", zfsDestroy},
 		{"zfs destroy -d SNAPSHOT", zfsDestroySnapshot},
 		{"zfs destroy -r NAME", zfsDestroyAll},
+		{"zfs hold TAG SNAPSHOT", zfsHold},
+		{"zfs release TAG SNAPSHOT", zfsHold},
 		{"zfs set ...", zfsSet},
 		{"zfs rollback SNAPSHOT", zfsRollback},
 		{"zfs rollback -r SNAPSHOT", zfsRollback},

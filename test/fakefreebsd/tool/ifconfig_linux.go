@@ -69,6 +69,9 @@ func (c *call) show(l *world.Link) {
 	if l.Description != "" {
 		c.printf("\tdescription: %s\n", l.Description)
 	}
+	if len(l.Options) > 0 {
+		c.printf("\toptions=60000b<%s>\n", strings.Join(l.Options, ","))
+	}
 	if l.MAC != "" {
 		c.printf("\tether %s\n", l.MAC)
 	}
@@ -127,6 +130,10 @@ func ifconfigCreate(c *call) error {
 	case "bridge":
 		link = &netlink.Bridge{LinkAttrs: attrs}
 	case "epair":
+		made[0].Options = []string{"VLAN_MTU"}
+		if c.w.Knobs.Release >= 15 {
+			made[0].Options = []string{"RXCSUM", "TXCSUM", "VLAN_MTU", "VLAN_HWTAGGING", "RXCSUM_IPV6", "TXCSUM_IPV6"}
+		}
 		other := *made[0]
 		made[0].Name, other.Name, attrs.Name = name+"a", name+"b", name+"a"
 		made = append(made, &other)
@@ -215,6 +222,15 @@ func ifconfigInet6(c *call) error {
 	return addAddress(c, l, c.arg["ADDR"])
 }
 
+// clearOption disables a capability, for an epair at both ends.
+func (c *call) clearOption(l *world.Link, option string) {
+	for _, o := range c.w.Links {
+		if o == l || l.Kind == "epair" && o.Kind == "epair" && o.Unit == l.Unit {
+			o.Options = slices.DeleteFunc(o.Options, func(s string) bool { return s == option })
+		}
+	}
+}
+
 // ifconfigSet runs any number of commands on an interface.
 func ifconfigSet(c *call) error {
 	l, err := c.link()
@@ -223,6 +239,10 @@ func ifconfigSet(c *call) error {
 		if c.rest = c.rest[1:]; word == "up" || word == "down" {
 			l.Up = word == "up"
 			err = setState(c.w, l)
+			continue
+		}
+		if option := map[string]string{"-txcsum": "TXCSUM", "-txcsum6": "TXCSUM_IPV6"}[word]; option != "" {
+			c.clearOption(l, option)
 			continue
 		}
 		set := settings[word]

@@ -69,6 +69,19 @@ func psOfJail(c *call) error {
 	return nil
 }
 
+// psTimes prints the CPU time of each process of a jail, with that of the children that it has reaped.
+func psTimes(c *call) error {
+	j, err := c.liveJail(c.arg["NAME"])
+	if err != nil {
+		return err
+	}
+	for _, pid := range j.Processes() {
+		used := world.CPUTime(pid)
+		c.printf("%d:%05.2f\n", used/time.Minute, (used % time.Minute).Seconds())
+	}
+	return nil
+}
+
 // removeJail implements jail_remove(2). It kills the processes and returns
 // before the jail is gone.
 func (c *call) removeJail(j *world.Jail) error {
@@ -154,7 +167,12 @@ func rctlUsage(c *call) error {
 	if j == nil {
 		return fmt.Errorf("failed to show usage for 'jail:%s': No such process", name)
 	}
-	c.printf("cputime=3\nmemoryuse=4194304\nmaxproc=2\npcpu=50\n")
+	var used time.Duration
+	for _, pid := range j.Processes() {
+		used += world.CPUTime(pid)
+	}
+	// pcpu is an estimate that a real host has shown for an idle jail with probes.
+	c.printf("cputime=%d\nmemoryuse=4194304\nmaxproc=2\npcpu=433\n", used/time.Second)
 	return nil
 }
 

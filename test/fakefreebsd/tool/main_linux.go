@@ -87,6 +87,9 @@ func (c *call) run() (exit int, err error) {
 		return nil
 	})
 	time.Sleep(c.fault.Hang)
+	if err == nil && c.has("ocijail --root ROOT --log-format json exec ID ...") { // not while the host is locked
+		err = c.awaitStateLock()
+	}
 	switch {
 	case err != nil:
 		exit = 99
@@ -117,6 +120,8 @@ func (c *call) dispatch() (exit int, err error) {
 		return 1, nil
 	case err != nil && c.Tool == "ocijail":
 		return 1, errors.New(ocijailError(err))
+	case err != nil && c.Tool == "zfs": // its messages do not begin with its name
+		return 1, err
 	case err != nil:
 		return 1, fmt.Errorf("%s: %w", c.Tool, err)
 	}

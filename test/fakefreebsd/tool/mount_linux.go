@@ -3,6 +3,7 @@
 package main
 
 import (
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -56,6 +57,8 @@ func (c *call) mountOne(kind, from, onto string, options []string) error {
 	}
 	if kind != "nullfs" {
 		from = kind
+	} else if err := c.checkNullfs(from, onto); err != nil {
+		return err
 	}
 	return c.recordMount(world.Mount{From: from, On: onto, Type: kind, Options: shown}, func() error {
 		switch kind {
@@ -76,6 +79,21 @@ func (c *call) mountOne(kind, from, onto string, options []string) error {
 		}
 		return err
 	})
+}
+
+// checkNullfs refuses what Linux can bind and nullfs(5) cannot mount.
+func (c *call) checkNullfs(from, onto string) error {
+	var source, covered unix.Stat_t
+	if err := errors.Join(unix.Stat(from, &source), unix.Stat(onto, &covered)); err != nil {
+		return err
+	}
+	switch kind := covered.Mode & unix.S_IFMT; {
+	case kind == unix.S_IFREG && c.mountPointOf(onto) == onto:
+		return syscall.EBUSY
+	case kind != source.Mode&unix.S_IFMT, kind != unix.S_IFDIR && (kind != unix.S_IFREG || covered.Nlink != 1):
+		return syscall.EINVAL
+	}
+	return nil
 }
 
 // recordMount adds an entry to the mount table, then mounts. The entry is

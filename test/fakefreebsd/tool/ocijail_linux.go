@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -69,6 +70,27 @@ func ocijailError(err error) string {
 	return string(text)
 }
 
+func ocijailVersion(c *call) error {
+	c.printf("ocijail version 0.6.0\n")
+	return nil
+}
+
+// awaitStateLock waits until no other process holds the lock of a container's state, if it has one.
+func (c *call) awaitStateLock() error {
+	lock, err := os.Open(c.path("state.lock"))
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	defer lock.Close()
+	for err = unix.EINTR; err == unix.EINTR; {
+		err = unix.Flock(int(lock.Fd()), unix.LOCK_EX)
+	}
+	return err
+}
+
 func create(c *call) error {
 	if exists(c.path("state.json")) {
 		return fmt.Errorf("container %s exists", c.arg["ID"])
@@ -91,6 +113,9 @@ func create(c *call) error {
 	}
 	if err := os.MkdirAll(c.path(""), 0o700); err != nil {
 		return opError("create state directory", err)
+	}
+	if err := os.WriteFile(c.path("state.lock"), nil, 0o600); err != nil {
+		return opError("opening state lock", err)
 	}
 	k := container{Created: true}
 	if err := c.mountAll(&k, j, config); err != nil {
@@ -277,18 +302,17 @@ func (k *container) makePoint(root string, m specs.Mount) error {
 	onto := resolve(root, m.Destination)
 	dir, file := onto, false
 	if m.Type == "nullfs" {
-		st, err := os.Stat(m.Source)
-		if err != nil {
-			return opError("mounting "+m.Destination, err)
-		}
-		if file = !st.IsDir(); file {
-			dir = filepath.Dir(onto)
+		if st, err := os.Stat(m.Source); err == nil && st.Mode().IsRegular() {
+			dir, file = filepath.Dir(onto), true
 		}
 	}
-	if st, err := os.Stat(onto); err == nil {
-		if st.IsDir() == file {
-			return errors.New("destination exists and is not of the same type as the source")
-		}
+	switch st, err := os.Stat(onto); {
+	case err != nil:
+	case file && !st.Mode().IsRegular():
+		return errors.New("destination for file mount exists and is not a file")
+	case !file && !st.IsDir():
+		return errors.New("destination for non-file mount exists and is not a directory")
+	default:
 		return nil
 	}
 	for p := onto; p != root && !exists(p); p = filepath.Dir(p) {

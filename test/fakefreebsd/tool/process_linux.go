@@ -64,6 +64,9 @@ func (c *call) fork(e entrance) (pid int, err error) {
 		if err == nil {
 			err = unix.Mount(fmt.Sprintf("/proc/%d/ns/net", cmd.Process.Pid), netns, "", unix.MS_BIND, "")
 		}
+		if errors.Is(err, unix.ENOENT) { // the process has already failed, and said why
+			return 0, errReported
+		}
 		if err != nil {
 			return 0, opError("make a VNET", err)
 		}

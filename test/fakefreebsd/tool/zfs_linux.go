@@ -208,6 +208,9 @@ func (c *call) clonesOf(snapshot string) (names []string) {
 func zfsDestroy(c *call) error {
 	name := c.arg["NAME"]
 	if strings.Contains(name, "@") {
+		if err := c.eachSnapshot(name, c.checkNotHeld); err != nil { // all or none are destroyed
+			return err
+		}
 		return c.eachSnapshot(name, func(s *world.Dataset) error {
 			if clones := c.clonesOf(s.Name); len(clones) > 0 {
 				return cannot("destroy", s.Name, "snapshot has dependent clones\nuse '-R' to destroy the following datasets:\n"+strings.Join(clones, "\n"))
@@ -232,6 +235,11 @@ func zfsDestroyAll(c *call) error {
 		return err
 	}
 	all := slices.DeleteFunc(slices.Clone(c.w.Datasets), func(o *world.Dataset) bool { return !below(o.Name, d.Name) })
+	for _, o := range all {
+		if err := c.checkNotHeld(o); err != nil {
+			return err
+		}
+	}
 	for _, o := range slices.Backward(append([]*world.Dataset{d}, all...)) {
 		if len(c.clonesOf(o.Name)) > 0 {
 			return cannot("destroy", d.Name, "filesystem has dependent clones")
@@ -241,6 +249,35 @@ func zfsDestroyAll(c *call) error {
 		}
 	}
 	return nil
+}
+
+// zfsHold adds or releases a hold.
+func zfsHold(c *call) error {
+	s, err := c.dataset(c.arg["SNAPSHOT"])
+	if err != nil {
+		return err
+	}
+	if c.Args[0] == "hold" {
+		s.Holds = append(s.Holds, c.arg["TAG"])
+		return nil
+	}
+	s.Holds = slices.DeleteFunc(s.Holds, func(tag string) bool { return tag == c.arg["TAG"] })
+	if s.Deferred && len(c.clonesOf(s.Name))+len(s.Holds) == 0 {
+		return c.destroy(s)
+	}
+	return nil
+}
+
+// checkNotHeld returns the error of zfs destroy for a held snapshot.
+func (c *call) checkNotHeld(s *world.Dataset) error {
+	if len(s.Holds) == 0 {
+		return nil
+	}
+	why := "dataset is busy"
+	if c.w.Knobs.Release >= 15 {
+		why = "it's being held. Run 'zfs holds -r " + s.Name + "' to see holders."
+	}
+	return fmt.Errorf("cannot destroy snapshot %s: %s", s.Name, why)
 }
 
 // eachSnapshot calls do for those of the snapshots DATASET@A,B that exist.
@@ -270,7 +307,7 @@ func below(name, of string) bool {
 // clones.
 func zfsDestroySnapshot(c *call) error {
 	return c.eachSnapshot(c.arg["SNAPSHOT"], func(s *world.Dataset) error {
-		if len(c.clonesOf(s.Name)) > 0 {
+		if len(c.clonesOf(s.Name))+len(s.Holds) > 0 {
 			s.Deferred = true
 			return nil
 		}
@@ -294,7 +331,7 @@ func (c *call) destroy(d *world.Dataset) error {
 		return opError("cannot destroy '"+d.Name+"'", err)
 	}
 	c.w.Datasets = slices.DeleteFunc(c.w.Datasets, func(o *world.Dataset) bool { return o == d })
-	if origin := c.w.Dataset(d.Origin); origin != nil && origin.Deferred && len(c.clonesOf(origin.Name)) == 0 {
+	if origin := c.w.Dataset(d.Origin); origin != nil && origin.Deferred && len(c.clonesOf(origin.Name))+len(origin.Holds) == 0 {
 		return c.destroy(origin)
 	}
 	return nil

@@ -72,6 +72,9 @@ func zfsRollback(c *call) error {
 		if clones := c.clonesOf(last.Name); len(clones) > 0 {
 			return cannot("rollback to", s.Name, "clones of previous snapshots exist\nuse '-R' to force deletion of the following clones and dependents:\n"+strings.Join(clones, "\n"))
 		}
+		if len(last.Holds) > 0 {
+			return cannot("destroy", last.Name, "dataset is busy")
+		}
 		if err := c.destroy(last); err != nil {
 			return err
 		}

@@ -35,6 +35,22 @@ func StateOf(pid int) string {
 	return rest[:1]
 }
 
+// CPUTime returns the CPU time of a process and of the children that it has reaped, or 0 if there is
+// no such process.
+func CPUTime(pid int) (used time.Duration) {
+	data, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
+	if err != nil {
+		return 0
+	}
+	fields := strings.Fields(string(data[strings.LastIndexByte(string(data), ')'):]))
+	for _, field := range fields[12:16] { // utime, stime, cutime and cstime (proc_pid_stat(5))
+		if ticks, err := strconv.Atoi(field); err == nil {
+			used += time.Duration(ticks) * 10 * time.Millisecond
+		}
+	}
+	return used
+}
+
 // Ended reports whether a process no longer runs. On FreeBSD, kill(2) returns
 // ESRCH for a zombie.
 func Ended(pid int) bool { return strings.Contains("ZX", StateOf(pid)) }

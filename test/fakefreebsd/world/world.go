@@ -48,7 +48,8 @@ type Knobs struct {
 	// PidFileLate is the delay between the end of `ocijail create` and the PID
 	// appearing in its pid file.
 	PidFileLate time.Duration
-	// Release is the FreeBSD release, 14 or 15, where pf differs. For an anchor
+	// Release is the FreeBSD release, 14 or 15. They word the refusal to destroy a
+	// held snapshot differently, and only epairs of 15 offload checksums. For an anchor
 	// that was never loaded, 14 complains on stderr and exits 0, while 15 exits
 	// 1. A packet redirected to an empty table reaches the host on 14 and is
 	// dropped on 15.
@@ -77,6 +78,7 @@ type Link struct {
 	MTU         int
 	Up          bool
 	Description string
+	Options     []string // enabled capabilities
 	Groups      []string
 	Inet        []string // addresses of both families with prefix length
 	Gateway     string   // of the default route through the interface
@@ -107,10 +109,11 @@ type Dataset struct {
 	Name     string
 	Origin   string // of a clone
 	Props    map[string]string
-	Mounted  string // mount point, "" if not mounted
-	Deferred bool   // a snapshot that is destroyed with its last clone
-	Number   int    // unique
-	GUID     string // of a snapshot and of its copies on other hosts
+	Mounted  string   // mount point, "" if not mounted
+	Deferred bool     // a snapshot that is destroyed with its last clone
+	Holds    []string // tags of a snapshot
+	Number   int      // unique
+	GUID     string   // of a snapshot and of its copies on other hosts
 }
 
 // Fault makes calls of a tool misbehave.
