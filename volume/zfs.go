@@ -304,7 +304,7 @@ func (d datasets) destroySnapshots(ctx context.Context, name string, snapshots .
 	if command.ErrorContains(err, "could not find any snapshots to destroy") || command.ErrorContains(err, "dataset does not exist") {
 		return nil
 	}
-	return err
+	return zfs.Busy(name+"@"+strings.Join(snapshots, ","), err)
 }
 
 // rollback lists the newer snapshots itself, because an administrator may have taken some. The names of
@@ -332,7 +332,7 @@ func (d datasets) rollback(ctx context.Context, path, name string, _ []string, f
 		}
 	}
 	_, err = d.Call(ctx, args...)
-	return err
+	return zfs.Busy(found.Name, err)
 }
 
 // open uses the hidden directory in which ZFS shows snapshots.

@@ -256,3 +256,35 @@ func TestZFSRollbackInUse(t *testing.T) {
 		t.Errorf("with force: %v", err)
 	}
 }
+
+// TestZFSHeldSnapshot checks that a hold, as backup programs place it, only delays what would delete the
+// snapshot.
+func TestZFSHeldSnapshot(t *testing.T) {
+	s, root := openOnZFS(t)
+	create(t, s, Spec{Name: "data"}, "")
+	write(t, "kept", s.data("data"), "file")
+	for _, name := range []string{"first", "held"} {
+		if _, err := s.Snapshot(t.Context(), "data", Snapshot{Name: name}, nil); err != nil {
+			t.Fatal(err)
+		}
+	}
+	tool(t, "zfs", "hold", "backup", root+"/volumes/data@held")
+	for what, err := range map[string]error{
+		"removal of the snapshot": s.RemoveSnapshot(t.Context(), "data", "held"),
+		"rollback":                s.Rollback(t.Context(), "data", "first", true),
+		"removal of the volume":   s.Remove(t.Context(), "data"),
+	} {
+		if !errdefs.IsFailedPrecondition(err) || !strings.Contains(err.Error(), "is in use") {
+			t.Errorf("%s: %v", what, err)
+		}
+	}
+	if _, err := s.Mount(t.Context(), "data", "container"); err != nil || content(s.data("data"), "file") != "kept" {
+		t.Errorf("the volume cannot be used any more: %v", err)
+	}
+	if _, err := s.Unmount(t.Context(), "data", "container"); err != nil {
+		t.Fatal(err)
+	}
+	s.Release("data", "container")
+	tool(t, "zfs", "release", "backup", root+"/volumes/data@held")
+	try(t, s.RemoveSnapshot(t.Context(), "data", "held"), s.Remove(t.Context(), "data"))
+}

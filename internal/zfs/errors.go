@@ -54,10 +54,13 @@ func (e *BusyError) Unwrap() []error {
 	return []error{errdefs.ErrFailedPrecondition, e.Err}
 }
 
-// busy turns err into a BusyError if zfs(8) failed because what is in use: by a process, a dying
+// Busy turns err into a BusyError if zfs(8) failed because what is in use: by a process, a dying
 // jail, a hold, or a clone of one of its snapshots.
-func busy(what string, err error) error {
-	for _, text := range []string{"is busy", "Device busy", "has dependent clones", "has children"} {
+func Busy(what string, err error) error {
+	for _, text := range []string{
+		"is busy", "Device busy", "has dependent clones", "has children", "clones of previous snapshots exist",
+		"it's being held", // since OpenZFS 2.4
+	} {
 		if command.ErrorContains(err, text) {
 			return &BusyError{What: what, Err: err}
 		}

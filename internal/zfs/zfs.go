@@ -218,7 +218,7 @@ func (d Datasets) Unmount(ctx context.Context, name string) error {
 		return err
 	}
 	_, err = d.Call(ctx, "unmount", name)
-	return busy(name, err)
+	return Busy(name, err)
 }
 
 // Mount mounts a dataset at its mount point and creates that directory if necessary.
@@ -260,19 +260,19 @@ func (d Datasets) Destroy(ctx context.Context, name string, deferred bool) error
 	}
 	if all[0].Mounted { // otherwise zfs(8) deletes the snapshots, and then finds that it is in use
 		if _, err := d.Call(ctx, "unmount", name); err != nil {
-			return busy(name, err)
+			return Busy(name, err)
 		}
 	}
 	args := []string{"destroy", name}
 	if len(snapshots) > 0 && deferred {
 		if _, err := d.Call(ctx, "destroy", "-d", name+"@"+strings.Join(snapshots, ",")); err != nil {
-			return busy(name, err)
+			return Busy(name, err)
 		}
 	} else if len(snapshots) > 0 { // such as a backup's; they go with their dataset
 		args = slices.Insert(args, 1, "-r")
 	}
 	if _, err := d.Call(ctx, args...); err != nil && !missing(err) {
-		return busy(name, err)
+		return Busy(name, err)
 	}
 	return nil
 }

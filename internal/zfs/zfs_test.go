@@ -68,3 +68,17 @@ func TestAdvice(t *testing.T) {
 		}
 	}
 }
+
+func TestBusy(t *testing.T) {
+	for stderr, want := range map[string]bool{
+		"cannot destroy snapshot tank/a@s: dataset is busy":                                              true,
+		"cannot destroy snapshot tank/a@s: it's being held. Run 'zfs holds -r tank/a@s' to see holders.": true,
+		"cannot unmount '/a': pool or dataset is busy":                                                   true,
+		"cannot destroy 'tank/a': permission denied":                                                     false,
+	} {
+		err := Busy("tank/a", &command.Error{Status: 1, Stderr: stderr, Err: errors.New("exit status 1")})
+		if got := errors.As(err, new(*BusyError)); got != want {
+			t.Errorf("%q: busy is %v", stderr, got)
+		}
+	}
+}
