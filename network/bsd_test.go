@@ -27,10 +27,12 @@ type bsd struct {
 	calls                    []string // changes only
 	dieAfter                 int      // the daemon dies right after this many changes; 0: never
 	noJ, noTools, forwarding bool
+	epairOptions             string // of new epairs
 }
 
 type bsdLink struct {
 	name, unit, descr, ether, jail string
+	options                        string // enabled capabilities
 	groups, members                []string
 	ipv6                           bool // not ifdisabled
 	inet, inet6                    []netip.Prefix
@@ -200,6 +202,14 @@ func (b *bsd) tool(tool, jail string, args []string) (out, said string) {
 		switch args[0] {
 		case "up", "down":
 			l.up, used = args[0] == "up", 1
+		case "-txcsum", "-txcsum6":
+			used = 1
+			option := map[string]string{"-txcsum": ",TXCSUM,", "-txcsum6": ",TXCSUM_IPV6,"}[args[0]]
+			for _, o := range b.links {
+				if o.unit == l.unit {
+					o.options = strings.Replace(o.options, option, ",", 1)
+				}
+			}
 		case "vxlanflushall":
 			l.frames, used = map[string]netip.Addr{}, 1
 		case "private", "-learn", "-discover":
@@ -279,7 +289,7 @@ func (b *bsd) create(unit string, with ...string) (out, said string) {
 		return unit + "\n", ""
 	}
 	for _, end := range []string{"a", "b"} {
-		b.links = append(b.links, &bsdLink{name: unit + end, unit: unit, mtu: 1500})
+		b.links = append(b.links, &bsdLink{name: unit + end, unit: unit, mtu: 1500, options: b.epairOptions})
 	}
 	return unit + "a\n", ""
 }
@@ -313,6 +323,9 @@ func (b *bsd) show(l *bsdLink) string {
 	out := fmt.Sprintf("%s: flags=8843<%s> metric 0 mtu %d\n", l.name, flags, l.mtu)
 	if l.descr != "" {
 		out += "\tdescription: " + l.descr + "\n"
+	}
+	if l.options != "" {
+		out += "\toptions=60000b<" + l.options + ">\n"
 	}
 	if l.ether != "" {
 		out += "\tether " + l.ether + "\n"

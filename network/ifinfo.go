@@ -19,6 +19,7 @@ type ifInfo struct {
 	Running     bool
 	Loopback    bool
 	MTU         int
+	Options     []string // enabled capabilities: TXCSUM, LRO
 	Groups      []string
 	Ether       string
 	Inet        []netip.Prefix
@@ -60,6 +61,8 @@ func parseIfconfig(text string) []ifInfo {
 			if p, err := netip.ParsePrefix(fields[1] + "/" + length); err == nil { // refuses the zone of a link-local address
 				this.Inet6 = append(this.Inet6, p)
 			}
+		case len(fields) == 1 && strings.HasPrefix(fields[0], "options="):
+			this.Options = flagsIn(line)
 		case len(fields) > 1 && fields[0] == "nd6":
 			this.NoIPv6 = slices.Contains(flagsIn(line), "IFDISABLED")
 		case len(fields) > 1 && fields[0] == "member:":

@@ -211,7 +211,7 @@ func (p pair) hostCommands(all []ifInfo) ([][]string, error) {
 func (p pair) joinCommands(bridge, outer ifInfo) (out [][]string) {
 	var set []string
 	if !slices.Contains(bridge.Members, p.outer) {
-		set = append(set, "addm", p.outer)
+		out, set = offloadCommands(outer), append(set, "addm", p.outer)
 	}
 	if p.Isolated && !slices.Contains(bridge.Ports[p.outer], "PRIVATE") {
 		set = append(set, "private", p.outer)

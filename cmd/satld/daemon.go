@@ -244,7 +244,7 @@ func (d *daemon) openAPI() {
 // warnings returns the warnings about the runtime and the configuration that `docker
 // info` shows.
 func (d *daemon) warnings() []string {
-	out := d.host.runtime.Warnings()
+	out := append(d.host.runtime.Warnings(), d.host.offloadWarnings()...)
 	if w := d.cfg.NodeHealth.warning(); w != "" {
 		out = append(slices.Clone(out), w)
 	}

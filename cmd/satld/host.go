@@ -111,3 +111,10 @@ func (h *host) warnings() []string {
 	}
 	return append(out, r.Warnings(ctx, bridges)...)
 }
+
+// offloadWarnings returns settings of the host that slow traffic down, but do not block it.
+func (h *host) offloadWarnings() []string {
+	ctx, cancel := context.WithTimeout(context.Background(), warningsTimeout)
+	defer cancel()
+	return h.networks.OffloadWarnings(ctx)
+}
