@@ -2,8 +2,8 @@
 
 package jail
 
-// awaitExec waits until a child, started as a program named comm, executes another program,
+// awaitExec waits until a child, started as the runtime, executes another program,
 // and returns true. It returns false if the child ends first.
-func awaitExec(pid int, comm string, ended <-chan struct{}) bool {
-	return pollExec(pid, comm, ended)
+func awaitExec(pid int, w *execWatch, ended <-chan struct{}) bool {
+	return pollExec(pid, w, ended)
 }

@@ -4,6 +4,7 @@ package jail
 
 import (
 	"maps"
+	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
@@ -24,12 +25,14 @@ func (o ocijail) config(spec Spec, who identity) (*specs.Spec, error) {
 	if err != nil {
 		return nil, err
 	}
-	mounts := withoutReplaced(jailMounts(spec), spec.Mounts)
+	mounts := jailMounts(spec)
 	for _, m := range spec.Mounts {
 		mount, err := jailMount(m)
 		if err != nil {
 			return nil, err
 		}
+		// A later mount replaces an earlier one: FreeBSD does not stack mounts of files.
+		mounts = slices.DeleteFunc(mounts, func(o specs.Mount) bool { return filepath.Clean(o.Destination) == filepath.Clean(m.Target) })
 		mounts = append(mounts, mount)
 	}
 	switch {

@@ -12,7 +12,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/containerd/errdefs"
 	specs "github.com/opencontainers/runtime-spec/specs-go"
@@ -251,25 +250,5 @@ func TestEnvironment(t *testing.T) {
 	}
 	if got := strings.Join(mergeEnv([]string{"A=1", "B=2", "D=5"}, []string{"B=3", "C=4", "D"}), " "); got != "A=1 B=3 C=4" {
 		t.Errorf("got %q", got)
-	}
-}
-
-// rctl(8) counts CPU time in seconds. Between two readings, the load tells more.
-func TestCPUClock(t *testing.T) {
-	start := time.Now()
-	c := cpuClock{}
-	for _, step := range []struct {
-		after   time.Duration
-		counted time.Duration
-		percent uint64
-		want    time.Duration
-	}{
-		{0, 3 * time.Second, 50, 3 * time.Second}, {time.Second, 3 * time.Second, 50, 3500 * time.Millisecond},
-		{2 * time.Second, 3 * time.Second, 150, 5 * time.Second}, {time.Minute, 9 * time.Second, 100, 9 * time.Second},
-		{2 * time.Minute, 8 * time.Second, 100, 9 * time.Second}, // never back
-	} {
-		if c = c.next(start.Add(step.after), step.counted, step.percent); c.used != step.want {
-			t.Errorf("after %v: %v, want %v", step.after, c.used, step.want)
-		}
 	}
 }

@@ -38,6 +38,7 @@ type freebsdHost struct {
 	log     *slog.Logger
 	limits  bool // rctl(4) works
 	clocks  jailClocks
+	release *ocijailRelease
 	self    []string // the command line that shim.InJailFlag is added to
 }
 
@@ -57,17 +58,19 @@ func newFreebsdHost(ctx context.Context, cfg Config, dir stateDir, driver ocijai
 		jailSweeper: newJailSweeper(records, states, memory, runTool, cfg.Logger), jailMemory: memory,
 		dir: dir, records: records, states: states, roots: filepath.Join(real, "containers"),
 		tool: runTool, log: cfg.Logger, limits: tool(runTool).hasLimits(ctx),
-		self: append([]string{cfg.Self}, cfg.ShimArgs...),
+		release: newOcijailRelease(ctx, driver.path, runTool),
+		self:    append([]string{cfg.Self}, cfg.ShimArgs...),
 	}, nil
 }
 
 func (h *freebsdHost) creating() (done func()) { return func() {} }
 
 func (h *freebsdHost) warnings() []string {
-	if h.limits {
-		return nil
+	out := h.release.warnings()
+	if !h.limits {
+		out = append(out, noLimits)
 	}
-	return []string{noLimits}
+	return out
 }
 
 func (h *freebsdHost) runsLinux(ctx context.Context) error { return h.tool.runsLinux(ctx) }
@@ -77,6 +80,9 @@ func (h *freebsdHost) securityOptions() []string { return nil }
 // prepare implements host. It returns an error if any jail has the name, even a dying one,
 // because commands that take a name could find the old jail.
 func (h *freebsdHost) prepare(ctx context.Context, spec Spec) error {
+	if err := h.release.supports(ctx, spec); err != nil {
+		return err
+	}
 	if spec.OS == "linux" {
 		if err := h.runsLinux(ctx); err != nil {
 			return err
@@ -101,6 +107,9 @@ func (h *freebsdHost) prepare(ctx context.Context, spec Spec) error {
 		if err := makeDir(spec.Rootfs, filepath.Dir(f.Target)); err != nil {
 			return fmt.Errorf("create the directory of file %s of container %s: %w", f.Target, spec.ID, err)
 		}
+	}
+	if err := prepareFileMounts(spec); err != nil {
+		return err
 	}
 	rootfs, err := filepath.EvalSymlinks(spec.Rootfs)
 	if err != nil {
@@ -246,6 +255,11 @@ func (h *freebsdHost) killUnheld(id string) error {
 
 // commOf returns what shim.Comm returns for a process that runs the program at path.
 func commOf(path string) string {
+	if runtime.GOOS == "freebsd" { // Linux uses the name of a link
+		if real, err := filepath.EvalSymlinks(path); err == nil {
+			path = real
+		}
+	}
 	name := filepath.Base(path)
 	return name[:min(len(name), shim.CommMax)]
 }

@@ -315,7 +315,7 @@ func TestJailUsage(t *testing.T) {
 	s.Pids, s.CPUs = 7, "0"
 	n.start(s)
 	u, err := n.Usage(t.Context(), s.ID)
-	if err != nil || u.CPUStats.CPUUsage.TotalUsage != 3e9 || u.MemoryStats.Usage != 4<<20 || u.PidsStats.Current != 2 || len(u.Networks) != 1 ||
+	if err != nil || u.MemoryStats.Usage != 4<<20 || u.PidsStats.Current != 2 || len(u.Networks) != 1 ||
 		u.Networks["eth0"] != (container.NetworkStats{RxBytes: 400, RxPackets: 1, RxErrors: 2, RxDropped: 3, TxBytes: 700, TxPackets: 5, TxErrors: 6}) {
 		t.Errorf("%+v, %v", u, err)
 	}

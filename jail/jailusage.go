@@ -9,53 +9,10 @@ import (
 	"runtime"
 	"strconv"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/docker/docker/api/types/container"
 )
-
-// jailClocks has the CPU time of each jail whose usage was read. rctl(8) counts it in whole
-// seconds, too coarse for readings that are a second apart.
-type jailClocks struct {
-	mu    sync.Mutex
-	clock map[string]cpuClock
-}
-
-// cpuClock is the CPU time of a jail at a moment.
-type cpuClock struct {
-	at   time.Time
-	used time.Duration
-}
-
-// maxClockGap is the longest time between two readings over which the load counts as constant.
-const maxClockGap = 10 * time.Second
-
-// next returns the clock at a later reading: counted is the CPU time in whole seconds, and
-// percent the present load in percent of one CPU. The clock never goes back.
-func (c cpuClock) next(now time.Time, counted time.Duration, percent uint64) cpuClock {
-	gap := now.Sub(c.at)
-	if c.at.IsZero() || gap > maxClockGap {
-		return cpuClock{now, max(c.used, counted)}
-	}
-	return cpuClock{now, c.used + gap*time.Duration(percent)/100}
-}
-
-func (j *jailClocks) read(name string, now time.Time, counted time.Duration, percent uint64) time.Duration {
-	j.mu.Lock()
-	defer j.mu.Unlock()
-	if j.clock == nil {
-		j.clock = make(map[string]cpuClock)
-	}
-	j.clock[name] = j.clock[name].next(now, counted, percent)
-	return j.clock[name].used
-}
-
-func (j *jailClocks) forget(name string) {
-	j.mu.Lock()
-	defer j.mu.Unlock()
-	delete(j.clock, name)
-}
 
 // clockStart is when this program started.
 var clockStart = time.Now()
@@ -72,10 +29,13 @@ func (h *freebsdHost) usage(ctx context.Context, id string, _ int) (container.St
 		return s, err
 	}
 	used := parseUsage(string(out))
-	now := time.Now()
-	s.CPUStats.CPUUsage.TotalUsage = uint64(h.clocks.read(id, now, time.Duration(used["cputime"])*time.Second, used["pcpu"]))
+	clock, err := h.clocks.read(ctx, h.tool, id, time.Duration(used["cputime"])*time.Second)
+	if err != nil {
+		return s, err
+	}
+	s.CPUStats.CPUUsage.TotalUsage = uint64(clock.used)
 	s.CPUStats.OnlineCPUs = uint32(runtime.NumCPU())
-	s.CPUStats.SystemUsage = uint64(now.Sub(clockStart)) * uint64(s.CPUStats.OnlineCPUs)
+	s.CPUStats.SystemUsage = uint64(clock.at.Sub(clockStart)) * uint64(s.CPUStats.OnlineCPUs)
 	s.MemoryStats.Usage = used["memoryuse"]
 	s.PidsStats.Current = used["maxproc"]
 	// A jail in the host's network has no counters of its own.

@@ -8,10 +8,15 @@ import (
 	"bytes"
 	"context"
 	"fmt"
+	"io"
 	"os"
+	"os/exec"
 	"path/filepath"
+	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
+	"syscall"
 	"testing"
 	"time"
 )
@@ -218,4 +223,44 @@ func TestJailProbesInParallel(t *testing.T) {
 	}
 	wg.Wait()
 	n.settled(s.ID, "probes in parallel")
+}
+
+// The timeout of a probe does not begin while ocijail starts, here while it waits for its lock.
+func TestJailProbeStartIsNotCounted(t *testing.T) {
+	if _, err := exec.LookPath("pgrep"); err != nil {
+		t.Skip("SKIPPED: pgrep is not installed")
+	}
+	n := newNode(t)
+	s := n.spec(noReaper)
+	n.start(s)
+	lock, err := os.Open(filepath.Join(n.driver.stateDir(), s.ID, "state.lock"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer lock.Close()
+	if err := syscall.Flock(int(lock.Fd()), syscall.LOCK_EX); err != nil {
+		t.Fatal(err)
+	}
+	const probes = 8
+	var released atomic.Bool
+	var all sync.WaitGroup
+	for range probes {
+		all.Go(func() {
+			code, err := n.RunProbe(t.Context(), s.ID, []string{"true"}, io.Discard, func() {
+				if !released.Load() {
+					t.Error("the timeout began before the command ran")
+				}
+			})
+			if code != 0 || err != nil {
+				t.Errorf("the probe returned %d, %v", code, err)
+			}
+		})
+	}
+	eventually(t, "the start of all probes", func() bool {
+		children, err := exec.Command("pgrep", "-x", "-P", strconv.Itoa(os.Getpid()), "ocijail").Output()
+		return err == nil && len(bytes.Fields(children)) == probes
+	})
+	released.Store(true)
+	lock.Close()
+	all.Wait()
 }

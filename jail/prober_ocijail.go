@@ -46,8 +46,14 @@ func (p *ocijailProber) run(kill context.Context, id string, argv []string, out 
 	if err != nil {
 		return -1, err
 	}
-	defer os.Remove(file)
-	code, err := p.attempt(kill, p.driver.exec(id, file, "", "", "", false), out, started)
+	remove := sync.OnceFunc(func() { os.Remove(file) })
+	defer remove()
+	code, err := p.attempt(kill, p.driver.exec(id, file, "", "", "", false), out, func() {
+		remove() // now, so that a slow disk does not count against the timeout
+		if started != nil {
+			started()
+		}
+	})
 	if err != nil {
 		// If the container has just ended, report that instead.
 		if rerr := p.dir.requireRunning(id); rerr != nil {
@@ -112,13 +118,11 @@ func (p *ocijailProber) attempt(kill context.Context, argv []string, out io.Writ
 	var watching sync.WaitGroup
 	begin := sync.OnceFunc(func() {
 		output.release()
-		if started != nil {
-			started()
-		}
+		started()
 	})
-	comm := commOf(argv[0])
+	watch := newExecWatch(argv[0])
 	watching.Go(func() {
-		if awaitExec(pid, comm, ended) {
+		if awaitExec(pid, watch, ended) {
 			begin()
 		}
 	})
@@ -140,7 +144,7 @@ func (p *ocijailProber) attempt(kill context.Context, argv []string, out io.Writ
 		return -1, err
 	}
 	watching.Wait()
-	ran := shim.Comm(pid) != comm
+	ran := shim.Comm(pid) != watch.runtime
 	if ran {
 		begin()
 	}
@@ -196,19 +200,5 @@ func awaitProbe(kill context.Context, ended <-chan struct{}) error {
 		return nil
 	case <-late.C:
 		return fmt.Errorf("probe did not die within %v", killLimit)
-	}
-}
-
-// pollExec implements awaitExec by polling.
-func pollExec(pid int, comm string, ended <-chan struct{}) bool {
-	for pause := time.Millisecond; ; pause = min(pause*2, 20*time.Millisecond) {
-		if now := shim.Comm(pid); now != comm && now != "" {
-			return true
-		}
-		select {
-		case <-ended:
-			return false
-		case <-time.After(pause):
-		}
 	}
 }

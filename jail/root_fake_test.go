@@ -48,3 +48,10 @@ func (n *node) strayJail(name, root string) {
 		w.Jails = append(w.Jails, &world.Jail{JID: w.NextJID, Name: name, Path: root})
 	})
 }
+
+// needAccounting enables rctl(4).
+func needAccounting(t testing.TB) {
+	t.Helper()
+	needJails(t)
+	fakes[t].Sysctl("kern.racct.enable", "1")
+}

@@ -139,3 +139,11 @@ func (n *node) removeForeign(name string) { n.tool("jail", "-R", name) }
 func (n *node) strayJail(name, root string) {
 	n.tool("jail", "-c", "name="+name, "path="+root, "persist", "vnet")
 }
+
+// needAccounting skips the test unless rctl(4) is enabled.
+func needAccounting(t testing.TB) {
+	t.Helper()
+	if !tool(runTool).hasLimits(t.Context()) {
+		t.Skip("SKIPPED: kern.racct.enable is not 1")
+	}
+}

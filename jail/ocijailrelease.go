@@ -1,0 +1,93 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+package jail
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"sync/atomic"
+)
+
+// ocijailVersion is the major and minor version of ocijail.
+type ocijailVersion [2]int
+
+// The first versions of ocijail that know what satld asks for. Older ones ignore it without an error.
+var (
+	withVNET   = ocijailVersion{0, 3} // and read-only roots
+	withParams = ocijailVersion{0, 6} // allow.*, sysv* and ip4.addr
+)
+
+func (v ocijailVersion) String() string { return fmt.Sprintf("%d.%d", v[0], v[1]) }
+
+// ocijailRelease knows what the installed ocijail supports. An old one is no reason not to start,
+// because the daemon must adopt the running containers.
+type ocijailRelease struct {
+	path  string
+	tool  tool
+	found atomic.Pointer[foundVersion]
+}
+
+// foundVersion is the result of `ocijail --version`.
+type foundVersion struct {
+	version ocijailVersion
+	err     error
+}
+
+func newOcijailRelease(ctx context.Context, path string, tool tool) *ocijailRelease {
+	r := &ocijailRelease{path: path, tool: tool}
+	r.read(ctx)
+	return r
+}
+
+func (r *ocijailRelease) read(ctx context.Context) {
+	var v ocijailVersion
+	out, err := r.tool(ctx, r.path, "--version")
+	if err == nil {
+		if _, err = fmt.Sscanf(string(out), "ocijail version %d.%d", &v[0], &v[1]); err != nil {
+			err = fmt.Errorf("%s --version printed %q", r.path, strings.TrimSpace(string(out)))
+		}
+	}
+	r.found.Store(&foundVersion{v, err})
+}
+
+// lacks returns why ocijail does not count as the version want or a later one, or "".
+func (r *ocijailRelease) lacks(want ocijailVersion) string {
+	switch found := r.found.Load(); {
+	case found.err != nil:
+		return fmt.Sprintf("ocijail %s or later, and its version is unknown: %v", want, found.err)
+	case slices.Compare(found.version[:], want[:]) < 0:
+		return fmt.Sprintf("ocijail %s or later, and %s is version %s: run pkg upgrade ocijail", want, r.path, found.version)
+	}
+	return ""
+}
+
+// supports returns an error if ocijail would ignore a part of spec.
+func (r *ocijailRelease) supports(ctx context.Context, spec Spec) error {
+	what, want := "containers need", withVNET
+	if len(spec.JailParams) > 0 {
+		what, want = "the label "+paramLabel+slices.Min(slices.Collect(maps.Keys(spec.JailParams)))+" needs", withParams
+	} else if spec.HostNetwork && spec.Address.IsValid() {
+		what, want = "an address in the host's network needs", withParams
+	}
+	if r.lacks(want) == "" {
+		return nil
+	}
+	r.read(ctx) // it may have been upgraded
+	if why := r.lacks(want); why != "" {
+		return unsupported("%s %s", what, why)
+	}
+	return nil
+}
+
+func (r *ocijailRelease) warnings() []string {
+	if why := r.lacks(withVNET); why != "" {
+		return []string{"Containers need " + why}
+	}
+	if why := r.lacks(withParams); why != "" {
+		return []string{"Jail parameters (labels " + paramLabel + "*) need " + why}
+	}
+	return nil
+}
