@@ -4,8 +4,6 @@ package executor
 
 import (
 	"context"
-	"crypto/rand"
-	"encoding/hex"
 	"errors"
 	"fmt"
 	"regexp"
@@ -76,12 +74,8 @@ func (a *containerAPI) Create(ctx context.Context, req CreateRequest) (string, [
 	if req.HostConfig == nil {
 		req.HostConfig = &container.HostConfig{}
 	}
-	raw := make([]byte, 32)
-	if _, err := rand.Read(raw); err != nil {
-		return "", nil, fmt.Errorf("create container ID: %w", err)
-	}
 	rec := Record{
-		ID: hex.EncodeToString(raw), Name: req.Name, Image: req.Config.Image, Created: time.Now(),
+		ID: newContainerID(), Name: req.Name, Image: req.Config.Image, Created: time.Now(),
 		Config: req.Config, HostConfig: req.HostConfig, Endpoints: req.Endpoints,
 		Host: req.HostConfig.NetworkMode.IsHost(),
 	}
@@ -261,8 +255,11 @@ func (a *containerAPI) Kill(ctx context.Context, ref, sig string) error {
 			return err
 		}
 	}
-	if waiting, err := a.supervisor.cancelRestart(ctx, c, rec.endedBy(number)); waiting || err != nil {
+	if waiting, err := a.supervisor.cancelRestart(ctx, c, number == syscall.SIGKILL); waiting || err != nil {
 		return err
+	}
+	if rec.mayEnd(number) {
+		a.records.updateAsync(c, func(r *Record) { r.noteSignal(number, time.Now()) })
 	}
 	if number == syscall.SIGKILL {
 		// The process is about to end: send it no new connections.

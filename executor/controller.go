@@ -41,7 +41,7 @@ func (e *taskExecutor) Controller(t *api.Task) (exec.Controller, error) {
 	if t.Spec.GetContainer() == nil {
 		return nil, exec.ErrRuntimeUnsupported
 	}
-	c := &controller{executor: e, task: t, id: taskContainerID(t.ID)}
+	c := &controller{executor: e, task: t, id: e.registry.idOfTask(t.ID)}
 	if t.Status.State == api.TaskStateRunning {
 		c.reported = t.Status.Err
 	}

@@ -76,6 +76,7 @@ func (c *Container) end(exit jail.Exit, rebooted bool) error {
 	c.exit.code = exit.Code
 	r.Finished, r.ExitCode, r.OOMKilled = exit.At, exit.Code, exit.OOMKilled
 	r.releasePorts()
+	r.ManuallyStopped = r.ManuallyStopped || !rebooted && r.endedBySignal()
 	to := Exited
 	if r.planRestart(exit.At.Sub(r.Started), rebooted, time.Now()) {
 		to = Restarting

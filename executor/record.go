@@ -11,6 +11,7 @@ import (
 	"os"
 	"path/filepath"
 	"strconv"
+	"syscall"
 	"time"
 
 	"github.com/docker/docker/api/types/container"
@@ -71,6 +72,10 @@ type Record struct {
 	RestartDelay    time.Duration // before the last restart
 	RestartAt       time.Time     // when the next one is due, in the state Restarting
 
+	// A client has sent this signal in this run: see endedBySignal.
+	Signal   syscall.Signal `json:",omitzero"`
+	SignalAt time.Time      `json:",omitzero"`
+
 	Boot      string // Config.Boot when it started
 	Phase     phase  // progress of this run
 	Reason    string // why it is unhealthy, or was stopped for its health
@@ -115,6 +120,7 @@ func (r *Record) endRun() {
 	r.Phase, r.Reason, r.Killed, r.Error = phaseStarting, "", false, ""
 	r.StopSignal, r.StopGrace, r.DrainBy, r.StopBy = 0, 0, time.Time{}, time.Time{}
 	r.OOMKilled, r.SnapshotOf = false, nil
+	r.Signal, r.SignalAt = 0, time.Time{}
 }
 
 // recordFile returns the path of a container's record.

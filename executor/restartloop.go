@@ -5,7 +5,6 @@ package executor
 import (
 	"context"
 	"errors"
-	"syscall"
 	"time"
 
 	dockerevents "github.com/docker/docker/api/types/events"
@@ -161,14 +160,4 @@ func (c *Container) keepStopped(stop bool) State {
 // isRestarting returns the error for a request that needs a running container.
 func (r Record) isRestarting() error {
 	return conflict("Container %s is restarting, wait until the container is running", r.ID)
-}
-
-// endedBy reports whether a client that sends the signal wants the container to end. Other signals,
-// such as SIGHUP, often mean something else to a program.
-func (r Record) endedBy(sig syscall.Signal) bool {
-	switch sig {
-	case syscall.SIGKILL, syscall.SIGTERM, syscall.SIGINT, syscall.SIGQUIT, r.stopSignal():
-		return true
-	}
-	return false
 }

@@ -3,8 +3,6 @@
 package executor
 
 import (
-	"crypto/sha256"
-	"encoding/hex"
 	"errors"
 	"fmt"
 	"maps"
@@ -24,13 +22,6 @@ import (
 	"satld/jail/seccomp"
 	"satld/traffic/redirect"
 )
-
-// taskContainerID returns the ID of a task's container. It is derived from the task's ID, so a
-// repeated creation finds the container.
-func taskContainerID(taskID string) string {
-	sum := sha256.Sum256([]byte("satl task " + taskID))
-	return hex.EncodeToString(sum[:])
-}
 
 // slotName returns a task's name without its ID: web.1, or web.<node id> for a global service.
 func (r Record) slotName() string {

@@ -1,0 +1,55 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+package executor
+
+import (
+	"strconv"
+	"strings"
+	"testing"
+	"testing/synctest"
+
+	cerrdefs "github.com/containerd/errdefs"
+	"github.com/moby/swarmkit/v2/agent/exec"
+)
+
+// numericTask is the ID of a task whose hash begins with 12 digits.
+const numericTask = "task76"
+
+func TestHostNamesAreNotNumbers(t *testing.T) {
+	for i := range 10000 {
+		for _, id := range []string{newContainerID(), taskContainerID("task" + strconv.Itoa(i))} {
+			if len(id) != 64 || strings.Trim(shortID(id), "0123456789") == "" {
+				t.Fatalf("ID %s", id)
+			}
+		}
+	}
+}
+
+// A container that an earlier release has given such an ID still belongs to its task.
+func TestTaskKeepsNumericID(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := newBench(t)
+		defer func() { b.close() }()
+		task, old := webTask(nil), taskHash(numericTask)
+		task.ID = numericTask
+		if old == taskContainerID(task.ID) {
+			t.Fatalf("ID %s has a letter", old)
+		}
+		rec, err := taskRecord(task, task.Spec.GetContainer())
+		if err != nil {
+			t.Fatal(err)
+		}
+		rec.ID = old
+		if err := b.node.containerAPI.records.save(newContainer(rec)); err != nil {
+			t.Fatal(err)
+		}
+		b.close()
+		b.open()
+		if err := controllerOf(t, b, task).Prepare(t.Context()); err != exec.ErrTaskPrepared {
+			t.Errorf("Prepare: %v", err)
+		}
+		if _, err := b.node.Get(taskContainerID(task.ID)); !cerrdefs.IsNotFound(err) {
+			t.Errorf("the task has a second container: %v", err)
+		}
+	})
+}
