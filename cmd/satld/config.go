@@ -10,7 +10,6 @@ import (
 	"io"
 	"io/fs"
 	"log/slog"
-	"net"
 	"net/netip"
 	"os"
 	"path/filepath"
@@ -140,8 +139,9 @@ func (c *Config) register(f *pflag.FlagSet) {
 	f.StringVar(&c.LogOutput, "log-output", c.LogOutput, "log `destination`: stderr, stdout or syslog")
 }
 
-// load returns the validated configuration from the command line and the file.
-func load(goos string, args []string) (Config, error) {
+// load returns the validated configuration from the command line and the file. The arguments that are
+// not flags are stored in operands, and more of them are an error.
+func load(goos string, args []string, operands ...*string) (Config, error) {
 	c := defaults(goos)
 	flags := pflag.NewFlagSet("satld", pflag.ContinueOnError)
 	flags.SetOutput(io.Discard)
@@ -151,8 +151,11 @@ func load(goos string, args []string) (Config, error) {
 	if err := flags.Parse(args); err != nil {
 		return c, usageError{err}
 	}
-	if flags.NArg() > 0 {
-		return c, usageError{fmt.Errorf("unexpected argument %q", flags.Arg(0))}
+	if flags.NArg() > len(operands) {
+		return c, usageError{fmt.Errorf("unexpected argument %q", flags.Arg(len(operands)))}
+	}
+	for i, to := range operands {
+		*to = flags.Arg(i)
 	}
 	path := cmp.Or(*file, defaultConfigFile(goos))
 	required := path != defaultConfigFile(goos)
@@ -211,7 +214,10 @@ func (c *Config) readFile(path string) error {
 	return nil
 }
 
-var networkName = regexp.MustCompile(`^[a-z][a-z0-9_-]{0,14}$`)
+var (
+	networkName   = regexp.MustCompile(`^[a-z][a-z0-9_-]{0,14}$`)
+	interfaceName = regexp.MustCompile(`^[\w.@+*-]{1,15}$`) // nft(8) takes * as a wildcard
+)
 
 // check returns an error that names the flag of the first invalid value.
 func (c Config) check() error {
@@ -233,6 +239,17 @@ func (c Config) checkHost() error {
 	}
 	if !filepath.IsAbs(c.StateDir) || filepath.Clean(c.StateDir) == "/" {
 		return invalid("state-dir", c.StateDir, "must be an absolute path below /")
+	}
+	for _, p := range [][2]string{{"socket", c.Socket}, {"state-dir", c.StateDir}, {"runtime", c.Runtime}} {
+		if strings.ContainsRune(p[1], 0) {
+			return invalid(p[0], p[1], "must not contain a NUL character")
+		}
+	}
+	if _, name := filepath.Split(c.Socket); name == "" || name == "." || name == ".." {
+		return invalid("socket", c.Socket, "must name a file, not a directory")
+	}
+	if strings.HasPrefix(filepath.Clean(c.StateDir)+"/", filepath.Clean(c.Socket)+"/") {
+		return invalid("socket", c.Socket, "must not be --state-dir or a directory above it")
 	}
 	if c.SocketGroup != "" {
 		if _, err := api.GroupID(c.SocketGroup); err != nil {
@@ -268,6 +285,9 @@ func (c Config) checkNetworks() error {
 	case p.Bits() >= netip.MustParsePrefix(c.NetworkPool).Bits() && p.Overlaps(netip.MustParsePrefix(c.NetworkPool)):
 		return invalid("overlay-pool", c.OverlayPool, "must not be inside --network-pool "+c.NetworkPool)
 	}
+	if c.EgressIf != "" && !interfaceName.MatchString(c.EgressIf) {
+		return invalid("egress-if", c.EgressIf, "must be the name of one network interface, of at most 15 characters")
+	}
 	switch c.Redirect {
 	case "pf", pfCheck, "nft", "off":
 	default:
@@ -299,28 +319,6 @@ func (c Config) checkCluster() error {
 // keyRotation returns when the keys of encrypted networks are replaced.
 func (c Config) keyRotation() wireguard.Rotation {
 	return wireguard.Rotation{Every: time.Duration(c.KeyRotation), Settle: time.Duration(c.KeySettle)}
-}
-
-// checkAddresses checks the form of the addresses to listen on and to advertise.
-func (c Config) checkAddresses() error {
-	addrs := []struct {
-		flag, value string
-		optional    bool
-	}{
-		{"listen-addr", c.ListenAddr, false},
-		{"metrics-addr", c.MetricsAddr, true},
-		{"dashboard-addr", c.DashboardAddr, true},
-		{"apps-addr", c.AppsAddr, true},
-	}
-	for _, a := range addrs {
-		if a.value == "" && a.optional {
-			continue
-		}
-		if _, _, err := net.SplitHostPort(a.value); err != nil {
-			return invalid(a.flag, a.value, "must be host:port")
-		}
-	}
-	return nil
 }
 
 func (c Config) checkLog() error {

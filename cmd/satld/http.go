@@ -25,13 +25,8 @@ func checkAddresses(ctx context.Context, cfg Config) error {
 		c.Close()
 		return fmt.Errorf("another daemon answers on %s: stop it, or choose another socket with --socket", cfg.Socket)
 	}
-	for flag, addr := range map[string]string{
-		"listen-addr": cfg.ListenAddr, "metrics-addr": cfg.MetricsAddr, "dashboard-addr": cfg.DashboardAddr, "apps-addr": cfg.AppsAddr,
-	} {
-		if addr == "" {
-			continue
-		}
-		l, err := listen(ctx, flag, addr)
+	for _, a := range cfg.listenAddrs() {
+		l, err := listen(ctx, a.flag, a.value)
 		if err != nil {
 			return err
 		}

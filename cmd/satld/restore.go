@@ -10,7 +10,6 @@ import (
 	"os"
 	"strings"
 
-	"github.com/spf13/pflag"
 	"golang.org/x/term"
 
 	"satld/cluster"
@@ -21,21 +20,19 @@ import (
 // restore is `satld restore FILE [flags]`. It restores a backup to the state
 // directory of this node, whose daemon must be stopped.
 func restore(args []string, out, errOut io.Writer) error {
-	if len(args) == 0 || strings.HasPrefix(args[0], "-") {
-		if _, err := load(platform.OS, args); errors.Is(err, pflag.ErrHelp) {
-			return err
-		}
-		return usageError{errors.New("restore needs a backup file as its first argument: satld restore FILE [flags]")}
-	}
-	cfg, err := load(platform.OS, args[1:])
+	var file string
+	cfg, err := load(platform.OS, args, &file)
 	if err != nil {
 		return err
+	}
+	if file == "" {
+		return usageError{errors.New("restore needs a backup file: satld restore FILE [flags]")}
 	}
 	log, err := newLogger(errOut, "warn", cfg.LogFormat)
 	if err != nil {
 		return err
 	}
-	f, err := os.Open(args[0])
+	f, err := os.Open(file)
 	if err != nil {
 		return err
 	}
@@ -47,7 +44,7 @@ func restore(args []string, out, errOut io.Writer) error {
 	defer unlock()
 	info, err := cluster.Restore(cfg.StateDir, f, func() (string, error) { return readPassphrase(os.Stdin, errOut) }, log)
 	if err != nil {
-		return fmt.Errorf("restore %s: %w", args[0], err)
+		return fmt.Errorf("restore %s: %w", file, err)
 	}
 	fmt.Fprintf(out, "Restored cluster %s as of %s to %s: %d services, %d nodes.\nThis node is now its only manager: node ID %s, name %s.\nStart satld to continue.\n",
 		info.ClusterID, info.Taken.Format("2006-01-02T15:04:05Z"), cfg.StateDir, info.Services, info.Nodes, info.NodeID, info.Hostname)

@@ -5,6 +5,9 @@ package main
 import (
 	"errors"
 	"io"
+	"io/fs"
+	"path/filepath"
+	"strings"
 	"testing"
 
 	"github.com/spf13/pflag"
@@ -16,5 +19,18 @@ func TestRestoreWithoutFile(t *testing.T) {
 	}
 	if err := restore([]string{"--state-dir", t.TempDir()}, io.Discard, io.Discard); !errors.As(err, new(usageError)) {
 		t.Errorf("flags alone: %v", err)
+	}
+}
+
+func TestRestoreTakesFileAmongFlags(t *testing.T) {
+	dir := t.TempDir()
+	file := filepath.Join(dir, "missing.tar")
+	for _, args := range [][]string{{file, "--state-dir", dir}, {"--state-dir", dir, file}, {"--state-dir", dir, file, "--log-format=json"}} {
+		if err := restore(args, io.Discard, io.Discard); !errors.Is(err, fs.ErrNotExist) || !strings.Contains(err.Error(), file) {
+			t.Errorf("%q: %v", args, err)
+		}
+	}
+	if err := restore([]string{file, "--state-dir", dir, "other"}, io.Discard, io.Discard); !errors.As(err, new(usageError)) {
+		t.Errorf("two files: %v", err)
 	}
 }

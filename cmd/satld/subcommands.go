@@ -22,12 +22,16 @@ type subcommand struct {
 var subcommands = map[string]subcommand{
 	"validate": {
 		usage: "validate [flags]",
-		help: `Checks the flags and the configuration file, and says what keys of SatL stand for. It
-does not start the daemon.
+		help: `Checks the flags and the configuration file, also against this machine's addresses and
+files, and says what keys of SatL stand for. It changes nothing, and works while the
+daemon runs.
 `,
 		run: func(args []string, stdout, _ io.Writer) error {
 			cfg, err := load(platform.OS, args)
 			if err != nil {
+				return err
+			}
+			if err := cfg.checkMachine(context.Background()); err != nil {
 				return err
 			}
 			fmt.Fprintln(stdout, "configuration is valid")
