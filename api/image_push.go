@@ -16,7 +16,7 @@ import (
 // push uploads an image to its registry, or without a tag all tags of a repository.
 // Errors are sent in the stream.
 func (h *imageHandler) push(w http.ResponseWriter, r *http.Request) error {
-	if err := noPlatforms(r, "platform", "1.46"); err != nil {
+	if _, err := pushPlatform.read(r); err != nil {
 		return err
 	}
 	named, err := reference.ParseNormalizedNamed(pathVar(r, "name"))
@@ -36,6 +36,11 @@ func (h *imageHandler) push(w http.ResponseWriter, r *http.Request) error {
 	refs := h.localTags(named)
 	if len(refs) == 0 {
 		return out.end(errNotFound("An image does not exist locally with the tag: %s", reference.FamiliarName(named)))
+	}
+	for _, ref := range refs {
+		if _, err := h.findChosen(r, pushPlatform, reference.FamiliarString(ref)); err != nil {
+			return out.end(err)
+		}
 	}
 	for _, ref := range refs {
 		if err := h.pushTag(ctx, ref, requestAuth(r), out); err != nil {

@@ -45,7 +45,8 @@ func (h *imageHandler) importRoot(w http.ResponseWriter, r *http.Request, platfo
 
 // load serves `docker load`.
 func (h *imageHandler) load(w http.ResponseWriter, r *http.Request) error {
-	if err := noPlatforms(r, "platform", "1.48"); err != nil {
+	chosen, err := imagePlatform.read(r)
+	if err != nil {
 		return err
 	}
 	ctx, cancel := context.WithCancel(r.Context())
@@ -55,7 +56,7 @@ func (h *imageHandler) load(w http.ResponseWriter, r *http.Request) error {
 	if !queryBoolDefault(r, "quiet", true) {
 		progress = out.progress
 	}
-	images, err := h.images.Load(ctx, r.Body, progress)
+	images, err := h.loadChosen(ctx, r.Body, chosen, progress)
 	for _, img := range images {
 		h.publish(events.ActionLoad, img.ID, img.ID, img.Config.Config.Labels)
 		for _, tag := range img.RepoTags {
@@ -76,9 +77,6 @@ func (h *imageHandler) load(w http.ResponseWriter, r *http.Request) error {
 
 // save serves `docker save`, with one name in the path or several in the query.
 func (h *imageHandler) save(w http.ResponseWriter, r *http.Request) error {
-	if err := noPlatforms(r, "platform", "1.48"); err != nil {
-		return err
-	}
 	names := r.URL.Query()["names"]
 	if name := pathVar(r, "name"); name != "" {
 		names = []string{name}
@@ -87,7 +85,7 @@ func (h *imageHandler) save(w http.ResponseWriter, r *http.Request) error {
 		return errInvalid("no images specified")
 	}
 	for _, name := range names {
-		if _, err := findImage(h.images, name); err != nil {
+		if _, err := h.findChosen(r, imagePlatform, name); err != nil {
 			return err
 		}
 	}

@@ -62,7 +62,7 @@ func TestImageLoad(t *testing.T) {
 	if code, body := post("", "empty"); code != 200 || !strings.Contains(body, "contains no images") {
 		t.Errorf("status %d: %s", code, body)
 	}
-	if code, body := post("platform=linux/arm64", "archive"); code != 501 {
+	if code, body := post("platform=linux/arm64", "archive"); code != 400 {
 		t.Errorf("status %d: %s", code, body)
 	}
 	if got := happened(); len(got) != 4 || got[0] != "image load bbbbbbbbbbbb bbbbbbbbbbbb" {

@@ -4,11 +4,11 @@ package api
 
 import (
 	"context"
-	"fmt"
 	"io"
 	"log/slog"
 	"net/http"
 	"strings"
+	"sync"
 
 	"github.com/distribution/reference"
 	"github.com/docker/docker/api/types/events"
@@ -65,10 +65,11 @@ type imageHandler struct {
 	containers containerLister
 	events     *nodeevents.Log
 	log        *slog.Logger
+	services   serviceImages
 }
 
 // Images are local to this node, so their routes work while the store is loading and
-// without a quorum.
+// without a quorum. Only a prune needs the store.
 func (h *imageHandler) routes(r routes) {
 	local := r.whileLoading()
 	local.get("/images/json", h.list)
@@ -95,14 +96,6 @@ func findImage(images imageFinder, ref string) (image.Image, error) {
 		return img, errNotFound("No such image: %s", familiarTagged(ref))
 	}
 	return img, err
-}
-
-// noPlatforms refuses a choice of platforms: images are kept for one platform.
-func noPlatforms(r *http.Request, param, version string) error {
-	if sinceVersion(r, version) && r.URL.Query().Get(param) != "" {
-		return errNotSupported("choosing a platform is not supported: images are kept for this node's platform only")
-	}
-	return nil
 }
 
 // publish publishes an image event as Docker does.
@@ -143,10 +136,7 @@ func imageUses(containers []executor.Snapshot) map[string]int64 {
 // inspect ignores the parameter manifests, as Docker does without a
 // multi-platform image store. Compose sets it for every image.
 func (h *imageHandler) inspect(w http.ResponseWriter, r *http.Request) error {
-	if err := noPlatforms(r, "platform", "1.49"); err != nil {
-		return err
-	}
-	img, err := findImage(h.images, pathVar(r, "name"))
+	img, err := h.findChosen(r, inspectPlatform, pathVar(r, "name"))
 	if err != nil {
 		return err
 	}
@@ -158,10 +148,7 @@ func (h *imageHandler) inspect(w http.ResponseWriter, r *http.Request) error {
 }
 
 func (h *imageHandler) history(w http.ResponseWriter, r *http.Request) error {
-	if err := noPlatforms(r, "platform", "1.48"); err != nil {
-		return err
-	}
-	img, err := findImage(h.images, pathVar(r, "name"))
+	img, err := h.findChosen(r, imagePlatform, pathVar(r, "name"))
 	if err != nil {
 		return err
 	}
@@ -231,14 +218,20 @@ func (h *imageHandler) remove(w http.ResponseWriter, r *http.Request) error {
 	if strings.TrimSpace(name) == "" {
 		return errInvalid("image name cannot be blank")
 	}
-	if err := noPlatforms(r, "platforms", "1.50"); err != nil {
+	if _, err := h.findChosen(r, removePlatforms, name); err != nil {
 		return err
 	}
-	remove := h.removeWithParents
-	if queryBool(r, "noprune") {
-		remove = h.removeNamed
-	}
-	removed, err := remove(r, name, queryBool(r, "force"))
+	needed := sync.OnceValues(func() (map[string]bool, error) { return h.neededImages(r.Context()) })
+	removed, err := h.removeWithParents(r, name, queryBool(r, "force"), func(parent string) bool {
+		if queryBool(r, "noprune") {
+			return true
+		}
+		ids, err := needed()
+		if err != nil {
+			h.log.Warn("keeping parent image", "image", parent, "err", err)
+		}
+		return err != nil || ids[parent]
+	})
 	if err != nil {
 		return err
 	}
@@ -246,8 +239,8 @@ func (h *imageHandler) remove(w http.ResponseWriter, r *http.Request) error {
 }
 
 // removeWithParents removes an image or one of its tags. With an image go the untagged ones
-// that it was made from, unless others were made from them, too.
-func (h *imageHandler) removeWithParents(r *http.Request, name string, force bool) ([]imagetypes.DeleteResponse, error) {
+// that it was made from, unless others were made from them, too, or keep is true for their ID.
+func (h *imageHandler) removeWithParents(r *http.Request, name string, force bool, keep func(id string) bool) ([]imagetypes.DeleteResponse, error) {
 	img, err := findImage(h.images, name)
 	if err != nil {
 		return nil, err
@@ -261,7 +254,7 @@ func (h *imageHandler) removeWithParents(r *http.Request, name string, force boo
 			return removed, nil
 		}
 		parent, err := h.images.Get(img.Parent)
-		if err != nil || !isUntagged(parent) || parentsOf(h.images.List())[parent.ID] {
+		if err != nil || !isUntagged(parent) || parentsOf(h.images.List())[parent.ID] || keep(parent.ID) {
 			return removed, nil
 		}
 		more, err := h.removeNamed(r, parent.ID, false)
@@ -294,51 +287,4 @@ func (h *imageHandler) removeNamed(r *http.Request, name string, force bool) ([]
 		}
 	}
 	return removed, nil
-}
-
-// prune removes untagged images, or with dangling=false all unused ones.
-func (h *imageHandler) prune(w http.ResponseWriter, r *http.Request) error {
-	args, until, err := pruneFilters(r, "dangling", "label", "label!", "until")
-	if err != nil {
-		return err
-	}
-	dangling, err := args.GetBoolOrDefault("dangling", true)
-	if err != nil {
-		return err
-	}
-	report := imagetypes.PruneReport{}
-	before := h.images.LayersSize()
-	inUse := imageUses(h.containers.List())
-	list := h.images.List()
-	parents := parentsOf(list)
-	for _, img := range list {
-		if isUntagged(img) && parents[img.ID] {
-			continue // removed with the last image that was made from it
-		}
-		if dangling && len(img.RepoTags) > 0 || inUse[img.ID] > 0 || !until.IsZero() && img.Created.After(until) ||
-			!matchesPrune(args, img.Config.Config.Labels) {
-			continue
-		}
-		names := img.RepoTags
-		if len(names) == 0 {
-			names = []string{img.ID}
-		}
-		for _, name := range names {
-			if r.Context().Err() != nil {
-				break
-			}
-			removed, err := h.removeWithParents(r, name, false)
-			if err != nil {
-				h.log.Warn("cannot prune image", "image", name, "err", err)
-				continue
-			}
-			report.ImagesDeleted = append(report.ImagesDeleted, removed...)
-		}
-	}
-	if freed := before - h.images.LayersSize(); freed > 0 {
-		report.SpaceReclaimed = uint64(freed)
-	}
-	h.events.Publish(events.Message{Type: events.ImageEventType, Action: events.ActionPrune,
-		Actor: events.Actor{Attributes: map[string]string{"reclaimed": fmt.Sprint(report.SpaceReclaimed)}}})
-	return writeJSON(w, http.StatusOK, &report)
 }

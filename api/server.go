@@ -104,7 +104,7 @@ func New(cfg Config) *Server {
 	joiner := &networkJoiner{cfg.Cluster, cfg.Networks, access, cfg.NetworkName}
 	execs := new(execRegistry)
 	containers := &containerHandler{cfg.Containers, cfg.Images, catalog, joiner, execs, cfg.Runtime, cfg.Events, log, deliveries{}}
-	images := &imageHandler{cfg.Images, cfg.Containers, cfg.Events, log}
+	images := &imageHandler{cfg.Images, cfg.Containers, cfg.Events, log, serviceImages{cfg.Cluster, access}}
 	s := &Server{
 		router:     newRouter(access, cfg.Version, log),
 		cluster:    cfg.Cluster,

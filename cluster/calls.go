@@ -49,6 +49,7 @@ const (
 	callAskVolumes      = "ask-volumes"
 	callFetchImage      = "fetch-image"
 	callGetNeeded       = "needed-volumes"
+	callGetImages       = "service-images"
 	callReportKeys      = "report-keys"
 	callUseUnlockKey    = "use-unlock-key"
 )
@@ -68,6 +69,7 @@ var leaderCalls = map[string]bool{
 	callFetchImage:      false, // it may take long, and another copy would not be faster
 	callReportVolumes:   true,  // reports are numbered
 	callGetNeeded:       true,
+	callGetImages:       true,
 	callReportKeys:      true, // the same report changes nothing
 	callUseUnlockKey:    true,
 }

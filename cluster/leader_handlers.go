@@ -42,6 +42,7 @@ func (h *leaderHandlers) register(calls map[string]call) {
 	calls[callReportVolumes] = handle(anyNode, h.receiveVolumes)
 	calls[callFetchImage] = handle(anyNode, h.fetchImage)
 	calls[callGetNeeded] = handle(anyNode, h.neededVolumes)
+	calls[callGetImages] = handle(anyNode, h.serviceImages)
 	calls[callReportKeys] = handle(anyNode, h.receiveKeys)
 	calls[callUseUnlockKey] = handle(managerOnly, h.useUnlockKey)
 }

@@ -4,12 +4,14 @@ package image
 
 import (
 	"encoding/json"
+	"fmt"
 	"path"
 	"slices"
 
 	"github.com/distribution/reference"
 	v1 "github.com/google/go-containerregistry/pkg/v1"
 	"github.com/google/go-containerregistry/pkg/v1/types"
+	ocispec "github.com/opencontainers/image-spec/specs-go/v1"
 )
 
 // described is an image as its archive describes it.
@@ -27,26 +29,54 @@ func (d described) String() string {
 	return path.Base(d.config)
 }
 
-// images returns the images that the archive describes. If it has both
-// descriptions, as archives of newer versions of Docker do, that of `docker
-// save` is used.
-func (a *archiveFile) images() ([]described, error) {
+// images returns the images of the archive for the wanted platforms, or all if none is wanted.
+func (a *archiveFile) images(wanted []ocispec.Platform) (images []described, err error) {
+	if len(wanted) == 0 {
+		return a.describedImages(Platforms())
+	}
+	all, err := a.describedImages(wanted)
+	if err != nil {
+		return nil, err
+	}
+	for _, d := range all {
+		c, err := a.config(d)
+		if err != nil {
+			return nil, fmt.Errorf("loading image %s: %w", d, err)
+		}
+		if slices.ContainsFunc(wanted, func(want ocispec.Platform) bool { return matches(want, platformOf(c.parsed)) }) {
+			images = append(images, d)
+		}
+	}
+	if len(images) == 0 {
+		return nil, errNotFound("the archive has no image for %s", describe(wanted))
+	}
+	return images, nil
+}
+
+// describedImages returns the images that the archive describes, and of a list of images that for the first
+// possible one of the platforms. If it has both descriptions, as archives of newer versions of Docker do, that of
+// `docker save` is used.
+func (a *archiveFile) describedImages(preferred []ocispec.Platform) ([]described, error) {
 	switch {
 	case a.has("manifest.json"):
 		return a.dockerImages()
 	case a.has("index.json"):
-		return a.ociImages()
+		return a.ociImages(preferred)
 	}
 	return nil, errInvalid("invalid image archive: it has neither manifest.json (docker save) nor index.json (OCI image layout)")
 }
 
-// image reads the config and the names of an image that can run here.
-func (a *archiveFile) image(d described) (namedImage, error) {
+func (a *archiveFile) config(d described) (config, error) {
 	raw, err := a.read(d.config)
 	if err != nil {
-		return namedImage{}, err
+		return config{}, err
 	}
-	c, err := parseConfig(raw, d.digest)
+	return parseConfig(raw, d.digest)
+}
+
+// image reads the config and the names of an image that can run here.
+func (a *archiveFile) image(d described) (namedImage, error) {
+	c, err := a.config(d)
 	if err != nil {
 		return namedImage{}, err
 	}
@@ -102,7 +132,7 @@ const (
 	annotationRef  = "org.opencontainers.image.ref.name"
 )
 
-func (a *archiveFile) ociImages() ([]described, error) {
+func (a *archiveFile) ociImages(preferred []ocispec.Platform) ([]described, error) {
 	data, err := a.read("index.json")
 	if err != nil {
 		return nil, err
@@ -113,7 +143,7 @@ func (a *archiveFile) ociImages() ([]described, error) {
 	}
 	var images []described
 	for _, desc := range index.Manifests {
-		d, err := a.ociImage(desc, 0)
+		d, err := a.ociImage(desc, preferred, 0)
 		if err != nil {
 			return nil, err
 		}
@@ -143,8 +173,8 @@ func hasTag(name string) bool {
 // maxIndexDepth bounds the nesting of image lists.
 const maxIndexDepth = 4
 
-// ociImage follows a descriptor to the image for this platform.
-func (a *archiveFile) ociImage(desc v1.Descriptor, depth int) (described, error) {
+// ociImage follows a descriptor to the image for a preferred platform.
+func (a *archiveFile) ociImage(desc v1.Descriptor, preferred []ocispec.Platform, depth int) (described, error) {
 	data, err := a.blob(desc.Digest)
 	if err != nil {
 		return described{}, err
@@ -154,11 +184,11 @@ func (a *archiveFile) ociImage(desc v1.Descriptor, depth int) (described, error)
 		if err != nil {
 			return described{}, err
 		}
-		chosen, ok := choose(index.Manifests, Platforms())
+		chosen, ok := choose(index.Manifests, preferred)
 		if !ok || depth == maxIndexDepth {
-			return described{}, errInvalid("invalid image archive: it has no image for %s", describe(Platforms()))
+			return described{}, errInvalid("invalid image archive: it has no image for %s", describe(preferred))
 		}
-		return a.ociImage(chosen, depth+1)
+		return a.ociImage(chosen, preferred, depth+1)
 	}
 	manifest, err := parseManifest[v1.Manifest](data)
 	if err != nil {

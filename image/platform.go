@@ -43,7 +43,7 @@ func ParsePlatform(name string) ([]ocispec.Platform, error) {
 // matches reports whether an image for the platform p is for the wanted one.
 func matches(want, p ocispec.Platform) bool {
 	p = platforms.Normalize(p)
-	return want.OS == p.OS && want.Architecture == p.Architecture && (want.Variant == "" || want.Variant == p.Variant)
+	return want.OS == p.OS && want.Architecture == p.Architecture && (want.Variant == "" || platforms.Normalize(want).Variant == p.Variant)
 }
 
 // describe names platforms in messages: "freebsd/amd64 or linux/amd64".
