@@ -225,9 +225,9 @@ func TestAdmitPublished(t *testing.T) {
 			5 * s, 3 * s, 4, "interval=5s timeout=3s", "*->53/udp,8080->80/tcp", ""},
 		{"no port", `{"Test":["CMD","x"]}`, `[]`, 0, 0, 0, "", "", ""},
 		{"no probe", `null`, `[{"TargetPort":80,"PublishedPort":8080}]`, 0, 0, 0, "", "8080->80/tcp",
-			"service web publishes 8080->80/tcp and has no healthcheck: its tasks are published as soon as the jail starts, before the workload can answer, and stay published while a dead container keeps its share of the traffic"},
+			healthcheck.NoProbeWarning("web", "8080->80/tcp")},
 		{"inherit", `{"Test":[""]}`, `[{"TargetPort":80,"PublishedPort":8080}]`, 0, 0, 0, "", "8080->80/tcp",
-			"service web publishes 8080->80/tcp and has no healthcheck: its tasks are published as soon as the jail starts, before the workload can answer, and stay published while a dead container keeps its share of the traffic"},
+			healthcheck.NoProbeWarning("web", "8080->80/tcp")},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			spec := specOf(t, `{"Name":"web","EndpointSpec":{"Ports":`+c.ports+`},"TaskTemplate":{"ContainerSpec":{"Image":"bb:1","Healthcheck":`+c.health+`}}}`)

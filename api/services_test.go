@@ -16,6 +16,7 @@ import (
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
 	"satld/executor"
+	"satld/healthcheck"
 	"satld/traffic/redirect"
 )
 
@@ -304,7 +305,7 @@ func TestNoProbeWarning(t *testing.T) {
 	var logged bytes.Buffer
 	f := newFixture(t, func(c *Config) { c.Logger = slog.New(slog.NewTextHandler(&logged, nil)) })
 	const spec = `{"Name":"web","TaskTemplate":{"ContainerSpec":{"Image":"bb:1"}},"EndpointSpec":{"Ports":[{"Protocol":"tcp","TargetPort":80,"PublishedPort":8080}]}}`
-	const warning = "service web publishes 8080->80/tcp and has no healthcheck: its tasks are published as soon as the jail starts, before the workload can answer, and stay published while a dead container keeps its share of the traffic"
+	warning := healthcheck.NoProbeWarning("web", "8080->80/tcp")
 	_, warnings := f.create(t, spec)
 	if len(warnings) != 1 || warnings[0] != warning {
 		t.Errorf("create: %q", warnings)

@@ -48,6 +48,13 @@ func IsLabel(label string) bool {
 	return setters[name] != nil || strings.HasPrefix(name, labelHeader)
 }
 
+// Labels returns the names of the labels that this package reads, sorted. One that ends in a dot is a prefix.
+func Labels() []string {
+	names := slices.AppendSeq(slices.AppendSeq([]string{labelHeader}, maps.Keys(setters)), maps.Keys(aliases))
+	slices.Sort(names)
+	return names
+}
+
 // threshold is a number of failures in a row: a count, or the time they cover.
 type threshold struct {
 	failures int

@@ -8,6 +8,8 @@ import (
 	"strings"
 
 	"github.com/docker/docker/api/types/container"
+
+	"satld/internal/platform"
 )
 
 // TightenSpec fills in the unset timings of a service that publishes a port, with
@@ -58,9 +60,13 @@ func tighten(hc *container.HealthConfig, retriesSet bool) (applied string) {
 // NoProbeWarning returns the warning for a service that publishes ports and has
 // no probe. published is PublishedText's. Clients may know the exact text.
 func NoProbeWarning(service, published string) string {
+	unit := "container"
+	if platform.OS == "freebsd" {
+		unit = "jail"
+	}
 	return fmt.Sprintf("service %s publishes %s and has no healthcheck: its tasks are published "+
-		"as soon as the jail starts, before the workload can answer, and stay published "+
-		"while a dead container keeps its share of the traffic", service, published)
+		"as soon as the %s starts, before the workload can answer, and stay published "+
+		"while a dead container keeps its share of the traffic", service, published, unit)
 }
 
 // PublishedPort is one published port of a service.
