@@ -10,6 +10,7 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 
 	"satld/healthcheck"
+	"satld/internal/escape"
 	"satld/orchestrator"
 )
 
@@ -78,7 +79,7 @@ func (w *storeWatcher) warnOfFlapping(t *api.Task, warned warnedAt, now time.Tim
 	name := view.service.Spec.Annotations.Name
 	w.log.Warn("restart budget low", "name", name, "slot", t.Slot, "task_id", t.ID, "warning", warning)
 	m := clusterEvent(events.ServiceEventType, actionBudgetLow, t.ServiceID, t.Meta.CreatedAt,
-		map[string]string{"name": name, "task": t.ID, "warning": warning})
+		map[string]string{"name": name, "task": t.ID, "warning": escape.Line(warning)})
 	if t.Slot != 0 {
 		m.Actor.Attributes["slot"] = strconv.FormatUint(t.Slot, 10)
 	} else {

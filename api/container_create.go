@@ -16,6 +16,7 @@ import (
 
 	"satld/executor"
 	"satld/image"
+	"satld/internal/escape"
 )
 
 // containerNamePattern is Docker's.
@@ -75,6 +76,7 @@ func (h *containerHandler) create(w http.ResponseWriter, r *http.Request) error 
 	if err != nil {
 		return err
 	}
+	warnings = append(warnings, runLabelWarnings(config.Labels)...)
 	platform := r.URL.Query().Get("platform")
 	img, err := h.image(config.Image, platform)
 	if err != nil {
@@ -95,7 +97,7 @@ func (h *containerHandler) create(w http.ResponseWriter, r *http.Request) error 
 	if err != nil {
 		return err
 	}
-	out := container.CreateResponse{ID: id, Warnings: append([]string{}, append(warnings, more...)...)}
+	out := container.CreateResponse{ID: id, Warnings: append([]string{}, escape.Lines(append(warnings, more...))...)}
 	return writeJSON(w, http.StatusCreated, &out)
 }
 

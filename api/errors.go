@@ -14,6 +14,8 @@ import (
 	"github.com/containerd/errdefs"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
+
+	"satld/internal/escape"
 )
 
 // These errors consist of the message alone, as Docker's do; their type carries the
@@ -49,9 +51,10 @@ var grpcPrefix = regexp.MustCompile(`rpc error: code = [\w()]+ desc = `)
 
 // errorText returns an error as users see it, on every way out of the API. Docker shows gRPC's
 // prefix too.
-func errorText(err error) string { return plainText(err.Error()) }
+func errorText(err error) string { return escape.Text(grpcPrefix.ReplaceAllString(err.Error(), "")) }
 
-func plainText(s string) string { return grpcPrefix.ReplaceAllString(s, "") }
+// plainText is like errorText for a field that clients print in a table.
+func plainText(s string) string { return escape.Line(grpcPrefix.ReplaceAllString(s, "")) }
 
 // classes maps error classes to statuses; the first match counts.
 var classes = []struct {

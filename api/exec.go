@@ -13,6 +13,7 @@ import (
 	dockerevents "github.com/docker/docker/api/types/events"
 
 	"satld/executor"
+	"satld/internal/escape"
 	"satld/internal/events"
 	"satld/jail"
 )
@@ -86,7 +87,7 @@ func (h *execHandler) create(w http.ResponseWriter, r *http.Request) error {
 // include the command in their action.
 func (h *execHandler) publish(c executor.Snapshot, action dockerevents.Action, id string, cmd []string, extra map[string]string) {
 	if cmd != nil {
-		action = dockerevents.Action(string(action) + ": " + cmd[0] + " " + strings.Join(cmd[1:], " "))
+		action = dockerevents.Action(string(action) + ": " + escape.Line(cmd[0]+" "+strings.Join(cmd[1:], " ")))
 	}
 	attributes := map[string]string{"execID": id}
 	for k, v := range extra {

@@ -20,6 +20,7 @@ import (
 
 	"satld/cluster"
 	"satld/executor"
+	"satld/internal/escape"
 	"satld/jail/cgroup"
 	"satld/volume"
 )
@@ -32,7 +33,7 @@ func (h *systemHandler) info(w http.ResponseWriter, r *http.Request) error {
 	}
 	runtimeName, can := filepath.Base(h.runtime), cgroup.Supported()
 	info := system.Info{
-		ID: h.cluster.NodeID(), Name: h.nodeName, ServerVersion: h.version,
+		ID: h.cluster.NodeID(), Name: escape.Line(h.nodeName), ServerVersion: h.version,
 		Images: len(h.images.List()),
 		Driver: h.images.Driver(""), DriverStatus: [][2]string{{"Root Dir", h.root}}, DockerRootDir: h.root,
 		Plugins: system.PluginsInfo{
@@ -87,6 +88,7 @@ func (h *systemHandler) info(w http.ResponseWriter, r *http.Request) error {
 			info.Warnings = append(info.Warnings, "WARNING: published ports: "+problems)
 		}
 	}
+	info.Warnings = escape.Lines(info.Warnings)
 	return writeJSON(w, http.StatusOK, &info)
 }
 

@@ -14,6 +14,7 @@ import (
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
 	"satld/cluster"
+	"satld/internal/escape"
 )
 
 // nodeHandler serves /nodes.
@@ -38,6 +39,7 @@ func (h *nodeHandler) routes(r routes) {
 func (h *nodeHandler) render(n *api.Node) swarm.Node {
 	out := convert.NodeFromGRPC(*n)
 	out.Version.Index = specIndex(out.Spec)
+	out.Spec.Name, out.Description.Hostname = escape.Line(out.Spec.Name), escape.Line(out.Description.Hostname)
 	if out.ManagerStatus == nil && n.ID == h.cluster.NodeID() && h.cluster.Manager() {
 		out.ManagerStatus = &swarm.ManagerStatus{
 			Leader: h.cluster.Leader(), Reachability: swarm.ReachabilityReachable, Addr: h.cluster.AdvertiseAddr(),

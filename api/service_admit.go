@@ -9,6 +9,7 @@ import (
 	"github.com/moby/swarmkit/v2/manager/constraint"
 
 	"satld/healthcheck"
+	"satld/internal/escape"
 )
 
 // admission is the result of checking a service spec.
@@ -37,6 +38,7 @@ func admit(spec *swarm.ServiceSpec) (admission, error) {
 		}
 	}
 	a, err := admitHealth(spec)
+	a.warnings = escape.Lines(append(serviceLabelWarnings(spec), a.warnings...))
 	return a, inStack(spec, under("healthcheck", err))
 }
 

@@ -15,6 +15,7 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 	"github.com/moby/swarmkit/v2/manager/state"
 
+	"satld/internal/escape"
 	nodeevents "satld/internal/events"
 )
 
@@ -161,10 +162,7 @@ func serviceChange(now, before *api.Service) map[string]string {
 
 // nodeChange returns the name of a node and what changed.
 func nodeChange(now, before *api.Node) map[string]string {
-	attributes := nameAttribute(now.Spec.Annotations)
-	if attributes["name"] == "" && now.Description != nil {
-		attributes["name"] = now.Description.Hostname
-	}
+	attributes := map[string]string{"name": escape.Line(hostName(now))}
 	if before == nil {
 		return attributes
 	}

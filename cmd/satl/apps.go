@@ -37,7 +37,7 @@ func newApps(docker command.Cli) *cobra.Command {
 		switch {
 		case *quiet:
 			for _, a := range apps {
-				fmt.Fprintln(docker.Out(), a.Name)
+				printCells(docker.Out(), a.Name)
 			}
 			return nil
 		case *format != "":
@@ -46,7 +46,7 @@ func newApps(docker command.Cli) *cobra.Command {
 		w := tabwriter.NewWriter(docker.Out(), 0, 0, 3, ' ', 0)
 		fmt.Fprintln(w, "NAME\tHEALTHY\tGATED\tCHECKED\tWHY")
 		for _, a := range apps {
-			fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\n", a.Name, yesNo(a.Healthy), yesNo(a.Gated), checked(a, time.Now()), printable(a.Rule))
+			printCells(w, a.Name, yesNo(a.Healthy), yesNo(a.Gated), checked(a, time.Now()), printable(a.Rule))
 		}
 		return w.Flush()
 	}
@@ -69,7 +69,7 @@ func showApp(cmd *cobra.Command, docker command.Cli, name string, quiet bool, fo
 		if !a.Healthy {
 			verdict = "not healthy"
 		}
-		fmt.Fprintf(docker.Out(), "%s: %s (%s), checked %s\n", a.Name, verdict, printable(a.Rule), checked(a, time.Now()))
+		printLine(docker.Out(), "%s: %s (%s), checked %s", a.Name, verdict, a.Rule, checked(a, time.Now()))
 	}
 	if !a.Healthy {
 		return cli.StatusError{StatusCode: 1}

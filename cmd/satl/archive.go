@@ -27,7 +27,7 @@ func saveArchive(ctx context.Context, docker command.Cli, method, path string, i
 		}
 		defer resp.Body.Close()
 		if warning := resp.Header.Get(satl.WarningHeader); warning != "" {
-			fmt.Fprintln(docker.Err(), "WARNING:", warning)
+			printLine(docker.Err(), "WARNING: %s", warning)
 		}
 		if _, err := io.Copy(w, resp.Body); err != nil {
 			return fmt.Errorf("read the archive from satld: %w", err)

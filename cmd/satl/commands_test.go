@@ -100,7 +100,7 @@ func TestHealthCommand(t *testing.T) {
 	expect(t, d, 1, []string{
 		"web: 1 of 3 tasks serving\n", "restarts: 1 of 3 attempts used in slot 2\n",
 		"TASK           NAME    NODE   STATE", "task1aaaaaaa   web.1   vm     running 1h30m", "healthy     0/2", "passed 2h30m", "3h30m", "yes",
-		"unhealthy   7/5/30", "failed 2h30m", "503 Service[31m U", "running", "no: withdrawn: unhealthy: 5/5 probes failed",
+		"unhealthy   7/5/30", "failed 2h30m", `503 Service\x1b[`, "running", "no: withdrawn: unhealthy: 5/5 probes failed",
 		"web.3   -     ", "unknown ", "no: its node has not told", " no: stopping: unhealthy\n", "web.2: its health changed 6 times in 10m\n",
 	}, nil, "health", "web")
 	expect(t, d, 0, []string{"3 of 3 tasks serving"}, nil, "health", "whole")

@@ -26,8 +26,8 @@ import (
 // newComposeLogs returns `satl compose logs`, which runs `service logs` for several services at once.
 func newComposeLogs(docker command.Cli, project inProject, file *pflag.Flag) *cobra.Command {
 	cmd := &cobra.Command{Use: "logs [OPTIONS] [SERVICE...]", Short: "Show the output of the project's services"}
-	newLogs := func() *cobra.Command { return find(service.NewServiceCommand(docker), "logs") } //nolint:staticcheck // no replacement
-	passed, theirs := []string{"follow", "since", "tail", "timestamps"}, newLogs()
+	newLogs := func(c command.Cli) *cobra.Command { return find(service.NewServiceCommand(c), "logs") } //nolint:staticcheck // no replacement
+	passed, theirs := []string{"follow", "since", "tail", "timestamps"}, newLogs(docker)
 	for _, name := range passed {
 		cmd.Flags().AddFlag(theirs.Flag(name))
 	}
@@ -38,13 +38,20 @@ func newComposeLogs(docker command.Cli, project inProject, file *pflag.Flag) *co
 		if err != nil {
 			return err
 		}
+		aligned := &alignedLogs{Cli: docker, timestamps: cmd.Flag("timestamps").Value.String() == "true"}
+		if err := aligned.measure(cmd.Context(), services); err != nil {
+			return err
+		}
 		group, ctx := errgroup.WithContext(cmd.Context())
 		cmd.SetContext(ctx)
 		for _, s := range services {
 			if driver := s.Spec.TaskTemplate.LogDriver; len(args) == 0 && driver != nil && driver.Name == "none" {
 				continue
 			}
-			logs, flags := newLogs(), []string{"no-task-ids=true", fmt.Sprint("raw=", *raw || s.Spec.TaskTemplate.ContainerSpec.TTY)}
+			logs, flags := newLogs(aligned), []string{"no-task-ids=true"}
+			if *raw || s.Spec.TaskTemplate.ContainerSpec.TTY {
+				logs, flags = newLogs(docker), []string{"raw=true"}
+			}
 			for _, name := range passed {
 				flags = append(flags, name+"="+cmd.Flag(name).Value.String())
 			}

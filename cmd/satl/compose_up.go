@@ -136,7 +136,7 @@ func (d deployment) run(cmd *cobra.Command, wait bool) error {
 		}
 		part := *d.project.Stack
 		part.Services, started = stage.Services, append(started, stage.Services...)
-		if err := stackswarm.RunDeploy(ctx, d, cmd.Flags(), &opts, &part); err != nil { //nolint:staticcheck // see checkBeforeDeploy
+		if err := stackswarm.RunDeploy(ctx, withWarnings{d}, cmd.Flags(), &opts, &part); err != nil { //nolint:staticcheck // see checkBeforeDeploy
 			return err
 		}
 	}

@@ -115,7 +115,7 @@ func existingService(cmd *cobra.Command, args []string) string {
 // out, and warnings to errs.
 func printExplanation(out, errs io.Writer, e satl.Explanation) error {
 	for _, warning := range e.Warnings {
-		fmt.Fprintln(errs, "WARNING: "+warning)
+		printLine(errs, "WARNING: %s", warning)
 	}
 	p, b := e.Probe, e.Bounds
 	if p == nil || b == nil {

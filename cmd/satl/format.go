@@ -13,6 +13,8 @@ import (
 	"github.com/docker/cli/cli/command/formatter"
 	"github.com/docker/cli/templates"
 	"github.com/spf13/cobra"
+
+	"satld/internal/escape"
 )
 
 // formatFlag adds the flag --format to a command.
@@ -69,18 +71,21 @@ func printFormatted(out io.Writer, format string, v any) error {
 	return err
 }
 
-// printable returns text from a task as one line without control characters, so that
-// it cannot control the terminal.
-func printable(text string) string {
-	return strings.TrimSpace(strings.Map(func(r rune) rune {
-		switch {
-		case r == '\n' || r == '\t' || r == '\r':
-			return ' '
-		case r < ' ' || r >= 0x7f && r < 0xa0:
-			return -1
-		}
-		return r
-	}, text))
+// printable returns text from a user or a task as one line that cannot control the terminal.
+func printable(text string) string { return strings.TrimSpace(escape.Line(text)) }
+
+// printLine prints one line. Unlike the format, its arguments can contain no control characters.
+func printLine(out io.Writer, format string, texts ...string) {
+	args := make([]any, len(texts))
+	for i, text := range texts {
+		args[i] = printable(text)
+	}
+	fmt.Fprintf(out, format+"\n", args...)
+}
+
+// printCells prints a row of a tabwriter's table.
+func printCells(out io.Writer, cells ...string) {
+	fmt.Fprintln(out, strings.Join(escape.Lines(cells), "\t"))
 }
 
 // shortID shortens an ID as docker's tables do.

@@ -100,13 +100,13 @@ func watchHealth(ctx context.Context, docker command.Cli, fetch func(context.Con
 
 // printHealth prints the table of a service's tasks.
 func printHealth(out io.Writer, h satl.Health, noTrunc bool, now time.Time) error {
-	fmt.Fprintf(out, "%s: %d of %s serving", h.Name, h.Serving, plural(int(h.Desired), "task"))
+	fmt.Fprintf(out, "%s: %d of %s serving", printable(h.Name), h.Serving, plural(int(h.Desired), "task"))
 	if h.FailingOpen {
 		fmt.Fprint(out, ", failing open: no task is healthy, so all running tasks get traffic")
 	}
 	fmt.Fprintln(out)
 	if h.Budget.Text != "" {
-		fmt.Fprintln(out, "restarts: "+h.Budget.Text)
+		printLine(out, "restarts: %s", h.Budget.Text)
 	}
 	if !h.Probed {
 		fmt.Fprintln(out, "no probe: a task serves as soon as it runs")
@@ -121,7 +121,7 @@ func printHealth(out io.Writer, h satl.Health, noTrunc bool, now time.Time) erro
 		if !t.Serving {
 			serving = "no: " + clip(t.Why, 60, noTrunc)
 		}
-		fmt.Fprintf(w, "%s\t%s\t%s\t%s %s\t%s\t%s\t%s\t%s\t%s\n", id, t.Name, cmp.Or(t.Node, "-"), t.State, brief(now.Sub(t.Since)),
+		printCells(w, id, t.Name, cmp.Or(t.Node, "-"), t.State+" "+brief(now.Sub(t.Since)),
 			t.Verdict, streak(t), clip(lastProbe(t, now), 40, noTrunc), nextProbe(t, now), serving)
 	}
 	if err := w.Flush(); err != nil {
@@ -129,7 +129,7 @@ func printHealth(out io.Writer, h satl.Health, noTrunc bool, now time.Time) erro
 	}
 	for _, t := range h.Tasks {
 		if t.Flapping != "" {
-			fmt.Fprintf(out, "%s: %s\n", t.Name, t.Flapping)
+			printLine(out, "%s: %s", t.Name, t.Flapping)
 		}
 	}
 	return nil

@@ -174,14 +174,14 @@ func runImport(ctx context.Context, docker command.Cli, i *importer.Importer, dr
 	}
 	for _, s := range steps {
 		for _, note := range s.Notes {
-			fmt.Fprintf(docker.Err(), "%s %s: %s\n", s.Kind, s.Name, printable(strings.TrimPrefix(note, "service "+s.Name+": ")))
+			printLine(docker.Err(), "%s %s: %s", fmt.Sprint(s.Kind), s.Name, strings.TrimPrefix(note, "service "+s.Name+": "))
 		}
 	}
 	failed := 0
 	for _, s := range steps {
 		if s.Failed() {
 			failed++
-			fmt.Fprintf(docker.Err(), "%s %s: not imported: %s\n", s.Kind, s.Name, printable(s.Reason))
+			printLine(docker.Err(), "%s %s: not imported: %s", fmt.Sprint(s.Kind), s.Name, s.Reason)
 		}
 	}
 	if failed > 0 {
@@ -198,7 +198,7 @@ func printSteps(out io.Writer, steps []importer.Step) error {
 	w := tabwriter.NewWriter(out, 0, 0, 3, ' ', 0)
 	fmt.Fprintln(w, "KIND\tNAME\tACTION")
 	for _, s := range steps {
-		fmt.Fprintf(w, "%s\t%s\t%s\n", s.Kind, s.Name, s.Action)
+		fmt.Fprintf(w, "%s\t%s\t%s\n", s.Kind, printable(s.Name), s.Action)
 	}
 	return w.Flush()
 }

@@ -54,7 +54,7 @@ func printDetails(out io.Writer, s satl.Service) {
 		fmt.Fprintf(out, " Worst case stopped:         %s\n", b.ReplacedText)
 	}
 	fmt.Fprintln(out, "Restart Budget:")
-	fmt.Fprintf(out, " State:\t\t%s\n", s.Budget.Text)
+	printLine(out, " State:\t\t%s", s.Budget.Text)
 	for _, slot := range s.Budget.Slots {
 		if slot.Used == 0 && !slot.Exhausted {
 			continue

@@ -23,6 +23,8 @@ import (
 	"github.com/docker/cli/cli/command"
 	dockerversion "github.com/docker/cli/cli/version"
 	"github.com/sirupsen/logrus"
+
+	"satld/internal/escape"
 )
 
 // version and commit are set by the build (-ldflags -X main.version=...).
@@ -82,7 +84,7 @@ func (plainLog) Format(e *logrus.Entry) ([]byte, error) {
 	if len(e.Data) > 0 {
 		return new(logrus.TextFormatter).Format(e)
 	}
-	return fmt.Appendf(nil, "%s: %s\n", strings.ToUpper(e.Level.String()), e.Message), nil
+	return fmt.Appendf(nil, "%s: %s\n", strings.ToUpper(e.Level.String()), escape.Text(e.Message)), nil
 }
 
 // errorText returns the text to print for an error, or "" if a signal ended the command.
@@ -90,7 +92,7 @@ func errorText(err error) string {
 	if err == nil || errdefs.IsCanceled(err) || errors.As(err, new(signalError)) {
 		return ""
 	}
-	return rebrandError(err.Error())
+	return escape.Text(rebrandError(err.Error()))
 }
 
 // exitCode returns the exit status for an error, as docker does: 125 for a usage error,

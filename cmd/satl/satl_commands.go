@@ -7,6 +7,7 @@ import (
 
 	"github.com/docker/cli/cli"
 	"github.com/docker/cli/cli/command"
+	imagecmd "github.com/docker/cli/cli/command/image"
 	cliflags "github.com/docker/cli/cli/flags"
 	"github.com/docker/docker/api/types/swarm"
 	"github.com/spf13/cobra"
@@ -26,8 +27,23 @@ func addSatLCommands(root *cobra.Command, docker *command.DockerCli) {
 		}
 		return pflag.NormalizedName(name)
 	})
+	addImagesCommands(root, docker)
 	addUnlockKey(find(root, "swarm unlock"), docker)
 	find(root, "swarm update").Args = autolockValue
+}
+
+// addImagesCommands gives `satl images` SatL's subcommands, which are those of `satl image`. Any other argument
+// is still a repository to list.
+func addImagesCommands(root *cobra.Command, docker command.Cli) {
+	images := find(root, "images")
+	images.SetUsageTemplate(usageWithArgs.Replace(root.UsageTemplate()))
+	group := imagecmd.NewImageCommand(docker) //nolint:staticcheck // no replacement
+	for _, name := range []string{"ls", "rm", "prune", "inspect"} {
+		sub := find(group, name)
+		group.RemoveCommand(sub)
+		sub.SetUsageTemplate(root.UsageTemplate())
+		images.AddCommand(sub)
+	}
 }
 
 // autolockValue accepts SatL's `--autolock false` besides docker's `--autolock=false`, and no other argument.

@@ -18,6 +18,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"satld/api/satl"
+	"satld/internal/escape"
 )
 
 // newVersions returns `satl service versions`.
@@ -77,7 +78,7 @@ func printVersions(out io.Writer, v satl.Versions, full bool, now time.Time) err
 		if version.Failed {
 			failed = plural(len(version.Reports), "task")
 		}
-		fmt.Fprintf(w, "%d\t%s\t%s\t%d\t%s\t%s\n", version.Version, shortDigest(version.Image), version.State, version.Running, failed, update)
+		printCells(w, fmt.Sprint(version.Version), shortDigest(version.Image), version.State, fmt.Sprint(version.Running), failed, update)
 	}
 	if err := w.Flush(); err != nil {
 		return err
@@ -92,10 +93,10 @@ func printVersions(out io.Writer, v satl.Versions, full bool, now time.Time) err
 			if r.Slot != 0 {
 				name += "." + strconv.FormatUint(r.Slot, 10)
 			}
-			fmt.Fprintf(out, "\nversion %d, %s (task %s on %s), %s ago:", version.Version, name, r.TaskID, orUnknown(r.Node), units.HumanDuration(now.Sub(r.At)))
+			fmt.Fprintf(out, "\nversion %d, %s (task %s on %s), %s ago:", version.Version, printable(name), r.TaskID, printable(orUnknown(r.Node)), units.HumanDuration(now.Sub(r.At)))
 			for _, part := range []string{record.State, record.Step} {
 				if part != "" {
-					fmt.Fprint(out, " ", part)
+					fmt.Fprint(out, " ", printable(part))
 				}
 			}
 			fmt.Fprintln(out)
@@ -107,7 +108,7 @@ func printVersions(out io.Writer, v satl.Versions, full bool, now time.Time) err
 				if err != nil {
 					return err
 				}
-				fmt.Fprintf(out, "  %s\n", indented)
+				fmt.Fprintf(out, "  %s\n", escape.Text(string(indented))) // JSON may contain controls above U+007F
 			}
 		}
 	}

@@ -1,0 +1,53 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+package api
+
+import (
+	"encoding/json"
+	"errors"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/docker/docker/api/types/container"
+	"github.com/docker/docker/api/types/swarm"
+	"github.com/moby/swarmkit/v2/api"
+
+	"satld/executor"
+)
+
+// Docker's commands print these fields as they are.
+func TestComposedFieldsCannotControlTheTerminal(t *testing.T) {
+	const raw, shown = "a\x1b[2J\nb", `a\x1b[2J b`
+	quoted, err := json.Marshal(raw)
+	if err != nil {
+		t.Fatal(err)
+	}
+	f := newFixture(t)
+	task, err := renderTask(&api.Task{
+		Spec:   api.TaskSpec{Runtime: &api.TaskSpec_Container{Container: &api.ContainerSpec{}}},
+		Status: api.TaskStatus{State: api.TaskStateFailed, Err: "cannot start " + raw},
+	}, time.Now())
+	if err != nil {
+		t.Fatal(err)
+	}
+	node := &api.Node{Spec: api.NodeSpec{Annotations: api.Annotations{Name: raw}}, Description: &api.NodeDescription{Hostname: raw}}
+	rendered := (&nodeHandler{f.cluster}).render(node)
+	f.containers.get = func(string) (executor.Snapshot, error) { return executor.Snapshot{ID: "c", Error: raw}, nil }
+	f.must(t, 201, "POST", "/networks/create", `{"Name":"net","Driver":"overlay"}`)
+	created := into[swarm.ServiceCreateResponse](t, f.must(t, 201, "POST", "/services/create",
+		`{"Name":"web","TaskTemplate":{"ContainerSpec":{"Image":"bb:1"},"Networks":[{"Target":"net","DriverOpts":{`+string(quoted)+`:"1"}}]}}`))
+	for field, got := range map[string]string{
+		"error of a task":      task.Status.Err,
+		"name of a node":       rendered.Spec.Name,
+		"host name of a node":  rendered.Description.Hostname,
+		"event of a node":      nodeChange(node, nil)["name"],
+		"error of a container": into[container.InspectResponse](t, f.must(t, 200, "GET", "/containers/c/json", "")).State.Error,
+		"warning":              strings.Join(created.Warnings, ""),
+		"error":                strings.ReplaceAll(errorText(errors.New(raw)), "\n", " "), // may have several lines
+	} {
+		if !strings.Contains(got, shown) {
+			t.Errorf("%s: %q", field, got)
+		}
+	}
+}

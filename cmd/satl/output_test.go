@@ -1,0 +1,118 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+package main
+
+import (
+	"bytes"
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"os"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/docker/docker/api/types/image"
+	"github.com/docker/docker/api/types/swarm"
+	"github.com/docker/docker/api/types/system"
+	"github.com/docker/docker/pkg/stdcopy"
+
+	"satld/api/satl"
+)
+
+func TestOutputCannotControlTheTerminal(t *testing.T) {
+	const raw, shown = "a\x1b[2J\nb", `a\x1b[2J b`
+	app, budget := satl.App{Name: raw, Rule: raw}, satl.Budget{Text: raw}
+	record, err := json.Marshal(failedRecord{raw, raw, raw})
+	if err != nil {
+		t.Fatal(err)
+	}
+	d, _ := answering(t, map[string]any{
+		"GET /satl/v1/apps": []satl.App{app}, "GET /satl/v1/apps/shop": app,
+		"GET /satl/v1/services/web":        satl.Service{Budget: budget, Explain: satl.Explanation{Warnings: []string{raw}}},
+		"GET /satl/v1/services/web/health": satl.Health{Name: raw, Budget: budget, Tasks: []satl.TaskHealth{{Name: raw, Node: raw, Verdict: raw, Why: raw, Flapping: raw}}},
+		"GET /satl/v1/services/web/versions": satl.Versions{Name: raw, Versions: []satl.Version{{
+			Image: raw, Update: &swarm.UpdateStatus{State: "paused", Message: raw}, Reports: []satl.Report{{Node: raw, Record: record}},
+		}}},
+	})
+	for _, line := range []string{"apps", "apps -q", "apps shop", "health web", "health explain web", "service versions --reports web"} {
+		stdout, stderr, _ := runSatl(t, []string{envHost + "=" + d.socket}, strings.Fields(line)...)
+		if out := stdout + stderr; !strings.Contains(out, shown) || strings.Contains(out, "\x1b") || strings.Contains(out, "\nb") {
+			t.Errorf("satl %s: %q", line, out)
+		}
+	}
+	if got := errorText(fmt.Errorf("no such file: %s", raw)); got != `no such file: a\x1b[2J`+"\nb" {
+		t.Errorf("error: %q", got)
+	}
+}
+
+func TestImagesSubcommands(t *testing.T) {
+	d, _ := answering(t, map[string]any{
+		"GET /images/json":     []image.Summary{{ID: "sha256:1", RepoTags: []string{"app:1"}}},
+		"GET /images/app/json": image.InspectResponse{ID: "sha256:1"},
+		"DELETE /images/app":   []image.DeleteResponse{{Untagged: "app:1"}},
+		"POST /images/prune":   image.PruneReport{ImagesDeleted: []image.DeleteResponse{{Deleted: "sha256:1"}}, SpaceReclaimed: 7},
+	})
+	for line, want := range map[string]string{
+		"images": "app ", "images app": "app ", "images -q app": "1\n", "images ls": "app ", "images ls -q": "1\n", "image ls": "app ",
+		"images inspect app": `"Id": "sha256:1"`, "images rm -f app": "Untagged: app:1", "images prune -af": "reclaimed space: 7B",
+		"images --help": "satl images [OPTIONS] [REPOSITORY[:TAG]]",
+	} {
+		expect(t, d, 0, []string{want}, nil, strings.Fields(line)...)
+	}
+}
+
+// inShop changes to the directory of a project with one service.
+func inShop(t *testing.T) {
+	t.Helper()
+	t.Chdir(t.TempDir())
+	if err := os.WriteFile("compose.yaml", []byte("name: shop\nservices: {web: {image: app}}\n"), 0o644); err != nil {
+		t.Fatal(err)
+	}
+}
+
+func TestFirstDeploymentPrintsWarnings(t *testing.T) {
+	inShop(t)
+	d, _ := answering(t, map[string]any{
+		"GET /info": system.Info{Swarm: swarm.Info{ControlAvailable: true}}, "GET /services": []swarm.Service{}, "GET /networks": []string{},
+		"POST /satl/v1/stacks/check": nil, "POST /networks/create": struct{}{},
+		"POST /services/create": swarm.ServiceCreateResponse{ID: "id", Warnings: []string{"it has no healthcheck"}},
+	})
+	expect(t, d, 0, nil, []string{"it has no healthcheck\n"}, "compose", "up", "-d")
+}
+
+func TestComposeLogsAreAligned(t *testing.T) {
+	inShop(t)
+	objects := map[string]any{}
+	node := swarm.Node{ID: "n", Description: swarm.NodeDescription{Hostname: "vm"}}
+	var services []swarm.Service
+	var tasks []swarm.Task
+	for id, slot := range map[string]int{"db": 1, "frontend": 10} {
+		s := swarm.Service{ID: id, Spec: swarm.ServiceSpec{Annotations: swarm.Annotations{Name: "shop_" + id}, TaskTemplate: swarm.TaskSpec{ContainerSpec: &swarm.ContainerSpec{}}}}
+		task := swarm.Task{ID: id, ServiceID: id, NodeID: "n", Slot: slot}
+		services, tasks, objects["/services/"+id], objects["/tasks/"+id] = append(services, s), append(tasks, task), s, task
+	}
+	objects["/services"], objects["/nodes"], objects["/nodes/n"] = services, []swarm.Node{node}, node
+	d := startDaemon(t, func(w http.ResponseWriter, r *http.Request) {
+		path := versioned.ReplaceAllString(r.URL.Path, "")
+		id, logs := strings.CutSuffix(strings.TrimPrefix(path, "/services/"), "/logs")
+		var line bytes.Buffer
+		switch {
+		case path == "/tasks":
+			_ = json.NewEncoder(w).Encode(slices.DeleteFunc(slices.Clone(tasks), func(t swarm.Task) bool { return !strings.Contains(r.FormValue("filters"), t.ServiceID) }))
+			return
+		case !logs:
+			_ = json.NewEncoder(w).Encode(objects[path])
+			return
+		case r.FormValue("timestamps") != "":
+			line.WriteString("TIME ")
+		}
+		if r.FormValue("details") != "" {
+			fmt.Fprintf(&line, "com.docker.swarm.node.id=n,com.docker.swarm.service.id=%s,com.docker.swarm.task.id=%[1]s ", id)
+		}
+		fmt.Fprintf(stdcopy.NewStdWriter(w, stdcopy.Stdout), "%sa    | b\n", &line)
+	})
+	expect(t, d, 0, []string{"shop_db.1@vm           | a    | b\n", "shop_frontend.10@vm    | a    | b\n"}, nil, "compose", "logs")
+	expect(t, d, 0, []string{"TIME shop_db.1@vm           | a", "TIME shop_frontend.10@vm    | a"}, nil, "compose", "logs", "-t")
+	expect(t, d, 0, []string{"a    | b\na    | b\n"}, nil, "compose", "logs", "--no-log-prefix")
+}
