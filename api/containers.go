@@ -200,7 +200,7 @@ func (h *containerHandler) inspect(w http.ResponseWriter, r *http.Request) error
 	}
 	out := containerJSON(c, h.images.Driver(c.ID), h.networks.names())
 	out.ExecIDs = h.execs.of(c.ID)
-	out.State.Error = plainText(out.State.Error)
+	out.State.Error, out.LogPath = plainText(out.State.Error), c.LogPath
 	out.HostConfig.Runtime = cmp.Or(out.HostConfig.Runtime, h.runtime)
 	if img, err := h.images.Get(c.ImageID); err == nil && img.Config.OS != "" {
 		out.Platform = img.Config.OS

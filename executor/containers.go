@@ -40,6 +40,7 @@ type containerAPI struct {
 	bg           *background
 	events       eventLog
 	log          logger
+	jsonLogDir   string
 
 	pausing keylock.Locks // by ID; held while a container is frozen, or must not be
 }

@@ -51,9 +51,11 @@ type Images interface {
 type Config struct {
 	StateDir string
 	Hostname string
-	Version  string // of the engine, shown in the node's description
-	Labels   map[string]string
-	Boot     string // identifies the last boot of the machine; "" if unknown
+	// JSONLogDir is where package jsonlog writes the output of containers, or "" if it does not run.
+	JSONLogDir string
+	Version    string // of the engine, shown in the node's description
+	Labels     map[string]string
+	Boot       string // identifies the last boot of the machine; "" if unknown
 
 	// JailFirst means that containers are jails: a jail exists before it is attached to
 	// networks, may take long to die, and its name is not reused.
@@ -152,7 +154,7 @@ func newExecutor(cfg Config) (*Executor, *adoption) {
 	clients := &containerAPI{
 		runtime: cfg.Runtime, images: cfg.Images, networks: cfg.Networks, prober: cfg.Prober, networkSetup: networkSetup,
 		registry: containers, records: records, backends: backends, probes: probes, specs: specs, supervisor: supervisor, remover: remover, files: files,
-		volumes: volumes, bg: bg, events: containerEvents, log: log,
+		volumes: volumes, bg: bg, events: containerEvents, log: log, jsonLogDir: cfg.JSONLogDir,
 	}
 	snapshots := &volumeSnapshots{store: cfg.Volumes, runtime: cfg.Runtime, registry: containers, records: records, containers: clients, bg: bg, log: log}
 	tasks := &taskExecutor{

@@ -31,6 +31,7 @@ type Snapshot struct {
 	RestartCount int
 	Stopping     bool   // it was told to stop
 	Root         string // the path of its "/" on this host; "" while it is not running
+	LogPath      string // its output for log shippers: see Config.JSONLogDir
 
 	// These are of its task, and empty for `run`.
 	TaskID, ServiceID, ServiceName, NodeID string
@@ -88,6 +89,7 @@ func (a *containerAPI) snapshot(c *Container) Snapshot {
 		Config: r.Config, HostConfig: r.HostConfig, Ports: r.Ports, Args: r.Args,
 		Endpoints: r.Endpoints, Networks: a.networks.Attachments(r.runtimeID()), HostNetwork: r.Host,
 	}
+	s.LogPath = s.jsonLogPath(a.jsonLogDir)
 	s.OnlyInternal = a.backends.onlyInternal(s.Networks)
 	if s.Stopping = r.Phase.stops(); r.State.Live() {
 		s.Root = a.probes.hostRoot(r, pid)

@@ -54,6 +54,7 @@ type Config struct {
 	LogLevel      string `toml:"log_level"`
 	LogFormat     string `toml:"log_format"`
 	LogOutput     string `toml:"log_output"`
+	JSONLogs      bool   `toml:"json_logs"`
 
 	CertValidity duration `toml:"cert_validity"`
 	// The keys of encrypted networks are replaced at this age. For KeySettle at least, the old ones remain valid.
@@ -135,6 +136,7 @@ func (c *Config) register(f *pflag.FlagSet) {
 	f.StringVar(&c.LogLevel, "log-level", c.LogLevel, "minimum `level` to log: debug, info, warn or error")
 	f.BoolVar(&c.ForceNewCluster, "force-new-cluster", false, "recover a cluster that has lost the majority of its managers: this node becomes its only manager")
 	f.StringVar(&c.LogFormat, "log-format", c.LogFormat, "log `format`: text or json")
+	f.BoolVar(&c.JSONLogs, "json-logs", c.JSONLogs, "also write the output of containers in Docker's format json-file, for log shippers, to json-logs in --state-dir")
 	c.NodeHealth.register(f)
 	f.StringVar(&c.LogOutput, "log-output", c.LogOutput, "log `destination`: stderr, stdout or syslog")
 }

@@ -163,7 +163,7 @@ func (d *daemon) openExecutor(ctx context.Context) (err error) {
 	}
 	d.exec, err = executor.Open(ctx, executor.Config{
 		StateDir: d.cfg.StateDir, Hostname: d.hostname, Version: version, Labels: map[string]string{cluster.PoolLabel: d.cfg.NetworkPool},
-		JailFirst: platform.OS == "freebsd", Boot: platform.BootID(),
+		JailFirst: platform.OS == "freebsd", Boot: platform.BootID(), JSONLogDir: d.cfg.jsonLogDir(),
 		Runtime: d.host.runtime, Images: d.host.images, Networks: d.networks, Volumes: d.volumes, Traffic: d.traffic, Prober: d.monitor,
 		Leader: leader{&d.cluster}, Events: d.events, Logger: d.log,
 	})
@@ -284,6 +284,7 @@ func (d *daemon) run(ctx context.Context, reload func(context.Context) error) er
 		}
 	})
 	upper.Go(func() error { return reload(upperCtx) })
+	upper.Go(func() error { return d.runJSONLogs(upperCtx) })
 	upper.Go(func() error { return d.cluster.Load().Run(upperCtx) })
 	upper.Go(func() error { return d.api.Load().Run(upperCtx) })
 	upper.Go(func() error { return d.api.Load().Serve(upperCtx, d.cfg.Socket, 0o660, d.cfg.SocketGroup) })
