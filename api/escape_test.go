@@ -37,8 +37,10 @@ func TestComposedFieldsCannotControlTheTerminal(t *testing.T) {
 	f.must(t, 201, "POST", "/networks/create", `{"Name":"net","Driver":"overlay"}`)
 	created := into[swarm.ServiceCreateResponse](t, f.must(t, 201, "POST", "/services/create",
 		`{"Name":"web","TaskTemplate":{"ContainerSpec":{"Image":"bb:1"},"Networks":[{"Target":"net","DriverOpts":{`+string(quoted)+`:"1"}}]}}`))
+	f.setStatus(t, created.ID, raw)
 	for field, got := range map[string]string{
 		"error of a task":      task.Status.Err,
+		"status of an update":  f.service(t, created.ID).UpdateStatus.Message,
 		"name of a node":       rendered.Spec.Name,
 		"host name of a node":  rendered.Description.Hostname,
 		"event of a node":      nodeChange(node, nil)["name"],

@@ -63,6 +63,9 @@ func renderService(svc *api.Service) (swarm.Service, error) {
 		return out, err
 	}
 	out.Version.Index = serviceVersion(svc)
+	if u := out.UpdateStatus; u != nil {
+		u.Message = plainText(u.Message) // it quotes the error of a task
+	}
 	showConsistency(&out.Spec.TaskTemplate, &svc.Spec.Task)
 	if out.PreviousSpec != nil {
 		showConsistency(&out.PreviousSpec.TaskTemplate, &svc.PreviousSpec.Task)

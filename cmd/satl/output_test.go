@@ -28,14 +28,16 @@ func TestOutputCannotControlTheTerminal(t *testing.T) {
 		t.Fatal(err)
 	}
 	d, _ := answering(t, map[string]any{
-		"GET /satl/v1/apps": []satl.App{app}, "GET /satl/v1/apps/shop": app,
+		"GET /satl/v1/volumes": []satl.Volume{{Name: "data", Node: raw, Labels: map[string]string{"a": raw}, Problem: raw}},
+		"GET /satl/v1/apps":    []satl.App{app}, "GET /satl/v1/apps/shop": app,
 		"GET /satl/v1/services/web":        satl.Service{Budget: budget, Explain: satl.Explanation{Warnings: []string{raw}}},
 		"GET /satl/v1/services/web/health": satl.Health{Name: raw, Budget: budget, Tasks: []satl.TaskHealth{{Name: raw, Node: raw, Verdict: raw, Why: raw, Flapping: raw}}},
 		"GET /satl/v1/services/web/versions": satl.Versions{Name: raw, Versions: []satl.Version{{
 			Image: raw, Update: &swarm.UpdateStatus{State: "paused", Message: raw}, Reports: []satl.Report{{Node: raw, Record: record}},
 		}}},
 	})
-	for _, line := range []string{"apps", "apps -q", "apps shop", "health web", "health explain web", "service versions --reports web"} {
+	for _, line := range []string{"apps", "apps -q", "apps shop", "health web", "health explain web", "service versions --reports web",
+		"volume ls", "volume ls --format={{.Labels}}"} {
 		stdout, stderr, _ := runSatl(t, []string{envHost + "=" + d.socket}, strings.Fields(line)...)
 		if out := stdout + stderr; !strings.Contains(out, shown) || strings.Contains(out, "\x1b") || strings.Contains(out, "\nb") {
 			t.Errorf("satl %s: %q", line, out)
@@ -79,6 +81,7 @@ func TestFirstDeploymentPrintsWarnings(t *testing.T) {
 		"POST /services/create": swarm.ServiceCreateResponse{ID: "id", Warnings: []string{"it has no healthcheck"}},
 	})
 	expect(t, d, 0, nil, []string{"it has no healthcheck\n"}, "compose", "up", "-d")
+	expect(t, d, 0, nil, []string{"it has no healthcheck\n"}, "stack", "deploy", "-d", "shop")
 }
 
 func TestComposeLogsAreAligned(t *testing.T) {

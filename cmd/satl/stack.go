@@ -48,7 +48,7 @@ func checkBeforeDeploy(root *cobra.Command, docker command.Cli) {
 		if err := checkStack(cmd.Context(), docker, opts.Namespace, file, func(*swarm.ServiceSpec) {}); err != nil {
 			return fmt.Errorf("nothing was deployed: %w", err)
 		}
-		return stackswarm.RunDeploy(cmd.Context(), docker, cmd.Flags(), &opts, file) //nolint:staticcheck // see above
+		return stackswarm.RunDeploy(cmd.Context(), withWarnings{docker}, cmd.Flags(), &opts, file) //nolint:staticcheck // see above
 	}
 }
 

@@ -159,7 +159,7 @@ A worker only knows its own volumes: use a manager to see all.`,
 				fmt.Fprintf(docker.Err(), "%s: %s\n", v.Name, printable(w))
 			}
 			for _, w := range v.Waiting {
-				fmt.Fprintf(docker.Err(), "%s waits for %s: %s\n", w.Name, v.Name, printable(w.Reason))
+				printLine(docker.Err(), "%s waits for %s: %s", w.Name, v.Name, w.Reason)
 			}
 		}
 		return nil
@@ -199,7 +199,7 @@ func volumeFilter(args filters.Args) (func(satl.Volume) bool, error) {
 
 func newVolumeRow(v satl.Volume, noTrunc bool, now time.Time) volumeRow {
 	r := volumeRow{
-		Name: v.Name, Node: v.Node, Size: "-", Users: "-", Snapshots: fmt.Sprint(v.Snapshots), LastSnapshot: "-", Status: "ready",
+		Name: v.Name, Node: printable(v.Node), Size: "-", Users: "-", Snapshots: fmt.Sprint(v.Snapshots), LastSnapshot: "-", Status: "ready",
 		Driver: "local", Storage: v.Storage, CreatedAt: v.Created.Local().Format(time.DateTime), labels: v.Labels,
 	}
 	if r.Node == "" {
@@ -236,7 +236,7 @@ func newVolumeRow(v satl.Volume, noTrunc bool, now time.Time) volumeRow {
 		labels = append(labels, name+"="+value)
 	}
 	slices.Sort(labels)
-	r.Labels = strings.Join(labels, ",")
+	r.Labels = printable(strings.Join(labels, ","))
 	return r
 }
 

@@ -281,6 +281,9 @@ func (c Config) checkNetworks() error {
 	if p, err := netip.ParsePrefix(c.NetworkPool); err != nil || !p.Addr().Is4() || p.Bits() < 8 || p.Bits() > 28 || p.Masked() != p {
 		return invalid("network-pool", c.NetworkPool, "must be an IPv4 network such as 10.88.0.0/16, from /8 to /28")
 	}
+	if netip.MustParsePrefix(c.NetworkPool).Addr().IsLoopback() {
+		return invalid("network-pool", c.NetworkPool, "must not be inside the loopback network")
+	}
 	switch p, err := netip.ParsePrefix(c.OverlayPool); {
 	case err != nil || !p.Addr().Is4() || p.Bits() < 8 || p.Bits() > 20 || p.Masked() != p:
 		return invalid("overlay-pool", c.OverlayPool, "must be an IPv4 network such as 10.0.0.0/8, from /8 to /20")

@@ -40,6 +40,7 @@ func TestValidateRefusesWhatAStartWould(t *testing.T) {
 		{"advertise-addr", ":2377", "one address"},
 		{"advertise-addr", "127.0.0.1:99999", "port from 0 to 65535"},
 		{"advertise-addr", "127.0.0.1/8", "IP address or a name"},
+		{"network-pool", "127.0.0.0/16", "loopback"},
 		{"egress-if", "eth0 ", "one network interface"},
 		{"egress-if", "eth0,eth1", "one network interface"},
 		{"socket", dir + "/", "not a directory"},
