@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"time"
 
 	"github.com/moby/swarmkit/v2/ca"
 )
@@ -26,6 +27,12 @@ type certRenewer struct {
 // returns errRoleChanged after a renewal with another role.
 func (r *certRenewer) run(ctx context.Context) error {
 	manager := r.id.manager()
+	if from := r.id.validFrom; time.Now().Before(from) {
+		r.log.Warn("certificates are not valid yet, so connections to other nodes may fail: check the clock", "valid_from", from)
+		if !awaitClock(ctx, from) { // SwarmKit sets its timer only once
+			return nil
+		}
+	}
 	for update := range r.Start(ctx) {
 		if update.Err != nil {
 			r.log.Warn("cannot renew certificate", "err", update.Err)

@@ -26,6 +26,8 @@ type identity struct {
 	keys  keyFile
 	paths *ca.SecurityConfigPaths
 	close func() error
+
+	validFrom time.Time // of the certificates that were read at the start
 }
 
 func (i *identity) nodeID() string    { return i.sec.ClientTLSCreds.NodeID() }
@@ -37,14 +39,21 @@ func (i *identity) manager() bool     { return i.sec.ClientTLSCreds.Role() == ca
 // keeps its ID. The new root issues certificates that are valid for the given time, 0 being SwarmKit's default.
 //
 // unlock are the unlock keys to try on a locked manager. The error is ErrLocked if none fits.
-// openIdentity accepts an expired certificate, because a manager can renew its own.
+// openIdentity accepts an expired certificate, because a manager can renew its own, and one that
+// is not valid yet, because the clock may have been set back.
 func openIdentity(ctx context.Context, dir string, fresh bool, validity time.Duration, unlock [][]byte) (*identity, error) {
 	paths := ca.NewConfigPaths(dir)
 	if fresh {
 		return createIdentity(paths, newKeyFile(paths.Node, nil), validity)
 	}
-	root, err := ca.GetLocalRootCA(paths.RootCA)
+	from := validFrom(paths)
+	unseeded, err := fileExists(paths.RootCA.Key) // SwarmKit loads this key only while the root is valid
 	if err != nil {
+		return nil, err
+	}
+	early := time.Now().Before(from) && !unseeded
+	root, err := ca.GetLocalRootCA(paths.RootCA)
+	if err != nil && !early {
 		return nil, fmt.Errorf("read the cluster's root certificate in %s: %w", dir, withCertificateAdvice(err))
 	}
 	if err := removeUnfinished(dir); err != nil {
@@ -56,13 +65,15 @@ func openIdentity(ctx context.Context, dir string, fresh bool, validity time.Dur
 	}
 	var sec *ca.SecurityConfig
 	var cancel func() error
-	if err == nil {
+	if err == nil && early {
+		sec, cancel, err = loadEarly(paths, keys.KeyReadWriter, from)
+	} else if err == nil {
 		sec, cancel, err = ca.LoadSecurityConfig(ctx, root, keys.KeyReadWriter, true)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("read this node's certificate in %s: %w", dir, withCertificateAdvice(err))
 	}
-	return &identity{sec: sec, keys: keys, paths: paths, close: cancel}, nil
+	return &identity{sec: sec, keys: keys, paths: paths, close: cancel, validFrom: from}, nil
 }
 
 func createIdentity(paths *ca.SecurityConfigPaths, keys keyFile, validity time.Duration) (*identity, error) {

@@ -195,7 +195,7 @@ func (m *membership) connectManager(access *access, applied appliedIndex, joined
 		access: access, quorum: m.quorum, store: m.store, stateDir: m.cfg.StateDir, pool: m.cfg.OverlayPool, certValidity: m.cfg.CertValidity, log: m.log,
 		rotation:   m.cfg.KeyRotation,
 		wanted:     m.record.get().Seed,
-		dispatcher: dispatcher.New(), ca: &caServer{Server: ca.NewServer(m.store, m.id.sec), unlockKey: m.keeper.keyInUse}, logs: logbroker.New(m.store),
+		dispatcher: dispatcher.New(), ca: &caServer{Server: ca.NewServer(m.store, m.id.sec), store: m.store, unlockKey: m.keeper.keyInUse}, logs: logbroker.New(m.store),
 		up: make(chan struct{}),
 	}
 	m.ready.leaderUp, m.agent.leaderUp = m.leadership.up, m.leadership.up

@@ -54,6 +54,7 @@ func (dispatcherServer) Tasks(*api.TasksRequest, api.Dispatcher_TasksServer) err
 // caServer is SwarmKit's certificate authority with the checks of request_checks.go.
 type caServer struct {
 	*ca.Server
+	store     *store.MemoryStore
 	unlockKey func() ca.KEKData
 	// issuing is held for reading by requests for certificates, and for writing by Stop. If a
 	// request were underway at a Stop, SwarmKit would dereference nil and never release its
@@ -73,7 +74,27 @@ func (a *caServer) IssueNodeCertificate(ctx context.Context, r *api.IssueNodeCer
 	}
 	a.issuing.RLock()
 	defer a.issuing.RUnlock()
+	if err := a.loadSigner(ctx); err != nil {
+		return nil, err
+	}
 	return a.Server.IssueNodeCertificate(ctx, r)
+}
+
+// loadSigner loads the root's key if SwarmKit could not at its start, because the clock was
+// before the root's validity.
+func (a *caServer) loadSigner(ctx context.Context) (err error) {
+	if _, err := a.RootCA().Signer(); err == nil {
+		return nil
+	}
+	var clusters []*api.Cluster
+	a.store.View(func(tx store.ReadTx) { clusters, err = store.FindClusters(tx, store.All) })
+	if err == nil && len(clusters) > 0 {
+		err = a.UpdateRootCA(ctx, clusters[0], nil)
+	}
+	if err != nil {
+		return status.Errorf(codes.FailedPrecondition, "the leader cannot issue certificates: %v; check its clock", err)
+	}
+	return nil
 }
 
 // GetUnlockKey returns the key that protects the files of a manager with a new certificate.
