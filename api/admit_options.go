@@ -104,7 +104,7 @@ func checkUlimits(ulimits []*container.Ulimit) error {
 		if err := jail.CheckUlimit(u.Name); err != nil {
 			return err
 		}
-		if uint64(u.Soft) > uint64(u.Hard) { //nolint:gosec // -1 is unlimited, the largest value
+		if uint64(u.Soft) > uint64(u.Hard) { // -1 is unlimited, the largest value
 			return errInvalid("invalid ulimit: %v: the soft limit exceeds the hard limit", u)
 		}
 	}

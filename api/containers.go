@@ -116,7 +116,7 @@ func (h *containerHandler) routes(r routes) {
 	local.get("/containers/json", h.list)
 	local.get("/containers/{name:.*}/json", h.inspect)
 	local.get("/containers/{name:.*}/top", h.top)
-	local.get("/containers/{name:.*}/logs", h.logs)
+	local.get("/containers/{name:.*}/logs", r.logs.serve(1, h.logs))
 	local.get("/containers/{name:.*}/stats", h.stats)
 
 	local.post("/containers/create", h.create)

@@ -23,9 +23,11 @@ func TestDocsListTheLimits(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	want := map[string]string{"tasks of a service": fmt.Sprint(limits.ServiceTasks), "request entries": fmt.Sprint(maxEntries)}
+	want := map[string]string{"tasks of a service": fmt.Sprint(limits.ServiceTasks), "request entries": fmt.Sprint(maxEntries),
+		"log readers": fmt.Sprint(limits.LogReaders), "metrics readers": fmt.Sprint(limits.MetricsReaders)}
 	for _, l := range []limits.Limit{
 		limits.ServiceSpec, limits.ObjectSpec, limits.Templates, limits.Workload, limits.Networks, limits.Payloads, limits.History, limits.Tasks,
+		limits.TaskFiles, limits.Reports, limits.LogBacklog,
 		{Name: "request body", Bytes: maxBody}, {Name: "secret data", Bytes: validation.MaxSecretSize}, {Name: "config data", Bytes: controlapi.MaxConfigSize},
 	} {
 		want[l.Name] = units.BytesSize(float64(l.Bytes))

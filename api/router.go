@@ -31,10 +31,11 @@ type router struct {
 	version string // satld's own
 	log     *slog.Logger
 	reading turns // of requests that copy much of the store
+	logs    logReaders
 }
 
 func newRouter(access clusterAccess, version string, log *slog.Logger) *router {
-	rt := &router{mux: mux.NewRouter(), access: access, version: version, log: log, reading: make(turns, largeRequests)}
+	rt := &router{mux: mux.NewRouter(), access: access, version: version, log: log, reading: make(turns, largeRequests), logs: newLogReaders()}
 	notFound := http.HandlerFunc(rt.notFound)
 	rt.mux.NotFoundHandler, rt.mux.MethodNotAllowedHandler = notFound, notFound
 	return rt

@@ -52,66 +52,82 @@ type taskLogHandler struct {
 }
 
 func (h *taskLogHandler) routes(r routes) {
-	r.get("/services/{id}/logs", h.service)
-	r.get("/tasks/{id}/logs", h.task)
+	r.get("/services/{id}/logs", h.serve(r, h.service))
+	r.get("/tasks/{id}/logs", h.serve(r, h.task))
 }
 
-func (h *taskLogHandler) service(w http.ResponseWriter, r *http.Request) error {
-	if err := h.access.mustManage(false); err != nil {
-		return err
-	}
-	svc, err := findService(r.Context(), h.cluster.Control(), pathVar(r, "id"))
-	if err != nil {
-		return err
-	}
-	container := svc.Spec.Task.GetContainer()
-	if container == nil {
-		return errInvalid("logs only supported on container tasks")
-	}
-	return h.stream(w, r, logSelection{
-		match:    func(c executor.Snapshot) bool { return c.ServiceID == svc.ID },
-		selector: &api.LogSelector{ServiceIDs: []string{svc.ID}},
-		ended: func() (gone bool) {
-			h.cluster.Store().View(func(tx store.ReadTx) { gone = store.GetService(tx, svc.ID) == nil })
-			return gone
-		},
-		tty: container.TTY,
+// serve returns a handler that streams the logs that choose selects. Selecting copies tasks, so it
+// takes turns with lists.
+func (h *taskLogHandler) serve(rt routes, choose func(*http.Request) (logSelection, error)) handlerFunc {
+	return rt.logs.serve(subscriptionReaders, func(w http.ResponseWriter, r *http.Request) error {
+		if err := h.access.mustManage(false); err != nil {
+			return err
+		}
+		l := &taskLogWriter{taskLogHandler: h, readers: rt.logs}
+		err := rt.reading.serve(func(_ http.ResponseWriter, r *http.Request) (err error) {
+			if l.sel, err = choose(r); err != nil {
+				return err
+			}
+			if l.options, err = readLogOptions(r, time.Now()); err != nil {
+				return err
+			}
+			l.remote = l.hasRemote()
+			return nil
+		})(w, r)
+		if err != nil {
+			return err
+		}
+		return l.stream(w, r)
 	})
 }
 
-func (h *taskLogHandler) task(w http.ResponseWriter, r *http.Request) error {
-	if err := h.access.mustManage(false); err != nil {
-		return err
+func (h *taskLogHandler) service(r *http.Request) (logSelection, error) {
+	svc, err := findService(r.Context(), h.cluster.Control(), pathVar(r, "id"))
+	if err != nil {
+		return logSelection{}, err
 	}
+	id, container := svc.ID, svc.Spec.Task.GetContainer()
+	if container == nil {
+		return logSelection{}, errInvalid("logs only supported on container tasks")
+	}
+	return logSelection{
+		match:    func(c executor.Snapshot) bool { return c.ServiceID == id },
+		selector: &api.LogSelector{ServiceIDs: []string{id}},
+		ended: func() (gone bool) {
+			h.cluster.Store().View(func(tx store.ReadTx) { gone = store.GetService(tx, id) == nil })
+			return gone
+		},
+		tty: container.TTY,
+	}, nil
+}
+
+func (h *taskLogHandler) task(r *http.Request) (logSelection, error) {
 	t, err := findTask(r.Context(), h.cluster.Control(), pathVar(r, "id"))
 	if err != nil {
-		return err
+		return logSelection{}, err
 	}
-	container := t.Spec.GetContainer()
+	id, container := t.ID, t.Spec.GetContainer()
 	if container == nil {
-		return errInvalid("logs only supported on container tasks")
+		return logSelection{}, errInvalid("logs only supported on container tasks")
 	}
-	return h.stream(w, r, logSelection{
-		match:    func(c executor.Snapshot) bool { return c.TaskID == t.ID },
-		selector: &api.LogSelector{TaskIDs: []string{t.ID}},
+	return logSelection{
+		match:    func(c executor.Snapshot) bool { return c.TaskID == id },
+		selector: &api.LogSelector{TaskIDs: []string{id}},
 		ended: func() (ended bool) {
 			h.cluster.Store().View(func(tx store.ReadTx) {
-				now := store.GetTask(tx, t.ID)
+				now := store.GetTask(tx, id)
 				ended = now == nil || now.Status.State > api.TaskStateRunning
 			})
 			return ended
 		},
 		tty: container.TTY,
-	})
+	}, nil
 }
 
 // stream streams the logs of the selected tasks. Lines from this node are sorted by
 // time; those from other nodes are written as they arrive.
-func (h *taskLogHandler) stream(w http.ResponseWriter, r *http.Request, sel logSelection) error {
-	o, err := readLogOptions(r, time.Now())
-	if err != nil {
-		return err
-	}
+func (l *taskLogWriter) stream(w http.ResponseWriter, r *http.Request) error {
+	o, sel := l.options, l.sel
 	if tail := r.URL.Query().Get("tail"); tail != "" && tail != "all" {
 		if n, err := strconv.Atoi(tail); err != nil || n < 0 {
 			return errInvalid(`tail value must be a positive integer or "all"`)
@@ -120,10 +136,10 @@ func (h *taskLogHandler) stream(w http.ResponseWriter, r *http.Request, sel logS
 	w.Header().Set("Content-Type", streamType(r, sel.tty))
 	w.WriteHeader(http.StatusOK)
 	ctx, cancel := context.WithCancel(r.Context())
-	l := &taskLogWriter{taskLogHandler: h, sel: sel, options: o, out: newLogWriter(w, o, !sel.tty), cancel: cancel}
+	l.out, l.cancel = newLogWriter(w, o, !sel.tty), cancel
 	l.out.flush()
 	defer l.wg.Wait()
-	if l.hasRemote() && (o.query.Follow || o.query.Tail != 0) {
+	if l.remote && (o.query.Follow || o.query.Tail != 0) {
 		l.wg.Go(func() { l.copyRemote(ctx) })
 	}
 	if o.query.Follow {
@@ -145,6 +161,8 @@ type taskLogWriter struct {
 	*taskLogHandler
 	sel     logSelection
 	options logOptions
+	remote  bool // see hasRemote
+	readers logReaders
 	cancel  context.CancelFunc
 	wg      sync.WaitGroup
 
@@ -187,7 +205,7 @@ func (l *taskLogWriter) merge(ctx context.Context) {
 	}
 	var sources []<-chan taskLine
 	for _, c := range l.selected() {
-		lines := make(chan taskLine, 64)
+		lines := make(chan taskLine, 4) // each can have 16 KiB
 		sources = append(sources, lines)
 		l.wg.Go(func() {
 			defer close(lines)
@@ -289,7 +307,9 @@ func laterOf(a, b time.Time) time.Time {
 // because the status has already been sent.
 func (l *taskLogWriter) read(ctx context.Context, c executor.Snapshot, q jail.LogQuery, each func(taskLine) error) {
 	attributes := c.LogAttributes()
-	err := l.containers.Logs(ctx, c.ID, q, func(line jail.LogLine) error { return each(taskLine{line, c, attributes}) })
+	err := l.readers.read(1, func() error {
+		return l.containers.Logs(ctx, c.ID, q, func(line jail.LogLine) error { return each(taskLine{line, c, attributes}) })
+	})
 	if err == nil || ctx.Err() != nil {
 		return
 	}

@@ -19,6 +19,7 @@ import (
 	swarmid "github.com/moby/swarmkit/v2/identity"
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
+	"satld/internal/limits"
 	"satld/orchestrator"
 )
 
@@ -43,7 +44,7 @@ const (
 	// maxReport bounds one report, in bytes. It has up to 4096 bytes of console
 	// output and 512 of a response body, both escaped, and some text.
 	maxReport = 64 << 10
-	// maxSweep is how many reports of removed services one transaction removes.
+	// maxSweep is how many reports one transaction sweeps.
 	maxSweep = 100
 )
 
@@ -91,13 +92,14 @@ func keepReport(s *store.MemoryStore, taskID string, report []byte) error {
 				return err
 			}
 		}
-		if err := sweepReports(tx); err != nil {
+		added := newResource(t, report)
+		if err := sweepReports(tx, limits.Stored(added)); err != nil {
 			return err
 		}
 		if err := registerKind(tx, reportKind, "why tasks of rollouts failed"); err != nil {
 			return err
 		}
-		return store.CreateResource(tx, newResource(t, report))
+		return store.CreateResource(tx, added)
 	})
 }
 
@@ -127,25 +129,33 @@ func planReport(kept []FailureReport, taskID string, version uint64) (drop []str
 	return drop, true
 }
 
-// sweepReports removes reports of services that no longer exist. They remain if the leader
-// stops after it has removed a service and before it has removed the reports.
-func sweepReports(tx store.Tx) error {
+// sweepReports removes the oldest reports that leave no room for added bytes, and those of services
+// that no longer exist. These remain if the leader stops after it has removed a service and before
+// it has removed the reports.
+func sweepReports(tx store.Tx, added int64) error {
 	all, err := store.FindResources(tx, store.ByKind(reportKind))
 	if err != nil {
 		return err
 	}
-	swept := 0
-	for _, r := range all {
-		if swept == maxSweep {
-			break
+	slices.SortFunc(all, func(a, b *api.Resource) int { return cmp.Compare(b.Meta.Version.Index, a.Meta.Version.Index) })
+	exists := map[string]bool{}
+	size, swept := added, 0
+	for _, r := range all { // newest first
+		service := r.Annotations.Labels[reportService]
+		if _, known := exists[service]; !known {
+			exists[service] = store.GetService(tx, service) != nil
 		}
-		if store.GetService(tx, r.Annotations.Labels[reportService]) != nil {
-			continue
+		if exists[service] {
+			if size += limits.Stored(r); size <= limits.Reports.Bytes {
+				continue
+			}
 		}
 		if err := store.DeleteResource(tx, r.ID); err != nil {
 			return err
 		}
-		swept++
+		if swept++; swept == maxSweep {
+			break
+		}
 	}
 	return nil
 }

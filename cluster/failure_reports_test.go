@@ -18,6 +18,8 @@ import (
 	"github.com/moby/swarmkit/v2/manager/state"
 	"github.com/moby/swarmkit/v2/manager/state/store"
 	"pgregory.net/rapid"
+
+	"satld/internal/limits"
 )
 
 // TestReportsAreKept checks that one report is kept for each task, with its
@@ -207,5 +209,26 @@ func TestOrphanedReportsAreSwept(t *testing.T) {
 	}
 	if got := keptReports(t, s, "svc"); len(got) != 1 {
 		t.Errorf("%+v", got)
+	}
+}
+
+// TestReportsAreBoundedInSum checks that the oldest reports make room for those of other services.
+func TestReportsAreBoundedInSum(t *testing.T) {
+	s := reportStore(t)
+	report := []byte(`"` + strings.Repeat("x", maxReport-2) + `"`)
+	services := int(limits.Reports.Bytes/maxReport) + 5
+	for i := range services {
+		id := fmt.Sprint("s", i)
+		err := s.Update(func(tx store.Tx) error {
+			return errors.Join(store.CreateService(tx, &api.Service{ID: id, Spec: *replicas(id, 1)}), store.CreateTask(tx, &api.Task{ID: id, ServiceID: id}))
+		})
+		if err := errors.Join(err, keepReport(s, id, report)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	for i, want := range map[int]int{0: 0, 5: 0, services / 10: 1, services - 1: 1} {
+		if got := len(keptReports(t, s, fmt.Sprint("s", i))); got != want {
+			t.Errorf("service %d of %d has %d reports, want %d", i, services, got, want)
+		}
 	}
 }

@@ -59,7 +59,7 @@ func newServers(node nodeServer, applied appliedIndex, log *slog.Logger) *server
 func (s *servers) addManagerServices(l *leadership) {
 	q := l.quorum
 	ctl := newControl(q, l.access.id.sec, l.log)
-	dispatch, broker := dispatcherServer{l.dispatcher}, logServer{l.logs, l.store}
+	dispatch, broker := dispatcherServer{l.dispatcher}, logServer{l.logs, l.store, newLogFlow()}
 	healthy := health.NewHealthServer()
 	healthy.SetServingStatus("Raft", api.HealthCheckResponse_SERVING)
 	auth, forward := l.access.authorize, ca.WithMetadataForwardTLSInfo

@@ -116,6 +116,7 @@ func (a *caServer) Stop() error {
 type logServer struct {
 	*logbroker.LogBroker
 	store *store.MemoryStore
+	flow  *logFlow
 }
 
 var (
@@ -128,7 +129,12 @@ func (l logServer) SubscribeLogs(r *api.SubscribeLogsRequest, stream api.Logs_Su
 	if r.Selector != nil && len(r.Selector.NodeIDs) > 0 {
 		return invalid("logs are selected by service or task, not by node")
 	}
-	return l.LogBroker.SubscribeLogs(r, stream)
+	return l.flow.subscribe(l.LogBroker, r, stream)
+}
+
+// ListenSubscriptions tells a node whose output is wanted.
+func (l logServer) ListenSubscriptions(r *api.ListenSubscriptionsRequest, stream api.LogBroker_ListenSubscriptionsServer) error {
+	return l.LogBroker.ListenSubscriptions(r, listenerStream{stream, l.flow})
 }
 
 // PublishLogs refuses output of other nodes' tasks.
@@ -137,7 +143,7 @@ func (l logServer) PublishLogs(stream api.LogBroker_PublishLogsServer) error {
 	if err != nil {
 		return err
 	}
-	return l.LogBroker.PublishLogs(nodeLogStream{stream, l.store, caller.NodeID})
+	return l.LogBroker.PublishLogs(publisherStream{nodeLogStream{stream, l.store, caller.NodeID}, l.flow})
 }
 
 // nodeLogStream is a stream of task output from one node.

@@ -139,11 +139,7 @@ func (c *controller) Start(ctx context.Context) error {
 	case rec.State == Removing || rec.State == Dead:
 		return conflict("container %s is being removed", shortID(c.id))
 	case rec.State == Created && !rec.Phase.stops():
-		files, err := c.files(ctx)
-		if err == nil {
-			err = c.executor.supervisor.start(ctx, ctr, files)
-		}
-		if err != nil {
+		if err := c.startWithFiles(ctx, ctr); err != nil {
 			if ctx.Err() == nil {
 				c.log().Warn("cannot start task", "err", err)
 				c.executor.reports.reportFailure(ctr, stepApply)

@@ -9,6 +9,9 @@ import (
 	"github.com/moby/swarmkit/v2/agent/exec"
 	"github.com/moby/swarmkit/v2/agent/secrets"
 	"github.com/moby/swarmkit/v2/api"
+	"golang.org/x/sync/semaphore"
+
+	storelimits "satld/internal/limits"
 )
 
 // dependencies holds the secrets and configs that the cluster sent to this node for its tasks.
@@ -19,10 +22,12 @@ type dependencies struct {
 	configs configReceiver
 	sent    bool          // a manager has sent the full set
 	changed chan struct{} // closed and replaced at each change
+
+	expanding *semaphore.Weighted // the bytes that starting tasks may hold in expanded templates
 }
 
 func newDependencies() *dependencies {
-	d := &dependencies{changed: make(chan struct{})}
+	d := &dependencies{changed: make(chan struct{}), expanding: semaphore.NewWeighted(storelimits.TaskFiles.Bytes)}
 	allSecrets, allConfigs := secrets.NewManager(), configs.NewManager()
 	d.secrets = secretReceiver{allSecrets, &receiver[api.Secret]{d: d, all: allSecrets}}
 	d.configs = configReceiver{allConfigs, &receiver[api.Config]{d: d, all: allConfigs}}

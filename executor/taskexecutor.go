@@ -30,6 +30,7 @@ type taskExecutor struct {
 	runsLinux    atomic.Bool // see platforms
 	images       Images
 	fetching     keylock.Locks // by image
+	publishing   keylock.Locks // by subscription to logs
 	leader       Leader
 	registry     *registry
 	records      *recordStore

@@ -14,6 +14,7 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 	"github.com/moby/swarmkit/v2/template"
 
+	storelimits "satld/internal/limits"
 	"satld/jail"
 )
 
@@ -49,12 +50,48 @@ func FileOwner(id string) (int, error) {
 	return int(n), nil
 }
 
-// files returns the task's secrets and configs with their contents. It waits for missing ones:
-// a new daemon has none until a manager sends them.
-func (c *controller) files(ctx context.Context) ([]jail.File, error) {
+// startWithFiles starts the task's container with its secrets and configs. Tasks with large
+// templates take turns, so that their output does not add up.
+func (c *controller) startWithFiles(ctx context.Context, ctr *Container) error {
+	var size int64
+	err := c.awaitFiles(ctx, func(spec *api.ContainerSpec, given *taskDependencies) error {
+		_, size = storelimits.FilesSize(spec, c.task.ServiceAnnotations.Labels, storelimits.Dependencies{
+			Secret: func(id string) *api.Secret { s, _ := given.secrets.Get(id); return s }, // files reports a missing one
+			Config: func(id string) *api.Config { s, _ := given.configs.Get(id); return s },
+		})
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+	if size = min(size, storelimits.TaskFiles.Bytes); size > 0 { // older versions took any template
+		if err := c.executor.dependencies.expanding.Acquire(ctx, size); err != nil {
+			return err
+		}
+		defer c.executor.dependencies.expanding.Release(size)
+	}
+	files, err := c.files(ctx)
+	if err != nil {
+		return err
+	}
+	return c.executor.supervisor.start(ctx, ctr, files)
+}
+
+// files returns the task's secrets and configs with their contents.
+func (c *controller) files(ctx context.Context) (files []jail.File, err error) {
+	err = c.awaitFiles(ctx, func(spec *api.ContainerSpec, given *taskDependencies) (err error) {
+		files, err = taskFiles(spec, template.NewTemplatedDependencyGetter(given, c.task, c.executor.description()))
+		return err
+	})
+	return files, err
+}
+
+// awaitFiles calls use with the task's secrets and configs, if it has any. It waits for missing
+// ones: a new daemon has none until a manager sends them.
+func (c *controller) awaitFiles(ctx context.Context, use func(*api.ContainerSpec, *taskDependencies) error) error {
 	spec := c.task.Spec.GetContainer()
 	if len(spec.Secrets)+len(spec.Configs) == 0 {
-		return nil, nil
+		return nil
 	}
 	d := c.executor.dependencies
 	given := d.forTask(c.task)
@@ -63,9 +100,9 @@ func (c *controller) files(ctx context.Context) ([]jail.File, error) {
 		d.mu.Lock()
 		missing, changed, sent := firstMissing(spec, given), d.changed, d.sent
 		if missing == "" {
-			files, err := taskFiles(spec, template.NewTemplatedDependencyGetter(given, c.task, c.executor.description()))
+			err := use(spec, given)
 			d.mu.Unlock()
-			return files, err
+			return err
 		}
 		d.mu.Unlock()
 		switch {
@@ -79,9 +116,9 @@ func (c *controller) files(ctx context.Context) ([]jail.File, error) {
 		select {
 		case <-changed:
 		case <-gone:
-			return nil, fmt.Errorf("%s no longer exists", missing)
+			return fmt.Errorf("%s no longer exists", missing)
 		case <-ctx.Done():
-			return nil, ctx.Err()
+			return ctx.Err()
 		}
 	}
 }

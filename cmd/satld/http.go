@@ -12,7 +12,6 @@ import (
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
-	"github.com/prometheus/client_golang/prometheus/promhttp"
 
 	"satld/api/apps"
 )
@@ -76,7 +75,7 @@ func serveApps(ctx context.Context, addr string, cache *apps.Cache) error {
 // net/http/pprof adds the profiles to it.
 func metricsHandler(metrics prometheus.Gatherer) http.Handler {
 	mux := http.NewServeMux()
-	mux.Handle("GET /metrics", promhttp.HandlerFor(metrics, promhttp.HandlerOpts{}))
+	mux.Handle("GET /metrics", serveMetrics(metrics))
 	mux.HandleFunc("GET /debug/pprof/", pprof.Index) // and each profile by its name
 	mux.HandleFunc("GET /debug/pprof/cmdline", pprof.Cmdline)
 	mux.HandleFunc("GET /debug/pprof/profile", pprof.Profile)

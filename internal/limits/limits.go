@@ -29,6 +29,8 @@ var (
 	ObjectSpec = Limit{"object spec", 256 << 10}
 	// Templates bounds what the templates of a service, secret or config can produce.
 	Templates = Limit{"template output", 16 << 20}
+	// TaskFiles bounds the secrets and configs of one task, with their templates expanded.
+	TaskFiles = Limit{"files of a task", 32 << 20}
 	// Workload bounds all services with the tasks that they ask for, and all networks.
 	Workload = Limit{"workload", 48 << 20}
 	// Networks bounds all networks. A node has a copy of each, and must fit into a raft entry.
@@ -43,10 +45,22 @@ var (
 	History = Limit{"task history", 16 << 20}
 	// Tasks bounds all tasks in the store. Beyond it, large services get no further slots.
 	Tasks = Limit{"stored tasks", Workload.Bytes + History.Bytes}
+	// Reports bounds the reports of all failed rollouts. The oldest are deleted.
+	Reports = Limit{"failure reports", 16 << 20}
+	// LogBacklog bounds the output of other nodes that the leader holds for one reader. The nodes wait.
+	LogBacklog = Limit{"log backlog", 256 << 10}
 )
 
 // ServiceTasks bounds the replicas of a service and the completions of a job.
 const ServiceTasks = 10_000
+
+// These limits bound what a node's clients read at a time.
+const (
+	// LogReaders bounds the open logs of containers. Each takes up to about 200 KiB.
+	LogReaders = 2000
+	// MetricsReaders bounds the requests for metrics.
+	MetricsReaders = 64
+)
 
 // String describes the limit for messages.
 func (l Limit) String() string { return fmt.Sprintf("the limit %q of %s", l.Name, format(l.Bytes)) }

@@ -57,6 +57,8 @@ func TestWorkload(t *testing.T) {
 		}
 		usual = append(usual, s)
 	}
+	templated := spec("a", 0, 100)
+	templated.Task.GetContainer().Env = []string{"A={{range 100000}}0123456789{{end}}"}
 	huge := &api.Service{Spec: *spec("a", 20_000, 50_000)}
 	for _, c := range []struct {
 		name   string
@@ -68,6 +70,7 @@ func TestWorkload(t *testing.T) {
 		{"most replicas", nil, services(spec("a", 0, ServiceTasks)), ""},
 		{"too many replicas", nil, services(spec("a", 0, ServiceTasks+1)), "tasks of a service"},
 		{"completions", nil, services(job), "workload"},
+		{"templates of each task", nil, services(templated), "workload"},
 		{"global", nil, services(global), "workload"},
 		{"copies of a network", nil, services(attached), "workload"},
 		{"sum", &api.Service{Spec: *spec("a", 1000, 300)}, services(spec("b", 1000, 300)), "workload"},

@@ -27,9 +27,15 @@ const (
 // checkServiceTemplates checks the fields that SwarmKit expands, which the leader does to
 // validate a spec. A few bytes such as {{range 9999999999}}x{{end}} can produce gigabytes.
 func checkServiceTemplates(spec *api.ServiceSpec) error {
+	return Templates.Check("the templates of service "+spec.Annotations.Name+", at worst,", serviceTemplatesSize(spec))
+}
+
+// serviceTemplatesSize returns the most that the templates in a spec add to a task. Above
+// Templates, it stops counting.
+func serviceTemplatesSize(spec *api.ServiceSpec) (size int64) {
 	c := spec.Task.GetContainer()
 	if c == nil {
-		return nil
+		return 0
 	}
 	texts := []string{c.Hostname}
 	for _, entry := range c.Env {
@@ -45,19 +51,42 @@ func checkServiceTemplates(spec *api.ServiceSpec) error {
 			}
 		}
 	}
-	var size int64
 	for _, text := range texts {
 		if strings.Contains(text, "{{") && size <= Templates.Bytes {
 			size += templateSize(text, spec.Annotations.Labels)
 		}
 	}
-	return Templates.Check("the templates of service "+spec.Annotations.Name+", at worst,", size)
+	return size
+}
+
+// inputs has the sizes of what the template of a secret or config can read, by function and
+// argument. The argument "" stands for the largest.
+type inputs map[string]map[string]int64
+
+func (in inputs) add(function, name string, size int64) {
+	for _, key := range []string{name, ""} {
+		in[function][key] = max(in[function][key], size)
+	}
+}
+
+// size returns the size of what a call reads, 0 for other functions.
+func (in inputs) size(function string, args []parse.Node) float64 {
+	name := ""
+	if len(args) == 1 && args[0].Type() == parse.NodeString {
+		name = args[0].(*parse.StringNode).Text
+	}
+	return float64(in[function][name])
 }
 
 // templateSize returns an upper bound of what a template allocates, given the labels of its
 // service. A trial run would miss the branches that other tasks take.
 func templateSize(text string, labels map[string]string) int64 {
-	b := &templateBound{defined: map[string]*parse.Tree{}, labels: float64(len(labels)), value: templateValue}
+	return templateSizeWith(text, labels, nil, Templates)
+}
+
+// templateSizeWith is like templateSize for a template with inputs. It stops counting above limit.
+func templateSizeWith(text string, labels map[string]string, read inputs, limit Limit) int64 {
+	b := &templateBound{read: read, limit: limit, defined: map[string]*parse.Tree{}, labels: float64(len(labels)), value: templateValue}
 	for key, value := range labels {
 		b.value += float64(len(key) + len(value) + 2)
 	}
@@ -74,12 +103,14 @@ func templateSize(text string, labels map[string]string) int64 {
 // are floats so that they cannot wrap around.
 type templateBound struct {
 	defined map[string]*parse.Tree
+	read    inputs
+	limit   Limit
 	labels  float64 // how many there are
 	value   float64 // the largest that a field, a variable or dot may have
 	total   float64
 }
 
-func (b *templateBound) exceeded() bool { return b.total > float64(Templates.Bytes) }
+func (b *templateBound) exceeded() bool { return b.total > float64(b.limit.Bytes) }
 
 func (b *templateBound) call(name string) {
 	b.total += templateValue // ends a recursion
@@ -146,7 +177,7 @@ func (b *templateBound) pipe(p *parse.PipeNode) (size float64) {
 			size += b.argument(arg)
 		}
 		if f, ok := c.Args[0].(*parse.IdentifierNode); ok {
-			size = result(f.Ident, c.Args[1:], size)
+			size = result(f.Ident, c.Args[1:], size) + b.read.size(f.Ident, c.Args[1:])
 		}
 		size = min(size, unbounded)
 		b.total += size

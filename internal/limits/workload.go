@@ -5,6 +5,7 @@ package limits
 import (
 	"errors"
 	"fmt"
+	"maps"
 	"math"
 	"slices"
 
@@ -57,9 +58,10 @@ func (w workload) tasksOf(spec *api.ServiceSpec) uint64 {
 }
 
 // tasksSize returns the size of the tasks of a spec. Each has a copy of the spec, of the
-// published ports and of its networks.
+// published ports and of its networks, and on its node what its templates produce.
 func (w workload) tasksSize(spec *api.ServiceSpec) int64 {
 	size := taskState + Stored(orchestrator.NewTask(w.cluster, &api.Service{Spec: *spec}, 0, ""))
+	size += min(serviceTemplatesSize(spec), Templates.Bytes) // older versions took any template
 	for _, n := range slices.Concat(spec.Task.Networks, spec.Networks) {
 		size += Size(n) + w.networks[n.Target]
 	}
@@ -109,11 +111,16 @@ func checkWorkload(tx store.ReadTx, change func(*workload) error) error {
 	if err != nil {
 		return fmt.Errorf("read the store: %w", err)
 	}
-	before, _ := w.size()
+	old := w
+	w.services, w.networks = slices.Clone(w.services), maps.Clone(w.networks)
 	if err := change(&w); err != nil {
 		return err
 	}
 	after, what := w.size()
+	if after <= Workload.Bytes {
+		return nil
+	}
+	before, _ := old.size()
 	return Workload.CheckChange(what, before, after)
 }
 
@@ -122,7 +129,7 @@ func checkWorkload(tx store.ReadTx, change func(*workload) error) error {
 func CheckServices(tx store.ReadTx, specs ...*api.ServiceSpec) error {
 	return checkWorkload(tx, func(w *workload) error {
 		for _, spec := range specs {
-			if err := w.put(spec); err != nil {
+			if err := w.put(tx, spec); err != nil {
 				return err
 			}
 		}
@@ -131,7 +138,7 @@ func CheckServices(tx store.ReadTx, specs ...*api.ServiceSpec) error {
 }
 
 // put adds or replaces a service, unless it exceeds a limit by itself.
-func (w *workload) put(spec *api.ServiceSpec) error {
+func (w *workload) put(tx store.ReadTx, spec *api.ServiceSpec) error {
 	name := spec.Annotations.Name
 	if err := checkServiceTemplates(spec); err != nil {
 		return err
@@ -143,6 +150,9 @@ func (w *workload) put(spec *api.ServiceSpec) error {
 		tasks = w.tasksOf(next.PreviousSpec)
 	} else {
 		w.services = append(w.services, next)
+	}
+	if err := checkFiles(tx, next.PreviousSpec, spec); err != nil {
+		return err
 	}
 	wanted, size, old := w.tasksOf(spec), Size(spec), Size(next.PreviousSpec)
 	if wanted > max(ServiceTasks, tasks) {

@@ -234,7 +234,7 @@ func TestLimitsFit(t *testing.T) {
 				}
 			}
 			d.awaitTasks("tasks are replaced", func(all, _ int) bool { return all > want })
-			d.readAtOnce("/tasks", "/services?status=true", "/configs", "/satl/v1/services/s0/health")
+			d.readAtOnce("/tasks", "/services?status=true", "/configs", "/satl/v1/services/s0/health", "/services/s0/logs?stdout=1")
 			d.logPeak("updates and lists")
 			d.kill()
 			d.start()
