@@ -6,6 +6,7 @@ import (
 	"context"
 	"fmt"
 	"net/http"
+	"strings"
 
 	"github.com/docker/docker/api/types/events"
 	imagetypes "github.com/docker/docker/api/types/image"
@@ -21,7 +22,7 @@ type serviceImages struct {
 
 // leaderImages is the part of cluster.Node with which a worker finds that out.
 type leaderImages interface {
-	AskServiceImages(ctx context.Context) ([]string, error)
+	AskServiceImages(ctx context.Context, digests []string) ([]string, error)
 }
 
 var _ leaderImages = (*cluster.Node)(nil)
@@ -58,7 +59,15 @@ func (h *imageHandler) askLeader(ctx context.Context) []string {
 	}
 	ctx, cancel := context.WithTimeout(ctx, h.services.access.leaderTimeout)
 	defer cancel()
-	refs, err := leader.AskServiceImages(ctx)
+	var digests []string
+	for _, img := range h.images.List() {
+		digests = append(digests, img.ID)
+		for _, ref := range img.RepoDigests {
+			_, digest, _ := strings.Cut(ref, "@")
+			digests = append(digests, digest)
+		}
+	}
+	refs, err := leader.AskServiceImages(ctx, digests)
 	if err != nil {
 		h.log.Warn("removing images without knowing those of services", "err", err)
 	}

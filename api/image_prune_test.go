@@ -15,11 +15,15 @@ import (
 	"satld/image"
 )
 
-func (c *fakeCluster) AskServiceImages(ctx context.Context) ([]string, error) {
+func (c *fakeCluster) AskServiceImages(ctx context.Context, digests []string) ([]string, error) {
 	if err := c.Ready(ctx); err != nil {
 		return nil, err
 	}
-	return cluster.ServiceImages(c.store)
+	refs, err := cluster.ServiceImages(c.store)
+	return slices.DeleteFunc(refs, func(ref string) bool {
+		_, digest, _ := strings.Cut(ref, "@")
+		return !slices.Contains(digests, digest)
+	}), err
 }
 
 func TestPruneKeepsImagesOfServices(t *testing.T) {
@@ -71,7 +75,7 @@ func TestPruneKeepsImagesOfServices(t *testing.T) {
 	check("store not loaded", 503, "POST", prune, "1234")
 	check("removal, store not loaded", 200, "DELETE", "/images/"+id("4"), "123")
 	f.cluster.worker = true
-	check("worker", 200, "POST", prune, "123")
+	check("worker", 200, "POST", prune, "12")
 	f.cluster.ready = down
 	check("worker without a leader", 200, "POST", prune, "")
 }

@@ -5,6 +5,8 @@ package cluster
 import (
 	"context"
 	"fmt"
+	"slices"
+	"strings"
 
 	"github.com/moby/swarmkit/v2/api"
 	"github.com/moby/swarmkit/v2/manager/state/store"
@@ -27,14 +29,21 @@ func ServiceImages(s *store.MemoryStore) (refs []string, err error) {
 	return refs, nil
 }
 
-// AskServiceImages asks the leader for its ServiceImages, for a node without a store.
-func (l leaderClient) AskServiceImages(ctx context.Context) (refs []string, err error) {
-	if err := l.calls().askLeader(ctx, callGetImages, struct{}{}, &refs); err != nil {
+// AskServiceImages asks the leader for those of its ServiceImages that are pinned to one of the digests. So a worker
+// learns nothing about images that it does not have.
+func (l leaderClient) AskServiceImages(ctx context.Context, digests []string) (refs []string, err error) {
+	if err := l.calls().askLeader(ctx, callGetImages, digests, &refs); err != nil {
 		return nil, fmt.Errorf("ask the leader which images services need: %w", err)
 	}
 	return refs, nil
 }
 
-func (h *leaderHandlers) serviceImages(context.Context, string, struct{}) (any, error) {
-	return ServiceImages(h.store)
+func (h *leaderHandlers) serviceImages(_ context.Context, _ string, digests []string) (any, error) {
+	refs, err := ServiceImages(h.store)
+	slices.Sort(digests)
+	return slices.DeleteFunc(refs, func(ref string) bool {
+		_, digest, pinned := strings.Cut(ref, "@")
+		_, asked := slices.BinarySearch(digests, digest)
+		return !pinned || !asked
+	}), err
 }

@@ -80,10 +80,13 @@ func TestImagesReachNodes(t *testing.T) {
 	manager.docker("service", "create", "-d", "-q", "--no-resolve-image", "--name", "lost", "--constraint", "node.role==worker", "--restart-condition", "none", "--replicas", "0", "imported:1", "/app")
 	manager.docker("service", "rm", "imported")
 	eventually(t, 20*time.Second, "the worker's image is unused", func() bool {
-		worker.docker("image", "prune", "-af")
-		return !strings.Contains(worker.docker("images"), "imported")
+		return worker.docker("ps", "-aq", "--filter", "label=com.docker.swarm.service.name=imported") == ""
 	})
-	manager.docker("rmi", "imported:1")
+	imported := manager.docker("images", "-q", "imported:1")
+	for _, n := range s.nodes {
+		n.docker("image", "prune", "-af") // keeps the image of a service without tasks
+		n.docker("rmi", imported)
+	}
 	manager.docker("service", "scale", "-d", "lost=1")
 	failed := manager.awaitTask(30*time.Second, "lost", "the task has failed", func(x task) bool { return x.Status.Err != "" })
 	if !strings.Contains(failed.Status.Err, "no other node has the image: asked ") {
