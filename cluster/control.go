@@ -59,10 +59,18 @@ func (c *control) ListNodes(ctx context.Context, r *api.ListNodesRequest) (*api.
 	return resp, err
 }
 
-// UpdateCluster refuses heartbeats that are too frequent.
+// UpdateCluster refuses heartbeats that are too frequent. It names the clock if that keeps SwarmKit
+// from loading the root.
 func (c *control) UpdateCluster(ctx context.Context, r *api.UpdateClusterRequest) (*api.UpdateClusterResponse, error) {
 	if r.Spec != nil {
 		if err := checkHeartbeat(r.Spec); err != nil {
+			return nil, err
+		}
+	}
+	var cluster *api.Cluster
+	c.store.View(func(tx store.ReadTx) { cluster = store.GetCluster(tx, r.ClusterID) })
+	if cluster != nil {
+		if err := checkRootBegun(cluster); err != nil {
 			return nil, err
 		}
 	}

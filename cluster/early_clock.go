@@ -12,8 +12,11 @@ import (
 	"time"
 
 	"github.com/cloudflare/cfssl/helpers"
+	"github.com/moby/swarmkit/v2/api"
 	"github.com/moby/swarmkit/v2/ca"
 	"github.com/opencontainers/go-digest"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 )
 
 // clockPoll is how often a node whose clock is before its certificates looks at it again. A timer
@@ -82,6 +85,20 @@ func certificatePool(certs []*x509.Certificate) *x509.CertPool {
 		pool.AddCert(c)
 	}
 	return pool
+}
+
+// checkRootBegun returns an error while the clock is before the validity of a cluster's root.
+func checkRootBegun(c *api.Cluster) error {
+	roots, err := helpers.ParseCertificatesPEM(c.RootCA.CACert)
+	if err != nil {
+		return status.Errorf(codes.Internal, "read the cluster's root certificate: %v", err)
+	}
+	for _, root := range roots {
+		if time.Now().Before(root.NotBefore) {
+			return status.Errorf(codes.FailedPrecondition, "the cluster's root certificate is not valid before %s: check the leader's clock", root.NotBefore.Format(time.RFC3339))
+		}
+	}
+	return nil
 }
 
 // awaitClock waits until the clock has reached a time, and reports whether it did before ctx ended.

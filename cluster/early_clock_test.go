@@ -54,6 +54,10 @@ func TestNodeStartsBeforeItsCertificates(t *testing.T) {
 	}
 	awaitLive(t, n, web.ID, 1)
 	awaitLive(t, n, create(t, n, replicas("db", 2)).ID, 2)
+	_, err = n.Control().UpdateCluster(t.Context(), &api.UpdateClusterRequest{ClusterID: cluster.ID, Spec: &cluster.Spec, ClusterVersion: &clusterOf(n).Meta.Version})
+	if err == nil || !strings.Contains(err.Error(), "check the leader's clock") {
+		t.Errorf("an update of the cluster: %v", err)
+	}
 }
 
 // The leader issues certificates again once its clock has reached the root's validity.
