@@ -4,6 +4,7 @@
 # make demo         builds satld and shows a service start, fail and recover
 # make test         all tests, as CI runs them
 # make test-quick   the tests that need no root, in under 3 minutes
+# make upgrade-test upgrades a node and a cluster from each release, under load
 # make clients      Docker's clients on satld and, if it is installed, on dockerd
 # make lint         golangci-lint
 # make bench        the measurements of docs/performance.md
@@ -19,7 +20,7 @@ export CGO_ENABLED = 0
 export GOFLAGS ?= -trimpath
 LDFLAGS  = -s -w -X main.version=$(VERSION) -X main.commit=$(COMMIT)
 
-.PHONY: all build setup demo vet lint test test-quick test-race soak clients bench package clean
+.PHONY: all build setup demo vet lint test test-quick test-race upgrade-test soak clients bench package clean
 
 all: build
 
@@ -55,6 +56,16 @@ test-quick:
 
 test-race: setup
 	CGO_ENABLED=1 $(GO) test -race -timeout 30m $$($(GO) list ./... | grep -v /test/e2e)
+
+# The releases are built from the history of this repository, so a shallow clone is not enough.
+RELEASES ?= 9a80fcb 3095a71
+RELEASE_DIRS = $(RELEASES:%=$(abspath $(BIN))/releases/%)
+upgrade-test: setup $(RELEASE_DIRS:=/satld)
+	$(GO) test -count=1 -timeout 60m -v ./test/e2e -run '^TestUpgrade$$' -rate 20 -releases '$(RELEASE_DIRS)'
+
+$(abspath $(BIN))/releases/%/satld:
+	src=$$(mktemp -d) && trap 'rm -rf "$$src"' EXIT && git archive -o "$$src/tar" $* && tar -xf "$$src/tar" -C "$$src" && \
+		$(GO) -C "$$src" build -ldflags '-s -w -X main.version=$*' -o $(@D)/ ./cmd/satld ./cmd/satl ./cmd/satl-init
 
 # The end-to-end tests that kill leaders, with more kills than in make test, and those that
 # fill a manager to its limits. Results are in docs/performance.md.

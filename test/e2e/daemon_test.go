@@ -4,6 +4,7 @@ package e2e
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -41,7 +42,11 @@ type daemon struct {
 	env     []string // added to the environment of the tests
 	netns   string   // network namespace it runs in; "" is the machine's
 	cgroup  string   // directory of the cgroup it starts in; "" is that of the tests
+
+	programs string // directory of the programs it runs; "" is bin
 }
+
+func (d *daemon) program() string { return filepath.Join(cmp.Or(d.programs, bin), "satld") }
 
 // daemons numbers the daemons of this test process. processOffset keeps test
 // processes that run at the same time apart.
@@ -134,7 +139,7 @@ var onStartThread = func() chan<- func() {
 // start runs the daemon and waits until it answers.
 func (d *daemon) start() {
 	d.t.Helper()
-	argv := append([]string{filepath.Join(bin, "satld")}, d.flags()...)
+	argv := append([]string{d.program()}, d.flags()...)
 	if d.netns != "" {
 		// `ip netns exec` would also create a mount namespace, and a restarted
 		// daemon would not see the mounts of its containers.
@@ -209,7 +214,7 @@ func (d *daemon) destroy() {
 	if d.t.Failed() {
 		d.t.Log(d.logTail())
 	}
-	argv := append([]string{filepath.Join(bin, "satld"), "cleanup"}, d.flags()...)
+	argv := append([]string{d.program(), "cleanup"}, d.flags()...)
 	if d.netns != "" {
 		argv = append([]string{"nsenter", "--net=" + netnsDir + d.netns, "--"}, argv...)
 	}

@@ -28,6 +28,8 @@ type site struct {
 	t      *testing.T
 	prefix string // of the namespaces' names
 	nodes  []*daemon
+
+	programs string // see daemon.programs; for the nodes that are added next
 }
 
 // newSite starts n nodes, each as a separate cluster. Node i has the address
@@ -56,7 +58,7 @@ func (s *site) addNode(extra ...string) *daemon {
 	}
 	i := len(s.nodes)
 	s.plug(s.nodeNS(i), s.addr(i))
-	d := &daemon{t: s.t, n: int(daemons.Add(1)), network: "satl0", subnet: "10.88", netns: s.nodeNS(i), extra: append([]string{
+	d := &daemon{t: s.t, n: int(daemons.Add(1)), network: "satl0", subnet: "10.88", netns: s.nodeNS(i), programs: s.programs, extra: append([]string{
 		"--listen-addr", "0.0.0.0:2377"}, extra...)}
 	if d.dir, err = os.MkdirTemp("", "satl-e2e-"); err != nil {
 		s.t.Fatal(err)
