@@ -39,6 +39,18 @@ jobs:
           name: tests
           path: bin/tests
 
+  upgrade:
+    runs-on: ubuntu-latest
+    timeout-minutes: 60
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          fetch-depth: 0 # the releases are built from the history
+      - uses: actions/setup-go@v5
+        with:
+          go-version-file: go.mod
+      - run: sudo --preserve-env=PATH,HOME make upgrade-test
+
   race:
     runs-on: ubuntu-latest
     timeout-minutes: 60
