@@ -6,7 +6,7 @@ import (
 	"context"
 	"fmt"
 	"net/netip"
-	"slices"
+	"strings"
 	"sync"
 
 	"satld/internal/command"
@@ -78,27 +78,17 @@ func (u Underlay) DeleteLink(ctx context.Context, name string) error {
 // Block makes the host drop datagrams for inner addresses without a route of their own. Otherwise they would
 // leave through the default route, in plain text.
 func (u Underlay) Block(ctx context.Context) error {
-	blocked, err := u.HasRoute(ctx, InnerPool)
-	if err == nil && !blocked {
-		_, err = u.Run(ctx, command.New("route", "-n", "add", "-net", InnerPool.String(), "127.0.0.1", "-blackhole"))
-	}
-	if err != nil {
+	_, err := u.Run(ctx, command.New("route", "-n", "add", "-net", InnerPool.String(), "127.0.0.1", "-blackhole"))
+	if err != nil && !command.ErrorContains(err, "File exists") && !command.ErrorContains(err, "already in table") {
 		return fmt.Errorf("block unencrypted datagrams to %s: %w", InnerPool, err)
 	}
 	return nil
 }
 
-// HasRoute reports whether a FreeBSD host has a route for exactly this IPv4 prefix. The messages of
-// route(8) do not tell: since it uses netlink(4), they name an unrelated error.
-func (u Underlay) HasRoute(ctx context.Context, to netip.Prefix) (bool, error) {
-	routes, err := u.Run(ctx, command.New("netstat", "-rn", "-f", "inet"))
-	return slices.ContainsFunc(parseNetstat(routes), func(r usedPrefix) bool { return r.Prefix == to }), err
-}
-
 // unblock undoes Block.
 func (u Underlay) unblock(ctx context.Context) error {
-	blocked, err := u.HasRoute(ctx, InnerPool)
-	if err != nil || !blocked {
+	routes, err := u.Run(ctx, command.New("netstat", "-rn", "-f", "inet"))
+	if err != nil || !strings.Contains(routes, InnerPool.String()) {
 		return err
 	}
 	_, err = u.Run(ctx, command.New("route", "-n", "delete", "-net", InnerPool.String()))

@@ -17,7 +17,7 @@ import (
 	"satld/test/jailtest"
 )
 
-// TestHostRoutes adds, moves and deletes a route with the real route(8), whose messages differ by release.
+// TestHostRoutes adds, moves and deletes a route with the real route(8), whose messages satld matches.
 func TestHostRoutes(t *testing.T) {
 	jailtest.Require(t)
 	if _, err := jailtest.Run("kldload", "-n", "if_wg"); err != nil {
@@ -49,6 +49,6 @@ func TestHostRoutes(t *testing.T) {
 	check(map[netip.Addr]int64{peer: 1}, "interface: "+d.name(1))
 	check(map[netip.Addr]int64{peer: 2}, "interface: "+d.name(2))
 	check(nil, "BLACKHOLE")
-	d.routes[peer] = 2 // as if somebody else had deleted it
+	d.routes[peer] = 2 // a route that is already gone
 	check(nil, "BLACKHOLE")
 }

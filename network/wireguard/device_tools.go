@@ -24,7 +24,6 @@ type host interface {
 	CreateLink(ctx context.Context, kind, name string) error
 	DeleteLink(ctx context.Context, name string) error
 	Block(ctx context.Context) error
-	HasRoute(ctx context.Context, to netip.Prefix) (bool, error)
 }
 
 // toolDevices implements devices for FreeBSD with ifconfig(8), route(8) and wg(8), which belongs to the base
@@ -158,7 +157,7 @@ func (d *toolDevices) route(ctx context.Context, inner netip.Addr, routes map[ne
 		if _, wanted := routes[addr]; wanted {
 			continue
 		}
-		if _, err := d.run(ctx, "route", "-n", "delete", "-host", addr.String()); err != nil && !d.lacksRoute(ctx, addr) {
+		if _, err := d.run(ctx, "route", "-n", "delete", "-host", addr.String()); err != nil && !command.ErrorContains(err, "not in table") {
 			return err
 		}
 		delete(d.routes, addr)
@@ -170,7 +169,7 @@ func (d *toolDevices) route(ctx context.Context, inner netip.Addr, routes map[ne
 		// Without -ifp, a change can succeed and leave the route on the old interface.
 		to := []string{"-host", addr.String(), "-interface", d.name(generation), "-ifp", d.name(generation)}
 		_, err := d.run(ctx, append([]string{"route", "-n", "change"}, to...)...)
-		if err != nil && d.lacksRoute(ctx, addr) {
+		if command.ErrorContains(err, "not in table") {
 			_, err = d.run(ctx, append([]string{"route", "-n", "add"}, to...)...)
 		}
 		if err != nil {
@@ -179,12 +178,6 @@ func (d *toolDevices) route(ctx context.Context, inner netip.Addr, routes map[ne
 		d.routes[addr] = generation
 	}
 	return nil
-}
-
-// lacksRoute reports whether the host is known to have no route for addr alone.
-func (d *toolDevices) lacksRoute(ctx context.Context, addr netip.Addr) bool {
-	has, err := d.host.HasRoute(ctx, netip.PrefixFrom(addr, addr.BitLen()))
-	return err == nil && !has
 }
 
 // setInner gives the loopback interface its address.

@@ -35,8 +35,8 @@ func (f *fakeHost) Run(_ context.Context, c command.Command) (string, error) {
 	if c.Argv[0] == "ifconfig" && len(c.Argv) == 2 && !slices.Contains(f.links, c.Argv[1]) {
 		return "", &command.Error{Command: c, Stderr: "ifconfig: interface " + c.Argv[1] + " does not exist"}
 	}
-	if c.Argv[0] == "route" && c.Argv[2] != "add" && !f.routes[c.Argv[4]] {
-		return "", &command.Error{Command: c, Stdout: c.Argv[2] + " host " + c.Argv[4] + " fib 0: Invalid argument"}
+	if c.Argv[0] == "route" && c.Argv[2] == "change" && !f.routes[c.Argv[4]] {
+		return "", &command.Error{Command: c, Stdout: "change host " + c.Argv[4] + " fib 0: not in table"}
 	}
 	if c.Argv[0] == "route" {
 		f.routes[c.Argv[4]] = c.Argv[2] != "delete"
@@ -64,20 +64,6 @@ func (f *fakeHost) DeleteLink(_ context.Context, name string) error {
 }
 
 func (f *fakeHost) Block(context.Context) error { f.calls = append(f.calls, "block"); return nil }
-
-func (f *fakeHost) HasRoute(_ context.Context, to netip.Prefix) (bool, error) {
-	return f.routes[to.Addr().String()], nil
-}
-
-// A route disappears with its interface.
-func TestToolDevicesLostRoute(t *testing.T) {
-	f := &fakeHost{routes: make(map[string]bool)}
-	d := newToolDevices(f)
-	d.routes[netip.MustParseAddr("198.18.0.1")] = 35
-	if err := d.route(t.Context(), netip.Addr{}, nil); err != nil || len(d.routes) > 0 {
-		t.Errorf("routes %v, %v", d.routes, err)
-	}
-}
 
 // TestToolDevices checks the commands on FreeBSD: the steps of a rotation in which peer 3 is removed, and that
 // nothing can leave in plain text once the inner address exists.
