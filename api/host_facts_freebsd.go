@@ -18,8 +18,8 @@ func totalMemory() int64 {
 
 // readLimits checks whether rctl(8), which enforces limits, was enabled at boot.
 func (h *hostFacts) readLimits() {
-	enabled, err := unix.SysctlUint32("kern.racct.enable")
-	h.limits = err == nil && enabled != 0
+	enabled, err := unix.SysctlRaw("kern.racct.enable") // a bool of one byte
+	h.limits = err == nil && len(enabled) > 0 && enabled[0] != 0
 	h.cgroupDriver = "none"
 }
 
