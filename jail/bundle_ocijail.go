@@ -14,6 +14,9 @@ import (
 	"satld/jail/seccomp"
 )
 
+// vnetAnnotation gives a jail its own network stack.
+const vnetAnnotation = "org.freebsd.jail.vnet"
+
 // config implements driver. ocijail reads only ociVersion, process, root, mounts, hostname and
 // annotations; the annotations set the jail's parameters. config returns an error for options
 // that jails do not support.
@@ -37,7 +40,7 @@ func (o ocijail) config(spec Spec, who identity) (*specs.Spec, error) {
 	}
 	switch {
 	case !spec.HostNetwork:
-		params["org.freebsd.jail.vnet"] = "new"
+		params[vnetAnnotation] = "new"
 	case spec.Address.IsValid():
 		params["org.freebsd.jail.ip4.addr"] = spec.Address.String()
 	}

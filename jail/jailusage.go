@@ -38,7 +38,10 @@ func (h *freebsdHost) usage(ctx context.Context, id string, _ int) (container.St
 	s.CPUStats.SystemUsage = uint64(clock.at.Sub(clockStart)) * uint64(s.CPUStats.OnlineCPUs)
 	s.MemoryStats.Usage = used["memoryuse"]
 	s.PidsStats.Current = used["maxproc"]
-	// A jail in the host's network has no counters of its own.
+	config, err := h.dir.bundle(id)
+	if err != nil || config.Annotations[vnetAnnotation] == "" { // netstat would show the host's counters
+		return s, err
+	}
 	if out, err = h.tool(ctx, "netstat", "-j", id, "-ibn", "--libxo", "json"); err != nil {
 		return s, err
 	}

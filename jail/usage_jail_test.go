@@ -52,3 +52,14 @@ func TestJailCPUTime(t *testing.T) {
 		t.Errorf("the busy jail has used %v, its processes %v", used-first, now-idle)
 	}
 }
+
+func TestJailInHostNetworkHasNoCounters(t *testing.T) {
+	needAccounting(t)
+	n := newNode(t)
+	s := n.spec(noReaper)
+	s.HostNetwork = true
+	n.start(s)
+	if u, err := n.Usage(t.Context(), s.ID); err != nil || len(u.Networks) > 0 {
+		t.Errorf("got %+v, %v", u.Networks, err)
+	}
+}
