@@ -170,7 +170,7 @@ func (b *BuildRoots) Mount(ctx context.Context, id string) (root string, release
 			return "", nil, fmt.Errorf("mounting root %s of a build: %w", id, err)
 		}
 		// Layers do not contain the root itself. Copies of it must not depend on when it was mounted.
-		if err := os.Chtimes(root, time.Unix(0, 0), time.Unix(0, 0)); err != nil {
+		if err := resetTimes(root); err != nil {
 			return "", nil, errors.Join(err, b.unmount(ctx, id, r))
 		}
 	}

@@ -8,6 +8,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"time"
 
 	"golang.org/x/sys/unix"
 )
@@ -75,4 +76,18 @@ func unlinkProtected(dir *os.File, base string) error {
 		err = setFileFlags(file, had)
 	}
 	return errors.Join(unlinkErr, err)
+}
+
+// resetTimes sets the times of a directory to the epoch. An earlier step of a build may have set flags on
+// it, if it is a cache.
+func resetTimes(path string) error {
+	dir, err := os.Open(path)
+	if err != nil {
+		return err
+	}
+	defer dir.Close()
+	if _, err := clearFlags(dir); err != nil {
+		return fmt.Errorf("%s: %w", path, err)
+	}
+	return os.Chtimes(path, time.Unix(0, 0), time.Unix(0, 0))
 }

@@ -76,3 +76,14 @@ func TestExtractRespectsFlags(t *testing.T) {
 	}
 	checkProtected(t, filepath.Join(top, "dir/file"))
 }
+
+func TestResetTimesClearsFlags(t *testing.T) {
+	dir := t.TempDir()
+	testutil.SetFileFlag(t, testutil.FileFlags()[0], dir)
+	if err := resetTimes(dir); err != nil {
+		t.Fatal(err)
+	}
+	if st, err := os.Stat(dir); err != nil || st.ModTime().Unix() != 0 {
+		t.Errorf("got %v, %v", st, err)
+	}
+}
