@@ -13,11 +13,16 @@ import (
 	"satld/test/testutil"
 )
 
-// checkProtected fails the test unless flags keep a file from being renamed.
+// checkProtected fails the test unless a file has one of the flags that protect it.
 func checkProtected(t *testing.T, path string) {
 	t.Helper()
-	if err := os.Rename(path, path+".moved"); !errors.Is(err, fs.ErrPermission) {
-		t.Errorf("%s has lost its flags: renaming it returns %v", path, err)
+	file, err := os.Open(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer file.Close()
+	if flags, err := fileFlags(file); err != nil || flags&protectingFlags == 0 {
+		t.Errorf("%s has lost its flags: %#x, %v", path, flags, err)
 	}
 }
 
