@@ -9,6 +9,9 @@
 // in tool/forms_linux.go. Any other one fails the test. A change of satld that
 // needs another command extends the table.
 //
+// TestConformance runs the same commands on the fake and, with the build tag
+// freebsdhost, on FreeBSD, and expects the same output of both.
+//
 // Install creates one host. Its tools are in Bin, which goes first in PATH, and
 // share one state (package world) that the test reads and changes through the
 // Fake. Several hosts in one process are independent of each other.

@@ -3,6 +3,7 @@
 package fakefreebsd
 
 import (
+	"fmt"
 	"os/exec"
 	"path/filepath"
 	"slices"
@@ -47,9 +48,9 @@ func TestRefusals(t *testing.T) {
 		"zfs mount zroot/none":            "dataset does not exist",
 		"zfs create zroot/a/b":            "parent does not exist",
 		"zfs rollback zroot/a@none":       "dataset does not exist",
-		"zfs destroy zroot/a@none":        "could not find any snapshots to destroy",
+		"zfs destroy zroot@none":          "could not find any snapshots to destroy",
 		"pfctl -a satl/rdr -P -s nat":     "Anchor does not exist.",
-		"jail -R absent":                  `jail "absent" not found`,
+		"jail -R absent":                  `jail: "absent" not found`,
 	} {
 		words := strings.Fields(line)
 		if _, err := f.Run(words[0], words[1:]...); err == nil || !strings.Contains(err.Error(), want) {
@@ -84,9 +85,9 @@ func TestConcurrentCalls(t *testing.T) {
 	f := Install(t)
 	f.Sysctl("kern.racct.enable", "1")
 	var group sync.WaitGroup
-	for range 20 {
+	for i := range 20 {
 		group.Go(func() {
-			if out, err := exec.Command(filepath.Join(f.Bin, "rctl"), "-a", "jail:web:maxproc:deny=9").CombinedOutput(); err != nil {
+			if out, err := exec.Command(filepath.Join(f.Bin, "rctl"), "-a", fmt.Sprintf("jail:web%d:maxproc:deny=9", i)).CombinedOutput(); err != nil {
 				t.Errorf("%v: %s", err, out)
 			}
 		})

@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"syscall"
 
 	"github.com/vishvananda/netlink"
 
@@ -59,7 +60,7 @@ func (c *call) show(l *world.Link) {
 	if l.Kind == "lo" {
 		flags = "LOOPBACK,MULTICAST"
 	}
-	if l.Up && c.running(l) {
+	if l.Kind == "epair" || l.Up && c.running(l) { // an epair runs even while it is down
 		flags = "RUNNING," + flags
 	}
 	if l.Up {
@@ -85,14 +86,14 @@ func (c *call) show(l *world.Link) {
 	}
 	for _, name := range slices.Sorted(maps.Keys(l.Members)) {
 		p, flags := l.Members[name], "AUTOEDGE,AUTOPTP"
+		if p.Private {
+			flags = "PRIVATE," + flags
+		}
 		if !p.NoDiscover {
 			flags = "DISCOVER," + flags
 		}
 		if !p.NoLearn {
 			flags = "LEARNING," + flags
-		}
-		if p.Private {
-			flags += ",PRIVATE"
 		}
 		c.printf("\tmember: %s flags=143<%s>\n\t        port 5 priority 128 path cost 2000 vlan protocol 802.1q\n", name, flags)
 	}
@@ -117,7 +118,9 @@ func ifconfigCreate(c *call) error {
 	kind := strings.TrimRight(name, "0123456789")
 	unit, err := strconv.Atoi(name[len(kind):])
 	switch {
-	case err != nil || unit > 32767 || (kind == "vxlan") != (c.arg["VNI"] != ""):
+	case unit > 32767:
+		return fmt.Errorf("SIOCIFCREATE2 (%s): No space left on device", name)
+	case err != nil || (kind == "vxlan") != (c.arg["VNI"] != ""):
 		return fmt.Errorf("SIOCIFCREATE2 (%s): Invalid argument", name)
 	case slices.ContainsFunc(c.w.Links, func(l *world.Link) bool { return l.Kind == kind && l.Unit == unit }):
 		return fmt.Errorf("interface %s already exists", name)
@@ -164,7 +167,9 @@ func ifconfigCreate(c *call) error {
 			return err
 		}
 	}
-	c.printf("%s\n", made[0].Name)
+	if made[0].Name != name {
+		c.printf("%s\n", made[0].Name)
+	}
 	return nil
 }
 
@@ -252,9 +257,22 @@ func ifconfigSet(c *call) error {
 		}
 		value := c.rest[0]
 		c.rest = c.rest[1:]
-		if err = set(c, l, value); err != nil {
-			err = opError(l.Name+" "+word+" "+value, err)
+		if err = set(c, l, value); errors.As(err, new(syscall.Errno)) {
+			err = opError(operation(word, value), err)
 		}
 	}
 	return err
+}
+
+// operation returns how ifconfig names a command that the kernel has refused.
+func operation(word, value string) string {
+	switch word {
+	case "name":
+		return "ioctl SIOCSIFNAME (set name)"
+	case "addm":
+		return "BRDGADD " + value
+	case "deladdr":
+		return "BRDGDADDR " + value
+	}
+	return word + " " + value
 }

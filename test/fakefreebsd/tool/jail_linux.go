@@ -22,7 +22,17 @@ func (c *call) liveJail(name string) (*world.Jail, error) {
 	if j := c.w.Jail(name); j != nil && !j.Dying {
 		return j, nil
 	}
-	return nil, fmt.Errorf("jail %q not found: No such file or directory", name)
+	switch {
+	case c.Tool == "jail":
+		return nil, fmt.Errorf("%q not found", name)
+	case c.Tool == "ps":
+		return nil, fmt.Errorf("Invalid jail id: %s", name) //nolint:staticcheck // its message
+	case c.Tool == "route" || c.Tool == "netstat":
+		return nil, errors.New("Jail not found") //nolint:staticcheck // their message
+	case c.Tool == "ifconfig" && c.Args[0] == "-j":
+		return nil, errors.New("jail not found: No such file or directory")
+	}
+	return nil, fmt.Errorf("jail %q not found", name)
 }
 
 func jls(c *call) error {
@@ -146,8 +156,9 @@ func rctl(c *call) error {
 		return errors.New("RACCT/RCTL present, but disabled; enable using kern.racct.enable=1 tunable")
 	case rule != "" && !limit.MatchString(rule):
 		return fmt.Errorf("failed to add rule '%s': Invalid argument", rule)
-	case rule != "":
-		c.w.Rctl = append(c.w.Rctl, rule)
+	case rule != "": // replaces one that differs only in the amount
+		prefix := rule[:strings.Index(rule, "=")+1]
+		c.w.Rctl = append(slices.DeleteFunc(c.w.Rctl, func(r string) bool { return strings.HasPrefix(r, prefix) }), rule)
 	case filter != "" && !has:
 		return fmt.Errorf("failed to remove rule '%s': No such process", filter)
 	case filter != "":
@@ -165,7 +176,8 @@ func rctlUsage(c *call) error {
 	name := strings.TrimPrefix(c.arg["FILTER"], "jail:")
 	j := c.w.Jail(name)
 	if j == nil {
-		return fmt.Errorf("failed to show usage for 'jail:%s': No such process", name)
+		c.printf("cputime=0\nmemoryuse=0\nmaxproc=0\npcpu=0\n")
+		return nil
 	}
 	var used time.Duration
 	for _, pid := range j.Processes() {
@@ -178,6 +190,9 @@ func rctlUsage(c *call) error {
 
 // netstatJail prints the counters of a jail's interfaces.
 func netstatJail(c *call) error {
+	if _, err := c.liveJail(c.arg["NAME"]); err != nil {
+		return err
+	}
 	c.printf(`{"statistics": {"interface": [{"name":"lo0","network":"<Link#1>","received-bytes":9},` +
 		`{"name":"eth0","network":"<Link#2>","address":"02:00:00:00:00:01","received-packets":1,"received-errors":2,"dropped-packets":3,` +
 		`"received-bytes":400,"sent-packets":5,"send-errors":6,"sent-bytes":700,"collisions":0},{"name":"eth0","network":"10.0.0.0/24","received-bytes":1}]}}`)
@@ -191,7 +206,7 @@ func cpuset(c *call) error {
 			return nil
 		}
 	}
-	return fmt.Errorf("setaffinity: No such process")
+	return fmt.Errorf("jail %s not found", c.arg["JID"])
 }
 
 func sysctl(c *call) error {

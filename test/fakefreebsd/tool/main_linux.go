@@ -115,7 +115,10 @@ func (c *call) dispatch() (exit int, err error) {
 		w.Wrong("the fake does not support this command: %s", c)
 		return errors.New("not supported by the fake")
 	})
+	var exact *refusal
 	switch {
+	case errors.As(err, &exact):
+		return exact.exit, exact
 	case errors.Is(err, errReported):
 		return 1, nil
 	case err != nil && c.Tool == "ocijail":
@@ -126,6 +129,18 @@ func (c *call) dispatch() (exit int, err error) {
 		return 1, fmt.Errorf("%s: %w", c.Tool, err)
 	}
 	return 0, nil
+}
+
+// refusal is an error that is printed as it is, with an exit status of its own.
+type refusal struct {
+	exit int
+	text string
+}
+
+func (r *refusal) Error() string { return r.text }
+
+func refuse(exit int, format string, args ...any) error {
+	return &refusal{exit, fmt.Sprintf(format, args...)}
 }
 
 // errReported is an error that another process has printed.

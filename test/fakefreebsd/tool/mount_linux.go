@@ -38,18 +38,14 @@ func (c *call) mountOne(kind, from, onto string, options []string) error {
 	}
 	var flags uintptr
 	var data []string
-	shown := "rw"
 	for _, opt := range options {
 		key, _, _ := strings.Cut(opt, "=")
 		if flag, ok := mountFlags[key]; ok {
 			flags |= flag
-			if shown += "," + key; key == "ro" {
-				shown = "ro" + strings.TrimSuffix(shown, ",ro")[2:]
-			}
 		} else if slices.Contains(keys, key) {
 			data = append(data, opt)
 		} else {
-			return syscall.EINVAL
+			return fmt.Errorf("mount option <%s> is unknown: %w", key, syscall.EINVAL)
 		}
 	}
 	if kind == "devfs" && !slices.ContainsFunc(data, func(o string) bool { return strings.HasPrefix(o, "ruleset=") }) {
@@ -60,7 +56,7 @@ func (c *call) mountOne(kind, from, onto string, options []string) error {
 	} else if err := c.checkNullfs(from, onto); err != nil {
 		return err
 	}
-	return c.recordMount(world.Mount{From: from, On: onto, Type: kind, Options: shown}, func() error {
+	return c.recordMount(world.Mount{From: from, On: onto, Type: kind, Options: shownOptions(flags)}, func() error {
 		switch kind {
 		case "nullfs":
 			err := unix.Mount(from, onto, "", unix.MS_BIND, "")
@@ -79,6 +75,20 @@ func (c *call) mountOne(kind, from, onto string, options []string) error {
 		}
 		return err
 	})
+}
+
+// shownOptions returns the flags of a mount as `mount -p` prints them.
+func shownOptions(flags uintptr) string {
+	shown := "rw"
+	if flags&unix.MS_RDONLY != 0 {
+		shown = "ro"
+	}
+	for _, name := range []string{"noexec", "nosuid", "noatime"} {
+		if flags&mountFlags[name] != 0 {
+			shown += "," + name
+		}
+	}
+	return shown
 }
 
 // checkNullfs refuses what Linux can bind and nullfs(5) cannot mount.
@@ -170,7 +180,11 @@ func (c *call) mountPointOf(path string) (best string) {
 func mountTable(c *call) error {
 	c.printf("/dev/gpt/rootfs\t\t/\t\t\tufs\trw\t\t1 1\n")
 	for _, m := range c.w.Mounts {
-		c.printf("%s%s%s\t%s\t0 0\n", column(m.From), column(m.On), m.Type, m.Options)
+		gap := " "
+		if len(m.Options) < 8 {
+			gap = "\t"
+		}
+		c.printf("%s%s%s\t%s%s\t0 0\n", column(m.From), column(m.On), m.Type, m.Options, gap)
 	}
 	return nil
 }
@@ -189,22 +203,57 @@ func mount(c *call) error {
 	if o := c.arg["OPTIONS"]; o != "" {
 		options = strings.Split(o, ",")
 	}
-	onto, err := filepath.EvalSymlinks(c.arg["DIR"])
-	if err == nil {
-		err = c.mountOne(c.arg["TYPE"], c.arg["FROM"], onto, options)
+	nullfs := c.arg["TYPE"] == "nullfs"
+	if nullfs {
+		if err := checkNullfsArguments(c.arg["FROM"], c.arg["DIR"]); err != nil {
+			return refuse(64, "mount_nullfs: %v", err) // EX_USAGE
+		}
 	}
+	onto, err := filepath.EvalSymlinks(c.arg["DIR"])
 	if err != nil {
 		return opError(c.arg["DIR"], err)
+	}
+	switch err := c.mountOne(c.arg["TYPE"], c.arg["FROM"], onto, options); {
+	case err == nil:
+		return nil
+	case nullfs:
+		return refuse(1, "mount_nullfs: %v", opError(c.arg["DIR"], err))
+	default:
+		detail, _ := strings.CutSuffix(": "+err.Error(), ": "+syscall.EINVAL.Error())
+		if !errors.Is(err, syscall.EINVAL) {
+			detail = ""
+		}
+		return opError(c.arg["FROM"]+detail, err)
+	}
+}
+
+// checkNullfsArguments makes the checks of mount_nullfs(8).
+func checkNullfsArguments(from, onto string) error {
+	source, err := os.Stat(from)
+	if err != nil {
+		return opError(from, err)
+	}
+	covered, err := os.Stat(onto)
+	switch {
+	case err != nil:
+		return opError(onto, err)
+	case !source.IsDir() && !source.Mode().IsRegular():
+		return fmt.Errorf("%s: must be either a file or directory", from)
+	case source.Mode().Type() != covered.Mode().Type():
+		return fmt.Errorf("%s: must be same type as %s (file or directory)", onto, from)
 	}
 	return nil
 }
 
 func umount(c *call) error {
 	path, err := filepath.EvalSymlinks(c.arg["DIR"])
-	if err == nil {
-		err = c.unmountOne(path)
-	}
 	if err != nil {
+		return fmt.Errorf("%w\numount: %s: unknown file system", opError(c.arg["DIR"]+": statfs", err), c.arg["DIR"])
+	}
+	if c.mountPointOf(path) != path {
+		return fmt.Errorf("%s: not a file system root directory", c.arg["DIR"])
+	}
+	if err := c.unmountOne(path); err != nil {
 		return opError(fmt.Sprintf("unmount of %s failed", c.arg["DIR"]), err)
 	}
 	return nil

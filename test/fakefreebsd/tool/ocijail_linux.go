@@ -13,6 +13,7 @@ import (
 	"slices"
 	"strings"
 	"syscall"
+	"time"
 
 	specs "github.com/opencontainers/runtime-spec/specs-go"
 	"golang.org/x/sys/unix"
@@ -66,7 +67,7 @@ func (c *call) container() (k container, err error) {
 
 // ocijailError formats an error as ocijail does with --log-format json.
 func ocijailError(err error) string {
-	text, _ := json.Marshal(map[string]string{"level": "error", "msg": err.Error()})
+	text, _ := json.Marshal(map[string]string{"level": "error", "msg": err.Error(), "time": time.Now().UTC().Format(time.RFC3339)})
 	return string(text)
 }
 

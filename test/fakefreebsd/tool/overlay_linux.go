@@ -58,7 +58,7 @@ func ifconfigAddr(c *call) error {
 		return err
 	}
 	for _, mac := range slices.Sorted(maps.Keys(b.Static)) {
-		c.printf("%s Vlan1 %s 0 flags=1<STATIC>\n", mac, b.Static[mac])
+		c.printf("%s Vlan0 %s 0 flags=1<STATIC>\n", mac, b.Static[mac])
 	}
 	return nil
 }
@@ -151,8 +151,9 @@ func unpublish(c *call) error {
 	}
 	mac, ok := b.Published[addr]
 	if !ok {
-		return errors.New("writing to routing socket: No such file or directory")
+		return fmt.Errorf("delete %s: No such file or directory", addr)
 	}
+	c.printf("%s (%[1]s) deleted\n", addr)
 	delete(b.Published, addr)
 	return c.setNeighbour(b, addr, mac, (*netlink.Handle).NeighDel)
 }

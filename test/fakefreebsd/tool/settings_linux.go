@@ -30,7 +30,9 @@ var settings = map[string]func(c *call, l *world.Link, value string) error{
 		if last := name[len(name)-1]; last >= '0' && last <= '9' {
 			return errors.New("setifgroup: group names may not end in a digit")
 		}
-		l.Groups = append(l.Groups, name)
+		if !slices.Contains(l.Groups, name) {
+			l.Groups = append(l.Groups, name)
+		}
 		return nil
 	},
 	"ether": func(c *call, l *world.Link, text string) error {
@@ -94,6 +96,7 @@ func rename(c *call, l *world.Link, name string) error {
 	err := onLink(c.w, l, func(h *netlink.Handle, link netlink.Link) error { return h.LinkSetName(link, name) })
 	if err == nil {
 		l.Name = name
+		c.printf("%s\n", name)
 	}
 	return err
 }
@@ -128,10 +131,19 @@ func addMember(c *call, b *world.Link, name string) error {
 	switch {
 	case m == nil:
 		return unix.ENOENT
+	case c.bridgeOf(m) == b:
+		return unix.EEXIST
 	case c.bridgeOf(m) != nil:
-		return errors.New("File exists (Interface is already a member of this or another bridge)") //nolint:staticcheck // ifconfig's message
-	case len(b.Members) > 0 && m.MTU != b.MTU:
-		return unix.EINVAL
+		return unix.EBUSY
+	}
+	adapts, mtu := m, b.MTU // the first member decides the MTU, and later ones get it
+	if len(b.Members) == 0 {
+		adapts, mtu = b, m.MTU
+	}
+	if adapts.MTU != mtu {
+		if err := setMTU(c, adapts, strconv.Itoa(mtu)); err != nil {
+			return err
+		}
 	}
 	if b.Members == nil {
 		b.Members = make(map[string]world.Port)
@@ -207,6 +219,9 @@ func (c *call) returnToHost(l *world.Link) error {
 
 // route adds or changes the default route of a VNET.
 func route(c *call) error {
+	if _, err := c.liveJail(c.arg["JAIL"]); err != nil {
+		return err
+	}
 	gateway, err := netip.ParseAddr(c.arg["GATEWAY"])
 	if err != nil {
 		return err

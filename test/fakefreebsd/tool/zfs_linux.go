@@ -76,7 +76,10 @@ func zfsSnapshot(c *call) error {
 	of, _, _ := strings.Cut(c.arg["SNAPSHOT"], "@")
 	d, err := c.dataset(of)
 	if err != nil {
-		return err
+		return refuse(2, "%v\nusage:", err)
+	}
+	if c.w.Dataset(c.arg["SNAPSHOT"]) != nil {
+		return cannot("create snapshot", c.arg["SNAPSHOT"], "dataset already exists")
 	}
 	return c.makeDataset(&world.Dataset{Name: c.arg["SNAPSHOT"]}, d)
 }
@@ -222,8 +225,14 @@ func zfsDestroy(c *call) error {
 	if err != nil {
 		return err
 	}
-	if slices.ContainsFunc(c.w.Datasets, func(o *world.Dataset) bool { return below(o.Name, name) }) {
-		return cannot("destroy", name, "filesystem has children\nuse '-r' to destroy them")
+	var children string
+	for _, o := range c.w.Datasets {
+		if below(o.Name, name) {
+			children += "\n" + o.Name
+		}
+	}
+	if children != "" {
+		return cannot("destroy", name, "filesystem has children\nuse '-r' to destroy the following datasets:"+children)
 	}
 	return c.destroy(d)
 }
@@ -235,15 +244,15 @@ func zfsDestroyAll(c *call) error {
 		return err
 	}
 	all := slices.DeleteFunc(slices.Clone(c.w.Datasets), func(o *world.Dataset) bool { return !below(o.Name, d.Name) })
-	for _, o := range all {
+	for _, o := range all { // nothing is destroyed if one of them cannot be
+		if clones := c.clonesOf(o.Name); len(clones) > 0 {
+			return cannot("destroy", d.Name, "filesystem has dependent clones\nuse '-R' to destroy the following datasets:\n"+strings.Join(clones, "\n"))
+		}
 		if err := c.checkNotHeld(o); err != nil {
 			return err
 		}
 	}
 	for _, o := range slices.Backward(append([]*world.Dataset{d}, all...)) {
-		if len(c.clonesOf(o.Name)) > 0 {
-			return cannot("destroy", d.Name, "filesystem has dependent clones")
-		}
 		if err := c.destroy(o); err != nil {
 			return err
 		}
@@ -283,6 +292,9 @@ func (c *call) checkNotHeld(s *world.Dataset) error {
 // eachSnapshot calls do for those of the snapshots DATASET@A,B that exist.
 func (c *call) eachSnapshot(names string, do func(*world.Dataset) error) error {
 	of, list, _ := strings.Cut(names, "@")
+	if _, err := c.dataset(of); err != nil {
+		return err
+	}
 	found := false
 	for name := range strings.SplitSeq(list, ",") {
 		if s := c.w.Dataset(of + "@" + name); s != nil {
@@ -369,7 +381,9 @@ func (c *call) listDataset(d *world.Dataset) error {
 		case "origin":
 			value = d.Origin
 		case "mounted":
-			value = map[bool]string{true: "yes", false: "no"}[d.Mounted != ""]
+			if !strings.Contains(d.Name, "@") {
+				value = map[bool]string{true: "yes", false: "no"}[d.Mounted != ""]
+			}
 		case "used", "referenced":
 			value = strconv.FormatInt(size(c.files(d)), 10)
 		default:

@@ -38,7 +38,7 @@ func zfsSet(c *call) error {
 	for _, arg := range c.rest[:len(c.rest)-1] {
 		key, value, ok := strings.Cut(arg, "=")
 		if nativeProperties[key] == "" || !ok {
-			return cannot("set property for", name, "invalid property '"+key+"'")
+			return refuse(255, "%v", cannot("set property for", name, "invalid property '"+key+"'"))
 		}
 		d.Props[key] = value
 	}
