@@ -61,6 +61,7 @@ func isolate(tables, filter *strings.Builder, subnets []redirect.Subnet, host ho
 		}
 		if subnets[first].Internal {
 			fmt.Fprintf(tables, "table <satl_i_%s> const { %s }\n", bridge, strings.Join(inside[2*first:2*end], ", "))
+			fmt.Fprintf(tables, "table <satl_l_%s> const { %s }\n", bridge, strings.Join(onLink(subnets[first:end]), ", "))
 		} else if len(internal) > 0 {
 			fmt.Fprintf(filter, "block drop out quick on %s from <satl_internal> to any\n", bridge)
 		}
@@ -77,6 +78,8 @@ func isolate(tables, filter *strings.Builder, subnets []redirect.Subnet, host ho
 	for _, bridge := range internalBridges(subnets) {
 		for _, on := range entrances(bridge) { // a forged source would pass the outbound rules
 			fmt.Fprintf(filter, "block drop in quick on %s from ! <satl_i_%s> to ! <satl_i_%[2]s>\n", on, bridge)
+			// So would a source that a nat rule of the host has translated.
+			fmt.Fprintf(filter, "block drop in quick on %s from any to ! <satl_l_%s>\n", on, bridge)
 		}
 	}
 	for _, s := range subnets {
@@ -84,6 +87,18 @@ func isolate(tables, filter *strings.Builder, subnets []redirect.Subnet, host ho
 			fmt.Fprintf(filter, "block drop out quick on %s %s from ! %s to any\n", s.Bridge, family(s.Prefix.Addr()), s.Prefix)
 		}
 	}
+}
+
+// onLink returns the table entries for what a network's tasks reach without a router.
+func onLink(subnets []redirect.Subnet) (entries []string) {
+	for _, s := range subnets {
+		if entries = append(entries, s.Prefix.String()); s.Prefix.Addr().Is4() {
+			entries = append(entries, "224.0.0.0/4", "255.255.255.255")
+		} else {
+			entries = append(entries, "ff00::/8", "fe80::/10")
+		}
+	}
+	return entries
 }
 
 // tasksOf returns the table entries for a subnet without the bridge's own address.

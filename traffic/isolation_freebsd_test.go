@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
+	"os/exec"
 	"strings"
 	"testing"
 
@@ -22,6 +23,47 @@ func hostTool(t *testing.T, argv ...string) string {
 	out, err := jailtest.Run(argv...)
 	jailtest.Must(t, err)
 	return out
+}
+
+// hostRules loads translation rules that stand for those of the operator. pf evaluates the anchors
+// below satl/ by name, so name decides whether they come before or after ours.
+func hostRules(t *testing.T, name, rules string) {
+	t.Helper()
+	load := exec.Command("pfctl", "-a", "satl/"+name, "-f", "-")
+	load.Stdin = strings.NewReader(rules + "\n")
+	if out, err := load.CombinedOutput(); err != nil {
+		t.Fatalf("load %q: %v: %s", rules, err, out)
+	}
+	t.Cleanup(func() { hostTool(t, "pfctl", "-a", "satl/"+name, "-F", "nat") })
+}
+
+// A nat rule of the host wins over ours if it comes first, and on FreeBSD 15 if it comes later.
+// It must not open an internal network.
+func TestHostNATKeepsIsolation(t *testing.T) {
+	n := newHost(t)
+	for _, name := range []string{"a_test", "z_test"} {
+		hostRules(t, name, fmt.Sprintf("nat on epair950a inet from 10.67.0.0/17 to any -> %s", hostEnd.Addr()))
+	}
+	outside := netip.AddrPortFrom(remoteEnd.Addr(), 80).String()
+	n.remote.Serve(t, "tcp4", outside, "outside")
+	for i, internal := range []bool{false, true} {
+		id := fmt.Sprint("translated", i)
+		other, err := n.net.Ensure(t.Context(), network.Network{ID: id, Name: id, Internal: internal})
+		must(t, err)
+		j := jailtest.New(t, fmt.Sprint("nthN", i))
+		n.jails[byte(3+i)] = j
+		_, at, err := n.net.Attach(t.Context(), j.Name, network.Anywhere(id))
+		must(t, err)
+		own := task(byte(3+i), serving)
+		own.ContainerID, own.Endpoints = j.Name, []Endpoint{{NetworkID: id, Addr: at[0].Addr.Addr()}}
+		must(t, n.Put(t.Context(), own))
+		if internal { // root in a jail can do this
+			hostTool(t, "jexec", j.Name, "route", "add", "default", other.Gateway.String())
+		}
+		if got, err := j.Ask(t, outside); (err != nil) != internal {
+			t.Errorf("internal %t: %q, %v", internal, got, err)
+		}
+	}
 }
 
 // A task gets no further if it sends its frames to the host's end of its epair instead of the
