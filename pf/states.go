@@ -109,6 +109,9 @@ func parseHost(text string) (netip.AddrPort, error) {
 // Only redirected connections enter our networks from outside. An outbound UDP state that
 // does so without an inbound state is therefore an orphan. With other protocols this is
 // certain only if the source was translated to our address, which only our rule does.
+//
+// Both states of a UDP flow that an endpoint began from its own port are killed when it joins a
+// pool. Otherwise its replies to that peer would leave from the flow's translated port.
 func statesToKill(states []pfState, flows []redirect.Flow, h redirect.HostView) (ids []string) {
 	cut, live := make(map[ends]bool), make(map[ends]bool)
 	for _, s := range states {
@@ -126,7 +129,8 @@ func statesToKill(states []pfState, flows []redirect.Flow, h redirect.HostView) 
 	for _, s := range states {
 		certain := s.Proto == "udp" || s.via != s.client && isGateway(s.via.Addr())
 		orphan := certain && h.InSubnets(s.Answers.Addr()) && !h.Local(s.client.Addr()) && !live[s.ends()]
-		if !s.in && (cut[s.ends()] || orphan) {
+		reversed := slices.ContainsFunc(flows, func(f redirect.Flow) bool { return s.Proto == f.Proto && slices.Contains(f.Joined, s.client) })
+		if !cut[s.ends()] && reversed || !s.in && (cut[s.ends()] || orphan) {
 			ids = append(ids, s.id)
 		}
 	}

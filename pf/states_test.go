@@ -65,6 +65,27 @@ func TestStates(t *testing.T) {
 	}
 }
 
+// A reply that was under way during a cut leaves states in the wrong direction. They are killed
+// when their endpoint returns to the pool, and its other flows stay.
+func TestReversedStates(t *testing.T) {
+	states := parseStates(`all udp 192.0.2.9:4445 <- 10.89.0.2:53       NO_TRAFFIC:SINGLE
+   id: 01 creatorid: 5242698a
+all udp 192.0.2.1:59208 (10.89.0.2:53) -> 192.0.2.9:4445       SINGLE:NO_TRAFFIC
+   id: 02 creatorid: 5242698a
+all udp 192.0.2.1:59209 (10.89.0.2:40000) -> 192.0.2.9:53       SINGLE:NO_TRAFFIC
+   id: 03 creatorid: 5242698a
+all udp 192.0.2.1:59210 (10.89.0.3:53) -> 192.0.2.9:4445       SINGLE:NO_TRAFFIC
+   id: 04 creatorid: 5242698a
+all tcp 192.0.2.1:59211 (10.89.0.2:53) -> 192.0.2.9:4445       ESTABLISHED:ESTABLISHED
+   id: 05 creatorid: 5242698a
+`)
+	h := redirect.HostView{Subnets: []redirect.Subnet{{Prefix: netip.MustParsePrefix("10.89.0.0/24")}}, Local: anyOf(netip.MustParseAddr("192.0.2.1"))}
+	flow := redirect.Flow{Key: redirect.Key{Proto: "udp", Published: 5300}, Keep: ports("10.89.0.2:53", "10.89.0.3:53"), Joined: ports("10.89.0.2:53")}
+	if got := strings.Join(statesToKill(states, []redirect.Flow{flow}, h), " "); got != "01 02" {
+		t.Errorf("killed %s, want 01 02", got)
+	}
+}
+
 // Connections to endpoints on other nodes are cut like local ones. Their outbound state shows
 // this node's overlay address as the client. Connections between tasks on different nodes,
 // which pf sees if it filters the ports of bridges, and those that another node redirected to

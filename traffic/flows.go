@@ -27,9 +27,16 @@ func staleFlows(old *redirect.Rules, now redirect.Rules) []redirect.Flow {
 	}
 	var flows []redirect.Flow
 	for k := range changed {
-		if changed[k] {
-			flows = append(flows, redirect.Flow{Key: k})
+		if !changed[k] {
+			continue
 		}
+		flow := redirect.Flow{Key: k}
+		for _, e := range now.Endpoints(k) {
+			if old != nil && k.Proto == "udp" && !slices.Contains(before[k], e) {
+				flow.Joined = append(flow.Joined, e)
+			}
+		}
+		flows = append(flows, flow)
 	}
 	slices.SortFunc(flows, func(a, b redirect.Flow) int { return a.Key.Compare(b.Key) })
 	return flows
@@ -52,7 +59,7 @@ func endedFlows(b Backend) (flows []redirect.Flow) {
 }
 
 // refresh excludes from flows the connections to the endpoints in rules, some of
-// which may have returned to their pool. It also drops duplicates.
+// which may have returned to their pool. It also merges duplicates.
 func refresh(flows []redirect.Flow, rules redirect.Rules) []redirect.Flow {
 	var out []redirect.Flow
 	for _, f := range flows {
@@ -63,7 +70,9 @@ func refresh(flows []redirect.Flow, rules redirect.Rules) []redirect.Flow {
 			continue
 		}
 		duplicate := func(o redirect.Flow) bool { return o.Key == f.Key && o.Endpoint == f.Endpoint && o.All == f.All }
-		if !slices.ContainsFunc(out, duplicate) {
+		if i := slices.IndexFunc(out, duplicate); i >= 0 {
+			out[i].Joined = slices.Concat(out[i].Joined, f.Joined)
+		} else {
 			out = append(out, f)
 		}
 	}

@@ -259,20 +259,28 @@ func TestStaleFlows(t *testing.T) {
 	flow := func(keep ...netip.AddrPort) []redirect.Flow {
 		return []redirect.Flow{{Key: redirect.Key{Proto: "udp", HostIP: netip.IPv4Unspecified(), Published: 53}, Keep: keep}}
 	}
+	joined := func(e netip.AddrPort, flows []redirect.Flow) []redirect.Flow {
+		flows[0].Joined = []netip.AddrPort{e}
+		return flows
+	}
 	rules := func(pools ...redirect.Pool) redirect.Rules { return redirect.Rules{Pools: pools} }
 	none := rules()
+	back := slices.Concat(staleFlows(ptr(rules(pool(a))), rules(pool())), staleFlows(ptr(rules(pool())), rules(pool(a))))
+	if got := refresh(back, rules(pool(a))); !reflect.DeepEqual(got, joined(a, flow(a))) {
+		t.Errorf("an endpoint leaves and returns before the cut: %+v", got)
+	}
 	for i, c := range []struct {
 		old  *redirect.Rules
 		now  redirect.Rules
 		want []redirect.Flow
 	}{
 		{nil, rules(pool(a)), flow(a)},
-		{&none, rules(pool(a)), flow(a)},                     // a pool comes
-		{ptr(rules(pool(a, b))), rules(pool(b)), flow(b)},    // an endpoint leaves
-		{ptr(rules(pool(a))), rules(pool(a, b)), flow(a, b)}, // an endpoint is added: also connections that were not redirected
-		{ptr(rules(pool(a))), rules(pool()), flow()},         // none left
-		{ptr(rules(pool(a))), none, flow()},                  // the service goes
-		{ptr(rules(pool(a))), rules(pool(a)), nil},           // nothing changed
+		{&none, rules(pool(a)), joined(a, flow(a))},                     // a pool comes
+		{ptr(rules(pool(a, b))), rules(pool(b)), flow(b)},               // an endpoint leaves
+		{ptr(rules(pool(a))), rules(pool(a, b)), joined(b, flow(a, b))}, // an endpoint is added: also connections that were not redirected
+		{ptr(rules(pool(a))), rules(pool()), flow()},                    // none left
+		{ptr(rules(pool(a))), none, flow()},                             // the service goes
+		{ptr(rules(pool(a))), rules(pool(a)), nil},                      // nothing changed
 		{ptr(rules(pool(a, b))), rules(pool(a, b), redirect.Pool{Port: redirect.Port{Proto: "tcp", HostIP: netip.IPv4Unspecified(), Published: 53}}),
 			[]redirect.Flow{{Key: redirect.Key{Proto: "tcp", HostIP: netip.IPv4Unspecified(), Published: 53}}}},
 	} {

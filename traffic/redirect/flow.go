@@ -17,6 +17,9 @@ type Flow struct {
 	Endpoint netip.AddrPort
 	Keep     []netip.AddrPort // only without Endpoint
 	All      bool             // established TCP too: the endpoint's process has ended
+	// Joined has the endpoints that have just entered a UDP pool. A reply that one of them sent
+	// after an earlier cut was tracked as a flow from inside, which can capture later replies.
+	Joined []netip.AddrPort
 }
 
 // Connection is a connection that the packet filter tracks.
