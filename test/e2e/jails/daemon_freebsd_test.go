@@ -6,7 +6,6 @@ package jails
 
 import (
 	"bytes"
-	"cmp"
 	"io"
 	"os"
 	"os/exec"
@@ -14,7 +13,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/docker/docker/api/types/filters"
 	"github.com/docker/docker/api/types/image"
 	"github.com/docker/docker/api/types/swarm"
 	"github.com/docker/docker/client"
@@ -23,38 +21,47 @@ import (
 	"satld/test/testutil"
 )
 
-// oldSatld, if set, is the program of an earlier release, which runs until the first restart.
-var oldSatld = os.Getenv("SATL_TEST_OLD_SATLD")
+// launcher runs satld in one of the ways that a host can.
+type launcher interface {
+	// start starts satld, or waits until its supervisor has done so.
+	start()
+	// kill sends SIGKILL to satld.
+	kill()
+	// cleanup stops satld, runs `satld cleanup`, and reports whether that succeeded.
+	cleanup() bool
+	// logFile returns the path of satld's log.
+	logFile() string
+}
 
 // daemon is a satld with a state directory, network and anchors of its own.
 type daemon struct {
 	*client.Client
-	t   *testing.T
-	dir string
-	bin string // has satld and testapp
-	log *os.File
-	cmd *exec.Cmd
+	launcher
+	t     *testing.T
+	dir   string
+	bin   string   // has satld and testapp
+	flags []string // of satld
 }
 
 // newDaemon starts satld with the image app:1, which has only /testapp.
-func newDaemon(t *testing.T) *daemon {
+func newDaemon(t *testing.T, launch func(*daemon) launcher, flags ...string) *daemon {
 	t.Helper()
 	jailtest.Require(t)
 	d := &daemon{t: t, bin: os.Getenv("SATL_E2E_BIN")}
 	if d.bin == "" {
 		d.bin = t.TempDir()
-		_, err := jailtest.Run("go", "build", "-o", d.bin+"/", "satld/cmd/satld", "satld/test/e2e/testapp")
-		jailtest.Must(t, err)
+		run(t, "go", "build", "-o", d.bin+"/", "satld/cmd/satld", "satld/test/e2e/testapp")
 	}
 	var err error
 	d.dir, err = os.MkdirTemp("", "satl-e2e-") // not t.TempDir, which would delete through mounts
 	jailtest.Must(t, err)
-	d.log, err = os.Create(filepath.Join(d.dir, "satld.log"))
+	d.flags = append(flags, "--socket", d.socket(), "--state-dir", d.dir+"/state", "--listen-addr", "127.0.0.1:23770",
+		"--network-name", "sate2e0", "--network-pool", "10.68.0.0/17", "--overlay-pool", "10.68.128.0/17")
+	d.Client, err = client.NewClientWithOpts(client.WithHost("unix://" + d.socket()))
 	jailtest.Must(t, err)
-	d.Client, err = client.NewClientWithOpts(client.WithHost("unix://" + d.dir + "/satl.sock"))
-	jailtest.Must(t, err)
+	d.launcher = launch(d)
 	t.Cleanup(d.destroy)
-	d.run(cmp.Or(oldSatld, d.satld()))
+	d.run()
 
 	root, err := exec.Command("tar", "-cf", "-", "-C", d.bin, "testapp").Output()
 	jailtest.Must(t, err)
@@ -66,43 +73,32 @@ func newDaemon(t *testing.T) *daemon {
 	return d
 }
 
-func (d *daemon) satld() string { return filepath.Join(d.bin, "satld") }
+func (d *daemon) socket() string { return filepath.Join(d.dir, "satl.sock") }
 
-func (d *daemon) command(program string, args ...string) *exec.Cmd {
-	cmd := exec.Command(program, append(args,
-		"--config", os.DevNull, "--socket", d.dir+"/satl.sock", "--state-dir", d.dir+"/state", "--listen-addr", "127.0.0.1:23770",
-		"--network-name", "sate2e0", "--network-pool", "10.68.0.0/17", "--overlay-pool", "10.68.128.0/17", "--log-output", "stderr")...)
-	cmd.Stdout, cmd.Stderr = d.log, d.log
-	return cmd
-}
-
-func (d *daemon) run(program string) {
+// run starts satld and waits until it answers.
+func (d *daemon) run() {
 	d.t.Helper()
-	cmd := d.command(program)
-	jailtest.Must(d.t, cmd.Start())
-	d.cmd = cmd
+	d.start()
 	d.await("an answer of satld", func() bool {
 		_, err := d.ServiceList(d.t.Context(), swarm.ServiceListOptions{})
 		return err == nil
 	})
 }
 
-func (d *daemon) kill() {
-	if d.cmd != nil {
-		d.cmd.Process.Kill()
-		d.cmd.Wait()
-		d.cmd = nil
+func (d *daemon) destroy() {
+	if d.t.Failed() {
+		d.t.Log(testutil.LogExcerpt(d.t, d.logFile()))
 	}
+	d.await("satld cleanup, see "+d.logFile(), d.cleanup) // fails while jails are dying
+	jailtest.Must(d.t, os.RemoveAll(d.dir))
 }
 
-func (d *daemon) destroy() {
-	defer d.log.Close()
-	d.kill()
-	if d.t.Failed() {
-		d.t.Log(testutil.LogExcerpt(d.t, d.log.Name()))
-	}
-	d.await("satld cleanup, see "+d.log.Name(), func() bool { return d.command(d.satld(), "cleanup").Run() == nil }) // fails while jails are dying
-	jailtest.Must(d.t, os.RemoveAll(d.dir))
+// run runs a command that must succeed, and returns its output.
+func run(t *testing.T, argv ...string) string {
+	t.Helper()
+	out, err := jailtest.Run(argv...)
+	jailtest.Must(t, err)
+	return out
 }
 
 // await waits for a condition, long enough for an emulated machine.
@@ -113,17 +109,4 @@ func (d *daemon) await(what string, ok func() bool) {
 			d.t.Fatal("timed out waiting for ", what)
 		}
 	}
-}
-
-// tasks returns how many tasks a service has had, and the containers of those that run.
-func (d *daemon) tasks(service string) (all int, running []string) {
-	d.t.Helper()
-	list, err := d.TaskList(d.t.Context(), swarm.TaskListOptions{Filters: filters.NewArgs(filters.Arg("service", service))})
-	jailtest.Must(d.t, err)
-	for _, task := range list {
-		if task.Status.State == swarm.TaskStateRunning {
-			running = append(running, task.Status.ContainerStatus.ContainerID)
-		}
-	}
-	return len(list), running
 }

@@ -40,17 +40,27 @@ func TestMain(m *testing.M) {
 	}
 }
 
-// startLoad sends requests to a published port from a jail outside satld's networks, so that they
-// pass through pf. finish fails the test if any request has failed.
-func startLoad(t *testing.T, port uint16) (finish func()) {
+// hostEnd is the host's address for the jail of newClient.
+var hostEnd = netip.MustParsePrefix("10.67.251.1/24")
+
+// published returns the address at which the jail of newClient reaches a published port.
+func published(port uint16) string { return netip.AddrPortFrom(hostEnd.Addr(), port).String() }
+
+// newClient returns a jail outside satld's networks, whose requests pass through pf.
+func newClient(t *testing.T) *jailtest.Jail {
 	t.Helper()
-	host := netip.MustParsePrefix("10.67.251.1/24")
-	client := jailtest.New(t, fmt.Sprint("satlLoad", os.Getpid()))
-	client.Join(t, "951", host, netip.MustParsePrefix("10.67.251.2/24"))
+	client := jailtest.New(t, fmt.Sprint("satlLoad", time.Now().UnixNano()))
+	client.Join(t, "951", hostEnd, netip.MustParsePrefix("10.67.251.2/24"))
+	return client
+}
+
+// startLoad sends requests from the client to a published port. finish fails the test if any request has failed.
+func startLoad(t *testing.T, client *jailtest.Jail, port uint16) (finish func()) {
+	t.Helper()
 	self, err := os.Executable()
 	jailtest.Must(t, err)
 	cmd := exec.Command("jexec", client.Name, self)
-	cmd.Env = append(os.Environ(), loadEnv+"="+netip.AddrPortFrom(host.Addr(), port).String())
+	cmd.Env = append(os.Environ(), loadEnv+"="+published(port))
 	cmd.Stderr = os.Stderr
 	in, err := cmd.StdinPipe()
 	jailtest.Must(t, err)

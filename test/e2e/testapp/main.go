@@ -12,6 +12,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"flag"
 	"fmt"
 	"log"
@@ -19,6 +20,7 @@ import (
 	"net/http"
 	"os"
 	"os/signal"
+	"strings"
 	"syscall"
 	"time"
 
@@ -31,7 +33,16 @@ func main() {
 	proxied := flag.String("proxied", "", "also listen on this address, for connections that begin with a PROXY protocol header")
 	udp := flag.String("udp", "", "also answer UDP packets on this address with the host name")
 	probe := flag.String("probe", "", "GET this URL and exit with 0 if its status is 200")
+	lookup := flag.String("lookup", "", "print the addresses of this name and exit")
 	flag.Parse()
+	if *lookup != "" {
+		addrs, err := net.LookupHost(*lookup)
+		if dns := new(net.DNSError); err != nil && (!errors.As(err, &dns) || !dns.IsNotFound) {
+			log.Fatal(err)
+		}
+		fmt.Println(strings.Join(addrs, " "))
+		return
+	}
 	if *probe != "" {
 		resp, err := http.Get(*probe)
 		if err != nil {
