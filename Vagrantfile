@@ -4,7 +4,8 @@
 #
 #   vagrant up                            # ready when it returns
 #   vagrant ssh -c 'sudo satl service ls'
-#   vagrant ssh -c 'sudo sh /satld/scripts/freebsd-test'
+#   vagrant ssh-config >.vagrant/ssh
+#   SSH="ssh -F .vagrant/ssh" scripts/freebsd-test -D -H default
 #   vagrant rsync; vagrant provision      # copy this tree again and install its package
 #
 # SATLD_BOX selects another box; SATLD_MEMORY (MiB) and SATLD_CPUS set its size.

@@ -84,13 +84,17 @@ jobs:
   freebsd:
     runs-on: ubuntu-latest
     timeout-minutes: 90
+    strategy:
+      fail-fast: false
+      matrix:
+        release: ["14.4", "15.1"] # packages are built for supported releases only
     steps:
       - uses: actions/checkout@v4
       - uses: vmactions/freebsd-vm@v1
         with:
-          release: "14.3"
+          release: ${{ matrix.release }}
           usesh: true
-          prepare: pkg install -y go ocijail git
           run: |
-            kldload -n pf
-            sh scripts/freebsd-test
+            set -e
+            env SATLD_TREE="$PWD" sh packaging/freebsd/guest-setup
+            sh scripts/freebsd-test -D
