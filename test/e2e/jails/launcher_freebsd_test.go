@@ -78,10 +78,11 @@ func asService(d *daemon) launcher {
 		run(t, "service", "satld", "onestop")
 		t.Cleanup(func() { run(t, "service", "satld", "onestart") })
 	}
-	if !succeeds("pkg", "info", "-e", "satld") {
+	installed := succeeds("pkg", "info", "-e", "satld")
+	run(t, "pkg", "add", "-f", os.Getenv("SATL_TEST_PACKAGE"))
+	if !installed {
 		t.Cleanup(func() { run(t, "pkg", "delete", "-y", "satld") })
 	}
-	run(t, "pkg", "add", "-f", os.Getenv("SATL_TEST_PACKAGE"))
 	run(t, "pkg", "check", "-s", "satld")
 
 	const settings = "/etc/rc.conf.d/satld"

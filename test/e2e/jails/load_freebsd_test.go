@@ -25,7 +25,8 @@ const loadEnv = "SATL_TEST_LOAD"
 func TestMain(m *testing.M) {
 	addr := os.Getenv(loadEnv)
 	if addr == "" {
-		os.Exit(m.Run())
+		jailtest.Main(m)
+		return
 	}
 	ctx, stop := context.WithTimeout(context.Background(), 30*time.Minute)
 	go func() {

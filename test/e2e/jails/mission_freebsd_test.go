@@ -147,16 +147,13 @@ func (m *mission) resolved() []string {
 // requireServing checks that the running tasks of the slots, and no others, are in the pool and in DNS.
 func (m *mission) requireServing(slots ...int) {
 	m.t.Helper()
-	var wantPool, wantNames []string
+	var want []string
 	for _, slot := range slots {
-		networks := m.inspect(m.awaitTask(slot, swarm.TaskStateRunning)).NetworkSettings.Networks
-		wantPool, wantNames = append(wantPool, networks["ingress"].IPAddress), append(wantNames, networks["front"].IPAddress)
+		want = append(want, m.inspect(m.awaitTask(slot, swarm.TaskStateRunning)).NetworkSettings.Networks["front"].IPAddress)
 	}
-	if got := m.pool(); !slices.Equal(got, slices.Sorted(slices.Values(wantPool))) {
-		m.t.Fatalf("the pool has %v, want %v", got, wantPool)
-	}
-	if got := m.resolved(); !slices.Equal(got, slices.Sorted(slices.Values(wantNames))) {
-		m.t.Fatalf("web resolves to %v, want %v", got, wantNames)
+	slices.Sort(want)
+	if pool, names := m.pool(), m.resolved(); !slices.Equal(pool, want) || !slices.Equal(names, want) {
+		m.t.Fatalf("the pool has %v and web resolves to %v, want %v", pool, names, want)
 	}
 }
 
