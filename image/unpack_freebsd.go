@@ -78,9 +78,19 @@ func OpenRegular(dir *os.File, base string) (*os.File, error) {
 	return file, nil
 }
 
-// xattrPrefix begins the names of the extended attributes that copies of files get. Others belong to
-// the system.
-const xattrPrefix = "user."
+// listXattrs lists the extended attributes that copies of files get: those of users. Others belong to the system.
+func listXattrs(fd int, list []byte) (int, error) {
+	return unix.FlistxattrNS(fd, unix.EXTATTR_NAMESPACE_USER, list)
+}
+
+// xattrNames parses such a list. Each name follows its length and lacks its namespace (extattr(2)).
+func xattrNames(list []byte) (names []string) {
+	for len(list) > 0 && int(list[0]) < len(list) {
+		end := 1 + int(list[0])
+		names, list = append(names, "user."+string(list[1:end])), list[end:]
+	}
+	return names
+}
 
 var errNoXattr = unix.ENOATTR
 
@@ -90,17 +100,14 @@ func cloneFile(dst, src *os.File) error { return unix.ENOTSUP }
 // copyXattrs copies the attributes that setXattr sets.
 func copyXattrs(from, to string) error {
 	names := make([]byte, 64<<10)
-	n, err := unix.Llistxattr(from, names)
+	n, err := unix.LlistxattrNS(from, unix.EXTATTR_NAMESPACE_USER, names)
 	if errors.Is(err, unix.ENOTSUP) || errors.Is(err, unix.EPERM) || err == nil && n == 0 {
 		return nil
 	}
 	if err != nil {
 		return err
 	}
-	for name := range strings.SplitSeq(strings.TrimSuffix(string(names[:n]), "\x00"), "\x00") {
-		if !strings.HasPrefix(name, "user.") {
-			continue
-		}
+	for _, name := range xattrNames(names[:n]) {
 		size, err := unix.Lgetxattr(from, name, nil)
 		if err != nil {
 			return err

@@ -103,8 +103,13 @@ func OpenRegular(dir *os.File, base string) (*os.File, error) {
 	return os.Open(fmt.Sprintf("/proc/self/fd/%d", fd))
 }
 
-// xattrPrefix begins the names of the extended attributes that copies of files get.
-const xattrPrefix = ""
+// listXattrs lists the extended attributes that copies of files get: all.
+func listXattrs(fd int, list []byte) (int, error) { return unix.Flistxattr(fd, list) }
+
+// xattrNames parses such a list.
+func xattrNames(list []byte) []string {
+	return strings.FieldsFunc(string(list), func(r rune) bool { return r == 0 })
+}
 
 var errNoXattr = unix.ENODATA
 

@@ -15,21 +15,21 @@ import (
 // Linux. It leaves out those that belong to the system on FreeBSD, or say how btrfs stores the file.
 func ReadXattrs(file *os.File) (map[string][]byte, error) {
 	fd := int(file.Fd())
-	n, err := unix.Flistxattr(fd, nil)
+	n, err := listXattrs(fd, nil)
 	if errors.Is(err, unix.ENOTSUP) || errors.Is(err, unix.EPERM) || err == nil && n == 0 {
 		return nil, nil
 	}
 	names := make([]byte, n+4096) // more may appear
 	if err == nil {
-		n, err = unix.Flistxattr(fd, names)
+		n, err = listXattrs(fd, names)
 	}
 	if err != nil {
 		return nil, &os.PathError{Op: "list extended attributes of", Path: file.Name(), Err: err}
 	}
 	all := make(map[string][]byte)
 	value := make([]byte, 64<<10) // XATTR_SIZE_MAX
-	for name := range strings.SplitSeq(string(names[:n]), "\x00") {
-		if name == "" || !strings.HasPrefix(name, xattrPrefix) || strings.HasPrefix(name, "btrfs.") {
+	for _, name := range xattrNames(names[:n]) {
+		if strings.HasPrefix(name, "btrfs.") {
 			continue
 		}
 		n, err := unix.Fgetxattr(fd, name, value)
