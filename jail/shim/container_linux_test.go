@@ -3,6 +3,7 @@
 package shim
 
 import (
+	"context"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -311,6 +312,28 @@ func TestEndOfOthers(t *testing.T) {
 		t.Error(err)
 	} else if _, err := StartTicks(pid); err == nil {
 		t.Errorf("process %d is still running", pid)
+	}
+}
+
+// Forget waits while Init.End runs. Otherwise the daemon would record the exit status as lost.
+func TestForgetAwaitsEndOfOthers(t *testing.T) {
+	t.Parallel()
+	h := newHost(t)
+	ending := filepath.Join(h.dir.Container("c"), "ending")
+	h.run("c", "exit 7", func(r *CreateRequest) {
+		r.Init.End = []string{"/bin/sh", "-c", `touch "$0"; while [ -e "$0" ]; do sleep 0.01; done`, ending}
+	})
+	eventually(t, "the start of Init.End", func() bool { return fileExists(ending) })
+	ctx, cancel := context.WithTimeout(h.ctx, 200*time.Millisecond)
+	defer cancel()
+	if err := h.Forget(ctx, "c"); err == nil {
+		t.Error("Forget returned before the exit status was published")
+	}
+	if err := os.Remove(ending); err != nil {
+		t.Fatal(err)
+	}
+	if e := h.waitExit("c"); e.Code != 7 {
+		t.Errorf("unexpected exit %+v", e)
 	}
 }
 

@@ -25,8 +25,8 @@ func (s *server) supervise(c *container, wait func() Exit) {
 	e := wait()
 	s.notify(c.id)
 	retryWrite(c, func() error { return s.dir.writeEnded(c.id, c.init, e) })
+	close(c.ended) // from here on, forget waits for the status to be published
 	s.endOthers(c)
-	close(c.ended)
 	c.drain()
 	if c.lossy.Load() {
 		retryWrite(c, func() error { return s.dir.markOutputLost(c.id) })
