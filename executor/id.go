@@ -36,8 +36,8 @@ func withLetter(id string) string {
 }
 
 // idOfTask returns the ID that a task's container has on this node, or will get.
-func (r *registry) idOfTask(taskID string) string {
-	if c, ok := r.byID(taskHash(taskID)); ok {
+func (reg *registry) idOfTask(taskID string) string {
+	if c, ok := reg.byID(taskHash(taskID)); ok {
 		return c.id
 	}
 	return taskContainerID(taskID)
