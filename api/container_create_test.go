@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"maps"
 	"net/http/httptest"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -19,6 +20,7 @@ import (
 
 	"satld/executor"
 	"satld/image"
+	"satld/internal/platform"
 	"satld/network"
 )
 
@@ -138,6 +140,9 @@ func TestCreateNetworks(t *testing.T) {
 		{"back", `{"back":{"DriverOpts":{"a":"b"}}}`, back + "[a]", 201},
 		{"back", `{"back":{"DriverOpts":{"com.docker.network.endpoint.sysctls":"b"}}}`, "sysctls", 501},
 	} {
+		if platform.OS == "freebsd" && (strings.HasPrefix(c.mode, "container:") || strings.Contains(c.endpoints, "LinkLocalIPs")) {
+			c.want, c.code = "FreeBSD", 501
+		}
 		*req = executor.CreateRequest{}
 		code, _, body := f.do(t, "POST", "/containers/create", `{"Image":"bb:1","HostConfig":{"NetworkMode":"`+c.mode+`"},"NetworkingConfig":{"EndpointsConfig":`+c.endpoints+`}}`)
 		var got []string
@@ -283,12 +288,17 @@ func TestCreateRefused(t *testing.T) {
 			t.Errorf("%s%s: a container was made", c.query, c.body)
 		}
 	}
+	linuxOnly := regexp.MustCompile(`seccomp:builtin|seccomp=\{|Init|Privileged|CapAdd`)
 	for _, fields := range []string{`"SecurityOpt":["no-new-privileges"]`, `"SecurityOpt":["no-new-privileges:true"]`,
 		`"SecurityOpt":["seccomp=unconfined"]`, `"SecurityOpt":["seccomp:builtin"]`, `"SecurityOpt":["seccomp={\"defaultAction\":\"SCMP_ACT_ALLOW\"}"]`, `"UsernsMode":"host"`, `"IpcMode":"private"`, `"CgroupnsMode":"private"`,
 		`"Runtime":"runc"`, `"Memory":67108864,"MemorySwap":-1`, `"NanoCpus":500000000`, `"Init":true`, `"Tmpfs":{"/run":"size=1m"}`,
 		`"Mounts":[{"Type":"bind","Source":"/srv","Target":"/srv","ReadOnly":true}]`, `"Binds":["/srv:/srv:ro"]`, `"LogConfig":{"Type":"local","Config":{"max-size":"1m"}}`,
 		`"Privileged":true`, `"ReadonlyRootfs":true`, `"PidsLimit":100`, `"CapAdd":["NET_ADMIN"]`, `"Dns":["1.1.1.1"]`, `"ExtraHosts":["a:1.2.3.4"]`} {
-		if code, _, body := f.do(t, "POST", "/containers/create", host(fields)); code != 201 {
+		want := 201
+		if platform.OS == "freebsd" && linuxOnly.MatchString(fields) {
+			want = 501
+		}
+		if code, _, body := f.do(t, "POST", "/containers/create", host(fields)); code != want {
 			t.Errorf("%s: status %d: %s", fields, code, body)
 		}
 	}

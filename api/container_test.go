@@ -275,6 +275,7 @@ func TestContainerInspectAsRecorded(t *testing.T) {
 		t.Fatalf("status %d: %s", code, body)
 	}
 	want, got := decoded(t, rec.RespBody), decoded(t, []byte(body))
+	want.(map[string]any)["Platform"] = platform.OS
 	sameShape(t, "", want, got,
 		set(".NetworkSettings.Networks", ".GraphDriver.Data", ".HostConfig.Ulimits",
 			// Removed from the API, or omitted when unset.

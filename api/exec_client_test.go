@@ -50,7 +50,7 @@ func TestExecUnreadStdin(t *testing.T) {
 	f.containers.exec, _ = runs(func(spec jail.ExecSpec) int { <-release; fmt.Fprint(spec.Stdout, "bye"); return 0 })
 	id := f.create(t, container.ExecOptions{Cmd: []string{"true"}, AttachStdin: true, AttachStdout: true})
 	resp := f.attachExec(t, id, false)
-	if _, err := resp.Conn.Write(make([]byte, 64<<10)); err != nil {
+	if _, err := resp.Conn.Write(make([]byte, 6<<10)); err != nil { // a socket of FreeBSD holds 8 KiB
 		t.Fatal(err)
 	}
 	close(release)

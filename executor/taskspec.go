@@ -23,6 +23,9 @@ import (
 	"satld/traffic/redirect"
 )
 
+// nameJailsByTask lets jexec(8) and jls(8) find a task by its ID.
+var nameJailsByTask = platform.OS == "freebsd"
+
 // slotName returns a task's name without its ID: web.1, or web.<node id> for a global service.
 func (r Record) slotName() string {
 	if r.Slot != 0 {
@@ -42,7 +45,7 @@ func taskRecord(t *api.Task, spec *api.ContainerSpec) (Record, error) {
 		TaskID: t.ID, ServiceID: t.ServiceID, ServiceName: t.ServiceAnnotations.Name, NodeID: t.NodeID, Slot: t.Slot,
 		Ports: taskPorts(t), ProbePort: healthcheck.SpecOf(t).TargetPort,
 	}
-	if platform.OS == "freebsd" {
+	if nameJailsByTask {
 		r.Jail = t.ID
 	}
 	if err := r.setServiceLabels(t.ServiceAnnotations.Labels); err != nil {

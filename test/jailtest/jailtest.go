@@ -115,6 +115,7 @@ func (j *Jail) Join(t testing.TB, unit string, hostAddr, addr netip.Prefix) {
 	for _, c := range [][]string{
 		{"ifconfig", "epair" + unit, "create"},
 		{"ifconfig", "epair" + unit + "a", "inet", hostAddr.String(), "up"},
+		{"ifconfig", "epair" + unit + "b", "-txcsum", "-txcsum6"}, // as from a wire: pf sends no reset for a packet without its checksum
 		{"ifconfig", "epair" + unit + "b", "vnet", j.Name},
 		{"jexec", j.Name, "ifconfig", "lo0", "up"},
 		{"jexec", j.Name, "ifconfig", "epair" + unit + "b", "inet", addr.String(), "up"},
