@@ -3,7 +3,6 @@
 package main
 
 import (
-	"bytes"
 	"cmp"
 	"errors"
 	"fmt"
@@ -11,23 +10,21 @@ import (
 	"io/fs"
 	"log/slog"
 	"net/netip"
-	"os"
 	"path/filepath"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 	"unicode"
 
 	"github.com/moby/swarmkit/v2/ca"
-	"github.com/pelletier/go-toml/v2"
 	"github.com/spf13/pflag"
 
 	"satld/api"
 	"satld/cluster"
 	"satld/image"
 	"satld/internal/platform"
-	"satld/internal/textfile"
 	"satld/internal/zfs"
 	"satld/network/wireguard"
 )
@@ -62,7 +59,8 @@ type Config struct {
 	KeySettle   duration   `toml:"key_settle"`
 	NodeHealth  NodeHealth `toml:"node_health"`
 
-	notes string `toml:"-"` // about keys that SatL has and satld does not, one on each line
+	notes string      `toml:"-"` // about keys that SatL has and satld does not, one on each line
+	file  *configFile `toml:"-"`
 
 	// ForceNewCluster applies to one start, so it is a flag but not a key.
 	ForceNewCluster bool `toml:"-"`
@@ -161,7 +159,8 @@ func load(goos string, args []string, operands ...*string) (Config, error) {
 	}
 	path := cmp.Or(*file, defaultConfigFile(goos))
 	required := path != defaultConfigFile(goos)
-	if err := c.readFile(path); err != nil && (required || !errors.Is(err, fs.ErrNotExist)) {
+	keys, err := c.readFile(path)
+	if err != nil && (required || !errors.Is(err, fs.ErrNotExist)) {
 		return c, err
 	}
 	// Parse the flags again, because the file has replaced their values.
@@ -171,49 +170,8 @@ func load(goos string, args []string, operands ...*string) (Config, error) {
 	if last := len(c.NetworkName) - 1; goos == "freebsd" && last >= 0 && !strings.ContainsRune("0123456789", rune(c.NetworkName[last])) {
 		c.NetworkName += "0"
 	}
-	return c, c.check()
-}
-
-// readFile sets the fields of c that the file has keys for. An unknown key is an
-// error.
-func (c *Config) readFile(path string) error {
-	data, err := os.ReadFile(path)
-	if err != nil {
-		return fmt.Errorf("read configuration: %w", err)
-	}
-	guess := textfile.Guess(data)
-	if data, err = textfile.Decode(data); err != nil {
-		return fmt.Errorf("configuration %s: %w", path, err)
-	}
-	file := struct {
-		*Config
-		satlKeys
-	}{Config: c}
-	dec := toml.NewDecoder(bytes.NewReader(data)).DisallowUnknownFields()
-	if err := dec.Decode(&file); err != nil {
-		var strict *toml.StrictMissingError
-		if errors.As(err, &strict) {
-			return fmt.Errorf("configuration %s: unknown key %s", path, strings.Join(strict.Errors[0].Key(), "."))
-		}
-		var decode *toml.DecodeError
-		if errors.As(err, &decode) {
-			row, col := decode.Position()
-			return fmt.Errorf("configuration %s: line %d, column %d: %w", path, row, col, err)
-		}
-		return fmt.Errorf("configuration %s: %w", path, err)
-	}
-	notes, err := file.apply(c)
-	if err == nil {
-		err = checkKeys(data)
-	}
-	if err != nil {
-		return fmt.Errorf("configuration %s: %w", path, err)
-	}
-	if guess != "" {
-		notes = append(notes, guess)
-	}
-	c.notes = strings.Join(notes, "\n")
-	return nil
+	c.file = newConfigFile(path, keys, flags.Changed)
+	return c, c.file.attribute(c.check())
 }
 
 var (
@@ -228,7 +186,7 @@ func (c Config) check() error {
 
 // invalid returns the error for an invalid value of a flag.
 func invalid(flag, value, why string) error {
-	return usageError{fmt.Errorf("--%s %q: %s", flag, value, why)}
+	return usageError{invalidValue{flag, strconv.Quote(value), why}}
 }
 
 // checkHost checks the paths, the runtime and the ZFS dataset.

@@ -75,10 +75,10 @@ func TestBadConfigurations(t *testing.T) {
 		"unknown key":       {file: "sokcet = \"/x\"\n", want: "unknown key sokcet"},
 		"no time":           {args: []string{"--node-health-interval", "5"}, want: "node-health-interval"},
 		"never asked":       {args: []string{"--node-health-concurrency", "0"}, want: "--node-health-concurrency"},
-		"no miss":           {file: "[node_health]\nfailure_threshold = 0\n", want: "--node-health-failure-threshold"},
-		"bare number":       {file: "[node_health]\ntimeout = 2\n", want: "line 2"},
+		"no miss":           {file: "[node_health]\nfailure_threshold = 0\n", want: "node_health.failure_threshold 0: must be"},
+		"bare number":       {file: "[node_health]\ntimeout = 2\n", want: "node_health.timeout must be a duration"},
 		"unknown in table":  {file: "[node_health]\nthreshold = 2\n", want: "unknown key node_health.threshold"},
-		"wrong type":        {file: "socket = 3\n", want: "line 1"},
+		"wrong type":        {file: "socket = 3\n", want: "socket must be a string"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			args := tc.args
@@ -118,5 +118,37 @@ func TestMissingConfigFile(t *testing.T) {
 	_, err := load("linux", []string{"--config", "/nonexistent/satld.toml"})
 	if !errors.Is(err, os.ErrNotExist) {
 		t.Fatalf("got %v", err)
+	}
+}
+
+func TestErrorsNameFileAndKey(t *testing.T) {
+	for text, want := range map[string]string{
+		`"a\tb" = 1`:                     `unknown key "a\tb"`,
+		`"C:\\x" = 1`:                    `unknown key "C:\\x"`,
+		`["\u001b"]`:                     `unknown key "\x1b"`,
+		`"" = 1`:                         `unknown key ""`,
+		`- = 1`:                          `unknown key -`,
+		`node_health = {"a\tb" = 1}`:     `unknown key node_health."a\tb"`,
+		`log_level = "verbose"`:          `log_level "verbose": must be debug,`,
+		`socket_path = "s"`:              `socket_path "s": must be an absolute path`,
+		`state_dir = "/dev/null"`:        `state_dir "/dev/null": exists and is not a directory`,
+		`json_logs = "yes"`:              "json_logs must be true or false",
+		`socket = 2020-01-01`:            "socket must be a string",
+		`key_settle = 30`:                "key_settle must be a duration",
+		`key_settle = "soon"`:            "key_settle must be a duration",
+		`keyring_phase_settle_secs = -1`: "keyring_phase_settle_secs must be a number of seconds",
+		`node_health.concurrency = "2"`:  "node_health.concurrency must be an integer",
+		`[[node_health]]`:                "node_health must be a table",
+		"\nsocket = /s":                  "line 2, column 10",
+	} {
+		path := writeConfig(t, text)
+		var out strings.Builder
+		if status := run([]string{"validate", "--config", path}, &out, &out); status == exitOK || !strings.Contains(out.String(), path+": "+want) {
+			t.Errorf("%s: status %d, %q, want %q", text, status, &out, want)
+		}
+	}
+	path := writeConfig(t, "Log_Level = \"info\"\nkey_settle = 0\n")
+	if _, err := load("linux", []string{"--config", path, "--log-level", "loud"}); err == nil || !strings.HasPrefix(err.Error(), `--log-level "loud"`) {
+		t.Errorf("a flag that overrides the file: %v", err)
 	}
 }

@@ -45,7 +45,7 @@ func (n *NodeHealth) register(f *pflag.FlagSet) {
 // check returns an error that names the flag of the first invalid value.
 func (n NodeHealth) check() error {
 	invalid := func(flag string, value any, why string) error {
-		return usageError{fmt.Errorf("--node-health-%s %v: %s", flag, value, why)}
+		return usageError{invalidValue{"node-health-" + flag, fmt.Sprint(value), why}}
 	}
 	const longest = time.Hour
 	switch interval, timeout := time.Duration(n.Interval), time.Duration(n.Timeout); {

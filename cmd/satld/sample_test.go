@@ -28,12 +28,12 @@ func TestSampleConfiguration(t *testing.T) {
 		}
 	}
 	asIs := defaults("freebsd")
-	if err := asIs.readFile(writeConfig(t, string(data))); err != nil || asIs != defaults("freebsd") {
+	if _, err := asIs.readFile(writeConfig(t, string(data))); err != nil || asIs != defaults("freebsd") {
 		t.Errorf("as it is: %v, %+v", err, asIs)
 	}
 	uncommented := sampleKey.ReplaceAllString(string(data), "$1")
 	var all Config
-	if err := all.readFile(writeConfig(t, uncommented)); err != nil || all != defaults("freebsd") {
+	if _, err := all.readFile(writeConfig(t, uncommented)); err != nil || all != defaults("freebsd") {
 		t.Errorf("with every key uncommented: %v\ngot  %+v\nwant %+v", err, all, defaults("freebsd"))
 	}
 	keys := map[string]any{}

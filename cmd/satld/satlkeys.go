@@ -6,11 +6,11 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"slices"
 	"strings"
 	"time"
 
 	"github.com/moby/swarmkit/v2/ca"
-	"github.com/pelletier/go-toml/v2"
 	"github.com/spf13/pflag"
 
 	"satld/internal/platform"
@@ -29,14 +29,15 @@ type satlKeys struct {
 	OverlayBlackhole any `toml:"overlay_blackhole"`
 }
 
+// satlNames maps SatL's keys to satld's.
+var satlNames = map[string]string{
+	"socket_path": "socket", "pf_mode": "redirect", "keyring_rotate_after_secs": "key_rotation", "keyring_phase_settle_secs": "key_settle",
+}
+
 // checkKeys returns an error if a file has a setting under SatL's name and under satld's.
-func checkKeys(text []byte) error {
-	var file map[string]any
-	if err := toml.Unmarshal(text, &file); err != nil {
-		return err
-	}
-	for theirs, ours := range map[string]string{"socket_path": "socket", "pf_mode": "redirect"} {
-		if file[theirs] != nil && file[ours] != nil {
+func checkKeys(keys []string) error {
+	for _, theirs := range []string{"socket_path", "pf_mode"} {
+		if ours := satlNames[theirs]; slices.Contains(keys, theirs) && slices.Contains(keys, ours) {
 			return usageError{fmt.Errorf("%s is SatL's name for %s: use only one of them", theirs, ours)}
 		}
 	}
@@ -59,16 +60,16 @@ func (k satlKeys) apply(c *Config) (notes []string, err error) {
 		notes = append(notes, "overlay_blackhole has no effect: tunnels send nothing to unknown addresses")
 	}
 	for _, t := range []struct {
-		name, ours string
-		seconds    *uint32
-		to         *duration
+		name    string
+		seconds *uint32
+		to      *duration
 	}{
-		{"keyring_rotate_after_secs", "key_rotation", k.KeyringRotateAfter, &c.KeyRotation},
-		{"keyring_phase_settle_secs", "key_settle", k.KeyringPhaseSettleFor, &c.KeySettle},
+		{"keyring_rotate_after_secs", k.KeyringRotateAfter, &c.KeyRotation},
+		{"keyring_phase_settle_secs", k.KeyringPhaseSettleFor, &c.KeySettle},
 	} {
 		if t.seconds != nil {
 			*t.to = duration(time.Duration(*t.seconds) * time.Second)
-			notes = append(notes, fmt.Sprintf("%s is SatL's name for %s = %q", t.name, t.ours, *t.to))
+			notes = append(notes, fmt.Sprintf("%s is SatL's name for %s = %q", t.name, satlNames[t.name], *t.to))
 		}
 	}
 	return notes, nil

@@ -42,6 +42,7 @@ func TestSatLConfiguration(t *testing.T) {
 	want.ListenAddr, want.AdvertiseAddr, want.MetricsAddr = "0.0.0.0:2399", "192.0.2.4", "127.0.0.1:9323"
 	want.CertValidity, want.LogOutput, want.notes = duration(30*24*time.Hour), outputStdout, c.notes
 	want.KeyRotation, want.KeySettle = duration(time.Hour), duration(30*time.Second)
+	want.file = c.file
 	if c != want {
 		t.Errorf("got  %+v\nwant %+v", c, want)
 	}

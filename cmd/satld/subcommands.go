@@ -32,7 +32,7 @@ daemon runs.
 				return err
 			}
 			if err := cfg.checkMachine(context.Background()); err != nil {
-				return err
+				return cfg.file.attribute(err)
 			}
 			fmt.Fprintln(stdout, "configuration is valid")
 			if w := cfg.certValidityWarning(); w != "" {
