@@ -129,7 +129,7 @@ func (h *localVolumes) list(ctx context.Context) []satl.Volume {
 // render returns a volume without its size.
 func (h *localVolumes) render(v volume.Volume) satl.Volume {
 	out := satl.Volume{
-		Name: v.Name, Storage: v.Storage, Created: v.Created, Labels: v.Labels, Options: v.Options, Size: -1, Users: h.usersOf(v),
+		Name: v.Name, Storage: v.Storage, Mountpoint: v.Path, Created: v.Created, Labels: v.Labels, Options: v.Options, Size: -1, Users: h.usersOf(v),
 	}
 	if v.Problem != nil {
 		out.Problem = v.Problem.Error()

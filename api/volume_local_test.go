@@ -74,7 +74,7 @@ func TestLocalVolumes(t *testing.T) {
 	}
 	list := getJSON[[]satl.Volume](t, f, 200, "GET", "/satl/v1/volumes", "")
 	if len(list) != 1 || list[0].Name != "data" || list[0].Storage != "directory" || list[0].Size != 5 || list[0].Snapshots != 2 ||
-		list[0].Last == nil || !list[0].Last.Equal(second.Created) || list[0].Labels["tier"] != "back" ||
+		!strings.Contains(list[0].Mountpoint, "/data") || list[0].Last == nil || !list[0].Last.Equal(second.Created) || list[0].Labels["tier"] != "back" ||
 		len(list[0].Users) != 1 || list[0].Users[0] != (satl.VolumeUser{ID: "c1", Name: "db.1", TaskID: "xyz", Running: true}) {
 		t.Errorf("list %+v", list)
 	}

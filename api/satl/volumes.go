@@ -6,20 +6,21 @@ import "time"
 
 // Volume is an element of the response of GET /satl/v1/volumes: a volume on one node.
 type Volume struct {
-	Name      string
-	NodeID    string
-	Node      string // the node's name
-	Storage   string // "directory", "btrfs", "zfs" or "device"
-	Created   time.Time
-	Labels    map[string]string
-	Options   map[string]string
-	Size      int64          // bytes that the data takes; -1 is unknown
-	Users     []VolumeUser   // containers that have the volume, running or not
-	Snapshots int            // how many there are
-	Last      *time.Time     `json:",omitempty"` // when the newest snapshot was taken
-	Problem   string         `json:",omitempty"` // why the volume cannot be used now, and what to do
-	Warnings  []string       `json:",omitempty"` // what needs attention though the volume can be used
-	Waiting   []VolumeWaiter `json:",omitempty"` // tasks that cannot start without the volume
+	Name       string
+	NodeID     string
+	Node       string // the node's name
+	Storage    string // "directory", "btrfs", "zfs" or "device"
+	Mountpoint string `json:",omitempty"` // where the data is on its node
+	Created    time.Time
+	Labels     map[string]string
+	Options    map[string]string
+	Size       int64          // bytes that the data takes; -1 is unknown
+	Users      []VolumeUser   // containers that have the volume, running or not
+	Snapshots  int            // how many there are
+	Last       *time.Time     `json:",omitempty"` // when the newest snapshot was taken
+	Problem    string         `json:",omitempty"` // why the volume cannot be used now, and what to do
+	Warnings   []string       `json:",omitempty"` // what needs attention though the volume can be used
+	Waiting    []VolumeWaiter `json:",omitempty"` // tasks that cannot start without the volume
 }
 
 // VolumeUser is a container that has a volume.

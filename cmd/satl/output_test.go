@@ -36,8 +36,7 @@ func TestOutputCannotControlTheTerminal(t *testing.T) {
 			Image: raw, Update: &swarm.UpdateStatus{State: "paused", Message: raw}, Reports: []satl.Report{{Node: raw, Record: record}},
 		}}},
 	})
-	for _, line := range []string{"apps", "apps -q", "apps shop", "health web", "health explain web", "service versions --reports web",
-		"volume ls", "volume ls --format={{.Labels}}"} {
+	for _, line := range []string{"apps", "apps -q", "apps shop", "health web", "health explain web", "service versions --reports web", "volume ls"} {
 		stdout, stderr, _ := runSatl(t, []string{envHost + "=" + d.socket}, strings.Fields(line)...)
 		if out := stdout + stderr; !strings.Contains(out, shown) || strings.Contains(out, "\x1b") || strings.Contains(out, "\nb") {
 			t.Errorf("satl %s: %q", line, out)

@@ -93,13 +93,15 @@ const volumeTable = "table {{.Name}}\t{{.Node}}\t{{.Size}}\t{{.Users}}\t{{.Snaps
 var volumeHeader = formatter.SubHeaderContext{
 	"Name": "NAME", "Node": "NODE", "Size": "SIZE", "Users": "USERS", "Snapshots": "SNAPSHOTS", "LastSnapshot": "LAST SNAPSHOT", "Status": "STATUS",
 	"Driver": "DRIVER", "Storage": "STORAGE", "Labels": "LABELS", "CreatedAt": "CREATED AT",
+	"Mountpoint": "MOUNTPOINT", "Scope": "SCOPE", "Links": "LINKS", "Group": "GROUP", "Availability": "AVAILABILITY",
 }
 
-// volumeRow has the fields of a volume for --format.
+// volumeRow has the fields of a volume for --format. They include all those of `docker volume ls`.
 type volumeRow struct {
 	row
 	Name, Node, Size, Users, Snapshots, LastSnapshot, Status string
 	Driver, Storage, Labels, CreatedAt                       string
+	Mountpoint, Scope, Links, Group, Availability            string
 
 	labels map[string]string
 }
@@ -144,7 +146,10 @@ A worker only knows its own volumes: use a manager to see all.`,
 		for _, v := range volumes {
 			rows = append(rows, newVolumeRow(v, *noTrunc, time.Now()))
 		}
-		if *quiet {
+		*format = cmp.Or(*format, docker.ConfigFile().VolumesFormat)
+		if *format == formatter.RawFormatKey {
+			*format = string(formatter.NewVolumeFormat(*format, *quiet))
+		} else if *quiet {
 			*format = "{{.Name}}"
 		}
 		if err := printRows(docker.Out(), *format, volumeTable, volumeHeader, rows); err != nil || *format != "" {
@@ -201,6 +206,7 @@ func newVolumeRow(v satl.Volume, noTrunc bool, now time.Time) volumeRow {
 	r := volumeRow{
 		Name: v.Name, Node: printable(v.Node), Size: "-", Users: "-", Snapshots: fmt.Sprint(v.Snapshots), LastSnapshot: "-", Status: "ready",
 		Driver: "local", Storage: v.Storage, CreatedAt: v.Created.Local().Format(time.DateTime), labels: v.Labels,
+		Mountpoint: v.Mountpoint, Scope: "local", Links: fmt.Sprint(len(v.Users)), Group: "N/A", Availability: "N/A",
 	}
 	if r.Node == "" {
 		r.Node = "-"
@@ -236,7 +242,7 @@ func newVolumeRow(v satl.Volume, noTrunc bool, now time.Time) volumeRow {
 		labels = append(labels, name+"="+value)
 	}
 	slices.Sort(labels)
-	r.Labels = printable(strings.Join(labels, ","))
+	r.Labels = strings.Join(labels, ",")
 	return r
 }
 

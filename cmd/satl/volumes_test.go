@@ -14,6 +14,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/docker/cli/cli/command/formatter"
 	volumetypes "github.com/docker/docker/api/types/volume"
 
 	"satld/api/satl"
@@ -60,6 +61,33 @@ func TestVolumeList(t *testing.T) {
 		t.Errorf("--format json: %v\n%s", err, stdout)
 	}
 	expect(t, d, 1, nil, []string{"invalid filter"}, "volume", "ls", "-f", "nosuch=1")
+}
+
+func TestVolumeListHasDockersFormats(t *testing.T) {
+	var docker strings.Builder
+	var fields map[string]string
+	if err := formatter.VolumeWrite(formatter.Context{Output: &docker, Format: formatter.JSONFormatKey}, []*volumetypes.Volume{{}}); err != nil {
+		t.Fatal(err)
+	}
+	if err := json.Unmarshal([]byte(docker.String()), &fields); err != nil || len(fields) == 0 {
+		t.Fatalf("%s: %v", &docker, err)
+	}
+	d, _ := answering(t, map[string]any{"GET /satl/v1/volumes": []satl.Volume{{Name: "data", Mountpoint: "/v/data", Users: []satl.VolumeUser{{}}}}})
+	var keys []string
+	for field := range fields {
+		keys = append(keys, `"`+field+`":`)
+		if volumeHeader[field] == "" {
+			t.Errorf("%s has no header", field)
+		}
+	}
+	expect(t, d, 0, keys, nil, "volume", "ls", "--format", "json")
+	expect(t, d, 0, []string{"/v/data local 1\n"}, nil, "volume", "ls", "--format", "{{.Mountpoint}} {{.Scope}} {{.Links}}")
+	expect(t, d, 0, []string{"name: data\ndriver: local\n"}, nil, "volume", "ls", "--format", "raw")
+	dir := t.TempDir()
+	if err := os.WriteFile(filepath.Join(dir, "config.json"), []byte(`{"volumesFormat": "at {{.Mountpoint}}"}`), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	expect(t, d, 0, []string{"at /v/data\n"}, nil, "--config", dir, "volume", "ls")
 }
 
 // TestVolumeListOfWorker also checks volumes with a size limit and with warnings.
