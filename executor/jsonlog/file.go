@@ -15,6 +15,13 @@ import (
 	"satld/jail"
 )
 
+const (
+	// rotationInterval is the least time between two rotations, in which shippers can find and read a file.
+	rotationInterval = 10 * time.Second
+	// maxExcess is how far a file may exceed its size until then.
+	maxExcess = 32 << 20
+)
+
 // entry is a line of a file.
 type entry struct {
 	Log    string            `json:"log"`
@@ -30,6 +37,7 @@ type file struct {
 	maxSize  int64
 	maxFiles int
 	attrs    map[string]string
+	rotated  time.Time // or when this daemon began the copy
 
 	out  *os.File
 	size int64
@@ -103,7 +111,7 @@ func (f *file) add(l jail.LogLine) error {
 	if err != nil {
 		return err
 	}
-	if f.size >= f.maxSize {
+	if excess := f.size - f.maxSize; excess >= maxExcess || excess >= 0 && time.Since(f.rotated) >= rotationInterval {
 		if err := f.rotate(); err != nil {
 			return fmt.Errorf("rotate %s: %w", f.path, err)
 		}
@@ -141,6 +149,6 @@ func (f *file) rotate() error {
 		return err
 	}
 	full := f.out
-	f.out, f.size = next, 0
+	f.out, f.size, f.rotated = next, 0, time.Now()
 	return full.Close()
 }

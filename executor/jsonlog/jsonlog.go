@@ -117,6 +117,7 @@ func (c *Copier) remove(id string) {
 
 // follow copies the output of each run of a container.
 func (c *Copier) follow(ctx context.Context, s executor.Snapshot, started <-chan struct{}) {
+	f := &file{path: s.LogPath, attrs: s.LogAttributes(), rotated: time.Now()}
 	var retry <-chan time.Time
 	for {
 		select {
@@ -129,7 +130,7 @@ func (c *Copier) follow(ctx context.Context, s executor.Snapshot, started <-chan
 				return
 			}
 		}
-		if err := c.copy(ctx, s); err != nil && ctx.Err() == nil && !errdefs.IsNotFound(err) {
+		if err := c.copy(ctx, s, f); err != nil && ctx.Err() == nil && !errdefs.IsNotFound(err) {
 			c.Logger.Warn("cannot copy output to JSON log", "container", s.ID, "err", err)
 			retry = time.After(retryDelay)
 		}
@@ -137,12 +138,10 @@ func (c *Copier) follow(ctx context.Context, s executor.Snapshot, started <-chan
 }
 
 // copy appends the lines that the file lacks, until the container's run has ended.
-func (c *Copier) copy(ctx context.Context, s executor.Snapshot) error {
-	maxSize, maxFiles, err := s.LogRotation()
-	if err != nil {
+func (c *Copier) copy(ctx context.Context, s executor.Snapshot, f *file) (err error) {
+	if f.maxSize, f.maxFiles, err = s.LogRotation(); err != nil {
 		return err
 	}
-	f := &file{path: s.LogPath, maxSize: maxSize, maxFiles: maxFiles, attrs: s.LogAttributes()}
 	if err := f.open(); err != nil {
 		return fmt.Errorf("open %s: %w", f.path, err)
 	}

@@ -130,7 +130,10 @@ func TestRotation(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			n := newNode(t, map[string]string{"max-size": "10", "max-file": files})
 			defer n.start(t)()
-			n.ran("a", "b", "c", "d", "e")
+			for i := range 5 {
+				n.ran(strings.Split("abcde"[:i+1], "")...)
+				time.Sleep(rotationInterval)
+			}
 			names, err := filepath.Glob(filepath.Join(n.dir, "c", "*"))
 			var got []string
 			for _, name := range names {
@@ -142,6 +145,27 @@ func TestRotation(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestBurstStaysInOneFile(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := newNode(t, map[string]string{"max-size": "10", "max-file": "1"})
+		lines := slices.Repeat([]string{"line"}, 300)
+		holds := func(when string, want int) {
+			t.Helper()
+			if got := strings.Count(n.read(t, ""), "\n"); got != want {
+				t.Errorf("%s: %d lines, want %d", when, got, want)
+			}
+		}
+		n.ran(lines[:100]...)
+		defer n.start(t)()
+		holds("after a time without the daemon", 100)
+		time.Sleep(rotationInterval)
+		n.ran(lines...)
+		holds("after a burst", 200)
+		n.ran(append(lines, strings.Repeat("x", maxExcess), "last")...)
+		holds("beyond the bound", 1)
+	})
 }
 
 func TestFailedCopyIsRetried(t *testing.T) {
