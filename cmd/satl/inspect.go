@@ -23,11 +23,7 @@ func addHealthDetails(root *cobra.Command, docker command.Cli) {
 	}
 	inner := c.RunE
 	c.RunE = func(cmd *cobra.Command, args []string) error {
-		pretty, _ := cmd.Flags().GetBool("pretty") // service inspect always has the flag
-		if format, _ := cmd.Flags().GetString("format"); format == "pretty" {
-			pretty = true
-		}
-		if !pretty {
+		if !isPretty(cmd) {
 			return inner(cmd, args)
 		}
 		for _, name := range args {

@@ -93,6 +93,7 @@ func newRoot(docker *command.DockerCli) (root *cobra.Command, options *cliflags.
 	extendPush(root, docker)
 	extendImport(root, docker)
 	addHealthDetails(root, docker)
+	escapeOutput(root, docker)
 	checkBeforeDeploy(root, docker)
 	findStackFile(root, docker)
 	rebrandHints(root, docker)

@@ -1,0 +1,110 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+package main
+
+import (
+	"context"
+	"io"
+
+	"github.com/docker/cli/cli/command"
+	"github.com/docker/cli/cli/command/formatter"
+	"github.com/docker/docker/api/types/container"
+	"github.com/docker/docker/api/types/image"
+	"github.com/docker/docker/api/types/swarm"
+	"github.com/docker/docker/client"
+	"github.com/spf13/cobra"
+
+	"satld/internal/escape"
+)
+
+// escapeOutput makes docker's commands show control characters as text where they print for people. JSON and
+// templates stay unchanged.
+func escapeOutput(root *cobra.Command, docker *command.DockerCli) {
+	wrap := func(when func(*cobra.Command) bool, option command.CLIOption, paths ...string) {
+		for _, path := range paths {
+			c := find(root, path)
+			inner := c.RunE
+			c.RunE = func(cmd *cobra.Command, args []string) error {
+				if when(cmd) {
+					if err := docker.Apply(option); err != nil {
+						return err
+					}
+				}
+				return inner(cmd, args)
+			}
+		}
+	}
+	output := func(d *command.DockerCli) error { return d.Apply(command.WithOutputStream(escapingWriter{d.Out()})) }
+	fields := func(d *command.DockerCli) error { return d.Apply(command.WithAPIClient(escapingClient{d.Client()})) }
+	wrap(isPretty, output, "service inspect", "node inspect", "secret inspect")
+	wrap(isPretty, fields, "config inspect")
+	wrap(isDefaultFormat, fields, "history", "image history", "top", "container top", "diff", "container diff")
+}
+
+// formatOf returns the value of --format, or "" if the command has no such flag.
+func formatOf(cmd *cobra.Command) string {
+	if f := cmd.Flags().Lookup("format"); f != nil {
+		return f.Value.String()
+	}
+	return ""
+}
+
+func isDefaultFormat(cmd *cobra.Command) bool {
+	return formatOf(cmd) == "" || formatOf(cmd) == formatter.TableFormatKey
+}
+
+// isPretty reports whether a command that has the flag --pretty prints that format.
+func isPretty(cmd *cobra.Command) bool {
+	return cmd.Flags().Lookup("pretty").Value.String() == "true" || formatOf(cmd) == formatter.PrettyFormatKey
+}
+
+// escapingWriter escapes each write, which must not end inside a character.
+type escapingWriter struct{ to io.Writer }
+
+func (w escapingWriter) Write(p []byte) (int, error) {
+	if _, err := io.WriteString(w.to, escape.Text(string(p))); err != nil {
+		return 0, err
+	}
+	return len(p), nil
+}
+
+// escapingClient escapes fields of responses: before a table is aligned, and without the data of a config.
+type escapingClient struct{ client.APIClient }
+
+// ConfigInspectWithRaw implements client.APIClient.
+func (c escapingClient) ConfigInspectWithRaw(ctx context.Context, name string) (swarm.Config, []byte, error) {
+	config, raw, err := c.APIClient.ConfigInspectWithRaw(ctx, name)
+	labels := make(map[string]string)
+	for name, value := range config.Spec.Labels {
+		labels[escape.Text(name)] = escape.Text(value)
+	}
+	config.Spec.Labels = labels
+	return config, raw, err
+}
+
+// ImageHistory implements client.APIClient.
+func (c escapingClient) ImageHistory(ctx context.Context, name string, options ...client.ImageHistoryOption) ([]image.HistoryResponseItem, error) {
+	history, err := c.APIClient.ImageHistory(ctx, name, options...)
+	for i, h := range history {
+		history[i].CreatedBy, history[i].Comment = escape.Line(h.CreatedBy), escape.Line(h.Comment)
+	}
+	return history, err
+}
+
+// ContainerTop implements client.APIClient.
+func (c escapingClient) ContainerTop(ctx context.Context, name string, args []string) (container.TopResponse, error) {
+	top, err := c.APIClient.ContainerTop(ctx, name, args)
+	for i, process := range top.Processes {
+		top.Processes[i] = escape.Lines(process)
+	}
+	return top, err
+}
+
+// ContainerDiff implements client.APIClient.
+func (c escapingClient) ContainerDiff(ctx context.Context, name string) ([]container.FilesystemChange, error) {
+	changes, err := c.APIClient.ContainerDiff(ctx, name)
+	for i, change := range changes {
+		changes[i].Path = escape.Line(change.Path)
+	}
+	return changes, err
+}
