@@ -9,6 +9,7 @@ import (
 	"github.com/docker/docker/api/types/container"
 
 	"satld/executor"
+	"satld/healthcheck"
 	"satld/internal/platform"
 	"satld/jail/cgroup"
 	"satld/jail/seccomp"
@@ -45,6 +46,9 @@ func checkRun(c *container.Config, h *container.HostConfig) error {
 		return err
 	}
 	for _, name := range ownLabels(c.Labels) {
+		if strings.HasPrefix(name, healthcheck.LabelPrefix) && misspelled(name) != "" {
+			return errInvalid("label %s is unknown: %s", name, misspelled(name))
+		}
 		if err := admitAppLabel(name, c.Labels[name]); err != nil {
 			return err
 		}

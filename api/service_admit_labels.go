@@ -91,7 +91,7 @@ func admitServiceLabels(spec *swarm.ServiceSpec) error {
 		case !ok && isContainerLabel(name):
 			return errInvalid("label %s is a container label, not a service label", name)
 		case !ok:
-			return errInvalid("unknown label %s", name)
+			return errUnknownLabel(name)
 		}
 		if wrong := check(spec.Labels[name]); wrong != "" {
 			return errInvalid("label %s %s", name, wrong)
@@ -108,13 +108,21 @@ func admitServiceLabels(spec *swarm.ServiceSpec) error {
 		case ofService:
 			return errInvalid("label %s is a service label, not a container label", name)
 		case !isContainerLabel(name):
-			return errInvalid("unknown label %s", name)
+			return errUnknownLabel(name)
 		}
 	}
 	if p, ok := spec.TaskTemplate.ContainerSpec.Labels[platform.ImageLabel]; ok && !platformName.MatchString(p) {
 		return errInvalid("label %s must be an operating system and an architecture, such as linux/amd64, not %q", platform.ImageLabel, p)
 	}
 	return admitJail(spec.TaskTemplate.ContainerSpec.Labels, platform.OS)
+}
+
+// errUnknownLabel refuses a label, and names the one that it resembles.
+func errUnknownLabel(name string) error {
+	if hint := misspelled(name); hint != "" {
+		return errInvalid("unknown label %s: %s", name, hint)
+	}
+	return errInvalid("unknown label %s", name)
 }
 
 var platformName = regexp.MustCompile(`^[a-z]+/[a-z0-9_]+$`)
@@ -141,6 +149,9 @@ func admitJail(labels map[string]string, system string) error {
 // containers.
 func admitAppLabel(name, value string) error {
 	if wrong := apps.CheckLabel(name, value); wrong != "" {
+		if hint := misspelled(name); hint != "" {
+			wrong += ": " + hint
+		}
 		return errInvalid("label %s %s", name, wrong)
 	}
 	return nil
