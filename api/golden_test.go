@@ -4,12 +4,15 @@ package api
 
 import (
 	"fmt"
+	"maps"
 	"net/url"
 	"strings"
 	"testing"
 
 	"github.com/moby/swarmkit/v2/api"
 	"github.com/moby/swarmkit/v2/manager/state/store"
+
+	"satld/internal/platform"
 )
 
 // mayLack names fields of the recorded responses (Docker 20.10) that satld omits.
@@ -29,6 +32,8 @@ var mayLack = set(
 // compares the status and shape of the responses.
 func TestRecordedExchanges(t *testing.T) {
 	f := newFixture(t)
+	mayLack := maps.Clone(mayLack)
+	mayLack["CgroupVersion"] = platform.OS != "linux"
 	// Pairs: an ID in the recordings, and the ID of the same object in this test.
 	ids := []string{
 		"mtjm7qalbb3ltvq3tiqpkot30", fakeNodeID,

@@ -11,6 +11,7 @@ import (
 	"github.com/docker/docker/api/types/swarm"
 
 	"satld/healthcheck"
+	"satld/internal/platform"
 )
 
 // minimal is a valid spec with %s for more fields of ContainerSpec.
@@ -198,6 +199,9 @@ func TestAdmitAccepts(t *testing.T) {
 		inContainer(`"Labels":{"satl.app.health.file":"/run/health","satl.app.health":"true"}`),
 		inService(`"Labels":{"satl.traffic.drain":"1h"}`),
 	} {
+		if platform.OS == "freebsd" && strings.Contains(text, `"Mode":"custom"`) {
+			continue // no seccomp
+		}
 		if a, err := admit(specOf(t, text)); err != nil || len(a.warnings) > 0 {
 			t.Errorf("%s: %v, warnings %q", text, err, a.warnings)
 		}

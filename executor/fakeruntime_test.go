@@ -53,6 +53,9 @@ type fakeProcess struct {
 	frozen  bool
 }
 
+// The tests address the fake runtime by container ID on both platforms.
+func init() { nameJailsByTask = false }
+
 func (f *fakeRuntime) RunsLinux(context.Context) error { return nil }
 
 func (f *fakeRuntime) process(id string) *fakeProcess {
