@@ -11,4 +11,9 @@ func (u Underlay) Do(f func() error) error { return f() }
 func (u Underlay) Exists() bool { return true }
 
 // Remove undoes Block. The interfaces are removed with those of all networks.
-func (u Underlay) Remove(ctx context.Context) error { return u.unblock(ctx) }
+func (u Underlay) Remove(ctx context.Context) error {
+	if u.tools == nil { // the links are not the system's
+		return nil
+	}
+	return u.unblock(ctx)
+}
