@@ -15,6 +15,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"satld/image"
 )
 
 // manifest is the state of all files below a directory at one moment. Comparing two shows which files
@@ -33,13 +35,14 @@ type manifest struct {
 type fileState struct {
 	Inode  uint64
 	Ctime  int64  // in nanoseconds
+	Mtime  int64  // in nanoseconds
 	Mode   uint32 // with the kind of the file
 	Linked bool   // the file has several names
 }
 
 func stateOf(st *unix.Stat_t) fileState {
 	isDir := st.Mode&unix.S_IFMT == unix.S_IFDIR
-	return fileState{Inode: st.Ino, Ctime: st.Ctim.Nano(), Mode: uint32(st.Mode), Linked: st.Nlink > 1 && !isDir}
+	return fileState{Inode: st.Ino, Ctime: st.Ctim.Nano(), Mtime: st.Mtim.Nano(), Mode: uint32(st.Mode), Linked: st.Nlink > 1 && !isDir}
 }
 
 func (s fileState) isDir() bool { return s.Mode&unix.S_IFMT == unix.S_IFDIR }
@@ -131,7 +134,7 @@ func (m *manifest) read(ctx context.Context, dir *os.File, name string, dev uint
 			continue
 		}
 		fd, err := unix.Openat(int(dir.Fd()), base, unix.O_RDONLY|unix.O_DIRECTORY|unix.O_NOFOLLOW|unix.O_CLOEXEC, 0)
-		if errors.Is(err, unix.ENOENT) || errors.Is(err, unix.ENOTDIR) || errors.Is(err, unix.ELOOP) {
+		if image.Vanished(err) {
 			delete(m.files, at) // replaced meanwhile
 			continue
 		}
@@ -152,6 +155,14 @@ func (m *manifest) read(ctx context.Context, dir *os.File, name string, dev uint
 // not, what was read from it is not the named file: forget must be called.
 func (m *manifest) matches(name string, st *unix.Stat_t) bool {
 	is, ok := m.files[name]
+	return ok && is == stateOf(st)
+}
+
+// unwritten is like matches, but ignores the ctime. UFS with soft updates changes it up to half a minute
+// after a subdirectory or another name of the file was removed.
+func (m *manifest) unwritten(name string, st *unix.Stat_t) bool {
+	is, ok := m.files[name]
+	is.Ctime = st.Ctim.Nano()
 	return ok && is == stateOf(st)
 }
 
