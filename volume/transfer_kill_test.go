@@ -12,6 +12,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"runtime"
 	"slices"
 	"strconv"
 	"strings"
@@ -109,7 +110,11 @@ func TestMoveKilled(t *testing.T) {
 	try(t, err)
 	v := create(t, nodes[0], Spec{Name: "data"}, "")
 	write(t, "0", v.Path, "file")
-	for i := range 300 {
+	files := 300
+	if runtime.GOOS == "freebsd" {
+		files = 10 // each is synced by itself, and the host may be emulated
+	}
+	for i := range files {
 		write(t, strings.Repeat("x", i), v.Path, fmt.Sprint("other", i))
 	}
 	moves := 0
