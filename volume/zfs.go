@@ -139,8 +139,12 @@ func (d datasets) configure(ctx context.Context, path string, p properties) erro
 	}
 	args := []string{"set"}
 	for i, key := range keys {
-		if have[i] != want[key] {
-			args = append(args, key+"="+want[key])
+		switch value := want[key]; {
+		case have[i] == value:
+		case key == "refquota" && value == "0": // zfs(8) prints 0, but refuses it
+			args = append(args, "refquota=none")
+		default:
+			args = append(args, key+"="+value)
 		}
 	}
 	if len(args) == 1 {

@@ -88,7 +88,13 @@ func TestZFSVolume(t *testing.T) {
 	}
 	large := make([]byte, 8<<20)
 	_, _ = rand.Read(large) // never fails
-	if err := os.WriteFile(filepath.Join(v.Path, "large"), large, 0o600); !errors.Is(err, unix.ENOSPC) && !errors.Is(err, unix.EDQUOT) {
+	f, err := os.Create(filepath.Join(v.Path, "large"))
+	try(t, err)
+	for i := 0; i < 16 && err == nil; i++ { // ZFS checks the quota only against what it has written out
+		_, err = f.Write(large)
+	}
+	f.Close()
+	if !errors.Is(err, unix.ENOSPC) && !errors.Is(err, unix.EDQUOT) {
 		t.Errorf("writing more than the size: %v", err)
 	}
 	try(t, os.Remove(filepath.Join(v.Path, "large")))

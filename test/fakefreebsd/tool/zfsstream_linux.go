@@ -40,6 +40,12 @@ func zfsSet(c *call) error {
 		if nativeProperties[key] == "" || !ok {
 			return refuse(255, "%v", cannot("set property for", name, "invalid property '"+key+"'"))
 		}
+		if arg == "refquota=0" {
+			return refuse(255, "%v", cannot("set property for", name, "use 'none' to disable quota/refquota"))
+		}
+		if arg == "refquota=none" {
+			value = "0"
+		}
 		d.Props[key] = value
 	}
 	size := d.Props["refquota"]
