@@ -125,5 +125,8 @@ func copyXattrs(from, to string) error {
 
 // Mknodat creates a device or a FIFO (kern_mknodat calls kern_mkfifoat).
 func Mknodat(fd int, base string, mode, major, minor uint32) error {
+	if mode&unix.S_IFMT == unix.S_IFIFO { // it refuses a device number, and stat(2) may report one
+		major, minor = 0, 0
+	}
 	return unix.Mknodat(fd, base, mode, unix.Mkdev(major, minor))
 }

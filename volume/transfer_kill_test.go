@@ -160,7 +160,7 @@ func TestMoveKilled(t *testing.T) {
 			t.Fatalf("the file has %d after %d, %v", number, last, err)
 		}
 		all := slices.DeleteFunc(names(t, path), func(name string) bool { return name == atomicfile.TempName("file") }) // of the killed writer
-		if len(all) != 301 || len(content(path, "other299")) != 299 {
+		if len(all) != files+1 || len(content(path, fmt.Sprint("other", files-1))) != files-1 {
 			t.Fatalf("the volume has %d files", len(all))
 		}
 	}

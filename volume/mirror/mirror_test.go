@@ -272,7 +272,11 @@ func TestHoles(t *testing.T) {
 	if _, err := sparse.WriteAt([]byte("y"), huge-10); err != nil {
 		t.Fatal(err)
 	}
-	if size := once(t, &source, dir, copy); size > 10_000 {
+	var st unix.Stat_t // a hole is filled by at least a block of the file system
+	if err := unix.Fstat(int(sparse.Fd()), &st); err != nil {
+		t.Fatal(err)
+	}
+	if size := once(t, &source, dir, copy); int64(size) > max(10_000, int64(st.Blksize)+1000) {
 		t.Errorf("a pass with a changed byte in a hole has %d bytes", size)
 	}
 	got := make([]byte, 1)
@@ -311,6 +315,9 @@ func describe(dir string) map[string]string {
 		name, err := filepath.Rel(dir, p)
 		text := fmt.Sprintf("mode %o, owner %d:%d, changed %d", st.Mode, st.Uid, st.Gid, st.Mtim.Nano())
 		kind := kindOf(uint32(st.Mode))
+		if !isDevice(kind) {
+			st.Rdev = 0
+		}
 		if kind != unix.S_IFDIR {
 			text += fmt.Sprintf(", %d names, size %d, device %d", st.Nlink, st.Size, st.Rdev)
 			if st.Nlink > 1 && links[st.Ino] == "" {

@@ -338,10 +338,13 @@ func (p *pass) describe(f *seen, file *os.File) (err error) {
 	return p.entry(e)
 }
 
+// isDevice reports whether a file has a device number. On FreeBSD, that of other files is arbitrary.
+func isDevice(mode uint32) bool { return kindOf(mode) == unix.S_IFCHR || kindOf(mode) == unix.S_IFBLK }
+
 func (p *pass) special(f *seen, target string) error {
 	e := attributes(f)
 	e.Target = []byte(target)
-	if dev := uint64(f.st.Rdev); dev != 0 {
+	if dev := uint64(f.st.Rdev); isDevice(uint32(f.st.Mode)) {
 		e.Device = [2]uint32{unix.Major(dev), unix.Minor(dev)}
 	}
 	return p.entry(e)
