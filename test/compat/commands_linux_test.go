@@ -124,7 +124,7 @@ func configKeys(p *platform) (lines []string) {
 }
 
 // undecoded matches the errors for an unknown key and for a value of the wrong type.
-var undecoded = regexp.MustCompile(`unknown key|line 1\b`)
+var undecoded = regexp.MustCompile(`unknown key|line 1\b|\.toml: [\w.]+ must be `)
 
 // readsKey reports whether satld can decode a file with one line. It may still refuse the value.
 func readsKey(t *testing.T, bin, line string) bool {
