@@ -12,6 +12,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"strconv"
 	"strings"
 	"sync"
@@ -257,7 +258,8 @@ func TestJailProbeStartIsNotCounted(t *testing.T) {
 		})
 	}
 	eventually(t, "the start of all probes", func() bool {
-		children, err := exec.Command("pgrep", "-x", "-P", strconv.Itoa(os.Getpid()), "ocijail").Output()
+		// Other commands of ocijail may be children too.
+		children, err := exec.Command("pgrep", "-f", "-P", strconv.Itoa(os.Getpid()), "ocijail .*"+regexp.QuoteMeta(n.driver.stateDir())+".* exec ").Output()
 		return err == nil && len(bytes.Fields(children)) == probes
 	})
 	released.Store(true)
