@@ -83,7 +83,14 @@ func listXattrs(fd int, list []byte) (int, error) {
 	return unix.FlistxattrNS(fd, unix.EXTATTR_NAMESPACE_USER, list)
 }
 
-// xattrNames parses such a list. Each name follows its length and lacks its namespace (extattr(2)).
+// HasUntimedXattrs reports whether a file has extended attributes that can change without a new ctime,
+// as they do on ZFS. An error counts as none: the caller meets it again when it reads the file.
+func HasUntimedXattrs(path string) bool {
+	n, err := unix.LlistxattrNS(path, unix.EXTATTR_NAMESPACE_USER, nil)
+	return err == nil && n > 0
+}
+
+// xattrNames parses the list of listXattrs. Each name follows its length and lacks its namespace (extattr(2)).
 func xattrNames(list []byte) (names []string) {
 	for len(list) > 0 && int(list[0]) < len(list) {
 		end := 1 + int(list[0])

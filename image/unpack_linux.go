@@ -106,7 +106,10 @@ func OpenRegular(dir *os.File, base string) (*os.File, error) {
 // listXattrs lists the extended attributes that copies of files get: all.
 func listXattrs(fd int, list []byte) (int, error) { return unix.Flistxattr(fd, list) }
 
-// xattrNames parses such a list.
+// HasUntimedXattrs returns false: on Linux, a change of extended attributes sets the ctime.
+func HasUntimedXattrs(string) bool { return false }
+
+// xattrNames parses the list of listXattrs.
 func xattrNames(list []byte) []string {
 	return strings.FieldsFunc(string(list), func(r rune) bool { return r == 0 })
 }

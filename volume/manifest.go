@@ -28,7 +28,9 @@ import (
 type manifest struct {
 	settled int64                // see settledTime
 	files   map[string]fileState // by path below the directory, which itself is "."
-	space   int64                // bytes on the disk
+	root    string
+	untimed map[string]bool // files that can change without a new ctime
+	space   int64           // bytes on the disk
 }
 
 // fileState changes with the content and with every attribute of a file.
@@ -51,7 +53,7 @@ func (s fileState) isDir() bool { return s.Mode&unix.S_IFMT == unix.S_IFDIR }
 // no links. frozen means that nothing writes to the files any more, and that no later manifest
 // will be compared with this one. The parent of dir gets the current time.
 func readManifest(ctx context.Context, dir string, frozen bool) (*manifest, error) {
-	m := &manifest{files: make(map[string]fileState)}
+	m := &manifest{root: dir, files: make(map[string]fileState), untimed: make(map[string]bool)}
 	root, err := os.Open(dir)
 	if err != nil {
 		return nil, err
@@ -64,7 +66,7 @@ func readManifest(ctx context.Context, dir string, frozen bool) (*manifest, erro
 	if err := unix.Fstat(int(root.Fd()), &st); err != nil {
 		return nil, &os.PathError{Op: "stat", Path: dir, Err: err}
 	}
-	m.files["."] = stateOf(&st)
+	m.add(".", &st)
 	return m, m.read(ctx, root, ".", uint64(st.Dev))
 }
 
@@ -106,6 +108,13 @@ func fileClock(dir string) (int64, error) {
 	return st.Ctim.Nano(), nil
 }
 
+func (m *manifest) add(name string, st *unix.Stat_t) {
+	m.files[name] = stateOf(st)
+	if image.HasUntimedXattrs(m.root + "/" + name) {
+		m.untimed[name] = true
+	}
+}
+
 // read adds the files in an open directory. What disappears meanwhile is left out.
 func (m *manifest) read(ctx context.Context, dir *os.File, name string, dev uint64) error {
 	entries, err := dir.Readdirnames(-1)
@@ -128,7 +137,7 @@ func (m *manifest) read(ctx context.Context, dir *os.File, name string, dev uint
 		if err != nil {
 			return &os.PathError{Op: "lstat", Path: at, Err: err}
 		}
-		m.files[at] = stateOf(&st)
+		m.add(at, &st)
 		m.space += st.Blocks * 512 / max(1, int64(st.Nlink))
 		if !m.files[at].isDir() || uint64(st.Dev) != dev {
 			continue
@@ -190,7 +199,7 @@ func (m *manifest) since(old *manifest) (changed, removed []string) {
 		differs[path.Dir(name)] = true // writing the copy changes the time of its directory
 	}
 	for name, is := range m.files {
-		if was, ok := old.files[name]; !ok || was != is || is.Ctime >= old.settled {
+		if was, ok := old.files[name]; !ok || was != is || is.Ctime >= old.settled || m.untimed[name] || old.untimed[name] {
 			differ(name)
 			if is.Linked {
 				inodes[is.Inode] = true

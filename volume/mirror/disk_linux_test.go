@@ -41,3 +41,5 @@ func disk(t *testing.T) string {
 	})
 	return dir
 }
+
+func reserves(*testing.T, string) bool { return true }

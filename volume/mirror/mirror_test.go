@@ -266,7 +266,7 @@ func TestHoles(t *testing.T) {
 	if size, space := used("sparse"); size != huge || space > 1<<20 {
 		t.Errorf("the sparse file has %d bytes and takes %d", size, space)
 	}
-	if size, space := used("wal"); size != wal || space < wal {
+	if size, space := used("wal"); size != wal || space < wal && reserves(t, copy) {
 		t.Errorf("the reserved file has %d bytes and takes %d", size, space)
 	}
 	if _, err := sparse.WriteAt([]byte("y"), huge-10); err != nil {

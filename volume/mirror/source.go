@@ -115,7 +115,7 @@ func (p *pass) see(name string, st *unix.Stat_t) *seen {
 	if kindOf(uint32(st.Mode)) == unix.S_IFREG {
 		f.size = st.Size
 	}
-	if st.Ctim.Nano() < p.tree.Settled {
+	if p.settled(name, st) {
 		f.stamp = stampOf(st)
 	}
 	if p.was.ok && p.was.item.name == name {
@@ -123,6 +123,11 @@ func (p *pass) see(name string, st *unix.Stat_t) *seen {
 		p.was.next()
 	}
 	return f
+}
+
+// settled reports whether any change of a file will show in its stamp.
+func (p *pass) settled(name string, st *unix.Stat_t) bool {
+	return st.Ctim.Nano() < p.tree.Settled && !image.HasUntimedXattrs(p.tree.Path+"/"+name)
 }
 
 // settle decides whether the file replaces what the copy has. It is called once the kind is final.
@@ -314,7 +319,7 @@ func (p *pass) leaf(dir *os.File, base, name string, st *unix.Stat_t) (*seen, er
 func (p *pass) known(name string, st *unix.Stat_t) bool {
 	old := p.was.item
 	return p.was.ok && old.name == name && old.kind == byte(unix.S_IFREG>>12) && old.flags&flagRemoved == 0 &&
-		old.stamp != 0 && old.stamp == stampOf(st) && st.Ctim.Nano() < p.tree.Settled
+		old.stamp != 0 && old.stamp == stampOf(st) && p.settled(name, st)
 }
 
 func attributes(f *seen) entry {
