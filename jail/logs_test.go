@@ -6,6 +6,7 @@ package jail
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -210,7 +211,7 @@ func TestLogOfConstantWriter(t *testing.T) {
 		}
 		return nil
 	})
-	if err != nil || followed != 1000 {
+	if err != nil && !errors.Is(err, errRotated) || followed != 1000 { // the writer may outrun the reader
 		t.Errorf("followed %d lines, %v", followed, err)
 	}
 }
