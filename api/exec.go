@@ -136,7 +136,7 @@ func (h *execHandler) start(w http.ResponseWriter, r *http.Request) error {
 		if err := run.startProcess(ctx, nil, nil, nil); err != nil {
 			return err
 		}
-		go run.wait(nil)
+		go run.wait()
 		w.WriteHeader(http.StatusOK)
 		return nil
 	}

@@ -5,7 +5,6 @@ package api
 import (
 	"bufio"
 	"bytes"
-	"context"
 	"fmt"
 	"io"
 	"net/http"
@@ -157,36 +156,6 @@ func TestExecSlowClient(t *testing.T) {
 	}
 	var n countedWriter
 	n.to = io.Discard
-	if _, err := stdcopy.StdCopy(&n, io.Discard, resp.Reader); err != nil || n.n != size {
-		t.Errorf("%d bytes, %v", n.n, err)
-	}
-}
-
-// The runtime stops copying some time after the command has ended. A slow client
-// still gets the rest.
-func TestExecSlowClientAfterExit(t *testing.T) {
-	noLeak(t)
-	f := newSocketFixture(t, "")
-	withContainers(f.fixture)
-	const size = 900 << 10
-	f.containers.exec = func(_ context.Context, _ string, spec jail.ExecSpec) (jail.Process, error) {
-		p := &fakeProcess{pid: 1, done: make(chan struct{})}
-		close(p.done) // immediately, while all of its output is still being copied
-		begun := make(chan struct{})
-		go func() {
-			close(begun)
-			for range size / 4096 {
-				_, _ = spec.Stdout.Write(make([]byte, 4096))
-			}
-		}()
-		<-begun
-		time.Sleep(10 * time.Millisecond) // now the socket is full and a write is pending
-		return p, nil
-	}
-	id := f.create(t, container.ExecOptions{Cmd: []string{"sh"}, AttachStdout: true})
-	resp := f.attachExec(t, id, false)
-	time.Sleep(100 * time.Millisecond)
-	n := countedWriter{to: io.Discard}
 	if _, err := stdcopy.StdCopy(&n, io.Discard, resp.Reader); err != nil || n.n != size {
 		t.Errorf("%d bytes, %v", n.n, err)
 	}

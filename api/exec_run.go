@@ -66,13 +66,9 @@ func (x *execRun) startProcess(ctx context.Context, stdin io.Reader, stdout, std
 	return nil
 }
 
-// wait waits until the process ends, and records its exit code. Before that it calls
-// settle, unless it is nil, to let the client receive the rest of the output.
-func (x *execRun) wait(settle func()) {
+// wait waits until the process has ended and its output is written, and records its exit code.
+func (x *execRun) wait() {
 	code, err := x.process.Wait()
-	if settle != nil {
-		settle()
-	}
 	if err != nil {
 		x.log.Warn("exec process lost", "container", shortID(x.container.ID), "exec", shortID(x.exec.id), "err", err)
 		if code == 0 {
@@ -118,7 +114,7 @@ func (x *execRun) attached(ctx context.Context, st *stream) {
 	}
 	go func() {
 		defer close(ended)
-		x.wait(st.settle)
+		x.wait()
 	}()
 	select {
 	case <-ended:

@@ -30,12 +30,6 @@ const (
 	// hangupPeriod is the time between two checks whether an attached client has
 	// disconnected. If the container prints nothing, no write fails to show it.
 	hangupPeriod = time.Second
-	// pipeLeft is an upper limit, in bytes, for the output of an ended process that
-	// is still in two pipes and in the buffers of the copying goroutines.
-	pipeLeft = 1 << 20
-	// A stream has settled after settleQuiet checks, settlePeriod apart, without a
-	// pending write.
-	settlePeriod, settleQuiet = 5 * time.Millisecond, 4
 )
 
 // stream is a hijacked connection of an attach or an exec. Both directions can be
@@ -55,9 +49,6 @@ type stream struct {
 	ended   atomic.Bool // Read returns io.EOF, see endInput
 	gone    atomic.Bool // the client has disconnected or detached; output is discarded
 	onGone  func()      // called once when gone is set; may be nil
-
-	writing atomic.Int32 // pending writes
-	sent    atomic.Int64 // bytes written to the client
 }
 
 // hijack takes over the connection of a request and sends the response header: 101
@@ -123,30 +114,11 @@ func (st *stream) Write(p []byte) (int, error) {
 	if st.gone.Load() {
 		return len(p), nil
 	}
-	st.writing.Add(1)
-	defer st.writing.Add(-1)
 	st.headerRead.Do(st.awaitHeaderRead)
-	n, err := st.conn.Write(p)
-	st.sent.Add(int64(n))
-	if err != nil {
+	if _, err := st.conn.Write(p); err != nil {
 		st.drop()
 	}
 	return len(p), nil
-}
-
-// settle waits until a slow client has received the last output of an ended process,
-// which other goroutines may still be copying from its pipes. It does not wait if the
-// client keeps up, nor for the output of background children.
-func (st *stream) settle() {
-	limit := st.sent.Load() + pipeLeft
-	for quiet := 0; quiet < settleQuiet && st.sent.Load() < limit && !st.gone.Load(); {
-		if st.writing.Load() > 0 {
-			quiet = 0
-		} else if quiet++; quiet == 1 && st.sent.Load() == limit-pipeLeft {
-			return // no pending write
-		}
-		time.Sleep(settlePeriod)
-	}
 }
 
 // drop discards all further output, and calls onGone the first time.
