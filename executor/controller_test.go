@@ -121,8 +121,45 @@ func TestStopWithBrokenPacketFilter(t *testing.T) {
 		if err := c.Shutdown(t.Context()); err != nil {
 			t.Fatal(err)
 		}
-		if took := time.Since(begun); took != withdrawTimeout+PublishedDrain {
-			t.Errorf("stopped after %v, want %v", took, withdrawTimeout+PublishedDrain)
+		if took := time.Since(begun); took != withdrawTimeout+servingTimeout+PublishedDrain {
+			t.Errorf("stopped after %v, want %v", took, withdrawTimeout+servingTimeout+PublishedDrain)
+		}
+	})
+}
+
+// On an overloaded host a healthy task runs for as long as it is in the pool.
+func TestStopWithSlowPacketFilter(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := newBench(t)
+		defer b.close()
+		c := startedTask(t, b, webTask(nil))
+		const slow = 75 * time.Second
+		b.traffic.stick(slow)
+		begun := time.Now()
+		if err := c.Shutdown(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+		if took := time.Since(begun); took != slow+PublishedDrain {
+			t.Errorf("stopped after %v, want %v: %q", took, slow+PublishedDrain, b.j.all())
+		}
+	})
+}
+
+// A kill ends the wait of an earlier stop for the packet filter.
+func TestKillWhileStopWaitsForPacketFilter(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := newBench(t)
+		defer b.close()
+		c := startedTask(t, b, webTask(nil))
+		b.traffic.stick(time.Hour)
+		begun, stopped := time.Now(), make(chan error)
+		go func() { stopped <- c.Shutdown(t.Context()) }()
+		time.Sleep(2 * withdrawTimeout)
+		if err := errors.Join(c.Terminate(t.Context()), <-stopped); err != nil {
+			t.Fatal(err)
+		}
+		if took := time.Since(begun); took != 3*withdrawTimeout {
+			t.Errorf("killed after %v, want %v", took, 3*withdrawTimeout)
 		}
 	})
 }

@@ -90,6 +90,9 @@ func (s *supervisor) stop(ctx context.Context, c *Container, o stopOptions) erro
 	s.records.updateAsync(c, func(r *Record) { r.beginStop(o, "") })
 	s.backends.update(ctx, c)
 	s.probes.stop(c)
+	if err := s.awaitWithdrawal(ctx, c, o, done); err != nil {
+		return err
+	}
 	if ended, err := s.drain(ctx, c, o, done); ended || err != nil {
 		return err
 	}
@@ -113,6 +116,29 @@ func (s *supervisor) stop(ctx context.Context, c *Container, o stopOptions) erro
 	}
 	s.events.publish(rec, dockerevents.ActionStop)
 	return nil
+}
+
+// awaitWithdrawal keeps a healthy task running while the packet filter may still send it
+// connections. It returns an error only if ctx ends.
+func (s *supervisor) awaitWithdrawal(ctx context.Context, c *Container, o stopOptions, done <-chan struct{}) error {
+	c.mu.Lock()
+	rec, confirmed := c.rec, c.published == withdrawn
+	c.mu.Unlock()
+	healthy := rec.TaskID != "" && rec.Phase.passed() && rec.failure() == ""
+	waited := !rec.DrainBy.IsZero() || !rec.StopBy.IsZero()
+	if confirmed || !healthy || waited || o.signal == syscall.SIGKILL {
+		return nil
+	}
+	limited, cancel := context.WithTimeout(ctx, servingTimeout)
+	defer cancel()
+	go func() {
+		wait(limited, done, -1)
+		cancel()
+	}()
+	if err := s.backends.traffic.Withdraw(limited, c.id); errors.Is(err, context.DeadlineExceeded) {
+		s.log.with(rec).Error("stopping a task that may still get connections", "err", err)
+	}
+	return ctx.Err()
 }
 
 // drain waits between the withdrawal and the stop signal, so that the container can serve its
