@@ -7,7 +7,6 @@ package image
 import (
 	"context"
 	"errors"
-	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -20,6 +19,7 @@ import (
 
 	"satld/internal/command"
 	"satld/internal/mounttable"
+	"satld/test/jailtest"
 )
 
 // Tests on a real FreeBSD host, as root: scripts/freebsd-test runs them.
@@ -151,26 +151,10 @@ func TestHostClearMounts(t *testing.T) {
 func zfsHost(t testing.TB) (dataset, state string) {
 	t.Helper()
 	needRoot(t)
-	if _, err := exec.LookPath("zpool"); err != nil {
-		t.Skip("SKIPPED: no zpool(8) on this host")
-	}
-	if out, err := exec.Command("kldload", "-n", "zfs").CombinedOutput(); err != nil {
-		t.Skipf("SKIPPED: zfs.ko cannot be loaded: %s", out)
-	}
-	dir := realDir(t)
-	disk, pool := filepath.Join(dir, "disk"), fmt.Sprintf("satltest%d", os.Getpid())
-	f, err := os.Create(disk)
-	if err == nil {
-		err = errors.Join(f.Truncate(256<<20), f.Close())
-	}
-	if err != nil {
-		t.Fatal(err)
-	}
-	state = filepath.Join(dir, "state")
-	sh(t, "zpool", "create", "-m", "none", pool, disk)
-	t.Cleanup(func() { sh(t, "zpool", "destroy", "-f", pool) })
-	sh(t, "zfs", "create", "-o", "mountpoint="+state, pool+"/satl")
-	return pool + "/satl", state
+	state = filepath.Join(realDir(t), "state")
+	dataset = jailtest.Dataset(t, 256<<20)
+	sh(t, "zfs", "set", "mountpoint="+state, dataset)
+	return dataset, state
 }
 
 // TestHostZFS runs containers on clones, and checks what keeps a root busy.

@@ -7,6 +7,7 @@ package jail
 import (
 	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"os"
@@ -20,6 +21,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"satld/jail/shim"
 )
 
 // settled waits until the container has only its first process and no zombies.
@@ -224,6 +227,46 @@ func TestJailProbesInParallel(t *testing.T) {
 	}
 	wg.Wait()
 	n.settled(s.ID, "probes in parallel")
+}
+
+// A probe's timeout begins when its process no longer has ocijail's name, which may be that of a link.
+func TestNameOfLinkedProgram(t *testing.T) {
+	cat, err := exec.LookPath("cat")
+	if err != nil {
+		t.Fatal(err)
+	}
+	link := filepath.Join(t.TempDir(), "ocijail")
+	if err := os.Symlink(cat, link); err != nil {
+		t.Fatal(err)
+	}
+	cmd := exec.CommandContext(t.Context(), link)
+	cmd.Args[0] = "cat"
+	input, err := cmd.StdinPipe()
+	if err == nil {
+		err = cmd.Start()
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	eventually(t, "the name "+commOf(link), func() bool { return shim.Comm(cmd.Process.Pid) == commOf(link) })
+	if err := errors.Join(input.Close(), cmd.Wait()); err != nil {
+		t.Error(err)
+	}
+}
+
+// The timeout of a probe does not include the removal of its file, which a slow disk delays.
+func TestJailProbeFileIsRemovedBeforeTimeoutBegins(t *testing.T) {
+	n := newNode(t)
+	s := n.spec(noReaper)
+	n.start(s)
+	left := []string{"the timeout did not begin"}
+	var globErr error
+	code, err := n.RunProbe(t.Context(), s.ID, []string{"true"}, io.Discard, func() {
+		left, globErr = filepath.Glob(n.dir.Container(s.ID) + "/probe-*")
+	})
+	if err = errors.Join(err, globErr); code != 0 || err != nil || len(left) > 0 {
+		t.Errorf("exit code %d, %v, left: %q", code, err, left)
+	}
 }
 
 // The timeout of a probe does not begin while ocijail starts, here while it waits for its lock.

@@ -9,6 +9,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"runtime"
 	"strings"
 
 	"github.com/containerd/errdefs"
@@ -201,7 +202,7 @@ func copyChanges(ctx context.Context, from, to string, old *manifest, frozen boo
 	}
 	return m, image.CopyFiles(ctx, source, target, changed, func(name string, st *unix.Stat_t) (bool, error) {
 		switch {
-		case st != nil && (m.matches(name, st) || frozen && m.unwritten(name, st)):
+		case st != nil && (m.matches(name, st) || frozen && runtime.GOOS == "freebsd" && m.unwritten(name, st)):
 			return true, nil
 		case frozen:
 			return false, errdefs.ErrFailedPrecondition.WithMessage("the file changed while the containers were paused: another process of this host writes to the volume")
