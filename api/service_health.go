@@ -90,6 +90,7 @@ func localHealth(c executor.Snapshot) satl.TaskHealth {
 		return t
 	}
 	t.Verdict, t.FailingStreak, t.Dips = h.Status.String(), h.FailingStreak, h.Dips
+	t.Late = h.Late(time.Now())
 	if !h.NextProbe.IsZero() {
 		t.NextProbe = &h.NextProbe
 	}
@@ -190,7 +191,7 @@ func applyReports(h *satl.Health, known []satl.TaskHealth, observed func(taskID 
 				break // it is probed once its process runs
 			}
 			t.Verdict, t.FailingStreak, t.Dips, t.NextProbe, t.Log = k.Verdict, k.FailingStreak, k.Dips, k.NextProbe, k.Log
-			t.UnrouteAfter, t.ReplaceAfter = k.UnrouteAfter, k.ReplaceAfter
+			t.UnrouteAfter, t.ReplaceAfter, t.Late = k.UnrouteAfter, k.ReplaceAfter, k.Late
 			if !k.Since.IsZero() {
 				t.Since = k.Since
 			}

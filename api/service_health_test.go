@@ -59,13 +59,13 @@ func TestServiceHealth(t *testing.T) {
 		{TaskID: id(1), ServiceID: web, Serving: true, Started: time.Unix(1000, 0), Settings: &settings,
 			Health: &healthcheck.Health{Status: healthcheck.Healthy, NextProbe: next, Log: []healthcheck.Result{{ExitCode: 0, Output: "ok"}}}},
 		{TaskID: id(2), ServiceID: web, NotServing: "withdrawn: unhealthy: 3/3 probes failed", Settings: &settings,
-			Health: &healthcheck.Health{Status: healthcheck.Unhealthy, FailingStreak: 4, Log: []healthcheck.Result{{ExitCode: 1, Output: "refused"}}}},
+			Health: &healthcheck.Health{Status: healthcheck.Unhealthy, FailingStreak: 4, DueSince: time.Now().Add(-time.Hour), Log: []healthcheck.Result{{ExitCode: 1, Output: "refused"}}}},
 		{TaskID: "other", ServiceID: "another", Serving: true},
 		{ServiceID: ""},
 	}
 	f.containers.list = func() []executor.Snapshot { return snapshots }
 	peer = func() ([]satl.TaskHealth, error) {
-		return []satl.TaskHealth{{ID: id(3), Serving: true, Verdict: "healthy", FailingStreak: 1, UnrouteAfter: 3, ReplaceAfter: 6, Log: []satl.Result{}}}, nil
+		return []satl.TaskHealth{{ID: id(3), Serving: true, Verdict: "healthy", FailingStreak: 1, Late: time.Minute, UnrouteAfter: 3, ReplaceAfter: 6, Log: []satl.Result{}}}, nil
 	}
 	get := func() satl.Health {
 		t.Helper()
@@ -88,6 +88,9 @@ func TestServiceHealth(t *testing.T) {
 	}
 	if first := h.Tasks[0]; first.NextProbe == nil || !first.NextProbe.Equal(next) || len(first.Log) != 1 || first.Log[0].Output != "ok" || !first.Since.Equal(time.Unix(1000, 0)) {
 		t.Errorf("unexpected first: %+v", first)
+	}
+	if h.Tasks[0].Late != 0 || h.Tasks[1].Late < time.Hour || h.Tasks[2].Late != time.Minute {
+		t.Errorf("late probes: %+v", h.Tasks)
 	}
 	if strings.Join(asked, " ") != far+"/"+web {
 		t.Errorf("asked %q", asked)

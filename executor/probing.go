@@ -51,7 +51,7 @@ func (r Record) probe() (healthcheck.Policy, error) {
 func (p *probes) start(c *Container, s healthcheck.Settings, pid int, adopted bool) {
 	rec := c.record()
 	p.prober.Watch(healthcheck.Watch{
-		ID: c.id, TaskID: rec.TaskID, Started: rec.Started,
+		ID: c.id, TaskID: rec.TaskID, Service: rec.ServiceID, Started: rec.Started,
 		Adopted: adopted, Proved: adopted && rec.Phase.passed() && s.GatesRunning(),
 		Withdrawn: adopted && (rec.Phase == phaseUnhealthy || rec.Phase == phaseReplaceable),
 		Settings:  s, Probe: healthcheck.NewProbe(s, p.target(rec, pid)), Changed: c.addVerdict,
@@ -87,7 +87,7 @@ func (p *probes) hostRoot(r Record, pid int) string {
 // keeps the last health.
 func (p *probes) stop(c *Container) {
 	if h, ok := p.prober.Get(c.id); ok {
-		h.NextProbe = time.Time{}
+		h.NextProbe, h.DueSince = time.Time{}, time.Time{}
 		c.mu.Lock()
 		c.health = &h
 		c.mu.Unlock()

@@ -46,16 +46,20 @@ const (
 )
 
 const (
-	// DefaultSlots is how many Exec probes run at a time on a node. Starting a
-	// process in a container costs tens of milliseconds of CPU; a hundred at
-	// once stall the machine, and then all of them time out.
+	// DefaultSlots is how many Exec probes are being started at a time on a node.
+	// Starting a process in a container costs tens of milliseconds of CPU; a hundred
+	// at once stall the machine, and then all of them time out. A probe that waits
+	// for its answer costs nothing, and has no slot.
 	DefaultSlots = 8
-	// DefaultLightSlots is the same for probes that start no process. Each costs
-	// a connection and a few kilobytes; the limit is for a node whose tasks all
-	// hang.
+	// DefaultLightSlots is the same for probes that start no process.
 	DefaultLightSlots = 256
+	// SlotLimit is how long the start of a probe may keep its slot. One that takes
+	// longer probably waits for its container, and not for a processor.
+	SlotLimit = 2 * time.Second
+	// LateAfter is how long a probe may be due without running until it is late.
+	LateAfter = time.Second
 	// KillLimit is how long a killed probe may take to end. One that takes longer
-	// is stuck in the kernel: it counts as a failure, and its slot is reused.
+	// is stuck in the kernel: it counts as a failure.
 	KillLimit = 10 * time.Second
 )
 

@@ -99,10 +99,12 @@ func limitsTable() string {
 		{"results kept", fmt.Sprint(MaxLog), "State.Health.Log"},
 		{"output kept", fmt.Sprintf("%d bytes", probe.MaxOutput), "of each result"},
 		{"output in a task's error", fmt.Sprintf("%d bytes", ReasonOutput), "service ps --no-trunc"},
-		{"probes at a time", fmt.Sprint(DefaultSlots), "commands, on one node; waiting for a turn is not a failure"},
-		{"other probes at a time", fmt.Sprint(DefaultLightSlots), "HTTP, TCP and file, on one node"},
+		{"commands being started", fmt.Sprint(DefaultSlots), "at a time, on one node; waiting for a turn is not a failure"},
+		{"other probes being started", fmt.Sprint(DefaultLightSlots), "HTTP, TCP and file, at a time, on one node"},
+		{"turn", human(SlotLimit), "a start that takes longer continues, but no longer delays others"},
+		{"late", human(LateAfter), "a probe that has been due for so long and does not run yet"},
 		{"set-up", human(probe.SetupLimit), "until the probe's process runs; not part of the timeout"},
-		{"kill", human(KillLimit), "until a killed probe has ended; after that it counts as a failure and no longer takes a turn"},
+		{"kill", human(KillLimit), "until a killed probe has ended; after that it counts as a failure"},
 	})
 }
 

@@ -39,6 +39,7 @@ type Health struct {
 	Log           []Result  // the last MaxLog results, oldest first; not nil in a watched container
 	NextProbe     time.Time // when the next probe is due; zero while one runs and while paused
 
+	DueSince      time.Time   // when the probe became due that waits for a slot or is being started; else zero
 	Withdrawn     bool        // gets no traffic until it passes
 	ReplaceReason string      // why it has to be replaced; "" if it has not
 	FirstProbe    time.Time   // when the first probe began; zero before
@@ -51,6 +52,15 @@ type Health struct {
 	final      bool // failed its gate: later passes do not count
 	startOver  bool // StartPeriod has passed, and StartInterval no longer applies
 	controlDue bool // the next probe is a control probe, which finds out who answers
+}
+
+// Late returns for how long a probe has been due without running, or 0 if that is less
+// than LateAfter. The verdict on a container with a late probe may be out of date.
+func (h Health) Late(now time.Time) time.Duration {
+	if late := now.Sub(h.DueSince); !h.DueSince.IsZero() && late >= LateAfter {
+		return late
+	}
+	return 0
 }
 
 // Transition is a change of a container's Status, Withdrawn or ReplaceReason. A

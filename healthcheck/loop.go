@@ -34,9 +34,7 @@ func (m *Monitor) Run(ctx context.Context) error {
 		}
 		now := time.Now()
 		m.expireAttempts(now)
-		for _, l := range m.lanes() {
-			m.startDue(l, now)
-		}
+		m.startDue(now)
 		if next, ok := m.next(); ok {
 			timer.Reset(next.Sub(now))
 		} else {
@@ -58,32 +56,25 @@ func (m *Monitor) runCommands(now time.Time) {
 	}
 }
 
-// next returns when the loop has to act again: when a probe is due for which there
-// is a slot, or when an attempt is overdue. ok is false if there is neither.
+// next returns when the loop has to act again: when a probe is due, or at the deadline
+// of an attempt. ok is false if there is neither.
 func (m *Monitor) next() (at time.Time, ok bool) {
-	for _, l := range m.lanes() {
-		if c := l.due.first(); c != nil && l.busy < l.slots && (!ok || c.health.NextProbe.Before(at)) {
-			at, ok = c.health.NextProbe, true
-		}
+	if c := m.scheduled.first(); c != nil {
+		at, ok = c.health.NextProbe, true
 	}
 	for _, a := range m.attempts {
-		if !a.done() && (!ok || a.overdue.Before(at)) {
-			at, ok = a.overdue, true
+		if !a.done() && (!ok || a.deadline().Before(at)) {
+			at, ok = a.deadline(), true
 		}
 	}
 	return at, ok
 }
 
-// startDue starts the probes of a lane that are due, the longest waiting first,
-// while there are free slots. Waiting for a slot is not a failure, and probes
-// missed meanwhile are skipped. A start that has reached its limit is judged
-// without another probe.
-func (m *Monitor) startDue(l *lane, now time.Time) {
-	for l.busy < l.slots {
-		c := l.due.first()
-		if c == nil || c.health.NextProbe.After(now) {
-			return
-		}
+// startDue hands the probes that are due to their lanes, and starts those that get a
+// slot. Waiting for a slot is not a failure, and probes missed meanwhile are skipped.
+// A start that has reached its limit is judged without another probe.
+func (m *Monitor) startDue(now time.Time) {
+	for c := m.scheduled.first(); c != nil && !c.health.NextProbe.After(now); c = m.scheduled.first() {
 		switch {
 		case c.health.NextProbe.Equal(c.health.StartBound):
 			before := c.health
@@ -95,6 +86,14 @@ func (m *Monitor) startDue(l *lane, now time.Time) {
 			m.schedule(c, now)
 			c.publish()
 		default:
+			m.scheduled.remove(c)
+			c.lane.add(c)
+			c.health.DueSince = c.health.NextProbe
+			c.publish()
+		}
+	}
+	for _, l := range []*lane{m.execs, m.lights} {
+		for c := l.take(); c != nil; c = l.take() {
 			m.start(c, now)
 		}
 	}
@@ -104,19 +103,27 @@ func (m *Monitor) startDue(l *lane, now time.Time) {
 // the loop abandons attempts, so that none is killed by the daemon's end and
 // then counted as a failure.
 func (m *Monitor) start(c *watched, now time.Time) {
-	m.unschedule(c)
+	c.health.NextProbe = time.Time{}
 	c.publish()
 	ctx, kill := context.WithCancel(context.Background())
 	timeout := attemptTimeout(c.health, c.Settings, c.Started, now)
 	a := &attempt{
-		of: c, kill: kill, ended: make(chan struct{}), begun: now,
+		of: c, kill: kill, ended: make(chan struct{}), begun: now, hasSlot: true,
 		overdue: now.Add(probe.SetupLimit).Add(timeout).Add(KillLimit),
 	}
 	m.attempts[c.ID] = a
-	c.lane.busy++
 	do := c.nextAttempt()
 	go func() {
-		r := do(ctx, timeout)
+		r := do(ctx, timeout, func() {
+			m.mu.Lock()
+			defer m.mu.Unlock()
+			m.enqueue(func(now time.Time) {
+				if m.attempts[c.ID] == a { // else its result came first
+					m.endSetup(a, now)
+					c.publish()
+				}
+			})
+		})
 		close(a.ended)
 		select {
 		case m.results <- ended{a, r}:
@@ -125,15 +132,22 @@ func (m *Monitor) start(c *watched, now time.Time) {
 	}()
 }
 
+// endSetup records that an attempt's probe runs, or has ended without running.
+func (m *Monitor) endSetup(a *attempt, now time.Time) {
+	a.releaseSlot()
+	if h := &a.of.health; !a.abandoned && !h.DueSince.IsZero() {
+		m.metrics.delay.Observe(now.Sub(h.DueSince).Seconds())
+		h.DueSince = time.Time{}
+	}
+}
+
 // finish handles the end of an attempt. The result of an abandoned one is dropped,
 // and so is that of a stuck one, which has already counted as a failure.
 func (m *Monitor) finish(r ended, now time.Time) {
 	a, c := r.attempt, r.attempt.of
 	a.kill()
 	delete(m.attempts, c.ID)
-	if !a.stuck {
-		c.lane.busy--
-	}
+	m.endSetup(a, now)
 	if a.abandoned {
 		return
 	}
@@ -145,19 +159,21 @@ func (m *Monitor) finish(r ended, now time.Time) {
 	m.report(c, before)
 }
 
-// expireAttempts handles attempts that have not ended although they were killed,
-// because a process is stuck in the kernel. Such an attempt counts as a failure and
-// frees its slot. While it lasts, the container is not probed again. Instead another
-// failure counts each time that a probe would have timed out, so that the container
-// turns unhealthy as usual.
+// expireAttempts takes back the slots that have reached SlotLimit, and handles attempts
+// that have not ended although they were killed, because a process is stuck in the
+// kernel. Such an attempt counts as a failure. While it lasts, the container is not
+// probed again. Instead another failure counts each time that a probe would have timed
+// out, so that the container turns unhealthy as usual.
 func (m *Monitor) expireAttempts(now time.Time) {
 	for _, a := range m.attempts {
+		if !a.deadline().After(now) {
+			a.releaseSlot()
+		}
 		if a.done() || a.overdue.After(now) {
 			continue
 		}
 		if !a.stuck {
 			a.stuck = true
-			a.of.lane.busy--
 			m.log.Warn("cannot kill probe", "task_id", a.of.TaskID, "container", short(a.of.ID), "begun", a.begun)
 		}
 		if a.abandoned {
@@ -244,13 +260,14 @@ func (m *Monitor) schedule(c *watched, now time.Time) {
 	if bound := c.health.StartBound; bound.After(now) && bound.Before(c.health.NextProbe) {
 		c.health.NextProbe = bound
 	}
-	c.lane.due.put(c)
+	m.scheduled.put(c)
 }
 
 // unschedule removes a container's next probe.
 func (m *Monitor) unschedule(c *watched) {
-	c.lane.due.remove(c)
-	c.health.NextProbe = time.Time{}
+	m.scheduled.remove(c)
+	c.lane.remove(c)
+	c.health.NextProbe, c.health.DueSince = time.Time{}, time.Time{}
 }
 
 // suspend removes a container's next probe and abandons one in flight.

@@ -3,6 +3,8 @@
 package healthcheck
 
 import (
+	"time"
+
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/promauto"
 )
@@ -12,10 +14,14 @@ type metrics struct {
 	verdicts       *prometheus.CounterVec
 	probes         *prometheus.CounterVec
 	checks, failed prometheus.Counter // as dockerd has them
+	delay          prometheus.Histogram
 }
 
-// newMetrics registers the counters with reg, which may be nil.
-func newMetrics(reg prometheus.Registerer) metrics {
+const lateHelp = "Probes on this node that have been due for a second or more, and do not run yet."
+
+// newMetrics registers the metrics with reg, which may be nil. all returns the health of
+// every container.
+func newMetrics(reg prometheus.Registerer, all func() map[string]Health) metrics {
 	m := metrics{
 		verdicts: promauto.With(reg).NewCounterVec(prometheus.CounterOpts{
 			Name: "satl_health_verdicts_total",
@@ -31,6 +37,19 @@ func newMetrics(reg prometheus.Registerer) metrics {
 	})
 	m.failed = promauto.With(reg).NewCounter(prometheus.CounterOpts{
 		Name: "engine_daemon_health_checks_failed_total", Help: "Failed probes on this node.",
+	})
+	m.delay = promauto.With(reg).NewHistogram(prometheus.HistogramOpts{
+		Name: "satl_health_probe_delay_seconds", Help: "Time from when a probe was due until it ran, on this node.",
+		Buckets: []float64{0.01, 0.1, 1, 5, 30},
+	})
+	promauto.With(reg).NewGaugeFunc(prometheus.GaugeOpts{Name: "satl_health_probes_late", Help: lateHelp}, func() (late float64) {
+		now := time.Now()
+		for _, h := range all() {
+			if h.Late(now) > 0 {
+				late++
+			}
+		}
+		return late
 	})
 	for _, s := range []Status{Healthy, Unhealthy} {
 		m.verdicts.WithLabelValues(s.String()) // shown as 0 before the first

@@ -14,8 +14,8 @@ import (
 
 // Options configure a Monitor. Every field may be zero.
 type Options struct {
-	Slots      int                   // Exec probes at a time; 0 is DefaultSlots
-	LightSlots int                   // other probes at a time; 0 is DefaultLightSlots
+	Slots      int                   // Exec probes being started at a time; 0 is DefaultSlots
+	LightSlots int                   // other probes being started at a time; 0 is DefaultLightSlots
 	Logger     *slog.Logger          // nil is slog.Default()
 	Registerer prometheus.Registerer // nil registers no metrics
 }
@@ -42,27 +42,17 @@ type Monitor struct {
 	err     error         // what Run returned; set before stopped is closed
 
 	// Only the loop uses these.
-	execs, lights lane
+	scheduled     queue // containers whose probe is not due yet
+	execs, lights *lane
 	attempts      map[string]*attempt // in flight, by container ID; at most one for each
 }
-
-// lane is a queue of containers that wait for a probe, with a limit on how many
-// are probed at a time. Exec probes have one of their own, so that they do not
-// hold up the others.
-type lane struct {
-	due   queue
-	slots int
-	busy  int // slots in use
-}
-
-func (m *Monitor) lanes() [2]*lane { return [2]*lane{&m.execs, &m.lights} }
 
 // laneFor returns the lane for a kind of probe.
 func (m *Monitor) laneFor(k Kind) *lane {
 	if k == Exec {
-		return &m.execs
+		return m.execs
 	}
-	return &m.lights
+	return m.lights
 }
 
 // ended is an attempt with its result, on its way back to the loop.
@@ -73,17 +63,18 @@ type ended struct {
 
 // NewMonitor returns a monitor that watches nothing yet.
 func NewMonitor(o Options) *Monitor {
-	return &Monitor{
-		execs:    lane{slots: cmp.Or(max(o.Slots, 0), DefaultSlots)},
-		lights:   lane{slots: cmp.Or(max(o.LightSlots, 0), DefaultLightSlots)},
+	m := &Monitor{
+		execs:    newLane(cmp.Or(max(o.Slots, 0), DefaultSlots)),
+		lights:   newLane(cmp.Or(max(o.LightSlots, 0), DefaultLightSlots)),
 		log:      cmp.Or(o.Logger, slog.Default()),
-		metrics:  newMetrics(o.Registerer),
 		registry: make(map[string]*watched),
 		nudge:    make(chan struct{}, 1),
 		results:  make(chan ended),
 		stopped:  make(chan struct{}),
 		attempts: make(map[string]*attempt),
 	}
+	m.metrics = newMetrics(o.Registerer, m.All)
+	return m
 }
 
 // Watch starts to probe a container. From now on Get returns its health, which is
@@ -104,7 +95,7 @@ func (m *Monitor) Watch(w Watch) {
 		if old != nil {
 			m.suspend(old)
 		}
-		c.lane.due.put(c)
+		m.scheduled.put(c)
 	})
 }
 

@@ -344,30 +344,16 @@ func TestPausedStart(t *testing.T) {
 	})
 }
 
-// TestLightProbesTakeNoExecSlot checks that hanging commands do not delay other kinds of
-// probes, which have a limit of their own.
+// TestLightProbesTakeNoExecSlot checks that commands which are slow to start do not delay other
+// kinds of probes.
 func TestLightProbesTakeNoExecSlot(t *testing.T) {
 	inBubble(t, func(t *testing.T, b *bench) {
-		for i := range DefaultSlots + 1 {
-			b.watch(fmt.Sprintf("exec-%d", i), Settings{Interval: 5 * sec, Timeout: time.Hour, Retries: 9}, hangs())
+		for i := range 100 {
+			b.watch(fmt.Sprintf("exec-%d", i), Settings{Interval: 5 * sec, Retries: 9}, process(time.Hour, 0))
 		}
 		n := b.run(nil, "http=/ profile=automatic", statuses(200))
 		b.pass(10 * sec)
 		n.heard("10s healthy")
-		var light []*fakeProbe
-		for i := range DefaultLightSlots + 1 {
-			p := hangs()
-			light = append(light, p)
-			b.watch(fmt.Sprintf("tcp-%d", i), Settings{Kind: TCP, Interval: 5 * sec, Timeout: time.Hour, Retries: 9}, p)
-		}
-		b.pass(9 * sec)
-		live := 0
-		for _, p := range light {
-			live += p.live()
-		}
-		if live != DefaultLightSlots {
-			t.Errorf("%d attempts at a time, want %d", live, DefaultLightSlots)
-		}
 	})
 }
 

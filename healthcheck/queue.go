@@ -4,7 +4,7 @@ package healthcheck
 
 import "container/heap"
 
-// queue holds the containers that wait for a probe, ordered by when it is due.
+// queue holds containers, ordered by when their next probe is due.
 type queue struct{ byDue byDue }
 
 // first returns the container that is due first, nil if the queue is empty.

@@ -6,12 +6,15 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"satld/healthcheck/probe"
 )
 
 // TestStorm is case probe-6: 100 adopted containers are not all probed at once.
@@ -46,32 +49,36 @@ func TestStorm(t *testing.T) {
 	})
 }
 
-// TestSlots is case probe-6: of a hundred probes that are due at once, only so many run
-// at a time, the longest waiting first, and waiting is not a failure.
+// TestSlots is case probe-6: of a hundred probes that are due at once, only so many are
+// started at a time, the longest waiting first, and waiting is not a failure.
 func TestSlots(t *testing.T) {
 	inBubble(t, func(t *testing.T, b *bench) {
 		var mu sync.Mutex
-		live, most := 0, 0
+		starting, most := 0, 0
 		var order []int
 		for i := range 100 {
 			b.pass(time.Millisecond) // due one after the other
-			p := &fakeProbe{do: func(_ context.Context, n int) int {
+			p := &probe.Exec{Runner: runner(func(kill context.Context, _ []string, _ io.Writer, started func()) (int, error) {
 				mu.Lock()
-				if n == 1 {
+				if !slices.Contains(order, i) {
 					order = append(order, i)
 				}
-				live++
-				most = max(most, live)
+				starting++
+				most = max(most, starting)
 				mu.Unlock()
-				time.Sleep(3 * sec)
+				sleep(kill, sec)
 				mu.Lock()
-				live--
+				starting--
 				mu.Unlock()
-				return 0
-			}}
+				started()
+				sleep(kill, 3*sec)
+				return 0, nil
+			})}
 			b.watch(fmt.Sprint("c", i), Settings{Interval: sec, Timeout: 5 * sec, Retries: 1}, p)
 		}
-		b.pass(40 * sec)
+		b.pass(18 * sec)
+		mu.Lock()
+		defer mu.Unlock()
 		if most != DefaultSlots {
 			t.Errorf("%d at a time, want %d", most, DefaultSlots)
 		}
@@ -79,7 +86,7 @@ func TestSlots(t *testing.T) {
 			t.Errorf("order %v", order)
 		}
 		for id, h := range b.All() {
-			// 13 rounds of 3 s for all: about one probe each, none queued twice.
+			// 13 rounds of 1 s for all: about one probe each, none queued twice.
 			if h.Status != Healthy || len(h.Log) > 2 {
 				t.Errorf("%s: %v, %d probes", id, h.Status, len(h.Log))
 			}
@@ -165,8 +172,8 @@ func TestStuck(t *testing.T) {
 	})
 }
 
-// TestStuckAndAbandoned checks that an abandoned attempt which cannot be killed frees its
-// slot and does not count.
+// TestStuckAndAbandoned checks that an abandoned attempt which cannot be killed delays no
+// other container and does not count.
 func TestStuckAndAbandoned(t *testing.T) {
 	inBubble(t, func(t *testing.T, b *bench) {
 		end := make(chan struct{})
@@ -182,13 +189,10 @@ func TestStuckAndAbandoned(t *testing.T) {
 		}
 		b.watch("other", s, other)
 		b.pass(41 * sec) // overdue at 48 s
-		if other.count() != 0 || len(b.said) != 0 {
-			t.Errorf("before they are overdue: %d probes, %q", other.count(), b.said)
+		if other.count() != 8 {
+			t.Errorf("the other was probed %d times before they are overdue", other.count())
 		}
 		b.pass(60 * sec)
-		if other.count() == 0 {
-			t.Error("their slots are not free again")
-		}
 		if len(b.said) != 1 || again.Load() != 0 || strings.Count(b.log.String(), "cannot kill probe") != DefaultSlots {
 			t.Errorf("heard %q, %d probes\n%s", b.said, again.Load(), b.log.String())
 		}

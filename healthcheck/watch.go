@@ -3,6 +3,7 @@
 package healthcheck
 
 import (
+	"cmp"
 	"context"
 	"sync/atomic"
 	"time"
@@ -14,6 +15,7 @@ import (
 type Watch struct {
 	ID      string    // container ID
 	TaskID  string    // for log messages
+	Service string    // whose share of the slots it uses; "" is a share of its own
 	Started time.Time // when the main process started
 
 	// Adopted containers are those of an earlier daemon. Proved and Withdrawn are
@@ -39,7 +41,7 @@ type watched struct {
 	paused     bool
 	warnedFlap time.Time // when the last warning of flapping was logged
 	lane       *lane
-	index      int // place in the lane's queue, -1 outside of it
+	index      int // place in the monitor's queue, -1 outside of it
 
 	published atomic.Pointer[Health] // what readers see
 }
@@ -47,6 +49,7 @@ type watched struct {
 // newWatched returns a container without results, whose first probe is due at first.
 func newWatched(w Watch, first time.Time) *watched {
 	c := &watched{Watch: w, index: -1}
+	c.Service = cmp.Or(w.Service, w.ID)
 	c.health = Health{Log: []Result{}, NextProbe: first, Evidence: NoEvidence()}
 	if w.Adopted {
 		c.health.proved, c.health.Withdrawn = w.Proved, w.Withdrawn
@@ -72,15 +75,19 @@ func (c *watched) delay() time.Duration {
 	return NextDelay(c.health, c.Settings)
 }
 
-// nextAttempt returns what the next attempt calls.
-func (c *watched) nextAttempt() func(ctx context.Context, timeout time.Duration) Result {
-	switch gated, ok := c.Probe.(probe.Gated); {
-	case !ok || !c.health.inGate(c.Settings):
-		return c.Probe.Attempt
-	case c.health.controlDue:
-		return gated.AttemptControl
-	default:
-		return gated.AttemptGate
+// nextAttempt returns what the next attempt calls. That calls started when the probe runs.
+func (c *watched) nextAttempt() func(ctx context.Context, timeout time.Duration, started func()) Result {
+	do := c.Probe.Attempt
+	if gated, ok := c.Probe.(probe.Gated); ok && c.health.inGate(c.Settings) {
+		if do = gated.AttemptGate; c.health.controlDue {
+			do = gated.AttemptControl
+		}
+	} else if staged, ok := c.Probe.(probe.Staged); ok {
+		return staged.AttemptStaged
+	}
+	return func(ctx context.Context, timeout time.Duration, started func()) Result {
+		started()
+		return do(ctx, timeout)
 	}
 }
 
@@ -91,12 +98,29 @@ type attempt struct {
 	ended     chan struct{} // closed when nothing it started still runs
 	begun     time.Time
 	overdue   time.Time // when it counts as impossible to kill
-	abandoned bool      // its result does not count
-	stuck     bool      // it could not be killed: it has counted as a failure, and its slot is free
+	hasSlot   bool
+	abandoned bool // its result does not count
+	stuck     bool // it could not be killed: it has counted as a failure
 }
 
 // done reports whether the loop only has to wait for the attempt to end.
 func (a *attempt) done() bool { return a.abandoned && a.stuck }
+
+// releaseSlot frees the attempt's slot, if it still has it.
+func (a *attempt) releaseSlot() {
+	if a.hasSlot {
+		a.hasSlot = false
+		a.of.lane.release(a.of)
+	}
+}
+
+// deadline returns when the loop has to act on the attempt, unless it is done.
+func (a *attempt) deadline() time.Time {
+	if a.hasSlot {
+		return a.begun.Add(SlotLimit)
+	}
+	return a.overdue
+}
 
 // monotonicStart returns a main process's start on the monotonic clock, so that
 // setting the wall clock later changes nothing. A start in the future, because

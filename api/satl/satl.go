@@ -151,6 +151,8 @@ type TaskHealth struct {
 	Dips          []time.Time `json:",omitempty"` // start times of recent failure streaks that ended with a pass
 	NextProbe     *time.Time  // nil during a probe, and without one
 	Log           []Result    // the last results, oldest first
+	// Late is for how long a probe has been due without running, if that is a second or more.
+	Late time.Duration `json:",omitempty"`
 }
 
 // Result is the result of one probe.

@@ -92,8 +92,11 @@ func TestHealthCommand(t *testing.T) {
 	whole.Serving = 3
 	open := table()
 	open.FailingOpen, open.Serving = true, 3
+	late := table()
+	late.Tasks[0].Late = 12 * time.Second
 	d, _ := answering(t, map[string]any{
-		"GET /satl/v1/services/web/health": table(), "GET /satl/v1/services/whole/health": whole, "GET /satl/v1/services/open/health": open,
+		"GET /satl/v1/services/late/health": late,
+		"GET /satl/v1/services/web/health":  table(), "GET /satl/v1/services/whole/health": whole, "GET /satl/v1/services/open/health": open,
 		"GET /satl/v1/services/none/health": satl.Health{Name: "none", Budget: satl.Budget{Text: "unlimited"}},
 		"GET /satl/v1/services/down/health": 503,
 	})
@@ -104,6 +107,7 @@ func TestHealthCommand(t *testing.T) {
 		"web.3   -     ", "unknown ", "no: its node has not told", " no: stopping: unhealthy\n", "web.2: its health changed 6 times in 10m\n",
 	}, nil, "health", "web")
 	expect(t, d, 0, []string{"3 of 3 tasks serving"}, nil, "health", "whole")
+	expect(t, d, 1, []string{" 12s late "}, nil, "health", "late")
 	expect(t, d, 0, []string{"failing open"}, nil, "health", "open")
 	expect(t, d, 0, []string{"none: 0 of 0 tasks serving", "no probe"}, nil, "health", "none")
 	expect(t, d, 1, []string{"task1aaaaaaaaaaaaaaaaaaaaa\ntask2aaaaaaaaaaaaaaaaaaaaa\n"}, nil, "health", "-q", "web")

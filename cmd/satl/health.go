@@ -164,6 +164,8 @@ func lastProbe(t satl.TaskHealth, now time.Time) string {
 
 func nextProbe(t satl.TaskHealth, now time.Time) string {
 	switch {
+	case t.Late > 0:
+		return brief(t.Late) + " late"
 	case t.NextProbe != nil:
 		return brief(t.NextProbe.Sub(now))
 	case t.Verdict == "none", strings.HasPrefix(t.Verdict, "unknown"), len(t.Log) == 0, strings.HasPrefix(t.Why, "stopping"):

@@ -39,6 +39,11 @@ type Exec struct {
 // then on. The two have different texts, because the first is about this node
 // and the second about the workload.
 func (p *Exec) Attempt(ctx context.Context, timeout time.Duration) Result {
+	return p.AttemptStaged(ctx, timeout, func() {})
+}
+
+// AttemptStaged implements Staged.
+func (p *Exec) AttemptStaged(ctx context.Context, timeout time.Duration, started func()) Result {
 	start := time.Now()
 	kill, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -49,6 +54,7 @@ func (p *Exec) Attempt(ctx context.Context, timeout time.Duration) Result {
 	code, err := p.Runner.RunProbe(kill, p.ContainerID, p.Argv, &out, func() {
 		// The text is Docker's.
 		deadline.move(timeout, fmt.Sprintf("Health check exceeded timeout (%v)", timeout))
+		started()
 	})
 	r := Result{Start: start, End: time.Now(), ExitCode: code}
 	switch reason := deadline.exceeded(r.End); {

@@ -23,6 +23,14 @@ type Probe interface {
 	Attempt(ctx context.Context, timeout time.Duration) Result
 }
 
+// Staged is a Probe that needs a set-up before it runs. Any other Probe runs as soon as
+// its attempt begins.
+type Staged interface {
+	Probe
+	// AttemptStaged is Attempt, and calls started when the set-up is over.
+	AttemptStaged(ctx context.Context, timeout time.Duration, started func()) Result
+}
+
 // Gated is a Probe with special attempts for containers that have yet to pass a
 // health gate (profile gate). For any other Probe, the gate uses Attempt and never
 // ends early.
