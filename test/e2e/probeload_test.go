@@ -68,11 +68,11 @@ func TestGiantProbeOutput(t *testing.T) {
 	}
 }
 
-// Many containers are probed without a false failure, without writes to the
-// store and within the limit of concurrent probes. After a restart the daemon
-// spreads the first probes (cases store-1, probe-5 and probe-6).
+// Many containers are probed without a false failure and without writes to the
+// store. After a restart the daemon spreads the first probes (cases store-1,
+// probe-5 and probe-6).
 func TestManyProbes(t *testing.T) {
-	const tasks, slots = 20, 8
+	const tasks = 20
 	d := loaded(t)
 	ctl := controlDir(t)
 	// The probes take a second while /ctl/slow exists.
@@ -119,8 +119,8 @@ func TestManyProbes(t *testing.T) {
 		t.Errorf("the log has %d changes of health, want %d", n, tasks)
 	}
 
-	// All probes are due at once and take a second each. Their number is
-	// limited, a container has one at a time, and missed ones are not queued.
+	// All probes are due at once and take a second each. A container has one at
+	// a time, and missed ones are not queued.
 	touch(t, ctl, "slow")
 	time.Sleep(1500 * time.Millisecond)
 	most := 0
@@ -130,8 +130,8 @@ func TestManyProbes(t *testing.T) {
 		time.Sleep(50 * time.Millisecond)
 	}
 	removeFile(t, ctl, "slow")
-	if most > slots || most < slots/2 {
-		t.Errorf("%d probes ran at a time, want %d to %d", most, slots/2, slots)
+	if most > tasks || most == 0 {
+		t.Errorf("%d probes ran at a time, want 1 to %d", most, tasks)
 	}
 	for _, id := range ids {
 		c, _ := d.findContainer(id)
@@ -183,6 +183,19 @@ func TestManyProbes(t *testing.T) {
 	if len(d.running("web")) != tasks {
 		t.Errorf("%d of %d tasks run after the restart", len(d.running("web")), tasks)
 	}
+}
+
+// While the probes of one service hang, a task of another becomes RUNNING, and is withdrawn when it fails.
+func TestHangingProbesDelayNoOthers(t *testing.T) {
+	const tasks = 16
+	d := loaded(t)
+	d.create("stuck", shell("sleep 3600", timing(time.Second, time.Hour, 3)), replicas(tasks))
+	eventually(t, 90*time.Second, "all probes hang", func() bool { return len(probeHelpers(d.cmd.Process.Pid)) == tasks })
+	ctl := controlDir(t)
+	d.create("web", shell("[ ! -e /ctl/bad ]", timing(time.Second, time.Minute, 2)), bindControl(ctl))
+	eventually(t, 20*time.Second, "the task runs", func() bool { return len(d.running("web")) == 1 })
+	touch(t, ctl, "bad")
+	eventually(t, 20*time.Second, "the task is withdrawn", func() bool { return len(d.resolve("web")) == 0 })
 }
 
 // lastWrite returns the time and size of a file after its last write.
