@@ -98,6 +98,9 @@ func (b *backends) backend(r Record) traffic.Backend {
 	if r.Config != nil {
 		out.App = traffic.AppOf(r.Config.Labels)
 	}
+	if r.HostConfig != nil {
+		out.Search = r.HostConfig.DNSSearch
+	}
 	attachments := b.networks.Attachments(r.runtimeID())
 	for _, a := range attachments {
 		e, _ := r.endpoint(a.NetworkID)

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"satld/image"
+	"satld/internal/resolvconf"
 	"satld/jail"
 	"satld/network"
 )
@@ -24,16 +25,16 @@ func (w *specWriter) writeFiles(r Record) ([]jail.Mount, error) {
 	if owner != nil { // its files change when it is connected to other networks
 		return w.fileMounts(r, owner.id), nil
 	}
-	resolv, err := w.resolvConf(r)
-	if err != nil {
-		return nil, err
+	hostResolver, err := os.ReadFile(resolvconf.Path)
+	if err != nil && !os.IsNotExist(err) {
+		return nil, fmt.Errorf("read resolv.conf of the host: %w", err)
 	}
 	hosts, err := w.hosts(r)
 	if err != nil {
 		return nil, err
 	}
 	files := []struct{ name, text string }{
-		{"resolv.conf", resolv},
+		{"resolv.conf", r.resolvConf(hostResolver, w.networks.Attachments(r.runtimeID()))},
 		{"hosts", hosts},
 		{"hostname", r.hostname() + "\n"},
 	}
@@ -104,45 +105,6 @@ func replaceLines(text string, old, now []string) string {
 	return b.String()
 }
 
-// resolvConf returns the container's resolv.conf. It lists the DNS servers of the spec, or
-// else this node's own, which forwards queries for other names. In the host's network it is
-// the host's file, with the search domains and options of the spec.
-func (w *specWriter) resolvConf(r Record) (string, error) {
-	h := r.HostConfig
-	var text string
-	if r.Host && len(h.DNS) == 0 {
-		data, err := os.ReadFile("/etc/resolv.conf")
-		if err != nil && !os.IsNotExist(err) {
-			return "", fmt.Errorf("read resolv.conf of the host: %w", err)
-		}
-		text = string(data)
-	} else {
-		text = strings.Join(append(r.nameservers(w.networks.Attachments(r.runtimeID())), "options ndots:0\n"), "\n")
-	}
-	if len(h.DNSSearch) > 0 { // "." stands for none
-		text = setResolver(text, "search", slices.DeleteFunc(slices.Clone(h.DNSSearch), func(domain string) bool { return domain == "." }))
-	}
-	if len(h.DNSOptions) > 0 {
-		text = setResolver(text, "options", h.DNSOptions)
-	}
-	return text, nil
-}
-
-// setResolver replaces the lines of resolv.conf that begin with a keyword. Without values it
-// only removes them.
-func setResolver(text, keyword string, values []string) string {
-	var b strings.Builder
-	for line := range strings.Lines(text) {
-		if fields := strings.Fields(line); len(fields) == 0 || fields[0] != keyword {
-			b.WriteString(strings.TrimSuffix(line, "\n") + "\n")
-		}
-	}
-	if len(values) > 0 {
-		fmt.Fprintf(&b, "%s %s\n", keyword, strings.Join(values, " "))
-	}
-	return b.String()
-}
-
 // setHostname gives a container in the host's network or UTS namespace the host's name, as Docker
 // does, unless it has one of its own.
 func (w *specWriter) setHostname(r *Record) {
@@ -172,17 +134,6 @@ func (w *specWriter) hosts(r Record) (string, error) {
 		b.WriteString(line + "\n")
 	}
 	return b.String(), nil
-}
-
-// nameservers returns the lines of resolv.conf with DNS servers.
-func (r Record) nameservers(at []network.Attachment) (lines []string) {
-	for _, s := range r.HostConfig.DNS {
-		lines = append(lines, "nameserver "+s)
-	}
-	if len(lines) == 0 && len(at) > 0 { // one is enough: it answers for all networks of the container
-		lines = append(lines, "nameserver "+at[0].Gateway.String())
-	}
-	return lines
 }
 
 // HostGateway stands in an extra host for the address at which a container reaches its node.

@@ -7,7 +7,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/docker/docker/api/types/container"
 	gogotypes "github.com/gogo/protobuf/types"
 	"github.com/moby/swarmkit/v2/api"
 	"github.com/moby/swarmkit/v2/manager/scheduler"
@@ -45,21 +44,5 @@ func TestSchedulerFindsEachLogDriver(t *testing.T) {
 		if f := new(scheduler.PluginFilter); f.SetTask(task) && !f.Check(&node) {
 			t.Errorf("no node is suitable for a task with log driver %s", driver)
 		}
-	}
-}
-
-func TestResolverOptions(t *testing.T) {
-	w := specWriter{networks: new(fakeNetworks)}
-	for want, h := range map[string]container.HostConfig{
-		"nameserver ::1\noptions ndots:0\n":            {DNSSearch: []string{"."}},
-		"nameserver ::1\nsearch a b\noptions rotate\n": {DNSSearch: []string{"a", "b"}, DNSOptions: []string{"rotate"}},
-	} {
-		h.DNS = []string{"::1"}
-		if got, err := w.resolvConf(Record{HostConfig: &h}); got != want || err != nil {
-			t.Errorf("got %q, %v, want %q", got, err, want)
-		}
-	}
-	if got, want := setResolver("search old\n# text\nnameserver ::1", "search", []string{"a"}), "# text\nnameserver ::1\nsearch a\n"; got != want {
-		t.Errorf("in the host's file: got %q, want %q", got, want)
 	}
 }

@@ -64,6 +64,16 @@ func (t *Table) Await(ctx context.Context, asker netip.Addr, name string) (settl
 	}
 }
 
+// Search implements dns.Searcher.
+func (t *Table) Search(asker netip.Addr) []string {
+	for _, r := range t.records() {
+		if r.Process && r.has(asker) {
+			return r.Search
+		}
+	}
+	return nil
+}
+
 // records returns the backends of all nodes. A record never changes.
 func (t *Table) records() []*record {
 	t.mu.Lock()

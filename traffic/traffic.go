@@ -44,6 +44,7 @@ type Backend struct {
 	Endpoints     []Endpoint // the first one receives published traffic; for IPv6 see addr6
 	Ports         []redirect.Port
 	Links         map[string]string `json:",omitempty"` // names of containers by the aliases that only this one resolves
+	Search        []string          `json:"-"`          // its own search domains, if it does not have the host's
 	NotReadyNames bool              // service label satl.dns.not-ready=true: tasks.<service> lists it while it starts
 	FailOpen      bool              // service label satl.traffic.fail-open=true
 

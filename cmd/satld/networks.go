@@ -45,7 +45,7 @@ func (a *announcedNetworks) announce() {
 	a.table.Nudge()
 	var listen []dns.ListenAddr
 	for _, n := range a.List() {
-		listen = append(listen, dns.ListenAddr{Addr: netip.AddrPortFrom(n.Gateway, 53), Subnet: n.Subnet})
+		listen = append(listen, dns.ListenAddr{Addr: netip.AddrPortFrom(n.Gateway, 53), Subnet: n.Subnet, Internal: n.Internal})
 	}
 	if err := a.names.Set(listen); err != nil {
 		a.log.Warn("cannot serve DNS on every network, retrying", "err", err)

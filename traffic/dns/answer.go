@@ -43,8 +43,10 @@ func (s *Server) serve(w dns.ResponseWriter, r *dns.Msg, at ListenAddr) {
 	case r.Question[0].Qclass != dns.ClassINET:
 		reply, how = failure(r, dns.RcodeRefused), "refused"
 	default:
-		if reply = s.local(r, asker); reply == nil {
-			reply, how = s.forward(r, overTCP), "forwarded"
+		if reply = s.local(r, asker); reply == nil && at.Internal {
+			reply = notForwarded(r)
+		} else if reply == nil {
+			reply, how = s.forward(r, asker, overTCP), "forwarded"
 		}
 		if reply.Rcode == dns.RcodeServerFailure {
 			how = "failed"
@@ -100,7 +102,8 @@ func (s *Server) local(r *dns.Msg, asker netip.Addr) *dns.Msg {
 		if !known {
 			return nil
 		}
-		if q.Qtype == dns.TypePTR {
+		// Containers and networks can have names that DNS cannot express.
+		if _, valid := dns.IsDomainName(target); valid && q.Qtype == dns.TypePTR {
 			answer = []dns.RR{&dns.PTR{Hdr: s.header(q, dns.TypePTR), Ptr: dns.Fqdn(target)}}
 		}
 	} else {

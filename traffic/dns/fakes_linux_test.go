@@ -39,6 +39,14 @@ func (f fakeNames) Lookup(asker netip.Addr, name string) ([]netip.Addr, bool) {
 
 func (f fakeNames) Reverse(_, a netip.Addr) (string, bool) { n, ok := f.reverse[a]; return n, ok }
 
+// Search gives the client 127.0.0.8 a search list of its own.
+func (f fakeNames) Search(asker netip.Addr) []string {
+	if asker == netip.MustParseAddr("127.0.0.8") {
+		return []string{".", "own."}
+	}
+	return nil
+}
+
 func addrs(n int) (out []netip.Addr) {
 	for i := range n {
 		out = append(out, netip.AddrFrom4([4]byte{10, 88, byte(i >> 8), byte(i + 2)}))
@@ -51,7 +59,7 @@ var names = fakeNames{
 		"web": addrs(3), "tasks.web": addrs(3), "web.1": addrs(1), "down": nil, "many": addrs(100), "web.1.abcdef": addrs(1),
 		"dual": append(addrs(1), netip.MustParseAddr("fd00::2")),
 	},
-	reverse: map[netip.Addr]string{addrs(1)[0]: "web.1.abcdef"},
+	reverse: map[netip.Addr]string{addrs(1)[0]: "web.1.abcdef", netip.MustParseAddr("10.88.9.9"): strings.Repeat("x", 64) + ".net"},
 }
 
 // upstream is a resolver on a loopback address.

@@ -3,32 +3,28 @@
 package dns
 
 import (
-	"bufio"
-	"bytes"
 	"context"
+	"errors"
+	"fmt"
 	"net/netip"
-	"os"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/miekg/dns"
+
+	"satld/internal/resolvconf"
 )
 
 const (
-	// upstreamTimeout is the timeout of one resolver, forwardTimeout that of all of
-	// them: less than the 5 s after which clients retry (resolv.conf(5), timeout).
+	// upstreamTimeout is the wait for a resolver until the next one is asked too.
 	upstreamTimeout = 1500 * time.Millisecond
-	forwardTimeout  = 4500 * time.Millisecond
-	// rereadEvery is the least time between two checks of resolv.conf for changes.
-	rereadEvery = time.Second
-	// maxUpstreams is more than the three that the C library uses.
-	maxUpstreams = 6
+	// forwardTimeout is the wait for all of them: less than the 5 s after which clients
+	// retry (resolv.conf(5), timeout).
+	forwardTimeout = 4500 * time.Millisecond
 )
 
-// forward asks the host's resolvers, one after the other, until one answers. If the
-// host has none, names of a single label do not exist, and all others get SERVFAIL.
-func (s *Server) forward(r *dns.Msg, overTCP bool) *dns.Msg {
+// forward answers a query through the host's resolvers.
+func (s *Server) forward(r *dns.Msg, asker netip.Addr, overTCP bool) *dns.Msg {
 	select {
 	case s.inFlight <- struct{}{}:
 		defer func() { <-s.inFlight }()
@@ -38,108 +34,114 @@ func (s *Server) forward(r *dns.Msg, overTCP bool) *dns.Msg {
 	}
 	list := s.upstream.list(time.Now())
 	if len(list) == 0 {
-		if dns.CountLabel(r.Question[0].Name) == 1 {
-			reply := failure(r, dns.RcodeNameError)
-			reply.Ns = []dns.RR{soa(r.Question[0].Name)}
-			return reply
-		}
-		return failure(r, dns.RcodeServerFailure)
+		return notForwarded(r)
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), forwardTimeout)
 	defer cancel()
-	client := &dns.Client{Net: "udp", Timeout: upstreamTimeout}
-	if overTCP {
-		client.Net = "tcp"
-	}
-	for _, u := range list {
-		// A new ID and port for each attempt protects against forged answers.
+	q, failed := r.Question[0], false
+	for _, domain := range s.searchList(q, asker) {
 		query := r.Copy()
-		query.Id = dns.Id()
-		reply, _, err := client.ExchangeContext(ctx, query, u.String())
-		if ctx.Err() != nil && err != nil {
-			break
-		}
-		switch {
-		case err != nil:
-			s.log.Debug("DNS resolver did not answer", "resolver", u, "name", r.Question[0].Name, "err", err)
-			continue
-		case !sameQuestion(reply, r):
-			s.log.Debug("DNS resolver answered another question", "resolver", u, "name", r.Question[0].Name)
-			continue
-		case reply.Rcode == dns.RcodeServerFailure || reply.Rcode == dns.RcodeRefused:
+		query.Question[0].Name = q.Name + dns.Fqdn(domain)
+		if _, ok := dns.IsDomainName(query.Question[0].Name); !ok {
 			continue
 		}
-		reply.Id = r.Id
+		reply := s.askAny(ctx, list, query, overTCP)
+		if failed = failed || reply == nil; reply != nil && reply.Rcode == dns.RcodeSuccess {
+			alias := &dns.CNAME{Hdr: s.header(q, dns.TypeCNAME), Target: query.Question[0].Name}
+			reply.Question, reply.Answer = r.Question, append([]dns.RR{alias}, reply.Answer...)
+			reply.AuthenticatedData = false // the alias is ours
+			return reply
+		}
+	}
+	// After a failure in a search domain, it is not known that the name does not exist.
+	if reply := s.askAny(ctx, list, r, overTCP); reply != nil && (!failed || len(reply.Answer) > 0) {
 		return reply
 	}
 	return failure(r, dns.RcodeServerFailure)
 }
 
+// notForwarded answers a query for an outside name without asking anyone: names of a single
+// label do not exist, and all others get SERVFAIL.
+func notForwarded(r *dns.Msg) *dns.Msg {
+	if dns.CountLabel(r.Question[0].Name) != 1 {
+		return failure(r, dns.RcodeServerFailure)
+	}
+	reply := failure(r, dns.RcodeNameError)
+	reply.Ns = []dns.RR{soa(r.Question[0].Name)}
+	return reply
+}
+
+// searchList returns the domains in which to look for the address of a name of a single label.
+// That is the client's job, but containers have the option ndots:0, with which musl never searches.
+func (s *Server) searchList(q dns.Question, asker netip.Addr) (search []string) {
+	if dns.CountLabel(q.Name) != 1 || q.Qtype != dns.TypeA && q.Qtype != dns.TypeAAAA {
+		return nil
+	}
+	if names, ok := s.names.(Searcher); ok {
+		search = names.Search(asker)
+	}
+	if len(search) == 0 && s.upstream.fixed == nil {
+		search = s.upstream.current(time.Now()).Search
+	}
+	return resolvconf.Domains(search)
+}
+
+// askAny returns the first answer of any resolver, or nil. It asks them in order, the next
+// one when one has failed or after upstreamTimeout, and keeps waiting for the slow ones.
+func (s *Server) askAny(ctx context.Context, list []netip.AddrPort, r *dns.Msg, overTCP bool) *dns.Msg {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	replies := make(chan *dns.Msg, len(list))
+	for pending := 0; (pending > 0 || len(list) > 0) && ctx.Err() == nil; {
+		if len(list) > 0 {
+			resolver, query := list[0], r.Copy()
+			list, pending = list[1:], pending+1
+			go func() {
+				reply, err := exchange(ctx, resolver, query, overTCP)
+				if err != nil {
+					s.log.Debug("DNS resolver did not answer", "resolver", resolver, "name", query.Question[0].Name, "err", err)
+				}
+				replies <- reply
+			}()
+		}
+		select {
+		case reply := <-replies:
+			if pending--; reply != nil {
+				reply.Id = r.Id
+				return reply
+			}
+		case <-time.After(upstreamTimeout):
+		case <-ctx.Done():
+		}
+	}
+	return nil
+}
+
+// exchange asks one resolver. A new ID and port for each attempt protect against forged answers.
+func exchange(ctx context.Context, resolver netip.AddrPort, query *dns.Msg, overTCP bool) (*dns.Msg, error) {
+	client := &dns.Client{Net: "udp", Timeout: forwardTimeout}
+	if overTCP {
+		client.Net = "tcp"
+	}
+	conn, err := client.DialContext(ctx, resolver.String())
+	if err != nil {
+		return nil, err
+	}
+	context.AfterFunc(ctx, func() { conn.Close() })
+	query.Id = dns.Id()
+	reply, _, err := client.ExchangeWithConnContext(ctx, query, conn)
+	switch {
+	case err != nil:
+		return nil, err
+	case !sameQuestion(reply, query):
+		return nil, errors.New("answer to another question")
+	case reply.Rcode == dns.RcodeServerFailure || reply.Rcode == dns.RcodeRefused:
+		return nil, fmt.Errorf("answer %s", dns.RcodeToString[reply.Rcode])
+	}
+	return reply, nil
+}
+
 func sameQuestion(reply, r *dns.Msg) bool {
 	return reply.Response && len(reply.Question) == 1 && strings.EqualFold(reply.Question[0].Name, r.Question[0].Name) &&
 		reply.Question[0].Qtype == r.Question[0].Qtype && reply.Question[0].Qclass == r.Question[0].Qclass
-}
-
-// upstreams is the list of the host's resolvers.
-type upstreams struct {
-	path  string                    // resolv.conf
-	fixed []netip.AddrPort          // used instead of path if set
-	own   func(netip.AddrPort) bool // reports whether an address is our own, which is skipped
-
-	mu      sync.Mutex
-	checked time.Time        // when path was last checked for changes
-	seen    os.FileInfo      // of path when it was read
-	read    []netip.AddrPort // from path
-}
-
-func (u *upstreams) list(now time.Time) []netip.AddrPort {
-	list := u.fixed
-	if list == nil {
-		list = u.current(now)
-	}
-	var out []netip.AddrPort
-	for _, a := range list {
-		if !u.own(a) && len(out) < maxUpstreams {
-			out = append(out, a)
-		}
-	}
-	return out
-}
-
-// current returns the resolvers in path, and reads it again if it has changed.
-func (u *upstreams) current(now time.Time) []netip.AddrPort {
-	u.mu.Lock()
-	defer u.mu.Unlock()
-	if !u.checked.IsZero() && now.Sub(u.checked) < rereadEvery {
-		return u.read
-	}
-	u.checked = now
-	info, err := os.Stat(u.path)
-	if err != nil {
-		u.seen, u.read = nil, nil
-		return nil
-	}
-	if u.seen != nil && os.SameFile(u.seen, info) && u.seen.ModTime().Equal(info.ModTime()) && u.seen.Size() == info.Size() {
-		return u.read
-	}
-	text, err := os.ReadFile(u.path)
-	if err != nil {
-		return u.read // keep the old list and retry in a second
-	}
-	u.seen, u.read = info, parseResolvConf(text)
-	return u.read
-}
-
-// parseResolvConf returns the name servers in a resolv.conf(5).
-func parseResolvConf(text []byte) (out []netip.AddrPort) {
-	for lines := bufio.NewScanner(bytes.NewReader(text)); lines.Scan(); {
-		fields := strings.Fields(lines.Text())
-		if len(fields) < 2 || fields[0] != "nameserver" {
-			continue
-		}
-		if a, err := netip.ParseAddr(fields[1]); err == nil {
-			out = append(out, netip.AddrPortFrom(a.Unmap(), 53))
-		}
-	}
-	return out
 }

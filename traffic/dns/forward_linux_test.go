@@ -4,9 +4,11 @@ package dns
 
 import (
 	"fmt"
+	"net"
 	"net/netip"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 	"time"
 
@@ -35,6 +37,83 @@ func TestForwardFindsOneThatAnswers(t *testing.T) {
 	}
 	if took := time.Since(begin); took > 2*upstreamTimeout {
 		t.Errorf("took %s", took)
+	}
+}
+
+// A slow resolver's answer counts even after the next one was asked.
+func TestForwardWaitsForSlowResolver(t *testing.T) {
+	next := make(chan struct{})
+	slow := newUpstream(t, "127.0.0.51", func(w dns.ResponseWriter, r *dns.Msg) {
+		<-next
+		example(w, r)
+	})
+	silent := newUpstream(t, "127.0.0.52", func(dns.ResponseWriter, *dns.Msg) { close(next) })
+	start(t, Config{Upstreams: []netip.AddrPort{slow.addr, silent.addr}})
+	if r := ask(t, "udp", place.String(), "example.com.", dns.TypeA); len(r.Answer) != 1 {
+		t.Errorf("%s", r)
+	}
+}
+
+func TestInternalNetworkIsNotForwarded(t *testing.T) {
+	up := newUpstream(t, "127.0.0.53", example)
+	start(t, Config{Upstreams: []netip.AddrPort{up.addr}}, ListenAddr{Addr: place, Internal: true})
+	for name, want := range map[string]int{
+		"web.": dns.RcodeSuccess, "unknown.": dns.RcodeNameError, "secret.example.com.": dns.RcodeServerFailure,
+		"1.2.0.192.in-addr.arpa.": dns.RcodeServerFailure,
+	} {
+		for _, network := range []string{"udp", "tcp"} {
+			if r := ask(t, network, place.String(), name, dns.TypeA); r.Rcode != want {
+				t.Errorf("%s: %s", name, dns.RcodeToString[r.Rcode])
+			}
+		}
+	}
+	if n := up.asked.Load(); n != 0 {
+		t.Errorf("%d queries left the network", n)
+	}
+}
+
+// musl does not search with ndots:0, so the server does.
+func TestSearchDomains(t *testing.T) {
+	newUpstream(t, "127.0.0.53", func(w dns.ResponseWriter, r *dns.Msg) {
+		switch name := r.Question[0].Name; {
+		case name == "flaky.corp.":
+			_ = w.WriteMsg(new(dns.Msg).SetRcode(r, dns.RcodeServerFailure))
+		case dns.CountLabel(name) == 1:
+			_ = w.WriteMsg(new(dns.Msg).SetRcode(r, dns.RcodeNameError))
+		default:
+			example(w, r)
+		}
+	})
+	conf := filepath.Join(t.TempDir(), "resolv.conf")
+	nettest.Must(t, os.WriteFile(conf, []byte("nameserver 127.0.0.53\nsearch invalid a..b corp\n"), 0o644))
+	s := start(t, Config{ResolvConf: conf})
+	for _, c := range []struct {
+		from, name string
+		qtype      uint16
+		want       string
+	}{
+		{"127.0.0.1", "wiki.", dns.TypeA, "NOERROR 192.0.2.80 wiki. 5 IN CNAME wiki.corp."},
+		{"127.0.0.8", "wiki.", dns.TypeA, "NOERROR 192.0.2.80 wiki. 5 IN CNAME wiki.own."},
+		{"127.0.0.1", "wiki.", dns.TypeAAAA, "NOERROR wiki. 5 IN CNAME wiki.corp."},
+		{"127.0.0.1", "web.1.", dns.TypeA, "NOERROR 10.88.0.2"},
+		{"127.0.0.1", "down.", dns.TypeA, "NOERROR"},
+		{"127.0.0.1", "example.com.", dns.TypeA, "NOERROR 192.0.2.80"},
+		{"127.0.0.1", "com.", dns.TypeNS, "NXDOMAIN"},
+		{"127.0.0.1", "flaky.", dns.TypeA, "SERVFAIL"},
+	} {
+		w, q := &writer{from: &net.UDPAddr{IP: net.ParseIP(c.from)}}, new(dns.Msg).SetQuestion(c.name, c.qtype)
+		s.serve(w, q, ListenAddr{})
+		got := strings.Fields(dns.RcodeToString[w.got.Rcode] + " " + strings.Join(answers(w.got), " "))
+		if strings.Join(got, " ") != c.want || w.got.Id != q.Id || !sameQuestion(w.got, q) {
+			t.Errorf("%+v: %s", c, w.got)
+		}
+	}
+}
+
+func TestAddressOfOverlongName(t *testing.T) {
+	start(t, Config{})
+	if r := ask(t, "udp", place.String(), "9.9.88.10.in-addr.arpa.", dns.TypePTR); r.Rcode != dns.RcodeSuccess || len(r.Answer) != 0 {
+		t.Errorf("%s", r)
 	}
 }
 

@@ -30,3 +30,9 @@ type Names interface {
 	// CONTAINER.NETWORK as in Docker.
 	Reverse(asker, addr netip.Addr) (name string, known bool)
 }
+
+// Searcher is implemented by Names that know the search domains of their clients.
+type Searcher interface {
+	// Search returns the asker's own search list, or nil if it has the host's.
+	Search(asker netip.Addr) []string
+}

@@ -16,6 +16,8 @@ import (
 
 	"github.com/miekg/dns"
 	"github.com/prometheus/client_golang/prometheus"
+
+	"satld/internal/resolvconf"
 )
 
 const (
@@ -50,6 +52,9 @@ type ListenAddr struct {
 	// Subnet limits which clients are answered, so that neighbours of the host cannot
 	// use it as a resolver. The zero Prefix allows all.
 	Subnet netip.Prefix
+	// Internal keeps queries from being forwarded: their names could carry data out of
+	// the network.
+	Internal bool
 }
 
 // Server is a DNS server over UDP and TCP.
@@ -89,7 +94,7 @@ func New(names Names, cfg Config) *Server {
 	if cfg.Registerer != nil {
 		cfg.Registerer.MustRegister(s.queries)
 	}
-	s.upstream = &upstreams{path: cmp.Or(cfg.ResolvConf, "/etc/resolv.conf"), fixed: cfg.Upstreams, own: s.listensOn}
+	s.upstream = &upstreams{path: cmp.Or(cfg.ResolvConf, resolvconf.Path), fixed: cfg.Upstreams, own: s.listensOn}
 	return s
 }
 
