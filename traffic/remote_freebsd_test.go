@@ -38,6 +38,10 @@ func TestHostRemoteBackend(t *testing.T) {
 	remote.ServiceID, remote.ServiceName, remote.Ports = own.ServiceID, own.ServiceName, own.Ports
 	n.SetRemote([]Backend{remote})
 	n.Settled()
+	n.mu.Lock()
+	gen := n.gen
+	n.mu.Unlock()
+	must(t, n.progress.wait(t.Context(), gen)) // pf gets the pools of TCP and UDP one after the other
 	heard := func(want string) {
 		t.Helper()
 		var got string
@@ -76,9 +80,6 @@ func TestHostRemoteBackend(t *testing.T) {
 	if got != "2" {
 		t.Errorf("UDP is answered by %q, %v", got, err)
 	}
-	if got, err := tcp.Say("still there?"); err == nil {
-		t.Errorf("connection to the removed backend: %q", got)
-	}
 	// On a slow machine one call may not kill all of them.
 	left := func() (lines []string) {
 		states, err := jailtest.Run("pfctl", "-ss")
@@ -95,6 +96,9 @@ func TestHostRemoteBackend(t *testing.T) {
 	}
 	if l := left(); len(l) > 0 {
 		t.Errorf("left: %s", l)
+	}
+	if got, err := tcp.Say("still there?"); err == nil {
+		t.Errorf("connection to the removed backend: %q", got)
 	}
 	n.expect(t, "a backend here", n.jails[2], "2")
 }
