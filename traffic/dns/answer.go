@@ -44,7 +44,7 @@ func (s *Server) serve(w dns.ResponseWriter, r *dns.Msg, at ListenAddr) {
 		reply, how = failure(r, dns.RcodeRefused), "refused"
 	default:
 		if reply = s.local(r, asker); reply == nil && at.Internal {
-			reply = notForwarded(r)
+			reply = noSuchName(r) // after SERVFAIL, musl would wait for its whole timeout
 		} else if reply == nil {
 			reply, how = s.forward(r, asker, overTCP), "forwarded"
 		}
@@ -111,10 +111,12 @@ func (s *Server) local(r *dns.Msg, asker netip.Addr) *dns.Msg {
 		if !settled {
 			return failure(r, dns.RcodeServerFailure)
 		}
-		if !known {
+		if !known && !s.followUps.expected(asker, q, time.Now()) {
 			return nil
 		}
-		answer = s.addresses(q, addrs)
+		if answer = s.addresses(q, addrs); known && len(answer) == 0 {
+			s.followUps.expect(asker, q, s.searchList(q, asker), time.Now())
+		}
 	}
 	reply := new(dns.Msg).SetReply(r)
 	reply.Authoritative, reply.RecursionAvailable = true, true

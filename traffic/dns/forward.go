@@ -11,8 +11,6 @@ import (
 	"time"
 
 	"github.com/miekg/dns"
-
-	"satld/internal/resolvconf"
 )
 
 const (
@@ -23,7 +21,8 @@ const (
 	forwardTimeout = 4500 * time.Millisecond
 )
 
-// forward answers a query through the host's resolvers.
+// forward answers a query through the host's resolvers. If the host has none, names of a
+// single label do not exist, and all others get SERVFAIL.
 func (s *Server) forward(r *dns.Msg, asker netip.Addr, overTCP bool) *dns.Msg {
 	select {
 	case s.inFlight <- struct{}{}:
@@ -32,14 +31,19 @@ func (s *Server) forward(r *dns.Msg, asker netip.Addr, overTCP bool) *dns.Msg {
 		s.log.Warn("too many DNS queries are waiting for the host's resolvers", "limit", maxInFlight)
 		return failure(r, dns.RcodeServerFailure)
 	}
-	list := s.upstream.list(time.Now())
-	if len(list) == 0 {
-		return notForwarded(r)
+	list, q := s.upstream.list(time.Now()), r.Question[0]
+	var search []string
+	if dns.CountLabel(q.Name) == 1 {
+		if len(list) == 0 {
+			return noSuchName(r)
+		}
+		// Searching is the client's job, but musl leaves it out if it has the option ndots:0.
+		search = s.searchList(q, asker)
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), forwardTimeout)
 	defer cancel()
-	q, failed := r.Question[0], false
-	for _, domain := range s.searchList(q, asker) {
+	failed := false
+	for _, domain := range search {
 		query := r.Copy()
 		query.Question[0].Name = q.Name + dns.Fqdn(domain)
 		if _, ok := dns.IsDomainName(query.Question[0].Name); !ok {
@@ -60,30 +64,11 @@ func (s *Server) forward(r *dns.Msg, asker netip.Addr, overTCP bool) *dns.Msg {
 	return failure(r, dns.RcodeServerFailure)
 }
 
-// notForwarded answers a query for an outside name without asking anyone: names of a single
-// label do not exist, and all others get SERVFAIL.
-func notForwarded(r *dns.Msg) *dns.Msg {
-	if dns.CountLabel(r.Question[0].Name) != 1 {
-		return failure(r, dns.RcodeServerFailure)
-	}
+// noSuchName returns the answer that a name does not exist.
+func noSuchName(r *dns.Msg) *dns.Msg {
 	reply := failure(r, dns.RcodeNameError)
 	reply.Ns = []dns.RR{soa(r.Question[0].Name)}
 	return reply
-}
-
-// searchList returns the domains in which to look for the address of a name of a single label.
-// That is the client's job, but containers have the option ndots:0, with which musl never searches.
-func (s *Server) searchList(q dns.Question, asker netip.Addr) (search []string) {
-	if dns.CountLabel(q.Name) != 1 || q.Qtype != dns.TypeA && q.Qtype != dns.TypeAAAA {
-		return nil
-	}
-	if names, ok := s.names.(Searcher); ok {
-		search = names.Search(asker)
-	}
-	if len(search) == 0 && s.upstream.fixed == nil {
-		search = s.upstream.current(time.Now()).Search
-	}
-	return resolvconf.Domains(search)
 }
 
 // askAny returns the first answer of any resolver, or nil. It asks them in order, the next

@@ -58,8 +58,8 @@ func TestInternalNetworkIsNotForwarded(t *testing.T) {
 	up := newUpstream(t, "127.0.0.53", example)
 	start(t, Config{Upstreams: []netip.AddrPort{up.addr}}, ListenAddr{Addr: place, Internal: true})
 	for name, want := range map[string]int{
-		"web.": dns.RcodeSuccess, "unknown.": dns.RcodeNameError, "secret.example.com.": dns.RcodeServerFailure,
-		"1.2.0.192.in-addr.arpa.": dns.RcodeServerFailure,
+		"web.": dns.RcodeSuccess, "unknown.": dns.RcodeNameError, "secret.example.com.": dns.RcodeNameError,
+		"1.2.0.192.in-addr.arpa.": dns.RcodeNameError,
 	} {
 		for _, network := range []string{"udp", "tcp"} {
 			if r := ask(t, network, place.String(), name, dns.TypeA); r.Rcode != want {

@@ -59,13 +59,14 @@ type ListenAddr struct {
 
 // Server is a DNS server over UDP and TCP.
 type Server struct {
-	names    Names
-	ttl      uint32 // seconds
-	log      *slog.Logger
-	upstream *upstreams
-	inFlight chan struct{} // one element for each query that is being forwarded
-	queries  *prometheus.CounterVec
-	failed   chan struct{} // capacity 1: a listener must be opened again
+	names     Names
+	ttl       uint32 // seconds
+	log       *slog.Logger
+	upstream  *upstreams
+	followUps followUps
+	inFlight  chan struct{} // one element for each query that is being forwarded
+	queries   *prometheus.CounterVec
+	failed    chan struct{} // capacity 1: a listener must be opened again
 
 	mu      sync.Mutex
 	wanted  []ListenAddr
@@ -83,7 +84,7 @@ func New(names Names, cfg Config) *Server {
 	s := &Server{
 		names: names, ttl: uint32(ttl / time.Second), log: cfg.Logger,
 		inFlight: make(chan struct{}, maxInFlight), failed: make(chan struct{}, 1),
-		open: make(map[ListenAddr]*listener),
+		open: make(map[ListenAddr]*listener), followUps: followUps{until: make(map[followUp]time.Time)},
 		queries: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "satl_dns_queries_total", Help: "DNS queries, by how they were answered: local, forwarded, refused or failed.",
 		}, []string{"how"}),
