@@ -273,8 +273,10 @@ func TestHostFlows(t *testing.T) {
 		must(t, err)
 		var found []string
 		for line := range strings.Lines(out) {
+			// In earlier tests the address was also that of a client.
+			toAddr := strings.Contains(line, addr.String()+":80 ") || strings.Contains(line, addr.String()+":53 ")
 			// The host's own connections are not redirected, so their states are not cut.
-			if strings.Contains(line, addr.String()+":") && !strings.Contains(line, home.Gateway.String()+":") {
+			if toAddr && !strings.Contains(line, home.Gateway.String()+":") {
 				found = append(found, line)
 			}
 		}
