@@ -8,7 +8,9 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
+	"os"
 	"os/exec"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -62,6 +64,23 @@ func TestHostNATKeepsIsolation(t *testing.T) {
 		}
 		if got, err := j.Ask(t, outside); (err != nil) != internal {
 			t.Errorf("internal %t: %q, %v", internal, got, err)
+		}
+	}
+}
+
+// On FreeBSD 15 a later rdr rule of the host overrides ours, unless the lines of the sample precede it.
+func TestHostSampleProtectsPublishedPorts(t *testing.T) {
+	sample, err := os.ReadFile("../packaging/freebsd/pf.conf.sample")
+	must(t, err)
+	n := newHost(t)
+	must(t, n.Put(t.Context(), n.run(t, 2, serving)))
+	const otherPort = webPort + 1
+	rules := regexp.MustCompile(`(?m)^no .*`).FindAllString(string(sample), -1)
+	rules = append(rules, fmt.Sprintf("rdr pass on epair950a inet proto tcp to port %d:%d -> %s port 80", webPort, otherPort, n.run(t, 3).Endpoints[0].Addr))
+	hostRules(t, "z_test", strings.Join(rules, "\n"))
+	for port, want := range map[int]string{webPort: "2", otherPort: "3"} {
+		if got, err := n.remote.Ask(t, fmt.Sprintf("%s:%d", hostEnd.Addr(), port)); got != want {
+			t.Errorf("port %d is answered by %q, %v, want %s", port, got, err, want)
 		}
 	}
 }

@@ -4,6 +4,7 @@ package main
 
 import (
 	"regexp"
+	"strconv"
 	"strings"
 	"testing"
 )
@@ -20,6 +21,20 @@ func TestSysrcNames(t *testing.T) {
 			if name, _, sets := strings.Cut(word, "="); sets && !variable.MatchString(name) {
 				t.Errorf("%s: sysrc refuses the name %s", file, name)
 			}
+		}
+	}
+}
+
+// guest-setup needs packages, which are built for supported releases only.
+func TestWorkflowReleases(t *testing.T) {
+	matrix := regexp.MustCompile(`release: \[.*\]`).FindString(read(t, "../../.github/workflows/ci.yml"))
+	for major, oldest := range map[string]int{"14": 4, "15": 1} {
+		release := regexp.MustCompile(`"` + major + `\.(\d+)"`).FindStringSubmatch(matrix)
+		if release == nil {
+			t.Fatalf("%q has no release of FreeBSD %s", matrix, major)
+		}
+		if minor, err := strconv.Atoi(release[1]); err != nil || minor < oldest {
+			t.Errorf("release %s is older than %s.%d", release[0], major, oldest)
 		}
 	}
 }
