@@ -41,6 +41,7 @@ func Plan(v View, now time.Time) (changes []Change, next time.Time) {
 	s := newSnapshot(v, now)
 	for _, plan := range []func() ([]Change, time.Time){
 		clockPlanner{s}.plan,
+		relabelPlanner{s}.plan,
 		resizePlanner{s}.plan,
 		restartPlanner{s}.plan,
 		func() ([]Change, time.Time) { return newRolloutPlanner(s).plan() }, // examines all slots, so not before its turn

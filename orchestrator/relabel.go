@@ -1,0 +1,44 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+package orchestrator
+
+import (
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/moby/swarmkit/v2/api"
+)
+
+// labelDrain is the time between a task's withdrawal and its stop signal.
+const labelDrain = "satl.traffic.drain"
+
+// liveLabels are the labels of a service that nodes apply to running tasks.
+var liveLabels = []string{labelDrain, "satl.traffic.fail-open", "satl.dns.not-ready", LabelParallelism}
+
+// relabelPlanner keeps liveLabels up to date in running tasks: a node sees only its tasks'
+// copy of them. It leaves starting tasks for later, because an update interrupts their agent.
+type relabelPlanner struct{ *snapshot }
+
+func (r relabelPlanner) plan() (changes []Change, next time.Time) {
+	want := r.Service.Spec.Annotations.Labels
+	for _, sl := range r.slots {
+		for _, t := range sl.live() {
+			stale := func(key string) bool { return t.ServiceAnnotations.Labels[key] != want[key] }
+			if t.Status.State != api.TaskStateRunning || !slices.ContainsFunc(liveLabels, stale) {
+				continue
+			}
+			labels := make(map[string]string)
+			maps.Copy(labels, t.ServiceAnnotations.Labels)
+			for _, key := range liveLabels {
+				if labels[key] = want[key]; want[key] == "" {
+					delete(labels, key)
+				}
+			}
+			relabelled := t.Copy()
+			relabelled.ServiceAnnotations.Labels = labels
+			changes = append(changes, Change{Reason: "labels changed", Update: []*api.Task{relabelled}})
+		}
+	}
+	return changes, time.Time{}
+}
