@@ -174,8 +174,37 @@ func (b *backends) update(ctx context.Context, c *Container) {
 		}
 	}
 	c.mu.Lock()
-	c.published = now
+	c.published, c.unconfirmed = now, err != nil
 	c.mu.Unlock()
+}
+
+// flusher is a traffic system that can wait for its packet filter.
+type flusher interface {
+	Flush(ctx context.Context) error
+}
+
+var _ flusher = (*traffic.Table)(nil)
+
+// awaitConfirmed waits for the packet filter if the last update has given up on it: at most for
+// limit, and until the run is done. It returns an error only if ctx ends.
+func (b *backends) awaitConfirmed(ctx context.Context, c *Container, done <-chan struct{}, limit time.Duration) error {
+	c.mu.Lock()
+	rec, unconfirmed := c.rec, c.unconfirmed
+	c.mu.Unlock()
+	table, ok := b.traffic.(flusher)
+	if !ok || !unconfirmed {
+		return nil
+	}
+	limited, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
+	go func() {
+		wait(limited, done, -1)
+		cancel()
+	}()
+	if err := table.Flush(limited); errors.Is(err, context.DeadlineExceeded) {
+		b.log.with(rec).Error("traffic change still not confirmed; continuing", "err", err)
+	}
+	return ctx.Err()
 }
 
 // remove removes an ended container from pools and DNS.

@@ -45,9 +45,10 @@ type Container struct {
 	readers     int           // clients that read the output
 	readersGone chan struct{} // closed when readers drops to 0
 
-	publishing sync.Mutex         // held while a change is published
-	supersede  context.CancelFunc // ends the wait of the previous update
-	published  published          // what the traffic system knows of this run
+	publishing  sync.Mutex         // held while a change is published
+	supersede   context.CancelFunc // ends the wait of the previous update
+	published   published          // what the traffic system knows of this run
+	unconfirmed bool               // the last update ended before the packet filter had it
 
 	pending  []healthcheck.Transition // changes of verdict not handled yet
 	verdicts chan struct{}            // wakes the supervisor when there are any

@@ -150,7 +150,7 @@ func (c *controller) Start(ctx context.Context) error {
 	ready, done := ctr.run()
 	select {
 	case <-ready:
-		return nil
+		return c.executor.backends.awaitConfirmed(ctx, ctr, done, entryTimeout)
 	case <-done:
 		return c.endError(ctr) // nil if it exited with 0 before it passed a probe: Wait reports that
 	case <-ctr.abandoned():

@@ -15,6 +15,8 @@ import (
 
 	"github.com/moby/swarmkit/v2/agent/exec"
 	"github.com/moby/swarmkit/v2/api"
+
+	"satld/healthcheck"
 )
 
 func controllerOf(t *testing.T, b *bench, task *api.Task) exec.Controller {
@@ -121,8 +123,8 @@ func TestStopWithBrokenPacketFilter(t *testing.T) {
 		if err := c.Shutdown(t.Context()); err != nil {
 			t.Fatal(err)
 		}
-		if took := time.Since(begun); took != withdrawTimeout+servingTimeout+PublishedDrain {
-			t.Errorf("stopped after %v, want %v", took, withdrawTimeout+servingTimeout+PublishedDrain)
+		if took := time.Since(begun); took != withdrawTimeout+healthcheck.PoolWait+PublishedDrain {
+			t.Errorf("stopped after %v, want %v", took, withdrawTimeout+healthcheck.PoolWait+PublishedDrain)
 		}
 	})
 }
@@ -143,6 +145,23 @@ func TestStopWithSlowPacketFilter(t *testing.T) {
 			t.Errorf("stopped after %v, want %v: %q", took, slow+PublishedDrain, b.j.all())
 		}
 	})
+}
+
+// A task is RUNNING only once it is in the pool, unless the packet filter is broken.
+func TestStartWithSlowPacketFilter(t *testing.T) {
+	for slow, want := range map[time.Duration]time.Duration{20 * time.Second: 20 * time.Second, time.Hour: withdrawTimeout + entryTimeout} {
+		synctest.Test(t, func(t *testing.T) {
+			b := newBench(t)
+			defer b.close()
+			b.traffic.putStuck = true
+			b.traffic.stick(slow)
+			begun := time.Now()
+			startedTask(t, b, webTask(nil))
+			if took := time.Since(begun); took != want {
+				t.Errorf("RUNNING after %v, want %v", took, want)
+			}
+		})
+	}
 }
 
 // A kill ends the wait of an earlier stop for the packet filter.

@@ -51,7 +51,15 @@ func (f *fakeTraffic) Withdraw(ctx context.Context, id string) error {
 	return nil
 }
 
-// stick leaves Withdraw unconfirmed for d.
+func (f *fakeTraffic) Flush(ctx context.Context) error {
+	f.mu.Lock()
+	stuck := time.Until(f.stuckUntil)
+	f.mu.Unlock()
+	wait(ctx, nil, max(stuck, 0))
+	return ctx.Err()
+}
+
+// stick leaves Withdraw and Flush unconfirmed for d.
 func (f *fakeTraffic) stick(d time.Duration) {
 	f.mu.Lock()
 	defer f.mu.Unlock()

@@ -13,6 +13,8 @@ import (
 	cerrdefs "github.com/containerd/errdefs"
 	dockerevents "github.com/docker/docker/api/types/events"
 	"github.com/moby/sys/signal"
+
+	"satld/healthcheck"
 )
 
 // stopOptions says how to stop a container.
@@ -121,24 +123,13 @@ func (s *supervisor) stop(ctx context.Context, c *Container, o stopOptions) erro
 // awaitWithdrawal keeps a healthy task running while the packet filter may still send it
 // connections. It returns an error only if ctx ends.
 func (s *supervisor) awaitWithdrawal(ctx context.Context, c *Container, o stopOptions, done <-chan struct{}) error {
-	c.mu.Lock()
-	rec, confirmed := c.rec, c.published == withdrawn
-	c.mu.Unlock()
+	rec := c.record()
 	healthy := rec.TaskID != "" && rec.Phase.passed() && rec.failure() == ""
 	waited := !rec.DrainBy.IsZero() || !rec.StopBy.IsZero()
-	if confirmed || !healthy || waited || o.signal == syscall.SIGKILL {
+	if !healthy || waited || o.signal == syscall.SIGKILL {
 		return nil
 	}
-	limited, cancel := context.WithTimeout(ctx, servingTimeout)
-	defer cancel()
-	go func() {
-		wait(limited, done, -1)
-		cancel()
-	}()
-	if err := s.backends.traffic.Withdraw(limited, c.id); errors.Is(err, context.DeadlineExceeded) {
-		s.log.with(rec).Error("stopping a task that may still get connections", "err", err)
-	}
-	return ctx.Err()
+	return s.backends.awaitConfirmed(ctx, c, done, healthcheck.PoolWait)
 }
 
 // drain waits between the withdrawal and the stop signal, so that the container can serve its

@@ -10,9 +10,9 @@ const (
 	// withdrawTimeout is how long a change of traffic waits for the packet filter to confirm it.
 	// It covers a failed update and its retries.
 	withdrawTimeout = 5 * time.Second
-	// servingTimeout is how much longer the stop of a healthy task waits, because the task gets
-	// requests until then. It covers an overloaded host. A broken filter does not block the stop.
-	servingTimeout = 2 * time.Minute
+	// entryTimeout is how much longer a task is not reported as RUNNING, until it is in the pools.
+	// It fits into the time that a rollout allows for a start.
+	entryTimeout = 30 * time.Second
 	// probeStopTimeout is how long a stop waits for a running probe to end.
 	probeStopTimeout = 2 * time.Second
 	// killTimeout is how long a stop waits for a killed container to end before it returns an

@@ -66,3 +66,7 @@ const (
 // PoolRepair is the longest time that a redirect stays wrong after it could not be
 // loaded: the period of package traffic's audit.
 const PoolRepair = 5 * time.Second
+
+// PoolWait is how long a healthy task that is told to stop keeps running while an overloaded
+// host has not removed it from the pools. A broken packet filter delays the stop by so much.
+const PoolWait = 2 * time.Minute

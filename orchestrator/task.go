@@ -110,7 +110,7 @@ func stopping(t *api.Task, n *api.Node) bool {
 		n != nil && n.Status.State != api.NodeStatus_DOWN
 }
 
-// stopSlack is how long a stop may take in addition to the grace period: for the
+// stopSlack is how long a stop may take in addition to its waits: for the
 // withdrawal, the kill and the reports.
 const stopSlack = time.Minute
 
@@ -124,7 +124,14 @@ func stopBound(t *api.Task) time.Duration {
 		}
 		grace = duration(c.StopGracePeriod, grace)
 	}
-	return min(grace, math.MaxInt64-stopSlack) + stopSlack
+	bound := stopSlack
+	if t.Endpoint != nil && len(t.Endpoint.Ports) > 0 {
+		bound += healthcheck.PoolWait
+	}
+	if drain, err := time.ParseDuration(t.ServiceAnnotations.Labels[labelDrain]); err == nil && drain > 0 {
+		bound += min(drain, math.MaxInt64-bound)
+	}
+	return bound + min(grace, math.MaxInt64-bound)
 }
 
 // The fitness of a task, from dead to serving.

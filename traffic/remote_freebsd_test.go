@@ -38,10 +38,7 @@ func TestHostRemoteBackend(t *testing.T) {
 	remote.ServiceID, remote.ServiceName, remote.Ports = own.ServiceID, own.ServiceName, own.Ports
 	n.SetRemote([]Backend{remote})
 	n.Settled()
-	n.mu.Lock()
-	gen := n.gen
-	n.mu.Unlock()
-	must(t, n.progress.wait(t.Context(), gen)) // pf gets the pools of TCP and UDP one after the other
+	must(t, n.Flush(t.Context())) // pf gets the pools of TCP and UDP one after the other
 	heard := func(want string) {
 		t.Helper()
 		var got string

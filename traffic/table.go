@@ -204,6 +204,14 @@ func (t *Table) Remove(ctx context.Context, containerID string) error {
 	return nil
 }
 
+// Flush waits until the packet filter holds all changes so far, or ctx is done.
+func (t *Table) Flush(ctx context.Context) error {
+	t.mu.Lock()
+	gen := t.gen
+	t.mu.Unlock()
+	return t.progress.wait(ctx, gen)
+}
+
 func (t *Table) logServing(b Backend, serving bool) {
 	t.log.Info("traffic changed", "task_id", b.TaskID, "container", b.Name, "service", b.ServiceName, "serving", serving)
 }
