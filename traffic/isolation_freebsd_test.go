@@ -13,6 +13,7 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+	"time"
 
 	"satld/network"
 	"satld/test/jailtest"
@@ -31,10 +32,16 @@ func hostTool(t *testing.T, argv ...string) string {
 // below satl/ by name, so name decides whether they come before or after ours.
 func hostRules(t *testing.T, name, rules string) {
 	t.Helper()
-	load := exec.Command("pfctl", "-a", "satl/"+name, "-f", "-")
-	load.Stdin = strings.NewReader(rules + "\n")
-	if out, err := load.CombinedOutput(); err != nil {
-		t.Fatalf("load %q: %v: %s", rules, err, out)
+	for begun := time.Now(); ; {
+		load := exec.Command("pfctl", "-a", "satl/"+name, "-N", "-f", "-")
+		load.Stdin = strings.NewReader(rules + "\n")
+		out, err := load.CombinedOutput()
+		if err == nil {
+			break
+		}
+		if !strings.Contains(string(out), "busy") || time.Since(begun) > time.Minute { // busy: the Table is loading its own rules
+			t.Fatalf("load %q: %v: %s", rules, err, out)
+		}
 	}
 	t.Cleanup(func() { hostTool(t, "pfctl", "-a", "satl/"+name, "-F", "nat") })
 }
