@@ -13,10 +13,10 @@ import (
 	goevents "github.com/docker/go-events"
 	gogotypes "github.com/gogo/protobuf/types"
 	"github.com/moby/swarmkit/v2/api"
-	"github.com/moby/swarmkit/v2/manager/state"
 
 	"satld/internal/escape"
 	nodeevents "satld/internal/events"
+	"satld/internal/storewatch"
 )
 
 // storeWatcher publishes events for changes in the cluster's store.
@@ -47,7 +47,7 @@ const rewatchDelay = 100 * time.Millisecond
 
 // watchCluster publishes events until this node leaves its cluster.
 func (w *storeWatcher) watchCluster(ctx context.Context, ended <-chan struct{}) {
-	changes, cancel := state.Watch(w.cluster.Store().WatchQueue(),
+	changes, cancel := storewatch.Watch(w.cluster.Store().WatchQueue(),
 		api.EventCreateService{}, api.EventUpdateService{}, api.EventDeleteService{}, api.EventCreateTask{}, api.EventUpdateTask{},
 		api.EventCreateNode{}, api.EventUpdateNode{}, api.EventDeleteNode{},
 		api.EventCreateNetwork{}, api.EventDeleteNetwork{},

@@ -14,10 +14,10 @@ import (
 	"github.com/docker/go-events"
 	gogotypes "github.com/gogo/protobuf/types"
 	"github.com/moby/swarmkit/v2/api"
-	"github.com/moby/swarmkit/v2/manager/state"
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
 	"satld/executor"
+	"satld/internal/storewatch"
 	"satld/orchestrator"
 	"satld/raft"
 )
@@ -52,7 +52,7 @@ func (a *allocator) Run(ctx context.Context) error {
 	freesVolumes := func(_, t *api.Task) bool {
 		return t.Status.State > api.TaskStateRunning && len(orchestrator.VolumeMounts(&t.Spec)) > 0
 	}
-	watch, cancel := state.Watch(a.store.WatchQueue(),
+	watch, cancel := storewatch.Watch(a.store.WatchQueue(),
 		api.EventCreateService{}, api.EventUpdateService{}, api.EventDeleteService{},
 		api.EventCreateTask{}, api.EventCreateNode{}, api.EventCreateNetwork{}, api.EventDeleteNetwork{},
 		api.EventUpdateTask{Task: &api.Task{}, Checks: []api.TaskCheckFunc{isNew}},
@@ -87,7 +87,7 @@ func (a *allocator) Run(ctx context.Context) error {
 // repeat calls pass at once, after each of the given events in the store, and at least once per
 // period, until ctx is done. Events that come together lead to one call.
 func repeat(ctx context.Context, s *store.MemoryStore, period time.Duration, pass func(), on ...api.Event) {
-	changed, cancel := state.Watch(s.WatchQueue(), on...)
+	changed, cancel := storewatch.Watch(s.WatchQueue(), on...)
 	defer cancel()
 	tick := time.NewTicker(period)
 	defer tick.Stop()

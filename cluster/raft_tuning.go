@@ -6,8 +6,9 @@ import (
 	"context"
 
 	"github.com/moby/swarmkit/v2/api"
-	"github.com/moby/swarmkit/v2/manager/state"
 	"github.com/moby/swarmkit/v2/manager/state/store"
+
+	"satld/internal/storewatch"
 )
 
 // tuneRaft applies the raft settings of the cluster's spec to this manager until ctx is done:
@@ -16,7 +17,7 @@ func (m *membership) tuneRaft(ctx context.Context) error {
 	if m.cfg.compact != 0 {
 		return nil // a test has its own settings
 	}
-	watch, cancel := state.Watch(m.store.WatchQueue(), api.EventCreateCluster{}, api.EventUpdateCluster{})
+	watch, cancel := storewatch.Watch(m.store.WatchQueue(), api.EventCreateCluster{}, api.EventUpdateCluster{})
 	defer cancel()
 	var applied api.RaftConfig
 	for {

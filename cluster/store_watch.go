@@ -9,9 +9,9 @@ import (
 
 	"github.com/docker/go-events"
 	"github.com/moby/swarmkit/v2/api"
-	"github.com/moby/swarmkit/v2/manager/state"
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
+	"satld/internal/storewatch"
 	"satld/traffic"
 )
 
@@ -32,7 +32,7 @@ type storeWatch struct {
 
 func newStoreWatch(s *store.MemoryStore, own func() ([]traffic.Backend, <-chan struct{})) *storeWatch {
 	w := &storeWatch{own: own, next: make(chan struct{})}
-	w.events, w.cancel = state.Watch(s.WatchQueue(),
+	w.events, w.cancel = storewatch.Watch(s.WatchQueue(),
 		api.EventCreateTask{}, api.EventUpdateTask{}, api.EventDeleteTask{},
 		api.EventCreateService{}, api.EventUpdateService{}, api.EventDeleteService{},
 		api.EventCreateNode{}, api.EventUpdateNode{}, api.EventDeleteNode{},

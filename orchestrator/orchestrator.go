@@ -12,10 +12,10 @@ import (
 	cerrdefs "github.com/containerd/errdefs"
 	"github.com/docker/go-events"
 	"github.com/moby/swarmkit/v2/api"
-	"github.com/moby/swarmkit/v2/manager/state"
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
 	"satld/internal/limits"
+	"satld/internal/storewatch"
 )
 
 const (
@@ -80,7 +80,7 @@ func (a *agenda) first() time.Time {
 // triggers a look at the service concerned; all services are looked at once a
 // second, or less often if that takes long.
 func (o *Orchestrator) Run(ctx context.Context) error {
-	watch, cancel := state.Watch(o.store.WatchQueue(),
+	watch, cancel := storewatch.Watch(o.store.WatchQueue(),
 		api.EventCreateService{}, api.EventUpdateService{}, api.EventDeleteService{},
 		api.EventCreateTask{}, api.EventUpdateTask{}, api.EventDeleteTask{},
 		api.EventCreateNode{}, api.EventUpdateNode{}, api.EventDeleteNode{},

@@ -8,14 +8,15 @@ import (
 	"github.com/docker/go-events"
 	"github.com/moby/swarmkit/v2/api"
 	"github.com/moby/swarmkit/v2/manager/scheduler"
-	"github.com/moby/swarmkit/v2/manager/state"
 	"github.com/moby/swarmkit/v2/manager/state/store"
+
+	"satld/internal/storewatch"
 )
 
 // RunScheduler runs SwarmKit's scheduler, which assigns tasks to nodes. It only counts what a task
 // reserved when it was assigned, so it starts again if a task reserves another amount.
 func RunScheduler(ctx context.Context, s *store.MemoryStore) error {
-	updates, cancel := state.Watch(s.WatchQueue(), api.EventUpdateTask{})
+	updates, cancel := storewatch.Watch(s.WatchQueue(), api.EventUpdateTask{})
 	defer cancel()
 	for {
 		sched := scheduler.New(s)
