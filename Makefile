@@ -61,7 +61,7 @@ test-race: setup
 RELEASES ?= 9a80fcb 3095a71
 RELEASE_DIRS = $(RELEASES:%=$(abspath $(BIN))/releases/%)
 upgrade-test: setup $(RELEASE_DIRS:=/satld)
-	$(GO) test -count=1 -timeout 60m -v ./test/e2e -run '^TestUpgrade$$' -rate 20 -releases '$(RELEASE_DIRS)'
+	$(GO) test -count=1 -timeout 60m -v ./test/e2e -run '^TestUpgrade$$' -rate 40 -releases '$(RELEASE_DIRS)'
 
 $(abspath $(BIN))/releases/%/satld:
 	src=$$(mktemp -d) && trap 'rm -rf "$$src"' EXIT && git archive -o "$$src/tar" $* && tar -xf "$$src/tar" -C "$$src" && \
