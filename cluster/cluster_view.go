@@ -12,6 +12,7 @@ import (
 
 	"satld/cluster/peers"
 	"satld/executor"
+	"satld/network"
 	"satld/network/wireguard"
 	"satld/traffic"
 )
@@ -26,6 +27,7 @@ type clusterView struct {
 	services []traffic.Backend // with names only
 	hosts    map[string]string // by node ID
 	keys     wireguard.Cluster
+	claims   network.ClusterClaims
 }
 
 func readClusterView(s *store.MemoryStore, self string) clusterView {
@@ -34,7 +36,7 @@ func readClusterView(s *store.MemoryStore, self string) clusterView {
 	var tasks []*api.Task
 	s.View(func(tx store.ReadTx) { // these fail only for unknown selectors
 		nodes, _ = store.FindNodes(tx, store.All)
-		v.keys = readKeys(tx, nodes)
+		v.keys, v.claims = readKeys(tx, nodes), readClusterClaims(tx)
 		tasks, _ = store.FindTasks(tx, store.All)
 		services, _ := store.FindServices(tx, store.All)
 		for _, service := range services {

@@ -17,7 +17,6 @@ import (
 	"google.golang.org/grpc/status"
 
 	"satld/cluster/peers"
-	"satld/network/wireguard"
 	"satld/traffic"
 )
 
@@ -103,8 +102,9 @@ func (t *peerTraffic) followStore(ctx context.Context, loaded <-chan struct{}) e
 		t.table.SetRemote(backends)
 		reports[t.self], _ = t.reports.Current(t.table.LocalBackends)
 		nodes, entries := seen.directory(reports)
-		t.directory.Set(peers.Page{Nodes: nodes, Entries: entries, Services: seen.services, Keys: seen.keys})
-		t.publishReach(entries, seen.keys)
+		page := peers.Page{Nodes: nodes, Entries: entries, Services: seen.services, Keys: seen.keys, Claims: seen.claims}
+		t.directory.Set(page)
+		t.publishReach(page)
 	}
 	g, ctx := errgroup.WithContext(ctx)
 	g.Go(func() error { return watch.run(ctx) })
@@ -139,7 +139,7 @@ func (t *peerTraffic) followDirectory(ctx context.Context) error {
 			t.services.Store(&page.Services)
 			latest.Set(page)
 			observe()
-			t.publishReach(page.Entries, page.Keys)
+			t.publishReach(page)
 		},
 	}
 	g.Go(func() error { return reader.Run(ctx) })
@@ -162,14 +162,14 @@ func (t *peerTraffic) servicesNamed(name string) (found []traffic.Backend) {
 	return found
 }
 
-// publishReach tells Config.Reach which overlay addresses are on which other node, and the keys of
-// all nodes.
-func (t *peerTraffic) publishReach(entries []peers.Entry, keys wireguard.Cluster) {
+// publishReach tells Config.Reach which overlay addresses are on which other node, the keys of
+// all nodes, and the claims on addresses.
+func (t *peerTraffic) publishReach(page peers.Page) {
 	if t.reach == nil {
 		return
 	}
-	others := slices.DeleteFunc(slices.Clone(entries), func(e peers.Entry) bool { return e.NodeID == t.self })
-	t.reach(peers.Reach{Self: t.self, Host: t.host, Entries: others, Keys: keys})
+	others := slices.DeleteFunc(slices.Clone(page.Entries), func(e peers.Entry) bool { return e.NodeID == t.self })
+	t.reach(peers.Reach{Self: t.self, Host: t.host, Entries: others, Keys: page.Keys, Claims: page.Claims})
 }
 
 func (t *peerTraffic) register(calls map[string]call) {

@@ -32,7 +32,9 @@ type Config struct {
 	// Known returns the services of the cluster with that name or alias, in lower case, so that
 	// their names are known while they have no tasks; optional. The backends have names and
 	// networks only.
-	Known      func(name string) []Backend
+	Known func(name string) []Backend
+	// Peers waits until the other nodes have acted on the current state of this node's backends; optional.
+	Peers      func(ctx context.Context) error
 	Logger     *slog.Logger          // nil: slog.Default
 	Registerer prometheus.Registerer // nil: metrics are not registered
 
@@ -135,6 +137,9 @@ func (t *Table) Put(ctx context.Context, b Backend) error {
 	b.Endpoints, b.Ports = slices.Clone(b.Endpoints), slices.Clone(b.Ports)
 	t.mu.Lock()
 	old := t.local[b.ContainerID]
+	if old != nil && !b.Serving {
+		b.Stage = cmp.Or(b.Stage, old.Stage)
+	}
 	r := &record{Backend: b, withdrawn: old != nil && old.withdrawn && !b.Serving}
 	t.local[b.ContainerID] = r
 	served, serves := old != nil && old.serves(), r.serves()

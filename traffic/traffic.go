@@ -58,6 +58,8 @@ type Backend struct {
 	// Process is set while the main process lives. Without it, the container is in no
 	// pool and has no name.
 	Process bool
+	// Stage is set by Table.SetStage, or for a task of another node by its report.
+	Stage Stage `json:"-"`
 
 	Remote bool `json:"-"` // on another node; set by Table.SetRemote
 }

@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"satld/network"
 	"satld/network/wireguard"
 	"satld/traffic"
 )
@@ -32,6 +33,7 @@ type Page struct {
 	// Services have only names and networks, which stay theirs while they have no tasks.
 	Services []traffic.Backend
 	Keys     wireguard.Cluster // for encrypted networks
+	Claims   network.ClusterClaims
 }
 
 // Reach says how a node reaches the overlay addresses on other nodes.
@@ -40,6 +42,7 @@ type Reach struct {
 	Host    string // its own address, without a port
 	Entries []Entry
 	Keys    wireguard.Cluster
+	Claims  network.ClusterClaims
 }
 
 // View returns what the node with the ID self has to observe: the tasks on other

@@ -1,0 +1,49 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+package traffic
+
+import (
+	"context"
+	"errors"
+	"fmt"
+)
+
+// Stage says what becomes of connections to a task's own addresses once it no longer serves.
+// The zero value leaves them alone. Its values are part of the protocol between nodes.
+type Stage string
+
+// The stages, in their order.
+const (
+	// Draining is the stage of a task that is about to be stopped. It still gets all connections.
+	Draining Stage = "draining"
+	// HandedOver sends new connections to the serving tasks of its service. Open ones continue.
+	HandedOver Stage = "handed-over"
+	// Ended is the stage of a task on another node that is gone, with its connections.
+	Ended Stage = "ended"
+)
+
+// SetStage changes the stage of a backend of this node, if there is one. Put keeps it, unless
+// the backend serves again. Confirm waits for the effect.
+func (t *Table) SetStage(containerID string, stage Stage) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if old := t.local[containerID]; old != nil && old.Stage != stage {
+		r := *old
+		r.Stage = stage
+		t.local[containerID] = &r
+		t.changed()
+	}
+}
+
+// Confirm waits until the packet filters of this node and of the others (Config.Peers) hold
+// all changes of this node's backends so far, or ctx is done.
+func (t *Table) Confirm(ctx context.Context) error {
+	err := t.Flush(ctx)
+	if t.cfg.Peers == nil {
+		return err
+	}
+	if peersErr := t.cfg.Peers(ctx); peersErr != nil {
+		err = errors.Join(err, fmt.Errorf("other nodes: %w", peersErr))
+	}
+	return err
+}
