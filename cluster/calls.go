@@ -35,6 +35,7 @@ const (
 	callCheckAddr       = "reach"
 	callSendServing     = "tell"
 	callGetServing      = "serving"
+	callConfirm         = "confirm"
 	callGetDirectory    = "directory"
 	callGetLeader       = "leader"
 	callGetIndex        = "applied"

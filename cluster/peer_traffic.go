@@ -44,6 +44,8 @@ type peerTraffic struct {
 	store     *store.MemoryStore
 	directory *peers.Directory                  // nil on a worker, which reads a manager's
 	services  atomic.Pointer[[]traffic.Backend] // of the manager's directory
+	applied   peers.LatestPage                  // the page whose tasks the table has; without Nodes before the first
+	confirmer *peers.Confirmer
 	log       *slog.Logger
 }
 
@@ -63,6 +65,7 @@ func (t *peerTraffic) run(ctx context.Context, loaded <-chan struct{}) error {
 		<-ctx.Done()
 		return nil
 	}
+	t.observer.Own = t.table.LocalBackends
 	g, ctx := errgroup.WithContext(ctx)
 	reporter := &peers.Reporter{
 		Sequence: t.reports, Own: t.table.LocalBackends, Log: t.log, Managers: t.managers.otherAddrs,
@@ -91,19 +94,25 @@ func (t *peerTraffic) followStore(ctx context.Context, loaded <-chan struct{}) e
 	}
 	watch := newStoreWatch(t.store, t.table.LocalBackends)
 	defer watch.close()
-	var seen clusterView // shared by View and OnChange, which one goroutine calls in turn
+	// These are shared by View and OnChange, which one goroutine calls in turn.
+	var seen clusterView
+	var reported map[string]peers.Report
 	t.observer.View = func() (peers.View, <-chan struct{}) {
 		changed := watch.changed()
+		earlier := seen.view
 		seen = readClusterView(t.store, t.self)
+		seen.view = seen.view.KeepReported(earlier, reported)
 		t.conns.keepNodes(seen.view.Peers)
 		return seen.view, changed
 	}
 	t.observer.OnChange = func(backends []traffic.Backend, reports map[string]peers.Report) {
 		t.table.SetRemote(backends)
 		reports[t.self], _ = t.reports.Current(t.table.LocalBackends)
+		reported = reports
 		nodes, entries := seen.directory(reports)
 		page := peers.Page{Nodes: nodes, Entries: entries, Services: seen.services, Keys: seen.keys, Claims: seen.claims}
 		t.directory.Set(page)
+		t.applied.Set(page)
 		t.publishReach(page)
 	}
 	g, ctx := errgroup.WithContext(ctx)
@@ -117,13 +126,16 @@ func (t *peerTraffic) followStore(ctx context.Context, loaded <-chan struct{}) e
 func (t *peerTraffic) followDirectory(ctx context.Context) error {
 	g, ctx := errgroup.WithContext(ctx)
 	var latest peers.LatestPage
-	t.observer.View = func() (peers.View, <-chan struct{}) {
-		page, changed := latest.Get()
-		v := page.View(t.self)
-		t.conns.keepNodes(v.Peers)
-		return v, changed
+	var seen peers.Page // shared by View and OnChange, which one goroutine calls in turn
+	t.observer.View = func() (_ peers.View, changed <-chan struct{}) {
+		seen, changed = latest.Get()
+		t.conns.keepNodes(seen.Nodes)
+		return seen.View(t.self), changed
 	}
-	t.observer.OnChange = func(backends []traffic.Backend, _ map[string]peers.Report) { t.table.SetRemote(backends) }
+	t.observer.OnChange = func(backends []traffic.Backend, _ map[string]peers.Report) {
+		t.table.SetRemote(backends)
+		t.applied.Set(seen)
+	}
 	// Without a directory the observer would remove all other nodes from traffic.
 	observe := sync.OnceFunc(func() { g.Go(func() error { return t.observer.Run(ctx) }) })
 	reader := &peers.DirectoryReader{
@@ -174,6 +186,9 @@ func (t *peerTraffic) publishReach(page peers.Page) {
 
 func (t *peerTraffic) register(calls map[string]call) {
 	calls[callSendServing] = handle(anyNode, t.receiveReport)
+	calls[callConfirm] = handle(anyNode, func(ctx context.Context, caller string, r peers.Report) (any, error) {
+		return t.applyReport(ctx, caller, r)
+	})
 	calls[callGetServing] = handle(anyNode, t.report)
 	calls[callGetDirectory] = handle(anyNode, t.readDirectory)
 }

@@ -4,6 +4,7 @@ package peers
 
 import (
 	"maps"
+	"slices"
 	"time"
 
 	"satld/traffic"
@@ -53,6 +54,9 @@ type Observation struct {
 	// ended has the tasks that the peer reported once and no longer does. They
 	// have ended, even if the store does not say so yet.
 	ended map[string]bool
+	// overtaken has the tasks that became RUNNING in the store before a report said that
+	// they serve. A report that has them as Out may be from the time when they started.
+	overtaken map[string]bool
 }
 
 // known reports whether there is a report.
@@ -83,12 +87,20 @@ func (o Observation) receiveForwarded(r Report) Observation {
 // accept replaces the last report by r, unless r is an older one of the same
 // daemon. If r is known to be newer, the tasks that it no longer has have ended.
 func (o Observation) accept(r Report, newer bool) Observation {
-	if r.Boot == o.report.Boot && r.Seq <= o.report.Seq {
-		return o
-	}
-	if r.Boot != o.report.Boot {
+	switch {
+	case r.Boot != o.report.Boot:
 		o.previousBoot = o.report.Boot
+	case r.Seq == o.report.Seq && r.Stages != nil:
+		o.report = r // the first copy may have come through an older manager
+		return o
+	case r.Seq <= o.report.Seq:
+		return o
+	case r.Stages == nil:
+		r.Stages = maps.Clone(o.report.Stages)
+		maps.DeleteFunc(r.Stages, func(id string, _ traffic.Stage) bool { return r.Tasks[id] != Out })
 	}
+	o.overtaken = maps.Clone(o.overtaken)
+	maps.DeleteFunc(o.overtaken, func(id string, _ bool) bool { return r.Tasks[id] == Serving || r.Tasks[id] == Unhealthy })
 	ended := make(map[string]bool)
 	if newer {
 		for id := range o.report.Tasks {
@@ -99,6 +111,26 @@ func (o Observation) accept(r Report, newer bool) Observation {
 	}
 	o.report, o.ended = r, ended
 	return o
+}
+
+// started returns the observation after a task became RUNNING in the store. If no report has
+// said so yet, the peer is due for a poll.
+func (o Observation) started(taskID string) Observation {
+	if state := o.report.Tasks[taskID]; state == Serving || state == Unhealthy {
+		return o
+	}
+	overtaken := map[string]bool{taskID: true}
+	maps.Copy(overtaken, o.overtaken)
+	o.overtaken, o.asked = overtaken, time.Time{}
+	return o
+}
+
+// answered returns the observation after the answer to a poll.
+func (o Observation) answered(r Report) Observation {
+	if !o.asked.IsZero() { // else a task started after the poll was sent
+		o.overtaken = nil
+	}
+	return o.Receive(r)
 }
 
 // dropRemoved drops the ended tasks that are no longer in the store.
@@ -130,23 +162,22 @@ const (
 // backend as package traffic should treat it.
 func Judge(s Settings, p Peer, o Observation, t Task) (b traffic.Backend, v Verdict) {
 	b = t.Backend
-	b.Unhealthy = false
+	b.Unhealthy, b.Stage = false, o.report.Stages[b.TaskID]
+	state, reported := o.report.Tasks[b.TaskID]
 	switch {
 	case p.Down:
-		b.Serving, b.Process = false, false
+		b.Serving, b.Process, b.Stage = false, false, traffic.Ended
 		return b, NodeDown
+	case o.ended[b.TaskID]:
+		b.Serving, b.Process, b.Stage = false, false, traffic.Ended
+		return b, Ended
 	case !s.Enabled:
+		b.Serving = b.Serving && (b.Stage == "" || state == Serving)
 		return b, Ungated
 	case o.misses >= s.FailureThreshold:
 		b.Serving = false
 		return b, Silent
-	}
-	if o.ended[t.Backend.TaskID] {
-		b.Serving, b.Process = false, false
-		return b, Ended
-	}
-	state, reported := o.report.Tasks[t.Backend.TaskID]
-	if !o.known() || !reported {
+	case !reported, o.overtaken[b.TaskID] && b.Stage == "":
 		return b, Unknown
 	}
 	switch state {
@@ -158,4 +189,20 @@ func Judge(s Settings, p Peer, o Observation, t Task) (b traffic.Backend, v Verd
 		b.Serving = false
 	}
 	return b, Fails
+}
+
+// handOver sends the connections for tasks on silent nodes to the other tasks of their
+// services, if any of them serves. own are the backends of this node.
+func handOver(backends []traffic.Backend, verdicts map[string]Verdict, own []traffic.Backend) {
+	served := make(map[string]bool) // by service ID
+	for _, b := range slices.Concat(own, backends) {
+		if b.Serving && b.Process {
+			served[b.ServiceID] = true
+		}
+	}
+	for i, b := range backends {
+		if verdicts[b.TaskID] == Silent && served[b.ServiceID] {
+			backends[i].Stage = traffic.HandedOver
+		}
+	}
 }

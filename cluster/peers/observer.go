@@ -6,6 +6,8 @@ import (
 	"context"
 	"log/slog"
 	"maps"
+	"net/netip"
+	"slices"
 	"sync"
 	"time"
 
@@ -19,12 +21,35 @@ type View struct {
 	Tasks []Task
 }
 
+// KeepReported returns v with those tasks of an earlier view that the store has ended or dropped,
+// but that their nodes are still stopping. They get no new traffic, and keep their connections.
+func (v View) KeepReported(earlier View, reports map[string]Report) View {
+	stored, taken := make(map[string]bool, len(v.Tasks)), make(map[netip.Addr]bool, len(v.Tasks))
+	for _, t := range v.Tasks {
+		stored[t.Backend.TaskID] = true
+		for _, e := range t.Backend.Endpoints {
+			taken[e.Addr] = true
+		}
+	}
+	v.Tasks = slices.Clip(v.Tasks)
+	for _, t := range earlier.Tasks {
+		if id := t.Backend.TaskID; !stored[id] && reports[t.NodeID].Stages[id] != "" &&
+			!slices.ContainsFunc(t.Backend.Endpoints, func(e traffic.Endpoint) bool { return taken[e.Addr] }) {
+			t.Backend.Serving = false
+			v.Tasks = append(v.Tasks, t)
+		}
+	}
+	return v
+}
+
 // Observer watches the other nodes and judges their tasks.
 type Observer struct {
 	Settings Settings
 	// View returns the current view, and a channel that is closed when there may
 	// be a new one.
 	View func() (v View, changed <-chan struct{})
+	// Own returns this node's backends, and a channel that is closed when they change; optional.
+	Own func() ([]traffic.Backend, <-chan struct{})
 	// Ask asks a peer for its report.
 	Ask func(ctx context.Context, p Peer) (Report, error)
 	// OnChange is called after each event, even if it changed nothing. It gets the
@@ -33,25 +58,33 @@ type Observer struct {
 	OnChange func(backends []traffic.Backend, reports map[string]Report)
 	Log      *slog.Logger
 
-	once     sync.Once
-	received chan receivedReport
-	mu       sync.Mutex
-	verdicts map[string]Verdict // by task ID
+	once        sync.Once
+	received    chan receivedReport
+	mu          sync.Mutex
+	verdicts    map[string]Verdict // by task ID
+	unreachable map[string]bool    // by node ID
 }
 
 type receivedReport struct {
-	node   string
-	report Report
+	node    string
+	report  Report
+	applied chan struct{} // closed after the next OnChange
 }
 
 // init makes the channel that Receive and Run share, whichever is called first.
 func (o *Observer) init() { o.once.Do(func() { o.received = make(chan receivedReport) }) }
 
-// Receive passes a report that a node sent to Run.
+// Receive passes a report that a node sent to Run, and waits until OnChange has had the result.
 func (o *Observer) Receive(ctx context.Context, node string, r Report) error {
 	o.init()
+	applied := make(chan struct{})
 	select {
-	case o.received <- receivedReport{node, r}:
+	case o.received <- receivedReport{node, r, applied}:
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+	select {
+	case <-applied:
 		return nil
 	case <-ctx.Done():
 		return ctx.Err()
@@ -63,6 +96,13 @@ func (o *Observer) Verdict(taskID string) Verdict {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	return o.verdicts[taskID]
+}
+
+// Unreachable reports whether a node does not answer.
+func (o *Observer) Unreachable(nodeID string) bool {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	return o.unreachable[nodeID]
 }
 
 // answer is the result of asking a peer.
@@ -80,35 +120,61 @@ func (o *Observer) Run(ctx context.Context) error {
 	answers := make(chan answer)
 	timer := time.NewTimer(0)
 	defer timer.Stop()
+	var ran map[string]bool
+	var applied chan struct{}
 	for {
 		view, changed := o.View()
+		var own []traffic.Backend
+		var ownChanged <-chan struct{}
+		if o.Own != nil {
+			own, ownChanged = o.Own()
+		}
 		for _, p := range view.Peers {
 			if k := known[p.ID].receiveForwarded(p.Forwarded); !p.Down && k.known() {
 				known[p.ID] = k
 			}
 		}
 		forgetEnded(known, view.Tasks)
-		o.publish(view, known)
+		ran = noteStarts(known, view.Tasks, ran)
+		o.publish(view, known, own)
+		if applied != nil {
+			close(applied)
+			applied = nil
+		}
 		wait := o.ask(ctx, view, known, asking, answers)
 		timer.Reset(wait)
 		select {
 		case <-ctx.Done():
 			return nil
 		case <-changed:
+		case <-ownChanged:
 		case <-timer.C:
 		case t := <-o.received:
-			known[t.node] = known[t.node].Receive(t.report)
+			known[t.node], applied = known[t.node].Receive(t.report), t.applied
 		case a := <-answers:
 			delete(asking, a.node)
 			k := known[a.node]
 			if a.err == nil {
-				k = k.Receive(a.report)
+				k = k.answered(a.report)
 			} else if k = k.Missed(); k.misses == o.Settings.FailureThreshold {
 				o.Log.Warn("node does not answer: withdrawing its tasks from traffic", "node_id", a.node, "misses", k.misses, "err", a.err)
 			}
 			known[a.node] = k
 		}
 	}
+}
+
+// noteStarts tells the observations which tasks serve for the first time according to the store.
+// It returns the tasks that ever did; ran is its last result.
+func noteStarts(known map[string]Observation, tasks []Task, ran map[string]bool) map[string]bool {
+	next := make(map[string]bool, len(tasks))
+	for _, t := range tasks {
+		id := t.Backend.TaskID
+		if next[id] = ran[id] || t.Backend.Serving; ran != nil && next[id] && !ran[id] {
+			known[t.NodeID] = known[t.NodeID].started(id)
+		}
+	}
+	return next
 }
 
 // forgetEnded drops the ended tasks that are no longer in the store from all
@@ -171,7 +237,7 @@ func (o *Observer) ask(ctx context.Context, view View, known map[string]Observat
 }
 
 // publish judges every task and calls OnChange.
-func (o *Observer) publish(view View, known map[string]Observation) {
+func (o *Observer) publish(view View, known map[string]Observation, own []traffic.Backend) {
 	nodes := make(map[string]Peer, len(view.Peers))
 	for _, p := range view.Peers {
 		nodes[p.ID] = p
@@ -187,12 +253,13 @@ func (o *Observer) publish(view View, known map[string]Observation) {
 		verdicts[t.Backend.TaskID] = v
 		backends = append(backends, b)
 	}
-	o.mu.Lock()
-	o.verdicts = verdicts
-	o.mu.Unlock()
-	reports := make(map[string]Report, len(known))
+	handOver(backends, verdicts, own)
+	reports, unreachable := make(map[string]Report, len(known)), make(map[string]bool)
 	for id, k := range known {
-		reports[id] = k.report
+		reports[id], unreachable[id] = k.report, o.Settings.Enabled && k.misses >= o.Settings.FailureThreshold
 	}
+	o.mu.Lock()
+	o.verdicts, o.unreachable = verdicts, unreachable
+	o.mu.Unlock()
 	o.OnChange(backends, reports)
 }

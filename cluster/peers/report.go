@@ -3,7 +3,7 @@
 package peers
 
 import (
-	"maps"
+	"reflect"
 	"sync"
 
 	"satld/traffic"
@@ -27,6 +27,9 @@ type Report struct {
 	Boot  string
 	Seq   uint64
 	Tasks map[string]State // by task ID
+	// Stages has the tasks that are being stopped. It is nil, not empty, if the report was
+	// made or forwarded by a release without stages.
+	Stages map[string]traffic.Stage
 }
 
 // stateOf returns a backend's state.
@@ -40,16 +43,19 @@ func stateOf(b traffic.Backend) State {
 	return Out
 }
 
-// tasksOf returns the states of a node's tasks. Containers without a task are not
-// reported.
-func tasksOf(backends []traffic.Backend) map[string]State {
-	tasks := make(map[string]State, len(backends))
+// reportOn returns a report on a node's backends, without Boot and Seq.
+func reportOn(backends []traffic.Backend) Report {
+	r := Report{Tasks: make(map[string]State, len(backends)), Stages: make(map[string]traffic.Stage)}
 	for _, b := range backends {
-		if b.TaskID != "" {
-			tasks[b.TaskID] = stateOf(b)
+		if b.TaskID == "" {
+			continue
+		}
+		r.Tasks[b.TaskID] = stateOf(b)
+		if b.Stage != "" {
+			r.Stages[b.TaskID] = b.Stage
 		}
 	}
-	return tasks
+	return r
 }
 
 // ReportSequence makes and numbers the reports of one run of the daemon. The order
@@ -75,8 +81,10 @@ func (s *ReportSequence) Current(own func() ([]traffic.Backend, <-chan struct{})
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	backends, changed := own()
-	if tasks := tasksOf(backends); s.last.Seq == 0 || !maps.Equal(tasks, s.last.Tasks) {
-		s.last = Report{Boot: s.boot, Seq: s.last.Seq + 1, Tasks: tasks}
+	r = reportOn(backends)
+	if r.Boot, r.Seq = s.boot, s.last.Seq; !reflect.DeepEqual(r, s.last) {
+		r.Seq++
+		s.last = r
 	}
 	return s.last, changed
 }

@@ -34,14 +34,14 @@ const (
 // Run sends a report to every manager at each change, until ctx is done.
 func (r *Reporter) Run(ctx context.Context) error {
 	type result struct {
-		addr  string
-		tasks map[string]State // nil after a failure
+		addr string
+		seq  uint64 // 0 after a failure
 	}
 	results := make(chan result)
 	// All by the manager's address.
-	reported := make(map[string]map[string]State) // the tasks in the last report that it got
-	busy := make(map[string]bool)                 // a report is on its way
-	failed := make(map[string]time.Time)          // when the last attempt failed
+	reported := make(map[string]uint64)  // Seq of the last report that it got
+	busy := make(map[string]bool)        // a report is on its way
+	failed := make(map[string]time.Time) // when the last attempt failed
 	retry := time.NewTicker(sendRetry / 2)
 	defer retry.Stop()
 	for {
@@ -49,17 +49,17 @@ func (r *Reporter) Run(ctx context.Context) error {
 		managers := make(map[string]bool)
 		for _, addr := range r.Managers() {
 			managers[addr] = true
-			if busy[addr] || reported[addr] != nil && maps.Equal(reported[addr], report.Tasks) || time.Since(failed[addr]) < sendRetry {
+			if busy[addr] || reported[addr] == report.Seq || time.Since(failed[addr]) < sendRetry {
 				continue
 			}
 			busy[addr] = true
 			go func() {
 				bounded, cancel := context.WithTimeout(ctx, sendTimeout)
 				defer cancel()
-				res := result{addr: addr, tasks: report.Tasks}
+				res := result{addr: addr, seq: report.Seq}
 				if err := r.Send(bounded, addr, report); err != nil {
 					r.Log.Debug("cannot report serving tasks to a manager", "manager", addr, "err", err)
-					res.tasks = nil
+					res.seq = 0
 				}
 				select {
 				case results <- res:
@@ -67,7 +67,7 @@ func (r *Reporter) Run(ctx context.Context) error {
 				}
 			}()
 		}
-		maps.DeleteFunc(reported, func(addr string, _ map[string]State) bool { return !managers[addr] })
+		maps.DeleteFunc(reported, func(addr string, _ uint64) bool { return !managers[addr] })
 		maps.DeleteFunc(failed, func(addr string, _ time.Time) bool { return !managers[addr] })
 		select {
 		case <-ctx.Done():
@@ -78,10 +78,10 @@ func (r *Reporter) Run(ctx context.Context) error {
 			delete(busy, res.addr)
 			delete(reported, res.addr)
 			delete(failed, res.addr)
-			if res.tasks == nil {
+			if res.seq == 0 {
 				failed[res.addr] = time.Now()
 			} else {
-				reported[res.addr] = res.tasks
+				reported[res.addr] = res.seq
 			}
 		}
 	}

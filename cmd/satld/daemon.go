@@ -135,6 +135,12 @@ func (d *daemon) openTraffic() {
 			}
 			return nil
 		},
+		Peers: func(ctx context.Context) error {
+			if c := d.cluster.Load(); c != nil {
+				return c.ConfirmTraffic(ctx)
+			}
+			return nil
+		},
 	})
 	d.names = dns.New(d.traffic, dns.Config{Logger: d.log, Registerer: d.metrics})
 	d.networks = &announcedNetworks{Manager: d.host.networks, names: d.names, table: d.traffic, log: d.log}
