@@ -58,6 +58,18 @@ func (r Record) trafficStatus(nodeUnready bool) trafficStatus {
 	return trafficStatus{serving: true}
 }
 
+// stage returns what becomes of connections to the addresses of a task that is ending. It
+// follows from the record, so the next daemon publishes the same.
+func (r Record) stage() traffic.Stage {
+	switch {
+	case r.TaskID == "" || !r.Phase.stops() && !r.Killed:
+		return ""
+	case r.HandedOver || r.Killed || r.failure() != "":
+		return traffic.HandedOver
+	}
+	return traffic.Draining
+}
+
 func (b *backends) status(r Record) trafficStatus { return r.trafficStatus(b.operator.unready.Load()) }
 
 // withdrawal returns why a task gets no traffic, or "". The cluster learns it while the task
@@ -91,7 +103,7 @@ func (b *backends) backend(r Record) traffic.Backend {
 		ContainerID: r.ID, Name: r.Name,
 		TaskID: r.TaskID, ServiceID: r.ServiceID, ServiceName: r.ServiceName, Slot: r.Slot,
 		NotReadyNames: r.NotReadyNames, FailOpen: r.FailOpen,
-		Serving: status.serving, Unhealthy: status.fallback,
+		Serving: status.serving, Unhealthy: status.fallback, Stage: r.stage(),
 		// Names may list a starting container, but not while it is paused.
 		Process: r.State.Live() && (r.State != Paused || r.Frozen || r.Phase != phaseStarting),
 	}
@@ -161,6 +173,7 @@ func (b *backends) update(ctx context.Context, c *Container) {
 	}
 	if status.excluded {
 		err = errors.Join(err, b.traffic.Withdraw(ctx, c.id))
+		b.setStage(c.id, rec.stage())
 	}
 	switch {
 	case errors.Is(ctx.Err(), context.Canceled):
@@ -195,16 +208,50 @@ func (b *backends) awaitConfirmed(ctx context.Context, c *Container, done <-chan
 	if !ok || !unconfirmed {
 		return nil
 	}
+	b.await(ctx, rec, done, limit, table.Flush)
+	return ctx.Err()
+}
+
+// await calls confirm, and ends it after limit or when the run is done.
+func (b *backends) await(ctx context.Context, rec Record, done <-chan struct{}, limit time.Duration, confirm func(context.Context) error) {
 	limited, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	go func() {
 		wait(limited, done, -1)
 		cancel()
 	}()
-	if err := table.Flush(limited); errors.Is(err, context.DeadlineExceeded) {
+	if err := confirm(limited); err != nil && !errors.Is(limited.Err(), context.Canceled) {
 		b.log.with(rec).Error("traffic change still not confirmed; continuing", "err", err)
 	}
-	return ctx.Err()
+}
+
+// stager is a traffic system that can hand the addresses of a task over to its service.
+type stager interface {
+	SetStage(containerID string, stage traffic.Stage)
+	Confirm(ctx context.Context) error
+}
+
+var _ stager = (*traffic.Table)(nil)
+
+func (b *backends) setStage(id string, stage traffic.Stage) {
+	if table, ok := b.traffic.(stager); ok && stage != "" {
+		table.SetStage(id, stage)
+	}
+}
+
+// confirm waits until all nodes have acted on the stage of a task: at most for limit, and until
+// the run is done.
+func (b *backends) confirm(ctx context.Context, c *Container, done <-chan struct{}, limit time.Duration) {
+	if table, ok := b.traffic.(stager); ok && limit > 0 {
+		b.await(ctx, c.record(), done, limit, table.Confirm)
+	}
+}
+
+// handOver sends new connections to a task's addresses to the serving tasks of its service.
+func (b *backends) handOver(c *Container) {
+	c.publishing.Lock() // an update in progress may have the earlier stage
+	defer c.publishing.Unlock()
+	b.setStage(c.id, traffic.HandedOver)
 }
 
 // remove removes an ended container from pools and DNS.

@@ -59,6 +59,21 @@ func (f *fakeTraffic) Flush(ctx context.Context) error {
 	return ctx.Err()
 }
 
+func (f *fakeTraffic) SetStage(id string, stage traffic.Stage) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if m, ok := f.backends[id]; ok && m.Stage != stage {
+		m.Stage = stage
+		f.backends[id] = m
+		f.j.add("stage %s", stage)
+	}
+}
+
+func (f *fakeTraffic) Confirm(ctx context.Context) error {
+	defer f.j.add("confirm")
+	return f.Flush(ctx)
+}
+
 // stick leaves Withdraw and Flush unconfirmed for d.
 func (f *fakeTraffic) stick(d time.Duration) {
 	f.mu.Lock()

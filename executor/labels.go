@@ -3,15 +3,16 @@
 package executor
 
 import (
-	"fmt"
 	"strconv"
 	"time"
+
+	"satld/healthcheck"
 )
 
 // Service labels that nodes use. The API checks their values.
 const (
 	labelFailOpen    = "satl.traffic.fail-open"
-	labelDrain       = "satl.traffic.drain"
+	labelDrain       = healthcheck.LabelDrain
 	labelNotReady    = "satl.dns.not-ready"
 	labelParallelism = "satl.health.replace-parallelism"
 	// labelProxyProtocol is SatL's. Tasks are replaced when it changes.
@@ -48,14 +49,14 @@ const PublishedDrain = 500 * time.Millisecond
 
 // setServiceLabels applies the labels of the container's service.
 func (r *Record) setServiceLabels(labels map[string]string) error {
-	drain := time.Duration(0)
-	if len(r.Ports) > 0 {
-		drain = PublishedDrain
+	drain, fixed, err := healthcheck.Drain(labels)
+	if err != nil {
+		return err
 	}
-	if v := labels[labelDrain]; v != "" {
-		var err error
-		if drain, err = time.ParseDuration(v); err != nil || drain < 0 {
-			return fmt.Errorf("service label %s=%q: not a duration of 0 or more", labelDrain, v)
+	if !fixed {
+		drain = 0
+		if len(r.Ports) > 0 {
+			drain = PublishedDrain
 		}
 	}
 	r.Drain = drain

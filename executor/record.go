@@ -92,6 +92,7 @@ type Record struct {
 	StopSignal int           // 0: the container's own
 	StopGrace  time.Duration // time between signal and SIGKILL; negative: never killed
 	DrainBy    time.Time     // when the drain ends; zero: not begun, or no drain
+	HandedOver bool          `json:",omitempty"` // new connections to its addresses go to other tasks
 	StopBy     time.Time     // when the grace period ends; zero: no signal sent yet, or never killed
 }
 
@@ -119,7 +120,7 @@ func (r Record) earlierRun() string {
 func (r *Record) endRun() {
 	r.Phase, r.Reason, r.Killed, r.Error = phaseStarting, "", false, ""
 	r.StopSignal, r.StopGrace, r.DrainBy, r.StopBy = 0, 0, time.Time{}, time.Time{}
-	r.OOMKilled, r.SnapshotOf = false, nil
+	r.HandedOver, r.OOMKilled, r.SnapshotOf = false, false, nil
 	r.Signal, r.SignalAt = 0, time.Time{}
 }
 

@@ -13,22 +13,23 @@ import (
 	cerrdefs "github.com/containerd/errdefs"
 	dockerevents "github.com/docker/docker/api/types/events"
 	"github.com/moby/sys/signal"
-
-	"satld/healthcheck"
 )
 
 // stopOptions says how to stop a container.
 type stopOptions struct {
 	signal syscall.Signal
 	grace  time.Duration // from the signal to SIGKILL; negative: never killed
-	drain  time.Duration // from the withdrawal to the signal
+	// planned means that the container is a task that serves its clients until they are sent
+	// elsewhere: see supervisor.leave.
+	planned bool
+	drain   time.Duration // from the withdrawal to the hand-over
 }
 
 // killNow kills a container at once.
 var killNow = stopOptions{signal: syscall.SIGKILL}
 
 func (o stopOptions) withoutDrain() stopOptions {
-	o.drain = 0
+	o.planned, o.drain = false, 0
 	return o
 }
 
@@ -37,8 +38,8 @@ func (o stopOptions) withoutDrain() stopOptions {
 // connections to drain.
 func (r Record) plannedStop() stopOptions {
 	o := stopOptions{signal: r.stopSignal(), grace: r.grace()}
-	if r.Phase.passed() && r.failure() == "" {
-		o.drain = r.Drain
+	if r.TaskID != "" && r.Phase.passed() && r.failure() == "" {
+		o.planned, o.drain = true, r.Drain
 	}
 	return o
 }
@@ -53,7 +54,7 @@ func (r Record) recordedStop() stopOptions {
 		o.signal = syscall.Signal(r.StopSignal)
 	}
 	if o.signal == syscall.SIGKILL {
-		o.drain = 0
+		o = o.withoutDrain()
 	}
 	o.grace = r.StopGrace
 	if !r.StopBy.IsZero() {
@@ -77,6 +78,7 @@ func (r *Record) beginStop(o stopOptions, reason string) {
 		r.enter(phaseStopping, reason)
 	}
 	r.StopSignal, r.StopGrace, r.StopBy = int(o.signal), o.grace, time.Time{}
+	r.HandedOver = r.HandedOver || !o.planned
 }
 
 // stop withdraws a container from traffic, drains it, sends its stop signal, and kills it
@@ -92,10 +94,7 @@ func (s *supervisor) stop(ctx context.Context, c *Container, o stopOptions) erro
 	s.records.updateAsync(c, func(r *Record) { r.beginStop(o, "") })
 	s.backends.update(ctx, c)
 	s.probes.stop(c)
-	if err := s.awaitWithdrawal(ctx, c, o, done); err != nil {
-		return err
-	}
-	if ended, err := s.drain(ctx, c, o, done); ended || err != nil {
+	if ended, err := s.leave(ctx, c, o, done); ended || err != nil {
 		return err
 	}
 	// The stop must be on disk before the signal is sent. Otherwise the next daemon could take
@@ -118,39 +117,6 @@ func (s *supervisor) stop(ctx context.Context, c *Container, o stopOptions) erro
 	}
 	s.events.publish(rec, dockerevents.ActionStop)
 	return nil
-}
-
-// awaitWithdrawal keeps a healthy task running while the packet filter may still send it
-// connections. It returns an error only if ctx ends.
-func (s *supervisor) awaitWithdrawal(ctx context.Context, c *Container, o stopOptions, done <-chan struct{}) error {
-	rec := c.record()
-	healthy := rec.TaskID != "" && rec.Phase.passed() && rec.failure() == ""
-	waited := !rec.DrainBy.IsZero() || !rec.StopBy.IsZero()
-	if !healthy || waited || o.signal == syscall.SIGKILL {
-		return nil
-	}
-	return s.backends.awaitConfirmed(ctx, c, done, healthcheck.PoolWait)
-}
-
-// drain waits between the withdrawal and the stop signal, so that the container can serve its
-// open connections.
-func (s *supervisor) drain(ctx context.Context, c *Container, o stopOptions, done <-chan struct{}) (ended bool, err error) {
-	rec := c.record()
-	if o.drain <= 0 || !rec.StopBy.IsZero() {
-		return false, nil
-	}
-	by := rec.DrainBy
-	if by.IsZero() {
-		by = time.Now().Add(o.drain)
-		s.records.updateAsync(c, func(r *Record) { r.DrainBy = by })
-	}
-	rest := remaining(by, o.drain)
-	s.log.with(rec).Info("draining", "for", rest.String())
-	ended = wait(ctx, done, rest)
-	if !ended {
-		err = ctx.Err()
-	}
-	return ended, err
 }
 
 // sendStopSignal sends the stop signal, unless this stop has already sent it, and returns how
