@@ -36,6 +36,8 @@ const (
 	callSendServing     = "tell"
 	callGetServing      = "serving"
 	callConfirm         = "confirm"
+	callPing            = "ping"
+	callCheckNode       = "check-node"
 	callGetDirectory    = "directory"
 	callGetLeader       = "leader"
 	callGetIndex        = "applied"

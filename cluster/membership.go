@@ -165,7 +165,7 @@ func (m *membership) connect(joined bool) (err error) {
 		conns: m.conns, remotes: m.broker.Remotes(), managers: m.managers,
 		observer: newObserver(cfg.NodeHealth, m.conns, log), store: m.store, log: log,
 	}
-	m.traffic.confirmer = m.traffic.newConfirmer()
+	m.traffic.confirmer, m.traffic.detector = m.traffic.newConfirmer(), m.traffic.newDetector()
 	m.ready = &readiness{self: self, raft: m.raft, calls: m.calls, applied: applied, loaded: make(chan struct{})}
 	m.local = &localManager{broker: m.broker, log: log}
 	m.cert = &certRenewer{TLSRenewer: ca.NewTLSRenewer(m.id.sec, m.broker, m.id.paths.RootCA), id: m.id, local: m.local, log: log}

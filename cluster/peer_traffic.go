@@ -46,6 +46,7 @@ type peerTraffic struct {
 	services  atomic.Pointer[[]traffic.Backend] // of the manager's directory
 	applied   peers.LatestPage                  // the page whose tasks the table has; without Nodes before the first
 	confirmer *peers.Confirmer
+	detector  *peers.Detector
 	log       *slog.Logger
 }
 
@@ -65,7 +66,7 @@ func (t *peerTraffic) run(ctx context.Context, loaded <-chan struct{}) error {
 		<-ctx.Done()
 		return nil
 	}
-	t.observer.Own = t.table.LocalBackends
+	t.observer.Own, t.observer.Suspects = t.table.LocalBackends, t.detector.Suspects
 	g, ctx := errgroup.WithContext(ctx)
 	reporter := &peers.Reporter{
 		Sequence: t.reports, Own: t.table.LocalBackends, Log: t.log, Managers: t.managers.otherAddrs,
@@ -74,6 +75,9 @@ func (t *peerTraffic) run(ctx context.Context, loaded <-chan struct{}) error {
 		},
 	}
 	g.Go(func() error { return reporter.Run(ctx) })
+	if t.observer.Settings.Enabled {
+		g.Go(func() error { return t.detector.Run(ctx) })
+	}
 	if t.directory == nil {
 		g.Go(func() error { return t.followDirectory(ctx) })
 	} else {
@@ -189,6 +193,8 @@ func (t *peerTraffic) register(calls map[string]call) {
 	calls[callConfirm] = handle(anyNode, func(ctx context.Context, caller string, r peers.Report) (any, error) {
 		return t.applyReport(ctx, caller, r)
 	})
+	calls[callPing] = handle(anyNode, t.ping)
+	calls[callCheckNode] = handle(anyNode, t.checkNode)
 	calls[callGetServing] = handle(anyNode, t.report)
 	calls[callGetDirectory] = handle(anyNode, t.readDirectory)
 }

@@ -110,7 +110,7 @@ func TestConfirmCoalesces(t *testing.T) {
 
 func TestStages(t *testing.T) {
 	on, off := DefaultSettings(), Settings{}
-	table := traffic.New(traffic.Config{})
+	table := traffic.New(traffic.Config{Logger: quiet})
 	sequence := NewReportSequence("b")
 	current := func() Report { r, _ := sequence.Current(table.LocalBackends); return r }
 	stripped := func(r Report) Report { r.Stages = nil; return r } // by an older manager
@@ -139,19 +139,6 @@ func TestStages(t *testing.T) {
 			if b, _ := Judge(s, Peer{Down: c.down}, c.o, task("a", "t", true)); b.Stage != c.stage || b.Serving {
 				t.Errorf("%s, gating %t: stage %q, serving %t", c.name, s.Enabled, b.Stage, b.Serving)
 			}
-		}
-	}
-}
-
-func TestHandOver(t *testing.T) {
-	backend := func(id, service string, serving bool) traffic.Backend {
-		return traffic.Backend{TaskID: id, ServiceID: service, Serving: serving, Process: true}
-	}
-	remote := []traffic.Backend{backend("a", "here", false), backend("b", "there", false), backend("c", "nowhere", false), backend("d", "there", true)}
-	handOver(remote, map[string]Verdict{"a": Silent, "b": Silent, "c": Silent, "d": Passes}, []traffic.Backend{backend("e", "here", true)})
-	for i, want := range []traffic.Stage{traffic.HandedOver, traffic.HandedOver, "", ""} {
-		if remote[i].Stage != want {
-			t.Errorf("task %s: stage %q", remote[i].TaskID, remote[i].Stage)
 		}
 	}
 }

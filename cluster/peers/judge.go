@@ -4,7 +4,6 @@ package peers
 
 import (
 	"maps"
-	"slices"
 	"time"
 
 	"satld/traffic"
@@ -189,20 +188,4 @@ func Judge(s Settings, p Peer, o Observation, t Task) (b traffic.Backend, v Verd
 		b.Serving = false
 	}
 	return b, Fails
-}
-
-// handOver sends the connections for tasks on silent nodes to the other tasks of their
-// services, if any of them serves. own are the backends of this node.
-func handOver(backends []traffic.Backend, verdicts map[string]Verdict, own []traffic.Backend) {
-	served := make(map[string]bool) // by service ID
-	for _, b := range slices.Concat(own, backends) {
-		if b.Serving && b.Process {
-			served[b.ServiceID] = true
-		}
-	}
-	for i, b := range backends {
-		if verdicts[b.TaskID] == Silent && served[b.ServiceID] {
-			backends[i].Stage = traffic.HandedOver
-		}
-	}
 }

@@ -50,6 +50,8 @@ type Observer struct {
 	View func() (v View, changed <-chan struct{})
 	// Own returns this node's backends, and a channel that is closed when they change; optional.
 	Own func() ([]traffic.Backend, <-chan struct{})
+	// Suspects is Detector.Suspects; optional.
+	Suspects func() (map[string]bool, <-chan struct{})
 	// Ask asks a peer for its report.
 	Ask func(ctx context.Context, p Peer) (Report, error)
 	// OnChange is called after each event, even if it changed nothing. It gets the
@@ -98,7 +100,7 @@ func (o *Observer) Verdict(taskID string) Verdict {
 	return o.verdicts[taskID]
 }
 
-// Unreachable reports whether a node does not answer.
+// Unreachable reports whether a node is silent or suspected.
 func (o *Observer) Unreachable(nodeID string) bool {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -129,6 +131,11 @@ func (o *Observer) Run(ctx context.Context) error {
 		if o.Own != nil {
 			own, ownChanged = o.Own()
 		}
+		var suspects map[string]bool
+		var suspectsChanged <-chan struct{}
+		if o.Suspects != nil {
+			suspects, suspectsChanged = o.Suspects()
+		}
 		for _, p := range view.Peers {
 			if k := known[p.ID].receiveForwarded(p.Forwarded); !p.Down && k.known() {
 				known[p.ID] = k
@@ -136,7 +143,7 @@ func (o *Observer) Run(ctx context.Context) error {
 		}
 		forgetEnded(known, view.Tasks)
 		ran = noteStarts(known, view.Tasks, ran)
-		o.publish(view, known, own)
+		o.publish(view, known, own, suspects)
 		if applied != nil {
 			close(applied)
 			applied = nil
@@ -148,6 +155,7 @@ func (o *Observer) Run(ctx context.Context) error {
 			return nil
 		case <-changed:
 		case <-ownChanged:
+		case <-suspectsChanged:
 		case <-timer.C:
 		case t := <-o.received:
 			known[t.node], applied = known[t.node].Receive(t.report), t.applied
@@ -237,12 +245,12 @@ func (o *Observer) ask(ctx context.Context, view View, known map[string]Observat
 }
 
 // publish judges every task and calls OnChange.
-func (o *Observer) publish(view View, known map[string]Observation, own []traffic.Backend) {
+func (o *Observer) publish(view View, known map[string]Observation, own []traffic.Backend, suspects map[string]bool) {
 	nodes := make(map[string]Peer, len(view.Peers))
 	for _, p := range view.Peers {
 		nodes[p.ID] = p
 	}
-	verdicts := make(map[string]Verdict, len(view.Tasks))
+	verdicts, suspected := make(map[string]Verdict, len(view.Tasks)), make(map[string]bool)
 	backends := make([]traffic.Backend, 0, len(view.Tasks))
 	for _, t := range view.Tasks {
 		p, there := nodes[t.NodeID]
@@ -250,14 +258,17 @@ func (o *Observer) publish(view View, known map[string]Observation, own []traffi
 			p.Down = true
 		}
 		b, v := Judge(o.Settings, p, known[t.NodeID], t)
-		verdicts[t.Backend.TaskID] = v
+		if verdicts[b.TaskID] = v; suspects[t.NodeID] {
+			suspected[b.TaskID] = true
+		}
 		backends = append(backends, b)
 	}
-	handOver(backends, verdicts, own)
+	divert(backends, verdicts, suspected, own)
 	reports, unreachable := make(map[string]Report, len(known)), make(map[string]bool)
 	for id, k := range known {
 		reports[id], unreachable[id] = k.report, o.Settings.Enabled && k.misses >= o.Settings.FailureThreshold
 	}
+	maps.Copy(unreachable, suspects)
 	o.mu.Lock()
 	o.verdicts, o.unreachable = verdicts, unreachable
 	o.mu.Unlock()
