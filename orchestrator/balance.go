@@ -20,6 +20,9 @@ const (
 	LabelMoves = "satl.rebalance.moves"
 	// LabelMoveFailed is the time at which moving a task failed.
 	LabelMoveFailed = "satl.rebalance.failed"
+	// labelMovedTo is the ID of the node that a task was moved to. A constraint binds the task
+	// to it, but not its successors.
+	labelMovedTo = "satl.rebalance.node"
 )
 
 const (
@@ -129,7 +132,7 @@ func (b balancePlanner) begin() (changes []Change, next time.Time) {
 	}
 	for _, sl := range b.slots {
 		live := sl.live()
-		if len(live) != 1 || !serving(live[0]) || len(sl.stopping) > 0 {
+		if len(live) != 1 || !serving(live[0]) || len(sl.stopping) > 0 || b.lingers(live[0]) {
 			return nil, time.Time{}
 		}
 		t := live[0]
@@ -175,6 +178,7 @@ func improves(own, all int) bool { return own >= 2 || own == 1 && all >= 2 }
 func (b balancePlanner) move(t *api.Task, to string) Change {
 	next := b.newTask(slotKey{number: t.Slot}, false)
 	bindToNode(next, to)
+	setLabel(next, labelMovedTo, to)
 	setLabel(next, LabelMoves, t.ID)
 	return Change{Reason: "task moves to another node", Create: []*api.Task{next}, Unchanged: []*api.Task{t}}
 }

@@ -19,7 +19,7 @@ type clockPlanner struct{ *snapshot }
 func (c clockPlanner) plan() (changes []Change, next time.Time) {
 	for _, sl := range c.slots {
 		var back []*api.Task
-		for i, t := range slices.Concat(sl.tasks, sl.gone) {
+		for i, t := range slices.Concat(sl.standIns, sl.tasks, sl.gone) {
 			if ahead(t, c.now) { // checked first, because copying every task in every pass is expensive
 				back = append(back, atMostNow(t, c.now, i))
 			}
@@ -55,7 +55,8 @@ func (d *stepDetector) observe(wall time.Time, elapsed time.Duration) time.Time 
 
 // ahead reports whether any relevant timestamp of a task lies in the future.
 func ahead(t *api.Task, now time.Time) bool {
-	stamps := append(labelTimes(t), createdAt(t), since(t), labelTime(t, LabelStopped), labelTime(t, LabelGranted))
+	stamps := append(labelTimes(t), createdAt(t), since(t), labelTime(t, LabelStopped), labelTime(t, LabelGranted),
+		labelTime(t, labelDraining), labelTime(t, labelStandInFailed))
 	return slices.ContainsFunc(stamps, now.Before)
 }
 
@@ -69,7 +70,7 @@ func atMostNow(t *api.Task, now time.Time, nth int) *api.Task {
 	if since(t).After(now) {
 		out.Status.AppliedAt = timestamp(now) // used unless the node's own timestamp is older
 	}
-	for _, key := range []string{LabelStopped, LabelGranted} {
+	for _, key := range []string{LabelStopped, LabelGranted, labelDraining, labelStandInFailed} {
 		if labelTime(t, key).After(now) {
 			setLabel(out, key, formatTime(now))
 		}

@@ -13,7 +13,7 @@
 // where the last one stopped. What SwarmKit's objects have no field for is kept
 // in labels on the tasks (see labels.go).
 //
-// Plan puts the tasks into slots (type snapshot) and asks five planners in this
+// Plan puts the tasks into slots (type snapshot) and asks the planners in this
 // order. The first that has anything to do decides alone:
 //
 //   - clockPlanner moves timestamps that lie in the future back to now.
@@ -21,6 +21,7 @@
 //     unless the restart budget is exhausted, and starts successors when due.
 //   - rolloutPlanner replaces tasks of older specs, some slots at a time. When
 //     too many new tasks fail, it pauses the rollout or rolls it back.
+//   - drainPlanner moves tasks away from draining nodes, some at a time.
 //   - replicaPlanner fills missing slots and removes surplus ones.
 //   - balancePlanner moves tasks to nodes that have fewer, if the service wants that.
 //

@@ -36,7 +36,12 @@ func Plan(v View, now time.Time) (changes []Change, next time.Time) {
 		if changes := planJob(v, now); len(changes) > 0 {
 			return changes, time.Time{}
 		}
-		return planSchedule(v, now)
+		changes, deadline := drainJob(v, now)
+		if len(changes) > 0 {
+			return changes, time.Time{}
+		}
+		changes, next = planSchedule(v, now)
+		return changes, earliest(next, deadline)
 	}
 	s := newSnapshot(v, now)
 	for _, plan := range []func() ([]Change, time.Time){
@@ -45,6 +50,7 @@ func Plan(v View, now time.Time) (changes []Change, next time.Time) {
 		resizePlanner{s}.plan,
 		restartPlanner{s}.plan,
 		func() ([]Change, time.Time) { return newRolloutPlanner(s).plan() }, // examines all slots, so not before its turn
+		drainPlanner{s}.plan,
 		replicaPlanner{s}.plan,
 		balancePlanner{s}.plan,
 	} {

@@ -58,7 +58,9 @@ func (r replicaPlanner) planGlobal() (changes []Change) {
 			}
 		case !r.eligible(n):
 			for _, t := range sl.live() {
-				changes = append(changes, Change{Reason: "node is not eligible", Update: []*api.Task{stop(t, r.now)}})
+				if !r.lingers(t) {
+					changes = append(changes, Change{Reason: "node is not eligible", Update: []*api.Task{stop(t, r.now)}})
+				}
 			}
 		}
 	}
@@ -88,7 +90,7 @@ func (r replicaPlanner) fill(sl *slot, key slotKey) Change {
 
 // empty removes all tasks of a slot, each in a change of its own.
 func (r replicaPlanner) empty(sl *slot) (changes []Change) {
-	for _, t := range sl.tasks {
+	for _, t := range slices.Concat(sl.standIns, sl.tasks) {
 		changes = append(changes, Change{Reason: "surplus slot", Update: []*api.Task{remove(t, r.now)}})
 	}
 	return changes
@@ -98,7 +100,7 @@ func (r replicaPlanner) empty(sl *slot) (changes []Change) {
 type candidate struct {
 	key  slotKey
 	best *api.Task // the fittest live task, or the last one that ended
-	rank int       // by the fitness of best, then by whether it runs the current spec
+	rank int       // by the fitness of best, then by whether its node stays, and it runs the current spec
 	nth  int       // how many better candidates are on the same node
 }
 
@@ -113,7 +115,10 @@ func (s *snapshot) candidateOf(sl *slot) *candidate {
 			fit = max(fit-1, 0) // restarts after a failure
 		}
 	}
-	c.rank = 2 * fit
+	c.rank = 4 * fit
+	if !draining(s.Nodes[c.best.NodeID]) {
+		c.rank += 2
+	}
 	if !s.outdated[c.best.ID] {
 		c.rank++
 	}
@@ -122,8 +127,8 @@ func (s *snapshot) candidateOf(sl *slot) *candidate {
 
 // surplusSlots returns the slots to remove from a replicated service that has
 // more than it should. Slots with failed tasks are removed first, then pending,
-// starting, withdrawn and serving ones. Among equals outdated tasks go first, then
-// those on the node with most tasks of this service, then the newest.
+// starting, withdrawn and serving ones. Among equals those on draining nodes go first, then
+// outdated tasks, then those on the node with most tasks of this service, then the newest.
 func (s *snapshot) surplusSlots() map[slotKey]bool {
 	if isGlobal(s.Service) {
 		return nil

@@ -103,7 +103,7 @@ func (r restartPlanner) replace(sl *slot, t *api.Task) Change {
 	}
 	change := Change{Reason: reason, Update: []*api.Task{old}}
 	if r.mayHaveSuccessor(sl, t) {
-		change.Create = []*api.Task{r.successor(sl, old, r.used(t), r.now)}
+		r.addSuccessor(&change, sl, old, r.used(t), r.now)
 	}
 	return change
 }
@@ -129,7 +129,7 @@ func (r restartPlanner) restart(sl *slot, t *api.Task) Change {
 		change.Reason = exhaustedReason
 	default:
 		due := later(at, dueAt(t, r.now)).Add(p.delay)
-		change.Create = []*api.Task{r.successor(sl, old, used.plus(p, at), due)}
+		r.addSuccessor(&change, sl, old, used.plus(p, at), due)
 	}
 	return change
 }
@@ -143,13 +143,20 @@ func (r restartPlanner) used(t *api.Task) tally {
 	return tally{}
 }
 
-// successor creates the task that follows old in its slot and starts when due.
-func (r restartPlanner) successor(sl *slot, old *api.Task, used tally, due time.Time) *api.Task {
-	t := r.hold(r.again(old, sl.key))
+// addSuccessor adds to a change the task that follows old in its slot: its stand-in, or else
+// a new one. Unless it runs already, it starts when due.
+func (r restartPlanner) addSuccessor(change *Change, sl *slot, old *api.Task, used tally, due time.Time) {
+	t := sl.standInFor(old)
+	if t != nil && !r.standInFailed(t) {
+		t = promote(t)
+		change.Update = append(change.Update, t)
+	} else {
+		t = r.hold(r.again(old, sl.key))
+		change.Create = append(change.Create, t)
+	}
 	used.write(t)
 	inherit(old, t, LabelRollout, LabelProven, LabelFailed)
 	setLabel(t, LabelDue, formatTime(due))
-	return t
 }
 
 // recordOutcome labels a task that ended by itself as proven or failed, if a

@@ -50,14 +50,19 @@ func rolloutOf(s *api.Service) rollout {
 			r.back = true
 		}
 	}
-	c, unset := s.Spec.Update, defaults.Service.Update
+	r.config = configOf(s.Spec.Update, defaults.Service.Update)
 	if r.back {
-		c, unset = s.Spec.Rollback, defaults.Service.Rollback
+		r.config = configOf(s.Spec.Rollback, defaults.Service.Rollback)
 	}
+	return r
+}
+
+// configOf applies the defaults in unset to a configuration, which may be nil.
+func configOf(c, unset *api.UpdateConfig) rolloutConfig {
 	if c == nil {
 		c = unset
 	}
-	r.config = rolloutConfig{
+	return rolloutConfig{
 		parallelism: int(min(c.Parallelism, 1<<30)),
 		// A delay longer than the monitoring period would hide failures
 		// (case update-2).
@@ -66,7 +71,6 @@ func rolloutOf(s *api.Service) rollout {
 		action:     c.FailureAction,
 		ratio:      c.MaxFailureRatio,
 	}
-	return r
 }
 
 // exceeds reports whether more slots failed than allowed.

@@ -175,13 +175,13 @@ const rolledBack = "update rolled back "
 //
 // A serving task may be stopped before its replacement is proven, but in no more
 // slots at a time than the parallelism allows. Slots that a superseded rollout
-// disrupted count as well.
+// or a drain disrupted count as well.
 func (r rolloutPlanner) advance() (changes []Change, next time.Time) {
 	room := len(r.progress) // in how many more slots a serving task may be stopped
 	if limit := r.rollout.config.parallelism; limit > 0 {
 		room = limit
 		for _, p := range r.progress {
-			if p.disrupted() {
+			if p.disrupted() || p.failure == nil && p.relocating(r.now) {
 				room--
 			}
 		}
@@ -239,10 +239,7 @@ func (r rolloutPlanner) provenAt(t *api.Task) (at time.Time, ok bool) {
 // also does if the new task waits for something that the old one holds; with
 // start-first only a host-mode port counts (case update-7).
 func (r rolloutPlanner) yields(next, old *api.Task) bool {
-	blocked := func(by string) bool {
-		return next.Status.State == api.TaskStatePending && strings.Contains(next.Status.Err, by)
-	}
-	if blocked("host-mode port already in use") {
+	if pendingFor(next, portInUse) {
 		return true
 	}
 	if r.rollout.config.startFirst {
@@ -251,7 +248,15 @@ func (r rolloutPlanner) yields(next, old *api.Task) bool {
 	if next.Status.State >= api.TaskStateReady {
 		return !ended(next) && !dueAt(next, r.now).After(r.now)
 	}
-	return blocked("max replicas per node") || blocked("insufficient resources") && r.fitsInstead(next, old)
+	return pendingFor(next, "max replicas per node") || pendingFor(next, "insufficient resources") && r.fitsInstead(next, old)
+}
+
+// portInUse is the scheduler's reason for a node that has a task's host port in use.
+const portInUse = "host-mode port already in use"
+
+// pendingFor reports whether the scheduler finds no node for a task, for a reason among others.
+func pendingFor(t *api.Task, reason string) bool {
+	return t.Status.State == api.TaskStatePending && strings.Contains(t.Status.Err, reason)
 }
 
 // fitsInstead reports whether a task has room on the node of another once that has stopped.
@@ -260,8 +265,8 @@ func (r rolloutPlanner) fitsInstead(next, old *api.Task) bool {
 }
 
 // startSlots creates new tasks in as many further slots as the parallelism
-// allows, beginning with the slots that serve least. Slots that are disrupted
-// already do not wait.
+// allows, beginning with the slots that serve least, then those on draining nodes.
+// Slots that are disrupted already do not wait.
 func (r rolloutPlanner) startSlots() (changes []Change) {
 	var now, waiting []*progress
 	inFlight := 0
@@ -276,7 +281,13 @@ func (r rolloutPlanner) startSlots() (changes []Change) {
 			waiting = append(waiting, p)
 		}
 	}
-	slices.SortStableFunc(waiting, func(a, b *progress) int { return cmp.Compare(best(a.old), best(b.old)) })
+	rank := func(p *progress) int {
+		if slices.ContainsFunc(p.old, r.lingers) {
+			return 2*best(p.old) - 1
+		}
+		return 2 * best(p.old)
+	}
+	slices.SortStableFunc(waiting, func(a, b *progress) int { return cmp.Compare(rank(a), rank(b)) })
 	if limit := r.rollout.config.parallelism; limit > 0 {
 		waiting = waiting[:min(len(waiting), max(limit-inFlight-len(now), 0))]
 	}

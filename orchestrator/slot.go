@@ -25,9 +25,10 @@ func (k slotKey) compare(o slotKey) int {
 // start-first rollout replaces one.
 type slot struct {
 	key      slotKey
-	tasks    []*api.Task // newest first, without those marked for removal
+	tasks    []*api.Task // newest first, without those marked for removal and standIns
+	standIns []*api.Task // those that are to take over from tasks on draining nodes
 	gone     []*api.Task // marked for removal
-	stopping []*api.Task // those of both that were told to stop and may still run
+	stopping []*api.Task // those of all that were told to stop and may still run
 	stepped  time.Time   // View.Stepped
 }
 
@@ -46,9 +47,12 @@ func slotsOf(v View) (slots []*slot) {
 			byKey[key] = sl
 			slots = append(slots, sl)
 		}
-		if t.DesiredState >= api.TaskStateRemove {
+		switch {
+		case t.DesiredState >= api.TaskStateRemove:
 			sl.gone = append(sl.gone, t)
-		} else {
+		case standsIn(t):
+			sl.standIns = append(sl.standIns, t)
+		default:
 			sl.tasks = append(sl.tasks, t)
 		}
 		if stopping(t, v.Nodes[t.NodeID]) {

@@ -114,10 +114,10 @@ func (s *snapshot) occupied(sl *slot) bool {
 	return exhausted && sameVersion(SpecVersion(last), s.Service.SpecVersion)
 }
 
-// nodeLost reports whether a task's node is gone, down or drained, or whether the task must leave
-// it for its volume.
+// nodeLost reports whether a task must leave its node now: the node is gone or down, it is drained
+// and the task may not linger, or the task's volume requires it.
 func (s *snapshot) nodeLost(t *api.Task) bool {
-	return label(t, LabelVolumeLost) != "" || t.NodeID != "" && swarm.InvalidNode(s.Nodes[t.NodeID])
+	return label(t, LabelVolumeLost) != "" || t.NodeID != "" && swarm.InvalidNode(s.Nodes[t.NodeID]) && !s.lingers(t)
 }
 
 // eligible reports whether a global service should run on a node.

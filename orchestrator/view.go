@@ -4,6 +4,7 @@ package orchestrator
 
 import (
 	"errors"
+	"slices"
 	"sync"
 	"time"
 
@@ -17,11 +18,13 @@ import (
 type View struct {
 	Service *api.Service // nil if it was removed
 	Tasks   []*api.Task
-	Nodes   map[string]*api.Node // all nodes for a global service and one whose tasks may move, otherwise those of Tasks
+	Nodes   map[string]*api.Node // all nodes for a global service and one whose tasks may or must move, otherwise those of Tasks
 	Cluster *api.Cluster         // defaults for new tasks; may be nil
 	Balance *balance             // nil unless its tasks may move
 	Free    room                 // on the nodes of tasks that reserve less than the service wants
 	Awaits  []string             // services that must be healthy before its first tasks start, and are not
+	// Vacating has the IDs of the draining nodes on which tasks of any service still have to move or finish.
+	Vacating map[string]bool
 	// Stepped is when the clock was last set forward. Time limits that were running begin again then.
 	Stepped time.Time
 }
@@ -50,23 +53,26 @@ func viewOf(tx store.ReadTx, serviceID, leader string) (View, error) {
 		}
 		v.Balance = balanceOf(all)
 	}
-	if v.Service != nil && (isGlobal(v.Service) || v.Balance != nil) {
+	for _, t := range v.Tasks {
+		if _, ok := v.Nodes[t.NodeID]; ok || t.NodeID == "" {
+			continue
+		}
+		if n := store.GetNode(tx, t.NodeID); n != nil {
+			v.Nodes[n.ID] = asSeenBy(n, leader)
+		}
+	}
+	drains := slices.ContainsFunc(v.Tasks, func(t *api.Task) bool { return occupies(t) && draining(v.Nodes[t.NodeID]) })
+	if v.Service != nil && (isGlobal(v.Service) || v.Balance != nil || drains) {
 		var nodes []*api.Node
 		nodes, e2 = store.FindNodes(tx, store.All)
 		for _, n := range nodes {
 			v.Nodes[n.ID] = asSeenBy(n, leader)
 		}
-	} else {
-		for _, t := range v.Tasks {
-			if _, ok := v.Nodes[t.NodeID]; ok || t.NodeID == "" {
-				continue
-			}
-			if n := store.GetNode(tx, t.NodeID); n != nil {
-				v.Nodes[n.ID] = asSeenBy(n, leader)
-			}
-		}
 	}
-	var e4 error
+	var e4, e5 error
+	if drains {
+		v.Vacating, e5 = vacating(tx, v.Nodes)
+	}
 	v.Free, e4 = roomFor(tx, v)
 	v.Cluster, e3 = defaultCluster(tx)
 	if v.Service != nil {
@@ -82,7 +88,7 @@ func viewOf(tx store.ReadTx, serviceID, leader string) (View, error) {
 			return found[0], tasks
 		})
 	}
-	return v, errors.Join(e1, e2, e3, e4)
+	return v, errors.Join(e1, e2, e3, e4, e5)
 }
 
 // allViews reads all services by ID. Tasks whose service is gone are under its
@@ -99,9 +105,13 @@ func allViews(tx store.ReadTx, leader string) (map[string]View, error) {
 	for _, n := range nodes {
 		byID[n.ID] = asSeenBy(n, leader)
 	}
+	busy, err := vacating(tx, byID)
+	if err != nil {
+		return nil, err
+	}
 	views := make(map[string]View, len(services))
 	for _, s := range services {
-		views[s.ID] = View{Service: s, Nodes: byID, Cluster: cluster}
+		views[s.ID] = View{Service: s, Nodes: byID, Cluster: cluster, Vacating: busy}
 	}
 	for _, t := range tasks {
 		if t.ServiceID == "" {

@@ -88,9 +88,9 @@ func SpecVersion(t *api.Task) *api.Version {
 
 func nodeConstraint(nodeID string) string { return "node.id==" + nodeID }
 
-// SpecOf returns the spec that a task was made from, without what BindToVolume and PlaceImage add.
+// SpecOf returns the spec that a task was made from, without what BindToVolume, PlaceImage and a move add.
 func SpecOf(t *api.Task) *api.TaskSpec {
-	bound := label(t, LabelVolumeNode)
+	bound := cmp.Or(label(t, LabelVolumeNode), label(t, labelMovedTo))
 	platforms, placed := t.Annotations.Labels[labelPlatforms]
 	if bound == "" && !placed || t.Spec.Placement == nil {
 		return &t.Spec
@@ -134,7 +134,7 @@ func ErrorOf(t *api.Task) string {
 	if _, reason := VolumeWait(t); reason != "" {
 		return reason
 	}
-	return cmp.Or(platformWait(t), t.Status.Err)
+	return cmp.Or(platformWait(t), t.Status.Err, drainError(t))
 }
 
 // volumeBusy reports whether a task that is stopping may still use the volumes of its successor t.

@@ -26,6 +26,7 @@ type watcher struct {
 	kept    map[string]slotKey   // tasks that a rollback must not touch
 	runs    map[string]time.Time // when tasks became RUNNING
 	created map[slotKey][]string // IDs of all tasks ever created, by slot
+	maximum int                  // the most tasks that had a process since then
 	minimum int                  // the fewest serving tasks since it was reset
 	unfit   map[string]time.Time // when nodes were last seen to be ineligible for the service
 	oddity  []string
@@ -35,11 +36,17 @@ func newWatcher(s *sim) *watcher {
 	return &watcher{s: s, down: map[slotKey]uint64{}, runs: map[string]time.Time{}, created: map[slotKey][]string{}, unfit: map[string]time.Time{}, minimum: 1 << 30}
 }
 
-// reset restarts the count of the fewest serving tasks.
+// reset restarts the counts of the fewest serving tasks and the most processes.
 func (w *watcher) reset() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.minimum = 1 << 30
+	w.minimum, w.maximum = 1<<30, 0
+}
+
+func (w *watcher) most() int {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.maximum
 }
 
 func (w *watcher) fewest() int {
@@ -101,13 +108,16 @@ func (w *watcher) check() {
 			w.unfit[id] = now
 		}
 	}
-	serving := 0
+	serving, processes := 0, 0
 	after := make(map[string]*api.Task, len(list))
 	fresh := map[slotKey][]*api.Task{}
 	for _, sl := range sit.slots {
 		w.slot(sit, sl)
-		for _, t := range append(sl.tasks, sl.gone...) {
+		for _, t := range slices.Concat(sl.tasks, sl.standIns, sl.gone) {
 			after[t.ID] = t
+			if t.Status.State >= api.TaskStateStarting && !ended(t) {
+				processes++
+			}
 			if t.Status.State == api.TaskStateRunning {
 				if w.runs[t.ID].IsZero() {
 					w.runs[t.ID] = now
@@ -133,7 +143,7 @@ func (w *watcher) check() {
 			w.violation("slot %v got %d tasks in one commit", sl.key, len(fresh[sl.key]))
 		}
 	}
-	w.minimum = min(w.minimum, serving)
+	w.minimum, w.maximum = min(w.minimum, serving), max(w.maximum, processes)
 	if p := sit.rollout.config.parallelism; p > 0 && !sit.rollout.config.startFirst && len(w.down) > p {
 		w.violation("%d slots are down for a rollout with parallelism %d: %v", len(w.down), p, w.down)
 	}
@@ -151,6 +161,9 @@ func (w *watcher) slot(s *snapshot, sl *slot) {
 		if p := policyOf(t); p.max > 0 && p.window == 0 && tallyOf(t).count > p.max {
 			w.violation("task %s of slot %v is attempt %d of %d", t.ID, sl.key, tallyOf(t).count, p.max)
 		}
+	}
+	if len(sl.standIns) > 1 {
+		w.violation("slot %v has %d stand-ins", sl.key, len(sl.standIns))
 	}
 	first := func(c *api.UpdateConfig) bool { return c != nil && c.Order == api.UpdateConfig_START_FIRST }
 	if wanted > 1 && !first(s.Service.Spec.Update) && !first(s.Service.Spec.Rollback) {
@@ -229,7 +242,9 @@ func (w *watcher) rollback(s *snapshot, after map[string]*api.Task, fresh map[sl
 			delete(w.kept, id)
 		}
 		for _, o := range fresh[key] {
-			w.violation("task %s was made by a rollback in slot %v, which has %s", o.ID, key, id)
+			if !standsIn(o) {
+				w.violation("task %s was made by a rollback in slot %v, which has %s", o.ID, key, id)
+			}
 		}
 	}
 }

@@ -1,0 +1,236 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+package orchestrator
+
+import (
+	"cmp"
+	"fmt"
+	"math"
+	"slices"
+	"time"
+
+	"github.com/moby/swarmkit/v2/api"
+	"github.com/moby/swarmkit/v2/api/defaults"
+)
+
+// windowShare limits the monitoring window of one move to 1/windowShare of the drain's
+// deadline, so that a long update delay does not use it up.
+const windowShare = 10
+
+// drainPlanner moves tasks away from draining nodes, as many at a time as the service's update
+// parallelism allows. Each gets a stand-in with the same spec on another node. Restarts and
+// rollouts do not see a stand-in until it takes over, which restartPlanner also lets it do if
+// the old task ends, loses its node or reaches the deadline.
+type drainPlanner struct{ *snapshot }
+
+func (d drainPlanner) plan() (changes []Change, next time.Time) {
+	if changes, next = d.mark(); len(changes) > 0 {
+		return changes, time.Time{}
+	}
+	changes, proof := d.advance()
+	if len(changes) > 0 {
+		return changes, time.Time{}
+	}
+	changes, retry := d.begin()
+	return changes, earliest(next, earliest(proof, retry))
+}
+
+// config returns the update configuration. It also applies after a rollback.
+func (d drainPlanner) config() rolloutConfig {
+	c := configOf(d.Service.Spec.Update, defaults.Service.Update)
+	c.parallelism = cmp.Or(c.parallelism, math.MaxInt)
+	return c
+}
+
+// mark records on tasks when their drain began. next is the first deadline.
+func (d drainPlanner) mark() (changes []Change, next time.Time) {
+	for _, sl := range d.slots {
+		for _, t := range sl.live() {
+			marked := label(t, labelDraining) != ""
+			switch lingers := d.lingers(t); {
+			case lingers && marked:
+				next = earliest(next, d.drainEnd(t, d.now))
+			case lingers:
+				changes = append(changes, markDraining(t, d.now))
+			case marked && !draining(d.Nodes[t.NodeID]):
+				changes = append(changes, unmarkDraining(t))
+			}
+		}
+	}
+	return changes, next
+}
+
+// wantsStandIn reports whether the drain has to move a task.
+func (d drainPlanner) wantsStandIn(sl *slot, t *api.Task) bool {
+	return d.lingers(t) && !d.surplus[sl.key] && canMove(d.Service, t, d.Nodes) && restartPlanner(d).mayHaveSuccessor(sl, t)
+}
+
+// overlaps reports whether a task and its stand-in may run at the same time.
+func (d drainPlanner) overlaps(t *api.Task) bool {
+	return !hasNamedVolume(t) && !hasHostPort(t) && (d.replicas() > 1 || d.config().startFirst)
+}
+
+// advance lets stand-ins take over, and removes those that failed or are not needed any more.
+// next is when another one may take over.
+func (d drainPlanner) advance() (changes []Change, next time.Time) {
+	config := d.config()
+	room := config.parallelism - d.slotsDown() // for tasks that stop before their stand-ins start
+	for _, sl := range d.slots {
+		for _, t := range sl.standIns {
+			old := sl.replacedBy(t)
+			switch {
+			case old == nil || !d.wantsStandIn(sl, old) || d.overlaps(old) != (t.DesiredState == api.TaskStateRunning):
+				changes = append(changes, Change{Reason: "stand-in is not needed", Update: []*api.Task{remove(t, d.now)}})
+			case d.standInFailed(t):
+				changes = append(changes, d.fail(old, t))
+			case ended(t): // it has done its work
+				changes = append(changes, d.takeOver(sl, old))
+			case !d.overlaps(old):
+				// Without a free host port there is nothing to wait for.
+				if room > 0 && (t.Status.State == api.TaskStateReady || pendingFor(t, portInUse)) {
+					room--
+					changes = append(changes, d.takeOver(sl, old))
+				}
+			case serving(t):
+				window := min(config.window, drainLimit(d.Nodes[old.NodeID])/windowShare)
+				if at := later(since(t), d.Stepped).Add(window); at.After(d.now) {
+					next = earliest(next, at)
+				} else {
+					changes = append(changes, d.takeOver(sl, old))
+				}
+			}
+		}
+	}
+	return changes, next
+}
+
+// slotsDown counts the slots that should have a running task and have none.
+func (d drainPlanner) slotsDown() (n int) {
+	for _, sl := range d.slots {
+		if live := sl.live(); len(live) > 0 && best(live) < fitRunning {
+			n++
+		}
+	}
+	return n
+}
+
+// takeOver stops a task, and makes its stand-in its successor.
+func (d drainPlanner) takeOver(sl *slot, old *api.Task) Change {
+	change := restartPlanner(d).replace(sl, old)
+	change.Reason = "task has left a draining node"
+	return change
+}
+
+// fail removes a stand-in that failed. The old task keeps the reason.
+func (d drainPlanner) fail(old, t *api.Task) Change {
+	reason := "its node became unavailable"
+	if ended(t) {
+		unnumbered := *t
+		unnumbered.Slot = 0
+		reason = describe(&unnumbered)
+	}
+	old = old.Copy()
+	setLabel(old, labelStandInFailed, formatTime(d.now))
+	setLabel(old, labelStandInError, reason)
+	return Change{Reason: "stand-in failed: " + reason, Update: []*api.Task{old, remove(t, d.now)}}
+}
+
+// begin creates stand-ins for as many further tasks as the parallelism allows, first for those
+// that get no traffic. next is when a move that failed may be retried.
+func (d drainPlanner) begin() (changes []Change, next time.Time) {
+	room := d.config().parallelism
+	var waiting []*api.Task
+	for _, sl := range d.slots {
+		room -= len(sl.standIns)
+		for _, t := range sl.live() {
+			if len(sl.standIns) > 0 || !d.wantsStandIn(sl, t) || d.replacedAnyway(sl, t) {
+				continue
+			}
+			if retry := labelTime(t, labelStandInFailed).Add(max(policyOf(t).delay, DefaultDelay)); retry.After(d.now) {
+				next = earliest(next, retry)
+				continue
+			}
+			waiting = append(waiting, t)
+			break // one at a time in a slot
+		}
+	}
+	slices.SortStableFunc(waiting, func(a, b *api.Task) int {
+		return cmp.Or(labelTime(a, labelStandInFailed).Compare(labelTime(b, labelStandInFailed)), cmp.Compare(fitness(a), fitness(b)))
+	})
+	for _, old := range waiting[:min(len(waiting), max(room, 0), maxFilled)] {
+		t := d.again(old, slotKey{number: old.Slot})
+		if d.overlaps(old) {
+			t.DesiredState = api.TaskStateRunning
+		}
+		setLabel(t, labelStandIn, old.ID)
+		changes = append(changes, Change{Reason: "task leaves a draining node", Create: []*api.Task{t}, Unchanged: []*api.Task{old}})
+	}
+	return changes, next
+}
+
+// replacedAnyway reports whether a rollout or a move for balance is replacing a task right now.
+func (d drainPlanner) replacedAnyway(sl *slot, t *api.Task) bool {
+	return slices.ContainsFunc(sl.live(), moves) || d.rollout.active && d.outdated[t.ID] && progressOf(sl, d.snapshot).inFlight()
+}
+
+func standsIn(t *api.Task) bool { return label(t, labelStandIn) != "" }
+
+// standInFailed reports whether a stand-in cannot take over. One that was meant to run once, and
+// has completed, can.
+func (s *snapshot) standInFailed(t *api.Task) bool {
+	if ended(t) {
+		return t.Status.State != api.TaskStateCompleted || policyOf(t).endReason(t) == ""
+	}
+	return s.nodeLost(t)
+}
+
+// promote returns a copy of a stand-in that is an ordinary task of its slot.
+func promote(t *api.Task) *api.Task {
+	t = t.Copy()
+	delete(t.Annotations.Labels, labelStandIn)
+	if t.Status.State < api.TaskStateRunning {
+		setLabel(t, labelRelocated, "true")
+	}
+	return t
+}
+
+// standInFor returns the stand-in of a task, or nil.
+func (sl *slot) standInFor(t *api.Task) *api.Task {
+	for _, o := range sl.standIns {
+		if label(o, labelStandIn) == t.ID {
+			return o
+		}
+	}
+	return nil
+}
+
+// replacedBy returns the task that a stand-in is to take over from, or nil.
+func (sl *slot) replacedBy(standIn *api.Task) *api.Task {
+	for _, t := range sl.tasks {
+		if t.ID == label(standIn, labelStandIn) {
+			return t
+		}
+	}
+	return nil
+}
+
+// relocating reports whether a drain has stopped the slot's task, and its successor is still
+// within its time to start.
+func (sl *slot) relocating(now time.Time) bool {
+	live := sl.live()
+	return best(live) < fitRunning && slices.ContainsFunc(live, func(t *api.Task) bool {
+		if label(t, labelRelocated) == "" {
+			return false
+		}
+		deadline, _ := sl.startDeadline(t, now)
+		return deadline.IsZero() || deadline.After(now)
+	})
+}
+
+// drainError returns why a running task has not left its draining node yet, if a stand-in failed.
+func drainError(t *api.Task) string {
+	if reason := label(t, labelStandInError); reason != "" && t.DesiredState == api.TaskStateRunning {
+		return fmt.Sprintf("a successor on another node failed: %s", reason)
+	}
+	return ""
+}

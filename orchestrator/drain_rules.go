@@ -1,0 +1,170 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+package orchestrator
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/moby/swarmkit/v2/api"
+	"github.com/moby/swarmkit/v2/manager/state/store"
+)
+
+// LabelDrainDeadline is the node label that limits how long tasks keep running once the node
+// is drained.
+const LabelDrainDeadline = "satl.drain.deadline"
+
+// DefaultDrainDeadline applies to nodes without LabelDrainDeadline.
+const DefaultDrainDeadline = 5 * time.Minute
+
+// Labels of tasks in a drain.
+const (
+	// labelDraining is the time at which a running task's node was found to be drained.
+	labelDraining = "satl.drain.since"
+	// labelStandIn is set on a task that is to take over from one on a draining node, and has
+	// the ID of that task.
+	labelStandIn = "satl.drain.replaces"
+	// labelStandInFailed is the time at which a task's last stand-in failed.
+	labelStandInFailed = "satl.drain.failed"
+	// labelStandInError is the reason of that failure.
+	labelStandInError = "satl.drain.error"
+	// labelRelocated is set on a stand-in that took over before it ran.
+	labelRelocated = "satl.drain.relocated"
+)
+
+// DrainDeadline returns the deadline of a node with these labels. For an invalid label it
+// returns the default and an error.
+func DrainDeadline(labels map[string]string) (time.Duration, error) {
+	value, ok := labels[LabelDrainDeadline]
+	if !ok {
+		return DefaultDrainDeadline, nil
+	}
+	d, err := time.ParseDuration(value)
+	if err != nil || d < 0 {
+		return DefaultDrainDeadline, fmt.Errorf("label %s must be a duration of 0s or more, such as 10m, not %q", LabelDrainDeadline, value)
+	}
+	return d, nil
+}
+
+func drainLimit(n *api.Node) time.Duration {
+	limit, _ := DrainDeadline(n.Spec.Annotations.Labels) // the API refuses invalid ones
+	return limit
+}
+
+// draining reports whether a node, which may be nil, is drained and can still run tasks.
+func draining(n *api.Node) bool {
+	return n != nil && n.Spec.Availability == api.NodeAvailabilityDrain && n.Status.State != api.NodeStatus_DOWN
+}
+
+// occupies reports whether a task of a service may have a container on its node.
+func occupies(t *api.Task) bool {
+	return t.ServiceID != "" && t.Status.State >= api.TaskStateAssigned && !ended(t)
+}
+
+// drainEnd returns when a task on a draining node must stop at the latest.
+func (v View) drainEnd(t *api.Task, now time.Time) time.Time {
+	begin := labelTime(t, labelDraining)
+	if begin.IsZero() {
+		begin = now
+	}
+	return later(begin, v.Stepped).Add(drainLimit(v.Nodes[t.NodeID]))
+}
+
+// lingers reports whether a task keeps running for now although its node is drained. One that
+// can move waits for its stand-in. The others stop last, because those that move may need them.
+func (s *snapshot) lingers(t *api.Task) bool {
+	if !draining(s.Nodes[t.NodeID]) || t.Status.State != api.TaskStateRunning || t.DesiredState != api.TaskStateRunning || standsIn(t) || moves(t) {
+		return false
+	}
+	return s.drainEnd(t, s.now).After(s.now) && (s.Vacating[t.NodeID] || canMove(s.Service, t, s.Nodes))
+}
+
+// canMove reports whether another node could run a task. That node may be unavailable at the
+// moment, since an operator can change that before the deadline.
+func canMove(service *api.Service, t *api.Task, nodes map[string]*api.Node) bool {
+	if service.Spec.GetReplicated() == nil || len(VolumeMounts(&t.Spec)) > 0 {
+		return false
+	}
+	for id, n := range nodes {
+		if id != t.NodeID && canRun(&service.Spec.Task, n) {
+			return true
+		}
+	}
+	return false
+}
+
+// vacating returns View.Vacating. nodes are all nodes.
+func vacating(tx store.ReadTx, nodes map[string]*api.Node) (map[string]bool, error) {
+	busy := map[string]bool{}
+	for id, n := range nodes {
+		if !draining(n) {
+			continue
+		}
+		tasks, err := store.FindTasks(tx, store.ByNodeID(id))
+		if err != nil {
+			return nil, err
+		}
+		busy[id] = slices.ContainsFunc(tasks, func(t *api.Task) bool {
+			if !occupies(t) {
+				return false
+			}
+			service := store.GetService(tx, t.ServiceID)
+			return service != nil && (!managed(service) || canMove(service, t, nodes))
+		})
+	}
+	return busy, nil
+}
+
+// hasNamedVolume reports whether a task mounts a volume that its successor would mount too,
+// such as one on a file server.
+func hasNamedVolume(t *api.Task) bool {
+	c := t.Spec.GetContainer()
+	return c != nil && slices.ContainsFunc(c.Mounts, func(m api.Mount) bool { return m.Type == api.MountTypeVolume && m.Source != "" })
+}
+
+func hasHostPort(t *api.Task) bool {
+	return t.Endpoint != nil && slices.ContainsFunc(t.Endpoint.Ports, func(p *api.PortConfig) bool { return p.PublishMode == api.PublishModeHost })
+}
+
+// markDraining returns the change that begins the deadline of a task.
+func markDraining(t *api.Task, now time.Time) Change {
+	t = t.Copy()
+	setLabel(t, labelDraining, formatTime(now))
+	return Change{Reason: "node is draining", Update: []*api.Task{t}}
+}
+
+// unmarkDraining returns the change that makes a task forget a drain that was called off.
+func unmarkDraining(t *api.Task) Change {
+	t = t.Copy()
+	for _, key := range []string{labelDraining, labelStandInFailed, labelStandInError} {
+		delete(t.Annotations.Labels, key)
+	}
+	return Change{Reason: "node is no longer draining", Update: []*api.Task{t}}
+}
+
+// drainJob lets the tasks of a job that have started on a draining node finish until the
+// deadline, and stops the others. SwarmKit creates their successors when it sees the service change.
+func drainJob(v View, now time.Time) (changes []Change, next time.Time) {
+	var stopped []*api.Task
+	for _, t := range v.Tasks {
+		begin := labelTime(t, labelDraining)
+		switch {
+		case !occupies(t) || t.DesiredState > api.TaskStateCompleted:
+		case !draining(v.Nodes[t.NodeID]):
+			if !begin.IsZero() {
+				changes = append(changes, unmarkDraining(t))
+			}
+		case t.Status.State < api.TaskStateStarting || !v.drainEnd(t, now).After(now):
+			stopped = append(stopped, stop(t, now))
+		case begin.IsZero() || begin.After(now): // the latter if the clock was set back
+			changes = append(changes, markDraining(t, now))
+		default:
+			next = earliest(next, v.drainEnd(t, now))
+		}
+	}
+	if len(stopped) > 0 {
+		changes = append(changes, Change{Reason: "job's node is drained", Update: stopped, Service: v.Service.Copy()})
+	}
+	return changes, next
+}
