@@ -15,6 +15,7 @@ import (
 
 	"satld/cluster"
 	"satld/internal/escape"
+	"satld/orchestrator"
 )
 
 // nodeHandler serves /nodes.
@@ -104,6 +105,9 @@ func (h *nodeHandler) update(w http.ResponseWriter, r *http.Request) error {
 	}
 	wanted, err := convert.NodeSpecToGRPC(spec)
 	if err != nil {
+		return errInvalid("%v", err)
+	}
+	if _, err := orchestrator.DrainDeadline(spec.Labels); err != nil {
 		return errInvalid("%v", err)
 	}
 	found, err := findNode(r.Context(), h.cluster.Control(), h.cluster.NodeID(), pathVar(r, "id"))

@@ -153,6 +153,7 @@ func New(cfg Config) *Server {
 		&serviceHealthHandler{cfg.Cluster, cfg.Containers, cfg.PeerHealth, cfg.Observed, log},
 		&serviceDetailHandler{cfg.Cluster},
 		&readinessHandler{cfg.Cluster},
+		&drainHandler{cfg.Cluster},
 		&appHandler{cfg.Apps},
 		&backupHandler{cfg.Cluster, access},
 		&stackHandler{cfg.Cluster, s.networks},

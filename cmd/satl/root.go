@@ -84,6 +84,7 @@ func newRoot(docker *command.DockerCli) (root *cobra.Command, options *cliflags.
 	if swarm, _, err := root.Find([]string{"swarm"}); err == nil {
 		swarm.AddCommand(newBackup(docker))
 	}
+	find(root, "node").AddCommand(newDrain(docker))
 	addSatLCommands(root, docker)
 	addVolumeCommands(root, docker)
 	addWaitTimeout(root, docker)
