@@ -4,19 +4,29 @@ package cluster
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
+	"time"
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
 	"satld/cluster/peers"
+	"satld/traffic"
 )
 
 // flusher is implemented by a Traffic that has a packet filter to wait for.
 type flusher interface {
 	Flush(ctx context.Context) error
+	Health() error
 }
+
+var _ flusher = (*traffic.Table)(nil)
+
+// brokenFilterWait is how long a receipt waits for a packet filter that fails, and is not just slow.
+// Such a node would otherwise hold up every stop in the cluster.
+const brokenFilterWait = 10 * time.Second
 
 // ConfirmTraffic waits until the packet filters of the other reachable nodes hold the current
 // state of this node's backends, or ctx is done. It needs no leader. See peers.Confirmer.
@@ -69,7 +79,19 @@ func (t *peerTraffic) applyReport(ctx context.Context, caller string, r peers.Re
 func (t *peerTraffic) receipt(ctx context.Context, r peers.Report) (receipt peers.Receipt, err error) {
 	page, _ := t.applied.Get()
 	if table, ok := t.table.(flusher); ok {
-		err = table.Flush(ctx)
+		err = flush(ctx, table)
 	}
 	return page.Receipt(r), err
+}
+
+// flush waits for a packet filter for as long as it works.
+func flush(ctx context.Context, table flusher) error {
+	for {
+		bounded, cancel := context.WithTimeout(ctx, brokenFilterWait)
+		err := table.Flush(bounded)
+		cancel()
+		if !errors.Is(err, context.DeadlineExceeded) || ctx.Err() != nil || table.Health() != nil {
+			return err
+		}
+	}
 }

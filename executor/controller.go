@@ -239,6 +239,7 @@ func (c *controller) Shutdown(ctx context.Context) error {
 	if !ok {
 		return nil
 	}
+	c.executor.backends.awaitSuccessor(ctx, ctr)
 	return c.executor.supervisor.halt(ctx, ctr)
 }
 

@@ -217,11 +217,9 @@ func processesOf(word string) (pids []int) {
 	return pids
 }
 
-// After the loss of a machine, the remaining managers still send it requests
-// until it has missed two polls. A poll starts every 5 seconds and times out
-// after 2 (docs/cluster.md), so a third of the requests can fail for 7 to 12
-// seconds, and none after that. The lost tasks are replaced, and the machine
-// can rejoin.
+// After the loss of a machine, the remaining managers send it requests until they suspect
+// it. If they are too busy for that, two missed polls end it: after 12 seconds at
+// most (docs/cluster.md). The lost tasks are replaced, and the machine can rejoin.
 func TestLostNode(t *testing.T) {
 	t.Parallel()
 	const interval, timeout = 5 * time.Second, 2 * time.Second
