@@ -23,15 +23,16 @@ type clusterView struct {
 	view     peers.View // the other nodes and their tasks
 	self     peers.Peer // this node, as others see it
 	ownTasks []peers.Entry
-	nodes    []peers.Entry     // the nodes' own addresses in overlay networks
-	services []traffic.Backend // with names only
-	hosts    map[string]string // by node ID
+	nodes    []peers.Entry                            // the nodes' own addresses in overlay networks
+	services []traffic.Backend                        // with names only
+	hosts    map[string]string                        // by node ID
+	attached map[string]map[string][]traffic.Endpoint // of containers without a task, by node ID and container ID
 	keys     wireguard.Cluster
 	claims   network.ClusterClaims
 }
 
 func readClusterView(s *store.MemoryStore, self string) clusterView {
-	v := clusterView{hosts: map[string]string{}}
+	v := clusterView{hosts: map[string]string{}, attached: map[string]map[string][]traffic.Endpoint{}}
 	var nodes []*api.Node
 	var tasks []*api.Task
 	s.View(func(tx store.ReadTx) { // these fail only for unknown selectors
@@ -52,7 +53,7 @@ func readClusterView(s *store.MemoryStore, self string) clusterView {
 			continue // it has not described itself yet
 		}
 		host = dataPathOf(node, host)
-		v.hosts[node.ID] = host
+		v.hosts[node.ID], v.attached[node.ID] = host, containerEndpoints(node)
 		v.nodes = append(v.nodes, nodeAddresses(node, host))
 		down := node.Status.State == api.NodeStatus_DOWN || node.Status.State == api.NodeStatus_DISCONNECTED
 		if p := (peers.Peer{ID: node.ID, Addr: addr, Down: down}); node.ID == self {
@@ -86,8 +87,11 @@ func (v clusterView) directory(reports map[string]peers.Report) ([]peers.Peer, [
 	if v.self.ID != "" {
 		nodes = append(nodes, v.self)
 	}
-	for i := range nodes {
-		nodes[i].Forwarded = reports[nodes[i].ID]
+	for i, n := range nodes {
+		r := reports[n.ID]
+		nodes[i].Containers = r.Attached(v.attached[n.ID])
+		r.Containers = nil
+		nodes[i].Forwarded = r
 	}
 	for _, t := range v.view.Tasks {
 		entries = append(entries, peers.Entry{NodeID: t.NodeID, Host: v.hosts[t.NodeID], Backend: t.Backend})
@@ -106,4 +110,17 @@ func nodeAddresses(node *api.Node, host string) peers.Entry {
 		}
 	}
 	return e
+}
+
+// containerEndpoints returns the endpoints of a node's containers without a task, by container ID.
+func containerEndpoints(node *api.Node) map[string][]traffic.Endpoint {
+	endpoints := make(map[string][]traffic.Endpoint)
+	for _, at := range node.Attachments {
+		if p, ok := executor.AttachmentAddr(at); ok && at.Network != nil && len(at.Aliases) > 0 {
+			subnet, subnet6 := executor.SubnetsOf(at.Network.IPAM)
+			e := traffic.Endpoint{NetworkID: at.Network.ID, Addr: p.Addr(), Addr6: network.OverlayAddr6(subnet, subnet6, p.Addr())}
+			endpoints[at.Aliases[0]] = append(endpoints[at.Aliases[0]], e)
+		}
+	}
+	return endpoints
 }

@@ -43,6 +43,9 @@ type Config struct {
 
 	Traffic    Traffic        // nil: this node exchanges no reports about traffic
 	NodeHealth peers.Settings // how this node observes the others
+	// Overlay reports whether a network of this node is an overlay network. If it is nil, other nodes
+	// do not learn the names of containers without a task.
+	Overlay func(networkID string) bool
 	// Reach is called with the overlay addresses on each other node, and the keys of all nodes, when they
 	// change.
 	Reach func(peers.Reach)

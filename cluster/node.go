@@ -49,6 +49,7 @@ func Open(ctx context.Context, cfg Config) (*Node, error) {
 		return nil, errors.New("cluster: Executor, StateDir and ListenAddr are required")
 	}
 	cfg.reports = peers.NewReportSequence(swarmid.NewID())
+	cfg.reports.Overlay = cfg.Overlay
 	if cfg.NodeHealth == (peers.Settings{}) {
 		cfg.NodeHealth = peers.DefaultSettings()
 	}

@@ -110,13 +110,12 @@ func (t *peerTraffic) followStore(ctx context.Context, loaded <-chan struct{}) e
 		return seen.view, changed
 	}
 	t.observer.OnChange = func(backends []traffic.Backend, reports map[string]peers.Report) {
-		t.table.SetRemote(backends)
 		reports[t.self], _ = t.reports.Current(t.table.LocalBackends)
 		reported = reports
 		nodes, entries := seen.directory(reports)
 		page := peers.Page{Nodes: nodes, Entries: entries, Services: seen.services, Keys: seen.keys, Claims: seen.claims}
+		t.apply(page, backends)
 		t.directory.Set(page)
-		t.applied.Set(page)
 		t.publishReach(page)
 	}
 	g, ctx := errgroup.WithContext(ctx)
@@ -136,10 +135,7 @@ func (t *peerTraffic) followDirectory(ctx context.Context) error {
 		t.conns.keepNodes(seen.Nodes)
 		return seen.View(t.self), changed
 	}
-	t.observer.OnChange = func(backends []traffic.Backend, _ map[string]peers.Report) {
-		t.table.SetRemote(backends)
-		t.applied.Set(seen)
-	}
+	t.observer.OnChange = func(backends []traffic.Backend, _ map[string]peers.Report) { t.apply(seen, backends) }
 	// Without a directory the observer would remove all other nodes from traffic.
 	observe := sync.OnceFunc(func() { g.Go(func() error { return t.observer.Run(ctx) }) })
 	reader := &peers.DirectoryReader{
@@ -153,13 +149,20 @@ func (t *peerTraffic) followDirectory(ctx context.Context) error {
 		},
 		OnPage: func(page peers.Page) {
 			t.services.Store(&page.Services)
-			latest.Set(page)
+			earlier, _ := latest.Get()
+			latest.Set(page.KeepContainers(earlier))
 			observe()
 			t.publishReach(page)
 		},
 	}
 	g.Go(func() error { return reader.Run(ctx) })
 	return g.Wait()
+}
+
+// apply gives the table the judged tasks of a page, and its containers.
+func (t *peerTraffic) apply(page peers.Page, tasks []traffic.Backend) {
+	t.table.SetRemote(append(page.Containers(t.self), tasks...)) // of two with one ID, the task counts
+	t.applied.Set(page)
 }
 
 // servicesNamed returns the services with a name or alias that a manager's directory has.

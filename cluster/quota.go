@@ -15,7 +15,7 @@ import (
 
 const (
 	// workerMessage bounds one message from a worker, in bytes. The largest are reports about
-	// serving tasks, with about 50 bytes for each task.
+	// serving tasks, with about 50 bytes for each task and 250 for each container in an overlay network.
 	workerMessage = 1 << 20
 	// workerCalls is how many calls one worker may have open. An agent has a few, and one for
 	// each reader of a task's output. Together with workerMessage it limits how much memory a

@@ -35,6 +35,9 @@ type Peer struct {
 	// Directory this node reads. It is empty on a manager, which reads its own
 	// store. Its JSON name is part of the protocol between nodes.
 	Forwarded Report `json:"Said"`
+	// Containers are those without a task that run on the peer, in overlay networks. In a
+	// Directory it is nil, not empty, if the manager does not know them.
+	Containers []traffic.Backend
 }
 
 // Task is a task on another node, according to the store.

@@ -30,6 +30,8 @@ type Report struct {
 	// Stages has the tasks that are being stopped. It is nil, not empty, if the report was
 	// made or forwarded by a release without stages.
 	Stages map[string]traffic.Stage
+	// Containers are by ID. Managers forward them in Peer.Containers instead.
+	Containers map[string]Container
 }
 
 // stateOf returns a backend's state.
@@ -43,7 +45,7 @@ func stateOf(b traffic.Backend) State {
 	return Out
 }
 
-// reportOn returns a report on a node's backends, without Boot and Seq.
+// reportOn returns the states and stages of a node's tasks.
 func reportOn(backends []traffic.Backend) Report {
 	r := Report{Tasks: make(map[string]State, len(backends)), Stages: make(map[string]traffic.Stage)}
 	for _, b := range backends {
@@ -61,6 +63,10 @@ func reportOn(backends []traffic.Backend) Report {
 // ReportSequence makes and numbers the reports of one run of the daemon. The order
 // does not depend on the clock, which may be set back.
 type ReportSequence struct {
+	// Overlay reports whether a network spans the cluster. Without it, no containers are
+	// reported. Set it before the first report.
+	Overlay func(networkID string) bool
+
 	boot string
 
 	mu   sync.Mutex
@@ -82,6 +88,7 @@ func (s *ReportSequence) Current(own func() ([]traffic.Backend, <-chan struct{})
 	defer s.mu.Unlock()
 	backends, changed := own()
 	r = reportOn(backends)
+	r.Containers = containersOf(backends, s.Overlay)
 	if r.Boot, r.Seq = s.boot, s.last.Seq; !reflect.DeepEqual(r, s.last) {
 		r.Seq++
 		s.last = r

@@ -29,6 +29,9 @@ const (
 	// sendRetry is the wait after a failed attempt. Meanwhile managers may learn of
 	// the change anyway, because they also ask for reports.
 	sendRetry = time.Second
+	// resendInterval is how often a report with containers is repeated. A manager that has
+	// restarted and does not poll has no other source of their names.
+	resendInterval = 10 * time.Second
 )
 
 // Run sends a report to every manager at each change, until ctx is done.
@@ -44,6 +47,8 @@ func (r *Reporter) Run(ctx context.Context) error {
 	failed := make(map[string]time.Time) // when the last attempt failed
 	retry := time.NewTicker(sendRetry / 2)
 	defer retry.Stop()
+	resend := time.NewTicker(resendInterval)
+	defer resend.Stop()
 	for {
 		report, changed := r.Sequence.Current(r.Own)
 		managers := make(map[string]bool)
@@ -74,6 +79,10 @@ func (r *Reporter) Run(ctx context.Context) error {
 			return nil
 		case <-changed:
 		case <-retry.C:
+		case <-resend.C:
+			if len(report.Containers) > 0 {
+				clear(reported)
+			}
 		case res := <-results:
 			delete(busy, res.addr)
 			delete(reported, res.addr)

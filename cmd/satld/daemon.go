@@ -212,6 +212,7 @@ func (d *daemon) openCluster(ctx context.Context) error {
 		StateDir: d.cfg.StateDir, ListenAddr: d.cfg.ListenAddr, AdvertiseAddr: d.cfg.AdvertiseAddr,
 		Hostname: d.hostname, Executor: d.exec, Logger: d.log, ForceNewCluster: d.cfg.ForceNewCluster,
 		Traffic: d.traffic, Reach: d.reach, KeyRotation: d.cfg.keyRotation(), NodeHealth: d.cfg.NodeHealth.settings(),
+		Overlay:     func(id string) bool { return namedNetwork(d.host.networks, id).Overlay },
 		OverlayPool: netip.MustParsePrefix(d.cfg.OverlayPool), CertValidity: d.cfg.certValidity(),
 	})
 	if err != nil {

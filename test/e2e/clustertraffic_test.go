@@ -100,12 +100,13 @@ func TestTrafficAcrossNodes(t *testing.T) {
 	}
 
 	// A container without a task can join the network too, even on a worker.
-	c.docker("run", "-d", "--name", "own", "--network", "back", "app:1", "/app")
+	c.docker("run", "-d", "--name", "own", "--network", "back", "--network-alias", "mine", "app:1", "/app")
 	at, _ := path(c.inspect("", "own"), "NetworkSettings", "Networks", "back", "IPAddress").(string)
 	eventually(t, 10*time.Second, "the container is reachable from another node", func() bool {
 		_, _, err := a.try("run", "--rm", "--network", "back", "app:1", "/app", "-probe", "http://"+at+"/")
 		return err == nil
 	})
+	s.checkContainerNames(at)
 	c.docker("run", "--rm", "--network", "back", "app:1", "/app", "-probe", "http://web/health")
 	a.refused("in use", "network", "rm", "back")
 	c.docker("rm", "-f", "own")
@@ -113,6 +114,39 @@ func TestTrafficAcrossNodes(t *testing.T) {
 	a.docker("service", "rm", "web", "client")
 	eventually(t, 20*time.Second, "all containers are removed", func() bool { return c.docker("ps", "-aq") == "" })
 	eventually(t, 10*time.Second, "the network can be removed", func() bool { _, _, err := a.try("network", "rm", "back"); return err == nil })
+}
+
+// checkContainerNames checks that other nodes resolve the names of containers without a task while
+// these run. The worker has the container "own", with the alias "mine" and the address at.
+func (s *site) checkContainerNames(at string) {
+	s.t.Helper()
+	a, worker := s.nodes[0], s.nodes[2]
+	resolves := func(on *daemon, name, addr string, want bool) {
+		s.t.Helper()
+		client := on.docker("ps", "-q", "--filter", "name=client")
+		eventually(s.t, 20*time.Second, fmt.Sprintf("%s resolves to %s: %t", name, addr, want), func() bool {
+			out, _, _ := on.try("exec", client, "nslookup", name)
+			_, answer, _ := strings.Cut(out, "Name:")
+			return slices.Contains(strings.Fields(answer), addr) == want
+		})
+	}
+	for _, name := range []string{"own", "mine", "own.back"} {
+		resolves(a, name, at, true)
+		resolves(s.nodes[1], name, at, true)
+	}
+	worker.docker("rename", "own", "renamed")
+	resolves(a, "renamed", at, true)
+	resolves(a, "own", at, false)
+	worker.docker("rename", "renamed", "own")
+
+	a.docker("run", "-d", "--name", "late", "app:1", "/app")
+	a.docker("network", "connect", "--alias", "joined", "back", "late")
+	late, _ := path(a.inspect("", "late"), "NetworkSettings", "Networks", "back", "IPAddress").(string)
+	resolves(worker, "joined", late, true)
+	resolves(worker, "late", late, true)
+	a.docker("kill", "late")
+	resolves(worker, "late", late, false)
+	a.docker("rm", "late")
 }
 
 // clientAddr is the address of the client's namespace.

@@ -1,0 +1,89 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+package peers
+
+import (
+	"maps"
+	"slices"
+
+	"satld/traffic"
+)
+
+// Container is a running container without a task, as its node reports it: only its names.
+// Its addresses are in the store.
+type Container struct {
+	Name    string
+	App     string              `json:",omitempty"`
+	Serving bool                // its aliases resolve
+	Aliases map[string][]string // by the ID of each overlay network that it is in
+}
+
+// containersOf returns the containers without a task that run in overlay networks, by ID.
+func containersOf(backends []traffic.Backend, overlay func(networkID string) bool) map[string]Container {
+	containers := make(map[string]Container)
+	for _, b := range backends {
+		if b.TaskID != "" || !b.Process || overlay == nil {
+			continue
+		}
+		c := Container{Name: b.Name, App: b.App, Serving: b.Serving, Aliases: make(map[string][]string)}
+		for _, e := range b.Endpoints {
+			if !e.Nameless && overlay(e.NetworkID) {
+				c.Aliases[e.NetworkID] = e.Aliases
+			}
+		}
+		if len(c.Aliases) > 0 {
+			containers[b.ContainerID] = c
+		}
+	}
+	return containers
+}
+
+// Attached returns the backends of the reported containers. stored has the endpoints that the store
+// has given to that node's containers, by their IDs: a node can name no other address. The result is
+// nil only for the zero Report.
+func (r Report) Attached(stored map[string][]traffic.Endpoint) []traffic.Backend {
+	if r.Boot == "" {
+		return nil
+	}
+	backends := []traffic.Backend{}
+	for _, id := range slices.Sorted(maps.Keys(r.Containers)) {
+		c := r.Containers[id]
+		b := traffic.Backend{ContainerID: id, Name: c.Name, App: c.App, Serving: c.Serving, Process: true}
+		for _, e := range stored[id] {
+			if aliases, in := c.Aliases[e.NetworkID]; in {
+				e.Aliases = aliases
+				b.Endpoints = append(b.Endpoints, e)
+			}
+		}
+		if len(b.Endpoints) > 0 {
+			backends = append(backends, b)
+		}
+	}
+	return backends
+}
+
+// KeepContainers returns the page with the containers of an earlier one, for the nodes that it
+// knows nothing about. Its manager may have just started, or be of an older release.
+func (p Page) KeepContainers(earlier Page) Page {
+	known := make(map[string][]traffic.Backend, len(earlier.Nodes))
+	for _, n := range earlier.Nodes {
+		known[n.ID] = n.Containers
+	}
+	p.Nodes = slices.Clone(p.Nodes)
+	for i, n := range p.Nodes {
+		if n.Containers == nil && !n.Down {
+			p.Nodes[i].Containers = known[n.ID]
+		}
+	}
+	return p
+}
+
+// Containers returns the containers without a task on nodes other than self that are not down.
+func (p Page) Containers(self string) (backends []traffic.Backend) {
+	for _, n := range p.Nodes {
+		if n.ID != self && !n.Down {
+			backends = append(backends, n.Containers...)
+		}
+	}
+	return backends
+}
