@@ -41,12 +41,18 @@ const (
 // Serve replaces the socket of a dead daemon. If another daemon answers on it, Serve
 // fails with ErrConflict.
 func (s *Server) Serve(ctx context.Context, socket string, mode fs.FileMode, group string) error {
-	l, err := listen(ctx, socket, mode, group)
+	l, err := Listen(ctx, socket, mode, group)
 	if err != nil {
 		return err
 	}
-	s.log.Info("API listening", "socket", socket)
-	return s.serveOn(ctx, l)
+	return errors.Join(s.ServeSocket(ctx, l), l.Close())
+}
+
+// ServeSocket is Serve on a socket that is already open. Afterwards the socket refuses
+// connections, and its file stays until it is closed.
+func (s *Server) ServeSocket(ctx context.Context, socket *Socket) error {
+	s.log.Info("API listening", "socket", socket.path)
+	return s.serveOn(ctx, socket.listener)
 }
 
 func (s *Server) serveOn(ctx context.Context, l net.Listener) error {
@@ -71,9 +77,10 @@ func (s *Server) serveOn(ctx context.Context, l net.Listener) error {
 	return nil
 }
 
-// listen creates the socket under a temporary name and renames it once its mode and
-// group are set, so that it is never accessible with others.
-func listen(ctx context.Context, socket string, mode fs.FileMode, group string) (net.Listener, error) {
+// Listen opens the socket for ServeSocket; clients that connect before that wait. It creates the
+// socket under a temporary name and renames it once its mode and group are set, so that it is
+// never accessible with others.
+func Listen(ctx context.Context, socket string, mode fs.FileMode, group string) (*Socket, error) {
 	gid := -1
 	if group != "" {
 		var err error
@@ -108,21 +115,26 @@ func listen(ctx context.Context, socket string, mode fs.FileMode, group string) 
 		_ = l.Close()
 		return nil, fmt.Errorf("set up socket %s: %w", socket, err)
 	}
-	return &socketListener{Listener: l, path: socket, own: own}, nil
+	return &Socket{listener: l, path: socket, own: own}, nil
 }
 
-// socketListener removes its socket on Close, unless another daemon has replaced it.
-type socketListener struct {
-	net.Listener
-	path string
-	own  fs.FileInfo
+// Socket is the unix socket of the API.
+type Socket struct {
+	listener net.Listener
+	path     string
+	own      fs.FileInfo
 }
 
-func (l *socketListener) Close() error {
-	if now, err := os.Lstat(l.path); err == nil && os.SameFile(now, l.own) {
-		_ = os.Remove(l.path)
+// Close closes the socket and removes its file, unless another daemon has replaced it.
+func (s *Socket) Close() (err error) {
+	// A new socket can reuse the inode of a removed one, but has a later time.
+	if now, statErr := os.Lstat(s.path); statErr == nil && os.SameFile(now, s.own) && now.ModTime().Equal(s.own.ModTime()) {
+		err = os.Remove(s.path)
 	}
-	return l.Listener.Close()
+	if closeErr := s.listener.Close(); !errors.Is(closeErr, net.ErrClosed) {
+		err = errors.Join(err, closeErr)
+	}
+	return err
 }
 
 // checkStale returns an error if path exists and is not the socket of a dead daemon.

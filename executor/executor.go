@@ -56,6 +56,9 @@ type Config struct {
 	Version    string // of the engine, shown in the node's description
 	Labels     map[string]string
 	Boot       string // identifies the last boot of the machine; "" if unknown
+	// APISocket is the path of the daemon's socket, which is already open. Containers that mount it
+	// keep their access to it under the next daemon.
+	APISocket string
 
 	// JailFirst means that containers are jails: a jail exists before it is attached to
 	// networks, may take long to die, and its name is not reused.
@@ -117,6 +120,7 @@ func Open(ctx context.Context, cfg Config) (*Executor, error) {
 		e.bg.stop()
 		return nil, fmt.Errorf("take over containers: %w", err)
 	}
+	e.taskExecutor.specs.socket.renew(adoption.registry.all(), adoption.log)
 	return e, nil
 }
 
@@ -137,7 +141,7 @@ func newExecutor(cfg Config) (*Executor, *adoption) {
 	reports := &reporter{dir: dir, runtime: cfg.Runtime, leader: cfg.Leader, probes: probes, bg: bg, log: log}
 	networkSetup := &networkSetup{networks: cfg.Networks, leader: cfg.Leader, registry: containers, records: records, bg: bg, log: log}
 	volumes := &containerVolumes{store: cfg.Volumes, images: cfg.Images, leader: cfg.Leader, records: records, events: containerEvents, log: log}
-	specs := &specWriter{dir: dir, hostname: cfg.Hostname, networks: cfg.Networks, networkSetup: networkSetup, jailFirst: cfg.JailFirst}
+	specs := &specWriter{dir: dir, hostname: cfg.Hostname, networks: cfg.Networks, networkSetup: networkSetup, socket: apiSocket{path: cfg.APISocket, jails: cfg.JailFirst}, jailFirst: cfg.JailFirst}
 	remover := &remover{
 		runtime: cfg.Runtime, images: cfg.Images, networks: cfg.Networks, jailFirst: cfg.JailFirst,
 		registry: containers, records: records, networkSetup: networkSetup, volumes: volumes, bg: bg, events: containerEvents, log: log,

@@ -5,7 +5,12 @@ package executor
 import (
 	"errors"
 	"os"
+
+	"satld/jail"
 )
 
 // openMountNamespace is not needed here: a jail's mounts are visible on the host.
 func openMountNamespace(int, string) (*os.File, error) { return nil, errors.ErrUnsupported }
+
+// remountSocket is not needed here: jails mount no sockets.
+func remountSocket(int, string, jail.Mount) error { return errors.ErrUnsupported }

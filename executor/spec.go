@@ -19,6 +19,7 @@ type specWriter struct {
 	hostname     string // of this node
 	networks     Networks
 	networkSetup *networkSetup
+	socket       apiSocket
 	jailFirst    bool
 }
 
@@ -69,7 +70,7 @@ func (w *specWriter) runtimeSpec(r Record, root, netns string) (jail.Spec, error
 		return s, err
 	}
 	s.Mounts = append(files, r.jailMounts()...)
-	return s, nil
+	return w.socket.share(s)
 }
 
 // jailParams returns the jail parameters among a container's labels:

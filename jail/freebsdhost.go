@@ -152,6 +152,9 @@ func (h *freebsdHost) created(ctx context.Context, spec Spec) error {
 	if err := h.jailMemory.checkMounted(ctx, spec); err != nil {
 		return err
 	}
+	if err := h.createSymlinks(spec); err != nil {
+		return err
+	}
 	if spec.HostNetwork {
 		return nil
 	}

@@ -33,7 +33,8 @@ type Spec struct {
 	HostNetwork     bool // run in the host's own network stack
 	JoinedNetwork   bool // NetNS belongs to another container
 	Mounts          []Mount
-	Files           []File // mounted after Mounts
+	Files           []File    // mounted after Mounts
+	Symlinks        []Symlink // created after Mounts, and only in jails
 	CapAdd          []string
 	CapDrop         []string
 	Privileged      bool

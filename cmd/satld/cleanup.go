@@ -58,6 +58,7 @@ func cleanup(ctx context.Context, cfg Config) (err error) {
 		func(ctx context.Context) error {
 			return executor.Purge(ctx, cfg.StateDir, h.runtime, h.images, h.networks)
 		},
+		func(context.Context) error { return executor.PurgeAPISocket(cfg.Socket) },
 		cfg.removeJSONLogs,
 		h.images.BuildRoots().Clear,
 		h.redirect.Clear,

@@ -53,6 +53,7 @@ type daemon struct {
 	self     string // path of this program
 
 	host     *host
+	socket   *api.Socket
 	metrics  *prometheus.Registry
 	monitor  *healthcheck.Monitor
 	traffic  *traffic.Table
@@ -97,7 +98,15 @@ func runDaemon(ctx context.Context, cfg Config, log *slog.Logger, reload func(co
 	}
 	defer func() { err = errors.Join(err, host.close()) }()
 
-	d := &daemon{cfg: cfg, log: log, begun: begun, hostname: hostname, self: self, host: host, events: new(events.Log)}
+	// The socket exists for as long as containers can start: `run -v` would otherwise create a
+	// directory in its place.
+	socket, err := api.Listen(ctx, cfg.Socket, 0o660, cfg.SocketGroup)
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, socket.Close()) }()
+
+	d := &daemon{cfg: cfg, log: log, begun: begun, hostname: hostname, self: self, host: host, socket: socket, events: new(events.Log)}
 	d.openTraffic()
 	if err := d.openExecutor(ctx); err != nil {
 		return err
@@ -169,7 +178,7 @@ func (d *daemon) openExecutor(ctx context.Context) (err error) {
 	}
 	d.exec, err = executor.Open(ctx, executor.Config{
 		StateDir: d.cfg.StateDir, Hostname: d.hostname, Version: version, Labels: map[string]string{cluster.PoolLabel: d.cfg.NetworkPool},
-		JailFirst: platform.OS == "freebsd", Boot: platform.BootID(), JSONLogDir: d.cfg.jsonLogDir(),
+		JailFirst: platform.OS == "freebsd", Boot: platform.BootID(), JSONLogDir: d.cfg.jsonLogDir(), APISocket: d.cfg.Socket,
 		Runtime: d.host.runtime, Images: d.host.images, Networks: d.networks, Volumes: d.volumes, Traffic: d.traffic, Prober: d.monitor,
 		Leader: leader{&d.cluster}, Events: d.events, Logger: d.log,
 	})
@@ -294,7 +303,7 @@ func (d *daemon) run(ctx context.Context, reload func(context.Context) error) er
 	upper.Go(func() error { return d.runJSONLogs(upperCtx) })
 	upper.Go(func() error { return d.cluster.Load().Run(upperCtx) })
 	upper.Go(func() error { return d.api.Load().Run(upperCtx) })
-	upper.Go(func() error { return d.api.Load().Serve(upperCtx, d.cfg.Socket, 0o660, d.cfg.SocketGroup) })
+	upper.Go(func() error { return d.api.Load().ServeSocket(upperCtx, d.socket) })
 	if d.cfg.MetricsAddr != "" {
 		upper.Go(func() error { return serveHTTP(upperCtx, "metrics-addr", d.cfg.MetricsAddr, metricsHandler(d.metrics)) })
 	}

@@ -34,7 +34,13 @@ func main() {
 	udp := flag.String("udp", "", "also answer UDP packets on this address with the host name")
 	probe := flag.String("probe", "", "GET this URL and exit with 0 if its status is 200")
 	lookup := flag.String("lookup", "", "print the addresses of this name and exit")
+	socket := flag.String("socket", "", "send the request of -probe to this unix socket")
 	flag.Parse()
+	if *socket != "" {
+		http.DefaultClient.Transport = &http.Transport{DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
+			return new(net.Dialer).DialContext(ctx, "unix", *socket)
+		}}
+	}
 	if *lookup != "" {
 		addrs, err := net.LookupHost(*lookup)
 		if dns := new(net.DNSError); err != nil && (!errors.As(err, &dns) || !dns.IsNotFound) {
