@@ -79,3 +79,15 @@ func TestMountedSocketSurvivesRestarts(t *testing.T) {
 	})
 	check("after a start with the daemon")
 }
+
+// testUpgradeWithSocket upgrades satld under a container that the release has started with the socket.
+func testUpgradeWithSocket(t *testing.T, release string) {
+	s := newSite(t, 0)
+	s.programs = release
+	d := s.addNode()
+	d.docker("run", "-d", "--name", "proxy", "-v", d.sock+":/docker.sock:ro", "app:1")
+	d.term()
+	d.programs = ""
+	d.start()
+	d.docker("exec", "proxy", "/app", "-socket", "/docker.sock", "-probe", "http://satl/_ping")
+}
