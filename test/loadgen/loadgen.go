@@ -1,18 +1,14 @@
 // SPDX-License-Identifier: BSD-2-Clause
 
-// Package loadgen makes HTTP requests at a steady rate, each over a new
+// Package loadgen makes HTTP requests at a steady rate, by default each over a new
 // connection, and counts the failures. It is an open-loop generator: a slow
 // answer does not delay the next request, so that no failure is missed.
 package loadgen
 
 import (
-	"bufio"
 	"context"
-	"errors"
 	"fmt"
-	"io"
 	"net"
-	"net/http"
 	"slices"
 	"strings"
 	"sync"
@@ -23,11 +19,14 @@ import (
 type Config struct {
 	Addr    string        // host:port, dialled for each request
 	Path    string        // "" is /
-	Rate    int           // new connections a second
+	Rate    int           // requests a second
 	Timeout time.Duration // of one request, from dialling to the last byte; 0 is 10 s
 	// Most is the number of requests after which the run ends; 0 means that
 	// only the context ends it.
 	Most int
+	// KeepAlive is the number of connections that stay open and are used in turn; 0 means
+	// a new one for each request.
+	KeepAlive int
 	// Dial opens a connection; nil means the default dialer.
 	Dial func(ctx context.Context, network, addr string) (net.Conn, error)
 }
@@ -47,6 +46,9 @@ type Report struct {
 	Took     time.Duration
 	P50, P99 time.Duration // of the requests that succeeded
 	Late     int           // requests started over 100 ms late because the generator lacked CPU time
+	// Repeated counts requests that were sent again because the server closed a reused connection
+	// instead of answering. Browsers, curl and Go do that for a GET (RFC 9112, section 9.3.1).
+	Repeated int
 }
 
 // String returns the report in one line, with failures grouped by error.
@@ -86,6 +88,8 @@ func Run(ctx context.Context, cfg Config) Report {
 		report = Report{Bodies: map[string]int{}}
 		times  []time.Duration
 	)
+	client := newClient(cfg)
+	defer client.close()
 	gap := time.Second / time.Duration(cfg.Rate)
 	begun := time.Now()
 	timer := time.NewTimer(0)
@@ -106,7 +110,7 @@ func Run(ctx context.Context, cfg Config) Report {
 		}
 		wg.Go(func() {
 			at := time.Now()
-			body, from, err := request(cfg)
+			body, from, err := client.request(n)
 			took := time.Since(at)
 			mu.Lock()
 			defer mu.Unlock()
@@ -119,50 +123,9 @@ func Run(ctx context.Context, cfg Config) Report {
 		})
 	}
 	wg.Wait()
-	report.Took = time.Since(begun)
+	report.Took, report.Repeated = time.Since(begun), int(client.repeated.Load())
 	if slices.Sort(times); len(times) > 0 {
 		report.P50, report.P99 = times[len(times)/2], times[len(times)*99/100]
 	}
 	return report
-}
-
-// request makes one GET request over a new connection, without retries.
-func request(cfg Config) (body, from string, err error) {
-	deadline := time.Now().Add(cfg.Timeout)
-	ctx, cancel := context.WithDeadline(context.Background(), deadline)
-	defer cancel()
-	c, err := cfg.Dial(ctx, "tcp", cfg.Addr)
-	if err != nil {
-		return "", from, brief("dial", err)
-	}
-	defer c.Close()
-	from = c.LocalAddr().String()
-	if err := c.SetDeadline(deadline); err != nil {
-		return "", from, brief("dial", err)
-	}
-	if _, err := fmt.Fprintf(c, "GET %s HTTP/1.1\r\nHost: %s\r\nConnection: close\r\n\r\n", cfg.Path, cfg.Addr); err != nil {
-		return "", from, brief("write", err)
-	}
-	resp, err := http.ReadResponse(bufio.NewReader(c), nil)
-	if err != nil {
-		return "", from, brief("read", err)
-	}
-	defer resp.Body.Close()
-	data, err := io.ReadAll(io.LimitReader(resp.Body, 1<<20))
-	if err != nil {
-		return "", from, brief("read", err)
-	}
-	if resp.StatusCode != http.StatusOK {
-		return "", from, errors.New(resp.Status)
-	}
-	return strings.TrimSpace(string(data)), from, nil
-}
-
-// brief removes the addresses from an error, so that equal failures can be
-// grouped.
-func brief(what string, err error) error {
-	if op := new(net.OpError); errors.As(err, &op) {
-		err = op.Err
-	}
-	return fmt.Errorf("%s: %w", what, err)
 }
