@@ -4,6 +4,7 @@
 // whose health depends on a file.
 //
 //	GET /        the container's hostname
+//	GET /work    the same, or 503 if /tmp/bad exists
 //	GET /health  503 if /tmp/bad exists, else 200
 //	GET /bad     creates /tmp/bad
 //	GET /client/ the container's hostname, the client's address, and what the client dialled
@@ -79,6 +80,12 @@ func main() {
 		if _, err := os.Stat("/tmp/bad"); err == nil {
 			http.Error(w, "bad", http.StatusServiceUnavailable)
 		}
+	})
+	http.HandleFunc("/work", func(w http.ResponseWriter, _ *http.Request) {
+		if _, err := os.Stat("/tmp/bad"); err == nil {
+			w.WriteHeader(http.StatusServiceUnavailable)
+		}
+		fmt.Fprintln(w, host)
 	})
 	http.HandleFunc("/bad", func(w http.ResponseWriter, _ *http.Request) {
 		if err := os.WriteFile("/tmp/bad", nil, 0o600); err != nil {
