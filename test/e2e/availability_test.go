@@ -233,7 +233,9 @@ func (f *frontedSite) victim() (i int, tasks []task) {
 // drainNode drains a node, and waits until its tasks have ended.
 func (f *frontedSite) drainNode() {
 	_, tasks := f.victim()
-	f.nodes[0].docker("node", "update", "--availability", "drain", tasks[0].NodeID)
+	if out, code := f.nodes[0].satl("node", "drain", tasks[0].NodeID); code != 0 {
+		f.t.Fatalf("satl node drain: exit %d\n%s", code, out)
+	}
 	f.awaitSuccessors(tasks...)
 }
 
