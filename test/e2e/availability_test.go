@@ -162,7 +162,7 @@ func (f *frontedSite) measure(e event) outcome {
 	}
 	// An event would pass too easily if it hit a task that a proxy does not know yet.
 	o := outcome{event: e.name}
-	for tasks, begun := f.awaitTasks("web", webReplicas), time.Now(); !f.reachesAll(tasks); time.Sleep(250 * time.Millisecond) {
+	for tasks, begun := f.awaitTasks(webReplicas), time.Now(); !f.reachesAll(tasks); time.Sleep(250 * time.Millisecond) {
 		if o.unsettled = time.Since(begun) > 2*aftermath; o.unsettled {
 			f.t.Errorf("before %s, not all clients reach all tasks", e.name)
 			break
@@ -205,7 +205,7 @@ func (f *frontedSite) ensureUpdated() {
 // scale changes the number of tasks of web, and waits until the nodes run that many containers.
 func (f *frontedSite) scale(n int) {
 	f.nodes[0].docker("service", "scale", "-d", "web="+strconv.Itoa(n))
-	f.awaitTasks("web", n)
+	f.awaitTasks(n)
 	eventually(f.t, time.Minute, "the surplus containers have ended", func() bool {
 		running := 0
 		for _, d := range f.nodes {
@@ -219,7 +219,7 @@ func (f *frontedSite) scale(n int) {
 // node of the proxies.
 func (f *frontedSite) victim() (i int, tasks []task) {
 	f.t.Helper()
-	all := f.awaitTasks("web", webReplicas)
+	all := f.awaitTasks(webReplicas)
 	for i := len(f.nodes) - 1; i >= min(1, len(f.nodes)-1); i-- {
 		id := node(f.t, f.nodes[i])
 		if tasks = slices.DeleteFunc(slices.Clone(all), func(t task) bool { return t.NodeID != id }); len(tasks) > 0 {

@@ -56,15 +56,15 @@ func newFrontedSite(s *site, flags ...string) *frontedSite {
 		"--container-label", "satl.health.http=/health", "--update-order", "start-first", "--rollback-order", "start-first"}
 	d.docker(slices.Concat(args, flags, []string{"app:1", "/app", "-delay", "1s"})...)
 	f := &frontedSite{site: s}
-	f.awaitTasks("web", webReplicas)
+	f.awaitTasks(webReplicas)
 	return f
 }
 
-// awaitTasks waits until a service has n running tasks and none that is starting or stopping.
-func (f *frontedSite) awaitTasks(service string, n int) (running []task) {
+// awaitTasks waits until web has n running tasks and none that is starting or stopping.
+func (f *frontedSite) awaitTasks(n int) (running []task) {
 	f.t.Helper()
-	eventually(f.t, 3*time.Minute, fmt.Sprintf("%s has %d tasks", service, n), func() bool {
-		all, err := f.nodes[0].tryTasks(service) // fails during an election
+	eventually(f.t, 3*time.Minute, fmt.Sprintf("web has %d tasks", n), func() bool {
+		all, err := f.nodes[0].tryTasks("web") // fails during an election
 		running = slices.DeleteFunc(slices.Clone(all), notRunning)
 		return err == nil && len(running) == n && !slices.ContainsFunc(all, func(t task) bool { return t.Status.State == "running" && notRunning(t) })
 	})
@@ -130,7 +130,7 @@ func (f *frontedSite) startProxy(name string, args ...string) {
 			f.t.Logf("the end of the log of %s (error: %v):\n%s%s", name, err, out, stderr)
 		}
 	})
-	f.awaitTasks(name, 1)
+	d.awaitTask(time.Minute, name, "running", func(t task) bool { return !notRunning(t) })
 }
 
 // The published ports of the proxies; see testdata/proxies.
@@ -230,7 +230,7 @@ func (f *frontedSite) reachesAll(tasks []task) bool {
 // earlier task runs.
 func (f *frontedSite) replaceTasks(args ...string) []task {
 	f.t.Helper()
-	old := f.awaitTasks("web", webReplicas)
+	old := f.awaitTasks(webReplicas)
 	f.nodes[0].docker(args...)
 	return f.awaitSuccessors(old...)
 }
@@ -244,7 +244,7 @@ func (f *frontedSite) awaitSuccessors(old ...task) (now []task) {
 			return !notRunning(t) && slices.ContainsFunc(old, func(o task) bool { return o.ID == t.ID })
 		})
 	})
-	return f.awaitTasks("web", webReplicas)
+	return f.awaitTasks(webReplicas)
 }
 
 // update replaces the tasks of web by a change of their environment.
