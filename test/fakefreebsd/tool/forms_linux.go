@@ -36,6 +36,7 @@ func init() {
 		{"rctl -u FILTER", rctlUsage},
 		{"cpuset -l CPUS -j JID", cpuset},
 		{"netstat -j NAME -ibn --libxo json", netstatJail},
+		{"netstat -j NAME -anxW --libxo json", netstatSockets},
 		{"sysctl -n OID", sysctl},
 		{"sysctl -nx OID", sysctl},
 		{"kldstat -q -m linux64elf", kldstat},

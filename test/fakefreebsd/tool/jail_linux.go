@@ -199,6 +199,15 @@ func netstatJail(c *call) error {
 	return nil
 }
 
+// netstatSockets lists no sockets: the fake jails have no network stack of their own.
+func netstatSockets(c *call) error {
+	if _, err := c.liveJail(c.arg["NAME"]); err != nil {
+		return err
+	}
+	c.printf(`{"statistics": {"socket": []}}`)
+	return nil
+}
+
 // cpuset restricts a jail to a set of CPUs.
 func cpuset(c *call) error {
 	for _, j := range c.w.Jails {

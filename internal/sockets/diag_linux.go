@@ -1,0 +1,171 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+package sockets
+
+import (
+	"errors"
+	"fmt"
+	"net"
+	"net/netip"
+	"os"
+	"runtime"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/vishvananda/netlink"
+	"github.com/vishvananda/netns"
+	"golang.org/x/sys/unix"
+)
+
+const (
+	firstEphemeralLinux = 32768       // the default of net.ipv4.ip_local_port_range
+	timeWait            = time.Minute // TCP_TIMEWAIT_LEN, and the default of net.ipv4.tcp_fin_timeout
+	timeWaitTimer       = 3           // idiag_timer of a socket that is in this wait: sock_diag(7)
+)
+
+// OfNamespace samples the network namespace at path.
+func OfNamespace(path string) (s Sample, err error) {
+	done := make(chan error, 1)
+	go func() {
+		done <- inNamespace(path, func() (err error) {
+			s, err = ofThread()
+			return err
+		})
+	}()
+	if err := <-done; err != nil {
+		return Sample{}, fmt.Errorf("read sockets of network namespace %s: %w", path, err)
+	}
+	return s, nil
+}
+
+// inNamespace calls f in a network namespace. If the thread cannot return from there, it stays
+// locked, and ends with the calling goroutine.
+func inNamespace(path string, f func() error) error {
+	target, err := netns.GetFromPath(path)
+	if err != nil {
+		return err
+	}
+	defer target.Close()
+	runtime.LockOSThread()
+	own, err := netns.Get()
+	if err != nil {
+		return err
+	}
+	defer own.Close()
+	if err := netns.Set(target); err != nil {
+		return err
+	}
+	err = f()
+	if backErr := netns.Set(own); backErr != nil {
+		return errors.Join(err, backErr)
+	}
+	runtime.UnlockOSThread()
+	return err
+}
+
+// ofThread samples the namespace of the calling thread.
+func ofThread() (s Sample, err error) {
+	var tcp, udp []socket
+	for _, family := range []uint8{unix.AF_INET, unix.AF_INET6} {
+		streams, err := netlink.SocketDiagTCPInfo(family)
+		if failed(err) {
+			return s, fmt.Errorf("list TCP sockets: %w", err)
+		}
+		for _, d := range streams {
+			tcp = append(tcp, tcpSocket(d.InetDiagMsg, d.TCPInfo))
+		}
+		datagrams, err := netlink.SocketDiagUDP(family)
+		if failed(err) && !errors.Is(err, unix.ENOENT) { // CONFIG_INET_UDP_DIAG is optional
+			return s, fmt.Errorf("list UDP sockets: %w", err)
+		}
+		for _, d := range datagrams {
+			udp = append(udp, socketOf(d))
+		}
+	}
+	var listens bool
+	if s.Conns, listens = connections(tcp); listens {
+		if s.Accepted, err = counter("Tcp:", "PassiveOpens"); err != nil {
+			return s, err
+		}
+	}
+	if hasServer(udp, firstEphemeralLinux) {
+		s.Datagrams, err = datagrams()
+	}
+	return s, err
+}
+
+// failed reports whether a list of sockets is unusable. One that changed while it was read will do.
+func failed(err error) bool { return err != nil && !errors.Is(err, netlink.ErrDumpInterrupted) }
+
+func socketOf(d *netlink.Socket) socket {
+	at := func(ip net.IP, port uint16) netip.AddrPort {
+		addr, _ := netip.AddrFromSlice(ip)
+		return netip.AddrPortFrom(addr.Unmap(), port)
+	}
+	return socket{local: at(d.ID.Source, d.ID.SourcePort), Conn: Conn{Remote: at(d.ID.Destination, d.ID.DestinationPort)}}
+}
+
+// tcpSocket translates a TCP socket. info is nil before its handshake has ended, and once it is closed.
+func tcpSocket(d *netlink.Socket, info *netlink.TCPInfo) socket {
+	s := socketOf(d)
+	if d.Timer == timeWaitTimer {
+		s.Closed, s.Idle = true, max(0, timeWait-time.Duration(d.Expires)*time.Millisecond)
+	}
+	if info == nil {
+		return s
+	}
+	s.Idle = time.Duration(min(info.Last_data_recv, info.Last_data_sent)) * time.Millisecond
+	s.Unanswered = d.State == netlink.TCP_ESTABLISHED && info.Last_data_recv < info.Last_data_sent
+	switch d.State {
+	case netlink.TCP_ESTABLISHED, netlink.TCP_CLOSE_WAIT:
+		s.Unsent = int(d.WQueue)
+	case netlink.TCP_FIN_WAIT1, netlink.TCP_CLOSING, netlink.TCP_LAST_ACK:
+		s.Unsent = max(0, int(d.WQueue)-1) // the FIN counts as a byte
+	}
+	return s
+}
+
+// counter returns a counter of the calling thread's namespace. The file has two lines for each
+// protocol: names, then values.
+func counter(protocol, name string) (uint64, error) {
+	const path = "/proc/thread-self/net/snmp"
+	data, err := os.ReadFile(path)
+	if err != nil {
+		return 0, err
+	}
+	column := -1
+	for line := range strings.Lines(string(data)) {
+		fields := strings.Fields(line)
+		switch {
+		case len(fields) == 0 || fields[0] != protocol:
+		case column < 0:
+			column = slices.Index(fields, name)
+		case column < len(fields):
+			return strconv.ParseUint(fields[column], 10, 64)
+		}
+	}
+	return 0, fmt.Errorf("%s has no counter %s %s", path, protocol, name)
+}
+
+// datagrams returns how many UDP datagrams the calling thread's namespace has received.
+func datagrams() (uint64, error) {
+	v4, err := counter("Udp:", "InDatagrams")
+	if err != nil {
+		return 0, err
+	}
+	data, err := os.ReadFile("/proc/thread-self/net/snmp6")
+	if errors.Is(err, os.ErrNotExist) { // the kernel has no IPv6
+		return v4, nil
+	}
+	if err != nil {
+		return 0, err
+	}
+	var v6 uint64
+	_, rest, _ := strings.Cut(string(data), "Udp6InDatagrams")
+	if _, err := fmt.Sscan(rest, &v6); err != nil {
+		return 0, fmt.Errorf("read counter Udp6InDatagrams: %w", err)
+	}
+	return v4 + v6, nil
+}

@@ -1,0 +1,87 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+package sockets
+
+import (
+	"fmt"
+	"io"
+	"net"
+	"net/netip"
+	"os"
+	"testing"
+	"time"
+
+	"satld/test/nettest"
+	"satld/test/testutil"
+)
+
+func TestMain(m *testing.M) { nettest.Main(m) }
+
+// TestOfNamespace follows a connection from its request to its end, after its server has closed it.
+func TestOfNamespace(t *testing.T) {
+	nettest.Require(t)
+	server := nettest.New(t)
+	server.Join(t, "server", "", netip.MustParsePrefix("10.9.0.1/24"), netip.MustParsePrefix("10.9.0.2/24"), netip.Addr{})
+	var ns *os.File
+	var listener net.Listener
+	nettest.Must(t, server.Do(func() (err error) {
+		if ns, err = os.Open("/proc/thread-self/ns/net"); err == nil {
+			listener, err = net.Listen("tcp", ":80")
+		}
+		return err
+	}))
+	defer ns.Close()
+	defer listener.Close()
+	await := func(what string, ok func(Sample) bool) {
+		t.Helper()
+		for begun := time.Now(); ; time.Sleep(5 * time.Millisecond) {
+			s, err := OfNamespace(fmt.Sprint("/proc/self/fd/", ns.Fd()))
+			nettest.Must(t, err)
+			if ok(s) {
+				return
+			}
+			if testutil.Expired(begun, 10*time.Second) {
+				t.Fatalf("no sample shows %s: %+v", what, s)
+			}
+		}
+	}
+	awaitConn := func(what string, ok func(Conn) bool) {
+		t.Helper()
+		await(what, func(s Sample) bool { return len(s.Conns) == 1 && s.Conns[0].Inbound && ok(s.Conns[0]) })
+	}
+
+	client, err := net.Dial("tcp", "10.9.0.2:80")
+	nettest.Must(t, err)
+	defer client.Close()
+	accepted, err := listener.Accept()
+	nettest.Must(t, err)
+	await("the count of connections", func(s Sample) bool { return s.Accepted == 1 })
+	awaitConn("an idle connection", func(c Conn) bool {
+		return c.Idle > 50*time.Millisecond && !c.Unanswered && c.Remote.String() == client.LocalAddr().String()
+	})
+
+	_, err = client.Write([]byte("?"))
+	nettest.Must(t, err)
+	_, err = accepted.Read(make([]byte, 1))
+	nettest.Must(t, err)
+	awaitConn("a request", func(c Conn) bool { return c.Unanswered })
+
+	const size = 300_000
+	nettest.Must(t, accepted.(*net.TCPConn).SetWriteBuffer(size))
+	_, err = accepted.Write(make([]byte, size))
+	nettest.Must(t, err)
+	nettest.Must(t, accepted.Close())
+	await("unsent data", Sample.Sending)
+	if n, err := io.Copy(io.Discard, client); n != size || err != nil {
+		t.Fatalf("read %d bytes: %v", n, err)
+	}
+	nettest.Must(t, client.Close())
+	awaitConn("a closed connection", func(c Conn) bool { return c.Closed && c.Unsent == 0 && c.Idle < 30*time.Second })
+
+	server.ServeUDP(t, "10.9.0.2:40000", "hello") // a port like those of clients
+	_, err = (*nettest.NS)(nil).Ask("udp", "10.9.0.2:40000")
+	nettest.Must(t, err)
+	await("no UDP server", func(s Sample) bool { return s.Datagrams == 0 })
+	server.ServeUDP(t, "10.9.0.2:53", "hello")
+	await("the count of datagrams", func(s Sample) bool { return s.Datagrams == 1 })
+}

@@ -1,0 +1,88 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+package sockets
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"net/netip"
+	"strconv"
+	"strings"
+	"time"
+
+	"satld/internal/command"
+)
+
+// firstEphemeralFreeBSD is the default of net.inet.ip.portrange.first.
+const firstEphemeralFreeBSD = 10000
+
+// netstatOutput is what OfJail uses of the JSON that netstat(1) prints.
+type netstatOutput struct {
+	Statistics struct {
+		Socket []struct {
+			Protocol      string // tcp4, tcp46, udp6, ...
+			Local, Remote netstatAddr
+			Unsent        int     `json:"send-bytes-waiting"`
+			Closing       float64 `json:"msl2-timer,string"` // runs in TIME_WAIT and FIN_WAIT_2
+			Idle          float64 `json:"inactivity-timer,string"`
+		}
+		TCP struct {
+			Accepted uint64 `json:"connections-accepts"`
+		}
+		UDP struct {
+			Delivered uint64 `json:"delivered-packets"`
+		}
+	}
+}
+
+type netstatAddr struct{ Address, Port string }
+
+// parse returns the address and port. Each is zero where netstat prints "*". The address is also
+// zero if netstat has cut it off, as it does with long scoped ones.
+func (a netstatAddr) parse() netip.AddrPort {
+	addr, _ := netip.ParseAddr(a.Address)
+	port, _ := strconv.ParseUint(a.Port, 10, 16)
+	return netip.AddrPortFrom(addr.Unmap(), uint16(port))
+}
+
+// OfJail samples a VNET jail. A dying jail cannot be sampled.
+func OfJail(ctx context.Context, run command.Runner, jail string) (Sample, error) {
+	var got netstatOutput
+	netstat := func(args ...string) error {
+		out, err := run(ctx, command.New(append(append([]string{"netstat", "-j", jail}, args...), "--libxo", "json")...))
+		if err == nil {
+			err = json.Unmarshal([]byte(out), &got)
+		}
+		if err != nil {
+			return fmt.Errorf("read sockets of jail %s: %w", jail, err)
+		}
+		return nil
+	}
+	if err := netstat("-anxW"); err != nil {
+		return Sample{}, err
+	}
+	var tcp, udp []socket
+	for _, s := range got.Statistics.Socket {
+		one := socket{local: s.Local.parse(), Conn: Conn{
+			Remote: s.Remote.parse(), Closed: s.Closing != 0, Unsent: s.Unsent, Idle: time.Duration(s.Idle * float64(time.Second)),
+		}}
+		if strings.HasPrefix(s.Protocol, "tcp") {
+			tcp = append(tcp, one)
+		} else if strings.HasPrefix(s.Protocol, "udp") {
+			udp = append(udp, one)
+		}
+	}
+	conns, listens := connections(tcp)
+	if listens {
+		if err := netstat("-s", "-p", "tcp"); err != nil {
+			return Sample{}, err
+		}
+	}
+	if hasServer(udp, firstEphemeralFreeBSD) {
+		if err := netstat("-s", "-p", "udp"); err != nil {
+			return Sample{}, err
+		}
+	}
+	return Sample{Conns: conns, Accepted: got.Statistics.TCP.Accepted, Datagrams: got.Statistics.UDP.Delivered}, nil
+}

@@ -1,0 +1,60 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+package sockets
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/netip"
+	"reflect"
+	"strings"
+	"testing"
+	"time"
+
+	"satld/internal/command"
+)
+
+// netstatLine returns a socket in the format of FreeBSD 14.2, without the fields that are not used.
+func netstatLine(protocol, local, remote string, unsent int, msl2, inactivity string) string {
+	end := func(s string) string {
+		address, port, _ := strings.Cut(s, " ")
+		return fmt.Sprintf(`{"address":%q,"port":%q}`, address, port)
+	}
+	return fmt.Sprintf(`{"protocol":%q,"send-bytes-waiting":%d,"local":%s,"remote":%s,"msl2-timer":%q,"inactivity-timer":%q}`,
+		protocol, unsent, end(local), end(remote), msl2, inactivity)
+}
+
+func TestOfJail(t *testing.T) {
+	answers := map[string]string{
+		"netstat -j web -anxW --libxo json": `{"statistics": {"socket": [` + strings.Join([]string{
+			netstatLine("tcp4", "10.0.0.2 80", "10.0.0.3 47292", 48980, "0.00", "1.50"),
+			netstatLine("tcp6", "fd00::2 80", "fd00::3 16298", 0, "3.00", "1.00"),
+			netstatLine("tcp4", "10.0.0.2 20000", "10.0.0.4 5432", 0, "0.00", "90.25"),
+			netstatLine("tcp6", "::1 80", "::1 16298", 0, "0.00", "0.00"),
+			netstatLine("tcp4", "10.0.0.2 80", "10.0.0.2 30000", 0, "0.00", "0.00"),
+			netstatLine("tcp46", "* 80", "* *", 0, "0.00", "2.17"),
+			`{"protocol":"udp4","local":{"address":"*","port":"53"},"remote":{"address":"*","port":"*"}}`,
+			`{"address":"fffff800","type":"stream","receive-bytes-waiting":0,"send-bytes-waiting":0}`,
+		}, ",") + `]}}`,
+		"netstat -j web -s -p tcp --libxo json": `{"statistics": {"tcp": {"connection-requests":1,"connections-accepts":4}}}`,
+		"netstat -j web -s -p udp --libxo json": `{"statistics": {"udp": {"received-datagrams":9,"delivered-packets":7}}}`,
+	}
+	run := func(_ context.Context, c command.Command) (string, error) {
+		if out, ok := answers[strings.Join(c.Argv, " ")]; ok {
+			return out, nil
+		}
+		return "", errors.New("Jail not found")
+	}
+	want := Sample{Accepted: 4, Datagrams: 7, Conns: []Conn{
+		{Remote: netip.MustParseAddrPort("10.0.0.3:47292"), Inbound: true, Unsent: 48980, Idle: 1500 * time.Millisecond},
+		{Remote: netip.MustParseAddrPort("[fd00::3]:16298"), Inbound: true, Closed: true, Idle: time.Second},
+		{Remote: netip.MustParseAddrPort("10.0.0.4:5432"), Idle: 90250 * time.Millisecond},
+	}}
+	if got, err := OfJail(t.Context(), run, "web"); err != nil || !reflect.DeepEqual(got, want) {
+		t.Errorf("got %+v, %v\nwant %+v", got, err, want)
+	}
+	if _, err := OfJail(t.Context(), run, "gone"); err == nil || !strings.Contains(err.Error(), "jail gone") {
+		t.Errorf("a missing jail: %v", err)
+	}
+}

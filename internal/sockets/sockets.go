@@ -1,0 +1,74 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+// Package sockets samples the sockets of a network stack: a namespace on Linux, a VNET jail on
+// FreeBSD.
+package sockets
+
+import (
+	"net/netip"
+	"slices"
+	"time"
+)
+
+// Sample is the state of a network stack at one moment.
+type Sample struct {
+	// Conns are the TCP connections to other stacks.
+	Conns []Conn
+	// Accepted counts the TCP connections that the stack has accepted so far. It is 0 if no TCP
+	// socket listens for other stacks.
+	Accepted uint64
+	// Datagrams counts the UDP datagrams that it has received so far. It is 0 if it has no UDP
+	// server, so that answers to its own queries do not look like clients.
+	Datagrams uint64
+}
+
+// Conn is a TCP connection.
+type Conn struct {
+	Remote  netip.AddrPort
+	Inbound bool          // a listener of the stack has accepted it
+	Closed  bool          // it only waits for late packets
+	Unsent  int           // bytes that the other end has not acknowledged
+	Idle    time.Duration // since data passed or it was closed; on FreeBSD since any packet arrived
+	// Unanswered means that the last data came from the other end. FreeBSD does not tell.
+	Unanswered bool
+}
+
+// Sending reports whether the stack has data that it has not delivered yet.
+func (s Sample) Sending() bool {
+	return slices.ContainsFunc(s.Conns, func(c Conn) bool { return c.Unsent > 0 })
+}
+
+// socket is a socket as both systems list it. One that is not connected has the remote port 0.
+type socket struct {
+	Conn
+	local netip.AddrPort
+}
+
+// serves reports whether the socket is open to any peer in other stacks.
+func (s socket) serves() bool { return s.Remote.Port() == 0 && !s.local.Addr().IsLoopback() }
+
+// connections returns the connections to other stacks among TCP sockets, and whether any socket
+// listens for more.
+func connections(tcp []socket) (conns []Conn, listens bool) {
+	listeners := make(map[uint16]bool)
+	for _, s := range tcp {
+		if s.serves() {
+			listeners[s.local.Port()] = true
+		}
+	}
+	for _, s := range tcp {
+		if peer := s.Remote.Addr(); s.Remote.Port() != 0 && !peer.IsLoopback() && peer != s.local.Addr() {
+			s.Inbound = listeners[s.local.Port()]
+			conns = append(conns, s.Conn)
+		}
+	}
+	return conns, len(listeners) > 0
+}
+
+// hasServer reports whether any of the UDP sockets belongs to a server. Clients need not connect
+// their sockets either, but the system gives them ports from firstEphemeral on.
+func hasServer(udp []socket, firstEphemeral uint16) bool {
+	return slices.ContainsFunc(udp, func(s socket) bool {
+		return s.serves() && s.local.Port() != 0 && s.local.Port() < firstEphemeral
+	})
+}
