@@ -100,12 +100,11 @@ func (t *peerTraffic) followStore(ctx context.Context, loaded <-chan struct{}) e
 	defer watch.close()
 	// These are shared by View and OnChange, which one goroutine calls in turn.
 	var seen clusterView
-	var reported map[string]peers.Report
+	reported := map[string]peers.Report{}
 	t.observer.View = func() (peers.View, <-chan struct{}) {
 		changed := watch.changed()
-		earlier := seen.view
-		seen = readClusterView(t.store, t.self)
-		seen.view = seen.view.KeepReported(earlier, reported)
+		reported[t.self], _ = t.reports.Current(t.table.LocalBackends)
+		seen = readClusterView(t.store, t.self).keepReported(seen, reported)
 		t.conns.keepNodes(seen.view.Peers)
 		return seen.view, changed
 	}
