@@ -49,7 +49,13 @@ func explain(spec *swarm.ServiceSpec) (satl.Explanation, error) {
 	e.Probe = shownProbe(probe, grace)
 	bounds := boundsOf(probe.Settings, grace)
 	bounds.FirstPass = probe.FirstProbe
-	bounds.Drain, _ = time.ParseDuration(spec.Labels["satl.traffic.drain"]) // 0 if absent; invalid values were refused
+	var fixed bool
+	if bounds.DrainBound, fixed, err = healthcheck.Drain(spec.Labels); err != nil {
+		return e, err
+	}
+	if fixed {
+		bounds.Drain = bounds.DrainBound
+	}
 	e.Bounds = &bounds
 	e.Table = tradeOffs(probe.Settings, grace)
 	return e, nil

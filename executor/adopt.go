@@ -188,6 +188,7 @@ func (a *adoption) resume(ctx context.Context, c *Container, pid int, at time.Ti
 // cleanUp removes what is left of a container that does not run, and the container itself if
 // its task is gone.
 func (a *adoption) cleanUp(c *Container) {
+	a.supervisor.resumeDelivery(c)
 	if rec := c.record(); !rec.Discarded {
 		a.remover.cleanUp(c, rec.runtimeID())
 		return

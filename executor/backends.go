@@ -254,17 +254,57 @@ func (b *backends) handOver(c *Container) {
 	b.setStage(c.id, traffic.HandedOver)
 }
 
-// remove removes an ended container from pools and DNS.
-func (b *backends) remove(ctx context.Context, c *Container) {
+// served reports whether a task of a service serves, on any node.
+func (b *backends) served(serviceID string) bool {
+	table, ok := b.traffic.(lister)
+	return ok && slices.ContainsFunc(table.Backends(), func(other traffic.Backend) bool {
+		return other.ServiceID == serviceID && other.Serving && other.Process
+	})
+}
+
+// lister is a traffic system that knows the backends of all nodes.
+type lister interface {
+	Backends() []traffic.Backend
+}
+
+var _ lister = (*traffic.Table)(nil)
+
+// end removes an ended container from pools and DNS, once for each run. If sending is not nil and
+// reports true, end keeps its connections, and the caller must call remove later.
+func (b *backends) end(ctx context.Context, c *Container, sending func(context.Context) bool) (kept bool) {
 	ctx, cancel := context.WithTimeout(ctx, withdrawTimeout)
 	defer cancel()
-	rec, _ := c.beginPublishing(cancel)
+	rec, before := c.beginPublishing(cancel)
 	defer c.publishing.Unlock()
+	if before == removed {
+		return false
+	}
 	c.mu.Lock()
 	c.published = removed
 	c.mu.Unlock()
-	if err := b.traffic.Remove(ctx, c.id); err != nil {
+	var err error
+	if sending != nil {
+		ended := b.backend(rec)
+		ended.Serving, ended.Unhealthy, ended.Process, ended.Stage = false, false, false, traffic.HandedOver
+		err = b.traffic.Put(ctx, ended) // traffic does not wait for the answer of sending
+		kept = err == nil && sending(context.WithoutCancel(ctx))
+	}
+	if kept {
+		err = b.traffic.Withdraw(ctx, c.id) // waits for the packet filter
+	} else {
+		err = errors.Join(err, b.traffic.Remove(ctx, c.id))
+	}
+	if err != nil {
 		b.log.with(rec).Warn("removal from traffic not confirmed; retrying", "err", err)
+	}
+	return kept
+}
+
+// remove cuts the connections that end has kept.
+func (b *backends) remove(ctx context.Context, c *Container) {
+	err := withTimeout(ctx, withdrawTimeout, func(ctx context.Context) error { return b.traffic.Remove(ctx, c.id) })
+	if err != nil && ctx.Err() == nil {
+		b.log.with(c.record()).Warn("removal from traffic not confirmed; retrying", "err", err)
 	}
 }
 

@@ -200,6 +200,7 @@ func (a *containerAPI) Stop(ctx context.Context, ref string, grace *int, sig str
 		return notModified("container %s is already stopped", rec.Name)
 	}
 	o := rec.plannedStop()
+	o.follow = false // the caller waits, and has chosen the time limit
 	if grace != nil {
 		o.grace = time.Duration(*grace) * time.Second
 	}

@@ -4,6 +4,8 @@ package executor
 
 import (
 	"context"
+	"errors"
+	"net/netip"
 	"slices"
 	"strings"
 	"testing"
@@ -12,6 +14,8 @@ import (
 
 	"github.com/moby/swarmkit/v2/agent/exec"
 
+	"satld/healthcheck"
+	"satld/internal/sockets"
 	"satld/traffic"
 )
 
@@ -107,6 +111,215 @@ func TestNextDaemonPublishesStage(t *testing.T) {
 			defer b.close()
 			if got := b.traffic.backend(taskContainerID("task1")).Stage; got != want {
 				t.Errorf("after %v the stage is %q, want %q", at, got, want)
+			}
+		})
+	}
+}
+
+var (
+	neighbour = netip.MustParseAddrPort("10.0.0.9:40000") // in the network of fakeNetworks
+	thisNode  = netip.MustParseAddrPort("10.0.0.1:40000")
+	outsider  = netip.MustParseAddrPort("192.0.2.1:40000")
+)
+
+// usage returns a task's sockets at a time since the start of its stop.
+type usage func(at time.Duration) sockets.Sample
+
+func withConns(conns ...sockets.Conn) sockets.Sample { return sockets.Sample{Conns: conns} }
+
+// usedBefore is a connection that was last used some time before the stop.
+func usedBefore(c sockets.Conn, before time.Duration) usage {
+	return func(at time.Duration) sockets.Sample {
+		c := c
+		c.Idle = at + before
+		return withConns(c)
+	}
+}
+
+// requests is a client that connects at each interval, until the given time.
+func requests(from netip.AddrPort, interval, until time.Duration) usage {
+	return func(at time.Duration) sockets.Sample {
+		n := min(at, until) / interval
+		s := withConns(sockets.Conn{Remote: from, Inbound: true, Closed: true, Idle: at - n*interval})
+		s.Accepted = 100 + uint64(n)
+		return s
+	}
+}
+
+// inUse starts a task without ports, beside another one of its service that serves.
+func inUse(t *testing.T, use usage, labels map[string]string, with ...func(*bench)) (*bench, exec.Controller) {
+	t.Helper()
+	b := newBench(t, with...)
+	task := webTask(nil)
+	task.Endpoint, task.ServiceAnnotations.Labels = nil, labels
+	c := prepared(t, b, task)
+	if err := c.Start(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	synctest.Wait()
+	b.traffic.backends["other"] = traffic.Backend{ServiceID: task.ServiceID, Serving: true, Process: true}
+	begun := time.Now()
+	b.nets.sockets = func() (sockets.Sample, error) { return use(time.Since(begun)), nil }
+	return b, c
+}
+
+// timeToStop stops a task, and returns how long that took.
+func timeToStop(t *testing.T, c exec.Controller) time.Duration {
+	t.Helper()
+	begun := time.Now()
+	if err := c.Shutdown(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	return time.Since(begun)
+}
+
+func TestDrainFollowsClients(t *testing.T) {
+	const s = time.Second
+	keptAlive := sockets.Conn{Remote: outsider, Inbound: true}
+	for name, tc := range map[string]struct {
+		use    usage
+		labels map[string]string
+		want   time.Duration
+	}{
+		"no connections": {use: func(time.Duration) sockets.Sample { return sockets.Sample{Accepted: 7} }},
+		"outgoing traffic": {use: func(time.Duration) sockets.Sample {
+			return withConns(sockets.Conn{Remote: neighbour, Unsent: 9, Unanswered: true})
+		}},
+		"idle keep-alive":    {use: usedBefore(keptAlive, 4*s)},
+		"client's last word": {use: usedBefore(sockets.Conn{Remote: neighbour, Inbound: true, Unanswered: true}, time.Minute)},
+		"recent keep-alive":  {use: usedBefore(keptAlive, s), want: 2 * s},
+		"until the TTL ends": {use: requests(neighbour, 10*time.Millisecond, 5*s), want: 8 * s},
+		"every two seconds":  {use: requests(neighbour, 2*s, 14*s), want: 17 * s},
+		"from this node":     {use: requests(thisNode, s, 5*s), want: 8 * s},
+		"never leaves":       {use: requests(neighbour, s, time.Hour), want: healthcheck.DrainBound + settleQuiet},
+		"download": {use: func(time.Duration) sockets.Sample {
+			return withConns(sockets.Conn{Remote: outsider, Inbound: true, Unsent: 1, Idle: time.Minute})
+		}, want: healthcheck.DrainBound + settleBound},
+		"slow request": {use: func(at time.Duration) sockets.Sample {
+			if at < 5*s {
+				return withConns(sockets.Conn{Remote: neighbour, Inbound: true, Unanswered: true, Idle: at + 4*s})
+			}
+			return sockets.Sample{}
+		}, want: 5 * s},
+		"datagrams": {use: func(at time.Duration) sockets.Sample {
+			return sockets.Sample{Datagrams: 1 + uint64(min(at, 4*s)/(s/2))}
+		}, want: 7*s + datagramTime},
+		"fixed, idle": {use: usedBefore(keptAlive, time.Minute), labels: drainOf("30s"), want: 30 * s},
+		"fixed, busy": {use: requests(neighbour, s, time.Hour), labels: drainOf("2s"), want: 2*s + settleQuiet},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			b, c := inUse(t, tc.use, tc.labels)
+			defer b.close()
+			if took := timeToStop(t, c); took != tc.want {
+				t.Errorf("%s: stopped after %v, want %v", name, took, tc.want)
+			}
+		})
+	}
+}
+
+// A task in use stops at once if waiting would help no client.
+func TestDrainDoesNotFollow(t *testing.T) {
+	for name, change := range map[string]func(*bench){
+		"no other task serves": func(b *bench) { b.traffic.backends["other"] = traffic.Backend{ServiceID: "service1", Process: true} },
+		"sockets are unknown": func(b *bench) {
+			b.nets.sockets = func() (sockets.Sample, error) { return sockets.Sample{}, errors.New("no netstat") }
+		},
+		"network of the host": func(b *bench) {
+			c, _ := b.node.taskExecutor.registry.byID(taskContainerID("task1"))
+			c.change(func(r *Record) { r.Host = true })
+		},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			b, c := inUse(t, requests(neighbour, time.Second, time.Hour), nil)
+			defer b.close()
+			change(b)
+			if took := timeToStop(t, c); took != 0 {
+				t.Errorf("%s: stopped after %v", name, took)
+			}
+		})
+	}
+}
+
+func TestClientsStopDoesNotFollow(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b, _ := inUse(t, requests(neighbour, time.Second, time.Hour), nil)
+		defer b.close()
+		begun := time.Now()
+		if err := b.node.Stop(t.Context(), "web.1", nil, ""); err != nil || time.Since(begun) != settleQuiet {
+			t.Errorf("Stop returned %v after %v", err, time.Since(begun))
+		}
+	})
+}
+
+// The next daemon continues the drain for a client that leaves no closed sockets, within the same bound.
+func TestNextDaemonFollowsClients(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b, c := inUse(t, func(at time.Duration) sockets.Sample {
+			if at == 0 {
+				return withConns(sockets.Conn{Remote: neighbour, Inbound: true})
+			}
+			return sockets.Sample{Accepted: uint64(at / time.Second)}
+		}, nil)
+		begun := time.Now()
+		ctx, cancel := context.WithTimeout(t.Context(), 7*time.Second)
+		defer cancel()
+		if err := c.Shutdown(ctx); err == nil {
+			t.Fatal("the stop has ended too early")
+		}
+		b.close()
+		b.open()
+		defer b.close()
+		<-b.rt.process(taskContainerID("task1")).done
+		if took := time.Since(begun); took != healthcheck.DrainBound+settleQuiet {
+			t.Errorf("stopped after %v", took)
+		}
+	})
+}
+
+func TestProbesAreNoClients(t *testing.T) {
+	task := webTask(everySecond(1))
+	task.Endpoint = nil
+	spec := task.Spec.GetContainer()
+	spec.Healthcheck.Test, spec.Labels = nil, map[string]string{"satl.health.tcp": "80"}
+	rec, err := taskRecord(task, spec)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for interval, want := range map[time.Duration]bool{time.Second: false, time.Second / 2: true} {
+		var s sockets.Sample
+		for idle := time.Duration(0); idle < time.Minute; idle += interval {
+			s.Conns = append(s.Conns, sockets.Conn{Remote: thisNode, Inbound: true, Closed: true, Idle: idle})
+		}
+		a, now := audience{networks: new(fakeNetworks).Attachments(""), ignored: rec.ignoredConns()}, time.Now()
+		a.observe(s, now)
+		if got := a.leavesAt(quietTime).After(now); got != want {
+			t.Errorf("a connection every %v, with a probe every second: in use is %t", interval, got)
+		}
+	}
+}
+
+// pf would reset a direct connection that has been silent during the drain.
+func TestHandOverWithPF(t *testing.T) {
+	silent := sockets.Conn{Remote: neighbour, Inbound: true}
+	for name, tc := range map[string]struct {
+		use  usage
+		want bool
+	}{
+		"silent":             {usedBefore(silent, time.Minute), false},
+		"used in the drain":  {usedBefore(silent, -time.Second), true},
+		"through a redirect": {usedBefore(sockets.Conn{Remote: outsider, Inbound: true}, time.Minute), true},
+		"new ones arrive": {func(at time.Duration) sockets.Sample {
+			s := usedBefore(silent, time.Minute)(at)
+			s.Accepted = uint64(at / time.Second)
+			return s
+		}, true},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			b, c := inUse(t, tc.use, drainOf("10s"), func(b *bench) { b.jails = true })
+			defer b.close()
+			timeToStop(t, c)
+			if steps := stopSteps(b); strings.Contains(steps, "handed-over") != tc.want {
+				t.Errorf("%s: %s", name, steps)
 			}
 		})
 	}

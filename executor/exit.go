@@ -32,7 +32,7 @@ func (s *supervisor) handleExit(c *Container, id string, exit jail.Exit) {
 		c.setError(healthcheck.MachineRestarted)
 	}
 	s.probes.stop(c)
-	s.backends.remove(context.WithoutCancel(s.bg.ctx), c)
+	s.endTraffic(c, exit.At)
 	err := s.bg.abandonAfter(killTimeout, func(ctx context.Context) error { return s.runtime.Delete(ctx, id) })
 	if err != nil {
 		log.Warn("cannot delete ended container; retrying", "err", err)

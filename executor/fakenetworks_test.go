@@ -12,6 +12,7 @@ import (
 
 	"github.com/containerd/errdefs"
 
+	"satld/internal/sockets"
 	"satld/network"
 )
 
@@ -25,6 +26,14 @@ type fakeNetworks struct {
 	used     string                     // an overlay network that has containers
 
 	attachErr error
+	sockets   func() (sockets.Sample, error) // nil: there are none
+}
+
+func (f *fakeNetworks) Sockets(context.Context, string) (sockets.Sample, error) {
+	if f.sockets == nil {
+		return sockets.Sample{}, nil
+	}
+	return f.sockets()
 }
 
 // Get finds every network except for overlays that were not joined.

@@ -4,6 +4,8 @@ package executor
 
 import (
 	"context"
+	"maps"
+	"slices"
 	"sync"
 	"time"
 
@@ -72,6 +74,12 @@ func (f *fakeTraffic) SetStage(id string, stage traffic.Stage) {
 func (f *fakeTraffic) Confirm(ctx context.Context) error {
 	defer f.j.add("confirm")
 	return f.Flush(ctx)
+}
+
+func (f *fakeTraffic) Backends() []traffic.Backend {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return slices.Collect(maps.Values(f.backends))
 }
 
 // stick leaves Withdraw and Flush unconfirmed for d.

@@ -41,7 +41,7 @@ func (r *Record) setTaskLabels(labels map[string]string) {
 	}
 }
 
-// PublishedDrain is the default drain of a task that publishes a port. The packet filter
+// PublishedDrain is the shortest default drain of a task that publishes a port. The packet filter
 // selects the task at the first packet of a connection, but the server accepts the connection
 // one round trip later. If the server has closed its listener by then, it refuses the
 // connection.
@@ -59,7 +59,7 @@ func (r *Record) setServiceLabels(labels map[string]string) error {
 			drain = PublishedDrain
 		}
 	}
-	r.Drain = drain
+	r.Drain, r.DrainFollows = drain, !fixed
 	r.FailOpen = labels[labelFailOpen] == "true"
 	r.NotReadyNames = labels[labelNotReady] == "true"
 	r.ReplaceLimited = labels[labelParallelism] != ""

@@ -53,7 +53,8 @@ type Record struct {
 	FailOpen       bool          // service label satl.traffic.fail-open
 	NotReadyNames  bool          `json:"NotReady"` // service label satl.dns.not-ready: DNS lists the task while it starts
 	Drain          time.Duration // service label satl.traffic.drain
-	ReplaceLimited bool          `json:"InTurn"` // service label satl.health.replace-parallelism: the leader must permit its replacement
+	DrainFollows   bool          `json:",omitempty"` // there is no such label: the drain also lasts while clients use the task
+	ReplaceLimited bool          `json:"InTurn"`     // service label satl.health.replace-parallelism: the leader must permit its replacement
 	Host           bool          // uses the host's own network stack
 
 	State     State
@@ -91,7 +92,8 @@ type Record struct {
 	// These describe a stop in progress, so that the next daemon can finish it.
 	StopSignal int           // 0: the container's own
 	StopGrace  time.Duration // time between signal and SIGKILL; negative: never killed
-	DrainBy    time.Time     // when the drain ends; zero: not begun, or no drain
+	DrainBy    time.Time     // when the fixed part of the drain ends; zero: not begun, or no drain
+	InUse      bool          `json:",omitempty"` // the drain has found clients
 	HandedOver bool          `json:",omitempty"` // new connections to its addresses go to other tasks
 	StopBy     time.Time     // when the grace period ends; zero: no signal sent yet, or never killed
 }
@@ -120,7 +122,8 @@ func (r Record) earlierRun() string {
 func (r *Record) endRun() {
 	r.Phase, r.Reason, r.Killed, r.Error = phaseStarting, "", false, ""
 	r.StopSignal, r.StopGrace, r.DrainBy, r.StopBy = 0, 0, time.Time{}, time.Time{}
-	r.HandedOver, r.OOMKilled, r.SnapshotOf = false, false, nil
+	r.InUse, r.HandedOver = false, false
+	r.OOMKilled, r.SnapshotOf = false, nil
 	r.Signal, r.SignalAt = 0, time.Time{}
 }
 

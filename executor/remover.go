@@ -9,6 +9,7 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
+	"sync"
 	"time"
 
 	dockerevents "github.com/docker/docker/api/types/events"
@@ -30,6 +31,8 @@ type remover struct {
 	bg           *background
 	events       eventLog
 	log          logger
+
+	delivering sync.Map // the IDs of ended runs whose interfaces supervisor.deliver removes
 }
 
 // cleanUp removes what is left of an ended run: processes, interfaces and mounts. It also
@@ -63,7 +66,7 @@ func (r *remover) cleanUp(c *Container, id string) {
 func (r *remover) deleteJail(log *slog.Logger, id string) {
 	r.bg.retry(log, "remove jail", func(ctx context.Context) error { return r.runtime.Delete(ctx, id) })
 	r.awaitJailGone(log, id)
-	r.bg.retry(log, "remove interfaces of the jail", func(ctx context.Context) error { return r.networks.Detach(ctx, id) })
+	r.bg.retry(log, "remove interfaces of the jail", func(ctx context.Context) error { return r.detach(ctx, id) })
 }
 
 // ifStopped calls do if the given run is the container's last one and has ended. The container
@@ -83,6 +86,14 @@ func (r *remover) ifStopped(ctx context.Context, c *Container, id string, do fun
 func (r *remover) deleteRun(ctx context.Context, id string) error {
 	if err := r.runtime.Delete(ctx, id); err != nil {
 		return err
+	}
+	return r.detach(ctx, id)
+}
+
+// detach removes the interfaces of a run, unless they still deliver what it has sent.
+func (r *remover) detach(ctx context.Context, id string) error {
+	if _, later := r.delivering.Load(id); later {
+		return nil
 	}
 	return r.networks.Detach(ctx, id)
 }

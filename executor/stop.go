@@ -22,14 +22,15 @@ type stopOptions struct {
 	// planned means that the container is a task that serves its clients until they are sent
 	// elsewhere: see supervisor.leave.
 	planned bool
-	drain   time.Duration // from the withdrawal to the hand-over
+	drain   time.Duration // from the withdrawal to the hand-over, at least
+	follow  bool          // the drain lasts while clients use the task
 }
 
 // killNow kills a container at once.
 var killNow = stopOptions{signal: syscall.SIGKILL}
 
 func (o stopOptions) withoutDrain() stopOptions {
-	o.planned, o.drain = false, 0
+	o.planned, o.drain, o.follow = false, 0, false
 	return o
 }
 
@@ -39,7 +40,7 @@ func (o stopOptions) withoutDrain() stopOptions {
 func (r Record) plannedStop() stopOptions {
 	o := stopOptions{signal: r.stopSignal(), grace: r.grace()}
 	if r.TaskID != "" && r.Phase.passed() && r.failure() == "" {
-		o.planned, o.drain = true, r.Drain
+		o.planned, o.drain, o.follow = true, r.Drain, r.DrainFollows
 	}
 	return o
 }

@@ -5,6 +5,7 @@ package executor
 import (
 	"context"
 	"fmt"
+	"time"
 
 	"satld/jail"
 )
@@ -27,7 +28,7 @@ func (s *supervisor) supervise(c *Container, id string) {
 		select {
 		case <-gone:
 			gone = nil
-			s.backends.remove(context.WithoutCancel(s.bg.ctx), c)
+			s.endTraffic(c, time.Now())
 		case <-c.verdicts:
 			if all := c.takeVerdicts(); len(all) > 0 {
 				s.handleVerdicts(c, all)

@@ -78,6 +78,7 @@ type Bounds struct {
 	FirstPass     time.Duration // until a task that is ready immediately gets traffic
 	StartFailed   time.Duration // until a start that never passes has failed; 0: never
 	Drain         time.Duration // between withdrawal from traffic and a planned stop
+	DrainBound    time.Duration // the longest drain; above Drain if it lasts while clients use the task
 }
 
 // Row compares a probe's settings with alternatives.

@@ -146,7 +146,9 @@ func printExplanation(out, errs io.Writer, e satl.Explanation) error {
 	}
 	line("Worst case out of the pool", "%s", b.OutOfPoolText)
 	line("Worst case stopped", "%s", b.ReplacedText)
-	if b.Drain > 0 {
+	if b.DrainBound > b.Drain {
+		line("Drain", "before a planned stop, until clients have left, at most %v", b.DrainBound)
+	} else if b.Drain > 0 {
 		line("Drain", "%v between withdrawal from traffic and a planned stop", b.Drain)
 	}
 	if err := w.Flush(); err != nil {

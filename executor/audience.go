@@ -1,0 +1,99 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+package executor
+
+import (
+	"math"
+	"net/netip"
+	"slices"
+	"time"
+
+	"satld/healthcheck"
+	"satld/internal/sockets"
+	"satld/network"
+)
+
+// answerTime is how long a request without an answer counts as being served. The limit is for
+// protocols in which the client has the last word.
+const answerTime = 10 * time.Second
+
+// audience is what samples of a task's sockets have shown of its clients.
+type audience struct {
+	networks []network.Attachment // of the task, except for the ingress network
+	// ignored is how many connections of this node, closed within quietTime, are no sign of a
+	// client that will come back.
+	ignored int
+
+	last    sockets.Sample
+	sampled time.Time // when last was taken; zero before the first sample
+	arrived time.Time // when a new connection or a datagram was last noticed
+	used    time.Time // when a client last used the task, as far as is known
+}
+
+// observe adds a sample.
+func (a *audience) observe(s sockets.Sample, now time.Time) {
+	if !a.sampled.IsZero() && (s.Accepted > a.last.Accepted || s.Datagrams > a.last.Datagrams) {
+		a.arrived, a.used = now, now
+	}
+	a.last, a.sampled = s, now
+	var own []time.Duration
+	for _, c := range s.Conns {
+		switch {
+		case !c.Inbound:
+		case c.Unsent > 0:
+			a.used = now
+		case !c.Closed || a.direct(c.Remote.Addr()):
+			a.used = later(a.used, now.Add(-c.Idle))
+		case c.Idle < quietTime:
+			own = append(own, c.Idle)
+		}
+	}
+	if len(own) > a.ignored {
+		a.used = later(a.used, now.Add(-slices.Min(own)))
+	}
+}
+
+// ignoredConns returns audience.ignored for a task. Its probes come from this node, and so may
+// the clients of its published ports, which have been sent elsewhere.
+func (r Record) ignoredConns() int {
+	s, probed := r.settings()
+	switch {
+	case len(r.Ports) > 0:
+		return math.MaxInt
+	case probed && (s.Kind == healthcheck.HTTP || s.Kind == healthcheck.TCP):
+		return int(quietTime/max(s.Interval, time.Millisecond)) + 1
+	}
+	return 0
+}
+
+// leavesAt returns when the clients have left, if they stay away for quiet.
+func (a *audience) leavesAt(quiet time.Duration) time.Time {
+	at := a.used.Add(quiet)
+	for _, c := range a.last.Conns {
+		if c.Inbound && c.Unanswered {
+			at = later(at, a.sampled.Add(answerTime-c.Idle))
+		}
+	}
+	return at
+}
+
+// silentSince reports whether a direct connection is open, and has been silent since the given time.
+func (a *audience) silentSince(since time.Time) bool {
+	return slices.ContainsFunc(a.last.Conns, func(c sockets.Conn) bool {
+		return !c.Closed && a.direct(c.Remote.Addr()) && !a.sampled.Add(-c.Idle).After(since)
+	})
+}
+
+// direct reports whether a peer is in one of the task's networks, and is not this node.
+func (a *audience) direct(peer netip.Addr) bool {
+	return slices.ContainsFunc(a.networks, func(at network.Attachment) bool {
+		return at.Addr.Contains(peer) && peer != at.Gateway || at.Addr6.Contains(peer) && peer != at.Gateway6
+	})
+}
+
+func later(a, b time.Time) time.Time {
+	if b.After(a) {
+		return b
+	}
+	return a
+}

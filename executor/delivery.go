@@ -1,0 +1,108 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+package executor
+
+import (
+	"context"
+	"time"
+)
+
+const (
+	// endlessDelivery limits the delivery of a task whose grace period has no end, because some
+	// kernels keep a dying jail forever.
+	endlessDelivery = 10 * time.Minute
+
+	deliveryPollMin = 250 * time.Millisecond
+	deliveryPollMax = 2 * time.Second
+)
+
+// deliveryTime returns how long the network of a task that ended at the given time may still
+// deliver what the task has sent: the rest of its grace period.
+func (r Record) deliveryTime(ended time.Time) time.Duration {
+	if r.TaskID == "" || r.Host {
+		return 0
+	}
+	grace := r.grace()
+	if r.Phase.stops() {
+		grace = r.StopGrace
+	}
+	if grace < 0 {
+		grace = endlessDelivery
+	}
+	if r.StopBy.IsZero() {
+		return remaining(ended.Add(grace), grace)
+	}
+	return remaining(r.StopBy, grace)
+}
+
+// endTraffic removes a container whose process has ended from pools and names. If it is a task
+// whose sockets still have data to send, its connections and its network stay in the background
+// until that is delivered. Further calls for a run do nothing.
+func (s *supervisor) endTraffic(c *Container, ended time.Time) {
+	rec := c.record()
+	limit := rec.deliveryTime(ended)
+	var sending func(context.Context) bool
+	if limit > 0 && rec.Boot == s.boot {
+		// A jail is about to be removed, and cannot be looked into then.
+		sending = func(ctx context.Context) bool { return s.jailFirst || s.sending(ctx, rec) }
+	}
+	if s.backends.end(context.WithoutCancel(s.bg.ctx), c, sending) {
+		s.remover.delivering.Store(rec.runtimeID(), true)
+		s.bg.Go(func() { s.deliver(c, limit) })
+	}
+}
+
+// resumeDelivery continues the delivery of a task that ended under an earlier daemon.
+func (s *supervisor) resumeDelivery(c *Container) {
+	rec := c.record()
+	if rec.State == Exited && rec.deliveryTime(rec.Finished) > 0 && len(s.networks.Attachments(rec.runtimeID())) > 0 {
+		s.endTraffic(c, rec.Finished)
+	}
+}
+
+// deliver waits until an ended task has nothing left to send, at most for limit. Then it cuts the
+// task's connections and removes its interfaces.
+func (s *supervisor) deliver(c *Container, limit time.Duration) {
+	rec, by := c.record(), time.Now().Add(limit)
+	id, log := rec.runtimeID(), s.log.with(rec)
+	for poll, sending := deliveryPollMin, true; sending; poll = min(2*poll, deliveryPollMax) {
+		if !s.bg.sleep(min(poll, time.Until(by))) {
+			return
+		}
+		if sending = s.sending(s.bg.ctx, rec); sending && !time.Now().Before(by) {
+			log.Info("grace period over: cutting the remaining connections of ended task")
+			break
+		}
+	}
+	if s.bg.ctx.Err() != nil { // the next daemon continues
+		return
+	}
+	s.backends.remove(s.bg.ctx, c)
+	s.remover.delivering.Delete(id)
+	if s.jailFirst {
+		s.remover.awaitJailGone(log, id)
+	}
+	s.bg.retry(log, "remove interfaces of ended task", func(ctx context.Context) error { return s.networks.Detach(ctx, id) })
+	if s.networkSetup.attachments.Load() != nil { // the task may have kept a removed network
+		s.networkSetup.removeLeft(s.bg.ctx)
+	}
+}
+
+// sending reports whether an ended task may have data that is not delivered yet. A jail is dying
+// for as long as it has connections.
+func (s *supervisor) sending(ctx context.Context, rec Record) (sending bool) {
+	err := withTimeout(ctx, sampleTimeout, func(ctx context.Context) (err error) {
+		if s.jailFirst {
+			sending, err = s.remover.jailRemains(ctx, rec.runtimeID())
+		} else if networks, ok := s.networks.(sampler); ok {
+			sample, err := networks.Sockets(ctx, rec.runtimeID())
+			sending = sample.Sending()
+			return err
+		}
+		return err
+	})
+	if err != nil && ctx.Err() == nil {
+		s.log.with(rec).Warn("cannot check whether ended task has data to deliver; not waiting for it", "err", err)
+	}
+	return sending && err == nil
+}
