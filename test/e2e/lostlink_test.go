@@ -3,25 +3,22 @@
 package e2e
 
 import (
-	"context"
-	"net"
 	"os"
 	"strings"
 	"syscall"
 	"testing"
 	"time"
-
-	"satld/test/loadgen"
 )
 
 // A machine that loses its link leaves the pools of the other nodes without their polls, but
 // keeps the traffic that no other task can take. Lost packets and a stalled daemon remove no node.
 func TestLostLink(t *testing.T) {
 	t.Parallel()
-	s := newSite(t, 3, "--node-health-interval", "1h")
-	a, c := s.nodes[0], s.nodes[2]
+	s := newSite(t, 4, "--node-health-interval", "1h") // two nodes watch the lost one, and alert the third
+	a, c := s.nodes[0], s.nodes[3]
 	s.join(1, "worker")
 	s.join(2, "worker")
+	s.join(3, "worker")
 	a.docker("swarm", "update", "--dispatcher-heartbeat", "10m") // so that no node is Down
 	a.createChecked("web", "--mode", "global", "-p", "8080:80")
 	a.createChecked("single", "--constraint", "node.id=="+node(t, c), "-p", "8081:80")
@@ -43,7 +40,7 @@ func TestLostLink(t *testing.T) {
 		}
 	}
 	for i := range s.nodes {
-		eventually(t, 60*time.Second, "all three tasks answer", answering(i, 3))
+		eventually(t, 60*time.Second, "all four tasks answer", answering(i, 4))
 	}
 	eventually(t, 30*time.Second, "the single task serves", serves("single", "1 of 1"))
 	before := c.onlyContainer("web")
@@ -68,32 +65,27 @@ func TestLostLink(t *testing.T) {
 		}
 	}
 
-	// Requests that time out before their first retransmission show how long the pool had the machine.
-	ctx, stopLoad := context.WithCancel(t.Context())
-	defer stopLoad()
-	load := make(chan loadgen.Report, 1)
-	go func() {
-		load <- loadgen.Run(ctx, loadgen.Config{Addr: s.addr(1) + ":8080", Rate: 50, Timeout: 500 * time.Millisecond,
-			Dial: func(ctx context.Context, network, addr string) (net.Conn, error) {
-				return dialIn(ctx, s.clientNS(), network, addr)
-			}})
-	}()
-	s.cut(2, true)
+	// Requests that time out before their first retransmission show how long a pool had the machine.
+	load := s.startLoad(8080, 500*time.Millisecond)
+	s.cut(3, true)
 	cut := time.Now()
-	for i := range 2 {
-		eventually(t, 30*time.Second, "the lost machine gets no traffic", answering(i, 2))
+	for i := range 3 {
+		eventually(t, 30*time.Second, "the lost machine gets no traffic", answering(i, 3))
 	}
-	stopLoad()
-	if r := <-load; len(r.Failures) > 0 {
-		t.Logf("last failure %v after the cut; %v", r.Failures[len(r.Failures)-1].At.Sub(cut), r)
+	load.stop()
+	load.wg.Wait()
+	for i, r := range load.reports[:3] {
+		if len(r.Failures) > 0 {
+			t.Logf("node %d: last failure %v after the cut; %v", i, r.Failures[len(r.Failures)-1].At.Sub(cut), r)
+		}
 	}
 	if !serves("single", "1 of 1")() {
 		t.Error("a suspicion emptied a pool")
 	}
 
-	s.cut(2, false)
+	s.cut(3, false)
 	for i := range s.nodes {
-		eventually(t, 60*time.Second, "all three tasks answer again", answering(i, 3))
+		eventually(t, 60*time.Second, "all four tasks answer again", answering(i, 4))
 	}
 	if after := c.onlyContainer("web"); after.ID != before.ID {
 		t.Errorf("the task was replaced: container %s, then %s", before.ID, after.ID)
