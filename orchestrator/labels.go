@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/moby/swarmkit/v2/api"
+
+	"satld/healthcheck"
 )
 
 // Labels that the orchestrator sets on tasks (Task.Annotations.Labels). They
@@ -50,7 +52,7 @@ const (
 
 // LabelParallelism is the service label that limits how many unhealthy tasks of
 // the service are replaced at a time (case budget-7).
-const LabelParallelism = "satl.health.replace-parallelism"
+const LabelParallelism = healthcheck.LabelReplaceParallelism
 
 // LabelProxyProtocol is the service label that makes published TCP ports begin each connection
 // with a PROXY protocol header. Tasks are replaced when it changes.

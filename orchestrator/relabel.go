@@ -8,20 +8,16 @@ import (
 	"time"
 
 	"github.com/moby/swarmkit/v2/api"
+
+	"satld/healthcheck"
 )
 
-// labelDrain is the time between a task's withdrawal and its stop signal.
-const labelDrain = "satl.traffic.drain"
-
-// liveLabels are the labels of a service that nodes apply to running tasks.
-var liveLabels = []string{labelDrain, "satl.traffic.fail-open", "satl.dns.not-ready", LabelParallelism}
-
-// relabelPlanner keeps liveLabels up to date in running tasks: a node sees only its tasks'
+// relabelPlanner keeps healthcheck.LiveLabels up to date in running tasks: a node sees only its tasks'
 // copy of them. It leaves starting tasks for later, because an update interrupts their agent.
 type relabelPlanner struct{ *snapshot }
 
 func (r relabelPlanner) plan() (changes []Change, next time.Time) {
-	want := r.Service.Spec.Annotations.Labels
+	want, liveLabels := r.Service.Spec.Annotations.Labels, healthcheck.LiveLabels()
 	for _, sl := range r.slots {
 		for _, t := range sl.live() {
 			stale := func(key string) bool { return t.ServiceAnnotations.Labels[key] != want[key] }

@@ -46,7 +46,7 @@ func MayReplace(v View, taskID string, now time.Time) (may, grant bool) {
 // again before its node hears of the grant keeps running.
 func granted(t *api.Task, now time.Time) bool {
 	at := labelTime(t, LabelGranted)
-	return !at.IsZero() && at.Add(stopBound(t)).After(now)
+	return !at.IsZero() && at.Add(unhealthyStopBound(t)).After(now)
 }
 
 // underReplacement reports whether a task of the slot was granted its

@@ -9,6 +9,8 @@ import (
 
 	gogotypes "github.com/gogo/protobuf/types"
 	"github.com/moby/swarmkit/v2/api"
+
+	"satld/healthcheck"
 )
 
 // stoppingTask returns a task that was ordered to stop some time ago and has not ended.
@@ -19,9 +21,10 @@ func stoppingTask(slot uint64, node string, ago time.Duration) *api.Task {
 }
 
 // TestSuccessorWaitsForStop checks that a successor waits for the task before it,
-// which may hold its ports and files. The wait lasts at most the grace period
-// plus a minute, and is skipped if the end cannot be observed.
+// which may hold its ports and files. The wait lasts at most the pool wait, the drain, the
+// grace period and a minute, and is skipped if the end cannot be observed.
 func TestSuccessorWaitsForStop(t *testing.T) {
+	const waits = healthcheck.PoolWait + healthcheck.DrainBound
 	withGrace := func(o *api.Task, d time.Duration) *api.Task {
 		o.Spec.GetContainer().StopGracePeriod = gogotypes.DurationProto(d)
 		return o
@@ -38,17 +41,17 @@ func TestSuccessorWaitsForStop(t *testing.T) {
 		before *api.Task
 		want   time.Duration // wait from now; 0: none
 	}{
-		"Docker's grace":           {stoppingTask(1, "n1", 20*time.Second), 50 * time.Second},
-		"a grace of its own":       {withGrace(stoppingTask(1, "n1", 20*time.Second), 30*time.Second), 70 * time.Second},
+		"Docker's grace":           {stoppingTask(1, "n1", 20*time.Second), waits + 50*time.Second},
+		"a grace of its own":       {withGrace(stoppingTask(1, "n1", 20*time.Second), 30*time.Second), waits + 70*time.Second},
 		"the longest there is":     {withGrace(stoppingTask(1, "n1", 0), math.MaxInt64), math.MaxInt64},
 		"a grace without end":      {withGrace(stoppingTask(1, "n1", 0), -time.Second), math.MaxInt64},
-		"one that is to be gone":   {removed, 50 * time.Second},
-		"the time is not recorded": {unlabelled, 65 * time.Second}, // counted from the successor's creation
+		"one that is to be gone":   {removed, waits + 50*time.Second},
+		"the time is not recorded": {unlabelled, waits + 65*time.Second}, // counted from the successor's creation
 		"it has ended":             {dead, 0},
 		"it never came to a node":  {pending, 0},
 		"its node is down":         {stoppingTask(1, "down", 5*time.Second), 0},
 		"its node is gone":         {stoppingTask(1, "gone", 5*time.Second), 0},
-		"it was told too long ago": {stoppingTask(1, "n1", 71*time.Second), 0},
+		"it was told too long ago": {stoppingTask(1, "n1", waits+71*time.Second), 0},
 	} {
 		next := taskAt(1, "", api.TaskStateNew, 5*time.Second)
 		next.DesiredState = api.TaskStateReady

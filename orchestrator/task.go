@@ -110,13 +110,19 @@ func stopping(t *api.Task, n *api.Node) bool {
 		n != nil && n.Status.State != api.NodeStatus_DOWN
 }
 
-// stopSlack is how long a stop may take in addition to its waits: for the
-// withdrawal, the kill and the reports.
+// stopSlack is how long a stop may take in addition to its long waits: for the
+// announcement to other nodes, the withdrawal, the kill and the reports.
 const stopSlack = time.Minute
 
 // stopBound returns the longest that others wait for a task that was told to
-// stop.
+// stop. Any task may be in a pool, that of its service's virtual IP.
 func stopBound(t *api.Task) time.Duration {
+	drain, _, _ := healthcheck.Drain(t.ServiceAnnotations.Labels) // the API refuses invalid labels
+	return plus(plus(unhealthyStopBound(t), healthcheck.PoolWait), drain)
+}
+
+// unhealthyStopBound returns the longest stop of an unhealthy task, which is not drained.
+func unhealthyStopBound(t *api.Task) time.Duration {
 	grace := 10 * time.Second
 	if c := t.Spec.GetContainer(); c != nil {
 		if g := c.StopGracePeriod; g.GetSeconds() < 0 || g.GetNanos() < 0 { // it never ends
@@ -124,15 +130,11 @@ func stopBound(t *api.Task) time.Duration {
 		}
 		grace = duration(c.StopGracePeriod, grace)
 	}
-	bound := stopSlack
-	if t.Endpoint != nil && len(t.Endpoint.Ports) > 0 {
-		bound += healthcheck.PoolWait
-	}
-	if drain, err := time.ParseDuration(t.ServiceAnnotations.Labels[labelDrain]); err == nil && drain > 0 {
-		bound += min(drain, math.MaxInt64-bound)
-	}
-	return bound + min(grace, math.MaxInt64-bound)
+	return plus(stopSlack, grace)
 }
+
+// plus adds two durations that are not negative, without overflow.
+func plus(a, b time.Duration) time.Duration { return a + min(b, math.MaxInt64-a) }
 
 // The fitness of a task, from dead to serving.
 const (

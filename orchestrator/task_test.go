@@ -8,24 +8,21 @@ import (
 	"time"
 
 	"github.com/moby/swarmkit/v2/api"
+
+	"satld/healthcheck"
 )
 
 // A successor waits for all that comes before the old task's end, so that the two never run together.
 func TestStopBound(t *testing.T) {
-	published := &api.Endpoint{Ports: []*api.PortConfig{{PublishedPort: 80}}}
-	for _, c := range []struct {
-		endpoint *api.Endpoint
-		drain    string
-		want     time.Duration
-	}{
-		{nil, "", 70 * time.Second},
-		{nil, "5m", 370 * time.Second},
-		{published, "", 190 * time.Second},
-		{published, "2562047h47m", math.MaxInt64},
+	for drain, want := range map[string]time.Duration{
+		"":            190*time.Second + healthcheck.DrainBound,
+		"0s":          190 * time.Second,
+		"5m":          490 * time.Second,
+		"2562047h47m": math.MaxInt64,
 	} {
-		task := &api.Task{Endpoint: c.endpoint, ServiceAnnotations: api.Annotations{Labels: map[string]string{labelDrain: c.drain}}}
-		if got := stopBound(task); got != c.want {
-			t.Errorf("%+v: %v", c, got)
+		task := &api.Task{ServiceAnnotations: api.Annotations{Labels: map[string]string{healthcheck.LabelDrain: drain}}}
+		if got := stopBound(task); got != want {
+			t.Errorf("drain %q: %v, want %v", drain, got, want)
 		}
 	}
 }
