@@ -11,10 +11,10 @@ import (
 
 // Service labels that nodes use. The API checks their values.
 const (
-	labelFailOpen    = "satl.traffic.fail-open"
+	labelFailOpen    = healthcheck.LabelFailOpen
 	labelDrain       = healthcheck.LabelDrain
-	labelNotReady    = "satl.dns.not-ready"
-	labelParallelism = "satl.health.replace-parallelism"
+	labelNotReady    = healthcheck.LabelNotReady
+	labelParallelism = healthcheck.LabelReplaceParallelism
 	// labelProxyProtocol is SatL's. Tasks are replaced when it changes.
 	labelProxyProtocol = "satl.publish.proxy_protocol"
 )
