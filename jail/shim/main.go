@@ -31,7 +31,10 @@ const (
 )
 
 // Main implements `satld shim --state-dir DIR`. It returns when the shim has ended.
-func Main(ctx context.Context, args []string) error {
+func Main(ctx context.Context, args []string) error { return MainWith(ctx, args, nil) }
+
+// MainWith is Main for a shim with a guest.
+func MainWith(ctx context.Context, args []string, guest Guest) error {
 	fs := flag.NewFlagSet("shim", flag.ContinueOnError)
 	dir := fs.String("state-dir", "", "state directory of the containers")
 	generation := fs.String(strings.TrimPrefix(GenerationFlag, "--"), "", "name that distinguishes this shim from others in the state directory")
@@ -53,7 +56,7 @@ func Main(ctx context.Context, args []string) error {
 	// Catch these signals instead of ignoring them: containers would inherit SIG_IGN.
 	signal.Notify(make(chan os.Signal, 1), syscall.SIGHUP, syscall.SIGINT, syscall.SIGQUIT, syscall.SIGPIPE, syscall.SIGTERM)
 	ready := reporter()
-	if err := run(ctx, Dir(*dir), Generation(*generation), func() { ready("ok") }); err != nil {
+	if err := run(ctx, Dir(*dir), Generation(*generation), guest, func() { ready("ok") }); err != nil {
 		ready(err.Error())
 		return err
 	}
@@ -76,7 +79,7 @@ func reporter() func(text string) {
 }
 
 // run runs the shim. It calls ready when it listens, and returns when it has ended.
-func run(ctx context.Context, dir Dir, g Generation, ready func()) error {
+func run(ctx context.Context, dir Dir, g Generation, guest Guest, ready func()) error {
 	lock, err := os.OpenFile(dirFile(dir, g.lockName()), os.O_RDWR|os.O_CREATE, 0o600)
 	if err != nil {
 		return fmt.Errorf("shim: %w", err)
@@ -89,6 +92,7 @@ func run(ctx context.Context, dir Dir, g Generation, ready func()) error {
 		return fmt.Errorf("shim: become the parent of orphans: %w", err)
 	}
 	s := newServer(dir, g)
+	s.guest = guest
 	children := make(chan os.Signal, 16)
 	signal.Notify(children, syscall.SIGCHLD)
 	go s.reaper.run(children)

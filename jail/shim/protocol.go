@@ -33,6 +33,7 @@ const (
 	opForward     = "forward" // send the output to a syslog server, too
 	opRecord      = "record"  // restore missing and damaged records
 	opAdopt       = "adopt"   // take over the containers of other shims that have ended
+	opGuest       = "guest"   // pass the connection on to the shim's Guest
 	opQuit        = "quit"    // end the shim, if it holds no container
 )
 

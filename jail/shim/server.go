@@ -22,6 +22,7 @@ import (
 type server struct {
 	dir        Dir
 	generation Generation
+	guest      Guest // may be nil
 	reaper     *reaper
 	done       chan struct{} // closed when the shim should end
 	adopting   sync.Mutex    // held by adoptAll
@@ -115,6 +116,8 @@ func (s *server) serveConn(cn *net.UnixConn) {
 		s.events(cn)
 	case opFollow:
 		s.follow(cn, req.ID, req.Reads)
+	case opGuest:
+		s.serveGuest(cn)
 	case opStdin:
 		s.stdin(cn, io.MultiReader(bytes.NewReader(rest), cn), req.ID)
 	default:
@@ -182,7 +185,7 @@ func (s *server) handle(req request) (resp response, err error) {
 func (s *server) quit() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.quitting || len(s.containers)+len(s.creating)+int(s.forwarders.Load()) > 0 {
+	if s.quitting || len(s.containers)+len(s.creating)+int(s.forwarders.Load()) > 0 || s.guest != nil && s.guest.Busy() {
 		return false
 	}
 	s.quitting = true
