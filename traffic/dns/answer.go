@@ -3,8 +3,10 @@
 package dns
 
 import (
+	"cmp"
 	"context"
 	"encoding/hex"
+	"errors"
 	"math/rand/v2"
 	"net"
 	"net/netip"
@@ -24,9 +26,17 @@ const udpSize = 1232
 // the 5 s that clients wait for an answer.
 const settleWait = 2 * time.Second
 
-// serve answers a query that arrived at a listener.
+// serve answers a query that arrived at an address of Set.
 func (s *Server) serve(w dns.ResponseWriter, r *dns.Msg, at ListenAddr) {
+	s.answer(w, r, origin{Client: Client{Subnet: at.Subnet, Internal: at.Internal}, inFlight: s.inFlight})
+}
+
+// answer answers a query within answerTimeout.
+func (s *Server) answer(w dns.ResponseWriter, r *dns.Msg, at origin) {
+	ctx, cancel := context.WithTimeout(context.Background(), answerTimeout)
+	defer cancel()
 	asker, overTCP := peer(w.RemoteAddr())
+	at.Asker = cmp.Or(at.Asker, asker)
 	how := "local"
 	var reply *dns.Msg
 	switch opt := r.IsEdns0(); {
@@ -42,11 +52,13 @@ func (s *Server) serve(w dns.ResponseWriter, r *dns.Msg, at ListenAddr) {
 		reply, how = failure(r, dns.RcodeBadVers), "refused"
 	case r.Question[0].Qclass != dns.ClassINET:
 		reply, how = failure(r, dns.RcodeRefused), "refused"
+	case at.Detached:
+		reply = noSuchName(r)
 	default:
-		if reply = s.local(r, asker); reply == nil && at.Internal {
+		if reply = s.local(r, at.Asker); reply == nil && at.Internal && len(at.Upstreams) == 0 {
 			reply = noSuchName(r) // after SERVFAIL, musl would wait for its whole timeout
 		} else if reply == nil {
-			reply, how = s.forward(r, asker, overTCP), "forwarded"
+			reply, how = s.forward(ctx, r, at, overTCP), "forwarded"
 		}
 		if reply.Rcode == dns.RcodeServerFailure {
 			how = "failed"
@@ -59,7 +71,11 @@ func (s *Server) serve(w dns.ResponseWriter, r *dns.Msg, at ListenAddr) {
 		}
 	}
 	fit(reply, r, overTCP)
-	if err := w.WriteMsg(reply); err != nil {
+	err := w.WriteMsg(reply)
+	if err != nil && !errors.As(err, new(net.Error)) { // a resolver's answer can be readable, and yet not be writable
+		err = w.WriteMsg(failure(r, dns.RcodeServerFailure))
+	}
+	if err != nil {
 		s.log.Debug("cannot send DNS answer", "to", asker, "err", err)
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
 	"net/netip"
 	"strings"
 	"time"
@@ -16,32 +17,34 @@ import (
 const (
 	// upstreamTimeout is the wait for a resolver until the next one is asked too.
 	upstreamTimeout = 1500 * time.Millisecond
-	// forwardTimeout is the wait for all of them: less than the 5 s after which clients
+	// answerTimeout is the time for a whole query: less than the 5 s after which clients
 	// retry (resolv.conf(5), timeout).
-	forwardTimeout = 4500 * time.Millisecond
+	answerTimeout = 4500 * time.Millisecond
 )
 
-// forward answers a query through the host's resolvers. If the host has none, names of a
+// forward answers a query through the client's resolvers, or else the host's. If there are none, names of a
 // single label do not exist, and all others get SERVFAIL.
-func (s *Server) forward(r *dns.Msg, asker netip.Addr, overTCP bool) *dns.Msg {
+func (s *Server) forward(ctx context.Context, r *dns.Msg, at origin, overTCP bool) *dns.Msg {
 	select {
-	case s.inFlight <- struct{}{}:
-		defer func() { <-s.inFlight }()
+	case at.inFlight <- struct{}{}:
+		defer func() { <-at.inFlight }()
 	default:
-		s.log.Warn("too many DNS queries are waiting for the host's resolvers", "limit", maxInFlight)
+		s.log.Warn("too many DNS queries are waiting for resolvers", "client", at.Asker, "limit", maxInFlight)
 		return failure(r, dns.RcodeServerFailure)
 	}
-	list, q := s.upstream.list(time.Now()), r.Question[0]
+	list, q := at.Upstreams, r.Question[0]
+	via := transport{dial: at.dial, tcp: overTCP}
+	if len(list) == 0 {
+		list, via.dial = s.upstream.list(time.Now()), nil
+	}
 	var search []string
 	if dns.CountLabel(q.Name) == 1 {
 		if len(list) == 0 {
 			return noSuchName(r)
 		}
 		// Searching is the client's job, but musl leaves it out if it has the option ndots:0.
-		search = s.searchList(q, asker)
+		search = s.searchList(q, at.Asker)
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), forwardTimeout)
-	defer cancel()
 	failed := false
 	for _, domain := range search {
 		query := r.Copy()
@@ -49,7 +52,7 @@ func (s *Server) forward(r *dns.Msg, asker netip.Addr, overTCP bool) *dns.Msg {
 		if _, ok := dns.IsDomainName(query.Question[0].Name); !ok {
 			continue
 		}
-		reply := s.askAny(ctx, list, query, overTCP)
+		reply := s.askAny(ctx, list, query, via)
 		if failed = failed || reply == nil; reply != nil && reply.Rcode == dns.RcodeSuccess {
 			alias := &dns.CNAME{Hdr: s.header(q, dns.TypeCNAME), Target: query.Question[0].Name}
 			reply.Question, reply.Answer = r.Question, append([]dns.RR{alias}, reply.Answer...)
@@ -58,7 +61,7 @@ func (s *Server) forward(r *dns.Msg, asker netip.Addr, overTCP bool) *dns.Msg {
 		}
 	}
 	// After a failure in a search domain, it is not known that the name does not exist.
-	if reply := s.askAny(ctx, list, r, overTCP); reply != nil && (!failed || len(reply.Answer) > 0) {
+	if reply := s.askAny(ctx, list, r, via); reply != nil && (!failed || len(reply.Answer) > 0) {
 		return reply
 	}
 	return failure(r, dns.RcodeServerFailure)
@@ -73,7 +76,7 @@ func noSuchName(r *dns.Msg) *dns.Msg {
 
 // askAny returns the first answer of any resolver, or nil. It asks them in order, the next
 // one when one has failed or after upstreamTimeout, and keeps waiting for the slow ones.
-func (s *Server) askAny(ctx context.Context, list []netip.AddrPort, r *dns.Msg, overTCP bool) *dns.Msg {
+func (s *Server) askAny(ctx context.Context, list []netip.AddrPort, r *dns.Msg, via transport) *dns.Msg {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	replies := make(chan *dns.Msg, len(list))
@@ -82,7 +85,7 @@ func (s *Server) askAny(ctx context.Context, list []netip.AddrPort, r *dns.Msg, 
 			resolver, query := list[0], r.Copy()
 			list, pending = list[1:], pending+1
 			go func() {
-				reply, err := exchange(ctx, resolver, query, overTCP)
+				reply, err := via.exchange(ctx, resolver, query)
 				if err != nil {
 					s.log.Debug("DNS resolver did not answer", "resolver", resolver, "name", query.Question[0].Name, "err", err)
 				}
@@ -102,19 +105,28 @@ func (s *Server) askAny(ctx context.Context, list []netip.AddrPort, r *dns.Msg, 
 	return nil
 }
 
+// transport is how resolvers are reached.
+type transport struct {
+	dial DialFunc // nil: from the host
+	tcp  bool
+}
+
 // exchange asks one resolver. A new ID and port for each attempt protect against forged answers.
-func exchange(ctx context.Context, resolver netip.AddrPort, query *dns.Msg, overTCP bool) (*dns.Msg, error) {
-	client := &dns.Client{Net: "udp", Timeout: forwardTimeout}
-	if overTCP {
+func (t transport) exchange(ctx context.Context, resolver netip.AddrPort, query *dns.Msg) (*dns.Msg, error) {
+	client := &dns.Client{Net: "udp", Timeout: answerTimeout}
+	if t.tcp {
 		client.Net = "tcp"
 	}
-	conn, err := client.DialContext(ctx, resolver.String())
+	if t.dial == nil {
+		t.dial = new(net.Dialer).DialContext
+	}
+	conn, err := t.dial(ctx, client.Net, resolver.String())
 	if err != nil {
 		return nil, err
 	}
 	context.AfterFunc(ctx, func() { conn.Close() })
 	query.Id = dns.Id()
-	reply, _, err := client.ExchangeWithConnContext(ctx, query, conn)
+	reply, _, err := client.ExchangeWithConnContext(ctx, query, &dns.Conn{Conn: conn})
 	switch {
 	case err != nil:
 		return nil, err

@@ -64,13 +64,14 @@ type Server struct {
 	log       *slog.Logger
 	upstream  *upstreams
 	followUps followUps
-	inFlight  chan struct{} // one element for each query that is being forwarded
+	inFlight  chan struct{} // see origin; shared by the addresses of Set
 	queries   *prometheus.CounterVec
 	failed    chan struct{} // capacity 1: a listener must be opened again
 
 	mu      sync.Mutex
 	wanted  []ListenAddr
 	open    map[ListenAddr]*listener
+	served  map[*listener]netip.AddrPort // by Serve
 	stopped bool
 }
 
@@ -78,13 +79,14 @@ type Server struct {
 // SERVFAIL at once. Names of containers are not affected.
 const maxInFlight = 512
 
-// New returns a Server. It does not listen before Set.
+// New returns a Server. It answers nothing before Serve or Set.
 func New(names Names, cfg Config) *Server {
 	ttl := min(cmp.Or(cfg.TTL, MaxTTL), MaxTTL)
 	s := &Server{
 		names: names, ttl: uint32(ttl / time.Second), log: cfg.Logger,
 		inFlight: make(chan struct{}, maxInFlight), failed: make(chan struct{}, 1),
-		open: make(map[ListenAddr]*listener), followUps: followUps{until: make(map[followUp]time.Time)},
+		open: make(map[ListenAddr]*listener), served: make(map[*listener]netip.AddrPort),
+		followUps: followUps{until: make(map[followUp]time.Time)},
 		queries: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "satl_dns_queries_total", Help: "DNS queries, by how they were answered: local, forwarded, refused or failed.",
 		}, []string{"how"}),
@@ -174,14 +176,12 @@ func (s *Server) Run(ctx context.Context) error {
 func (s *Server) listensOn(a netip.AddrPort) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	for _, addr := range s.served {
+		if addr == a {
+			return true
+		}
+	}
 	return slices.ContainsFunc(s.wanted, func(l ListenAddr) bool { return l.Addr == a })
-}
-
-// listener is a pair of sockets, for UDP and TCP.
-type listener struct {
-	servers []*dns.Server
-	done    chan struct{} // closed when one of them has ended
-	once    sync.Once
 }
 
 func (s *Server) listen(at ListenAddr) (*listener, error) {
@@ -196,45 +196,5 @@ func (s *Server) listen(at ListenAddr) (*listener, error) {
 	if err != nil {
 		return nil, errors.Join(fmt.Errorf("dns: listen on %s/tcp: %w", addr, err), pc.Close())
 	}
-	handler := dns.HandlerFunc(func(w dns.ResponseWriter, r *dns.Msg) { s.serve(w, r, at) })
-	l := &listener{done: make(chan struct{}), servers: []*dns.Server{
-		{PacketConn: pc, Handler: handler, UDPSize: dns.DefaultMsgSize},
-		{Listener: tcp, Handler: handler, ReadTimeout: idleTCP, WriteTimeout: idleTCP, IdleTimeout: func() time.Duration { return idleTCP }},
-	}}
-	var started sync.WaitGroup
-	for _, srv := range l.servers {
-		started.Add(1)
-		up := sync.OnceFunc(started.Done)
-		srv.NotifyStartedFunc = up
-		go func() {
-			err := srv.ActivateAndServe()
-			up()
-			l.once.Do(func() { close(l.done) })
-			if err != nil {
-				s.log.Error("DNS listener failed; reopening it", "addr", addr, "err", err)
-				s.retry()
-			}
-		}()
-	}
-	started.Wait()
-	return l, nil
-}
-
-// dead reports whether one of the sockets has failed.
-func (l *listener) dead() bool {
-	select {
-	case <-l.done:
-		return true
-	default:
-		return false
-	}
-}
-
-// close closes both sockets at once. Queries in progress get no answer.
-func (l *listener) close() {
-	now, cancel := context.WithCancel(context.Background())
-	cancel()
-	for _, srv := range l.servers {
-		_ = srv.ShutdownContext(now)
-	}
+	return s.start(pc, tcp, func(w dns.ResponseWriter, r *dns.Msg) { s.serve(w, r, at) }), nil
 }

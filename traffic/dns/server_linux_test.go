@@ -230,7 +230,7 @@ func TestListeners(t *testing.T) {
 	s.mu.Lock()
 	broken := s.open[c]
 	s.mu.Unlock()
-	_ = broken.servers[0].PacketConn.Close()
+	_ = broken.udp.PacketConn.Close()
 	for end := time.Now().Add(3 * relistenEvery); !answersAt(c); {
 		if time.Now().After(end) {
 			t.Fatal("not opened again")
