@@ -179,6 +179,9 @@ func (a *adoption) adoptRunning(ctx context.Context, c *Container) {
 
 // resume supervises a running container again.
 func (a *adoption) resume(ctx context.Context, c *Container, pid int, at time.Time) {
+	if err := a.supervisor.specs.dns.open(ctx, c.record(), pid, ""); err != nil {
+		a.log.with(c.record()).Warn("adopted container has no DNS; retrying", "err", err)
+	}
 	_ = a.supervisor.started(ctx, c, pid, at, true) // never fails for an adopted container
 	if c.record().Discarded {
 		a.bg.Go(func() { a.supervisor.resumeDiscard(c) })

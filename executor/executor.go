@@ -69,6 +69,7 @@ type Config struct {
 	Networks Networks
 	Volumes  Volumes
 	Traffic  traffic.Traffic
+	Resolver Resolver // nil: containers ask the gateway of their network
 	Prober   Prober
 	Leader   Leader // nil: unhealthy tasks are replaced without permission, reports are not kept, and no images come from other nodes
 	Events   *events.Log
@@ -141,9 +142,10 @@ func newExecutor(cfg Config) (*Executor, *adoption) {
 	reports := &reporter{dir: dir, runtime: cfg.Runtime, leader: cfg.Leader, probes: probes, bg: bg, log: log}
 	networkSetup := &networkSetup{networks: cfg.Networks, leader: cfg.Leader, registry: containers, records: records, bg: bg, log: log}
 	volumes := &containerVolumes{store: cfg.Volumes, images: cfg.Images, leader: cfg.Leader, records: records, events: containerEvents, log: log}
-	specs := &specWriter{dir: dir, hostname: cfg.Hostname, networks: cfg.Networks, networkSetup: networkSetup, socket: apiSocket{path: cfg.APISocket, jails: cfg.JailFirst}, jailFirst: cfg.JailFirst}
+	dns := containerDNS{resolver: cfg.Resolver, jails: cfg.JailFirst}
+	specs := &specWriter{dir: dir, hostname: cfg.Hostname, networks: cfg.Networks, networkSetup: networkSetup, dns: dns, socket: apiSocket{path: cfg.APISocket, jails: cfg.JailFirst}, jailFirst: cfg.JailFirst}
 	remover := &remover{
-		runtime: cfg.Runtime, images: cfg.Images, networks: cfg.Networks, jailFirst: cfg.JailFirst,
+		runtime: cfg.Runtime, images: cfg.Images, networks: cfg.Networks, dns: dns, jailFirst: cfg.JailFirst,
 		registry: containers, records: records, networkSetup: networkSetup, volumes: volumes, bg: bg, events: containerEvents, log: log,
 	}
 	supervisor := &supervisor{

@@ -32,6 +32,7 @@ func (s *supervisor) handleExit(c *Container, id string, exit jail.Exit) {
 		c.setError(healthcheck.MachineRestarted)
 	}
 	s.probes.stop(c)
+	s.remover.dns.close(id)
 	s.endTraffic(c, exit.At)
 	err := s.bg.abandonAfter(killTimeout, func(ctx context.Context) error { return s.runtime.Delete(ctx, id) })
 	if err != nil {

@@ -34,7 +34,7 @@ func (w *specWriter) writeFiles(r Record) ([]jail.Mount, error) {
 		return nil, err
 	}
 	files := []struct{ name, text string }{
-		{"resolv.conf", r.resolvConf(hostResolver, w.networks.Attachments(r.runtimeID()))},
+		{"resolv.conf", w.dns.resolvConf(r, hostResolver, w.networks.Attachments(r.runtimeID()))},
 		{"hosts", hosts},
 		{"hostname", r.hostname() + "\n"},
 	}
@@ -66,16 +66,16 @@ func (w *specWriter) fileMounts(r Record, of string) (mounts []jail.Mount) {
 // were as in before. It keeps what the container itself has written there.
 func (w *specWriter) updateFiles(r Record, before []network.Attachment) error {
 	now := w.networks.Attachments(r.runtimeID())
-	for name, lines := range map[string]func([]network.Attachment) []string{
-		"hosts":       r.hostsLines,
-		"resolv.conf": r.nameservers,
+	for name, update := range map[string]func(text string) string{
+		"hosts":       func(text string) string { return replaceLines(text, r.hostsLines(before), r.hostsLines(now)) },
+		"resolv.conf": func(text string) string { return w.dns.updateResolvConf(text, r, before, now) },
 	} {
 		path := filepath.Join(w.dir, r.ID, name)
 		text, err := os.ReadFile(path)
 		if err != nil {
 			return fmt.Errorf("update %s of container %s: %w", name, r.Name, err)
 		}
-		changed := replaceLines(string(text), lines(before), lines(now))
+		changed := update(string(text))
 		if changed == string(text) {
 			continue
 		}

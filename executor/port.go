@@ -4,12 +4,14 @@ package executor
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"io"
 	"maps"
 	"net"
 	"net/netip"
+	"runtime"
 	"slices"
 	"strconv"
 	"strings"
@@ -42,7 +44,11 @@ func CheckHostPort(proto, host string, port uint32) error {
 	case "tcp":
 		l, err = net.Listen(network, addr)
 	case "udp":
-		l, err = net.ListenPacket(network, addr)
+		var lc net.ListenConfig
+		if port == 53 && runtime.GOOS == "freebsd" {
+			lc.Control = reuseAddr // our DNS on the gateways does not count
+		}
+		l, err = lc.ListenPacket(context.Background(), network, addr)
 	default:
 		return nil
 	}
@@ -53,6 +59,12 @@ func CheckHostPort(proto, host string, port uint32) error {
 		return err
 	}
 	return nil
+}
+
+// reuseAddr lets a socket on FreeBSD bind all addresses beside those that have bound single ones.
+func reuseAddr(_, _ string, c syscall.RawConn) (err error) {
+	closed := c.Control(func(fd uintptr) { err = syscall.SetsockoptInt(int(fd), syscall.SOL_SOCKET, syscall.SO_REUSEADDR, 1) })
+	return errors.Join(closed, err)
 }
 
 // taskPorts returns the published ports that the cluster has allocated to a task.

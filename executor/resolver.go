@@ -3,18 +3,76 @@
 package executor
 
 import (
+	"context"
 	"fmt"
+	"net/netip"
 	"slices"
 	"strings"
 
 	"satld/internal/resolvconf"
 	"satld/network"
+	"satld/traffic/resolver"
 )
 
-// resolvConf returns the container's resolv.conf, given the host's. It lists the DNS servers of
-// the spec, or else this node's own, which forwards queries for other names. Search domains and
-// options are those of the spec, or else the host's.
-func (r Record) resolvConf(hostFile []byte, at []network.Attachment) string {
+// Resolver serves DNS inside containers. *resolver.Resolver implements it.
+type Resolver interface {
+	Open(ctx context.Context, c resolver.Container) error
+	Close(id string)
+}
+
+// containerDNS connects containers to this node's DNS server.
+type containerDNS struct {
+	resolver Resolver // may be nil
+	jails    bool
+}
+
+// open serves DNS in a container that has a network stack of its own. netns may be "".
+func (d containerDNS) open(ctx context.Context, r Record, pid int, netns string) error {
+	if !d.serves(r) {
+		return nil
+	}
+	c := resolver.Container{ID: r.runtimeID(), Pid: pid, NetNS: netns, Upstreams: r.ownResolvers()}
+	if err := d.resolver.Open(ctx, c); err != nil {
+		return fmt.Errorf("container %s: %w", r.Name, err)
+	}
+	return nil
+}
+
+func (d containerDNS) serves(r Record) bool {
+	_, none := r.endpoint(network.NoneID)
+	return d.resolver != nil && !r.Host && !none && r.HostConfig != nil && !r.HostConfig.NetworkMode.IsContainer()
+}
+
+// close ends DNS in a run. A jail cannot die before that.
+func (d containerDNS) close(id string) {
+	if d.resolver != nil {
+		d.resolver.Close(id)
+	}
+}
+
+// ownResolvers returns the DNS servers of the spec.
+func (r Record) ownResolvers() (servers []netip.Addr) {
+	for _, s := range r.HostConfig.DNS {
+		if a, err := netip.ParseAddr(s); err == nil { // the API admits no others, and C libraries skip them
+			servers = append(servers, a.Unmap())
+		}
+	}
+	return servers
+}
+
+// asksNode reports whether a container's queries go to this node's server. With servers of its
+// own they do so only in a user's network, as in Docker. The node cannot reach a jail's loopback.
+func (d containerDNS) asksNode(r Record, at []network.Attachment) bool {
+	if len(r.HostConfig.DNS) == 0 {
+		return !r.Host
+	}
+	return d.serves(r) && !(d.jails && slices.ContainsFunc(r.ownResolvers(), netip.Addr.IsLoopback)) &&
+		slices.ContainsFunc(at, func(a network.Attachment) bool { return a.NetworkID != network.DefaultID })
+}
+
+// resolvConf returns the container's resolv.conf, given the host's. Search domains and options are
+// those of the spec, or else the host's.
+func (d containerDNS) resolvConf(r Record, hostFile []byte, at []network.Attachment) string {
 	h, host := r.HostConfig, resolvconf.Parse(hostFile)
 	search, options := h.DNSSearch, h.DNSOptions
 	if len(search) == 0 {
@@ -23,12 +81,11 @@ func (r Record) resolvConf(hostFile []byte, at []network.Attachment) string {
 	if len(options) == 0 {
 		options = host.Options
 	}
-	text := strings.Join(r.nameservers(at), "\n")
+	text := strings.Join(d.nameservers(r, at), "\n")
 	switch isNdots := func(o string) bool { return strings.HasPrefix(o, "ndots:") }; {
-	case len(h.DNS) > 0:
-	case r.Host:
+	case r.Host && len(h.DNS) == 0:
 		text = string(hostFile)
-	case !slices.ContainsFunc(h.DNSOptions, isNdots):
+	case d.asksNode(r, at) && !slices.ContainsFunc(h.DNSOptions, isNdots):
 		// The name of a service is asked for before any search domain can hide it.
 		options = append(slices.DeleteFunc(slices.Clone(options), isNdots), "ndots:0")
 	}
@@ -52,12 +109,31 @@ func setResolver(text, keyword string, values []string) string {
 }
 
 // nameservers returns the lines of resolv.conf with DNS servers.
-func (r Record) nameservers(at []network.Attachment) (lines []string) {
-	for _, s := range r.HostConfig.DNS {
-		lines = append(lines, "nameserver "+s)
+func (d containerDNS) nameservers(r Record, at []network.Attachment) []string {
+	switch {
+	case !d.asksNode(r, at):
+		return nameserverLines(r.HostConfig.DNS...)
+	case d.serves(r):
+		return nameserverLines(resolver.Addr.String())
+	case len(at) > 0: // one is enough: it answers for all networks of the container
+		return nameserverLines(at[0].Gateway.String())
 	}
-	if len(lines) == 0 && len(at) > 0 { // one is enough: it answers for all networks of the container
-		lines = append(lines, "nameserver "+at[0].Gateway.String())
+	return nil
+}
+
+// updateResolvConf returns the resolv.conf of a container whose networks have changed. Earlier
+// releases have written the servers of the spec there, or else a gateway.
+func (d containerDNS) updateResolvConf(text string, r Record, before, now []network.Attachment) string {
+	old := d.nameservers(r, before)
+	if earlier := (containerDNS{}).nameservers(r, before); len(earlier) > 0 && slices.Contains(strings.Split(text, "\n"), earlier[0]) {
+		old = earlier
+	}
+	return replaceLines(text, old, d.nameservers(r, now))
+}
+
+func nameserverLines(servers ...string) (lines []string) {
+	for _, s := range servers {
+		lines = append(lines, "nameserver "+s)
 	}
 	return lines
 }

@@ -20,6 +20,7 @@ type specWriter struct {
 	networks     Networks
 	networkSetup *networkSetup
 	socket       apiSocket
+	dns          containerDNS
 	jailFirst    bool
 }
 

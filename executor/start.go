@@ -187,7 +187,7 @@ func (s *supervisor) createInRuntime(ctx context.Context, rec Record, root strin
 			return 0, fmt.Errorf("attach jail of container %s to its networks: %w", rec.Name, err)
 		}
 	}
-	return pid, nil
+	return pid, s.specs.dns.open(ctx, rec, pid, netns)
 }
 
 // undoStart undoes a failed start. What cannot be undone at once is retried in the background.

@@ -21,11 +21,12 @@ import (
 //
 // lo0 comes up first: while it is down, a task cannot reach its own address. The kernel
 // gives it ::1 but not 127.0.0.1, which most Linux images need, for example in health checks.
+// Without "alias", ifconfig would delete the first address, which can be that of DNS.
 func (l *ifconfigLinks) attach(ctx context.Context, jail string, wires []wire) (string, error) {
 	if err := l.maker.removeUnfinished(ctx, jail); err != nil {
 		return "", err
 	}
-	if _, err := l.inJail(ctx, jail, "ifconfig", "lo0", "inet", "127.0.0.1/8", "up"); err != nil {
+	if _, err := l.inJail(ctx, jail, "ifconfig", "lo0", "inet", "127.0.0.1/8", "alias", "up"); err != nil {
 		return "", fmt.Errorf("bring up lo0: %w", err)
 	}
 	for _, w := range wires {

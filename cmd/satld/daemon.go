@@ -34,8 +34,8 @@ import (
 	"satld/internal/platform"
 	"satld/network/wireguard"
 	"satld/traffic"
-	"satld/traffic/dns"
 	"satld/traffic/redirect"
+	"satld/traffic/resolver"
 	"satld/volume"
 )
 
@@ -57,7 +57,7 @@ type daemon struct {
 	metrics  *prometheus.Registry
 	monitor  *healthcheck.Monitor
 	traffic  *traffic.Table
-	names    *dns.Server
+	names    *resolver.Resolver
 	networks *announcedNetworks
 	peers    *overlayPeers
 	mesh     *wireguard.Mesh
@@ -107,7 +107,7 @@ func runDaemon(ctx context.Context, cfg Config, log *slog.Logger, reload func(co
 	defer func() { err = errors.Join(err, socket.Close()) }()
 
 	d := &daemon{cfg: cfg, log: log, begun: begun, hostname: hostname, self: self, host: host, socket: socket, events: new(events.Log)}
-	d.openTraffic()
+	d.openTraffic(ctx)
 	if err := d.openExecutor(ctx); err != nil {
 		return err
 	}
@@ -130,20 +130,21 @@ func runDaemon(ctx context.Context, cfg Config, log *slog.Logger, reload func(co
 
 // openTraffic opens what decides which tasks get traffic: probes, pools, names
 // and networks.
-func (d *daemon) openTraffic() {
+func (d *daemon) openTraffic(ctx context.Context) {
 	d.metrics = prometheus.NewRegistry()
 	d.metrics.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}), command.Failures)
 	d.monitor = healthcheck.NewMonitor(healthcheck.Options{Logger: d.log, Registerer: d.metrics})
+	services := &resolver.Services{Find: func(name string) []traffic.Backend {
+		if c := d.cluster.Load(); c != nil {
+			return c.ServicesNamed(name)
+		}
+		return nil
+	}}
 	d.traffic = traffic.New(traffic.Config{
 		Redirector: d.host.redirect, Logger: d.log, Registerer: d.metrics, SettleRemote: settleRemote,
 		Subnets: func() []redirect.Subnet { return subnets(d.host.networks) },
 		Network: func(id string) traffic.Network { return namedNetwork(d.host.networks, id) },
-		Known: func(name string) []traffic.Backend {
-			if c := d.cluster.Load(); c != nil {
-				return c.ServicesNamed(name)
-			}
-			return nil
-		},
+		Known:   services.Named,
 		Peers: func(ctx context.Context) error {
 			if c := d.cluster.Load(); c != nil {
 				return c.ConfirmTraffic(ctx)
@@ -151,7 +152,10 @@ func (d *daemon) openTraffic() {
 			return nil
 		},
 	})
-	d.names = dns.New(d.traffic, dns.Config{Logger: d.log, Registerer: d.metrics})
+	d.names = resolver.New(ctx, resolver.Config{
+		Table: d.traffic, Services: services, Networks: d.host.networks, Shims: d.host.runtime, Self: []string{d.self, jailDNSCommand},
+		NoHostRules: d.cfg.Redirect == "off", Logger: d.log, Registerer: d.metrics,
+	})
 	d.networks = &announcedNetworks{Manager: d.host.networks, names: d.names, table: d.traffic, log: d.log}
 	d.peers = newOverlayPeers(d.host.networks.SetPeers, d.host.networks.SetEncryptedPeers, d.log)
 	d.mesh = wireguard.New(wireguard.Config{
@@ -180,7 +184,7 @@ func (d *daemon) openExecutor(ctx context.Context) (err error) {
 		StateDir: d.cfg.StateDir, Hostname: d.hostname, Version: version, Labels: map[string]string{cluster.PoolLabel: d.cfg.NetworkPool},
 		JailFirst: platform.OS == "freebsd", Boot: platform.BootID(), JSONLogDir: d.cfg.jsonLogDir(), APISocket: d.cfg.Socket,
 		Runtime: d.host.runtime, Images: d.host.images, Networks: d.networks, Volumes: d.volumes, Traffic: d.traffic, Prober: d.monitor,
-		Leader: leader{&d.cluster}, Events: d.events, Logger: d.log,
+		Resolver: d.names, Leader: leader{&d.cluster}, Events: d.events, Logger: d.log,
 	})
 	if err != nil {
 		return err
@@ -189,7 +193,7 @@ func (d *daemon) openExecutor(ctx context.Context) (err error) {
 	return nil
 }
 
-// openCluster opens this node's part of the cluster, and then DNS.
+// openCluster opens this node's part of the cluster, and then the gateways' DNS.
 func (d *daemon) openCluster(ctx context.Context) error {
 	var volumes cluster.Volumes = d.volumes
 	if d.volumes.Missing() != nil {
@@ -228,9 +232,7 @@ func (d *daemon) openCluster(ctx context.Context) error {
 		return err
 	}
 	d.cluster.Store(c)
-	// Start DNS only now that the tasks are known. Until then queries get no answer, and
-	// clients retry them; "no such name" would be final.
-	d.networks.announce()
+	d.networks.announce(ctx)
 	return nil
 }
 

@@ -19,8 +19,9 @@ import (
 	"github.com/spf13/pflag"
 
 	"satld/internal/platform"
-	"satld/jail"
+	"satld/jail/shim"
 	"satld/network/wireguard"
+	"satld/traffic/resolver"
 )
 
 // version and commit are set by the build (-ldflags -X main.version=...).
@@ -31,6 +32,9 @@ var (
 
 // wireGuardCommand runs a WireGuard interface for kernels without one.
 const wireGuardCommand = "wireguard"
+
+// jailDNSCommand opens the sockets of DNS in a jail.
+const jailDNSCommand = "jail-dns"
 
 // Exit statuses.
 const (
@@ -70,7 +74,9 @@ func run(args []string, stdout, stderr io.Writer) int {
 	case "shim": // started by the daemon, not by users
 		ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM)
 		defer stop()
-		return exitStatus(jail.ShimMain(ctx, args[1:]), stderr)
+		return exitStatus(shim.MainWith(ctx, args[1:], new(resolver.Standby)), stderr)
+	case jailDNSCommand: // started by the daemon, not by users
+		return exitStatus(resolver.JailMain(args[1:]), stderr)
 	case wireGuardCommand: // started by the daemon, not by users
 		return exitStatus(wireguard.Process(args[1:]), stderr)
 	case "version", "--version", "-v":

@@ -5,19 +5,18 @@ package main
 import (
 	"context"
 	"log/slog"
-	"net/netip"
 
 	"satld/network"
 	"satld/traffic"
-	"satld/traffic/dns"
 	"satld/traffic/redirect"
+	"satld/traffic/resolver"
 )
 
 // announcedNetworks are this node's networks. It tells DNS and the packet filter when a
 // network is added, changed or removed.
 type announcedNetworks struct {
 	*network.Manager
-	names *dns.Server
+	names *resolver.Resolver
 	table *traffic.Table
 	log   *slog.Logger
 }
@@ -27,7 +26,7 @@ func (a *announcedNetworks) Ensure(ctx context.Context, n network.Network) (netw
 	old, known := a.Get(n.ID)
 	current, err := a.Manager.Ensure(ctx, n)
 	if err == nil && (!known || current != old) {
-		a.announce()
+		a.announce(ctx)
 	}
 	return current, err
 }
@@ -36,19 +35,15 @@ func (a *announcedNetworks) Ensure(ctx context.Context, n network.Network) (netw
 func (a *announcedNetworks) Remove(ctx context.Context, id string) error {
 	err := a.Manager.Remove(ctx, id)
 	if err == nil {
-		a.announce()
+		a.announce(ctx)
 	}
 	return err
 }
 
-func (a *announcedNetworks) announce() {
+func (a *announcedNetworks) announce(ctx context.Context) {
 	a.table.Nudge()
-	var listen []dns.ListenAddr
-	for _, n := range a.List() {
-		listen = append(listen, dns.ListenAddr{Addr: netip.AddrPortFrom(n.Gateway, 53), Subnet: n.Subnet, Internal: n.Internal})
-	}
-	if err := a.names.Set(listen); err != nil {
-		a.log.Warn("cannot serve DNS on every network, retrying", "err", err)
+	if err := a.names.UpdateGateways(ctx); err != nil {
+		a.log.Warn("cannot serve DNS at the gateway of every network; retrying", "err", err)
 	}
 }
 

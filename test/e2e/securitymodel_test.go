@@ -44,7 +44,7 @@ func TestSecurityModel(t *testing.T) {
 		switch {
 		case strings.Contains(at, "/shim-") && strings.HasSuffix(at, ".sock"):
 			row = "sockets in the state directory"
-		case strings.HasSuffix(at, ":53"):
+		case strings.HasSuffix(at, ":14"): // port 53 leads there
 			row = "DNS"
 		case at == "tcp [::]:8080":
 			row = "published ports"

@@ -246,6 +246,9 @@ func ifconfigSet(c *call) error {
 			err = setState(c.w, l)
 			continue
 		}
+		if word == "alias" { // addAddress never replaces another address
+			continue
+		}
 		if option := map[string]string{"-txcsum": "TXCSUM", "-txcsum6": "TXCSUM_IPV6"}[word]; option != "" {
 			c.clearOption(l, option)
 			continue

@@ -1,0 +1,89 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+package resolver
+
+import (
+	"context"
+	"fmt"
+	"net/netip"
+	"slices"
+	"strings"
+
+	"satld/network"
+	"satld/traffic/dns"
+)
+
+// Networks is the part of package network that this package uses.
+type Networks interface {
+	List() []network.Network
+	Get(id string) (network.Network, bool)
+	Attachments(containerID string) []network.Attachment
+}
+
+// Container is one run of a container that has its own network stack.
+type Container struct {
+	ID        string // in the runtime and in Networks; the name of a jail
+	Pid       int    // of its first process
+	NetNS     string // path of its network namespace; "": that of the process
+	Upstreams []netip.Addr
+}
+
+// containerKey begins the keys of a container. They end in the pid, because the runs of a Linux
+// container have the same ID.
+func containerKey(id string) string { return containerPrefix + id + " " }
+
+// Open serves DNS at Addr in a container. After an error, Run retries until Close is called.
+func (r *Resolver) Open(ctx context.Context, c Container) error {
+	err := r.add(ctx, key(fmt.Sprint(containerKey(c.ID), c.Pid)), &listener{
+		open:   func(ctx context.Context) (sockets, error) { return openInside(ctx, c, r.cfg.Self) },
+		reopen: reopenContainer,
+		client: func() dns.Client { return clientOf(c, r.cfg.Networks) },
+	})
+	if err != nil {
+		return fmt.Errorf("serve DNS at %s: %w", Addr, err)
+	}
+	return nil
+}
+
+// Close closes the sockets in a container, which keep its network stack from being freed.
+func (r *Resolver) Close(id string) {
+	prefix := containerKey(id)
+	r.remove(func(k key) bool { return strings.HasPrefix(string(k), prefix) })
+}
+
+// clientOf returns how a container is answered in its current networks.
+func clientOf(c Container, networks Networks) dns.Client {
+	at := networks.Attachments(c.ID)
+	if len(at) == 0 {
+		return dns.Client{Detached: true}
+	}
+	first, _ := networks.Get(at[0].NetworkID) // internal networks come last
+	out := dns.Client{Asker: at[0].Addr.Addr(), Internal: first.Internal}
+	isOurs := func(server netip.Addr) bool {
+		return server == Addr || slices.ContainsFunc(at, func(a network.Attachment) bool { return a.Gateway == server })
+	}
+	if len(c.Upstreams) == 0 || isOurs(c.Upstreams[0]) {
+		return out
+	}
+	for _, server := range c.Upstreams {
+		if !isOurs(server) && reaches(server, at, first.Internal, networks) {
+			out.Upstreams = append(out.Upstreams, netip.AddrPortFrom(server, port))
+		}
+	}
+	out.Internal = true // the host's resolvers are no substitute for its own
+	return out
+}
+
+// reaches reports whether a container may send to a server. The packet filter does not decide
+// that where queries are forwarded from the host.
+func reaches(server netip.Addr, at []network.Attachment, internal bool, networks Networks) bool {
+	switch {
+	case server.IsLoopback() || server.IsUnspecified():
+		return dialsInside
+	case slices.ContainsFunc(at, func(a network.Attachment) bool { return a.Addr.Contains(server) || a.Addr6.Contains(server) }):
+		return true
+	}
+	return !internal && (dialsInside || !slices.ContainsFunc(networks.List(), func(n network.Network) bool {
+		return n.Subnet.Contains(server) || n.Subnet6.Contains(server)
+	}))
+}

@@ -1,0 +1,163 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+package resolver
+
+import (
+	"bytes"
+	"context"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"net"
+	"net/netip"
+	"os"
+	"os/exec"
+	"runtime"
+	"strconv"
+	"time"
+	"unsafe"
+
+	"golang.org/x/sys/unix"
+)
+
+// Flags of jail_set(2), from sys/jail.h.
+const (
+	jailCreate = 1
+	jailUpdate = 2
+	jailAttach = 4
+)
+
+// jailTimeout limits the process that opens the sockets.
+const jailTimeout = time.Minute
+
+// runInJail runs JailMain, and returns the sockets that it sends.
+func runInJail(ctx context.Context, self []string, jid int) (sockets, error) {
+	pair, err := unix.Socketpair(unix.AF_UNIX, unix.SOCK_STREAM|unix.SOCK_CLOEXEC, 0)
+	if err != nil {
+		return nil, fmt.Errorf("socketpair: %w", err)
+	}
+	theirs := os.NewFile(uintptr(pair[1]), "sockets")
+	defer theirs.Close()
+	ours, err := unixConn(os.NewFile(uintptr(pair[0]), "sockets"))
+	if err != nil {
+		return nil, err
+	}
+	defer ours.Close()
+	ctx, cancel := context.WithTimeout(ctx, jailTimeout)
+	defer cancel()
+	var stderr bytes.Buffer
+	cmd := exec.CommandContext(ctx, self[0], append(self[1:len(self):len(self)], strconv.Itoa(jid))...)
+	cmd.Stdin, cmd.Stderr, cmd.Env = theirs, &stderr, []string{} // the jail can see the process
+	if err := cmd.Run(); err != nil {
+		return nil, fmt.Errorf("%s: %w: %s", cmd, err, bytes.TrimSpace(stderr.Bytes()))
+	}
+	theirs.Close()
+	m, err := receive(ours)
+	if err != nil {
+		return nil, fmt.Errorf("receive sockets from jail %d: %w", jid, err)
+	}
+	return m.sockets, nil
+}
+
+// unixConn replaces the file of a socket by a connection.
+func unixConn(f *os.File) (*net.UnixConn, error) {
+	defer f.Close()
+	c, err := net.FileConn(f)
+	if err != nil {
+		return nil, err
+	}
+	if u, ok := c.(*net.UnixConn); ok {
+		return u, nil
+	}
+	return nil, errors.Join(fmt.Errorf("%s is no unix socket", f.Name()), c.Close())
+}
+
+// JailMain enters the jail with the given number, which a process cannot leave again. It opens
+// sockets there, and sends them over its standard input.
+//
+// The sockets belong to a child jail that has only Addr. The kernel then lets the container's own
+// servers bind 0.0.0.0:53, whatever their user and options (in_pcblookup_local in
+// sys/netinet/in_pcb.c). The child is dying once this process has ended, and gone with the sockets.
+func JailMain(args []string) error {
+	if len(args) != 1 {
+		return errors.New("want the number of a jail")
+	}
+	jid, err := strconv.Atoi(args[0])
+	if err != nil {
+		return fmt.Errorf("number of the jail: %w", err)
+	}
+	parent, err := unixConn(os.Stdin)
+	if err != nil {
+		return err
+	}
+	runtime.LockOSThread() // other threads see the new jail slightly later
+	const procTraceCtl = 7 // procctl(2)
+	disable := int32(2)
+	if _, _, errno := unix.Syscall6(unix.SYS_PROCCTL, 0, uintptr(os.Getpid()), procTraceCtl, uintptr(unsafe.Pointer(&disable)), 0, 0); errno != 0 {
+		return fmt.Errorf("forbid tracing: %w", errno)
+	}
+	if _, _, errno := unix.Syscall(unix.SYS_JAIL_ATTACH, uintptr(jid), 0, 0); errno != 0 {
+		return fmt.Errorf("attach to jail %d: %w", jid, errno)
+	}
+	if err := addToLoopback(Addr); err != nil {
+		return fmt.Errorf("add %s to lo0: %w", Addr, err)
+	}
+	if _, err := jailSet(jailCreate|jailAttach, cString("name"), cString("dns"), cString("ip4.addr"), Addr.AsSlice()); err != nil {
+		return fmt.Errorf("create child of jail %d: %w", jid, err)
+	}
+	s, err := listen(netip.AddrPortFrom(Addr, port))
+	if err != nil {
+		return err
+	}
+	return send(parent, message{kind: kindSockets, sockets: s})
+}
+
+// addToLoopback works like `ifconfig lo0 inet ADDR/32 alias`.
+func addToLoopback(a netip.Addr) error {
+	fd, err := unix.Socket(unix.AF_INET, unix.SOCK_DGRAM|unix.SOCK_CLOEXEC, 0)
+	if err != nil {
+		return err
+	}
+	defer unix.Close(fd)
+	inet := func(a [4]byte) unix.RawSockaddrInet4 {
+		return unix.RawSockaddrInet4{Len: unix.SizeofSockaddrInet4, Family: unix.AF_INET, Addr: a}
+	}
+	req := struct { // in_aliasreq in netinet/in_var.h
+		name                  [unix.IFNAMSIZ]byte
+		addr, broadcast, mask unix.RawSockaddrInet4
+		vhid                  int32
+	}{addr: inet(a.As4()), mask: inet([4]byte{255, 255, 255, 255})}
+	copy(req.name[:], "lo0")
+	const siocaifaddr = 0x8044692b // package unix has that of FreeBSD 9
+	if _, _, errno := unix.Syscall(unix.SYS_IOCTL, uintptr(fd), siocaifaddr, uintptr(unsafe.Pointer(&req))); errno != 0 {
+		return errno
+	}
+	return nil
+}
+
+// allowChildren sets children.max of a jail, and returns the jail's number.
+func allowChildren(name string, n uint32) (jid int, err error) {
+	jid, err = jailSet(jailUpdate, cString("name"), cString(name), cString("children.max"), binary.NativeEndian.AppendUint32(nil, n))
+	if err != nil {
+		return 0, fmt.Errorf("set children.max of jail %s: %w", name, err)
+	}
+	return jid, nil
+}
+
+// jailSet calls jail_set(2) with pairs of a parameter's name and value.
+func jailSet(flags uintptr, params ...[]byte) (jid int, err error) {
+	why := make([]byte, 256)
+	var list []unix.Iovec
+	for _, p := range append(params, cString("errmsg"), why) {
+		v := unix.Iovec{Base: &p[0]}
+		v.SetLen(len(p))
+		list = append(list, v)
+	}
+	n, _, errno := unix.Syscall(unix.SYS_JAIL_SET, uintptr(unsafe.Pointer(&list[0])), uintptr(len(list)), flags)
+	if errno != 0 {
+		return 0, fmt.Errorf("%w: %s", errno, unix.ByteSliceToString(why))
+	}
+	return int(n), nil
+}
+
+func cString(s string) []byte { return append([]byte(s), 0) }

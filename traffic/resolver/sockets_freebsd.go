@@ -1,0 +1,48 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+package resolver
+
+import (
+	"context"
+	"errors"
+	"net"
+	"net/netip"
+
+	"golang.org/x/sys/unix"
+
+	"satld/traffic/dns"
+)
+
+// dialsInside is whether a container's own upstreams are asked from its network stack. Each query
+// would need a process that enters the jail.
+const dialsInside = false
+
+func dialerBeside(*net.UDPConn) dns.DialFunc { return nil }
+
+// canDivert is false, because a server of the host can listen on 0.0.0.0:53 beside the gateways.
+func canDivert() bool { return false }
+
+func divertGateways([]netip.Addr) (sockets, error) { return nil, errors.ErrUnsupported }
+
+func setOptions(fd, _ int, addr netip.Addr) error {
+	err := unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_REUSEADDR, 1)
+	if err == nil && addr != Addr { // a jail may not, and has the address
+		err = unix.SetsockoptInt(fd, unix.IPPROTO_IP, unix.IP_BINDANY, 1)
+	}
+	return err
+}
+
+// openInside opens sockets in a jail, with a process that runs JailMain. That needs a child jail,
+// which the container may create for just this time.
+func openInside(ctx context.Context, c Container, self []string) (s sockets, err error) {
+	jid, err := allowChildren(c.ID, 1)
+	if err != nil {
+		return nil, err
+	}
+	s, err = runInJail(ctx, self, jid)
+	if _, resetErr := allowChildren(c.ID, 0); resetErr != nil {
+		s.close()
+		return nil, errors.Join(err, resetErr)
+	}
+	return s, err
+}
