@@ -9,6 +9,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/moby/buildkit/executor"
@@ -16,6 +17,7 @@ import (
 
 	"satld/build/request"
 	"satld/internal/platform"
+	"satld/internal/resolvconf"
 	"satld/jail"
 	"satld/network"
 )
@@ -73,16 +75,12 @@ func (e *Executor) chosenNetwork(m executor.Meta) (network.Network, error) {
 
 // writeFiles writes the files that depend on the network, and returns their mounts.
 func writeFiles(dir string, spec jail.Spec, extra []executor.HostIP, at []network.Attachment, networkName string) (mounts []jail.Mount, err error) {
-	resolv := []byte("options ndots:0\n")
-	if len(at) > 0 {
-		if networkName != "" { // a step sees the names of all networks, and NAME.NETWORK selects its own
-			resolv = []byte("search " + networkName + "\n")
-		}
-		resolv = []byte("nameserver " + at[0].Gateway.String() + "\n" + string(resolv))
-	} else if spec.HostNetwork {
-		if resolv, err = os.ReadFile("/etc/resolv.conf"); err != nil && !os.IsNotExist(err) {
-			return nil, err
-		}
+	resolv, err := os.ReadFile(resolvconf.Path)
+	if err != nil && !os.IsNotExist(err) {
+		return nil, err
+	}
+	if !spec.HostNetwork {
+		resolv = []byte(resolvConf(resolvconf.Parse(resolv), at, networkName))
 	}
 	for name, text := range map[string]string{
 		"resolv.conf": string(resolv), "hosts": hosts(spec, extra, at), "hostname": spec.Hostname + "\n",
@@ -97,6 +95,29 @@ func writeFiles(dir string, spec jail.Spec, extra []executor.HostIP, at []networ
 		mounts = append(mounts, jail.Mount{Type: "bind", Source: path, Target: "/etc/" + name, Options: []string{"rprivate"}})
 	}
 	return mounts, nil
+}
+
+// resolvConf returns the resolv.conf of a step with a network stack of its own. It has the host's
+// search domains and options.
+func resolvConf(host resolvconf.File, at []network.Attachment, networkName string) string {
+	search := resolvconf.Domains(host.Search)
+	options := slices.DeleteFunc(host.Options, func(o string) bool { return strings.HasPrefix(o, "ndots:") })
+	if networkName != "" && len(at) > 0 { // a step sees the names of all networks, and NAME.NETWORK selects its own
+		search = slices.Insert(search, 0, networkName)
+	} else {
+		options = append(options, "ndots:0")
+	}
+	var b strings.Builder
+	if len(at) > 0 {
+		fmt.Fprintln(&b, "nameserver", at[0].Gateway)
+	}
+	if len(search) > 0 {
+		fmt.Fprintln(&b, "search", strings.Join(search, " "))
+	}
+	if len(options) > 0 {
+		fmt.Fprintln(&b, "options", strings.Join(options, " "))
+	}
+	return b.String()
 }
 
 // hosts returns the step's /etc/hosts.
