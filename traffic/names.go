@@ -66,7 +66,9 @@ func (t *Table) Await(ctx context.Context, asker netip.Addr, name string) (settl
 
 // Search implements dns.Searcher.
 func (t *Table) Search(asker netip.Addr) []string {
-	for _, r := range t.records() {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for _, r := range t.local { // only these ask, and have a search list
 		if r.Process && r.has(asker) {
 			return r.Search
 		}
