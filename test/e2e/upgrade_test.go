@@ -181,6 +181,9 @@ func (u *upgrade) upgradeNode(i int) {
 	if pid := d.pidOf("counter"); pid != u.before[i].counter {
 		t.Errorf("node %d: the container's PID was %d and is %d", i, u.before[i].counter, pid)
 	}
+	if got, want := d.docker("exec", "terminal", "/app", "-lookup", "counter"), d.docker("inspect", "--format", "{{.NetworkSettings.IPAddress}}", "counter"); got != want {
+		t.Errorf("node %d: at the gateway in an old container's resolv.conf, counter is %q, want %s", i, got, want)
+	}
 	d.docker("run", "-d", "--name", "new", "app:1", "sleep", "10000")
 	runs, err1 := os.Stat(fmt.Sprintf("/proc/%d/exe", parentOf(t, d.pidOf("new"))))
 	installed, err2 := os.Stat(d.program())
