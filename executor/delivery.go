@@ -46,10 +46,13 @@ func (s *supervisor) endTraffic(c *Container, ended time.Time) {
 		// A jail is about to be removed, and cannot be looked into then.
 		sending = func(ctx context.Context) bool { return s.jailFirst || s.sending(ctx, rec) }
 	}
-	if s.backends.end(context.WithoutCancel(s.bg.ctx), c, sending) {
-		s.remover.delivering.Store(rec.runtimeID(), true)
-		s.bg.Go(func() { s.deliver(c, limit) })
+	if !s.backends.end(context.WithoutCancel(s.bg.ctx), c, sending) {
+		return
 	}
+	if !s.jailFirst { // a dying jail keeps its interfaces anyway
+		s.remover.delivering.Store(rec.runtimeID(), true)
+	}
+	s.bg.Go(func() { s.deliver(c, limit) })
 }
 
 // resumeDelivery continues the delivery of a task that ended under an earlier daemon.
@@ -61,7 +64,7 @@ func (s *supervisor) resumeDelivery(c *Container) {
 }
 
 // deliver waits until an ended task has nothing left to send, at most for limit. Then it cuts the
-// task's connections and removes its interfaces.
+// task's connections, and removes the interfaces that were kept for them.
 func (s *supervisor) deliver(c *Container, limit time.Duration) {
 	rec, by := c.record(), time.Now().Add(limit)
 	id, log := rec.runtimeID(), s.log.with(rec)
@@ -78,9 +81,8 @@ func (s *supervisor) deliver(c *Container, limit time.Duration) {
 		return
 	}
 	s.backends.remove(s.bg.ctx, c)
-	s.remover.delivering.Delete(id)
-	if s.jailFirst {
-		s.remover.awaitJailGone(log, id)
+	if _, kept := s.remover.delivering.LoadAndDelete(id); !kept {
+		return
 	}
 	s.bg.retry(log, "remove interfaces of ended task", func(ctx context.Context) error { return s.networks.Detach(ctx, id) })
 	if s.networkSetup.attachments.Load() != nil { // the task may have kept a removed network

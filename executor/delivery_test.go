@@ -43,7 +43,7 @@ func TestEndedTaskDelivers(t *testing.T) {
 		}, needs: time.Hour, want: 2 * time.Second},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			b := newBench(t, func(b *bench) { b.nets, b.jails, b.rt.dyingTime = &fakeNetworks{j: b.j}, tc.jails, 0 })
+			b := newBench(t, func(b *bench) { b.nets, b.jails = &fakeNetworks{j: b.j}, tc.jails })
 			defer func() { b.close() }()
 			_, c := running(t, b, nil, drainOf("0s"))
 			begun := time.Now()

@@ -68,7 +68,7 @@ func (r *remover) deleteJail(log *slog.Logger, id string) {
 	r.dns.close(id)
 	r.bg.retry(log, "remove jail", func(ctx context.Context) error { return r.runtime.Delete(ctx, id) })
 	r.awaitJailGone(log, id)
-	r.bg.retry(log, "remove interfaces of the jail", func(ctx context.Context) error { return r.detach(ctx, id) })
+	r.bg.retry(log, "remove interfaces of the jail", func(ctx context.Context) error { return r.networks.Detach(ctx, id) })
 }
 
 // ifStopped calls do if the given run is the container's last one and has ended. The container
@@ -90,11 +90,6 @@ func (r *remover) deleteRun(ctx context.Context, id string) error {
 	if err := r.runtime.Delete(ctx, id); err != nil {
 		return err
 	}
-	return r.detach(ctx, id)
-}
-
-// detach removes the interfaces of a run, unless they still deliver what it has sent.
-func (r *remover) detach(ctx context.Context, id string) error {
 	if _, later := r.delivering.Load(id); later {
 		return nil
 	}
