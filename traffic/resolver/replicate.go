@@ -19,6 +19,8 @@ const (
 	heartbeat = 500 * time.Millisecond
 	// updatePause is the shortest one, which limits the cost of a burst of changes.
 	updatePause = 50 * time.Millisecond
+	// refresh is how often the state is sent anyway: not all that names depend on has a version.
+	refresh = 5 * time.Second
 )
 
 // standbyConn is a daemon's connection to a standby.
@@ -26,6 +28,7 @@ type standbyConn struct {
 	*net.UnixConn
 	holds map[key]*listener // nil for sockets that it had before
 	names *version          // of the last state that was sent
+	sent  time.Time
 }
 
 // fetch passes the sockets of a standby to offer, and returns its state. It closes the connection
@@ -189,7 +192,7 @@ func (r *Resolver) connect(ctx context.Context) (*standbyConn, error) {
 // update sends a standby what has changed, or else a heartbeat.
 func (r *Resolver) update(c *standbyConn, listenersChanged bool) error {
 	names := r.names.version()
-	if !listenersChanged && c.names != nil && *c.names == names {
+	if !listenersChanged && c.names != nil && *c.names == names && time.Since(c.sent) < refresh {
 		return send(c.UnixConn, message{kind: kindAlive})
 	}
 	r.mu.Lock()
@@ -220,7 +223,7 @@ func (r *Resolver) update(c *standbyConn, listenersChanged bool) error {
 	if err != nil {
 		return err
 	}
-	c.names = &names
+	c.names, c.sent = &names, time.Now()
 	return send(c.UnixConn, message{kind: kindState, body: body})
 }
 
