@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"maps"
 	"net/netip"
 	"slices"
 	"sync"
@@ -204,6 +205,7 @@ func (b *bridges) record(n Network) error {
 func (b *bridges) forget(id string) error {
 	return b.file.change(func(s *state) error {
 		delete(s.Networks, id)
+		maps.DeleteFunc(s.Claims, func(_ netip.Addr, c Claim) bool { return c.NetworkID == id })
 		return nil
 	})
 }

@@ -10,13 +10,18 @@ import (
 	"time"
 )
 
-// maxSpare is how many addresses of ended containers a network keeps for their owners.
-const maxSpare = 512
+const (
+	// maxSpare is how many addresses of ended containers a network keeps for their owners.
+	maxSpare = 512
+	// useKnownAfter is how long after a container's end its address may be in use without a record of that.
+	useKnownAfter = time.Minute
+)
 
-// Owner is whom an address is kept for: a service, or else the container with a name.
+// Owner is whom an address is kept for: a service, or else a container and the next one with its name.
 type Owner struct {
-	ServiceID string `json:",omitempty"`
-	Container string `json:",omitempty"`
+	ServiceID   string `json:",omitempty"`
+	ContainerID string `json:",omitempty"`
+	Container   string `json:",omitempty"`
 }
 
 // Claim keeps an address for an owner, because clients may have learned it: the virtual IP of a
@@ -35,23 +40,53 @@ type Claim struct {
 type Claims map[netip.Addr]Claim
 
 // Spare returns the addresses of ended containers in a network, in the order in which others may get
-// them: first those that no client has used since, and of these and of the rest the oldest first.
-func (c Claims) Spare(networkID string) []netip.Addr {
+// them: first those that no client has used for their service, then the least recently used ones.
+func (c Claims) Spare(networkID string, now time.Time) []netip.Addr {
 	spare := slices.DeleteFunc(slices.Collect(maps.Keys(c)), func(a netip.Addr) bool {
 		return c[a].NetworkID != networkID || !c[a].Ended
 	})
+	needed := func(c Claim) time.Time {
+		switch {
+		case !c.Used.IsZero():
+			return c.Used.Add(useKnownAfter)
+		case now.Sub(c.Since) < useKnownAfter:
+			return c.Since
+		}
+		return time.Time{}
+	}
 	slices.SortFunc(spare, func(a, b netip.Addr) int {
-		return cmp.Or(c[a].Used.Compare(c[b].Used), c[a].Since.Compare(c[b].Since), a.Compare(b))
+		return cmp.Or(needed(c[a]).Compare(needed(c[b])), c[a].Since.Compare(c[b].Since), a.Compare(b))
 	})
 	return spare
 }
 
-// Trim ends the claims that exceed a network's limit.
-func (c Claims) Trim(networkID string) {
-	spare := c.Spare(networkID)
-	for _, a := range spare[:max(0, len(spare)-maxSpare)] {
-		delete(c, a)
+// Excess returns the spare addresses beyond a network's limit.
+func (c Claims) Excess(networkID string, now time.Time) []netip.Addr {
+	spare := c.Spare(networkID, now)
+	return spare[:max(0, len(spare)-maxSpare)]
+}
+
+// AddVIP gives a service a virtual IP in a network: the highest address that is neither held nor claimed,
+// or else a spare one. Containers have precedence, so it adds none if less than an eighth would be left.
+func (c Claims) AddVIP(n Network, serviceID string, held func(netip.Addr) bool, now time.Time) {
+	first, last := n.room()
+	spare := c.Spare(n.ID, now)
+	free, reserve := len(spare), max(2, int(last-first)/8)
+	var addr netip.Addr
+	for i := last; i >= first && (free <= reserve || !addr.IsValid()); i-- {
+		a := fromUint(i)
+		if _, claimed := c[a]; !claimed && !held(a) && !n.reserved(a) {
+			free++
+			addr = cmp.Or(addr, a)
+		}
 	}
+	if free <= reserve {
+		return
+	}
+	if !addr.IsValid() {
+		addr = spare[0]
+	}
+	c[addr] = Claim{NetworkID: n.ID, Owner: Owner{ServiceID: serviceID}, VIP: true}
 }
 
 // Service is what the claims of a service depend on. Nodes exchange it as JSON.
@@ -60,6 +95,11 @@ type Service struct {
 	VIP      bool     `json:",omitempty"` // it has a virtual IP in each network
 	Named    bool     `json:",omitempty"` // its name resolves to that
 	Distinct bool     `json:",omitempty"` // no task can stand in for another
+}
+
+// Releases reports whether a claim of the service is no longer needed. The zero value is a removed service.
+func (s Service) Releases(c Claim) bool {
+	return (c.VIP || c.Ended) && !slices.Contains(s.Networks, c.NetworkID) || c.VIP && !s.VIP
 }
 
 // ClusterClaims is what the cluster says about claims.

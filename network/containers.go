@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"net/netip"
 	"slices"
 	"sync"
 	"time"
@@ -53,12 +54,15 @@ func (c *containers) lease(ctx context.Context, containerID string, places []Pla
 			return nil, nil, false, fmt.Errorf("already attached to other networks: %w", errdefs.ErrConflict)
 		}
 	}
-	if has && len(had) == len(places) {
+	if has && len(had) == len(places) && !c.file.get().unclaimed(containerID, places) {
 		return had, nil, false, nil
 	}
 	for _, p := range places {
 		if !slices.ContainsFunc(had, func(a Attachment) bool { return a.NetworkID == p.NetworkID }) {
 			joined = append(joined, p.NetworkID)
+			if err := c.vacate(ctx, c.file.get().kept(p.NetworkID, p.Owner), false); err != nil {
+				return nil, nil, false, err
+			}
 		}
 	}
 	for {
@@ -76,6 +80,24 @@ func (c *containers) lease(ctx context.Context, containerID string, places []Pla
 			return nil, nil, false, fmt.Errorf("wait for an address to be free again: %w", ctx.Err())
 		}
 	}
+}
+
+// vacate frees an address that an ended container still holds. Unless the caller knows that it has ended,
+// the system is asked.
+func (c *containers) vacate(ctx context.Context, addr netip.Addr, ended bool) error {
+	holder, a, held := c.file.get().holder(addr)
+	if !held {
+		return nil
+	}
+	if vacated, err := c.links.vacate(ctx, holder, wire{Attachment: a}, ended); !vacated {
+		return err
+	}
+	return c.file.change(func(s *state) error {
+		if _, still := s.Leases[holder]; still {
+			s.leave(holder, a.NetworkID, time.Now())
+		}
+		return nil
+	})
 }
 
 // Attach gives a container a network namespace with one interface for each

@@ -98,10 +98,16 @@ func (s *state) chooseIPv6(n Network, wanted netip.Addr, taken map[netip.Addr]bo
 	if n.Range6.IsValid() {
 		from = n.Range6
 	}
-	for a := from.Masked().Addr(); from.Contains(a); a = a.Next() {
-		_, recent := s.Released[a]
-		if n.Subnet6.Masked().Addr().Less(a) && a != gateway && !taken[a] && !recent {
-			return netip.PrefixFrom(a, n.Subnet6.Bits()), nil
+	claimed := make(map[netip.Addr]bool)
+	for _, c := range s.Claims {
+		claimed[c.Addr6] = true
+	}
+	for _, avoid := range []map[netip.Addr]bool{claimed, nil} {
+		for a := from.Masked().Addr(); from.Contains(a); a = a.Next() {
+			_, recent := s.Released[a]
+			if n.Subnet6.Masked().Addr().Less(a) && a != gateway && !taken[a] && !recent && !avoid[a] {
+				return netip.PrefixFrom(a, n.Subnet6.Bits()), nil
+			}
 		}
 	}
 	return netip.Prefix{}, fmt.Errorf("network %s: no free address in %s: %w", n.Name, from, errdefs.ErrResourceExhausted)

@@ -103,7 +103,7 @@ func (l *netlinkLinks) dropOldGateways(bridge netlink.Link, n Network) error {
 		return fmt.Errorf("list addresses: %w", err)
 	}
 	for _, a := range has {
-		if p, ok := prefixOf(a.IPNet); ok && n.Subnet6.Contains(p.Addr()) && p.Addr() != n.Gateway6 {
+		if p, ok := prefixOf(a.IPNet); ok && n.Subnet6.Contains(p.Addr()) && p.Addr() != n.Gateway6 && !p.IsSingleIP() { // see answer6
 			if err := l.host.AddrDel(bridge, &a); err != nil {
 				return fmt.Errorf("delete address %s: %w", p, err)
 			}

@@ -51,6 +51,11 @@ type links interface {
 	mtuOf(ctx context.Context, local netip.Addr) (int, error)
 	// resize sets the MTU of both ends of the container's existing links.
 	resize(ctx context.Context, containerID string, wires []wire) error
+	// answer makes the host answer on a network's bridge for exactly these sorted addresses.
+	answer(ctx context.Context, n Network, addrs []netip.Addr) error
+	// vacate disconnects the link of a container that has ended, if detach would take long.
+	// Unless ended is set, it finds out whether the container has.
+	vacate(ctx context.Context, containerID string, w wire, ended bool) (vacated bool, err error)
 	close() error
 }
 

@@ -35,7 +35,7 @@ func newIfconfigLinks(m mark, j journal, run command.Runner, set framer) *ifconf
 	return &ifconfigLinks{
 		ifconfig: c, mark: m,
 		maker:  &interfaceMaker{ifconfig: c, mark: m, journal: j},
-		tables: &tunnelTables{ifconfig: c, mark: m, setFrame: set, last: make(map[string]map[string]netip.Addr)},
+		tables: &tunnelTables{ifconfig: c, mark: m, setFrame: set, last: make(map[string]map[string]netip.Addr), proxies: make(map[string]proxies)},
 	}
 }
 

@@ -43,6 +43,7 @@ type Manager struct {
 	*bridges    // Ensure, Remove, Get, List
 	*containers // Lease, Attach, Attachments, Detach, Sweep
 	*tunnels    // SetPeers, SetEncryptedPeers
+	*takeover   // Take
 
 	mark  mark
 	links links
@@ -95,6 +96,7 @@ func Open(ctx context.Context, cfg Config) (_ *Manager, err error) {
 	m.bridges = &bridges{name: cfg.Name, pool: cfg.Pool, mark: m.mark, links: m.links, file: m.file, log: cfg.Logger}
 	m.containers = &containers{links: m.links, file: m.file, strays: make(map[string]bool)}
 	m.tunnels = &tunnels{bridges: m.bridges, containers: m.containers, links: m.links, log: cfg.Logger}
+	m.takeover = newTakeover(m.containers, cfg.Logger)
 	if err := m.bridges.open(ctx); err != nil {
 		return nil, err
 	}
@@ -108,7 +110,7 @@ func Open(ctx context.Context, cfg Config) (_ *Manager, err error) {
 //
 // Repair also removes what Sweep could not.
 func (m *Manager) Repair(ctx context.Context) (done []Repaired, err error) {
-	defer func() { err = errors.Join(err, m.sweepStrays(ctx)) }()
+	defer func() { err = errors.Join(err, m.sweepStrays(ctx), m.takeover.repair(ctx)) }()
 	wires := make(map[string][]wire)
 	s := m.file.get()
 	for id := range s.Leases {
@@ -172,7 +174,10 @@ func (m *Manager) Uplinks(ctx context.Context) ([]string, error) {
 }
 
 // Close releases the system's handles. All networks stay in place.
-func (m *Manager) Close() error { return m.links.close() }
+func (m *Manager) Close() error {
+	m.stop()
+	return m.links.close()
+}
 
 // Destroy removes all interfaces, namespaces and leases of this state
 // directory.

@@ -33,10 +33,12 @@ type fakeLinks struct {
 	peers     map[string][]Peer        // by network ID
 	carrier   int                      // MTU of the interface that carries tunnels
 	resizeErr error
+	answers   map[string][]netip.Addr // by network ID
+	dying     map[string]bool         // by container ID
 }
 
 func newFakeLinks() *fakeLinks {
-	return &fakeLinks{foreign: map[string]bool{}, bridges: map[string]Network{}, wired: map[string][]wire{}, peers: map[string][]Peer{}}
+	return &fakeLinks{foreign: map[string]bool{}, bridges: map[string]Network{}, wired: map[string][]wire{}, peers: map[string][]Peer{}, answers: map[string][]netip.Addr{}}
 }
 
 func (f *fakeLinks) boot(context.Context) (string, error)         { return "boot", nil }
@@ -120,6 +122,13 @@ func (f *fakeLinks) faults(_ context.Context, nets []Network, _ map[string][]wir
 		}
 	}
 	return out, nil
+}
+func (f *fakeLinks) answer(_ context.Context, n Network, addrs []netip.Addr) error {
+	f.answers[n.ID] = addrs
+	return nil
+}
+func (f *fakeLinks) vacate(_ context.Context, id string, _ wire, _ bool) (bool, error) {
+	return f.dying[id], nil
 }
 func (f *fakeLinks) join(context.Context, string, []wire) error { return nil }
 

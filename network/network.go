@@ -14,8 +14,8 @@
 // after a crash the next daemon finds what the last one created.
 //
 // A Manager consists of bridges (the networks), containers (their links and
-// addresses), tunnels (to other nodes) and a stateFile. What differs between
-// Linux and FreeBSD is behind the interface links.
+// addresses), tunnels (to other nodes), a takeover (of virtual addresses) and a
+// stateFile. What differs between Linux and FreeBSD is behind the interface links.
 package network
 
 import (
@@ -117,6 +117,7 @@ type Place struct {
 	// Priority decides which network has the container's default route: the one with
 	// the highest priority, and of several the first. Internal networks never have it.
 	Priority int
+	Owner    Owner // for whom the address is kept after the container's end; optional
 }
 
 // Anywhere returns a Place in each network with an address that the node picks.

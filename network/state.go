@@ -30,6 +30,9 @@ type state struct {
 	// Making holds interfaces that are being created and have no mark yet, by
 	// their temporary name.
 	Making map[string]unfinished `json:"making,omitempty"`
+	// Claims outlive a reboot. Use the method claims for their field Ended.
+	Claims   Claims             `json:"claims,omitempty"`
+	Services map[string]Service `json:"services,omitzero"` // see ClusterClaims; never modified
 }
 
 type networkRecord struct {
@@ -51,6 +54,7 @@ func newState(boot string) *state {
 	return &state{
 		Version: stateVersion, Boot: boot,
 		Networks: map[string]networkRecord{}, Leases: map[string][]Attachment{}, Released: map[netip.Addr]time.Time{}, Making: map[string]unfinished{},
+		Claims: Claims{},
 	}
 }
 
@@ -58,6 +62,7 @@ func newState(boot string) *state {
 func (s *state) clone() *state {
 	c := *s
 	c.Networks, c.Leases, c.Released, c.Making = maps.Clone(s.Networks), maps.Clone(s.Leases), maps.Clone(s.Released), maps.Clone(s.Making)
+	c.Claims = maps.Clone(s.Claims)
 	return &c
 }
 
@@ -130,6 +135,9 @@ func (s *state) lease(containerID string, places []Place, now time.Time) (at []A
 		if n.VNI != 0 {
 			place.Addr6 = n.addr6(addr)
 		}
+		if old := s.Claims[addr].Addr6; addr == s.kept(n.ID, place.Owner) && !place.Addr6.IsValid() && !taken[old] {
+			place.Addr6 = old
+		}
 		addr6, err := s.chooseIPv6(n.Network, place.Addr6, taken)
 		if err != nil {
 			return nil, 0, err
@@ -140,13 +148,17 @@ func (s *state) lease(containerID string, places []Place, now time.Time) (at []A
 			NetworkID: n.ID, Addr: netip.PrefixFrom(addr, n.Subnet.Bits()), Addr6: addr6, Gateway: n.Gateway,
 			Gateway6: n.Gateway6, MAC: cmp.Or(place.MAC, macOf(addr)), Interface: name, LinkLocal: place.LinkLocal,
 		})
-		if !place.Addr.IsValid() {
+		if !place.Addr.IsValid() && addr != s.kept(n.ID, place.Owner) {
 			n.Cursor = addr
 			s.Networks[n.ID] = n
 		}
 	}
+	for i, place := range places {
+		s.claim(at[i], place, now)
+	}
 	slices.SortStableFunc(at, func(a, b Attachment) int { return cmp.Compare(rank[b.NetworkID], rank[a.NetworkID]) })
 	s.Leases[containerID] = at
+	s.settleClaims(now)
 	return at, 0, nil
 }
 
@@ -162,12 +174,14 @@ func freeInterface(used map[string]bool) string {
 // choose returns the wanted address if it can be used in the network, or the
 // next free one if none is wanted.
 func (s *state) choose(n networkRecord, containerID string, place Place, taken map[netip.Addr]bool, now time.Time) (addr netip.Addr, wait time.Duration, err error) {
-	wanted := place.Addr
+	wanted, kept := place.Addr, s.kept(n.ID, place.Owner)
 	switch {
 	case place.MAC != "" && n.VNI != 0:
 		return netip.Addr{}, 0, fmt.Errorf("network %s is an overlay, where other nodes derive MAC addresses from IP addresses: a custom one is not supported: %w", n.Name, errdefs.ErrInvalidArgument)
+	case !wanted.IsValid() && n.VNI == 0 && kept.IsValid() && !taken[kept]:
+		return kept, 0, nil
 	case !wanted.IsValid() && n.VNI == 0:
-		return pick(n.Network, n.Cursor, taken, s.Released, now)
+		return s.pickUnclaimed(n, taken, now)
 	case !wanted.IsValid():
 		return netip.Addr{}, 0, fmt.Errorf("network %s is an overlay, which requires an address: %w", n.Name, errdefs.ErrInvalidArgument)
 	case !n.Subnet.Contains(wanted):
@@ -176,6 +190,8 @@ func (s *state) choose(n networkRecord, containerID string, place Place, taken m
 		return netip.Addr{}, 0, fmt.Errorf("network %s: %s is not an address for a container in %s: %w", n.Name, wanted, n.Subnet, errdefs.ErrInvalidArgument)
 	case taken[wanted] && s.heldByEarlierRun(containerID, wanted):
 		return netip.Addr{}, dyingPoll, nil
+	case n.VNI == 0 && s.Claims[wanted].VIP:
+		return netip.Addr{}, 0, fmt.Errorf("network %s: address %s: Address already in use, as the virtual IP of service %s: %w", n.Name, wanted, s.Claims[wanted].ServiceID, errdefs.ErrConflict)
 	case taken[wanted]:
 		return netip.Addr{}, 0, fmt.Errorf("network %s: address %s: Address already in use: %w", n.Name, wanted, errdefs.ErrConflict)
 	}
@@ -224,6 +240,10 @@ func (s *state) release(containerID string, now time.Time) {
 // free remembers when the addresses of an interface were released.
 func (s *state) free(a Attachment, now time.Time) {
 	s.Released[a.Addr.Addr()] = now
+	if c, ok := s.Claims[a.Addr.Addr()]; ok && !s.ofCluster(c) {
+		c.Since = now.UTC().Round(0)
+		s.Claims[a.Addr.Addr()] = c
+	}
 	if a.Addr6.IsValid() {
 		s.Released[a.Addr6.Addr()] = now
 	}

@@ -66,6 +66,8 @@ func readState(path, boot string) (*state, error) {
 	}
 	s := newState(boot)
 	maps.Copy(s.Networks, read.Networks)
+	maps.Copy(s.Claims, read.Claims)
+	s.Services = read.Services
 	if read.Boot == boot {
 		maps.Copy(s.Leases, read.Leases)
 		maps.Copy(s.Released, read.Released)

@@ -5,10 +5,12 @@ package network
 import (
 	"context"
 	"fmt"
+	"maps"
 	"net/netip"
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 
 	"satld/internal/command"
 )
@@ -18,12 +20,15 @@ import (
 // node to which each is sent. This host answers ARP requests and neighbour
 // solicitations for addresses on other nodes.
 //
-// Its methods must not run concurrently.
+// Only syncProxies may run concurrently with its other methods.
 type tunnelTables struct {
 	*ifconfig
 	mark     mark
 	setFrame framer
 	last     map[string]map[string]netip.Addr // entries that syncFrames set, by tunnel
+
+	proxying sync.Mutex
+	proxies  map[string]proxies // by network ID
 }
 
 // maxDump is how many entries of a tunnel the kernel can surely print. It uses
@@ -95,28 +100,53 @@ func (t *tunnelTables) syncBridge(ctx context.Context, bridge, tunnel string, wa
 	return nil
 }
 
-// syncNeighbours makes this host answer ARP requests and neighbour solicitations on
-// a network's bridge for exactly the peers.
+// proxies are the addresses for which this host answers on a bridge, with their hardware
+// addresses. A nil map is not known yet: the entries of the last daemon stay.
+type proxies struct {
+	peers map[netip.Addr]string // on other nodes
+	taken map[netip.Addr]string // virtual addresses, which have precedence
+}
+
+// syncNeighbours makes this host answer for exactly these peers of a network.
 func (t *tunnelTables) syncNeighbours(ctx context.Context, n Network, peers []Peer) error {
 	want := make(map[netip.Addr]string)
 	for _, p := range peers {
-		want[p.Addr] = macOf(p.Addr)
+		if want[p.Addr] = macOf(p.Addr); n.Subnet6.IsValid() {
+			want[n.addr6(p.Addr)] = macOf(p.Addr)
+		}
+	}
+	return t.syncProxies(ctx, n, macOf(n.Gateway), func(p *proxies) { p.peers = want })
+}
+
+// syncProxies changes for which addresses this host answers ARP requests and neighbour
+// solicitations on a network's bridge, whose own hardware address is given.
+func (t *tunnelTables) syncProxies(ctx context.Context, n Network, own string, change func(*proxies)) error {
+	t.proxying.Lock()
+	defer t.proxying.Unlock()
+	p := t.proxies[n.ID]
+	change(&p)
+	t.proxies[n.ID] = p
+	update := func(tool, flag string, ipv6 bool, has map[netip.Addr]string) error {
+		want := maps.Clone(has)
+		maps.DeleteFunc(want, func(_ netip.Addr, mac string) bool {
+			return mac == own && p.taken != nil || mac != own && (p.peers != nil || n.VNI == 0)
+		})
+		maps.Copy(want, p.peers)
+		maps.Copy(want, p.taken)
+		maps.DeleteFunc(want, func(a netip.Addr, _ string) bool { return a.Is6() != ipv6 })
+		return t.publish(ctx, tool, flag, has, want)
 	}
 	out, err := t.run(ctx, command.New("arp", "-an", "-i", n.Bridge))
 	if err != nil {
 		return err
 	}
-	if err := t.publish(ctx, "arp", "pub", parseARP(out), want); err != nil || !n.Subnet6.IsValid() {
+	if err := update("arp", "pub", false, parseARP(out)); err != nil || !n.Subnet6.IsValid() {
 		return err
-	}
-	want6 := make(map[netip.Addr]string)
-	for addr, mac := range want {
-		want6[n.addr6(addr)] = mac
 	}
 	if out, err = t.run(ctx, command.New("ndp", "-an")); err != nil {
 		return err
 	}
-	return t.publish(ctx, "ndp", "proxy", parseNDP(out, n.Bridge), want6)
+	return update("ndp", "proxy", true, parseNDP(out, n.Bridge))
 }
 
 // publish turns the entries in has into want with arp(8) or ndp(8). flag is the tool's

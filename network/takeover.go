@@ -1,0 +1,201 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+package network
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"maps"
+	"net/netip"
+	"slices"
+	"sync"
+	"time"
+)
+
+const (
+	// announceEvery is the time between announcements of an address for which a container or a
+	// tunnel may answer too.
+	announceEvery = time.Second
+	// announcements is how often other addresses are announced after a change.
+	announcements = 3
+)
+
+// takeover makes the containers of a network send their packets for certain addresses to this
+// host, whose packet filter redirects them.
+type takeover struct {
+	links      links
+	file       *stateFile
+	log        *slog.Logger
+	containers *containers
+	vacating   sync.WaitGroup
+	send       func(bridge string, addr netip.Addr, mac string) error // see announce
+
+	mu        sync.Mutex
+	started   bool                    // Take was called
+	taken     map[netip.Addr]bool     // of the last Take: true if taken, false if attracted
+	answered  map[string][]netip.Addr // what each network's bridge is known to answer for
+	announced map[netip.Addr]int      // announcements that are left
+	timer     *time.Timer
+	closed    bool
+}
+
+func newTakeover(c *containers, log *slog.Logger) *takeover {
+	return &takeover{links: c.links, file: c.file, containers: c, log: log,
+		send: announce, answered: make(map[string][]netip.Addr), announced: make(map[netip.Addr]int)}
+}
+
+// Take makes this host answer ARP requests and neighbour solicitations for exactly the taken
+// addresses. It also announces them, and the attracted ones, to the containers that know another
+// hardware address. A container still has an attracted address, so the host can forward to it.
+func (t *takeover) Take(ctx context.Context, taken, attracted []netip.Addr) error {
+	now := make(map[netip.Addr]bool, len(taken)+len(attracted))
+	for _, a := range attracted {
+		now[a] = false
+	}
+	for _, a := range taken {
+		now[a] = true
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	before := t.taken
+	t.taken, t.started = now, true
+	err := t.answer(ctx)
+	for _, all := range []map[netip.Addr]bool{before, now} {
+		for a := range all {
+			was, had := before[a]
+			if is, has := now[a]; was != is || had != has {
+				t.announced[a] = announcements
+			}
+		}
+	}
+	for _, a := range taken {
+		if a.Is4() && !before[a] {
+			t.evict(ctx, a)
+		}
+	}
+	if !maps.Equal(before, now) {
+		t.announce(func(a netip.Addr) bool { return t.announced[a] == announcements })
+	}
+	return err
+}
+
+// evict keeps an ended container from answering for its address, in the background: that writes to the disk.
+func (t *takeover) evict(ctx context.Context, addr netip.Addr) {
+	if _, _, held := t.file.get().holder(addr); !held {
+		return
+	}
+	t.vacating.Go(func() {
+		if err := t.containers.vacate(ctx, addr, true); err != nil && ctx.Err() == nil {
+			t.log.Warn("cannot disconnect an ended container", "addr", addr, "err", err)
+		}
+	})
+}
+
+// answer updates the bridges whose addresses have changed; the caller holds the lock.
+func (t *takeover) answer(ctx context.Context) error {
+	var errs []error
+	networks := t.file.get().Networks
+	maps.DeleteFunc(t.answered, func(id string, _ []netip.Addr) bool { return networks[id].ID == "" })
+	for id, n := range networks {
+		var want []netip.Addr
+		for a, taken := range t.taken {
+			if taken && n.has(a) {
+				want = append(want, a)
+			}
+		}
+		slices.SortFunc(want, netip.Addr.Compare)
+		if has, known := t.answered[id]; n.removing || known && slices.Equal(has, want) {
+			continue
+		}
+		delete(t.answered, id)
+		if err := t.links.answer(ctx, n.Network, want); err != nil {
+			errs = append(errs, fmt.Errorf("answer for the virtual addresses of network %s: %w", n.Name, err))
+		} else {
+			t.answered[id] = want
+		}
+	}
+	return errors.Join(errs...)
+}
+
+func (n Network) has(a netip.Addr) bool { return n.Subnet.Contains(a) || n.Subnet6.Contains(a) }
+
+// repair restores the answers that another program has removed, or that went with a bridge.
+func (t *takeover) repair(ctx context.Context) error {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if !t.started {
+		return nil // those of the last daemon are still valid
+	}
+	maps.DeleteFunc(t.answered, func(_ string, has []netip.Addr) bool { return len(has) > 0 })
+	return t.answer(ctx)
+}
+
+// announce announces the due addresses that need it, and schedules the next time; the caller
+// holds the lock.
+func (t *takeover) announce(due func(netip.Addr) bool) {
+	s := t.file.get()
+	for a, c := range s.claims() {
+		for _, a := range []netip.Addr{a, c.Addr6} {
+			if _, ours := t.taken[a]; ours && !c.VIP && !c.Ended {
+				t.announced[a] = max(t.announced[a], 1)
+			}
+		}
+	}
+	if len(t.announced) > 0 && t.timer == nil && !t.closed {
+		t.timer = time.AfterFunc(announceEvery, t.announceAgain)
+	}
+	var errs []error
+	for a, left := range t.announced {
+		if !due(a) {
+			continue
+		}
+		if t.announced[a] = left - 1; left == 1 {
+			delete(t.announced, a)
+		}
+		for _, n := range s.Networks {
+			if !n.has(a) || n.removing {
+				continue
+			}
+			if _, ours := t.taken[a]; ours {
+				errs = append(errs, t.send(n.Bridge, a, ""))
+			} else if mac := s.macAt(n.Network, a); mac != "" {
+				errs = append(errs, t.send(n.Bridge, a, mac))
+			}
+		}
+	}
+	if err := errors.Join(errs...); err != nil {
+		t.log.Warn("cannot announce virtual addresses", "err", err)
+	}
+}
+
+// macAt returns the hardware address of the container that has or gets an address, or "".
+func (s *state) macAt(n Network, addr netip.Addr) string {
+	if _, a, held := s.holder(addr); held {
+		return a.MAC
+	}
+	if addr.Is6() && n.VNI != 0 {
+		addr = OverlayAddr4(n.Subnet, n.Subnet6, addr)
+	}
+	if !addr.Is4() {
+		return ""
+	}
+	return macOf(addr)
+}
+
+func (t *takeover) announceAgain() {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.timer = nil; !t.closed {
+		t.announce(func(netip.Addr) bool { return true })
+	}
+}
+
+// stop ends the work in the background.
+func (t *takeover) stop() {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.closed = true
+	t.vacating.Wait()
+}

@@ -1,0 +1,34 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+package network
+
+import (
+	"context"
+	"net/netip"
+
+	"satld/internal/command"
+)
+
+// answer implements links with proxy entries that have the bridge's hardware address.
+func (l *ifconfigLinks) answer(ctx context.Context, n Network, addrs []netip.Addr) error {
+	bridge, found, err := l.look(ctx, n.Bridge)
+	if err != nil || !found { // Repair restores the bridge, and then its answers
+		return err
+	}
+	want := make(map[netip.Addr]string, len(addrs))
+	for _, a := range addrs {
+		want[a] = bridge.Ether
+	}
+	return l.tables.syncProxies(ctx, n, bridge.Ether, func(p *proxies) { p.taken = want })
+}
+
+// vacate implements links. A dying jail keeps its interface for up to a minute, or longer.
+func (l *ifconfigLinks) vacate(ctx context.Context, jail string, w wire, ended bool) (bool, error) {
+	if !ended && l.attached(ctx, jail) {
+		return false, nil
+	}
+	if _, err := l.run(ctx, command.New("ifconfig", l.mark.pair(jail, w).outer, "down")); err != nil && !missing(err) {
+		return false, err
+	}
+	return true, nil
+}
