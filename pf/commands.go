@@ -39,11 +39,10 @@ func (a anchors) calls(old *contents, now contents) (out []call) {
 	for _, t := range tablesOf(old.rules) {
 		before[t.name] = t.entries
 	}
-	for _, p := range poolsOf(now.rules) {
-		// A rule must never be on while its table is empty (see type pool), so the order
-		// of the two calls matters.
-		order := p.tables()
-		if len(p.addrs) == 0 {
+	// A rule must never be on while its table is empty (see type pool), so the order
+	// of the two calls for a pool matters.
+	replace := func(order []table, empty bool) {
+		if empty {
 			slices.Reverse(order)
 		}
 		for _, t := range order {
@@ -52,6 +51,13 @@ func (a anchors) calls(old *contents, now contents) (out []call) {
 			}
 		}
 	}
+	for _, p := range poolsOf(now.rules) {
+		replace(p.tables(), len(p.addrs) == 0)
+	}
+	for _, p := range now.rules.Virtual.Pools {
+		replace(virtualTables(p), len(p.Endpoints) == 0)
+	}
+	replace(kindTables(now.rules.Virtual), false)
 	return out
 }
 
@@ -81,7 +87,7 @@ func leftovers(listing string, now redirect.Rules) (names []string) {
 		wanted[t.name] = true
 	}
 	for _, name := range strings.Fields(listing) {
-		pool := strings.HasPrefix(name, "satl_p") || strings.HasPrefix(name, "satl_c")
+		pool := strings.HasPrefix(name, "satl_p") || strings.HasPrefix(name, "satl_c") || strings.HasPrefix(name, "satl_v")
 		if pool && !wanted[name] {
 			names = append(names, name)
 		}

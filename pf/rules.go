@@ -157,7 +157,10 @@ func tablesOf(r redirect.Rules) (out []table) {
 	for _, p := range poolsOf(r) {
 		out = append(out, p.tables()...)
 	}
-	return out
+	for _, p := range r.Virtual.Pools {
+		out = append(out, virtualTables(p)...)
+	}
+	return append(out, kindTables(r.Virtual)...)
 }
 
 // hostConfig is the part of the host's configuration that the rules depend on.
@@ -203,6 +206,7 @@ func rdrText(r redirect.Rules, host hostConfig, what extent) string {
 			fmt.Fprintf(&translation, "no rdr on %s from ! <satl_i_%s> to any\n", on, bridge)
 		}
 	}
+	redirectVirtual(&translation, r.Virtual)
 	// Connections of the host to itself arrive on lo0. Redirecting them there breaks them
 	// unless pf filters local connections. Those to 127.0.0.1 and ::1 are never redirected, even
 	// if they arrive from outside.
@@ -235,6 +239,7 @@ func rdrText(r redirect.Rules, host hostConfig, what extent) string {
 		fmt.Fprintf(&filter, "block return in quick on ! lo0 %s\n", p.match("any"))
 	}
 	isolate(&tables, &filter, r.Subnets, host)
+	filterVirtual(&filter, r.Virtual, host)
 	return tables.String() + translation.String() + filter.String()
 }
 

@@ -89,8 +89,9 @@ func parseState(f []string) (pfState, bool) {
 		return pfState{Connection: redirect.Connection{Proto: f[1], Answers: right}, client: changed, via: left}, true
 	}
 	// The last field has the TCP states of both ends; the client's comes second.
-	answered, _, _ := strings.Cut(f[len(f)-1], ":")
+	answered, asked, _ := strings.Cut(f[len(f)-1], ":")
 	conn := redirect.Connection{Proto: f[1], Dialled: changed, Answers: left, HalfOpen: f[1] == "tcp" && answered == "CLOSED"}
+	conn.Closed = asked == "CLOSING" || asked == "FIN_WAIT_2" || asked == "TIME_WAIT"
 	return pfState{Connection: conn, in: true, client: right}, true
 }
 

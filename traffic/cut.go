@@ -34,6 +34,7 @@ type runningCut struct {
 	done           chan error
 	rules          redirect.Rules // at its start
 	pending, again []redirect.Flow
+	virtual        bool // it has the flow for virtual addresses
 }
 
 // done returns a channel with the result of the running Cut.
@@ -53,14 +54,21 @@ func (c *cutter) start(ctx context.Context, rules redirect.Rules, now time.Time)
 	ctx, cancel := context.WithCancel(ctx)
 	run := &runningCut{cancel: cancel, done: make(chan error, 1), rules: rules, pending: c.pending, again: c.again}
 	c.running, c.pending, c.again = run, nil, nil
-	go func() { run.done <- c.table.cfg.Redirector.Cut(ctx, flows) }()
+	run.virtual = len(flows) > 0 && flows[0].Virtual != nil
+	go func() {
+		err := c.table.cfg.Redirector.Cut(ctx, flows)
+		if run.virtual {
+			c.table.cfg.Addresses.Used(flows[0].Virtual.Used())
+		}
+		run.done <- err
+	}()
 }
 
 // yield must be called before rules are written. If they have a new endpoint, it
 // stops the running Cut, which does not know that endpoint and would cut its
 // connections too. The flows of that Cut become pending again.
 func (c *cutter) yield(rules redirect.Rules) {
-	if c.running == nil || !addsEndpoint(c.running.rules, rules) {
+	if c.running == nil || !addsEndpoint(c.running.rules, rules) && (!c.running.virtual || !rules.Virtual.Revives(c.running.rules.Virtual)) {
 		return
 	}
 	c.running.cancel()

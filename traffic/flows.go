@@ -59,10 +59,17 @@ func endedFlows(b Backend) (flows []redirect.Flow) {
 }
 
 // refresh excludes from flows the connections to the endpoints in rules, some of
-// which may have returned to their pool. It also merges duplicates.
+// which may have returned to their pool. It also merges duplicates. The flow for virtual
+// addresses comes first.
 func refresh(flows []redirect.Flow, rules redirect.Rules) []redirect.Flow {
 	var out []redirect.Flow
+	if slices.ContainsFunc(flows, func(f redirect.Flow) bool { return f.Virtual != nil }) {
+		out = append(out, redirect.Flow{Virtual: redirect.NewVirtualFlow(rules.Virtual)})
+	}
 	for _, f := range flows {
+		if f.Virtual != nil {
+			continue
+		}
 		endpoints := rules.Endpoints(f.Key)
 		if !f.Endpoint.IsValid() {
 			f.Keep = endpoints

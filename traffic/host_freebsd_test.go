@@ -100,7 +100,7 @@ func newHost(t *testing.T) *host {
 	}})
 	n.remote = jailtest.New(t, "nthRemote")
 	n.remote.Join(t, "950", hostEnd, remoteEnd)
-	n.Table = New(Config{Redirector: both{filter, local}, Subnets: func() (out []redirect.Subnet) {
+	n.Table = New(Config{Redirector: both{filter, local}, Addresses: usedAddresses{m, t}, WatchDraining: true, Subnets: func() (out []redirect.Subnet) {
 		for _, x := range m.List() {
 			out = append(out, redirect.Subnet{Bridge: x.Bridge, Prefix: x.Subnet, Internal: x.Internal, BridgeAddr: x.Gateway})
 			if x.Subnet6.IsValid() {

@@ -4,6 +4,7 @@ package traffic
 
 import (
 	"context"
+	"net/netip"
 	"slices"
 	"time"
 
@@ -13,6 +14,7 @@ import (
 const (
 	auditEvery    = 5 * time.Second
 	reassertEvery = time.Minute
+	sampleEvery   = 10 * time.Minute // a cut also shows which virtual addresses are in use
 	// A failed attempt is retried after firstBackoff, and then after twice as long
 	// each time, up to maxBackoff. A further change is applied at once all the same.
 	firstBackoff = 250 * time.Millisecond
@@ -97,8 +99,10 @@ type reconciler struct {
 	retryAt    time.Time
 	auditAt    time.Time
 	reassertAt time.Time
-	yielded    bool            // the last audit was interrupted by a change
-	open       map[string]bool // groups that fail open
+	yielded    bool                // the last audit was interrupted by a change
+	open       map[string]bool     // groups that fail open
+	removed    map[netip.Addr]bool // see virtualView
+	sampleAt   time.Time           // when to look which virtual addresses are in use
 }
 
 func newReconciler(t *Table) *reconciler { return &reconciler{table: t, cuts: cutter{table: t}} }
@@ -145,12 +149,15 @@ func (r *reconciler) next() time.Time {
 func (r *reconciler) reconcile(ctx context.Context, now time.Time) {
 	t := r.table
 	gen, backends, ended := t.takeChanges()
-	r.cuts.pending = append(r.cuts.pending, ended...)
+	for _, b := range ended {
+		r.cuts.pending = append(r.cuts.pending, endedFlows(b)...)
+	}
 	var subnets []redirect.Subnet
 	if t.cfg.Subnets != nil {
 		subnets = t.cfg.Subnets()
 	}
 	rules := Plan(backends, subnets)
+	rules.Virtual = r.planVirtual(backends, ended, subnets)
 	r.logFailOpen(backends)
 	t.metrics.show(rules, backends)
 
@@ -187,7 +194,7 @@ func (r *reconciler) reconcile(ctx context.Context, now time.Time) {
 func (r *reconciler) write(ctx context.Context, rules redirect.Rules, now time.Time) bool {
 	t := r.table
 	start := time.Now()
-	err := t.cfg.Redirector.Apply(ctx, rules)
+	err := r.apply(ctx, rules)
 	t.metrics.applied(time.Since(start), err)
 	if err != nil {
 		r.backoff = nextBackoff(r.backoff)
@@ -199,6 +206,9 @@ func (r *reconciler) write(ctx context.Context, rules redirect.Rules, now time.T
 		return false
 	}
 	r.cuts.pending = append(r.cuts.pending, staleFlows(r.written, rules)...)
+	if v := rules.Virtual; len(v.Taken)+len(v.Shared) > 0 && (r.written == nil || v.Outdates(r.written.Virtual) || !now.Before(r.sampleAt)) {
+		r.cuts.pending, r.sampleAt = append(r.cuts.pending, redirect.Flow{Virtual: new(redirect.VirtualFlow)}), now.Add(sampleEvery)
+	}
 	r.written, r.reassertAt = &rules, now.Add(reassertEvery)
 	return true
 }

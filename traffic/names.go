@@ -20,8 +20,8 @@ const shortID = 12
 
 // Lookup implements dns.Names. These names exist:
 //
-//	SERVICE, an alias         the backends that serve, or that the service falls back on
-//	tasks.SERVICE or .ALIAS   the same; with NotReadyNames also those that are starting
+//	SERVICE, an alias         the backends that serve, or that the service falls back on; or its virtual IP
+//	tasks.SERVICE or .ALIAS   the same backends; with NotReadyNames also those that are starting
 //	CONTAINER, SERVICE.SLOT,
 //	12 characters of its ID   that container while its process runs
 //	any of these.NETWORK      the same, in that network only
@@ -111,7 +111,9 @@ func (t *Table) lookup(records []*record, s scope, name string) (addrs []netip.A
 			if order < 0 {
 				best, addrs = p, nil
 			}
-			if r.listed(kind, open) {
+			if vip := t.namedVIP(r.Backend, e, kind); vip.IsValid() {
+				addrs = append(addrs, vip)
+			} else if r.listed(kind, open) {
 				if addrs = append(addrs, e.Addr); e.Addr6.IsValid() {
 					addrs = append(addrs, e.Addr6)
 				}

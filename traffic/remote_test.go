@@ -51,7 +51,7 @@ func TestRemoteFlowsAreCut(t *testing.T) {
 	table := New(Config{})
 	table.SetRemote([]Backend{remoteBackend("b", "10.89.1.3", true)})
 	table.SetRemote([]Backend{remoteBackend("c", "10.89.1.4", true)})
-	if len(table.ended) != 2 || table.ended[0].Endpoint.String() != "10.89.1.3:80" || !table.ended[0].All {
+	if cut := endedFlows(table.ended[0]); len(cut) != 2 || cut[0].Endpoint.String() != "10.89.1.3:80" || !cut[0].All {
 		t.Errorf("ended %v", table.ended)
 	}
 }

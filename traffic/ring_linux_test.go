@@ -43,9 +43,12 @@ func newNode(t testing.TB) *node {
 	nettest.Must(t, err)
 	filter, err := nft.New(nft.Config{Table: "satl_" + m.Mark()})
 	nettest.Must(t, err)
-	tab := New(Config{Redirector: filter, Subnets: func() (out []redirect.Subnet) {
+	tab := New(Config{Redirector: filter, Addresses: usedAddresses{m, t}, Subnets: func() (out []redirect.Subnet) {
 		for _, n := range m.List() {
 			out = append(out, redirect.Subnet{Bridge: n.Bridge, Prefix: n.Subnet, Internal: n.Internal})
+			if n.Subnet6.IsValid() {
+				out = append(out, redirect.Subnet{Bridge: n.Bridge, Prefix: n.Subnet6, Internal: n.Internal})
+			}
 		}
 		return out
 	}})

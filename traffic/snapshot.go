@@ -4,15 +4,17 @@ package traffic
 
 import (
 	"maps"
+	"net/netip"
 	"slices"
 )
 
 // Snapshot holds all that names depend on, so that another process can resolve them.
 type Snapshot struct {
 	Backends  []Backend
-	Withdrawn map[string]bool      // by container ID
-	Networks  map[string]Network   // by ID
-	Services  map[string][]Backend // results of Config.Known by name; Table.Snapshot leaves them to its caller
+	Withdrawn map[string]bool       // by container ID
+	Networks  map[string]Network    // by ID
+	Services  map[string][]Backend  // results of Config.Known by name; Table.Snapshot leaves them to its caller
+	VIPs      map[string]netip.Addr // those that names resolve to, by vipKey
 }
 
 // Generation returns a number that grows with each change of a backend.
@@ -34,7 +36,7 @@ func (t *Table) NamesComplete() bool {
 
 // Snapshot returns the current names.
 func (t *Table) Snapshot() Snapshot {
-	s := Snapshot{Withdrawn: make(map[string]bool), Networks: make(map[string]Network)}
+	s := Snapshot{Withdrawn: make(map[string]bool), Networks: make(map[string]Network), VIPs: t.namedVIPs()}
 	for _, r := range t.records() {
 		b := r.Backend
 		b.Ports = nil
@@ -55,7 +57,7 @@ func (t *Table) Snapshot() Snapshot {
 func (s Snapshot) WithRemote(earlier Snapshot) Snapshot {
 	out := Snapshot{
 		Backends:  slices.DeleteFunc(slices.Clone(s.Backends), func(b Backend) bool { return b.Remote }),
-		Withdrawn: make(map[string]bool), Networks: make(map[string]Network), Services: earlier.Services,
+		Withdrawn: make(map[string]bool), Networks: make(map[string]Network), Services: earlier.Services, VIPs: s.VIPs,
 	}
 	maps.Copy(out.Withdrawn, s.Withdrawn)
 	maps.Copy(out.Networks, earlier.Networks)
@@ -79,7 +81,7 @@ func (s Snapshot) Table() *Table {
 		},
 		Known: func(name string) []Backend { return s.Services[name] },
 	})
-	t.remote = make(map[string]*record)
+	t.vips, t.remote = s.VIPs, make(map[string]*record)
 	for _, b := range s.Backends {
 		records := t.local
 		if b.Remote {

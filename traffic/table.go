@@ -9,6 +9,7 @@ import (
 	"iter"
 	"log/slog"
 	"maps"
+	"net/netip"
 	"reflect"
 	"slices"
 	"strings"
@@ -33,6 +34,10 @@ type Config struct {
 	// their names are known while they have no tasks; optional. The backends have names and
 	// networks only.
 	Known func(name string) []Backend
+	// Addresses has the virtual addresses; optional. Call ClaimsChanged when its claims change.
+	Addresses Addresses
+	// WatchDraining is set if the packet filter needs redirect.Virtual.Watched.
+	WatchDraining bool
 	// Peers waits until the other nodes have acted on the current state of this node's backends; optional.
 	Peers      func(ctx context.Context) error
 	Logger     *slog.Logger          // nil: slog.Default
@@ -59,8 +64,9 @@ type Table struct {
 	log      *slog.Logger
 	metrics  metrics
 	progress *progress
-	nudge    chan struct{} // capacity 1: Run has something to look at
-	settled  chan struct{} // closed by Settled
+	vips     map[string]netip.Addr // of a Snapshot, instead of Config.Addresses
+	nudge    chan struct{}         // capacity 1: Run has something to look at
+	settled  chan struct{}         // closed by Settled
 
 	remoteKnown   chan struct{} // closed by the first SetRemote
 	namesComplete chan struct{} // closed when an unknown name is certain not to be that of a service
@@ -71,7 +77,8 @@ type Table struct {
 	remote       map[string]*record // of other nodes; local has precedence
 	localChanged chan struct{}      // closed and replaced when a local backend changes
 	gen          uint64             // generation: the number of changes so far
-	ended        []redirect.Flow    // connections of removed backends, to be cut
+	ended        []Backend          // removed since Run last looked
+	virtual      []netip.Addr       // the taken addresses that the packet filter may hold
 	settling     bool
 }
 
@@ -143,13 +150,17 @@ func (t *Table) Put(ctx context.Context, b Backend) error {
 	r := &record{Backend: b, withdrawn: old != nil && old.withdrawn && !b.Serving}
 	t.local[b.ContainerID] = r
 	served, serves := old != nil && old.serves(), r.serves()
-	gen, wait := t.changed(), serves && len(b.Ports) > 0 && !t.settling
+	gen, wait := t.changed(), serves && t.filtered(b) && !t.settling
+	reclaimed := old == nil && t.taken(b)
 	if served && !serves {
 		signal(t.withdrawal)
 	}
 	t.mu.Unlock()
 	if served != serves {
 		t.logServing(b, serves)
+	}
+	if !wait && reclaimed {
+		t.awaitRelease(ctx, b, gen)
 	}
 	if !wait {
 		return nil
@@ -177,7 +188,7 @@ func (t *Table) Withdraw(ctx context.Context, containerID string) error {
 	if served {
 		t.logServing(b, false)
 	}
-	if len(b.Ports) == 0 {
+	if !t.filtered(b) {
 		return nil
 	}
 	if err := t.progress.wait(ctx, gen); err != nil {
@@ -196,11 +207,11 @@ func (t *Table) Remove(ctx context.Context, containerID string) error {
 		return nil
 	}
 	delete(t.local, containerID)
-	t.ended = append(t.ended, endedFlows(r.Backend)...)
+	t.ended = append(t.ended, r.Backend)
 	gen := t.changed()
 	signal(t.withdrawal)
 	t.mu.Unlock()
-	if len(r.Ports) == 0 {
+	if len(r.Ports) == 0 && (!r.serves() || !t.filtered(r.Backend)) {
 		return nil
 	}
 	if err := t.progress.wait(ctx, gen); err != nil {
@@ -231,9 +242,9 @@ func (t *Table) changed() (gen uint64) {
 	return t.gen
 }
 
-// takeChanges returns the current generation with its backends, and the connections
-// of backends that were removed since the last call.
-func (t *Table) takeChanges() (gen uint64, backends []Backend, ended []redirect.Flow) {
+// takeChanges returns the current generation with its backends, and the
+// backends that were removed since the last call.
+func (t *Table) takeChanges() (gen uint64, backends, ended []Backend) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	ended, t.ended = t.ended, nil
@@ -288,7 +299,7 @@ func (t *Table) SetRemote(backends []Backend) {
 	for id, r := range t.remote {
 		if next[id] == nil {
 			same = false
-			t.ended = append(t.ended, endedFlows(r.Backend)...)
+			t.ended = append(t.ended, r.Backend)
 		}
 	}
 	if same {

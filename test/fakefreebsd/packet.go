@@ -3,9 +3,11 @@
 package fakefreebsd
 
 import (
+	"cmp"
 	"net"
 	"net/netip"
 	"slices"
+	"strconv"
 	"strings"
 
 	"satld/test/fakefreebsd/pfconf"
@@ -193,7 +195,8 @@ func translate(w *world.World, p pfconf.Packet) (v Verdict, passed bool) {
 		return Verdict{Dropped: w.Knobs.Release >= 15}, false
 	}
 	t.Next++
-	return Verdict{Backend: netip.MustParseAddrPort(net.JoinHostPort(t.Addrs[t.Next%len(t.Addrs)], r.TargetPort))}, true
+	port := cmp.Or(r.TargetPort, strconv.Itoa(int(p.To.Port())))
+	return Verdict{Backend: netip.MustParseAddrPort(net.JoinHostPort(t.Addrs[t.Next%len(t.Addrs)], port))}, true
 }
 
 // filter applies the first matching filter rule for arriving packets.

@@ -42,16 +42,18 @@ func (f flowFilter) MatchConntrackFlow(c *netlink.ConntrackFlow) bool {
 		Dialled: netip.AddrPortFrom(dialled.Unmap(), c.Forward.DstPort),
 		Answers: netip.AddrPortFrom(answers.Unmap(), c.Reverse.SrcPort),
 	}
+	closed := false
 	if tcp, ok := c.ProtoInfo.(*netlink.ProtoInfoTCP); ok {
 		if tcp.State == timeWait {
 			// The connection is closed, and a new one from the same port meets the
 			// current rules. Deleting the entry could end that new connection: the
 			// kernel often gives it the memory of the old entry, and so its ID.
-			return false
+			closed = true
 		}
 		conn.HalfOpen = tcp.State == synSent
 	}
-	return slices.ContainsFunc(f.flows, func(flow redirect.Flow) bool { return flow.Selects(conn, f.host) })
+	// A flow also learns from closed connections which addresses are in use.
+	return slices.ContainsFunc(f.flows, func(flow redirect.Flow) bool { return flow.Selects(conn, f.host) }) && !closed
 }
 
 // Cut deletes the conntrack entries that the flows select. The next packet of such a

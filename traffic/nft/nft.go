@@ -62,6 +62,7 @@ type Redirector struct {
 	written map[family][]rule // by the last Apply; nil before the first one
 	audited uint32            // the generation in which the tables were last found to hold written; 0: none
 	subnets []redirect.Subnet
+	strays  map[family][]string // empty chains of an earlier daemon's pools, for the next Apply to delete
 }
 
 var tableName = regexp.MustCompile(`^[A-Za-z][A-Za-z0-9_]{0,30}$`)
@@ -80,7 +81,7 @@ func New(cfg Config) (*Redirector, error) {
 		log = slog.Default()
 	}
 	timeout := &command.AdaptiveTimeout{Min: Timeout, Max: maxTimeout}
-	r := &Redirector{table: cfg.Table, egress: cfg.Egress, log: log, run: timeout.Runner(command.Run), families: []family{ipv4}}
+	r := &Redirector{table: cfg.Table, egress: cfg.Egress, log: log, run: timeout.Runner(command.Run), families: []family{ipv4}, strays: make(map[family][]string)}
 	if platform.IPv6() {
 		if r.lacksIPv6 = r.try(ipv6); r.lacksIPv6 == nil {
 			r.families = append(r.families, ipv6)
@@ -120,14 +121,14 @@ func (r *Redirector) Apply(ctx context.Context, rules redirect.Rules) error {
 	if err := check(rules); err != nil {
 		return err
 	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
 	want := make(map[family][]rule)
 	text := ""
 	for _, f := range r.families {
 		want[f] = plan(rules, r.egress, f)
-		text += script(f, r.table, want[f])
+		text += script(f, r.table, want[f]) + chainRemoval(f, r.table, append(virtualChains(r.written[f]), r.strays[f]...), want[f])
 	}
-	r.mu.Lock()
-	defer r.mu.Unlock()
 	_, err := r.nft(ctx, text, "-f", "-")
 	if command.ErrorContains(err, "File exists") || command.ErrorContains(err, "Operation not supported") {
 		// A chain has another hook or priority than ours, by an older version or a
@@ -141,6 +142,7 @@ func (r *Redirector) Apply(ctx context.Context, rules redirect.Rules) error {
 		return fmt.Errorf("write nft table %s: %w", r.table, err)
 	}
 	r.written, r.subnets, r.audited = want, rules.Subnets, 0
+	clear(r.strays)
 	return nil
 }
 
@@ -176,6 +178,7 @@ func (r *Redirector) Audit(ctx context.Context) (same bool, err error) {
 		if err != nil {
 			return false, fmt.Errorf("list nft table %s: %w", r.table, err)
 		}
+		r.strays[f] = strayChains(listing, r.written[f])
 		if same, err = holds([]byte(listing), r.written[f]); !same {
 			return false, err
 		}

@@ -21,7 +21,7 @@ const (
 	ipv6 family = "ip6"
 )
 
-// rule is one rule of a chain. Its comment is a hash of its text: versions of nft(8)
+// rule is one rule of a chain, or an element of virtualMap. Its comment is a hash of its text: versions of nft(8)
 // print rules differently, but the comment can be compared with what was written.
 type rule struct{ chain, text string }
 
@@ -52,7 +52,7 @@ const (
 
 // plan returns all rules of the family's table, in order. egress is that of Config.
 //
-// No rule uses a map or a set. Although a transaction replaces the rules in one step,
+// No rule uses an anonymous map or set. Although a transaction replaces the rules in one step,
 // the elements of an anonymous map disappear at once for packets that are still being
 // matched against the old rules (nft_map_deactivate in net/netfilter/nf_tables_api.c;
 // a lookup reads the generation again). With `dnat to numgen ... map`, a few
@@ -60,6 +60,7 @@ const (
 func plan(r redirect.Rules, egress string, f family) []rule {
 	p := planner{Rules: r.Normalise().Family(f == ipv6), egress: egress, family: f}
 	p.pools()
+	p.virtual()
 	p.prerouting()
 	p.postrouting()
 	p.remote()
@@ -91,15 +92,18 @@ func (p *planner) pools() {
 			continue
 		}
 		for i, e := range pool.Endpoints {
-			// Of 3 endpoints, the first gets 1/3, the second 1/2 of the rest, and the
-			// third what is left.
-			nth := ""
-			if left := len(pool.Endpoints) - i; left > 1 {
-				nth = fmt.Sprintf("numgen inc mod %d 0 ", left)
-			}
-			p.add(poolsChain, `%s%sdnat to %s`, p.match(pool), nth, e)
+			p.add(poolsChain, `%s%sdnat to %s`, p.match(pool), nth(len(pool.Endpoints)-i), e)
 		}
 	}
+}
+
+// nth selects the share of the first of the endpoints that are left. Of 3 endpoints, the first
+// gets 1/3, the second 1/2 of the rest, and the third what is left.
+func nth(left int) string {
+	if left == 1 {
+		return ""
+	}
+	return fmt.Sprintf("numgen inc mod %d 0 ", left)
 }
 
 // prerouting selects what is redirected: connections to addresses of the host.
@@ -191,6 +195,7 @@ func (p *planner) remote() {
 // input protects the host's loopback and refuses connections to empty pools.
 func (p *planner) input() {
 	p.acceptEstablished("input")
+	p.refuseTaken()
 	// The bridges have route_localnet, so that connections to 127.0.0.1 can be
 	// redirected into them. Tasks must not reach the host's loopback through it.
 	for _, s := range p.Subnets {
@@ -302,21 +307,30 @@ func (p *planner) refusal(proto string) string {
 // all rules and adds the new ones.
 func script(f family, table string, rules []rule) string {
 	var b strings.Builder
-	fmt.Fprintf(&b, "table %s %s {\n\tchain %s {\n\t}\n\tchain %s {\n\t}\n", f, table, poolsChain, remoteChain)
+	fmt.Fprintf(&b, "table %s %s {\n", f, table)
+	fmt.Fprintf(&b, "\tmap %s {\n\t\ttype %s : verdict\n\t}\n", virtualMap, map[family]string{ipv4: "ipv4_addr", ipv6: "ipv6_addr"}[f])
+	for _, chain := range append([]string{poolsChain, remoteChain, refuseChain}, virtualChains(rules)...) {
+		fmt.Fprintf(&b, "\tchain %s {\n\t}\n", chain)
+	}
 	for _, c := range baseChains {
 		fmt.Fprintf(&b, "\tchain %s {\n\t\ttype %s hook %s priority %d; policy accept;\n\t}\n", c.name, c.kind, c.hook, c.priority)
 	}
-	fmt.Fprintf(&b, "}\nflush table %s %s\ntable %s %s {\n", f, table, f, table)
-	for _, chain := range chainNames() {
-		fmt.Fprintf(&b, "\tchain %s {\n", chain)
-		for _, r := range rules {
-			if r.chain == chain {
-				fmt.Fprintf(&b, "\t\t%s comment %q\n", r.text, r.comment())
-			}
+	fmt.Fprintf(&b, "}\nflush table %s %s\nflush map %[1]s %[2]s %[3]s\ntable %[1]s %[2]s {\n", f, table, virtualMap)
+	lines := make(map[string][]string)
+	for _, r := range rules {
+		if r.chain == virtualMap {
+			lines[r.chain] = append(lines[r.chain], r.text)
+		} else {
+			lines[r.chain] = append(lines[r.chain], fmt.Sprintf("\t\t%s comment %q\n", r.text, r.comment()))
 		}
-		b.WriteString("\t}\n")
+	}
+	for _, chain := range append(chainNames(), virtualChains(rules)...) {
+		fmt.Fprintf(&b, "\tchain %s {\n%s\t}\n", chain, strings.Join(lines[chain], ""))
 	}
 	b.WriteString("}\n")
+	if elements := lines[virtualMap]; len(elements) > 0 {
+		fmt.Fprintf(&b, "add element %s %s %s { %s }\n", f, table, virtualMap, strings.Join(elements, ", "))
+	}
 	return b.String()
 }
 
@@ -326,7 +340,7 @@ func removal(f family, table string) string {
 }
 
 func chainNames() []string {
-	names := []string{poolsChain, remoteChain}
+	names := []string{poolsChain, remoteChain, refuseChain}
 	for _, c := range baseChains {
 		names = append(names, c.name)
 	}

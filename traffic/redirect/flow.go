@@ -20,6 +20,8 @@ type Flow struct {
 	// Joined has the endpoints that have just entered a UDP pool. A reply that one of them sent
 	// after an earlier cut was tracked as a flow from inside, which can capture later replies.
 	Joined []netip.AddrPort
+	// Virtual selects connections to virtual addresses instead. The other fields are zero then.
+	Virtual *VirtualFlow
 }
 
 // Connection is a connection that the packet filter tracks.
@@ -28,6 +30,7 @@ type Connection struct {
 	Dialled  netip.AddrPort // what the client connected to
 	Answers  netip.AddrPort // the other end: an endpoint, or Dialled itself if nothing redirected it
 	HalfOpen bool           // TCP: no answer yet
+	Closed   bool           // TCP: the client has closed it, and its state would capture the next one from that port
 }
 
 // HostView is what Selects needs to know about the host, to tell connections through
@@ -48,6 +51,9 @@ func (h HostView) InSubnets(a netip.Addr) bool {
 // Established TCP (and SCTP) is cut only with All. Connections that only pass through
 // the host, or that another program redirected, are never cut.
 func (f Flow) Selects(c Connection, h HostView) bool {
+	if f.Virtual != nil {
+		return f.Virtual.selects(c)
+	}
 	if c.Proto != f.Proto || c.Dialled.Port() != f.Published {
 		return false
 	}

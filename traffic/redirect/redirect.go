@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: BSD-2-Clause
 
 // Package redirect defines what the packet filter of a node should hold: a pool
-// of endpoints for each published port, and the container networks. Package
-// traffic computes it; nft, pf and forward apply it.
+// of endpoints for each published port, virtual addresses, and the container networks.
+// Package traffic computes it; nft, pf and forward apply it.
 package redirect
 
 import (
@@ -141,7 +141,8 @@ type Rules struct {
 	Subnets []Subnet // sorted by Bridge; a network with IPv6 has two
 	// Local has the endpoints of this node that are in a network with Remote set, sorted.
 	// They see the client's address, as endpoints in all other networks do.
-	Local []netip.Addr
+	Local   []netip.Addr
+	Virtual Virtual
 }
 
 // LocalIn returns the part of Local that is in a network.
@@ -167,6 +168,7 @@ func (r Rules) Family(ipv6 bool) Rules {
 	r.Pools = slices.DeleteFunc(slices.Clone(r.Pools), func(p Pool) bool { return p.Key().IPv6() != ipv6 })
 	r.Subnets = slices.DeleteFunc(slices.Clone(r.Subnets), func(s Subnet) bool { return s.Prefix.Addr().Is6() != ipv6 })
 	r.Local = slices.DeleteFunc(slices.Clone(r.Local), func(a netip.Addr) bool { return a.Is6() != ipv6 })
+	r.Virtual = r.Virtual.family(ipv6)
 	return r
 }
 
@@ -185,7 +187,7 @@ func (r Rules) Normalise() Rules {
 		merged.Plain = append(merged.Plain, p.Plain...)
 		pools[k] = merged
 	}
-	out := Rules{Subnets: slices.Clone(r.Subnets), Local: slices.Clone(r.Local)}
+	out := Rules{Subnets: slices.Clone(r.Subnets), Local: slices.Clone(r.Local), Virtual: r.Virtual}
 	for _, p := range pools {
 		p.Endpoints, p.Plain = sorted(p.Endpoints), sorted(p.Plain)
 		out.Pools = append(out.Pools, p)
@@ -206,7 +208,7 @@ func sorted(endpoints []netip.AddrPort) []netip.AddrPort {
 
 // Equal reports whether two normalised sets of rules are the same.
 func (r Rules) Equal(o Rules) bool {
-	return slices.Equal(r.Subnets, o.Subnets) && slices.Equal(r.Local, o.Local) && slices.EqualFunc(r.Pools, o.Pools, func(a, b Pool) bool {
+	return slices.Equal(r.Subnets, o.Subnets) && slices.Equal(r.Local, o.Local) && r.Virtual.Equal(o.Virtual) && slices.EqualFunc(r.Pools, o.Pools, func(a, b Pool) bool {
 		return a.Port == b.Port && slices.Equal(a.Endpoints, b.Endpoints) && slices.Equal(a.Plain, b.Plain)
 	})
 }

@@ -56,7 +56,8 @@ var (
 	ruleForm   = regexp.MustCompile(`^(nat|no nat|no rdr|rdr pass|pass (?:in )?quick|block (?:drop|return) (?:in|out) quick)(?: on ((?:! )?` + iface + `))?(?: (inet6?))?` +
 		`(?: proto (tcp|udp|ipv6-icmp))? from ` + host + ` to ` + host + `(?: port (\d{1,5}))?(?: tag(?:ged)? \w+)?` +
 		`(?: icmp6-type \{ neighbrsol, neighbradv \} no state)?` +
-		`(?: -> (<` + tableName + `>|\(` + iface + `(?::0)?\)|[\da-f:.]+)(?: port (\d{1,5}) round-robin)?)?$`)
+		`(?: flags any keep state \(sloppy(?:, tcp\.(?:closing|finwait|closed) \d+)*\))?` +
+		`(?: -> (<` + tableName + `>|\(` + iface + `(?::0)?\)|[\da-f:.]+)(?:(?: port (\d{1,5}))? round-robin)?)?$`)
 )
 
 // Parse parses a ruleset. The error is that of the first wrong line.

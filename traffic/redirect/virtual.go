@@ -1,0 +1,131 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+package redirect
+
+import (
+	"crypto/sha256"
+	"encoding/hex"
+	"net/netip"
+	"slices"
+	"sync"
+)
+
+// VirtualPool shares the connections to some addresses of a network, on all ports, among
+// the serving tasks of a service. Only containers in that network and the host reach it.
+// All addresses are of one family, and sorted.
+type VirtualPool struct {
+	Service   string // ID
+	Bridge    string
+	Prefix    netip.Prefix // of the network
+	Addrs     []netip.Addr // in Virtual.Taken or Virtual.Shared
+	Endpoints []netip.Addr // empty refuses connections
+}
+
+// ID returns 16 hexadecimal digits that identify the pool, whatever its addresses are.
+func (p VirtualPool) ID() string {
+	sum := sha256.Sum256([]byte(p.Service + " " + p.Prefix.String()))
+	return hex.EncodeToString(sum[:8])
+}
+
+// Virtual has the addresses in container networks whose packets come to the host. All
+// lists are sorted.
+type Virtual struct {
+	Pools []VirtualPool
+	// Taken are those that no container has. They refuse the connections that no pool gets.
+	Taken []netip.Addr
+	// Shared are those of stopping tasks, which keep only their open connections.
+	Shared []netip.Addr
+	// Watched will be Shared soon. Until then the host forwards all their packets, so that pf
+	// knows the open connections: its rules cannot tell their packets from those of new ones.
+	Watched []netip.Addr
+}
+
+// Equal reports whether both are the same.
+func (v Virtual) Equal(o Virtual) bool {
+	return slices.Equal(v.Taken, o.Taken) && slices.Equal(v.Shared, o.Shared) && slices.Equal(v.Watched, o.Watched) &&
+		slices.EqualFunc(v.Pools, o.Pools, func(a, b VirtualPool) bool {
+			return a.Service == b.Service && a.Bridge == b.Bridge && a.Prefix == b.Prefix && slices.Equal(a.Addrs, b.Addrs) && slices.Equal(a.Endpoints, b.Endpoints)
+		})
+}
+
+// family returns the part for IPv6, or that for IPv4.
+func (v Virtual) family(ipv6 bool) Virtual {
+	of := func(addrs []netip.Addr) []netip.Addr {
+		return slices.DeleteFunc(slices.Clone(addrs), func(a netip.Addr) bool { return a.Is6() != ipv6 })
+	}
+	pools := slices.DeleteFunc(slices.Clone(v.Pools), func(p VirtualPool) bool { return p.Prefix.Addr().Is6() != ipv6 })
+	return Virtual{Pools: pools, Taken: of(v.Taken), Shared: of(v.Shared), Watched: of(v.Watched)}
+}
+
+// Outdates reports whether connections that were made under the old rules may have to be cut.
+func (v Virtual) Outdates(old Virtual) bool {
+	return adds(old.Taken, v.Taken) || adds(old.Shared, v.Shared) || adds(v.endpoints(), old.endpoints())
+}
+
+// Revives reports whether a VirtualFlow of the old rules may select connections that are valid now.
+func (v Virtual) Revives(old Virtual) bool {
+	return adds(v.Taken, old.Taken) || adds(slices.Concat(v.Taken, v.Shared), old.Shared) || adds(old.endpoints(), v.endpoints())
+}
+
+func (v Virtual) endpoints() (all []netip.Addr) {
+	for _, p := range v.Pools {
+		all = append(all, p.Endpoints...)
+	}
+	return all
+}
+
+// adds reports whether now has an address that old lacks.
+func adds(old, now []netip.Addr) bool {
+	old = slices.SortedFunc(slices.Values(old), netip.Addr.Compare)
+	return slices.ContainsFunc(now, func(a netip.Addr) bool { return !has(old, a) })
+}
+
+func has(sorted []netip.Addr, a netip.Addr) bool {
+	_, found := slices.BinarySearchFunc(sorted, a, netip.Addr.Compare)
+	return found
+}
+
+// VirtualFlow selects the connections to virtual addresses that no longer lead where the rules
+// say. As it sees all connections, it also learns which addresses are in use.
+type VirtualFlow struct {
+	rules     Virtual
+	endpoints map[netip.Addr][]netip.Addr // by virtual address
+
+	mu   sync.Mutex
+	used []netip.Addr
+}
+
+// NewVirtualFlow returns the flow for the rules in force.
+func NewVirtualFlow(v Virtual) *VirtualFlow {
+	f := &VirtualFlow{rules: v, endpoints: make(map[netip.Addr][]netip.Addr)}
+	for _, p := range v.Pools {
+		for _, a := range p.Addrs {
+			f.endpoints[a] = p.Endpoints
+		}
+	}
+	return f
+}
+
+func (f *VirtualFlow) selects(c Connection) bool {
+	dialled, answers := c.Dialled.Addr(), c.Answers.Addr()
+	taken := has(f.rules.Taken, dialled)
+	switch {
+	case !taken && !has(f.rules.Shared, dialled):
+		return false
+	case dialled == answers: // made to the container that had the address
+		return taken || c.Proto == "udp" || c.Closed
+	}
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if i, known := slices.BinarySearchFunc(f.used, dialled, netip.Addr.Compare); !known {
+		f.used = slices.Insert(f.used, i, dialled)
+	}
+	return !has(f.endpoints[dialled], answers) && (c.Proto == "udp" || c.HalfOpen || has(f.rules.Taken, answers))
+}
+
+// Used returns the addresses through which connections were redirected, of those seen so far.
+func (f *VirtualFlow) Used() []netip.Addr {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return slices.Clone(f.used)
+}

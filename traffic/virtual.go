@@ -1,0 +1,233 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+package traffic
+
+import (
+	"cmp"
+	"context"
+	"net/netip"
+	"slices"
+	"time"
+
+	"satld/network"
+	"satld/traffic/redirect"
+)
+
+// Addresses is the part of network.Manager that virtual addresses need.
+type Addresses interface {
+	Claims() (network.Claims, map[string]network.Service)
+	NamedVIP(serviceID, networkID string) netip.Addr
+	Take(ctx context.Context, taken, attracted []netip.Addr) error
+	// Used reports addresses through which clients have reached a service. It must not block.
+	Used(addrs []netip.Addr)
+}
+
+// virtualView is what the virtual addresses of a node depend on.
+type virtualView struct {
+	backends []Backend
+	subnets  []redirect.Subnet
+	claims   network.Claims
+	services map[string]network.Service
+	removed  map[netip.Addr]bool // addresses of backends that were removed before their claims ended
+	watch    bool                // see Config.WatchDraining
+}
+
+// plan decides where the addresses that services have claimed lead:
+//
+//   - A virtual IP leads to the serving tasks of its service in that network.
+//   - So does the address of an ended task, unless the tasks are distinct. Then it refuses connections.
+//   - So does that of a task that is handed over, if it has a task to lead to.
+func (v virtualView) plan() (out redirect.Virtual) {
+	holders, serving := v.tasks()
+	pools := make(map[poolKey]*redirect.VirtualPool)
+	for addr, c := range v.claims {
+		if c.ServiceID == "" {
+			continue
+		}
+		service, known := v.services[c.ServiceID]
+		holder, held := holders[addr]
+		replaceable := known && !service.Distinct
+		for _, a := range []netip.Addr{addr, c.Addr6} {
+			i := slices.IndexFunc(v.subnets, func(s redirect.Subnet) bool { return s.Prefix.Contains(a) })
+			if i < 0 {
+				continue
+			}
+			key := poolKey{c.ServiceID, v.subnets[i].Prefix}
+			endpoints := serving[key]
+			switch {
+			case held && holder.Stage == Ended, !held && (c.VIP || c.Ended || v.removed[addr]):
+				out.Taken = append(out.Taken, a)
+				if !c.VIP && !replaceable {
+					continue
+				}
+			case !held || !replaceable || holder.ServiceID != c.ServiceID || slices.Contains(endpoints, a):
+				continue
+			case holder.Stage == HandedOver && len(endpoints) > 0:
+				out.Shared = append(out.Shared, a)
+			case holder.Stage != "" && v.watch:
+				out.Watched = append(out.Watched, a)
+				continue
+			default:
+				continue
+			}
+			if pools[key] == nil {
+				pools[key] = &redirect.VirtualPool{Service: key.service, Bridge: v.subnets[i].Bridge, Prefix: key.prefix, Endpoints: endpoints}
+			}
+			pools[key].Addrs = append(pools[key].Addrs, a)
+		}
+	}
+	lists := [][]netip.Addr{out.Taken, out.Shared, out.Watched}
+	for _, p := range pools {
+		out.Pools, lists = append(out.Pools, *p), append(lists, p.Addrs, p.Endpoints)
+	}
+	for _, list := range lists {
+		slices.SortFunc(list, netip.Addr.Compare)
+	}
+	slices.SortFunc(out.Pools, func(a, b redirect.VirtualPool) int {
+		return cmp.Or(cmp.Compare(a.Service, b.Service), a.Prefix.Addr().Compare(b.Prefix.Addr()))
+	})
+	return out
+}
+
+// poolKey identifies a service's pool in one address family of a network.
+type poolKey struct {
+	service string
+	prefix  netip.Prefix
+}
+
+// tasks returns the backend that has each IPv4 address, and the endpoints of each pool.
+func (v virtualView) tasks() (holders map[netip.Addr]*Backend, serving map[poolKey][]netip.Addr) {
+	holders, serving = make(map[netip.Addr]*Backend), make(map[poolKey][]netip.Addr)
+	for i, b := range v.backends {
+		for _, e := range b.Endpoints {
+			if other := holders[e.Addr]; other == nil || other.Stage == Ended || b.Process && !other.Process {
+				holders[e.Addr] = &v.backends[i]
+			}
+		}
+	}
+	open := failsOpen(slices.Values(v.backends))
+	for i, b := range v.backends {
+		if b.ServiceID == "" || !b.serves() && (!open[b.group()] || !b.fallback()) {
+			continue
+		}
+		for _, e := range b.Endpoints {
+			for _, s := range v.subnets {
+				for _, a := range []netip.Addr{e.Addr, e.Addr6} {
+					if key := (poolKey{b.ServiceID, s.Prefix}); s.Prefix.Contains(a) && holders[e.Addr] == &v.backends[i] {
+						serving[key] = append(serving[key], a)
+					}
+				}
+			}
+		}
+	}
+	return holders, serving
+}
+
+// planVirtual returns the virtual addresses for the packet filter.
+func (r *reconciler) planVirtual(backends, removed []Backend, subnets []redirect.Subnet) redirect.Virtual {
+	cfg := r.table.cfg
+	if cfg.Addresses == nil {
+		return redirect.Virtual{}
+	}
+	v := virtualView{backends: backends, subnets: subnets, removed: make(map[netip.Addr]bool), watch: cfg.WatchDraining}
+	v.claims, v.services = cfg.Addresses.Claims()
+	for a := range r.removed {
+		v.removed[a] = true
+	}
+	for _, b := range removed {
+		for _, e := range b.Endpoints {
+			v.removed[e.Addr] = true
+		}
+	}
+	for _, b := range backends {
+		for _, e := range b.Endpoints {
+			delete(v.removed, e.Addr)
+		}
+	}
+	r.removed = make(map[netip.Addr]bool)
+	for a := range v.removed {
+		if c, claimed := v.claims[a]; claimed && !c.Ended {
+			r.removed[a] = true
+		}
+	}
+	return v.plan()
+}
+
+// apply writes the rules, and then draws the packets for their virtual addresses to the host.
+func (r *reconciler) apply(ctx context.Context, rules redirect.Rules) error {
+	t, v := r.table, rules.Virtual
+	t.mu.Lock()
+	t.virtual = append(t.virtual, v.Taken...)
+	t.mu.Unlock()
+	err := t.cfg.Redirector.Apply(ctx, rules)
+	if err == nil && t.cfg.Addresses != nil {
+		err = t.cfg.Addresses.Take(ctx, v.Taken, slices.Concat(v.Shared, v.Watched))
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if err == nil {
+		t.virtual = slices.Clone(v.Taken)
+	} else {
+		slices.SortFunc(t.virtual, netip.Addr.Compare)
+		t.virtual = slices.Compact(t.virtual)
+	}
+	return err
+}
+
+// filtered reports whether the packet filter decides which connections a backend gets.
+func (t *Table) filtered(b Backend) bool {
+	return len(b.Ports) > 0 || t.cfg.Addresses != nil && b.ServiceID != "" && len(b.Endpoints) > 0
+}
+
+// taken reports whether the packet filter may still redirect an address of a new backend, which another
+// container had before; the caller holds the lock.
+func (t *Table) taken(b Backend) bool {
+	return slices.ContainsFunc(b.Endpoints, func(e Endpoint) bool { return slices.Contains(t.virtual, e.Addr) })
+}
+
+// releaseWait is how long the start of a container waits until its address is no longer redirected.
+const releaseWait = 5 * time.Second
+
+// awaitRelease waits for a limited time until the packet filter holds the generation that has a new backend.
+func (t *Table) awaitRelease(ctx context.Context, b Backend, gen uint64) {
+	ctx, cancel := context.WithTimeout(ctx, releaseWait)
+	defer cancel()
+	if err := t.progress.wait(ctx, gen); err != nil {
+		t.log.Warn("address of a new container still leads to its previous service; retrying", "container", b.Name, "err", err)
+	}
+}
+
+// namedVIP returns the virtual IP that a name of a backend resolves to in a network, or an invalid address.
+func (t *Table) namedVIP(b Backend, e Endpoint, kind match) netip.Addr {
+	switch {
+	case kind != byService && kind != byAlias:
+		return netip.Addr{}
+	case t.cfg.Addresses == nil:
+		return t.vips[vipKey(b.ServiceID, e.NetworkID)]
+	}
+	return t.cfg.Addresses.NamedVIP(b.ServiceID, e.NetworkID)
+}
+
+func vipKey(serviceID, networkID string) string { return serviceID + " " + networkID }
+
+// namedVIPs returns all virtual IPs that names resolve to.
+func (t *Table) namedVIPs() map[string]netip.Addr {
+	if t.cfg.Addresses == nil {
+		return t.vips
+	}
+	vips := make(map[string]netip.Addr)
+	claims, services := t.cfg.Addresses.Claims()
+	for a, c := range claims {
+		if c.VIP && services[c.ServiceID].Named {
+			vips[vipKey(c.ServiceID, c.NetworkID)] = a
+		}
+	}
+	return vips
+}
+
+// ClaimsChanged makes the Table look at Config.Addresses again.
+func (t *Table) ClaimsChanged() {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.changed()
+}

@@ -1,0 +1,63 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+package traffic
+
+import (
+	"fmt"
+	"net/netip"
+	"testing"
+
+	"satld/network"
+	"satld/traffic/redirect"
+)
+
+func TestPlanVirtual(t *testing.T) {
+	stage := func(s Stage) func(*Backend) { return func(b *Backend) { b.Stage = s } }
+	web := network.Owner{ServiceID: "s-web"}
+	for _, c := range []struct {
+		name                     string
+		backends                 []Backend // the claim is on the address of task 2
+		claim                    network.Claim
+		distinct, removed, watch bool
+		want                     string
+	}{
+		{name: "virtual IP", backends: []Backend{task(3, serving), task(4), task(5, serving, service("db"))}, claim: network.Claim{Owner: web, VIP: true}, want: "taken -> [3]"},
+		{name: "virtual IP of distinct tasks", backends: []Backend{task(3, serving)}, claim: network.Claim{Owner: web, VIP: true}, distinct: true, want: "taken -> [3]"},
+		{name: "fails open", backends: []Backend{task(3, unhealthy, failOpen)}, claim: network.Claim{Owner: web, VIP: true}, want: "taken -> [3]"},
+		{name: "not started yet", backends: []Backend{task(3, serving)}, claim: network.Claim{Owner: web}},
+		{name: "withdrawn", backends: []Backend{task(2, unhealthy), task(3, serving)}, claim: network.Claim{Owner: web}, watch: true},
+		{name: "draining", backends: []Backend{task(2, stage(Draining)), task(3, serving)}, claim: network.Claim{Owner: web}},
+		{name: "draining with pf", backends: []Backend{task(2, stage(Draining)), task(3, serving)}, claim: network.Claim{Owner: web}, watch: true, want: "watched"},
+		{name: "handed over", backends: []Backend{task(2, stage(HandedOver)), task(3, serving)}, claim: network.Claim{Owner: web}, want: "shared -> [3]"},
+		{name: "handed over to nobody", backends: []Backend{task(2, stage(HandedOver))}, claim: network.Claim{Owner: web}},
+		{name: "distinct, handed over", backends: []Backend{task(2, stage(HandedOver)), task(3, serving)}, claim: network.Claim{Owner: web}, distinct: true},
+		{name: "on a lost node", backends: []Backend{task(2, ended, stage(Ended)), task(3, serving)}, claim: network.Claim{Owner: web}, want: "taken -> [3]"},
+		{name: "removed before the cluster knows", backends: []Backend{task(3, serving)}, claim: network.Claim{Owner: web}, removed: true, want: "taken -> [3]"},
+		{name: "ended", claim: network.Claim{Owner: web, Ended: true}, want: "taken -> []"},
+		{name: "distinct, ended", backends: []Backend{task(3, serving)}, claim: network.Claim{Owner: web, Ended: true}, distinct: true, want: "taken"},
+		{name: "reclaimed before the claim is gone", backends: []Backend{task(2, service("db")), task(3, serving)}, claim: network.Claim{Owner: web, Ended: true}},
+		{name: "of a plain container", claim: network.Claim{Owner: network.Owner{ContainerID: "c"}, Ended: true}},
+	} {
+		v := virtualView{
+			backends: c.backends, subnets: []redirect.Subnet{{Bridge: "br", Prefix: netip.PrefixFrom(addr(2), 24).Masked()}},
+			claims: network.Claims{addr(2): c.claim}, services: map[string]network.Service{"s-web": {Distinct: c.distinct}},
+			removed: map[netip.Addr]bool{addr(2): c.removed}, watch: c.watch,
+		}.plan()
+		got := ""
+		for kind, addrs := range map[string][]netip.Addr{"taken": v.Taken, "shared": v.Shared, "watched": v.Watched} {
+			if len(addrs) > 0 {
+				got += kind
+			}
+		}
+		for _, p := range v.Pools {
+			var tasks []byte
+			for _, e := range p.Endpoints {
+				tasks = append(tasks, e.As4()[3])
+			}
+			got += fmt.Sprint(" -> ", tasks)
+		}
+		if got != c.want {
+			t.Errorf("%s: got %q, want %q", c.name, got, c.want)
+		}
+	}
+}
