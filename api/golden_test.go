@@ -17,7 +17,7 @@ import (
 
 // mayLack names fields of the recorded responses (Docker 20.10) that satld omits.
 var mayLack = set(
-	"VirtualIPs", // service names resolve to the addresses of tasks
+	"VirtualIPs", // the fake cluster assigns none
 	"Peers",      // satld has no gossip between nodes
 	"KernelMemoryTCP",
 	"com.docker.network.driver.overlay.vxlanid_list",

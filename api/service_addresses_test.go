@@ -3,14 +3,16 @@
 package api
 
 import (
+	"fmt"
 	"testing"
 
 	"github.com/docker/docker/api/types/swarm"
+	gogotypes "github.com/gogo/protobuf/types"
 	"github.com/moby/swarmkit/v2/api"
 	"github.com/moby/swarmkit/v2/manager/state/store"
 )
 
-// Services show an address that leads to them in each of their overlay networks.
+// Services show their virtual IP in each of their overlay networks, and this node's address in the ingress network.
 func TestServiceAddresses(t *testing.T) {
 	f := newFixture(t)
 	back := into[swarm.Network](t, f.must(t, 201, "POST", "/networks/create", `{"Name":"back","Driver":"overlay"}`)).ID
@@ -38,21 +40,21 @@ func TestServiceAddresses(t *testing.T) {
 		if err := store.UpdateService(tx, s); err != nil {
 			return err
 		}
-		for i, status := range []api.TaskStatus{{State: api.TaskStateStarting}, {State: api.TaskStateRunning, Err: "withdrawn: x"}, {State: api.TaskStateRunning}} {
-			id := string(rune('a' + i))
-			task := &api.Task{
-				ID: "task" + id, ServiceID: plain, Slot: uint64(i + 1), Status: status, DesiredState: api.TaskStateRunning,
-				Networks: []*api.NetworkAttachment{at(overlay, "10.89.16.1"+string(rune('0'+i))+"/24")},
-			}
-			if err := store.CreateTask(tx, task); err != nil {
+		if err := store.CreateExtension(tx, &api.Extension{ID: "claims", Annotations: api.Annotations{Name: "satl.claim"}}); err != nil {
+			return err
+		}
+		for i, claim := range []string{`"ServiceID":"` + plain + `"`, `"VIP":true,"ServiceID":"` + plain + `"`, `"VIP":true,"ServiceID":"` + published + `"`} {
+			id := fmt.Sprint("10.89.16.1", i)
+			payload := &gogotypes.Any{Value: fmt.Appendf(nil, `{"Addr":%q,"NetworkID":%q,%s}`, id, back, claim)}
+			if err := store.CreateResource(tx, &api.Resource{ID: id, Kind: "satl.claim", Annotations: api.Annotations{Name: id}, Payload: payload}); err != nil {
 				return err
 			}
 		}
 		return nil
 	})
 	for id, want := range map[string][]swarm.EndpointVirtualIP{
-		plain:     {{NetworkID: back, Addr: "10.89.16.12/24"}},
-		published: {{NetworkID: ingress.ID, Addr: "10.89.0.2/20"}, {NetworkID: back, Addr: "10.89.16.2/24"}},
+		plain:     {{NetworkID: back, Addr: "10.89.16.11/24"}},
+		published: {{NetworkID: ingress.ID, Addr: "10.89.0.2/20"}, {NetworkID: back, Addr: "10.89.16.12/24"}},
 		direct:    nil,
 	} {
 		svc := into[swarm.Service](t, f.must(t, 200, "GET", "/services/"+id, ""))

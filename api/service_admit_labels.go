@@ -13,6 +13,7 @@ import (
 	"github.com/docker/docker/api/types/swarm"
 
 	"satld/api/apps"
+	"satld/cluster"
 	"satld/healthcheck"
 	"satld/internal/platform"
 	"satld/jail"
@@ -35,6 +36,7 @@ var ownPrefixes = []string{healthcheck.LabelPrefix, apps.LabelPrefix, "satl.traf
 // of containers.
 var serviceLabels = map[string]func(value string) string{
 	"satl.dns.not-ready":              checkBoolean,
+	cluster.LabelNameVIP:              checkBoolean,
 	"satl.traffic.fail-open":          checkBoolean,
 	"satl.traffic.drain":              checkDrain,
 	"satl.health.replace-parallelism": checkParallelism,

@@ -96,11 +96,12 @@ func (h *serviceHandler) list(w http.ResponseWriter, r *http.Request) error {
 	}
 	services := make([]swarm.Service, 0, len(resp.Services))
 	ids := make([]string, 0, len(resp.Services))
+	render := h.renderer()
 	for _, svc := range resp.Services {
 		if !args.ExactMatch("mode", modeName(&svc.Spec)) {
 			continue
 		}
-		shown, err := h.render(svc)
+		shown, err := render(svc)
 		if err != nil {
 			return err
 		}
@@ -155,7 +156,7 @@ func (h *serviceHandler) inspect(w http.ResponseWriter, r *http.Request) error {
 		}
 		svc = resp.Service
 	}
-	shown, err := h.render(svc)
+	shown, err := h.renderer()(svc)
 	if err != nil {
 		return err
 	}

@@ -257,6 +257,9 @@ func admitSwarm(spec, current *swarm.Spec) error {
 	if spec.Name == "" {
 		spec.Name = current.Name
 	}
+	if value, set := spec.Labels[cluster.LabelNameVIP]; set && checkBoolean(value) != "" {
+		return errInvalid("label %s %s", cluster.LabelNameVIP, checkBoolean(value))
+	}
 	switch {
 	case spec.Name != current.Name:
 		return errInvalid(`swarm spec must be named "default"`)

@@ -18,6 +18,7 @@ import (
 
 	"satld/executor"
 	"satld/internal/storewatch"
+	"satld/network"
 	"satld/orchestrator"
 	"satld/raft"
 )
@@ -33,7 +34,7 @@ const (
 )
 
 // allocator assigns published ports to services, subnets to overlay networks, and addresses in
-// them to nodes and tasks, and the nodes of their volumes to tasks. A task goes from NEW to PENDING
+// them to nodes, tasks and services, and the nodes of their volumes to tasks. A task goes from NEW to PENDING
 // when it has everything; then the scheduler takes over. Each pass starts from the store alone.
 type allocator struct {
 	store *store.MemoryStore
@@ -116,12 +117,14 @@ func drain(watch <-chan events.Event) {
 
 // allocView is the part of the store that a pass reads.
 type allocView struct {
-	services []*api.Service
-	tasks    []*api.Task
-	networks []*api.Network
-	nodes    []*api.Node
-	pool     subnetPool
-	volumes  volumeState
+	services  []*api.Service
+	tasks     []*api.Task
+	networks  []*api.Network
+	nodes     []*api.Node
+	pool      subnetPool
+	volumes   volumeState
+	claims    overlayClaims
+	claimants map[string]network.Service // by ID
 }
 
 // allocPlan holds the new versions of the objects that a pass changes.
@@ -130,6 +133,7 @@ type allocPlan struct {
 	networks  []*api.Network
 	nodes     []*api.Node
 	tasks     []*api.Task
+	claims    claimChanges
 	err       error // for networks and nodes without a subnet or address
 }
 
@@ -140,7 +144,7 @@ func (a *allocator) pass(now time.Time) error {
 		return err
 	}
 	plan := planAllocation(view, now)
-	if len(plan.endpoints)+len(plan.networks)+len(plan.nodes)+len(plan.tasks) == 0 {
+	if len(plan.endpoints)+len(plan.networks)+len(plan.nodes)+len(plan.tasks)+len(plan.claims.put)+len(plan.claims.deleted) == 0 {
 		return plan.err
 	}
 	return errors.Join(a.apply(view, plan), plan.err)
@@ -149,7 +153,7 @@ func (a *allocator) pass(now time.Time) error {
 // readAllocView reads the store. pool is Config.OverlayPool.
 func readAllocView(s *store.MemoryStore, pool netip.Prefix) (v allocView, err error) {
 	s.View(func(tx store.ReadTx) {
-		var errs [6]error
+		var errs [7]error
 		var clusters []*api.Cluster
 		v.services, errs[0] = store.FindServices(tx, store.All)
 		v.tasks, errs[1] = store.FindTasks(tx, store.All)
@@ -157,6 +161,8 @@ func readAllocView(s *store.MemoryStore, pool netip.Prefix) (v allocView, err er
 		v.nodes, errs[3] = store.FindNodes(tx, store.All)
 		clusters, errs[4] = store.FindClusters(tx, store.All)
 		v.volumes, errs[5] = readVolumes(tx)
+		v.claims, errs[6] = readClaims(tx)
+		v.claimants = claimServices(v.services, v.networks, clusters)
 		if err = errors.Join(errs[:]...); err == nil {
 			v.pool, err = poolOf(clusters, pool)
 		}
@@ -167,7 +173,8 @@ func readAllocView(s *store.MemoryStore, pool netip.Prefix) (v allocView, err er
 // planAllocation decides what a pass changes.
 func planAllocation(v allocView, now time.Time) allocPlan {
 	ports := planPorts(v.services)
-	overlays, err := planOverlays(v.networks, v.nodes, v.tasks, v.pool)
+	claims := settleClaims(v.claims, v, now)
+	overlays, err := planOverlays(v, claims, now)
 	plan := allocPlan{endpoints: ports.endpoints, networks: overlays.networks, nodes: overlays.nodes, err: err}
 	networks := make(map[string]*api.Network, len(v.networks))
 	for _, list := range [][]*api.Network{v.networks, overlays.networks} {
@@ -248,6 +255,7 @@ func planAllocation(v allocView, now time.Time) allocPlan {
 		}
 		plan.tasks = append(plan.tasks, t)
 	}
+	plan.claims = planClaims(v, plan, claims, now)
 	return plan
 }
 
@@ -370,7 +378,7 @@ func (a *allocator) apply(v allocView, plan allocPlan) error {
 				return err
 			}
 		}
-		return nil
+		return plan.claims.apply(batch)
 	})
 }
 

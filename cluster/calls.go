@@ -55,6 +55,7 @@ const (
 	callGetImages       = "service-images"
 	callReportKeys      = "report-keys"
 	callUseUnlockKey    = "use-unlock-key"
+	callReportUsed      = "report-used"
 )
 
 // leaderCalls are the calls that the leader answers. Other managers forward them. The value
@@ -75,6 +76,7 @@ var leaderCalls = map[string]bool{
 	callGetImages:       true,
 	callReportKeys:      true, // the same report changes nothing
 	callUseUnlockKey:    true,
+	callReportUsed:      true,
 }
 
 func isLeaderCall(name string) bool {

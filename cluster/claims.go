@@ -3,10 +3,207 @@
 package cluster
 
 import (
+	"cmp"
+	"maps"
+	"net/netip"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/moby/swarmkit/v2/api"
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
+	"satld/executor"
+	"satld/healthcheck"
 	"satld/network"
 )
 
+// LabelNameVIP makes the name of a service resolve to its virtual IP if it is "true". The same
+// label of the cluster is the default.
+const LabelNameVIP = "satl.dns.vip"
+
+// claimServices returns what claims depend on, by the ID of each service.
+func claimServices(services []*api.Service, networks []*api.Network, clusters []*api.Cluster) map[string]network.Service {
+	byID := make(map[string]*api.Network, len(networks))
+	for _, n := range networks {
+		byID[n.ID] = n
+	}
+	named := ""
+	for _, c := range clusters {
+		named = c.Spec.Annotations.Labels[LabelNameVIP]
+	}
+	out := make(map[string]network.Service, len(services))
+	for _, s := range services {
+		labels := s.Spec.Annotations.Labels
+		vip := s.Spec.Endpoint == nil || s.Spec.Endpoint.Mode == api.ResolutionModeVirtualIP
+		service := network.Service{
+			VIP: vip, Named: vip && cmp.Or(labels[LabelNameVIP], named) == "true",
+			Distinct: !vip || labels[healthcheck.LabelNotReady] == "true" || hasOwnData(s.Spec.Task.GetContainer()),
+		}
+		for _, e := range executor.ServiceNames(s, func(id string) *api.Network { return byID[id] }).Endpoints {
+			service.Networks = append(service.Networks, e.NetworkID)
+		}
+		out[s.ID] = service
+	}
+	return out
+}
+
+// hasOwnData reports whether a template gives each task, or each node, a mount of its own.
+func hasOwnData(c *api.ContainerSpec) bool {
+	return c != nil && slices.ContainsFunc(c.Mounts, func(m api.Mount) bool {
+		return strings.Contains(m.Source, "{{") && (strings.Contains(m.Source, ".Task.") || strings.Contains(m.Source, ".Node."))
+	})
+}
+
 // readClusterClaims returns what nodes need to know about claims.
-func readClusterClaims(store.ReadTx) network.ClusterClaims { return network.ClusterClaims{} }
+func readClusterClaims(tx store.ReadTx, nodes []*api.Node, tasks []*api.Task, services []*api.Service) network.ClusterClaims {
+	networks, _ := store.FindNetworks(tx, store.All) // these fail only for unknown selectors
+	clusters, _ := store.FindClusters(tx, store.All)
+	stored, _ := readClaims(tx) // the allocator logs what cannot be read
+	out := network.ClusterClaims{Services: claimServices(services, networks, clusters), Overlays: make(network.Claims)}
+	holders := holdersOf(nodes, tasks)
+	for _, n := range networks {
+		for a, c := range stored[n.ID] {
+			if holder, held := holders[n.ID][a]; !held || holder == c.ServiceID {
+				out.Overlays[a] = network.Claim{NetworkID: n.ID, Owner: c.Owner, VIP: c.VIP && !held, Ended: !c.VIP && !held}
+			}
+		}
+	}
+	return out
+}
+
+// holdersOf returns who has each address of each overlay network: the ID of a task's service, or ""
+// for a node or a plain container. It omits the ingress network, whose addresses no name resolves to.
+func holdersOf(nodes []*api.Node, tasks []*api.Task) map[string]map[netip.Addr]string {
+	holders := make(map[string]map[netip.Addr]string)
+	add := func(attachments []*api.NetworkAttachment, holder string) {
+		for _, at := range attachments {
+			if p, ok := executor.AttachmentAddr(at); ok && at.Network != nil && executor.IsOverlay(at.Network) && !at.Network.Spec.Ingress {
+				if holders[at.Network.ID] == nil {
+					holders[at.Network.ID] = make(map[netip.Addr]string)
+				}
+				holders[at.Network.ID][p.Addr()] = holder
+			}
+		}
+	}
+	for _, n := range nodes {
+		add(n.Attachments, "")
+	}
+	for _, t := range tasks {
+		if t.Status.State <= api.TaskStateRunning {
+			add(t.Networks, t.ServiceID)
+		}
+	}
+	return holders
+}
+
+// settleClaims returns the claims that agree with who has the addresses now: each task's address is
+// claimed for its service, and stays so after the task's end.
+func settleClaims(old overlayClaims, v allocView, now time.Time) overlayClaims {
+	out, holders := make(overlayClaims), holdersOf(v.nodes, v.tasks)
+	for _, n := range v.networks {
+		claims := make(network.Claims)
+		for a, c := range old[n.ID] {
+			if !c.VIP && !c.Ended {
+				c.Ended, c.Since = true, now.UTC()
+			}
+			if _, held := holders[n.ID][a]; !held && !v.claimants[c.ServiceID].Releases(c) {
+				claims[a] = c
+			}
+		}
+		for a, service := range holders[n.ID] {
+			if c := old[n.ID][a]; service != "" && c.ServiceID == service && !c.VIP && !c.Ended {
+				claims[a] = c
+			} else if service != "" {
+				claims[a] = network.Claim{NetworkID: n.ID, Owner: network.Owner{ServiceID: service}}
+			}
+		}
+		for _, a := range claims.Excess(n.ID, now) {
+			delete(claims, a)
+		}
+		out[n.ID] = claims
+	}
+	return out
+}
+
+// addVIPs gives each service that needs one a virtual IP in each of its overlay networks, if there is room.
+func addVIPs(all overlayClaims, v allocView, now time.Time) {
+	holders := holdersOf(v.nodes, v.tasks)
+	for _, n := range v.networks {
+		subnet, _, ok := executor.OverlayOf(n)
+		if !ok || n.Spec.Ingress {
+			continue
+		}
+		claims, has := all[n.ID], make(map[string]bool)
+		for _, c := range claims {
+			has[c.ServiceID] = has[c.ServiceID] || c.VIP
+		}
+		room := network.Network{ID: n.ID, Subnet: subnet, Gateway: subnet.Addr().Next()}
+		held := func(a netip.Addr) bool { _, is := holders[n.ID][a]; return is }
+		for _, id := range slices.Sorted(maps.Keys(v.claimants)) {
+			if s := v.claimants[id]; s.VIP && !has[id] && slices.Contains(s.Networks, n.ID) {
+				claims.AddVIP(room, id, held, now)
+			}
+		}
+	}
+}
+
+// claimChanges are the writes that turn the stored claims into others.
+type claimChanges struct{ put, deleted []storedClaim }
+
+func diffClaims(old, now overlayClaims) (d claimChanges) {
+	for id, claims := range now {
+		for a, c := range claims {
+			if before, had := old[id][a]; !had || before != c {
+				d.put = append(d.put, storedClaim{a, c})
+			}
+		}
+	}
+	for id, claims := range old {
+		for a, c := range claims {
+			if _, stays := now[id][a]; !stays {
+				d.deleted = append(d.deleted, storedClaim{a, c})
+			}
+		}
+	}
+	return d
+}
+
+func (d claimChanges) apply(batch *store.Batch) error {
+	for _, c := range d.put {
+		if err := batch.Update(func(tx store.Tx) error { return putResource(tx, claimKind, c.id(), c) }); err != nil {
+			return err
+		}
+	}
+	for _, c := range d.deleted {
+		if err := batch.Update(func(tx store.Tx) error { return ignoreConflict(store.DeleteResource(tx, c.id())) }); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// planClaims returns the changes of claims that go with a plan. settled are those before the plan.
+func planClaims(v allocView, plan allocPlan, settled overlayClaims, now time.Time) claimChanges {
+	v.networks = updated(v.networks, plan.networks)
+	v.nodes = updated(v.nodes, plan.nodes)
+	v.tasks = updated(v.tasks, plan.tasks)
+	claims := settleClaims(settled, v, now)
+	addVIPs(claims, v, now)
+	return diffClaims(v.claims, claims)
+}
+
+// updated returns the objects with their changed versions.
+func updated[T api.StoreObject](objects, changed []T) []T {
+	byID := make(map[string]T, len(changed))
+	for _, o := range changed {
+		byID[o.GetID()] = o
+	}
+	out := slices.Clone(objects)
+	for i, o := range out {
+		if next, ok := byID[o.GetID()]; ok {
+			out[i] = next
+		}
+	}
+	return out
+}

@@ -37,9 +37,10 @@ func readClusterView(s *store.MemoryStore, self string) clusterView {
 	var tasks []*api.Task
 	s.View(func(tx store.ReadTx) { // these fail only for unknown selectors
 		nodes, _ = store.FindNodes(tx, store.All)
-		v.keys, v.claims = readKeys(tx, nodes), readClusterClaims(tx)
+		v.keys = readKeys(tx, nodes)
 		tasks, _ = store.FindTasks(tx, store.All)
 		services, _ := store.FindServices(tx, store.All)
+		v.claims = readClusterClaims(tx, nodes, tasks, services)
 		for _, service := range services {
 			v.services = append(v.services, executor.ServiceNames(service, func(id string) *api.Network { return store.GetNetwork(tx, id) }))
 		}

@@ -5,6 +5,7 @@ package cluster
 import (
 	"net/netip"
 	"slices"
+	"time"
 
 	"github.com/moby/swarmkit/v2/api"
 	"github.com/moby/swarmkit/v2/manager/state/store"
@@ -65,7 +66,12 @@ func attachContainer(s *store.MemoryStore, nodeID string, in attachment) (addr n
 		if err != nil {
 			return err
 		}
+		claims, err := readClaims(tx)
+		if err != nil {
+			return err
+		}
 		pool := newAddressPool(network, subnet, nodes, tasks)
+		pool.respect(network.ID, claims[network.ID], time.Now())
 		if in.Address.IsValid() {
 			if !pool.free(in.Address) {
 				return status.Errorf(codes.FailedPrecondition, "address %s is in use, or not one for a container in network %s (%s)", in.Address, name, subnet)

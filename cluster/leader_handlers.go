@@ -44,6 +44,7 @@ func (h *leaderHandlers) register(calls map[string]call) {
 	calls[callGetNeeded] = handle(anyNode, h.neededVolumes)
 	calls[callGetImages] = handle(anyNode, h.serviceImages)
 	calls[callReportKeys] = handle(anyNode, h.receiveKeys)
+	calls[callReportUsed] = handle(anyNode, h.receiveUsed)
 	calls[callUseUnlockKey] = handle(managerOnly, h.useUnlockKey)
 }
 

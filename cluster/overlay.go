@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"net/netip"
 	"slices"
+	"time"
 
 	"github.com/moby/swarmkit/v2/api"
 
@@ -173,7 +174,9 @@ type addressPool struct {
 	subnet netip.Prefix
 	used   map[netip.Addr]bool
 	recent map[netip.Addr]bool // of tasks that ended: reused only when no other is free
-	last   netip.Addr          // allocated last; the search continues after it, so that cached DNS answers do not lead to new tasks
+	claims network.Claims
+	spare  []netip.Addr // claimed ones that can be reclaimed, in that order
+	last   netip.Addr   // allocated last; the search continues after it, so that cached DNS answers do not lead to new tasks
 }
 
 // newAddressPool returns the pool of a network in which nodes and tasks have
@@ -203,6 +206,11 @@ func newAddressPool(n *api.Network, subnet netip.Prefix, nodes []*api.Node, task
 	return a
 }
 
+// respect makes the pool reclaim the addresses that services have claimed only when no other is free.
+func (a *addressPool) respect(networkID string, claims network.Claims, now time.Time) {
+	a.claims, a.spare = claims, claims.Spare(networkID, now)
+}
+
 // markUsed marks the address of an attachment as used and returns it.
 func (a *addressPool) markUsed(at *api.NetworkAttachment, live bool) (netip.Addr, bool) {
 	p, ok := executor.AttachmentAddr(at)
@@ -220,7 +228,7 @@ func (a *addressPool) markUsed(at *api.NetworkAttachment, live bool) (netip.Addr
 // free reports whether a container can have the address: see allocate.
 func (a *addressPool) free(addr netip.Addr) bool {
 	first := a.subnet.Addr().Next().Next()
-	return a.subnet.Contains(addr) && a.subnet.Contains(addr.Next()) && !addr.Less(first) && !a.used[addr]
+	return a.subnet.Contains(addr) && a.subnet.Contains(addr.Next()) && !addr.Less(first) && !a.used[addr] && !a.claims[addr].VIP
 }
 
 // allocate returns a free address. Three are reserved: the network's own, the
@@ -240,7 +248,7 @@ func (a *addressPool) allocate() (netip.Prefix, bool) {
 				addr, wrapped = first, true
 				continue
 			}
-			if !a.used[addr] && (reuseRecent || !a.recent[addr]) {
+			if _, claimed := a.claims[addr]; !claimed && !a.used[addr] && (reuseRecent || !a.recent[addr]) {
 				a.used[addr], a.last = true, addr
 				return netip.PrefixFrom(addr, a.subnet.Bits()), true
 			}
@@ -248,6 +256,12 @@ func (a *addressPool) allocate() (netip.Prefix, bool) {
 			if wrapped && addr == start {
 				break
 			}
+		}
+	}
+	for _, addr := range a.spare {
+		if !a.used[addr] {
+			a.used[addr] = true
+			return netip.PrefixFrom(addr, a.subnet.Bits()), true
 		}
 	}
 	return netip.Prefix{}, false
@@ -262,11 +276,10 @@ type overlayPlan struct {
 	pools map[string]*addressPool
 }
 
-// planOverlays returns the missing parts of networks and nodes. tasks are all tasks in the
-// store.
-func planOverlays(networks []*api.Network, nodes []*api.Node, tasks []*api.Task, pool subnetPool) (p overlayPlan, err error) {
+// planOverlays returns the missing parts of networks and nodes.
+func planOverlays(v allocView, claims overlayClaims, now time.Time) (p overlayPlan, err error) {
 	p.pools = make(map[string]*addressPool)
-	networks = slices.Clone(networks)
+	networks, nodes := slices.Clone(v.networks), v.nodes
 	// The oldest first: if two request the same subnet, the same one always
 	// gets it.
 	slices.SortFunc(networks, func(a, b *api.Network) int {
@@ -279,7 +292,7 @@ func planOverlays(networks []*api.Network, nodes []*api.Node, tasks []*api.Task,
 		}
 		if _, _, done := executor.OverlayOf(n); !done {
 			n = n.Copy()
-			if serr := completeOverlay(n, networks, nodes, pool); serr != nil {
+			if serr := completeOverlay(n, networks, nodes, v.pool); serr != nil {
 				err = errors.Join(err, fmt.Errorf("network %s: %w", n.Spec.Annotations.Name, serr))
 				continue
 			}
@@ -287,7 +300,8 @@ func planOverlays(networks []*api.Network, nodes []*api.Node, tasks []*api.Task,
 			p.networks = append(p.networks, n)
 		}
 		subnet, _, _ := executor.OverlayOf(n)
-		p.pools[n.ID] = newAddressPool(n, subnet, nodes, tasks)
+		p.pools[n.ID] = newAddressPool(n, subnet, nodes, v.tasks)
+		p.pools[n.ID].respect(n.ID, claims[n.ID], now)
 		overlays = append(overlays, n)
 	}
 	for _, node := range nodes {

@@ -36,7 +36,8 @@ func newStoreWatch(s *store.MemoryStore, own func() ([]traffic.Backend, <-chan s
 		api.EventCreateTask{}, api.EventUpdateTask{}, api.EventDeleteTask{},
 		api.EventCreateService{}, api.EventUpdateService{}, api.EventDeleteService{},
 		api.EventCreateNode{}, api.EventUpdateNode{}, api.EventDeleteNode{},
-		api.EventCreateResource{}, api.EventUpdateResource{}, api.EventDeleteResource{}) // the keys of nodes
+		api.EventUpdateCluster{},                                                        // LabelNameVIP
+		api.EventCreateResource{}, api.EventUpdateResource{}, api.EventDeleteResource{}) // the keys of nodes, and claims
 	return w
 }
 

@@ -182,6 +182,12 @@ func (a *adoption) resume(ctx context.Context, c *Container, pid int, at time.Ti
 	if err := a.supervisor.specs.dns.open(ctx, c.record(), pid, ""); err != nil {
 		a.log.with(c.record()).Warn("adopted container has no DNS; retrying", "err", err)
 	}
+	if rec := c.record(); len(a.networks.Attachments(rec.runtimeID())) > 0 {
+		// Older daemons have not recorded whose the addresses are.
+		if _, err := a.networks.Lease(ctx, rec.runtimeID(), rec.places()); err != nil {
+			a.log.with(rec).Warn("cannot keep the addresses of an adopted container after its end", "err", err)
+		}
+	}
 	_ = a.supervisor.started(ctx, c, pid, at, true) // never fails for an adopted container
 	if c.record().Discarded {
 		a.bg.Go(func() { a.supervisor.resumeDiscard(c) })

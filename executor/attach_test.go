@@ -83,7 +83,8 @@ func TestContainerInAnOverlay(t *testing.T) {
 		if err := b.node.Start(t.Context(), id); err != nil {
 			t.Fatal(err)
 		}
-		want := []network.Place{{NetworkID: network.DefaultID}, {NetworkID: "overlay1", Addr: netip.MustParseAddr("10.89.16.10")}}
+		o := network.Owner{ContainerID: id, Container: "one"}
+		want := []network.Place{{NetworkID: network.DefaultID, Owner: o}, {NetworkID: "overlay1", Addr: netip.MustParseAddr("10.89.16.10"), Owner: o}}
 		if got := b.nets.places[b.record(id).runtimeID()]; !slices.Equal(got, want) {
 			t.Errorf("attached with %v, want %v", got, want)
 		}

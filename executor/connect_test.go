@@ -55,7 +55,8 @@ func TestConnect(t *testing.T) {
 	if err := connect(Endpoint{NetworkID: "b", Wanted: netip.MustParseAddr("10.0.0.9")}); err != nil {
 		t.Fatal(err)
 	}
-	want := []network.Place{{NetworkID: network.DefaultID}, {NetworkID: "a"}, {NetworkID: "b", Addr: netip.MustParseAddr("10.0.0.9")}}
+	o := network.Owner{ContainerID: id, Container: "one"}
+	want := []network.Place{{NetworkID: network.DefaultID, Owner: o}, {NetworkID: "a", Owner: o}, {NetworkID: "b", Addr: netip.MustParseAddr("10.0.0.9"), Owner: o}}
 	if got := b.nets.places[b.record(id).runtimeID()]; !slices.Equal(got, want) {
 		t.Errorf("attached with %v, want %v", got, want)
 	}

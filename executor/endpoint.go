@@ -42,10 +42,20 @@ func (r Record) places() []network.Place {
 	places := make([]network.Place, 0, len(r.Endpoints))
 	for _, e := range r.Endpoints {
 		if e.NetworkID != network.NoneID {
-			places = append(places, e.place())
+			place := e.place()
+			place.Owner = r.owner()
+			places = append(places, place)
 		}
 	}
 	return places
+}
+
+// owner returns for whom the container's addresses are kept after its end.
+func (r Record) owner() network.Owner {
+	if r.TaskID != "" {
+		return network.Owner{ServiceID: r.ServiceID}
+	}
+	return network.Owner{ContainerID: r.ID, Container: r.Name}
 }
 
 // endpoint returns the container's endpoint in a network, or a zero one.

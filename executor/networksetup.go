@@ -12,6 +12,8 @@ import (
 
 	cerrdefs "github.com/containerd/errdefs"
 	"github.com/moby/swarmkit/v2/api"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 
 	"satld/internal/platform"
 	"satld/network"
@@ -21,6 +23,12 @@ import (
 // detachTimeout bounds the request to free an address. A failed request is repeated the next
 // time the cluster sends this node's networks.
 const detachTimeout = 10 * time.Second
+
+// How often, and at which interval, a container asks for the address of its predecessor.
+const (
+	keptAttempts = 5
+	keptRetry    = 100 * time.Millisecond
+)
 
 // networkSetup creates the networks that this node's containers need, and gets addresses in
 // overlay networks for containers of `run`.
@@ -54,7 +62,7 @@ func (m *networkSetup) attach(ctx context.Context, c *Container) (Record, error)
 		if m.leader == nil {
 			return rec, fmt.Errorf("network %s does not exist on this node", e.NetworkID)
 		}
-		addr, err := m.leader.AttachContainer(ctx, e.NetworkID, c.id, e.Wanted)
+		addr, err := m.requestAddress(ctx, rec, e)
 		if err != nil {
 			return rec, err
 		}
@@ -83,6 +91,31 @@ func (m *networkSetup) attach(ctx context.Context, c *Container) (Record, error)
 		}
 	}
 	return c.record(), nil
+}
+
+// addressKeeper is implemented by networks that keep a container's address for the next one with its name.
+type addressKeeper interface {
+	Kept(networkID string, o network.Owner) netip.Addr
+}
+
+var _ addressKeeper = (*network.Manager)(nil)
+
+// requestAddress asks the leader for a container's address in an overlay network. Unless the user chose one,
+// it prefers that of the last container with its name, whose release may still be under way.
+func (m *networkSetup) requestAddress(ctx context.Context, rec Record, e Endpoint) (netip.Addr, error) {
+	if keeper, ok := m.networks.(addressKeeper); ok && !e.Wanted.IsValid() {
+		kept := keeper.Kept(e.NetworkID, rec.owner())
+		for range keptAttempts {
+			if !kept.IsValid() {
+				break
+			}
+			if addr, err := m.leader.AttachContainer(ctx, e.NetworkID, rec.ID, kept); status.Code(err) != codes.FailedPrecondition {
+				return addr, err
+			}
+			wait(ctx, nil, keptRetry)
+		}
+	}
+	return m.leader.AttachContainer(ctx, e.NetworkID, rec.ID, e.Wanted)
 }
 
 // releaseUnused frees the addresses of removed containers. The cluster may have been

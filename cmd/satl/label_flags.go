@@ -40,6 +40,7 @@ var labelFlags = []labelFlag{
 	{name: "health-action", label: "satl.health.action", value: "action", usage: "What to do with an unhealthy task: replace, unroute (only withdraw it from traffic) or none"},
 	{name: "platform", label: "satl.platform", value: "platform", usage: "Platform of the image, such as linux/amd64 (default: the best one for each node)"},
 	{name: "drain", label: "satl.traffic.drain", service: true, value: "duration", usage: "Fixed time between withdrawal from traffic and the stop signal, instead of waiting for clients to leave"},
+	{name: "dns-vip", label: labelNameVIP, service: true, usage: "Resolve the name of the service to its virtual IP instead of its tasks"},
 	{name: "fail-open", label: "satl.traffic.fail-open", service: true, usage: "Send traffic to all running tasks while none is healthy"},
 	{name: "publish-proxy-protocol", label: "satl.publish.proxy_protocol", service: true, value: "version", usage: "Begin connections to published TCP ports with a PROXY protocol header (v2) that names the client"},
 	{name: "replace-parallelism", label: "satl.health.replace-parallelism", service: true, value: "number", usage: "Maximum number of unhealthy tasks replaced at a time (default: all)"},

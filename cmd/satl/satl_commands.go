@@ -30,6 +30,7 @@ func addSatLCommands(root *cobra.Command, docker *command.DockerCli) {
 	addImagesCommands(root, docker)
 	addUnlockKey(find(root, "swarm unlock"), docker)
 	find(root, "swarm update").Args = autolockValue
+	addNameVIP(find(root, "swarm update"), docker)
 }
 
 // addImagesCommands gives `satl images` SatL's subcommands, which are those of `satl image`. Any other argument

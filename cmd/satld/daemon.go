@@ -60,6 +60,7 @@ type daemon struct {
 	names    *resolver.Resolver
 	networks *announcedNetworks
 	peers    *overlayPeers
+	claims   *claimKeeper
 	mesh     *wireguard.Mesh
 	events   *events.Log
 	volumes  *volume.Store
@@ -140,7 +141,13 @@ func (d *daemon) openTraffic(ctx context.Context) {
 		}
 		return nil
 	}}
+	d.claims = newClaimKeeper(d.host.networks, d.log)
+	var addresses traffic.Addresses
+	if d.cfg.Redirect != "off" && d.cfg.Redirect != pfCheck {
+		addresses = d.claims
+	}
 	d.traffic = traffic.New(traffic.Config{
+		Addresses: addresses, WatchDraining: d.cfg.Redirect == "pf",
 		Redirector: d.host.redirect, Logger: d.log, Registerer: d.metrics, SettleRemote: settleRemote,
 		Subnets: func() []redirect.Subnet { return subnets(d.host.networks) },
 		Network: func(id string) traffic.Network { return namedNetwork(d.host.networks, id) },
@@ -157,6 +164,10 @@ func (d *daemon) openTraffic(ctx context.Context) {
 		NoHostRules: d.cfg.Redirect == "off", Logger: d.log, Registerer: d.metrics,
 	})
 	d.networks = &announcedNetworks{Manager: d.host.networks, names: d.names, table: d.traffic, log: d.log}
+	d.claims.changed = d.traffic.ClaimsChanged
+	d.claims.report = func(ctx context.Context, used map[string][]netip.Addr) error {
+		return d.cluster.Load().ReportUsed(ctx, used)
+	}
 	d.peers = newOverlayPeers(d.host.networks.SetPeers, d.host.networks.SetEncryptedPeers, d.log)
 	d.mesh = wireguard.New(wireguard.Config{
 		Underlay: d.host.networks.Underlay(), Self: []string{d.self, wireGuardCommand}, Logger: d.log,
@@ -171,6 +182,7 @@ func (d *daemon) openTraffic(ctx context.Context) {
 func (d *daemon) reach(r peers.Reach) {
 	d.mesh.Update(r.Self, r.Keys)
 	d.peers.update(r)
+	d.claims.update(r.Claims)
 }
 
 // openExecutor opens the executor, which adopts the last daemon's containers. Only then
@@ -279,6 +291,8 @@ func (d *daemon) run(ctx context.Context, reload func(context.Context) error) er
 	lower.Go(func() error { return d.traffic.Run(lowerCtx) })
 	lower.Go(func() error { return d.names.Run(lowerCtx) })
 	lower.Go(func() error { return d.peers.run(lowerCtx) })
+	lower.Go(func() error { return d.claims.follow(lowerCtx) })
+	lower.Go(func() error { return d.claims.reportUse(lowerCtx) })
 	lower.Go(func() error { return d.mesh.Run(lowerCtx) })
 	lower.Go(func() error {
 		return (&networkRepair{networks: d.host.networks, peers: d.peers, changed: d.traffic.Nudge, log: d.log, passes: newPassMetrics(d.metrics)}).run(lowerCtx)

@@ -27,6 +27,7 @@ func TestCommandLines(t *testing.T) {
 	r.createWeb("--limit-cpu", "0.5", "--limit-memory", "64m", "--mount", "type=tmpfs,destination=/scratch,tmpfs-size=1m", "--container-label", "satl.jail.allow.mlock=true")
 	task := r.awaitRunning("web", 1)[0]
 	r.awaitPool(webTable, []string{r.addrOf(task)})
+	r.eventually("the virtual IP has its endpoint", func() bool { return strings.Count(r.pfState(), r.addrOf(task)+"\n") == 2 })
 	names := r.names()
 	names[r.jailOf(task)], names[task.Status.ContainerStatus.ContainerID] = "TASK", "CONTAINER"
 	rules := r.pfState()
@@ -69,8 +70,8 @@ func (r *testHost) bundleFile(task swarm.Task, name string) string {
 }
 
 // changes returns the commands that change something, in order. It omits
-// queries and repeated loads of a pf anchor that differ only in the endpoints of
-// tables.
+// queries, and what depends on when the virtual addresses change: their own commands and
+// rules, and whether endpoints get into a table with its anchor or by themselves.
 func changes(calls []call) (lines []string) {
 	loaded := make(map[string]string)
 	for _, c := range calls {
@@ -79,7 +80,7 @@ func changes(calls []call) (lines []string) {
 			return slices.ContainsFunc(words, func(w string) bool { return slices.Contains(c.Args, w) })
 		}
 		switch c.Tool {
-		case "jls", "ps", "netstat", "kldstat":
+		case "jls", "ps", "netstat", "kldstat", "arp":
 			continue
 		case "sysctl":
 			if !strings.Contains(line, "=") {
@@ -95,7 +96,7 @@ func changes(calls []call) (lines []string) {
 			}
 		case "ifconfig":
 			looks := len(c.Args) == 3 && c.Args[0] == "-j" // shows an interface of a jail
-			if len(c.Args) < 2 || c.Args[0] == "-g" || looks {
+			if len(c.Args) < 2 || c.Args[0] == "-g" || looks || verb("down") {
 				continue
 			}
 		case "route":
@@ -107,16 +108,16 @@ func changes(calls []call) (lines []string) {
 				continue
 			}
 		case "pfctl":
-			if verb("show") || slices.ContainsFunc(c.Args, func(a string) bool { return a == "-s" || strings.HasPrefix(a, "-s") }) {
+			if verb("show", "replace") || strings.Contains(line, "satl_v") || slices.ContainsFunc(c.Args, func(a string) bool { return a == "-s" || strings.HasPrefix(a, "-s") }) {
 				continue
 			}
 			if c.Stdin != "" || verb("-f") {
-				text := endpoints.ReplaceAllString(c.Stdin, "$1")
+				text := virtualRules.ReplaceAllString(endpoints.ReplaceAllString(c.Stdin, "$1"), "")
 				if loaded[line] == text {
 					continue
 				}
 				loaded[line] = text
-				line += " <<END\n" + c.Stdin + "END"
+				line += " <<END\n" + text + "END"
 			}
 		}
 		if c.Exit != 0 {
@@ -134,15 +135,17 @@ func (r *testHost) names() map[string]string {
 }
 
 var (
-	endpoints  = regexp.MustCompile(`(table <satl_[pc][^>]*> persist) \{[^}]*\}`)
-	markOf     = regexp.MustCompile(`satl[0-9a-f]{8}g`)
-	links      = regexp.MustCompile(`\b(sv|se)[0-9a-f]{12,13}\b`)
-	bridges    = regexp.MustCompile(`sb[0-9a-f]{10}\b`)
-	portGroups = regexp.MustCompile(`\bsp[0-9a-f]{12}g\b`)
-	units      = regexp.MustCompile(`\b(bridge|epair)(\d+)([ab]?)\b`)
-	macs       = regexp.MustCompile(`02:42(:[0-9a-f]{2}){4}`)
-	longID     = regexp.MustCompile(`\b[0-9a-z]{25}\b`)
-	bigTime    = regexp.MustCompile(`\b1[0-9]{12,18}\b`)
+	endpoints    = regexp.MustCompile(`(table <satl_[pc][^>]*> persist) \{[^}]*\}`)
+	virtualRules = regexp.MustCompile(`(?m)^.*<satl_v.*\n`)
+	virtualPools = regexp.MustCompile(`(satl_v[ae]_)[0-9a-f]{16}`)
+	markOf       = regexp.MustCompile(`satl[0-9a-f]{8}g`)
+	links        = regexp.MustCompile(`\b(sv|se)[0-9a-f]{12,13}\b`)
+	bridges      = regexp.MustCompile(`sb[0-9a-f]{10}\b`)
+	portGroups   = regexp.MustCompile(`\bsp[0-9a-f]{12}g\b`)
+	units        = regexp.MustCompile(`\b(bridge|epair)(\d+)([ab]?)\b`)
+	macs         = regexp.MustCompile(`02:42(:[0-9a-f]{2}){4}`)
+	longID       = regexp.MustCompile(`\b[0-9a-z]{25}\b`)
+	bigTime      = regexp.MustCompile(`\b1[0-9]{12,18}\b`)
 )
 
 // golden compares a text with a file in testdata, after replacing what differs
@@ -171,6 +174,7 @@ func (r *testHost) golden(file, got string, names map[string]string) {
 			return numbers[s]
 		}
 	}
+	got = virtualPools.ReplaceAllString(got, "${1}POOL")
 	got = bridges.ReplaceAllString(got, "sbBRIDGE")
 	got = portGroups.ReplaceAllString(got, "spPORTS")
 	got = links.ReplaceAllStringFunc(got, func(s string) string { return s[:2] + "LINK" })

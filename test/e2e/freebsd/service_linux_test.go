@@ -108,6 +108,11 @@ func TestService(t *testing.T) {
 	if pids := r.processesIn(jail); !slices.Contains(pids, main) {
 		t.Fatalf("the jail has processes %v, want the main one, %s, among them", pids, main)
 	}
+	r.eventually("the addresses of ended tasks are virtual", func() bool {
+		forwarded, _ := r.Table(r.redirectAnchor(), "satl_v_forwarded")
+		taken, _ := r.Table(r.redirectAnchor(), "satl_v_taken")
+		return len(forwarded) == 0 && len(taken) == 4 // with the virtual IP
+	})
 	rules := r.pfState()
 	r.end(syscall.SIGKILL)
 	if got := r.pool(webTable); len(got) != 1 {
