@@ -10,6 +10,8 @@ import (
 	gogotypes "github.com/gogo/protobuf/types"
 	"github.com/moby/swarmkit/v2/api"
 	"github.com/moby/swarmkit/v2/manager/state/store"
+
+	"satld/executor"
 )
 
 // Services show their virtual IP in each of their overlay networks, and this node's address in the ingress network.
@@ -35,6 +37,12 @@ func TestServiceAddresses(t *testing.T) {
 	published, _ := f.create(t, `{"Name":"published",`+networks+`,"EndpointSpec":{"Ports":[{"TargetPort":80,"PublishedPort":8080}]}}`)
 	direct, _ := f.create(t, `{"Name":"direct",`+networks+`,"EndpointSpec":{"Mode":"dnsrr"}}`)
 	f.cluster.update(t, func(tx store.Tx) error {
+		allocated := overlay.Copy()
+		allocated.IPAM = &api.IPAMOptions{Configs: []*api.IPAMConfig{{Subnet: "10.89.16.0/24"}}}
+		executor.SetVNI(allocated, 4098)
+		if err := store.UpdateNetwork(tx, allocated); err != nil {
+			return err
+		}
 		s := store.GetService(tx, published)
 		s.Endpoint = &api.Endpoint{Spec: s.Spec.Endpoint, Ports: s.Spec.Endpoint.Ports}
 		if err := store.UpdateService(tx, s); err != nil {
