@@ -27,10 +27,6 @@ func (d *daemon) stackOf(name string) *nettest.NS {
 	return nettest.Open(d.t, fmt.Sprintf("/proc/%d/ns/net", d.pidOf(name)))
 }
 
-func (d *daemon) addressIn(name, network string) string {
-	return d.docker("inspect", "--format", "{{.NetworkSettings.Networks."+network+".IPAddress}}", name)
-}
-
 // askFrom returns the sorted addresses of a name, or else the answer's code or the error.
 func askFrom(ns *nettest.NS, network, server, name string) string {
 	c, err := ns.Dial(network, server)
@@ -63,6 +59,25 @@ func expectNames(t *testing.T, when string, ns *nettest.NS, server string, want 
 			}
 		}
 	}
+}
+
+// keepAsking checks a container's answers all the time, until stop is called or the test ends.
+func keepAsking(t *testing.T, ns *nettest.NS, want map[string]string) (stop func()) {
+	done := make(chan struct{})
+	var asking sync.WaitGroup
+	asking.Go(func() {
+		for !t.Failed() {
+			select {
+			case <-done:
+				return
+			case <-time.After(5 * time.Millisecond):
+				expectNames(t, "in a restart", ns, embeddedDNS, want)
+			}
+		}
+	})
+	stop = sync.OnceFunc(func() { close(done); asking.Wait() })
+	t.Cleanup(stop)
+	return stop
 }
 
 // serveAllNames starts a resolver that gives all names one address.
@@ -112,20 +127,7 @@ func TestNamesWithoutDaemon(t *testing.T) {
 	check("at first")
 
 	// No query is lost in a planned restart. Each upgrade brings another shim.
-	done := make(chan struct{})
-	var load sync.WaitGroup
-	stopLoad := sync.OnceFunc(func() { close(done); load.Wait() })
-	defer stopLoad()
-	load.Go(func() {
-		for !t.Failed() {
-			select {
-			case <-done:
-				return
-			case <-time.After(5 * time.Millisecond):
-				expectNames(t, "in an upgrade", asker, embeddedDNS, outer)
-			}
-		}
-	})
+	stopLoad := keepAsking(t, asker, outer)
 	for range 2 {
 		d.term()
 		check("after SIGTERM")
@@ -172,6 +174,33 @@ func TestNamesWithoutDaemon(t *testing.T) {
 	d.docker("service", "ls") // the cluster is up
 	d.kill()
 	check("after SIGKILL")
+}
+
+// A task on another node keeps its name while the asker's daemon restarts.
+func TestRemoteNamesInRestart(t *testing.T) {
+	t.Parallel()
+	s := newSite(t, 2)
+	s.join(1, "worker")
+	manager := s.nodes[0]
+	manager.docker("network", "create", "-d", "overlay", "--attachable", "front")
+	roles := []string{"manager", "worker"}
+	for _, role := range roles {
+		manager.docker("service", "create", "-q", "--no-resolve-image", "--name", role, "--network", "front",
+			"--constraint", "node.role=="+role, "--update-monitor", "1s", "app:1")
+	}
+	for i, d := range s.nodes {
+		other, remote := s.nodes[1-i], roles[1-i]
+		asker, addr := d.stackOf(d.onlyContainer(roles[i]).ID), other.addressIn(other.onlyContainer(remote).ID, "front")
+		eventually(t, 20*time.Second, remote+" resolves", func() bool { return askFrom(asker, "udp", embeddedDNS, remote) == addr })
+		stop := keepAsking(t, asker, map[string]string{remote: addr})
+		d.term()
+		d.start()
+		later := "after-" + roles[i]
+		other.docker("run", "-d", "--name", later, "--network", "front", "app:1")
+		laterAddr := other.addressIn(later, "front")
+		eventually(t, 20*time.Second, "the other node reports again", func() bool { return askFrom(asker, "udp", embeddedDNS, later) == laterAddr })
+		stop()
+	}
 }
 
 // Port 53 is free for the host, for containers, and to be published.

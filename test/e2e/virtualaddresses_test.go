@@ -87,8 +87,7 @@ func TestLearnedAddressesLeadToTheService(t *testing.T) {
 
 func TestPlainContainerKeepsItsAddress(t *testing.T) {
 	t.Parallel()
-	d := newDaemon(t)
-	d.docker("load", "-q", "-i", archive)
+	d := loaded(t)
 	d.docker("network", "create", "front")
 	run := func() {
 		d.docker("run", "-d", "--name", "web", "--network", "front", "--restart", "always", "app:1", "/app")
