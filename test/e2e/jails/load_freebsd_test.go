@@ -12,6 +12,8 @@ import (
 	"net/netip"
 	"os"
 	"os/exec"
+	"os/signal"
+	"syscall"
 	"testing"
 	"time"
 
@@ -19,7 +21,7 @@ import (
 	"satld/test/loadgen"
 )
 
-// loadEnv makes the test binary send requests to an address until its stdin ends.
+// loadEnv makes the test binary send requests to an address until its stdin ends, or it gets SIGTERM.
 const loadEnv = "SATL_TEST_LOAD"
 
 func TestMain(m *testing.M) {
@@ -29,6 +31,7 @@ func TestMain(m *testing.M) {
 		return
 	}
 	ctx, stop := context.WithTimeout(context.Background(), 30*time.Minute)
+	ctx, _ = signal.NotifyContext(ctx, syscall.SIGTERM)
 	go func() {
 		io.Copy(io.Discard, os.Stdin)
 		stop()
