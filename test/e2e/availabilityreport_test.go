@@ -96,17 +96,21 @@ func availabilityTable(nodes int, clients []webClient, outcomes []outcome) strin
 
 // plannedTotals returns the sums of all planned events.
 func plannedTotals(outcomes []outcome) string {
-	var failed, requests, repeated int
+	var failed, requests, repeated, late int
 	for _, o := range outcomes {
 		if o.planned() {
 			f, n := o.totals()
 			failed, requests = failed+f, requests+n
 			for _, r := range o.reports {
-				repeated += r.Repeated
+				repeated, late = repeated+r.Repeated, late+r.Late
 			}
 		}
 	}
-	return fmt.Sprintf("planned events: %d of %d requests failed; %d were repeated because a keep-alive connection closed under them\n", failed, requests, repeated)
+	text := fmt.Sprintf("planned events: %d of %d requests failed; %d were repeated because a keep-alive connection closed under them\n", failed, requests, repeated)
+	if late > 0 {
+		text += fmt.Sprintf("the clients lacked CPU time and began %d of them late: timeouts may be the fault of this machine\n", late)
+	}
+	return text
 }
 
 func TestAvailabilityTable(t *testing.T) {
