@@ -14,6 +14,8 @@ import (
 	"path/filepath"
 	"runtime"
 	"strings"
+	"sync"
+	"syscall"
 	"testing"
 	"time"
 
@@ -121,31 +123,33 @@ func (s *site) join(i int, role string) {
 	s.nodes[i].docker("swarm", "join", "--token", token, s.addr(0)+":2377")
 }
 
-// dialIn opens a connection from within a network namespace.
-func dialIn(ctx context.Context, ns, network, addr string) (c net.Conn, err error) {
-	type result struct {
-		c   net.Conn
-		err error
+// dialIn opens a connection to an IP address from within a network namespace. Its thread is there
+// only until the socket exists: a thread for each pending connection would cripple a load generator.
+func dialIn(ctx context.Context, ns, network, addr string) (net.Conn, error) {
+	there, err := netns.GetFromPath(netnsDir + ns)
+	if err != nil {
+		return nil, err
 	}
-	done := make(chan result, 1)
-	go func() {
-		// The thread stays locked and ends with the goroutine, so that nothing
-		// else ever runs in the namespace.
-		runtime.LockOSThread()
-		h, err := netns.GetFromPath(netnsDir + ns)
-		if err == nil {
-			err = errors.Join(netns.Set(h), h.Close())
+	defer there.Close()
+	runtime.LockOSThread()
+	home, err := netns.Get()
+	if err != nil {
+		runtime.UnlockOSThread()
+		return nil, err
+	}
+	defer home.Close()
+	leave := sync.OnceFunc(func() {
+		if err := netns.Set(home); err != nil {
+			panic(fmt.Errorf("leave network namespace %s: %w", ns, err))
 		}
-		if err != nil {
-			done <- result{err: err}
-			return
-		}
-		var d net.Dialer
-		c, err := d.DialContext(ctx, network, addr)
-		done <- result{c, err}
-	}()
-	r := <-done
-	return r.c, r.err
+		runtime.UnlockOSThread()
+	})
+	defer leave()
+	if err := netns.Set(there); err != nil {
+		return nil, err
+	}
+	d := net.Dialer{Control: func(string, string, syscall.RawConn) error { leave(); return nil }}
+	return d.DialContext(ctx, network, addr)
 }
 
 // fetch sends a GET request from the client's namespace over a new connection. addr may include a path.
