@@ -131,7 +131,7 @@ type attachment struct {
 func (a *attachment) run(ctx context.Context) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	a.stream.onGone = func() { cancel(errDetached) }
+	a.stream.whenGone(func() { cancel(errDetached) })
 	go a.stream.watch(ctx, a.stream.drop)
 
 	if !a.stdin && a.stdout == nil && a.stderr == nil {

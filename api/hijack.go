@@ -45,10 +45,10 @@ type stream struct {
 	headerSent time.Time
 	headerRead sync.Once // see awaitHeaderRead
 
-	reading sync.Mutex  // held while reading
-	ended   atomic.Bool // Read returns io.EOF, see endInput
-	gone    atomic.Bool // the client has disconnected or detached; output is discarded
-	onGone  func()      // called once when gone is set; may be nil
+	reading sync.Mutex             // held while reading
+	ended   atomic.Bool            // Read returns io.EOF, see endInput
+	gone    atomic.Bool            // the client has disconnected or detached; output is discarded
+	onGone  atomic.Pointer[func()] // see whenGone
 }
 
 // hijack takes over the connection of a request and sends the response header: 101
@@ -121,10 +121,18 @@ func (st *stream) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// drop discards all further output, and calls onGone the first time.
+// drop discards all further output.
 func (st *stream) drop() {
-	if !st.gone.Swap(true) && st.onGone != nil {
-		st.onGone()
+	st.gone.Store(true)
+	if do := st.onGone.Swap(nil); do != nil {
+		(*do)()
+	}
+}
+
+// whenGone calls do once when the client has gone, which may have happened already.
+func (st *stream) whenGone(do func()) {
+	if st.onGone.Store(&do); st.gone.Load() {
+		st.drop()
 	}
 }
 

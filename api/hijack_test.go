@@ -93,7 +93,8 @@ func TestStreamFinish(t *testing.T) {
 func TestStreamWriteAfterDisconnect(t *testing.T) {
 	server, peer := socketPair(t)
 	gone := 0
-	st := &stream{conn: server, in: bufio.NewReader(server), onGone: func() { gone++ }}
+	st := &stream{conn: server, in: bufio.NewReader(server)}
+	st.whenGone(func() { gone++ })
 	peer.Close()
 	for range 3 {
 		if n, err := st.Write(make([]byte, 1000)); n != 1000 || err != nil {
@@ -102,5 +103,15 @@ func TestStreamWriteAfterDisconnect(t *testing.T) {
 	}
 	if gone != 1 {
 		t.Errorf("told %d times", gone)
+	}
+}
+
+// A client can close a websocket before its attachment has begun.
+func TestClientGoneBeforeItIsWatched(t *testing.T) {
+	st, gone := new(stream), 0
+	st.drop()
+	st.whenGone(func() { gone++ })
+	if gone != 1 {
+		t.Errorf("told %d times, want once", gone)
 	}
 }
