@@ -77,10 +77,10 @@ func (a *audience) leavesAt(quiet time.Duration) time.Time {
 	return at
 }
 
-// silentSince reports whether a direct connection is open, and has been silent since the given time.
+// silentSince reports whether a direct connection of a client is open, and has been silent since the given time.
 func (a *audience) silentSince(since time.Time) bool {
 	return slices.ContainsFunc(a.last.Conns, func(c sockets.Conn) bool {
-		return !c.Closed && a.direct(c.Remote.Addr()) && !a.sampled.Add(-c.Idle).After(since)
+		return c.Inbound && !c.Closed && a.direct(c.Remote.Addr()) && !a.sampled.Add(-c.Idle).After(since)
 	})
 }
 

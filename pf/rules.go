@@ -206,7 +206,7 @@ func rdrText(r redirect.Rules, host hostConfig, what extent) string {
 			fmt.Fprintf(&translation, "no rdr on %s from ! <satl_i_%s> to any\n", on, bridge)
 		}
 	}
-	redirectVirtual(&translation, r.Virtual)
+	redirectVirtual(&translation, r.Virtual, host)
 	// Connections of the host to itself arrive on lo0. Redirecting them there breaks them
 	// unless pf filters local connections. Those to 127.0.0.1 and ::1 are never redirected, even
 	// if they arrive from outside.

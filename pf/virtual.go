@@ -17,6 +17,9 @@ const (
 	forwardedTable = "satl_v_forwarded" // shared and watched ones
 )
 
+// clientPorts are those from which a jail makes connections, by default (net.inet.ip.portrange).
+const clientPorts = "10000:65535"
+
 // virtualTables returns the tables of a virtual pool: that of its endpoints and that of its
 // addresses. The second is empty while the first is, which turns the rule off (see type pool).
 func virtualTables(p redirect.VirtualPool) []table {
@@ -42,7 +45,13 @@ func texts(addrs []netip.Addr) (out []string) {
 }
 
 // redirectVirtual adds the rules that redirect virtual addresses.
-func redirectVirtual(translation *strings.Builder, v redirect.Virtual) {
+func redirectVirtual(translation *strings.Builder, v redirect.Virtual, host hostConfig) {
+	if kindTables(v) != nil {
+		// A stopping task still makes connections of its own, whose answers look like new ones here.
+		for _, proto := range []string{"tcp", "udp"} {
+			fmt.Fprintf(translation, "no rdr on %s proto %s from any to <%s> port %s\n", host.group, proto, forwardedTable, clientPorts)
+		}
+	}
 	for _, p := range v.Pools {
 		t := virtualTables(p)
 		if p.Prefix.Addr().Is6() { // neighbour discovery

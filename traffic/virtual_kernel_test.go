@@ -135,6 +135,10 @@ func testVirtual(t *testing.T, table *Table, m *network.Manager, ipv6 bool, star
 	table.SetStage(old.ContainerID, HandedOver)
 	expect("handed over", client, addrsOf(old), "3")
 	continues("handed over")
+	expect("handed over, as a client", old, addrsOf(client), "5")
+	_, ask, err := old.talk("udp", netip.AddrPortFrom(addrsOf(client)[0], 53).String())
+	must(t, err)
+	await(t, time.Minute, "the task gets an answer over UDP", func() bool { got, _ := ask("?"); return got == "5" })
 
 	expect("a distinct task", client, addrsOf(db), "4")
 	for _, b := range []box{old, db} {

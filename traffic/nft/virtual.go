@@ -33,6 +33,9 @@ func (p *planner) virtual() {
 		}
 		// Conntrack may first see a connection to a shared address in its middle.
 		p.add(chain, `tcp flags & (syn | ack) != syn accept`)
+		if slices.ContainsFunc(p.Virtual.Shared, func(a netip.Addr) bool { return slices.Contains(pool.Addrs, a) }) {
+			p.add(chain, `udp dport >= 32768 fib daddr type != local accept`) // answers to the stopping task
+		}
 		for i, e := range pool.Endpoints {
 			p.add(chain, `%sdnat to %s`, nth(len(pool.Endpoints)-i), e)
 		}

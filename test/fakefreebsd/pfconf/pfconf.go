@@ -54,7 +54,7 @@ var (
 	tableForm  = regexp.MustCompile(`^table <(` + tableName + `)> (persist|const)(?: \{(?: (.+))? \})?$`)
 	anchorForm = regexp.MustCompile(`^((?:nat-|rdr-)?anchor) "(.+)"$`)
 	ruleForm   = regexp.MustCompile(`^(nat|no nat|no rdr|rdr pass|pass (?:in )?quick|block (?:drop|return) (?:in|out) quick)(?: on ((?:! )?` + iface + `))?(?: (inet6?))?` +
-		`(?: proto (tcp|udp|ipv6-icmp))? from ` + host + ` to ` + host + `(?: port (\d{1,5}))?(?: tag(?:ged)? \w+)?` +
+		`(?: proto (tcp|udp|ipv6-icmp))? from ` + host + ` to ` + host + `(?: port (\d{1,5}(?::\d{1,5})?))?(?: tag(?:ged)? \w+)?` +
 		`(?: icmp6-type \{ neighbrsol, neighbradv \} no state)?` +
 		`(?: flags any keep state \(sloppy(?:, tcp\.(?:closing|finwait|closed) \d+)*\))?` +
 		`(?: -> (<` + tableName + `>|\(` + iface + `(?::0)?\)|[\da-f:.]+)(?:(?: port (\d{1,5}))? round-robin)?)?$`)
@@ -125,7 +125,7 @@ func (r Rule) check() error {
 	if r.Port != "" && r.Proto == "" {
 		return errors.New("port only applies to tcp/udp/sctp")
 	}
-	for _, port := range []string{r.Port, r.TargetPort} {
+	for _, port := range append(strings.Split(r.Port, ":"), r.TargetPort) {
 		if _, err := netip.ParseAddrPort("0.0.0.0:" + port); err != nil && port != "" {
 			return fmt.Errorf("unknown port %s", port)
 		}
@@ -179,7 +179,14 @@ type Packet struct {
 func (r Rule) Matches(p Packet) bool {
 	on, not := strings.CutPrefix(r.On, "! ")
 	return (r.On == "" || slices.Contains(p.On, on) != not) && (r.Proto == "" || r.Proto == p.Proto) && r.hasFamilyOf(p.To.Addr()) &&
-		(r.Port == "" || r.Port == fmt.Sprint(p.To.Port())) && p.holds(r.From, p.From.Addr()) && p.holds(r.To, p.To.Addr())
+		r.hasPort(p.To.Port()) && p.holds(r.From, p.From.Addr()) && p.holds(r.To, p.To.Addr())
+}
+
+// hasPort reports whether the rule has no port, or a port or range that matches.
+func (r Rule) hasPort(port uint16) bool {
+	var first, last uint16
+	n, _ := fmt.Sscanf(r.Port, "%d:%d", &first, &last) // check has accepted it
+	return n == 0 || port >= first && port <= max(first, last)
 }
 
 // holds reports whether a host specification matches an address. The most
