@@ -110,7 +110,7 @@ func startDownload(t *testing.T, ns, addr string, size int) net.Conn {
 		return nil
 	}
 	t.Cleanup(func() { c.Close() })
-	c.SetDeadline(time.Now().Add(testutil.Scaled(40*time.Second)))
+	c.SetDeadline(time.Now().Add(testutil.Scaled(40 * time.Second)))
 	fmt.Fprintf(c, "GET /download?size=%d HTTP/1.0\r\n\r\n", size)
 	if _, err := c.Read(make([]byte, 1)); err != nil {
 		return nil
