@@ -21,6 +21,8 @@ func TestHostVirtualAddresses(t *testing.T) {
 	testVirtual(t, n.Table, n.net, ipv6, func(i byte, at network.Place) box {
 		j := jailtest.New(t, fmt.Sprintf("nthA%d", i))
 		n.jails[i] = j
+		_, err := jailtest.Run("jexec", j.Name, "sysctl", "-i", "net.inet.tcp.retries=5") // else connections to ended peers keep it dying for minutes
+		must(t, err)
 		b := task(i)
 		b.ContainerID = j.Name
 		_, has, err := n.net.Attach(t.Context(), j.Name, []network.Place{at})
