@@ -147,6 +147,9 @@ func (a *allocator) pass(now time.Time) error {
 	if len(plan.endpoints)+len(plan.networks)+len(plan.nodes)+len(plan.tasks)+len(plan.claims.put)+len(plan.claims.deleted) == 0 {
 		return plan.err
 	}
+	for _, c := range plan.claims.put {
+		view.claims[c.NetworkID][c.Addr].WarnReclaimed(a.log, c.Addr, c.Owner)
+	}
 	return errors.Join(a.apply(view, plan), plan.err)
 }
 
@@ -280,7 +283,7 @@ func takeAddresses(t *api.Task, pools map[string]*addressPool) (full string) {
 		if p, has := executor.AttachmentAddr(at); has && pool.subnet.Contains(p.Addr()) {
 			continue
 		}
-		addr, ok := pool.allocate()
+		addr, ok := pool.allocate(t.ServiceID)
 		if !ok {
 			return at.Network.Spec.Annotations.Name
 		}

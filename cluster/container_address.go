@@ -73,13 +73,16 @@ func attachContainer(s *store.MemoryStore, nodeID string, in attachment) (addr n
 		pool := newAddressPool(network, subnet, nodes, tasks)
 		pool.respect(network.ID, claims[network.ID], time.Now())
 		if in.Address.IsValid() {
+			if c := pool.claims[in.Address]; c.VIP {
+				return status.Errorf(codes.FailedPrecondition, "address %s in network %s is the virtual IP of service %s", in.Address, name, c.ServiceID)
+			}
 			if !pool.free(in.Address) {
 				return status.Errorf(codes.FailedPrecondition, "address %s is in use, or not one for a container in network %s (%s)", in.Address, name, subnet)
 			}
 			addr = in.Address
 			return attachTo(tx, node, network, netip.PrefixFrom(addr, subnet.Bits()), in.Container)
 		}
-		p, ok := pool.allocate()
+		p, ok := pool.allocate("")
 		if !ok {
 			return status.Errorf(codes.ResourceExhausted, "network %s has no address left", name)
 		}

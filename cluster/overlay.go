@@ -228,12 +228,12 @@ func (a *addressPool) markUsed(at *api.NetworkAttachment, live bool) (netip.Addr
 // free reports whether a container can have the address: see allocate.
 func (a *addressPool) free(addr netip.Addr) bool {
 	first := a.subnet.Addr().Next().Next()
-	return a.subnet.Contains(addr) && a.subnet.Contains(addr.Next()) && !addr.Less(first) && !a.used[addr] && !a.claims[addr].VIP
+	return a.subnet.Contains(addr) && a.subnet.Contains(addr.Next()) && !addr.Less(first) && !a.used[addr]
 }
 
-// allocate returns a free address. Three are reserved: the network's own, the
-// first (shown as the gateway) and the broadcast address.
-func (a *addressPool) allocate() (netip.Prefix, bool) {
+// allocate returns a free address, for a task of a service or with "" for another use. Three are
+// reserved: the network's own, the first (shown as the gateway) and the broadcast address.
+func (a *addressPool) allocate(serviceID string) (netip.Prefix, bool) {
 	first := a.subnet.Addr().Next().Next()
 	start := first
 	if a.last.IsValid() && a.subnet.Contains(a.last.Next().Next()) {
@@ -258,13 +258,12 @@ func (a *addressPool) allocate() (netip.Prefix, bool) {
 			}
 		}
 	}
-	for _, addr := range a.spare {
-		if !a.used[addr] {
-			a.used[addr] = true
-			return netip.PrefixFrom(addr, a.subnet.Bits()), true
-		}
+	if a.spare = slices.DeleteFunc(a.spare, func(addr netip.Addr) bool { return a.used[addr] }); len(a.spare) == 0 {
+		return netip.Prefix{}, false
 	}
-	return netip.Prefix{}, false
+	addr := a.claims.Reclaim(a.spare, serviceID)
+	a.used[addr] = true
+	return netip.PrefixFrom(addr, a.subnet.Bits()), true
 }
 
 // overlayPlan holds the networks and nodes to write. Afterwards every overlay network has its
@@ -338,7 +337,7 @@ func attachNode(node *api.Node, overlays []*api.Network, pools map[string]*addre
 		if has[n.ID] {
 			continue
 		}
-		addr, ok := pools[n.ID].allocate()
+		addr, ok := pools[n.ID].allocate("")
 		if !ok {
 			err = errors.Join(err, fmt.Errorf("network %s has no address left for node %s", n.Spec.Annotations.Name, node.ID))
 			continue

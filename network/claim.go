@@ -4,6 +4,7 @@ package network
 
 import (
 	"cmp"
+	"log/slog"
 	"maps"
 	"net/netip"
 	"slices"
@@ -58,6 +59,24 @@ func (c Claims) Spare(networkID string, now time.Time) []netip.Addr {
 		return cmp.Or(needed(c[a]).Compare(needed(c[b])), c[a].Since.Compare(c[b].Since), a.Compare(b))
 	})
 	return spare
+}
+
+// Reclaim returns which of the spare addresses, in the order of Spare, a container of a service gets. A task
+// takes one of its own service before one that another service's clients use, whose requests it would get.
+func (c Claims) Reclaim(spare []netip.Addr, serviceID string) netip.Addr {
+	own := slices.IndexFunc(spare, func(a netip.Addr) bool { return c[a].ServiceID == serviceID })
+	if own < 0 || c[spare[0]].Used.IsZero() {
+		return spare[0]
+	}
+	return spare[own]
+}
+
+// WarnReclaimed logs a warning if a claim ends whose address clients have used for another service.
+func (c Claim) WarnReclaimed(log *slog.Logger, addr netip.Addr, next Owner) {
+	if !c.Used.IsZero() && c.ServiceID != next.ServiceID {
+		log.Warn("subnet is too small: an address that clients used for a service now leads elsewhere",
+			"addr", addr, "network_id", c.NetworkID, "service_id", c.ServiceID, "last_used", c.Used)
+	}
 }
 
 // Excess returns the spare addresses beyond a network's limit.

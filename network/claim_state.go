@@ -52,8 +52,8 @@ func (s *state) holder(addr netip.Addr) (containerID string, a Attachment, held 
 }
 
 // pickUnclaimed is like pick, but prefers addresses without a claim. If there are none, it
-// returns the first spare one.
-func (s *state) pickUnclaimed(n networkRecord, taken map[netip.Addr]bool, now time.Time) (netip.Addr, time.Duration, error) {
+// returns a spare one.
+func (s *state) pickUnclaimed(n networkRecord, o Owner, taken map[netip.Addr]bool, now time.Time) (netip.Addr, time.Duration, error) {
 	avoid := maps.Clone(taken)
 	for a := range s.Claims {
 		avoid[a] = true
@@ -63,7 +63,7 @@ func (s *state) pickUnclaimed(n networkRecord, taken map[netip.Addr]bool, now ti
 		return addr, wait, nil
 	}
 	if spare := s.claims().Spare(n.ID, now); len(spare) > 0 {
-		delete(avoid, spare[0])
+		delete(avoid, s.Claims.Reclaim(spare, o.ServiceID))
 	}
 	return pick(n.Network, n.Cursor, avoid, s.Released, now)
 }

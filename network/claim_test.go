@@ -4,8 +4,10 @@ package network
 
 import (
 	"fmt"
+	"log/slog"
 	"net/netip"
 	"slices"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -104,6 +106,20 @@ func TestSpareOrder(t *testing.T) {
 	claims[fromUint(20)], claims[fromUint(21)], claims[fromUint(22)] = Claim{VIP: true}, Claim{}, Claim{NetworkID: "other", Ended: true}
 	if got := claims.Spare("", now); !slices.Equal(got, want) {
 		t.Errorf("got %v, want %v", got, want)
+	}
+}
+
+func TestReclaim(t *testing.T) {
+	theirs, ours := fromUint(1), fromUint(2)
+	for used, want := range map[time.Time]netip.Addr{{}: theirs, time.Unix(1, 0): ours} {
+		claims := Claims{theirs: {Owner: Owner{ServiceID: "web"}, Used: used}, ours: {Owner: Owner{ServiceID: "db"}}}
+		if got := claims.Reclaim([]netip.Addr{theirs, ours}, "db"); got != want {
+			t.Errorf("the other service's address was used at %v: got %s, want %s", used, got, want)
+		}
+		var log strings.Builder
+		if claims[theirs].WarnReclaimed(slog.New(slog.NewTextHandler(&log, nil)), theirs, Owner{}); (log.Len() == 0) != used.IsZero() {
+			t.Errorf("used at %v: logged %q", used, &log)
+		}
 	}
 }
 

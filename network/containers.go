@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"maps"
 	"net/netip"
 	"slices"
@@ -22,6 +23,7 @@ import (
 type containers struct {
 	links links
 	file  *stateFile
+	log   *slog.Logger
 	locks keylock.Locks // by container ID
 
 	mu     sync.Mutex
@@ -67,10 +69,16 @@ func (c *containers) lease(ctx context.Context, containerID string, places []Pla
 	}
 	for {
 		var wait time.Duration
+		claims := c.file.get().Claims
 		err := c.file.change(func(s *state) (err error) {
 			at, wait, err = s.lease(containerID, places, time.Now())
 			return err
 		})
+		for _, a := range at {
+			if n := c.file.get().Networks[a.NetworkID]; err == nil && n.VNI == 0 {
+				claims[a.Addr.Addr()].WarnReclaimed(c.log, a.Addr.Addr(), places[0].Owner)
+			}
+		}
 		if err != nil || wait == 0 {
 			return at, joined, !has, err
 		}

@@ -94,7 +94,7 @@ func Open(ctx context.Context, cfg Config) (_ *Manager, err error) {
 		cfg.Logger.Error("network leases are damaged; using those before the last change", "damaged_file", damaged)
 	}
 	m.bridges = &bridges{name: cfg.Name, pool: cfg.Pool, mark: m.mark, links: m.links, file: m.file, log: cfg.Logger}
-	m.containers = &containers{links: m.links, file: m.file, strays: make(map[string]bool)}
+	m.containers = &containers{links: m.links, file: m.file, log: cfg.Logger, strays: make(map[string]bool)}
 	m.tunnels = &tunnels{bridges: m.bridges, containers: m.containers, links: m.links, log: cfg.Logger}
 	m.takeover = newTakeover(m.containers, cfg.Logger)
 	if err := m.bridges.open(ctx); err != nil {

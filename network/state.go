@@ -181,7 +181,7 @@ func (s *state) choose(n networkRecord, containerID string, place Place, taken m
 	case !wanted.IsValid() && n.VNI == 0 && kept.IsValid() && !taken[kept]:
 		return kept, 0, nil
 	case !wanted.IsValid() && n.VNI == 0:
-		return s.pickUnclaimed(n, taken, now)
+		return s.pickUnclaimed(n, place.Owner, taken, now)
 	case !wanted.IsValid():
 		return netip.Addr{}, 0, fmt.Errorf("network %s is an overlay, which requires an address: %w", n.Name, errdefs.ErrInvalidArgument)
 	case !n.Subnet.Contains(wanted):
