@@ -108,7 +108,7 @@ func (h *leaderHandlers) createNetwork(ctx context.Context, _ string, in []byte)
 	if err := ctx.Err(); err != nil {
 		return nil, err
 	}
-	if err := createNetwork(h.store, network, h.pool); err != nil {
+	if err := createNetworkSoon(ctx, h.store, network, h.pool); err != nil {
 		return nil, err
 	}
 	return network.Marshal()

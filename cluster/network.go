@@ -3,9 +3,11 @@
 package cluster
 
 import (
+	"context"
 	"errors"
 	"net/netip"
 	"slices"
+	"time"
 
 	"github.com/moby/swarmkit/v2/api"
 	"github.com/moby/swarmkit/v2/manager/state/store"
@@ -14,6 +16,30 @@ import (
 
 	"satld/internal/limits"
 )
+
+var errSubnetStopping = status.Error(codes.FailedPrecondition, "the subnet is that of a removed network whose tasks are still stopping: try again when they have ended")
+
+const (
+	// stoppingWait is how long a new network waits for such a subnet. It covers the default grace period.
+	stoppingWait = 12 * time.Second
+	stoppingPoll = 100 * time.Millisecond
+)
+
+// createNetworkSoon is createNetwork, but waits for the subnet of a network that was just removed, as
+// when a stack is deployed again.
+func createNetworkSoon(ctx context.Context, s *store.MemoryStore, network *api.Network, defaultPool netip.Prefix) error {
+	for begun := time.Now(); ; {
+		err := createNetwork(s, network, defaultPool)
+		if !errors.Is(err, errSubnetStopping) || time.Since(begun) >= stoppingWait {
+			return err
+		}
+		select {
+		case <-ctx.Done():
+			return err
+		case <-time.After(stoppingPoll):
+		}
+	}
+}
 
 // createNetwork stores a network. It gives an overlay network its subnet and
 // VXLAN number. defaultPool is used if the cluster has no address pool.
@@ -45,6 +71,9 @@ func createNetwork(s *store.MemoryStore, network *api.Network, defaultPool netip
 			return err
 		}
 		if err := completeOverlay(network, withStopping(others, tasks), nodes, pool); err != nil {
+			if completeOverlay(network.Copy(), others, nodes, pool) == nil {
+				return errSubnetStopping
+			}
 			return status.Error(codes.InvalidArgument, err.Error())
 		}
 		if err := limits.CheckNetwork(tx, network); err != nil {

@@ -3,6 +3,7 @@
 package cluster
 
 import (
+	"errors"
 	"fmt"
 	"net/netip"
 	"reflect"
@@ -120,6 +121,16 @@ func TestSubnetOfStoppingTasks(t *testing.T) {
 	n := overlay("new", "")
 	if err := createNetwork(s, n, DefaultOverlayPool); err != nil || subnetOf(n).String() != "10.89.1.0/24" {
 		t.Errorf("the subnet is %v, %v", subnetOf(n), err)
+	}
+	// One that asks for it waits for them.
+	again := overlay("again", "10.89.0.0/24")
+	if err := createNetwork(s, again, DefaultOverlayPool); err != errSubnetStopping {
+		t.Errorf("while the task stops: %v", err)
+	}
+	created := make(chan error)
+	go func() { created <- createNetworkSoon(t.Context(), s, again, DefaultOverlayPool) }()
+	if err := errors.Join(s.Update(func(tx store.Tx) error { return store.DeleteTask(tx, "t") }), <-created); err != nil {
+		t.Errorf("after its end: %v", err)
 	}
 }
 

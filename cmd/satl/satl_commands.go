@@ -30,6 +30,7 @@ func addSatLCommands(root *cobra.Command, docker *command.DockerCli) {
 	addImagesCommands(root, docker)
 	addUnlockKey(find(root, "swarm unlock"), docker)
 	find(root, "swarm update").Args = autolockValue
+	awaitStackRemoval(find(root, "stack rm"), docker)
 	addNameVIP(find(root, "swarm update"), docker)
 }
 

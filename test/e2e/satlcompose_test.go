@@ -86,4 +86,7 @@ func TestSatlCompose(t *testing.T) {
 	writeFile(t, env, "PW=secret\nCODE=4\n")
 	compose(1, "exit (4)", "up", "-d")
 	compose(0, "", "down")
+	if left := d.docker("ps", "-q"); left != "" {
+		t.Errorf("containers still run after down: %s", left)
+	}
 }
