@@ -99,6 +99,9 @@ func admitServiceLabels(spec *swarm.ServiceSpec) error {
 			return errInvalid("label %s %s", name, wrong)
 		}
 	}
+	if e := spec.EndpointSpec; e != nil && e.Mode == swarm.ResolutionModeDNSRR && spec.Labels[cluster.LabelNameVIP] == "true" {
+		return errInvalid("label %s needs endpoint mode vip: in mode dnsrr a service has no virtual IP", cluster.LabelNameVIP)
+	}
 	for _, name := range ownLabels(spec.TaskTemplate.ContainerSpec.Labels) {
 		if strings.HasPrefix(name, apps.LabelPrefix) {
 			if err := admitAppLabel(name, spec.TaskTemplate.ContainerSpec.Labels[name]); err != nil {

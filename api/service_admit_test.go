@@ -148,6 +148,7 @@ func TestAdmitRefuses(t *testing.T) {
 		{inService(`"Labels":{"satl.health.replace-parallelism":"1.5"}`), 400, "must be a positive integer"},
 		{inContainer(`"Labels":{"satl.health.replace-parallelism":"1"}`), 400, "is a service label"},
 		{inService(`"Labels":{"satl.dns.not-ready":"yes"}`), 400, "must be true or false"},
+		{inService(`"Labels":{"satl.dns.vip":"true"},"EndpointSpec":{"Mode":"dnsrr"}`), 400, "needs endpoint mode vip"},
 		{inService(`"Labels":{"satl.dns.nonsense":"1"}`), 400, "unknown label"},
 		{inService(`"Labels":{"satl.app.health":"yes"}`), 400, `label satl.app.health must be true or false, not "yes"`},
 		{inService(`"Labels":{"satl.app.nonsense":"1"}`), 400, "label satl.app.nonsense is unknown"},
