@@ -15,7 +15,7 @@ import (
 	"github.com/containerd/errdefs"
 )
 
-var webService = map[string]Service{"web": {Networks: []string{DefaultID}, VIP: true}}
+var webService = map[string]Service{"web": {Networks: []string{DefaultID}, VIP: true, Named: true}}
 
 func attachFor(t *testing.T, m *Manager, id string, o Owner) netip.Addr {
 	t.Helper()
@@ -128,6 +128,10 @@ func TestClaimsFollowTheService(t *testing.T) {
 	m := open(t, dir, f)
 	addr := attachFor(t, m, "t1", Owner{}) // as an older daemon did
 	attachFor(t, m, "t1", Owner{ServiceID: "web"})
+	setClaims(t, m, ClusterClaims{Services: map[string]Service{"web": {Networks: []string{DefaultID}, VIP: true}}})
+	if vip := m.VIP("web", DefaultID); vip.IsValid() {
+		t.Errorf("%s is in the default network, although no name resolves to it", vip)
+	}
 	if !setClaims(t, m, ClusterClaims{Services: webService}) || setClaims(t, m, ClusterClaims{Services: webService}) || setClaims(t, m, ClusterClaims{}) {
 		t.Error("only the first call changes something")
 	}
@@ -137,7 +141,7 @@ func TestClaimsFollowTheService(t *testing.T) {
 	}
 	detach(t, m, "t1")
 	m = open(t, dir, f)
-	if claims, services := m.Claims(); len(claims) != 2 || !claims[addr].Ended || !claims[vip].VIP || !services["web"].VIP || m.NamedVIP("web", DefaultID).IsValid() {
+	if claims, services := m.Claims(); len(claims) != 2 || !claims[addr].Ended || !claims[vip].VIP || !services["web"].VIP || m.NamedVIP("web", DefaultID) != vip {
 		t.Errorf("without tasks, for the next daemon: %v, %v", claims, services)
 	}
 	setClaims(t, m, ClusterClaims{Services: map[string]Service{}})

@@ -24,7 +24,7 @@ func TestCommandLines(t *testing.T) {
 	r := newHost(t)
 	r.Sysctl("kern.racct.enable", "1")
 	r.startWithImages()
-	r.createWeb("--limit-cpu", "0.5", "--limit-memory", "64m", "--mount", "type=tmpfs,destination=/scratch,tmpfs-size=1m", "--container-label", "satl.jail.allow.mlock=true")
+	r.createWeb("--label", "satl.dns.vip=true", "--limit-cpu", "0.5", "--limit-memory", "64m", "--mount", "type=tmpfs,destination=/scratch,tmpfs-size=1m", "--container-label", "satl.jail.allow.mlock=true")
 	task := r.awaitRunning("web", 1)[0]
 	r.awaitPool(webTable, []string{r.addrOf(task)})
 	r.eventually("the virtual IP has its endpoint", func() bool { return strings.Count(r.pfState(), r.addrOf(task)+"\n") == 2 })

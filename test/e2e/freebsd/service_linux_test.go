@@ -111,7 +111,7 @@ func TestService(t *testing.T) {
 	r.eventually("the addresses of ended tasks are virtual", func() bool {
 		forwarded, _ := r.Table(r.redirectAnchor(), "satl_v_forwarded")
 		taken, _ := r.Table(r.redirectAnchor(), "satl_v_taken")
-		return len(forwarded) == 0 && len(taken) == 4 // with the virtual IP
+		return len(forwarded) == 0 && len(taken) == 3
 	})
 	rules := r.pfState()
 	r.end(syscall.SIGKILL)
