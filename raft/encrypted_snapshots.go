@@ -13,6 +13,7 @@ import (
 	"path/filepath"
 	"slices"
 	"sync"
+	"time"
 
 	"filippo.io/age"
 	hraft "github.com/hashicorp/raft"
@@ -54,7 +55,7 @@ func (s *encryptedSnapshots) Create(version hraft.SnapshotVersion, index, term u
 }
 
 func (s *encryptedSnapshots) createIn(files hraft.SnapshotStore, version hraft.SnapshotVersion, index, term uint64, servers hraft.Configuration, serversIndex uint64, t hraft.Transport) (*encryptedSink, error) {
-	sink, err := files.Create(version, index, term, servers, serversIndex, t)
+	sink, err := s.createFile(files, version, index, term, servers, serversIndex, t)
 	if err != nil {
 		return nil, err
 	}
@@ -63,6 +64,24 @@ func (s *encryptedSnapshots) createIn(files hraft.SnapshotStore, version hraft.S
 		return nil, errors.Join(err, sink.Cancel())
 	}
 	return &encryptedSink{sink, w, func() {}}, nil
+}
+
+// createFile begins a snapshot under an unused ID. hashicorp/raft makes it of the term, the index and
+// the current millisecond, so a copy can get the ID of its original.
+func (s *encryptedSnapshots) createFile(files hraft.SnapshotStore, version hraft.SnapshotVersion, index, term uint64, servers hraft.Configuration, serversIndex uint64, t hraft.Transport) (hraft.SnapshotSink, error) {
+	for {
+		sink, err := files.Create(version, index, term, servers, serversIndex, t)
+		if err != nil {
+			return nil, err
+		}
+		if _, err := os.Lstat(s.path(sink.ID())); err != nil {
+			return sink, nil // Close reports a directory that cannot be used
+		}
+		if err := sink.Cancel(); err != nil {
+			return nil, err
+		}
+		time.Sleep(time.Millisecond)
+	}
 }
 
 // encryptedSink encrypts a new snapshot.

@@ -12,6 +12,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"filippo.io/age"
@@ -122,7 +123,7 @@ func toPlain(t *testing.T, dir string) {
 	}
 	defer content.Close()
 	_, addresses := hraft.NewInmemTransport("")
-	sink, err := snaps.FileSnapshotStore.Create(meta.Version, meta.Index, meta.Term, meta.Configuration, meta.ConfigurationIndex, addresses)
+	sink, err := snaps.createFile(snaps.FileSnapshotStore, meta.Version, meta.Index, meta.Term, meta.Configuration, meta.ConfigurationIndex, addresses)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -334,6 +335,28 @@ func encrypted(t testing.TB, content []byte) (path string, snaps *encryptedSnaps
 		t.Fatal(err)
 	}
 	return snaps.statePath(sink.ID()), snaps
+}
+
+// In a bubble the clock stands still, so the copy is made in the same millisecond as the snapshot.
+func TestReplaceNewSnapshot(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		path, snaps := encrypted(t, []byte(secretText))
+		if err := snaps.replace(snaps.FileSnapshotStore, filepath.Base(filepath.Dir(path)), olderKey); err != nil {
+			t.Fatal(err)
+		}
+		list, err := snaps.List()
+		if err != nil || len(list) != 1 {
+			t.Fatal(list, err)
+		}
+		_, r, err := snaps.Open(list[0].ID)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer r.Close()
+		if got, err := io.ReadAll(r); err != nil || string(got) != secretText {
+			t.Errorf("the copy has %q: %v", got, err)
+		}
+	})
 }
 
 // TestSnapshotSize checks that raft learns the size of the content, which it sends to followers.
