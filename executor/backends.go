@@ -172,8 +172,8 @@ func (b *backends) update(ctx context.Context, c *Container) {
 		err = b.traffic.Put(ctx, b.backend(rec))
 	}
 	if status.excluded {
+		b.setStage(c.id, rec.stage()) // first, so that one write of the packet filter has both
 		err = errors.Join(err, b.traffic.Withdraw(ctx, c.id))
-		b.setStage(c.id, rec.stage())
 	}
 	switch {
 	case errors.Is(ctx.Err(), context.Canceled):
@@ -247,6 +247,29 @@ func (b *backends) confirm(ctx context.Context, c *Container, done <-chan struct
 	}
 }
 
+// takeoverWait is how long a failed task waits for other nodes to take its address over. It is short,
+// because its replacement waits too.
+const takeoverWait = time.Second
+
+// awaitTakeover waits until other nodes no longer send new connections to a task that is handed over
+// without a drain. Packets that they sent after the removal of its interface would get no answer.
+func (b *backends) awaitTakeover(ctx context.Context, rec Record) {
+	table, ok := b.traffic.(stager)
+	if !ok || rec.TaskID == "" || !rec.Phase.passed() || !b.inOverlay(rec) {
+		return
+	}
+	if err := withTimeout(ctx, takeoverWait, table.Confirm); err != nil && ctx.Err() == nil {
+		b.log.with(rec).Info("hand-over not confirmed by all nodes; continuing", "err", err)
+	}
+}
+
+func (b *backends) inOverlay(rec Record) bool {
+	return slices.ContainsFunc(b.networks.Attachments(rec.runtimeID()), func(a network.Attachment) bool {
+		n, _ := b.networks.Get(a.NetworkID)
+		return n.VNI != 0
+	})
+}
+
 // handOver sends new connections to a task's addresses to the serving tasks of its service.
 func (b *backends) handOver(c *Container) {
 	c.publishing.Lock() // an update in progress may have the earlier stage
@@ -287,6 +310,9 @@ func (b *backends) end(ctx context.Context, c *Container, sending func(context.C
 		ended := b.backend(rec)
 		ended.Serving, ended.Unhealthy, ended.Process, ended.Stage = false, false, false, traffic.HandedOver
 		err = b.traffic.Put(ctx, ended) // traffic does not wait for the answer of sending
+		if !rec.HandedOver {
+			b.awaitTakeover(ctx, rec)
+		}
 		kept = err == nil && sending(context.WithoutCancel(ctx))
 	}
 	if kept {

@@ -127,9 +127,9 @@ func TestPublish(t *testing.T) {
 		{"not ready since before the restart", func(r *Record) { r.Unready = true }, unpublished, []string{out, gone}, withdrawn},
 		{"not ready, starting", func(r *Record) { r.Phase, r.Unready = phaseStarting, true }, added, []string{out}, added},
 		{"paused", func(r *Record) { r.State = Paused }, added, []string{gone}, withdrawn},
-		{"stops", func(r *Record) { r.Phase = phaseStopping }, added, []string{gone, "stage draining"}, withdrawn},
+		{"stops", func(r *Record) { r.Phase = phaseStopping }, added, []string{"stage draining", gone}, withdrawn},
 		{"stops before it served", func(r *Record) { r.Phase = phaseAborting }, added, []string{gone}, withdrawn},
-		{"killed", func(r *Record) { r.Killed = true }, added, []string{gone, "stage handed-over"}, withdrawn},
+		{"killed", func(r *Record) { r.Killed = true }, added, []string{"stage handed-over", gone}, withdrawn},
 		{"killed before it served", func(r *Record) { r.Killed, r.Phase = true, phaseStarting }, added, []string{gone}, withdrawn},
 		{"has ended", nil, removed, nil, removed},
 	} {

@@ -52,7 +52,11 @@ type departure struct {
 // healthcheck.PoolWait together.
 func (s *supervisor) leave(ctx context.Context, c *Container, o stopOptions, done <-chan struct{}) (ended bool, err error) {
 	rec := c.record()
-	if !o.planned || !rec.StopBy.IsZero() {
+	if !rec.StopBy.IsZero() {
+		return false, nil
+	}
+	if !o.planned {
+		s.backends.awaitTakeover(ctx, rec)
 		return false, nil
 	}
 	d := s.newDeparture(c, done)

@@ -16,6 +16,7 @@ import (
 
 	"satld/healthcheck"
 	"satld/internal/sockets"
+	"satld/network"
 	"satld/traffic"
 )
 
@@ -39,11 +40,11 @@ func TestStagesOfStop(t *testing.T) {
 	}{
 		"planned": {
 			func(ctx context.Context, c exec.Controller) error { return c.Shutdown(ctx) },
-			"withdraw, stage draining, confirm, stage handed-over, confirm, kill 15",
+			"stage draining, withdraw, confirm, stage handed-over, confirm, kill 15",
 		},
 		"killed": {
 			func(ctx context.Context, c exec.Controller) error { return c.Terminate(ctx) },
-			"withdraw, stage handed-over, kill 9",
+			"stage handed-over, withdraw, kill 9",
 		},
 	} {
 		synctest.Test(t, func(t *testing.T) {
@@ -70,10 +71,47 @@ func TestUnhealthyTaskIsHandedOverAtOnce(t *testing.T) {
 		if err := c.Wait(t.Context()); err == nil {
 			t.Error("an unhealthy task did not fail")
 		}
-		if got, want := stopSteps(b), "withdraw, stage handed-over, withdraw, kill 15"; got != want {
+		if got, want := stopSteps(b), "stage handed-over, withdraw, kill 15"; got != want {
 			t.Errorf("%s; want %s", got, want)
 		}
 	})
+}
+
+// A failed task in an overlay network keeps its interface until the other nodes have taken its
+// address over. A node that does not answer delays the report by takeoverWait.
+func TestFailedTaskAwaitsOtherNodes(t *testing.T) {
+	id := taskContainerID("task1")
+	for _, crash := range []bool{false, true} {
+		for needs, want := range map[time.Duration]time.Duration{300 * time.Millisecond: 300 * time.Millisecond, time.Hour: takeoverWait} {
+			synctest.Test(t, func(t *testing.T) {
+				b := newBench(t, func(b *bench) { b.nets = &fakeNetworks{j: b.j} })
+				defer b.close()
+				bad := failingSwitch(b)
+				_, c := running(t, b, everySecond(1), nil)
+				synctest.Wait()
+				b.nets.overlays = map[string]network.Network{"n": {ID: "n", VNI: 1}}
+				b.traffic.peersNeed = needs
+				if bad.Store(!crash); crash {
+					b.rt.end(id, 1)
+				}
+				for b.traffic.serving(id) {
+					time.Sleep(time.Millisecond)
+					synctest.Wait()
+				}
+				withdrawn := time.Now()
+				if err := c.Wait(t.Context()); err == nil {
+					t.Error("the task did not fail")
+				}
+				if took := time.Since(withdrawn); (took - want).Abs() > time.Millisecond {
+					t.Errorf("crash %t: ended %v after its withdrawal, want %v", crash, took, want)
+				}
+				synctest.Wait()
+				if confirmed, detached := b.j.at("confirm"), b.j.at("detach "+id); confirmed < 0 || detached < confirmed {
+					t.Errorf("crash %t: wrong order: %q", crash, b.j.all())
+				}
+			})
+		}
+	}
 }
 
 func TestPlainContainerHasNoStages(t *testing.T) {

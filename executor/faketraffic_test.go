@@ -16,7 +16,8 @@ type fakeTraffic struct {
 	j          *journal
 	mu         sync.Mutex
 	backends   map[string]traffic.Backend
-	stuckUntil time.Time // Withdraw is not confirmed before this time
+	stuckUntil time.Time     // Withdraw is not confirmed before this time
+	peersNeed  time.Duration // for each Confirm
 
 	removeStuck bool // Remove is never confirmed
 	putStuck    bool // Put of a serving backend is never confirmed
@@ -73,6 +74,9 @@ func (f *fakeTraffic) SetStage(id string, stage traffic.Stage) {
 
 func (f *fakeTraffic) Confirm(ctx context.Context) error {
 	defer f.j.add("confirm")
+	if f.peersNeed > 0 {
+		wait(ctx, nil, f.peersNeed)
+	}
 	return f.Flush(ctx)
 }
 
