@@ -18,6 +18,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"satld/internal/loop"
 	"satld/traffic/redirect"
 )
 
@@ -126,15 +127,7 @@ func (t *Table) Settled() {
 }
 
 // Nudge makes Run look at Config.Subnets again.
-func (t *Table) Nudge() { signal(t.nudge) }
-
-// signal sends on a channel with capacity 1 unless it is full.
-func signal(c chan struct{}) {
-	select {
-	case c <- struct{}{}:
-	default:
-	}
-}
+func (t *Table) Nudge() { loop.Nudge(t.nudge) }
 
 // Put implements Traffic. It does not wait before Settled was called.
 func (t *Table) Put(ctx context.Context, b Backend) error {
@@ -153,7 +146,7 @@ func (t *Table) Put(ctx context.Context, b Backend) error {
 	gen, wait := t.changed(), serves && t.filtered(b) && !t.settling
 	reclaimed := old == nil && t.taken(b)
 	if served && !serves {
-		signal(t.withdrawal)
+		loop.Nudge(t.withdrawal)
 	}
 	t.mu.Unlock()
 	if served != serves {
@@ -183,7 +176,7 @@ func (t *Table) Withdraw(ctx context.Context, containerID string) error {
 	b.Serving, b.Unhealthy = false, false
 	t.local[containerID] = &record{Backend: b, withdrawn: true}
 	gen := t.changed()
-	signal(t.withdrawal)
+	loop.Nudge(t.withdrawal)
 	t.mu.Unlock()
 	if served {
 		t.logServing(b, false)
@@ -209,7 +202,7 @@ func (t *Table) Remove(ctx context.Context, containerID string) error {
 	delete(t.local, containerID)
 	t.ended = append(t.ended, r.Backend)
 	gen := t.changed()
-	signal(t.withdrawal)
+	loop.Nudge(t.withdrawal)
 	t.mu.Unlock()
 	if len(r.Ports) == 0 && (!r.serves() || !t.filtered(r.Backend)) {
 		return nil

@@ -10,6 +10,8 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"satld/internal/loop"
 )
 
 // A watcher notices a lost machine within pingInterval + pingTimeout + knocks*knockInterval,
@@ -197,14 +199,14 @@ func (d *Detector) watch(ctx context.Context, m *monitor, alerted bool) {
 			}
 			// A knock is not enough now: the machine may have booted, and lost its tasks.
 			for !ping(lateTimeout) {
-				if !sleep(ctx, pingInterval) {
+				if !loop.Sleep(ctx, pingInterval) {
 					return
 				}
 			}
 			d.Log.Info("machine answers again", "node_id", m.peer.ID)
 			d.update(func() { d.setSuspected(m, false) })
 		}
-		if d.retire(m) || !sleep(ctx, pingInterval) {
+		if d.retire(m) || !loop.Sleep(ctx, pingInterval) {
 			return
 		}
 	}
@@ -234,7 +236,7 @@ func (d *Detector) answers(ctx context.Context, p Peer, roundTrip time.Duration)
 			}
 		}()
 		begun := time.Now()
-		if !sleep(ctx, knockInterval) {
+		if !loop.Sleep(ctx, knockInterval) {
 			return true
 		}
 		if d.holdUp != nil {
@@ -264,13 +266,4 @@ func (d *Detector) alertAll(ctx context.Context, suspect string) {
 			}
 		}()
 	}
-}
-
-// sleep waits for d, and reports whether ctx is not done yet.
-func sleep(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-ctx.Done():
-	case <-time.After(d):
-	}
-	return ctx.Err() == nil
 }

@@ -15,6 +15,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"satld/internal/loop"
 	"satld/traffic"
 	"satld/traffic/redirect"
 )
@@ -118,9 +119,9 @@ func (s *simulation) exchange(ctx context.Context, from, to string, retry time.D
 			roundTrip = s.roundTrip
 		})
 		if arrives {
-			return sleep(ctx, roundTrip)
+			return loop.Sleep(ctx, roundTrip)
 		}
-		if !sleep(ctx, retry) {
+		if !loop.Sleep(ctx, retry) {
 			return false
 		}
 	}
@@ -128,8 +129,8 @@ func (s *simulation) exchange(ctx context.Context, from, to string, retry time.D
 
 // call is an exchange between two daemons.
 func (s *simulation) call(ctx context.Context, from, to string) error {
-	if !sleep(ctx, time.Until(s.machine(from).stalled)) || !s.exchange(ctx, from, to, 200*time.Millisecond) ||
-		!sleep(ctx, time.Until(s.machine(to).stalled)) {
+	if !loop.Sleep(ctx, time.Until(s.machine(from).stalled)) || !s.exchange(ctx, from, to, 200*time.Millisecond) ||
+		!loop.Sleep(ctx, time.Until(s.machine(to).stalled)) {
 		return ctx.Err()
 	}
 	if s.machine(to).dead {

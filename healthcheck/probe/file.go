@@ -18,6 +18,7 @@ import (
 	"syscall"
 	"time"
 
+	"satld/internal/loop"
 	"satld/internal/textfile"
 )
 
@@ -84,7 +85,7 @@ func ReadStatus(ctx context.Context, root, name string) (outcome, problem string
 	wait := statusReread
 	for reads := 1; ; reads++ {
 		outcome, problem = readStatus(root, name, time.Now())
-		if outcome != StatusMalformed || reads == statusReads || !sleep(ctx, wait) {
+		if outcome != StatusMalformed || reads == statusReads || !loop.Sleep(ctx, wait) {
 			return outcome, problem
 		}
 		wait *= 2
@@ -217,16 +218,4 @@ func resolve(dir *os.Root, name string) (string, error) {
 		done = "."
 	}
 	return done, nil
-}
-
-// sleep waits for d and reports whether ctx is still live.
-func sleep(ctx context.Context, d time.Duration) bool {
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-		return true
-	case <-ctx.Done():
-		return false
-	}
 }

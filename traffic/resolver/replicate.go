@@ -11,6 +11,8 @@ import (
 	"net"
 	"sync"
 	"time"
+
+	"satld/internal/loop"
 )
 
 const (
@@ -123,7 +125,7 @@ func (r *Resolver) releaseEarlier(ctx context.Context) {
 			return
 		}
 		r.log.Debug("cannot end DNS in an earlier shim", "err", err)
-		if !sleep(ctx, heartbeat) {
+		if !loop.Sleep(ctx, heartbeat) {
 			return
 		}
 	}
@@ -163,7 +165,7 @@ func (r *Resolver) replicate(ctx context.Context, tried func()) {
 
 // awaitChange returns when the next message is due, and reports whether listeners have changed.
 func (r *Resolver) awaitChange(ctx context.Context, conn *standbyConn) (changed bool) {
-	sleep(ctx, updatePause)
+	loop.Sleep(ctx, updatePause)
 	backends := r.cfg.Table.LocalChanged()
 	if conn != nil && *conn.names != r.names.version() {
 		return false
@@ -242,14 +244,4 @@ func (r *Resolver) sendSockets(c *standbyConn, k key, l *listener) error {
 	defer copies.close()
 	c.holds[k] = l
 	return send(c.UnixConn, message{kind: kindSockets, body: []byte(k), sockets: copies})
-}
-
-// sleep waits for d, and reports whether ctx is still active.
-func sleep(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-time.After(d):
-		return true
-	case <-ctx.Done():
-		return false
-	}
 }

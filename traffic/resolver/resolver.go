@@ -22,6 +22,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"satld/internal/loop"
 	"satld/traffic"
 	"satld/traffic/dns"
 )
@@ -125,7 +126,7 @@ func (r *Resolver) add(ctx context.Context, k key, l *listener) (err error) {
 	}
 	if err != nil {
 		l.due = time.Now().Add(l.reopen)
-		signal(r.failed)
+		loop.Nudge(r.failed)
 	}
 	return err
 }
@@ -140,7 +141,7 @@ func (r *Resolver) use(l *listener, s sockets) (err error) {
 		}
 	}
 	l.sockets = s
-	signal(r.changed)
+	loop.Nudge(r.changed)
 	return nil
 }
 
@@ -153,7 +154,7 @@ func (r *Resolver) remove(match func(key) bool) {
 			continue
 		}
 		delete(r.listeners, k)
-		signal(r.changed)
+		loop.Nudge(r.changed)
 		if l.stop != nil {
 			now, cancel := context.WithCancel(context.Background())
 			cancel()
@@ -168,7 +169,7 @@ func (r *Resolver) remove(match func(key) bool) {
 func (r *Resolver) Run(ctx context.Context) error {
 	if err := r.begin(); err != nil {
 		r.log.Warn("cannot serve DNS everywhere; retrying", "err", err)
-		signal(r.failed)
+		loop.Nudge(r.failed)
 	}
 	var helpers sync.WaitGroup
 	helpers.Go(func() { r.reopen(ctx) })
@@ -263,12 +264,4 @@ func (r *Resolver) retry(ctx context.Context, k key, l *listener) error {
 	}
 	r.log.Info("serving DNS again", "of", k)
 	return nil
-}
-
-// signal sends on a channel with capacity 1 unless it is full.
-func signal(c chan struct{}) {
-	select {
-	case c <- struct{}{}:
-	default:
-	}
 }
