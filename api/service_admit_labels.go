@@ -35,16 +35,16 @@ var ownPrefixes = []string{healthcheck.LabelPrefix, apps.LabelPrefix, "satl.traf
 // with its value ("must be ..."), or "". Packages healthcheck and jail check the labels
 // of containers.
 var serviceLabels = map[string]func(value string) string{
-	"satl.dns.not-ready":              checkBoolean,
-	cluster.LabelNameVIP:              checkBoolean,
-	"satl.traffic.fail-open":          checkBoolean,
-	"satl.traffic.drain":              checkDrain,
-	"satl.health.replace-parallelism": checkParallelism,
-	orchestrator.LabelProxyProtocol:   checkProxyProtocol,
-	orchestrator.LabelSchedule:        checkSchedule,
-	orchestrator.LabelMissed:          checkMissed,
-	orchestrator.LabelAfter:           checkAfter,
-	orchestrator.LabelRebalance:       checkBoolean,
+	healthcheck.LabelNotReady:           checkBoolean,
+	cluster.LabelNameVIP:                checkBoolean,
+	healthcheck.LabelFailOpen:           checkBoolean,
+	healthcheck.LabelDrain:              checkDrain,
+	healthcheck.LabelReplaceParallelism: checkParallelism,
+	orchestrator.LabelProxyProtocol:     checkProxyProtocol,
+	orchestrator.LabelSchedule:          checkSchedule,
+	orchestrator.LabelMissed:            checkMissed,
+	orchestrator.LabelAfter:             checkAfter,
+	orchestrator.LabelRebalance:         checkBoolean,
 }
 
 func checkBoolean(value string) string {

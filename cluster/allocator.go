@@ -176,7 +176,7 @@ func readAllocView(s *store.MemoryStore, pool netip.Prefix) (v allocView, err er
 // planAllocation decides what a pass changes.
 func planAllocation(v allocView, now time.Time) allocPlan {
 	ports := planPorts(v.services)
-	claims := settleClaims(v.claims, v, now)
+	claims := settleClaims(v.claims, v, holdersOf(v.nodes, v.tasks), now)
 	overlays, err := planOverlays(v, claims, now)
 	plan := allocPlan{endpoints: ports.endpoints, networks: overlays.networks, nodes: overlays.nodes, err: err}
 	networks := make(map[string]*api.Network, len(v.networks))

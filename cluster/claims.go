@@ -72,10 +72,13 @@ func readClusterClaims(tx store.ReadTx, nodes []*api.Node, tasks []*api.Task, se
 	return out
 }
 
-// holdersOf returns who has each address of each overlay network: the ID of a task's service, or ""
-// for a node or a plain container. It omits the ingress network, whose addresses no name resolves to.
-func holdersOf(nodes []*api.Node, tasks []*api.Task) map[string]map[netip.Addr]string {
-	holders := make(map[string]map[netip.Addr]string)
+// addressHolders says who has each address, by the ID of its overlay network: the ID of a task's
+// service, or "" for a node or a plain container.
+type addressHolders map[string]map[netip.Addr]string
+
+// holdersOf omits the ingress network, whose addresses no name resolves to.
+func holdersOf(nodes []*api.Node, tasks []*api.Task) addressHolders {
+	holders := make(addressHolders)
 	add := func(attachments []*api.NetworkAttachment, holder string) {
 		for _, at := range attachments {
 			if p, ok := executor.AttachmentAddr(at); ok && at.Network != nil && executor.IsOverlay(at.Network) && !at.Network.Spec.Ingress {
@@ -99,8 +102,8 @@ func holdersOf(nodes []*api.Node, tasks []*api.Task) map[string]map[netip.Addr]s
 
 // settleClaims returns the claims that agree with who has the addresses now: each task's address is
 // claimed for its service, and stays so after the task's end.
-func settleClaims(old overlayClaims, v allocView, now time.Time) overlayClaims {
-	out, holders := make(overlayClaims), holdersOf(v.nodes, v.tasks)
+func settleClaims(old overlayClaims, v allocView, holders addressHolders, now time.Time) overlayClaims {
+	out := make(overlayClaims)
 	for _, n := range v.networks {
 		claims := make(network.Claims)
 		for a, c := range old[n.ID] {
@@ -127,8 +130,7 @@ func settleClaims(old overlayClaims, v allocView, now time.Time) overlayClaims {
 }
 
 // addVIPs gives each service that needs one a virtual IP in each of its overlay networks, if there is room.
-func addVIPs(all overlayClaims, v allocView, now time.Time) {
-	holders := holdersOf(v.nodes, v.tasks)
+func addVIPs(all overlayClaims, v allocView, holders addressHolders, now time.Time) {
 	for _, n := range v.networks {
 		subnet, _, ok := executor.OverlayOf(n)
 		if !ok || n.Spec.Ingress {
@@ -186,10 +188,9 @@ func (d claimChanges) apply(batch *store.Batch) error {
 // planClaims returns the changes of claims that go with a plan. settled are those before the plan.
 func planClaims(v allocView, plan allocPlan, settled overlayClaims, now time.Time) claimChanges {
 	v.networks = updated(v.networks, plan.networks)
-	v.nodes = updated(v.nodes, plan.nodes)
-	v.tasks = updated(v.tasks, plan.tasks)
-	claims := settleClaims(settled, v, now)
-	addVIPs(claims, v, now)
+	holders := holdersOf(updated(v.nodes, plan.nodes), updated(v.tasks, plan.tasks))
+	claims := settleClaims(settled, v, holders, now)
+	addVIPs(claims, v, holders, now)
 	return diffClaims(v.claims, claims)
 }
 

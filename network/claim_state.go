@@ -115,7 +115,7 @@ func (s *state) settleClaims(now time.Time) {
 		case c.VIP:
 			wanted[at] = false
 		case c.NetworkID == DefaultID && !service.Named:
-			// Nobody could learn it, and each start of a task would have to wait for the packet filter.
+			// No client could learn it, and each start of a task would have to wait for the packet filter.
 		case !c.Ended && service.VIP && slices.Contains(service.Networks, c.NetworkID):
 			if _, decided := wanted[at]; !decided {
 				wanted[at] = true

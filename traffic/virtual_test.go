@@ -29,7 +29,7 @@ func TestPlanVirtual(t *testing.T) {
 		{name: "draining", backends: []Backend{task(2, stage(Draining)), task(3, serving)}, claim: network.Claim{Owner: web}},
 		{name: "draining with pf", backends: []Backend{task(2, stage(Draining)), task(3, serving)}, claim: network.Claim{Owner: web}, watch: true, want: "watched"},
 		{name: "handed over", backends: []Backend{task(2, stage(HandedOver)), task(3, serving)}, claim: network.Claim{Owner: web}, want: "shared -> [3]"},
-		{name: "handed over to nobody", backends: []Backend{task(2, stage(HandedOver))}, claim: network.Claim{Owner: web}},
+		{name: "handed over without a serving task", backends: []Backend{task(2, stage(HandedOver))}, claim: network.Claim{Owner: web}},
 		{name: "distinct, handed over", backends: []Backend{task(2, stage(HandedOver)), task(3, serving)}, claim: network.Claim{Owner: web}, distinct: true},
 		{name: "on a lost node", backends: []Backend{task(2, ended, stage(Ended)), task(3, serving)}, claim: network.Claim{Owner: web}, want: "taken -> [3]"},
 		{name: "removed before the cluster knows", backends: []Backend{task(3, serving)}, claim: network.Claim{Owner: web}, removed: true, want: "taken -> [3]"},
