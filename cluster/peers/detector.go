@@ -97,10 +97,7 @@ func (d *Detector) update(change func()) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	change()
-	select {
-	case d.wake <- struct{}{}:
-	default:
-	}
+	loop.Nudge(d.wake)
 }
 
 // Run watches until ctx is done.
