@@ -134,7 +134,8 @@ type allocPlan struct {
 	nodes     []*api.Node
 	tasks     []*api.Task
 	claims    claimChanges
-	err       error // for networks and nodes without a subnet or address
+	settled   overlayClaims // before the plan
+	err       error         // for networks and nodes without a subnet or address
 }
 
 // pass allocates what is missing in the store.
@@ -148,7 +149,7 @@ func (a *allocator) pass(now time.Time) error {
 		return plan.err
 	}
 	for _, c := range plan.claims.put {
-		view.claims[c.NetworkID][c.Addr].WarnReclaimed(a.log, c.Addr, c.Owner)
+		plan.settled[c.NetworkID][c.Addr].WarnReclaimed(a.log, c.Addr, c.Owner, now)
 	}
 	return errors.Join(a.apply(view, plan), plan.err)
 }
@@ -178,7 +179,7 @@ func planAllocation(v allocView, now time.Time) allocPlan {
 	ports := planPorts(v.services)
 	claims := settleClaims(v.claims, v, holdersOf(v.nodes, v.tasks), now)
 	overlays, err := planOverlays(v, claims, now)
-	plan := allocPlan{endpoints: ports.endpoints, networks: overlays.networks, nodes: overlays.nodes, err: err}
+	plan := allocPlan{endpoints: ports.endpoints, networks: overlays.networks, nodes: overlays.nodes, settled: claims, err: err}
 	networks := make(map[string]*api.Network, len(v.networks))
 	for _, list := range [][]*api.Network{v.networks, overlays.networks} {
 		for _, n := range list {

@@ -176,6 +176,7 @@ type addressPool struct {
 	recent map[netip.Addr]bool // of tasks that ended: reused only when no other is free
 	claims network.Claims
 	spare  []netip.Addr // claimed ones that can be reclaimed, in that order
+	now    time.Time    // of the pass
 	last   netip.Addr   // allocated last; the search continues after it, so that cached DNS answers do not lead to new tasks
 }
 
@@ -208,7 +209,7 @@ func newAddressPool(n *api.Network, subnet netip.Prefix, nodes []*api.Node, task
 
 // respect makes the pool reclaim the addresses that services have claimed only when no other is free.
 func (a *addressPool) respect(networkID string, claims network.Claims, now time.Time) {
-	a.claims, a.spare = claims, claims.Spare(networkID, now)
+	a.claims, a.spare, a.now = claims, claims.Spare(networkID, now), now
 }
 
 // markUsed marks the address of an attachment as used and returns it.
@@ -261,7 +262,7 @@ func (a *addressPool) allocate(serviceID string) (netip.Prefix, bool) {
 	if a.spare = slices.DeleteFunc(a.spare, func(addr netip.Addr) bool { return a.used[addr] }); len(a.spare) == 0 {
 		return netip.Prefix{}, false
 	}
-	addr := a.claims.Reclaim(a.spare, serviceID)
+	addr := a.claims.Reclaim(a.spare, serviceID, a.now)
 	a.used[addr] = true
 	return netip.PrefixFrom(addr, a.subnet.Bits()), true
 }

@@ -40,42 +40,45 @@ type Claim struct {
 // Claims are claims by their IPv4 address.
 type Claims map[netip.Addr]Claim
 
+// needed returns when clients last needed the address of an ended container, as far as is known, or
+// the zero time if none did.
+func (c Claim) needed(now time.Time) time.Time {
+	switch {
+	case !c.Used.IsZero():
+		return c.Used.Add(useKnownAfter)
+	case now.Sub(c.Since) < useKnownAfter:
+		return c.Since
+	}
+	return time.Time{}
+}
+
 // Spare returns the addresses of ended containers in a network, in the order in which others may get
 // them: first those that no client has used for their service, then the least recently used ones.
 func (c Claims) Spare(networkID string, now time.Time) []netip.Addr {
 	spare := slices.DeleteFunc(slices.Collect(maps.Keys(c)), func(a netip.Addr) bool {
 		return c[a].NetworkID != networkID || !c[a].Ended
 	})
-	needed := func(c Claim) time.Time {
-		switch {
-		case !c.Used.IsZero():
-			return c.Used.Add(useKnownAfter)
-		case now.Sub(c.Since) < useKnownAfter:
-			return c.Since
-		}
-		return time.Time{}
-	}
 	slices.SortFunc(spare, func(a, b netip.Addr) int {
-		return cmp.Or(needed(c[a]).Compare(needed(c[b])), c[a].Since.Compare(c[b].Since), a.Compare(b))
+		return cmp.Or(c[a].needed(now).Compare(c[b].needed(now)), c[a].Since.Compare(c[b].Since), a.Compare(b))
 	})
 	return spare
 }
 
 // Reclaim returns which of the spare addresses, in the order of Spare, a container of a service gets. A task
-// takes one of its own service before one that another service's clients use, whose requests it would get.
-func (c Claims) Reclaim(spare []netip.Addr, serviceID string) netip.Addr {
+// takes one of its own service before one that another service's clients may use, whose requests it would get.
+func (c Claims) Reclaim(spare []netip.Addr, serviceID string, now time.Time) netip.Addr {
 	own := slices.IndexFunc(spare, func(a netip.Addr) bool { return c[a].ServiceID == serviceID })
-	if own < 0 || c[spare[0]].Used.IsZero() {
+	if own < 0 || c[spare[0]].needed(now).IsZero() {
 		return spare[0]
 	}
 	return spare[own]
 }
 
-// WarnReclaimed logs a warning if a claim ends whose address clients have used for another service.
-func (c Claim) WarnReclaimed(log *slog.Logger, addr netip.Addr, next Owner) {
-	if !c.Used.IsZero() && c.ServiceID != next.ServiceID {
-		log.Warn("subnet is too small: an address that clients used for a service now leads elsewhere",
-			"addr", addr, "network_id", c.NetworkID, "service_id", c.ServiceID, "last_used", c.Used)
+// WarnReclaimed logs a warning if a claim ends whose address clients may still use for another service.
+func (c Claim) WarnReclaimed(log *slog.Logger, addr netip.Addr, next Owner, now time.Time) {
+	if c.ServiceID != "" && c.ServiceID != next.ServiceID && !c.needed(now).IsZero() {
+		log.Warn("subnet is too small: an address that clients may use for a service now leads elsewhere",
+			"addr", addr, "network_id", c.NetworkID, "service_id", c.ServiceID)
 	}
 }
 

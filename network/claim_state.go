@@ -63,7 +63,7 @@ func (s *state) pickUnclaimed(n networkRecord, o Owner, taken map[netip.Addr]boo
 		return addr, wait, nil
 	}
 	if spare := s.claims().Spare(n.ID, now); len(spare) > 0 {
-		delete(avoid, s.Claims.Reclaim(spare, o.ServiceID))
+		delete(avoid, s.Claims.Reclaim(spare, o.ServiceID, now))
 	}
 	return pick(n.Network, n.Cursor, avoid, s.Released, now)
 }

@@ -110,15 +110,22 @@ func TestSpareOrder(t *testing.T) {
 }
 
 func TestReclaim(t *testing.T) {
-	theirs, ours := fromUint(1), fromUint(2)
-	for used, want := range map[time.Time]netip.Addr{{}: theirs, time.Unix(1, 0): ours} {
-		claims := Claims{theirs: {Owner: Owner{ServiceID: "web"}, Used: used}, ours: {Owner: Owner{ServiceID: "db"}}}
-		if got := claims.Reclaim([]netip.Addr{theirs, ours}, "db"); got != want {
-			t.Errorf("the other service's address was used at %v: got %s, want %s", used, got, want)
+	now, theirs, ours := time.Unix(1e9, 0), fromUint(1), fromUint(2)
+	for name, c := range map[string]struct {
+		since, used time.Time
+		want        netip.Addr
+	}{
+		"unused":            {since: now.Add(-time.Hour), want: theirs},
+		"used":              {since: now.Add(-time.Hour), used: now.Add(-time.Hour), want: ours},
+		"use not known yet": {since: now.Add(-time.Second), want: ours},
+	} {
+		claims := Claims{theirs: {Owner: Owner{ServiceID: "web"}, Since: c.since, Used: c.used}, ours: {Owner: Owner{ServiceID: "db"}}}
+		if got := claims.Reclaim([]netip.Addr{theirs, ours}, "db", now); got != c.want {
+			t.Errorf("%s: got %s, want %s", name, got, c.want)
 		}
 		var log strings.Builder
-		if claims[theirs].WarnReclaimed(slog.New(slog.NewTextHandler(&log, nil)), theirs, Owner{}); (log.Len() == 0) != used.IsZero() {
-			t.Errorf("used at %v: logged %q", used, &log)
+		if claims[theirs].WarnReclaimed(slog.New(slog.NewTextHandler(&log, nil)), theirs, Owner{}, now); (log.Len() == 0) != (c.want == theirs) {
+			t.Errorf("%s: logged %q", name, &log)
 		}
 	}
 }

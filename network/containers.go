@@ -76,7 +76,7 @@ func (c *containers) lease(ctx context.Context, containerID string, places []Pla
 		})
 		for _, a := range at {
 			if n := c.file.get().Networks[a.NetworkID]; err == nil && n.VNI == 0 {
-				claims[a.Addr.Addr()].WarnReclaimed(c.log, a.Addr.Addr(), places[0].Owner)
+				claims[a.Addr.Addr()].WarnReclaimed(c.log, a.Addr.Addr(), places[0].Owner, time.Now())
 			}
 		}
 		if err != nil || wait == 0 {
