@@ -4,6 +4,7 @@ package api
 
 import (
 	"context"
+	"fmt"
 	"net/http"
 	"regexp"
 	"slices"
@@ -21,6 +22,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"satld/executor"
+	"satld/internal/loop"
 	"satld/network"
 )
 
@@ -58,7 +60,7 @@ func (h *networkHandler) create(w http.ResponseWriter, r *http.Request) error {
 		}
 		return writeJSON(w, http.StatusCreated, &dockernet.CreateResponse{ID: stored.ID})
 	}
-	made, err := h.networks.Ensure(r.Context(), wanted)
+	made, err := h.ensureBridge(r.Context(), wanted)
 	if errdefs.IsConflict(err) && wanted.Subnet.IsValid() {
 		return errForbidden("Pool overlaps with other one on this address space: %v", err) // Docker's words and status
 	}
@@ -73,6 +75,37 @@ func (h *networkHandler) create(w http.ResponseWriter, r *http.Request) error {
 		return err
 	}
 	return writeJSON(w, http.StatusCreated, &dockernet.CreateResponse{ID: made.ID})
+}
+
+// How long, and at which interval, a new network waits for the tasks of a removed one to stop.
+const (
+	removedNetworkWait = 30 * time.Second
+	removedNetworkPoll = 100 * time.Millisecond
+)
+
+// ensureBridge creates the bridge of a new network. A removed overlay network keeps its subnet on
+// this node until its tasks have stopped, so it waits for that.
+func (h *networkHandler) ensureBridge(ctx context.Context, wanted network.Network) (network.Network, error) {
+	inTheWay := func(n network.Network) (removed bool) {
+		if n.VNI != 0 && (n.Subnet.Overlaps(wanted.Subnet) || n.Subnet6.Overlaps(wanted.Subnet6)) {
+			h.cluster.Store().View(func(tx store.ReadTx) { removed = store.GetNetwork(tx, n.ID) == nil })
+		}
+		return removed
+	}
+	limited, cancel := context.WithTimeout(ctx, removedNetworkWait)
+	defer cancel()
+	for _, n := range slices.Clone(h.networks.List()) {
+		for inTheWay(n) {
+			err := h.networks.Remove(ctx, n.ID)
+			if err == nil || errdefs.IsNotFound(err) {
+				break
+			}
+			if !errdefs.IsConflict(err) || !loop.Sleep(limited, removedNetworkPoll) {
+				return wanted, fmt.Errorf("removed network %s still has that subnet: %w", n.Name, err)
+			}
+		}
+	}
+	return h.networks.Ensure(ctx, wanted)
 }
 
 // plan checks a request, and returns the network to store and the settings of its bridge.

@@ -85,6 +85,26 @@ func TestLearnedAddressesLeadToTheService(t *testing.T) {
 	}
 }
 
+// A new network of either driver gets the subnet of one whose task is still stopping.
+func TestSubnetOfRemovedNetwork(t *testing.T) {
+	t.Parallel()
+	d := newSite(t, 1).nodes[0]
+	for range 2 {
+		d.docker("network", "create", "-d", "overlay", "--subnet", "172.29.7.0/24", "front")
+		d.docker("service", "create", "-d", "--name", "web", "--network", "front", "--stop-grace-period", "1s", "app:1", "sleep", "1000")
+		eventually(t, time.Minute, "the task runs", func() bool {
+			return strings.Contains(d.docker("service", "ps", "--format", "{{.CurrentState}}", "web"), "Running")
+		})
+		d.docker("service", "rm", "web")
+		d.docker("network", "rm", "front")
+	}
+	d.docker("network", "create", "--subnet", "172.29.7.0/24", "front")
+	d.docker("run", "-d", "--name", "plain", "--network", "front", "app:1", "/app")
+	if got := d.addressIn("plain", "front"); !strings.HasPrefix(got, "172.29.7.") {
+		t.Errorf("the container has the address %q", got)
+	}
+}
+
 func TestPlainContainerKeepsItsAddress(t *testing.T) {
 	t.Parallel()
 	d := loaded(t)
