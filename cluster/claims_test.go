@@ -78,6 +78,37 @@ func TestClaimsOfAService(t *testing.T) {
 	}
 }
 
+// In a full subnet, a task waits for the address of its service's stopping task, unless that may never end.
+func TestOwnAddressIsAwaited(t *testing.T) {
+	n, now := overlay("small", "10.1.1.0/29"), time.Unix(1e9, 0)
+	theirs := netip.MustParseAddr("10.1.1.2")
+	for name, c := range map[string]struct {
+		desired api.TaskState
+		node    api.NodeStatus_State
+		ended   time.Duration // ago
+		waits   bool
+	}{
+		"stopping":            {api.TaskStateShutdown, api.NodeStatus_READY, time.Second, true},
+		"running":             {api.TaskStateRunning, api.NodeStatus_READY, time.Second, false},
+		"on a lost node":      {api.TaskStateShutdown, api.NodeStatus_DOWN, time.Second, false},
+		"no client uses that": {api.TaskStateShutdown, api.NodeStatus_READY, time.Hour, false},
+	} {
+		old := &api.Task{
+			ServiceID: "web", NodeID: "n1", DesiredState: c.desired, Status: api.TaskStatus{State: api.TaskStateRunning},
+			Networks: []*api.NetworkAttachment{{Network: n, Addresses: []string{"10.1.1.3/29"}}},
+		}
+		pool := newAddressPool(n, netip.MustParsePrefix("10.1.1.0/29"), []*api.Node{{ID: "n1", Status: api.NodeStatus{State: c.node}}}, []*api.Task{old})
+		claims := network.Claims{theirs: {NetworkID: n.ID, Owner: network.Owner{ServiceID: "db"}, Ended: true, Since: now.Add(-c.ended)}}
+		for _, a := range []string{"10.1.1.4", "10.1.1.5", "10.1.1.6"} {
+			claims[netip.MustParseAddr(a)] = network.Claim{NetworkID: n.ID, VIP: true}
+		}
+		pool.respect(n.ID, claims, now)
+		if got, ok := pool.allocate("web"); ok == c.waits || ok && got.Addr() != theirs {
+			t.Errorf("%s: got %s, %t", name, got, ok)
+		}
+	}
+}
+
 func TestClaimServices(t *testing.T) {
 	labelled := func(key, value string) api.ServiceSpec {
 		return api.ServiceSpec{Annotations: api.Annotations{Labels: map[string]string{key: value}}}

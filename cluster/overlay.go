@@ -178,13 +178,17 @@ type addressPool struct {
 	spare  []netip.Addr // claimed ones that can be reclaimed, in that order
 	now    time.Time    // of the pass
 	last   netip.Addr   // allocated last; the search continues after it, so that cached DNS answers do not lead to new tasks
+
+	stopping map[string]bool // IDs of the services with a task that is being stopped
 }
 
 // newAddressPool returns the pool of a network in which nodes and tasks have
 // their addresses.
 func newAddressPool(n *api.Network, subnet netip.Prefix, nodes []*api.Node, tasks []*api.Task) *addressPool {
-	a := &addressPool{subnet: subnet, used: map[netip.Addr]bool{}, recent: map[netip.Addr]bool{}}
+	a := &addressPool{subnet: subnet, used: map[netip.Addr]bool{}, recent: map[netip.Addr]bool{}, stopping: map[string]bool{}}
+	up := make(map[string]bool, len(nodes))
 	for _, node := range nodes {
+		up[node.ID] = node.Status.State == api.NodeStatus_READY
 		for _, at := range node.Attachments {
 			if at.Network != nil && at.Network.ID == n.ID {
 				a.markUsed(at, true)
@@ -199,6 +203,9 @@ func newAddressPool(n *api.Network, subnet netip.Prefix, nodes []*api.Node, task
 			}
 			live := t.Status.State <= api.TaskStateRunning
 			addr, ok := a.markUsed(at, live)
+			if ok && live && t.DesiredState > api.TaskStateRunning && t.ServiceID != "" && up[t.NodeID] {
+				a.stopping[t.ServiceID] = true
+			}
 			if ok && t.Meta.Version.Index >= newest {
 				newest, a.last = t.Meta.Version.Index, addr
 			}
@@ -263,6 +270,9 @@ func (a *addressPool) allocate(serviceID string) (netip.Prefix, bool) {
 		return netip.Prefix{}, false
 	}
 	addr := a.claims.Reclaim(a.spare, serviceID, a.now)
+	if a.stopping[serviceID] && a.claims[addr].Misleads(serviceID, a.now) {
+		return netip.Prefix{}, false // one of its own is about to be free
+	}
 	a.used[addr] = true
 	return netip.PrefixFrom(addr, a.subnet.Bits()), true
 }

@@ -74,9 +74,14 @@ func (c Claims) Reclaim(spare []netip.Addr, serviceID string, now time.Time) net
 	return spare[own]
 }
 
+// Misleads reports whether clients may still use the address for another service than the given one.
+func (c Claim) Misleads(serviceID string, now time.Time) bool {
+	return c.ServiceID != "" && c.ServiceID != serviceID && !c.needed(now).IsZero()
+}
+
 // WarnReclaimed logs a warning if a claim ends whose address clients may still use for another service.
 func (c Claim) WarnReclaimed(log *slog.Logger, addr netip.Addr, next Owner, now time.Time) {
-	if c.ServiceID != "" && c.ServiceID != next.ServiceID && !c.needed(now).IsZero() {
+	if c.Misleads(next.ServiceID, now) {
 		log.Warn("subnet is too small: an address that clients may use for a service now leads elsewhere",
 			"addr", addr, "network_id", c.NetworkID, "service_id", c.ServiceID)
 	}
