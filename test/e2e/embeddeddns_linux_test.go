@@ -196,7 +196,9 @@ func TestRemoteNamesInRestart(t *testing.T) {
 		d.term()
 		d.start()
 		later := "after-" + roles[i]
-		other.docker("run", "-d", "--name", later, "--network", "front", "app:1")
+		other.docker("create", "--name", later, "--network", "front", "app:1")
+		// A worker cannot get an address until it has connected to the restarted manager.
+		eventually(t, 30*time.Second, later+" starts", func() bool { _, _, err := other.try("start", later); return err == nil })
 		laterAddr := other.addressIn(later, "front")
 		eventually(t, 20*time.Second, "the other node reports again", func() bool { return askFrom(asker, "udp", embeddedDNS, later) == laterAddr })
 		stop()
