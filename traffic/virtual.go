@@ -76,7 +76,8 @@ func (v virtualView) plan() (out redirect.Virtual) {
 			pools[key].Addrs = append(pools[key].Addrs, a)
 		}
 	}
-	lists := [][]netip.Addr{out.Taken, out.Shared, out.Watched}
+	out.Local = v.localBeside(out.Shared)
+	lists := [][]netip.Addr{out.Taken, out.Shared, out.Watched, out.Local}
 	for _, p := range pools {
 		out.Pools, lists = append(out.Pools, *p), append(lists, p.Addrs, p.Endpoints)
 	}
@@ -87,6 +88,30 @@ func (v virtualView) plan() (out redirect.Virtual) {
 		return cmp.Or(cmp.Compare(a.Service, b.Service), a.Prefix.Addr().Compare(b.Prefix.Addr()))
 	})
 	return out
+}
+
+// localBeside returns the addresses of this node's containers in the overlay networks in which one
+// of them has a shared address.
+func (v virtualView) localBeside(shared []netip.Addr) (local []netip.Addr) {
+	for _, s := range v.subnets {
+		if !s.Overlay || !slices.ContainsFunc(shared, s.Prefix.Contains) {
+			continue
+		}
+		var here []netip.Addr
+		for _, b := range v.backends {
+			for _, e := range b.Endpoints {
+				for _, a := range []netip.Addr{e.Addr, e.Addr6} {
+					if !b.Remote && s.Prefix.Contains(a) {
+						here = append(here, a)
+					}
+				}
+			}
+		}
+		if slices.ContainsFunc(here, func(a netip.Addr) bool { return slices.Contains(shared, a) }) {
+			local = append(local, here...)
+		}
+	}
+	return local
 }
 
 // poolKey identifies a service's pool in one address family of a network.

@@ -5,6 +5,7 @@ package traffic
 import (
 	"fmt"
 	"net/netip"
+	"slices"
 	"testing"
 
 	"satld/network"
@@ -58,6 +59,31 @@ func TestPlanVirtual(t *testing.T) {
 		}
 		if got != c.want {
 			t.Errorf("%s: got %q, want %q", c.name, got, c.want)
+		}
+	}
+}
+
+func TestPlanLocalClients(t *testing.T) {
+	handedOver := func(b *Backend) { b.Stage = HandedOver }
+	remote := func(b *Backend) { b.Remote = true }
+	for _, c := range []struct {
+		name    string
+		holder  Backend
+		overlay bool
+		want    []netip.Addr
+	}{
+		{"handed over on this node", task(2, handedOver), true, []netip.Addr{addr(2), addr(4)}},
+		{"handed over on another node", task(2, handedOver, remote), true, nil},
+		{"serving", task(2, serving), true, nil},
+		{"in a network of this node", task(2, handedOver), false, nil},
+	} {
+		got := virtualView{
+			backends: []Backend{task(4, service("db")), task(3, serving, remote), c.holder},
+			subnets:  []redirect.Subnet{{Bridge: "br", Prefix: netip.PrefixFrom(addr(2), 24).Masked(), Overlay: c.overlay}},
+			claims:   network.Claims{addr(2): {Owner: network.Owner{ServiceID: "s-web"}}}, services: map[string]network.Service{"s-web": {}},
+		}.plan().Local
+		if !slices.Equal(got, c.want) {
+			t.Errorf("%s: got %v, want %v", c.name, got, c.want)
 		}
 	}
 }

@@ -309,7 +309,7 @@ func script(f family, table string, rules []rule) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "table %s %s {\n", f, table)
 	fmt.Fprintf(&b, "\tmap %s {\n\t\ttype %s : verdict\n\t}\n", virtualMap, map[family]string{ipv4: "ipv4_addr", ipv6: "ipv6_addr"}[f])
-	for _, chain := range append([]string{poolsChain, remoteChain, refuseChain}, virtualChains(rules)...) {
+	for _, chain := range append([]string{poolsChain, remoteChain, refuseChain, localChain}, virtualChains(rules)...) {
 		fmt.Fprintf(&b, "\tchain %s {\n\t}\n", chain)
 	}
 	for _, c := range baseChains {
@@ -340,7 +340,7 @@ func removal(f family, table string) string {
 }
 
 func chainNames() []string {
-	names := []string{poolsChain, remoteChain, refuseChain}
+	names := []string{poolsChain, remoteChain, refuseChain, localChain}
 	for _, c := range baseChains {
 		names = append(names, c.name)
 	}

@@ -18,6 +18,8 @@ const (
 	// virtualPrefix begins the names of the pools' chains.
 	virtualPrefix = "virtual_"
 	refuseChain   = "refuse"
+	// localChain accepts the packets of other nodes' containers as they are.
+	localChain = "local"
 )
 
 // virtual redirects connections to virtual addresses, to the endpoints of each pool in turn.
@@ -43,6 +45,7 @@ func (p *planner) virtual() {
 	for _, a := range slices.Concat(p.Virtual.Taken, p.Virtual.Shared) {
 		p.add(virtualMap, `%s : %s`, a, verdicts[a])
 	}
+	p.spareOtherNodes()
 	for _, s := range p.Subnets {
 		if slices.ContainsFunc(p.Virtual.Taken, s.Prefix.Contains) || slices.ContainsFunc(p.Virtual.Shared, s.Prefix.Contains) {
 			p.add("prerouting", `iifname %q %s daddr %s %[2]s daddr vmap @%[4]s`, s.Bridge, p.family, s.Prefix, virtualMap)
@@ -50,6 +53,20 @@ func (p *planner) virtual() {
 	}
 	if len(verdicts) > 0 {
 		p.add("output", `%s daddr vmap @%s`, p.family, virtualMap)
+	}
+}
+
+// spareOtherNodes lets connections from nodes that have not taken a shared address yet reach its task.
+// With br_netfilter they would be redirected here, and the bridge sends no frame back into its tunnel.
+func (p *planner) spareOtherNodes() {
+	for _, a := range p.Virtual.Local {
+		p.add(localChain, `%s saddr %s return`, p.family, a)
+		if slices.Contains(p.Virtual.Shared, a) {
+			p.add("prerouting", `%s daddr %s jump %s`, p.family, a, localChain)
+		}
+	}
+	if len(p.Virtual.Local) > 0 {
+		p.add(localChain, `accept`)
 	}
 }
 

@@ -38,11 +38,14 @@ type Virtual struct {
 	// Watched will be Shared soon. Until then the host forwards all their packets, so that pf
 	// knows the open connections: its rules cannot tell their packets from those of new ones.
 	Watched []netip.Addr
+	// Local are those of this node's containers, in the overlay networks in which one of them is Shared.
+	// Only their connections to it are redirected here: other nodes redirect those of their containers.
+	Local []netip.Addr
 }
 
 // Equal reports whether both are the same.
 func (v Virtual) Equal(o Virtual) bool {
-	return slices.Equal(v.Taken, o.Taken) && slices.Equal(v.Shared, o.Shared) && slices.Equal(v.Watched, o.Watched) &&
+	return slices.Equal(v.Taken, o.Taken) && slices.Equal(v.Shared, o.Shared) && slices.Equal(v.Watched, o.Watched) && slices.Equal(v.Local, o.Local) &&
 		slices.EqualFunc(v.Pools, o.Pools, func(a, b VirtualPool) bool {
 			return a.Service == b.Service && a.Bridge == b.Bridge && a.Prefix == b.Prefix && slices.Equal(a.Addrs, b.Addrs) && slices.Equal(a.Endpoints, b.Endpoints)
 		})
@@ -54,7 +57,7 @@ func (v Virtual) family(ipv6 bool) Virtual {
 		return slices.DeleteFunc(slices.Clone(addrs), func(a netip.Addr) bool { return a.Is6() != ipv6 })
 	}
 	pools := slices.DeleteFunc(slices.Clone(v.Pools), func(p VirtualPool) bool { return p.Prefix.Addr().Is6() != ipv6 })
-	return Virtual{Pools: pools, Taken: of(v.Taken), Shared: of(v.Shared), Watched: of(v.Watched)}
+	return Virtual{Pools: pools, Taken: of(v.Taken), Shared: of(v.Shared), Watched: of(v.Watched), Local: of(v.Local)}
 }
 
 // Outdates reports whether connections that were made under the old rules may have to be cut.
