@@ -42,9 +42,9 @@ func (s *supervisor) endTraffic(c *Container, ended time.Time) {
 	rec := c.record()
 	limit := rec.deliveryTime(ended)
 	var sending func(context.Context) bool
-	if limit > 0 && rec.Boot == s.boot {
+	if rec.TaskID != "" && !rec.Host && rec.Boot == s.boot {
 		// A jail is about to be removed, and cannot be looked into then.
-		sending = func(ctx context.Context) bool { return s.jailFirst || s.sending(ctx, rec) }
+		sending = func(ctx context.Context) bool { return limit > 0 && (s.jailFirst || s.sending(ctx, rec)) }
 	}
 	if !s.backends.end(context.WithoutCancel(s.bg.ctx), c, sending) {
 		return

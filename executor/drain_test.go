@@ -12,6 +12,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	gogotypes "github.com/gogo/protobuf/types"
+
 	"github.com/moby/swarmkit/v2/agent/exec"
 
 	"satld/healthcheck"
@@ -81,17 +83,25 @@ func TestUnhealthyTaskIsHandedOverAtOnce(t *testing.T) {
 // address over. A node that does not answer delays the report by takeoverWait.
 func TestFailedTaskAwaitsOtherNodes(t *testing.T) {
 	id := taskContainerID("task1")
-	for _, crash := range []bool{false, true} {
+	for _, failure := range []struct {
+		crash bool
+		grace time.Duration
+	}{{false, 2 * time.Second}, {true, 2 * time.Second}, {true, 0}} {
 		for needs, want := range map[time.Duration]time.Duration{300 * time.Millisecond: 300 * time.Millisecond, time.Hour: takeoverWait} {
 			synctest.Test(t, func(t *testing.T) {
 				b := newBench(t, func(b *bench) { b.nets = &fakeNetworks{j: b.j} })
 				defer b.close()
 				bad := failingSwitch(b)
-				_, c := running(t, b, everySecond(1), nil)
+				task := webTask(everySecond(1))
+				task.Spec.GetContainer().StopGracePeriod = gogotypes.DurationProto(failure.grace)
+				c := prepared(t, b, task)
+				if err := c.Start(t.Context()); err != nil {
+					t.Fatal(err)
+				}
 				synctest.Wait()
 				b.nets.overlays = map[string]network.Network{"n": {ID: "n", VNI: 1}}
 				b.traffic.peersNeed = needs
-				if bad.Store(!crash); crash {
+				if bad.Store(!failure.crash); failure.crash {
 					b.rt.end(id, 1)
 				}
 				for b.traffic.serving(id) {
@@ -103,11 +113,11 @@ func TestFailedTaskAwaitsOtherNodes(t *testing.T) {
 					t.Error("the task did not fail")
 				}
 				if took := time.Since(withdrawn); (took - want).Abs() > time.Millisecond {
-					t.Errorf("crash %t: ended %v after its withdrawal, want %v", crash, took, want)
+					t.Errorf("%+v: ended %v after its withdrawal, want %v", failure, took, want)
 				}
 				synctest.Wait()
 				if confirmed, detached := b.j.at("confirm"), b.j.at("detach "+id); confirmed < 0 || detached < confirmed {
-					t.Errorf("crash %t: wrong order: %q", crash, b.j.all())
+					t.Errorf("%+v: wrong order: %q", failure, b.j.all())
 				}
 			})
 		}
