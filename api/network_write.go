@@ -41,6 +41,11 @@ func (h *networkHandler) create(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
+	if !executor.IsOverlay(stored) {
+		if err := h.awaitSubnet(r.Context(), wanted); err != nil {
+			return overlapError(err)
+		}
+	}
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	for _, n := range h.catalog.all() {
@@ -60,9 +65,9 @@ func (h *networkHandler) create(w http.ResponseWriter, r *http.Request) error {
 		}
 		return writeJSON(w, http.StatusCreated, &dockernet.CreateResponse{ID: stored.ID})
 	}
-	made, err := h.ensureBridge(r.Context(), wanted)
-	if errdefs.IsConflict(err) && wanted.Subnet.IsValid() {
-		return errForbidden("Pool overlaps with other one on this address space: %v", err) // Docker's words and status
+	made, err := h.networks.Ensure(r.Context(), wanted)
+	if wanted.Subnet.IsValid() {
+		err = overlapError(err)
 	}
 	if err != nil {
 		return err
@@ -77,15 +82,23 @@ func (h *networkHandler) create(w http.ResponseWriter, r *http.Request) error {
 	return writeJSON(w, http.StatusCreated, &dockernet.CreateResponse{ID: made.ID})
 }
 
+// overlapError gives a conflict of subnets Docker's words and status.
+func overlapError(err error) error {
+	if errdefs.IsConflict(err) {
+		return errForbidden("Pool overlaps with other one on this address space: %v", err)
+	}
+	return err
+}
+
 // How long, and at which interval, a new network waits for the tasks of a removed one to stop.
 const (
 	removedNetworkWait = 30 * time.Second
 	removedNetworkPoll = 100 * time.Millisecond
 )
 
-// ensureBridge creates the bridge of a new network. A removed overlay network keeps its subnet on
-// this node until its tasks have stopped, so it waits for that.
-func (h *networkHandler) ensureBridge(ctx context.Context, wanted network.Network) (network.Network, error) {
+// awaitSubnet waits until no removed overlay network has the subnets of a new one. It keeps them on
+// this node until its tasks have stopped.
+func (h *networkHandler) awaitSubnet(ctx context.Context, wanted network.Network) error {
 	inTheWay := func(n network.Network) (removed bool) {
 		if n.VNI != 0 && (n.Subnet.Overlaps(wanted.Subnet) || n.Subnet6.Overlaps(wanted.Subnet6)) {
 			h.cluster.Store().View(func(tx store.ReadTx) { removed = store.GetNetwork(tx, n.ID) == nil })
@@ -101,11 +114,11 @@ func (h *networkHandler) ensureBridge(ctx context.Context, wanted network.Networ
 				break
 			}
 			if !errdefs.IsConflict(err) || !loop.Sleep(limited, removedNetworkPoll) {
-				return wanted, fmt.Errorf("removed network %s still has that subnet: %w", n.Name, err)
+				return fmt.Errorf("removed network %s still has that subnet: %w", n.Name, err)
 			}
 		}
 	}
-	return h.networks.Ensure(ctx, wanted)
+	return nil
 }
 
 // plan checks a request, and returns the network to store and the settings of its bridge.
