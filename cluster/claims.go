@@ -64,7 +64,7 @@ func readClusterClaims(tx store.ReadTx, nodes []*api.Node, tasks []*api.Task, se
 	holders := holdersOf(nodes, tasks)
 	for _, n := range networks {
 		for a, c := range stored[n.ID] {
-			if holder, held := holders[n.ID][a]; !held || holder == c.ServiceID {
+			if holder, held := holders[n.ID][a]; !held || holder.ServiceID == c.ServiceID {
 				out.Overlays[a] = network.Claim{NetworkID: n.ID, Owner: c.Owner, VIP: c.VIP && !held, Ended: !c.VIP && !held}
 			}
 		}
@@ -72,29 +72,29 @@ func readClusterClaims(tx store.ReadTx, nodes []*api.Node, tasks []*api.Task, se
 	return out
 }
 
-// addressHolders says who has each address, by the ID of its overlay network: the ID of a task's
-// service, or "" for a node or a plain container.
-type addressHolders map[string]map[netip.Addr]string
+// addressHolders says who has each address, by the ID of its overlay network. The owner is
+// zero for a node or a plain container.
+type addressHolders map[string]map[netip.Addr]network.Owner
 
 // holdersOf omits the ingress network, whose addresses no name resolves to.
 func holdersOf(nodes []*api.Node, tasks []*api.Task) addressHolders {
 	holders := make(addressHolders)
-	add := func(attachments []*api.NetworkAttachment, holder string) {
+	add := func(attachments []*api.NetworkAttachment, holder network.Owner) {
 		for _, at := range attachments {
 			if p, ok := executor.AttachmentAddr(at); ok && at.Network != nil && executor.IsOverlay(at.Network) && !at.Network.Spec.Ingress {
 				if holders[at.Network.ID] == nil {
-					holders[at.Network.ID] = make(map[netip.Addr]string)
+					holders[at.Network.ID] = make(map[netip.Addr]network.Owner)
 				}
 				holders[at.Network.ID][p.Addr()] = holder
 			}
 		}
 	}
 	for _, n := range nodes {
-		add(n.Attachments, "")
+		add(n.Attachments, network.Owner{})
 	}
 	for _, t := range tasks {
 		if t.Status.State <= api.TaskStateRunning {
-			add(t.Networks, t.ServiceID)
+			add(t.Networks, network.Owner{ServiceID: t.ServiceID, Slot: network.SlotOf(t.Slot, t.NodeID)})
 		}
 	}
 	return holders
@@ -114,11 +114,11 @@ func settleClaims(old overlayClaims, v allocView, holders addressHolders, now ti
 				claims[a] = c
 			}
 		}
-		for a, service := range holders[n.ID] {
-			if c := old[n.ID][a]; service != "" && c.ServiceID == service && !c.VIP && !c.Ended {
+		for a, owner := range holders[n.ID] {
+			if c := old[n.ID][a]; owner.ServiceID != "" && c.Owner == owner && !c.VIP && !c.Ended {
 				claims[a] = c
-			} else if service != "" {
-				claims[a] = network.Claim{NetworkID: n.ID, Owner: network.Owner{ServiceID: service}}
+			} else if owner.ServiceID != "" {
+				claims[a] = network.Claim{NetworkID: n.ID, Owner: owner}
 			}
 		}
 		for _, a := range claims.Excess(n.ID, now) {

@@ -47,7 +47,7 @@ func TestClaimsOfAService(t *testing.T) {
 	}
 	start := func(i int) (addr netip.Addr) {
 		t.Helper()
-		task := &api.Task{ID: fmt.Sprint(i), ServiceID: "web", Spec: web.Spec.Task, Status: api.TaskStatus{State: api.TaskStateNew}}
+		task := &api.Task{ID: fmt.Sprint(i), ServiceID: "web", Slot: 7, Spec: web.Spec.Task, Status: api.TaskStatus{State: api.TaskStateNew}}
 		must(s.Update(func(tx store.Tx) error { return store.CreateTask(tx, task) }))
 		claims := pass()
 		s.View(func(tx store.ReadTx) { task = store.GetTask(tx, task.ID) })
@@ -69,7 +69,7 @@ func TestClaimsOfAService(t *testing.T) {
 		must(s.Update(func(tx store.Tx) error { return store.DeleteTask(tx, fmt.Sprint(i-1)) }))
 		must(markUsed(s, usedAddresses{"small": {learned, netip.MustParseAddr("192.0.2.1")}}, now))
 	}
-	if claims := pass(); len(claims) != 13 || !claims[learned].Ended || !claims[vip].VIP {
+	if claims := pass(); len(claims) != 13 || !claims[learned].Ended || claims[learned].Slot != "7" || !claims[vip].VIP {
 		t.Errorf("after the updates: %v", claims)
 	}
 	must(s.Update(func(tx store.Tx) error { return store.DeleteService(tx, "web") }))

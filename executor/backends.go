@@ -101,7 +101,7 @@ func (b *backends) backend(r Record) traffic.Backend {
 	status := b.status(r)
 	out := traffic.Backend{
 		ContainerID: r.ID, Name: r.Name,
-		TaskID: r.TaskID, ServiceID: r.ServiceID, ServiceName: r.ServiceName, Slot: r.Slot,
+		TaskID: r.TaskID, ServiceID: r.ServiceID, ServiceName: r.ServiceName, Slot: r.Slot, NodeID: r.NodeID,
 		NotReadyNames: r.NotReadyNames, FailOpen: r.FailOpen,
 		Serving: status.serving, Unhealthy: status.fallback, Stage: r.stage(),
 		// Names may list a starting container, but not while it is paused.

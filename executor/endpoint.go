@@ -53,7 +53,7 @@ func (r Record) places() []network.Place {
 // owner returns for whom the container's addresses are kept after its end.
 func (r Record) owner() network.Owner {
 	if r.TaskID != "" {
-		return network.Owner{ServiceID: r.ServiceID}
+		return network.Owner{ServiceID: r.ServiceID, Slot: network.SlotOf(r.Slot, r.NodeID)}
 	}
 	return network.Owner{ContainerID: r.ID, Container: r.Name}
 }

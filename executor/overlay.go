@@ -171,6 +171,9 @@ func RemoteBackend(t *api.Task) (b traffic.Backend, ok bool) {
 		NotReadyNames: r.NotReadyNames, FailOpen: r.FailOpen,
 		Serving: t.Status.State == api.TaskStateRunning && t.DesiredState <= api.TaskStateRunning, Process: live,
 	}
+	if t.Slot == 0 { // every node gets this, so it has only what is needed
+		b.NodeID = t.NodeID
+	}
 	if c := t.Spec.GetContainer(); c != nil {
 		b.App = traffic.AppOf(c.Labels)
 	}

@@ -8,6 +8,7 @@ import (
 	"maps"
 	"net/netip"
 	"slices"
+	"strconv"
 	"time"
 )
 
@@ -21,8 +22,20 @@ const (
 // Owner is whom an address is kept for: a service, or else a container and the next one with its name.
 type Owner struct {
 	ServiceID   string `json:",omitempty"`
+	Slot        Slot   `json:",omitempty"`
 	ContainerID string `json:",omitempty"`
 	Container   string `json:",omitempty"`
+}
+
+// Slot is what a task has in common with its successors, and with no other task of its service.
+type Slot string
+
+// SlotOf returns the Slot of a task. That of a global service has the number 0.
+func SlotOf(number uint64, nodeID string) Slot {
+	if number == 0 {
+		return Slot(nodeID)
+	}
+	return Slot(strconv.FormatUint(number, 10))
 }
 
 // Claim keeps an address for an owner, because clients may have learned it: the virtual IP of a

@@ -40,6 +40,7 @@ type Backend struct {
 	ServiceID     string
 	ServiceName   string
 	Slot          uint64
+	NodeID        string     `json:",omitempty"` // stands in for Slot in a global service
 	App           string     // the application that it belongs to, see AppOf
 	Endpoints     []Endpoint // the first one receives published traffic; for IPv6 see addr6
 	Ports         []redirect.Port

@@ -37,9 +37,17 @@ type virtualView struct {
 //   - A virtual IP leads to the serving tasks of its service in that network.
 //   - So does the address of an ended task, unless the tasks are distinct. Then it refuses connections.
 //   - So does that of a task that is handed over, if it has a task to lead to.
+//   - Both lead only to the task's successor while that serves. A proxy avoids an address for a while
+//     after a failed request, so one crash must not fail the requests to all of its addresses.
 func (v virtualView) plan() (out redirect.Virtual) {
 	holders, serving := v.tasks()
 	pools := make(map[poolKey]*redirect.VirtualPool)
+	add := func(key poolKey, bridge string, a netip.Addr) {
+		if pools[key] == nil {
+			pools[key] = &redirect.VirtualPool{Service: key.service, Slot: string(key.slot), Bridge: bridge, Prefix: key.prefix, Endpoints: serving[key]}
+		}
+		pools[key].Addrs = append(pools[key].Addrs, a)
+	}
 	for addr, c := range v.claims {
 		if c.ServiceID == "" {
 			continue
@@ -52,7 +60,7 @@ func (v virtualView) plan() (out redirect.Virtual) {
 			if i < 0 {
 				continue
 			}
-			key := poolKey{c.ServiceID, v.subnets[i].Prefix}
+			key := poolKey{service: c.ServiceID, prefix: v.subnets[i].Prefix}
 			endpoints := serving[key]
 			switch {
 			case held && holder.Stage == Ended, !held && (c.VIP || c.Ended || v.removed[addr]):
@@ -70,10 +78,11 @@ func (v virtualView) plan() (out redirect.Virtual) {
 			default:
 				continue
 			}
-			if pools[key] == nil {
-				pools[key] = &redirect.VirtualPool{Service: key.service, Bridge: v.subnets[i].Bridge, Prefix: key.prefix, Endpoints: endpoints}
+			add(key, v.subnets[i].Bridge, a)
+			key.slot = c.Slot
+			if _, occupied := serving[key]; occupied && c.Slot != "" {
+				add(key, v.subnets[i].Bridge, a)
 			}
-			pools[key].Addrs = append(pools[key].Addrs, a)
 		}
 	}
 	out.Local = v.localBeside(out.Shared)
@@ -85,7 +94,7 @@ func (v virtualView) plan() (out redirect.Virtual) {
 		slices.SortFunc(list, netip.Addr.Compare)
 	}
 	slices.SortFunc(out.Pools, func(a, b redirect.VirtualPool) int {
-		return cmp.Or(cmp.Compare(a.Service, b.Service), a.Prefix.Addr().Compare(b.Prefix.Addr()))
+		return cmp.Or(cmp.Compare(a.Service, b.Service), a.Prefix.Addr().Compare(b.Prefix.Addr()), cmp.Compare(b.Slot, a.Slot))
 	})
 	return out
 }
@@ -94,7 +103,7 @@ func (v virtualView) plan() (out redirect.Virtual) {
 // of them has a shared address.
 func (v virtualView) localBeside(shared []netip.Addr) (local []netip.Addr) {
 	for _, s := range v.subnets {
-		if !s.Overlay || !slices.ContainsFunc(shared, s.Prefix.Contains) {
+		if !s.Tunnel || !slices.ContainsFunc(shared, s.Prefix.Contains) {
 			continue
 		}
 		var here []netip.Addr
@@ -114,13 +123,15 @@ func (v virtualView) localBeside(shared []netip.Addr) (local []netip.Addr) {
 	return local
 }
 
-// poolKey identifies a service's pool in one address family of a network.
+// poolKey identifies the pool of a service, or of one of its slots, in one address family of a network.
 type poolKey struct {
 	service string
+	slot    network.Slot
 	prefix  netip.Prefix
 }
 
-// tasks returns the backend that has each IPv4 address, and the endpoints of each pool.
+// tasks returns the backend that has each IPv4 address, and the endpoints of each pool. A slot whose
+// task does not serve has an empty pool, so that a withdrawal changes only tables in pf, and no rules.
 func (v virtualView) tasks() (holders map[netip.Addr]*Backend, serving map[poolKey][]netip.Addr) {
 	holders, serving = make(map[netip.Addr]*Backend), make(map[poolKey][]netip.Addr)
 	for i, b := range v.backends {
@@ -132,14 +143,22 @@ func (v virtualView) tasks() (holders map[netip.Addr]*Backend, serving map[poolK
 	}
 	open := failsOpen(slices.Values(v.backends))
 	for i, b := range v.backends {
-		if b.ServiceID == "" || !b.serves() && (!open[b.group()] || !b.fallback()) {
+		if b.ServiceID == "" {
 			continue
 		}
+		serves, slot := b.serves() || open[b.group()] && b.fallback(), network.SlotOf(b.Slot, b.NodeID)
 		for _, e := range b.Endpoints {
 			for _, s := range v.subnets {
 				for _, a := range []netip.Addr{e.Addr, e.Addr6} {
-					if key := (poolKey{b.ServiceID, s.Prefix}); s.Prefix.Contains(a) && holders[e.Addr] == &v.backends[i] {
-						serving[key] = append(serving[key], a)
+					if !s.Prefix.Contains(a) || holders[e.Addr] != &v.backends[i] {
+						continue
+					}
+					for _, key := range slices.Compact([]poolKey{{b.ServiceID, slot, s.Prefix}, {b.ServiceID, "", s.Prefix}}) {
+						pool := serving[key]
+						if serves {
+							pool = append(pool, a)
+						}
+						serving[key] = pool
 					}
 				}
 			}

@@ -60,7 +60,9 @@ func testVirtual(t *testing.T, table *Table, m *network.Manager, ipv6 bool, star
 	}})
 	must(t, err)
 	run := func(i byte, name, in string) box {
-		b := start(i, network.Place{NetworkID: in, Owner: network.Owner{ServiceID: "s-" + name}})
+		slot := uint64(i % 10)
+		b := start(i, network.Place{NetworkID: in, Owner: network.Owner{ServiceID: "s-" + name, Slot: network.SlotOf(slot, "")}})
+		b.Slot = slot
 		at := m.Attachments(b.ContainerID)[0]
 		b.ServiceID, b.Ports, b.Endpoints = "s-"+name, nil, []Endpoint{{NetworkID: in, Addr: at.Addr.Addr(), Addr6: at.Addr6.Addr()}}
 		must(t, table.Put(t.Context(), b.Backend))
@@ -159,9 +161,16 @@ func testVirtual(t *testing.T, table *Table, m *network.Manager, ipv6 bool, star
 		claims, _ := m.Claims()
 		return !claims[old.Endpoints[0].Addr].Used.IsZero() && claims[db.Endpoints[0].Addr].Used.IsZero()
 	})
+	successor := run(12, "web", "front")
+	expect("its successor starts", client, addrsOf(old), "3")
+	serve(successor)
+	expect("its successor has passed", client, addrsOf(old), "12")
+	expect("the virtual IP has no slot", client, vip, "12", "3")
 	if same, err := table.cfg.Redirector.Audit(t.Context()); !same || err != nil {
 		t.Errorf("audit: %t, %v", same, err)
 	}
+	must(t, table.Withdraw(t.Context(), successor.ContainerID))
+	expect("its successor is withdrawn", client, addrsOf(old), "3")
 	must(t, table.Withdraw(t.Context(), next.ContainerID))
 	expect("no task serves", client, append(addrsOf(old), vip...), "refused")
 

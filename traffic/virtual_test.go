@@ -14,7 +14,10 @@ import (
 
 func TestPlanVirtual(t *testing.T) {
 	stage := func(s Stage) func(*Backend) { return func(b *Backend) { b.Stage = s } }
-	web := network.Owner{ServiceID: "s-web"}
+	web, second := network.Owner{ServiceID: "s-web"}, network.Owner{ServiceID: "s-web", Slot: "2"}
+	in := func(slot uint64, node string) func(*Backend) {
+		return func(b *Backend) { b.Slot, b.NodeID = slot, node }
+	}
 	for _, c := range []struct {
 		name                     string
 		backends                 []Backend // the claim is on the address of task 2
@@ -35,6 +38,13 @@ func TestPlanVirtual(t *testing.T) {
 		{name: "on a lost node", backends: []Backend{task(2, ended, stage(Ended)), task(3, serving)}, claim: network.Claim{Owner: web}, want: "taken -> [3]"},
 		{name: "removed before the cluster knows", backends: []Backend{task(3, serving)}, claim: network.Claim{Owner: web}, removed: true, want: "taken -> [3]"},
 		{name: "ended", claim: network.Claim{Owner: web, Ended: true}, want: "taken -> []"},
+		{name: "ended, with a successor", backends: []Backend{task(3, serving), task(4, serving, in(2, "a"))}, claim: network.Claim{Owner: second, Ended: true}, want: "taken -> [4] -> [3 4]"},
+		{name: "the successor starts", backends: []Backend{task(3, serving), task(4, in(2, "a"))}, claim: network.Claim{Owner: second, Ended: true}, want: "taken -> [] -> [3]"},
+		{name: "scaled down", backends: []Backend{task(3, serving)}, claim: network.Claim{Owner: second, Ended: true}, want: "taken -> [3]"},
+		{
+			name: "of a global service", backends: []Backend{task(3, serving, in(0, "a")), task(4, serving, in(0, "b"))},
+			claim: network.Claim{Owner: network.Owner{ServiceID: "s-web", Slot: "a"}, Ended: true}, want: "taken -> [3] -> [3 4]",
+		},
 		{name: "distinct, ended", backends: []Backend{task(3, serving)}, claim: network.Claim{Owner: web, Ended: true}, distinct: true, want: "taken"},
 		{name: "reclaimed before the claim is gone", backends: []Backend{task(2, service("db")), task(3, serving)}, claim: network.Claim{Owner: web, Ended: true}},
 		{name: "of a plain container", claim: network.Claim{Owner: network.Owner{ContainerID: "c"}, Ended: true}},
@@ -79,7 +89,7 @@ func TestPlanLocalClients(t *testing.T) {
 	} {
 		got := virtualView{
 			backends: []Backend{task(4, service("db")), task(3, serving, remote), c.holder},
-			subnets:  []redirect.Subnet{{Bridge: "br", Prefix: netip.PrefixFrom(addr(2), 24).Masked(), Overlay: c.overlay}},
+			subnets:  []redirect.Subnet{{Bridge: "br", Prefix: netip.PrefixFrom(addr(2), 24).Masked(), Tunnel: c.overlay}},
 			claims:   network.Claims{addr(2): {Owner: network.Owner{ServiceID: "s-web"}}}, services: map[string]network.Service{"s-web": {}},
 		}.plan().Local
 		if !slices.Equal(got, c.want) {

@@ -51,7 +51,7 @@ func (a *announcedNetworks) announce(ctx context.Context) {
 func subnets(networks *network.Manager) []redirect.Subnet {
 	var out []redirect.Subnet
 	for _, n := range networks.List() {
-		s := redirect.Subnet{Bridge: n.Bridge, Prefix: n.Subnet, Internal: n.Internal, BridgeAddr: n.Gateway, Overlay: n.VNI != 0}
+		s := redirect.Subnet{Bridge: n.Bridge, Prefix: n.Subnet, Internal: n.Internal, BridgeAddr: n.Gateway, Tunnel: n.VNI != 0}
 		if n.Encrypted {
 			s.Underlay = network.InnerPool
 		}

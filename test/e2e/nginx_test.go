@@ -13,7 +13,7 @@ import (
 )
 
 // nginx loses no request in an update, whether it resolves the service's name once or again and
-// again. When a task turns unhealthy, no request hangs.
+// again. When a task turns unhealthy, no request hangs, and when one crashes, nginx finds another.
 func TestBehindNginx(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, 1)
@@ -47,6 +47,20 @@ func TestBehindNginx(t *testing.T) {
 				t.Errorf("unhealthy task, %s: a request hangs: %s", f.clients[i], r)
 				break
 			}
+		}
+	}
+
+	// A crash fails the requests in progress, and nginx then avoids their addresses for 10 s.
+	slow := loadgen.Config{Path: "/slow?for=1s", Rate: load.Rate, Timeout: load.Timeout}
+	for i, r := range f.underLoad(slow, func() {
+		// When one more request has ended, those of the load are in progress on all tasks.
+		if r := f.clients[0].run(t.Context(), loadgen.Config{Path: slow.Path, Rate: load.Rate, Most: 1, Timeout: load.Timeout}); len(r.Failures) > 0 {
+			t.Errorf("before the crash: %s", r)
+		}
+		f.crashTask()
+	}) {
+		if len(r.Failures) > 0 {
+			t.Errorf("crash, %s: %s", f.clients[i], r)
 		}
 	}
 }

@@ -3,6 +3,7 @@
 package e2e
 
 import (
+	"cmp"
 	"context"
 	"debug/elf"
 	"fmt"
@@ -188,7 +189,7 @@ func (f *frontedSite) startTraefik(program string) {
 
 // run sends the client's requests.
 func (c webClient) run(ctx context.Context, cfg loadgen.Config) loadgen.Report {
-	cfg.Addr, cfg.Path = c.addr, "/work"
+	cfg.Addr, cfg.Path = c.addr, cmp.Or(cfg.Path, "/work")
 	cfg.Dial = func(ctx context.Context, network, addr string) (net.Conn, error) {
 		return dialIn(ctx, c.ns, network, addr)
 	}

@@ -32,16 +32,16 @@ type listing struct {
 // holds reports whether a listing has exactly the rules that were written: the base
 // chains with their hooks and priorities, and in each chain the same rules in the
 // same order. Rules are compared by their comments, which hash their text: nftables
-// cannot change a rule without replacing it. The elements of the map are counted.
+// cannot change a rule without replacing it. The elements of the maps are counted.
 func holds(text []byte, written []rule) (bool, error) {
 	var l listing
 	if err := json.Unmarshal(text, &l); err != nil {
 		return false, fmt.Errorf("parse listing of nft: %w", err)
 	}
 	want, got := make(map[string][]string), make(map[string][]string)
-	missing := 0 // elements of the map
+	missing := 0 // elements of the maps
 	for _, r := range written {
-		if r.chain == virtualMap {
+		if r.element() {
 			missing++
 		} else {
 			want[r.chain] = append(want[r.chain], r.comment())

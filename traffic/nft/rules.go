@@ -21,9 +21,11 @@ const (
 	ipv6 family = "ip6"
 )
 
-// rule is one rule of a chain, or an element of virtualMap. Its comment is a hash of its text: versions of nft(8)
+// rule is one rule of a chain, or an element of a map. Its comment is a hash of its text: versions of nft(8)
 // print rules differently, but the comment can be compared with what was written.
 type rule struct{ chain, text string }
+
+func (r rule) element() bool { return r.chain == virtualMap || r.chain == successorMap }
 
 func (r rule) comment() string {
 	sum := sha256.Sum256([]byte(r.chain + "\x00" + r.text))
@@ -308,17 +310,19 @@ func (p *planner) refusal(proto string) string {
 func script(f family, table string, rules []rule) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "table %s %s {\n", f, table)
-	fmt.Fprintf(&b, "\tmap %s {\n\t\ttype %s : verdict\n\t}\n", virtualMap, map[family]string{ipv4: "ipv4_addr", ipv6: "ipv6_addr"}[f])
+	addr := map[family]string{ipv4: "ipv4_addr", ipv6: "ipv6_addr"}[f]
+	fmt.Fprintf(&b, "\tmap %s {\n\t\ttype %s : verdict\n\t}\n", virtualMap, addr)
+	fmt.Fprintf(&b, "\tmap %s {\n\t\ttype %s : %[2]s\n\t}\n", successorMap, addr)
 	for _, chain := range append([]string{poolsChain, remoteChain, refuseChain, localChain}, virtualChains(rules)...) {
 		fmt.Fprintf(&b, "\tchain %s {\n\t}\n", chain)
 	}
 	for _, c := range baseChains {
 		fmt.Fprintf(&b, "\tchain %s {\n\t\ttype %s hook %s priority %d; policy accept;\n\t}\n", c.name, c.kind, c.hook, c.priority)
 	}
-	fmt.Fprintf(&b, "}\nflush table %s %s\nflush map %[1]s %[2]s %[3]s\ntable %[1]s %[2]s {\n", f, table, virtualMap)
+	fmt.Fprintf(&b, "}\nflush table %s %s\nflush map %[1]s %[2]s %[3]s\nflush map %[1]s %[2]s %[4]s\ntable %[1]s %[2]s {\n", f, table, virtualMap, successorMap)
 	lines := make(map[string][]string)
 	for _, r := range rules {
-		if r.chain == virtualMap {
+		if r.element() {
 			lines[r.chain] = append(lines[r.chain], r.text)
 		} else {
 			lines[r.chain] = append(lines[r.chain], fmt.Sprintf("\t\t%s comment %q\n", r.text, r.comment()))
@@ -328,8 +332,10 @@ func script(f family, table string, rules []rule) string {
 		fmt.Fprintf(&b, "\tchain %s {\n%s\t}\n", chain, strings.Join(lines[chain], ""))
 	}
 	b.WriteString("}\n")
-	if elements := lines[virtualMap]; len(elements) > 0 {
-		fmt.Fprintf(&b, "add element %s %s %s { %s }\n", f, table, virtualMap, strings.Join(elements, ", "))
+	for _, name := range []string{virtualMap, successorMap} {
+		if elements := lines[name]; len(elements) > 0 {
+			fmt.Fprintf(&b, "add element %s %s %s { %s }\n", f, table, name, strings.Join(elements, ", "))
+		}
 	}
 	return b.String()
 }

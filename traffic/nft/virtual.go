@@ -8,6 +8,8 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+
+	"satld/traffic/redirect"
 )
 
 const (
@@ -15,6 +17,8 @@ const (
 	// hundreds of them, and elements are written much faster than rules. Unlike an anonymous
 	// map (see plan), it outlives the rules, so a packet meets its old elements or the new ones.
 	virtualMap = "virtual"
+	// successorMap leads from the addresses of a slot to its task. Other addresses get a task in turn.
+	successorMap = "successor"
 	// virtualPrefix begins the names of the pools' chains.
 	virtualPrefix = "virtual_"
 	refuseChain   = "refuse"
@@ -29,6 +33,10 @@ func (p *planner) virtual() {
 		verdicts[a] = "accept" // not to a published port
 	}
 	for _, pool := range p.Virtual.Pools {
+		if pool.Slot != "" {
+			p.successor(pool)
+			continue
+		}
 		chain := virtualPrefix + pool.ID()
 		for _, a := range pool.Addrs {
 			verdicts[a] = "goto " + chain
@@ -38,6 +46,7 @@ func (p *planner) virtual() {
 		if slices.ContainsFunc(p.Virtual.Shared, func(a netip.Addr) bool { return slices.Contains(pool.Addrs, a) }) {
 			p.add(chain, `udp dport >= 32768 fib daddr type != local accept`) // answers to the stopping task
 		}
+		p.add(chain, `dnat to %s daddr map @%s`, p.family, successorMap)
 		for i, e := range pool.Endpoints {
 			p.add(chain, `%sdnat to %s`, nth(len(pool.Endpoints)-i), e)
 		}
@@ -53,6 +62,15 @@ func (p *planner) virtual() {
 	}
 	if len(verdicts) > 0 {
 		p.add("output", `%s daddr vmap @%s`, p.family, virtualMap)
+	}
+}
+
+func (p *planner) successor(slot redirect.VirtualPool) {
+	if len(slot.Endpoints) == 0 {
+		return
+	}
+	for _, a := range slot.Addrs {
+		p.add(successorMap, `%s : %s`, a, slot.Endpoints[0])
 	}
 }
 

@@ -122,8 +122,8 @@ type Subnet struct {
 	// Remote is set if endpoints in the network are on other nodes. They would answer
 	// the client through their own node, so they must see this node as the client.
 	Remote bool
-	// Overlay is set if the bridge also gets frames from containers on other nodes.
-	Overlay bool
+	// Tunnel is set if the bridge also gets frames from containers on other nodes.
+	Tunnel bool
 	// Underlay is the range of the addresses between which an encrypted network has its tunnels. Only our
 	// own interfaces may send there. It is invalid for other networks.
 	Underlay netip.Prefix

@@ -14,7 +14,10 @@ import (
 // the serving tasks of a service. Only containers in that network and the host reach it.
 // All addresses are of one family, and sorted.
 type VirtualPool struct {
-	Service   string // ID
+	Service string // ID
+	// Slot is set in a pool of the addresses and the task of one slot. It precedes the service's pool,
+	// which has these addresses too, and gets their connections while this one has no endpoint.
+	Slot      string
 	Bridge    string
 	Prefix    netip.Prefix // of the network
 	Addrs     []netip.Addr // in Virtual.Taken or Virtual.Shared
@@ -23,7 +26,7 @@ type VirtualPool struct {
 
 // ID returns 16 hexadecimal digits that identify the pool, whatever its addresses are.
 func (p VirtualPool) ID() string {
-	sum := sha256.Sum256([]byte(p.Service + " " + p.Prefix.String()))
+	sum := sha256.Sum256([]byte(p.Service + p.Slot + " " + p.Prefix.String()))
 	return hex.EncodeToString(sum[:8])
 }
 
@@ -47,7 +50,7 @@ type Virtual struct {
 func (v Virtual) Equal(o Virtual) bool {
 	return slices.Equal(v.Taken, o.Taken) && slices.Equal(v.Shared, o.Shared) && slices.Equal(v.Watched, o.Watched) && slices.Equal(v.Local, o.Local) &&
 		slices.EqualFunc(v.Pools, o.Pools, func(a, b VirtualPool) bool {
-			return a.Service == b.Service && a.Bridge == b.Bridge && a.Prefix == b.Prefix && slices.Equal(a.Addrs, b.Addrs) && slices.Equal(a.Endpoints, b.Endpoints)
+			return a.Service == b.Service && a.Slot == b.Slot && a.Bridge == b.Bridge && a.Prefix == b.Prefix && slices.Equal(a.Addrs, b.Addrs) && slices.Equal(a.Endpoints, b.Endpoints)
 		})
 }
 
@@ -103,7 +106,7 @@ func NewVirtualFlow(v Virtual) *VirtualFlow {
 	f := &VirtualFlow{rules: v, endpoints: make(map[netip.Addr][]netip.Addr)}
 	for _, p := range v.Pools {
 		for _, a := range p.Addrs {
-			f.endpoints[a] = p.Endpoints
+			f.endpoints[a] = p.Endpoints // the service's pool is the last, and has all that are valid
 		}
 	}
 	return f
