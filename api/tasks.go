@@ -72,14 +72,38 @@ func (h *taskHandler) list(w http.ResponseWriter, r *http.Request) error {
 
 // withoutOutdated returns the tasks that match the specs of their services. SwarmKit's own filter leaves out some
 // that got a placement of their own, such as those that wait for the node of their volume.
-func (h *taskHandler) withoutOutdated(tasks []*api.Task) []*api.Task {
+//
+// The docker CLI takes the nodes in this list for all those of a global service, and would report an update as converged
+// after its first node. So a node that still awaits its turn is listed with a pending task.
+func (h *taskHandler) withoutOutdated(tasks []*api.Task) (current []*api.Task) {
+	var waiting []*api.Task
 	h.cluster.Store().View(func(tx store.ReadTx) {
-		tasks = slices.DeleteFunc(tasks, func(t *api.Task) bool {
-			svc := store.GetService(tx, t.ServiceID)
-			return svc == nil || orchestrator.IsOutdated(t, svc, store.GetNode(tx, t.NodeID))
-		})
+		for _, t := range tasks {
+			switch svc := store.GetService(tx, t.ServiceID); {
+			case svc == nil:
+			case !orchestrator.IsOutdated(t, svc, store.GetNode(tx, t.NodeID)):
+				current = append(current, t)
+			case svc.Spec.GetGlobal() != nil && rollsOut(svc) && t.DesiredState <= api.TaskStateRunning:
+				waiting = append(waiting, t)
+			}
+		}
 	})
-	return tasks
+	for _, t := range waiting {
+		replaces := func(o *api.Task) bool {
+			return o.NodeID == t.NodeID && o.ServiceID == t.ServiceID && o.DesiredState <= api.TaskStateRunning
+		}
+		if !slices.ContainsFunc(current, replaces) {
+			t = t.Copy()
+			t.Status = api.TaskStatus{State: api.TaskStatePending, Timestamp: t.Status.Timestamp, Message: "waiting to be replaced"}
+			current = append(current, t)
+		}
+	}
+	return current
+}
+
+func rollsOut(s *api.Service) bool {
+	u := s.UpdateStatus
+	return u != nil && (u.State == api.UpdateStatus_UPDATING || u.State == api.UpdateStatus_ROLLBACK_STARTED)
 }
 
 // filters converts the filters of a list. It replaces the names of services and

@@ -72,6 +72,46 @@ func TestPlacedTaskIsUpToDate(t *testing.T) {
 	}
 }
 
+// The docker CLI waits for the nodes of a global service that this list has.
+func TestNodeAwaitingItsUpdateIsPending(t *testing.T) {
+	f := newFixture(t)
+	spec := func(version string) string {
+		return `{"Name":"web","TaskTemplate":{"ContainerSpec":{"Image":"bb:1","Env":["V=` + version + `"]}},"Mode":{"Global":{}}}`
+	}
+	web, _ := f.create(t, spec("1"))
+	run := func(id, node string) {
+		f.cluster.update(t, func(tx store.Tx) error {
+			svc := store.GetService(tx, web)
+			return store.CreateTask(tx, &api.Task{
+				ID: id, ServiceID: web, NodeID: node, Spec: svc.Spec.Task, SpecVersion: svc.SpecVersion,
+				DesiredState: api.TaskStateRunning, Status: api.TaskStatus{State: api.TaskStateRunning},
+			})
+		})
+	}
+	run("old-a", "a")
+	run("old-b", "b")
+	f.must(t, 200, "POST", "/services/web/update?version="+fmt.Sprint(f.service(t, web).Version.Index), spec("2"))
+	run("new-a", "a")
+	for state, want := range map[api.UpdateStatus_UpdateState]map[string]swarm.TaskState{
+		api.UpdateStatus_UPDATING:         {"new-a": "running", "old-b": "pending"},
+		api.UpdateStatus_ROLLBACK_STARTED: {"new-a": "running", "old-b": "pending"},
+		api.UpdateStatus_COMPLETED:        {"new-a": "running"},
+	} {
+		f.cluster.update(t, func(tx store.Tx) error {
+			svc := store.GetService(tx, web)
+			svc.UpdateStatus = &api.UpdateStatus{State: state}
+			return store.UpdateService(tx, svc)
+		})
+		got := map[string]swarm.TaskState{}
+		for _, task := range into[[]swarm.Task](t, f.must(t, 200, "GET", `/tasks?filters={"service":{"web":true},"_up-to-date":{"true":true}}`, "")) {
+			got[task.ID] = task.Status.State
+		}
+		if !maps.Equal(got, want) {
+			t.Errorf("%s: %v, want %v", state, got, want)
+		}
+	}
+}
+
 // TestRollbackFailsTaskList checks that a client that waits for an update gets an error
 // if it was rolled back automatically.
 func TestRollbackFailsTaskList(t *testing.T) {
