@@ -37,7 +37,7 @@ func TestHostJailNetwork(t *testing.T) {
 	s := n.spec(noReaper)
 	s.JailParams = map[string]string{"allow.mlock": "true", "sysvshm": "new"}
 	n.start(s)
-	if got := strings.TrimSpace(n.inside(s.ID, "ifconfig", "-l")); got != "lo0" {
+	if got := strings.TrimSpace(n.inside(s.ID, "ifconfig", "-l")); got != "lo0" && got != "lo0 pflog0" { // if the host has loaded pflog
 		t.Errorf("interfaces %q", got)
 	}
 	if got := strings.TrimSpace(n.inside(s.ID, "sysctl", "-n", "net.inet.tcp.msl")); got != "2000" {
