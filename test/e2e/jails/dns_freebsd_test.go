@@ -60,7 +60,14 @@ func TestDNS(t *testing.T) {
 	check("at first")
 	jailtest.Must(t, d.NetworkConnect(ctx, "back", "server", nil))
 	jailtest.Must(t, d.NetworkDisconnect(ctx, "back", "server", false))
-	d.kill()
+	d.await("the last names in the shim", func() bool {
+		d.kill()
+		current := strings.TrimSpace(run(t, "jexec", jid, "/testapp", "-lookup", "server")) == addr
+		if !current {
+			d.run()
+		}
+		return current
+	})
 	check("without a daemon")
 	d.run()
 	check("with the next daemon")
