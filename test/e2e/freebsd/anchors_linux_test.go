@@ -26,6 +26,22 @@ func (r *testHost) anchor(kind string) string {
 	return ""
 }
 
+// hasUnusedVirtualTable reports whether the table of a virtual pool has outlived its rule.
+func (r *testHost) hasUnusedVirtualTable() bool {
+	r.t.Helper()
+	anchor := r.redirectAnchor()
+	rules, err := r.Run("pfctl", "-a", anchor, "-P", "-s", "nat")
+	if err != nil {
+		r.t.Fatal(err)
+	}
+	for name := range r.World().PF.Anchors[anchor].Tables {
+		if (strings.HasPrefix(name, "satl_va_") || strings.HasPrefix(name, "satl_ve_")) && !strings.Contains(rules, name) {
+			return true
+		}
+	}
+	return false
+}
+
 // pfState returns all rules and tables in satld's anchors, as pfctl prints
 // them.
 func (r *testHost) pfState() string {

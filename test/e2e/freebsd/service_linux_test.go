@@ -113,6 +113,7 @@ func TestService(t *testing.T) {
 		taken, _ := r.Table(r.redirectAnchor(), "satl_v_taken")
 		return len(forwarded) == 0 && len(taken) == 3
 	})
+	r.eventually("the tables of the removed slots are gone", func() bool { return !r.hasUnusedVirtualTable() })
 	rules := r.pfState()
 	r.end(syscall.SIGKILL)
 	if got := r.pool(webTable); len(got) != 1 {
