@@ -34,6 +34,7 @@ var layers = [][]string{
 	{"raft"},
 	{"build"},
 	{"executor"},
+	{"swarmspec"},
 	{"healthcheck"},
 	{"traffic"},
 	{"pf", "traffic/nft", "traffic/forward"},

@@ -16,11 +16,11 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
-	"satld/executor"
 	"satld/internal/storewatch"
 	"satld/network"
 	"satld/orchestrator"
 	"satld/raft"
+	"satld/swarmspec"
 )
 
 const (
@@ -281,7 +281,7 @@ func takeAddresses(t *api.Task, pools map[string]*addressPool) (full string) {
 		if pool == nil {
 			continue
 		}
-		if p, has := executor.AttachmentAddr(at); has && pool.subnet.Contains(p.Addr()) {
+		if p, has := swarmspec.AttachmentAddr(at); has && pool.subnet.Contains(p.Addr()) {
 			continue
 		}
 		addr, ok := pool.allocate(t.ServiceID)

@@ -13,9 +13,9 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
-	"satld/executor"
 	"satld/healthcheck"
 	"satld/network"
+	"satld/swarmspec"
 )
 
 // LabelNameVIP makes the name of a service resolve to its virtual IP if it is "true". The same
@@ -40,7 +40,7 @@ func claimServices(services []*api.Service, networks []*api.Network, clusters []
 			VIP: vip, Named: vip && cmp.Or(labels[LabelNameVIP], named) == "true",
 			Distinct: !vip || labels[healthcheck.LabelNotReady] == "true" || hasOwnData(s.Spec.Task.GetContainer()),
 		}
-		for _, e := range executor.ServiceNames(s, func(id string) *api.Network { return byID[id] }).Endpoints {
+		for _, e := range swarmspec.ServiceNames(s, func(id string) *api.Network { return byID[id] }).Endpoints {
 			service.Networks = append(service.Networks, e.NetworkID)
 		}
 		out[s.ID] = service
@@ -81,7 +81,7 @@ func holdersOf(nodes []*api.Node, tasks []*api.Task) addressHolders {
 	holders := make(addressHolders)
 	add := func(attachments []*api.NetworkAttachment, holder network.Owner) {
 		for _, at := range attachments {
-			if p, ok := executor.AttachmentAddr(at); ok && at.Network != nil && executor.IsOverlay(at.Network) && !at.Network.Spec.Ingress {
+			if p, ok := swarmspec.AttachmentAddr(at); ok && at.Network != nil && swarmspec.IsOverlay(at.Network) && !at.Network.Spec.Ingress {
 				if holders[at.Network.ID] == nil {
 					holders[at.Network.ID] = make(map[netip.Addr]network.Owner)
 				}
@@ -132,7 +132,7 @@ func settleClaims(old overlayClaims, v allocView, holders addressHolders, now ti
 // addVIPs gives each service that needs one a virtual IP in each of its overlay networks, if there is room.
 func addVIPs(all overlayClaims, v allocView, holders addressHolders, now time.Time) {
 	for _, n := range v.networks {
-		subnet, _, ok := executor.OverlayOf(n)
+		subnet, _, ok := swarmspec.OverlayOf(n)
 		if !ok || n.Spec.Ingress {
 			continue
 		}

@@ -12,8 +12,8 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
-	"satld/executor"
 	"satld/network"
+	"satld/swarmspec"
 )
 
 // A service in a small network keeps its virtual IP and the address that a client still uses, through
@@ -51,7 +51,7 @@ func TestClaimsOfAService(t *testing.T) {
 		must(s.Update(func(tx store.Tx) error { return store.CreateTask(tx, task) }))
 		claims := pass()
 		s.View(func(tx store.ReadTx) { task = store.GetTask(tx, task.ID) })
-		p, _ := executor.AttachmentAddr(task.Networks[0])
+		p, _ := swarmspec.AttachmentAddr(task.Networks[0])
 		if c := claims[p.Addr()]; c.ServiceID != "web" || c.Ended || c.VIP {
 			t.Fatalf("task %d has %s with the claim %+v", i, p, c)
 		}

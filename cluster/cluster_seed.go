@@ -10,7 +10,7 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
-	"satld/executor"
+	"satld/swarmspec"
 )
 
 // defaultVXLANPort is the UDP port of overlay networks, as in Docker.
@@ -45,7 +45,7 @@ func localNetworks(s *store.MemoryStore) (encoded [][]byte, err error) {
 	s.View(func(tx store.ReadTx) {
 		all, _ := store.FindNetworks(tx, store.All) // fails only for invalid selectors
 		for _, n := range all {
-			if executor.IsOverlay(n) {
+			if swarmspec.IsOverlay(n) {
 				continue
 			}
 			var b []byte

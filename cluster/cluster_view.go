@@ -11,9 +11,9 @@ import (
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
 	"satld/cluster/peers"
-	"satld/executor"
 	"satld/network"
 	"satld/network/wireguard"
+	"satld/swarmspec"
 	"satld/traffic"
 )
 
@@ -42,7 +42,7 @@ func readClusterView(s *store.MemoryStore, self string) clusterView {
 		services, _ := store.FindServices(tx, store.All)
 		v.claims = readClusterClaims(tx, nodes, tasks, services)
 		for _, service := range services {
-			v.services = append(v.services, executor.ServiceNames(service, func(id string) *api.Network { return store.GetNetwork(tx, id) }))
+			v.services = append(v.services, swarmspec.ServiceNames(service, func(id string) *api.Network { return store.GetNetwork(tx, id) }))
 		}
 	})
 	withdrawn := map[string]bool{} // nodes, by an operator
@@ -67,7 +67,7 @@ func readClusterView(s *store.MemoryStore, self string) clusterView {
 		if v.hosts[t.NodeID] == "" || t.Status.State > api.TaskStateRunning || t.Status.State < api.TaskStateAssigned {
 			continue
 		}
-		backend, ok := executor.RemoteBackend(t)
+		backend, ok := swarmspec.RemoteBackend(t)
 		if !ok {
 			continue
 		}
@@ -106,7 +106,7 @@ func (v clusterView) directory(reports map[string]peers.Report) ([]peers.Peer, [
 func nodeAddresses(node *api.Node, host string) peers.Entry {
 	e := peers.Entry{NodeID: node.ID, Host: host, Backend: traffic.Backend{ContainerID: "node." + node.ID}}
 	for _, at := range node.Attachments {
-		if p, ok := executor.AttachmentAddr(at); ok && at.Network != nil {
+		if p, ok := swarmspec.AttachmentAddr(at); ok && at.Network != nil {
 			e.Backend.Endpoints = append(e.Backend.Endpoints, traffic.Endpoint{NetworkID: at.Network.ID, Addr: p.Addr(), Nameless: true})
 		}
 	}
@@ -117,8 +117,8 @@ func nodeAddresses(node *api.Node, host string) peers.Entry {
 func containerEndpoints(node *api.Node) map[string][]traffic.Endpoint {
 	endpoints := make(map[string][]traffic.Endpoint)
 	for _, at := range node.Attachments {
-		if p, ok := executor.AttachmentAddr(at); ok && at.Network != nil && len(at.Aliases) > 0 {
-			subnet, subnet6 := executor.SubnetsOf(at.Network.IPAM)
+		if p, ok := swarmspec.AttachmentAddr(at); ok && at.Network != nil && len(at.Aliases) > 0 {
+			subnet, subnet6 := swarmspec.SubnetsOf(at.Network.IPAM)
 			e := traffic.Endpoint{NetworkID: at.Network.ID, Addr: p.Addr(), Addr6: network.OverlayAddr6(subnet, subnet6, p.Addr())}
 			endpoints[at.Aliases[0]] = append(endpoints[at.Aliases[0]], e)
 		}

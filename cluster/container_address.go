@@ -12,7 +12,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"satld/executor"
+	"satld/swarmspec"
 )
 
 // maxContainerID is the length of a container's ID, in bytes.
@@ -45,7 +45,7 @@ func attachContainer(s *store.MemoryStore, nodeID string, in attachment) (addr n
 			return status.Error(codes.NotFound, "no such network")
 		}
 		name := network.Spec.Annotations.Name
-		subnet, _, ok := executor.OverlayOf(network)
+		subnet, _, ok := swarmspec.OverlayOf(network)
 		switch {
 		case network.Spec.Ingress || !network.Spec.Attachable:
 			return status.Errorf(codes.PermissionDenied, "network %s not manually attachable", name)
@@ -53,7 +53,7 @@ func attachContainer(s *store.MemoryStore, nodeID string, in attachment) (addr n
 			return status.Errorf(codes.FailedPrecondition, "network %s is not an overlay network, or not ready yet", name)
 		}
 		for _, at := range node.Attachments {
-			if p, has := executor.AttachmentAddr(at); has && in.matches(at) {
+			if p, has := swarmspec.AttachmentAddr(at); has && in.matches(at) {
 				addr = p.Addr()
 				return nil
 			}

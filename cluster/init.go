@@ -10,7 +10,7 @@ import (
 	"github.com/containerd/errdefs"
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
-	"satld/executor"
+	"satld/swarmspec"
 )
 
 // InitOptions are the options of Docker's `swarm init`. Zero values select the defaults.
@@ -100,7 +100,7 @@ func (m *membership) checkNoOverlay() error {
 	m.store.View(func(tx store.ReadTx) {
 		all, _ := store.FindNetworks(tx, store.All) // fails only for invalid selectors
 		for _, n := range all {
-			if executor.IsOverlay(n) && !n.Spec.Ingress {
+			if swarmspec.IsOverlay(n) && !n.Spec.Ingress {
 				count++
 			}
 		}

@@ -17,9 +17,9 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"satld/executor"
 	"satld/network"
 	"satld/network/wireguard"
+	"satld/swarmspec"
 )
 
 // The store has the public keys of the nodes and the ring as SwarmKit resources of these kinds.
@@ -159,5 +159,5 @@ func (h *leaderHandlers) receiveKeys(ctx context.Context, caller string, in keyR
 
 // hasEncrypted reports whether there is an encrypted network.
 func hasEncrypted(networks []*api.Network) bool {
-	return slices.ContainsFunc(networks, executor.IsEncrypted)
+	return slices.ContainsFunc(networks, swarmspec.IsEncrypted)
 }

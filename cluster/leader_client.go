@@ -11,16 +11,12 @@ import (
 	swarmid "github.com/moby/swarmkit/v2/identity"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
-
-	"satld/executor"
 )
 
 // leaderClient sends requests to the leader from any node.
 type leaderClient struct {
 	calls func() *callRouter // of the current membership
 }
-
-var _ executor.Leader = (*Node)(nil)
 
 // MayReplace reports whether an unhealthy task of this node may be stopped and
 // replaced now.

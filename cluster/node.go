@@ -16,8 +16,8 @@ import (
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
 	"satld/cluster/peers"
-	"satld/executor"
 	"satld/network/wireguard"
+	"satld/swarmspec"
 	"satld/traffic"
 )
 
@@ -298,8 +298,8 @@ func (n *Node) ServicesNamed(name string) (found []traffic.Backend) {
 	m.store.View(func(tx store.ReadTx) {
 		services, _ := store.FindServices(tx, store.All) // fails only for invalid selectors
 		for _, s := range services {
-			if executor.HasName(&s.Spec, name) {
-				found = append(found, executor.ServiceNames(s, func(id string) *api.Network { return store.GetNetwork(tx, id) }))
+			if swarmspec.HasName(&s.Spec, name) {
+				found = append(found, swarmspec.ServiceNames(s, func(id string) *api.Network { return store.GetNetwork(tx, id) }))
 			}
 		}
 	})

@@ -12,8 +12,8 @@ import (
 
 	"github.com/moby/swarmkit/v2/api"
 
-	"satld/executor"
 	"satld/network"
+	"satld/swarmspec"
 )
 
 // An overlay network spans all nodes. The store has its subnet, its VXLAN number and the
@@ -81,16 +81,16 @@ var errPoolEmpty = errors.New("the pool of overlay networks has no free subnet: 
 
 // subnetsOf returns the subnets that a network has or requests. A missing one is invalid.
 func subnetsOf(n *api.Network) (v4, v6 netip.Prefix) {
-	if v4, v6 = executor.SubnetsOf(n.IPAM); v4.IsValid() {
+	if v4, v6 = swarmspec.SubnetsOf(n.IPAM); v4.IsValid() {
 		return v4, v6
 	}
-	return executor.SubnetsOf(n.Spec.IPAM)
+	return swarmspec.SubnetsOf(n.Spec.IPAM)
 }
 
 // completeOverlay gives an overlay network its subnets and VXLAN number, unless it has them.
 // others are all other networks; nodes are those that will be in it.
 func completeOverlay(n *api.Network, others []*api.Network, nodes []*api.Node, pool subnetPool) error {
-	if _, _, done := executor.OverlayOf(n); done || !executor.IsOverlay(n) {
+	if _, _, done := swarmspec.OverlayOf(n); done || !swarmspec.IsOverlay(n) {
 		return nil
 	}
 	numbers := map[uint32]bool{}
@@ -102,7 +102,7 @@ func completeOverlay(n *api.Network, others []*api.Network, nodes []*api.Node, p
 		v4, v6 := subnetsOf(o)
 		taken.add(v4, "network "+o.Spec.Annotations.Name)
 		taken.add(v6, "network "+o.Spec.Annotations.Name)
-		if _, vni, ok := executor.OverlayOf(o); ok {
+		if _, vni, ok := swarmspec.OverlayOf(o); ok {
 			numbers[vni] = true
 		}
 	}
@@ -137,7 +137,7 @@ func completeOverlay(n *api.Network, others []*api.Network, nodes []*api.Node, p
 		vni++
 	}
 	n.IPAM = &api.IPAMOptions{Driver: &api.Driver{Name: "default"}, Configs: configs}
-	executor.SetVNI(n, vni)
+	swarmspec.SetVNI(n, vni)
 	return nil
 }
 
@@ -221,7 +221,7 @@ func (a *addressPool) respect(networkID string, claims network.Claims, now time.
 
 // markUsed marks the address of an attachment as used and returns it.
 func (a *addressPool) markUsed(at *api.NetworkAttachment, live bool) (netip.Addr, bool) {
-	p, ok := executor.AttachmentAddr(at)
+	p, ok := swarmspec.AttachmentAddr(at)
 	if !ok || !a.subnet.Contains(p.Addr()) {
 		return netip.Addr{}, false
 	}
@@ -297,10 +297,10 @@ func planOverlays(v allocView, claims overlayClaims, now time.Time) (p overlayPl
 	})
 	var overlays []*api.Network
 	for i, n := range networks {
-		if !executor.IsOverlay(n) {
+		if !swarmspec.IsOverlay(n) {
 			continue
 		}
-		if _, _, done := executor.OverlayOf(n); !done {
+		if _, _, done := swarmspec.OverlayOf(n); !done {
 			n = n.Copy()
 			if serr := completeOverlay(n, networks, nodes, v.pool); serr != nil {
 				err = errors.Join(err, fmt.Errorf("network %s: %w", n.Spec.Annotations.Name, serr))
@@ -309,7 +309,7 @@ func planOverlays(v allocView, claims overlayClaims, now time.Time) (p overlayPl
 			networks[i] = n
 			p.networks = append(p.networks, n)
 		}
-		subnet, _, _ := executor.OverlayOf(n)
+		subnet, _, _ := swarmspec.OverlayOf(n)
 		p.pools[n.ID] = newAddressPool(n, subnet, nodes, v.tasks)
 		p.pools[n.ID].respect(n.ID, claims[n.ID], now)
 		overlays = append(overlays, n)

@@ -16,8 +16,8 @@ import (
 	"github.com/moby/swarmkit/v2/manager/state/store"
 	"pgregory.net/rapid"
 
-	"satld/executor"
 	"satld/network"
+	"satld/swarmspec"
 )
 
 func overlay(id, subnet string) *api.Network {
@@ -81,8 +81,8 @@ func TestOverlayIPv6Subnet(t *testing.T) {
 	} {
 		n := dual("new", subnets)
 		err := completeOverlay(n, []*api.Network{dual("old", "fd00::/64")}, nil, rangeOf("10.2.0.0/16"))
-		v4, _, _ := executor.OverlayOf(n)
-		_, v6 := executor.SubnetsOf(n.IPAM)
+		v4, _, _ := swarmspec.OverlayOf(n)
+		_, v6 := swarmspec.SubnetsOf(n.IPAM)
 		if got := fmt.Sprint(v4, v6, err); !strings.Contains(got, want) {
 			t.Errorf("%q: got %s, want %s", subnets, got, want)
 		}
@@ -192,7 +192,7 @@ func TestCompleteOverlay(t *testing.T) {
 			}
 			continue
 		}
-		subnet, vni, ok := executor.OverlayOf(n)
+		subnet, vni, ok := swarmspec.OverlayOf(n)
 		if err != nil || !ok || subnet.String() != c.want || vni != uint32(firstVNI+len(all)-1) {
 			t.Errorf("%s: %v %d %t %v, want %s", c.id, subnet, vni, ok, err, c.want)
 		}
@@ -255,8 +255,8 @@ func TestPlanOverlaysProperties(t *testing.T) {
 			}
 			owner := map[string]string{}
 			claim := func(who string, at *api.NetworkAttachment) {
-				p, ok := executor.AttachmentAddr(at)
-				subnet, _, _ := executor.OverlayOf(find(v.networks, at.Network.ID))
+				p, ok := swarmspec.AttachmentAddr(at)
+				subnet, _, _ := swarmspec.OverlayOf(find(v.networks, at.Network.ID))
 				if !ok || !subnet.Contains(p.Addr()) || p.Bits() != subnet.Bits() || p.Addr() == subnet.Addr() || p.Addr() == subnet.Addr().Next() || !subnet.Contains(p.Addr().Next()) {
 					t.Fatalf("%s has %v in %v", who, at.Addresses, subnet)
 				}

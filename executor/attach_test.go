@@ -15,13 +15,14 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 
 	"satld/network"
+	"satld/swarmspec"
 )
 
 func overlayNetwork(id string) *api.Network {
 	return &api.Network{
 		ID: id, Spec: api.NetworkSpec{Annotations: api.Annotations{Name: id}, DriverConfig: &api.Driver{Name: "overlay"}},
 		IPAM:        &api.IPAMOptions{Configs: []*api.IPAMConfig{{Subnet: "10.89.16.0/24"}}},
-		DriverState: &api.Driver{Name: "overlay", Options: map[string]string{plainVNIOption: "4098"}},
+		DriverState: &api.Driver{Name: "overlay", Options: map[string]string{swarmspec.VNIOption: "4098"}},
 	}
 }
 

@@ -10,6 +10,8 @@ import (
 
 	cerrdefs "github.com/containerd/errdefs"
 	"github.com/moby/swarmkit/v2/agent/exec"
+
+	"satld/swarmspec"
 )
 
 // numericTask is the ID of a task whose hash begins with 12 digits.
@@ -30,7 +32,7 @@ func TestTaskKeepsNumericID(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newBench(t)
 		defer func() { b.close() }()
-		task, old := webTask(nil), taskHash(numericTask)
+		task, old := webTask(nil), swarmspec.TaskHash(numericTask)
 		task.ID = numericTask
 		if old == taskContainerID(task.ID) {
 			t.Fatalf("ID %s has a letter", old)
@@ -53,3 +55,5 @@ func TestTaskKeepsNumericID(t *testing.T) {
 		}
 	})
 }
+
+var taskContainerID = swarmspec.ContainerID

@@ -15,12 +15,8 @@ import (
 	"github.com/docker/docker/api/types/strslice"
 
 	"satld/image"
+	"satld/swarmspec"
 )
-
-// FromCluster stands in a spec for the credentials of an image that is in no registry, but on nodes of the
-// cluster. Clients do not see it, and a difference in credentials alone replaces no tasks. For satlds that do not
-// know it, it is an X-Registry-Auth header without credentials.
-const FromCluster = "eyJzZXJ2ZXJhZGRyZXNzIjoiY2x1c3RlciJ9"
 
 // EnsureImage returns the image of a task. If this node does not have it, it comes from its registry or, if the
 // registry cannot send it and its content is known by a digest, from another node. platform can be "". encodedAuth
@@ -30,7 +26,7 @@ func (e *taskExecutor) EnsureImage(ctx context.Context, ref, platform, encodedAu
 	if err == nil || !cerrdefs.IsNotFound(err) {
 		return img, err
 	}
-	if encodedAuth == FromCluster {
+	if encodedAuth == swarmspec.FromCluster {
 		return e.fetchImage(ctx, ref, platform)
 	}
 	img, err = e.pullImage(ctx, ref, platform, encodedAuth)

@@ -15,6 +15,7 @@ import (
 	registrytypes "github.com/docker/docker/api/types/registry"
 
 	"satld/image"
+	"satld/swarmspec"
 )
 
 // storedImages has the images that were pulled or fetched.
@@ -61,8 +62,8 @@ func TestEnsureImage(t *testing.T) {
 	}{
 		"stored":                     {ref: pinned, have: true},
 		"in a registry":              {ref: pinned, pulls: 1},
-		"on another node only":       {ref: pinned, auth: FromCluster, fetches: 1},
-		"on no node":                 {ref: pinned, auth: FromCluster, fetch: nowhere, fetches: 1, want: "get image " + pinned + " from another node: no other node has the image"},
+		"on another node only":       {ref: pinned, auth: swarmspec.FromCluster, fetches: 1},
+		"on no node":                 {ref: pinned, auth: swarmspec.FromCluster, fetch: nowhere, fetches: 1, want: "get image " + pinned + " from another node: no other node has the image"},
 		"the registry is down":       {ref: pinned, pull: refused, pulls: 1, fetches: 1},
 		"without a digest":           {ref: "shop:1", pull: refused, pulls: 1, want: "pull image shop:1: connection refused"},
 		"neither registry nor nodes": {ref: pinned, pull: refused, fetch: nowhere, pulls: 1, fetches: 1, want: "pull image " + pinned + ": connection refused; get image " + pinned + " from another node: no other node has the image"},
@@ -101,7 +102,7 @@ func TestSharedFetch(t *testing.T) {
 	var wg sync.WaitGroup
 	for range 20 {
 		wg.Go(func() {
-			if _, err := e.EnsureImage(t.Context(), "shop@sha256:a", "", FromCluster); err != nil {
+			if _, err := e.EnsureImage(t.Context(), "shop@sha256:a", "", swarmspec.FromCluster); err != nil {
 				t.Error(err)
 			}
 		})
@@ -114,7 +115,7 @@ func TestSharedFetch(t *testing.T) {
 
 // TestFromCluster checks what an older satld makes of it: a pull without credentials.
 func TestFromCluster(t *testing.T) {
-	a, err := registrytypes.DecodeAuthConfig(FromCluster)
+	a, err := registrytypes.DecodeAuthConfig(swarmspec.FromCluster)
 	if err != nil || *a != (registrytypes.AuthConfig{ServerAddress: "cluster"}) {
 		t.Errorf("decoded to %+v, %v", a, err)
 	}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"satld/healthcheck"
+	"satld/swarmspec"
 )
 
 // Service labels that nodes use. The API checks their values.
@@ -15,8 +16,6 @@ const (
 	labelDrain       = healthcheck.LabelDrain
 	labelNotReady    = healthcheck.LabelNotReady
 	labelParallelism = healthcheck.LabelReplaceParallelism
-	// labelProxyProtocol is SatL's. Tasks are replaced when it changes.
-	labelProxyProtocol = "satl.publish.proxy_protocol"
 )
 
 // labelJail begins the container labels that set parameters of the jail.
@@ -63,6 +62,6 @@ func (r *Record) setServiceLabels(labels map[string]string) error {
 	r.FailOpen = labels[labelFailOpen] == "true"
 	r.NotReadyNames = labels[labelNotReady] == "true"
 	r.ReplaceLimited = labels[labelParallelism] != ""
-	r.Ports = setProxyProtocol(r.Ports, labels)
+	r.Ports = swarmspec.SetProxyProtocol(r.Ports, labels)
 	return nil
 }

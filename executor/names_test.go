@@ -12,6 +12,7 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 
 	"satld/network"
+	"satld/swarmspec"
 )
 
 func TestNetworksOfAName(t *testing.T) {
@@ -36,7 +37,7 @@ func TestNetworksOfAName(t *testing.T) {
 		{"the host's", api.ServiceSpec{Task: api.TaskSpec{Networks: in("host")}}, nil},
 	} {
 		var got []string
-		for _, e := range ServiceNames(&api.Service{Spec: c.spec}, func(id string) *api.Network { return networks[id] }).Endpoints {
+		for _, e := range swarmspec.ServiceNames(&api.Service{Spec: c.spec}, func(id string) *api.Network { return networks[id] }).Endpoints {
 			got = append(got, e.NetworkID)
 		}
 		if !slices.Equal(got, c.want) {

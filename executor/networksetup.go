@@ -17,7 +17,15 @@ import (
 
 	"satld/internal/platform"
 	"satld/network"
+	"satld/swarmspec"
 	"satld/traffic"
+)
+
+const (
+	// overlayTimeout is how long a task waits until this node has an address in its network.
+	// The cluster allocates the network and the address at once, but sends them separately.
+	overlayTimeout = 10 * time.Second
+	overlayPoll    = 20 * time.Millisecond
 )
 
 // detachTimeout bounds the request to free an address. A failed request is repeated the next
@@ -146,10 +154,10 @@ func (m *networkSetup) release(networkID, containerID string) {
 // ensure creates the networks of a task on this node.
 func (m *networkSetup) ensure(ctx context.Context, attachments []*api.NetworkAttachment) error {
 	for _, a := range attachments {
-		if a.Network == nil || isHostNetwork(a.Network) {
+		if a.Network == nil || swarmspec.IsHostNetwork(a.Network) {
 			continue
 		}
-		if IsOverlay(a.Network) {
+		if swarmspec.IsOverlay(a.Network) {
 			if err := m.awaitOverlay(ctx, a.Network); err != nil {
 				return err
 			}
@@ -201,12 +209,12 @@ func (m *networkSetup) join(ctx context.Context, at *api.NetworkAttachment) (ok 
 	if at.Network == nil || len(at.Aliases) > 0 {
 		return false, nil
 	}
-	subnet, vni, complete := OverlayOf(at.Network)
-	own, ok := AttachmentAddr(at)
+	subnet, vni, complete := swarmspec.OverlayOf(at.Network)
+	own, ok := swarmspec.AttachmentAddr(at)
 	if !complete || !ok {
 		return false, nil
 	}
-	_, subnet6 := SubnetsOf(at.Network.IPAM)
+	_, subnet6 := swarmspec.SubnetsOf(at.Network.IPAM)
 	if subnet6.IsValid() && !platform.IPv6() {
 		return true, fmt.Errorf("subnet %s: this host has no IPv6", subnet6)
 	}
@@ -214,7 +222,7 @@ func (m *networkSetup) join(ctx context.Context, at *api.NetworkAttachment) (ok 
 		ID: at.Network.ID, Name: at.Network.Spec.Annotations.Name, Internal: at.Network.Spec.Internal,
 		App:    traffic.AppOf(at.Network.Spec.Annotations.Labels),
 		Subnet: subnet, Gateway: own.Addr(), VNI: vni, Isolated: at.Network.Spec.Ingress, Port: int(m.vxlanPort.Load()),
-		Subnet6: subnet6, Encrypted: IsEncrypted(at.Network),
+		Subnet6: subnet6, Encrypted: swarmspec.IsEncrypted(at.Network),
 	})
 	return true, err
 }
@@ -222,7 +230,7 @@ func (m *networkSetup) join(ctx context.Context, at *api.NetworkAttachment) (ok 
 // awaitOverlay waits until this node is in an overlay network of a task.
 func (m *networkSetup) awaitOverlay(ctx context.Context, of *api.Network) error {
 	name := of.Spec.Annotations.Name
-	if _, _, ok := OverlayOf(of); !ok {
+	if _, _, ok := swarmspec.OverlayOf(of); !ok {
 		return fmt.Errorf("overlay network %s has no subnet yet", name)
 	}
 	return m.await(ctx, of.ID, name)

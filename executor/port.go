@@ -23,6 +23,7 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 
 	"satld/internal/platform"
+	"satld/swarmspec"
 	"satld/traffic/redirect"
 )
 
@@ -77,22 +78,9 @@ func taskPorts(t *api.Task) []redirect.Port {
 		if p.PublishedPort == 0 {
 			continue
 		}
-		out = append(out, portBinding(p))
+		out = append(out, swarmspec.Port(p))
 	}
 	return out
-}
-
-func portBinding(p *api.PortConfig) redirect.Port {
-	return redirect.Port{Proto: strings.ToLower(p.Protocol.String()), Published: uint16(p.PublishedPort), Target: uint16(p.TargetPort)}
-}
-
-// setProxyProtocol returns the ports of a task as the labels of its service want them.
-func setProxyProtocol(ports []redirect.Port, labels map[string]string) []redirect.Port {
-	ports = slices.Clone(ports)
-	for i, p := range ports {
-		ports[i].ProxyProtocol = p.Proto == "tcp" && labels[labelProxyProtocol] == "v2"
-	}
-	return ports
 }
 
 // `run -P` and `run -p 80` pick ports above those that services get (30000-32767), and below

@@ -8,6 +8,7 @@ import (
 
 	"github.com/moby/swarmkit/v2/api"
 
+	"satld/swarmspec"
 	"satld/traffic/redirect"
 )
 
@@ -23,12 +24,12 @@ func TestProxyProtocolLabel(t *testing.T) {
 	withHeader := slices.Clone(plain)
 	withHeader[0].ProxyProtocol = true
 	for value, want := range map[string][]redirect.Port{"": plain, "v2": withHeader} {
-		task.ServiceAnnotations.Labels = map[string]string{labelProxyProtocol: value}
+		task.ServiceAnnotations.Labels = map[string]string{swarmspec.LabelProxyProtocol: value}
 		r, err := taskRecord(task, task.Spec.GetContainer())
 		if err != nil || !slices.Equal(r.Ports, want) {
 			t.Errorf("%q: ports %v, %v", value, r.Ports, err)
 		}
-		if b, ok := RemoteBackend(task); !ok || !slices.Equal(b.Ports, want) {
+		if b, ok := swarmspec.RemoteBackend(task); !ok || !slices.Equal(b.Ports, want) {
 			t.Errorf("%q: on other nodes %v, %t", value, b.Ports, ok)
 		}
 	}

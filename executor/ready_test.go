@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/moby/swarmkit/v2/api"
+
+	"satld/swarmspec"
 )
 
 func withReadyLabel(task *api.Task, ready string) *api.Task {
@@ -149,7 +151,7 @@ func TestServiceLabelsChange(t *testing.T) {
 		defer b.close()
 		task, c := running(t, b, nil, nil)
 		changed := task.Copy()
-		changed.ServiceAnnotations.Labels = map[string]string{labelDrain: "7s", labelFailOpen: "true", labelProxyProtocol: "v2"}
+		changed.ServiceAnnotations.Labels = map[string]string{labelDrain: "7s", labelFailOpen: "true", swarmspec.LabelProxyProtocol: "v2"}
 		if err := c.Update(t.Context(), changed); err != nil {
 			t.Fatal(err)
 		}

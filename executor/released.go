@@ -7,11 +7,12 @@ import (
 
 	"github.com/moby/swarmkit/v2/api"
 
+	"satld/swarmspec"
 	"satld/traffic"
 	"satld/traffic/redirect"
 )
 
-// This file keeps names of release 9a80fcb.
+// This file keeps names of releases 9a80fcb and 3095a71.
 
 // Node is the former name of Executor.
 //
@@ -25,8 +26,8 @@ type PortBinding = redirect.Port
 
 // AttachedAt is the former name of AttachmentAddr.
 //
-// Deprecated: use AttachmentAddr.
-func AttachedAt(at *api.NetworkAttachment) (netip.Prefix, bool) { return AttachmentAddr(at) }
+// Deprecated: use swarmspec.AttachmentAddr.
+func AttachedAt(at *api.NetworkAttachment) (netip.Prefix, bool) { return swarmspec.AttachmentAddr(at) }
 
 // PortHeld is the former name of CheckHostPort.
 //
@@ -35,8 +36,43 @@ func PortHeld(proto, host string, port uint32) error { return CheckHostPort(prot
 
 // RemoteMember is the former name of RemoteBackend.
 //
-// Deprecated: use RemoteBackend.
-func RemoteMember(t *api.Task) (traffic.Backend, bool) { return RemoteBackend(t) }
+// Deprecated: use swarmspec.RemoteBackend.
+func RemoteMember(t *api.Task) (traffic.Backend, bool) { return swarmspec.RemoteBackend(t) }
 
-// VNIOption is the driver option with the VXLAN ID of an unencrypted overlay network.
-const VNIOption = plainVNIOption
+// Constants of package swarmspec.
+const (
+	EncryptedOption = swarmspec.EncryptedOption
+	FromCluster     = swarmspec.FromCluster
+	VNIOption       = swarmspec.VNIOption
+)
+
+// AttachmentAddr calls swarmspec.AttachmentAddr.
+func AttachmentAddr(at *api.NetworkAttachment) (netip.Prefix, bool) {
+	return swarmspec.AttachmentAddr(at)
+}
+
+// HasName calls swarmspec.HasName.
+func HasName(spec *api.ServiceSpec, name string) bool { return swarmspec.HasName(spec, name) }
+
+// IsEncrypted calls swarmspec.IsEncrypted.
+func IsEncrypted(n *api.Network) bool { return swarmspec.IsEncrypted(n) }
+
+// IsOverlay calls swarmspec.IsOverlay.
+func IsOverlay(n *api.Network) bool { return swarmspec.IsOverlay(n) }
+
+// OverlayOf calls swarmspec.OverlayOf.
+func OverlayOf(n *api.Network) (netip.Prefix, uint32, bool) { return swarmspec.OverlayOf(n) }
+
+// RemoteBackend calls swarmspec.RemoteBackend.
+func RemoteBackend(t *api.Task) (traffic.Backend, bool) { return swarmspec.RemoteBackend(t) }
+
+// ServiceNames calls swarmspec.ServiceNames.
+func ServiceNames(s *api.Service, get func(string) *api.Network) traffic.Backend {
+	return swarmspec.ServiceNames(s, get)
+}
+
+// SetVNI calls swarmspec.SetVNI.
+func SetVNI(n *api.Network, vni uint32) { swarmspec.SetVNI(n, vni) }
+
+// SubnetsOf calls swarmspec.SubnetsOf.
+func SubnetsOf(ipam *api.IPAMOptions) (v4, v6 netip.Prefix) { return swarmspec.SubnetsOf(ipam) }

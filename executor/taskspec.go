@@ -20,6 +20,8 @@ import (
 	"satld/healthcheck"
 	"satld/internal/platform"
 	"satld/jail/seccomp"
+	"satld/network"
+	"satld/swarmspec"
 	"satld/traffic/redirect"
 )
 
@@ -41,7 +43,7 @@ func taskRecord(t *api.Task, spec *api.ContainerSpec) (Record, error) {
 		return Record{}, err
 	}
 	r := Record{
-		ID: taskContainerID(t.ID), Name: naming.Task(t), Image: spec.Image, Created: time.Now(),
+		ID: swarmspec.ContainerID(t.ID), Name: naming.Task(t), Image: spec.Image, Created: time.Now(),
 		TaskID: t.ID, ServiceID: t.ServiceID, ServiceName: t.ServiceAnnotations.Name, NodeID: t.NodeID, Slot: t.Slot,
 		Ports: taskPorts(t), ProbePort: healthcheck.SpecOf(t).TargetPort,
 	}
@@ -208,8 +210,28 @@ func exposedPorts(ports []redirect.Port) nat.PortSet {
 	return set
 }
 
-// isHostNetwork reports whether a network represents the host's own network stack.
-func isHostNetwork(n *api.Network) bool {
-	return n.Spec.DriverConfig != nil && n.Spec.DriverConfig.Name == "host" ||
-		n.DriverState != nil && n.DriverState.Name == "host"
+// setNetworks applies the networks of a task. A task that publishes ports is also in the
+// ingress network. A task without networks of its own is in the default network.
+func (r *Record) setNetworks(t *api.Task) {
+	own := false
+	for _, a := range t.Networks {
+		if a.Network == nil {
+			continue
+		}
+		if swarmspec.IsHostNetwork(a.Network) {
+			r.Host = true
+			continue
+		}
+		own = own || !a.Network.Spec.Ingress
+		e := Endpoint{NetworkID: a.Network.ID, Aliases: a.Aliases, Ingress: a.Network.Spec.Ingress}
+		if p, ok := swarmspec.AttachmentAddr(a); ok && swarmspec.IsOverlay(a.Network) {
+			e.Addr = p.Addr()
+		}
+		r.Endpoints = append(r.Endpoints, e)
+	}
+	if r.Host {
+		r.Endpoints = nil
+	} else if !own {
+		r.Endpoints = append([]Endpoint{{NetworkID: network.DefaultID}}, r.Endpoints...)
+	}
 }

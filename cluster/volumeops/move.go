@@ -18,7 +18,7 @@ import (
 	"satld/api/satl"
 	"satld/cluster"
 	"satld/cluster/nodeapi"
-	"satld/executor"
+	"satld/swarmspec"
 )
 
 const (
@@ -104,7 +104,7 @@ func (o *Operator) getImage(ctx context.Context, target node, img taskImage) err
 		return err
 	}
 	copyErr := o.CopyImage(ctx, target.ID, img.Ref)
-	if copyErr != nil && img.Auth != executor.FromCluster {
+	if copyErr != nil && img.Auth != swarmspec.FromCluster {
 		return fmt.Errorf("%w; %w", err, copyErr)
 	}
 	return copyErr

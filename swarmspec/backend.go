@@ -1,0 +1,112 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+package swarmspec
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/moby/swarmkit/v2/api"
+	"github.com/moby/swarmkit/v2/api/naming"
+
+	"satld/healthcheck"
+	"satld/network"
+	"satld/traffic"
+	"satld/traffic/redirect"
+)
+
+// LabelProxyProtocol is SatL's service label. Tasks are replaced when it changes.
+const LabelProxyProtocol = "satl.publish.proxy_protocol"
+
+// ServiceNames returns a service as a backend that has only names, in the networks that
+// its tasks get, except the ingress network. get finds a network by its ID.
+func ServiceNames(s *api.Service, get func(id string) *api.Network) traffic.Backend {
+	b := traffic.Backend{ServiceID: s.ID, ServiceName: s.Spec.Annotations.Name}
+	if c := s.Spec.Task.GetContainer(); c != nil {
+		b.App = traffic.AppOf(c.Labels)
+	}
+	for _, a := range attachmentsOf(&s.Spec) {
+		if n := get(a.Target); n != nil && IsHostNetwork(n) {
+			b.Endpoints = nil
+			return b
+		}
+		b.Endpoints = append(b.Endpoints, traffic.Endpoint{NetworkID: a.Target, Aliases: a.Aliases})
+	}
+	if len(b.Endpoints) == 0 {
+		b.Endpoints = []traffic.Endpoint{{NetworkID: network.DefaultID}}
+	}
+	return b
+}
+
+// HasName reports whether a service has a name or an alias, in any case.
+func HasName(spec *api.ServiceSpec, name string) bool {
+	return strings.EqualFold(spec.Annotations.Name, name) || slices.ContainsFunc(attachmentsOf(spec), func(a *api.NetworkAttachmentConfig) bool {
+		return slices.ContainsFunc(a.Aliases, func(alias string) bool { return strings.EqualFold(alias, name) })
+	})
+}
+
+func attachmentsOf(spec *api.ServiceSpec) []*api.NetworkAttachmentConfig {
+	if len(spec.Task.Networks) > 0 {
+		return spec.Task.Networks
+	}
+	return spec.Networks // from older clients
+}
+
+// RemoteBackend returns a task of another node as the traffic system sees it. Serving means
+// that the task is RUNNING and should stay so. ok is false if nothing can be sent to the task.
+func RemoteBackend(t *api.Task) (b traffic.Backend, ok bool) {
+	labels := t.ServiceAnnotations.Labels
+	if _, _, err := healthcheck.Drain(labels); err != nil {
+		return b, false // it cannot be running
+	}
+	live := t.Status.State >= api.TaskStateStarting && t.Status.State <= api.TaskStateRunning
+	b = traffic.Backend{
+		ContainerID: ContainerID(t.ID), Name: naming.Task(t), TaskID: t.ID,
+		ServiceID: t.ServiceID, ServiceName: t.ServiceAnnotations.Name, Slot: t.Slot,
+		NotReadyNames: labels[healthcheck.LabelNotReady] == "true", FailOpen: labels[healthcheck.LabelFailOpen] == "true",
+		Serving: t.Status.State == api.TaskStateRunning && t.DesiredState <= api.TaskStateRunning, Process: live,
+	}
+	if t.Slot == 0 { // every node gets this, so it has only what is needed
+		b.NodeID = t.NodeID
+	}
+	if c := t.Spec.GetContainer(); c != nil {
+		b.App = traffic.AppOf(c.Labels)
+	}
+	for _, at := range t.Networks {
+		p, has := AttachmentAddr(at)
+		if at.Network == nil || !has || !IsOverlay(at.Network) {
+			continue
+		}
+		e := traffic.Endpoint{NetworkID: at.Network.ID, Addr: p.Addr(), Aliases: at.Aliases, Nameless: at.Network.Spec.Ingress}
+		subnet, subnet6 := SubnetsOf(at.Network.IPAM)
+		e.Addr6 = network.OverlayAddr6(subnet, subnet6, e.Addr)
+		if e.Nameless { // the first endpoint gets published traffic
+			b.Endpoints = append([]traffic.Endpoint{e}, b.Endpoints...)
+		} else {
+			b.Endpoints = append(b.Endpoints, e)
+		}
+	}
+	if t.Endpoint != nil {
+		for _, p := range t.Endpoint.Ports {
+			if p.PublishMode == api.PublishModeIngress && p.PublishedPort != 0 {
+				b.Ports = append(b.Ports, Port(p))
+			}
+		}
+	}
+	b.Ports = SetProxyProtocol(b.Ports, labels)
+	return b, len(b.Endpoints) > 0
+}
+
+// Port returns a published port as the packet filter needs it.
+func Port(p *api.PortConfig) redirect.Port {
+	return redirect.Port{Proto: strings.ToLower(p.Protocol.String()), Published: uint16(p.PublishedPort), Target: uint16(p.TargetPort)}
+}
+
+// SetProxyProtocol returns the ports of a task as the labels of its service want them.
+func SetProxyProtocol(ports []redirect.Port, labels map[string]string) []redirect.Port {
+	ports = slices.Clone(ports)
+	for i, p := range ports {
+		ports[i].ProxyProtocol = p.Proto == "tcp" && labels[LabelProxyProtocol] == "v2"
+	}
+	return ports
+}
