@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"satld/healthcheck"
+	"satld/internal/reason"
 	"satld/network"
 	"satld/traffic"
 )
@@ -43,17 +44,17 @@ func (r Record) trafficStatus(nodeUnready bool) trafficStatus {
 	case r.Phase.stops(), r.Killed:
 		return trafficStatus{excluded: true, reason: "stopping"}
 	case r.State == Paused && !r.Frozen: // a frozen one answers soon
-		return trafficStatus{excluded: r.Phase != phaseStarting, reason: healthcheck.Withdrawn + "paused"}
+		return trafficStatus{excluded: r.Phase != phaseStarting, reason: reason.Withdrawn.String() + "paused"}
 	case r.Phase == phaseStarting:
 		return trafficStatus{reason: "starting"}
 	case r.Phase == phaseUnhealthy:
-		return trafficStatus{fallback: ready, excluded: !ready, reason: healthcheck.Withdrawn + r.Reason}
+		return trafficStatus{fallback: ready, excluded: !ready, reason: reason.Withdrawn.String() + r.Reason}
 	case r.Phase == phaseReplaceable:
-		return trafficStatus{fallback: ready, excluded: !ready, reason: healthcheck.Withdrawn + r.Reason + "; waiting to be replaced"}
+		return trafficStatus{fallback: ready, excluded: !ready, reason: reason.Withdrawn.String() + r.Reason + "; waiting to be replaced"}
 	case r.Unready:
-		return trafficStatus{excluded: true, reason: healthcheck.Withdrawn + "not ready (task set so by an operator)"}
+		return trafficStatus{excluded: true, reason: reason.Withdrawn.String() + "not ready (task set so by an operator)"}
 	case nodeUnready:
-		return trafficStatus{excluded: true, reason: healthcheck.Withdrawn + "not ready (node set so by an operator)"}
+		return trafficStatus{excluded: true, reason: reason.Withdrawn.String() + "not ready (node set so by an operator)"}
 	}
 	return trafficStatus{serving: true}
 }

@@ -9,7 +9,6 @@ import (
 	"fmt"
 	"log/slog"
 	"net/netip"
-	"strings"
 	"sync"
 	"sync/atomic"
 
@@ -19,6 +18,7 @@ import (
 	"github.com/moby/swarmkit/v2/template"
 
 	"satld/internal/platform"
+	"satld/internal/reason"
 	"satld/network"
 	"satld/traffic"
 )
@@ -212,12 +212,12 @@ func (c *controller) setReported(text string) (changed bool) {
 func (c *controller) endError(ctr *Container) error {
 	rec := ctr.record()
 	switch {
-	case strings.HasPrefix(rec.failure(), memoryRefused):
+	case reason.MemoryRefused.In(rec.failure()):
 		return errors.New(rec.failure())
 	case rec.failure() != "":
 		return &exitError{code: rec.ExitCode, cause: fmt.Errorf("%w%s", errUnhealthy, trimUnhealthy(rec.failure())), status: containerStatus(ctr)}
 	case c.task.JobIteration != nil && rec.ExitCode == 0: // it may have completed before the shutdown, and must not run twice
-	case rec.Error == errMachineRestarted.Error():
+	case reason.MachineRestarted.In(rec.Error):
 		return &exitError{code: rec.ExitCode, cause: errMachineRestarted, status: containerStatus(ctr)}
 	case rec.ExitCode != 0:
 		var cause error

@@ -9,7 +9,7 @@ import (
 
 	dockerevents "github.com/docker/docker/api/types/events"
 
-	"satld/healthcheck"
+	"satld/internal/reason"
 	"satld/jail"
 )
 
@@ -29,7 +29,7 @@ func (s *supervisor) handleExit(c *Container, id string, exit jail.Exit) {
 	// code is, the container would still run.
 	rebooted := rec.Boot != "" && s.boot != "" && rec.Boot != s.boot
 	if rebooted {
-		c.setError(healthcheck.MachineRestarted)
+		c.setError(reason.MachineRestarted.String())
 	}
 	s.probes.stop(c)
 	s.remover.dns.close(id)

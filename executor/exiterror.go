@@ -10,7 +10,7 @@ import (
 
 	"github.com/moby/swarmkit/v2/api"
 
-	"satld/healthcheck"
+	"satld/internal/reason"
 )
 
 // exitError is the failure of a task. Its text becomes Status.Err.
@@ -21,7 +21,7 @@ type exitError struct {
 }
 
 // errMachineRestarted is the cause if the task ended with its machine.
-var errMachineRestarted = errors.New(healthcheck.MachineRestarted)
+var errMachineRestarted = errors.New(reason.MachineRestarted.String())
 
 // Error returns the cause and the exit code, worded as in Docker. It leaves out the exit code if
 // the task was told to stop, because it was unhealthy or the machine was shut down.
@@ -46,4 +46,4 @@ func (e *exitError) ContainerStatus(context.Context) (*api.ContainerStatus, erro
 }
 
 // trimUnhealthy removes the word "unhealthy", which the text of errUnhealthy repeats.
-func trimUnhealthy(reason string) string { return strings.TrimPrefix(reason, errUnhealthy.Error()) }
+func trimUnhealthy(why string) string { return strings.TrimPrefix(why, reason.Unhealthy.String()) }

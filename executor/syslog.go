@@ -12,6 +12,7 @@ import (
 	"strconv"
 	"strings"
 
+	"satld/internal/reason"
 	"satld/jail/syslog"
 )
 
@@ -59,7 +60,7 @@ func syslogAddress(s string) (network, address string, err error) {
 	case "udp", "tcp", "tcp+tls":
 		if _, _, err := net.SplitHostPort(u.Host); err == nil {
 			return u.Scheme, u.Host, nil
-		} else if !strings.Contains(err.Error(), "missing port") {
+		} else if !reason.MissingPort.Caused(err) {
 			return "", "", err
 		}
 		return u.Scheme, net.JoinHostPort(strings.Trim(u.Host, "[]"), "514"), nil

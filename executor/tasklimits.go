@@ -11,6 +11,7 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 
 	"satld/internal/platform"
+	"satld/internal/reason"
 	"satld/jail"
 )
 
@@ -25,9 +26,6 @@ func setTaskLimits(r *container.Resources, t *api.Task) {
 		limitSwap(r)
 	}
 }
-
-// memoryRefused begins the reason for which a task fails if it cannot get a lower memory limit.
-const memoryRefused = "cannot lower the memory limit of the running task: "
 
 // updateLimits applies the limits of a task's spec, which may change while the task runs. cgroup v1 refuses a
 // memory limit below what the task uses, whereas cgroup v2 and rctl kill the task. It is then stopped and fails, so
@@ -44,7 +42,7 @@ func (e *taskExecutor) updateLimits(ctx context.Context, c *Container, t *api.Ta
 	lower := host.Memory > 0 && (rec.HostConfig.Memory == 0 || host.Memory < rec.HostConfig.Memory)
 	if err != nil && lower && ctx.Err() == nil && c.record().State.Live() {
 		e.log.with(rec).Warn("cannot lower the memory limit of a running task: stopping", "err", err)
-		e.records.updateAsync(c, func(r *Record) { r.beginStop(r.plannedStop(), memoryRefused+err.Error()) })
+		e.records.updateAsync(c, func(r *Record) { r.beginStop(r.plannedStop(), reason.MemoryRefused.String()+err.Error()) })
 		e.bg.Go(func() { e.supervisor.resumeStop(c) })
 		return
 	}

@@ -10,11 +10,12 @@ import (
 	dockerevents "github.com/docker/docker/api/types/events"
 
 	"satld/healthcheck"
+	"satld/internal/reason"
 )
 
 // errUnhealthy marks the failure of a task that was stopped for its health. Such a task is
 // FAILED even if it exits with 0 on its stop signal.
-var errUnhealthy = errors.New("unhealthy")
+var errUnhealthy = errors.New(reason.Unhealthy.String())
 
 // handleVerdicts sends a Docker event for each change of verdict, in order, and acts on the
 // decisive one.

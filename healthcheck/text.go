@@ -7,14 +7,6 @@ import (
 	"strings"
 )
 
-// Withdrawn begins the Status.Err of a RUNNING task that gets no traffic. The
-// reason follows; if it is the task's health, it begins with "unhealthy".
-const Withdrawn = "withdrawn: "
-
-// MachineRestarted ends the Status.Err of a task that ended with its machine, which is
-// not a failure of the task.
-const MachineRestarted = "the machine restarted"
-
 // String returns the health as the STATUS column of `docker ps` shows it:
 // "health: starting", "healthy" or "unhealthy".
 func (h Health) String() string {

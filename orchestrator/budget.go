@@ -10,6 +10,8 @@ import (
 
 	"github.com/moby/swarmkit/v2/api"
 	swarm "github.com/moby/swarmkit/v2/manager/orchestrator"
+
+	"satld/internal/reason"
 )
 
 // DefaultDelay is the restart delay of a spec that sets none, as in SwarmKit.
@@ -148,17 +150,13 @@ func shortDuration(d time.Duration) string {
 // its budget is exhausted.
 const exhaustedReason = "restart budget exhausted"
 
-// exhaustedMark starts the note in Status.Err of the last task of a slot whose
-// budget is exhausted.
-const exhaustedMark = "(restart budget exhausted: "
-
-// markedExhausted reports whether a task's error has that note.
-func markedExhausted(t *api.Task) bool { return strings.Contains(t.Status.Err, exhaustedMark) }
+// markedExhausted reports whether a task's error has the note that its slot's budget is exhausted.
+func markedExhausted(t *api.Task) bool { return reason.BudgetExhausted.In(t.Status.Err) }
 
 // markExhausted adds the note.
 func markExhausted(t *api.Task) {
 	if !markedExhausted(t) {
-		t.Status.Err = strings.TrimPrefix(t.Status.Err+" "+exhaustedMark+label(t, LabelExhausted)+")", " ")
+		t.Status.Err = strings.TrimPrefix(fmt.Sprintf("%s %v%s)", t.Status.Err, reason.BudgetExhausted, label(t, LabelExhausted)), " ")
 	}
 }
 

@@ -11,6 +11,8 @@ import (
 
 	"github.com/moby/swarmkit/v2/api"
 	"github.com/moby/swarmkit/v2/api/defaults"
+
+	"satld/internal/reason"
 )
 
 // windowShare limits the monitoring window of one move to 1/windowShare of the drain's
@@ -87,7 +89,7 @@ func (d drainPlanner) advance() (changes []Change, next time.Time) {
 				changes = append(changes, d.takeOver(sl, old))
 			case !d.overlaps(old):
 				// Without a free host port there is nothing to wait for.
-				if room > 0 && (t.Status.State == api.TaskStateReady || pendingFor(t, portInUse)) {
+				if room > 0 && (t.Status.State == api.TaskStateReady || pendingFor(t, reason.HostPortInUse)) {
 					room--
 					changes = append(changes, d.takeOver(sl, old))
 				}

@@ -12,6 +12,7 @@ import (
 	"github.com/moby/swarmkit/v2/manager/scheduler"
 
 	"satld/internal/platform"
+	"satld/internal/reason"
 )
 
 // labelPlatforms is set on a task that may run on other platforms than its spec says. It keeps
@@ -113,8 +114,7 @@ func parsePlatforms(text string) (all []*api.Platform) {
 
 // platformWait explains why a task for Linux does not get a FreeBSD node, or returns "".
 func platformWait(t *api.Task) string {
-	if t.Status.State != api.TaskStatePending || !strings.Contains(t.Status.Err, "constraints") ||
-		t.Spec.Placement == nil || !slices.ContainsFunc(t.Spec.Placement.Constraints, isOwn) {
+	if !pendingFor(t, reason.ConstraintsUnmet) || t.Spec.Placement == nil || !slices.ContainsFunc(t.Spec.Placement.Constraints, isOwn) {
 		return ""
 	}
 	return fmt.Sprintf("%s; the image is for %s, and FreeBSD nodes run it only with linux(4) loaded: run `service linux start` there",

@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"github.com/moby/swarmkit/v2/api"
+
+	"satld/internal/reason"
 )
 
 // rolloutPlanner moves slots to the current spec, some at a time, and waits
@@ -153,7 +155,7 @@ func (r rolloutPlanner) tooManyFailures() (change Change, tooMany bool) {
 		service.PreviousSpec, service.PreviousSpecVersion = nil, nil
 		service.UpdateStatus = &api.UpdateStatus{
 			State:     api.UpdateStatus_ROLLBACK_STARTED,
-			Message:   rolledBack + because,
+			Message:   reason.RolledBack.String() + because,
 			StartedAt: timestamp(r.now),
 		}
 	default:
@@ -165,10 +167,6 @@ func (r rolloutPlanner) tooManyFailures() (change Change, tooMany bool) {
 	}
 	return Change{Reason: service.UpdateStatus.Message, Service: service, Unchanged: []*api.Task{last}}, true
 }
-
-// rolledBack starts the message of an automatic rollback. Unlike that of a
-// rollback by an operator, the message stays when the rollback completes.
-const rolledBack = "update rolled back "
 
 // advance marks new tasks as proven and stops the old tasks that they replace.
 // next is when another task may be proven.
@@ -239,7 +237,7 @@ func (r rolloutPlanner) provenAt(t *api.Task) (at time.Time, ok bool) {
 // also does if the new task waits for something that the old one holds; with
 // start-first only a host-mode port counts (case update-7).
 func (r rolloutPlanner) yields(next, old *api.Task) bool {
-	if pendingFor(next, portInUse) {
+	if pendingFor(next, reason.HostPortInUse) {
 		return true
 	}
 	if r.rollout.config.startFirst {
@@ -248,15 +246,12 @@ func (r rolloutPlanner) yields(next, old *api.Task) bool {
 	if next.Status.State >= api.TaskStateReady {
 		return !ended(next) && !dueAt(next, r.now).After(r.now)
 	}
-	return pendingFor(next, "max replicas per node") || pendingFor(next, "insufficient resources") && r.fitsInstead(next, old)
+	return pendingFor(next, reason.MaxReplicasPerNode) || pendingFor(next, reason.InsufficientResources) && r.fitsInstead(next, old)
 }
 
-// portInUse is the scheduler's reason for a node that has a task's host port in use.
-const portInUse = "host-mode port already in use"
-
 // pendingFor reports whether the scheduler finds no node for a task, for a reason among others.
-func pendingFor(t *api.Task, reason string) bool {
-	return t.Status.State == api.TaskStatePending && strings.Contains(t.Status.Err, reason)
+func pendingFor(t *api.Task, why reason.Reason) bool {
+	return t.Status.State == api.TaskStatePending && why.In(t.Status.Err)
 }
 
 // fitsInstead reports whether a task has room on the node of another once that has stopped.
@@ -310,7 +305,7 @@ func (r rolloutPlanner) complete() Change {
 	switch {
 	case !r.rollout.back:
 		u.State, u.Message = api.UpdateStatus_COMPLETED, "update completed"
-	case strings.HasPrefix(u.Message, rolledBack):
+	case reason.RolledBack.In(u.Message):
 		u.State = api.UpdateStatus_ROLLBACK_COMPLETED // the message keeps the reason
 	default:
 		u.State, u.Message = api.UpdateStatus_ROLLBACK_COMPLETED, "rollback completed"

@@ -106,7 +106,7 @@ func TestEarly(t *testing.T) {
 		"due":                    {func(x *api.Task) { setLabel(x, LabelDue, formatTime(epoch)) }, false},
 		"it was due before":      {func(x *api.Task) { x.DesiredState = api.TaskStateRunning }, false},
 		"still preparing":        {func(x *api.Task) { x.Status.State = api.TaskStatePreparing }, false},
-		"taken off by its node":  {func(x *api.Task) { x.Status.Message = enforcerMessage }, false},
+		"taken off by its node":  {func(x *api.Task) { x.Status.Message = "task rejected by constraint enforcer" }, false},
 		"told to stop meanwhile": {func(x *api.Task) { x.DesiredState = api.TaskStateShutdown }, false},
 	} {
 		x := taskAt(1, "n1", api.TaskStateRejected, 0)

@@ -13,6 +13,7 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 
 	"satld/healthcheck"
+	"satld/internal/reason"
 )
 
 // clockSkew is how far a node's clock may differ from the leader's before its
@@ -76,13 +77,13 @@ func serving(t *api.Task) bool {
 // withdrawn reports whether a task runs without traffic, because it is
 // unhealthy or an operator withdrew it. Its node says so in the status.
 func withdrawn(t *api.Task) bool {
-	return t.Status.State == api.TaskStateRunning && strings.HasPrefix(t.Status.Err, healthcheck.Withdrawn)
+	return t.Status.State == api.TaskStateRunning && reason.Withdrawn.In(t.Status.Err)
 }
 
 // withdrawnForHealth reports whether a task is withdrawn because it is
 // unhealthy.
 func withdrawnForHealth(t *api.Task) bool {
-	return withdrawn(t) && strings.HasPrefix(t.Status.Err, healthcheck.Withdrawn+healthcheck.Unhealthy.String())
+	return withdrawn(t) && reason.WithdrawnUnhealthy.In(t.Status.Err)
 }
 
 // endedByItself reports whether a task ended, successfully or not, and neither
@@ -92,16 +93,12 @@ func endedByItself(t *api.Task) bool {
 	case api.TaskStateCompleted, api.TaskStateShutdown:
 		return true
 	case api.TaskStateFailed:
-		return !strings.HasSuffix(t.Status.Err, healthcheck.MachineRestarted)
+		return !reason.MachineRestarted.In(t.Status.Err)
 	case api.TaskStateRejected:
-		return t.Status.Message != enforcerMessage
+		return !reason.ConstraintEnforced.In(t.Status.Message)
 	}
 	return false
 }
-
-// enforcerMessage is the status message of tasks that SwarmKit's constraint
-// enforcer removed from their node.
-const enforcerMessage = "task rejected by constraint enforcer"
 
 // stopping reports whether a task was told to stop and may still run on its
 // node. Nothing waits for a task whose node is down or gone.

@@ -46,6 +46,9 @@ type Command struct {
 	Input   io.Reader     // replaces Stdin; may be read for a while after a command that fails
 	Output  io.Writer     // gets the standard output, which Run then does not return; may be nil
 	Timeout time.Duration // 0: DefaultTimeout
+
+	Attr    *syscall.SysProcAttr // may be nil
+	Lingers bool                 // its children may keep its output open, which is no failure
 }
 
 // New returns a Command without input.
@@ -79,10 +82,25 @@ func (e *Error) Error() string {
 
 func (e *Error) Unwrap() error { return e.Err }
 
+// Is reports whether target is a Message that the command printed.
+func (e *Error) Is(target error) bool {
+	m, ok := target.(Message)
+	return ok && (strings.Contains(e.Stderr, string(m)) || strings.Contains(e.Stdout, string(m)))
+}
+
+// Message is a failure that a tool reports only as text. The package that runs the tool declares
+// its messages as constants in one place, and callers test for them with errors.Is.
+type Message string
+
+func (m Message) Error() string { return string(m) }
+
 // ErrorContains reports whether err is an Error and the command's output contains text.
-func ErrorContains(err error, text string) bool {
-	failed := new(Error)
-	return errors.As(err, &failed) && (strings.Contains(failed.Stderr, text) || strings.Contains(failed.Stdout, text))
+func ErrorContains(err error, text string) bool { return errors.Is(err, Message(text)) }
+
+// Refused reports whether err is that of a command that ran and exited with a status other than 0.
+func Refused(err error) bool {
+	failed, ok := errors.AsType[*Error](err)
+	return ok && failed.Status > 0
 }
 
 // Run runs a command. It returns at most two seconds after the command's timeout, even if
@@ -116,6 +134,10 @@ func run(ctx context.Context, c Command) (string, error) {
 	cmd := exec.CommandContext(ctx, c.Argv[0], c.Argv[1:]...)
 	cmd.Env = append(os.Environ(), "LC_ALL=C")
 	cmd.WaitDelay = bound // starts when the command exits, so that ctx ends first
+	if c.Lingers {
+		cmd.WaitDelay = outputDelay
+	}
+	cmd.SysProcAttr = c.Attr
 	var stdout, stderr bytes.Buffer
 	cmd.Stdin, cmd.Stdout, cmd.Stderr = c.Input, c.Output, &stderr
 	if c.Input == nil {
@@ -144,7 +166,7 @@ func run(ctx context.Context, c Command) (string, error) {
 			}
 		}
 	}
-	if err == nil {
+	if err == nil || c.Lingers && errors.Is(err, exec.ErrWaitDelay) {
 		return stdout.String(), nil
 	}
 	failed := &Error{Command: c, Status: -1, Stdout: strings.TrimSpace(stdout.String()), Stderr: strings.TrimSpace(stderr.String()), Err: err}

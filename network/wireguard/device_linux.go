@@ -10,7 +10,6 @@ import (
 	"net"
 	"net/netip"
 	"os"
-	"strings"
 	"time"
 
 	"github.com/vishvananda/netlink"
@@ -19,6 +18,7 @@ import (
 	"golang.zx2c4.com/wireguard/wgctrl/wgtypes"
 
 	"satld/internal/platform"
+	"satld/internal/reason"
 	"satld/network"
 )
 
@@ -118,7 +118,7 @@ func (d *netlinkDevices) create(ctx context.Context, generation int64, private w
 		}
 		port, err = bindFreePort(taken, func(port int) (bool, error) {
 			err := c.ConfigureDevice(name, wgtypes.Config{ListenPort: &port})
-			return portInUse(err), err
+			return errors.Is(err, unix.EADDRINUSE) || reason.UAPIPortInUse.Caused(err), err
 		})
 		if err != nil {
 			return err
@@ -129,11 +129,6 @@ func (d *netlinkDevices) create(ctx context.Context, generation int64, private w
 		return 0, fmt.Errorf("configure the WireGuard interface %s: %w", name, err)
 	}
 	return port, nil
-}
-
-// portInUse reports whether an error of wgctrl is EADDRINUSE. That of a Process is only text.
-func portInUse(err error) bool {
-	return errors.Is(err, unix.EADDRINUSE) || err != nil && strings.HasSuffix(err.Error(), fmt.Sprintf("errno=-%d", int(unix.EADDRINUSE)))
 }
 
 // addLink creates an interface in the underlay. Its own datagrams use the host's network.

@@ -1,0 +1,79 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+// Package reason has the one table of causes that travel as text: in the status of a task or an
+// update, in a container's record, or in the error of a library that has no type for it. Writers
+// take the text from here, and no other code searches a message.
+//
+// The texts never change: stores on disk hold them, and nodes of older releases send them.
+package reason
+
+import "strings"
+
+// Reason is a cause that code branches on.
+type Reason int
+
+// The reasons that satld writes.
+const (
+	Withdrawn          Reason = iota // a RUNNING task gets no traffic; why follows
+	WithdrawnUnhealthy               // Withdrawn, for its health
+	Unhealthy                        // a task failed its probe
+	MachineRestarted                 // a task ended with its machine, which is not its failure
+	MemoryRefused                    // a task failed because it could not get a lower memory limit
+	BudgetExhausted                  // a task gets no successor; how the budget was spent and ")" follow
+	RolledBack                       // an update was rolled back automatically; why follows
+
+	// Of SwarmKit.
+
+	ConstraintEnforced    // the constraint enforcer removed a task from its node
+	ConstraintsUnmet      // the scheduler finds no node; this and the next three may occur together
+	HostPortInUse         // nodes have the task's host port in use
+	MaxReplicasPerNode    // nodes have as many tasks of the service as they may
+	InsufficientResources // nodes lack what the task reserves
+	SequenceConflict      // a write was based on an outdated version
+	FingerprintMismatch   // a join token is for another root certificate
+
+	// Of other libraries.
+
+	ConnectionFailed // gRPC could not connect, so it sent nothing
+	Canceled         // BuildKit canceled a step
+	PathEscapes      // os.Root refused a path
+	MissingPort      // net.SplitHostPort found only a host
+	UAPIPortInUse    // wireguard-go answered wgctrl with Linux's EADDRINUSE
+)
+
+// table has the text of each reason, and where in a message it stands.
+var table = [...]struct {
+	text  string
+	match func(message, text string) bool
+}{
+	Withdrawn:          {"withdrawn: ", strings.HasPrefix},
+	WithdrawnUnhealthy: {"withdrawn: unhealthy", strings.HasPrefix},
+	Unhealthy:          {"unhealthy", strings.HasPrefix},
+	MachineRestarted:   {"the machine restarted", strings.HasSuffix},
+	MemoryRefused:      {"cannot lower the memory limit of the running task: ", strings.HasPrefix},
+	BudgetExhausted:    {"(restart budget exhausted: ", strings.Contains},
+	RolledBack:         {"update rolled back ", strings.HasPrefix},
+
+	ConstraintEnforced:    {"task rejected by constraint enforcer", strings.HasPrefix},
+	ConstraintsUnmet:      {"constraints", strings.Contains},
+	HostPortInUse:         {"host-mode port already in use", strings.Contains},
+	MaxReplicasPerNode:    {"max replicas per node", strings.Contains},
+	InsufficientResources: {"insufficient resources", strings.Contains},
+	SequenceConflict:      {"update out of sequence", strings.Contains},
+	FingerprintMismatch:   {"remote CA does not match fingerprint", strings.Contains},
+
+	ConnectionFailed: {"connection error", strings.HasPrefix},
+	Canceled:         {"context canceled", strings.HasSuffix},
+	PathEscapes:      {"path escapes from parent", strings.Contains},
+	MissingPort:      {"missing port", strings.Contains},
+	UAPIPortInUse:    {"errno=-98", strings.HasSuffix},
+}
+
+// String returns the text that a writer puts into its message.
+func (r Reason) String() string { return table[r].text }
+
+// In reports whether a message gives this reason.
+func (r Reason) In(message string) bool { return table[r].match(message, table[r].text) }
+
+// Caused reports whether err is not nil and its message gives this reason.
+func (r Reason) Caused(err error) bool { return err != nil && r.In(err.Error()) }

@@ -1,0 +1,58 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+package reason
+
+import (
+	"context"
+	"errors"
+	"net"
+	"os"
+	"slices"
+	"testing"
+)
+
+// TestMessages has messages as releases and libraries write them, with all reasons that each gives.
+func TestMessages(t *testing.T) {
+	root, err := os.OpenRoot(t.TempDir())
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer root.Close()
+	_, escapes := root.Stat("..")
+	_, _, noPort := net.SplitHostPort("host")
+	seen := map[Reason]bool{}
+	for message, want := range map[string][]Reason{
+		"":                             nil,
+		"withdrawn: paused":            {Withdrawn},
+		"withdrawn: unhealthy: 3/3":    {Withdrawn, WithdrawnUnhealthy},
+		"unhealthy: last withdrawn: x": {Unhealthy},
+		"the machine restarted":        {MachineRestarted},
+		"unhealthy: the machine restarted (restart budget exhausted: 1 attempt)":                                     {Unhealthy, BudgetExhausted},
+		"cannot lower the memory limit of the running task: busy":                                                    {MemoryRefused},
+		"update rolled back due to failure or early termination of task t":                                           {RolledBack},
+		"update paused due to failure of task t: update rolled back by hand":                                         nil,
+		"task rejected by constraint enforcer":                                                                       {ConstraintEnforced},
+		"no suitable node (scheduling constraints not satisfied on 1 node; host-mode port already in use on 1 node)": {ConstraintsUnmet, HostPortInUse},
+		"no suitable node (max replicas per node limit exceed; insufficient resources on 2 nodes)":                   {MaxReplicasPerNode, InsufficientResources},
+		"rpc error: code = Unknown desc = update out of sequence":                                                    {SequenceConflict},
+		"remote CA does not match fingerprint. Expected: 00":                                                         {FingerprintMismatch},
+		`connection error: desc = "transport: refused"`:                                                              {ConnectionFailed},
+		"read: wguser: errno=-98":           {UAPIPortInUse},
+		"step: " + context.Canceled.Error(): {Canceled},
+		escapes.Error():                     {PathEscapes},
+		noPort.Error():                      {MissingPort},
+	} {
+		for r := range Reason(len(table)) {
+			gives := slices.Contains(want, r)
+			seen[r] = seen[r] || gives
+			if r.In(message) != gives || r.Caused(errors.New(message)) != gives {
+				t.Errorf("%q in %q: want %v", r, message, gives)
+			}
+		}
+	}
+	for r, ok := range seen {
+		if !ok || r.Caused(nil) {
+			t.Errorf("%q has no message here, or causes no error", r)
+		}
+	}
+}
