@@ -42,13 +42,11 @@ type taskAgent struct {
 // run runs the agent until ctx is done. The tasks then keep running.
 func (t *taskAgent) run(ctx context.Context) error {
 	if t.leaderUp != nil {
-		wait := time.NewTimer(agentStartWait)
-		defer wait.Stop()
 		select {
 		case <-ctx.Done():
 			return nil
 		case <-t.leaderUp:
-		case <-wait.C:
+		case <-time.After(agentStartWait):
 		}
 	}
 	for {

@@ -11,7 +11,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/docker/go-events"
 	gogotypes "github.com/gogo/protobuf/types"
 	"github.com/moby/swarmkit/v2/api"
 	"github.com/moby/swarmkit/v2/manager/state/store"
@@ -68,7 +67,7 @@ func (a *allocator) Run(ctx context.Context) error {
 		case <-ctx.Done():
 			return ctx.Err()
 		case <-watch:
-			drain(watch)
+			storewatch.Drain(watch)
 		case <-timer.C:
 			if err := forgetNodes(a.store); err != nil {
 				a.log.Warn("cannot remove the volumes of removed nodes", "err", err)
@@ -82,36 +81,6 @@ func (a *allocator) Run(ctx context.Context) error {
 			}
 		}
 		timer.Reset(wait)
-	}
-}
-
-// repeat calls pass at once, after each of the given events in the store, and at least once per
-// period, until ctx is done. Events that come together lead to one call.
-func repeat(ctx context.Context, s *store.MemoryStore, period time.Duration, pass func(), on ...api.Event) {
-	changed, cancel := storewatch.Watch(s.WatchQueue(), on...)
-	defer cancel()
-	tick := time.NewTicker(period)
-	defer tick.Stop()
-	for {
-		pass()
-		select {
-		case <-ctx.Done():
-			return
-		case <-changed:
-			drain(changed)
-		case <-tick.C:
-		}
-	}
-}
-
-// drain discards pending events.
-func drain(watch <-chan events.Event) {
-	for {
-		select {
-		case <-watch:
-		default:
-			return
-		}
 	}
 }
 

@@ -3,7 +3,6 @@
 package cluster
 
 import (
-	"net"
 	"slices"
 	"strings"
 
@@ -47,17 +46,15 @@ func readClusterView(s *store.MemoryStore, self string) clusterView {
 	})
 	withdrawn := map[string]bool{} // nodes, by an operator
 	for _, node := range nodes {
-		withdrawn[node.ID] = !Ready(node.Spec.Annotations)
-		addr := addrOf(node)
-		host, _, err := net.SplitHostPort(addr)
-		if err != nil {
-			continue // it has not described itself yet
+		withdrawn[node.ID] = !swarmspec.Ready(node.Spec.Annotations)
+		host, ok := swarmspec.DataPathOf(node)
+		if !ok {
+			continue
 		}
-		host = dataPathOf(node, host)
 		v.hosts[node.ID], v.attached[node.ID] = host, containerEndpoints(node)
 		v.nodes = append(v.nodes, nodeAddresses(node, host))
 		down := node.Status.State == api.NodeStatus_DOWN || node.Status.State == api.NodeStatus_DISCONNECTED
-		if p := (peers.Peer{ID: node.ID, Addr: addr, Down: down}); node.ID == self {
+		if p := (peers.Peer{ID: node.ID, Addr: swarmspec.EngineLabel(node, swarmspec.AddrLabel), Down: down}); node.ID == self {
 			v.self = p
 		} else {
 			v.view.Peers = append(v.view.Peers, p)
@@ -72,7 +69,7 @@ func readClusterView(s *store.MemoryStore, self string) clusterView {
 			continue
 		}
 		// What an operator has withdrawn gets no traffic, whatever its node reports.
-		backend.Serving = backend.Serving && Ready(t.Annotations) && !withdrawn[t.NodeID]
+		backend.Serving = backend.Serving && swarmspec.Ready(t.Annotations) && !withdrawn[t.NodeID]
 		if t.NodeID == self {
 			v.ownTasks = append(v.ownTasks, peers.Entry{NodeID: self, Host: v.hosts[self], Backend: backend})
 		} else {

@@ -16,6 +16,8 @@ import (
 	"google.golang.org/grpc/status"
 
 	"satld/internal/limits"
+	"satld/internal/reason"
+	"satld/raft"
 )
 
 // control is SwarmKit's control API with additional checks. It replaces the methods that need
@@ -94,7 +96,7 @@ func (c *control) UpdateNode(ctx context.Context, r *api.UpdateNodeRequest) (*ap
 	if len(c.quorum.raft.Members()) <= 1 {
 		return nil, status.Error(codes.FailedPrecondition, "attempting to demote the last manager of the swarm")
 	}
-	if !canLeave(c.quorum.raft.Members(), r.NodeID) {
+	if !raft.CanLeave(c.quorum.raft.Members(), r.NodeID) {
 		return nil, status.Error(codes.FailedPrecondition, "can't remove member from the raft: this would result in a loss of quorum")
 	}
 	return c.demote(r)
@@ -117,7 +119,7 @@ func (c *control) demote(r *api.UpdateNodeRequest) (*api.UpdateNodeResponse, err
 		return store.UpdateNode(tx, node)
 	})
 	if errors.Is(err, store.ErrSequenceConflict) {
-		return nil, status.Error(codes.InvalidArgument, "update out of sequence")
+		return nil, status.Error(codes.InvalidArgument, reason.SequenceConflict.String())
 	}
 	if err != nil {
 		return nil, err

@@ -17,6 +17,8 @@ import (
 	"github.com/opencontainers/go-digest"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
+
+	"satld/internal/loop"
 )
 
 // clockPoll is how often a node whose clock is before its certificates looks at it again. A timer
@@ -104,10 +106,8 @@ func checkRootBegun(c *api.Cluster) error {
 // awaitClock waits until the clock has reached a time, and reports whether it did before ctx ended.
 func awaitClock(ctx context.Context, at time.Time) bool {
 	for time.Now().Before(at) {
-		select {
-		case <-ctx.Done():
+		if !loop.Sleep(ctx, clockPoll) {
 			return false
-		case <-time.After(clockPoll):
 		}
 	}
 	return true

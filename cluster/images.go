@@ -12,6 +12,8 @@ import (
 	"github.com/moby/swarmkit/v2/manager/state/store"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
+
+	"satld/internal/loop"
 )
 
 // fetchTries is how often a node asks for an image while the leader, or the node that sends the image, does
@@ -23,12 +25,7 @@ const fetchTries = 5
 func (l leaderClient) FetchImage(ctx context.Context, ref string) error {
 	for try := 1; ; try++ {
 		err := errgrpc.ToNative(l.calls().askLeader(ctx, callFetchImage, ref, nil))
-		if !errdefs.IsUnavailable(err) || try == fetchTries {
-			return err
-		}
-		select {
-		case <-time.After(time.Duration(try) * time.Second):
-		case <-ctx.Done():
+		if !errdefs.IsUnavailable(err) || try == fetchTries || !loop.Sleep(ctx, time.Duration(try)*time.Second) {
 			return err
 		}
 	}

@@ -13,6 +13,8 @@ import (
 
 	"github.com/moby/swarmkit/v2/api"
 	"github.com/moby/swarmkit/v2/manager/state/store"
+
+	"satld/swarmspec"
 )
 
 // clusterOf returns the cluster object in a node's store.
@@ -64,7 +66,7 @@ func TestInit(t *testing.T) {
 			t.Errorf("advertised is %s, want %s", n.AdvertiseAddr(), listen)
 		}
 		eventually(t, 10*time.Second, "the node describes its data path", func() string {
-			if node := nodeOf(n, n.NodeID()); node.Description == nil || dataPathOf(node, "x") != "127.0.0.9" {
+			if host, _ := swarmspec.DataPathOf(nodeOf(n, n.NodeID())); host != "127.0.0.9" {
 				return "not yet"
 			}
 			return ""

@@ -20,6 +20,9 @@ import (
 	"github.com/moby/swarmkit/v2/remotes"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
+
+	"satld/internal/loop"
+	"satld/internal/reason"
 )
 
 // clusterTimeout bounds a join, from the first request until the new cluster accepts the node.
@@ -192,7 +195,7 @@ func joinError(ctx context.Context, what string, err error) error {
 	if ctx.Err() != nil {
 		return errdefs.ErrUnavailable.WithMessage(fmt.Sprintf("%s: no answer in time: %v", what, err))
 	}
-	if strings.Contains(err.Error(), "remote CA does not match fingerprint") {
+	if reason.FingerprintMismatch.Caused(err) {
 		return errdefs.ErrFailedPrecondition.WithMessage(fmt.Sprintf("%s: the token belongs to another cluster, or is older than the last rotation of the root certificate: %v", what, err))
 	}
 	if s, ok := status.FromError(errors.Unwrap(err)); ok && s.Code() != codes.Unknown && s.Code() != codes.OK {
@@ -203,13 +206,9 @@ func joinError(ctx context.Context, what string, err error) error {
 
 // awaitAdmission waits until the new cluster has accepted this node.
 func (n *Node) awaitAdmission(ctx context.Context) error {
-	tick := time.NewTicker(readyPoll)
-	defer tick.Stop()
 	for !n.current.Load().admitted() {
-		select {
-		case <-ctx.Done():
+		if !loop.Sleep(ctx, readyPoll) {
 			return errdefs.ErrUnavailable.WithMessage("Timeout was reached before node joined. The attempt to join the swarm will continue in the background. Use the \"docker info\" command to see the current swarm status of your node.")
-		case <-tick.C:
 		}
 	}
 	return nil

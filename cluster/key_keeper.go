@@ -20,6 +20,7 @@ import (
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
 	"satld/internal/atomicfile"
+	"satld/internal/storewatch"
 	"satld/raft"
 )
 
@@ -44,7 +45,7 @@ type keyKeeper struct {
 }
 
 func (k *keyKeeper) run(ctx context.Context) error {
-	repeat(ctx, k.store, keysPeriod, func() {
+	storewatch.Repeat(ctx, k.store, keysPeriod, func() {
 		if err := errors.Join(k.pass(), k.renewExposed()); err != nil {
 			k.log.Error("cannot change the keys of the cluster's state on this node; trying again", "err", err)
 		}

@@ -6,7 +6,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
 	"net/netip"
 	"reflect"
 	"slices"
@@ -91,11 +90,11 @@ func readKeys(tx store.ReadTx, nodes []*api.Node) (c wireguard.Cluster) {
 	c.Ring = ring
 	keys, _ := readNodeKeys(tx)
 	for _, node := range nodes {
-		host, _, err := net.SplitHostPort(addrOf(node))
-		if err != nil {
-			continue // it has not described itself yet
+		host, ok := swarmspec.DataPathOf(node)
+		if !ok {
+			continue
 		}
-		at, _ := netip.ParseAddr(dataPathOf(node, host)) // invalid for a hostname, as in other overlay networks
+		at, _ := netip.ParseAddr(host) // invalid for a hostname, as in other overlay networks
 		has := keys[node.ID]
 		c.Nodes = append(c.Nodes, wireguard.Node{ID: node.ID, Host: at, Inner: has.Inner, Keys: has.Keys, Links: has.Links})
 	}

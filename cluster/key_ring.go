@@ -11,6 +11,7 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
+	"satld/internal/storewatch"
 	"satld/network/wireguard"
 	"satld/raft"
 )
@@ -26,7 +27,7 @@ type keyRing struct {
 }
 
 func (k *keyRing) run(ctx context.Context) error {
-	repeat(ctx, k.store, ringPeriod, func() {
+	storewatch.Repeat(ctx, k.store, ringPeriod, func() {
 		if err := k.pass(time.Now()); err != nil && ctx.Err() == nil && !errors.As(err, new(*raft.WriteError)) {
 			k.log.Error("cannot update the keys of encrypted networks", "err", err)
 		}

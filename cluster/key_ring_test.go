@@ -15,6 +15,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"satld/network/wireguard"
+	"satld/swarmspec"
 )
 
 // TestKeys reports keys of two nodes in a cluster with an encrypted network. Each node gets an inner address.
@@ -35,7 +36,7 @@ func TestKeys(t *testing.T) {
 	update(func(tx store.Tx) error {
 		for i, id := range []string{"a", "b", "c"} {
 			n := &api.Node{ID: id, Description: &api.NodeDescription{Engine: &api.EngineDescription{}}, Status: api.NodeStatus{Addr: fmt.Sprintf("192.0.2.%d", i+1)}}
-			n.Description.Engine.Labels = map[string]string{AddrLabel: fmt.Sprintf("192.0.2.%d:2377", i+1)}
+			n.Description.Engine.Labels = map[string]string{swarmspec.AddrLabel: fmt.Sprintf("192.0.2.%d:2377", i+1)}
 			if err := store.CreateNode(tx, n); err != nil {
 				return err
 			}

@@ -10,6 +10,8 @@ import (
 
 	"github.com/moby/swarmkit/v2/api"
 	"github.com/moby/swarmkit/v2/remotes"
+
+	"satld/internal/loop"
 )
 
 // recordInterval is how often changed managers are recorded on disk.
@@ -29,16 +31,12 @@ type knownManagers struct {
 // run records the managers until ctx is done. On a manager it also updates the agent's list of
 // managers; a worker's agent gets that list with every session.
 func (k *knownManagers) run(ctx context.Context) error {
-	tick := time.NewTicker(recordInterval)
-	defer tick.Stop()
 	for {
 		if err := k.record.setManagers(k.others()); err != nil {
 			k.log.Warn("cannot record managers", "err", err)
 		}
-		select {
-		case <-ctx.Done():
+		if !loop.Sleep(ctx, recordInterval) {
 			return nil
-		case <-tick.C:
 		}
 	}
 }

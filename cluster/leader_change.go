@@ -12,6 +12,9 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
+
+	"satld/internal/loop"
+	"satld/internal/reason"
 )
 
 // answerGrace is how long a leader may still answer a call after this manager has learned of
@@ -24,7 +27,7 @@ var (
 	errLeaderReplaced = status.Error(codes.Unavailable, "the leader did not answer and was replaced")
 	// errTryNextLeader is errLeaderReplaced for a call that may be sent to the next leader.
 	// SwarmKit's proxy does that if the message contains "connection error".
-	errTryNextLeader = status.Error(codes.Unavailable, "connection error: the leader did not answer and was replaced")
+	errTryNextLeader = status.Error(codes.Unavailable, reason.ConnectionFailed.String()+": the leader did not answer and was replaced")
 )
 
 // mayRepeat reports whether it is safe to repeat a call of a method, or of the named call in
@@ -112,7 +115,7 @@ func (q *quorum) whileLeading(ctx context.Context, cc *grpc.ClientConn) (context
 	ctx, cancel := context.WithCancelCause(ctx)
 	go func() {
 		for {
-			changed := q.changed.next()
+			changed := q.changed.Next()
 			if q.replaced(addr) {
 				break
 			}
@@ -122,12 +125,8 @@ func (q *quorum) whileLeading(ctx context.Context, cc *grpc.ClientConn) (context
 				return
 			}
 		}
-		grace := time.NewTimer(answerGrace)
-		defer grace.Stop()
-		select {
-		case <-grace.C:
+		if loop.Sleep(ctx, answerGrace) {
 			cancel(errLeaderReplaced)
-		case <-ctx.Done():
 		}
 	}()
 	return ctx, func() { cancel(nil) }

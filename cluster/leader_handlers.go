@@ -77,7 +77,7 @@ func (h *leaderHandlers) leaveRaft(ctx context.Context, caller string, _ struct{
 	if caller == h.self {
 		return nil, status.Error(codes.Unavailable, "the leader must step down first: try again")
 	}
-	if !canLeave(h.raft.Members(), caller) {
+	if !raft.CanLeave(h.raft.Members(), caller) {
 		return nil, status.Error(codes.FailedPrecondition, "the other managers would have no majority without this one")
 	}
 	err := h.store.Update(func(tx store.Tx) error {

@@ -24,6 +24,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"satld/internal/loop"
 	"satld/network/wireguard"
 	"satld/orchestrator"
 )
@@ -81,10 +82,8 @@ func (l *leadership) run(ctx context.Context) error {
 		if !errdefs.IsUnavailable(err) {
 			return err
 		}
-		select {
-		case <-ctx.Done():
+		if !loop.Sleep(ctx, seedRetry) {
 			return nil
-		case <-time.After(seedRetry):
 		}
 	}
 	c := l.start(ctx)
@@ -210,18 +209,14 @@ func checkHeartbeat(spec *api.ClusterSpec) error {
 // awaitDispatcher waits until the dispatcher accepts calls. An agent that connects earlier is
 // refused, and then backs off for longer than necessary.
 func (l *leadership) awaitDispatcher(ctx context.Context) error {
-	tick := time.NewTicker(2 * time.Millisecond)
-	defer tick.Stop()
 	for {
 		lctx, _ := l.access.asLocal(ctx)
 		_, err := l.dispatcher.Heartbeat(lctx, &api.HeartbeatRequest{})
 		if status.Code(err) != codes.Aborted {
 			return nil
 		}
-		select {
-		case <-ctx.Done():
+		if !loop.Sleep(ctx, 2*time.Millisecond) {
 			return ctx.Err()
-		case <-tick.C:
 		}
 	}
 }

@@ -10,6 +10,8 @@ import (
 
 	"github.com/moby/swarmkit/v2/connectionbroker"
 	"google.golang.org/grpc"
+
+	"satld/internal/loop"
 )
 
 const (
@@ -55,22 +57,16 @@ func (l *localManager) disable() {
 // its disk is full, or it does not reach the leader. Otherwise the node would be considered
 // Down, and its tasks replaced while they still run.
 func (l *localManager) watch(ctx context.Context, ready *readiness) error {
-	tick := time.NewTicker(leaderlessPoll)
-	defer tick.Stop()
 	lastLed, using := time.Now(), true
-	for {
-		select {
-		case <-ctx.Done():
-			return nil
-		case now := <-tick.C:
-			if ready.hasLeader() && ready.raft.StorageError() == nil {
-				lastLed = now
-			}
-			if use := now.Sub(lastLed) < leaderlessLimit; use != using {
-				l.log.Info("agent switched managers", "local", use)
-				l.use(use)
-				using = use
-			}
+	for loop.Sleep(ctx, leaderlessPoll) {
+		if ready.hasLeader() && ready.raft.StorageError() == nil {
+			lastLed = time.Now()
+		}
+		if use := time.Since(lastLed) < leaderlessLimit; use != using {
+			l.log.Info("agent switched managers", "local", use)
+			l.use(use)
+			using = use
 		}
 	}
+	return nil
 }

@@ -5,7 +5,6 @@ package cluster
 import (
 	"context"
 	"errors"
-	"strings"
 	"sync/atomic"
 
 	"google.golang.org/grpc"
@@ -13,6 +12,7 @@ import (
 	"google.golang.org/grpc/stats"
 	"google.golang.org/grpc/status"
 
+	"satld/internal/reason"
 	"satld/raft"
 )
 
@@ -40,7 +40,7 @@ func lostAnswer(err error) error {
 // written.
 func explainUnsent(ctx context.Context, method string, req, reply any, cc *grpc.ClientConn, invoker grpc.UnaryInvoker, opts ...grpc.CallOption) error {
 	err := invoker(ctx, method, req, reply, cc, opts...)
-	if s, _ := status.FromError(err); isWrite(method) && s.Code() == codes.Unavailable && strings.HasPrefix(s.Message(), "connection error") {
+	if s, _ := status.FromError(err); isWrite(method) && s.Code() == codes.Unavailable && reason.ConnectionFailed.In(s.Message()) {
 		return status.Error(codes.Unavailable, "the cluster's leader cannot be reached and nothing was written: try again")
 	}
 	return err

@@ -15,6 +15,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"satld/internal/limits"
+	"satld/internal/loop"
 )
 
 var errSubnetStopping = status.Error(codes.FailedPrecondition, "the subnet is that of a removed network whose tasks are still stopping: try again when they have ended")
@@ -30,13 +31,8 @@ const (
 func createNetworkSoon(ctx context.Context, s *store.MemoryStore, network *api.Network, defaultPool netip.Prefix) error {
 	for begun := time.Now(); ; {
 		err := createNetwork(s, network, defaultPool)
-		if !errors.Is(err, errSubnetStopping) || time.Since(begun) >= stoppingWait {
+		if !errors.Is(err, errSubnetStopping) || time.Since(begun) >= stoppingWait || !loop.Sleep(ctx, stoppingPoll) {
 			return err
-		}
-		select {
-		case <-ctx.Done():
-			return err
-		case <-time.After(stoppingPoll):
 		}
 	}
 }

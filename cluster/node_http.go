@@ -20,6 +20,7 @@ import (
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
 	"satld/internal/pipe"
+	"satld/swarmspec"
 )
 
 const (
@@ -203,7 +204,7 @@ func (h *nodeHTTP) close() {
 // addrOfNode returns the address that a node advertises.
 func (m *membership) addrOfNode(nodeID string) (string, error) {
 	var addr string
-	m.store.View(func(tx store.ReadTx) { addr = addrOf(store.GetNode(tx, nodeID)) })
+	m.store.View(func(tx store.ReadTx) { addr = swarmspec.EngineLabel(store.GetNode(tx, nodeID), AddrLabel) })
 	if addr == "" {
 		return "", fmt.Errorf("find address of node %s: %w", nodeID, errdefs.ErrNotFound)
 	}

@@ -108,7 +108,8 @@ func completeOverlay(n *api.Network, others []*api.Network, nodes []*api.Node, p
 	}
 	known := taken
 	for _, node := range nodes {
-		known.add(networkPoolOf(node), fmt.Sprintf("the network pool of node %s (its --network-pool)", NodeName(node)))
+		own, _ := netip.ParsePrefix(swarmspec.EngineLabel(node, swarmspec.PoolLabel)) // invalid if it has described none
+		known.add(own.Masked(), fmt.Sprintf("the network pool of node %s (its --network-pool)", swarmspec.NodeName(node)))
 	}
 	subnet, subnet6 := subnetsOf(n)
 	if subnet.IsValid() {

@@ -43,7 +43,7 @@ func bridgeNet(id, subnet string) *api.Network {
 // pooled returns a node with a network pool.
 func pooled(id, name, pool string) *api.Node {
 	return &api.Node{ID: id, Description: &api.NodeDescription{
-		Hostname: name, Engine: &api.EngineDescription{Labels: map[string]string{PoolLabel: pool}},
+		Hostname: name, Engine: &api.EngineDescription{Labels: map[string]string{swarmspec.PoolLabel: pool}},
 	}}
 }
 

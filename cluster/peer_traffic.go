@@ -97,12 +97,12 @@ func (t *peerTraffic) followStore(ctx context.Context, loaded <-chan struct{}) e
 		return nil
 	}
 	watch := newStoreWatch(t.store, t.table.LocalBackends)
-	defer watch.close()
+	defer watch.cancel()
 	// These are shared by View and OnChange, which one goroutine calls in turn.
 	var seen clusterView
 	reported := map[string]peers.Report{}
 	t.observer.View = func() (peers.View, <-chan struct{}) {
-		changed := watch.changed()
+		changed := watch.changed.Next()
 		reported[t.self], _ = t.reports.Current(t.table.LocalBackends)
 		seen = readClusterView(t.store, t.self).keepReported(seen, reported)
 		t.conns.keepNodes(seen.view.Peers)

@@ -16,6 +16,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"satld/internal/loop"
 	"satld/raft"
 )
 
@@ -26,7 +27,7 @@ type quorum struct {
 	self    string
 	conns   *conns
 	peers   *watch.Queue // of []*api.Peer
-	changed broadcast    // the leader or the managers
+	changed loop.Signal  // the leader or the managers
 }
 
 var (
@@ -88,7 +89,7 @@ func (q *quorum) publish(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		case <-q.raft.Changed():
-			q.changed.notify()
+			q.changed.Notify()
 			var peers []*api.Peer
 			addrs := make(map[string]bool)
 			for _, p := range q.managers() {

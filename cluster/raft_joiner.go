@@ -13,6 +13,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"satld/internal/loop"
 	"satld/raft"
 )
 
@@ -50,20 +51,13 @@ type raftJoiner struct {
 // makes it a worker: raft itself does not notify removed members.
 func (j *raftJoiner) run(ctx context.Context) error {
 	empty := j.raft.Empty()
-	timer := time.NewTimer(0)
-	defer timer.Stop()
-	for {
-		select {
-		case <-ctx.Done():
-			return nil
-		case <-timer.C:
-		}
+	for wait := time.Duration(0); loop.Sleep(ctx, wait); {
 		joined := j.joined() && !empty
 		if leader, _ := j.raft.Leader(); joined && leader != "" {
-			timer.Reset(memberCheck)
+			wait = memberCheck
 			continue
 		}
-		wait := joinRetry
+		wait = joinRetry
 		switch index, err := j.join(ctx, empty); {
 		case err == nil:
 			empty = false
@@ -76,8 +70,8 @@ func (j *raftJoiner) run(ctx context.Context) error {
 		case ctx.Err() == nil && !joined:
 			j.log.Warn("cannot join raft; retrying", "address", j.advertise, "err", err)
 		}
-		timer.Reset(wait)
 	}
+	return nil
 }
 
 // joined reports whether raft knows this node under its current address.
@@ -140,13 +134,8 @@ func (j *raftJoiner) leave(ctx context.Context) error {
 			}
 		}
 		err := j.calls.askLeader(ctx, callLeaveRaft, struct{}{}, nil)
-		if err == nil || status.Code(err) == codes.FailedPrecondition {
+		if err == nil || status.Code(err) == codes.FailedPrecondition || !loop.Sleep(ctx, joinRetry) {
 			return err
-		}
-		select {
-		case <-ctx.Done():
-			return err
-		case <-time.After(joinRetry):
 		}
 	}
 	return ctx.Err()

@@ -37,7 +37,7 @@ func (m *membership) tuneRaft(ctx context.Context) error {
 		case <-ctx.Done():
 			return nil
 		case <-watch:
-			drain(watch)
+			storewatch.Drain(watch)
 		}
 	}
 }

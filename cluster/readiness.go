@@ -8,6 +8,7 @@ import (
 
 	"github.com/containerd/errdefs"
 
+	"satld/internal/loop"
 	"satld/raft"
 )
 
@@ -33,13 +34,9 @@ type readiness struct {
 // awaitLeader waits until the store can be written: a leader is known and, if it is this node,
 // accepts calls.
 func (r *readiness) awaitLeader(ctx context.Context) error {
-	tick := time.NewTicker(readyPoll)
-	defer tick.Stop()
 	for !r.hasLeader() {
-		select {
-		case <-ctx.Done():
+		if !loop.Sleep(ctx, readyPoll) {
 			return r.noLeader()
-		case <-tick.C:
 		}
 	}
 	return nil
@@ -90,13 +87,9 @@ func (r *readiness) awaitLoaded(ctx context.Context) error {
 // snapshot. Later changes, which clients may have seen, are in this node's log, and only a
 // leader knows how much of that log is valid.
 func (r *readiness) load(ctx context.Context) error {
-	tick := time.NewTicker(readyPoll)
-	defer tick.Stop()
 	for r.raft != nil && !r.current(ctx) {
-		select {
-		case <-ctx.Done():
+		if !loop.Sleep(ctx, readyPoll) {
 			return nil
-		case <-tick.C:
 		}
 	}
 	close(r.loaded)

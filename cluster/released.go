@@ -2,7 +2,13 @@
 
 package cluster
 
-// This file keeps names of release 9a80fcb.
+import (
+	"github.com/moby/swarmkit/v2/api"
+
+	"satld/swarmspec"
+)
+
+// This file keeps names of releases 9a80fcb and 3095a71.
 
 // About is the former name of BackupInfo.
 //
@@ -23,3 +29,16 @@ type Report = FailureReport
 //
 // Deprecated: use FailureReports.
 func (n *Node) Reports(serviceID string) ([]FailureReport, error) { return n.FailureReports(serviceID) }
+
+// Labels of package swarmspec.
+const (
+	AddrLabel  = swarmspec.AddrLabel
+	PoolLabel  = swarmspec.PoolLabel
+	ReadyLabel = swarmspec.ReadyLabel
+)
+
+// NodeName calls swarmspec.NodeName.
+func NodeName(node *api.Node) string { return swarmspec.NodeName(node) }
+
+// Ready calls swarmspec.Ready.
+func Ready(a api.Annotations) bool { return swarmspec.Ready(a) }

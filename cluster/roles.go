@@ -11,6 +11,7 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
+	"satld/internal/storewatch"
 	"satld/raft"
 )
 
@@ -47,7 +48,7 @@ func planRoles(nodes []*api.Node, members []raft.Server, self string) (steps []r
 	}
 	leave := func(id string) {
 		switch {
-		case !canLeave(members, id):
+		case !raft.CanLeave(members, id):
 		case id == self:
 			steps = append(steps, roleStep{id, stepDown})
 		default:
@@ -74,21 +75,6 @@ func planRoles(nodes []*api.Node, members []raft.Server, self string) (steps []r
 	return steps
 }
 
-// canLeave reports whether raft keeps a reachable majority without a member.
-func canLeave(members []raft.Server, id string) bool {
-	rest, reachable := 0, 0
-	for _, m := range members {
-		if m.ID == id || !m.Voter {
-			continue
-		}
-		rest++
-		if !m.Unreachable {
-			reachable++
-		}
-	}
-	return rest > 0 && reachable > rest/2
-}
-
 // roleManager gives nodes their desired roles.
 type roleManager struct {
 	store *store.MemoryStore
@@ -98,7 +84,7 @@ type roleManager struct {
 }
 
 func (r *roleManager) run(ctx context.Context) error {
-	repeat(ctx, r.store, rolesPeriod, func() {
+	storewatch.Repeat(ctx, r.store, rolesPeriod, func() {
 		if err := r.pass(ctx); err != nil && ctx.Err() == nil && !errors.As(err, new(*raft.WriteError)) {
 			r.log.Error("cannot change role of node", "err", err)
 		}

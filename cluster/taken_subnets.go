@@ -3,40 +3,11 @@
 package cluster
 
 import (
-	"cmp"
 	"fmt"
 	"net/netip"
 	"slices"
 	"strings"
-
-	"github.com/moby/swarmkit/v2/api"
 )
-
-// PoolLabel is the engine label with a node's own network pool, from which it takes the
-// subnets of local networks. The node refuses tasks in an overlay network that overlaps this
-// pool.
-const PoolLabel = "satl.network-pool"
-
-// networkPoolOf returns a node's own pool, or an invalid prefix if the node has not described
-// it.
-func networkPoolOf(node *api.Node) netip.Prefix {
-	if node.Description == nil || node.Description.Engine == nil {
-		return netip.Prefix{}
-	}
-	p, err := netip.ParsePrefix(node.Description.Engine.Labels[PoolLabel])
-	if err != nil {
-		return netip.Prefix{}
-	}
-	return p.Masked()
-}
-
-// NodeName returns a node's hostname, or its ID if that is unknown.
-func NodeName(node *api.Node) string {
-	if node.Description == nil {
-		return node.ID
-	}
-	return cmp.Or(node.Description.Hostname, node.ID)
-}
 
 // takenSubnets are the subnets that a new overlay network must not overlap.
 type takenSubnets []takenSubnet

@@ -19,6 +19,7 @@ import (
 	bolt "go.etcd.io/bbolt"
 
 	"satld/internal/atomicfile"
+	"satld/internal/loop"
 	"satld/raft"
 )
 
@@ -89,10 +90,7 @@ func newWriteFailures() writeFailures {
 func (f writeFailures) Errorf(_ string, args ...any) {
 	for _, a := range args {
 		if err, ok := a.(error); ok && errors.As(err, new(syscall.Errno)) {
-			select {
-			case f.seen <- struct{}{}:
-			default:
-			}
+			loop.Nudge(f.seen)
 		}
 	}
 }
@@ -105,8 +103,6 @@ func (db *taskDB) awaitRepair(ctx context.Context) error {
 	case <-ctx.Done():
 		return ctx.Err()
 	}
-	tick := time.NewTicker(repairInterval)
-	defer tick.Stop()
 	for {
 		select { // forget the failure of the last attempt
 		case <-db.failures.seen:
@@ -115,9 +111,7 @@ func (db *taskDB) awaitRepair(ctx context.Context) error {
 		if reserveSpace(db.DB) == nil {
 			return nil
 		}
-		select {
-		case <-tick.C:
-		case <-ctx.Done():
+		if !loop.Sleep(ctx, repairInterval) {
 			return ctx.Err()
 		}
 	}

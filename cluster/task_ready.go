@@ -8,11 +8,6 @@ import (
 	"github.com/moby/swarmkit/v2/manager/state/store"
 )
 
-// ReadyLabel is the label that operators set to "false" to withdraw a task or a node from
-// traffic. It is a label of the task itself, not of its spec, or of the node's spec. Traffic
-// never fails open to what an operator has withdrawn.
-const ReadyLabel = "satl.ready"
-
 // taskReadiness is the body of callSetTaskReady.
 type taskReadiness struct {
 	Task  string
@@ -33,10 +28,6 @@ func setTaskReady(s *store.MemoryStore, taskID string, ready bool) error {
 		return store.UpdateTask(tx, t)
 	})
 }
-
-// Ready reports whether no operator has withdrawn the task or node from
-// traffic.
-func Ready(a api.Annotations) bool { return a.Labels[ReadyLabel] != "false" }
 
 // SetReady sets or removes the label and reports whether that changed anything.
 func SetReady(a *api.Annotations, ready bool) (changed bool) {

@@ -5,7 +5,6 @@ package cluster
 import (
 	"context"
 	"fmt"
-	"time"
 
 	"github.com/containerd/errdefs"
 	"github.com/moby/swarmkit/v2/ca"
@@ -13,6 +12,8 @@ import (
 	"github.com/moby/swarmkit/v2/manager/encryption"
 	"github.com/moby/swarmkit/v2/manager/state/store"
 	"github.com/moby/swarmkit/v2/remotes"
+
+	"satld/internal/loop"
 )
 
 // Errors of Unlock and Leave. Their texts are Docker's.
@@ -77,13 +78,9 @@ func (n *Node) UseUnlockKey(ctx context.Context) error {
 			return fmt.Errorf("start to use the unlock key: %w", err)
 		}
 	}
-	tick := time.NewTicker(readyPoll)
-	defer tick.Stop()
 	for !m.keeper.current() {
-		select {
-		case <-ctx.Done():
+		if !loop.Sleep(ctx, readyPoll) {
 			return errdefs.ErrUnavailable.WithMessage("this manager's files are not yet protected as the cluster wants it: see the log")
-		case <-tick.C:
 		}
 	}
 	return nil

@@ -16,6 +16,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"satld/internal/keylock"
+	"satld/internal/loop"
 	"satld/volume"
 )
 
@@ -112,14 +113,6 @@ func (r *volumeReporter) loop(ctx context.Context) error {
 	}
 }
 
-// nudge wakes the loop.
-func (r *volumeReporter) nudge() {
-	select {
-	case r.wake <- struct{}{}:
-	default:
-	}
-}
-
 // report tells the leader about this node's volumes. Without always, it does so only if they have
 // changed since the last report.
 func (r *volumeReporter) report(ctx context.Context, always bool) error {
@@ -160,7 +153,7 @@ func (r *volumeReporter) report(ctx context.Context, always bool) error {
 		r.decided[id] = false
 	}
 	if len(r.decided) > 0 {
-		r.nudge()
+		loop.Nudge(r.wake)
 	}
 	return nil
 }
@@ -215,7 +208,7 @@ func (r *volumeReporter) finish(ctx context.Context, id string, moved bool) {
 	}
 	r.mu.Unlock()
 	if err == nil {
-		r.nudge()
+		loop.Nudge(r.wake)
 	}
 }
 

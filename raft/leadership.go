@@ -9,6 +9,8 @@ import (
 	"time"
 
 	hraft "github.com/hashicorp/raft"
+
+	"satld/internal/loop"
 )
 
 // Run observes this node's leadership until ctx is done. It runs lead while this node leads
@@ -29,7 +31,7 @@ func (n *Proposer) Run(ctx context.Context, lead func(context.Context) error) er
 		if err == nil && leads && n.takeOver(ctx) == nil {
 			stop = n.startLeading(ctx, lead, failed)
 		}
-		n.notify()
+		loop.Nudge(n.changed)
 		return err
 	}
 	snapshot := time.NewTimer(firstSnapshot)

@@ -11,6 +11,8 @@ import (
 	"time"
 
 	hraft "github.com/hashicorp/raft"
+
+	"satld/internal/loop"
 )
 
 // Server is a server in the cluster's configuration.
@@ -103,13 +105,6 @@ func (n *Proposer) Leader() (id, addr string) {
 // changes may be merged into one value.
 func (n *Proposer) Changed() <-chan struct{} { return n.changed }
 
-func (n *Proposer) notify() {
-	select {
-	case n.changed <- struct{}{}:
-	default:
-	}
-}
-
 // observe forwards raft's observations to Changed until Close.
 func (n *Proposer) observe() {
 	n.observer = hraft.NewObserver(n.observed, false, func(o *hraft.Observation) bool {
@@ -125,7 +120,7 @@ func (n *Proposer) observe() {
 			select {
 			case o := <-n.observed:
 				n.unreachable.observe(o.Data)
-				n.notify()
+				loop.Nudge(n.changed)
 			case <-n.closed:
 				return
 			}
@@ -138,7 +133,7 @@ func (n *Proposer) observe() {
 // the member would stay marked as unreachable.
 func (n *Proposer) answered(id hraft.ServerID) {
 	if n.unreachable.answered(id) {
-		n.notify()
+		loop.Nudge(n.changed)
 	}
 }
 
@@ -215,7 +210,7 @@ func (n *Proposer) awaitChange(what, id string, f hraft.Future) error {
 	err := f.Error()
 	switch {
 	case err == nil:
-		n.notify()
+		loop.Nudge(n.changed)
 		return nil
 	case errors.Is(err, hraft.ErrNotLeader), errors.Is(err, hraft.ErrRaftShutdown):
 		return &WriteError{Reason: ErrNotLeader, Cause: err}
@@ -232,4 +227,19 @@ func timeLeft(ctx context.Context) time.Duration {
 		limit = min(limit, time.Until(deadline))
 	}
 	return max(limit, time.Millisecond)
+}
+
+// CanLeave reports whether raft keeps a reachable majority without a member.
+func CanLeave(members []Server, id string) bool {
+	rest, reachable := 0, 0
+	for _, m := range members {
+		if m.ID == id || !m.Voter {
+			continue
+		}
+		rest++
+		if !m.Unreachable {
+			reachable++
+		}
+	}
+	return rest > 0 && reachable > rest/2
 }

@@ -13,6 +13,8 @@ import (
 	hraft "github.com/hashicorp/raft"
 	"github.com/moby/swarmkit/v2/api"
 	"github.com/moby/swarmkit/v2/manager/state"
+
+	"satld/internal/loop"
 )
 
 var _ state.Proposer = (*Proposer)(nil)
@@ -60,10 +62,7 @@ func (n *Proposer) ProposeValue(ctx context.Context, actions []api.StoreAction, 
 	if !n.fsm.abandonProposal(p, mayApply) {
 		return <-p.done
 	}
-	select {
-	case n.timedOut <- struct{}{}:
-	default: // already signalled
-	}
+	loop.Nudge(n.timedOut)
 	reason := ErrUnknown
 	if !mayApply {
 		reason = ErrNotLeader

@@ -12,6 +12,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"satld/internal/loop"
 )
 
 // Receipt is a node's answer to a report that its packet filter now holds.
@@ -88,11 +90,7 @@ func (c *Confirmer) Confirm(ctx context.Context) error {
 		if limit.IsZero() {
 			limit = time.Now().Add(catchUpLimit)
 		}
-		select {
-		case <-ctx.Done():
-		case <-time.After(catchUpRetry):
-		}
-		if ctx.Err() != nil || time.Now().After(limit) {
+		if !loop.Sleep(ctx, catchUpRetry) || time.Now().After(limit) {
 			return errors.Join(fmt.Errorf("the cluster's state is out of date on node %s", strings.Join(behind, ", ")), ctx.Err())
 		}
 	}

@@ -58,7 +58,7 @@ type Detector struct {
 	monitors map[string]*monitor // by node ID
 	alerts   map[string]bool     // the IDs that Check got since Run last looked
 	suspects map[string]bool     // replaced at each change
-	changed  chan struct{}       // closed and replaced with it
+	changed  loop.Signal         // of suspects
 }
 
 // monitor is the state of the goroutine that watches or checks one node.
@@ -71,7 +71,7 @@ type monitor struct {
 
 func (d *Detector) init() {
 	d.once.Do(func() {
-		d.wake, d.changed = make(chan struct{}, 1), make(chan struct{})
+		d.wake = make(chan struct{}, 1)
 		d.monitors, d.alerts, d.suspects = map[string]*monitor{}, map[string]bool{}, map[string]bool{}
 	})
 }
@@ -81,7 +81,7 @@ func (d *Detector) Suspects() (map[string]bool, <-chan struct{}) {
 	d.init()
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	return d.suspects, d.changed
+	return d.suspects, d.changed.Next()
 }
 
 // Check makes Run find out whether a node's machine is lost.
@@ -164,8 +164,7 @@ func (d *Detector) setSuspected(m *monitor, suspected bool) {
 	} else {
 		delete(d.suspects, id)
 	}
-	close(d.changed)
-	d.changed = make(chan struct{})
+	d.changed.Notify()
 }
 
 // watch is the goroutine of a monitor. alerted means that another node suspects this one.

@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"satld/internal/loop"
 	"satld/network"
 	"satld/network/wireguard"
 	"satld/traffic"
@@ -115,7 +116,7 @@ func (d *Directory) Read(ctx context.Context, known string) (Page, error) {
 type LatestPage struct {
 	mu      sync.Mutex
 	page    Page
-	changed chan struct{} // nil without waiters
+	changed loop.Signal
 }
 
 // Set replaces the page.
@@ -123,20 +124,14 @@ func (l *LatestPage) Set(p Page) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.page = p
-	if l.changed != nil {
-		close(l.changed)
-		l.changed = nil
-	}
+	l.changed.Notify()
 }
 
 // Get returns the page, and a channel that is closed at the next Set.
 func (l *LatestPage) Get() (Page, <-chan struct{}) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.changed == nil {
-		l.changed = make(chan struct{})
-	}
-	return l.page, l.changed
+	return l.page, l.changed.Next()
 }
 
 // DirectoryReader follows the directory of any manager that answers.
@@ -164,10 +159,7 @@ func (r *DirectoryReader) Run(ctx context.Context) error {
 			return nil
 		case err != nil:
 			r.Log.Debug("cannot read the directory of a manager", "err", err)
-			select {
-			case <-ctx.Done():
-			case <-time.After(readRetry):
-			}
+			loop.Sleep(ctx, readRetry)
 		case page.Version != version:
 			version = page.Version
 			r.OnPage(page)

@@ -4,9 +4,13 @@
 package storewatch
 
 import (
+	"context"
+	"time"
+
 	events "github.com/docker/go-events"
 	"github.com/moby/swarmkit/v2/api"
 	"github.com/moby/swarmkit/v2/manager/state"
+	"github.com/moby/swarmkit/v2/manager/state/store"
 	"github.com/moby/swarmkit/v2/watch"
 )
 
@@ -26,6 +30,36 @@ func Watch(queue *watch.Queue, specifiers ...api.Event) (changes chan events.Eve
 			case <-stopped:
 				return
 			}
+		}
+	}
+}
+
+// Repeat calls pass at once, after each of the given events in the store, and at least once per
+// period, until ctx is done. Events that come together lead to one call.
+func Repeat(ctx context.Context, s *store.MemoryStore, period time.Duration, pass func(), on ...api.Event) {
+	changed, cancel := Watch(s.WatchQueue(), on...)
+	defer cancel()
+	tick := time.NewTicker(period)
+	defer tick.Stop()
+	for {
+		pass()
+		select {
+		case <-ctx.Done():
+			return
+		case <-changed:
+			Drain(changed)
+		case <-tick.C:
+		}
+	}
+}
+
+// Drain discards pending events.
+func Drain(watch <-chan events.Event) {
+	for {
+		select {
+		case <-watch:
+		default:
+			return
 		}
 	}
 }
