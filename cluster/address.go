@@ -3,11 +3,16 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"net"
 	"net/netip"
 	"strconv"
+
+	"github.com/containerd/errdefs"
+
+	"satld/cluster/internal/rpc"
 )
 
 // advertiseAddr returns the host:port at which other nodes reach this one: want if it is set,
@@ -120,4 +125,126 @@ func firstGlobal(addrs []net.Addr) (first netip.Addr) {
 		}
 	}
 	return first
+}
+
+// nextListener is open, and replaces the node's listener with the next membership. A nil one
+// changes nothing.
+type nextListener struct {
+	*rpc.Listener
+	node *Node
+	addr string
+	used bool
+}
+
+// relisten opens a listener on an address, "" for that of the configuration. It returns nil if the
+// node listens there already.
+func (n *Node) relisten(addr string) (*nextListener, error) {
+	addr = cmp.Or(addr, n.cfg.ListenAddr)
+	if addr == n.listen {
+		return nil, nil
+	}
+	l, err := rpc.Listen(addr)
+	if err != nil {
+		return nil, err
+	}
+	return &nextListener{Listener: l, node: n, addr: addr}, nil
+}
+
+// use makes it the node's listener. Call it while no membership is open.
+func (l *nextListener) use() {
+	if l == nil {
+		return
+	}
+	_ = l.node.listener.Close()
+	l.node.listener, l.node.listen, l.used = l.Listener, l.addr, true
+}
+
+// drop closes the listener unless it is in use.
+func (l *nextListener) drop() {
+	if l != nil && !l.used {
+		_ = l.Close()
+	}
+}
+
+// givenListenAddr checks the address to listen on that an operator gave, if any. As in Docker, the
+// host may be the name of a network interface, and the default port is 2377.
+func givenListenAddr(ctx context.Context, given string) (string, error) {
+	if given == "" {
+		return "", nil
+	}
+	host, port, err := net.SplitHostPort(given)
+	if err != nil {
+		host, port = given, defaultPort
+	}
+	if host != "" {
+		if host, err = givenAddr(ctx, host); err != nil {
+			return "", fmt.Errorf("invalid address to listen on: %w", err)
+		}
+	}
+	return net.JoinHostPort(host, port), nil
+}
+
+// hostOf returns the host of an address with or without a port.
+func hostOf(addr string) string {
+	if host, _, err := net.SplitHostPort(addr); err == nil {
+		return host
+	}
+	return addr
+}
+
+// Addresses are a node's addresses, as an operator gives them. Each may name a network
+// interface. Empty ones select those of the configuration.
+type Addresses struct {
+	ListenAddr    string // host:port for other nodes
+	AdvertiseAddr string // at which other nodes reach this one
+	DataPathAddr  string // for the traffic of overlay networks; "" means the advertised one
+}
+
+// resolvedAddresses are Addresses without names of interfaces.
+type resolvedAddresses struct {
+	listener  *nextListener // nil: the node listens there already
+	listen    string        // as given
+	given     string        // the address to advertise, as given
+	advertise string
+	dataPath  string
+}
+
+func (n *Node) resolve(ctx context.Context, a Addresses) (r resolvedAddresses, err error) {
+	defer func() {
+		if err != nil {
+			r.listener.drop()
+			err = errdefs.ErrInvalidArgument.WithMessage(err.Error())
+		}
+	}()
+	if r.listen, err = givenListenAddr(ctx, a.ListenAddr); err != nil {
+		return r, err
+	}
+	if r.listener, err = n.relisten(r.listen); err != nil {
+		return r, err
+	}
+	if r.given, err = givenAddr(ctx, a.AdvertiseAddr); err != nil {
+		return r, err
+	}
+	if r.given == "" && r.listen != "" {
+		r.given = hostOf(n.cfg.AdvertiseAddr) // its port is that of another listener
+	}
+	on := n.listener
+	if r.listener != nil {
+		on = r.listener.Listener
+	}
+	if r.advertise, err = n.advertiseAddr(r.given, on); err != nil {
+		return r, err
+	}
+	if r.dataPath, err = givenAddr(ctx, a.DataPathAddr); err != nil {
+		return r, fmt.Errorf("data path address: %w", err)
+	}
+	if _, err := netip.ParseAddr(r.dataPath); r.dataPath != "" && err != nil {
+		return r, fmt.Errorf("invalid data path address %q: want an IP address or a network interface", a.DataPathAddr)
+	}
+	return r, nil
+}
+
+// fill records the addresses.
+func (r resolvedAddresses) fill(record *clusterRecord) {
+	record.Listen, record.Advertise, record.DataPath = r.listen, r.given, r.dataPath
 }

@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"maps"
 	"sync/atomic"
 	"syscall"
 	"time"
@@ -16,6 +17,9 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 	"github.com/moby/swarmkit/v2/ca"
 	"github.com/moby/swarmkit/v2/connectionbroker"
+
+	"satld/cluster/internal/keys"
+	"satld/swarmspec"
 )
 
 const (
@@ -30,7 +34,7 @@ const (
 type taskAgent struct {
 	executor   Executor
 	hostname   string
-	id         *identity
+	id         *keys.Identity
 	broker     *connectionbroker.Broker
 	tasks      *taskDB
 	leaderUp   <-chan struct{} // see readiness; nil on a worker
@@ -61,10 +65,10 @@ func (t *taskAgent) run(ctx context.Context) error {
 // runOnce runs the agent until ctx is done, or until it must start again because it could not store
 // all tasks and now can. A new agent gets them from a manager.
 func (t *taskAgent) runOnce(ctx context.Context) (again bool, err error) {
-	tls, cancel := t.id.sec.Watch()
+	tls, cancel := t.id.Sec.Watch()
 	defer cancel()
 	changes := make(chan *agent.NodeChanges, 1)
-	root, issuer := t.id.sec.RootCA(), t.id.sec.IssuerInfo()
+	root, issuer := t.id.Sec.RootCA(), t.id.Sec.IssuerInfo()
 	a, err := agent.New(&agent.Config{
 		Hostname:         t.hostname,
 		ConnBroker:       t.broker,
@@ -72,7 +76,7 @@ func (t *taskAgent) runOnce(ctx context.Context) (again bool, err error) {
 		DB:               t.tasks.DB,
 		NotifyNodeChange: changes,
 		NotifyTLSChange:  tls,
-		Credentials:      t.id.sec.ClientTLSCreds,
+		Credentials:      t.id.Sec.ClientTLSCreds,
 		NodeTLSInfo: &api.NodeTLSInfo{
 			TrustRoot:           root.Certs,
 			CertIssuerPublicKey: issuer.PublicKey,
@@ -93,7 +97,7 @@ func (t *taskAgent) runOnce(ctx context.Context) (again bool, err error) {
 	ended := make(chan error, 1)
 	go func() { ended <- a.Err(context.Background()) }()
 	role := api.NodeRoleWorker
-	if t.id.manager() {
+	if t.id.Manager() {
 		role = api.NodeRoleManager
 	}
 	for {
@@ -147,17 +151,47 @@ func (t *taskAgent) updateRole(node *api.Node, role api.NodeRole) {
 
 // updateRoot stores the cluster's root certificate if it changed.
 func (t *taskAgent) updateRoot(cert []byte) {
-	if cert == nil || bytes.Equal(cert, t.id.sec.RootCA().Certs) {
+	if cert == nil || bytes.Equal(cert, t.id.Sec.RootCA().Certs) {
 		return
 	}
 	root, err := ca.NewRootCA(cert, nil, nil, ca.DefaultNodeCertExpiration, nil)
 	if err == nil {
-		err = t.id.sec.UpdateRootCA(&root)
+		err = t.id.Sec.UpdateRootCA(&root)
 	}
 	if err == nil {
-		err = ca.SaveRootCA(root, t.id.paths.RootCA)
+		err = ca.SaveRootCA(root, t.id.Paths.RootCA)
 	}
 	if err != nil {
 		t.log.Error("cannot store new root certificate", "err", err)
 	}
+}
+
+// addressedExecutor is an executor that adds this node's addresses to its description.
+type addressedExecutor struct {
+	Executor
+	addr     string
+	dataPath string
+}
+
+// Describe implements exec.Executor.
+func (l addressedExecutor) Describe(ctx context.Context) (*api.NodeDescription, error) {
+	d, err := l.Executor.Describe(ctx)
+	if err != nil {
+		return nil, err
+	}
+	d = d.Copy()
+	if d.Engine == nil {
+		d.Engine = new(api.EngineDescription)
+	}
+	labels := maps.Clone(d.Engine.Labels)
+	if labels == nil {
+		labels = make(map[string]string)
+	}
+	labels[AddrLabel] = l.addr
+	delete(labels, swarmspec.DataPathLabel)
+	if l.dataPath != "" {
+		labels[swarmspec.DataPathLabel] = l.dataPath
+	}
+	d.Engine.Labels = labels
+	return d, nil
 }

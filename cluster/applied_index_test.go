@@ -89,7 +89,7 @@ func TestErrorCarriesIndex(t *testing.T) {
 	if status.Code(err) != codes.NotFound {
 		t.Fatalf("removed twice: %v", err)
 	}
-	if index, err := strconv.ParseUint(first(trailer.Get(appliedKey)), 10, 64); err != nil || index < before {
+	if index, err := strconv.ParseUint(strings.Join(trailer.Get(appliedKey), ""), 10, 64); err != nil || index < before {
 		t.Errorf("the answer says %v, the store was at %d", trailer, before)
 	}
 	if service(n, s.ID) != nil {

@@ -66,14 +66,14 @@ func (s caller) accepted() (accepted []string) {
 			return s.conn.Invoke(ctx, callMethod, &wrapperspb.BytesValue{Value: []byte(`""`)}, new(wrapperspb.BytesValue))
 		},
 		"http": func(ctx context.Context) error {
-			stream, err := s.conn.NewStream(ctx, &nodeService.Streams[1], httpMethod)
+			stream, err := s.conn.NewStream(ctx, bothWays, httpMethod)
 			if err == nil {
 				err = stream.RecvMsg(new(wrapperspb.BytesValue))
 			}
 			return err
 		},
 		"raft": func(ctx context.Context) error { // answers what raft asks, and it asks nothing
-			stream, err := s.conn.NewStream(ctx, &nodeService.Streams[0], raftMethod)
+			stream, err := s.conn.NewStream(ctx, bothWays, raftMethod)
 			if err == nil {
 				err = stream.RecvMsg(new(wrapperspb.BytesValue))
 			}
@@ -101,7 +101,7 @@ func TestCallerAuthorization(t *testing.T) {
 	join(t, b, a, api.NodeRoleWorker)
 	pair := func(n *running) tls.Certificate {
 		t.Helper()
-		cert, key, err := n.m().id.sec.KeyReader().Read()
+		cert, key, err := n.m().id.Sec.KeyReader().Read()
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -13,6 +13,7 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 	"github.com/moby/swarmkit/v2/ca"
 
+	"satld/cluster/internal/keys"
 	"satld/raft"
 	"satld/test/testutil"
 )
@@ -66,7 +67,7 @@ func awaitReady(t testing.TB, n *running) {
 // privateKey returns the TLS key in a node's key file.
 func privateKey(t testing.TB, n *running) []byte {
 	t.Helper()
-	_, key, err := n.m().id.keys.Read()
+	_, key, err := n.m().id.File.Read()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -100,7 +101,7 @@ func TestAutolockRenewsKey(t *testing.T) {
 	awaitReady(t, n)
 	awaitNewPrivateKey(t, n, old)
 
-	c, unlock := clusterOf(n).Copy(), n.m().id.keys.unlockKey()
+	c, unlock := clusterOf(n).Copy(), n.m().id.File.UnlockKey()
 	if _, err := n.Control().UpdateCluster(t.Context(), &api.UpdateClusterRequest{
 		ClusterID: c.ID, Spec: &c.Spec, ClusterVersion: &c.Meta.Version, Rotation: api.KeyRotation{ManagerUnlockKey: true},
 	}); err != nil {
@@ -109,7 +110,7 @@ func TestAutolockRenewsKey(t *testing.T) {
 	old = privateKey(t, n)
 	n.m().cert.Renew()
 	awaitNewPrivateKey(t, n, old)
-	if unlock == nil || !bytes.Equal(n.m().id.keys.unlockKey(), unlock) {
+	if unlock == nil || !bytes.Equal(n.m().id.File.UnlockKey(), unlock) {
 		t.Error("a renewal has dropped the unlock key, although no client has read the next one")
 	}
 }
@@ -129,7 +130,7 @@ func TestAutolock(t *testing.T) {
 		t.Error("the key was not rotated")
 	}
 	eventually(t, 10*time.Second, "the store has one key", func() string {
-		if len(n.m().id.keys.storeKeys()) != 1 {
+		if len(n.m().id.File.StoreKeys()) != 1 {
 			return "several keys"
 		}
 		return ""
@@ -203,7 +204,7 @@ func TestAutolockOnAllManagers(t *testing.T) {
 	protected := func(n *running, want bool) {
 		t.Helper()
 		eventually(t, 20*time.Second, "the key file is protected, or not", func() string {
-			if (n.m().id.keys.unlockKey() != nil) != want {
+			if (n.m().id.File.UnlockKey() != nil) != want {
 				return "not yet"
 			}
 			return ""
@@ -243,16 +244,16 @@ func TestInterruptedKeyChange(t *testing.T) {
 	dir := stateDir(t)
 	n := startNode(t, dir, newFake(), nil)
 	createSecret(t, n)
-	was := n.m().id.keys.storeKeys()
+	was := n.m().id.File.StoreKeys()
 	n.stop()
-	next := append(storeKeys{raft.NewKey()}, was...)
-	if err := n.m().id.keys.ViewAndUpdateHeaders(func(ca.PEMKeyHeaders) (ca.PEMKeyHeaders, error) { return next, nil }); err != nil {
+	next := append(keys.StoreKeys{raft.NewKey()}, was...)
+	if err := n.m().id.File.ViewAndUpdateHeaders(func(ca.PEMKeyHeaders) (ca.PEMKeyHeaders, error) { return next, nil }); err != nil {
 		t.Fatal(err)
 	}
 	for range 2 { // the second start needs only the new key
 		n = startNode(t, dir, newFake(), nil)
 		eventually(t, 10*time.Second, "only the new key is left", func() string {
-			if keys := n.m().id.keys.storeKeys(); len(keys) != 1 || keys[0] != next[0] {
+			if got := n.m().id.File.StoreKeys(); len(got) != 1 || got[0] != next[0] {
 				return "not yet"
 			}
 			return ""

@@ -14,6 +14,7 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
+	"satld/cluster/internal/backup"
 	"satld/test/testutil"
 )
 
@@ -21,7 +22,7 @@ const passphrase = "correct horse"
 
 func ask() (string, error) { return passphrase, nil }
 
-func backup(t testing.TB, n *running) []byte {
+func encryptedBackup(t testing.TB, n *running) []byte {
 	t.Helper()
 	var b bytes.Buffer
 	if err := n.Backup(&b, passphrase, time.Now()); err != nil {
@@ -60,7 +61,7 @@ func TestBackupAndRestore(t *testing.T) {
 		}
 		return ""
 	})
-	saved := backup(t, b)
+	saved := encryptedBackup(t, b)
 	was, id := clusterOf(b), b.NodeID()
 	create(t, a, replicas("later", 1))
 	if err := errors.Join(a.stop(), b.stop()); err != nil {
@@ -134,42 +135,34 @@ func TestRestoreRefused(t *testing.T) {
 	for cut := 0; cut < len(good)-1024; cut += 1024 { // what ends a tar is 1024 zeros
 		refuse("cut short", good[:cut], "truncated")
 	}
-	_, parts, err := readBackup(bytes.NewReader(good))
+	whole, err := backup.Read(bytes.NewReader(good))
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, name := range backupParts {
-		at := bytes.Index(good, parts[name]) + len(parts[name])/2
+	for name, part := range map[string][]byte{"info": []byte(`"Hostname"`), "root": whole.Root, "certificate": whole.Cert, "key": whole.Key, "store": whole.Store} {
 		bad := bytes.Clone(good)
-		bad[at] ^= 1
+		bad[bytes.Index(good, part)+len(part)/2] ^= 1
 		refuse(name+" damaged", bad, "damaged")
 	}
-	remade := func(change func(parts map[string][]byte)) []byte {
-		_, parts, err := readBackup(bytes.NewReader(good))
-		if err != nil {
-			t.Fatal(err)
-		}
-		change(parts)
+	remade := func(change func(*backup.Archive)) []byte {
+		a := whole
+		change(&a)
 		var b bytes.Buffer
-		if err := writeBackup(&b, time.Now(), parts); err != nil {
+		if err := a.Write(&b); err != nil {
 			t.Fatal(err)
 		}
 		return b.Bytes()
 	}
 	other := startNode(t, stateDir(t), newFake(), nil)
-	_, others, err := readBackup(bytes.NewReader(plainBackup(t, other)))
+	others, err := backup.Read(bytes.NewReader(plainBackup(t, other)))
 	if err != nil {
 		t.Fatal(err)
 	}
-	refuse("of a later satld", remade(func(p map[string][]byte) {
-		p[backupInfoFile] = bytes.Replace(p[backupInfoFile], []byte(`"Format": 1`), []byte(`"Format": 2`), 1)
-	}), "format is 2")
-	refuse("another's key", remade(func(p map[string][]byte) { p[backupKey] = others[backupKey] }), "certificate")
-	refuse("another's certificate", remade(func(p map[string][]byte) {
-		p[backupKey], p[backupCert] = others[backupKey], others[backupCert]
-	}), other.NodeID())
-	refuse("another's store", remade(func(p map[string][]byte) { p[backupStore] = others[backupStore] }), "lacks the cluster")
-	refuse("half a store", remade(func(p map[string][]byte) { p[backupStore] = p[backupStore][:len(p[backupStore])/2] }), "restore the store")
+	refuse("of a later satld", remade(func(a *backup.Archive) { a.Info.Format = 2 }), "format is 2")
+	refuse("another's key", remade(func(a *backup.Archive) { a.Key = others.Key }), "certificate")
+	refuse("another's certificate", remade(func(a *backup.Archive) { a.Key, a.Cert = others.Key, others.Cert }), other.NodeID())
+	refuse("another's store", remade(func(a *backup.Archive) { a.Store = others.Store }), "lacks the cluster")
+	refuse("half a store", remade(func(a *backup.Archive) { a.Store = a.Store[:len(a.Store)/2] }), "restore the store")
 
 	if _, err := Restore(dir, bytes.NewReader(good), ask, testLogger()); err != nil {
 		t.Fatal(err)
@@ -188,7 +181,7 @@ func TestEncryptedBackup(t *testing.T) {
 	t.Parallel()
 	n := startNode(t, stateDir(t), newFake(), nil)
 	createSecret(t, n)
-	withPassphrase := backup(t, n)
+	withPassphrase := encryptedBackup(t, n)
 	key := setAutolock(t, n, true, false)
 	var withKey bytes.Buffer
 	if err := n.Backup(&withKey, "", time.Now()); err != nil {
@@ -231,7 +224,7 @@ func TestEncryptedBackup(t *testing.T) {
 	}
 	n = startNode(t, dir, newFake(), nil)
 	eventually(t, 20*time.Second, "the unlock key protects the files", func() string {
-		if n.m().id.keys.unlockKey() == nil {
+		if n.m().id.File.UnlockKey() == nil {
 			return "not yet"
 		}
 		return ""
@@ -255,7 +248,7 @@ func TestInterruptedRestore(t *testing.T) {
 	t.Parallel()
 	n := startNode(t, stateDir(t), newFake(), nil)
 	create(t, n, replicas("web", 1))
-	saved := backup(t, n)
+	saved := plainBackup(t, n)
 	n.stop()
 	for done := range 3 {
 		dir := stateDir(t)

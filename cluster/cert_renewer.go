@@ -9,6 +9,9 @@ import (
 	"time"
 
 	"github.com/moby/swarmkit/v2/ca"
+
+	"satld/cluster/internal/keys"
+	"satld/internal/loop"
 )
 
 // errRoleChanged ends a membership. The next one has the new role.
@@ -18,7 +21,7 @@ var errRoleChanged = errors.New("this node's role changed")
 // the node's role, so a change of role is a renewal.
 type certRenewer struct {
 	*ca.TLSRenewer
-	id    *identity
+	id    *keys.Identity
 	local *localManager
 	log   *slog.Logger
 }
@@ -26,8 +29,8 @@ type certRenewer struct {
 // run renews the certificate when it is due or asked to, until ctx is done. It
 // returns errRoleChanged after a renewal with another role.
 func (r *certRenewer) run(ctx context.Context) error {
-	manager := r.id.manager()
-	if from := r.id.validFrom; time.Now().Before(from) {
+	manager := r.id.Manager()
+	if from := r.id.ValidFrom; time.Now().Before(from) {
 		r.log.Warn("certificates are not valid yet, so connections to other nodes may fail: check the clock", "valid_from", from)
 		if !awaitClock(ctx, from) { // SwarmKit sets its timer only once
 			return nil
@@ -39,7 +42,7 @@ func (r *certRenewer) run(ctx context.Context) error {
 			continue
 		}
 		r.log.Info("certificate renewed", "role", update.Role)
-		if r.id.manager() != manager {
+		if r.id.Manager() != manager {
 			return errRoleChanged
 		}
 	}
@@ -52,4 +55,18 @@ func (r *certRenewer) demote() {
 	r.local.disable()
 	r.SetExpectedRole(ca.WorkerRole)
 	r.Renew()
+}
+
+// clockPoll is how often a node whose clock is before its certificates looks at it again. A timer
+// for the whole span would miss a step forward.
+const clockPoll = 5 * time.Second
+
+// awaitClock waits until the clock has reached a time, and reports whether it did before ctx ended.
+func awaitClock(ctx context.Context, at time.Time) bool {
+	for time.Now().Before(at) {
+		if !loop.Sleep(ctx, clockPoll) {
+			return false
+		}
+	}
+	return true
 }

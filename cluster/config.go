@@ -11,6 +11,10 @@ import (
 
 	"github.com/moby/swarmkit/v2/agent/exec"
 
+	"satld/cluster/internal/backup"
+	"satld/cluster/internal/failures"
+	"satld/cluster/internal/peertraffic"
+	"satld/cluster/internal/volumestate"
 	"satld/cluster/peers"
 	"satld/network/wireguard"
 )
@@ -67,3 +71,22 @@ type Executor interface {
 	exec.SecretsProvider
 	exec.ConfigsProvider
 }
+
+// DefaultOverlayPool is where overlay networks get their subnets from by default, as in Docker.
+var DefaultOverlayPool = netip.MustParsePrefix("10.0.0.0/8")
+
+// These types are part of the API of Node, and defined where they are used.
+type (
+	// BackupInfo describes a backup.
+	BackupInfo = backup.Info
+	// FailureReport says why a task of a rollout failed.
+	FailureReport = failures.Report
+	// Traffic is this node's table of backends.
+	Traffic = peertraffic.Table
+	// VolumeHold keeps tasks from using a volume.
+	VolumeHold = volumestate.Hold
+	// VolumeLocation says that a node has a volume.
+	VolumeLocation = volumestate.Location
+	// Volumes has the volumes of this node.
+	Volumes = volumestate.Volumes
+)

@@ -3,7 +3,6 @@
 package cluster
 
 import (
-	"crypto/tls"
 	"fmt"
 	"io"
 	"net"
@@ -12,21 +11,19 @@ import (
 	"time"
 
 	"github.com/moby/swarmkit/v2/api"
-	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/credentials"
 	"google.golang.org/grpc/status"
 
-	"satld/test/testutil"
+	"satld/cluster/internal/rpc"
 )
 
 // Callers without a certificate can neither use up a node's file descriptors or
-// memory, nor keep others out.
+// memory, nor keep others out. TestSilentConnections in package rpc checks which of their
+// connections are closed when, in virtual time.
 func TestManyAnonymousConnections(t *testing.T) {
 	t.Parallel()
-	testutil.Slow(t, "waits for silent connections to time out")
 	n := startNode(t, stateDir(t), newFake(), nil)
-	const many = maxAnonymous + 100
+	const many = rpc.MaxAnonymous + 100
 	// Each connection has a reader that waits for its end. Polling with a short deadline would not
 	// do: on a busy machine it expires before the read, and a closed connection looks open.
 	var closed atomic.Int64
@@ -41,29 +38,19 @@ func TestManyAnonymousConnections(t *testing.T) {
 			closed.Add(1)
 		}()
 	}
-	eventually(t, 5*time.Second, "the first have given way", func() string {
-		if got := closed.Load(); got < many-maxAnonymous {
+	eventually(t, time.Minute, "the first have given way", func() string {
+		if got := closed.Load(); got < many-rpc.MaxAnonymous {
 			return fmt.Sprintf("%d are closed", got)
 		}
 		return ""
 	})
 	join(t, startNode(t, stateDir(t), newFake(), nil), n, api.NodeRoleManager)
-	eventually(t, 2*handshakeTimeout, "none is left that never said who comes", func() string {
-		if got := closed.Load(); got < many {
-			return fmt.Sprintf("%d are closed", got)
-		}
-		return ""
-	})
 
-	conn, err := grpc.NewClient("passthrough:///"+n.AdvertiseAddr(), grpc.WithTransportCredentials(credentials.NewTLS(&tls.Config{InsecureSkipVerify: true})))
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer conn.Close()
+	conn := dialAs(t, n)
 	if _, err := api.NewCAClient(conn).GetRootCACertificate(t.Context(), &api.GetRootCACertificateRequest{}); err != nil {
 		t.Errorf("the root's certificate, which a join begins with: %v", err)
 	}
-	_, err = api.NewNodeCAClient(conn).IssueNodeCertificate(t.Context(), &api.IssueNodeCertificateRequest{CSR: make([]byte, 2*anonymousMessage)})
+	_, err := api.NewNodeCAClient(conn).IssueNodeCertificate(t.Context(), &api.IssueNodeCertificateRequest{CSR: make([]byte, 2*rpc.AnonymousMessage)})
 	if status.Code(err) != codes.ResourceExhausted {
 		t.Errorf("a large message of an anonymous caller: %v", err)
 	}

@@ -56,8 +56,8 @@ func newAttack(t testing.TB) *attack {
 	if _, err := l.Control().RemoveNode(t.Context(), &api.RemoveNodeRequest{NodeID: a.removed.id, Force: true}); err != nil {
 		t.Fatal(err)
 	}
-	a.services = methodsOf(t, l.m().servers.managers)
-	a.calls = slices.Sorted(maps.Keys(l.m().calls.handlers))
+	a.services = methodsOf(t, l.m().servers.Managers)
+	a.calls = slices.Sorted(maps.Keys(l.m().calls.Handlers))
 	var err error
 	if a.csr, _, err = ca.GenerateNewCSR(); err != nil {
 		t.Fatal(err)
@@ -93,7 +93,7 @@ func words(l *running) []string {
 func sendRaw(ctx context.Context, conn *grpc.ClientConn, m method, call string, messages [][]byte) error {
 	ctx, cancel := context.WithTimeout(metadata.AppendToOutgoingContext(ctx, nameKey, call), fuzzTimeout)
 	defer cancel()
-	stream, err := conn.NewStream(ctx, &grpc.StreamDesc{ServerStreams: true, ClientStreams: true}, m.name, grpc.ForceCodec(rawMessage{}))
+	stream, err := conn.NewStream(ctx, bothWays, m.name, grpc.ForceCodec(rawMessage{}))
 	if err != nil {
 		return err
 	}

@@ -10,6 +10,8 @@ import (
 	gogotypes "github.com/gogo/protobuf/types"
 	"github.com/moby/swarmkit/v2/api"
 	"github.com/moby/swarmkit/v2/manager/state/store"
+
+	"satld/cluster/internal/guard"
 )
 
 // A heartbeat period that no node can keep is refused. If the store already has
@@ -39,7 +41,7 @@ func TestHeartbeatPeriod(t *testing.T) {
 		t.Fatal(err)
 	}
 	n = startNode(t, dir, newFake(), nil)
-	if got, err := gogotypes.DurationFromProto(clusterOf(n).Spec.Dispatcher.HeartbeatPeriod); err != nil || got != minHeartbeat {
+	if got, err := gogotypes.DurationFromProto(clusterOf(n).Spec.Dispatcher.HeartbeatPeriod); err != nil || got != guard.MinHeartbeat {
 		t.Errorf("the next leader took over %v (%v)", got, err)
 	}
 	s := create(t, n, replicas("web", 1))

@@ -5,7 +5,6 @@ package cluster
 import (
 	"context"
 	"crypto/tls"
-	"errors"
 	"testing"
 	"time"
 
@@ -146,32 +145,6 @@ func TestRemovedNode(t *testing.T) {
 	}
 }
 
-// output is a stream with one message of task output.
-type output struct {
-	api.LogBroker_PublishLogsServer
-	task string
-}
-
-func (p output) Recv() (*api.PublishLogsMessage, error) {
-	return &api.PublishLogsMessage{Messages: []api.LogMessage{{Context: api.LogContext{TaskID: p.task}}}}, nil
-}
-
-// TestOwnLogs checks that a node can publish the output of its own tasks only.
-func TestOwnLogs(t *testing.T) {
-	s := store.NewMemoryStore(nil)
-	defer s.Close()
-	if err := s.Update(func(tx store.Tx) error {
-		return errors.Join(store.CreateTask(tx, &api.Task{ID: "own", NodeID: "a"}), store.CreateTask(tx, &api.Task{ID: "other", NodeID: "b"}))
-	}); err != nil {
-		t.Fatal(err)
-	}
-	for task, want := range map[string]codes.Code{"own": codes.OK, "gone": codes.OK, "other": codes.PermissionDenied} {
-		if _, err := (nodeLogStream{output{task: task}, s, "a"}).Recv(); status.Code(err) != want {
-			t.Errorf("%s: %v", task, err)
-		}
-	}
-}
-
 // TestHostileResources has a worker offer generic resources on which SwarmKit's
 // scheduler panics when a task leaves the worker.
 func TestHostileResources(t *testing.T) {
@@ -211,3 +184,15 @@ func TestHostileResources(t *testing.T) {
 	}
 	awaitLive(t, l, create(t, l, w.avoided(replicas("more", 1))).ID, 1)
 }
+
+// What nodes of all releases send each other.
+const (
+	raftMethod   = "/satl.Peer/Raft"
+	httpMethod   = "/satl.Peer/HTTP"
+	callMethod   = "/satl.Peer/Call"
+	nameKey      = "satl-call"
+	appliedKey   = "satl-applied"
+	panicMessage = "internal error of the manager: see its log"
+)
+
+var bothWays = &grpc.StreamDesc{ServerStreams: true, ClientStreams: true}

@@ -4,6 +4,9 @@ package cluster
 
 import (
 	"context"
+	"fmt"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/containerd/errdefs"
@@ -13,6 +16,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"satld/cluster/internal/rpc"
 	"satld/internal/loop"
 )
 
@@ -24,7 +28,7 @@ const fetchTries = 5
 // if no node has it, and ErrPermissionDenied if no task of this node needs it.
 func (l leaderClient) FetchImage(ctx context.Context, ref string) error {
 	for try := 1; ; try++ {
-		err := errgrpc.ToNative(l.calls().askLeader(ctx, callFetchImage, ref, nil))
+		err := errgrpc.ToNative(l.calls().AskLeader(ctx, rpc.CallFetchImage, ref, nil))
 		if !errdefs.IsUnavailable(err) || try == fetchTries || !loop.Sleep(ctx, time.Duration(try)*time.Second) {
 			return err
 		}
@@ -56,4 +60,40 @@ func needsImage(s *store.MemoryStore, nodeID, ref string) (needs bool) {
 		}
 	})
 	return needs
+}
+
+// ServiceImages returns the images that the current and previous specs of all services name.
+func ServiceImages(s *store.MemoryStore) (refs []string, err error) {
+	var services []*api.Service
+	s.View(func(tx store.ReadTx) { services, err = store.FindServices(tx, store.All) })
+	if err != nil {
+		return nil, fmt.Errorf("list services: %w", err)
+	}
+	for _, svc := range services {
+		for _, spec := range []*api.ServiceSpec{&svc.Spec, svc.PreviousSpec} {
+			if spec != nil && spec.Task.GetContainer() != nil {
+				refs = append(refs, spec.Task.GetContainer().Image)
+			}
+		}
+	}
+	return refs, nil
+}
+
+// AskServiceImages asks the leader for those of its ServiceImages that are pinned to one of the digests. So a worker
+// learns nothing about images that it does not have.
+func (l leaderClient) AskServiceImages(ctx context.Context, digests []string) (refs []string, err error) {
+	if err := l.calls().AskLeader(ctx, rpc.CallGetImages, digests, &refs); err != nil {
+		return nil, fmt.Errorf("ask the leader which images services need: %w", err)
+	}
+	return refs, nil
+}
+
+func (h *leaderHandlers) serviceImages(_ context.Context, _ string, digests []string) (any, error) {
+	refs, err := ServiceImages(h.store)
+	slices.Sort(digests)
+	return slices.DeleteFunc(refs, func(ref string) bool {
+		_, digest, pinned := strings.Cut(ref, "@")
+		_, asked := slices.BinarySearch(digests, digest)
+		return !pinned || !asked
+	}), err
 }

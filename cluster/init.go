@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"net/netip"
 
-	"github.com/containerd/errdefs"
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
 	"satld/swarmspec"
@@ -109,61 +108,4 @@ func (m *membership) checkNoOverlay() error {
 		return inUseError{fmt.Sprintf("%d overlay network(s)", count)}
 	}
 	return nil
-}
-
-// Addresses are a node's addresses, as an operator gives them. Each may name a network
-// interface. Empty ones select those of the configuration.
-type Addresses struct {
-	ListenAddr    string // host:port for other nodes
-	AdvertiseAddr string // at which other nodes reach this one
-	DataPathAddr  string // for the traffic of overlay networks; "" means the advertised one
-}
-
-// resolvedAddresses are Addresses without names of interfaces.
-type resolvedAddresses struct {
-	listener  *nextListener // nil: the node listens there already
-	listen    string        // as given
-	given     string        // the address to advertise, as given
-	advertise string
-	dataPath  string
-}
-
-func (n *Node) resolve(ctx context.Context, a Addresses) (r resolvedAddresses, err error) {
-	defer func() {
-		if err != nil {
-			r.listener.drop()
-			err = errdefs.ErrInvalidArgument.WithMessage(err.Error())
-		}
-	}()
-	if r.listen, err = givenListenAddr(ctx, a.ListenAddr); err != nil {
-		return r, err
-	}
-	if r.listener, err = n.relisten(r.listen); err != nil {
-		return r, err
-	}
-	if r.given, err = givenAddr(ctx, a.AdvertiseAddr); err != nil {
-		return r, err
-	}
-	if r.given == "" && r.listen != "" {
-		r.given = hostOf(n.cfg.AdvertiseAddr) // its port is that of another listener
-	}
-	on := n.listener
-	if r.listener != nil {
-		on = r.listener.sharedListener
-	}
-	if r.advertise, err = n.advertiseAddr(r.given, on); err != nil {
-		return r, err
-	}
-	if r.dataPath, err = givenAddr(ctx, a.DataPathAddr); err != nil {
-		return r, fmt.Errorf("data path address: %w", err)
-	}
-	if _, err := netip.ParseAddr(r.dataPath); r.dataPath != "" && err != nil {
-		return r, fmt.Errorf("invalid data path address %q: want an IP address or a network interface", a.DataPathAddr)
-	}
-	return r, nil
-}
-
-// fill records the addresses.
-func (r resolvedAddresses) fill(record *clusterRecord) {
-	record.Listen, record.Advertise, record.DataPath = r.listen, r.given, r.dataPath
 }

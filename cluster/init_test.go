@@ -14,6 +14,7 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
+	"satld/cluster/allocator"
 	"satld/swarmspec"
 )
 
@@ -36,7 +37,8 @@ func TestInit(t *testing.T) {
 	t.Parallel()
 	dir := stateDir(t)
 	a := startNode(t, dir, newFake(), nil)
-	own := bridgeNet("near", "192.168.3.0/24")
+	own := newNetwork("near", "bridge")
+	own.Spec.IPAM = &api.IPAMOptions{Configs: []*api.IPAMConfig{{Subnet: "192.168.3.0/24"}}}
 	if err := a.CreateNetwork(t.Context(), own); err != nil {
 		t.Fatal(err)
 	}
@@ -106,7 +108,7 @@ func TestInit(t *testing.T) {
 			t.Errorf("init with %+v after leaving: %v, active: %t", o, err, a.Active())
 		}
 	}
-	if c := createdCluster(t, a); c.SubnetSize != overlayBits || c.VXLANUDPPort != defaultVXLANPort {
+	if c := createdCluster(t, a); c.SubnetSize != allocator.OverlayBits || c.VXLANUDPPort != defaultVXLANPort {
 		t.Errorf("the next cluster has subnet size %d, port %d", c.SubnetSize, c.VXLANUDPPort)
 	}
 }
@@ -126,7 +128,7 @@ func TestInitRefused(t *testing.T) {
 	if err == nil || !strings.Contains(err.Error(), "cannot listen") {
 		t.Errorf("with an address in use: %v", err)
 	}
-	if err := a.CreateNetwork(t.Context(), overlay("wide", "")); err != nil {
+	if err := a.CreateNetwork(t.Context(), newNetwork("wide", "overlay")); err != nil {
 		t.Fatal(err)
 	}
 	if err := a.Init(t.Context(), InitOptions{SubnetSize: 28}); !errors.Is(err, ErrMember) || !strings.Contains(err.Error(), "1 overlay network") {
@@ -152,4 +154,8 @@ func TestRaftSettings(t *testing.T) {
 		}
 		return ""
 	})
+}
+
+func newNetwork(id, driver string) *api.Network {
+	return &api.Network{ID: id, Spec: api.NetworkSpec{Annotations: api.Annotations{Name: id}, DriverConfig: &api.Driver{Name: driver}}}
 }

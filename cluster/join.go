@@ -21,6 +21,8 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"satld/cluster/internal/keys"
+	"satld/cluster/internal/rpc"
 	"satld/internal/loop"
 	"satld/internal/reason"
 )
@@ -162,26 +164,26 @@ func (n *Node) requestCertificate(ctx context.Context, j JoinOptions, managers [
 	if err != nil {
 		return nil, joinError(ctx, "cannot reach the cluster", err)
 	}
-	if bytes.Equal(root.Certs, n.current.Load().id.sec.RootCA().Certs) {
+	if bytes.Equal(root.Certs, n.current.Load().id.Sec.RootCA().Certs) {
 		return nil, errOwnCluster
 	}
-	keys := newKeyFile(paths.Node, nil)
-	sec, cancel, err := root.CreateSecurityConfig(ctx, keys.KeyReadWriter,
+	file := keys.NewFile(paths.Node, nil)
+	sec, cancel, err := root.CreateSecurityConfig(ctx, file.KeyReadWriter,
 		ca.CertificateRequestConfig{Token: j.Token, Availability: j.Availability, ConnBroker: broker})
 	if err != nil {
 		return nil, joinError(ctx, "cannot get a certificate from the cluster", err)
 	}
 	defer func() { _ = cancel() }()
 	if sec.ClientTLSCreds.Role() != ca.ManagerRole {
-		return keys.unlockKey(), nil
+		return file.UnlockKey(), nil
 	}
 	// A manager that the others cannot reach would count for the majority but
 	// never answer.
-	c := newConns(sec)
-	defer c.close()
+	c := rpc.NewConns(sec)
+	defer c.Close()
 	for _, p := range managers {
-		if err = c.callManager(ctx, p.Addr, callCheckAddr, addrCheck{Addr: advertise}, nil); err == nil {
-			return keys.unlockKey(), nil
+		if err = c.CallManager(ctx, p.Addr, rpc.CallCheckAddr, addrCheck{Addr: advertise}, nil); err == nil {
+			return file.UnlockKey(), nil
 		}
 	}
 	return nil, err

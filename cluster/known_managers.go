@@ -11,6 +11,7 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 	"github.com/moby/swarmkit/v2/remotes"
 
+	"satld/cluster/internal/rpc"
 	"satld/internal/loop"
 )
 
@@ -24,7 +25,7 @@ type knownManagers struct {
 	advertise string
 	record    *recordFile
 	remotes   remotes.Remotes // the agent's list
-	quorum    *quorum         // nil on a worker
+	quorum    *rpc.Quorum     // nil on a worker
 	log       *slog.Logger
 }
 
@@ -44,7 +45,7 @@ func (k *knownManagers) run(ctx context.Context) error {
 // others returns the managers that this node knows, except itself.
 func (k *knownManagers) others() []api.Peer {
 	if k.quorum != nil {
-		current := k.quorum.managers()
+		current := k.quorum.Managers()
 		if len(current) == 0 {
 			return k.record.managers() // raft does not know them yet
 		}

@@ -4,6 +4,7 @@ package cluster
 
 import (
 	"context"
+	"errors"
 	"net"
 	"strings"
 	"testing"
@@ -12,10 +13,10 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 	"github.com/moby/swarmkit/v2/manager/state/store"
 	"github.com/moby/swarmkit/v2/remotes"
-	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"satld/cluster/internal/rpc"
 	"satld/raft"
 	"satld/test/testutil"
 )
@@ -63,7 +64,7 @@ func TestReplacedLeader(t *testing.T) {
 	select {
 	case r := <-results:
 		t.Fatalf("%s ended while the leader was the leader: %v", r.of, r.err)
-	case <-time.After(2 * answerGrace):
+	case <-time.After(2 * rpc.AnswerGrace):
 	}
 	if err := old.m().raft.StepDown(); err != nil {
 		t.Fatal(err)
@@ -100,30 +101,17 @@ func TestStreamOfReplacedLeader(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	silent := func(ctx context.Context, _ *grpc.StreamDesc, _ *grpc.ClientConn, _ string, _ ...grpc.CallOption) (grpc.ClientStream, error) {
-		return silentStream{ctx: ctx}, nil
-	}
-	stream, err := n.m().quorum.streamUntilReplaced(t.Context(), nil, conn, "/docker.swarmkit.v1.Dispatcher/Session", silent)
+	// The leader waits for the request, which is never sent.
+	stream, err := conn.NewStream(t.Context(), bothWays, "/docker.swarmkit.v1.Dispatcher/Session")
 	if err != nil {
 		t.Fatal(err)
 	}
 	if err := old.m().raft.StepDown(); err != nil {
 		t.Fatal(err)
 	}
-	if err := stream.RecvMsg(nil); err != errLeaderReplaced {
+	if err := stream.RecvMsg(new(api.SessionMessage)); !errors.Is(err, status.Error(codes.Unavailable, "the leader did not answer and was replaced")) {
 		t.Errorf("the stream ended with %v", err)
 	}
-}
-
-// silentStream receives nothing until its context is done.
-type silentStream struct {
-	grpc.ClientStream
-	ctx context.Context
-}
-
-func (s silentStream) RecvMsg(any) error {
-	<-s.ctx.Done()
-	return status.FromContextError(s.ctx.Err()).Err()
 }
 
 // A worker whose manager is silent asks the next one.

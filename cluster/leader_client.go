@@ -11,18 +11,29 @@ import (
 	swarmid "github.com/moby/swarmkit/v2/identity"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
+
+	"satld/cluster/allocator"
+	"satld/cluster/internal/keys"
+	"satld/cluster/internal/rpc"
+	"satld/network/wireguard"
 )
+
+// taskReport is the body of rpc.CallKeepReport.
+type taskReport struct {
+	Task   string
+	Report []byte
+}
 
 // leaderClient sends requests to the leader from any node.
 type leaderClient struct {
-	calls func() *callRouter // of the current membership
+	calls func() *rpc.Router // of the current membership
 }
 
 // MayReplace reports whether an unhealthy task of this node may be stopped and
 // replaced now.
 func (l leaderClient) MayReplace(ctx context.Context, taskID string) (bool, error) {
 	var may bool
-	if err := l.calls().askLeader(ctx, callMayReplace, taskID, &may); err != nil {
+	if err := l.calls().AskLeader(ctx, rpc.CallMayReplace, taskID, &may); err != nil {
 		return false, fmt.Errorf("ask the leader whether task %s may be replaced: %w", taskID, err)
 	}
 	return may, nil
@@ -32,14 +43,14 @@ func (l leaderClient) MayReplace(ctx context.Context, taskID string) (bool, erro
 // to. A second report of the same task changes nothing. The error is ErrNotFound if the task
 // is not in the store, and ErrInvalidArgument if the report is too large or not JSON.
 func (l leaderClient) KeepReport(ctx context.Context, taskID string, report []byte) error {
-	return l.calls().askLeader(ctx, callKeepReport, taskReport{taskID, report}, nil)
+	return l.calls().AskLeader(ctx, rpc.CallKeepReport, taskReport{taskID, report}, nil)
 }
 
 // AttachContainer assigns an address in an overlay network to a container without a task.
 // Repeated calls return the same address. wanted is invalid if any will do.
 func (l leaderClient) AttachContainer(ctx context.Context, networkID, containerID string, wanted netip.Addr) (netip.Addr, error) {
 	var addr netip.Addr
-	if err := l.calls().askLeader(ctx, callAttachContainer, attachment{networkID, containerID, wanted}, &addr); err != nil {
+	if err := l.calls().AskLeader(ctx, rpc.CallAttachContainer, allocator.Attachment{Network: networkID, Container: containerID, Address: wanted}, &addr); err != nil {
 		return addr, fmt.Errorf("request address in network %s: %w", networkID, err)
 	}
 	return addr, nil
@@ -47,7 +58,7 @@ func (l leaderClient) AttachContainer(ctx context.Context, networkID, containerI
 
 // DetachContainer frees the address that AttachContainer assigned, if any.
 func (l leaderClient) DetachContainer(ctx context.Context, networkID, containerID string) error {
-	if err := l.calls().askLeader(ctx, callDetachContainer, attachment{Network: networkID, Container: containerID}, nil); err != nil {
+	if err := l.calls().AskLeader(ctx, rpc.CallDetachContainer, allocator.Attachment{Network: networkID, Container: containerID}, nil); err != nil {
 		return fmt.Errorf("free address in network %s: %w", networkID, err)
 	}
 	return nil
@@ -58,7 +69,7 @@ func (l leaderClient) DetachContainer(ctx context.Context, networkID, containerI
 // ErrNotFound if the task is not in the store, and ErrFailedPrecondition if it has ended or is
 // about to.
 func (l leaderClient) SetTaskReady(ctx context.Context, taskID string, ready bool) error {
-	return l.calls().askLeader(ctx, callSetTaskReady, taskReadiness{taskID, ready}, nil)
+	return l.calls().AskLeader(ctx, rpc.CallSetTaskReady, taskReadiness{taskID, ready}, nil)
 }
 
 // CreateNetwork creates a network and updates it to what was stored. If it has no ID, it gets
@@ -77,9 +88,21 @@ func (l leaderClient) CreateNetwork(ctx context.Context, network *api.Network) e
 		return err
 	}
 	var out []byte
-	if err := l.calls().askLeader(ctx, callCreateNetwork, in, &out); err != nil {
+	if err := l.calls().AskLeader(ctx, rpc.CallCreateNetwork, in, &out); err != nil {
 		return err
 	}
 	*network = api.Network{}
 	return network.Unmarshal(out)
+}
+
+// ReportUsed tells the leader that clients still connect to addresses of ended tasks, so that it
+// reclaims others first. used is keyed by the ID of the overlay network.
+func (l leaderClient) ReportUsed(ctx context.Context, used map[string][]netip.Addr) error {
+	return l.calls().AskLeader(ctx, rpc.CallReportUsed, allocator.UsedAddresses(used), nil)
+}
+
+// ReportKeys tells the cluster this node's keys for encrypted networks, and which nodes it reaches with
+// the next one.
+func (l leaderClient) ReportKeys(ctx context.Context, own []wireguard.Key, links wireguard.Links) error {
+	return l.calls().AskLeader(ctx, rpc.CallReportKeys, keys.Report{Keys: own, Links: links}, nil)
 }

@@ -7,12 +7,18 @@ import (
 	"fmt"
 	"log/slog"
 	"net/netip"
+	"time"
 
 	"github.com/moby/swarmkit/v2/api"
 	"github.com/moby/swarmkit/v2/manager/state/store"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"satld/cluster/allocator"
+	"satld/cluster/internal/failures"
+	"satld/cluster/internal/keys"
+	"satld/cluster/internal/rpc"
+	"satld/cluster/internal/volumestate"
 	"satld/orchestrator"
 	"satld/raft"
 )
@@ -23,29 +29,28 @@ type leaderHandlers struct {
 	store     *store.MemoryStore
 	raft      *raft.Proposer // nil on a worker, which never answers these calls
 	pool      netip.Prefix   // see Config.OverlayPool
-	moves     *begunMoves
+	volumes   *volumestate.Leader
 	copyImage func(ctx context.Context, nodeID, ref string) error // see Config.CopyImage
-	nudge     func(nodeID string)                                 // see membership.nudgeVolumes
 	log       *slog.Logger
 }
 
-func (h *leaderHandlers) register(calls map[string]call) {
-	calls[callJoinRaft] = handle(managerOnly, h.joinRaft)
-	calls[callLeaveRaft] = handle(managerOnly, h.leaveRaft)
-	calls[callGetIndex] = handle(managerOnly, h.index)
-	calls[callCreateNetwork] = handle(managerOnly, h.createNetwork)
-	calls[callKeepReport] = handle(anyNode, h.keepReport)
-	calls[callMayReplace] = handle(anyNode, h.mayReplace)
-	calls[callAttachContainer] = handle(anyNode, h.attachContainer)
-	calls[callDetachContainer] = handle(anyNode, h.detachContainer)
-	calls[callSetTaskReady] = handle(managerOnly, h.setTaskReady)
-	calls[callReportVolumes] = handle(anyNode, h.receiveVolumes)
-	calls[callFetchImage] = handle(anyNode, h.fetchImage)
-	calls[callGetNeeded] = handle(anyNode, h.neededVolumes)
-	calls[callGetImages] = handle(anyNode, h.serviceImages)
-	calls[callReportKeys] = handle(anyNode, h.receiveKeys)
-	calls[callReportUsed] = handle(anyNode, h.receiveUsed)
-	calls[callUseUnlockKey] = handle(managerOnly, h.useUnlockKey)
+func (h *leaderHandlers) register(calls map[string]rpc.Call) {
+	calls[rpc.CallJoinRaft] = rpc.Handle(rpc.ManagerOnly, h.joinRaft)
+	calls[rpc.CallLeaveRaft] = rpc.Handle(rpc.ManagerOnly, h.leaveRaft)
+	calls[rpc.CallGetIndex] = rpc.Handle(rpc.ManagerOnly, h.index)
+	calls[rpc.CallCreateNetwork] = rpc.Handle(rpc.ManagerOnly, h.createNetwork)
+	calls[rpc.CallKeepReport] = rpc.Handle(rpc.AnyNode, h.keepReport)
+	calls[rpc.CallMayReplace] = rpc.Handle(rpc.AnyNode, h.mayReplace)
+	calls[rpc.CallAttachContainer] = rpc.Handle(rpc.AnyNode, h.attachContainer)
+	calls[rpc.CallDetachContainer] = rpc.Handle(rpc.AnyNode, h.detachContainer)
+	calls[rpc.CallSetTaskReady] = rpc.Handle(rpc.ManagerOnly, h.setTaskReady)
+	calls[rpc.CallReportVolumes] = rpc.Handle(rpc.AnyNode, h.volumes.Receive)
+	calls[rpc.CallFetchImage] = rpc.Handle(rpc.AnyNode, h.fetchImage)
+	calls[rpc.CallGetNeeded] = rpc.Handle(rpc.AnyNode, h.neededVolumes)
+	calls[rpc.CallGetImages] = rpc.Handle(rpc.AnyNode, h.serviceImages)
+	calls[rpc.CallReportKeys] = rpc.Handle(rpc.AnyNode, h.receiveKeys)
+	calls[rpc.CallReportUsed] = rpc.Handle(rpc.AnyNode, h.receiveUsed)
+	calls[rpc.CallUseUnlockKey] = rpc.Handle(rpc.ManagerOnly, h.useUnlockKey)
 }
 
 // joinRaft makes the caller a raft member and returns the store's index.
@@ -105,23 +110,17 @@ func (h *leaderHandlers) createNetwork(ctx context.Context, _ string, in []byte)
 	if err := network.Unmarshal(in); err != nil {
 		return nil, status.Errorf(codes.InvalidArgument, "decode the network: %v", err)
 	}
-	if err := ctx.Err(); err != nil {
-		return nil, err
-	}
-	if err := createNetworkSoon(ctx, h.store, network, h.pool); err != nil {
+	if err := allocator.CreateNetwork(ctx, h.store, network, h.pool); err != nil {
 		return nil, err
 	}
 	return network.Marshal()
 }
 
 func (h *leaderHandlers) keepReport(ctx context.Context, caller string, in taskReport) (any, error) {
-	if err := ctx.Err(); err != nil {
-		return nil, err
-	}
 	if err := h.checkOwner(caller, in.Task); err != nil {
 		return nil, err
 	}
-	if err := keepReport(h.store, in.Task, in.Report); err != nil {
+	if err := failures.Keep(h.store, in.Task, in.Report); err != nil {
 		return nil, fmt.Errorf("store report of task %s: %w", in.Task, err)
 	}
 	return nil, nil
@@ -144,26 +143,33 @@ func (h *leaderHandlers) checkOwner(caller, taskID string) error {
 	return nil
 }
 
-func (h *leaderHandlers) attachContainer(ctx context.Context, caller string, in attachment) (any, error) {
-	if err := ctx.Err(); err != nil {
-		return nil, err
-	}
-	return attachContainer(h.store, caller, in)
+func (h *leaderHandlers) attachContainer(ctx context.Context, caller string, in allocator.Attachment) (any, error) {
+	return allocator.AttachContainer(h.store, caller, in)
 }
 
-func (h *leaderHandlers) detachContainer(ctx context.Context, caller string, in attachment) (any, error) {
-	if err := ctx.Err(); err != nil {
-		return nil, err
-	}
-	return nil, detachContainer(h.store, caller, in)
+func (h *leaderHandlers) detachContainer(ctx context.Context, caller string, in allocator.Attachment) (any, error) {
+	return nil, allocator.DetachContainer(h.store, caller, in)
 }
 
 func (h *leaderHandlers) setTaskReady(ctx context.Context, _ string, in taskReadiness) (any, error) {
-	if err := ctx.Err(); err != nil {
-		return nil, err
-	}
 	if err := setTaskReady(h.store, in.Task, in.Ready); err != nil {
 		return nil, fmt.Errorf("change readiness of task %s: %w", in.Task, err)
 	}
 	return nil, nil
+}
+
+func (h *leaderHandlers) receiveUsed(_ context.Context, _ string, in allocator.UsedAddresses) (any, error) {
+	return nil, allocator.MarkUsed(h.store, in, time.Now())
+}
+
+func (h *leaderHandlers) neededVolumes(_ context.Context, caller string, _ struct{}) (any, error) {
+	return allocator.NeededVolumes(h.store, h.pool, caller)
+}
+
+func (h *leaderHandlers) receiveKeys(_ context.Context, caller string, in keys.Report) (any, error) {
+	return nil, keys.Receive(h.store, caller, in)
+}
+
+func (h *leaderHandlers) useUnlockKey(_ context.Context, _ string, mark uint64) (any, error) {
+	return nil, keys.MarkRead(h.store, mark)
 }

@@ -16,7 +16,6 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 	"github.com/moby/swarmkit/v2/manager/dispatcher"
 	"github.com/moby/swarmkit/v2/manager/drivers"
-	"github.com/moby/swarmkit/v2/manager/logbroker"
 	"github.com/moby/swarmkit/v2/manager/orchestrator/constraintenforcer"
 	"github.com/moby/swarmkit/v2/manager/orchestrator/jobs"
 	"github.com/moby/swarmkit/v2/manager/orchestrator/taskreaper"
@@ -24,25 +23,25 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"satld/cluster/allocator"
+	"satld/cluster/internal/guard"
+	"satld/cluster/internal/keys"
+	"satld/cluster/internal/rpc"
+	"satld/cluster/internal/volumestate"
 	"satld/internal/loop"
 	"satld/network/wireguard"
 	"satld/orchestrator"
 )
 
-const (
-	// seedRetry is the wait between attempts to write the first objects.
-	seedRetry = 250 * time.Millisecond
-	// minHeartbeat is the shortest heartbeat period that a cluster may have. With a shorter
-	// one, SwarmKit's dispatcher considers nodes lost before they can answer, and panics if
-	// that happens while it starts.
-	minHeartbeat = time.Second
-)
+// seedRetry is the wait between attempts to write the first objects.
+const seedRetry = 250 * time.Millisecond
 
 // leadership runs the components that only the leader runs: most of SwarmKit's
 // manager, our allocator and our orchestrator.
 type leadership struct {
-	access       *access
-	quorum       *quorum
+	id           *keys.Identity
+	access       *rpc.Access
+	quorum       *rpc.Quorum
 	store        *store.MemoryStore
 	stateDir     string
 	pool         netip.Prefix  // see Config.OverlayPool
@@ -51,11 +50,7 @@ type leadership struct {
 	wanted       clusterSeed // the settings of the cluster, if it is yet to be created
 	log          *slog.Logger
 
-	// These three serve gRPC. They live as long as the membership, and are
-	// started and stopped with each period of leadership.
-	dispatcher *dispatcher.Dispatcher
-	ca         *caServer
-	logs       *logbroker.LogBroker
+	services guard.Services
 
 	up     chan struct{} // closed when this node leads for the first time and accepts calls
 	upOnce sync.Once
@@ -71,7 +66,7 @@ func (l *leadership) run(ctx context.Context) error {
 			err = l.raiseHeartbeat()
 		}
 		if err == nil {
-			if err = releaseHolds(l.store); err != nil && !errdefs.IsUnavailable(err) {
+			if err = volumestate.ReleaseHolds(l.store); err != nil && !errdefs.IsUnavailable(err) {
 				l.log.Error("cannot release the volumes that an earlier leader held", "err", err)
 				err = nil
 			}
@@ -136,26 +131,26 @@ func (l *leadership) start(ctx context.Context) *components {
 		c.add(func() { logFailure(name, run(ctx)) }, cancel)
 	}
 
-	l.dispatcher.Init(l.quorum, l.dispatcherConfig(), drivers.New(nil), l.access.id.sec)
-	c.add(func() { logFailure("dispatcher", l.dispatcher.Run(ctx)) }, func() { _ = l.dispatcher.Stop() })
-	logFailure("log broker", l.logs.Start(ctx))
-	c.stops = append(c.stops, func() { _ = l.logs.Stop() })
-	c.add(func() { logFailure("certificate authority", l.ca.Run(ctx)) }, func() { _ = l.ca.Stop() })
+	l.services.Dispatcher.Init(l.quorum, l.dispatcherConfig(), drivers.New(nil), l.id.Sec)
+	c.add(func() { logFailure("dispatcher", l.services.Dispatcher.Run(ctx)) }, func() { _ = l.services.Dispatcher.Stop() })
+	logFailure("log broker", l.services.Logs.Start(ctx))
+	c.stops = append(c.stops, func() { _ = l.services.Logs.Stop() })
+	c.add(func() { logFailure("certificate authority", l.services.CA.Run(ctx)) }, func() { _ = l.services.CA.Stop() })
 
 	// In a large store the others hold its lock for long, and the dispatcher panics if a node's
 	// heartbeat expires while it waits for that lock to start.
 	logFailure("dispatcher", l.awaitDispatcher(leading))
 
-	roles := &roleManager{store: l.store, raft: l.quorum.raft, self: l.quorum.self, log: l.log}
+	roles := &roleManager{store: l.store, raft: l.quorum.Raft, self: l.id.NodeID(), log: l.log}
 	run("role manager", roles.run)
-	run("allocator", newAllocator(l.store, l.pool, l.log).Run)
-	run("key ring", (&keyRing{store: l.store, rotation: l.rotation, log: l.log}).run)
+	run("allocator", allocator.New(l.store, l.pool, l.log).Run)
+	run("key ring", (&keys.Ring{Store: l.store, Rotation: l.rotation, Log: l.log}).Run)
 	run("scheduler", func(ctx context.Context) error { return orchestrator.RunScheduler(ctx, l.store) })
 	enforcer := constraintenforcer.New(l.store)
 	c.add(enforcer.Run, enforcer.Stop)
 	reaper := taskreaper.New(l.store)
 	c.add(func() { reaper.Run(ctx) }, reaper.Stop)
-	run("orchestrator", orchestrator.New(l.store, l.quorum.self, l.log).Run)
+	run("orchestrator", orchestrator.New(l.store, l.id.NodeID(), l.log).Run)
 	job := jobs.NewOrchestrator(l.store)
 	c.add(func() { job.Run(ctx) }, job.Stop)
 	return c
@@ -167,7 +162,7 @@ func (l *leadership) start(ctx context.Context) *components {
 func (l *leadership) dispatcherConfig() *dispatcher.Config {
 	config := dispatcher.DefaultConfig()
 	l.store.View(func(tx store.ReadTx) {
-		c := store.GetCluster(tx, l.access.id.clusterID())
+		c := store.GetCluster(tx, l.id.ClusterID())
 		if c == nil {
 			return
 		}
@@ -178,40 +173,27 @@ func (l *leadership) dispatcherConfig() *dispatcher.Config {
 	return config
 }
 
-// raiseHeartbeat raises a heartbeat period below minHeartbeat, which older
+// raiseHeartbeat raises a heartbeat period below guard.MinHeartbeat, which older
 // versions accepted.
 func (l *leadership) raiseHeartbeat() error {
 	return l.store.Update(func(tx store.Tx) error {
-		c := store.GetCluster(tx, l.access.id.clusterID())
-		if c == nil || checkHeartbeat(&c.Spec) == nil {
+		c := store.GetCluster(tx, l.id.ClusterID())
+		if c == nil || guard.CheckHeartbeat(&c.Spec) == nil {
 			return nil
 		}
-		l.log.Warn("heartbeat period too short: raising it", "period", minHeartbeat)
+		l.log.Warn("heartbeat period too short: raising it", "period", guard.MinHeartbeat)
 		c = c.Copy()
-		c.Spec.Dispatcher.HeartbeatPeriod = gogotypes.DurationProto(minHeartbeat)
+		c.Spec.Dispatcher.HeartbeatPeriod = gogotypes.DurationProto(guard.MinHeartbeat)
 		return store.UpdateCluster(tx, c)
 	})
-}
-
-// checkHeartbeat returns an error for a heartbeat period that nodes could not keep. No period
-// means SwarmKit's default.
-func checkHeartbeat(spec *api.ClusterSpec) error {
-	period := spec.Dispatcher.HeartbeatPeriod
-	if period == nil {
-		return nil
-	}
-	if d, err := gogotypes.DurationFromProto(period); err != nil || d < minHeartbeat {
-		return status.Errorf(codes.InvalidArgument, "the dispatcher's heartbeat period must be at least %v", minHeartbeat)
-	}
-	return nil
 }
 
 // awaitDispatcher waits until the dispatcher accepts calls. An agent that connects earlier is
 // refused, and then backs off for longer than necessary.
 func (l *leadership) awaitDispatcher(ctx context.Context) error {
 	for {
-		lctx, _ := l.access.asLocal(ctx)
-		_, err := l.dispatcher.Heartbeat(lctx, &api.HeartbeatRequest{})
+		lctx, _ := l.access.AsLocal(ctx)
+		_, err := l.services.Dispatcher.Heartbeat(lctx, &api.HeartbeatRequest{})
 		if status.Code(err) != codes.Aborted {
 			return nil
 		}

@@ -4,8 +4,6 @@ package cluster
 
 import (
 	"context"
-	"errors"
-	"os"
 
 	"github.com/containerd/errdefs"
 )
@@ -48,22 +46,6 @@ func (n *Node) Leave(ctx context.Context, force bool) error {
 		next.use()
 		return startCluster(n.cfg.StateDir, clusterRecord{Inactive: true, Seed: clusterSeed{Networks: networks}})
 	})
-}
-
-// startCluster replaces the cluster in the state directory by a new one, which the next
-// membership creates.
-func startCluster(stateDir string, record clusterRecord) error {
-	d := dirsOf(stateDir)
-	// An empty directory for the next certificates makes finishChange remove the current ones;
-	// without certificates the node starts a new cluster.
-	if err := errors.Join(os.RemoveAll(d.nextCertificates), os.MkdirAll(d.nextCertificates, 0o700)); err != nil {
-		return err
-	}
-	record.Left = true
-	if err := writeRecord(d.nextRecord, record); err != nil {
-		return err
-	}
-	return finishChange(stateDir)
 }
 
 // ForceNewCluster makes this manager the only node of a new cluster, with everything in its

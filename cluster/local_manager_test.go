@@ -42,7 +42,7 @@ func TestLeaderlessManager(t *testing.T) {
 	})
 	// This is its agent's session with the leader. The next heartbeat would end
 	// it.
-	closeConn(n.m(), l.AdvertiseAddr())
+	closeConns(n, l)
 	everywhere := replicas("web", 0)
 	everywhere.Mode = &api.ServiceSpec_Global{Global: &api.GlobalService{}}
 	create(t, leader(t, nodes[(lone+1)%3], nodes[(lone+2)%3]), everywhere)
@@ -57,26 +57,25 @@ func TestLeaderlessManager(t *testing.T) {
 	}
 }
 
-// cutRaft cuts raft's connections from one manager to another, and no others.
+// cutRaft cuts raft's connections from one manager to another. Others are opened again.
 func cutRaft(from, to *running) {
 	m, addr := from.m(), to.AdvertiseAddr()
-	known := *m.streams.member.Load()
+	known := *m.streams.Member.Load()
 	but := func(at string) string {
 		if at == addr {
 			return ""
 		}
 		return known(at)
 	}
-	m.streams.member.Store(&but)
-	closeConn(m, addr+"/"+to.NodeID())
+	m.streams.Member.Store(&but)
+	closeConns(from, to)
 }
 
-// closeConn closes a manager's connection to another node.
-func closeConn(m *membership, key string) {
-	m.conns.mu.Lock()
-	defer m.conns.mu.Unlock()
-	if conn := m.conns.open[key]; conn != nil {
-		conn.Close()
-		delete(m.conns.open, key)
+// closeConns closes a manager's connections to another one.
+func closeConns(from, to *running) {
+	others := map[string]bool{}
+	for _, p := range from.Managers() {
+		others[p.Addr] = p.NodeID != to.NodeID()
 	}
+	from.m().conns.KeepManagers(others)
 }

@@ -16,16 +16,20 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 	"github.com/moby/swarmkit/v2/ca"
 	"github.com/moby/swarmkit/v2/connectionbroker"
-	"github.com/moby/swarmkit/v2/manager/dispatcher"
-	"github.com/moby/swarmkit/v2/manager/logbroker"
 	"github.com/moby/swarmkit/v2/manager/state/store"
 	"github.com/moby/swarmkit/v2/remotes"
 	"golang.org/x/sync/errgroup"
 	"google.golang.org/grpc"
 
-	"satld/cluster/peers"
+	"satld/cluster/internal/guard"
+	"satld/cluster/internal/keys"
+	"satld/cluster/internal/peertraffic"
+	"satld/cluster/internal/rpc"
+	"satld/cluster/internal/volumestate"
 	"satld/internal/limits"
+	"satld/internal/storewatch"
 	"satld/raft"
+	"satld/swarmspec"
 )
 
 // membership is this node's part in one cluster, in one role. It ends when the node leaves,
@@ -40,34 +44,34 @@ type membership struct {
 	advertise string
 	listener  net.Listener // for other nodes
 
-	id     *identity
+	id     *keys.Identity
 	record *recordFile
 	store  *store.MemoryStore
 	tasks  *taskDB
 	broker *connectionbroker.Broker // the agent's connections to managers
-	conns  *conns
-	http   *nodeHTTP
+	conns  *rpc.Conns
+	http   *rpc.HTTP
 
-	calls    *callRouter
-	servers  *servers
-	conn     *grpc.ClientConn // to this node's own servers
-	ready    *readiness
-	managers *knownManagers
-	traffic  *peerTraffic
-	cert     *certRenewer
-	agent    *taskAgent
-	volumes  *volumeReporter
-	moves    begunMoves // as the leader
-	local    *localManager
+	calls        *rpc.Router
+	servers      *rpc.Servers
+	conn         *grpc.ClientConn // to this node's own servers
+	ready        *readiness
+	managers     *knownManagers
+	traffic      *peertraffic.Exchange
+	cert         *certRenewer
+	agent        *taskAgent
+	volumes      *volumestate.Reporter
+	volumeLeader *volumestate.Leader
+	local        *localManager
 
 	// These are nil on a worker.
 	raft       *raft.Proposer
-	streams    *streams
-	quorum     *quorum
+	streams    *rpc.Streams
+	quorum     *rpc.Quorum
 	joiner     *raftJoiner
 	leadership *leadership
 
-	keeper *keyKeeper
+	keeper *keys.Keeper
 
 	locked  bool // this manager needs the unlock key; see openLocked
 	closing sync.Once
@@ -90,24 +94,24 @@ func openMembership(ctx context.Context, cfg Config, log *slog.Logger, listener 
 	}
 	dirs := dirsOf(cfg.StateDir)
 	if state.lostStore {
-		if err := preserveCertificates(dirs.certificates); err != nil {
+		if err := keys.PreserveCertificates(dirs.certificates); err != nil {
 			return nil, fmt.Errorf("preserve the certificates of the cluster whose store is missing: %w", err)
 		}
 	}
 	m.record = state.record
-	m.id, err = openIdentity(ctx, dirs.certificates, !state.hasStore && !state.joined, cfg.CertValidity, unlock)
+	m.id, err = keys.OpenIdentity(ctx, dirs.certificates, !state.hasStore && !state.joined, cfg.CertValidity, unlock)
 	if err == ErrLocked {
 		return m, m.openLocked()
 	}
 	if err != nil {
 		return nil, err
 	}
-	m.conns = newConns(m.id.sec)
+	m.conns = rpc.NewConns(m.id.Sec)
 	m.broker = connectionbroker.New(remotes.NewRemotes(m.record.managers()...))
 	if m.tasks, err = openTaskDB(cfg.StateDir, log); err != nil {
 		return nil, err
 	}
-	if m.id.manager() {
+	if m.id.Manager() {
 		if state.lostStore {
 			logLostStore(dirs.raft, m.tasks.DB, log)
 		}
@@ -117,7 +121,7 @@ func openMembership(ctx context.Context, cfg Config, log *slog.Logger, listener 
 		if err = os.RemoveAll(dirs.raft); err != nil {
 			err = fmt.Errorf("remove the store of an earlier role: %w", err)
 		} else {
-			err = m.id.keys.dropStoreKeys(m.id.keys.storeKeys())
+			err = m.id.File.DropStoreKeys(m.id.File.StoreKeys())
 		}
 		m.store = store.NewMemoryStore(nil)
 	}
@@ -129,14 +133,14 @@ func openMembership(ctx context.Context, cfg Config, log *slog.Logger, listener 
 
 // openRaft opens a manager's store.
 func (m *membership) openRaft(state savedState) (err error) {
-	self := m.id.nodeID()
-	keys, err := m.id.keys.savedStoreKeys()
+	self := m.id.NodeID()
+	saved, err := m.id.File.SavedStoreKeys()
 	if err != nil {
 		return err
 	}
-	m.streams = newStreams(m.advertise, m.conns)
+	m.streams = rpc.NewStreams(m.advertise, m.conns)
 	m.raft, err = raft.Open(raft.Config{
-		Dir: dirsOf(m.cfg.StateDir).raft, Keys: keys, ID: self, Addr: m.advertise, Stream: m.streams,
+		Dir: dirsOf(m.cfg.StateDir).raft, Keys: saved, ID: self, Addr: m.advertise, Stream: m.streams,
 		Bootstrap: !state.joined, ForceNewCluster: m.cfg.ForceNewCluster && state.hasStore, Logger: m.log,
 		SnapshotThreshold: m.cfg.compact, TrailingLogs: m.cfg.compact, ProposeTimeout: m.cfg.proposeTimeout,
 		Forced: func(tx store.Tx) error { return demoteOthers(tx, self) },
@@ -148,37 +152,35 @@ func (m *membership) openRaft(state savedState) (err error) {
 		return err
 	}
 	m.store = m.raft.Store()
-	m.quorum = newQuorum(m.raft, self, m.conns)
+	m.quorum = rpc.NewQuorum(m.raft, self, m.conns)
 	return nil
 }
 
 // connect creates and connects the parts of a node. joined means that the node has joined
 // others.
 func (m *membership) connect(joined bool) (err error) {
-	self, cfg, log := m.id.nodeID(), m.cfg, m.log
-	applied := appliedIndex{raft: m.raft, closed: m.closed}
-	access := &access{id: m.id, store: m.store, advertise: m.advertise}
-	m.calls = &callRouter{access: access, conns: m.conns, remotes: m.broker.Remotes(), quorum: m.quorum, handlers: make(map[string]call)}
+	self, cfg, log := m.id.NodeID(), m.cfg, m.log
+	applied := rpc.AppliedIndex{Raft: m.raft, Closed: m.closed}
+	access := &rpc.Access{Sec: m.id.Sec, Store: m.store, Advertise: m.advertise}
+	m.calls = &rpc.Router{Access: access, Conns: m.conns, Remotes: m.broker.Remotes(), Quorum: m.quorum, Handlers: make(map[string]rpc.Call)}
 	m.managers = &knownManagers{self: self, advertise: m.advertise, record: m.record, remotes: m.broker.Remotes(), quorum: m.quorum, log: log}
-	m.traffic = &peerTraffic{
-		self: self, host: cmp.Or(m.record.get().DataPath, hostOf(m.advertise)), table: cfg.Traffic, reports: cfg.reports, reach: cfg.Reach,
-		conns: m.conns, remotes: m.broker.Remotes(), managers: m.managers,
-		observer: newObserver(cfg.NodeHealth, m.conns, log), store: m.store, log: log,
-	}
-	m.traffic.confirmer, m.traffic.detector = m.traffic.newConfirmer(), m.traffic.newDetector()
+	m.traffic = peertraffic.New(peertraffic.Config{
+		Self: self, Host: cmp.Or(m.record.get().DataPath, hostOf(m.advertise)), Table: cfg.Traffic, Reports: cfg.reports, Settings: cfg.NodeHealth, Reach: cfg.Reach,
+		Conns: m.conns, Remotes: m.broker.Remotes(), Managers: m.managers.otherAddrs, Store: m.store, Manager: m.raft != nil, Log: log,
+	})
 	m.ready = &readiness{self: self, raft: m.raft, calls: m.calls, applied: applied, loaded: make(chan struct{})}
 	m.local = &localManager{broker: m.broker, log: log}
-	m.cert = &certRenewer{TLSRenewer: ca.NewTLSRenewer(m.id.sec, m.broker, m.id.paths.RootCA), id: m.id, local: m.local, log: log}
+	m.cert = &certRenewer{TLSRenewer: ca.NewTLSRenewer(m.id.Sec, m.broker, m.id.Paths.RootCA), id: m.id, local: m.local, log: log}
 	m.agent = &taskAgent{
 		executor: addressedExecutor{cfg.Executor, m.advertise, m.record.get().DataPath}, hostname: cfg.Hostname,
 		id: m.id, broker: m.broker, tasks: m.tasks, cert: m.cert, log: log,
 	}
-	m.volumes = newVolumeReporter(cfg.Volumes, m.calls, cfg.reports.Boot(), log)
+	m.volumes = volumestate.NewReporter(cfg.Volumes, m.calls, cfg.reports.Boot(), log)
+	m.volumeLeader = &volumestate.Leader{Store: m.store, Raft: m.raft, Nudge: m.nudgeVolumes}
 	m.registerCalls()
-	m.conns.unary = []grpc.UnaryClientInterceptor{applied.awaitWrite}
-	m.http = newNodeHTTP(self, m.conns, m.addrOfNode, cfg.NodeAPI, log)
-	m.servers = newServers(nodeServer{m.calls, m.streams, m.http}, applied, log)
-	if m.conn, err = m.servers.dialLocal(applied); err != nil {
+	m.http = rpc.NewHTTP(self, m.conns, m.addrOfNode, cfg.NodeAPI, log)
+	m.servers = rpc.NewServers(m.calls, m.streams, m.http, applied, log)
+	if m.conn, err = m.servers.DialLocal(applied); err != nil {
 		return err
 	}
 	m.local.conn = m.conn
@@ -189,53 +191,47 @@ func (m *membership) connect(joined bool) (err error) {
 }
 
 // connectManager creates the parts that only a manager has.
-func (m *membership) connectManager(access *access, applied appliedIndex, joined bool) {
-	m.traffic.directory = &peers.Directory{Boot: m.cfg.reports.Boot()}
-	m.keeper = &keyKeeper{id: m.id, store: m.store, raft: m.raft, cert: m.cert, log: m.log}
+func (m *membership) connectManager(access *rpc.Access, applied rpc.AppliedIndex, joined bool) {
+	m.keeper = &keys.Keeper{ID: m.id, Store: m.store, Raft: m.raft, Renew: m.cert.Renew, Log: m.log}
 	m.leadership = &leadership{
-		access: access, quorum: m.quorum, store: m.store, stateDir: m.cfg.StateDir, pool: m.cfg.OverlayPool, certValidity: m.cfg.CertValidity, log: m.log,
-		rotation:   m.cfg.KeyRotation,
-		wanted:     m.record.get().Seed,
-		dispatcher: dispatcher.New(), ca: &caServer{Server: ca.NewServer(m.store, m.id.sec), store: m.store, unlockKey: m.keeper.keyInUse}, logs: logbroker.New(m.store),
-		up: make(chan struct{}),
+		id: m.id, access: access, quorum: m.quorum, store: m.store, stateDir: m.cfg.StateDir, pool: m.cfg.OverlayPool, certValidity: m.cfg.CertValidity, log: m.log,
+		rotation: m.cfg.KeyRotation,
+		wanted:   m.record.get().Seed,
+		services: guard.Register(m.servers, access, m.quorum, m.keeper.InUse, m.log),
+		up:       make(chan struct{}),
 	}
 	m.ready.leaderUp, m.agent.leaderUp = m.leadership.up, m.leadership.up
 	m.joiner = &raftJoiner{
-		self: m.id.nodeID(), advertise: m.advertise, raft: m.raft, conns: m.conns, managers: m.managers,
+		self: m.id.NodeID(), advertise: m.advertise, raft: m.raft, conns: m.conns, managers: m.managers,
 		calls: m.calls, applied: applied, cert: m.cert, log: m.log,
 	}
 	m.joiner.caughtUp.Store(!m.raft.Empty() || !joined)
-	m.servers.addManagerServices(m.leadership)
-	m.conns.unary = append(m.conns.unary, m.quorum.untilReplaced)
-	m.conns.stream = []grpc.StreamClientInterceptor{m.quorum.streamUntilReplaced}
 	m.local.use(true)
-	at := m.raft.MemberAt
-	m.streams.member.Store(&at) // from now on raft connects to other managers
 }
 
 // registerCalls registers the calls that this node answers.
 func (m *membership) registerCalls() {
-	calls := m.calls.handlers
+	calls := m.calls.Handlers
 	leader := &leaderHandlers{
-		self: m.id.nodeID(), store: m.store, raft: m.raft, pool: m.cfg.OverlayPool, copyImage: m.cfg.CopyImage,
-		moves: &m.moves, nudge: m.nudgeVolumes, log: m.log,
+		self: m.id.NodeID(), store: m.store, raft: m.raft, pool: m.cfg.OverlayPool, copyImage: m.cfg.CopyImage,
+		volumes: m.volumeLeader, log: m.log,
 	}
 	leader.register(calls)
-	m.traffic.register(calls)
-	calls[callCheckAddr] = handle(managerOnly, func(ctx context.Context, _ string, in addrCheck) (any, error) {
+	m.traffic.Register(calls)
+	calls[rpc.CallCheckAddr] = rpc.Handle(rpc.ManagerOnly, func(ctx context.Context, _ string, in addrCheck) (any, error) {
 		return nil, checkReachable(ctx, in.Addr)
 	})
-	calls[callGetLeader] = handle(managerOnly, func(context.Context, string, struct{}) (any, error) {
+	calls[rpc.CallGetLeader] = rpc.Handle(rpc.ManagerOnly, func(context.Context, string, struct{}) (any, error) {
 		if m.raft == nil {
-			return nil, errNotManager
+			return nil, rpc.ErrNotManager
 		}
 		id, addr := m.raft.Leader()
 		return api.Peer{NodeID: id, Addr: addr}, nil
 	})
-	calls[callAskVolumes] = handle(managerOnly, func(ctx context.Context, _ string, _ struct{}) (any, error) {
-		return nil, m.volumes.report(ctx, true)
+	calls[rpc.CallAskVolumes] = rpc.Handle(rpc.ManagerOnly, func(ctx context.Context, _ string, _ struct{}) (any, error) {
+		return nil, m.volumes.Report(ctx, true)
 	})
-	calls[callGetHealth] = handle(managerOnly, func(_ context.Context, _ string, serviceID string) (any, error) {
+	calls[rpc.CallGetHealth] = rpc.Handle(rpc.ManagerOnly, func(_ context.Context, _ string, serviceID string) (any, error) {
 		if m.cfg.Health == nil {
 			return nil, errdefs.ErrUnavailable.WithMessage("this node does not report the health of its tasks")
 		}
@@ -257,10 +253,10 @@ func (m *membership) run(ctx context.Context) error {
 	failed := make(chan error, 8)
 
 	// Each group stops before the one that it depends on.
-	stopServers := start(base, failed, func(ctx context.Context) error { return m.servers.run(ctx, m.listener) })
+	stopServers := start(base, failed, func(ctx context.Context) error { return m.servers.Run(ctx, m.listener) })
 	defer stopServers()
 	if m.raft != nil {
-		stopPublishing := start(base, failed, func(ctx context.Context) error { m.quorum.publish(ctx); return nil })
+		stopPublishing := start(base, failed, func(ctx context.Context) error { m.quorum.Publish(ctx); return nil })
 		defer stopPublishing()
 		stopRaft := start(base, failed, func(ctx context.Context) error { return m.raft.Run(ctx, m.leadership.run) })
 		defer stopRaft()
@@ -271,13 +267,13 @@ func (m *membership) run(ctx context.Context) error {
 		g.Go(func() error { return m.agent.run(ctx) })
 		g.Go(func() error { return m.ready.load(ctx) })
 		g.Go(func() error { return m.managers.run(ctx) })
-		g.Go(func() error { return m.traffic.run(ctx, m.ready.loaded) })
-		g.Go(func() error { return m.volumes.loop(ctx) })
+		g.Go(func() error { return m.traffic.Run(ctx, m.ready.loaded) })
+		g.Go(func() error { return m.volumes.Run(ctx) })
 		if m.raft != nil {
 			g.Go(func() error { return m.joiner.run(ctx) })
 			g.Go(func() error { return m.tuneRaft(ctx) })
 			g.Go(func() error { return limits.PaceCollector(ctx) })
-			g.Go(func() error { return m.keeper.run(ctx) })
+			g.Go(func() error { return m.keeper.Run(ctx) })
 			g.Go(func() error { return m.local.watch(ctx, m.ready) })
 		}
 		return g.Wait()
@@ -327,11 +323,11 @@ func (m *membership) close() error {
 			m.conn.Close()
 		}
 		if m.servers != nil {
-			m.servers.pipe.Close()
+			m.servers.Pipe.Close()
 		}
 		m.listener.Close()
 		if m.quorum != nil {
-			m.quorum.close()
+			m.quorum.Close()
 		}
 		if m.raft != nil {
 			err = errors.Join(err, m.raft.Close())
@@ -340,17 +336,58 @@ func (m *membership) close() error {
 			m.streams.Close()
 		}
 		if m.http != nil {
-			m.http.close()
+			m.http.Close()
 		}
 		if m.conns != nil {
-			m.conns.close()
+			m.conns.Close()
 		}
 		if m.tasks != nil {
 			err = errors.Join(err, m.tasks.Close())
 		}
 		if m.id != nil {
-			_ = m.id.close()
+			_ = m.id.Close()
 		}
 	})
 	return err
+}
+
+// addrOfNode returns the address that a node advertises.
+func (m *membership) addrOfNode(nodeID string) (string, error) {
+	var addr string
+	m.store.View(func(tx store.ReadTx) { addr = swarmspec.EngineLabel(store.GetNode(tx, nodeID), AddrLabel) })
+	if addr == "" {
+		return "", fmt.Errorf("find address of node %s: %w", nodeID, errdefs.ErrNotFound)
+	}
+	return addr, nil
+}
+
+// tuneRaft applies the raft settings of the cluster's spec to this manager until ctx is done:
+// how often it makes a snapshot, and how many entries it keeps for slow followers.
+func (m *membership) tuneRaft(ctx context.Context) error {
+	if m.cfg.compact != 0 {
+		return nil // a test has its own settings
+	}
+	watch, cancel := storewatch.Watch(m.store.WatchQueue(), api.EventCreateCluster{}, api.EventUpdateCluster{})
+	defer cancel()
+	var applied api.RaftConfig
+	for {
+		var wanted api.RaftConfig
+		m.store.View(func(tx store.ReadTx) {
+			if c := store.GetCluster(tx, m.id.ClusterID()); c != nil {
+				wanted = c.Spec.Raft
+			}
+		})
+		if wanted != applied {
+			if err := m.raft.Tune(wanted.SnapshotInterval, wanted.LogEntriesForSlowFollowers); err != nil {
+				m.log.Warn("cannot apply raft settings", "err", err)
+			}
+			applied = wanted
+		}
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-watch:
+			storewatch.Drain(watch)
+		}
+	}
 }

@@ -21,6 +21,7 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
+	"satld/cluster/allocator"
 	"satld/cluster/peers"
 )
 
@@ -43,7 +44,7 @@ func methodsOf(t testing.TB, server *grpc.Server) (out [][]method) {
 		var methods []method
 		for _, m := range info.Methods {
 			request := requests[m.Name]
-			if request == nil && service != nodeService.ServiceName {
+			if request == nil && service != "satl.Peer" {
 				t.Fatalf("the request of %s/%s is not known", service, m.Name)
 			}
 			methods = append(methods, method{"/" + service + "/" + m.Name, request})
@@ -124,7 +125,7 @@ func (g generator) word() string {
 func (g generator) body() []byte {
 	report := peers.Report{Boot: g.word(), Seq: g.Uint64(), Tasks: map[string]peers.State{g.word(): peers.State(g.word())}}
 	values := []any{
-		attachment{Network: g.word(), Container: g.word()}, taskReport{Task: g.word(), Report: []byte(`{}`)}, g.word(), report,
+		allocator.Attachment{Network: g.word(), Container: g.word()}, taskReport{Task: g.word(), Report: []byte(`{}`)}, g.word(), report,
 		joinRequest{Addr: g.word()}, taskReadiness{Task: g.word()}, addrCheck{}, struct{}{}, nil, g.number(), []byte(g.word()),
 	}
 	b, _ := json.Marshal(values[g.IntN(len(values))]) // cannot fail
@@ -145,7 +146,7 @@ func (g generator) fill(v reflect.Value, depth int) {
 			usual, known := g.usual[f.Name]
 			_, enum, isEnum := strings.Cut(f.Tag.Get("protobuf"), ",enum=")
 			switch {
-			case strings.HasPrefix(f.Name, "XXX_"):
+			case strings.HasPrefix(f.Name, "X_"):
 			case known && f.Type.Kind() == reflect.String && g.IntN(8) > 0:
 				v.Field(i).SetString(usual)
 			case isEnum && f.Type.Kind() == reflect.Int32 && g.IntN(16) > 0:
@@ -201,12 +202,12 @@ func (g generator) fill(v reflect.Value, depth int) {
 
 // choose sets one of the fields of a oneof.
 func (g generator) choose(message, field reflect.Value, depth int) {
-	of, ok := message.Addr().Interface().(interface{ XXX_OneofWrappers() []any })
+	of, ok := message.Addr().Interface().(interface{ X_OneofWrappers() []any })
 	if !ok || depth > 12 || g.IntN(5) == 0 {
 		return
 	}
 	var kinds []reflect.Type
-	for _, w := range of.XXX_OneofWrappers() {
+	for _, w := range of.X_OneofWrappers() {
 		if t := reflect.TypeOf(w); t.AssignableTo(field.Type()) {
 			kinds = append(kinds, t)
 		}

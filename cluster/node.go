@@ -5,18 +5,24 @@ package cluster
 import (
 	"cmp"
 	"context"
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"log/slog"
+	"net/http"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/moby/swarmkit/v2/api"
 	swarmid "github.com/moby/swarmkit/v2/identity"
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
+	"satld/cluster/internal/failures"
+	"satld/cluster/internal/rpc"
 	"satld/cluster/peers"
 	"satld/network/wireguard"
+	"satld/raft"
 	"satld/swarmspec"
 	"satld/traffic"
 )
@@ -26,7 +32,7 @@ type Node struct {
 	leaderClient
 	cfg      Config
 	log      *slog.Logger
-	listener *sharedListener
+	listener *rpc.Listener
 	listen   string // the address of listener, as it was given
 	changes  chan change
 	changing sync.Mutex // held during a join, init, leave or unlock
@@ -65,7 +71,7 @@ func Open(ctx context.Context, cfg Config) (*Node, error) {
 	}
 	cfg.AdvertiseAddr = at
 	n := &Node{cfg: cfg, log: cfg.Logger, changes: make(chan change)}
-	n.leaderClient = leaderClient{calls: func() *callRouter { return n.current.Load().calls }}
+	n.leaderClient = leaderClient{calls: func() *rpc.Router { return n.current.Load().calls }}
 	if n.log == nil {
 		n.log = slog.Default()
 	}
@@ -77,11 +83,11 @@ func Open(ctx context.Context, cfg Config) (*Node, error) {
 		return nil, err
 	}
 	n.listen = cmp.Or(record.get().Listen, cfg.ListenAddr)
-	if n.listener, err = listen(n.listen); err != nil {
+	if n.listener, err = rpc.Listen(n.listen); err != nil {
 		return nil, fmt.Errorf("%w (--listen-addr)", err)
 	}
 	if err := n.open(ctx); err != nil {
-		n.listener.close()
+		n.listener.Close()
 		return nil, err
 	}
 	return n, nil
@@ -98,9 +104,9 @@ func (n *Node) open(ctx context.Context) error {
 		return err
 	}
 	if last := n.current.Load(); last != nil && !last.locked {
-		n.unlock = append(n.unlock, last.id.keys.unlockKey())
+		n.unlock = append(n.unlock, last.id.File.UnlockKey())
 	}
-	m, err := openMembership(withLogger(ctx, n.log), n.cfg, n.log, n.listener.next(), advertise, n.unlock)
+	m, err := openMembership(withLogger(ctx, n.log), n.cfg, n.log, n.listener.Next(), advertise, n.unlock)
 	if err != nil {
 		return err
 	}
@@ -113,7 +119,7 @@ func (n *Node) open(ctx context.Context) error {
 
 // advertiseAddr returns the address to advertise for a listener. given, if any, takes
 // precedence over the configuration.
-func (n *Node) advertiseAddr(given string, on *sharedListener) (string, error) {
+func (n *Node) advertiseAddr(given string, on *rpc.Listener) (string, error) {
 	return advertiseAddr(cmp.Or(given, n.cfg.AdvertiseAddr), on.Addr(), localAddr)
 }
 
@@ -174,19 +180,19 @@ func (n *Node) change(ctx context.Context, apply func() error) error {
 // Close releases what Open acquired. Run calls it at its end.
 func (n *Node) Close() error {
 	var err error
-	n.closed.Do(func() { err = errors.Join(n.current.Load().close(), n.listener.close()) })
+	n.closed.Do(func() { err = errors.Join(n.current.Load().close(), n.listener.Close()) })
 	return err
 }
 
 // NodeID returns this node's ID, which is random and stored.
-func (n *Node) NodeID() string { return n.current.Load().id.nodeID() }
+func (n *Node) NodeID() string { return n.current.Load().id.NodeID() }
 
 // Active reports whether this node is part of a cluster. After it has left one, it is not, until
 // the next Join or Init. Then it has only a store of its own networks.
 func (n *Node) Active() bool { return !n.current.Load().record.get().Inactive }
 
 // ClusterID returns the cluster's ID, the same on all its nodes.
-func (n *Node) ClusterID() string { return n.current.Load().id.clusterID() }
+func (n *Node) ClusterID() string { return n.current.Load().id.ClusterID() }
 
 // Manager reports whether this node is a manager.
 func (n *Node) Manager() bool { return n.current.Load().manager() }
@@ -239,7 +245,7 @@ func (n *Node) ManagerStatus(nodeID string) *api.ManagerStatus {
 	if m.quorum == nil {
 		return nil
 	}
-	return m.quorum.status(nodeID)
+	return m.quorum.Status(nodeID)
 }
 
 // Managers returns the managers that this node knows, including itself if it is
@@ -249,13 +255,13 @@ func (n *Node) Managers() []api.Peer {
 	if m.quorum == nil {
 		return m.record.managers()
 	}
-	return m.quorum.managers()
+	return m.quorum.Managers()
 }
 
 // Verdict returns what this node knows about the health of a task on another node. It is ""
 // for its own tasks and unknown ones.
 func (n *Node) Verdict(taskID string) peers.Verdict {
-	return n.current.Load().traffic.observer.Verdict(taskID)
+	return n.current.Load().traffic.Observer.Verdict(taskID)
 }
 
 // AskHealth asks another node for the health of its tasks of a service, which is
@@ -267,16 +273,10 @@ func (n *Node) AskHealth(ctx context.Context, nodeID, serviceID string, out any)
 	if err != nil {
 		return err
 	}
-	if err := m.conns.callNode(ctx, nodeID, addr, callGetHealth, serviceID, out); err != nil {
+	if err := m.conns.CallNode(ctx, nodeID, addr, rpc.CallGetHealth, serviceID, out); err != nil {
 		return fmt.Errorf("ask node %s for the health of its tasks: %w", nodeID, err)
 	}
 	return nil
-}
-
-// ReportKeys tells the cluster this node's keys for encrypted networks, and which nodes it reaches with
-// the next one.
-func (n *Node) ReportKeys(ctx context.Context, keys []wireguard.Key, links wireguard.Links) error {
-	return n.current.Load().calls.askLeader(ctx, callReportKeys, keyReport{keys, links}, nil)
 }
 
 // FailureReports returns why tasks of a service's rollouts failed, ordered by the version of the
@@ -284,7 +284,7 @@ func (n *Node) ReportKeys(ctx context.Context, keys []wireguard.Key, links wireg
 func (n *Node) FailureReports(serviceID string) ([]FailureReport, error) {
 	var out []FailureReport
 	var err error
-	n.Store().View(func(tx store.ReadTx) { out, err = reportsOf(tx, serviceID) })
+	n.Store().View(func(tx store.ReadTx) { out, err = failures.Of(tx, serviceID) })
 	return out, err
 }
 
@@ -293,7 +293,7 @@ func (n *Node) FailureReports(serviceID string) ([]FailureReport, error) {
 func (n *Node) ServicesNamed(name string) (found []traffic.Backend) {
 	m := n.current.Load()
 	if m.raft == nil {
-		return m.traffic.servicesNamed(name)
+		return m.traffic.ServicesNamed(name)
 	}
 	m.store.View(func(tx store.ReadTx) {
 		services, _ := store.FindServices(tx, store.All) // fails only for invalid selectors
@@ -311,4 +311,48 @@ func (n *Node) ServicesNamed(name string) (found []traffic.Backend) {
 func (n *Node) RemoveNetwork(ctx context.Context, id string) error {
 	_, err := n.Control().RemoveNetwork(ctx, &api.RemoveNetworkRequest{NetworkID: id})
 	return err
+}
+
+// NodeClient returns an HTTP client for the API that another node serves to managers
+// (Config.NodeAPI). The host in a request's URL is ignored. Only a manager can use it, except for
+// the node itself. The error is ErrNotFound if the node's address is unknown.
+func (n *Node) NodeClient(nodeID string) (*http.Client, error) {
+	m := n.current.Load()
+	if nodeID != m.id.NodeID() {
+		if _, err := m.addrOfNode(nodeID); err != nil {
+			return nil, err
+		}
+	}
+	return m.http.Client(nodeID), nil
+}
+
+// ConfirmTraffic waits until the packet filters of the other reachable nodes hold the current
+// state of this node's backends, or ctx is done. It needs no leader. See peers.Confirmer.
+func (n *Node) ConfirmTraffic(ctx context.Context) error {
+	m := n.current.Load()
+	if m.locked {
+		return nil // it knows no other node
+	}
+	return m.traffic.Confirmer.Confirm(ctx)
+}
+
+// Status is what this node knows about its part in the cluster, for metrics.
+type Status struct {
+	Raft raft.Status // zero on a worker
+	// CertificateExpires is when this node's certificate does. It is renewed long before that.
+	CertificateExpires time.Time
+}
+
+// Status returns the current status.
+func (n *Node) Status() (s Status) {
+	m := n.current.Load()
+	if m.raft != nil {
+		s.Raft = m.raft.Status()
+	}
+	if own := m.id.Sec.ClientTLSCreds.Config().Certificates; len(own) > 0 {
+		if cert, err := x509.ParseCertificate(own[0].Certificate[0]); err == nil { // it is in use, so it can be parsed
+			s.CertificateExpires = cert.NotAfter
+		}
+	}
+	return s
 }

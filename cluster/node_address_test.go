@@ -9,6 +9,8 @@ import (
 
 	"github.com/containerd/errdefs"
 	"github.com/moby/swarmkit/v2/api"
+
+	"satld/cluster/internal/rpc"
 )
 
 // TestAskHealth checks that a manager can ask a worker, at the address in the
@@ -36,7 +38,7 @@ func TestAskHealth(t *testing.T) {
 	if err := manager.AskHealth(t.Context(), "unknown", "web", &answer); !errdefs.IsNotFound(err) {
 		t.Errorf("of no node: %v", err)
 	}
-	if err := worker.m().conns.callManager(t.Context(), manager.AdvertiseAddr(), callGetHealth, "web", &answer); err == nil {
+	if err := worker.m().conns.CallManager(t.Context(), manager.AdvertiseAddr(), rpc.CallGetHealth, "web", &answer); err == nil {
 		t.Errorf("a worker may ask, and gets %v", answer)
 	}
 }

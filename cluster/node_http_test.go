@@ -21,6 +21,8 @@ import (
 	"github.com/moby/swarmkit/v2/ca"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
+
+	"satld/cluster/internal/rpc"
 )
 
 // testAPI is a node's API. ended gets the error of each context of a request to /wait.
@@ -160,7 +162,7 @@ func TestNodeHTTP(t *testing.T) {
 	eventually(t, 10*time.Second, "all goroutines end", func() string {
 		stacks := make([]byte, 10<<20)
 		all := string(stacks[:runtime.Stack(stacks, true)])
-		for _, s := range []string{"nodeHTTP", "net/http.(*", "copyStream"} {
+		for _, s := range []string{"rpc.(*HTTP)", "net/http.(*", "copyStream"} {
 			if i := strings.Index(all, s); i >= 0 {
 				return all[max(0, i-1000):min(len(all), i+1000)]
 			}
@@ -191,9 +193,9 @@ func TestNodeHTTPRefusals(t *testing.T) {
 		t.Errorf("a worker: %v", err)
 	}
 	// It cannot connect either if it knows the address.
-	client := older.m().http
-	client.addrOf = func(string) (string, error) { return manager.AdvertiseAddr(), nil }
-	if _, err := client.dial(t.Context(), "", manager.NodeID()+":80"); status.Code(err) != codes.PermissionDenied {
+	client := rpc.NewHTTP(older.NodeID(), older.m().conns, func(string) (string, error) { return manager.AdvertiseAddr(), nil }, nil, testLogger())
+	defer client.Close()
+	if _, err := client.Client(manager.NodeID()).Get("http://any/name"); status.Code(err) != codes.PermissionDenied {
 		t.Errorf("a worker that connects: %v", err)
 	}
 	for _, at := range []*running{manager, older} {

@@ -16,6 +16,8 @@ import (
 	"github.com/moby/swarmkit/v2/ca"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
+
+	"satld/cluster/internal/keys"
 )
 
 func TestServiceRuns(t *testing.T) {
@@ -110,18 +112,18 @@ func TestRenewal(t *testing.T) {
 	n := startNode(t, dir, f, nil)
 	s := create(t, n, replicas("web", 1))
 	was := awaitLive(t, n, s.ID, 1)[0].ID
-	old, err := os.ReadFile(n.m().id.paths.Node.Cert)
+	old, err := os.ReadFile(n.m().id.Paths.Node.Cert)
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := ca.RenewTLSConfigNow(t.Context(), n.m().id.sec, n.m().broker, n.m().id.paths.RootCA); err != nil {
+	if err := ca.RenewTLSConfigNow(t.Context(), n.m().id.Sec, n.m().broker, n.m().id.Paths.RootCA); err != nil {
 		t.Fatal(err)
 	}
-	renewed, err := os.ReadFile(n.m().id.paths.Node.Cert)
+	renewed, err := os.ReadFile(n.m().id.Paths.Node.Cert)
 	if err != nil || string(renewed) == string(old) {
 		t.Fatalf("the certificate is the old one (%v)", err)
 	}
-	if id, _, err := certificateSubject(n.m().id.paths.Node.Cert); err != nil || id != n.NodeID() || n.m().id.nodeID() != id {
+	if id, _, err := keys.CertificateSubject(n.m().id.Paths.Node.Cert); err != nil || id != n.NodeID() || n.m().id.NodeID() != id {
 		t.Errorf("certificate of %s (%v), node %s", id, err, n.NodeID())
 	}
 	n.stop()
@@ -295,17 +297,17 @@ func TestCrashAtTheFirstStart(t *testing.T) {
 	if err := os.MkdirAll(filepath.Join(dir, "raft", "snapshots"), 0o700); err != nil {
 		t.Fatal(err)
 	}
-	id, err := openIdentity(t.Context(), filepath.Join(dir, "certificates"), true, 0, nil)
+	id, err := keys.OpenIdentity(t.Context(), filepath.Join(dir, "certificates"), true, 0, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer id.close()
+	defer id.Close()
 	if err := os.WriteFile(filepath.Join(dir, "raft", "raft.db"), nil, 0o600); err != nil {
 		t.Fatal(err)
 	}
 	n := startNode(t, dir, newFake(), nil)
-	if n.NodeID() != id.nodeID() {
-		t.Errorf("node %s instead of %s", n.NodeID(), id.nodeID())
+	if n.NodeID() != id.NodeID() {
+		t.Errorf("node %s instead of %s", n.NodeID(), id.NodeID())
 	}
 }
 
@@ -314,20 +316,20 @@ func TestCrashAtTheFirstStart(t *testing.T) {
 func TestStoreOfAnotherCluster(t *testing.T) {
 	dir := stateDir(t)
 	old := startNode(t, dir, newFake(), nil)
-	was := storeKeys(old.m().id.keys.storeKeys())
+	was := keys.StoreKeys(old.m().id.File.StoreKeys())
 	old.stop()
 	certificates := filepath.Join(dir, "certificates")
-	id, err := openIdentity(t.Context(), certificates, true, 0, nil)
+	id, err := keys.OpenIdentity(t.Context(), certificates, true, 0, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer id.close()
+	defer id.Close()
 	cfg := Config{StateDir: dir, ListenAddr: "127.0.0.1:0", Executor: newFake(), Logger: testLogger()}
 	if _, err := Open(t.Context(), cfg); err == nil || !strings.Contains(err.Error(), certificates) || !strings.Contains(err.Error(), filepath.Join(dir, "raft")) {
 		t.Errorf("open: %v", err)
 	}
 	// The same, but with the keys of the store.
-	if err := id.keys.ViewAndUpdateHeaders(func(ca.PEMKeyHeaders) (ca.PEMKeyHeaders, error) { return was, nil }); err != nil {
+	if err := id.File.ViewAndUpdateHeaders(func(ca.PEMKeyHeaders) (ca.PEMKeyHeaders, error) { return was, nil }); err != nil {
 		t.Fatal(err)
 	}
 	n, err := Open(t.Context(), cfg)
@@ -335,7 +337,7 @@ func TestStoreOfAnotherCluster(t *testing.T) {
 		t.Fatal(err)
 	}
 	err = n.Run(t.Context())
-	if err == nil || !strings.Contains(err.Error(), certificates) || !strings.Contains(err.Error(), filepath.Join(dir, "raft")) || !strings.Contains(err.Error(), id.clusterID()) {
+	if err == nil || !strings.Contains(err.Error(), certificates) || !strings.Contains(err.Error(), filepath.Join(dir, "raft")) || !strings.Contains(err.Error(), id.ClusterID()) {
 		t.Errorf("run: %v", err)
 	}
 }

@@ -4,12 +4,10 @@ package cluster
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/moby/swarmkit/v2/api"
@@ -33,34 +31,6 @@ func (f *filteredTraffic) Flush(context.Context) error {
 
 func (f *filteredTraffic) Health() error { return nil }
 
-// slowFilter is a packet filter that is written after a minute.
-type slowFilter struct {
-	written <-chan time.Time
-	problem error
-}
-
-func (f slowFilter) Health() error { return f.problem }
-
-func (f slowFilter) Flush(ctx context.Context) error {
-	select {
-	case <-f.written:
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
-	}
-}
-
-func TestFlushGivesUpOnBrokenFilter(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		for problem, want := range map[error]time.Duration{nil: time.Minute, errors.New("nft failed"): brokenFilterWait} {
-			begun := time.Now()
-			if err := flush(t.Context(), slowFilter{time.After(time.Minute), problem}); (err == nil) != (problem == nil) || time.Since(begun) != want {
-				t.Errorf("problem %v: %v after %v", problem, err, time.Since(begun))
-			}
-		}
-	})
-}
-
 // When ConfirmTraffic returns, the packet filters of a manager and of a worker without tasks
 // hold a task's stage. Nodes that are gone do not delay it.
 func TestConfirmTraffic(t *testing.T) {
@@ -78,7 +48,7 @@ func TestConfirmTraffic(t *testing.T) {
 	task := publisher(t, nodes[0], nodes[2])
 	eventually(t, 20*time.Second, "all nodes know each other and the task", func() string {
 		for i, n := range nodes {
-			page, _ := n.m().traffic.applied.Get()
+			page, _ := n.m().traffic.Applied.Get()
 			if len(page.Nodes) != 3 || i < 2 && !tables[i].awaitRemote(task, true, time.Second) {
 				return fmt.Sprint(page)
 			}

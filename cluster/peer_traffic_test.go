@@ -126,17 +126,18 @@ func TestWorkerCutOff(t *testing.T) {
 	passes := func() string { return strings.TrimPrefix(string(b.Verdict(task)), string(peers.Passes)) }
 	eventually(t, 20*time.Second, "the worker is answered", passes)
 
-	key, m := a.NodeID()+"@"+a.AdvertiseAddr(), b.m()
-	m.conns.mu.Lock()
-	m.conns.open[key].Close() // and stays in the map, so that calls fail
-	m.conns.mu.Unlock()
+	conn, err := b.m().conns.ToNode(a.NodeID(), a.AdvertiseAddr())
+	if err != nil {
+		t.Fatal(err)
+	}
+	conn.Close() // and the node keeps it, so that calls fail
 	if !worker.awaitRemote(task, false, 20*time.Second) {
 		t.Error("the worker sends traffic to a node that does not answer")
 	}
 	if v := b.Verdict(task); v != peers.Silent {
 		t.Errorf("the verdict is %q", v)
 	}
-	closeConn(m, key)
+	b.m().conns.KeepNodes(nil)
 	eventually(t, 20*time.Second, "it is answered again", passes)
 	if !worker.awaitRemote(task, true, 20*time.Second) {
 		t.Error("the worker sends no traffic to a node that answers again")

@@ -10,6 +10,8 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
+
+	"satld/cluster/internal/rpc"
 )
 
 // TestWorkerQuota checks that a worker cannot send large messages, or have too
@@ -20,16 +22,16 @@ func TestWorkerQuota(t *testing.T) {
 	n := startNode(t, stateDir(t), newFake(), nil)
 	w, other := addHostileWorker(t, n, "hostile"), addHostileWorker(t, n, "other")
 	conn := dialAs(t, n, w.certificate)
-	large := &api.HeartbeatRequest{SessionID: string(make([]byte, workerMessage))}
+	large := &api.HeartbeatRequest{SessionID: string(make([]byte, rpc.WorkerMessage))}
 	if _, err := api.NewDispatcherClient(conn).Heartbeat(t.Context(), large); status.Code(err) != codes.ResourceExhausted {
 		t.Errorf("a large message: %v", err)
 	}
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
 	// These streams never send a request.
-	refused := make(chan error, 2*workerCalls)
-	for i := range workerCalls + 50 {
-		if i == workerCalls/2 {
+	refused := make(chan error, 2*rpc.WorkerCalls)
+	for i := range rpc.WorkerCalls + 50 {
+		if i == rpc.WorkerCalls/2 {
 			conn = dialAs(t, n, w.certificate)
 		}
 		stream, err := api.NewLogBrokerClient(conn).PublishLogs(ctx)

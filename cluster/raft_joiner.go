@@ -13,6 +13,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"satld/cluster/internal/rpc"
 	"satld/internal/loop"
 	"satld/raft"
 )
@@ -38,10 +39,10 @@ type raftJoiner struct {
 	self      string
 	advertise string
 	raft      *raft.Proposer
-	conns     *conns
+	conns     *rpc.Conns
 	managers  *knownManagers
-	calls     *callRouter
-	applied   appliedIndex
+	calls     *rpc.Router
+	applied   rpc.AppliedIndex
 	cert      *certRenewer
 	caughtUp  atomic.Bool // the store contains what the leader's did at the join
 	log       *slog.Logger
@@ -61,7 +62,7 @@ func (j *raftJoiner) run(ctx context.Context) error {
 		switch index, err := j.join(ctx, empty); {
 		case err == nil:
 			empty = false
-			j.applied.await(ctx, index)
+			j.applied.Await(ctx, index)
 			j.caughtUp.Store(true)
 		case status.Code(err) == codes.PermissionDenied:
 			j.log.Info("node is no longer a manager", "reason", status.Convert(err).Message())
@@ -93,7 +94,7 @@ func (j *raftJoiner) join(ctx context.Context, empty bool) (index uint64, err er
 	var denials []error
 	err = status.Error(codes.Unavailable, "no other manager is known")
 	for _, p := range j.managers.others() {
-		err = j.conns.callManager(ctx, p.Addr, callJoinRaft, joinRequest{Addr: j.advertise, Empty: empty}, &index)
+		err = j.conns.CallManager(ctx, p.Addr, rpc.CallJoinRaft, joinRequest{Addr: j.advertise, Empty: empty}, &index)
 		switch status.Code(err) {
 		case codes.OK:
 			return index, nil
@@ -133,7 +134,7 @@ func (j *raftJoiner) leave(ctx context.Context) error {
 				return err
 			}
 		}
-		err := j.calls.askLeader(ctx, callLeaveRaft, struct{}{}, nil)
+		err := j.calls.AskLeader(ctx, rpc.CallLeaveRaft, struct{}{}, nil)
 		if err == nil || status.Code(err) == codes.FailedPrecondition || !loop.Sleep(ctx, joinRetry) {
 			return err
 		}

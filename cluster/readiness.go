@@ -8,6 +8,7 @@ import (
 
 	"github.com/containerd/errdefs"
 
+	"satld/cluster/internal/rpc"
 	"satld/internal/loop"
 	"satld/raft"
 )
@@ -26,8 +27,8 @@ type readiness struct {
 	self     string
 	raft     *raft.Proposer  // nil on a worker, which is always ready
 	leaderUp <-chan struct{} // closed once this node, as leader, accepts calls
-	calls    *callRouter
-	applied  appliedIndex
+	calls    *rpc.Router
+	applied  rpc.AppliedIndex
 	loaded   chan struct{} // closed once the store can be read
 }
 
@@ -109,9 +110,9 @@ func (r *readiness) current(ctx context.Context) bool {
 	ctx, cancel := context.WithTimeout(ctx, currentTimeout)
 	defer cancel()
 	var index uint64
-	if err := r.calls.askLeader(ctx, callGetIndex, struct{}{}, &index); err != nil {
+	if err := r.calls.AskLeader(ctx, rpc.CallGetIndex, struct{}{}, &index); err != nil {
 		return false // it no longer leads, or not yet
 	}
-	r.applied.await(ctx, index)
+	r.applied.Await(ctx, index)
 	return r.raft.GetVersion().Index >= index
 }

@@ -136,3 +136,23 @@ func (r *roleManager) setRole(id string, role api.NodeRole) error {
 		return store.UpdateNode(tx, node)
 	})
 }
+
+// demoteOthers makes all managers except one workers. That manager continues
+// alone: the votes and logs of the others are no longer valid.
+func demoteOthers(tx store.Tx, self string) error {
+	nodes, err := store.FindNodes(tx, store.All)
+	if err != nil {
+		return err
+	}
+	for _, n := range nodes {
+		if n.ID == self || n.Role != api.NodeRoleManager && n.Spec.DesiredRole != api.NodeRoleManager {
+			continue
+		}
+		n = n.Copy()
+		n.Role, n.Spec.DesiredRole, n.ManagerStatus = api.NodeRoleWorker, api.NodeRoleWorker, nil
+		if err := store.UpdateNode(tx, n); err != nil {
+			return err
+		}
+	}
+	return nil
+}

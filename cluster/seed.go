@@ -17,7 +17,10 @@ import (
 	"github.com/moby/swarmkit/v2/manager/dispatcher"
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
+	"satld/cluster/allocator"
+	"satld/cluster/internal/keys"
 	"satld/raft"
+	"satld/swarmspec"
 )
 
 // taskHistoryLimit is how many tasks of a slot are kept, including the running
@@ -33,14 +36,14 @@ const ingressName = "ingress"
 // itself with its keys and join tokens, and this node. A new cluster also gets its ingress
 // network.
 func (l *leadership) seed() error {
-	id := l.access.id
+	id := l.id
 	err := l.store.Update(func(tx store.Tx) error {
-		if store.GetCluster(tx, id.clusterID()) == nil {
+		if store.GetCluster(tx, id.ClusterID()) == nil {
 			if err := l.checkStore(tx); err != nil {
 				return err
 			}
 			if err := store.CreateCluster(tx, newCluster(id, l.wanted, l.pool, l.certValidity)); err != nil {
-				return fmt.Errorf("create cluster %s: %w", id.clusterID(), err)
+				return fmt.Errorf("create cluster %s: %w", id.ClusterID(), err)
 			}
 			if err := l.wanted.createNetworks(tx); err != nil {
 				return err
@@ -49,9 +52,9 @@ func (l *leadership) seed() error {
 				return fmt.Errorf("create network %s: %w", ingressName, err)
 			}
 		}
-		if store.GetNode(tx, id.nodeID()) == nil {
-			if err := store.CreateNode(tx, newManagerNode(id.nodeID(), l.wanted.VXLANPort)); err != nil {
-				return fmt.Errorf("create node %s: %w", id.nodeID(), err)
+		if store.GetNode(tx, id.NodeID()) == nil {
+			if err := store.CreateNode(tx, newManagerNode(id.NodeID(), l.wanted.VXLANPort)); err != nil {
+				return fmt.Errorf("create node %s: %w", id.NodeID(), err)
 			}
 		}
 		return nil
@@ -60,11 +63,11 @@ func (l *leadership) seed() error {
 		return fmt.Errorf("initialize the cluster's store: %w", err)
 	}
 	var cluster *api.Cluster
-	l.store.View(func(tx store.ReadTx) { cluster = store.GetCluster(tx, id.clusterID()) })
+	l.store.View(func(tx store.ReadTx) { cluster = store.GetCluster(tx, id.ClusterID()) })
 	if cluster == nil || len(cluster.RootCA.CAKey) == 0 {
 		return errors.New("the cluster's store lacks its root key: certificates cannot be renewed")
 	}
-	return id.forgetRootKey()
+	return id.ForgetRootKey()
 }
 
 // checkStore returns an error if the store belongs to another cluster than this node's
@@ -75,15 +78,15 @@ func (l *leadership) checkStore(tx store.ReadTx) error {
 		return err
 	}
 	return fmt.Errorf("the store in %s belongs to cluster %s, but the certificates in %s to cluster %s: restore both directories from the same copy",
-		filepath.Join(l.stateDir, "raft"), clusters[0].ID, filepath.Join(l.stateDir, "certificates"), l.access.id.clusterID())
+		filepath.Join(l.stateDir, "raft"), clusters[0].ID, filepath.Join(l.stateDir, "certificates"), l.id.ClusterID())
 }
 
-func newCluster(id *identity, seed clusterSeed, pool netip.Prefix, certValidity time.Duration) *api.Cluster {
+func newCluster(id *keys.Identity, seed clusterSeed, pool netip.Prefix, certValidity time.Duration) *api.Cluster {
 	certificates := ca.DefaultCAConfig()
 	if certValidity != 0 {
 		certificates.NodeCertExpiry = gogotypes.DurationProto(certValidity)
 	}
-	root := id.sec.RootCA()
+	root := id.Sec.RootCA()
 	pools := []string{pool.String()}
 	if len(seed.Pools) > 0 {
 		pools = nil
@@ -92,7 +95,7 @@ func newCluster(id *identity, seed clusterSeed, pool netip.Prefix, certValidity 
 		}
 	}
 	return &api.Cluster{
-		ID: id.clusterID(),
+		ID: id.ClusterID(),
 		Spec: api.ClusterSpec{
 			Annotations:   api.Annotations{Name: store.DefaultClusterName},
 			Orchestration: api.OrchestrationConfig{TaskHistoryRetentionLimit: taskHistoryLimit},
@@ -105,7 +108,7 @@ func newCluster(id *identity, seed clusterSeed, pool netip.Prefix, certValidity 
 			CAConfig: certificates,
 		},
 		RootCA: api.RootCA{
-			CAKey:      id.rootKey(),
+			CAKey:      id.RootKey(),
 			CACert:     root.Certs,
 			CACertHash: root.Digest.String(),
 			JoinTokens: api.JoinTokens{
@@ -114,7 +117,7 @@ func newCluster(id *identity, seed clusterSeed, pool netip.Prefix, certValidity 
 			},
 		},
 		DefaultAddressPool: pools,
-		SubnetSize:         cmp.Or(seed.SubnetSize, overlayBits),
+		SubnetSize:         cmp.Or(seed.SubnetSize, allocator.OverlayBits),
 		VXLANUDPPort:       cmp.Or(seed.VXLANPort, defaultVXLANPort),
 	}
 }
@@ -146,4 +149,49 @@ func newManagerNode(id string, vxlanPort uint32) *api.Node {
 		},
 		VXLANUDPPort: cmp.Or(vxlanPort, defaultVXLANPort),
 	}
+}
+
+// defaultVXLANPort is the UDP port of overlay networks, as in Docker.
+const defaultVXLANPort = 4789
+
+// clusterSeed has the settings that a cluster gets when it is created, and keeps. Zero values
+// select the defaults.
+type clusterSeed struct {
+	Pools      []netip.Prefix `json:"pools,omitempty"`      // for the subnets of overlay networks
+	SubnetSize uint32         `json:"subnetSize,omitempty"` // prefix length of such a subnet
+	VXLANPort  uint32         `json:"vxlanPort,omitempty"`  // UDP port of overlay networks
+	// Networks are the networks of this node alone (driver bridge), which it keeps when it
+	// leaves a cluster. Each is an encoded api.Network.
+	Networks [][]byte `json:"networks,omitempty"`
+}
+
+func (s clusterSeed) createNetworks(tx store.Tx) error {
+	for _, encoded := range s.Networks {
+		n := new(api.Network)
+		if err := n.Unmarshal(encoded); err != nil {
+			return fmt.Errorf("decode a network of this node: %w", err)
+		}
+		if err := store.CreateNetwork(tx, n); err != nil && !errors.Is(err, store.ErrExist) && !errors.Is(err, store.ErrNameConflict) {
+			return fmt.Errorf("create network %s: %w", n.Spec.Annotations.Name, err)
+		}
+	}
+	return nil
+}
+
+// localNetworks returns the networks in a store that exist on this node alone, encoded.
+func localNetworks(s *store.MemoryStore) (encoded [][]byte, err error) {
+	s.View(func(tx store.ReadTx) {
+		all, _ := store.FindNetworks(tx, store.All) // fails only for invalid selectors
+		for _, n := range all {
+			if swarmspec.IsOverlay(n) {
+				continue
+			}
+			var b []byte
+			if b, err = n.Marshal(); err != nil {
+				return
+			}
+			encoded = append(encoded, b)
+		}
+	})
+	return encoded, err
 }

@@ -333,3 +333,17 @@ func TestNetworks(t *testing.T) {
 	}
 	awaitLive(t, n, create(t, n, replicas("published", 1, ingress(8080, 80))).ID, 1)
 }
+
+func ingress(published, target uint32) *api.PortConfig {
+	return &api.PortConfig{Protocol: api.ProtocolTCP, PublishedPort: published, TargetPort: target, PublishMode: api.PublishModeIngress}
+}
+
+func published(s *api.Service) (out []uint32) {
+	if s.Endpoint == nil {
+		return nil
+	}
+	for _, p := range s.Endpoint.Ports {
+		out = append(out, p.PublishedPort)
+	}
+	return out
+}

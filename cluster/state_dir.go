@@ -8,6 +8,11 @@ import (
 	"os"
 	"path/filepath"
 
+	hraft "github.com/hashicorp/raft"
+	"github.com/moby/swarmkit/v2/ca"
+	"golang.org/x/sys/unix"
+
+	"satld/cluster/internal/keys"
 	"satld/raft"
 )
 
@@ -35,7 +40,7 @@ func dirsOf(stateDir string) stateDirs {
 // does not know.
 func finishChange(stateDir string) error {
 	d := dirsOf(stateDir)
-	if decided, err := fileExists(d.nextRecord); err != nil || !decided {
+	if decided, err := keys.FileExists(d.nextRecord); err != nil || !decided {
 		return err
 	}
 	next, err := readRecord(d.nextRecord)
@@ -51,7 +56,7 @@ func finishChange(stateDir string) error {
 		return fmt.Errorf("remove the previous cluster's store: %w", err)
 	}
 	// After a crash between the two renames below, the certificates are in place.
-	pending, err := fileExists(d.nextCertificates)
+	pending, err := keys.FileExists(d.nextCertificates)
 	if err != nil {
 		return err
 	}
@@ -116,18 +121,68 @@ func usedBefore(stateDir string) (bool, error) {
 		}
 	}
 	// The root's key is a file only until the store contains it (see seed).
-	cert, err := fileExists(filepath.Join(stateDir, "certificates", "swarm-node.crt"))
+	cert, err := keys.FileExists(filepath.Join(stateDir, "certificates", "swarm-node.crt"))
 	if err != nil || !cert {
 		return false, err
 	}
-	key, err := fileExists(filepath.Join(stateDir, "certificates", "swarm-root-ca.key"))
+	key, err := keys.FileExists(filepath.Join(stateDir, "certificates", "swarm-root-ca.key"))
 	return err == nil && !key, err
 }
 
-func fileExists(path string) (bool, error) {
-	_, err := os.Stat(path)
-	if errors.Is(err, os.ErrNotExist) {
-		return false, nil
+// ReadLog calls each for all entries in the store's log of a manager that is not running or locked. It
+// is for tests that check what the daemon has written.
+func ReadLog(stateDir string, each func(*hraft.Log)) error {
+	d := dirsOf(stateDir)
+	file, err := keys.OpenFile(ca.NewConfigPaths(d.certificates).Node, nil)
+	if err != nil {
+		return err
 	}
-	return err == nil, err
+	if _, _, err := file.Read(); err != nil {
+		return err
+	}
+	return raft.ReadLog(d.raft, file.StoreKeys(), each)
+}
+
+// LockState creates dir if necessary and locks it against other daemons, until
+// unlock or the end of the process. If it is locked, the error names the
+// process that holds the lock.
+func LockState(dir string) (unlock func(), err error) {
+	if err := os.MkdirAll(dir, 0o700); err != nil {
+		return nil, fmt.Errorf("create the state directory: %w", err)
+	}
+	path := filepath.Join(dir, "lock")
+	f, err := os.OpenFile(path, os.O_RDWR|os.O_CREATE|unix.O_CLOEXEC, 0o600)
+	if err != nil {
+		return nil, fmt.Errorf("lock the state directory: %w", err)
+	}
+	if err := unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB); err != nil {
+		defer f.Close()
+		if !errors.Is(err, unix.EWOULDBLOCK) {
+			return nil, fmt.Errorf("lock %s: %w", path, err)
+		}
+		holder := make([]byte, 32)
+		n, _ := f.ReadAt(holder, 0)
+		return nil, fmt.Errorf("another satld (pid %s) uses the state directory %s: "+
+			"stop it, or choose another directory with --state-dir", holder[:n], dir)
+	}
+	if err := f.Truncate(0); err == nil {
+		_, _ = f.WriteAt(fmt.Appendf(nil, "%d", os.Getpid()), 0) // only for the message above
+	}
+	return func() { f.Close() }, nil
+}
+
+// startCluster replaces the cluster in the state directory by a new one, which the next
+// membership creates.
+func startCluster(stateDir string, record clusterRecord) error {
+	d := dirsOf(stateDir)
+	// An empty directory for the next certificates makes finishChange remove the current ones;
+	// without certificates the node starts a new cluster.
+	if err := errors.Join(os.RemoveAll(d.nextCertificates), os.MkdirAll(d.nextCertificates, 0o700)); err != nil {
+		return err
+	}
+	record.Left = true
+	if err := writeRecord(d.nextRecord, record); err != nil {
+		return err
+	}
+	return finishChange(stateDir)
 }

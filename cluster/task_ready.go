@@ -8,7 +8,7 @@ import (
 	"github.com/moby/swarmkit/v2/manager/state/store"
 )
 
-// taskReadiness is the body of callSetTaskReady.
+// taskReadiness is the body of rpc.CallSetTaskReady.
 type taskReadiness struct {
 	Task  string
 	Ready bool

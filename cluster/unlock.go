@@ -13,8 +13,13 @@ import (
 	"github.com/moby/swarmkit/v2/manager/state/store"
 	"github.com/moby/swarmkit/v2/remotes"
 
+	"satld/cluster/internal/keys"
+	"satld/cluster/internal/rpc"
 	"satld/internal/loop"
 )
+
+// ErrLocked is Docker's error for a manager that needs the unlock key.
+var ErrLocked = keys.ErrLocked
 
 // Errors of Unlock and Leave. Their texts are Docker's.
 var (
@@ -41,7 +46,7 @@ func (n *Node) Unlock(ctx context.Context, key string) error {
 		return errdefs.ErrInvalidArgument.WithMessage(err.Error())
 	}
 	paths := ca.NewConfigPaths(dirsOf(n.cfg.StateDir).certificates)
-	if _, err := openKeyFile(paths.Node, [][]byte{unlock}); err == ErrLocked {
+	if _, err := keys.OpenFile(paths.Node, [][]byte{unlock}); err == ErrLocked {
 		return errWrongKey
 	} else if err != nil {
 		return err
@@ -57,9 +62,9 @@ func (n *Node) Unlock(ctx context.Context, key string) error {
 func (n *Node) UnlockKey() (string, error) {
 	m := n.current.Load()
 	if m.keeper == nil {
-		return "", errNotManager
+		return "", rpc.ErrNotManager
 	}
-	key := clusterUnlockKey(m.store, m.id.clusterID())
+	key := m.keeper.Wanted()
 	if key.KEK == nil {
 		return "", nil
 	}
@@ -71,14 +76,14 @@ func (n *Node) UnlockKey() (string, error) {
 func (n *Node) UseUnlockKey(ctx context.Context) error {
 	m := n.current.Load()
 	if m.keeper == nil {
-		return errNotManager
+		return rpc.ErrNotManager
 	}
-	if key := clusterUnlockKey(m.store, m.id.clusterID()); !key.usable() {
-		if err := m.calls.askLeader(ctx, callUseUnlockKey, readMark(key.KEK), nil); err != nil {
+	if key := m.keeper.Wanted(); !key.Usable() {
+		if err := m.calls.AskLeader(ctx, rpc.CallUseUnlockKey, keys.ReadMark(key.KEK), nil); err != nil {
 			return fmt.Errorf("start to use the unlock key: %w", err)
 		}
 	}
-	for !m.keeper.current() {
+	for !m.keeper.Current() {
 		if !loop.Sleep(ctx, readyPoll) {
 			return errdefs.ErrUnavailable.WithMessage("this manager's files are not yet protected as the cluster wants it: see the log")
 		}
@@ -89,7 +94,7 @@ func (n *Node) UseUnlockKey(ctx context.Context) error {
 // UsesUnlockKey reports whether this manager's files are protected as the cluster wants it.
 func (n *Node) UsesUnlockKey() bool {
 	k := n.current.Load().keeper
-	return k != nil && k.current()
+	return k != nil && k.Current()
 }
 
 // openLocked opens a membership without its store and its keys. It knows no other node and accepts no
@@ -97,41 +102,14 @@ func (n *Node) UsesUnlockKey() bool {
 func (m *membership) openLocked() (err error) {
 	m.locked = true
 	m.listener.Close()
-	if m.id, err = placeholderIdentity(dirsOf(m.cfg.StateDir).certificates); err != nil {
+	if m.id, err = keys.PlaceholderIdentity(dirsOf(m.cfg.StateDir).certificates); err != nil {
 		return err
 	}
-	m.conns = newConns(m.id.sec)
+	m.conns = rpc.NewConns(m.id.Sec)
 	m.broker = connectionbroker.New(remotes.NewRemotes())
 	m.store = store.NewMemoryStore(nil)
 	if err := m.connect(true); err != nil {
 		return err
 	}
-	return m.servers.pipe.Close()
+	return m.servers.Pipe.Close()
 }
-
-// placeholderIdentity returns an identity with this node's IDs that no other node accepts.
-func placeholderIdentity(dir string) (*identity, error) {
-	paths := ca.NewConfigPaths(dir)
-	node, cluster, err := certificateSubject(paths.Node.Cert)
-	if err != nil {
-		return nil, err
-	}
-	root, err := ca.CreateRootCA(ca.DefaultRootCN)
-	if err != nil {
-		return nil, err
-	}
-	pair, issuer, err := root.IssueAndSaveNewCertificates(unsaved{}, node, ca.WorkerRole, cluster)
-	if err != nil {
-		return nil, err
-	}
-	sec, cancel, err := ca.NewSecurityConfig(&root, nil, pair, issuer)
-	if err != nil {
-		return nil, err
-	}
-	return &identity{sec: sec, paths: paths, close: cancel}, nil
-}
-
-// unsaved is a ca.KeyWriter that does not store certificates.
-type unsaved struct{ ca.KeyWriter }
-
-func (unsaved) Write(_, _ []byte, _ *ca.KEKData) error { return nil }

@@ -11,49 +11,34 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
-	"satld/volume"
+	"satld/cluster/internal/rpc"
+	"satld/cluster/internal/volumestate"
 )
-
-// Volumes has the volumes of this node. *volume.Store implements it.
-type Volumes interface {
-	List() []volume.Volume
-	// Changed returns a channel that is closed when a volume is created, removed or moved.
-	Changed() <-chan struct{}
-	Moves() []volume.Move
-	Finish(ctx context.Context, moveID string, moved bool) error
-}
-
-// VolumeLocation says that a node has a volume with a name. The data of two volumes with the same
-// name on different nodes is not related.
-type VolumeLocation struct {
-	Volume    string
-	NodeID    string
-	Anywhere  bool     // tasks may run on other nodes; see volume.PlacementLabel
-	MovedFrom []string // the nodes that had the volume before, by ID
-	UsedBy    string   // the service whose task used it last, by name
-	Slot      uint64   // of that task
-}
-
-// VolumeHold keeps tasks from using a volume, while it is moved or rolled back.
-type VolumeHold struct {
-	ID     string // of the move
-	Volume string
-	NodeID string
-	Reason string // shown by `service ps`, such as "volume data is moving to node n2"
-}
 
 // nudgeTimeout limits the call that tells a node about the end of a move.
 const nudgeTimeout = 2 * time.Second
+
+// NeededVolumes returns the volumes of this node that tasks run with, or are about to, each with the name
+// of a task. Between two tasks of a slot, no container may have the volume. Only the leader knows them.
+func (n *Node) NeededVolumes(ctx context.Context) (map[string]string, error) {
+	ctx, cancel := context.WithTimeout(ctx, volumestate.Timeout)
+	defer cancel()
+	var needed map[string]string
+	if err := n.current.Load().calls.AskLeader(ctx, rpc.CallGetNeeded, struct{}{}, &needed); err != nil {
+		return nil, fmt.Errorf("ask the leader which volumes tasks need: %w", err)
+	}
+	return needed, nil
+}
 
 // VolumeLocations returns the named volumes of all nodes, including those that are down. Only a
 // manager knows them.
 func (n *Node) VolumeLocations() (out []VolumeLocation) {
 	n.Store().View(func(tx store.ReadTx) {
-		state, err := readVolumes(tx)
+		state, err := volumestate.Read(tx)
 		if err != nil {
 			n.log.Error("cannot read the locations of volumes", "err", err)
 		}
-		for _, on := range state.locations {
+		for _, on := range state.Locations {
 			for _, l := range on {
 				if store.GetNode(tx, l.NodeID) != nil {
 					out = append(out, l)
@@ -66,10 +51,7 @@ func (n *Node) VolumeLocations() (out []VolumeLocation) {
 
 // VolumesOf returns the names of the volumes that a task needs on its node.
 func (n *Node) VolumesOf(t *api.Task) (names []string) {
-	n.Store().View(func(tx store.ReadTx) {
-		p := volumePlacer{nodes: map[string]*api.Node{t.NodeID: store.GetNode(tx, t.NodeID)}}
-		names = p.volumesOf(t)
-	})
+	n.Store().View(func(tx store.ReadTx) { names = volumestate.NamesOf(t, store.GetNode(tx, t.NodeID)) })
 	return names
 }
 
@@ -81,7 +63,7 @@ func (n *Node) BeginMove(moveID string) (end func(), err error) {
 	if m.raft == nil || !m.raft.Leads() {
 		return nil, errdefs.ErrUnavailable.WithMessage("this node does not lead the cluster: try again")
 	}
-	return m.moves.begin(moveID), nil
+	return m.volumeLeader.BeginMove(moveID), nil
 }
 
 // HoldVolume stops the tasks that use a volume on a node. Their successors wait until
@@ -92,7 +74,7 @@ func (n *Node) HoldVolume(_ context.Context, hold VolumeHold) error {
 	if hold.ID == "" || hold.Volume == "" || hold.NodeID == "" || hold.Reason == "" {
 		return errdefs.ErrInvalidArgument.WithMessage("a hold needs an ID, a volume, a node and a reason")
 	}
-	if err := holdVolume(n.Store(), hold); err != nil {
+	if err := n.current.Load().volumeLeader.Hold(hold); err != nil {
 		return fmt.Errorf("stop the tasks with volume %s: %w", hold.Volume, err)
 	}
 	return nil
@@ -107,13 +89,8 @@ func (n *Node) HoldVolume(_ context.Context, hold VolumeHold) error {
 // It can be repeated after an error of unknown outcome. The error is an errdefs.ErrNotFound if there
 // is no such hold.
 func (n *Node) ReleaseVolume(_ context.Context, movedTo string, holdIDs ...string) error {
-	m := n.current.Load()
-	next, err := releaseVolume(m.store, movedTo, holdIDs, m.moves.has)
-	if err != nil {
+	if err := n.current.Load().volumeLeader.Release(movedTo, holdIDs...); err != nil {
 		return fmt.Errorf("release volume: %w", err)
-	}
-	if next != "" {
-		m.nudgeVolumes(next)
 	}
 	return nil
 }
@@ -125,10 +102,10 @@ func (m *membership) nudgeVolumes(nodeID string) {
 	defer cancel()
 	var addr string
 	var err error
-	if nodeID == m.id.nodeID() {
-		err = m.volumes.report(ctx, true)
+	if nodeID == m.id.NodeID() {
+		err = m.volumes.Report(ctx, true)
 	} else if addr, err = m.addrOfNode(nodeID); err == nil {
-		err = m.conns.callNode(ctx, nodeID, addr, callAskVolumes, struct{}{}, nil)
+		err = m.conns.CallNode(ctx, nodeID, addr, rpc.CallAskVolumes, struct{}{}, nil)
 	}
 	if err != nil {
 		m.log.Debug("node will learn about the end of a move later", "node_id", nodeID, "err", err)
@@ -138,5 +115,5 @@ func (m *membership) nudgeVolumes(nodeID string) {
 // ReportVolumes tells the leader about the volumes of this node, if they have changed since the last
 // report.
 func (n *Node) ReportVolumes(ctx context.Context) error {
-	return n.current.Load().volumes.report(ctx, false)
+	return n.current.Load().volumes.Report(ctx, false)
 }

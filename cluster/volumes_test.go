@@ -15,6 +15,7 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
+	"satld/cluster/internal/volumestate"
 	"satld/volume"
 )
 
@@ -232,10 +233,11 @@ func testFollowVolumes(t *testing.T, a *storageNode, nodes map[string]*storageNo
 		})
 	}
 	eventually(t, 20*time.Second, "the leader forgets the move", func() string {
-		var holds []storedHold
-		a.Store().View(func(tx store.ReadTx) { holds, _ = readHolds(tx) })
-		if len(holds) > 0 {
-			return fmt.Sprint(holds)
+		var state volumestate.State
+		var err error
+		a.Store().View(func(tx store.ReadTx) { state, err = volumestate.Read(tx) })
+		if err != nil || len(state.Holds) > 0 {
+			return fmt.Sprint(state.Holds, err)
 		}
 		return ""
 	})

@@ -1,0 +1,258 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+package allocator
+
+import (
+	"errors"
+	"fmt"
+	"net/netip"
+	"slices"
+	"time"
+
+	"github.com/moby/swarmkit/v2/api"
+
+	"satld/cluster/internal/records"
+	"satld/network"
+	"satld/swarmspec"
+)
+
+// addressPool allocates addresses of one overlay network.
+type addressPool struct {
+	subnet netip.Prefix
+	used   map[netip.Addr]bool
+	recent map[netip.Addr]bool // of tasks that ended: reused only when no other is free
+	claims network.Claims
+	spare  []netip.Addr // claimed ones that can be reclaimed, in that order
+	now    time.Time    // of the pass
+	last   netip.Addr   // allocated last; the search continues after it, so that cached DNS answers do not lead to new tasks
+
+	stopping map[string]bool // IDs of the services with a task that is being stopped
+}
+
+// newAddressPool returns the pool of a network in which nodes and tasks have
+// their addresses.
+func newAddressPool(n *api.Network, subnet netip.Prefix, nodes []*api.Node, tasks []*api.Task) *addressPool {
+	a := &addressPool{subnet: subnet, used: map[netip.Addr]bool{}, recent: map[netip.Addr]bool{}, stopping: map[string]bool{}}
+	up := make(map[string]bool, len(nodes))
+	for _, node := range nodes {
+		up[node.ID] = node.Status.State == api.NodeStatus_READY
+		for _, at := range node.Attachments {
+			if at.Network != nil && at.Network.ID == n.ID {
+				a.markUsed(at, true)
+			}
+		}
+	}
+	var newest uint64
+	for _, t := range tasks {
+		for _, at := range t.Networks {
+			if at.Network == nil || at.Network.ID != n.ID {
+				continue
+			}
+			live := t.Status.State <= api.TaskStateRunning
+			addr, ok := a.markUsed(at, live)
+			if ok && live && t.DesiredState > api.TaskStateRunning && t.ServiceID != "" && up[t.NodeID] {
+				a.stopping[t.ServiceID] = true
+			}
+			if ok && t.Meta.Version.Index >= newest {
+				newest, a.last = t.Meta.Version.Index, addr
+			}
+		}
+	}
+	return a
+}
+
+// respect makes the pool reclaim the addresses that services have claimed only when no other is free.
+func (a *addressPool) respect(networkID string, claims network.Claims, now time.Time) {
+	a.claims, a.spare, a.now = claims, claims.Spare(networkID, now), now
+}
+
+// MarkUsed marks the address of an attachment as used and returns it.
+func (a *addressPool) markUsed(at *api.NetworkAttachment, live bool) (netip.Addr, bool) {
+	p, ok := swarmspec.AttachmentAddr(at)
+	if !ok || !a.subnet.Contains(p.Addr()) {
+		return netip.Addr{}, false
+	}
+	if live {
+		a.used[p.Addr()] = true
+	} else {
+		a.recent[p.Addr()] = true
+	}
+	return p.Addr(), true
+}
+
+// free reports whether a container can have the address: see allocate.
+func (a *addressPool) free(addr netip.Addr) bool {
+	first := a.subnet.Addr().Next().Next()
+	return a.subnet.Contains(addr) && a.subnet.Contains(addr.Next()) && !addr.Less(first) && !a.used[addr]
+}
+
+// allocate returns a free address, for a task of a service or with "" for another use. Three are
+// reserved: the network's own, the first (shown as the gateway) and the broadcast address.
+func (a *addressPool) allocate(serviceID string) (netip.Prefix, bool) {
+	first := a.subnet.Addr().Next().Next()
+	start := first
+	if a.last.IsValid() && a.subnet.Contains(a.last.Next().Next()) {
+		start = a.last.Next()
+	}
+	for _, reuseRecent := range []bool{false, true} {
+		for addr, wrapped := start, false; ; {
+			if !a.subnet.Contains(addr.Next()) { // addr is the broadcast address
+				if wrapped {
+					break
+				}
+				addr, wrapped = first, true
+				continue
+			}
+			if _, claimed := a.claims[addr]; !claimed && !a.used[addr] && (reuseRecent || !a.recent[addr]) {
+				a.used[addr], a.last = true, addr
+				return netip.PrefixFrom(addr, a.subnet.Bits()), true
+			}
+			addr = addr.Next()
+			if wrapped && addr == start {
+				break
+			}
+		}
+	}
+	if a.spare = slices.DeleteFunc(a.spare, func(addr netip.Addr) bool { return a.used[addr] }); len(a.spare) == 0 {
+		return netip.Prefix{}, false
+	}
+	addr := a.claims.Reclaim(a.spare, serviceID, a.now)
+	if a.stopping[serviceID] && a.claims[addr].Misleads(serviceID, a.now) {
+		return netip.Prefix{}, false // one of its own is about to be free
+	}
+	a.used[addr] = true
+	return netip.PrefixFrom(addr, a.subnet.Bits()), true
+}
+
+// overlayPlan holds the networks and nodes to write. Afterwards every overlay network has its
+// subnet, and every node an address in each.
+type overlayPlan struct {
+	networks []*api.Network
+	nodes    []*api.Node
+	// pools are the addresses of each network, by its ID, for tasks.
+	pools map[string]*addressPool
+}
+
+// planOverlays returns the missing parts of networks and nodes.
+func planOverlays(v allocView, claims overlayClaims, now time.Time) (p overlayPlan, err error) {
+	p.pools = make(map[string]*addressPool)
+	networks, nodes := slices.Clone(v.networks), v.nodes
+	// The oldest first: if two request the same subnet, the same one always
+	// gets it.
+	slices.SortFunc(networks, records.OldestFirst)
+	var overlays []*api.Network
+	for i, n := range networks {
+		if !swarmspec.IsOverlay(n) {
+			continue
+		}
+		if _, _, done := swarmspec.OverlayOf(n); !done {
+			n = n.Copy()
+			if serr := completeOverlay(n, networks, nodes, v.pool); serr != nil {
+				err = errors.Join(err, fmt.Errorf("network %s: %w", n.Spec.Annotations.Name, serr))
+				continue
+			}
+			networks[i] = n
+			p.networks = append(p.networks, n)
+		}
+		subnet, _, _ := swarmspec.OverlayOf(n)
+		p.pools[n.ID] = newAddressPool(n, subnet, nodes, v.tasks)
+		p.pools[n.ID].respect(n.ID, claims[n.ID], now)
+		overlays = append(overlays, n)
+	}
+	for _, node := range nodes {
+		next, changed, aerr := attachNode(node, overlays, p.pools)
+		err = errors.Join(err, aerr)
+		if changed {
+			p.nodes = append(p.nodes, next)
+		}
+	}
+	return p, err
+}
+
+// attachNode gives a node an address in each overlay network, and removes its addresses in
+// networks that no longer exist.
+func attachNode(node *api.Node, overlays []*api.Network, pools map[string]*addressPool) (next *api.Node, changed bool, err error) {
+	has := make(map[string]bool)
+	next = node.Copy()
+	next.Attachments = slices.DeleteFunc(next.Attachments, func(at *api.NetworkAttachment) bool {
+		gone := at.Network == nil || pools[at.Network.ID] == nil
+		if !gone && len(at.Aliases) == 0 { // with an alias it belongs to a container
+			has[at.Network.ID] = true
+		}
+		changed = changed || gone
+		return gone
+	})
+	for _, n := range overlays {
+		if has[n.ID] {
+			continue
+		}
+		addr, ok := pools[n.ID].allocate("")
+		if !ok {
+			err = errors.Join(err, fmt.Errorf("network %s has no address left for node %s", n.Spec.Annotations.Name, node.ID))
+			continue
+		}
+		next.Attachments = append(next.Attachments, &api.NetworkAttachment{Network: n.Copy(), Addresses: []string{addr.String()}})
+		changed = true
+	}
+	return next, changed, err
+}
+
+// takeAddresses gives a task its addresses in overlay networks. full names a network that has
+// none left.
+func takeAddresses(t *api.Task, pools map[string]*addressPool) (full string) {
+	for _, at := range t.Networks {
+		pool := pools[at.Network.ID]
+		if pool == nil {
+			continue
+		}
+		if p, has := swarmspec.AttachmentAddr(at); has && pool.subnet.Contains(p.Addr()) {
+			continue
+		}
+		addr, ok := pool.allocate(t.ServiceID)
+		if !ok {
+			return at.Network.Spec.Annotations.Name
+		}
+		at.Addresses = []string{addr.String()}
+	}
+	return ""
+}
+
+// publishes reports whether a task's service publishes a port on all nodes.
+func publishes(t *api.Task) bool {
+	if t.Endpoint == nil {
+		return false
+	}
+	return slices.ContainsFunc(t.Endpoint.Ports, func(p *api.PortConfig) bool { return p.PublishMode == api.PublishModeIngress })
+}
+
+// attachments returns the networks that a task is in: those of its own spec, or else of its
+// service's, and the ingress network if it publishes a port. The executor handles networks
+// that are not in the store, such as the host's, and addresses in networks that are not
+// overlays.
+func attachments(t *api.Task, s *api.Service, networks map[string]*api.Network) []*api.NetworkAttachment {
+	configs := t.Spec.Networks
+	if len(configs) == 0 && s != nil {
+		configs = s.Spec.Networks
+	}
+	var out []*api.NetworkAttachment
+	for _, c := range configs {
+		n := networks[c.Target]
+		if n == nil {
+			continue
+		}
+		out = append(out, &api.NetworkAttachment{
+			Network:              n.Copy(),
+			Aliases:              append([]string(nil), c.Aliases...),
+			Addresses:            append([]string(nil), c.Addresses...),
+			DriverAttachmentOpts: c.DriverAttachmentOpts,
+		})
+	}
+	if publishes(t) {
+		for _, n := range networks {
+			if n.Spec.Ingress {
+				out = append(out, &api.NetworkAttachment{Network: n.Copy()})
+			}
+		}
+	}
+	return out
+}

@@ -1,0 +1,126 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+package allocator
+
+import (
+	"net/netip"
+	"slices"
+	"time"
+
+	"github.com/moby/swarmkit/v2/api"
+	"github.com/moby/swarmkit/v2/manager/state/store"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"satld/swarmspec"
+)
+
+// maxContainerID is the length of a container's ID, in bytes.
+const maxContainerID = 64
+
+// Attachment identifies a container without a task in an overlay network. The store has its
+// address as an attachment of the container's node, with the container's ID as the alias.
+type Attachment struct {
+	Network   string
+	Container string
+	Address   netip.Addr `json:",omitzero"` // the one that the user chose; invalid: any
+}
+
+// matches reports whether a node's attachment is this one.
+func (a Attachment) matches(at *api.NetworkAttachment) bool {
+	return at.Network != nil && at.Network.ID == a.Network && slices.Equal(at.Aliases, []string{a.Container})
+}
+
+// AttachContainer gives a container of a node its address.
+func AttachContainer(s *store.MemoryStore, nodeID string, in Attachment) (addr netip.Addr, err error) {
+	if in.Container == "" {
+		return addr, status.Error(codes.InvalidArgument, "the container's ID is missing")
+	}
+	if len(in.Container) > maxContainerID { // all managers store it
+		return addr, status.Errorf(codes.InvalidArgument, "the container's ID has %d bytes, more than %d", len(in.Container), maxContainerID)
+	}
+	err = s.Update(func(tx store.Tx) error {
+		network, node := store.GetNetwork(tx, in.Network), store.GetNode(tx, nodeID)
+		if network == nil || node == nil {
+			return status.Error(codes.NotFound, "no such network")
+		}
+		name := network.Spec.Annotations.Name
+		subnet, _, ok := swarmspec.OverlayOf(network)
+		switch {
+		case network.Spec.Ingress || !network.Spec.Attachable:
+			return status.Errorf(codes.PermissionDenied, "network %s not manually attachable", name)
+		case !ok:
+			return status.Errorf(codes.FailedPrecondition, "network %s is not an overlay network, or not ready yet", name)
+		}
+		for _, at := range node.Attachments {
+			if p, has := swarmspec.AttachmentAddr(at); has && in.matches(at) {
+				addr = p.Addr()
+				return nil
+			}
+		}
+		nodes, err := store.FindNodes(tx, store.All)
+		if err != nil {
+			return err
+		}
+		tasks, err := store.FindTasks(tx, store.All)
+		if err != nil {
+			return err
+		}
+		claims, err := readClaims(tx)
+		if err != nil {
+			return err
+		}
+		pool := newAddressPool(network, subnet, nodes, tasks)
+		pool.respect(network.ID, claims[network.ID], time.Now())
+		if in.Address.IsValid() {
+			if c := pool.claims[in.Address]; c.VIP {
+				return status.Errorf(codes.FailedPrecondition, "address %s in network %s is the virtual IP of service %s", in.Address, name, c.ServiceID)
+			}
+			if !pool.free(in.Address) {
+				return status.Errorf(codes.FailedPrecondition, "address %s is in use, or not one for a container in network %s (%s)", in.Address, name, subnet)
+			}
+			addr = in.Address
+			return attachTo(tx, node, network, netip.PrefixFrom(addr, subnet.Bits()), in.Container)
+		}
+		p, ok := pool.allocate("")
+		if !ok {
+			return status.Errorf(codes.ResourceExhausted, "network %s has no address left", name)
+		}
+		addr = p.Addr()
+		return attachTo(tx, node, network, p, in.Container)
+	})
+	return addr, err
+}
+
+// attachTo stores the address of a container without a task as an attachment of its node.
+func attachTo(tx store.Tx, node *api.Node, network *api.Network, addr netip.Prefix, container string) error {
+	node = node.Copy()
+	node.Attachments = append(node.Attachments, &api.NetworkAttachment{Network: network.Copy(), Addresses: []string{addr.String()}, Aliases: []string{container}})
+	return store.UpdateNode(tx, node)
+}
+
+// DetachContainer removes the attachment of a container, if there is one.
+func DetachContainer(s *store.MemoryStore, nodeID string, in Attachment) error {
+	return s.Update(func(tx store.Tx) error {
+		node := store.GetNode(tx, nodeID)
+		if node == nil || !slices.ContainsFunc(node.Attachments, in.matches) {
+			return nil
+		}
+		node = node.Copy()
+		node.Attachments = slices.DeleteFunc(node.Attachments, in.matches)
+		return store.UpdateNode(tx, node)
+	})
+}
+
+// NodeWithContainerIn returns a node that has a container without a task in a network, or "".
+func NodeWithContainerIn(tx store.ReadTx, networkID string) (nodeID string, err error) {
+	nodes, err := store.FindNodes(tx, store.All)
+	for _, node := range nodes {
+		for _, at := range node.Attachments {
+			if at.Network != nil && at.Network.ID == networkID && len(at.Aliases) > 0 {
+				return node.ID, nil
+			}
+		}
+	}
+	return "", err
+}

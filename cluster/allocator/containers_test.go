@@ -1,0 +1,101 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+package allocator
+
+import (
+	"net/netip"
+	"testing"
+	"time"
+
+	"github.com/moby/swarmkit/v2/api"
+	"github.com/moby/swarmkit/v2/manager/state/store"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+)
+
+// A container without a task always gets the same address, which no other has,
+// and its network cannot be removed while it exists.
+func TestAttachContainer(t *testing.T) {
+	s := store.NewMemoryStore(nil)
+	defer s.Close()
+	back := overlay("back", "")
+	back.Spec.Attachable = true
+	v := allocView{
+		networks: []*api.Network{back, overlay("closed", ""), ingressNet()},
+		nodes:    []*api.Node{{ID: "n1"}, {ID: "n2"}}, pool: rangeOf(defaultPool.String()),
+	}
+	apply(&v, planAllocation(v, time.Unix(1000, 0)))
+	if err := s.Update(func(tx store.Tx) error {
+		for _, n := range v.networks {
+			if err := store.CreateNetwork(tx, n); err != nil {
+				return err
+			}
+		}
+		for _, n := range v.nodes {
+			if err := store.CreateNode(tx, n); err != nil {
+				return err
+			}
+		}
+		return nil
+	}); err != nil {
+		t.Fatal(err)
+	}
+	for _, c := range []struct {
+		network string
+		want    codes.Code
+	}{{"closed", codes.PermissionDenied}, {"ingress", codes.PermissionDenied}, {"none", codes.NotFound}} {
+		if _, err := AttachContainer(s, "n1", Attachment{Network: c.network, Container: "c1"}); status.Code(err) != c.want {
+			t.Errorf("%s: %v", c.network, err)
+		}
+	}
+	addrs := map[netip.Addr]bool{}
+	for _, at := range []struct{ node, container string }{{"n1", "c1"}, {"n2", "c2"}, {"n1", "c3"}} {
+		for range 2 {
+			addr, err := AttachContainer(s, at.node, Attachment{Network: "back", Container: at.container})
+			if err != nil {
+				t.Fatal(err)
+			}
+			addrs[addr] = true
+		}
+	}
+	// A user can choose an address that is free and not reserved.
+	for _, c := range []struct {
+		address string
+		want    codes.Code
+	}{{"10.89.0.99", codes.OK}, {"10.89.0.99", codes.FailedPrecondition}, {"10.89.0.1", codes.FailedPrecondition}, {"10.89.0.255", codes.FailedPrecondition}, {"10.88.0.5", codes.FailedPrecondition}} {
+		wanted := netip.MustParseAddr(c.address)
+		addr, err := AttachContainer(s, "n1", Attachment{"back", "wants " + c.address + c.want.String(), wanted})
+		if status.Code(err) != c.want || err == nil && addr != wanted {
+			t.Errorf("%s: %s, %v, want %s", c.address, addr, err, c.want)
+		}
+	}
+	if err := DetachContainer(s, "n1", Attachment{Network: "back", Container: "wants 10.89.0.99OK"}); err != nil {
+		t.Fatal(err)
+	}
+	var nodes []*api.Node
+	var user string
+	s.View(func(tx store.ReadTx) {
+		nodes, _ = store.FindNodes(tx, store.All)
+		user, _ = NodeWithContainerIn(tx, "back")
+	})
+	taken := newAddressPool(back, netip.MustParsePrefix("10.89.0.0/24"), nodes, nil)
+	if len(addrs) != 3 || len(taken.used) != 5 || user == "" {
+		t.Errorf("%v of %v in use, network in use by %q", addrs, taken.used, user)
+	}
+	// The allocator leaves them alone.
+	v.nodes = nodes
+	if plan := planAllocation(v, time.Unix(2000, 0)); len(plan.nodes) != 0 {
+		t.Errorf("%+v", plan.nodes)
+	}
+	for range 2 {
+		for _, at := range []struct{ node, container string }{{"n1", "c1"}, {"n2", "c2"}, {"n1", "c3"}, {"n1", "c2"}} {
+			if err := DetachContainer(s, at.node, Attachment{Network: "back", Container: at.container}); err != nil {
+				t.Fatal(err)
+			}
+		}
+	}
+	s.View(func(tx store.ReadTx) { user, _ = NodeWithContainerIn(tx, "back") })
+	if user != "" {
+		t.Errorf("still in use by %s", user)
+	}
+}

@@ -1,0 +1,199 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+package allocator
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/moby/swarmkit/v2/api"
+
+	"satld/cluster/internal/records"
+)
+
+// Services that do not request a specific port get an automatic one from Docker's range.
+const (
+	autoPortFirst = 30000
+	autoPortLast  = 32767
+)
+
+// portKey is a published port. It belongs to one service of the cluster. Only in host mode may
+// several services publish the same port.
+type portKey struct {
+	proto api.PortConfig_Protocol
+	port  uint32
+}
+
+// portUse says which service publishes a port.
+type portUse struct {
+	service *api.Service
+	ingress bool
+}
+
+// portPlan is the result of planPorts.
+type portPlan struct {
+	// endpoints are the endpoints to write, by service ID; nil removes one.
+	endpoints map[string]*api.Endpoint
+	// blocked are the services whose ports are not available, with the reason.
+	blocked map[string]string
+}
+
+// planPorts assigns to every service the ports that its spec requests. A service keeps an
+// automatic port over updates if the port's name, protocol, target and mode stay the same. If
+// two services request the same port, the older one gets it. The plan is empty if all services
+// have their ports.
+func planPorts(services []*api.Service) portPlan {
+	p := portPlan{endpoints: map[string]*api.Endpoint{}, blocked: map[string]string{}}
+	used := map[portKey]portUse{}
+	wanted := map[portKey]bool{} // requested by number, so not available as automatic ports
+	var todo []*api.Service
+	for _, s := range services {
+		for _, c := range specPorts(s) {
+			if c.PublishedPort != 0 {
+				wanted[portKey{c.Protocol, c.PublishedPort}] = true
+			}
+		}
+		if portsSettled(s) {
+			for _, c := range endpointPorts(s) {
+				claim(used, s, c)
+			}
+			continue
+		}
+		todo = append(todo, s)
+		for _, c := range keptPorts(s) {
+			claim(used, s, c)
+		}
+	}
+	slices.SortFunc(todo, records.OldestFirst)
+	for _, s := range todo {
+		ports, err := assign(s, used, wanted)
+		switch {
+		case err != nil:
+			p.blocked[s.ID] = err.Error()
+		case s.Spec.Endpoint == nil:
+			p.endpoints[s.ID] = nil
+		default:
+			p.endpoints[s.ID] = &api.Endpoint{Spec: s.Spec.Endpoint.Copy(), Ports: ports}
+		}
+	}
+	return p
+}
+
+// assign chooses the ports of one service and marks them as used.
+func assign(s *api.Service, used map[portKey]portUse, wanted map[portKey]bool) ([]*api.PortConfig, error) {
+	kept := keptPorts(s)
+	var out []*api.PortConfig
+	for i, c := range specPorts(s) {
+		c = c.Copy()
+		switch {
+		case c.PublishedPort != 0:
+			u, taken := used[portKey{c.Protocol, c.PublishedPort}]
+			ingress := c.PublishMode == api.PublishModeIngress
+			if taken && u.service.ID != s.ID && (ingress || u.ingress) {
+				return nil, fmt.Errorf("port %d/%s is already published by service %s",
+					c.PublishedPort, protoName(c.Protocol), u.service.Spec.Annotations.Name)
+			}
+		case kept[i] != nil:
+			c.PublishedPort = kept[i].PublishedPort
+		default:
+			port := uint32(autoPortFirst)
+			for ; port <= autoPortLast; port++ {
+				k := portKey{c.Protocol, port}
+				if _, taken := used[k]; !taken && !wanted[k] {
+					break
+				}
+			}
+			if port > autoPortLast {
+				return nil, fmt.Errorf("no port from %d to %d/%s is free", autoPortFirst, autoPortLast, protoName(c.Protocol))
+			}
+			c.PublishedPort = port
+		}
+		claim(used, s, c)
+		out = append(out, c)
+	}
+	return out, nil
+}
+
+// claim marks a port as used by a service.
+func claim(used map[portKey]portUse, s *api.Service, c *api.PortConfig) {
+	k := portKey{c.Protocol, c.PublishedPort}
+	if u, taken := used[k]; !taken || !u.ingress {
+		used[k] = portUse{s, c.PublishMode == api.PublishModeIngress}
+	}
+}
+
+// keptPorts returns the automatic ports that a service already has, by their
+// index in the spec.
+func keptPorts(s *api.Service) map[int]*api.PortConfig {
+	out := map[int]*api.PortConfig{}
+	have := endpointPorts(s)
+	var automatic []bool
+	for _, h := range have {
+		automatic = append(automatic, h.PublishedPort >= autoPortFirst && h.PublishedPort <= autoPortLast && !explicit(s, h))
+	}
+	for i, c := range specPorts(s) {
+		if c.PublishedPort != 0 {
+			continue
+		}
+		for j, h := range have {
+			if automatic[j] && samePort(c, h) {
+				automatic[j] = false
+				out[i] = h
+				break
+			}
+		}
+	}
+	return out
+}
+
+// explicit reports whether the spec requests the port by number.
+func explicit(s *api.Service, h *api.PortConfig) bool {
+	for _, c := range specPorts(s) {
+		if c.PublishedPort == h.PublishedPort && c.Protocol == h.Protocol {
+			return true
+		}
+	}
+	return false
+}
+
+func samePort(a, b *api.PortConfig) bool {
+	return a.Name == b.Name && a.Protocol == b.Protocol && a.TargetPort == b.TargetPort && a.PublishMode == b.PublishMode
+}
+
+// portsSettled reports whether a service's endpoint matches its spec.
+func portsSettled(s *api.Service) bool {
+	if s.Spec.Endpoint == nil || s.Endpoint == nil {
+		return s.Spec.Endpoint == nil && s.Endpoint == nil
+	}
+	if s.Endpoint.Spec == nil || s.Endpoint.Spec.Mode != s.Spec.Endpoint.Mode {
+		return false
+	}
+	spec, old, have := s.Spec.Endpoint.Ports, s.Endpoint.Spec.Ports, s.Endpoint.Ports
+	if len(old) != len(spec) || len(have) != len(spec) {
+		return false
+	}
+	for i, c := range spec {
+		if *old[i] != *c || !samePort(c, have[i]) || have[i].PublishedPort == 0 ||
+			c.PublishedPort != 0 && c.PublishedPort != have[i].PublishedPort {
+			return false
+		}
+	}
+	return true
+}
+
+func specPorts(s *api.Service) []*api.PortConfig {
+	if s.Spec.Endpoint == nil {
+		return nil
+	}
+	return s.Spec.Endpoint.Ports
+}
+
+func endpointPorts(s *api.Service) []*api.PortConfig {
+	if s.Endpoint == nil {
+		return nil
+	}
+	return s.Endpoint.Ports
+}
+
+func protoName(p api.PortConfig_Protocol) string { return strings.ToLower(p.String()) }

@@ -1,0 +1,268 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+package allocator
+
+import (
+	"cmp"
+	"fmt"
+	"net/netip"
+	"slices"
+	"strings"
+
+	"github.com/moby/swarmkit/v2/api"
+	"github.com/moby/swarmkit/v2/manager/state/store"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"satld/cluster/internal/records"
+	"satld/cluster/internal/volumestate"
+	"satld/orchestrator"
+)
+
+// volumePlacer decides which node a task must run on because of its volumes. It reads nothing but
+// its fields.
+type volumePlacer struct {
+	volumes volumestate.State
+	nodes   map[string]*api.Node
+	named   map[string]int              // how many nodes have a name
+	tasks   map[serviceSlot][]*api.Task // newest first
+	taken   map[serviceVolume]bool      // volumes with a task that runs, or will
+}
+
+type serviceSlot struct {
+	service string
+	slot    uint64
+}
+
+type serviceVolume struct{ service, volume, node string }
+
+// placement is where a task can run. The zero value is anywhere.
+type placement struct {
+	volume string // the volume that decides
+	nodeID string // the node that has it
+	wait   string // why the task cannot run there now
+}
+
+func newVolumePlacer(v allocView) *volumePlacer {
+	p := &volumePlacer{
+		volumes: v.volumes, nodes: make(map[string]*api.Node, len(v.nodes)), named: make(map[string]int),
+		tasks: make(map[serviceSlot][]*api.Task), taken: make(map[serviceVolume]bool),
+	}
+	for _, n := range v.nodes {
+		p.nodes[n.ID] = n
+		if n.Description != nil {
+			p.named[n.Description.Hostname]++
+		}
+	}
+	for _, t := range v.tasks {
+		if len(orchestrator.VolumeMounts(&t.Spec)) > 0 {
+			p.tasks[slotOf(t)] = append(p.tasks[slotOf(t)], t)
+			p.take(t)
+		}
+	}
+	for _, list := range p.tasks {
+		slices.SortFunc(list, func(a, b *api.Task) int { return records.OldestFirst(b, a) })
+	}
+	return p
+}
+
+func slotOf(t *api.Task) serviceSlot { return serviceSlot{t.ServiceID, t.Slot} }
+
+// volumeNode returns the node that a task has, or will get because of its volumes, or "".
+func volumeNode(t *api.Task) string {
+	return cmp.Or(t.NodeID, t.Annotations.Labels[orchestrator.LabelVolumeNode])
+}
+
+func (p *volumePlacer) take(t *api.Task) {
+	if t.DesiredState <= api.TaskStateCompleted && t.Status.State <= api.TaskStateRunning {
+		for _, name := range volumestate.NamesOf(t, p.nodes[t.NodeID]) {
+			p.taken[serviceVolume{t.ServiceID, name, volumeNode(t)}] = true
+		}
+	}
+}
+
+// update replaces a task by its new version, so that the next one takes it into account.
+func (p *volumePlacer) update(t *api.Task) {
+	list := p.tasks[slotOf(t)]
+	list[slices.IndexFunc(list, func(o *api.Task) bool { return o.ID == t.ID })] = t
+	p.take(t)
+}
+
+// place returns where a task can run. A task that has a node stays there, as those of global
+// services do, but may have to wait.
+func (p *volumePlacer) place(t *api.Task) placement {
+	names := volumestate.NamesOf(t, p.nodes[t.NodeID])
+	if t.NodeID != "" {
+		var at placement
+		for _, name := range names {
+			at = placement{name, t.NodeID, p.volumes.Held(name, t.NodeID)}
+			if at.wait != "" {
+				break
+			}
+		}
+		return at
+	}
+	var found string                      // the first volume that exists
+	var candidates []volumestate.Location // of that one, on nodes that have all the others too
+	for _, name := range names {
+		on := p.locations(name)
+		switch {
+		case len(on) == 0: // the task creates it
+		case found == "":
+			found, candidates = name, on
+		default:
+			both := slices.DeleteFunc(slices.Clone(candidates), func(l volumestate.Location) bool {
+				return !slices.ContainsFunc(on, func(o volumestate.Location) bool { return o.NodeID == l.NodeID })
+			})
+			if len(both) == 0 {
+				return placement{volume: found, wait: fmt.Sprintf("volume %s is on node %s, but volume %s is on node %s: run `satl volume move %s %s`",
+					found, p.names(candidates), name, p.names(on), name, p.host(candidates[0].NodeID))}
+			}
+			candidates = both
+		}
+	}
+	nodeID := p.choose(t, candidates)
+	if nodeID == "" {
+		return placement{}
+	}
+	out := placement{volume: found, nodeID: nodeID, wait: p.unusable(t, found, nodeID)}
+	for _, name := range names {
+		out.wait = cmp.Or(out.wait, p.volumes.Held(name, nodeID))
+	}
+	return out
+}
+
+// locations returns where a volume is, on nodes of the cluster.
+func (p *volumePlacer) locations(name string) (on []volumestate.Location) {
+	for _, l := range p.volumes.Locations[name] {
+		if p.nodes[l.NodeID] != nil && !l.Anywhere {
+			on = append(on, l)
+		}
+	}
+	return on
+}
+
+// choose returns the candidate for a task: the node that it was given before, the one that has the
+// data of the last task in its slot, or one where no other slot uses the volume, if possible with data of
+// this service. It returns "" if there is none: then the task gets a volume of its own on another node, as in Docker.
+func (p *volumePlacer) choose(t *api.Task, candidates []volumestate.Location) (nodeID string) {
+	if len(candidates) == 0 {
+		return ""
+	}
+	before := []string{volumeNode(t)}
+	for _, o := range p.tasks[slotOf(t)] {
+		before = append(before, volumeNode(o))
+	}
+	for _, id := range before {
+		for _, l := range candidates {
+			if id != "" && (l.NodeID == id || slices.Contains(l.MovedFrom, id)) {
+				return l.NodeID
+			}
+		}
+	}
+	free := slices.DeleteFunc(slices.Clone(candidates), func(l volumestate.Location) bool { return p.taken[serviceVolume{t.ServiceID, l.Volume, l.NodeID}] })
+	if len(free) == 0 {
+		return ""
+	}
+	own := slices.DeleteFunc(slices.Clone(free), func(l volumestate.Location) bool { return l.UsedBy != t.ServiceAnnotations.Name })
+	if len(own) > 0 { // the others are not this service's data
+		free = own
+	}
+	if i := slices.IndexFunc(own, func(l volumestate.Location) bool { return l.Slot == t.Slot }); i >= 0 {
+		return own[i].NodeID
+	}
+	usable := slices.IndexFunc(free, func(l volumestate.Location) bool { return p.unusable(t, l.Volume, l.NodeID) == "" })
+	return free[max(usable, 0)].NodeID
+}
+
+// unusable returns why a node that has the volume cannot run the task, and what to do, or "".
+func (p *volumePlacer) unusable(t *api.Task, name, nodeID string) string {
+	n, host := p.nodes[nodeID], p.host(nodeID)
+	on := fmt.Sprintf("volume %s is on node %s, which ", name, host)
+	move := fmt.Sprintf("or run `satl volume move %s NODE`", name)
+	switch {
+	case n.Status.State == api.NodeStatus_DOWN:
+		return on + fmt.Sprintf("is down: start it. If it is lost, import a backup with `satl volume import --node NODE %s FILE`, "+
+			"then run `docker node rm --force %s`: the task begins with the backup, or else with an empty volume", name, host)
+	case n.Spec.Availability == api.NodeAvailabilityDrain:
+		return on + "is drained: activate it, " + move
+	case n.Spec.Availability == api.NodeAvailabilityPause:
+		return on + "is paused: activate it, " + move
+	}
+	if !orchestrator.Allows(orchestrator.SpecOf(t).Placement, n) {
+		return on + "the service's placement constraints exclude: change them, " + move
+	}
+	return ""
+}
+
+// stopping returns why a task that is to start at once must wait for an earlier one of its slot,
+// or "". That one may run on after its node was down, and two tasks could destroy the data.
+func (p *volumePlacer) stopping(t *api.Task, at placement) string {
+	for _, o := range p.tasks[slotOf(t)] {
+		if o.ID != t.ID && o.NodeID == at.nodeID && t.DesiredState >= api.TaskStateRunning &&
+			o.DesiredState > api.TaskStateCompleted && o.Status.State >= api.TaskStateAssigned && o.Status.State <= api.TaskStateRunning {
+			return fmt.Sprintf("volume %s is still used on node %s by the previous task, which is stopping", at.volume, p.host(at.nodeID))
+		}
+	}
+	return ""
+}
+
+// lost returns why a task that has a node, or waits for the scheduler, must be replaced, or "".
+func (p *volumePlacer) lost(t *api.Task) string {
+	holds := func(h volumestate.StoredHold) bool { return h.On(t.NodeID) }
+	if t.Status.State < api.TaskStatePending || t.Status.State > api.TaskStateRunning || t.DesiredState > api.TaskStateCompleted ||
+		t.Annotations.Labels[orchestrator.LabelVolumeLost] != "" || t.NodeID != "" && !slices.ContainsFunc(p.volumes.Holds, holds) || len(orchestrator.VolumeMounts(&t.Spec)) == 0 {
+		return ""
+	}
+	at := p.place(t)
+	switch {
+	case at.wait != "":
+		return at.wait
+	case t.NodeID == "" && at.nodeID != t.Annotations.Labels[orchestrator.LabelVolumeNode]:
+		return "the task's volume is on another node now, or was removed"
+	}
+	return ""
+}
+
+// host returns the name of a node, for messages with commands: its ID if others have the same name.
+func (p *volumePlacer) host(nodeID string) string {
+	if n := p.nodes[nodeID]; n != nil && n.Description != nil && n.Description.Hostname != "" && p.named[n.Description.Hostname] == 1 {
+		return n.Description.Hostname
+	}
+	return nodeID
+}
+
+func (p *volumePlacer) names(on []volumestate.Location) string {
+	var hosts []string
+	for _, l := range on {
+		hosts = append(hosts, p.host(l.NodeID))
+	}
+	return strings.Join(hosts, ", ")
+}
+
+// NeededVolumes returns the volumes of a node that tasks run with, or are about to, each with the
+// name of a task. defaultPool is as in New.
+func NeededVolumes(s *store.MemoryStore, defaultPool netip.Prefix, nodeID string) (map[string]string, error) {
+	v, err := readAllocView(s, defaultPool)
+	if err != nil {
+		return nil, status.Errorf(codes.Unavailable, "read the tasks: %v", err)
+	}
+	return needs(v, nodeID), nil
+}
+
+func needs(v allocView, nodeID string) map[string]string {
+	p, needed := newVolumePlacer(v), make(map[string]string)
+	for _, t := range v.tasks {
+		if t.DesiredState > api.TaskStateCompleted || t.Status.State > api.TaskStateRunning {
+			continue
+		}
+		at := p.place(t)
+		if at.nodeID != nodeID && (at.nodeID != "" || at.volume == "") { // without a node, the task waits for one that has all its volumes
+			continue
+		}
+		for _, volume := range volumestate.NamesOf(t, p.nodes[t.NodeID]) {
+			needed[volume] = orchestrator.Name(t)
+		}
+	}
+	return needed
+}

@@ -1,0 +1,229 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+// Package guard serves SwarmKit's gRPC services with the checks that they lack, and without the
+// methods that satld does not use.
+//
+// SwarmKit trusts what nodes send. It processes much of it after it has answered the request, in
+// goroutines of the dispatcher, the scheduler and the certificate authority, where a panic ends the
+// daemon. So invalid messages are refused before SwarmKit sees them. FuzzPort in package cluster
+// calls every method without a certificate, as a worker, and as a removed node.
+package guard
+
+import (
+	"context"
+	"log/slog"
+	"sync"
+
+	"github.com/moby/swarmkit/v2/api"
+	"github.com/moby/swarmkit/v2/ca"
+	"github.com/moby/swarmkit/v2/manager/dispatcher"
+	"github.com/moby/swarmkit/v2/manager/health"
+	"github.com/moby/swarmkit/v2/manager/logbroker"
+	"github.com/moby/swarmkit/v2/manager/state/store"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"satld/cluster/internal/rpc"
+)
+
+// Services are SwarmKit's components that serve gRPC. They live as long as the membership,
+// and are started and stopped with each period of leadership.
+type Services struct {
+	Dispatcher *dispatcher.Dispatcher
+	CA         *CAServer
+	Logs       *logbroker.LogBroker
+}
+
+// Register adds SwarmKit's services, which managers serve. keys.UnlockKey returns the key that
+// protects the files of a manager with a new certificate.
+func Register(s *rpc.Servers, a *rpc.Access, q *rpc.Quorum, unlockKey func() ca.KEKData, log *slog.Logger) Services {
+	authority := &CAServer{Server: ca.NewServer(a.Store, a.Sec), store: a.Store, unlockKey: unlockKey}
+	l := Services{dispatcher.New(), authority, logbroker.New(a.Store)}
+	ctl := newControl(q, a.Sec, log)
+	dispatch, broker := dispatcherServer{l.Dispatcher}, logServer{l.Logs, a.Store, newLogFlow()}
+	healthy := health.NewHealthServer()
+	healthy.SetServingStatus("Raft", api.HealthCheckResponse_SERVING)
+	auth, forward := a.Authorize, ca.WithMetadataForwardTLSInfo
+
+	for _, to := range []*grpc.Server{s.Managers, s.Workers, s.Anonymous} {
+		api.RegisterCAServer(to, api.NewRaftProxyCAServer(api.NewAuthenticatedWrapperCAServer(l.CA, auth), q, nil, forward))
+		api.RegisterNodeCAServer(to, api.NewRaftProxyNodeCAServer(api.NewAuthenticatedWrapperNodeCAServer(l.CA, auth), q, nil, forward))
+	}
+	for _, to := range []*grpc.Server{s.Managers, s.Workers} {
+		api.RegisterDispatcherServer(to, api.NewRaftProxyDispatcherServer(api.NewAuthenticatedWrapperDispatcherServer(dispatch, auth), q, nil, forward))
+		api.RegisterLogBrokerServer(to, api.NewRaftProxyLogBrokerServer(api.NewAuthenticatedWrapperLogBrokerServer(broker, auth), q, nil, forward))
+		api.RegisterControlServer(to, api.NewAuthenticatedWrapperControlServer(ctl, auth))
+		api.RegisterLogsServer(to, api.NewAuthenticatedWrapperLogsServer(broker, auth))
+		api.RegisterHealthServer(to, api.NewAuthenticatedWrapperHealthServer(healthy, auth))
+	}
+
+	// Requests of this process are forwarded as this node's own.
+	asLocal, unchanged := a.AsLocal, func(ctx context.Context) (context.Context, error) { return ctx, nil }
+	api.RegisterControlServer(s.Local, &localReads{ControlServer: api.NewRaftProxyControlServer(ctl, q, asLocal, unchanged), local: ctl, leads: q.Raft.Leads, behind: q.Behind})
+	api.RegisterLogsServer(s.Local, api.NewRaftProxyLogsServer(broker, q, asLocal, unchanged))
+	api.RegisterDispatcherServer(s.Local, api.NewRaftProxyDispatcherServer(dispatch, q, asLocal, unchanged))
+	api.RegisterCAServer(s.Local, api.NewRaftProxyCAServer(l.CA, q, asLocal, unchanged))
+	api.RegisterNodeCAServer(s.Local, api.NewRaftProxyNodeCAServer(l.CA, q, asLocal, unchanged))
+	api.RegisterLogBrokerServer(s.Local, api.NewRaftProxyLogBrokerServer(broker, q, asLocal, unchanged))
+	return l
+}
+
+// dispatcherServer is SwarmKit's dispatcher with the checks of request_checks.go, and only the
+// methods that satld's agents use.
+type dispatcherServer struct {
+	*dispatcher.Dispatcher
+}
+
+var _ api.DispatcherServer = dispatcherServer{}
+
+// Session checks the node's description.
+func (a dispatcherServer) Session(r *api.SessionRequest, stream api.Dispatcher_SessionServer) error {
+	if err := checkDescription(r.Description); err != nil {
+		return err
+	}
+	return a.Dispatcher.Session(r, stream)
+}
+
+// UpdateTaskStatus checks the statuses. SwarmKit itself refuses those of other
+// nodes' tasks.
+func (a dispatcherServer) UpdateTaskStatus(ctx context.Context, r *api.UpdateTaskStatusRequest) (*api.UpdateTaskStatusResponse, error) {
+	if err := checkStatuses(r.Updates); err != nil {
+		return nil, err
+	}
+	return a.Dispatcher.UpdateTaskStatus(ctx, r)
+}
+
+// UpdateVolumeStatus is not implemented: satld has no CSI volumes. SwarmKit
+// panics, in its own goroutine, if the volume does not exist.
+func (dispatcherServer) UpdateVolumeStatus(context.Context, *api.UpdateVolumeStatusRequest) (*api.UpdateVolumeStatusResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "CSI volumes are not supported")
+}
+
+// Tasks is not implemented: agents use Assignments.
+func (dispatcherServer) Tasks(*api.TasksRequest, api.Dispatcher_TasksServer) error {
+	return status.Error(codes.Unimplemented, "use Assignments")
+}
+
+// CAServer is SwarmKit's certificate authority with the checks of request_checks.go.
+type CAServer struct {
+	*ca.Server
+	store     *store.MemoryStore
+	unlockKey func() ca.KEKData
+	// issuing is held for reading by requests for certificates, and for writing by Stop. If a
+	// request were underway at a Stop, SwarmKit would dereference nil and never release its
+	// lock.
+	issuing sync.RWMutex
+}
+
+var (
+	_ api.NodeCAServer = (*CAServer)(nil)
+	_ api.CAServer     = (*CAServer)(nil)
+)
+
+// IssueNodeCertificate checks the certificate request.
+func (a *CAServer) IssueNodeCertificate(ctx context.Context, r *api.IssueNodeCertificateRequest) (*api.IssueNodeCertificateResponse, error) {
+	if err := checkCertificateRequest(r); err != nil {
+		return nil, err
+	}
+	a.issuing.RLock()
+	defer a.issuing.RUnlock()
+	if err := a.loadSigner(ctx); err != nil {
+		return nil, err
+	}
+	return a.Server.IssueNodeCertificate(ctx, r)
+}
+
+// loadSigner loads the root's key if SwarmKit could not at its start, because the clock was
+// before the root's validity.
+func (a *CAServer) loadSigner(ctx context.Context) (err error) {
+	if _, err := a.RootCA().Signer(); err == nil {
+		return nil
+	}
+	var clusters []*api.Cluster
+	a.store.View(func(tx store.ReadTx) { clusters, err = store.FindClusters(tx, store.All) })
+	if err == nil && len(clusters) > 0 {
+		err = a.UpdateRootCA(ctx, clusters[0], nil)
+	}
+	if err != nil {
+		return status.Errorf(codes.FailedPrecondition, "the leader cannot issue certificates: %v; check its clock", err)
+	}
+	return nil
+}
+
+// GetUnlockKey returns the key that protects the files of a manager with a new certificate.
+func (a *CAServer) GetUnlockKey(context.Context, *api.GetUnlockKeyRequest) (*api.GetUnlockKeyResponse, error) {
+	key := a.unlockKey()
+	return &api.GetUnlockKeyResponse{UnlockKey: key.KEK, Version: api.Version{Index: key.Version}}, nil
+}
+
+// Stop ends Run, which must have been called. It waits until Run is ready; otherwise the next
+// Run would panic.
+func (a *CAServer) Stop() error {
+	<-a.Ready()
+	a.issuing.Lock()
+	defer a.issuing.Unlock()
+	return a.Server.Stop()
+}
+
+// logServer is SwarmKit's log broker with additional checks.
+type logServer struct {
+	*logbroker.LogBroker
+	store *store.MemoryStore
+	flow  *logFlow
+}
+
+var (
+	_ api.LogsServer      = logServer{}
+	_ api.LogBrokerServer = logServer{}
+)
+
+// SubscribeLogs refuses selectors with nodes, because SwarmKit miscounts them and panics.
+func (l logServer) SubscribeLogs(r *api.SubscribeLogsRequest, stream api.Logs_SubscribeLogsServer) error {
+	if r.Selector != nil && len(r.Selector.NodeIDs) > 0 {
+		return invalid("logs are selected by service or task, not by node")
+	}
+	return l.flow.subscribe(l.LogBroker, r, stream)
+}
+
+// ListenSubscriptions tells a node whose output is wanted.
+func (l logServer) ListenSubscriptions(r *api.ListenSubscriptionsRequest, stream api.LogBroker_ListenSubscriptionsServer) error {
+	return l.LogBroker.ListenSubscriptions(r, listenerStream{stream, l.flow})
+}
+
+// PublishLogs refuses output of other nodes' tasks.
+func (l logServer) PublishLogs(stream api.LogBroker_PublishLogsServer) error {
+	caller, err := ca.RemoteNode(stream.Context())
+	if err != nil {
+		return err
+	}
+	return l.LogBroker.PublishLogs(publisherStream{nodeLogStream{stream, l.store, caller.NodeID}, l.flow})
+}
+
+// nodeLogStream is a stream of task output from one node.
+type nodeLogStream struct {
+	api.LogBroker_PublishLogsServer
+	store *store.MemoryStore
+	node  string
+}
+
+// Recv returns the next message. Its lines must belong to the node's tasks, or
+// to tasks that are no longer in the store.
+func (s nodeLogStream) Recv() (*api.PublishLogsMessage, error) {
+	m, err := s.LogBroker_PublishLogsServer.Recv()
+	if err != nil {
+		return nil, err
+	}
+	s.store.View(func(tx store.ReadTx) {
+		for _, line := range m.Messages {
+			if t := store.GetTask(tx, line.Context.TaskID); t != nil && t.NodeID != s.node {
+				err = status.Errorf(codes.PermissionDenied, "task %s does not run on node %s", t.ID, s.node)
+				return
+			}
+		}
+	})
+	if err != nil {
+		return nil, err
+	}
+	return m, nil
+}

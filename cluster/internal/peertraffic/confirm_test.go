@@ -1,0 +1,39 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+package peertraffic
+
+import (
+	"context"
+	"errors"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+// slowFilter is a packet filter that is written after a minute.
+type slowFilter struct {
+	written <-chan time.Time
+	problem error
+}
+
+func (f slowFilter) Health() error { return f.problem }
+
+func (f slowFilter) Flush(ctx context.Context) error {
+	select {
+	case <-f.written:
+		return nil
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
+
+func TestFlushGivesUpOnBrokenFilter(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		for problem, want := range map[error]time.Duration{nil: time.Minute, errors.New("nft failed"): brokenFilterWait} {
+			begun := time.Now()
+			if err := flush(t.Context(), slowFilter{time.After(time.Minute), problem}); (err == nil) != (problem == nil) || time.Since(begun) != want {
+				t.Errorf("problem %v: %v after %v", problem, err, time.Since(begun))
+			}
+		}
+	})
+}

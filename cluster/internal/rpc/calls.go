@@ -1,0 +1,188 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+// Package rpc carries all traffic between nodes, over one port. Beside SwarmKit's gRPC services,
+// nodes serve satl.Peer. It has a stream that carries raft, one that carries HTTP requests from
+// managers to any node, for large data, and one method for named calls with JSON in both directions.
+// Any manager forwards calls for the leader.
+//
+// The certificate identifies the caller. Callers without one reach a separate server that offers
+// only what joining needs (conn_router.go), and workers have limits too (access.go).
+//
+// A write whose answer is lost fails with an unknown outcome, and is never sent again
+// (lost_answer.go). When another manager takes over from a leader that does not answer, calls that
+// were never sent or may be repeated go to the next leader (leader_change.go). A client that writes
+// through a manager and then reads from it sees its write (applied_index.go).
+package rpc
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"slices"
+
+	"github.com/containerd/errdefs"
+	"github.com/containerd/errdefs/pkg/errgrpc"
+	"github.com/moby/swarmkit/v2/ca"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/metadata"
+	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/types/known/wrapperspb"
+)
+
+// The methods of satl.Peer, and their metadata.
+const (
+	raftMethod = "/satl.Peer/Raft"
+	httpMethod = "/satl.Peer/HTTP"
+	callMethod = "/satl.Peer/Call"
+
+	nameKey   = "satl-call"   // metadata: the call's name
+	callerKey = "satl-caller" // metadata: the node that a manager forwards a call for
+)
+
+// The names of the calls. Nodes of other versions use them too.
+const (
+	CallJoinRaft        = "enlist"
+	CallLeaveRaft       = "resign"
+	CallCheckAddr       = "reach"
+	CallSendServing     = "tell"
+	CallGetServing      = "serving"
+	CallConfirm         = "confirm"
+	CallPing            = "ping"
+	CallCheckNode       = "check-node"
+	CallGetDirectory    = "directory"
+	CallGetLeader       = "leader"
+	CallGetIndex        = "applied"
+	CallGetHealth       = "health"
+	CallCreateNetwork   = "create-network"
+	CallKeepReport      = "keep-report"
+	CallMayReplace      = "may-replace"
+	CallAttachContainer = "attach-container"
+	CallDetachContainer = "detach-container"
+	CallSetTaskReady    = "task-ready"
+	CallReportVolumes   = "report-volumes"
+	CallAskVolumes      = "ask-volumes"
+	CallFetchImage      = "fetch-image"
+	CallGetNeeded       = "needed-volumes"
+	CallGetImages       = "service-images"
+	CallReportKeys      = "report-keys"
+	CallUseUnlockKey    = "use-unlock-key"
+	CallReportUsed      = "report-used"
+)
+
+// leaderCalls are the calls that the leader answers. Other managers forward them. The value
+// reports whether a call may be repeated: it only reads, or it has no effect the second time.
+var leaderCalls = map[string]bool{
+	CallJoinRaft:        false,
+	CallLeaveRaft:       false,
+	CallGetIndex:        true,
+	CallCreateNetwork:   false,
+	CallKeepReport:      true, // only one report is kept for a task
+	CallMayReplace:      true, // the permission is kept with the task
+	CallAttachContainer: true, // a container has one address in a network
+	CallDetachContainer: true,
+	CallSetTaskReady:    false,
+	CallFetchImage:      false, // it may take long, and another copy would not be faster
+	CallReportVolumes:   true,  // reports are numbered
+	CallGetNeeded:       true,
+	CallGetImages:       true,
+	CallReportKeys:      true, // the same report changes nothing
+	CallUseUnlockKey:    true,
+	CallReportUsed:      true,
+}
+
+func isLeaderCall(name string) bool {
+	_, ok := leaderCalls[name]
+	return ok
+}
+
+// The roles that may make a call.
+var (
+	AnyNode     = []string{ca.WorkerRole, ca.ManagerRole}
+	ManagerOnly = []string{ca.ManagerRole}
+)
+
+// ErrNotManager is the answer of a worker to a call for managers.
+var ErrNotManager = status.Error(codes.Unavailable, "this node is not a manager")
+
+// Call handles one named call.
+type Call struct {
+	roles []string // of the nodes that may make it
+	serve func(ctx context.Context, caller string, body []byte) (any, error)
+}
+
+// Handle returns a call whose request is a T, and whose answer is an A.
+func Handle[T, A any](roles []string, serve func(ctx context.Context, caller string, in T) (A, error)) Call {
+	return Call{roles: slices.Clone(roles), serve: func(ctx context.Context, caller string, body []byte) (any, error) {
+		if err := ctx.Err(); err != nil {
+			return nil, err
+		}
+		var in T
+		if err := json.Unmarshal(body, &in); err != nil {
+			return nil, status.Errorf(codes.InvalidArgument, "decode the call: %v", err)
+		}
+		return serve(ctx, caller, in)
+	}}
+}
+
+// makeCall makes a call on conn and decodes the answer into out, which may be
+// nil.
+func makeCall(ctx context.Context, conn *grpc.ClientConn, name string, in, out any) error {
+	body, err := json.Marshal(in)
+	if err != nil {
+		return err
+	}
+	answer := new(wrapperspb.BytesValue)
+	ctx = metadata.NewOutgoingContext(ctx, metadata.Pairs(nameKey, name))
+	if err := conn.Invoke(ctx, callMethod, &wrapperspb.BytesValue{Value: body}, answer); err != nil {
+		return err
+	}
+	return decodeAnswer(answer.Value, out)
+}
+
+func decodeAnswer(b []byte, out any) error {
+	if out == nil {
+		return nil
+	}
+	if err := json.Unmarshal(b, out); err != nil {
+		return fmt.Errorf("decode another node's answer: %w", err)
+	}
+	return nil
+}
+
+func encodeAnswer(out any, err error) (*wrapperspb.BytesValue, error) {
+	if err != nil {
+		return nil, err
+	}
+	b, err := json.Marshal(out)
+	if err != nil {
+		return nil, err
+	}
+	return &wrapperspb.BytesValue{Value: b}, nil
+}
+
+// withCode returns err as a gRPC status, whose code keeps its kind. It leaves out the details of
+// errgrpc, from which the receiver would add joined errors to the text a second time.
+func withCode(err error) error {
+	if _, coded := status.FromError(err); coded {
+		return err
+	}
+	code := status.Code(errgrpc.ToGRPC(err))
+	switch {
+	case errdefs.IsConflict(err): // errgrpc has FailedPrecondition, which is another HTTP status
+		code = codes.AlreadyExists
+	case errdefs.IsUnavailable(err): // even if its cause has another kind
+		code = codes.Unavailable
+	case code == codes.Canceled, code == codes.DeadlineExceeded: // the caller would take it for its own
+		code = codes.Unknown
+	}
+	return status.Error(code, err.Error())
+}
+
+// first returns the first string, or "".
+func first(s []string) string {
+	if len(s) == 0 {
+		return ""
+	}
+	return s[0]
+}

@@ -1,0 +1,220 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+package volumestate
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"slices"
+	"sync"
+	"time"
+
+	"satld/cluster/internal/rpc"
+	"satld/internal/keylock"
+	"satld/internal/loop"
+	"satld/volume"
+)
+
+const (
+	// volumePeriod is how often a node reports its volumes, even if they have not changed: the
+	// answer tells it about moves that have ended.
+	volumePeriod = 5 * time.Second
+	// volumeRetry is the wait after a report that the leader did not answer.
+	volumeRetry = time.Second
+	// Timeout limits one report. A new task with a new volume waits that long for it.
+	Timeout = 10 * time.Second
+	// maxVolumeReport bounds the names in a report, in bytes. Both a worker's message and one
+	// transaction of the store can have twice as many.
+	maxVolumeReport = 512 << 10
+	// volumeOverhead is what a report has for each volume beside its name.
+	volumeOverhead = 32
+)
+
+// Volumes has the volumes of this node. *volume.Store implements it.
+type Volumes interface {
+	List() []volume.Volume
+	// Changed returns a channel that is closed when a volume is created, removed or moved.
+	Changed() <-chan struct{}
+	Moves() []volume.Move
+	Finish(ctx context.Context, moveID string, moved bool) error
+}
+
+// Report is the body of rpc.CallReportVolumes.
+type Report struct {
+	Run      string // of the daemon
+	Number   uint64 // of the report in that run
+	Volumes  []Reported
+	Moves    []string `json:",omitempty"` // moves that the node has not finished
+	Finished []string `json:",omitempty"` // moves that it has finished since the last report
+}
+
+// Reported is a volume in a report.
+type Reported struct {
+	Name     string
+	Anywhere bool `json:",omitempty"`
+}
+
+// Answer is the answer to a Report: moves that the node has to finish.
+type Answer struct {
+	Moved    []string `json:",omitempty"`
+	NotMoved []string `json:",omitempty"`
+}
+
+// Reporter tells the leader which volumes this node has, and finishes moves that the leader has
+// decided.
+type Reporter struct {
+	volumes Volumes // may be nil
+	calls   *rpc.Router
+	run     string // identifies this run of the daemon
+	log     *slog.Logger
+
+	reporting keylock.Locks // one report at a time
+	number    uint64
+	known     []Reported // by the leader; nil: unknown
+	truncated bool
+
+	wake      chan struct{}
+	mu        sync.Mutex
+	decided   map[string]bool // moves to finish, and whether the volume has moved
+	finishing map[string]bool
+	finished  []string
+}
+
+// NewReporter returns a reporter for a run of the daemon. volumes may be nil.
+func NewReporter(volumes Volumes, calls *rpc.Router, run string, log *slog.Logger) *Reporter {
+	return &Reporter{
+		volumes: volumes, calls: calls, run: run, log: log, wake: make(chan struct{}, 1),
+		decided: make(map[string]bool), finishing: make(map[string]bool),
+	}
+}
+
+// Run reports and finishes moves until ctx is done.
+func (r *Reporter) Run(ctx context.Context) error {
+	if r.volumes == nil {
+		<-ctx.Done()
+		return nil
+	}
+	var finishing sync.WaitGroup
+	defer finishing.Wait()
+	timer := time.NewTimer(0)
+	defer timer.Stop()
+	for {
+		changed := r.volumes.Changed()
+		wait := volumePeriod
+		if err := r.Report(ctx, true); err != nil {
+			wait = volumeRetry
+			r.log.Debug("cannot report volumes", "err", err)
+		}
+		for id, moved := range r.takeDecided() {
+			finishing.Go(func() { r.finish(ctx, id, moved) }) // deleting much data takes long
+		}
+		timer.Reset(wait)
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-changed:
+		case <-r.wake:
+		case <-timer.C:
+		}
+	}
+}
+
+// Report tells the leader about this node's volumes. Without always, it does so only if they have
+// changed since the last report.
+func (r *Reporter) Report(ctx context.Context, always bool) error {
+	if r.volumes == nil {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, Timeout)
+	defer cancel()
+	unlock, err := r.reporting.LockContext(ctx, "")
+	if err != nil {
+		return err
+	}
+	defer unlock()
+	r.mu.Lock()
+	finished := slices.Clone(r.finished)
+	r.mu.Unlock()
+	in := Report{Run: r.run, Number: r.number, Volumes: r.list(), Finished: finished}
+	if !always && r.known != nil && slices.Equal(in.Volumes, r.known) {
+		return nil
+	}
+	r.number++
+	for _, m := range r.volumes.Moves() {
+		in.Moves = append(in.Moves, m.ID)
+	}
+	var out Answer
+	if err := r.calls.AskLeader(ctx, rpc.CallReportVolumes, in, &out); err != nil {
+		r.known = nil
+		return fmt.Errorf("tell the leader about the volumes of this node: %w", err)
+	}
+	r.known = in.Volumes
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.finished = slices.DeleteFunc(r.finished, func(id string) bool { return slices.Contains(finished, id) })
+	for _, id := range out.Moved {
+		r.decided[id] = true
+	}
+	for _, id := range out.NotMoved {
+		r.decided[id] = false
+	}
+	if len(r.decided) > 0 {
+		loop.Nudge(r.wake)
+	}
+	return nil
+}
+
+// list returns the volumes to report. It is never nil. If there are too many, those that containers have
+// come first.
+func (r *Reporter) list() []Reported {
+	all := slices.DeleteFunc(r.volumes.List(), func(v volume.Volume) bool { return v.Anonymous() || volume.Elsewhere(v.Options) })
+	if r.truncated {
+		slices.SortStableFunc(all, func(a, b volume.Volume) int { return min(len(b.Users), 1) - min(len(a.Users), 1) })
+	}
+	out, size := []Reported{}, 0
+	for _, v := range all {
+		if size += len(v.Name) + volumeOverhead; size > maxVolumeReport {
+			if !r.truncated {
+				r.log.Warn("this node has too many volumes: tasks may not return to those that no container has", "reported", len(out))
+				r.truncated = true
+				return r.list()
+			}
+			break
+		}
+		out = append(out, Reported{v.Name, v.Labels[volume.PlacementLabel] == volume.PlaceAnywhere})
+	}
+	return out
+}
+
+// takeDecided returns the decided moves that are not being finished yet.
+func (r *Reporter) takeDecided() map[string]bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	out := make(map[string]bool)
+	for id, moved := range r.decided {
+		if !r.finishing[id] && !slices.Contains(r.finished, id) {
+			out[id], r.finishing[id] = moved, true
+		}
+	}
+	clear(r.decided)
+	return out
+}
+
+// finish finishes one move. The next report tells the leader. After an error, the leader's next answer
+// has the move again.
+func (r *Reporter) finish(ctx context.Context, id string, moved bool) {
+	err := r.volumes.Finish(ctx, id, moved)
+	if err != nil && ctx.Err() == nil {
+		r.log.Warn("cannot finish the move of a volume; will retry", "move", id, "moved", moved, "err", err)
+	}
+	r.mu.Lock()
+	delete(r.finishing, id)
+	if err == nil {
+		r.finished = append(r.finished, id)
+	}
+	r.mu.Unlock()
+	if err == nil {
+		loop.Nudge(r.wake)
+	}
+}
