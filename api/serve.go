@@ -23,8 +23,6 @@ import (
 const (
 	// headerTimeout limits how long a client may take to send its headers.
 	headerTimeout = 10 * time.Second
-	// bodyTimeout limits how long it may take to send a JSON body.
-	bodyTimeout = 30 * time.Second
 	// idleTimeout closes idle connections.
 	idleTimeout = 5 * time.Minute
 	// maxHeaders limits the size of request headers, of which X-Registry-Auth is the
@@ -51,7 +49,7 @@ func (s *Server) Serve(ctx context.Context, socket string, mode fs.FileMode, gro
 // ServeSocket is Serve on a socket that is already open. Afterwards the socket refuses
 // connections, and its file stays until it is closed.
 func (s *Server) ServeSocket(ctx context.Context, socket *Socket) error {
-	s.log.Info("API listening", "socket", socket.path)
+	s.cfg.Logger.Info("API listening", "socket", socket.path)
 	return s.serveOn(ctx, socket.listener)
 }
 
@@ -59,7 +57,7 @@ func (s *Server) serveOn(ctx context.Context, l net.Listener) error {
 	server := &http.Server{
 		Handler: s, ReadHeaderTimeout: headerTimeout, IdleTimeout: idleTimeout, MaxHeaderBytes: maxHeaders,
 		BaseContext: func(net.Listener) context.Context { return ctx },
-		ErrorLog:    slog.NewLogLogger(s.log.Handler(), slog.LevelDebug),
+		ErrorLog:    slog.NewLogLogger(s.cfg.Logger.Handler(), slog.LevelDebug),
 	}
 	failed := make(chan error, 1)
 	go func() { failed <- server.Serve(l) }()

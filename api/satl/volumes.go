@@ -2,41 +2,20 @@
 
 package satl
 
-import "time"
+import (
+	"time"
 
-// Volume is an element of the response of GET /satl/v1/volumes: a volume on one node.
-type Volume struct {
-	Name       string
-	NodeID     string
-	Node       string // the node's name
-	Storage    string // "directory", "btrfs", "zfs" or "device"
-	Mountpoint string `json:",omitempty"` // where the data is on its node
-	Created    time.Time
-	Labels     map[string]string
-	Options    map[string]string
-	Size       int64          // bytes that the data takes; -1 is unknown
-	Users      []VolumeUser   // containers that have the volume, running or not
-	Snapshots  int            // how many there are
-	Last       *time.Time     `json:",omitempty"` // when the newest snapshot was taken
-	Problem    string         `json:",omitempty"` // why the volume cannot be used now, and what to do
-	Warnings   []string       `json:",omitempty"` // what needs attention though the volume can be used
-	Waiting    []VolumeWaiter `json:",omitempty"` // tasks that cannot start without the volume
-}
+	"satld/internal/volumeapi"
+)
 
-// VolumeUser is a container that has a volume.
-type VolumeUser struct {
-	ID      string
-	Name    string // such as "web.1" for a task
-	TaskID  string `json:",omitempty"`
-	Running bool
-}
-
-// VolumeWaiter is a task that waits for a volume.
-type VolumeWaiter struct {
-	TaskID string
-	Name   string // such as "db.1"
-	Reason string
-}
+// Types that nodes also send to each other.
+type (
+	Volume         = volumeapi.Volume
+	VolumeUser     = volumeapi.VolumeUser
+	VolumeWaiter   = volumeapi.VolumeWaiter
+	RollbackVolume = volumeapi.RollbackVolume
+	VolumeProgress = volumeapi.VolumeProgress
+)
 
 // VolumeSnapshot is an element of the response of GET /satl/v1/volumes/{name}/snapshots, and the
 // response to a request for a new one.
@@ -49,12 +28,6 @@ type VolumeSnapshot struct {
 // SnapshotVolume is the request of POST /satl/v1/volumes/{name}/snapshots.
 type SnapshotVolume struct {
 	Name string // "" is a name made of the time
-}
-
-// RollbackVolume is the request of POST /satl/v1/volumes/{name}/rollback.
-type RollbackVolume struct {
-	Snapshot string
-	Force    bool // also if newer snapshots are lost
 }
 
 // CloneVolume is the request of POST /satl/v1/volumes/{name}/clone.
@@ -73,14 +46,4 @@ type UpdateVolume struct {
 // MoveVolume is the request of POST /satl/v1/volumes/{name}/move.
 type MoveVolume struct {
 	Node string // name or ID
-}
-
-// VolumeProgress is a line of the response to the requests for a move and a rollback, which end
-// when the tasks run again. The last line has Done or Error.
-type VolumeProgress struct {
-	Status string        `json:",omitempty"` // such as "copying"
-	Bytes  int64         `json:",omitempty"` // copied so far
-	Down   time.Duration `json:",omitempty"` // from the request to stop the tasks until all of them ran again
-	Done   bool          `json:",omitempty"`
-	Error  string        `json:",omitempty"`
 }

@@ -12,9 +12,9 @@ import (
 
 	"github.com/containerd/errdefs"
 
-	"satld/api/satl"
 	"satld/cluster/nodeapi"
 	"satld/image"
+	"satld/internal/volumeapi"
 	"satld/volume"
 )
 
@@ -68,7 +68,7 @@ func (l Local) Pass(ctx context.Context, name, moveID string, formats []string, 
 // Handler lets the leader operate on the volumes of this node. Only managers may reach it.
 type Handler struct {
 	Volumes Volumes
-	Users   func(name string) []satl.VolumeUser // the containers that have a volume
+	Users   func(name string) []volumeapi.VolumeUser // the containers that have a volume
 	// Image returns the image of a task, and pulls it if this node does not have it.
 	Image func(ctx context.Context, ref, platform, encodedAuth string) (image.Image, error)
 }
@@ -95,7 +95,7 @@ func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		h.prepareRollback(w, r, name)
 		return
 	case pathRollback:
-		var in satl.RollbackVolume
+		var in volumeapi.RollbackVolume
 		if err = json.NewDecoder(r.Body).Decode(&in); err == nil {
 			// It ends even if the leader is lost. Tasks that start in the meantime wait for it.
 			err = h.Volumes.Rollback(context.WithoutCancel(r.Context()), name, in.Snapshot, in.Force)

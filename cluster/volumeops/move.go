@@ -15,9 +15,9 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 	"github.com/moby/swarmkit/v2/identity"
 
-	"satld/api/satl"
 	"satld/cluster"
 	"satld/cluster/nodeapi"
+	"satld/internal/volumeapi"
 	"satld/swarmspec"
 )
 
@@ -46,11 +46,11 @@ func (o *Operator) Move(ctx context.Context, name, from, to string, report Repor
 	if err != nil {
 		return fmt.Errorf("move volume %s: %w", name, err)
 	}
-	report(satl.VolumeProgress{Status: "starting tasks", Bytes: c.bytes})
+	report(volumeapi.VolumeProgress{Status: "starting tasks", Bytes: c.bytes})
 	if err := tasks.await(ctx, o.Cluster.Store(), report); err != nil {
 		return fmt.Errorf("volume %s is on node %s now, but %w", name, c.target.Host(), err)
 	}
-	done := satl.VolumeProgress{Done: true, Bytes: c.bytes}
+	done := volumeapi.VolumeProgress{Done: true, Bytes: c.bytes}
 	if len(tasks) > 0 {
 		done.Down = time.Since(stopped)
 	}
@@ -78,7 +78,7 @@ func (o *Operator) prepareMove(ctx context.Context, c *copier, name, from, to st
 			"node %s takes no tasks: activate it with `docker node update --availability active %s`", host, host))
 	}
 	if len(names) > 1 {
-		c.report(satl.VolumeProgress{Status: "moving " + strings.Join(names, ", ") + ", which tasks use together"})
+		c.report(volumeapi.VolumeProgress{Status: "moving " + strings.Join(names, ", ") + ", which tasks use together"})
 	}
 	for _, name := range names {
 		v := &copied{name: name, moveID: identity.NewID()}
@@ -88,7 +88,7 @@ func (o *Operator) prepareMove(ctx context.Context, c *copier, name, from, to st
 		c.volumes = append(c.volumes, v)
 	}
 	for _, img := range tasks.images(o.Cluster.Store()) {
-		c.report(satl.VolumeProgress{Status: "getting the image"})
+		c.report(volumeapi.VolumeProgress{Status: "getting the image"})
 		if err := o.getImage(ctx, c.target, img); err != nil {
 			return err
 		}
@@ -155,7 +155,7 @@ func (o *Operator) move(ctx context.Context, c *copier) (tasks replicas, stopped
 	if err != nil {
 		return nil, stopped, c.stay(err)
 	}
-	c.report(satl.VolumeProgress{Status: "stopping tasks", Bytes: c.bytes})
+	c.report(volumeapi.VolumeProgress{Status: "stopping tasks", Bytes: c.bytes})
 	stopped = time.Now()
 	defer func() {
 		if err == nil {
@@ -276,7 +276,7 @@ func (c *copier) copy(ctx context.Context, v *copied) error {
 		return err
 	}
 	defer data.Close()
-	relay := &nodeapi.Relay{From: data, Count: countInto(&c.bytes, func(n int64) { c.report(satl.VolumeProgress{Status: "copying", Bytes: n}) })}
+	relay := &nodeapi.Relay{From: data, Count: countInto(&c.bytes, func(n int64) { c.report(volumeapi.VolumeProgress{Status: "copying", Bytes: n}) })}
 	err = c.target.receive(ctx, v.name, v.moveID, relay)
 	if readErr := relay.End(); err != nil {
 		return cmp.Or(readErr, err)

@@ -10,15 +10,15 @@ import (
 	"strconv"
 	"time"
 
-	"satld/api/satl"
 	"satld/cluster/nodeapi"
+	"satld/internal/volumeapi"
 )
 
 // node reaches the Handler of a node.
 type node struct{ nodeapi.Node }
 
 // users returns the containers that have a volume.
-func (n node) users(ctx context.Context, name string) (users []satl.VolumeUser, err error) {
+func (n node) users(ctx context.Context, name string) (users []volumeapi.VolumeUser, err error) {
 	return users, n.Ask(ctx, http.MethodGet, pathUsers, url.Values{"volume": {name}}, nil, &users)
 }
 
@@ -32,7 +32,7 @@ func (n node) prepareRollback(ctx context.Context, name, snapshot string) (relea
 	return func() { resp.Body.Close() }, nil
 }
 
-func (n node) rollback(ctx context.Context, name string, to satl.RollbackVolume) error {
+func (n node) rollback(ctx context.Context, name string, to volumeapi.RollbackVolume) error {
 	return n.Ask(ctx, http.MethodPost, pathRollback, url.Values{"volume": {name}}, to, nil)
 }
 

@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: BSD-2-Clause
 
 // Package volumeops performs the operations on volumes for which tasks must stop: rollbacks, and
-// moves to other nodes. An Operator coordinates them on the leader. It reaches the volumes of each
-// node through a Handler there.
+// moves to other nodes. An Operator coordinates them on the leader, because only managers can ask
+// nodes for data. It reaches the volumes of each node through a Handler there. A Catalog lists the
+// volumes of the cluster, and finds the node of each.
 //
 // Until an operation has taken effect, every error, a client that disconnects, and the end of any
 // daemon lead back to the old state: the tasks start again where they were.
@@ -18,9 +19,9 @@ import (
 	"github.com/containerd/errdefs"
 	"github.com/moby/swarmkit/v2/api"
 
-	"satld/api/satl"
 	"satld/cluster"
 	"satld/cluster/nodeapi"
+	"satld/internal/volumeapi"
 )
 
 const (
@@ -48,7 +49,7 @@ type Operator struct {
 }
 
 // Report receives the progress of an operation.
-type Report func(satl.VolumeProgress)
+type Report func(volumeapi.VolumeProgress)
 
 // node returns a node whose volumes can be reached.
 func (o *Operator) node(id string) (node, error) {
@@ -115,7 +116,7 @@ func whenFree(ctx context.Context, on node, volume string, all bool, f func() er
 
 // checkContainers returns an error if containers of `docker run` have a volume: they would not start
 // again by themselves. Without all, only running ones count.
-func checkContainers(users []satl.VolumeUser, all bool) error {
+func checkContainers(users []volumeapi.VolumeUser, all bool) error {
 	var found []string
 	for _, u := range users {
 		if u.TaskID == "" && (u.Running || all) {

@@ -13,8 +13,8 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
-	"satld/api/satl"
 	"satld/internal/platform"
+	"satld/internal/volumeapi"
 	"satld/orchestrator"
 )
 
@@ -28,7 +28,7 @@ const quietStart = 3 * time.Second
 type replicas []*api.Task
 
 // findReplicas returns the tasks among the users of a volume that should run.
-func findReplicas(s *store.MemoryStore, users []satl.VolumeUser) (found replicas) {
+func findReplicas(s *store.MemoryStore, users []volumeapi.VolumeUser) (found replicas) {
 	s.View(func(tx store.ReadTx) {
 		for _, u := range users {
 			if t := store.GetTask(tx, u.TaskID); t != nil && t.DesiredState <= api.TaskStateRunning {
@@ -106,7 +106,7 @@ func (r replicas) await(ctx context.Context, s *store.MemoryStore, report Report
 		}
 		if waiting != reported && time.Since(began) > quietStart {
 			reported = waiting
-			report(satl.VolumeProgress{Status: waiting})
+			report(volumeapi.VolumeProgress{Status: waiting})
 		}
 		select {
 		case <-tick.C:

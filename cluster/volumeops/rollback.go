@@ -10,20 +10,20 @@ import (
 	"github.com/containerd/errdefs"
 	"github.com/moby/swarmkit/v2/identity"
 
-	"satld/api/satl"
 	"satld/cluster"
+	"satld/internal/volumeapi"
 )
 
 // Rollback returns the volume of a node to a snapshot. It stops the tasks that use the volume, and
 // returns when they run again. Without force, it fails if newer snapshots would be lost.
-func (o *Operator) Rollback(ctx context.Context, name, nodeID string, to satl.RollbackVolume, report Report) error {
+func (o *Operator) Rollback(ctx context.Context, name, nodeID string, to volumeapi.RollbackVolume, report Report) error {
 	tasks, stopped, err := o.rollBack(ctx, name, nodeID, to, report)
 	if err != nil {
 		return fmt.Errorf("roll back volume %s: %w", name, err)
 	}
-	done := satl.VolumeProgress{Done: true}
+	done := volumeapi.VolumeProgress{Done: true}
 	if len(tasks) > 0 {
-		report(satl.VolumeProgress{Status: "starting tasks"})
+		report(volumeapi.VolumeProgress{Status: "starting tasks"})
 		if err := tasks.await(ctx, o.Cluster.Store(), report); err != nil {
 			return fmt.Errorf("volume %s is rolled back to snapshot %s, but %w", name, to.Snapshot, err)
 		}
@@ -34,12 +34,12 @@ func (o *Operator) Rollback(ctx context.Context, name, nodeID string, to satl.Ro
 }
 
 // rollBack returns the tasks that were stopped, and when they were told to.
-func (o *Operator) rollBack(ctx context.Context, name, nodeID string, to satl.RollbackVolume, report Report) (tasks replicas, stopped time.Time, err error) {
+func (o *Operator) rollBack(ctx context.Context, name, nodeID string, to volumeapi.RollbackVolume, report Report) (tasks replicas, stopped time.Time, err error) {
 	on, err := o.node(nodeID)
 	if err != nil {
 		return nil, stopped, err
 	}
-	var users []satl.VolumeUser
+	var users []volumeapi.VolumeUser
 	findUsers := func() error {
 		if users, err = on.users(ctx, name); err != nil {
 			return err
@@ -53,7 +53,7 @@ func (o *Operator) rollBack(ctx context.Context, name, nodeID string, to satl.Ro
 	if err := rollBack(); !errdefs.IsConflict(err) { // no task has it mounted, or it is impossible
 		return nil, stopped, err
 	}
-	report(satl.VolumeProgress{Status: "preparing the rollback"})
+	report(volumeapi.VolumeProgress{Status: "preparing the rollback"})
 	release, err := on.prepareRollback(ctx, name, to.Snapshot)
 	if err != nil {
 		return nil, stopped, err
@@ -63,7 +63,7 @@ func (o *Operator) rollBack(ctx context.Context, name, nodeID string, to satl.Ro
 		return nil, stopped, err
 	}
 	tasks = findReplicas(o.Cluster.Store(), users)
-	report(satl.VolumeProgress{Status: "stopping tasks"})
+	report(volumeapi.VolumeProgress{Status: "stopping tasks"})
 	stopped = time.Now()
 	id := identity.NewID()
 	defer o.endHold(ctx, id)

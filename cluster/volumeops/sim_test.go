@@ -20,9 +20,9 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
-	"satld/api/satl"
 	"satld/cluster"
 	"satld/image"
+	"satld/internal/volumeapi"
 	"satld/volume"
 )
 
@@ -54,8 +54,8 @@ type simNode struct {
 	*sim
 	id       string
 	volumes  map[string]*simVolume
-	incoming map[string]*simVolume // by move
-	extra    []satl.VolumeUser     // containers of `docker run`
+	incoming map[string]*simVolume  // by move
+	extra    []volumeapi.VolumeUser // containers of `docker run`
 }
 
 type simVolume struct {
@@ -365,12 +365,12 @@ func (s *sim) finishUnknown(n *simNode) {
 	}
 }
 
-func (n *simNode) users(name string) []satl.VolumeUser {
+func (n *simNode) users(name string) []volumeapi.VolumeUser {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	out := append([]satl.VolumeUser{}, n.extra...)
+	out := append([]volumeapi.VolumeUser{}, n.extra...)
 	if id := n.volumes[name].task; id != "" {
-		out = append(out, satl.VolumeUser{ID: "c" + id, Name: "db.1", TaskID: id, Running: true})
+		out = append(out, volumeapi.VolumeUser{ID: "c" + id, Name: "db.1", TaskID: id, Running: true})
 	}
 	return out
 }

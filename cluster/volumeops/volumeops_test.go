@@ -17,7 +17,7 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
-	"satld/api/satl"
+	"satld/internal/volumeapi"
 )
 
 // operation is a move or a rollback in the simulated cluster.
@@ -28,16 +28,16 @@ func moveToN2(ctx context.Context, o *Operator, report Report) error {
 }
 
 func rollBack(ctx context.Context, o *Operator, report Report) error {
-	return o.Rollback(ctx, "data", "n1", satl.RollbackVolume{Snapshot: "first"}, report)
+	return o.Rollback(ctx, "data", "n1", volumeapi.RollbackVolume{Snapshot: "first"}, report)
 }
 
 // TestMove moves a volume whose task keeps writing. It must be down for little more than it takes
 // to stop and start.
 func TestMove(t *testing.T) {
 	simulate(t, func(t *testing.T, s *sim, o *Operator) {
-		var last satl.VolumeProgress
+		var last volumeapi.VolumeProgress
 		var steps []string
-		err := moveToN2(t.Context(), o, func(p satl.VolumeProgress) {
+		err := moveToN2(t.Context(), o, func(p volumeapi.VolumeProgress) {
 			last = p
 			if len(steps) == 0 || steps[len(steps)-1] != p.Status {
 				steps = append(steps, p.Status)
@@ -66,8 +66,8 @@ func TestMoveTogether(t *testing.T) {
 		logs := &simVolume{data: make([]byte, 5000), task: s.nodes["n1"].volumes["data"].task}
 		s.nodes["n1"].volumes["logs"] = logs
 		s.mu.Unlock()
-		var last satl.VolumeProgress
-		err := o.Move(t.Context(), "logs", "n1", "n2", func(p satl.VolumeProgress) { last = p })
+		var last volumeapi.VolumeProgress
+		err := o.Move(t.Context(), "logs", "n1", "n2", func(p volumeapi.VolumeProgress) { last = p })
 		if err != nil || last.Down > stopTime+startTime+2*time.Second || s.tasks != 2 {
 			t.Errorf("%v, down for %v, %d tasks", err, last.Down, s.tasks)
 		}
@@ -89,7 +89,7 @@ func TestLostNode(t *testing.T) {
 					}
 					return nil
 				}
-				err := moveToN2(t.Context(), o, func(satl.VolumeProgress) {})
+				err := moveToN2(t.Context(), o, func(volumeapi.VolumeProgress) {})
 				want := "move volume data: node " + lost + " stopped answering; the volume stays on node host-n1, and its tasks continue there"
 				if err == nil || err.Error() != want {
 					t.Errorf("the error is %v", err)
@@ -124,7 +124,7 @@ func TestMoveWithCopiedImage(t *testing.T) {
 				}
 				return nil
 			}
-			if err := moveToN2(t.Context(), o, func(satl.VolumeProgress) {}); copied != want || (err == nil) != (want != "") {
+			if err := moveToN2(t.Context(), o, func(volumeapi.VolumeProgress) {}); copied != want || (err == nil) != (want != "") {
 				t.Errorf("image %s was copied to %q, and the error is %v", image, copied, err)
 			}
 		})
@@ -142,7 +142,7 @@ func TestMoveAfterElection(t *testing.T) {
 			}
 			return nil
 		}
-		if err := moveToN2(t.Context(), o, func(satl.VolumeProgress) {}); err != nil {
+		if err := moveToN2(t.Context(), o, func(volumeapi.VolumeProgress) {}); err != nil {
 			t.Error(err)
 		}
 		if on := s.check(t); on != "n2" {
@@ -154,8 +154,8 @@ func TestMoveAfterElection(t *testing.T) {
 // TestRollback rolls back a volume that is in use.
 func TestRollback(t *testing.T) {
 	simulate(t, func(t *testing.T, s *sim, o *Operator) {
-		var last satl.VolumeProgress
-		if err := rollBack(t.Context(), o, func(p satl.VolumeProgress) { last = p }); err != nil {
+		var last volumeapi.VolumeProgress
+		if err := rollBack(t.Context(), o, func(p volumeapi.VolumeProgress) { last = p }); err != nil {
 			t.Fatal(err)
 		}
 		if !last.Done || last.Down < stopTime+startTime || last.Down > stopTime+startTime+time.Second {
@@ -215,7 +215,7 @@ func interrupt(t *testing.T, op operation, how, at string) (steps []string) {
 			}
 			return nil
 		}
-		err := op(ctx, o, func(satl.VolumeProgress) {})
+		err := op(ctx, o, func(volumeapi.VolumeProgress) {})
 		on, want := s.check(t), "n1"
 		if slices.Contains(steps, "after release n2, stopped") {
 			want = "n2"
@@ -264,7 +264,7 @@ func TestRefusals(t *testing.T) {
 		}
 	}
 	container := func(running bool) func(*sim) {
-		return func(s *sim) { s.nodes["n1"].extra = []satl.VolumeUser{{ID: "x", Name: "shell", Running: running}} }
+		return func(s *sim) { s.nodes["n1"].extra = []volumeapi.VolumeUser{{ID: "x", Name: "shell", Running: running}} }
 	}
 	move := func(from, to string) operation {
 		return func(ctx context.Context, o *Operator, r Report) error { return o.Move(ctx, "data", from, to, r) }
@@ -300,7 +300,7 @@ func TestRefusals(t *testing.T) {
 			x.Endpoint = &api.Endpoint{Ports: []*api.PortConfig{{PublishMode: api.PublishModeHost, PublishedPort: 5432}}}
 		}), moveToN2},
 		{"no such snapshot", nil, func(ctx context.Context, o *Operator, r Report) error {
-			return o.Rollback(ctx, "data", "n1", satl.RollbackVolume{Snapshot: "none"}, r)
+			return o.Rollback(ctx, "data", "n1", volumeapi.RollbackVolume{Snapshot: "none"}, r)
 		}},
 	} {
 		t.Run(c.want, func(t *testing.T) {
@@ -314,7 +314,7 @@ func TestRefusals(t *testing.T) {
 					}
 					return nil
 				}
-				if err := c.op(t.Context(), o, func(satl.VolumeProgress) {}); err == nil || !strings.Contains(err.Error(), c.want) {
+				if err := c.op(t.Context(), o, func(volumeapi.VolumeProgress) {}); err == nil || !strings.Contains(err.Error(), c.want) {
 					t.Errorf("the error is %v", err)
 				}
 			})
@@ -335,11 +335,11 @@ func TestLateContainer(t *testing.T) {
 						if step == at || at != "after hold" && (step == "send" || step == "prepare") {
 							s.mu.Lock()
 							defer s.mu.Unlock()
-							s.nodes["n1"].extra = []satl.VolumeUser{{ID: "x", Name: "late", Running: true}}
+							s.nodes["n1"].extra = []volumeapi.VolumeUser{{ID: "x", Name: "late", Running: true}}
 						}
 						return nil
 					}
-					if err := op(t.Context(), o, func(satl.VolumeProgress) {}); err == nil || !strings.Contains(err.Error(), "first: late") {
+					if err := op(t.Context(), o, func(volumeapi.VolumeProgress) {}); err == nil || !strings.Contains(err.Error(), "first: late") {
 						t.Errorf("the error is %v", err)
 					}
 					if on := s.check(t); on != "n1" {

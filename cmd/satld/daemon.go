@@ -26,7 +26,11 @@ import (
 	"satld/api/satl"
 	"satld/build"
 	"satld/cluster"
+	"satld/cluster/imagecopy"
+	"satld/cluster/networkops"
 	"satld/cluster/peers"
+	"satld/cluster/storeevents"
+	"satld/cluster/volumeops"
 	"satld/executor"
 	"satld/healthcheck"
 	"satld/internal/command"
@@ -69,9 +73,17 @@ type daemon struct {
 
 	// Nil until they are open. The parts above may need them before that.
 	cluster atomic.Pointer[cluster.Node]
-	api     atomic.Pointer[api.Server]
+	api     atomic.Pointer[served]
 
 	apps *apps.Cache
+}
+
+// served holds the API and the parts below it, which need the cluster.
+type served struct {
+	*api.Server
+	networks *networkops.Operator
+	copier   *imagecopy.Copier
+	nodeAPI  *http.ServeMux // for the requests of managers
 }
 
 // runDaemon runs satld until ctx ends. It leaves tasks, redirects and NAT in
@@ -225,14 +237,14 @@ func (d *daemon) openCluster(ctx context.Context) error {
 				http.Error(w, "this node is starting: try again", http.StatusServiceUnavailable)
 				return
 			}
-			server.NodeAPI().ServeHTTP(w, r)
+			server.nodeAPI.ServeHTTP(w, r)
 		}),
 		CopyImage: func(ctx context.Context, nodeID, ref string) error {
 			server := d.api.Load()
 			if server == nil {
 				return errdefs.ErrUnavailable.WithMessage("the leader is starting: try again")
 			}
-			return server.CopyImage(ctx, nodeID, ref)
+			return server.copier.Copy(ctx, nodeID, ref)
 		},
 		StateDir: d.cfg.StateDir, ListenAddr: d.cfg.ListenAddr, AdvertiseAddr: d.cfg.AdvertiseAddr,
 		Hostname: d.hostname, Executor: d.exec, Logger: d.log, ForceNewCluster: d.cfg.ForceNewCluster,
@@ -248,7 +260,7 @@ func (d *daemon) openCluster(ctx context.Context) error {
 	return nil
 }
 
-// openAPI creates the API server and the verdicts on applications.
+// openAPI creates the API server, the parts below it, and the verdicts on applications.
 func (d *daemon) openAPI() {
 	c := d.cluster.Load()
 	d.apps = apps.New(apps.Options{
@@ -256,7 +268,12 @@ func (d *daemon) openAPI() {
 		Declared: func() map[string]apps.Declared { return api.DeclaredApps(c.Store()) },
 		Logger:   d.log,
 	})
-	d.api.Store(api.New(api.Config{
+	s := &served{
+		networks: networkops.New(c, d.networks, d.exec, d.cfg.NetworkName, d.log), copier: imagecopy.New(c, d.log), nodeAPI: http.NewServeMux(),
+	}
+	volumes := &volumeops.Catalog{Cluster: c, Volumes: d.volumes, Containers: d.exec, NodeName: d.hostname, Log: d.log}
+	s.Server = api.New(api.Config{
+		NetworkOps: s.networks, VolumeOps: &volumeops.Operator{Cluster: c, CopyImage: s.copier.Copy}, VolumeCatalog: volumes,
 		Apps: d.apps, Cluster: c, Containers: d.exec, Images: d.host.images, Networks: d.networks, Volumes: d.volumes, Events: d.events,
 		Builder:       d.builder,
 		TrafficStatus: func() string { return d.host.trafficStatus(d.traffic) }, Warnings: d.warnings,
@@ -268,7 +285,11 @@ func (d *daemon) openAPI() {
 			err = c.AskHealth(ctx, nodeID, serviceID, &health)
 			return health, err
 		},
-	}))
+	})
+	s.nodeAPI.Handle("/", s.Forwarded())
+	s.nodeAPI.Handle(imagecopy.Prefix, &imagecopy.Handler{Images: d.host.images})
+	s.nodeAPI.Handle(volumeops.Prefix, &volumeops.Handler{Volumes: volumeops.Local{Store: d.volumes}, Users: volumes.Users, Image: d.exec.EnsureImage})
+	d.api.Store(s)
 }
 
 // warnings returns the warnings about the runtime and the configuration that `docker
@@ -318,7 +339,10 @@ func (d *daemon) run(ctx context.Context, reload func(context.Context) error) er
 	upper.Go(func() error { return reload(upperCtx) })
 	upper.Go(func() error { return d.runJSONLogs(upperCtx) })
 	upper.Go(func() error { return d.cluster.Load().Run(upperCtx) })
-	upper.Go(func() error { return d.api.Load().Run(upperCtx) })
+	upper.Go(func() error { return d.api.Load().networks.Run(upperCtx) })
+	upper.Go(func() error {
+		return (&storeevents.Watcher{Cluster: d.cluster.Load(), Events: d.events, Log: d.log}).Run(upperCtx)
+	})
 	upper.Go(func() error { return d.api.Load().ServeSocket(upperCtx, d.socket) })
 	if d.cfg.MetricsAddr != "" {
 		upper.Go(func() error { return serveHTTP(upperCtx, "metrics-addr", d.cfg.MetricsAddr, metricsHandler(d.metrics)) })

@@ -12,6 +12,7 @@ import (
 
 	"satld/cluster/peers"
 	"satld/internal/command"
+	"satld/internal/loop"
 	"satld/network"
 )
 
@@ -75,10 +76,7 @@ func (o *overlayPeers) update(r peers.Reach) {
 	o.mu.Lock()
 	o.hosts, o.inner = hosts, inner
 	o.mu.Unlock()
-	select {
-	case o.updated <- struct{}{}:
-	default:
-	}
+	loop.Nudge(o.updated)
 }
 
 // apply configures the tunnels according to the last update.

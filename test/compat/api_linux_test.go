@@ -30,16 +30,22 @@ func (n *node) serves(route string) bool {
 
 // routes returns the routes that the code of the API registers.
 func (s *source) routes() (routes []string) {
-	methods := map[string]string{"get": "GET", "head": "HEAD", "post": "POST", "put": "PUT", "del": "DELETE"}
-	for _, file := range s.files["satld/api"] {
+	methods := map[string]string{"get": "GET", "head": "HEAD", "post": "POST", "put": "PUT", "del": "DELETE", "delete": "DELETE"}
+	var files []*ast.File
+	for pkg, of := range s.files {
+		if pkg == "satld/api" || strings.HasPrefix(pkg, "satld/api/internal/") {
+			files = append(files, of...)
+		}
+	}
+	for _, file := range files {
 		for n := range ast.Preorder(file) {
 			call, ok := n.(*ast.CallExpr)
 			if !ok || len(call.Args) != 2 {
 				continue
 			}
-			if f, ok := call.Fun.(*ast.SelectorExpr); ok && methods[f.Sel.Name] != "" {
+			if f, ok := call.Fun.(*ast.SelectorExpr); ok && methods[strings.ToLower(f.Sel.Name)] != "" {
 				for _, path := range paths(call.Args[0]) {
-					routes = append(routes, methods[f.Sel.Name]+" "+path)
+					routes = append(routes, methods[strings.ToLower(f.Sel.Name)]+" "+path)
 				}
 			}
 		}

@@ -1,0 +1,336 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+package admit
+
+import (
+	"fmt"
+	"maps"
+	"math"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+	"unicode"
+
+	"github.com/agext/levenshtein"
+	"github.com/docker/docker/api/types/swarm"
+
+	"satld/api/apps"
+	"satld/cluster"
+	"satld/healthcheck"
+	"satld/internal/fault"
+	"satld/internal/platform"
+	"satld/jail"
+	"satld/orchestrator"
+	"satld/volume"
+)
+
+// maxDrain is the maximum drain time. A longer one is probably a wrong unit, and
+// would make a rollout seem to hang.
+const maxDrain = time.Hour
+
+// jailPrefix is the prefix of container labels that set jail parameters.
+const jailPrefix = "satl.jail."
+
+// ownPrefixes are the prefixes of satld's labels. Unknown labels with such a prefix
+// are refused.
+var ownPrefixes = []string{healthcheck.LabelPrefix, apps.LabelPrefix, "satl.traffic.", "satl.publish.", "satl.dns.", "satl.schedule", "satl.start.", "satl.rebalance", platform.ImageLabel, jailPrefix}
+
+// serviceLabels maps each label of services to a function that returns what is wrong
+// with its value ("must be ..."), or "". Packages healthcheck and jail check the labels
+// of containers.
+var serviceLabels = map[string]func(value string) string{
+	healthcheck.LabelNotReady:           checkBoolean,
+	cluster.LabelNameVIP:                checkBoolean,
+	healthcheck.LabelFailOpen:           checkBoolean,
+	healthcheck.LabelDrain:              checkDrain,
+	healthcheck.LabelReplaceParallelism: checkParallelism,
+	orchestrator.LabelProxyProtocol:     checkProxyProtocol,
+	orchestrator.LabelSchedule:          checkSchedule,
+	orchestrator.LabelMissed:            checkMissed,
+	orchestrator.LabelAfter:             checkAfter,
+	orchestrator.LabelRebalance:         checkBoolean,
+}
+
+func checkBoolean(value string) string {
+	if value == "true" || value == "false" {
+		return ""
+	}
+	return fmt.Sprintf("must be true or false, not %q", value)
+}
+
+// checkDrain checks the time between withdrawal and stop.
+func checkDrain(value string) string {
+	if d, err := time.ParseDuration(value); err == nil && d >= 0 && d <= maxDrain {
+		return ""
+	}
+	return fmt.Sprintf("must be a duration from 0s to %v, such as 5s, not %q", maxDrain, value)
+}
+
+// checkProxyProtocol checks the version of the PROXY protocol.
+func checkProxyProtocol(value string) string {
+	if value == "v2" {
+		return ""
+	}
+	return fmt.Sprintf("must be v2, not %q", value)
+}
+
+// checkParallelism checks how many tasks may be replaced at a time.
+func checkParallelism(value string) string {
+	if n, err := strconv.ParseInt(value, 10, 32); err == nil && n >= 1 && strconv.FormatInt(n, 10) == value {
+		return ""
+	}
+	return fmt.Sprintf("must be a positive integer, not %q", value)
+}
+
+// admitServiceLabels checks the labels of the service, and the names of its
+// container labels. The values of those are checked by the packages that use them.
+func admitServiceLabels(spec *swarm.ServiceSpec) error {
+	for _, name := range ownLabels(spec.Labels) {
+		if strings.HasPrefix(name, apps.LabelPrefix) {
+			if err := admitAppLabel(name, spec.Labels[name]); err != nil {
+				return err
+			}
+			continue
+		}
+		check, ok := serviceLabels[name]
+		switch {
+		case !ok && isContainerLabel(name):
+			return fault.Invalid("label %s is a container label, not a service label", name)
+		case !ok:
+			return errUnknownLabel(name)
+		}
+		if wrong := check(spec.Labels[name]); wrong != "" {
+			return fault.Invalid("label %s %s", name, wrong)
+		}
+	}
+	if e := spec.EndpointSpec; e != nil && e.Mode == swarm.ResolutionModeDNSRR && spec.Labels[cluster.LabelNameVIP] == "true" {
+		return fault.Invalid("label %s needs endpoint mode vip: in mode dnsrr a service has no virtual IP", cluster.LabelNameVIP)
+	}
+	for _, name := range ownLabels(spec.TaskTemplate.ContainerSpec.Labels) {
+		if strings.HasPrefix(name, apps.LabelPrefix) {
+			if err := admitAppLabel(name, spec.TaskTemplate.ContainerSpec.Labels[name]); err != nil {
+				return err
+			}
+			continue
+		}
+		switch _, ofService := serviceLabels[name]; {
+		case ofService:
+			return fault.Invalid("label %s is a service label, not a container label", name)
+		case !isContainerLabel(name):
+			return errUnknownLabel(name)
+		}
+	}
+	if p, ok := spec.TaskTemplate.ContainerSpec.Labels[platform.ImageLabel]; ok && !platformName.MatchString(p) {
+		return fault.Invalid("label %s must be an operating system and an architecture, such as linux/amd64, not %q", platform.ImageLabel, p)
+	}
+	return admitJail(spec.TaskTemplate.ContainerSpec.Labels, platform.OS)
+}
+
+// errUnknownLabel refuses a label, and names the one that it resembles.
+func errUnknownLabel(name string) error {
+	if hint := misspelled(name); hint != "" {
+		return fault.Invalid("unknown label %s: %s", name, hint)
+	}
+	return fault.Invalid("unknown label %s", name)
+}
+
+var platformName = regexp.MustCompile(`^[a-z]+/[a-z0-9_]+$`)
+
+// admitJail checks the labels that set jail parameters. system is the operating
+// system that services run on.
+func admitJail(labels map[string]string, system string) error {
+	params := make(map[string]string)
+	for name, value := range labels {
+		if param, ok := strings.CutPrefix(name, jailPrefix); ok {
+			params[param] = value
+		}
+	}
+	if err := jail.CheckParams(params); err != nil {
+		return fault.Invalid("%v", err)
+	}
+	if len(params) > 0 && system != "freebsd" {
+		return fault.NotSupported("labels %s* set parameters of FreeBSD jails and are not supported on %s", jailPrefix, system)
+	}
+	return nil
+}
+
+// admitAppLabel checks an application label, which can be on services and
+// containers.
+func admitAppLabel(name, value string) error {
+	if wrong := apps.CheckLabel(name, value); wrong != "" {
+		if hint := misspelled(name); hint != "" {
+			wrong += ": " + hint
+		}
+		return fault.Invalid("label %s %s", name, wrong)
+	}
+	return nil
+}
+
+// ownLabels returns the sorted names of satld's labels, so that errors are
+// reproducible.
+func ownLabels(labels map[string]string) []string {
+	var names []string
+	for name := range labels {
+		if slices.ContainsFunc(ownPrefixes, func(p string) bool { return strings.HasPrefix(name, p) }) {
+			names = append(names, name)
+		}
+	}
+	slices.Sort(names)
+	return names
+}
+
+// isContainerLabel reports whether a label belongs on containers.
+func isContainerLabel(name string) bool {
+	return healthcheck.IsLabel(name) || name == platform.ImageLabel || strings.HasPrefix(name, jailPrefix) && name != jailPrefix
+}
+
+func checkSchedule(value string) string {
+	if _, err := orchestrator.ParseSchedule(value); err != nil {
+		return fmt.Sprintf("must be a schedule such as \"0 3 * * *\" or @daily, not %q: %v", value, err)
+	}
+	return ""
+}
+
+func checkMissed(value string) string {
+	if value == "run" || value == "skip" {
+		return ""
+	}
+	return fmt.Sprintf("must be run or skip, not %q", value)
+}
+
+func checkAfter(value string) string {
+	for name := range strings.SplitSeq(value, ",") {
+		if !serviceName.MatchString(strings.TrimSpace(name)) {
+			return fmt.Sprintf("must be names of services, separated by commas, not %q", value)
+		}
+	}
+	return ""
+}
+
+// admitScheduling refuses labels that have no effect on a service of this mode.
+func admitScheduling(spec *swarm.ServiceSpec) error {
+	job := spec.Mode.ReplicatedJob != nil || spec.Mode.GlobalJob != nil
+	for name, why := range map[string]string{
+		orchestrator.LabelSchedule:  "requires mode replicated-job or global-job",
+		orchestrator.LabelMissed:    "requires mode replicated-job or global-job",
+		orchestrator.LabelAfter:     "is not supported for jobs",
+		orchestrator.LabelRebalance: "requires mode replicated",
+	} {
+		_, set := spec.Labels[name]
+		forJobs := name == orchestrator.LabelSchedule || name == orchestrator.LabelMissed
+		if set && (job != forJobs || name == orchestrator.LabelRebalance && spec.Mode.Global != nil) {
+			return fault.Invalid("label %s %s", name, why)
+		}
+	}
+	if name := volumeOf(spec); name != "" && spec.Labels[orchestrator.LabelRebalance] == "true" {
+		return fault.Invalid("label %s cannot be used with volume %s, because tasks stay with their data: remove the label, or give the volume the label %s=%s",
+			orchestrator.LabelRebalance, name, volume.PlacementLabel, volume.PlaceAnywhere)
+	}
+	return nil
+}
+
+const (
+	// maxTypos is the edit distance up to which any name is taken for a misspelled label.
+	maxTypos = 2
+	// Longer names are not compared, and further labels get no warning, which bounds the work for a request.
+	maxComparedLabel, maxLabelWarnings = 100, 10
+)
+
+// knownLabels are the labels of services and containers. One that ends in a dot is a prefix.
+var knownLabels = slices.Concat(healthcheck.Labels(), slices.Sorted(maps.Keys(serviceLabels)),
+	[]string{apps.LabelHealth, apps.LabelFile, platform.ImageLabel, jailPrefix})
+
+// serviceLabelWarnings warns about misspelled labels of a service and of its containers.
+func serviceLabelWarnings(spec *swarm.ServiceSpec) []string {
+	warnings := slices.Concat(labelWarnings(spec.Labels, misspelled), labelWarnings(spec.TaskTemplate.ContainerSpec.Labels, misspelled))
+	for i, w := range warnings {
+		warnings[i] = fmt.Sprintf("service %s: %s", spec.Name, w)
+	}
+	return warnings
+}
+
+// runLabelWarnings warns about labels of a container of `run` that are misspelled, or only work in a service.
+func runLabelWarnings(labels map[string]string) []string {
+	return labelWarnings(labels, func(name string) string {
+		if serviceLabels[name] != nil || name == platform.ImageLabel {
+			return "it is only for services"
+		}
+		return misspelled(name)
+	})
+}
+
+// labelWarnings returns a warning for each label for which whyIgnored returns a reason.
+func labelWarnings(labels map[string]string, whyIgnored func(name string) string) (warnings []string) {
+	for _, name := range slices.Sorted(maps.Keys(labels)) {
+		if why := whyIgnored(name); why != "" && len(warnings) < maxLabelWarnings {
+			warnings = append(warnings, fmt.Sprintf("label %+q has no effect: %s", name, why))
+		}
+	}
+	return warnings
+}
+
+// misspelled names the known label that an unknown one resembles. It returns "" for known and unrelated labels.
+func misspelled(name string) string {
+	if len(name) > maxComparedLabel || isContainerLabel(name) || slices.Contains(knownLabels, name) {
+		return ""
+	}
+	plain := strings.Map(func(r rune) rune {
+		if unicode.IsSpace(r) || !unicode.IsPrint(r) || r == '"' || r == '\'' {
+			return -1
+		}
+		return unicode.ToLower(r)
+	}, name)
+	limit := maxTypos
+	if hasOwnTopic(plain) {
+		limit = math.MaxInt
+	} else if _, rest, ok := strings.Cut(plain, ".satl."); ok { // com.satl.health.http
+		plain = "satl." + rest
+	}
+	nearest := nearestLabel(plain, limit)
+	if plain+"." == healthcheck.LabelPrefix { // names no kind of probe
+		nearest = plain + ".http"
+	}
+	switch {
+	case nearest == "":
+		return ""
+	case serviceLabels[nearest] != nil:
+		return fmt.Sprintf("did you mean the service label %s?", nearest)
+	case strings.HasPrefix(nearest, apps.LabelPrefix):
+		return fmt.Sprintf("did you mean %s?", nearest)
+	}
+	return fmt.Sprintf("did you mean the container label %s?", nearest)
+}
+
+// hasOwnTopic reports whether the first two words of a name are about those of a known label, as in
+// satl.healthcheck.interval.
+func hasOwnTopic(name string) bool {
+	words := strings.FieldsFunc(name, func(r rune) bool { return !unicode.IsLetter(r) })
+	if len(words) < 2 || words[0] != "satl" && words[0] != "satld" {
+		return false
+	}
+	return slices.ContainsFunc(knownLabels, func(known string) bool {
+		topic := strings.Split(known, ".")[1]
+		return strings.HasPrefix(words[1], topic) || levenshtein.Distance(words[1], topic, nil) <= len(topic)/3
+	})
+}
+
+// nearestLabel returns the known label with the least edit distance from name, or "" if that exceeds limit.
+func nearestLabel(name string, limit int) (nearest string) {
+	for _, known := range knownLabels {
+		written, rest, allowed := name, "", limit
+		if strings.HasSuffix(known, ".") { // compare as many words as the prefix has
+			words := strings.SplitAfterN(name, ".", strings.Count(known, ".")+1)
+			rest, allowed = words[len(words)-1], min(limit, maxTypos)
+			written = strings.TrimSuffix(name, rest)
+		}
+		if max(len(written)-len(known), len(known)-len(written)) > allowed {
+			continue
+		}
+		if d := levenshtein.Distance(written, known, nil); d <= allowed {
+			nearest, limit = known+rest, d-1
+		}
+	}
+	return nearest
+}

@@ -1,0 +1,251 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+package admit
+
+import (
+	"context"
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+
+	dockernet "github.com/docker/docker/api/types/network"
+	"github.com/docker/docker/api/types/swarm"
+	"github.com/docker/docker/daemon/cluster/convert"
+	"github.com/moby/swarmkit/v2/api"
+	"github.com/moby/swarmkit/v2/manager/constraint"
+
+	"satld/healthcheck"
+	"satld/internal/escape"
+	"satld/internal/fault"
+	"satld/orchestrator"
+)
+
+// Service checks a spec, fills in defaults, resolves its networks, and converts it for
+// the store. current is the service to update, nil at creation.
+func (k *Checker) Service(ctx context.Context, spec *swarm.ServiceSpec, current *api.Service) (*api.ServiceSpec, Result, error) {
+	admitted, err := Spec(spec)
+	if err != nil {
+		return nil, Result{}, err
+	}
+	if spec.Labels[orchestrator.LabelAfter] != "" {
+		if err := admitStartOrder(spec, k.serviceLabelsByName()); err != nil {
+			return nil, Result{}, inStack(spec, err)
+		}
+	}
+	onHost, err := k.resolveNetworks(ctx, spec)
+	if err != nil {
+		return nil, Result{}, err
+	}
+	grpcSpec, err := storedSpec(spec)
+	if err != nil {
+		return nil, Result{}, err
+	}
+	if onHost && admitted.Published != "" {
+		admitted.Warnings = append(admitted.Warnings, fmt.Sprintf("service %s: published ports are discarded when using host network mode", spec.Name))
+	} else {
+		admitted.Warnings = append(admitted.Warnings, k.portWarnings(spec, current)...)
+	}
+	admitted.Warnings = append(admitted.Warnings, k.encryptionWarnings(grpcSpec)...)
+	return grpcSpec, admitted, nil
+}
+
+// Result is the result of checking a service spec.
+type Result struct {
+	Warnings  []string
+	Applied   string // probe defaults for published services that were written into the spec
+	Published string // "8080->80/tcp", for the log line
+}
+
+// Spec checks a service spec. It also writes the probe defaults of published
+// services into it, and sorts its secrets and configs.
+//
+// It refuses, and never ignores, unsupported options that isolate, restrict or change
+// a container.
+func Spec(spec *swarm.ServiceSpec) (Result, error) {
+	for _, c := range []struct {
+		key   string // of a Compose file
+		check func(*swarm.ServiceSpec) error
+	}{
+		{"", admitRuntime}, {"", admitName}, {"labels", admitServiceLabels}, {"labels", admitScheduling},
+		{"", admitContainer}, {"volumes", admitMounts}, {"deploy.resources", admitResources},
+		{"deploy.restart_policy", admitRestart}, {"deploy.placement", admitPlacement}, {"logging", admitLogDriver}, {"ports", admitPorts},
+	} {
+		if err := c.check(spec); err != nil {
+			return Result{}, inStack(spec, under(c.key, err))
+		}
+	}
+	a, err := admitHealth(spec)
+	a.Warnings = escape.Lines(append(serviceLabelWarnings(spec), a.Warnings...))
+	return a, inStack(spec, under("healthcheck", err))
+}
+
+// admitHealth validates the probe. A service that publishes a port gets tighter
+// probe defaults, or a warning if it has no probe. Further warnings are about
+// settings that cannot work together.
+func admitHealth(spec *swarm.ServiceSpec) (Result, error) {
+	c := spec.TaskTemplate.ContainerSpec
+	var a Result
+	if ports := publishedPorts(spec); len(ports) > 0 {
+		a.Published = healthcheck.PublishedText(ports)
+		c.Healthcheck, a.Applied = healthcheck.TightenSpec(c.Healthcheck, c.Labels)
+	}
+	probe, err := EffectiveProbe(spec)
+	if err != nil {
+		return Result{}, err
+	}
+	a.Warnings = probe.Warnings
+	if a.Published != "" && !probe.Probed {
+		a.Warnings = append(a.Warnings, healthcheck.NoProbeWarning(spec.Name, a.Published))
+	}
+	a.Warnings = append(a.Warnings, specWarnings(spec, probe)...)
+	return a, nil
+}
+
+// EffectiveProbe resolves the probe of a spec.
+func EffectiveProbe(spec *swarm.ServiceSpec) (healthcheck.Policy, error) {
+	c := spec.TaskTemplate.ContainerSpec
+	probe, err := healthcheck.Resolve(healthcheck.Spec{Healthcheck: c.Healthcheck, Labels: c.Labels, TargetPort: firstPort(spec)})
+	if err != nil {
+		return healthcheck.Policy{}, fault.Invalid("%v", err)
+	}
+	return probe, nil
+}
+
+// firstPort returns the first target port of a service, or 0.
+func firstPort(spec *swarm.ServiceSpec) uint16 {
+	if spec.EndpointSpec == nil || len(spec.EndpointSpec.Ports) == 0 {
+		return 0
+	}
+	return uint16(spec.EndpointSpec.Ports[0].TargetPort) // range checked by admitPorts
+}
+
+// admitRuntime refuses specs that do not run a container.
+func admitRuntime(spec *swarm.ServiceSpec) error {
+	switch t := &spec.TaskTemplate; {
+	case t.Runtime == swarm.RuntimePlugin || t.PluginSpec != nil:
+		return fault.NotSupported("plugin services are not supported")
+	case t.Runtime == swarm.RuntimeNetworkAttachment || t.NetworkAttachmentSpec != nil:
+		return fault.Invalid("invalid task spec: spec type %q not supported", swarm.RuntimeNetworkAttachment)
+	case t.Runtime != "" && t.Runtime != swarm.RuntimeContainer:
+		return fault.Invalid("unsupported runtime type: %q", t.Runtime)
+	case t.ContainerSpec == nil:
+		return fault.Invalid("invalid task spec: ContainerSpec is missing")
+	}
+	return nil
+}
+
+// serviceName matches valid service names. They are DNS labels, as in Docker.
+var serviceName = regexp.MustCompile(`^[a-zA-Z0-9](?:[-_]*[A-Za-z0-9]+)*$`)
+
+func admitName(spec *swarm.ServiceSpec) error {
+	switch {
+	case spec.Name == "": // create generates one
+		return nil
+	case len(spec.Name) > 63:
+		return fault.Invalid("invalid service name %q: name must be 63 characters or fewer", spec.Name)
+	case !serviceName.MatchString(spec.Name):
+		return fault.Invalid("invalid service name %q: name must be valid as a DNS name component", spec.Name)
+	}
+	return nil
+}
+
+func admitPlacement(spec *swarm.ServiceSpec) error {
+	if spec.TaskTemplate.Placement == nil {
+		// SwarmKit panics if only tasks have one, for their volume or platform.
+		spec.TaskTemplate.Placement = &swarm.Placement{}
+	}
+	if _, err := constraint.Parse(spec.TaskTemplate.Placement.Constraints); err != nil {
+		return fault.Invalid("invalid placement constraint: %v", err)
+	}
+	return nil
+}
+
+func admitRestart(spec *swarm.ServiceSpec) error {
+	p := spec.TaskTemplate.RestartPolicy
+	if p == nil {
+		return nil
+	}
+	if p.Delay != nil && *p.Delay < 0 {
+		return fault.Invalid("invalid RestartPolicy: Delay cannot be negative")
+	}
+	if p.Window != nil && *p.Window < 0 {
+		return fault.Invalid("invalid RestartPolicy: Window cannot be negative")
+	}
+	return nil
+}
+
+// resolveNetworks replaces network names in a spec by IDs. A service can refer only
+// to networks in the store, so the first service that uses a predefined network adds
+// an object for it. onHost reports whether the tasks are in the host network.
+func (k *Checker) resolveNetworks(ctx context.Context, spec *swarm.ServiceSpec) (onHost bool, err error) {
+	t := &spec.TaskTemplate
+	if len(t.Networks) == 0 {
+		t.Networks = spec.Networks //nolint:staticcheck // deprecated, but old clients send it
+	}
+	spec.Networks = nil //nolint:staticcheck
+	seen := make(map[string]bool)
+	for i := range t.Networks {
+		attachment := &t.Networks[i]
+		n, err := k.Networks.Find(attachment.Target, "")
+		if err != nil {
+			return false, err
+		}
+		switch {
+		case n.IsNone():
+			return false, fault.NotSupported("services without a network are not supported")
+		case seen[n.ID]:
+			return false, fault.Invalid("network %s is listed twice", n.Name)
+		case n.IsHost() && len(t.Networks) > 1:
+			return false, fault.Invalid("the host network cannot be combined with other networks")
+		case n.IsHost():
+			onHost = true
+			if err := admitOnHost(spec); err != nil {
+				return false, err
+			}
+		}
+		seen[n.ID] = true
+		attachment.Target = n.ID
+		if n.Predefined {
+			if err := k.Networks.EnsureStored(ctx, n); err != nil {
+				return false, err
+			}
+		}
+	}
+	return onHost, nil
+}
+
+// admitOnHost refuses what tasks cannot have in the host network. Their ports of mode host are
+// discarded, like those of a container.
+func admitOnHost(spec *swarm.ServiceSpec) error {
+	if e := spec.EndpointSpec; e != nil && slices.ContainsFunc(e.Ports, func(p swarm.PortConfig) bool { return p.PublishMode != swarm.PortConfigPublishModeHost }) {
+		return fault.Invalid("ports cannot be published in mode ingress by a service in the host network: its tasks listen on the host itself")
+	}
+	c, h := asContainer(spec.TaskTemplate.ContainerSpec)
+	h.NetworkMode = dockernet.NetworkHost
+	return inStack(spec, checkOptions(c, h))
+}
+
+// storedSpec converts an admitted spec for the store, with the options of mounts that Docker's
+// conversion drops.
+func storedSpec(spec *swarm.ServiceSpec) (*api.ServiceSpec, error) {
+	out, err := convert.ServiceSpecToGRPC(*spec)
+	if err != nil {
+		return nil, fault.Invalid("%v", err)
+	}
+	for i, m := range spec.TaskTemplate.ContainerSpec.Mounts {
+		stored := &out.Task.GetContainer().Mounts[i]
+		stored.Consistency = api.Mount_MountConsistency(api.Mount_MountConsistency_value[strings.ToUpper(string(m.Consistency))])
+		b := m.BindOptions
+		if b == nil || !b.CreateMountpoint && !b.ReadOnlyNonRecursive && !b.ReadOnlyForceRecursive {
+			continue
+		}
+		if stored.BindOptions == nil {
+			stored.BindOptions = &api.Mount_BindOptions{}
+		}
+		stored.BindOptions.CreateMountpoint = b.CreateMountpoint
+		stored.BindOptions.ReadOnlyNonRecursive = b.ReadOnlyNonRecursive
+		stored.BindOptions.ReadOnlyForceRecursive = b.ReadOnlyForceRecursive
+	}
+	return &out, nil
+}

@@ -1,0 +1,185 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+package admit
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/docker/docker/api/types/swarm"
+	"github.com/moby/swarmkit/v2/api"
+
+	"satld/api/satl"
+	"satld/cluster/objects"
+	"satld/internal/fault"
+	"satld/orchestrator"
+)
+
+// stackLabel is the label that `stack deploy` sets to the stack's name.
+const stackLabel = "com.docker.stack.namespace"
+
+// keyError is an error about one key of a service in a Compose file.
+type keyError struct {
+	error
+	key string
+}
+
+func (e keyError) Unwrap() error { return e.error }
+
+// under returns err as an error about a key, unless it already has one. It returns nil if
+// err is nil.
+func under(key string, err error) error {
+	if err == nil || key == "" || errors.As(err, new(keyError)) {
+		return err
+	}
+	return keyError{err, key}
+}
+
+// inStack adds the place in the Compose file to an error about a service of a stack:
+// services.db.logging.
+func inStack(spec *swarm.ServiceSpec, err error) error {
+	stack := spec.Labels[stackLabel]
+	if err == nil || stack == "" {
+		return err
+	}
+	place := "services." + strings.TrimPrefix(spec.Name, stack+"_")
+	if keyed := new(keyError); errors.As(err, keyed) {
+		place += "." + keyed.key
+	}
+	return fmt.Errorf("%s: %w", place, err)
+}
+
+// Stack returns an error if the networks and services of a stack could not all be created.
+// It stores nothing.
+func (k *Checker) Stack(stack satl.Stack) error {
+	planned := make(map[string]bool)
+	for _, n := range stack.Networks {
+		planned[n.Name] = true
+		if _, err := k.Networks.Find(n.Name, ""); err == nil {
+			continue // `stack deploy` uses it as it is
+		}
+		if _, err := k.Network(&n); err != nil {
+			return fmt.Errorf("networks.%s: %w", strings.TrimPrefix(n.Name, n.Labels[stackLabel]+"_"), err)
+		}
+	}
+	ports, others := k.publishedByOthers(stack.Services), k.serviceLabelsByName()
+	for _, spec := range stack.Services {
+		others[spec.Name] = spec.Labels
+	}
+	var specs []*api.ServiceSpec
+	for i := range stack.Services {
+		spec := &stack.Services[i]
+		if _, err := Spec(spec); err != nil {
+			return err
+		}
+		if err := admitStartOrder(spec, others); err != nil {
+			return inStack(spec, err)
+		}
+		converted, err := storedSpec(spec)
+		if err != nil {
+			return inStack(spec, err)
+		}
+		specs = append(specs, converted)
+		for _, n := range spec.TaskTemplate.Networks {
+			if planned[n.Target] {
+				continue
+			}
+			if _, err := k.Networks.Find(n.Target, ""); err != nil {
+				return inStack(spec, under("networks", err))
+			}
+		}
+		if err := claimPorts(ports, spec); err != nil {
+			return inStack(spec, under("ports", err))
+		}
+	}
+	return objects.CheckLimits(k.Cluster, specs)
+}
+
+// publishedByOthers returns the names of the services in the cluster by the port that they
+// publish on every node, without those that the stack replaces.
+func (k *Checker) publishedByOthers(replaced []swarm.ServiceSpec) map[portKey]string {
+	ports := make(map[portKey]string)
+	for _, s := range objects.Services(k.Cluster) {
+		name := s.Spec.Annotations.Name
+		if slices.ContainsFunc(replaced, func(r swarm.ServiceSpec) bool { return r.Name == name }) {
+			continue
+		}
+		var published []*api.PortConfig
+		switch {
+		case s.Endpoint != nil: // with the ports that the cluster picked
+			published = s.Endpoint.Ports
+		case s.Spec.Endpoint != nil:
+			published = s.Spec.Endpoint.Ports
+		}
+		for _, p := range published {
+			if p.PublishMode == api.PublishModeIngress {
+				ports[portKey{strings.ToLower(p.Protocol.String()), p.PublishedPort}] = name
+			}
+		}
+	}
+	return ports
+}
+
+// claimPorts adds the ports that a service publishes on every node, and returns an error if
+// another service has one of them. That is SwarmKit's rule, and its text.
+func claimPorts(taken map[portKey]string, spec *swarm.ServiceSpec) error {
+	if spec.EndpointSpec == nil {
+		return nil
+	}
+	for _, p := range spec.EndpointSpec.Ports {
+		if p.PublishedPort == 0 || p.PublishMode == swarm.PortConfigPublishModeHost {
+			continue
+		}
+		if other, used := taken[keyOf(p)]; used && other != spec.Name {
+			return fault.Invalid("port '%d' is already in use by service '%s'", p.PublishedPort, other)
+		}
+		taken[keyOf(p)] = spec.Name
+	}
+	return nil
+}
+
+// admitStartOrder refuses a service that would wait for itself, directly or through others.
+// others has the labels of the services that exist or are about to, by name.
+func admitStartOrder(spec *swarm.ServiceSpec, others map[string]map[string]string) error {
+	labelsOf := func(name string) (map[string]string, bool) {
+		if name == spec.Name {
+			return spec.Labels, true
+		}
+		labels, ok := others[name]
+		return labels, ok
+	}
+	exists := func(name string) bool { _, ok := labelsOf(name); return ok }
+	seen := map[string]bool{}
+	var find func(name string, path []string) []string
+	find = func(name string, path []string) []string {
+		labels, _ := labelsOf(name)
+		for _, next := range orchestrator.After(labels) {
+			next = orchestrator.InStack(labels, next, exists)
+			if next == spec.Name {
+				return append(path, next)
+			}
+			if !seen[next] {
+				seen[next] = true
+				if cycle := find(next, append(slices.Clip(path), next)); cycle != nil {
+					return cycle
+				}
+			}
+		}
+		return nil
+	}
+	if cycle := find(spec.Name, []string{spec.Name}); cycle != nil {
+		return under("labels", fault.Invalid("label %s: services would wait for each other: %s", orchestrator.LabelAfter, strings.Join(cycle, " after ")))
+	}
+	return nil
+}
+
+// serviceLabelsByName returns the labels of all services in the store.
+func (k *Checker) serviceLabelsByName() map[string]map[string]string {
+	labels := make(map[string]map[string]string)
+	for _, s := range objects.Services(k.Cluster) {
+		labels[s.Spec.Annotations.Name] = s.Spec.Annotations.Labels
+	}
+	return labels
+}

@@ -1,0 +1,182 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+package admit
+
+import (
+	"fmt"
+	"math"
+	"time"
+
+	"github.com/docker/docker/api/types/swarm"
+	"github.com/moby/swarmkit/v2/api/defaults"
+
+	"satld/cluster/objects"
+	"satld/healthcheck"
+	"satld/orchestrator"
+)
+
+// longGrace is the longest stop grace period for which a service with a probe gets no
+// warning. An unhealthy task that ignores its stop signal is withdrawn at once, but
+// replaced only after the grace period.
+const longGrace = 60 * time.Second
+
+// specWarnings returns warnings about valid specs that cannot work as written.
+func specWarnings(spec *swarm.ServiceSpec, probe healthcheck.Policy) []string {
+	var warnings []string
+	note := func(warning string) {
+		if warning != "" {
+			warnings = append(warnings, warning)
+		}
+	}
+	if probe.Probed {
+		note(monitorWarning(spec.Name, "update", spec.UpdateConfig, probe.Settings))
+		note(monitorWarning(spec.Name, "rollback", spec.RollbackConfig, probe.Settings))
+		note(graceWarning(spec))
+	}
+	note(windowWarning(spec))
+	note(orderWarning(spec))
+	note(sharedVolumeWarning(spec))
+	note(resourceWarning(spec))
+	note(driverOptsWarning(spec))
+	note(proxyProtocolWarning(spec, probe))
+	return warnings
+}
+
+// resourceWarning warns if a service reserves generic resources. Nodes offer none, so that the
+// scheduler never places its tasks.
+func resourceWarning(spec *swarm.ServiceSpec) string {
+	if r := spec.TaskTemplate.Resources; r == nil || r.Reservations == nil || len(r.Reservations.GenericResources) == 0 {
+		return ""
+	}
+	return fmt.Sprintf("service %s reserves generic resources, which no node of satld offers: its tasks stay pending", spec.Name)
+}
+
+// driverOptsWarning warns about options for a network's driver. The overlay driver has none for
+// single services, as in Docker.
+func driverOptsWarning(spec *swarm.ServiceSpec) string {
+	for _, n := range spec.TaskTemplate.Networks {
+		for option := range n.DriverOpts {
+			return fmt.Sprintf("service %s: driver options of its networks, such as %s, have no effect", spec.Name, option)
+		}
+	}
+	return ""
+}
+
+// proxyProtocolWarning warns if the label that asks for a PROXY protocol header has no effect,
+// or if the probe cannot pass with it.
+func proxyProtocolWarning(spec *swarm.ServiceSpec, probe healthcheck.Policy) string {
+	if !expectsHeader(spec) {
+		return ""
+	}
+	published := false
+	for _, p := range publishedPorts(spec) {
+		if p.Proto != "" && p.Proto != "tcp" {
+			continue
+		}
+		published = true
+		if probe.Probed && probe.Settings.Kind == healthcheck.HTTP && uint32(probe.Settings.Port) == p.Target {
+			return fmt.Sprintf("service %s: its probe connects to port %d without the PROXY protocol header that clients' connections have: "+
+				"let the program serve another port without it, and probe that (label satl.health.http.port)", spec.Name, p.Target)
+		}
+	}
+	if !published {
+		return fmt.Sprintf("service %s publishes no TCP port: label %s has no effect", spec.Name, orchestrator.LabelProxyProtocol)
+	}
+	return ""
+}
+
+// expectsHeader reports whether connections to the service's TCP ports begin with a PROXY
+// protocol header.
+func expectsHeader(spec *swarm.ServiceSpec) bool {
+	return spec.Labels[orchestrator.LabelProxyProtocol] != ""
+}
+
+// monitorWarning warns if a rollout stops monitoring a new task before the task can
+// turn unhealthy: the update would complete, and its tasks would fail afterwards. A
+// task is monitored for max(Monitor, Delay). Without an update config there is no
+// warning, because the user did not choose the default of 5 s.
+func monitorWarning(service, kind string, c *swarm.UpdateConfig, probe healthcheck.Settings) string {
+	if c == nil || probe.Action != healthcheck.Replace { // only replaced tasks can fail a rollout
+		return ""
+	}
+	monitor := c.Monitor
+	if monitor == 0 {
+		monitor = objects.Duration(defaults.Service.Update.Monitor)
+	}
+	failures := max(probe.Retries, probe.ReplaceAfter)
+	needed := healthcheck.SustainedReplace(probe)
+	needed += min(probe.StartPeriod, math.MaxInt64-needed)
+	if max(monitor, c.Delay) >= needed {
+		return ""
+	}
+	return fmt.Sprintf("service %s: %s monitor %v is shorter than the %v that its probe needs to fail "+
+		"(start period %v + %d x interval %v): a bad %s may complete before its tasks turn unhealthy; use --%s-monitor %v or more",
+		service, kind, monitor, needed, probe.StartPeriod, failures, probe.Interval, kind, kind, needed)
+}
+
+// windowWarning warns if failures leave the window of a restart budget before they
+// reach its limit, or if satld does not count as many failures as the limit allows.
+func windowWarning(spec *swarm.ServiceSpec) string {
+	p := spec.TaskTemplate.RestartPolicy
+	if p == nil || p.MaxAttempts == nil || *p.MaxAttempts == 0 || p.Window == nil || *p.Window == 0 {
+		return ""
+	}
+	delay := objects.Duration(defaults.Service.Task.Restart.Delay)
+	if p.Delay != nil {
+		delay = *p.Delay
+	}
+	if *p.MaxAttempts > orchestrator.MaxWindowed {
+		return fmt.Sprintf("service %s: at most %d restart attempts are counted in a window: the limit is %d in %v, not %d",
+			spec.Name, orchestrator.MaxWindowed, orchestrator.MaxWindowed, *p.Window, *p.MaxAttempts)
+	}
+	// Window > MaxAttempts x Delay, without overflow.
+	if delay == 0 || uint64((*p.Window-1)/delay) >= *p.MaxAttempts {
+		return ""
+	}
+	return fmt.Sprintf("service %s: restart window %v is not longer than max attempts x delay (%d x %v): "+
+		"failures leave the window before they reach the limit, so restarts may never stop; use a longer --restart-window, or 0 to count all",
+		spec.Name, *p.Window, *p.MaxAttempts, delay)
+}
+
+// orderWarning warns if order start-first cannot work because both tasks need the
+// same port of the host. The old task is then stopped first.
+func orderWarning(spec *swarm.ServiceSpec) string {
+	if spec.EndpointSpec == nil || !startsFirst(spec.UpdateConfig) && !startsFirst(spec.RollbackConfig) {
+		return ""
+	}
+	for _, p := range spec.EndpointSpec.Ports {
+		if p.PublishMode == swarm.PortConfigPublishModeHost && p.PublishedPort != 0 {
+			return fmt.Sprintf("service %s: order start-first needs a second free node, because two tasks on one node cannot share port %d (mode host): "+
+				"without one the old task is stopped first", spec.Name, p.PublishedPort)
+		}
+	}
+	return ""
+}
+
+// sharedVolumeWarning warns if order start-first runs two tasks with the same data.
+func sharedVolumeWarning(spec *swarm.ServiceSpec) string {
+	name := volumeOf(spec)
+	if name == "" || spec.Mode.ReplicatedJob != nil || spec.Mode.GlobalJob != nil || !startsFirst(spec.UpdateConfig) && !startsFirst(spec.RollbackConfig) {
+		return ""
+	}
+	return fmt.Sprintf("service %s: with order start-first, an update runs two tasks with volume %s at the same time, which damages most databases: "+
+		"use stop-first", spec.Name, name)
+}
+
+func startsFirst(c *swarm.UpdateConfig) bool {
+	return c != nil && c.Order == swarm.UpdateOrderStartFirst
+}
+
+// graceWarning warns about a long stop grace period.
+func graceWarning(spec *swarm.ServiceSpec) string {
+	grace := StopGrace(spec)
+	if grace <= longGrace {
+		return ""
+	}
+	if grace == Never {
+		return fmt.Sprintf("service %s: an unhealthy task that ignores its stop signal is never replaced, because a negative stop grace period has no end "+
+			"(it is out of traffic at once)", spec.Name)
+	}
+	return fmt.Sprintf("service %s: an unhealthy task that ignores its stop signal is replaced only after the stop grace period of %v "+
+		"(it is out of traffic at once)", spec.Name, grace)
+}

@@ -1,0 +1,93 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+// Package apitest tests the API through its server, with fakes of what is below it. The tests share one
+// binary, because it takes long to link.
+package apitest
+
+import (
+	"io"
+	"log/slog"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"testing"
+
+	engine "satld/api"
+	"satld/cluster/networkops"
+	"satld/internal/events"
+	"satld/volume"
+)
+
+// fixture is a server with fake dependencies that listens on loopback.
+type fixture struct {
+	*httptest.Server
+	server     *engine.Server
+	cluster    *fakeCluster
+	containers *fakeContainers
+	images     *fakeImages
+	networks   *fakeNetworks
+	volumes    *volume.Store
+	events     *events.Log
+	portBusy   func(proto string, port uint32) bool // nil: all ports are free
+}
+
+// newFixture starts a server with fake dependencies. change can adjust its Config.
+func newFixture(t testing.TB, change ...func(*engine.Config)) *fixture {
+	t.Helper()
+	f := &fixture{cluster: newFakeCluster(t), containers: &fakeContainers{}, images: &fakeImages{},
+		networks: &fakeNetworks{}, events: new(events.Log)}
+	var err error
+	if f.volumes, err = volume.Open(volume.Config{StateDir: t.TempDir(), Events: f.events}); err != nil {
+		t.Fatal(err)
+	}
+	f.containers.volumes = f.volumes
+	cfg := engine.Config{Cluster: f.cluster, Containers: f.containers, Images: f.images, Networks: f.networks, Volumes: f.volumes, Events: f.events, Builder: &fakeBuilder{},
+		Version: "0.1.0", BuildTime: "2026-11-29T00:00:00Z", Root: t.TempDir(), NodeName: "vm", NetworkName: "satl0", Runtime: "runc", Redirect: "nft"}
+	cfg.PortBusy = func(proto string, port uint32) bool { return f.portBusy != nil && f.portBusy(proto, port) }
+	for _, c := range change {
+		c(&cfg)
+	}
+	f.server = engine.New(cfg)
+	f.Server = httptest.NewServer(f.server)
+	t.Cleanup(f.Close)
+	return f
+}
+
+// sweep removes the bridges of deleted networks, as Server.Run does from time to time.
+func (f *fixture) sweep(t testing.TB) {
+	networkops.New(f.cluster, f.networks, f.containers, "satl0", slog.Default()).Sweep(t.Context())
+}
+
+// record serves a request without a connection, so that it can run in virtual time.
+func (f *fixture) record(t testing.TB, method, path string) *httptest.ResponseRecorder {
+	w := httptest.NewRecorder()
+	f.server.ServeHTTP(w, httptest.NewRequestWithContext(t.Context(), method, path, nil))
+	return w
+}
+
+// do sends a request, with body as JSON unless it is empty, and returns status,
+// headers and body.
+func (f *fixture) do(t testing.TB, method, path, body string) (int, http.Header, string) {
+	t.Helper()
+	var rd io.Reader
+	if body != "" {
+		rd = strings.NewReader(body)
+	}
+	req, err := http.NewRequestWithContext(t.Context(), method, f.URL+path, rd)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if body != "" {
+		req.Header.Set("Content-Type", "application/json")
+	}
+	resp, err := f.Client().Do(req)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer resp.Body.Close()
+	b, err := io.ReadAll(resp.Body)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return resp.StatusCode, resp.Header, string(b)
+}

@@ -1,0 +1,81 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+package apitest
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/url"
+	"slices"
+	"strings"
+	"testing"
+
+	"satld/cluster"
+	"satld/image"
+)
+
+func (c *fakeCluster) AskServiceImages(ctx context.Context, digests []string) ([]string, error) {
+	if err := c.Ready(ctx); err != nil {
+		return nil, err
+	}
+	refs, err := cluster.ServiceImages(c.store)
+	return slices.DeleteFunc(refs, func(ref string) bool {
+		_, digest, _ := strings.Cut(ref, "@")
+		return !slices.Contains(digests, digest)
+	}), err
+}
+
+func TestPruneKeepsImagesOfServices(t *testing.T) {
+	id := func(digit string) string { return "sha256:" + strings.Repeat(digit, 64) }
+	all := []image.Image{{ID: id("1")}, {ID: id("2")}, {ID: id("3"), RepoTags: []string{"old:1"}}, {ID: id("4"), Parent: id("2")}}
+	var list []image.Image
+	find := func(ref string) int {
+		return slices.IndexFunc(list, func(img image.Image) bool {
+			return strings.HasSuffix(ref, img.ID) || slices.Contains(img.RepoTags, ref)
+		})
+	}
+	f := newFixture(t)
+	f.images.list = func() []image.Image { return slices.Clone(list) }
+	f.images.get = func(ref string) (image.Image, error) {
+		if i := find(ref); i >= 0 {
+			return list[i], nil
+		}
+		return image.Image{}, noImage(ref)
+	}
+	f.images.remove = func(_ context.Context, ref string, _ bool) (untagged, deleted []string, err error) {
+		i := find(ref)
+		list = slices.Delete(list, i, i+1)
+		return nil, []string{ref}, nil
+	}
+	spec := func(name, ref string) string {
+		return fmt.Sprintf(`{"Name":%q,"Mode":{"Replicated":{"Replicas":0}},"TaskTemplate":{"ContainerSpec":{"Image":%q}}}`, name, ref)
+	}
+	f.create(t, spec("unpinned", "old:1"))
+	web, _ := f.create(t, spec("web", "shop:1@"+id("1")))
+	f.must(t, 200, "POST", fmt.Sprintf("/services/web/update?version=%d", f.service(t, web).Version.Index), spec("web", "shop:1@"+id("2")))
+
+	prune := "/images/prune?filters=" + url.QueryEscape(`{"dangling":["false"]}`)
+	check := func(what string, status int, method, path, want string) {
+		t.Helper()
+		list = slices.Clone(all)
+		f.must(t, status, method, path, "")
+		left := ""
+		for _, img := range list {
+			left += img.ID[len(img.ID)-1:]
+		}
+		if left != want {
+			t.Errorf("%s: images %s are left, want %s", what, left, want)
+		}
+	}
+	down := func(context.Context) error { return errors.New("no leader") }
+	check("manager", 200, "POST", prune, "123")
+	check("removal of a child", 200, "DELETE", "/images/"+id("4"), "123")
+	f.cluster.loaded = down
+	check("store not loaded", 503, "POST", prune, "1234")
+	check("removal, store not loaded", 200, "DELETE", "/images/"+id("4"), "123")
+	f.cluster.worker = true
+	check("worker", 200, "POST", prune, "12")
+	f.cluster.ready = down
+	check("worker without a leader", 200, "POST", prune, "")
+}

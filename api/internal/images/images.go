@@ -1,0 +1,252 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+// Package images serves /images and /distribution.
+package images
+
+import (
+	"context"
+	"encoding/json"
+	"io"
+	"log/slog"
+	"net/http"
+
+	"github.com/containerd/platforms"
+	"github.com/distribution/reference"
+	dockerevents "github.com/docker/docker/api/types/events"
+	imagetypes "github.com/docker/docker/api/types/image"
+	v1 "github.com/google/go-containerregistry/pkg/v1"
+	ocispec "github.com/opencontainers/image-spec/specs-go/v1"
+
+	"satld/api/internal/admit"
+	"satld/api/internal/httpx"
+	"satld/cluster/access"
+	"satld/cluster/objects"
+	"satld/executor"
+	"satld/image"
+	"satld/internal/events"
+	"satld/internal/fault"
+)
+
+// Backend manages the images of this node.
+type Backend interface {
+	admit.Images
+	List() []image.Image
+	// Driver returns Docker's name for the storage driver of a container's root, or
+	// with "" that of new containers.
+	Driver(containerID string) string
+	// LayersSize returns the total size of all layers in bytes.
+	LayersSize() int64
+	// Pull fetches an image from its registry and tags it. With platform "" it chooses
+	// the best one for this node.
+	Pull(ctx context.Context, ref, platform string, auth image.Auth, progress image.Progress) (image.Image, error)
+	// RemoteTags lists the tags of a repository in its registry.
+	RemoteTags(ctx context.Context, repository string, auth image.Auth) ([]string, error)
+	// Push uploads an image to its registry, and returns the digest and size of its
+	// manifest.
+	Push(ctx context.Context, ref string, auth image.Auth, progress image.Progress) (v1.Descriptor, error)
+	// Load reads an archive of `docker save`, or an OCI archive.
+	Load(ctx context.Context, archive io.Reader, progress image.Progress) ([]image.Image, error)
+	// Save writes an archive as `docker save` does.
+	Save(ctx context.Context, refs []string, w io.Writer) error
+	// Import creates an image from a root file system archive; changes are
+	// Dockerfile instructions.
+	Import(ctx context.Context, archive io.Reader, ref, platform, message string, changes []string) (image.Image, error)
+	Tag(ref, target string) error
+	// Remove removes a tag, and the image with its last tag. It fails with
+	// ErrConflict while a container uses the image, unless forced.
+	Remove(ctx context.Context, ref string, force bool) (untagged, deleted []string, err error)
+	// Digest asks a registry for the digest and the platforms of an image.
+	Digest(ctx context.Context, ref string, auth image.Auth) (v1.Descriptor, []v1.Platform, error)
+}
+
+// Handler serves the images of this node.
+type Handler struct {
+	Images     Backend
+	Containers interface{ List() []executor.Snapshot }
+	Cluster    objects.Store // has the services, whose images are kept
+	Gate       access.Gate
+	Events     *events.Log
+	Log        *slog.Logger
+}
+
+// Routes registers the routes. Images are local to this node, so they work while the store is loading and
+// without a quorum. Only a prune needs the store.
+func (h *Handler) Routes(r httpx.Router) {
+	local := r.WhileLoading()
+	local.Get("/images/json", h.list)
+	local.Get("/images/search", func(http.ResponseWriter, *http.Request) error {
+		return fault.NotSupported("searching a registry is not supported")
+	})
+	local.Get("/images/get", h.save)
+	local.Get("/images/{name:.*}/get", h.save)
+	local.Get("/images/{name:.*}/history", h.history)
+	local.Get("/images/{name:.*}/json", h.inspect)
+	local.Post("/images/load", h.load)
+	local.Post("/images/create", h.create)
+	local.Post("/images/prune", h.prune)
+	local.Post("/images/{name:.*}/push", h.push)
+	local.Post("/images/{name:.*}/tag", h.tag)
+	local.Delete("/images/{name:.*}", h.remove)
+	local.Get("/distribution/{name:.*}/json", h.distribution)
+}
+
+// publish publishes an image event as Docker does.
+func (h *Handler) publish(action dockerevents.Action, id, name string, labels map[string]string) {
+	h.Events.Publish(events.Image(action, id, name, labels))
+}
+
+func (h *Handler) list(w http.ResponseWriter, r *http.Request) error {
+	q, err := h.query(r)
+	if err != nil {
+		return err
+	}
+	inUse := imageUses(h.Containers.List())
+	out := []*imagetypes.Summary{}
+	for _, sum := range q.choose(h.Images.List()) {
+		sum.Containers = -1
+		if httpx.SinceVersion(r, "1.51") {
+			sum.Containers = inUse[sum.ID]
+		}
+		if httpx.SinceVersion(r, "1.42") && httpx.QueryBool(r, "shared-size") {
+			sum.SharedSize = 0 // every image is charged for all its layers
+		}
+		forVersion(r, sum)
+		out = append(out, sum)
+	}
+	return httpx.WriteJSON(w, http.StatusOK, out)
+}
+
+// Usage returns the size of all layers, and lists all images with the number of containers that use them.
+func (h *Handler) Usage(r *http.Request) (int64, []*imagetypes.Summary) {
+	inUse := imageUses(h.Containers.List())
+	out := []*imagetypes.Summary{}
+	for _, sum := range new(imageQuery).choose(h.Images.List()) {
+		sum.Containers, sum.SharedSize = inUse[sum.ID], 0
+		forVersion(r, sum)
+		out = append(out, sum)
+	}
+	return h.Images.LayersSize(), out
+}
+
+// imageUses returns the number of containers by image ID.
+func imageUses(containers []executor.Snapshot) map[string]int64 {
+	uses := map[string]int64{}
+	for _, c := range containers {
+		uses[c.ImageID]++
+	}
+	return uses
+}
+
+// inspect ignores the parameter manifests, as Docker does without a
+// multi-platform image store. Compose sets it for every image.
+func (h *Handler) inspect(w http.ResponseWriter, r *http.Request) error {
+	img, err := h.findChosen(r, inspectPlatform, httpx.PathVar(r, "name"))
+	if err != nil {
+		return err
+	}
+	out, err := imageJSON(img, h.Images.Driver(""), httpx.Version(r))
+	if err != nil {
+		return err
+	}
+	return httpx.WriteJSON(w, http.StatusOK, out)
+}
+
+func (h *Handler) history(w http.ResponseWriter, r *http.Request) error {
+	img, err := h.findChosen(r, imagePlatform, httpx.PathVar(r, "name"))
+	if err != nil {
+		return err
+	}
+	out := history(img)
+	for i := 1; i < len(out) && img.Parent != ""; i++ {
+		parent, err := h.Images.Get(img.Parent)
+		if err != nil || len(parent.Config.History) != len(out)-i {
+			break
+		}
+		out[i].ID, out[i].Tags, img = parent.ID, parent.RepoTags, parent
+	}
+	return httpx.WriteJSON(w, http.StatusOK, out)
+}
+
+func (h *Handler) tag(w http.ResponseWriter, r *http.Request) error {
+	target, err := admit.RepoTag(r.URL.Query().Get("repo"), r.URL.Query().Get("tag"))
+	if err != nil {
+		return err
+	}
+	img, err := admit.Image(h.Images, httpx.PathVar(r, "name"))
+	if err != nil {
+		return err
+	}
+	familiar := reference.FamiliarString(target)
+	if err := h.Images.Tag(img.ID, familiar); err != nil {
+		return err
+	}
+	h.publish(dockerevents.ActionTag, img.ID, familiar, img.Config.Config.Labels)
+	w.WriteHeader(http.StatusCreated)
+	return nil
+}
+
+// platformParam is a query parameter that chooses platforms, with the version of the API that added it.
+type platformParam struct{ name, since string }
+
+var (
+	pushPlatform    = platformParam{"platform", "1.46"}
+	imagePlatform   = platformParam{"platform", "1.48"}
+	inspectPlatform = platformParam{"platform", "1.49"}
+	removePlatforms = platformParam{"platforms", "1.50"}
+)
+
+// read returns the platforms that a request chooses, such as linux/amd64.
+func (p platformParam) read(r *http.Request) (chosen []string, err error) {
+	if !httpx.SinceVersion(r, p.since) {
+		return nil, nil
+	}
+	for _, text := range r.URL.Query()[p.name] {
+		if text == "" {
+			continue
+		}
+		var spec ocispec.Platform
+		if err := json.Unmarshal([]byte(text), &spec); err != nil || spec.OS == "" || spec.Architecture == "" {
+			return nil, fault.Invalid(`invalid platform %q: must be JSON such as {"os":"linux","architecture":"amd64"}`, text)
+		}
+		chosen = append(chosen, platforms.Format(spec))
+	}
+	return chosen, nil
+}
+
+// findChosen finds an image. A name stands for the image of one platform, so a request that chooses only others
+// finds nothing.
+func (h *Handler) findChosen(r *http.Request, param platformParam, ref string) (image.Image, error) {
+	chosen, err := param.read(r)
+	if err != nil {
+		return image.Image{}, err
+	}
+	img, err := admit.Image(h.Images, ref)
+	if err != nil {
+		return img, err
+	}
+	for _, p := range chosen {
+		if err = img.CheckPlatform(ref, p); err == nil {
+			break
+		}
+	}
+	return img, err
+}
+
+// platformLoader is the part of image.Store that loads the images of some platforms.
+type platformLoader interface {
+	LoadPlatforms(ctx context.Context, archive io.Reader, chosen []string, progress image.Progress) ([]image.Image, error)
+}
+
+var _ platformLoader = (*image.Store)(nil)
+
+// loadChosen loads the images of the chosen platforms from an archive, or all if none is chosen.
+func (h *Handler) loadChosen(ctx context.Context, archive io.Reader, chosen []string, progress image.Progress) ([]image.Image, error) {
+	if len(chosen) == 0 {
+		return h.Images.Load(ctx, archive, progress)
+	}
+	loader, ok := h.Images.(platformLoader)
+	if !ok {
+		return nil, fault.NotSupported("this image store cannot load the images of one platform")
+	}
+	return loader.LoadPlatforms(ctx, archive, chosen, progress)
+}

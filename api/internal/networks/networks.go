@@ -1,0 +1,189 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+// Package networks serves /networks.
+package networks
+
+import (
+	"context"
+	"net/http"
+	"slices"
+
+	dockernet "github.com/docker/docker/api/types/network"
+
+	"satld/api/internal/admit"
+	"satld/api/internal/httpx"
+	"satld/cluster/networkops"
+	"satld/executor"
+	"satld/internal/fault"
+)
+
+// Containers connects existing containers to networks.
+type Containers interface {
+	Get(nameOrID string) (executor.Snapshot, error)
+	Connect(ctx context.Context, nameOrID string, e executor.Endpoint) error
+	Disconnect(ctx context.Context, nameOrID, networkID string) error
+}
+
+// Handler serves networks.
+type Handler struct {
+	Networks   *networkops.Operator
+	Joiner     networkops.Joiner
+	Containers Containers
+	Admit      *admit.Checker
+}
+
+// Routes registers the routes.
+func (h *Handler) Routes(r httpx.Router) {
+	managers := r.ManagersOnly().AlsoInactive()
+	r.Get("/networks", r.Reading.Serve(h.list))
+	r.Get("/networks/", r.Reading.Serve(h.list))
+	r.Get("/networks/{id:.+}", r.Reading.Serve(h.inspect))
+	managers.Post("/networks/create", h.create)
+	managers.Post("/networks/prune", h.prune)
+	r.Post("/networks/{id:.*}/connect", h.connect)
+	r.Post("/networks/{id:.*}/disconnect", h.disconnect)
+	managers.Delete("/networks/{id:.*}", h.remove)
+}
+
+func (h *Handler) list(w http.ResponseWriter, r *http.Request) error {
+	args, err := httpx.ParseFilters(r, "driver", "id", "name", "label", "scope", "type", "dangling")
+	if err != nil {
+		return err
+	}
+	dangling, err := args.GetBoolOrDefault("dangling", false)
+	if err != nil {
+		return fault.Invalid(`invalid value for filter 'dangling', must be "true" (or "1"), or "false" (or "0")`)
+	}
+	types := args.Get("type")
+	for _, t := range types {
+		if t != "builtin" && t != "custom" {
+			return fault.Invalid("invalid filter: 'type'='%s'", t)
+		}
+	}
+	usage := h.Networks.Usage()
+	list := []dockernet.Summary{}
+	for _, n := range h.Networks.All() {
+		kind := "custom"
+		if n.Predefined {
+			kind = "builtin"
+		}
+		switch {
+		case args.Contains("driver") && !args.ExactMatch("driver", n.Driver),
+			args.Contains("name") && !args.Match("name", n.Name) && (n.Alias == "" || !args.Match("name", n.Alias)),
+			args.Contains("id") && !args.Match("id", n.ID),
+			args.Contains("label") && !args.MatchKVList("label", n.Labels),
+			args.Contains("scope") && !args.ExactMatch("scope", n.Scope),
+			len(types) > 0 && !slices.Contains(types, kind),
+			args.Contains("dangling") && dangling != usage.Dangling(n):
+			continue
+		}
+		list = append(list, n.Inspect)
+	}
+	return httpx.WriteJSON(w, http.StatusOK, list)
+}
+
+func (h *Handler) inspect(w http.ResponseWriter, r *http.Request) error {
+	verbose, err := httpx.QueryStrictBool(r, "verbose")
+	if err != nil {
+		return err
+	}
+	scope := r.URL.Query().Get("scope")
+	n, err := h.Networks.Find(httpx.PathVar(r, "id"), scope)
+	if err != nil {
+		return err
+	}
+	if n.Predefined && scope == networkops.ScopeSwarm {
+		// Services refer to the object in the store.
+		n.Scope, n.Options, n.Containers = networkops.ScopeSwarm, nil, nil
+		n.IPAM = dockernet.IPAM{Config: []dockernet.IPAMConfig{}}
+		n.Labels = map[string]string{networkops.PredefinedLabel: "true"}
+		return httpx.WriteJSON(w, http.StatusOK, n.Inspect)
+	}
+	h.Networks.FillEndpoints(n)
+	if verbose {
+		h.Networks.FillServices(n)
+	}
+	return httpx.WriteJSON(w, http.StatusOK, n.Inspect)
+}
+
+func (h *Handler) create(w http.ResponseWriter, r *http.Request) error {
+	var req dockernet.CreateRequest
+	if err := httpx.DecodeJSON(w, r, &req); err != nil {
+		return err
+	}
+	stored, err := h.Admit.Network(&req)
+	if err != nil {
+		return err
+	}
+	if err := h.Networks.Create(r.Context(), stored); err != nil {
+		return err
+	}
+	return httpx.WriteJSON(w, http.StatusCreated, &dockernet.CreateResponse{ID: stored.ID})
+}
+
+func (h *Handler) remove(w http.ResponseWriter, r *http.Request) error {
+	return httpx.NoContent(w, h.Networks.Remove(r.Context(), httpx.PathVar(r, "id")))
+}
+
+func (h *Handler) prune(w http.ResponseWriter, r *http.Request) error {
+	args, until, err := httpx.PruneFilters(r, "label", "label!", "until")
+	if err != nil {
+		return err
+	}
+	removed := h.Networks.Prune(r.Context(), func(n *networkops.Network) bool {
+		return (until.IsZero() || !n.Created.After(until)) && httpx.MatchesPrune(args, n.Labels)
+	})
+	return httpx.WriteJSON(w, http.StatusOK, &dockernet.PruneReport{NetworksDeleted: removed})
+}
+
+func (h *Handler) connect(w http.ResponseWriter, r *http.Request) error {
+	var req dockernet.ConnectOptions
+	if err := httpx.DecodeJSON(w, r, &req); err != nil {
+		return err
+	}
+	n, err := h.Joiner.Join(r.Context(), httpx.PathVar(r, "id"))
+	if err != nil {
+		return err
+	}
+	if n.Host {
+		return admit.ErrHostNetwork
+	}
+	c, err := h.container(req.Container)
+	if err != nil {
+		return err
+	}
+	e, err := admit.Endpoint(n, req.EndpointConfig)
+	if err != nil {
+		return err
+	}
+	return h.Containers.Connect(r.Context(), c.ID, e)
+}
+
+// disconnect removes a container from a network. Force makes no difference: Docker uses it to
+// remove endpoints that have lost their container, which do not exist here.
+func (h *Handler) disconnect(w http.ResponseWriter, r *http.Request) error {
+	var req dockernet.DisconnectOptions
+	if err := httpx.DecodeJSON(w, r, &req); err != nil {
+		return err
+	}
+	// Not with Joiner.Join, which would create the bridge.
+	n, err := h.Networks.Find(httpx.PathVar(r, "id"), "")
+	if err != nil {
+		return err
+	}
+	if n.IsHost() {
+		return admit.ErrHostNetwork
+	}
+	c, err := h.container(req.Container)
+	if err != nil {
+		return err
+	}
+	return h.Containers.Disconnect(r.Context(), c.ID, n.ID)
+}
+
+func (h *Handler) container(name string) (executor.Snapshot, error) {
+	if name == "" {
+		return executor.Snapshot{}, fault.Invalid(`invalid name or ID supplied: ""`)
+	}
+	return h.Containers.Get(name)
+}

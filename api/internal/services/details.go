@@ -1,0 +1,176 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+package services
+
+import (
+	"cmp"
+	"fmt"
+	"net/http"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/docker/docker/api/types/swarm"
+	"github.com/moby/swarmkit/v2/api"
+	"github.com/moby/swarmkit/v2/api/defaults"
+
+	"satld/api/internal/httpx"
+	"satld/api/satl"
+	"satld/cluster"
+	"satld/cluster/objects"
+	"satld/internal/fault"
+	"satld/orchestrator"
+)
+
+// viewNamed returns the view of the service in a request's path.
+func viewNamed(r *http.Request, cluster objects.Reader) (objects.ServiceView, error) {
+	found, err := objects.FindService(r.Context(), cluster, httpx.PathVar(r, "id"))
+	if err != nil {
+		return objects.ServiceView{}, err
+	}
+	return objects.ViewService(cluster, found.ID)
+}
+
+// details returns the effective probe and the restart budget of a service.
+func (h *Handler) details(w http.ResponseWriter, r *http.Request) error {
+	view, err := viewNamed(r, h.Cluster)
+	if err != nil {
+		return err
+	}
+	shown, err := renderService(view.Service)
+	if err != nil {
+		return err
+	}
+	out := satl.Service{
+		ID: shown.ID, Name: shown.Spec.Name, Version: shown.Version.Index, Update: shown.UpdateStatus,
+		FailOpen: shown.Spec.Labels["satl.traffic.fail-open"] == "true",
+		Budget:   budgetOf(view, time.Now()),
+	}
+	if shown.Spec.TaskTemplate.ContainerSpec == nil { // not a container, so no probe
+		return httpx.WriteJSON(w, http.StatusOK, &out)
+	}
+	if out.Explain, err = explain(&shown.Spec); err != nil {
+		// An older version stored the spec, and this one would refuse it. The service
+		// continues.
+		out.Explain = satl.Explanation{Warnings: []string{fault.Text(err)}, Table: []satl.Row{}}
+	}
+	return httpx.WriteJSON(w, http.StatusOK, &out)
+}
+
+// versions lists the known versions of a service, with reports about failed
+// rollouts.
+func (h *Handler) versions(w http.ResponseWriter, r *http.Request) error {
+	view, err := viewNamed(r, h.Cluster)
+	if err != nil {
+		return err
+	}
+	reports, err := h.Cluster.FailureReports(view.Service.ID)
+	if err != nil {
+		return err
+	}
+	shown, err := renderService(view.Service)
+	if err != nil {
+		return err
+	}
+	return httpx.WriteJSON(w, http.StatusOK, &satl.Versions{
+		ID: view.Service.ID, Name: view.Service.Spec.Annotations.Name,
+		Versions: versionsOf(view, reports, shown.UpdateStatus),
+	})
+}
+
+// versionsOf returns the versions of a service, newest first: those of its current
+// and previous spec, of its tasks and of its reports.
+func versionsOf(view objects.ServiceView, reports []cluster.FailureReport, update *swarm.UpdateStatus) []satl.Version {
+	known := make(map[uint64]*satl.Version)
+	note := func(version uint64, state, image string) *satl.Version {
+		v := known[version]
+		if v == nil {
+			v = &satl.Version{Version: version, State: state, Image: image, Reports: []satl.Report{}}
+			known[version] = v
+		}
+		return v
+	}
+	svc := view.Service
+	note(objects.ServiceVersion(svc), "current", objects.ImageOf(svc.Spec.Task)).Update = update
+	if svc.PreviousSpec != nil {
+		note(objects.ClientVersion(svc.PreviousSpecVersion), "previous", objects.ImageOf(svc.PreviousSpec.Task))
+	}
+	for _, t := range view.Tasks {
+		version := objects.ClientVersion(orchestrator.SpecVersion(t))
+		if !orchestrator.IsOutdated(t, svc, view.Nodes[t.NodeID]) {
+			version = objects.ServiceVersion(svc) // the changes since then, such as scaling, do not affect the task
+		}
+		v := note(version, "earlier", objects.ImageOf(t.Spec))
+		if t.Status.State == api.TaskStateRunning {
+			v.Running++
+		}
+	}
+	for _, r := range reports {
+		v := note(r.Version+1, "earlier", r.Image)
+		v.Failed = true
+		v.Reports = append(v.Reports, satl.Report{
+			TaskID: r.TaskID, Slot: r.Slot, NodeID: r.NodeID, Node: view.Host(r.NodeID), At: r.At, Record: r.Payload,
+		})
+	}
+	out := make([]satl.Version, 0, len(known))
+	for _, v := range known {
+		out = append(out, *v)
+	}
+	slices.SortFunc(out, func(a, b satl.Version) int { return cmp.Compare(b.Version, a.Version) })
+	return out
+}
+
+// budgetOf returns how many restarts a service has left, as numbers and as text.
+func budgetOf(v objects.ServiceView, now time.Time) satl.Budget {
+	r := v.Service.Spec.Task.Restart
+	if r == nil {
+		r = defaults.Service.Task.Restart
+	}
+	b := satl.Budget{
+		Condition: conditions[r.Condition], MaxAttempts: r.MaxAttempts, Delay: orchestrator.DefaultDelay,
+		Slots: []satl.SlotBudget{},
+	}
+	if r.Delay != nil {
+		b.Delay = objects.Duration(r.Delay)
+	}
+	if r.Window != nil {
+		b.Window = objects.Duration(r.Window)
+	}
+	var maxUsed uint64
+	var exhausted []string
+	for _, s := range orchestrator.BudgetOf(v.Service, v.Tasks, now) {
+		b.Slots = append(b.Slots, satl.SlotBudget{Slot: s.Slot, NodeID: s.NodeID, Used: s.Used, Exhausted: s.Exhausted})
+		maxUsed = max(maxUsed, s.Used)
+		if s.Exhausted {
+			exhausted = append(exhausted, v.PlaceName(s.Slot, s.NodeID))
+		}
+	}
+	b.Exhausted = len(exhausted) > 0
+	b.Text = BudgetText(b, maxUsed, exhausted)
+	return b
+}
+
+// conditions maps restart conditions to Docker's names.
+var conditions = map[api.RestartPolicy_RestartCondition]string{
+	api.RestartOnNone: "none", api.RestartOnFailure: "on-failure", api.RestartOnAny: "any",
+}
+
+// BudgetText describes a budget. maxUsed is the highest number of attempts used in any
+// slot, and exhausted lists the places that have none left.
+func BudgetText(b satl.Budget, maxUsed uint64, exhausted []string) string {
+	within := ""
+	if b.Window > 0 {
+		within = fmt.Sprintf(" in %v", b.Window)
+	}
+	switch {
+	case len(exhausted) > 0 && b.MaxAttempts > 0:
+		return fmt.Sprintf("restart budget exhausted (%d/%d%s): %s", b.MaxAttempts, b.MaxAttempts, within, strings.Join(exhausted, ", "))
+	case len(exhausted) > 0: // the policy has changed since
+		return "restart budget exhausted: " + strings.Join(exhausted, ", ")
+	case b.Condition == "none":
+		return "tasks are never restarted"
+	case b.MaxAttempts == 0:
+		return fmt.Sprintf("no limit, %d used", maxUsed)
+	}
+	return fmt.Sprintf("%d of %d attempts used%s", maxUsed, b.MaxAttempts, within)
+}

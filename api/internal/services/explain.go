@@ -1,0 +1,164 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+package services
+
+import (
+	"fmt"
+	"net/http"
+	"strconv"
+	"time"
+
+	"github.com/docker/docker/api/types/swarm"
+
+	"satld/api/internal/admit"
+	"satld/api/internal/httpx"
+	"satld/api/satl"
+	"satld/healthcheck"
+)
+
+// healthExplain returns the effective probe and the detection times of a service spec,
+// before the service is created. It checks the spec as create does, and stores nothing.
+func healthExplain(w http.ResponseWriter, r *http.Request) error {
+	var spec swarm.ServiceSpec
+	if err := httpx.DecodeJSON(w, r, &spec); err != nil {
+		return err
+	}
+	if spec.Name == "" {
+		spec.Name = "unnamed"
+	}
+	e, err := explain(&spec)
+	if err != nil {
+		return err
+	}
+	return httpx.WriteJSON(w, http.StatusOK, &e)
+}
+
+// explain checks a spec as create does, and computes the detection times of its probe.
+func explain(spec *swarm.ServiceSpec) (satl.Explanation, error) {
+	admitted, err := admit.Spec(spec)
+	if err != nil {
+		return satl.Explanation{}, err
+	}
+	e := satl.Explanation{Warnings: append([]string{}, admitted.Warnings...), Table: []satl.Row{}}
+	probe, err := admit.EffectiveProbe(spec)
+	if err != nil || !probe.Probed {
+		return e, err
+	}
+	grace := admit.StopGrace(spec)
+	e.Probe = shownProbe(probe, grace)
+	bounds := boundsOf(probe.Settings, grace)
+	bounds.FirstPass = probe.FirstProbe
+	var fixed bool
+	if bounds.DrainBound, fixed, err = healthcheck.Drain(spec.Labels); err != nil {
+		return e, err
+	}
+	if fixed {
+		bounds.Drain = bounds.DrainBound
+	}
+	e.Bounds = &bounds
+	e.Table = tradeOffs(probe.Settings, grace)
+	return e, nil
+}
+
+func shownProbe(probe healthcheck.Policy, grace time.Duration) *satl.Probe {
+	s := probe.Settings
+	p := &satl.Probe{
+		Kind: s.Kind.String(), Text: probe.Text, Profile: s.Profile.String(), Action: s.Action.String(),
+		Interval: s.Interval, Timeout: s.Timeout, StartPeriod: s.StartPeriod, StartInterval: s.StartInterval,
+		First: probe.FirstProbe, StartLimit: s.StartLimit,
+		UnrouteAfter: probe.UnrouteAfter, ReplaceAfter: probe.ReplaceAfter, StopGrace: grace,
+	}
+	if s.Profile == healthcheck.Gate {
+		p.StartLimit = healthcheck.GateBound
+	}
+	return p
+}
+
+func boundsOf(s healthcheck.Settings, grace time.Duration) satl.Bounds {
+	b := satl.Bounds{
+		Sustained: healthcheck.Sustained(s), OutOfPool: healthcheck.WorstCase(s, grace),
+		StartFailed: healthcheck.WorstStart(s),
+	}
+	if s.Action == healthcheck.None {
+		b.Sustained = 0
+	}
+	b.OutOfPoolText = formula(s, s.Retries, graceInPool(s, grace), healthcheck.PoolRepair, b.OutOfPool)
+	b.Replaced = healthcheck.WorstReplace(s, grace)
+	b.ReplacedText = formula(s, max(s.Retries, s.ReplaceAfter), grace, 0, b.Replaced)
+	for _, d := range []*time.Duration{&b.OutOfPool, &b.Replaced, &b.StartFailed} {
+		if *d == admit.Never {
+			*d = 0
+		}
+	}
+	return b
+}
+
+// graceInPool returns the stop grace period if a dead task can be in the pool until its
+// end, and 0 if it leaves traffic before it is stopped.
+func graceInPool(s healthcheck.Settings, grace time.Duration) time.Duration {
+	if s.Action == healthcheck.Unroute || s.ReplaceAfter > s.Retries {
+		return 0
+	}
+	return grace
+}
+
+// formula returns the computation of a bound as text: "3 x (5 + 3) + 10 + 5 = 39 s".
+func formula(s healthcheck.Settings, failures int, grace, repair, total time.Duration) string {
+	if total == admit.Never {
+		return "never"
+	}
+	cycle := fmt.Sprintf("(%s + %s)", seconds(s.Interval), seconds(s.Timeout))
+	if s.FixedRate {
+		cycle = seconds(max(s.Interval, s.Timeout))
+	}
+	text := fmt.Sprintf("%d x %s", failures+1, cycle)
+	for _, more := range []time.Duration{grace, repair} {
+		if more > 0 {
+			text += " + " + seconds(more)
+		}
+	}
+	return text + " = " + seconds(total) + " s"
+}
+
+func seconds(d time.Duration) string { return strconv.FormatFloat(d.Seconds(), 'f', -1, 64) }
+
+// tradeOffs compares a probe's settings with alternatives that detect failures
+// earlier or tolerate more of them.
+func tradeOffs(s healthcheck.Settings, grace time.Duration) []satl.Row {
+	rows := []satl.Row{row("as it is", s, grace)}
+	if s.Action == healthcheck.None { // the task never leaves traffic
+		return rows
+	}
+	add := func(setting string, change func(*healthcheck.Settings)) {
+		other := s
+		if change(&other); other.Interval == s.Interval && other.Timeout == s.Timeout && other.Retries == s.Retries {
+			return
+		}
+		rows = append(rows, row(setting, other, grace))
+	}
+	if s.FixedRate { // here the interval follows from the timeout
+		for _, timeout := range []time.Duration{10 * time.Second, 15 * time.Second, 30 * time.Second, time.Minute} {
+			add(fmt.Sprintf("timeout %v", timeout), func(o *healthcheck.Settings) {
+				o.Timeout, o.Interval = timeout, max(healthcheck.AutomaticInterval, timeout)
+			})
+		}
+		return rows
+	}
+	add(fmt.Sprintf("retries %d", 2*s.Retries), func(o *healthcheck.Settings) { o.Retries = 2 * s.Retries })
+	add(fmt.Sprintf("interval %v", 2*s.Interval), func(o *healthcheck.Settings) { o.Interval = 2 * s.Interval })
+	add("defaults of a published service", func(o *healthcheck.Settings) {
+		o.Interval, o.Timeout, o.Retries = healthcheck.PublishedInterval, healthcheck.PublishedTimeout, healthcheck.PublishedRetries
+	})
+	add("Docker's defaults", func(o *healthcheck.Settings) {
+		o.Interval, o.Timeout, o.Retries = healthcheck.DefaultInterval, healthcheck.DefaultTimeout, healthcheck.DefaultRetries
+	})
+	return rows
+}
+
+func row(setting string, s healthcheck.Settings, grace time.Duration) satl.Row {
+	b := boundsOf(s, grace)
+	return satl.Row{
+		Setting: setting, Interval: s.Interval, Timeout: s.Timeout, Retries: s.Retries,
+		Sustained: b.Sustained, OutOfPool: b.OutOfPool, Text: b.OutOfPoolText,
+	}
+}

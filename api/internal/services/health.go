@@ -1,0 +1,299 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+package services
+
+import (
+	"context"
+	"net/http"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/moby/swarmkit/v2/api"
+
+	"satld/api/apps"
+	"satld/api/internal/httpx"
+	"satld/api/satl"
+	"satld/cluster"
+	"satld/cluster/objects"
+	"satld/cluster/peers"
+	"satld/executor"
+	"satld/healthcheck"
+	"satld/internal/fault"
+	"satld/internal/reason"
+	"satld/orchestrator"
+)
+
+// peerTimeout is how long a request waits for the reports of other nodes. Without a
+// node's report, the table shows what the store knows.
+const peerTimeout = 2 * time.Second
+
+// Verdicts on tasks without a known health.
+const (
+	verdictNone    = "none"
+	verdictUnknown = "unknown"
+)
+
+// health returns the live table of a service. It combines the store with what the
+// tasks' nodes know.
+func (h *Handler) health(w http.ResponseWriter, r *http.Request) error {
+	view, err := viewNamed(r, h.Cluster)
+	if err != nil {
+		return err
+	}
+	now := time.Now()
+	table := storedTable(view, now)
+	applyReports(&table, h.askNodes(r.Context(), view), h.Observed)
+	for i := range table.Tasks {
+		t := &table.Tasks[i]
+		t.Flapping = objects.Flapping(view, t.Slot, t.NodeID, t.Dips, now).Warning(now)
+	}
+	return httpx.WriteJSON(w, http.StatusOK, &table)
+}
+
+// LocalHealth returns the health of a service's tasks on this node. Only ID,
+// traffic and health are set.
+func LocalHealth(containers []executor.Snapshot, serviceID string) []satl.TaskHealth {
+	var out []satl.TaskHealth
+	for _, c := range containers {
+		if c.TaskID != "" && c.ServiceID == serviceID {
+			out = append(out, localHealth(c))
+		}
+	}
+	return out
+}
+
+func localHealth(c executor.Snapshot) satl.TaskHealth {
+	t := satl.TaskHealth{
+		ID: c.TaskID, Serving: c.Serving || c.FailOpen, FailOpen: c.FailOpen, Why: c.NotServing, Since: c.Started,
+		Verdict: verdictNone, Log: []satl.Result{},
+	}
+	if c.Settings != nil {
+		setThresholds(&t, *c.Settings)
+	}
+	h := c.Health
+	if h == nil {
+		return t
+	}
+	t.Verdict, t.FailingStreak, t.Dips = h.Status.String(), h.FailingStreak, h.Dips
+	t.Late = h.Late(time.Now())
+	if !h.NextProbe.IsZero() {
+		t.NextProbe = &h.NextProbe
+	}
+	for _, r := range h.Log {
+		t.Log = append(t.Log, satl.Result{Start: r.Start, End: r.End, ExitCode: r.ExitCode, Output: r.Output})
+	}
+	return t
+}
+
+func setThresholds(t *satl.TaskHealth, s healthcheck.Settings) {
+	if s.Action != healthcheck.None {
+		t.UnrouteAfter = s.Retries
+	}
+	if s.Action == healthcheck.Replace {
+		t.ReplaceAfter = max(s.Retries, s.ReplaceAfter)
+	}
+}
+
+// askNodes asks all nodes that run tasks of the service, in parallel. It ignores
+// those that do not answer.
+func (h *Handler) askNodes(ctx context.Context, view objects.ServiceView) []satl.TaskHealth {
+	nodes := make(map[string]bool)
+	for _, t := range view.Tasks {
+		if t.NodeID != "" && t.Status.State >= api.TaskStateAssigned && t.Status.State <= api.TaskStateRunning {
+			nodes[t.NodeID] = true
+		}
+	}
+	out := LocalHealth(h.Containers.List(), view.Service.ID)
+	delete(nodes, h.Cluster.NodeID())
+	if h.AskPeer == nil {
+		return out
+	}
+	ctx, cancel := context.WithTimeout(ctx, peerTimeout)
+	defer cancel()
+	var mu sync.Mutex
+	var wg sync.WaitGroup
+	for node := range nodes {
+		wg.Go(func() {
+			told, err := h.AskPeer(ctx, node, view.Service.ID)
+			if err != nil {
+				h.Log.Debug("cannot get task health from node", "node", node, "err", err)
+				return
+			}
+			mu.Lock()
+			defer mu.Unlock()
+			out = append(out, told...)
+		})
+	}
+	wg.Wait()
+	return out
+}
+
+// storedTable returns the table according to the store.
+func storedTable(view objects.ServiceView, now time.Time) satl.Health {
+	spec := &view.Service.Spec
+	h := satl.Health{
+		ID: view.Service.ID, Name: spec.Annotations.Name, Budget: budgetOf(view, now),
+		FailOpen: spec.Annotations.Labels["satl.traffic.fail-open"] == "true", Tasks: []satl.TaskHealth{},
+	}
+	for _, t := range objects.ShownTasks(view.Tasks) {
+		h.Tasks = append(h.Tasks, storedRow(view, t, now))
+		if shouldRun(t) {
+			h.Desired++
+		}
+	}
+	if r := spec.GetReplicated(); r != nil {
+		h.Desired = r.Replicas
+	}
+	_, h.Probed = probeOf(&api.Task{Spec: spec.Task, Endpoint: &api.Endpoint{Spec: spec.Endpoint}})
+	return h
+}
+
+// applyReports updates the table with the reports of the tasks' nodes. This node's own
+// observations about tasks of other nodes take precedence.
+func applyReports(h *satl.Health, known []satl.TaskHealth, observed func(taskID string) peers.Verdict) {
+	byID := make(map[string]satl.TaskHealth, len(known))
+	for _, k := range known {
+		byID[k.ID] = k
+	}
+	h.Serving = 0
+	for i := range h.Tasks {
+		t := &h.Tasks[i]
+		k, ok := byID[t.ID]
+		switch verdict := observed(t.ID); {
+		case verdict == peers.Ungated:
+			t.Verdict = string(verdict)
+			if reason.Withdrawn.In(t.Why) { // affects traffic on its own node only
+				t.Serving, t.Why = true, ""
+			}
+		case verdict == peers.Silent && t.Why == "":
+			t.Serving, t.Why = false, string(verdict)
+		case ok && hasProcess(t.State):
+			if t.DesiredState != objects.Lower(api.TaskStateReady) { // otherwise the store knows why it waits
+				t.Serving, t.FailOpen, t.Why = k.Serving, k.FailOpen, k.Why
+			}
+			h.FailingOpen = h.FailingOpen || k.FailOpen
+			if k.Verdict == verdictNone && t.Verdict == healthcheck.Starting.String() {
+				break // it is probed once its process runs
+			}
+			t.Verdict, t.FailingStreak, t.Dips, t.NextProbe, t.Log = k.Verdict, k.FailingStreak, k.Dips, k.NextProbe, k.Log
+			t.UnrouteAfter, t.ReplaceAfter, t.Late = k.UnrouteAfter, k.ReplaceAfter, k.Late
+			if !k.Since.IsZero() {
+				t.Since = k.Since
+			}
+		}
+		if t.Serving {
+			h.Serving++
+		}
+	}
+}
+
+// hasProcess reports whether a task in a state has a process, or will soon.
+func hasProcess(state string) bool {
+	s, ok := api.TaskState_value[strings.ToUpper(state)]
+	return ok && api.TaskState(s) <= api.TaskStateRunning
+}
+
+// shouldRun reports whether a task should run.
+func shouldRun(t *api.Task) bool {
+	return t.DesiredState <= api.TaskStateRunning && t.Status.State <= api.TaskStateRunning ||
+		t.DesiredState == api.TaskStateCompleted && t.Status.State <= api.TaskStateRunning // jobs
+}
+
+// storedRow returns the row of a task according to the store.
+func storedRow(view objects.ServiceView, t *api.Task, now time.Time) satl.TaskHealth {
+	node := view.Nodes[t.NodeID]
+	row := satl.TaskHealth{
+		ID: t.ID, Name: view.Service.Spec.Annotations.Name + "." + objects.SlotKey(t), Slot: t.Slot, NodeID: t.NodeID, Node: view.Host(t.NodeID),
+		State: objects.Lower(t.Status.State), DesiredState: objects.Lower(t.DesiredState), Since: objects.Time(t.Status.Timestamp), Error: orchestrator.ErrorOf(t),
+		Ready:   cluster.Ready(t.Annotations) && (node == nil || cluster.Ready(node.Spec.Annotations)),
+		Verdict: verdictNone, Log: []satl.Result{},
+	}
+	if settings, probed := probeOf(t); probed {
+		setThresholds(&row, settings)
+		if row.Verdict = verdictUnknown; t.Status.State < api.TaskStateRunning {
+			row.Verdict = healthcheck.Starting.String() // a task is RUNNING only after its first pass
+		}
+	}
+	row.Why = notServingReason(t, node, row.Ready, now)
+	row.Serving = row.Why == ""
+	return row
+}
+
+// notServingReason returns why a task gets no traffic according to the store, or "".
+func notServingReason(t *api.Task, node *api.Node, ready bool, now time.Time) string {
+	state := objects.Lower(t.Status.State)
+	switch {
+	case t.Status.State != api.TaskStateRunning:
+		if _, why := orchestrator.VolumeWait(t); why != "" {
+			return why
+		}
+		why := state
+		if t.Status.Err != "" {
+			why += ": " + t.Status.Err
+		}
+		waits := orchestrator.DelayText(t, now)
+		switch {
+		case waits != "" && t.Status.Err != "":
+			return waits + "; " + why
+		case waits != "":
+			return waits
+		case t.Status.State == api.TaskStateReady && t.DesiredState == api.TaskStateReady:
+			return "prepared, waiting for its turn"
+		}
+		return why
+	case t.DesiredState > api.TaskStateRunning && t.DesiredState != api.TaskStateCompleted:
+		return "stopping"
+	case !ready:
+		return "not ready (withdrawn by an operator)"
+	case reason.Withdrawn.In(t.Status.Err):
+		return t.Status.Err
+	case node != nil && node.Status.State == api.NodeStatus_DOWN:
+		return "node is down"
+	}
+	return ""
+}
+
+// probeOf resolves the probe of a task, which was valid when it was created.
+func probeOf(t *api.Task) (healthcheck.Settings, bool) {
+	p, err := healthcheck.Resolve(healthcheck.SpecOf(t))
+	return p.Settings, err == nil && p.Probed
+}
+
+// Apps returns the last verdicts on applications, without computing them.
+type Apps interface {
+	Get(name string) apps.Verdict
+	All() []apps.Verdict
+}
+
+// errNoApps is the answer of a daemon without Apps.
+var errNoApps = fault.NotSupported("application health is not available on this daemon")
+
+func (h *Handler) listApps(w http.ResponseWriter, _ *http.Request) error {
+	if h.Apps == nil {
+		return errNoApps
+	}
+	out := []satl.App{}
+	for _, v := range h.Apps.All() {
+		out = append(out, satl.App(v))
+	}
+	return httpx.WriteJSON(w, http.StatusOK, out)
+}
+
+// inspectApp returns one verdict, always with status 200.
+func (h *Handler) inspectApp(w http.ResponseWriter, r *http.Request) error {
+	if h.Apps == nil {
+		return errNoApps
+	}
+	return httpx.WriteJSON(w, http.StatusOK, satl.App(h.Apps.Get(httpx.PathVar(r, "name"))))
+}
+
+// appHealth returns one verdict, with status 503 for an unhealthy application, as load
+// balancers expect.
+func (h *Handler) appHealth(w http.ResponseWriter, r *http.Request) error {
+	if h.Apps == nil {
+		return errNoApps
+	}
+	h.Apps.Get(httpx.PathVar(r, "name")).Answer(w)
+	return nil
+}

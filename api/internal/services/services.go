@@ -1,0 +1,325 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+// Package services serves /services and /tasks except their logs, and what /satl/v1 has about services,
+// tasks, stacks and applications.
+package services
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"net/http"
+	"slices"
+
+	"github.com/docker/docker/api/types/registry"
+	"github.com/docker/docker/api/types/swarm"
+	"github.com/docker/docker/daemon/cluster/convert"
+	"github.com/docker/docker/pkg/namesgenerator"
+	"github.com/moby/swarmkit/v2/api"
+
+	"satld/api/internal/admit"
+	"satld/api/internal/httpx"
+	"satld/api/satl"
+	"satld/cluster"
+	"satld/cluster/access"
+	"satld/cluster/networkops"
+	"satld/cluster/objects"
+	"satld/cluster/peers"
+	"satld/executor"
+	"satld/internal/fault"
+)
+
+// Cluster has the services and their tasks.
+type Cluster interface {
+	objects.Reader
+	access.Founder
+	// FailureReports returns why tasks of a service's rollouts failed.
+	FailureReports(serviceID string) ([]cluster.FailureReport, error)
+	// SetTaskReady returns a task to traffic, or withdraws it if ready is false.
+	SetTaskReady(ctx context.Context, taskID string, ready bool) error
+}
+
+// Handler serves services.
+type Handler struct {
+	Cluster    Cluster
+	Writer     objects.ServiceWriter
+	Networks   *networkops.Catalog
+	Admit      *admit.Checker
+	Containers interface{ List() []executor.Snapshot }
+	Apps       Apps                                                                           // nil: not available
+	AskPeer    func(ctx context.Context, nodeID, serviceID string) ([]satl.TaskHealth, error) // may be nil
+	Observed   func(taskID string) peers.Verdict
+	Log        *slog.Logger
+}
+
+// Routes registers the routes.
+func (h *Handler) Routes(r httpx.Router) {
+	managers := r.ManagersOnly()
+	managers.Get("/services", r.Reading.Serve(h.list))
+	managers.Get("/services/{id}", r.Reading.Serve(h.inspect))
+	managers.AlsoInactive().Post("/services/create", h.create)
+	managers.Post("/services/{id}/update", h.update)
+	managers.Delete("/services/{id}", h.remove)
+
+	managers.Get("/tasks", r.Reading.Serve(h.listTasks))
+	managers.Get("/tasks/{id}", h.inspectTask)
+	managers.Post("/satl/v1/tasks/{id}/ready", h.setReady(true))
+	managers.Post("/satl/v1/tasks/{id}/unready", h.setReady(false))
+
+	managers.Get("/satl/v1/services/{id}", r.Reading.Serve(h.details))
+	managers.Get("/satl/v1/services/{id}/versions", r.Reading.Serve(h.versions))
+	// It waits for other nodes, so it has turns of its own.
+	managers.Get("/satl/v1/services/{id}/health", make(httpx.Turns, 2*httpx.LargeRequests).Serve(h.health))
+	r.Post("/satl/v1/health/explain", healthExplain)
+	r.Post("/satl/v1/stacks/check", h.checkStack)
+
+	local := r.WhileLoading() // verdicts come from this node alone
+	local.Get("/satl/v1/apps", h.listApps)
+	local.Get("/satl/v1/apps/{name}", h.inspectApp)
+	local.Get("/satl/v1/apps/{name}/health", h.appHealth)
+	local.Head("/satl/v1/apps/{name}/health", h.appHealth)
+}
+
+// renderService renders a service.
+func renderService(svc *api.Service) (swarm.Service, error) {
+	out, err := convert.ServiceFromGRPC(*svc)
+	if err != nil {
+		return out, err
+	}
+	out.Version.Index = objects.ServiceVersion(svc)
+	if u := out.UpdateStatus; u != nil {
+		u.Message = fault.Line(u.Message) // it quotes the error of a task
+	}
+	showConsistency(&out.Spec.TaskTemplate, &svc.Spec.Task)
+	if out.PreviousSpec != nil {
+		showConsistency(&out.PreviousSpec.TaskTemplate, &svc.PreviousSpec.Task)
+	}
+	return out, nil
+}
+
+func (h *Handler) list(w http.ResponseWriter, r *http.Request) error {
+	args, err := httpx.ParseFilters(r, "id", "name", "label", "mode", "runtime")
+	if err != nil {
+		return err
+	}
+	withStatus, err := httpx.QueryStrictBool(r, "status")
+	if err != nil {
+		return err
+	}
+	runtimes := args.Get("runtime")
+	if len(runtimes) == 0 {
+		runtimes = []string{string(swarm.RuntimeContainer)}
+	}
+	control := h.Cluster.Control()
+	resp, err := control.ListServices(r.Context(), &api.ListServicesRequest{Filters: &api.ListServicesRequest_Filters{
+		NamePrefixes: args.Get("name"), IDPrefixes: args.Get("id"),
+		Labels: objects.LabelFilters(args.Get("label")), Runtimes: runtimes,
+	}}, objects.AnySize)
+	if err != nil {
+		return err
+	}
+	services := make([]swarm.Service, 0, len(resp.Services))
+	ids := make([]string, 0, len(resp.Services))
+	render := h.renderer()
+	for _, svc := range resp.Services {
+		if !args.ExactMatch("mode", modeName(&svc.Spec)) {
+			continue
+		}
+		shown, err := render(svc)
+		if err != nil {
+			return err
+		}
+		services = append(services, shown)
+		ids = append(ids, svc.ID)
+	}
+	slices.SortFunc(services, func(a, b swarm.Service) int { return a.CreatedAt.Compare(b.CreatedAt) })
+	if withStatus && httpx.SinceVersion(r, "1.41") {
+		statuses, err := control.ListServiceStatuses(r.Context(), &api.ListServiceStatusesRequest{Services: ids}, objects.AnySize)
+		if err != nil {
+			return err
+		}
+		byID := make(map[string]*swarm.ServiceStatus, len(statuses.Statuses))
+		for _, st := range statuses.Statuses {
+			byID[st.ServiceID] = &swarm.ServiceStatus{
+				RunningTasks: st.RunningTasks, DesiredTasks: st.DesiredTasks, CompletedTasks: st.CompletedTasks,
+			}
+		}
+		for i := range services {
+			services[i].ServiceStatus = byID[services[i].ID]
+		}
+	}
+	return httpx.WriteList(w, services)
+}
+
+// modeName returns the mode of a service as the mode filter names it.
+func modeName(spec *api.ServiceSpec) string {
+	switch spec.GetMode().(type) {
+	case *api.ServiceSpec_Global:
+		return "global"
+	case *api.ServiceSpec_ReplicatedJob:
+		return "replicated-job"
+	case *api.ServiceSpec_GlobalJob:
+		return "global-job"
+	}
+	return "replicated"
+}
+
+func (h *Handler) inspect(w http.ResponseWriter, r *http.Request) error {
+	insertDefaults, err := httpx.QueryStrictBool(r, "insertDefaults")
+	if err != nil {
+		return err
+	}
+	svc, err := objects.FindService(r.Context(), h.Cluster, httpx.PathVar(r, "id"))
+	if err != nil {
+		return err
+	}
+	if insertDefaults {
+		resp, err := h.Cluster.Control().GetService(r.Context(), &api.GetServiceRequest{ServiceID: svc.ID, InsertDefaults: true})
+		if err != nil {
+			return err
+		}
+		svc = resp.Service
+	}
+	shown, err := h.renderer()(svc)
+	if err != nil {
+		return err
+	}
+	return httpx.WriteJSON(w, http.StatusOK, shown)
+}
+
+func (h *Handler) remove(_ http.ResponseWriter, r *http.Request) error {
+	svc, err := objects.FindService(r.Context(), h.Cluster, httpx.PathVar(r, "id"))
+	if err != nil {
+		return err
+	}
+	_, err = h.Cluster.Control().RemoveService(r.Context(), &api.RemoveServiceRequest{ServiceID: svc.ID})
+	return err
+}
+
+func (h *Handler) create(w http.ResponseWriter, r *http.Request) error {
+	var spec swarm.ServiceSpec
+	if err := httpx.DecodeJSON(w, r, &spec); err != nil {
+		return err
+	}
+	auth, err := registryAuth(r)
+	if err != nil {
+		return err
+	}
+	if spec.Name == "" {
+		spec.Name = namesgenerator.GetRandomName(0)
+	}
+	grpcSpec, admitted, err := h.Admit.Service(r.Context(), &spec, nil)
+	if err != nil {
+		return err
+	}
+	if err := access.EnsureCluster(r.Context(), h.Cluster); err != nil {
+		return err
+	}
+	id, err := h.Writer.Create(r.Context(), grpcSpec, auth)
+	if err != nil {
+		return err
+	}
+	h.logAdmission(spec.Name, admitted)
+	return httpx.WriteJSON(w, http.StatusCreated, &swarm.ServiceCreateResponse{ID: id, Warnings: admitted.Warnings})
+}
+
+func (h *Handler) update(w http.ResponseWriter, r *http.Request) error {
+	var spec swarm.ServiceSpec
+	if err := httpx.DecodeJSON(w, r, &spec); err != nil {
+		return err
+	}
+	version, err := httpx.QueryVersion(r, "service")
+	if err != nil {
+		return err
+	}
+	rollback := api.UpdateServiceRequest_NONE
+	switch v := r.URL.Query().Get("rollback"); v {
+	case "", "none":
+	case "previous":
+		rollback = api.UpdateServiceRequest_PREVIOUS
+	default:
+		return fault.Invalid("unrecognized rollback option %s", v)
+	}
+	auth, err := registryAuth(r)
+	if err != nil {
+		return err
+	}
+	current, err := objects.FindService(r.Context(), h.Cluster, httpx.PathVar(r, "id"))
+	if err != nil {
+		return err
+	}
+	if rollback == api.UpdateServiceRequest_PREVIOUS && current.PreviousSpec != nil {
+		// The result is the previous spec, not the one in the request.
+		shown, err := renderService(current)
+		if err != nil {
+			return err
+		}
+		spec = *shown.PreviousSpec
+	}
+	grpcSpec, admitted, err := h.Admit.Service(r.Context(), &spec, current)
+	if err != nil {
+		return err
+	}
+	req := &api.UpdateServiceRequest{ServiceID: current.ID, Spec: grpcSpec, Rollback: rollback}
+	if err := h.Writer.Update(r.Context(), req, version, auth, r.URL.Query().Get("registryAuthFrom")); err != nil {
+		return err
+	}
+	h.logAdmission(spec.Name, admitted)
+	return httpx.WriteJSON(w, http.StatusOK, &swarm.ServiceUpdateResponse{Warnings: admitted.Warnings})
+}
+
+// registryAuth returns the encoded registry credentials of a request, or "". It
+// refuses invalid ones.
+func registryAuth(r *http.Request) (string, error) {
+	encoded := r.Header.Get(registry.AuthHeader)
+	if encoded == "" {
+		return "", nil
+	}
+	if _, err := registry.DecodeAuthConfig(encoded); err != nil {
+		return "", fault.Invalid("invalid %s header: %v", registry.AuthHeader, err)
+	}
+	return encoded, nil
+}
+
+// logAdmission logs the warnings about a spec and the defaults written into it.
+func (h *Handler) logAdmission(name string, a admit.Result) {
+	if a.Applied != "" {
+		// One string instead of fields, because operators search for this exact text
+		// and log formats would add quotes.
+		//nolint:sloglint // see above
+		h.Log.Info(fmt.Sprintf("tighter health probe defaults applied to a published service name=%s published=%s applied=%s",
+			name, a.Published, a.Applied))
+	}
+	for _, warning := range a.Warnings {
+		h.Log.Warn(warning, "name", name) //nolint:sloglint // the text that the client gets
+	}
+}
+
+// showConsistency adds the consistency of mounts to the result of Docker's conversion.
+func showConsistency(shown *swarm.TaskSpec, stored *api.TaskSpec) {
+	if c := stored.GetContainer(); c != nil && shown.ContainerSpec != nil {
+		for i, m := range c.Mounts {
+			shown.ContainerSpec.Mounts[i].Consistency = executor.MountConsistency(m)
+		}
+	}
+}
+
+// renderer returns a function that renders services with their virtual IPs, which it reads once.
+func (h *Handler) renderer() func(*api.Service) (swarm.Service, error) {
+	virtualIPs := h.Networks.VirtualIPs()
+	return func(svc *api.Service) (swarm.Service, error) {
+		out, err := renderService(svc)
+		if err == nil && (out.Spec.EndpointSpec == nil || out.Spec.EndpointSpec.Mode != swarm.ResolutionModeDNSRR) {
+			out.Endpoint.VirtualIPs = virtualIPs(svc)
+		}
+		return out, err
+	}
+}
+
+func (h *Handler) checkStack(w http.ResponseWriter, r *http.Request) error {
+	var stack satl.Stack
+	if err := httpx.DecodeJSON(w, r, &stack); err != nil {
+		return err
+	}
+	return httpx.NoContent(w, h.Admit.Stack(stack))
+}

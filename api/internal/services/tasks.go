@@ -1,0 +1,141 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+package services
+
+import (
+	"cmp"
+	"context"
+	"net/http"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/docker/docker/api/types/filters"
+	"github.com/docker/docker/api/types/swarm"
+	"github.com/docker/docker/daemon/cluster/convert"
+	"github.com/moby/swarmkit/v2/api"
+
+	"satld/api/internal/httpx"
+	"satld/cluster"
+	"satld/cluster/objects"
+	"satld/internal/fault"
+	"satld/orchestrator"
+)
+
+func (h *Handler) listTasks(w http.ResponseWriter, r *http.Request) error {
+	args, err := httpx.ParseFilters(r, "id", "name", "label", "service", "node", "desired-state", "runtime", "_up-to-date")
+	if err != nil {
+		return err
+	}
+	f, err := h.taskFilters(r.Context(), args)
+	if err != nil {
+		return err
+	}
+	found, err := h.findTasks(r.Context(), f, args.Contains("_up-to-date"))
+	if err != nil {
+		return err
+	}
+	tasks := make([]swarm.Task, 0, len(found))
+	for _, t := range found {
+		shown, err := renderTask(t, time.Now())
+		if err != nil {
+			return err
+		}
+		tasks = append(tasks, shown)
+	}
+	return httpx.WriteList(w, tasks)
+}
+
+func (h *Handler) findTasks(ctx context.Context, f *api.ListTasksRequest_Filters, upToDate bool) ([]*api.Task, error) {
+	if upToDate {
+		return objects.UpToDateTasks(ctx, h.Cluster, f)
+	}
+	resp, err := h.Cluster.Control().ListTasks(ctx, &api.ListTasksRequest{Filters: f}, objects.AnySize)
+	if err != nil {
+		return nil, err
+	}
+	return resp.Tasks, nil
+}
+
+// taskFilters converts the filters of a list. It replaces the names of services and
+// nodes by IDs.
+func (h *Handler) taskFilters(ctx context.Context, args filters.Args) (*api.ListTasksRequest_Filters, error) {
+	f := &api.ListTasksRequest_Filters{
+		NamePrefixes: args.Get("name"),
+		IDPrefixes:   args.Get("id"),
+		Labels:       objects.LabelFilters(args.Get("label")),
+		Runtimes:     args.Get("runtime"),
+	}
+	if len(f.Runtimes) == 0 {
+		f.Runtimes = []string{string(swarm.RuntimeContainer), ""}
+	}
+	for _, name := range args.Get("service") {
+		svc, err := objects.FindService(ctx, h.Cluster, name)
+		if err != nil {
+			return nil, err
+		}
+		f.ServiceIDs = append(f.ServiceIDs, svc.ID)
+	}
+	for _, name := range args.Get("node") {
+		node, err := objects.FindNode(ctx, h.Cluster, name)
+		if err != nil {
+			return nil, err
+		}
+		f.NodeIDs = append(f.NodeIDs, node.ID)
+	}
+	for _, name := range args.Get("desired-state") {
+		state, ok := api.TaskState_value[strings.ToUpper(name)]
+		if !ok {
+			return nil, fault.Invalid("invalid desired-state filter: '%s'", name)
+		}
+		f.DesiredStates = append(f.DesiredStates, api.TaskState(state))
+	}
+	slices.Sort(f.DesiredStates)
+	return f, nil
+}
+
+func (h *Handler) inspectTask(w http.ResponseWriter, r *http.Request) error {
+	t, err := objects.FindTask(r.Context(), h.Cluster, httpx.PathVar(r, "id"))
+	if err != nil {
+		return err
+	}
+	shown, err := renderTask(t, time.Now())
+	if err != nil {
+		return err
+	}
+	return httpx.WriteJSON(w, http.StatusOK, shown)
+}
+
+// renderTask renders a task. It hides what the orchestrator and the allocator keep on
+// tasks, except the label that operators set. The message of a task that waits for its
+// restart says for how long.
+func renderTask(t *api.Task, now time.Time) (swarm.Task, error) {
+	asked := *t
+	asked.Spec = *orchestrator.SpecOf(t)
+	out, err := convert.TaskFromGRPC(asked)
+	if err != nil {
+		return out, err
+	}
+	showConsistency(&out.Spec, &asked.Spec)
+	shown := make(map[string]string, len(out.Labels))
+	for name, value := range out.Labels {
+		if !strings.HasPrefix(name, "satl.") || name == cluster.ReadyLabel {
+			shown[name] = value
+		}
+	}
+	out.Labels = shown
+	out.Status.Err = fault.Line(orchestrator.ErrorOf(t))
+	out.Status.Message = cmp.Or(orchestrator.DelayText(t, now), out.Status.Message)
+	return out, nil
+}
+
+// setReady withdraws a task from traffic, or returns it.
+func (h *Handler) setReady(ready bool) httpx.HandlerFunc {
+	return func(_ http.ResponseWriter, r *http.Request) error {
+		id, err := objects.FindLiveTask(r.Context(), h.Cluster, httpx.PathVar(r, "id"))
+		if err != nil {
+			return err
+		}
+		return h.Cluster.SetTaskReady(r.Context(), id, ready)
+	}
+}

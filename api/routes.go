@@ -1,0 +1,111 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+package api
+
+import (
+	"net/http"
+	"time"
+
+	"golang.org/x/sync/semaphore"
+
+	"satld/api/internal/admit"
+	"satld/api/internal/builds"
+	"satld/api/internal/containers"
+	"satld/api/internal/hostfacts"
+	"satld/api/internal/httpx"
+	"satld/api/internal/images"
+	"satld/api/internal/logs"
+	"satld/api/internal/networks"
+	"satld/api/internal/nodes"
+	"satld/api/internal/secrets"
+	"satld/api/internal/services"
+	"satld/api/internal/swarm"
+	"satld/api/internal/system"
+	"satld/api/internal/volumes"
+	"satld/cluster/access"
+	"satld/cluster/networkops"
+	"satld/cluster/objects"
+	"satld/internal/fault"
+	"satld/internal/limits"
+)
+
+// routes mounts the handlers of all resources. It returns the handler for clients, and that for the
+// requests that managers forward to this node.
+func routes(cfg Config) (clients, forwarded http.Handler) {
+	c, log, events := cfg.Cluster, cfg.Logger, cfg.Events
+	gate := access.Gate{Cluster: c, LoadTimeout: cfg.ReadyTimeout, LeaderTimeout: cfg.LeaderTimeout}
+	joiner := networkops.Joiner{Catalog: cfg.NetworkOps.Catalog, Gate: gate}
+	checker := &admit.Checker{
+		Cluster: c, Networks: cfg.NetworkOps, Joiner: joiner, Images: cfg.Images, Containers: cfg.Containers,
+		NodeName: cfg.NodeName, Runtime: cfg.Runtime, PortBusy: cfg.PortBusy,
+	}
+
+	b := &builds.Handler{Builder: cfg.Builder, Joiner: joiner}
+	ct := &containers.Handler{Containers: cfg.Containers, Images: cfg.Images, Networks: joiner.Catalog, Admit: checker, Events: events, Log: log}
+	i := &images.Handler{Images: cfg.Images, Containers: cfg.Containers, Cluster: c, Gate: gate, Events: events, Log: log}
+	v := &volumes.Handler{
+		Volumes: cfg.Volumes, Containers: cfg.Containers, Cluster: c, Catalog: cfg.VolumeCatalog, Operator: cfg.VolumeOps, Events: events, Log: log,
+	}
+	sys := &system.Handler{
+		Cluster: c, Containers: cfg.Containers, Images: cfg.Images, Events: events,
+		Usage:   system.Usage{Images: i.Usage, Containers: ct.Usage, Volumes: v.Usage, BuildCache: b.Usage},
+		Version: cfg.Version, Commit: cfg.Commit, BuildTime: cfg.BuildTime, Debug: cfg.Debug,
+		Root: cfg.Root, NodeName: cfg.NodeName, Runtime: cfg.Runtime, Redirect: cfg.Redirect, SecurityOptions: cfg.SecurityOptions,
+		Warnings: cfg.Warnings, TrafficStatus: cfg.TrafficStatus,
+		Host: hostfacts.Read(), Started: time.Now(), LoadTimeout: cfg.ReadyTimeout,
+	}
+
+	r := httpx.NewRouter(gate, cfg.Version, log)
+	for _, h := range []interface{ Routes(httpx.Router) }{
+		sys, ct, i, b, v,
+		&logs.Handler{Cluster: c, Gate: gate, Containers: cfg.Containers, Readers: semaphore.NewWeighted(limits.LogReaders), Events: events, Log: log},
+		&networks.Handler{Networks: cfg.NetworkOps, Joiner: joiner, Containers: cfg.Containers, Admit: checker},
+		&nodes.Handler{Cluster: c, Volumes: cfg.VolumeCatalog},
+		&secrets.Handler{Cluster: c},
+		&services.Handler{
+			Cluster: c, Writer: objects.ServiceWriter{Cluster: c, Pin: cfg.Images.Pin}, Networks: joiner.Catalog, Admit: checker,
+			Containers: cfg.Containers, Apps: cfg.Apps, AskPeer: cfg.PeerHealth, Observed: cfg.Observed, Log: log,
+		},
+		&swarm.Handler{Cluster: c, Gate: gate},
+	} {
+		h.Routes(r)
+	}
+	unsupportedRoutes(r)
+
+	node := httpx.NewRouter(gate, cfg.Version, log)
+	v.NodeRoutes(node)
+	if cfg.Metrics == nil {
+		return r, node
+	}
+	cfg.Metrics.MustRegister(sys)
+	return system.CountRequests(cfg.Metrics, r), node
+}
+
+// unsupportedRoutes refuses features of Docker that satld lacks, and says why.
+func unsupportedRoutes(r httpx.Router) {
+	r = r.WhileLoading()
+	refuse := func(format string, args ...any) httpx.HandlerFunc {
+		return func(http.ResponseWriter, *http.Request) error { return fault.NotSupported(format, args...) }
+	}
+	noCheckpoint := refuse("checkpoints are not supported")
+	r.Get("/containers/{name:.*}/checkpoints", noCheckpoint)
+	r.Post("/containers/{name:.*}/checkpoints", noCheckpoint)
+	r.Delete("/containers/{name}/checkpoints/{checkpoint}", noCheckpoint)
+
+	r.Get("/plugins", func(w http.ResponseWriter, r *http.Request) error {
+		if _, err := httpx.ParseFilters(r, "enabled", "capability"); err != nil {
+			return err
+		}
+		return httpx.WriteJSON(w, http.StatusOK, []struct{}{})
+	})
+	noPlugins := refuse("plugins are not supported")
+	r.Get("/plugins/privileges", noPlugins)
+	r.Post("/plugins/pull", noPlugins)
+	r.Post("/plugins/create", noPlugins)
+	missing := func(_ http.ResponseWriter, r *http.Request) error {
+		return fault.NotFound("plugin %q not found", httpx.PathVar(r, "name"))
+	}
+	r.Get("/plugins/{name:.*}/json", missing)
+	r.Delete("/plugins/{name:.*}", missing)
+	r.Post("/plugins/{name:.*}/{action:enable|disable|push|upgrade|set}", missing)
+}
