@@ -24,6 +24,7 @@ import (
 
 	"satld/image"
 	"satld/internal/events"
+	"satld/internal/mounttable"
 	"satld/network"
 	"satld/test/testutil"
 )
@@ -143,7 +144,7 @@ func TestDamagedCache(t *testing.T) {
 		t.Error(err)
 	}
 	build()
-	if left, err := image.MountsBelow(state); err != nil || len(left) > 0 {
+	if left, err := mounttable.MountedBelow(state); err != nil || len(left) > 0 {
 		t.Errorf("still mounted: %v, %v", left, err)
 	}
 }

@@ -15,7 +15,7 @@ import (
 	dockerevents "github.com/docker/docker/api/types/events"
 	"github.com/moby/sys/user"
 
-	"satld/image"
+	"satld/internal/fstree"
 )
 
 // containerFiles reads and writes the files of containers, running or not. No lock is held
@@ -36,7 +36,7 @@ type containerFiles struct {
 
 // StatFile describes a file of a container, as `docker cp` needs it.
 func (f *containerFiles) StatFile(ctx context.Context, ref, path string) (stat container.PathStat, err error) {
-	err = f.use(ctx, ref, path, func(_ *Container, files *image.Files) error {
+	err = f.use(ctx, ref, path, func(_ *Container, files *fstree.Files) error {
 		stat, err = files.Stat(path)
 		return err
 	})
@@ -46,7 +46,7 @@ func (f *containerFiles) StatFile(ctx context.Context, ref, path string) (stat c
 // CopyFrom writes a file or directory of a container as a tar archive, to the writer that begin
 // returns for it.
 func (f *containerFiles) CopyFrom(ctx context.Context, ref, path string, begin func(container.PathStat) io.Writer) error {
-	return f.use(ctx, ref, path, func(c *Container, files *image.Files) error {
+	return f.use(ctx, ref, path, func(c *Container, files *fstree.Files) error {
 		stat, err := files.Stat(path)
 		if err != nil {
 			return err
@@ -67,8 +67,8 @@ type CopyOptions struct {
 
 // CopyTo unpacks an archive in a directory of a container.
 func (f *containerFiles) CopyTo(ctx context.Context, ref, path string, archive io.Reader, o CopyOptions) error {
-	return f.use(ctx, ref, path, func(c *Container, files *image.Files) error {
-		options := image.ExtractOptions{KeepKinds: o.KeepKinds}
+	return f.use(ctx, ref, path, func(c *Container, files *fstree.Files) error {
+		options := fstree.ExtractOptions{KeepKinds: o.KeepKinds}
 		if spec := c.record().Config.User; o.SetOwner && spec != "" {
 			owner, err := OwnerOf(files, spec)
 			if err != nil {
@@ -85,7 +85,7 @@ func (f *containerFiles) CopyTo(ctx context.Context, ref, path string, archive i
 }
 
 // OwnerOf resolves a container's user with its /etc/passwd and /etc/group.
-func OwnerOf(files *image.Files, spec string) (*image.Owner, error) {
+func OwnerOf(files *fstree.Files, spec string) (*fstree.Owner, error) {
 	var tables [2]io.Reader
 	for i, path := range []string{"/etc/passwd", "/etc/group"} {
 		table, err := files.Open(path)
@@ -102,7 +102,7 @@ func OwnerOf(files *image.Files, spec string) (*image.Owner, error) {
 	if err != nil {
 		return nil, invalid("user %q: %v", spec, err)
 	}
-	return &image.Owner{UID: u.Uid, GID: u.Gid}, nil
+	return &fstree.Owner{UID: u.Uid, GID: u.Gid}, nil
 }
 
 // Export writes the root of a container as a tar archive, without what is mounted in it.
@@ -112,7 +112,7 @@ func (f *containerFiles) Export(ctx context.Context, ref string, w io.Writer) er
 		if err != nil {
 			return err
 		}
-		files, err := image.OpenFiles(dir, false, nil)
+		files, err := fstree.OpenFiles(dir, false, nil)
 		if err != nil {
 			return err
 		}
@@ -126,7 +126,7 @@ func (f *containerFiles) Export(ctx context.Context, ref string, w io.Writer) er
 }
 
 // Changes returns how the root of a container differs from its image.
-func (f *containerFiles) Changes(ctx context.Context, ref string) (changes []image.Change, err error) {
+func (f *containerFiles) Changes(ctx context.Context, ref string) (changes []fstree.Change, err error) {
 	err = f.useRoot(ctx, ref, func(c *Container, _ string) error {
 		changes, err = f.images.Changes(ctx, c.id)
 		return err
@@ -136,7 +136,7 @@ func (f *containerFiles) Changes(ctx context.Context, ref string) (changes []ima
 
 // use calls do with the files of a container as its processes see them: with its mounts. path is
 // what the client asked for.
-func (f *containerFiles) use(ctx context.Context, ref, path string, do func(*Container, *image.Files) error) error {
+func (f *containerFiles) use(ctx context.Context, ref, path string, do func(*Container, *fstree.Files) error) error {
 	return f.useRoot(ctx, ref, func(c *Container, root string) error {
 		files, release, err := f.open(ctx, c, root)
 		if err != nil {
@@ -153,7 +153,7 @@ func (f *containerFiles) use(ctx context.Context, ref, path string, do func(*Con
 
 // open returns the files of a container whose root is mounted at root. It mounts the volumes of
 // one that is not running. The caller calls release when it has closed the files.
-func (f *containerFiles) open(ctx context.Context, c *Container, root string) (files *image.Files, release func(), err error) {
+func (f *containerFiles) open(ctx context.Context, c *Container, root string) (files *fstree.Files, release func(), err error) {
 	c.mu.Lock()
 	rec, pid := c.rec, c.pid
 	c.mu.Unlock()
@@ -170,7 +170,7 @@ func (f *containerFiles) open(ctx context.Context, c *Container, root string) (f
 		dir, err = os.Open(root)
 	}
 	if err == nil {
-		files, err = image.OpenFiles(dir, rec.HostConfig.ReadonlyRootfs, fileMounts(rec))
+		files, err = fstree.OpenFiles(dir, rec.HostConfig.ReadonlyRootfs, fileMounts(rec))
 	}
 	if err != nil {
 		release()
@@ -180,9 +180,9 @@ func (f *containerFiles) open(ctx context.Context, c *Container, root string) (f
 
 // fileMounts returns the mounts of a container. Those of a running one exist; for others, the
 // tmpfs mounts are missing, because they are empty.
-func fileMounts(rec Record) (out []image.FileMount) {
+func fileMounts(rec Record) (out []fstree.FileMount) {
 	for _, m := range rec.jailMounts() {
-		mount := image.FileMount{Target: m.Target, ReadOnly: m.ReadOnly}
+		mount := fstree.FileMount{Target: m.Target, ReadOnly: m.ReadOnly}
 		if !rec.State.Live() {
 			if m.Type != "bind" {
 				continue

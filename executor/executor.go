@@ -13,6 +13,7 @@ import (
 	"satld/healthcheck"
 	"satld/image"
 	"satld/internal/events"
+	"satld/internal/fstree"
 	"satld/jail"
 	"satld/network"
 	"satld/traffic"
@@ -42,7 +43,7 @@ type Images interface {
 	// Usage returns the size of a container's own changes in bytes.
 	Usage(ctx context.Context, containerID string) (int64, error)
 	// Changes returns how a container's root, which is mounted, differs from its image.
-	Changes(ctx context.Context, containerID string) ([]image.Change, error)
+	Changes(ctx context.Context, containerID string) ([]fstree.Change, error)
 	// Commit creates an image from a container, whose root is mounted.
 	Commit(ctx context.Context, containerID string, c image.Commit) (image.Image, error)
 }

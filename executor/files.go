@@ -9,7 +9,7 @@ import (
 	"slices"
 	"strings"
 
-	"satld/image"
+	"satld/internal/fstree"
 	"satld/internal/resolvconf"
 	"satld/jail"
 	"satld/network"
@@ -40,7 +40,7 @@ func (w *specWriter) writeFiles(r Record) ([]jail.Mount, error) {
 	}
 	for _, f := range files {
 		path := filepath.Join(w.dir, r.ID, f.name)
-		err := image.ClearFlags(path) // of the last run
+		err := fstree.ClearFlags(path) // of the last run
 		if err == nil {
 			err = os.WriteFile(path, []byte(f.text), 0o644)
 		}

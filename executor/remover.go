@@ -14,7 +14,7 @@ import (
 
 	dockerevents "github.com/docker/docker/api/types/events"
 
-	"satld/image"
+	"satld/internal/fstree"
 	"satld/jail"
 )
 
@@ -294,7 +294,7 @@ func removeDir(dir, id string) error {
 	}
 	for _, e := range entries { // not RemoveAll, which would also delete what is mounted here
 		path := filepath.Join(dir, id, e.Name())
-		err = errors.Join(err, image.ClearFlags(path)) // the container could write to its hosts file and others
+		err = errors.Join(err, fstree.ClearFlags(path)) // the container could write to its hosts file and others
 		if rerr := os.Remove(path); !errors.Is(rerr, os.ErrNotExist) {
 			err = errors.Join(err, rerr)
 		}

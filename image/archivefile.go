@@ -10,6 +10,8 @@ import (
 	"io"
 	"os"
 	"path"
+
+	"satld/internal/fstree"
 )
 
 // archiveFile is an image archive that can be read in any order, because the
@@ -53,7 +55,7 @@ func spool(ctx context.Context, tmp string, archive io.Reader) (*archiveFile, er
 }
 
 func (a *archiveFile) fill(ctx context.Context, archive io.Reader) error {
-	plain, err := decompress(ctxReader{ctx, archive})
+	plain, err := fstree.Decompress(ctx, archive)
 	if err != nil {
 		return err
 	}
@@ -76,7 +78,7 @@ func (a *archiveFile) scan() error {
 		if err != nil {
 			return err
 		}
-		name, err := entryName(hdr.Name)
+		name, err := fstree.EntryName(hdr.Name)
 		if err != nil {
 			return err
 		}

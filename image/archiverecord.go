@@ -13,6 +13,8 @@ import (
 	"strings"
 
 	"github.com/vbatts/tar-split/tar/storage"
+
+	"satld/internal/fstree"
 )
 
 // archiveRecord records an archive without the content of its files while it is written, in the
@@ -73,7 +75,7 @@ func unpackedAsIs(hdr *tar.Header) bool {
 			return false
 		}
 	}
-	return (hdr.Typeflag == tar.TypeReg || hdr.Typeflag == tar.TypeCont) && !strings.HasPrefix(path.Base(hdr.Name), whiteoutPrefix)
+	return (hdr.Typeflag == tar.TypeReg || hdr.Typeflag == tar.TypeCont) && !strings.HasPrefix(path.Base(hdr.Name), fstree.WhiteoutPrefix)
 }
 
 // file must be called between the header of each file and its content.

@@ -19,7 +19,9 @@ import (
 	"golang.org/x/sys/unix"
 
 	"satld/internal/atomicfile"
+	"satld/internal/fstree"
 	"satld/internal/keylock"
+	"satld/internal/mounttable"
 )
 
 // BuildRoots has the files of builds. A root begins as a stack of layers. Steps of a build
@@ -170,7 +172,7 @@ func (b *BuildRoots) Mount(ctx context.Context, id string) (root string, release
 			return "", nil, fmt.Errorf("mounting root %s of a build: %w", id, err)
 		}
 		// Layers do not contain the root itself. Copies of it must not depend on when it was mounted.
-		if err := resetTimes(root); err != nil {
+		if err := fstree.ResetTimes(root); err != nil {
 			return "", nil, errors.Join(err, b.unmount(ctx, id, r))
 		}
 	}
@@ -353,7 +355,7 @@ func (b *BuildRoots) Remove(ctx context.Context, id string) error {
 		return nil
 	}
 	if r.users > 0 {
-		return errMounted(b.path(id), []string{filepath.Join(b.path(id), rootName)})
+		return &mounttable.BusyError{What: b.path(id), Mounts: []string{filepath.Join(b.path(id), rootName)}}
 	}
 	return b.remove(ctx, id, r)
 }
@@ -377,7 +379,7 @@ func (b *BuildRoots) discard(ctx context.Context, id string) error {
 		return err
 	}
 	dir := b.path(id)
-	if err := errors.Join(b.maker(r).unmount(ctx, dir), b.maker(r).remove(ctx, dir), removeTree(dir)); err != nil {
+	if err := errors.Join(b.maker(r).unmount(ctx, dir), b.maker(r).remove(ctx, dir), fstree.Remove(dir)); err != nil {
 		return err
 	}
 	b.mu.Lock()

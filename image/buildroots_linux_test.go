@@ -10,6 +10,8 @@ import (
 	"github.com/containerd/errdefs"
 	v1 "github.com/google/go-containerregistry/pkg/v1"
 	"golang.org/x/sys/unix"
+
+	"satld/internal/mounttable"
 )
 
 // step begins a root on layers, writes a file, commits the root and returns its layers.
@@ -22,7 +24,7 @@ func step(t *testing.T, s *Store, id, name string, layers []string) []string {
 
 func checkUnmounted(t *testing.T, dir string) {
 	t.Helper()
-	if mounts, err := mountsBelow(dir); err != nil || len(mounts) > 0 {
+	if mounts, err := mounttable.MountedBelow(dir); err != nil || len(mounts) > 0 {
 		t.Errorf("still mounted: %v, %v", mounts, err)
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 
 	"satld/internal/atomicfile"
+	"satld/internal/fstree"
 	"satld/internal/platform"
 )
 
@@ -62,7 +63,7 @@ func (b *BuildRoots) Clear(ctx context.Context) error {
 	if err := b.Sweep(ctx, nil); err != nil {
 		return err
 	}
-	return removeTree(filepath.Join(b.dir, solverName))
+	return fstree.Remove(filepath.Join(b.dir, solverName))
 }
 
 // sync writes the build cache to disk, so that it survives a restart of the machine.
@@ -109,7 +110,7 @@ func (b *BuildRoots) checkSynced() error {
 		if d.IsDir() && d.Name() != solverName {
 			err = errors.Join(maker.unmount(ctx, dir), maker.remove(ctx, dir))
 		}
-		if err = errors.Join(err, removeTree(dir)); err != nil {
+		if err = errors.Join(err, fstree.Remove(dir)); err != nil {
 			return fmt.Errorf("deleting build cache: %w", err)
 		}
 	}

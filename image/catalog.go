@@ -14,6 +14,7 @@ import (
 	"sync"
 
 	"satld/internal/atomicfile"
+	"satld/internal/fstree"
 )
 
 // catalog is the list of images, with their names and configs. Each image in it
@@ -371,7 +372,7 @@ func (c *catalog) sweepConfigs() error {
 		if c.index.Images["sha256:"+f.Name()] || strings.HasSuffix(f.Name(), damagedSuffix) {
 			continue
 		}
-		if err := removeTree(c.path("configs", f.Name())); err != nil {
+		if err := fstree.Remove(c.path("configs", f.Name())); err != nil {
 			return err
 		}
 	}

@@ -14,23 +14,13 @@ import (
 // ClampTimes adds a copy of a layer in which no file is newer than latest, and returns its diff ID.
 // The copy is kept until release is called. A layer without newer files may be its own copy.
 func (s *Store) ClampTimes(ctx context.Context, diffID string, latest time.Time) (clamped string, release func(), err error) {
-	original, packed := io.Pipe()
-	archive, w := io.Pipe()
-	done := make(chan struct{}, 2)
-	go func() {
-		packed.CloseWithError(writeLayer(s.layers.path(diffID), packed))
-		done <- struct{}{}
-	}()
-	go func() {
-		err := clampTimes(w, original, latest)
-		original.CloseWithError(err) // ends the other writer
-		w.CloseWithError(err)
-		done <- struct{}{}
-	}()
-	clamped, err = s.layers.unpack(ctx, archive)
-	archive.Close()
-	<-done
-	<-done
+	original := func(w io.Writer) error { return writeLayer(s.layers.path(diffID), w) }
+	err = piped(func(w io.Writer) error {
+		return piped(original, func(r io.Reader) error { return clampTimes(w, r, latest) })
+	}, func(archive io.Reader) (err error) {
+		clamped, err = s.layers.unpack(ctx, archive)
+		return err
+	})
 	if err != nil {
 		return "", nil, fmt.Errorf("changing times of layer %s: %w", diffID, err)
 	}

@@ -3,6 +3,8 @@
 package image
 
 import (
+	"bufio"
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -10,6 +12,8 @@ import (
 	"time"
 
 	v1 "github.com/google/go-containerregistry/pkg/v1"
+
+	"satld/internal/fstree"
 )
 
 // Commit describes an image to make from a container.
@@ -24,16 +28,16 @@ type Commit struct {
 
 // Changes returns how a container's root differs from its image. The root must be
 // mounted.
-func (s *Store) Changes(ctx context.Context, containerID string) ([]Change, error) {
+func (s *Store) Changes(ctx context.Context, containerID string) ([]fstree.Change, error) {
 	c, ok := s.containers.get(containerID)
 	if !ok {
 		return nil, errNotFound("container %s has no root", containerID)
 	}
-	changes, _, err := diff(ctx, s.containers.changes(containerID, c), s.layers.trees(c.Layers))
+	diff, err := fstree.Compare(ctx, s.containers.changes(containerID, c), dirsOf(s.layers.trees(c.Layers)))
 	if err != nil {
 		return nil, fmt.Errorf("comparing container %s with its image: %w", containerID, err)
 	}
-	return changes, nil
+	return diff.Changes, nil
 }
 
 // Commit adds an image that consists of a container's image and one more layer with
@@ -104,20 +108,18 @@ func (s *Store) committed(c container, layer string, commit Commit) v1.ConfigFil
 
 // commit adds a layer with the changes of a root that was made from base, and returns its
 // diff ID, or "" if there are none. The layer is held. begin is when a build has made the root,
-// see steadyTimes, or zero.
-func (s *layerStore) commit(ctx context.Context, from diffSource, base []string, begin time.Time) (diffID string, err error) {
-	changes, _, err := diff(ctx, from, s.trees(base))
-	if err != nil || len(changes) == 0 {
+// see fstree.Diff.SteadyTimes, or zero.
+func (s *layerStore) commit(ctx context.Context, from fstree.Source, base []string, begin time.Time) (diffID string, err error) {
+	diff, err := fstree.Compare(ctx, from, dirsOf(s.trees(base)))
+	if err != nil || len(diff.Changes) == 0 {
 		return "", err
 	}
-	var times map[string]time.Time
 	if !begin.IsZero() {
-		if times, err = steadyTimes(from.dir, changes, s.trees(base), begin); err != nil {
+		if err := diff.SteadyTimes(begin); err != nil {
 			return "", err
 		}
 	}
-	files := changeSet{dir: from.dir, changes: changes, times: times}
-	err = piped(func(w io.Writer) error { return files.write(ctx, w) }, func(archive io.Reader) (err error) {
+	err = piped(func(w io.Writer) error { return diff.Write(ctx, w) }, func(archive io.Reader) (err error) {
 		diffID, err = s.unpack(ctx, archive)
 		return err
 	})
@@ -125,6 +127,22 @@ func (s *layerStore) commit(ctx context.Context, from diffSource, base []string,
 }
 
 // changes returns where a container's changes can be read.
-func (r *containerRoots) changes(id string, c container) diffSource {
+func (r *containerRoots) changes(id string, c container) fstree.Source {
 	return r.makerOf(c).changes(r.path(id))
+}
+
+// piped calls write and read at the same time, and read gets what write writes.
+func piped(write func(io.Writer) error, read func(io.Reader) error) error {
+	r, w := io.Pipe()
+	done := make(chan struct{})
+	go func() {
+		defer close(done)
+		buffered := bufio.NewWriterSize(w, 64<<10) // a pipe hands over each write by itself
+		err := write(buffered)
+		w.CloseWithError(cmp.Or(err, buffered.Flush()))
+	}()
+	err := read(r)
+	r.Close() // ends the writer after an error
+	<-done
+	return err
 }

@@ -16,6 +16,8 @@ import (
 
 	v1 "github.com/google/go-containerregistry/pkg/v1"
 	"golang.org/x/sys/unix"
+
+	"satld/internal/fstree"
 )
 
 // changed makes changes of all kinds in a container's root. Their times are fixed.
@@ -82,7 +84,7 @@ func TestCommit(t *testing.T) {
 	dir := func(name string) file { return file{name: name, kind: tar.TypeDir, mode: 0o751, uid: 3} }
 	lower := tarOf(t, dir("dir"), file{name: "dir/gone"}, file{name: "dir/kept"}, file{name: "dir/hidden"}, dir("replaced"), file{name: "replaced/a"},
 		file{name: "replaced/b"}, file{name: "file"}, dir("tree"), dir("tree/sub"), file{name: "tree/sub/x"}, file{name: "owned"}, dir("same"), file{name: "same/f"})
-	upper := tarOf(t, file{name: "dir/" + whiteoutPrefix + "hidden"}, file{name: "owned", body: "upper"})
+	upper := tarOf(t, file{name: "dir/" + fstree.WhiteoutPrefix + "hidden"}, file{name: "owned", body: "upper"})
 	var layers []v1.Hash
 	for kind, open := range rootKinds {
 		t.Run(kind, func(t *testing.T) {
@@ -127,10 +129,10 @@ func TestCommit(t *testing.T) {
 func checkChanges(t *testing.T, s *Store, id string) {
 	t.Helper()
 	got, err := s.Changes(t.Context(), id)
-	want := []Change{
-		{"/dir", Modified}, {"/dir/gone", Deleted}, {"/dir/hard", Added}, {"/dir/new", Added}, {"/fifo", Added},
-		{"/file", Modified}, {"/file/x", Added}, {"/link", Added}, {"/moved", Added}, {"/moved/deep", Added}, {"/owned", Modified},
-		{"/replaced", Modified}, {"/replaced/a", Deleted}, {"/replaced/b", Modified}, {"/tree", Modified},
+	want := []fstree.Change{
+		{Path: "/dir", Kind: fstree.Modified}, {Path: "/dir/gone", Kind: fstree.Deleted}, {Path: "/dir/hard", Kind: fstree.Added}, {Path: "/dir/new", Kind: fstree.Added}, {Path: "/fifo", Kind: fstree.Added},
+		{Path: "/file", Kind: fstree.Modified}, {Path: "/file/x", Kind: fstree.Added}, {Path: "/link", Kind: fstree.Added}, {Path: "/moved", Kind: fstree.Added}, {Path: "/moved/deep", Kind: fstree.Added}, {Path: "/owned", Kind: fstree.Modified},
+		{Path: "/replaced", Kind: fstree.Modified}, {Path: "/replaced/a", Kind: fstree.Deleted}, {Path: "/replaced/b", Kind: fstree.Modified}, {Path: "/tree", Kind: fstree.Modified},
 	}
 	if err != nil || !reflect.DeepEqual(got, want) {
 		t.Errorf("changes of %s: %v %v\nwant %v", id, got, err, want)

@@ -10,6 +10,8 @@ import (
 	"testing"
 
 	"github.com/klauspost/compress/zstd"
+
+	"satld/internal/fstree"
 )
 
 // TestLayersWithWhiteouts runs the FreeBSD method on Linux: layers that keep the
@@ -26,11 +28,11 @@ func TestLayersWithWhiteouts(t *testing.T) {
 		file{name: "var/new", body: "new"}, // deleted and created again
 	)
 	for i, archive := range [][]byte{baseLayer(t), topLayer(t), third} {
-		dir, _, err := unpackLayer(t.Context(), tmp, digestOf(archive), plainFormat, bytes.NewReader(archive))
+		dir, _, err := unpackLayer(t.Context(), tmp, digestOf(archive), fstree.PlainFormat, bytes.NewReader(archive))
 		if err != nil {
 			t.Fatal(err)
 		}
-		if err := copyLayer(t.Context(), filepath.Join(dir, layerDiff), root); err != nil {
+		if err := fstree.Apply(t.Context(), filepath.Join(dir, layerDiff), root); err != nil {
 			t.Fatal(err)
 		}
 		if i == 1 {

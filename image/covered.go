@@ -8,6 +8,8 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+
+	"satld/internal/mounttable"
 )
 
 // HasState reports whether dir holds the state of a daemon that was started
@@ -32,7 +34,7 @@ func Covered(dir string) (point string, err error) {
 	if dir, err = realPath(dir); err != nil {
 		return "", err
 	}
-	points, err := mountsBelow("/")
+	points, err := mounttable.MountedBelow("/")
 	if err != nil {
 		return "", fmt.Errorf("listing mounts: %w", err)
 	}
@@ -47,7 +49,7 @@ func Covered(dir string) (point string, err error) {
 			return "", err
 		}
 		var found bool
-		err = withoutMounts(parent, func(view string) (err error) {
+		err = mounttable.WithoutMounts(parent, func(view string) (err error) {
 			found, err = HasState(filepath.Join(view, below))
 			return err
 		})

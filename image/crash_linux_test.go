@@ -18,6 +18,8 @@ import (
 
 	v1 "github.com/google/go-containerregistry/pkg/v1"
 	"golang.org/x/sys/unix"
+
+	"satld/internal/mounttable"
 )
 
 // The children work in the state directory $STATE.
@@ -202,7 +204,7 @@ func crashAnywhere(t *testing.T, c Config, pool string) {
 		if left, err := os.ReadDir(s.containers.dir); err != nil || len(left) > 0 {
 			t.Errorf("round %d: containers left: %v %v", round, left, err)
 		}
-		if left, err := mountsBelow(state); err != nil || len(left) > 0 {
+		if left, err := mounttable.MountedBelow(state); err != nil || len(left) > 0 {
 			t.Errorf("round %d: mounts left: %v %v", round, left, err)
 		}
 		checkTidy(t, s)

@@ -6,7 +6,7 @@
 // Store combines three parts: catalog has the images and their names, layerStore the
 // unpacked layers, and containerRoots a root for each container. An image is deleted
 // with its last name, unless a container needs it; a layer when no image and no
-// container needs it. Nothing is deleted below a mount point (see removeTree).
+// container needs it. Nothing is deleted below a mount point (see fstree.Remove).
 //
 // Roots are overlay mounts on Linux, clones of ZFS datasets on a FreeBSD host
 // that has a dataset for them, and full copies elsewhere; see rootMaker. Of the

@@ -3,11 +3,16 @@
 package image
 
 import (
+	"archive/tar"
+	"compress/bzip2"
+	"compress/flate"
+	"compress/gzip"
+	"errors"
 	"fmt"
 
 	"github.com/containerd/errdefs"
-
-	"satld/internal/zfs"
+	"github.com/klauspost/compress/zstd"
+	"github.com/vbatts/tar-split/tar/storage"
 )
 
 // The messages of these errors are complete, like Docker's: they do not name the
@@ -45,5 +50,22 @@ func asInvalid(err error) error { return classed{errdefs.ErrInvalidArgument, err
 // asUnavailable marks err as the failure of a registry.
 func asUnavailable(err error) error { return classed{errdefs.ErrUnavailable, err} }
 
-// busyError reports a directory or dataset that cannot be unmounted or deleted yet.
-type busyError = zfs.BusyError
+// archiveFault marks faults of the archive itself as ErrInvalidArgument. An early
+// end is not one of them, because it may mean that a connection broke.
+func archiveFault(err error) error {
+	var corrupt flate.CorruptInputError
+	var bz bzip2.StructuralError
+	for _, fault := range []error{
+		storage.ErrDuplicatePath, tar.ErrHeader, gzip.ErrHeader, gzip.ErrChecksum,
+		zstd.ErrMagicMismatch, zstd.ErrCRCMismatch, zstd.ErrReservedBlockType, zstd.ErrWindowSizeExceeded,
+		zstd.ErrDecoderSizeExceeded, zstd.ErrCompressedSizeTooBig, zstd.ErrBlockTooSmall, zstd.ErrUnexpectedBlockSize,
+	} {
+		if errors.Is(err, fault) {
+			return asInvalid(fmt.Errorf("reading archive: %w", err))
+		}
+	}
+	if errors.As(err, &corrupt) || errors.As(err, &bz) {
+		return asInvalid(fmt.Errorf("reading archive: %w", err))
+	}
+	return err
+}

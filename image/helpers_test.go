@@ -17,6 +17,9 @@ import (
 	"time"
 
 	v1 "github.com/google/go-containerregistry/pkg/v1"
+	"golang.org/x/sys/unix"
+
+	"satld/internal/mounttable"
 )
 
 // file is an entry of an archive.
@@ -103,7 +106,7 @@ func mustJSON(t testing.TB, v any) []byte {
 	return data
 }
 
-func isBusy(err error) bool { return errors.As(err, new(*busyError)) }
+func isBusy(err error) bool { return errors.As(err, new(*mounttable.BusyError)) }
 
 // needRoot skips a test that needs root: for owners, devices or mounts.
 func needRoot(t testing.TB) {
@@ -231,3 +234,5 @@ func checkTidy(t testing.TB, s *Store) {
 		t.Errorf("configs on disk %v, in memory %d, want %d", got, len(images.configs), len(images.index.Images))
 	}
 }
+
+func setXattr(path, attr string, value []byte) error { return unix.Lsetxattr(path, attr, value, 0) }

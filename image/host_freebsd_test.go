@@ -62,7 +62,7 @@ func TestHostMountTable(t *testing.T) {
 		mountOn(t, filepath.Join(dir, name), "-t", "tmpfs", "-o", "size=1m", "tmpfs")
 		mountOn(t, filepath.Join(dir, "of "+name), "-t", "nullfs", filepath.Join(dir, name))
 	}
-	table, err := mountTable(t.Context(), command.Run)
+	table, err := mounttable.Read(t.Context(), command.Run)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -83,47 +83,6 @@ func TestHostMountTable(t *testing.T) {
 	t.Logf("%d mounts, %d readings of `mount -p`", n, len(table))
 }
 
-// TestHostRemoveStopsAtMounts covers case jail-3 with nullfs and devfs.
-func TestHostRemoveStopsAtMounts(t *testing.T) {
-	needRoot(t)
-	top := realDir(t)
-	data, dir := filepath.Join(top, "data"), filepath.Join(top, "dir")
-	if err := errors.Join(os.Mkdir(data, 0o755), os.Mkdir(dir, 0o755)); err != nil {
-		t.Fatal(err)
-	}
-	write(t, "precious", data, "file")
-	write(t, "x", dir, "first")
-	point := filepath.Join(dir, "a", "data")
-	mountOn(t, point, "-t", "nullfs", data)
-	mountOn(t, filepath.Join(dir, "dev"), "-t", "devfs", "devfs")
-	if err := removeTree(dir); !isBusy(err) || !strings.Contains(err.Error(), point) || !strings.Contains(err.Error(), "/dev") {
-		t.Errorf("removeTree: %v, want it refused with both mounts", err)
-	}
-	if content(t, dir, "first") != "x" {
-		t.Error("something was deleted before the mounts were seen")
-	}
-	parent, err := os.Open(top)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer parent.Close()
-	if err := removeAt(parent, "dir"); !isBusy(err) {
-		t.Errorf("removeAt: %v, want it refused", err)
-	}
-	if content(t, data, "file") != "precious" {
-		t.Fatal("the delete crossed the mount")
-	}
-	for _, m := range []string{point, filepath.Join(dir, "dev")} {
-		if err := unix.Unmount(m, 0); err != nil {
-			t.Fatal(err)
-		}
-	}
-	if err := removeTree(dir); err != nil {
-		t.Errorf("after the unmounts: %v", err)
-	}
-	checkMissing(t, dir)
-}
-
 // TestHostClearMounts checks that mounts left in tmp by a crash are removed,
 // whether in use or not.
 func TestHostClearMounts(t *testing.T) {
@@ -138,10 +97,10 @@ func TestHostClearMounts(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer held.Close()
-	if err := clearMounts(dir); err != nil {
+	if err := mounttable.UnmountBelow(dir); err != nil {
 		t.Fatal(err)
 	}
-	if left, err := mountsBelow(dir); err != nil || len(left) > 0 {
+	if left, err := mounttable.MountedBelow(dir); err != nil || len(left) > 0 {
 		t.Errorf("mounts are left: %v %v", left, err)
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"fmt"
 
 	"satld/internal/command"
+	"satld/internal/mounttable"
 )
 
 // ZFSOff is the value of Config.ZFSRoot that selects plain copies on any file
@@ -41,7 +42,7 @@ func newJailRoots(c Config, tmp string, run command.Runner) (rootMaker, error) {
 
 // datasetAt returns the dataset that is mounted at dir, or "".
 func datasetAt(ctx context.Context, run command.Runner, dir string) (name string, err error) {
-	mounts, err := mountTable(ctx, run)
+	mounts, err := mounttable.Read(ctx, run)
 	if err != nil {
 		return "", err
 	}

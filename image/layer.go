@@ -22,6 +22,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"satld/internal/atomicfile"
+	"satld/internal/fstree"
 )
 
 // layer is an unpacked layer, stored once for all images. On disk it is a
@@ -32,9 +33,9 @@ import (
 //	                   Save can restore it byte for byte
 //	layer.json         this struct
 type layer struct {
-	DiffID string         `json:"diffID"` // "sha256:<hex>" of the uncompressed archive
-	Size   int64          `json:"size"`   // bytes of its regular files
-	Format whiteoutFormat `json:"format"`
+	DiffID string        `json:"diffID"` // "sha256:<hex>" of the uncompressed archive
+	Size   int64         `json:"size"`   // bytes of its regular files
+	Format fstree.Format `json:"format"`
 	// Blobs are compressed forms in which registries have the layer, so that a push need not upload it.
 	Blobs []v1.Descriptor `json:"blobs,omitempty"`
 }
@@ -48,29 +49,29 @@ const (
 // unpackLayer unpacks archive, which may be compressed, into a new directory
 // below tmp. want is the expected diff ID, or "" if it is unknown; other
 // content is ErrInvalidArgument. Nothing is left after an error.
-func unpackLayer(ctx context.Context, tmp, want string, format whiteoutFormat, archive io.Reader) (string, layer, error) {
+func unpackLayer(ctx context.Context, tmp, want string, format fstree.Format, archive io.Reader) (string, layer, error) {
 	dir, err := os.MkdirTemp(tmp, "layer-")
 	if err != nil {
 		return "", layer{}, fmt.Errorf("unpacking layer: %w", err)
 	}
 	l, err := unpackInto(ctx, dir, want, format, archive)
 	if err != nil {
-		return "", layer{}, errors.Join(err, removeTree(dir))
+		return "", layer{}, errors.Join(err, fstree.Remove(dir))
 	}
 	return dir, l, nil
 }
 
-func unpackInto(ctx context.Context, dir, want string, format whiteoutFormat, archive io.Reader) (layer, error) {
+func unpackInto(ctx context.Context, dir, want string, format fstree.Format, archive io.Reader) (layer, error) {
 	diff := filepath.Join(dir, layerDiff)
 	if err := errors.Join(os.Mkdir(diff, 0o755), os.Chmod(diff, 0o755)); err != nil {
 		return layer{}, fmt.Errorf("unpacking layer: %w", err)
 	}
-	return describeLayer(ctx, dir, want, format, archive, func(r io.Reader) (int64, error) { return unpack(diff, r, format) })
+	return describeLayer(ctx, dir, want, format, archive, func(r io.Reader) (int64, error) { return fstree.Unpack(diff, r, format) })
 }
 
 // describeLayer writes everything of a layer to dir except its files, for which it calls unpack with the
 // uncompressed archive. unpack returns their size.
-func describeLayer(ctx context.Context, dir, want string, format whiteoutFormat, archive io.Reader, unpack func(io.Reader) (int64, error)) (layer, error) {
+func describeLayer(ctx context.Context, dir, want string, format fstree.Format, archive io.Reader, unpack func(io.Reader) (int64, error)) (layer, error) {
 	split, err := os.Create(filepath.Join(dir, layerSplit))
 	if err != nil {
 		return layer{}, fmt.Errorf("unpacking layer: %w", err)
@@ -103,7 +104,7 @@ func (l layer) write(dir string) error {
 // splitLayer passes the uncompressed archive to unpack, writes the archive's headers to split,
 // and returns the digest of the uncompressed archive.
 func splitLayer(ctx context.Context, split io.Writer, archive io.Reader, unpack func(io.Reader) (int64, error)) (sum []byte, size int64, err error) {
-	plain, err := decompress(ctxReader{ctx, archive})
+	plain, err := fstree.Decompress(ctx, archive)
 	if err != nil {
 		return nil, 0, archiveFault(err)
 	}
@@ -170,7 +171,7 @@ func writeCheckedLayer(dir, diffID string, w io.Writer) error {
 type rootGetter struct{ root *os.Root }
 
 func (g rootGetter) Get(name string) (io.ReadCloser, error) {
-	clean, err := entryName(name)
+	clean, err := fstree.EntryName(name)
 	if err != nil {
 		return nil, err
 	}
@@ -202,17 +203,4 @@ func (h *hashReader) Read(p []byte) (int, error) {
 	n, err := h.r.Read(p)
 	h.sum.Write(p[:n])
 	return n, err
-}
-
-// ctxReader fails with the context's error once the context is done.
-type ctxReader struct {
-	ctx context.Context
-	r   io.Reader
-}
-
-func (c ctxReader) Read(p []byte) (int, error) {
-	if err := c.ctx.Err(); err != nil {
-		return 0, err
-	}
-	return c.r.Read(p)
 }

@@ -18,6 +18,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"satld/internal/fstree"
 	"satld/internal/keylock"
 )
 
@@ -27,7 +28,7 @@ import (
 type layerStore struct {
 	dir    string // has a directory for each layer; see layer
 	tmp    string // for layers that are being unpacked or deleted
-	format whiteoutFormat
+	format fstree.Format
 	log    *slog.Logger
 
 	unpacking keylock.Locks  // by diff ID
@@ -102,6 +103,13 @@ type tree struct {
 	dir    string
 }
 
+func dirsOf(layers []tree) (dirs []string) {
+	for _, l := range layers {
+		dirs = append(dirs, l.dir)
+	}
+	return dirs
+}
+
 // trees returns the files of a stack of layers, lowest first. If an image
 // contains a layer several times, only the uppermost occurrence is listed: it
 // decides, and an overlay accepts a layer only once.
@@ -161,7 +169,7 @@ func (s *layerStore) unpack(ctx context.Context, archive io.Reader) (diffID stri
 func (s *layerStore) add(dir string, l layer) error {
 	added, err := s.move(dir, l)
 	if !added {
-		err = errors.Join(err, removeTree(dir))
+		err = errors.Join(err, fstree.Remove(dir))
 	}
 	if err != nil {
 		return fmt.Errorf("storing layer %s: %w", l.DiffID, err)
@@ -187,7 +195,7 @@ func (s *layerStore) move(dir string, l layer) (added bool, err error) {
 // discard deletes a directory in tmp in the background.
 func (s *layerStore) discard(dir string) {
 	s.deleting.Go(func() {
-		if err := removeTree(dir); err != nil {
+		if err := fstree.Remove(dir); err != nil {
 			s.log.Warn("cannot delete an unused layer; the next start retries", "err", err)
 		}
 	})
@@ -215,7 +223,7 @@ func (s *layerStore) sync() error {
 func (s *layerStore) collect() (gone []string) {
 	dirs, gone := s.unlinkUnused()
 	for _, d := range dirs {
-		if err := removeTree(d); err != nil {
+		if err := fstree.Remove(d); err != nil {
 			s.log.Warn("cannot delete an unused layer; the next start retries", "err", err)
 		}
 	}
@@ -263,7 +271,7 @@ func (s *layerStore) restore() error {
 		}
 		if errors.Is(err, errNoFiles) {
 			s.log.Error("files of a layer are missing; dropping images that need it", "layer", id)
-			if err := removeTree(s.path(id)); err != nil { // a pull restores it
+			if err := fstree.Remove(s.path(id)); err != nil { // a pull restores it
 				return err
 			}
 			continue
@@ -304,7 +312,7 @@ func (s *layerStore) rebuild(id string, damage error) (layer, error) {
 	if _, err := os.Lstat(diff); errors.Is(err, os.ErrNotExist) {
 		return layer{}, errNoFiles
 	}
-	size, err := treeSize(diff, nil)
+	size, err := fstree.Size(diff)
 	if err != nil {
 		return layer{}, err
 	}

@@ -5,7 +5,6 @@ package image
 import (
 	"archive/tar"
 	"bytes"
-	"fmt"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -180,33 +179,4 @@ func TestUnusualArchives(t *testing.T) {
 			t.Errorf("an overlay attribute came from the archive: %v", err)
 		}
 	})
-}
-
-// TestDeepArchive extracts a name with many directories. BenchmarkDeepArchive
-// shows that the time is linear in their number.
-func TestDeepArchive(t *testing.T) {
-	needRoot(t)
-	dir, deep := t.TempDir(), strings.Repeat("d/", 1500)
-	if _, err := unpack(dir, bytes.NewReader(tarOf(t, file{name: deep + "f", body: "x"})), overlayFormat); err != nil {
-		t.Fatal(err)
-	}
-	if got := content(t, dir, deep, "f"); got != "x" {
-		t.Errorf("read %q", got)
-	}
-	if st, err := os.Stat(filepath.Join(dir, deep)); err != nil || st.Mode().Perm() != 0o755 {
-		t.Errorf("the deepest directory: %v, %v; want mode 0755", st, err)
-	}
-}
-
-func BenchmarkDeepArchive(b *testing.B) {
-	for _, depth := range []int{10, 100, 1000} {
-		b.Run(fmt.Sprint(depth), func(b *testing.B) {
-			archive := tarOf(b, file{name: strings.Repeat("d/", depth) + "f", body: "x"})
-			for b.Loop() {
-				if _, err := unpack(b.TempDir(), bytes.NewReader(archive), overlayFormat); err != nil {
-					b.Fatal(err)
-				}
-			}
-		})
-	}
 }

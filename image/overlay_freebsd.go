@@ -2,7 +2,11 @@
 
 package image
 
-import "log/slog"
+import (
+	"log/slog"
+
+	"golang.org/x/sys/unix"
+)
 
 // newOverlay returns full copies: FreeBSD has no suitable file system.
 func newOverlay(string, *slog.Logger) rootMaker { return copier{} }
@@ -17,3 +21,9 @@ func makerOfKind(kind string, _ *slog.Logger) rootMaker {
 
 // withoutSync returns m: only overlays wait for other files when they are unmounted.
 func withoutSync(m rootMaker) rootMaker { return m }
+
+// syncFS writes cached data to disk. FreeBSD cannot sync a single file system.
+func syncFS(string) error { return unix.Sync() }
+
+// protect does nothing: BuildKit does not write to what it reads.
+func protect(string) error { return nil }

@@ -16,6 +16,11 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"satld/internal/atomicfile"
+	"satld/internal/fstree"
+	"satld/internal/loop"
+	"satld/internal/mounttable"
 )
 
 // newOverlay returns the overlay, or the full copy if the file system of the
@@ -93,11 +98,11 @@ func (o overlay) try(tmp string) error {
 		return err
 	}
 	layer := filepath.Join(dir, "layer")
-	err = errors.Join(os.Mkdir(layer, 0o755), setOpaque(layer), Mknodat(unix.AT_FDCWD, filepath.Join(layer, "gone"), unix.S_IFCHR, 0, 0))
+	err = errors.Join(os.Mkdir(layer, 0o755), unix.Lsetxattr(layer, fstree.OpaqueAttr, []byte("y"), 0), fstree.Mknodat(unix.AT_FDCWD, filepath.Join(layer, "gone"), unix.S_IFCHR, 0, 0))
 	if err == nil {
 		err = o.mount(context.Background(), dir, []tree{{dir: layer}})
 	}
-	return errors.Join(err, o.unmount(context.Background(), dir), removeTree(dir))
+	return errors.Join(err, o.unmount(context.Background(), dir), fstree.Remove(dir))
 }
 
 func (o overlay) mount(_ context.Context, dir string, layers []tree) error {
@@ -239,7 +244,7 @@ const (
 // and the directory becomes free.
 func (o overlay) unmount(ctx context.Context, dir string) error {
 	root := filepath.Join(dir, rootName)
-	deadline, pause := time.Now().Add(busyWait), time.Millisecond
+	deadline, pauses := time.Now().Add(busyWait), loop.Backoff(time.Millisecond, busyRetry)
 	for o.mounted(dir) {
 		err := unix.Unmount(root, unix.UMOUNT_NOFOLLOW)
 		if err == nil || errors.Is(err, unix.EINVAL) { // EINVAL: no longer mounted
@@ -249,13 +254,10 @@ func (o overlay) unmount(ctx context.Context, dir string) error {
 			return fmt.Errorf("umount %s: %w", root, err)
 		}
 		if time.Now().Before(deadline) {
-			select {
-			case <-time.After(pause):
-				pause = min(2*pause, busyRetry)
-				continue
-			case <-ctx.Done():
+			if !loop.Sleep(ctx, pauses.NextBackOff()) {
 				return fmt.Errorf("umount %s: %w: %w", root, err, ctx.Err())
 			}
+			continue
 		}
 		if err := o.detach(root); err != nil {
 			return err
@@ -265,13 +267,13 @@ func (o overlay) unmount(ctx context.Context, dir string) error {
 }
 
 func (o overlay) detach(root string) error {
-	mounts, err := mountsBelow(root)
+	mounts, err := mounttable.MountedBelow(root)
 	if err != nil {
 		return fmt.Errorf("umount %s: %w", root, err)
 	}
 	within := slices.DeleteFunc(mounts, func(m string) bool { return m == root })
 	if len(within) > 0 {
-		return errMounted(root, within)
+		return &mounttable.BusyError{What: root, Mounts: within}
 	}
 	o.log.Warn("root is in use by a process on the host; detaching its mount", "root", root)
 	if err := unix.Unmount(root, unix.UMOUNT_NOFOLLOW|unix.MNT_DETACH); err != nil {
@@ -281,17 +283,29 @@ func (o overlay) detach(root string) error {
 }
 
 func (overlay) usage(_ context.Context, dir string, _ []tree) (int64, error) {
-	return treeSize(filepath.Join(dir, upperName), nil)
+	return fstree.Size(filepath.Join(dir, upperName))
 }
 
 // changes returns the upper directory, or the whole root if the kernel stores renamed
 // directories or changed attributes by reference to the layers (Linux,
 // filesystems/overlayfs.rst, "redirect_dir" and "metadata only copy up").
-func (overlay) changes(dir string) diffSource {
+func (overlay) changes(dir string) fstree.Source {
 	for _, feature := range []string{"redirect_dir", "metacopy"} {
 		if value, err := os.ReadFile("/sys/module/overlay/parameters/" + feature); err == nil && value[0] == 'Y' {
-			return diffSource{dir: filepath.Join(dir, rootName)}
+			return fstree.Source{Dir: filepath.Join(dir, rootName)}
 		}
 	}
-	return diffSource{dir: filepath.Join(dir, upperName), changed: true}
+	return fstree.Source{Dir: filepath.Join(dir, upperName), Upper: true}
 }
+
+// protect makes a mounted root read-only. It has no effect on one that is a copy.
+func protect(root string) error {
+	err := unix.Mount("", root, "", unix.MS_REMOUNT|unix.MS_BIND|unix.MS_RDONLY, "")
+	if err != nil && err != unix.EINVAL { // not a mount point
+		return &os.PathError{Op: "remount", Path: root, Err: err}
+	}
+	return nil
+}
+
+// syncFS writes the cached data of dir's file system to disk and reports write errors.
+func syncFS(dir string) error { return atomicfile.SyncTree(dir) }

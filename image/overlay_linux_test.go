@@ -18,6 +18,8 @@ import (
 	"github.com/containerd/errdefs"
 	v1 "github.com/google/go-containerregistry/pkg/v1"
 	"golang.org/x/sys/unix"
+
+	"satld/internal/mounttable"
 )
 
 // TestManyLayers mounts more layers than fit in a page of mount options with
@@ -218,7 +220,7 @@ func TestMountsAtOnce(t *testing.T) {
 	for i := range 9 {
 		checkRoot(t, filepath.Join(s.containers.path(fmt.Sprintf("c%d", i)), rootName))
 	}
-	mounts, err := mountsBelow(s.containers.dir)
+	mounts, err := mounttable.MountedBelow(s.containers.dir)
 	if err != nil || len(mounts) < 9 || len(mounts) > 10 {
 		t.Errorf("%d mounts, want one for each container: %v", len(mounts), err)
 	}

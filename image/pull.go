@@ -15,6 +15,8 @@ import (
 	ocispec "github.com/opencontainers/image-spec/specs-go/v1"
 	"golang.org/x/sync/errgroup"
 	"golang.org/x/sys/unix"
+
+	"satld/internal/loop"
 )
 
 // pullParallel is how many layers are fetched at once, as in Docker.
@@ -182,9 +184,7 @@ func (p *pull) layer(ctx context.Context, diffID string, desc v1.Descriptor) err
 			return err
 		}
 		p.tell(fmt.Sprintf("Retrying in %d second%s", try, map[bool]string{true: "s"}[try > 1]), show, 0, 0)
-		select {
-		case <-time.After(time.Duration(try) * time.Second):
-		case <-ctx.Done():
+		if !loop.Sleep(ctx, time.Duration(try)*time.Second) {
 			return err
 		}
 	}

@@ -6,6 +6,7 @@ import (
 	"context"
 
 	"satld/internal/command"
+	"satld/internal/fstree"
 	"satld/internal/platform"
 )
 
@@ -30,7 +31,7 @@ type rootMaker interface {
 	// usage returns the bytes in which the root differs from its layers.
 	usage(ctx context.Context, dir string, layers []tree) (int64, error)
 	// changes returns where the changes of a mounted root can be read.
-	changes(dir string) diffSource
+	changes(dir string) fstree.Source
 	// kept returns the bytes that the rootMaker stores for layers itself.
 	kept(ctx context.Context) (int64, error)
 	// sweep deletes what the rootMaker stores for layers that are no longer

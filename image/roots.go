@@ -19,6 +19,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"satld/internal/atomicfile"
+	"satld/internal/fstree"
 	"satld/internal/keylock"
 )
 
@@ -371,4 +372,19 @@ func readContainer(dir string) (container, error) {
 		}
 	}
 	return c, nil
+}
+
+// removeAll deletes the given names in dir.
+func removeAll(dir string, names ...string) error {
+	for _, name := range names {
+		if err := fstree.Remove(filepath.Join(dir, name)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func exists(path string) bool {
+	_, err := os.Lstat(path)
+	return err == nil
 }

@@ -15,6 +15,8 @@ import (
 	"golang.org/x/sys/unix"
 
 	"satld/internal/command"
+	"satld/internal/fstree"
+	"satld/internal/mounttable"
 )
 
 // Config configures a Store.
@@ -89,7 +91,7 @@ func Open(c Config) (*Store, error) {
 	dir := filepath.Join(c.StateDir, "images")
 	s := &Store{log: c.Logger, registries: registries{newTransport(c.Transport)}, tmp: filepath.Join(dir, "tmp")}
 	s.layers = &layerStore{
-		dir: filepath.Join(dir, "layers"), tmp: s.tmp, format: platformFormat(), log: c.Logger,
+		dir: filepath.Join(dir, "layers"), tmp: s.tmp, format: fstree.PlatformFormat(), log: c.Logger,
 		layers: map[string]layer{}, holds: map[string]int{},
 	}
 	s.images = &catalog{
@@ -159,7 +161,7 @@ func (s *Store) restore(c Config) (err error) {
 
 // emptyDir deletes the content of dir, and unmounts what is mounted there.
 func emptyDir(dir string) error {
-	if err := clearMounts(dir); err != nil {
+	if err := mounttable.UnmountBelow(dir); err != nil { // a killed daemon may have left the mount of overlay.try, or an unfinished dataset
 		return err
 	}
 	entries, err := os.ReadDir(dir)
@@ -167,7 +169,7 @@ func emptyDir(dir string) error {
 		return err
 	}
 	for _, e := range entries {
-		if err := removeTree(filepath.Join(dir, e.Name())); err != nil {
+		if err := fstree.Remove(filepath.Join(dir, e.Name())); err != nil {
 			return err
 		}
 	}

@@ -14,6 +14,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"satld/internal/fstree"
 )
 
 // filesOf describes everything in a layer's files.
@@ -29,8 +31,10 @@ func filesOf(t *testing.T, dir string) (list []string) {
 		if inodes[st.Ino] == "" {
 			inodes[st.Ino] = name
 		}
-		about := fmt.Sprintf("%s %o %d:%d %d link of %s opaque %v", name, st.Mode, st.Uid, st.Gid, st.Rdev, inodes[st.Ino], isOpaque(path))
-		if name != "" && !isWhiteout(&st) {
+		_, notOpaque := unix.Lgetxattr(path, fstree.OpaqueAttr, nil)
+		isWhiteout := st.Mode&unix.S_IFMT == unix.S_IFCHR && st.Rdev == 0
+		about := fmt.Sprintf("%s %o %d:%d %d link of %s opaque %v", name, st.Mode, st.Uid, st.Gid, st.Rdev, inodes[st.Ino], notOpaque == nil)
+		if name != "" && !isWhiteout {
 			about += fmt.Sprint(" ", st.Mtim)
 		}
 		if d.Type().IsRegular() {

@@ -15,6 +15,8 @@ import (
 	"github.com/containerd/platforms"
 	"github.com/distribution/reference"
 	"github.com/klauspost/compress/zstd"
+
+	"satld/internal/fstree"
 )
 
 // Nodes exchange images as a sequence of parts: the image's config, and the layers that the receiver
@@ -113,7 +115,7 @@ func (s *Store) receive(ctx context.Context, id, digest string, r *bufio.Reader)
 	if err != nil {
 		return c, noEOF(err)
 	}
-	raw, err := readConfig(part)
+	raw, err := readConfig(ctx, part)
 	if err != nil {
 		return c, err
 	}
@@ -192,8 +194,8 @@ func (p part) end() error {
 }
 
 // readConfig reads a part that is an image's config.
-func readConfig(p part) ([]byte, error) {
-	plain, err := decompress(p)
+func readConfig(ctx context.Context, p part) ([]byte, error) {
+	plain, err := fstree.Decompress(ctx, p)
 	if err != nil {
 		return nil, archiveFault(err)
 	}

@@ -25,7 +25,7 @@ func TestZFSOnFakeHost(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := call(t.Context(), command.Run, "zfs", "create", "-o", "mountpoint="+state, "zroot/satl"); err != nil {
+	if _, err := command.Run(t.Context(), command.New("zfs", "create", "-o", "mountpoint="+state, "zroot/satl")); err != nil {
 		t.Fatal(err)
 	}
 	s := open(t, Config{StateDir: state, tools: command.Run})
@@ -39,7 +39,7 @@ func TestZFSOnFakeHost(t *testing.T) {
 	if n, err := s.Usage(t.Context(), "c"); err != nil || n < 10000 {
 		t.Errorf("usage %d %v", n, err)
 	}
-	table, err := mountTable(t.Context(), command.Run)
+	table, err := mounttable.Read(t.Context(), command.Run)
 	if err != nil || !slices.Contains(table, mounttable.Mount{From: "zroot/satl/containers/c", On: root, Type: "zfs"}) {
 		t.Errorf("mounts %v %v, want the root's", table, err)
 	}

@@ -10,6 +10,7 @@ import (
 	v1 "github.com/google/go-containerregistry/pkg/v1"
 
 	"satld/internal/command"
+	"satld/internal/mounttable"
 	"satld/test/testutil"
 )
 
@@ -78,7 +79,7 @@ func TestZFSCrashAtEachStep(t *testing.T) {
 		if left := append(p.datasets(layersSet), p.datasets(containersSet)...); len(left) > 0 {
 			t.Errorf("crash at %q, done %v: datasets are left: %v", commands[at], after, left)
 		}
-		if left, err := mountsBelow(state); err != nil || len(left) > 0 {
+		if left, err := mounttable.MountedBelow(state); err != nil || len(left) > 0 {
 			t.Errorf("crash at %q, done %v: mounts are left: %v %v", commands[at], after, left, err)
 		}
 		s.Close()

@@ -18,6 +18,8 @@ import (
 	"golang.org/x/sys/unix"
 
 	"satld/internal/command"
+	"satld/internal/fstree"
+	"satld/internal/mounttable"
 )
 
 // zfsPool simulates zfs(8), mount(8) and umount(8) of a FreeBSD host. All its
@@ -192,7 +194,7 @@ func (p *zfsPool) clones(snapshot string) []string {
 
 func (p *zfsPool) isMounted(name string) bool {
 	point := p.props(name)["mountpoint"]
-	mounts, err := mountsBelow(point)
+	mounts, err := mounttable.MountedBelow(point)
 	return err == nil && slices.Contains(mounts, point)
 }
 
@@ -230,7 +232,7 @@ func (p *zfsPool) list(name string, deep, withSnapshots bool) (string, error) {
 		} else {
 			like = []tree{{dir: p.data(origin)}}
 		}
-		used, err := differing(p.path(set, "data"), like)
+		used, err := fstree.Size(p.path(set, "data"), dirsOf(like)...)
 		if err != nil {
 			return "", err
 		}
@@ -243,18 +245,6 @@ func (p *zfsPool) list(name string, deep, withSnapshots bool) (string, error) {
 		}
 	}
 	return out.String(), nil
-}
-
-func differing(dir string, like []tree) (int64, error) {
-	return treeSize(dir, func(path string, st *unix.Stat_t) bool {
-		for _, l := range like {
-			var was unix.Stat_t
-			if unix.Lstat(filepath.Join(l.dir, strings.TrimPrefix(path, dir)), &was) == nil && was.Size == st.Size && was.Mtim == st.Mtim {
-				return false
-			}
-		}
-		return true
-	})
 }
 
 // data returns the directory with the files of a dataset or snapshot.
@@ -283,7 +273,7 @@ func (p *zfsPool) make(name, origin string, props poolProps) error {
 	err = errors.Join(os.Mkdir(data, 0o755), os.Chmod(data, 0o755), os.Mkdir(filepath.Join(fresh, "snap"), 0o755))
 	if origin != "" {
 		props["origin"] = origin
-		err = errors.Join(err, copyLayer(context.Background(), p.data(origin), data))
+		err = errors.Join(err, fstree.Apply(context.Background(), p.data(origin), data))
 	}
 	raw, jsonErr := json.Marshal(props)
 	return errors.Join(err, jsonErr, os.WriteFile(filepath.Join(fresh, "props.json"), raw, 0o600), os.Rename(fresh, p.path(name)))
@@ -301,7 +291,7 @@ func (p *zfsPool) snapshot(name string) error {
 	if err != nil {
 		return err
 	}
-	return errors.Join(copyLayer(context.Background(), p.path(set, "data"), fresh), os.Chmod(fresh, 0o755), os.Rename(fresh, p.path(set, "snap", snapshot)))
+	return errors.Join(fstree.Apply(context.Background(), p.path(set, "data"), fresh), os.Chmod(fresh, 0o755), os.Rename(fresh, p.path(set, "snap", snapshot)))
 }
 
 func (p *zfsPool) mount(name string) error {
@@ -400,5 +390,5 @@ func (p *zfsPool) discard(dir string) error {
 	if err != nil {
 		return err
 	}
-	return errors.Join(os.Rename(dir, filepath.Join(away, "x")), removeTree(away))
+	return errors.Join(os.Rename(dir, filepath.Join(away, "x")), fstree.Remove(away))
 }

@@ -13,7 +13,9 @@ import (
 	"slices"
 	"strings"
 
+	"satld/internal/fstree"
 	"satld/internal/keylock"
+	"satld/internal/mounttable"
 )
 
 // zfsRoots creates roots as clones of ZFS datasets. Each stack of layers that a
@@ -145,7 +147,7 @@ func (z *zfsRoots) ensure(ctx context.Context, name, snapshot, chain string, lay
 	if err = z.build(ctx, name, point, layers); err != nil {
 		err = errors.Join(err, z.sets.destroy(context.WithoutCancel(ctx), name))
 	}
-	return errors.Join(err, removeTree(point))
+	return errors.Join(err, fstree.Remove(point))
 }
 
 // build creates the dataset of a stack: the stack below it, the uppermost
@@ -167,7 +169,7 @@ func (z *zfsRoots) build(ctx context.Context, name, point string, layers []tree)
 	if err := z.sets.Mount(ctx, name, point); err != nil {
 		return err
 	}
-	err := copyLayer(ctx, layers[last].dir, point)
+	err := fstree.Apply(ctx, layers[last].dir, point)
 	if err == nil {
 		err = z.sets.snapshot(ctx, name)
 	}
@@ -197,12 +199,12 @@ func chainsOf(layers []tree) []string {
 }
 
 // unmount does not use force. A dying jail holds its root for a while, and the
-// caller retries (busyError).
+// caller retries (mounttable.BusyError).
 func (z *zfsRoots) unmount(ctx context.Context, dir string) error {
 	err := z.sets.Unmount(ctx, z.sets.container(filepath.Base(dir)))
-	if busy := new(*busyError); errors.As(err, busy) {
+	if busy := new(*mounttable.BusyError); errors.As(err, busy) {
 		root := filepath.Join(dir, rootName)
-		mounts, listErr := mountsBelow(root)
+		mounts, listErr := mounttable.MountedBelow(root)
 		if listErr != nil {
 			return errors.Join(err, listErr)
 		}
@@ -224,7 +226,7 @@ func (z *zfsRoots) usage(ctx context.Context, dir string, _ []tree) (int64, erro
 	return z.sets.used(ctx, z.sets.container(filepath.Base(dir)))
 }
 
-func (z *zfsRoots) changes(dir string) diffSource { return copier{}.changes(dir) }
+func (z *zfsRoots) changes(dir string) fstree.Source { return copier{}.changes(dir) }
 
 func (z *zfsRoots) kept(ctx context.Context) (int64, error) {
 	return z.sets.used(ctx, z.sets.Root+"/"+layersSet)

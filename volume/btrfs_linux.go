@@ -18,9 +18,9 @@ import (
 	"github.com/containerd/errdefs"
 	"golang.org/x/sys/unix"
 
-	"satld/image"
 	"satld/internal/atomicfile"
 	"satld/internal/command"
+	"satld/internal/fstree"
 )
 
 // btrfs stores the data of a volume as a subvolume, with these directories beside it.
@@ -145,7 +145,7 @@ func (b btrfs) remove(ctx context.Context, path string) error {
 			return err
 		}
 	}
-	return image.RemoveTree(path)
+	return fstree.Remove(path)
 }
 
 // subvolumes returns the subvolume at path and those in it, outer ones first. It reads the tree,
@@ -232,7 +232,7 @@ func (b btrfs) usage(ctx context.Context, path string) (int64, error) {
 			}
 		}
 	}
-	return image.TreeSize(path)
+	return fstree.Size(path)
 }
 
 // snapshot refuses data with subvolumes in it: they would be empty in the snapshot, and a rollback

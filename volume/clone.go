@@ -11,8 +11,8 @@ import (
 	"os"
 	"strings"
 
-	"satld/image"
 	"satld/internal/atomicfile"
+	"satld/internal/fstree"
 )
 
 // composePrefix begins the labels of Compose and Docker. Compose would treat a clone with them as its own
@@ -107,19 +107,19 @@ func (s *Store) Import(ctx context.Context, spec Spec, r io.Reader) (Volume, err
 		if err != nil {
 			return err
 		}
-		if err := errors.Join(files.Extract(ctx, r, "/", image.ExtractOptions{Complete: true}), files.Close()); err != nil {
+		if err := errors.Join(files.Extract(ctx, r, "/", fstree.ExtractOptions{Complete: true}), files.Close()); err != nil {
 			return err
 		}
 		return atomicfile.SyncTree(path) // the archive may be deleted now
 	})
 }
 
-func openFiles(path string) (*image.Files, error) {
+func openFiles(path string) (*fstree.Files, error) {
 	dir, err := os.Open(path)
 	if err != nil {
 		return nil, err
 	}
-	return image.OpenFiles(dir, false, nil)
+	return fstree.OpenFiles(dir, false, nil)
 }
 
 // Export writes the data of a snapshot, or the present data if snapshot is "", as a tar archive. After
@@ -265,6 +265,6 @@ func (s *Store) UpdateLabels(ctx context.Context, name string, remove []string, 
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.notify()
+	s.changed.Notify()
 	return s.volume(name, e), nil
 }

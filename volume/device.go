@@ -11,8 +11,8 @@ import (
 	"strings"
 	"time"
 
-	"satld/image"
 	"satld/internal/command"
+	"satld/internal/mounttable"
 )
 
 // mountTimeout limits a call of mount(8) or umount(8). A file server may answer late.
@@ -121,7 +121,7 @@ func (device) usage(context.Context, string) (int64, error) { return 0, nil }
 
 // isMounted reports whether a file system is mounted at path.
 func isMounted(path string) (bool, error) {
-	points, err := image.MountsBelow(path)
+	points, err := mounttable.MountedBelow(path)
 	return slices.Contains(points, path), err
 }
 

@@ -16,8 +16,9 @@ import (
 	"github.com/docker/go-units"
 	"golang.org/x/sys/unix"
 
-	"satld/image"
 	"satld/internal/atomicfile"
+	"satld/internal/fstree"
+	"satld/internal/mounttable"
 )
 
 // directories stores volumes as plain directories, on any file system. A snapshot is a complete copy,
@@ -74,19 +75,19 @@ func (d directories) destroy(_ context.Context, path string) error {
 	if err := d.sweep(path); err != nil {
 		return err
 	}
-	return errors.Join(image.RemoveTree(beside(path, directorySnapshots)), image.RemoveTree(path))
+	return errors.Join(fstree.Remove(beside(path, directorySnapshots)), fstree.Remove(path))
 }
 
 // checkUnmounted returns an errdefs.ErrFailedPrecondition if anything is mounted below dir.
 func checkUnmounted(dir string) error {
-	mounts, err := image.MountsBelow(dir)
+	mounts, err := mounttable.MountedBelow(dir)
 	if err != nil || len(mounts) == 0 {
 		return err
 	}
 	return errdefs.ErrFailedPrecondition.WithMessage(fmt.Sprintf("%s has mounts: unmount %s first", dir, strings.Join(mounts, ", ")))
 }
 
-func (directories) usage(_ context.Context, path string) (int64, error) { return image.TreeSize(path) }
+func (directories) usage(_ context.Context, path string) (int64, error) { return fstree.Size(path) }
 
 // undoRollback restores the data if a rollback was killed between its two renames.
 func (directories) undoRollback(path string) error {
@@ -104,7 +105,7 @@ func (d directories) sweep(path string) error {
 	if err := d.undoRollback(path); err != nil {
 		return err
 	}
-	return errors.Join(image.RemoveTree(beside(path, directoryCopy)), image.RemoveTree(beside(path, directoryReplaced)))
+	return errors.Join(fstree.Remove(beside(path, directoryCopy)), fstree.Remove(beside(path, directoryReplaced)))
 }
 
 // livePasses is how often the data is copied while containers write to it. The second pass only copies
@@ -143,7 +144,7 @@ func (d directories) copyOnce(path, to string, fill func(copying string) error) 
 		err = os.Rename(copying, to)
 	}
 	if err != nil {
-		return errors.Join(err, image.RemoveTree(copying))
+		return errors.Join(err, fstree.Remove(copying))
 	}
 	return errors.Join(atomicfile.SyncDir(filepath.Dir(to)), atomicfile.SyncDir(filepath.Dir(path)))
 }
@@ -162,7 +163,7 @@ func (d directories) newCopy(path string, fill func(copying string) error) (stri
 		err = atomicfile.SyncTree(copying)
 	}
 	if err != nil {
-		return "", errors.Join(err, image.RemoveTree(copying))
+		return "", errors.Join(err, fstree.Remove(copying))
 	}
 	return copying, nil
 }
@@ -200,7 +201,7 @@ func copyChanges(ctx context.Context, from, to string, old *manifest, frozen boo
 			return nil, err
 		}
 	}
-	return m, image.CopyFiles(ctx, source, target, changed, func(name string, st *unix.Stat_t) (bool, error) {
+	return m, fstree.CopyFiles(ctx, source, target, changed, func(name string, st *unix.Stat_t) (bool, error) {
 		switch {
 		case st != nil && (m.matches(name, st) || frozen && runtime.GOOS == "freebsd" && m.unwritten(name, st)):
 			return true, nil
@@ -216,7 +217,7 @@ func copyChanges(ctx context.Context, from, to string, old *manifest, frozen boo
 // too.
 func checkSpace(dir string, size int64) error {
 	free, err := freeSpace(dir)
-	if err != nil || size <= free/10*9 || image.SharesBlocks(dir) {
+	if err != nil || size <= free/10*9 || fstree.SharesBlocks(dir) {
 		return err
 	}
 	return fmt.Errorf("a copy of the data takes %s, but only %s are free: free some space, or remove old snapshots: %w",
@@ -269,7 +270,7 @@ func (d directories) removeSnapshot(_ context.Context, path, name string) error 
 	if err != nil {
 		return err
 	}
-	return image.RemoveTree(beside(path, directoryCopy))
+	return fstree.Remove(beside(path, directoryCopy))
 }
 
 // rollback keeps the newer snapshots: each is a copy of its own.
@@ -288,7 +289,7 @@ func (d directories) rollback(ctx context.Context, path, name string, _ []string
 
 // replace makes the directory next the data, and moves the data to directoryReplaced.
 func (d directories) replace(path, next string) error {
-	if err := image.ClearFlags(path); err != nil {
+	if err := fstree.ClearFlags(path); err != nil {
 		return err
 	}
 	err := os.Rename(path, beside(path, directoryReplaced))

@@ -11,7 +11,7 @@ import (
 	"path/filepath"
 	"syscall"
 
-	"satld/image"
+	"satld/internal/fstree"
 )
 
 // These directories exist in a volume only while it is being filled. The copy is renamed when
@@ -88,7 +88,7 @@ func fill(ctx context.Context, dir, from string, p properties) error {
 	}
 	defer root.Close()
 	if err := copyTo(ctx, root, from); err != nil {
-		return errors.Join(err, image.RemoveTree(filepath.Join(dir, partialName)))
+		return errors.Join(err, fstree.Remove(filepath.Join(dir, partialName)))
 	}
 	if err := root.Rename(partialName, completeName); err != nil {
 		return err
@@ -98,7 +98,7 @@ func fill(ctx context.Context, dir, from string, p properties) error {
 
 // copyTo copies the directory from to the directory partialName of a volume.
 func copyTo(ctx context.Context, root *os.Root, from string) error {
-	if err := image.RemoveTree(filepath.Join(root.Name(), partialName)); err != nil { // of an interrupted call
+	if err := fstree.Remove(filepath.Join(root.Name(), partialName)); err != nil { // of an interrupted call
 		return err
 	}
 	if err := root.Mkdir(partialName, 0o700); err != nil {
@@ -109,15 +109,7 @@ func copyTo(ctx context.Context, root *os.Root, from string) error {
 		return err
 	}
 	defer partial.Close()
-	if err := image.CopyTree(ctx, from, partial); err != nil {
-		return err
-	}
-	source, err := os.Open(from)
-	if err != nil {
-		return err
-	}
-	defer source.Close()
-	return image.CopyFiles(ctx, source, partial, []string{"."}, nil)
+	return fstree.Copy(ctx, from, partial)
 }
 
 // finishFill moves a complete copy to the top of a volume. Usually there is none. What a container has
@@ -142,7 +134,7 @@ func finishFill(ctx context.Context, dir string, p properties) error {
 	}
 	defer top.Close()
 	// Before the content: an interrupted call is only repeated while the copy exists.
-	if err := errors.Join(image.CopyFiles(ctx, complete, top, []string{"."}, nil), p.setTop(dir, 0)); err != nil {
+	if err := errors.Join(fstree.CopyFiles(ctx, complete, top, []string{"."}, nil), p.setTop(dir, 0)); err != nil {
 		return err
 	}
 	entries, err := complete.Readdirnames(-1)

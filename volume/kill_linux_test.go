@@ -16,7 +16,7 @@ import (
 	"strings"
 	"testing"
 
-	"satld/image"
+	"satld/internal/fstree"
 	"satld/test/testutil"
 )
 
@@ -150,7 +150,7 @@ func TestKilledAnywhere(t *testing.T) {
 				try(t, err)
 				defer os.RemoveAll(dir)
 				to, err := os.Open(dir)
-				try(t, err, image.CopyTree(t.Context(), template, to), to.Close())
+				try(t, err, fstree.Copy(t.Context(), template, to), to.Close())
 				cmd := exec.CommandContext(t.Context(), "strace", append(append([]string{"-qq", "-e", "signal=none"}, options...), os.Args[0])...)
 				cmd.Env = append(os.Environ(), stepDirVar+"="+dir, stepVar+"="+name, "GODEBUG=asyncpreemptoff=1")
 				out, err := cmd.CombinedOutput()

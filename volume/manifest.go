@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
 	"maps"
 	"os"
 	"path"
@@ -16,7 +17,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"satld/image"
+	"satld/internal/fstree"
 )
 
 // manifest is the state of all files below a directory at one moment. Comparing two shows which files
@@ -28,9 +29,8 @@ import (
 type manifest struct {
 	settled int64                // see settledTime
 	files   map[string]fileState // by path below the directory, which itself is "."
-	root    string
-	untimed map[string]bool // files that can change without a new ctime
-	space   int64           // bytes on the disk
+	untimed map[string]bool      // files that can change without a new ctime
+	space   int64                // bytes on the disk
 }
 
 // fileState changes with the content and with every attribute of a file.
@@ -52,32 +52,49 @@ func (s fileState) isDir() bool { return s.Mode&unix.S_IFMT == unix.S_IFDIR }
 // readManifest reads the state of the files below dir, except in what is mounted there. It follows
 // no links. frozen means that nothing writes to the files any more, and that no later manifest
 // will be compared with this one. The parent of dir gets the current time.
-func readManifest(ctx context.Context, dir string, frozen bool) (*manifest, error) {
-	m := &manifest{root: dir, files: make(map[string]fileState), untimed: make(map[string]bool)}
-	root, err := os.Open(dir)
-	if err != nil {
+func readManifest(ctx context.Context, dir string, frozen bool) (m *manifest, err error) {
+	m = &manifest{files: make(map[string]fileState), untimed: make(map[string]bool)}
+	if m.settled, err = settledTime(dir, frozen); err != nil {
 		return nil, err
 	}
-	defer root.Close()
-	if m.settled, err = settledTime(root, frozen); err != nil {
-		return nil, err
-	}
-	var st unix.Stat_t
-	if err := unix.Fstat(int(root.Fd()), &st); err != nil {
-		return nil, &os.PathError{Op: "stat", Path: dir, Err: err}
-	}
-	m.add(".", &st)
-	return m, m.read(ctx, root, ".", uint64(st.Dev))
+	var dev uint64
+	return m, fstree.Walk(ctx, dir, func(e *fstree.Entry) error {
+		if e.Kind() == unix.S_IFREG {
+			if err := flushFile(e.Dir, e.Base, &e.Stat_t); errors.Is(err, unix.ENOENT) {
+				return nil
+			} else if err != nil {
+				return &os.PathError{Op: "lstat", Path: e.Name, Err: err}
+			}
+		}
+		m.files[e.Name] = stateOf(&e.Stat_t)
+		if fstree.HasUntimedXattrs(dir + "/" + e.Name) {
+			m.untimed[e.Name] = true
+		}
+		if e.Name == "." {
+			dev = uint64(e.Dev)
+		} else {
+			m.space += e.Space()
+		}
+		if uint64(e.Dev) != dev {
+			return fs.SkipDir
+		}
+		return nil
+	})
 }
 
 // longWrite is the longest time that a write to a file is expected to take. The file gets its new ctime
 // at the beginning.
 const longWrite = time.Second
 
-// settledTime returns a time by the clock of the file system with dir. A file in dir whose ctime is older
+// settledTime returns a time by the clock of the file system with path. A file below it whose ctime is older
 // cannot change without a new ctime. 0 means that ctimes prove nothing. frozen means that nothing writes to
 // the files any more.
-func settledTime(dir *os.File, frozen bool) (int64, error) {
+func settledTime(path string, frozen bool) (int64, error) {
+	dir, err := os.Open(path)
+	if err != nil {
+		return 0, err
+	}
+	defer dir.Close()
 	// The clock is first: a page that a program changes while flushMapped runs may stay dirty, and then
 	// changes again without a new ctime.
 	now, err := fileClock(filepath.Dir(dir.Name()))
@@ -106,58 +123,6 @@ func fileClock(dir string) (int64, error) {
 		return 0, &os.PathError{Op: "touch", Path: dir, Err: err}
 	}
 	return st.Ctim.Nano(), nil
-}
-
-func (m *manifest) add(name string, st *unix.Stat_t) {
-	m.files[name] = stateOf(st)
-	if image.HasUntimedXattrs(m.root + "/" + name) {
-		m.untimed[name] = true
-	}
-}
-
-// read adds the files in an open directory. What disappears meanwhile is left out.
-func (m *manifest) read(ctx context.Context, dir *os.File, name string, dev uint64) error {
-	entries, err := dir.Readdirnames(-1)
-	if err != nil && !errors.Is(err, unix.ENOENT) { // of a directory that was removed after it was opened
-		return err
-	}
-	for _, base := range entries {
-		if err := ctx.Err(); err != nil {
-			return err
-		}
-		var st unix.Stat_t
-		err := unix.Fstatat(int(dir.Fd()), base, &st, unix.AT_SYMLINK_NOFOLLOW)
-		if err == nil && st.Mode&unix.S_IFMT == unix.S_IFREG {
-			err = flushFile(dir, base, &st)
-		}
-		if errors.Is(err, unix.ENOENT) {
-			continue
-		}
-		at := path.Join(name, base)
-		if err != nil {
-			return &os.PathError{Op: "lstat", Path: at, Err: err}
-		}
-		m.add(at, &st)
-		m.space += st.Blocks * 512 / max(1, int64(st.Nlink))
-		if !m.files[at].isDir() || uint64(st.Dev) != dev {
-			continue
-		}
-		fd, err := unix.Openat(int(dir.Fd()), base, unix.O_RDONLY|unix.O_DIRECTORY|unix.O_NOFOLLOW|unix.O_CLOEXEC, 0)
-		if image.Vanished(err) {
-			delete(m.files, at) // replaced meanwhile
-			continue
-		}
-		if err != nil {
-			return &os.PathError{Op: "open", Path: at, Err: err}
-		}
-		sub := os.NewFile(uintptr(fd), at)
-		err = m.read(ctx, sub, at, dev)
-		sub.Close()
-		if err != nil {
-			return err
-		}
-	}
-	return nil
 }
 
 // matches reports whether an open file is still the one that the manifest has under this name. If

@@ -136,11 +136,3 @@ func TestManifestWhileMapped(t *testing.T) {
 		}
 	}
 }
-
-// A directory that is removed after it was opened is no error.
-func TestManifestOfRemovedDirectory(t *testing.T) {
-	dir, err := os.Open(t.TempDir())
-	try(t, err, os.Remove(dir.Name()))
-	defer dir.Close()
-	try(t, (&manifest{}).read(t.Context(), dir, ".", 0))
-}

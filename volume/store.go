@@ -21,6 +21,7 @@ import (
 	"satld/internal/command"
 	"satld/internal/events"
 	"satld/internal/keylock"
+	"satld/internal/loop"
 	"satld/internal/platform"
 )
 
@@ -52,7 +53,7 @@ type Store struct {
 
 	mu      sync.Mutex
 	volumes map[string]*entry // by name
-	changed chan struct{}     // closed when a volume appears or disappears
+	changed loop.Signal       // when a volume appears or disappears
 
 	arriving map[string]*entry  // volumes that come from other nodes, by name
 	senders  map[string]*Sender // of volumes that leave, by the ID of the move
@@ -81,7 +82,7 @@ func newEntry(r record, p properties, damaged error) *entry {
 
 // Open reads the volumes in the state directory.
 func Open(cfg Config) (*Store, error) {
-	s := &Store{events: cfg.Events, log: cmp.Or(cfg.Logger, slog.Default()), run: cfg.run, volumes: make(map[string]*entry), changed: make(chan struct{}),
+	s := &Store{events: cfg.Events, log: cmp.Or(cfg.Logger, slog.Default()), run: cfg.run, volumes: make(map[string]*entry),
 		arriving: make(map[string]*entry), senders: make(map[string]*Sender)}
 	if s.run == nil {
 		s.run = command.Run
@@ -414,22 +415,14 @@ func (s *Store) Usage(ctx context.Context, name string) (int64, error) {
 // Changed returns a channel that is closed when a volume is created, removed or moved, or gets other
 // labels.
 func (s *Store) Changed() <-chan struct{} {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.changed
+	return s.changed.Next()
 }
 
 // publish reports that a volume was created or removed. The event has Docker's attributes.
 // The caller holds the lock.
 func (s *Store) publish(action dockerevents.Action, name string) {
-	s.notify()
+	s.changed.Notify()
 	if s.events != nil {
 		s.events.Publish(events.Volume(action, name, map[string]string{"driver": Driver}))
 	}
-}
-
-// notify closes the channel of Changed. The caller holds the lock.
-func (s *Store) notify() {
-	close(s.changed)
-	s.changed = make(chan struct{})
 }

@@ -102,7 +102,7 @@ func (s *Store) Depart(ctx context.Context, name, moveID string) error {
 		}
 		s.mu.Lock()
 		defer s.mu.Unlock()
-		s.notify()
+		s.changed.Notify()
 		return nil
 	})
 }
@@ -155,7 +155,7 @@ func (s *Store) finishDeparture(ctx context.Context, m Move, moved bool) error {
 	}
 	s.mu.Lock()
 	delete(s.senders, m.ID)
-	s.notify()
+	s.changed.Notify()
 	s.mu.Unlock()
 	s.dropTemporary(ctx, m.Volume)
 	return nil

@@ -15,8 +15,8 @@ import (
 	"github.com/docker/go-units"
 	"golang.org/x/sys/unix"
 
-	"satld/image"
 	"satld/internal/atomicfile"
+	"satld/internal/fstree"
 	"satld/volume/mirror"
 )
 
@@ -205,7 +205,7 @@ func (s *Store) checkRoom(kind string, h passHeader) error {
 		return nil
 	}
 	size, copies := max(0, h.Space), len(h.Steps)-1
-	if kind == kindDirectory && copies > 0 && !image.SharesBlocks(s.dir) {
+	if kind == kindDirectory && copies > 0 && !fstree.SharesBlocks(s.dir) {
 		size += size * int64(copies)
 	}
 	free, err := freeSpace(s.dir)

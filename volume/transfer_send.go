@@ -10,16 +10,14 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
-	"os"
-	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
-	"syscall"
 
 	"github.com/containerd/errdefs"
 
-	"satld/image"
+	"satld/internal/fstree"
+	"satld/internal/mounttable"
 	"satld/volume/mirror"
 )
 
@@ -299,40 +297,26 @@ func (s *Sender) step(ctx context.Context, e *entry, frozen bool, name, base str
 
 // liveTree returns the tree at path, which containers may change, unless it is frozen.
 func liveTree(path string, frozen bool) (mirror.Tree, error) {
-	dir, err := os.Open(path)
-	if err != nil {
-		return mirror.Tree{}, err
-	}
-	defer dir.Close()
-	settled, err := settledTime(dir, frozen)
+	settled, err := settledTime(path, frozen)
 	return mirror.Tree{Path: path, Settled: settled, Flush: flushFile}, err
 }
 
 // spaceOf returns how many bytes a tree takes on the disk. Containers may change it meanwhile.
 func spaceOf(ctx context.Context, path string) (size int64, err error) {
-	err = filepath.WalkDir(path, func(_ string, d fs.DirEntry, err error) error {
-		var info fs.FileInfo
-		if err == nil {
-			info, err = d.Info()
-		}
-		if errors.Is(err, fs.ErrNotExist) {
-			return ctx.Err()
-		}
-		if err != nil {
-			return err
-		}
-		if st, ok := info.Sys().(*syscall.Stat_t); ok {
-			size += st.Blocks * 512 / max(1, int64(st.Nlink))
-		}
-		return ctx.Err()
+	err = fstree.Walk(ctx, path, func(e *fstree.Entry) error {
+		size += e.Space()
+		return nil
 	})
+	if errors.Is(err, fs.ErrNotExist) {
+		err = nil
+	}
 	return size, err
 }
 
 // checkNothingMounted returns an errdefs.ErrFailedPrecondition if other file systems are mounted in the
 // data: they do not move with it.
 func checkNothingMounted(path string) error {
-	mounts, err := image.MountsBelow(path)
+	mounts, err := mounttable.MountedBelow(path)
 	mounts = slices.DeleteFunc(mounts, func(point string) bool { return point == path })
 	if err != nil || len(mounts) == 0 {
 		return err

@@ -15,6 +15,7 @@ import (
 	"github.com/moby/buildkit/snapshot"
 
 	"satld/image"
+	"satld/internal/mounttable"
 )
 
 // open opens an image store and its snapshots.
@@ -47,7 +48,7 @@ func TestConformance(t *testing.T) {
 			if err := release(); err != nil {
 				return err
 			}
-			if left, err := image.MountsBelow(state); err != nil || len(left) > 0 {
+			if left, err := mounttable.MountedBelow(state); err != nil || len(left) > 0 {
 				t.Errorf("still mounted: %v, %v", left, err)
 			}
 			if err := s.Close(); err != nil {

@@ -20,7 +20,7 @@ import (
 	"github.com/moby/buildkit/identity"
 
 	"satld/build/satlfile"
-	"satld/image"
+	"satld/internal/fstree"
 	"satld/internal/platform"
 	"satld/jail"
 	"satld/network"
@@ -78,7 +78,7 @@ func (e *Executor) begin() error {
 func New(c Config) (*Executor, error) {
 	dir, err := filepath.Abs(c.Dir)
 	if err == nil {
-		c.Dir, err = dir, image.RemoveTree(dir)
+		c.Dir, err = dir, fstree.Remove(dir)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("deleting files of earlier builds: %w", err)
@@ -135,7 +135,7 @@ func (e *Executor) run(ctx context.Context, step Step, id string, root executor.
 	spec := jail.Spec{ID: id, OS: step.OS, Attached: true, BuildStep: true}
 	files := &places{}
 	clean := context.WithoutCancel(ctx)
-	defer func() { err = errors.Join(err, files.release(), image.RemoveTree(dir)) }()
+	defer func() { err = errors.Join(err, files.release(), fstree.Remove(dir)) }()
 	if spec.Rootfs, err = files.root(ctx, root); err != nil {
 		return err
 	}

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: BSD-2-Clause
 
-// Package mounttable parses the mount table of a FreeBSD host, as `mount -p` prints it.
+// Package mounttable finds out what is mounted: from mountinfo on Linux, and from `mount -p` on FreeBSD.
 package mounttable
 
 import (
@@ -8,6 +8,8 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"github.com/containerd/errdefs"
 )
 
 // Mount is a mounted file system.
@@ -97,7 +99,7 @@ func Below(mounts []Mount, dir string) []string {
 		if m.Type == "zfs" && strings.Contains(m.On, "/.zfs/snapshot/") {
 			continue
 		}
-		if m.On == dir || strings.HasPrefix(m.On, strings.TrimSuffix(dir, "/")+"/") {
+		if isBelow(dir, m.On) {
 			points = append(points, m.On)
 		}
 	}
@@ -105,4 +107,31 @@ func Below(mounts []Mount, dir string) []string {
 		return cmp.Compare(strings.Count(b, "/"), strings.Count(a, "/"))
 	})
 	return points
+}
+
+func isBelow(dir, point string) bool {
+	return point == dir || strings.HasPrefix(point, strings.TrimSuffix(dir, "/")+"/")
+}
+
+// BusyError reports a directory or dataset that cannot be unmounted or deleted yet, because
+// something is mounted in it or holds it, as a dying jail does. Nothing was deleted, and the call
+// can be repeated. It is an errdefs.ErrFailedPrecondition.
+type BusyError struct {
+	What   string   // path or dataset
+	Mounts []string // mount points within it; may be empty
+	Err    error    // the system's error; may be nil
+}
+
+func (e *BusyError) Error() string {
+	if len(e.Mounts) > 0 {
+		return fmt.Sprintf("refusing to delete %s: still mounted there: %s", e.What, strings.Join(e.Mounts, ", "))
+	}
+	return fmt.Sprintf("%s is in use: %v", e.What, e.Err)
+}
+
+func (e *BusyError) Unwrap() []error {
+	if e.Err == nil {
+		return []error{errdefs.ErrFailedPrecondition}
+	}
+	return []error{errdefs.ErrFailedPrecondition, e.Err}
 }

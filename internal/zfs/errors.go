@@ -4,11 +4,9 @@ package zfs
 
 import (
 	"fmt"
-	"strings"
-
-	"github.com/containerd/errdefs"
 
 	"satld/internal/command"
+	"satld/internal/mounttable"
 )
 
 // missing reports whether zfs(8) failed because the dataset does not exist.
@@ -31,30 +29,7 @@ func explain(err error) error {
 	return err
 }
 
-// BusyError reports a directory or dataset that cannot be unmounted or deleted yet, because
-// something is mounted in it or holds it, as a dying jail does. Nothing was deleted, and the call
-// can be repeated. It is an errdefs.ErrFailedPrecondition.
-type BusyError struct {
-	What   string   // path or dataset
-	Mounts []string // mount points within it; may be empty
-	Err    error    // the system's error; may be nil
-}
-
-func (e *BusyError) Error() string {
-	if len(e.Mounts) > 0 {
-		return fmt.Sprintf("refusing to delete %s: still mounted there: %s", e.What, strings.Join(e.Mounts, ", "))
-	}
-	return fmt.Sprintf("%s is in use: %v", e.What, e.Err)
-}
-
-func (e *BusyError) Unwrap() []error {
-	if e.Err == nil {
-		return []error{errdefs.ErrFailedPrecondition}
-	}
-	return []error{errdefs.ErrFailedPrecondition, e.Err}
-}
-
-// Busy turns err into a BusyError if zfs(8) failed because what is in use: by a process, a dying
+// Busy turns err into a mounttable.BusyError if zfs(8) failed because what is in use: by a process, a dying
 // jail, a hold, or a clone of one of its snapshots.
 func Busy(what string, err error) error {
 	for _, text := range []string{
@@ -62,7 +37,7 @@ func Busy(what string, err error) error {
 		"it's being held", // since OpenZFS 2.4
 	} {
 		if command.ErrorContains(err, text) {
-			return &BusyError{What: what, Err: err}
+			return &mounttable.BusyError{What: what, Err: err}
 		}
 	}
 	return err

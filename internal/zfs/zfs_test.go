@@ -3,14 +3,17 @@
 package zfs
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"os"
 	"slices"
 	"strings"
 	"testing"
 
 	"satld/internal/command"
+	"satld/internal/mounttable"
 )
 
 // TestParse parses a list with every kind of line.
@@ -77,8 +80,49 @@ func TestBusy(t *testing.T) {
 		"cannot destroy 'tank/a': permission denied":                                                     false,
 	} {
 		err := Busy("tank/a", &command.Error{Status: 1, Stderr: stderr, Err: errors.New("exit status 1")})
-		if got := errors.As(err, new(*BusyError)); got != want {
+		if got := errors.As(err, new(*mounttable.BusyError)); got != want {
 			t.Errorf("%q: busy is %v", stderr, got)
 		}
 	}
+}
+
+// FuzzList checks that a list is read without loss, and that no list makes Destroy change another dataset or one
+// of another owner.
+func FuzzList(f *testing.F) {
+	const name = "tank/satl/layers/a"
+	for _, seed := range []string{
+		"", "\n", name + "\t-\tyes\t1\t/state\n", name + "\t-\tno\t1\t/other\n", "tank\t-\tyes\t1\t/state\n",
+		name + "\ttank/b@c\tno\t1\t/state\n" + name + "@final\t-\t-\t0\t/state\n" + name + "/below\t-\tno\t1\t/state\n",
+		name + "\t-\tno\t1\t/state\n" + name + "@final\t-\t-\t0\t-\n",
+	} {
+		f.Add(seed, true)
+	}
+	f.Fuzz(func(t *testing.T, text string, deferred bool) {
+		all, parseErr := parse(text)
+		var again strings.Builder
+		for _, d := range all {
+			fmt.Fprintf(&again, "%s\t%s\t%s\t%d\t%s\n", d.Name, cmp.Or(d.Origin, "-"), map[bool]string{true: "yes", false: "no"}[d.Mounted], d.Used, cmp.Or(d.State, "-"))
+		}
+		if second, err := parse(again.String()); err != nil || !slices.Equal(all, second) {
+			t.Fatalf("%+v is read again as %+v, %v", all, second, err)
+		}
+		foreign := slices.ContainsFunc(all, func(d Dataset) bool {
+			return d.Name == name && d.State != "/state" || d.Name != name && !strings.HasPrefix(d.Name, name+"@")
+		})
+		sets := Datasets{Root: "tank/satl", Parts: []string{"layers"}, State: "/state", Run: func(_ context.Context, c command.Command) (string, error) {
+			if c.Argv[1] == "list" {
+				return text, nil
+			}
+			if target, _, _ := strings.Cut(c.Argv[len(c.Argv)-1], "@"); target != name || foreign || parseErr != nil {
+				t.Fatalf("ran %q", c.Argv)
+			}
+			return "", nil
+		}}
+		if err := sets.Destroy(t.Context(), name, deferred); err == nil && (foreign || parseErr != nil) {
+			t.Fatal("no error")
+		}
+		if values, err := sets.Get(t.Context(), name, "used", "quota"); err == nil && len(values) != 2 {
+			t.Fatalf("got %q for two properties", values)
+		}
+	})
 }

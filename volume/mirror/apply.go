@@ -18,7 +18,7 @@ import (
 	"github.com/containerd/errdefs"
 	"golang.org/x/sys/unix"
 
-	"satld/image"
+	"satld/internal/fstree"
 )
 
 // Apply reads what Send wrote, and changes the copy in dir, which nothing else uses. It does not wait for
@@ -30,9 +30,9 @@ func Apply(ctx context.Context, dir string, r io.Reader) (err error) {
 	}
 	defer root.Close()
 	t := &target{root: root}
+	defer t.dir.Leave()
 	defer func() {
-		err = errors.Join(err, t.closeFile(false), t.leave())
-		if err != nil {
+		if err = errors.Join(err, t.closeFile(false)); err != nil {
 			err = fmt.Errorf("write %s: %w", dir, err)
 		}
 	}()
@@ -62,9 +62,7 @@ func malformed(format string, args ...any) error {
 type target struct {
 	root *os.Root
 	buf  []byte // of messages
-
-	dir     *os.File // the directory of the last entry, kept open
-	dirName string
+	dir  fstree.LastDir
 
 	file  *os.File // the regular file that gets content
 	entry entry    // describes it
@@ -141,34 +139,12 @@ func checkName(data []byte) (string, error) {
 
 // remove deletes a file or a directory with everything in it.
 func (t *target) remove(name string) error {
-	if err := t.leave(); err != nil { // it may be what is open
-		return err
-	}
+	t.dir.Leave() // it may be what is open
 	return t.root.RemoveAll(name)
 }
 
-// enter opens the directory of a file.
-func (t *target) enter(name string) (fd int, base string, err error) {
-	dir := path.Dir(name)
-	if t.dir == nil || t.dirName != dir {
-		if err := t.leave(); err != nil {
-			return -1, "", err
-		}
-		if t.dir, err = t.root.OpenFile(dir, os.O_RDONLY|unix.O_DIRECTORY, 0); err != nil {
-			return -1, "", err
-		}
-		t.dirName = dir
-	}
-	return int(t.dir.Fd()), path.Base(name), nil
-}
-
-func (t *target) leave() error {
-	if t.dir == nil {
-		return nil
-	}
-	err := t.dir.Close()
-	t.dir = nil
-	return err
+func (t *target) openDir(name string) (*os.File, error) {
+	return t.root.OpenFile(name, os.O_RDONLY|unix.O_DIRECTORY, 0)
 }
 
 // write creates or changes a file. The attributes of a regular file are set when its content is
@@ -182,10 +158,10 @@ func (t *target) write(name string, e entry) error {
 			return err
 		}
 	}
-	fd, base, err := t.enter(name)
-	if err != nil {
+	if err := t.dir.Enter(path.Dir(name), t.openDir); err != nil {
 		return err
 	}
+	fd, base := int(t.dir.Fd()), path.Base(name)
 	if e.Link != nil {
 		first, err := checkName(e.Link)
 		if err != nil {
@@ -193,35 +169,22 @@ func (t *target) write(name string, e entry) error {
 		}
 		return t.root.Link(first, name)
 	}
-	switch kind := kindOf(e.Mode); kind {
+	switch kindOf(e.Mode) {
 	case unix.S_IFDIR:
 		if e.New {
 			return unix.Mkdirat(fd, base, 0o700)
 		}
-		dir, err := t.root.OpenFile(name, os.O_RDONLY|unix.O_DIRECTORY, 0)
+		dir, err := t.openDir(name)
 		if err != nil {
 			return err
 		}
-		return errors.Join(setAttributes(dir, int(dir.Fd()), ".", e), dir.Close())
+		return errors.Join(e.set(dir, dir, "."), dir.Close())
 	case unix.S_IFREG:
 		return t.open(fd, base, name, e)
-	case unix.S_IFLNK:
-		err = unix.Symlinkat(string(e.Target), fd, base)
-	case unix.S_IFCHR, unix.S_IFBLK, unix.S_IFIFO:
-		err = image.Mknodat(fd, base, kind|0o600, e.Device[0], e.Device[1])
-	default:
-		return malformed("it has the mode %o", e.Mode)
+	case unix.S_IFLNK, unix.S_IFCHR, unix.S_IFBLK, unix.S_IFIFO:
+		return e.node().Create(t.dir.File, base)
 	}
-	if err == nil {
-		err = unix.Fchownat(fd, base, int(e.UID), int(e.GID), unix.AT_SYMLINK_NOFOLLOW)
-	}
-	if err == nil && kindOf(e.Mode) != unix.S_IFLNK {
-		err = unix.Fchmodat(fd, base, e.Mode&0o7777, 0)
-	}
-	if err == nil {
-		err = unix.UtimesNanoAt(fd, base, e.Times[:], unix.AT_SYMLINK_NOFOLLOW)
-	}
-	return err
+	return malformed("it has the mode %o", e.Mode)
 }
 
 // checkTop accepts that the tree itself is announced: it exists.
@@ -292,28 +255,18 @@ func (t *target) closeFile(complete bool) (err error) {
 		return nil
 	}
 	if complete {
-		err = setAttributes(t.file, int(t.dir.Fd()), path.Base(string(t.entry.Name)), t.entry)
+		err = t.entry.set(t.file, t.dir.File, path.Base(string(t.entry.Name)))
 	}
 	err = errors.Join(err, t.file.Close())
 	t.file = nil
 	return err
 }
 
-// setAttributes sets the attributes of an open file or directory, in an order in which none undoes
-// another. It is called base in the directory fd.
-func setAttributes(file *os.File, fd int, base string, e entry) error {
-	err := unix.Fchown(int(file.Fd()), int(e.UID), int(e.GID))
-	if err == nil {
-		err = unix.Fchmod(int(file.Fd()), e.Mode&0o7777)
-	}
-	if err == nil {
-		err = image.WriteXattrs(file, e.Xattrs, true)
-	}
-	if err == nil {
-		err = unix.UtimesNanoAt(fd, base, e.Times[:], unix.AT_SYMLINK_NOFOLLOW)
-	}
-	if err != nil {
-		return fmt.Errorf("set attributes of %s: %w", file.Name(), err)
-	}
-	return nil
+func (e entry) node() fstree.Node {
+	return fstree.Node{Mode: e.Mode, UID: e.UID, GID: e.GID, Times: e.Times, Device: e.Device, Target: string(e.Target)}
+}
+
+// set sets the attributes of an open file or directory, which is called base in dir.
+func (e entry) set(file, dir *os.File, base string) error {
+	return e.node().Set(file, dir, base, func() error { return fstree.WriteXattrs(file, e.Xattrs, true) })
 }

@@ -11,7 +11,8 @@ import (
 	"os"
 
 	"github.com/cespare/xxhash/v2"
-	"golang.org/x/sys/unix"
+
+	"satld/internal/fstree"
 )
 
 // entry writes a message about a file.
@@ -144,18 +145,6 @@ func (e *extents) next(at int64) (start, end int64) {
 	if at < e.end && e.end > e.start {
 		return max(e.start, at), e.end
 	}
-	start, err := e.file.Seek(at, unix.SEEK_DATA)
-	if errors.Is(err, unix.ENXIO) {
-		e.start, e.end = e.size, e.size
-		return e.size, e.size
-	}
-	end = e.size
-	if err == nil {
-		end, err = e.file.Seek(start, unix.SEEK_HOLE)
-	}
-	if err != nil || end <= start { // the file system does not know
-		start, end = at, e.size
-	}
-	e.start, e.end = start, end
-	return start, end
+	e.start, e.end = fstree.NextData(e.file, at, e.size)
+	return e.start, e.end
 }

@@ -16,8 +16,8 @@ import (
 	"golang.org/x/sys/unix"
 	"pgregory.net/rapid"
 
-	"satld/image"
 	"satld/internal/atomicfile"
+	"satld/internal/fstree"
 )
 
 // world is a tree with its copy, and the Source between them.
@@ -93,7 +93,7 @@ func (w *world) change() error {
 		func() error { return os.Link(p, w.anyPath("new name")) },
 		func() error { return os.Symlink(string(value), p) },
 		func() error { return unix.Mkfifo(p, 0o600) },
-		func() error { return image.Mknodat(unix.AT_FDCWD, p, unix.S_IFCHR|0o600, noDevice, uint32(value)) },
+		func() error { return fstree.Mknodat(unix.AT_FDCWD, p, unix.S_IFCHR|0o600, noDevice, uint32(value)) },
 		func() error { return os.Chmod(p, fs.FileMode(value)|fs.ModeSetuid) },
 		func() error { return os.Lchown(p, int(value), int(size)) },
 		func() error {
@@ -341,7 +341,7 @@ func describe(dir string) map[string]string {
 				return openErr
 			}
 			defer f.Close()
-			attrs, attrErr := image.ReadXattrs(f)
+			attrs, attrErr := fstree.ReadXattrs(f)
 			err = errors.Join(err, attrErr)
 			text += fmt.Sprintf(", attributes %q", attrs)
 		}

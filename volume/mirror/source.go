@@ -5,17 +5,14 @@ package mirror
 import (
 	"context"
 	"encoding/binary"
-	"errors"
 	"fmt"
 	"io"
 	"os"
-	"path"
-	"slices"
 
 	"github.com/cespare/xxhash/v2"
 	"golang.org/x/sys/unix"
 
-	"satld/image"
+	"satld/internal/fstree"
 )
 
 // Tree is a directory to send.
@@ -127,7 +124,7 @@ func (p *pass) see(name string, st *unix.Stat_t) *seen {
 
 // settled reports whether any change of a file will show in its stamp.
 func (p *pass) settled(name string, st *unix.Stat_t) bool {
-	return st.Ctim.Nano() < p.tree.Settled && !image.HasUntimedXattrs(p.tree.Path+"/"+name)
+	return st.Ctim.Nano() < p.tree.Settled && !fstree.HasUntimedXattrs(p.tree.Path+"/"+name)
 }
 
 // settle decides whether the file replaces what the copy has. It is called once the kind is final.
@@ -165,21 +162,14 @@ func (p *pass) directory(dir *os.File, f *seen) error {
 			return err
 		}
 	}
-	names, err := dir.Readdirnames(-1)
-	if err != nil && !errors.Is(err, unix.ENOENT) { // of a directory that was removed after it was opened
-		return &os.PathError{Op: "read", Path: dir.Name(), Err: err}
-	}
-	slices.Sort(names)
 	renamed := false // entries of the copy were created or removed, which changes its time
-	for _, base := range names {
-		if err := p.ctx.Err(); err != nil {
-			return err
-		}
-		isNew, err := p.file(dir, base, path.Join(f.name, base))
-		if err != nil {
-			return err
-		}
+	err := fstree.List(p.ctx, dir, f.name, func(e *fstree.Entry) error {
+		isNew, err := p.file(e)
 		renamed = renamed || isNew
+		return err
+	})
+	if err != nil {
+		return err
 	}
 	for p.was.ok && isBelow(f.name, p.was.item.name) {
 		if err := p.remove(); err != nil {
@@ -205,56 +195,35 @@ func (p *pass) remove() error {
 	return p.message(msgRemove, []byte(gone.name), nil)
 }
 
-// file sends what is called base in dir. It reports whether entries of the copy's directory were
+// file sends a file of any kind. It reports whether entries of the copy's directory were
 // created or removed.
-func (p *pass) file(dir *os.File, base, name string) (renamed bool, err error) {
-	for p.was.ok && before(p.was.item.name, name) {
+func (p *pass) file(e *fstree.Entry) (renamed bool, err error) {
+	for p.was.ok && before(p.was.item.name, e.Name) {
 		if err := p.remove(); err != nil {
 			return true, err
 		}
 		renamed = true
 	}
-	var st unix.Stat_t
-	err = unix.Fstatat(int(dir.Fd()), base, &st, unix.AT_SYMLINK_NOFOLLOW)
-	kind := kindOf(uint32(st.Mode))
-	if err == nil && kind == unix.S_IFREG && p.tree.Flush != nil {
-		err = p.tree.Flush(dir, base, &st)
-	}
-	switch {
-	case err == nil && kind == unix.S_IFSOCK, image.Vanished(err):
-		return renamed, nil
-	case err != nil:
-		return renamed, &os.PathError{Op: "stat", Path: "/" + name, Err: err}
+	if e.Kind() == unix.S_IFREG && p.tree.Flush != nil {
+		err = p.tree.Flush(e.Dir, e.Base, &e.Stat_t)
 	}
 	var f *seen
-	if kind == unix.S_IFDIR {
-		f, err = p.subdirectory(dir, base, name)
-	} else {
-		f, err = p.leaf(dir, base, name, &st)
+	switch {
+	case e.Kind() == unix.S_IFSOCK, fstree.Vanished(err):
+		return renamed, nil
+	case err != nil:
+		return renamed, &os.PathError{Op: "stat", Path: "/" + e.Name, Err: err}
+	case e.Sub != nil:
+		f = p.see(e.Name, &e.Stat_t)
+		err = p.directory(e.Sub, f)
+	default:
+		f, err = p.leaf(e.Dir, e.Base, e.Name, &e.Stat_t)
 	}
 	return renamed || f != nil && f.isNew, err
 }
 
-func (p *pass) subdirectory(dir *os.File, base, name string) (*seen, error) {
-	fd, err := unix.Openat(int(dir.Fd()), base, unix.O_RDONLY|unix.O_DIRECTORY|unix.O_NOFOLLOW|unix.O_CLOEXEC, 0)
-	if image.Vanished(err) {
-		return nil, nil
-	}
-	if err != nil {
-		return nil, &os.PathError{Op: "open", Path: "/" + name, Err: err}
-	}
-	sub := os.NewFile(uintptr(fd), "/"+name)
-	defer sub.Close()
-	var st unix.Stat_t
-	if err := unix.Fstat(fd, &st); err != nil {
-		return nil, &os.PathError{Op: "stat", Path: "/" + name, Err: err}
-	}
-	f := p.see(name, &st)
-	return f, p.directory(sub, f)
-}
-
 // leaf sends anything but a directory.
-func (p *pass) leaf(dir *os.File, base, name string, st *unix.Stat_t) (*seen, error) {
+func (p *pass) leaf(dir *os.File, base, name string, st *unix.Stat_t) (_ *seen, err error) {
 	if first, ok := p.links[st.Ino]; ok && st.Nlink > 1 {
 		f := p.see(name, st)
 		f.kind, f.stamp = kindLink, max(1, xxhash.Sum64String(first.name))
@@ -270,8 +239,7 @@ func (p *pass) leaf(dir *os.File, base, name string, st *unix.Stat_t) (*seen, er
 	var file *os.File
 	var target string
 	if kind := kindOf(uint32(st.Mode)); kind == unix.S_IFREG && !p.known(name, st) {
-		var err error
-		if file, err = image.OpenRegular(dir, base); image.Vanished(err) {
+		if file, err = fstree.OpenRegular(dir, base); fstree.Vanished(err) {
 			return nil, nil
 		} else if err != nil {
 			return nil, &os.PathError{Op: "open", Path: "/" + name, Err: err}
@@ -281,18 +249,14 @@ func (p *pass) leaf(dir *os.File, base, name string, st *unix.Stat_t) (*seen, er
 			return nil, &os.PathError{Op: "stat", Path: "/" + name, Err: err}
 		}
 	} else if kind == unix.S_IFLNK {
-		buf := make([]byte, unix.PathMax)
-		n, err := unix.Readlinkat(int(dir.Fd()), base, buf)
-		if image.Vanished(err) || errors.Is(err, unix.EINVAL) { // no longer a link
+		if target, err = fstree.Readlink(dir, base); fstree.Vanished(err) {
 			return nil, nil
 		} else if err != nil {
 			return nil, &os.PathError{Op: "readlink", Path: "/" + name, Err: err}
 		}
-		target = string(buf[:n])
 	}
 	f := p.see(name, st)
 	p.settle(f)
-	var err error
 	switch {
 	case f.unchanged():
 		f.blocks = f.old.blocks
@@ -337,7 +301,7 @@ func (p *pass) describe(f *seen, file *os.File) (err error) {
 	} else {
 		e.Size, e.Keep = f.size, f.old.size
 	}
-	if e.Xattrs, err = image.ReadXattrs(file); err != nil {
+	if e.Xattrs, err = fstree.ReadXattrs(file); err != nil {
 		return err
 	}
 	return p.entry(e)

@@ -1,0 +1,161 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+package fstree
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"golang.org/x/sys/unix"
+
+	"satld/internal/mounttable"
+)
+
+// Remove deletes path and everything below it, but never crosses a mount
+// point. If anything is mounted at or below path, it deletes nothing and returns a
+// mounttable.BusyError with a list. While deleting, it does not enter a directory on another
+// device or, on Linux, behind any mount, including bind mounts of the same device.
+// Symbolic links are deleted, not followed. File flags such as schg are cleared. A
+// missing path is not an error.
+//
+// path must be absolute, clean and at least two levels deep, so that an empty
+// name passed by mistake cannot mean the working directory.
+func Remove(path string) error {
+	if !filepath.IsAbs(path) || filepath.Clean(path) != path || filepath.Dir(path) == "/" {
+		return errInvalid("refusing to delete %q: not an absolute, clean path below a directory other than /", path)
+	}
+	parent, err := filepath.EvalSymlinks(filepath.Dir(path))
+	if errors.Is(err, os.ErrNotExist) {
+		return nil
+	}
+	if err != nil {
+		return fmt.Errorf("deleting %s: %w", path, err)
+	}
+	path = filepath.Join(parent, filepath.Base(path))
+	mounts, err := mounttable.MountedBelow(path)
+	if err != nil {
+		return fmt.Errorf("deleting %s: listing mounts: %w", path, err)
+	}
+	if len(mounts) > 0 {
+		return errMounted(path, mounts)
+	}
+	dir, err := os.Open(parent)
+	if err != nil {
+		return fmt.Errorf("deleting %s: %w", path, err)
+	}
+	defer dir.Close()
+	return removeEntry(dir, filepath.Base(path), overrideFlags)
+}
+
+func errMounted(path string, mounts []string) error {
+	return &mounttable.BusyError{What: path, Mounts: mounts}
+}
+
+// flagPolicy is what a deletion does with files whose flags forbid it.
+type flagPolicy bool
+
+const (
+	respectFlags  flagPolicy = false // for files that a container still uses, which may be the host's
+	overrideFlags flagPolicy = true
+)
+
+// removeAt deletes the entry base of parent, unless file flags forbid that.
+func removeAt(parent *os.File, base string) error { return removeEntry(parent, base, respectFlags) }
+
+// removeEntry deletes the entry base of parent.
+func removeEntry(parent *os.File, base string, flags flagPolicy) error {
+	fd := int(parent.Fd())
+	path := filepath.Join(parent.Name(), base)
+	err := unix.Unlinkat(fd, base, 0)
+	switch {
+	case err == nil || errors.Is(err, unix.ENOENT):
+		return nil
+	case errors.Is(err, unix.EBUSY):
+		return errMounted(path, []string{path})
+	case !errors.Is(err, unix.EISDIR) && !errors.Is(err, unix.EPERM): // Linux; POSIX
+		return fmt.Errorf("deleting %s: %w", path, err)
+	}
+	dir, openErr := openSameDevice(fd, base)
+	switch {
+	case errors.Is(openErr, unix.EXDEV):
+		return errMounted(path, []string{path})
+	case notDirectory(openErr):
+		if flags == overrideFlags {
+			if err = unlinkProtected(parent, base); err == nil {
+				return nil
+			}
+		}
+		return fmt.Errorf("deleting %s: %w", path, err)
+	case openErr != nil:
+		return fmt.Errorf("deleting %s: %w", path, openErr)
+	}
+	d := os.NewFile(uintptr(dir), path)
+	defer d.Close()
+	if flags == overrideFlags {
+		if _, err := clearFlags(d); err != nil {
+			return fmt.Errorf("deleting %s: %w", path, err)
+		}
+	}
+	if err := removeEntries(d, flags); err != nil {
+		return err
+	}
+	err = unix.Unlinkat(fd, base, unix.AT_REMOVEDIR)
+	if errors.Is(err, unix.EBUSY) {
+		return errMounted(path, []string{path})
+	}
+	if err != nil && !errors.Is(err, unix.ENOENT) {
+		return fmt.Errorf("deleting %s: %w", path, err)
+	}
+	return nil
+}
+
+// removeEntries empties the directory d.
+func removeEntries(d *os.File, flags flagPolicy) error {
+	for {
+		names, err := d.Readdirnames(1024)
+		for _, name := range names {
+			if err := removeEntry(d, name, flags); err != nil {
+				return err
+			}
+		}
+		if errors.Is(err, io.EOF) {
+			return nil
+		}
+		if err != nil {
+			return fmt.Errorf("deleting %s: %w", d.Name(), err)
+		}
+		// Entries disappeared while the directory was read: start again.
+		if _, err := d.Seek(0, io.SeekStart); err != nil {
+			return fmt.Errorf("deleting %s: %w", d.Name(), err)
+		}
+	}
+}
+
+// openDirSameDevice opens the directory base in fd, or returns EXDEV if it is
+// on another device.
+func openDirSameDevice(fd int, base string) (int, error) {
+	dir, err := unix.Openat(fd, base, unix.O_RDONLY|unix.O_DIRECTORY|unix.O_NOFOLLOW|unix.O_CLOEXEC, 0)
+	if err != nil {
+		return -1, err
+	}
+	var outer, inner unix.Stat_t
+	err = errors.Join(unix.Fstat(fd, &outer), unix.Fstat(dir, &inner))
+	if err == nil && outer.Dev != inner.Dev {
+		err = unix.EXDEV
+	}
+	if err != nil {
+		unix.Close(dir)
+		return -1, err
+	}
+	return dir, nil
+}
+
+// isBelow reports whether path is root or below it. Both must be clean and
+// absolute.
+func isBelow(root, path string) bool {
+	return path == root || strings.HasPrefix(path, strings.TrimSuffix(root, "/")+"/")
+}

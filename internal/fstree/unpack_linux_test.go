@@ -1,0 +1,41 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+package fstree
+
+import (
+	"bytes"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+)
+
+// TestDeepArchive extracts a name with many directories. BenchmarkDeepArchive
+// shows that the time is linear in their number.
+func TestDeepArchive(t *testing.T) {
+	needRoot(t)
+	dir, deep := t.TempDir(), strings.Repeat("d/", 1500)
+	if _, err := Unpack(dir, bytes.NewReader(tarOf(t, file{name: deep + "f", body: "x"})), OverlayFormat); err != nil {
+		t.Fatal(err)
+	}
+	if got := content(t, dir, deep, "f"); got != "x" {
+		t.Errorf("read %q", got)
+	}
+	if st, err := os.Stat(filepath.Join(dir, deep)); err != nil || st.Mode().Perm() != 0o755 {
+		t.Errorf("the deepest directory: %v, %v; want mode 0755", st, err)
+	}
+}
+
+func BenchmarkDeepArchive(b *testing.B) {
+	for _, depth := range []int{10, 100, 1000} {
+		b.Run(fmt.Sprint(depth), func(b *testing.B) {
+			archive := tarOf(b, file{name: strings.Repeat("d/", depth) + "f", body: "x"})
+			for b.Loop() {
+				if _, err := Unpack(b.TempDir(), bytes.NewReader(archive), OverlayFormat); err != nil {
+					b.Fatal(err)
+				}
+			}
+		})
+	}
+}

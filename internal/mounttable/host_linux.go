@@ -1,0 +1,89 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+package mounttable
+
+import (
+	"fmt"
+	"os"
+	"slices"
+	"strconv"
+	"strings"
+
+	"golang.org/x/sys/unix"
+
+	"satld/internal/platform"
+)
+
+// MountedBelow lists the mount points at or below path in this process's mount
+// namespace. path must be absolute and free of symbolic links.
+func MountedBelow(path string) ([]string, error) {
+	if platform.OS == "freebsd" {
+		return toolMountedBelow(path)
+	}
+	data, err := os.ReadFile("/proc/self/mountinfo")
+	if err != nil {
+		return nil, err
+	}
+	var found []string
+	for line := range strings.Lines(string(data)) {
+		if point := mountPoint(line); isBelow(path, point) {
+			found = append(found, point)
+		}
+	}
+	return found, nil
+}
+
+// mountPoint returns the fifth field of a line of mountinfo
+// (proc_pid_mountinfo(5)), with octal escapes decoded.
+func mountPoint(line string) string {
+	fields := strings.Fields(line)
+	if len(fields) < 5 {
+		return ""
+	}
+	parts := strings.Split(fields[4], `\`)
+	var b strings.Builder
+	b.WriteString(parts[0])
+	for _, p := range parts[1:] {
+		if len(p) >= 3 {
+			if n, err := strconv.ParseUint(p[:3], 8, 8); err == nil {
+				b.WriteByte(byte(n))
+				b.WriteString(p[3:])
+				continue
+			}
+		}
+		b.WriteString(`\` + p)
+	}
+	return b.String()
+}
+
+// WithoutMounts calls look with a path that shows dir without anything mounted
+// in it.
+func WithoutMounts(dir string, look func(view string) error) error {
+	if platform.OS == "freebsd" {
+		return toolWithoutMounts(dir, look)
+	}
+	// A detached copy of the mount, which disappears when it is closed.
+	fd, err := unix.OpenTree(unix.AT_FDCWD, dir, unix.OPEN_TREE_CLONE|unix.OPEN_TREE_CLOEXEC)
+	if err != nil {
+		return fmt.Errorf("open_tree %s: %w", dir, err)
+	}
+	defer unix.Close(fd)
+	return look(fmt.Sprintf("/proc/self/fd/%d", fd))
+}
+
+// UnmountBelow unmounts everything at or below dir, even if it is in use.
+func UnmountBelow(dir string) error {
+	if platform.OS == "freebsd" {
+		return toolUnmountBelow(dir)
+	}
+	mounts, err := MountedBelow(dir)
+	if err != nil {
+		return err
+	}
+	for _, m := range slices.Backward(mounts) {
+		if err := unix.Unmount(m, unix.UMOUNT_NOFOLLOW|unix.MNT_DETACH); err != nil {
+			return fmt.Errorf("umount %s: %w", m, err)
+		}
+	}
+	return nil
+}
