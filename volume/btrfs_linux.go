@@ -72,7 +72,7 @@ func (b btrfs) configure(ctx context.Context, path string, p properties) error {
 	}
 	limit := []string{"qgroup", "limit", size, path}
 	_, err := b.btrfs(ctx, limit...)
-	if command.ErrorContains(err, "quota not enabled") {
+	if errors.Is(err, errNoQuota) {
 		if p.noLimit {
 			return nil
 		}
@@ -132,7 +132,7 @@ func (b btrfs) remove(ctx context.Context, path string) error {
 		return err
 	}
 	if isSubvolume(info) {
-		if _, err := b.btrfs(ctx, "subvolume", "delete", path); !command.ErrorContains(err, "Directory not empty") {
+		if _, err := b.btrfs(ctx, "subvolume", "delete", path); !errors.Is(err, errHasSubvolumes) {
 			return err
 		}
 	}
@@ -164,6 +164,12 @@ func subvolumes(path string) (all []string, err error) {
 	})
 	return all, err
 }
+
+// Failures of btrfs(8).
+const (
+	errNoQuota       command.Message = "quota not enabled"
+	errHasSubvolumes command.Message = "Directory not empty"
+)
 
 // Inodes of directories, from linux/btrfs_tree.h.
 const (

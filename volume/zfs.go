@@ -269,7 +269,7 @@ func (d datasets) snapshot(ctx context.Context, path, name string, _ Freeze) err
 		return invalid("snapshot name %s is too long: %s can have at most %d characters", name, full, zfs.MaxName)
 	}
 	_, err = d.Call(ctx, "snapshot", found.Name+"@"+name)
-	if command.ErrorContains(err, "dataset already exists") {
+	if errors.Is(err, zfs.ErrExists) {
 		return nil
 	}
 	return err
@@ -305,7 +305,7 @@ func (d datasets) removeSnapshot(ctx context.Context, path, name string) error {
 // destroySnapshots ignores snapshots that do not exist.
 func (d datasets) destroySnapshots(ctx context.Context, name string, snapshots ...string) error {
 	_, err := d.Call(ctx, "destroy", name+"@"+strings.Join(snapshots, ","))
-	if command.ErrorContains(err, "could not find any snapshots to destroy") || command.ErrorContains(err, "dataset does not exist") {
+	if errors.Is(err, zfs.ErrNoSnapshots) || errors.Is(err, zfs.ErrMissing) {
 		return nil
 	}
 	return zfs.Busy(name+"@"+strings.Join(snapshots, ","), err)

@@ -3,14 +3,19 @@
 package zfs
 
 import (
+	"errors"
 	"fmt"
 
 	"satld/internal/command"
 	"satld/internal/mounttable"
 )
 
-// missing reports whether zfs(8) failed because the dataset does not exist.
-func missing(err error) bool { return command.ErrorContains(err, "dataset does not exist") }
+// Failures of zfs(8) that callers branch on.
+const (
+	ErrMissing     command.Message = "dataset does not exist"
+	ErrExists      command.Message = "dataset already exists"
+	ErrNoSnapshots command.Message = "could not find any snapshots to destroy"
+)
 
 // advice has what to do about errors of zfs(8), by their texts.
 var advice = [][2]string{
@@ -22,7 +27,7 @@ var advice = [][2]string{
 // explain adds what to do to errors that concern a whole pool.
 func explain(err error) error {
 	for _, a := range advice {
-		if command.ErrorContains(err, a[0]) {
+		if errors.Is(err, command.Message(a[0])) {
 			return fmt.Errorf("%w: %s", err, a[1])
 		}
 	}
@@ -32,11 +37,11 @@ func explain(err error) error {
 // Busy turns err into a mounttable.BusyError if zfs(8) failed because what is in use: by a process, a dying
 // jail, a hold, or a clone of one of its snapshots.
 func Busy(what string, err error) error {
-	for _, text := range []string{
+	for _, text := range []command.Message{
 		"is busy", "Device busy", "has dependent clones", "has children", "clones of previous snapshots exist",
 		"it's being held", // since OpenZFS 2.4
 	} {
-		if command.ErrorContains(err, text) {
+		if errors.Is(err, text) {
 			return &mounttable.BusyError{What: what, Err: err}
 		}
 	}

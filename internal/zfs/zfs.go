@@ -5,6 +5,7 @@ package zfs
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"regexp"
@@ -129,7 +130,7 @@ func (d Datasets) One(ctx context.Context, name string) (Dataset, bool, error) {
 
 func (d Datasets) list(ctx context.Context, args ...string) ([]Dataset, error) {
 	out, err := d.Call(ctx, append([]string{"list", "-H", "-p"}, args...)...)
-	if missing(err) {
+	if errors.Is(err, ErrMissing) {
 		return nil, nil
 	}
 	if err != nil {
@@ -271,7 +272,7 @@ func (d Datasets) Destroy(ctx context.Context, name string, deferred bool) error
 	} else if len(snapshots) > 0 { // such as a backup's; they go with their dataset
 		args = slices.Insert(args, 1, "-r")
 	}
-	if _, err := d.Call(ctx, args...); err != nil && !missing(err) {
+	if _, err := d.Call(ctx, args...); err != nil && !errors.Is(err, ErrMissing) {
 		return Busy(name, err)
 	}
 	return nil
