@@ -14,4 +14,12 @@
 //
 // All files of the solver are in the directory of image.BuildRoots.Begin, and never synced to disk:
 // after a power failure the cache is deleted. If something in it is damaged, openEngine begins a new one.
+// If only satld was killed, just the kept files of contexts are deleted. A reserve of 2 MB lets the cache
+// be pruned on a full disk.
+//
+// A step runs in a container without a record. On Linux, its overlay's upper directory becomes the layer,
+// unless its form differs from that (image/take.go). Steps that copy make equal layers of equal files, at
+// any time and on any node: files keep the times of their source, and directories get a time that follows
+// from their content (fstree.Diff.SteadyTimes). With the build argument SOURCE_DATE_EPOCH, no file of the
+// build is newer than that, and equal commands make equal images (sourcedate.go).
 package build

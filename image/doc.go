@@ -12,4 +12,9 @@
 // that has a dataset for them, and full copies elsewhere; see rootMaker. Of the
 // datasets, the package owns layers and containers below the root dataset and
 // touches no others.
+//
+// Store.Commit makes a layer of the differences between a root and its image. Equal
+// changes make equal layers on every kind of root. Archives contain sparse files in
+// full, and unpacked layers have the holes again. A push compresses each layer once,
+// while it uploads it, and records the digest, so the next push only asks for that.
 package image

@@ -1,10 +1,5 @@
 // SPDX-License-Identifier: BSD-2-Clause
 
-// Package volume stores the named volumes of a node. A volume outlives the containers that use
-// it: only Remove deletes its data, and only while no container has it.
-//
-// A volume is a directory in StateDir/volumes with its record, volume.json, and its data, _data.
-// Its storage decides where and how the data is stored.
 package volume
 
 import (
