@@ -6,6 +6,8 @@ import (
 	"time"
 
 	v1 "github.com/google/go-containerregistry/pkg/v1"
+
+	"satld/internal/credentials"
 )
 
 // Image is a stored image.
@@ -20,10 +22,8 @@ type Image struct {
 	Config      v1.ConfigFile
 }
 
-// Auth holds credentials for a registry. The zero value is anonymous.
-type Auth struct {
-	Username, Password, IdentityToken, RegistryToken string
-}
+// Auth holds credentials for a registry.
+type Auth = credentials.Registry
 
 // Progress receives the progress of a pull or load, in the terms of Docker's
 // JSON stream ("Downloading", id, current, total). It may be nil.

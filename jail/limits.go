@@ -44,7 +44,7 @@ func checkJailLimits(l Limits) error {
 		"memory reservations": l.MemoryReservation != 0, "swap limits": l.MemorySwap != 0 && l.MemorySwap != -1,
 		"memory swappiness": l.Swappiness != nil, "disabling the out-of-memory killer": l.OOMKillDisable,
 		"CPU shares": l.CPUShares != 0, "CPU real-time limits": l.RealtimePeriod != 0 || l.RealtimeRuntime != 0,
-		"memory node sets (cpuset-mems)": l.MemoryNodes != "", "block I/O limits": l.BlockIO.limited(),
+		"memory node sets (cpuset-mems)": l.MemoryNodes != "", "block I/O limits": limitsBlockIO(l.BlockIO),
 	}
 	for _, what := range slices.Sorted(maps.Keys(asked)) {
 		if asked[what] {

@@ -8,42 +8,19 @@ import (
 	"strings"
 
 	specs "github.com/opencontainers/runtime-spec/specs-go"
+
+	"satld/internal/resources"
 )
 
-// Limits are what the processes of a container may use together. A zero value means no limit,
-// or the system's default.
-type Limits struct {
-	MemoryBytes       int64
-	MemoryReservation int64 // kept for the container when memory is short
-	MemorySwap        int64 // memory and swap space together; -1 is unlimited
-	Swappiness        *uint64
-	OOMKillDisable    bool
-	NanoCPUs          int64
-	CPUShares         uint64
-	CPUPeriod         uint64 // microseconds
-	CPUQuota          int64  // microseconds in each period
-	RealtimePeriod    uint64
-	RealtimeRuntime   int64
-	CPUs, MemoryNodes string // sets such as "0-2,5"
-	Pids              int64  // -1 is unlimited
-	BlockIO           BlockIO
-}
+// Limits and its parts are defined where the client can import them.
+type (
+	Limits     = resources.Limits
+	BlockIO    = resources.BlockIO
+	DeviceRate = resources.DeviceRate
+)
 
-// BlockIO limits the use of disks.
-type BlockIO struct {
-	Weight                                   uint16
-	DeviceWeights                            []DeviceRate
-	ReadBytes, WriteBytes, ReadOps, WriteOps []DeviceRate // per second
-}
-
-func (b BlockIO) limited() bool {
+func limitsBlockIO(b BlockIO) bool {
 	return b.Weight != 0 || len(b.DeviceWeights)+len(b.ReadBytes)+len(b.WriteBytes)+len(b.ReadOps)+len(b.WriteOps) > 0
-}
-
-// DeviceRate is a limit or a weight for one device.
-type DeviceRate struct {
-	Path string
-	Rate uint64
 }
 
 // Device gives a container access to a device of the host, or to all devices in a directory.
@@ -54,7 +31,7 @@ type Device struct {
 
 // resources returns the limits for the runtime.
 func (r runc) resources(l Limits) (*specs.LinuxResources, error) {
-	res := &specs.LinuxResources{Memory: l.memory(r.host.swapLimits), CPU: l.cpu()}
+	res := &specs.LinuxResources{Memory: memoryLimits(l, r.host.swapLimits), CPU: cpuLimits(l)}
 	if l.Pids != 0 {
 		res.Pids = &specs.LinuxPids{Limit: &l.Pids}
 	}
@@ -63,7 +40,7 @@ func (r runc) resources(l Limits) (*specs.LinuxResources, error) {
 	return res, err
 }
 
-func (l Limits) memory(swapLimits bool) *specs.LinuxMemory {
+func memoryLimits(l Limits, swapLimits bool) *specs.LinuxMemory {
 	m := specs.LinuxMemory{Limit: unlessZero(l.MemoryBytes), Reservation: unlessZero(l.MemoryReservation), Swappiness: l.Swappiness}
 	if swapLimits {
 		m.Swap = unlessZero(l.MemorySwap)
@@ -77,9 +54,9 @@ func (l Limits) memory(swapLimits bool) *specs.LinuxMemory {
 	return &m
 }
 
-// cpu returns the limits of CPU time. NanoCPUs means the kernel's default period, and at least
+// cpuLimits returns the limits of CPU time. NanoCPUs means the kernel's default period, and at least
 // its minimum quota of 1 ms.
-func (l Limits) cpu() *specs.LinuxCPU {
+func cpuLimits(l Limits) *specs.LinuxCPU {
 	if l.NanoCPUs > 0 {
 		l.CPUPeriod = defaultPeriod
 		l.CPUQuota = max(l.NanoCPUs*int64(l.CPUPeriod)/1e9, 1000)
@@ -103,7 +80,7 @@ func unlessZero[T comparable](v T) *T {
 }
 
 func (r runc) blockIO(b BlockIO) (*specs.LinuxBlockIO, error) {
-	if !b.limited() {
+	if !limitsBlockIO(b) {
 		return nil, nil
 	}
 	out := specs.LinuxBlockIO{Weight: unlessZero(b.Weight)}

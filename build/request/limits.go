@@ -8,7 +8,7 @@ import (
 	"reflect"
 	"strings"
 
-	"satld/jail"
+	"satld/internal/resources"
 )
 
 // BuildKit has no limits for steps, but passes on the name of a cgroup for them. The limits of a build
@@ -18,12 +18,12 @@ const limitsPrefix = "satld-limits:"
 
 type limited struct {
 	Parent  string
-	Limits  jail.Limits
+	Limits  resources.Limits
 	Network string `json:",omitempty"`
 }
 
 // EncodeLimits returns the cgroup parent of steps with these limits.
-func EncodeLimits(parent string, l jail.Limits) (string, error) {
+func EncodeLimits(parent string, l resources.Limits) (string, error) {
 	return limited{Parent: parent, Limits: l}.encode()
 }
 
@@ -36,7 +36,7 @@ func (l limited) encode() (string, error) {
 }
 
 // DecodeLimits returns what EncodeLimits got.
-func DecodeLimits(parent string) (string, jail.Limits, error) {
+func DecodeLimits(parent string) (string, resources.Limits, error) {
 	l, err := decode(parent)
 	return l.Parent, l.Limits, err
 }

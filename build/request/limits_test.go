@@ -6,11 +6,11 @@ import (
 	"reflect"
 	"testing"
 
-	"satld/jail"
+	"satld/internal/resources"
 )
 
 func TestLimits(t *testing.T) {
-	for _, want := range []limited{{}, {Parent: "/a"}, {Parent: "/a", Limits: jail.Limits{MemoryBytes: 5, CPUs: "0-1"}}, {Limits: jail.Limits{CPUShares: 2}}} {
+	for _, want := range []limited{{}, {Parent: "/a"}, {Parent: "/a", Limits: resources.Limits{MemoryBytes: 5, CPUs: "0-1"}}, {Limits: resources.Limits{CPUShares: 2}}} {
 		encoded, err := EncodeLimits(want.Parent, want.Limits)
 		if err != nil {
 			t.Fatal(err)

@@ -9,8 +9,8 @@ import (
 
 	"github.com/docker/go-units"
 
-	"satld/image"
-	"satld/jail"
+	"satld/internal/credentials"
+	"satld/internal/resources"
 )
 
 // Options are those of a build.
@@ -26,14 +26,14 @@ type Options struct {
 	NoCache    bool
 	Pull       bool // newer base images
 	// Auth returns the client's credentials for a registry's host.
-	Auth func(host string) image.Auth
+	Auth func(host string) credentials.Registry
 
 	Network      string // host, none, the ID of a bridge network, or "" for the node's own
 	ExtraHosts   []string
 	ShmSize      int64
 	Ulimits      []*units.Ulimit
 	CgroupParent string
-	Limits       jail.Limits // of each step
+	Limits       resources.Limits // of each step
 }
 
 // Entitlements returns what the build must be allowed to do.

@@ -10,11 +10,11 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"runtime"
 
 	"github.com/docker/cli/cli/command"
 
 	"satld/api/satl"
-	"satld/internal/atomicfile"
 )
 
 // saveArchive saves the response to a request of satld's own API to a file, or writes it to
@@ -69,5 +69,12 @@ func saveFile(path string, write func(io.Writer) error) (err error) {
 	if err := os.Rename(f.Name(), path); err != nil {
 		return err
 	}
-	return atomicfile.SyncDir(filepath.Dir(path))
+	if runtime.GOOS == "windows" { // it cannot sync a directory
+		return nil
+	}
+	dir, err := os.Open(filepath.Dir(path))
+	if err != nil {
+		return err
+	}
+	return errors.Join(dir.Sync(), dir.Close())
 }

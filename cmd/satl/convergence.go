@@ -6,12 +6,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"strings"
 	"time"
 
 	"github.com/docker/docker/api/types/filters"
 	"github.com/docker/docker/api/types/swarm"
 	"github.com/docker/docker/client"
+
+	"satld/internal/loop"
+	"satld/internal/reason"
 )
 
 // errCompleted means that all tasks of a service have completed and are not
@@ -28,12 +30,7 @@ func (e exhaustedError) Error() string { return string(e) }
 // errCompleted or an exhaustedError. It returns nil when ctx ends. It ignores jobs:
 // docker's progress bar knows when they end.
 func awaitEnd(ctx context.Context, docker client.APIClient, name string) error {
-	for {
-		select {
-		case <-time.After(500 * time.Millisecond):
-		case <-ctx.Done():
-			return nil
-		}
+	for loop.Sleep(ctx, 500*time.Millisecond) {
 		service, _, err := docker.ServiceInspectWithRaw(ctx, name, swarm.ServiceInspectOptions{})
 		if err != nil || service.Spec.Mode.Replicated == nil {
 			continue // not created yet
@@ -58,6 +55,7 @@ func awaitEnd(ctx context.Context, docker client.APIClient, name string) error {
 			}
 		}
 	}
+	return nil
 }
 
 // exhausted returns the first slot whose last task will not be replaced, and that task's
@@ -75,7 +73,7 @@ func exhausted(tasks []swarm.Task, replicas *uint64, never bool) (slot int, why 
 	}
 	for n, t := range last {
 		switch {
-		case strings.Contains(t.Status.Err, "(restart budget exhausted"), never && failed(t):
+		case reason.BudgetExhausted.In(t.Status.Err), never && failed(t):
 			if slot == 0 || n < slot {
 				slot, why = n, t.Status.Err
 			}

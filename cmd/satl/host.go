@@ -61,3 +61,11 @@ func resolveHost(flag []string, env string) (string, error) {
 	}
 	return host, nil
 }
+
+// remoteHint returns what to add to a failed connection on a system that satld does not run on.
+func remoteHint(system string) string {
+	if system == "linux" || system == "freebsd" {
+		return ""
+	}
+	return " satld runs on FreeBSD and Linux: forward its socket with ssh -L, and pass the local address with -H or " + envHost + "."
+}

@@ -20,8 +20,8 @@ import (
 	"github.com/docker/cli/cli/config"
 	cliflags "github.com/docker/cli/cli/flags"
 	"github.com/docker/docker/client"
+	"github.com/gofrs/flock"
 	"github.com/spf13/cobra"
-	"golang.org/x/sys/unix"
 
 	"satld/cmd/satl/importer"
 )
@@ -118,13 +118,11 @@ func lockImport(dir string) (unlock func(), err error) {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return nil, err
 	}
-	f, err := os.OpenFile(filepath.Join(dir, "satl-import.lock"), os.O_CREATE|os.O_RDWR, 0o600)
-	if err != nil {
+	f := flock.New(filepath.Join(dir, "satl-import.lock"))
+	if locked, err := f.TryLock(); err != nil {
 		return nil, err
-	}
-	if err := unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB); err != nil {
-		f.Close()
-		return nil, fmt.Errorf("another satl import is running (%s is locked: %w)", f.Name(), err)
+	} else if !locked {
+		return nil, fmt.Errorf("another satl import is running (%s is locked: %w)", f.Path(), syscall.EWOULDBLOCK)
 	}
 	return func() { f.Close() }, nil
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"satld/api/satl"
+	"satld/internal/loop"
 )
 
 const (
@@ -87,10 +88,8 @@ func followDrain(ctx context.Context, out io.Writer, drain satl.NodeDrain, read 
 			return nil
 		}
 		last = drain
-		select {
-		case <-ctx.Done():
+		if !loop.Sleep(ctx, drainPoll) {
 			return ctx.Err()
-		case <-time.After(drainPoll):
 		}
 		next, err := read(ctx)
 		switch {

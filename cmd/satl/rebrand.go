@@ -5,6 +5,7 @@ package main
 import (
 	"io"
 	"regexp"
+	"runtime"
 	"strings"
 
 	"github.com/docker/cli/cli/command"
@@ -84,7 +85,7 @@ func rebrandError(message string) string {
 	if rest, ok := strings.CutPrefix(message, "docker: "); ok {
 		message = "satl: " + rest
 	}
-	message = notRunning.ReplaceAllString(message, "Cannot connect to satld at $1. Is it running?")
+	message = notRunning.ReplaceAllString(message, "Cannot connect to satld at $1. Is it running?"+remoteHint(runtime.GOOS))
 	message = commandLine.ReplaceAllString(message, "${1}satl $2")
 	return errorReplacer.Replace(message)
 }

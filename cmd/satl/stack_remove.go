@@ -13,6 +13,8 @@ import (
 	"github.com/docker/docker/api/types/filters"
 	"github.com/docker/docker/api/types/swarm"
 	"github.com/spf13/cobra"
+
+	"satld/internal/loop"
 )
 
 const removalPoll = 200 * time.Millisecond
@@ -46,10 +48,8 @@ func awaitTasksEnded(ctx context.Context, docker command.Cli, stack string) erro
 		if err != nil || !slices.ContainsFunc(tasks, mayRun) {
 			return err
 		}
-		select {
-		case <-ctx.Done():
+		if !loop.Sleep(ctx, removalPoll) {
 			return ctx.Err()
-		case <-time.After(removalPoll):
 		}
 	}
 }

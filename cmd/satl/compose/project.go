@@ -16,7 +16,7 @@ import (
 	stackloader "github.com/docker/cli/cli/compose/loader"
 	stacktypes "github.com/docker/cli/cli/compose/types"
 	"github.com/sirupsen/logrus"
-	"gopkg.in/yaml.v3"
+	"go.yaml.in/yaml/v3"
 )
 
 // Project is a Compose project as a stack.

@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"github.com/sirupsen/logrus"
-	"gopkg.in/yaml.v3"
+	"go.yaml.in/yaml/v3"
 
 	"satld/internal/textfile"
 )

@@ -11,7 +11,7 @@ import (
 	"strings"
 
 	stackloader "github.com/docker/cli/cli/compose/loader"
-	"gopkg.in/yaml.v3"
+	"go.yaml.in/yaml/v3"
 )
 
 // mapping is a part of a parsed Compose file.

@@ -6,11 +6,11 @@ import (
 	"bufio"
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"os"
+	"os/exec"
 	"strings"
-
-	"satld/internal/command"
 )
 
 // findDirectories finds the volumes whose files this process can read itself. That is the only way to those of SatL.
@@ -34,9 +34,13 @@ const archiveEnd = 16 << 10
 func archiveDirectory(ctx context.Context, dir string) io.ReadCloser {
 	r, w := io.Pipe()
 	go func() {
-		tar := command.New("tar", "-c", "-f", "-", "--numeric-owner", "-C", dir, ".")
-		tar.Output, tar.Timeout = w, command.NoTimeout
-		_, err := command.Run(ctx, tar)
+		var stderr strings.Builder
+		tar := exec.CommandContext(ctx, "tar", "-c", "-f", "-", "--numeric-owner", "-C", dir, ".")
+		tar.Stdout, tar.Stderr = w, &stderr
+		err := tar.Run()
+		if err != nil {
+			err = fmt.Errorf("%s: %w: %s", strings.Join(tar.Args, " "), err, strings.TrimSpace(stderr.String()))
+		}
 		w.CloseWithError(err)
 	}()
 	return heldEnd{bufio.NewReaderSize(r, 8*archiveEnd), r}

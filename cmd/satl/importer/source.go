@@ -15,6 +15,8 @@ import (
 	"github.com/docker/docker/api/types/mount"
 	"github.com/docker/docker/api/types/swarm"
 	"github.com/docker/docker/api/types/volume"
+
+	"satld/internal/loop"
 )
 
 // pollInterval is how often the state of tasks is read.
@@ -73,12 +75,8 @@ func (s *State) down(node string) bool {
 }
 
 func wait(ctx context.Context) error {
-	select {
-	case <-time.After(pollInterval):
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
-	}
+	loop.Sleep(ctx, pollInterval)
+	return ctx.Err()
 }
 
 // tasks returns the tasks of a service on the source.
