@@ -187,7 +187,7 @@ func (l addressedExecutor) Describe(ctx context.Context) (*api.NodeDescription, 
 	if labels == nil {
 		labels = make(map[string]string)
 	}
-	labels[AddrLabel] = l.addr
+	labels[swarmspec.AddrLabel] = l.addr
 	delete(labels, swarmspec.DataPathLabel)
 	if l.dataPath != "" {
 		labels[swarmspec.DataPathLabel] = l.dataPath

@@ -6,7 +6,10 @@ import (
 	"context"
 	"fmt"
 	"net/netip"
+	"time"
 
+	"github.com/containerd/errdefs"
+	"github.com/containerd/errdefs/pkg/errgrpc"
 	"github.com/moby/swarmkit/v2/api"
 	swarmid "github.com/moby/swarmkit/v2/identity"
 	"google.golang.org/grpc/codes"
@@ -15,6 +18,7 @@ import (
 	"satld/cluster/allocator"
 	"satld/cluster/internal/keys"
 	"satld/cluster/internal/rpc"
+	"satld/internal/loop"
 	"satld/network/wireguard"
 )
 
@@ -22,6 +26,12 @@ import (
 type taskReport struct {
 	Task   string
 	Report []byte
+}
+
+// taskReadiness is the body of rpc.CallSetTaskReady.
+type taskReadiness struct {
+	Task  string
+	Ready bool
 }
 
 // leaderClient sends requests to the leader from any node.
@@ -105,4 +115,28 @@ func (l leaderClient) ReportUsed(ctx context.Context, used map[string][]netip.Ad
 // the next one.
 func (l leaderClient) ReportKeys(ctx context.Context, own []wireguard.Key, links wireguard.Links) error {
 	return l.calls().AskLeader(ctx, rpc.CallReportKeys, keys.Report{Keys: own, Links: links}, nil)
+}
+
+// fetchTries is how often a node asks for an image while the leader, or the node that sends the image, does
+// not answer. The waits between them, of one second more each time, are longer than an election.
+const fetchTries = 5
+
+// FetchImage copies the image of a task to this node from another one that has it. The error is ErrNotFound
+// if no node has it, and ErrPermissionDenied if no task of this node needs it.
+func (l leaderClient) FetchImage(ctx context.Context, ref string) error {
+	for try := 1; ; try++ {
+		err := errgrpc.ToNative(l.calls().AskLeader(ctx, rpc.CallFetchImage, ref, nil))
+		if !errdefs.IsUnavailable(err) || try == fetchTries || !loop.Sleep(ctx, time.Duration(try)*time.Second) {
+			return err
+		}
+	}
+}
+
+// AskServiceImages asks the leader for those of its ServiceImages that are pinned to one of the digests. So a worker
+// learns nothing about images that it does not have.
+func (l leaderClient) AskServiceImages(ctx context.Context, digests []string) (refs []string, err error) {
+	if err := l.calls().AskLeader(ctx, rpc.CallGetImages, digests, &refs); err != nil {
+		return nil, fmt.Errorf("ask the leader which images services need: %w", err)
+	}
+	return refs, nil
 }

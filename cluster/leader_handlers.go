@@ -7,8 +7,11 @@ import (
 	"fmt"
 	"log/slog"
 	"net/netip"
+	"slices"
+	"strings"
 	"time"
 
+	"github.com/containerd/errdefs"
 	"github.com/moby/swarmkit/v2/api"
 	"github.com/moby/swarmkit/v2/manager/state/store"
 	"google.golang.org/grpc/codes"
@@ -36,54 +39,54 @@ type leaderHandlers struct {
 
 func (h *leaderHandlers) register(calls map[string]rpc.Call) {
 	calls[rpc.CallJoinRaft] = rpc.Handle(rpc.ManagerOnly, h.joinRaft)
-	calls[rpc.CallLeaveRaft] = rpc.Handle(rpc.ManagerOnly, h.leaveRaft)
+	calls[rpc.CallLeaveRaft] = rpc.Perform(rpc.ManagerOnly, h.leaveRaft)
 	calls[rpc.CallGetIndex] = rpc.Handle(rpc.ManagerOnly, h.index)
 	calls[rpc.CallCreateNetwork] = rpc.Handle(rpc.ManagerOnly, h.createNetwork)
-	calls[rpc.CallKeepReport] = rpc.Handle(rpc.AnyNode, h.keepReport)
+	calls[rpc.CallKeepReport] = rpc.Perform(rpc.AnyNode, h.keepReport)
 	calls[rpc.CallMayReplace] = rpc.Handle(rpc.AnyNode, h.mayReplace)
 	calls[rpc.CallAttachContainer] = rpc.Handle(rpc.AnyNode, h.attachContainer)
-	calls[rpc.CallDetachContainer] = rpc.Handle(rpc.AnyNode, h.detachContainer)
-	calls[rpc.CallSetTaskReady] = rpc.Handle(rpc.ManagerOnly, h.setTaskReady)
+	calls[rpc.CallDetachContainer] = rpc.Perform(rpc.AnyNode, h.detachContainer)
+	calls[rpc.CallSetTaskReady] = rpc.Perform(rpc.ManagerOnly, h.setTaskReady)
 	calls[rpc.CallReportVolumes] = rpc.Handle(rpc.AnyNode, h.volumes.Receive)
-	calls[rpc.CallFetchImage] = rpc.Handle(rpc.AnyNode, h.fetchImage)
+	calls[rpc.CallFetchImage] = rpc.Perform(rpc.AnyNode, h.fetchImage)
 	calls[rpc.CallGetNeeded] = rpc.Handle(rpc.AnyNode, h.neededVolumes)
 	calls[rpc.CallGetImages] = rpc.Handle(rpc.AnyNode, h.serviceImages)
-	calls[rpc.CallReportKeys] = rpc.Handle(rpc.AnyNode, h.receiveKeys)
-	calls[rpc.CallReportUsed] = rpc.Handle(rpc.AnyNode, h.receiveUsed)
-	calls[rpc.CallUseUnlockKey] = rpc.Handle(rpc.ManagerOnly, h.useUnlockKey)
+	calls[rpc.CallReportKeys] = rpc.Perform(rpc.AnyNode, h.receiveKeys)
+	calls[rpc.CallReportUsed] = rpc.Perform(rpc.AnyNode, h.receiveUsed)
+	calls[rpc.CallUseUnlockKey] = rpc.Perform(rpc.ManagerOnly, h.useUnlockKey)
 }
 
 // joinRaft makes the caller a raft member and returns the store's index.
-func (h *leaderHandlers) joinRaft(ctx context.Context, caller string, in joinRequest) (any, error) {
+func (h *leaderHandlers) joinRaft(ctx context.Context, caller string, in joinRequest) (uint64, error) {
 	var node *api.Node
 	h.store.View(func(tx store.ReadTx) { node = store.GetNode(tx, caller) })
 	if node == nil || node.Role != api.NodeRoleManager || node.Spec.DesiredRole != api.NodeRoleManager {
-		return nil, status.Errorf(codes.PermissionDenied, "node %s is not a manager of this cluster", caller)
+		return 0, status.Errorf(codes.PermissionDenied, "node %s is not a manager of this cluster", caller)
 	}
 	if err := checkReachable(ctx, in.Addr); err != nil {
-		return nil, err
+		return 0, err
 	}
 	if in.Empty {
 		// It no longer knows what it voted for, so it must return as a new
 		// member.
 		if err := h.raft.RemoveMember(ctx, caller); err != nil {
-			return nil, err
+			return 0, err
 		}
 	}
 	h.log.Info("adding manager to raft", "node_id", caller, "address", in.Addr, "empty", in.Empty)
 	if err := h.raft.AddMember(ctx, caller, in.Addr); err != nil {
-		return nil, err
+		return 0, err
 	}
 	return h.raft.GetVersion().Index, nil
 }
 
 // leaveRaft removes a manager that leaves the cluster from the raft members.
-func (h *leaderHandlers) leaveRaft(ctx context.Context, caller string, _ struct{}) (any, error) {
+func (h *leaderHandlers) leaveRaft(ctx context.Context, caller string, _ struct{}) error {
 	if caller == h.self {
-		return nil, status.Error(codes.Unavailable, "the leader must step down first: try again")
+		return status.Error(codes.Unavailable, "the leader must step down first: try again")
 	}
 	if !raft.CanLeave(h.raft.Members(), caller) {
-		return nil, status.Error(codes.FailedPrecondition, "the other managers would have no majority without this one")
+		return status.Error(codes.FailedPrecondition, "the other managers would have no majority without this one")
 	}
 	err := h.store.Update(func(tx store.Tx) error {
 		node := store.GetNode(tx, caller)
@@ -95,17 +98,17 @@ func (h *leaderHandlers) leaveRaft(ctx context.Context, caller string, _ struct{
 		return store.UpdateNode(tx, node)
 	})
 	if err != nil {
-		return nil, err
+		return err
 	}
-	return nil, h.raft.RemoveMember(ctx, caller)
+	return h.raft.RemoveMember(ctx, caller)
 }
 
 // index returns the index of the leader's store.
-func (h *leaderHandlers) index(context.Context, string, struct{}) (any, error) {
+func (h *leaderHandlers) index(context.Context, string, struct{}) (uint64, error) {
 	return h.raft.GetVersion().Index, nil
 }
 
-func (h *leaderHandlers) createNetwork(ctx context.Context, _ string, in []byte) (any, error) {
+func (h *leaderHandlers) createNetwork(ctx context.Context, _ string, in []byte) ([]byte, error) {
 	network := new(api.Network)
 	if err := network.Unmarshal(in); err != nil {
 		return nil, status.Errorf(codes.InvalidArgument, "decode the network: %v", err)
@@ -116,19 +119,19 @@ func (h *leaderHandlers) createNetwork(ctx context.Context, _ string, in []byte)
 	return network.Marshal()
 }
 
-func (h *leaderHandlers) keepReport(ctx context.Context, caller string, in taskReport) (any, error) {
+func (h *leaderHandlers) keepReport(_ context.Context, caller string, in taskReport) error {
 	if err := h.checkOwner(caller, in.Task); err != nil {
-		return nil, err
+		return err
 	}
 	if err := failures.Keep(h.store, in.Task, in.Report); err != nil {
-		return nil, fmt.Errorf("store report of task %s: %w", in.Task, err)
+		return fmt.Errorf("store report of task %s: %w", in.Task, err)
 	}
-	return nil, nil
+	return nil
 }
 
-func (h *leaderHandlers) mayReplace(ctx context.Context, caller, taskID string) (any, error) {
+func (h *leaderHandlers) mayReplace(ctx context.Context, caller, taskID string) (bool, error) {
 	if err := h.checkOwner(caller, taskID); err != nil {
-		return nil, err
+		return false, err
 	}
 	return orchestrator.New(h.store, h.self, h.log).MayReplace(ctx, taskID)
 }
@@ -143,33 +146,115 @@ func (h *leaderHandlers) checkOwner(caller, taskID string) error {
 	return nil
 }
 
-func (h *leaderHandlers) attachContainer(ctx context.Context, caller string, in allocator.Attachment) (any, error) {
+func (h *leaderHandlers) attachContainer(ctx context.Context, caller string, in allocator.Attachment) (netip.Addr, error) {
 	return allocator.AttachContainer(h.store, caller, in)
 }
 
-func (h *leaderHandlers) detachContainer(ctx context.Context, caller string, in allocator.Attachment) (any, error) {
-	return nil, allocator.DetachContainer(h.store, caller, in)
+func (h *leaderHandlers) detachContainer(ctx context.Context, caller string, in allocator.Attachment) error {
+	return allocator.DetachContainer(h.store, caller, in)
 }
 
-func (h *leaderHandlers) setTaskReady(ctx context.Context, _ string, in taskReadiness) (any, error) {
-	if err := setTaskReady(h.store, in.Task, in.Ready); err != nil {
-		return nil, fmt.Errorf("change readiness of task %s: %w", in.Task, err)
-	}
-	return nil, nil
+func (h *leaderHandlers) receiveUsed(_ context.Context, _ string, in allocator.UsedAddresses) error {
+	return allocator.MarkUsed(h.store, in, time.Now())
 }
 
-func (h *leaderHandlers) receiveUsed(_ context.Context, _ string, in allocator.UsedAddresses) (any, error) {
-	return nil, allocator.MarkUsed(h.store, in, time.Now())
-}
-
-func (h *leaderHandlers) neededVolumes(_ context.Context, caller string, _ struct{}) (any, error) {
+func (h *leaderHandlers) neededVolumes(_ context.Context, caller string, _ struct{}) (map[string]string, error) {
 	return allocator.NeededVolumes(h.store, h.pool, caller)
 }
 
-func (h *leaderHandlers) receiveKeys(_ context.Context, caller string, in keys.Report) (any, error) {
-	return nil, keys.Receive(h.store, caller, in)
+func (h *leaderHandlers) receiveKeys(_ context.Context, caller string, in keys.Report) error {
+	return keys.Receive(h.store, caller, in)
 }
 
-func (h *leaderHandlers) useUnlockKey(_ context.Context, _ string, mark uint64) (any, error) {
-	return nil, keys.MarkRead(h.store, mark)
+func (h *leaderHandlers) useUnlockKey(_ context.Context, _ string, mark uint64) error {
+	return keys.MarkRead(h.store, mark)
+}
+
+// fetchImage copies an image to the caller. Images may contain secrets, so a node gets only those that its
+// tasks need.
+func (h *leaderHandlers) fetchImage(ctx context.Context, caller, ref string) error {
+	if !needsImage(h.store, caller, ref) {
+		return status.Errorf(codes.PermissionDenied, "no task on node %s needs image %s", caller, ref)
+	}
+	if h.copyImage == nil {
+		return status.Error(codes.Unimplemented, "the leader copies no images")
+	}
+	return h.copyImage(ctx, caller, ref)
+}
+
+// needsImage reports whether a task that should run on a node has an image.
+func needsImage(s *store.MemoryStore, nodeID, ref string) (needs bool) {
+	s.View(func(tx store.ReadTx) {
+		tasks, err := store.FindTasks(tx, store.ByNodeID(nodeID))
+		if err != nil { // only for invalid selectors
+			return
+		}
+		for _, t := range tasks {
+			c := t.Spec.GetContainer()
+			needs = needs || c != nil && c.Image == ref && t.DesiredState <= api.TaskStateRunning
+		}
+	})
+	return needs
+}
+
+// ServiceImages returns the images that the current and previous specs of all services name.
+func ServiceImages(s *store.MemoryStore) (refs []string, err error) {
+	var services []*api.Service
+	s.View(func(tx store.ReadTx) { services, err = store.FindServices(tx, store.All) })
+	if err != nil {
+		return nil, fmt.Errorf("list services: %w", err)
+	}
+	for _, svc := range services {
+		for _, spec := range []*api.ServiceSpec{&svc.Spec, svc.PreviousSpec} {
+			if spec != nil && spec.Task.GetContainer() != nil {
+				refs = append(refs, spec.Task.GetContainer().Image)
+			}
+		}
+	}
+	return refs, nil
+}
+
+func (h *leaderHandlers) serviceImages(_ context.Context, _ string, digests []string) ([]string, error) {
+	refs, err := ServiceImages(h.store)
+	slices.Sort(digests)
+	return slices.DeleteFunc(refs, func(ref string) bool {
+		_, digest, pinned := strings.Cut(ref, "@")
+		_, asked := slices.BinarySearch(digests, digest)
+		return !pinned || !asked
+	}), err
+}
+
+func (h *leaderHandlers) setTaskReady(_ context.Context, _ string, in taskReadiness) error {
+	err := h.store.Update(func(tx store.Tx) error {
+		t := store.GetTask(tx, in.Task)
+		switch {
+		case t == nil:
+			return errdefs.ErrNotFound.WithMessage("no such task")
+		case t.DesiredState > api.TaskStateRunning || t.Status.State > api.TaskStateRunning:
+			return errdefs.ErrFailedPrecondition.WithMessage("it has ended or is about to")
+		case !SetReady(&t.Annotations, in.Ready):
+			return nil
+		}
+		return store.UpdateTask(tx, t)
+	})
+	if err != nil {
+		return fmt.Errorf("change readiness of task %s: %w", in.Task, err)
+	}
+	return nil
+}
+
+// SetReady sets or removes the label and reports whether that changed anything.
+func SetReady(a *api.Annotations, ready bool) (changed bool) {
+	if Ready(*a) == ready {
+		return false
+	}
+	if ready {
+		delete(a.Labels, ReadyLabel)
+		return true
+	}
+	if a.Labels == nil {
+		a.Labels = make(map[string]string)
+	}
+	a.Labels[ReadyLabel] = "false"
+	return true
 }

@@ -7,7 +7,8 @@ import (
 	"errors"
 	"io"
 	"log/slog"
-	"sort"
+	"maps"
+	"slices"
 	"strings"
 	"sync"
 
@@ -83,13 +84,8 @@ func slogLevel(l logrus.Level, msg string) slog.Level {
 // slogAttrs returns SwarmKit's fields with names like ours: task.id becomes
 // task_id.
 func slogAttrs(fields logrus.Fields) []slog.Attr {
-	keys := make([]string, 0, len(fields))
-	for k := range fields {
-		keys = append(keys, k)
-	}
-	sort.Strings(keys)
-	attrs := make([]slog.Attr, 0, len(keys))
-	for _, k := range keys {
+	attrs := make([]slog.Attr, 0, len(fields))
+	for _, k := range slices.Sorted(maps.Keys(fields)) {
 		v := fields[k]
 		if err, ok := v.(error); ok {
 			v = err.Error()

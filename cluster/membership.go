@@ -11,6 +11,7 @@ import (
 	"net"
 	"os"
 	"sync"
+	"time"
 
 	"github.com/containerd/errdefs"
 	"github.com/moby/swarmkit/v2/api"
@@ -218,18 +219,18 @@ func (m *membership) registerCalls() {
 	}
 	leader.register(calls)
 	m.traffic.Register(calls)
-	calls[rpc.CallCheckAddr] = rpc.Handle(rpc.ManagerOnly, func(ctx context.Context, _ string, in addrCheck) (any, error) {
-		return nil, checkReachable(ctx, in.Addr)
+	calls[rpc.CallCheckAddr] = rpc.Perform(rpc.ManagerOnly, func(ctx context.Context, _ string, in addrCheck) error {
+		return checkReachable(ctx, in.Addr)
 	})
-	calls[rpc.CallGetLeader] = rpc.Handle(rpc.ManagerOnly, func(context.Context, string, struct{}) (any, error) {
+	calls[rpc.CallGetLeader] = rpc.Handle(rpc.ManagerOnly, func(context.Context, string, struct{}) (api.Peer, error) {
 		if m.raft == nil {
-			return nil, rpc.ErrNotManager
+			return api.Peer{}, rpc.ErrNotManager
 		}
 		id, addr := m.raft.Leader()
 		return api.Peer{NodeID: id, Addr: addr}, nil
 	})
-	calls[rpc.CallAskVolumes] = rpc.Handle(rpc.ManagerOnly, func(ctx context.Context, _ string, _ struct{}) (any, error) {
-		return nil, m.volumes.Report(ctx, true)
+	calls[rpc.CallAskVolumes] = rpc.Perform(rpc.ManagerOnly, func(ctx context.Context, _ string, _ struct{}) error {
+		return m.volumes.Report(ctx, true)
 	})
 	calls[rpc.CallGetHealth] = rpc.Handle(rpc.ManagerOnly, func(_ context.Context, _ string, serviceID string) (any, error) {
 		if m.cfg.Health == nil {
@@ -354,7 +355,7 @@ func (m *membership) close() error {
 // addrOfNode returns the address that a node advertises.
 func (m *membership) addrOfNode(nodeID string) (string, error) {
 	var addr string
-	m.store.View(func(tx store.ReadTx) { addr = swarmspec.EngineLabel(store.GetNode(tx, nodeID), AddrLabel) })
+	m.store.View(func(tx store.ReadTx) { addr = swarmspec.EngineLabel(store.GetNode(tx, nodeID), swarmspec.AddrLabel) })
 	if addr == "" {
 		return "", fmt.Errorf("find address of node %s: %w", nodeID, errdefs.ErrNotFound)
 	}
@@ -367,27 +368,17 @@ func (m *membership) tuneRaft(ctx context.Context) error {
 	if m.cfg.compact != 0 {
 		return nil // a test has its own settings
 	}
-	watch, cancel := storewatch.Watch(m.store.WatchQueue(), api.EventCreateCluster{}, api.EventUpdateCluster{})
-	defer cancel()
 	var applied api.RaftConfig
-	for {
-		var wanted api.RaftConfig
-		m.store.View(func(tx store.ReadTx) {
-			if c := store.GetCluster(tx, m.id.ClusterID()); c != nil {
-				wanted = c.Spec.Raft
-			}
-		})
-		if wanted != applied {
-			if err := m.raft.Tune(wanted.SnapshotInterval, wanted.LogEntriesForSlowFollowers); err != nil {
-				m.log.Warn("cannot apply raft settings", "err", err)
-			}
-			applied = wanted
+	storewatch.Repeat(ctx, m.store, time.Minute, func() {
+		var c *api.Cluster
+		m.store.View(func(tx store.ReadTx) { c = store.GetCluster(tx, m.id.ClusterID()) })
+		if c == nil || c.Spec.Raft == applied {
+			return
 		}
-		select {
-		case <-ctx.Done():
-			return nil
-		case <-watch:
-			storewatch.Drain(watch)
+		applied = c.Spec.Raft
+		if err := m.raft.Tune(applied.SnapshotInterval, applied.LogEntriesForSlowFollowers); err != nil {
+			m.log.Warn("cannot apply raft settings", "err", err)
 		}
-	}
+	}, api.EventCreateCluster{}, api.EventUpdateCluster{})
+	return nil
 }

@@ -100,7 +100,7 @@ func newCluster(id *keys.Identity, seed clusterSeed, pool netip.Prefix, certVali
 			Annotations:   api.Annotations{Name: store.DefaultClusterName},
 			Orchestration: api.OrchestrationConfig{TaskHistoryRetentionLimit: taskHistoryLimit},
 			Dispatcher:    api.DispatcherConfig{HeartbeatPeriod: gogotypes.DurationProto(dispatcher.DefaultHeartBeatPeriod)},
-			// Only `docker info` uses the ticks: hashicorp/raft has its own. See raftTuner.
+			// Only `docker info` uses the ticks: hashicorp/raft has its own. See tuneRaft.
 			Raft: api.RaftConfig{
 				KeepOldSnapshots: 1, SnapshotInterval: raft.DefaultSnapshotThreshold, LogEntriesForSlowFollowers: raft.DefaultTrailingLogs,
 				HeartbeatTick: 1, ElectionTick: 10,

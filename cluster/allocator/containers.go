@@ -3,6 +3,7 @@
 package allocator
 
 import (
+	"errors"
 	"net/netip"
 	"slices"
 	"time"
@@ -58,16 +59,10 @@ func AttachContainer(s *store.MemoryStore, nodeID string, in Attachment) (addr n
 				return nil
 			}
 		}
-		nodes, err := store.FindNodes(tx, store.All)
-		if err != nil {
-			return err
-		}
-		tasks, err := store.FindTasks(tx, store.All)
-		if err != nil {
-			return err
-		}
-		claims, err := readClaims(tx)
-		if err != nil {
+		nodes, nodesErr := store.FindNodes(tx, store.All)
+		tasks, tasksErr := store.FindTasks(tx, store.All)
+		claims, claimsErr := readClaims(tx)
+		if err := errors.Join(nodesErr, tasksErr, claimsErr); err != nil {
 			return err
 		}
 		pool := newAddressPool(network, subnet, nodes, tasks)

@@ -262,8 +262,11 @@ func CreateNetwork(ctx context.Context, s *store.MemoryStore, network *api.Netwo
 // VXLAN number. defaultPool is used if the cluster has no address pool.
 func storeNetwork(s *store.MemoryStore, network *api.Network, defaultPool netip.Prefix) error {
 	err := s.Update(func(tx store.Tx) error {
-		others, err := store.FindNetworks(tx, store.All)
-		if err != nil {
+		others, networksErr := store.FindNetworks(tx, store.All)
+		clusters, clustersErr := store.FindClusters(tx, store.All)
+		nodes, nodesErr := store.FindNodes(tx, store.All)
+		tasks, tasksErr := store.FindTasks(tx, store.All)
+		if err := errors.Join(networksErr, clustersErr, nodesErr, tasksErr); err != nil {
 			return err
 		}
 		if network.Spec.Ingress {
@@ -271,19 +274,7 @@ func storeNetwork(s *store.MemoryStore, network *api.Network, defaultPool netip.
 				return status.Errorf(codes.AlreadyExists, "ingress network (%s) is already present", others[i].ID)
 			}
 		}
-		clusters, err := store.FindClusters(tx, store.All)
-		if err != nil {
-			return err
-		}
 		pool, err := poolOf(clusters, defaultPool)
-		if err != nil {
-			return err
-		}
-		nodes, err := store.FindNodes(tx, store.All)
-		if err != nil {
-			return err
-		}
-		tasks, err := store.FindTasks(tx, store.All)
 		if err != nil {
 			return err
 		}

@@ -181,16 +181,10 @@ func Receive(s *store.MemoryStore, caller string, in Report) error {
 		if store.GetNode(tx, caller) == nil {
 			return status.Errorf(codes.Unavailable, "node %s is not in the cluster yet", caller)
 		}
-		ring, err := readRing(tx)
-		if err != nil {
-			return err
-		}
-		all, err := readNodeKeys(tx)
-		if err != nil {
-			return err
-		}
-		nodes, err := store.FindNodes(tx, store.All)
-		if err != nil {
+		ring, ringErr := readRing(tx)
+		all, keysErr := readNodeKeys(tx)
+		nodes, nodesErr := store.FindNodes(tx, store.All)
+		if err := errors.Join(ringErr, keysErr, nodesErr); err != nil {
 			return err
 		}
 		if err := in.check(len(nodes)); err != nil {

@@ -10,6 +10,7 @@ package peertraffic
 import (
 	"context"
 	"errors"
+	"fmt"
 	"log/slog"
 	"net"
 	"slices"
@@ -17,6 +18,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"syscall"
+	"time"
 
 	"github.com/moby/swarmkit/v2/manager/state/store"
 	"github.com/moby/swarmkit/v2/remotes"
@@ -216,26 +218,26 @@ func (t *Exchange) publishReach(page peers.Page) {
 
 // Register adds the calls that the exchange answers.
 func (t *Exchange) Register(calls map[string]rpc.Call) {
-	calls[rpc.CallSendServing] = rpc.Handle(rpc.AnyNode, t.receiveReport)
+	calls[rpc.CallSendServing] = rpc.Perform(rpc.AnyNode, t.receiveReport)
 	calls[rpc.CallConfirm] = rpc.Handle(rpc.AnyNode, t.applyReport)
 	calls[rpc.CallPing] = rpc.Handle(rpc.AnyNode, t.ping)
-	calls[rpc.CallCheckNode] = rpc.Handle(rpc.AnyNode, t.checkNode)
+	calls[rpc.CallCheckNode] = rpc.Perform(rpc.AnyNode, t.checkNode)
 	calls[rpc.CallGetServing] = rpc.Handle(rpc.AnyNode, t.report)
 	calls[rpc.CallGetDirectory] = rpc.Handle(rpc.AnyNode, t.readDirectory)
 }
 
 // receiveReport accepts another node's report about its tasks.
-func (t *Exchange) receiveReport(ctx context.Context, caller string, r peers.Report) (any, error) {
+func (t *Exchange) receiveReport(ctx context.Context, caller string, r peers.Report) error {
 	if t.directory == nil || t.Table == nil {
-		return nil, rpc.ErrNotManager
+		return rpc.ErrNotManager
 	}
-	return nil, t.Observer.Receive(ctx, caller, r)
+	return t.Observer.Receive(ctx, caller, r)
 }
 
 // report returns the report about this node's tasks.
-func (t *Exchange) report(context.Context, string, struct{}) (any, error) {
+func (t *Exchange) report(context.Context, string, struct{}) (peers.Report, error) {
 	if t.Table == nil {
-		return nil, status.Error(codes.Unimplemented, "this node has no traffic")
+		return peers.Report{}, status.Error(codes.Unimplemented, "this node has no traffic")
 	}
 	r, _ := t.Reports.Current(t.Table.LocalBackends)
 	return r, nil
@@ -243,9 +245,9 @@ func (t *Exchange) report(context.Context, string, struct{}) (any, error) {
 
 // readDirectory returns the directory as soon as it differs from the version that the caller
 // knows.
-func (t *Exchange) readDirectory(ctx context.Context, _ string, known string) (any, error) {
+func (t *Exchange) readDirectory(ctx context.Context, _ string, known string) (peers.Page, error) {
 	if t.directory == nil {
-		return nil, rpc.ErrNotManager
+		return peers.Page{}, rpc.ErrNotManager
 	}
 	return t.directory.Read(ctx, known)
 }
@@ -281,13 +283,83 @@ func knock(ctx context.Context, p peers.Peer) bool {
 }
 
 // ping reports whether this node watches others.
-func (t *Exchange) ping(context.Context, string, struct{}) (any, error) {
+func (t *Exchange) ping(context.Context, string, struct{}) (bool, error) {
 	page, _ := t.Applied.Get()
 	return t.Observer.Settings.Enabled && page.Nodes != nil, nil
 }
 
 // checkNode makes this node find out whether the machine of a node that the caller suspects is lost.
-func (t *Exchange) checkNode(_ context.Context, _, nodeID string) (any, error) {
+func (t *Exchange) checkNode(_ context.Context, _, nodeID string) error {
 	t.detector.Check(nodeID)
-	return nil, nil
+	return nil
+}
+
+// flusher is implemented by a Traffic that has a packet filter to wait for.
+type flusher interface {
+	Flush(ctx context.Context) error
+	Health() error
+}
+
+var _ flusher = (*traffic.Table)(nil)
+
+// brokenFilterWait is how long a receipt waits for a packet filter that fails, and is not just slow.
+// Such a node would otherwise hold up every stop in the cluster.
+const brokenFilterWait = 10 * time.Second
+
+func (t *Exchange) newConfirmer() *peers.Confirmer {
+	return &peers.Confirmer{
+		Report: func() peers.Report {
+			r, _ := t.Reports.Current(t.Table.LocalBackends)
+			return r
+		},
+		Nodes: func() ([]peers.Peer, <-chan struct{}) {
+			page, changed := t.Applied.Get()
+			return slices.DeleteFunc(slices.Clone(page.Nodes), func(p peers.Peer) bool {
+				return p.ID != t.Self && (p.Down || t.Observer.Unreachable(p.ID))
+			}), changed
+		},
+		Send: func(ctx context.Context, p peers.Peer, r peers.Report) (receipt peers.Receipt, err error) {
+			if p.ID == t.Self {
+				return t.receipt(ctx, r)
+			}
+			err = t.Conns.CallNode(ctx, p.ID, p.Addr, rpc.CallConfirm, r, &receipt)
+			if code := status.Code(err); code == codes.Unimplemented || code == codes.Unavailable {
+				t.Log.Debug("node cannot confirm a report", "node_id", p.ID, "err", err)
+				err = fmt.Errorf("%w: %w", peers.ErrCannotConfirm, err)
+			}
+			return receipt, err
+		},
+	}
+}
+
+// applyReport accepts another node's report, and answers once the packet filter holds it.
+func (t *Exchange) applyReport(ctx context.Context, caller string, r peers.Report) (peers.Receipt, error) {
+	if page, _ := t.Applied.Get(); page.Nodes == nil {
+		return peers.Receipt{}, status.Error(codes.Unavailable, "this node does not know the other nodes yet")
+	}
+	if err := t.Observer.Receive(ctx, caller, r); err != nil {
+		return peers.Receipt{}, err
+	}
+	return t.receipt(ctx, r)
+}
+
+// receipt returns the receipt for a report that the table has, once the packet filter holds it.
+func (t *Exchange) receipt(ctx context.Context, r peers.Report) (receipt peers.Receipt, err error) {
+	page, _ := t.Applied.Get()
+	if table, ok := t.Table.(flusher); ok {
+		err = flush(ctx, table)
+	}
+	return page.Receipt(r), err
+}
+
+// flush waits for a packet filter for as long as it works.
+func flush(ctx context.Context, table flusher) error {
+	for {
+		bounded, cancel := context.WithTimeout(ctx, brokenFilterWait)
+		err := table.Flush(bounded)
+		cancel()
+		if !errors.Is(err, context.DeadlineExceeded) || ctx.Err() != nil || table.Health() != nil {
+			return err
+		}
+	}
 }

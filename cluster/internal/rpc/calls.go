@@ -8,10 +8,10 @@
 // The certificate identifies the caller. Callers without one reach a separate server that offers
 // only what joining needs (conn_router.go), and workers have limits too (access.go).
 //
-// A write whose answer is lost fails with an unknown outcome, and is never sent again
-// (lost_answer.go). When another manager takes over from a leader that does not answer, calls that
-// were never sent or may be repeated go to the next leader (leader_change.go). A client that writes
-// through a manager and then reads from it sees its write (applied_index.go).
+// A write whose answer is lost fails with an unknown outcome, and is never sent again. A client that
+// writes through a manager and then reads from it sees its write (writes.go). When another manager
+// takes over from a leader that does not answer, calls that were never sent or may be repeated go to
+// the next leader (quorum.go).
 package rpc
 
 import (
@@ -123,6 +123,11 @@ func Handle[T, A any](roles []string, serve func(ctx context.Context, caller str
 		}
 		return serve(ctx, caller, in)
 	}}
+}
+
+// Perform returns a call whose request is a T, and whose answer is only its error.
+func Perform[T any](roles []string, serve func(ctx context.Context, caller string, in T) error) Call {
+	return Handle(roles, func(ctx context.Context, caller string, in T) (*struct{}, error) { return nil, serve(ctx, caller, in) })
 }
 
 // makeCall makes a call on conn and decodes the answer into out, which may be
