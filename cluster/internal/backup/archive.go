@@ -100,6 +100,9 @@ func Read(r io.Reader) (a Archive, err error) {
 		if err == io.EOF {
 			break
 		}
+		if err == nil && isSparse(head) {
+			return a, fmt.Errorf("read backup: not a backup: %q is a sparse file", head.Name)
+		}
 		if err == nil {
 			parts[head.Name], err = io.ReadAll(in)
 		}
@@ -123,6 +126,16 @@ func Read(r io.Reader) (a Archive, err error) {
 		return a, fmt.Errorf("read backup: its format is %d, but this satld reads %d", a.Info.Format, Format)
 	}
 	return a, a.checkCertificates()
+}
+
+// isSparse reports whether a file has holes, which maxBackup does not bound.
+func isSparse(head *tar.Header) bool {
+	for key := range head.PAXRecords {
+		if strings.HasPrefix(key, "GNU.sparse.") {
+			return true
+		}
+	}
+	return head.Typeflag == tar.TypeGNUSparse
 }
 
 // checkCertificates returns an error unless the key and the certificates match each other and
