@@ -13,6 +13,7 @@ import (
 	"encoding/pem"
 	"math/big"
 	"slices"
+	"sync"
 	"testing"
 	"time"
 
@@ -41,6 +42,8 @@ func callerAt(t *testing.T, at *running, certificates ...tls.Certificate) caller
 // accepted tries all services and returns those that did not refuse the caller,
 // whatever they answered.
 func (s caller) accepted() (accepted []string) {
+	var mu sync.Mutex
+	var calls sync.WaitGroup // some end only with their deadline
 	for name, call := range map[string]func(context.Context) error{
 		"control": func(ctx context.Context) error {
 			_, err := api.NewControlClient(s.conn).ListServices(ctx, &api.ListServicesRequest{})
@@ -80,12 +83,17 @@ func (s caller) accepted() (accepted []string) {
 			return err
 		},
 	} {
-		ctx, cancel := context.WithTimeout(s.t.Context(), testutil.Scaled(time.Second))
-		if code := status.Code(call(ctx)); code != codes.PermissionDenied && code != codes.Unavailable {
-			accepted = append(accepted, name)
-		}
-		cancel()
+		calls.Go(func() {
+			ctx, cancel := context.WithTimeout(s.t.Context(), testutil.Scaled(time.Second))
+			defer cancel()
+			if code := status.Code(call(ctx)); code != codes.PermissionDenied && code != codes.Unavailable {
+				mu.Lock()
+				defer mu.Unlock()
+				accepted = append(accepted, name)
+			}
+		})
 	}
+	calls.Wait()
 	slices.Sort(accepted)
 	return accepted
 }

@@ -18,6 +18,7 @@ import (
 
 // A node whose root is not valid yet runs its services, and new ones.
 func TestNodeStartsBeforeItsCertificates(t *testing.T) {
+	t.Parallel()
 	dir := stateDir(t)
 	n := startNode(t, dir, newFake(), nil)
 	web := create(t, n, replicas("web", 1))

@@ -186,7 +186,7 @@ func eventually(t testing.TB, within time.Duration, what string, holds func() st
 		if testutil.Expired(begun, within) {
 			t.Fatalf("%s: not within %v: %s", what, within, why)
 		}
-		time.Sleep(2 * time.Millisecond)
+		time.Sleep(min(max(time.Since(begun)/20, 2*time.Millisecond), 20*time.Millisecond))
 	}
 }
 

@@ -51,6 +51,7 @@ func smallDisk(t *testing.T) (dir string, fill func()) {
 // A manager whose disk is full forwards writes to the leader, and reads their
 // results there, even if it was the leader itself and knows no other since.
 func TestFullDiskForwards(t *testing.T) {
+	t.Parallel()
 	for place, name := range []string{"led", "followed"} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

@@ -14,6 +14,7 @@ import (
 // TestMayReplace checks that the leader limits how many tasks of a service are
 // replaced at a time, if the service asks for that (case budget-7).
 func TestMayReplace(t *testing.T) {
+	t.Parallel()
 	n := startNode(t, stateDir(t), newFake(), nil)
 	spec := replicas("web", 2)
 	spec.Annotations.Labels = map[string]string{"satl.health.replace-parallelism": "1"}
@@ -36,6 +37,7 @@ func TestMayReplace(t *testing.T) {
 // TestReportsAreKept checks that one report is kept for each task, with its
 // version, over a restart of the daemon, and until the service is removed.
 func TestReportsAreKept(t *testing.T) {
+	t.Parallel()
 	dir := stateDir(t)
 	n := startNode(t, dir, newFake(), nil)
 	web, db := create(t, n, replicas("web", 1)), create(t, n, replicas("db", 1))

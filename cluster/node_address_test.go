@@ -16,6 +16,7 @@ import (
 // TestAskHealth checks that a manager can ask a worker, at the address in the
 // worker's description, and that workers may not ask.
 func TestAskHealth(t *testing.T) {
+	t.Parallel()
 	answers := func(name string) func(*Config) {
 		return func(c *Config) {
 			c.Health = func(serviceID string) any { return []string{name, serviceID} }

@@ -107,7 +107,7 @@ func TestNodeHTTP(t *testing.T) {
 		}
 	}
 
-	const size = 100 << 20
+	const size = 32 << 20 // twice the largest message between nodes
 	sent, received := sha256.New(), sha256.New()
 	body := io.TeeReader(io.LimitReader(rand.NewChaCha8([32]byte{1}), size), sent)
 	resp, err := request(t, manager, id, "/copy", body)
@@ -174,6 +174,7 @@ func TestNodeHTTP(t *testing.T) {
 // TestNodeHTTPRefusals checks the errors for a worker, an unknown node, a former manager, and a node
 // without the API.
 func TestNodeHTTPRefusals(t *testing.T) {
+	t.Parallel()
 	manager, _ := nodeWithAPI(t, "manager")
 	older := startNode(t, stateDir(t), newFake(), nil)
 	join(t, older, manager, api.NodeRoleWorker)

@@ -43,6 +43,7 @@ func TestServiceRuns(t *testing.T) {
 // TestFreshNode checks what `docker info`, `node ls` and `swarm join-token`
 // need of a new node.
 func TestFreshNode(t *testing.T) {
+	t.Parallel()
 	dir := stateDir(t)
 	n := startNode(t, dir, newFake(), nil)
 	eventually(t, 5*time.Second, "node is ready", func() string { return nodeState(n, api.NodeStatus_READY) })
@@ -85,6 +86,7 @@ func TestFreshNode(t *testing.T) {
 }
 
 func TestRoleIsKept(t *testing.T) {
+	t.Parallel()
 	n := startNode(t, stateDir(t), newFake(), nil)
 	r, err := n.Control().GetNode(t.Context(), &api.GetNodeRequest{NodeID: n.NodeID()})
 	if err != nil {
@@ -107,6 +109,7 @@ func TestRoleIsKept(t *testing.T) {
 // TestRenewal renews the node's certificate within this process. Tasks do not
 // notice.
 func TestRenewal(t *testing.T) {
+	t.Parallel()
 	dir := stateDir(t)
 	f := newFake()
 	n := startNode(t, dir, f, nil)
@@ -184,6 +187,7 @@ func TestListenAddressInUse(t *testing.T) {
 }
 
 func TestDamagedTaskDB(t *testing.T) {
+	t.Parallel()
 	dir := stateDir(t)
 	n := startNode(t, dir, newFake(), nil)
 	s := create(t, n, replicas("web", 2))
@@ -228,6 +232,7 @@ func TestUnreadableTaskDB(t *testing.T) {
 // TestDamagedStore checks that the daemon's error names the file and a remedy
 // (case store-4). Package raft tests every kind of damage.
 func TestDamagedStore(t *testing.T) {
+	t.Parallel()
 	dir := stateDir(t)
 	n := startNode(t, dir, newFake(), nil)
 	n.stop()
@@ -244,6 +249,7 @@ func TestDamagedStore(t *testing.T) {
 // TestLostStore checks that a node whose log is missing or empty does not start
 // as a new one, and keeps its certificates and tasks.
 func TestLostStore(t *testing.T) {
+	t.Parallel()
 	dir := stateDir(t)
 	n := startNode(t, dir, newFake(), nil)
 	s := create(t, n, replicas("web", 1))
@@ -293,6 +299,7 @@ func TestLostStore(t *testing.T) {
 // TestCrashAtTheFirstStart checks that a node with an empty store directory
 // starts as a new one.
 func TestCrashAtTheFirstStart(t *testing.T) {
+	t.Parallel()
 	dir := stateDir(t)
 	if err := os.MkdirAll(filepath.Join(dir, "raft", "snapshots"), 0o700); err != nil {
 		t.Fatal(err)
@@ -314,6 +321,7 @@ func TestCrashAtTheFirstStart(t *testing.T) {
 // TestStoreOfAnotherCluster starts a node with certificates and store from
 // different copies.
 func TestStoreOfAnotherCluster(t *testing.T) {
+	t.Parallel()
 	dir := stateDir(t)
 	old := startNode(t, dir, newFake(), nil)
 	was := keys.StoreKeys(old.m().id.File.StoreKeys())

@@ -90,6 +90,7 @@ func startChild(t *testing.T, dir string) (cmd *exec.Cmd, ids []string, lines *b
 // machine that stood still. Its tasks are not replaced, though the node is Down
 // for a moment.
 func TestPause(t *testing.T) {
+	t.Parallel()
 	testutil.Slow(t, "stops a process for 5 s")
 	cmd, ids, lines := startChild(t, stateDir(t))
 	time.Sleep(6 * time.Second) // one long heartbeat, then short ones
@@ -141,6 +142,7 @@ func TestKillAndRestart(t *testing.T) {
 // TestRestarts is case store-3: three restarts, a new address, the loss of the
 // raft directory, and a new hostname.
 func TestRestarts(t *testing.T) {
+	t.Parallel()
 	dir := stateDir(t)
 	n := startNode(t, dir, newFake(), nil)
 	id := n.NodeID()

@@ -29,6 +29,7 @@ func update(n *running, s *api.Service, spec api.ServiceSpec) (*api.Service, err
 }
 
 func TestUpdateScaleRemove(t *testing.T) {
+	t.Parallel()
 	n := startNode(t, stateDir(t), newFake(), nil)
 	first := replicas("web", 1)
 	first.Update = &api.UpdateConfig{Parallelism: 2, Monitor: gogotypes.DurationProto(100 * time.Millisecond)}
@@ -84,6 +85,7 @@ func TestUpdateScaleRemove(t *testing.T) {
 // TestPortConflictsInParallel creates and updates services at the same time
 // with the same published port. One gets it, and the others are refused.
 func TestPortConflictsInParallel(t *testing.T) {
+	t.Parallel()
 	n := startNode(t, stateDir(t), newFake(), nil)
 	const parallel = 10
 	conflicts := func(write func(i int) error) {
@@ -127,6 +129,7 @@ func TestPortConflictsInParallel(t *testing.T) {
 }
 
 func TestPublishedPorts(t *testing.T) {
+	t.Parallel()
 	dir := stateDir(t)
 	n := startNode(t, dir, newFake(), nil)
 	a := create(t, n, replicas("a", 1, ingress(8080, 80), ingress(0, 81)))
@@ -191,6 +194,7 @@ func TestPublishedPorts(t *testing.T) {
 }
 
 func TestGlobalAndDrain(t *testing.T) {
+	t.Parallel()
 	f := newFake()
 	n := startNode(t, stateDir(t), f, nil)
 	spec := replicas("everywhere", 0)
@@ -237,6 +241,7 @@ func TestGlobalAndDrain(t *testing.T) {
 }
 
 func TestFailedTaskIsReplaced(t *testing.T) {
+	t.Parallel()
 	f := newFake()
 	n := startNode(t, stateDir(t), f, nil)
 	var first atomic.Value // the ID of the task that fails
@@ -249,6 +254,7 @@ func TestFailedTaskIsReplaced(t *testing.T) {
 		return ctx.Err()
 	}
 	spec := replicas("web", 1)
+	spec.Task.Restart.Delay = gogotypes.DurationProto(10 * time.Millisecond)
 	s := create(t, n, spec)
 	eventually(t, 15*time.Second, "the failed task's successor runs", func() string {
 		all := tasks(n, s.ID)
@@ -265,6 +271,7 @@ func TestFailedTaskIsReplaced(t *testing.T) {
 }
 
 func TestNetworks(t *testing.T) {
+	t.Parallel()
 	dir := stateDir(t)
 	n := startNode(t, dir, newFake(), nil)
 	network := &api.Network{Spec: api.NetworkSpec{

@@ -41,6 +41,7 @@ func (c recordedController) Update(_ context.Context, t *api.Task) error {
 // TestTaskReady checks that an operator's withdrawal is stored with the task
 // and reaches its node, without restarting or replacing the task.
 func TestTaskReady(t *testing.T) {
+	t.Parallel()
 	f := &updateRecorder{fakeExecutor: newFake(), ready: map[string]bool{}}
 	n := startNode(t, stateDir(t), f, nil)
 	web := create(t, n, replicas("web", 1))

@@ -249,6 +249,7 @@ func testFollowVolumes(t *testing.T, a *storageNode, nodes map[string]*storageNo
 
 // TestNextLeaderReleasesVolumes restarts the leader while it holds a volume.
 func TestNextLeaderReleasesVolumes(t *testing.T) {
+	t.Parallel()
 	dir, volumes := stateDir(t), newFakeVolumes()
 	change := func(c *Config) { c.Volumes = volumes }
 	n := startNode(t, dir, newFake(), change)
