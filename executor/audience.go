@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"satld/healthcheck"
+	"satld/internal/loop"
 	"satld/internal/sockets"
 	"satld/network"
 )
@@ -43,13 +44,13 @@ func (a *audience) observe(s sockets.Sample, now time.Time) {
 		case c.Unsent > 0:
 			a.used = now
 		case !c.Closed || a.direct(c.Remote.Addr()):
-			a.used = later(a.used, now.Add(-c.Idle))
+			a.used = loop.Later(a.used, now.Add(-c.Idle))
 		case c.Idle < quietTime:
 			own = append(own, c.Idle)
 		}
 	}
 	if len(own) > a.ignored {
-		a.used = later(a.used, now.Add(-slices.Min(own)))
+		a.used = loop.Later(a.used, now.Add(-slices.Min(own)))
 	}
 }
 
@@ -71,7 +72,7 @@ func (a *audience) leavesAt(quiet time.Duration) time.Time {
 	at := a.used.Add(quiet)
 	for _, c := range a.last.Conns {
 		if c.Inbound && c.Unanswered {
-			at = later(at, a.sampled.Add(answerTime-c.Idle))
+			at = loop.Later(at, a.sampled.Add(answerTime-c.Idle))
 		}
 	}
 	return at
@@ -89,11 +90,4 @@ func (a *audience) direct(peer netip.Addr) bool {
 	return slices.ContainsFunc(a.networks, func(at network.Attachment) bool {
 		return at.Addr.Contains(peer) && peer != at.Gateway || at.Addr6.Contains(peer) && peer != at.Gateway6
 	})
-}
-
-func later(a, b time.Time) time.Time {
-	if b.After(a) {
-		return b
-	}
-	return a
 }

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"satld/healthcheck"
+	"satld/internal/loop"
 	"satld/internal/reason"
 	"satld/network"
 	"satld/traffic"
@@ -218,7 +219,7 @@ func (b *backends) await(ctx context.Context, rec Record, done <-chan struct{}, 
 	limited, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	go func() {
-		wait(limited, done, -1)
+		loop.Wait(limited, done, -1)
 		cancel()
 	}()
 	if err := confirm(limited); err != nil && !errors.Is(limited.Err(), context.Canceled) {

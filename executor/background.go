@@ -7,6 +7,8 @@ import (
 	"log/slog"
 	"sync"
 	"time"
+
+	"satld/internal/loop"
 )
 
 // background runs the goroutines of this package. They end with the daemon; containers keep
@@ -26,27 +28,12 @@ func newBackground() *background {
 // retry runs f until it succeeds or the daemon stops. The delays grow to 30 s. what completes
 // the message "cannot ...".
 func (b *background) retry(log *slog.Logger, what string, f func(ctx context.Context) error) {
-	for delay := 100 * time.Millisecond; ; delay = min(2*delay, 30*time.Second) {
+	for delay := range loop.Attempts(b.ctx, 100*time.Millisecond, 30*time.Second) {
 		err := b.bounded(2*killTimeout, f)
 		if err == nil {
 			return
 		}
 		log.Warn("cannot "+what+"; retrying", "in", delay.String(), "err", err)
-		if !b.sleep(delay) {
-			return
-		}
-	}
-}
-
-// sleep waits for d, and reports whether the daemon is still running.
-func (b *background) sleep(d time.Duration) bool {
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-t.C:
-		return true
-	case <-b.ctx.Done():
-		return false
 	}
 }
 
@@ -77,20 +64,12 @@ func withTimeout(ctx context.Context, limit time.Duration, f func(ctx context.Co
 	return f(ctx)
 }
 
-// wait reports whether done is closed within d. A negative d means no limit.
-func wait(ctx context.Context, done <-chan struct{}, d time.Duration) bool {
-	var expired <-chan time.Time
-	if d >= 0 {
-		t := time.NewTimer(d)
-		defer t.Stop()
-		expired = t.C
-	}
-	select {
-	case <-done:
-		return true
-	case <-expired:
-		return false
-	case <-ctx.Done():
-		return false
-	}
+// endsWith returns a context that also ends when done is closed.
+func endsWith(ctx context.Context, done <-chan struct{}) (context.Context, context.CancelFunc) {
+	ctx, cancel := context.WithCancel(ctx)
+	go func() {
+		defer cancel()
+		loop.Wait(ctx, done, -1)
+	}()
+	return ctx, cancel
 }

@@ -16,6 +16,7 @@ import (
 	v1 "github.com/google/go-containerregistry/pkg/v1"
 
 	"satld/image"
+	"satld/internal/loop"
 )
 
 // CommitRequest holds the parameters of `docker commit`.
@@ -85,7 +86,7 @@ func (a *containerAPI) freeze(ctx context.Context, c *Container) (resume func(),
 	if err := a.Pause(running, c.id); err != nil {
 		defer unlock()
 		c.change(func(r *Record) { r.Frozen = false })
-		if wait(ctx, done, endedTimeout) {
+		if loop.Wait(ctx, done, endedTimeout) {
 			return func() {}, nil
 		}
 		return nil, err

@@ -11,6 +11,7 @@ import (
 	"syscall"
 
 	"satld/healthcheck"
+	"satld/internal/loop"
 )
 
 // Container is one container of this node. Its lock guards the record, and is never held
@@ -38,7 +39,7 @@ type Container struct {
 	signalled  syscall.Signal // the last stop signal of this run
 	removing   bool           // a failed removal is being retried
 	requesting bool           // the leader is being asked whether the task may be replaced
-	changed    chan struct{}  // closed and replaced at each change of the record
+	changed    loop.Signal    // at each change of the record
 	unsaved    bool           // the record has changed since the write in the background began
 	written    chan struct{}  // closed when that write is done; nil while there is none
 
@@ -66,7 +67,6 @@ func newContainer(rec Record) *Container {
 		began:    make(chan struct{}),
 		gone:     make(chan struct{}),
 		verdicts: make(chan struct{}, 1),
-		changed:  make(chan struct{}),
 	}
 	c.newRun()
 	return c
@@ -82,10 +82,8 @@ func (c *Container) newRun() {
 
 // renewBegan replaces the channel began if it is closed. The caller holds the lock.
 func (c *Container) renewBegan() {
-	select {
-	case <-c.began:
+	if loop.Closed(c.began) {
 		c.began = make(chan struct{})
-	default:
 	}
 }
 
@@ -123,13 +121,7 @@ func (c *Container) run() (ready, done chan struct{}) {
 func (c *Container) watch() (Record, <-chan struct{}) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.rec, c.changed
-}
-
-// notify wakes the callers of watch. The caller holds the lock.
-func (c *Container) notify() {
-	close(c.changed)
-	c.changed = make(chan struct{})
+	return c.rec, c.changed.Next()
 }
 
 // change applies a change to the record, and wakes the callers of watch.
@@ -137,7 +129,7 @@ func (c *Container) change(change func(*Record)) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	change(&c.rec)
-	c.notify()
+	c.changed.Notify()
 }
 
 // advance moves the container to another state, and applies change to the record if it is not
@@ -153,7 +145,7 @@ func (c *Container) advance(to State, change func(*Record)) error {
 	if change != nil {
 		change(&c.rec)
 	}
-	c.notify()
+	c.changed.Notify()
 	return nil
 }
 
@@ -164,7 +156,7 @@ func (c *Container) enter(next phase, reason string) bool {
 	if !c.rec.enter(next, reason) {
 		return false
 	}
-	c.notify()
+	c.changed.Notify()
 	return true
 }
 
@@ -183,18 +175,13 @@ func (c *Container) addVerdict(t healthcheck.Transition) {
 	c.mu.Lock()
 	c.pending = append(c.pending, t)
 	c.mu.Unlock()
-	select {
-	case c.verdicts <- struct{}{}:
-	default:
-	}
+	loop.Nudge(c.verdicts)
 }
 
 // closeOnce closes a channel that may be closed already. The caller holds the lock that
 // guards it.
 func closeOnce(ch chan struct{}) {
-	select {
-	case <-ch:
-	default:
+	if !loop.Closed(ch) {
 		close(ch)
 	}
 }

@@ -217,7 +217,7 @@ func (c *controller) endError(ctr *Container) error {
 	case rec.failure() != "":
 		return &exitError{code: rec.ExitCode, cause: fmt.Errorf("%w%s", errUnhealthy, trimUnhealthy(rec.failure())), status: containerStatus(ctr)}
 	case c.task.JobIteration != nil && rec.ExitCode == 0: // it may have completed before the shutdown, and must not run twice
-	case reason.MachineRestarted.In(rec.Error):
+	case rec.Error == reason.MachineRestarted.String():
 		return &exitError{code: rec.ExitCode, cause: errMachineRestarted, status: containerStatus(ctr)}
 	case rec.ExitCode != 0:
 		var cause error

@@ -5,6 +5,8 @@ package executor
 import (
 	"context"
 	"time"
+
+	"satld/internal/loop"
 )
 
 const (
@@ -68,8 +70,8 @@ func (s *supervisor) resumeDelivery(c *Container) {
 func (s *supervisor) deliver(c *Container, limit time.Duration) {
 	rec, by := c.record(), time.Now().Add(limit)
 	id, log := rec.runtimeID(), s.log.with(rec)
-	for poll, sending := deliveryPollMin, true; sending; poll = min(2*poll, deliveryPollMax) {
-		if !s.bg.sleep(min(poll, time.Until(by))) {
+	for poll, sending := deliveryPollMin, true; sending; poll = loop.Double(poll, deliveryPollMin, deliveryPollMax) {
+		if !loop.Sleep(s.bg.ctx, min(poll, time.Until(by))) {
 			return
 		}
 		if sending = s.sending(s.bg.ctx, rec); sending && !time.Now().Before(by) {

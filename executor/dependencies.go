@@ -12,6 +12,7 @@ import (
 	"golang.org/x/sync/semaphore"
 
 	storelimits "satld/internal/limits"
+	"satld/internal/loop"
 )
 
 // dependencies holds the secrets and configs that the cluster sent to this node for its tasks.
@@ -20,25 +21,18 @@ type dependencies struct {
 	mu      sync.Mutex // guards the fields below, and reads of several secrets and configs
 	secrets secretReceiver
 	configs configReceiver
-	sent    bool          // a manager has sent the full set
-	changed chan struct{} // closed and replaced at each change
+	sent    bool // a manager has sent the full set
+	changed loop.Signal
 
 	expanding *semaphore.Weighted // the bytes that starting tasks may hold in expanded templates
 }
 
 func newDependencies() *dependencies {
-	d := &dependencies{changed: make(chan struct{}), expanding: semaphore.NewWeighted(storelimits.TaskFiles.Bytes)}
+	d := &dependencies{expanding: semaphore.NewWeighted(storelimits.TaskFiles.Bytes)}
 	allSecrets, allConfigs := secrets.NewManager(), configs.NewManager()
 	d.secrets = secretReceiver{allSecrets, &receiver[api.Secret]{d: d, all: allSecrets}}
 	d.configs = configReceiver{allConfigs, &receiver[api.Config]{d: d, all: allConfigs}}
 	return d
-}
-
-// notify wakes goroutines that wait for a secret or config. The caller holds the lock.
-func (d *dependencies) notify() {
-	d.sent = true
-	close(d.changed)
-	d.changed = make(chan struct{})
 }
 
 // Secrets receives secrets from SwarmKit's agent. It implements exec.SecretsProvider.
@@ -83,9 +77,9 @@ func (t *receiver[T]) Add(more ...T) {
 	if t.replace {
 		t.all.Reset()
 	}
-	t.replace = false
+	t.replace, t.d.sent = false, true
 	t.all.Add(more...)
-	t.d.notify()
+	t.d.changed.Notify()
 }
 
 func (t *receiver[T]) Remove(ids []string) { t.all.Remove(ids) }

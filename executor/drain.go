@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"satld/healthcheck"
+	"satld/internal/loop"
 	"satld/internal/sockets"
 	"satld/network"
 )
@@ -75,12 +76,10 @@ func (s *supervisor) leave(ctx context.Context, c *Container, o stopOptions, don
 		d.sample(ctx)
 		d.follow(ctx, settleQuiet, settleQuiet, time.Now().Add(settleBound))
 	}
-	select {
-	case <-done:
+	if loop.Closed(done) {
 		return true, nil
-	default:
-		return false, ctx.Err()
 	}
+	return false, ctx.Err()
 }
 
 func (s *supervisor) newDeparture(c *Container, done <-chan struct{}) *departure {
@@ -116,7 +115,7 @@ func (d *departure) drain(ctx context.Context, o stopOptions) (handOver bool) {
 	d.pause(ctx, rest-quietTime)
 	d.sample(ctx)
 	if o.follow && d.audience.last.Datagrams > 0 {
-		by = later(by, begun.Add(datagramTime))
+		by = loop.Later(by, begun.Add(datagramTime))
 	}
 	if rest := time.Until(by); rest > 0 {
 		d.pause(ctx, rest)
@@ -185,12 +184,7 @@ func (d *departure) sample(ctx context.Context) {
 // pause waits for the given time. It returns false if the run is done or ctx has ended.
 func (d *departure) pause(ctx context.Context, length time.Duration) bool {
 	if length > 0 {
-		wait(ctx, d.done, length)
+		loop.Wait(ctx, d.done, length)
 	}
-	select {
-	case <-d.done:
-		return false
-	default:
-		return ctx.Err() == nil
-	}
+	return !loop.Closed(d.done) && ctx.Err() == nil
 }

@@ -14,6 +14,7 @@ import (
 	"satld/image"
 	"satld/internal/events"
 	"satld/internal/fstree"
+	"satld/internal/loop"
 	"satld/jail"
 	"satld/network"
 	"satld/traffic"
@@ -180,12 +181,7 @@ func newExecutor(cfg Config) (*Executor, *adoption) {
 // work, but not longer than closeTimeout, because a disk may hang.
 func (e *Executor) Close() {
 	e.bg.stop()
-	done := make(chan struct{})
-	go func() {
-		defer close(done)
-		e.bg.Wait()
-	}()
-	if !wait(context.Background(), done, closeTimeout) {
+	if !loop.Wait(context.Background(), loop.Go(e.bg.Wait), closeTimeout) {
 		e.taskExecutor.log.Warn("stopping with unfinished work; the next daemon continues it", "waited", closeTimeout.String())
 	}
 }

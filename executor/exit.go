@@ -72,7 +72,7 @@ func (s *supervisor) handleExit(c *Container, id string, exit jail.Exit) {
 func (c *Container) end(exit jail.Exit, rebooted bool) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	defer c.notify()
+	defer c.changed.Notify()
 	r := &c.rec
 	c.exit.code = exit.Code
 	r.Finished, r.ExitCode, r.OOMKilled = exit.At, exit.Code, exit.OOMKilled

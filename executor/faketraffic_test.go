@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"satld/internal/loop"
 	"satld/traffic"
 )
 
@@ -58,7 +59,7 @@ func (f *fakeTraffic) Flush(ctx context.Context) error {
 	f.mu.Lock()
 	stuck := time.Until(f.stuckUntil)
 	f.mu.Unlock()
-	wait(ctx, nil, max(stuck, 0))
+	loop.Sleep(ctx, max(stuck, 0))
 	return ctx.Err()
 }
 
@@ -75,7 +76,7 @@ func (f *fakeTraffic) SetStage(id string, stage traffic.Stage) {
 func (f *fakeTraffic) Confirm(ctx context.Context) error {
 	defer f.j.add("confirm")
 	if f.peersNeed > 0 {
-		wait(ctx, nil, f.peersNeed)
+		loop.Sleep(ctx, f.peersNeed)
 	}
 	return f.Flush(ctx)
 }

@@ -3,6 +3,7 @@
 package executor
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"net/netip"
@@ -15,6 +16,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"satld/internal/loop"
 	"satld/internal/platform"
 	"satld/network"
 	"satld/swarmspec"
@@ -120,7 +122,7 @@ func (m *networkSetup) requestAddress(ctx context.Context, rec Record, e Endpoin
 			if addr, err := m.leader.AttachContainer(ctx, e.NetworkID, rec.ID, kept); status.Code(err) != codes.FailedPrecondition {
 				return addr, err
 			}
-			wait(ctx, nil, keptRetry)
+			loop.Sleep(ctx, keptRetry)
 		}
 	}
 	return m.leader.AttachContainer(ctx, e.NetworkID, rec.ID, e.Wanted)
@@ -240,8 +242,6 @@ func (m *networkSetup) awaitOverlay(ctx context.Context, of *api.Network) error 
 func (m *networkSetup) await(ctx context.Context, id, name string) error {
 	ctx, cancel := context.WithTimeout(ctx, overlayTimeout)
 	defer cancel()
-	tick := time.NewTicker(overlayPoll)
-	defer tick.Stop()
 	var overlap error // the network may have the subnet of a removed one, whose containers are still stopping
 	for {
 		if have, known := m.networks.Get(id); known && have.VNI != 0 {
@@ -257,13 +257,8 @@ func (m *networkSetup) await(ctx context.Context, id, name string) error {
 			}
 			overlap = err
 		}
-		select {
-		case <-tick.C:
-		case <-ctx.Done():
-			if overlap != nil {
-				return overlap
-			}
-			return fmt.Errorf("this node has no address in overlay network %s yet: %w", name, ctx.Err())
+		if !loop.Sleep(ctx, overlayPoll) {
+			return cmp.Or(overlap, fmt.Errorf("this node has no address in overlay network %s yet: %w", name, ctx.Err()))
 		}
 	}
 }

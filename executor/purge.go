@@ -15,6 +15,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"satld/internal/loop"
 	"satld/jail"
 )
 
@@ -33,11 +34,11 @@ var errDying = errors.New("its jail is still dying and holds its root and interf
 // The error names it, and its record and root remain for the next Purge.
 // network.Manager.Destroy removes the interfaces of containers without a record.
 func Purge(ctx context.Context, stateDir string, rt jail.Runtime, images Images, networks Networks) error {
-	bg := &background{ctx: ctx}
-	r := &remover{runtime: rt, images: images, networks: networks, records: &recordStore{dir: filepath.Join(stateDir, "executor")}, bg: bg}
+	r := &remover{runtime: rt, images: images, networks: networks, records: &recordStore{dir: filepath.Join(stateDir, "executor")}, bg: &background{ctx: ctx}}
 	remaining, listErr := r.purgeable(ctx)
 	var failures map[string]error
-	for progress, wait := time.Now(), jailPollMin; ; wait = min(2*wait, jailPollMax) {
+	progress := time.Now()
+	for range loop.Attempts(ctx, jailPollMin, jailPollMax) {
 		before := len(remaining)
 		failures = r.purgeAll(remaining)
 		for id := range remaining {
@@ -48,7 +49,7 @@ func Purge(ctx context.Context, stateDir string, rt jail.Runtime, images Images,
 		if len(remaining) < before {
 			progress = time.Now()
 		}
-		if len(remaining) == 0 || time.Since(progress) >= purgeTimeout || !bg.sleep(wait) {
+		if len(remaining) == 0 || time.Since(progress) >= purgeTimeout {
 			break
 		}
 	}

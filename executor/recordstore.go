@@ -4,6 +4,8 @@ package executor
 
 import (
 	"context"
+
+	"satld/internal/loop"
 )
 
 // recordStore keeps the records of containers on disk.
@@ -77,7 +79,7 @@ func (s *recordStore) awaitSaved(ctx context.Context, c *Container, done <-chan 
 	if written == nil {
 		return false, nil
 	}
-	if !wait(ctx, written, slowDiskAfter) && ctx.Err() == nil {
+	if !loop.Wait(ctx, written, slowDiskAfter) && ctx.Err() == nil {
 		s.log.with(c.record()).Warn("slow disk: stop signal delayed")
 	}
 	select {

@@ -15,6 +15,7 @@ import (
 	dockerevents "github.com/docker/docker/api/types/events"
 
 	"satld/internal/fstree"
+	"satld/internal/loop"
 	"satld/jail"
 )
 
@@ -129,7 +130,7 @@ const (
 // awaitJailGone returns when no jail of that name is left, or the daemon stops.
 func (r *remover) awaitJailGone(log *slog.Logger, id string) {
 	begun, warned := time.Now(), false
-	for poll := jailPollMin; ; poll = min(2*poll, jailPollMax) {
+	for range loop.Attempts(r.bg.ctx, jailPollMin, jailPollMax) {
 		var left bool
 		err := r.bg.bounded(killTimeout, func(ctx context.Context) (err error) {
 			left, err = r.jailRemains(ctx, id)
@@ -144,9 +145,6 @@ func (r *remover) awaitJailGone(log *slog.Logger, id string) {
 		case !warned && time.Since(begun) >= jailWarnAfter:
 			warned = true
 			log.Warn("jail still dying; its root is removed afterwards", "jail", id, "since", begun)
-		}
-		if !r.bg.sleep(poll) {
-			return
 		}
 	}
 }
@@ -237,7 +235,7 @@ func (r *remover) erase(ctx context.Context, c *Container, run string) error {
 		return r.eraseOutput(ctx, c, run)
 	}
 	r.bg.Go(func() {
-		if wait(r.bg.ctx, done, -1) { // otherwise the next daemon finds the record, and continues
+		if loop.Wait(r.bg.ctx, done, -1) { // otherwise the next daemon finds the record, and continues
 			r.bg.retry(r.log.with(c.record()), "remove output of container", func(ctx context.Context) error { return r.eraseOutput(ctx, c, run) })
 		}
 	})

@@ -5,6 +5,8 @@ package executor
 import (
 	"context"
 	"time"
+
+	"satld/internal/loop"
 )
 
 const (
@@ -59,7 +61,7 @@ func (s *supervisor) awaitPermission(c *Container) {
 			}
 			return
 		}
-		if wait(s.bg.ctx, done, permissionInterval) || s.bg.ctx.Err() != nil {
+		if loop.Wait(s.bg.ctx, done, permissionInterval) || s.bg.ctx.Err() != nil {
 			return
 		}
 	}
@@ -84,6 +86,6 @@ func (c *Container) beginReplacement() bool {
 		return false
 	}
 	c.rec.beginStop(c.rec.plannedStop(), "")
-	c.notify()
+	c.changed.Notify()
 	return true
 }

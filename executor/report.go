@@ -18,6 +18,7 @@ import (
 
 	"satld/healthcheck"
 	"satld/internal/atomicfile"
+	"satld/internal/loop"
 	"satld/jail"
 )
 
@@ -184,7 +185,7 @@ func (rep *reporter) deliver(rec Record, report []byte, written <-chan struct{})
 		case err != nil && rep.bg.ctx.Err() != nil:
 			return // the next daemon continues
 		case err != nil && !permanent(err) && time.Since(begun) < deliverFor:
-			rep.bg.sleep(deliverInterval)
+			loop.Sleep(rep.bg.ctx, deliverInterval)
 			continue
 		case err != nil:
 			log.Warn("cannot deliver report of failed task", "err", err)

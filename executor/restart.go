@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/docker/docker/api/types/container"
+
+	"satld/internal/loop"
 )
 
 // Docker's delays between the end of a container and its restart by its policy. Each is twice the
@@ -60,7 +62,7 @@ func (r *Record) planRestart(ran time.Duration, rebooted bool, now time.Time) bo
 
 // delayRestart records when the next attempt to restart the container is due.
 func (r *Record) delayRestart(now time.Time) {
-	r.RestartDelay = min(max(2*r.RestartDelay, minRestartDelay), maxRestartDelay)
+	r.RestartDelay = loop.Double(r.RestartDelay, minRestartDelay, maxRestartDelay)
 	r.RestartAt = now.Add(r.RestartDelay)
 }
 

@@ -9,6 +9,7 @@ import (
 
 	dockerevents "github.com/docker/docker/api/types/events"
 
+	"satld/internal/loop"
 	"satld/jail"
 )
 
@@ -30,7 +31,7 @@ func (s *supervisor) restartWhenDue(c *Container) {
 			return
 		}
 		if rest := remaining(rec.RestartAt, maxRestartDelay); rest > 0 {
-			wait(s.bg.ctx, changed, rest)
+			loop.Wait(s.bg.ctx, changed, rest)
 			continue
 		}
 		s.awaitNeeded(rec)
@@ -90,7 +91,7 @@ func (s *supervisor) awaitNeeded(r Record) {
 			if !comes {
 				break
 			}
-			wait(ctx, changed, neededTimeout)
+			loop.Wait(ctx, changed, neededTimeout)
 		}
 	}
 }
@@ -101,7 +102,7 @@ func (s *supervisor) awaitNeeded(r Record) {
 func (c *Container) willRestart() (bool, <-chan struct{}) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.rec.State == Restarting || c.rec.State.Live() && c.pid == 0, c.changed
+	return c.rec.State == Restarting || c.rec.State.Live() && c.pid == 0, c.changed.Next()
 }
 
 // stopForClient stops a container because a client asked for it, so that its restart policy does not
@@ -152,7 +153,7 @@ func (c *Container) keepStopped(stop bool) State {
 	defer c.mu.Unlock()
 	if c.rec.State == Restarting || stop && c.rec.State.Live() {
 		c.rec.ManuallyStopped = true
-		c.notify()
+		c.changed.Notify()
 	}
 	return c.rec.State
 }

@@ -13,6 +13,8 @@ import (
 	cerrdefs "github.com/containerd/errdefs"
 	dockerevents "github.com/docker/docker/api/types/events"
 	"github.com/moby/sys/signal"
+
+	"satld/internal/loop"
 )
 
 // stopOptions says how to stop a container.
@@ -105,7 +107,7 @@ func (s *supervisor) stop(ctx context.Context, c *Container, o stopOptions) erro
 		return err
 	}
 	grace := s.sendStopSignal(ctx, c, o)
-	if !wait(ctx, done, grace) {
+	if !loop.Wait(ctx, done, grace) {
 		if ctx.Err() != nil {
 			return ctx.Err()
 		}
@@ -189,7 +191,7 @@ func (s *supervisor) kill(ctx context.Context, c *Container, done <-chan struct{
 	deadline := time.Now().Add(killTimeout)
 	for {
 		err := s.runtime.Kill(ctx, c.runtimeID(), int(syscall.SIGKILL))
-		if wait(ctx, done, time.Second) {
+		if loop.Wait(ctx, done, time.Second) {
 			return nil
 		}
 		if ctx.Err() != nil {

@@ -5,6 +5,8 @@ package executor
 import (
 	"context"
 	"fmt"
+
+	"satld/internal/loop"
 )
 
 func errStuck(c *Container) error {
@@ -18,17 +20,13 @@ func (s *supervisor) abandon(c *Container) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	rec := c.rec
-	if rec.TaskID == "" {
+	if rec.TaskID == "" || loop.Closed(c.stuck) {
 		return
 	}
-	select {
-	case <-c.stuck:
-	default:
-		close(c.stuck)
-		s.bg.Go(func() {
-			s.bg.retry(s.log.with(rec), "end abandoned task", func(ctx context.Context) error { return s.runtime.Delete(ctx, rec.runtimeID()) })
-		})
-	}
+	close(c.stuck)
+	s.bg.Go(func() {
+		s.bg.retry(s.log.with(rec), "end abandoned task", func(ctx context.Context) error { return s.runtime.Delete(ctx, rec.runtimeID()) })
+	})
 }
 
 // abandoned returns a channel that abandon closes.

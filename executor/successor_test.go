@@ -7,6 +7,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"satld/internal/loop"
 )
 
 // laggingTraffic spans a node that learns of a stop only after lag.
@@ -16,7 +18,7 @@ type laggingTraffic struct {
 }
 
 func (l laggingTraffic) AnnounceStop(ctx context.Context, _ string) error {
-	wait(ctx, nil, l.lag)
+	loop.Sleep(ctx, l.lag)
 	return ctx.Err()
 }
 

@@ -134,7 +134,7 @@ func (e *taskExecutor) updateLabels(c *Container, t *api.Task) bool {
 		before.FailOpen == c.rec.FailOpen && before.NotReadyNames == c.rec.NotReadyNames && before.ReplaceLimited == c.rec.ReplaceLimited &&
 		slices.Equal(before.Ports, c.rec.Ports)
 	if !same {
-		c.notify()
+		c.changed.Notify()
 	}
 	rec := c.rec
 	c.mu.Unlock()
@@ -169,9 +169,7 @@ func (e *taskExecutor) Configure(ctx context.Context, node *api.Node) error {
 	for _, c := range e.registry.all() {
 		if rec := c.record(); rec.State.Live() && rec.TaskID != "" {
 			e.bg.Go(func() {
-				c.mu.Lock()
-				c.notify()
-				c.mu.Unlock()
+				c.changed.Notify()
 				e.backends.update(context.WithoutCancel(e.bg.ctx), c)
 			})
 		}

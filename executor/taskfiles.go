@@ -98,7 +98,7 @@ func (c *controller) awaitFiles(ctx context.Context, use func(*api.ContainerSpec
 	var gone <-chan time.Time
 	for {
 		d.mu.Lock()
-		missing, changed, sent := firstMissing(spec, given), d.changed, d.sent
+		missing, changed, sent := firstMissing(spec, given), d.changed.Next(), d.sent
 		if missing == "" {
 			err := use(spec, given)
 			d.mu.Unlock()
@@ -109,9 +109,7 @@ func (c *controller) awaitFiles(ctx context.Context, use func(*api.ContainerSpec
 		case !sent:
 			c.log().Info("waiting for a manager to send secrets and configs", "missing", missing)
 		case gone == nil:
-			timer := time.NewTimer(dependencyTimeout)
-			defer timer.Stop()
-			gone = timer.C
+			gone = time.After(dependencyTimeout)
 		}
 		select {
 		case <-changed:

@@ -11,6 +11,7 @@ import (
 	"github.com/moby/swarmkit/v2/agent/exec"
 	"github.com/moby/swarmkit/v2/api"
 
+	"satld/internal/loop"
 	"satld/jail"
 )
 
@@ -36,9 +37,7 @@ func (c *controller) Logs(ctx context.Context, publisher exec.LogPublisher, opti
 		if !q.Follow || c.stopped.Load() {
 			return nil // it has no output
 		}
-		select {
-		case <-time.After(logPoll):
-		case <-ctx.Done():
+		if !loop.Sleep(ctx, logPoll) {
 			return ctx.Err()
 		}
 	}
@@ -86,10 +85,7 @@ func logQuery(o api.LogSubscriptionOptions, now time.Time) (q jail.LogQuery, err
 		q.Tail = int(-o.Tail - 1)
 	}
 	if q.Tail == 0 && q.Follow { // new lines only
-		q.Tail = -1
-		if q.Since.Before(now) {
-			q.Since = now
-		}
+		q.Tail, q.Since = -1, loop.Later(q.Since, now)
 	}
 	return q, nil
 }

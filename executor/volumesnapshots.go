@@ -245,13 +245,3 @@ func (s *volumeSnapshots) writers(name string) []*Container {
 		}
 	}, func(a, b *Container) int { return cmp.Compare(a.id, b.id) })
 }
-
-// endsWith returns a context that also ends when done is closed.
-func endsWith(ctx context.Context, done <-chan struct{}) (context.Context, context.CancelFunc) {
-	ctx, cancel := context.WithCancel(ctx)
-	go func() {
-		defer cancel()
-		wait(ctx, done, -1)
-	}()
-	return ctx, cancel
-}

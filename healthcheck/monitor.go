@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
+
+	"satld/internal/loop"
 )
 
 // Options configure a Monitor. Every field may be zero.
@@ -193,10 +195,7 @@ func (m *Monitor) update(id string, do func(c *watched, now time.Time)) (task st
 // have the order of the registry's changes.
 func (m *Monitor) enqueue(command func(now time.Time)) {
 	m.commands = append(m.commands, command)
-	select {
-	case m.nudge <- struct{}{}:
-	default:
-	}
+	loop.Nudge(m.nudge)
 }
 
 // await waits until the loop has sent the attempt in flight, and then until

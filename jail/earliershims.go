@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"satld/internal/loop"
 	"satld/jail/shim"
 )
 
@@ -111,14 +112,14 @@ func (l *shimLink) attend(ctx context.Context, e *earlierShim) {
 	defer cancel()
 	helpers.Go(func() { e.Watch(ctx, l.changed) })
 	helpers.Go(func() {
-		for pause(ctx, retireInterval) && l.dir.Runs(e.generation) {
+		for loop.Sleep(ctx, retireInterval) && l.dir.Runs(e.generation) {
 			if _, err := e.Quit(ctx); err != nil && ctx.Err() == nil {
 				l.log.Debug("cannot end earlier shim", "err", err)
 			}
 		}
 	})
 	const minWait = 10 * time.Millisecond
-	for wait := minWait; !e.replaced.Load() && pause(ctx, wait); wait = min(2*wait, retireInterval) {
+	for wait := minWait; !e.replaced.Load() && loop.Sleep(ctx, wait); wait = loop.Double(wait, minWait, retireInterval) {
 		if l.replace(ctx, e) {
 			continue
 		}
@@ -127,15 +128,5 @@ func (l *shimLink) attend(ctx context.Context, e *earlierShim) {
 			l.changes.notifyAll() // containers may have ended unnoticed
 		}, l.changes.notify)
 		l.log.Debug("events of earlier shim ended", "err", err)
-	}
-}
-
-// pause waits for d, and reports whether ctx is still active.
-func pause(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-time.After(d):
-		return true
-	case <-ctx.Done():
-		return false
 	}
 }

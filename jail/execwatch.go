@@ -3,9 +3,11 @@
 package jail
 
 import (
+	"context"
 	"os"
 	"time"
 
+	"satld/internal/loop"
 	"satld/jail/shim"
 )
 
@@ -33,14 +35,10 @@ func (w *execWatch) isCommand(name string) bool {
 
 // pollExec implements awaitExec by polling.
 func pollExec(pid int, w *execWatch, ended <-chan struct{}) bool {
-	for pause := time.Millisecond; ; pause = min(pause*2, 20*time.Millisecond) {
-		if w.isCommand(shim.Comm(pid)) {
-			return true
-		}
-		select {
-		case <-ended:
+	for pauses := loop.Backoff(time.Millisecond, 20*time.Millisecond); !w.isCommand(shim.Comm(pid)); {
+		if loop.Wait(context.Background(), ended, pauses.NextBackOff()) {
 			return false
-		case <-time.After(pause):
 		}
 	}
+	return true
 }

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"time"
 
+	"satld/internal/loop"
 	"satld/jail/shim"
 )
 
@@ -75,9 +76,7 @@ func (e *exits) AwaitGone(ctx context.Context, id string) error {
 		if _, live, err := e.dir.live(id); err != nil || !live {
 			return err
 		}
-		select {
-		case <-changes:
-		case <-ctx.Done():
+		if !loop.Wait(ctx, changes, -1) {
 			return ctx.Err()
 		}
 	}

@@ -19,6 +19,7 @@ import (
 
 	"github.com/containerd/errdefs"
 
+	"satld/internal/loop"
 	"satld/jail/reap"
 	"satld/jail/shim"
 )
@@ -224,7 +225,7 @@ func (h *freebsdHost) cleanUp(ctx context.Context, id string) error {
 		h.logFailure(id, err)
 	}
 	if err != nil || left {
-		h.sweepSoon()
+		loop.Nudge(h.soon)
 	}
 	return nil
 }
@@ -271,7 +272,8 @@ func commOf(path string) string {
 // means that a record says that the jail is ours; otherwise its path must say so.
 func (h *freebsdHost) endProcesses(ctx context.Context, id string, ours bool) error {
 	var removeErr error
-	for wait := 5 * time.Millisecond; ; wait = min(2*wait, 250*time.Millisecond) {
+	for pauses := loop.Backoff(5*time.Millisecond, 250*time.Millisecond); ; {
+		wait := pauses.NextBackOff()
 		reap.Orphans()
 		all, err := h.tool.jails(ctx)
 		if err != nil {
@@ -293,9 +295,7 @@ func (h *freebsdHost) endProcesses(ctx context.Context, id string, ours bool) er
 		if j.dying && len(pids) == 0 {
 			return nil
 		}
-		select {
-		case <-time.After(wait):
-		case <-ctx.Done():
+		if !loop.Sleep(ctx, wait) {
 			return fmt.Errorf("remove jail %s with processes %v: %w", id, pids, errors.Join(ctx.Err(), removeErr))
 		}
 	}

@@ -17,6 +17,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"satld/internal/loop"
 	"satld/jail/cgroup"
 	"satld/jail/seccomp"
 )
@@ -158,10 +159,7 @@ func removeGroups(ctx context.Context, path string) error {
 		return err
 	}
 	for _, dir := range dirs {
-		for wait := time.Millisecond; ; wait = min(2*wait, 100*time.Millisecond) {
-			if _, err := os.Lstat(dir); errors.Is(err, fs.ErrNotExist) {
-				break
-			}
+		for pauses := loop.Backoff(time.Millisecond, 100*time.Millisecond); mayExist(dir); {
 			pids, err := cgroup.Procs(dir)
 			if err != nil {
 				return err
@@ -172,9 +170,7 @@ func removeGroups(ctx context.Context, path string) error {
 			if err := removeGroupTree(dir); err == nil {
 				break
 			}
-			select {
-			case <-time.After(wait):
-			case <-ctx.Done():
+			if !loop.Sleep(ctx, pauses.NextBackOff()) {
 				return fmt.Errorf("remove cgroup %s with processes %v: %w", dir, pids, ctx.Err())
 			}
 		}

@@ -2,7 +2,11 @@
 
 package jail
 
-import "sync"
+import (
+	"sync"
+
+	"satld/internal/loop"
+)
 
 // notifier wakes goroutines that wait for a change of a container's state. They must then read
 // the state again.
@@ -53,9 +57,6 @@ func (n *notifier) notifyAll() {
 
 func wake(subscribers map[chan struct{}]struct{}) {
 	for ch := range subscribers {
-		select {
-		case ch <- struct{}{}:
-		default: // already notified
-		}
+		loop.Nudge(ch)
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"io"
 	"time"
 
+	"satld/internal/loop"
 	"satld/jail/logfile"
 	"satld/jail/shim"
 )
@@ -67,10 +68,7 @@ func (f *follower) connect(ctx context.Context) error {
 		if shimErr, _ := holder.Unavailable(); err != nil && shimErr != nil {
 			return err
 		}
-		select {
-		case <-time.After(interval):
-		case <-ctx.Done():
-		}
+		loop.Sleep(ctx, interval)
 	}
 	return ctx.Err()
 }

@@ -7,6 +7,8 @@ import (
 	"io"
 	"sync"
 	"time"
+
+	"satld/internal/loop"
 )
 
 // prober runs probes in containers: satl-init in the container's namespaces on
@@ -91,9 +93,7 @@ func (ps *probes) abort(ctx context.Context, id string) error {
 	}
 	ps.mu.Unlock()
 	for _, end := range ends {
-		select {
-		case <-end:
-		case <-ctx.Done():
+		if !loop.Wait(ctx, end, -1) {
 			return ctx.Err()
 		}
 	}

@@ -11,6 +11,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"satld/internal/loop"
 	"satld/jail/cgroup"
 )
 
@@ -55,12 +56,7 @@ func (e nsEntry) fork(attr *syscall.ProcAttr) (int, error) {
 		if unix.Gettid() == os.Getpid() {
 			// The main thread cannot end, and /proc/self shows its namespaces. While
 			// it is locked here, the next goroutine gets another thread.
-			again := make(chan struct{})
-			go func() {
-				defer close(again)
-				enter()
-			}()
-			<-again
+			<-loop.Go(enter)
 			runtime.UnlockOSThread()
 			return
 		}

@@ -16,6 +16,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"satld/internal/loop"
 	"satld/jail/cgroup"
 	"satld/jail/entry"
 	"satld/jail/shim"
@@ -134,9 +135,7 @@ func (h *helper) runCommand(kill context.Context, req *entry.Request, started fu
 	reaped := make(chan struct{})
 	defer func() {
 		h.control.Close()
-		select {
-		case <-reaped:
-		case <-time.After(killLimit):
+		if !loop.Wait(context.Background(), reaped, killLimit) {
 			err = fmt.Errorf("satl-init did not die within %v", killLimit)
 		}
 	}()

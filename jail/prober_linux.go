@@ -16,6 +16,7 @@ import (
 	specs "github.com/opencontainers/runtime-spec/specs-go"
 	"golang.org/x/sys/unix"
 
+	"satld/internal/loop"
 	"satld/jail/cgroup"
 	"satld/jail/entry"
 	"satld/jail/seccomp"
@@ -212,11 +213,7 @@ func (p *nsProber) attempt(kill context.Context, t *target, argv []string, out i
 	if err != nil {
 		return -1, err
 	}
-	drained := make(chan struct{})
-	go func() {
-		defer close(drained)
-		copyPipe(out, r)
-	}()
+	drained := loop.Go(func() { copyPipe(out, r) })
 	code, err = h.runCommand(kill, request(t, argv, leaf, h.tasks), started, leaf)
 	// The probe's processes are dead. Only a process that they passed the pipe to could
 	// still hold it open, so do not wait for long.

@@ -13,6 +13,7 @@ import (
 	"syscall"
 	"time"
 
+	"satld/internal/loop"
 	"satld/jail/reap"
 	"satld/jail/shim"
 )
@@ -105,16 +106,8 @@ func (p *ocijailProber) attempt(kill context.Context, argv []string, out io.Writ
 		return -1, err
 	}
 	output := newHeldOutput(out)
-	drained := make(chan struct{})
-	go func() {
-		defer close(drained)
-		copyPipe(output, r)
-	}()
-	ended := make(chan struct{})
-	go func() {
-		defer close(ended)
-		reap.AwaitEnd(pid)
-	}()
+	drained := loop.Go(func() { copyPipe(output, r) })
+	ended := loop.Go(func() { reap.AwaitEnd(pid) })
 	var watching sync.WaitGroup
 	begin := sync.OnceFunc(func() {
 		output.release()
@@ -188,17 +181,8 @@ func launch(argv []string, out *os.File) (pid int, err error) {
 // awaitProbe waits until the probe has ended. After it was killed, it waits no longer
 // than killLimit.
 func awaitProbe(kill context.Context, ended <-chan struct{}) error {
-	select {
-	case <-ended:
+	if loop.Wait(kill, ended, -1) || loop.Wait(context.Background(), ended, killLimit) {
 		return nil
-	case <-kill.Done():
 	}
-	late := time.NewTimer(killLimit)
-	defer late.Stop()
-	select {
-	case <-ended:
-		return nil
-	case <-late.C:
-		return fmt.Errorf("probe did not die within %v", killLimit)
-	}
+	return fmt.Errorf("probe did not die within %v", killLimit)
 }

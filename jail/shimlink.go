@@ -15,6 +15,7 @@ import (
 	"syscall"
 	"time"
 
+	"satld/internal/loop"
 	"satld/jail/shim"
 )
 
@@ -106,12 +107,12 @@ func (l *shimLink) listen(ctx context.Context, listening func()) {
 		l.log.Warn("shim ended: starting another", "err", err)
 		if err := l.ensure(ctx); err != nil && ctx.Err() == nil {
 			l.log.Error("cannot start shim", "err", err)
-			wait = min(2*wait, maxWait)
+			wait = loop.Double(wait, minWait, maxWait)
 			if time.Since(gone) > l.Timeout() && l.MarkUnavailable(fmt.Errorf("no shim is running and none can be started: %w", err)) {
 				l.changes.notifyAll()
 			}
 		}
-		pause(ctx, wait)
+		loop.Sleep(ctx, wait)
 	}
 }
 
@@ -236,7 +237,7 @@ func (l *shimLink) awaitEnd(ctx context.Context, g shim.Generation) bool {
 	ctx, cancel := context.WithTimeout(ctx, shimEndLimit)
 	defer cancel()
 	for l.dir.Runs(g) {
-		if !pause(ctx, 2*time.Millisecond) {
+		if !loop.Sleep(ctx, 2*time.Millisecond) {
 			return false
 		}
 	}

@@ -29,7 +29,7 @@ type jailSweeper struct {
 	memory  jailMemory
 	tool    tool
 	log     *slog.Logger
-	soon    chan struct{} // see sweepSoon
+	soon    chan struct{} // a nudge makes work sweep within sweepInterval
 
 	mu          sync.Mutex           // held during a sweep; guards:
 	warnedDying map[string]bool      // by jail: whether it was logged as still dying
@@ -74,14 +74,6 @@ func (s *jailSweeper) work(ctx context.Context) {
 			}
 		}
 		timer.Reset(time.Until(due))
-	}
-}
-
-// sweepSoon makes work sweep within sweepInterval.
-func (s *jailSweeper) sweepSoon() {
-	select {
-	case s.soon <- struct{}{}:
-	default:
 	}
 }
 

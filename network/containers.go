@@ -16,6 +16,7 @@ import (
 	"github.com/containerd/errdefs"
 
 	"satld/internal/keylock"
+	"satld/internal/loop"
 )
 
 // containers connects containers to networks. Work on one container is done by
@@ -82,9 +83,7 @@ func (c *containers) lease(ctx context.Context, containerID string, places []Pla
 		if err != nil || wait == 0 {
 			return at, joined, !has, err
 		}
-		select {
-		case <-time.After(wait):
-		case <-ctx.Done():
+		if !loop.Sleep(ctx, wait) {
 			return nil, nil, false, fmt.Errorf("wait for an address to be free again: %w", ctx.Err())
 		}
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/containerd/errdefs"
 
 	"satld/internal/command"
+	"satld/internal/loop"
 )
 
 // attach creates the jail's links. It skips what an interrupted attempt has done
@@ -143,7 +144,7 @@ func (l *ifconfigLinks) detach(ctx context.Context, jail string, _ []wire, patie
 
 // waitReturned waits until the inner end of a link is back on the host.
 func (l *ifconfigLinks) waitReturned(ctx context.Context, jail, inner string, until time.Time) error {
-	for pause := 20 * time.Millisecond; ; pause = min(2*pause, 500*time.Millisecond) {
+	for pauses := loop.Backoff(20*time.Millisecond, 500*time.Millisecond); ; {
 		exists, _, err := l.exists(ctx, inner)
 		if err != nil || exists {
 			return err
@@ -152,11 +153,7 @@ func (l *ifconfigLinks) waitReturned(ctx context.Context, jail, inner string, un
 		if left <= 0 {
 			return fmt.Errorf("jail %s still holds interface %s: the jail is dying or was not removed: %w", jail, inner, errdefs.ErrUnavailable)
 		}
-		timer := time.NewTimer(min(pause, left))
-		select {
-		case <-timer.C:
-		case <-ctx.Done():
-			timer.Stop()
+		if !loop.Sleep(ctx, min(pauses.NextBackOff(), left)) {
 			return fmt.Errorf("wait for jail %s to release %s: %w", jail, inner, ctx.Err())
 		}
 	}

@@ -98,14 +98,6 @@ func dueAt(t *api.Task, now time.Time) time.Time {
 	return at
 }
 
-// later returns the later of two times.
-func later(a, b time.Time) time.Time {
-	if a.After(b) {
-		return a
-	}
-	return b
-}
-
 // earliest returns the earlier of two times. Zero stands for no time at all.
 func earliest(a, b time.Time) time.Time {
 	if a.IsZero() || !b.IsZero() && b.Before(a) {

@@ -9,6 +9,7 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 
 	"satld/healthcheck"
+	"satld/internal/loop"
 )
 
 // stopsUntil returns the latest time until which a live task waits for others in
@@ -23,7 +24,7 @@ func (sl *slot) stopsUntil(t *api.Task) (until time.Time) {
 		if told.IsZero() {
 			told = createdAt(t)
 		}
-		until = later(until, later(told, sl.stepped).Add(stopBound(o)))
+		until = loop.Later(until, loop.Later(told, sl.stepped).Add(stopBound(o)))
 	}
 	return until
 }
@@ -52,15 +53,15 @@ func (sl *slot) startDeadline(t *api.Task, now time.Time) (at time.Time, limit t
 	if sl.stopsUntil(t).After(now) || waitsForVolume(t) {
 		return time.Time{}, 0
 	}
-	begin := later(createdAt(t), dueAt(t, now))
+	begin := loop.Later(createdAt(t), dueAt(t, now))
 	for _, o := range slices.Concat(sl.tasks, sl.gone) {
 		// A task that ended before it was told to stop delays nothing.
 		if told := labelTime(o, LabelStopped); !told.IsZero() && ended(o) && since(o).After(told) {
-			begin = later(begin, since(o))
+			begin = loop.Later(begin, since(o))
 		}
 	}
 	if label(t, LabelVolume) != "" { // it may have waited for its volume before
-		begin = later(begin, since(t))
+		begin = loop.Later(begin, since(t))
 	}
 	switch {
 	case t.Status.State < api.TaskStateAssigned && t.Status.Err != "":
@@ -70,7 +71,7 @@ func (sl *slot) startDeadline(t *api.Task, now time.Time) (at time.Time, limit t
 	case t.Status.State == api.TaskStateReady && t.DesiredState < api.TaskStateRunning:
 		return time.Time{}, 0
 	case t.Status.State < api.TaskStateStarting:
-		begin, limit = later(begin, since(t)), PrepareLimit
+		begin, limit = loop.Later(begin, since(t)), PrepareLimit
 	case t.Status.State == api.TaskStateStarting:
 		begin, limit = since(t), startLimit(t)
 	case withdrawnForHealth(t):
@@ -78,7 +79,7 @@ func (sl *slot) startDeadline(t *api.Task, now time.Time) (at time.Time, limit t
 	default:
 		return time.Time{}, 0
 	}
-	return later(begin, sl.stepped).Add(limit), limit
+	return loop.Later(begin, sl.stepped).Add(limit), limit
 }
 
 // startLimit returns how long a task may be STARTING: the longest time until

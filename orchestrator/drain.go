@@ -12,6 +12,7 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 	"github.com/moby/swarmkit/v2/api/defaults"
 
+	"satld/internal/loop"
 	"satld/internal/reason"
 )
 
@@ -95,7 +96,7 @@ func (d drainPlanner) advance() (changes []Change, next time.Time) {
 				}
 			case serving(t):
 				window := min(config.window, drainLimit(d.Nodes[old.NodeID])/windowShare)
-				if at := later(since(t), d.Stepped).Add(window); at.After(d.now) {
+				if at := loop.Later(since(t), d.Stepped).Add(window); at.After(d.now) {
 					next = earliest(next, at)
 				} else {
 					changes = append(changes, d.takeOver(sl, old))

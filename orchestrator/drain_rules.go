@@ -9,6 +9,8 @@ import (
 
 	"github.com/moby/swarmkit/v2/api"
 	"github.com/moby/swarmkit/v2/manager/state/store"
+
+	"satld/internal/loop"
 )
 
 // LabelDrainDeadline is the node label that limits how long tasks keep running once the node
@@ -68,7 +70,7 @@ func (v View) drainEnd(t *api.Task, now time.Time) time.Time {
 	if begin.IsZero() {
 		begin = now
 	}
-	return later(begin, v.Stepped).Add(drainLimit(v.Nodes[t.NodeID]))
+	return loop.Later(begin, v.Stepped).Add(drainLimit(v.Nodes[t.NodeID]))
 }
 
 // lingers reports whether a task keeps running for now although its node is drained. One that

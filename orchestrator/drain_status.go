@@ -11,6 +11,8 @@ import (
 
 	"github.com/moby/swarmkit/v2/api"
 	"github.com/moby/swarmkit/v2/manager/state/store"
+
+	"satld/internal/loop"
 )
 
 // DrainStep is how far a task has come in leaving a draining node.
@@ -79,7 +81,7 @@ func (d *Drain) add(v View, nodeID string, now time.Time) {
 		row := DrainTask{ID: t.ID, Name: Name(t), Step: DrainStopping}
 		if v.Service != nil && t.DesiredState <= api.TaskStateCompleted && draining(v.Nodes[nodeID]) {
 			row.Step, row.Detail = drainStep(v, t)
-			d.End = later(d.End, v.drainEnd(t, now))
+			d.End = loop.Later(d.End, v.drainEnd(t, now))
 		}
 		d.Tasks = append(d.Tasks, row)
 	}

@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"github.com/moby/swarmkit/v2/api"
+
+	"satld/internal/loop"
 )
 
 // restartPlanner gives each task that ended or lost its node one successor, and
@@ -62,7 +64,7 @@ func failedBeforeDue(t *api.Task, now time.Time) bool {
 // may start: after its restart delay, and after the others in its slot that are
 // stopping.
 func waitsUntil(sl *slot, t *api.Task, now time.Time) time.Time {
-	return later(dueAt(t, now), sl.stopsUntil(t))
+	return loop.Later(dueAt(t, now), sl.stopsUntil(t))
 }
 
 // blocked reports whether another live task keeps a waiting one from starting.
@@ -128,7 +130,7 @@ func (r restartPlanner) restart(sl *slot, t *api.Task) Change {
 		markExhausted(old)
 		change.Reason = exhaustedReason
 	default:
-		due := later(at, dueAt(t, r.now)).Add(p.delay)
+		due := loop.Later(at, dueAt(t, r.now)).Add(p.delay)
 		r.addSuccessor(&change, sl, old, used.plus(p, at), due)
 	}
 	return change

@@ -11,6 +11,7 @@ import (
 
 	"github.com/moby/swarmkit/v2/api"
 
+	"satld/internal/loop"
 	"satld/internal/reason"
 )
 
@@ -227,7 +228,7 @@ func (r rolloutPlanner) provenAt(t *api.Task) (at time.Time, ok bool) {
 	if !serving(t) || t.DesiredState != api.TaskStateRunning {
 		return time.Time{}, false
 	}
-	return later(since(t), r.Stepped).Add(r.rollout.config.window), true
+	return loop.Later(since(t), r.Stepped).Add(r.rollout.config.window), true
 }
 
 // yields reports whether an old task stops before the new one is proven.

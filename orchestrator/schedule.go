@@ -11,6 +11,8 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 	swarm "github.com/moby/swarmkit/v2/manager/orchestrator"
 	"github.com/robfig/cron/v3"
+
+	"satld/internal/loop"
 )
 
 const (
@@ -90,7 +92,7 @@ func runsUntil(v View, now time.Time) (until time.Time) {
 		case !ended(t) && t.DesiredState <= api.TaskStateCompleted:
 			return now.Add(jobPause)
 		case since(t).Add(jobPause).After(now):
-			until = later(until, since(t).Add(jobPause))
+			until = loop.Later(until, since(t).Add(jobPause))
 		}
 	}
 	return until

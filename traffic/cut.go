@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"satld/internal/loop"
 	"satld/traffic/redirect"
 )
 
@@ -87,7 +88,7 @@ func (c *cutter) finish(ctx context.Context, err error) {
 		return
 	}
 	c.putBack()
-	c.backoff = nextBackoff(c.backoff)
+	c.backoff = loop.Double(c.backoff, firstBackoff, maxBackoff)
 	c.retryAt = time.Now().Add(c.backoff)
 	switch log := c.table.log.With("err", err, "retry", c.backoff); {
 	case ctx.Err() != nil: // the daemon stops

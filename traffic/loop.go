@@ -6,8 +6,10 @@ import (
 	"context"
 	"net/netip"
 	"slices"
+	"sync"
 	"time"
 
+	"satld/internal/loop"
 	"satld/traffic/redirect"
 )
 
@@ -21,35 +23,23 @@ const (
 	maxBackoff   = 5 * time.Second
 )
 
-// nextBackoff returns the time to wait after another failure.
-func nextBackoff(backoff time.Duration) time.Duration {
-	return min(max(2*backoff, firstBackoff), maxBackoff)
-}
-
 // Run keeps the packet filter up to date until ctx is done, and then leaves it as
 // it is. It first waits for the backends that are already running: those of this
 // node (Config.Settle) and those of others (Config.SettleRemote).
 func (t *Table) Run(ctx context.Context) error {
 	defer t.progress.stop()
-	settle := time.NewTimer(t.cfg.Settle)
-	defer settle.Stop()
-	select {
-	case <-ctx.Done():
+	if !loop.Wait(ctx, t.settled, max(t.cfg.Settle, 0)) && ctx.Err() != nil {
 		return nil
-	case <-settle.C:
-		t.Settled()
-	case <-t.settled:
 	}
+	t.Settled()
 	t.resume(ctx)
-	remote := time.NewTimer(t.cfg.SettleRemote)
-	defer remote.Stop()
 	go t.awaitRemote(ctx)
 	select {
 	case <-ctx.Done():
 		return nil
 	case <-t.remoteKnown:
 	case <-t.withdrawal:
-	case <-remote.C:
+	case <-time.After(t.cfg.SettleRemote):
 	}
 	newReconciler(t).run(ctx)
 	return nil
@@ -74,18 +64,9 @@ func (t *Table) resume(ctx context.Context) {
 // awaitRemote closes t.namesComplete once other nodes have reported their backends
 // or have had the time to.
 func (t *Table) awaitRemote(ctx context.Context) {
-	if t.cfg.SettleRemote == 0 {
-		return
+	if d := t.cfg.SettleRemote; d != 0 && (loop.Wait(ctx, t.remoteKnown, max(d, 0)) || ctx.Err() == nil) {
+		close(t.namesComplete)
 	}
-	timeout := time.NewTimer(t.cfg.SettleRemote)
-	defer timeout.Stop()
-	select {
-	case <-t.remoteKnown:
-	case <-timeout.C:
-	case <-ctx.Done():
-		return
-	}
-	close(t.namesComplete)
 }
 
 // reconciler brings the packet filter to what a Table's backends require. Only the
@@ -197,7 +178,7 @@ func (r *reconciler) write(ctx context.Context, rules redirect.Rules, now time.T
 	err := r.apply(ctx, rules)
 	t.metrics.applied(time.Since(start), err)
 	if err != nil {
-		r.backoff = nextBackoff(r.backoff)
+		r.backoff = loop.Double(r.backoff, firstBackoff, maxBackoff)
 		r.retryAt = time.Now().Add(r.backoff)
 		if ctx.Err() == nil { // else the next daemon does it
 			t.log.Error("cannot write packet filter; retrying", "err", err, "retry", r.backoff)
@@ -222,20 +203,17 @@ func (r *reconciler) write(ctx context.Context, rules redirect.Rules, now time.T
 // prevent all of them.
 func (r *reconciler) audit(ctx context.Context, gen uint64) (intact, completed bool) {
 	auditing, interrupt := context.WithCancel(ctx)
-	watched := make(chan struct{})
-	if r.yielded {
-		close(watched)
-	} else {
-		go func() {
-			defer close(watched)
+	var watcher sync.WaitGroup
+	if !r.yielded {
+		watcher.Go(func() {
 			r.table.awaitChange(auditing, gen)
 			interrupt()
-		}()
+		})
 	}
 	intact, err := r.table.cfg.Redirector.Audit(auditing)
 	r.yielded = auditing.Err() != nil && (err != nil || !intact)
 	interrupt()
-	<-watched
+	watcher.Wait()
 	switch {
 	case ctx.Err() != nil, r.yielded:
 		return false, false

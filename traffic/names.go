@@ -10,6 +10,8 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+
+	"satld/internal/loop"
 )
 
 // tasksPrefix starts the names that list the tasks of a service, as in Docker.
@@ -44,24 +46,14 @@ func (t *Table) Lookup(asker netip.Addr, name string) (addrs []netip.Addr, known
 
 // Await implements dns.Names.
 func (t *Table) Await(ctx context.Context, asker netip.Addr, name string) (settled bool) {
-	select {
-	case <-t.namesComplete:
+	if t.NamesComplete() {
 		return true
-	default:
 	}
 	ofService := false
 	for name := range t.scopeOf(asker, t.records()).readings(strings.TrimSuffix(name, ".")) {
 		ofService = ofService || !strings.Contains(strings.TrimPrefix(name, tasksPrefix), ".")
 	}
-	if !ofService {
-		return true
-	}
-	select {
-	case <-t.namesComplete:
-		return true
-	case <-ctx.Done():
-		return false
-	}
+	return !ofService || loop.Wait(ctx, t.namesComplete, -1)
 }
 
 // Search implements dns.Searcher.

@@ -11,6 +11,8 @@ import (
 
 	"github.com/containerd/errdefs"
 	"github.com/prometheus/client_golang/prometheus"
+
+	"satld/internal/loop"
 )
 
 // progress records which generation of a Table the packet filter holds, and why it
@@ -22,8 +24,8 @@ type progress struct {
 	mu      sync.Mutex
 	applied uint64 // the newest generation that the packet filter holds
 	stopped bool
-	outages [2]outage     // by activity
-	changed chan struct{} // closed and replaced at each change
+	outages [2]outage // by activity
+	changed loop.Signal
 }
 
 // activity is one of the things that Table.Run does to the packet filter.
@@ -40,23 +42,13 @@ type outage struct {
 	since time.Time
 }
 
-func newProgress(log *slog.Logger, healthy prometheus.Gauge) *progress {
-	return &progress{log: log, healthy: healthy, changed: make(chan struct{})}
-}
-
-// notify wakes all callers of wait; the caller holds the lock.
-func (p *progress) notify() {
-	close(p.changed)
-	p.changed = make(chan struct{})
-}
-
 // confirm records that the packet filter holds generation gen.
 func (p *progress) confirm(gen uint64) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if gen > p.applied {
 		p.applied = gen
-		p.notify()
+		p.changed.Notify()
 	}
 }
 
@@ -64,7 +56,7 @@ func (p *progress) confirm(gen uint64) {
 func (p *progress) wait(ctx context.Context, gen uint64) error {
 	for {
 		p.mu.Lock()
-		done, stopped, changed, failure := p.applied >= gen, p.stopped, p.changed, p.outages[writing].err
+		done, stopped, changed, failure := p.applied >= gen, p.stopped, p.changed.Next(), p.outages[writing].err
 		p.mu.Unlock()
 		switch {
 		case done:
@@ -72,9 +64,7 @@ func (p *progress) wait(ctx context.Context, gen uint64) error {
 		case stopped:
 			return fmt.Errorf("packet filter is no longer updated: %w", errdefs.ErrUnavailable)
 		}
-		select {
-		case <-changed:
-		case <-ctx.Done():
+		if !loop.Wait(ctx, changed, -1) {
 			if failure != nil {
 				return fmt.Errorf("packet filter not written yet: %w (last attempt: %v)", ctx.Err(), failure)
 			}
@@ -88,7 +78,7 @@ func (p *progress) stop() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.stopped = true
-	p.notify()
+	p.changed.Notify()
 }
 
 // failed records a failed attempt.
@@ -100,7 +90,7 @@ func (p *progress) failed(a activity, err error) {
 	}
 	p.outages[a].err = err
 	p.healthy.Set(0)
-	p.notify()
+	p.changed.Notify()
 }
 
 // succeeded records a successful attempt, which ends an outage.
@@ -114,7 +104,7 @@ func (p *progress) succeeded(a activity) {
 		}
 		p.log.Info(message, "after", time.Since(o.since).Round(time.Millisecond))
 		p.outages[a] = outage{}
-		p.notify()
+		p.changed.Notify()
 	}
 	if p.outages == [2]outage{} {
 		p.healthy.Set(1)

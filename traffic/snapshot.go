@@ -6,6 +6,8 @@ import (
 	"maps"
 	"net/netip"
 	"slices"
+
+	"satld/internal/loop"
 )
 
 // Snapshot holds all that names depend on, so that another process can resolve them.
@@ -25,14 +27,7 @@ func (t *Table) Generation() uint64 {
 }
 
 // NamesComplete reports whether other nodes have reported their backends, or have had the time to.
-func (t *Table) NamesComplete() bool {
-	select {
-	case <-t.namesComplete:
-		return true
-	default:
-		return false
-	}
-}
+func (t *Table) NamesComplete() bool { return loop.Closed(t.namesComplete) }
 
 // Snapshot returns the current names.
 func (t *Table) Snapshot() Snapshot {
@@ -93,8 +88,4 @@ func (s Snapshot) Table() *Table {
 }
 
 // LocalChanged returns a channel that is closed at the next change of a backend of this node.
-func (t *Table) LocalChanged() <-chan struct{} {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	return t.localChanged
-}
+func (t *Table) LocalChanged() <-chan struct{} { return t.localChanged.Next() }

@@ -76,7 +76,7 @@ type Table struct {
 	mu           sync.Mutex // guards what follows
 	local        map[string]*record
 	remote       map[string]*record // of other nodes; local has precedence
-	localChanged chan struct{}      // closed and replaced when a local backend changes
+	localChanged loop.Signal        // when a local backend changes
 	gen          uint64             // generation: the number of changes so far
 	ended        []Backend          // removed since Run last looked
 	virtual      []netip.Addr       // the taken addresses that the packet filter may hold
@@ -106,9 +106,9 @@ func New(cfg Config) *Table {
 		cfg: cfg, log: cfg.Logger, metrics: newMetrics(cfg.Registerer),
 		nudge: make(chan struct{}, 1), settled: make(chan struct{}), settling: true,
 		remoteKnown: make(chan struct{}), namesComplete: make(chan struct{}), withdrawal: make(chan struct{}, 1),
-		local: make(map[string]*record), localChanged: make(chan struct{}),
+		local: make(map[string]*record),
 	}
-	t.progress = newProgress(t.log, t.metrics.healthy)
+	t.progress = &progress{log: t.log, healthy: t.metrics.healthy}
 	if cfg.SettleRemote == 0 {
 		close(t.namesComplete)
 	}
@@ -214,12 +214,7 @@ func (t *Table) Remove(ctx context.Context, containerID string) error {
 }
 
 // Flush waits until the packet filter holds all changes so far, or ctx is done.
-func (t *Table) Flush(ctx context.Context) error {
-	t.mu.Lock()
-	gen := t.gen
-	t.mu.Unlock()
-	return t.progress.wait(ctx, gen)
-}
+func (t *Table) Flush(ctx context.Context) error { return t.progress.wait(ctx, t.Generation()) }
 
 func (t *Table) logServing(b Backend, serving bool) {
 	t.log.Info("traffic changed", "task_id", b.TaskID, "container", b.Name, "service", b.ServiceName, "serving", serving)
@@ -229,8 +224,7 @@ func (t *Table) logServing(b Backend, serving bool) {
 // lock.
 func (t *Table) changed() (gen uint64) {
 	t.gen++
-	close(t.localChanged)
-	t.localChanged = make(chan struct{})
+	t.localChanged.Notify()
 	t.Nudge()
 	return t.gen
 }
@@ -252,9 +246,7 @@ func (t *Table) awaitChange(ctx context.Context, gen uint64) {
 		select {
 		case <-t.nudge:
 			nudged = true
-			t.mu.Lock()
-			changed = t.gen != gen
-			t.mu.Unlock()
+			changed = t.Generation() != gen
 		case <-ctx.Done():
 		}
 	}
@@ -269,9 +261,7 @@ func (t *Table) awaitChange(ctx context.Context, gen uint64) {
 func (t *Table) SetRemote(backends []Backend) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	select {
-	case <-t.remoteKnown:
-	default:
+	if !loop.Closed(t.remoteKnown) {
 		close(t.remoteKnown)
 	}
 	next := make(map[string]*record, len(backends))
@@ -344,7 +334,7 @@ func sorted(records iter.Seq[*record]) []Backend {
 func (t *Table) LocalBackends() ([]Backend, <-chan struct{}) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	return sorted(maps.Values(t.local)), t.localChanged
+	return sorted(maps.Values(t.local)), t.localChanged.Next()
 }
 
 // Backends returns the backends of all nodes, sorted by container ID.

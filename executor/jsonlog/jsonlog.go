@@ -20,6 +20,7 @@ import (
 
 	"satld/executor"
 	"satld/internal/events"
+	"satld/internal/loop"
 	"satld/jail"
 )
 
@@ -93,10 +94,7 @@ func (c *Copier) update(ctx context.Context, id string) {
 		c.copies[id] = started
 		c.running.Go(func() { c.follow(ctx, s, started) })
 	}
-	select {
-	case started <- struct{}{}:
-	default:
-	}
+	loop.Nudge(started)
 }
 
 // forget removes the files of a container. A copy in progress ends first, for shippers that have the file open.

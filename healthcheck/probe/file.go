@@ -82,13 +82,11 @@ func (p *File) Attempt(ctx context.Context, timeout time.Duration) Result {
 // result quotes the file, because its content may be a secret that a link
 // points to.
 func ReadStatus(ctx context.Context, root, name string) (outcome, problem string) {
-	wait := statusReread
-	for reads := 1; ; reads++ {
+	for reads, pauses := 1, loop.Backoff(statusReread, statusReread<<statusReads); ; reads++ {
 		outcome, problem = readStatus(root, name, time.Now())
-		if outcome != StatusMalformed || reads == statusReads || !loop.Sleep(ctx, wait) {
+		if outcome != StatusMalformed || reads == statusReads || !loop.Sleep(ctx, pauses.NextBackOff()) {
 			return outcome, problem
 		}
-		wait *= 2
 	}
 }
 

@@ -26,3 +26,7 @@ func Attempts(ctx context.Context, first, most time.Duration) iter.Seq[time.Dura
 		}
 	}
 }
+
+// Double returns the pause that follows last in Backoff(first, most), for callers that keep or
+// store the pause themselves. After 0 that is first.
+func Double(last, first, most time.Duration) time.Duration { return min(max(2*last, first), most) }

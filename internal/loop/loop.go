@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: BSD-2-Clause
 
-// Package loop pauses and wakes loops that run in the background.
+// Package loop pauses and wakes loops that run in the background, and computes how long they wait.
 package loop
 
 import (
@@ -23,4 +23,47 @@ func Nudge(c chan<- struct{}) {
 	case c <- struct{}{}:
 	default:
 	}
+}
+
+// Wait reports whether done is closed or nudged within d and before ctx is done. A negative d means no limit.
+func Wait(ctx context.Context, done <-chan struct{}, d time.Duration) bool {
+	var expired <-chan time.Time
+	if d >= 0 {
+		expired = time.After(d)
+	}
+	select {
+	case <-done:
+		return true
+	case <-expired:
+	case <-ctx.Done():
+	}
+	return false
+}
+
+// Closed reports whether a channel is closed. Nothing may send on it.
+func Closed(c <-chan struct{}) bool {
+	select {
+	case <-c:
+		return true
+	default:
+		return false
+	}
+}
+
+// Go runs f in a goroutine, and returns a channel that is closed when f has returned.
+func Go(f func()) <-chan struct{} {
+	done := make(chan struct{})
+	go func() {
+		defer close(done)
+		f()
+	}()
+	return done
+}
+
+// Later returns the later of two times.
+func Later(a, b time.Time) time.Time {
+	if b.After(a) {
+		return b
+	}
+	return a
 }

@@ -29,22 +29,40 @@ func TestAttempts(t *testing.T) {
 }
 
 func TestSignal(t *testing.T) {
-	closed := func(c <-chan struct{}) bool {
-		select {
-		case <-c:
-			return true
-		default:
-			return false
-		}
-	}
 	var s Signal
 	s.Notify()
 	first, second := s.Next(), s.Next()
-	if closed(first) {
+	if Closed(first) {
 		t.Error("a waiter sees an earlier change")
 	}
 	s.Notify()
-	if !closed(first) || !closed(second) || closed(s.Next()) {
+	if !Closed(first) || !Closed(second) || Closed(s.Next()) {
 		t.Error("Notify must wake exactly those that wait")
 	}
+}
+
+func TestDoubleFollowsBackoff(t *testing.T) {
+	pauses, last := Backoff(time.Second, 5*time.Second), time.Duration(0)
+	for i := range 6 {
+		if last = Double(last, time.Second, 5*time.Second); last != pauses.NextBackOff() {
+			t.Errorf("pause %d is %v, unlike that of Backoff", i, last)
+		}
+	}
+}
+
+func TestWait(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		ctx, cancel := context.WithTimeout(t.Context(), time.Hour)
+		defer cancel()
+		start, done := time.Now(), Go(func() { time.Sleep(time.Minute) })
+		if Wait(ctx, done, time.Second) || time.Since(start) != time.Second {
+			t.Error("Wait must fail at its limit")
+		}
+		if !Wait(ctx, done, -1) || time.Since(start) != time.Minute {
+			t.Error("Wait must succeed when the function returns")
+		}
+		if Wait(ctx, nil, -1) || time.Since(start) != time.Hour {
+			t.Error("Wait must fail when the context ends")
+		}
+	})
 }

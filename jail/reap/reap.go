@@ -13,6 +13,8 @@ import (
 	"errors"
 	"syscall"
 	"time"
+
+	"satld/internal/loop"
 )
 
 // Start starts a child process, for End and Wait. Become must have been called.
@@ -48,15 +50,11 @@ const (
 // End repeats its search until it finds nothing, because a process may fork between the search
 // and its death.
 func End(ctx context.Context, pid int) (left int) {
-	for pause := pauseFirst; ; pause = min(2*pause, pauseMost) {
+	for range loop.Attempts(ctx, pauseFirst, pauseMost) {
 		KillTree(pid)
 		if left = collect(pid); left == 0 {
-			return 0
-		}
-		select {
-		case <-time.After(pause):
-		case <-ctx.Done():
-			return left
+			break
 		}
 	}
+	return left
 }

@@ -77,14 +77,6 @@ func (c *Client) MarkAvailable() bool {
 // Timeout returns how long the shim may take to answer Hello.
 func (c *Client) Timeout() time.Duration { return c.timeout }
 
-// checkSoon makes Watch check the shim at once.
-func (c *Client) checkSoon() {
-	select {
-	case c.availability.checkNow <- struct{}{}:
-	default:
-	}
-}
-
 // notResponding returns ErrNotResponding with advice for operators. pid is 0 if unknown.
 func notResponding(pid int) error {
 	process := ""

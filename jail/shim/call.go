@@ -14,6 +14,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"satld/internal/loop"
 )
 
 // ErrNoShim means that no shim runs in the state directory, so the request was not performed.
@@ -59,7 +61,7 @@ func (c *Client) call(ctx context.Context, req request, files ...*os.File) (*con
 	cn.stop = context.AfterFunc(ctx, func() { _ = nc.SetDeadline(longAgo) })
 	stopWaiting := func() (abandoned bool) { return false }
 	if !always {
-		late := time.AfterFunc(lateAfter, c.checkSoon)
+		late := time.AfterFunc(lateAfter, func() { loop.Nudge(c.availability.checkNow) })
 		defer late.Stop()
 		stopWaiting = abandonWhen(nc, lost)
 	}
@@ -90,17 +92,15 @@ var longAgo = time.Unix(1, 0)
 // abandonWhen ends reads and writes on a connection when lost is closed. stop cancels that,
 // and reports whether it has happened.
 func abandonWhen(nc net.Conn, lost <-chan struct{}) (stop func() (abandoned bool)) {
-	over, done := make(chan struct{}), make(chan struct{})
-	abandoned := false
-	go func() {
-		defer close(done)
+	over, abandoned := make(chan struct{}), false
+	done := loop.Go(func() {
 		select {
 		case <-lost:
 			abandoned = true
 			_ = nc.SetDeadline(longAgo)
 		case <-over:
 		}
-	}()
+	})
 	return func() bool {
 		close(over)
 		<-done

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"satld/internal/loop"
 	"satld/jail/syslog"
 )
 
@@ -153,10 +154,7 @@ func (c *Client) Follow(ctx context.Context, id string, reads int) (_ <-chan str
 			if _, err := cn.r.Read(buf); err != nil {
 				return
 			}
-			select {
-			case updates <- struct{}{}:
-			default:
-			}
+			loop.Nudge(updates)
 		}
 	}()
 	return updates, func(segment int) { fmt.Fprintln(cn, segment) }, true, nil

@@ -10,6 +10,8 @@ import (
 	"os"
 
 	"golang.org/x/sys/unix"
+
+	"satld/internal/loop"
 )
 
 // maxRequest is the longest request that the shim accepts, in bytes. A command line
@@ -85,10 +87,5 @@ func closedByClient(cn *net.UnixConn) (closed bool) {
 
 // awaitClose returns a channel that is closed when the client closes the connection.
 func awaitClose(cn net.Conn) <-chan struct{} {
-	closed := make(chan struct{})
-	go func() {
-		defer close(closed)
-		_, _ = io.Copy(io.Discard, cn)
-	}()
-	return closed
+	return loop.Go(func() { _, _ = io.Copy(io.Discard, cn) })
 }

@@ -12,6 +12,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"satld/internal/loop"
 	"satld/jail/logfile"
 )
 
@@ -35,10 +36,10 @@ type container struct {
 	copies  sync.WaitGroup
 	pieces  atomic.Int64 // number of pieces of output moved to the log
 	lossy   atomic.Bool  // output was discarded
+	output  loop.Signal  // at new output
 	readers *readers
 
 	mu        sync.Mutex
-	followers map[chan struct{}]struct{}
 	stdin     *os.File   // the shim's end: of the pipe, or console
 	console   *os.File   // the master of the terminal
 	outputs   []*os.File // the shim's ends of the pipes
@@ -48,9 +49,8 @@ type container struct {
 
 func newContainer(id string, init Init, log *logfile.Writer) *container {
 	c := &container{
-		id: id, init: init, log: log, readers: newReaders(),
+		id: id, init: init, log: log, readers: &readers{at: make(map[*reader]int)},
 		ended: make(chan struct{}), drained: make(chan struct{}),
-		followers: make(map[chan struct{}]struct{}),
 	}
 	log.Keep = func() int {
 		oldest, _ := c.readers.oldest()
@@ -102,7 +102,7 @@ func (c *container) copyOutput(f *os.File, s logfile.Stream) {
 				return
 			}
 			c.pieces.Add(1)
-			c.notify()
+			c.output.Notify()
 		}
 	})
 }
@@ -120,7 +120,7 @@ func (c *container) copyConsole(f *os.File) {
 					c.lossy.Store(true)
 				}
 				c.pieces.Add(1)
-				c.notify()
+				c.output.Notify()
 			}
 			if err != nil { // EIO: the other side is closed
 				return
@@ -129,43 +129,9 @@ func (c *container) copyConsole(f *os.File) {
 	})
 }
 
-// notify wakes the followers.
-func (c *container) notify() {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	for ch := range c.followers {
-		select {
-		case ch <- struct{}{}:
-		default:
-		}
-	}
-}
-
-// follow returns a channel that receives a value when there is new output.
-func (c *container) follow() (updates <-chan struct{}, stop func()) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return c.followLocked()
-}
-
-// followLocked implements follow. The caller holds the lock.
-func (c *container) followLocked() (updates <-chan struct{}, stop func()) {
-	ch := make(chan struct{}, 1)
-	c.followers[ch] = struct{}{}
-	return ch, func() {
-		c.mu.Lock()
-		delete(c.followers, ch)
-		c.mu.Unlock()
-	}
-}
-
 // drain moves the rest of an ended container's output to the log, and closes all files.
 func (c *container) drain() {
-	done := make(chan struct{})
-	go func() {
-		c.copies.Wait()
-		close(done)
-	}()
+	done := loop.Go(c.copies.Wait)
 	if !c.awaitOutput(done) {
 		slog.Warn("output still open after the end of the container", "container", c.id)
 		c.closeFiles()
@@ -196,16 +162,7 @@ func (c *container) awaitOutput(done <-chan struct{}) bool {
 		}
 		before = now
 	}
-	return isClosed(done)
-}
-
-func isClosed(ch <-chan struct{}) bool {
-	select {
-	case <-ch:
-		return true
-	default:
-		return false
-	}
+	return loop.Closed(done)
 }
 
 func (c *container) closeFiles() {

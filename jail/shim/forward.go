@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"satld/internal/atomicfile"
+	"satld/internal/loop"
 	"satld/jail/logfile"
 	"satld/jail/syslog"
 )
@@ -73,12 +74,10 @@ func (s *server) forward(id string, r forwardRecord) error {
 		return nil // the client repeats its request
 	}
 	c.forwarder = f
-	updates, stop := c.followLocked()
 	s.forwarders.Add(1)
 	go func() {
 		defer s.forwarders.Add(-1)
-		defer stop()
-		f.run(updates)
+		f.run(&c.output)
 	}()
 	return nil
 }
@@ -101,10 +100,11 @@ func (c *container) sealForward(dir Dir) {
 }
 
 // run sends lines until the container has ended and its log was sent.
-func (f *forwarder) run(updates <-chan struct{}) {
+func (f *forwarder) run(output *loop.Signal) {
 	defer f.sender.Close()
 	var end *logfile.Snapshot
 	for {
+		updates := output.Next()
 		if !f.drain(end) {
 			slog.Error("giving up sending the last output to syslog", "container", f.id)
 			if end == nil {
@@ -161,7 +161,7 @@ func (f *forwarder) send(l logfile.Line, giveUp time.Time) error {
 		return nil // as in Docker
 	}
 	line := syslog.Line{Time: l.Time, Err: l.Stream == logfile.Stderr, Text: text}
-	for wait := forwardRetryMin; ; wait = min(2*wait, forwardRetryMax) {
+	for pauses := loop.Backoff(forwardRetryMin, forwardRetryMax); ; time.Sleep(pauses.NextBackOff()) {
 		err := f.sender.Send(line)
 		if (err != nil) != f.failed {
 			f.failed = err != nil
@@ -180,7 +180,6 @@ func (f *forwarder) send(l logfile.Line, giveUp time.Time) error {
 		if !giveUp.IsZero() && time.Now().After(giveUp) {
 			return errGaveUp
 		}
-		time.Sleep(wait)
 	}
 }
 

@@ -10,6 +10,8 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"satld/internal/loop"
 )
 
 // attachWait is how long a new container's output is kept for a client that has announced itself
@@ -21,14 +23,10 @@ const attachWait = 30 * time.Second
 type readers struct {
 	mu      sync.Mutex
 	at      map[*reader]int // the segment that each reads
-	changed chan struct{}   // closed and replaced at each change
+	changed loop.Signal
 }
 
 type reader struct{ expected bool }
-
-func newReaders() *readers {
-	return &readers{at: make(map[*reader]int), changed: make(chan struct{})}
-}
 
 // set records the segment that a client reads. A client that was expected is replaced by the first
 // one that comes.
@@ -41,20 +39,14 @@ func (r *readers) set(who *reader, segment int) {
 			delete(r.at, other)
 		}
 	}
-	r.notify()
+	r.changed.Notify()
 }
 
 func (r *readers) remove(who *reader) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	delete(r.at, who)
-	r.notify()
-}
-
-// notify wakes those who wait for a change. The caller holds the lock.
-func (r *readers) notify() {
-	close(r.changed)
-	r.changed = make(chan struct{})
+	r.changed.Notify()
 }
 
 // oldest returns the first segment that a client still needs, or math.MaxInt, and a channel that is
@@ -66,7 +58,7 @@ func (r *readers) oldest() (segment int, changed <-chan struct{}) {
 	for _, at := range r.at {
 		segment = min(segment, at)
 	}
-	return segment, r.changed
+	return segment, r.changed.Next()
 }
 
 // expect keeps the output of a new container for a client that will attach soon.
@@ -95,10 +87,9 @@ func (c *container) awaitReaders() {
 // serveReader receives the segments that an attached client reads, one in each line. It returns a
 // channel that is closed when the client closes the connection.
 func (c *container) serveReader(cn net.Conn, segment int) <-chan struct{} {
-	who, closed := &reader{}, make(chan struct{})
+	who := &reader{}
 	c.readers.set(who, segment)
-	go func() {
-		defer close(closed)
+	return loop.Go(func() {
 		defer c.readers.remove(who)
 		lines := bufio.NewReaderSize(cn, 64)
 		for {
@@ -110,6 +101,5 @@ func (c *container) serveReader(cn net.Conn, segment int) <-chan struct{} {
 				c.readers.set(who, n)
 			}
 		}
-	}()
-	return closed
+	})
 }

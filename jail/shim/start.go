@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"satld/internal/loop"
 )
 
 // start starts the first process of a created container, and returns the time. The shim does
@@ -40,7 +42,7 @@ func (s *server) start(id string, req StartRequest) (time.Time, error) {
 	switch {
 	case req.Fifo != "":
 		err = c.openExecFifo(req.Fifo, limit)
-	case isClosed(c.ended): // the runtime does not check this
+	case loop.Closed(c.ended): // the runtime does not check this
 		err = ended(id)
 	default:
 		err = s.runQuietly(req.Argv, limit)
@@ -63,7 +65,7 @@ func isWaiting(c *container, req StartRequest) bool {
 		_, err := os.Lstat(req.Fifo)
 		return err == nil
 	}
-	return c != nil && !c.started.Load() && !isClosed(c.ended) && c.init.Waiting != "" && commandLine(c.init.Pid) == c.init.Waiting
+	return c != nil && !c.started.Load() && !loop.Closed(c.ended) && c.init.Waiting != "" && commandLine(c.init.Pid) == c.init.Waiting
 }
 
 // openExecFifo works like `runc start`. The container's first process waits for
@@ -71,7 +73,7 @@ func isWaiting(c *container, req StartRequest) bool {
 func (c *container) openExecFifo(path string, limit time.Duration) error {
 	f, err := openFifo(path, unix.O_RDWR) // with O_RDWR, open does not wait for a writer
 	if errors.Is(err, os.ErrNotExist) {
-		if isClosed(c.ended) {
+		if loop.Closed(c.ended) {
 			return ended(c.id)
 		}
 		return nil // an earlier shim started it and died before it recorded that
@@ -97,7 +99,7 @@ func (c *container) openExecFifo(path string, limit time.Duration) error {
 		if hasData(f) {
 			return os.Remove(path) // it was started and has already ended
 		}
-		if isClosed(c.ended) {
+		if loop.Closed(c.ended) {
 			return ended(c.id)
 		}
 		return fmt.Errorf("start container %s: its first process does not respond: %w", c.id, err)

@@ -6,6 +6,8 @@ import (
 	"io"
 	"net"
 	"time"
+
+	"satld/internal/loop"
 )
 
 // notify sends the container's ID to all listeners of events.
@@ -51,12 +53,11 @@ func (s *server) events(cn net.Conn) {
 // 0 if the client can miss output.
 func (s *server) follow(cn net.Conn, id string, reads int) {
 	c := s.container(id)
-	if c == nil || isClosed(c.drained) {
+	if c == nil || loop.Closed(c.drained) {
 		_ = reply(cn, response{}, nil)
 		return
 	}
-	updates, stop := c.follow()
-	defer stop()
+	updates := c.output.Next()
 	_ = reply(cn, response{Held: true}, nil)
 	var closed <-chan struct{}
 	if reads > 0 {
@@ -67,6 +68,7 @@ func (s *server) follow(cn net.Conn, id string, reads int) {
 	for {
 		select {
 		case <-updates:
+			updates = c.output.Next() // before the client is told, so that it misses no later output
 			_ = cn.SetWriteDeadline(time.Now().Add(time.Minute))
 			if _, err := cn.Write([]byte{'\n'}); err != nil {
 				return

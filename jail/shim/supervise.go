@@ -11,6 +11,8 @@ import (
 	"os"
 	"slices"
 	"time"
+
+	"satld/internal/loop"
 )
 
 // endLimit is the time limit of Init.End. The deletion of the container also ends the
@@ -68,7 +70,7 @@ func (s *server) forget(id string) {
 	if c == nil {
 		return
 	}
-	if isClosed(c.ended) {
+	if loop.Closed(c.ended) {
 		<-c.drained
 	}
 	s.mu.Lock()

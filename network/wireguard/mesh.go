@@ -14,6 +14,7 @@ import (
 
 	"golang.zx2c4.com/wireguard/wgctrl/wgtypes"
 
+	"satld/internal/loop"
 	"satld/network"
 )
 
@@ -82,10 +83,7 @@ func (m *Mesh) Update(self string, c Cluster) {
 	m.mu.Lock()
 	m.self, m.cluster = self, c
 	m.mu.Unlock()
-	select {
-	case m.updated <- struct{}{}:
-	default:
-	}
+	loop.Nudge(m.updated)
 }
 
 // Run keeps the interfaces as the cluster wants them until ctx is done. They remain afterwards.
@@ -100,7 +98,7 @@ func (m *Mesh) Run(ctx context.Context) error {
 		case <-m.updated:
 			wait = busyInterval
 		case <-timer.C:
-			wait = min(2*wait, passInterval)
+			wait = loop.Double(wait, busyInterval, passInterval)
 		}
 		m.mu.Lock()
 		self, c := m.self, m.cluster

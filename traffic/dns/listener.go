@@ -12,6 +12,8 @@ import (
 
 	"github.com/miekg/dns"
 	"golang.org/x/net/netutil"
+
+	"satld/internal/loop"
 )
 
 const (
@@ -113,16 +115,6 @@ func (s *Server) start(udp net.PacketConn, tcp net.Listener, handler dns.Handler
 	return l
 }
 
-// dead reports whether one of the sockets has failed.
-func (l *listener) dead() bool {
-	select {
-	case <-l.done:
-		return true
-	default:
-		return false
-	}
-}
-
 // close closes both sockets at once. Queries in progress get no answer.
 func (l *listener) close() {
 	now, cancel := context.WithCancel(context.Background())
@@ -178,8 +170,5 @@ func (a *acceptor) pause(ctx context.Context) {
 	case <-ctx.Done():
 		return
 	}
-	select {
-	case <-time.After(time.Until(a.last.Add(firstQuery))):
-	case <-ctx.Done():
-	}
+	loop.Sleep(ctx, time.Until(a.last.Add(firstQuery)))
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/miekg/dns"
 	"github.com/prometheus/client_golang/prometheus"
 
+	"satld/internal/loop"
 	"satld/internal/resolvconf"
 )
 
@@ -113,7 +114,7 @@ func (s *Server) Set(addrs []ListenAddr) error {
 // reconcile opens and closes listeners; the caller holds the lock.
 func (s *Server) reconcile() error {
 	for at, l := range s.open {
-		if s.stopped || l.dead() || !slices.Contains(s.wanted, at) {
+		if s.stopped || loop.Closed(l.done) || !slices.Contains(s.wanted, at) {
 			l.close()
 			delete(s.open, at)
 		}
@@ -140,18 +141,11 @@ func (s *Server) reconcile() error {
 }
 
 // retry makes Run open missing listeners in a second.
-func (s *Server) retry() {
-	select {
-	case s.failed <- struct{}{}:
-	default:
-	}
-}
+func (s *Server) retry() { loop.Nudge(s.failed) }
 
 // Run keeps the listeners open until ctx is done, and then closes them.
 func (s *Server) Run(ctx context.Context) error {
-	timer := time.NewTimer(0)
-	<-timer.C
-	defer timer.Stop()
+	var due <-chan time.Time
 	for {
 		select {
 		case <-ctx.Done():
@@ -160,8 +154,8 @@ func (s *Server) Run(ctx context.Context) error {
 			s.stopped = true
 			return s.reconcile()
 		case <-s.failed:
-			timer.Reset(relistenEvery)
-		case <-timer.C:
+			due = time.After(relistenEvery)
+		case <-due:
 			s.mu.Lock()
 			err := s.reconcile()
 			s.mu.Unlock()

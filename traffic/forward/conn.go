@@ -13,6 +13,7 @@ import (
 
 	"github.com/pires/go-proxyproto"
 
+	"satld/internal/loop"
 	"satld/traffic/redirect"
 )
 
@@ -49,7 +50,7 @@ func (f *Forwarder) accept(l *net.TCPListener, p *pool) {
 		case errors.Is(err, net.ErrClosed):
 			return
 		case err != nil: // out of file descriptors or memory
-			pause = min(max(2*pause, 10*time.Millisecond), time.Second)
+			pause = loop.Double(pause, 10*time.Millisecond, time.Second)
 			f.log.Warn("cannot accept connection to published port", "addr", l.Addr().String(), "err", err)
 			time.Sleep(pause)
 			continue

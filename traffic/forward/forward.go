@@ -27,6 +27,7 @@ import (
 	"syscall"
 	"time"
 
+	"satld/internal/loop"
 	"satld/traffic/redirect"
 )
 
@@ -173,16 +174,8 @@ func (f *Forwarder) Cut(_ context.Context, flows []redirect.Flow) error {
 // addresses, until ctx is done. Then it closes all listeners and connections and
 // returns nil.
 func (f *Forwarder) Run(ctx context.Context) error {
-	tick := time.NewTicker(retryEvery)
-	defer tick.Stop()
-	for {
-		select {
-		case <-tick.C:
-			f.retry(ctx)
-			continue
-		case <-ctx.Done():
-		}
-		break
+	for loop.Sleep(ctx, retryEvery) {
+		f.retry(ctx)
 	}
 	f.mu.Lock()
 	f.closed = true

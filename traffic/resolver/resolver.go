@@ -247,7 +247,7 @@ func (r *Resolver) reopen(ctx context.Context) {
 			}
 			if err := r.retry(ctx, k, l); err != nil {
 				r.log.Debug("cannot open DNS sockets", "of", k, "err", err)
-				l.reopen = min(2*l.reopen, reopenContainer)
+				l.reopen = loop.Double(l.reopen, reopenGateway, reopenContainer)
 				l.due = time.Now().Add(l.reopen)
 			}
 		}
