@@ -7,8 +7,6 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"fmt"
-	"os/exec"
 	"runtime"
 	"slices"
 	"strings"
@@ -17,6 +15,7 @@ import (
 
 	specs "github.com/opencontainers/runtime-spec/specs-go"
 
+	"satld/internal/command"
 	"satld/jail/shim"
 )
 
@@ -62,36 +61,15 @@ func runOrDie(ctx context.Context, argv []string) error {
 	return runWith(ctx, argv, &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL})
 }
 
+// runWith runs a command of the runtime. The Stderr of its error is the runtime's message.
 func runWith(ctx context.Context, argv []string, attr *syscall.SysProcAttr) error {
-	ctx, cancel := context.WithTimeout(ctx, runtimeLimit)
-	defer cancel()
-	var stderr bytes.Buffer
-	cmd := exec.CommandContext(ctx, argv[0], argv[1:]...)
-	cmd.Stderr = &stderr
-	cmd.WaitDelay = time.Second
 	attr.Setpgid = true // ^C at the daemon must not interrupt it
-	cmd.SysProcAttr = attr
-	err := cmd.Run()
-	if err == nil || errors.Is(err, exec.ErrWaitDelay) { // ErrWaitDelay: it succeeded, but its stderr is still open
-		return nil
+	_, err := command.Run(ctx, command.Command{Argv: argv, Timeout: runtimeLimit, Attr: attr, Lingers: true})
+	if failed, ok := errors.AsType[*command.Error](err); ok {
+		failed.Stderr = runtimeMessage([]byte(failed.Stderr))
 	}
-	if ctx.Err() != nil {
-		err = ctx.Err()
-	}
-	return &runError{argv, err, runtimeMessage(stderr.Bytes())}
+	return err
 }
-
-// runError is the failure of a command of the runtime.
-type runError struct {
-	argv    []string
-	err     error
-	message string // the runtime's
-}
-
-func (e *runError) Error() string {
-	return fmt.Sprintf("%s: %v: %s", strings.Join(e.argv, " "), e.err, e.message)
-}
-func (e *runError) Unwrap() error { return e.err }
 
 // runtimeMessage returns the error message in a runtime's log: the last error logged as JSON,
 // or else the last line.

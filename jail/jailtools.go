@@ -18,33 +18,18 @@ import (
 	"satld/internal/mounttable"
 )
 
-// tool runs one of FreeBSD's commands and returns its output. The error is a
-// *toolError if the command ran and failed.
+// tool runs one of FreeBSD's commands and returns its output.
 type tool func(ctx context.Context, argv ...string) ([]byte, error)
-
-// toolError is the failure of a command.
-type toolError struct {
-	argv   []string
-	code   int
-	stderr string
-}
-
-func (e *toolError) Error() string {
-	return fmt.Sprintf("%s: exit status %d: %s", strings.Join(e.argv, " "), e.code, e.stderr)
-}
 
 // toolLimit is the time limit of one command. Most take milliseconds.
 const toolLimit = 30 * time.Second
 
 func runTool(ctx context.Context, argv ...string) ([]byte, error) {
 	out, err := command.Run(ctx, command.Command{Argv: argv, Timeout: toolLimit})
-	if err == nil {
-		return []byte(out), nil
+	if err != nil && !command.Refused(err) {
+		return nil, fmt.Errorf("run %w", err)
 	}
-	if failed := new(command.Error); errors.As(err, &failed) && failed.Status > 0 {
-		return nil, &toolError{argv: argv, code: failed.Status, stderr: failed.Stderr}
-	}
-	return nil, fmt.Errorf("run %w", err)
+	return []byte(out), err
 }
 
 // kernelJail is a jail as the kernel lists it.

@@ -11,6 +11,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"satld/internal/command"
 )
 
 // limitRules returns the rctl(8) rules for a container's limits. As in Docker, a process that
@@ -90,12 +92,13 @@ func (t tool) addLimits(ctx context.Context, rules []string) error {
 	return nil
 }
 
+// errNoRules is a message of rctl(8).
+const errNoRules command.Message = "No such process"
+
 // removeLimits removes all rules of a jail. The kernel keeps them after its end.
 func (t tool) removeLimits(ctx context.Context, name string) error {
-	_, err := t(ctx, "rctl", "-r", "jail:"+name)
-	var failed *toolError
-	if errors.As(err, &failed) && strings.Contains(failed.stderr, "No such process") { // there are none
-		return nil
+	if _, err := t(ctx, "rctl", "-r", "jail:"+name); !errors.Is(err, errNoRules) {
+		return err
 	}
-	return err
+	return nil
 }

@@ -7,11 +7,11 @@ import (
 	"context"
 	"encoding/json"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strconv"
 	"strings"
 
+	"satld/internal/command"
 	"satld/internal/platform"
 	"satld/jail/cgroup"
 	"satld/jail/seccomp"
@@ -40,13 +40,11 @@ func newSystem(ctx context.Context, cfg Config, dir stateDir, memoryDir string) 
 // runcLacksSeccomp returns why runc cannot filter system calls, or "". It may have been built
 // without libseccomp. Versions before 1.1 do not report this.
 func runcLacksSeccomp(ctx context.Context, path string) string {
-	ctx, cancel := context.WithTimeout(ctx, runtimeLimit)
-	defer cancel()
 	var features struct {
 		Linux *struct{ Seccomp *struct{ Enabled bool } }
 	}
-	out, err := exec.CommandContext(ctx, path, "features").Output()
-	if err != nil || json.Unmarshal(out, &features) != nil || features.Linux == nil {
+	out, err := command.Run(ctx, command.Command{Argv: []string{path, "features"}, Timeout: runtimeLimit})
+	if err != nil || json.Unmarshal([]byte(out), &features) != nil || features.Linux == nil {
 		return ""
 	}
 	if s := features.Linux.Seccomp; s == nil || !s.Enabled {

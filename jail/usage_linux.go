@@ -15,6 +15,7 @@ import (
 
 	"github.com/docker/docker/api/types/container"
 
+	"satld/internal/command"
 	"satld/jail/cgroup"
 )
 
@@ -38,8 +39,8 @@ func (h linuxHost) update(ctx context.Context, id string, l Limits) error {
 		return err
 	}
 	err = run(ctx, append(h.driver.base(""), "update", "--resources", f.Name(), id))
-	if failed := new(runError); errors.As(err, &failed) && failed.message != "" {
-		return errors.New(failed.message) // such as "unable to set memory limit to N (current usage: M ...)"
+	if failed, ok := errors.AsType[*command.Error](err); ok && failed.Stderr != "" {
+		return errors.New(failed.Stderr) // such as "unable to set memory limit to N (current usage: M ...)"
 	}
 	return err
 }

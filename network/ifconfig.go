@@ -4,6 +4,7 @@ package network
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"sync/atomic"
 
@@ -38,7 +39,7 @@ func (c *ifconfig) list(ctx context.Context) ([]ifInfo, error) {
 // look returns an interface of the host if it exists.
 func (c *ifconfig) look(ctx context.Context, name string) (i ifInfo, exists bool, err error) {
 	out, err := c.run(ctx, command.New("ifconfig", name))
-	if missing(err) {
+	if errors.Is(err, command.ErrNoInterface) {
 		return ifInfo{}, false, nil
 	}
 	if err != nil {
@@ -51,11 +52,8 @@ func (c *ifconfig) look(ctx context.Context, name string) (i ifInfo, exists bool
 	return i, true, nil
 }
 
-// missing reports whether ifconfig failed because the interface does not exist.
-func missing(err error) bool { return command.ErrorContains(err, "does not exist") }
-
 func (c *ifconfig) destroy(ctx context.Context, name string) error {
-	if _, err := c.run(ctx, command.New("ifconfig", name, "destroy")); err != nil && !missing(err) {
+	if _, err := c.run(ctx, command.New("ifconfig", name, "destroy")); err != nil && !errors.Is(err, command.ErrNoInterface) {
 		return fmt.Errorf("destroy interface %s: %w", name, err)
 	}
 	return nil
@@ -66,13 +64,13 @@ func (c *ifconfig) destroy(ctx context.Context, name string) error {
 func (c *ifconfig) inJail(ctx context.Context, jail, tool string, args ...string) (string, error) {
 	if !c.oldTool.Load() {
 		out, err := c.run(ctx, command.New(append([]string{tool, "-j", jail}, args...)...))
-		if !command.ErrorContains(err, "illegal option -- j") {
+		if !errors.Is(err, command.ErrNoJailOption) {
 			return out, err
 		}
 		c.oldTool.Store(true)
 	}
 	out, err := c.run(ctx, command.New(append([]string{"jexec", jail, "/sbin/" + tool}, args...)...))
-	if command.ErrorContains(err, "/sbin/"+tool+": No such file or directory") {
+	if errors.Is(err, command.Message("/sbin/"+tool+": No such file or directory")) {
 		return "", fmt.Errorf("this host's %s cannot reach into a jail (it has no -j, which came with FreeBSD 14.0), and the image has no /sbin/%s to do it from inside: use FreeBSD 14.0 or later, or an image with /sbin/ifconfig and /sbin/route: %w", tool, tool, err)
 	}
 	return out, err

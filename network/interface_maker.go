@@ -41,7 +41,7 @@ func (m *interfaceMaker) make(ctx context.Context, kind []string, u unfinished, 
 			return err
 		}
 		_, err := m.run(ctx, command.New(append([]string{"ifconfig", name, "create"}, kind[1:]...)...))
-		if command.ErrorContains(err, "already exists") || command.ErrorContains(err, "File exists") { // not ours
+		if errors.Is(err, command.ErrInterfaceExists) || errors.Is(err, command.ErrFileExists) { // not ours
 			if err := m.journal.end(name); err != nil {
 				return err
 			}

@@ -4,6 +4,7 @@ package network
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net/netip"
 	"slices"
@@ -45,7 +46,7 @@ func (l *ifconfigLinks) close() error { return nil }
 // changes when the clock is set.
 func (l *ifconfigLinks) boot(ctx context.Context) (string, error) {
 	out, err := l.run(ctx, command.New("sysctl", "-nx", "kern.boot_id"))
-	if command.ErrorContains(err, "unknown oid") {
+	if errors.Is(err, command.ErrUnknownOID) {
 		out, err = l.run(ctx, command.New("sysctl", "-n", "kern.boottime"))
 	}
 	return strings.TrimSpace(out), err

@@ -89,7 +89,7 @@ func (l *ifconfigLinks) configure(ctx context.Context, p pair) error {
 // multipath routing, which is the default, would add a second gateway to an existing route.
 func (l *ifconfigLinks) setRoute(ctx context.Context, jail string, route ...string) error {
 	_, err := l.inJail(ctx, jail, "route", append([]string{"change"}, route...)...)
-	if refused := new(command.Error); errors.As(err, &refused) && refused.Status > 0 {
+	if command.Refused(err) {
 		_, err = l.inJail(ctx, jail, "route", append([]string{"add"}, route...)...)
 	}
 	return err

@@ -4,6 +4,7 @@ package network
 
 import (
 	"context"
+	"errors"
 	"net/netip"
 
 	"satld/internal/command"
@@ -27,7 +28,7 @@ func (l *ifconfigLinks) vacate(ctx context.Context, jail string, w wire, ended b
 	if !ended && l.attached(ctx, jail) {
 		return false, nil
 	}
-	if _, err := l.run(ctx, command.New("ifconfig", l.mark.pair(jail, w).outer, "down")); err != nil && !missing(err) {
+	if _, err := l.run(ctx, command.New("ifconfig", l.mark.pair(jail, w).outer, "down")); err != nil && !errors.Is(err, command.ErrNoInterface) {
 		return false, err
 	}
 	return true, nil

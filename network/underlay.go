@@ -4,6 +4,7 @@ package network
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net/netip"
 	"strings"
@@ -79,7 +80,7 @@ func (u Underlay) DeleteLink(ctx context.Context, name string) error {
 // leave through the default route, in plain text.
 func (u Underlay) Block(ctx context.Context) error {
 	_, err := u.Run(ctx, command.New("route", "-n", "add", "-net", InnerPool.String(), "127.0.0.1", "-blackhole"))
-	if err != nil && !command.ErrorContains(err, "File exists") && !command.ErrorContains(err, "already in table") {
+	if err != nil && !errors.Is(err, command.ErrFileExists) && !errors.Is(err, command.ErrRouteExists) {
 		return fmt.Errorf("block unencrypted datagrams to %s: %w", InnerPool, err)
 	}
 	return nil

@@ -6,7 +6,18 @@ import (
 	"slices"
 	"strings"
 
+	"satld/internal/command"
 	"satld/traffic/redirect"
+)
+
+// Messages of pfctl(8).
+const (
+	errNoDevice      command.Message = "/dev/pf"
+	errNoNetlink     command.Message = "open netlink"
+	errNoTransaction command.Message = "pfctl_rules"
+	errBusy          command.Message = "busy"
+	errInterfaceGone command.Message = "Device not configured"
+	errNoAnchor      command.Message = "does not exist"
 )
 
 // anchors has the names of a daemon's anchors.

@@ -61,7 +61,7 @@ func (r *Redirector) checkAnchorLines(ctx context.Context) error {
 
 // explainUnloaded adds advice to an error if its cause is that pf is not loaded.
 func explainUnloaded(err error) error {
-	if command.ErrorContains(err, "/dev/pf") || command.ErrorContains(err, "open netlink") {
+	if errors.Is(err, errNoDevice) || errors.Is(err, errNoNetlink) {
 		return fmt.Errorf("pf is not loaded, run: sysrc pf_enable=YES; service pf start: %w", err)
 	}
 	return err
@@ -87,7 +87,7 @@ func (r *Redirector) readHost(ctx context.Context) (hostConfig, error) {
 func (r *Redirector) FiltersLocal(ctx context.Context) (bool, error) {
 	out, err := r.run(ctx, command.New("sysctl", "-n", "net.pf.filter_local"))
 	switch {
-	case command.ErrorContains(err, "unknown oid"):
+	case errors.Is(err, command.ErrUnknownOID):
 		return false, nil
 	case err != nil:
 		return false, fmt.Errorf("check whether pf filters local connections: %w", err)

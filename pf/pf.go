@@ -173,11 +173,11 @@ func (r *Redirector) write(ctx context.Context, old *contents, now contents) err
 //     still in one transaction.
 func (r *Redirector) load(ctx context.Context, c call) (err error) {
 	for range loadAttempts {
-		if _, err = r.pfctl(ctx, c); command.ErrorContains(err, "pfctl_rules") || command.ErrorContains(err, "busy") {
+		if _, err = r.pfctl(ctx, c); errors.Is(err, errNoTransaction) || errors.Is(err, errBusy) {
 			parts := slices.Concat(c.args[:2], []string{"-N", "-R", "-T", "load"}, c.args[2:])
 			_, err = r.pfctl(ctx, call{args: parts, stdin: c.stdin})
 		}
-		if !command.ErrorContains(err, "Device not configured") {
+		if !errors.Is(err, errInterfaceGone) {
 			break
 		}
 	}
@@ -214,7 +214,7 @@ func (r *Redirector) list(ctx context.Context) (string, error) {
 	var all strings.Builder
 	for _, args := range [][]string{{r.anchors.nat, "nat"}, {r.anchors.rdr, "nat"}, {r.anchors.rdr, "rules"}} {
 		out, err := r.pfctl(ctx, call{args: []string{"-a", args[0], "-P", "-s", args[1]}})
-		if err != nil && !command.ErrorContains(err, "does not exist") { // the anchor is empty
+		if err != nil && !errors.Is(err, errNoAnchor) { // the anchor is empty
 			return "", fmt.Errorf("list pf anchors: %w", err)
 		}
 		all.WriteString(out)
@@ -277,7 +277,7 @@ func (r *Redirector) holds(ctx context.Context) (bool, error) {
 	}
 	for _, t := range tablesOf(r.written.rules) {
 		out, err := r.pfctl(ctx, call{args: []string{"-a", r.anchors.rdr, "-t", t.name, "-T", "show"}})
-		if failed := new(command.Error); errors.As(err, &failed) && failed.Status > 0 {
+		if command.Refused(err) {
 			return false, nil // no such table; the message depends on the version
 		}
 		if err != nil {
@@ -302,7 +302,7 @@ func (r *Redirector) Clear(ctx context.Context) error {
 	var errs []error
 	for _, a := range []string{r.anchors.rdr, r.anchors.nat} {
 		_, err := r.pfctl(ctx, call{args: []string{"-a", a, "-F", "all"}})
-		if command.ErrorContains(err, "busy") { // see load
+		if errors.Is(err, errBusy) { // see load
 			err = nil
 			for _, part := range []string{"nat", "rules", "Tables"} {
 				_, partErr := r.pfctl(ctx, call{args: []string{"-a", a, "-F", part}})

@@ -3,16 +3,15 @@
 package main
 
 import (
-	"errors"
 	"fmt"
 	"io"
 	"log/slog"
-	"net"
 	"os"
 	"sync"
 	"sync/atomic"
-	"syscall"
 	"time"
+
+	logsender "satld/jail/syslog"
 )
 
 // Severities and the facility of system daemons, see syslog(3).
@@ -48,8 +47,7 @@ const (
 	sendTimeout  = time.Second     // for one message
 	flushTimeout = 2 * time.Second // for the queue when the daemon ends
 
-	// fullRetry is the time between attempts while syslogd's buffer is full:
-	// FreeBSD returns ENOBUFS instead of blocking.
+	// fullRetry is the time between attempts while syslogd's buffer is full.
 	fullRetry = 20 * time.Millisecond
 )
 
@@ -57,7 +55,7 @@ const (
 // the queue is full, messages are dropped and counted. If syslogd is not
 // reachable, messages go to fallback.
 type syslog struct {
-	socket   string
+	sender   *logsender.Sender // used by run only
 	fallback io.Writer
 	tag      string
 
@@ -67,8 +65,6 @@ type syslog struct {
 
 	mu     sync.RWMutex // held to send to queue, and exclusively to close it
 	closed bool
-
-	conn net.Conn // used by run only
 }
 
 type message struct {
@@ -78,7 +74,8 @@ type message struct {
 
 func newSyslog(socket string, fallback io.Writer) *syslog {
 	s := &syslog{
-		socket: socket, fallback: fallback, tag: fmt.Sprintf("satld[%d]", os.Getpid()),
+		sender:   logsender.NewSender(logsender.Destination{Network: "unixgram", Address: socket}),
+		fallback: fallback, tag: fmt.Sprintf("satld[%d]", os.Getpid()),
 		queue: make(chan message, queueLength), done: make(chan struct{}),
 	}
 	go s.run()
@@ -122,9 +119,7 @@ func (s *syslog) run() {
 			s.deliver(message{severityWarn, fmt.Sprintf("level=WARN msg=%q lines=%d", "log lines dropped, syslogd is too slow", n)})
 		}
 	}
-	if s.conn != nil {
-		s.conn.Close()
-	}
+	s.sender.Close()
 }
 
 // deliver sends one message, on a new connection if syslogd was restarted, or
@@ -132,7 +127,7 @@ func (s *syslog) run() {
 func (s *syslog) deliver(m message) {
 	packet := format(m, s.tag)
 	err := s.write(packet)
-	if err != nil && !isFullSocket(err) {
+	if err != nil && !logsender.IsFull(err) {
 		err = s.write(packet)
 	}
 	if err != nil {
@@ -150,32 +145,10 @@ func format(m message, tag string) []byte {
 	return packet
 }
 
-func (s *syslog) write(packet []byte) (err error) {
-	if s.conn == nil {
-		if s.conn, err = net.Dial("unixgram", s.socket); err != nil {
-			s.conn = nil
+func (s *syslog) write(packet []byte) error {
+	for deadline := time.Now().Add(sendTimeout); ; time.Sleep(fullRetry) {
+		if err := s.sender.SendMessage(packet, time.Until(deadline)); !logsender.IsFull(err) || time.Now().After(deadline) {
 			return err
 		}
 	}
-	deadline := time.Now().Add(sendTimeout)
-	if err := s.conn.SetWriteDeadline(deadline); err != nil {
-		return err
-	}
-	for {
-		_, err = s.conn.Write(packet)
-		if !isFullSocket(err) || time.Now().After(deadline) {
-			break
-		}
-		time.Sleep(fullRetry)
-	}
-	if err != nil && !isFullSocket(err) {
-		s.conn.Close()
-		s.conn = nil
-	}
-	return err
-}
-
-// isFullSocket reports whether err means that syslogd does not read.
-func isFullSocket(err error) bool {
-	return errors.Is(err, syscall.ENOBUFS) || errors.Is(err, os.ErrDeadlineExceeded)
 }

@@ -88,12 +88,6 @@ func (e *Error) Is(target error) bool {
 	return ok && (strings.Contains(e.Stderr, string(m)) || strings.Contains(e.Stdout, string(m)))
 }
 
-// Message is a failure that a tool reports only as text. The package that runs the tool declares
-// its messages as constants in one place, and callers test for them with errors.Is.
-type Message string
-
-func (m Message) Error() string { return string(m) }
-
 // ErrorContains reports whether err is an Error and the command's output contains text.
 func ErrorContains(err error, text string) bool { return errors.Is(err, Message(text)) }
 

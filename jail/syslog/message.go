@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: BSD-2-Clause
 
-// Package syslog sends a container's output to a syslog server, with the formats of Docker's log
-// driver of that name. In contrast to the libraries for it, each line keeps the time at which
+// Package syslog sends messages to a syslog server, a container's output in the formats of Docker's
+// log driver of that name. In contrast to the libraries for it, each line keeps the time at which
 // the container printed it, and no call blocks for longer than a few seconds.
 package syslog
 

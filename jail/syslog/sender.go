@@ -11,6 +11,7 @@ import (
 	"net"
 	"os"
 	"sync/atomic"
+	"syscall"
 	"time"
 )
 
@@ -28,7 +29,11 @@ type Sender struct {
 func NewSender(to Destination) *Sender { return &Sender{to: to} }
 
 // Send sends a line. After an error the line can be sent again.
-func (s *Sender) Send(l Line) error {
+func (s *Sender) Send(l Line) error { return s.SendMessage(s.to.message(l), timeout) }
+
+// SendMessage sends a complete message as it is, and waits at most limit for a server that does
+// not read.
+func (s *Sender) SendMessage(m []byte, limit time.Duration) error {
 	if s.conn != nil && s.closed.Load() { // the server has restarted
 		s.Close()
 	}
@@ -37,12 +42,21 @@ func (s *Sender) Send(l Line) error {
 			return err
 		}
 	}
-	_ = s.conn.SetWriteDeadline(time.Now().Add(timeout))
-	if _, err := s.conn.Write(s.to.message(l)); err != nil {
-		s.Close()
+	_ = s.conn.SetWriteDeadline(time.Now().Add(limit))
+	if _, err := s.conn.Write(m); err != nil {
+		// No part of a datagram was sent, and closing the socket could drop those that wait.
+		if !IsFull(err) || s.conn.RemoteAddr().Network() != "unixgram" {
+			s.Close()
+		}
 		return fmt.Errorf("send to syslog: %w", err)
 	}
 	return nil
+}
+
+// IsFull reports whether err means that the server does not read. FreeBSD returns ENOBUFS instead
+// of blocking.
+func IsFull(err error) bool {
+	return errors.Is(err, syscall.ENOBUFS) || errors.Is(err, os.ErrDeadlineExceeded)
 }
 
 func (s *Sender) connect() error {

@@ -16,6 +16,9 @@ import (
 	"satld/internal/command"
 )
 
+// errPortInUse is a message of wg(8).
+const errPortInUse command.Message = "already in use"
+
 // host is what toolDevices need of the network.Underlay.
 type host interface {
 	Run(ctx context.Context, c command.Command) (string, error)
@@ -122,7 +125,7 @@ func (d *toolDevices) create(ctx context.Context, generation int64, private wgty
 		set := command.New("wg", "set", name, "listen-port", strconv.Itoa(port), "private-key", "/dev/stdin")
 		set.Stdin = private.String() + "\n"
 		_, err := d.host.Run(ctx, set) // last, because list considers an interface with a key finished
-		return command.ErrorContains(err, "already in use"), err
+		return errors.Is(err, errPortInUse), err
 	})
 }
 
@@ -157,7 +160,7 @@ func (d *toolDevices) route(ctx context.Context, inner netip.Addr, routes map[ne
 		if _, wanted := routes[addr]; wanted {
 			continue
 		}
-		if _, err := d.run(ctx, "route", "-n", "delete", "-host", addr.String()); err != nil && !command.ErrorContains(err, "not in table") {
+		if _, err := d.run(ctx, "route", "-n", "delete", "-host", addr.String()); err != nil && !errors.Is(err, command.ErrNoRoute) {
 			return err
 		}
 		delete(d.routes, addr)
@@ -169,7 +172,7 @@ func (d *toolDevices) route(ctx context.Context, inner netip.Addr, routes map[ne
 		// Without -ifp, a change can succeed and leave the route on the old interface.
 		to := []string{"-host", addr.String(), "-interface", d.name(generation), "-ifp", d.name(generation)}
 		_, err := d.run(ctx, append([]string{"route", "-n", "change"}, to...)...)
-		if command.ErrorContains(err, "not in table") {
+		if errors.Is(err, command.ErrNoRoute) {
 			_, err = d.run(ctx, append([]string{"route", "-n", "add"}, to...)...)
 		}
 		if err != nil {
@@ -186,7 +189,7 @@ func (d *toolDevices) setInner(ctx context.Context, inner netip.Addr) error {
 		return nil
 	}
 	has, err := d.run(ctx, "ifconfig", d.loopback())
-	if command.ErrorContains(err, "does not exist") {
+	if errors.Is(err, command.ErrNoInterface) {
 		err = d.host.CreateLink(ctx, "lo", d.loopback())
 	}
 	if err != nil || strings.Contains(has, "inet "+inner.String()+" ") {

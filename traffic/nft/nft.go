@@ -41,6 +41,13 @@ const (
 	maxTimeout = 16 * time.Second
 )
 
+// Messages of nft(8).
+const (
+	errExists      command.Message = "File exists"
+	errUnsupported command.Message = "Operation not supported"
+	errNoTable     command.Message = "No such file or directory"
+)
+
 // Config of a Redirector.
 type Config struct {
 	Table  string       // name of our table; daemons on the same host need different ones
@@ -102,10 +109,8 @@ func (r *Redirector) try(f family) error {
 	closed := redirect.Port{Proto: "udp", HostIP: netip.IPv6Unspecified(), Published: 1}
 	ends := []netip.AddrPort{netip.MustParseAddrPort("[fd00::2]:1"), netip.MustParseAddrPort("[fd00::3]:1")}
 	rules := redirect.Rules{Subnets: []redirect.Subnet{subnet}, Pools: []redirect.Pool{{Port: port, Endpoints: ends}, {Port: closed}}}
-	ctx, cancel := context.WithTimeout(context.Background(), Timeout)
-	defer cancel()
-	_, err := command.Run(ctx, command.Command{Argv: []string{"nft", "-c", "-f", "-"}, Stdin: script(f, r.table+"_try", plan(rules, r.egress, f))})
-	if refused := new(command.Error); errors.As(err, &refused) && refused.Status > 0 {
+	_, err := command.Run(context.Background(), command.Command{Timeout: Timeout, Argv: []string{"nft", "-c", "-f", "-"}, Stdin: script(f, r.table+"_try", plan(rules, r.egress, f))})
+	if command.Refused(err) {
 		return err
 	}
 	return nil // or nft took too long, as the next calls may
@@ -130,7 +135,7 @@ func (r *Redirector) Apply(ctx context.Context, rules redirect.Rules) error {
 		text += script(f, r.table, want[f]) + chainRemoval(f, r.table, append(virtualChains(r.written[f]), r.strays[f]...), want[f])
 	}
 	_, err := r.nft(ctx, text, "-f", "-")
-	if command.ErrorContains(err, "File exists") || command.ErrorContains(err, "Operation not supported") {
+	if errors.Is(err, errExists) || errors.Is(err, errUnsupported) {
 		// A chain has another hook or priority than ours, by an older version or a
 		// manual change. (Which error it is depends on the kernel.) Recreate the
 		// table, still in one transaction; but a packet that is under way then may
@@ -172,7 +177,7 @@ func (r *Redirector) Audit(ctx context.Context) (same bool, err error) {
 	}
 	for _, f := range r.families {
 		listing, err := r.nft(ctx, "", "-j", "list", "table", string(f), r.table)
-		if command.ErrorContains(err, "No such file or directory") {
+		if errors.Is(err, errNoTable) {
 			return false, nil
 		}
 		if err != nil {

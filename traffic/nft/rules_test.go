@@ -153,7 +153,7 @@ func TestApplyFallsBackToANewTable(t *testing.T) {
 	}
 	// After other errors the table is not recreated, which could leave packets without rules.
 	f.calls, f.fail = nil, func(command.Command) error { return refused("Error: Out of memory") }
-	if err := r.Apply(t.Context(), redirect.Rules{}); !command.ErrorContains(err, "Out of memory") || len(f.calls) != 1 {
+	if err := r.Apply(t.Context(), redirect.Rules{}); !errors.Is(err, command.Message("Out of memory")) || len(f.calls) != 1 {
 		t.Errorf("%v after %d calls", err, len(f.calls))
 	}
 }

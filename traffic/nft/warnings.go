@@ -7,10 +7,10 @@ import (
 	"encoding/json"
 	"fmt"
 	"os"
-	"os/exec"
 	"slices"
 	"strings"
 
+	"satld/internal/command"
 	"satld/traffic/redirect"
 )
 
@@ -84,8 +84,6 @@ func (f family) legacyDrops(ctx context.Context) bool {
 	if err != nil || !strings.Contains(string(names), "filter") {
 		return false
 	}
-	ctx, cancel := context.WithTimeout(ctx, Timeout)
-	defer cancel()
-	out, err := exec.CommandContext(ctx, string(f)+"tables-legacy", "-S", "FORWARD").Output()
-	return err == nil && strings.Contains(string(out), "-P FORWARD DROP")
+	out, err := command.Run(ctx, command.Command{Argv: []string{string(f) + "tables-legacy", "-S", "FORWARD"}, Timeout: Timeout})
+	return err == nil && strings.Contains(out, "-P FORWARD DROP")
 }
