@@ -11,6 +11,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"satld/internal/loop"
 )
 
 func (h *host) dial() net.Conn {
@@ -94,7 +96,7 @@ func TestWatch(t *testing.T) {
 	await := func(silent bool) {
 		t.Helper()
 		eventually(t, "a change", func() bool {
-			h.checkSoon()
+			loop.Nudge(h.availability.checkNow)
 			select {
 			case why := <-changes:
 				return errors.Is(why, ErrNotResponding) == silent
