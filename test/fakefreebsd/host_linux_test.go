@@ -67,14 +67,14 @@ func TestRefusals(t *testing.T) {
 func TestWrongs(t *testing.T) {
 	nettest.Require(t)
 	f := Install(t)
-	for _, line := range []string{"ifconfig epair1 create", "ifconfig epair1b mtu 1400 up arp", "pfctl -d", "mount -t devfs devfs " + t.TempDir()} {
+	for _, line := range []string{"ifconfig epair1 create", "ifconfig epair1b mtu 1400 up arp", "pfctl -d", "pfctl -a satl -s nat", "mount -t devfs devfs " + t.TempDir()} {
 		words := strings.Fields(line)
 		_, _ = f.Run(words[0], words[1:]...)
 	}
 	f.Change(func(w *world.World) { w.Link("", "epair1b").Jail = "web" })
 	_, _ = f.Run("ifconfig", "epair1a", "destroy")
 	got := f.wrongs()
-	want := []string{"ifconfig epair1b mtu 1400 up arp", "pfctl -d", "without a ruleset", "epair1a destroyed while its other end epair1b is in the VNET of jail web"}
+	want := []string{"ifconfig epair1b mtu 1400 up arp", "pfctl -d", "pfctl -a satl -s nat", "without a ruleset", "epair1a destroyed while its other end epair1b is in the VNET of jail web"}
 	if !slices.EqualFunc(got, want, strings.Contains) {
 		t.Errorf("recorded %q, want %q", got, want)
 	}

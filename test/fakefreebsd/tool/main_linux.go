@@ -158,7 +158,7 @@ func (c *call) has(form string) bool {
 			return true
 		case i == len(line):
 			return false
-		case word[0] >= 'A' && word[0] <= 'Z' && !strings.HasPrefix(line[i], "-"):
+		case word[0] >= 'A' && word == strings.ToUpper(word) && !strings.HasPrefix(line[i], "-"):
 			c.arg[word] = line[i]
 		case word != line[i]:
 			return false
