@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"satld/healthcheck"
-	"satld/internal/loop"
 	"satld/internal/reason"
 	"satld/network"
 	"satld/traffic"
@@ -193,12 +192,16 @@ func (b *backends) update(ctx context.Context, c *Container) {
 	c.mu.Unlock()
 }
 
-// flusher is a traffic system that can wait for its packet filter.
-type flusher interface {
+// filterTable is a traffic system that can wait for its packet filter and for other nodes, and
+// hand the addresses of a task over to its service.
+type filterTable interface {
 	Flush(ctx context.Context) error
+	SetStage(containerID string, stage traffic.Stage)
+	Confirm(ctx context.Context) error
+	Backends() []traffic.Backend // of all nodes
 }
 
-var _ flusher = (*traffic.Table)(nil)
+var _ filterTable = (*traffic.Table)(nil)
 
 // awaitConfirmed waits for the packet filter if the last update has given up on it: at most for
 // limit, and until the run is done. It returns an error only if ctx ends.
@@ -206,7 +209,7 @@ func (b *backends) awaitConfirmed(ctx context.Context, c *Container, done <-chan
 	c.mu.Lock()
 	rec, unconfirmed := c.rec, c.unconfirmed
 	c.mu.Unlock()
-	table, ok := b.traffic.(flusher)
+	table, ok := b.traffic.(filterTable)
 	if !ok || !unconfirmed {
 		return nil
 	}
@@ -216,27 +219,15 @@ func (b *backends) awaitConfirmed(ctx context.Context, c *Container, done <-chan
 
 // await calls confirm, and ends it after limit or when the run is done.
 func (b *backends) await(ctx context.Context, rec Record, done <-chan struct{}, limit time.Duration, confirm func(context.Context) error) {
-	limited, cancel := context.WithTimeout(ctx, limit)
+	ctx, cancel := endsWith(ctx, done)
 	defer cancel()
-	go func() {
-		loop.Wait(limited, done, -1)
-		cancel()
-	}()
-	if err := confirm(limited); err != nil && !errors.Is(limited.Err(), context.Canceled) {
+	if err := withTimeout(ctx, limit, confirm); err != nil && !errors.Is(ctx.Err(), context.Canceled) {
 		b.log.with(rec).Error("traffic change still not confirmed; continuing", "err", err)
 	}
 }
 
-// stager is a traffic system that can hand the addresses of a task over to its service.
-type stager interface {
-	SetStage(containerID string, stage traffic.Stage)
-	Confirm(ctx context.Context) error
-}
-
-var _ stager = (*traffic.Table)(nil)
-
 func (b *backends) setStage(id string, stage traffic.Stage) {
-	if table, ok := b.traffic.(stager); ok && stage != "" {
+	if table, ok := b.traffic.(filterTable); ok && stage != "" {
 		table.SetStage(id, stage)
 	}
 }
@@ -244,7 +235,7 @@ func (b *backends) setStage(id string, stage traffic.Stage) {
 // confirm waits until all nodes have acted on the stage of a task: at most for limit, and until
 // the run is done.
 func (b *backends) confirm(ctx context.Context, c *Container, done <-chan struct{}, limit time.Duration) {
-	if table, ok := b.traffic.(stager); ok && limit > 0 {
+	if table, ok := b.traffic.(filterTable); ok && limit > 0 {
 		b.await(ctx, c.record(), done, limit, table.Confirm)
 	}
 }
@@ -255,8 +246,9 @@ const takeoverWait = time.Second
 
 // awaitTakeover waits until other nodes no longer send new connections to a task that is handed over
 // without a drain. Packets that they sent after the removal of its interface would get no answer.
+// Unlike in confirm, running out of time is no error, and the end of the run does not end the wait.
 func (b *backends) awaitTakeover(ctx context.Context, rec Record) {
-	table, ok := b.traffic.(stager)
+	table, ok := b.traffic.(filterTable)
 	if !ok || rec.TaskID == "" || !rec.Phase.passed() || !b.inOverlay(rec) {
 		return
 	}
@@ -281,22 +273,16 @@ func (b *backends) handOver(c *Container) {
 
 // served reports whether a task of a service serves, on any node.
 func (b *backends) served(serviceID string) bool {
-	table, ok := b.traffic.(lister)
+	table, ok := b.traffic.(filterTable)
 	return ok && slices.ContainsFunc(table.Backends(), func(other traffic.Backend) bool {
 		return other.ServiceID == serviceID && other.Serving && other.Process
 	})
 }
 
-// lister is a traffic system that knows the backends of all nodes.
-type lister interface {
-	Backends() []traffic.Backend
-}
-
-var _ lister = (*traffic.Table)(nil)
-
-// end removes an ended container from pools and DNS, once for each run. If sending is not nil and
-// reports true, end keeps its connections, and the caller must call remove later.
-func (b *backends) end(ctx context.Context, c *Container, sending func(context.Context) bool) (kept bool) {
+// end removes an ended container from pools and DNS, once for each run. With handOver, its addresses
+// first go to its service. If sending then reports true, end keeps its connections, and the caller
+// must call remove later.
+func (b *backends) end(ctx context.Context, c *Container, handOver bool, sending func(context.Context) bool) (kept bool) {
 	ctx, cancel := context.WithTimeout(ctx, withdrawTimeout)
 	defer cancel()
 	rec, before := c.beginPublishing(cancel)
@@ -308,7 +294,7 @@ func (b *backends) end(ctx context.Context, c *Container, sending func(context.C
 	c.published = removed
 	c.mu.Unlock()
 	var err error
-	if sending != nil {
+	if handOver {
 		ended := b.backend(rec)
 		ended.Serving, ended.Unhealthy, ended.Process, ended.Stage = false, false, false, traffic.HandedOver
 		err = b.traffic.Put(ctx, ended) // traffic does not wait for the answer of sending

@@ -18,10 +18,13 @@ const (
 	deliveryPollMax = 2 * time.Second
 )
 
+// networkedTask reports whether the container is a task with a network of its own.
+func (r Record) networkedTask() bool { return r.TaskID != "" && !r.Host }
+
 // deliveryTime returns how long the network of a task that ended at the given time may still
 // deliver what the task has sent: the rest of its grace period.
 func (r Record) deliveryTime(ended time.Time) time.Duration {
-	if r.TaskID == "" || r.Host {
+	if !r.networkedTask() {
 		return 0
 	}
 	grace := r.grace()
@@ -43,12 +46,10 @@ func (r Record) deliveryTime(ended time.Time) time.Duration {
 func (s *supervisor) endTraffic(c *Container, ended time.Time) {
 	rec := c.record()
 	limit := rec.deliveryTime(ended)
-	var sending func(context.Context) bool
-	if rec.TaskID != "" && !rec.Host && rec.Boot == s.boot {
-		// A jail is about to be removed, and cannot be looked into then.
-		sending = func(ctx context.Context) bool { return limit > 0 && (s.jailFirst || s.sending(ctx, rec)) }
-	}
-	if !s.backends.end(context.WithoutCancel(s.bg.ctx), c, sending) {
+	handOver := rec.networkedTask() && rec.Boot == s.boot
+	// A jail is about to be removed, and cannot be looked into then.
+	sending := func(ctx context.Context) bool { return limit > 0 && (s.jailFirst || s.sending(ctx, rec)) }
+	if !s.backends.end(context.WithoutCancel(s.bg.ctx), c, handOver, sending) {
 		return
 	}
 	if !s.jailFirst { // a dying jail keeps its interfaces anyway

@@ -5,7 +5,6 @@ package traffic
 import (
 	"context"
 	"net/netip"
-	"slices"
 	"sync"
 	"time"
 
@@ -230,7 +229,7 @@ func (r *reconciler) audit(ctx context.Context, gen uint64) (intact, completed b
 
 // logFailOpen logs when a service starts and stops failing open.
 func (r *reconciler) logFailOpen(backends []Backend) {
-	open := failsOpen(slices.Values(backends))
+	open := failsOpen(backends)
 	name := func(group string) string {
 		for _, b := range backends {
 			if b.group() == group {

@@ -82,7 +82,7 @@ func (t *Table) lookup(records []*record, s scope, name string) (addrs []netip.A
 		for _, r := range records {
 			backends = append(backends, r.Backend)
 		}
-		return failsOpen(slices.Values(backends))
+		return failsOpen(backends)
 	})
 	best := unknown
 	consider := func(r *record) {

@@ -6,6 +6,7 @@ import (
 	"cmp"
 	"fmt"
 	"iter"
+	"maps"
 	"net/netip"
 	"slices"
 
@@ -99,7 +100,7 @@ func Plan(backends []Backend, subnets []redirect.Subnet) redirect.Rules {
 	slices.SortFunc(backends, func(a, b Backend) int {
 		return cmp.Or(compareBool(b.Process, a.Process), cmp.Compare(a.ContainerID, b.ContainerID))
 	})
-	open := failsOpen(slices.Values(backends))
+	open := failsOpen(backends)
 	owner := make(map[netip.Addr]string)
 	claims := make(map[redirect.Key]map[string]claim)
 	for _, b := range backends {
@@ -217,20 +218,16 @@ func mostCommon(ports []uint16) (most uint16) {
 
 // failsOpen returns the groups that fail open: no backend serves, and there is at
 // least one to fall back on.
-func failsOpen(backends iter.Seq[Backend]) map[string]bool {
+func failsOpen(backends []Backend) map[string]bool {
 	serving, open := make(map[string]bool), make(map[string]bool)
-	for b := range backends {
+	for _, b := range backends {
 		g := b.group()
 		serving[g] = serving[g] || b.serves()
 		if b.fallback() {
 			open[g] = true
 		}
 	}
-	for g := range open {
-		if serving[g] {
-			delete(open, g)
-		}
-	}
+	maps.DeleteFunc(open, func(g string, _ bool) bool { return serving[g] })
 	return open
 }
 

@@ -349,7 +349,7 @@ func (t *Table) Pools() []redirect.Pool { return Plan(t.Backends(), nil).Pools }
 
 // FailOpen returns the IDs of the services that fail open now, sorted.
 func (t *Table) FailOpen() []string {
-	return slices.Sorted(maps.Keys(failsOpen(slices.Values(t.Backends()))))
+	return slices.Sorted(maps.Keys(failsOpen(t.Backends())))
 }
 
 // Health returns nil while the packet filter is up to date, and otherwise an error

@@ -5,6 +5,7 @@ package traffic
 import (
 	"cmp"
 	"context"
+	"maps"
 	"net/netip"
 	"slices"
 	"time"
@@ -40,11 +41,11 @@ type virtualView struct {
 //   - Both lead only to the task's successor while that serves. A proxy avoids an address for a while
 //     after a failed request, so one crash must not fail the requests to all of its addresses.
 func (v virtualView) plan() (out redirect.Virtual) {
-	holders, serving := v.tasks()
+	holders, serving, local := v.tasks()
 	pools := make(map[poolKey]*redirect.VirtualPool)
 	add := func(key poolKey, bridge string, a netip.Addr) {
 		if pools[key] == nil {
-			pools[key] = &redirect.VirtualPool{Service: key.service, Slot: string(key.slot), Bridge: bridge, Prefix: key.prefix, Endpoints: serving[key]}
+			pools[key] = &redirect.VirtualPool{Service: key.service, Slot: key.slot, Bridge: bridge, Prefix: key.prefix, Endpoints: serving[key]}
 		}
 		pools[key].Addrs = append(pools[key].Addrs, a)
 	}
@@ -85,7 +86,11 @@ func (v virtualView) plan() (out redirect.Virtual) {
 			}
 		}
 	}
-	out.Local = v.localBeside(out.Shared)
+	for _, here := range local {
+		if slices.ContainsFunc(here, func(a netip.Addr) bool { return slices.Contains(out.Shared, a) }) {
+			out.Local = append(out.Local, here...)
+		}
+	}
 	lists := [][]netip.Addr{out.Taken, out.Shared, out.Watched, out.Local}
 	for _, p := range pools {
 		out.Pools, lists = append(out.Pools, *p), append(lists, p.Addrs, p.Endpoints)
@@ -99,30 +104,6 @@ func (v virtualView) plan() (out redirect.Virtual) {
 	return out
 }
 
-// localBeside returns the addresses of this node's containers in the overlay networks in which one
-// of them has a shared address.
-func (v virtualView) localBeside(shared []netip.Addr) (local []netip.Addr) {
-	for _, s := range v.subnets {
-		if !s.Tunnel || !slices.ContainsFunc(shared, s.Prefix.Contains) {
-			continue
-		}
-		var here []netip.Addr
-		for _, b := range v.backends {
-			for _, e := range b.Endpoints {
-				for _, a := range []netip.Addr{e.Addr, e.Addr6} {
-					if !b.Remote && s.Prefix.Contains(a) {
-						here = append(here, a)
-					}
-				}
-			}
-		}
-		if slices.ContainsFunc(here, func(a netip.Addr) bool { return slices.Contains(shared, a) }) {
-			local = append(local, here...)
-		}
-	}
-	return local
-}
-
 // poolKey identifies the pool of a service, or of one of its slots, in one address family of a network.
 type poolKey struct {
 	service string
@@ -132,8 +113,9 @@ type poolKey struct {
 
 // tasks returns the backend that has each IPv4 address, and the endpoints of each pool. A slot whose
 // task does not serve has an empty pool, so that a withdrawal changes only tables in pf, and no rules.
-func (v virtualView) tasks() (holders map[netip.Addr]*Backend, serving map[poolKey][]netip.Addr) {
-	holders, serving = make(map[netip.Addr]*Backend), make(map[poolKey][]netip.Addr)
+// local has the addresses of this node's containers in each subnet that is an overlay.
+func (v virtualView) tasks() (holders map[netip.Addr]*Backend, serving map[poolKey][]netip.Addr, local [][]netip.Addr) {
+	holders, serving, local = make(map[netip.Addr]*Backend), make(map[poolKey][]netip.Addr), make([][]netip.Addr, len(v.subnets))
 	for i, b := range v.backends {
 		for _, e := range b.Endpoints {
 			if other := holders[e.Addr]; other == nil || other.Stage == Ended || b.Process && !other.Process {
@@ -141,16 +123,16 @@ func (v virtualView) tasks() (holders map[netip.Addr]*Backend, serving map[poolK
 			}
 		}
 	}
-	open := failsOpen(slices.Values(v.backends))
+	open := failsOpen(v.backends)
 	for i, b := range v.backends {
-		if b.ServiceID == "" {
-			continue
-		}
 		serves, slot := b.serves() || open[b.group()] && b.fallback(), network.SlotOf(b.Slot, b.NodeID)
 		for _, e := range b.Endpoints {
-			for _, s := range v.subnets {
+			for j, s := range v.subnets {
 				for _, a := range []netip.Addr{e.Addr, e.Addr6} {
-					if !s.Prefix.Contains(a) || holders[e.Addr] != &v.backends[i] {
+					if s.Tunnel && !b.Remote && s.Prefix.Contains(a) {
+						local[j] = append(local[j], a)
+					}
+					if b.ServiceID == "" || !s.Prefix.Contains(a) || holders[e.Addr] != &v.backends[i] {
 						continue
 					}
 					for _, key := range slices.Compact([]poolKey{{b.ServiceID, slot, s.Prefix}, {b.ServiceID, "", s.Prefix}}) {
@@ -164,7 +146,7 @@ func (v virtualView) tasks() (holders map[netip.Addr]*Backend, serving map[poolK
 			}
 		}
 	}
-	return holders, serving
+	return holders, serving, local
 }
 
 // planVirtual returns the virtual addresses for the packet filter.
@@ -175,9 +157,7 @@ func (r *reconciler) planVirtual(backends, removed []Backend, subnets []redirect
 	}
 	v := virtualView{backends: backends, subnets: subnets, removed: make(map[netip.Addr]bool), watch: cfg.WatchDraining}
 	v.claims, v.services = cfg.Addresses.Claims()
-	for a := range r.removed {
-		v.removed[a] = true
-	}
+	maps.Copy(v.removed, r.removed)
 	for _, b := range removed {
 		for _, e := range b.Endpoints {
 			v.removed[e.Addr] = true

@@ -25,7 +25,7 @@ const (
 // print rules differently, but the comment can be compared with what was written.
 type rule struct{ chain, text string }
 
-func (r rule) element() bool { return r.chain == virtualMap || r.chain == successorMap }
+func (r rule) element() bool { return slices.Contains(mapNames, r.chain) }
 
 func (r rule) comment() string {
 	sum := sha256.Sum256([]byte(r.chain + "\x00" + r.text))
@@ -50,6 +50,12 @@ var baseChains = []baseChain{
 const (
 	poolsChain  = "pools"  // the redirects
 	remoteChain = "remote" // redirected connections into a network that reaches other nodes
+)
+
+// The table always has these chains, beside baseChains, and these maps.
+var (
+	fixedChains = []string{poolsChain, remoteChain, refuseChain, localChain}
+	mapNames    = []string{virtualMap, successorMap}
 )
 
 // plan returns all rules of the family's table, in order. egress is that of Config.
@@ -311,15 +317,23 @@ func script(f family, table string, rules []rule) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "table %s %s {\n", f, table)
 	addr := map[family]string{ipv4: "ipv4_addr", ipv6: "ipv6_addr"}[f]
-	fmt.Fprintf(&b, "\tmap %s {\n\t\ttype %s : verdict\n\t}\n", virtualMap, addr)
-	fmt.Fprintf(&b, "\tmap %s {\n\t\ttype %s : %[2]s\n\t}\n", successorMap, addr)
-	for _, chain := range append([]string{poolsChain, remoteChain, refuseChain, localChain}, virtualChains(rules)...) {
+	values := map[string]string{virtualMap: "verdict", successorMap: addr}
+	for _, name := range mapNames {
+		fmt.Fprintf(&b, "\tmap %s {\n\t\ttype %s : %s\n\t}\n", name, addr, values[name])
+	}
+	for _, chain := range slices.Concat(fixedChains, virtualChains(rules)) {
 		fmt.Fprintf(&b, "\tchain %s {\n\t}\n", chain)
 	}
+	chains := slices.Clone(fixedChains)
 	for _, c := range baseChains {
+		chains = append(chains, c.name)
 		fmt.Fprintf(&b, "\tchain %s {\n\t\ttype %s hook %s priority %d; policy accept;\n\t}\n", c.name, c.kind, c.hook, c.priority)
 	}
-	fmt.Fprintf(&b, "}\nflush table %s %s\nflush map %[1]s %[2]s %[3]s\nflush map %[1]s %[2]s %[4]s\ntable %[1]s %[2]s {\n", f, table, virtualMap, successorMap)
+	fmt.Fprintf(&b, "}\nflush table %s %s\n", f, table)
+	for _, name := range mapNames {
+		fmt.Fprintf(&b, "flush map %s %s %s\n", f, table, name)
+	}
+	fmt.Fprintf(&b, "table %s %s {\n", f, table)
 	lines := make(map[string][]string)
 	for _, r := range rules {
 		if r.element() {
@@ -328,11 +342,11 @@ func script(f family, table string, rules []rule) string {
 			lines[r.chain] = append(lines[r.chain], fmt.Sprintf("\t\t%s comment %q\n", r.text, r.comment()))
 		}
 	}
-	for _, chain := range append(chainNames(), virtualChains(rules)...) {
+	for _, chain := range append(chains, virtualChains(rules)...) {
 		fmt.Fprintf(&b, "\tchain %s {\n%s\t}\n", chain, strings.Join(lines[chain], ""))
 	}
 	b.WriteString("}\n")
-	for _, name := range []string{virtualMap, successorMap} {
+	for _, name := range mapNames {
 		if elements := lines[name]; len(elements) > 0 {
 			fmt.Fprintf(&b, "add element %s %s %s { %s }\n", f, table, name, strings.Join(elements, ", "))
 		}
@@ -343,14 +357,6 @@ func script(f family, table string, rules []rule) string {
 // removal returns the input of nft(8) that deletes the table if it exists.
 func removal(f family, table string) string {
 	return fmt.Sprintf("table %s %s {\n}\ndelete table %s %s\n", f, table, f, table)
-}
-
-func chainNames() []string {
-	names := []string{poolsChain, remoteChain, refuseChain, localChain}
-	for _, c := range baseChains {
-		names = append(names, c.name)
-	}
-	return names
 }
 
 // check returns an error if the table cannot express the rules. Names that would need

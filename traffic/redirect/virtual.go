@@ -8,6 +8,8 @@ import (
 	"net/netip"
 	"slices"
 	"sync"
+
+	"satld/network"
 )
 
 // VirtualPool shares the connections to some addresses of a network, on all ports, among
@@ -17,7 +19,7 @@ type VirtualPool struct {
 	Service string // ID
 	// Slot is set in a pool of the addresses and the task of one slot. It precedes the service's pool,
 	// which has these addresses too, and gets their connections while this one has no endpoint.
-	Slot      string
+	Slot      network.Slot
 	Bridge    string
 	Prefix    netip.Prefix // of the network
 	Addrs     []netip.Addr // in Virtual.Taken or Virtual.Shared
@@ -26,7 +28,7 @@ type VirtualPool struct {
 
 // ID returns 16 hexadecimal digits that identify the pool, whatever its addresses are.
 func (p VirtualPool) ID() string {
-	sum := sha256.Sum256([]byte(p.Service + p.Slot + " " + p.Prefix.String()))
+	sum := sha256.Sum256([]byte(p.Service + string(p.Slot) + " " + p.Prefix.String()))
 	return hex.EncodeToString(sum[:8])
 }
 
