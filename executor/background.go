@@ -46,15 +46,20 @@ func (b *background) bounded(limit time.Duration, f func(ctx context.Context) er
 // example because it waits for a disk. f then continues in the background.
 func (b *background) abandonAfter(limit time.Duration, f func(ctx context.Context) error) error {
 	return b.bounded(limit, func(ctx context.Context) error {
-		done := make(chan error, 1)
-		b.Go(func() { done <- f(ctx) })
-		select {
-		case err := <-done:
-			return err
-		case <-ctx.Done():
-			return ctx.Err()
-		}
+		return b.outlive(ctx, func() error { return f(ctx) })
 	})
+}
+
+// outlive runs f and waits for its result until ctx ends. f then continues in the background.
+func (b *background) outlive(ctx context.Context, f func() error) error {
+	done := make(chan error, 1)
+	b.Go(func() { done <- f() })
+	select {
+	case err := <-done:
+		return err
+	case <-ctx.Done():
+		return ctx.Err()
+	}
 }
 
 // withTimeout runs f with a time limit.

@@ -3,6 +3,7 @@
 package executor
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -144,13 +145,9 @@ func mergeConfig(config, from v1.Config) v1.Config {
 			config.Entrypoint = from.Entrypoint
 		}
 	}
-	for _, s := range []struct{ to, from *string }{
-		{&config.User, &from.User}, {&config.WorkingDir, &from.WorkingDir}, {&config.StopSignal, &from.StopSignal},
-	} {
-		if *s.to == "" {
-			*s.to = *s.from
-		}
-	}
+	config.User = cmp.Or(config.User, from.User)
+	config.WorkingDir = cmp.Or(config.WorkingDir, from.WorkingDir)
+	config.StopSignal = cmp.Or(config.StopSignal, from.StopSignal)
 	config.Healthcheck = mergeHealthcheck(config.Healthcheck, from.Healthcheck)
 	if config.Shell == nil {
 		config.Shell = from.Shell
@@ -160,27 +157,16 @@ func mergeConfig(config, from v1.Config) v1.Config {
 
 func mergeHealthcheck(h, from *v1.HealthConfig) *v1.HealthConfig {
 	if h == nil || from == nil {
-		if h == nil {
-			return from
-		}
-		return h
+		return cmp.Or(h, from)
 	}
 	merged := *h
 	if len(merged.Test) == 0 {
 		merged.Test = from.Test
 	}
-	if merged.Interval == 0 {
-		merged.Interval = from.Interval
-	}
-	if merged.Timeout == 0 {
-		merged.Timeout = from.Timeout
-	}
-	if merged.StartPeriod == 0 {
-		merged.StartPeriod = from.StartPeriod
-	}
-	if merged.Retries == 0 {
-		merged.Retries = from.Retries
-	}
+	merged.Interval = cmp.Or(merged.Interval, from.Interval)
+	merged.Timeout = cmp.Or(merged.Timeout, from.Timeout)
+	merged.StartPeriod = cmp.Or(merged.StartPeriod, from.StartPeriod)
+	merged.Retries = cmp.Or(merged.Retries, from.Retries)
 	return &merged
 }
 
@@ -200,10 +186,7 @@ func union[V any](m, from map[string]V) map[string]V {
 	if len(m) == 0 {
 		return from
 	}
-	out := maps.Clone(from)
-	if out == nil {
-		out = map[string]V{}
-	}
+	out := maps.Collect(maps.All(from))
 	maps.Copy(out, m)
 	return out
 }

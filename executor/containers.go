@@ -210,14 +210,7 @@ func (a *containerAPI) Stop(ctx context.Context, ref string, grace *int, sig str
 		}
 	}
 	// The stop continues if the client disconnects.
-	stopped := make(chan error, 1)
-	a.bg.Go(func() { stopped <- a.supervisor.stopForClient(a.bg.ctx, c, o) })
-	select {
-	case err := <-stopped:
-		return err
-	case <-ctx.Done():
-		return ctx.Err()
-	}
+	return a.bg.outlive(ctx, func() error { return a.supervisor.stopForClient(a.bg.ctx, c, o) })
 }
 
 // Restart stops a container of `run` and starts it again.

@@ -260,14 +260,7 @@ func (c *controller) Remove(ctx context.Context) error {
 		return nil
 	}
 	c.executor.records.updateAsync(ctr, func(r *Record) { r.Discarded = true })
-	done := make(chan error, 1)
-	c.executor.bg.Go(func() { done <- c.executor.supervisor.discard(ctr) })
-	select {
-	case err := <-done:
-		return err
-	case <-ctx.Done():
-		return ctx.Err()
-	}
+	return c.executor.bg.outlive(ctx, func() error { return c.executor.supervisor.discard(ctr) })
 }
 
 // Close does nothing: the task runs on without its controller.

@@ -3,6 +3,7 @@
 package executor
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -106,15 +107,9 @@ func (r *Record) fillFrom(img image.Image) error {
 		return invalid("no command specified, and image %s has no default one", r.Image)
 	}
 	c.Env = mergeEnv(from.Env, c.Env)
-	if c.WorkingDir == "" {
-		c.WorkingDir = from.WorkingDir
-	}
-	if c.User == "" {
-		c.User = from.User
-	}
-	if c.StopSignal == "" {
-		c.StopSignal = from.StopSignal
-	}
+	c.WorkingDir = cmp.Or(c.WorkingDir, from.WorkingDir)
+	c.User = cmp.Or(c.User, from.User)
+	c.StopSignal = cmp.Or(c.StopSignal, from.StopSignal)
 	c.Volumes = mergeVolumes(c.Volumes, from.Volumes)
 	labels := make(map[string]string)
 	for name, value := range from.Labels {

@@ -10,14 +10,6 @@ import (
 	"satld/swarmspec"
 )
 
-// Service labels that nodes use. The API checks their values.
-const (
-	labelFailOpen    = healthcheck.LabelFailOpen
-	labelDrain       = healthcheck.LabelDrain
-	labelNotReady    = healthcheck.LabelNotReady
-	labelParallelism = healthcheck.LabelReplaceParallelism
-)
-
 // labelJail begins the container labels that set parameters of the jail.
 const labelJail = "satl.jail."
 
@@ -59,9 +51,9 @@ func (r *Record) setServiceLabels(labels map[string]string) error {
 		}
 	}
 	r.Drain, r.DrainFollows = drain, !fixed
-	r.FailOpen = labels[labelFailOpen] == "true"
-	r.NotReadyNames = labels[labelNotReady] == "true"
-	r.ReplaceLimited = labels[labelParallelism] != ""
+	r.FailOpen = labels[healthcheck.LabelFailOpen] == "true"
+	r.NotReadyNames = labels[healthcheck.LabelNotReady] == "true"
+	r.ReplaceLimited = labels[healthcheck.LabelReplaceParallelism] != ""
 	r.Ports = swarmspec.SetProxyProtocol(r.Ports, labels)
 	return nil
 }

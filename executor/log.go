@@ -51,9 +51,4 @@ func (e eventLog) network(action dockerevents.Action, networks Networks, network
 }
 
 // shortID returns the first 12 characters of an ID, as Docker shows it.
-func shortID(id string) string {
-	if len(id) > 12 {
-		return id[:12]
-	}
-	return id
-}
+func shortID(id string) string { return id[:min(len(id), 12)] }

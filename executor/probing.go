@@ -34,13 +34,6 @@ func (r Record) settings() (s healthcheck.Settings, ok bool) {
 	return p.Settings, err == nil && p.Probed
 }
 
-// checkProbe returns an error if the settings of the probe are invalid. The task would
-// otherwise run unprobed.
-func (r Record) checkProbe() error {
-	_, err := r.probe()
-	return err
-}
-
 func (r Record) probe() (healthcheck.Policy, error) {
 	return healthcheck.Resolve(healthcheck.Spec{
 		Healthcheck: r.Config.Healthcheck, Labels: r.Config.Labels, TargetPort: r.ProbePort, Container: r.TaskID == "",

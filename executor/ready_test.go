@@ -10,6 +10,7 @@ import (
 
 	"github.com/moby/swarmkit/v2/api"
 
+	"satld/healthcheck"
 	"satld/swarmspec"
 )
 
@@ -29,7 +30,7 @@ func TestOperatorWithdrawsTask(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			b := newBench(t)
 			defer func() { b.close() }()
-			task, c := running(t, b, everySecond(3), map[string]string{labelFailOpen: "true"})
+			task, c := running(t, b, everySecond(3), map[string]string{healthcheck.LabelFailOpen: "true"})
 			id := taskContainerID("task1")
 			if err := c.Update(t.Context(), withReadyLabel(task, "false")); err != nil {
 				t.Fatal(err)
@@ -151,7 +152,7 @@ func TestServiceLabelsChange(t *testing.T) {
 		defer b.close()
 		task, c := running(t, b, nil, nil)
 		changed := task.Copy()
-		changed.ServiceAnnotations.Labels = map[string]string{labelDrain: "7s", labelFailOpen: "true", swarmspec.LabelProxyProtocol: "v2"}
+		changed.ServiceAnnotations.Labels = map[string]string{healthcheck.LabelDrain: "7s", healthcheck.LabelFailOpen: "true", swarmspec.LabelProxyProtocol: "v2"}
 		if err := c.Update(t.Context(), changed); err != nil {
 			t.Fatal(err)
 		}

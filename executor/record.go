@@ -145,13 +145,13 @@ func saveRecord(dir string, r Record) error {
 		return fmt.Errorf("encode record of container %s: %w", r.ID, err)
 	}
 	path := recordFile(dir, r.ID)
-	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
-		return fmt.Errorf("save record of container %s: %w", r.ID, err)
+	if err = os.MkdirAll(filepath.Dir(path), 0o700); err == nil {
+		err = atomicfile.LinkOld(path, oldRecord(dir, r.ID))
 	}
-	if err := atomicfile.LinkOld(path, oldRecord(dir, r.ID)); err != nil {
-		return fmt.Errorf("save record of container %s: %w", r.ID, err)
+	if err == nil {
+		err = atomicfile.Write(path, data, fileMode)
 	}
-	if err := atomicfile.Write(path, data, fileMode); err != nil {
+	if err != nil {
 		return fmt.Errorf("save record of container %s: %w", r.ID, err)
 	}
 	return nil

@@ -4,6 +4,7 @@ package executor
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"sync"
@@ -171,11 +172,7 @@ func (reg *registry) byID(id string) (*Container, bool) {
 func (reg *registry) all() []*Container {
 	reg.mu.Lock()
 	defer reg.mu.Unlock()
-	list := make([]*Container, 0, len(reg.containers))
-	for _, c := range reg.containers {
-		list = append(list, c)
-	}
-	return list
+	return slices.AppendSeq(make([]*Container, 0, len(reg.containers)), maps.Values(reg.containers))
 }
 
 // newest returns the running container of a slot, or else the latest one.
@@ -183,13 +180,7 @@ func newest(list []*Container) *Container {
 	best := list[0]
 	for _, c := range list[1:] {
 		a, b := c.record(), best.record()
-		if a.State.Live() != b.State.Live() {
-			if a.State.Live() {
-				best = c
-			}
-			continue
-		}
-		if a.Created.After(b.Created) {
+		if live := a.State.Live(); live && !b.State.Live() || live == b.State.Live() && a.Created.After(b.Created) {
 			best = c
 		}
 	}

@@ -13,9 +13,11 @@ import (
 
 	"github.com/moby/swarmkit/v2/agent/exec"
 	"github.com/moby/swarmkit/v2/api"
+
+	"satld/healthcheck"
 )
 
-var inTurn = map[string]string{labelParallelism: "1"}
+var inTurn = map[string]string{healthcheck.LabelReplaceParallelism: "1"}
 
 // failingSwitch gives the bench a probe that passes until the returned value is set
 // to true.
@@ -251,7 +253,7 @@ func TestPlannedStopOfAWaitingTask(t *testing.T) {
 		b := newBench(t, func(b *bench) { b.leader = &fakeLeader{} })
 		defer b.close()
 		bad := failingSwitch(b)
-		_, c := running(t, b, everySecond(2), map[string]string{labelParallelism: "2", labelDrain: "1m"})
+		_, c := running(t, b, everySecond(2), map[string]string{healthcheck.LabelReplaceParallelism: "2", healthcheck.LabelDrain: "1m"})
 		bad.Store(true)
 		reportedStatus(t, c)
 		begun := time.Now()
@@ -271,7 +273,7 @@ func TestFailOpenPhases(t *testing.T) {
 		bad := failingSwitch(b)
 		bad.Store(true)
 		task := webTask(everySecond(3))
-		task.ServiceAnnotations.Labels = map[string]string{labelParallelism: "1", labelFailOpen: "true", labelDrain: "5s"}
+		task.ServiceAnnotations.Labels = map[string]string{healthcheck.LabelReplaceParallelism: "1", healthcheck.LabelFailOpen: "true", healthcheck.LabelDrain: "5s"}
 		c := prepared(t, b, task)
 		id := taskContainerID("task1")
 		time.AfterFunc(1500*time.Millisecond, func() {

@@ -113,9 +113,7 @@ func (a *containerAPI) snapshot(c *Container) Snapshot {
 // probe.
 func (r Record) shownConfig() *container.Config {
 	config := *r.Config
-	if config.Hostname == "" {
-		config.Hostname = r.hostname()
-	}
+	config.Hostname = r.hostname()
 	if s, probed := r.settings(); probed && r.TaskID != "" {
 		config.Healthcheck = s.Shown(r.Config.Healthcheck)
 	}

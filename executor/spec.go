@@ -3,6 +3,7 @@
 package executor
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 	"syscall"
@@ -91,12 +92,7 @@ func hasEnv(env []string, name string) bool {
 }
 
 // hostname returns the container's host name, by default its short ID.
-func (r Record) hostname() string {
-	if r.Config.Hostname != "" {
-		return r.Config.Hostname
-	}
-	return shortID(r.ID)
-}
+func (r Record) hostname() string { return cmp.Or(r.Config.Hostname, shortID(r.ID)) }
 
 // grace returns the container's grace period: the time between stop signal and SIGKILL.
 func (r Record) grace() time.Duration {

@@ -14,6 +14,8 @@ import (
 	"github.com/docker/docker/api/types/container"
 	"github.com/moby/swarmkit/v2/agent/exec"
 	"github.com/moby/swarmkit/v2/api"
+
+	"satld/healthcheck"
 )
 
 // running starts a task of service web with these service labels.
@@ -28,7 +30,7 @@ func running(t *testing.T, b *bench, health *api.HealthConfig, labels map[string
 	return task, c
 }
 
-func drainOf(d string) map[string]string { return map[string]string{labelDrain: d} }
+func drainOf(d string) map[string]string { return map[string]string{healthcheck.LabelDrain: d} }
 
 // after returns the journal from line n on.
 func (j *journal) after(n int) []string { return j.all()[n:] }

@@ -73,7 +73,7 @@ func taskRecord(t *api.Task, spec *api.ContainerSpec) (Record, error) {
 		Hostname: spec.Hostname, User: spec.User, Env: spec.Env, Image: spec.Image, WorkingDir: spec.Dir,
 		Entrypoint: strslice.StrSlice(spec.Command), Cmd: strslice.StrSlice(spec.Args),
 		Tty: spec.TTY, OpenStdin: spec.OpenStdin, StopSignal: spec.StopSignal, Labels: labels,
-		Healthcheck: healthConfig(spec.Healthcheck), ExposedPorts: exposedPorts(r.Ports),
+		Healthcheck: healthcheck.SpecOf(t).Healthcheck, ExposedPorts: exposedPorts(r.Ports),
 	}
 	if spec.StopGracePeriod != nil {
 		seconds := int(duration(spec.StopGracePeriod).Round(time.Second) / time.Second)
@@ -84,7 +84,8 @@ func taskRecord(t *api.Task, spec *api.ContainerSpec) (Record, error) {
 	}
 	r.HostConfig = taskHostConfig(t, spec)
 	r.setTaskLabels(t.Annotations.Labels)
-	return r, r.checkProbe()
+	_, err := r.probe() // with invalid settings the task would run unprobed
+	return r, err
 }
 
 // checkSupported returns an error for options that are not supported. They must not be ignored
@@ -164,23 +165,9 @@ func securityOptions(p *api.Privileges) (options []string) {
 	return options
 }
 
-// healthConfig translates SwarmKit's health configuration to Docker's.
-func healthConfig(h *api.HealthConfig) *container.HealthConfig {
-	if h == nil {
-		return nil
-	}
-	return &container.HealthConfig{
-		Test: h.Test, Interval: duration(h.Interval), Timeout: duration(h.Timeout),
-		StartPeriod: duration(h.StartPeriod), StartInterval: duration(h.StartInterval), Retries: int(h.Retries),
-	}
-}
-
 func duration(d *gogotypes.Duration) time.Duration {
-	if d == nil {
-		return 0
-	}
 	v, err := gogotypes.DurationFromProto(d)
-	if err != nil { // out of range, which the API refuses
+	if err != nil { // nil, or out of range, which the API refuses
 		return 0
 	}
 	return v

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -178,9 +179,7 @@ func (r *imageRoot) discard(ctx context.Context) error {
 func (m MountPoint) volumeSpec() volume.Spec {
 	spec := volume.Spec{Name: m.Name, Labels: map[string]string{}}
 	if o := m.Spec.VolumeOptions; o != nil {
-		for name, value := range o.Labels {
-			spec.Labels[name] = value
-		}
+		maps.Copy(spec.Labels, o.Labels)
 		if d := o.DriverConfig; d != nil {
 			spec.Driver, spec.Options = d.Name, d.Options
 		}

@@ -3,7 +3,7 @@
 package jail
 
 import (
-	"maps"
+	"cmp"
 	"path/filepath"
 	"slices"
 	"strconv"
@@ -71,12 +71,7 @@ func checkJailSupports(spec Spec) error {
 		"sharing namespaces":                spec.Sharing != Sharing{},
 		"custom masked and read-only paths": spec.MaskedPaths != nil || spec.ReadonlyPaths != nil,
 	}
-	for _, what := range slices.Sorted(maps.Keys(asked)) {
-		if asked[what] {
-			return unsupported("%s: not supported for jails", what)
-		}
-	}
-	if err := checkJailLimits(spec.Limits); err != nil {
+	if err := cmp.Or(refuseInJails(asked), checkJailLimits(spec.Limits)); err != nil {
 		return err
 	}
 	for key := range spec.Annotations {
@@ -133,12 +128,8 @@ func jailMount(m Mount) (specs.Mount, error) {
 			m.ReadOnly = true
 			continue
 		case "exec", "noexec", "suid", "nosuid", "noatime", "atime":
-		case "size":
-			if !tmpfs || strings.HasSuffix(value, "%") {
-				return out, unsupported("mount option %s of %s: not supported on FreeBSD", opt, m.Target)
-			}
-		case "mode", "uid", "gid":
-			if !tmpfs {
+		case "size", "mode", "uid", "gid":
+			if !tmpfs || name == "size" && strings.HasSuffix(value, "%") {
 				return out, unsupported("mount option %s of %s: not supported on FreeBSD", opt, m.Target)
 			}
 		case "nr_inodes":

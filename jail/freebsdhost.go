@@ -89,11 +89,11 @@ func (h *freebsdHost) prepare(ctx context.Context, spec Spec) error {
 			return err
 		}
 	}
-	all, err := h.tool.jails(ctx)
+	j, ok, err := h.tool.jail(ctx, spec.ID)
 	if err != nil {
 		return fmt.Errorf("look for a jail named %s: %w", spec.ID, err)
 	}
-	if j, ok := findJail(all, spec.ID); ok {
+	if ok {
 		state := "alive"
 		if j.dying {
 			state = "dying"
@@ -159,11 +159,10 @@ func (h *freebsdHost) created(ctx context.Context, spec Spec) error {
 	if spec.HostNetwork {
 		return nil
 	}
-	all, err := h.tool.jails(ctx)
+	j, ok, err := h.tool.jail(ctx, spec.ID)
 	if err != nil {
 		return fmt.Errorf("look for jail %s: %w", spec.ID, err)
 	}
-	j, ok := findJail(all, spec.ID)
 	if !ok || j.dying {
 		return fmt.Errorf("jail %s disappeared after its creation", spec.ID)
 	}
@@ -275,11 +274,10 @@ func (h *freebsdHost) endProcesses(ctx context.Context, id string, ours bool) er
 	for pauses := loop.Backoff(5*time.Millisecond, 250*time.Millisecond); ; {
 		wait := pauses.NextBackOff()
 		reap.Orphans()
-		all, err := h.tool.jails(ctx)
+		j, found, err := h.tool.jail(ctx, id)
 		if err != nil {
 			return fmt.Errorf("delete container %s: %w", id, err)
 		}
-		j, found := findJail(all, id)
 		if !found || !ours && !h.inside(j.path) {
 			return nil
 		}
@@ -314,11 +312,10 @@ func (h *freebsdHost) jailRemains(ctx context.Context, id string) (bool, error) 
 		return false, err
 	}
 	if !known || rec.Deleted.IsZero() {
-		all, err := h.tool.jails(ctx)
+		j, found, err := h.tool.jail(ctx, id)
 		if err != nil {
 			return false, err
 		}
-		j, found := findJail(all, id)
 		return found && (known || h.inside(j.path)), nil
 	}
 	left, err := h.sweep(ctx, id)
@@ -352,15 +349,11 @@ func (h *freebsdHost) dying(ctx context.Context) ([]DyingJail, error) {
 
 // pids implements host.
 func (h *freebsdHost) pids(ctx context.Context, id string) ([]int, error) {
-	all, err := h.tool.jails(ctx)
+	jid, err := h.tool.jid(ctx, id)
 	if err != nil {
 		return nil, err
 	}
-	j, ok := findJail(all, id)
-	if !ok {
-		return nil, fmt.Errorf("no jail named %s", id)
-	}
-	return h.tool.processes(ctx, j.jid)
+	return h.tool.processes(ctx, jid)
 }
 
 func (h *freebsdHost) frozen(string) bool { return false } // FreeBSD cannot freeze a jail

@@ -75,6 +75,22 @@ func parseJails(out []byte) ([]kernelJail, error) {
 	return all, lines.Err()
 }
 
+// jail looks for the jail with this name: see findJail.
+func (t tool) jail(ctx context.Context, name string) (j kernelJail, found bool, err error) {
+	all, err := t.jails(ctx)
+	j, found = findJail(all, name)
+	return j, found, err
+}
+
+// jid returns the ID of the jail with this name, which must exist.
+func (t tool) jid(ctx context.Context, name string) (int, error) {
+	j, found, err := t.jail(ctx, name)
+	if err == nil && !found {
+		err = fmt.Errorf("no jail named %s", name)
+	}
+	return j.jid, err
+}
+
 // findJail returns the jail with this name. A live one takes precedence over dying ones,
 // of which there can be several.
 func findJail(all []kernelJail, name string) (found kernelJail, ok bool) {

@@ -48,6 +48,11 @@ func checkJailLimits(l Limits) error {
 		"CPU shares": l.CPUShares != 0, "CPU real-time limits": l.RealtimePeriod != 0 || l.RealtimeRuntime != 0,
 		"memory node sets (cpuset-mems)": l.MemoryNodes != "", "block I/O limits": limitsBlockIO(l.BlockIO),
 	}
+	return refuseInJails(asked)
+}
+
+// refuseInJails returns an error for the first feature that is asked for.
+func refuseInJails(asked map[string]bool) error {
 	for _, what := range slices.Sorted(maps.Keys(asked)) {
 		if asked[what] {
 			return unsupported("%s: not supported for jails", what)
@@ -61,15 +66,11 @@ func (t tool) setCPUs(ctx context.Context, name, cpus string) error {
 	if cpus == "" {
 		return nil
 	}
-	all, err := t.jails(ctx)
+	jid, err := t.jid(ctx, name)
 	if err != nil {
 		return err
 	}
-	j, ok := findJail(all, name)
-	if !ok {
-		return fmt.Errorf("no jail named %s", name)
-	}
-	_, err = t(ctx, "cpuset", "-l", cpus, "-j", strconv.Itoa(j.jid))
+	_, err = t(ctx, "cpuset", "-l", cpus, "-j", strconv.Itoa(jid))
 	return err
 }
 

@@ -116,8 +116,13 @@ func (d stateDir) outputFrom(id string, from OutputFrom) (*logfile.Reader, error
 	if err != nil {
 		return nil, err
 	}
+	return d.logReaderAt(id, end)
+}
+
+// logReaderAt returns a reader at a position in a container's log.
+func (d stateDir) logReaderAt(id string, at logfile.Position) (*logfile.Reader, error) {
 	r := d.logReader(id)
-	if err := r.SkipTo(end); err != nil {
+	if err := r.SkipTo(at); err != nil {
 		r.Close()
 		return nil, err
 	}
@@ -126,21 +131,16 @@ func (d stateDir) outputFrom(id string, from OutputFrom) (*logfile.Reader, error
 
 // ownOutput returns a reader at the beginning of a container's own output.
 func (d stateDir) ownOutput(id string) (*logfile.Reader, error) {
-	r := d.logReader(id)
 	b, err := os.ReadFile(d.file(id, shim.LogBeginName))
 	if errors.Is(err, fs.ErrNotExist) {
-		return r, nil // the log is not shared
+		return d.logReader(id), nil // the log is not shared
 	}
 	if err != nil {
 		return nil, err
 	}
 	// A damaged position is the beginning of the log: too much output is better than none.
 	begin, _ := logfile.ParsePosition(string(b))
-	if err := r.SkipTo(begin); err != nil {
-		r.Close()
-		return nil, err
-	}
-	return r, nil
+	return d.logReaderAt(id, begin)
 }
 
 // ForgetLog implements Runtime.

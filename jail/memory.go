@@ -3,6 +3,7 @@
 package jail
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io/fs"
@@ -113,9 +114,7 @@ func (m memoryFiles) fill(ctx context.Context, spec Spec) error {
 		f, err := os.OpenFile(path, os.O_WRONLY, 0)
 		if err == nil {
 			_, err = f.Write(spec.Files[i].Data)
-			if cerr := f.Close(); err == nil {
-				err = cerr
-			}
+			err = cmp.Or(err, f.Close())
 		}
 		if err != nil {
 			return fmt.Errorf("write file %s of container %s: %w", spec.Files[i].Target, spec.ID, err)

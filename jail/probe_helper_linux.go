@@ -19,6 +19,7 @@ import (
 	"satld/internal/loop"
 	"satld/jail/cgroup"
 	"satld/jail/entry"
+	"satld/jail/reap"
 	"satld/jail/shim"
 )
 
@@ -166,11 +167,7 @@ func (h *helper) runCommand(kill context.Context, req *entry.Request, started fu
 	if report.Kind == entry.Failed {
 		return -1, errors.New(report.Text)
 	}
-	ws := syscall.WaitStatus(report.Value)
-	if ws.Signaled() {
-		return 128 + int(ws.Signal()), nil
-	}
-	return ws.ExitStatus(), nil
+	return reap.Code(syscall.WaitStatus(report.Value)), nil
 }
 
 // requestKill makes satl-init kill the probe, by ending the stream that it reads.

@@ -75,9 +75,7 @@ func (l *leaf) remove() {
 		return
 	}
 	for _, f := range []*os.File{l.dir, l.cmd, l.kill} {
-		if f != nil {
-			f.Close()
-		}
+		f.Close() // harmless if nil
 	}
 	// The kernel removes the last process from its cgroup shortly after it was
 	// reaped.

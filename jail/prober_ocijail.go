@@ -3,6 +3,7 @@
 package jail
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -82,9 +83,7 @@ func (p *ocijailProber) writeProcess(id string, argv []string) (path string, err
 		return "", fmt.Errorf("probe container %s: %w", id, err)
 	}
 	_, err = file.Write(b)
-	if cerr := file.Close(); err == nil {
-		err = cerr
-	}
+	err = cmp.Or(err, file.Close())
 	if err != nil {
 		os.Remove(file.Name())
 		return "", fmt.Errorf("probe container %s: %w", id, err)
@@ -147,10 +146,8 @@ func (p *ocijailProber) attempt(kill context.Context, argv []string, out io.Writ
 	endPipe(r, 100*time.Millisecond)
 	<-drained
 	switch {
-	case ran && ws.Signaled():
-		return 128 + int(ws.Signal()), nil
 	case ran:
-		return ws.ExitStatus(), nil
+		return reap.Code(ws), nil
 	case kill.Err() != nil:
 		return -1, fmt.Errorf("probe killed before its command ran: %w", kill.Err())
 	case len(output.held) > 0:

@@ -70,9 +70,7 @@ func (s *session) closeOurs() { closeFiles(s.stdin, s.outputs[0], s.outputs[1], 
 
 func closeFiles(files ...*os.File) {
 	for _, f := range files {
-		if f != nil {
-			f.Close()
-		}
+		f.Close() // harmless if nil
 	}
 }
 

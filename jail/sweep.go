@@ -126,11 +126,10 @@ func (s *jailSweeper) sweep(ctx context.Context, name string) (dying bool, err e
 		return false, err
 	}
 	reap.Orphans() // a zombie would keep its jail from dying
-	all, err := s.tool.jails(ctx)
+	j, found, err := s.tool.jail(ctx, name)
 	if err != nil {
 		return false, err
 	}
-	j, found := findJail(all, name)
 	if found && !j.dying {
 		if _, err := s.tool(ctx, removeJail(name)...); err != nil {
 			return false, err

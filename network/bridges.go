@@ -196,17 +196,13 @@ func (b *bridges) freeName(ctx context.Context, id string, others []Network) (st
 
 // record writes the settings of a network.
 func (b *bridges) record(n Network) error {
-	return b.file.change(func(s *state) error {
-		s.setNetwork(n)
-		return nil
-	})
+	return b.file.set(func(s *state) { s.setNetwork(n) })
 }
 
 func (b *bridges) forget(id string) error {
-	return b.file.change(func(s *state) error {
+	return b.file.set(func(s *state) {
 		delete(s.Networks, id)
 		maps.DeleteFunc(s.Claims, func(_ netip.Addr, c Claim) bool { return c.NetworkID == id })
-		return nil
 	})
 }
 

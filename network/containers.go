@@ -99,11 +99,10 @@ func (c *containers) vacate(ctx context.Context, addr netip.Addr, ended bool) er
 	if vacated, err := c.links.vacate(ctx, holder, wire{Attachment: a}, ended); !vacated {
 		return err
 	}
-	return c.file.change(func(s *state) error {
+	return c.file.set(func(s *state) {
 		if _, still := s.Leases[holder]; still {
 			s.leave(holder, a.NetworkID, time.Now())
 		}
-		return nil
 	})
 }
 
@@ -165,10 +164,7 @@ func (c *containers) leave(ctx context.Context, containerID, networkID string) e
 		if err := c.links.unplug(ctx, containerID, wire{Attachment: a}); err != nil {
 			return err
 		}
-		err := c.file.change(func(s *state) error {
-			s.leave(containerID, networkID, time.Now())
-			return nil
-		})
+		err := c.file.set(func(s *state) { s.leave(containerID, networkID, time.Now()) })
 		if err != nil {
 			return err
 		}
@@ -214,10 +210,7 @@ func (c *containers) detach(ctx context.Context, containerID string, patience ti
 	}
 	err := c.links.detach(ctx, containerID, wires, patience)
 	if _, leased := c.file.get().Leases[containerID]; err == nil && leased {
-		err = c.file.change(func(s *state) error {
-			s.release(containerID, time.Now())
-			return nil
-		})
+		err = c.file.set(func(s *state) { s.release(containerID, time.Now()) })
 	}
 	if err != nil {
 		return fmt.Errorf("detach container %s: %w", containerID, err)

@@ -63,29 +63,32 @@ func makeNetns(path string) error {
 		return err
 	}
 	_ = f.Close()
+	err = onOwnThread(func() error {
+		if err := unix.Unshare(unix.CLONE_NEWNET); err != nil {
+			return fmt.Errorf("unshare: %w", err)
+		}
+		// IPv4 only, unless enableIPv6 changes it; lo exists already and keeps ::1.
+		_ = setSysctl("net/ipv6/conf/default/disable_ipv6", "1")
+		self := fmt.Sprintf("/proc/self/task/%d/ns/net", unix.Gettid())
+		if err := unix.Mount(self, path, "none", unix.MS_BIND, ""); err != nil {
+			return fmt.Errorf("bind mount: %w", err)
+		}
+		return nil
+	})
+	if err != nil {
+		_ = os.Remove(path)
+	}
+	return err
+}
+
+// onOwnThread runs f on a thread that ends with it, so that f may change the thread's namespace.
+func onOwnThread(f func() error) error {
 	done := make(chan error, 1)
 	go func() {
-		// Never unlocked: the thread is in the new namespace and ends with this
-		// goroutine.
-		runtime.LockOSThread()
-		done <- func() error {
-			if err := unix.Unshare(unix.CLONE_NEWNET); err != nil {
-				return fmt.Errorf("unshare: %w", err)
-			}
-			// IPv4 only, unless enableIPv6 changes it; lo exists already and keeps ::1.
-			_ = setSysctl("net/ipv6/conf/default/disable_ipv6", "1")
-			self := fmt.Sprintf("/proc/self/task/%d/ns/net", unix.Gettid())
-			if err := unix.Mount(self, path, "none", unix.MS_BIND, ""); err != nil {
-				return fmt.Errorf("bind mount: %w", err)
-			}
-			return nil
-		}()
+		runtime.LockOSThread() // never unlocked
+		done <- f()
 	}()
-	if err := <-done; err != nil {
-		_ = os.Remove(path)
-		return err
-	}
-	return nil
+	return <-done
 }
 
 // shareDir makes the directory of namespaces a shared mount, as ip-netns(8) does

@@ -98,6 +98,11 @@ func (f *stateFile) change(edit func(*state) error) error {
 	return nil
 }
 
+// set is change with an edit that cannot fail.
+func (f *stateFile) set(edit func(*state)) error {
+	return f.set(func(s *state) { edit(s) })
+}
+
 func (f *stateFile) write(s *state) error {
 	text, err := json.MarshalIndent(s, "", " ")
 	if err != nil {
@@ -125,20 +130,14 @@ func (f *stateFile) clear() error {
 var _ journal = (*stateFile)(nil)
 
 func (f *stateFile) begin(name string, u unfinished) error {
-	return f.change(func(s *state) error {
-		s.Making[name] = u
-		return nil
-	})
+	return f.set(func(s *state) { s.Making[name] = u })
 }
 
 func (f *stateFile) end(name string) error {
 	if _, open := f.get().Making[name]; !open {
 		return nil
 	}
-	return f.change(func(s *state) error {
-		delete(s.Making, name)
-		return nil
-	})
+	return f.set(func(s *state) { delete(s.Making, name) })
 }
 
 func (f *stateFile) pending() map[string]unfinished { return f.get().Making }

@@ -80,10 +80,7 @@ func formatTime(t time.Time) string { return t.UTC().Format(time.RFC3339Nano) }
 
 // labelTime returns the zero time if the label is absent or invalid.
 func labelTime(t *api.Task, key string) time.Time {
-	at, err := time.Parse(time.RFC3339Nano, label(t, key))
-	if err != nil {
-		return time.Time{}
-	}
+	at, _ := time.Parse(time.RFC3339Nano, label(t, key))
 	return at
 }
 

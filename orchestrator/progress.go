@@ -84,12 +84,7 @@ func unproven(t *api.Task) bool {
 
 // attempted reports whether a rollout created a task in a slot.
 func attempted(sl *slot, id string) bool {
-	for _, t := range sl.tasks {
-		if label(t, LabelRollout) == id {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(sl.tasks, func(t *api.Task) bool { return label(t, LabelRollout) == id })
 }
 
 // failure returns a task of the slot that failed in a rollout, or nil if none

@@ -122,10 +122,7 @@ func (s *snapshot) nodeLost(t *api.Task) bool {
 
 // eligible reports whether a global service should run on a node.
 func (s *snapshot) eligible(n *api.Node) bool {
-	if swarm.InvalidNode(n) {
-		return false
-	}
-	return Allows(s.Service.Spec.Task.Placement, n)
+	return !swarm.InvalidNode(n) && Allows(s.Service.Spec.Task.Placement, n)
 }
 
 // Allows reports whether the constraints of a placement, which may be nil, allow a node.

@@ -158,19 +158,14 @@ func parse(text string, points map[string]string) []Group {
 
 // At returns the directories of the cgroup path in all hierarchies. They may not exist.
 func At(path string) ([]string, error) {
-	h, err := mounts()
-	if err != nil {
-		return nil, err
-	}
-	seen := make(map[string]bool)
+	groups, err := Named(path)
 	var dirs []string
-	for _, point := range h.points {
-		if dir := filepath.Join(point, path); !seen[dir] {
-			seen[dir] = true
-			dirs = append(dirs, dir)
+	for _, g := range groups {
+		if !slices.Contains(dirs, g.Dir) {
+			dirs = append(dirs, g.Dir)
 		}
 	}
-	return dirs, nil
+	return dirs, err
 }
 
 // Procs returns the processes of the cgroup dir and of those below it. A missing cgroup has

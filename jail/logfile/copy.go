@@ -4,7 +4,6 @@ package logfile
 
 import (
 	"errors"
-	"fmt"
 	"sync"
 
 	"golang.org/x/sys/unix"
@@ -22,16 +21,7 @@ func (w *Writer) copy(fd int, s Stream) (int, error) {
 	if n <= 0 || err != nil {
 		return 0, err
 	}
-	written, err := w.raw[s].WriteAt(buf[:n], w.size[s])
-	if written > 0 {
-		if err := w.appended(s, int64(written)); err != nil {
-			return n, err
-		}
-	}
-	if err != nil {
-		return n, fmt.Errorf("append to log: %w", err)
-	}
-	return n, nil
+	return n, w.append(w.raw[s], s, buf[:n])
 }
 
 // Discard reads from the pipe fd and drops the data, so that a full disk does not block

@@ -127,9 +127,7 @@ func (s *Snapshot) holds(f *os.File) bool {
 func (s *Snapshot) Close() {
 	for _, seg := range s.segs {
 		for _, f := range []*os.File{seg.idx, seg.raw[Stdout], seg.raw[Stderr]} {
-			if f != nil {
-				f.Close()
-			}
+			f.Close() // harmless if nil
 		}
 	}
 	s.segs = nil

@@ -218,6 +218,11 @@ func (w *Writer) Write(s Stream, p []byte) error {
 	if err != nil {
 		return err
 	}
+	return w.append(f, s, p)
+}
+
+// append writes p to f, the open file of s. The caller holds the lock.
+func (w *Writer) append(f *os.File, s Stream, p []byte) error {
 	n, err := f.WriteAt(p, w.size[s])
 	if n > 0 {
 		if err := w.appended(s, int64(n)); err != nil {
@@ -243,9 +248,7 @@ func (w *Writer) Close() {
 	defer w.mu.Unlock()
 	_ = w.indexAll(time.Now()) // if the disk is still full, the last output is lost
 	for _, f := range []*os.File{w.idx, w.raw[Stdout], w.raw[Stderr]} {
-		if f != nil {
-			f.Close()
-		}
+		f.Close() // harmless if nil
 	}
 	w.background.Wait()
 	unlockDir(w.lock)

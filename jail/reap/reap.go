@@ -58,3 +58,11 @@ func End(ctx context.Context, pid int) (left int) {
 	}
 	return left
 }
+
+// Code returns the exit code as in shells and Docker: 128+n after signal n.
+func Code(ws syscall.WaitStatus) int {
+	if ws.Signaled() {
+		return 128 + int(ws.Signal())
+	}
+	return ws.ExitStatus()
+}

@@ -42,6 +42,16 @@ func (c *Client) do(ctx context.Context, req request) (response, error) {
 	return resp, err
 }
 
+// open is call for a connection that outlives ctx.
+func (c *Client) open(ctx context.Context, req request, files ...*os.File) (*conn, response, error) {
+	cn, resp, err := c.call(ctx, req, files...)
+	if err == nil && !cn.stop() { // ctx was done just now
+		cn.Close()
+		return nil, resp, ctx.Err()
+	}
+	return cn, resp, err
+}
+
 // call sends a request and returns its first response.
 func (c *Client) call(ctx context.Context, req request, files ...*os.File) (*conn, response, error) {
 	req.V = Version

@@ -9,6 +9,8 @@ import (
 	"strings"
 	"syscall"
 	"time"
+
+	"satld/jail/reap"
 )
 
 // commandLimit bounds a command of the runtime if the request does not.
@@ -34,7 +36,7 @@ func (s *server) command(argv []string, limit time.Duration, stdio [3]*os.File) 
 		if ws.Exited() && ws.ExitStatus() == 0 {
 			return nil
 		}
-		return errorf(KindRuntime, "%s: exit status %d", strings.Join(argv, " "), code(ws))
+		return errorf(KindRuntime, "%s: exit status %d", strings.Join(argv, " "), reap.Code(ws))
 	case <-late.C:
 		killCommand(pid)
 		<-status

@@ -169,9 +169,7 @@ func (c *container) closeFiles() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, f := range append(c.outputs, c.stdin, c.console) {
-		if f != nil {
-			f.Close()
-		}
+		f.Close() // harmless if nil
 	}
 	c.outputs, c.stdin, c.console = nil, nil, nil
 }

@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"satld/jail/logfile"
+	"satld/jail/reap"
 )
 
 // create runs the runtime's create command with the container's stdio. The command leaves the
@@ -53,7 +54,7 @@ func (s *server) create(id string, req CreateRequest) (pid int, err error) {
 		return 0, err
 	}
 	s.add(c)
-	go s.supervise(c, func() Exit { return c.exit(code(<-status)) })
+	go s.supervise(c, func() Exit { return c.exit(reap.Code(<-status)) })
 	return pid, nil
 }
 

@@ -12,6 +12,8 @@ import (
 	"syscall"
 
 	"golang.org/x/sys/unix"
+
+	"satld/jail/reap"
 )
 
 // exec runs the runtime's exec command, which leaves the process behind. The shim becomes its
@@ -36,7 +38,7 @@ func (s *server) exec(cn net.Conn, req ExecRequest, stdio []*os.File) {
 	if err := reply(cn, response{Pid: pid}, nil); err != nil {
 		s.reaper.kill(pid) // the client is gone
 	}
-	_ = reply(cn, response{Pid: pid, Code: code(<-status)}, nil)
+	_ = reply(cn, response{Pid: pid, Code: reap.Code(<-status)}, nil)
 }
 
 func (s *server) runExec(req ExecRequest, stdio [3]*os.File) (int, <-chan syscall.WaitStatus, error) {
@@ -60,13 +62,9 @@ type Exec struct {
 // Exec starts a process with the three files as its stdio. The caller can close them when Exec
 // returns. ctx bounds only the start.
 func (c *Client) Exec(ctx context.Context, req ExecRequest, stdio [3]*os.File) (*Exec, error) {
-	cn, resp, err := c.call(ctx, request{Op: opExec, Exec: &req}, stdio[:]...)
+	cn, resp, err := c.open(ctx, request{Op: opExec, Exec: &req}, stdio[:]...)
 	if err != nil {
 		return nil, err
-	}
-	if !cn.stop() { // ctx was done just now
-		cn.Close()
-		return nil, ctx.Err()
 	}
 	return &Exec{Pid: resp.Pid, cn: cn}, nil
 }

@@ -25,13 +25,9 @@ func (s *server) serveGuest(cn *net.UnixConn) {
 
 // DialGuest connects to the shim's Guest. ctx bounds only the call itself.
 func (c *Client) DialGuest(ctx context.Context) (*net.UnixConn, error) {
-	cn, _, err := c.call(ctx, request{Op: opGuest})
+	cn, _, err := c.open(ctx, request{Op: opGuest})
 	if err != nil {
 		return nil, err
-	}
-	if !cn.stop() {
-		cn.Close()
-		return nil, ctx.Err()
 	}
 	return cn.UnixConn, nil
 }

@@ -6,7 +6,6 @@ import (
 	"bytes"
 	"encoding/binary"
 	"fmt"
-	"syscall"
 
 	"golang.org/x/sys/unix"
 )
@@ -56,6 +55,3 @@ func (k kinfo) comm() string {
 	name, _, _ := bytes.Cut(k[kiComm:kiComm+20], []byte{0})
 	return string(name)
 }
-
-// statusOf converts the data of NOTE_EXIT, which is the status as wait(2) gives it.
-func statusOf(data int64) syscall.WaitStatus { return syscall.WaitStatus(data) }

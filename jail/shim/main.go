@@ -17,6 +17,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"satld/jail/reap"
 )
 
 // ReadyEnv names the file descriptor on which a starting shim reports to its parent: "ok" when
@@ -88,7 +90,7 @@ func run(ctx context.Context, dir Dir, g Generation, guest Guest, ready func()) 
 	if err := takeLock(lock, 2*time.Second); err != nil {
 		return fmt.Errorf("shim: another one runs in %s: %w", dir, err)
 	}
-	if err := becomeReaper(); err != nil {
+	if err := reap.Become(); err != nil {
 		return fmt.Errorf("shim: become the parent of orphans: %w", err)
 	}
 	s := newServer(dir, g)

@@ -102,8 +102,6 @@ func (p *pipes) closeTheirs() {
 func (p *pipes) close() {
 	p.closeTheirs()
 	for _, f := range p.ours {
-		if f != nil {
-			f.Close()
-		}
+		f.Close() // harmless if nil
 	}
 }

@@ -3,6 +3,8 @@
 package shim
 
 import (
+	"syscall"
+
 	"golang.org/x/sys/unix"
 
 	"satld/jail/reap"
@@ -10,10 +12,6 @@ import (
 
 // commandSetsid is false because ocijail itself calls setsid(2), which would then fail.
 const commandSetsid = false
-
-// becomeReaper makes this process adopt the orphans among its descendants, including those in
-// jails.
-func becomeReaper() error { return reap.Become() }
 
 // Comm returns the base name of the program that the process executed last, cut to CommMax
 // bytes. It is also known for a zombie, and "" after the process was reaped.
@@ -60,7 +58,7 @@ func waitKqueue(kq int) int {
 		if err != nil || n == 0 {
 			return -1
 		}
-		return code(statusOf(out[0].Data))
+		return reap.Code(syscall.WaitStatus(out[0].Data)) // NOTE_EXIT has the status of wait(2)
 	}
 }
 

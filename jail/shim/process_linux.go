@@ -24,9 +24,6 @@ import (
 // session do not reach them.
 const commandSetsid = true
 
-// becomeReaper makes this process adopt the orphans among its descendants.
-func becomeReaper() error { return reap.Become() }
-
 func stat(pid int) (procstat.Stat, error) {
 	b, err := os.ReadFile("/proc/" + strconv.Itoa(pid) + "/stat")
 	if err != nil {
@@ -131,7 +128,7 @@ func zombieCode(pid int, ticks uint64) (int, bool) {
 	if err != nil || !s.Ended || s.Start != ticks {
 		return 0, false
 	}
-	return code(syscall.WaitStatus(s.WaitStatus)), true
+	return reap.Code(syscall.WaitStatus(s.WaitStatus)), true
 }
 
 // reapedCode returns the exit code of a process that has been reaped. Since Linux 6.15 the
@@ -149,7 +146,7 @@ func reapedCode(pidfd int) (int, bool) {
 	const getInfo = 3<<30 | 64<<16 | 0xFF<<8 | 11 // _IOWR(PIDFS_IOCTL_MAGIC, 11, 64 bytes)
 	_, _, errno := unix.Syscall(unix.SYS_IOCTL, uintptr(pidfd), getInfo, uintptr(unsafe.Pointer(&info)))
 	if errno == 0 && info.mask&infoExit != 0 {
-		return code(syscall.WaitStatus(info.exitCode)), true
+		return reap.Code(syscall.WaitStatus(info.exitCode)), true
 	}
 	return -1, errno != 0 && errno != unix.ESRCH
 }

@@ -109,11 +109,3 @@ func (r *reaper) keepUnclaimed() (done func()) {
 		r.mu.Unlock()
 	}
 }
-
-// code returns the exit code as in shells and Docker: 128+n after signal n.
-func code(ws syscall.WaitStatus) int {
-	if ws.Signaled() {
-		return 128 + int(ws.Signal())
-	}
-	return ws.ExitStatus()
-}
