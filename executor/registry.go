@@ -3,6 +3,8 @@
 package executor
 
 import (
+	"crypto/rand"
+	"encoding/hex"
 	"fmt"
 	"maps"
 	"slices"
@@ -12,6 +14,7 @@ import (
 	cerrdefs "github.com/containerd/errdefs"
 	"github.com/docker/docker/pkg/namesgenerator"
 
+	"satld/swarmspec"
 	"satld/traffic/redirect"
 )
 
@@ -185,4 +188,19 @@ func newest(list []*Container) *Container {
 		}
 	}
 	return best
+}
+
+// newContainerID returns the ID of a container of `run`.
+func newContainerID() string {
+	var raw [32]byte
+	_, _ = rand.Read(raw[:]) // never fails
+	return swarmspec.WithLetter(hex.EncodeToString(raw[:]))
+}
+
+// idOfTask returns the ID that a task's container has on this node, or will get.
+func (reg *registry) idOfTask(taskID string) string {
+	if c, ok := reg.byID(swarmspec.TaskHash(taskID)); ok {
+		return c.id
+	}
+	return swarmspec.ContainerID(taskID)
 }

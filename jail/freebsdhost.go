@@ -19,6 +19,7 @@ import (
 
 	"github.com/containerd/errdefs"
 
+	"satld/internal/command"
 	"satld/internal/loop"
 	"satld/jail/reap"
 	"satld/jail/shim"
@@ -359,3 +360,22 @@ func (h *freebsdHost) pids(ctx context.Context, id string) ([]int, error) {
 func (h *freebsdHost) frozen(string) bool { return false } // FreeBSD cannot freeze a jail
 func (h *freebsdHost) thaw(string) error  { return nil }
 func (h *freebsdHost) close()             {}
+
+// runsLinux returns an error unless the Linuxulator can run Linux programs: its module
+// is loaded (linux(4), called linux64elf on amd64) and it emulates a kernel version.
+func (t tool) runsLinux(ctx context.Context) error {
+	if _, err := t(ctx, "kldstat", "-q", "-m", "linux64elf"); command.Refused(err) {
+		return unsupported("cannot run an image for Linux: the Linuxulator is not loaded: " +
+			"run sysrc linux_enable=YES and service linux start, or use an image for FreeBSD")
+	} else if err != nil {
+		return err
+	}
+	out, err := t(ctx, "sysctl", "-n", "compat.linux.osrelease")
+	if err != nil {
+		return unsupported("cannot run an image for Linux: the Linuxulator does not work: %v", err)
+	}
+	if strings.TrimSpace(string(out)) == "" {
+		return unsupported("cannot run an image for Linux: the Linuxulator does not work: compat.linux.osrelease is empty")
+	}
+	return nil
+}

@@ -6,6 +6,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"errors"
 	"os"
 	"path/filepath"
 	"strconv"
@@ -15,6 +16,8 @@ import (
 	"satld/internal/platform"
 	"satld/jail/cgroup"
 	"satld/jail/seccomp"
+
+	"golang.org/x/sys/unix"
 )
 
 func newSystem(ctx context.Context, cfg Config, dir stateDir, memoryDir string) (system, error) {
@@ -73,4 +76,11 @@ func capBounding() uint64 {
 func maskedOfHost() []string {
 	paths, _ := filepath.Glob("/sys/devices/system/cpu/cpu[0-9]*/thermal_throttle")
 	return paths
+}
+
+// canMountReadOnlyAll reports whether the kernel can make a mount read-only together with those
+// below it: mount_setattr(2) exists since Linux 5.12.
+func canMountReadOnlyAll() bool {
+	err := unix.MountSetattr(-1, "", unix.AT_EMPTY_PATH, &unix.MountAttr{})
+	return !errors.Is(err, unix.ENOSYS) && !errors.Is(err, unix.EPERM)
 }

@@ -18,6 +18,9 @@ import (
 	"github.com/vishvananda/netlink"
 	"github.com/vishvananda/netns"
 	"golang.org/x/sys/unix"
+
+	"satld/internal/command"
+	"satld/internal/platform"
 )
 
 // netlinkLinks implements links for Linux with rtnetlink.
@@ -323,4 +326,12 @@ func setAddr(h *netlink.Handle, link netlink.Link, want netip.Prefix) error {
 		return fmt.Errorf("add address %s: %w", want, err)
 	}
 	return nil
+}
+
+// newLinks returns the links of the system whose tools are used.
+func newLinks(m mark, netnsDir string, j journal) (links, error) {
+	if platform.OS == "freebsd" {
+		return newIfconfigLinks(m, j, command.Run, setFrame), nil
+	}
+	return newNetlinkLinks(m, netnsDir)
 }

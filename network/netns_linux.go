@@ -3,6 +3,7 @@
 package network
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"os"
@@ -10,6 +11,8 @@ import (
 	"runtime"
 
 	"golang.org/x/sys/unix"
+
+	"satld/internal/sockets"
 )
 
 // nsfsMagic is the file system type that statfs(2) returns for a name of a
@@ -124,4 +127,10 @@ func deleteNetns(path string) error {
 		return fmt.Errorf("remove network namespace: %w", err)
 	}
 	return nil
+}
+
+var _ sampler = (*netlinkLinks)(nil)
+
+func (l *netlinkLinks) sockets(_ context.Context, containerID string) (sockets.Sample, error) {
+	return sockets.OfNamespace(l.netns(containerID))
 }

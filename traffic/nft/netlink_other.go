@@ -6,6 +6,7 @@ package nft
 
 import (
 	"context"
+	"errors"
 	"fmt"
 
 	"github.com/containerd/errdefs"
@@ -17,3 +18,6 @@ import (
 func (r *Redirector) Cut(context.Context, []redirect.Flow) error {
 	return fmt.Errorf("cut connections: nftables needs Linux: %w", errdefs.ErrNotImplemented)
 }
+
+// generation is implemented on Linux only.
+func generation() (uint32, error) { return 0, errors.ErrUnsupported }
