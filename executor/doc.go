@@ -13,8 +13,30 @@
 // A stop withdraws the container from traffic, drains its connections, sends the stop signal,
 // and kills what is left after the grace period. The task has ended when all its processes
 // have; jail, interfaces and root are removed in the background. Each step of a stop is
-// recorded, so that the next daemon can finish it.
+// recorded, so that the next daemon can finish it. A later stop can shorten it, never extend it.
+// The wait for the packet filter is limited, so that a broken one blocks nothing. A task that
+// survives SIGKILL is reported as FAILED, and stays supervised (stuck.go).
+//
+// A drain samples the sockets of the task's network stack to see whether clients still use it
+// (audience.go). An ended task stays in the traffic system, without a process, and keeps its
+// interfaces while its sockets have unsent data or its jail is dying (delivery.go).
 //
 // The State and phase of a container, and what operators have set, decide whether it gets
 // traffic: see Record.trafficStatus.
+//
+// Each container has one supervising goroutine, which acts on verdicts. Removing a container from
+// traffic never waits for the disk: records are written in the background, except before a
+// container is created, started, removed or signalled. While a running task is withdrawn, its
+// Status.Err says so (reason.Withdrawn), because rollouts and scaling depend on it.
+//
+// Mounts are resolved, and volumes created and filled, when a container is created
+// (mountspec.go). A volume belongs to the containers whose records name it, running or not.
+// Secrets and configs arrive with their tasks, stay in memory, and are shown on a tmpfs. Each
+// daemon has a new API socket, which must reach running containers too (apisocket.go). Commands
+// that run around a snapshot are recorded, so that the next daemon can run the second one
+// (volumesnapshots.go).
+//
+// When a container of `run` ends, Record.planRestart decides whether and when it starts again.
+// The record keeps that, and the next daemon continues (restartloop.go). All runs of a container
+// share one log. Jails are named by task ID, or else by container ID, with -2, -3 for later runs.
 package executor

@@ -7,6 +7,9 @@
 // into verdicts. WorstCase and the functions beside it compute how long it takes to
 // detect a failure, and Detail explains why a deploy failed.
 //
+// The Monitor is one loop with one timer and a heap of due times. It limits how many probes
+// are being started, and shares that between services: see lane.
+//
 // Package executor acts on the verdicts. Health is not stored: after a restart, the
 // daemon starts with no results.
 //

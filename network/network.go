@@ -13,6 +13,14 @@
 // Several daemons on a host therefore never touch each other's interfaces, and
 // after a crash the next daemon finds what the last one created.
 //
+// Addresses are claimed for services and for the names of plain containers (Claim). Claims are in
+// the file of the leases, so the next daemon needs no cluster to know them. The host answers ARP
+// and neighbour discovery for claimed addresses that no container has, and announces them. That
+// of a stopping task is only announced, so that the host can forward its open connections to it.
+//
+// The tunnels of encrypted networks are in a network stack of their own (Underlay), whose only way
+// out are WireGuard interfaces. Nothing can leave in plain text, and no forged frame can enter.
+//
 // A Manager consists of bridges (the networks), containers (their links and
 // addresses), tunnels (to other nodes), a takeover (of virtual addresses) and a
 // stateFile. What differs between Linux and FreeBSD is behind the interface links.

@@ -17,6 +17,7 @@
 // order. The first that has anything to do decides alone:
 //
 //   - clockPlanner moves timestamps that lie in the future back to now.
+//   - relabelPlanner and resizePlanner change labels and limits of running tasks in place.
 //   - restartPlanner gives each task that ended or lost its node one successor,
 //     unless the restart budget is exhausted, and starts successors when due.
 //   - rolloutPlanner replaces tasks of older specs, some slots at a time. When
@@ -24,6 +25,19 @@
 //   - drainPlanner moves tasks away from draining nodes, some at a time.
 //   - replicaPlanner fills missing slots and removes surplus ones.
 //   - balancePlanner moves tasks to nodes that have fewer, if the service wants that.
+//
+// A Change is written in full, and only if the service and the tasks that it is based on have not
+// changed. After a write of unknown outcome, the store is read again.
+//
+// With start-first, the old task is stopped once the new one is proven. With stop-first, the new
+// task is prepared, the old one stopped, and the new one started, so an image that cannot be pulled
+// costs nothing. No more serving tasks are stopped at a time than the parallelism allows, including
+// those that a superseded rollout stopped. If the clock is set forward by minStep or more, the time
+// limits of rollouts begin again.
+//
+// A running task on a drained node gets a stand-in: a task of the same spec and slot on another
+// node, which restarts and rollouts do not see. It becomes the successor when it serves, or when
+// the old task ends, loses its node or reaches the deadline.
 //
 // Three words are used throughout. A task is live if it should run, whether or
 // not it does. It is outdated if it runs an older spec of its service. A new task

@@ -12,6 +12,15 @@
 // There is a pool for each port that any backend publishes, even if none of them
 // serves. An empty pool refuses connections, so that a published port never leads to
 // another program on the host.
+//
+// Addresses that services have claimed (network.Claim) are redirected as well: virtual.go decides
+// from the claims and the backends which ones, and package network then draws their packets to
+// the host. A task that is told to stop keeps serving while other nodes may not know its
+// successor yet: see Table.AnnounceStop.
+//
+// Tasks see the addresses of their clients. A task's default route leads through the network in
+// which it gets redirected connections, so its answers return through its own node. Only
+// connections to tasks on other nodes, or from containers of this node, are masqueraded.
 package traffic
 
 import (
