@@ -9,6 +9,7 @@ import (
 	"io"
 	"net/http"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -71,6 +72,11 @@ func TestExecDetachKeys(t *testing.T) {
 		go func() {
 			defer close(inputEnded)
 			_, _ = io.Copy(io.Discard, spec.Stdin)
+			select {
+			case <-release:
+			default:
+				t.Error("detaching ended the input, at which a shell exits")
+			}
 		}()
 		<-release
 		fmt.Fprint(spec.Stdout, "lost output")
@@ -86,11 +92,6 @@ func TestExecDetachKeys(t *testing.T) {
 	}
 	if e, _ := f.client.ContainerExecInspect(t.Context(), id); !e.Running {
 		t.Error("detaching ended the process")
-	}
-	select {
-	case <-inputEnded:
-		t.Error("detaching ended the input, at which a shell exits")
-	case <-time.After(20 * time.Millisecond):
 	}
 	close(release)
 	<-inputEnded
@@ -143,19 +144,32 @@ func TestExecSlowClient(t *testing.T) {
 	noLeak(t)
 	f := newSocketFixture(t, "")
 	withContainers(f.fixture)
-	const size = 4 << 20
+	const size, buffered = 4 << 20, 1 << 20 // more than the socket and the client hold
+	var read byteCount
 	f.containers.exec, _ = runs(func(spec jail.ExecSpec) int {
 		_, _ = spec.Stdout.Write(bytes.Repeat([]byte("x"), size))
+		if n := read.Load(); n < size-buffered {
+			t.Errorf("the process went on when the client had read %d bytes", n)
+		}
 		return 0
 	})
 	id := f.create(t, container.ExecOptions{Cmd: []string{"sh"}, AttachStdout: true})
 	resp := f.attachExec(t, id, false)
-	time.Sleep(50 * time.Millisecond) // now the socket's buffer is full
+	if _, err := resp.Reader.Peek(1); err != nil { // the process has begun to write
+		t.Fatal(err)
+	}
 	if e, _ := f.client.ContainerExecInspect(t.Context(), id); !e.Running {
 		t.Error("ended before its output was read")
 	}
-	var stdout bytes.Buffer
-	if _, err := stdcopy.StdCopy(&stdout, io.Discard, resp.Reader); err != nil || stdout.Len() != size {
-		t.Errorf("%d bytes, %v", stdout.Len(), err)
+	if n, err := stdcopy.StdCopy(io.Discard, io.Discard, io.TeeReader(resp.Reader, &read)); err != nil || n != size {
+		t.Errorf("%d bytes, %v", n, err)
 	}
+}
+
+// byteCount counts the bytes that are written to it.
+type byteCount struct{ atomic.Int64 }
+
+func (c *byteCount) Write(p []byte) (int, error) {
+	c.Add(int64(len(p)))
+	return len(p), nil
 }

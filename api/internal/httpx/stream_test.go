@@ -8,7 +8,10 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
+	"testing/iotest"
+	"testing/synctest"
 	"time"
 )
 
@@ -114,4 +117,24 @@ func TestClientGoneBeforeItIsWatched(t *testing.T) {
 	if gone != 1 {
 		t.Errorf("told %d times, want once", gone)
 	}
+}
+
+// A shell would exit at the end of its input, so that waits for the end of the process.
+func TestDetachKeysDoNotEndInput(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		ended, result := make(chan struct{}), make(chan error, 1)
+		d := NewDetachReader(iotest.OneByteReader(strings.NewReader("\x01z")), []byte("\x01z"), ended)
+		go func() {
+			_, err := io.ReadAll(d)
+			result <- err
+		}()
+		<-d.Detached
+		if synctest.Wait(); len(result) > 0 {
+			t.Error("the input ended before the process")
+		}
+		close(ended)
+		if err := <-result; err != nil {
+			t.Error(err)
+		}
+	})
 }
