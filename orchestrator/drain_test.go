@@ -280,6 +280,7 @@ func TestDrainDuringUpdate(t *testing.T) {
 		for lead := -9 * time.Second; lead <= 9*time.Second; lead += 1500 * time.Millisecond {
 			t.Run(fmt.Sprint(c.name, " ", lead), func(t *testing.T) {
 				simulateDrain(t, 4, c.change, func(s *sim) {
+					s.rarePasses()
 					first, second := func() { s.drain("n1") }, func() { s.image("v2") }
 					if lead < 0 {
 						first, second = second, first

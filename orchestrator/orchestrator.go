@@ -41,12 +41,13 @@ type Orchestrator struct {
 	leader string
 	log    *slog.Logger
 	steps  stepDetector
+	period time.Duration // between full passes
 }
 
 // New returns an orchestrator; Run starts it. leader is the ID of this node. It
 // never counts as down; see asSeenBy.
 func New(s *store.MemoryStore, leader string, log *slog.Logger) *Orchestrator {
-	return &Orchestrator{store: s, leader: leader, log: log, steps: stepDetector{base: time.Now()}}
+	return &Orchestrator{store: s, leader: leader, log: log, steps: stepDetector{base: time.Now()}, period: fullPeriod}
 }
 
 // agenda holds when the loop has to look at services. A full pass derives all of
@@ -142,7 +143,7 @@ func (o *Orchestrator) pass(ctx context.Context, a *agenda) {
 		if err != nil {
 			o.log.Error("cannot read services", "err", err)
 		}
-		a.full, a.created = begun.Add(max(fullPeriod, fullShare*time.Since(begun))), 0
+		a.full, a.created = begun.Add(max(o.period, fullShare*time.Since(begun))), 0
 		if len(history) > 0 {
 			if err := o.write(ctx, View{}, history); err != nil && ctx.Err() == nil {
 				o.log.Warn("cannot delete task history; will retry", "err", err)

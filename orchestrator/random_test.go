@@ -5,13 +5,11 @@ package orchestrator
 import (
 	"flag"
 	"fmt"
-	"io"
 	"math/rand/v2"
 	"testing"
 	"testing/synctest"
 	"time"
 
-	"github.com/containerd/log"
 	"github.com/moby/swarmkit/v2/api"
 
 	"satld/test/testutil"
@@ -28,7 +26,6 @@ var (
 // its spec, with nothing left to plan.
 func TestRandomSchedules(t *testing.T) {
 	testutil.SkipUnderRace(t, "SwarmKit's scheduler writes to tasks that it shares with the store")
-	log.L.Logger.SetOutput(io.Discard)
 	n := *schedules
 	if testing.Short() {
 		n = min(n, 30)
@@ -101,6 +98,7 @@ func randomScript(rng *rand.Rand, quality int) script {
 }
 
 func (s *sim) randomSchedule(rng *rand.Rand) {
+	s.rarePasses()
 	quality := map[string]int{}
 	var agents, faults = rand.New(rand.NewPCG(rng.Uint64(), 1)), rand.New(rand.NewPCG(rng.Uint64(), 2))
 	s.setScript(func(t *api.Task) script { return randomScript(agents, quality[imageOf(t)]) })

@@ -3,12 +3,14 @@
 package orchestrator
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
 	"log/slog"
 	"math/rand/v2"
 	"os"
+	"runtime/debug"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -16,6 +18,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/containerd/log"
 	"github.com/moby/swarmkit/v2/api"
 	"github.com/moby/swarmkit/v2/manager/orchestrator/constraintenforcer"
 	"github.com/moby/swarmkit/v2/manager/orchestrator/taskreaper"
@@ -30,6 +33,8 @@ type sim struct {
 	store *store.MemoryStore
 	prop  *proposer
 	rng   *rand.Rand
+
+	period time.Duration // between full passes; 0 is the default
 
 	mu     sync.Mutex
 	script func(*api.Task) script
@@ -46,6 +51,12 @@ type begun struct {
 	script script
 	at     time.Time // when the current step began
 	told   time.Time // when it was told to stop
+}
+
+func TestMain(m *testing.M) {
+	log.L.Logger.SetOutput(io.Discard) // SwarmKit's
+	debug.SetGCPercent(1000)           // the store copies whatever is read, and little of it stays
+	m.Run()
 }
 
 // simulate runs a test in a bubble, with a cluster of nodes named n1, n2 and so
@@ -134,6 +145,7 @@ func (s *sim) startOrchestrator() {
 	enforcer := constraintenforcer.New(s.store)
 	parts.Go(enforcer.Run)
 	o := New(s.store, "", s.simLogger())
+	o.period = cmp.Or(s.period, o.period)
 	parts.Go(func() { o.Run(ctx) })
 	s.stopOrchestrator = sync.OnceFunc(func() {
 		cancel()
@@ -147,6 +159,13 @@ func (s *sim) startOrchestrator() {
 func (s *sim) newLeader() {
 	s.stopOrchestrator()
 	s.startOrchestrator()
+}
+
+// rarePasses starts a leader that makes a full pass only once a minute. Long simulations of one
+// service would spend most of their time on these passes, and must not depend on them.
+func (s *sim) rarePasses() {
+	s.period = time.Minute
+	s.newLeader()
 }
 
 // update retries a write until it commits, as clients and agents do.
