@@ -326,8 +326,8 @@ func keepsFiveResults(t *testing.T, d *daemon) {
 			t.Errorf("unexpected output of %d bytes: %.40q", len(r.Output), r.Output)
 		}
 	}
-	if last := log[4]; log[3].ExitCode != 0 && !strings.HasPrefix(last.Output, "run 8\n") {
-		t.Errorf("last result is %d %.20q, want run 8", last.ExitCode, last.Output)
+	if last, want := log[4], fmt.Sprintln("run", 7+c.State.Health.FailingStreak); !strings.HasPrefix(last.Output, want) {
+		t.Errorf("last result is %d %.20q, want %q", last.ExitCode, last.Output, want)
 	}
 }
 

@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"net"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -131,14 +132,30 @@ func TestUpdateLetsAnswersComplete(t *testing.T) {
 	d := loaded(t)
 	addr := d.createWeb("long", 0, "--replicas", "2", "--update-order", "start-first", "--update-parallelism", "0", "--update-monitor", "1s")
 	old := map[string]bool{}
+	var direct []string
 	for _, x := range d.running("long") {
-		old[x.Status.ContainerStatus.ContainerID[:12]] = true
+		c, _ := d.findContainer(x.Status.ContainerStatus.ContainerID)
+		old[c.ID[:12]], direct = true, append(direct, address(t, c))
 	}
 	slow := make(chan loadgen.Report, 1)
 	go func() {
 		slow <- loadgen.Run(context.Background(), loadgen.Config{Addr: addr, Path: "/slow?for=20s", Rate: 50, Most: 20, Timeout: 40 * time.Second})
 	}()
-	time.Sleep(time.Second) // by now all 20 requests are open
+	eventually(t, 20*time.Second, "all 20 requests are open", func() bool {
+		open := 0
+		for _, ip := range direct {
+			hits, err := fetch("http://" + ip + "/hits?of=/slow")
+			if err != nil {
+				t.Fatal(err)
+			}
+			n, err := strconv.Atoi(hits)
+			if err != nil {
+				t.Fatal(err)
+			}
+			open += n
+		}
+		return open == 20
+	})
 	d.docker("service", "update", "-q", "--env-add", "VERSION=2", "long")
 	for _, x := range d.running("long") {
 		if old[x.Status.ContainerStatus.ContainerID[:12]] {
