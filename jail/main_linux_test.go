@@ -16,12 +16,7 @@ import (
 	"satld/test/testutil"
 )
 
-// cleanMain removes satl-init.
-func cleanMain() {
-	if builtInit != "" {
-		os.RemoveAll(filepath.Dir(builtInit))
-	}
-}
+func cleanMain() {}
 
 func needRuntime(t testing.TB) {
 	t.Helper()
@@ -36,17 +31,11 @@ func needRuntime(t testing.TB) {
 		t.Skip("SKIPPED: /bin/busybox (Debian's busybox-static) is not installed")
 	}
 	if builtInit == "" {
-		dir, err := os.MkdirTemp("", "satl-init-")
+		dir, err := testutil.Build("", "satld/cmd/satl-init")
 		if err != nil {
 			t.Fatal(err)
 		}
-		path := filepath.Join(dir, "satl-init")
-		cmd := exec.Command("go", "build", "-trimpath", "-ldflags=-w", "-o", path, "satld/cmd/satl-init")
-		cmd.Env = append(os.Environ(), "CGO_ENABLED=0")
-		if out, err := cmd.CombinedOutput(); err != nil {
-			t.Fatalf("build satl-init: %v\n%s", err, out)
-		}
-		builtInit = path
+		builtInit = filepath.Join(dir, "satl-init")
 	}
 }
 

@@ -5,6 +5,7 @@
 package clients
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"flag"
@@ -21,6 +22,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"satld/test/nettest"
+	"satld/test/testutil"
 )
 
 var (
@@ -39,6 +41,7 @@ var theRegistry http.Handler
 var skipReason string
 
 func TestMain(m *testing.M) {
+	testutil.SetParallel(6)
 	flag.Parse()
 	if reason := unsupported(); reason != "" {
 		os.Exit(skipAll(m, reason))
@@ -70,14 +73,6 @@ func testMain(m *testing.M) int {
 			return 1
 		}
 		return code
-	}
-	// The tests mostly wait for the engines, so more of them run at a time than
-	// there are processors, unless -parallel is set.
-	if f := flag.Lookup("test.parallel"); f.Value.String() == f.DefValue {
-		if err := flag.Set("test.parallel", "6"); err != nil {
-			fmt.Fprintln(os.Stderr, err)
-			return 1
-		}
 	}
 	if !nettest.Inside() {
 		if err := unix.Mount("proc", "/proc", "proc", 0, ""); err != nil {
@@ -124,10 +119,15 @@ func engineNames() []string { return strings.Split(*enginesFlag, ",") }
 // build compiles the programs, and finds Compose, outside of the namespaces.
 func build(ctx context.Context) error {
 	programs := filepath.Join(scratch, "bin")
-	build := exec.CommandContext(ctx, "go", "build", "-ldflags", "-s -w", "-o", programs+"/", "./cmd/satld", "./cmd/satl", "./cmd/satl-init", "./test/clients/standin")
-	build.Dir, build.Env = "../..", append(os.Environ(), "CGO_ENABLED=0")
-	if out, err := build.CombinedOutput(); err != nil {
-		return fmt.Errorf("build the programs under test: %w\n%s", err, out)
+	built, err := testutil.Build("", "satld/cmd/satld", "satld/cmd/satl", "satld/cmd/satl-init", "satld/test/clients/standin")
+	if err == nil {
+		err = os.Mkdir(programs, 0o755)
+	}
+	for _, name := range []string{"satld", "satl", "satl-init", "standin"} {
+		err = cmp.Or(err, os.Symlink(filepath.Join(built, name), filepath.Join(programs, name)))
+	}
+	if err != nil {
+		return err
 	}
 	if selected("TestCompose") {
 		findCompose(ctx, programs)

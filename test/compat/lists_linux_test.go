@@ -12,6 +12,8 @@ import (
 	"strings"
 	"sync"
 	"testing"
+
+	"satld/test/testutil"
 )
 
 var releaseTree = flag.String("release", "", "TestRecord records the release in this `directory`, which is named after it and has its programs in bin")
@@ -32,15 +34,8 @@ func TestMain(m *testing.M) {
 	m.Run()
 }
 
-// built returns the directory with the programs of this tree. scripts/test has built them already.
-var built = sync.OnceValues(func() (string, error) {
-	if dir := os.Getenv("SATL_E2E_BIN"); dir != "" {
-		return dir, nil
-	}
-	dir := filepath.Join(scratch, "bin")
-	_, err := goTool(thisTree, "build", "-ldflags", "-s -w", "-o", dir+"/", "./cmd/satld", "./cmd/satl", "./cmd/satl-init")
-	return dir, err
-})
+// built returns the directory with the programs of this tree.
+var built = sync.OnceValues(testutil.Programs)
 
 // goTool runs the go command in a tree, and returns its output.
 func goTool(tree string, args ...string) (string, error) {

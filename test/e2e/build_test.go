@@ -21,7 +21,7 @@ import (
 
 // docker build without and with buildx.
 func TestBuild(t *testing.T) {
-	t.Setenv("DOCKER_BUILDKIT", "0")
+	t.Parallel()
 	d := loaded(t)
 	for _, test := range []struct {
 		name string
@@ -127,7 +127,7 @@ func buildSteps(t *testing.T, d *daemon) int {
 
 // TestBuildAfterCrash kills the daemon during a build. The next one removes what is left and keeps the cache.
 func TestBuildAfterCrash(t *testing.T) {
-	t.Setenv("DOCKER_BUILDKIT", "0")
+	t.Parallel()
 	d, dir := loaded(t), t.TempDir()
 	writeFile(t, filepath.Join(dir, "Dockerfile"), "FROM app:1\nRUN echo kept > /kept\nRUN sleep 600\n")
 	other := buildclient.Build{Socket: d.sock, Dir: t.TempDir(), Name: "other:1"}

@@ -10,7 +10,7 @@ import (
 
 // The steps of a build reach the containers of its network, also if another network has the same names.
 func TestBuildNetwork(t *testing.T) {
-	t.Setenv("DOCKER_BUILDKIT", "0")
+	t.Parallel()
 	d, dir := loaded(t), t.TempDir()
 	networks := []string{"shop_default", "blog_default"}
 	for _, name := range networks {

@@ -10,7 +10,7 @@ import (
 
 // Clients without BuildKit parse the output of Docker's classic builder.
 func TestClassicBuildOutput(t *testing.T) {
-	t.Setenv("DOCKER_BUILDKIT", "0")
+	t.Parallel()
 	d, dir := loaded(t), t.TempDir()
 	file := filepath.Join(dir, "Dockerfile")
 	expect := func(want string, args ...string) {

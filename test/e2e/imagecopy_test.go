@@ -15,7 +15,7 @@ import (
 // Images that exist only on a manager run on a worker: each kind, and the build that the service was created
 // with, until it is updated.
 func TestImagesReachNodes(t *testing.T) {
-	t.Setenv("DOCKER_BUILDKIT", "0")
+	t.Parallel()
 	s := newSite(t, 2)
 	s.join(1, "worker")
 	manager, worker := s.nodes[0], s.nodes[1]

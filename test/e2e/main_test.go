@@ -4,13 +4,14 @@ package e2e
 
 import (
 	"errors"
-	"flag"
 	"fmt"
 	"os"
 	"os/exec"
 	"runtime"
 	"strings"
 	"testing"
+
+	"satld/test/testutil"
 )
 
 // bin is the directory of the programs under test.
@@ -31,33 +32,18 @@ func testMain(m *testing.M) int {
 		fmt.Fprintf(os.Stderr, "\n*** e2e: SKIPPED: %s ***\n\n", skipReason)
 		return m.Run()
 	}
-	if os.Getenv(binEnv) == "" {
-		dir, err := os.MkdirTemp("", "satl-e2e-bin-")
-		if err == nil {
-			defer os.RemoveAll(dir)
-			err = errors.Join(build(dir), os.Setenv(binEnv, dir))
-		}
-		if err != nil {
-			fmt.Fprintln(os.Stderr, err)
-			return 1
-		}
+	var err error
+	if bin, err = testutil.Programs(); err == nil {
+		// The first is for the process in the namespaces. With the second, the CLI needs no buildx.
+		err = errors.Join(os.Setenv(testutil.ProgramsEnv, bin), os.Setenv("DOCKER_BUILDKIT", "0"))
 	}
-	bin = os.Getenv(binEnv)
-	flag.Parse()
-	// The tests mostly wait for the daemon, so more of them run at a time than
-	// there are processors, unless -parallel is set.
-	if f := flag.Lookup("test.parallel"); f.Value.String() == f.DefValue {
-		if err := flag.Set("test.parallel", "6"); err != nil {
-			fmt.Fprintln(os.Stderr, err)
-			return 1
-		}
+	if err != nil {
+		fmt.Fprintln(os.Stderr, err)
+		return 1
 	}
+	testutil.SetParallel(8)
 	return onMachine(m.Run)
 }
-
-// binEnv names the environment variable with the directory of prebuilt
-// programs.
-const binEnv = "SATL_E2E_BIN"
 
 const (
 	// uplink is the machine's address besides loopback.
@@ -69,15 +55,6 @@ const (
 	externalName = "www.elsewhere.test"
 	externalAddr = "192.0.2.80"
 )
-
-func build(dir string) error {
-	cmd := exec.Command("go", "build", "-o", dir+"/", "./cmd/satld", "./cmd/satl", "./cmd/satl-init", "./test/e2e/testapp")
-	cmd.Dir, cmd.Env = "../..", append(os.Environ(), "CGO_ENABLED=0")
-	if out, err := cmd.CombinedOutput(); err != nil {
-		return fmt.Errorf("build the programs under test: %w\n%s", err, out)
-	}
-	return nil
-}
 
 func unsupported() string {
 	if runtime.GOOS != "linux" {

@@ -22,7 +22,7 @@ import (
 
 // TestOptionalImageFields uses images that lack what the OCI image specification does not require.
 func TestOptionalImageFields(t *testing.T) {
-	t.Setenv("DOCKER_BUILDKIT", "0")
+	t.Parallel()
 	d := newDaemon(t)
 	platform := fmt.Sprintf(`"os":"linux","architecture":%q,`, runtime.GOARCH)
 	for _, c := range []struct {

@@ -13,7 +13,7 @@ import (
 
 // satl build, with the examples of docs/building.md, and Satlfiles with other clients.
 func TestSatlBuild(t *testing.T) {
-	t.Setenv("DOCKER_BUILDKIT", "0")
+	t.Parallel()
 	d := loaded(t)
 	page := readTutorial(d, "building.md")
 	if out := page.run("Example", "debian:13", "app:1"); !strings.Contains(out, "\nHello from satld\n") {

@@ -3,7 +3,6 @@
 package fakefreebsd
 
 import (
-	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -14,6 +13,7 @@ import (
 	"testing"
 
 	"satld/test/fakefreebsd/world"
+	"satld/test/testutil"
 )
 
 // Fake is one FreeBSD host.
@@ -51,7 +51,7 @@ func Install(t testing.TB) *Fake {
 	if runtime.GOOS != "linux" {
 		t.Skip("SKIPPED: the fake FreeBSD runs on Linux")
 	}
-	binary, err := build()
+	programs, err := toolDir()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -74,7 +74,7 @@ func Install(t testing.TB) *Fake {
 		}
 	}
 	for _, name := range tools {
-		if err := os.Symlink(binary, filepath.Join(f.Bin, name)); err != nil {
+		if err := os.Symlink(filepath.Join(programs, "tool"), filepath.Join(f.Bin, name)); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -99,29 +99,8 @@ func Install(t testing.TB) *Fake {
 	return f
 }
 
-var build = sync.OnceValues(func() (string, error) {
-	// `go test` removes the directory of its test binaries, and the tool with
-	// it. A binary compiled with -c has no such directory; its tool goes to a
-	// fixed place, where the next run finds it.
-	self, err := os.Executable()
-	if err != nil {
-		return "", err
-	}
-	dir := filepath.Dir(self)
-	if !strings.Contains(dir, "go-build") {
-		dir = filepath.Join(os.TempDir(), fmt.Sprintf("fakefreebsd-tool-%d", os.Getuid()))
-		if err := os.MkdirAll(dir, 0o700); err != nil {
-			return "", err
-		}
-	}
-	binary := filepath.Join(dir, fmt.Sprintf("fakefreebsd-%d", os.Getpid()))
-	cmd := exec.Command("go", "build", "-o", binary, "satld/test/fakefreebsd/tool")
-	cmd.Env = append(os.Environ(), "CGO_ENABLED=0")
-	if out, err := cmd.CombinedOutput(); err != nil {
-		return "", fmt.Errorf("build the tools of the fake FreeBSD: %w\n%s", err, out)
-	}
-	return binary, nil
-})
+// toolDir returns the directory of the program that fakes all tools.
+var toolDir = sync.OnceValues(func() (string, error) { return testutil.Build("", "satld/test/fakefreebsd/tool") })
 
 // remove deletes everything the host created on this machine. It fails the test
 // if that is not possible, or if Wrongs is not empty.

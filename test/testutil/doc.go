@@ -3,5 +3,6 @@
 // Package testutil holds helpers shared by the tests of several packages:
 // deadlines that allow for a busy machine (Scaled, Expired, Pause), disks that
 // stall (Gate, StallFile), logs that are read while they are written (Buffer,
-// LogExcerpt), searches for secrets on the disk (FindText), and tests that make test-quick leaves out (Slow).
+// LogExcerpt), searches for secrets on the disk (FindText), the programs under test
+// (Programs, Build), and tests that make test-quick leaves out (Slow).
 package testutil

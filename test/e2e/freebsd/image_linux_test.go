@@ -5,6 +5,7 @@ package freebsd
 import (
 	"archive/tar"
 	"bytes"
+	"fmt"
 	"io"
 	"os"
 	"os/exec"
@@ -42,7 +43,12 @@ var images = sync.OnceValues(func() (string, error) {
 			return "", err
 		}
 	}
-	file := filepath.Join(dir, "images.tar")
+	// `go test` removes the directory of its test binary, and this file with it.
+	self, err := os.Executable()
+	if err != nil {
+		return "", err
+	}
+	file := fmt.Sprintf("%s-images-%d.tar", self, os.Getpid())
 	f, err := os.Create(file)
 	if err != nil {
 		return "", err
@@ -86,7 +92,7 @@ func layer(dir string) (v1.Layer, error) {
 		_, err := w.Write(data)
 		return err
 	}
-	for name, from := range map[string]string{"bin/busybox": busybox, "app": filepath.Join(dir, "app")} {
+	for name, from := range map[string]string{"bin/busybox": busybox, "app": filepath.Join(dir, "testapp")} {
 		data, err := os.ReadFile(from)
 		if err != nil {
 			return nil, err

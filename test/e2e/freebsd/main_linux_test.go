@@ -3,18 +3,19 @@
 package freebsd
 
 import (
-	"fmt"
-	"os"
 	"os/exec"
-	"path/filepath"
 	"strings"
 	"sync"
 	"testing"
 
 	"satld/test/nettest"
+	"satld/test/testutil"
 )
 
-func TestMain(m *testing.M) { nettest.Main(m) }
+func TestMain(m *testing.M) {
+	testutil.SetParallel(4)
+	nettest.Main(m)
+}
 
 // requireTools skips the test, with the reason, if this machine cannot run it.
 func requireTools(t *testing.T) {
@@ -31,26 +32,7 @@ func requireTools(t *testing.T) {
 	}
 }
 
-// programs builds satld and the test server, once, and returns their directory.
+// programs returns the directory of satld and the test server.
 var programs = sync.OnceValues(func() (string, error) {
-	// `go test` removes the directory of its test binary, and this one with it.
-	self, err := os.Executable()
-	if err != nil {
-		return "", err
-	}
-	dir := filepath.Join(filepath.Dir(self), fmt.Sprintf("satl-freebsd-%d", os.Getpid()))
-	if err := os.MkdirAll(dir, 0o755); err != nil {
-		return "", err
-	}
-	for name, args := range map[string][]string{
-		"satld": {"-tags", "fakefreebsd", "satld/cmd/satld"},
-		"app":   {"satld/test/e2e/testapp"},
-	} {
-		cmd := exec.Command("go", append([]string{"build", "-o", filepath.Join(dir, name)}, args...)...)
-		cmd.Env = append(os.Environ(), "CGO_ENABLED=0")
-		if out, err := cmd.CombinedOutput(); err != nil {
-			return "", fmt.Errorf("build %s: %w\n%s", name, err, out)
-		}
-	}
-	return dir, nil
+	return testutil.Build("fakefreebsd", "satld/cmd/satld", "satld/test/e2e/testapp")
 })
