@@ -15,6 +15,15 @@ linters:
         - syscall.RawSyscall # between fork and exec
         - syscall.RawSyscall6
         - golang.org/x/sys/unix.Kill
+    gosec:
+      excludes: # a container runtime does these by design
+        - G104 # errcheck reports it
+        - G115 # converts integers for system calls
+        - G204 # runs commands
+        - G301 # creates directories and files that containers read
+        - G302
+        - G306
+        - G304 # opens files whose names are variables
     revive:
       rules:
         - name: exported
@@ -29,6 +38,8 @@ linters:
     rules:
       - linters: [errcheck] # tests check the outcome
         path: _test\.go$|^test/|^bench/|^scripts/
+      - linters: [gosec] # tests trust their input
+        path: _test\.go$|^test/|^bench/
       - linters: [staticcheck] # clients of older API versions still read these fields
         text: "SA1019: .*(github.com/docker/docker/api/types|profiles/seccomp.Syscall..Name)"
       - linters: [staticcheck] # docker/cli has no replacement yet

@@ -2,10 +2,13 @@
 # make build        the programs, in bin/
 # make setup        installs runc, nftables and other tools that are missing (Debian, root)
 # make demo         builds satld and shows a service start, fail and recover
-# make test         all tests, as CI runs them
+# make test         all tests
 # make test-quick   the tests that need no root, in under 3 minutes
 # make upgrade-test upgrades a node and a cluster from each release, under load
 # make clients      Docker's clients on satld and, if it is installed, on dockerd
+# make test-race    the tests of PACKAGES with the race detector
+# make fuzz         every fuzz target for FUZZTIME
+# make vet          gofmt and go vet for both platforms; builds the client for macOS and Windows
 # make lint         golangci-lint
 # make bench        the measurements of docs/performance.md
 # make package      the package for FreeBSD, in dist/, on any system
@@ -20,7 +23,7 @@ export CGO_ENABLED = 0
 export GOFLAGS ?= -trimpath
 LDFLAGS  = -s -w -X main.version=$(VERSION) -X main.commit=$(COMMIT)
 
-.PHONY: all build setup demo vet lint test test-quick test-race upgrade-test soak clients bench package clean
+.PHONY: all build setup setup-race demo vet lint test test-quick test-race test-race-e2e fuzz upgrade-test soak clients bench package clean
 
 all: build
 
@@ -29,6 +32,10 @@ build:
 
 setup:
 	scripts/debian-setup
+
+# The race detector needs a C compiler.
+setup-race:
+	scripts/debian-setup gcc:build-essential
 
 demo: setup build
 	scripts/demo
@@ -39,14 +46,22 @@ vet:
 	GOOS=freebsd $(GO) vet -tags freebsdhost ./...
 	GOOS=freebsd $(GO) build -ldflags '$(LDFLAGS)' -o /dev/null ./cmd/satld ./cmd/satl
 	$(GO) vet -tags fakefreebsd ./cmd/satld ./test/e2e/freebsd/... ./jail/...
+	GOOS=darwin GOARCH=arm64 $(GO) build -ldflags '$(LDFLAGS)' -o /dev/null ./cmd/satl
+	GOOS=windows $(GO) build -ldflags '$(LDFLAGS)' -o /dev/null ./cmd/satl
 
-# The first run compiles golangci-lint, which takes some minutes.
+# The first run compiles golangci-lint, which takes some minutes. NEW_LINTERS, and all linters for
+# FreeBSD, check the code written since LINT_SINCE, so a shallow clone is not enough.
+NEW_LINTERS = errorlint,bodyclose,gosec
+LINT_SINCE  = 5d5ca75b
 lint:
 	GOBIN=$(CURDIR)/bin $(GO) install github.com/golangci/golangci-lint/v2/cmd/golangci-lint@v2.15.0
 	bin/golangci-lint run
+	git rev-parse --verify '$(LINT_SINCE)^{commit}' >/dev/null
+	bin/golangci-lint run --new-from-rev $(LINT_SINCE) --enable-only $(NEW_LINTERS)
+	GOOS=freebsd bin/golangci-lint run --new-from-rev $(LINT_SINCE) --enable $(NEW_LINTERS) --build-tags freebsdhost
 
 # All kinds of tests that docs/architecture.md describes.
-test: setup vet
+test: setup
 	scripts/test
 
 # Without the end-to-end tests, and those that testutil.Slow skips: they start
@@ -54,8 +69,24 @@ test: setup vet
 test-quick:
 	$(GO) test -short $$($(GO) list ./... | grep -v /test/e2e)
 
-test-race: setup
-	CGO_ENABLED=1 $(GO) test -race -timeout 30m $$($(GO) list ./... | grep -v /test/e2e)
+PACKAGES ?= $$($(GO) list ./... | grep -v /test/e2e)
+test-race: setup-race
+	CGO_ENABLED=1 $(GO) test -race -vet=off -count=1 -timeout 30m $(PACKAGES)
+
+# The end-to-end tests with a daemon that is built with -race. Its reports go to bin/race/report.PID, and
+# do not stop it. It is too slow and too large for some of the tests, so read the reports, not the results.
+RACE = $(abspath $(BIN))/race
+test-race-e2e: setup-race
+	rm -rf $(RACE)
+	$(GO) build -o $(RACE)/ ./cmd/satl ./cmd/satl-init ./test/e2e/testapp
+	CGO_ENABLED=1 $(GO) build -race -o $(RACE)/ ./cmd/satld
+	-SATL_E2E_BIN=$(RACE) GORACE='log_path=$(RACE)/report exitcode=0 atexit_sleep_ms=0' \
+		$(GO) test -count=1 -timeout 90m -parallel 4 -run '$(RUN)' -skip '^TestLimits' ./test/e2e
+	! ls $(RACE)/report.* 2>/dev/null
+
+FUZZTIME ?= 30s
+fuzz: setup
+	scripts/fuzz $(FUZZTIME)
 
 # The releases are built from the history of this repository, so a shallow clone is not enough.
 RELEASES ?= 9a80fcb 3095a71

@@ -16,6 +16,8 @@ jobs:
     timeout-minutes: 20
     steps:
       - uses: actions/checkout@v4
+        with:
+          fetch-depth: 0 # some linters check only new code
       - uses: actions/setup-go@v5
         with:
           go-version-file: go.mod
