@@ -26,7 +26,7 @@ import (
 	"satld/raft"
 )
 
-// leaderHandlers answer the calls in leaderCalls, on the leader.
+// leaderHandlers answer the calls that package rpc sends to the leader.
 type leaderHandlers struct {
 	self      string
 	store     *store.MemoryStore

@@ -3,12 +3,8 @@
 package cluster
 
 import (
-	"net/netip"
-
 	"github.com/moby/swarmkit/v2/api"
-	"github.com/moby/swarmkit/v2/manager/state/store"
 
-	"satld/cluster/allocator"
 	"satld/swarmspec"
 )
 
@@ -46,11 +42,3 @@ func NodeName(node *api.Node) string { return swarmspec.NodeName(node) }
 
 // Ready calls swarmspec.Ready.
 func Ready(a api.Annotations) bool { return swarmspec.Ready(a) }
-
-// LabelNameVIP is allocator.LabelNameVIP.
-const LabelNameVIP = allocator.LabelNameVIP
-
-// VirtualIPs calls allocator.VirtualIPs.
-func VirtualIPs(tx store.ReadTx) (map[string]map[string]netip.Addr, error) {
-	return allocator.VirtualIPs(tx)
-}

@@ -15,7 +15,7 @@ import (
 	"github.com/moby/swarmkit/v2/api/naming"
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
-	"satld/cluster"
+	"satld/cluster/allocator"
 	"satld/cluster/objects"
 	"satld/executor"
 	"satld/network"
@@ -149,7 +149,7 @@ type vipLister interface {
 func (c *Catalog) VirtualIPs() func(*api.Service) []swarm.EndpointVirtualIP {
 	var overlays map[string]map[string]netip.Addr
 	// The allocator logs claims that cannot be read.
-	c.cluster.Store().View(func(tx store.ReadTx) { overlays, _ = cluster.VirtualIPs(tx) })
+	c.cluster.Store().View(func(tx store.ReadTx) { overlays, _ = allocator.VirtualIPs(tx) })
 	return func(svc *api.Service) []swarm.EndpointVirtualIP { return c.virtualIPs(svc, overlays[svc.ID]) }
 }
 

@@ -37,6 +37,8 @@ const (
 // late, the watcher knocks: it opens TCP connections to the node. Its kernel answers these even if its
 // daemon is busy or restarts. If it does not, the watcher suspects the node and alerts the
 // others. Each of them then knocks itself, so no node can make another one suspect a third.
+// Time in which the watcher itself was held up does not count. It also takes over the duty of nodes
+// that are lost or of an older release.
 type Detector struct {
 	Self string
 	// Nodes returns all nodes, and a channel that is closed when they may have changed.

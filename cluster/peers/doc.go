@@ -10,4 +10,13 @@
 //
 // The package does no I/O of its own: package cluster carries the calls, and
 // package traffic acts on the verdicts.
+//
+// A report also has the stage of each task that is being stopped, which a Confirmer sends to every
+// reachable node. If the store has a task as RUNNING before its node's report says so, it counts as
+// serving until that node has answered a new poll.
+//
+// hashicorp/memberlist (0.5.3) cannot replace the Detector. With its LAN settings a failed probe
+// takes 1 s and the suspicion at least 4 s more, and only the end of that is an event. Shorter times
+// would remove busy nodes, because a process has to answer. It also needs its own UDP and TCP port
+// and a shared key, or a transport over our connections, and a second list of members.
 package peers

@@ -17,7 +17,7 @@ import (
 	"github.com/docker/docker/api/types/swarm"
 
 	"satld/api/apps"
-	"satld/cluster"
+	"satld/cluster/allocator"
 	"satld/healthcheck"
 	"satld/internal/fault"
 	"satld/internal/platform"
@@ -42,7 +42,7 @@ var ownPrefixes = []string{healthcheck.LabelPrefix, apps.LabelPrefix, "satl.traf
 // of containers.
 var serviceLabels = map[string]func(value string) string{
 	healthcheck.LabelNotReady:           checkBoolean,
-	cluster.LabelNameVIP:                checkBoolean,
+	allocator.LabelNameVIP:              checkBoolean,
 	healthcheck.LabelFailOpen:           checkBoolean,
 	healthcheck.LabelDrain:              checkDrain,
 	healthcheck.LabelReplaceParallelism: checkParallelism,
@@ -105,8 +105,8 @@ func admitServiceLabels(spec *swarm.ServiceSpec) error {
 			return fault.Invalid("label %s %s", name, wrong)
 		}
 	}
-	if e := spec.EndpointSpec; e != nil && e.Mode == swarm.ResolutionModeDNSRR && spec.Labels[cluster.LabelNameVIP] == "true" {
-		return fault.Invalid("label %s needs endpoint mode vip: in mode dnsrr a service has no virtual IP", cluster.LabelNameVIP)
+	if e := spec.EndpointSpec; e != nil && e.Mode == swarm.ResolutionModeDNSRR && spec.Labels[allocator.LabelNameVIP] == "true" {
+		return fault.Invalid("label %s needs endpoint mode vip: in mode dnsrr a service has no virtual IP", allocator.LabelNameVIP)
 	}
 	for _, name := range ownLabels(spec.TaskTemplate.ContainerSpec.Labels) {
 		if strings.HasPrefix(name, apps.LabelPrefix) {

@@ -11,6 +11,7 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 
 	"satld/cluster"
+	"satld/cluster/allocator"
 	"satld/internal/fault"
 )
 
@@ -86,8 +87,8 @@ func Swarm(spec, current *swarm.Spec) error {
 	if spec.Name == "" {
 		spec.Name = current.Name
 	}
-	if value, set := spec.Labels[cluster.LabelNameVIP]; set && checkBoolean(value) != "" {
-		return fault.Invalid("label %s %s", cluster.LabelNameVIP, checkBoolean(value))
+	if value, set := spec.Labels[allocator.LabelNameVIP]; set && checkBoolean(value) != "" {
+		return fault.Invalid("label %s %s", allocator.LabelNameVIP, checkBoolean(value))
 	}
 	switch {
 	case spec.Name != current.Name:

@@ -21,7 +21,7 @@ type localReads struct {
 	api.ControlServer
 	local  api.ControlServer
 	leads  func() bool // whether this manager leads
-	behind func() bool // see quorum.behind
+	behind func() bool // see rpc.Quorum.Behind
 }
 
 // read answers one read. If this manager's store is behind, it asks the leader, so that
