@@ -99,6 +99,9 @@ func parseOptions(options map[string]string, system string) (p properties, err e
 			if p.size, err = units.RAMInBytes(value); err != nil {
 				return p, invalid("%v", err)
 			}
+			if p.size < 0 { // it has overflowed, and would limit nothing
+				return p, invalid("invalid size: '%s'", value)
+			}
 			p.noLimit = p.size == 0
 		case "owner":
 			if p.uid, p.gid, err = parseOwner(value); err != nil {

@@ -4,10 +4,14 @@ package volume
 
 import (
 	"fmt"
+	"maps"
+	"math"
 	"os"
+	"reflect"
 	"strings"
 	"testing"
 
+	"github.com/containerd/errdefs"
 	"golang.org/x/sys/unix"
 )
 
@@ -69,4 +73,63 @@ func TestOwnerAndMode(t *testing.T) {
 	if p := open(t, dir).get("data").properties; p.uid != 999 || p.mode != 0o2770 {
 		t.Errorf("after a restart: %+v", p)
 	}
+}
+
+// FuzzOptions checks that accepted options are within their limits, reach no tool as a flag, and mean the same when
+// they are written again.
+func FuzzOptions(f *testing.F) {
+	for _, seed := range []string{
+		"compression=zstd-19 recordsize=16K owner=0:5 mode=0700 size=10G", "size=0", "size=1e30", "size=nan", "size=0.1", "owner=4294967295",
+		"type=tmpfs device=tmpfs o=size=1m", "type=none device=/a o=bind,ro", "type=none device=/a o=bind,-x", "type= device=", "type=nfs device=-a",
+	} {
+		f.Add(seed, false)
+		f.Add(seed, true)
+	}
+	f.Fuzz(func(t *testing.T, text string, freebsd bool) {
+		options, system := map[string]string{}, "linux"
+		for _, option := range strings.Split(text, " ") {
+			name, value, _ := strings.Cut(option, "=")
+			options[name] = value
+		}
+		if freebsd {
+			system = "freebsd"
+		}
+		p, err := parseOptions(options, system)
+		if err != nil {
+			if !errdefs.IsInvalidArgument(err) {
+				t.Fatalf("%v is no invalid argument", err)
+			}
+			return
+		}
+		if p.size < 0 || p.mode > 0o7777 || min(p.uid, p.gid) < -1 || int64(max(p.uid, p.gid)) >= math.MaxUint32 {
+			t.Fatalf("accepted %+v", p)
+		}
+		if isDevice(options) {
+			argv, err := newDevice(options, system, nil).mountCommand("/point")
+			if err != nil || argv[len(argv)-1] != "/point" || strings.HasPrefix(argv[len(argv)-2], "-") || len(argv) != 5 && len(argv) != 7 {
+				t.Fatalf("mounts with %q: %v", argv, err)
+			}
+			return
+		}
+		if (&Store{}).checkProperties(kindZFS, p) == nil || (&Store{}).checkProperties(kindBtrfs, p) == nil {
+			for name, value := range p.native {
+				if strings.Trim(value, "abcdefghijklmnopqrstuvwxyzKM0123456789-") != "" || value == "" || value[0] == '-' {
+					t.Fatalf("accepted %s=%q", name, value)
+				}
+			}
+		}
+		again := maps.Clone(p.native)
+		if p.uid >= 0 {
+			again["owner"] = strings.TrimSuffix(fmt.Sprintf("%d:%d", p.uid, p.gid), ":-1")
+		}
+		if p.mode != 0 {
+			again["mode"] = fmt.Sprintf("%04o", p.mode)
+		}
+		if p.size > 0 || p.noLimit {
+			again["size"] = fmt.Sprint(p.size)
+		}
+		if q, err := parseOptions(again, system); err != nil || !reflect.DeepEqual(p, q) {
+			t.Fatalf("%+v is written as %v and read as %+v, %v", p, again, q, err)
+		}
+	})
 }
