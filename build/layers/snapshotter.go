@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"log/slog"
 	"path/filepath"
+	"runtime"
 	"sync"
 
 	"github.com/containerd/containerd/v2/core/mount"
@@ -233,3 +234,11 @@ func (s *Snapshotter) Walk(ctx context.Context, fn snapshots.WalkFunc, filters .
 
 // Close implements snapshots.Snapshotter.
 func (s *Snapshotter) Close() error { return s.names.Close() }
+
+// bind describes a mounted root. It has no option "ro", with which BuildKit would mount it again, below /tmp.
+func bind(root string) mount.Mount {
+	if runtime.GOOS == "freebsd" {
+		return mount.Mount{Type: "nullfs", Source: root}
+	}
+	return mount.Mount{Type: "bind", Source: root, Options: []string{"rbind"}}
+}
