@@ -20,6 +20,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"satld/internal/mounttable"
+	"satld/test/testutil"
 )
 
 // The children work in the state directory $STATE.
@@ -156,6 +157,7 @@ func TestCrashInImport(t *testing.T) {
 // TestCrashAnywhere kills the process at random moments. Afterwards the state
 // must be consistent, with nothing left over. The seed is logged.
 func TestCrashAnywhere(t *testing.T) {
+	t.Setenv("TMPDIR", testutil.MemDir(t)) // a killed process loses nothing that is not on the disk yet
 	t.Run("overlay", func(t *testing.T) { crashAnywhere(t, Config{}, "") })
 	t.Run("zfs", func(t *testing.T) {
 		p := newPool(t)

@@ -18,6 +18,7 @@ import (
 // checks that the next one finds or restores a consistent state.
 func TestZFSCrashAtEachStep(t *testing.T) {
 	testutil.Slow(t, "repeats its steps for each crash")
+	t.Setenv("TMPDIR", testutil.MemDir(t)) // each round would wait for all that others write to the disk
 	archive := saved(t, "web:1", v1.Config{}, baseLayer(t), topLayer(t))
 	life := func(s *Store) error {
 		images := s.List()

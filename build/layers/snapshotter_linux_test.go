@@ -16,6 +16,7 @@ import (
 
 	"satld/image"
 	"satld/internal/mounttable"
+	"satld/test/testutil"
 )
 
 // open opens an image store and its snapshots.
@@ -40,6 +41,7 @@ func open(t testing.TB, state string) (*image.Store, *Snapshotter) {
 }
 
 func TestConformance(t *testing.T) {
+	t.Setenv("TMPDIR", testutil.MemDir(t)) // each unmount of an overlay would wait for the whole disk
 	// The name makes the suite expect that renaming a directory of a lower layer fails.
 	testsuite.SnapshotterSuite(t, "overlayfs", func(_ context.Context, state string) (snapshots.Snapshotter, func() error, error) {
 		images, s := open(t, state)

@@ -88,6 +88,7 @@ func table() satl.Health {
 }
 
 func TestHealthCommand(t *testing.T) {
+	t.Parallel()
 	whole := table()
 	whole.Serving = 3
 	open := table()
@@ -129,6 +130,7 @@ func TestHealthCommand(t *testing.T) {
 
 // satl health --watch ends when the service is gone.
 func TestHealthWatch(t *testing.T) {
+	t.Parallel()
 	var mu sync.Mutex
 	looks := 0
 	d := startDaemon(t, func(w http.ResponseWriter, r *http.Request) {
@@ -150,6 +152,7 @@ func TestHealthWatch(t *testing.T) {
 }
 
 func TestReadyCommands(t *testing.T) {
+	t.Parallel()
 	d, _ := answering(t, map[string]any{
 		"POST /satl/v1/tasks/web.1/unready": nil, "POST /satl/v1/tasks/web.1/ready": nil,
 		"POST /satl/v1/nodes/vm/unready": nil, "POST /satl/v1/nodes/web.1/ready": nil, "POST /satl/v1/tasks/bad/ready": 409,
@@ -168,6 +171,7 @@ func TestReadyCommands(t *testing.T) {
 }
 
 func TestVersionsCommand(t *testing.T) {
+	t.Parallel()
 	d, _ := answering(t, map[string]any{"GET /satl/v1/services/web/versions": satl.Versions{ID: "svc", Name: "web", Versions: []satl.Version{
 		{Version: 12, Image: "app:2", State: "current", Failed: true, Running: 1, Update: &swarm.UpdateStatus{State: "paused", Message: "update paused due to failure"},
 			Reports: []satl.Report{{TaskID: "t9", Slot: 2, Node: "vm", At: time.Now().Add(-time.Minute),
@@ -187,6 +191,7 @@ func TestVersionsCommand(t *testing.T) {
 // Command lines in the output are satl's: docker's would talk to another daemon. A
 // token alone is printed unchanged.
 func TestHints(t *testing.T) {
+	t.Parallel()
 	d, _ := answering(t, map[string]any{
 		"GET /swarm": swarm.Swarm{JoinTokens: swarm.JoinTokens{Worker: "SWMTKN-1-x", Manager: "SWMTKN-1-y"}}, "POST /swarm/init": "n1",
 		"GET /info":     map[string]any{"Swarm": swarm.Info{NodeID: "n1"}},
@@ -198,6 +203,7 @@ func TestHints(t *testing.T) {
 }
 
 func TestAppsCommand(t *testing.T) {
+	t.Parallel()
 	up := satl.App{Name: "shop", Healthy: true, Gated: true, Rule: "every probed container is healthy", Checked: time.Now().Add(-2*time.Hour - 10*time.Minute)}
 	down := satl.App{Name: "blog", Gated: true, Rule: "no containers"}
 	d, _ := answering(t, map[string]any{
@@ -226,6 +232,7 @@ func explanation() satl.Explanation {
 
 // satl health explain takes a service, or the flags of create, and creates nothing.
 func TestExplainCommand(t *testing.T) {
+	t.Parallel()
 	patient := explanation()
 	patient.Bounds.StartFailed, patient.Warnings = 0, nil
 	d, body := answering(t, map[string]any{
@@ -264,6 +271,7 @@ func TestExplainCommand(t *testing.T) {
 }
 
 func TestPrettyInspect(t *testing.T) {
+	t.Parallel()
 	d, _ := answering(t, map[string]any{
 		"GET /services/web": swarm.Service{ID: "svc", Spec: swarm.ServiceSpec{Annotations: swarm.Annotations{Name: "web"},
 			TaskTemplate: swarm.TaskSpec{ContainerSpec: &swarm.ContainerSpec{Image: "app:1"}}}},

@@ -35,6 +35,7 @@ func TestComposeConfig(t *testing.T) {
 }
 
 func TestComposeKeysInStacks(t *testing.T) {
+	t.Parallel()
 	d, _ := answering(t, nil)
 	file := filepath.Join(t.TempDir(), "shop.yml")
 	for _, c := range []struct {

@@ -75,6 +75,7 @@ func TestExhausted(t *testing.T) {
 
 // The wait for a service with an exhausted slot ends with status 1 and the reason.
 func TestWaitForExhaustedService(t *testing.T) {
+	t.Parallel()
 	const task = `{"ID":"t1","ServiceID":"s1","Slot":1,"DesiredState":"shutdown","Status":{"State":"failed","Err":"task: non-zero exit (3) (restart budget exhausted: 1 attempt)"}}`
 	d := startDaemon(t, func(w http.ResponseWriter, r *http.Request) {
 		switch path := versioned.ReplaceAllString(r.URL.Path, ""); {

@@ -14,6 +14,7 @@ import (
 )
 
 func TestDockerCommandsEscapeText(t *testing.T) {
+	t.Parallel()
 	const raw, text, cell = "a\x1b[2J\nb", `a\x1b[2J` + "\nb", `a\x1b[2J b`
 	meta := swarm.Annotations{Name: "x", Labels: map[string]string{"k": raw, raw: ""}}
 	task := swarm.TaskSpec{ContainerSpec: &swarm.ContainerSpec{Env: []string{raw}, Args: []string{raw}}}

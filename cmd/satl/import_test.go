@@ -9,6 +9,7 @@ import (
 
 // `satl import` has two meanings, and refuses flags of the other one.
 func TestImportFlags(t *testing.T) {
+	t.Parallel()
 	d, body := answering(t, map[string]any{"POST /images/create": map[string]string{"status": "sha256:1"}})
 	expect(t, d, 0, []string{"sha256:1"}, nil, "import", "-m", "first", "http://example.com/root.tar", "base:1")
 	if got := body("POST /images/create"); got != "" {

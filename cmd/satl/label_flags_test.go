@@ -17,6 +17,7 @@ import (
 )
 
 func TestLabelFlagsOfCreate(t *testing.T) {
+	t.Parallel()
 	d, body := answering(t, map[string]any{"POST /services/create": swarm.ServiceCreateResponse{ID: "svc"}})
 	create := func(args ...string) swarm.ServiceSpec {
 		t.Helper()
@@ -60,6 +61,7 @@ func TestLabelFlagsSetKnownLabels(t *testing.T) {
 // An update adds and removes labels. A new probe replaces the old one, and a new
 // profile resets the timings.
 func TestLabelFlagsOfUpdate(t *testing.T) {
+	t.Parallel()
 	service := func(labels, container map[string]string, hc *container.HealthConfig) swarm.Service {
 		return swarm.Service{ID: "svc", Spec: swarm.ServiceSpec{Annotations: swarm.Annotations{Name: "web", Labels: labels},
 			TaskTemplate: swarm.TaskSpec{ContainerSpec: &swarm.ContainerSpec{Image: "app:1", Labels: container, Healthcheck: hc}}}}

@@ -137,6 +137,7 @@ func TestResolveHost(t *testing.T) {
 // satl connects to satld, and ignores the daemon in docker's environment and
 // configuration.
 func TestIgnoresDockersHost(t *testing.T) {
+	t.Parallel()
 	ours, docker := startDaemon(t, nil), startDaemon(t, nil)
 	home := t.TempDir()
 	write := func(path, text string, mode os.FileMode) {
@@ -194,6 +195,7 @@ func TestIgnoresDockersHost(t *testing.T) {
 // satl uses docker's registry logins, and works without a home directory or with a
 // missing or broken configuration file.
 func TestConfigFile(t *testing.T) {
+	t.Parallel()
 	d := startDaemon(t, func(w http.ResponseWriter, r *http.Request) {
 		switch r.URL.Path = versioned.ReplaceAllString(r.URL.Path, ""); r.URL.Path {
 		case "/images/create":
@@ -235,6 +237,7 @@ func TestConfigFile(t *testing.T) {
 }
 
 func TestExitCodesAndMessages(t *testing.T) {
+	t.Parallel()
 	d := startDaemon(t, func(w http.ResponseWriter, r *http.Request) {
 		switch versioned.ReplaceAllString(r.URL.Path, "") {
 		case "/containers/create":
@@ -391,6 +394,7 @@ func TestExitCode(t *testing.T) {
 }
 
 func TestInfo(t *testing.T) {
+	t.Parallel()
 	const answer = `{"ID":"n1","Containers":3,"ContainersRunning":2,"ServerVersion":"1.2.3","Driver":"overlay","DriverStatus":[["Backing Filesystem","ext4"]],
 		"MemTotal":1073741824,"NCPU":2,"Labels":["a=b"],"Warnings":["WARNING: no swap"],
 		"Swarm":{"NodeID":"node1","NodeAddr":"10.0.0.1","LocalNodeState":"active","ControlAvailable":true,"Nodes":1,"Managers":1,

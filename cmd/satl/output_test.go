@@ -21,6 +21,7 @@ import (
 )
 
 func TestOutputCannotControlTheTerminal(t *testing.T) {
+	t.Parallel()
 	const raw, shown = "a\x1b[2J\nb", `a\x1b[2J b`
 	app, budget := satl.App{Name: raw, Rule: raw}, satl.Budget{Text: raw}
 	record, err := json.Marshal(failedRecord{raw, raw, raw})
@@ -48,6 +49,7 @@ func TestOutputCannotControlTheTerminal(t *testing.T) {
 }
 
 func TestImagesSubcommands(t *testing.T) {
+	t.Parallel()
 	d, _ := answering(t, map[string]any{
 		"GET /images/json":     []image.Summary{{ID: "sha256:1", RepoTags: []string{"app:1"}}},
 		"GET /images/app/json": image.InspectResponse{ID: "sha256:1"},

@@ -45,6 +45,7 @@ func TestSatLCommands(t *testing.T) {
 }
 
 func TestHostInServiceCreate(t *testing.T) {
+	t.Parallel()
 	other, _ := answering(t, nil)
 	d, body := answering(t, map[string]any{"POST /services/create": map[string]string{"ID": "svc"}})
 	expect(t, other, 0, []string{"svc"}, nil,
@@ -64,6 +65,7 @@ func TestStackFindsFile(t *testing.T) {
 }
 
 func TestAutolockValue(t *testing.T) {
+	t.Parallel()
 	locked := map[string]any{"Spec": map[string]any{"EncryptionConfig": map[string]bool{"AutoLockManagers": true}}}
 	d, body := answering(t, map[string]any{"GET /swarm": locked, "POST /swarm/update": struct{}{}})
 	for _, value := range []string{"true", "false"} {

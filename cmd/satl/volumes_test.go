@@ -22,6 +22,7 @@ import (
 )
 
 func TestVolumeList(t *testing.T) {
+	t.Parallel()
 	last := time.Now().Add(-130 * time.Minute)
 	d, _ := answering(t, map[string]any{"GET /satl/v1/volumes": []satl.Volume{
 		{Name: "shop_data", NodeID: "id1", Node: "n1", Size: 1500000, Labels: map[string]string{"tier": "db", "a": "b"}, Snapshots: 3, Last: &last,
@@ -64,6 +65,7 @@ func TestVolumeList(t *testing.T) {
 }
 
 func TestVolumeListHasDockersFormats(t *testing.T) {
+	t.Parallel()
 	var docker strings.Builder
 	var fields map[string]string
 	if err := formatter.VolumeWrite(formatter.Context{Output: &docker, Format: formatter.JSONFormatKey}, []*volumetypes.Volume{{}}); err != nil {
@@ -92,6 +94,7 @@ func TestVolumeListHasDockersFormats(t *testing.T) {
 
 // TestVolumeListOfWorker also checks volumes with a size limit and with warnings.
 func TestVolumeListOfWorker(t *testing.T) {
+	t.Parallel()
 	limit := map[string]string{"size": "10g"}
 	d, _ := answering(t, map[string]any{"GET /satl/v1/volumes": []satl.Volume{
 		{Name: "data", Size: 1 << 30, Options: limit, Warnings: []string{"the last scheduled snapshot failed: no space left"}}, {Name: "new", Size: -1, Options: limit},
@@ -104,6 +107,7 @@ func TestVolumeListOfWorker(t *testing.T) {
 }
 
 func TestVolumeSnapshotCommands(t *testing.T) {
+	t.Parallel()
 	d, body := answering(t, map[string]any{
 		"POST /satl/v1/volumes/data/snapshots": satl.VolumeSnapshot{Name: "before-update"},
 		"GET /satl/v1/volumes/data/snapshots": []satl.VolumeSnapshot{
@@ -135,6 +139,7 @@ func TestVolumeSnapshotCommands(t *testing.T) {
 }
 
 func TestVolumeCreateWithSchedule(t *testing.T) {
+	t.Parallel()
 	d, body := answering(t, map[string]any{"POST /volumes/create": map[string]string{"Name": "data"}})
 	expect(t, d, 0, []string{"data\n"}, nil, "volume", "create", "--snapshots", "hourly:24,daily:7", "--label", "a=b", "data")
 	var sent struct{ Labels map[string]string }
@@ -145,6 +150,7 @@ func TestVolumeCreateWithSchedule(t *testing.T) {
 
 // A move and a rollback show their progress on stderr, and end with the result of the daemon.
 func TestVolumeProgress(t *testing.T) {
+	t.Parallel()
 	answers := map[string][]satl.VolumeProgress{
 		"/satl/v1/volumes/data/move":     {{Status: "copying"}, {Bytes: 5}, {Status: "copying", Bytes: 10}, {Status: "starting shop_db.1", Down: 1300 * time.Millisecond}, {Done: true}},
 		"/satl/v1/volumes/data/rollback": {{Status: "stopping tasks"}, {Error: "volume data has no snapshot x"}},
@@ -200,6 +206,7 @@ func TestVolumeProgressInFile(t *testing.T) {
 }
 
 func TestVolumeCommandsOfNode(t *testing.T) {
+	t.Parallel()
 	d, _ := answering(t, map[string]any{
 		"GET /satl/v1/volumes/data":    volumetypes.Volume{Name: "data", Mountpoint: "/x"},
 		"DELETE /satl/v1/volumes/data": nil, "DELETE /satl/v1/volumes/busy": 409,
@@ -219,6 +226,7 @@ func TestVolumeCommandsOfNode(t *testing.T) {
 
 // An export that fails leaves an existing file as it was, and no other file.
 func TestVolumeExportAndImport(t *testing.T) {
+	t.Parallel()
 	imported := make(chan string, 1)
 	d := startDaemon(t, func(w http.ResponseWriter, r *http.Request) {
 		switch r.URL.Path {
@@ -273,6 +281,7 @@ func TestVolumeFlagsSetKnownLabels(t *testing.T) {
 
 // Docker's flags for CSI volumes work as on a daemon that has none.
 func TestClusterVolumeFlags(t *testing.T) {
+	t.Parallel()
 	data := map[string]string{"Name": "data"}
 	d, body := answering(t, map[string]any{
 		"GET /volumes": map[string]any{"Volumes": []any{data}}, "GET /satl/v1/volumes/data": data, "POST /satl/v1/volumes/data/update": data,

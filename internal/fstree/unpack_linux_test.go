@@ -9,13 +9,15 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"satld/test/testutil"
 )
 
 // TestDeepArchive extracts a name with many directories. BenchmarkDeepArchive
 // shows that the time is linear in their number.
 func TestDeepArchive(t *testing.T) {
 	needRoot(t)
-	dir, deep := t.TempDir(), strings.Repeat("d/", 1500)
+	dir, deep := testutil.MemDir(t), strings.Repeat("d/", 1500)
 	if _, err := Unpack(dir, bytes.NewReader(tarOf(t, file{name: deep + "f", body: "x"})), OverlayFormat); err != nil {
 		t.Fatal(err)
 	}
