@@ -3,6 +3,7 @@
 package executor
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -72,9 +73,7 @@ func (a *containerAPI) Create(ctx context.Context, req CreateRequest) (string, [
 	if req.Config == nil {
 		return "", nil, invalid("config cannot be empty in order to create a container")
 	}
-	if req.HostConfig == nil {
-		req.HostConfig = &container.HostConfig{}
-	}
+	req.HostConfig = cmp.Or(req.HostConfig, &container.HostConfig{})
 	rec := Record{
 		ID: newContainerID(), Name: req.Name, Image: req.Config.Image, Created: time.Now(),
 		Config: req.Config, HostConfig: req.HostConfig, Endpoints: req.Endpoints,

@@ -3,6 +3,7 @@
 package executor
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"log/slog"
@@ -130,9 +131,7 @@ func Open(ctx context.Context, cfg Config) (*Executor, error) {
 
 // newExecutor creates the parts of an Executor and connects them.
 func newExecutor(cfg Config) (*Executor, *adoption) {
-	if cfg.Logger == nil {
-		cfg.Logger = slog.Default()
-	}
+	cfg.Logger = cmp.Or(cfg.Logger, slog.Default())
 	if cfg.write == nil {
 		cfg.write = saveRecord
 	}

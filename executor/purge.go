@@ -7,6 +7,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -41,11 +42,7 @@ func Purge(ctx context.Context, stateDir string, rt jail.Runtime, images Images,
 	for range loop.Attempts(ctx, jailPollMin, jailPollMax) {
 		before := len(remaining)
 		failures = r.purgeAll(remaining)
-		for id := range remaining {
-			if failures[id] == nil {
-				delete(remaining, id)
-			}
-		}
+		maps.DeleteFunc(remaining, func(id string, _ string) bool { return failures[id] == nil })
 		if len(remaining) < before {
 			progress = time.Now()
 		}

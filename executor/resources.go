@@ -3,6 +3,7 @@
 package executor
 
 import (
+	"cmp"
 	"context"
 	"path"
 	"reflect"
@@ -151,9 +152,7 @@ func (a *containerAPI) Stats(ctx context.Context, ref string) (container.StatsRe
 	}
 	// Without a limit, the container can use all memory of this machine.
 	memory := uint64(max(0, totalMemory()))
-	if s.MemoryStats.Limit == 0 {
-		s.MemoryStats.Limit = uint64(max(0, rec.HostConfig.Memory))
-	}
+	s.MemoryStats.Limit = cmp.Or(s.MemoryStats.Limit, uint64(max(0, rec.HostConfig.Memory)))
 	if limit := s.MemoryStats.Limit; limit == 0 || limit > memory && memory > 0 {
 		s.MemoryStats.Limit = memory
 	}

@@ -62,6 +62,6 @@ func (s *Settings) startAsDocker(hc *container.HealthConfig) {
 	}
 	s.StartInterval = s.Interval
 	if s.StartPeriod > 0 {
-		s.StartInterval, s.StartByPeriod = orDefault(hc.StartInterval, DefaultStartInterval), true
+		s.StartInterval, s.StartByPeriod = cmp.Or(hc.StartInterval, DefaultStartInterval), true
 	}
 }

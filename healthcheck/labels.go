@@ -104,9 +104,7 @@ func parseLabels(labels map[string]string) (labelled, error) {
 		if !strings.HasPrefix(label, LabelPrefix) {
 			continue
 		}
-		if l.any == "" {
-			l.any = label
-		}
+		l.any = cmp.Or(l.any, label)
 		name := canonical(label)
 		if other, twice := given[name]; twice {
 			return labelled{}, fieldError(label, "duplicates %s", other)

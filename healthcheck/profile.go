@@ -3,6 +3,7 @@
 package healthcheck
 
 import (
+	"cmp"
 	"fmt"
 	"time"
 
@@ -122,7 +123,7 @@ func (l labelled) automatic(s *Settings, hc *container.HealthConfig) error {
 			return fieldError(fixed.field, "cannot be set in profile %v: %s", l.profile, fixed.why)
 		}
 	}
-	s.Timeout = orDefault(hc.Timeout, AutomaticTimeout)
+	s.Timeout = cmp.Or(hc.Timeout, AutomaticTimeout)
 	if s.Timeout < minTimeout || s.Timeout > maxTimeout {
 		return fieldError("Timeout", "must be %v to %v in profile %v, not %s", minTimeout, maxTimeout, l.profile, ascii(s.Timeout))
 	}
@@ -137,7 +138,7 @@ func (l labelled) automatic(s *Settings, hc *container.HealthConfig) error {
 	s.StartInterval = s.Interval
 	s.FixedRate = true
 	s.Retries = AutomaticUnroute
-	s.StartLimit = orDefault(l.startLimit, AutomaticStart)
+	s.StartLimit = cmp.Or(l.startLimit, AutomaticStart)
 	s.ReplaceAfter = threshold{cover: AutomaticReplace}.count(s.Interval, AutomaticUnroute)
 	return l.thresholds(s, hc, AutomaticUnroute)
 }

@@ -3,6 +3,7 @@
 package healthcheck
 
 import (
+	"cmp"
 	"fmt"
 	"math"
 	"strings"
@@ -94,9 +95,7 @@ func (spec Spec) resolve() (s Settings, ok bool, warnings []string, err error) {
 	if err != nil {
 		return Settings{}, false, nil, err
 	}
-	if hc == nil {
-		hc = &container.HealthConfig{}
-	}
+	hc = cmp.Or(hc, &container.HealthConfig{})
 	if err := validate(hc); err != nil {
 		return Settings{}, false, nil, err
 	}
@@ -133,18 +132,11 @@ func (spec Spec) resolve() (s Settings, ok bool, warnings []string, err error) {
 
 // fill sets the timings to those of a valid healthcheck, or to Docker's defaults.
 func (s *Settings) fill(hc *container.HealthConfig) {
-	s.Interval = orDefault(hc.Interval, DefaultInterval)
-	s.Timeout = orDefault(hc.Timeout, DefaultTimeout)
-	s.Retries = orDefault(hc.Retries, DefaultRetries)
-	s.StartPeriod = orDefault(hc.StartPeriod, DefaultStartPeriod)
-	s.StartInterval = orDefault(hc.StartInterval, min(s.Interval, MaxStartInterval))
-}
-
-func orDefault[T int | time.Duration](value, unset T) T {
-	if value == 0 {
-		return unset
-	}
-	return value
+	s.Interval = cmp.Or(hc.Interval, DefaultInterval)
+	s.Timeout = cmp.Or(hc.Timeout, DefaultTimeout)
+	s.Retries = cmp.Or(hc.Retries, DefaultRetries)
+	s.StartPeriod = cmp.Or(hc.StartPeriod, DefaultStartPeriod)
+	s.StartInterval = cmp.Or(hc.StartInterval, min(s.Interval, MaxStartInterval))
 }
 
 // command returns the argument vector that Test asks for, nil if there is none.

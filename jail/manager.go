@@ -3,6 +3,7 @@
 package jail
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -99,9 +100,7 @@ func Open(ctx context.Context, cfg Config) (*Manager, error) {
 
 // resolve fills in defaults and makes paths absolute.
 func (cfg Config) resolve() (Config, error) {
-	if cfg.Logger == nil {
-		cfg.Logger = slog.Default()
-	}
+	cfg.Logger = cmp.Or(cfg.Logger, slog.Default())
 	if cfg.StateDir == "" {
 		return cfg, errors.New("jail: a state directory is required")
 	}

@@ -3,6 +3,7 @@
 package jail
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
@@ -34,9 +35,7 @@ func (h hostFacts) mount(m Mount) specs.Mount {
 			o.Options = append(o.Options, "rprivate")
 		}
 	case "tmpfs":
-		if o.Source == "" {
-			o.Source = "tmpfs"
-		}
+		o.Source = cmp.Or(o.Source, "tmpfs")
 		for _, def := range []string{"nosuid", "noexec", "nodev"} {
 			if !has(def, strings.TrimPrefix(def, "no")) {
 				o.Options = append(o.Options, def)

@@ -3,6 +3,7 @@
 package jail
 
 import (
+	"cmp"
 	"regexp"
 	"strconv"
 	"strings"
@@ -134,10 +135,7 @@ func (r runc) devices(spec Spec) (nodes []specs.LinuxDevice, rules []specs.Linux
 				node.Path = d.Inside + strings.TrimPrefix(node.Path, d.Host)
 			}
 			nodes = append(nodes, node)
-			access := d.Access
-			if access == "" {
-				access = "rwm"
-			}
+			access := cmp.Or(d.Access, "rwm")
 			if !spec.Privileged {
 				major, minor := node.Major, node.Minor
 				rules = append(rules[:len(rules):len(rules)], specs.LinuxDeviceCgroup{Allow: true, Type: node.Type, Major: &major, Minor: &minor, Access: access})

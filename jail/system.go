@@ -3,6 +3,7 @@
 package jail
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"os"
@@ -50,9 +51,7 @@ func CheckRuntime(path string) error {
 
 func findRuntime(path string) (string, error) {
 	name, install := runtimeName()
-	if path == "" {
-		path = name
-	}
+	path = cmp.Or(path, name)
 	found, err := exec.LookPath(path)
 	if err != nil && path == name {
 		// rc(8) starts daemons with a PATH that lacks the directories of packages.

@@ -199,22 +199,12 @@ func promote(t *api.Task) *api.Task {
 
 // standInFor returns the stand-in of a task, or nil.
 func (sl *slot) standInFor(t *api.Task) *api.Task {
-	for _, o := range sl.standIns {
-		if label(o, labelStandIn) == t.ID {
-			return o
-		}
-	}
-	return nil
+	return firstOf(sl.standIns, func(o *api.Task) bool { return label(o, labelStandIn) == t.ID })
 }
 
 // replacedBy returns the task that a stand-in is to take over from, or nil.
 func (sl *slot) replacedBy(standIn *api.Task) *api.Task {
-	for _, t := range sl.tasks {
-		if t.ID == label(standIn, labelStandIn) {
-			return t
-		}
-	}
-	return nil
+	return firstOf(sl.tasks, func(t *api.Task) bool { return t.ID == label(standIn, labelStandIn) })
 }
 
 // relocating reports whether a drain has stopped the slot's task, and its successor is still

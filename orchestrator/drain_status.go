@@ -93,9 +93,7 @@ func (d *Drain) add(v View, nodeID string, now time.Time) {
 		if len(live) == 0 || best(live) >= fitRunning {
 			continue
 		}
-		i := slices.IndexFunc(sl.tasks, func(t *api.Task) bool { return t.NodeID == nodeID })
-		if i >= 0 && ended(sl.tasks[i]) {
-			t := sl.tasks[i]
+		if t := firstOf(sl.tasks, func(t *api.Task) bool { return t.NodeID == nodeID }); t != nil && ended(t) {
 			d.Vacant = append(d.Vacant, DrainTask{ID: t.ID, Name: Name(t), Step: DrainVacant, Detail: successorText(v, live[0])})
 		}
 	}

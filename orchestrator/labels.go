@@ -10,6 +10,7 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 
 	"satld/healthcheck"
+	"satld/swarmspec"
 )
 
 // Labels that the orchestrator sets on tasks (Task.Annotations.Labels). They
@@ -56,7 +57,7 @@ const LabelParallelism = healthcheck.LabelReplaceParallelism
 
 // LabelProxyProtocol is the service label that makes published TCP ports begin each connection
 // with a PROXY protocol header. Tasks are replaced when it changes.
-const LabelProxyProtocol = "satl.publish.proxy_protocol"
+const LabelProxyProtocol = swarmspec.LabelProxyProtocol
 
 func label(t *api.Task, key string) string { return t.Annotations.Labels[key] }
 
@@ -85,14 +86,11 @@ func labelTime(t *api.Task, key string) time.Time {
 }
 
 func formatTimes(times []time.Time) string {
-	var b strings.Builder
+	fields := make([]string, len(times))
 	for i, t := range times {
-		if i > 0 {
-			b.WriteByte(',')
-		}
-		b.WriteString(strconv.FormatInt(t.UnixMilli(), 10))
+		fields[i] = strconv.FormatInt(t.UnixMilli(), 10)
 	}
-	return b.String()
+	return strings.Join(fields, ",")
 }
 
 func labelTimes(t *api.Task) []time.Time {

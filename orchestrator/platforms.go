@@ -33,10 +33,7 @@ var freebsdRunsOn = []string{"amd64", "arm64"}
 // are FreeBSD nodes, the task gets their platform too, and a constraint that excludes those
 // without linux(4).
 func PlaceImage(t *api.Task, freebsd bool) *api.Task {
-	p := t.Spec.Placement.Copy()
-	if p == nil {
-		p = &api.Placement{}
-	}
+	p := cmp.Or(t.Spec.Placement.Copy(), &api.Placement{})
 	before := formatPlatforms(p.Platforms)
 	asked, placed := t.Annotations.Labels[labelPlatforms]
 	if !placed {

@@ -3,6 +3,7 @@
 package orchestrator
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -116,9 +117,7 @@ func describe(t *api.Task) string {
 	if reason := label(t, LabelReason); reason != "" {
 		text = reason
 	}
-	if text == "" {
-		text = t.Status.Message
-	}
+	text = cmp.Or(text, t.Status.Message)
 	if c := t.Status.GetContainer(); c != nil && ended(t) && c.ExitCode != 0 && !strings.Contains(text, fmt.Sprintf("exit (%d)", c.ExitCode)) {
 		text += fmt.Sprintf(" (exit code %d)", c.ExitCode)
 	}

@@ -3,6 +3,7 @@
 package orchestrator
 
 import (
+	"cmp"
 	"fmt"
 	"time"
 
@@ -59,9 +60,7 @@ func rolloutOf(s *api.Service) rollout {
 
 // configOf applies the defaults in unset to a configuration, which may be nil.
 func configOf(c, unset *api.UpdateConfig) rolloutConfig {
-	if c == nil {
-		c = unset
-	}
+	c = cmp.Or(c, unset)
 	return rolloutConfig{
 		parallelism: int(min(c.Parallelism, 1<<30)),
 		// A delay longer than the monitoring period would hide failures

@@ -93,3 +93,11 @@ func (sl *slot) others(t *api.Task) (out []*api.Task) {
 	}
 	return out
 }
+
+// firstOf returns the first task that matches, or nil.
+func firstOf(tasks []*api.Task, matches func(*api.Task) bool) *api.Task {
+	if i := slices.IndexFunc(tasks, matches); i >= 0 {
+		return tasks[i]
+	}
+	return nil
+}

@@ -66,10 +66,7 @@ func BindToVolume(t *api.Task, name, nodeID, host string) {
 // bindToNode makes SwarmKit's scheduler give a task a certain node. The scheduler looks at the constraints
 // of only one task among all with the same SpecVersion, so the task must not have one.
 func bindToNode(t *api.Task, nodeID string) {
-	p := t.Spec.Placement.Copy() // the spec is shared with the service
-	if p == nil {
-		p = &api.Placement{}
-	}
+	p := cmp.Or(t.Spec.Placement.Copy(), &api.Placement{}) // the spec is shared with the service
 	p.Constraints = append(p.Constraints, nodeConstraint(nodeID))
 	t.Spec.Placement = p
 	if t.SpecVersion != nil {

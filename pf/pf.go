@@ -16,6 +16,7 @@
 package pf
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -77,9 +78,7 @@ type Redirector struct {
 // and writes nothing before the first Apply.
 func New(ctx context.Context, cfg Config) (*Redirector, error) {
 	r := &Redirector{cfg: cfg, log: cfg.Logger, run: cfg.Run, anchors: anchors{nat: "satl/nat", rdr: "satl/rdr"}}
-	if r.log == nil {
-		r.log = slog.Default()
-	}
+	r.log = cmp.Or(r.log, slog.Default())
 	if r.run == nil {
 		r.run = command.Run
 	}

@@ -96,9 +96,7 @@ func (r *record) starting() bool { return r.Process && !r.Serving && !r.Unhealth
 // packet filter.
 func New(cfg Config) *Table {
 	cfg.Settle = cmp.Or(cfg.Settle, DefaultSettle)
-	if cfg.Logger == nil {
-		cfg.Logger = slog.Default()
-	}
+	cfg.Logger = cmp.Or(cfg.Logger, slog.Default())
 	if cfg.Redirector == nil {
 		cfg.Redirector = NoRedirector{}
 	}

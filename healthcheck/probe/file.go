@@ -212,8 +212,6 @@ func resolve(dir *os.Root, name string) (string, error) {
 		}
 		rest = append(strings.Split(target, "/"), rest...)
 	}
-	if done == "" {
-		done = "."
-	}
+	done = cmp.Or(done, ".")
 	return done, nil
 }

@@ -6,6 +6,7 @@ package command
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -88,9 +89,6 @@ func (e *Error) Is(target error) bool {
 	return ok && (strings.Contains(e.Stderr, string(m)) || strings.Contains(e.Stdout, string(m)))
 }
 
-// ErrorContains reports whether err is an Error and the command's output contains text.
-func ErrorContains(err error, text string) bool { return errors.Is(err, Message(text)) }
-
 // Refused reports whether err is that of a command that ran and exited with a status other than 0.
 func Refused(err error) bool {
 	failed, ok := errors.AsType[*Error](err)
@@ -114,10 +112,7 @@ var Failures = prometheus.NewCounterVec(prometheus.CounterOpts{
 }, []string{"tool"})
 
 func run(ctx context.Context, c Command) (string, error) {
-	bound := c.Timeout
-	if bound == 0 {
-		bound = DefaultTimeout
-	}
+	bound := cmp.Or(c.Timeout, DefaultTimeout)
 	if bound == NoTimeout {
 		bound = streamDelay
 	} else {

@@ -28,7 +28,7 @@ func TestRun(t *testing.T) {
 	if text := err.Error(); text != "sh -c echo half; echo why >&2; exit 7: exit status 7: why" {
 		t.Error(text)
 	}
-	if !ErrorContains(err, "half") || !ErrorContains(err, "why") || ErrorContains(err, "other") || ErrorContains(errors.New("why"), "why") {
+	if !errors.Is(err, Message("half")) || !errors.Is(err, Message("why")) || errors.Is(err, Message("other")) || errors.Is(errors.New("why"), Message("why")) {
 		t.Error("the output is not searched correctly")
 	}
 	if _, err := Run(t.Context(), New("/nowhere/tool")); err == nil || !strings.Contains(err.Error(), "/nowhere/tool") {

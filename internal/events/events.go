@@ -5,6 +5,7 @@
 package events
 
 import (
+	"cmp"
 	"maps"
 	"strconv"
 	"sync"
@@ -37,9 +38,7 @@ func (l *Log) Publish(m events.Message) {
 		now := time.Now()
 		m.Time, m.TimeNano = now.Unix(), now.UnixNano()
 	}
-	if m.Scope == "" {
-		m.Scope = "local"
-	}
+	m.Scope = cmp.Or(m.Scope, "local")
 	l.past = append(l.past, m)
 	if len(l.past) > MaxPast {
 		l.past = append(l.past[:0:0], l.past[len(l.past)-MaxPast:]...)

@@ -204,20 +204,7 @@ func Procs(dir string) ([]int, error) {
 
 // OOMKills returns how many processes of a cgroup the kernel killed for lack of memory,
 // or 0 if file, which OOMFile returned, cannot be read.
-func OOMKills(file string) int {
-	b, err := os.ReadFile(file)
-	if err != nil {
-		return 0
-	}
-	for line := range strings.Lines(string(b)) {
-		f := strings.Fields(line)
-		if len(f) == 2 && f[0] == "oom_kill" {
-			n, _ := strconv.Atoi(f[1])
-			return n
-		}
-	}
-	return 0
-}
+func OOMKills(file string) int { return int(new(reader).table(file)["oom_kill"]) }
 
 // OOMFile returns the file in which the kernel counts the processes that it killed for
 // lack of memory, or "" if there is none.

@@ -3,6 +3,7 @@
 package cgroup
 
 import (
+	"cmp"
 	"errors"
 	"io/fs"
 	"os"
@@ -70,9 +71,7 @@ func (r *reader) text(file string) string {
 	if gone(err) {
 		err = fs.ErrNotExist
 	}
-	if r.err == nil {
-		r.err = err
-	}
+	r.err = cmp.Or(r.err, err)
 	return ""
 }
 

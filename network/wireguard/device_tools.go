@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"net/netip"
 	"strconv"
 	"strings"
@@ -200,11 +201,7 @@ func (d *toolDevices) setInner(ctx context.Context, inner netip.Addr) error {
 }
 
 func (d *toolDevices) remove(ctx context.Context, generation int64) error {
-	for addr, g := range d.routes {
-		if g == generation {
-			delete(d.routes, addr)
-		}
-	}
+	maps.DeleteFunc(d.routes, func(_ netip.Addr, g int64) bool { return g == generation })
 	return d.host.DeleteLink(ctx, d.name(generation))
 }
 

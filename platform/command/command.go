@@ -7,6 +7,7 @@ package command
 
 import (
 	"context"
+	"errors"
 
 	"satld/internal/command"
 )
@@ -35,5 +36,5 @@ func Of(argv ...string) Command { return command.New(argv...) }
 // Run is command.Run.
 func Run(ctx context.Context, c Command) (string, error) { return command.Run(ctx, c) }
 
-// Says is command.ErrorContains.
-func Says(err error, text string) bool { return command.ErrorContains(err, text) }
+// Says reports whether err is that of a command whose output contains text.
+func Says(err error, text string) bool { return errors.Is(err, command.Message(text)) }

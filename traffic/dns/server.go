@@ -92,9 +92,7 @@ func New(names Names, cfg Config) *Server {
 			Name: "satl_dns_queries_total", Help: "DNS queries, by how they were answered: local, forwarded, refused or failed.",
 		}, []string{"how"}),
 	}
-	if s.log == nil {
-		s.log = slog.Default()
-	}
+	s.log = cmp.Or(s.log, slog.Default())
 	if cfg.Registerer != nil {
 		cfg.Registerer.MustRegister(s.queries)
 	}

@@ -85,9 +85,7 @@ func New(cfg Config) *Forwarder {
 		cfg: cfg, log: cfg.Logger, pools: map[redirect.Key]*pool{}, listeners: map[place]*listener{},
 		failures: map[place]error{}, conns: map[*conn]bool{},
 	}
-	if f.log == nil {
-		f.log = slog.Default()
-	}
+	f.log = cmp.Or(f.log, slog.Default())
 	return f
 }
 

@@ -19,6 +19,7 @@
 package nft
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -83,10 +84,7 @@ func New(cfg Config) (*Redirector, error) {
 	if _, err := exec.LookPath("nft"); err != nil {
 		return nil, fmt.Errorf("published ports and routing need nft (Debian: apt install nftables): %w", err)
 	}
-	log := cfg.Logger
-	if log == nil {
-		log = slog.Default()
-	}
+	log := cmp.Or(cfg.Logger, slog.Default())
 	timeout := &command.AdaptiveTimeout{Min: Timeout, Max: maxTimeout}
 	r := &Redirector{table: cfg.Table, egress: cfg.Egress, log: log, run: timeout.Runner(command.Run), families: []family{ipv4}, strays: make(map[family][]string)}
 	if platform.IPv6() {
