@@ -100,7 +100,10 @@ func (f *stateFile) change(edit func(*state) error) error {
 
 // set is change with an edit that cannot fail.
 func (f *stateFile) set(edit func(*state)) error {
-	return f.set(func(s *state) { edit(s) })
+	return f.change(func(s *state) error {
+		edit(s)
+		return nil
+	})
 }
 
 func (f *stateFile) write(s *state) error {
