@@ -42,7 +42,7 @@ func Purge(ctx context.Context, stateDir string, rt jail.Runtime, images Images,
 	for range loop.Attempts(ctx, jailPollMin, jailPollMax) {
 		before := len(remaining)
 		failures = r.purgeAll(remaining)
-		maps.DeleteFunc(remaining, func(id string, _ string) bool { return failures[id] == nil })
+		maps.DeleteFunc(remaining, func(id, _ string) bool { return failures[id] == nil })
 		if len(remaining) < before {
 			progress = time.Now()
 		}
