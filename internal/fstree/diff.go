@@ -83,9 +83,10 @@ func (d *Diff) directory(ctx context.Context, name string, old mergedDir, whole 
 	for _, e := range entries {
 		names = append(names, e.Name())
 	}
+	var layers map[string]mergedDir
 	if whole {
-		more, err := old.names()
-		if err != nil {
+		var more []string
+		if more, layers, err = old.names(); err != nil {
 			return nil, false, err
 		}
 		names = append(names, more...)
@@ -93,6 +94,9 @@ func (d *Diff) directory(ctx context.Context, name string, old mergedDir, whole 
 		names = slices.Compact(names)
 	}
 	for _, n := range names {
+		if whole {
+			old = layers[n] // instead of looking for each file in every layer
+		}
 		found, err := d.entry(ctx, path.Join(name, n), n, old, whole)
 		if err != nil {
 			return nil, false, err

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 
 	"golang.org/x/sys/unix"
@@ -67,22 +66,23 @@ func (d mergedDir) lookup(name string) (found mergedFile, ok bool, err error) {
 	return found, ok, nil
 }
 
-// names returns the names in all layers, including deleted ones, sorted.
-func (d mergedDir) names() ([]string, error) {
-	var all []string
+// names returns the names in all layers, including deleted ones, and for each the layers that have or delete it.
+func (d mergedDir) names() (all []string, layers map[string]mergedDir, err error) {
+	layers = map[string]mergedDir{}
 	for _, layer := range d {
 		entries, err := os.ReadDir(layer)
 		if err != nil {
-			return nil, err
+			return nil, nil, err
 		}
 		for _, e := range entries {
-			if !strings.HasPrefix(e.Name(), WhiteoutPrefix) {
-				all = append(all, e.Name())
+			name, deletes := strings.CutPrefix(e.Name(), WhiteoutPrefix)
+			layers[name] = append(layers[name], layer)
+			if !deletes {
+				all = append(all, name)
 			}
 		}
 	}
-	slices.Sort(all)
-	return slices.Compact(all), nil
+	return all, layers, nil
 }
 
 func exists(path string) bool {
