@@ -101,7 +101,7 @@ func (d *daemon) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 func runSatl(t *testing.T, env []string, args ...string) (stdout, stderr string, code int) {
 	t.Helper()
 	cmd := exec.Command(os.Args[0], args...)
-	cmd.Env = append([]string{"SATL_TEST_MAIN=1", "HOME=" + t.TempDir(), "PATH=/nonexistent"}, env...)
+	cmd.Env = append([]string{"SATL_TEST_MAIN=1", "HOME=" + t.TempDir(), "PATH=/nonexistent", "GOGC=off"}, env...) // collecting only slows its start
 	var out, errs bytes.Buffer
 	cmd.Stdout, cmd.Stderr = &out, &errs
 	err := cmd.Run()
