@@ -184,7 +184,7 @@ func (x *extractor) entry(hdr *tar.Header, body io.Reader) error {
 		}
 		return &fs.PathError{Op: "unlinkat", Path: "/" + full, Err: unix.EBUSY}
 	}
-	if m, ok := x.files.mountOf(full); ok && m.ReadOnly {
+	if x.files.inReadOnlyMount(full) {
 		return &fs.PathError{Op: "open", Path: "/" + full, Err: unix.EROFS}
 	}
 	exists, err := x.clear(base, full, isDir)
@@ -228,7 +228,7 @@ func (x *extractor) top(hdr *tar.Header) error {
 
 // open opens the directory for the next entry, and creates it if necessary.
 func (x *extractor) open(dir string) (_ *os.File, err error) {
-	if x.dirName, err = x.files.resolve(dir, ifMissingMake); err != nil {
+	if x.dirName, err = x.files.resolve(dir, ifMissingWrite); err != nil {
 		return nil, err
 	}
 	return x.files.openDir(x.dirName)
@@ -281,7 +281,11 @@ func (x *extractor) hardlink(fd int, base string, hdr *tar.Header) error {
 		return err
 	}
 	defer dir.Close()
-	if err := unix.Linkat(int(dir.Fd()), path.Base(target), fd, base, 0); err != nil {
+	err = unix.EXDEV // the new name would be writable
+	if !x.files.inReadOnlyMount(path.Join(parent, path.Base(target))) {
+		err = unix.Linkat(int(dir.Fd()), path.Base(target), fd, base, 0)
+	}
+	if err != nil {
 		return &os.LinkError{Op: "link", Old: target, New: "/" + path.Join(x.dirName, base), Err: err}
 	}
 	return nil

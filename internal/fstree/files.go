@@ -122,6 +122,13 @@ func (f *Files) mountOf(name string) (found FileMount, ok bool) {
 	return found, ok
 }
 
+// inReadOnlyMount reports whether a resolved name is part of a read-only mount. The kernel does not know that
+// unless the container runs.
+func (f *Files) inReadOnlyMount(name string) bool {
+	m, ok := f.mountOf(name)
+	return ok && m.ReadOnly
+}
+
 // checkWritable returns Docker's error if the container cannot write to a directory.
 func (f *Files) checkWritable(name string) error {
 	m, mounted := f.mountOf(name)
@@ -178,9 +185,10 @@ func (f *Files) lstat(dir *os.File, base, at string) (st unix.Stat_t, err error)
 type ifMissing int
 
 const (
-	ifMissingFail ifMissing = iota
-	ifMissingKeep           // return it as it is
-	ifMissingMake           // create a directory with mode 0755
+	ifMissingFail  ifMissing = iota
+	ifMissingKeep            // return it as it is
+	ifMissingMake            // create a directory with mode 0755
+	ifMissingWrite           // like ifMissingMake, but not in a read-only mount
 )
 
 // resolve follows all links in a path, which starts at the root, and returns the name
@@ -219,7 +227,10 @@ func (f *Files) resolve(name string, missing ifMissing) (string, error) {
 		if errors.Is(err, fs.ErrNotExist) && missing == ifMissingKeep {
 			return path.Join(append([]string{"/", name}, todo...)...)[1:], nil
 		}
-		if errors.Is(err, fs.ErrNotExist) && missing == ifMissingMake {
+		if errors.Is(err, fs.ErrNotExist) && missing != ifMissingFail {
+			if missing == ifMissingWrite && f.inReadOnlyMount(name) {
+				return "", &fs.PathError{Op: "mkdir", Path: "/" + name, Err: unix.EROFS}
+			}
 			var made *os.File
 			if made, err = makeSubdir(dir, part); err == nil {
 				made.Close()

@@ -160,6 +160,8 @@ func TestFilesExtract(t *testing.T) {
 		{name: "missing", path: "/nope", want: "no such file"},
 		{name: "read-only mount", path: "/mnt/ro", want: "mounted volume is marked read-only"},
 		{name: "into a read-only mount", path: "/mnt", entries: []file{{name: "ro/n"}}, want: "read-only file system"},
+		{name: "directories in a read-only mount", path: "/mnt", entries: []file{{name: "ro/a/n"}}, want: "mkdir /mnt/ro/a: read-only file system"},
+		{name: "hard link to a read-only mount", path: "/", entries: []file{{name: "h", kind: tar.TypeLink, link: "mnt/ro/v"}}, want: unix.EXDEV.Error()},
 		{name: "file for a directory", path: "/", options: ExtractOptions{KeepKinds: true}, entries: []file{{name: "data"}},
 			want: `cannot overwrite directory "/data" with non-directory "/"`},
 		{name: "directory for a file", path: "/data", options: ExtractOptions{KeepKinds: true}, entries: []file{{name: "f", kind: tar.TypeDir}},

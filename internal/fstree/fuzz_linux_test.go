@@ -178,10 +178,13 @@ func FuzzFiles(f *testing.F) {
 		f.Add("la>/a lb>^^b dc lca>^^a", script, "abc."[i%4:i%4+1], i%2 == 0)
 		f.Add(script, "fb fac", "a/", false)
 	}
+	f.Add("fcbab", "ha>cbb", "/", false) // in the read-only mount
 	point := f.TempDir()
 	f.Fuzz(func(t *testing.T, planted, script, at string, keepKinds bool) {
 		confine(t, point)
 		root, volume, again := fuzzDir+"/root", fuzzDir+"/volume", fuzzDir+"/again"
+		must(t, os.MkdirAll(fuzzDir+"/public/a", 0o755))
+		write(t, "not secret", fuzzDir, "public/b")
 		defer hostFiles(t, root, volume, again)()
 		open := func(name string, mounts ...FileMount) *Files {
 			dir, err := os.Open(name)
@@ -191,7 +194,7 @@ func FuzzFiles(f *testing.F) {
 			t.Cleanup(func() { files.Close() })
 			return files
 		}
-		files := open(root, FileMount{Target: "/c/c", Source: volume}, FileMount{Target: "/c/b", Source: fuzzDir + "/a/b", ReadOnly: true})
+		files := open(root, FileMount{Target: "/c/c", Source: volume}, FileMount{Target: "/c/b", Source: fuzzDir + "/public", ReadOnly: true})
 		at = pathOf(at)
 		// Most of these calls are refused; what they have done until then counts too.
 		_ = files.Extract(t.Context(), bytes.NewReader(archiveOf(t, planted)), "/", ExtractOptions{Complete: true})
@@ -205,7 +208,7 @@ func FuzzFiles(f *testing.F) {
 		if bytes.Contains(read.Bytes(), []byte(secret)) {
 			t.Fatalf("%s has a file outside of the root", at)
 		}
-		if st, err := files.Stat(at); err == nil && st.Mtime.Unix() == 1 && !st.Mode.IsDir() {
+		if st, err := files.Stat(at); err == nil && st.Mtime.Unix() == 1 && st.Size == int64(len(secret)) {
 			t.Fatalf("%s is a file outside of the root", at)
 		}
 
