@@ -46,6 +46,7 @@ func TestManyLayers(t *testing.T) {
 
 // TestBusyRoot checks a root that is in use by a process of the host.
 func TestBusyRoot(t *testing.T) {
+	t.Parallel() // it mostly waits
 	s := open(t, Config{})
 	img := load(t, s, twoLayers(t))
 	root := mount(t, s, img.ID, "c")
@@ -91,6 +92,7 @@ func TestBusyRoot(t *testing.T) {
 // TestMountInRoot covers case jail-3: a root to be deleted contains a bind
 // mount of the host's data, where a process has a file open.
 func TestMountInRoot(t *testing.T) {
+	t.Parallel() // it mostly waits
 	eachKind(t, func(t *testing.T, c Config) {
 		s := open(t, c)
 		img := load(t, s, twoLayers(t))

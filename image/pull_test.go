@@ -253,6 +253,7 @@ func TestPullErrors(t *testing.T) {
 // TestPullBadLayers checks that wrong content leaves nothing behind, and that a
 // broken connection is retried.
 func TestPullBadLayers(t *testing.T) {
+	t.Parallel() // it mostly waits
 	s, reg := open(t, Config{}), newRegistry(t)
 	big := tarOf(t, file{name: "big", body: string(noise(1 << 20))})
 	img := imageOf(t, here, baseLayer(t), big)

@@ -70,6 +70,7 @@ func count(list []string, want string) (n int) {
 
 // TestPushRetry checks that a layer is sent again if the registry fails at the end of the upload.
 func TestPushRetry(t *testing.T) {
+	t.Parallel() // it mostly waits
 	r := newRegistry(t)
 	var failed atomic.Bool
 	r.intercept(func(w http.ResponseWriter, req *http.Request) bool {
