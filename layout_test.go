@@ -6,6 +6,7 @@ import (
 	"go/ast"
 	"go/parser"
 	"go/token"
+	"go/types"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -25,11 +26,20 @@ var layers = [][]string{
 	{"cmd/satld", "cmd/satl", "cmd/satl-init"},
 	{"api/wire", "apps", "dns", "events", "forward", "mesh", "nft", "platform", "redirect"}, // aliases under former paths
 	{"api"},
-	{"cluster/volumeops"},
-	{"cluster/imagecopy"},
-	{"cluster/nodeapi"},
+	{
+		"api/internal/builds", "api/internal/containers", "api/internal/images", "api/internal/logs", "api/internal/networks", "api/internal/nodes",
+		"api/internal/secrets", "api/internal/services", "api/internal/swarm", "api/internal/system", "api/internal/volumes",
+	},
+	{"api/internal/admit", "api/internal/httpx", "api/internal/hostfacts"},
+	{"api/satl", "api/apps"},
+	{"cluster/storeevents"},
+	{"cluster/networkops", "cluster/volumeops", "cluster/imagecopy"},
+	{"cluster/objects", "cluster/access", "cluster/nodeapi"},
 	{"cluster"},
-	{"api/satl", "api/apps", "cluster/peers"},
+	{"cluster/internal/guard", "cluster/internal/peertraffic"},
+	{"cluster/allocator"},
+	{"cluster/internal"},
+	{"cluster/peers"},
 	{"orchestrator"},
 	{"raft"},
 	{"build"},
@@ -43,9 +53,18 @@ var layers = [][]string{
 	{"network/wireguard"},
 	{"network"},
 	{"jail"},
-	{"volume"},
-	{"image"},
+	{"volume", "image"},
 	{"internal"},
+}
+
+// walls are imports that the layers allow, but that these entries must not have.
+var walls = map[string]string{
+	"api/internal/admit":           "net/http",
+	"cluster":                      "satld/executor",
+	"cluster/allocator":            "satld/executor",
+	"cluster/internal":             "satld/executor",
+	"cluster/internal/guard":       "satld/executor",
+	"cluster/internal/peertraffic": "satld/executor",
 }
 
 // unlayered trees hold tests, benchmarks and scripts, which may import anything.
@@ -108,12 +127,18 @@ func sources(t *testing.T, each func(path, pkg string, file *ast.File, fset *tok
 	}
 }
 
-func TestImportsPointDown(t *testing.T) {
-	sources(t, func(path, pkg string, file *ast.File, _ *token.FileSet) {
-		top, _, _ := strings.Cut(pkg, "/")
-		if pkg == "." || slices.Contains(unlayered, top) || strings.HasSuffix(path, "_test.go") {
-			return
+// product calls each for the files of the programs, without tests and their helpers.
+func product(t *testing.T, each func(path, pkg string, file *ast.File, fset *token.FileSet)) {
+	t.Helper()
+	sources(t, func(path, pkg string, file *ast.File, fset *token.FileSet) {
+		if top, _, _ := strings.Cut(pkg, "/"); pkg != "." && !slices.Contains(unlayered, top) && !strings.HasSuffix(path, "_test.go") {
+			each(path, pkg, file, fset)
 		}
+	})
+}
+
+func TestImportsPointDown(t *testing.T) {
+	product(t, func(path, pkg string, file *ast.File, _ *token.FileSet) {
 		from, own := layer(pkg)
 		if from < 0 {
 			t.Errorf("%s: package %s has no place in the layers", path, pkg)
@@ -123,6 +148,9 @@ func TestImportsPointDown(t *testing.T) {
 			imported, err := strconv.Unquote(spec.Path.Value)
 			if err != nil {
 				t.Fatal(err)
+			}
+			if imported == walls[own] {
+				t.Errorf("%s imports %s, which %s must do without", path, imported, own)
 			}
 			inside, ok := strings.CutPrefix(imported, "satld/")
 			if !ok {
@@ -134,6 +162,43 @@ func TestImportsPointDown(t *testing.T) {
 				t.Errorf("%s imports %s, which has no place in the layers", path, inside)
 			case to < from, to == from && own != other:
 				t.Errorf("%s imports %s: imports point down", path, inside)
+			}
+		}
+	})
+}
+
+// The client, and what it shares with the daemon, import nothing else of it. `make vet` builds it for
+// other systems.
+func TestClientImportsNoDaemon(t *testing.T) {
+	shared := regexp.MustCompile(`^(cmd/satl|api/satl|build/request|internal)(/|$)`)
+	product(t, func(path, pkg string, file *ast.File, _ *token.FileSet) {
+		for _, spec := range file.Imports {
+			if imported, ok := strings.CutPrefix(strings.Trim(spec.Path.Value, `"`), "satld/"); ok && shared.MatchString(pkg) && !shared.MatchString(imported) {
+				t.Errorf("%s imports %s, a package of the daemon", path, imported)
+			}
+		}
+	})
+}
+
+// New jobs of these packages get packages of their own.
+func TestPackagesStaySmall(t *testing.T) {
+	files := map[string]int{}
+	product(t, func(_, pkg string, _ *ast.File, _ *token.FileSet) { files[pkg]++ })
+	for pkg, most := range map[string]int{"api": 25, "cluster": 45} {
+		if files[pkg] == 0 || files[pkg] > most {
+			t.Errorf("package %s has %d files, want 1 to %d", pkg, files[pkg], most)
+		}
+	}
+}
+
+// Code branches on typed errors. Where only a text is available, internal/reason searches it.
+func TestNoSearchInErrors(t *testing.T) {
+	search := regexp.MustCompile(`^strings\.(Contains|HasPrefix|HasSuffix|Index|EqualFold)\w*$|\.MatchString$`)
+	message := regexp.MustCompile(`\.(Error\(\)|Message\(\)|Status\.Err|Status\.Message)$`)
+	product(t, func(_, _ string, file *ast.File, fset *token.FileSet) {
+		for n := range ast.Preorder(file) {
+			if call, ok := n.(*ast.CallExpr); ok && search.MatchString(types.ExprString(call.Fun)) && message.MatchString(types.ExprString(call.Args[0])) {
+				t.Errorf("%s: %s: use errors.Is or internal/reason", fset.Position(call.Pos()), types.ExprString(call))
 			}
 		}
 	})
