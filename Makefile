@@ -60,7 +60,7 @@ lint:
 	bin/golangci-lint run --new-from-rev $(LINT_SINCE) --enable-only $(NEW_LINTERS)
 	GOOS=freebsd bin/golangci-lint run --new-from-rev $(LINT_SINCE) --enable $(NEW_LINTERS) --build-tags freebsdhost
 
-# All kinds of tests that docs/architecture.md describes.
+# All kinds of tests that CONTRIBUTING.md describes.
 test: setup
 	scripts/test
 
