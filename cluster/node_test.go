@@ -3,6 +3,8 @@
 package cluster
 
 import (
+	"context"
+	"errors"
 	"fmt"
 	"net"
 	"net/netip"
@@ -18,6 +20,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"satld/cluster/internal/keys"
+	"satld/test/testutil"
 )
 
 func TestServiceRuns(t *testing.T) {
@@ -371,5 +374,22 @@ func TestAdvertiseAddr(t *testing.T) {
 		if addr != c.addr || (err != nil) != (c.err != "") || err != nil && !strings.Contains(err.Error(), c.err) {
 			t.Errorf("%q on %s: %q, %v; want %q, %q", c.want, c.listening, addr, err, c.addr, c.err)
 		}
+	}
+}
+
+// A node whose port fails ends with that error. It would otherwise run on, unreachable.
+func TestListenerFails(t *testing.T) {
+	t.Parallel()
+	n, err := Open(t.Context(), Config{StateDir: stateDir(t), ListenAddr: "127.0.0.1:0", Hostname: "host", Executor: newFake(), Logger: testLogger()})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := n.listener.Close(); err != nil {
+		t.Fatal(err)
+	}
+	ctx, cancel := context.WithTimeout(t.Context(), testutil.Scaled(time.Minute))
+	defer cancel()
+	if err := n.Run(ctx); !errors.Is(err, net.ErrClosed) || ctx.Err() != nil {
+		t.Errorf("Run returned %v (context: %v), want the error of the listener", err, ctx.Err())
 	}
 }

@@ -77,9 +77,10 @@ func (s *Servers) DialLocal(applied AppliedIndex) (*grpc.ClientConn, error) {
 		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(math.MaxInt32)))
 }
 
-// Run serves other nodes on the listener, and this process, until ctx is done.
-func (s *Servers) Run(ctx context.Context, listener net.Listener) error {
-	g, ctx := errgroup.WithContext(ctx)
+// Run serves other nodes on the listener, and this process, until parent is done or the
+// listener fails.
+func (s *Servers) Run(parent context.Context, listener net.Listener) error {
+	g, ctx := errgroup.WithContext(parent)
 	router := newConnRouter(listener, s.creds)
 	g.Go(router.run)
 	g.Go(func() error { return s.Managers.Serve(router.managers) })
@@ -101,7 +102,7 @@ func (s *Servers) Run(ctx context.Context, listener net.Listener) error {
 		s.Managers.Stop()
 		return nil
 	})
-	if err := g.Wait(); err != nil && ctx.Err() == nil {
+	if err := g.Wait(); err != nil && parent.Err() == nil {
 		return fmt.Errorf("serve other nodes on %s: %w", listener.Addr(), err)
 	}
 	return nil
