@@ -25,13 +25,20 @@ func CheckDataset(name string) error { return zfs.CheckRoot(name) }
 
 // These types are those of fstree.
 type (
-	Change         = fstree.Change
-	ChangeKind     = fstree.ChangeKind
-	CheckFile      = fstree.CheckFile
+	// Change is [fstree.Change].
+	Change = fstree.Change
+	// ChangeKind is [fstree.ChangeKind].
+	ChangeKind = fstree.ChangeKind
+	// CheckFile is [fstree.CheckFile].
+	CheckFile = fstree.CheckFile
+	// ExtractOptions is [fstree.ExtractOptions].
 	ExtractOptions = fstree.ExtractOptions
-	FileMount      = fstree.FileMount
-	Files          = fstree.Files
-	Owner          = fstree.Owner
+	// FileMount is [fstree.FileMount].
+	FileMount = fstree.FileMount
+	// Files is [fstree.Files].
+	Files = fstree.Files
+	// Owner is [fstree.Owner].
+	Owner = fstree.Owner
 )
 
 // The kinds of changes.

@@ -15,8 +15,11 @@ import (
 
 // Limits and its parts are defined where the client can import them.
 type (
-	Limits     = resources.Limits
-	BlockIO    = resources.BlockIO
+	// Limits is [resources.Limits].
+	Limits = resources.Limits
+	// BlockIO is [resources.BlockIO].
+	BlockIO = resources.BlockIO
+	// DeviceRate is [resources.DeviceRate].
 	DeviceRate = resources.DeviceRate
 )
 

@@ -10,10 +10,15 @@ import (
 
 // Types that nodes also send to each other.
 type (
-	Volume         = volumeapi.Volume
-	VolumeUser     = volumeapi.VolumeUser
-	VolumeWaiter   = volumeapi.VolumeWaiter
+	// Volume is [volumeapi.Volume].
+	Volume = volumeapi.Volume
+	// VolumeUser is [volumeapi.VolumeUser].
+	VolumeUser = volumeapi.VolumeUser
+	// VolumeWaiter is [volumeapi.VolumeWaiter].
+	VolumeWaiter = volumeapi.VolumeWaiter
+	// RollbackVolume is [volumeapi.RollbackVolume].
 	RollbackVolume = volumeapi.RollbackVolume
+	// VolumeProgress is [volumeapi.VolumeProgress].
 	VolumeProgress = volumeapi.VolumeProgress
 )
 

@@ -9,7 +9,6 @@ import (
 	"io"
 	"os"
 	"path/filepath"
-	"satld/internal/mounttable"
 	"testing"
 	"time"
 )
@@ -57,8 +56,6 @@ func tarOf(t testing.TB, files ...file) []byte {
 	}
 	return buf.Bytes()
 }
-
-func isBusy(err error) bool { return errors.As(err, new(*mounttable.BusyError)) }
 
 // needRoot skips a test that needs root: for owners, devices or mounts.
 func needRoot(t testing.TB) {

@@ -12,6 +12,8 @@ import (
 	"strings"
 	"testing"
 
+	"satld/internal/mounttable"
+
 	"golang.org/x/sys/unix"
 )
 
@@ -85,3 +87,5 @@ func TestHostRemoveStopsAtMounts(t *testing.T) {
 	}
 	checkMissing(t, dir)
 }
+
+func isBusy(err error) bool { return errors.As(err, new(*mounttable.BusyError)) }
