@@ -146,7 +146,7 @@ func (g generator) fill(v reflect.Value, depth int) {
 			usual, known := g.usual[f.Name]
 			_, enum, isEnum := strings.Cut(f.Tag.Get("protobuf"), ",enum=")
 			switch {
-			case strings.HasPrefix(f.Name, "X_"):
+			case strings.HasPrefix(f.Name, "XXX_"):
 			case known && f.Type.Kind() == reflect.String && g.IntN(8) > 0:
 				v.Field(i).SetString(usual)
 			case isEnum && f.Type.Kind() == reflect.Int32 && g.IntN(16) > 0:
@@ -202,12 +202,12 @@ func (g generator) fill(v reflect.Value, depth int) {
 
 // choose sets one of the fields of a oneof.
 func (g generator) choose(message, field reflect.Value, depth int) {
-	of, ok := message.Addr().Interface().(interface{ X_OneofWrappers() []any })
-	if !ok || depth > 12 || g.IntN(5) == 0 {
+	of := message.Addr().Interface().(interface{ XXX_OneofWrappers() []any })
+	if depth > 12 || g.IntN(5) == 0 {
 		return
 	}
 	var kinds []reflect.Type
-	for _, w := range of.X_OneofWrappers() {
+	for _, w := range of.XXX_OneofWrappers() {
 		if t := reflect.TypeOf(w); t.AssignableTo(field.Type()) {
 			kinds = append(kinds, t)
 		}
