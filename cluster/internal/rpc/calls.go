@@ -166,8 +166,9 @@ func encodeAnswer(out any, err error) (*wrapperspb.BytesValue, error) {
 	return &wrapperspb.BytesValue{Value: b}, nil
 }
 
-// withCode returns err as a gRPC status, whose code keeps its kind. It leaves out the details of
-// errgrpc, from which the receiver would add joined errors to the text a second time.
+// withCode returns err as a gRPC status, whose code keeps its kind. It sends fewer codes than errgrpc,
+// because callers take PermissionDenied for a demoted manager and Unimplemented for an older release,
+// and no details, from which they would add joined errors to the text a second time.
 func withCode(err error) error {
 	if _, coded := status.FromError(err); coded {
 		return err
@@ -176,9 +177,10 @@ func withCode(err error) error {
 	switch {
 	case errdefs.IsConflict(err): // errgrpc has FailedPrecondition, which is another HTTP status
 		code = codes.AlreadyExists
-	case errdefs.IsUnavailable(err): // even if its cause has another kind
+	case code == codes.NotFound, code == codes.InvalidArgument, code == codes.FailedPrecondition, code == codes.AlreadyExists:
+	case errdefs.IsUnavailable(err): // even if its cause is a timeout
 		code = codes.Unavailable
-	case code == codes.Canceled, code == codes.DeadlineExceeded: // the caller would take it for its own
+	default:
 		code = codes.Unknown
 	}
 	return status.Error(code, err.Error())

@@ -36,8 +36,9 @@ func TestErrorsOnTheWire(t *testing.T) {
 		{fmt.Errorf("%w while copying", context.DeadlineExceeded), codes.Unknown},
 		{context.Canceled, codes.Unknown},
 		{errors.New("it broke"), codes.Unknown},
-		// Release 3095a71 sends Unknown for this kind, but reads the code.
-		{errdefs.ErrPermissionDenied.WithMessage("not yours"), codes.PermissionDenied},
+		{errdefs.ErrPermissionDenied.WithMessage("not yours"), codes.Unknown},
+		{errdefs.ErrNotImplemented.WithMessage("not here"), codes.Unknown},
+		{fmt.Errorf("%w: %w", errdefs.ErrUnavailable, gone), codes.NotFound},
 	} {
 		sent := status.Convert(withCode(c.err))
 		if sent.Code() != c.want || sent.Message() != c.err.Error() || len(sent.Details()) > 0 {

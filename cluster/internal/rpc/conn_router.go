@@ -64,9 +64,6 @@ func (r *connRouter) run() error {
 	for {
 		c, err := r.outer.Accept()
 		if err != nil {
-			for _, l := range []*pipe.Listener{r.managers, r.workers, r.anonymous} {
-				l.Close()
-			}
 			return err
 		}
 		if untrack := r.track(c); untrack != nil {
