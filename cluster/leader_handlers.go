@@ -24,6 +24,7 @@ import (
 	"satld/cluster/internal/volumestate"
 	"satld/orchestrator"
 	"satld/raft"
+	"satld/swarmspec"
 )
 
 // leaderHandlers answer the calls that package rpc sends to the leader.
@@ -245,16 +246,16 @@ func (h *leaderHandlers) setTaskReady(_ context.Context, _ string, in taskReadin
 
 // SetReady sets or removes the label and reports whether that changed anything.
 func SetReady(a *api.Annotations, ready bool) (changed bool) {
-	if Ready(*a) == ready {
+	if swarmspec.Ready(*a) == ready {
 		return false
 	}
 	if ready {
-		delete(a.Labels, ReadyLabel)
+		delete(a.Labels, swarmspec.ReadyLabel)
 		return true
 	}
 	if a.Labels == nil {
 		a.Labels = make(map[string]string)
 	}
-	a.Labels[ReadyLabel] = "false"
+	a.Labels[swarmspec.ReadyLabel] = "false"
 	return true
 }

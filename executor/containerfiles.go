@@ -20,6 +20,8 @@ import (
 
 // containerFiles reads and writes the files of containers, running or not. No lock is held
 // while a client reads or sends an archive, so a slow client delays neither a stop nor a start.
+// A running container's files are reached through its mount namespace, others through the mounted
+// root and the sources of the mounts.
 type containerFiles struct {
 	images    Images
 	jailFirst bool

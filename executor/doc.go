@@ -38,5 +38,6 @@
 //
 // When a container of `run` ends, Record.planRestart decides whether and when it starts again.
 // The record keeps that, and the next daemon continues (restartloop.go). All runs of a container
-// share one log. Jails are named by task ID, or else by container ID, with -2, -3 for later runs.
+// share one log, and each records where its output begins. Jails are named by task ID, or else by
+// container ID, with -2, -3 for later runs.
 package executor

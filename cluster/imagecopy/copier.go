@@ -24,8 +24,8 @@ import (
 	"github.com/moby/swarmkit/v2/manager/state/store"
 	"golang.org/x/sync/errgroup"
 
-	"satld/cluster"
 	"satld/cluster/nodeapi"
+	"satld/swarmspec"
 )
 
 const (
@@ -163,14 +163,14 @@ func (c *Copier) find(ctx context.Context, ref, digest string, except []string) 
 			switch {
 			case ctx.Err() != nil:
 			case n.Status.State == api.NodeStatus_DOWN:
-				without = append(without, cluster.NodeName(n)+" (down)")
+				without = append(without, swarmspec.NodeName(n)+" (down)")
 			case err == nil && (h.id == digest || n.Role == api.NodeRoleManager):
 				found = h
 				cancel()
 			case err == nil:
 				without = append(without, h.Host()+" (a worker, which is not trusted to know the registry's digest)")
 			case errdefs.IsNotFound(err), errdefs.IsNotImplemented(err):
-				without = append(without, cluster.NodeName(n))
+				without = append(without, swarmspec.NodeName(n))
 			default:
 				failed = append(failed, err.Error())
 			}

@@ -21,7 +21,7 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
-	"satld/cluster"
+	"satld/swarmspec"
 )
 
 const (
@@ -57,7 +57,7 @@ func Find(c Cluster, id string) (n Node, err error) {
 }
 
 // Host returns the node's name for messages.
-func (n Node) Host() string { return cluster.NodeName(n.Node) }
+func (n Node) Host() string { return swarmspec.NodeName(n.Node) }
 
 // lost returns the error for a connection that has ended early.
 func (n Node) lost() error {

@@ -8,7 +8,7 @@
 // reach. Judge decides by both. A Detector notices a lost machine before the polls do.
 // Verdicts are neither stored nor shared with other nodes.
 //
-// The package does no I/O of its own: package cluster carries the calls, and
+// The package does no I/O of its own: package peertraffic carries the calls, and
 // package traffic acts on the verdicts.
 //
 // A report also has the stage of each task that is being stopped, which a Confirmer sends to every

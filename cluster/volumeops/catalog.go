@@ -18,6 +18,7 @@ import (
 	"satld/executor"
 	"satld/internal/fault"
 	"satld/internal/volumeapi"
+	"satld/swarmspec"
 	"satld/volume"
 )
 
@@ -121,7 +122,7 @@ func (c *Catalog) Elsewhere(name string, err error) error {
 // HostOf returns a node's name for messages.
 func (c *Catalog) HostOf(id string) string {
 	if n := objects.Node(c.Cluster, id); n != nil {
-		return cluster.NodeName(n)
+		return swarmspec.NodeName(n)
 	}
 	return id
 }

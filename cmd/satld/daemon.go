@@ -37,6 +37,7 @@ import (
 	"satld/internal/events"
 	"satld/internal/platform"
 	"satld/network/wireguard"
+	"satld/swarmspec"
 	"satld/traffic"
 	"satld/traffic/redirect"
 	"satld/traffic/resolver"
@@ -205,7 +206,7 @@ func (d *daemon) openExecutor(ctx context.Context) (err error) {
 		return err
 	}
 	d.exec, err = executor.Open(ctx, executor.Config{
-		StateDir: d.cfg.StateDir, Hostname: d.hostname, Version: version, Labels: map[string]string{cluster.PoolLabel: d.cfg.NetworkPool},
+		StateDir: d.cfg.StateDir, Hostname: d.hostname, Version: version, Labels: map[string]string{swarmspec.PoolLabel: d.cfg.NetworkPool},
 		JailFirst: platform.OS == "freebsd", Boot: platform.BootID(), JSONLogDir: d.cfg.jsonLogDir(), APISocket: d.cfg.Socket,
 		Runtime: d.host.runtime, Images: d.host.images, Networks: d.networks, Volumes: d.volumes, Traffic: d.traffic, Prober: d.monitor,
 		Resolver: d.names, Leader: leader{&d.cluster}, Events: d.events, Logger: d.log,

@@ -14,6 +14,7 @@ import (
 
 	"satld/api/satl"
 	"satld/cluster"
+	"satld/swarmspec"
 )
 
 // TestServiceVersions checks the known versions of a service and the reports of
@@ -93,7 +94,7 @@ func TestReady(t *testing.T) {
 	isReady := func() bool {
 		t.Helper()
 		task := into[swarm.Task](t, f.must(t, 200, "GET", "/tasks/"+id, ""))
-		return task.Labels[cluster.ReadyLabel] != "false"
+		return task.Labels[swarmspec.ReadyLabel] != "false"
 	}
 	for _, name := range []string{id, "web.1." + id, "web.1"} {
 		for _, ready := range []bool{false, true} {
@@ -146,7 +147,7 @@ func TestReady(t *testing.T) {
 			verb := map[bool]string{false: "unready", true: "ready"}[ready]
 			f.must(t, 200, "POST", fmt.Sprintf("/satl/v1/nodes/%s/%s", name, verb), "")
 			node := into[swarm.Node](t, f.must(t, 200, "GET", "/nodes/self", ""))
-			if (node.Spec.Labels[cluster.ReadyLabel] != "false") != ready || node.Spec.Availability != swarm.NodeAvailabilityActive {
+			if (node.Spec.Labels[swarmspec.ReadyLabel] != "false") != ready || node.Spec.Availability != swarm.NodeAvailabilityActive {
 				t.Errorf("%s %s: %+v", verb, name, node.Spec)
 			}
 		}

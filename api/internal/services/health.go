@@ -14,7 +14,6 @@ import (
 	"satld/api/apps"
 	"satld/api/internal/httpx"
 	"satld/api/satl"
-	"satld/cluster"
 	"satld/cluster/objects"
 	"satld/cluster/peers"
 	"satld/executor"
@@ -22,6 +21,7 @@ import (
 	"satld/internal/fault"
 	"satld/internal/reason"
 	"satld/orchestrator"
+	"satld/swarmspec"
 )
 
 // peerTimeout is how long a request waits for the reports of other nodes. Without a
@@ -206,7 +206,7 @@ func storedRow(view objects.ServiceView, t *api.Task, now time.Time) satl.TaskHe
 	row := satl.TaskHealth{
 		ID: t.ID, Name: view.Service.Spec.Annotations.Name + "." + objects.SlotKey(t), Slot: t.Slot, NodeID: t.NodeID, Node: view.Host(t.NodeID),
 		State: objects.Lower(t.Status.State), DesiredState: objects.Lower(t.DesiredState), Since: objects.Time(t.Status.Timestamp), Error: orchestrator.ErrorOf(t),
-		Ready:   cluster.Ready(t.Annotations) && (node == nil || cluster.Ready(node.Spec.Annotations)),
+		Ready:   swarmspec.Ready(t.Annotations) && (node == nil || swarmspec.Ready(node.Spec.Annotations)),
 		Verdict: verdictNone, Log: []satl.Result{},
 	}
 	if settings, probed := probeOf(t); probed {

@@ -16,10 +16,10 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 
 	"satld/api/internal/httpx"
-	"satld/cluster"
 	"satld/cluster/objects"
 	"satld/internal/fault"
 	"satld/orchestrator"
+	"satld/swarmspec"
 )
 
 func (h *Handler) listTasks(w http.ResponseWriter, r *http.Request) error {
@@ -119,7 +119,7 @@ func renderTask(t *api.Task, now time.Time) (swarm.Task, error) {
 	showConsistency(&out.Spec, &asked.Spec)
 	shown := make(map[string]string, len(out.Labels))
 	for name, value := range out.Labels {
-		if !strings.HasPrefix(name, "satl.") || name == cluster.ReadyLabel {
+		if !strings.HasPrefix(name, "satl.") || name == swarmspec.ReadyLabel {
 			shown[name] = value
 		}
 	}

@@ -40,7 +40,7 @@ type Services struct {
 	Logs       *logbroker.LogBroker
 }
 
-// Register adds SwarmKit's services, which managers serve. keys.UnlockKey returns the key that
+// Register adds SwarmKit's services, which managers serve. unlockKey returns the key that
 // protects the files of a manager with a new certificate.
 func Register(s *rpc.Servers, a *rpc.Access, q *rpc.Quorum, unlockKey func() ca.KEKData, log *slog.Logger) Services {
 	authority := &CAServer{Server: ca.NewServer(a.Store, a.Sec), store: a.Store, unlockKey: unlockKey}

@@ -40,7 +40,7 @@ type Table interface {
 	SetRemote(backends []traffic.Backend)
 }
 
-// Config configures a Exchange.
+// Config configures an Exchange.
 type Config struct {
 	Self     string
 	Host     string // this node's address for the traffic of overlay networks

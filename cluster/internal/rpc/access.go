@@ -38,7 +38,7 @@ func (a *Access) Authorize(ctx context.Context, roles []string) error {
 }
 
 // caller returns the ID of the node at the other end of the connection, under
-// the same conditions as authorize.
+// the same conditions as Authorize.
 func (a *Access) caller(ctx context.Context, roles []string) (string, error) {
 	return ca.AuthorizeOrgAndRole(ctx, a.Sec.ClientTLSCreds.Organization(), a.removedNodes(), roles...)
 }

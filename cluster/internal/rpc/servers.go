@@ -34,7 +34,7 @@ type Servers struct {
 	Workers   *grpc.Server   // for callers with a worker's certificate, with lower limits
 	Anonymous *grpc.Server   // for callers without a certificate: only what joining needs
 	Local     *grpc.Server   // for this process, without checks
-	Pipe      *pipe.Listener // leads to local
+	Pipe      *pipe.Listener // leads to Local
 	http      *HTTP
 	creds     *ca.MutableTLSCreds
 }
