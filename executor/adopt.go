@@ -15,6 +15,7 @@ import (
 	cerrdefs "github.com/containerd/errdefs"
 	"github.com/docker/docker/api/types/container"
 
+	"satld/internal/loop"
 	"satld/jail"
 )
 
@@ -111,7 +112,7 @@ func (a *adoption) adopt(ctx context.Context, c *Container) {
 	case Created:
 		a.adoptCreated(ctx, c)
 	case Exited, Restarting:
-		closeOnce(c.done)
+		loop.CloseOnce(c.done)
 		if rec.startsWithDaemon() {
 			c.change(func(r *Record) {
 				r.resetRestarts()

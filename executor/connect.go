@@ -10,6 +10,7 @@ import (
 	cerrdefs "github.com/containerd/errdefs"
 	dockerevents "github.com/docker/docker/api/types/events"
 
+	"satld/internal/fault"
 	"satld/network"
 )
 
@@ -60,15 +61,15 @@ func (r Record) checkConnect(e Endpoint, name string) error {
 	_, none := r.endpoint(network.NoneID)
 	switch {
 	case r.State == Removing || r.State == Dead:
-		return conflict("container %s is marked for removal and cannot be connected or disconnected to the network", r.ID)
+		return fault.Conflict("container %s is marked for removal and cannot be connected or disconnected to the network", r.ID)
 	case r.TaskID != "":
-		return conflict("container %s belongs to service %s: add the network to the service", r.Name, r.ServiceName)
+		return fault.Conflict("container %s belongs to service %s: add the network to the service", r.Name, r.ServiceName)
 	case r.Host || r.HostConfig.NetworkMode.IsContainer():
-		return invalid("container sharing network namespace with another container or host cannot be connected to any other network")
+		return fault.Invalid("container sharing network namespace with another container or host cannot be connected to any other network")
 	case has:
 		return cerrdefs.ErrPermissionDenied.WithMessage(fmt.Sprintf("endpoint with name %s already exists in network %s", r.Name, name))
 	case none || e.NetworkID == network.NoneID && len(r.Endpoints) > 0:
-		return invalid("container cannot be connected to multiple networks with one of the networks in private (none) mode")
+		return fault.Invalid("container cannot be connected to multiple networks with one of the networks in private (none) mode")
 	}
 	return nil
 }
@@ -86,7 +87,7 @@ func (a *containerAPI) Disconnect(ctx context.Context, ref, networkID string) er
 	case !has:
 		return fmt.Errorf("container %s is not connected to network %s", c.id, a.networkName(networkID))
 	case rec.TaskID != "":
-		return conflict("container %s belongs to service %s: remove the network from the service", rec.Name, rec.ServiceName)
+		return fault.Conflict("container %s belongs to service %s: remove the network from the service", rec.Name, rec.ServiceName)
 	}
 	if err := a.records.update(c, func(r *Record) { r.leave(networkID) }); err != nil {
 		return err

@@ -178,14 +178,6 @@ func (c *Container) addVerdict(t healthcheck.Transition) {
 	loop.Nudge(c.verdicts)
 }
 
-// closeOnce closes a channel that may be closed already. The caller holds the lock that
-// guards it.
-func closeOnce(ch chan struct{}) {
-	if !loop.Closed(ch) {
-		close(ch)
-	}
-}
-
 // aliases returns the other names that the API finds a task's container by.
 func (r Record) aliases() []string {
 	if r.TaskID == "" {

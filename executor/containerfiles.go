@@ -15,6 +15,7 @@ import (
 	dockerevents "github.com/docker/docker/api/types/events"
 	"github.com/moby/sys/user"
 
+	"satld/internal/fault"
 	"satld/internal/fstree"
 )
 
@@ -102,7 +103,7 @@ func OwnerOf(files *fstree.Files, spec string) (*fstree.Owner, error) {
 	}
 	u, err := user.GetExecUser(spec, nil, tables[0], tables[1])
 	if err != nil {
-		return nil, invalid("user %q: %v", spec, err)
+		return nil, fault.Invalid("user %q: %v", spec, err)
 	}
 	return &fstree.Owner{UID: u.Uid, GID: u.Gid}, nil
 }
@@ -147,7 +148,7 @@ func (f *containerFiles) use(ctx context.Context, ref, path string, do func(*Con
 		defer release()
 		defer files.Close()
 		if err = do(c, files); errors.Is(err, fs.ErrNotExist) {
-			return notFound("Could not find the file %s in container %s", path, ref)
+			return fault.NotFound("Could not find the file %s in container %s", path, ref)
 		}
 		return err
 	})
@@ -219,7 +220,7 @@ func (f *containerFiles) mount(ctx context.Context, c *Container) (root string, 
 	rec := c.record()
 	switch rec.State {
 	case Removing, Dead:
-		return "", conflict("container %s is being removed", rec.Name)
+		return "", fault.Conflict("container %s is being removed", rec.Name)
 	case Created, Exited:
 		if root, err = f.images.Mount(ctx, rec.ImageID, c.id); err != nil {
 			return "", fmt.Errorf("mount root of container %s: %w", rec.Name, err)

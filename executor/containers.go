@@ -16,7 +16,9 @@ import (
 	dockerevents "github.com/docker/docker/api/types/events"
 	"github.com/moby/sys/signal"
 
+	"satld/internal/fault"
 	"satld/internal/keylock"
+	"satld/internal/loop"
 	"satld/jail"
 )
 
@@ -71,7 +73,7 @@ var namePattern = regexp.MustCompile(`^[a-zA-Z0-9][a-zA-Z0-9_.-]+$`)
 // Create creates a container of `run` without starting it. It returns the ID and warnings.
 func (a *containerAPI) Create(ctx context.Context, req CreateRequest) (string, []string, error) {
 	if req.Config == nil {
-		return "", nil, invalid("config cannot be empty in order to create a container")
+		return "", nil, fault.Invalid("config cannot be empty in order to create a container")
 	}
 	req.HostConfig = cmp.Or(req.HostConfig, &container.HostConfig{})
 	rec := Record{
@@ -80,7 +82,7 @@ func (a *containerAPI) Create(ctx context.Context, req CreateRequest) (string, [
 		Host: req.HostConfig.NetworkMode.IsHost(),
 	}
 	if rec.Name != "" && !namePattern.MatchString(rec.Name) {
-		return "", nil, invalid("Invalid container name (%s), only [a-zA-Z0-9][a-zA-Z0-9_.-] are allowed", rec.Name)
+		return "", nil, fault.Invalid("Invalid container name (%s), only [a-zA-Z0-9][a-zA-Z0-9_.-] are allowed", rec.Name)
 	}
 	a.specs.setHostname(&rec)
 	limitSwap(&rec.HostConfig.Resources)
@@ -124,7 +126,7 @@ func (a *containerAPI) Create(ctx context.Context, req CreateRequest) (string, [
 func (r Record) checkConfig() error {
 	if s := r.Config.StopSignal; s != "" {
 		if _, err := signal.ParseSignal(s); err != nil {
-			return invalid("stop signal: %v", err)
+			return fault.Invalid("stop signal: %v", err)
 		}
 	}
 	if _, err := requestedPorts(r.Config, r.HostConfig); err != nil {
@@ -146,7 +148,7 @@ func (a *containerAPI) mountsOf(ref string) ([]MountPoint, error) {
 func (a *containerAPI) undoCreate(c *Container) error {
 	c.mu.Lock()
 	c.rec.State = Dead
-	closeOnce(c.gone)
+	loop.CloseOnce(c.gone)
 	c.mu.Unlock()
 	a.registry.remove(c)
 	a.volumes.forget(c.record())
@@ -184,7 +186,7 @@ func (r Record) checkStartable() error {
 	if r.TaskID == "" {
 		return nil
 	}
-	return conflict("container %s belongs to service %s, which starts its containers itself: replace them all with \"service update --force %s\"", r.Name, r.ServiceName, r.ServiceName)
+	return fault.Conflict("container %s belongs to service %s, which starts its containers itself: replace them all with \"service update --force %s\"", r.Name, r.ServiceName, r.ServiceName)
 }
 
 // Stop stops a container. grace and sig replace its own grace period and stop signal if they
@@ -241,7 +243,7 @@ func (a *containerAPI) Kill(ctx context.Context, ref, sig string) error {
 	}
 	rec := c.record()
 	if !rec.State.Up() {
-		return conflict("container %s is not running", rec.Name)
+		return fault.Conflict("container %s is not running", rec.Name)
 	}
 	number := syscall.SIGKILL
 	if sig != "" {
@@ -288,7 +290,7 @@ func (a *containerAPI) Remove(ctx context.Context, ref string, force, volumes bo
 		return err
 	}
 	if rec := c.record(); rec.State.Up() && !force {
-		return conflict("cannot remove container %q: container is %s: stop the container before removing or force remove", "/"+rec.Name, rec.State)
+		return fault.Conflict("cannot remove container %q: container is %s: stop the container before removing or force remove", "/"+rec.Name, rec.State)
 	}
 	if volumes {
 		c.change(func(r *Record) { r.RemoveVolumes = true })
@@ -317,10 +319,10 @@ func (a *containerAPI) Rename(_ context.Context, ref, name string) error {
 		return err
 	}
 	if !namePattern.MatchString(name) {
-		return invalid("Invalid container name (%s), only [a-zA-Z0-9][a-zA-Z0-9_.-] are allowed", name)
+		return fault.Invalid("Invalid container name (%s), only [a-zA-Z0-9][a-zA-Z0-9_.-] are allowed", name)
 	}
 	if c.record().TaskID != "" {
-		return conflict("cannot rename the container of a task")
+		return fault.Conflict("cannot rename the container of a task")
 	}
 	old, err := a.registry.rename(c, name)
 	if err != nil {
@@ -347,7 +349,7 @@ func (a *containerAPI) findLive(ref string) (*Container, error) {
 	case rec.State == Restarting:
 		return nil, rec.isRestarting()
 	case !rec.State.Live():
-		return nil, conflict("container %s is not running", rec.ID)
+		return nil, fault.Conflict("container %s is not running", rec.ID)
 	}
 	return c, nil
 }
@@ -359,7 +361,7 @@ func (a *containerAPI) Exec(ctx context.Context, ref string, spec jail.ExecSpec)
 		return nil, err
 	}
 	if c.record().State == Paused {
-		return nil, conflict("container %s is paused, unpause the container before exec", c.id)
+		return nil, fault.Conflict("container %s is paused, unpause the container before exec", c.id)
 	}
 	return a.runtime.Exec(ctx, c.runtimeID(), spec)
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 	"github.com/moby/swarmkit/v2/template"
 
+	"satld/internal/fault"
 	"satld/internal/platform"
 	"satld/internal/reason"
 	"satld/network"
@@ -137,7 +138,7 @@ func (c *controller) Start(ctx context.Context) error {
 	}
 	switch rec := ctr.record(); {
 	case rec.State == Removing || rec.State == Dead:
-		return conflict("container %s is being removed", shortID(c.id))
+		return fault.Conflict("container %s is being removed", shortID(c.id))
 	case rec.State == Created && !rec.Phase.stops():
 		if err := c.startWithFiles(ctx, ctr); err != nil {
 			if ctx.Err() == nil {

@@ -11,6 +11,7 @@ import (
 
 	dockerevents "github.com/docker/docker/api/types/events"
 
+	"satld/internal/loop"
 	"satld/internal/reason"
 	"satld/jail"
 
@@ -62,7 +63,7 @@ func (s *supervisor) handleExit(c *Container, id string, exit jail.Exit) {
 		s.events.network(dockerevents.ActionDisconnect, s.networks, e.NetworkID, rec.ID)
 	}
 	c.mu.Lock()
-	closeOnce(c.done)
+	loop.CloseOnce(c.done)
 	c.renewBegan()
 	c.mu.Unlock()
 	log.Info("container ended", "exit_code", exit.Code, "oom_killed", exit.OOMKilled)

@@ -16,6 +16,7 @@ import (
 	"github.com/docker/docker/api/types/strslice"
 
 	"satld/image"
+	"satld/internal/fault"
 	"satld/swarmspec"
 )
 
@@ -70,7 +71,7 @@ func (e *taskExecutor) fetchImage(ctx context.Context, ref, platform string) (im
 		return img, nil
 	}
 	if e.leader == nil {
-		return image.Image{}, notFound("no such image: %s", ref)
+		return image.Image{}, fault.NotFound("no such image: %s", ref)
 	}
 	e.log.Info("getting image from another node", "image", ref)
 	if err := e.leader.FetchImage(ctx, ref); err != nil {
@@ -104,7 +105,7 @@ func (r *Record) fillFrom(img image.Image) error {
 	}
 	r.Args = append(slices.Clone([]string(c.Entrypoint)), c.Cmd...)
 	if len(r.Args) == 0 {
-		return invalid("no command specified, and image %s has no default one", r.Image)
+		return fault.Invalid("no command specified, and image %s has no default one", r.Image)
 	}
 	c.Env = mergeEnv(from.Env, c.Env)
 	c.WorkingDir = cmp.Or(c.WorkingDir, from.WorkingDir)

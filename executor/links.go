@@ -11,6 +11,7 @@ import (
 
 	"github.com/docker/go-connections/nat"
 
+	"satld/internal/fault"
 	"satld/network"
 )
 
@@ -26,7 +27,7 @@ func (m *networkSetup) linkEnv(r Record) ([]string, error) {
 		}
 		to := c.record()
 		if !to.State.Live() {
-			return nil, conflict("Cannot link to a non running container: /%s AS /%s/%s", to.Name, r.Name, alias)
+			return nil, fault.Conflict("Cannot link to a non running container: /%s AS /%s/%s", to.Name, r.Name, alias)
 		}
 		if _, here := r.endpoint(network.DefaultID); !here {
 			continue // as in Docker: in other networks a link is only a name
@@ -37,7 +38,7 @@ func (m *networkSetup) linkEnv(r Record) ([]string, error) {
 			}
 		}
 		if _, there := to.endpoint(network.DefaultID); !there {
-			return nil, conflict("Cannot link to /%s, as it does not belong to the default network", to.Name)
+			return nil, fault.Conflict("Cannot link to /%s, as it does not belong to the default network", to.Name)
 		}
 	}
 	return env, nil

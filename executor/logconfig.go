@@ -14,6 +14,7 @@ import (
 	"github.com/docker/docker/api/types/container"
 	"github.com/docker/go-units"
 
+	"satld/internal/fault"
 	"satld/jail/logfile"
 	"satld/jail/syslog"
 )
@@ -71,17 +72,17 @@ func readLogConfig(l container.LogConfig) (s logSettings, err error) {
 	}
 	if l.Type == "syslog" {
 		if s.syslog, err = syslogDestination(l.Config); err != nil {
-			return s, invalid("%v", err)
+			return s, fault.Invalid("%v", err)
 		}
 		// The files are a cache, as in Docker.
 		l.Config = map[string]string{"max-size": l.Config["cache-max-size"], "max-file": l.Config["cache-max-file"], "compress": l.Config["cache-compress"]}
 	}
 	if err := s.readRotation(l); err != nil {
-		return s, invalid("failed to initialize logging driver: %v", err)
+		return s, fault.Invalid("failed to initialize logging driver: %v", err)
 	}
 	for _, name := range []string{"labels-regex", "env-regex"} {
 		if _, err := regexp.Compile(l.Config[name]); err != nil {
-			return s, invalid("failed to initialize logging driver: %v", err)
+			return s, fault.Invalid("failed to initialize logging driver: %v", err)
 		}
 	}
 	return s, nil
@@ -90,27 +91,27 @@ func readLogConfig(l container.LogConfig) (s logSettings, err error) {
 // checkLogOptions checks the names of options, and those of all drivers.
 func checkLogOptions(l container.LogConfig) error {
 	if m := l.Config["mode"]; m != "" && m != "blocking" && m != "non-blocking" {
-		return invalid("logger: logging mode not supported: %s", m)
+		return fault.Invalid("logger: logging mode not supported: %s", m)
 	}
 	if size, ok := l.Config["max-buffer-size"]; ok {
 		if l.Config["mode"] != "non-blocking" {
-			return invalid("logger: max-buffer-size option is only supported with 'mode=non-blocking'")
+			return fault.Invalid("logger: max-buffer-size option is only supported with 'mode=non-blocking'")
 		}
 		if _, err := units.RAMInBytes(size); err != nil {
-			return invalid("error parsing option max-buffer-size: %v", err)
+			return fault.Invalid("error parsing option max-buffer-size: %v", err)
 		}
 	}
 	known, ok := logOptions[l.Type]
 	if !ok {
-		return invalid("logger: no log driver named '%s' is registered", l.Type)
+		return fault.Invalid("logger: no log driver named '%s' is registered", l.Type)
 	}
 	for name := range l.Config {
 		switch {
 		case slices.Contains(known, name) || slices.Contains(commonLogOptions, name):
 		case l.Type == "local":
-			return invalid("unknown log opt '%s' for log driver local", name)
+			return fault.Invalid("unknown log opt '%s' for log driver local", name)
 		default:
-			return invalid("unknown log opt '%s' for %s log driver", name, l.Type)
+			return fault.Invalid("unknown log opt '%s' for %s log driver", name, l.Type)
 		}
 	}
 	return nil
@@ -153,11 +154,11 @@ func (r Record) checkLog() error {
 	}
 	if d := s.syslog; d != nil && (d.Network == "unix" || d.Network == "unixgram") {
 		if _, err := os.Stat(d.Address); err != nil {
-			return invalid("%v", err)
+			return fault.Invalid("%v", err)
 		}
 	}
 	if _, err := r.logTag(); err != nil {
-		return invalid("failed to initialize logging driver: %v", err)
+		return fault.Invalid("failed to initialize logging driver: %v", err)
 	}
 	return nil
 }

@@ -11,6 +11,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"satld/internal/fault"
 	"satld/jail"
 )
 
@@ -55,7 +56,7 @@ func inMountNamespace(pid int, root string, do func() error) error {
 	return <-done
 }
 
-var errEnded = conflict("the container has just ended")
+var errEnded = fault.Conflict("the container has just ended")
 
 // openMountNamespace opens the root directory of a container, as it is in the mount namespace of
 // its process pid. That is not /proc/PID/root if the process has changed its root.

@@ -16,6 +16,7 @@ import (
 	"github.com/docker/docker/api/types/container"
 	"github.com/docker/docker/api/types/mount"
 
+	"satld/internal/fault"
 	"satld/volume"
 )
 
@@ -51,7 +52,7 @@ func resolveMounts(c *container.Config, h *container.HostConfig, of func(ref str
 	}
 	for _, m := range requested {
 		if taken[m.Destination] {
-			return nil, invalid("Duplicate mount point: %s", m.Destination)
+			return nil, fault.Invalid("Duplicate mount point: %s", m.Destination)
 		}
 		taken[m.Destination] = true
 		set(m)
@@ -107,17 +108,17 @@ func requestedMounts(h *container.HostConfig) (out []MountPoint, err error) {
 func volumesFrom(from string, of func(ref string) ([]MountPoint, error)) ([]MountPoint, error) {
 	ref, mode, _ := strings.Cut(from, ":")
 	if ref == "" {
-		return nil, invalid("volumes-from specification cannot be an empty string")
+		return nil, fault.Invalid("volumes-from specification cannot be an empty string")
 	}
 	options := strings.Split(mode, ",")
 	if checkMode(mode) != nil || slices.ContainsFunc(options, func(o string) bool {
 		return o == "nocopy" || slices.Contains(mount.Propagations, mount.Propagation(o))
 	}) {
-		return nil, invalid("invalid mode: %s", mode)
+		return nil, fault.Invalid("invalid mode: %s", mode)
 	}
 	mounts, err := of(ref)
 	if err != nil {
-		return nil, invalid("%v", err)
+		return nil, fault.Invalid("%v", err)
 	}
 	mounts = slices.Clone(mounts)
 	for i := range mounts {
@@ -129,7 +130,7 @@ func volumesFrom(from string, of func(ref string) ([]MountPoint, error)) ([]Moun
 
 // mountError returns the error for an invalid mount.
 func mountError(m mount.Mount, format string, args ...any) error {
-	return invalid("invalid mount config for type %q: %s", m.Type, fmt.Sprintf(format, args...))
+	return fault.Invalid("invalid mount config for type %q: %s", m.Type, fmt.Sprintf(format, args...))
 }
 
 // parseBind parses an entry of HostConfig.Binds: [SOURCE:]TARGET[:OPTIONS], where the source is a
@@ -139,7 +140,7 @@ func parseBind(raw, volumeDriver string) (MountPoint, error) {
 	m, mode := mount.Mount{Type: mount.TypeVolume}, ""
 	switch {
 	case parts[0] == "" || len(parts) > 3, len(parts) == 2 && checkMode(parts[1]) == nil:
-		return MountPoint{}, invalid("invalid volume specification: '%s'", raw)
+		return MountPoint{}, fault.Invalid("invalid volume specification: '%s'", raw)
 	case len(parts) == 1:
 		m.Target = parts[0]
 	default:
@@ -169,7 +170,7 @@ func parseBind(raw, volumeDriver string) (MountPoint, error) {
 		}
 	}
 	if err := CheckMount(m); err != nil {
-		return MountPoint{}, invalid("invalid volume specification: '%s': %v", raw, err)
+		return MountPoint{}, fault.Invalid("invalid volume specification: '%s': %v", raw, err)
 	}
 	out := newMountPoint(m)
 	out.CreateSource = m.Type == mount.TypeBind
@@ -195,7 +196,7 @@ func checkMode(mode string) error {
 	for _, o := range strings.Split(mode, ",") {
 		group := slices.IndexFunc(modes, func(g []string) bool { return slices.Contains(g, o) })
 		if group < 0 || used[group] {
-			return invalid("invalid mode: %s", mode)
+			return fault.Invalid("invalid mode: %s", mode)
 		}
 		used[group] = true
 	}
@@ -284,7 +285,7 @@ func CheckMount(m mount.Mount) error {
 	case mount.TypeTmpfs:
 		return checkTmpfs(m)
 	case mount.TypeImage, mount.TypeNamedPipe, mount.TypeCluster:
-		return unsupported("mounts of type %s are not supported", m.Type)
+		return fault.NotSupported("mounts of type %s are not supported", m.Type)
 	}
 	return mountError(m, "mount type unknown")
 }

@@ -16,6 +16,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"satld/internal/fault"
 	"satld/internal/loop"
 	"satld/internal/platform"
 	"satld/network"
@@ -77,7 +78,7 @@ func (m *networkSetup) attach(ctx context.Context, c *Container) (Record, error)
 			return rec, err
 		}
 		if e.Wanted.IsValid() && addr != e.Wanted {
-			return rec, conflict("the cluster assigned %s instead of %s: update satld on its managers, or use no fixed address", addr, e.Wanted)
+			return rec, fault.Conflict("the cluster assigned %s instead of %s: update satld on its managers, or use no fixed address", addr, e.Wanted)
 		}
 		assigned[e.NetworkID] = addr
 	}

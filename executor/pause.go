@@ -7,6 +7,8 @@ import (
 	"errors"
 
 	dockerevents "github.com/docker/docker/api/types/events"
+
+	"satld/internal/fault"
 )
 
 // Pause freezes a container. Until Unpause it gets no traffic and is not probed.
@@ -20,11 +22,11 @@ func (a *containerAPI) Pause(ctx context.Context, ref string) error {
 	}
 	defer c.release()
 	if c.record().State == Paused {
-		return conflict("container %s is already paused", c.record().Name)
+		return fault.Conflict("container %s is already paused", c.record().Name)
 	}
 	a.prober.Pause(c.id)
 	if err := c.advance(Paused, nil); err != nil { // it has ended in the meantime
-		return conflict("%v", err)
+		return fault.Conflict("%v", err)
 	}
 	a.backends.update(ctx, c) // first: the kernel accepts connections for a frozen process, which never answers
 	if err := a.runtime.Pause(ctx, c.runtimeID()); err != nil {
@@ -48,7 +50,7 @@ func (a *containerAPI) Unpause(ctx context.Context, ref string) error {
 	}
 	defer c.release()
 	if c.record().State != Paused {
-		return conflict("container %s is not paused", c.record().Name)
+		return fault.Conflict("container %s is not paused", c.record().Name)
 	}
 	if err := a.runtime.Resume(ctx, c.runtimeID()); err != nil {
 		return err

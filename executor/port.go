@@ -22,6 +22,7 @@ import (
 	"github.com/docker/go-connections/nat"
 	"github.com/moby/swarmkit/v2/api"
 
+	"satld/internal/fault"
 	"satld/internal/platform"
 	"satld/swarmspec"
 	"satld/traffic/redirect"
@@ -116,13 +117,13 @@ func requestedPorts(cfg *container.Config, host *container.HostConfig) ([]portRe
 			binding := portRequest{Port: redirect.Port{Proto: port.Proto(), Target: uint16(port.Int())}}
 			ip, err := hostIP(b.HostIP)
 			if err != nil {
-				return nil, invalid("invalid host address %q of published port %s: %v", b.HostIP, port, err)
+				return nil, fault.Invalid("invalid host address %q of published port %s: %v", b.HostIP, port, err)
 			}
 			binding.HostIP = ip
 			if b.HostPort != "" {
 				first, last, err := nat.ParsePortRangeToInt(b.HostPort)
 				if err != nil || first > 65535 || last > 65535 {
-					return nil, invalid("invalid published port %q", b.HostPort)
+					return nil, fault.Invalid("invalid published port %q", b.HostPort)
 				}
 				binding.Published = uint16(first)
 				if last > first {
@@ -181,7 +182,7 @@ func allocatePorts(requested []portRequest, taken []redirect.Port, check func(re
 		}
 		err := check(p)
 		if errors.Is(err, syscall.EADDRNOTAVAIL) {
-			return nil, invalid("Bind for %s failed: this host does not have the address", hostAddr(p, p.Published))
+			return nil, fault.Invalid("Bind for %s failed: this host does not have the address", hostAddr(p, p.Published))
 		}
 		if err != nil || conflicts(p, taken) {
 			return nil, fmt.Errorf("Bind for %s failed: port is already allocated", hostAddr(p, p.Published)) //nolint:staticcheck // Docker's wording

@@ -12,6 +12,7 @@ import (
 	"satld/healthcheck"
 	"satld/healthcheck/probe"
 	"satld/image"
+	"satld/internal/fault"
 	"satld/jail"
 )
 
@@ -131,7 +132,7 @@ func (r *Record) setHealthcheck(img image.Image) (warnings []string, err error) 
 		return nil, err
 	}
 	if policy := r.policy(); p.Probed && p.Settings.Action == healthcheck.Replace && policy.IsNone() {
-		return nil, invalid("label satl.health.action=replace needs a restart policy, such as --restart always, which starts the container again")
+		return nil, fault.Invalid("label satl.health.action=replace needs a restart policy, such as --restart always, which starts the container again")
 	}
 	return p.Warnings, nil
 }

@@ -14,6 +14,7 @@ import (
 	cerrdefs "github.com/containerd/errdefs"
 	"github.com/docker/docker/pkg/namesgenerator"
 
+	"satld/internal/fault"
 	"satld/swarmspec"
 	"satld/traffic/redirect"
 )
@@ -33,7 +34,7 @@ func (reg *registry) create(c *Container) error {
 	defer reg.mu.Unlock()
 	name := c.record().Name
 	if id, used := reg.named(name); used && name != "" {
-		return conflict("Conflict. The container name %q is already in use by container %q. You have to remove (or rename) that container to be able to reuse that name", "/"+name, id)
+		return fault.Conflict("Conflict. The container name %q is already in use by container %q. You have to remove (or rename) that container to be able to reuse that name", "/"+name, id)
 	}
 	for try := 0; name == ""; try++ {
 		random := namesgenerator.GetRandomName(try)
@@ -52,7 +53,7 @@ func (reg *registry) rename(c *Container, name string) (old string, err error) {
 	reg.mu.Lock()
 	defer reg.mu.Unlock()
 	if id, used := reg.named(name); used && id != c.id {
-		return "", conflict("Conflict. The container name %q is already in use by container %q", "/"+name, id)
+		return "", fault.Conflict("Conflict. The container name %q is already in use by container %q", "/"+name, id)
 	}
 	c.change(func(r *Record) { old, r.Name = r.Name, name })
 	return old, nil
@@ -129,7 +130,7 @@ func (reg *registry) find(ref string) (*Container, error) {
 	case len(byPrefix) == 1:
 		return byPrefix[0], nil
 	case len(byPrefix) > 1:
-		return nil, invalid("multiple IDs found with provided prefix: %s", ref)
+		return nil, fault.Invalid("multiple IDs found with provided prefix: %s", ref)
 	case len(byService) > 1:
 		return nil, severalTasks(ref, byService)
 	}

@@ -14,6 +14,7 @@ import (
 
 	dockerevents "github.com/docker/docker/api/types/events"
 
+	"satld/internal/fault"
 	"satld/internal/fstree"
 	"satld/internal/loop"
 	"satld/jail"
@@ -160,7 +161,7 @@ func (r *remover) remove(ctx context.Context, c *Container) error {
 		return nil
 	}
 	if err := r.records.advance(c, Removing, nil); err != nil {
-		return conflict("%v", err)
+		return fault.Conflict("%v", err)
 	}
 	rec := c.record()
 	if left, err := r.endLastRun(ctx, rec.runtimeID()); err != nil {
@@ -172,7 +173,7 @@ func (r *remover) remove(ctx context.Context, c *Container) error {
 	}
 	r.registry.remove(c)
 	c.mu.Lock()
-	closeOnce(c.gone)
+	loop.CloseOnce(c.gone)
 	c.mu.Unlock()
 	r.events.publish(rec, dockerevents.ActionDestroy)
 	r.networkSetup.detach(rec, rec.Endpoints...)

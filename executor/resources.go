@@ -12,6 +12,7 @@ import (
 	"github.com/docker/docker/api/types/container"
 	dockerevents "github.com/docker/docker/api/types/events"
 
+	"satld/internal/fault"
 	"satld/internal/platform"
 	"satld/jail"
 )
@@ -72,15 +73,15 @@ func limitSwap(r *container.Resources) {
 func updatedResources(r, change container.Resources) (container.Resources, error) {
 	switch {
 	case change.NanoCPUs > 0 && r.CPUPeriod > 0:
-		return r, invalid("Conflicting options: Nano CPUs cannot be updated as CPU Period has already been set")
+		return r, fault.Invalid("Conflicting options: Nano CPUs cannot be updated as CPU Period has already been set")
 	case change.NanoCPUs > 0 && r.CPUQuota > 0:
-		return r, invalid("Conflicting options: Nano CPUs cannot be updated as CPU Quota has already been set")
+		return r, fault.Invalid("Conflicting options: Nano CPUs cannot be updated as CPU Quota has already been set")
 	case change.CPUPeriod > 0 && r.NanoCPUs > 0:
-		return r, invalid("Conflicting options: CPU Period cannot be updated as NanoCPUs has already been set")
+		return r, fault.Invalid("Conflicting options: CPU Period cannot be updated as NanoCPUs has already been set")
 	case change.CPUQuota > 0 && r.NanoCPUs > 0:
-		return r, invalid("Conflicting options: CPU Quota cannot be updated as NanoCPUs has already been set")
+		return r, fault.Invalid("Conflicting options: CPU Quota cannot be updated as NanoCPUs has already been set")
 	case change.MemorySwap == 0 && r.MemorySwap > 0 && change.Memory > r.MemorySwap:
-		return r, invalid("Memory limit should be smaller than already set memoryswap limit, update the memoryswap at the same time")
+		return r, fault.Invalid("Memory limit should be smaller than already set memoryswap limit, update the memoryswap at the same time")
 	}
 	set(&r.BlkioWeight, change.BlkioWeight)
 	set(&r.CPUShares, change.CPUShares)
@@ -97,10 +98,10 @@ func updatedResources(r, change container.Resources) (container.Resources, error
 	set(&r.PidsLimit, change.PidsLimit)
 	limitSwap(&r)
 	if r.MemorySwap > 0 && r.Memory == 0 {
-		return r, invalid("You should always set the Memory limit when using Memoryswap limit, see usage")
+		return r, fault.Invalid("You should always set the Memory limit when using Memoryswap limit, see usage")
 	}
 	if r.MemoryReservation > r.Memory && r.Memory > 0 {
-		return r, invalid("Minimum memory limit can not be less than memory reservation limit, see usage")
+		return r, fault.Invalid("Minimum memory limit can not be less than memory reservation limit, see usage")
 	}
 	return r, nil
 }
@@ -123,7 +124,7 @@ func (a *containerAPI) UpdateResources(ctx context.Context, ref string, change c
 	rec := c.record()
 	host := *rec.HostConfig // snapshots refer to the old one
 	if host.Resources, err = updatedResources(host.Resources, change); err != nil {
-		return conflict("Cannot update container %s: %v", c.id, err)
+		return fault.Conflict("Cannot update container %s: %v", c.id, err)
 	}
 	if l := limits(host.Resources); rec.State.Live() && !reflect.DeepEqual(l, limits(rec.HostConfig.Resources)) {
 		if err := a.runtime.Update(ctx, rec.runtimeID(), l); err != nil {

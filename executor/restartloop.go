@@ -9,6 +9,7 @@ import (
 
 	dockerevents "github.com/docker/docker/api/types/events"
 
+	"satld/internal/fault"
 	"satld/internal/loop"
 	"satld/jail"
 
@@ -143,7 +144,7 @@ func (s *supervisor) endRestarts(c *Container) error {
 	err := s.records.advance(c, Exited, nil)
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	closeOnce(c.began) // for clients that wait for the next run or its end
+	loop.CloseOnce(c.began) // for clients that wait for the next run or its end
 	c.renewBegan()
 	return err
 }
@@ -162,7 +163,7 @@ func (c *Container) keepStopped(stop bool) State {
 
 // isRestarting returns the error for a request that needs a running container.
 func (r Record) isRestarting() error {
-	return conflict("Container %s is restarting, wait until the container is running", r.ID)
+	return fault.Conflict("Container %s is restarting, wait until the container is running", r.ID)
 }
 
 // SetRestartPolicy changes the restart policy of a container of `run`.
@@ -174,11 +175,11 @@ func (a *containerAPI) SetRestartPolicy(_ context.Context, ref string, p contain
 	rec := c.record()
 	switch {
 	case rec.TaskID != "":
-		return conflict("Cannot update container %s: its restart policy is that of service %s", rec.ID, rec.ServiceName)
+		return fault.Conflict("Cannot update container %s: its restart policy is that of service %s", rec.ID, rec.ServiceName)
 	case rec.State == Removing || rec.State == Dead:
-		return conflict("Cannot update container %s: container is marked for removal and cannot be \"update\"", rec.ID)
+		return fault.Conflict("Cannot update container %s: container is marked for removal and cannot be \"update\"", rec.ID)
 	case rec.HostConfig.AutoRemove && !p.IsNone():
-		return conflict("Cannot update container %s: Restart policy cannot be updated because AutoRemove is enabled for the container", rec.ID)
+		return fault.Conflict("Cannot update container %s: Restart policy cannot be updated because AutoRemove is enabled for the container", rec.ID)
 	}
 	err = a.records.update(c, func(r *Record) {
 		host := *r.HostConfig // others may read the old one

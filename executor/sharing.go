@@ -7,6 +7,7 @@ import (
 
 	"github.com/docker/docker/api/types/container"
 
+	"satld/internal/fault"
 	"satld/jail"
 )
 
@@ -39,9 +40,9 @@ func (reg *registry) sharer(ref, what string, shares func(*container.HostConfig)
 	rec := c.record()
 	switch {
 	case !rec.State.Live():
-		return "", conflict("failed to join %s namespace: container %s is not running", what, ref)
+		return "", fault.Conflict("failed to join %s namespace: container %s is not running", what, ref)
 	case !shares(rec.HostConfig):
-		return "", invalid("failed to join %s namespace: container %s: non-shareable IPC (hint: use IpcMode:shareable for the donor container)", what, ref)
+		return "", fault.Invalid("failed to join %s namespace: container %s: non-shareable IPC (hint: use IpcMode:shareable for the donor container)", what, ref)
 	}
 	return rec.runtimeID(), nil
 }
@@ -59,7 +60,7 @@ func (m *networkSetup) networkOwner(r Record) (*Container, error) {
 		return nil, err
 	}
 	if !c.record().State.Live() {
-		return nil, conflict("cannot join network of a non running container: %s", c.id)
+		return nil, fault.Conflict("cannot join network of a non running container: %s", c.id)
 	}
 	return c, nil
 }

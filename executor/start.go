@@ -10,6 +10,8 @@ import (
 
 	dockerevents "github.com/docker/docker/api/types/events"
 
+	"satld/internal/fault"
+	"satld/internal/loop"
 	"satld/jail"
 )
 
@@ -48,9 +50,9 @@ func (s *supervisor) start(ctx context.Context, c *Container, files []jail.File)
 	case Running, Restarting:
 		return nil
 	case Paused:
-		return conflict("cannot start a paused container, try unpause instead")
+		return fault.Conflict("cannot start a paused container, try unpause instead")
 	case Removing, Dead:
-		return conflict("container %s is being removed", shortID(c.id))
+		return fault.Conflict("container %s is being removed", shortID(c.id))
 	}
 	c.change((*Record).resetRestarts)
 	return s.startAcquired(ctx, c, files)
@@ -206,7 +208,7 @@ func (s *supervisor) undoStart(c *Container, cause error) error {
 // startFailed records why a start failed, and frees the ports reserved for it.
 func (s *supervisor) startFailed(c *Container, cause error) error {
 	c.mu.Lock()
-	closeOnce(c.began) // clients waiting to attach learn that there is nothing to attach to
+	loop.CloseOnce(c.began) // clients waiting to attach learn that there is nothing to attach to
 	c.renewBegan()
 	c.mu.Unlock()
 	return s.records.update(c, func(r *Record) {
@@ -232,9 +234,9 @@ func (s *supervisor) started(ctx context.Context, c *Container, pid int, at time
 		return err
 	}
 	c.mu.Lock()
-	closeOnce(c.began)
+	loop.CloseOnce(c.began)
 	if c.rec.Phase.passed() {
-		closeOnce(c.ready)
+		loop.CloseOnce(c.ready)
 	}
 	rec := c.rec
 	c.mu.Unlock()

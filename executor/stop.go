@@ -14,6 +14,7 @@ import (
 	dockerevents "github.com/docker/docker/api/types/events"
 	"github.com/moby/sys/signal"
 
+	"satld/internal/fault"
 	"satld/internal/loop"
 )
 
@@ -258,10 +259,10 @@ func (s *supervisor) resumeDiscard(c *Container) {
 func parseSignal(text string) (syscall.Signal, error) {
 	sig, err := signal.ParseSignal(text)
 	if err != nil {
-		return 0, invalid("%v", err)
+		return 0, fault.Invalid("%v", err)
 	}
 	if !signal.ValidSignalForPlatform(sig) {
-		return 0, invalid("signal %d does not exist on this system", int(sig))
+		return 0, fault.Invalid("signal %d does not exist on this system", int(sig))
 	}
 	return sig, nil
 }

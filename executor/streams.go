@@ -12,6 +12,7 @@ import (
 	cerrdefs "github.com/containerd/errdefs"
 	"github.com/docker/docker/api/types/container"
 
+	"satld/internal/fault"
 	"satld/jail"
 )
 
@@ -40,7 +41,7 @@ func (a *containerAPI) Wait(ctx context.Context, ref string, condition container
 			return c.record().ExitCode, err
 		}
 	default:
-		return nil, invalid("invalid wait condition %q", condition)
+		return nil, fault.Invalid("invalid wait condition %q", condition)
 	}
 	out := make(chan WaitResult, 1)
 	go func() {

@@ -12,6 +12,7 @@ import (
 	"strconv"
 	"strings"
 
+	"satld/internal/fault"
 	"satld/internal/reason"
 	"satld/jail/syslog"
 )
@@ -75,7 +76,7 @@ func (r Record) syslog(s logSettings, hostname string) (*syslog.Destination, err
 	}
 	tag, err := r.logTag()
 	if err != nil {
-		return nil, invalid("failed to initialize logging driver: %v", err)
+		return nil, fault.Invalid("failed to initialize logging driver: %v", err)
 	}
 	s.syslog.Tag, s.syslog.Hostname = tag, hostname
 	return s.syslog, nil

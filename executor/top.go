@@ -10,6 +10,7 @@ import (
 	"strconv"
 	"strings"
 
+	"satld/internal/fault"
 	"satld/internal/platform"
 )
 
@@ -37,7 +38,7 @@ func (a *containerAPI) Top(ctx context.Context, ref, psArgs string) (titles []st
 	}
 	args := strings.Fields(psArgs)
 	if slices.ContainsFunc(args, func(a string) bool { return strings.HasPrefix(a, "--") || strings.ContainsAny(a, "/;|&") }) {
-		return nil, nil, invalid("ps arguments %q are not supported", psArgs)
+		return nil, nil, fault.Invalid("ps arguments %q are not supported", psArgs)
 	}
 	out, err := exec.CommandContext(ctx, "ps", args...).Output()
 	if err != nil {
@@ -52,7 +53,7 @@ func selectProcesses(table string, pids []int) (titles []string, rows [][]string
 	titles = strings.Fields(lines[0])
 	column := slices.Index(titles, "PID")
 	if column < 0 {
-		return nil, nil, invalid("ps arguments must include the PID column")
+		return nil, nil, fault.Invalid("ps arguments must include the PID column")
 	}
 	for _, line := range lines[1:] {
 		fields := strings.Fields(line)

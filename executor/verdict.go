@@ -10,6 +10,7 @@ import (
 	dockerevents "github.com/docker/docker/api/types/events"
 
 	"satld/healthcheck"
+	"satld/internal/loop"
 	"satld/internal/reason"
 )
 
@@ -68,7 +69,7 @@ func (s *supervisor) handlePass(c *Container) {
 	}
 	s.backends.update(context.WithoutCancel(s.bg.ctx), c)
 	c.mu.Lock()
-	closeOnce(c.ready)
+	loop.CloseOnce(c.ready)
 	c.mu.Unlock()
 }
 

@@ -19,6 +19,7 @@ import (
 	"github.com/moby/sys/symlink"
 
 	"satld/internal/events"
+	"satld/internal/fault"
 	"satld/volume"
 )
 
@@ -220,7 +221,7 @@ func (v *containerVolumes) fill(ctx context.Context, id string, m MountPoint, im
 		case errors.Is(err, os.ErrNotExist):
 			return "", nil
 		case err == nil && !st.IsDir():
-			return "", invalid("cannot mount volume over existing file, file exists %s", m.Destination)
+			return "", fault.Invalid("cannot mount volume over existing file, file exists %s", m.Destination)
 		}
 		return path, err
 	})

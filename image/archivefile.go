@@ -11,6 +11,7 @@ import (
 	"os"
 	"path"
 
+	"satld/internal/fault"
 	"satld/internal/fstree"
 )
 
@@ -49,7 +50,7 @@ func spool(ctx context.Context, tmp string, archive io.Reader) (*archiveFile, er
 	}
 	if err := a.scan(); err != nil {
 		f.Close()
-		return nil, errInvalid("invalid image archive: %v", err)
+		return nil, fault.Invalid("invalid image archive: %v", err)
 	}
 	return a, nil
 }
@@ -113,7 +114,7 @@ func (a *archiveFile) open(name string) (*io.SectionReader, error) {
 		}
 		at = m.link
 	}
-	return nil, errInvalid("invalid image archive: it has no file %q", name)
+	return nil, fault.Invalid("invalid image archive: it has no file %q", name)
 }
 
 func (a *archiveFile) has(name string) bool {
@@ -128,7 +129,7 @@ func (a *archiveFile) read(name string) ([]byte, error) {
 		return nil, err
 	}
 	if r.Size() > maxConfig {
-		return nil, errInvalid("invalid image archive: %q has %d bytes, more than %d", name, r.Size(), maxConfig)
+		return nil, fault.Invalid("invalid image archive: %q has %d bytes, more than %d", name, r.Size(), maxConfig)
 	}
 	return io.ReadAll(r)
 }

@@ -19,6 +19,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"satld/internal/atomicfile"
+	"satld/internal/fault"
 	"satld/internal/fstree"
 	"satld/internal/keylock"
 	"satld/internal/mounttable"
@@ -71,7 +72,7 @@ func (b *BuildRoots) get(id string) (buildRoot, error) {
 	defer b.mu.Unlock()
 	r, ok := b.records[id]
 	if !ok {
-		return r, errNotFound("no root %s of a build", id)
+		return r, fault.NotFound("no root %s of a build", id)
 	}
 	return r, nil
 }
@@ -112,11 +113,11 @@ func (b *BuildRoots) Keep(id string, layers []string) error {
 
 func (b *BuildRoots) add(id string, r buildRoot) error {
 	if !containerID.MatchString(id) || id == solverName || id == unsyncedName {
-		return errInvalid("invalid ID %q for a root", id)
+		return fault.Invalid("invalid ID %q for a root", id)
 	}
 	defer b.busy.Lock(id)()
 	if _, err := b.get(id); err == nil {
-		return errConflict("root %s of a build exists", id)
+		return fault.Conflict("root %s of a build exists", id)
 	}
 	if _, err := b.Begin(); err != nil {
 		return err
@@ -126,7 +127,7 @@ func (b *BuildRoots) add(id string, r buildRoot) error {
 	err := os.MkdirAll(b.path(id), 0o700)
 	for _, l := range r.Layers {
 		if err == nil && !b.store.layers.has(l) {
-			err = errNotFound("no layer %s", l)
+			err = fault.NotFound("no layer %s", l)
 		}
 	}
 	if err == nil {
@@ -143,7 +144,7 @@ func (b *BuildRoots) add(id string, r buildRoot) error {
 func (b *BuildRoots) Layers(id string) ([]string, error) {
 	r, err := b.get(id)
 	if err == nil && r.damaged {
-		err = errNotFound("root %s of a build is damaged", id)
+		err = fault.NotFound("root %s of a build is damaged", id)
 	}
 	return slices.Clone(r.Layers), err
 }
@@ -162,7 +163,7 @@ func (b *BuildRoots) Mount(ctx context.Context, id string) (root string, release
 	root = filepath.Join(b.path(id), rootName)
 	if r.users == 0 {
 		if r.damaged {
-			return "", nil, errNotFound("root %s of a build is damaged", id)
+			return "", nil, fault.NotFound("root %s of a build is damaged", id)
 		}
 		if err := b.reserve().create(); err != nil {
 			return "", nil, fmt.Errorf("reserving space for the build cache: %w", err)

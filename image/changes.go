@@ -15,6 +15,8 @@ import (
 	"github.com/moby/buildkit/frontend/dockerfile/parser"
 	"github.com/moby/buildkit/frontend/dockerfile/shell"
 	"github.com/moby/sys/signal"
+
+	"satld/internal/fault"
 )
 
 var errNUL = errors.New("the changes contain a NUL character")
@@ -28,16 +30,16 @@ func ApplyChanges(c *v1.Config, changes []string) error {
 	}
 	text := strings.Join(changes, "\n")
 	if strings.ContainsRune(text, 0) {
-		return asInvalid(errNUL)
+		return fault.AsInvalid(errNUL)
 	}
 	file, err := parser.Parse(strings.NewReader(text))
 	if err != nil {
-		return asInvalid(err)
+		return fault.AsInvalid(err)
 	}
 	lex := shell.NewLex(file.EscapeToken)
 	for _, node := range file.AST.Children {
 		if err := applyChange(c, node, lex); err != nil {
-			return asInvalid(fmt.Errorf("change %q: %w", node.Original, err))
+			return fault.AsInvalid(fmt.Errorf("change %q: %w", node.Original, err))
 		}
 	}
 	return nil

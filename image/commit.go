@@ -13,6 +13,7 @@ import (
 
 	v1 "github.com/google/go-containerregistry/pkg/v1"
 
+	"satld/internal/fault"
 	"satld/internal/fstree"
 )
 
@@ -31,7 +32,7 @@ type Commit struct {
 func (s *Store) Changes(ctx context.Context, containerID string) ([]fstree.Change, error) {
 	c, ok := s.containers.get(containerID)
 	if !ok {
-		return nil, errNotFound("container %s has no root", containerID)
+		return nil, fault.NotFound("container %s has no root", containerID)
 	}
 	diff, err := fstree.Compare(ctx, s.containers.changes(containerID, c), dirsOf(s.layers.trees(c.Layers)))
 	if err != nil {
@@ -54,7 +55,7 @@ func (s *Store) Commit(ctx context.Context, containerID string, commit Commit) (
 	}
 	c, ok := s.containers.get(containerID)
 	if !ok {
-		return Image{}, errNotFound("container %s has no root", containerID)
+		return Image{}, fault.NotFound("container %s has no root", containerID)
 	}
 	s.layers.hold(c.Layers)
 	defer s.release(c.Layers)

@@ -9,6 +9,8 @@ import (
 	"slices"
 
 	v1 "github.com/google/go-containerregistry/pkg/v1"
+
+	"satld/internal/fault"
 )
 
 // config is an image's config, which identifies the image and lists its layers.
@@ -27,15 +29,15 @@ const maxConfig = 8 << 20
 func parseConfig(raw []byte, id string) (config, error) {
 	digest := digestOf(raw)
 	if id != "" && id != digest {
-		return config{}, errInvalid("invalid image config: its digest is %s, expected %s", digest, id)
+		return config{}, fault.Invalid("invalid image config: its digest is %s, expected %s", digest, id)
 	}
 	parsed, err := v1.ParseConfigFile(bytes.NewReader(raw))
 	if err != nil {
-		return config{}, errInvalid("invalid image config: %v", err)
+		return config{}, fault.Invalid("invalid image config: %v", err)
 	}
 	for _, l := range parsed.RootFS.DiffIDs {
 		if !isID(l.String()) { // becomes the name of a directory
-			return config{}, errInvalid("invalid image config: layer %q is not a SHA-256 digest", l)
+			return config{}, fault.Invalid("invalid image config: layer %q is not a SHA-256 digest", l)
 		}
 	}
 	parsed.History = historyOf(parsed)

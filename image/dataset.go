@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"satld/internal/command"
+	"satld/internal/fault"
 	"satld/internal/zfs"
 )
 
@@ -64,7 +65,7 @@ func (d datasets) snapshot(ctx context.Context, name string) error {
 func (d datasets) used(ctx context.Context, name string) (int64, error) {
 	found, ok, err := d.One(ctx, name)
 	if err == nil && !ok {
-		err = errNotFound("dataset %s does not exist", name)
+		err = fault.NotFound("dataset %s does not exist", name)
 	}
 	return found.Used, err
 }

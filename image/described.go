@@ -12,6 +12,8 @@ import (
 	v1 "github.com/google/go-containerregistry/pkg/v1"
 	"github.com/google/go-containerregistry/pkg/v1/types"
 	ocispec "github.com/opencontainers/image-spec/specs-go/v1"
+
+	"satld/internal/fault"
 )
 
 // described is an image as its archive describes it.
@@ -48,7 +50,7 @@ func (a *archiveFile) images(wanted []ocispec.Platform) (images []described, err
 		}
 	}
 	if len(images) == 0 {
-		return nil, errNotFound("the archive has no image for %s", describe(wanted))
+		return nil, fault.NotFound("the archive has no image for %s", describe(wanted))
 	}
 	return images, nil
 }
@@ -63,7 +65,7 @@ func (a *archiveFile) describedImages(preferred []ocispec.Platform) ([]described
 	case a.has("index.json"):
 		return a.ociImages(preferred)
 	}
-	return nil, errInvalid("invalid image archive: it has neither manifest.json (docker save) nor index.json (OCI image layout)")
+	return nil, fault.Invalid("invalid image archive: it has neither manifest.json (docker save) nor index.json (OCI image layout)")
 }
 
 func (a *archiveFile) config(d described) (config, error) {
@@ -84,7 +86,7 @@ func (a *archiveFile) image(d described) (namedImage, error) {
 		return namedImage{}, err
 	}
 	if n := len(c.layerIDs()); n != len(d.layers) {
-		return namedImage{}, errInvalid("invalid image archive: the image has %d layers, the archive names %d", n, len(d.layers))
+		return namedImage{}, fault.Invalid("invalid image archive: the image has %d layers, the archive names %d", n, len(d.layers))
 	}
 	img := namedImage{config: c}
 	for _, tag := range d.tags {
@@ -120,7 +122,7 @@ func (a *archiveFile) dockerImages() ([]described, error) {
 		images = append(images, described{config: m.Config, tags: m.RepoTags, layers: m.Layers})
 	}
 	if len(images) == 0 {
-		return nil, errInvalid("invalid image archive: manifest.json names no image")
+		return nil, fault.Invalid("invalid image archive: manifest.json names no image")
 	}
 	return images, nil
 }
@@ -155,7 +157,7 @@ func (a *archiveFile) ociImages(preferred []ocispec.Platform) ([]described, erro
 		images = append(images, d)
 	}
 	if len(images) == 0 {
-		return nil, errInvalid("invalid image archive: index.json names no image")
+		return nil, fault.Invalid("invalid image archive: index.json names no image")
 	}
 	return images, nil
 }
@@ -186,7 +188,7 @@ func (a *archiveFile) ociImage(desc v1.Descriptor, preferred []ocispec.Platform,
 		}
 		chosen, ok := choose(index.Manifests, preferred)
 		if !ok || depth == maxIndexDepth {
-			return described{}, errInvalid("invalid image archive: it has no image for %s", describe(preferred))
+			return described{}, fault.Invalid("invalid image archive: it has no image for %s", describe(preferred))
 		}
 		return a.ociImage(chosen, preferred, depth+1)
 	}
@@ -210,7 +212,7 @@ func (a *archiveFile) blob(h v1.Hash) ([]byte, error) {
 		return nil, err
 	}
 	if digestOf(data) != h.String() {
-		return nil, errInvalid("invalid image archive: the content of %s is %s", blobPath(h), digestOf(data))
+		return nil, fault.Invalid("invalid image archive: the content of %s is %s", blobPath(h), digestOf(data))
 	}
 	return data, nil
 }
@@ -226,7 +228,7 @@ func isIndex(t types.MediaType, data []byte) bool {
 func parseManifest[T any](data []byte) (T, error) {
 	var m T
 	if err := json.Unmarshal(data, &m); err != nil {
-		return m, errInvalid("invalid image archive: %v", err)
+		return m, fault.Invalid("invalid image archive: %v", err)
 	}
 	return m, nil
 }

@@ -11,6 +11,8 @@ import (
 	"time"
 
 	v1 "github.com/google/go-containerregistry/pkg/v1"
+
+	"satld/internal/fault"
 )
 
 // Import creates an image from an archive of a root file system, as `docker import`
@@ -68,7 +70,7 @@ func (s *Store) Import(ctx context.Context, archive io.Reader, ref, platform, me
 // mistake.
 func truncatedIsInvalid(err error) error {
 	if errors.Is(err, io.ErrUnexpectedEOF) {
-		return asInvalid(err)
+		return fault.AsInvalid(err)
 	}
 	return err
 }
@@ -92,7 +94,7 @@ func (s *Store) AddBuilt(raw []byte, names []string) (Image, error) {
 	defer s.release(cfg.layerIDs())
 	for _, l := range cfg.layerIDs() {
 		if !s.layers.has(l) {
-			return Image{}, errNotFound("adding image: no layer %s", l)
+			return Image{}, fault.NotFound("adding image: no layer %s", l)
 		}
 	}
 	if err := s.images.add([]namedImage{{config: cfg, tags: tags}}); err != nil {

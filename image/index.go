@@ -11,6 +11,8 @@ import (
 	"strings"
 
 	"github.com/distribution/reference"
+
+	"satld/internal/fault"
 )
 
 // index lists the images and their names. It is immutable: methods that change
@@ -167,7 +169,7 @@ func (x index) find(ref string) (id, name string, err error) {
 		if x.Images[id] {
 			return id, "", nil
 		}
-		return "", "", errNotFound("No such image: %s", ref)
+		return "", "", fault.NotFound("No such image: %s", ref)
 	}
 	shown := ref
 	named, nameErr := parseName(ref)
@@ -195,13 +197,13 @@ func (x index) find(ref string) (id, name string, err error) {
 			return found[0], "", nil
 		}
 		if len(found) > 1 {
-			return "", "", errInvalid("image ID prefix %q is ambiguous: %d images begin with it", ref, len(found))
+			return "", "", fault.Invalid("image ID prefix %q is ambiguous: %d images begin with it", ref, len(found))
 		}
 	}
 	if nameErr != nil {
 		return "", "", nameErr
 	}
-	return "", "", errNotFound("No such image: %s", shown)
+	return "", "", fault.NotFound("No such image: %s", shown)
 }
 
 // remove implements the rules of `docker rmi`, with Docker's messages. users are
@@ -225,13 +227,13 @@ func (x index) remove(ref string, force bool, users []user) (next index, untagge
 			return x, nil, nil, conflict
 		}
 		if len(tags)+len(digests) > 0 && !oneRepository(tags, digests) && !force {
-			return x, nil, nil, errConflict("conflict: unable to delete %s (must be forced) - image is referenced in multiple repositories", shortID(id))
+			return x, nil, nil, fault.Conflict("conflict: unable to delete %s (must be forced) - image is referenced in multiple repositories", shortID(id))
 		}
 		return x.drop(id), familiars(append(tags, digests...)), []string{id}, nil
 	}
 
 	if !force && oneRepository(tags, digests) && len(users) > 0 {
-		return x, nil, nil, errConflict("conflict: unable to remove repository reference %q (must force) - container %s is using its referenced image %s",
+		return x, nil, nil, fault.Conflict("conflict: unable to remove repository reference %q (must force) - container %s is using its referenced image %s",
 			ref, shortID(users[0].container), shortID(id))
 	}
 	next, untagged = x.unname(name), []string{name}
@@ -255,11 +257,11 @@ func (x index) remove(ref string, force bool, users []user) (next index, untagge
 func deleteConflict(id string, force bool, users []user) error {
 	for _, u := range users {
 		if u.mounted {
-			return errConflict("conflict: unable to delete %s (cannot be forced) - image is being used by running container %s", shortID(id), shortID(u.container))
+			return fault.Conflict("conflict: unable to delete %s (cannot be forced) - image is being used by running container %s", shortID(id), shortID(u.container))
 		}
 	}
 	if len(users) > 0 && !force {
-		return errConflict("conflict: unable to delete %s (must be forced) - image is being used by stopped container %s", shortID(id), shortID(users[0].container))
+		return fault.Conflict("conflict: unable to delete %s (must be forced) - image is being used by stopped container %s", shortID(id), shortID(users[0].container))
 	}
 	return nil
 }

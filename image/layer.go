@@ -22,6 +22,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"satld/internal/atomicfile"
+	"satld/internal/fault"
 	"satld/internal/fstree"
 )
 
@@ -83,7 +84,7 @@ func describeLayer(ctx context.Context, dir, want string, format fstree.Format, 
 	}
 	l := layer{DiffID: "sha256:" + hex.EncodeToString(sum), Size: size, Format: format}
 	if want != "" && want != l.DiffID {
-		return layer{}, errInvalid("invalid layer: its digest is %s, the image names %s", l.DiffID, want)
+		return layer{}, fault.Invalid("invalid layer: its digest is %s, the image names %s", l.DiffID, want)
 	}
 	if err := l.write(dir); err != nil {
 		return layer{}, fmt.Errorf("unpacking layer: %w", err)

@@ -8,6 +8,8 @@ import (
 	"io"
 
 	"github.com/containerd/platforms"
+
+	"satld/internal/fault"
 )
 
 // Load reads a `docker save` or OCI archive. It loads all images in it or, after
@@ -22,7 +24,7 @@ func (s *Store) Load(ctx context.Context, archive io.Reader, progress Progress) 
 func (s *Store) LoadPlatforms(ctx context.Context, archive io.Reader, chosen []string, progress Progress) ([]Image, error) {
 	wanted, err := platforms.ParseAll(chosen)
 	if err != nil {
-		return nil, errInvalid("%v", err)
+		return nil, fault.Invalid("%v", err)
 	}
 	a, err := spool(ctx, s.tmp, archive)
 	if err != nil {

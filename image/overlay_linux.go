@@ -18,6 +18,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"satld/internal/atomicfile"
+	"satld/internal/fault"
 	"satld/internal/fstree"
 	"satld/internal/loop"
 	"satld/internal/mounttable"
@@ -124,7 +125,7 @@ func (o overlay) mount(_ context.Context, dir string, layers []tree) error {
 	}
 	const volatile = ",volatile"
 	if len(options+volatile) >= os.Getpagesize() {
-		return errInvalid("the image has %d layers, more than an overlay mount can name", len(layers))
+		return fault.Invalid("the image has %d layers, more than an overlay mount can name", len(layers))
 	}
 	if o.volatile {
 		// An earlier volatile mount has left a mark with which the kernel refuses another.

@@ -11,6 +11,7 @@ import (
 	v1 "github.com/google/go-containerregistry/pkg/v1"
 	ocispec "github.com/opencontainers/image-spec/specs-go/v1"
 
+	"satld/internal/fault"
 	"satld/internal/platform"
 )
 
@@ -32,10 +33,10 @@ func ParsePlatform(name string) ([]ocispec.Platform, error) {
 	}
 	want, err := platforms.Parse(name)
 	if err != nil {
-		return nil, errInvalid("invalid platform %q: %v", name, err)
+		return nil, fault.Invalid("invalid platform %q: %v", name, err)
 	}
 	if !slices.ContainsFunc(Platforms(), func(own ocispec.Platform) bool { return matches(own, want) }) {
-		return nil, errNotSupported("images for %s are not supported: this node runs %s", platforms.Format(want), describe(Platforms()))
+		return nil, fault.NotSupported("images for %s are not supported: this node runs %s", platforms.Format(want), describe(Platforms()))
 	}
 	return []ocispec.Platform{want}, nil
 }
@@ -96,10 +97,10 @@ func checkPlatform(c v1.ConfigFile, ref, name string) error {
 	}
 	want, err := platforms.Parse(name)
 	if err != nil {
-		return errInvalid("invalid platform %q: %v", name, err)
+		return fault.Invalid("invalid platform %q: %v", name, err)
 	}
 	if have := platformOf(c); !matches(want, have) {
-		return errNotFound("image with reference %s was found but its platform (%s) does not match the specified platform (%s)",
+		return fault.NotFound("image with reference %s was found but its platform (%s) does not match the specified platform (%s)",
 			ref, platforms.Format(have), platforms.Format(want))
 	}
 	return nil
@@ -111,5 +112,5 @@ func runsHere(c v1.ConfigFile) error {
 	if c.OS == "" || slices.ContainsFunc(Platforms(), func(own ocispec.Platform) bool { return own.OS == c.OS }) {
 		return nil
 	}
-	return errInvalid("cannot load %s image on %s", c.OS, platform.OS)
+	return fault.Invalid("cannot load %s image on %s", c.OS, platform.OS)
 }

@@ -16,6 +16,7 @@ import (
 	"golang.org/x/sync/errgroup"
 	"golang.org/x/sys/unix"
 
+	"satld/internal/fault"
 	"satld/internal/loop"
 )
 
@@ -82,7 +83,7 @@ func platformImage(ctx context.Context, named reference.Named, desc *remote.Desc
 	if !desc.MediaType.IsIndex() {
 		img, err := desc.Image()
 		if err != nil {
-			return nil, asInvalid(fmt.Errorf("pulling %s: %w", reference.FamiliarString(named), err))
+			return nil, fault.AsInvalid(fmt.Errorf("pulling %s: %w", reference.FamiliarString(named), err))
 		}
 		return img, nil
 	}
@@ -92,7 +93,7 @@ func platformImage(ctx context.Context, named reference.Named, desc *remote.Desc
 	}
 	chosen, ok := choose(list.Manifests, wanted)
 	if !ok {
-		return nil, errNotFound("no matching manifest for %s in the manifest list entries of %s", describe(wanted), reference.FamiliarString(named))
+		return nil, fault.NotFound("no matching manifest for %s in the manifest list entries of %s", describe(wanted), reference.FamiliarString(named))
 	}
 	index, err := desc.ImageIndex()
 	if err != nil {
@@ -128,7 +129,7 @@ func fetchConfig(ctx context.Context, named reference.Named, img v1.Image) (conf
 		return config{}, nil, registryError(ctx, named, err)
 	}
 	if n := len(c.layerIDs()); n != len(manifest.Layers) {
-		return config{}, nil, errInvalid("invalid image %s: its config has %d layers, its manifest %d", reference.FamiliarString(named), n, len(manifest.Layers))
+		return config{}, nil, fault.Invalid("invalid image %s: its config has %d layers, its manifest %d", reference.FamiliarString(named), n, len(manifest.Layers))
 	}
 	return c, manifest.Layers, nil
 }

@@ -8,6 +8,8 @@ import (
 
 	"github.com/distribution/reference"
 	v1 "github.com/google/go-containerregistry/pkg/v1"
+
+	"satld/internal/fault"
 )
 
 // parseName normalises a name as Docker does: it adds docker.io, library/ and
@@ -16,7 +18,7 @@ import (
 func parseName(s string) (reference.Named, error) {
 	named, err := reference.ParseNormalizedNamed(s)
 	if err != nil {
-		return nil, errInvalid("invalid reference %q: %v", s, err)
+		return nil, fault.Invalid("invalid reference %q: %v", s, err)
 	}
 	if digested, ok := named.(reference.Canonical); ok {
 		return reference.WithDigest(reference.TrimNamed(named), digested.Digest())
@@ -28,7 +30,7 @@ func parseName(s string) (reference.Named, error) {
 // look like an image ID.
 func parseTag(s string) (reference.NamedTagged, error) {
 	if isID(s) {
-		return nil, errInvalid("invalid reference %q: an image ID cannot be a name", s)
+		return nil, fault.Invalid("invalid reference %q: an image ID cannot be a name", s)
 	}
 	named, err := parseName(s)
 	if err != nil {
@@ -36,10 +38,10 @@ func parseTag(s string) (reference.NamedTagged, error) {
 	}
 	tagged, ok := named.(reference.NamedTagged)
 	if !ok {
-		return nil, errInvalid("refusing to create a tag with a digest reference: %s", s)
+		return nil, fault.Invalid("refusing to create a tag with a digest reference: %s", s)
 	}
 	if reference.FamiliarName(named) == "sha256" {
-		return nil, errInvalid("refusing to create an ambiguous tag using digest algorithm as name")
+		return nil, fault.Invalid("refusing to create an ambiguous tag using digest algorithm as name")
 	}
 	return tagged, nil
 }

@@ -19,6 +19,8 @@ import (
 	v1 "github.com/google/go-containerregistry/pkg/v1"
 	"github.com/google/go-containerregistry/pkg/v1/remote"
 	"github.com/google/go-containerregistry/pkg/v1/remote/transport"
+
+	"satld/internal/fault"
 )
 
 // remoteRef converts a normalised name to the registry library's type.
@@ -29,7 +31,7 @@ func remoteRef(named reference.Named) (name.Reference, error) {
 	}
 	registry, err := name.NewRegistry(reference.Domain(named), opts...)
 	if err != nil {
-		return nil, errInvalid("invalid reference %q: %v", reference.FamiliarString(named), err)
+		return nil, fault.Invalid("invalid reference %q: %v", reference.FamiliarString(named), err)
 	}
 	// name.ParseReference would refuse repositories of one letter.
 	repo := registry.Repo(reference.Path(named))
@@ -105,7 +107,7 @@ func (r registries) platforms(ctx context.Context, named reference.Named, auth A
 func manifestList(named reference.Named, desc *remote.Descriptor) (v1.IndexManifest, error) {
 	var list v1.IndexManifest
 	if err := json.Unmarshal(desc.Manifest, &list); err != nil {
-		return list, errInvalid("invalid manifest list of %s: %v", reference.FamiliarString(named), err)
+		return list, fault.Invalid("invalid manifest list of %s: %v", reference.FamiliarString(named), err)
 	}
 	return list, nil
 }
@@ -123,7 +125,7 @@ func registryError(ctx context.Context, named reference.Named, err error) error 
 	case errors.As(err, &answer):
 		return answerError(named, answer)
 	case errors.As(err, &network), errors.As(err, &request), errors.Is(err, errStalled), errors.Is(err, io.ErrUnexpectedEOF):
-		return asUnavailable(err)
+		return fault.AsUnavailable(err)
 	}
 	return fmt.Errorf("%s: %w", reference.FamiliarString(named), err)
 }
@@ -141,20 +143,20 @@ func answerError(named reference.Named, answer *transport.Error) error {
 	repo, full := reference.FamiliarName(named), reference.FamiliarString(named)
 	switch {
 	case code == transport.ManifestUnknownErrorCode:
-		return errNotFound("manifest for %s not found: %s", full, said)
+		return fault.NotFound("manifest for %s not found: %s", full, said)
 	case code == transport.NameUnknownErrorCode:
-		return errNotFound("repository %s not found: %s", repo, said)
+		return fault.NotFound("repository %s not found: %s", repo, said)
 	case code == transport.DeniedErrorCode, answer.StatusCode == http.StatusForbidden:
-		return errNotFound("pull access denied for %s, repository does not exist or may require 'docker login': %s", repo, said)
+		return fault.NotFound("pull access denied for %s, repository does not exist or may require 'docker login': %s", repo, said)
 	case code == transport.UnauthorizedErrorCode, answer.StatusCode == http.StatusUnauthorized:
 		if code == "" {
 			said = "unauthorized: authentication required"
 		}
 		return errUnauthenticated("%s: %s", full, said)
 	case answer.StatusCode == http.StatusNotFound:
-		return errNotFound("manifest for %s not found: manifest unknown: %s", full, said)
+		return fault.NotFound("manifest for %s not found: manifest unknown: %s", full, said)
 	case answer.StatusCode >= 500 || answer.StatusCode == http.StatusTooManyRequests:
-		return asUnavailable(fmt.Errorf("%s: %s", full, said))
+		return fault.AsUnavailable(fmt.Errorf("%s: %s", full, said))
 	}
 	return fmt.Errorf("%s: %w", full, answer)
 }

@@ -19,6 +19,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"satld/internal/atomicfile"
+	"satld/internal/fault"
 	"satld/internal/fstree"
 	"satld/internal/keylock"
 )
@@ -156,7 +157,7 @@ func (r *containerRoots) makerOf(c container) rootMaker {
 // mount mounts the root of a container and creates it if necessary.
 func (r *containerRoots) mount(ctx context.Context, imageID, id string) (root string, err error) {
 	if !containerID.MatchString(id) {
-		return "", errInvalid("invalid container ID %q", id)
+		return "", fault.Invalid("invalid container ID %q", id)
 	}
 	unlock, err := r.busy.LockContext(ctx, id)
 	if err != nil {
@@ -199,7 +200,7 @@ func (r *containerRoots) mount(ctx context.Context, imageID, id string) (root st
 // image.
 func (r *containerRoots) checkRecord(id string, c container, imageID string) error {
 	if c.Image != imageID {
-		return errConflict("the root of container %s belongs to image %s, not %s", id, shortID(c.Image), shortID(imageID))
+		return fault.Conflict("the root of container %s belongs to image %s, not %s", id, shortID(c.Image), shortID(imageID))
 	}
 	if r.makerOf(c).kind() != c.Kind {
 		return errdefs.ErrFailedPrecondition.WithMessage(fmt.Sprintf("container %s has a root of kind %q, which this host no longer supports", id, c.Kind))
@@ -211,7 +212,7 @@ func (r *containerRoots) checkRecord(id string, c container, imageID string) err
 // the root's layers must then be those of the image.
 func (r *containerRoots) claim(id string, old container, imageID string) (container, error) {
 	if !isID(imageID) {
-		return container{}, errNotFound("No such image: %s", imageID)
+		return container{}, fault.NotFound("No such image: %s", imageID)
 	}
 	images, err := r.images.hold(imageID)
 	if err != nil {
@@ -221,7 +222,7 @@ func (r *containerRoots) claim(id string, old container, imageID string) (contai
 	defer r.layers.release(layers) // the record holds them by then
 	isSame := func(t tree, id string) bool { return t.diffID == id }
 	if len(old.Layers) > 0 && !slices.EqualFunc(r.layers.trees(layers), old.Layers, isSame) {
-		return container{}, errConflict("the root of container %s has other layers than image %s", id, shortID(imageID))
+		return container{}, fault.Conflict("the root of container %s has other layers than image %s", id, shortID(imageID))
 	}
 	c := container{Image: imageID, Layers: layers, Kind: r.maker.kind(), mounted: old.mounted}
 	r.set(id, c)
@@ -305,7 +306,7 @@ func (r *containerRoots) discard(ctx context.Context, id string) error {
 func (r *containerRoots) usage(ctx context.Context, id string) (int64, error) {
 	c, ok := r.get(id)
 	if !ok {
-		return 0, errNotFound("container %s has no root", id)
+		return 0, fault.NotFound("container %s has no root", id)
 	}
 	n, err := r.makerOf(c).usage(ctx, r.path(id), r.layers.trees(c.Layers))
 	if err != nil {

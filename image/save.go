@@ -9,6 +9,8 @@ import (
 	"fmt"
 	"io"
 	"time"
+
+	"satld/internal/fault"
 )
 
 // Save writes the named images as a `docker save` archive: the config and layers of
@@ -16,7 +18,7 @@ import (
 // was asked for by name carries that name, and one asked for by ID none.
 func (s *Store) Save(ctx context.Context, refs []string, w io.Writer) error {
 	if len(refs) == 0 {
-		return errInvalid("saving images: no image was named")
+		return fault.Invalid("saving images: no image was named")
 	}
 	images, err := s.images.hold(refs...)
 	if err != nil {

@@ -15,6 +15,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"satld/internal/command"
+	"satld/internal/fault"
 	"satld/internal/fstree"
 	"satld/internal/mounttable"
 )
@@ -73,7 +74,7 @@ const fileMode = 0o600
 // ErrConflict until it is closed.
 func Open(c Config) (*Store, error) {
 	if c.StateDir == "" {
-		return nil, errInvalid("opening image store: no state directory given")
+		return nil, fault.Invalid("opening image store: no state directory given")
 	}
 	state, err := filepath.Abs(c.StateDir)
 	if err != nil {
@@ -133,7 +134,7 @@ func lockFile(path string) (*os.File, error) {
 	if err := unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB); err != nil {
 		f.Close()
 		if errors.Is(err, unix.EWOULDBLOCK) {
-			return nil, errConflict("image store %s is in use by another process", filepath.Dir(path))
+			return nil, fault.Conflict("image store %s is in use by another process", filepath.Dir(path))
 		}
 		return nil, fmt.Errorf("locking %s: %w", path, err)
 	}

@@ -16,6 +16,7 @@ import (
 	"github.com/distribution/reference"
 	"github.com/klauspost/compress/zstd"
 
+	"satld/internal/fault"
 	"satld/internal/fstree"
 )
 
@@ -55,7 +56,7 @@ func (s *Store) Send(ctx context.Context, ref string, layers []string, w io.Writ
 	})
 	for _, id := range layers {
 		if err == nil && !slices.Contains(img.layerIDs(), id) {
-			err = errInvalid("image %s has no layer %s", img.id, id)
+			err = fault.Invalid("image %s has no layer %s", img.id, id)
 		}
 		if err == nil {
 			err = sendPart(w, id, func(w io.Writer) error { return writeLayer(s.layers.path(id), &counter{ctx: ctx, w: w}) })
@@ -95,7 +96,7 @@ func (s *Store) Receive(ctx context.Context, ref, id string, r io.Reader) (Image
 	}
 	digested, ok := named.(reference.Canonical)
 	if !ok {
-		return Image{}, errInvalid("receiving image %s: its name has no digest", ref)
+		return Image{}, fault.Invalid("receiving image %s: its name has no digest", ref)
 	}
 	c, err := s.receive(ctx, id, digested.Digest().String(), bufio.NewReaderSize(r, 64<<10))
 	if err != nil {
@@ -126,7 +127,7 @@ func (s *Store) receive(ctx context.Context, id, digest string, r *bufio.Reader)
 		return c, err
 	}
 	if have := (Image{Config: c.parsed}); digest != id && !have.Native() { // the registry may have another one for this node
-		return c, errInvalid("the image is for %s, and this node runs %s", platforms.Format(have.Platform()), describe(Platforms()))
+		return c, fault.Invalid("the image is for %s, and this node runs %s", platforms.Format(have.Platform()), describe(Platforms()))
 	}
 	layers := c.layerIDs()
 	s.layers.hold(layers)
@@ -144,7 +145,7 @@ func (s *Store) receive(ctx context.Context, id, digest string, r *bufio.Reader)
 			return c, err
 		}
 		if !slices.Contains(layers, id) {
-			return c, errInvalid("the image has no layer %s", id)
+			return c, fault.Invalid("the image has no layer %s", id)
 		}
 		if _, err := s.layers.ensure(ctx, id, func(context.Context) (io.ReadCloser, error) { return io.NopCloser(part), nil }); err != nil {
 			return c, fmt.Errorf("layer %s: %w", id, err)
@@ -156,7 +157,7 @@ func (s *Store) receive(ctx context.Context, id, digest string, r *bufio.Reader)
 	}
 	for _, id := range layers {
 		if !s.layers.has(id) {
-			return c, asUnavailable(fmt.Errorf("layer %s was deleted meanwhile", id))
+			return c, fault.AsUnavailable(fmt.Errorf("layer %s was deleted meanwhile", id))
 		}
 	}
 	return c, nil
@@ -179,7 +180,7 @@ func nextPart(r *bufio.Reader) (digest string, p part, err error) {
 	}
 	digest = strings.TrimSuffix(string(line), "\n")
 	if !isID(digest) {
-		return "", part{}, errInvalid("invalid digest %q", digest)
+		return "", part{}, fault.Invalid("invalid digest %q", digest)
 	}
 	return digest, part{httputil.NewChunkedReader(r), r}, nil
 }
@@ -205,7 +206,7 @@ func readConfig(ctx context.Context, p part) ([]byte, error) {
 		return nil, archiveFault(err)
 	}
 	if len(raw) > maxConfig {
-		return nil, errInvalid("invalid image config: it has more than %d bytes", maxConfig)
+		return nil, fault.Invalid("invalid image config: it has more than %d bytes", maxConfig)
 	}
 	return raw, p.end()
 }

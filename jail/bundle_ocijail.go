@@ -11,6 +11,7 @@ import (
 
 	specs "github.com/opencontainers/runtime-spec/specs-go"
 
+	"satld/internal/fault"
 	"satld/jail/seccomp"
 )
 
@@ -76,14 +77,14 @@ func checkJailSupports(spec Spec) error {
 	}
 	for key := range spec.Annotations {
 		if strings.HasPrefix(key, "org.freebsd.") {
-			return invalid("annotation %s is not allowed; set the parameters of a jail with labels %s*", key, paramLabel)
+			return fault.Invalid("annotation %s is not allowed; set the parameters of a jail with labels %s*", key, paramLabel)
 		}
 	}
 	switch spec.OS {
 	case "", "freebsd", "linux":
 		return nil
 	default:
-		return unsupported("images for %s are not supported: FreeBSD runs images for FreeBSD and Linux", spec.OS)
+		return fault.NotSupported("images for %s are not supported: FreeBSD runs images for FreeBSD and Linux", spec.OS)
 	}
 }
 
@@ -130,12 +131,12 @@ func jailMount(m Mount) (specs.Mount, error) {
 		case "exec", "noexec", "suid", "nosuid", "noatime", "atime":
 		case "size", "mode", "uid", "gid":
 			if !tmpfs || name == "size" && strings.HasSuffix(value, "%") {
-				return out, unsupported("mount option %s of %s: not supported on FreeBSD", opt, m.Target)
+				return out, fault.NotSupported("mount option %s of %s: not supported on FreeBSD", opt, m.Target)
 			}
 		case "nr_inodes":
 			name, opt = "inodes", "inodes="+value
 		default:
-			return out, unsupported("mount option %s of %s: not supported on FreeBSD", opt, m.Target)
+			return out, fault.NotSupported("mount option %s of %s: not supported on FreeBSD", opt, m.Target)
 		}
 		has[name] = true
 		// exec and suid are the default on FreeBSD. They only override Docker's

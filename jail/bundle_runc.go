@@ -11,6 +11,7 @@ import (
 
 	specs "github.com/opencontainers/runtime-spec/specs-go"
 
+	"satld/internal/fault"
 	"satld/jail/seccomp"
 )
 
@@ -44,10 +45,10 @@ const initInside = "/dev/satl-init"
 // config implements driver. The defaults are Docker's (package oci of docker/docker).
 func (r runc) config(spec Spec, who identity) (*specs.Spec, error) {
 	if spec.OS != "" && spec.OS != "linux" {
-		return nil, unsupported("images for %s are not supported: Linux runs only images for Linux", spec.OS)
+		return nil, fault.NotSupported("images for %s are not supported: Linux runs only images for Linux", spec.OS)
 	}
 	if len(spec.JailParams) > 0 {
-		return nil, unsupported("labels %s*: only supported on FreeBSD, where containers are jails", paramLabel)
+		return nil, fault.NotSupported("labels %s*: only supported on FreeBSD, where containers are jails", paramLabel)
 	}
 	caps, err := capabilities(spec.CapAdd, spec.CapDrop, spec.Privileged, r.host.capBounding)
 	if err != nil {
@@ -76,7 +77,7 @@ func (r runc) config(spec Spec, who identity) (*specs.Spec, error) {
 	mounts := r.mounts(spec)
 	if spec.Init {
 		if r.initPath == "" {
-			return nil, unsupported("cannot run an init process: satl-init is not installed beside satld")
+			return nil, fault.NotSupported("cannot run an init process: satl-init is not installed beside satld")
 		}
 		args = append([]string{initInside, "--"}, args...)
 		mounts = append(mounts, specs.Mount{
@@ -136,11 +137,11 @@ func (r runc) seccomp(spec Spec, bundle *specs.Spec) (*specs.LinuxSeccomp, error
 	case spec.Seccomp == seccomp.Unconfined, spec.Seccomp == "" && (spec.Privileged || r.host.noSeccomp != ""):
 		return nil, nil
 	case r.host.noSeccomp != "":
-		return nil, unsupported("cannot apply the seccomp profile: %s", r.host.noSeccomp)
+		return nil, fault.NotSupported("cannot apply the seccomp profile: %s", r.host.noSeccomp)
 	}
 	filter, err := r.host.seccomp(spec.Seccomp, bundle)
 	if err != nil {
-		return nil, invalid("%v", err)
+		return nil, fault.Invalid("%v", err)
 	}
 	return filter, nil
 }
@@ -175,7 +176,7 @@ func rlimits(ulimits []Ulimit) ([]specs.POSIXRlimit, error) {
 			return nil, err
 		}
 		if u.Soft > u.Hard {
-			return nil, invalid("ulimit %s: the soft limit %d is above the hard limit %d", name, u.Soft, u.Hard)
+			return nil, fault.Invalid("ulimit %s: the soft limit %d is above the hard limit %d", name, u.Soft, u.Hard)
 		}
 		out = append(out, specs.POSIXRlimit{Type: "RLIMIT_" + strings.ToUpper(name), Soft: u.Soft, Hard: u.Hard})
 	}
@@ -185,7 +186,7 @@ func rlimits(ulimits []Ulimit) ([]specs.POSIXRlimit, error) {
 // CheckUlimit returns an error unless there is a ulimit with this name.
 func CheckUlimit(name string) error {
 	if _, ok := rlimitNumbers[strings.ToLower(name)]; !ok {
-		return invalid("invalid ulimit type: %s", name)
+		return fault.Invalid("invalid ulimit type: %s", name)
 	}
 	return nil
 }

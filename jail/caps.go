@@ -5,6 +5,8 @@ package jail
 import (
 	"slices"
 	"strings"
+
+	"satld/internal/fault"
 )
 
 // capNames has Linux's capabilities, indexed by their numbers (capabilities(7)).
@@ -48,7 +50,7 @@ func capabilities(add, drop []string, privileged bool, held uint64) ([]string, e
 		if held&(1<<bit) != 0 {
 			set = append(set, name)
 		} else if slices.Contains(adds, name) {
-			return nil, invalid("cannot add capability %s: the daemon lacks it", name)
+			return nil, fault.Invalid("cannot add capability %s: the daemon lacks it", name)
 		}
 	}
 	return set, nil
@@ -57,10 +59,10 @@ func capabilities(add, drop []string, privileged bool, held uint64) ([]string, e
 // CheckCapabilities returns an error for unknown capabilities, with Docker's text.
 func CheckCapabilities(add, drop []string) error {
 	if _, _, err := parseCaps(add); err != nil {
-		return invalid("invalid CapAdd: %v", err)
+		return fault.Invalid("invalid CapAdd: %v", err)
 	}
 	if _, _, err := parseCaps(drop); err != nil {
-		return invalid("invalid CapDrop: %v", err)
+		return fault.Invalid("invalid CapDrop: %v", err)
 	}
 	return nil
 }
@@ -76,7 +78,7 @@ func parseCaps(names []string) (caps []string, all bool, err error) {
 			name = "CAP_" + name
 		}
 		if !slices.Contains(capNames, name) {
-			return nil, false, invalid("unknown capability: %q", name)
+			return nil, false, fault.Invalid("unknown capability: %q", name)
 		}
 		caps = append(caps, name)
 	}

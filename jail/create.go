@@ -12,6 +12,7 @@ import (
 	"path/filepath"
 	"time"
 
+	"satld/internal/fault"
 	"satld/jail/logfile"
 	"satld/jail/shim"
 )
@@ -71,25 +72,25 @@ func checkSpec(spec Spec) error {
 		}
 	}
 	if len(spec.Args) == 0 || spec.Args[0] == "" {
-		return invalid("no command specified")
+		return fault.Invalid("no command specified")
 	}
 	if st, err := os.Stat(spec.Rootfs); err != nil || !st.IsDir() || !filepath.IsAbs(spec.Rootfs) {
-		return invalid("container %s: root %q is not a directory with an absolute path (%v)", spec.ID, spec.Rootfs, err)
+		return fault.Invalid("container %s: root %q is not a directory with an absolute path (%v)", spec.ID, spec.Rootfs, err)
 	}
 	if spec.Cwd != "" && !filepath.IsAbs(spec.Cwd) {
-		return invalid("the working directory %q is invalid, it needs to be an absolute path", spec.Cwd)
+		return fault.Invalid("the working directory %q is invalid, it needs to be an absolute path", spec.Cwd)
 	}
 	for _, mnt := range spec.Mounts {
 		if mnt.Type != "bind" && mnt.Type != "tmpfs" {
-			return invalid("mount type unknown: %q", mnt.Type)
+			return fault.Invalid("mount type unknown: %q", mnt.Type)
 		}
 		if !belowRoot(mnt.Target) {
-			return invalid("invalid mount path: %q: it must be absolute and below the root", mnt.Target)
+			return fault.Invalid("invalid mount path: %q: it must be absolute and below the root", mnt.Target)
 		}
 	}
 	for _, f := range spec.Files {
 		if !belowRoot(f.Target) {
-			return invalid("invalid file path: %q: it must be absolute and below the root", f.Target)
+			return fault.Invalid("invalid file path: %q: it must be absolute and below the root", f.Target)
 		}
 	}
 	return nil

@@ -5,6 +5,7 @@ package jail
 import (
 	specs "github.com/opencontainers/runtime-spec/specs-go"
 
+	"satld/internal/fault"
 	"satld/jail/shim"
 )
 
@@ -53,7 +54,7 @@ func (o ocijail) pause(string) []string { return nil }
 
 func (o ocijail) processFor(container *specs.Process, spec ExecSpec, who *identity) (*specs.Process, error) {
 	if spec.Privileged {
-		return nil, unsupported("privileged exec is not supported for jails")
+		return nil, fault.NotSupported("privileged exec is not supported for jails")
 	}
 	p := execProcess(container, spec, who)
 	return &p, nil

@@ -23,14 +23,6 @@ var errRotated = fmt.Errorf("%w: the container's log was rotated before all of i
 // requested.
 var errShimLost = errors.New("the shim died")
 
-func invalid(format string, args ...any) error {
-	return errdefs.ErrInvalidArgument.WithMessage(fmt.Sprintf(format, args...))
-}
-
-func unsupported(format string, args ...any) error {
-	return errdefs.ErrNotImplemented.WithMessage(fmt.Sprintf(format, args...))
-}
-
 // The texts of notFound, notRunning and errPaused are Docker's.
 
 func notFound(id string) error {

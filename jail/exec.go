@@ -15,6 +15,7 @@ import (
 
 	specs "github.com/opencontainers/runtime-spec/specs-go"
 
+	"satld/internal/fault"
 	"satld/jail/shim"
 )
 
@@ -58,7 +59,7 @@ func (x *execs) Exec(ctx context.Context, id string, spec ExecSpec) (Process, er
 		return nil, err
 	}
 	if len(spec.Args) == 0 || spec.Args[0] == "" {
-		return nil, invalid("no exec command specified")
+		return nil, fault.Invalid("no exec command specified")
 	}
 	if err := x.dir.requireRunning(id); err != nil {
 		return nil, err

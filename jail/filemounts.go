@@ -15,6 +15,8 @@ import (
 	"time"
 
 	"github.com/moby/sys/symlink"
+
+	"satld/internal/fault"
 )
 
 // prepareFileMounts checks and arranges what nullfs(5) requires: it mounts only directories and
@@ -59,11 +61,11 @@ func checkSource(m Mount) (isFile bool, err error) {
 	case err != nil:
 		return false, nil // ocijail reports it
 	case st.Mode()&fs.ModeSocket != 0:
-		return false, invalid("cannot mount %s: FreeBSD cannot mount a socket: mount its directory, %s, instead", m.Source, filepath.Dir(m.Source))
+		return false, fault.Invalid("cannot mount %s: FreeBSD cannot mount a socket: mount its directory, %s, instead", m.Source, filepath.Dir(m.Source))
 	case st.Mode()&fs.ModeNamedPipe != 0:
-		return false, invalid("cannot mount %s: FreeBSD cannot mount a named pipe: mount its directory, %s, instead", m.Source, filepath.Dir(m.Source))
+		return false, fault.Invalid("cannot mount %s: FreeBSD cannot mount a named pipe: mount its directory, %s, instead", m.Source, filepath.Dir(m.Source))
 	case st.Mode()&fs.ModeDevice != 0:
-		return false, invalid("cannot mount %s: FreeBSD cannot mount a device, only directories and regular files", m.Source)
+		return false, fault.Invalid("cannot mount %s: FreeBSD cannot mount a device, only directories and regular files", m.Source)
 	}
 	return !st.IsDir(), nil
 }
@@ -92,7 +94,7 @@ func prepareTarget(rootfs, target string, earlier []Mount) error {
 		}
 		path := filepath.Join(m.Source, rest)
 		if st, err := os.Lstat(path); err == nil && hardLinked(st) { // ocijail reports other errors
-			return invalid("cannot mount a file at %s: FreeBSD cannot cover a file with hard links: replace %s by a copy", target, path)
+			return fault.Invalid("cannot mount a file at %s: FreeBSD cannot cover a file with hard links: replace %s by a copy", target, path)
 		}
 		return nil
 	}

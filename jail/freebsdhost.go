@@ -20,6 +20,7 @@ import (
 	"github.com/containerd/errdefs"
 
 	"satld/internal/command"
+	"satld/internal/fault"
 	"satld/internal/loop"
 	"satld/jail/reap"
 	"satld/jail/shim"
@@ -365,17 +366,17 @@ func (h *freebsdHost) close()             {}
 // is loaded (linux(4), called linux64elf on amd64) and it emulates a kernel version.
 func (t tool) runsLinux(ctx context.Context) error {
 	if _, err := t(ctx, "kldstat", "-q", "-m", "linux64elf"); command.Refused(err) {
-		return unsupported("cannot run an image for Linux: the Linuxulator is not loaded: " +
+		return fault.NotSupported("cannot run an image for Linux: the Linuxulator is not loaded: " +
 			"run sysrc linux_enable=YES and service linux start, or use an image for FreeBSD")
 	} else if err != nil {
 		return err
 	}
 	out, err := t(ctx, "sysctl", "-n", "compat.linux.osrelease")
 	if err != nil {
-		return unsupported("cannot run an image for Linux: the Linuxulator does not work: %v", err)
+		return fault.NotSupported("cannot run an image for Linux: the Linuxulator does not work: %v", err)
 	}
 	if strings.TrimSpace(string(out)) == "" {
-		return unsupported("cannot run an image for Linux: the Linuxulator does not work: compat.linux.osrelease is empty")
+		return fault.NotSupported("cannot run an image for Linux: the Linuxulator does not work: compat.linux.osrelease is empty")
 	}
 	return nil
 }

@@ -13,6 +13,7 @@ import (
 	"slices"
 	"strconv"
 
+	"satld/internal/fault"
 	"satld/internal/mounttable"
 )
 
@@ -46,7 +47,7 @@ func (m jailMemory) checkMounted(ctx context.Context, spec Spec) error {
 	}
 	for i, path := range memoryPaths(filepath.Join(m.dir, spec.ID), spec.Files) {
 		if !slices.ContainsFunc(mounts, func(l mounttable.Mount) bool { return l.From == path }) {
-			return unsupported("secrets and configs are not supported: this system cannot mount single files, and would copy %s to a disk", spec.Files[i].Target)
+			return fault.NotSupported("secrets and configs are not supported: this system cannot mount single files, and would copy %s to a disk", spec.Files[i].Target)
 		}
 	}
 	return nil

@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"github.com/docker/docker/api/types/container"
+
+	"satld/internal/fault"
 )
 
 // clockStart is when this program started.
@@ -21,7 +23,7 @@ var clockStart = time.Now()
 func (h *freebsdHost) usage(ctx context.Context, id string, _ int) (container.StatsResponse, error) {
 	var s container.StatsResponse
 	if !h.limits {
-		return s, unsupported("the usage of resources is not counted, because kern.racct.enable is not 1: " +
+		return s, fault.NotSupported("the usage of resources is not counted, because kern.racct.enable is not 1: " +
 			"put kern.racct.enable=1 into /boot/loader.conf and reboot")
 	}
 	out, err := h.tool(ctx, "rctl", "-u", "jail:"+id)

@@ -13,6 +13,7 @@ import (
 	"strings"
 
 	"satld/internal/command"
+	"satld/internal/fault"
 )
 
 // limitRules returns the rctl(8) rules for a container's limits. As in Docker, a process that
@@ -55,7 +56,7 @@ func checkJailLimits(l Limits) error {
 func refuseInJails(asked map[string]bool) error {
 	for _, what := range slices.Sorted(maps.Keys(asked)) {
 		if asked[what] {
-			return unsupported("%s: not supported for jails", what)
+			return fault.NotSupported("%s: not supported for jails", what)
 		}
 	}
 	return nil

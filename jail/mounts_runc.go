@@ -8,13 +8,15 @@ import (
 	"strings"
 
 	specs "github.com/opencontainers/runtime-spec/specs-go"
+
+	"satld/internal/fault"
 )
 
 // checkMounts returns an error for a mount that this system cannot make as requested.
 func (h hostFacts) checkMounts(mounts []Mount) error {
 	for _, m := range mounts {
 		if m.ReadOnly && m.ReadOnlyBelow && !h.readOnlyAll {
-			return unsupported("cannot make the mounts below %s read-only: that requires Linux 5.12", m.Target)
+			return fault.NotSupported("cannot make the mounts below %s read-only: that requires Linux 5.12", m.Target)
 		}
 	}
 	return nil

@@ -9,6 +9,8 @@ import (
 	"slices"
 	"strings"
 	"sync/atomic"
+
+	"satld/internal/fault"
 )
 
 // ocijailVersion is the major and minor version of ocijail.
@@ -77,7 +79,7 @@ func (r *ocijailRelease) supports(ctx context.Context, spec Spec) error {
 	}
 	r.read(ctx) // it may have been upgraded
 	if why := r.lacks(want); why != "" {
-		return unsupported("%s %s", what, why)
+		return fault.NotSupported("%s %s", what, why)
 	}
 	return nil
 }

@@ -6,6 +6,8 @@ import (
 	"maps"
 	"slices"
 	"strings"
+
+	"satld/internal/fault"
 )
 
 // paramLabel is the prefix of the container labels that set a jail's parameters, such
@@ -37,7 +39,7 @@ func paramAnnotations(params map[string]string) (map[string]string, error) {
 	for _, param := range slices.Sorted(maps.Keys(params)) {
 		value := params[param]
 		bad := func(why string) error {
-			return invalid("label %s%s=%s: %s", paramLabel, param, value, why)
+			return fault.Invalid("label %s%s=%s: %s", paramLabel, param, value, why)
 		}
 		allow, isAllow := strings.CutPrefix(param, "allow.")
 		switch {

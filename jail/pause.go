@@ -6,6 +6,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+
+	"satld/internal/fault"
 )
 
 // freezeTries is how often a freeze is attempted. The freezer of cgroup v1 can miss a process
@@ -20,7 +22,7 @@ func (m *Manager) Pause(ctx context.Context, id string) error {
 	}
 	argv := m.driver.pause(id)
 	if argv == nil {
-		return unsupported("pausing containers is not supported: FreeBSD cannot freeze a jail")
+		return fault.NotSupported("pausing containers is not supported: FreeBSD cannot freeze a jail")
 	}
 	unlock, err := m.lock(ctx, id)
 	if err != nil {

@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"satld/internal/fault"
 	"satld/internal/loop"
 )
 
@@ -46,7 +47,7 @@ func (ps *probes) RunProbe(kill context.Context, id string, argv []string, out i
 		return -1, err
 	}
 	if len(argv) == 0 || argv[0] == "" {
-		return -1, invalid("no command specified")
+		return -1, fault.Invalid("no command specified")
 	}
 	// Add the probe before the check: a concurrent pause or deletion then either
 	// aborts the probe or makes the check fail.

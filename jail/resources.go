@@ -10,6 +10,7 @@ import (
 
 	specs "github.com/opencontainers/runtime-spec/specs-go"
 
+	"satld/internal/fault"
 	"satld/internal/resources"
 )
 
@@ -91,7 +92,7 @@ func (r runc) blockIO(b BlockIO) (*specs.LinuxBlockIO, error) {
 	for _, w := range b.DeviceWeights {
 		d, err := r.host.deviceNumber(w.Path)
 		if err != nil {
-			return nil, invalid("%v", err)
+			return nil, fault.Invalid("%v", err)
 		}
 		weight := uint16(w.Rate)
 		item := specs.LinuxWeightDevice{Weight: &weight}
@@ -108,7 +109,7 @@ func (r runc) blockIO(b BlockIO) (*specs.LinuxBlockIO, error) {
 		for _, rate := range t.rates {
 			d, err := r.host.deviceNumber(rate.Path)
 			if err != nil {
-				return nil, invalid("%v", err)
+				return nil, fault.Invalid("%v", err)
 			}
 			item := specs.LinuxThrottleDevice{Rate: rate.Rate}
 			item.Major, item.Minor = d.Major, d.Minor
@@ -131,7 +132,7 @@ func (r runc) devices(spec Spec) (nodes []specs.LinuxDevice, rules []specs.Linux
 		}
 		found, err := r.host.devicesAt(d.Host)
 		if err != nil {
-			return nil, nil, invalid("error gathering device information while adding custom device %q: %v", d.Host, err) // Docker's text
+			return nil, nil, fault.Invalid("error gathering device information while adding custom device %q: %v", d.Host, err) // Docker's text
 		}
 		for _, node := range found {
 			if d.Inside != "" {
@@ -168,7 +169,7 @@ func CheckDeviceRule(rule string) error {
 func parseDeviceRule(text string) (rule specs.LinuxDeviceCgroup, err error) {
 	m := deviceRulePattern.FindStringSubmatch(text)
 	if m == nil {
-		return rule, invalid("invalid device cgroup rule format: '%s'", text) // Docker's text
+		return rule, fault.Invalid("invalid device cgroup rule format: '%s'", text) // Docker's text
 	}
 	rule = specs.LinuxDeviceCgroup{Allow: true, Type: m[1], Access: m[4]}
 	for i, to := range []**int64{&rule.Major, &rule.Minor} {
@@ -177,7 +178,7 @@ func parseDeviceRule(text string) (rule specs.LinuxDeviceCgroup, err error) {
 		}
 		n, err := strconv.ParseInt(m[i+2], 10, 64)
 		if err != nil {
-			return rule, invalid("invalid device cgroup rule format: '%s'", text)
+			return rule, fault.Invalid("invalid device cgroup rule format: '%s'", text)
 		}
 		*to = &n
 	}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/creack/pty"
 
+	"satld/internal/fault"
 	"satld/jail/shim"
 )
 
@@ -123,7 +124,7 @@ func (s *session) waitOnce() (int, error) {
 // Resize implements Process.
 func (s *session) Resize(width, height uint16) error {
 	if s.tty == nil {
-		return invalid("the exec has no terminal")
+		return fault.Invalid("the exec has no terminal")
 	}
 	return pty.Setsize(s.tty, &pty.Winsize{Rows: height, Cols: width})
 }

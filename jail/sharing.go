@@ -10,6 +10,8 @@ import (
 	"strings"
 
 	specs "github.com/opencontainers/runtime-spec/specs-go"
+
+	"satld/internal/fault"
 )
 
 // Sharing says which namespaces of Linux a container does not have for itself. The zero value
@@ -102,14 +104,14 @@ func CheckSysctls(sysctls map[string]string, hostNetwork, hostIPC, hostUTS bool)
 		switch {
 		case strings.HasPrefix(name, "net."):
 			if hostNetwork {
-				return invalid("sysctl %q not allowed in host network namespace", name)
+				return fault.Invalid("sysctl %q not allowed in host network namespace", name)
 			}
 		case strings.HasPrefix(name, "fs.mqueue."), slices.Contains(ipcSysctls, name):
 			if hostIPC {
-				return invalid("sysctl %q is not allowed in the hosts ipc namespace", name)
+				return fault.Invalid("sysctl %q is not allowed in the hosts ipc namespace", name)
 			}
 		case name != "kernel.domainname" || hostUTS:
-			return invalid("sysctl %q is not in a separate kernel namespace", name)
+			return fault.Invalid("sysctl %q is not in a separate kernel namespace", name)
 		}
 	}
 	return nil

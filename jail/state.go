@@ -12,6 +12,7 @@ import (
 
 	specs "github.com/opencontainers/runtime-spec/specs-go"
 
+	"satld/internal/fault"
 	"satld/jail/shim"
 )
 
@@ -35,11 +36,11 @@ func (d stateDir) file(id, name string) string { return filepath.Join(d.Containe
 // allowed, because the names of FreeBSD's jails cannot contain them.
 func checkID(id string) error {
 	if len(id) == 0 || len(id) > 128 {
-		return invalid("container ID %q: must have 1 to 128 characters", id)
+		return fault.Invalid("container ID %q: must have 1 to 128 characters", id)
 	}
 	for _, c := range id {
 		if !(c >= 'a' && c <= 'z' || c >= 'A' && c <= 'Z' || c >= '0' && c <= '9' || c == '_' || c == '-') || id[0] == '-' {
-			return invalid("container ID %q: only letters, digits, - and _ are allowed, and no leading -", id)
+			return fault.Invalid("container ID %q: only letters, digits, - and _ are allowed, and no leading -", id)
 		}
 	}
 	return nil

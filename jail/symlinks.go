@@ -9,6 +9,8 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+
+	"satld/internal/fault"
 )
 
 // Symlink is a symbolic link in a jail. It stands in for a mount that nullfs(5) cannot make.
@@ -64,9 +66,9 @@ func (l Symlink) create(spec Spec, mounted string) error {
 	case err != nil:
 		return err
 	case st.IsDir():
-		return invalid("it is a directory")
+		return fault.Invalid("it is a directory")
 	case inMount:
-		return invalid("it would replace a file of a volume or of the host")
+		return fault.Invalid("it would replace a file of a volume or of the host")
 	default:
 		if err := root.Remove(name); err != nil {
 			return err

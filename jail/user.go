@@ -11,6 +11,8 @@ import (
 
 	"github.com/moby/sys/user"
 	specs "github.com/opencontainers/runtime-spec/specs-go"
+
+	"satld/internal/fault"
 )
 
 // maxUserFile bounds how much is read of an image's /etc/passwd and /etc/group.
@@ -46,7 +48,7 @@ func lookupUser(rootfs, spec string, groups []string) (identity, error) {
 	defer group.Close()
 	u, err := user.GetExecUser(spec, &user.ExecUser{Home: "/"}, passwd, group)
 	if err != nil {
-		return identity{}, invalid("%v", err) // as in Docker, for example: unable to find user web
+		return identity{}, fault.Invalid("%v", err) // as in Docker, for example: unable to find user web
 	}
 	who := identity{uid: uint32(u.Uid), gid: uint32(u.Gid), groups: []uint32{uint32(u.Gid)}, home: u.Home}
 	gids := u.Sgids
@@ -58,7 +60,7 @@ func lookupUser(rootfs, spec string, groups []string) (identity, error) {
 		defer again.Close()
 		more, err := user.GetAdditionalGroups(groups, again)
 		if err != nil {
-			return identity{}, invalid("groups %s: %v", strings.Join(groups, ","), err)
+			return identity{}, fault.Invalid("groups %s: %v", strings.Join(groups, ","), err)
 		}
 		gids = append(gids, more...)
 	}
@@ -80,7 +82,7 @@ func openUserFile(rootfs, name string) (io.ReadCloser, error) {
 	}
 	if st, err := f.Stat(); err != nil || !st.Mode().IsRegular() {
 		f.Close()
-		return nil, invalid("/%s in the container's root is not a regular file", name)
+		return nil, fault.Invalid("/%s in the container's root is not a regular file", name)
 	}
 	return struct {
 		io.Reader

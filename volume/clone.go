@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	"satld/internal/atomicfile"
+	"satld/internal/fault"
 	"satld/internal/fstree"
 )
 
@@ -68,7 +69,7 @@ func (s *Store) createWith(ctx context.Context, spec Spec, kind string, p proper
 		return Volume{}, err
 	}
 	if isDevice(spec.Options) {
-		return Volume{}, invalid("create %s: a volume that is stored elsewhere must be filled there", spec.Name)
+		return Volume{}, fault.Invalid("create %s: a volume that is stored elsewhere must be filled there", spec.Name)
 	}
 	unlock, err := s.busy.LockContext(ctx, spec.Name)
 	if err != nil {
@@ -76,7 +77,7 @@ func (s *Store) createWith(ctx context.Context, spec Spec, kind string, p proper
 	}
 	defer unlock()
 	if s.get(spec.Name) != nil {
-		return Volume{}, conflict("create %s: there is a volume with that name", spec.Name)
+		return Volume{}, fault.Conflict("create %s: there is a volume with that name", spec.Name)
 	}
 	e, err := s.create(ctx, spec, kind, p, fill)
 	if err != nil {
@@ -169,7 +170,7 @@ func (s *Store) exportUnused(ctx context.Context, name string, e *entry, w io.Wr
 	}()
 	for _, other := range s.mountedBy(e) {
 		if !strings.HasPrefix(other, exportPrefix) {
-			return conflict("container %s uses it, and its data cannot have snapshots: stop the container first", other)
+			return fault.Conflict("container %s uses it, and its data cannot have snapshots: stop the container first", other)
 		}
 	}
 	err = archive(ctx, path, w)

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"satld/internal/command"
+	"satld/internal/fault"
 	"satld/internal/mounttable"
 )
 
@@ -42,7 +43,7 @@ func isDevice(options map[string]string) bool {
 func (d device) mountCommand(path string) ([]string, error) {
 	for _, v := range []string{d.kind, d.source, d.opts} {
 		if strings.HasPrefix(v, "-") || strings.ContainsRune(v, 0) {
-			return nil, invalid("invalid volume option %q", v)
+			return nil, fault.Invalid("invalid volume option %q", v)
 		}
 	}
 	kind, opts := d.kind, d.opts
@@ -69,7 +70,7 @@ func freebsdMount(kind, opts string) (string, string, error) {
 	case kind == "tmpfs" || kind == "nfs" || kind == "nullfs":
 		return kind, opts, nil
 	}
-	return "", "", invalid("volumes of type %q are not supported on FreeBSD: use nfs, tmpfs, or a directory with o=bind", kind)
+	return "", "", fault.Invalid("volumes of type %q are not supported on FreeBSD: use nfs, tmpfs, or a directory with o=bind", kind)
 }
 
 func (d device) create(ctx context.Context, path string) error {

@@ -13,6 +13,7 @@ import (
 	dockerevents "github.com/docker/docker/api/types/events"
 
 	"satld/internal/events"
+	"satld/internal/fault"
 )
 
 // The storage knows which snapshots exist, and the record when they were taken. A change begins with a
@@ -156,7 +157,7 @@ func (s *Store) findSnapshot(e *entry, name string) (Snapshot, bool) {
 }
 
 func noSnapshot(volume, name string) error {
-	return notFound("volume %s has no snapshot %s", volume, name)
+	return fault.NotFound("volume %s has no snapshot %s", volume, name)
 }
 
 // checkSnapshot returns an error if a snapshot does not exist or has lost its data.

@@ -16,6 +16,7 @@ import (
 	"github.com/containerd/errdefs"
 
 	"satld/internal/atomicfile"
+	"satld/internal/fault"
 )
 
 // identityName is the name of a file, which no volume can have.
@@ -87,7 +88,7 @@ func (s *Store) noVolume(name string) error {
 	if s.missing != nil {
 		return s.missing
 	}
-	return notFound("get %s: no such volume", name)
+	return fault.NotFound("get %s: no such volume", name)
 }
 
 // names returns the volumes that have a file, in order.

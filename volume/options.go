@@ -16,6 +16,7 @@ import (
 	"github.com/docker/go-units"
 	"golang.org/x/sys/unix"
 
+	"satld/internal/fault"
 	"satld/internal/platform"
 )
 
@@ -74,14 +75,14 @@ func (s *Store) checkProperties(kind string, p properties) error {
 		matches := func(pattern string) bool { ok, _ := path.Match(pattern, p.native[name]); return ok }
 		switch {
 		case values == nil:
-			return invalid("volume option %q is not available on this node, which stores volumes on %s", name, storageNames[kind])
+			return fault.Invalid("volume option %q is not available on this node, which stores volumes on %s", name, storageNames[kind])
 		case !slices.ContainsFunc(values, matches):
-			return invalid("invalid volume option %s=%s: %s supports %s", name, p.native[name], storageNames[kind], strings.Join(values, ", "))
+			return fault.Invalid("invalid volume option %s=%s: %s supports %s", name, p.native[name], storageNames[kind], strings.Join(values, ", "))
 		}
 	}
 	if p.size > 0 && kind == kindDirectory {
 		if err := checkProjectQuotas(s.dir); err != nil {
-			return invalid("quota size requested but no quota support: %v", err)
+			return fault.Invalid("quota size requested but no quota support: %v", err)
 		}
 	}
 	return nil
@@ -97,10 +98,10 @@ func parseOptions(options map[string]string, system string) (p properties, err e
 		case "type", "device", "o":
 		case "size":
 			if p.size, err = units.RAMInBytes(value); err != nil {
-				return p, invalid("%v", err)
+				return p, fault.Invalid("%v", err)
 			}
 			if p.size < 0 { // it has overflowed, and would limit nothing
-				return p, invalid("invalid size: '%s'", value)
+				return p, fault.Invalid("invalid size: '%s'", value)
 			}
 			p.noLimit = p.size == 0
 		case "owner":
@@ -113,25 +114,25 @@ func parseOptions(options map[string]string, system string) (p properties, err e
 			}
 		default:
 			if !slices.ContainsFunc(slices.Collect(maps.Values(nativeOptions)), func(m map[string][]string) bool { return m[name] != nil }) {
-				return p, invalid("invalid option: %q", name)
+				return p, fault.Invalid("invalid option: %q", name)
 			}
 			p.native[name] = value
 		}
 	}
 	if p.native["nodatacow"] == "on" && cmp.Or(p.native["compression"], "off") != "off" {
-		return p, invalid("volume options nodatacow and compression exclude each other: btrfs only compresses data that it copies on write")
+		return p, fault.Invalid("volume options nodatacow and compression exclude each other: btrfs only compresses data that it copies on write")
 	}
 	for _, needs := range [][2]string{{"device", "type"}, {"type", "device"}, {"o", "device"}, {"o", "type"}} {
 		_, has := options[needs[0]]
 		if _, ok := options[needs[1]]; has && !ok {
-			return p, invalid("missing required option: %q", needs[1])
+			return p, fault.Invalid("missing required option: %q", needs[1])
 		}
 	}
 	if !isDevice(options) {
 		return p, nil
 	}
 	if p.size > 0 || p.uid >= 0 || p.gid >= 0 || p.mode != 0 || len(p.native) > 0 {
-		return p, invalid("a volume with the option \"device\" has no other options than type, device and o")
+		return p, fault.Invalid("a volume with the option \"device\" has no other options than type, device and o")
 	}
 	_, err = newDevice(options, system, nil).mountCommand("/")
 	return p, err
@@ -156,7 +157,7 @@ func parseOwner(value string) (uid, gid int, err error) {
 		ids[i] = int(n)
 	}
 	if found == nil {
-		return -1, -1, invalid("invalid volume option owner=%s: use numbers, such as 999:999", value)
+		return -1, -1, fault.Invalid("invalid volume option owner=%s: use numbers, such as 999:999", value)
 	}
 	return ids[0], ids[1], nil
 }
@@ -164,7 +165,7 @@ func parseOwner(value string) (uid, gid int, err error) {
 func parseMode(value string) (uint32, error) {
 	n, err := strconv.ParseUint(value, 8, 32)
 	if err != nil || len(value) < 3 || n == 0 || n > 0o7777 {
-		return 0, invalid("invalid volume option mode=%s: use an octal number, such as 0700", value)
+		return 0, fault.Invalid("invalid volume option mode=%s: use an octal number, such as 0700", value)
 	}
 	return uint32(n), nil
 }

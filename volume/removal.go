@@ -10,6 +10,8 @@ import (
 
 	"github.com/containerd/errdefs"
 	dockerevents "github.com/docker/docker/api/types/events"
+
+	"satld/internal/fault"
 )
 
 // Remove deletes a volume and its data. A volume that containers have is an
@@ -35,11 +37,11 @@ func (s *Store) Remove(ctx context.Context, name string) error {
 	case e.move != "":
 		return e.usable(name)
 	case len(v.Users) > 0:
-		return conflict("remove %s: volume is in use - [%s]", name, strings.Join(v.Users, ", "))
+		return fault.Conflict("remove %s: volume is in use - [%s]", name, strings.Join(v.Users, ", "))
 	case v.Moving:
-		return conflict("remove %s: volume is moving to another node: wait for the end of the move", name)
+		return fault.Conflict("remove %s: volume is moving to another node: wait for the end of the move", name)
 	case s.exported(e, ""):
-		return conflict("remove %s: volume is being exported", name)
+		return fault.Conflict("remove %s: volume is being exported", name)
 	}
 	return s.drop(ctx, name, e)
 }

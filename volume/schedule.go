@@ -9,6 +9,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"satld/internal/fault"
 )
 
 // labelPrefix is the prefix of the labels of volumes that satld uses.
@@ -47,7 +49,7 @@ func CheckLabels(labels, options map[string]string) error {
 				return err
 			}
 			if isDevice(options) {
-				return invalid("label %s: %v", name, errNoSnapshots)
+				return fault.Invalid("label %s: %v", name, errNoSnapshots)
 			}
 		case LabelTimeout:
 			if _, err := HookTimeout(labels); err != nil {
@@ -55,12 +57,12 @@ func CheckLabels(labels, options map[string]string) error {
 			}
 		case PlacementLabel:
 			if value != PlaceAnywhere {
-				return invalid("label %s must be %s, not %q", name, PlaceAnywhere, value)
+				return fault.Invalid("label %s must be %s, not %q", name, PlaceAnywhere, value)
 			}
 		case LabelBefore, LabelAfter:
 		default:
 			if strings.HasPrefix(name, labelPrefix) {
-				return invalid("unknown label %s: the labels %s* are %s, %s, %s, %s and %s", name, labelPrefix, PlacementLabel, LabelSchedule, LabelBefore, LabelAfter, LabelTimeout)
+				return fault.Invalid("unknown label %s: the labels %s* are %s, %s, %s, %s and %s", name, labelPrefix, PlacementLabel, LabelSchedule, LabelBefore, LabelAfter, LabelTimeout)
 			}
 		}
 	}
@@ -75,7 +77,7 @@ func HookTimeout(labels map[string]string) (time.Duration, error) {
 	}
 	d, err := time.ParseDuration(value)
 	if err != nil || d <= 0 || d > maxHookTimeout {
-		return 0, invalid("label %s must be a duration of at most %v, such as 30s, not %q", LabelTimeout, maxHookTimeout, value)
+		return 0, fault.Invalid("label %s must be a duration of at most %v, such as 30s, not %q", LabelTimeout, maxHookTimeout, value)
 	}
 	return d, nil
 }
@@ -123,7 +125,7 @@ func ParseSchedule(text string) (Schedule, error) {
 		}
 		keep, err := strconv.Atoi(count)
 		if length < minPeriod || err != nil || keep < 1 || keep > maxKept || slices.ContainsFunc(s, func(p period) bool { return p.length == length }) {
-			return nil, invalid("label %s must be a list of periods with the number of snapshots to keep, from 1 to %d, such as hourly:24,daily:7, not %q. "+
+			return nil, fault.Invalid("label %s must be a list of periods with the number of snapshots to keep, from 1 to %d, such as hourly:24,daily:7, not %q. "+
 				"Periods are hourly, daily, weekly, monthly, and whole minutes or hours such as 15m", LabelSchedule, maxKept, text)
 		}
 		s = append(s, period{name, length, keep})

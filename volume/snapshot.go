@@ -13,6 +13,8 @@ import (
 	dockerevents "github.com/docker/docker/api/types/events"
 	"github.com/docker/go-units"
 	"golang.org/x/sys/unix"
+
+	"satld/internal/fault"
 )
 
 // Snapshot is the state of a volume's data at an earlier moment.
@@ -35,7 +37,7 @@ func temporary(name string) bool { return strings.HasPrefix(name, temporaryPrefi
 
 func checkSnapshotName(name string) error {
 	if !namePattern.MatchString(name) || len(name) > maxName {
-		return invalid("invalid name %q for a snapshot: use at least two letters, digits, \"_\", \".\" and \"-\", beginning with a letter or digit", name)
+		return fault.Invalid("invalid name %q for a snapshot: use at least two letters, digits, \"_\", \".\" and \"-\", beginning with a letter or digit", name)
 	}
 	return nil
 }
@@ -80,12 +82,12 @@ func (s *Store) take(ctx context.Context, name string, e *entry, snap Snapshot, 
 		snap.Name = snap.Created.UTC().Format("2006-01-02T150405.000Z")
 	}
 	if _, ok := s.findSnapshot(e, snap.Name); ok {
-		return snap, conflict("there is a snapshot %s already", snap.Name)
+		return snap, fault.Conflict("there is a snapshot %s already", snap.Name)
 	}
 	if exist, err := s.stored(ctx, name, e); err != nil {
 		return snap, err
 	} else if slices.Contains(exist, snap.Name) { // the storage would keep that one
-		return snap, conflict("there is a snapshot %s that satld has not taken: choose another name", snap.Name)
+		return snap, fault.Conflict("there is a snapshot %s that satld has not taken: choose another name", snap.Name)
 	}
 	err := s.change(ctx, name, e, &snap, func(store storage) error {
 		return s.whileUsed(ctx, name, e, func() error {
@@ -132,7 +134,7 @@ func (s *Store) RemoveSnapshot(ctx context.Context, name, snapshot string) error
 
 func (s *Store) dropSnapshot(ctx context.Context, name string, e *entry, snap Snapshot) error {
 	if s.exported(e, snap.Name) {
-		return conflict("it is being exported")
+		return fault.Conflict("it is being exported")
 	}
 	err := s.whileUsed(ctx, name, e, func() error { return s.storage(e).removeSnapshot(ctx, s.data(name), snap.Name) })
 	return errors.Join(err, s.settle(context.WithoutCancel(ctx), name, e, snap))
@@ -235,7 +237,7 @@ func (s *Store) rollback(ctx context.Context, name string, e *entry, snapshot st
 // checkStopped returns an errdefs.ErrConflict if containers have a volume mounted.
 func (s *Store) checkStopped(e *entry) error {
 	if users := s.mountedBy(e); len(users) > 0 {
-		return conflict("volume is in use - [%s]: stop these containers first", strings.Join(users, ", "))
+		return fault.Conflict("volume is in use - [%s]: stop these containers first", strings.Join(users, ", "))
 	}
 	return nil
 }

@@ -20,6 +20,7 @@ import (
 
 	"satld/internal/command"
 	"satld/internal/events"
+	"satld/internal/fault"
 	"satld/internal/keylock"
 	"satld/internal/loop"
 	"satld/internal/platform"
@@ -328,10 +329,10 @@ func (s *Store) create(ctx context.Context, spec Spec, kind string, p properties
 	dir, store := s.path(spec.Name), s.storageOf(r.Storage, r.Options)
 	err := s.makeDir(spec.Name)
 	if errors.Is(err, os.ErrExist) && s.arrival(spec.Name) != nil {
-		return nil, conflict("a volume with this name is moving to this node: wait for the end of the move")
+		return nil, fault.Conflict("a volume with this name is moving to this node: wait for the end of the move")
 	}
 	if errors.Is(err, os.ErrExist) {
-		return nil, conflict("%s exists, but is no volume: satld was started before it appeared, or could not remove it", dir)
+		return nil, fault.Conflict("%s exists, but is no volume: satld was started before it appeared, or could not remove it", dir)
 	}
 	if err != nil {
 		return nil, err
@@ -376,11 +377,11 @@ func (e *entry) usable(name string) error {
 	case e.damaged != nil:
 		return errdefs.ErrFailedPrecondition.WithMessage(fmt.Sprintf("volume %s cannot be used: %v", name, e.damaged))
 	case e.removing && e.move != "":
-		return conflict("volume %s has moved to another node, and is being removed from this one", name)
+		return fault.Conflict("volume %s has moved to another node, and is being removed from this one", name)
 	case e.removing:
-		return conflict("volume %s is being removed: repeat \"volume rm %s\" to finish that", name, name)
+		return fault.Conflict("volume %s is being removed: repeat \"volume rm %s\" to finish that", name, name)
 	case e.move != "":
-		return conflict("volume %s is moving to another node: wait for the end of the move", name)
+		return fault.Conflict("volume %s is moving to another node: wait for the end of the move", name)
 	}
 	return nil
 }

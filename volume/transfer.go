@@ -11,6 +11,8 @@ import (
 
 	"github.com/containerd/errdefs"
 	dockerevents "github.com/docker/docker/api/types/events"
+
+	"satld/internal/fault"
 )
 
 // A move copies a volume to another node in passes, while containers use it. Before the last pass,
@@ -34,7 +36,7 @@ var moveID = regexp.MustCompile(`^[a-zA-Z0-9][a-zA-Z0-9_-]{0,99}$`)
 
 func checkMoveID(id string) error {
 	if !moveID.MatchString(id) {
-		return invalid("invalid ID of a move: %q", id)
+		return fault.Invalid("invalid ID of a move: %q", id)
 	}
 	return nil
 }

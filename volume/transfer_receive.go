@@ -16,6 +16,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"satld/internal/atomicfile"
+	"satld/internal/fault"
 	"satld/internal/fstree"
 	"satld/volume/mirror"
 )
@@ -55,10 +56,10 @@ func (s *Store) Receive(ctx context.Context, name, moveID string, r io.Reader) e
 // checkFree returns an error if a volume with another history has the name.
 func (s *Store) checkFree(name, moveID string) error {
 	if s.get(name) != nil {
-		return conflict("receive volume %s: the node has another volume with this name: remove that first", name)
+		return fault.Conflict("receive volume %s: the node has another volume with this name: remove that first", name)
 	}
 	if e := s.arrival(name); e != nil && e.move != moveID {
-		return conflict("receive volume %s: another volume with this name is moving to the node", name)
+		return fault.Conflict("receive volume %s: another volume with this name is moving to the node", name)
 	}
 	return nil
 }
@@ -143,7 +144,7 @@ func (s *Store) beginPass(ctx context.Context, name, moveID string, h passHeader
 			return err
 		}
 		if e == nil || e.damaged != nil || e.removing || e.Arrival.Passes < h.Base {
-			return conflict("the node does not have pass %d of the data, which this one continues", h.Base)
+			return fault.Conflict("the node does not have pass %d of the data, which this one continues", h.Base)
 		}
 		if !maps.Equal(h.Record.Options, e.Options) { // they were changed after the last pass
 			_, p, err := s.plan(h.Record.Options)
@@ -168,14 +169,14 @@ func (s *Store) arrive(ctx context.Context, name, moveID string, h passHeader) (
 		return nil, err
 	}
 	if r.Storage = kind; kind == kindDevice || h.Format != formatFiles && h.Format != kind {
-		return nil, invalid("the node stores it as %q, and does not understand the format %q", kind, h.Format)
+		return nil, fault.Invalid("the node stores it as %q, and does not understand the format %q", kind, h.Format)
 	}
 	if err := s.checkRoom(kind, h); err != nil {
 		return nil, err
 	}
 	dir := s.path(name)
 	if err := s.makeDir(name); errors.Is(err, os.ErrExist) {
-		return nil, conflict("%s exists, but is no volume: move it away", dir)
+		return nil, fault.Conflict("%s exists, but is no volume: move it away", dir)
 	} else if err != nil {
 		return nil, err
 	}

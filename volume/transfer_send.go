@@ -16,6 +16,7 @@ import (
 
 	"github.com/containerd/errdefs"
 
+	"satld/internal/fault"
 	"satld/internal/fstree"
 	"satld/internal/mounttable"
 	"satld/volume/mirror"
@@ -83,7 +84,7 @@ func (s *Store) Send(ctx context.Context, name, moveID string, formats []string)
 		}
 	}
 	if s.sender(name) != nil {
-		return nil, conflict("volume %s is moving already", name)
+		return nil, fault.Conflict("volume %s is moving already", name)
 	}
 	format := e.Storage
 	switch {
@@ -129,7 +130,7 @@ func (s *Sender) Pass(ctx context.Context, received int, w io.Writer) (int64, er
 func (s *Sender) pass(ctx context.Context, received int, out *partWriter) error {
 	e := s.store.get(s.volume)
 	if e == nil {
-		return notFound("no such volume")
+		return fault.NotFound("no such volume")
 	}
 	s.store.mu.Lock()
 	r, err := e.record, e.usable(s.volume)
@@ -166,7 +167,7 @@ func (s *Sender) confirm(received int) error {
 	case arrived:
 		s.confirmed = s.last
 	case received != s.confirmed.number:
-		return invalid("the other node cannot have %d passes: the last one was number %d", received, s.last.number)
+		return fault.Invalid("the other node cannot have %d passes: the last one was number %d", received, s.last.number)
 	}
 	if s.last.number > 0 {
 		s.source.Confirm(arrived)

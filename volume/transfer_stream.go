@@ -11,6 +11,8 @@ import (
 	"io"
 
 	"github.com/cespare/xxhash/v2"
+
+	"satld/internal/fault"
 )
 
 // A pass of a move is a sequence of parts. The first is a passHeader, and each of the others has the
@@ -115,7 +117,7 @@ func (p *partReader) next() error {
 	}
 	n := binary.BigEndian.Uint32(b[:4])
 	if n > maxChunk {
-		return invalid("invalid data of a volume: a chunk has %d bytes", n)
+		return fault.Invalid("invalid data of a volume: a chunk has %d bytes", n)
 	}
 	p.left = int(n)
 	if n > 0 {
@@ -125,7 +127,7 @@ func (p *partReader) next() error {
 		return truncated(err)
 	}
 	if binary.BigEndian.Uint64(b[:]) != p.sum.Sum64() {
-		return invalid("invalid data of a volume: it was damaged on the way")
+		return fault.Invalid("invalid data of a volume: it was damaged on the way")
 	}
 	p.done = true
 	return nil
@@ -154,7 +156,7 @@ func (p *partReader) header() (h passHeader, err error) {
 		if errors.Is(err, io.ErrUnexpectedEOF) {
 			return h, truncated(io.EOF)
 		}
-		return h, invalid("invalid data of a volume: %v", err)
+		return h, fault.Invalid("invalid data of a volume: %v", err)
 	}
 	return h, p.end()
 }

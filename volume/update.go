@@ -13,6 +13,7 @@ import (
 	"github.com/docker/go-units"
 
 	"satld/internal/command"
+	"satld/internal/fault"
 	"satld/internal/platform"
 )
 
@@ -80,7 +81,7 @@ func (s *Store) updateOptions(ctx context.Context, name string, e *entry, change
 	}
 	for _, option := range changed {
 		if instead := fixedOptions[option]; instead != "" {
-			return invalid("option %s cannot be changed: %s", option, instead)
+			return fault.Invalid("option %s cannot be changed: %s", option, instead)
 		}
 		options[option] = change[option]
 	}
@@ -124,7 +125,7 @@ func (s *Store) checkNewSize(ctx context.Context, name string, e *entry, size in
 	}
 	if e.Storage == kindDirectory && old == 0 && len(s.mountedBy(e)) > 0 {
 		// The files get into a project one by one, and meanwhile cannot be renamed.
-		return conflict("a plain directory can only get its first size limit while no container runs with it: " +
+		return fault.Conflict("a plain directory can only get its first size limit while no container runs with it: " +
 			"stop its containers, or scale down their service")
 	}
 	if e.Storage == kindBtrfs { // which counts data when it writes it to the disk

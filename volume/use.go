@@ -7,6 +7,8 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+
+	"satld/internal/fault"
 )
 
 // Hold records that a container has an existing volume, as Create does for a new one. mounted
@@ -67,7 +69,7 @@ func (s *Store) Mount(ctx context.Context, name, user string) (path string, err 
 	e.users[user] = true
 	if !strings.HasPrefix(user, exportPrefix) {
 		for _, stop := range e.exports {
-			stop(conflict("container %s started to use it meanwhile: repeat the export", user))
+			stop(fault.Conflict("container %s started to use it meanwhile: repeat the export", user))
 		}
 	}
 	return s.data(name), nil
@@ -78,7 +80,7 @@ func (s *Store) Mount(ctx context.Context, name, user string) (path string, err 
 func (s *Store) Check(ctx context.Context, name string) error {
 	e := s.get(name)
 	if e == nil {
-		return notFound("get %s: no such volume", name)
+		return fault.NotFound("get %s: no such volume", name)
 	}
 	return s.storage(e).check(ctx, s.data(name))
 }

@@ -5,11 +5,10 @@ package volume
 import (
 	"crypto/rand"
 	"encoding/hex"
-	"fmt"
 	"regexp"
 	"time"
 
-	"github.com/containerd/errdefs"
+	"satld/internal/fault"
 )
 
 // Driver is the name of the only volume driver, as in Docker.
@@ -67,11 +66,11 @@ const maxName = 255
 func CheckName(name string) error {
 	switch {
 	case len(name) == 1:
-		return invalid("create %s: volume name is too short, names should be at least two alphanumeric characters", name)
+		return fault.Invalid("create %s: volume name is too short, names should be at least two alphanumeric characters", name)
 	case len(name) > maxName:
-		return invalid("create %s: volume name is too long, names can have at most %d characters", name, maxName)
+		return fault.Invalid("create %s: volume name is too long, names can have at most %d characters", name, maxName)
 	case !namePattern.MatchString(name):
-		return invalid("create %s: %q includes invalid characters for a local volume name, only \"[a-zA-Z0-9][a-zA-Z0-9_.-]\" are allowed. "+
+		return fault.Invalid("create %s: %q includes invalid characters for a local volume name, only \"[a-zA-Z0-9][a-zA-Z0-9_.-]\" are allowed. "+
 			"If you intended to pass a host directory, use absolute path", name, name)
 	}
 	return nil
@@ -80,19 +79,7 @@ func CheckName(name string) error {
 // checkDriver refuses all drivers but Driver. The text is Docker's for a missing plugin.
 func checkDriver(name, driver string) error {
 	if driver != "" && driver != Driver {
-		return notFound("create %s: error looking up volume plugin %s: plugin %q not found", name, driver, driver)
+		return fault.NotFound("create %s: error looking up volume plugin %s: plugin %q not found", name, driver, driver)
 	}
 	return nil
-}
-
-func invalid(format string, args ...any) error {
-	return errdefs.ErrInvalidArgument.WithMessage(fmt.Sprintf(format, args...))
-}
-
-func notFound(format string, args ...any) error {
-	return errdefs.ErrNotFound.WithMessage(fmt.Sprintf(format, args...))
-}
-
-func conflict(format string, args ...any) error {
-	return errdefs.ErrConflict.WithMessage(fmt.Sprintf(format, args...))
 }

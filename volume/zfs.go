@@ -19,6 +19,7 @@ import (
 	"github.com/docker/go-units"
 
 	"satld/internal/command"
+	"satld/internal/fault"
 	"satld/internal/zfs"
 )
 
@@ -75,7 +76,7 @@ func (d datasets) claim(ctx context.Context, path string) (name string, exists b
 		return "", false, err
 	}
 	if longest := zfs.MaxName - snapshotRoom; len(name) > longest {
-		return "", false, invalid("volume name is too long: the name of its dataset, %s, can have at most %d characters", name, longest)
+		return "", false, fault.Invalid("volume name is too long: the name of its dataset, %s, can have at most %d characters", name, longest)
 	}
 	if _, exists, err = d.One(ctx, name); err != nil {
 		return "", false, err
@@ -83,7 +84,7 @@ func (d datasets) claim(ctx context.Context, path string) (name string, exists b
 	if !exists {
 		err = d.Prepare(ctx)
 	} else if _, statErr := os.Lstat(path); errors.Is(statErr, fs.ErrNotExist) {
-		err = conflict("dataset %s exists and may have the data of a lost volume: rename or destroy it", name)
+		err = fault.Conflict("dataset %s exists and may have the data of a lost volume: rename or destroy it", name)
 	}
 	if err == nil {
 		err = os.Mkdir(path, 0o755)
@@ -266,7 +267,7 @@ func (d datasets) snapshot(ctx context.Context, path, name string, _ Freeze) err
 		return err
 	}
 	if full := found.Name + "@" + name; len(full) > zfs.MaxName {
-		return invalid("snapshot name %s is too long: %s can have at most %d characters", name, full, zfs.MaxName)
+		return fault.Invalid("snapshot name %s is too long: %s can have at most %d characters", name, full, zfs.MaxName)
 	}
 	_, err = d.Call(ctx, "snapshot", found.Name+"@"+name)
 	if errors.Is(err, zfs.ErrExists) {
@@ -324,7 +325,7 @@ func (d datasets) rollback(ctx context.Context, path, name string, _ []string, f
 	}
 	at := slices.Index(list, name)
 	if at < 0 {
-		return notFound("dataset %s has no snapshot %s", found.Name, name)
+		return fault.NotFound("dataset %s has no snapshot %s", found.Name, name)
 	}
 	args := []string{"rollback", found.Name + "@" + name}
 	if newer := list[at+1:]; len(newer) > 0 {

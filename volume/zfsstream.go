@@ -13,6 +13,7 @@ import (
 	"slices"
 
 	"satld/internal/command"
+	"satld/internal/fault"
 )
 
 // streamHeader is the line before a stream of zfs-send(8): the name of the snapshot, and that of
@@ -102,7 +103,7 @@ func checkStream(in *bufio.Reader) error {
 		order = binary.BigEndian
 	}
 	if order.Uint64(first[8:]) != magic || order.Uint64(first[16:])&3 != plain {
-		return invalid("not a stream of one snapshot")
+		return fault.Invalid("not a stream of one snapshot")
 	}
 	return nil
 }
@@ -115,7 +116,7 @@ func (d datasets) destroyNewer(ctx context.Context, name, base string) error {
 	}
 	at := slices.Index(list, base)
 	if at < 0 {
-		return conflict("dataset %s does not have the snapshot %s, which the stream is based on", name, base)
+		return fault.Conflict("dataset %s does not have the snapshot %s, which the stream is based on", name, base)
 	}
 	if at == len(list)-1 {
 		return nil

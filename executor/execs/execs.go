@@ -15,6 +15,7 @@ import (
 	"github.com/docker/docker/pkg/stringid"
 
 	"satld/internal/fault"
+	"satld/internal/loop"
 	"satld/jail"
 )
 
@@ -119,16 +120,6 @@ func (g *Registry) AwaitStart(ctx context.Context, id string) (Exec, error) {
 	return e, nil
 }
 
-// closeOnce closes a channel that may be closed already. The caller holds the lock that
-// guards it.
-func closeOnce(ch chan struct{}) {
-	select {
-	case <-ch:
-	default:
-		close(ch)
-	}
-}
-
 // Begin marks an exec as running. Each exec runs once.
 func (g *Registry) Begin(id string, now time.Time) error {
 	g.mu.Lock()
@@ -152,7 +143,7 @@ func (g *Registry) SetProcess(id string, p jail.Process) {
 	defer g.mu.Unlock()
 	if e, ok := g.all[id]; ok {
 		e.Process, e.Pid = p, p.Pid()
-		closeOnce(e.begun)
+		loop.CloseOnce(e.begun)
 	}
 }
 
@@ -162,7 +153,7 @@ func (g *Registry) End(id string, code int, now time.Time) {
 	defer g.mu.Unlock()
 	if e, ok := g.all[id]; ok {
 		e.State, e.Code, e.since, e.Process = Ended, code, now, nil
-		closeOnce(e.begun)
+		loop.CloseOnce(e.begun)
 	}
 }
 

@@ -43,6 +43,18 @@ func NotSupported(format string, args ...any) error {
 	return errdefs.ErrNotImplemented.WithMessage(fmt.Sprintf(format, args...))
 }
 
+// classed adds a class of errdefs to err and keeps its text and chain.
+type classed struct{ class, err error }
+
+func (c classed) Error() string   { return c.err.Error() }
+func (c classed) Unwrap() []error { return []error{c.err, c.class} }
+
+// AsInvalid marks err as the caller's mistake.
+func AsInvalid(err error) error { return classed{errdefs.ErrInvalidArgument, err} }
+
+// AsUnavailable marks err as the failure of another server, such as a registry.
+func AsUnavailable(err error) error { return classed{errdefs.ErrUnavailable, err} }
+
 // grpcPrefix is what gRPC puts before the text of an error, at its beginning or within it.
 var grpcPrefix = regexp.MustCompile(`rpc error: code = [\w()]+ desc = `)
 

@@ -15,6 +15,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"satld/internal/fault"
 )
 
 // Write writes the archive of the layer (OCI image-spec, "Representing Changes"). It contains the
@@ -87,7 +89,7 @@ func (c *changePacker) change(name string, kind ChangeKind) error {
 		return c.writeHeader(&tar.Header{Typeflag: tar.TypeReg, Mode: 0o600, Name: path.Join(dir, WhiteoutPrefix+base), ModTime: time.Unix(0, 0)})
 	}
 	if strings.HasPrefix(base, WhiteoutPrefix) {
-		return errInvalid("file /%s cannot be part of an image: names that begin with %s mean deletions", name, WhiteoutPrefix)
+		return fault.Invalid("file /%s cannot be part of an image: names that begin with %s mean deletions", name, WhiteoutPrefix)
 	}
 	if err := c.parent.Enter(dir, c.files.openDir); err != nil {
 		return err

@@ -13,6 +13,8 @@ import (
 	"strings"
 
 	"golang.org/x/sys/unix"
+
+	"satld/internal/mounttable"
 )
 
 // CheckFile is called by CopyFiles when a file is open, before it is copied, and reports whether to
@@ -170,7 +172,7 @@ func (c *treeCopy) enter(name string) (p parent, fromErr, err error) {
 		return parent{".", c.from, c.to}, nil, nil
 	}
 	depth := len(c.parents)
-	for depth > 0 && !isBelow(c.parents[depth-1].name, name) {
+	for depth > 0 && !mounttable.IsBelow(c.parents[depth-1].name, name) {
 		depth--
 	}
 	c.leave(depth)

@@ -10,6 +10,8 @@ import (
 	"strings"
 
 	"golang.org/x/sys/unix"
+
+	"satld/internal/fault"
 )
 
 // entryWriter creates files from the entries of an archive, each relative to an open
@@ -57,7 +59,7 @@ func (e *entryWriter) write(fd int, base string, exists bool, hdr *tar.Header, b
 			return err
 		}
 	default:
-		return errInvalid("invalid archive: entry %q has the unknown type %q", hdr.Name, hdr.Typeflag)
+		return fault.Invalid("invalid archive: entry %q has the unknown type %q", hdr.Name, hdr.Typeflag)
 	}
 	return e.attributes(fd, base, hdr)
 }

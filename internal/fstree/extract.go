@@ -15,6 +15,9 @@ import (
 	"slices"
 
 	"golang.org/x/sys/unix"
+
+	"satld/internal/fault"
+	"satld/internal/mounttable"
 )
 
 // ExtractOptions are those of `docker cp` into a container.
@@ -65,7 +68,7 @@ func (f *Files) Extract(ctx context.Context, archive io.Reader, p string, o Extr
 		return archiveError(err)
 	}
 	if o.Complete && end.zeros < 1024 {
-		return errInvalid("the archive is not complete: its end is missing")
+		return fault.Invalid("the archive is not complete: its end is missing")
 	}
 	return nil
 }
@@ -148,7 +151,7 @@ func (x *extractor) all(tr *tar.Reader) error {
 func (x *extractor) below(name string) (string, bool) {
 	p := path.Join("/", x.dest) + "/" + name
 	clean := path.Clean(p)
-	return clean, isBelow(path.Join("/", x.dest), clean)
+	return clean, mounttable.IsBelow(path.Join("/", x.dest), clean)
 }
 
 func (x *extractor) entry(hdr *tar.Header, body io.Reader) error {
@@ -200,7 +203,7 @@ func (x *extractor) entry(hdr *tar.Header, body io.Reader) error {
 		return x.hardlink(fd, base, hdr)
 	case tar.TypeSymlink:
 		// Links are never followed out of the root, but Docker refuses these.
-		if target := path.Join(path.Dir(name), hdr.Linkname); !x.options.Complete && !isBelow(dest, target) {
+		if target := path.Join(path.Dir(name), hdr.Linkname); !x.options.Complete && !mounttable.IsBelow(dest, target) {
 			return fmt.Errorf("invalid symlink %q -> %q", name, hdr.Linkname)
 		}
 	case tar.TypeDir:

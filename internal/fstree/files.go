@@ -13,6 +13,8 @@ import (
 	"strings"
 
 	"golang.org/x/sys/unix"
+
+	"satld/internal/mounttable"
 )
 
 // Files gives access to the files below a container's "/", as the container sees them.
@@ -115,7 +117,7 @@ func (f *Files) mountAt(name string) (FileMount, bool) {
 // mountOf returns the innermost mount that a resolved name is part of.
 func (f *Files) mountOf(name string) (found FileMount, ok bool) {
 	for _, m := range f.mounts {
-		if isBelow("/"+m.Target, "/"+name) && (!ok || len(m.Target) >= len(found.Target)) {
+		if mounttable.IsBelow("/"+m.Target, "/"+name) && (!ok || len(m.Target) >= len(found.Target)) {
 			found, ok = m, true
 		}
 	}

@@ -8,10 +8,10 @@ import (
 	"io"
 	"os"
 	"path/filepath"
-	"strings"
 
 	"golang.org/x/sys/unix"
 
+	"satld/internal/fault"
 	"satld/internal/mounttable"
 )
 
@@ -26,7 +26,7 @@ import (
 // name passed by mistake cannot mean the working directory.
 func Remove(path string) error {
 	if !filepath.IsAbs(path) || filepath.Clean(path) != path || filepath.Dir(path) == "/" {
-		return errInvalid("refusing to delete %q: not an absolute, clean path below a directory other than /", path)
+		return fault.Invalid("refusing to delete %q: not an absolute, clean path below a directory other than /", path)
 	}
 	parent, err := filepath.EvalSymlinks(filepath.Dir(path))
 	if errors.Is(err, os.ErrNotExist) {
@@ -152,10 +152,4 @@ func openDirSameDevice(fd int, base string) (int, error) {
 		return -1, err
 	}
 	return dir, nil
-}
-
-// isBelow reports whether path is root or below it. Both must be clean and
-// absolute.
-func isBelow(root, path string) bool {
-	return path == root || strings.HasPrefix(path, strings.TrimSuffix(root, "/")+"/")
 }

@@ -13,9 +13,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/containerd/errdefs"
 	"golang.org/x/sys/unix"
 
+	"satld/internal/fault"
 	"satld/internal/reason"
 )
 
@@ -61,7 +61,7 @@ func Unpack(dir string, r io.Reader, format Format) (size int64, err error) {
 			break
 		}
 		if errors.Is(err, tar.ErrHeader) || errors.Is(err, tar.ErrFieldTooLong) {
-			return 0, asInvalid(fmt.Errorf("reading layer archive: %w", err))
+			return 0, fault.AsInvalid(fmt.Errorf("reading layer archive: %w", err))
 		}
 		if err != nil {
 			return 0, err
@@ -79,22 +79,15 @@ func Unpack(dir string, r io.Reader, format Format) (size int64, err error) {
 	return u.size, nil
 }
 
-func errInvalid(format string, args ...any) error {
-	return errdefs.ErrInvalidArgument.WithMessage(fmt.Sprintf(format, args...))
-}
-
-// asInvalid marks err as the archive's fault, and keeps its text and chain.
-func asInvalid(err error) error { return fmt.Errorf("%w%w", err, errInvalid("")) }
-
 // classifyEntry adds the entry's name to err and marks the archive's faults.
 func classifyEntry(name string, err error) error {
 	wrapped := fmt.Errorf("unpacking entry %q: %w", name, err)
 	switch {
 	case reason.PathEscapes.Caused(err):
-		return errInvalid("invalid archive: entry %q leads out of the root file system through a symbolic link", name)
+		return fault.Invalid("invalid archive: entry %q leads out of the root file system through a symbolic link", name)
 	case errors.Is(err, unix.ENOTDIR), errors.Is(err, unix.ELOOP), errors.Is(err, unix.ENAMETOOLONG),
 		errors.Is(err, unix.EISDIR):
-		return asInvalid(wrapped)
+		return fault.AsInvalid(wrapped)
 	}
 	return wrapped
 }
@@ -104,7 +97,7 @@ func classifyEntry(name string, err error) error {
 func EntryName(name string) (string, error) {
 	clean := path.Clean(strings.TrimLeft(name, "/"))
 	if clean == ".." || strings.HasPrefix(clean, "../") || strings.ContainsRune(clean, 0) {
-		return "", errInvalid("invalid archive: entry %q climbs out of the root file system", name)
+		return "", fault.Invalid("invalid archive: entry %q climbs out of the root file system", name)
 	}
 	return clean, nil
 }
@@ -130,7 +123,7 @@ func (u *unpacker) entry(hdr *tar.Header, body io.Reader) error {
 	}
 	if name == "." {
 		if hdr.Typeflag != tar.TypeDir {
-			return errInvalid("invalid archive: entry %q replaces the root directory", hdr.Name)
+			return fault.Invalid("invalid archive: entry %q replaces the root directory", hdr.Name)
 		}
 		return nil // the root's mode is always 0755, as with Docker
 	}
@@ -236,10 +229,10 @@ func (u *unpacker) create(fd int, name, base string, exists bool, hdr *tar.Heade
 	switch hdr.Typeflag {
 	case tar.TypeSymlink:
 		if hdr.Linkname == "" {
-			return errInvalid("invalid archive: symbolic link %q has no target", hdr.Name)
+			return fault.Invalid("invalid archive: symbolic link %q has no target", hdr.Name)
 		}
 		if climbs(name, hdr.Linkname) {
-			return errInvalid("invalid archive: symbolic link %q -> %q points out of the root file system", hdr.Name, hdr.Linkname)
+			return fault.Invalid("invalid archive: symbolic link %q -> %q points out of the root file system", hdr.Name, hdr.Linkname)
 		}
 	case tar.TypeLink:
 		return u.hardlink(fd, base, hdr) // owner, mode and time are the target's
@@ -251,7 +244,7 @@ func (u *unpacker) create(fd int, name, base string, exists bool, hdr *tar.Heade
 func (u *unpacker) hardlink(fd int, base string, hdr *tar.Header) error {
 	target, err := EntryName(hdr.Linkname)
 	if err != nil || target == "." {
-		return errInvalid("invalid archive: hard link %q -> %q points out of the root file system", hdr.Name, hdr.Linkname)
+		return fault.Invalid("invalid archive: hard link %q -> %q points out of the root file system", hdr.Name, hdr.Linkname)
 	}
 	dir, err := u.root.OpenFile(path.Dir(target), os.O_RDONLY|unix.O_DIRECTORY, 0)
 	if err == nil {
@@ -260,9 +253,9 @@ func (u *unpacker) hardlink(fd int, base string, hdr *tar.Header) error {
 	}
 	switch {
 	case reason.PathEscapes.Caused(err):
-		return errInvalid("invalid archive: hard link %q -> %q points out of the root file system through a symbolic link", hdr.Name, hdr.Linkname)
+		return fault.Invalid("invalid archive: hard link %q -> %q points out of the root file system through a symbolic link", hdr.Name, hdr.Linkname)
 	case errors.Is(err, os.ErrNotExist), errors.Is(err, unix.EPERM):
-		return errInvalid("invalid archive: hard link %q -> %q: no such file in this layer", hdr.Name, hdr.Linkname)
+		return fault.Invalid("invalid archive: hard link %q -> %q: no such file in this layer", hdr.Name, hdr.Linkname)
 	}
 	return err
 }

@@ -12,6 +12,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"satld/internal/fault"
 	"satld/internal/platform"
 )
 
@@ -54,7 +55,7 @@ func (u *unpacker) whiteout(fd int, dir, base string) error {
 	}
 	gone := strings.TrimPrefix(base, WhiteoutPrefix)
 	if gone == "" || gone == "." || gone == ".." {
-		return errInvalid("invalid archive: whiteout %q names nothing", path.Join(dir, base))
+		return fault.Invalid("invalid archive: whiteout %q names nothing", path.Join(dir, base))
 	}
 	name := path.Join(dir, gone)
 	err := Mknodat(fd, gone, unix.S_IFCHR, 0, 0)

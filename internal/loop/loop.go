@@ -50,6 +50,13 @@ func Closed(c <-chan struct{}) bool {
 	}
 }
 
+// CloseOnce closes a channel that may be closed already. The caller holds the lock that guards it.
+func CloseOnce(c chan struct{}) {
+	if !Closed(c) {
+		close(c)
+	}
+}
+
 // Go runs f in a goroutine, and returns a channel that is closed when f has returned.
 func Go(f func()) <-chan struct{} {
 	done := make(chan struct{})

@@ -26,7 +26,7 @@ func MountedBelow(path string) ([]string, error) {
 	}
 	var found []string
 	for line := range strings.Lines(string(data)) {
-		if point := mountPoint(line); isBelow(path, point) {
+		if point := mountPoint(line); IsBelow(path, point) {
 			found = append(found, point)
 		}
 	}

@@ -99,7 +99,7 @@ func Below(mounts []Mount, dir string) []string {
 		if m.Type == "zfs" && strings.Contains(m.On, "/.zfs/snapshot/") {
 			continue
 		}
-		if isBelow(dir, m.On) {
+		if IsBelow(dir, m.On) {
 			points = append(points, m.On)
 		}
 	}
@@ -109,7 +109,8 @@ func Below(mounts []Mount, dir string) []string {
 	return points
 }
 
-func isBelow(dir, point string) bool {
+// IsBelow reports whether point is dir or below it. Both must be clean and absolute.
+func IsBelow(dir, point string) bool {
 	return point == dir || strings.HasPrefix(point, strings.TrimSuffix(dir, "/")+"/")
 }
 
