@@ -4,7 +4,6 @@ package fstree
 
 import (
 	"archive/tar"
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -112,7 +111,10 @@ func (d *Diff) Finish(ctx context.Context, w io.Writer, began func(*tar.Header) 
 	f := &finisher{unpacker{root: root}}
 	defer f.parent.Leave()
 	err = d.write(ctx, w, func(hdr *tar.Header) error { return errors.Join(began(hdr), f.file(hdr)) })
-	return f.size, cmp.Or(err, f.finish(d.emptyDirs))
+	if err == nil {
+		err = f.finish(d.emptyDirs)
+	}
+	return f.size, err
 }
 
 // finisher gives the files in an upper directory the form in which Unpack creates them.

@@ -3,6 +3,7 @@
 package fstree
 
 import (
+	"errors"
 	"os"
 	"runtime"
 	"testing"
@@ -27,4 +28,11 @@ func confine(t *testing.T, point string) {
 	must(t, unix.Mount("/proc/self/fd", point+"/proc/self/fd", "", unix.MS_BIND, ""))
 	must(t, unix.Chroot(point))
 	must(t, unix.Chdir("/"))
+}
+
+func must(t testing.TB, errs ...error) {
+	t.Helper()
+	if err := errors.Join(errs...); err != nil {
+		t.Fatal(err)
+	}
 }

@@ -5,7 +5,6 @@ package fstree
 import (
 	"archive/tar"
 	"bytes"
-	"errors"
 	"io"
 	"os"
 	"path/filepath"
@@ -85,12 +84,5 @@ func checkMissing(t testing.TB, elem ...string) {
 	t.Helper()
 	if _, err := os.Lstat(filepath.Join(elem...)); !os.IsNotExist(err) {
 		t.Errorf("%s exists (%v), want it removed", filepath.Join(elem...), err)
-	}
-}
-
-func must(t testing.TB, errs ...error) {
-	t.Helper()
-	if err := errors.Join(errs...); err != nil {
-		t.Fatal(err)
 	}
 }

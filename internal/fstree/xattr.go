@@ -27,12 +27,16 @@ func ReadXattrs(file *os.File) (map[string][]byte, error) {
 		return nil, &os.PathError{Op: "list extended attributes of", Path: file.Name(), Err: err}
 	}
 	all := make(map[string][]byte)
-	value := make([]byte, 64<<10) // XATTR_SIZE_MAX
 	for _, name := range xattrNames(names[:n]) {
 		if strings.HasPrefix(name, "btrfs.") {
 			continue
 		}
-		n, err := unix.Fgetxattr(fd, name, value)
+		// FreeBSD has no limit for values, and truncates them without an error.
+		n, err := unix.Fgetxattr(fd, name, nil)
+		value := make([]byte, max(n, 0)+4096) // it may grow
+		if err == nil {
+			n, err = unix.Fgetxattr(fd, name, value)
+		}
 		if errors.Is(err, errNoXattr) { // removed meanwhile
 			continue
 		}
