@@ -6,8 +6,6 @@ import (
 	"net/http"
 	"time"
 
-	"golang.org/x/sync/semaphore"
-
 	"satld/api/internal/admit"
 	"satld/api/internal/builds"
 	"satld/api/internal/containers"
@@ -26,7 +24,6 @@ import (
 	"satld/cluster/networkops"
 	"satld/cluster/objects"
 	"satld/internal/fault"
-	"satld/internal/limits"
 )
 
 // routes mounts the handlers of all resources. It returns the handler for clients, and that for the
@@ -58,7 +55,7 @@ func routes(cfg Config) (clients, forwarded http.Handler) {
 	r := httpx.NewRouter(gate, cfg.Version, log)
 	for _, h := range []interface{ Routes(httpx.Router) }{
 		sys, ct, i, b, v,
-		&logs.Handler{Cluster: c, Gate: gate, Containers: cfg.Containers, Readers: semaphore.NewWeighted(limits.LogReaders), Events: events, Log: log},
+		&logs.Handler{Cluster: c, Gate: gate, Containers: cfg.Containers, Events: events, Log: log},
 		&networks.Handler{Networks: cfg.NetworkOps, Joiner: joiner, Containers: cfg.Containers, Admit: checker},
 		&nodes.Handler{Cluster: c, Volumes: cfg.VolumeCatalog},
 		&secrets.Handler{Cluster: c},

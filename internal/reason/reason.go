@@ -54,7 +54,7 @@ var table = [...]struct {
 	BudgetExhausted:    {"(restart budget exhausted: ", strings.Contains},
 	RolledBack:         {"update rolled back ", strings.HasPrefix},
 
-	ConstraintEnforced:    {"task rejected by constraint enforcer", strings.HasPrefix},
+	ConstraintEnforced:    {"task rejected by constraint enforcer", func(message, text string) bool { return message == text }},
 	ConstraintsUnmet:      {"constraints", strings.Contains},
 	HostPortInUse:         {"host-mode port already in use", strings.Contains},
 	MaxReplicasPerNode:    {"max replicas per node", strings.Contains},

@@ -5,6 +5,7 @@
 package apitest
 
 import (
+	"cmp"
 	"io"
 	"log/slog"
 	"net/http"
@@ -28,6 +29,7 @@ type fixture struct {
 	networks   *fakeNetworks
 	volumes    *volume.Store
 	events     *events.Log
+	networkOps *networkops.Operator
 	portBusy   func(proto string, port uint32) bool // nil: all ports are free
 }
 
@@ -47,6 +49,8 @@ func newFixture(t testing.TB, change ...func(*engine.Config)) *fixture {
 	for _, c := range change {
 		c(&cfg)
 	}
+	f.networkOps = networkops.New(cfg.Cluster, cfg.Networks, cfg.Containers, cfg.NetworkName, cmp.Or(cfg.Logger, slog.Default()))
+	cfg.NetworkOps = f.networkOps
 	f.server = engine.New(cfg)
 	f.Server = httptest.NewServer(f.server)
 	t.Cleanup(f.Close)
@@ -54,9 +58,7 @@ func newFixture(t testing.TB, change ...func(*engine.Config)) *fixture {
 }
 
 // sweep removes the bridges of deleted networks, as Server.Run does from time to time.
-func (f *fixture) sweep(t testing.TB) {
-	networkops.New(f.cluster, f.networks, f.containers, "satl0", slog.Default()).Sweep(t.Context())
-}
+func (f *fixture) sweep(t testing.TB) { f.networkOps.Sweep(t.Context()) }
 
 // record serves a request without a connection, so that it can run in virtual time.
 func (f *fixture) record(t testing.TB, method, path string) *httptest.ResponseRecorder {

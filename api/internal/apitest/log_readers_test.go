@@ -10,8 +10,6 @@ import (
 	"testing"
 	"time"
 
-	"golang.org/x/sync/semaphore"
-
 	"satld/api/internal/httpx"
 	"satld/api/internal/logs"
 	"satld/cluster/access"
@@ -22,8 +20,10 @@ func TestLogReadersAreLimited(t *testing.T) {
 	const reached = "log readers"
 	f, web, _ := logFixture(t)
 	gate := access.Gate{Cluster: f.cluster, LoadTimeout: time.Minute}
-	free, router := semaphore.NewWeighted(limits.LogReaders), httpx.NewRouter(gate, "test", slog.Default())
-	(&logs.Handler{Cluster: f.cluster, Gate: gate, Containers: f.containers, Readers: free, Events: f.events, Log: slog.Default()}).Routes(router)
+	h := &logs.Handler{Cluster: f.cluster, Gate: gate, Containers: f.containers, Events: f.events, Log: slog.Default()}
+	router := httpx.NewRouter(gate, "test", slog.Default())
+	h.Routes(router)
+	free := h.Readers
 	f.Server = httptest.NewServer(router)
 	t.Cleanup(f.Server.Close)
 	path := "/services/" + web + "/logs?stdout=1"

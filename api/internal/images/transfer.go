@@ -238,7 +238,7 @@ func (h *Handler) save(w http.ResponseWriter, r *http.Request) error {
 			return err
 		}
 	}
-	err := httpx.SendArchive(w, r, h.Log, func(out io.Writer) error {
+	err := httpx.SendArchive(w, r, h.Log.With("images", names), func(out io.Writer) error {
 		w.Header().Set("Content-Type", "application/x-tar")
 		return h.Images.Save(r.Context(), names, out)
 	})

@@ -53,13 +53,14 @@ type Handler struct {
 	Containers Containers
 	// Readers limits how many logs are read at a time. Further readers are refused, because a
 	// follower may never end.
-	Readers *semaphore.Weighted
+	Readers *semaphore.Weighted // set by Routes
 	Events  *events.Log
 	Log     *slog.Logger
 }
 
 // Routes registers the routes.
 func (h *Handler) Routes(r httpx.Router) {
+	h.Readers = semaphore.NewWeighted(limits.LogReaders)
 	r.WhileLoading().Get("/containers/{name:.*}/logs", h.counted(1, h.container))
 	r.Get("/services/{id}/logs", h.serve(r, h.service))
 	r.Get("/tasks/{id}/logs", h.serve(r, h.task))

@@ -11,6 +11,7 @@ import (
 	"os"
 	"os/exec"
 	"strings"
+	"time"
 )
 
 // findDirectories finds the volumes whose files this process can read itself. That is the only way to those of SatL.
@@ -36,7 +37,8 @@ func archiveDirectory(ctx context.Context, dir string) io.ReadCloser {
 	go func() {
 		var stderr strings.Builder
 		tar := exec.CommandContext(ctx, "tar", "-c", "-f", "-", "--numeric-owner", "-C", dir, ".")
-		tar.Stdout, tar.Stderr = w, &stderr
+		tar.Stdout, tar.Stderr, tar.WaitDelay = w, &stderr, time.Second
+		tar.Env = append(os.Environ(), "LC_ALL=C")
 		err := tar.Run()
 		if err != nil {
 			err = fmt.Errorf("%s: %w: %s", strings.Join(tar.Args, " "), err, strings.TrimSpace(stderr.String()))
