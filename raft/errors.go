@@ -22,7 +22,7 @@ var (
 	// was written.
 	ErrStale = errors.New("the store changed meanwhile")
 	// ErrStorage means that the state directory cannot be written, so this node
-	// cannot lead.
+	// cannot lead. Nothing was written.
 	ErrStorage = errors.New("the state directory cannot be written")
 	// ErrUnknown means that the write is in the log and may still be committed.
 	ErrUnknown = errors.New("the outcome of the write is unknown")

@@ -280,6 +280,7 @@ func spec(name, born, value string) swarm.ServiceSpec {
 var nothingWritten = []string{
 	"this node does not lead the cluster", "an earlier write is still undecided", "the store changed meanwhile",
 	"the cluster has no leader at the moment", "the cluster store is not loaded yet", "the cluster cannot be changed now", "nothing was written",
+	"the state directory cannot be written",
 }
 
 const unknownWords = "the outcome of the write is unknown"
