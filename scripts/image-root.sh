@@ -6,6 +6,10 @@
 # shellcheck source=scripts/image.sh
 . "$(dirname "$0")/image.sh"
 
+# On systems that keep no cache of the package lists, each call would parse them again.
+apt-cache() { command apt-cache -o Dir::Cache::pkgcache="$work/pkgcache.bin" "$@"; }
+apt-get() { command apt-get -o Dir::Cache::pkgcache="$work/pkgcache.bin" "$@"; }
+
 # packages DIR NAME...: downloads the packages into DIR.
 packages() {
 	local dir=$1
@@ -18,8 +22,7 @@ packages() {
 }
 
 # libraries NAME [PATTERN]: prints the libraries that the package depends on, recursively,
-# without those that match the pattern. It calls apt-cache only once, because each call takes
-# a second.
+# without those that match the pattern.
 libraries() {
 	apt-cache depends --important --recurse "$1" | awk -v start="$1" -v except="${2:-^$}" '
 		/^[^ ]/ { package = $1 }
