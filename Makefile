@@ -52,7 +52,7 @@ vet:
 # The first run compiles golangci-lint, which takes some minutes. NEW_LINTERS, and all linters for
 # FreeBSD, check the code written since LINT_SINCE, so a shallow clone is not enough.
 NEW_LINTERS = errorlint,bodyclose,gosec
-LINT_SINCE  = 5d5ca75b
+LINT_SINCE  = 081a4c5d
 lint:
 	GOBIN=$(CURDIR)/bin $(GO) install github.com/golangci/golangci-lint/v2/cmd/golangci-lint@v2.15.0
 	bin/golangci-lint run
