@@ -13,7 +13,7 @@ import (
 )
 
 func TestMain(m *testing.M) {
-	testutil.SetParallel(4)
+	testutil.SetParallel(3)
 	nettest.Main(m)
 }
 
