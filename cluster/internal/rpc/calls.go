@@ -21,7 +21,6 @@ import (
 	"slices"
 
 	"github.com/containerd/errdefs"
-	"github.com/containerd/errdefs/pkg/errgrpc"
 	"github.com/moby/swarmkit/v2/ca"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
@@ -166,22 +165,25 @@ func encodeAnswer(out any, err error) (*wrapperspb.BytesValue, error) {
 	return &wrapperspb.BytesValue{Value: b}, nil
 }
 
-// withCode returns err as a gRPC status, whose code keeps its kind. It sends fewer codes than errgrpc,
-// because callers take PermissionDenied for a demoted manager and Unimplemented for an older release,
-// and no details, from which they would add joined errors to the text a second time.
+// withCode returns err as a gRPC status, whose code keeps its kind. errgrpc.ToGRPC does not fit. Callers
+// would take its PermissionDenied for a demoted manager, its Unimplemented for an older release and its
+// Canceled for their own, and would add joined errors from its details to the text a second time.
 func withCode(err error) error {
 	if _, coded := status.FromError(err); coded {
 		return err
 	}
-	code := status.Code(errgrpc.ToGRPC(err))
+	code := codes.Unknown
 	switch {
-	case errdefs.IsConflict(err): // errgrpc has FailedPrecondition, which is another HTTP status
+	case errdefs.IsNotFound(err):
+		code = codes.NotFound
+	case errdefs.IsInvalidArgument(err):
+		code = codes.InvalidArgument
+	case errdefs.IsFailedPrecondition(err):
+		code = codes.FailedPrecondition
+	case errdefs.IsConflict(err), errdefs.IsAlreadyExists(err):
 		code = codes.AlreadyExists
-	case code == codes.NotFound, code == codes.InvalidArgument, code == codes.FailedPrecondition, code == codes.AlreadyExists:
-	case errdefs.IsUnavailable(err): // even if its cause is a timeout
+	case errdefs.IsUnavailable(err):
 		code = codes.Unavailable
-	default:
-		code = codes.Unknown
 	}
 	return status.Error(code, err.Error())
 }
