@@ -203,6 +203,7 @@ func (x *extractor) entry(hdr *tar.Header, body io.Reader) error {
 		return x.hardlink(fd, base, hdr)
 	case tar.TypeSymlink:
 		// Links are never followed out of the root, but Docker refuses these.
+		//nolint:gosec // the target is only compared, never opened
 		if target := path.Join(path.Dir(name), hdr.Linkname); !x.options.Complete && !mounttable.IsBelow(dest, target) {
 			return fmt.Errorf("invalid symlink %q -> %q", name, hdr.Linkname)
 		}
