@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"sync/atomic"
 	"syscall"
 	"testing"
 	"testing/synctest"
@@ -114,8 +115,9 @@ func TestKillDuringPause(t *testing.T) {
 		for steps, finished := 0, false; !finished; steps++ {
 			t.Run(fmt.Sprintf("%s/%d", name, steps), func(t *testing.T) {
 				synctest.Test(t, func(t *testing.T) {
-					left := math.MaxInt // steps until the kill; later ones have no effect
-					killed := func() bool { left--; return left < 0 }
+					var left atomic.Int64 // steps until the kill; later ones have no effect
+					left.Store(math.MaxInt64)
+					killed := func() bool { return left.Add(-1) < 0 }
 					b := newBench(t, func(b *bench) {
 						b.rt.killed = killed
 						b.write = func(dir string, r Record) error {
@@ -128,13 +130,13 @@ func TestKillDuringPause(t *testing.T) {
 					running(t, b, nil, nil)
 					id := taskContainerID("task1")
 					synctest.Wait()
-					left = steps
+					left.Store(int64(steps))
 					if err := do(b, id); err != nil {
 						t.Fatal(err)
 					}
-					finished = left >= 0
+					finished = left.Load() >= 0
 					b.close()
-					left = math.MaxInt
+					left.Store(math.MaxInt64)
 					b.open()
 					defer b.close()
 					p, s := b.rt.process(id), mustGet(t, b, id)
