@@ -186,6 +186,7 @@ func TestBusyRootIsRetried(t *testing.T) {
 		if err := b.node.Remove(t.Context(), id, false, false); err == nil || !strings.Contains(err.Error(), "/data") {
 			t.Fatalf("remove: unexpected error %v", err)
 		}
+		synctest.Wait() // for the first retry, during which it is Removing
 		if s, err := b.node.Get(id); err != nil || s.State != Dead {
 			t.Errorf("the container is %v, %v; want Dead", s.State, err)
 		}
