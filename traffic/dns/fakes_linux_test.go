@@ -4,6 +4,7 @@ package dns
 
 import (
 	"context"
+	"errors"
 	"net"
 	"net/netip"
 	"path/filepath"
@@ -17,6 +18,9 @@ import (
 
 	"satld/test/nettest"
 )
+
+// patience is the time limit for answers that are expected.
+const patience = 20 * time.Second
 
 // fakeNames is a fixed table of names. It is empty for the client 127.0.0.9.
 type fakeNames struct {
@@ -83,13 +87,15 @@ func newUpstream(t testing.TB, ip string, answer func(w dns.ResponseWriter, r *d
 	for _, network := range []string{"udp", "tcp"} {
 		up := make(chan struct{})
 		srv := &dns.Server{Addr: u.addr.String(), Net: network, Handler: handler, NotifyStartedFunc: func() { close(up) }}
-		go func() {
-			if err := srv.ListenAndServe(); err != nil {
-				panic(err)
-			}
-		}()
-		<-up
-		t.Cleanup(func() { _ = srv.Shutdown() })
+		ended := make(chan error, 1)
+		go func() { ended <- srv.ListenAndServe() }()
+		select {
+		case <-up:
+		case err := <-ended:
+			t.Fatal(err)
+		}
+		// Shutdown may return while ListenAndServe is still closing the socket.
+		t.Cleanup(func() { nettest.Must(t, errors.Join(srv.Shutdown(), <-ended)) })
 	}
 	return u
 }
@@ -134,7 +140,7 @@ func ask(t testing.TB, network, server, name string, qtype uint16, change ...fun
 	for _, c := range change {
 		c(q)
 	}
-	c := &dns.Client{Net: network, Timeout: 6 * time.Second}
+	c := &dns.Client{Net: network, Timeout: patience}
 	r, _, err := c.Exchange(q, server)
 	if err != nil {
 		t.Fatalf("%s %s: %v", name, dns.TypeToString[qtype], err)

@@ -35,7 +35,7 @@ func TestForwardFindsOneThatAnswers(t *testing.T) {
 	if r := ask(t, "udp", place.String(), "example.com.", dns.TypeA); r.Rcode != dns.RcodeSuccess || len(r.Answer) != 1 {
 		t.Errorf("%s", r)
 	}
-	if took := time.Since(begin); took > 2*upstreamTimeout {
+	if took := time.Since(begin); took > testutil.Scaled(2*upstreamTimeout) {
 		t.Errorf("took %s", took)
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"net"
 	"net/netip"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/miekg/dns"
@@ -86,6 +87,7 @@ type listener struct {
 	acceptor *acceptor
 	done     chan struct{} // closed when one of them has ended
 	once     sync.Once
+	closing  atomic.Bool // set by close, which makes the UDP server fail
 }
 
 // start serves a pair of sockets.
@@ -105,7 +107,7 @@ func (s *Server) start(udp net.PacketConn, tcp net.Listener, handler dns.Handler
 			err := srv.ActivateAndServe()
 			up()
 			l.once.Do(func() { close(l.done) })
-			if err != nil {
+			if err != nil && !l.closing.Load() {
 				s.log.Error("DNS listener failed", "addr", udp.LocalAddr(), "err", err)
 				s.retry()
 			}
@@ -115,8 +117,13 @@ func (s *Server) start(udp net.PacketConn, tcp net.Listener, handler dns.Handler
 	return l
 }
 
-// close closes both sockets at once. Queries in progress get no answer.
+// close closes both sockets at once. Queries in progress get no answer. When it returns, the address
+// can be bound again.
 func (l *listener) close() {
+	// Only the first Close of a socket waits until it is closed, and a dns.Server that is shut down
+	// calls Close in its own goroutine too.
+	l.closing.Store(true)
+	l.udp.PacketConn.Close()
 	now, cancel := context.WithCancel(context.Background())
 	cancel()
 	l.shutdown(now)

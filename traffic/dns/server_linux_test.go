@@ -190,7 +190,7 @@ func TestListeners(t *testing.T) {
 	a, b := ListenAddr{Addr: netip.MustParseAddrPort("127.0.0.2:53")}, ListenAddr{Addr: netip.MustParseAddrPort("127.0.0.3:53")}
 	s := start(t, Config{}, a)
 	answersAt := func(l ListenAddr) bool {
-		c := &dns.Client{Timeout: 200 * time.Millisecond}
+		c := &dns.Client{Timeout: patience} // a closed port refuses at once
 		q := new(dns.Msg)
 		q.SetQuestion("web.", dns.TypeA)
 		_, _, err := c.Exchange(q, l.Addr.String())
@@ -221,8 +221,8 @@ func TestListeners(t *testing.T) {
 		t.Error("one failing address affects the others")
 	}
 	taken.Close()
-	for end := time.Now().Add(3 * relistenEvery); !answersAt(c); {
-		if time.Now().After(end) {
+	for begun := time.Now(); !answersAt(c); time.Sleep(5 * time.Millisecond) {
+		if testutil.Expired(begun, 3*relistenEvery) {
 			t.Fatal("not retried")
 		}
 	}
@@ -231,10 +231,18 @@ func TestListeners(t *testing.T) {
 	broken := s.open[c]
 	s.mu.Unlock()
 	_ = broken.udp.PacketConn.Close()
-	for end := time.Now().Add(3 * relistenEvery); !answersAt(c); {
-		if time.Now().After(end) {
+	for begun := time.Now(); !answersAt(c); time.Sleep(5 * time.Millisecond) {
+		if testutil.Expired(begun, 3*relistenEvery) {
 			t.Fatal("not opened again")
 		}
+	}
+}
+
+// An address whose clients change is closed and bound again in one step.
+func TestAddressIsBoundAgain(t *testing.T) {
+	s := start(t, Config{})
+	for i := range 200 {
+		nettest.Must(t, s.Set([]ListenAddr{{Addr: place, Internal: i%2 == 0}}))
 	}
 }
 
