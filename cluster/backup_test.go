@@ -337,7 +337,14 @@ func TestForceNewCluster(t *testing.T) {
 	}
 	r := leader(t, returned...)
 	create(t, r, replicas("elsewhere", 1))
-	time.Sleep(2 * time.Second) // some heartbeats and attempts
+	eventually(t, 20*time.Second, "their leader's heartbeats to the last one fail", func() string {
+		for _, m := range leader(t, returned...).m().raft.Members() {
+			if m.ID == last.NodeID() && m.Unreachable {
+				return ""
+			}
+		}
+		return "not yet"
+	})
 	if !last.Leader() || len(last.m().raft.Members()) != 1 || len(services(last)) != 2 {
 		t.Errorf("leader %t, members %v, services %v", last.Leader(), last.m().raft.Members(), services(last))
 	}
@@ -356,6 +363,6 @@ func TestForceNewCluster(t *testing.T) {
 func startLater(t testing.TB, n *running) *running {
 	t.Helper()
 	cfg := n.cfg
-	cfg.ListenAddr = n.AdvertiseAddr()
+	cfg.ListenAddr = awaitClosed(t, n.AdvertiseAddr())
 	return run(t, cfg)
 }

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"log/slog"
 	"maps"
+	"net"
 	"os"
 	"path/filepath"
 	"strings"
@@ -188,6 +189,43 @@ func eventually(t testing.TB, within time.Duration, what string, holds func() st
 		}
 		time.Sleep(min(max(time.Since(begun)/20, 2*time.Millisecond), 20*time.Millisecond))
 	}
+}
+
+// freeAddr returns an address on which nothing listens.
+// A connection to it keeps the kernel from giving it to another process, but not from being listened on.
+func freeAddr(t testing.TB) string {
+	t.Helper()
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer l.Close()
+	client, err := net.Dial("tcp", l.Addr().String())
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { client.Close() })
+	held, err := l.Accept()
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { held.Close() })
+	return l.Addr().String()
+}
+
+// awaitClosed returns addr once its closed listener is gone. A child process of another test has a
+// copy of the socket until it has started its program.
+func awaitClosed(t testing.TB, addr string) string {
+	t.Helper()
+	eventually(t, 10*time.Second, "nothing listens on "+addr, func() string {
+		c, err := net.Dial("tcp", addr)
+		if err != nil {
+			return ""
+		}
+		c.Close()
+		return "it accepts connections"
+	})
+	return addr
 }
 
 func replicas(name string, n uint64, ports ...*api.PortConfig) *api.ServiceSpec {

@@ -42,12 +42,7 @@ func TestInit(t *testing.T) {
 	if err := a.CreateNetwork(t.Context(), own); err != nil {
 		t.Fatal(err)
 	}
-	free, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	listen := free.Addr().String()
-	free.Close()
+	listen := awaitClosed(t, freeAddr(t))
 	options := InitOptions{
 		Addresses: Addresses{ListenAddr: listen, DataPathAddr: "127.0.0.9"},
 		Pools:     []netip.Prefix{netip.MustParsePrefix("2.0.0.0/16"), netip.MustParsePrefix("3.0.0.0/16")}, SubnetSize: 28, VXLANPort: 4242,

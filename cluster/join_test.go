@@ -232,7 +232,7 @@ func TestReturnedManagerReads(t *testing.T) {
 		if err := n.stop(); err != nil {
 			t.Fatal(err)
 		}
-		back := startNode(t, n.cfg.StateDir, newFake(), func(c *Config) { c.ListenAddr = n.AdvertiseAddr() })
+		back := startNode(t, n.cfg.StateDir, newFake(), func(c *Config) { c.ListenAddr = awaitClosed(t, n.AdvertiseAddr()) })
 		ctx, cancel := context.WithTimeout(t.Context(), testutil.Scaled(10*time.Second))
 		err := back.Loaded(ctx)
 		cancel()

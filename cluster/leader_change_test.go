@@ -5,7 +5,10 @@ package cluster
 import (
 	"context"
 	"errors"
+	"fmt"
 	"net"
+	"runtime/pprof"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -33,12 +36,33 @@ func blockWrites(t *testing.T, n *running) {
 	t.Cleanup(func() { close(goOn); <-done })
 }
 
+// goroutinesIn counts the goroutines with a label that are in a function.
+func goroutinesIn(t *testing.T, label, function string) (count int) {
+	t.Helper()
+	var profile strings.Builder
+	if err := pprof.Lookup("goroutine").WriteTo(&profile, 1); err != nil {
+		t.Fatal(err)
+	}
+	_, stacks, _ := strings.Cut(profile.String(), "\n")
+	for stack := range strings.SplitSeq(stacks, "\n\n") {
+		if strings.Contains(stack, strconv.Quote(label)) && strings.Contains(stack, function) {
+			var n int
+			if _, err := fmt.Sscan(stack, &n); err != nil {
+				t.Fatal(err)
+			}
+			count += n
+		}
+	}
+	return count
+}
+
 // The leader accepts a write and then stops answering. The client learns that
 // the outcome is unknown once another manager leads, not when the connection or
 // the write times out. The write is not sent again. Calls that may be repeated
 // go to the next leader.
 func TestReplacedLeader(t *testing.T) {
 	t.Parallel()
+	pprof.SetGoroutineLabels(pprof.WithLabels(t.Context(), pprof.Labels("test", t.Name()))) // the nodes inherit them
 	nodes := trio(t)
 	old := leader(t, nodes...)
 	blockWrites(t, old)
@@ -66,6 +90,12 @@ func TestReplacedLeader(t *testing.T) {
 		t.Fatalf("%s ended while the leader was the leader: %v", r.of, r.err)
 	case <-time.After(2 * rpc.AnswerGrace):
 	}
+	eventually(t, 20*time.Second, "both writes are handled by their follower and by the leader", func() string {
+		if n := goroutinesIn(t, t.Name(), "_Control_CreateService_Handler"); n < 4 {
+			return fmt.Sprint(n, " handlers")
+		}
+		return ""
+	})
 	if err := old.m().raft.StepDown(); err != nil {
 		t.Fatal(err)
 	}

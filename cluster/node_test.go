@@ -35,7 +35,7 @@ func TestServiceRuns(t *testing.T) {
 	if err := n.stop(); err != nil {
 		t.Fatal(err)
 	}
-	if d := time.Since(begin); d > 2*time.Second {
+	if d := time.Since(begin); d > testutil.Scaled(2*time.Second) {
 		t.Errorf("stopping took %v", d)
 	}
 	if c := f.called("shutdown") + f.called("terminate") + f.called("remove"); c != 0 {
@@ -148,6 +148,7 @@ func TestSecondNode(t *testing.T) {
 	s := create(t, n, replicas("web", 1))
 	was := awaitLive(t, n, s.ID, 1)[0].ID
 	join(t, startNode(t, stateDir(t), newFake(), nil), n, api.NodeRoleWorker)
+	// No event tells that a restart is not pending. A busy machine cannot make this fail.
 	for begun := time.Now(); time.Since(begun) < 4*time.Second; time.Sleep(10 * time.Millisecond) {
 		if starts := n.m().leadership.starts.Load(); starts != 1 {
 			t.Fatalf("the leader's parts started %d times", starts)

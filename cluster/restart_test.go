@@ -38,17 +38,6 @@ func TestChild(t *testing.T) {
 	for _, x := range awaitLive(t, n, s.ID, 2) {
 		ids = append(ids, x.ID)
 	}
-	// Short heartbeats, so that TestPause need not be long.
-	c, err := n.Control().GetCluster(t.Context(), &api.GetClusterRequest{ClusterID: n.ClusterID()})
-	if err != nil {
-		t.Fatal(err)
-	}
-	c.Cluster.Spec.Dispatcher.HeartbeatPeriod = gogotypes.DurationProto(time.Second)
-	if _, err := n.Control().UpdateCluster(t.Context(), &api.UpdateClusterRequest{
-		ClusterID: n.ClusterID(), ClusterVersion: &c.Cluster.Meta.Version, Spec: &c.Cluster.Spec,
-	}); err != nil {
-		t.Fatal(err)
-	}
 	fmt.Println("child:", strings.Join(ids, " "))
 	for range 300 {
 		time.Sleep(100 * time.Millisecond)
@@ -92,8 +81,18 @@ func startChild(t *testing.T, dir string) (cmd *exec.Cmd, ids []string, lines *b
 func TestPause(t *testing.T) {
 	t.Parallel()
 	testutil.Slow(t, "stops a process for 5 s")
-	cmd, ids, lines := startChild(t, stateDir(t))
-	time.Sleep(6 * time.Second) // one long heartbeat, then short ones
+	// The child has short heartbeats from its start, so that the pause need not be long.
+	dir := stateDir(t)
+	n := startNode(t, dir, newFake(), nil)
+	err := n.Store().Update(func(tx store.Tx) error {
+		c := store.GetCluster(tx, n.ClusterID())
+		c.Spec.Dispatcher.HeartbeatPeriod = gogotypes.DurationProto(time.Second)
+		return store.UpdateCluster(tx, c)
+	})
+	if err := errors.Join(err, n.stop()); err != nil {
+		t.Fatal(err)
+	}
+	cmd, ids, lines := startChild(t, dir)
 	cmd.Process.Signal(syscall.SIGSTOP)
 	time.Sleep(5 * time.Second)
 	cmd.Process.Signal(syscall.SIGCONT)
@@ -114,14 +113,27 @@ func TestKillAndRestart(t *testing.T) {
 	begin := time.Now()
 	n := startNode(t, dir, f, nil)
 	t.Logf("ready again after %v", time.Since(begin))
-	if begun := time.Since(begin); begun > 5*time.Second {
+	if begun := time.Since(begin); begun > testutil.Scaled(5*time.Second) {
 		t.Errorf("a leader after %v", begun)
 	}
 	eventually(t, 5*time.Second, "node is ready", func() string { return nodeState(n, api.NodeStatus_READY) })
 	t.Logf("node READY after %v", time.Since(begin))
-	// This is long enough for the orchestrator to replace tasks, if it wanted
-	// to.
-	time.Sleep(500 * time.Millisecond)
+	eventually(t, 10*time.Second, "the agent has adopted the tasks", func() string {
+		if waits := f.called("wait"); waits < 2 {
+			return fmt.Sprint(waits)
+		}
+		return ""
+	})
+	// Once the orchestrator has handled a later service, it would have replaced tasks.
+	later := replicas("later", 1)
+	later.Task.Placement = &api.Placement{Constraints: []string{"node.hostname==nowhere"}}
+	laterID := create(t, n, later).ID
+	eventually(t, 10*time.Second, "a later service has a task", func() string {
+		if len(tasks(n, laterID)) == 0 {
+			return "not yet"
+		}
+		return ""
+	})
 	var got []string
 	for _, x := range awaitLive(t, n, ids[0], 2) {
 		got = append(got, x.ID)

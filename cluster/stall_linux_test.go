@@ -4,15 +4,21 @@ package cluster
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"log/slog"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"testing"
 	"time"
 
+	"github.com/moby/swarmkit/v2/agent"
 	"github.com/moby/swarmkit/v2/api"
+	bolt "go.etcd.io/bbolt"
 	"golang.org/x/sys/unix"
+
+	"satld/test/testutil"
 )
 
 // stallingDisk is a file system whose writes can be paused.
@@ -21,7 +27,7 @@ func stallingDisk(t *testing.T) (dir string, stall, resume func()) {
 	if os.Getuid() != 0 {
 		t.Skip("needs root to mount a file system")
 	}
-	disk := filepath.Join(t.TempDir(), "disk")
+	disk := filepath.Join(testutil.MemDir(t), "disk")
 	dir = t.TempDir()
 	tool := func(argv ...string) {
 		t.Helper()
@@ -59,8 +65,11 @@ func stallingDisk(t *testing.T) (dir string, stall, resume func()) {
 func TestStalledDisk(t *testing.T) {
 	t.Parallel()
 	disk, stall, resume := stallingDisk(t)
-	const bound = time.Second
-	n := startNode(t, filepath.Join(disk, "state"), newFake(), func(c *Config) { c.proposeTimeout = bound })
+	var logged testutil.Buffer
+	n := startNode(t, filepath.Join(disk, "state"), newFake(), func(c *Config) {
+		c.proposeTimeout = 3 * time.Second // also of the writes before the stall
+		c.Logger = slog.New(slog.NewTextHandler(&logged, nil))
+	})
 	f, fail := newFake(), make(chan struct{})
 	f.wait = func(ctx context.Context, x *api.Task) error {
 		select {
@@ -76,12 +85,26 @@ func TestStalledDisk(t *testing.T) {
 	spec.Task.Placement = &api.Placement{Constraints: []string{"node.role==worker"}}
 	spec.Task.Restart = &api.RestartPolicy{Condition: api.RestartOnNone}
 	s := create(t, n, spec)
-	awaitLive(t, n, s.ID, 2)
+	failing := awaitLive(t, n, s.ID, 2)
 	stall()
+	defer resume()     // before the nodes stop
 	fail <- struct{}{} // the write of this one is in the log, and waits
-	time.Sleep(2 * bound)
+	logged.Await(t, "write to cluster store timed out")
 	fail <- struct{}{} // there is none of this one
-	time.Sleep(2 * bound)
+	eventually(t, 10*time.Second, "the worker has recorded both ends", func() string {
+		err := worker.m().tasks.View(func(tx *bolt.Tx) error {
+			for _, x := range failing {
+				if status, err := agent.GetTaskStatus(tx, x.ID); err != nil || status.State != api.TaskStateFailed {
+					return errors.Join(err, fmt.Errorf("status %v", status))
+				}
+			}
+			return nil
+		})
+		if err != nil {
+			return err.Error()
+		}
+		return ""
+	})
 	resume()
 	eventually(t, 60*time.Second, "both ends are known", func() string {
 		for _, x := range tasks(n, s.ID) {

@@ -166,7 +166,8 @@ func TestAttachHalfClosed(t *testing.T) {
 	if err := resp.CloseWrite(); err != nil {
 		t.Fatal(err)
 	}
-	time.Sleep(2 * httpx.HangupPeriod) // long enough for one check
+	before := f.polls.Load()
+	eventually(t, "a second check for a hang-up, so that the first found none", func() bool { return f.polls.Load() >= before+2 })
 	close(release)
 	var stdout bytes.Buffer
 	if _, err := stdcopy.StdCopy(&stdout, io.Discard, resp.Reader); err != nil || stdout.String() != "still here" {

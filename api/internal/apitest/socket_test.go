@@ -8,6 +8,8 @@ import (
 	"os"
 	"path/filepath"
 	"runtime"
+	"sync/atomic"
+	"syscall"
 	"testing"
 	"time"
 
@@ -21,6 +23,31 @@ type socketFixture struct {
 	*fixture
 	path   string
 	client *client.Client
+	polls  atomic.Int64 // how often the server has looked at the state of a socket
+}
+
+// polledListener counts the calls of SyscallConn on its connections.
+type polledListener struct {
+	net.Listener
+	polls *atomic.Int64
+}
+
+func (l polledListener) Accept() (net.Conn, error) {
+	c, err := l.Listener.Accept()
+	if err != nil {
+		return nil, err
+	}
+	return polledConn{c.(*net.UnixConn), l.polls}, nil
+}
+
+type polledConn struct {
+	*net.UnixConn
+	polls *atomic.Int64
+}
+
+func (c polledConn) SyscallConn() (syscall.RawConn, error) {
+	c.polls.Add(1)
+	return c.UnixConn.SyscallConn()
 }
 
 // newSocketFixture serves a fixture on a unix socket. version is the client's API
@@ -39,7 +66,7 @@ func newSocketFixture(t testing.TB, version string) *socketFixture {
 	}
 	srv := &http.Server{Handler: f.server}
 	served := make(chan struct{})
-	go func() { defer close(served); _ = srv.Serve(lis) }()
+	go func() { defer close(served); _ = srv.Serve(polledListener{lis, &f.polls}) }()
 	if version == "" {
 		version = httpx.MaxVersion
 	}
