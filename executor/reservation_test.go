@@ -35,6 +35,7 @@ func publisher(t *testing.T, b *bench, name, hostPort string) (id string) {
 }
 
 // freePort returns a port that no process of this host listens on.
+// A connection to it keeps the kernel from giving it to another process, but not from being listened on.
 func freePort(t *testing.T) string {
 	t.Helper()
 	l, err := net.Listen("tcp", ":0")
@@ -42,6 +43,16 @@ func freePort(t *testing.T) string {
 		t.Fatal(err)
 	}
 	defer l.Close()
+	client, err := net.Dial("tcp", l.Addr().String())
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { client.Close() })
+	held, err := l.Accept()
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { held.Close() })
 	return strconv.Itoa(l.Addr().(*net.TCPAddr).Port)
 }
 

@@ -169,7 +169,7 @@ func TestPidsLimitAndList(t *testing.T) {
 	}
 	// A probe in a container at its process limit fails with a clear error. satl-init does not
 	// count towards the limit.
-	_, _, _, err := n.probe(s.ID, time.Second, "true")
+	_, _, _, err := n.probe(s.ID, patience, "true")
 	if err == nil || !strings.Contains(err.Error(), "resource temporarily unavailable") {
 		t.Errorf("probe in a full container: %v", err)
 	}
@@ -403,7 +403,7 @@ func TestPausedUnderEarlierDaemon(t *testing.T) {
 	if err := n.Resume(ctx, s.ID); err != nil {
 		t.Fatal(err)
 	}
-	if code, _, _, err := n.probe(s.ID, 5*time.Second, "true"); code != 0 || err != nil {
+	if code, _, _, err := n.probe(s.ID, patience, "true"); code != 0 || err != nil {
 		t.Errorf("after the resume: %d, %v", code, err)
 	}
 }

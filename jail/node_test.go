@@ -5,7 +5,6 @@
 package jail
 
 import (
-	"bytes"
 	"context"
 	"crypto/rand"
 	"encoding/hex"
@@ -22,6 +21,7 @@ import (
 
 	"satld/internal/platform"
 	"satld/jail/shim"
+	"satld/test/testutil"
 )
 
 // onJails is set if containers are jails, real or fake.
@@ -157,15 +157,26 @@ func (n *node) close(ctx context.Context) {
 // command runs.
 func (n *node) probe(id string, timeout time.Duration, argv ...string) (code int, out string, took time.Duration, err error) {
 	n.t.Helper()
+	return n.probeThatPrints(id, "", timeout, argv...)
+}
+
+// probeThatPrints is like probe, but does not kill the command before it has printed text.
+func (n *node) probeThatPrints(id, text string, timeout time.Duration, argv ...string) (code int, out string, took time.Duration, err error) {
+	n.t.Helper()
 	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()
-	var b bytes.Buffer
+	var b testutil.Buffer
 	var began time.Time
 	starts := 0
 	code, err = n.RunProbe(ctx, id, argv, &b, func() {
 		starts++
 		began = time.Now()
-		time.AfterFunc(timeout, cancel)
+		time.AfterFunc(timeout, func() {
+			for !strings.Contains(b.String(), text) && ctx.Err() == nil && time.Since(began) < patience {
+				time.Sleep(5 * time.Millisecond)
+			}
+			cancel()
+		})
 	})
 	if err == nil && starts != 1 {
 		n.t.Errorf("started was called %d times", starts)

@@ -40,16 +40,16 @@ func TestJailProbeTimesOutAndIsKilled(t *testing.T) { // case probe-1
 	n := newNode(t)
 	s := n.spec(noReaper)
 	n.start(s)
-	for _, argv := range [][]string{
-		{"sleep", "3600"},
-		{"sh", "-c", "trap '' TERM INT HUP; echo printed; while :; do sleep 1; done"},
+	for prints, argv := range map[string][]string{
+		"":          {"sleep", "3600"},
+		"printed\n": {"sh", "-c", "trap '' TERM INT HUP; echo printed; while :; do sleep 1; done"},
 	} {
-		code, out, took, err := n.probe(s.ID, time.Second, argv...)
+		code, out, took, err := n.probeThatPrints(s.ID, prints, time.Second, argv...)
 		if err != nil || code != 137 || took < time.Second {
 			t.Errorf("%q: %d, %v after %v", argv, code, err, took)
 		}
 		// The shell may survive its killed child for long enough to report that.
-		if strings.Contains(argv[len(argv)-1], "printed") && strings.TrimSuffix(out, "Killed\n") != "printed\n" {
+		if prints != "" && strings.TrimSuffix(out, "Killed\n") != "printed\n" {
 			t.Errorf("output before the kill: %q", out)
 		}
 		if left, zombies := n.processes(s.ID); len(left) != 1 || zombies > 0 {

@@ -54,15 +54,15 @@ func TestProbeTimesOutAndIsKilled(t *testing.T) { // case probe-1
 	s := n.spec(noReaper)
 	n.start(s)
 	before, _ := n.processes(s.ID)
-	for _, argv := range [][]string{
-		{"sleep", "3600"},
-		{"sh", "-c", "trap '' TERM INT HUP; echo printed; while :; do sleep 1; done"},
+	for prints, argv := range map[string][]string{
+		"":          {"sleep", "3600"},
+		"printed\n": {"sh", "-c", "trap '' TERM INT HUP; echo printed; while :; do sleep 1; done"},
 	} {
-		code, out, took, err := n.probe(s.ID, 300*time.Millisecond, argv...)
+		code, out, took, err := n.probeThatPrints(s.ID, prints, 300*time.Millisecond, argv...)
 		if err != nil || code != 137 || took < 300*time.Millisecond || took > testutil.Scaled(1300*time.Millisecond) {
 			t.Errorf("%q: %d, %v after %v", argv, code, err, took)
 		}
-		if strings.Contains(argv[len(argv)-1], "printed") && out != "printed\n" {
+		if prints != "" && out != "printed\n" {
 			t.Errorf("output before the kill: %q", out)
 		}
 		if after, zombies := n.processes(s.ID); len(after) != len(before) || zombies > 0 {
@@ -117,7 +117,6 @@ func TestProbeHelperKilled(t *testing.T) { // case probe-3
 	n := newNode(t)
 	s := n.spec(noReaper)
 	n.start(s)
-	before, _ := n.processes(s.ID)
 	running := make(chan struct{})
 	done := make(chan error, 1)
 	go func() {
@@ -131,20 +130,14 @@ func TestProbeHelperKilled(t *testing.T) { // case probe-3
 		if err == nil || !strings.Contains(err.Error(), "without a report") {
 			t.Errorf("unexpected error %v", err)
 		}
-	case <-time.After(5 * time.Second):
+	case <-time.After(patience):
 		t.Fatal("RunProbe did not return")
 	}
-	for range 100 {
-		if after, _ := n.processes(s.ID); !slices.ContainsFunc(after, func(p string) bool { return strings.Contains(p, "sleep\\x006") }) {
-			// Only zombies are left. The first process never reaps them; with
-			// satl-init alive there would be none.
-			_ = before
-			return
-		}
-		time.Sleep(10 * time.Millisecond)
-	}
-	after, _ := n.processes(s.ID)
-	t.Errorf("processes left after the helper was killed: %v", after)
+	// Only zombies are left. The first process never reaps them; with satl-init alive there would be none.
+	eventually(t, "the end of the probe's processes", func() bool {
+		after, _ := n.processes(s.ID)
+		return !slices.ContainsFunc(after, func(p string) bool { return strings.Contains(p, "sleep\\x006") })
+	})
 }
 
 // childNamed returns a child of this process by its name.
@@ -263,12 +256,12 @@ func TestProbeCannotRun(t *testing.T) { // case probe-10
 		{[]string{"/garbage"}, `exec: "/garbage": exec format error`},
 		{[]string{"/script"}, `exec: "/script": no such file or directory`},
 	} {
-		code, _, _, err := n.probe(s.ID, time.Second, c.argv...)
+		code, _, _, err := n.probe(s.ID, patience, c.argv...)
 		if code != -1 || err == nil || err.Error() != c.want {
 			t.Errorf("%q: %d, %v, want %s", c.argv, code, err, c.want)
 		}
 	}
-	if code, _, _, err := n.probe(s.ID, 5*time.Second, "true"); code != 0 || err != nil {
+	if code, _, _, err := n.probe(s.ID, patience, "true"); code != 0 || err != nil {
 		t.Errorf("a direct command: %d, %v", code, err)
 	}
 }
@@ -309,7 +302,7 @@ func TestProbeWhileContainerEnds(t *testing.T) {
 	}
 	select {
 	case <-done:
-	case <-time.After(5 * time.Second):
+	case <-time.After(patience):
 		t.Fatal("RunProbe outlived the container")
 	}
 }
@@ -356,7 +349,7 @@ func TestPauseAbandonsProbes(t *testing.T) { // case probe-12
 	}
 	select {
 	case <-done:
-	case <-time.After(5 * time.Second):
+	case <-time.After(patience):
 		t.Fatal("the probe survived the pause")
 	}
 	if _, _, _, err := n.probe(s.ID, time.Second, "true"); err == nil || !strings.Contains(err.Error(), "paused") {
@@ -374,7 +367,7 @@ func TestPauseAbandonsProbes(t *testing.T) { // case probe-12
 	if err := n.Resume(ctx, s.ID); err != nil {
 		t.Fatal(err)
 	}
-	if code, _, _, err := n.probe(s.ID, 5*time.Second, "true"); code != 0 || err != nil {
+	if code, _, _, err := n.probe(s.ID, patience, "true"); code != 0 || err != nil {
 		t.Errorf("after the resume: %d, %v", code, err)
 	}
 	if err := n.Pause(ctx, s.ID); err != nil { // Delete must work on a paused container

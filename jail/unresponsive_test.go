@@ -51,16 +51,14 @@ func (n *node) stopShim() (pid int) {
 // A stopped shim blocks neither calls nor the start of a daemon. When it continues,
 // everything works again, and it does not carry out requests that had failed.
 func TestShimStopped(t *testing.T) {
-	needRuntime(t)
-	n := &node{t: t, state: t.TempDir()}
-	n.reopenWithShortTimeout()
-	t.Cleanup(n.finish)
+	n := newNode(t)
 	ctx, cancel := context.WithTimeout(context.Background(), 3*patience)
 	defer cancel()
 	ends, stays := n.spec("exec sleep 1000"), n.spec(`trap 'exit 4' TERM; echo on; while :; do sleep 0.05; done`)
 	n.start(ends)
 	n.start(stays)
 	n.says(stays.ID, "on")
+	n.reopenWithShortTimeout()
 	pid := n.stopShim()
 
 	given := n.spec("exec sleep 1000")
@@ -106,6 +104,7 @@ func TestShimStopped(t *testing.T) {
 	if _, held, err := n.shim.Hello(ctx); err != nil || held != 2 {
 		t.Errorf("the shim holds %d containers, want 2 without the refused one; %v", held, err)
 	}
+	n.restart() // on a busy machine, the shim may miss the short timeout
 	n.start(given)
 	if now, _, err := n.shim.Hello(ctx); err != nil || now != pid {
 		t.Errorf("shim %d, want the same %d; %v", now, pid, err)

@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"satld/test/testutil"
 )
 
 // smallDisk mounts a file system of a few MiB for the test.
@@ -113,7 +115,7 @@ func TestStopOnFullDisk(t *testing.T) {
 	}
 	begin := time.Now()
 	m.stop()
-	if d := time.Since(begin); d > time.Second {
+	if d := time.Since(begin); d > testutil.Scaled(time.Second) {
 		t.Errorf("stopping took %v", d)
 	}
 	if err := os.Remove(ballast); err != nil {

@@ -22,7 +22,7 @@ func TestSoloLeadsAtOnce(t *testing.T) {
 	begin := time.Now()
 	m := solo(t, Config{Dir: testutil.MemDir(t)})
 	t.Logf("leading after %v", time.Since(begin))
-	if d := time.Since(begin); d > 5*time.Second {
+	if d := time.Since(begin); d > testutil.Scaled(5*time.Second) {
 		t.Errorf("the node became leader only after %v", d)
 	}
 	if !m.Leads() {

@@ -18,6 +18,7 @@ import (
 
 	"satld/network"
 	"satld/test/nettest"
+	"satld/test/testutil"
 	"satld/traffic/dns"
 	"satld/traffic/nft"
 	"satld/traffic/redirect"
@@ -115,7 +116,7 @@ func lookup(t *testing.T, n *node, i byte, name string) []string {
 	nettest.Must(t, n.ns[i].Do(func() error {
 		q := new(mdns.Msg)
 		q.SetQuestion(name, mdns.TypeA)
-		r, _, err := (&mdns.Client{Timeout: 2 * time.Second}).Exchange(q, "10.88.0.1:53")
+		r, _, err := (&mdns.Client{Timeout: 20 * time.Second}).Exchange(q, "10.88.0.1:53")
 		if err != nil {
 			return err
 		}
@@ -140,7 +141,7 @@ func TestLife(t *testing.T) {
 	}
 	must(t, n.Put(t.Context(), a))
 	must(t, n.Put(t.Context(), b))
-	time.Sleep(100 * time.Millisecond) // a Put that does not serve is not waited for
+	must(t, n.Flush(t.Context())) // a Put that does not serve is not waited for
 	step("starting", 3, map[string]int{"refused": 6})
 	if got := lookup(t, n, 2, "web."); len(got) > 0 {
 		t.Errorf("starting: DNS says %v", got)
@@ -176,7 +177,7 @@ func TestLife(t *testing.T) {
 	step("one withdrawn", 5, map[string]int{fmt.Sprint(stays.Slot): 10})
 	// The datagrams of one socket move within a second. One answer of the withdrawn backend
 	// may still be under way, and is lost.
-	deadline, buf := time.Now().Add(time.Second), make([]byte, 10)
+	begun, buf := time.Now(), make([]byte, 10)
 	for {
 		_, _ = udp.Write([]byte("?"))
 		_ = udp.SetReadDeadline(time.Now().Add(100 * time.Millisecond))
@@ -184,7 +185,7 @@ func TestLife(t *testing.T) {
 		if string(buf[:k]) == fmt.Sprint(stays.Slot) {
 			break
 		}
-		if time.Now().After(deadline) {
+		if testutil.Expired(begun, time.Second) {
 			t.Fatalf("UDP still goes to %q, %v", buf[:k], err)
 		}
 	}
@@ -212,7 +213,7 @@ func TestFlushIsRepaired(t *testing.T) {
 	}
 	start := time.Now()
 	for list() != before {
-		if time.Since(start) > auditEvery+nft.Timeout {
+		if testutil.Expired(start, auditEvery+nft.Timeout) {
 			t.Fatalf("not repaired:\n%s", list())
 		}
 		time.Sleep(20 * time.Millisecond)

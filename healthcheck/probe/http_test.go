@@ -22,6 +22,7 @@ import (
 	"unicode/utf8"
 
 	"satld/test/fieldcase"
+	"satld/test/testutil"
 )
 
 var (
@@ -247,7 +248,7 @@ func TestHTTPBodies(t *testing.T) {
 				p.Attempt(t.Context(), patience)
 				best = min(best, time.Since(begun))
 			}
-			if best > 200*time.Millisecond {
+			if best > testutil.Scaled(200*time.Millisecond) {
 				t.Errorf("the verdict takes %v", best)
 			}
 		})

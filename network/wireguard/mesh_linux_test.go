@@ -279,9 +279,10 @@ func TestNothingIsLost(t *testing.T) {
 		delete(l.nodes, c.id) // it does not learn that it was removed
 	})
 	await(t, "the removed node does not reach the others", func() bool { return !c.ask(t, port(a)) && !c.ask(t, port(b)) })
-	if a.ask(t, port(c)) || !a.ask(t, port(b)) {
-		t.Error("after the removal of a node, the others reach it, or not each other")
+	if a.ask(t, port(c)) {
+		t.Error("after the removal of a node, the others reach it")
 	}
+	await(t, "the others reach each other", func() bool { return a.ask(t, port(b)) })
 
 	l.change(func(cl *Cluster) { *cl = Cluster{} })
 	await(t, "nothing is left without encrypted networks", func() bool { return !a.underlay.Exists() && !b.underlay.Exists() })

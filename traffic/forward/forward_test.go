@@ -84,11 +84,18 @@ func must(t testing.TB, err error) {
 }
 
 // free returns a port that is unused on all addresses in these tests.
+// A connection to it keeps the kernel from giving it to another process, but not from being listened on.
 func free(t testing.TB) uint16 {
 	t.Helper()
 	l, err := net.Listen("tcp4", "0.0.0.0:0")
 	must(t, err)
 	defer l.Close()
+	client, err := net.Dial("tcp", l.Addr().String())
+	must(t, err)
+	t.Cleanup(func() { client.Close() })
+	held, err := l.Accept()
+	must(t, err)
+	t.Cleanup(func() { held.Close() })
 	return l.Addr().(*net.TCPAddr).AddrPort().Port()
 }
 

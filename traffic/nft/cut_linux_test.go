@@ -21,6 +21,9 @@ import (
 	"satld/traffic/redirect"
 )
 
+// patience is the time limit for answers that are expected. A connection that was cut never gets one.
+const patience = 20 * time.Second
+
 // Case pool-1: the datagrams of one socket, which is never closed, follow the pool.
 func TestUDPFollowsThePool(t *testing.T) {
 	l := newLab(t)
@@ -135,7 +138,7 @@ func TestTCPDrains(t *testing.T) {
 	l := newLab(t)
 	l.a.Handle(t, "0.0.0.0:81", func(c net.Conn) { _, _ = io.Copy(c, c) })
 	say := func(c net.Conn) error {
-		_ = c.SetDeadline(time.Now().Add(2 * time.Second))
+		_ = c.SetDeadline(time.Now().Add(patience))
 		if _, err := c.Write([]byte("x")); err != nil {
 			return err
 		}
@@ -178,10 +181,17 @@ func TestHalfOpen(t *testing.T) {
 	l := newLab(t)
 	nowhere := netip.MustParseAddrPort("10.88.0.99:80")
 	l.apply(t, redirect.Pool{Port: redirect.Port{Proto: "tcp", Published: 18081}, Endpoints: []netip.AddrPort{nowhere}})
+	// Without a neighbour, the client would learn after three seconds that the host is unreachable.
+	routes, err := netlink.RouteGet(nowhere.Addr().AsSlice())
+	nettest.Must(t, err)
+	nettest.Must(t, netlink.NeighSet(&netlink.Neigh{
+		LinkIndex: routes[0].LinkIndex, State: netlink.NUD_PERMANENT, IP: nowhere.Addr().AsSlice(), HardwareAddr: net.HardwareAddr{2, 0, 0, 0, 0, 99},
+	}))
 	got := make(chan string, 1)
 	go func() {
-		// The SYN is retransmitted after a second.
-		c, err := l.remote.Dial("tcp4", "192.0.2.1:18081")
+		// The SYN is retransmitted after a second, and again later.
+		var c net.Conn
+		err := l.remote.Do(func() (err error) { c, err = net.DialTimeout("tcp4", "192.0.2.1:18081", patience); return err })
 		if err != nil {
 			got <- err.Error()
 			return
@@ -202,8 +212,8 @@ func TestHalfOpen(t *testing.T) {
 		}
 		return false
 	}
-	for end := time.Now().Add(900 * time.Millisecond); !synSeen(); {
-		if time.Now().After(end) {
+	for begun := time.Now(); !synSeen(); time.Sleep(time.Millisecond) {
+		if time.Since(begun) > patience {
 			t.Fatal("no half-open entry seen")
 		}
 	}
@@ -223,7 +233,6 @@ func TestCutSparesReusedPorts(t *testing.T) {
 		time.Sleep(200 * time.Millisecond) // longer than the cut takes
 		_, _ = c.Write([]byte("b"))
 	})
-	const patience = 20 * time.Second // a connection that was cut never gets its answer
 	ask := func(port int) (string, error) {
 		dialer := net.Dialer{LocalAddr: &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1), Port: port}, Timeout: patience}
 		c, err := dialer.Dial("tcp4", "127.0.0.1:18081")

@@ -14,6 +14,7 @@ import (
 
 	"github.com/vishvananda/netlink"
 
+	"satld/internal/command"
 	"satld/test/nettest"
 	"satld/test/testutil"
 	"satld/traffic/redirect"
@@ -39,6 +40,7 @@ func newLab(t testing.TB) *lab {
 	nettest.Forget(t)
 	r, err := New(Config{Table: fmt.Sprintf("satl_test%d", os.Getpid())})
 	nettest.Must(t, err)
+	r.run = command.Run // without the short Timeout: unlike a Table, the tests do not call again
 	t.Cleanup(func() {
 		if err := r.Clear(context.Background()); err != nil {
 			t.Error(err)

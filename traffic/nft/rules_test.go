@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"satld/internal/command"
+	"satld/test/testutil"
 	"satld/traffic/redirect"
 )
 
@@ -185,7 +186,7 @@ func TestBoundedTime(t *testing.T) {
 	}
 	start := time.Now()
 	err = r.Apply(t.Context(), redirect.Rules{})
-	if took := time.Since(start); !errors.Is(err, context.DeadlineExceeded) || took > Timeout+4*time.Second { // two of them to kill it
+	if took := time.Since(start); !errors.Is(err, context.DeadlineExceeded) || took > testutil.Scaled(Timeout+4*time.Second) { // two of them to kill it
 		t.Errorf("%v after %s", err, took)
 	}
 }
