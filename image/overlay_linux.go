@@ -245,7 +245,7 @@ const (
 // and the directory becomes free.
 func (o overlay) unmount(ctx context.Context, dir string) error {
 	root := filepath.Join(dir, rootName)
-	deadline, pauses := time.Now().Add(busyWait), loop.Backoff(time.Millisecond, busyRetry)
+	deadline, pause := time.Now().Add(busyWait), time.Duration(0)
 	for o.mounted(dir) {
 		err := unix.Unmount(root, unix.UMOUNT_NOFOLLOW)
 		if err == nil || errors.Is(err, unix.EINVAL) { // EINVAL: no longer mounted
@@ -255,7 +255,7 @@ func (o overlay) unmount(ctx context.Context, dir string) error {
 			return fmt.Errorf("umount %s: %w", root, err)
 		}
 		if time.Now().Before(deadline) {
-			if !loop.Sleep(ctx, pauses.NextBackOff()) {
+			if pause = loop.Double(pause, time.Millisecond, busyRetry); !loop.Sleep(ctx, pause) {
 				return fmt.Errorf("umount %s: %w: %w", root, err, ctx.Err())
 			}
 			continue

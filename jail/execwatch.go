@@ -35,8 +35,8 @@ func (w *execWatch) isCommand(name string) bool {
 
 // pollExec implements awaitExec by polling.
 func pollExec(pid int, w *execWatch, ended <-chan struct{}) bool {
-	for pauses := loop.Backoff(time.Millisecond, 20*time.Millisecond); !w.isCommand(shim.Comm(pid)); {
-		if loop.Wait(context.Background(), ended, pauses.NextBackOff()) {
+	for pause := time.Millisecond; !w.isCommand(shim.Comm(pid)); pause = loop.Double(pause, time.Millisecond, 20*time.Millisecond) {
+		if loop.Wait(context.Background(), ended, pause) {
 			return false
 		}
 	}

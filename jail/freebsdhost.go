@@ -273,8 +273,7 @@ func commOf(path string) string {
 // means that a record says that the jail is ours; otherwise its path must say so.
 func (h *freebsdHost) endProcesses(ctx context.Context, id string, ours bool) error {
 	var removeErr error
-	for pauses := loop.Backoff(5*time.Millisecond, 250*time.Millisecond); ; {
-		wait := pauses.NextBackOff()
+	for pause := 5 * time.Millisecond; ; pause = loop.Double(pause, 5*time.Millisecond, 250*time.Millisecond) {
 		reap.Orphans()
 		j, found, err := h.tool.jail(ctx, id)
 		if err != nil {
@@ -295,7 +294,7 @@ func (h *freebsdHost) endProcesses(ctx context.Context, id string, ours bool) er
 		if j.dying && len(pids) == 0 {
 			return nil
 		}
-		if !loop.Sleep(ctx, wait) {
+		if !loop.Sleep(ctx, pause) {
 			return fmt.Errorf("remove jail %s with processes %v: %w", id, pids, errors.Join(ctx.Err(), removeErr))
 		}
 	}

@@ -159,7 +159,7 @@ func removeGroups(ctx context.Context, path string) error {
 		return err
 	}
 	for _, dir := range dirs {
-		for pauses := loop.Backoff(time.Millisecond, 100*time.Millisecond); mayExist(dir); {
+		for pause := time.Millisecond; mayExist(dir); pause = loop.Double(pause, time.Millisecond, 100*time.Millisecond) {
 			pids, err := cgroup.Procs(dir)
 			if err != nil {
 				return err
@@ -170,7 +170,7 @@ func removeGroups(ctx context.Context, path string) error {
 			if err := removeGroupTree(dir); err == nil {
 				break
 			}
-			if !loop.Sleep(ctx, pauses.NextBackOff()) {
+			if !loop.Sleep(ctx, pause) {
 				return fmt.Errorf("remove cgroup %s with processes %v: %w", dir, pids, ctx.Err())
 			}
 		}

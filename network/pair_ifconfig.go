@@ -144,7 +144,7 @@ func (l *ifconfigLinks) detach(ctx context.Context, jail string, _ []wire, patie
 
 // waitReturned waits until the inner end of a link is back on the host.
 func (l *ifconfigLinks) waitReturned(ctx context.Context, jail, inner string, until time.Time) error {
-	for pauses := loop.Backoff(20*time.Millisecond, 500*time.Millisecond); ; {
+	for pause := 20 * time.Millisecond; ; pause = loop.Double(pause, 20*time.Millisecond, 500*time.Millisecond) {
 		exists, _, err := l.exists(ctx, inner)
 		if err != nil || exists {
 			return err
@@ -153,7 +153,7 @@ func (l *ifconfigLinks) waitReturned(ctx context.Context, jail, inner string, un
 		if left <= 0 {
 			return fmt.Errorf("jail %s still holds interface %s: the jail is dying or was not removed: %w", jail, inner, errdefs.ErrUnavailable)
 		}
-		if !loop.Sleep(ctx, min(pauses.NextBackOff(), left)) {
+		if !loop.Sleep(ctx, min(pause, left)) {
 			return fmt.Errorf("wait for jail %s to release %s: %w", jail, inner, ctx.Err())
 		}
 	}

@@ -82,9 +82,9 @@ func (p *File) Attempt(ctx context.Context, timeout time.Duration) Result {
 // result quotes the file, because its content may be a secret that a link
 // points to.
 func ReadStatus(ctx context.Context, root, name string) (outcome, problem string) {
-	for reads, pauses := 1, loop.Backoff(statusReread, statusReread<<statusReads); ; reads++ {
+	for reads, pause := 1, statusReread; ; reads, pause = reads+1, loop.Double(pause, statusReread, statusReread<<statusReads) {
 		outcome, problem = readStatus(root, name, time.Now())
-		if outcome != StatusMalformed || reads == statusReads || !loop.Sleep(ctx, pauses.NextBackOff()) {
+		if outcome != StatusMalformed || reads == statusReads || !loop.Sleep(ctx, pause) {
 			return outcome, problem
 		}
 	}

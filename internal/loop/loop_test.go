@@ -41,11 +41,11 @@ func TestSignal(t *testing.T) {
 	}
 }
 
-func TestDoubleFollowsBackoff(t *testing.T) {
-	pauses, last := Backoff(time.Second, 5*time.Second), time.Duration(0)
-	for i := range 6 {
-		if last = Double(last, time.Second, 5*time.Second); last != pauses.NextBackOff() {
-			t.Errorf("pause %d is %v, unlike that of Backoff", i, last)
+func TestDouble(t *testing.T) {
+	var last time.Duration
+	for i, want := range []time.Duration{1, 2, 4, 5, 5, 5} {
+		if last = Double(last, time.Second, 5*time.Second); last != want*time.Second {
+			t.Errorf("pause %d is %v, want %v", i, last, want*time.Second)
 		}
 	}
 }

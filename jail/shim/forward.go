@@ -161,7 +161,7 @@ func (f *forwarder) send(l logfile.Line, giveUp time.Time) error {
 		return nil // as in Docker
 	}
 	line := syslog.Line{Time: l.Time, Err: l.Stream == logfile.Stderr, Text: text}
-	for pauses := loop.Backoff(forwardRetryMin, forwardRetryMax); ; time.Sleep(pauses.NextBackOff()) {
+	for pause := forwardRetryMin; ; pause = loop.Double(pause, forwardRetryMin, forwardRetryMax) {
 		err := f.sender.Send(line)
 		if (err != nil) != f.failed {
 			f.failed = err != nil
@@ -180,6 +180,7 @@ func (f *forwarder) send(l logfile.Line, giveUp time.Time) error {
 		if !giveUp.IsZero() && time.Now().After(giveUp) {
 			return errGaveUp
 		}
+		time.Sleep(pause)
 	}
 }
 
