@@ -21,6 +21,7 @@ import (
 	"satld/api/internal/system"
 	"satld/api/internal/volumes"
 	"satld/cluster/access"
+	"satld/cluster/imageops"
 	"satld/cluster/networkops"
 	"satld/cluster/objects"
 	"satld/internal/fault"
@@ -39,7 +40,8 @@ func routes(cfg Config) (clients, forwarded http.Handler) {
 
 	b := &builds.Handler{Builder: cfg.Builder, Joiner: joiner}
 	ct := &containers.Handler{Containers: cfg.Containers, Images: cfg.Images, Networks: joiner.Catalog, Admit: checker, Events: events, Log: log}
-	i := &images.Handler{Images: cfg.Images, Containers: cfg.Containers, Cluster: c, Gate: gate, Events: events, Log: log}
+	remover := &imageops.Remover{Images: cfg.Images, Containers: cfg.Containers, Cluster: c, Gate: gate, Events: events, Log: log}
+	i := &images.Handler{Images: cfg.Images, Containers: cfg.Containers, Remover: remover, Events: events, Log: log}
 	v := &volumes.Handler{
 		Volumes: cfg.Volumes, Containers: cfg.Containers, Cluster: c, Catalog: cfg.VolumeCatalog, Operator: cfg.VolumeOps, Events: events, Log: log,
 	}

@@ -9,6 +9,7 @@ import (
 	"io"
 	"log/slog"
 	"net/http"
+	"strings"
 
 	"github.com/containerd/platforms"
 	"github.com/distribution/reference"
@@ -19,8 +20,7 @@ import (
 
 	"satld/api/internal/admit"
 	"satld/api/internal/httpx"
-	"satld/cluster/access"
-	"satld/cluster/objects"
+	"satld/cluster/imageops"
 	"satld/executor"
 	"satld/image"
 	"satld/internal/events"
@@ -29,13 +29,10 @@ import (
 
 // Backend manages the images of this node.
 type Backend interface {
-	admit.Images
-	List() []image.Image
+	imageops.Images
 	// Driver returns Docker's name for the storage driver of a container's root, or
 	// with "" that of new containers.
 	Driver(containerID string) string
-	// LayersSize returns the total size of all layers in bytes.
-	LayersSize() int64
 	// Pull fetches an image from its registry and tags it. With platform "" it chooses
 	// the best one for this node.
 	Pull(ctx context.Context, ref, platform string, auth image.Auth, progress image.Progress) (image.Image, error)
@@ -52,9 +49,6 @@ type Backend interface {
 	// Dockerfile instructions.
 	Import(ctx context.Context, archive io.Reader, ref, platform, message string, changes []string) (image.Image, error)
 	Tag(ref, target string) error
-	// Remove removes a tag, and the image with its last tag. It fails with
-	// ErrConflict while a container uses the image, unless forced.
-	Remove(ctx context.Context, ref string, force bool) (untagged, deleted []string, err error)
 	// Digest asks a registry for the digest and the platforms of an image.
 	Digest(ctx context.Context, ref string, auth image.Auth) (v1.Descriptor, []v1.Platform, error)
 }
@@ -63,8 +57,7 @@ type Backend interface {
 type Handler struct {
 	Images     Backend
 	Containers interface{ List() []executor.Snapshot }
-	Cluster    objects.Store // has the services, whose images are kept
-	Gate       access.Gate
+	Remover    *imageops.Remover
 	Events     *events.Log
 	Log        *slog.Logger
 }
@@ -100,7 +93,7 @@ func (h *Handler) list(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	inUse := imageUses(h.Containers.List())
+	inUse := imageops.Uses(h.Containers.List())
 	out := []*imagetypes.Summary{}
 	for _, sum := range q.choose(h.Images.List()) {
 		sum.Containers = -1
@@ -118,7 +111,7 @@ func (h *Handler) list(w http.ResponseWriter, r *http.Request) error {
 
 // Usage returns the size of all layers, and lists all images with the number of containers that use them.
 func (h *Handler) Usage(r *http.Request) (int64, []*imagetypes.Summary) {
-	inUse := imageUses(h.Containers.List())
+	inUse := imageops.Uses(h.Containers.List())
 	out := []*imagetypes.Summary{}
 	for _, sum := range new(imageQuery).choose(h.Images.List()) {
 		sum.Containers, sum.SharedSize = inUse[sum.ID], 0
@@ -126,15 +119,6 @@ func (h *Handler) Usage(r *http.Request) (int64, []*imagetypes.Summary) {
 		out = append(out, sum)
 	}
 	return h.Images.LayersSize(), out
-}
-
-// imageUses returns the number of containers by image ID.
-func imageUses(containers []executor.Snapshot) map[string]int64 {
-	uses := map[string]int64{}
-	for _, c := range containers {
-		uses[c.ImageID]++
-	}
-	return uses
 }
 
 // inspect ignores the parameter manifests, as Docker does without a
@@ -183,6 +167,43 @@ func (h *Handler) tag(w http.ResponseWriter, r *http.Request) error {
 	h.publish(dockerevents.ActionTag, img.ID, familiar, img.Config.Config.Labels)
 	w.WriteHeader(http.StatusCreated)
 	return nil
+}
+
+// remove serves `docker rmi`.
+func (h *Handler) remove(w http.ResponseWriter, r *http.Request) error {
+	name := httpx.PathVar(r, "name")
+	if strings.TrimSpace(name) == "" {
+		return fault.Invalid("image name cannot be blank")
+	}
+	img, err := h.findChosen(r, removePlatforms, name)
+	if err != nil {
+		return err
+	}
+	removed, err := h.Remover.Remove(r.Context(), img, name, httpx.QueryBool(r, "force"), httpx.QueryBool(r, "noprune"))
+	if err != nil {
+		return err
+	}
+	return httpx.WriteJSON(w, http.StatusOK, removed)
+}
+
+// prune removes untagged images, or with dangling=false all unused ones.
+func (h *Handler) prune(w http.ResponseWriter, r *http.Request) error {
+	args, until, err := httpx.PruneFilters(r, "dangling", "label", "label!", "until")
+	if err != nil {
+		return err
+	}
+	dangling, err := args.GetBoolOrDefault("dangling", true)
+	if err != nil {
+		return err
+	}
+	report, err := h.Remover.Prune(r.Context(), func(img image.Image) bool {
+		return (!dangling || len(img.RepoTags) == 0) && (until.IsZero() || !img.Created.After(until)) &&
+			httpx.MatchesPrune(args, img.Config.Config.Labels)
+	})
+	if err != nil {
+		return err
+	}
+	return httpx.WriteJSON(w, http.StatusOK, &report)
 }
 
 // platformParam is a query parameter that chooses platforms, with the version of the API that added it.

@@ -20,6 +20,7 @@ import (
 
 	"satld/api/internal/admit"
 	"satld/api/internal/httpx"
+	"satld/cluster/imageops"
 	"satld/image"
 	"satld/internal/fault"
 )
@@ -96,10 +97,10 @@ func (q *imageQuery) createdBefore(t time.Time) {
 func (q *imageQuery) choose(list []image.Image) []*imagetypes.Summary {
 	list = slices.Clone(list)
 	slices.SortFunc(list, func(a, b image.Image) int { return cmp.Or(b.Created.Compare(a.Created), cmp.Compare(a.ID, b.ID)) })
-	parents := parentsOf(list)
+	parents := imageops.Parents(list)
 	var out []*imagetypes.Summary
 	for _, img := range list {
-		if !q.parents && isUntagged(img) && parents[img.ID] {
+		if !q.parents && imageops.Untagged(img) && parents[img.ID] {
 			continue
 		}
 		if !q.before.IsZero() && !img.Created.Before(q.before) || !q.since.IsZero() && !img.Created.After(q.since) ||
@@ -117,17 +118,6 @@ func (q *imageQuery) choose(list []image.Image) []*imagetypes.Summary {
 	}
 	return out
 }
-
-// parentsOf returns the IDs of the images that others were made from.
-func parentsOf(list []image.Image) map[string]bool {
-	ids := map[string]bool{}
-	for _, img := range list {
-		ids[img.Parent] = true
-	}
-	return ids
-}
-
-func isUntagged(img image.Image) bool { return len(img.RepoTags)+len(img.RepoDigests) == 0 }
 
 // matching returns the names that match the reference filters.
 func (q *imageQuery) matching(names []string) []string {

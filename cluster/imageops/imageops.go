@@ -1,0 +1,221 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+// Package imageops removes the images of this node, and keeps those that containers and services need.
+package imageops
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"strings"
+	"sync"
+
+	dockerevents "github.com/docker/docker/api/types/events"
+	imagetypes "github.com/docker/docker/api/types/image"
+
+	"satld/cluster"
+	"satld/cluster/access"
+	"satld/cluster/objects"
+	"satld/executor"
+	"satld/image"
+	"satld/internal/events"
+)
+
+// Images has the images of this node.
+type Images interface {
+	Get(ref string) (image.Image, error)
+	List() []image.Image
+	// LayersSize returns the total size of all layers in bytes.
+	LayersSize() int64
+	// Remove removes a tag, and the image with its last tag. It fails with
+	// ErrConflict while a container uses the image, unless forced.
+	Remove(ctx context.Context, ref string, force bool) (untagged, deleted []string, err error)
+}
+
+// Remover removes images, and publishes the events.
+type Remover struct {
+	Images     Images
+	Containers interface{ List() []executor.Snapshot }
+	Cluster    objects.Store // has the services, whose images are kept
+	Gate       access.Gate
+	Events     *events.Log
+	Log        *slog.Logger
+}
+
+// Remove removes img, or its tag name. Unless keepParents is set, its untagged parents that nothing needs go with it.
+func (o *Remover) Remove(ctx context.Context, img image.Image, name string, force, keepParents bool) ([]imagetypes.DeleteResponse, error) {
+	needed := sync.OnceValues(func() (map[string]bool, error) { return o.neededImages(ctx) })
+	return o.removeWithParents(ctx, img, name, force, func(parent string) bool {
+		if keepParents {
+			return true
+		}
+		ids, err := needed()
+		if err != nil {
+			o.Log.Warn("keeping parent image", "image", parent, "err", err)
+		}
+		return err != nil || ids[parent]
+	})
+}
+
+// removeWithParents removes an image or one of its tags. With an image go the untagged ones
+// that it was made from, unless others were made from them, too, or keep is true for their ID.
+func (o *Remover) removeWithParents(ctx context.Context, img image.Image, name string, force bool, keep func(id string) bool) ([]imagetypes.DeleteResponse, error) {
+	removed, err := o.removeNamed(ctx, img, name, force)
+	if err != nil {
+		return nil, err
+	}
+	for {
+		if _, err := o.Images.Get(img.ID); err == nil || img.Parent == "" {
+			return removed, nil
+		}
+		parent, err := o.Images.Get(img.Parent)
+		if err != nil || !Untagged(parent) || Parents(o.Images.List())[parent.ID] || keep(parent.ID) {
+			return removed, nil
+		}
+		more, err := o.removeNamed(ctx, parent, parent.ID, false)
+		if err != nil {
+			return removed, nil // a container uses it
+		}
+		removed, img = append(removed, more...), parent
+	}
+}
+
+// removeNamed removes an image or one of its tags, and publishes the events.
+func (o *Remover) removeNamed(ctx context.Context, img image.Image, name string, force bool) ([]imagetypes.DeleteResponse, error) {
+	untagged, deleted, err := o.Images.Remove(ctx, name, force)
+	if err != nil {
+		return nil, err
+	}
+	removed := []imagetypes.DeleteResponse{}
+	for _, tag := range untagged {
+		removed = append(removed, imagetypes.DeleteResponse{Untagged: tag})
+		o.Events.Publish(events.Image(dockerevents.ActionUnTag, img.ID, img.ID, img.Config.Config.Labels))
+	}
+	for _, id := range deleted {
+		removed = append(removed, imagetypes.DeleteResponse{Deleted: id})
+		if id == img.ID {
+			o.Events.Publish(events.Image(dockerevents.ActionDelete, id, id, nil))
+		}
+	}
+	return removed, nil
+}
+
+// leaderImages is the part of cluster.Node with which a worker finds out which images the services name.
+type leaderImages interface {
+	AskServiceImages(ctx context.Context, digests []string) ([]string, error)
+}
+
+var _ leaderImages = (*cluster.Node)(nil)
+
+// neededImages returns the IDs of this node's images that a service needs to scale up or to roll back. An image
+// that was built or loaded may exist nowhere else.
+func (o *Remover) neededImages(ctx context.Context) (map[string]bool, error) {
+	var refs []string
+	var err error
+	switch node := o.Gate.Cluster; {
+	case !node.Active():
+	case node.Manager() || node.Locked():
+		if err = o.Gate.Loaded(ctx); err == nil {
+			refs, err = cluster.ServiceImages(o.Cluster.Store())
+		}
+	default:
+		refs = o.askLeader(ctx)
+	}
+	needed := make(map[string]bool)
+	for _, ref := range refs {
+		if img, err := o.Images.Get(ref); err == nil { // most images are on other nodes only
+			needed[img.ID] = true
+		}
+	}
+	return needed, err
+}
+
+// askLeader returns the images of services on a worker. Its images are copies, unless it was a manager or their
+// source is gone, so it can still free its disk while the leader does not answer.
+func (o *Remover) askLeader(ctx context.Context) []string {
+	leader, ok := o.Cluster.(leaderImages)
+	if !ok {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, o.Gate.LeaderTimeout)
+	defer cancel()
+	var digests []string
+	for _, img := range o.Images.List() {
+		digests = append(digests, img.ID)
+		for _, ref := range img.RepoDigests {
+			_, digest, _ := strings.Cut(ref, "@")
+			digests = append(digests, digest)
+		}
+	}
+	refs, err := leader.AskServiceImages(ctx, digests)
+	if err != nil {
+		o.Log.Warn("removing images without knowing those of services", "err", err)
+	}
+	return refs
+}
+
+// Prune removes the images that match and that no container or service needs.
+func (o *Remover) Prune(ctx context.Context, match func(image.Image) bool) (report imagetypes.PruneReport, err error) {
+	needed, err := o.neededImages(ctx)
+	if err != nil {
+		return report, fmt.Errorf("cannot tell which images services need, so none was pruned ('image rm' removes single ones): %w", err)
+	}
+	before := o.Images.LayersSize()
+	inUse := Uses(o.Containers.List())
+	list := o.Images.List()
+	parents := Parents(list)
+	for _, img := range list {
+		if Untagged(img) && parents[img.ID] {
+			continue // removed with the last image that was made from it
+		}
+		if inUse[img.ID] > 0 || needed[img.ID] || !match(img) {
+			continue
+		}
+		names := img.RepoTags
+		if len(names) == 0 {
+			names = []string{img.ID}
+		}
+		for _, name := range names {
+			if ctx.Err() != nil {
+				break
+			}
+			var removed []imagetypes.DeleteResponse
+			named, err := o.Images.Get(name) // the tag may have moved
+			if err == nil {
+				removed, err = o.removeWithParents(ctx, named, name, false, func(id string) bool { return needed[id] })
+			}
+			if err != nil {
+				o.Log.Warn("cannot prune image", "image", name, "err", err)
+				continue
+			}
+			report.ImagesDeleted = append(report.ImagesDeleted, removed...)
+		}
+	}
+	if freed := before - o.Images.LayersSize(); freed > 0 {
+		report.SpaceReclaimed = uint64(freed)
+	}
+	o.Events.Publish(dockerevents.Message{Type: dockerevents.ImageEventType, Action: dockerevents.ActionPrune,
+		Actor: dockerevents.Actor{Attributes: map[string]string{"reclaimed": fmt.Sprint(report.SpaceReclaimed)}}})
+	return report, nil
+}
+
+// Uses returns the number of containers by image ID.
+func Uses(containers []executor.Snapshot) map[string]int64 {
+	uses := map[string]int64{}
+	for _, c := range containers {
+		uses[c.ImageID]++
+	}
+	return uses
+}
+
+// Parents returns the IDs of the images that others were made from.
+func Parents(list []image.Image) map[string]bool {
+	ids := map[string]bool{}
+	for _, img := range list {
+		ids[img.Parent] = true
+	}
+	return ids
+}
+
+// Untagged reports whether an image has neither a tag nor a digest.
+func Untagged(img image.Image) bool { return len(img.RepoTags)+len(img.RepoDigests) == 0 }
