@@ -33,7 +33,7 @@ var layers = [][]string{
 	{"api/internal/admit", "api/internal/httpx", "api/internal/hostfacts"},
 	{"api/satl", "api/apps"},
 	{"cluster/storeevents"},
-	{"cluster/networkops", "cluster/volumeops", "cluster/imageops", "cluster/imagecopy"},
+	{"cluster/networkops", "cluster/volumeops", "cluster/swarmops", "cluster/imageops", "cluster/imagecopy"},
 	{"cluster/objects", "cluster/access", "cluster/nodeapi"},
 	{"cluster"},
 	{"cluster/internal/guard", "cluster/internal/peertraffic"},

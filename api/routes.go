@@ -24,6 +24,7 @@ import (
 	"satld/cluster/imageops"
 	"satld/cluster/networkops"
 	"satld/cluster/objects"
+	"satld/cluster/swarmops"
 	"satld/internal/fault"
 )
 
@@ -65,7 +66,7 @@ func routes(cfg Config) (clients, forwarded http.Handler) {
 			Cluster: c, Writer: objects.ServiceWriter{Cluster: c, Pin: cfg.Images.Pin}, Networks: joiner.Catalog, Admit: checker,
 			Containers: cfg.Containers, Apps: cfg.Apps, AskPeer: cfg.PeerHealth, Observed: cfg.Observed, Log: log,
 		},
-		&swarm.Handler{Cluster: c, Gate: gate},
+		&swarm.Handler{Cluster: c, Operator: swarmops.Operator{Cluster: c, Gate: gate, Admit: admit.Swarm}, Gate: gate},
 	} {
 		h.Routes(r)
 	}

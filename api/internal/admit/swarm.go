@@ -12,7 +12,9 @@ import (
 
 	"satld/cluster"
 	"satld/cluster/allocator"
+	"satld/cluster/swarmops"
 	"satld/internal/fault"
+	"satld/internal/limits"
 )
 
 // Defaults that the Docker CLI sends. They mean that the user has chosen nothing.
@@ -25,8 +27,8 @@ const (
 // smallestSubnet is the prefix length of the smallest subnet of an overlay network, as in Docker.
 const smallestSubnet = 29
 
-// InitOptions checks the options of a `swarm init` that concern addresses and networks.
-func InitOptions(in *swarm.InitRequest) (o cluster.InitOptions, err error) {
+// InitOptions checks a `swarm init`.
+func InitOptions(in *swarm.InitRequest) (o swarmops.InitOptions, err error) {
 	o.Addresses = Addresses(in.ListenAddr, in.AdvertiseAddr, in.DataPathAddr)
 	switch port := in.DataPathPort; {
 	case port == 0, port == defaultVXLANPort:
@@ -57,7 +59,18 @@ func InitOptions(in *swarm.InitRequest) (o cluster.InitOptions, err error) {
 		}
 		o.Pools = append(o.Pools, p.Masked())
 	}
-	return o, nil
+	if in.AutoLockManagers {
+		in.Spec.EncryptionConfig.AutoLockManagers = true
+	}
+	o.ForceNew, o.Spec = in.ForceNewCluster, in.Spec
+	if o.Availability, err = Availability(in.Availability); err != nil {
+		return o, err
+	}
+	if err := limits.ObjectSpec.Check("the spec of the cluster", limits.Size(in)); err != nil {
+		return o, err
+	}
+	named := in.Spec
+	return o, Swarm(&named, &swarm.Spec{Annotations: swarm.Annotations{Name: named.Name}})
 }
 
 // Addresses returns the addresses that a user has chosen.

@@ -7,15 +7,12 @@ import (
 	"archive/tar"
 	"bytes"
 	"context"
-	"fmt"
 	"io"
 	"net/http"
-	"reflect"
 	"strconv"
 	"time"
 
 	"github.com/docker/docker/api/types/swarm"
-	"github.com/docker/docker/daemon/cluster/convert"
 	"github.com/moby/swarmkit/v2/api"
 
 	"satld/api/internal/admit"
@@ -24,22 +21,17 @@ import (
 	"satld/cluster"
 	"satld/cluster/access"
 	"satld/cluster/objects"
-	"satld/internal/fault"
-	"satld/internal/limits"
+	"satld/cluster/swarmops"
 )
 
 // Cluster changes which cluster this node belongs to.
 type Cluster interface {
-	objects.Control
-	Init(ctx context.Context, o cluster.InitOptions) error
-	ForceNewCluster(ctx context.Context) error
+	swarmops.Cluster
 	Join(ctx context.Context, j cluster.JoinOptions) error
 	Leave(ctx context.Context, force bool) error
 	// Unlock lets a locked manager continue. UnlockKey returns the key for that, "" without autolock.
 	Unlock(ctx context.Context, key string) error
 	UnlockKey() (string, error)
-	// UseUnlockKey is called when a client has read the key. Managers do not use the key before.
-	UseUnlockKey(ctx context.Context) error
 	UsesUnlockKey() bool
 	// Backup writes an archive that the cluster can be restored from, encrypted with a passphrase or,
 	// if that is "", with the unlock key.
@@ -48,8 +40,9 @@ type Cluster interface {
 
 // Handler serves the cluster as a whole.
 type Handler struct {
-	Cluster Cluster
-	Gate    access.Gate
+	Cluster  Cluster
+	Operator swarmops.Operator
+	Gate     access.Gate
 }
 
 // Routes registers the routes.
@@ -97,7 +90,6 @@ func (h *Handler) unlockKey(w http.ResponseWriter, r *http.Request) error {
 }
 
 // init makes this node a cluster of its own, with the settings in the request, and returns its ID.
-// See cluster.Node.Init.
 func (h *Handler) init(w http.ResponseWriter, r *http.Request) error {
 	var in swarm.InitRequest
 	if err := httpx.DecodeJSON(w, r, &in); err != nil {
@@ -107,54 +99,10 @@ func (h *Handler) init(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	if in.AutoLockManagers {
-		in.Spec.EncryptionConfig.AutoLockManagers = true
-	}
-	availability, err := admit.Availability(in.Availability)
-	if err != nil {
+	if err := h.Operator.Init(r.Context(), options); err != nil {
 		return err
-	}
-	if err := limits.ObjectSpec.Check("the spec of the cluster", limits.Size(&in)); err != nil {
-		return err
-	}
-	named := in.Spec
-	if err := admit.Swarm(&named, &swarm.Spec{Annotations: swarm.Annotations{Name: named.Name}}); err != nil {
-		return err
-	}
-	if in.ForceNewCluster {
-		if err := h.Cluster.ForceNewCluster(r.Context()); err != nil {
-			return err
-		}
-	} else {
-		if err := h.Gate.Loaded(r.Context()); err != nil {
-			return err
-		}
-		if err := h.Cluster.Init(r.Context(), options); err != nil {
-			return err
-		}
-	}
-	if err := h.Gate.Ready(r.Context()); err != nil {
-		return err
-	}
-	err = h.setAvailability(r.Context(), availability)
-	if err == nil && !reflect.DeepEqual(in.Spec, swarm.Spec{}) {
-		err = h.change(r.Context(), in.Spec, api.KeyRotation{}, func(swarm.Swarm) bool { return true })
-	}
-	if err != nil {
-		return fmt.Errorf("the cluster was created, but its settings could not be applied: %w", err)
 	}
 	return httpx.WriteJSON(w, http.StatusOK, h.Cluster.NodeID())
-}
-
-// setAvailability changes the availability of this node.
-func (h *Handler) setAvailability(ctx context.Context, to api.NodeSpec_Availability) error {
-	if to == api.NodeAvailabilityActive {
-		return nil
-	}
-	return objects.UpdateNode(ctx, h.Cluster, h.Cluster.NodeID(), func(n *api.Node) (bool, error) {
-		n.Spec.Availability = to
-		return true, nil
-	})
 }
 
 // join makes this node a member of another cluster, and returns once it is accepted.
@@ -210,51 +158,8 @@ func (h *Handler) update(w http.ResponseWriter, r *http.Request) error {
 			return err
 		}
 	}
-	spec := in.Spec
-	if autolock := in.EncryptionConfig.AutoLockManagers; autolock != nil {
-		spec.EncryptionConfig.AutoLockManagers = *autolock
-	} else if rotate[2] { // a request for a new key must not turn autolock off
-		current, err := objects.ClusterObject(r.Context(), h.Cluster)
-		if err != nil {
-			return err
-		}
-		spec.EncryptionConfig.AutoLockManagers = current.Spec.EncryptionConfig.AutoLockManagers
-	}
-	if rotate[2] && !spec.EncryptionConfig.AutoLockManagers {
-		return fault.Invalid("cannot rotate the unlock key: autolock is not turned on")
-	}
-	return h.change(r.Context(), spec, api.KeyRotation{WorkerJoinToken: rotate[0], ManagerJoinToken: rotate[1], ManagerUnlockKey: rotate[2]},
-		func(now swarm.Swarm) bool { return now.Version.Index == version })
-}
-
-// change updates the cluster's spec, unless may returns false for the current one.
-func (h *Handler) change(ctx context.Context, spec swarm.Spec, rotate api.KeyRotation, may func(now swarm.Swarm) bool) error {
-	err := objects.Retry(ctx, func() error {
-		current, err := objects.ClusterObject(ctx, h.Cluster)
-		if err != nil {
-			return err
-		}
-		shown := objects.Swarm(current)
-		if !may(shown) {
-			return objects.ErrStale
-		}
-		if err := admit.Swarm(&spec, &shown.Spec); err != nil {
-			return err
-		}
-		next, err := convert.MergeSwarmSpecToGRPC(spec, *current.Spec.Copy())
-		if err != nil {
-			return fault.Invalid("%v", err)
-		}
-		next.Annotations.Labels = spec.Labels
-		_, err = h.Cluster.Control().UpdateCluster(ctx, &api.UpdateClusterRequest{
-			ClusterID: current.ID, Spec: &next, ClusterVersion: &current.Meta.Version, Rotation: rotate,
-		})
-		return err
-	})
-	if err == nil && !spec.EncryptionConfig.AutoLockManagers {
-		err = h.Cluster.UseUnlockKey(ctx) // none
-	}
-	return err
+	return h.Operator.Update(r.Context(), in.Spec, in.EncryptionConfig.AutoLockManagers, version,
+		api.KeyRotation{WorkerJoinToken: rotate[0], ManagerJoinToken: rotate[1], ManagerUnlockKey: rotate[2]})
 }
 
 // backup sends an archive of the whole cluster. It sends Content-Length, so
