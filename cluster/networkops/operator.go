@@ -68,11 +68,8 @@ func New(c Cluster, bridges Bridges, containers Containers, ownName string, log 
 }
 
 // Create stores an admitted network, and creates its bridge unless it is an overlay network.
-func (o *Operator) Create(ctx context.Context, stored *api.Network) error {
-	wanted, err := BridgeSpec(stored)
-	if err != nil {
-		return err
-	}
+// wanted is its BridgeSpec.
+func (o *Operator) Create(ctx context.Context, stored *api.Network, wanted network.Network) error {
 	if !swarmspec.IsOverlay(stored) {
 		if err := o.awaitSubnet(ctx, wanted); err != nil {
 			return overlapError(err)

@@ -16,6 +16,7 @@ import (
 
 	"satld/cluster/networkops"
 	"satld/internal/fault"
+	"satld/network"
 	"satld/swarmspec"
 )
 
@@ -25,10 +26,10 @@ const maxNetworkName = 255
 // overlayNames matches valid names of overlay networks, which become part of DNS names.
 var overlayNames = regexp.MustCompile(`^[a-zA-Z0-9][a-zA-Z0-9_.-]{0,62}$`)
 
-// Network checks a request, and returns the network to store .
-func (k *Checker) Network(req *dockernet.CreateRequest) (*api.Network, error) {
+// Network checks a request, and returns the network to store and the settings of its bridge.
+func (k *Checker) Network(req *dockernet.CreateRequest) (*api.Network, network.Network, error) {
 	if err := k.networkRequest(req); err != nil {
-		return nil, err
+		return nil, network.Network{}, err
 	}
 	spec := convert.BasicNetworkCreateToGRPC(*req)
 	if spec.IPAM != nil {
@@ -42,7 +43,7 @@ func (k *Checker) Network(req *dockernet.CreateRequest) (*api.Network, error) {
 	if g := wanted.Gateway6; err == nil && swarmspec.IsOverlay(stored) && g.IsValid() && g != wanted.Subnet6.Addr().Next() {
 		err = fault.NotSupported("gateway %s is not supported: in an overlay network, each node is the gateway of its containers", g)
 	}
-	return stored, err
+	return stored, wanted, err
 }
 
 // networkRequest checks a request and fills in its defaults. An overlay network spans all

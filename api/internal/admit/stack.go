@@ -60,7 +60,7 @@ func (k *Checker) Stack(stack satl.Stack) error {
 		if _, err := k.Networks.Find(n.Name, ""); err == nil {
 			continue // `stack deploy` uses it as it is
 		}
-		if _, err := k.Network(&n); err != nil {
+		if _, _, err := k.Network(&n); err != nil {
 			return fmt.Errorf("networks.%s: %w", strings.TrimPrefix(n.Name, n.Labels[stackLabel]+"_"), err)
 		}
 	}

@@ -111,11 +111,11 @@ func (h *Handler) create(w http.ResponseWriter, r *http.Request) error {
 	if err := httpx.DecodeJSON(w, r, &req); err != nil {
 		return err
 	}
-	stored, err := h.Admit.Network(&req)
+	stored, bridge, err := h.Admit.Network(&req)
 	if err != nil {
 		return err
 	}
-	if err := h.Networks.Create(r.Context(), stored); err != nil {
+	if err := h.Networks.Create(r.Context(), stored, bridge); err != nil {
 		return err
 	}
 	return httpx.WriteJSON(w, http.StatusCreated, &dockernet.CreateResponse{ID: stored.ID})
