@@ -152,7 +152,7 @@ func (a *containerAPI) Stats(ctx context.Context, ref string) (container.StatsRe
 		return s, err
 	}
 	// Without a limit, the container can use all memory of this machine.
-	memory := uint64(max(0, totalMemory()))
+	memory := uint64(max(0, platform.TotalMemory()))
 	s.MemoryStats.Limit = cmp.Or(s.MemoryStats.Limit, uint64(max(0, rec.HostConfig.Memory)))
 	if limit := s.MemoryStats.Limit; limit == 0 || limit > memory && memory > 0 {
 		s.MemoryStats.Limit = memory

@@ -90,7 +90,7 @@ func TestStatsShowTheMemoryLimit(t *testing.T) {
 		if err := b.node.Start(t.Context(), id); err != nil {
 			t.Fatal(err)
 		}
-		for reported, want := range map[uint64]uint64{0: uint64(totalMemory()), 5: 5, 1 << 63: uint64(totalMemory())} {
+		for reported, want := range map[uint64]uint64{0: uint64(platform.TotalMemory()), 5: 5, 1 << 63: uint64(platform.TotalMemory())} {
 			b.rt.usage.MemoryStats.Limit = reported
 			if s, err := b.node.Stats(t.Context(), id); err != nil || s.MemoryStats.Limit != want {
 				t.Errorf("limit %d: %d, %v, want %d", reported, s.MemoryStats.Limit, err, want)

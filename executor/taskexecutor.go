@@ -86,7 +86,7 @@ func (e *taskExecutor) description() *api.NodeDescription {
 		Platform: &api.Platform{Architecture: Machine(), OS: platform.OS},
 		Resources: &api.Resources{
 			NanoCPUs:    int64(runtime.NumCPU()) * 1e9,
-			MemoryBytes: totalMemory(),
+			MemoryBytes: platform.TotalMemory(),
 		},
 		Engine: &api.EngineDescription{EngineVersion: e.version, Labels: maps.Clone(e.labels)},
 	}

@@ -11,6 +11,8 @@ import (
 	"strings"
 
 	"golang.org/x/sys/unix"
+
+	"satld/internal/platform"
 )
 
 // Facts do not change while the daemon runs.
@@ -23,7 +25,7 @@ type Facts struct {
 
 // Read returns the facts of this machine.
 func Read() Facts {
-	h := Facts{OS: runtime.GOOS, Memory: totalMemory()}
+	h := Facts{OS: runtime.GOOS, Memory: platform.TotalMemory()}
 	var u unix.Utsname
 	if unix.Uname(&u) == nil {
 		h.Kernel = unix.ByteSliceToString(u.Release[:])

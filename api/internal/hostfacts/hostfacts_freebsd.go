@@ -6,14 +6,6 @@ import "golang.org/x/sys/unix"
 
 const fdDir = "/dev/fd"
 
-func totalMemory() int64 {
-	n, err := unix.SysctlUint64("hw.physmem")
-	if err != nil {
-		return 0
-	}
-	return int64(n)
-}
-
 // readLimits checks whether rctl(8), which enforces limits, was enabled at boot.
 func (h *Facts) readLimits() {
 	enabled, err := unix.SysctlRaw("kern.racct.enable") // a bool of one byte

@@ -2,21 +2,9 @@
 
 package hostfacts
 
-import (
-	"os"
-
-	"golang.org/x/sys/unix"
-)
+import "os"
 
 const fdDir = "/proc/self/fd"
-
-func totalMemory() int64 {
-	var si unix.Sysinfo_t
-	if unix.Sysinfo(&si) != nil {
-		return 0
-	}
-	return int64(si.Totalram) * int64(si.Unit)
-}
 
 // readLimits finds out which cgroup version runc uses: v2 only if it is mounted at
 // the root.

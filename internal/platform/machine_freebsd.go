@@ -17,3 +17,12 @@ func BootID() string {
 	}
 	return hex.EncodeToString(id)
 }
+
+// TotalMemory returns the memory of this machine in bytes, or 0 if unknown.
+func TotalMemory() int64 {
+	n, err := unix.SysctlUint64("hw.physmem")
+	if err != nil {
+		return 0
+	}
+	return int64(n)
+}
