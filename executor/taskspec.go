@@ -15,7 +15,6 @@ import (
 	"github.com/docker/docker/api/types/mount"
 	"github.com/docker/docker/api/types/strslice"
 	"github.com/docker/go-connections/nat"
-	gogotypes "github.com/gogo/protobuf/types"
 	"github.com/moby/swarmkit/v2/api"
 	"github.com/moby/swarmkit/v2/api/naming"
 
@@ -78,8 +77,8 @@ func taskRecord(t *api.Task, spec *api.ContainerSpec) (Record, error) {
 		Healthcheck: healthcheck.SpecOf(t).Healthcheck, ExposedPorts: exposedPorts(r.Ports),
 	}
 	if spec.StopGracePeriod != nil {
-		seconds := int(duration(spec.StopGracePeriod).Round(time.Second) / time.Second)
-		if duration(spec.StopGracePeriod) < 0 {
+		seconds := int(swarmspec.Duration(spec.StopGracePeriod).Round(time.Second) / time.Second)
+		if swarmspec.Duration(spec.StopGracePeriod) < 0 {
 			seconds = -1 // it never ends
 		}
 		r.Config.StopTimeout = &seconds
@@ -165,14 +164,6 @@ func securityOptions(p *api.Privileges) (options []string) {
 		}
 	}
 	return options
-}
-
-func duration(d *gogotypes.Duration) time.Duration {
-	v, err := gogotypes.DurationFromProto(d)
-	if err != nil { // nil, or out of range, which the API refuses
-		return 0
-	}
-	return v
 }
 
 // HostsEntries translates extra hosts from the form of services ("IP name...") to that of

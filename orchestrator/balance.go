@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/moby/swarmkit/v2/api"
+
+	"satld/swarmspec"
 )
 
 const (
@@ -149,7 +151,7 @@ func (b balancePlanner) begin() (changes []Change, next time.Time) {
 		if !b.eligible(n) || !canRun(&b.Service.Spec.Task, n) || n.Spec.Availability != api.NodeAvailabilityActive || n.Status.State != api.NodeStatus_READY {
 			continue
 		}
-		if at := timeOf(n.Meta.UpdatedAt).Add(nodeSettles); at.After(b.now) {
+		if at := swarmspec.Time(n.Meta.UpdatedAt).Add(nodeSettles); at.After(b.now) {
 			next = earliest(next, at)
 			continue
 		}

@@ -10,6 +10,8 @@ import (
 	gogotypes "github.com/gogo/protobuf/types"
 	"github.com/moby/swarmkit/v2/api"
 	"github.com/moby/swarmkit/v2/manager/state/store"
+
+	"satld/swarmspec"
 )
 
 // setBack makes the store look as if every clock had just been set back by d:
@@ -18,7 +20,7 @@ func (s *sim) setBack(d time.Duration) {
 	s.t.Helper()
 	move := func(ts **gogotypes.Timestamp) {
 		if *ts != nil {
-			*ts = timestamp(timeOf(*ts).Add(d))
+			*ts = timestamp(swarmspec.Time(*ts).Add(d))
 		}
 	}
 	s.update(func(tx store.Tx) error {

@@ -9,6 +9,8 @@ import (
 
 	"github.com/moby/swarmkit/v2/api"
 	"github.com/moby/swarmkit/v2/api/defaults"
+
+	"satld/swarmspec"
 )
 
 // rollout is the state of a service's change from one spec to another.
@@ -33,7 +35,7 @@ func rolloutOf(s *api.Service) rollout {
 	r := rollout{}
 	if u := s.UpdateStatus; u != nil {
 		if u.StartedAt != nil {
-			r.id = formatTime(timeOf(u.StartedAt))
+			r.id = formatTime(swarmspec.Time(u.StartedAt))
 			if s.SpecVersion != nil {
 				r.id = fmt.Sprintf("%s/%d", r.id, s.SpecVersion.Index)
 			}

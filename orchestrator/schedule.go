@@ -13,6 +13,7 @@ import (
 	"github.com/robfig/cron/v3"
 
 	"satld/internal/loop"
+	"satld/swarmspec"
 )
 
 const (
@@ -63,7 +64,7 @@ func planSchedule(v View, now time.Time) (changes []Change, next time.Time) {
 	if err != nil { // the API refuses it
 		return nil, time.Time{}
 	}
-	last := timeOf(v.Service.JobStatus.LastExecution)
+	last := swarmspec.Time(v.Service.JobStatus.LastExecution)
 	if last.After(now) { // the clock was set back
 		last = now
 	}

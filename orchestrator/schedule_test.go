@@ -9,6 +9,8 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 	"github.com/moby/swarmkit/v2/manager/orchestrator/jobs"
 	"github.com/moby/swarmkit/v2/manager/state/store"
+
+	"satld/swarmspec"
 )
 
 // TestSchedule plans a job that is due every day at 3:00.
@@ -49,7 +51,7 @@ func TestSchedule(t *testing.T) {
 				t.Fatalf("%d changes, next look at %v; want run %v, %v", len(changes), next, c.run, c.next)
 			}
 			if c.run {
-				if job := changes[0].Service.JobStatus; job.JobIteration.Index != 1 || !timeOf(job.LastExecution).Equal(c.now) {
+				if job := changes[0].Service.JobStatus; job.JobIteration.Index != 1 || !swarmspec.Time(job.LastExecution).Equal(c.now) {
 					t.Errorf("the run's status is %v", job)
 				}
 			}

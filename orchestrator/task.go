@@ -14,6 +14,7 @@ import (
 
 	"satld/healthcheck"
 	"satld/internal/reason"
+	"satld/swarmspec"
 )
 
 // clockSkew is how far a node's clock may differ from the leader's before its
@@ -24,29 +25,17 @@ const clockSkew = time.Minute
 // own timestamp, which stays the same when a new leader hears the status again,
 // unless the node's clock is wrong.
 func since(t *api.Task) time.Time {
-	own, applied := timeOf(t.Status.Timestamp), timeOf(t.Status.AppliedAt)
+	own, applied := swarmspec.Time(t.Status.Timestamp), swarmspec.Time(t.Status.AppliedAt)
 	if own.IsZero() || !applied.IsZero() && (own.After(applied) || applied.Sub(own) > clockSkew) {
 		return applied
 	}
 	return own
 }
 
-func createdAt(t *api.Task) time.Time { return timeOf(t.Meta.CreatedAt) }
+func createdAt(t *api.Task) time.Time { return swarmspec.Time(t.Meta.CreatedAt) }
 
 func newestFirst(a, b *api.Task) int {
 	return cmp.Or(createdAt(b).Compare(createdAt(a)), strings.Compare(b.ID, a.ID))
-}
-
-// timeOf returns the zero time for an absent or invalid timestamp.
-func timeOf(ts *gogotypes.Timestamp) time.Time {
-	if ts == nil {
-		return time.Time{}
-	}
-	t, err := gogotypes.TimestampFromProto(ts)
-	if err != nil {
-		return time.Time{}
-	}
-	return t
 }
 
 func timestamp(t time.Time) *gogotypes.Timestamp {

@@ -8,6 +8,9 @@ import (
 	"crypto/sha256"
 	"encoding/hex"
 	"strings"
+	"time"
+
+	gogotypes "github.com/gogo/protobuf/types"
 )
 
 // FromCluster stands in a spec for the credentials of an image that is in no registry, but on nodes of the
@@ -32,4 +35,22 @@ func WithLetter(id string) string {
 		return id
 	}
 	return "a" + id[1:]
+}
+
+// Time converts a time of the store. One that is absent or invalid is the zero time.
+func Time(ts *gogotypes.Timestamp) time.Time {
+	at, err := gogotypes.TimestampFromProto(ts)
+	if err != nil {
+		return time.Time{}
+	}
+	return at
+}
+
+// Duration converts a duration of the store. One that is absent or out of range is 0.
+func Duration(d *gogotypes.Duration) time.Duration {
+	v, err := gogotypes.DurationFromProto(d)
+	if err != nil {
+		return 0
+	}
+	return v
 }

@@ -12,11 +12,9 @@ import (
 	"hash/fnv"
 	"math"
 	"strings"
-	"time"
 
 	"github.com/docker/docker/api/types/swarm"
 	"github.com/docker/docker/daemon/cluster/convert"
-	gogotypes "github.com/gogo/protobuf/types"
 	"github.com/moby/swarmkit/v2/api"
 	"github.com/moby/swarmkit/v2/manager/state/store"
 	"google.golang.org/grpc"
@@ -256,24 +254,6 @@ func HostName(n *api.Node) string {
 		return n.Description.Hostname
 	}
 	return n.Spec.Annotations.Name
-}
-
-// Time converts a time from the store; absent is the zero time.
-func Time(ts *gogotypes.Timestamp) time.Time {
-	at, err := gogotypes.TimestampFromProto(ts)
-	if err != nil {
-		return time.Time{}
-	}
-	return at
-}
-
-// Duration converts one of SwarmKit's defaults, which are always valid.
-func Duration(d *gogotypes.Duration) time.Duration {
-	v, err := gogotypes.DurationFromProto(d)
-	if err != nil {
-		panic(err)
-	}
-	return v
 }
 
 // Lower returns a state or another constant of SwarmKit as Docker writes it.

@@ -99,7 +99,7 @@ func Flapping(view ServiceView, slot uint64, nodeID string, dips []time.Time, no
 	}
 	for _, t := range view.Tasks {
 		if t.Slot == slot && (slot != 0 || t.NodeID == nodeID) && t.Status.State == api.TaskStateFailed {
-			f.Failures = append(f.Failures, Time(t.Status.Timestamp))
+			f.Failures = append(f.Failures, swarmspec.Time(t.Status.Timestamp))
 		}
 	}
 	return f

@@ -18,6 +18,7 @@ import (
 	"satld/internal/fault"
 	"satld/internal/reason"
 	"satld/orchestrator"
+	"satld/swarmspec"
 )
 
 // SlotKey identifies what a task shares with its successor: the slot, or for a
@@ -56,7 +57,7 @@ func ShownTasks(tasks []*api.Task) []*api.Task {
 	return out
 }
 
-func created(t *api.Task) time.Time { return Time(t.Meta.CreatedAt) }
+func created(t *api.Task) time.Time { return swarmspec.Time(t.Meta.CreatedAt) }
 
 // UpToDateTasks returns the tasks that match f and the specs of their services, for a client that waits
 // until these have converged. It returns an error if one of them never will.

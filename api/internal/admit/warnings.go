@@ -10,9 +10,9 @@ import (
 	"github.com/docker/docker/api/types/swarm"
 	"github.com/moby/swarmkit/v2/api/defaults"
 
-	"satld/cluster/objects"
 	"satld/healthcheck"
 	"satld/orchestrator"
+	"satld/swarmspec"
 )
 
 // longGrace is the longest stop grace period for which a service with a probe gets no
@@ -101,7 +101,7 @@ func monitorWarning(service, kind string, c *swarm.UpdateConfig, probe healthche
 	}
 	monitor := c.Monitor
 	if monitor == 0 {
-		monitor = objects.Duration(defaults.Service.Update.Monitor)
+		monitor = swarmspec.Duration(defaults.Service.Update.Monitor)
 	}
 	failures := max(probe.Retries, probe.ReplaceAfter)
 	needed := healthcheck.SustainedReplace(probe)
@@ -121,7 +121,7 @@ func windowWarning(spec *swarm.ServiceSpec) string {
 	if p == nil || p.MaxAttempts == nil || *p.MaxAttempts == 0 || p.Window == nil || *p.Window == 0 {
 		return ""
 	}
-	delay := objects.Duration(defaults.Service.Task.Restart.Delay)
+	delay := swarmspec.Duration(defaults.Service.Task.Restart.Delay)
 	if p.Delay != nil {
 		delay = *p.Delay
 	}

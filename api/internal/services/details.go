@@ -20,6 +20,7 @@ import (
 	"satld/cluster/objects"
 	"satld/internal/fault"
 	"satld/orchestrator"
+	"satld/swarmspec"
 )
 
 // viewNamed returns the view of the service in a request's path.
@@ -131,10 +132,10 @@ func budgetOf(v objects.ServiceView, now time.Time) satl.Budget {
 		Slots: []satl.SlotBudget{},
 	}
 	if r.Delay != nil {
-		b.Delay = objects.Duration(r.Delay)
+		b.Delay = swarmspec.Duration(r.Delay)
 	}
 	if r.Window != nil {
-		b.Window = objects.Duration(r.Window)
+		b.Window = swarmspec.Duration(r.Window)
 	}
 	var maxUsed uint64
 	var exhausted []string

@@ -205,7 +205,7 @@ func storedRow(view objects.ServiceView, t *api.Task, now time.Time) satl.TaskHe
 	node := view.Nodes[t.NodeID]
 	row := satl.TaskHealth{
 		ID: t.ID, Name: view.Service.Spec.Annotations.Name + "." + objects.SlotKey(t), Slot: t.Slot, NodeID: t.NodeID, Node: view.Host(t.NodeID),
-		State: objects.Lower(t.Status.State), DesiredState: objects.Lower(t.DesiredState), Since: objects.Time(t.Status.Timestamp), Error: orchestrator.ErrorOf(t),
+		State: objects.Lower(t.Status.State), DesiredState: objects.Lower(t.DesiredState), Since: swarmspec.Time(t.Status.Timestamp), Error: orchestrator.ErrorOf(t),
 		Ready:   swarmspec.Ready(t.Annotations) && (node == nil || swarmspec.Ready(node.Spec.Annotations)),
 		Verdict: verdictNone, Log: []satl.Result{},
 	}
