@@ -4,6 +4,7 @@ package apitest
 
 import (
 	"cmp"
+	"encoding/json"
 	"fmt"
 	"net/http"
 	"strings"
@@ -86,8 +87,8 @@ func TestOptionsOfContainersAndServices(t *testing.T) {
 		if c.refusal != "" {
 			continue
 		}
-		if shown := mustJSON(t, f.service(t, name).Spec); !strings.Contains(shown, spec) {
-			t.Errorf("inspect shows %s, want %s in it", shown, spec)
+		if shown, err := json.Marshal(f.service(t, name).Spec); err != nil || !strings.Contains(string(shown), spec) {
+			t.Errorf("inspect shows %s (%v), want %s in it", shown, err, spec)
 		}
 	}
 }

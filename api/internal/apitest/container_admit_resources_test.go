@@ -3,21 +3,11 @@
 package apitest
 
 import (
-	"encoding/json"
 	"strings"
 	"testing"
 
 	"satld/internal/platform"
 )
-
-func mustJSON(t *testing.T, v any) string {
-	t.Helper()
-	b, err := json.Marshal(v)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return string(b)
-}
 
 // Wrong options are refused when the container is created, and not at its start.
 func TestCreateChecksProcessOptions(t *testing.T) {

@@ -201,6 +201,30 @@ func TestContainerListEntry(t *testing.T) {
 	}
 }
 
+// checkFilter lists objects with a filter. want has their names, or a part of the error.
+func checkFilter[T any](t *testing.T, f *fixture, path, filter string, wantCode int, want string, name func(T) string) {
+	t.Helper()
+	code, _, body := f.do(t, "GET", path+url.QueryEscape(filter), "")
+	if code != wantCode || code != 200 && !strings.Contains(body, want) {
+		t.Errorf("%s: status %d: %s", filter, code, body)
+		return
+	}
+	if code != 200 {
+		return
+	}
+	var list []T
+	if err := json.Unmarshal([]byte(body), &list); err != nil {
+		t.Fatal(err)
+	}
+	var names []string
+	for _, s := range list {
+		names = append(names, name(s))
+	}
+	if got := strings.Join(names, " "); got != want {
+		t.Errorf("%s: %q, want %q", filter, got, want)
+	}
+}
+
 func TestContainerFilters(t *testing.T) {
 	f := newFixture(t)
 	withContainers(f)
@@ -250,29 +274,10 @@ func TestContainerFilters(t *testing.T) {
 		{`{"name":{"web":true}}`, "web", 200},
 		{`nonsense`, "invalid filter", 400},
 	} {
-		code, _, body := f.do(t, "GET", "/v1.41/containers/json?all=1&filters="+url.QueryEscape(c.filter), "")
-		if code != c.code {
-			t.Errorf("%s: status %d: %s", c.filter, code, body)
-			continue
-		}
-		if code != 200 {
-			if !strings.Contains(body, c.want) {
-				t.Errorf("%s: %s", c.filter, body)
-			}
-			continue
-		}
-		var list []container.Summary
-		if err := json.Unmarshal([]byte(body), &list); err != nil {
-			t.Fatal(err)
-		}
-		var names []string
-		for _, s := range list {
+		checkFilter(t, f, "/v1.41/containers/json?all=1&filters=", c.filter, c.code, c.want, func(s container.Summary) string {
 			name, _, _ := strings.Cut(strings.TrimPrefix(s.Names[0], "/"), ".")
-			names = append(names, name)
-		}
-		if got := strings.Join(names, " "); got != c.want {
-			t.Errorf("%s: %q, want %q", c.filter, got, c.want)
-		}
+			return name
+		})
 	}
 	// A status filter includes stopped containers even without all=1.
 	if _, _, body := f.do(t, "GET", "/containers/json?filters="+url.QueryEscape(`{"status":["exited"]}`), ""); !strings.Contains(body, runID) {

@@ -3,6 +3,7 @@
 package apitest
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -96,31 +97,9 @@ func TestImageFilters(t *testing.T) {
 		{`{"until":["soon"]}`, "invalid filter", 400},
 		{`{"colour":["red"]}`, "invalid filter 'colour'", 400},
 	} {
-		code, _, body := f.do(t, "GET", "/images/json?filters="+url.QueryEscape(c.filter), "")
-		if code != c.code {
-			t.Errorf("%s: status %d: %s", c.filter, code, body)
-			continue
-		}
-		if code != 200 {
-			if !strings.Contains(body, c.want) {
-				t.Errorf("%s: %s", c.filter, body)
-			}
-			continue
-		}
-		var list []imagetypes.Summary
-		if err := json.Unmarshal([]byte(body), &list); err != nil {
-			t.Fatal(err)
-		}
-		var got []string
-		for _, s := range list {
-			if len(s.RepoTags) == 0 {
-				s.RepoTags = []string{"-"}
-			}
-			got = append(got, strings.Join(s.RepoTags, ","))
-		}
-		if strings.Join(got, " ") != c.want {
-			t.Errorf("%s: %q, want %q", c.filter, strings.Join(got, " "), c.want)
-		}
+		checkFilter(t, f, "/images/json?filters=", c.filter, c.code, c.want, func(s imagetypes.Summary) string {
+			return cmp.Or(strings.Join(s.RepoTags, ","), "-")
+		})
 	}
 	if _, _, body := f.do(t, "GET", "/v1.40/images/json?filter=bb", ""); strings.Count(body, `"Id"`) != 1 {
 		t.Errorf("the old filter: %s", body)
