@@ -99,7 +99,7 @@ func TestSteadyTimes(t *testing.T) {
 // TestFixedTimes checks the times of directories that no layer lists, from which a step may copy.
 func TestFixedTimes(t *testing.T) {
 	s := open(t, Config{})
-	img := load(t, s, saved(t, "base:1", v1.Config{}, tarOf(t, file{name: "implied/dir/f"}, file{name: "listed/f"}, file{name: "listed", kind: tar.TypeDir})))
+	img := load(t, s, saved(t, "base:1", v1.Config{}, tarOf(t, file{Name: "implied/dir/f"}, file{Name: "listed/f"}, file{Name: "listed", Kind: tar.TypeDir})))
 	buildStep(t, s, "step", []string{img.Config.RootFS.DiffIDs[0].String()}, func(root string) error {
 		for name, want := range map[string]int64{"": 0, "implied": 0, "implied/dir": 0, "listed": 1700000000} {
 			if info, err := os.Stat(filepath.Join(root, name)); err != nil || info.ModTime().Unix() != want {

@@ -33,7 +33,7 @@ func TestBuildRoots(t *testing.T) {
 	for _, full := range []bool{false, true} {
 		state := t.TempDir()
 		s := open(t, Config{StateDir: state, Copy: full})
-		img := load(t, s, saved(t, "base:1", v1.Config{}, tarOf(t, file{name: "base", body: "base"})))
+		img := load(t, s, saved(t, "base:1", v1.Config{}, tarOf(t, file{Name: "base", Body: "base"})))
 		var base []string
 		for _, l := range img.Config.RootFS.DiffIDs {
 			base = append(base, l.String())

@@ -81,10 +81,10 @@ func describeTree(t *testing.T, root string) (all []string) {
 }
 
 func TestCommit(t *testing.T) {
-	dir := func(name string) file { return file{name: name, kind: tar.TypeDir, mode: 0o751, uid: 3} }
-	lower := tarOf(t, dir("dir"), file{name: "dir/gone"}, file{name: "dir/kept"}, file{name: "dir/hidden"}, dir("replaced"), file{name: "replaced/a"},
-		file{name: "replaced/b"}, file{name: "file"}, dir("tree"), dir("tree/sub"), file{name: "tree/sub/x"}, file{name: "owned"}, dir("same"), file{name: "same/f"})
-	upper := tarOf(t, file{name: "dir/" + fstree.WhiteoutPrefix + "hidden"}, file{name: "owned", body: "upper"})
+	dir := func(name string) file { return file{Name: name, Kind: tar.TypeDir, Mode: 0o751, UID: 3} }
+	lower := tarOf(t, dir("dir"), file{Name: "dir/gone"}, file{Name: "dir/kept"}, file{Name: "dir/hidden"}, dir("replaced"), file{Name: "replaced/a"},
+		file{Name: "replaced/b"}, file{Name: "file"}, dir("tree"), dir("tree/sub"), file{Name: "tree/sub/x"}, file{Name: "owned"}, dir("same"), file{Name: "same/f"})
+	upper := tarOf(t, file{Name: "dir/" + fstree.WhiteoutPrefix + "hidden"}, file{Name: "owned", Body: "upper"})
 	var layers []v1.Hash
 	for kind, open := range rootKinds {
 		t.Run(kind, func(t *testing.T) {
@@ -141,7 +141,7 @@ func checkChanges(t *testing.T, s *Store, id string) {
 
 func TestCommitWithoutChanges(t *testing.T) {
 	s := open(t, Config{})
-	img := load(t, s, saved(t, "base:1", v1.Config{}, tarOf(t, file{name: "f"})))
+	img := load(t, s, saved(t, "base:1", v1.Config{}, tarOf(t, file{Name: "f"})))
 	mount(t, s, img.ID, "c")
 	made, err := s.Commit(t.Context(), "c", Commit{})
 	if err != nil {

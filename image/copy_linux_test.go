@@ -20,12 +20,12 @@ func TestLayersWithWhiteouts(t *testing.T) {
 	needRoot(t)
 	tmp, root := t.TempDir(), t.TempDir()
 	third := tarOf(t,
-		file{name: "bin", body: "a file where a directory was"},
-		file{name: "etc/motd/", kind: tar.TypeDir}, // a directory where a file was
-		file{name: "lib/", kind: tar.TypeDir},      // a directory where a link was
-		file{name: "lib/x", body: "x"},
-		file{name: ".wh.var"},
-		file{name: "var/new", body: "new"}, // deleted and created again
+		file{Name: "bin", Body: "a file where a directory was"},
+		file{Name: "etc/motd/", Kind: tar.TypeDir}, // a directory where a file was
+		file{Name: "lib/", Kind: tar.TypeDir},      // a directory where a link was
+		file{Name: "lib/x", Body: "x"},
+		file{Name: ".wh.var"},
+		file{Name: "var/new", Body: "new"}, // deleted and created again
 	)
 	for i, archive := range [][]byte{baseLayer(t), topLayer(t), third} {
 		dir, _, err := unpackLayer(t.Context(), tmp, digestOf(archive), fstree.PlainFormat, bytes.NewReader(archive))

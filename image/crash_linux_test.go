@@ -136,7 +136,7 @@ func TestCrashInImport(t *testing.T) {
 	}
 	// More than pipes and buffers hold: once this is written, the first file
 	// has been extracted.
-	layer := tarOf(t, file{name: "first", body: "x"}, file{name: "big", body: string(noise(4 << 20))})
+	layer := tarOf(t, file{Name: "first", Body: "x"}, file{Name: "big", Body: string(noise(4 << 20))})
 	if _, err := in.Write(layer[:3<<20]); err != nil {
 		t.Fatal(err)
 	}

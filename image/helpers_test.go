@@ -3,68 +3,31 @@
 package image
 
 import (
-	"archive/tar"
 	"bytes"
 	"context"
 	"encoding/json"
 	"errors"
-	"io"
 	"log/slog"
 	"os"
-	"path/filepath"
 	"slices"
 	"testing"
-	"time"
 
 	v1 "github.com/google/go-containerregistry/pkg/v1"
 	"golang.org/x/sys/unix"
 
 	"satld/internal/mounttable"
+	"satld/test/filetest"
 )
 
-// file is an entry of an archive.
-type file struct {
-	name string
-	body string
-	kind byte   // 0 means a regular file
-	link string // target
-	mode int64  // 0 means 0644, or 0755 for a directory
-	uid  int
-	pax  map[string]string
-	dev  [2]int64
-}
+type file = filetest.File
 
-func tarOf(t testing.TB, files ...file) []byte {
-	t.Helper()
-	var buf bytes.Buffer
-	tw := tar.NewWriter(&buf)
-	for _, f := range files {
-		h := &tar.Header{Name: f.name, Typeflag: f.kind, Linkname: f.link, Mode: f.mode, Uid: f.uid, Gid: f.uid,
-			ModTime: time.Unix(1700000000, 0), PAXRecords: f.pax, Devmajor: f.dev[0], Devminor: f.dev[1]}
-		if f.kind == 0 {
-			h.Typeflag, h.Size = tar.TypeReg, int64(len(f.body))
-		}
-		if f.mode == 0 {
-			h.Mode = 0o644
-			if f.kind == tar.TypeDir {
-				h.Mode = 0o755
-			}
-		}
-		if f.pax != nil {
-			h.Format = tar.FormatPAX
-		}
-		if err := tw.WriteHeader(h); err != nil {
-			t.Fatal(err)
-		}
-		if _, err := io.WriteString(tw, f.body); err != nil {
-			t.Fatal(err)
-		}
-	}
-	if err := tw.Close(); err != nil {
-		t.Fatal(err)
-	}
-	return buf.Bytes()
-}
+var (
+	tarOf        = filetest.Tar
+	needRoot     = filetest.NeedRoot
+	content      = filetest.Content
+	write        = filetest.Write
+	checkMissing = filetest.CheckMissing
+)
 
 // saved returns a `docker save` archive of one image with these layers.
 func saved(t testing.TB, name string, settings v1.Config, layers ...[]byte) []byte {
@@ -87,13 +50,13 @@ func savedMembers(t testing.TB, name string, settings v1.Config, layers ...[]byt
 		}
 		c.RootFS.DiffIDs = append(c.RootFS.DiffIDs, h)
 		m.Layers = append(m.Layers, h.Hex+"/layer.tar")
-		members = append(members, file{name: h.Hex + "/layer.tar", body: string(l)})
+		members = append(members, file{Name: h.Hex + "/layer.tar", Body: string(l)})
 	}
 	raw := mustJSON(t, c)
 	id = digestOf(raw)
 	m.Config = hexOf(id) + ".json"
-	members = append(members, file{name: m.Config, body: string(raw)},
-		file{name: "manifest.json", body: string(mustJSON(t, []savedImage{m}))})
+	members = append(members, file{Name: m.Config, Body: string(raw)},
+		file{Name: "manifest.json", Body: string(mustJSON(t, []savedImage{m}))})
 	return members, id
 }
 
@@ -107,14 +70,6 @@ func mustJSON(t testing.TB, v any) []byte {
 }
 
 func isBusy(err error) bool { return errors.As(err, new(*mounttable.BusyError)) }
-
-// needRoot skips a test that needs root: for owners, devices or mounts.
-func needRoot(t testing.TB) {
-	t.Helper()
-	if os.Getuid() != 0 {
-		t.Skip("SKIPPED: needs root (owners, device nodes, mounts)")
-	}
-}
 
 // open opens a store, and releases its roots and closes it at the end of the
 // test.
@@ -168,29 +123,6 @@ func mount(t testing.TB, s *Store, imageID, id string) string {
 		t.Fatal(err)
 	}
 	return root
-}
-
-func content(t testing.TB, elem ...string) string {
-	t.Helper()
-	data, err := os.ReadFile(filepath.Join(elem...))
-	if err != nil {
-		t.Fatal(err)
-	}
-	return string(data)
-}
-
-func write(t testing.TB, data string, elem ...string) {
-	t.Helper()
-	if err := os.WriteFile(filepath.Join(elem...), []byte(data), 0o644); err != nil {
-		t.Fatal(err)
-	}
-}
-
-func checkMissing(t testing.TB, elem ...string) {
-	t.Helper()
-	if _, err := os.Lstat(filepath.Join(elem...)); !os.IsNotExist(err) {
-		t.Errorf("%s exists (%v), want it removed", filepath.Join(elem...), err)
-	}
 }
 
 // checkTidy fails unless the store's directory holds exactly what its index names.

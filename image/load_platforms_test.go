@@ -16,7 +16,7 @@ func TestLoadPlatforms(t *testing.T) {
 	var blobs []file
 	blob := func(kind types.MediaType, data []byte) v1.Descriptor {
 		h := v1.Hash{Algorithm: "sha256", Hex: hexOf(digestOf(data))}
-		blobs = append(blobs, file{name: blobPath(h), body: string(data)})
+		blobs = append(blobs, file{Name: blobPath(h), Body: string(data)})
 		return v1.Descriptor{MediaType: kind, Digest: h}
 	}
 	var saved []savedImage
@@ -30,7 +30,7 @@ func TestLoadPlatforms(t *testing.T) {
 	}
 	top := v1.IndexManifest{Manifests: []v1.Descriptor{blob(types.OCIImageIndex, mustJSON(t, list))}}
 	for name, description := range map[string][]byte{"manifest.json": mustJSON(t, saved), "index.json": mustJSON(t, top)} {
-		archive := tarOf(t, append(slices.Clone(blobs), file{name: name, body: string(description)})...)
+		archive := tarOf(t, append(slices.Clone(blobs), file{Name: name, Body: string(description)})...)
 		for chosen, want := range map[string]string{"linux/amd64": "amd64", "linux/arm64/v8": "arm64", "linux/riscv64": ""} {
 			s := open(t, Config{})
 			_, err := s.LoadPlatforms(t.Context(), bytes.NewReader(archive), []string{chosen}, nil)

@@ -19,30 +19,30 @@ import (
 // hostileLayers are layers that try to write outside their root. %OUT% stands for an
 // absolute path outside.
 var hostileLayers = map[string][]file{
-	"name climbs":                      {{name: "../evil", body: "x"}},
-	"name climbs from below":           {{name: "a/b/../../../evil", body: "x"}},
-	"directory climbs":                 {{name: "../../evil/", kind: tar.TypeDir}},
-	"through an absolute link":         {{name: "l", kind: tar.TypeSymlink, link: "%OUT%"}, {name: "l/evil", body: "x"}},
-	"through a link to the root":       {{name: "l", kind: tar.TypeSymlink, link: "/"}, {name: "l/%OUT%/evil", body: "x"}},
-	"through a climbing link":          {{name: "a/l", kind: tar.TypeSymlink, link: "../../out"}, {name: "a/l/evil", body: "x"}},
-	"through a chain of links":         {{name: "d/", kind: tar.TypeDir}, {name: "l", kind: tar.TypeSymlink, link: "d"}, {name: "l/m", kind: tar.TypeSymlink, link: "%OUT%"}, {name: "d/m/evil", body: "x"}},
-	"link moved by a link":             {{name: "s/", kind: tar.TypeDir}, {name: "p/q", kind: tar.TypeSymlink, link: "../s"}, {name: "p/q/r", kind: tar.TypeSymlink, link: "../../out"}, {name: "s/r/evil", body: "x"}},
-	"symbolic link points out":         {{name: "etc/l", kind: tar.TypeSymlink, link: "../../../../etc/passwd"}},
-	"hard link climbs":                 {{name: "h", kind: tar.TypeLink, link: "../out/secret"}},
-	"hard link through a link":         {{name: "l", kind: tar.TypeSymlink, link: "%OUT%"}, {name: "h", kind: tar.TypeLink, link: "l/secret"}},
-	"hard link to nothing":             {{name: "h", kind: tar.TypeLink, link: "%OUT%/secret"}},
-	"hard link to a directory":         {{name: "d/", kind: tar.TypeDir}, {name: "h", kind: tar.TypeLink, link: "d"}},
-	"whiteout climbs":                  {{name: "../.wh.out"}},
-	"whiteout of the parent":           {{name: "a/.wh..."}, {name: "a/.wh..", body: ""}},
-	"whiteout through a link":          {{name: "l", kind: tar.TypeSymlink, link: "%OUT%"}, {name: "l/.wh.secret"}},
-	"opaque through a link":            {{name: "l", kind: tar.TypeSymlink, link: "%OUT%"}, {name: "l/.wh..wh..opq"}},
-	"directory through a link":         {{name: "l", kind: tar.TypeSymlink, link: "%OUT%"}, {name: "l/evil/", kind: tar.TypeDir}},
-	"device through a link":            {{name: "l", kind: tar.TypeSymlink, link: "%OUT%"}, {name: "l/evil", kind: tar.TypeChar, dev: [2]int64{1, 3}}},
-	"implied directories behind links": {{name: "l", kind: tar.TypeSymlink, link: "%OUT%"}, {name: "l/evil/a/b/c", body: "x"}},
-	"root is a file":                   {{name: ".", body: "x"}},
-	"file under a file":                {{name: "f", body: "x"}, {name: "f/g", body: "x"}},
-	"links in a circle":                {{name: "a", kind: tar.TypeSymlink, link: "b"}, {name: "b", kind: tar.TypeSymlink, link: "a"}, {name: "a/x", body: "x"}},
-	"unknown type":                     {{name: "x", kind: 'Z'}},
+	"name climbs":                      {{Name: "../evil", Body: "x"}},
+	"name climbs from below":           {{Name: "a/b/../../../evil", Body: "x"}},
+	"directory climbs":                 {{Name: "../../evil/", Kind: tar.TypeDir}},
+	"through an absolute link":         {{Name: "l", Kind: tar.TypeSymlink, Link: "%OUT%"}, {Name: "l/evil", Body: "x"}},
+	"through a link to the root":       {{Name: "l", Kind: tar.TypeSymlink, Link: "/"}, {Name: "l/%OUT%/evil", Body: "x"}},
+	"through a climbing link":          {{Name: "a/l", Kind: tar.TypeSymlink, Link: "../../out"}, {Name: "a/l/evil", Body: "x"}},
+	"through a chain of links":         {{Name: "d/", Kind: tar.TypeDir}, {Name: "l", Kind: tar.TypeSymlink, Link: "d"}, {Name: "l/m", Kind: tar.TypeSymlink, Link: "%OUT%"}, {Name: "d/m/evil", Body: "x"}},
+	"link moved by a link":             {{Name: "s/", Kind: tar.TypeDir}, {Name: "p/q", Kind: tar.TypeSymlink, Link: "../s"}, {Name: "p/q/r", Kind: tar.TypeSymlink, Link: "../../out"}, {Name: "s/r/evil", Body: "x"}},
+	"symbolic link points out":         {{Name: "etc/l", Kind: tar.TypeSymlink, Link: "../../../../etc/passwd"}},
+	"hard link climbs":                 {{Name: "h", Kind: tar.TypeLink, Link: "../out/secret"}},
+	"hard link through a link":         {{Name: "l", Kind: tar.TypeSymlink, Link: "%OUT%"}, {Name: "h", Kind: tar.TypeLink, Link: "l/secret"}},
+	"hard link to nothing":             {{Name: "h", Kind: tar.TypeLink, Link: "%OUT%/secret"}},
+	"hard link to a directory":         {{Name: "d/", Kind: tar.TypeDir}, {Name: "h", Kind: tar.TypeLink, Link: "d"}},
+	"whiteout climbs":                  {{Name: "../.wh.out"}},
+	"whiteout of the parent":           {{Name: "a/.wh..."}, {Name: "a/.wh..", Body: ""}},
+	"whiteout through a link":          {{Name: "l", Kind: tar.TypeSymlink, Link: "%OUT%"}, {Name: "l/.wh.secret"}},
+	"opaque through a link":            {{Name: "l", Kind: tar.TypeSymlink, Link: "%OUT%"}, {Name: "l/.wh..wh..opq"}},
+	"directory through a link":         {{Name: "l", Kind: tar.TypeSymlink, Link: "%OUT%"}, {Name: "l/evil/", Kind: tar.TypeDir}},
+	"device through a link":            {{Name: "l", Kind: tar.TypeSymlink, Link: "%OUT%"}, {Name: "l/evil", Kind: tar.TypeChar, Dev: [2]int64{1, 3}}},
+	"implied directories behind links": {{Name: "l", Kind: tar.TypeSymlink, Link: "%OUT%"}, {Name: "l/evil/a/b/c", Body: "x"}},
+	"root is a file":                   {{Name: ".", Body: "x"}},
+	"file under a file":                {{Name: "f", Body: "x"}, {Name: "f/g", Body: "x"}},
+	"links in a circle":                {{Name: "a", Kind: tar.TypeSymlink, Link: "b"}, {Name: "b", Kind: tar.TypeSymlink, Link: "a"}, {Name: "a/x", Body: "x"}},
+	"unknown type":                     {{Name: "x", Kind: 'Z'}},
 }
 
 func TestHostileArchives(t *testing.T) {
@@ -57,11 +57,11 @@ func TestHostileArchives(t *testing.T) {
 	for name, files := range hostileLayers {
 		var entries []file
 		for _, f := range files {
-			f.name = strings.ReplaceAll(f.name, "%OUT%", outside)
-			f.link = strings.ReplaceAll(f.link, "%OUT%", outside)
+			f.Name = strings.ReplaceAll(f.Name, "%OUT%", outside)
+			f.Link = strings.ReplaceAll(f.Link, "%OUT%", outside)
 			entries = append(entries, f)
 		}
-		layer := tarOf(t, append([]file{{name: "first", body: "x"}}, entries...)...)
+		layer := tarOf(t, append([]file{{Name: "first", Body: "x"}}, entries...)...)
 		for how, err := range map[string]error{
 			"load": func() error {
 				_, err := s.Load(t.Context(), bytes.NewReader(saved(t, "evil:1", v1.Config{}, layer)), nil)
@@ -117,30 +117,30 @@ func TestUnusualArchives(t *testing.T) {
 	eachKind(t, func(t *testing.T, c Config) {
 		s := open(t, c)
 		first := tarOf(t,
-			file{name: "gone/x", body: "x"},
-			file{name: "dir/below", body: "x"},
-			file{name: "again/below", body: "x"},
+			file{Name: "gone/x", Body: "x"},
+			file{Name: "dir/below", Body: "x"},
+			file{Name: "again/below", Body: "x"},
 		)
 		second := tarOf(t,
-			file{name: "/abs/file", body: "absolute names count from the root"},
-			file{name: "usr/lib/", kind: tar.TypeDir, mode: 0o1777},
-			file{name: "lib", kind: tar.TypeSymlink, link: "usr/lib"},
-			file{name: "lib/libc", body: "through a relative link"},
-			file{name: "s", kind: tar.TypeSymlink, link: "/etc/passwd"},
-			file{name: "hard", kind: tar.TypeLink, link: "s"}, // a hard link to the symbolic link itself
-			file{name: "null", kind: tar.TypeChar, dev: [2]int64{1, 3}, mode: 0o666},
-			file{name: "pipe", kind: tar.TypeFifo},
-			file{name: "cap", body: "x", pax: map[string]string{
+			file{Name: "/abs/file", Body: "absolute names count from the root"},
+			file{Name: "usr/lib/", Kind: tar.TypeDir, Mode: 0o1777},
+			file{Name: "lib", Kind: tar.TypeSymlink, Link: "usr/lib"},
+			file{Name: "lib/libc", Body: "through a relative link"},
+			file{Name: "s", Kind: tar.TypeSymlink, Link: "/etc/passwd"},
+			file{Name: "hard", Kind: tar.TypeLink, Link: "s"}, // a hard link to the symbolic link itself
+			file{Name: "null", Kind: tar.TypeChar, Dev: [2]int64{1, 3}, Mode: 0o666},
+			file{Name: "pipe", Kind: tar.TypeFifo},
+			file{Name: "cap", Body: "x", PAX: map[string]string{
 				"SCHILY.xattr.user.note":              "hello",
 				"SCHILY.xattr.security.capability":    "\x01\x00\x00\x02\x00\x04\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00",
 				"SCHILY.xattr.trusted.overlay.opaque": "y",
 			}},
-			file{name: ".wh.gone"},
-			file{name: ".wh.dir"}, // deleted and created again
-			file{name: "dir/new", body: "x"},
-			file{name: "again/", kind: tar.TypeDir},
-			file{name: ".wh.again"}, // the same in the other order
-			file{name: ".wh..wh.plnk", body: ""},
+			file{Name: ".wh.gone"},
+			file{Name: ".wh.dir"}, // deleted and created again
+			file{Name: "dir/new", Body: "x"},
+			file{Name: "again/", Kind: tar.TypeDir},
+			file{Name: ".wh.again"}, // the same in the other order
+			file{Name: ".wh..wh.plnk", Body: ""},
 		)
 		img := load(t, s, saved(t, "odd:1", v1.Config{}, first, second, second))
 		root := mount(t, s, img.ID, "c")

@@ -28,7 +28,7 @@ func TestManyLayers(t *testing.T) {
 	s := open(t, Config{})
 	var layers [][]byte
 	for i := range 200 {
-		layers = append(layers, tarOf(t, file{name: fmt.Sprintf("f%d", i), body: "x"}, file{name: "last", body: fmt.Sprint(i)}))
+		layers = append(layers, tarOf(t, file{Name: fmt.Sprintf("f%d", i), Body: "x"}, file{Name: "last", Body: fmt.Sprint(i)}))
 	}
 	img := load(t, s, saved(t, "many:1", v1.Config{}, layers...))
 	root := mount(t, s, img.ID, "c")
@@ -249,7 +249,7 @@ func smallDisk(t *testing.T, options string) (dir string) {
 func TestFullDisk(t *testing.T) {
 	disk := smallDisk(t, "size=3m")
 	s := open(t, Config{StateDir: filepath.Join(disk, "state")})
-	big := tarOf(t, file{name: "a", body: string(noise(1 << 20))}, file{name: "b", body: string(noise(4 << 20))})
+	big := tarOf(t, file{Name: "a", Body: string(noise(1 << 20))}, file{Name: "b", Body: string(noise(4 << 20))})
 	full := func(what string, err error) {
 		t.Helper()
 		if !isFull(err) || !strings.Contains(err.Error(), "no space left on device") {
@@ -263,7 +263,7 @@ func TestFullDisk(t *testing.T) {
 	full("import", err)
 	_, err = s.Load(t.Context(), bytes.NewReader(saved(t, "big:1", v1.Config{}, big)), nil)
 	full("load of a large archive", err)
-	half := tarOf(t, file{name: "a", body: string(noise(1800 << 10))})
+	half := tarOf(t, file{Name: "a", Body: string(noise(1800 << 10))})
 	_, err = s.Load(t.Context(), bytes.NewReader(saved(t, "half:1", v1.Config{}, half)), nil)
 	full("load whose layer does not fit beside the archive", err)
 	reg := newRegistry(t)
@@ -379,7 +379,7 @@ func BenchmarkMount(b *testing.B) {
 			s := open(b, c)
 			var files []file
 			for i := range 500 {
-				files = append(files, file{name: fmt.Sprintf("usr/lib/d%d/f%d", i%20, i), body: string(noise(20 << 10))})
+				files = append(files, file{Name: fmt.Sprintf("usr/lib/d%d/f%d", i%20, i), Body: string(noise(20 << 10))})
 			}
 			img := load(b, s, saved(b, "web:1", v1.Config{}, baseLayer(b), topLayer(b), tarOf(b, files...)))
 			b.ResetTimer()

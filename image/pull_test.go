@@ -255,7 +255,7 @@ func TestPullErrors(t *testing.T) {
 func TestPullBadLayers(t *testing.T) {
 	t.Parallel() // it mostly waits
 	s, reg := open(t, Config{}), newRegistry(t)
-	big := tarOf(t, file{name: "big", body: string(noise(1 << 20))})
+	big := tarOf(t, file{Name: "big", Body: string(noise(1 << 20))})
 	img := imageOf(t, here, baseLayer(t), big)
 	ref := reg.push(t, "web:1", img)
 	layers, _ := img.Layers()
@@ -292,7 +292,7 @@ func TestPullBadLayers(t *testing.T) {
 	}
 	checkTidy(t, s)
 
-	hostileLayer := imageOf(t, here, tarOf(t, file{name: "../x"}))
+	hostileLayer := imageOf(t, here, tarOf(t, file{Name: "../x"}))
 	evil := reg.push(t, "evil:1", hostileLayer)
 	if _, err := s.Pull(t.Context(), evil, "", Auth{}, nil); !errdefs.IsInvalidArgument(err) {
 		t.Errorf("pulling a hostile layer: unexpected error %v", err)

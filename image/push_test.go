@@ -17,7 +17,7 @@ func TestPush(t *testing.T) {
 	r := newRegistry(t)
 	s := open(t, Config{})
 	ref := r.host + "/team/app:1"
-	img := load(t, s, saved(t, ref, v1.Config{Cmd: []string{"/x"}}, tarOf(t, file{name: "a", body: "one"}), tarOf(t, file{name: "b", body: "two"})))
+	img := load(t, s, saved(t, ref, v1.Config{Cmd: []string{"/x"}}, tarOf(t, file{Name: "a", Body: "one"}), tarOf(t, file{Name: "b", Body: "two"})))
 	var mu sync.Mutex
 	var said []string
 	progress := func(status, id string, _, _ int64) {
@@ -82,7 +82,7 @@ func TestPushRetry(t *testing.T) {
 	})
 	s := open(t, Config{})
 	ref := r.host + "/app:1"
-	img := load(t, s, saved(t, ref, v1.Config{}, tarOf(t, file{name: "a", body: strings.Repeat("a", 1<<20)})))
+	img := load(t, s, saved(t, ref, v1.Config{}, tarOf(t, file{Name: "a", Body: strings.Repeat("a", 1<<20)})))
 	if _, err := s.Push(t.Context(), ref, Auth{}, nil); err != nil || !failed.Load() {
 		t.Fatalf("push: %v, interrupted: %v", err, failed.Load())
 	}
@@ -103,7 +103,7 @@ func TestPushDenied(t *testing.T) {
 	})
 	s := open(t, Config{})
 	ref := r.host + "/app:1"
-	load(t, s, saved(t, ref, v1.Config{}, tarOf(t, file{name: "a"})))
+	load(t, s, saved(t, ref, v1.Config{}, tarOf(t, file{Name: "a"})))
 	if _, err := s.Push(t.Context(), ref, Auth{}, nil); err == nil || !strings.Contains(err.Error(), "denied: requested access to the resource is denied") {
 		t.Errorf("got %v", err)
 	}

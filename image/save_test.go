@@ -133,30 +133,30 @@ func TestLoadRefuses(t *testing.T) {
 		"nothing":        nil,
 		"garbage":        bytes.Repeat([]byte("garbage"), 1000),
 		"cut off":        change(func(f []file) []file { return f })[:2000],
-		"not an image":   tarOf(t, file{name: "etc/passwd", body: "root"}),
-		"broken JSON":    tarOf(t, file{name: "manifest.json", body: "[{"}),
-		"no images":      tarOf(t, file{name: "manifest.json", body: "[]"}),
-		"name climbs":    tarOf(t, file{name: "../manifest.json", body: "[]"}),
-		"link climbs":    tarOf(t, file{name: "manifest.json", kind: tar.TypeSymlink, link: "../../../../../etc/passwd"}),
-		"link in circle": tarOf(t, file{name: "manifest.json", kind: tar.TypeSymlink, link: "manifest.json"}),
+		"not an image":   tarOf(t, file{Name: "etc/passwd", Body: "root"}),
+		"broken JSON":    tarOf(t, file{Name: "manifest.json", Body: "[{"}),
+		"no images":      tarOf(t, file{Name: "manifest.json", Body: "[]"}),
+		"name climbs":    tarOf(t, file{Name: "../manifest.json", Body: "[]"}),
+		"link climbs":    tarOf(t, file{Name: "manifest.json", Kind: tar.TypeSymlink, Link: "../../../../../etc/passwd"}),
+		"link in circle": tarOf(t, file{Name: "manifest.json", Kind: tar.TypeSymlink, Link: "manifest.json"}),
 		"config missing": change(func(f []file) []file { return slices.Delete(f, manifest-1, manifest) }),
-		"config is a path": tarOf(t, file{name: "manifest.json",
-			body: `[{"Config":"/etc/hostname","RepoTags":null,"Layers":[]}]`}),
+		"config is a path": tarOf(t, file{Name: "manifest.json",
+			Body: `[{"Config":"/etc/hostname","RepoTags":null,"Layers":[]}]`}),
 		"layer missing":   change(func(f []file) []file { return f[1:] }),
-		"layers swapped":  change(func(f []file) []file { f[0].body, f[1].body = f[1].body, f[0].body; return f }),
-		"one layer short": change(func(f []file) []file { f[manifest].body = strings.Replace(f[manifest].body, `","`, "", 1); return f }),
+		"layers swapped":  change(func(f []file) []file { f[0].Body, f[1].Body = f[1].Body, f[0].Body; return f }),
+		"one layer short": change(func(f []file) []file { f[manifest].Body = strings.Replace(f[manifest].Body, `","`, "", 1); return f }),
 		"bad tag": change(func(f []file) []file {
-			f[manifest].body = strings.Replace(f[manifest].body, "web:1", "Web:1:2", 1)
+			f[manifest].Body = strings.Replace(f[manifest].Body, "web:1", "Web:1:2", 1)
 			return f
 		}),
 		"tag is an ID": change(func(f []file) []file {
-			f[manifest].body = strings.Replace(f[manifest].body, "web:1", hexOf(id), 1)
+			f[manifest].Body = strings.Replace(f[manifest].Body, "web:1", hexOf(id), 1)
 			return f
 		}),
-		"other system": tarOf(t, file{name: "c", body: `{"os":"windows","architecture":"amd64","rootfs":{"type":"layers","diff_ids":[]}}`},
-			file{name: "manifest.json", body: `[{"Config":"c","Layers":[]}]`}),
-		"diff ID climbs": tarOf(t, file{name: "c", body: `{"os":"linux","rootfs":{"type":"layers","diff_ids":["sha256:../../../../../../../../../../../../../../../../../../../../../../x"]}}`},
-			file{name: "l", body: "x"}, file{name: "manifest.json", body: `[{"Config":"c","Layers":["l"]}]`}),
+		"other system": tarOf(t, file{Name: "c", Body: `{"os":"windows","architecture":"amd64","rootfs":{"type":"layers","diff_ids":[]}}`},
+			file{Name: "manifest.json", Body: `[{"Config":"c","Layers":[]}]`}),
+		"diff ID climbs": tarOf(t, file{Name: "c", Body: `{"os":"linux","rootfs":{"type":"layers","diff_ids":["sha256:../../../../../../../../../../../../../../../../../../../../../../x"]}}`},
+			file{Name: "l", Body: "x"}, file{Name: "manifest.json", Body: `[{"Config":"c","Layers":["l"]}]`}),
 	} {
 		if _, err := s.Load(t.Context(), bytes.NewReader(archive), nil); !errdefs.IsInvalidArgument(err) {
 			t.Errorf("%s: %v, want an invalid argument", what, err)
@@ -167,7 +167,7 @@ func TestLoadRefuses(t *testing.T) {
 	}
 	// One bad image among good ones: none of them is kept.
 	good, _ := savedMembers(t, "good:1", v1.Config{}, baseLayer(t))
-	both := append(good[:len(good)-1], file{name: "manifest.json", body: strings.Replace(good[len(good)-1].body, "]}]", `]},{"Config":"none","Layers":[]}]`, 1)})
+	both := append(good[:len(good)-1], file{Name: "manifest.json", Body: strings.Replace(good[len(good)-1].Body, "]}]", `]},{"Config":"none","Layers":[]}]`, 1)})
 	if _, err := s.Load(t.Context(), bytes.NewReader(tarOf(t, both...)), nil); !errdefs.IsInvalidArgument(err) || len(s.List()) != 0 {
 		t.Errorf("a bad image after a good one: %v, images %v", err, s.List())
 	}
@@ -180,8 +180,8 @@ func TestLoadLinkedLayers(t *testing.T) {
 	s := open(t, Config{})
 	members, _ := savedMembers(t, "web:1", v1.Config{}, baseLayer(t))
 	real := members[0]
-	real.name = "elsewhere/layer.tar"
-	members[0] = file{name: members[0].name, kind: tar.TypeSymlink, link: "../elsewhere/layer.tar"}
+	real.Name = "elsewhere/layer.tar"
+	members[0] = file{Name: members[0].Name, Kind: tar.TypeSymlink, Link: "../elsewhere/layer.tar"}
 	img := load(t, s, tarOf(t, append(members, real)...))
 	if got := content(t, mount(t, s, img.ID, "c"), "etc/motd"); got != "hello" {
 		t.Errorf("etc/motd is %q", got)

@@ -18,27 +18,27 @@ import (
 
 func baseLayer(t testing.TB) []byte {
 	return tarOf(t,
-		file{name: "./", kind: tar.TypeDir},
-		file{name: "bin/", kind: tar.TypeDir},
-		file{name: "bin/sh", body: "#!", mode: 0o755},
-		file{name: "bin/su", body: "suid", mode: 0o4755, uid: 7},
-		file{name: "etc/motd", body: "hello"},
-		file{name: "etc/old", body: "old"},
-		file{name: "var/cache/a", body: "a"},
-		file{name: "var/cache/b", body: "b"},
-		file{name: "lib", kind: tar.TypeSymlink, link: "usr/lib"},
-		file{name: "etc/alternatives", kind: tar.TypeSymlink, link: "/usr/share/alternatives"},
-		file{name: "bin/ash", kind: tar.TypeLink, link: "bin/sh"},
+		file{Name: "./", Kind: tar.TypeDir},
+		file{Name: "bin/", Kind: tar.TypeDir},
+		file{Name: "bin/sh", Body: "#!", Mode: 0o755},
+		file{Name: "bin/su", Body: "suid", Mode: 0o4755, UID: 7},
+		file{Name: "etc/motd", Body: "hello"},
+		file{Name: "etc/old", Body: "old"},
+		file{Name: "var/cache/a", Body: "a"},
+		file{Name: "var/cache/b", Body: "b"},
+		file{Name: "lib", Kind: tar.TypeSymlink, Link: "usr/lib"},
+		file{Name: "etc/alternatives", Kind: tar.TypeSymlink, Link: "/usr/share/alternatives"},
+		file{Name: "bin/ash", Kind: tar.TypeLink, Link: "bin/sh"},
 	)
 }
 
 func topLayer(t testing.TB) []byte {
 	return tarOf(t,
-		file{name: "etc/", kind: tar.TypeDir},
-		file{name: "etc/motd", body: "hello, world"},
-		file{name: "etc/.wh.old"},
-		file{name: "var/cache/.wh..wh..opq"},
-		file{name: "var/cache/c", body: "c"},
+		file{Name: "etc/", Kind: tar.TypeDir},
+		file{Name: "etc/motd", Body: "hello, world"},
+		file{Name: "etc/.wh.old"},
+		file{Name: "var/cache/.wh..wh..opq"},
+		file{Name: "var/cache/c", Body: "c"},
 	)
 }
 
@@ -195,7 +195,7 @@ func TestImport(t *testing.T) {
 		"cut off":         baseLayer(t)[:1500],
 		"cut off in gzip": gzipped(baseLayer(t))[:100],
 		"broken gzip":     append(gzipped(baseLayer(t))[:100], make([]byte, 1000)...),
-		"entries twice":   tarOf(t, file{name: "a"}, file{name: "./a"}),
+		"entries twice":   tarOf(t, file{Name: "a"}, file{Name: "./a"}),
 	} {
 		if _, err := s.Import(t.Context(), bytes.NewReader(archive), "", "", "", nil); err == nil {
 			t.Errorf("%s is accepted", name)

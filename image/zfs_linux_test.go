@@ -271,7 +271,7 @@ func TestZFSHeldBuildRoots(t *testing.T) {
 func TestZFSSharedLayers(t *testing.T) {
 	p := newPool(t)
 	s := openPool(t, p, "")
-	other := tarOf(t, file{name: "other", body: "other"})
+	other := tarOf(t, file{Name: "other", Body: "other"})
 	web := load(t, s, twoLayers(t))
 	web2 := load(t, s, saved(t, "web:2", v1.Config{}, baseLayer(t), other))
 	if n := len(p.datasets(layersSet)); n != 0 {

@@ -134,37 +134,37 @@ func TestFilesArchive(t *testing.T) {
 }
 
 func TestFilesExtract(t *testing.T) {
-	link := func(name, target string) file { return file{name: name, kind: tar.TypeSymlink, link: target} }
+	link := func(name, target string) file { return file{Name: name, Kind: tar.TypeSymlink, Link: target} }
 	for _, c := range []struct {
 		name, path string
 		options    ExtractOptions
 		entries    []file
 		want       string // file below the root that then has the content "new", or the error
 	}{
-		{name: "file", path: "/data", entries: []file{{name: "n", body: "new"}}, want: "data/n"},
-		{name: "replaces a file", path: "/data", entries: []file{{name: "f", body: "new"}}, want: "data/f"},
-		{name: "destination is a link", path: "/links/abs", entries: []file{{name: "n", body: "new"}}, want: "data/n"},
-		{name: "through links in the root", path: "/", entries: []file{{name: "links/rel/n", body: "new"}}, want: "data/n"},
-		{name: "new directories", path: "/", entries: []file{{name: "a/b/c", body: "new"}}, want: "a/b/c"},
-		{name: "absolute name", path: "/data", entries: []file{{name: "/n", body: "new"}}, want: "data/n"},
-		{name: "link in the archive", path: "/data", entries: []file{link("l", "/etc"), {name: "l/n", body: "new"}}, want: "etc/n"},
-		{name: "link out of the root", path: "/links", entries: []file{{name: "up/n", body: "new"}}, want: "secret/n"},
-		{name: "mount", path: "/mnt", entries: []file{{name: "v/n", body: "new"}}, want: "../volume/n"},
-		{name: "hard link", path: "/data", entries: []file{{name: "a", body: "new"}, {name: "b", kind: tar.TypeLink, link: "a"}}, want: "data/b"},
+		{name: "file", path: "/data", entries: []file{{Name: "n", Body: "new"}}, want: "data/n"},
+		{name: "replaces a file", path: "/data", entries: []file{{Name: "f", Body: "new"}}, want: "data/f"},
+		{name: "destination is a link", path: "/links/abs", entries: []file{{Name: "n", Body: "new"}}, want: "data/n"},
+		{name: "through links in the root", path: "/", entries: []file{{Name: "links/rel/n", Body: "new"}}, want: "data/n"},
+		{name: "new directories", path: "/", entries: []file{{Name: "a/b/c", Body: "new"}}, want: "a/b/c"},
+		{name: "absolute name", path: "/data", entries: []file{{Name: "/n", Body: "new"}}, want: "data/n"},
+		{name: "link in the archive", path: "/data", entries: []file{link("l", "/etc"), {Name: "l/n", Body: "new"}}, want: "etc/n"},
+		{name: "link out of the root", path: "/links", entries: []file{{Name: "up/n", Body: "new"}}, want: "secret/n"},
+		{name: "mount", path: "/mnt", entries: []file{{Name: "v/n", Body: "new"}}, want: "../volume/n"},
+		{name: "hard link", path: "/data", entries: []file{{Name: "a", Body: "new"}, {Name: "b", Kind: tar.TypeLink, Link: "a"}}, want: "data/b"},
 
-		{name: "climbs", path: "/data", entries: []file{{name: "../n"}}, want: `"../n" is outside of "/data"`},
+		{name: "climbs", path: "/data", entries: []file{{Name: "../n"}}, want: `"../n" is outside of "/data"`},
 		{name: "link climbs", path: "/data", entries: []file{link("l", "../x")}, want: `invalid symlink "/data/l" -> "../x"`},
-		{name: "hard link climbs", path: "/data", entries: []file{{name: "h", kind: tar.TypeLink, link: "../etc/passwd"}}, want: "invalid hardlink"},
-		{name: "hard link to nothing", path: "/data", entries: []file{{name: "h", kind: tar.TypeLink, link: "nope"}}, want: "no such file"},
+		{name: "hard link climbs", path: "/data", entries: []file{{Name: "h", Kind: tar.TypeLink, Link: "../etc/passwd"}}, want: "invalid hardlink"},
+		{name: "hard link to nothing", path: "/data", entries: []file{{Name: "h", Kind: tar.TypeLink, Link: "nope"}}, want: "no such file"},
 		{name: "no directory", path: "/data/f", want: "extraction point is not a directory"},
 		{name: "missing", path: "/nope", want: "no such file"},
 		{name: "read-only mount", path: "/mnt/ro", want: "mounted volume is marked read-only"},
-		{name: "into a read-only mount", path: "/mnt", entries: []file{{name: "ro/n"}}, want: "read-only file system"},
-		{name: "directories in a read-only mount", path: "/mnt", entries: []file{{name: "ro/a/n"}}, want: "mkdir /mnt/ro/a: read-only file system"},
-		{name: "hard link to a read-only mount", path: "/", entries: []file{{name: "h", kind: tar.TypeLink, link: "mnt/ro/v"}}, want: unix.EXDEV.Error()},
-		{name: "file for a directory", path: "/", options: ExtractOptions{KeepKinds: true}, entries: []file{{name: "data"}},
+		{name: "into a read-only mount", path: "/mnt", entries: []file{{Name: "ro/n"}}, want: "read-only file system"},
+		{name: "directories in a read-only mount", path: "/mnt", entries: []file{{Name: "ro/a/n"}}, want: "mkdir /mnt/ro/a: read-only file system"},
+		{name: "hard link to a read-only mount", path: "/", entries: []file{{Name: "h", Kind: tar.TypeLink, Link: "mnt/ro/v"}}, want: unix.EXDEV.Error()},
+		{name: "file for a directory", path: "/", options: ExtractOptions{KeepKinds: true}, entries: []file{{Name: "data"}},
 			want: `cannot overwrite directory "/data" with non-directory "/"`},
-		{name: "directory for a file", path: "/data", options: ExtractOptions{KeepKinds: true}, entries: []file{{name: "f", kind: tar.TypeDir}},
+		{name: "directory for a file", path: "/data", options: ExtractOptions{KeepKinds: true}, entries: []file{{Name: "f", Kind: tar.TypeDir}},
 			want: `cannot overwrite non-directory "/data/f" with directory "/data"`},
 	} {
 		t.Run(c.name, func(t *testing.T) {
@@ -188,7 +188,7 @@ func TestFilesExtract(t *testing.T) {
 
 func TestFilesExtractOwner(t *testing.T) {
 	files, root := openRoot(t)
-	entries := tarOf(t, file{name: "n", body: "x", uid: 7, mode: 0o4755})
+	entries := tarOf(t, file{Name: "n", Body: "x", UID: 7, Mode: 0o4755})
 	for _, c := range []struct {
 		options ExtractOptions
 		uid     uint32
@@ -218,7 +218,7 @@ func TestFilesRace(t *testing.T) {
 	}
 	write(t, "public", dir, "f")
 	stop := keepSwapping(dir, link)
-	archive := tarOf(t, file{name: "new", body: "x"}, file{name: "f", body: "public"})
+	archive := tarOf(t, file{Name: "new", Body: "x"}, file{Name: "f", Body: "public"})
 	for range 300 {
 		var out bytes.Buffer
 		if err := files.Archive(t.Context(), "/race/", &out); err == nil && bytes.Contains(out.Bytes(), []byte("secret")) {

@@ -74,7 +74,7 @@ func TestExtractRespectsFlags(t *testing.T) {
 	}
 	defer files.Close()
 	for _, name := range []string{"dir", "dir/file"} {
-		archive := tarOf(t, file{name: name, body: "new"})
+		archive := tarOf(t, file{Name: name, Body: "new"})
 		if err := files.Extract(t.Context(), bytes.NewReader(archive), "/", ExtractOptions{}); !errors.Is(err, fs.ErrPermission) {
 			t.Errorf("replacing %s: %v", name, err)
 		}

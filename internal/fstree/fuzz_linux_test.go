@@ -118,12 +118,12 @@ func archiveOf(t *testing.T, script string) []byte {
 		if kind < 0 {
 			kind = int(word[0]) % len(kinds)
 		}
-		f := file{name: strings.TrimRight(pathOf(name), "/"), kind: kinds[kind], link: pathOf(target), mode: 0o4700 + int64(i), uid: i + 1, dev: [2]int64{1, 3}}
-		if f.kind == 0 {
-			f.body = strings.ToLower(word)
+		f := file{Name: strings.TrimRight(pathOf(name), "/"), Kind: kinds[kind], Link: pathOf(target), Mode: 0o4700 + int64(i), UID: i + 1, Dev: [2]int64{1, 3}}
+		if f.Kind == 0 {
+			f.Body = strings.ToLower(word)
 		}
 		if kind < 2 {
-			f.pax = map[string]string{xattrRecord + "user.note": "x"}
+			f.PAX = map[string]string{xattrRecord + "user.note": "x"}
 		}
 		entries = append(entries, f)
 	}

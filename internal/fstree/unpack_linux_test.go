@@ -18,7 +18,7 @@ import (
 func TestDeepArchive(t *testing.T) {
 	needRoot(t)
 	dir, deep := testutil.MemDir(t), strings.Repeat("d/", 1500)
-	if _, err := Unpack(dir, bytes.NewReader(tarOf(t, file{name: deep + "f", body: "x"})), OverlayFormat); err != nil {
+	if _, err := Unpack(dir, bytes.NewReader(tarOf(t, file{Name: deep + "f", Body: "x"})), OverlayFormat); err != nil {
 		t.Fatal(err)
 	}
 	if got := content(t, dir, deep, "f"); got != "x" {
@@ -32,7 +32,7 @@ func TestDeepArchive(t *testing.T) {
 func BenchmarkDeepArchive(b *testing.B) {
 	for _, depth := range []int{10, 100, 1000} {
 		b.Run(fmt.Sprint(depth), func(b *testing.B) {
-			archive := tarOf(b, file{name: strings.Repeat("d/", depth) + "f", body: "x"})
+			archive := tarOf(b, file{Name: strings.Repeat("d/", depth) + "f", Body: "x"})
 			for b.Loop() {
 				if _, err := Unpack(b.TempDir(), bytes.NewReader(archive), OverlayFormat); err != nil {
 					b.Fatal(err)
