@@ -40,6 +40,7 @@ func (a *containerAPI) Top(ctx context.Context, ref, psArgs string) (titles []st
 	if slices.ContainsFunc(args, func(a string) bool { return strings.HasPrefix(a, "--") || strings.ContainsAny(a, "/;|&") }) {
 		return nil, nil, fault.Invalid("ps arguments %q are not supported", psArgs)
 	}
+	// Not command.Run: in its C locale, ps replaces all but ASCII in command lines.
 	out, err := exec.CommandContext(ctx, "ps", args...).Output()
 	if err != nil {
 		return nil, nil, fmt.Errorf("ps %s: %w", psArgs, err)
