@@ -74,14 +74,15 @@ test-race: setup-race
 	CGO_ENABLED=1 $(GO) test -race -vet=off -count=1 -timeout 30m $(PACKAGES)
 
 # The end-to-end tests with a daemon that is built with -race. Its reports go to bin/race/report.PID, and
-# do not stop it. It is too slow and too large for some of the tests, so read the reports, not the results.
+# do not stop it. It is too slow and too large for some of the tests, so it fails only on a report, or if no test passed.
 RACE = $(abspath $(BIN))/race
 test-race-e2e: setup-race
 	rm -rf $(RACE)
 	$(GO) build -o $(RACE)/ ./cmd/satl ./cmd/satl-init ./test/e2e/testapp
 	CGO_ENABLED=1 $(GO) build -race -o $(RACE)/ ./cmd/satld
-	-SATL_E2E_BIN=$(RACE) GORACE='log_path=$(RACE)/report exitcode=0 atexit_sleep_ms=0' \
-		$(GO) test -count=1 -timeout 90m -parallel 4 -run '$(RUN)' -skip '^TestLimits' ./test/e2e
+	SATL_E2E_BIN=$(RACE) GORACE='log_path=$(RACE)/report exitcode=0 atexit_sleep_ms=0' \
+		$(GO) test -v -count=1 -timeout 90m -parallel 4 -run '$(RUN)' -skip '^TestLimits' ./test/e2e >$(RACE)/tests.log || grep -e '^--- FAIL' $(RACE)/tests.log
+	grep -c -e '^--- PASS' $(RACE)/tests.log
 	! ls $(RACE)/report.* 2>/dev/null
 
 FUZZTIME ?= 30s
