@@ -179,7 +179,7 @@ func healthObject(t *testing.T, d *daemon) {
 // like one that ran out of memory.
 func failureReason(t *testing.T, d *daemon) {
 	long := strings.Repeat("0123456789", 30)
-	d.create("sick", shell("echo cannot reach the database "+long+"; exit 9", timing(500*time.Millisecond, time.Second, 3)),
+	d.create("sick", shell("echo cannot reach the database "+long+"; exit 9", timing(500*time.Millisecond, patient, 3)),
 		command("sh", "-c", `trap "" TERM; while :; do sleep 1; done`), grace(time.Second))
 	d.awaitProbes(20*time.Second, "sick", 1)
 	x := d.awaitTask(20*time.Second, "sick", "failed", failed)

@@ -192,12 +192,22 @@ func cmd(argv ...string) *container.HealthConfig { return probe(append([]string{
 // probe returns a healthcheck that runs every second and, unless more changes
 // that, tolerates more failures than any test produces.
 func probe(test []string, more ...func(*container.HealthConfig)) *container.HealthConfig {
-	hc := &container.HealthConfig{Test: test, Interval: time.Second, Timeout: 10 * time.Second, Retries: 1000}
+	hc := &container.HealthConfig{Test: test, Interval: time.Second, Timeout: patient, Retries: 1000}
 	for _, m := range more {
 		m(hc)
 	}
 	return hc
 }
+
+// probePath and probePort are the flags of `service create` for an HTTP probe of the test server. Tests
+// that are not about the kind of probe use it, because it starts no processes.
+const (
+	probePath = "--container-label=satl.health.http=/health"
+	probePort = "--container-label=satl.health.http.port=80"
+)
+
+// patient is the timeout of a probe that must not time out on a busy machine.
+const patient = 10 * time.Second
 
 func timing(interval, timeout time.Duration, retries int) func(*container.HealthConfig) {
 	return func(hc *container.HealthConfig) { hc.Interval, hc.Timeout, hc.Retries = interval, timeout, retries }

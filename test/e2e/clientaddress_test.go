@@ -77,7 +77,7 @@ func TestClientAddress(t *testing.T) {
 		d.docker(append([]string{"network", "create"}, network...)...)
 	}
 	service := func(port string, args ...string) {
-		d.docker(slices.Concat([]string{"service", "create", "-q", "-d", "-p", port + ":80", "--health-cmd", "/app -probe http://127.0.0.1/health", "--health-interval", "500ms"}, args, []string{"app:1", "/app"})...)
+		d.docker(slices.Concat([]string{"service", "create", "-q", "-d", "-p", port + ":80", probePath, probePort, "--health-interval", "500ms"}, args, []string{"app:1", "/app"})...)
 	}
 	service("8080")
 	service("8081", "--network", "back", "--network", "front")

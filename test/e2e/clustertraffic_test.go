@@ -37,7 +37,7 @@ func TestTrafficAcrossNodes(t *testing.T) {
 	s.join(2, "worker")
 	a.docker("network", "create", "-d", "overlay", "--attachable", "back")
 	a.docker("service", "create", "-q", "--name", "web", "--mode", "global", "-p", "8080:80", "--network", "back",
-		"--health-cmd", "/app -probe http://127.0.0.1/health", "--health-interval", "500ms", "--health-timeout", "10s", "--health-retries", "1", "--stop-grace-period", "1s",
+		probePath, probePort, "--health-interval", "500ms", "--health-timeout", "10s", "--health-retries", "1", "--health-start-period", "1m", "--stop-grace-period", "1s",
 		"--update-monitor", "500ms", "app:1", "/app")
 	for i := range 3 {
 		addr := s.addr(i) + ":8080"
@@ -61,7 +61,7 @@ func TestTrafficAcrossNodes(t *testing.T) {
 	eventually(t, 60*time.Second, "the unhealthy task is replaced", func() bool { return len(s.countAnswers(s.addr(0)+":8080", 9)) == 3 })
 
 	// Over the overlay network every node reaches the tasks of all nodes by name.
-	a.docker("service", "create", "-q", "--name", "client", "--mode", "global", "--network", "back", "app:1", "sh", "-c", "echo here is $HOSTNAME; sleep 1000")
+	a.docker("service", "create", "-q", "--name", "client", "--mode", "global", "--network", "back", "--stop-signal", "KILL", "app:1", "sh", "-c", "echo here is $HOSTNAME; sleep 1000")
 	var lastOutput string
 	t.Cleanup(func() {
 		if t.Failed() {
@@ -160,7 +160,7 @@ func (s *site) checkClientAddresses() {
 	a := s.nodes[0]
 	create := func(name string, args ...string) {
 		s.t.Helper()
-		a.docker(slices.Concat([]string{"service", "create", "-q", "-d", "--name", name, "--mode", "global", "--health-cmd", "/app -probe http://127.0.0.1/health",
+		a.docker(slices.Concat([]string{"service", "create", "-q", "-d", "--name", name, "--mode", "global", probePath, probePort,
 			"--health-interval", "500ms", "--health-timeout", "10s", "--stop-grace-period", "1s"}, args)...)
 	}
 	// All tasks of this service get published traffic through the ingress network, which also

@@ -150,13 +150,13 @@ func eventOf(list []events.Message, id string, action events.Action) (at time.Ti
 }
 
 // A task gets traffic only after its first pass and until it is unhealthy or
-// dnsAnswer to stop. No request is lost on the way.
+// asked to stop. No request is lost on the way.
 func TestTrafficFollowsHealth(t *testing.T) {
 	t.Parallel()
 	d := loaded(t)
 	start := time.Now()
 	// The application answers from its start, so premature traffic shows.
-	d.create("web", shell("[ -e /tmp/ready ] && [ ! -e /tmp/bad ]", timing(time.Second, time.Second, 2), starting(time.Minute, 300*time.Millisecond)), publish(d.port(0)), restarts(time.Hour))
+	d.create("web", shell("[ -e /tmp/ready ] && [ ! -e /tmp/bad ]", timing(time.Second, patient, 2), starting(time.Minute, 300*time.Millisecond)), publish(d.port(0)), restarts(time.Hour))
 	first := d.awaitContainer(20*time.Second, "web.1", "up", func(c container.InspectResponse) bool { return c.State.Running })
 	d.docker("exec", first.ID, "touch", "/tmp/ready")
 	d.awaitTask(10*time.Second, "web", "running", func(x task) bool { return x.Status.State == "running" })
@@ -222,7 +222,7 @@ func TestTrafficFollowsHealth(t *testing.T) {
 			case x.err != nil || x.host != id[:12]:
 			case x.received.Before(ready[slot]) || slot != 1 && x.received.Before(pass):
 				t.Errorf("slot %d got a request %v before its first pass", slot, pass.Sub(x.received))
-			case unhealthy && x.sent.After(bad.Add(time.Second)):
+			case unhealthy && x.sent.After(bad.Add(testutil.Scaled(time.Second))):
 				t.Errorf("slot %d got a request %v after it turned unhealthy", slot, x.sent.Sub(bad))
 			case killed && x.sent.After(kill):
 				t.Errorf("slot %d got a request %v after its stop signal", slot, x.sent.Sub(kill))

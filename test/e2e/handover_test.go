@@ -29,7 +29,7 @@ func TestHandOverBeforeTheClientsNode(t *testing.T) {
 	late.docker("network", "create", "-d", "overlay", "--attachable", "back")
 	// The task ignores its stop signal, so it stays handed over.
 	late.docker("service", "create", "-d", "--name", "web", "--network", "back", "--constraint", "node.role==worker", "--update-order", "start-first",
-		"--health-cmd", "/app -probe http://127.0.0.1/health", "--health-interval", "500ms", "--health-timeout", "10s",
+		probePath, probePort, "--health-interval", "500ms", "--health-timeout", "10s",
 		"--label", "satl.traffic.drain=500ms", "--stop-signal", "SIGWINCH", "--stop-grace-period", "10m", "app:1", "/app")
 	old := taskHostname(late.awaitTask(time.Minute, "web", "running", func(t task) bool { return !notRunning(t) }))
 	web, _ := early.findContainer(old)

@@ -18,7 +18,7 @@ func TestUpdateSurvivesLeaderKill(t *testing.T) {
 	s.join(2, "manager")
 	d := s.nodes[0]
 	d.docker("service", "create", "-q", "--name", "web", "--replicas", "6", "--env", "VERSION=1", "--stop-grace-period", "1s",
-		"--update-parallelism", "1", "--update-monitor", "1500ms", "--health-cmd", "/app -probe http://127.0.0.1/health", "--health-interval", "1s", "app:1", "/app")
+		"--update-parallelism", "1", "--update-monitor", "1500ms", probePath, probePort, "--health-interval", "1s", "app:1", "/app")
 	d.docker("service", "update", "-d", "-q", "--env-add", "VERSION=2", "web")
 	// status returns the update status from any manager that answers.
 	status := func() (out struct{ State, StartedAt string }) {

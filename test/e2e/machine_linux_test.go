@@ -44,7 +44,7 @@ func onMachine(tests func() int) int {
 // the root directory.
 func outside() []string { return nettest.Outside() }
 
-// prepare gives the namespace an interface and a resolver.
+// prepare gives the namespace an interface, a resolver, and a nodesDir that is large enough.
 func prepare() error {
 	for _, args := range []string{
 		"link set lo up", "link add eth0 type veth peer name cable", "addr add " + uplink + "/24 dev eth0", "link set eth0 up", "link set cable up",
@@ -62,6 +62,7 @@ func prepare() error {
 	return errors.Join(
 		os.WriteFile(conf, []byte("nameserver "+uplink+"\n"), 0o644),
 		unix.Mount(conf, "/etc/resolv.conf", "", unix.MS_BIND, ""),
+		unix.Mount("tmpfs", nodesDir, "tmpfs", 0, ""),
 		serveNames(),
 	)
 }

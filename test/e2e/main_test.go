@@ -20,6 +20,10 @@ var bin string
 // scratch holds the images that the tests build. It is removed after the run.
 var scratch string
 
+// nodesDir holds the state of the nodes of sites, in memory: managers that share one busy disk lose
+// their leadership. Single daemons use the disk.
+const nodesDir = "/dev/shm"
+
 // skipReason says why this machine cannot run the tests; it is empty if it can.
 var skipReason string
 
@@ -41,7 +45,7 @@ func testMain(m *testing.M) int {
 		fmt.Fprintln(os.Stderr, err)
 		return 1
 	}
-	testutil.SetParallel(8)
+	testutil.SetParallel(6)
 	return onMachine(m.Run)
 }
 

@@ -18,10 +18,10 @@ import (
 	"satld/test/testutil"
 )
 
-// createChecked creates a service of the test server with a health command.
+// createChecked creates a service of the test server with a probe.
 func (d *daemon) createChecked(name string, more ...string) {
 	d.t.Helper()
-	d.docker(slices.Concat([]string{"service", "create", "-d", "--name", name, "--health-cmd", "/app -probe http://127.0.0.1/health",
+	d.docker(slices.Concat([]string{"service", "create", "-d", "--name", name, probePath, probePort,
 		"--health-interval", "1s", "--health-timeout", "10s", "--stop-grace-period", "1s", "--restart-delay", "100ms"}, more, []string{"app:1", "/app"})...)
 }
 

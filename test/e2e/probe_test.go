@@ -98,7 +98,7 @@ func killedAtTimeout(t *testing.T, d *daemon, name string, hc *container.HealthC
 		}
 		c, _ = d.findContainer(name)
 		results = c.State.Health.Log
-		time.Sleep(10 * time.Millisecond)
+		time.Sleep(50 * time.Millisecond)
 	}
 	if len(first) < 3 {
 		t.Errorf("saw only %d probes, want at least 3", len(first))
@@ -201,7 +201,7 @@ func (d *daemon) callWithin(limit time.Duration, method, path string, body any) 
 // callsOnProbed repeatedly stops, inspects and removes containers that are
 // being probed.
 func callsOnProbed(t *testing.T, d *daemon) {
-	d.create("hello", shell("echo hello", timing(100*time.Millisecond, time.Second, 1)), replicas(2), restarts(0))
+	d.create("hello", shell("echo hello", timing(100*time.Millisecond, patient, 1)), replicas(2), restarts(0))
 	for range 4 {
 		var names []string
 		for slot := 1; slot <= 2; slot++ {
@@ -227,7 +227,7 @@ func callsOnProbed(t *testing.T, d *daemon) {
 			select {
 			case <-done:
 				stopping--
-			default:
+			case <-time.After(5 * time.Millisecond):
 			}
 		}
 		if status, answer := d.callWithin(2*time.Second+slack(), "DELETE", "/containers/"+names[0]+"?force=1", nil); status != http.StatusNoContent && status != http.StatusNotFound && status != http.StatusConflict {
@@ -373,7 +373,7 @@ func ignoresImageHealthcheck(t *testing.T, d *daemon) {
 // events and the log lines of its task.
 func statusAndEvents(t *testing.T, d *daemon) {
 	ctl, start := controlDir(t), time.Now()
-	d.create("web", shell("[ -e /ctl/ok ]", timing(time.Second, time.Second, 2)), bindControl(ctl))
+	d.create("web", shell("[ -e /ctl/ok ]", timing(time.Second, patient, 2), starting(time.Hour, 0)), bindControl(ctl))
 	c := d.awaitContainer(20*time.Second, "web", "up", func(c container.InspectResponse) bool { return c.State.Running })
 	x := d.awaitTask(10*time.Second, "web", "starting", func(x task) bool { return x.Status.State == "starting" })
 	if out := d.docker("ps", "--filter", "name=web.1", "--format", "{{.Status}}"); !strings.HasPrefix(out, "Up ") || !strings.HasSuffix(out, " (health: starting)") {

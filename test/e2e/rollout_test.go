@@ -12,6 +12,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/docker/docker/api/types/events"
+
 	"satld/test/loadgen"
 	"satld/test/testutil"
 )
@@ -56,7 +58,7 @@ func (d *daemon) createWeb(name string, i int, more ...string) string {
 }
 
 // A rolling update in either order loses none of at least 5,000 requests, sent
-// at 200 new connections a second (case update-6). The test runs alone: on an
+// at 200 new connections a second (case update-6). It runs before the other e2e tests: on an
 // overloaded machine a server may not accept a connection within half a second
 // of its withdrawal, which is not the update's fault.
 func TestUpdateLosesNoRequest(t *testing.T) {
@@ -189,24 +191,34 @@ func TestDrainDelay(t *testing.T) {
 	if net.ParseIP(ip) == nil {
 		t.Fatalf("no address in %v", direct)
 	}
+	inPool := time.Now() // when the last request was sent that the old task answered
 	d.docker("service", "update", "-d", "-q", "--env-add", "VERSION=2", "drained")
 	host := old.Status.ContainerStatus.ContainerID[:12]
 	eventually(t, 20*time.Second, "the old task is out of the pool", func() bool {
 		for range 4 {
-			if body, err := fetch("http://" + addr + "/"); err != nil || body == host {
+			sent := time.Now()
+			body, err := fetch("http://" + addr + "/")
+			if body == host {
+				inPool = sent
+			}
+			if err != nil || body == host {
 				return false
 			}
 		}
 		return true
 	})
-	withdrawn := time.Now()
-	eventually(t, 20*time.Second, "the old task's listener is closed", func() bool { _, err := fetch("http://" + ip + "/"); return err != nil })
-	took := time.Since(withdrawn)
-	t.Logf("the stop signal came %v after the withdrawal", took)
-	if took < 3*time.Second {
-		t.Errorf("the task stopped %v after its withdrawal, want 4s", took)
+	if body, err := fetch("http://" + ip + "/"); body != host && time.Since(inPool) < 4*time.Second {
+		t.Errorf("during its drain, the old task's address answers %q, %v", body, err)
 	}
 	d.awaitUpdate(20*time.Second, "drained", "completed")
+	var signalled time.Time
+	eventually(t, 20*time.Second, "the old task gets its stop signal", func() (ok bool) {
+		signalled, ok = eventOf(d.events(inPool, `{"type":["container"]}`), old.Status.ContainerStatus.ContainerID, events.ActionKill)
+		return ok
+	})
+	if took := signalled.Sub(inPool); took < 4*time.Second {
+		t.Errorf("the stop signal came %v after the task was last in the pool, want 4s", took)
+	}
 }
 
 // When a start-first update fails because its tasks never pass, the old tasks

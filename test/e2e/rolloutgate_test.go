@@ -137,7 +137,7 @@ func gateNoRoute(t *testing.T, d *daemon, port int) {
 		} else if time.Now().After(deadline) {
 			t.Fatalf("the update is not rolled back after 3m: %+v", u)
 		}
-		time.Sleep(100 * time.Millisecond)
+		time.Sleep(500 * time.Millisecond)
 	}
 	version, f := d.awaitRecord(30*time.Second, "shop")
 	if version.Version == good || !strings.HasPrefix(version.Image, "app:2@sha256:") || version.State == "current" || len(version.Reports) != 1 {
@@ -193,7 +193,7 @@ func gateRedirects(t *testing.T, d *daemon, _ int) {
 // recordKeepsSecrets checks that the application's answer and console output
 // are in the record with a limited size, and not in its detail.
 func recordKeepsSecrets(t *testing.T, d *daemon, _ int) {
-	d.createProbed("talks", "http=/secret http.port=80", "--health-retries", "3", "--restart-condition", "none", "--", "app:1",
+	d.createProbed("talks", "http=/secret http.port=80 first=5s", "--health-retries", "3", "--restart-condition", "none", "--", "app:1",
 		"sh", "-c", "for i in $(seq 60); do echo line $i; done; exec /app")
 	_, f := d.awaitRecord(60*time.Second, "talks")
 	if !strings.HasPrefix(f.Detail, "The application was not ready until the end (503)") || !strings.HasSuffix(f.sequence(), "503 x 3") {

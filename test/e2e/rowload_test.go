@@ -56,7 +56,7 @@ func startRowLoad(s *site, password string) *rowLoad {
 // run inserts numbers until ctx ends. After an error it connects again.
 func (l *rowLoad) run(ctx context.Context) {
 	var conn *pgconn.PgConn
-	for ; ctx.Err() == nil; time.Sleep(15 * time.Millisecond) {
+	for ; ctx.Err() == nil; time.Sleep(30 * time.Millisecond) {
 		conn = l.insert(ctx, conn)
 	}
 	if conn != nil {

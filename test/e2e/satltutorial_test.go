@@ -81,7 +81,7 @@ func TestSatLTutorial(t *testing.T) {
 			if done = true; err != nil {
 				t.Errorf("satl service update: %v", err)
 			}
-		default:
+		case <-time.After(250 * time.Millisecond): // a request starts several processes
 		}
 	}
 	t.Logf("%d requests during the update", requests)

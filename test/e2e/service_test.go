@@ -3,8 +3,11 @@
 package e2e
 
 import (
+	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
+	"net"
 	"net/http"
 	"os"
 	"os/exec"
@@ -13,6 +16,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"satld/test/testutil"
 )
 
 // port returns the i-th port that is reserved for this test.
@@ -20,8 +25,18 @@ func (d *daemon) port(i int) int { return 20000 + (processOffset()*100+d.n*7+i+5
 
 // fetch sends a GET request over a new connection and returns the start of the
 // body.
-func fetch(url string) (string, error) {
-	client := http.Client{Timeout: 2 * time.Second, Transport: &http.Transport{DisableKeepAlives: true}}
+func fetch(url string) (string, error) { return fetchVia(new(net.Dialer).DialContext, url) }
+
+// fetchVia is fetch with a dialer. The kernel accepts a connection however busy the machine is, so only
+// the time for the answer grows with the load.
+func fetchVia(dial func(ctx context.Context, network, addr string) (net.Conn, error), url string) (string, error) {
+	const limit = 3 * time.Second
+	client := http.Client{Timeout: testutil.Scaled(limit), Transport: &http.Transport{DisableKeepAlives: true,
+		DialContext: func(ctx context.Context, network, addr string) (net.Conn, error) {
+			ctx, cancel := context.WithTimeout(ctx, limit)
+			defer cancel()
+			return dial(ctx, network, addr)
+		}}}
 	resp, err := client.Get(url)
 	if err != nil {
 		return "", err
@@ -30,7 +45,7 @@ func fetch(url string) (string, error) {
 	data := make([]byte, 256)
 	n, _ := resp.Body.Read(data)
 	if resp.StatusCode != http.StatusOK {
-		return "", fmt.Errorf("%s", resp.Status)
+		return "", errors.New(resp.Status)
 	}
 	return strings.TrimSpace(string(data[:n])), nil
 }

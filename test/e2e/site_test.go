@@ -5,10 +5,8 @@ package e2e
 import (
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"net"
-	"net/http"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -17,7 +15,6 @@ import (
 	"sync"
 	"syscall"
 	"testing"
-	"time"
 
 	"github.com/vishvananda/netns"
 )
@@ -62,7 +59,7 @@ func (s *site) addNode(extra ...string) *daemon {
 	s.plug(s.nodeNS(i), s.addr(i))
 	d := &daemon{t: s.t, n: int(daemons.Add(1)), network: "satl0", subnet: "10.88", netns: s.nodeNS(i), programs: s.programs, extra: append([]string{
 		"--listen-addr", "0.0.0.0:2377"}, extra...)}
-	if d.dir, err = os.MkdirTemp("", "satl-e2e-"); err != nil {
+	if d.dir, err = os.MkdirTemp(nodesDir, "satl-e2e-"); err != nil {
 		s.t.Fatal(err)
 	}
 	d.state, d.sock = filepath.Join(d.dir, "state"), filepath.Join(d.dir, "satl.sock")
@@ -154,24 +151,12 @@ func dialIn(ctx context.Context, ns, network, addr string) (net.Conn, error) {
 
 // fetch sends a GET request from the client's namespace over a new connection. addr may include a path.
 func (s *site) fetch(addr string) (string, error) {
-	client := http.Client{Timeout: 3 * time.Second, Transport: &http.Transport{DisableKeepAlives: true,
-		DialContext: func(ctx context.Context, network, addr string) (net.Conn, error) {
-			return dialIn(ctx, s.clientNS(), network, addr)
-		}}}
 	if !strings.Contains(addr, "/") {
 		addr += "/"
 	}
-	resp, err := client.Get("http://" + addr)
-	if err != nil {
-		return "", err
-	}
-	defer resp.Body.Close()
-	data := make([]byte, 256)
-	n, _ := resp.Body.Read(data)
-	if resp.StatusCode != http.StatusOK {
-		return "", errors.New(resp.Status)
-	}
-	return strings.TrimSpace(string(data[:n])), nil
+	return fetchVia(func(ctx context.Context, network, addr string) (net.Conn, error) {
+		return dialIn(ctx, s.clientNS(), network, addr)
+	}, "http://"+addr)
 }
 
 // clusterNode is a row of `docker node ls`.

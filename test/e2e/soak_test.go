@@ -119,7 +119,7 @@ func (s *site) soakService() {
 	s.join(1, "manager")
 	s.join(2, "manager")
 	s.nodes[0].docker("service", "create", "-q", "--name", "web", "--replicas", "3", "-p", "8080:80",
-		"--health-cmd", "/app -probe http://127.0.0.1/health", "--health-interval", "1s", "--health-timeout", "30s", "app:1", "/app")
+		probePath, probePort, "--health-interval", "1s", "--health-timeout", "30s", "app:1", "/app")
 	for i := range s.nodes {
 		addr := s.addr(i) + ":8080"
 		eventually(s.t, 20*time.Second, fmt.Sprintf("all tasks answer through node %d", i), func() bool {

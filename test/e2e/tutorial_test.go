@@ -143,9 +143,15 @@ func TestDatabaseTutorial(t *testing.T) {
 	page.run("Scheduled snapshots")
 	shows(page.run("Backup"), orders)
 	eventually(t, 5*time.Minute, "a scheduled snapshot is taken after a checkpoint", func() bool {
-		list, code := d.satl("volume", "snapshots", "shop_data")
-		return code == 0 && strings.Contains(list, "daily")
+		_, list := d.call("GET", "/satl/v1/volumes/shop_data/snapshots", nil)
+		if !strings.Contains(string(list), "daily") {
+			time.Sleep(time.Second) // it takes minutes
+			return false
+		}
+		return true
 	})
+	list, _ := d.satl("volume", "snapshots", "shop_data")
+	shows(list, "daily")
 	if log, _ := d.satl("service", "logs", "shop_db"); !strings.Contains(log, "checkpoint starting: immediate force wait") {
 		t.Errorf("the command before a snapshot has not run:\n%s", log)
 	}

@@ -99,7 +99,7 @@ func firstProbe(t *testing.T, d *daemon) {
 // failures: a pass counts at once, and after it failures count too.
 func startPeriod(t *testing.T, d *daemon) {
 	ctl := controlDir(t)
-	d.create("graced", shell("[ -e /ctl/ok ]", timing(time.Second, time.Second, 2), starting(300*time.Second, 500*time.Millisecond)), bindControl(ctl))
+	d.create("graced", shell("[ -e /ctl/ok ]", timing(time.Second, patient, 2), starting(300*time.Second, 500*time.Millisecond)), bindControl(ctl))
 	c := d.awaitProbes(20*time.Second, "graced", 4)
 	if h := c.State.Health; h.Status != "starting" || h.FailingStreak != 0 || h.Log[0].ExitCode != 1 {
 		t.Errorf("in the start period health is %s with streak %d, want starting with 0; first result %+v", h.Status, h.FailingStreak, h.Log[0])
@@ -141,7 +141,7 @@ func startPeriodAfterPull(t *testing.T, d *daemon) {
 		t.Fatal(err)
 	}
 	start := time.Now()
-	hc := probe([]string{"CMD", "/app", "-probe", "http://127.0.0.1/health"}, timing(500*time.Millisecond, time.Second, 1), starting(period, 0))
+	hc := probe([]string{"CMD", "/app", "-probe", "http://127.0.0.1/health"}, timing(500*time.Millisecond, patient, 1), starting(period, 0))
 	d.create("pulled", hc, image(ref.String()), command("/app", "-delay", "2s"), restarts(0))
 	d.awaitTask(slow+period+2*slack(), "pulled", "running", func(x task) bool { return x.Status.State == "running" })
 	if took := time.Since(start); took < slow+2*time.Second {
@@ -201,10 +201,11 @@ func failedOutcomes(t *testing.T, d *daemon) {
 // one it replaces.
 func successorStartsFresh(t *testing.T, d *daemon) {
 	ctl := controlDir(t)
-	d.create("heir", shell("[ -e /ctl/ok ]", timing(time.Second, time.Second, 2)), bindControl(ctl), restarts(0))
-	first := d.awaitContainer(20*time.Second, "heir.1", "up", func(c container.InspectResponse) bool { return c.State.Running })
-	d.awaitTask(20*time.Second, "heir", "failed", failed)
-	second := d.awaitContainer(20*time.Second, "heir.1", "replaced", func(c container.InspectResponse) bool { return c.State.Running && c.ID != first.ID })
+	// The probe fails in the first task. In the next one it has no result until /ctl/ok exists.
+	const line = `[ -e /ctl/first ] || hostname >/ctl/first; [ $(hostname) != $(cat /ctl/first) ] && until [ -e /ctl/ok ]; do sleep 0.1; done`
+	d.create("heir", shell(line, timing(time.Second, time.Hour, 2)), bindControl(ctl), restarts(0))
+	first := d.awaitTask(20*time.Second, "heir", "failed", failed).Status.ContainerStatus.ContainerID
+	second := d.awaitContainer(20*time.Second, "heir.1", "replaced", func(c container.InspectResponse) bool { return c.State.Running && c.ID != first })
 	if h := second.State.Health; h == nil || h.Status != "starting" || h.FailingStreak != 0 || h.Log == nil || len(h.Log) != 0 {
 		t.Errorf("the new task's health is %+v, want starting without results", h)
 	}
@@ -274,14 +275,14 @@ func TestVerdictsSurviveRestart(t *testing.T) {
 	ctl := controlDir(t)
 	const period = 12 * time.Second
 	good, plain := fmt.Sprintf("http://127.0.0.1:%d/", d.port(0)), fmt.Sprintf("http://127.0.0.1:%d/", d.port(1))
-	second := timing(time.Second, time.Second, 2)
+	second := timing(time.Second, patient, 2)
 	d.create("a", shell("[ ! -e /ctl/a ]", second), bindControl(ctl), publish(d.port(0)))
 	d.create("b", shell("[ ! -e /ctl/b ]", second), bindControl(ctl), grace(15*time.Second), command("sh", "-c", `trap "" TERM; while :; do sleep 1; done`))
 	d.create("dd", nil, publish(d.port(1)))
 	for _, name := range []string{"a", "b", "dd"} {
 		d.awaitTask(20*time.Second, name, "running", func(x task) bool { return x.Status.State == "running" })
 	}
-	d.create("c", shell("exit 1", timing(time.Second, time.Second, 1), starting(period, 0)))
+	d.create("c", shell("exit 1", timing(time.Second, patient, 1), starting(period, 0)))
 	touch(t, ctl, "b")
 	d.awaitHealth(10*time.Second, "b", "unhealthy")
 	was := map[string]container.InspectResponse{}

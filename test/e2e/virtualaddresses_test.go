@@ -24,7 +24,7 @@ func TestLearnedAddressesLeadToTheService(t *testing.T) {
 	s.join(1, "worker")
 	a.docker("network", "create", "-d", "overlay", "--attachable", "back")
 	a.docker("service", "create", "-q", "--name", "web", "--network", "back", "--constraint", "node.role==worker", "--label", "satl.traffic.drain=500ms",
-		"--health-cmd", "/app -probe http://127.0.0.1/health", "--health-interval", "500ms", "--health-timeout", "10s",
+		probePath, probePort, "--health-interval", "500ms", "--health-timeout", "10s",
 		"--update-order", "start-first", "--update-monitor", "500ms", "app:1", "/app")
 	learned := b.addressIn(b.docker("ps", "-q"), "back")
 	vips := a.service("web").Endpoint.VirtualIPs

@@ -29,7 +29,7 @@ func TestVolumeMove(t *testing.T) {
 	worker.docker("run", "--rm", "-v", "data:/data", "app:1", "sh", "-c", fmt.Sprintf("head -c %d000000 /dev/urandom >/data/ballast", *moveSize))
 	worker.docker("tag", "app:1", "localhost:1/db:1") // there is no such registry
 	manager.docker("service", "create", "-q", "--name", "db", "--restart-delay", "0s", "--stop-signal", "KILL", "--mount", "type=volume,source=data,target=/data",
-		"localhost:1/db:1", "sh", "-c", `touch /data/log; n=$(wc -l </data/log); echo found $n; while :; do n=$((n+1)); echo $n >>/data/log && echo $n; usleep 1000; done`)
+		"localhost:1/db:1", "sh", "-c", `touch /data/log; n=$(wc -l </data/log); echo found $n; while :; do n=$((n+1)); echo $n >>/data/log && echo $n; usleep 10000; done`)
 	eventually(t, 30*time.Second, "the task runs with its volume", func() bool { return manager.placement("db")[away] == 1 })
 	first := worker.onlyContainer("db").ID
 	_, stderr, err := manager.client(filepath.Join(bin, "satl"), nil, "volume", "move", "data", own)
@@ -44,6 +44,7 @@ func TestVolumeMove(t *testing.T) {
 			from, at = manager, worker
 		}
 		old := from.onlyContainer("db").ID
+		eventually(t, 30*time.Second, "the task writes", func() bool { return strings.Count(from.docker("logs", old), "\n") >= 10 })
 		moved, pruned := make(chan struct{}), make(chan error, 1)
 		go func() {
 			for {
@@ -52,7 +53,7 @@ func TestVolumeMove(t *testing.T) {
 				case <-moved:
 					pruned <- err
 					return
-				default:
+				case <-time.After(50 * time.Millisecond):
 				}
 			}
 		}()
@@ -98,7 +99,7 @@ func TestInterruptedVolumeMove(t *testing.T) {
 	ids := []string{node(t, nodes[0]), node(t, nodes[1])}
 	nodes[1].docker("run", "--rm", "-v", "data:/data", "app:1", "sh", "-c", "head -c 200000000 /dev/urandom >/data/ballast")
 	nodes[0].docker("service", "create", "-q", "--name", "db", "--restart-delay", "0s", "--stop-signal", "KILL", "--mount", "type=volume,source=data,target=/data",
-		"app:1", "sh", "-c", `touch /data/log; n=$(wc -l </data/log); while :; do n=$((n+1)); echo $n >>/data/log; usleep 1000; done`)
+		"app:1", "sh", "-c", `touch /data/log; n=$(wc -l </data/log); while :; do n=$((n+1)); echo $n >>/data/log; usleep 10000; done`)
 	on := 1 // the node with the volume
 	leftovers := func() (files []string) {
 		for _, d := range nodes {

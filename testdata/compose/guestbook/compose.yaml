@@ -11,11 +11,12 @@ services:
         target: db_password
     healthcheck:
       test: ["CMD-SHELL", "set -- $$(busybox hostname -i); busybox wget -q -O /dev/null http://$$1:8080/"]
-      # The tutorial has 5s, 3s and 2, and neither start_period nor update_config. These suit a slow machine.
+      # The tutorial has 5s, 3s and 2, and no start_period, stop_grace_period or update_config. These suit a test.
       interval: 2s
       timeout: 10s
       retries: 3
       start_period: 60s
+    stop_grace_period: 3s
     deploy:
       replicas: 3
       update_config: {monitor: 1s}
