@@ -2,23 +2,24 @@
 # shellcheck shell=bash
 # Sourced by the scripts that create images from Debian's packages. They need apt
 # and Go, but not Docker. They need root only if apt's package lists were never
-# fetched on this machine.
+# fetched on this machine. Each run asks apt which packages are current.
 # shellcheck source=scripts/image.sh
 . "$(dirname "$0")/image.sh"
 
-# On systems that keep no cache of the package lists, each call would parse them again.
-apt-cache() { command apt-cache -o Dir::Cache::pkgcache="$work/pkgcache.bin" "$@"; }
-apt-get() { command apt-get -o Dir::Cache::pkgcache="$work/pkgcache.bin" "$@"; }
+# cache keeps the archives of the packages uncompressed, named by their checksums.
+cache=$(cd "$(dirname "$0")/.." && pwd)/bin/packages
 
-# packages DIR NAME...: downloads the packages into DIR.
-packages() {
-	local dir=$1
-	shift
-	if ! apt-cache show "$@" >/dev/null 2>&1; then
-		apt-get -qq update >&2
-	fi
-	# Run as root, apt would download as another user, which cannot write here.
-	(cd "$dir" && apt-get -qq -o APT::Sandbox::User=root download "$@" >&2)
+# On systems that keep no cache of the package lists, each call would parse them again.
+apt-cache() { command apt-cache -o Dir::Cache::pkgcache="$cache/lists.bin" "$@"; }
+apt-get() { command apt-get -o Dir::Cache::pkgcache="$cache/lists.bin" "$@"; }
+
+# open_cache NAME: locks the cache until the script ends, and fetches the package lists if they
+# lack the package.
+open_cache() {
+	mkdir -p "$cache"
+	exec 9<"$cache"
+	flock 9
+	apt-cache show "$1" >/dev/null 2>&1 || apt-get -qq update >&2
 }
 
 # libraries NAME [PATTERN]: prints the libraries that the package depends on, recursively,
@@ -39,15 +40,30 @@ libraries() {
 		END { visit(start) }'
 }
 
-# unpack ROOT DEB...: unpacks packages into a root whose /bin, /lib etc. are links
-# into /usr, as in current Debian releases.
+# unpack ROOT NAME...: unpacks packages into a root whose /bin, /lib etc. are links into /usr, as in
+# current Debian releases. It omits what matches a pattern of unneeded.
 unpack() {
-	local root=$1 deb
+	local root=$1 files file sum missing=()
 	shift
-	for deb in "$@"; do
-		dpkg-deb --fsys-tarfile "$deb" | tar -x -C "$root" --keep-directory-symlink --no-same-owner -p
-	done
+	files=$(cd "$work" && apt-get -qq download --print-uris "$@")
+	while read -r _ file _ sum; do
+		[ -e "$cache/$file-${sum#*:}.tar" ] || missing+=("${file%%_*}")
+	done <<<"$files"
+	# Run as root, apt would download as another user, which cannot write here.
+	[ ${#missing[@]} = 0 ] || (cd "$work" && apt-get -qq -o APT::Sandbox::User=root download "${missing[@]}" >&2)
+	while read -r _ file _ sum; do
+		local archive=$cache/$file-${sum#*:}.tar
+		if [ ! -e "$archive" ]; then
+			dpkg-deb --fsys-tarfile "$work/$file" >"$cache/part"
+			mv "$cache/part" "$archive"
+		fi
+		tar -x -C "$root" --keep-directory-symlink --no-same-owner -p --anchored --no-wildcards-match-slash \
+			"${unneeded[@]/#/--exclude=./}" <"$archive"
+	done <<<"$files"
 }
+
+# unneeded matches documentation, locales and other files not needed in a container.
+unneeded=(usr/share/{doc,man,info,locale,lintian,bug,i18n} 'usr/lib/*/'{gconv,audit} {usr/,}lib/systemd)
 
 # base ROOT: creates the directories, users and groups that programs expect.
 base() {
@@ -74,24 +90,18 @@ base() {
 	echo 'hosts: files dns' >"$root/etc/nsswitch.conf"
 }
 
-# add_busybox ROOT WORK: installs a static busybox, with links for those of its
+# add_busybox ROOT: installs a static busybox, with links for those of its
 # commands that the root does not have. Uses the machine's busybox if it is static.
 add_busybox() {
-	local root=$1 work=$2 own applet
+	local root=$1 own applet
 	own=$(type -P busybox || true)
 	if [ -n "$own" ] && ! grep -q 'ld-linux\|ld-musl' "$own"; then
 		install -m 755 "$own" "$root/usr/bin/busybox"
 	else
-		mkdir -p "$work/busybox"
-		packages "$work/busybox" busybox-static
-		unpack "$root" "$work"/busybox/*.deb
+		open_cache busybox-static
+		unpack "$root" busybox-static
 	fi
 	for applet in $("$root/usr/bin/busybox" --list); do
 		[ -e "$root/usr/bin/$applet" ] || [ -e "$root/usr/sbin/$applet" ] || ln -s busybox "$root/usr/bin/$applet"
 	done
-}
-
-# trim ROOT: removes documentation, locales and other files not needed in a container.
-trim() {
-	rm -rf "$1"/usr/share/{doc,man,info,locale,lintian,bug,i18n} "$1"/usr/lib/*/{gconv,audit} "$1"/usr/lib/systemd
 }
