@@ -46,11 +46,7 @@ func TestCompose(t *testing.T) {
 					})
 				}
 				for _, c := range projects {
-					run(c.dir, func(t *testing.T) {
-						p := newProject(t, e, c.dir, c.dir)
-						p.compose("config", "--quiet")
-						c.use(p)
-					})
+					run(c.dir, func(t *testing.T) { c.use(newProject(t, e, c.dir, c.dir)) })
 				}
 				run("proxy", func(t *testing.T) { proxy(t, e) })
 			})
@@ -137,7 +133,9 @@ func queue(p *project) {
 	}
 	p.up("SUFFIX=changed")
 	work("changed", 2)
-	p.equal("the memory limit", p.inspect("worker", "{{.HostConfig.Memory}} {{.HostConfig.MemoryReservation}} {{.HostConfig.NanoCpus}}"), "67108864 16777216 500000000")
+	worker, _, _ := strings.Cut(p.compose("ps", "--all", "--quiet", "worker"), "\n") // scaling may have removed number 1
+	const limits = "{{.HostConfig.Memory}} {{.HostConfig.MemoryReservation}} {{.HostConfig.NanoCpus}}"
+	p.equal("the memory limit", p.engine.docker(p, "inspect", "--format", limits, worker), "67108864 16777216 500000000")
 }
 
 func profiles(p *project) {
@@ -229,6 +227,7 @@ func migration(p *project) {
 	p.up("SCHEMA=2")
 	p.page("18007", "/", "schema 2")
 	p.equal("the migration's exit code", p.inspect("migrate", "{{.State.Status}} {{.State.ExitCode}}"), "exited 0")
+	p.equal("the ID that Compose lists for the migration", p.compose("ps", "--all", "--quiet", "migrate"), p.inspect("migrate", "{{.Id}}"))
 }
 
 func hardened(p *project) {

@@ -38,7 +38,7 @@ func TestDockerfiles(t *testing.T) {
 	for _, name := range engineNames() {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			e := startEngine(t, name)
+			e := startEngineInMemory(t, name)
 			check := func(suite string, b imageBuild, run func(t *testing.T) string) {
 				t.Run(suite+"/"+b.name, func(t *testing.T) {
 					t.Parallel()
@@ -71,10 +71,8 @@ func (e *engine) save(t *testing.T, image string) v1.Image {
 // baseLayers returns the layers of the registry's images.
 func baseLayers(t *testing.T) map[v1.Hash]bool {
 	t.Helper()
-	list, err := images(filepath.Join(scratch, "bin"))
-	nettest.Must(t, err)
 	ids := map[v1.Hash]bool{}
-	for _, img := range list {
+	for _, img := range theImages {
 		config, err := img.ConfigFile()
 		nettest.Must(t, err)
 		for _, id := range config.RootFS.DiffIDs {

@@ -8,6 +8,7 @@ import (
 	"bytes"
 	"context"
 	"crypto/tls"
+	"errors"
 	"fmt"
 	"net"
 	"net/http"
@@ -30,6 +31,9 @@ import (
 // uplink is the address of each engine's machine, besides loopback. Its resolver
 // knows no names.
 const uplink = "192.0.2.2"
+
+// fewCollections is an environment variable with which engines and clients use less processor time.
+const fewCollections = "GOGC=400"
 
 // engine is a daemon under test, in a network namespace of its own.
 type engine struct {
@@ -55,6 +59,30 @@ var onStartThread = func() chan<- func() {
 // startEngine starts a daemon that ends with the test.
 func startEngine(t *testing.T, name string) *engine {
 	t.Helper()
+	e := newEngine(t, name)
+	e.start(t)
+	return e
+}
+
+// startEngineInMemory is like startEngine, for a daemon that only builds. Each step of a build unmounts
+// an overlay, which on a disk waits for the writes of all other tests.
+func startEngineInMemory(t *testing.T, name string) *engine {
+	t.Helper()
+	e := newEngine(t, name)
+	nettest.Must(t, unix.Mount("tmpfs", e.dir, "tmpfs", 0, "mode=700"))
+	t.Cleanup(func() {
+		// Mounts that the daemon has left make the removal fail.
+		if err := errors.Join(os.RemoveAll(filepath.Join(e.dir, "state")), unix.Unmount(e.dir, unix.MNT_DETACH)); err != nil {
+			t.Errorf("remove the engine's files: %v", err)
+		}
+	})
+	e.start(t)
+	return e
+}
+
+// newEngine creates the directory of an engine.
+func newEngine(t *testing.T, name string) *engine {
+	t.Helper()
 	if skipReason != "" {
 		t.Skip("SKIPPED: " + skipReason)
 	}
@@ -66,6 +94,13 @@ func startEngine(t *testing.T, name string) *engine {
 			t.Errorf("remove the engine's files: %v", err)
 		}
 	})
+	return e
+}
+
+// start starts the daemon, and waits until it answers.
+func (e *engine) start(t *testing.T) {
+	t.Helper()
+	name, dir := e.name, e.dir
 	namespace := filepath.Base(dir)
 	e.createNetwork(t, namespace)
 	argv, after := e.commands()
@@ -74,7 +109,7 @@ func startEngine(t *testing.T, name string) *engine {
 	nettest.Must(t, err)
 	cmd := exec.Command(enter[0], append(enter[1:], argv...)...)
 	cmd.Stdout, cmd.Stderr = log, log
-	cmd.Env = append(os.Environ(), "SSL_CERT_FILE="+filepath.Join(dir, "registry.pem"))
+	cmd.Env = append(os.Environ(), fewCollections, "SSL_CERT_FILE="+filepath.Join(dir, "registry.pem"))
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGTERM}
 	started := make(chan error)
 	onStartThread <- func() { started <- cmd.Start() }
@@ -104,9 +139,12 @@ func startEngine(t *testing.T, name string) *engine {
 		}
 	})
 	for start := time.Now(); ; time.Sleep(50 * time.Millisecond) {
-		_, err := e.try("docker", "version")
+		_, err := os.Stat(e.sock)
 		if err == nil {
-			return e
+			_, err = e.try("docker", "version")
+		}
+		if err == nil {
+			return
 		}
 		if testutil.Expired(start, 30*time.Second) {
 			t.Fatalf("%s does not answer: %v", name, err)
@@ -177,7 +215,7 @@ func (e *engine) createNetwork(t *testing.T, name string) {
 
 // environment returns the variables with which clients find the engine.
 func (e *engine) environment() []string {
-	return append(os.Environ(), "DOCKER_HOST=unix://"+e.sock, "DOCKER_CONFIG="+filepath.Join(e.dir, "config"),
+	return append(os.Environ(), fewCollections, "DOCKER_HOST=unix://"+e.sock, "DOCKER_CONFIG="+filepath.Join(e.dir, "config"),
 		"PATH="+filepath.Join(scratch, "bin")+":"+os.Getenv("PATH"))
 }
 

@@ -113,6 +113,12 @@ func servers(programs string) (v1.Layer, error) {
 	for _, name := range []string{"nginx", "postgres", "pg_isready", "redis-server", "redis-cli", "setcap"} {
 		f.link("usr/local/bin/"+name, "standin")
 	}
+	return f.layer()
+}
+
+// serverFiles returns a layer with bash and the directories of the servers.
+func serverFiles() (v1.Layer, error) {
+	f := newFiles()
 	f.script("usr/local/bin/bash", `exec sh "$@"`)
 	for _, dir := range []string{"data", "var/log", "var/log/nginx", "etc/nginx", "etc/nginx/conf.d", "usr/share", "usr/share/nginx", "usr/share/nginx/html", "var/lib/postgresql", "var/lib/postgresql/data"} {
 		f.dir(dir, 0o755)
@@ -141,7 +147,11 @@ func images(programs string) (map[string]v1.Image, error) {
 	if err != nil {
 		return nil, err
 	}
-	more, err := servers(programs)
+	standin, err := servers(programs)
+	if err != nil {
+		return nil, err
+	}
+	more, err := serverFiles()
 	if err != nil {
 		return nil, err
 	}
@@ -160,14 +170,14 @@ func images(programs string) (map[string]v1.Image, error) {
 		{"alpine:latest alpine:3", v1.Config{Cmd: []string{"/bin/sh"}}, nil},
 		{"busybox:latest busybox:1", v1.Config{Cmd: []string{"sh"}}, nil},
 		{"hello-world:latest hello-world:linux", v1.Config{Cmd: []string{"echo", "Hello from Docker!"}}, nil},
-		{"nginx:alpine nginx:latest", v1.Config{Cmd: []string{"nginx"}, ExposedPorts: set{"80/tcp": {}}, StopSignal: "SIGQUIT"}, []v1.Layer{more}},
+		{"nginx:alpine nginx:latest", v1.Config{Cmd: []string{"nginx"}, ExposedPorts: set{"80/tcp": {}}, StopSignal: "SIGQUIT"}, []v1.Layer{standin, more}},
 		// These are for the tests of testcontainers-go.
-		{"menedev/delayed-nginx:1.15.2", v1.Config{Cmd: []string{"sh", "-c", "sleep 3; exec nginx"}, ExposedPorts: set{"80/tcp": {}}}, []v1.Layer{more}},
-		{"bash:5.2.26", v1.Config{Cmd: []string{"bash"}}, []v1.Layer{more}},
+		{"menedev/delayed-nginx:1.15.2", v1.Config{Cmd: []string{"sh", "-c", "sleep 3; exec nginx"}, ExposedPorts: set{"80/tcp": {}}}, []v1.Layer{standin, more}},
+		{"bash:5.2.26", v1.Config{Cmd: []string{"bash"}}, []v1.Layer{standin, more}},
 		{"postgres:16-alpine", v1.Config{Cmd: []string{"postgres"}, ExposedPorts: set{"5432/tcp": {}}, Volumes: set{"/var/lib/postgresql/data": {}},
-			Env: []string{"PGDATA=/var/lib/postgresql/data"}, StopSignal: "SIGINT"}, []v1.Layer{more}},
-		{"redis:7-alpine", v1.Config{Cmd: []string{"redis-server"}, ExposedPorts: set{"6379/tcp": {}}, Volumes: set{"/data": {}}, WorkingDir: "/data"}, []v1.Layer{more}},
-		// These are for the Dockerfiles of testdata/dockerfiles.
+			Env: []string{"PGDATA=/var/lib/postgresql/data"}, StopSignal: "SIGINT"}, []v1.Layer{standin, more}},
+		{"redis:7-alpine", v1.Config{Cmd: []string{"redis-server"}, ExposedPorts: set{"6379/tcp": {}}, Volumes: set{"/data": {}}, WorkingDir: "/data"}, []v1.Layer{standin, more}},
+		// These are for the Dockerfiles of testdata/dockerfiles. Without the servers, they are quick to save.
 		{"alpine:3.20", v1.Config{Cmd: []string{"/bin/sh"}}, []v1.Layer{more, tools}},
 		{"debian:bookworm-slim", v1.Config{Cmd: []string{"bash"}}, []v1.Layer{more, tools}},
 		{"golang:1.22-alpine", v1.Config{Env: []string{"GOPATH=/go"}, WorkingDir: "/go"}, []v1.Layer{more, tools}},

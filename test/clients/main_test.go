@@ -19,6 +19,7 @@ import (
 	"syscall"
 	"testing"
 
+	v1 "github.com/google/go-containerregistry/pkg/v1"
 	"golang.org/x/sys/unix"
 
 	"satld/test/nettest"
@@ -33,6 +34,9 @@ var (
 // scratch is a directory for all tests, which holds the programs in bin, and the
 // registry's certificate.
 var scratch string
+
+// theImages are the images by name and tag.
+var theImages map[string]v1.Image
 
 // theRegistry serves the images to all engines.
 var theRegistry http.Handler
@@ -119,12 +123,17 @@ func engineNames() []string { return strings.Split(*enginesFlag, ",") }
 // build compiles the programs, and finds Compose, outside of the namespaces.
 func build(ctx context.Context) error {
 	programs := filepath.Join(scratch, "bin")
-	built, err := testutil.Build("", "satld/cmd/satld", "satld/cmd/satl", "satld/cmd/satl-init", "satld/test/clients/standin")
-	if err == nil {
-		err = os.Mkdir(programs, 0o755)
+	product, err := testutil.Programs()
+	if err != nil {
+		return err
 	}
-	for _, name := range []string{"satld", "satl", "satl-init", "standin"} {
-		err = cmp.Or(err, os.Symlink(filepath.Join(built, name), filepath.Join(programs, name)))
+	standin, err := testutil.Build("", "satld/test/clients/standin")
+	if err != nil {
+		return err
+	}
+	err = os.Mkdir(programs, 0o755)
+	for name, dir := range map[string]string{"satld": product, "satl": product, "satl-init": product, "standin": standin} {
+		err = cmp.Or(err, os.Symlink(filepath.Join(dir, name), filepath.Join(programs, name)))
 	}
 	if err != nil {
 		return err
@@ -161,7 +170,10 @@ func findCompose(ctx context.Context, programs string) {
 // prepare makes the registry's name known, and names all others unknown.
 func prepare() error {
 	var err error
-	if theRegistry, err = newRegistry(filepath.Join(scratch, "bin")); err != nil {
+	if theImages, err = images(filepath.Join(scratch, "bin")); err != nil {
+		return err
+	}
+	if theRegistry, err = newRegistry(theImages); err != nil {
 		return err
 	}
 	// As on most machines, containers can share mounts with the host.

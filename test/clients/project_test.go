@@ -80,14 +80,10 @@ func (p *project) exec(service, command string) string {
 	return p.compose("exec", "-T", service, "sh", "-c", command)
 }
 
-// inspect returns a field of a service's first container.
+// inspect returns a field of a service's container number 1.
 func (p *project) inspect(service, format string) string {
 	p.Helper()
-	ids := strings.Fields(p.compose("ps", "--all", "--quiet", service))
-	if len(ids) == 0 {
-		p.Fatalf("service %s has no container", service)
-	}
-	return p.engine.docker(p, "inspect", "--format", format, ids[0])
+	return p.engine.docker(p, "container", "inspect", "--format", format, p.name+"-"+service+"-1")
 }
 
 // get requests a page from the engine's machine, by a published port or a full

@@ -22,6 +22,7 @@ import (
 
 	"github.com/google/go-containerregistry/pkg/name"
 	"github.com/google/go-containerregistry/pkg/registry"
+	v1 "github.com/google/go-containerregistry/pkg/v1"
 	"github.com/google/go-containerregistry/pkg/v1/remote"
 )
 
@@ -32,13 +33,9 @@ var hub = []string{"registry-1.docker.io", "index.docker.io"}
 // download is a file for ADD.
 const download = "#!/bin/sh\necho 'a tool from the network'\n"
 
-// newRegistry returns a registry with the given programs' images, as Docker Hub
+// newRegistry returns a registry with the given images, as Docker Hub
 // would serve them. Below /files/ it serves download.
-func newRegistry(programs string) (http.Handler, error) {
-	list, err := images(programs)
-	if err != nil {
-		return nil, err
-	}
+func newRegistry(list map[string]v1.Image) (http.Handler, error) {
 	stored := registry.New(registry.Logger(log.New(io.Discard, "", 0)))
 	known := map[string]bool{}
 	for ref, img := range list {

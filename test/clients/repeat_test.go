@@ -27,15 +27,15 @@ var repeated = []string{"add-archives", "copy-chmod", "copy-paths", "copy-stages
 // dated are builds with commands that write files.
 var dated = []string{"copy-symlinks", "go-api", "names", "removed-files", "times"}
 
-// TestRepeatedBuilds checks that two daemons make equal layers of equal files, and with a
-// SOURCE_DATE_EPOCH equal images of equal commands.
+// TestRepeatedBuilds checks that two daemons, one in memory and one on disk, make equal layers of
+// equal files, and with a SOURCE_DATE_EPOCH equal images of equal commands.
 func TestRepeatedBuilds(t *testing.T) {
 	if skipReason != "" {
 		t.Skip("SKIPPED: " + skipReason)
 	}
 	t.Parallel()
 	builds := readBuilds(t, t.TempDir())
-	first, second := startEngine(t, "satld"), startEngine(t, "satld")
+	first, second := startEngineInMemory(t, "satld"), startEngine(t, "satld")
 	for _, b := range builds {
 		same := slices.Contains(repeated, b.name)
 		if !same && !slices.Contains(dated, b.name) {

@@ -166,7 +166,7 @@ func (n *node) try(args ...string) (string, error) {
 	ctx, cancel := context.WithTimeout(n.t.Context(), testutil.Scaled(time.Minute))
 	defer cancel()
 	cmd := exec.CommandContext(ctx, filepath.Join(n.bin, "satl"), append([]string{"-H", "unix://" + n.path("run/satl.sock")}, args...)...)
-	cmd.Dir, cmd.Env = n.dir, []string{"HOME=" + n.dir, "TZ=UTC"}
+	cmd.Dir, cmd.Env = n.dir, []string{"HOME=" + n.dir, "TZ=UTC", "GOGC=off"} // collecting only slows its start
 	return output(cmd)
 }
 
