@@ -112,7 +112,7 @@ func TestFixedTimes(t *testing.T) {
 
 // TestLayerOfStep checks that a layer has what a step changed, and nothing else.
 func TestLayerOfStep(t *testing.T) {
-	const large = 1 << 28
+	const large = 1 << 25
 	capability := []byte("\x01\x00\x00\x02\x00\x04\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00") // cap_net_bind_service+ep
 	s := open(t, Config{})
 	lower := buildStep(t, s, "lower", nil, func(root string) error {
@@ -138,7 +138,7 @@ func TestLayerOfStep(t *testing.T) {
 	slices.Sort(got)
 	want := []string{
 		"dir/ 5 755 0:0  0 0", "dir/.wh.gone 0 600 0:0  0 0", "dir/one 0 644 0:9  1 2", "dir/two 1 644 0:9 dir/one 0 0",
-		"replaced/ 5 750 7:8  0 0", "replaced/.wh.sub 0 600 0:0  0 0", "sparse 0 644 0:0  268435456 0",
+		"replaced/ 5 750 7:8  0 0", "replaced/.wh.sub 0 600 0:0  0 0", "sparse 0 644 0:0  33554432 0",
 	}
 	if !slices.Equal(got, want) {
 		t.Errorf("the layer has\n%s\nwant\n%s", strings.Join(got, "\n"), strings.Join(want, "\n"))
