@@ -11,6 +11,7 @@ import (
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
 	"satld/internal/loop"
+	"satld/internal/storepeek"
 )
 
 // LabelDrainDeadline is the node label that limits how long tasks keep running once the node
@@ -97,25 +98,21 @@ func canMove(service *api.Service, t *api.Task, nodes map[string]*api.Node) bool
 }
 
 // vacating returns View.Vacating. nodes are all nodes.
-func vacating(tx store.ReadTx, nodes map[string]*api.Node) (map[string]bool, error) {
+func vacating(tx store.ReadTx, nodes map[string]*api.Node) map[string]bool {
 	busy := map[string]bool{}
 	for id, n := range nodes {
 		if !draining(n) {
 			continue
 		}
-		tasks, err := store.FindTasks(tx, store.ByNodeID(id))
-		if err != nil {
-			return nil, err
-		}
-		busy[id] = slices.ContainsFunc(tasks, func(t *api.Task) bool {
+		busy[id] = slices.ContainsFunc(storepeek.TasksOn(tx, id), func(t *api.Task) bool {
 			if !occupies(t) {
 				return false
 			}
-			service := store.GetService(tx, t.ServiceID)
+			service := storepeek.Service(tx, t.ServiceID)
 			return service != nil && (!managed(service) || canMove(service, t, nodes))
 		})
 	}
-	return busy, nil
+	return busy
 }
 
 // hasNamedVolume reports whether a task mounts a volume that its successor would mount too,

@@ -4,7 +4,6 @@ package orchestrator
 
 import (
 	"cmp"
-	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -13,6 +12,7 @@ import (
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
 	"satld/internal/loop"
+	"satld/internal/storepeek"
 )
 
 // DrainStep is how far a task has come in leaving a draining node.
@@ -50,21 +50,13 @@ type Drain struct {
 // DrainOf returns the progress of a drained node. leader is the ID of the leading node, or "".
 func DrainOf(tx store.ReadTx, nodeID, leader string, now time.Time) (Drain, error) {
 	var out Drain
-	tasks, err := store.FindTasks(tx, store.ByNodeID(nodeID))
-	if err != nil {
-		return out, fmt.Errorf("read tasks of node %s: %w", nodeID, err)
-	}
 	seen := map[string]bool{"": true} // network attachments have no service
-	for _, t := range tasks {
+	for _, t := range storepeek.TasksOn(tx, nodeID) {
 		if seen[t.ServiceID] {
 			continue
 		}
 		seen[t.ServiceID] = true
-		v, err := viewOf(tx, t.ServiceID, leader)
-		if err != nil {
-			return out, fmt.Errorf("read service %s: %w", t.ServiceID, err)
-		}
-		out.add(v, nodeID, now)
+		out.add(viewOf(tx, t.ServiceID, leader), nodeID, now)
 	}
 	byName := func(a, b DrainTask) int { return cmp.Or(strings.Compare(a.Name, b.Name), strings.Compare(a.ID, b.ID)) }
 	slices.SortFunc(out.Tasks, byName)

@@ -81,6 +81,9 @@ func formatTime(t time.Time) string { return t.UTC().Format(time.RFC3339Nano) }
 
 // labelTime returns the zero time if the label is absent or invalid.
 func labelTime(t *api.Task, key string) time.Time {
+	if label(t, key) == "" {
+		return time.Time{} // the usual case, for which Parse would allocate an error
+	}
 	at, _ := time.Parse(time.RFC3339Nano, label(t, key))
 	return at
 }
@@ -95,7 +98,7 @@ func formatTimes(times []time.Time) string {
 
 func labelTimes(t *api.Task) []time.Time {
 	var out []time.Time
-	for field := range strings.SplitSeq(label(t, LabelTimes), ",") {
+	for field := range strings.FieldsFuncSeq(label(t, LabelTimes), func(r rune) bool { return r == ',' }) {
 		if ms, err := strconv.ParseInt(field, 10, 64); err == nil {
 			out = append(out, time.UnixMilli(ms).UTC())
 		}

@@ -139,10 +139,7 @@ func (a *agenda) note(event events.Event) {
 func (o *Orchestrator) pass(ctx context.Context, a *agenda) {
 	begun := time.Now()
 	if !a.full.After(begun) {
-		history, err := o.full(a, begun)
-		if err != nil {
-			o.log.Error("cannot read services", "err", err)
-		}
+		history := o.full(a, begun)
 		a.full, a.created = begun.Add(max(o.period, fullShare*time.Since(begun))), 0
 		if len(history) > 0 {
 			if err := o.write(ctx, View{}, history); err != nil && ctx.Err() == nil {
@@ -182,12 +179,9 @@ func (o *Orchestrator) pass(ctx context.Context, a *agenda) {
 
 // full schedules a look at each service that needs changes, now or later. It
 // returns the changes that keep the task history within its limit.
-func (o *Orchestrator) full(a *agenda, now time.Time) (history []Change, err error) {
+func (o *Orchestrator) full(a *agenda, now time.Time) (history []Change) {
 	var views map[string]View
-	o.store.View(func(tx store.ReadTx) { views, err = allViews(tx, o.leader) })
-	if err != nil {
-		return nil, err
-	}
+	o.store.View(func(tx store.ReadTx) { views = allViews(tx, o.leader) })
 	for id, v := range views {
 		changes, next := o.plan(v)
 		switch {
@@ -197,7 +191,7 @@ func (o *Orchestrator) full(a *agenda, now time.Time) (history []Change, err err
 			a.schedule(id, next)
 		}
 	}
-	return planHistory(views, limits.History.Bytes), nil
+	return planHistory(views, limits.History.Bytes)
 }
 
 // plan calls Plan with the current time.
@@ -215,11 +209,7 @@ func (o *Orchestrator) settle(ctx context.Context, serviceID string) (time.Time,
 			return time.Time{}, err
 		}
 		var v View
-		var err error
-		o.store.View(func(tx store.ReadTx) { v, err = viewOf(tx, serviceID, o.leader) })
-		if err != nil {
-			return time.Time{}, fmt.Errorf("read service %s: %w", serviceID, err)
-		}
+		o.store.View(func(tx store.ReadTx) { v = viewOf(tx, serviceID, o.leader) })
 		changes, next := o.plan(v)
 		if len(changes) == 0 {
 			return next, nil
@@ -243,7 +233,7 @@ func (o *Orchestrator) write(ctx context.Context, v View, changes []Change) erro
 			err := batch.Update(func(tx store.Tx) error { return c.apply(tx, v) })
 			switch {
 			case errors.Is(err, errServiceChanged):
-				return nil // each further check would copy the service, with the store locked
+				return nil // it holds for all further changes
 			case errors.Is(err, errChanged):
 				continue
 			case err != nil:

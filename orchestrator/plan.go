@@ -10,6 +10,8 @@ import (
 
 	"github.com/moby/swarmkit/v2/api"
 	"github.com/moby/swarmkit/v2/manager/state/store"
+
+	"satld/internal/storepeek"
 )
 
 // Change is applied to the store in full, or not at all if the objects that it
@@ -77,17 +79,17 @@ func (c Change) apply(tx store.Tx, v View) error {
 		return err
 	}
 	if c.Service != nil {
-		if err := store.UpdateService(tx, c.Service.Copy()); err != nil {
+		if err := store.UpdateService(tx, shallow(c.Service)); err != nil {
 			return err
 		}
 	}
 	for _, t := range c.Update {
-		if err := store.UpdateTask(tx, t.Copy()); err != nil {
+		if err := store.UpdateTask(tx, shallow(t)); err != nil {
 			return err
 		}
 	}
 	for _, t := range c.Create {
-		if err := store.CreateTask(tx, t.Copy()); err != nil {
+		if err := store.CreateTask(tx, shallow(t)); err != nil {
 			return err
 		}
 	}
@@ -99,35 +101,39 @@ func (c Change) apply(tx store.Tx, v View) error {
 	return nil
 }
 
+// shallow returns a copy for a write. The store sets its version, and keeps a deep copy of its own.
+func shallow[T any](object *T) *T {
+	c := *object
+	return &c
+}
+
 // holds returns errChanged if the objects that the change is based on have
 // changed: the service, the tasks it names, or the set of tasks in a slot that
 // gets a new one.
 func (c Change) holds(tx store.ReadTx, v View) error {
 	if v.Service != nil {
-		now := store.GetService(tx, v.Service.ID)
+		now := storepeek.Service(tx, v.Service.ID)
 		if now == nil || now.Meta.Version != v.Service.Meta.Version {
 			return errServiceChanged
 		}
 	}
-	if v.Service == nil && len(v.Tasks) > 0 && store.GetService(tx, v.Tasks[0].ServiceID) != nil {
+	if v.Service == nil && len(v.Tasks) > 0 && storepeek.Service(tx, v.Tasks[0].ServiceID) != nil {
 		return errChanged
 	}
 	for _, tasks := range [][]*api.Task{c.Update, c.Delete, c.Unchanged} {
 		for _, t := range tasks {
-			now := store.GetTask(tx, t.ID)
+			now := storepeek.Task(tx, t.ID)
 			if now == nil || now.Meta.Version != t.Meta.Version {
 				return errChanged
 			}
 		}
 	}
 	for _, t := range c.Create {
-		by := store.BySlot(t.ServiceID, t.Slot)
+		var there []*api.Task
 		if t.Slot == 0 {
-			by = store.ByNodeID(t.NodeID)
-		}
-		there, err := store.FindTasks(tx, by)
-		if err != nil {
-			return err
+			there = storepeek.TasksOn(tx, t.NodeID)
+		} else {
+			there = storepeek.TasksIn(tx, t.ServiceID, t.Slot)
 		}
 		for _, o := range there {
 			if o.ServiceID == t.ServiceID && !slices.ContainsFunc(v.Tasks, func(known *api.Task) bool { return known.ID == o.ID }) {

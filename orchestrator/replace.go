@@ -83,28 +83,22 @@ func (o *Orchestrator) MayReplace(ctx context.Context, taskID string) (bool, err
 	if err := ctx.Err(); err != nil {
 		return false, err
 	}
-	decide := func(tx store.ReadTx) (t *api.Task, may, grant bool, err error) {
+	decide := func(tx store.ReadTx) (t *api.Task, may, grant bool) {
 		if t = store.GetTask(tx, taskID); t == nil {
-			return nil, true, false, nil // already removed
+			return nil, true, false // already removed
 		}
-		v, err := viewOf(tx, t.ServiceID, o.leader)
-		if err != nil {
-			return t, false, false, fmt.Errorf("read service of task %s: %w", taskID, err)
-		}
-		may, grant = MayReplace(v, taskID, time.Now())
-		return t, may, grant, nil
+		may, grant = MayReplace(viewOf(tx, t.ServiceID, o.leader), taskID, time.Now())
+		return t, may, grant
 	}
 	var may, grant bool
-	var err error
-	o.store.View(func(tx store.ReadTx) { _, may, grant, err = decide(tx) })
-	if err != nil || !grant {
-		return may, err
+	o.store.View(func(tx store.ReadTx) { _, may, grant = decide(tx) })
+	if !grant {
+		return may, nil
 	}
-	err = o.store.Update(func(tx store.Tx) error {
+	err := o.store.Update(func(tx store.Tx) error {
 		var t *api.Task
-		var err error
-		if t, may, grant, err = decide(tx); err != nil || !grant {
-			return err
+		if t, may, grant = decide(tx); !grant {
+			return nil
 		}
 		setLabel(t, LabelGranted, formatTime(time.Now()))
 		return store.UpdateTask(tx, t)

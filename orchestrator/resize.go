@@ -8,6 +8,8 @@ import (
 
 	"github.com/moby/swarmkit/v2/api"
 	"github.com/moby/swarmkit/v2/manager/state/store"
+
+	"satld/internal/storepeek"
 )
 
 // resizePlanner gives running tasks new limits and reservations, so that a spec that changes nothing
@@ -71,9 +73,9 @@ func (r room) take(nodeID string, a amount) bool {
 }
 
 // roomFor returns the room on the nodes of a service's tasks, or nil if none of them needs more than it has.
-func roomFor(tx store.ReadTx, v View) (room, error) {
+func roomFor(tx store.ReadTx, v View) room {
 	if v.Service == nil {
-		return nil, nil
+		return nil
 	}
 	wanted := reserved(&api.Task{Spec: v.Service.Spec.Task})
 	free := room{}
@@ -84,16 +86,12 @@ func roomFor(tx store.ReadTx, v View) (room, error) {
 			continue
 		}
 		left := amount{n.Description.Resources.MemoryBytes, n.Description.Resources.NanoCPUs}
-		others, err := store.FindTasks(tx, store.ByNodeID(t.NodeID))
-		if err != nil {
-			return nil, err
-		}
-		for _, o := range others {
+		for _, o := range storepeek.TasksOn(tx, t.NodeID) {
 			if o.Status.State <= api.TaskStateRunning {
 				left = left.minus(reserved(o))
 			}
 		}
 		free[t.NodeID] = left
 	}
-	return free, nil
+	return free
 }

@@ -55,7 +55,7 @@ type begun struct {
 
 func TestMain(m *testing.M) {
 	log.L.Logger.SetOutput(io.Discard) // SwarmKit's
-	debug.SetGCPercent(1000)           // the store copies whatever is read, and little of it stays
+	debug.SetGCPercent(1000)           // little of what is allocated stays
 	m.Run()
 }
 
@@ -97,6 +97,7 @@ func simulate(t *testing.T, nodes int, run func(s *sim)) {
 			cancel()
 			s.parts.Wait()
 			time.Sleep(time.Second) // let writes of unknown outcome finish
+			p.checkUnmodified(t)
 			s.store.Close()
 		}()
 		synctest.Wait()

@@ -10,6 +10,8 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 	"github.com/moby/swarmkit/v2/manager/state"
 	"github.com/moby/swarmkit/v2/manager/state/store"
+
+	"satld/internal/storepeek"
 )
 
 // allocate moves tasks from NEW to PENDING, as SwarmKit's allocator does.
@@ -18,16 +20,23 @@ func (s *sim) allocate(ctx context.Context) {
 	defer cancel()
 	tick := time.NewTicker(500 * time.Millisecond)
 	defer tick.Stop()
+	var fresh []*api.Task
 	for {
+		var retry <-chan time.Time
+		if len(fresh) > 0 {
+			retry = tick.C
+		}
 		select {
 		case <-ctx.Done():
 			return
 		case <-watch:
-		case <-tick.C:
+		case <-retry:
 		}
-		var fresh []*api.Task
 		s.store.View(func(tx store.ReadTx) { fresh, _ = store.FindTasks(tx, store.ByTaskState(api.TaskStateNew)) })
 		for _, t := range fresh {
+			if t.Status.Err != "" && s.waits(t) {
+				continue
+			}
 			s.tryUpdate(func(tx store.Tx) error {
 				t := store.GetTask(tx, t.ID)
 				if t == nil || t.Status.State != api.TaskStateNew {
@@ -81,9 +90,8 @@ func (s *sim) stepAll() time.Duration {
 	var tasks []*api.Task
 	up := map[string]bool{}
 	s.store.View(func(tx store.ReadTx) {
-		tasks, _ = store.FindTasks(tx, store.All)
-		nodes, _ := store.FindNodes(tx, store.All)
-		for _, n := range nodes {
+		tasks = storepeek.Tasks(tx)
+		for _, n := range storepeek.Nodes(tx) {
 			up[n.ID] = n.Status.State == api.NodeStatus_READY
 		}
 	})
@@ -165,7 +173,7 @@ func (s *sim) step(t *api.Task) time.Duration {
 	}
 	status.Timestamp, status.AppliedAt = timestamp(now), timestamp(now)
 	written := s.tryUpdate(func(tx store.Tx) error {
-		t := store.GetTask(tx, t.ID)
+		t := storepeek.Task(tx, t.ID)
 		if t == nil || t.Status.State >= status.State {
 			return nil
 		}

@@ -10,28 +10,27 @@ import (
 
 	"github.com/moby/swarmkit/v2/api"
 	"github.com/moby/swarmkit/v2/manager/state/store"
+
+	"satld/internal/storepeek"
 )
 
 func (s *sim) service() (svc *api.Service) {
-	s.store.View(func(tx store.ReadTx) { svc = store.GetService(tx, "web") })
+	s.store.View(func(tx store.ReadTx) { svc = storepeek.Service(tx, "web") })
 	return svc
 }
 
 // tasks returns the service's tasks, oldest first.
 func (s *sim) tasks() (out []*api.Task) {
-	s.store.View(func(tx store.ReadTx) { out, _ = store.FindTasks(tx, store.ByServiceID("web")) })
+	s.store.View(func(tx store.ReadTx) { out = storepeek.TasksOf(tx, "web") })
 	slices.SortFunc(out, func(a, b *api.Task) int { return newestFirst(b, a) })
 	return out
 }
 
 // serving returns the tasks that run and are meant to.
-func (s *sim) serving() (out []*api.Task) {
-	for _, t := range s.tasks() {
-		if t.Status.State == api.TaskStateRunning && t.DesiredState == api.TaskStateRunning {
-			out = append(out, t)
-		}
-	}
-	return out
+func (s *sim) serving() []*api.Task {
+	return slices.DeleteFunc(s.tasks(), func(t *api.Task) bool {
+		return t.Status.State != api.TaskStateRunning || t.DesiredState != api.TaskStateRunning
+	})
 }
 
 func imageOf(t *api.Task) string { return t.Spec.GetContainer().Image }
@@ -110,11 +109,6 @@ func versionOf(t *api.Task) uint64 {
 }
 
 func (s *sim) view() (v View) {
-	s.t.Helper()
-	var err error
-	s.store.View(func(tx store.ReadTx) { v, err = viewOf(tx, "web", "") })
-	if err != nil {
-		s.t.Fatal(err)
-	}
+	s.store.View(func(tx store.ReadTx) { v = viewOf(tx, "web", "") })
 	return v
 }

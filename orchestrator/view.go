@@ -3,7 +3,6 @@
 package orchestrator
 
 import (
-	"errors"
 	"slices"
 	"sync"
 	"time"
@@ -11,10 +10,12 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 	swarm "github.com/moby/swarmkit/v2/manager/orchestrator"
 	"github.com/moby/swarmkit/v2/manager/state/store"
+
+	"satld/internal/storepeek"
 )
 
-// View is what the store holds about one service. Its objects must not be
-// modified.
+// View is what the store holds about one service. Its objects share memory with
+// the store (see storepeek), and must not be modified.
 type View struct {
 	Service *api.Service // nil if it was removed
 	Tasks   []*api.Task
@@ -42,73 +43,53 @@ func asSeenBy(n *api.Node, leader string) *api.Node {
 }
 
 // viewOf reads one service. leader is the ID of the leading node.
-func viewOf(tx store.ReadTx, serviceID, leader string) (View, error) {
-	v := View{Service: store.GetService(tx, serviceID), Nodes: map[string]*api.Node{}}
-	var e1, e2, e3 error
-	v.Tasks, e1 = store.FindTasks(tx, store.ByServiceID(serviceID))
+func viewOf(tx store.ReadTx, serviceID, leader string) View {
+	v := View{
+		Service: storepeek.Service(tx, serviceID), Tasks: storepeek.TasksOf(tx, serviceID),
+		Nodes: map[string]*api.Node{}, Cluster: storepeek.Cluster(tx),
+	}
 	if rebalances(v.Service) {
-		all, err := store.FindTasks(tx, store.All)
-		if err != nil {
-			return v, err
-		}
-		v.Balance = balanceOf(all)
+		v.Balance = balanceOf(storepeek.Tasks(tx))
 	}
 	for _, t := range v.Tasks {
 		if _, ok := v.Nodes[t.NodeID]; ok || t.NodeID == "" {
 			continue
 		}
-		if n := store.GetNode(tx, t.NodeID); n != nil {
+		if n := storepeek.Node(tx, t.NodeID); n != nil {
 			v.Nodes[n.ID] = asSeenBy(n, leader)
 		}
 	}
 	drains := slices.ContainsFunc(v.Tasks, func(t *api.Task) bool { return occupies(t) && draining(v.Nodes[t.NodeID]) })
 	if v.Service != nil && (isGlobal(v.Service) || v.Balance != nil || drains) {
-		var nodes []*api.Node
-		nodes, e2 = store.FindNodes(tx, store.All)
-		for _, n := range nodes {
+		for _, n := range storepeek.Nodes(tx) {
 			v.Nodes[n.ID] = asSeenBy(n, leader)
 		}
 	}
-	var e4, e5 error
 	if drains {
-		v.Vacating, e5 = vacating(tx, v.Nodes)
+		v.Vacating = vacating(tx, v.Nodes)
 	}
-	v.Free, e4 = roomFor(tx, v)
-	v.Cluster, e3 = defaultCluster(tx)
+	v.Free = roomFor(tx, v)
 	if v.Service != nil {
 		v.Awaits = awaits(v.Service, func(name string) (*api.Service, []*api.Task) {
-			found, err := store.FindServices(tx, store.ByName(name))
-			if err != nil || len(found) == 0 {
+			other := storepeek.ServiceNamed(tx, name)
+			if other == nil {
 				return nil, nil
 			}
-			tasks, err := store.FindTasks(tx, store.ByServiceID(found[0].ID))
-			if err != nil {
-				return nil, nil
-			}
-			return found[0], tasks
+			return other, storepeek.TasksOf(tx, other.ID)
 		})
 	}
-	return v, errors.Join(e1, e2, e3, e4, e5)
+	return v
 }
 
 // allViews reads all services by ID. Tasks whose service is gone are under its
 // old ID.
-func allViews(tx store.ReadTx, leader string) (map[string]View, error) {
-	services, e1 := store.FindServices(tx, store.All)
-	tasks, e2 := store.FindTasks(tx, store.All)
-	nodes, e3 := store.FindNodes(tx, store.All)
-	cluster, e4 := defaultCluster(tx)
-	if err := errors.Join(e1, e2, e3, e4); err != nil {
-		return nil, err
-	}
+func allViews(tx store.ReadTx, leader string) map[string]View {
+	services, tasks, nodes, cluster := storepeek.Services(tx), storepeek.Tasks(tx), storepeek.Nodes(tx), storepeek.Cluster(tx)
 	byID := make(map[string]*api.Node, len(nodes))
 	for _, n := range nodes {
 		byID[n.ID] = asSeenBy(n, leader)
 	}
-	busy, err := vacating(tx, byID)
-	if err != nil {
-		return nil, err
-	}
+	busy := vacating(tx, byID)
 	views := make(map[string]View, len(services))
 	for _, s := range services {
 		views[s.ID] = View{Service: s, Nodes: byID, Cluster: cluster, Vacating: busy}
@@ -140,15 +121,7 @@ func allViews(tx store.ReadTx, leader string) (map[string]View, error) {
 		})
 		views[s.ID] = v
 	}
-	return views, nil
-}
-
-func defaultCluster(tx store.ReadTx) (*api.Cluster, error) {
-	clusters, err := store.FindClusters(tx, store.ByName(store.DefaultClusterName))
-	if err != nil || len(clusters) == 0 {
-		return nil, err
-	}
-	return clusters[0], nil
+	return views
 }
 
 func isGlobal(s *api.Service) bool { return swarm.IsGlobalService(s) }

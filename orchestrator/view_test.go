@@ -32,14 +32,7 @@ func TestTasksOfDownNodes(t *testing.T) {
 	for leader, replaced := range map[string]bool{"n1": false, "n2": true} {
 		var all map[string]View
 		var one View
-		var errs [2]error
-		s.View(func(tx store.ReadTx) {
-			all, errs[0] = allViews(tx, leader)
-			one, errs[1] = viewOf(tx, "web", leader)
-		})
-		if errs != [2]error{} {
-			t.Fatal(errs)
-		}
+		s.View(func(tx store.ReadTx) { all, one = allViews(tx, leader), viewOf(tx, "web", leader) })
 		for _, v := range []View{one, all["web"]} {
 			if changes, _ := Plan(v, epoch); len(changes) > 0 != replaced {
 				t.Errorf("leader %s: planned %d changes: %+v", leader, len(changes), changes)

@@ -77,8 +77,10 @@ func bindToNode(t *api.Task, nodeID string) {
 
 // SpecVersion returns the version of the service's spec that a task was made from, or nil.
 func SpecVersion(t *api.Task) *api.Version {
-	if index, err := strconv.ParseUint(label(t, labelSpecVersion), 10, 64); err == nil {
-		return &api.Version{Index: index}
+	if text := label(t, labelSpecVersion); text != "" {
+		if index, err := strconv.ParseUint(text, 10, 64); err == nil {
+			return &api.Version{Index: index}
+		}
 	}
 	return t.SpecVersion
 }

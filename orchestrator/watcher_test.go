@@ -12,6 +12,8 @@ import (
 
 	"github.com/moby/swarmkit/v2/api"
 	"github.com/moby/swarmkit/v2/manager/state/store"
+
+	"satld/internal/storepeek"
 )
 
 // watcher checks the invariants of the store after every commit, and counts
@@ -91,10 +93,8 @@ func (w *watcher) check() {
 	var list []*api.Task
 	nodes := map[string]*api.Node{}
 	w.s.store.View(func(tx store.ReadTx) {
-		svc = store.GetService(tx, "web")
-		list, _ = store.FindTasks(tx, store.ByServiceID("web"))
-		all, _ := store.FindNodes(tx, store.All)
-		for _, n := range all {
+		svc, list = storepeek.Service(tx, "web"), storepeek.TasksOf(tx, "web")
+		for _, n := range storepeek.Nodes(tx) {
 			nodes[n.ID] = n
 		}
 	})

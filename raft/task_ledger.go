@@ -12,6 +12,7 @@ import (
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
 	"satld/internal/limits"
+	"satld/internal/storepeek"
 )
 
 // smallService is the size of its tasks up to which the ledger does not affect a service, so
@@ -75,7 +76,7 @@ func (l *taskLedger) record(actions []api.StoreAction) {
 
 // admit refuses a transaction that gives a service a further slot without room for it. Tasks
 // in existing slots can always be replaced.
-func (l *taskLedger) admit(s *store.MemoryStore, actions []api.StoreAction) (err error) {
+func (l *taskLedger) admit(s *store.MemoryStore, actions []api.StoreAction) error {
 	for _, a := range actions {
 		t := a.GetTask()
 		if t == nil || a.Action != api.StoreActionKindCreate {
@@ -86,10 +87,7 @@ func (l *taskLedger) admit(s *store.MemoryStore, actions []api.StoreAction) (err
 			continue
 		}
 		var others []*api.Task
-		s.View(func(tx store.ReadTx) { others, err = store.FindTasks(tx, store.BySlot(t.ServiceID, t.Slot)) })
-		if err != nil {
-			return err
-		}
+		s.View(func(tx store.ReadTx) { others = storepeek.TasksIn(tx, t.ServiceID, t.Slot) })
 		// The slots of a global service are its nodes.
 		if !slices.ContainsFunc(others, func(o *api.Task) bool { return t.NodeID == "" || t.Slot != 0 || o.NodeID == t.NodeID }) {
 			return errdefs.ErrResourceExhausted.WithMessage(fmt.Sprintf(

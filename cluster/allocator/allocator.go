@@ -30,6 +30,7 @@ import (
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
 	"satld/cluster/internal/volumestate"
+	"satld/internal/storepeek"
 	"satld/internal/storewatch"
 	"satld/network"
 	"satld/orchestrator"
@@ -97,7 +98,8 @@ func (a *Allocator) Run(ctx context.Context) error {
 	}
 }
 
-// allocView is the part of the store that a pass reads.
+// allocView is the part of the store that a pass reads. Its services and tasks share memory with
+// the store (see storepeek): a rule copies one before it changes it.
 type allocView struct {
 	services  []*api.Service
 	tasks     []*api.Task
@@ -139,15 +141,14 @@ func (a *Allocator) pass(now time.Time) error {
 // readAllocView reads the store. pool is as in New.
 func readAllocView(s *store.MemoryStore, pool netip.Prefix) (v allocView, err error) {
 	s.View(func(tx store.ReadTx) {
-		var errs [7]error
+		var errs [5]error
 		var clusters []*api.Cluster
-		v.services, errs[0] = store.FindServices(tx, store.All)
-		v.tasks, errs[1] = store.FindTasks(tx, store.All)
-		v.networks, errs[2] = store.FindNetworks(tx, store.All)
-		v.nodes, errs[3] = store.FindNodes(tx, store.All)
-		clusters, errs[4] = store.FindClusters(tx, store.All)
-		v.volumes, errs[5] = volumestate.Read(tx)
-		v.claims, errs[6] = readClaims(tx)
+		v.services, v.tasks = storepeek.Services(tx), storepeek.Tasks(tx)
+		v.networks, errs[0] = store.FindNetworks(tx, store.All)
+		v.nodes, errs[1] = store.FindNodes(tx, store.All)
+		clusters, errs[2] = store.FindClusters(tx, store.All)
+		v.volumes, errs[3] = volumestate.Read(tx)
+		v.claims, errs[4] = readClaims(tx)
 		v.claimants = claimServices(v.services, v.networks, clusters)
 		if err = errors.Join(errs[:]...); err == nil {
 			v.pool, err = poolOf(clusters, pool)

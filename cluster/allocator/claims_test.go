@@ -39,7 +39,7 @@ func TestClaimsOfAService(t *testing.T) {
 		must(a.pass(now))
 		view, err := readAllocView(s, defaultPool)
 		must(err)
-		if again := planAllocation(view, now).claims; len(again.put)+len(again.deleted) > 0 {
+		if again := planReadOnly(view, now).claims; len(again.put)+len(again.deleted) > 0 {
 			t.Fatalf("a second pass changes %+v", again)
 		}
 		s.View(func(tx store.ReadTx) { claims = ReadClusterClaims(tx, view.nodes, view.tasks, view.services).Overlays })

@@ -24,7 +24,7 @@ func TestAttachContainer(t *testing.T) {
 		networks: []*api.Network{back, overlay("closed", ""), ingressNet()},
 		nodes:    []*api.Node{{ID: "n1"}, {ID: "n2"}}, pool: rangeOf(defaultPool.String()),
 	}
-	apply(&v, planAllocation(v, time.Unix(1000, 0)))
+	apply(&v, planReadOnly(v, time.Unix(1000, 0)))
 	if err := s.Update(func(tx store.Tx) error {
 		for _, n := range v.networks {
 			if err := store.CreateNetwork(tx, n); err != nil {
@@ -84,7 +84,7 @@ func TestAttachContainer(t *testing.T) {
 	}
 	// The allocator leaves them alone.
 	v.nodes = nodes
-	if plan := planAllocation(v, time.Unix(2000, 0)); len(plan.nodes) != 0 {
+	if plan := planReadOnly(v, time.Unix(2000, 0)); len(plan.nodes) != 0 {
 		t.Errorf("%+v", plan.nodes)
 	}
 	for range 2 {

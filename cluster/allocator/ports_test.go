@@ -222,7 +222,7 @@ func TestPlanAllocation(t *testing.T) {
 			task("t1", "a", web.Spec.Task), task("t2", "bb", api.TaskSpec{}), task("t3", "gone", api.TaskSpec{}), task("t4", "", api.TaskSpec{}),
 		},
 	}
-	plan := planAllocation(v, now)
+	plan := planReadOnly(v, now)
 	got := map[string]*api.Task{}
 	for _, x := range plan.tasks {
 		got[x.ID] = x
@@ -248,7 +248,7 @@ func TestPlanAllocation(t *testing.T) {
 	}
 	v.tasks = []*api.Task{got["t2"]}
 	web.Endpoint = plan.endpoints["a"]
-	if again := planAllocation(v, now); len(again.tasks)+len(again.endpoints) != 0 {
+	if again := planReadOnly(v, now); len(again.tasks)+len(again.endpoints) != 0 {
 		t.Errorf("a second plan changes %v %v", again.tasks, again.endpoints)
 	}
 }

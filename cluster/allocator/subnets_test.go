@@ -249,8 +249,8 @@ func TestPlanOverlaysProperties(t *testing.T) {
 					v.tasks = append(v.tasks[:i:i], v.tasks[i+1:]...)
 				}
 			}
-			apply(&v, planAllocation(v, time.Unix(1, 0)))
-			if again := planAllocation(v, time.Unix(2, 0)); len(again.networks)+len(again.nodes) > 0 || len(again.tasks) > 0 {
+			apply(&v, planReadOnly(v, time.Unix(1, 0)))
+			if again := planReadOnly(v, time.Unix(2, 0)); len(again.networks)+len(again.nodes) > 0 || len(again.tasks) > 0 {
 				t.Fatalf("a second plan: networks %v, nodes %v, tasks %v", again.networks, again.nodes, again.tasks)
 			}
 			owner := map[string]string{}
@@ -325,7 +325,7 @@ func TestOverlayFull(t *testing.T) {
 		v.tasks = append(v.tasks, &api.Task{ID: fmt.Sprint(i), Meta: api.Meta{Version: api.Version{Index: uint64(i)}}, Status: api.TaskStatus{State: api.TaskStateNew},
 			Spec: api.TaskSpec{Networks: []*api.NetworkAttachmentConfig{{Target: "small"}}}})
 	}
-	apply(&v, planAllocation(v, time.Unix(1, 0)))
+	apply(&v, planReadOnly(v, time.Unix(1, 0)))
 	var waiting []*api.Task
 	for _, x := range v.tasks {
 		if x.Status.State == api.TaskStateNew {
@@ -336,7 +336,7 @@ func TestOverlayFull(t *testing.T) {
 		t.Fatalf("%v", waiting)
 	}
 	v.tasks[0].Status.State = api.TaskStateFailed // its address is taken only because there is no other
-	apply(&v, planAllocation(v, time.Unix(1, 0)))
+	apply(&v, planReadOnly(v, time.Unix(1, 0)))
 	for _, x := range v.tasks[1:] {
 		if x.Status.State != api.TaskStatePending {
 			t.Errorf("%+v", x.Status)

@@ -15,6 +15,7 @@ import (
 	"satld/healthcheck"
 	"satld/internal/fault"
 	"satld/internal/limits"
+	"satld/internal/storepeek"
 	"satld/orchestrator"
 	"satld/swarmspec"
 )
@@ -36,7 +37,7 @@ func ClientVersion(v *api.Version) uint64 {
 // ServiceView is a consistent view of a service in the store.
 type ServiceView struct {
 	Service *api.Service
-	Tasks   []*api.Task
+	Tasks   []*api.Task          // must not be modified; see storepeek
 	Nodes   map[string]*api.Node // by ID
 }
 
@@ -55,9 +56,7 @@ func ViewService(c Store, id string) (v ServiceView, err error) {
 			err = fault.NotFound("service %s not found", id)
 			return
 		}
-		if v.Tasks, err = store.FindTasks(tx, store.ByServiceID(id)); err != nil {
-			return
-		}
+		v.Tasks = storepeek.TasksOf(tx, id)
 		var nodes []*api.Node
 		if nodes, err = store.FindNodes(tx, store.All); err != nil {
 			return

@@ -17,6 +17,7 @@ import (
 
 	"satld/internal/fault"
 	"satld/internal/reason"
+	"satld/internal/storepeek"
 	"satld/orchestrator"
 	"satld/swarmspec"
 )
@@ -84,9 +85,9 @@ func withoutOutdated(c Store, tasks []*api.Task) (current []*api.Task) {
 	replaced := make(map[place]bool)
 	c.Store().View(func(tx store.ReadTx) {
 		for _, t := range tasks {
-			switch svc := store.GetService(tx, t.ServiceID); {
+			switch svc := storepeek.Service(tx, t.ServiceID); {
 			case svc == nil:
-			case !orchestrator.IsOutdated(t, svc, store.GetNode(tx, t.NodeID)):
+			case !orchestrator.IsOutdated(t, svc, storepeek.Node(tx, t.NodeID)):
 				current = append(current, t)
 				if t.DesiredState <= api.TaskStateRunning {
 					replaced[place{t.ServiceID, t.NodeID}] = true

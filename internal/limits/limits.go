@@ -2,8 +2,8 @@
 
 // Package limits bounds what requests can make a manager keep in memory.
 //
-// SwarmKit's store returns a deep copy for each read, and several components read all
-// tasks at once, so a manager needs many times the size of what it stores. The limits are
+// SwarmKit's store returns a deep copy for each read, and its components and clients' lists
+// read all tasks at once, so a manager needs many times the size of what it stores. The limits are
 // chosen for a manager with 2 GiB. docs/api.md lists them.
 package limits
 

@@ -3,11 +3,10 @@
 package limits
 
 import (
-	"errors"
-	"fmt"
-
 	"github.com/moby/swarmkit/v2/api"
 	"github.com/moby/swarmkit/v2/manager/state/store"
+
+	"satld/internal/storepeek"
 )
 
 // CheckPayload returns an error if a new secret or config exceeds a limit. SwarmKit limits the
@@ -30,11 +29,6 @@ func checkPayloads(tx store.ReadTx, old, next *api.Annotations, added int64) err
 	if err := ObjectSpec.CheckChange("the name and labels", Size(old), Size(next)); err != nil {
 		return err
 	}
-	secrets, e1 := store.FindSecrets(tx, store.All)
-	configs, e2 := store.FindConfigs(tx, store.All)
-	if err := errors.Join(e1, e2); err != nil {
-		return fmt.Errorf("read the store: %w", err)
-	}
-	before := storedAll(secrets) + storedAll(configs)
+	before := storedAll(storepeek.Secrets(tx)) + storedAll(storepeek.Configs(tx))
 	return Payloads.CheckChange("all secrets and configs", before, before-Size(old)+Size(next)+added)
 }

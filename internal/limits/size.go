@@ -50,6 +50,14 @@ func referenced(v reflect.Value) (size int64) {
 			return 0
 		}
 		size = mapBase
+		if v.CanInterface() {
+			if labels, ok := v.Interface().(map[string]string); ok { // many times faster than reflection
+				for key, value := range labels {
+					size += mapEntry + int64(len(key)+len(value))
+				}
+				return size
+			}
+		}
 		key, value := reflect.New(v.Type().Key()).Elem(), reflect.New(v.Type().Elem()).Elem()
 		for entries := v.MapRange(); entries.Next(); {
 			key.SetIterKey(entries)

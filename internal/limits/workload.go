@@ -14,6 +14,8 @@ import (
 	"github.com/moby/swarmkit/v2/manager/state/store"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
+
+	"satld/internal/storepeek"
 )
 
 // taskState is about what a task gains while it runs: status, addresses and labels.
@@ -29,11 +31,10 @@ type workload struct {
 }
 
 func readWorkload(tx store.ReadTx) (workload, error) {
-	services, e1 := store.FindServices(tx, store.All)
-	networks, e2 := store.FindNetworks(tx, store.All)
-	nodes, e3 := store.FindNodes(tx, store.All)
-	clusters, e4 := store.FindClusters(tx, store.All)
-	w := workload{services: services, networks: map[string]int64{}, nodes: int64(len(nodes))}
+	networks, e1 := store.FindNetworks(tx, store.All)
+	nodes, e2 := store.FindNodes(tx, store.All)
+	clusters, e3 := store.FindClusters(tx, store.All)
+	w := workload{services: storepeek.Services(tx), networks: map[string]int64{}, nodes: int64(len(nodes))}
 	for _, n := range networks {
 		w.networks[n.ID] = Size(n)
 		if n.Spec.Ingress {
@@ -43,7 +44,7 @@ func readWorkload(tx store.ReadTx) (workload, error) {
 	if len(clusters) > 0 {
 		w.cluster = clusters[0]
 	}
-	return w, errors.Join(e1, e2, e3, e4)
+	return w, errors.Join(e1, e2, e3)
 }
 
 // tasksOf returns how many tasks a spec asks for. A job keeps those that have completed.

@@ -16,6 +16,7 @@ import (
 	"satld/cluster/internal/keys"
 	"satld/cluster/peers"
 	"satld/internal/loop"
+	"satld/internal/storepeek"
 	"satld/internal/storewatch"
 	"satld/network"
 	"satld/network/wireguard"
@@ -44,8 +45,8 @@ func readClusterView(s *store.MemoryStore, self string) clusterView {
 	s.View(func(tx store.ReadTx) { // these fail only for unknown selectors
 		nodes, _ = store.FindNodes(tx, store.All)
 		v.keys = keys.ReadPublic(tx, nodes)
-		tasks, _ = store.FindTasks(tx, store.All)
-		services, _ := store.FindServices(tx, store.All)
+		tasks = storepeek.Tasks(tx)
+		services := storepeek.Services(tx)
 		v.claims = allocator.ReadClusterClaims(tx, nodes, tasks, services)
 		for _, service := range services {
 			v.services = append(v.services, swarmspec.ServiceNames(service, func(id string) *api.Network { return store.GetNetwork(tx, id) }))
