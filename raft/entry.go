@@ -58,6 +58,17 @@ func entryBase(l *hraft.Log) (base uint64, err error) {
 	return binary.BigEndian.Uint64(l.Extensions[1:]), nil
 }
 
+// entryID returns the ID of an entry's request without decoding its actions, which the node that
+// proposed them still has. The ID is the first field, and omitted if it is 0.
+func entryID(l *hraft.Log) uint64 {
+	const tag = 1 << 3 // field 1, a varint
+	if len(l.Data) == 0 || l.Data[0] != tag {
+		return 0
+	}
+	id, _ := binary.Uvarint(l.Data[1:])
+	return id
+}
+
 // checkEntries reads the whole log and returns the first fault. hashicorp/raft would panic on an
 // unreadable entry.
 func checkEntries(logs hraft.LogStore) error {

@@ -38,10 +38,11 @@ type fsm struct {
 
 // proposal is a transaction of this node that waits for its entry.
 type proposal struct {
-	id     uint64
-	base   uint64
-	commit func()
-	done   chan error // receives exactly one value, the outcome
+	id      uint64
+	base    uint64
+	actions []api.StoreAction
+	commit  func()
+	done    chan error // receives exactly one value, the outcome
 }
 
 func newFSM(log *slog.Logger) *fsm {
@@ -51,7 +52,7 @@ func newFSM(log *slog.Logger) *fsm {
 }
 
 // register accepts a proposal, or returns the reason why it cannot.
-func (f *fsm) register(id uint64, commit func()) (*proposal, error) {
+func (f *fsm) register(id uint64, actions []api.StoreAction, commit func()) (*proposal, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	switch {
@@ -62,7 +63,7 @@ func (f *fsm) register(id uint64, commit func()) (*proposal, error) {
 	case len(f.undecided) > 0:
 		return nil, &WriteError{Reason: ErrUndecided}
 	}
-	p := &proposal{id: id, base: f.applied, commit: commit, done: make(chan error, 1)}
+	p := &proposal{id: id, base: f.applied, actions: actions, commit: commit, done: make(chan error, 1)}
 	f.waiting[id] = p
 	return p, nil
 }
@@ -111,29 +112,28 @@ func (f *fsm) Apply(l *hraft.Log) any {
 	f.busy.Lock()
 	defer f.busy.Unlock()
 	tasks := f.tasks.Load()
+	// Every entry was checked when it was stored, or came over TLS. Skipping
+	// one would make this node's store differ from the others' forever.
+	mustRead := func(err error) {
+		if err != nil {
+			panic(fmt.Errorf("read raft entry %d: %w", l.Index, err))
+		}
+	}
 	base, err := entryBase(l)
-	var req api.InternalRaftRequest
-	if err == nil {
-		err = req.Unmarshal(l.Data)
-	}
-	if err != nil {
-		// Every entry was checked when it was stored, or came over TLS.
-		// Skipping one would make this node's store differ from the others'
-		// forever.
-		panic(fmt.Errorf("read raft entry %d: %w", l.Index, err))
-	}
+	mustRead(err)
+	id := entryID(l)
 
 	f.mu.Lock()
-	delete(f.undecided, req.ID)
+	delete(f.undecided, id)
 	fresh := base == f.applied
-	p, mine := f.waiting[req.ID]
-	delete(f.waiting, req.ID)
+	p, mine := f.waiting[id]
+	delete(f.waiting, id)
 	if mine || !fresh {
 		f.applied = l.Index
 		f.mu.Unlock()
 		if mine && fresh {
 			p.commit()
-			tasks.record(req.Action)
+			tasks.record(p.actions)
 			p.done <- nil
 			return nil
 		}
@@ -147,6 +147,8 @@ func (f *fsm) Apply(l *hraft.Log) any {
 	f.rejectWaiting()
 	f.mu.Unlock()
 
+	var req api.InternalRaftRequest
+	mustRead(req.Unmarshal(l.Data))
 	for _, a := range req.Action {
 		tasks.shed(a.GetTask())
 	}

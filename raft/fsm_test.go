@@ -43,7 +43,7 @@ func newManualFSM() *manualFSM {
 }
 
 func (d *manualFSM) ProposeValue(_ context.Context, actions []api.StoreAction, commit func()) error {
-	p, err := d.register(requestID(), commit)
+	p, err := d.register(requestID(), actions, commit)
 	if err != nil {
 		return err
 	}
@@ -209,7 +209,7 @@ func TestStaleLeader(t *testing.T) {
 			t.Errorf("version %d, want 2", x.version())
 		}
 	}
-	if _, err := d.register(1, nil); err != nil {
+	if _, err := d.register(1, nil, nil); err != nil {
 		t.Errorf("a write after all others are decided: %v", err)
 	}
 }

@@ -25,7 +25,7 @@ func (n *Proposer) ProposeValue(ctx context.Context, actions []api.StoreAction, 
 	if err := n.fsm.tasks.Load().admit(n.store, actions); err != nil {
 		return err
 	}
-	p, err := n.fsm.register(requestID(), commit)
+	p, err := n.fsm.register(requestID(), actions, commit)
 	if storageErr := n.disk.Err(); err != nil && storageErr != nil {
 		return &WriteError{Reason: ErrStorage, Cause: storageErr}
 	}

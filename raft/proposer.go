@@ -41,9 +41,9 @@ const (
 	// firstSnapshot is that time after a start.
 	maxSnapshotAge = time.Hour
 	firstSnapshot  = time.Minute
-	// shutdownTimeout bounds hashicorp/raft's own shutdown.
-	shutdownTimeout = time.Second
-	addressTimeout  = 5 * time.Second
+	// closeTimeout is the default of Config.CloseTimeout.
+	closeTimeout   = time.Second
+	addressTimeout = 5 * time.Second
 )
 
 // Config configures a Proposer. Zero values select the defaults above.
@@ -71,7 +71,10 @@ type Config struct {
 	SnapshotThreshold uint64
 	TrailingLogs      uint64
 	SnapshotInterval  time.Duration
-	Logger            *slog.Logger
+	// CloseTimeout bounds the wait of Close for hashicorp/raft, which first finishes a snapshot
+	// that it is writing. After it, Close returns an error and leaves the log open and locked.
+	CloseTimeout time.Duration
+	Logger       *slog.Logger
 
 	transport hraft.Transport           // for tests
 	disk      func(diskStore) diskStore // for tests: replaces the disk
@@ -89,6 +92,9 @@ func (c *Config) defaults() {
 	}
 	if c.SnapshotInterval == 0 {
 		c.SnapshotInterval = DefaultSnapshotInterval
+	}
+	if c.CloseTimeout == 0 {
+		c.CloseTimeout = closeTimeout
 	}
 	if c.Logger == nil {
 		c.Logger = slog.Default()
@@ -275,7 +281,7 @@ func (n *Proposer) release() error {
 		// seconds; closing the connections ends them.
 		err = n.closeTransport()
 		go func() { done <- ended.Error() }()
-		t := time.NewTimer(shutdownTimeout)
+		t := time.NewTimer(n.cfg.CloseTimeout)
 		defer t.Stop()
 		select {
 		case e := <-done:
@@ -283,7 +289,7 @@ func (n *Proposer) release() error {
 		case <-t.C:
 			// Leave the database open: it must not be closed under a
 			// goroutine that still uses it.
-			return errors.Join(err, fmt.Errorf("raft did not end within %v", shutdownTimeout))
+			return errors.Join(err, fmt.Errorf("raft did not end within %v", n.cfg.CloseTimeout))
 		}
 	} else {
 		err = n.closeTransport()
