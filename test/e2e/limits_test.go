@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"net/url"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -98,13 +99,13 @@ func (d *daemon) accepts(limit, path string, body any) bool {
 	return status < 300
 }
 
-// awaitTasks waits until the tasks of all services satisfy ok.
-func (d *daemon) awaitTasks(what string, ok func(all, pending int) bool) {
+// awaitTasks waits until the tasks satisfy ok: those that match filters in JSON, or all for "".
+func (d *daemon) awaitTasks(what, filters string, ok func(all, pending int) bool) {
 	d.t.Helper()
 	eventually(d.t, 2*time.Minute, what, func() bool {
 		var tasks []task
 		var list bytes.Buffer
-		if err := errors.Join(d.download("/tasks", &list), json.Unmarshal(list.Bytes(), &tasks)); err != nil {
+		if err := errors.Join(d.download("/tasks?filters="+url.QueryEscape(filters), &list), json.Unmarshal(list.Bytes(), &tasks)); err != nil {
 			d.t.Fatal(err)
 		}
 		pending := 0
@@ -223,7 +224,9 @@ func TestLimitsFit(t *testing.T) {
 				services++
 			}
 			want := services * c.replicas
-			d.awaitTasks("all tasks are pending", func(_, pending int) bool { return pending == want })
+			for i := range services {
+				d.awaitTasks("all tasks are pending", fmt.Sprintf(`{"service":["s%d"]}`, i), func(_, pending int) bool { return pending == c.replicas })
+			}
 			d.logPeak(fmt.Sprintf("creating %d configs and %d tasks", configs, want))
 			for i := range services {
 				if err := d.change(fmt.Sprint("s", i), func(s *swarm.ServiceSpec) {
@@ -233,16 +236,16 @@ func TestLimitsFit(t *testing.T) {
 					t.Fatal(err)
 				}
 			}
-			d.awaitTasks("tasks are replaced", func(all, _ int) bool { return all > want })
+			d.awaitTasks("tasks are replaced", `{"desired-state":["ready","shutdown"]}`, func(all, _ int) bool { return all > 0 })
 			d.readAtOnce("/tasks", "/services?status=true", "/configs", "/satl/v1/services/s0/health", "/services/s0/logs?stdout=1")
 			d.logPeak("updates and lists")
 			d.kill()
 			d.start()
-			d.awaitTasks("the tasks are back", func(all, _ int) bool { return all >= want })
+			d.awaitTasks("the tasks are back", "", func(all, _ int) bool { return all >= want })
 			for i := range services {
 				d.docker("service", "rm", fmt.Sprint("s", i))
 			}
-			d.awaitTasks("all tasks are gone", func(all, _ int) bool { return all == 0 })
+			d.awaitTasks("all tasks are gone", "", func(all, _ int) bool { return all == 0 })
 			d.logPeak("a restart and the removal")
 		})
 	}

@@ -40,7 +40,11 @@ func (d *daemon) editStore(edit func(*store.MemoryStore) error) {
 	must(err)
 	key, err = encryption.Decrypt(key, encryption.NoopCrypter)
 	must(err)
-	n, err := raft.Open(raft.Config{Dir: filepath.Join(d.state, "raft"), ID: id, Addr: addr, Keys: []raft.Key{raft.Key(key)}, Logger: slog.New(slog.DiscardHandler)})
+	n, err := raft.Open(raft.Config{
+		Dir: filepath.Join(d.state, "raft"), ID: id, Addr: addr, Keys: []raft.Key{raft.Key(key)}, Logger: slog.New(slog.DiscardHandler),
+		// A busy machine may take long for a write, and for a snapshot that Close has to wait for.
+		ProposeTimeout: time.Hour, CloseTimeout: time.Hour,
+	})
 	must(err)
 	ctx, cancel := context.WithCancel(d.t.Context())
 	defer cancel()
@@ -49,6 +53,16 @@ func (d *daemon) editStore(edit func(*store.MemoryStore) error) {
 		return edit(n.Store())
 	}), n.Close()))
 }
+
+// encodedContainer is a task's runtime that is already encoded. The store neither copies nor
+// encodes it again, and the daemon decodes it as a usual container.
+type encodedContainer struct {
+	*api.TaskSpec_Container // nil; makes this type a runtime
+	data                    []byte
+}
+
+func (c encodedContainer) Size() int                        { return len(c.data) }
+func (c encodedContainer) MarshalTo(to []byte) (int, error) { return copy(to, c.data), nil }
 
 // Older versions accepted a service with 100,000 labels and 500 replicas, and were killed while they
 // created its tasks.
@@ -60,7 +74,8 @@ func TestLimitsOldStore(t *testing.T) {
 	id := d.service("huge").ID
 	d.editStore(func(s *store.MemoryStore) error {
 		var tasks []*api.Task
-		err := s.Update(func(tx store.Tx) error {
+		var grown encodedContainer
+		err := s.Update(func(tx store.Tx) (err error) {
 			huge := store.GetService(tx, id)
 			for slot := range uint64(100) {
 				tasks = append(tasks, orchestrator.NewTask(nil, huge, slot+1, ""))
@@ -68,12 +83,14 @@ func TestLimitsOldStore(t *testing.T) {
 					return err
 				}
 			}
-			// The tasks share this spec. They grow afterwards, because the store refuses to create them so.
 			huge.Spec.Task.GetContainer().Labels = manyLabels(100_000)
 			huge.Spec.GetReplicated().Replicas = 500
-			return store.UpdateService(tx, huge)
+			grown.data, err = (&api.TaskSpec{Runtime: huge.Spec.Task.Runtime}).Marshal()
+			return errors.Join(err, store.UpdateService(tx, huge))
 		})
+		// The tasks grow afterwards, because the store refuses to create them so.
 		for _, t := range tasks {
+			t.Spec.Runtime = grown
 			err = errors.Join(err, s.Update(func(tx store.Tx) error { return store.UpdateTask(tx, t) }))
 		}
 		return err
@@ -83,7 +100,7 @@ func TestLimitsOldStore(t *testing.T) {
 		log, err := os.ReadFile(d.log.Name())
 		return err == nil && strings.Contains(string(log), "service huge gets no further tasks")
 	})
-	d.awaitTasks("the excess tasks are gone", func(all, _ int) bool { return all == 2 })
+	d.awaitTasks("the excess tasks are gone", "", func(all, _ int) bool { return all == 2 })
 	if got := len(d.service("huge").Spec.TaskTemplate.ContainerSpec.Labels); got != 100_000 {
 		t.Errorf("the service has %d labels, want all", got)
 	}
@@ -92,7 +109,7 @@ func TestLimitsOldStore(t *testing.T) {
 	d.docker("service", "scale", "-d", "huge=1")
 	d.refused(`the limit "workload"`, "service", "rollback", "-d", "huge")
 	d.docker("service", "rm", "huge")
-	d.awaitTasks("one task is left", func(all, _ int) bool { return all == 1 })
+	d.awaitTasks("one task is left", "", func(all, _ int) bool { return all == 1 })
 	if now := d.running("web"); len(now) != 1 || now[0].Status.ContainerStatus != web.Status.ContainerStatus {
 		t.Errorf("the running task was %+v, and is now %+v", web, now)
 	}
