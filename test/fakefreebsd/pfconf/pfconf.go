@@ -15,6 +15,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 )
 
 // Ruleset is the content of an anchor or of the main ruleset.
@@ -50,15 +51,20 @@ const (
 	host      = `((?:! )?(?:any|\(self\)|<` + tableName + `>|[\da-f:./]+))`
 )
 
+// The forms are compiled on first use: most calls of the fake tools need none.
 var (
-	tableForm  = regexp.MustCompile(`^table <(` + tableName + `)> (persist|const)(?: \{(?: (.+))? \})?$`)
-	anchorForm = regexp.MustCompile(`^((?:nat-|rdr-)?anchor) "(.+)"$`)
-	ruleForm   = regexp.MustCompile(`^(nat|no nat|no rdr|rdr pass|pass (?:in )?quick|block (?:drop|return) (?:in|out) quick)(?: on ((?:! )?` + iface + `))?(?: (inet6?))?` +
+	tableForm  = form(`^table <(` + tableName + `)> (persist|const)(?: \{(?: (.+))? \})?$`)
+	anchorForm = form(`^((?:nat-|rdr-)?anchor) "(.+)"$`)
+	ruleForm   = form(`^(nat|no nat|no rdr|rdr pass|pass (?:in )?quick|block (?:drop|return) (?:in|out) quick)(?: on ((?:! )?` + iface + `))?(?: (inet6?))?` +
 		`(?: proto (tcp|udp|ipv6-icmp))? from ` + host + ` to ` + host + `(?: port (\d{1,5}(?::\d{1,5})?))?(?: tag(?:ged)? \w+)?` +
 		`(?: icmp6-type \{ neighbrsol, neighbradv \} no state)?` +
 		`(?: flags any keep state \(sloppy(?:, tcp\.(?:closing|finwait|closed) \d+)*\))?` +
 		`(?: -> (<` + tableName + `>|\(` + iface + `(?::0)?\)|[\da-f:.]+)(?:(?: port (\d{1,5}))? round-robin)?)?$`)
 )
+
+func form(pattern string) func() *regexp.Regexp {
+	return sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(pattern) })
+}
 
 // Parse parses a ruleset. The error is that of the first wrong line.
 func Parse(text string) (Ruleset, error) {
@@ -84,7 +90,7 @@ func (s *Ruleset) add(line string) (stage int, err error) {
 		s.Skip = name
 		return 1, nil
 	}
-	if m := tableForm.FindStringSubmatch(line); m != nil {
+	if m := tableForm().FindStringSubmatch(line); m != nil {
 		t := Table{Name: m[1], Persist: m[2] == "persist", Listed: strings.HasSuffix(line, "}")}
 		for _, a := range strings.Split(m[3], ", ") {
 			if _, err := ParseAddr(a); err != nil && m[3] != "" {
@@ -99,9 +105,9 @@ func (s *Ruleset) add(line string) (stage int, err error) {
 		return 0, nil
 	}
 	r := Rule{Text: line}
-	if m := anchorForm.FindStringSubmatch(line); m != nil {
+	if m := anchorForm().FindStringSubmatch(line); m != nil {
 		r.Action, r.Anchor = m[1], m[2]
-	} else if m := ruleForm.FindStringSubmatch(line); m != nil {
+	} else if m := ruleForm().FindStringSubmatch(line); m != nil {
 		r.Action, r.On, r.Family, r.Proto, r.From, r.To, r.Port, r.Target, r.TargetPort = m[1], m[2], m[3], m[4], m[5], m[6], m[7], m[8], m[9]
 		if err := r.check(); err != nil {
 			return 0, err

@@ -154,7 +154,7 @@ func rctl(c *call) error {
 	switch has := slices.ContainsFunc(c.w.Rctl, func(r string) bool { return strings.HasPrefix(r, filter+":") }); {
 	case c.w.Sysctls["kern.racct.enable"] != "1":
 		return errors.New("RACCT/RCTL present, but disabled; enable using kern.racct.enable=1 tunable")
-	case rule != "" && !limit.MatchString(rule):
+	case rule != "" && !regexp.MustCompile(limit).MatchString(rule):
 		return fmt.Errorf("failed to add rule '%s': Invalid argument", rule)
 	case rule != "": // replaces one that differs only in the amount
 		prefix := rule[:strings.Index(rule, "=")+1]
@@ -169,7 +169,7 @@ func rctl(c *call) error {
 	return nil
 }
 
-var limit = regexp.MustCompile(`^jail:[\w.-]+:(memoryuse:sigkill|pcpu:deny|maxproc:deny)=\d+$`)
+const limit = `^jail:[\w.-]+:(memoryuse:sigkill|pcpu:deny|maxproc:deny)=\d+$`
 
 // rctlUsage prints what a jail uses, in the form of rctl(8).
 func rctlUsage(c *call) error {

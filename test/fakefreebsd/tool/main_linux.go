@@ -4,6 +4,11 @@
 // the program it is called as, on the state in the directory beside its own.
 // Behaviour and output follow the manual pages of FreeBSD and what was captured
 // on real hosts.
+//
+// A run of the tests starts it about 20,000 times, so it prepares nothing that
+// a call may not need, such as regular expressions.
+//
+//go:debug updatemaxprocs=0
 package main
 
 import (
@@ -34,9 +39,14 @@ type call struct {
 	stream []byte // input of zfs receive
 }
 
-// Everything runs on the first thread, because it holds the parent-death
-// signal. An exec from another thread would lose it.
-func init() { runtime.LockOSThread() }
+// ocijail runs on the first thread, because it holds the parent-death signal.
+// An exec from another thread would lose it. Locking starts another thread,
+// which the other tools can do without.
+func init() {
+	if os.Getenv(childEnv) != "" || filepath.Base(os.Args[0]) == "ocijail" {
+		runtime.LockOSThread()
+	}
+}
 
 func main() {
 	if os.Getenv(childEnv) != "" {
@@ -75,22 +85,29 @@ func (c *call) run() (exit int, err error) {
 		}
 	}
 	if os.Getenv(world.OperatorEnv) != "" {
-		return c.dispatch()
+		return c.status(world.Update(c.dir, c.dispatch))
 	}
 	end, err := world.Log(c.dir, c.Call)
 	if err != nil {
 		return 99, err
 	}
+	enters := c.has("ocijail --root ROOT --log-format json exec ID ...")
+	done := false
 	err = world.Update(c.dir, func(w *world.World) error {
 		c.w, c.fault = w, w.TakeFault(c.String())
 		c.buryExpired()
+		if done = c.fault.Hits == 0 && !enters; done { // nothing to wait for, so the state is read once
+			return c.dispatch(w)
+		}
 		return nil
 	})
 	time.Sleep(c.fault.Hang)
-	if err == nil && c.has("ocijail --root ROOT --log-format json exec ID ...") { // not while the host is locked
+	if err == nil && enters { // not while the host is locked
 		err = c.awaitStateLock()
 	}
 	switch {
+	case done:
+		exit, err = c.status(err)
 	case err != nil:
 		exit = 99
 	case c.fault.Fail:
@@ -98,23 +115,25 @@ func (c *call) run() (exit int, err error) {
 	case c.fault.Stdout != "":
 		c.printf("%s", c.fault.Stdout)
 	default:
-		exit, err = c.dispatch()
+		exit, err = c.status(world.Update(c.dir, c.dispatch))
 	}
 	return exit, errors.Join(err, end(exit))
 }
 
 // dispatch runs the form of the command line.
-func (c *call) dispatch() (exit int, err error) {
-	err = world.Update(c.dir, func(w *world.World) error {
-		c.w = w
-		for _, f := range forms {
-			if c.has(f.words) {
-				return f.run(c)
-			}
+func (c *call) dispatch(w *world.World) error {
+	c.w = w
+	for _, f := range forms {
+		if strings.HasPrefix(f.words, c.Tool) && c.has(f.words) {
+			return f.run(c)
 		}
-		w.Wrong("the fake does not support this command: %s", c)
-		return errors.New("not supported by the fake")
-	})
+	}
+	w.Wrong("the fake does not support this command: %s", c)
+	return errors.New("not supported by the fake")
+}
+
+// status returns the exit status and the message of a command that ended with err.
+func (c *call) status(err error) (exit int, message error) {
 	var exact *refusal
 	switch {
 	case errors.As(err, &exact):

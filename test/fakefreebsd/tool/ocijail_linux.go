@@ -100,7 +100,7 @@ func create(c *call) error {
 	if err := readJSON(filepath.Join(c.arg["BUNDLE"], "config.json"), &config); err != nil {
 		return fmt.Errorf("create: malformed config: %w", err)
 	}
-	if !supported.MatchString(config.Version) {
+	if !regexp.MustCompile(supported).MatchString(config.Version) {
 		return fmt.Errorf("create: unsupported OCI version %s", config.Version)
 	}
 	if err := c.checkProcess(config.Process); err != nil {
@@ -108,7 +108,7 @@ func create(c *call) error {
 	}
 	j := &world.Jail{Name: c.arg["ID"], Path: config.Root.Path, Hostname: config.Hostname, VNET: config.Annotations["org.freebsd.jail.vnet"] == "new"}
 	for key, value := range config.Annotations {
-		if name, ok := strings.CutPrefix(key, "org.freebsd.jail."); ok && !annotation.MatchString(name+"="+value) {
+		if name, ok := strings.CutPrefix(key, "org.freebsd.jail."); ok && !regexp.MustCompile(annotation).MatchString(name+"="+value) {
 			return fmt.Errorf("bad value for %s: %s", key, value)
 		}
 	}
@@ -141,9 +141,9 @@ func create(c *call) error {
 
 // The versions of the OCI specification and the annotations that ocijail
 // accepts.
-var (
-	supported  = regexp.MustCompile(`^1\.[0-3]\.\d+$`)
-	annotation = regexp.MustCompile(`^(vnet=(new|inherit)|sysv(msg|sem|shm)=(new|inherit|disable)|allow\.[a-z_.]+=\w+|ip4\.addr=.*)$`)
+const (
+	supported  = `^1\.[0-3]\.\d+$`
+	annotation = `^(vnet=(new|inherit)|sysv(msg|sem|shm)=(new|inherit|disable)|allow\.[a-z_.]+=\w+|ip4\.addr=.*)$`
 )
 
 // checkProcess validates a process document as ocijail does.

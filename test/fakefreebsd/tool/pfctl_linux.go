@@ -53,9 +53,10 @@ func pfInfo(c *call) error {
 }
 
 func pfInterfaces(c *call) error {
+	skipped := c.w.PF.Rules("").Skip
 	for _, l := range c.w.Links {
 		skip := ""
-		if l.Name == c.w.PF.Rules("").Skip {
+		if l.Name == skipped {
 			skip = " (skip)"
 		}
 		c.printf("%s%s\n", l.Name, skip)
@@ -134,10 +135,8 @@ func pfKill(c *call) error {
 	return nil
 }
 
-// ipv6Port matches an IPv6 address and port, which pfctl prints as ADDR[PORT].
-var ipv6Port = regexp.MustCompile(`\[(\S+)\]:(\d+)`)
-
 func pfStates(c *call) error {
+	ipv6Port := regexp.MustCompile(`\[(\S+)\]:(\d+)`) // pfctl prints it as ADDR[PORT]
 	for _, s := range c.w.PF.States {
 		flow := s.Client + " -> " + s.Dialled
 		switch {
