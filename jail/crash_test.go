@@ -402,11 +402,11 @@ func TestShimKilledDuringCreate(t *testing.T) {
 		return
 	}
 	// Look in cgroups: the command line of "runc init" does not contain our state directory.
-	procs, _ := filepath.Glob("/proc/[0-9]*/cgroup")
+	procs, _ := filepath.Glob("/proc/[0-9]*")
 	for _, p := range procs {
-		b, _ := os.ReadFile(p)
+		b, _ := os.ReadFile(p + "/cgroup")
 		for _, id := range n.ids {
-			if st, _ := os.ReadFile(filepath.Dir(p) + "/stat"); strings.Contains(string(b), id) && !strings.Contains(string(st), ") Z ") {
+			if st, _ := os.ReadFile(p + "/stat"); strings.Contains(string(b), id) && !strings.Contains(string(st), ") Z ") {
 				t.Errorf("%s is left in the cgroup of %s: %s", p, id, st)
 			}
 		}

@@ -59,10 +59,10 @@ func (n *node) checkLeftovers() {
 			n.t.Errorf("cgroups are left: %v %v", dirs, more)
 		}
 	}
-	procs, _ := filepath.Glob("/proc/[0-9]*/cmdline")
+	procs, _ := filepath.Glob("/proc/[0-9]*")
 	for _, p := range procs {
-		b, err := os.ReadFile(p)
-		if err == nil && strings.Contains(string(b), n.state) && !strings.Contains(p, fmt.Sprintf("/%d/", os.Getpid())) {
+		b, err := os.ReadFile(p + "/cmdline")
+		if err == nil && strings.Contains(string(b), n.state) && p != fmt.Sprint("/proc/", os.Getpid()) {
 			n.t.Errorf("a process is left: %s %q", p, b)
 		}
 	}

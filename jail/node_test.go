@@ -57,10 +57,12 @@ var builtInit string // path of satl-init, built once if probes need it
 // eventually waits until is returns true.
 func eventually(t testing.TB, what string, is func() bool) {
 	t.Helper()
-	for deadline := time.Now().Add(patience); !is(); time.Sleep(10 * time.Millisecond) {
+	deadline := time.Now().Add(patience)
+	for looked := time.Now(); !is(); looked = time.Now() {
 		if time.Now().After(deadline) {
 			t.Fatalf("timed out waiting for %s", what)
 		}
+		testutil.Pause(looked)
 	}
 }
 

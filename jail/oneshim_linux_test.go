@@ -26,9 +26,9 @@ func TestNoShimIsStartedAtShutdown(t *testing.T) {
 		t.Error("a container was created with a canceled context")
 	}
 	shims := 0
-	cmdlines, _ := filepath.Glob("/proc/[0-9]*/cmdline")
-	for _, path := range cmdlines {
-		if data, err := os.ReadFile(path); err == nil && bytes.Contains(data, []byte(n.state)) && bytes.Contains(data, []byte("--state-dir")) {
+	procs, _ := filepath.Glob("/proc/[0-9]*")
+	for _, p := range procs {
+		if data, err := os.ReadFile(p + "/cmdline"); err == nil && bytes.Contains(data, []byte(n.state)) && bytes.Contains(data, []byte("--state-dir")) {
 			shims++
 		}
 	}

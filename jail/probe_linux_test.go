@@ -143,9 +143,9 @@ func TestProbeHelperKilled(t *testing.T) { // case probe-3
 // childNamed returns a child of this process by its name.
 func childNamed(t *testing.T, name string) int {
 	t.Helper()
-	stats, _ := filepath.Glob("/proc/[0-9]*/stat")
-	for _, p := range stats {
-		b, err := os.ReadFile(p)
+	procs, _ := filepath.Glob("/proc/[0-9]*")
+	for _, p := range procs {
+		b, err := os.ReadFile(p + "/stat")
 		if err != nil {
 			continue
 		}

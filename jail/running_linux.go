@@ -27,14 +27,13 @@ func StillRunning(ctx context.Context, stateDir string) (names []string, err err
 	if err != nil {
 		return nil, err
 	}
-	files, err := filepath.Glob("/proc/[0-9]*/cmdline")
+	processes, err := filepath.Glob("/proc/[0-9]*")
 	want := []byte("\x00--state-dir\x00" + filepath.Join(stateDir, "jail") + "\x00")
-	for _, path := range files {
-		argv, err := os.ReadFile(path)
+	for _, process := range processes {
+		argv, err := os.ReadFile(filepath.Join(process, "cmdline"))
 		if err != nil || !bytes.Contains(argv, want) {
 			continue
 		}
-		process := filepath.Dir(path)
 		owner, err := os.Stat(process)
 		if err != nil {
 			continue // it has ended

@@ -20,13 +20,14 @@ func Become() error { return unix.Prctl(unix.PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0)
 // processes returns all processes of the machine by pid.
 func processes() map[int]procstat.Stat {
 	all := make(map[int]procstat.Stat)
-	paths, _ := filepath.Glob("/proc/[0-9]*/stat") // the pattern is well-formed
-	for _, path := range paths {
-		b, err := os.ReadFile(path)
+	// The pattern is well-formed. With /stat in it, Glob would list the directory of each process.
+	dirs, _ := filepath.Glob("/proc/[0-9]*")
+	for _, dir := range dirs {
+		b, err := os.ReadFile(dir + "/stat")
 		if err != nil {
 			continue // it is gone
 		}
-		pid, _ := strconv.Atoi(filepath.Base(filepath.Dir(path)))
+		pid, _ := strconv.Atoi(filepath.Base(dir))
 		if s, err := procstat.Parse(string(b)); err == nil {
 			all[pid] = s
 		}
