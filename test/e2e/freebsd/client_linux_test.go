@@ -135,6 +135,10 @@ func (r *testHost) eventually(what string, ok func() bool) {
 	r.within(90*time.Second, what, ok)
 }
 
+// pollInterval is the least time between two checks of a condition. Each step
+// of the daemon takes several processes, so more checks would only slow it down.
+const pollInterval = 75 * time.Millisecond
+
 func (r *testHost) within(limit time.Duration, what string, ok func() bool) {
 	r.t.Helper()
 	for start := time.Now(); ; {
@@ -146,6 +150,7 @@ func (r *testHost) within(limit time.Duration, what string, ok func() bool) {
 			r.t.Fatalf("condition not met after %v: %s", limit, what)
 		}
 		testutil.Pause(looked)
+		time.Sleep(time.Until(looked.Add(pollInterval)))
 	}
 }
 

@@ -19,7 +19,7 @@ func TestBuildPackages(t *testing.T) {
 	file := filepath.Join(dir, "Satlfile")
 	write := func(text string) { nettest.Must(t, os.WriteFile(file, []byte(text), 0o644)) }
 
-	write("FROM app:1\nCOPY Satlfile /\nRUN /usr/local/bin/greet > /greeting\nPKG greet\nPKG hello\nCMD cat /greeting; /usr/local/bin/hello; find /var\n")
+	write("FROM app:1\nCOPY Satlfile /\nRUN /usr/local/bin/greet > /greeting\nPKG greet\nPKG hello\nCMD cat /greeting; /usr/local/bin/hello; find /var | sort\n")
 	if out := r.docker("build", "-t", "made:1", "-f", file, dir); !strings.Contains(out, "Installing greet...") || !strings.Contains(out, " : PKG greet hello\n") {
 		t.Errorf("the output lacks the step or what pkg says:\n%s", out)
 	}

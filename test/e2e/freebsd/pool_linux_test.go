@@ -226,6 +226,7 @@ func TestPoolsDoNotDrift(t *testing.T) {
 // A failed or hanging change of a pool is retried, and the task is not killed
 // before the change has succeeded (case pool-4).
 func TestFailedApplyIsRetried(t *testing.T) {
+	t.Parallel()
 	for name, fault := range map[string]func(r *testHost){
 		"fails": func(r *testHost) { r.Fail("-T replace", 1) },
 		"hangs": func(r *testHost) { r.Hang("-T replace", 1, time.Minute) },
@@ -321,6 +322,7 @@ func TestFlushedRulesComeBack(t *testing.T) {
 // these connections, so satld forwards them itself: on all the host's
 // addresses, or only on 127.0.0.1 if net.pf.filter_local=1.
 func TestHostReachesItsOwnPorts(t *testing.T) {
+	t.Parallel()
 	for local, byForwarder := range map[string]bool{"0": true, "1": false} {
 		t.Run("filter_local="+local, func(t *testing.T) {
 			t.Parallel()

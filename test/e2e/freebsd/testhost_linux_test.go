@@ -13,7 +13,6 @@ import (
 	"os/exec"
 	"path/filepath"
 	"slices"
-	"strconv"
 	"strings"
 	"syscall"
 	"testing"
@@ -290,10 +289,8 @@ func (r *testHost) leftovers() []string {
 // their command line.
 func (r *testHost) processes() map[int]string {
 	found := make(map[int]string)
-	procs, _ := filepath.Glob("/proc/[0-9]*/cmdline")
-	for _, p := range procs {
-		data, err := os.ReadFile(p)
-		if pid, perr := strconv.Atoi(strings.Split(p, "/")[2]); err == nil && perr == nil && bytes.Contains(data, []byte(r.dir)) {
+	for _, pid := range world.AllProcesses() {
+		if data, err := os.ReadFile(fmt.Sprintf("/proc/%d/cmdline", pid)); err == nil && bytes.Contains(data, []byte(r.dir)) {
 			found[pid] = string(bytes.ReplaceAll(data, []byte{0}, []byte{' '}))
 		}
 	}
