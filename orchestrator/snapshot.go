@@ -67,18 +67,16 @@ func IsOutdated(t *api.Task, service *api.Service, node *api.Node) bool {
 	if service.Spec.Annotations.Labels[LabelProxyProtocol] != t.ServiceAnnotations.Labels[LabelProxyProtocol] {
 		return true // a program that expects the header cannot do without, and the reverse
 	}
-	if has, wants := &unbound.Spec, &service.Spec.Task; !sameVersion(unbound.SpecVersion, service.SpecVersion) &&
-		(has.ForceUpdate != wants.ForceUpdate || specImage(has) != specImage(wants)) {
-		return true // the usual updates; SwarmKit would copy and compare the whole spec to find that out
+	if !sameVersion(unbound.SpecVersion, service.SpecVersion) && differAtAGlance(&unbound.Spec, &service.Spec.Task) {
+		return true // SwarmKit would copy and compare the whole spec to find that out
 	}
 	return swarm.IsTaskDirty(service, &unbound, node)
 }
 
-func specImage(spec *api.TaskSpec) string {
-	if c := spec.GetContainer(); c != nil {
-		return c.Image
-	}
-	return ""
+// differAtAGlance reports whether two specs differ in one of a few fields that are cheap to compare.
+func differAtAGlance(a, b *api.TaskSpec) bool {
+	x, y := a.GetContainer(), b.GetContainer()
+	return a.ForceUpdate != b.ForceUpdate || x != nil && y != nil && (x.Image != y.Image || len(x.Labels) != len(y.Labels))
 }
 
 // bySpec returns the live tasks of a slot that run the current spec, best first,
