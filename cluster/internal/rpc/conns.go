@@ -26,6 +26,10 @@ const (
 	// peerRetry is the longest wait between attempts to connect: an election
 	// takes only a second or two.
 	peerRetry = time.Second
+	// callWindow is the flow control window for calls, in bytes. With a fixed window, gRPC does not
+	// measure the link, for which it sends a ping with almost every message that it receives. HTTP
+	// connections keep the measured window, and so do the servers, which they share with calls.
+	callWindow = 1 << 20
 	// connScheme precedes the address in a connection's target.
 	connScheme = "passthrough:///"
 )
@@ -113,6 +117,7 @@ func (c *Conns) dial(key, addr string, creds credentials.TransportCredentials) (
 		return nil, errClosed
 	}
 	conn, err := newGRPCClient(addr, creds, grpc.WithStatsHandler(sentTracker{}),
+		grpc.WithStaticStreamWindowSize(callWindow), grpc.WithStaticConnWindowSize(callWindow),
 		grpc.WithChainUnaryInterceptor(c.unary...), grpc.WithChainStreamInterceptor(c.stream...))
 	if err != nil {
 		return nil, err

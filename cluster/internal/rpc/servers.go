@@ -61,10 +61,15 @@ func NewServers(r *Router, streams *Streams, http *HTTP, applied AppliedIndex, l
 	s.Anonymous = grpc.NewServer(creds, grpc.MaxRecvMsgSize(AnonymousMessage), grpc.MaxConcurrentStreams(anonymousStreams),
 		grpc.KeepaliveParams(keepalive.ServerParameters{MaxConnectionAge: anonymousAge, MaxConnectionAgeGrace: peerSilence}), pings,
 		grpc.ChainUnaryInterceptor(recoverUnary), stream, grpc.UnknownServiceHandler(refuseAnonymous))
-	s.Local = grpc.NewServer(grpc.MaxRecvMsgSize(math.MaxInt32), unary, stream)
+	s.Local = newLocalServer(unary, stream)
 	s.Managers.RegisterService(&nodeService, node)
 	s.Workers.RegisterService(&nodeService, node)
 	return s
+}
+
+func newLocalServer(options ...grpc.ServerOption) *grpc.Server {
+	return grpc.NewServer(append(options, grpc.MaxRecvMsgSize(math.MaxInt32),
+		grpc.StaticStreamWindowSize(callWindow), grpc.StaticConnWindowSize(callWindow))...)
 }
 
 // DialLocal returns this process's connection to its own services.
@@ -73,7 +78,7 @@ func (s *Servers) DialLocal(applied AppliedIndex) (*grpc.ClientConn, error) {
 		grpc.WithContextDialer(s.Pipe.Dial),
 		grpc.WithChainUnaryInterceptor(explainUnsent, applied.awaitWrite), grpc.WithStatsHandler(sentTracker{}),
 		grpc.WithTransportCredentials(insecure.NewCredentials()),
-		grpc.WithNoProxy(),
+		grpc.WithNoProxy(), grpc.WithStaticStreamWindowSize(callWindow), grpc.WithStaticConnWindowSize(callWindow),
 		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(math.MaxInt32)))
 }
 
