@@ -192,26 +192,7 @@ func eventually(t testing.TB, within time.Duration, what string, holds func() st
 }
 
 // freeAddr returns an address on which nothing listens.
-// A connection to it keeps the kernel from giving it to another process, but not from being listened on.
-func freeAddr(t testing.TB) string {
-	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer l.Close()
-	client, err := net.Dial("tcp", l.Addr().String())
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { client.Close() })
-	held, err := l.Accept()
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { held.Close() })
-	return l.Addr().String()
-}
+func freeAddr(t testing.TB) string { return fmt.Sprint("127.0.0.1:", testutil.FreePort(t)) }
 
 // awaitClosed returns addr once its closed listener is gone. A child process of another test has a
 // copy of the socket until it has started its program.

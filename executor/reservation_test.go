@@ -5,7 +5,6 @@ package executor
 import (
 	"errors"
 	"fmt"
-	"net"
 	"strconv"
 	"strings"
 	"sync"
@@ -17,6 +16,7 @@ import (
 	"github.com/docker/docker/api/types/container"
 	"github.com/docker/go-connections/nat"
 
+	"satld/test/testutil"
 	"satld/traffic/redirect"
 )
 
@@ -34,33 +34,11 @@ func publisher(t *testing.T, b *bench, name, hostPort string) (id string) {
 	return id
 }
 
-// freePort returns a port that no process of this host listens on.
-// A connection to it keeps the kernel from giving it to another process, but not from being listened on.
-func freePort(t *testing.T) string {
-	t.Helper()
-	l, err := net.Listen("tcp", ":0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer l.Close()
-	client, err := net.Dial("tcp", l.Addr().String())
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { client.Close() })
-	held, err := l.Accept()
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { held.Close() })
-	return strconv.Itoa(l.Addr().(*net.TCPAddr).Port)
-}
-
 // As in Docker, a published port is reserved while its container runs. Another
 // container with the same port can be created, and can start once the first one
 // has ended.
 func TestPublishedPortIsReservedWhileItsContainerRuns(t *testing.T) {
-	port := freePort(t)
+	port := fmt.Sprint(testutil.FreePort(t))
 	synctest.Test(t, func(t *testing.T) {
 		b := newBench(t)
 		first, second := publisher(t, b, "first", port), publisher(t, b, "second", port)
@@ -105,7 +83,7 @@ func TestPublishedPortIsReservedWhileItsContainerRuns(t *testing.T) {
 
 // If several containers start at the same time, only one gets the port.
 func TestPublishedPortIsReservedAtomically(t *testing.T) {
-	port := freePort(t)
+	port := fmt.Sprint(testutil.FreePort(t))
 	synctest.Test(t, func(t *testing.T) {
 		b := newBench(t)
 		defer b.close()
@@ -129,7 +107,7 @@ func TestPublishedPortIsReservedAtomically(t *testing.T) {
 // A failed start releases its ports, and so does one interrupted by the end of
 // the daemon.
 func TestPublishedPortIsFreeAfterAFailedStart(t *testing.T) {
-	port := freePort(t)
+	port := fmt.Sprint(testutil.FreePort(t))
 	synctest.Test(t, func(t *testing.T) {
 		b := newBench(t)
 		first, second := publisher(t, b, "first", port), publisher(t, b, "second", port)

@@ -15,34 +15,14 @@ import (
 	"strings"
 	"testing"
 	"time"
-)
 
-// unused returns a port on which nothing listens.
-// A connection to it keeps the kernel from giving it to another process.
-func unused(t *testing.T) uint16 {
-	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer l.Close()
-	client, err := net.Dial("tcp", l.Addr().String())
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { client.Close() })
-	held, err := l.Accept()
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { held.Close() })
-	return portOf(l.Addr())
-}
+	"satld/test/testutil"
+)
 
 // TestNothingThere checks a port on which nothing listens, a task without an address,
 // and a connection that never opens.
 func TestNothingThere(t *testing.T) {
-	port := unused(t)
+	port := testutil.FreePort(t)
 	stuck := func(ctx context.Context, _, _ string) (net.Conn, error) {
 		<-ctx.Done()
 		return nil, ctx.Err()

@@ -83,22 +83,6 @@ func must(t testing.TB, err error) {
 	}
 }
 
-// free returns a port that is unused on all addresses in these tests.
-// A connection to it keeps the kernel from giving it to another process, but not from being listened on.
-func free(t testing.TB) uint16 {
-	t.Helper()
-	l, err := net.Listen("tcp4", "0.0.0.0:0")
-	must(t, err)
-	defer l.Close()
-	client, err := net.Dial("tcp", l.Addr().String())
-	must(t, err)
-	t.Cleanup(func() { client.Close() })
-	held, err := l.Accept()
-	must(t, err)
-	t.Cleanup(func() { held.Close() })
-	return l.Addr().(*net.TCPAddr).AddrPort().Port()
-}
-
 // start runs a Forwarder until the end of the test, and checks that it leaves no connections.
 func start(t testing.TB, change ...func(*Config)) *Forwarder {
 	t.Helper()
@@ -174,7 +158,7 @@ func hear(c io.Reader) (string, error) {
 }
 
 func TestInTurn(t *testing.T) {
-	f, port := start(t), free(t)
+	f, port := start(t), testutil.FreePort(t)
 	a, b := serve(t, 2), serve(t, 3)
 	must(t, f.Apply(t.Context(), pools(at(port, a, b))))
 	for _, addr := range []netip.Addr{loopback, own} {
@@ -198,7 +182,7 @@ func TestInTurn(t *testing.T) {
 
 // A port without endpoints refuses connections, and so does one that is no longer published.
 func TestNobodyRefuses(t *testing.T) {
-	f, port := start(t), free(t)
+	f, port := start(t), testutil.FreePort(t)
 	a := serve(t, 2)
 	for range 3 {
 		must(t, f.Apply(t.Context(), pools(at(port))))
@@ -219,7 +203,7 @@ func TestNobodyRefuses(t *testing.T) {
 // Case pool-2: a connection survives the withdrawal of its endpoint and is reset when the
 // process has ended. Meanwhile the endpoint gets no new ones.
 func TestWithdrawnEndpointKeepsItsConnections(t *testing.T) {
-	f, port := start(t), free(t)
+	f, port := start(t), testutil.FreePort(t)
 	a, b := serve(t, 2), serve(t, 3)
 	must(t, f.Apply(t.Context(), pools(at(port, a))))
 	c, err := dial(t, loopback, port)
@@ -253,7 +237,7 @@ func TestWithdrawnEndpointKeepsItsConnections(t *testing.T) {
 
 // The two directions of a connection end independently.
 func TestHalfClose(t *testing.T) {
-	f, port := start(t), free(t)
+	f, port := start(t), testutil.FreePort(t)
 	l, err := net.Listen("tcp4", "127.0.0.2:0")
 	must(t, err)
 	defer l.Close()
@@ -284,7 +268,7 @@ func TestHalfClose(t *testing.T) {
 }
 
 func TestEndpointThatDoesNotAnswerIsPassedOver(t *testing.T) {
-	f, port := start(t), free(t)
+	f, port := start(t), testutil.FreePort(t)
 	a := serve(t, 2)
 	dead := redirect.Pool{Port: redirect.Port{Proto: "tcp", Published: port}, Endpoints: []netip.AddrPort{netip.MustParseAddrPort("127.0.0.9:1"), a.at, netip.MustParseAddrPort("127.0.0.8:1")}}
 	must(t, f.Apply(t.Context(), pools(dead)))
@@ -303,7 +287,7 @@ func TestEndpointThatDoesNotAnswerIsPassedOver(t *testing.T) {
 // On an address, a port that is published there wins over one that is published on every
 // address, even if its pool is empty.
 func TestHostIP(t *testing.T) {
-	f, port := start(t), free(t)
+	f, port := start(t), testutil.FreePort(t)
 	a, b := serve(t, 2), serve(t, 3)
 	here, foreign := at(port, b), at(port, b)
 	here.HostIP, foreign.HostIP = own, netip.MustParseAddr("127.0.0.78")
@@ -341,7 +325,7 @@ func TestHostIP(t *testing.T) {
 // A port that another program uses gives a warning, and is served once it is free.
 func TestTakenPort(t *testing.T) {
 	var out bytes.Buffer
-	f, port := start(t, func(c *Config) { c.Logger = slog.New(slog.NewTextHandler(&out, nil)) }), free(t)
+	f, port := start(t, func(c *Config) { c.Logger = slog.New(slog.NewTextHandler(&out, nil)) }), testutil.FreePort(t)
 	a := serve(t, 2)
 	taken, err := net.Listen("tcp4", netip.AddrPortFrom(loopback, port).String())
 	must(t, err)
@@ -376,7 +360,7 @@ func TestAddressesAreFollowed(t *testing.T) {
 			defer mu.Unlock()
 			return addrs, failure
 		}
-	}), free(t)
+	}), testutil.FreePort(t)
 	a := serve(t, 2)
 	must(t, f.Apply(t.Context(), pools(at(port, a))))
 	if name, err := ask(t, loopback, port); name != "2" {
@@ -403,7 +387,7 @@ func TestAddressesAreFollowed(t *testing.T) {
 
 func TestLimit(t *testing.T) {
 	var out testutil.Buffer
-	f, port := start(t, func(c *Config) { c.Limit, c.Logger = 2, slog.New(slog.NewTextHandler(&out, nil)) }), free(t)
+	f, port := start(t, func(c *Config) { c.Limit, c.Logger = 2, slog.New(slog.NewTextHandler(&out, nil)) }), testutil.FreePort(t)
 	a := serve(t, 2)
 	must(t, f.Apply(t.Context(), pools(at(port, a))))
 	var held []*net.TCPConn
@@ -435,7 +419,7 @@ func TestLimit(t *testing.T) {
 
 func TestBusyPortLeavesRoom(t *testing.T) {
 	f, a := start(t, func(c *Config) { c.Limit = 8 }), serve(t, 2)
-	busy := free(t)
+	busy := testutil.FreePort(t)
 	must(t, f.Apply(t.Context(), pools(at(busy, a))))
 	for range 7 {
 		c, err := dial(t, loopback, busy)
@@ -447,7 +431,7 @@ func TestBusyPortLeavesRoom(t *testing.T) {
 	if name, err := ask(t, loopback, busy); err == nil {
 		t.Errorf("the busy port got the last connection: %q", name)
 	}
-	other := free(t)
+	other := testutil.FreePort(t)
 	must(t, f.Apply(t.Context(), pools(at(busy, a), at(other, a))))
 	if name, err := ask(t, loopback, other); name != "2" {
 		t.Errorf("another port: %q, %v", name, err)
@@ -461,7 +445,7 @@ func TestStop(t *testing.T) {
 	ctx, stop := context.WithCancel(t.Context())
 	done := make(chan error, 1)
 	go func() { done <- f.Run(ctx) }()
-	port, a := free(t), serve(t, 2)
+	port, a := testutil.FreePort(t), serve(t, 2)
 	must(t, f.Apply(t.Context(), pools(at(port, a))))
 	c, err := dial(t, loopback, port)
 	must(t, err)
@@ -482,7 +466,7 @@ func TestStop(t *testing.T) {
 // Case pool-9: whatever the pools were before, a connection made after an Apply goes to one of
 // its endpoints, or is refused if there are none.
 func TestConnectionsFollowApply(t *testing.T) {
-	f, port := start(t), free(t)
+	f, port := start(t), testutil.FreePort(t)
 	servers := []*server{serve(t, 2), serve(t, 3), serve(t, 4)}
 	rapid.Check(t, func(rt *rapid.T) {
 		for range rapid.IntRange(1, 5).Draw(rt, "steps") {

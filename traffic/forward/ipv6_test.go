@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"satld/internal/platform"
+	"satld/test/testutil"
 	"satld/traffic/redirect"
 )
 
@@ -43,7 +44,7 @@ func ask6(t *testing.T, port uint16) (string, error) {
 // left to the packet filter.
 func TestIPv6(t *testing.T) {
 	requireIPv6(t)
-	f, port := start(t, func(c *Config) { c.Addrs, c.IPv4Redirected = nil, true }), free(t)
+	f, port := start(t, func(c *Config) { c.Addrs, c.IPv4Redirected = nil, true }), testutil.FreePort(t)
 	a, b := serve(t, 2), serve(t, 3)
 	must(t, f.Apply(t.Context(), pools(at(port, a, b), at6(port, a, b))))
 	got := map[string]int{}
@@ -134,7 +135,7 @@ func echo(t *testing.T, name string) netip.AddrPort {
 // The datagrams of a client go to one endpoint, until it leaves the pool.
 func TestUDP(t *testing.T) {
 	requireIPv6(t)
-	f, port := start(t, func(c *Config) { c.Addrs, c.IPv4Redirected = nil, true }), free(t)
+	f, port := start(t, func(c *Config) { c.Addrs, c.IPv4Redirected = nil, true }), testutil.FreePort(t)
 	a, b := echo(t, "a"), echo(t, "b")
 	publish := func(endpoints ...netip.AddrPort) {
 		t.Helper()

@@ -12,6 +12,7 @@ import (
 
 	"github.com/pires/go-proxyproto"
 
+	"satld/test/testutil"
 	"satld/traffic/redirect"
 )
 
@@ -45,7 +46,7 @@ func proxied(port uint16, endpoints ...netip.AddrPort) redirect.Pool {
 func TestProxyProtocol(t *testing.T) {
 	for name, only := range map[string]bool{"beside other ports": false, "alone": true} {
 		t.Run(name, func(t *testing.T) {
-			f, port := start(t, func(c *Config) { c.IPv4Redirected = only }), free(t)
+			f, port := start(t, func(c *Config) { c.IPv4Redirected = only }), testutil.FreePort(t)
 			must(t, f.Apply(t.Context(), pools(proxied(port, serveProxied(t, 2)))))
 			for _, to := range []netip.Addr{loopback, own, netip.MustParseAddr("127.0.0.99")} {
 				c, err := dial(t, to, port)
@@ -64,7 +65,7 @@ func TestProxyProtocol(t *testing.T) {
 
 // While a rollout turns the header on or off, each task gets what it expects.
 func TestBothKindsOfEndpoints(t *testing.T) {
-	f, port := start(t, func(c *Config) { c.IPv4Redirected = true }), free(t)
+	f, port := start(t, func(c *Config) { c.IPv4Redirected = true }), testutil.FreePort(t)
 	plain, withHeader := serve(t, 2), serveProxied(t, 3)
 	both := proxied(port, plain.at, withHeader)
 	both.Plain = []netip.AddrPort{plain.at}
@@ -91,7 +92,7 @@ func TestBothKindsOfEndpoints(t *testing.T) {
 
 // Another program that listens on the port keeps it, and operators learn that.
 func TestTakenProxiedPort(t *testing.T) {
-	f, port := start(t, func(c *Config) { c.IPv4Redirected = true }), free(t)
+	f, port := start(t, func(c *Config) { c.IPv4Redirected = true }), testutil.FreePort(t)
 	taken, err := net.Listen("tcp4", netip.AddrPortFrom(loopback, port).String())
 	must(t, err)
 	server := serveProxied(t, 2)
