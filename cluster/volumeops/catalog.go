@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/containerd/errdefs"
+	volumetypes "github.com/docker/docker/api/types/volume"
 
 	"satld/cluster"
 	"satld/cluster/nodeapi"
@@ -154,6 +155,37 @@ func (c *Catalog) Remove(ctx context.Context, v volume.Volume) error {
 		return c.nameUsers(v.Name, err)
 	}
 	return err
+}
+
+// Prune removes the unused volumes of this node that match: only anonymous ones, unless named is set. Those
+// whose data is elsewhere stay, because that would free no space. When ctx ends, it finishes the current one.
+func (c *Catalog) Prune(ctx context.Context, named bool, match func(volume.Volume) bool) (report volumetypes.PruneReport, err error) {
+	var needed map[string]string
+	if named {
+		if needed, err = c.Cluster.NeededVolumes(ctx); err != nil {
+			return report, err
+		}
+	}
+	report.VolumesDeleted = []string{}
+	toEnd := context.WithoutCancel(ctx)
+	for _, v := range c.Volumes.List() {
+		if len(v.Users) > 0 || v.External() || !named && !v.Anonymous() || !match(v) || needed[v.Name] != "" {
+			continue
+		}
+		if ctx.Err() != nil {
+			break
+		}
+		size, sizeErr := c.Volumes.Usage(toEnd, v.Name)
+		if err := c.Volumes.Remove(toEnd, v.Name); err != nil {
+			c.Log.Warn("cannot prune volume", "volume", v.Name, "err", err)
+			continue
+		}
+		if sizeErr == nil && size > 0 {
+			report.SpaceReclaimed += uint64(size)
+		}
+		report.VolumesDeleted = append(report.VolumesDeleted, v.Name)
+	}
+	return report, nil
 }
 
 // checkNeeded returns an error if a task needs a volume, even if no container has it now.

@@ -196,8 +196,7 @@ func (h *Handler) remove(w http.ResponseWriter, r *http.Request) error {
 	return httpx.NoContent(w, h.Catalog.Remove(r.Context(), v))
 }
 
-// prune deletes unused volumes: by default only anonymous ones. Those whose data
-// is elsewhere stay, because that would free no space.
+// prune deletes unused volumes: by default only anonymous ones.
 func (h *Handler) prune(w http.ResponseWriter, r *http.Request) error {
 	args, err := httpx.ParseFilters(r, "all", "label", "label!")
 	if err != nil {
@@ -207,31 +206,9 @@ func (h *Handler) prune(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	all = all || !httpx.SinceVersion(r, "1.42")
-	var needed map[string]string
-	if all {
-		if needed, err = h.Cluster.NeededVolumes(r.Context()); err != nil {
-			return err
-		}
-	}
-	report := volumetypes.PruneReport{VolumesDeleted: []string{}}
-	ctx := context.WithoutCancel(r.Context())
-	for _, v := range h.Volumes.List() {
-		if len(v.Users) > 0 || v.External() || !all && !v.Anonymous() || !httpx.MatchesPrune(args, v.Labels) || needed[v.Name] != "" {
-			continue
-		}
-		if r.Context().Err() != nil {
-			break
-		}
-		size, sizeErr := h.Volumes.Usage(ctx, v.Name)
-		if err := h.Volumes.Remove(ctx, v.Name); err != nil {
-			h.Log.Warn("cannot prune volume", "volume", v.Name, "err", err)
-			continue
-		}
-		if sizeErr == nil {
-			report.SpaceReclaimed += uint64(size)
-		}
-		report.VolumesDeleted = append(report.VolumesDeleted, v.Name)
+	report, err := h.Catalog.Prune(r.Context(), all || !httpx.SinceVersion(r, "1.42"), func(v volume.Volume) bool { return httpx.MatchesPrune(args, v.Labels) })
+	if err != nil {
+		return err
 	}
 	h.Events.Publish(events.Volume(dockerevents.ActionPrune, "", map[string]string{"reclaimed": strconv.FormatUint(report.SpaceReclaimed, 10)}))
 	return httpx.WriteJSON(w, http.StatusOK, &report)
