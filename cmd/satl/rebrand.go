@@ -35,17 +35,26 @@ var (
 	)
 )
 
+// rebrandCommandLines replaces docker with satl in command lines. Each start passes it the help of all flags,
+// so it spares most texts the regular expression.
+func rebrandCommandLines(text string) string {
+	if !strings.Contains(text, "docker ") {
+		return text
+	}
+	return commandLine.ReplaceAllString(text, "${1}satl $2")
+}
+
 // rebrandHelp replaces docker with satl in a command's help.
 func rebrandHelp(c *cobra.Command) {
 	c.Short, c.Long = helpReplacer.Replace(c.Short), helpReplacer.Replace(c.Long)
 	for _, text := range []*string{&c.Use, &c.Long, &c.Example} {
-		*text = commandLine.ReplaceAllString(*text, "${1}satl $2")
+		*text = rebrandCommandLines(*text)
 	}
 	if aliases, ok := c.Annotations["aliases"]; ok {
-		c.Annotations["aliases"] = commandLine.ReplaceAllString(aliases, "${1}satl $2")
+		c.Annotations["aliases"] = rebrandCommandLines(aliases)
 	}
 	c.Flags().VisitAll(func(f *pflag.Flag) {
-		f.Usage = commandLine.ReplaceAllString(helpReplacer.Replace(f.Usage), "${1}satl $2")
+		f.Usage = rebrandCommandLines(helpReplacer.Replace(f.Usage))
 	})
 }
 
@@ -86,6 +95,6 @@ func rebrandError(message string) string {
 		message = "satl: " + rest
 	}
 	message = notRunning.ReplaceAllString(message, "Cannot connect to satld at $1. Is it running?"+remoteHint(runtime.GOOS))
-	message = commandLine.ReplaceAllString(message, "${1}satl $2")
+	message = rebrandCommandLines(message)
 	return errorReplacer.Replace(message)
 }
