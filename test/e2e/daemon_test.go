@@ -253,11 +253,9 @@ func (d *daemon) leftovers() []string {
 			}
 		}
 	}
-	procs, _ := filepath.Glob("/proc/[0-9]*/cmdline")
-	for _, p := range procs {
-		if data, err := os.ReadFile(p); err == nil && bytes.Contains(data, []byte(d.dir)) {
-			left = append(left, "process "+p+" "+string(bytes.ReplaceAll(data, []byte{0}, []byte{' '})))
-		}
+	for _, pid := range processesOf(d.dir) {
+		argv, _ := os.ReadFile(fmt.Sprintf("/proc/%d/cmdline", pid)) // it may have ended
+		left = append(left, fmt.Sprintf("process %d %q", pid, argv))
 	}
 	links, _ := net.Interfaces()
 	for _, l := range links {

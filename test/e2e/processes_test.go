@@ -30,9 +30,9 @@ func (p proc) zombie() bool { return p.state == "Z" }
 
 // procs lists the processes of a mounted procfs.
 func procs(dir string) (list []proc) {
-	stats, _ := filepath.Glob(filepath.Join(dir, "[0-9]*", "stat"))
-	for _, path := range stats {
-		data, err := os.ReadFile(path)
+	processes, _ := filepath.Glob(filepath.Join(dir, "[0-9]*"))
+	for _, path := range processes {
+		data, err := os.ReadFile(filepath.Join(path, "stat"))
 		if err != nil {
 			continue // it has ended
 		}
@@ -45,7 +45,7 @@ func procs(dir string) (list []proc) {
 		p := proc{comm: rest[:end], state: fields[0]}
 		p.pid, _ = strconv.Atoi(pid)
 		p.ppid, _ = strconv.Atoi(fields[1])
-		args, _ := os.ReadFile(filepath.Join(filepath.Dir(path), "cmdline"))
+		args, _ := os.ReadFile(filepath.Join(path, "cmdline"))
 		p.args = strings.TrimSpace(string(bytes.ReplaceAll(args, []byte{0}, []byte{' '})))
 		list = append(list, p)
 	}

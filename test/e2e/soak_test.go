@@ -206,10 +206,10 @@ func (s *site) lose(i int) {
 // processesOf returns the PIDs of the processes whose command line contains
 // word.
 func processesOf(word string) (pids []int) {
-	found, _ := filepath.Glob("/proc/[0-9]*/cmdline")
+	found, _ := filepath.Glob("/proc/[0-9]*")
 	for _, p := range found {
-		if data, err := os.ReadFile(p); err == nil && bytes.Contains(data, []byte(word)) {
-			if pid, err := strconv.Atoi(filepath.Base(filepath.Dir(p))); err == nil {
+		if data, err := os.ReadFile(p + "/cmdline"); err == nil && bytes.Contains(data, []byte(word)) {
+			if pid, err := strconv.Atoi(filepath.Base(p)); err == nil {
 				pids = append(pids, pid)
 			}
 		}
