@@ -11,8 +11,6 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
-
-	"satld/traffic/redirect"
 )
 
 // Cases pool-1, pool-2 and pool-9.
@@ -187,36 +185,6 @@ func TestSlowCutIsRetriedAlone(t *testing.T) {
 		}
 		if len(f.cuts) == 0 {
 			t.Errorf("nothing was cut in %d attempts", attempts)
-		}
-	})
-}
-
-// A cut reads all connections of the host, and a TCP port that only gains endpoints needs none.
-func TestNoCutForNewTCPEndpoints(t *testing.T) {
-	f := &fakeFilter{}
-	bubble(t, f, func(t *testing.T, tab *Table) {
-		tcpCuts := func() (n int) {
-			synctest.Wait()
-			f.with(func() {
-				n = len(slices.DeleteFunc(f.cuts, func(c redirect.Flow) bool { return c.Proto != "tcp" }))
-				f.cuts = nil
-			})
-			return n
-		}
-		must(t, tab.Put(t.Context(), task(2, serving)))
-		must(t, tab.Put(t.Context(), task(3, serving)))
-		if n := tcpCuts(); n != 0 {
-			t.Errorf("%d flows for new endpoints", n)
-		}
-		// A write that failed may have left any endpoints in the filter.
-		f.with(func() {
-			next := f.applies + 1
-			f.applyErr = func(n int) error { return map[int]error{next: errors.New("killed")}[n] }
-		})
-		_ = tab.Put(t.Context(), task(4, serving)) // may report that failure
-		time.Sleep(firstBackoff)
-		if n := tcpCuts(); n != 2 {
-			t.Errorf("%d flows after a failed write, want one for each family", n)
 		}
 	})
 }

@@ -42,16 +42,6 @@ func staleFlows(old *redirect.Rules, now redirect.Rules) []redirect.Flow {
 	return flows
 }
 
-// selectsNothing reports whether a flow of staleFlows can be dropped: its TCP port still has all
-// endpoints that the old rules had for that number, at any address of the host.
-func selectsNothing(f redirect.Flow, old, now redirect.Rules) bool {
-	keep := now.Endpoints(f.Key)
-	left := func(e netip.AddrPort) bool { return !slices.Contains(keep, e) }
-	return f.Proto == "tcp" && !slices.ContainsFunc(old.Pools, func(p redirect.Pool) bool {
-		return p.Proto == f.Proto && p.Published == f.Published && p.Key().IPv6() == f.IPv6() && slices.ContainsFunc(p.Endpoints, left)
-	})
-}
-
 // endedFlows selects all connections to a backend whose process has ended.
 func endedFlows(b Backend) (flows []redirect.Flow) {
 	if len(b.Endpoints) == 0 {

@@ -5,7 +5,6 @@ package traffic
 import (
 	"context"
 	"net/netip"
-	"slices"
 	"sync"
 	"time"
 
@@ -186,11 +185,7 @@ func (r *reconciler) write(ctx context.Context, rules redirect.Rules, now time.T
 		}
 		return false
 	}
-	stale := staleFlows(r.written, rules)
-	if r.written != nil && r.backoff == 0 { // the filter held r.written
-		stale = slices.DeleteFunc(stale, func(f redirect.Flow) bool { return selectsNothing(f, *r.written, rules) })
-	}
-	r.cuts.pending = append(r.cuts.pending, stale...)
+	r.cuts.pending = append(r.cuts.pending, staleFlows(r.written, rules)...)
 	if v := rules.Virtual; len(v.Taken)+len(v.Shared) > 0 && (r.written == nil || v.Outdates(r.written.Virtual) || !now.Before(r.sampleAt)) {
 		r.cuts.pending, r.sampleAt = append(r.cuts.pending, redirect.Flow{Virtual: new(redirect.VirtualFlow)}), now.Add(sampleEvery)
 	}

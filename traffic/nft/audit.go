@@ -3,61 +3,66 @@
 package nft
 
 import (
-	"context"
-	"errors"
+	"encoding/json"
+	"fmt"
 	"maps"
 	"slices"
 )
 
-// listing is what the kernel has in a table.
+// listing is the part of `nft -j list table` that we use (libnftables-json(5)).
 type listing struct {
-	chains   []listedChain
-	rules    []listedRule
-	elements int // of the maps
-}
-
-// listedChain is a chain in a listing. Unless it is a base chain, it has only a name.
-type listedChain struct {
-	baseChain
-	drops bool // by its policy
-}
-
-type listedRule struct{ chain, comment string }
-
-var errInterrupted = errors.New("the rules changed while they were read")
-
-// uninterrupted calls read again while it returns errInterrupted, for up to Timeout.
-func uninterrupted[T any](ctx context.Context, read func() (T, error)) (T, error) {
-	ctx, cancel := context.WithTimeout(ctx, Timeout)
-	defer cancel()
-	for {
-		if v, err := read(); !errors.Is(err, errInterrupted) || ctx.Err() != nil {
-			return v, err
-		}
-	}
+	Nftables []struct {
+		Chain *struct {
+			Name   string `json:"name"`
+			Type   string `json:"type"`
+			Hook   string `json:"hook"`
+			Prio   int    `json:"prio"`
+			Policy string `json:"policy"`
+		} `json:"chain"`
+		Map *struct {
+			Elem []json.RawMessage `json:"elem"`
+		} `json:"map"`
+		Rule *struct {
+			Chain   string `json:"chain"`
+			Comment string `json:"comment"`
+		} `json:"rule"`
+	} `json:"nftables"`
 }
 
 // holds reports whether a listing has exactly the rules that were written: the base
 // chains with their hooks and priorities, and in each chain the same rules in the
 // same order. Rules are compared by their comments, which hash their text: nftables
 // cannot change a rule without replacing it. The elements of the maps are counted.
-func (l listing) holds(written []rule) bool {
+func holds(text []byte, written []rule) (bool, error) {
+	var l listing
+	if err := json.Unmarshal(text, &l); err != nil {
+		return false, fmt.Errorf("parse listing of nft: %w", err)
+	}
 	want, got := make(map[string][]string), make(map[string][]string)
-	elements := 0
+	missing := 0 // elements of the maps
 	for _, r := range written {
 		if r.element() {
-			elements++
+			missing++
 		} else {
 			want[r.chain] = append(want[r.chain], r.comment())
 		}
 	}
-	for _, r := range l.rules {
-		got[r.chain] = append(got[r.chain], r.comment)
-	}
-	for _, c := range baseChains {
-		if !slices.Contains(l.chains, listedChain{baseChain: c}) {
-			return false
+	found := make(map[baseChain]bool)
+	for _, o := range l.Nftables {
+		if r := o.Rule; r != nil {
+			got[r.Chain] = append(got[r.Chain], r.Comment)
+		}
+		if o.Map != nil {
+			missing -= len(o.Map.Elem)
+		}
+		if c := o.Chain; c != nil && c.Policy == "accept" {
+			found[baseChain{c.Name, c.Type, c.Hook, c.Prio}] = true
 		}
 	}
-	return elements == l.elements && maps.EqualFunc(want, got, slices.Equal)
+	for _, c := range baseChains {
+		if !found[c] {
+			return false, nil
+		}
+	}
+	return missing == 0 && maps.EqualFunc(want, got, slices.Equal), nil
 }

@@ -3,11 +3,8 @@
 package nft
 
 import (
-	"cmp"
 	"context"
-	"errors"
 	"net/netip"
-	"slices"
 	"strings"
 	"testing"
 
@@ -104,17 +101,10 @@ func TestAuditSeesDrift(t *testing.T) {
 func TestAuditListsOnlyChanges(t *testing.T) {
 	l := newLab(t)
 	l.apply(t, l.pool("tcp", l.addrA))
+	calls, run := 0, l.r.run
 	l.r.run = func(ctx context.Context, c command.Command) (string, error) {
-		if c.Stdin == "" {
-			t.Errorf("ran %q", c.Argv)
-		}
-		return command.Run(ctx, c)
-	}
-	calls := 0
-	l.r.sent = func(kind int) {
-		if kind == getRules {
-			calls++
-		}
+		calls++
+		return run(ctx, c)
 	}
 	audit := func(what string, wantCalls int, want bool) {
 		t.Helper()
@@ -135,69 +125,6 @@ func TestAuditListsOnlyChanges(t *testing.T) {
 	audit("still flushed", 1, false)
 	l.apply(t, l.pool("tcp", l.addrA))
 	audit("repaired", all, true)
-	l.r.Warnings(t.Context(), []string{"nf0"})
-}
-
-func TestAuditSeesMapsAndStrayChains(t *testing.T) {
-	l := newLab(t)
-	rules := l.rules()
-	for a := netip.MustParseAddr("10.88.1.0"); len(rules.Virtual.Taken) < 2000; a = a.Next() { // more than one message holds
-		rules.Virtual.Taken = append(rules.Virtual.Taken, a)
-	}
-	nettest.Must(t, l.r.Apply(t.Context(), rules))
-	const stray = virtualPrefix + "0123456789abcdef"
-	nft(t, "add chain ip "+l.r.table+" "+stray+"\n")
-	if same, err := l.r.Audit(t.Context()); !same || err != nil {
-		t.Errorf("with all elements: %t, %v", same, err)
-	}
-	nft(t, "delete element ip "+l.r.table+" "+virtualMap+" { 10.88.1.7 }\n")
-	if same, err := l.r.Audit(t.Context()); same || err != nil {
-		t.Errorf("without an element: %t, %v", same, err)
-	}
-	nettest.Must(t, l.r.Apply(t.Context(), rules))
-	if now := ruleset(t, l.r.table); strings.Contains(now, stray) || !strings.Contains(now, "10.88.1.7 ") {
-		t.Errorf("repaired to\n%s", now)
-	}
-}
-
-// A change writes only the tables that it concerns, or that another program has changed.
-func TestApplySkipsIntactTables(t *testing.T) {
-	l := newLab(t)
-	var wrote []family
-	var failure error
-	l.r.run = func(ctx context.Context, c command.Command) (string, error) {
-		if c.Stdin == "" {
-			t.Error("ran nft for nothing")
-		}
-		for _, f := range l.r.families {
-			if strings.Contains(c.Stdin, "flush table "+string(f)+" ") {
-				wrote = append(wrote, f)
-			}
-		}
-		out, err := command.Run(ctx, c)
-		return out, cmp.Or(failure, err)
-	}
-	rules := l.rules(l.pool("tcp", l.addrA))
-	apply := func(what string, want ...family) {
-		t.Helper()
-		wrote = nil
-		if err := l.r.Apply(t.Context(), rules); !errors.Is(err, failure) || !slices.Equal(wrote, want) {
-			t.Errorf("%s: wrote %v, want %v: %v", what, wrote, want, err)
-		}
-	}
-	apply("first", l.r.families...)
-	apply("the same again", l.r.families...)
-	rules = l.rules(l.pool("tcp", l.addrB))
-	apply("another endpoint", ipv4)
-	rules.Virtual.Watched = []netip.Addr{l.addrA}
-	apply("a change that needs no rule")
-	nft(t, "flush table ip "+l.r.table+"\n")
-	rules.Virtual.Watched = nil
-	apply("such a change after a flush", ipv4)
-	rules, failure = l.rules(l.pool("tcp", l.addrA)), context.DeadlineExceeded
-	apply("a write of unknown outcome", ipv4)
-	rules, failure = l.rules(), nil
-	apply("the next one", l.r.families...)
 }
 
 func stripHandles(s string) string {

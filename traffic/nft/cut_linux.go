@@ -10,7 +10,6 @@ import (
 	"slices"
 
 	"github.com/vishvananda/netlink"
-	"github.com/vishvananda/netlink/nl"
 	"golang.org/x/sys/unix"
 
 	"satld/traffic/redirect"
@@ -22,13 +21,7 @@ const (
 	timeWait = 7 // TCP_CONNTRACK_TIME_WAIT
 )
 
-// Requests to conntrack.
-const (
-	getEntries  = unix.NFNL_SUBSYS_CTNETLINK<<8 | nl.IPCTNL_MSG_CT_GET
-	deleteEntry = unix.NFNL_SUBSYS_CTNETLINK<<8 | nl.IPCTNL_MSG_CT_DELETE
-)
-
-var protocols = map[uint32]string{unix.IPPROTO_TCP: "tcp", unix.IPPROTO_UDP: "udp", unix.IPPROTO_SCTP: "sctp"}
+var protocols = map[uint8]string{unix.IPPROTO_TCP: "tcp", unix.IPPROTO_UDP: "udp", unix.IPPROTO_SCTP: "sctp"}
 
 // flowFilter matches the conntrack entries that any of the flows selects.
 type flowFilter struct {
@@ -36,33 +29,29 @@ type flowFilter struct {
 	host  redirect.HostView
 }
 
-// tupleEnd returns the source or the destination of a conntrack tuple, by the types of its attributes.
-func tupleEnd(tuple attributes, addr4, addr6, port uint16) netip.AddrPort {
-	ip := tuple.get(nl.CTA_TUPLE_IP)
-	addr, ok := netip.AddrFromSlice(ip.get(addr4))
-	if !ok {
-		addr, _ = netip.AddrFromSlice(ip.get(addr6))
-	}
-	return netip.AddrPortFrom(addr.Unmap(), uint16(tuple.get(nl.CTA_TUPLE_PROTO).get(port).number())) //nolint:gosec // it has two bytes
-}
-
-// selects reports whether an entry should be deleted.
-func (f flowFilter) selects(entry message) bool {
-	original := entry.get(nl.CTA_TUPLE_ORIG)
-	state := entry.get(nl.CTA_PROTOINFO).get(nl.CTA_PROTOINFO_TCP).get(nl.CTA_PROTOINFO_TCP_STATE).number()
-	conn := redirect.Connection{
-		Proto:    protocols[original.get(nl.CTA_TUPLE_PROTO).get(nl.CTA_PROTO_NUM).number()],
-		Dialled:  tupleEnd(original, nl.CTA_IP_V4_DST, nl.CTA_IP_V6_DST, nl.CTA_PROTO_DST_PORT),
-		Answers:  tupleEnd(entry.get(nl.CTA_TUPLE_REPLY), nl.CTA_IP_V4_SRC, nl.CTA_IP_V6_SRC, nl.CTA_PROTO_SRC_PORT),
-		HalfOpen: state == synSent,
-	}
-	if conn.Proto == "" || !conn.Dialled.IsValid() || !conn.Answers.IsValid() {
+// MatchConntrackFlow implements netlink.CustomConntrackFilter.
+func (f flowFilter) MatchConntrackFlow(c *netlink.ConntrackFlow) bool {
+	dialled, ok1 := netip.AddrFromSlice(c.Forward.DstIP)
+	answers, ok2 := netip.AddrFromSlice(c.Reverse.SrcIP)
+	proto, ok3 := protocols[c.Forward.Protocol]
+	if !ok1 || !ok2 || !ok3 {
 		return false
 	}
-	// After a connection is closed, a new one from the same port meets the
-	// current rules. Deleting the entry could end that new connection: the
-	// kernel often gives it the memory of the old entry, and so its ID.
-	closed := state == timeWait
+	conn := redirect.Connection{
+		Proto:   proto,
+		Dialled: netip.AddrPortFrom(dialled.Unmap(), c.Forward.DstPort),
+		Answers: netip.AddrPortFrom(answers.Unmap(), c.Reverse.SrcPort),
+	}
+	closed := false
+	if tcp, ok := c.ProtoInfo.(*netlink.ProtoInfoTCP); ok {
+		if tcp.State == timeWait {
+			// The connection is closed, and a new one from the same port meets the
+			// current rules. Deleting the entry could end that new connection: the
+			// kernel often gives it the memory of the old entry, and so its ID.
+			closed = true
+		}
+		conn.HalfOpen = tcp.State == synSent
+	}
 	// A flow also learns from closed connections which addresses are in use.
 	return slices.ContainsFunc(f.flows, func(flow redirect.Flow) bool { return flow.Selects(conn, f.host) }) && !closed
 }
@@ -76,7 +65,7 @@ func (r *Redirector) Cut(ctx context.Context, flows []redirect.Flow) error {
 	r.mu.Lock()
 	subnets := r.subnets
 	r.mu.Unlock()
-	h, err := netlink.NewHandle(unix.NETLINK_ROUTE)
+	h, err := netlink.NewHandle(unix.NETLINK_NETFILTER, unix.NETLINK_ROUTE)
 	if err != nil {
 		return fmt.Errorf("cut connections: open netlink: %w", err)
 	}
@@ -98,19 +87,19 @@ func (r *Redirector) Cut(ctx context.Context, flows []redirect.Flow) error {
 		Local:   func(a netip.Addr) bool { return a.IsLoopback() || local[a] },
 		Subnets: subnets,
 	}}
-	s, err := r.open(Timeout)
-	if err != nil {
-		return fmt.Errorf("cut connections: %w", err)
+	var errs []error
+	for _, f := range r.families {
+		errs = append(errs, deleteEntries(ctx, h, f, filter))
 	}
-	defer s.Close()
-	// Each dump walks the kernel's whole hash table, so there is one for both families.
-	families := uint8(unix.NFPROTO_UNSPEC)
-	if len(r.families) == 1 {
-		families = familyNumbers[r.families[0]]
-	}
+	return errors.Join(errs...)
+}
+
+// deleteEntries deletes the conntrack entries of a family that the filter selects.
+func deleteEntries(ctx context.Context, h *netlink.Handle, f family, filter flowFilter) (err error) {
+	number := map[family]netlink.InetFamily{ipv4: unix.AF_INET, ipv6: unix.AF_INET6}[f]
 	// A dump misses entries if the table changes meanwhile.
 	for attempt := 0; ; attempt++ {
-		err = s.deleteEntries(families, filter)
+		_, err = h.ConntrackDeleteFilters(netlink.ConntrackTable, number, filter)
 		if !errors.Is(err, netlink.ErrDumpInterrupted) || attempt == 4 || ctx.Err() != nil {
 			break
 		}
@@ -122,19 +111,4 @@ func (r *Redirector) Cut(ctx context.Context, flows []redirect.Flow) error {
 		return fmt.Errorf("cut connections: delete conntrack entries: %w", err)
 	}
 	return nil
-}
-
-// deleteEntries deletes the conntrack entries that the filter selects.
-func (s *socket) deleteEntries(families uint8, filter flowFilter) error {
-	entries, err := s.ask(getEntries, unix.NLM_F_DUMP, message{family: families})
-	var failed error // the last failure; the other entries are deleted all the same
-	for _, entry := range entries {
-		if !filter.selects(entry) {
-			continue
-		}
-		if _, err := s.ask(deleteEntry, unix.NLM_F_ACK, entry); err != nil && !errors.Is(err, unix.ENOENT) {
-			failed = err
-		}
-	}
-	return errors.Join(err, failed)
 }

@@ -4,8 +4,7 @@
 // nftables.
 //
 // It reads and writes its own tables, one for IPv4 and one for IPv6. Each write is one transaction
-// of nft(8), so that the rules are in force at all times. Audits read the tables through
-// netlink, and connections are cut through it.
+// of nft(8), so that the rules are in force at all times. Connections are cut through netlink.
 // Connections over IPv6 to ::1, and those to endpoints without an IPv6 address, are left to
 // package forward.
 //
@@ -28,7 +27,6 @@ import (
 	"net/netip"
 	"os/exec"
 	"regexp"
-	"slices"
 	"sync"
 	"time"
 
@@ -48,6 +46,7 @@ const (
 const (
 	errExists      command.Message = "File exists"
 	errUnsupported command.Message = "Operation not supported"
+	errNoTable     command.Message = "No such file or directory"
 )
 
 // Config of a Redirector.
@@ -63,14 +62,12 @@ type Redirector struct {
 	egress string
 	log    *slog.Logger
 	run    command.Runner
-	sent   func(kind int) // for tests: called before each request to netfilter
 
 	families  []family // that the kernel supports
 	lacksIPv6 error    // why ipv6 is not one of them although the host has IPv6
 
 	mu      sync.Mutex        // serialises calls of nft(8) and guards what follows
 	written map[family][]rule // by the last Apply; nil before the first one
-	applied *redirect.Rules   // by the last Apply; nil unless it succeeded
 	audited uint32            // the generation in which the tables were last found to hold written; 0: none
 	subnets []redirect.Subnet
 	strays  map[family][]string // empty chains of an earlier daemon's pools, for the next Apply to delete
@@ -121,61 +118,35 @@ func (r *Redirector) nft(ctx context.Context, stdin string, args ...string) (std
 	return r.run(ctx, command.Command{Argv: append([]string{"nft"}, args...), Stdin: stdin})
 }
 
-// Apply makes the tables hold exactly rules, in one transaction. If the rules have not changed, it
-// writes all tables again. A change skips the tables that it does not concern, if they are intact.
+// Apply makes the tables hold exactly rules, in one transaction. It writes them even if they have
+// not changed.
 func (r *Redirector) Apply(ctx context.Context, rules redirect.Rules) error {
 	if err := check(rules); err != nil {
 		return err
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	changed := r.applied != nil && !r.applied.Equal(rules)
-	r.applied = nil
 	want := make(map[family][]rule)
-	var outdated []family
+	text := ""
 	for _, f := range r.families {
-		if want[f] = plan(rules, r.egress, f); !changed || !r.current(f, want[f]) {
-			outdated = append(outdated, f)
-		}
+		want[f] = plan(rules, r.egress, f)
+		text += script(f, r.table, want[f]) + chainRemoval(f, r.table, append(virtualChains(r.written[f]), r.strays[f]...), want[f])
 	}
-	var err error
-	if len(outdated) > 0 {
-		_, err = r.nft(ctx, r.scripts(outdated, want), "-f", "-")
-	}
+	_, err := r.nft(ctx, text, "-f", "-")
 	if errors.Is(err, errExists) || errors.Is(err, errUnsupported) {
 		// A chain has another hook or priority than ours, by an older version or a
 		// manual change. (Which error it is depends on the kernel.) Recreate the
 		// table, still in one transaction; but a packet that is under way then may
 		// meet neither the old chains nor the new ones.
 		r.log.Warn("nft table has chains of another kind; recreating it", "table", r.table, "err", err)
-		_, err = r.nft(ctx, r.removal()+r.scripts(r.families, want), "-f", "-")
+		_, err = r.nft(ctx, r.removal()+text, "-f", "-")
 	}
 	if err != nil {
 		return fmt.Errorf("write nft table %s: %w", r.table, err)
 	}
-	r.written, r.applied, r.subnets, r.audited = want, &rules, rules.Subnets, 0
+	r.written, r.subnets, r.audited = want, rules.Subnets, 0
 	clear(r.strays)
 	return nil
-}
-
-// current reports whether the table of a family was given the rules, and still holds them.
-func (r *Redirector) current(f family, rules []rule) bool {
-	if len(r.strays[f]) > 0 || !slices.Equal(rules, r.written[f]) {
-		return false
-	}
-	l, err := r.list(f)
-	if err != nil {
-		r.log.Debug("cannot list nft table; writing it", "table", r.table, "err", err)
-	}
-	return err == nil && l.holds(rules)
-}
-
-// scripts returns the input of nft(8) that writes the tables of some families.
-func (r *Redirector) scripts(families []family, want map[family][]rule) (text string) {
-	for _, f := range families {
-		text += script(f, r.table, want[f]) + chainRemoval(f, r.table, append(virtualChains(r.written[f]), r.strays[f]...), want[f])
-	}
-	return text
 }
 
 // removal returns the input of nft(8) that deletes the tables of all families.
@@ -196,20 +167,23 @@ func (r *Redirector) Audit(ctx context.Context) (same bool, err error) {
 		return true, nil
 	}
 	// Read before the listing: what changes after this is seen by the next Audit.
-	gen, err := r.generation()
+	gen, err := generation()
 	if err != nil {
 		r.log.Debug("cannot tell whether nftables rules have changed", "err", err)
 	} else if gen == r.audited {
 		return true, nil
 	}
 	for _, f := range r.families {
-		l, err := uninterrupted(ctx, func() (listing, error) { return r.list(f) })
+		listing, err := r.nft(ctx, "", "-j", "list", "table", string(f), r.table)
+		if errors.Is(err, errNoTable) {
+			return false, nil
+		}
 		if err != nil {
 			return false, fmt.Errorf("list nft table %s: %w", r.table, err)
 		}
-		r.strays[f] = strayChains(l, r.written[f])
-		if !l.holds(r.written[f]) {
-			return false, nil
+		r.strays[f] = strayChains(listing, r.written[f])
+		if same, err = holds([]byte(listing), r.written[f]); !same {
+			return false, err
 		}
 	}
 	r.audited = gen
@@ -223,6 +197,6 @@ func (r *Redirector) Clear(ctx context.Context) error {
 	if _, err := r.nft(ctx, r.removal(), "-f", "-"); err != nil {
 		return fmt.Errorf("delete nft table %s: %w", r.table, err)
 	}
-	r.written, r.applied, r.subnets = nil, nil, nil
+	r.written, r.subnets = nil, nil
 	return nil
 }

@@ -4,6 +4,7 @@ package nft
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"flag"
 	"fmt"
@@ -160,7 +161,7 @@ func TestApplyFallsBackToANewTable(t *testing.T) {
 
 func TestFailedApplyIsNotWritten(t *testing.T) {
 	f := &fake{fail: func(command.Command) error { return refused("Error: no") }}
-	r := &Redirector{table: "satl_t", run: f.run, families: []family{ipv4}}
+	r := &Redirector{table: "satl_t", run: f.run}
 	err := r.Apply(t.Context(), redirect.Rules{})
 	if err == nil || !strings.Contains(err.Error(), "nft -f -: exit status 1: Error: no") {
 		t.Errorf("%v", err)
@@ -205,43 +206,60 @@ func TestNew(t *testing.T) {
 // holds sees each difference in a listing.
 func TestHolds(t *testing.T) {
 	written := plan(redirect.Rules{Subnets: []redirect.Subnet{front}, Pools: []redirect.Pool{{Port: redirect.Port{Proto: "tcp", Published: 80}, Endpoints: ports("10.88.0.2:80")}, {Port: redirect.Port{Proto: "tcp", Published: 81}}}}, "", ipv4)
-	render := func(rules []rule, chains []baseChain) (l listing) {
+	render := func(rules []rule, chains []baseChain) []byte {
+		var objects []map[string]any
 		for _, c := range chains {
-			l.chains = append(l.chains, listedChain{baseChain: c})
+			objects = append(objects, map[string]any{"chain": map[string]any{"name": c.name, "type": c.kind, "hook": c.hook, "prio": c.priority, "policy": "accept"}})
 		}
 		for _, r := range rules {
-			l.rules = append(l.rules, listedRule{r.chain, r.comment()})
+			objects = append(objects, map[string]any{"rule": map[string]any{"chain": r.chain, "comment": r.comment(), "expr": r.text}})
 		}
-		return l
+		text, err := json.Marshal(map[string]any{"nftables": objects})
+		if err != nil {
+			t.Fatal(err)
+		}
+		return text
 	}
-	if !render(written, baseChains).holds(written) {
-		t.Fatal("what was written does not pass")
+	if same, err := holds(render(written, baseChains), written); !same || err != nil {
+		t.Fatalf("%t, %v", same, err)
 	}
 	for i := range written {
 		without := append(append([]rule{}, written[:i]...), written[i+1:]...)
-		if render(without, baseChains).holds(written) {
+		if same, _ := holds(render(without, baseChains), written); same {
 			t.Errorf("%v is missing, but the listing passes", written[i])
 		}
 		changed := append([]rule{}, written...)
 		changed[i].text += " "
-		if render(changed, baseChains).holds(written) {
+		if same, _ := holds(render(changed, baseChains), written); same {
 			t.Errorf("%v is changed", written[i])
 		}
 		twice := append(append([]rule{}, written...), written[i])
-		if render(twice, baseChains).holds(written) {
+		if same, _ := holds(render(twice, baseChains), written); same {
 			t.Errorf("%v is there twice, but the listing passes", written[i])
 		}
 	}
 	for i := range baseChains {
 		without := append(append([]baseChain{}, baseChains[:i]...), baseChains[i+1:]...)
-		if render(written, without).holds(written) {
+		if same, _ := holds(render(written, without), written); same {
 			t.Errorf("chain %v is missing, but the listing passes", baseChains[i])
 		}
 	}
 	extra := append(append([]rule{}, written...), rule{"foreign", "drop"})
-	if render(extra, baseChains).holds(written) {
+	if same, _ := holds(render(extra, baseChains), written); same {
 		t.Error("rules in an unknown chain are not noticed")
 	}
+	if _, err := holds([]byte("{"), written); err == nil {
+		t.Error("a truncated listing is accepted")
+	}
+}
+
+func FuzzHolds(f *testing.F) {
+	f.Add(`{"nftables":[{"metainfo":{}},{"chain":{"name":"a"}},{"rule":{"chain":"b","comment":"c"}}]}`)
+	f.Fuzz(func(t *testing.T, text string) {
+		if same, _ := holds([]byte(text), plan(redirect.Rules{Subnets: []redirect.Subnet{front}}, "", ipv4)); same {
+			t.Error("accepted")
+		}
+	})
 }
 
 func manyRules(n int) redirect.Rules {

@@ -114,17 +114,14 @@ func virtualChains(rules []rule) (names []string) {
 	return slices.Compact(names)
 }
 
-var virtualChain = regexp.MustCompile(`^` + virtualPrefix + `[0-9a-f]{16}$`)
+var virtualChain = regexp.MustCompile(virtualPrefix + `[0-9a-f]{16}`)
 
 // strayChains returns the chains of pools that a listing has, and the rules do not.
-func strayChains(l listing, rules []rule) (names []string) {
+func strayChains(listing string, rules []rule) []string {
 	keep := virtualChains(rules)
-	for _, c := range l.chains {
-		if virtualChain.MatchString(c.name) && !slices.Contains(keep, c.name) {
-			names = append(names, c.name)
-		}
-	}
-	return names
+	found := slices.DeleteFunc(virtualChain.FindAllString(listing, -1), func(chain string) bool { return slices.Contains(keep, chain) })
+	slices.Sort(found)
+	return slices.Compact(found)
 }
 
 // chainRemoval returns the input of nft(8) that deletes the chains of pools that the rules no longer

@@ -4,6 +4,7 @@ package nft
 
 import (
 	"context"
+	"encoding/json"
 	"fmt"
 	"os"
 	"slices"
@@ -34,8 +35,8 @@ func (r *Redirector) Warnings(ctx context.Context, bridges []string) []string {
 
 // warnings returns the Warnings for one address family.
 func (r *Redirector) warnings(ctx context.Context, f family, bridges []string) []string {
-	chains, err := uninterrupted(ctx, func() ([]listedChain, error) { return r.chains(f, "filter") })
-	dropped := err == nil && slices.ContainsFunc(chains, func(c listedChain) bool { return c.name == "FORWARD" && c.hook == "forward" && c.drops })
+	text, err := r.nft(ctx, "", "-j", "list", "chain", string(f), "filter", "FORWARD")
+	dropped := err == nil && forwardDrops([]byte(text))
 	where := string(f) + "tables" // iptables or ip6tables
 	if !dropped && f.legacyDrops(ctx) {
 		dropped, where = true, where+"-legacy"
@@ -62,7 +63,21 @@ func (r *Redirector) warnings(ctx context.Context, f family, bridges []string) [
 	return out
 }
 
-// legacyDrops reports whether FORWARD has the policy drop in the older iptables, which nftables does not show.
+// forwardDrops reports whether a listing has a forward chain with the policy drop.
+func forwardDrops(text []byte) bool {
+	var l listing
+	if json.Unmarshal(text, &l) != nil {
+		return false
+	}
+	for _, o := range l.Nftables {
+		if o.Chain != nil && o.Chain.Hook == "forward" && o.Chain.Policy == "drop" {
+			return true
+		}
+	}
+	return false
+}
+
+// legacyDrops does the same for the older iptables, whose rules nft(8) does not show.
 // It runs iptables-legacy only if the host uses it.
 func (f family) legacyDrops(ctx context.Context) bool {
 	names, err := os.ReadFile("/proc/net/" + string(f) + "_tables_names")
