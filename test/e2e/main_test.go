@@ -45,7 +45,7 @@ func testMain(m *testing.M) int {
 		fmt.Fprintln(os.Stderr, err)
 		return 1
 	}
-	testutil.SetParallel(6)
+	testutil.SetParallel(5)
 	return onMachine(m.Run)
 }
 

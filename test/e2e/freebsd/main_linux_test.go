@@ -17,7 +17,7 @@ import (
 )
 
 func TestMain(m *testing.M) {
-	testutil.SetParallel(3)
+	testutil.SetParallel(2)
 	os.Exit(nettest.Run(func() int { return runInMemory(m) }))
 }
 
