@@ -11,7 +11,7 @@ package main
 
 import (
 	"archive/tar"
-	"bytes"
+	"compress/gzip"
 	"encoding/json"
 	"errors"
 	"flag"
@@ -28,9 +28,7 @@ import (
 	v1 "github.com/google/go-containerregistry/pkg/v1"
 	"github.com/google/go-containerregistry/pkg/v1/empty"
 	"github.com/google/go-containerregistry/pkg/v1/mutate"
-	"github.com/google/go-containerregistry/pkg/v1/static"
 	"github.com/google/go-containerregistry/pkg/v1/tarball"
-	"github.com/google/go-containerregistry/pkg/v1/types"
 )
 
 func main() {
@@ -92,7 +90,23 @@ func run(root, tag, out, platform string, c v1.Config) error {
 		}
 		runsOn = &found
 	}
-	layer, err := layerOf(root)
+	archive := root
+	if info, err := os.Stat(root); err != nil {
+		return err
+	} else if info.IsDir() {
+		layerFile, err := os.CreateTemp(filepath.Dir(out), ".mkimage-layer-")
+		if err != nil {
+			return err
+		}
+		defer os.Remove(layerFile.Name())
+		defer layerFile.Close()
+		if err := writeLayer(root, layerFile); err != nil {
+			return err
+		}
+		archive = layerFile.Name()
+	}
+	// Compressing would take longer than all other steps.
+	layer, err := tarball.LayerFromFile(archive, tarball.WithCompressionLevel(gzip.NoCompression))
 	if err != nil {
 		return err
 	}
@@ -111,23 +125,6 @@ func run(root, tag, out, platform string, c v1.Config) error {
 		return err
 	}
 	return os.Rename(part, out)
-}
-
-// layerOf returns the layer of a directory or an archive. That of a directory is not compressed,
-// as in the archives of `docker save`: compressing takes longer than all other steps.
-func layerOf(root string) (v1.Layer, error) {
-	info, err := os.Stat(root)
-	if err != nil {
-		return nil, err
-	}
-	if !info.IsDir() {
-		return tarball.LayerFromFile(root)
-	}
-	var archive bytes.Buffer
-	if err := writeLayer(root, &archive); err != nil {
-		return nil, err
-	}
-	return static.NewLayer(archive.Bytes(), types.DockerUncompressedLayer), nil
 }
 
 // writeLayer archives everything below root, sorted by name.
