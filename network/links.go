@@ -56,7 +56,6 @@ type links interface {
 	// vacate disconnects the link of a container that has ended, if detach would take long.
 	// Unless ended is set, it finds out whether the container has.
 	vacate(ctx context.Context, containerID string, w wire, ended bool) (vacated bool, err error)
-	close() error
 }
 
 // wire is an attachment with what is needed to create its link.

@@ -40,8 +40,6 @@ func newIfconfigLinks(m mark, j journal, run command.Runner, set framer) *ifconf
 	}
 }
 
-func (l *ifconfigLinks) close() error { return nil }
-
 // boot returns the kernel's boot ID or, before FreeBSD 13, the boot time, which
 // changes when the clock is set.
 func (l *ifconfigLinks) boot(ctx context.Context) (string, error) {

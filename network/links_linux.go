@@ -31,8 +31,10 @@ import (
 // recognise the link.
 type netlinkLinks struct {
 	mark mark
-	dir  string          // holds the namespaces' names
-	host *netlink.Handle // of the namespace in which the daemon started
+	dir  string // holds the namespaces' names
+	// host is the namespace in which the daemon started. Only the garbage collector closes it: work that a
+	// stopping daemon abandons may still use it, and closing a handle in use is a data race.
+	host *netlink.Handle
 
 	creating sync.Mutex // see Underlay
 }
@@ -44,8 +46,6 @@ func newNetlinkLinks(m mark, netnsDir string) (links, error) {
 	}
 	return &netlinkLinks{mark: m, dir: netnsDir, host: h}, nil
 }
-
-func (l *netlinkLinks) close() error { l.host.Close(); return nil }
 
 func (l *netlinkLinks) prepare(context.Context) error {
 	return setSysctl("net/ipv4/ip_forward", "1")

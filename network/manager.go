@@ -80,11 +80,6 @@ func Open(ctx context.Context, cfg Config) (_ *Manager, err error) {
 			return nil, fmt.Errorf("open networks: %w", err)
 		}
 	}
-	defer func() {
-		if err != nil {
-			err = errors.Join(err, m.links.close())
-		}
-	}()
 	boot, err := m.links.boot(ctx)
 	if err != nil {
 		return nil, fmt.Errorf("open networks: identify this boot: %w", err)
@@ -176,10 +171,10 @@ func (m *Manager) Uplinks(ctx context.Context) ([]string, error) {
 	return l.uplinks(ctx)
 }
 
-// Close releases the system's handles. All networks stay in place.
+// Close ends the Manager's background work. All networks stay in place.
 func (m *Manager) Close() error {
 	m.stop()
-	return m.links.close()
+	return nil
 }
 
 // Destroy removes all interfaces, namespaces and leases of this state

@@ -44,7 +44,6 @@ func newFakeLinks() *fakeLinks {
 func (f *fakeLinks) boot(context.Context) (string, error)         { return "boot", nil }
 func (f *fakeLinks) warnings(context.Context, []Network) []string { return nil }
 func (f *fakeLinks) prepare(context.Context) error                { return nil }
-func (f *fakeLinks) close() error                                 { return nil }
 func (f *fakeLinks) used(context.Context) ([]usedPrefix, error)   { return f.hostUses, nil }
 func (f *fakeLinks) owned(context.Context) (out []ownedLink, err error) {
 	for name, n := range f.bridges {
