@@ -74,16 +74,17 @@ test-race: setup-race
 	CGO_ENABLED=1 $(GO) test -race -vet=off -count=1 -timeout 30m $(PACKAGES)
 
 # The end-to-end tests with a daemon that is built with -race. Its reports go to bin/race/report.PID, and
-# do not stop it. It is too slow and too large for some of the tests, so it fails only on a report, or if no test passed.
+# do not stop it. They fail the target, except for accesses in KNOWN_RACES, which are inside SwarmKit and BuildKit.
+KNOWN_RACES = agent...taskManager..run|builder...withResolveCache..ResolveImageConfig|linter...Linter..Run
 RACE = $(abspath $(BIN))/race
 test-race-e2e: setup-race
 	rm -rf $(RACE)
 	$(GO) build -o $(RACE)/ ./cmd/satl ./cmd/satl-init ./test/e2e/testapp
 	CGO_ENABLED=1 $(GO) build -race -o $(RACE)/ ./cmd/satld
 	SATL_E2E_BIN=$(RACE) GORACE='log_path=$(RACE)/report exitcode=0 atexit_sleep_ms=0' \
-		$(GO) test -v -count=1 -timeout 90m -parallel 4 -run '$(RUN)' -skip '^TestLimits' ./test/e2e >$(RACE)/tests.log || grep -e '^--- FAIL' $(RACE)/tests.log
-	grep -c -e '^--- PASS' $(RACE)/tests.log
-	! ls $(RACE)/report.* 2>/dev/null
+		$(GO) test -count=1 -timeout 90m -parallel 4 -run '$(RUN)' -skip '^TestLimits' ./test/e2e
+	find $(RACE) -name 'report.*' -exec awk -v RS='=+\n' \
+		'/DATA RACE/ && !/[Ww]rite at [^\n]*\n[^\n]*($(KNOWN_RACES))\(\)/ { print; found = 1 } END { exit found }' {} +
 
 FUZZTIME ?= 30s
 fuzz: setup
