@@ -50,9 +50,6 @@ type Manager struct {
 	file  *stateFile
 }
 
-// Revision returns a number that grows with each change of this node's networks and leases.
-func (m *Manager) Revision() uint64 { return m.file.changes.Load() }
-
 // Open creates the node's own network, restores the others, and returns their
 // Manager. It returns ErrConflict if the bridge's name is taken, or if the pool
 // overlaps with prefixes that the host uses, such as another daemon's networks.

@@ -24,7 +24,6 @@ type stateFile struct {
 	path     string
 	changing sync.Mutex            // held from a change until it is written
 	state    atomic.Pointer[state] // replaced by each change, never modified
-	changes  atomic.Uint64         // counts the replacements
 }
 
 // load reads the state that was recorded since boot. If the file is damaged, it
@@ -92,10 +91,8 @@ func (f *stateFile) change(edit func(*state) error) error {
 		return err
 	}
 	f.state.Store(changed)
-	f.changes.Add(1)
 	if err := f.write(changed); err != nil {
 		f.state.Store(old)
-		f.changes.Add(1)
 		return fmt.Errorf("write leases: %w", err)
 	}
 	return nil

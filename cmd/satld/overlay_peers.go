@@ -6,9 +6,7 @@ import (
 	"context"
 	"errors"
 	"log/slog"
-	"maps"
 	"net/netip"
-	"slices"
 	"sync"
 	"time"
 
@@ -30,13 +28,9 @@ type setPeers func(ctx context.Context, local netip.Addr, peers map[string][]net
 type overlayPeers struct {
 	set          setPeers
 	setEncrypted setPeers
-	revision     func() uint64           // network.Manager.Revision
 	timeout      command.AdaptiveTimeout // for both
 	log          *slog.Logger
 	updated      chan struct{} // has one element while an update is to be applied
-
-	configuring sync.Mutex // held by configure, so that older peers never follow newer ones
-	done        *applied   // by the last call of set; nil unless it succeeded
 
 	mu    sync.Mutex
 	hosts reached // through the nodes' own addresses
@@ -49,19 +43,9 @@ type reached struct {
 	peers map[string][]network.Peer // by network ID; nil before the first update
 }
 
-// applied is what the tunnels of unencrypted networks were configured from.
-type applied struct {
-	reached
-	revision uint64
-}
-
-func (a applied) equal(b applied) bool {
-	return a.revision == b.revision && a.local == b.local && maps.EqualFunc(a.peers, b.peers, slices.Equal)
-}
-
-func newOverlayPeers(set, setEncrypted setPeers, revision func() uint64, log *slog.Logger) *overlayPeers {
+func newOverlayPeers(set, setEncrypted setPeers, log *slog.Logger) *overlayPeers {
 	return &overlayPeers{
-		set: set, setEncrypted: setEncrypted, revision: revision, log: log, updated: make(chan struct{}, 1),
+		set: set, setEncrypted: setEncrypted, log: log, updated: make(chan struct{}, 1),
 		timeout: command.AdaptiveTimeout{Min: repairInterval, Max: maxPeerUpdate},
 	}
 }
@@ -95,29 +79,16 @@ func (o *overlayPeers) update(r peers.Reach) {
 	loop.Nudge(o.updated)
 }
 
-// apply configures the tunnels according to the last update, and so repairs them.
-func (o *overlayPeers) apply(ctx context.Context) error { return o.configure(ctx, true) }
-
-// configure is like apply. Without repair it leaves the unencrypted networks alone if neither they nor
-// their peers have changed: most updates follow a poll that has found nothing new. The tunnels of
-// encrypted networks also depend on the underlay.
-func (o *overlayPeers) configure(ctx context.Context, repair bool) error {
-	o.configuring.Lock()
-	defer o.configuring.Unlock()
+// apply configures the tunnels according to the last update.
+func (o *overlayPeers) apply(ctx context.Context) error {
 	o.mu.Lock()
-	hosts, inner := applied{o.hosts, o.revision()}, o.inner
+	hosts, inner := o.hosts, o.inner
 	o.mu.Unlock()
 	if hosts.peers == nil {
 		return nil
 	}
-	return o.timeout.Do(ctx, func(ctx context.Context) (err error) {
-		if repair || o.done == nil || !o.done.equal(hosts) {
-			o.done = nil
-			if err = o.set(ctx, hosts.local, hosts.peers); err == nil {
-				o.done = &hosts
-			}
-		}
-		return errors.Join(err, o.setEncrypted(ctx, inner.local, inner.peers))
+	return o.timeout.Do(ctx, func(ctx context.Context) error {
+		return errors.Join(o.set(ctx, hosts.local, hosts.peers), o.setEncrypted(ctx, inner.local, inner.peers))
 	})
 }
 
@@ -129,7 +100,7 @@ func (o *overlayPeers) run(ctx context.Context) error {
 			return ctx.Err()
 		case <-o.updated:
 		}
-		if err := o.configure(ctx, false); err != nil && ctx.Err() == nil {
+		if err := o.apply(ctx); err != nil && ctx.Err() == nil {
 			o.log.Warn("cannot update overlay tunnels, retrying", "err", err)
 		}
 	}
