@@ -31,7 +31,7 @@ func needRuntime(t testing.TB) {
 		t.Skip("SKIPPED: /bin/busybox (Debian's busybox-static) is not installed")
 	}
 	if builtInit == "" {
-		dir, err := testutil.Build("", "satld/cmd/satl-init")
+		dir, err := testutil.Build("satld/cmd/satl-init")
 		if err != nil {
 			t.Fatal(err)
 		}

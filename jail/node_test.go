@@ -25,7 +25,7 @@ import (
 )
 
 // onJails is set if containers are jails, real or fake.
-const onJails = platform.OS == "freebsd"
+var onJails = platform.OS == "freebsd"
 
 // patience is how long tests wait for something that must happen. FreeBSD may run in an
 // emulator.

@@ -8,9 +8,12 @@ import (
 	"os"
 	"testing"
 
+	"satld/internal/platform"
 	"satld/test/fakefreebsd"
 	"satld/test/fakefreebsd/world"
 )
+
+func init() { platform.OS, onJails = "freebsd", true }
 
 func fillRoot(t testing.TB, root string) { fillBusybox(t, root) }
 

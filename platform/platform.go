@@ -7,8 +7,8 @@ package platform
 
 import "satld/internal/platform"
 
-// OS is platform.OS.
-const OS = platform.OS
+// OS is platform.Native.
+const OS = platform.Native
 
 // Boot is platform.BootID.
 func Boot() string { return platform.BootID() }

@@ -2,6 +2,5 @@
 
 package platform
 
-// OS is the system whose tools the program runs: ocijail, pfctl and ifconfig, or runc and
-// nft.
-const OS = "freebsd"
+// Native is the system that the program is built for.
+const Native = "freebsd"

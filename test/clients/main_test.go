@@ -127,7 +127,7 @@ func build(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	standin, err := testutil.Build("", "satld/test/clients/standin")
+	standin, err := testutil.Build("satld/test/clients/standin")
 	if err != nil {
 		return err
 	}

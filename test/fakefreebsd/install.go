@@ -100,7 +100,7 @@ func Install(t testing.TB) *Fake {
 }
 
 // toolDir returns the directory of the program that fakes all tools.
-var toolDir = sync.OnceValues(func() (string, error) { return testutil.Build("", "satld/test/fakefreebsd/tool") })
+var toolDir = sync.OnceValues(func() (string, error) { return testutil.Build("satld/test/fakefreebsd/tool") })
 
 // remove deletes everything the host created on this machine. It fails the test
 // if that is not possible, or if Wrongs is not empty.

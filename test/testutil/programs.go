@@ -13,14 +13,21 @@ import (
 	"syscall"
 )
 
-// Build builds main packages with a build tag, which may be "", and returns their directory. All
-// test processes of a tree share it, so a program is linked again only after a change.
-func Build(tag string, packages ...string) (dir string, err error) {
+// Build builds main packages and returns their directory. All test processes of a tree share it, so
+// a program is linked again only after a change.
+func Build(packages ...string) (dir string, err error) { return build("", "", packages) }
+
+// BuildForFake is like Build, for programs that run their FreeBSD code with test/fakefreebsd.
+func BuildForFake(packages ...string) (dir string, err error) {
+	return build("fakefreebsd", "-X satld/internal/platform.OS=freebsd", packages)
+}
+
+func build(subdir, ldflags string, packages []string) (dir string, err error) {
 	mod, err := exec.Command("go", "env", "GOMOD").Output()
 	if err != nil {
 		return "", fmt.Errorf("find the module: %w", err)
 	}
-	dir = filepath.Join(filepath.Dir(strings.TrimSpace(string(mod))), "bin", "programs", tag)
+	dir = filepath.Join(filepath.Dir(strings.TrimSpace(string(mod))), "bin", "programs", subdir)
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return "", err
 	}
@@ -32,7 +39,7 @@ func Build(tag string, packages ...string) (dir string, err error) {
 	if err := syscall.Flock(int(lock.Fd()), syscall.LOCK_EX); err != nil {
 		return "", fmt.Errorf("lock %s: %w", dir, err)
 	}
-	cmd := exec.Command("go", append([]string{"build", "-buildvcs=false", "-ldflags=-s -w", "-tags=" + tag, "-o", dir + "/"}, packages...)...)
+	cmd := exec.Command("go", append([]string{"build", "-buildvcs=false", "-ldflags=-s -w " + ldflags, "-o", dir + "/"}, packages...)...)
 	cmd.Env = append(os.Environ(), "CGO_ENABLED=0")
 	if out, err := cmd.CombinedOutput(); err != nil {
 		return "", fmt.Errorf("build %s: %w\n%s", packages, err, out)
@@ -48,7 +55,7 @@ func Programs() (dir string, err error) {
 	if dir := os.Getenv(ProgramsEnv); dir != "" {
 		return dir, nil
 	}
-	return Build("", "satld/cmd/satld", "satld/cmd/satl", "satld/cmd/satl-init", "satld/test/e2e/testapp")
+	return Build("satld/cmd/satld", "satld/cmd/satl", "satld/cmd/satl-init", "satld/test/e2e/testapp")
 }
 
 // SetParallel changes the default of -parallel, for tests that mostly wait. TestMain calls it

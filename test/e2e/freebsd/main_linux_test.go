@@ -58,5 +58,5 @@ func requireTools(t *testing.T) {
 
 // programs returns the directory of satld and the test server.
 var programs = sync.OnceValues(func() (string, error) {
-	return testutil.Build("fakefreebsd", "satld/cmd/satld", "satld/test/e2e/testapp")
+	return testutil.BuildForFake("satld/cmd/satld", "satld/test/e2e/testapp")
 })
