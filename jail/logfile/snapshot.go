@@ -38,11 +38,24 @@ func TakeSnapshot(dir string) (*Snapshot, error) {
 				return nil, err
 			}
 		}
-		if len(nums) == 0 || !s.last(nums[len(nums)-1]-1) {
+		if len(nums) == 0 || !s.overtaken(nums[len(nums)-1]) {
 			return s, nil
 		}
-		s.Close() // the log has rotated so fast that all listed segments are gone
+		s.Close()
 	}
+}
+
+// overtaken reports whether the log has rotated so fast that even the newest listed segment was removed
+// before it was open. The writer removes the streams of a segment before its index.
+func (s *Snapshot) overtaken(newest int) bool {
+	if s.last(newest - 1) {
+		return true
+	}
+	if s.end == 0 || s.segs[len(s.segs)-1].raw != [3]*os.File{} {
+		return false
+	}
+	nums, err := segments(s.dir)
+	return err == nil && len(nums) > 0 && nums[len(nums)-1] > newest
 }
 
 // add opens a segment, if it still exists. It reads the size of the index before it opens the

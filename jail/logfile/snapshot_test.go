@@ -5,6 +5,7 @@ package logfile
 import (
 	"errors"
 	"io"
+	"os"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -28,6 +29,27 @@ func readBounded(t *testing.T, r *Reader, limit int) string {
 	}
 	t.Fatalf("more than %d bytes: the reader continues after the snapshot", limit)
 	return ""
+}
+
+// The writer may remove the newest listed segment while the snapshot opens it.
+func TestSnapshotOfRemovedSegment(t *testing.T) {
+	dir := t.TempDir()
+	w, err := NewWriter(dir, 1<<20, 2)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer w.Close()
+	s := &Snapshot{dir: dir}
+	defer s.Close()
+	if err := errors.Join(w.Write(Stdout, []byte("a\n")), os.Remove(streamPath(dir, 1, Stdout)), s.add(1)); err != nil {
+		t.Fatal(err)
+	}
+	if s.overtaken(1) {
+		t.Error("a log that lost its last stream would be opened again forever")
+	}
+	if err := w.rotate(); err != nil || !s.overtaken(1) {
+		t.Errorf("the snapshot has no output, although a later segment exists: %v", err)
+	}
 }
 
 // A snapshot of a log that is written and rotated all the time ends, and is the same
