@@ -63,7 +63,7 @@ func (r *Redirector) Cut(ctx context.Context, flows []redirect.Flow) error {
 		return nil
 	}
 	r.mu.Lock()
-	subnets := r.subnets
+	subnets, routed6 := r.subnets, r.routed6
 	r.mu.Unlock()
 	h, err := netlink.NewHandle(unix.NETLINK_NETFILTER, unix.NETLINK_ROUTE)
 	if err != nil {
@@ -89,7 +89,9 @@ func (r *Redirector) Cut(ctx context.Context, flows []redirect.Flow) error {
 	}}
 	var errs []error
 	for _, f := range r.families {
-		errs = append(errs, deleteEntries(ctx, h, f, filter))
+		if f == ipv4 || routed6 { // for each family the kernel walks its whole table
+			errs = append(errs, deleteEntries(ctx, h, f, filter))
+		}
 	}
 	return errors.Join(errs...)
 }

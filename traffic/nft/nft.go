@@ -27,6 +27,7 @@ import (
 	"net/netip"
 	"os/exec"
 	"regexp"
+	"slices"
 	"sync"
 	"time"
 
@@ -70,6 +71,7 @@ type Redirector struct {
 	written map[family][]rule // by the last Apply; nil before the first one
 	audited uint32            // the generation in which the tables were last found to hold written; 0: none
 	subnets []redirect.Subnet
+	routed6 bool                // an Apply had an IPv6 subnet; stays set for the connections that it leaves
 	strays  map[family][]string // empty chains of an earlier daemon's pools, for the next Apply to delete
 }
 
@@ -145,6 +147,7 @@ func (r *Redirector) Apply(ctx context.Context, rules redirect.Rules) error {
 		return fmt.Errorf("write nft table %s: %w", r.table, err)
 	}
 	r.written, r.subnets, r.audited = want, rules.Subnets, 0
+	r.routed6 = r.routed6 || slices.ContainsFunc(rules.Subnets, func(s redirect.Subnet) bool { return s.Prefix.Addr().Is6() })
 	clear(r.strays)
 	return nil
 }
