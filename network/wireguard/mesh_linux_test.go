@@ -274,6 +274,7 @@ func TestNothingIsLost(t *testing.T) {
 		t.Errorf("keys %v instead of %v", got, keys)
 	}
 
+	during := a.stream(t, port(b))
 	l.change(func(cl *Cluster) {
 		cl.Nodes = slices.DeleteFunc(cl.Nodes, func(n Node) bool { return n.ID == c.id })
 		delete(l.nodes, c.id) // it does not learn that it was removed
@@ -282,7 +283,7 @@ func TestNothingIsLost(t *testing.T) {
 	if a.ask(t, port(c)) {
 		t.Error("after the removal of a node, the others reach it")
 	}
-	await(t, "the others reach each other", func() bool { return a.ask(t, port(b)) })
+	during.lossless(t)
 
 	l.change(func(cl *Cluster) { *cl = Cluster{} })
 	await(t, "nothing is left without encrypted networks", func() bool { return !a.underlay.Exists() && !b.underlay.Exists() })
