@@ -3,6 +3,7 @@
 package testutil
 
 import (
+	"cmp"
 	"os"
 	"testing"
 )
@@ -11,7 +12,7 @@ import (
 // test the disk. On a busy disk, a manager that syncs its writes loses the leadership.
 func MemDir(t testing.TB) string {
 	t.Helper()
-	dir, err := os.MkdirTemp("/dev/shm", "satl-test-")
+	dir, err := os.MkdirTemp(cmp.Or(os.Getenv("SATL_TEST_MEMORY"), "/dev/shm"), "satl-test-")
 	if err != nil {
 		return t.TempDir()
 	}
