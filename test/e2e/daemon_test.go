@@ -136,15 +136,19 @@ var onStartThread = func() chan<- func() {
 	return todo
 }()
 
+// inNamespace returns the arguments that run a command in the daemon's network. `ip netns exec` would
+// also create a mount namespace, and a restarted daemon would not see the mounts of its containers.
+func (d *daemon) inNamespace(argv ...string) []string {
+	if d.netns == "" {
+		return argv
+	}
+	return append([]string{"nsenter", "--net=" + netnsDir + d.netns, "--"}, argv...)
+}
+
 // start runs the daemon and waits until it answers.
 func (d *daemon) start() {
 	d.t.Helper()
-	argv := append([]string{d.program()}, d.flags()...)
-	if d.netns != "" {
-		// `ip netns exec` would also create a mount namespace, and a restarted
-		// daemon would not see the mounts of its containers.
-		argv = append([]string{"nsenter", "--net=" + netnsDir + d.netns, "--"}, argv...)
-	}
+	argv := append(d.inNamespace(d.program()), d.flags()...)
 	if d.cgroup != "" {
 		argv = append([]string{"sh", "-c", `echo $$ >"$0"/cgroup.procs && exec "$@"`, d.cgroup}, argv...)
 	}
@@ -214,10 +218,7 @@ func (d *daemon) destroy() {
 	if d.t.Failed() {
 		d.t.Log(d.logTail())
 	}
-	argv := append([]string{d.program(), "cleanup"}, d.flags()...)
-	if d.netns != "" {
-		argv = append([]string{"nsenter", "--net=" + netnsDir + d.netns, "--"}, argv...)
-	}
+	argv := append(d.inNamespace(d.program(), "cleanup"), d.flags()...)
 	for start := time.Now(); ; {
 		out, err := exec.Command(argv[0], argv[1:]...).CombinedOutput()
 		if err == nil {
@@ -269,7 +270,8 @@ func (d *daemon) leftovers() []string {
 			}
 		}
 	}
-	if out, err := exec.Command("nft", "list", "ruleset").Output(); err == nil && strings.Contains(string(out), d.subnet+".") {
+	argv := d.inNamespace("nft", "list", "ruleset")
+	if out, err := exec.Command(argv[0], argv[1:]...).Output(); err == nil && strings.Contains(string(out), d.subnet+".") {
 		left = append(left, "nft rules of "+d.subnet)
 	}
 	return left

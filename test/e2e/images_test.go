@@ -13,12 +13,15 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"time"
 
 	"github.com/google/go-containerregistry/pkg/name"
 	v1 "github.com/google/go-containerregistry/pkg/v1"
 	"github.com/google/go-containerregistry/pkg/v1/empty"
 	"github.com/google/go-containerregistry/pkg/v1/mutate"
 	"github.com/google/go-containerregistry/pkg/v1/tarball"
+
+	"satld/test/testutil"
 )
 
 // appImage returns the path of an archive with app:1 and app:2, which contain
@@ -114,10 +117,27 @@ func tag(s string) name.Tag {
 func loaded(t *testing.T, extra ...string) *daemon {
 	t.Helper()
 	d := newDaemon(t, extra...)
+	d.loadApp()
+	return d
+}
+
+// loadApp loads app:1 and app:2. Almost every test does, so it saves the start of a CLI.
+func (d *daemon) loadApp() {
+	d.t.Helper()
 	archive, err := appImage()
 	if err != nil {
-		t.Fatal(err)
+		d.t.Fatal(err)
 	}
-	d.docker("load", "-q", "-i", archive)
-	return d
+	f, err := os.Open(filepath.Clean(archive))
+	if err != nil {
+		d.t.Fatal(err)
+	}
+	resp, err := unixClient(d.sock, testutil.Scaled(time.Minute)).Post("http://satl/images/load?quiet=1", "application/x-tar", f) // closes f
+	if err != nil {
+		d.t.Fatal(err)
+	}
+	defer resp.Body.Close()
+	if out, err := io.ReadAll(resp.Body); err != nil || !bytes.Contains(out, []byte("Loaded image: app:2")) {
+		d.t.Fatalf("load the test images: %s: %s, %v", resp.Status, out, err)
+	}
 }

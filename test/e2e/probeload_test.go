@@ -23,6 +23,9 @@ import (
 func TestGiantProbeOutput(t *testing.T) {
 	t.Parallel()
 	d := loaded(t)
+	d.term()
+	d.env = append(d.env, "GOGC=100") // as in production; scripts/test raises it
+	d.start()
 	ctl := controlDir(t)
 	d.create("web", shell("[ -e /ctl/flood ] || exit 0; yes 2>/dev/null | head -c 300000000; exit 1", timing(time.Second, 3*time.Minute, 1000)), bindControl(ctl))
 	d.awaitHealth(20*time.Second, "web", "healthy")

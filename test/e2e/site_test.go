@@ -51,14 +51,11 @@ func newSite(t *testing.T, n int, extra ...string) *site {
 // addNode starts another node.
 func (s *site) addNode(extra ...string) *daemon {
 	s.t.Helper()
-	archive, err := appImage()
-	if err != nil {
-		s.t.Fatal(err)
-	}
 	i := len(s.nodes)
 	s.plug(s.nodeNS(i), s.addr(i))
 	d := &daemon{t: s.t, n: int(daemons.Add(1)), network: "satl0", subnet: "10.88", netns: s.nodeNS(i), programs: s.programs, extra: append([]string{
 		"--listen-addr", "0.0.0.0:2377"}, extra...)}
+	var err error
 	if d.dir, err = os.MkdirTemp(nodesDir, "satl-e2e-"); err != nil {
 		s.t.Fatal(err)
 	}
@@ -68,7 +65,7 @@ func (s *site) addNode(extra ...string) *daemon {
 	}
 	s.t.Cleanup(d.destroy)
 	d.start()
-	d.docker("load", "-q", "-i", archive)
+	d.loadApp()
 	s.nodes = append(s.nodes, d)
 	return d
 }
@@ -83,8 +80,7 @@ func (s *site) plug(ns, addr string) {
 	s.t.Helper()
 	s.ip("netns", "add", ns)
 	s.t.Cleanup(func() { s.ip("netns", "del", ns) })
-	s.in(s.hubNS(), "link", "add", ns, "type", "veth", "peer", "name", "eth0", "netns", ns)
-	s.in(s.hubNS(), "link", "set", ns, "master", "wire", "up")
+	s.in(s.hubNS(), "link", "add", ns, "up", "master", "wire", "type", "veth", "peer", "name", "eth0", "netns", ns)
 	s.in(ns, "link", "set", "lo", "up")
 	s.in(ns, "link", "set", "eth0", "up")
 	s.in(ns, "addr", "add", addr+"/24", "dev", "eth0")

@@ -21,6 +21,7 @@ import (
 	"net/http"
 	"os"
 	"os/signal"
+	"runtime"
 	"strings"
 	"syscall"
 	"time"
@@ -37,6 +38,7 @@ func main() {
 	lookup := flag.String("lookup", "", "print the addresses of this name and exit")
 	socket := flag.String("socket", "", "send the request of -probe to this unix socket")
 	flag.Parse()
+	runtime.GOMAXPROCS(1) // its threads would mostly wake each other
 	if *socket != "" {
 		http.DefaultClient.Transport = &http.Transport{DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
 			return new(net.Dialer).DialContext(ctx, "unix", *socket)
