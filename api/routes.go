@@ -47,7 +47,7 @@ func routes(cfg Config) (clients, forwarded http.Handler) {
 		Volumes: cfg.Volumes, Containers: cfg.Containers, Cluster: c, Catalog: cfg.VolumeCatalog, Operator: cfg.VolumeOps, Events: events, Log: log,
 	}
 	sys := &system.Handler{
-		Cluster: c, Containers: cfg.Containers, Images: cfg.Images, Events: events,
+		Cluster: c, Containers: cfg.Containers, Images: cfg.Images, Registries: cfg.Registries, Events: events,
 		Usage:   system.Usage{Images: i.Usage, Containers: ct.Usage, Volumes: v.Usage, BuildCache: b.Usage},
 		Version: cfg.Version, Commit: cfg.Commit, BuildTime: cfg.BuildTime, Debug: cfg.Debug,
 		Root: cfg.Root, NodeName: cfg.NodeName, Runtime: cfg.Runtime, Redirect: cfg.Redirect, SecurityOptions: cfg.SecurityOptions,

@@ -26,6 +26,7 @@ import (
 	"satld/cluster/peers"
 	"satld/cluster/volumeops"
 	"satld/internal/events"
+	"satld/internal/registries"
 )
 
 const (
@@ -62,6 +63,9 @@ type Config struct {
 	// Observed returns what this node knows about a task of another node, or
 	// "". It may be nil.
 	Observed func(taskID string) peers.Verdict
+
+	// Registries checks logins. If it is nil, a client without settings does.
+	Registries *registries.Client
 
 	Version   string // satld's own, "0.1.0"; "" is "dev"
 	Commit    string // git commit, may be empty
@@ -112,6 +116,7 @@ func (cfg *Config) setDefaults() {
 	cfg.LeaderTimeout = cmp.Or(cfg.LeaderTimeout, defaultLeaderTimeout)
 	cfg.Logger = cmp.Or(cfg.Logger, slog.Default())
 	cfg.Events = cmp.Or(cfg.Events, new(events.Log))
+	cfg.Registries = cmp.Or(cfg.Registries, registries.New(registries.Config{}))
 	if cfg.NodeName == "" {
 		name, err := os.Hostname()
 		if err != nil {

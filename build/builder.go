@@ -3,6 +3,7 @@
 package build
 
 import (
+	"cmp"
 	"context"
 	"log/slog"
 	"net"
@@ -16,6 +17,7 @@ import (
 	"satld/build/steps"
 	"satld/image"
 	"satld/internal/events"
+	"satld/internal/registries"
 	"satld/jail"
 	"satld/network"
 )
@@ -43,13 +45,15 @@ type Networks interface {
 	Get(id string) (network.Network, bool)
 }
 
-// Config has what a Builder needs. All fields are required.
+// Config has what a Builder needs. All fields but Registries are required.
 type Config struct {
 	Images   Images
 	Runtime  jail.Runtime
 	Networks Networks
 	Events   *events.Log
 	Logger   *slog.Logger
+
+	Registries *registries.Client // for caches; nil selects a client without settings
 }
 
 // Builder builds images. It is safe for concurrent use. The solver starts with the first build, so nodes
@@ -66,6 +70,7 @@ type Builder struct {
 // New returns a Builder. If the last daemon was killed, New removes what its builds have left: their
 // containers must be gone.
 func New(cfg Config) *Builder {
+	cfg.Registries = cmp.Or(cfg.Registries, registries.New(registries.Config{}))
 	b := &Builder{cfg: cfg}
 	b.ctx, b.stop = context.WithCancel(context.Background())
 	if cfg.Images.BuildRoots().Unsynced() {

@@ -27,7 +27,6 @@ import (
 	"github.com/moby/buildkit/source/http"
 	"github.com/moby/buildkit/util/apicaps"
 	"github.com/moby/buildkit/util/disk"
-	"github.com/moby/buildkit/util/resolver"
 	kitversion "github.com/moby/buildkit/version"
 	kitworker "github.com/moby/buildkit/worker"
 	"github.com/moby/buildkit/worker/base"
@@ -100,7 +99,7 @@ func (e *engine) newController(ctx context.Context, dir, id string) (*control.Co
 		BuildkitVersion: client.BuildkitVersion{Package: "github.com/moby/buildkit", Version: version},
 		Executor:        e.steps, Snapshotter: s.snapshotter, ContentStore: s.content, LeaseManager: s.leases, MetadataStore: s.records,
 		Applier: apply.NewFileSystemApplier(s.content), Differ: walking.NewWalkingDiff(s.content), GarbageCollect: s.names.GarbageCollect,
-		RegistryHosts: resolver.NewRegistryConfig(nil), MountPoolRoot: filepath.Join(dir, "mounts"),
+		RegistryHosts: cacheHosts(ctx, e.Registries), MountPoolRoot: filepath.Join(dir, "mounts"),
 	})
 	if err != nil {
 		return nil, err

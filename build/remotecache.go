@@ -5,7 +5,9 @@ package build
 import (
 	"context"
 	"errors"
+	"net/http"
 
+	"github.com/containerd/containerd/v2/core/remotes/docker"
 	"github.com/moby/buildkit/cache"
 	cacheconfig "github.com/moby/buildkit/cache/config"
 	"github.com/moby/buildkit/cache/remotecache"
@@ -18,6 +20,8 @@ import (
 	ocispecs "github.com/opencontainers/image-spec/specs-go/v1"
 
 	"satld/build/layers"
+	"satld/image"
+	"satld/internal/registries"
 )
 
 // cacheImporters returns the sources for --cache-from.
@@ -64,4 +68,15 @@ func (w *worker) stack(ctx context.Context, ref cache.ImmutableRef) ([]string, e
 		return nil, err
 	}
 	return layers.Stack(ctx, w.Snapshotter, ref.GetString("cache.snapshot"))
+}
+
+// cacheHosts connects to the registries of caches with the settings for pulls.
+func cacheHosts(ctx context.Context, client *registries.Client) docker.RegistryHosts {
+	return func(host string) ([]docker.RegistryHost, error) {
+		t := client.Transport(image.Auth{})
+		if client.Insecure(ctx, host) {
+			t = docker.NewHTTPFallback(t)
+		}
+		return docker.ConfigureDefaultRegistries(docker.WithClient(&http.Client{Transport: t}))(host)
+	}
 }

@@ -9,6 +9,8 @@ import (
 	"testing"
 
 	"github.com/containerd/errdefs"
+
+	"satld/internal/registries"
 )
 
 func testID(c byte) string { return "sha256:" + strings.Repeat(string(c), 64) }
@@ -196,7 +198,7 @@ func FuzzFind(f *testing.F) {
 		if id, _, err := x.find(familiar(name.String())); err != nil || id != testID('a') {
 			t.Errorf("%q is shown as %q, which is not found: %v", s, familiar(name.String()), err)
 		}
-		if _, err := remoteRef(name); err != nil {
+		if _, err := registries.New(registries.Config{}).Reference(t.Context(), name); err != nil {
 			t.Errorf("%q cannot be requested from a registry: %v", s, err)
 		}
 	})

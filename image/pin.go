@@ -4,11 +4,15 @@ package image
 
 import (
 	"context"
+	"slices"
+	"strings"
 
 	"github.com/distribution/reference"
 	v1 "github.com/google/go-containerregistry/pkg/v1"
 	"github.com/google/go-containerregistry/pkg/v1/types"
 	"github.com/opencontainers/go-digest"
+
+	"satld/internal/registries"
 )
 
 // Pin returns ref with the ID of its image as the digest, if the image was built, loaded or imported and
@@ -42,6 +46,15 @@ func (s *Store) pin(ref string) (c config, pinned string, ok bool) {
 	return c, reference.FamiliarString(withDigest), true
 }
 
+// FromRegistry reports whether an image was pulled from the repository of ref, or pushed to it.
+func (img Image) FromRegistry(ref string) bool {
+	named, err := reference.ParseNormalizedNamed(ref)
+	return err == nil && slices.ContainsFunc(img.RepoDigests, func(d string) bool {
+		repo, digest, _ := strings.Cut(d, "@")
+		return repo == reference.FamiliarName(named) && digest != img.ID
+	})
+}
+
 // Digest asks the registry for the digest and platforms of ref. If the registry does not have the image,
 // or does not answer, but Pin knows ref, they are those of the image's config, whose digest is the ID.
 func (s *Store) Digest(ctx context.Context, ref string, auth Auth) (v1.Descriptor, []v1.Platform, error) {
@@ -49,13 +62,18 @@ func (s *Store) Digest(ctx context.Context, ref string, auth Auth) (v1.Descripto
 	if err != nil {
 		return v1.Descriptor{}, nil, err
 	}
-	desc, platforms, err := s.registries.platforms(ctx, named, auth)
-	if err == nil || ctx.Err() != nil {
-		return desc, platforms, err
+	var desc v1.Descriptor
+	var platforms []v1.Platform
+	err = s.registries.Read(ctx, named, auth, s.log, func(source registries.Source) (err error) {
+		desc, platforms, err = platformsAt(ctx, source, named)
+		return err
+	})
+	if err == nil {
+		return desc, platforms, nil
 	}
 	c, _, ok := s.pin(ref)
-	if !ok {
-		return desc, platforms, err
+	if !ok || ctx.Err() != nil {
+		return desc, platforms, registryError(ctx, named, err)
 	}
 	return v1.Descriptor{MediaType: types.DockerConfigJSON, Digest: v1.Hash{Algorithm: "sha256", Hex: hexOf(c.id)}, Size: int64(len(c.raw))},
 		[]v1.Platform{{OS: c.parsed.OS, Architecture: c.parsed.Architecture, Variant: c.parsed.Variant}}, nil

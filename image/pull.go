@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"time"
 
 	"github.com/distribution/reference"
@@ -14,17 +15,13 @@ import (
 	"github.com/google/go-containerregistry/pkg/v1/remote"
 	ocispec "github.com/opencontainers/image-spec/specs-go/v1"
 	"golang.org/x/sync/errgroup"
-	"golang.org/x/sys/unix"
 
 	"satld/internal/fault"
-	"satld/internal/loop"
+	"satld/internal/registries"
 )
 
 // pullParallel is how many layers are fetched at once, as in Docker.
 const pullParallel = 3
-
-// layerTries is how often a layer is requested when the connection breaks.
-const layerTries = 3
 
 // Pull fetches ref from its registry, unpacks it once and tags it. platform selects the image of
 // a multi-platform one; with "" it is the best one for this node. A failed pull leaves nothing
@@ -38,48 +35,83 @@ func (s *Store) Pull(ctx context.Context, ref, platform string, auth Auth, progr
 	if err != nil {
 		return Image{}, err
 	}
-	tell := serial(progress)
-	desc, err := s.registries.describe(ctx, named, auth)
+	p := &pull{store: s, named: named, platform: platform, wanted: wanted, tell: serial(progress)}
+	var img Image
+	err = s.registries.Read(ctx, named, auth, s.log, func(source registries.Source) (err error) {
+		img, err = p.from(ctx, source)
+		return err
+	})
+	if err != nil {
+		return Image{}, registryError(ctx, named, err)
+	}
+	return img, nil
+}
+
+// pull fetches one image.
+type pull struct {
+	store    *Store
+	named    reference.Named
+	platform string
+	wanted   []ocispec.Platform
+	tell     Progress
+}
+
+func (p *pull) from(ctx context.Context, source registries.Source) (Image, error) {
+	s, named := p.store, p.named
+	begin := func() { p.tell("Pulling from "+reference.FamiliarName(named), identifier(named), 0, 0) }
+	old, oldErr := s.Get(named.String())
+	if oldErr == nil && matches(p.wanted[0], old.Platform()) {
+		// Some registries refuse HEAD. Other failures occur again below.
+		if digest, err := source.Digest(ctx); err == nil && slices.Contains(old.RepoDigests, familiar(canonicalName(named, digest))) {
+			begin()
+			p.end(digest, false)
+			return old, nil
+		}
+	}
+	desc, err := source.Manifest(ctx)
 	if err != nil {
 		return Image{}, err
 	}
-	tell("Pulling from "+reference.FamiliarName(named), identifier(named), 0, 0)
-	source, err := platformImage(ctx, named, desc, wanted)
+	begin()
+	chosen, err := platformImage(named, desc, p.wanted)
 	if err != nil {
 		return Image{}, err
 	}
-	c, blobs, err := fetchConfig(ctx, named, source)
+	c, blobs, err := fetchConfig(named, chosen)
 	if err == nil {
-		err = checkPlatform(c.parsed, reference.FamiliarString(named), platform)
+		err = checkPlatform(c.parsed, reference.FamiliarString(named), p.platform)
 	}
 	if err != nil {
 		return Image{}, err
 	}
 	s.layers.hold(c.layerIDs())
 	defer s.release(c.layerIDs())
-	p := &pull{image: source, layers: s.layers, tell: tell}
-	if err := p.fetch(ctx, c.layerIDs(), blobs); err != nil {
-		return Image{}, registryError(ctx, named, err)
+	if err := p.fetch(ctx, source, c.layerIDs(), blobs); err != nil {
+		return Image{}, err
 	}
 	img := namedImage{config: c, digests: []string{canonicalName(named, desc.Digest)}}
 	if _, ok := named.(reference.Tagged); ok {
 		img.tags = []string{named.String()}
 	}
-	status := "Status: Downloaded newer image for "
-	if old, err := s.Get(named.String()); err == nil && old.ID == c.id {
-		status = "Status: Image is up to date for "
-	}
 	if err := s.images.add([]namedImage{img}); err != nil {
-		return Image{}, fmt.Errorf("pulling %s: %w", reference.FamiliarString(named), err)
+		return Image{}, err
 	}
-	tell("Digest: "+desc.Digest.String(), "", 0, 0)
-	tell(status+reference.FamiliarString(named), "", 0, 0)
+	p.end(desc.Digest, old.ID != c.id)
 	return s.Get(c.id)
+}
+
+func (p *pull) end(digest v1.Hash, newer bool) {
+	status := "Status: Image is up to date for "
+	if newer {
+		status = "Status: Downloaded newer image for "
+	}
+	p.tell("Digest: "+digest.String(), "", 0, 0)
+	p.tell(status+reference.FamiliarString(p.named), "", 0, 0)
 }
 
 // platformImage returns the image that a registry described, or from a list the one for the first
 // of the wanted platforms that has one.
-func platformImage(ctx context.Context, named reference.Named, desc *remote.Descriptor, wanted []ocispec.Platform) (v1.Image, error) {
+func platformImage(named reference.Named, desc *remote.Descriptor, wanted []ocispec.Platform) (v1.Image, error) {
 	if !desc.MediaType.IsIndex() {
 		img, err := desc.Image()
 		if err != nil {
@@ -97,25 +129,21 @@ func platformImage(ctx context.Context, named reference.Named, desc *remote.Desc
 	}
 	index, err := desc.ImageIndex()
 	if err != nil {
-		return nil, registryError(ctx, named, err)
+		return nil, err
 	}
-	img, err := index.Image(chosen.Digest)
-	if err != nil {
-		return nil, registryError(ctx, named, err)
-	}
-	return img, nil
+	return index.Image(chosen.Digest)
 }
 
 // fetchConfig fetches an image's config and the descriptors of its layers, lowest
 // first.
-func fetchConfig(ctx context.Context, named reference.Named, img v1.Image) (config, []v1.Descriptor, error) {
+func fetchConfig(named reference.Named, img v1.Image) (config, []v1.Descriptor, error) {
 	raw, err := img.RawConfigFile()
 	if err != nil {
-		return config{}, nil, registryError(ctx, named, err)
+		return config{}, nil, err
 	}
 	id, err := img.ConfigName()
 	if err != nil {
-		return config{}, nil, registryError(ctx, named, err)
+		return config{}, nil, err
 	}
 	c, err := parseConfig(raw, id.String())
 	if err != nil {
@@ -126,7 +154,7 @@ func fetchConfig(ctx context.Context, named reference.Named, img v1.Image) (conf
 	}
 	manifest, err := img.Manifest()
 	if err != nil {
-		return config{}, nil, registryError(ctx, named, err)
+		return config{}, nil, err
 	}
 	if n := len(c.layerIDs()); n != len(manifest.Layers) {
 		return config{}, nil, fault.Invalid("invalid image %s: its config has %d layers, its manifest %d", reference.FamiliarString(named), n, len(manifest.Layers))
@@ -134,73 +162,44 @@ func fetchConfig(ctx context.Context, named reference.Named, img v1.Image) (conf
 	return c, manifest.Layers, nil
 }
 
-// pull fetches the layers of one image.
-type pull struct {
-	image  v1.Image
-	layers *layerStore
-	tell   Progress
-}
-
 // fetch fetches the missing layers, which are held. blobs describes them.
-func (p *pull) fetch(ctx context.Context, diffIDs []string, blobs []v1.Descriptor) error {
+func (p *pull) fetch(ctx context.Context, source registries.Source, diffIDs []string, blobs []v1.Descriptor) error {
 	for _, b := range blobs {
 		p.tell("Pulling fs layer", shortID(b.Digest.String()), 0, 0)
 	}
 	group, ctx := errgroup.WithContext(ctx)
 	group.SetLimit(pullParallel)
 	for i, b := range blobs {
-		group.Go(func() error { return p.layer(ctx, diffIDs[i], b) })
+		group.Go(func() error { return p.layer(ctx, source, diffIDs[i], b) })
 	}
 	return group.Wait()
 }
 
-// layer fetches and unpacks a layer, with retries if the connection breaks.
-func (p *pull) layer(ctx context.Context, diffID string, desc v1.Descriptor) error {
+// layer fetches and unpacks a layer.
+func (p *pull) layer(ctx context.Context, source registries.Source, diffID string, desc v1.Descriptor) error {
 	show := shortID(desc.Digest.String())
-	blob, err := p.image.LayerByDigest(desc.Digest)
-	if err != nil {
-		return err
-	}
-	for try := 1; ; try++ {
-		existed, err := p.layers.ensure(ctx, diffID, func(ctx context.Context) (io.ReadCloser, error) {
-			body, err := blob.Compressed() // verifies the digest while reading
-			if err != nil {
-				return nil, err
-			}
-			return &download{
-				progressReader: progressReader{r: body, status: "Downloading", id: show, total: desc.Size, tell: p.tell},
-				body:           body,
-				stop:           context.AfterFunc(ctx, func() { body.Close() }), // unblocks a Read
-			}, nil
+	existed, err := p.store.layers.ensure(ctx, diffID, func(ctx context.Context) (io.ReadCloser, error) {
+		body, err := source.Blob(ctx, desc, func(wait time.Duration) {
+			p.tell(fmt.Sprintf("Retrying in %.0f second%s", wait.Seconds(), map[bool]string{true: "s"}[wait > time.Second]), show, 0, 0)
 		})
-		switch {
-		case err == nil && existed:
-			p.tell("Already exists", show, 0, 0)
-			return nil
-		case err == nil:
-			p.layers.addBlob(diffID, desc)
-			p.tell("Pull complete", show, 0, 0)
-			return nil
-		case try == layerTries || ctx.Err() != nil || !brokenConnection(err):
-			return err
-		}
-		p.tell(fmt.Sprintf("Retrying in %d second%s", try, map[bool]string{true: "s"}[try > 1]), show, 0, 0)
-		if !loop.Sleep(ctx, time.Duration(try)*time.Second) {
-			return err
-		}
+		return &download{progressReader: progressReader{r: body, status: "Downloading", id: show, total: desc.Size, tell: p.tell}, Closer: body}, err
+	})
+	switch {
+	case err != nil:
+		return err
+	case existed:
+		p.tell("Already exists", show, 0, 0)
+	default:
+		p.store.layers.addBlob(diffID, desc)
+		p.tell("Pull complete", show, 0, 0)
 	}
-}
-
-// brokenConnection reports whether a retry may help.
-func brokenConnection(err error) bool {
-	return errors.Is(err, io.ErrUnexpectedEOF) || errors.Is(err, errStalled) || errors.Is(err, unix.ECONNRESET)
+	return nil
 }
 
 // download is a layer that is unpacked while it arrives.
 type download struct {
 	progressReader
-	body io.ReadCloser
-	stop func() bool
+	io.Closer
 	done bool
 }
 
@@ -212,9 +211,4 @@ func (d *download) Read(p []byte) (int, error) {
 		d.tell("Extracting", d.id, d.total, d.total)
 	}
 	return n, err
-}
-
-func (d *download) Close() error {
-	d.stop()
-	return d.body.Close()
 }

@@ -68,7 +68,19 @@ func TestPull(t *testing.T) {
 	if _, err := s.Pull(t.Context(), ref, "", Auth{}, h.tell); err != nil {
 		t.Fatal(err)
 	}
-	h.has(t, short+": Already exists", "Status: Image is up to date for "+ref)
+	h.has(t, "Digest: "+digest.String(), "Status: Image is up to date for "+ref)
+	if n := reg.requests("GET /v2/team/web/manifests/1"); n != 1 {
+		t.Errorf("the manifest was fetched %d times, want once: registries limit that", n)
+	}
+	h = progressLog{}
+	second := reg.push(t, "team/web:same", img)
+	if _, err := s.Pull(t.Context(), second, "", Auth{}, h.tell); err != nil {
+		t.Fatal(err)
+	}
+	h.has(t, short+": Already exists")
+	if _, _, err := s.Remove(t.Context(), second, false); err != nil {
+		t.Fatal(err)
+	}
 	if n := reg.requests("GET /v2/team/web/blobs/" + blob.String()); n != 1 {
 		t.Errorf("the layer was fetched %d times, want once", n)
 	}
@@ -405,27 +417,6 @@ func TestPlainHTTP(t *testing.T) {
 type roundTripper func(*http.Request) (*http.Response, error)
 
 func (f roundTripper) RoundTrip(req *http.Request) (*http.Response, error) { return f(req) }
-
-// TestStalledAnswer checks that reading a stalled response fails.
-func TestStalledAnswer(t *testing.T) {
-	release := make(chan struct{})
-	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, req *http.Request) {
-		w.Write([]byte("a"))
-		w.(http.Flusher).Flush()
-		<-release
-	}))
-	defer server.Close()
-	defer close(release)
-	client := http.Client{Transport: &registryTransport{base: http.DefaultTransport, stall: 50 * time.Millisecond}}
-	resp, err := client.Get(server.URL)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer resp.Body.Close()
-	if _, err := io.ReadAll(resp.Body); !errors.Is(err, errStalled) {
-		t.Errorf("reading a stalled response: unexpected error %v", err)
-	}
-}
 
 // noise returns n bytes that do not compress and are always the same.
 func noise(n int) []byte {

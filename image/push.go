@@ -35,7 +35,7 @@ func (s *Store) Push(ctx context.Context, ref string, auth Auth, progress Progre
 		return v1.Descriptor{}, err
 	}
 	defer s.release(layersOf(images))
-	target, err := remoteRef(named)
+	target, err := s.registries.Reference(ctx, named)
 	if err != nil {
 		return v1.Descriptor{}, err
 	}
@@ -48,7 +48,7 @@ func (s *Store) Push(ctx context.Context, ref string, auth Auth, progress Progre
 	manifest := v1.Manifest{SchemaVersion: 2, MediaType: types.DockerManifestSchema2, Layers: make([]v1.Descriptor, len(layers))}
 	group, groupCtx := errgroup.WithContext(ctx)
 	group.SetLimit(pushParallel)
-	opts := s.registries.options(groupCtx, auth)
+	opts := s.registries.Options(groupCtx, auth)
 	for i, id := range layers {
 		group.Go(func() (err error) {
 			manifest.Layers[i], err = s.layers.uploadLayer(groupCtx, target.Context(), id, tell, opts)
@@ -63,7 +63,7 @@ func (s *Store) Push(ctx context.Context, ref string, auth Auth, progress Progre
 	}
 	if err == nil {
 		manifest.Config = *desc
-		desc, err = putManifest(target, manifest, s.registries.options(ctx, auth))
+		desc, err = putManifest(target, manifest, s.registries.Options(ctx, auth))
 	}
 	if err != nil {
 		return v1.Descriptor{}, pushError(ctx, named, err)
@@ -128,11 +128,11 @@ func (s *Store) RemoteTags(ctx context.Context, repository string, auth Auth) ([
 	if err != nil {
 		return nil, err
 	}
-	ref, err := remoteRef(named)
+	ref, err := s.registries.Reference(ctx, named)
 	if err != nil {
 		return nil, err
 	}
-	tags, err := remote.List(ref.Context(), s.registries.options(ctx, auth)...)
+	tags, err := remote.List(ref.Context(), s.registries.Options(ctx, auth)...)
 	if err != nil {
 		return nil, registryError(ctx, named, err)
 	}

@@ -13,81 +13,30 @@ import (
 	"net/url"
 	"strings"
 
+	"github.com/containerd/errdefs"
 	"github.com/distribution/reference"
-	"github.com/google/go-containerregistry/pkg/authn"
-	"github.com/google/go-containerregistry/pkg/name"
 	v1 "github.com/google/go-containerregistry/pkg/v1"
 	"github.com/google/go-containerregistry/pkg/v1/remote"
 	"github.com/google/go-containerregistry/pkg/v1/remote/transport"
 
 	"satld/internal/fault"
+	"satld/internal/registries"
 )
 
-// remoteRef converts a normalised name to the registry library's type.
-func remoteRef(named reference.Named) (name.Reference, error) {
-	var opts []name.Option
-	if u, err := url.Parse("//" + reference.Domain(named)); err == nil && isLoopback(u.Hostname()) {
-		opts = append(opts, name.Insecure) // allows plain HTTP if HTTPS fails
-	}
-	registry, err := name.NewRegistry(reference.Domain(named), opts...)
-	if err != nil {
-		return nil, fault.Invalid("invalid reference %q: %v", reference.FamiliarString(named), err)
-	}
-	// name.ParseReference would refuse repositories of one letter.
-	repo := registry.Repo(reference.Path(named))
-	if digested, ok := named.(reference.Digested); ok {
-		return repo.Digest(digested.Digest().String()), nil
-	}
-	return repo.Tag(identifier(named)), nil
-}
-
-// registries is a client for all registries.
-type registries struct{ transport http.RoundTripper }
-
-func (r registries) options(ctx context.Context, auth Auth) []remote.Option {
-	opts := []remote.Option{
-		remote.WithContext(ctx),
-		remote.WithTransport(r.transport),
-		remote.WithUserAgent("satld"),
-	}
-	if auth != (Auth{}) {
-		opts = append(opts, remote.WithAuth(authn.FromConfig(authn.AuthConfig{
-			Username:      auth.Username,
-			Password:      auth.Password,
-			IdentityToken: auth.IdentityToken,
-			RegistryToken: auth.RegistryToken,
-		})))
-	}
-	return opts
-}
-
-// describe fetches the manifest of a name. The result can fetch the rest.
-func (r registries) describe(ctx context.Context, named reference.Named, auth Auth) (*remote.Descriptor, error) {
-	ref, err := remoteRef(named)
-	if err != nil {
-		return nil, err
-	}
-	desc, err := remote.Get(ref, r.options(ctx, auth)...)
-	if err != nil {
-		return nil, registryError(ctx, named, err)
-	}
-	return desc, nil
-}
-
-// platforms returns the digest of a name, and the platforms that it has images for.
-func (r registries) platforms(ctx context.Context, named reference.Named, auth Auth) (v1.Descriptor, []v1.Platform, error) {
-	desc, err := r.describe(ctx, named, auth)
+// platformsAt returns the digest of a name, and the platforms that it has images for.
+func platformsAt(ctx context.Context, source registries.Source, named reference.Named) (v1.Descriptor, []v1.Platform, error) {
+	desc, err := source.Manifest(ctx)
 	if err != nil {
 		return v1.Descriptor{}, nil, err
 	}
 	if !desc.MediaType.IsIndex() {
 		img, err := desc.Image()
 		if err != nil {
-			return v1.Descriptor{}, nil, registryError(ctx, named, err)
+			return v1.Descriptor{}, nil, err
 		}
 		c, err := img.ConfigFile()
 		if err != nil {
-			return v1.Descriptor{}, nil, registryError(ctx, named, err)
+			return v1.Descriptor{}, nil, err
 		}
 		return desc.Descriptor, []v1.Platform{{Architecture: c.Architecture, OS: c.OS, OSVersion: c.OSVersion, Variant: c.Variant}}, nil
 	}
@@ -124,8 +73,10 @@ func registryError(ctx context.Context, named reference.Named, err error) error 
 	switch {
 	case errors.As(err, &answer):
 		return answerError(named, answer)
-	case errors.As(err, &network), errors.As(err, &request), errors.Is(err, errStalled), errors.Is(err, io.ErrUnexpectedEOF):
+	case errors.As(err, &network), errors.As(err, &request), errors.Is(err, registries.ErrBroken), errors.Is(err, io.ErrUnexpectedEOF):
 		return fault.AsUnavailable(err)
+	case errdefs.IsNotFound(err), errdefs.IsInvalidArgument(err), errdefs.IsUnavailable(err): // ours, and complete
+		return err
 	}
 	return fmt.Errorf("%s: %w", reference.FamiliarString(named), err)
 }

@@ -18,6 +18,7 @@ import (
 	"satld/internal/fault"
 	"satld/internal/fstree"
 	"satld/internal/mounttable"
+	"satld/internal/registries"
 )
 
 // Config configures a Store.
@@ -31,7 +32,9 @@ type Config struct {
 	// selects the dataset that is mounted at StateDir, if any; "off" selects
 	// none.
 	ZFSRoot string
-	// Transport connects to registries; nil selects one with time limits. Plain
+	// Registries connects to registries; nil selects a client with Transport and no other settings.
+	Registries *registries.Client
+	// Transport is used without Registries; nil selects one with time limits. Plain
 	// HTTP is refused except to loopback.
 	Transport http.RoundTripper
 
@@ -58,7 +61,7 @@ type Config struct {
 type Store struct {
 	log        *slog.Logger
 	lock       *os.File
-	registries registries
+	registries *registries.Client
 	images     *catalog
 	layers     *layerStore
 	containers *containerRoots
@@ -89,8 +92,11 @@ func Open(c Config) (*Store, error) {
 	if c.Logger == nil {
 		c.Logger = slog.Default()
 	}
+	if c.Registries == nil {
+		c.Registries = registries.New(registries.Config{Transport: c.Transport})
+	}
 	dir := filepath.Join(c.StateDir, "images")
-	s := &Store{log: c.Logger, registries: registries{newTransport(c.Transport)}, tmp: filepath.Join(dir, "tmp")}
+	s := &Store{log: c.Logger, registries: c.Registries, tmp: filepath.Join(dir, "tmp")}
 	s.layers = &layerStore{
 		dir: filepath.Join(dir, "layers"), tmp: s.tmp, format: fstree.PlatformFormat(), log: c.Logger,
 		layers: map[string]layer{}, holds: map[string]int{},

@@ -31,6 +31,7 @@ import (
 	"satld/build"
 	"satld/cluster/networkops"
 	"satld/image"
+	"satld/internal/credentials"
 	"satld/internal/fault"
 	"satld/network"
 )
@@ -263,7 +264,7 @@ func buildAuth(header string) func(host string) image.Auth {
 		for server, a := range all {
 			host, _, _ := strings.Cut(strings.TrimPrefix(strings.TrimPrefix(server, "https://"), "http://"), "/")
 			if host == domain || domain == "registry-1.docker.io" && host == "index.docker.io" {
-				return httpx.AuthOf(a)
+				return credentials.FromDocker(a)
 			}
 		}
 		return image.Auth{}

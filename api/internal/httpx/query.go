@@ -3,7 +3,6 @@
 package httpx
 
 import (
-	"encoding/base64"
 	"net/http"
 	"slices"
 	"strconv"
@@ -15,6 +14,7 @@ import (
 	timetypes "github.com/docker/docker/api/types/time"
 
 	"satld/image"
+	"satld/internal/credentials"
 	"satld/internal/fault"
 )
 
@@ -155,16 +155,5 @@ func RequestAuth(r *http.Request) image.Auth {
 	if err != nil || a == nil {
 		return image.Auth{}
 	}
-	return AuthOf(*a)
-}
-
-// AuthOf converts the credentials that a client sent.
-func AuthOf(a registry.AuthConfig) image.Auth {
-	out := image.Auth{Username: a.Username, Password: a.Password, IdentityToken: a.IdentityToken, RegistryToken: a.RegistryToken}
-	if out.Username == "" && a.Auth != "" {
-		if raw, err := base64.StdEncoding.DecodeString(a.Auth); err == nil {
-			out.Username, out.Password, _ = strings.Cut(string(raw), ":")
-		}
-	}
-	return out
+	return credentials.FromDocker(*a)
 }

@@ -6,17 +6,14 @@ package system
 
 import (
 	"context"
-	"errors"
 	"net"
 	"net/http"
 	"net/url"
 	"os"
 	"path/filepath"
 	"runtime"
-	"strings"
 	"time"
 
-	"github.com/containerd/errdefs"
 	"github.com/docker/docker/api/types"
 	buildtypes "github.com/docker/docker/api/types/build"
 	"github.com/docker/docker/api/types/container"
@@ -25,9 +22,6 @@ import (
 	"github.com/docker/docker/api/types/swarm"
 	"github.com/docker/docker/api/types/system"
 	volumetypes "github.com/docker/docker/api/types/volume"
-	"github.com/google/go-containerregistry/pkg/authn"
-	"github.com/google/go-containerregistry/pkg/name"
-	"github.com/google/go-containerregistry/pkg/v1/remote/transport"
 	"github.com/moby/swarmkit/v2/api"
 
 	"satld/api/internal/hostfacts"
@@ -37,9 +31,11 @@ import (
 	"satld/cluster/objects"
 	"satld/executor"
 	"satld/image"
+	"satld/internal/credentials"
 	"satld/internal/escape"
 	"satld/internal/events"
 	"satld/internal/fault"
+	"satld/internal/registries"
 	"satld/jail/cgroup"
 	"satld/volume"
 )
@@ -66,8 +62,9 @@ type Handler struct {
 		List() []image.Image
 		Driver(containerID string) string
 	}
-	Events *events.Log
-	Usage  Usage
+	Registries *registries.Client
+	Events     *events.Log
+	Usage      Usage
 
 	Version, Commit, BuildTime        string
 	Root, NodeName, Runtime, Redirect string
@@ -88,7 +85,7 @@ func (h *Handler) Routes(r httpx.Router) {
 	early.Head("/_ping", h.ping)
 	early.Get("/version", h.serveVersion)
 	early.Get("/info", h.info)
-	early.Post("/auth", authenticate)
+	early.Post("/auth", h.authenticate)
 	early.Get("/events", h.streamEvents)
 	early.Get("/system/df", h.usage)
 	r.Options(func(http.ResponseWriter, *http.Request) error { return nil })
@@ -159,12 +156,8 @@ func (h *Handler) info(w http.ResponseWriter, r *http.Request) error {
 		KernelVersion: h.Host.Kernel, OperatingSystem: h.Host.OS, OSVersion: h.Host.OSVersion,
 		OSType: runtime.GOOS, Architecture: executor.Machine(), NCPU: runtime.NumCPU(), MemTotal: h.Host.Memory,
 		IndexServerAddress: "https://index.docker.io/v1/",
-		RegistryConfig: &registry.ServiceConfig{
-			InsecureRegistryCIDRs: loopbackCIDRs(),
-			IndexConfigs:          map[string]*registry.IndexInfo{"docker.io": {Name: "docker.io", Mirrors: []string{}, Secure: true, Official: true}},
-			Mirrors:               []string{},
-		},
-		HTTPProxy: proxyEnv("HTTP_PROXY"), HTTPSProxy: proxyEnv("HTTPS_PROXY"), NoProxy: os.Getenv("NO_PROXY"),
+		RegistryConfig:     h.Registries.Describe(),
+		HTTPProxy:          proxyEnv("HTTP_PROXY"), HTTPSProxy: proxyEnv("HTTPS_PROXY"), NoProxy: os.Getenv("NO_PROXY"),
 		Labels: []string{}, SecurityOptions: append([]string{}, h.SecurityOptions...), CDISpecDirs: []string{},
 		Runtimes:       map[string]system.RuntimeWithStatus{runtimeName: {Runtime: system.Runtime{Path: h.Runtime}}},
 		DefaultRuntime: runtimeName,
@@ -252,17 +245,6 @@ func (h *Handler) swarmInfo(ctx context.Context) swarm.Info {
 	return info
 }
 
-// loopbackCIDRs returns the addresses of registries that are used over plain HTTP.
-func loopbackCIDRs() []*registry.NetIPNet {
-	var out []*registry.NetIPNet
-	for _, cidr := range []string{"::1/128", "127.0.0.0/8"} {
-		if _, n, err := net.ParseCIDR(cidr); err == nil {
-			out = append(out, (*registry.NetIPNet)(n))
-		}
-	}
-	return out
-}
-
 // proxyEnv returns a proxy setting of the daemon's environment without its password.
 func proxyEnv(name string) string {
 	v := os.Getenv(name)
@@ -277,59 +259,17 @@ const authTimeout = 15 * time.Second
 
 // authenticate checks credentials with their registry, for `docker login`. It stores
 // nothing: clients send credentials with each request that needs them.
-func authenticate(w http.ResponseWriter, r *http.Request) error {
+func (h *Handler) authenticate(w http.ResponseWriter, r *http.Request) error {
 	var auth registry.AuthConfig
 	if err := httpx.DecodeJSON(w, r, &auth); err != nil {
 		return err
 	}
 	ctx, cancel := context.WithTimeout(r.Context(), authTimeout)
 	defer cancel()
-	if err := checkCredentials(ctx, &auth); err != nil {
+	if err := h.Registries.Login(ctx, auth.ServerAddress, credentials.FromDocker(auth)); err != nil {
 		return err
 	}
 	return httpx.WriteJSON(w, http.StatusOK, &registry.AuthenticateOKBody{Status: "Login Succeeded"})
-}
-
-// checkCredentials asks the registry's /v2/ endpoint whether it accepts auth.
-func checkCredentials(ctx context.Context, auth *registry.AuthConfig) error {
-	host := strings.TrimPrefix(strings.TrimPrefix(auth.ServerAddress, "https://"), "http://")
-	host, _, _ = strings.Cut(host, "/")
-	if host == "" {
-		host = name.DefaultRegistry
-	}
-	reg, err := name.NewRegistry(host)
-	if err != nil {
-		return fault.Invalid("invalid registry address %q: %v", auth.ServerAddress, err)
-	}
-	credentials := authn.FromConfig(authn.AuthConfig{
-		Username: auth.Username, Password: auth.Password, IdentityToken: auth.IdentityToken, RegistryToken: auth.RegistryToken,
-	})
-	t, err := transport.NewWithContext(ctx, reg, credentials, http.DefaultTransport, nil)
-	if err != nil {
-		return credentialsError(host, err)
-	}
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, reg.Scheme()+"://"+reg.RegistryStr()+"/v2/", nil)
-	if err != nil {
-		return credentialsError(host, err)
-	}
-	resp, err := (&http.Client{Transport: t}).Do(req)
-	if err != nil {
-		return credentialsError(host, err)
-	}
-	defer resp.Body.Close()
-	if err := transport.CheckError(resp, http.StatusOK); err != nil {
-		return credentialsError(host, err)
-	}
-	return nil
-}
-
-// credentialsError distinguishes rejected credentials from an unreachable registry.
-func credentialsError(host string, err error) error {
-	var refused *transport.Error
-	if errors.As(err, &refused) && (refused.StatusCode == http.StatusUnauthorized || refused.StatusCode == http.StatusForbidden) {
-		return errdefs.ErrUnauthenticated.WithMessage("login attempt to " + host + " failed: unauthorized: incorrect username or password")
-	}
-	return fault.Unavailable("login attempt to %s failed: %v", host, err)
 }
 
 // Usage measures each kind of object for /system/df.
