@@ -11,12 +11,14 @@ import (
 	"net/netip"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	dockerevents "github.com/docker/docker/api/types/events"
 	"github.com/moby/swarmkit/v2/agent/exec"
 	"github.com/moby/swarmkit/v2/api"
 	"github.com/moby/swarmkit/v2/template"
 
+	"satld/image"
 	"satld/internal/fault"
 	"satld/internal/platform"
 	"satld/internal/reason"
@@ -34,7 +36,9 @@ type controller struct {
 	stopped atomic.Bool // Shutdown was called; it reports how the task ended
 
 	mu       sync.Mutex
-	reported string // the withdrawal that was reported last
+	reported string    // the withdrawal that was reported last
+	transfer *transfer // of the image; nil before Prepare
+	leave    func()
 }
 
 // Controller returns the controller of a task. It implements exec.Executor.
@@ -77,7 +81,7 @@ func (c *controller) Update(ctx context.Context, t *api.Task) error {
 // Prepare pulls the image, creates the networks, and records the container.
 func (c *controller) Prepare(ctx context.Context) error {
 	err := c.prepare(ctx)
-	if err != nil && err != exec.ErrTaskPrepared && ctx.Err() == nil {
+	if err != nil && !errors.Is(err, exec.ErrTaskPrepared) && !reason.GettingImage.Caused(err) && ctx.Err() == nil {
 		c.log().Warn("cannot prepare task", "err", err)
 	}
 	return err
@@ -99,13 +103,9 @@ func (c *controller) prepare(ctx context.Context) error {
 	if err := c.executor.networkSetup.ensure(ctx, c.task.Networks); err != nil {
 		return err
 	}
-	auth := ""
-	if spec.PullOptions != nil {
-		auth = spec.PullOptions.RegistryAuth
-	}
-	img, err := c.executor.EnsureImage(ctx, spec.Image, spec.Labels[platform.ImageLabel], auth)
+	img, err := c.awaitImage(ctx, spec)
 	if err != nil {
-		if ctx.Err() == nil {
+		if ctx.Err() == nil && !reason.GettingImage.Caused(err) {
 			c.executor.reports.reportUnprepared(c.task.ID, stepImage, "The image of the task is not available: see the error of the task.")
 		}
 		return err
@@ -127,6 +127,29 @@ func (c *controller) prepare(ctx context.Context) error {
 	c.executor.registry.add(ctr)
 	c.executor.events.publish(rec, dockerevents.ActionCreate)
 	return nil
+}
+
+// awaitImage waits for the task's image. The transfer continues between calls.
+func (c *controller) awaitImage(ctx context.Context, spec *api.ContainerSpec) (image.Image, error) {
+	c.mu.Lock()
+	if c.transfer == nil {
+		r := imageRequest{ref: spec.Image, platform: spec.Labels[platform.ImageLabel], version: fmt.Sprint(c.task.ServiceID, c.task.SpecVersion)}
+		if spec.PullOptions != nil {
+			r.auth = spec.PullOptions.RegistryAuth
+		}
+		c.transfer, c.leave = c.executor.source.join(r)
+	}
+	t := c.transfer
+	c.mu.Unlock()
+	return t.wait(ctx, time.After(transferReport))
+}
+
+func (c *controller) leaveTransfer() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.transfer != nil {
+		c.leave()
+	}
 }
 
 // Start starts the container, and returns when the task may be reported as RUNNING: at once
@@ -236,6 +259,7 @@ func (c *controller) endError(ctr *Container) error {
 // Shutdown stops the task gracefully.
 func (c *controller) Shutdown(ctx context.Context) error {
 	c.stopped.Store(true)
+	c.leaveTransfer()
 	ctr, ok := c.executor.registry.byID(c.id)
 	if !ok {
 		return nil
@@ -256,6 +280,7 @@ func (c *controller) Terminate(ctx context.Context) error {
 // Remove removes the container. The agent calls it only once, and cancels it when the node
 // joins or leaves a cluster, so the removal continues in the background.
 func (c *controller) Remove(ctx context.Context) error {
+	c.leaveTransfer()
 	ctr, ok := c.executor.registry.byID(c.id)
 	if !ok {
 		return nil
@@ -264,8 +289,11 @@ func (c *controller) Remove(ctx context.Context) error {
 	return c.executor.bg.outlive(ctx, func() error { return c.executor.supervisor.discard(ctr) })
 }
 
-// Close does nothing: the task runs on without its controller.
-func (c *controller) Close() error { return nil }
+// Close leaves the task running.
+func (c *controller) Close() error {
+	c.leaveTransfer()
+	return nil
+}
 
 // ContainerStatus returns the status of the task's container.
 func (c *controller) ContainerStatus(context.Context) (*api.ContainerStatus, error) {

@@ -166,7 +166,7 @@ func newExecutor(cfg Config) (*Executor, *adoption) {
 	}
 	snapshots := &volumeSnapshots{store: cfg.Volumes, runtime: cfg.Runtime, registry: containers, records: records, containers: clients, bg: bg, log: log}
 	tasks := &taskExecutor{
-		hostname: cfg.Hostname, version: cfg.Version, labels: cfg.Labels, runtime: cfg.Runtime, images: cfg.Images, leader: cfg.Leader,
+		hostname: cfg.Hostname, version: cfg.Version, labels: cfg.Labels, runtime: cfg.Runtime, source: newImageSource(cfg.Images, cfg.Leader, bg, log),
 		registry: containers, records: records, operator: operator, backends: backends, reports: reports, specs: specs,
 		networkSetup: networkSetup, supervisor: supervisor, volumes: volumes, containers: clients, dependencies: newDependencies(),
 		bg: bg, events: containerEvents, log: log,

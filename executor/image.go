@@ -4,90 +4,16 @@ package executor
 
 import (
 	"cmp"
-	"context"
-	"fmt"
 	"maps"
 	"path"
 	"slices"
 	"strings"
 
-	cerrdefs "github.com/containerd/errdefs"
-	registrytypes "github.com/docker/docker/api/types/registry"
 	"github.com/docker/docker/api/types/strslice"
 
 	"satld/image"
 	"satld/internal/fault"
-	"satld/swarmspec"
 )
-
-// EnsureImage returns the image of a task. If this node does not have it, it comes from its registry or, if the
-// registry cannot send it and its content is known by a digest, from another node. platform can be "". encodedAuth
-// is the X-Registry-Auth header that came with the spec, or FromCluster.
-func (e *taskExecutor) EnsureImage(ctx context.Context, ref, platform, encodedAuth string) (image.Image, error) {
-	img, err := e.findImage(ref, platform)
-	if err == nil || !cerrdefs.IsNotFound(err) {
-		return img, err
-	}
-	if encodedAuth == swarmspec.FromCluster {
-		return e.fetchImage(ctx, ref, platform)
-	}
-	img, err = e.pullImage(ctx, ref, platform, encodedAuth)
-	if err == nil || ctx.Err() != nil || !strings.Contains(ref, "@") {
-		return img, err
-	}
-	img, fetchErr := e.fetchImage(ctx, ref, platform)
-	if fetchErr != nil {
-		return img, fmt.Errorf("%w; %w", err, fetchErr)
-	}
-	e.log.Warn("registry did not send image; another node did", "image", ref, "err", err)
-	return img, nil
-}
-
-func (e *taskExecutor) pullImage(ctx context.Context, ref, platform, encodedAuth string) (image.Image, error) {
-	auth := image.Auth{}
-	if encodedAuth != "" {
-		a, err := registrytypes.DecodeAuthConfig(encodedAuth)
-		if err != nil {
-			return image.Image{}, fmt.Errorf("decode registry credentials for image %s: %w", ref, err)
-		}
-		auth = image.Auth{Username: a.Username, Password: a.Password, IdentityToken: a.IdentityToken, RegistryToken: a.RegistryToken}
-	}
-	e.log.Info("pulling image", "image", ref)
-	img, err := e.images.Pull(ctx, ref, platform, auth, nil)
-	if err != nil { // errors of registries and proxies do not always name the image
-		return image.Image{}, fmt.Errorf("pull image %s: %w", ref, err)
-	}
-	return img, nil
-}
-
-// fetchImage gets an image from another node. The tasks of a node share one transfer.
-func (e *taskExecutor) fetchImage(ctx context.Context, ref, platform string) (image.Image, error) {
-	unlock, err := e.fetching.LockContext(ctx, ref)
-	if err != nil {
-		return image.Image{}, err
-	}
-	defer unlock()
-	if img, err := e.findImage(ref, platform); err == nil {
-		return img, nil
-	}
-	if e.leader == nil {
-		return image.Image{}, fault.NotFound("no such image: %s", ref)
-	}
-	e.log.Info("getting image from another node", "image", ref)
-	if err := e.leader.FetchImage(ctx, ref); err != nil {
-		return image.Image{}, fmt.Errorf("get image %s from another node: %w", ref, err)
-	}
-	return e.findImage(ref, platform)
-}
-
-// findImage finds an image of this node. Its name may stand for an image of another platform.
-func (e *taskExecutor) findImage(ref, platform string) (image.Image, error) {
-	img, err := e.images.Get(ref)
-	if err == nil {
-		err = img.CheckPlatform(ref, platform)
-	}
-	return img, err
-}
 
 // fillFrom fills in what the container's configuration does not set from the image: command,
 // environment, working directory, user, stop signal, volumes and labels. It ignores the image's

@@ -28,10 +28,8 @@ type taskExecutor struct {
 	labels       map[string]string
 	runtime      jail.Runtime
 	runsLinux    atomic.Bool // see platforms
-	images       Images
-	fetching     keylock.Locks // by image
+	source       *imageSource
 	publishing   keylock.Locks // by subscription to logs
-	leader       Leader
 	registry     *registry
 	records      *recordStore
 	operator     *operatorState

@@ -10,6 +10,7 @@ import (
 
 	"satld/healthcheck"
 	"satld/internal/loop"
+	"satld/internal/reason"
 )
 
 // stopsUntil returns the latest time until which a live task waits for others in
@@ -34,8 +35,8 @@ const (
 	// PendingLimit bounds how long a task waits for a node or for a port, once
 	// the reason is known.
 	PendingLimit = time.Minute
-	// PrepareLimit bounds pulling the image and creating the container. Large
-	// images take minutes on slow links.
+	// PrepareLimit bounds pulling the image and creating the container. It starts
+	// again each time the node reports that the image is still arriving.
 	PrepareLimit = 10 * time.Minute
 	// StartLimit bounds the start itself, without the time that its probe
 	// needs.
@@ -66,6 +67,8 @@ func (sl *slot) startDeadline(t *api.Task, now time.Time) (at time.Time, limit t
 	switch {
 	case t.Status.State < api.TaskStateAssigned && t.Status.Err != "":
 		limit = PendingLimit
+	case t.Status.State == api.TaskStatePreparing && reason.GettingImage.In(t.Status.Err):
+		begin, limit = loop.Later(begin, since(t)), PrepareLimit
 	case t.Status.State < api.TaskStateReady:
 		limit = PrepareLimit
 	case t.Status.State == api.TaskStateReady && t.DesiredState < api.TaskStateRunning:

@@ -92,6 +92,19 @@ func TestDeadlineRunsFromTheStop(t *testing.T) {
 	}
 }
 
+// A pull may take longer than PrepareLimit while its node reports that it goes on.
+func TestDeadlineFollowsThePull(t *testing.T) {
+	task := taskAt(1, "n1", api.TaskStatePreparing, time.Hour)
+	task.Status.Timestamp = timestamp(epoch.Add(-time.Minute))
+	for text, want := range map[string]time.Duration{"": PrepareLimit - time.Hour, "still getting the image after 59m0s": PrepareLimit - time.Minute} {
+		task.Status.Err = text
+		s := newSnapshot(View{Service: serviceOf(1), Tasks: []*api.Task{task}, Nodes: upNodes("n1")}, epoch)
+		if at, _ := s.slots[0].startDeadline(task, epoch); at.Sub(epoch) != want {
+			t.Errorf("%q: the deadline is %v from now, want %v", text, at.Sub(epoch), want)
+		}
+	}
+}
+
 // TestEarly checks that a restart that fails before it is due is not retried
 // earlier, not even on another node or while the service is being updated.
 func TestEarly(t *testing.T) {

@@ -21,6 +21,7 @@ const (
 	MemoryRefused                    // a task failed because it could not get a lower memory limit
 	BudgetExhausted                  // a task gets no successor; how the budget was spent and ")" follow
 	RolledBack                       // an update was rolled back automatically; why follows
+	GettingImage                     // a PREPARING task still receives its image; for how long follows
 
 	// Of SwarmKit.
 
@@ -53,6 +54,7 @@ var table = [...]struct {
 	MemoryRefused:      {"cannot lower the memory limit of the running task: ", strings.HasPrefix},
 	BudgetExhausted:    {"(restart budget exhausted: ", strings.Contains},
 	RolledBack:         {"update rolled back ", strings.HasPrefix},
+	GettingImage:       {"still getting the image after ", strings.HasPrefix},
 
 	ConstraintEnforced:    {"task rejected by constraint enforcer", func(message, text string) bool { return message == text }},
 	ConstraintsUnmet:      {"constraints", strings.Contains},

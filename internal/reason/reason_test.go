@@ -22,11 +22,12 @@ func TestMessages(t *testing.T) {
 	_, _, noPort := net.SplitHostPort("host")
 	seen := map[Reason]bool{}
 	for message, want := range map[string][]Reason{
-		"":                             nil,
-		"withdrawn: paused":            {Withdrawn},
-		"withdrawn: unhealthy: 3/3":    {Withdrawn, WithdrawnUnhealthy},
-		"unhealthy: last withdrawn: x": {Unhealthy},
-		"the machine restarted":        {MachineRestarted},
+		"":                                   nil,
+		"withdrawn: paused":                  {Withdrawn},
+		"withdrawn: unhealthy: 3/3":          {Withdrawn, WithdrawnUnhealthy},
+		"unhealthy: last withdrawn: x":       {Unhealthy},
+		"still getting the image after 1m0s": {GettingImage},
+		"the machine restarted":              {MachineRestarted},
 		"unhealthy: the machine restarted (restart budget exhausted: 1 attempt)":                                     {Unhealthy, BudgetExhausted},
 		"cannot lower the memory limit of the running task: busy":                                                    {MemoryRefused},
 		"update rolled back due to failure or early termination of task t":                                           {RolledBack},

@@ -46,12 +46,26 @@ func TestRegistryWithLogin(t *testing.T) {
 	d.docker("rmi", ref.String())
 	// The CLI resolves the tag to a digest through satld's distribution endpoint, and
 	// the node pulls with the credentials from the spec.
-	d.docker("service", "create", "-q", "--with-registry-auth", "--name", "web", ref.String())
+	d.docker("service", "create", "-q", "--with-registry-auth", "--update-monitor", "1ms", "--name", "web", ref.String())
 	if image, _ := path(d.inspect("service", "web"), "Spec", "TaskTemplate", "ContainerSpec", "Image").(string); !strings.Contains(image, "@sha256:") {
 		t.Errorf("image of the service is %q, want a digest", image)
 	}
 	if n := len(d.running("web")); n != 1 {
 		t.Errorf("%d tasks run, want 1", n)
+	}
+
+	// With only a tag, an update brings the image that was pushed last.
+	d.docker("service", "update", "-q", "--with-registry-auth", "--no-resolve-image", "--image", ref.String(), "web")
+	app = tag("app:2")
+	if img, err = tarball.ImageFromPath(archive, &app); err == nil {
+		err = remote.Write(ref, img, remote.WithAuth(&authn.Basic{Username: "me", Password: "secret"}))
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	d.docker("service", "update", "-q", "--force", "web")
+	if env := d.docker("inspect", "-f", "{{.Config.Env}}", d.running("web")[0].Status.ContainerStatus.ContainerID); !strings.Contains(env, "V=2") {
+		t.Errorf("the task has the environment %s of the old image", env)
 	}
 	d.docker("service", "rm", "web")
 }

@@ -1,0 +1,233 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+package executor
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	cerrdefs "github.com/containerd/errdefs"
+	registrytypes "github.com/docker/docker/api/types/registry"
+	"github.com/moby/swarmkit/v2/agent/exec"
+	"github.com/moby/swarmkit/v2/api"
+
+	"satld/image"
+	"satld/internal/loop"
+	"satld/swarmspec"
+)
+
+// storedImages has the images that were pulled or fetched.
+type storedImages struct {
+	Images
+	pull  error // nil: the registry has every image
+	mu    sync.Mutex
+	have  map[string]bool
+	pulls int
+}
+
+func (s *storedImages) Get(ref string) (image.Image, error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if !s.have[ref] {
+		return image.Image{}, cerrdefs.ErrNotFound.WithMessage("No such image: " + ref)
+	}
+	return image.Image{ID: ref}, nil
+}
+
+func (s *storedImages) Pull(_ context.Context, ref, _ string, _ image.Auth, _ image.Progress) (image.Image, error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.pulls++
+	return image.Image{ID: ref}, s.pull
+}
+
+func (s *storedImages) add(ref string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.have[ref] = true
+}
+
+func testSource(images Images, leader Leader) *imageSource {
+	return newImageSource(images, leader, newBackground(), logger{slog.New(slog.DiscardHandler)})
+}
+
+// TestEnsureImage checks where the image of a task comes from.
+func TestEnsureImage(t *testing.T) {
+	refused, nowhere := errors.New("connection refused"), cerrdefs.ErrNotFound.WithMessage("no other node has the image")
+	pinned := "shop:1@sha256:" + strings.Repeat("a", 64)
+	for name, c := range map[string]struct {
+		ref, auth      string
+		have           bool
+		pull, fetch    error
+		pulls, fetches int
+		want           string // the error
+	}{
+		"stored":                     {ref: pinned, have: true},
+		"in a registry":              {ref: pinned, pulls: 1},
+		"on another node only":       {ref: pinned, auth: swarmspec.FromCluster, fetches: 1},
+		"on no node":                 {ref: pinned, auth: swarmspec.FromCluster, fetch: nowhere, fetches: 1, want: "get image " + pinned + " from another node: no other node has the image"},
+		"the registry is down":       {ref: pinned, pull: refused, pulls: 1, fetches: 1},
+		"without a digest":           {ref: "shop:1", pull: refused, pulls: 1, want: "pull image shop:1: connection refused"},
+		"neither registry nor nodes": {ref: pinned, pull: refused, fetch: nowhere, pulls: 1, fetches: 1, want: "pull image " + pinned + ": connection refused; get image " + pinned + " from another node: no other node has the image"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			images := &storedImages{pull: c.pull, have: map[string]bool{c.ref: c.have}}
+			fetches := 0
+			leader := &fakeLeader{fetch: func(ref string) error {
+				fetches++
+				if c.fetch == nil {
+					images.add(ref)
+				}
+				return c.fetch
+			}}
+			e := &taskExecutor{source: testSource(images, leader)}
+			img, err := e.EnsureImage(t.Context(), c.ref, "", c.auth)
+			if c.want == "" && (err != nil || img.ID != c.ref) || c.want != "" && (err == nil || err.Error() != c.want) {
+				t.Errorf("returned %q, %v", img.ID, err)
+			}
+			if images.pulls != c.pulls || fetches != c.fetches {
+				t.Errorf("pulled %d times, fetched %d times", images.pulls, fetches)
+			}
+		})
+	}
+}
+
+// TestSharedFetch checks that the tasks of a node share a transfer.
+func TestSharedFetch(t *testing.T) {
+	images := &storedImages{have: map[string]bool{}}
+	var fetches atomic.Int32
+	e := &taskExecutor{source: testSource(images, &fakeLeader{fetch: func(ref string) error {
+		fetches.Add(1)
+		images.add(ref)
+		return nil
+	}})}
+	var wg sync.WaitGroup
+	for range 20 {
+		wg.Go(func() {
+			if _, err := e.EnsureImage(t.Context(), "shop@sha256:a", "", swarmspec.FromCluster); err != nil {
+				t.Error(err)
+			}
+		})
+	}
+	wg.Wait()
+	if n := fetches.Load(); n != 1 {
+		t.Errorf("fetched %d times", n)
+	}
+}
+
+// slowRegistry has a newer image for each tag. It answers after one delay, and sends it after another.
+type slowRegistry struct {
+	Images
+	local        image.Image
+	answer, send time.Duration
+	err          error
+	pulls        atomic.Int32
+}
+
+func (s *slowRegistry) Get(string) (image.Image, error) { return s.local, nil }
+
+func (s *slowRegistry) Pull(ctx context.Context, _, _ string, _ image.Auth, progress image.Progress) (image.Image, error) {
+	s.pulls.Add(1)
+	if loop.Sleep(ctx, s.answer) {
+		progress("Pulling", "", 0, 0)
+		loop.Sleep(ctx, s.send)
+	}
+	return image.Image{ID: "new"}, cmp.Or(ctx.Err(), s.err)
+}
+
+var pulled = image.Image{ID: "old", RepoDigests: []string{"shop@sha256:1"}}
+
+// The tasks of one version of a service ask once whether their tag has moved.
+func TestMovedTag(t *testing.T) {
+	for name, c := range map[string]struct {
+		ref      string
+		registry *slowRegistry
+		want     string
+		pulls    int32
+		took     time.Duration
+	}{
+		"moved":              {"shop:1", &slowRegistry{local: pulled, answer: time.Second, send: time.Hour}, "new", 1, time.Hour + time.Second},
+		"refused":            {"shop:1", &slowRegistry{local: pulled, answer: time.Second, err: errors.New("refused")}, "old", 1, time.Second},
+		"no answer":          {"shop:1", &slowRegistry{local: pulled, answer: time.Hour}, "old", 1, tagTimeout},
+		"pinned":             {"shop:1@sha256:1", &slowRegistry{local: pulled}, "old", 0, 0},
+		"another repository": {"other:1", &slowRegistry{local: pulled}, "old", 0, 0},
+		"built here":         {"shop:1", &slowRegistry{local: image.Image{ID: "old"}}, "old", 0, 0},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				s := testSource(c.registry, nil)
+				start := func(version string) string {
+					img, err := s.ensure(t.Context(), imageRequest{ref: c.ref, version: version})
+					if err != nil {
+						t.Error(err)
+					}
+					return img.ID
+				}
+				begun := time.Now()
+				var tasks sync.WaitGroup
+				for range 20 {
+					tasks.Go(func() {
+						if got := start("1"); got != c.want {
+							t.Errorf("got the %s image", got)
+						}
+					})
+				}
+				tasks.Wait()
+				start("1") // a restart
+				if n, took := c.registry.pulls.Load(), time.Since(begun); n != c.pulls || took != c.took {
+					t.Errorf("%d pulls in %s", n, took)
+				}
+				start("2")
+				if n := c.registry.pulls.Load(); n != 2*c.pulls {
+					t.Errorf("%d pulls after an update", n)
+				}
+			})
+		})
+	}
+}
+
+// A long pull reports each minute that it goes on, and survives the calls of Prepare, but not the task.
+func TestLongPull(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		images := &slowRegistry{local: pulled, send: 30*time.Minute + time.Second}
+		e := &taskExecutor{source: testSource(images, nil)}
+		spec := &api.ContainerSpec{Image: "shop:1"}
+		c := &controller{executor: e, task: &api.Task{ServiceID: "a"}}
+		for minute := range time.Duration(30) {
+			_, err := c.awaitImage(t.Context(), spec)
+			if want := fmt.Sprint("still getting the image after ", (minute+1)*time.Minute); !exec.IsTemporary(err) || err.Error() != want {
+				t.Fatalf("got %v, want the temporary error %q", err, want)
+			}
+		}
+		if img, err := c.awaitImage(t.Context(), spec); err != nil || img.ID != "new" || images.pulls.Load() != 1 {
+			t.Errorf("got %q, %v after %d pulls", img.ID, err, images.pulls.Load())
+		}
+		c = &controller{executor: e, task: &api.Task{ServiceID: "b"}}
+		if _, err := c.awaitImage(t.Context(), spec); !exec.IsTemporary(err) {
+			t.Fatal(err)
+		}
+		if err := c.Close(); err != nil {
+			t.Fatal(err)
+		}
+		if _, err := c.transfer.wait(t.Context(), nil); !errors.Is(err, context.Canceled) {
+			t.Errorf("the pull of a closed task ended with %v", err)
+		}
+	})
+}
+
+// TestFromCluster checks what an older satld makes of it: a pull without credentials.
+func TestFromCluster(t *testing.T) {
+	a, err := registrytypes.DecodeAuthConfig(swarmspec.FromCluster)
+	if err != nil || *a != (registrytypes.AuthConfig{ServerAddress: "cluster"}) {
+		t.Errorf("decoded to %+v, %v", a, err)
+	}
+}
