@@ -11,10 +11,12 @@
 # make vet          gofmt and go vet for both platforms; builds the client for macOS and Windows
 # make lint         golangci-lint
 # make bench        the measurements of docs/performance.md
+# make install      the programs, service, manual and completion, below DESTDIR and PREFIX
 # make package      the package for FreeBSD, in dist/, on any system
+# make release      the packages and clients for all TARGETS, with checksums, in dist/
 
 GO      ?= go
-VERSION ?= $(shell git describe --tags --always --dirty 2>/dev/null || echo dev)
+VERSION ?= $(shell sed -n 's/^const Version = "\(.*\)"/\1/p' internal/release/release.go)
 COMMIT  ?= $(shell git rev-parse --short HEAD 2>/dev/null)
 BIN     ?= bin
 # Build static programs. With -trimpath, clones in different directories share the build
@@ -23,7 +25,7 @@ export CGO_ENABLED = 0
 export GOFLAGS ?= -trimpath
 LDFLAGS  = -s -w -X main.version=$(VERSION) -X main.commit=$(COMMIT)
 
-.PHONY: all build setup setup-race demo vet lint test test-quick test-race test-race-e2e fuzz upgrade-test soak clients bench package clean
+.PHONY: all build setup setup-race demo vet lint test test-quick test-race test-race-e2e fuzz upgrade-test soak clients bench install package release clean
 
 all: build
 
@@ -119,6 +121,10 @@ clients: setup
 bench: setup build
 	bench/run
 
+PREFIX ?= /usr/local
+install: build
+	PREFIX='$(PREFIX)' DESTDIR='$(DESTDIR)' scripts/install $$($(GO) env GOOS) $(BIN)
+
 # The package for FreeBSD, for pkg-add(8). See packaging/freebsd and scripts/mkpackage.
 DIST ?= dist
 ARCH ?= amd64
@@ -126,6 +132,10 @@ package:
 	GOOS=freebsd GOARCH=$(ARCH) $(GO) build -trimpath -ldflags '$(LDFLAGS)' -o $(DIST)/programs/ ./cmd/satld ./cmd/satl
 	$(GO) run ./scripts/mkpackage -version '$(VERSION)' -arch $(ARCH) -binaries $(DIST)/programs -out $(DIST) \
 		-time $$(git log -1 --format=%ct 2>/dev/null || echo 0)
+
+TARGETS ?= freebsd/amd64 freebsd/arm64 linux/amd64 linux/arm64 darwin/amd64 darwin/arm64 windows/amd64
+release:
+	GO='$(GO)' VERSION='$(VERSION)' LDFLAGS='$(LDFLAGS)' scripts/release '$(DIST)' $(TARGETS)
 
 clean:
 	rm -rf $(BIN) $(DIST)

@@ -6,6 +6,8 @@
 # shellcheck source=scripts/image.sh
 . "$(dirname "$0")/image.sh"
 
+export LC_ALL=C # the output of apt is parsed
+
 # cache keeps the archives of the packages uncompressed, named by their checksums.
 cache=$(cd "$(dirname "$0")/.." && pwd)/bin/packages
 

@@ -3,27 +3,42 @@
 package main
 
 import (
+	"cmp"
+	"context"
 	"errors"
 	"fmt"
+	"net"
+	"net/url"
+	"os"
 	"path/filepath"
 	"strings"
+
+	"github.com/docker/cli/cli"
+	"github.com/docker/cli/cli/command"
+	"github.com/docker/cli/cli/connhelper/commandconn"
+	"github.com/docker/cli/cli/connhelper/ssh"
+	endpoint "github.com/docker/cli/cli/context/docker"
+	cliflags "github.com/docker/cli/cli/flags"
+	"github.com/docker/docker/client"
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 )
 
+// Environment variables that select the daemon, in this order, unless a flag does.
 const (
-	// envHost and envDockerHost are environment variables for the daemon's address. The first overrides
-	// the second, and -H overrides both.
 	envHost       = "SATL_HOST"
+	envContext    = "SATL_CONTEXT"
 	envDockerHost = "DOCKER_HOST"
-	// defaultHost is where satld listens by default.
-	defaultHost = "unix:///var/run/satl.sock"
 )
+
+// defaultHost is where satld listens by default.
+const defaultHost = "unix:///var/run/satl.sock"
 
 // ignoredEnv lists docker's environment variables that would make a command connect to
 // another daemon, or enable features that satl does not have. satl does use DOCKER_CONFIG
 // and DOCKER_AUTH_CONFIG, which hold registry logins.
 var ignoredEnv = []string{
 	"DOCKER_CONTEXT",
-	"DOCKER_TLS", "DOCKER_TLS_VERIFY", "DOCKER_CERT_PATH",
 	"DOCKER_CONTENT_TRUST", "DOCKER_CONTENT_TRUST_SERVER",
 	"DOCKER_CUSTOM_HEADERS", "DOCKER_BUILDKIT",
 	"DOCKER_CLI_HOOKS", "DOCKER_CLI_HINTS", "DOCKER_HIDE_LEGACY_COMMANDS",
@@ -37,29 +52,114 @@ func unsetIgnored(unset func(string) error) {
 	}
 }
 
+// connect selects the daemon that the global flags, the environment or `satl context use` name.
+func connect(docker *command.DockerCli, options cliflags.ClientOptions, flags *pflag.FlagSet) error {
+	if options.Context != "" && len(options.Hosts) > 0 {
+		return errors.New("satl: use either -H or --context")
+	}
+	fromEnv := cmp.Or(os.Getenv(envHost), os.Getenv(envDockerHost))
+	host, err := resolveHost(options.Hosts, fromEnv)
+	if err != nil {
+		return err
+	}
+	name := options.Context
+	if len(options.Hosts) == 0 && os.Getenv(envHost) == "" {
+		name = cmp.Or(name, os.Getenv(envContext))
+	}
+	named := name != "" || len(options.Hosts) > 0 || fromEnv != ""
+	if !strings.HasPrefix(host, "tcp://") { // docker's variables are meant for another daemon
+		options.TLS, options.TLSVerify = false, false
+	}
+	options.SetDefaultOptions(flags)
+	// The default context is made of the options when it is needed, so they get the host afterwards.
+	use := func(name string) error {
+		options.Context, options.Hosts = cmp.Or(name, command.DefaultContextName), nil
+		defer func() { options.Hosts = []string{host} }()
+		return docker.Initialize(&options)
+	}
+	if err := use(name); err != nil {
+		return err
+	}
+	if saved, _ := docker.ConfigFile().PluginConfig("satl", "context"); saved != "" && !named {
+		return use(saved)
+	}
+	return nil
+}
+
 // resolveHost returns the address of the daemon from the flag, the environment or
 // the default, in this order. An absolute path names a unix socket.
 func resolveHost(flag []string, env string) (string, error) {
-	host := defaultHost
-	switch {
-	case len(flag) > 0:
+	host := cmp.Or(env, defaultHost)
+	if len(flag) > 0 {
 		host = flag[0]
-	case env != "":
-		host = env
 	}
-	scheme, _, ok := strings.Cut(host, "://")
 	switch {
 	case host == "":
 		return "", errors.New("satl: -H is empty: pass an address such as unix:///var/run/satl.sock, or omit it")
 	case filepath.IsAbs(host):
 		return "unix://" + host, nil
-	case !ok:
-		return "", fmt.Errorf("satl: invalid host %q: use an absolute path, unix:// or tcp://", host)
-	case scheme == "ssh":
-		// docker/cli's helper would run docker on the remote host.
-		return "", fmt.Errorf("satl: ssh:// is not supported; forward the socket: ssh -nNT -L /tmp/satl.sock:/var/run/satl.sock %s", strings.TrimPrefix(host, "ssh://"))
+	case !strings.Contains(host, "://"):
+		return "", fmt.Errorf("satl: invalid host %q: use an absolute path, unix://, ssh:// or tcp://", host)
 	}
 	return host, nil
+}
+
+// dialOverSSH makes the client run satl on the host of an ssh:// address. docker's own would run docker
+// there, which may lead to dockerd.
+func dialOverSSH(docker *command.DockerCli) error {
+	meta, err := docker.ContextStore().GetMetadata(docker.CurrentContext())
+	if err != nil {
+		return nil //nolint:nilerr // commands that need the daemon report it, and `satl context` must still work
+	}
+	at, err := endpoint.EndpointFromContext(meta)
+	if err != nil || !strings.HasPrefix(at.Host, "ssh://") {
+		return err
+	}
+	spec, err := ssh.ParseURL(at.Host)
+	if err != nil {
+		return fmt.Errorf("satl: %w", err)
+	}
+	remote := []string{"satl", "system", "dial-stdio"}
+	if strings.Trim(spec.Path, "/") != "" {
+		remote = append(remote, "--host=unix://"+spec.Path)
+	}
+	args, err := spec.Command([]string{"-T", "-o", "ConnectTimeout=30"}, remote...)
+	if err != nil {
+		return fmt.Errorf("satl: %w", err)
+	}
+	c, err := client.NewClientWithOpts(
+		client.WithHost((&url.URL{Scheme: "http", Host: net.JoinHostPort(spec.Host, cmp.Or(spec.Port, "22"))}).String()), // for messages
+		client.WithDialContext(func(ctx context.Context, _, _ string) (net.Conn, error) { return commandconn.New(ctx, "ssh", args...) }),
+		client.WithUserAgent(userAgent()), client.WithVersionFromEnv(), client.WithAPIVersionNegotiation(),
+	)
+	if err != nil {
+		return err
+	}
+	return docker.Apply(command.WithAPIClient(c))
+}
+
+// newContextUse replaces docker's command. satl shares the contexts with docker, but not the current one,
+// which usually leads to dockerd.
+func newContextUse(docker command.Cli, complete cobra.CompletionFunc) *cobra.Command {
+	return &cobra.Command{
+		Use: "use CONTEXT", Short: "Set the context that satl uses", Args: cli.ExactArgs(1), ValidArgsFunction: complete,
+		RunE: func(_ *cobra.Command, args []string) error {
+			if _, err := docker.ContextStore().GetMetadata(args[0]); err != nil {
+				return err
+			}
+			docker.ConfigFile().SetPluginConfig("satl", "context", args[0])
+			if err := docker.ConfigFile().Save(); err != nil {
+				return err
+			}
+			for _, name := range []string{envHost, envContext, envDockerHost} {
+				if os.Getenv(name) != "" {
+					fmt.Fprintf(docker.Err(), "WARNING: %s is set, and overrides the context\n", name)
+				}
+			}
+			_, err := fmt.Fprintln(docker.Out(), args[0])
+			return err
+		},
+	}
 }
 
 // remoteHint returns what to add to a failed connection on a system that satld does not run on.
@@ -67,5 +167,5 @@ func remoteHint(system string) string {
 	if system == "linux" || system == "freebsd" {
 		return ""
 	}
-	return " satld runs on FreeBSD and Linux: forward its socket with ssh -L, and pass the local address with -H or " + envHost + "."
+	return " satld runs on FreeBSD and Linux: name its machine with -H ssh://USER@HOST, " + envHost + " or `satl context use`."
 }

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: BSD-2-Clause
 
 // Command satl is satld's client. It has the commands of the docker CLI, and some of its
-// own. By default it connects to satld's socket. It ignores docker contexts, runs no
+// own. By default it connects to satld's socket. It ignores docker's current context, runs no
 // docker plugins or hooks, and sends no telemetry.
 package main
 
@@ -13,10 +13,8 @@ import (
 	"os"
 	"os/signal"
 	"runtime"
-	"runtime/debug"
 	"strings"
 	"syscall"
-	"time"
 
 	"github.com/containerd/errdefs"
 	"github.com/docker/cli/cli"
@@ -25,11 +23,12 @@ import (
 	"github.com/sirupsen/logrus"
 
 	"satld/internal/escape"
+	"satld/internal/release"
 )
 
-// version and commit are set by the build (-ldflags -X main.version=...).
+// The build can replace version and commit (-ldflags -X main.version=...).
 var (
-	version = "dev"
+	version = release.Version
 	commit  = ""
 )
 
@@ -48,7 +47,7 @@ func main() {
 func run(ctx context.Context, args []string) error {
 	docker, err := command.NewDockerCli(
 		command.WithBaseContext(ctx),
-		command.WithUserAgent(fmt.Sprintf("satl/%s (%s)", version, runtime.GOOS)),
+		command.WithUserAgent(userAgent()),
 	)
 	if err != nil {
 		return err
@@ -63,13 +62,7 @@ func run(ctx context.Context, args []string) error {
 	if err != nil {
 		return err
 	}
-	host, err := resolveHost(options.Hosts, cmp.Or(os.Getenv(envHost), os.Getenv(envDockerHost)))
-	if err != nil {
-		return err
-	}
-	// An explicit host overrides contexts.
-	options.Hosts = []string{host}
-	if err := top.Initialize(); err != nil {
+	if err := connect(docker, *options, root.Flags()); err != nil {
 		return err
 	}
 	cmd.SetArgs(args)
@@ -141,27 +134,8 @@ func withSignals(ctx context.Context) context.Context {
 func setDockerVersion() {
 	dockerversion.PlatformName = "satl"
 	dockerversion.Version = version
-	dockerversion.GitCommit = orUnknown(commit)
-	dockerversion.BuildTime = "unknown"
-	info, ok := debug.ReadBuildInfo()
-	if !ok {
-		return
-	}
-	for _, s := range info.Settings {
-		switch {
-		case s.Key == "vcs.revision" && commit == "":
-			dockerversion.GitCommit = s.Value[:min(len(s.Value), 12)]
-		case s.Key == "vcs.time":
-			if _, err := time.Parse(time.RFC3339, s.Value); err == nil {
-				dockerversion.BuildTime = s.Value
-			}
-		}
-	}
+	dockerversion.GitCommit = cmp.Or(commit, release.Commit())
+	dockerversion.BuildTime = cmp.Or(release.Setting("vcs.time"), "unknown")
 }
 
-func orUnknown(s string) string {
-	if s == "" {
-		return "unknown"
-	}
-	return s
-}
+func userAgent() string { return fmt.Sprintf("satl/%s (%s)", version, runtime.GOOS) }

@@ -22,6 +22,8 @@ import (
 	"github.com/docker/cli/cli/command"
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
+
+	"satld/internal/release"
 )
 
 // TestMain runs satl itself if SATL_TEST_MAIN is set: the tests start this program to
@@ -125,7 +127,7 @@ func TestResolveHost(t *testing.T) {
 		{[]string{"tcp://127.0.0.1:2375"}, "", "tcp://127.0.0.1:2375", ""},
 		{[]string{""}, "", "", "empty"},
 		{nil, "satl.sock", "", "satl.sock"},
-		{[]string{"ssh://root@node"}, "", "", "ssh -nNT -L /tmp/satl.sock:/var/run/satl.sock root@node"},
+		{[]string{"ssh://root@node"}, "", "ssh://root@node", ""},
 	} {
 		got, err := resolveHost(c.flag, c.env)
 		if got != c.want || (err != nil) != (c.refused != "") || err != nil && !strings.Contains(err.Error(), c.refused) {
@@ -253,7 +255,7 @@ func TestExitCodesAndMessages(t *testing.T) {
 		code        int
 		out, stderr string
 	}{
-		{[]string{"--version"}, 0, "satl version dev, build unknown\n", ""},
+		{[]string{"--version"}, 0, "satl version "+release.Version+", build unknown\n", ""},
 		{[]string{"version"}, 0, "Client: satl", ""},
 		{[]string{"version", "--format", "{{.Server.Version}}"}, 0, "1.2.3\n", ""},
 		{[]string{"version", "--format", "{{"}, 64, "", "template"},
@@ -271,7 +273,8 @@ func TestExitCodesAndMessages(t *testing.T) {
 		{[]string{"bake"}, 1, "", "satl: unknown command: satl bake"},
 		{[]string{"service", "nosuch"}, 1, "", "satl: unknown command: satl service nosuch"},
 		{[]string{"--nosuch"}, 125, "", "unknown flag: --nosuch"},
-		{[]string{"--context", "x", "ps"}, 125, "", "unknown flag: --context"},
+		{[]string{"--context", "x", "ps"}, 1, "", `context "x": context not found`},
+		{[]string{"--context", "x", "-H", "/s", "ps"}, 1, "", "use either -H or --context"},
 		{[]string{"ps", "--nosuch"}, 125, "", "Run 'satl ps --help'"},
 		{[]string{"inspect"}, 1, "", "'satl inspect' requires at least 1 argument"},
 		{[]string{"inspect", "x"}, 1, "[]\n", "no such thing"},
@@ -280,7 +283,7 @@ func TestExitCodesAndMessages(t *testing.T) {
 		{[]string{"run", "--use-api-socket", "y"}, 125, "", "it would mount docker's socket"},
 		{[]string{"run", "--cpu-count", "1", "y"}, 1, "", "--cpu-count requires a daemon on windows"},
 		{[]string{"-H", "/nonexistent/s", "ps"}, 1, "", "Cannot connect to satld at unix:///nonexistent/s. Is it running?\n"},
-		{[]string{"-H", "ssh://node", "ps"}, 1, "", "satl: ssh:// is not supported"},
+		{[]string{"-H", "ssh://me:secret@node", "ps"}, 1, "", "password is not supported"},
 		{[]string{"-H", "a", "-H", "b", "ps"}, 125, "", "specify only one -H"},
 	} {
 		stdout, stderr, code := runSatl(t, []string{envHost + "=" + d.socket}, c.args...)
@@ -332,7 +335,7 @@ func TestCommands(t *testing.T) {
 
 // The help names neither docker nor its daemon.
 func TestHelpNamesSatl(t *testing.T) {
-	allowed := []string{"https://docs.docker.com", "Docker Hub", "Dockerfile", ".docker", "docker.io", "Docker Swarm", "docker.sock", "Docker context"}
+	allowed := []string{"https://docs.docker.com", "Docker Hub", "Dockerfile", ".docker", "docker.io", "Docker Swarm", "docker.sock", "Docker context", "--docker"}
 	says := func(what, text string) {
 		for _, a := range allowed {
 			text = strings.ReplaceAll(text, a, "")
@@ -363,7 +366,7 @@ func TestRebrandError(t *testing.T) {
 		"docker: no such image\n\nRun 'docker run --help' for more information":                       "satl: no such image\n\nRun 'satl run --help' for more information",
 		`this node is not a swarm manager. Use "docker swarm init" or "docker swarm join" to connect`: `this node is not a swarm manager. Use "satl swarm init" or "satl swarm join" to connect`,
 		"Cannot connect to the Docker daemon at unix:///s. Is the docker daemon running?":             "Cannot connect to satld at unix:///s. Is it running?",
-		"permission denied while trying to connect to the Docker daemon socket at unix:///s":          "permission denied while trying to connect to satld's socket at unix:///s",
+		"permission denied while trying to connect to the Docker daemon socket at unix:///s":          "permission denied while trying to connect to satld's socket at unix:///s\nRun satl as root, or as a member of the group that satld's --socket-group names.",
 		"pull docker.io/library/docker: not found":                                                    "pull docker.io/library/docker: not found",
 	} {
 		if got := rebrandError(in); got != want {
@@ -435,12 +438,12 @@ func TestInfo(t *testing.T) {
 func TestUnsetIgnored(t *testing.T) {
 	var dropped []string
 	unsetIgnored(func(name string) error { dropped = append(dropped, name); return nil })
-	for _, name := range []string{"DOCKER_CONTEXT", "DOCKER_TLS_VERIFY"} {
+	for _, name := range []string{"DOCKER_CONTEXT", "DOCKER_CONTENT_TRUST"} {
 		if !slices.Contains(dropped, name) {
 			t.Errorf("%s is kept", name)
 		}
 	}
-	for _, name := range []string{"DOCKER_CONFIG", "DOCKER_AUTH_CONFIG", envHost} {
+	for _, name := range []string{"DOCKER_CONFIG", "DOCKER_AUTH_CONFIG", "DOCKER_TLS_VERIFY", envHost} {
 		if slices.Contains(dropped, name) {
 			t.Errorf("%s is dropped", name)
 		}

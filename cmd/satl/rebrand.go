@@ -21,6 +21,8 @@ var (
 
 	helpReplacer = strings.NewReplacer(
 		"Manage Docker", "Manage satld",
+		"Docker endpoint", "Endpoint",
+		"the docker endpoint", "the endpoint",
 		"Show docker disk usage", "Show disk usage",
 		"Show the Docker version information", "Show version information",
 		"low-level information on Docker objects", "low-level information on objects",
@@ -95,6 +97,9 @@ func rebrandError(message string) string {
 		message = "satl: " + rest
 	}
 	message = notRunning.ReplaceAllString(message, "Cannot connect to satld at $1. Is it running?"+remoteHint(runtime.GOOS))
-	message = rebrandCommandLines(message)
-	return errorReplacer.Replace(message)
+	message = errorReplacer.Replace(rebrandCommandLines(message))
+	if strings.Contains(message, "permission denied while trying to connect") {
+		message += "\nRun satl as root, or as a member of the group that satld's --socket-group names."
+	}
+	return message
 }

@@ -64,6 +64,9 @@ func request(ctx context.Context, docker command.Cli, method, path string, in an
 	if host.Scheme == "unix" {
 		target.Host = client.DummyHost // ignored by the transport, which dials the socket
 	}
+	if at := docker.DockerEndpoint(); host.Scheme == "tcp" && (at.TLSData != nil || at.SkipTLSVerify) {
+		target.Scheme = "https"
+	}
 	body, contentType := io.Reader(http.NoBody), ""
 	if archive, ok := in.(io.Reader); ok {
 		body, contentType = archive, "application/x-tar"

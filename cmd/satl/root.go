@@ -3,6 +3,7 @@
 package main
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -12,12 +13,13 @@ import (
 	"github.com/docker/cli/cli/command/commands"
 	cliflags "github.com/docker/cli/cli/flags"
 	"github.com/spf13/cobra"
-	"github.com/spf13/pflag"
+
+	"satld/internal/release"
 )
 
 // removed are docker's commands that satl does not have.
 var removed = []string{
-	"bake", "builder build", "checkpoint", "context", "manifest", "plugin", "search", "trust",
+	"bake", "builder build", "checkpoint", "manifest", "plugin", "search", "trust",
 }
 
 // refused are docker's commands that satld refuses, with the reason. The help omits them.
@@ -26,7 +28,7 @@ var refused = []string{
 }
 
 // replaced are docker's commands that satl has its own version of.
-var replaced = []string{"info", "system info", "volume ls", "volume update"}
+var replaced = []string{"info", "system info", "volume ls", "volume update", "context use"}
 
 // newRoot returns the command tree: docker's and satl's own commands. options are set
 // when the global flags are parsed.
@@ -43,7 +45,7 @@ func newRoot(docker *command.DockerCli) (root *cobra.Command, options *cliflags.
 			}
 			return fmt.Errorf("satl: unknown command: satl %s\n\nRun 'satl --help' for more information", args[0])
 		},
-		Version:           fmt.Sprintf("%s, build %s", version, orUnknown(commit)),
+		Version:           fmt.Sprintf("%s, build %s", version, cmp.Or(commit, release.Commit())),
 		CompletionOptions: cobra.CompletionOptions{HiddenDefaultCmd: true},
 	}
 	root.SetIn(docker.In())
@@ -53,19 +55,24 @@ func newRoot(docker *command.DockerCli) (root *cobra.Command, options *cliflags.
 	options, _ = cli.SetupRootCommand(root)
 	root.SetVersionTemplate("satl version {{.Version}}\n")
 	root.Annotations = nil // links to docker's documentation
-	setGlobalFlags(root, options)
+	setGlobalFlags(root)
 	commands.AddCommands(root, docker)
-	connect := addHostFlag(root, docker, options)
+	reconnect := addHostFlag(root, docker, options)
 	root.PersistentPreRunE = func(cmd *cobra.Command, _ []string) error {
-		if err := connect(); err != nil {
+		if err := reconnect(); err != nil {
+			return err
+		}
+		if err := dialOverSSH(docker); err != nil {
 			return err
 		}
 		return checkSupported(cmd, docker)
 	}
 
+	use := newContextUse(docker, find(root, "context use").ValidArgsFunction)
 	for _, path := range slices.Concat(removed, replaced) {
 		remove(root, path)
 	}
+	find(root, "context").AddCommand(use)
 	for _, path := range refused {
 		if c := find(root, path); c != nil {
 			c.Hidden = true
@@ -98,6 +105,7 @@ func newRoot(docker *command.DockerCli) (root *cobra.Command, options *cliflags.
 	checkBeforeDeploy(root, docker)
 	findStackFile(root, docker)
 	rebrandHints(root, docker)
+	completeServices(root)
 	visit(root, func(c *cobra.Command) {
 		c.DisableFlagsInUseLine = true
 		rebrandHelp(c)
@@ -113,30 +121,22 @@ var usageWithArgs = strings.NewReplacer(
 	"{{- if .HasSubCommands}}  {{ .CommandPath}}", `{{- if .HasSubCommands}}{{"\n        "}}{{ .CommandPath}}`,
 )
 
-// setGlobalFlags adapts docker's global flags: it removes --context, and ignores
-// defaults from docker's environment variables.
-func setGlobalFlags(root *cobra.Command, options *cliflags.ClientOptions) {
-	var flags, persistent []*pflag.Flag
-	root.Flags().VisitAll(func(f *pflag.Flag) {
-		if f.Name != "context" {
-			flags = append(flags, f)
-		}
-	})
-	root.PersistentFlags().VisitAll(func(f *pflag.Flag) { persistent = append(persistent, f) })
-	root.ResetFlags()
-	for _, f := range flags {
-		root.Flags().AddFlag(f)
-	}
-	for _, f := range persistent {
-		root.PersistentFlags().AddFlag(f)
-	}
+// setGlobalFlags adapts docker's global flags.
+func setGlobalFlags(root *cobra.Command) {
 	root.Flags().BoolP("version", "v", false, "Print version information and quit")
 	host := root.Flags().Lookup("host")
-	host.Usage, host.DefValue = fmt.Sprintf("Daemon socket to connect to (overrides %s)", envHost), defaultHost
-	options.TLS, options.TLSVerify = false, false
-	for _, name := range []string{"tls", cliflags.FlagTLSVerify} {
-		root.Flags().Lookup(name).DefValue = "false"
-	}
+	host.Usage, host.DefValue = fmt.Sprintf("Daemon to connect to: a socket, ssh:// or tcp:// (overrides %s)", envHost), defaultHost
+	root.Flags().Lookup("context").Usage = fmt.Sprintf("Context to connect to (overrides %s and %s)", envHost, envContext)
+}
+
+// completeServices makes satl's own commands complete the names of services, as docker's do.
+func completeServices(root *cobra.Command) {
+	names := find(root, "service ps").ValidArgsFunction
+	visit(root, func(c *cobra.Command) {
+		if c.ValidArgsFunction == nil && strings.HasSuffix(c.Use, " SERVICE") {
+			c.ValidArgsFunction = names
+		}
+	})
 }
 
 // remove removes a command from the tree.

@@ -87,7 +87,7 @@ func addUnlockKey(unlock *cobra.Command, docker command.Cli) {
 
 // addHostFlag accepts --host after the command too. It returns a function that connects to the daemon that
 // was named there.
-func addHostFlag(root *cobra.Command, docker *command.DockerCli, options *cliflags.ClientOptions) (connect func() error) {
+func addHostFlag(root *cobra.Command, docker *command.DockerCli, options *cliflags.ClientOptions) (reconnect func() error) {
 	var after string
 	root.PersistentFlags().StringVar(&after, "host", "", "Daemon socket to connect to")
 	_ = root.PersistentFlags().MarkHidden("host") // the help of satl itself has it
@@ -97,12 +97,8 @@ func addHostFlag(root *cobra.Command, docker *command.DockerCli, options *clifla
 		if after == "" {
 			return nil
 		}
-		host, err := resolveHost([]string{after}, "")
-		if err != nil {
-			return err
-		}
-		options.Hosts = []string{host}
-		return docker.Initialize(options)
+		options.Hosts = []string{after}
+		return connect(docker, *options, root.Flags())
 	}
 }
 

@@ -3,6 +3,7 @@
 package main
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"io"
@@ -93,7 +94,7 @@ func printVersions(out io.Writer, v satl.Versions, full bool, now time.Time) err
 			if r.Slot != 0 {
 				name += "." + strconv.FormatUint(r.Slot, 10)
 			}
-			fmt.Fprintf(out, "\nversion %d, %s (task %s on %s), %s ago:", version.Version, printable(name), r.TaskID, printable(orUnknown(r.Node)), units.HumanDuration(now.Sub(r.At)))
+			fmt.Fprintf(out, "\nversion %d, %s (task %s on %s), %s ago:", version.Version, printable(name), r.TaskID, printable(cmp.Or(r.Node, "unknown")), units.HumanDuration(now.Sub(r.At)))
 			for _, part := range []string{record.State, record.Step} {
 				if part != "" {
 					fmt.Fprint(out, " ", printable(part))

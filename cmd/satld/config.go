@@ -25,6 +25,7 @@ import (
 	"satld/cluster"
 	"satld/image"
 	"satld/internal/platform"
+	"satld/internal/registries"
 	"satld/internal/zfs"
 	"satld/network/wireguard"
 )
@@ -52,6 +53,10 @@ type Config struct {
 	LogFormat     string `toml:"log_format"`
 	LogOutput     string `toml:"log_output"`
 	JSONLogs      bool   `toml:"json_logs"`
+
+	RegistryMirrors    []string `toml:"registry_mirrors"`
+	InsecureRegistries []string `toml:"insecure_registries"`
+	RegistryCerts      string   `toml:"registry_certs"`
 
 	CertValidity duration `toml:"cert_validity"`
 	// The keys of encrypted networks are replaced at this age. For KeySettle at least, the old ones remain valid.
@@ -84,6 +89,8 @@ func defaults(goos string) Config {
 		KeyRotation:  duration(wireguard.DefaultRotation.Every),
 		KeySettle:    duration(wireguard.DefaultRotation.Settle),
 		NodeHealth:   defaultNodeHealth(),
+
+		RegistryCerts: filepath.Join(filepath.Dir(defaultConfigFile(goos)), "certs.d"),
 	}
 	if goos == "freebsd" {
 		c.StateDir, c.Runtime, c.Redirect, c.LogOutput = "/var/db/satl", "ocijail", "pf", outputSyslog
@@ -131,6 +138,9 @@ func (c *Config) register(f *pflag.FlagSet) {
 	f.StringVar(&c.DashboardAddr, "dashboard-addr", c.DashboardAddr, "serve a read-only status page on `host:port` (default: off)")
 	f.StringVar(&c.AppsAddr, "apps-addr", c.AppsAddr, "serve the health of applications to load balancers on `host:port` (default: off)")
 	f.StringVar(&c.ZFSRoot, "zfs-root", c.ZFSRoot, "ZFS `dataset` for images, container roots and volumes, or off for plain copies (FreeBSD; default: the dataset mounted at --state-dir)")
+	f.StringSliceVar(&c.RegistryMirrors, "registry-mirrors", c.RegistryMirrors, "`URLs` of mirrors to ask before Docker Hub, separated by commas")
+	f.StringSliceVar(&c.InsecureRegistries, "insecure-registries", c.InsecureRegistries, "`registries` that may use plain HTTP or an unverified certificate, as host[:port] or CIDR, separated by commas")
+	f.StringVar(&c.RegistryCerts, "registry-certs", c.RegistryCerts, "`directory` with certificates for registries: HOST[:PORT]/ca.crt, client.cert and client.key")
 	f.StringVar(&c.LogLevel, "log-level", c.LogLevel, "minimum `level` to log: debug, info, warn or error")
 	f.BoolVar(&c.ForceNewCluster, "force-new-cluster", false, "recover a cluster that has lost the majority of its managers: this node becomes its only manager")
 	f.StringVar(&c.LogFormat, "log-format", c.LogFormat, "log `format`: text or json")
@@ -143,12 +153,17 @@ func (c *Config) register(f *pflag.FlagSet) {
 // not flags are stored in operands, and more of them are an error.
 func load(goos string, args []string, operands ...*string) (Config, error) {
 	c := defaults(goos)
-	flags := pflag.NewFlagSet("satld", pflag.ContinueOnError)
-	flags.SetOutput(io.Discard)
-	satlFlags(flags)
-	file := flags.String("config", "", "")
-	c.register(flags)
-	if err := flags.Parse(args); err != nil {
+	var file string
+	parse := func() (*pflag.FlagSet, error) { // a set that has parsed a list before would append to it
+		flags := pflag.NewFlagSet("satld", pflag.ContinueOnError)
+		flags.SetOutput(io.Discard)
+		satlFlags(flags)
+		flags.StringVar(&file, "config", "", "")
+		c.register(flags)
+		return flags, flags.Parse(args)
+	}
+	flags, err := parse()
+	if err != nil {
 		return c, usageError{err}
 	}
 	if flags.NArg() > len(operands) {
@@ -157,14 +172,14 @@ func load(goos string, args []string, operands ...*string) (Config, error) {
 	for i, to := range operands {
 		*to = flags.Arg(i)
 	}
-	path := cmp.Or(*file, defaultConfigFile(goos))
+	path := cmp.Or(file, defaultConfigFile(goos))
 	required := path != defaultConfigFile(goos)
 	keys, err := c.readFile(path)
 	if err != nil && (required || !errors.Is(err, fs.ErrNotExist)) {
 		return c, err
 	}
 	// Parse the flags again, because the file has replaced their values.
-	if err := flags.Parse(args); err != nil {
+	if _, err := parse(); err != nil {
 		return c, usageError{err}
 	}
 	if last := len(c.NetworkName) - 1; goos == "freebsd" && last >= 0 && !strings.ContainsRune("0123456789", rune(c.NetworkName[last])) {
@@ -181,7 +196,8 @@ var (
 
 // check returns an error that names the flag of the first invalid value.
 func (c Config) check() error {
-	return cmp.Or(c.checkHost(), c.checkNetworks(), c.checkAddresses(), c.checkCluster(), c.checkLog(), c.NodeHealth.check())
+	_, registryErr := c.registries()
+	return cmp.Or(c.checkHost(), c.checkNetworks(), c.checkAddresses(), c.checkCluster(), c.checkLog(), c.NodeHealth.check(), registryErr)
 }
 
 // invalid returns the error for an invalid value of a flag.
@@ -277,6 +293,29 @@ func (c Config) checkCluster() error {
 		return invalid("node-name", c.NodeName, "must not contain spaces")
 	}
 	return nil
+}
+
+// registries returns the client for image registries.
+func (c Config) registries() (*registries.Client, error) {
+	cfg := registries.Config{CertsDir: c.RegistryCerts}
+	if !filepath.IsAbs(c.RegistryCerts) || strings.ContainsRune(c.RegistryCerts, 0) {
+		return nil, invalid("registry-certs", c.RegistryCerts, "must be an absolute path")
+	}
+	for _, text := range c.RegistryMirrors {
+		m, err := registries.ParseMirror(text)
+		if err != nil {
+			return nil, invalid("registry-mirrors", text, err.Error())
+		}
+		cfg.Mirrors = append(cfg.Mirrors, m)
+	}
+	for _, text := range c.InsecureRegistries {
+		i, err := registries.ParseInsecure(text)
+		if err != nil {
+			return nil, invalid("insecure-registries", text, err.Error())
+		}
+		cfg.Insecure = append(cfg.Insecure, i)
+	}
+	return registries.New(cfg), nil
 }
 
 // keyRotation returns when the keys of encrypted networks are replaced.

@@ -103,6 +103,9 @@ func fits(value any, field reflect.Type) (ok bool, want string) {
 	switch field {
 	case reflect.TypeFor[string]():
 		return reflect.TypeOf(value) == field, "a string in quotes"
+	case reflect.TypeFor[[]string]():
+		list, isList := value.([]any)
+		return isList && !slices.ContainsFunc(list, func(v any) bool { return reflect.TypeOf(v) != field.Elem() }), `a list of strings, such as ["a", "b"]`
 	case reflect.TypeFor[bool]():
 		return reflect.TypeOf(value) == field, "true or false, without quotes"
 	case reflect.TypeFor[int]():

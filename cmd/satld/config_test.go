@@ -4,6 +4,7 @@ package main
 
 import (
 	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
@@ -150,5 +151,24 @@ func TestErrorsNameFileAndKey(t *testing.T) {
 	path := writeConfig(t, "Log_Level = \"info\"\nkey_settle = 0\n")
 	if _, err := load("linux", []string{"--config", path, "--log-level", "loud"}); err == nil || !strings.HasPrefix(err.Error(), `--log-level "loud"`) {
 		t.Errorf("a flag that overrides the file: %v", err)
+	}
+}
+
+func TestRegistrySettings(t *testing.T) {
+	file := writeConfig(t, `registry_mirrors = ["https://a"]`+"\n"+`insecure_registries = ["r.lan:5000", "10.0.0.0/8"]`)
+	c, err := load("linux", []string{"--config", file, "--registry-mirrors", "https://b,https://c", "--registry-mirrors", "https://d"})
+	if got := fmt.Sprint(c.RegistryMirrors, c.InsecureRegistries); err != nil || got != "[https://b https://c https://d] [r.lan:5000 10.0.0.0/8]" {
+		t.Errorf("got %s, %v", got, err)
+	}
+	for text, want := range map[string]string{
+		`registry_mirrors = "https://a"`:  "registry_mirrors must be a list of strings",
+		`registry_mirrors = [1]`:          "registry_mirrors must be a list of strings",
+		`registry_mirrors = ["a"]`:        `registry_mirrors "a": must be a URL`,
+		`insecure_registries = ["*.lan"]`: `insecure_registries "*.lan": must be a host`,
+		`registry_certs = "certs"`:        "must be an absolute path",
+	} {
+		if _, err := load("linux", []string{"--config", writeConfig(t, text)}); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%s: %v", text, err)
+		}
 	}
 }

@@ -36,6 +36,7 @@ import (
 	"satld/internal/command"
 	"satld/internal/events"
 	"satld/internal/platform"
+	"satld/internal/release"
 	"satld/network/wireguard"
 	"satld/swarmspec"
 	"satld/traffic"
@@ -92,7 +93,7 @@ type served struct {
 // SIGHUP until its context ends.
 func runDaemon(ctx context.Context, cfg Config, log *slog.Logger, reload func(context.Context) error) (err error) {
 	slog.SetDefault(log)
-	begun := time.Now()
+	begun, ready := time.Now(), takeNotifySocket()
 	if err := checkAddresses(ctx, cfg); err != nil {
 		return err
 	}
@@ -130,11 +131,13 @@ func runDaemon(ctx context.Context, cfg Config, log *slog.Logger, reload func(co
 		return err
 	}
 	defer func() { err = errors.Join(err, d.cluster.Load().Close()) }()
-	d.builder = build.New(build.Config{Images: d.host.images, Runtime: d.host.runtime, Networks: d.host.networks, Events: d.events, Logger: log})
+	d.builder = build.New(build.Config{
+		Images: d.host.images, Registries: d.host.registries, Runtime: d.host.runtime, Networks: d.host.networks, Events: d.events, Logger: log,
+	})
 	defer func() { err = errors.Join(err, d.builder.Close()) }()
 	d.openAPI()
 
-	if err := d.run(ctx, reload); err != nil {
+	if err := d.run(ctx, reload, ready); err != nil {
 		log.Error("satld failed, tasks keep running", "err", err)
 		return err
 	}
@@ -276,10 +279,10 @@ func (d *daemon) openAPI() {
 	s.Server = api.New(api.Config{
 		NetworkOps: s.networks, VolumeOps: &volumeops.Operator{Cluster: c, CopyImage: s.copier.Copy}, VolumeCatalog: volumes,
 		Apps: d.apps, Cluster: c, Containers: d.exec, Images: d.host.images, Networks: d.networks, Volumes: d.volumes, Events: d.events,
-		Builder:       d.builder,
+		Builder: d.builder, Registries: d.host.registries,
 		TrafficStatus: func() string { return d.host.trafficStatus(d.traffic) }, Warnings: d.warnings,
 		SecurityOptions: d.host.runtime.SecurityOptions(), Observed: c.Verdict,
-		Version: version, Commit: commit, Root: d.cfg.StateDir, NodeName: d.hostname,
+		Version: version, Commit: cmp.Or(commit, release.Commit()), Root: d.cfg.StateDir, NodeName: d.hostname,
 		NetworkName: d.cfg.NetworkName, Runtime: d.cfg.Runtime, Redirect: d.cfg.Redirect,
 		Debug: d.cfg.LogLevel == "debug", Metrics: d.metrics, Logger: d.log,
 		PeerHealth: func(ctx context.Context, nodeID, serviceID string) (health []satl.TaskHealth, err error) {
@@ -305,7 +308,7 @@ func (d *daemon) warnings() []string {
 
 // run runs all parts until ctx ends or one of them fails. It stops them in two steps:
 // first the API and the cluster (upper), then probes, traffic, DNS and networks (lower).
-func (d *daemon) run(ctx context.Context, reload func(context.Context) error) error {
+func (d *daemon) run(ctx context.Context, reload, ready func(context.Context) error) error {
 	lowerParent, stopLower := context.WithCancel(context.WithoutCancel(ctx))
 	defer stopLower()
 	lower, lowerCtx := errgroup.WithContext(lowerParent)
@@ -358,6 +361,9 @@ func (d *daemon) run(ctx context.Context, reload func(context.Context) error) er
 	}
 
 	d.logStarted()
+	if err := ready(ctx); err != nil {
+		d.log.Warn("cannot tell systemd that satld has started", "err", err)
+	}
 	upperErr := upper.Wait()
 	d.exec.Close()
 	stopLower()

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"satld/image"
+	"satld/internal/registries"
 	"satld/jail"
 	"satld/network"
 	"satld/traffic"
@@ -20,11 +21,12 @@ import (
 // networks and the packet filter, with the state directory locked. The daemon and
 // `satld cleanup` open it.
 type host struct {
-	unlock   func()
-	runtime  *jail.Manager
-	images   *image.Store
-	networks *network.Manager
-	redirect traffic.Redirector
+	unlock     func()
+	runtime    *jail.Manager
+	images     *image.Store
+	registries *registries.Client
+	networks   *network.Manager
+	redirect   traffic.Redirector
 }
 
 type redirectorFunc func(context.Context, Config, *network.Manager, *slog.Logger) (traffic.Redirector, error)
@@ -52,7 +54,10 @@ func openHost(ctx context.Context, cfg Config, log *slog.Logger, openRedirector 
 	if h.networks, err = network.Open(ctx, network.Config{StateDir: cfg.StateDir, Name: cfg.NetworkName, Pool: pool, Logger: log}); err != nil {
 		return nil, err
 	}
-	if h.images, err = image.Open(image.Config{StateDir: cfg.StateDir, ZFSRoot: cfg.ZFSRoot, Logger: log}); err != nil {
+	if h.registries, err = cfg.registries(); err != nil {
+		return nil, err
+	}
+	if h.images, err = image.Open(image.Config{StateDir: cfg.StateDir, ZFSRoot: cfg.ZFSRoot, Registries: h.registries, Logger: log}); err != nil {
 		return nil, err
 	}
 	if h.redirect, err = openRedirector(ctx, cfg, h.networks, log); err != nil {

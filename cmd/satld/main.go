@@ -5,11 +5,13 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"flag"
 	"fmt"
 	"io"
+	"io/fs"
 	"os"
 	"os/signal"
 	"path/filepath"
@@ -19,14 +21,15 @@ import (
 	"github.com/spf13/pflag"
 
 	"satld/internal/platform"
+	"satld/internal/release"
 	"satld/jail/shim"
 	"satld/network/wireguard"
 	"satld/traffic/resolver"
 )
 
-// version and commit are set by the build (-ldflags -X main.version=...).
+// The build can replace version and commit (-ldflags -X main.version=...).
 var (
-	version = "dev"
+	version = release.Version
 	commit  = ""
 )
 
@@ -80,7 +83,7 @@ func run(args []string, stdout, stderr io.Writer) int {
 	case wireGuardCommand: // started by the daemon, not by users
 		return exitStatus(wireguard.Process(args[1:]), stderr)
 	case "version", "--version", "-v":
-		fmt.Fprintf(stdout, "satld version %s, build %s\n", version, orUnknown(commit))
+		fmt.Fprintf(stdout, "satld version %s, build %s\n", version, cmp.Or(commit, release.Commit()))
 		return exitOK
 	case "help":
 		printHelp(stdout)
@@ -139,16 +142,12 @@ func exitStatus(err error, stderr io.Writer) int {
 		return exitOK
 	}
 	fmt.Fprintln(stderr, "satld:", err)
+	if errors.Is(err, fs.ErrPermission) && os.Geteuid() != 0 {
+		fmt.Fprintln(stderr, "satld must run as root. To let other users control it, see --socket-group.")
+	}
 	if errors.As(err, new(usageError)) {
 		fmt.Fprintln(stderr, "See 'satld --help'.")
 		return exitUsage
 	}
 	return exitFailed
-}
-
-func orUnknown(s string) string {
-	if s == "" {
-		return "unknown"
-	}
-	return s
 }

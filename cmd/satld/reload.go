@@ -4,6 +4,7 @@ package main
 
 import (
 	"context"
+	"fmt"
 	"os"
 	"reflect"
 	"strings"
@@ -43,7 +44,7 @@ func changedKeys(a, b Config) (keys []string) {
 	was, is := reflect.ValueOf(a), reflect.ValueOf(b)
 	for i := range was.NumField() {
 		key := was.Type().Field(i).Tag.Get("toml")
-		if key != "-" && key != "" && key != "log_level" && !was.Field(i).Equal(is.Field(i)) {
+		if key != "-" && key != "" && key != "log_level" && fmt.Sprint(was.Field(i)) != fmt.Sprint(is.Field(i)) {
 			keys = append(keys, key)
 		}
 	}

@@ -4,6 +4,7 @@ package main
 
 import (
 	"os"
+	"reflect"
 	"slices"
 	"strings"
 	"testing"
@@ -43,7 +44,7 @@ func TestSatLConfiguration(t *testing.T) {
 	want.CertValidity, want.LogOutput, want.notes = duration(30*24*time.Hour), outputStdout, c.notes
 	want.KeyRotation, want.KeySettle = duration(time.Hour), duration(30*time.Second)
 	want.file = c.file
-	if c != want {
+	if !reflect.DeepEqual(c, want) {
 		t.Errorf("got  %+v\nwant %+v", c, want)
 	}
 	t.Setenv("RUST_LOG", "debug")

@@ -21,6 +21,10 @@ import (
 // root, and locks it until unlock is called. If an older state exists elsewhere it
 // returns an error and changes nothing.
 func openState(ctx context.Context, dir string, log *slog.Logger) (unlock func(), err error) {
+	format, err := readFormat(dir)
+	if err != nil {
+		return nil, err
+	}
 	if err := checkStateNotLost(ctx, dir, log); err != nil {
 		return nil, err
 	}
@@ -30,7 +34,12 @@ func openState(ctx context.Context, dir string, log *slog.Logger) (unlock func()
 	if err := makePrivate(dir); err != nil {
 		return nil, fmt.Errorf("make the state directory private: %w", err)
 	}
-	return cluster.LockState(dir)
+	if unlock, err = cluster.LockState(dir); err == nil && format != stateFormat {
+		if err := writeFormat(dir); err != nil { // a daemon must start on a full disk
+			log.Warn("cannot record the format of the state directory; the next start retries", "err", err)
+		}
+	}
+	return unlock, err
 }
 
 // checkStateNotLost returns an error if the state directory is empty, but an older state

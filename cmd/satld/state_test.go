@@ -55,6 +55,30 @@ func TestStateIsPrivate(t *testing.T) {
 	}
 }
 
+func TestStateOfNewerRelease(t *testing.T) {
+	dir := t.TempDir()
+	unlock, err := openState(t.Context(), dir, slog.Default())
+	if err != nil {
+		t.Fatal(err)
+	}
+	unlock()
+	if format, err := readFormat(dir); format != stateFormat {
+		t.Errorf("a new directory has format %d, %v", format, err)
+	}
+	for record, want := range map[string]string{`{"format":99,"version":"9.0","more":1}`: `written by a newer satld: it has format 99, of version "9.0"`, `{"for`: "is damaged"} {
+		dir := t.TempDir()
+		if err := os.WriteFile(formatPath(dir), []byte(record), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		if _, err := openState(t.Context(), dir, slog.Default()); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%s: %v", record, err)
+		}
+		if files, err := os.ReadDir(dir); len(files) != 1 {
+			t.Errorf("%s: the directory has %v, %v", record, files, err)
+		}
+	}
+}
+
 // mounted mounts an empty file system at dir until undo is called or the test ends.
 func mounted(t *testing.T, dir string) (undo func()) {
 	t.Helper()

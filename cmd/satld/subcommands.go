@@ -85,6 +85,14 @@ that the cluster had, from the terminal or standard input.
 const sameFlags = `Use the same flags and configuration file as for the daemon, see 'satld --help'.
 `
 
+func helpFlags() *pflag.FlagSet {
+	c := defaults(platform.OS)
+	flags := pflag.NewFlagSet("satld", pflag.ContinueOnError)
+	flags.String("config", defaultConfigFile(platform.OS), "configuration `file`, in TOML")
+	c.register(flags)
+	return flags
+}
+
 // printHelp prints the help of satld itself.
 func printHelp(w io.Writer) {
 	fmt.Fprint(w, `Usage: satld [flags]
@@ -104,11 +112,7 @@ Commands:
 
 Flags:
 `)
-	c := defaults(platform.OS)
-	flags := pflag.NewFlagSet("satld", pflag.ContinueOnError)
-	flags.String("config", defaultConfigFile(platform.OS), "configuration `file`, in TOML")
-	c.register(flags)
-	fmt.Fprint(w, flags.FlagUsagesWrapped(110))
+	fmt.Fprint(w, helpFlags().FlagUsagesWrapped(110))
 	fmt.Fprint(w, `
 The configuration file has a key for each flag except --config and --force-new-cluster:
 log_level for --log-level, and interval in the table [node_health] for

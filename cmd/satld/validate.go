@@ -33,6 +33,9 @@ func (c Config) checkMachine(ctx context.Context) error {
 			return invalid(f.flag, f.value, f.not)
 		}
 	}
+	if _, err := readFormat(c.StateDir); err != nil && !errors.Is(err, fs.ErrPermission) {
+		return err
+	}
 	if c.Runtime != defaults(platform.OS).Runtime { // whether the default one is installed is no matter of the configuration
 		if err := jail.CheckRuntime(c.Runtime); err != nil {
 			return invalid("runtime", c.Runtime, err.Error())

@@ -37,6 +37,15 @@ func build(t *testing.T) pkg {
 	return p
 }
 
+func files(t *testing.T, p pkg) []staged {
+	t.Helper()
+	all, err := p.fill()
+	if err != nil {
+		t.Fatal(err)
+	}
+	return all
+}
+
 func read(t *testing.T, path string) string {
 	t.Helper()
 	data, err := os.ReadFile(path)
@@ -117,6 +126,7 @@ func TestManifest(t *testing.T) {
 	for path, perm := range map[string]string{
 		"/usr/local/sbin/satld": "0555", "/usr/local/bin/satl": "0555", "/usr/local/etc/rc.d/satld": "0555",
 		"/usr/local/etc/satl/satld.toml.sample": "0644", "/usr/local/share/doc/satld/freebsd.md": "0644",
+		"/usr/local/share/man/man8/satld.8": "0644", "/usr/local/share/bash-completion/completions/satl": "0644",
 	} {
 		if got := m.Files[path].Perm; got != perm {
 			t.Errorf("%s has mode %q, want %s", path, got, perm)
@@ -151,13 +161,10 @@ func TestMessage(t *testing.T) {
 			last = i
 		}
 	}
-	for _, f := range p.contents() {
-		if strings.HasPrefix(f.from, p.binaries) {
-			continue
-		}
-		for i, b := range []byte(read(t, f.from)) {
+	for _, f := range files(t, p) {
+		for i, b := range f.data {
 			if (b < ' ' || b > '~') && b != '\n' && b != '\t' {
-				t.Errorf("%s: byte %#x at %d is not ASCII", f.from, b, i)
+				t.Errorf("%s: byte %#x at %d is not ASCII", f.path, b, i)
 				break
 			}
 		}
@@ -196,7 +203,7 @@ func TestArchive(t *testing.T) {
 			t.Errorf("%s differs from the staged file or does not belong to root: %+v", h.Name, h)
 		}
 	}
-	if !slices.Equal(names[:2], []string{"+COMPACT_MANIFEST", "+MANIFEST"}) || len(names) != 2+len(p.contents()) {
+	if !slices.Equal(names[:2], []string{"+COMPACT_MANIFEST", "+MANIFEST"}) || len(names) != 2+len(files(t, p)) {
 		t.Errorf("members %q", names)
 	}
 	if err := p.make(); err != nil {

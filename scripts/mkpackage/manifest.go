@@ -57,18 +57,20 @@ traffic only while it passes its healthcheck, and is replaced when it stays
 unhealthy. A rollout stops if new tasks do not pass.`
 
 // The scripts create the configuration file from the sample if it does not exist,
-// and remove it with the package only if it still equals the sample. `pkg -r` sets
-// PKG_ROOTDIR.
+// and remove it with the package only if it still equals the sample. Unless Docker's CLI is
+// installed, they link docker to satl, for `docker -H ssh://`. `pkg -r` sets PKG_ROOTDIR.
 const (
-	postInstall = `etc="${PKG_ROOTDIR:-}/usr/local/etc/satl"
+	postInstall = `etc="${PKG_ROOTDIR:-}/usr/local/etc/satl" docker="${PKG_ROOTDIR:-}/usr/local/bin/docker"
 if [ ! -e "$etc/satld.toml" ]; then
 	cp -p "$etc/satld.toml.sample" "$etc/satld.toml"
 fi
+[ -e "$docker" ] || ln -sf satl "$docker"
 `
-	preDeinstall = `etc="${PKG_ROOTDIR:-}/usr/local/etc/satl"
+	preDeinstall = `etc="${PKG_ROOTDIR:-}/usr/local/etc/satl" docker="${PKG_ROOTDIR:-}/usr/local/bin/docker"
 if cmp -s "$etc/satld.toml.sample" "$etc/satld.toml"; then
 	rm -f "$etc/satld.toml"
 fi
+[ "$(readlink "$docker")" != satl ] || rm "$docker"
 `
 )
 

@@ -8,7 +8,10 @@ import (
 	"crypto/sha256"
 	"encoding/hex"
 	"errors"
+	"fmt"
+	"io/fs"
 	"os"
+	"os/exec"
 	"path/filepath"
 
 	"github.com/klauspost/compress/zstd"
@@ -28,55 +31,30 @@ func (f staged) sum() string {
 	return hex.EncodeToString(sum[:])
 }
 
-// contents lists the files of the package, with their sources, their paths
-// below the prefix and their modes.
-func (p pkg) contents() []struct {
-	from, to string
-	mode     os.FileMode
-} {
-	conf := filepath.Join(p.source, "packaging/freebsd")
-	docs := filepath.Join(p.source, "docs")
-	return []struct {
-		from, to string
-		mode     os.FileMode
-	}{
-		{filepath.Join(p.binaries, "satl"), "bin/satl", 0o555},
-		{filepath.Join(conf, "newsyslog.conf.sample"), "etc/newsyslog.conf.d/satld.conf.sample", 0o644},
-		{filepath.Join(conf, "satld.rc"), "etc/rc.d/satld", 0o555},
-		{filepath.Join(conf, "satld.toml.sample"), "etc/satl/satld.toml.sample", 0o644},
-		{filepath.Join(conf, "syslog.conf.sample"), "etc/syslog.d/satld.conf.sample", 0o644},
-		{filepath.Join(p.binaries, "satld"), "sbin/satld", 0o555},
-		{filepath.Join(docs, "docker-differences.md"), "share/doc/satld/docker-differences.md", 0o644},
-		{filepath.Join(docs, "freebsd.md"), "share/doc/satld/freebsd.md", 0o644},
-		{filepath.Join(docs, "health.md"), "share/doc/satld/health.md", 0o644},
-		{filepath.Join(conf, "pf.conf.sample"), "share/examples/satld/pf.conf", 0o644},
-		{filepath.Join(p.source, "LICENSE"), "share/licenses/satld-" + p.version + "/BSD2CLAUSE", 0o644},
-	}
-}
-
-// fill recreates the staged tree.
-func (p pkg) fill() ([]staged, error) {
+// fill recreates the staged tree with scripts/install.
+func (p pkg) fill() (all []staged, err error) {
 	if err := os.RemoveAll(p.stage()); err != nil {
 		return nil, err
 	}
-	var all []staged
-	for _, c := range p.contents() {
-		data, err := os.ReadFile(c.from)
-		if err != nil {
-			return nil, err
-		}
-		f := staged{path: prefix + "/" + c.to, mode: c.mode, data: data}
-		at := filepath.Join(p.stage(), f.path)
-		if err := errors.Join(os.MkdirAll(filepath.Dir(at), 0o755), os.WriteFile(at, data, 0o600)); err != nil {
-			return nil, err
-		}
-		// Set the mode explicitly, independent of the umask.
-		if err := errors.Join(os.Chmod(at, f.mode), os.Chtimes(at, p.time, p.time)); err != nil {
-			return nil, err
-		}
-		all = append(all, f)
+	install := exec.Command(filepath.Join(p.source, "scripts/install"), "freebsd", p.binaries) //nolint:gosec // of the tree that is packaged
+	install.Env = append(os.Environ(), "PREFIX="+prefix, "DESTDIR="+p.stage())
+	if out, err := install.CombinedOutput(); err != nil {
+		return nil, fmt.Errorf("%w: %s", err, out)
 	}
-	return all, nil
+	stage := os.DirFS(p.stage())
+	err = fs.WalkDir(stage, ".", func(path string, d fs.DirEntry, err error) error {
+		if err != nil || d.IsDir() {
+			return err
+		}
+		info, err := d.Info()
+		if err != nil {
+			return err
+		}
+		data, err := fs.ReadFile(stage, path)
+		all = append(all, staged{path: "/" + path, mode: info.Mode(), data: data})
+		return errors.Join(err, os.Chtimes(filepath.Join(p.stage(), path), p.time, p.time))
+	})
+	return all, err
 }
 
 // archive writes the package: a compressed tar archive with the manifests
