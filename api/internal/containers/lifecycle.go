@@ -16,7 +16,6 @@ import (
 
 	"github.com/docker/docker/api/types/container"
 	dockerevents "github.com/docker/docker/api/types/events"
-	"github.com/docker/docker/pkg/stringid"
 
 	"satld/api/internal/admit"
 	"satld/api/internal/httpx"
@@ -230,32 +229,14 @@ func (h *Handler) wait(w http.ResponseWriter, r *http.Request) error {
 	}
 }
 
-// prune removes stopped containers, except those of tasks: the node's agent may not
-// have read yet how they ended, and removes them itself.
 func (h *Handler) prune(w http.ResponseWriter, r *http.Request) error {
 	args, until, err := httpx.PruneFilters(r, "label", "label!", "until")
 	if err != nil {
 		return err
 	}
-	report := container.PruneReport{}
-	ctx := context.WithoutCancel(r.Context())
-	for _, c := range h.Containers.List() {
-		if c.State.Up() || c.TaskID != "" || !until.IsZero() && c.Created.After(until) || !httpx.MatchesPrune(args, shownLabels(c)) {
-			continue
-		}
-		if r.Context().Err() != nil {
-			break
-		}
-		size, _, sizeErr := h.Containers.Size(ctx, c.ID)
-		if err := h.Containers.Remove(ctx, c.ID, false, false); err != nil {
-			h.Log.Warn("cannot prune container", "container", stringid.TruncateID(c.ID), "err", err)
-			continue
-		}
-		if sizeErr == nil && size > 0 {
-			report.SpaceReclaimed += uint64(size)
-		}
-		report.ContainersDeleted = append(report.ContainersDeleted, c.ID)
-	}
+	report := executor.Prune(r.Context(), h.Containers, h.Log, func(c executor.Snapshot) bool {
+		return (until.IsZero() || !c.Created.After(until)) && httpx.MatchesPrune(args, shownLabels(c))
+	})
 	m := events.Container(dockerevents.ActionPrune, "", map[string]string{"reclaimed": strconv.FormatUint(report.SpaceReclaimed, 10)})
 	h.Events.Publish(m)
 	return httpx.WriteJSON(w, http.StatusOK, &report)
