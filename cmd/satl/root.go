@@ -22,11 +22,6 @@ var removed = []string{
 	"bake", "builder build", "checkpoint", "manifest", "plugin", "search", "trust",
 }
 
-// refused are docker's commands that satld refuses, with the reason. The help omits them.
-var refused = []string{
-	"network connect", "network disconnect",
-}
-
 // replaced are docker's commands that satl has its own version of.
 var replaced = []string{"info", "system info", "volume ls", "volume update", "context use"}
 
@@ -73,11 +68,6 @@ func newRoot(docker *command.DockerCli) (root *cobra.Command, options *cliflags.
 		remove(root, path)
 	}
 	find(root, "context").AddCommand(use)
-	for _, path := range refused {
-		if c := find(root, path); c != nil {
-			c.Hidden = true
-		}
-	}
 	root.AddCommand(newInfo(docker))
 	if system, _, err := root.Find([]string{"system"}); err == nil {
 		system.AddCommand(newInfo(docker))
