@@ -5,6 +5,7 @@ package main
 import (
 	"bytes"
 	"encoding/json"
+	"fmt"
 	"os"
 	"path/filepath"
 )
@@ -106,10 +107,7 @@ func abiArch(arch string) string {
 	return arch
 }
 
-func permission(mode os.FileMode) string {
-	const digits = "01234567"
-	return string([]byte{'0', digits[mode>>6&7], digits[mode>>3&7], digits[mode&7]})
-}
+func permission(mode os.FileMode) string { return fmt.Sprintf("%04o", uint32(mode.Perm())) }
 
 // encode returns the full manifest and the compact one, which omits the files.
 func (m manifest) encode() (whole, compact string, err error) {
