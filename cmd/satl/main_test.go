@@ -255,7 +255,7 @@ func TestExitCodesAndMessages(t *testing.T) {
 		code        int
 		out, stderr string
 	}{
-		{[]string{"--version"}, 0, "satl version "+release.Version+", build unknown\n", ""},
+		{[]string{"--version"}, 0, "satl version " + release.Version + ", build unknown\n", ""},
 		{[]string{"version"}, 0, "Client: satl", ""},
 		{[]string{"version", "--format", "{{.Server.Version}}"}, 0, "1.2.3\n", ""},
 		{[]string{"version", "--format", "{{"}, 64, "", "template"},
