@@ -39,7 +39,10 @@ setup:
 setup-race:
 	scripts/debian-setup gcc:build-essential
 
-demo: setup build
+# It checks the privileges before the build, which takes minutes.
+demo:
+	@unshare --net --mount true 2>/dev/null || { echo "make demo needs Linux and root; in a container, run it with --privileged" >&2; exit 1; }
+	$(MAKE) setup build
 	scripts/demo
 
 vet:

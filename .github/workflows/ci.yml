@@ -61,7 +61,7 @@ jobs:
       - uses: actions/setup-go@v5
         with:
           go-version-file: go.mod
-      - run: sudo scripts/debian-setup
+      - run: sudo --preserve-env=PATH,HOME scripts/debian-setup
       - run: sudo --preserve-env=PATH,HOME make test-race
 
   freebsd-build:
