@@ -71,6 +71,7 @@ func TestDirectorySnapshotIsConsistent(t *testing.T) {
 			}
 		}
 	}()
+	defer func() { close(stop); <-stopped }()
 	for i := range 20 {
 		var want map[string]string
 		err := directories{}.snapshot(t.Context(), path, fmt.Sprint("s", i), func(context.Context) (func(), error) {
@@ -91,8 +92,6 @@ func TestDirectorySnapshotIsConsistent(t *testing.T) {
 			t.Errorf("snapshot %d has %d files, want %d", i, len(got), len(want))
 		}
 	}
-	close(stop)
-	<-stopped
 }
 
 // tree returns the mode and the content of each file below a directory.

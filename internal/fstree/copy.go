@@ -118,7 +118,7 @@ func (c *treeCopy) tree(ctx context.Context, dir parent) error {
 func (c *treeCopy) subdir(dir *os.File, base, name string) (*os.File, error) {
 	sub, err := openSubdir(dir, base, name)
 	switch {
-	case c.layer && notDirectory(err): // also a link of a lower layer
+	case (c.layer || c.checkFile != nil) && notDirectory(err): // a link of a lower layer, or a file that has become a directory
 		err = removeAt(dir, base)
 	case errors.Is(err, fs.ErrNotExist):
 		err = nil

@@ -136,3 +136,22 @@ func TestCopyFilesRace(t *testing.T) {
 		t.Errorf("the race was never won: %d files read, %d written", read, written)
 	}
 }
+
+// A file of an earlier round of a live copy may be a directory when it is copied again.
+func TestCopyFilesReplacesLinkByDirectory(t *testing.T) {
+	from, to, outside := t.TempDir(), t.TempDir(), t.TempDir()
+	source, fromErr := os.Open(filepath.Clean(from))
+	target, toErr := os.Open(filepath.Clean(to))
+	if err := errors.Join(fromErr, toErr, os.Symlink(outside, to+"/a"), os.MkdirAll(from+"/a/b", 0o700)); err != nil {
+		t.Fatal(err)
+	}
+	defer source.Close()
+	defer target.Close()
+	if err := CopyFiles(t.Context(), source, target, []string{"a", "a/b"}, func(string, *unix.Stat_t) (bool, error) { return true, nil }); err != nil {
+		t.Fatal(err)
+	}
+	if info, err := os.Lstat(to + "/a"); err != nil || !info.IsDir() {
+		t.Errorf("the copy is %v, %v", info, err)
+	}
+	checkMissing(t, outside+"/b")
+}
