@@ -59,6 +59,15 @@ func TestSSH(t *testing.T) {
 		t.Errorf("ssh got %q, %v", args, err)
 	}
 	reaches(t, other, env, "-H", "ssh://node"+other.socket)
+	for _, command := range []string{"ps", "apps"} {
+		const want = "Cannot reach satld over ssh: Cannot connect to satld at /nonexistent. Is it running?\n"
+		if _, stderr, _ := runSatl(t, env, "-H", "ssh://node/nonexistent", command); stderr != want {
+			t.Errorf("%s: %q", command, stderr)
+		}
+	}
+	if got := rebrandError("failed to open the raw stream connection: dial unix /s: connect: permission denied"); strings.Contains(got, "dial unix") || !strings.Contains(got, "--socket-group") {
+		t.Error(got)
+	}
 }
 
 func TestContexts(t *testing.T) {

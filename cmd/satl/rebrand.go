@@ -18,6 +18,11 @@ var (
 	// line, but not in a URL, a path or another word.
 	commandLine = regexp.MustCompile(`(^|[\s"'(,$])docker ([a-z])`)
 	notRunning  = regexp.MustCompile(`Cannot connect to the Docker daemon at (\S+)\. Is the docker daemon running\?`)
+	// These match the errors of `system dial-stdio`, and of a client that has run it over ssh. Docker's client would
+	// replace a text with "dial unix" by "Is it running?".
+	stdioDenied = regexp.MustCompile(`failed to open the raw stream connection: dial unix (.*): connect: permission denied`)
+	stdioFailed = regexp.MustCompile(`failed to open the raw stream connection: dial unix (.*): connect: .*`)
+	sshFailed   = regexp.MustCompile(`^.*command \[ssh .* is installed on the remote host: stderr=`)
 
 	helpReplacer = strings.NewReplacer(
 		"Manage Docker", "Manage satld",
@@ -97,6 +102,11 @@ func rebrandError(message string) string {
 		message = "satl: " + rest
 	}
 	message = notRunning.ReplaceAllString(message, "Cannot connect to satld at $1. Is it running?"+remoteHint(runtime.GOOS))
+	if sshFailed.MatchString(message) {
+		return strings.TrimSpace(sshFailed.ReplaceAllString(message, "Cannot reach satld over ssh: "))
+	}
+	message = stdioDenied.ReplaceAllString(message, "permission denied while trying to connect to satld's socket at $1")
+	message = stdioFailed.ReplaceAllString(message, "Cannot connect to satld at $1. Is it running?")
 	message = errorReplacer.Replace(rebrandCommandLines(message))
 	if strings.Contains(message, "permission denied while trying to connect") {
 		message += "\nRun satl as root, or as a member of the group that satld's --socket-group names."
