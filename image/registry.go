@@ -75,7 +75,7 @@ func registryError(ctx context.Context, named reference.Named, err error) error 
 		return answerError(named, answer)
 	case errors.As(err, &network), errors.As(err, &request), errors.Is(err, registries.ErrBroken), errors.Is(err, io.ErrUnexpectedEOF):
 		return fault.AsUnavailable(err)
-	case errdefs.IsNotFound(err), errdefs.IsInvalidArgument(err), errdefs.IsUnavailable(err): // ours, and complete
+	case errdefs.IsNotFound(err), errdefs.IsInvalidArgument(err): // ours, and complete
 		return err
 	}
 	return fmt.Errorf("%s: %w", reference.FamiliarString(named), err)

@@ -59,11 +59,7 @@ func (c *Client) Read(ctx context.Context, named reference.Named, login credenti
 func (c *Client) authenticate(ctx context.Context, registry name.Registry, login credentials.Registry, scopes ...string) (http.RoundTripper, error) {
 	t := transport.NewRetry(c.Transport(login), transport.WithRetryPredicate(transient), transport.WithRetryStatusCodes(
 		http.StatusRequestTimeout, http.StatusInternalServerError, http.StatusBadGateway, http.StatusServiceUnavailable, http.StatusGatewayTimeout))
-	t, err := transport.NewWithContext(ctx, registry, authenticator(login), transport.NewUserAgent(t, userAgent), scopes)
-	if errors.Is(err, http.ErrSchemeMismatch) {
-		return nil, fault.Unavailable("%s has no TLS: to use plain HTTP, add it to satld's insecure_registries", registry)
-	}
-	return t, err
+	return transport.NewWithContext(ctx, registry, authenticator(login), transport.NewUserAgent(t, userAgent), scopes)
 }
 
 func transient(err error) bool {

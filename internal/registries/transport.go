@@ -4,6 +4,7 @@ package registries
 
 import (
 	"context"
+	"crypto/tls"
 	"crypto/x509"
 	"errors"
 	"fmt"
@@ -58,6 +59,9 @@ func (c *Client) send(req *http.Request) (*http.Response, error) {
 		w.cancel(nil)
 		if errors.As(err, new(x509.UnknownAuthorityError)) && c.cfg.CertsDir != "" {
 			err = fmt.Errorf("%w: put the authority's certificate in %s", err, filepath.Join(c.cfg.CertsDir, host, "ca.crt"))
+		}
+		if errors.As(err, new(tls.RecordHeaderError)) && !c.allowsHTTP(req.Context(), host) {
+			err = fmt.Errorf("%w: to use plain HTTP, add %s to satld's insecure_registries", err, host)
 		}
 		return nil, err
 	}
