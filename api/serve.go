@@ -166,7 +166,7 @@ func GroupID(group string) (int, error) {
 	}
 	g, err := user.LookupGroup(group)
 	if err != nil {
-		return 0, fmt.Errorf("group %s: %w", group, err)
+		return 0, err // it names the group
 	}
 	return strconv.Atoi(g.Gid)
 }

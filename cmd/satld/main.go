@@ -39,6 +39,8 @@ const wireGuardCommand = "wireguard"
 // jailDNSCommand opens the sockets of DNS in a jail.
 const jailDNSCommand = "jail-dns"
 
+const needsRoot = "satld must run as root. To let other users control it, see --socket-group."
+
 // Exit statuses.
 const (
 	exitOK     = 0
@@ -123,6 +125,9 @@ func runUntilSignal(args []string) error {
 	}
 	defer log.flush()
 	err = runDaemon(ctx, cfg, log.Logger, func(ctx context.Context) error { return reloadOn(ctx, hup, cfg, read, log) })
+	if errors.Is(err, syscall.EADDRINUSE) && os.Geteuid() != 0 { // probably by the installed satld
+		err = fmt.Errorf("%w\n%s", err, needsRoot)
+	}
 	if err != nil && cfg.LogOutput == outputSyslog && !isPipe(os.Stderr) {
 		log.Error("satld exited", "err", err) // a daemon's stderr is lost, unless it is a pipe to daemon(8)
 	}
@@ -143,7 +148,7 @@ func exitStatus(err error, stderr io.Writer) int {
 	}
 	fmt.Fprintln(stderr, "satld:", err)
 	if errors.Is(err, fs.ErrPermission) && os.Geteuid() != 0 {
-		fmt.Fprintln(stderr, "satld must run as root. To let other users control it, see --socket-group.")
+		fmt.Fprintln(stderr, needsRoot)
 	}
 	if errors.As(err, new(usageError)) {
 		fmt.Fprintln(stderr, "See 'satld --help'.")
