@@ -61,6 +61,10 @@ func steadyFileOp(op *pb.FileOp) *pb.FileOp {
 		if f := a.GetMkfile(); f != nil && f.Timestamp == -1 {
 			f.Timestamp = 0
 		}
+		if d := a.GetMkdir(); d != nil {
+			// WORKDIR would have the time of SOURCE_DATE_EPOCH, but a COPY of it may come from the cache of a build without.
+			d.Timestamp = -1
+		}
 		if c := a.GetCopy(); c != nil && c.Mode != -1 && c.ModeStr == "" {
 			c.ModeStr = fmt.Sprintf("%04o", c.Mode) // applies to what is copied alone
 		}

@@ -48,7 +48,9 @@ func TestRepeatedBuilds(t *testing.T) {
 				compareLayers(t, first.save(t, b.run(t, first, nil)), second.save(t, b.run(t, second, nil)))
 			}
 			epoch := map[string]string{"build-arg:SOURCE_DATE_EPOCH": "1600000000"}
-			one, two := b.run(t, first, epoch), b.run(t, second, epoch)
+			one := b.run(t, first, epoch)
+			epoch["no-cache"] = "" // the cache of a build without the argument must make no difference
+			two := b.run(t, second, epoch)
 			if one != two {
 				t.Errorf("with a SOURCE_DATE_EPOCH the images are %s and %s", one, two)
 				compareLayers(t, first.save(t, one), second.save(t, two))
