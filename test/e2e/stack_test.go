@@ -39,6 +39,7 @@ func TestStack(t *testing.T) {
 		}
 		return under
 	}
+	eventually(t, 30*time.Second, "the node has the bridge of the ingress network", func() bool { return strings.Contains(links(), " sb") })
 	before, mountsBefore := links(), mounts()
 	deploy := func() {
 		t.Helper()
