@@ -272,15 +272,16 @@ func (m *mission) cleanUp() {
 		{fmt.Sprint(missionPort), []string{"pfctl", "-a", "satl/rdr_" + mark, "-s", "nat"}},
 		{"10.68.", []string{"pfctl", "-a", "satl/nat_" + mark, "-s", "nat"}},
 	}
-	check := func(when string, want bool) {
-		for _, trace := range traces {
-			out, _ := jailtest.Run(trace.argv...) // pfctl fails once the anchor is gone
-			if strings.Contains(out, trace.text) != want {
-				m.t.Errorf("%s the cleanup, %v shows %q: %t\n%s", when, trace.argv, trace.text, !want, out)
-			}
+	for _, trace := range traces {
+		m.await(fmt.Sprintf("%q in the output of %v", trace.text, trace.argv), func() bool {
+			out, _ := jailtest.Run(trace.argv...) // pfctl stops listing when the daemon loads new rules
+			return strings.Contains(out, trace.text)
+		})
+	}
+	m.await("satld cleanup", m.cleanup)
+	for _, trace := range traces {
+		if out, _ := jailtest.Run(trace.argv...); strings.Contains(out, trace.text) { // pfctl fails once the anchor is gone
+			m.t.Errorf("after the cleanup, %v shows %q:\n%s", trace.argv, trace.text, out)
 		}
 	}
-	check("before", true)
-	m.await("satld cleanup", m.cleanup)
-	check("after", false)
 }
