@@ -29,9 +29,8 @@ const (
 // nsEntry describes how satl-init enters a container: where it starts, and with which
 // privileges.
 //
-// A container with CAP_SYS_PTRACE can take over any process that it sees. Therefore satl-init
-// gets little more than the container has: its namespaces, its root, its device rules, its
-// capabilities and helperCaps. The container's other limits apply only to the command, and
+// satl-init gets little more than the container has: its namespaces, its root, its device rules,
+// its capabilities and helperCaps. The container's other limits apply only to the command, and
 // with v1 cgroups satl-init does not count towards them.
 type nsEntry struct {
 	keyring string // the container's session keyring, as runc names it
@@ -40,6 +39,7 @@ type nsEntry struct {
 	keep    uint64 // capabilities
 	devices int    // tasks file of the v1 devices cgroup; -1 without one
 	group   int    // v2 cgroup to start in; -1 to stay in the daemon's
+	outside bool   // stay out of the PID namespace
 }
 
 // fork starts satl-init from a thread that first enters the namespaces. The goroutine never
@@ -73,6 +73,9 @@ func (e nsEntry) forkOnThread(attr *syscall.ProcAttr) (int, error) {
 		return 0, fmt.Errorf("unshare: %w", err)
 	}
 	namespaces := joined
+	if e.outside {
+		namespaces &^= unix.CLONE_NEWPID
+	}
 	if e.group >= 0 && cgroup.NamespacesDelegate() {
 		// With nsdelegate the kernel refuses moves into a cgroup namespace from
 		// outside, where satl-init comes from. Without the namespace, the command

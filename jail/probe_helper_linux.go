@@ -27,12 +27,11 @@ import (
 type helper struct {
 	pid     int
 	control *os.File // carries the request and the reports
-	tasks   int      // number of v1 cgroups that the command must enter
 }
 
-// start starts satl-init in the container's namespaces. It returns ESRCH if the
-// container has ended.
-func (p *nsProber) start(t *target, groups []cgroup.Group, l *leaf, out *os.File) (*helper, error) {
+// start starts satl-init in the container's namespaces. It counts the v1 cgroups in
+// req.Tasks, and returns ESRCH if the container has ended.
+func (p *nsProber) start(t *target, req *entry.Request, groups []cgroup.Group, l *leaf, out *os.File) (*helper, error) {
 	pidfd, err := shim.OpenPidfd(t.init.Pid, t.init.Ticks)
 	if err != nil {
 		return nil, err
@@ -53,12 +52,9 @@ func (p *nsProber) start(t *target, groups []cgroup.Group, l *leaf, out *os.File
 	}
 	h := &helper{}
 	enter := nsEntry{keyring: "_ses." + t.id, pidfd: int(pidfd.Fd()), dir: int(p.helper.Fd()), group: -1, devices: -1}
-	enter.keep = capMask(t.process.Capabilities.Bounding) | helperCaps
-	if l == nil || l.kill == nil {
-		enter.keep |= searchCaps
-	}
-	if len(t.filter) > 0 && !noNewPrivileges(t) {
-		enter.keep |= 1 << unix.CAP_SYS_ADMIN // to install the filter
+	enter.keep, enter.outside = req.Bounding|needs(req), req.Outside
+	if req.Outside {
+		files[entry.PidFD] = pidfd.Fd()
 	}
 	if l != nil {
 		enter.group = int(l.dir.Fd())
@@ -77,7 +73,7 @@ func (p *nsProber) start(t *target, groups []cgroup.Group, l *leaf, out *os.File
 		}
 		defer f.Close()
 		files = append(files, f.Fd())
-		h.tasks++
+		req.Tasks++
 		if g.Has("devices") {
 			enter.devices = int(f.Fd())
 		}
@@ -100,32 +96,34 @@ func (p *nsProber) start(t *target, groups []cgroup.Group, l *leaf, out *os.File
 	return h, nil
 }
 
-// noNewPrivileges reports whether a probe runs with no_new_privs (prctl(2)). It does if its
-// container does.
-//
-// It also does if the container has CAP_SYS_PTRACE but not CAP_SYS_ADMIN. Without
-// no_new_privs, satl-init would need CAP_SYS_ADMIN to install the seccomp filter, and the
-// container could take over satl-init with ptrace(2). In such a probe, set-uid programs get no
-// additional rights.
-func noNewPrivileges(t *target) bool {
-	if t.process.NoNewPrivileges || len(t.filter) == 0 {
-		return t.process.NoNewPrivileges
+// needs returns the capabilities that satl-init needs for a request, besides the command's.
+func needs(req *entry.Request) uint64 {
+	caps := uint64(helperCaps)
+	if !req.Kill {
+		caps |= searchCaps // and to enter the PID namespace
 	}
-	bounding := capMask(t.process.Capabilities.Bounding)
-	return bounding&(1<<unix.CAP_SYS_PTRACE) != 0 && bounding&(1<<unix.CAP_SYS_ADMIN) == 0
+	if len(req.Filter) > 0 && !req.NoNewPrivs {
+		caps |= 1 << unix.CAP_SYS_ADMIN // to install the filter
+	}
+	return caps
 }
 
 // request returns the request for a command that runs like the container's process.
-func request(t *target, argv []string, l *leaf, tasks int) *entry.Request {
+func request(t *target, argv []string, l *leaf) *entry.Request {
 	p := t.process
 	req := &entry.Request{
 		Argv: argv, Env: p.Env, Cwd: p.Cwd,
 		UID: p.User.UID, GID: p.User.GID, Groups: p.User.AdditionalGids,
-		NoNewPrivs: noNewPrivileges(t), Filter: t.filter, Rlimits: t.rlimits, Leaf: l != nil, Kill: l != nil && l.kill != nil, Tasks: uint32(tasks),
+		NoNewPrivs: p.NoNewPrivileges, Filter: t.filter, Rlimits: t.rlimits, Leaf: l != nil, Kill: l != nil && l.kill != nil,
 	}
 	if c := p.Capabilities; c != nil {
 		req.Bounding, req.Effective, req.Permitted = capMask(c.Bounding), capMask(c.Effective), capMask(c.Permitted)
 		req.Inheritable, req.Ambient = capMask(c.Inheritable), capMask(c.Ambient)
+	}
+	// The container could trace satl-init, which has no filter, with CAP_SYS_PTRACE or with all of its
+	// capabilities (ptrace(2), "Ptrace access mode checking").
+	if req.Bounding&(1<<unix.CAP_SYS_PTRACE) != 0 || needs(req)&^req.Bounding == 0 {
+		req.Outside, req.Kill = true, false
 	}
 	return req
 }

@@ -72,12 +72,15 @@ func TestProbeTimesOutAndIsKilled(t *testing.T) { // case probe-1
 }
 
 func TestProbeLeavesNothing(t *testing.T) { // case probe-2
-	for _, how := range []string{"hybrid", "v2", "v1"} {
+	for _, how := range []string{"hybrid", "v2", "v1", "outside"} {
 		t.Run(how, func(t *testing.T) {
 			n := newNode(t)
 			p := n.probes.runner.(*nsProber)
 			p.noLeaf, p.noV1 = how == "v1", how == "v2"
 			s := n.spec(noReaper)
+			if how == "outside" {
+				s.CapAdd = []string{"SYS_PTRACE"}
+			}
 			n.start(s)
 			before, _ := n.processes(s.ID)
 			for _, script := range []string{

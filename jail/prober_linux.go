@@ -205,16 +205,17 @@ func (p *nsProber) attempt(kill context.Context, t *target, argv []string, out i
 	// The command must be able to open /dev/stdout, which checks permissions again.
 	user := t.process.User
 	err = w.Chown(int(user.UID), int(user.GID))
+	req := request(t, argv, leaf)
 	var h *helper
 	if err == nil {
-		h, err = p.start(t, groups, leaf, w)
+		h, err = p.start(t, req, groups, leaf, w)
 	}
 	w.Close()
 	if err != nil {
 		return -1, err
 	}
 	drained := loop.Go(func() { copyPipe(out, r) })
-	code, err = h.runCommand(kill, request(t, argv, leaf, h.tasks), started, leaf)
+	code, err = h.runCommand(kill, req, started, leaf)
 	// The probe's processes are dead. Only a process that they passed the pipe to could
 	// still hold it open, so do not wait for long.
 	endPipe(r, 100*time.Millisecond)

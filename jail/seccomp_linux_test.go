@@ -7,6 +7,7 @@ package jail
 import (
 	"bytes"
 	"context"
+	"fmt"
 	"strings"
 	"testing"
 
@@ -67,6 +68,34 @@ func TestSeccompProfiles(t *testing.T) {
 				t.Errorf("the container: %q", out)
 			}
 		})
+	}
+}
+
+// A container that may trace processes sees none with more rights than its own during a probe.
+func TestTraceableProbeIsConfined(t *testing.T) {
+	n := newNode(t)
+	for _, added := range []string{"SYS_PTRACE", "SYS_RESOURCE"} {
+		if has, _ := unix.PrctlRetInt(unix.PR_CAPBSET_READ, unix.CAP_SYS_RESOURCE, 0, 0, 0); has != 1 && added == "SYS_RESOURCE" {
+			continue
+		}
+		s := n.spec(noReaper)
+		s.CapAdd, s.NoNewPrivileges = []string{added}, true
+		n.start(s)
+		const rights = `grep -h -e ^Cap -e ^Seccomp: /proc/[0-9]*/status 2>/dev/null | sort -u`
+		_, want := n.exec(s.ID, ExecSpec{Args: []string{"sh", "-c", rights}})
+		code, got, _, err := n.probe(s.ID, patience, "sh", "-c", rights+"; exit 7")
+		if err != nil || code != 7 || got != want {
+			t.Errorf("%s: exit code %d, %v, and processes with\n%swant\n%s", added, code, err, got, want)
+		}
+		if added == "SYS_PTRACE" {
+			const others = `ls -l /proc/$PPID/fd/ | grep -v -e pipe: -e /dev/null -e ^total; kill -TERM $$`
+			if code, out, _, err := n.probe(s.ID, patience, "sh", "-c", others); err != nil || code != 128+int(unix.SIGTERM) || out != "" {
+				t.Errorf("exit code %d, %v; the command's parent has the files\n%s", code, err, out)
+			}
+		}
+		if _, out, _, err := n.probe(s.ID, patience, "/etc/passwd"); !strings.Contains(out+fmt.Sprint(err), "permission denied") {
+			t.Errorf("%s: a file that is no program: %q, %v", added, out, err)
+		}
 	}
 }
 

@@ -52,22 +52,8 @@ func main() {
 	if err != nil {
 		fail(err.Error())
 	}
-	if err := confine(req); err != nil {
-		h.kill()
-		h.wait(pid)
-		fail(err.Error())
-	}
 	report(entry.Report{Kind: entry.Started, Value: uint32(pid)})
-	go func() {
-		// The daemon's side closes when the daemon ends the probe, or when it dies.
-		var b [1]byte
-		for {
-			if _, err := syscall.Read(entry.ControlFD, b[:]); err != syscall.EINTR {
-				break
-			}
-		}
-		h.kill()
-	}()
+	go h.killOnInput(entry.ControlFD) // the daemon's side closes when the daemon ends the probe, or dies
 	report(entry.Report{Kind: entry.Exited, Value: uint32(h.wait(pid))})
 }
 
@@ -91,9 +77,17 @@ func (h *helper) wait(pid int) (status syscall.WaitStatus) {
 			return status
 		case got == pid:
 			status = ws
-			h.kill()
+			if !h.req.Outside { // the supervisors leave nothing
+				h.kill()
+			}
 		}
 	}
+}
+
+// killOnInput kills once fd has data or has ended.
+func (h *helper) killOnInput(fd int) {
+	_ = readFull(fd, make([]byte, 1))
+	h.kill()
 }
 
 // kill sends SIGKILL to everything that the command started, again and again until
@@ -114,10 +108,13 @@ func (h *helper) kill() {
 }
 
 func (h *helper) killOnce() {
-	if h.req.Kill {
+	switch {
+	case h.req.Outside:
+		killDescendants(h.procFD, supervisors)
+	case h.req.Kill:
 		_, _ = syscall.Write(entry.KillFD, []byte("1")) // after an error the daemon's time limit ends the probe
-	} else {
-		killDescendants(h.procFD)
+	default:
+		killDescendants(h.procFD, 0)
 	}
 }
 

@@ -156,8 +156,7 @@ func TestConfinement(t *testing.T) {
 	}
 }
 
-// The filter holds for the command, and for satl-init itself if the container
-// could take it over by ptrace(2).
+// The filter holds for the command.
 func TestFilter(t *testing.T) {
 	filter, err := seccomp.Compile(&specs.LinuxSeccomp{
 		DefaultAction: specs.ActAllow,
@@ -175,27 +174,18 @@ func TestFilter(t *testing.T) {
 		return strings.Contains(string(b), "\nSeccomp:\t2\n")
 	}
 	for _, noNewPrivs := range []bool{false, true} {
-		for _, traces := range []bool{false, true} {
-			dir := t.TempDir()
-			req := request(t, "until [ -e "+dir+"/go ]; do sleep 0.01; done; mkdir "+dir+"/made")
-			req.Filter, req.NoNewPrivs = filter, noNewPrivs
-			if !traces {
-				req.Bounding &^= 1 << unix.CAP_SYS_PTRACE
-			}
-			p := run(t, req)
-			command := p.started()
-			if !filtered(command) {
-				t.Errorf("no_new_privs %t: the command has no filter", noNewPrivs)
-			}
-			if got := filtered(p.cmd.Process.Pid); got != traces {
-				t.Errorf("no_new_privs %t, ptrace %t: satl-init has a filter: %t", noNewPrivs, traces, got)
-			}
-			if err := os.WriteFile(dir+"/go", nil, 0o600); err != nil {
-				t.Fatal(err)
-			}
-			if ws := p.exited(); ws.ExitStatus() != 1 {
-				t.Errorf("a forbidden call: status %#x", ws)
-			}
+		dir := t.TempDir()
+		req := request(t, "until [ -e "+dir+"/go ]; do sleep 0.01; done; mkdir "+dir+"/made")
+		req.Filter, req.NoNewPrivs = filter, noNewPrivs
+		p := run(t, req)
+		if !filtered(p.started()) {
+			t.Errorf("no_new_privs %t: the command has no filter", noNewPrivs)
+		}
+		if err := os.WriteFile(dir+"/go", nil, 0o600); err != nil {
+			t.Fatal(err)
+		}
+		if ws := p.exited(); ws.ExitStatus() != 1 {
+			t.Errorf("a forbidden call: status %#x", ws)
 		}
 	}
 }

@@ -32,8 +32,9 @@ func openProc() (int, error) {
 	return int(mnt), nil
 }
 
-// killDescendants sends SIGKILL to every descendant of this process, once.
-func killDescendants(proc int) {
+// killDescendants sends SIGKILL to every descendant of this process, once, except for the
+// given number of generations.
+func killDescendants(proc, spared int) {
 	parents := make(map[int]int)
 	for _, pid := range pids(proc) {
 		if ppid, ok := parentOf(proc, pid); ok {
@@ -44,7 +45,9 @@ func killDescendants(proc int) {
 	for pid := range parents {
 		for up, depth := pid, 0; up > 1 && depth < 4096; up, depth = parents[up], depth+1 {
 			if parents[up] == self {
-				syscall.Kill(pid, syscall.SIGKILL)
+				if depth >= spared {
+					syscall.Kill(pid, syscall.SIGKILL)
+				}
 				break
 			}
 		}

@@ -32,7 +32,8 @@ const (
 type step uintptr
 
 const (
-	stepSetsid step = iota
+	stepNamespace step = iota
+	stepSetsid
 	stepRlimit
 	stepBounding
 	stepGroups
@@ -43,12 +44,14 @@ const (
 	stepAmbient
 	stepNoNewPrivs
 	stepChdir
+	stepFork
 	stepExec
 )
 
 var stepNames = [...]string{
-	"start a session", "set a resource limit", "drop capabilities", "set the groups", "set the group", "filter system calls", "set the user",
-	"set capabilities", "set ambient capabilities", "set no_new_privs", "change to the working directory", "exec",
+	"enter the container's PID namespace", "start a session", "set a resource limit", "drop capabilities", "set the groups", "set the group",
+	"filter system calls", "set the user", "set capabilities", "set ambient capabilities", "set no_new_privs", "change to the working directory",
+	"fork", "exec",
 }
 
 // plan holds everything that the child needs. It is prepared before the fork, because the
@@ -67,6 +70,8 @@ type plan struct {
 	noNewPrivs bool
 	filter     filterProgram
 	errors     int // a pipe for the step and errno of a failure; exec closes it
+	namespace  int // a pidfd for the PID namespace to enter; 0 if satl-init is in it
+	orphans    int // with namespace, a pipe on which the supervisors ask for a kill
 }
 
 // filterProgram is a struct sock_fprog (seccomp(2)).
@@ -97,6 +102,14 @@ func (h *helper) spawn() (int, error) {
 		return 0, errors.New("pipe: " + err.Error())
 	}
 	p.errors = pipe[1]
+	if h.req.Outside {
+		var orphans [2]int
+		if err := syscall.Pipe2(orphans[:], syscall.O_CLOEXEC); err != nil {
+			return 0, errors.New("pipe: " + err.Error())
+		}
+		p.namespace, p.orphans = entry.PidFD, orphans[1]
+		go h.killOnInput(orphans[0])
+	}
 	for fd := entry.ControlFD; fd < entry.TasksFD+int(h.req.Tasks); fd++ {
 		syscall.CloseOnExec(fd)
 	}
@@ -226,8 +239,14 @@ func child(p *plan) {
 	}
 	// Close all other files at exec, including those that the daemon has inherited.
 	syscall.RawSyscall(sysCloseRange, 3, ^uintptr(0)>>32, closeRangeCloexec)
-	_, _, errno := syscall.RawSyscall(syscall.SYS_SETSID, 0, 0, 0)
-	if errno != 0 {
+	var errno syscall.Errno
+	if p.namespace != 0 {
+		if errno = isolate(p); errno != 0 {
+			failure[0] = uintptr(stepNamespace)
+			goto failed
+		}
+	}
+	if _, _, errno = syscall.RawSyscall(syscall.SYS_SETSID, 0, 0, 0); errno != 0 {
 		failure[0] = uintptr(stepSetsid)
 		goto failed
 	}
@@ -320,6 +339,12 @@ func child(p *plan) {
 	if p.filter.length > 0 && p.noNewPrivs {
 		if _, _, errno = syscall.RawSyscall(syscall.SYS_PRCTL, prSetSeccomp, modeFilter, uintptr(unsafe.Pointer(&p.filter))); errno != 0 {
 			failure[0] = uintptr(stepFilter)
+			goto failed
+		}
+	}
+	if p.namespace != 0 {
+		if errno = descend(); errno != 0 {
+			failure[0] = uintptr(stepFork)
 			goto failed
 		}
 	}

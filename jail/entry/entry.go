@@ -9,13 +9,14 @@ import "errors"
 
 // Version is the version of the protocol. Both sides should come from one build. If they do
 // not, satl-init refuses the request.
-const Version = 2
+const Version = 3
 
 // File descriptors that satl-init starts with, besides the command's stdio.
 const (
 	ControlFD = 3 // a socket for a Request and Reports; when the daemon closes it, satl-init kills the command
 	LeafFD    = 4 // the directory of the command's own cgroup (v2), with Request.Leaf
 	KillFD    = 5 // cgroup.kill of that cgroup, with Request.Kill
+	PidFD     = 5 // instead, with Request.Outside: a pidfd of the container's first process
 	TasksFD   = 6 // the first of Request.Tasks files: "tasks" of the v1 cgroups to enter
 )
 
@@ -36,6 +37,7 @@ type Request struct {
 	Leaf        bool
 	Kill        bool // without it satl-init finds the processes to kill in /proc
 	Tasks       uint32
+	Outside     bool // satl-init is not in the PID namespace, and stays out of it; excludes Kill
 }
 
 // Rlimit is a resource limit (prlimit(2)).
@@ -46,7 +48,7 @@ type Rlimit struct {
 
 // Kinds of Report.
 const (
-	Started = 'S' // the command runs; Value is its pid in the container
+	Started = 'S' // the command runs; Value is the pid of satl-init's child
 	Exited  = 'X' // it and all that it started have ended; Value is its status as wait(2) gives it
 	Failed  = 'E' // it could not be run; Text is the error
 )
@@ -90,6 +92,7 @@ func (r *Request) Encode() []byte {
 	e.flag(r.Leaf)
 	e.flag(r.Kill)
 	e.u32(r.Tasks)
+	e.flag(r.Outside)
 	return e.done()
 }
 
@@ -113,7 +116,7 @@ func DecodeRequest(b []byte) (*Request, error) {
 	for n := d.count(20); n > 0; n-- {
 		r.Rlimits = append(r.Rlimits, Rlimit{d.u32(), d.u64(), d.u64()})
 	}
-	r.Leaf, r.Kill, r.Tasks = d.flag(), d.flag(), d.u32()
+	r.Leaf, r.Kill, r.Tasks, r.Outside = d.flag(), d.flag(), d.u32(), d.flag()
 	if d.bad {
 		return nil, errTruncated
 	}

@@ -11,7 +11,7 @@ import (
 var full = Request{
 	Argv: []string{"sh", "-c", "echo"}, Env: []string{"A=1", ""}, Cwd: "/tmp", UID: 1, GID: 2, Groups: []uint32{3, 4},
 	Bounding: 1 << 40, Effective: 5, Permitted: 6, Inheritable: 7, Ambient: 8, NoNewPrivs: true, Filter: []uint64{6, 1 << 40},
-	Rlimits: []Rlimit{{7, 1024, 1 << 60}}, Leaf: true, Kill: true, Tasks: 9,
+	Rlimits: []Rlimit{{7, 1024, 1 << 60}}, Leaf: true, Kill: true, Tasks: 9, Outside: true,
 }
 
 func TestRequestRoundTrip(t *testing.T) {

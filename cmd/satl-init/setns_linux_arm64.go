@@ -1,0 +1,6 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+package main
+
+// sysSetns is the number of setns(2).
+const sysSetns = 268
