@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: BSD-2-Clause
 # make build        the programs, in bin/
-# make setup        installs runc, nftables and other tools that are missing (Debian, root)
+# make setup        installs the runtime and other tools that are missing (Debian or FreeBSD, root)
 # make demo         builds satld and shows a service start, fail and recover
 # make test         all tests
 # make test-quick   the tests that need no root, in under 3 minutes
@@ -14,26 +14,34 @@
 # make install      the programs, service, manual and completion, below DESTDIR and PREFIX
 # make package      the package for FreeBSD, in dist/, on any system
 # make release      the packages and clients for all TARGETS, with checksums, in dist/
+#
+# This file is for both GNU make and FreeBSD's make: no functions, conditionals or pattern rules.
 
 GO      ?= go
-VERSION ?= $(shell sed -n 's/^const Version = "\(.*\)"/\1/p' internal/release/release.go)
-COMMIT  ?= $(shell git rev-parse --short HEAD 2>/dev/null)
+VERSION ?= $$(sed -n 's/^const Version = "\(.*\)"/\1/p' internal/release/release.go)
+COMMIT  ?= $$(git rev-parse --short HEAD 2>/dev/null)
 BIN     ?= bin
 # Build static programs. With -trimpath, clones in different directories share the build
 # cache.
-export CGO_ENABLED = 0
-export GOFLAGS ?= -trimpath
+export CGO_ENABLED=0
+GIVEN_GOFLAGS := $(GOFLAGS)
+export GOFLAGS=-trimpath $(GIVEN_GOFLAGS)
 LDFLAGS  = -s -w -X main.version=$(VERSION) -X main.commit=$(COMMIT)
+ABS_BIN  = $$(mkdir -p $(BIN) && cd $(BIN) && pwd)
+FREEBSD  = [ "$$(uname)" = FreeBSD ]
+SETUP    = scripts/$$($(FREEBSD) && echo freebsd || echo debian)-setup
+# For tests that drive Docker's CLI.
+WITH_TOOLS = scripts/test-tools && PATH="$$PWD/bin/tools:$$PATH"
 
 .PHONY: all build setup setup-race demo vet lint test test-quick test-race test-race-e2e fuzz upgrade-test soak clients bench install package release clean
 
 all: build
 
 build:
-	$(GO) build -ldflags '$(LDFLAGS)' -o $(BIN)/ ./cmd/satld ./cmd/satl ./cmd/satl-init
+	$(GO) build -ldflags "$(LDFLAGS)" -o $(BIN)/ ./cmd/satld ./cmd/satl ./cmd/satl-init
 
 setup:
-	scripts/debian-setup
+	@$(SETUP)
 
 # The race detector needs a C compiler.
 setup-race:
@@ -41,33 +49,36 @@ setup-race:
 
 # It checks the privileges before the build, which takes minutes.
 demo:
-	@unshare --net --mount true 2>/dev/null || { echo "make demo needs Linux and root; in a container, run it with --privileged" >&2; exit 1; }
-	$(MAKE) setup build
+	@[ "$$(id -u)" = 0 ] || { echo "make demo needs root" >&2; exit 1; }
+	@$(FREEBSD) || unshare --net --mount true || { echo "make demo needs to create namespaces; in a container, run it with --privileged" >&2; exit 1; }
+	@$(SETUP)
+	$(MAKE) build
 	scripts/demo
 
 vet:
 	test -z "$$(gofmt -l $$(git ls-files '*.go'))"
 	$(GO) vet ./...
 	GOOS=freebsd $(GO) vet -tags freebsdhost ./...
-	GOOS=freebsd $(GO) build -ldflags '$(LDFLAGS)' -o /dev/null ./cmd/satld ./cmd/satl
+	GOOS=freebsd $(GO) build -ldflags "$(LDFLAGS)" -o /dev/null ./cmd/satld ./cmd/satl
 	$(GO) vet -tags fakefreebsd ./jail/...
-	GOOS=darwin GOARCH=arm64 $(GO) build -ldflags '$(LDFLAGS)' -o /dev/null ./cmd/satl
-	GOOS=windows $(GO) build -ldflags '$(LDFLAGS)' -o /dev/null ./cmd/satl
+	GOOS=darwin GOARCH=arm64 $(GO) build -ldflags "$(LDFLAGS)" -o /dev/null ./cmd/satl
+	GOOS=windows $(GO) build -ldflags "$(LDFLAGS)" -o /dev/null ./cmd/satl
 
 # The first run compiles golangci-lint, which takes some minutes. NEW_LINTERS, and all linters for
 # FreeBSD, check the code written since LINT_SINCE, so a shallow clone is not enough.
 NEW_LINTERS = errorlint,bodyclose,gosec
 LINT_SINCE  = 081a4c5d
 lint:
-	GOBIN=$(CURDIR)/bin $(GO) install github.com/golangci/golangci-lint/v2/cmd/golangci-lint@v2.15.0
+	GOBIN="$$PWD/bin" $(GO) install github.com/golangci/golangci-lint/v2/cmd/golangci-lint@v2.15.0
 	bin/golangci-lint run
 	git rev-parse --verify '$(LINT_SINCE)^{commit}' >/dev/null
 	bin/golangci-lint run --new-from-rev $(LINT_SINCE) --enable-only $(NEW_LINTERS)
 	GOOS=freebsd bin/golangci-lint run --new-from-rev $(LINT_SINCE) --enable $(NEW_LINTERS) --build-tags freebsdhost
 
-# All kinds of tests that CONTRIBUTING.md describes.
-test: setup
-	scripts/test
+# All kinds of tests that CONTRIBUTING.md describes. Those that lack root or a tool are skipped and listed.
+test:
+	@$(SETUP) --if-possible
+	@if $(FREEBSD); then scripts/freebsd-test; else scripts/test; fi
 
 # Without the end-to-end tests, and those that testutil.Slow skips: they start
 # containers, or wait for elections and time limits.
@@ -81,12 +92,12 @@ test-race: setup-race
 # The end-to-end tests with a daemon that is built with -race. Its reports go to bin/race/report.PID, and
 # do not stop it. They fail the target, except for accesses in KNOWN_RACES, which are inside SwarmKit and BuildKit.
 KNOWN_RACES = agent...taskManager..run|builder...withResolveCache..ResolveImageConfig|linter...Linter..Run
-RACE = $(abspath $(BIN))/race
+RACE = $(ABS_BIN)/race
 test-race-e2e: setup-race
 	rm -rf $(RACE)
 	$(GO) build -o $(RACE)/ ./cmd/satl ./cmd/satl-init ./test/e2e/testapp
 	CGO_ENABLED=1 $(GO) build -race -o $(RACE)/ ./cmd/satld
-	SATL_E2E_BIN=$(RACE) GORACE='log_path=$(RACE)/report exitcode=0 atexit_sleep_ms=0' \
+	$(WITH_TOOLS) SATL_E2E_BIN=$(RACE) GORACE="log_path=$(RACE)/report exitcode=0 atexit_sleep_ms=0" \
 		$(GO) test -count=1 -timeout 90m -parallel 4 -run '$(RUN)' -skip '^TestLimits' ./test/e2e
 	find $(RACE) -name 'report.*' -exec awk -v RS='=+\n' \
 		'/DATA RACE/ && !/[Ww]rite at [^\n]*\n[^\n]*($(KNOWN_RACES))\(\)/ { print; found = 1 } END { exit found }' {} +
@@ -97,18 +108,18 @@ fuzz: setup
 
 # The releases are built from the history of this repository, so a shallow clone is not enough.
 RELEASES ?= 9a80fcb 3095a71
-RELEASE_DIRS = $(RELEASES:%=$(abspath $(BIN))/releases/%)
-upgrade-test: setup $(RELEASE_DIRS:=/satld)
-	$(GO) test -count=1 -timeout 60m -v ./test/e2e -run '^TestUpgrade$$' -rate 40 -releases '$(RELEASE_DIRS)'
-
-$(abspath $(BIN))/releases/%/satld:
-	src=$$(mktemp -d) && trap 'rm -rf "$$src"' EXIT && git archive -o "$$src/tar" $* && tar -xf "$$src/tar" -C "$$src" && \
-		$(GO) -C "$$src" build -ldflags '-s -w -X main.version=$*' -o $(@D)/ ./cmd/satld ./cmd/satl ./cmd/satl-init
+upgrade-test: setup
+	src=$$(mktemp -d) && trap 'rm -rf "$$src"' EXIT && for r in $(RELEASES); do \
+		out=$(ABS_BIN)/releases/$$r; dirs="$$dirs $$out"; \
+		[ -e "$$out/satld" ] || { git archive --prefix $$r/ -o "$$src/tar" $$r && tar -xf "$$src/tar" -C "$$src" && \
+			$(GO) -C "$$src/$$r" build -ldflags "-s -w -X main.version=$$r" -o "$$out/" ./cmd/satld ./cmd/satl ./cmd/satl-init; } || exit; \
+	done && \
+	$(WITH_TOOLS) $(GO) test -count=1 -timeout 60m -v ./test/e2e -run '^TestUpgrade$$' -rate 40 -releases "$$dirs"
 
 # The end-to-end tests that kill leaders, with more kills than in make test, and those that
 # fill a manager to its limits. Results are in docs/performance.md.
 soak: setup
-	$(GO) test -count=1 -timeout 60m -parallel 1 -v ./test/e2e -run '^(TestSoak|TestLostNode|TestHistory|TestSevenManagers|TestRebalance|TestLimitsFit)$$' \
+	$(WITH_TOOLS) $(GO) test -count=1 -timeout 60m -parallel 1 -v ./test/e2e -run '^(TestSoak|TestLostNode|TestHistory|TestSevenManagers|TestRebalance|TestLimitsFit)$$' \
 		-seven -rebalance -all-limits -election 5s -rate 40 -kills 30 -lost 5 -history-kills 20 -history-operations 20000
 
 # Dockerfiles, Compose files, the test suites of client libraries and lazydocker; see test/clients. DOCKER_PY and
@@ -118,7 +129,7 @@ LAZYDOCKER ?= https://github.com/jesseduffield/lazydocker
 RUN ?= .
 clients: setup
 	mkdir -p $(BIN)/clients
-	$(GO) test -count=1 -timeout 3h -v -artifacts -outputdir $(CURDIR)/$(BIN)/clients ./test/clients -run '$(RUN)' \
+	$(WITH_TOOLS) $(GO) test -count=1 -timeout 3h -v -artifacts -outputdir $(ABS_BIN)/clients ./test/clients -run '$(RUN)' \
 		-full -docker-py '$(DOCKER_PY)' -lazydocker '$(LAZYDOCKER)' -engines satld$$(command -v dockerd >/dev/null && echo ,dockerd)
 
 bench: setup build
@@ -132,13 +143,13 @@ install: build
 DIST ?= dist
 ARCH ?= amd64
 package:
-	GOOS=freebsd GOARCH=$(ARCH) $(GO) build -trimpath -ldflags '$(LDFLAGS)' -o $(DIST)/programs/ ./cmd/satld ./cmd/satl
-	$(GO) run ./scripts/mkpackage -version '$(VERSION)' -arch $(ARCH) -binaries $(DIST)/programs -out $(DIST) \
+	GOOS=freebsd GOARCH=$(ARCH) $(GO) build -trimpath -ldflags "$(LDFLAGS)" -o $(DIST)/programs/ ./cmd/satld ./cmd/satl
+	$(GO) run ./scripts/mkpackage -version "$(VERSION)" -arch $(ARCH) -binaries $(DIST)/programs -out $(DIST) \
 		-time $$(git log -1 --format=%ct 2>/dev/null || echo 0)
 
 TARGETS ?= freebsd/amd64 freebsd/arm64 linux/amd64 linux/arm64 darwin/amd64 darwin/arm64 windows/amd64
 release:
-	GO='$(GO)' VERSION='$(VERSION)' LDFLAGS='$(LDFLAGS)' scripts/release '$(DIST)' $(TARGETS)
+	GO='$(GO)' VERSION="$(VERSION)" LDFLAGS="$(LDFLAGS)" scripts/release '$(DIST)' $(TARGETS)
 
 clean:
 	rm -rf $(BIN) $(DIST)

@@ -125,7 +125,7 @@ func TestRefusals(t *testing.T) {
 
 // TestScriptsParse checks the syntax of the shell scripts.
 func TestScriptsParse(t *testing.T) {
-	for _, script := range []string{"debian-setup", "make-nginx-image", "make-postgres-image", "make-busybox-image", "make-debian-image", "make-freebsd-image", "image-root.sh", "image.sh"} {
+	for _, script := range []string{"debian-setup", "freebsd-setup", "test-tools", "demo", "make-nginx-image", "make-postgres-image", "make-busybox-image", "make-debian-image", "make-freebsd-image", "image-root.sh", "image.sh"} {
 		if out, err := exec.Command("bash", "-n", filepath.Join("..", script)).CombinedOutput(); err != nil {
 			t.Errorf("%s: %v\n%s", script, err, out)
 		}

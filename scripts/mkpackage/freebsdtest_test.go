@@ -71,7 +71,6 @@ func TestFreeBSDTestReport(t *testing.T) {
 func TestFreeBSDTestRefuses(t *testing.T) {
 	for want, tools := range map[string]map[string]string{
 		"runs Linux, not FreeBSD":  {"uname": "echo Linux"},
-		"the tests need root":      {"id": "echo 1001"},
 		"pf is not enabled":        {"pfctl": "exit 1"},
 		"pf lacks satld's anchors": {"pfctl": `echo "Status: Enabled"`},
 		"forwarding is off":        {"sysctl": "echo 0"},
@@ -82,13 +81,24 @@ func TestFreeBSDTestRefuses(t *testing.T) {
 	}
 }
 
+// Without root, the tests run unless they are to change the host.
+func TestFreeBSDTestWithoutRoot(t *testing.T) {
+	user := map[string]string{"id": "echo 1001", "pfctl": "exit 1"}
+	if report, log, _ := freebsdTest(t, user, "./image"); !strings.Contains(report, "not root") || !strings.Contains(log, "args test ") {
+		t.Errorf("report:\n%s\nlog:\n%s", report, log)
+	}
+	if report, log, status := freebsdTest(t, user, "-D", "./image"); status != 2 || !strings.Contains(report, "the tests need root") || log != "" {
+		t.Errorf("-D: status %d and\n%s\n%s", status, report, log)
+	}
+}
+
 // Over ssh, a test runs with sudo in a copy of its package, with its arguments and its exit status intact.
 func TestFreeBSDTestOverSSH(t *testing.T) {
 	report, log, status := freebsdTest(t, map[string]string{
-		"ssh":   `[ "$1" = user@host ] && exec env -i PATH="$PATH" sh -c "$2"`,
-		"id":    `echo 1001`,
-		"sudo":  `shift; exec env SUDO=yes "$@"`,
-		"gmake": `for arg; do case $arg in DIST=*) mkdir "${arg#*=}" && touch "${arg#*=}/satld-1.pkg" ;; esac; done`,
+		"ssh":  `[ "$1" = user@host ] && exec env -i PATH="$PATH" sh -c "$2"`,
+		"id":   `echo 1001`,
+		"sudo": `shift; exec env SUDO=yes "$@"`,
+		"make": `for arg; do case $arg in DIST=*) mkdir "${arg#*=}" && touch "${arg#*=}/satld-1.pkg" ;; esac; done`,
 		"go": `[ "$1" = test ] || exit 0
 echo "for $GOOS/$GOARCH"
 while [ "$1" != -exec ]; do shift; done

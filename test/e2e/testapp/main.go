@@ -37,6 +37,7 @@ func main() {
 	probe := flag.String("probe", "", "GET this URL and exit with 0 if its status is 200")
 	lookup := flag.String("lookup", "", "print the addresses of this name and exit")
 	socket := flag.String("socket", "", "send the request of -probe to this unix socket")
+	root := flag.String("root", "", "serve the files of this directory instead")
 	flag.Parse()
 	runtime.GOMAXPROCS(1) // its threads would mostly wake each other
 	if *socket != "" {
@@ -69,6 +70,10 @@ func main() {
 		log.Fatal(err)
 	}
 	time.Sleep(*delay)
+	if *root != "" {
+		server := http.Server{Addr: *addr, Handler: http.FileServer(http.Dir(*root)), ReadHeaderTimeout: time.Minute}
+		log.Fatal(server.ListenAndServe())
+	}
 	http.HandleFunc("/", func(w http.ResponseWriter, _ *http.Request) { fmt.Fprintln(w, host) })
 	http.HandleFunc("/client/", func(w http.ResponseWriter, r *http.Request) {
 		client, _, err := net.SplitHostPort(r.RemoteAddr)
