@@ -34,10 +34,8 @@ func (s *Store) pin(ref string) (c config, pinned string, ok bool) {
 	if digested, ok := named.(reference.Digested); ok {
 		return c, ref, digested.Digest().String() == c.id
 	}
-	for _, d := range digests {
-		if repository(d) == named.Name() && d != named.Name()+"@"+c.id {
-			return c, "", false
-		}
+	if fromRegistry(named, c.id, digests) {
+		return c, "", false
 	}
 	withDigest, err := reference.WithDigest(reference.TagNameOnly(named), digest.Digest(c.id))
 	if err != nil {
@@ -49,9 +47,12 @@ func (s *Store) pin(ref string) (c config, pinned string, ok bool) {
 // FromRegistry reports whether an image was pulled from the repository of ref, or pushed to it.
 func (img Image) FromRegistry(ref string) bool {
 	named, err := reference.ParseNormalizedNamed(ref)
-	return err == nil && slices.ContainsFunc(img.RepoDigests, func(d string) bool {
-		repo, digest, _ := strings.Cut(d, "@")
-		return repo == reference.FamiliarName(named) && digest != img.ID
+	return err == nil && fromRegistry(named, img.ID, img.RepoDigests)
+}
+
+func fromRegistry(named reference.Named, id string, digests []string) bool {
+	return slices.ContainsFunc(digests, func(d string) bool {
+		return repository(d) == named.Name() && !strings.HasSuffix(d, "@"+id)
 	})
 }
 

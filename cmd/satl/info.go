@@ -53,7 +53,12 @@ Server:
  Root Dir: {{.DockerRootDir}}
  Debug Mode: {{.Debug}}{{if .Labels}}
  Labels:{{range .Labels}}
-  {{.}}{{end}}{{end}}`
+  {{.}}{{end}}{{end}}{{with .RegistryConfig}}
+ Insecure Registries:{{range .IndexConfigs}}{{if not .Secure}}
+  {{.Name}}{{end}}{{end}}{{range .InsecureRegistryCIDRs}}
+  {{.}}{{end}}{{with .Mirrors}}
+ Registry Mirrors:{{range .}}
+  {{.}}{{end}}{{end}}{{end}}`
 
 // clientInfo describes the client in `satl info`.
 type clientInfo struct {

@@ -125,9 +125,6 @@ func runUntilSignal(args []string) error {
 	}
 	defer log.flush()
 	err = runDaemon(ctx, cfg, log.Logger, func(ctx context.Context) error { return reloadOn(ctx, hup, cfg, read, log) })
-	if errors.Is(err, syscall.EADDRINUSE) && os.Geteuid() != 0 { // probably by the installed satld
-		err = fmt.Errorf("%w\n%s", err, needsRoot)
-	}
 	if err != nil && cfg.LogOutput == outputSyslog && !isPipe(os.Stderr) {
 		log.Error("satld exited", "err", err) // a daemon's stderr is lost, unless it is a pipe to daemon(8)
 	}
@@ -147,7 +144,8 @@ func exitStatus(err error, stderr io.Writer) int {
 		return exitOK
 	}
 	fmt.Fprintln(stderr, "satld:", err)
-	if errors.Is(err, fs.ErrPermission) && os.Geteuid() != 0 {
+	// An address is probably in use by the installed satld.
+	if (errors.Is(err, fs.ErrPermission) || errors.Is(err, syscall.EADDRINUSE)) && os.Geteuid() != 0 {
 		fmt.Fprintln(stderr, needsRoot)
 	}
 	if errors.As(err, new(usageError)) {

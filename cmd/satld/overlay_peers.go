@@ -32,6 +32,8 @@ type overlayPeers struct {
 	log          *slog.Logger
 	updated      chan struct{} // has one element while an update is to be applied
 
+	applying sync.Mutex // or the repair could apply older peers after run has applied newer ones
+
 	mu    sync.Mutex
 	hosts reached // through the nodes' own addresses
 	inner reached // through their addresses in the underlay, for encrypted networks
@@ -81,6 +83,8 @@ func (o *overlayPeers) update(r peers.Reach) {
 
 // apply configures the tunnels according to the last update.
 func (o *overlayPeers) apply(ctx context.Context) error {
+	o.applying.Lock()
+	defer o.applying.Unlock()
 	o.mu.Lock()
 	hosts, inner := o.hosts, o.inner
 	o.mu.Unlock()

@@ -75,7 +75,7 @@ func (b *blob) Read(p []byte) (int, error) {
 		if try == blobTries { // not %w: callers would take an EOF for the end of the blob
 			return 0, fmt.Errorf("%w after %d of %d bytes: %s", ErrBroken, b.offset, b.size, err.Error())
 		}
-		wait := time.Duration(try) * b.source.client.pause
+		wait := time.Duration(try) * time.Second
 		b.retrying(wait)
 		if !loop.Sleep(b.ctx, wait) {
 			return 0, b.ctx.Err()

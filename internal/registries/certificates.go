@@ -3,7 +3,6 @@
 package registries
 
 import (
-	"context"
 	"crypto/sha256"
 	"crypto/tls"
 	"crypto/x509"
@@ -26,7 +25,7 @@ type trust struct {
 }
 
 // connections returns the pool of connections for HOST[:PORT].
-func (c *Client) connections(ctx context.Context, host string) (http.RoundTripper, error) {
+func (c *Client) connections(host string, insecure bool) (http.RoundTripper, error) {
 	if c.cfg.Transport != nil {
 		return c.cfg.Transport, nil
 	}
@@ -34,7 +33,7 @@ func (c *Client) connections(ctx context.Context, host string) (http.RoundTrippe
 	if err != nil {
 		return nil, fmt.Errorf("read the certificates for %s: %w", host, err)
 	}
-	key := trust{c.Insecure(ctx, host), sha256.Sum256(fmt.Append(nil, files))}
+	key := trust{insecure, sha256.Sum256(fmt.Append(nil, files))}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if t, ok := c.transports[key]; ok {

@@ -90,10 +90,8 @@ var loopback = []Insecure{{network: netip.MustParsePrefix("::1/128")}, {network:
 
 // Client connects to registries. It is safe for concurrent use.
 type Client struct {
-	cfg   Config
-	stall time.Duration
-	pause time.Duration // before the first retry of a download
-	dial  func(ctx context.Context, network, addr string) (net.Conn, error)
+	cfg  Config
+	dial func(ctx context.Context, network, addr string) (net.Conn, error)
 
 	mu         sync.Mutex
 	transports map[trust]*http.Transport
@@ -103,7 +101,7 @@ type Client struct {
 // New returns a client.
 func New(cfg Config) *Client {
 	return &Client{
-		cfg: cfg, stall: stallTimeout, pause: time.Second, dial: (&net.Dialer{Timeout: dialTimeout, KeepAlive: 30 * time.Second}).DialContext,
+		cfg: cfg, dial: (&net.Dialer{Timeout: dialTimeout, KeepAlive: 30 * time.Second}).DialContext,
 		transports: make(map[trust]*http.Transport), limited: make(map[quota]time.Time),
 	}
 }
@@ -130,13 +128,13 @@ func (c *Client) Insecure(ctx context.Context, host string) bool {
 	return err == nil && !slices.ContainsFunc(addrs, outside(c.cfg.Insecure))
 }
 
-func (c *Client) allowsHTTP(ctx context.Context, host string) bool {
-	return slices.Contains(c.cfg.Mirrors, Mirror{"http", host}) || c.Insecure(ctx, host)
+func (c *Client) plainMirror(host string) bool {
+	return slices.Contains(c.cfg.Mirrors, Mirror{"http", host})
 }
 
 // registry converts HOST[:PORT] to the library's type.
 func (c *Client) registry(ctx context.Context, host string) (name.Registry, error) {
-	if c.allowsHTTP(ctx, host) {
+	if c.plainMirror(host) || c.Insecure(ctx, host) {
 		return name.NewRegistry(host, name.Insecure) // plain HTTP if HTTPS fails
 	}
 	return name.NewRegistry(host)

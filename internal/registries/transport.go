@@ -36,14 +36,16 @@ func (c *Client) Transport(login credentials.Registry) http.RoundTripper {
 // to or names as its token server. (The library would also use it for private addresses and names under .local.)
 func (c *Client) send(req *http.Request) (*http.Response, error) {
 	host := req.URL.Host
-	if req.URL.Scheme != "https" && !c.allowsHTTP(req.Context(), host) {
+	insecure := c.Insecure(req.Context(), host)
+	allowsHTTP := insecure || c.plainMirror(host)
+	if req.URL.Scheme != "https" && !allowsHTTP {
 		return nil, fmt.Errorf("refusing plain HTTP to %s: it is not in satld's insecure_registries", host)
 	}
-	base, err := c.connections(req.Context(), host)
+	base, err := c.connections(host, insecure)
 	if err != nil {
 		return nil, err
 	}
-	w := &watchdog{limit: c.stall}
+	w := new(watchdog)
 	w.ctx, w.cancel = context.WithCancelCause(req.Context())
 	var resp *http.Response
 	send := func() (err error) {
@@ -60,7 +62,7 @@ func (c *Client) send(req *http.Request) (*http.Response, error) {
 		if errors.As(err, new(x509.UnknownAuthorityError)) && c.cfg.CertsDir != "" {
 			err = fmt.Errorf("%w: put the authority's certificate in %s", err, filepath.Join(c.cfg.CertsDir, host, "ca.crt"))
 		}
-		if errors.As(err, new(tls.RecordHeaderError)) && !c.allowsHTTP(req.Context(), host) {
+		if errors.As(err, new(tls.RecordHeaderError)) && !allowsHTTP {
 			err = fmt.Errorf("%w: to use plain HTTP, add %s to satld's insecure_registries", err, host)
 		}
 		return nil, err
@@ -73,11 +75,10 @@ func (c *Client) send(req *http.Request) (*http.Response, error) {
 type watchdog struct {
 	ctx    context.Context //nolint:containedctx // of the request, for reads of its body
 	cancel context.CancelCauseFunc
-	limit  time.Duration
 }
 
 func (w *watchdog) watch(step func() error) error {
-	timer := time.AfterFunc(w.limit, func() { w.cancel(fmt.Errorf("%w for %s", ErrBroken, w.limit)) })
+	timer := time.AfterFunc(stallTimeout, func() { w.cancel(fmt.Errorf("%w for %s", ErrBroken, stallTimeout)) })
 	err := step()
 	timer.Stop()
 	if cause := context.Cause(w.ctx); err != nil && !errors.Is(err, io.EOF) && errors.Is(cause, ErrBroken) {
