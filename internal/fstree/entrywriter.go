@@ -92,8 +92,8 @@ func (e *entryWriter) attributes(fd int, base string, hdr *tar.Header) error {
 	}
 	for record, value := range hdr.PAXRecords {
 		attr, ok := strings.CutPrefix(record, xattrRecord)
-		// Images must not set what the overlay file system uses itself.
-		if !ok || strings.HasPrefix(attr, "trusted.overlay.") || strings.HasPrefix(attr, "user.overlay.") {
+		// Images must not set what the overlay file system or the host uses itself.
+		if !ok || belongsToHost(attr) || strings.HasPrefix(attr, "trusted.overlay.") || strings.HasPrefix(attr, "user.overlay.") {
 			continue
 		}
 		if err := setXattrAt(fd, base, attr, []byte(value)); err != nil {

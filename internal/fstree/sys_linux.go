@@ -95,7 +95,7 @@ func OpenRegular(dir *os.File, base string) (*os.File, error) {
 	return os.Open(fmt.Sprintf("/proc/self/fd/%d", fd))
 }
 
-// listXattrs lists the extended attributes that copies of files get: all.
+// listXattrs lists the extended attributes of all namespaces.
 func listXattrs(fd int, list []byte) (int, error) { return unix.Flistxattr(fd, list) }
 
 // HasUntimedXattrs returns false: on Linux, a change of extended attributes sets the ctime.

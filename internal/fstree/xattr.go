@@ -6,13 +6,24 @@ import (
 	"bytes"
 	"errors"
 	"os"
+	"slices"
 	"strings"
 
 	"golang.org/x/sys/unix"
 )
 
+// hostXattrs begin the names of attributes that describe a file's place on a host, not its data: the labels
+// and seals of security modules, and how btrfs stores it. The kernel sets them on new files and may refuse
+// to change or remove them, and on another host they mean something else.
+var hostXattrs = []string{"security.selinux", "security.SMACK64", "security.apparmor", "security.ima", "security.evm", "security.bpf.", "btrfs."}
+
+// belongsToHost reports whether an attribute is never copied, set or removed.
+func belongsToHost(name string) bool {
+	return slices.ContainsFunc(hostXattrs, func(prefix string) bool { return strings.HasPrefix(name, prefix) })
+}
+
 // ReadXattrs returns the extended attributes of an open file or directory, which include its ACL on
-// Linux. It leaves out those that belong to the system on FreeBSD, or say how btrfs stores the file.
+// Linux. It leaves out those that belong to the host: hostXattrs, and FreeBSD's namespace system.
 func ReadXattrs(file *os.File) (map[string][]byte, error) {
 	fd := int(file.Fd())
 	n, err := listXattrs(fd, nil)
@@ -28,7 +39,7 @@ func ReadXattrs(file *os.File) (map[string][]byte, error) {
 	}
 	all := make(map[string][]byte)
 	for _, name := range xattrNames(names[:n]) {
-		if strings.HasPrefix(name, "btrfs.") {
+		if belongsToHost(name) {
 			continue
 		}
 		// FreeBSD has no limit for values, and truncates them without an error.
@@ -48,8 +59,8 @@ func ReadXattrs(file *os.File) (map[string][]byte, error) {
 	return all, nil
 }
 
-// WriteXattrs makes the extended attributes of an open file equal to want. Those that the file system
-// does not support are an error if strict is set, and skipped otherwise.
+// WriteXattrs makes the extended attributes of an open file equal to want, except for the host's. Those that
+// the file system does not support are an error if strict is set, and skipped otherwise.
 func WriteXattrs(file *os.File, want map[string][]byte, strict bool) error {
 	has, err := ReadXattrs(file) // such as an ACL that it got from its directory
 	if err != nil {
@@ -74,7 +85,7 @@ func changeXattrs(file *os.File, has, want map[string][]byte, strict bool) error
 		}
 	}
 	for name, value := range want {
-		if old, ok := has[name]; ok && bytes.Equal(old, value) {
+		if old, ok := has[name]; ok && bytes.Equal(old, value) || belongsToHost(name) { // earlier releases send those
 			continue
 		}
 		if err := check(unix.Fsetxattr(int(file.Fd()), name, value, 0), "set", name); err != nil {
