@@ -52,7 +52,7 @@ func routes(cfg Config) (clients, forwarded http.Handler) {
 		Version: cfg.Version, Commit: cfg.Commit, BuildTime: cfg.BuildTime, Debug: cfg.Debug,
 		Root: cfg.Root, NodeName: cfg.NodeName, Runtime: cfg.Runtime, Redirect: cfg.Redirect, SecurityOptions: cfg.SecurityOptions,
 		Warnings: cfg.Warnings, TrafficStatus: cfg.TrafficStatus,
-		Host: hostfacts.Read(), Started: time.Now(), LoadTimeout: cfg.ReadyTimeout,
+		NetworkPool: cfg.NetworkPool, Host: hostfacts.Read(), Started: time.Now(), LoadTimeout: cfg.ReadyTimeout,
 	}
 
 	r := httpx.NewRouter(gate, cfg.Version, log)

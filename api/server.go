@@ -14,6 +14,7 @@ import (
 	"context"
 	"log/slog"
 	"net/http"
+	"net/netip"
 	"os"
 	"time"
 
@@ -76,8 +77,9 @@ type Config struct {
 	// NetworkName is the name of the node's own default network, which is also
 	// called "bridge" as in Docker; "" is "satl0".
 	NetworkName string
-	Runtime     string // the OCI runtime, by name or path: "runc", "ocijail"
-	Redirect    string // name of the redirector: "nft", "pf", "off"
+	NetworkPool netip.Prefix // of the node's own networks
+	Runtime     string       // the OCI runtime, by name or path: "runc", "ocijail"
+	Redirect    string       // name of the redirector: "nft", "pf", "off"
 
 	// Shown by `docker info`.
 	Debug           bool

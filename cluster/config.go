@@ -16,6 +16,7 @@ import (
 	"satld/cluster/internal/peertraffic"
 	"satld/cluster/internal/volumestate"
 	"satld/cluster/peers"
+	"satld/network"
 	"satld/network/wireguard"
 )
 
@@ -73,7 +74,7 @@ type Executor interface {
 }
 
 // DefaultOverlayPool is where overlay networks get their subnets from by default, as in Docker.
-var DefaultOverlayPool = netip.MustParsePrefix("10.0.0.0/8")
+var DefaultOverlayPool = network.DefaultOverlayPool
 
 // These types are part of the API of Node, and defined where they are used.
 type (

@@ -26,6 +26,24 @@ func overlayNetwork(id string) *api.Network {
 	}
 }
 
+// Every node applies the MTU that a network was created with.
+func TestMTUOption(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := newBench(t, withLeader)
+		defer b.close()
+		n := overlayNetwork("overlay1")
+		n.Spec.DriverConfig.Options = map[string]string{swarmspec.MTUOption: "1400"}
+		err := b.node.Configure(t.Context(), &api.Node{ID: "here", Attachments: []*api.NetworkAttachment{{Network: n, Addresses: []string{"10.89.16.2/24"}}}})
+		if got := b.nets.List(); err != nil || len(got) != 1 || got[0].CarrierMTU != 1400 {
+			t.Errorf("overlay networks: %+v, %v", got, err)
+		}
+		n.Spec.DriverConfig.Name = "bridge"
+		if got, err := networkOf(n); err != nil || got.MTU != 1400 {
+			t.Errorf("bridge network: %+v, %v", got, err)
+		}
+	})
+}
+
 // A network can have the subnet of one that was just removed. The first container in it waits until those of
 // the old network have ended.
 func TestSubnetOfRemovedNetwork(t *testing.T) {

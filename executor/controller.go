@@ -23,6 +23,7 @@ import (
 	"satld/internal/platform"
 	"satld/internal/reason"
 	"satld/network"
+	"satld/swarmspec"
 	"satld/traffic"
 )
 
@@ -330,6 +331,7 @@ func containerStatus(ctr *Container) *api.ContainerStatus {
 // networkOf translates a network from the cluster's store.
 func networkOf(n *api.Network) (network.Network, error) {
 	out := network.Network{ID: n.ID, Name: n.Spec.Annotations.Name, Internal: n.Spec.Internal, App: traffic.AppOf(n.Spec.Annotations.Labels)}
+	out.MTU = swarmspec.MTUOf(n)
 	ipam := cmp.Or(n.IPAM, n.Spec.IPAM)
 	if ipam == nil || len(ipam.Configs) == 0 {
 		return out, nil

@@ -225,7 +225,7 @@ func (m *networkSetup) join(ctx context.Context, at *api.NetworkAttachment) (ok 
 		ID: at.Network.ID, Name: at.Network.Spec.Annotations.Name, Internal: at.Network.Spec.Internal,
 		App:    traffic.AppOf(at.Network.Spec.Annotations.Labels),
 		Subnet: subnet, Gateway: own.Addr(), VNI: vni, Isolated: at.Network.Spec.Ingress, Port: int(m.vxlanPort.Load()),
-		Subnet6: subnet6, Encrypted: swarmspec.IsEncrypted(at.Network),
+		Subnet6: subnet6, Encrypted: swarmspec.IsEncrypted(at.Network), CarrierMTU: swarmspec.MTUOf(at.Network),
 	})
 	return true, err
 }

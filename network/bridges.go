@@ -24,24 +24,15 @@ type bridges struct {
 	file  *stateFile
 	log   *slog.Logger
 
-	mu      sync.Mutex // held while a bridge or tunnel is created, changed or deleted
-	carrier int        // MTU below the overlay networks, or 0 if unknown; guarded by mu
+	mu  sync.Mutex // held while a bridge or tunnel is created, changed or deleted
+	mtu hostMTU    // guarded by mu
 }
 
 // open creates the node's own network and restores the others. It returns
-// ErrConflict if the pool or the bridge's name is used by others.
+// ErrConflict if the bridge's name is used by others.
 func (b *bridges) open(ctx context.Context) error {
 	if err := b.removeOldDefault(ctx); err != nil {
 		return err
-	}
-	used, err := b.links.used(ctx)
-	if err != nil {
-		return fmt.Errorf("read the host's routes: %w", err)
-	}
-	for _, u := range used {
-		if u.Prefix.Overlaps(b.pool) {
-			return fmt.Errorf("network pool %s overlaps %s (%s): choose another with --network-pool: %w", b.pool, u.Prefix, u.By, errdefs.ErrConflict)
-		}
 	}
 	if exists, ours, err := b.links.exists(ctx, b.name); err != nil {
 		return fmt.Errorf("look for bridge %s: %w", b.name, err)
@@ -145,15 +136,13 @@ func (b *bridges) complete(ctx context.Context, n Network) (Network, error) {
 		if !n.Subnet.Contains(n.Gateway) {
 			return n, fmt.Errorf("network %s: %s is not an address for this node in %s: %w", n.Name, n.Gateway, n.Subnet, errdefs.ErrInvalidArgument)
 		}
-		if n.MTU = 0; b.carrier != 0 {
-			n.MTU = n.mtuOver(b.carrier)
-		}
+		n.MTU = 0
 	case !n.Gateway.IsValid():
 		n.Gateway = n.freeGateway()
 	case !n.Subnet.Contains(n.Gateway) || n.Gateway == n.Subnet.Addr() || n.Gateway == lastOf(n.Subnet):
 		return n, fmt.Errorf("network %s: gateway %s is not an address for a host in %s: %w", n.Name, n.Gateway, n.Subnet, errdefs.ErrInvalidArgument)
 	}
-	if n.ID == DefaultID {
+	if n = b.mtu.fit(n); n.ID == DefaultID {
 		n.Bridge = b.name
 	} else if n.Bridge != "" {
 		return n, b.checkName(ctx, n.Bridge, others)

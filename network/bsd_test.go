@@ -71,7 +71,7 @@ func (b *bsd) run(ctx context.Context, c command.Command) (string, error) {
 		return "", err
 	}
 	args := c.Argv
-	reads := slices.Contains([]string{"sysctl", "netstat"}, args[0]) || len(args) == 2 || args[1] == "-an" || args[len(args)-1] == "addr" || args[len(args)-1] == "lo0" || len(args) == 4 && args[1] == "-j"
+	reads := slices.Contains([]string{"sysctl", "netstat"}, args[0]) || len(args) == 2 || args[1] == "-an" || args[2] == "get" || args[len(args)-1] == "addr" || args[len(args)-1] == "lo0" || len(args) == 4 && args[1] == "-j"
 	if b.dieAfter > 0 && len(b.calls) >= b.dieAfter {
 		return "", errKilled
 	}
@@ -122,6 +122,9 @@ func (b *bsd) do(args []string, stdin string) (out, said string) {
 		}
 		return "default 192.0.2.1 UGS vtnet0\n" + out, ""
 	case "ifconfig", "route":
+		if slices.Contains(args, "get") {
+			return fmt.Sprintf("  interface: vtnet0\n recvpipe  sendpipe  ssthresh  rtt,msec    mtu        weight    expire\n 0 0 0 0 %d 1 0 \n", b.links[0].mtu), ""
+		}
 		if args[0] != "-j" {
 			return b.tool(tool, "", args)
 		}

@@ -3,6 +3,7 @@
 package network
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -40,7 +41,7 @@ func (l *netlinkLinks) used(context.Context) ([]usedPrefix, error) {
 	}
 	for _, a := range addrs {
 		if p, ok := prefixOf(a.IPNet); ok && !ours[a.LinkIndex] {
-			out = append(out, usedPrefix{p.Masked(), "interface " + names[a.LinkIndex]})
+			out = append(out, usedPrefix{Prefix: p.Masked(), By: "interface " + names[a.LinkIndex]})
 		}
 	}
 	// All tables, because a VPN's policy routes count as well. IPv6 routes are not checked: a host
@@ -53,16 +54,35 @@ func (l *netlinkLinks) used(context.Context) ([]usedPrefix, error) {
 	}
 	for _, r := range routes {
 		p, ok := prefixOf(r.Dst)
-		if !ok || p.Bits() == 0 || p.Addr().IsMulticast() || ours[r.LinkIndex] {
+		if !ok || catchAll(p) || p.Addr().IsMulticast() || ours[r.LinkIndex] {
 			continue
 		}
 		by := "a route"
 		if name := names[r.LinkIndex]; name != "" {
 			by = "a route through interface " + name
 		}
-		out = append(out, usedPrefix{p, by})
+		// Routes that discard packets or have several next hops name no interface.
+		out = append(out, usedPrefix{Prefix: p, By: by, Routed: r.Gw != nil || r.Via != nil || r.LinkIndex == 0})
 	}
 	return out, nil
+}
+
+func (l *netlinkLinks) uplinkMTU(context.Context) (int, error) {
+	routes, err := l.host.RouteGet(outside.AsSlice())
+	// The errors of no route, and of those of type unreachable, prohibit and blackhole.
+	for _, none := range []error{unix.ENETUNREACH, unix.EHOSTUNREACH, unix.EACCES, unix.EINVAL} {
+		if errors.Is(err, none) {
+			return 0, nil
+		}
+	}
+	if err != nil || len(routes) == 0 {
+		return 0, err
+	}
+	link, err := l.host.LinkByIndex(routes[0].LinkIndex)
+	if err != nil {
+		return 0, err
+	}
+	return min(link.Attrs().MTU, cmp.Or(routes[0].MTU, MaxMTU)), nil
 }
 
 func prefixOf(n *net.IPNet) (netip.Prefix, bool) {

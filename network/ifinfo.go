@@ -4,6 +4,7 @@ package network
 
 import (
 	"bufio"
+	"fmt"
 	"math/bits"
 	"net/netip"
 	"slices"
@@ -119,7 +120,7 @@ func parseInet(addr, mask string) (netip.Prefix, bool) {
 }
 
 // parseNetstat parses `netstat -rn` and returns all routes except for the
-// default ones. netstat truncates names of interfaces to eight characters.
+// catch-all ones. netstat truncates names of interfaces to eight characters.
 func parseNetstat(text string) []usedPrefix {
 	var out []usedPrefix
 	for lines := bufio.NewScanner(strings.NewReader(text)); lines.Scan(); {
@@ -135,15 +136,29 @@ func parseNetstat(text string) []usedPrefix {
 			}
 			p = netip.PrefixFrom(a, a.BitLen())
 		}
-		if p.Bits() > 0 {
-			out = append(out, usedPrefix{p.Masked(), fields[3]})
+		if !catchAll(p) {
+			routed := strings.ContainsAny(fields[2], "GBR") // gateway, blackhole, reject
+			out = append(out, usedPrefix{Prefix: p.Masked(), By: "a route through interface " + fields[3], Routed: routed})
 		}
 	}
 	return out
 }
 
-// usedBy returns the prefixes that others use. All routes into the subnets of our
-// bridges are ours.
+// parseRouteMTU returns the MTU in the output of `route get`, which ends in a table of one row.
+func parseRouteMTU(text string) (int, error) {
+	var head []string
+	for line := range strings.Lines(text) {
+		fields := strings.Fields(line)
+		if at := slices.Index(head, "mtu"); at >= 0 && at < len(fields) {
+			return strconv.Atoi(fields[at])
+		}
+		head = fields
+	}
+	return 0, fmt.Errorf("route printed no MTU: %q", text)
+}
+
+// usedBy returns the prefixes that others use. All on-link routes into the subnets
+// of our bridges are ours.
 func (m mark) usedBy(all []ifInfo, routes []usedPrefix) []usedPrefix {
 	var mine []netip.Prefix
 	var out []usedPrefix
@@ -152,14 +167,13 @@ func (m mark) usedBy(all []ifInfo, routes []usedPrefix) []usedPrefix {
 			if m.owns(i) {
 				mine = append(mine, p.Masked())
 			} else {
-				out = append(out, usedPrefix{p.Masked(), "interface " + i.Name})
+				out = append(out, usedPrefix{Prefix: p.Masked(), By: "interface " + i.Name})
 			}
 		}
 	}
 	for _, r := range routes {
-		inside := func(p netip.Prefix) bool { return p.Bits() <= r.Prefix.Bits() && p.Contains(r.Prefix.Addr()) }
-		if !slices.ContainsFunc(mine, inside) {
-			out = append(out, usedPrefix{r.Prefix, "a route through interface " + r.By})
+		if r.Routed || !slices.ContainsFunc(mine, func(p netip.Prefix) bool { return contains(p, r.Prefix) }) {
+			out = append(out, r)
 		}
 	}
 	return out

@@ -45,8 +45,11 @@ func TestUsedBy(t *testing.T) {
 Internet:
 Destination        Gateway            Flags         Netif Expire
 default            100.64.0.1         UGS            ice0
+0.0.0.0/1          link#9             US              wg0
+10.0.0.0/8         127.0.0.1          UGSB            lo0
 10.88.0.0/20       link#7             U          sb012345
 10.88.0.1          link#2             UHS             lo0
+10.88.5.0/24       100.64.0.9         UGS            ice0
 10.99.0.0/16       100.64.0.9         UGS            ice0
 127.0.0.1          link#2             UH              lo0
 `)
@@ -55,9 +58,11 @@ default            100.64.0.1         UGS            ice0
 		{Name: "satl9", Description: "satl:76543210:n:n1", Inet: []netip.Prefix{netip.MustParsePrefix("10.66.0.1/20")}},
 	}
 	want := []usedPrefix{
-		{netip.MustParsePrefix("10.66.0.0/20"), "interface satl9"},
-		{netip.MustParsePrefix("10.99.0.0/16"), "a route through interface ice0"},
-		{netip.MustParsePrefix("127.0.0.1/32"), "a route through interface lo0"},
+		{netip.MustParsePrefix("10.66.0.0/20"), "interface satl9", false},
+		{netip.MustParsePrefix("10.0.0.0/8"), "a route through interface lo0", true},
+		{netip.MustParsePrefix("10.88.5.0/24"), "a route through interface ice0", true},
+		{netip.MustParsePrefix("10.99.0.0/16"), "a route through interface ice0", true},
+		{netip.MustParsePrefix("127.0.0.1/32"), "a route through interface lo0", false},
 	}
 	if got := mark("01234567").usedBy(all, routes); !slices.Equal(got, want) {
 		t.Errorf("usedBy = %v, want %v", got, want)
@@ -98,5 +103,5 @@ func FuzzParseIfconfig(f *testing.F) {
 	f.Add("a: flags=1<UP> metric 0 mtu 1500\n\tinet 1.2.3.4 netmask 0xffffff00\n")
 	f.Add("\tinet x netmask")
 	f.Add("a: flags=\n\tinet 1.2.3.4 netmask 1 netmask\n\tdescription: \n\tmember: x\n\tgroups: a b")
-	f.Fuzz(func(t *testing.T, text string) { parseIfconfig(text); parseNetstat(text) })
+	f.Fuzz(func(t *testing.T, text string) { parseIfconfig(text); parseNetstat(text); _, _ = parseRouteMTU(text) })
 }

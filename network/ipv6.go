@@ -68,7 +68,7 @@ func (n Network) gateway6() netip.Addr {
 // of the host's.
 func (n Network) checkIPv6(others []Network, used []usedPrefix) error {
 	for _, u := range used {
-		if n.Subnet6.IsValid() && u.Prefix.Overlaps(n.Subnet6) {
+		if n.Subnet6.IsValid() && u.obstructs(n.Subnet6) {
 			return fmt.Errorf("network %s: subnet %s overlaps %s (%s): %w", n.Name, n.Subnet6, u.Prefix, u.By, errdefs.ErrConflict)
 		}
 	}

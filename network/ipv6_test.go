@@ -43,7 +43,7 @@ func TestOverlayIPv6Addresses(t *testing.T) {
 	if w := f.wired["c1"][0]; w.Addr6.String() != "fd00:1::11/64" || w.Gateway6 != n.Gateway6 || !w.Default6 {
 		t.Errorf("got link %+v", w)
 	}
-	if got := n.mtuOver(1280); got != 1280 {
+	if got := (hostMTU{carrier: 1280}).overlay(n); got != 1280 {
 		t.Errorf("MTU on a small carrier = %d, want 1280", got)
 	}
 }

@@ -18,7 +18,7 @@ type links interface {
 	// warnings describes settings of the host that block traffic of the networks.
 	warnings(ctx context.Context, nets []Network) []string
 	// used returns the prefixes of the host's addresses and routes, except for
-	// those of our interfaces and the default route.
+	// those of our interfaces and catch-all routes.
 	used(ctx context.Context) ([]usedPrefix, error)
 	// owned lists everything with our mark, including namespaces.
 	owned(ctx context.Context) ([]ownedLink, error)
@@ -49,6 +49,8 @@ type links interface {
 	// mtuOf returns the MTU of the interface with the address, or 0 if there is
 	// none or it is a loopback.
 	mtuOf(ctx context.Context, local netip.Addr) (int, error)
+	// uplinkMTU returns the MTU of the route to the address outside, or 0 if there is none.
+	uplinkMTU(ctx context.Context) (int, error)
 	// resize sets the MTU of both ends of the container's existing links.
 	resize(ctx context.Context, containerID string, wires []wire) error
 	// answer makes the host answer on a network's bridge for exactly these sorted addresses.
@@ -67,11 +69,6 @@ type wire struct {
 	MTU      int  // in bytes; 0 selects the system's default
 	// Isolated links of a bridge cannot reach each other.
 	Isolated bool
-}
-
-type usedPrefix struct {
-	Prefix netip.Prefix
-	By     string // such as "interface docker0" or "route via eth0"
 }
 
 // ownedLink is an interface or namespace with our mark.

@@ -85,6 +85,17 @@ func (l *ifconfigLinks) used(ctx context.Context) ([]usedPrefix, error) {
 	return l.mark.usedBy(all, parseNetstat(routes)), nil
 }
 
+func (l *ifconfigLinks) uplinkMTU(ctx context.Context) (int, error) {
+	out, err := l.run(ctx, command.New("route", "-n", "get", outside.String()))
+	if errors.Is(err, command.Message("route has not been found")) {
+		return 0, nil
+	}
+	if err != nil {
+		return 0, err
+	}
+	return parseRouteMTU(out)
+}
+
 func (l *ifconfigLinks) uplinks(ctx context.Context) ([]string, error) {
 	all, err := l.list(ctx)
 	return l.mark.uplinks(all), err
@@ -147,8 +158,8 @@ func (l *ifconfigLinks) deleteLink(ctx context.Context, name string) error {
 func bridgeCommands(n Network, is ifInfo) (out [][]string) {
 	if mac := macOf(n.Gateway); n.VNI != 0 && (is.Ether != mac || is.MTU != n.mtu()) {
 		out = append(out, []string{"ifconfig", n.Bridge, "ether", mac, "mtu", strconv.Itoa(n.mtu())})
-	} else if n.VNI == 0 && n.MTU != 0 && is.MTU != n.MTU {
-		out = append(out, []string{"ifconfig", n.Bridge, "mtu", strconv.Itoa(n.MTU)})
+	} else if n.mtu() != 0 && is.MTU != n.mtu() {
+		out = append(out, []string{"ifconfig", n.Bridge, "mtu", strconv.Itoa(n.mtu())})
 	}
 	if addr := netip.PrefixFrom(n.Gateway, n.Subnet.Bits()); !slices.Contains(is.Inet, addr) || !is.Up {
 		out = append(out, []string{"ifconfig", n.Bridge, "inet", addr.String(), "up"})

@@ -75,9 +75,6 @@ func (l *netlinkLinks) ensureBridge(_ context.Context, n Network) error {
 		// Without an address of its own, a bridge's would change as ports come
 		// and go.
 		attrs.HardwareAddr = mac
-		if n.VNI == 0 && n.MTU != 0 {
-			attrs.MTU = n.MTU
-		}
 		if err := l.add(&netlink.Bridge{LinkAttrs: attrs}, l.mark.label("n", n.ID)); err != nil {
 			return fmt.Errorf("add bridge: %w", err)
 		}
@@ -98,6 +95,11 @@ func (l *netlinkLinks) ensureBridge(_ context.Context, n Network) error {
 	if n.VNI != 0 && link.Attrs().HardwareAddr.String() != mac.String() {
 		if err := l.host.LinkSetHardwareAddr(link, mac); err != nil {
 			return fmt.Errorf("set its MAC address: %w", err)
+		}
+	}
+	if n.VNI == 0 && n.mtu() != 0 { // that of an overlay network follows its ports
+		if err := setMTU(l.host, n.Bridge, n.mtu()); err != nil {
+			return err
 		}
 	}
 	if err := setAddr(l.host, link, netip.PrefixFrom(n.Gateway, n.Subnet.Bits())); err != nil {

@@ -23,8 +23,15 @@ import (
 type Config struct {
 	StateDir string       // the daemon's; this package uses StateDir/network
 	Name     string       // of the node's own network and its bridge; "" selects satl0
-	Pool     netip.Prefix // for the subnets of networks; zero selects 10.88.0.0/16
+	Pool     netip.Prefix // for the subnets of networks; zero keeps that of the last start, or picks a free one
 	Logger   *slog.Logger // nil selects slog.Default
+
+	// OverlayPool is the configured pool of overlay networks. Zero picks a free one.
+	OverlayPool netip.Prefix
+	// MTU is that of the node's own network. 0 follows the uplink.
+	MTU int
+	// Teardown opens the Manager only for removals. It creates no network, so no conflict is in its way.
+	Teardown bool
 
 	// Tests replace the rest.
 	netnsDir string // "" selects defaultNetnsDir
@@ -33,6 +40,15 @@ type Config struct {
 	tools    command.Runner
 	frames   framer
 }
+
+// Files in the directory network. The pool has its own, because Destroy removes that of the
+// leases, and earlier releases rewrite it.
+const (
+	leasesFile = "leases.json"
+	poolFile   = "pool"
+)
+
+func (c Config) path(file string) string { return filepath.Join(c.StateDir, "network", file) }
 
 // defaultNetnsDir is where ip-netns(8) keeps names.
 const defaultNetnsDir = "/var/run/netns"
@@ -45,30 +61,24 @@ type Manager struct {
 	*tunnels    // SetPeers, SetEncryptedPeers
 	*takeover   // Take
 
-	mark  mark
-	links links
-	file  *stateFile
+	mark    mark
+	links   links
+	file    *stateFile
+	pools   Pools
+	resizer *resizer
 }
 
-// Open creates the node's own network, restores the others, and returns their
-// Manager. It returns ErrConflict if the bridge's name is taken, or if the pool
-// overlaps with prefixes that the host uses, such as another daemon's networks.
-func Open(ctx context.Context, cfg Config) (_ *Manager, err error) {
+// newManager fills in the defaults of cfg, and returns a Manager that has only its links.
+func newManager(cfg *Config) (m *Manager, err error) {
 	cfg.Name = cmp.Or(cfg.Name, DefaultName)
-	cfg.Pool = cmp.Or(cfg.Pool, DefaultPool)
 	cfg.Logger = cmp.Or(cfg.Logger, slog.Default())
-	if err := errors.Join(checkPool(cfg.Pool), checkIfName(cfg.Name)); err != nil {
+	if err := errors.Join(checkPool(cmp.Or(cfg.Pool, DefaultPool)), checkIfName(cfg.Name)); err != nil {
 		return nil, err
 	}
-	stateDir, err := filepath.Abs(cfg.StateDir)
-	if err != nil {
+	if cfg.StateDir, err = filepath.Abs(cfg.StateDir); err != nil {
 		return nil, fmt.Errorf("open networks: %w", err)
 	}
-	dir := filepath.Join(stateDir, "network")
-	if err := os.MkdirAll(dir, 0o700); err != nil {
-		return nil, fmt.Errorf("open networks: %w", err)
-	}
-	m := &Manager{mark: cmp.Or(cfg.mark, markOf(stateDir)), links: cfg.links, file: new(stateFile)}
+	m = &Manager{mark: cmp.Or(cfg.mark, markOf(cfg.StateDir)), links: cfg.links, file: new(stateFile)}
 	if cfg.tools != nil {
 		m.links = newIfconfigLinks(m.mark, m.file, cfg.tools, cfg.frames)
 	}
@@ -77,35 +87,89 @@ func Open(ctx context.Context, cfg Config) (_ *Manager, err error) {
 			return nil, fmt.Errorf("open networks: %w", err)
 		}
 	}
+	return m, nil
+}
+
+// Open creates the node's own network, restores the others, and returns their
+// Manager. It returns ErrConflict if the bridge's name is taken, or if a Conflict
+// is fatal, such as that of a new pool with another daemon's networks.
+func Open(ctx context.Context, cfg Config) (*Manager, error) {
+	if err := os.MkdirAll(cfg.path(""), 0o700); err != nil {
+		return nil, fmt.Errorf("open networks: %w", err)
+	}
+	m, err := newManager(&cfg)
+	if err != nil {
+		return nil, err
+	}
 	boot, err := m.links.boot(ctx)
 	if err != nil {
 		return nil, fmt.Errorf("open networks: identify this boot: %w", err)
 	}
-	damaged, err := m.file.load(filepath.Join(dir, "leases.json"), boot)
+	damaged, err := m.file.load(cfg.path(leasesFile), boot)
 	if err != nil {
 		return nil, err
 	}
 	if damaged != "" {
 		cfg.Logger.Error("network leases are damaged; using those before the last change", "damaged_file", damaged)
 	}
-	m.bridges = &bridges{name: cfg.Name, pool: cfg.Pool, mark: m.mark, links: m.links, file: m.file, log: cfg.Logger}
+	m.bridges = &bridges{name: cfg.Name, mtu: hostMTU{configured: cfg.MTU}, mark: m.mark, links: m.links, file: m.file, log: cfg.Logger}
 	m.containers = &containers{links: m.links, file: m.file, log: cfg.Logger, strays: make(map[string]bool)}
-	m.tunnels = &tunnels{bridges: m.bridges, containers: m.containers, links: m.links, log: cfg.Logger}
+	m.resizer = &resizer{bridges: m.bridges, containers: m.containers, unfinished: make(map[string]bool)}
+	m.tunnels = &tunnels{bridges: m.bridges, resizer: m.resizer, links: m.links}
 	m.takeover = newTakeover(m.containers, cfg.Logger)
-	if err := m.bridges.open(ctx); err != nil {
+	if cfg.Teardown {
+		err = m.links.prepare(ctx)
+	} else {
+		err = m.start(ctx, cfg)
+	}
+	if err != nil {
 		return nil, err
 	}
 	return m, nil
 }
+
+// start selects the pools and creates the networks.
+func (m *Manager) start(ctx context.Context, cfg Config) error {
+	l, err := survey(ctx, cfg, m.links, m.file.get())
+	if err != nil {
+		return err
+	}
+	if err := l.refusal(); err != nil {
+		return err
+	}
+	m.pools, m.bridges.pool = l.Pools, l.Network
+	if err := m.bridges.open(ctx); err != nil {
+		return err
+	}
+	if err := m.resizer.followUplink(ctx); err != nil {
+		cfg.Logger.Error("MTU not adapted, retrying", "err", err)
+	}
+	for _, n := range l.networks { // the last daemon may have ended during a change
+		m.resizer.unfinished[n.ID] = true
+	}
+	if !cfg.Pool.IsValid() && !l.kept.IsValid() && l.Network != DefaultPool {
+		cfg.Logger.Info("the default network pool is in use: picked another", "default", DefaultPool, "network_pool", l.Network)
+	}
+	// Without the record, the next start derives the pool from the default network.
+	if err := writePool(cfg.path(poolFile), l.Network); err != nil {
+		cfg.Logger.Warn("network pool not recorded", "err", err)
+	}
+	return nil
+}
+
+// Pools returns the node's address ranges.
+func (m *Manager) Pools() Pools { return m.pools }
 
 // Repair undoes changes of other programs to the bridges of all networks and to
 // the links of attached containers. A deleted link is created again with the
 // same addresses. Repair returns what it repaired, even if it also returns an
 // error. Call it every few seconds.
 //
-// Repair also removes what Sweep could not.
+// Repair also removes what Sweep could not, and adapts the MTU of this node's networks to the uplink.
 func (m *Manager) Repair(ctx context.Context) (done []Repaired, err error) {
-	defer func() { err = errors.Join(err, m.sweepStrays(ctx), m.takeover.repair(ctx)) }()
+	defer func() {
+		err = errors.Join(err, m.sweepStrays(ctx), m.resizer.followUplink(ctx), m.takeover.repair(ctx))
+	}()
 	wires := make(map[string][]wire)
 	s := m.file.get()
 	for id := range s.Leases {

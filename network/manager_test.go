@@ -32,6 +32,7 @@ type fakeLinks struct {
 	onDelete  func(link string) error  // called by deleteLink
 	peers     map[string][]Peer        // by network ID
 	carrier   int                      // MTU of the interface that carries tunnels
+	uplink    int                      // MTU of the default route
 	resizeErr error
 	answers   map[string][]netip.Addr // by network ID
 	dying     map[string]bool         // by container ID
@@ -62,6 +63,7 @@ func (f *fakeLinks) ensureBridge(_ context.Context, n Network) error {
 	f.bridges[n.Bridge] = n
 	return nil
 }
+func (f *fakeLinks) uplinkMTU(context.Context) (int, error)         { return f.uplink, nil }
 func (f *fakeLinks) mtuOf(context.Context, netip.Addr) (int, error) { return f.carrier, nil }
 func (f *fakeLinks) resize(_ context.Context, containerID string, wires []wire) error {
 	for _, w := range wires {
@@ -171,16 +173,16 @@ func TestOpenRefuses(t *testing.T) {
 		want []string
 	}{
 		{"another daemon's network", func(f *fakeLinks) {
-			f.hostUses = []usedPrefix{{netip.MustParsePrefix("10.88.0.0/20"), "interface satl9"}}
+			f.hostUses = []usedPrefix{{netip.MustParsePrefix("10.88.0.0/20"), "interface satl9", false}}
 		}, []string{"10.88.0.0/16", "interface satl9", "--network-pool"}},
 		{"a wider route", func(f *fakeLinks) {
-			f.hostUses = []usedPrefix{{netip.MustParsePrefix("10.0.0.0/8"), "a route through interface tun0"}}
+			f.hostUses = []usedPrefix{{netip.MustParsePrefix("10.0.0.0/8"), "a route through interface tun0", false}}
 		}, []string{"tun0", "--network-pool"}},
 		{"a foreign interface", func(f *fakeLinks) { f.foreign["satl0"] = true }, []string{"satl0", "--network-name"}},
 	} {
 		f := newFakeLinks()
 		c.host(f)
-		_, err := tryOpen(t, t.TempDir(), f)
+		_, err := tryOpen(t, t.TempDir(), f, pool("10.88.0.0/16"))
 		if !errdefs.IsConflict(err) {
 			t.Errorf("%s: Open: unexpected error %v", c.name, err)
 			continue

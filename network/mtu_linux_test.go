@@ -4,8 +4,11 @@ package network
 
 import (
 	"fmt"
+	"io"
+	"net"
 	"net/netip"
 	"testing"
+	"time"
 
 	"github.com/vishvananda/netlink"
 
@@ -53,4 +56,47 @@ func TestMTUFollowsItsCarrierOnLinux(t *testing.T) {
 			t.Errorf("underlying MTU %d: MTUs inside, outside, of bridge and tunnel: %s, want %s", c.carrier, got, want)
 		}
 	}
+}
+
+// The uplink drops larger frames without an ICMP message, so a download only completes if the
+// container announces a segment size that fits.
+func TestDownloadThroughSmallUplink(t *testing.T) {
+	link, router := uplink(t)
+	nettest.Must(t, netlink.LinkSetMTU(link, 1400))
+	nettest.Must(t, netlink.RouteAdd(&netlink.Route{Gw: net.IPv4(192, 0, 2, 2)}))
+	nettest.Must(t, router.Do(func() error { // offloaded segments would pass whole
+		eth0, err := netlink.LinkByName("eth0")
+		if err != nil {
+			return err
+		}
+		return netlink.LinkSetGSOMaxSegs(eth0, 1)
+	}))
+	const size = 1 << 20
+	router.Handle(t, "192.0.2.2:80", func(c net.Conn) { _, _ = c.Write(make([]byte, size)) }) // the reader counts
+	m, _ := host(t, "nmt0", "10.88.0.0/16")
+	_, err := m.Ensure(t.Context(), Network{ID: "back", Name: "back"})
+	nettest.Must(t, err)
+	var containers []*nettest.NS
+	for _, id := range []string{DefaultID, "back"} {
+		path, _, err := m.Attach(t.Context(), "in-"+id, Anywhere(id))
+		nettest.Must(t, err)
+		containers = append(containers, nettest.Open(t, path))
+	}
+	download := func() {
+		t.Helper()
+		for i, container := range containers {
+			c, err := container.Dial("tcp4", "192.0.2.2:80")
+			nettest.Must(t, err)
+			nettest.Must(t, c.SetDeadline(time.Now().Add(time.Minute)))
+			if n, err := io.CopyN(io.Discard, c, size); err != nil {
+				t.Fatalf("container %d got %d bytes: %v", i, n, err)
+			}
+			nettest.Must(t, c.Close())
+		}
+	}
+	download()
+	nettest.Must(t, netlink.LinkSetMTU(link, 1280))
+	_, err = m.Repair(t.Context())
+	nettest.Must(t, err)
+	download()
 }

@@ -70,3 +70,79 @@ func TestMTUFollowsItsCarrier(t *testing.T) {
 	}
 	check("after a restart", 8950)
 }
+
+func TestMTUFollowsTheUplink(t *testing.T) {
+	f, dir := newFakeLinks(), t.TempDir()
+	f.uplink = 1400
+	m := open(t, dir, f)
+	for _, n := range []Network{{ID: "plain"}, {ID: "fixed", MTU: 1450}, {ID: "six", Subnet6: LocalSubnet("six")}} {
+		if _, err := m.Ensure(t.Context(), n); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if _, _, err := m.Attach(t.Context(), "c1", Anywhere(DefaultID, "plain", "fixed", "six")); err != nil {
+		t.Fatal(err)
+	}
+	check := func(when string, want ...int) {
+		t.Helper()
+		for i, w := range f.wired["c1"] {
+			if bridge := f.bridges[w.Bridge].mtu(); w.MTU != want[i] || bridge != want[i] {
+				t.Errorf("%s: network %s has MTU %d, its container %d, want %d", when, w.NetworkID, bridge, w.MTU, want[i])
+			}
+		}
+	}
+	follow := func(uplink int) {
+		t.Helper()
+		f.uplink = uplink
+		if _, err := m.Repair(t.Context()); !errors.Is(err, f.resizeErr) {
+			t.Errorf("Repair: unexpected error %v", err)
+		}
+	}
+	check("at the start", 1400, 1400, 1450, 1400)
+	follow(1000)
+	check("below the least of IPv6", 1000, 1000, 1450, 1280)
+	f.uplink = 0
+	m = open(t, dir, f)
+	check("without a default route", 1000, 1000, 1450, 1280)
+	f.resizeErr = errors.New("busy")
+	follow(9000)
+	f.resizeErr = nil
+	follow(9000)
+	check("with jumbo frames", 1500, 1500, 1450, 1500)
+	m = open(t, dir, f, func(c *Config) { c.MTU = 9000 })
+	check("configured", 9000, 1500, 1450, 1500)
+	follow(1400)
+	check("configured, with a small uplink", 9000, 1400, 1450, 1400)
+	m = open(t, dir, f)
+	check("no longer configured", 1400, 1400, 1450, 1400)
+}
+
+// The chosen MTU replaces that of the carrier, also in a network that an earlier release joined without it.
+func TestChosenMTUOfOverlay(t *testing.T) {
+	f := newFakeLinks()
+	f.carrier = 9000
+	m, n := open(t, t.TempDir(), f), overlayNetwork()
+	for _, c := range []struct {
+		chosen int
+		local  string
+		want   int
+	}{{0, "192.0.2.1", 8950}, {1400, "192.0.2.1", 1350}, {1400, "2001:db8::1", 1330}} {
+		n.CarrierMTU = c.chosen
+		_, err := m.Ensure(t.Context(), n)
+		err = errors.Join(err, m.SetPeers(t.Context(), netip.MustParseAddr(c.local), nil))
+		if got, _ := m.Get(n.ID); err != nil || got.MTU != c.want {
+			t.Errorf("chosen %d at %s: MTU %d, %v; want %d", c.chosen, c.local, got.MTU, err, c.want)
+		}
+	}
+}
+
+func TestBSDFollowsTheUplink(t *testing.T) {
+	b := newBSD()
+	b.links[0].mtu = 1400
+	if _, err := Open(t.Context(), Config{StateDir: t.TempDir(), tools: b.run}); err != nil {
+		t.Fatal(err)
+	}
+	if got := b.link("", DefaultName).mtu; got != 1400 {
+		t.Errorf("MTU of the bridge is %d, want 1400", got)
+	}
+}

@@ -67,30 +67,15 @@ type Network struct {
 	Encrypted bool `json:",omitempty"`
 	// Isolated keeps containers on this node from reaching each other.
 	Isolated bool
-	// MTU is the network's MTU in bytes. 0 selects the system's default or, in an
-	// overlay network, means that it is unknown: SetPeers sets it, and Ensure keeps it.
+	// MTU is the MTU in bytes that the user chose, or 0 to follow the uplink. In an overlay
+	// network it is derived, and 0 while that is unknown: SetPeers sets it, and Ensure keeps it.
 	MTU int `json:",omitempty"`
-}
-
-// mtu returns the network's MTU in bytes, or 0 for the system's default.
-func (n Network) mtu() int {
-	if n.VNI != 0 {
-		return cmp.Or(n.MTU, n.mtuOver(ethernetMTU))
-	}
-	return n.MTU
-}
-
-// mtuOver returns the MTU of an overlay network whose tunnels use an interface with the
-// carrier's MTU.
-func (n Network) mtuOver(carrier int) int {
-	if n.Encrypted {
-		carrier = (carrier - wireGuardHeaders) / wireGuardBlock * wireGuardBlock
-	}
-	least := minOverlayMTU
-	if n.Subnet6.IsValid() {
-		least = minIPv6MTU
-	}
-	return min(max(carrier-vxlanHeaders, least), maxOverlayMTU)
+	// UplinkMTU applies if MTU is 0, except in an overlay network. The Manager sets it. 0 is the
+	// system's default.
+	UplinkMTU int `json:",omitempty"`
+	// CarrierMTU is the MTU between nodes that the user chose for an overlay network, or 0 for that
+	// of the node's interface. The tunnel's headers are subtracted from it.
+	CarrierMTU int `json:",omitempty"`
 }
 
 // reserved reports whether containers only get an address if they ask for it.
@@ -111,7 +96,7 @@ func (n Network) update(to Network) (Network, error) {
 		to.Subnet, to.Gateway, to.Range, to.Reserved, to.Isolated = n.Subnet, n.Gateway, n.Range, n.Reserved, n.Isolated
 		to.Subnet6, to.Range6, to.Gateway6 = n.Subnet6, n.Range6, n.Gateway6
 	}
-	to.Bridge, to.MTU, to.App = n.Bridge, n.MTU, cmp.Or(to.App, n.App)
+	to.Bridge, to.MTU, to.UplinkMTU, to.App = n.Bridge, n.MTU, n.UplinkMTU, cmp.Or(to.App, n.App)
 	return to, nil
 }
 

@@ -17,9 +17,9 @@ const (
 	// The node's own network has a sixteenth of the pool, because most containers
 	// and tasks are in it, but at least a /24.
 	ownBits = 4
-	// Other networks have a /24, which users expect of a network. The default pool,
+	// BlockBits gives other networks a /24, which users expect of a network. The default pool,
 	// a /16, has 240 of them besides the node's own network.
-	blockBits   = 24
+	BlockBits   = 24
 	maxPoolBits = 30 // a gateway and one container
 )
 
@@ -38,15 +38,23 @@ func checkPool(pool netip.Prefix) error {
 
 // ownSubnet returns the start of a pool, which is for the node's own network.
 func ownSubnet(pool netip.Prefix) netip.Prefix {
-	return netip.PrefixFrom(pool.Masked().Addr(), max(pool.Bits(), min(pool.Bits()+ownBits, blockBits)))
+	return netip.PrefixFrom(pool.Masked().Addr(), max(pool.Bits(), min(pool.Bits()+ownBits, BlockBits)))
+}
+
+// poolOf returns the smallest pool that has this subnet for the node's own network.
+func poolOf(own netip.Prefix) netip.Prefix {
+	if own.Bits() >= BlockBits {
+		return own
+	}
+	return netip.PrefixFrom(own.Addr(), own.Bits()-ownBits)
 }
 
 // blocks returns the subnets of a pool that other networks can have.
 func blocks(pool netip.Prefix) iter.Seq[netip.Prefix] {
 	return func(yield func(netip.Prefix) bool) {
 		last := toUint(lastOf(pool))
-		for a := toUint(lastOf(ownSubnet(pool))); a < last; a += 1 << (32 - blockBits) {
-			if !yield(netip.PrefixFrom(fromUint(a+1), blockBits)) {
+		for a := toUint(lastOf(ownSubnet(pool))); a < last; a += 1 << (32 - BlockBits) {
+			if !yield(netip.PrefixFrom(fromUint(a+1), BlockBits)) {
 				return
 			}
 		}
@@ -58,10 +66,10 @@ func blocks(pool netip.Prefix) iter.Seq[netip.Prefix] {
 func chooseSubnet(wanted, pool netip.Prefix, networks []Network, used []usedPrefix) (netip.Prefix, error) {
 	taken := slices.Clone(used)
 	for _, n := range networks {
-		taken = append(taken, usedPrefix{n.Subnet, "network " + n.Name})
+		taken = append(taken, usedPrefix{Prefix: n.Subnet, By: "network " + n.Name})
 	}
 	overlap := func(p netip.Prefix) int {
-		return slices.IndexFunc(taken, func(u usedPrefix) bool { return u.Prefix.Overlaps(p) })
+		return slices.IndexFunc(taken, func(u usedPrefix) bool { return u.obstructs(p) })
 	}
 	if wanted.IsValid() {
 		if err := checkPool(wanted); err != nil {

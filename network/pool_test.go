@@ -65,11 +65,11 @@ func TestBlocks(t *testing.T) {
 func TestChooseSubnet(t *testing.T) {
 	pool := netip.MustParsePrefix("10.88.0.0/22")
 	networks := []Network{{Name: "satl0", Subnet: netip.MustParsePrefix("10.88.0.0/24")}}
-	used := []usedPrefix{{netip.MustParsePrefix("10.88.1.128/25"), "interface docker0"}}
+	used := []usedPrefix{{netip.MustParsePrefix("10.88.1.128/25"), "interface docker0", false}}
 	if s, err := chooseSubnet(netip.Prefix{}, pool, networks, used); err != nil || s.String() != "10.88.2.0/24" {
 		t.Errorf("chooseSubnet = %v, %v; want 10.88.2.0/24", s, err)
 	}
-	if _, err := chooseSubnet(netip.Prefix{}, pool, networks, append(used, usedPrefix{pool, "a route"})); !errdefs.IsResourceExhausted(err) || !strings.Contains(err.Error(), "all 3 blocks") {
+	if _, err := chooseSubnet(netip.Prefix{}, pool, networks, append(used, usedPrefix{pool, "a route", false})); !errdefs.IsResourceExhausted(err) || !strings.Contains(err.Error(), "all 3 blocks") {
 		t.Errorf("full pool: unexpected error %v", err)
 	}
 	small := netip.MustParsePrefix("10.88.0.0/24")

@@ -22,7 +22,7 @@ func Blocks(pool netip.Prefix) []netip.Prefix { return slices.Collect(blocks(poo
 // DefaultName is the default of Config.Name.
 const DefaultName = "satl0"
 
-// DefaultPool is the default of Config.Pool.
+// DefaultPool is the pool of a new node, unless it is in use on the host.
 var DefaultPool = netip.MustParsePrefix("10.88.0.0/16")
 
 // Networks is a part of Manager.

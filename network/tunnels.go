@@ -6,39 +6,17 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"log/slog"
 	"net/netip"
 	"slices"
 )
 
-const (
-	vxlanPort    = 4789 // RFC 7348
-	vxlanHeaders = 50   // bytes that VXLAN adds to a packet over IPv4 (RFC 7348)
-	moreOverIPv6 = 20   // bytes by which a header of IPv6 is longer
-
-	// wireGuardHeaders is what WireGuard adds to a datagram over IPv4, in bytes. It also pads
-	// the datagram to a multiple of wireGuardBlock.
-	wireGuardHeaders = 60
-	wireGuardBlock   = 16
-
-	// ethernetMTU is that of an ordinary Ethernet.
-	ethernetMTU = 1500
-	// minOverlayMTU is a size that every host accepts (RFC 791), maxOverlayMTU
-	// the limit of a vxlan on Linux.
-	minOverlayMTU = 576
-	maxOverlayMTU = 65535 - vxlanHeaders
-	// minIPv6MTU is the least that IPv6 needs (RFC 8200). On a carrier that is too small for
-	// it, the tunnel's datagrams are fragmented.
-	minIPv6MTU = 1280
-)
+const vxlanPort = 4789 // RFC 7348
 
 // tunnels connects the overlay networks of this node to other nodes.
 type tunnels struct {
-	bridges    *bridges // its mutex guards all fields and the tunnels themselves
-	containers *containers
-	links      links
-	log        *slog.Logger
-	carrier    int // the MTU to which all overlay networks are adapted, or 0 if some may still differ
+	bridges *bridges // its mutex guards the tunnels
+	resizer *resizer
+	links   links
 }
 
 // SetPeers connects each unencrypted overlay network to exactly the given
@@ -51,7 +29,7 @@ type tunnels struct {
 func (t *tunnels) SetPeers(ctx context.Context, local netip.Addr, peers map[string][]Peer) error {
 	t.bridges.mu.Lock()
 	defer t.bridges.mu.Unlock()
-	return errors.Join(t.adaptMTU(ctx, local), t.connect(ctx, false, local, peers))
+	return errors.Join(t.resizer.followCarrier(ctx, local), t.connect(ctx, false, local, peers))
 }
 
 // SetEncryptedPeers is like SetPeers for encrypted networks. local and the hosts of the
@@ -90,54 +68,4 @@ func (t *tunnels) connect(ctx context.Context, encrypted bool, local netip.Addr,
 // overlays returns the networks that span several nodes.
 func (t *tunnels) overlays() []Network {
 	return slices.DeleteFunc(t.bridges.List(), func(n Network) bool { return n.VNI == 0 })
-}
-
-// adaptMTU gives all overlay networks and their containers the MTU that the
-// interface with the local address allows. Without such an interface, or if it
-// is a loopback, nothing changes.
-func (t *tunnels) adaptMTU(ctx context.Context, local netip.Addr) error {
-	carrier, err := t.links.mtuOf(ctx, local)
-	if err != nil {
-		return fmt.Errorf("MTU of the interface with %s: %w", local, err)
-	}
-	if local.Is6() && carrier > 0 {
-		carrier -= moreOverIPv6
-	}
-	if carrier == 0 || carrier == t.carrier {
-		return nil
-	}
-	t.carrier, t.bridges.carrier = 0, carrier
-	var errs []error
-	for _, n := range t.overlays() {
-		mtu := n.mtuOver(carrier)
-		if err := t.resize(ctx, n, mtu); err != nil {
-			errs = append(errs, fmt.Errorf("set the MTU of network %s to %d: %w", n.Name, mtu, err))
-		}
-	}
-	if len(errs) == 0 {
-		t.carrier = carrier
-	}
-	return errors.Join(errs...)
-}
-
-// resize changes the MTU of a network, then of the containers in it. The new
-// value is recorded first, so that containers attached meanwhile get it too.
-func (t *tunnels) resize(ctx context.Context, n Network, mtu int) error {
-	if n.mtu() != mtu {
-		t.log.Info("changed the MTU of an overlay network", "network", n.Name, "mtu", mtu, "old_mtu", n.mtu())
-	}
-	if n.MTU != mtu {
-		n.MTU = mtu
-		if err := t.bridges.record(n); err != nil {
-			return err
-		}
-	}
-	if err := t.links.ensureBridge(ctx, n); err != nil {
-		return err
-	}
-	var errs []error
-	for _, id := range t.bridges.file.get().attachedTo(n.ID) {
-		errs = append(errs, t.containers.resize(ctx, id, n.ID))
-	}
-	return errors.Join(errs...)
 }

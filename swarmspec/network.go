@@ -18,6 +18,8 @@ const (
 	encryptedVNIOption = "satl.encrypted.vxlanid"
 	// EncryptedOption is Docker's option to encrypt an overlay network, whatever its value is.
 	EncryptedOption = "encrypted"
+	// MTUOption is Docker's option for the MTU of a bridge network, or of the path below an overlay network.
+	MTUOption = "com.docker.network.driver.mtu"
 )
 
 // IsOverlay reports whether a network spans all nodes.
@@ -32,6 +34,15 @@ func IsEncrypted(n *api.Network) bool {
 	}
 	_, ok := n.Spec.DriverConfig.Options[EncryptedOption]
 	return ok
+}
+
+// MTUOf returns the value of a network's MTUOption, which was checked at its creation, or 0.
+func MTUOf(n *api.Network) int {
+	if n.Spec.DriverConfig == nil {
+		return 0
+	}
+	mtu, _ := strconv.Atoi(n.Spec.DriverConfig.Options[MTUOption])
+	return mtu
 }
 
 // vniOption returns the option with the VXLAN number of an overlay network.

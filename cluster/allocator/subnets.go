@@ -35,10 +35,6 @@ const (
 	ingressBits = 4
 )
 
-// firstSubnet is where the search for a free subnet begins, in a pool that contains it. The
-// beginning of 10.0.0.0/8 is often the host's own network.
-var firstSubnet = netip.MustParseAddr("10.89.0.0")
-
 // subnetPool is where overlay networks that request no subnet get theirs from.
 type subnetPool struct {
 	ranges []netip.Prefix
@@ -147,11 +143,11 @@ func completeOverlay(n *api.Network, others []*api.Network, nodes []*api.Node, p
 }
 
 // freeSubnet returns the first prefix of the given length in the pool that does not overlap
-// others. The search begins at firstSubnet, and continues at the beginning of the pool.
+// others. The search begins at network.FirstOverlays, and continues at the beginning of the pool.
 func freeSubnet(pool netip.Prefix, bits int, overlaps func(netip.Prefix) bool) (netip.Prefix, bool) {
 	starts := []netip.Addr{pool.Masked().Addr()}
-	if pool.Contains(firstSubnet) {
-		starts = []netip.Addr{firstSubnet, starts[0]}
+	if first := network.FirstOverlays.Addr(); pool.Contains(first) {
+		starts = []netip.Addr{first, starts[0]}
 	}
 	for _, start := range starts {
 		p, ok := netip.PrefixFrom(start, bits).Masked(), true

@@ -13,12 +13,12 @@ import (
 
 	"satld/internal/fault"
 	"satld/network"
+	"satld/swarmspec"
 	"satld/traffic"
 )
 
 // Docker's options for networks of driver bridge.
 const (
-	optionMTU        = "com.docker.network.driver.mtu"
 	OptionIPv6       = "com.docker.network.enable_ipv6" // also for overlay networks
 	optionICC        = "com.docker.network.bridge.enable_icc"
 	optionMasquerade = "com.docker.network.bridge.enable_ip_masquerade"
@@ -54,10 +54,10 @@ func BridgeSpec(n *api.Network) (network.Network, error) {
 // only appear in `docker network inspect`.
 func setBridgeOption(n *network.Network, name, value string) error {
 	switch name {
-	case optionMTU:
+	case swarmspec.MTUOption:
 		mtu, err := strconv.ParseUint(value, 10, 16)
 		if err != nil || mtu != 0 && mtu < 68 {
-			return fault.Invalid("invalid value %q of network option %s: must be an MTU in bytes", value, name)
+			return fault.Invalid("invalid value %q of network option %s: must be an MTU in bytes, from 68 to 65535", value, name)
 		}
 		n.MTU = int(mtu)
 		return nil

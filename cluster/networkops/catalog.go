@@ -7,6 +7,7 @@ import (
 	"context"
 	"maps"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -89,6 +90,9 @@ func (c *Catalog) defaultNetwork() *Network {
 		"com.docker.network.bridge.default_bridge":       "true",
 		"com.docker.network.bridge.enable_ip_masquerade": "true",
 		"com.docker.network.bridge.name":                 c.OwnName,
+	}
+	if own, _ := c.bridges.Get(n.ID); own.MTU != 0 || own.UplinkMTU != 0 {
+		n.Options[swarmspec.MTUOption] = strconv.Itoa(cmp.Or(own.MTU, own.UplinkMTU))
 	}
 	c.fillIPAM(n)
 	return n

@@ -48,6 +48,7 @@ func cleanup(ctx context.Context, cfg Config) (err error) {
 		}
 		return r, nil
 	}
+	cfg.teardown = true
 	opening, cancel := context.WithTimeout(ctx, cleanupTimeout)
 	defer cancel()
 	h, err := openHost(opening, cfg, log, openRedirector)

@@ -22,11 +22,11 @@ import (
 	"github.com/spf13/pflag"
 
 	"satld/api"
-	"satld/cluster"
 	"satld/image"
 	"satld/internal/platform"
 	"satld/internal/registries"
 	"satld/internal/zfs"
+	"satld/network"
 	"satld/network/wireguard"
 )
 
@@ -44,6 +44,7 @@ type Config struct {
 	NetworkName   string `toml:"network_name"`
 	NetworkPool   string `toml:"network_pool"`
 	OverlayPool   string `toml:"overlay_pool"`
+	MTU           int    `toml:"mtu"`
 	Redirect      string `toml:"redirect"`
 	MetricsAddr   string `toml:"metrics_addr"`
 	DashboardAddr string `toml:"dashboard_addr"`
@@ -67,6 +68,8 @@ type Config struct {
 	notes string      `toml:"-"` // about keys that SatL has and satld does not, one on each line
 	file  *configFile `toml:"-"`
 
+	teardown bool `toml:"-"` // set by satld cleanup
+
 	// ForceNewCluster applies to one start, so it is a flag but not a key.
 	ForceNewCluster bool `toml:"-"`
 }
@@ -79,8 +82,6 @@ func defaults(goos string) Config {
 		ListenAddr:   "0.0.0.0:2377",
 		Runtime:      "runc",
 		NetworkName:  "satl0",
-		NetworkPool:  "10.88.0.0/16",
-		OverlayPool:  cluster.DefaultOverlayPool.String(),
 		Redirect:     "nft",
 		LogLevel:     "info",
 		LogFormat:    "text",
@@ -131,8 +132,9 @@ func (c *Config) register(f *pflag.FlagSet) {
 	f.Var(&c.KeySettle, "key-settle", "`time` for which old and new keys are valid together, at least")
 	f.StringVar(&c.Runtime, "runtime", c.Runtime, "name or `path` of the container runtime")
 	f.StringVar(&c.NetworkName, "network-name", c.NetworkName, "`name` of the default network and its bridge, at most 15 characters; on FreeBSD, a 0 is added to a name that ends in no digit")
-	f.StringVar(&c.NetworkPool, "network-pool", c.NetworkPool, "address range (`CIDR`) of this node's networks")
-	f.StringVar(&c.OverlayPool, "overlay-pool", c.OverlayPool, "address range (`CIDR`) of overlay networks; only used at the first start, which creates the cluster")
+	f.StringVar(&c.NetworkPool, "network-pool", c.NetworkPool, "address range (`CIDR`) of this node's networks (default: that of the last start; at first 10.88.0.0/16, or another if the host uses it)")
+	f.StringVar(&c.OverlayPool, "overlay-pool", c.OverlayPool, "address range (`CIDR`) of overlay networks; only used at the first start, which creates the cluster (default: 10.0.0.0/8, or another if the host uses 10.89.0.0/16)")
+	f.IntVar(&c.MTU, "mtu", c.MTU, "MTU of the default network in `bytes` (default: that of the default route, at most 1500)")
 	f.StringVar(&c.Redirect, "redirect", c.Redirect, "packet `filter` for published ports: nft (Linux), pf (FreeBSD) or off; pf-check checks the rules without loading them")
 	f.StringVar(&c.MetricsAddr, "metrics-addr", c.MetricsAddr, "serve Prometheus metrics and Go profiles on `host:port` (default: off)")
 	f.StringVar(&c.DashboardAddr, "dashboard-addr", c.DashboardAddr, "serve a read-only status page on `host:port` (default: off)")
@@ -197,7 +199,7 @@ var (
 // check returns an error that names the flag of the first invalid value.
 func (c Config) check() error {
 	_, registryErr := c.registries()
-	return cmp.Or(c.checkHost(), c.checkNetworks(), c.checkAddresses(), c.checkCluster(), c.checkLog(), c.NodeHealth.check(), registryErr)
+	return cmp.Or(c.checkHost(), c.checkPools(), c.checkNetworks(), c.checkAddresses(), c.checkCluster(), c.checkLog(), c.NodeHealth.check(), registryErr)
 }
 
 // invalid returns the error for an invalid value of a flag.
@@ -247,22 +249,38 @@ func (c Config) checkHost() error {
 	return nil
 }
 
-// checkNetworks checks the address ranges and the packet filter.
+// pools returns the configured address ranges. One that is not set, or malformed, is invalid.
+func (c Config) pools() (own, overlay netip.Prefix) {
+	own, _ = netip.ParsePrefix(c.NetworkPool)
+	overlay, _ = netip.ParsePrefix(c.OverlayPool)
+	return own, overlay
+}
+
+// checkPools checks the address ranges.
+func (c Config) checkPools() error {
+	valid := func(p netip.Prefix, longest int) bool {
+		return p.Addr().Is4() && p.Bits() >= 8 && p.Bits() <= longest && p.Masked() == p
+	}
+	switch own, overlay := c.pools(); {
+	case c.NetworkPool != "" && !valid(own, 28):
+		return invalid("network-pool", c.NetworkPool, "must be an IPv4 network such as 10.88.0.0/16, from /8 to /28")
+	case own.Addr().IsLoopback():
+		return invalid("network-pool", c.NetworkPool, "must not be inside the loopback network")
+	case c.OverlayPool != "" && !valid(overlay, 20):
+		return invalid("overlay-pool", c.OverlayPool, "must be an IPv4 network such as 10.0.0.0/8, from /8 to /20")
+	case overlay.Bits() >= own.Bits() && overlay.Overlaps(own):
+		return invalid("overlay-pool", c.OverlayPool, "must not be inside --network-pool "+c.NetworkPool)
+	}
+	return nil
+}
+
+// checkNetworks checks the interfaces and the packet filter.
 func (c Config) checkNetworks() error {
 	if !networkName.MatchString(c.NetworkName) {
 		return invalid("network-name", c.NetworkName, "must be at most 15 characters of a-z, 0-9, _ and -, and start with a letter")
 	}
-	if p, err := netip.ParsePrefix(c.NetworkPool); err != nil || !p.Addr().Is4() || p.Bits() < 8 || p.Bits() > 28 || p.Masked() != p {
-		return invalid("network-pool", c.NetworkPool, "must be an IPv4 network such as 10.88.0.0/16, from /8 to /28")
-	}
-	if netip.MustParsePrefix(c.NetworkPool).Addr().IsLoopback() {
-		return invalid("network-pool", c.NetworkPool, "must not be inside the loopback network")
-	}
-	switch p, err := netip.ParsePrefix(c.OverlayPool); {
-	case err != nil || !p.Addr().Is4() || p.Bits() < 8 || p.Bits() > 20 || p.Masked() != p:
-		return invalid("overlay-pool", c.OverlayPool, "must be an IPv4 network such as 10.0.0.0/8, from /8 to /20")
-	case p.Bits() >= netip.MustParsePrefix(c.NetworkPool).Bits() && p.Overlaps(netip.MustParsePrefix(c.NetworkPool)):
-		return invalid("overlay-pool", c.OverlayPool, "must not be inside --network-pool "+c.NetworkPool)
+	if c.MTU != 0 && (c.MTU < network.MinMTU || c.MTU > network.MaxMTU) {
+		return invalid("mtu", strconv.Itoa(c.MTU), fmt.Sprintf("must be from %d to %d, or 0 to follow the default route", network.MinMTU, network.MaxMTU))
 	}
 	if c.EgressIf != "" && !interfaceName.MatchString(c.EgressIf) {
 		return invalid("egress-if", c.EgressIf, "must be the name of one network interface, of at most 15 characters")

@@ -209,7 +209,7 @@ func (d *daemon) openExecutor(ctx context.Context) (err error) {
 		return err
 	}
 	d.exec, err = executor.Open(ctx, executor.Config{
-		StateDir: d.cfg.StateDir, Hostname: d.hostname, Version: version, Labels: map[string]string{swarmspec.PoolLabel: d.cfg.NetworkPool},
+		StateDir: d.cfg.StateDir, Hostname: d.hostname, Version: version, Labels: map[string]string{swarmspec.PoolLabel: d.host.networks.Pools().Network.String()},
 		JailFirst: platform.OS == "freebsd", Boot: platform.BootID(), JSONLogDir: d.cfg.jsonLogDir(), APISocket: d.cfg.Socket,
 		Runtime: d.host.runtime, Images: d.host.images, Networks: d.networks, Volumes: d.volumes, Traffic: d.traffic, Prober: d.monitor,
 		Resolver: d.names, Leader: leader{&d.cluster}, Events: d.events, Logger: d.log,
@@ -254,7 +254,7 @@ func (d *daemon) openCluster(ctx context.Context) error {
 		Hostname: d.hostname, Executor: d.exec, Logger: d.log, ForceNewCluster: d.cfg.ForceNewCluster,
 		Traffic: d.traffic, Reach: d.reach, KeyRotation: d.cfg.keyRotation(), NodeHealth: d.cfg.NodeHealth.settings(),
 		Overlay:     func(id string) bool { return namedNetwork(d.host.networks, id).Overlay },
-		OverlayPool: netip.MustParsePrefix(d.cfg.OverlayPool), CertValidity: d.cfg.certValidity(),
+		OverlayPool: d.host.networks.Pools().Overlay, CertValidity: d.cfg.certValidity(),
 	})
 	if err != nil {
 		return err
@@ -283,7 +283,7 @@ func (d *daemon) openAPI() {
 		TrafficStatus: func() string { return d.host.trafficStatus(d.traffic) }, Warnings: d.warnings,
 		SecurityOptions: d.host.runtime.SecurityOptions(), Observed: c.Verdict,
 		Version: version, Commit: cmp.Or(commit, release.Commit()), Root: d.cfg.StateDir, NodeName: d.hostname,
-		NetworkName: d.cfg.NetworkName, Runtime: d.cfg.Runtime, Redirect: d.cfg.Redirect,
+		NetworkName: d.cfg.NetworkName, NetworkPool: d.host.networks.Pools().Network, Runtime: d.cfg.Runtime, Redirect: d.cfg.Redirect,
 		Debug: d.cfg.LogLevel == "debug", Metrics: d.metrics, Logger: d.log,
 		PeerHealth: func(ctx context.Context, nodeID, serviceID string) (health []satl.TaskHealth, err error) {
 			err = c.AskHealth(ctx, nodeID, serviceID, &health)
@@ -382,7 +382,7 @@ func (d *daemon) logStarted() {
 		d.log.Info("configuration: " + n)
 	}
 	d.log.Info("satld started", "version", version, "socket", d.cfg.Socket, "state_dir", d.cfg.StateDir,
-		"node_id", d.cluster.Load().NodeID(), "took", time.Since(d.begun).String())
+		"node_id", d.cluster.Load().NodeID(), "network_pool", d.host.networks.Pools().Network, "took", time.Since(d.begun).String())
 }
 
 func withoutCancel(err error) error {

@@ -6,7 +6,6 @@ import (
 	"context"
 	"errors"
 	"log/slog"
-	"net/netip"
 	"strings"
 	"time"
 
@@ -43,15 +42,11 @@ func openHost(ctx context.Context, cfg Config, log *slog.Logger, openRedirector 
 	if h.unlock, err = openState(ctx, cfg.StateDir, log); err != nil {
 		return nil, err
 	}
-	pool, err := netip.ParsePrefix(cfg.NetworkPool)
-	if err != nil {
-		return nil, err
-	}
 	// Check the runtime before the first interface is created.
 	if err = jail.CheckRuntime(cfg.Runtime); err != nil {
 		return nil, err
 	}
-	if h.networks, err = network.Open(ctx, network.Config{StateDir: cfg.StateDir, Name: cfg.NetworkName, Pool: pool, Logger: log}); err != nil {
+	if h.networks, err = network.Open(ctx, cfg.networks(log)); err != nil {
 		return nil, err
 	}
 	if h.registries, err = cfg.registries(); err != nil {

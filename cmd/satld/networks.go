@@ -12,6 +12,12 @@ import (
 	"satld/traffic/resolver"
 )
 
+// networks returns the configuration of this node's networks.
+func (c Config) networks(log *slog.Logger) network.Config {
+	own, overlay := c.pools()
+	return network.Config{StateDir: c.StateDir, Name: c.NetworkName, Pool: own, OverlayPool: overlay, MTU: c.MTU, Teardown: c.teardown, Logger: log}
+}
+
 // announcedNetworks are this node's networks. It tells DNS and the packet filter when a
 // network is added, changed or removed.
 type announcedNetworks struct {

@@ -39,11 +39,20 @@ func (k *Checker) Network(req *dockernet.CreateRequest) (*api.Network, network.N
 	}
 	stored := &api.Network{ID: identity.NewID(), Spec: spec, DriverState: &api.Driver{Name: req.Driver}}
 	wanted, err := networkops.BridgeSpec(stored) // also checks the addresses of an overlay network
-	// The first address is reserved in any case.
-	if g := wanted.Gateway6; err == nil && swarmspec.IsOverlay(stored) && g.IsValid() && g != wanted.Subnet6.Addr().Next() {
-		err = fault.NotSupported("gateway %s is not supported: in an overlay network, each node is the gateway of its containers", g)
+	if err != nil {
+		return stored, wanted, err
 	}
-	return stored, wanted, err
+	if swarmspec.IsOverlay(stored) {
+		// The first address is reserved in any case.
+		if g := wanted.Gateway6; g.IsValid() && g != wanted.Subnet6.Addr().Next() {
+			return stored, wanted, fault.NotSupported("gateway %s is not supported: in an overlay network, each node is the gateway of its containers", g)
+		}
+		wanted.MTU, wanted.CarrierMTU, wanted.Encrypted = 0, wanted.MTU, swarmspec.IsEncrypted(stored)
+	}
+	if err := wanted.CheckMTU(); err != nil {
+		return stored, wanted, fault.Invalid("invalid network option %s: %v", swarmspec.MTUOption, err)
+	}
+	return stored, wanted, nil
 }
 
 // networkRequest checks a request and fills in its defaults. An overlay network spans all
@@ -96,7 +105,7 @@ func (k *Checker) networkRequest(req *dockernet.CreateRequest) error {
 // admitOverlay refuses unsupported options of overlay networks.
 func admitOverlay(req *dockernet.CreateRequest) error {
 	for name := range req.Options {
-		if name != swarmspec.EncryptedOption {
+		if name != swarmspec.EncryptedOption && name != swarmspec.MTUOption {
 			return fault.NotSupported("network option %q is not supported in overlay networks", name)
 		}
 	}

@@ -8,6 +8,7 @@ import (
 	"context"
 	"net"
 	"net/http"
+	"net/netip"
 	"net/url"
 	"os"
 	"path/filepath"
@@ -37,6 +38,7 @@ import (
 	"satld/internal/fault"
 	"satld/internal/registries"
 	"satld/jail/cgroup"
+	"satld/network"
 	"satld/volume"
 )
 
@@ -68,6 +70,7 @@ type Handler struct {
 
 	Version, Commit, BuildTime        string
 	Root, NodeName, Runtime, Redirect string
+	NetworkPool                       netip.Prefix
 	Debug                             bool
 	SecurityOptions                   []string
 	Warnings                          func() []string // may be nil
@@ -163,6 +166,9 @@ func (h *Handler) info(w http.ResponseWriter, r *http.Request) error {
 		DefaultRuntime: runtimeName,
 		// Containers keep running while the daemon is down.
 		LiveRestoreEnabled: true,
+	}
+	if h.NetworkPool.IsValid() {
+		info.DefaultAddressPools = []system.NetworkAddressPool{{Base: h.NetworkPool.String(), Size: network.BlockBits}}
 	}
 	if httpx.SinceVersion(r, "1.49") && h.Redirect != "" {
 		info.FirewallBackend = &system.FirewallInfo{Driver: h.Redirect}

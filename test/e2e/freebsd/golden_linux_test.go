@@ -86,6 +86,10 @@ func changes(calls []call) (lines []string) {
 			if !strings.Contains(line, "=") {
 				continue
 			}
+		case "route":
+			if verb("get") {
+				continue
+			}
 		case "mount":
 			if verb("-p") {
 				continue

@@ -81,6 +81,7 @@ func init() {
 		{"route -j JAIL add -inet6 default GATEWAY", route},
 		{"route -j JAIL change default GATEWAY", route},
 		{"route -j JAIL change -inet6 default GATEWAY", route},
+		{"route -n get ADDR", routeGet},
 		{"netstat -rn", netstat},
 		{"netstat -rn -f inet", netstat},
 		{"arp -an -i IF", arp},

@@ -256,6 +256,18 @@ func route(c *call) error {
 	return errors.New("message indicates error: Network is unreachable")
 }
 
+// routeGet shows the host's default route.
+func routeGet(c *call) error {
+	for _, l := range c.w.Links {
+		if l.Jail == "" && l.Gateway != "" {
+			c.printf("   route to: %s\n    gateway: %s\n  interface: %s\n", c.arg["ADDR"], l.Gateway, l.Name)
+			c.printf(" recvpipe  sendpipe  ssthresh  rtt,msec    mtu        weight    expire\n%8d  %8d  %8d  %8d  %8d  %8d  %8d \n", 0, 0, 0, 0, l.MTU, 1, 0)
+			return nil
+		}
+	}
+	return errors.New("route has not been found")
+}
+
 // netstat lists the routes, of both families in one table.
 func netstat(c *call) error {
 	c.printf("Routing tables\n\nInternet:\n%-18s %-18s %-9s %10s %s\n", "Destination", "Gateway", "Flags", "Netif", "Expire")
