@@ -37,7 +37,7 @@ type controller struct {
 	stopped atomic.Bool // Shutdown was called; it reports how the task ended
 
 	mu       sync.Mutex
-	reported string    // the withdrawal that was reported last
+	reported string    // the Status.Err that was reported last
 	transfer *transfer // of the image; nil before Prepare
 	leave    func()
 }
@@ -191,8 +191,8 @@ func (c *controller) Start(ctx context.Context) error {
 // was stopped for its health always returns an error.
 //
 // While the task is running, Wait returns a temporary error when the task is withdrawn from
-// traffic, and an empty one when it is back. SwarmKit's agent reports it as Status.Err of the
-// RUNNING task, and calls Wait again a second later.
+// traffic or cannot get new limits, and an empty one when that is over. SwarmKit's agent reports it
+// as Status.Err of the RUNNING task, and calls Wait again a second later.
 func (c *controller) Wait(ctx context.Context) error {
 	ctr, ok := c.executor.registry.byID(c.id)
 	if !ok {
@@ -201,8 +201,10 @@ func (c *controller) Wait(ctx context.Context) error {
 	_, done := ctr.run()
 	for {
 		rec, changed := ctr.watch()
-		if text, running := c.executor.backends.withdrawal(rec); running && c.setReported(text) {
-			return exec.MakeTemporary(errors.New(text))
+		if text, running := c.executor.backends.withdrawal(rec); running {
+			if text = cmp.Or(text, rec.limitsRefused); c.setReported(text) {
+				return exec.MakeTemporary(errors.New(text))
+			}
 		}
 		select {
 		case <-done:
@@ -224,7 +226,7 @@ func (c *controller) Wait(ctx context.Context) error {
 	}
 }
 
-// setReported records the withdrawal that is reported now, and reports whether it has changed.
+// setReported records the text that is reported now, and reports whether it has changed.
 func (c *controller) setReported(text string) (changed bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -41,6 +41,7 @@ type fakeRuntime struct {
 	dyingUntil  map[string]time.Time // when a deleted jail finishes dying, by name
 	dyingTime   time.Duration        // how long a jail takes to vanish after Delete
 	updated     *jail.Limits         // of the last call of Update
+	updateErr   error
 	usage       container.StatsResponse
 	killed      func() bool // whether the daemon has been killed before this pause or resume
 }

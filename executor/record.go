@@ -96,6 +96,8 @@ type Record struct {
 	InUse      bool          `json:",omitempty"` // the drain has found clients
 	HandedOver bool          `json:",omitempty"` // new connections to its addresses go to other tasks
 	StopBy     time.Time     // when the grace period ends; zero: no signal sent yet, or never killed
+
+	limitsRefused string // why the task keeps other limits than its spec has; not saved
 }
 
 // runtimeID returns the name of the container's run in the runtime and the networks. That is

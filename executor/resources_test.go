@@ -131,8 +131,10 @@ func TestSharing(t *testing.T) {
 }
 
 func (f *fakeRuntime) Update(_ context.Context, _ string, l jail.Limits) error {
-	f.updated = &l
-	return nil
+	if f.updateErr == nil {
+		f.updated = &l
+	}
+	return f.updateErr
 }
 
 func (f *fakeRuntime) Usage(context.Context, string) (container.StatsResponse, error) {

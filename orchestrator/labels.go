@@ -49,6 +49,12 @@ const (
 	// LabelGranted is the time at which replacing an unhealthy task was
 	// allowed.
 	LabelGranted = "satl.replace.granted"
+	// LabelPreviousLimits has the limits from before a task's last change in
+	// place: bytes of memory, nano-CPUs and processes, separated by spaces.
+	LabelPreviousLimits = "satl.limits.previous"
+	// LabelRefusedLimits has, in the same form, limits that the task could not
+	// get in place.
+	LabelRefusedLimits = "satl.limits.refused"
 )
 
 // LabelParallelism is the service label that limits how many unhealthy tasks of

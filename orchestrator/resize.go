@@ -3,33 +3,45 @@
 package orchestrator
 
 import (
+	"cmp"
+	"fmt"
 	"maps"
 	"time"
 
 	"github.com/moby/swarmkit/v2/api"
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
+	"satld/internal/reason"
 	"satld/internal/storepeek"
 )
 
 // resizePlanner gives running tasks new limits and reservations, so that a spec that changes nothing
-// else replaces none of them. If a node lacks room for a larger reservation, the rollout replaces the task.
+// else replaces none of them. If a node lacks room for a larger reservation, or refuses the limits
+// because a task uses too much, the rollout replaces the task.
 type resizePlanner struct{ *snapshot }
 
 func (r resizePlanner) plan() (changes []Change, next time.Time) {
-	free := r.Free.copy()
+	free, wanted := r.Free.copy(), limitsOf(&r.Service.Spec.Task)
 	for _, sl := range r.slots {
 		for _, t := range sl.live() {
-			if !r.outdated[t.ID] || t.Status.State != api.TaskStateRunning {
+			if t.Status.State != api.TaskStateRunning {
+				continue
+			}
+			if restored := restoreLimits(t); restored != nil {
+				changes = append(changes, Change{Reason: t.Status.Err, Update: []*api.Task{restored}})
+				continue
+			}
+			if !r.outdated[t.ID] || label(t, LabelRefusedLimits) == wanted.String() {
 				continue
 			}
 			resized := t.Copy()
+			wanted.applyTo(&resized.Spec)
 			resized.Spec.Resources = r.Service.Spec.Task.Resources.Copy()
-			if has, wants := resized.Spec.GetContainer(), r.Service.Spec.Task.GetContainer(); has != nil && wants != nil {
-				has.PidsLimit = wants.PidsLimit // SwarmKit keeps this limit apart from the others
-			}
 			if IsOutdated(resized, r.Service, r.Nodes[t.NodeID]) || !free.take(t.NodeID, growth(t, resized)) {
 				continue
+			}
+			if previous := limitsOf(&t.Spec); previous != wanted {
+				setLabel(resized, LabelPreviousLimits, previous.String())
 			}
 			changes = append(changes, Change{Reason: "limits changed", Update: []*api.Task{resized}})
 		}
@@ -37,20 +49,67 @@ func (r resizePlanner) plan() (changes []Change, next time.Time) {
 	return changes, time.Time{}
 }
 
+// restoreLimits returns the task with its previous limits if its node has refused the new ones, or else nil.
+// The task is then outdated, and if it ends before the rollout reaches it, its successor gets limits that work.
+func restoreLimits(t *api.Task) *api.Task {
+	if !reason.LimitsRefused.In(t.Status.Err) {
+		return nil
+	}
+	var previous taskLimits
+	if _, err := fmt.Sscan(label(t, LabelPreviousLimits), &previous.bytes, &previous.nanoCPUs, &previous.pids); err != nil {
+		return nil // they are restored already
+	}
+	t = t.Copy()
+	delete(t.Annotations.Labels, LabelPreviousLimits)
+	setLabel(t, LabelRefusedLimits, limitsOf(&t.Spec).String())
+	previous.applyTo(&t.Spec)
+	return t
+}
+
+// taskLimits are the limits that can change in place. Zero is no limit.
+type taskLimits struct{ bytes, nanoCPUs, pids int64 }
+
+func (l taskLimits) String() string { return fmt.Sprint(l.bytes, l.nanoCPUs, l.pids) }
+
+func limitsOf(spec *api.TaskSpec) (l taskLimits) {
+	if r := spec.Resources; r != nil && r.Limits != nil {
+		l.bytes, l.nanoCPUs = r.Limits.MemoryBytes, r.Limits.NanoCPUs
+	}
+	if c := spec.GetContainer(); c != nil {
+		l.pids = c.PidsLimit
+	}
+	return l
+}
+
+func (l taskLimits) applyTo(spec *api.TaskSpec) {
+	spec.Resources = cmp.Or(spec.Resources, &api.ResourceRequirements{})
+	spec.Resources.Limits = &api.Resources{MemoryBytes: l.bytes, NanoCPUs: l.nanoCPUs}
+	if c := spec.GetContainer(); c != nil {
+		c.PidsLimit = l.pids
+	}
+}
+
+// resourcesDiffer reports whether a task has other limits or reservations than a spec.
+func resourcesDiffer(t *api.Task, spec *api.TaskSpec) bool {
+	return limitsOf(&t.Spec) != limitsOf(spec) || reserved(&t.Spec) != reserved(spec)
+}
+
 // amount is a reservation of memory and CPU.
 type amount struct{ bytes, nanoCPUs int64 }
 
 func (a amount) minus(b amount) amount { return amount{a.bytes - b.bytes, a.nanoCPUs - b.nanoCPUs} }
 
-func reserved(t *api.Task) amount {
-	if t.Spec.Resources == nil || t.Spec.Resources.Reservations == nil {
+func reserved(spec *api.TaskSpec) amount {
+	if spec.Resources == nil || spec.Resources.Reservations == nil {
 		return amount{}
 	}
-	return amount{t.Spec.Resources.Reservations.MemoryBytes, t.Spec.Resources.Reservations.NanoCPUs}
+	return amount{spec.Resources.Reservations.MemoryBytes, spec.Resources.Reservations.NanoCPUs}
 }
 
 // growth returns by how much a task reserves more than before.
-func growth(before, after *api.Task) amount { return reserved(after).minus(reserved(before)) }
+func growth(before, after *api.Task) amount {
+	return reserved(&after.Spec).minus(reserved(&before.Spec))
+}
 
 // room is what no task has reserved, by node ID.
 type room map[string]amount
@@ -77,10 +136,10 @@ func roomFor(tx store.ReadTx, v View) room {
 	if v.Service == nil {
 		return nil
 	}
-	wanted := reserved(&api.Task{Spec: v.Service.Spec.Task})
+	wanted := reserved(&v.Service.Spec.Task)
 	free := room{}
 	for _, t := range v.Tasks {
-		more := wanted.minus(reserved(t))
+		more := wanted.minus(reserved(&t.Spec))
 		n := v.Nodes[t.NodeID]
 		if _, known := free[t.NodeID]; known || more.bytes <= 0 && more.nanoCPUs <= 0 || n == nil || n.Description == nil || n.Description.Resources == nil {
 			continue
@@ -88,7 +147,7 @@ func roomFor(tx store.ReadTx, v View) room {
 		left := amount{n.Description.Resources.MemoryBytes, n.Description.Resources.NanoCPUs}
 		for _, o := range storepeek.TasksOn(tx, t.NodeID) {
 			if o.Status.State <= api.TaskStateRunning {
-				left = left.minus(reserved(o))
+				left = left.minus(reserved(&o.Spec))
 			}
 		}
 		free[t.NodeID] = left

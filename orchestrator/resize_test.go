@@ -8,6 +8,9 @@ import (
 	"time"
 
 	"github.com/moby/swarmkit/v2/api"
+	"github.com/moby/swarmkit/v2/manager/state/store"
+
+	"satld/internal/reason"
 )
 
 func resources(limit, reservation int64) *api.ResourceRequirements {
@@ -50,4 +53,61 @@ func TestResize(t *testing.T) {
 		})
 		s.awaitServing("v2", 2)
 	})
+}
+
+// TestRefusedLimits lowers a limit below what two of three tasks use. They are replaced in a rollout, whose
+// failure stops it before it reaches the second.
+func TestRefusedLimits(t *testing.T) {
+	for name, c := range map[string]struct {
+		action api.UpdateConfig_FailureAction
+		fits   bool // new tasks run with the limit
+		state  api.UpdateStatus_UpdateState
+		limits []int64 // of the serving tasks, sorted
+		kept   int     // tasks from before the update
+	}{
+		"completed":   {api.UpdateConfig_PAUSE, true, api.UpdateStatus_COMPLETED, []int64{50, 50, 50}, 1},
+		"paused":      {api.UpdateConfig_PAUSE, false, api.UpdateStatus_PAUSED, []int64{50, 200}, 2},
+		"rolled back": {api.UpdateConfig_ROLLBACK, false, api.UpdateStatus_ROLLBACK_COMPLETED, []int64{200, 200, 200}, 2},
+	} {
+		t.Run(name, func(t *testing.T) {
+			simulate(t, 1, func(s *sim) {
+				s.create(simSpec(3, func(spec *api.ServiceSpec) {
+					spec.Task.Resources = resources(200, 0)
+					spec.Update = &api.UpdateConfig{Parallelism: 1, FailureAction: c.action}
+				}))
+				s.awaitServing("v1", 3)
+				before := ids(s.serving())
+				s.setScript(func(t *api.Task) script {
+					if !c.fits && limitsOf(&t.Spec).bytes == 50 {
+						return script{start: -1, lives: time.Second, err: "out of memory", code: 137}
+					}
+					return good(t)
+				})
+				s.change(func(spec *api.ServiceSpec) { spec.Task.Resources = resources(50, 0) })
+				s.await(time.Minute, "the tasks are resized", func() bool {
+					return !slices.ContainsFunc(s.serving(), func(t *api.Task) bool { return limitsOf(&t.Spec).bytes != 50 })
+				})
+				for _, id := range before[:2] {
+					s.update(func(tx store.Tx) error {
+						t := store.GetTask(tx, id)
+						t.Status.Err = reason.LimitsRefused.String() + "too low"
+						return store.UpdateTask(tx, t)
+					})
+				}
+				time.Sleep(5 * time.Minute)
+				var limits []int64
+				kept := 0
+				for _, t := range s.serving() {
+					limits = append(limits, limitsOf(&t.Spec).bytes)
+					if slices.Contains(before, t.ID) {
+						kept++
+					}
+				}
+				slices.Sort(limits)
+				if u := s.service().UpdateStatus; u == nil || u.State != c.state || !slices.Equal(limits, c.limits) || kept != c.kept {
+					t.Errorf("%s, limits %v, %d tasks kept; want %+v\n%s", s.status(), limits, kept, c, s.dump())
+				}
+			})
+		})
+	}
 }

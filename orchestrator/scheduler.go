@@ -43,7 +43,7 @@ func awaitResize(ctx context.Context, updates <-chan events.Event, ended <-chan 
 		case err := <-ended:
 			return err, true
 		case e := <-updates:
-			if u, ok := e.(api.EventUpdateTask); ok && reserved(u.OldTask) != reserved(u.Task) {
+			if u, ok := e.(api.EventUpdateTask); ok && reserved(&u.OldTask.Spec) != reserved(&u.Task.Spec) {
 				return nil, false
 			}
 		}

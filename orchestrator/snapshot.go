@@ -67,6 +67,9 @@ func IsOutdated(t *api.Task, service *api.Service, node *api.Node) bool {
 	if service.Spec.Annotations.Labels[LabelProxyProtocol] != t.ServiceAnnotations.Labels[LabelProxyProtocol] {
 		return true // a program that expects the header cannot do without, and the reverse
 	}
+	if resourcesDiffer(t, &service.Spec.Task) {
+		return true // a change in place keeps the task's version, which a rollback returns to
+	}
 	if !sameVersion(unbound.SpecVersion, service.SpecVersion) && differAtAGlance(&unbound.Spec, &service.Spec.Task) {
 		return true // SwarmKit would copy and compare the whole spec to find that out
 	}

@@ -18,7 +18,8 @@ const (
 	WithdrawnUnhealthy               // Withdrawn, for its health
 	Unhealthy                        // a task failed its probe
 	MachineRestarted                 // a task ended with its machine, which is not its failure
-	MemoryRefused                    // a task failed because it could not get a lower memory limit
+	MemoryRefused                    // a task of an earlier release failed because it could not get a lower memory limit
+	LimitsRefused                    // a RUNNING task keeps its old limits; why follows
 	BudgetExhausted                  // a task gets no successor; how the budget was spent and ")" follow
 	RolledBack                       // an update was rolled back automatically; why follows
 	GettingImage                     // a PREPARING task still receives its image; for how long follows
@@ -52,6 +53,7 @@ var table = [...]struct {
 	Unhealthy:          {"unhealthy", strings.HasPrefix},
 	MachineRestarted:   {"the machine restarted", strings.HasSuffix},
 	MemoryRefused:      {"cannot lower the memory limit of the running task: ", strings.HasPrefix},
+	LimitsRefused:      {"new limits not applied: ", strings.HasPrefix},
 	BudgetExhausted:    {"(restart budget exhausted: ", strings.Contains},
 	RolledBack:         {"update rolled back ", strings.HasPrefix},
 	GettingImage:       {"still getting the image after ", strings.HasPrefix},

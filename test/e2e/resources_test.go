@@ -69,14 +69,17 @@ func TestLimitsOfService(t *testing.T) {
 		})
 	}
 
-	// A task that uses more than its new limit is replaced: cgroup v2 kills it, and v1 refuses the limit.
+	// A task that uses more than its new limit does not fail: a rollout replaces it.
 	d.docker("exec", d.docker("ps", "-q"), "busybox", "dd", "if=/dev/zero", "of=/dev/shm/ballast", "bs=1M", "count=36")
 	d.docker("service", "update", "-d", "--limit-memory=16m", "web")
 	eventually(t, time.Minute, "a task is limited to 16MiB", func() bool {
 		out, _, err := d.try("stats", "--no-stream", "--format", "{{.MemUsage}}")
 		return err == nil && strings.Contains(out, " / 16MiB")
 	})
-	if why := d.docker("service", "ps", "--no-trunc", "--format", "{{.Error}}", "web"); why != "" && !strings.Contains(why, "memory") {
-		t.Errorf("errors of the tasks: %q", why)
+	if states := d.docker("service", "ps", "--format", "{{.CurrentState}}", "web"); strings.Contains(states, "Failed") {
+		t.Errorf("states of the tasks: %q", states)
+	}
+	if update := d.docker("service", "inspect", "--format", "{{json .UpdateStatus}}", "web"); update == "null" {
+		t.Error("there was no rollout")
 	}
 }
