@@ -9,6 +9,7 @@ import (
 	"io"
 	"strings"
 	"testing"
+	"testing/fstest"
 	"time"
 )
 
@@ -28,6 +29,33 @@ func TestContextWithExtendedHeader(t *testing.T) {
 		archive := io.MultiReader(&head, contextOf(t, "FROM scratch\nCOPY "+first.Name+" /\n"))
 		if _, err := b.Build(t.Context(), io.NopCloser(archive), Options{}, io.Discard); err != nil {
 			t.Errorf("%s: %.200v", name, err)
+		}
+	}
+}
+
+func TestSpecialFilesInContext(t *testing.T) {
+	images, b := openBuilder(t, t.TempDir(), Config{Networks: noNetworks{}})
+	defer closeBuilder(t, images, b)
+	pipe := func(name string) tar.Header { return tar.Header{Name: name, Typeflag: tar.TypeFifo, Mode: 0o644} }
+	for _, files := range [][]tar.Header{
+		{pipe("Dockerfile")},
+		{pipe(".dockerignore")},
+		{pipe("Dockerfile.dockerignore")},
+		{{Name: ".dockerignore", Typeflag: tar.TypeSymlink, Linkname: "/pipe"}, pipe("pipe")},
+		{pipe("passwd")},
+	} {
+		var archive bytes.Buffer
+		w := tar.NewWriter(&archive)
+		err := w.AddFS(fstest.MapFS{"Dockerfile": {Data: []byte("FROM scratch\nCOPY . /etc/\nCOPY --chown=app Dockerfile /\n")}})
+		for _, h := range files {
+			err = errors.Join(err, w.WriteHeader(&h))
+		}
+		if err := errors.Join(err, w.Close()); err != nil {
+			t.Fatal(err)
+		}
+		_, err = b.Build(t.Context(), io.NopCloser(&archive), Options{}, io.Discard)
+		if want := files[0].Name + ": it is a named pipe"; err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%v, want %q", err, want)
 		}
 	}
 }

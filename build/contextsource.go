@@ -16,6 +16,8 @@ import (
 	"github.com/moby/buildkit/solver"
 	"github.com/moby/buildkit/source"
 	"github.com/moby/buildkit/source/local"
+	"github.com/opencontainers/go-digest"
+	"github.com/tonistiigi/fsutil"
 )
 
 // contextSource transfers directories from clients, most of whose files may still be here from the last build.
@@ -30,8 +32,21 @@ func newContextSource(cm cache.Accessor) (source.Source, error) {
 
 // Resolve implements source.Source.
 func (s contextSource) Resolve(ctx context.Context, id source.Identifier, sessions *session.Manager, v solver.Vertex) (source.SourceInstance, error) {
+	if dir, ok := id.(*local.LocalIdentifier); ok && !namesDirectory(ctx, sessions, dir.SessionID) {
+		whole := *dir
+		whole.Differ = fsutil.DiffNone
+		id = &whole
+	}
 	i, err := s.Source.Resolve(ctx, id, sessions, v)
 	return clientContext{i}, err
+}
+
+// namesDirectory reports whether a session's key identifies the directory of its context, so that files of the same
+// size and time need no second transfer. satl and docker up to 20.10 send a digest of the path. buildx sends only
+// the last name in it, which other projects may have too.
+func namesDirectory(ctx context.Context, sessions *session.Manager, id string) bool {
+	c, err := sessions.Get(ctx, id, true)
+	return err == nil && c != nil && digest.SHA256.Validate(c.SharedKey()) == nil
 }
 
 type clientContext struct{ source.SourceInstance }

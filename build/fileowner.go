@@ -111,6 +111,11 @@ func parseFile(image snapshot.Mountable, name string, parse func(io.Reader) erro
 	if err != nil {
 		return err
 	}
+	if info, err := os.Stat(path); err == nil { // Open reports other errors
+		if err := checkNotSpecial(name, info.Mode()); err != nil {
+			return err
+		}
+	}
 	f, err := os.Open(path)
 	if errors.Is(err, iofs.ErrNotExist) {
 		return nil
