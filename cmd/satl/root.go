@@ -87,6 +87,7 @@ func newRoot(docker *command.DockerCli) (root *cobra.Command, options *cliflags.
 	addWaitTimeout(root, docker)
 	addLabelFlags(root, docker)
 	addVolumeFlags(root)
+	confineCopy(root, docker)
 	extendBuild(root, docker)
 	extendPush(root, docker)
 	extendImport(root, docker)
