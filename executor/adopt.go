@@ -16,6 +16,7 @@ import (
 	"github.com/docker/docker/api/types/container"
 
 	"satld/internal/loop"
+	"satld/internal/unreadable"
 	"satld/jail"
 )
 
@@ -42,7 +43,7 @@ func (a *adoption) run(ctx context.Context) error {
 		return err
 	}
 	if damaged != nil {
-		a.log.Error("damaged container records: using the previous ones", "err", damaged)
+		a.log.Error("damaged or unreadable container records: using the previous ones", "err", damaged)
 	}
 	if err := a.checkReadable(ctx, records); err != nil {
 		return err
@@ -52,6 +53,9 @@ func (a *adoption) run(ctx context.Context) error {
 	for _, r := range records {
 		keep[r.ID], runs[r.runtimeID()] = true, true
 		names[cmp.Or(r.Jail, r.ID)] = r.ID
+		if r.unreadable != nil && r.ImageID == "" { // nothing is known of it
+			r.Mounts = a.volumes.mountsOfAll()
+		}
 		a.registry.add(newContainer(r))
 		a.volumes.adopt(r)
 	}
@@ -83,12 +87,12 @@ func (a *adoption) run(ctx context.Context) error {
 	return nil
 }
 
-// checkReadable returns an error if the system cannot read the state of a container (EIO,
-// EMFILE). That may be temporary, so the daemon does not start, and leaves all containers as
-// they are. adopt handles damaged state.
+// checkReadable returns an error if the system lacks the resources to read the state of a
+// container (EMFILE). That is temporary, so the daemon does not start, and leaves all containers as
+// they are. adopt handles damaged and unreadable state.
 func (a *adoption) checkReadable(ctx context.Context, records []Record) error {
 	for _, r := range records {
-		if _, _, err := a.running(ctx, r.runtimeID()); errors.As(err, new(syscall.Errno)) {
+		if _, _, err := a.running(ctx, r.runtimeID()); errors.As(err, new(syscall.Errno)) && !unreadable.Is(err) {
 			return fmt.Errorf("take over container %s: %w", r.Name, err)
 		}
 	}

@@ -181,8 +181,11 @@ func (a *containerAPI) Start(ctx context.Context, ref string) error {
 }
 
 // checkStartable returns an error for the container of a task: it starts only once, and its
-// service replaces it.
+// service replaces it. It also does if the start could not be recorded.
 func (r Record) checkStartable() error {
+	if r.unreadable != nil {
+		return r.unreadable
+	}
 	if r.TaskID == "" {
 		return nil
 	}

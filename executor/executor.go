@@ -9,6 +9,7 @@ import (
 	"log/slog"
 	"net/netip"
 	"path/filepath"
+	"slices"
 
 	"github.com/moby/swarmkit/v2/agent/exec"
 
@@ -17,6 +18,7 @@ import (
 	"satld/internal/events"
 	"satld/internal/fstree"
 	"satld/internal/loop"
+	"satld/internal/unreadable"
 	"satld/jail"
 	"satld/network"
 	"satld/traffic"
@@ -175,6 +177,17 @@ func newExecutor(cfg Config) (*Executor, *adoption) {
 		runtime: cfg.Runtime, images: cfg.Images, networks: cfg.Networks, registry: containers, records: records, reports: reports,
 		supervisor: supervisor, remover: remover, volumes: volumes, snapshots: snapshots, bg: bg, log: log,
 	}
+}
+
+// Warnings names the records of containers that cannot be read.
+func (e *Executor) Warnings() (warnings []string) {
+	for _, c := range e.taskExecutor.registry.all() {
+		if rec := c.record(); rec.unreadable != nil {
+			warnings = append(warnings, unreadable.Warning(rec.unreadable, "container "+rec.Name+" cannot be started or changed"))
+		}
+	}
+	slices.Sort(warnings)
+	return warnings
 }
 
 // Close ends the supervision of containers and leaves them running. It waits for unfinished

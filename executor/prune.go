@@ -17,11 +17,12 @@ type Prunable interface {
 }
 
 // Prune removes the selected containers that are stopped, until ctx ends. It keeps those of tasks: the
-// node's agent may not have read yet how they ended, and removes them itself.
+// node's agent may not have read yet how they ended, and removes them itself. It also keeps those whose
+// record cannot be read.
 func Prune(ctx context.Context, from Prunable, log *slog.Logger, selected func(Snapshot) bool) (report container.PruneReport) {
 	toTheEnd := context.WithoutCancel(ctx)
 	for _, c := range from.List() {
-		if c.State.Up() || c.TaskID != "" || !selected(c) || ctx.Err() != nil {
+		if c.State.Up() || c.TaskID != "" || c.unreadable || !selected(c) || ctx.Err() != nil {
 			continue
 		}
 		size, _, sizeErr := from.Size(toTheEnd, c.ID)

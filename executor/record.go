@@ -17,6 +17,7 @@ import (
 	"github.com/docker/docker/api/types/container"
 
 	"satld/internal/atomicfile"
+	"satld/internal/unreadable"
 
 	"satld/traffic/redirect"
 )
@@ -97,7 +98,9 @@ type Record struct {
 	HandedOver bool          `json:",omitempty"` // new connections to its addresses go to other tasks
 	StopBy     time.Time     // when the grace period ends; zero: no signal sent yet, or never killed
 
-	limitsRefused string // why the task keeps other limits than its spec has; not saved
+	// These are not saved.
+	limitsRefused string // why the task keeps other limits than its spec has
+	unreadable    error  // the file cannot be read, so it is not overwritten: see loadRecord
 }
 
 // runtimeID returns the name of the container's run in the runtime and the networks. That is
@@ -191,28 +194,32 @@ func loadRecords(dir string) (records []Record, strays []string, damaged, err er
 // errDamaged means that the content of a record is not what was written.
 var errDamaged = errors.New("damaged")
 
-// loadRecord reads the record of a container, or the previous one if that is lost or damaged;
-// damage then says why. If both are damaged, it returns the record of a container that ended
-// with an error: it is stopped, because its settings are unknown, and its root is kept until
-// an operator removes it. err is fs.ErrNotExist if there is no record, and never reports
-// damage.
+// loadRecord reads the record of a container, or the previous one if that is lost, damaged or
+// unreadable; damage then says why. If neither is usable, it returns the record of a container that
+// ended with an error: it is stopped, because its settings are unknown, and its root is kept until
+// an operator removes it. An unreadable file may be intact, and is left for a later daemon. err is
+// fs.ErrNotExist if there is no record, and never reports damage.
 func loadRecord(dir, id string) (r Record, damage, err error) {
+	var readErr error
 	for _, path := range []string{recordFile(dir, id), oldRecord(dir, id)} {
 		r, err = readRecord(path, id)
-		if err == nil {
+		switch {
+		case err == nil:
+			r.unreadable = readErr
 			return r, damage, nil
-		}
-		if !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, errDamaged) {
+		case unreadable.Is(err):
+			readErr = cmp.Or(readErr, err)
+		case !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, errDamaged):
 			return Record{}, nil, err
 		}
 		damage = errors.Join(damage, err)
 	}
-	if !errors.Is(damage, errDamaged) {
+	if readErr == nil && !errors.Is(damage, errDamaged) {
 		return Record{}, nil, damage
 	}
 	return Record{
 		ID: id, Name: shortID(id), State: Exited, ExitCode: -1, Error: "record damaged: the container was stopped and its files were kept",
-		Config: &container.Config{}, HostConfig: &container.HostConfig{},
+		Config: &container.Config{}, HostConfig: &container.HostConfig{}, unreadable: readErr,
 	}, damage, nil
 }
 

@@ -4,7 +4,6 @@ package executor
 
 import (
 	"encoding/json"
-	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -76,23 +75,6 @@ func TestDamagedRecords(t *testing.T) {
 				t.Error(err)
 			}
 		})
-	}
-}
-
-// A temporary read error does not mean that a record is damaged: loading fails.
-func TestUnreadableRecord(t *testing.T) {
-	dir := t.TempDir()
-	for range 2 {
-		if err := saveRecord(dir, Record{ID: "a"}); err != nil {
-			t.Fatal(err)
-		}
-	}
-	path := recordFile(dir, "a")
-	if err := errors.Join(os.Remove(path), os.Mkdir(path, 0o700)); err != nil { // reads fail with EISDIR
-		t.Fatal(err)
-	}
-	if _, _, _, err := loadRecords(dir); err == nil {
-		t.Error("no error for a record that cannot be read")
 	}
 }
 

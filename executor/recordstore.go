@@ -49,7 +49,11 @@ func (s *recordStore) save(c *Container) error {
 	if c.erased {
 		return nil
 	}
-	return s.write(s.dir, c.record())
+	rec := c.record()
+	if rec.unreadable != nil {
+		return rec.unreadable
+	}
+	return s.write(s.dir, rec)
 }
 
 // saveAsync saves the record in the background.

@@ -58,6 +58,8 @@ type Snapshot struct {
 	// FailOpen means that it gets connections although it is unhealthy: no task of its service
 	// is healthy, and the service fails open.
 	FailOpen bool
+
+	unreadable bool // its record is, so that it may not be what it seems
 }
 
 // CreateRequest holds the parameters of `docker create`. An empty name is replaced by a random
@@ -82,7 +84,8 @@ func (a *containerAPI) snapshot(c *Container) Snapshot {
 	c.mu.Unlock()
 	health := a.probes.health(c)
 	s := Snapshot{
-		ID: r.ID, Name: r.Name, Aliases: r.aliases(), Image: r.Image, ImageID: r.ImageID, Created: r.Created,
+		unreadable: r.unreadable != nil,
+		ID:         r.ID, Name: r.Name, Aliases: r.aliases(), Image: r.Image, ImageID: r.ImageID, Created: r.Created,
 		State: r.State, Started: r.Started, Finished: r.Finished, ExitCode: r.ExitCode, OOMKilled: r.OOMKilled,
 		Error: r.Error, Pid: pid, RestartCount: r.Restarts,
 		TaskID: r.TaskID, ServiceID: r.ServiceID, ServiceName: r.ServiceName, NodeID: r.NodeID, Slot: r.Slot,

@@ -62,6 +62,18 @@ func (r Record) volumes() (list []MountPoint) {
 	return list
 }
 
+// mountsOfAll returns a mount of every volume, for a container that may have any of them.
+func (v *containerVolumes) mountsOfAll() (mounts []MountPoint) {
+	if store, ok := v.store.(interface{ List() []volume.Volume }); ok {
+		for _, vol := range store.List() {
+			var m MountPoint
+			m.Type, m.Name = mount.TypeVolume, vol.Name
+			mounts = append(mounts, m)
+		}
+	}
+	return mounts
+}
+
 // provide creates the volumes that a new container needs, and fills empty ones from its image.
 // root is the container's mounted root, or "" if it is not mounted. A start repeats the call,
 // because a killed daemon may not have finished it. If provide fails, it removes the volumes

@@ -23,6 +23,7 @@ import (
 	"satld/internal/fstree"
 	"satld/internal/keylock"
 	"satld/internal/mounttable"
+	"satld/internal/unreadable"
 )
 
 // BuildRoots has the files of builds. A root begins as a stack of layers. Steps of a build
@@ -462,7 +463,7 @@ func (b *BuildRoots) restore() error {
 		}
 		r := buildRoot{Kind: b.store.containers.maker.kind()}
 		data, err := os.ReadFile(filepath.Join(b.path(id), buildRootMeta))
-		if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		if err != nil && !errors.Is(err, fs.ErrNotExist) && !unreadable.Is(err) {
 			return fmt.Errorf("reading root %s of a build: %w", id, err)
 		}
 		if err == nil {

@@ -12,6 +12,7 @@ import (
 	"satld/internal/atomicfile"
 	"satld/internal/fstree"
 	"satld/internal/platform"
+	"satld/internal/unreadable"
 )
 
 // A build changes many small files, and would take twice as long if it waited for the disk each
@@ -89,7 +90,7 @@ func (b *BuildRoots) checkSynced() error {
 	if errors.Is(err, os.ErrNotExist) {
 		return nil
 	}
-	if err != nil {
+	if err != nil && !unreadable.Is(err) { // an unknown boot counts as another
 		return fmt.Errorf("reading state of build cache: %w", err)
 	}
 	if id := platform.BootID(); id != "" && id == string(boot) {

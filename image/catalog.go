@@ -14,7 +14,9 @@ import (
 	"sync"
 
 	"satld/internal/atomicfile"
+	"satld/internal/fault"
 	"satld/internal/fstree"
+	"satld/internal/unreadable"
 )
 
 // catalog is the list of images, with their names and configs. Each image in it
@@ -32,11 +34,13 @@ type catalog struct {
 	layers  *layerStore
 	reserve reserve
 
+	unreadable *unreadableFiles
+
 	edit sync.Mutex // held while the index changes; locked before mu
 
 	mu      sync.Mutex
 	index   index
-	configs map[string]config // by image ID
+	configs map[string]config // by image ID; lacks unreadable ones
 }
 
 const (
@@ -50,11 +54,21 @@ func (c *catalog) path(elem ...string) string {
 
 func (c *catalog) configPath(id string) string { return c.path("configs", hexOf(id)) }
 
-// get finds an image as index.find does.
+// lookUp finds an image as index.find does. One whose config is unreadable counts as missing, so that
+// a pull replaces the file. The caller holds mu.
+func (c *catalog) lookUp(ref string) (id, name string, err error) {
+	id, name, err = c.index.find(ref)
+	if _, ok := c.configs[id]; err == nil && !ok {
+		return "", "", fault.NotFound("No such image: %s: %v", ref, c.unreadable.get(c.configPath(id)))
+	}
+	return id, name, err
+}
+
+// get finds an image as lookUp does.
 func (c *catalog) get(ref string) (Image, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	id, _, err := c.index.find(ref)
+	id, _, err := c.lookUp(ref)
 	if err != nil {
 		return Image{}, err
 	}
@@ -65,7 +79,7 @@ func (c *catalog) get(ref string) (Image, error) {
 func (c *catalog) find(ref string) (cfg config, digests []string, err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	id, _, err := c.index.find(ref)
+	id, _, err := c.lookUp(ref)
 	if err != nil {
 		return config{}, nil, err
 	}
@@ -79,7 +93,9 @@ func (c *catalog) list() []Image {
 	defer c.mu.Unlock()
 	images := make([]Image, 0, len(c.index.Images))
 	for _, id := range slices.Sorted(maps.Keys(c.index.Images)) {
-		images = append(images, c.image(id))
+		if _, ok := c.configs[id]; ok {
+			images = append(images, c.image(id))
+		}
 	}
 	slices.SortStableFunc(images, func(a, b Image) int { return b.Created.Compare(a.Created) })
 	return images
@@ -123,7 +139,7 @@ func (c *catalog) hold(refs ...string) ([]namedImage, error) {
 	defer c.mu.Unlock()
 	var images []namedImage
 	for _, ref := range refs {
-		id, name, err := c.index.find(ref)
+		id, name, err := c.lookUp(ref)
 		if err != nil {
 			return nil, err
 		}
@@ -150,6 +166,14 @@ func (c *catalog) update(f func(index) (index, error)) error {
 	data, err := next.encode()
 	if err != nil {
 		return err
+	}
+	if c.unreadable.get(c.path(indexName)) != nil {
+		aside, err := setAside(c.path(indexName))
+		if err != nil {
+			return err
+		}
+		c.log.Warn("replacing the unreadable image index; the last change of names may be lost", "damaged_file", aside)
+		c.unreadable.remove(c.path(indexName))
 	}
 	if err := atomicfile.LinkOld(c.path(indexName), c.path(oldIndexName)); err != nil {
 		return err
@@ -224,6 +248,7 @@ func (c *catalog) addConfigs(images []namedImage) error {
 
 func (c *catalog) setConfig(cfg config) {
 	c.layers.hold(cfg.layerIDs())
+	c.unreadable.remove(c.configPath(cfg.id))
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.configs[cfg.id] = cfg
@@ -237,6 +262,7 @@ func (c *catalog) forget(id string) {
 	delete(c.configs, id)
 	c.mu.Unlock()
 	c.layers.release(cfg.layerIDs())
+	c.unreadable.remove(c.configPath(id))
 	if err := os.Remove(c.configPath(id)); err != nil && !errors.Is(err, os.ErrNotExist) {
 		c.log.Warn("cannot delete an image's config; the next start retries", "image", id, "err", err)
 	}
@@ -247,6 +273,9 @@ func (c *catalog) forget(id string) {
 func (c *catalog) remove(ref string, force bool, users func(imageID string) []user) (untagged, deleted []string, err error) {
 	c.edit.Lock()
 	defer c.edit.Unlock()
+	if err := c.unreadable.get(c.path(indexName)); err != nil { // an image may only seem to have no name
+		return nil, nil, err
+	}
 	remove := func(x index) (next index, err error) {
 		id, _, err := x.find(ref)
 		if err != nil {
@@ -272,10 +301,10 @@ func (c *catalog) remove(ref string, force bool, users func(imageID string) []us
 
 // restoreIndex reads the index. If it is damaged or missing, it is rebuilt from
 // its previous version and from the configs that exist. A damaged file is
-// renamed and kept.
+// renamed and kept. An unreadable one stays until the index changes.
 func (c *catalog) restoreIndex() (err error) {
 	c.index, err = readIndex(c.path(indexName))
-	if !isDamage(err) {
+	if !isDamage(err) && !unreadable.Is(err) {
 		return err
 	}
 	damage := err
@@ -284,7 +313,7 @@ func (c *catalog) restoreIndex() (err error) {
 		return err
 	}
 	before, err := readIndex(c.path(oldIndexName))
-	if isDamage(err) {
+	if isDamage(err) || unreadable.Is(err) {
 		before = newIndex() // the names are lost
 	} else if err != nil {
 		return err
@@ -293,6 +322,11 @@ func (c *catalog) restoreIndex() (err error) {
 		if id := "sha256:" + f.Name(); isID(id) {
 			before = before.add(id, nil, nil)
 		}
+	}
+	if unreadable.Is(damage) {
+		c.unreadable.add(c.path(indexName), damage)
+		c.index = before
+		return nil
 	}
 	aside, err := setAside(c.path(indexName))
 	if err != nil {
@@ -320,6 +354,10 @@ func (c *catalog) restoreImages() error {
 	whole := c.index
 	for id := range c.index.Images {
 		cfg, err := c.readConfig(id)
+		if unreadable.Is(err) {
+			c.unreadable.add(c.configPath(id), err)
+			continue
+		}
 		if isDamage(err) {
 			aside, asideErr := setAside(c.configPath(id))
 			if asideErr != nil {
@@ -335,7 +373,9 @@ func (c *catalog) restoreImages() error {
 		}
 		c.setConfig(cfg)
 	}
-	if len(whole.Images) < len(c.index.Images) {
+	if c.unreadable.get(c.path(indexName)) != nil {
+		c.index = whole
+	} else if len(whole.Images) < len(c.index.Images) {
 		if err := c.update(func(index) (index, error) { return whole, nil }); err != nil {
 			return err
 		}

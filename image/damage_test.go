@@ -243,44 +243,83 @@ func TestDamagedRecordKeepsLayers(t *testing.T) {
 	}
 }
 
-// TestReadError checks that a file that cannot be read is not treated as
-// damaged. The store does not open, and is complete once the file can be read
-// again.
+// makeUnreadable replaces a file with a link to itself, which not even root can read, until repair is called.
+func makeUnreadable(t *testing.T, path string) (repair func()) {
+	t.Helper()
+	away := filepath.Join(t.TempDir(), "away")
+	if err := errors.Join(os.Rename(path, away), os.Symlink(path, path)); err != nil {
+		t.Fatal(err)
+	}
+	return func() {
+		if err := os.Rename(away, path); err != nil {
+			t.Fatal(err)
+		}
+	}
+}
+
+// TestReadError checks that the store opens although a file cannot be read, deletes nothing, and
+// is complete once the file can be read again.
 func TestReadError(t *testing.T) {
 	s := open(t, Config{})
 	img := load(t, s, twoLayers(t))
 	if err := s.Tag("web:1", "last:1"); err != nil {
 		t.Fatal(err)
 	}
-	root := mount(t, s, img.ID, "runs")
-	layer := s.layers.path(s.images.configs[img.ID].layerIDs()[0])
-	s.Close()
-	for _, path := range []string{
-		s.images.path(indexName), s.images.path("configs", hexOf(img.ID)), filepath.Join(layer, layerMeta), filepath.Join(s.containers.path("runs"), containerMeta),
-	} {
-		// Reading a directory fails with EISDIR, even for root.
-		away := filepath.Join(t.TempDir(), "away")
-		if err := errors.Join(os.Rename(path, away), os.Mkdir(path, 0o700)); err != nil {
+	check := func(path string, images int) {
+		t.Helper()
+		var repair func()
+		var log *bytes.Buffer
+		s, log = reopen(t, s, func() { repair = makeUnreadable(t, path) })
+		if w := s.Warnings(); len(w) != 1 || !strings.Contains(w[0], path) || !strings.Contains(log.String(), path) {
+			t.Errorf("without %s: warnings %q, log %s", path, w, log)
+		}
+		if got := s.List(); len(got) != images {
+			t.Errorf("without %s: images %+v", path, got)
+		}
+		if s, log = reopen(t, s, repair); log.Len() > 0 || len(s.Warnings()) > 0 {
+			t.Errorf("with %s again: warnings %q, log %s", path, s.Warnings(), log)
+		}
+	}
+	check(s.images.path(indexName), 1)
+	check(s.images.configPath(img.ID), 0)
+	if got := s.List(); len(got) != 1 || len(got[0].RepoTags) != 2 {
+		t.Fatalf("images %+v", got)
+	}
+
+	// Only the container's record refers to the layers.
+	mount(t, s, img.ID, "c")
+	if err := s.Unmount(t.Context(), "c"); err != nil {
+		t.Fatal(err)
+	}
+	for _, name := range []string{"web:1", "last:1"} {
+		if _, _, err := s.Remove(t.Context(), name, true); err != nil {
 			t.Fatal(err)
 		}
-		again, err := Open(Config{StateDir: filepath.Dir(s.images.dir), Logger: quiet()})
-		if err == nil {
-			again.Close()
-		}
-		if err == nil || !strings.Contains(err.Error(), path) {
-			t.Errorf("opened without %s: %v", path, err)
-		}
-		if err := errors.Join(os.Remove(path), os.Rename(away, path)); err != nil {
-			t.Fatal(err)
-		}
-		checkRoot(t, root)
 	}
-	s, log := reopen(t, s, func() {})
-	if got := s.List(); len(got) != 1 || len(got[0].RepoTags) != 2 || log.Len() > 0 {
-		t.Errorf("images %+v, log %s", got, log)
-	}
-	checkRoot(t, mount(t, s, img.ID, "new"))
+	check(filepath.Join(s.containers.path("c"), containerMeta), len(s.List()))
+	checkRoot(t, mount(t, s, img.ID, "c"))
 	checkTidy(t, s)
+}
+
+// TestUnreadableFilesAreReplaced checks that loading an image again repairs a store whose files stay unreadable.
+func TestUnreadableFilesAreReplaced(t *testing.T) {
+	s := open(t, Config{})
+	img := load(t, s, twoLayers(t))
+	s, _ = reopen(t, s, func() {
+		for _, path := range []string{s.images.path(indexName), s.images.configPath(img.ID), filepath.Join(s.layers.path(s.images.configs[img.ID].layerIDs()[0]), layerMeta)} {
+			makeUnreadable(t, path)
+		}
+	})
+	if _, err := s.Get(img.ID); !errdefs.IsNotFound(err) || !strings.Contains(err.Error(), s.images.configPath(img.ID)) {
+		t.Errorf("Get: %v", err)
+	}
+	if _, _, err := s.Remove(t.Context(), img.ID, false); err == nil {
+		t.Error("removed an image whose names are unknown")
+	}
+	checkRoot(t, mount(t, s, load(t, s, twoLayers(t)).ID, "c"))
+	if w := s.Warnings(); len(w) > 0 {
+		t.Errorf("warnings %q", w)
+	}
 }
 
 // TestDamagedImage checks that an image without its config is left out, and

@@ -16,10 +16,9 @@ import (
 	"strconv"
 	"sync"
 
-	"golang.org/x/sys/unix"
-
 	"satld/internal/fstree"
 	"satld/internal/keylock"
+	"satld/internal/unreadable"
 )
 
 // layerStore has the unpacked layers, each once for all images. Whatever needs a
@@ -30,6 +29,8 @@ type layerStore struct {
 	tmp    string // for layers that are being unpacked or deleted
 	format fstree.Format
 	log    *slog.Logger
+
+	unreadable *unreadableFiles
 
 	unpacking keylock.Locks  // by diff ID
 	deleting  sync.WaitGroup // counts calls of discard that are not done
@@ -266,8 +267,12 @@ func (s *layerStore) restore() error {
 			continue
 		}
 		l, err := readLayer(s.path(id), id)
-		if isDamage(err) || errors.Is(err, unix.EIO) { // a bad sector stays bad, and rebuilding the record loses nothing
+		if isDamage(err) || unreadable.Is(err) { // a bad sector stays bad, and rebuilding the record loses nothing
 			l, err = s.rebuild(id, err)
+		}
+		if unreadable.Is(err) {
+			s.unreadable.add(s.path(id), err)
+			l, err = layer{DiffID: id, Format: s.format}, nil
 		}
 		if errors.Is(err, errNoFiles) {
 			s.log.Error("files of a layer are missing; dropping images that need it", "layer", id)

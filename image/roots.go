@@ -22,6 +22,7 @@ import (
 	"satld/internal/fault"
 	"satld/internal/fstree"
 	"satld/internal/keylock"
+	"satld/internal/unreadable"
 )
 
 // containerRoots gives each container a root file system, and records which image
@@ -36,6 +37,8 @@ type containerRoots struct {
 	maker  rootMaker // of new roots
 	images *catalog
 	layers *layerStore
+
+	unreadable *unreadableFiles // has the directories of unreadable records
 
 	busy keylock.Locks // by container ID; held while a root is mounted, unmounted or deleted
 
@@ -184,6 +187,7 @@ func (r *containerRoots) mount(ctx context.Context, imageID, id string) (root st
 	}
 	if err == nil {
 		r.setMounted(id, true)
+		r.unreadable.remove(dir)
 		return filepath.Join(dir, rootName), nil
 	}
 	err = fmt.Errorf("mounting root of container %s: %w", id, err)
@@ -299,6 +303,7 @@ func (r *containerRoots) discard(ctx context.Context, id string) error {
 	delete(r.records, id)
 	r.mu.Unlock()
 	r.layers.release(c.Layers)
+	r.unreadable.remove(dir)
 	return nil
 }
 
@@ -333,6 +338,9 @@ func (r *containerRoots) restore() error {
 			continue
 		}
 		switch {
+		case unreadable.Is(err):
+			r.unreadable.add(dir, err)
+			c = container{damaged: true}
 		case isDamage(err):
 			r.log.Error("record of a container's root is damaged; the next start rebuilds it", "container", id, "err", err)
 			c = container{damaged: true, unrecorded: errors.Is(err, os.ErrNotExist)}

@@ -66,6 +66,7 @@ type Store struct {
 	layers     *layerStore
 	containers *containerRoots
 	builds     *BuildRoots
+	unreadable *unreadableFiles
 	tmp        string
 }
 
@@ -97,17 +98,18 @@ func Open(c Config) (*Store, error) {
 	}
 	dir := filepath.Join(c.StateDir, "images")
 	s := &Store{log: c.Logger, registries: c.Registries, tmp: filepath.Join(dir, "tmp")}
+	s.unreadable = &unreadableFiles{log: c.Logger, errs: map[string]error{}}
 	s.layers = &layerStore{
 		dir: filepath.Join(dir, "layers"), tmp: s.tmp, format: fstree.PlatformFormat(), log: c.Logger,
-		layers: map[string]layer{}, holds: map[string]int{},
+		layers: map[string]layer{}, holds: map[string]int{}, unreadable: s.unreadable,
 	}
 	s.images = &catalog{
 		dir: dir, log: c.Logger, layers: s.layers, reserve: reserve{filepath.Join(dir, "reserve"), indexReserve, c.Logger},
-		configs: map[string]config{},
+		configs: map[string]config{}, unreadable: s.unreadable,
 	}
 	s.containers = &containerRoots{
 		dir: filepath.Join(c.StateDir, "containers"), log: c.Logger, images: s.images, layers: s.layers,
-		records: map[string]container{},
+		records: map[string]container{}, unreadable: s.unreadable,
 	}
 	s.builds = &BuildRoots{dir: filepath.Join(c.StateDir, buildsName), store: s, records: map[string]buildRoot{}}
 	for _, d := range []string{dir, s.images.path("configs"), s.layers.dir, s.tmp, s.containers.dir, s.builds.dir} {
@@ -274,6 +276,9 @@ func (s *Store) release(diffIDs []string) {
 // collect deletes the layers that nothing needs, and returns their diff IDs.
 // Failures are logged and retried, for datasets at the next collect.
 func (s *Store) collect() (gone []string) {
+	if len(s.Warnings()) > 0 { // see unreadableFiles
+		return nil
+	}
 	if err := s.containers.maker.sweep(context.Background(), s.neededChains); err != nil {
 		s.log.Warn("cannot delete unused datasets; will retry", "err", err)
 	}

@@ -13,6 +13,7 @@ import (
 	"sync/atomic"
 
 	"satld/internal/atomicfile"
+	"satld/internal/unreadable"
 )
 
 // stateFile keeps the state on disk. Each change is written before anything
@@ -26,8 +27,8 @@ type stateFile struct {
 	state    atomic.Pointer[state] // replaced by each change, never modified
 }
 
-// load reads the state that was recorded since boot. If the file is damaged, it
-// is renamed to damaged, and the state before the last change is used.
+// load reads the state that was recorded since boot. If the file is damaged or
+// unreadable, it is renamed to damaged, and the state before the last change is used.
 func (f *stateFile) load(path, boot string) (damaged string, err error) {
 	s, err := readState(path, boot)
 	if errors.Is(err, errDamaged) {
@@ -54,6 +55,9 @@ var errDamaged = errors.New("damaged")
 
 func readState(path, boot string) (*state, error) {
 	text, err := os.ReadFile(path)
+	if unreadable.Is(err) {
+		return nil, fmt.Errorf("read leases: %w: %w", errDamaged, err)
+	}
 	if err != nil {
 		return nil, fmt.Errorf("read leases: %w", err)
 	}

@@ -65,11 +65,11 @@ func TestStateFile(t *testing.T) {
 	if err := os.Mkdir(path, 0o700); err != nil { // makes reads fail with EISDIR
 		t.Fatal(err)
 	}
-	if _, _, err := load("boot1"); err == nil {
-		t.Error("no error for a file that cannot be read")
-	}
-	if err := os.Remove(path); err != nil {
+	if err := os.Remove(path + ".unreadable"); err != nil { // a directory cannot replace it
 		t.Fatal(err)
+	}
+	if got, aside, err := load("boot1"); err != nil || aside == "" || len(got.Leases) != 2 {
+		t.Errorf("file unreadable: loaded %+v, moved aside to %q, %v; want the previous version", got, aside, err)
 	}
 	if err := os.WriteFile(path, []byte(`{"version":99}`), 0o600); err != nil {
 		t.Fatal(err)

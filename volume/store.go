@@ -24,6 +24,7 @@ import (
 	"satld/internal/keylock"
 	"satld/internal/loop"
 	"satld/internal/platform"
+	"satld/internal/unreadable"
 )
 
 // Config configures a Store.
@@ -243,6 +244,19 @@ func (s *Store) Get(name string) (Volume, error) {
 		return Volume{}, s.noVolume(name)
 	}
 	return s.volume(name, e), nil
+}
+
+// Warnings names the records of volumes that cannot be read.
+func (s *Store) Warnings() (warnings []string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for name, e := range s.volumes {
+		if unreadable.Is(e.damaged) {
+			warnings = append(warnings, unreadable.Warning(e.damaged, "volume "+name+" cannot be used"))
+		}
+	}
+	slices.Sort(warnings)
+	return warnings
 }
 
 // List returns all volumes, ordered by name.

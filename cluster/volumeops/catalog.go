@@ -158,7 +158,8 @@ func (c *Catalog) Remove(ctx context.Context, v volume.Volume) error {
 }
 
 // Prune removes the unused volumes of this node that match: only anonymous ones, unless named is set. Those
-// whose data is elsewhere stay, because that would free no space. When ctx ends, it finishes the current one.
+// whose data is elsewhere stay, because that would free no space, and those whose record cannot be read.
+// When ctx ends, it finishes the current one.
 func (c *Catalog) Prune(ctx context.Context, named bool, match func(volume.Volume) bool) (report volumetypes.PruneReport, err error) {
 	var needed map[string]string
 	if named {
@@ -169,7 +170,7 @@ func (c *Catalog) Prune(ctx context.Context, named bool, match func(volume.Volum
 	report.VolumesDeleted = []string{}
 	toEnd := context.WithoutCancel(ctx)
 	for _, v := range c.Volumes.List() {
-		if len(v.Users) > 0 || v.External() || !named && !v.Anonymous() || !match(v) || needed[v.Name] != "" {
+		if len(v.Users) > 0 || v.External() || errdefs.IsFailedPrecondition(v.Problem) || !named && !v.Anonymous() || !match(v) || needed[v.Name] != "" {
 			continue
 		}
 		if ctx.Err() != nil {

@@ -296,12 +296,12 @@ func (d *daemon) openAPI() {
 	d.api.Store(s)
 }
 
-// warnings returns the warnings about the runtime and the configuration that `docker
-// info` shows.
+// warnings returns the warnings about the runtime, the state directory and the configuration
+// that `docker info` shows.
 func (d *daemon) warnings() []string {
-	out := append(d.host.runtime.Warnings(), d.host.offloadWarnings()...)
+	out := slices.Concat(d.host.runtime.Warnings(), d.host.offloadWarnings(), d.host.images.Warnings(), d.volumes.Warnings(), d.exec.Warnings())
 	if w := d.cfg.NodeHealth.warning(); w != "" {
-		out = append(slices.Clone(out), w)
+		out = append(out, w)
 	}
 	return out
 }

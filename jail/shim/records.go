@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"satld/internal/atomicfile"
+	"satld/internal/unreadable"
 )
 
 // Dir is the state directory that the shim and the daemon share.
@@ -193,6 +194,9 @@ func readJSON(path string, v any) (bool, error) {
 	b, err := os.ReadFile(path)
 	if errors.Is(err, fs.ErrNotExist) {
 		return false, nil
+	}
+	if unreadable.Is(err) {
+		return false, fmt.Errorf("%w: %w", ErrDamaged, err)
 	}
 	if err != nil {
 		return false, err

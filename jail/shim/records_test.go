@@ -120,6 +120,16 @@ func TestFirstExitKept(t *testing.T) {
 	}
 }
 
+func TestUnreadableRecord(t *testing.T) {
+	d := emptyContainer(t)
+	if err := os.Mkdir(d.file("c", initName), 0o700); err != nil { // reads fail with EISDIR
+		t.Fatal(err)
+	}
+	if _, _, err := d.ReadInit("c"); !errors.Is(err, ErrDamaged) {
+		t.Errorf("%v, want %v", err, ErrDamaged)
+	}
+}
+
 func TestReadPid(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "pid")
 	if _, err := ReadPid(path); !errors.Is(err, os.ErrNotExist) {
