@@ -162,6 +162,9 @@ func (a *adoption) adoptRunning(ctx context.Context, c *Container) {
 	if err != nil {
 		log.Error("cannot take over container: ending it", "err", err)
 		c.setError(fmt.Sprintf("cannot take over container: %v", err))
+		if unreadable.Is(err) {
+			c.change(func(r *Record) { r.unreadable = err })
+		}
 		a.bg.Go(func() { a.supervisor.handleExit(c, rec.runtimeID(), unknownExit) })
 		return
 	}

@@ -85,15 +85,15 @@ func TestPurgeContinuesAfterError(t *testing.T) {
 	}
 }
 
-// If records cannot be read, a root may belong to an unknown container and is
-// kept.
+// If a record is of a later release, a root may belong to an unknown container
+// and is kept.
 func TestPurgeKeepsUnknownRoots(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newBench(t)
 		id := created(t, b, nil)
 		b.close()
 		record := recordFile(filepath.Join(b.dir, "executor"), id)
-		if err := errors.Join(os.Remove(record), os.Mkdir(record, 0o700)); err != nil { // reads fail with EISDIR, even for root
+		if err := os.WriteFile(record, []byte(`{"Version":99}`), 0o600); err != nil {
 			t.Fatal(err)
 		}
 		b.images.swept = false

@@ -100,7 +100,7 @@ type Record struct {
 
 	// These are not saved.
 	limitsRefused string // why the task keeps other limits than its spec has
-	unreadable    error  // the file cannot be read, so it is not overwritten: see loadRecord
+	unreadable    error  // why its file, or that of its process, cannot be read; the record is then not saved
 }
 
 // runtimeID returns the name of the container's run in the runtime and the networks. That is

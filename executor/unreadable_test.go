@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"syscall"
 	"testing"
 	"testing/synctest"
 )
@@ -85,6 +86,22 @@ func TestUnreadableRecords(t *testing.T) {
 		defer b.close()
 		if got, w := mustGet(t, b, id), b.node.Warnings(); got.Name != name || got.State != Created || len(w) > 0 {
 			t.Errorf("after the repair: %s is %s, warnings %q", got.Name, got.State, w)
+		}
+	})
+}
+
+// A container whose process has an unreadable record is ended, and named in a warning.
+func TestUnreadableStateOfProcess(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := newBench(t)
+		startedTask(t, b, webTask(nil))
+		b.close()
+		b.rt.stateErr = &os.PathError{Op: "read", Path: "init.json", Err: syscall.EIO}
+		b.open()
+		defer b.close()
+		synctest.Wait()
+		if w := b.node.Warnings(); len(w) != 1 || !strings.Contains(w[0], "init.json") {
+			t.Errorf("warnings %q", w)
 		}
 	})
 }

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"satld/internal/atomicfile"
+	"satld/internal/unreadable"
 	"satld/jail/shim"
 )
 
@@ -38,9 +39,12 @@ type jailRecords struct {
 
 func (d *jailRecords) file(name string) string { return filepath.Join(d.dir, name+".json") }
 
-// read returns a jail's record. The error is shim.ErrDamaged if it cannot be decoded.
+// read returns a jail's record. The error is shim.ErrDamaged if it cannot be read or decoded.
 func (d *jailRecords) read(name string) (r jailRecord, ok bool, err error) {
 	b, err := os.ReadFile(d.file(name))
+	if unreadable.Is(err) {
+		return jailRecord{}, false, fmt.Errorf("read the record of jail %s: %w: %w", name, shim.ErrDamaged, err)
+	}
 	if errors.Is(err, fs.ErrNotExist) {
 		return r, false, nil
 	}

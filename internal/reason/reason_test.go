@@ -30,6 +30,7 @@ func TestMessages(t *testing.T) {
 		"the machine restarted":              {MachineRestarted},
 		"unhealthy: the machine restarted (restart budget exhausted: 1 attempt)":                                     {Unhealthy, BudgetExhausted},
 		"cannot lower the memory limit of the running task: busy":                                                    {MemoryRefused},
+		"new limits not applied: busy":                                                                               {LimitsRefused},
 		"update rolled back due to failure or early termination of task t":                                           {RolledBack},
 		"update paused due to failure of task t: update rolled back by hand":                                         nil,
 		"task rejected by constraint enforcer":                                                                       {ConstraintEnforced},
@@ -38,10 +39,10 @@ func TestMessages(t *testing.T) {
 		"rpc error: code = Unknown desc = update out of sequence":                                                    {SequenceConflict},
 		"remote CA does not match fingerprint. Expected: 00":                                                         {FingerprintMismatch},
 		`connection error: desc = "transport: refused"`:                                                              {ConnectionFailed},
-		"read: wguser: errno=-98":           {UAPIPortInUse},
-		"step: " + context.Canceled.Error(): {Canceled},
-		escapes.Error():                     {PathEscapes},
-		noPort.Error():                      {MissingPort},
+		"read: wguser: errno=-98":                                                                                    {UAPIPortInUse},
+		"step: " + context.Canceled.Error():                                                                          {Canceled},
+		escapes.Error():                                                                                              {PathEscapes},
+		noPort.Error():                                                                                               {MissingPort},
 	} {
 		for r := range Reason(len(table)) {
 			gives := slices.Contains(want, r)

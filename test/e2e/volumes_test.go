@@ -62,6 +62,30 @@ func TestVolumes(t *testing.T) {
 	if left := d.docker("volume", "ls", "-q"); left != "conf\ndb-1" {
 		t.Errorf("left after a prune: %q", left)
 	}
+
+	// The daemon starts although records cannot be read, names them, and prunes nothing of theirs.
+	id := d.docker("create", "-v", "conf:/etc", "app:1", "true")
+	d.kill()
+	records := []string{"volumes/db-1/volume.json", "executor/" + id + "/container.json", "images/index.json"}
+	for _, name := range records {
+		path := filepath.Join(d.state, name)
+		if err := errors.Join(os.Remove(path), os.Symlink(path, path)); err != nil { // not even root can read that
+			t.Fatal(err)
+		}
+	}
+	d.start()
+	warnings := d.docker("info", "--format", "{{.Warnings}}")
+	for _, name := range records {
+		if !strings.Contains(warnings, name) {
+			t.Errorf("no warning about %s: %s", name, warnings)
+		}
+	}
+	d.docker("container", "prune", "-f")
+	d.docker("volume", "prune", "-af")
+	if left := d.docker("volume", "ls", "-q"); left != "conf\ndb-1" {
+		t.Errorf("left after a prune with unreadable records: %q", left)
+	}
+	d.docker("rm", id)
 }
 
 // The machine restarts without the file system that has the volumes: the task waits for its data, and other
