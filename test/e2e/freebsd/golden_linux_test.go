@@ -86,10 +86,6 @@ func changes(calls []call) (lines []string) {
 			if !strings.Contains(line, "=") {
 				continue
 			}
-		case "route":
-			if verb("get") {
-				continue
-			}
 		case "mount":
 			if verb("-p") {
 				continue
