@@ -9,6 +9,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"satld/internal/loop"
 	"satld/traffic/redirect"
 )
 
@@ -87,5 +88,35 @@ func TestUnknownStateIsNotConfirmed(t *testing.T) {
 		if err := tab.Put(soon, task(2, serving)); !errors.Is(err, context.DeadlineExceeded) {
 			t.Errorf("%v", err)
 		}
+	})
+}
+
+// watchedFilter reports a loss for each element of flushes.
+type watchedFilter struct {
+	*fakeFilter
+	flushes chan struct{}
+}
+
+func (w watchedFilter) Watch(ctx context.Context, lost func()) error {
+	for loop.Wait(ctx, w.flushes, -1) {
+		lost()
+	}
+	return nil
+}
+
+func TestReportedLossIsRepairedAtOnce(t *testing.T) {
+	f := &fakeFilter{}
+	var flushes chan struct{}
+	bubble(t, f, func(t *testing.T, tab *Table) {
+		must(t, tab.Put(t.Context(), task(2, serving)))
+		f.with(func() { f.rules, f.drifted = redirect.Rules{}, true })
+		flushes <- struct{}{}
+		synctest.Wait()
+		if got := f.endpoints(); got != "10.88.0.2" {
+			t.Errorf("endpoints after a flush: %q", got)
+		}
+	}, func(c *Config) {
+		flushes = make(chan struct{})
+		c.Redirector = watchedFilter{f, flushes}
 	})
 }

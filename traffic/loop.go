@@ -79,7 +79,7 @@ type reconciler struct {
 	retryAt    time.Time
 	auditAt    time.Time
 	reassertAt time.Time
-	yielded    bool                // the last audit was interrupted by a change
+	urgent     bool                // the next audit must not be interrupted by a change
 	open       map[string]bool     // groups that fail open
 	removed    map[netip.Addr]bool // see virtualView
 	sampleAt   time.Time           // when to look which virtual addresses are in use
@@ -93,6 +93,9 @@ func (r *reconciler) run(ctx context.Context) {
 			<-r.cuts.done() //nolint:errcheck // only its end matters
 		}
 	}()
+	lost := make(chan struct{}, 1)
+	watching := loop.Go(func() { r.watch(ctx, lost) })
+	defer func() { <-watching }()
 	timer := time.NewTimer(0)
 	defer timer.Stop()
 	for {
@@ -100,12 +103,25 @@ func (r *reconciler) run(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		case <-r.table.nudge:
+		case <-lost:
+			r.auditAt, r.urgent = time.Time{}, true
 		case <-timer.C:
 		case err := <-r.cuts.done():
 			r.cuts.finish(ctx, err)
 		}
 		r.reconcile(ctx, time.Now())
 		timer.Reset(time.Until(r.next()))
+	}
+}
+
+// watch nudges lost whenever a Watcher reports that the rules may be gone.
+func (r *reconciler) watch(ctx context.Context, lost chan<- struct{}) {
+	w, ok := r.table.cfg.Redirector.(Watcher)
+	if !ok {
+		return
+	}
+	if err := w.Watch(ctx, func() { loop.Nudge(lost) }); err != nil {
+		r.table.log.Warn("cannot watch packet filter; only the periodic audit repairs it", "err", err)
 	}
 }
 
@@ -203,18 +219,18 @@ func (r *reconciler) write(ctx context.Context, rules redirect.Rules, now time.T
 func (r *reconciler) audit(ctx context.Context, gen uint64) (intact, completed bool) {
 	auditing, interrupt := context.WithCancel(ctx)
 	var watcher sync.WaitGroup
-	if !r.yielded {
+	if !r.urgent {
 		watcher.Go(func() {
 			r.table.awaitChange(auditing, gen)
 			interrupt()
 		})
 	}
 	intact, err := r.table.cfg.Redirector.Audit(auditing)
-	r.yielded = auditing.Err() != nil && (err != nil || !intact)
+	r.urgent = auditing.Err() != nil && (err != nil || !intact)
 	interrupt()
 	watcher.Wait()
 	switch {
-	case ctx.Err() != nil, r.yielded:
+	case ctx.Err() != nil, r.urgent:
 		return false, false
 	case err != nil:
 		r.table.log.Warn("cannot audit packet filter; writing it again", "err", err)

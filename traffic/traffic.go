@@ -99,6 +99,12 @@ type Resumer interface {
 	Resume(ctx context.Context, rules redirect.Rules) error
 }
 
+// Watcher is implemented by a Redirector that learns at once when another program removes its rules.
+type Watcher interface {
+	// Watch calls lost whenever the rules may be gone, until ctx ends. lost does not block.
+	Watch(ctx context.Context, lost func()) error
+}
+
 var _ Traffic = (*Table)(nil)
 
 // Traffic is what the executor needs of a Table.

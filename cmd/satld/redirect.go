@@ -65,5 +65,13 @@ func (r *withForwarder) Warnings(ctx context.Context, bridges []string) []string
 	return append(r.packetFilter.Warnings(ctx, bridges), r.forwarder.Warnings()...)
 }
 
+// Watch implements traffic.Watcher. Only nftables reports changes.
+func (r *withForwarder) Watch(ctx context.Context, lost func()) error {
+	if w, ok := r.packetFilter.(traffic.Watcher); ok {
+		return w.Watch(ctx, lost)
+	}
+	return nil
+}
+
 // Run forwards connections until ctx ends.
 func (r *withForwarder) Run(ctx context.Context) error { return r.forwarder.Run(ctx) }

@@ -19,5 +19,8 @@ func (r *Redirector) Cut(context.Context, []redirect.Flow) error {
 	return fmt.Errorf("cut connections: nftables needs Linux: %w", errdefs.ErrNotImplemented)
 }
 
+// Watch is implemented on Linux only.
+func (r *Redirector) Watch(context.Context, func()) error { return errors.ErrUnsupported }
+
 // generation is implemented on Linux only.
 func generation() (uint32, error) { return 0, errors.ErrUnsupported }
