@@ -68,14 +68,6 @@ func newFreebsdHost(ctx context.Context, cfg Config, dir stateDir, driver ocijai
 
 func (h *freebsdHost) creating() (done func()) { return func() {} }
 
-func (h *freebsdHost) warnings() []string {
-	out := h.release.warnings()
-	if !h.limits {
-		out = append(out, noLimits)
-	}
-	return out
-}
-
 func (h *freebsdHost) runsLinux(ctx context.Context) error { return h.tool.runsLinux(ctx) }
 
 func (h *freebsdHost) securityOptions() []string { return nil }

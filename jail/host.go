@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/docker/docker/api/types/container"
+
+	"satld/internal/finding"
 )
 
 // host does what containers need from the system besides the runtime's commands, such as
@@ -42,7 +44,7 @@ type host interface {
 	jailRemains(ctx context.Context, id string) (bool, error) // see Manager.JailRemains
 	dying(ctx context.Context) ([]DyingJail, error)
 	runsLinux(ctx context.Context) error // see Runtime.RunsLinux
-	warnings() []string
+	findings() []finding.Finding
 	securityOptions() []string
 	// reconcile removes remains of a crash that belong to no container. It is called once,
 	// before any container is created.
@@ -75,9 +77,6 @@ func (m *Manager) Dying(ctx context.Context) ([]DyingJail, error) { return m.hos
 
 // RunsLinux implements Runtime.
 func (m *Manager) RunsLinux(ctx context.Context) error { return m.host.runsLinux(ctx) }
-
-// Warnings returns, for `docker info`, which options this system accepts but does not enforce.
-func (m *Manager) Warnings() []string { return m.host.warnings() }
 
 // SecurityOptions returns what confines containers by default, in the format of
 // `docker info`: "name=seccomp,profile=builtin".

@@ -17,6 +17,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"satld/internal/finding"
 	"satld/internal/loop"
 	"satld/jail/cgroup"
 	"satld/jail/seccomp"
@@ -25,6 +26,7 @@ import (
 // linuxHost is the host on Linux. Besides the runtime, a container needs its cgroups.
 type linuxHost struct {
 	driver    runc
+	runtime   finding.Finding // of checkRunc
 	dir       stateDir
 	memoryDir string // see memoryFiles.dir
 	groupsDir string // has a file with the path of each cgroup that has another parent
@@ -38,17 +40,6 @@ func (linuxHost) dying(context.Context) ([]DyingJail, error)        { return nil
 func (linuxHost) runsLinux(context.Context) error                   { return nil }
 func (linuxHost) work(context.Context)                              {}
 func (linuxHost) close()                                            { removeParents(cgroupParent) }
-
-// warnings implements host. Without cgroups no container starts.
-func (h linuxHost) warnings() (list []string) {
-	if missing := cgroup.Missing(); missing != "" {
-		list = append(list, missing)
-	}
-	if why := h.driver.host.noSeccomp; why != "" {
-		list = append(list, "containers run without a seccomp profile: "+why)
-	}
-	return list
-}
 
 func (h linuxHost) securityOptions() []string {
 	list := []string{"name=cgroupns"}

@@ -75,10 +75,6 @@ func (t tool) setCPUs(ctx context.Context, name, cpus string) error {
 	return err
 }
 
-// noLimits is the warning if the kernel does not account for resources.
-const noLimits = "Limits of memory, CPU and processes are accepted but not enforced, because kern.racct.enable is not 1: " +
-	"put kern.racct.enable=1 into /boot/loader.conf and reboot"
-
 // hasLimits reports whether rctl(4) is available and enabled.
 func (t tool) hasLimits(ctx context.Context) bool {
 	out, err := t(ctx, "sysctl", "-n", "kern.racct.enable")

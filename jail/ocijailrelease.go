@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 
 	"satld/internal/fault"
+	"satld/internal/finding"
 )
 
 // ocijailVersion is the major and minor version of ocijail.
@@ -21,6 +22,8 @@ var (
 	withVNET   = ocijailVersion{0, 3} // and read-only roots
 	withParams = ocijailVersion{0, 6} // allow.*, sysv* and ip4.addr
 )
+
+const upgradeOcijail = "pkg upgrade ocijail"
 
 func (v ocijailVersion) String() string { return fmt.Sprintf("%d.%d", v[0], v[1]) }
 
@@ -61,7 +64,7 @@ func (r *ocijailRelease) lacks(want ocijailVersion) string {
 	case found.err != nil:
 		return fmt.Sprintf("ocijail %s or later, and its version is unknown: %v", want, found.err)
 	case slices.Compare(found.version[:], want[:]) < 0:
-		return fmt.Sprintf("ocijail %s or later, and %s is version %s: run pkg upgrade ocijail", want, r.path, found.version)
+		return fmt.Sprintf("ocijail %s or later, and %s is version %s", want, r.path, found.version)
 	}
 	return ""
 }
@@ -79,17 +82,17 @@ func (r *ocijailRelease) supports(ctx context.Context, spec Spec) error {
 	}
 	r.read(ctx) // it may have been upgraded
 	if why := r.lacks(want); why != "" {
-		return fault.NotSupported("%s %s", what, why)
+		return fault.NotSupported("%s %s: run %s", what, why, upgradeOcijail)
 	}
 	return nil
 }
 
-func (r *ocijailRelease) warnings() []string {
+func (r *ocijailRelease) finding() finding.Finding {
 	if why := r.lacks(withVNET); why != "" {
-		return []string{"Containers need " + why}
+		return runtimeTopic.Failure("containers need "+why, upgradeOcijail)
 	}
 	if why := r.lacks(withParams); why != "" {
-		return []string{"Jail parameters (labels " + paramLabel + "*) need " + why}
+		return runtimeTopic.Warning("jail parameters (labels "+paramLabel+"*) need "+why, upgradeOcijail)
 	}
-	return nil
+	return runtimeTopic.OK(fmt.Sprintf("%s: ocijail version %s", r.path, r.found.Load().version))
 }

@@ -8,6 +8,8 @@ import (
 	"testing"
 
 	"github.com/containerd/errdefs"
+
+	"satld/internal/finding"
 )
 
 func TestOcijailVersions(t *testing.T) {
@@ -34,7 +36,7 @@ func TestOcijailVersions(t *testing.T) {
 		}
 		check(Spec{}, c.plain)
 		check(labelled, c.params)
-		if w := strings.Join(r.warnings(), "\n"); (w == "") != c.params || !strings.Contains(w, c.says) {
+		if w := strings.Join(finding.Warnings(r.finding()), "\n"); (w == "") != c.params || !strings.Contains(w, c.says) {
 			t.Errorf("%q: the warning is %q", printed, w)
 		}
 		printed = "ocijail version 0.6.0\n" // an upgrade needs no restart

@@ -10,6 +10,7 @@ import (
 	"os/exec"
 	"path/filepath"
 
+	"satld/internal/finding"
 	"satld/internal/platform"
 )
 
@@ -34,12 +35,12 @@ func newJailSystem(ctx context.Context, cfg Config, dir stateDir, memoryDir stri
 	return system{driver: d, host: h, prober: p}, nil
 }
 
-// runtimeName returns the name of the platform's runtime and how to install it.
-func runtimeName() (name, install string) {
+// runtimeName returns the name of the platform's runtime and of its package.
+func runtimeName() string {
 	if platform.OS == "freebsd" {
-		return "ocijail", "pkg install ocijail"
+		return "ocijail"
 	}
-	return "runc", "on Debian: apt-get install runc"
+	return "runc"
 }
 
 // CheckRuntime returns an error if there is no container runtime at path, or in
@@ -50,7 +51,7 @@ func CheckRuntime(path string) error {
 }
 
 func findRuntime(path string) (string, error) {
-	name, install := runtimeName()
+	name := runtimeName()
 	path = cmp.Or(path, name)
 	found, err := exec.LookPath(path)
 	if err != nil && path == name {
@@ -60,7 +61,7 @@ func findRuntime(path string) (string, error) {
 		}
 	}
 	if err != nil {
-		return "", fmt.Errorf("find container runtime %s: %w; install it (%s) or give its path with --runtime", name, err, install)
+		return "", fmt.Errorf("find container runtime %s: %w; install it (%s) or give its path with --runtime", name, err, finding.InstallCommand(name))
 	}
 	if found, err = filepath.Abs(found); err != nil {
 		return "", fmt.Errorf("find container runtime: %w", err)

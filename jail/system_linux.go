@@ -3,7 +3,6 @@
 package jail
 
 import (
-	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -29,7 +28,7 @@ func newSystem(ctx context.Context, cfg Config, dir stateDir, memoryDir string) 
 		host: hostFacts{
 			devicesAt: devicesAt, deviceNumber: deviceNumber, netSysctls: netSysctls(), swapLimits: cgroup.Supported().Swap,
 			capBounding: capBounding(), masked: maskedOfHost(), devices: devicesOfHost(),
-			seccomp: seccomp.Config, noSeccomp: cmp.Or(seccomp.Missing(), runcLacksSeccomp(ctx, cfg.RuntimePath)),
+			seccomp: seccomp.Config, noSeccomp: lacksSeccomp(ctx, cfg.RuntimePath),
 			readOnlyAll: canMountReadOnlyAll(),
 		},
 	}
@@ -37,12 +36,16 @@ func newSystem(ctx context.Context, cfg Config, dir stateDir, memoryDir string) 
 	if err != nil {
 		return system{}, err
 	}
-	return system{driver: d, host: linuxHost{driver: d, dir: dir, memoryDir: memoryDir, groupsDir: filepath.Join(string(dir.Dir), "cgroups"), log: cfg.Logger}, prober: p}, nil
+	h := linuxHost{driver: d, runtime: checkRunc(ctx, d.path), dir: dir, memoryDir: memoryDir, groupsDir: filepath.Join(string(dir.Dir), "cgroups"), log: cfg.Logger}
+	return system{driver: d, host: h, prober: p}, nil
 }
 
-// runcLacksSeccomp returns why runc cannot filter system calls, or "". It may have been built
+// lacksSeccomp returns why the kernel or runc cannot filter system calls, or "". runc may have been built
 // without libseccomp. Versions before 1.1 do not report this.
-func runcLacksSeccomp(ctx context.Context, path string) string {
+func lacksSeccomp(ctx context.Context, path string) string {
+	if why := seccomp.Missing(); why != "" {
+		return why
+	}
 	var features struct {
 		Linux *struct{ Seccomp *struct{ Enabled bool } }
 	}

@@ -42,26 +42,29 @@ func (e missingLinesError) Error() string {
 		strings.Join(e.missing, " and "), strings.Join(anchorLines, "; "))
 }
 
-// checkAnchorLines returns a missingLinesError if the main ruleset does not evaluate our
-// anchors.
-func (r *Redirector) checkAnchorLines(ctx context.Context) error {
+// mainRules returns the filter rules of the main ruleset, and a missingLinesError if it does not
+// evaluate our anchors.
+func (r *Redirector) mainRules(ctx context.Context) (string, error) {
 	nat, err := r.pfctl(ctx, call{args: []string{"-s", "nat"}})
 	if err != nil {
-		return explainUnloaded(fmt.Errorf("list pf rules: %w", err))
+		return "", explainUnloaded(fmt.Errorf("list pf rules: %w", err))
 	}
 	rules, err := r.pfctl(ctx, call{args: []string{"-s", "rules"}})
 	if err != nil {
-		return fmt.Errorf("list pf rules: %w", err)
+		return "", fmt.Errorf("list pf rules: %w", err)
 	}
 	if missing := missingAnchorLines(nat, rules); len(missing) > 0 {
-		return missingLinesError{missing}
+		return rules, missingLinesError{missing}
 	}
-	return nil
+	return rules, nil
 }
+
+// unloaded reports whether the cause of err is that pf is not loaded.
+func unloaded(err error) bool { return errors.Is(err, errNoDevice) || errors.Is(err, errNoNetlink) }
 
 // explainUnloaded adds advice to an error if its cause is that pf is not loaded.
 func explainUnloaded(err error) error {
-	if errors.Is(err, errNoDevice) || errors.Is(err, errNoNetlink) {
+	if unloaded(err) {
 		return fmt.Errorf("pf is not loaded, run: sysrc pf_enable=YES; service pf start: %w", err)
 	}
 	return err
@@ -110,22 +113,4 @@ func skips(listing, name string) bool {
 		}
 	}
 	return false
-}
-
-// Warnings returns problems with pf that break published ports or outgoing connections.
-func (r *Redirector) Warnings(ctx context.Context, _ []string) (out []string) {
-	if r.cfg.CheckOnly {
-		out = append(out, "published ports are not redirected: pf rules are only checked (--redirect pf-check)")
-	}
-	info, err := r.pfctl(ctx, call{args: []string{"-s", "info"}})
-	switch {
-	case err != nil:
-		return append(out, explainUnloaded(fmt.Errorf("read status of pf: %w", err)).Error())
-	case !strings.Contains(info, "Status: Enabled"):
-		out = append(out, "pf is disabled: published ports are not redirected and tasks cannot reach other hosts until you run: sysrc pf_enable=YES; service pf start")
-	}
-	if err := r.checkAnchorLines(ctx); errors.As(err, new(missingLinesError)) {
-		out = append(out, err.Error())
-	}
-	return out
 }

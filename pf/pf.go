@@ -71,7 +71,7 @@ type Redirector struct {
 	written        *contents  // what the anchors hold; nil: unknown
 	subnets        []redirect.Subnet
 	listed         string // by list, after the anchors were last loaded
-	anchorLinesErr error  // the last result of checkAnchorLines
+	anchorLinesErr error  // the last result of mainRules
 }
 
 // New returns a Redirector. It fails if the main ruleset does not evaluate our anchors,
@@ -93,9 +93,9 @@ func New(ctx context.Context, cfg Config) (*Redirector, error) {
 	if cfg.Suffix != "" {
 		r.anchors.nat, r.anchors.rdr = r.anchors.nat+"_"+cfg.Suffix, r.anchors.rdr+"_"+cfg.Suffix
 	}
-	err := r.checkAnchorLines(ctx)
+	_, err := r.mainRules(ctx)
 	if cfg.CheckOnly && errors.As(err, new(missingLinesError)) {
-		r.anchorLinesErr, err = err, nil // reported by Warnings
+		r.anchorLinesErr, err = err, nil // reported by Check
 	}
 	if err != nil {
 		return nil, err
@@ -255,7 +255,7 @@ func (r *Redirector) Audit(ctx context.Context) (same bool, err error) {
 }
 
 func (r *Redirector) auditAnchorLines(ctx context.Context) error {
-	err := r.checkAnchorLines(ctx)
+	_, err := r.mainRules(ctx)
 	switch {
 	case err != nil && !errors.As(err, new(missingLinesError)):
 		return err

@@ -17,6 +17,8 @@ import (
 	"strings"
 	"sync"
 	"syscall"
+
+	"satld/internal/finding"
 )
 
 // Group is a cgroup in one hierarchy.
@@ -69,25 +71,46 @@ const unified = "/sys/fs/cgroup"
 // Missing returns why the runtime cannot create cgroups, and therefore no containers, and what
 // to do about it. It returns "" if the runtime can.
 func Missing() string {
-	h, err := mounts()
-	if err != nil {
-		return err.Error()
-	}
-	return h.missing()
-}
-
-func (h hierarchies) missing() string {
-	const remedy = "; containers cannot be started until you run: mount -t cgroup2 cgroup2 " + unified + " (systemd mounts it by itself)"
-	v2, has := h.points[""]
-	switch {
-	case len(h.points) > 1 || !has && len(h.points) > 0: // v1, with or without v2 beside it
-		return ""
-	case !has:
-		return "no cgroup is mounted" + remedy
-	case v2 != unified:
-		return "no cgroup is mounted at " + unified + ", where the runtime looks for it (there is one at " + v2 + ")" + remedy
+	if f := Check(); f.Severity == finding.Failure || f.Severity == finding.Unchecked {
+		return f.String()
 	}
 	return ""
+}
+
+const topic finding.Topic = "cgroups"
+
+// Check returns whether the runtime can create cgroups, and whether the kernel enforces the common limits.
+func Check() finding.Finding {
+	h, err := mounts()
+	if err != nil {
+		return topic.Unchecked(err)
+	}
+	return h.check(Supported)
+}
+
+func (h hierarchies) check(supported func() Support) finding.Finding {
+	const mount = "mount -t cgroup2 cgroup2 " + unified
+	version := "v1" // with or without v2 beside it
+	switch v2, has := h.points[""]; {
+	case len(h.points) == 0:
+		return topic.Failure("containers cannot be started: no cgroup is mounted", mount)
+	case !has || len(h.points) > 1:
+	case v2 != unified:
+		return topic.Failure("containers cannot be started: no cgroup is mounted at "+unified+", where the runtime looks for it (there is one at "+v2+")", mount)
+	default:
+		version = "v2"
+	}
+	s := supported()
+	var lacks []string
+	for controller, has := range map[string]bool{"memory": s.Memory, "cpu": s.CPUQuota, "pids": s.Pids} {
+		if !has {
+			lacks = append(lacks, controller)
+		}
+	}
+	if slices.Sort(lacks); len(lacks) > 0 {
+		return topic.Warning("limits of "+strings.Join(lacks, ", ")+" cannot be enforced: the controllers are disabled on the kernel's command line, or not delegated to this container", "")
+	}
+	return topic.OK(version + ", with the controllers for memory, CPU and processes")
 }
 
 // NamespacesDelegate reports whether cgroup v2 is mounted with nsdelegate. Processes in a

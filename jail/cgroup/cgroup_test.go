@@ -8,6 +8,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"satld/internal/finding"
 )
 
 func TestParse(t *testing.T) {
@@ -44,15 +46,19 @@ func TestParse(t *testing.T) {
 func TestMissing(t *testing.T) {
 	const v1, v2 = "30 29 0:26 / /sys/fs/cgroup/memory rw - cgroup cgroup rw,memory\n", "24 22 0:21 / %s rw - cgroup2 cgroup2 rw\n"
 	for _, c := range []struct{ mountinfo, want string }{
-		{"22 1 0:20 / /sys rw - sysfs sysfs rw\n", "no cgroup is mounted; containers cannot be started until you run: mount -t cgroup2 cgroup2 /sys/fs/cgroup"},
+		{"22 1 0:20 / /sys rw - sysfs sysfs rw\n", "no cgroup is mounted; run: mount -t cgroup2 cgroup2 /sys/fs/cgroup"},
 		{fmt.Sprintf(v2, "/mnt"), "no cgroup is mounted at /sys/fs/cgroup, where the runtime looks for it (there is one at /mnt); "},
 		{fmt.Sprintf(v2, "/sys/fs/cgroup"), ""},
 		{v1, ""},
 		{v1 + fmt.Sprintf(v2, "/sys/fs/cgroup/unified"), ""},
 	} {
 		h, err := parseMounts(strings.NewReader(c.mountinfo))
-		if got := h.missing(); err != nil || !strings.HasPrefix(got, c.want) || (got == "") != (c.want == "") {
+		got := strings.Join(finding.Warnings(h.check(func() Support { return Support{Memory: true, CPUQuota: true, Pids: true} })), "")
+		if err != nil || !strings.Contains(got, c.want) || (got == "") != (c.want == "") {
 			t.Errorf("%q: %q, %v", c.mountinfo, got, err)
+		}
+		if f := h.check(func() Support { return Support{CPUQuota: true, Pids: true} }); c.want == "" && !strings.HasPrefix(f.Text, "limits of memory cannot") {
+			t.Errorf("%q without the memory controller: %v", c.mountinfo, f)
 		}
 	}
 }

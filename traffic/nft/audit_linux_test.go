@@ -145,7 +145,7 @@ func TestForwardDropIsReported(t *testing.T) {
 	nft(t, "table ip filter {\n chain DOCKER-USER {\n }\n chain FORWARD { type filter hook forward priority 0; policy drop;\n jump DOCKER-USER\n }\n}\n")
 	t.Cleanup(func() { nft(t, "delete table ip filter\n") })
 	w := l.r.Warnings(t.Context(), []string{"nf0", "nf1"})
-	if len(w) != 2 || !strings.Contains(w[0], "iptables -I DOCKER-USER -i nf0 -j ACCEPT") {
+	if len(w) != 1 || !strings.Contains(w[0], "for b in nf0 nf1; do iptables -I DOCKER-USER -i $b -j ACCEPT") {
 		t.Errorf("%v", w)
 	}
 	if got, err := l.b.Ask("tcp4", "192.0.2.9:80"); err == nil {

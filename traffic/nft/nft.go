@@ -9,10 +9,7 @@
 // package forward.
 //
 // What the host's other rules drop stays dropped: an accept in one nftables table
-// does not override a drop in another. If another program's forward chain has the
-// policy drop, as dockerd sets it, tasks cannot reach other hosts, nor other hosts
-// tasks, until the operator accepts our bridges there. Warnings returns the commands
-// for that; this package never writes to such chains.
+// does not override a drop in another. Package firewall finds such rules.
 //
 // Containers in an internal network cannot reach other hosts, and publish ports to
 // this host only.
@@ -24,7 +21,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"net/netip"
 	"os/exec"
 	"regexp"
 	"slices"
@@ -32,7 +28,6 @@ import (
 	"time"
 
 	"satld/internal/command"
-	"satld/internal/platform"
 	"satld/traffic/redirect"
 )
 
@@ -89,31 +84,8 @@ func New(cfg Config) (*Redirector, error) {
 	log := cmp.Or(cfg.Logger, slog.Default())
 	timeout := &command.AdaptiveTimeout{Min: Timeout, Max: maxTimeout}
 	r := &Redirector{table: cfg.Table, egress: cfg.Egress, log: log, run: timeout.Runner(command.Run), families: []family{ipv4}, strays: make(map[family][]string)}
-	if platform.IPv6() {
-		if r.lacksIPv6 = r.try(ipv6); r.lacksIPv6 == nil {
-			r.families = append(r.families, ipv6)
-		} else {
-			log.Warn(lacksIPv6, "err", r.lacksIPv6)
-		}
-	}
+	r.tryIPv6(context.Background())
 	return r, nil
-}
-
-const lacksIPv6 = "the kernel has no support for redirecting IPv6 with nftables: containers are not reached over IPv6, and networks with IPv6 are not isolated"
-
-// try returns an error if the kernel refuses rules for a family. It changes nothing: some kernels
-// have IPv6, but not all modules that the rules need.
-func (r *Redirector) try(f family) error {
-	subnet := redirect.Subnet{Bridge: "satl0", Prefix: netip.MustParsePrefix("fd00::/64")}
-	port := redirect.Port{Proto: "tcp", HostIP: netip.IPv6Unspecified(), Published: 1}
-	closed := redirect.Port{Proto: "udp", HostIP: netip.IPv6Unspecified(), Published: 1}
-	ends := []netip.AddrPort{netip.MustParseAddrPort("[fd00::2]:1"), netip.MustParseAddrPort("[fd00::3]:1")}
-	rules := redirect.Rules{Subnets: []redirect.Subnet{subnet}, Pools: []redirect.Pool{{Port: port, Endpoints: ends}, {Port: closed}}}
-	_, err := command.Run(context.Background(), command.Command{Timeout: Timeout, Argv: []string{"nft", "-c", "-f", "-"}, Stdin: script(f, r.table+"_try", plan(rules, r.egress, f))})
-	if command.Refused(err) {
-		return err
-	}
-	return nil // or nft took too long, as the next calls may
 }
 
 func (r *Redirector) nft(ctx context.Context, stdin string, args ...string) (stdout string, err error) {
