@@ -37,7 +37,7 @@ func (b *bridges) open(ctx context.Context) error {
 	if exists, ours, err := b.links.exists(ctx, b.name); err != nil {
 		return fmt.Errorf("look for bridge %s: %w", b.name, err)
 	} else if exists && !ours {
-		return fmt.Errorf("interface %s exists and does not belong to this state directory: choose another name with --network-name: %w", b.name, errdefs.ErrConflict)
+		return fmt.Errorf("%s: %w", nameTaken(b.name), errdefs.ErrConflict)
 	}
 	if err := b.links.prepare(ctx); err != nil {
 		return fmt.Errorf("prepare the host's network: %w", err)

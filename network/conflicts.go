@@ -3,10 +3,7 @@
 package network
 
 import (
-	"context"
-	"errors"
 	"fmt"
-	"io/fs"
 	"net/netip"
 	"slices"
 
@@ -43,27 +40,6 @@ type Conflict struct {
 // String describes the overlap.
 func (c Conflict) String() string {
 	return fmt.Sprintf("%s %s overlaps %s (%s)", c.What, c.Ours, c.Host, c.By)
-}
-
-// Conflicts returns the overlaps between the host's networks and the pools and networks of a
-// state directory, which need not exist. It changes nothing, and a daemon may be running.
-func Conflicts(ctx context.Context, cfg Config) ([]Conflict, error) {
-	m, err := newManager(&cfg)
-	if err != nil {
-		return nil, err
-	}
-	s, err := readState(cfg.path(leasesFile), "")
-	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, errDamaged) {
-		s, err = newState(""), nil
-	}
-	if err != nil {
-		return nil, err
-	}
-	l, err := survey(ctx, cfg, m.links, s)
-	if err != nil {
-		return nil, err
-	}
-	return l.conflicts(), nil
 }
 
 // conflicts returns each overlap once.

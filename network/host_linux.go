@@ -10,10 +10,13 @@ import (
 	"net"
 	"net/netip"
 	"os"
+	"slices"
 	"strings"
 
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
+
+	"satld/internal/finding"
 )
 
 func (l *netlinkLinks) boot(context.Context) (string, error) {
@@ -21,8 +24,20 @@ func (l *netlinkLinks) boot(context.Context) (string, error) {
 	return strings.TrimSpace(string(id)), err
 }
 
-// warnings returns none: prepare sets everything that is needed.
-func (l *netlinkLinks) warnings(context.Context, []Network) []string { return nil }
+// findings reports forwarding that another program has turned off.
+func (l *netlinkLinks) findings(_ context.Context, nets []Network, prepared bool) (out []finding.Finding) {
+	if !prepared {
+		return []finding.Finding{forwardingTopic.OK("satld turns it on when it starts")}
+	}
+	check := func(what, oid string) {
+		value, err := os.ReadFile("/proc/sys/" + strings.ReplaceAll(oid, ".", "/"))
+		out = append(out, forwarding(what, oid, string(value), err, "sysctl -w "+oid+"=1"))
+	}
+	if check("packets", "net.ipv4.ip_forward"); slices.ContainsFunc(nets, Network.routes6) {
+		check("IPv6 packets", "net.ipv6.conf.all.forwarding")
+	}
+	return out
+}
 
 func (l *netlinkLinks) used(context.Context) ([]usedPrefix, error) {
 	all, err := retried(func() ([]netlink.Link, error) { return l.host.LinkList() })

@@ -5,6 +5,8 @@ package network
 import (
 	"context"
 	"net/netip"
+
+	"satld/internal/finding"
 	"time"
 )
 
@@ -15,8 +17,9 @@ type links interface {
 	boot(ctx context.Context) (string, error)
 	// prepare configures the host to route for containers.
 	prepare(ctx context.Context) error
-	// warnings describes settings of the host that block traffic of the networks.
-	warnings(ctx context.Context, nets []Network) []string
+	// findings checks the settings of the host that the traffic of the networks depends on. prepared says
+	// that the default network's bridge exists.
+	findings(ctx context.Context, nets []Network, prepared bool) []finding.Finding
 	// used returns the prefixes of the host's addresses and routes, except for
 	// those of our interfaces and catch-all routes.
 	used(ctx context.Context) ([]usedPrefix, error)

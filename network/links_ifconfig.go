@@ -14,6 +14,7 @@ import (
 	"github.com/containerd/errdefs"
 
 	"satld/internal/command"
+	"satld/internal/finding"
 )
 
 // ifconfigLinks implements links for FreeBSD with ifconfig(8), route(8) and
@@ -51,26 +52,22 @@ func (l *ifconfigLinks) boot(ctx context.Context) (string, error) {
 }
 
 // prepare removes unfinished interfaces of earlier daemons. It changes no
-// settings of the host, which are the operator's; warnings reports them.
+// settings of the host, which are the operator's; findings reports them.
 func (l *ifconfigLinks) prepare(ctx context.Context) error { return l.maker.removeUnfinished(ctx, "") }
 
-// warnings reports disabled forwarding, without which no packets pass between
-// the bridges and the outside.
-func (l *ifconfigLinks) warnings(ctx context.Context, nets []Network) (out []string) {
-	check := func(what, oid, advice string) {
-		switch value, err := l.run(ctx, command.New("sysctl", "-n", oid)); {
-		case err != nil:
-			out = append(out, fmt.Sprintf("cannot find out whether this host forwards %s: %v", what, err))
-		case strings.TrimSpace(value) == "0":
-			out = append(out, fmt.Sprintf("this host does not forward %s (%s=0): tasks have no way out and published ports no way in until you run: %s", what, oid, advice))
+// findings checks forwarding, without which no packets pass between the bridges and the outside, and offload.
+func (l *ifconfigLinks) findings(ctx context.Context, nets []Network, _ bool) (out []finding.Finding) {
+	check := func(what, oid, variable string) {
+		value, err := l.run(ctx, command.New("sysctl", "-n", oid))
+		out = append(out, forwarding(what, oid, value, err, "sysrc "+variable+"=YES && sysctl "+oid+"=1"))
+	}
+	if check("packets", "net.inet.ip.forwarding", "gateway_enable"); slices.ContainsFunc(nets, Network.routes6) {
+		check("IPv6 packets", "net.inet6.ip6.forwarding", "ipv6_gateway_enable")
+		if f := &out[1]; f.Fix != "" {
+			f.Text += " (if a router advertises this host's default route, first see docs/freebsd.md)"
 		}
 	}
-	check("packets", "net.inet.ip.forwarding", "sysrc gateway_enable=YES; service routing restart")
-	if slices.ContainsFunc(nets, func(n Network) bool { return n.Subnet6.IsValid() && !n.Internal }) {
-		check("IPv6 packets", "net.inet6.ip6.forwarding",
-			"sysrc ipv6_gateway_enable=YES; sysctl net.inet6.ip6.forwarding=1 (if a router advertises this host's default route, first see docs/freebsd.md)")
-	}
-	return out
+	return append(out, l.checkOffload(ctx))
 }
 
 func (l *ifconfigLinks) used(ctx context.Context) ([]usedPrefix, error) {

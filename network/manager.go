@@ -215,10 +215,6 @@ func (m *Manager) Mark() string { return string(m.mark) }
 // systems with named groups (FreeBSD).
 func (m *Manager) Group() string { return m.mark.group() }
 
-// Warnings describes settings of the host that keep containers from reaching
-// others or from being reached.
-func (m *Manager) Warnings(ctx context.Context) []string { return m.links.warnings(ctx, m.List()) }
-
 // Uplinks returns the sorted names of the interfaces that lead out of the host:
 // those that are up, have an IPv4 or routable IPv6 address and are neither ours nor a loopback.
 // It is only implemented on FreeBSD, whose packet filter needs them.

@@ -17,6 +17,8 @@ import (
 	"time"
 
 	"github.com/containerd/errdefs"
+
+	"satld/internal/finding"
 )
 
 // fakeLinks is a simulated host.
@@ -42,10 +44,11 @@ func newFakeLinks() *fakeLinks {
 	return &fakeLinks{foreign: map[string]bool{}, bridges: map[string]Network{}, wired: map[string][]wire{}, peers: map[string][]Peer{}, answers: map[string][]netip.Addr{}}
 }
 
-func (f *fakeLinks) boot(context.Context) (string, error)         { return "boot", nil }
-func (f *fakeLinks) warnings(context.Context, []Network) []string { return nil }
-func (f *fakeLinks) prepare(context.Context) error                { return nil }
-func (f *fakeLinks) used(context.Context) ([]usedPrefix, error)   { return f.hostUses, nil }
+func (f *fakeLinks) boot(context.Context) (string, error)                        { return "boot", nil }
+func (f *fakeLinks) findings(context.Context, []Network, bool) []finding.Finding { return nil }
+
+func (f *fakeLinks) prepare(context.Context) error              { return nil }
+func (f *fakeLinks) used(context.Context) ([]usedPrefix, error) { return f.hostUses, nil }
 func (f *fakeLinks) owned(context.Context) (out []ownedLink, err error) {
 	for name, n := range f.bridges {
 		out = append(out, ownedLink{name, "n", n.ID})

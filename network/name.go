@@ -72,10 +72,13 @@ func (m mark) group() string { return "satl" + string(m) + "g" }
 // to a port arrives there instead of on the bridge, so a packet filter must match both.
 func PortGroup(bridge string) string { return "sp" + hash(12, bridge) + "g" }
 
+// bridgePrefix begins the names of all bridges but the default network's.
+const bridgePrefix = "sb"
+
 // bridge returns the name of a network's bridge. attempt is above 0 after a
 // collision.
 func (m mark) bridge(networkID string, attempt int) string {
-	return "sb" + hash(10, string(m), networkID, fmt.Sprint(attempt))
+	return bridgePrefix + hash(10, string(m), networkID, fmt.Sprint(attempt))
 }
 
 // tunnel returns the name of the link that connects a network to other nodes.

@@ -4,9 +4,10 @@ package network
 
 import (
 	"context"
-	"fmt"
 	"slices"
 	"strings"
+
+	"satld/internal/finding"
 )
 
 // offloadCommands returns the command, if one is needed, that makes both ends of an epair compute
@@ -24,22 +25,21 @@ func (i ifInfo) hasOption(names ...string) bool {
 	return slices.ContainsFunc(names, func(name string) bool { return slices.Contains(i.Options, name) })
 }
 
-// OffloadWarnings returns warnings about settings of the host's interfaces that can make the traffic
-// of containers slow. Only FreeBSD has any.
-func (m *Manager) OffloadWarnings(ctx context.Context) (out []string) {
-	l, ok := m.links.(*ifconfigLinks)
-	if !ok {
-		return nil
-	}
+// checkOffload looks for settings of the host's interfaces that can make the traffic of containers slow.
+func (l *ifconfigLinks) checkOffload(ctx context.Context) finding.Finding {
 	all, err := l.list(ctx)
 	if err != nil {
-		return []string{fmt.Sprintf("cannot find out whether interfaces offload checksums: %v", err)}
+		return offloadTopic.Unchecked(err)
 	}
+	var names []string
 	for _, i := range all {
 		if i.Up && strings.HasPrefix(i.Name, "vtnet") && i.hasOption("RXCSUM", "RXCSUM_IPV6", "TXCSUM", "TXCSUM_IPV6") {
-			out = append(out, fmt.Sprintf("interface %s offloads checksums, which can make NAT and published ports very slow: "+
-				"put hw.vtnet.csum_disable=1 into /boot/loader.conf and reboot", i.Name))
+			names = append(names, i.Name)
 		}
 	}
-	return out
+	if len(names) == 0 {
+		return offloadTopic.OK("no vtnet interface offloads checksums")
+	}
+	return offloadTopic.Warning("checksum offload of "+strings.Join(names, ", ")+" can make NAT and published ports very slow until the host boots with hw.vtnet.csum_disable=1",
+		"echo hw.vtnet.csum_disable=1 >> /boot/loader.conf")
 }

@@ -12,7 +12,6 @@ import (
 	"net/netip"
 	"os"
 	"path/filepath"
-	"slices"
 	"sync/atomic"
 	"time"
 
@@ -35,6 +34,7 @@ import (
 	"satld/healthcheck"
 	"satld/internal/command"
 	"satld/internal/events"
+	"satld/internal/finding"
 	"satld/internal/platform"
 	"satld/internal/release"
 	"satld/network/wireguard"
@@ -280,7 +280,7 @@ func (d *daemon) openAPI() {
 		NetworkOps: s.networks, VolumeOps: &volumeops.Operator{Cluster: c, CopyImage: s.copier.Copy}, VolumeCatalog: volumes,
 		Apps: d.apps, Cluster: c, Containers: d.exec, Images: d.host.images, Networks: d.networks, Volumes: d.volumes, Events: d.events,
 		Builder: d.builder, Registries: d.host.registries,
-		TrafficStatus: func() string { return d.host.trafficStatus(d.traffic) }, Warnings: d.warnings,
+		TrafficStatus: func() string { return d.host.trafficStatus(d.traffic) }, Warnings: func() []string { return finding.Warnings(d.findings()...) },
 		SecurityOptions: d.host.runtime.SecurityOptions(), Observed: c.Verdict,
 		Version: version, Commit: cmp.Or(commit, release.Commit()), Root: d.cfg.StateDir, NodeName: d.hostname,
 		NetworkName: d.cfg.NetworkName, NetworkPool: d.host.networks.Pools().Network, Runtime: d.cfg.Runtime, Redirect: d.cfg.Redirect,
@@ -294,16 +294,6 @@ func (d *daemon) openAPI() {
 	s.nodeAPI.Handle(imagecopy.Prefix, &imagecopy.Handler{Images: d.host.images})
 	s.nodeAPI.Handle(volumeops.Prefix, &volumeops.Handler{Volumes: volumeops.Local{Store: d.volumes}, Users: volumes.Users, Image: d.exec.EnsureImage})
 	d.api.Store(s)
-}
-
-// warnings returns the warnings about the runtime, the state directory and the configuration
-// that `docker info` shows.
-func (d *daemon) warnings() []string {
-	out := slices.Concat(d.host.runtime.Warnings(), d.host.offloadWarnings(), d.host.images.Warnings(), d.volumes.Warnings(), d.exec.Warnings())
-	if w := d.cfg.NodeHealth.warning(); w != "" {
-		out = append(out, w)
-	}
-	return out
 }
 
 // run runs all parts until ctx ends or one of them fails. It stops them in two steps:
@@ -372,14 +362,12 @@ func (d *daemon) run(ctx context.Context, reload, ready func(context.Context) er
 }
 
 func (d *daemon) logStarted() {
-	for _, w := range append(d.host.warnings(), d.warnings()...) {
-		d.log.Warn(w)
-	}
-	if w := d.cfg.certValidityWarning(); w != "" {
-		d.log.Warn("configuration: " + w)
-	}
-	for _, n := range d.cfg.satlNotes() {
-		d.log.Info("configuration: " + n)
+	for _, f := range d.findings() {
+		if f.Severity > finding.Note {
+			d.log.Warn(f.String(), "check", f.Topic)
+		} else if f.Severity == finding.Note {
+			d.log.Info(f.String(), "check", f.Topic)
+		}
 	}
 	d.log.Info("satld started", "version", version, "socket", d.cfg.Socket, "state_dir", d.cfg.StateDir,
 		"node_id", d.cluster.Load().NodeID(), "network_pool", d.host.networks.Pools().Network, "took", time.Since(d.begun).String())

@@ -7,7 +7,6 @@ import (
 	"errors"
 	"log/slog"
 	"strings"
-	"time"
 
 	"satld/image"
 	"satld/internal/registries"
@@ -82,39 +81,14 @@ func (h *host) close() error {
 	return err
 }
 
-// trafficStatus returns the problems with published ports and outgoing traffic, or "".
+// trafficStatus returns the problems with published ports, or "".
 func (h *host) trafficStatus(table *traffic.Table) string {
 	var problems []string
 	if err := table.Health(); err != nil {
 		problems = append(problems, err.Error())
 	}
-	return strings.Join(append(problems, h.warnings()...), "; ")
-}
-
-// warningsTimeout is how long `docker info` waits for the packet filter.
-const warningsTimeout = 2 * time.Second
-
-// warnings returns problems in the host's configuration that block traffic.
-func (h *host) warnings() []string {
-	ctx, cancel := context.WithTimeout(context.Background(), warningsTimeout)
-	defer cancel()
-	out := h.networks.Warnings(ctx)
-	r, ok := h.redirect.(interface {
-		Warnings(ctx context.Context, bridges []string) []string
-	})
-	if !ok {
-		return out
+	if r, ok := h.redirect.(*withForwarder); ok {
+		problems = append(problems, r.forwarder.Warnings()...)
 	}
-	var bridges []string
-	for _, n := range h.networks.List() {
-		bridges = append(bridges, n.Bridge)
-	}
-	return append(out, r.Warnings(ctx, bridges)...)
-}
-
-// offloadWarnings returns settings of the host that slow traffic down, but do not block it.
-func (h *host) offloadWarnings() []string {
-	ctx, cancel := context.WithTimeout(context.Background(), warningsTimeout)
-	defer cancel()
-	return h.networks.OffloadWarnings(ctx)
+	return strings.Join(problems, "; ")
 }

@@ -42,5 +42,5 @@ func newPF(ctx context.Context, cfg Config, networks *network.Manager, log *slog
 		}
 		return pf.HostAddrs()
 	}})
-	return &withForwarder{filter, local}, nil
+	return &withForwarder{Redirector: filter, forwarder: local}, nil
 }

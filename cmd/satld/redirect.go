@@ -6,7 +6,10 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"slices"
+	"sync/atomic"
 
+	"satld/internal/firewall"
 	"satld/internal/platform"
 	"satld/network"
 	"satld/traffic"
@@ -28,26 +31,22 @@ func newRedirector(ctx context.Context, cfg Config, networks *network.Manager, l
 	if err != nil {
 		return nil, err
 	}
-	return &withForwarder{filter, forward.New(forward.Config{Logger: log, IPv4Redirected: true, NoIPv6: !platform.IPv6()})}, nil
-}
-
-// packetFilter is what package nft and package pf have in common.
-type packetFilter interface {
-	traffic.Redirector
-	Warnings(ctx context.Context, bridges []string) []string
+	return &withForwarder{Redirector: filter, forwarder: forward.New(forward.Config{Logger: log, IPv4Redirected: true, NoIPv6: !platform.IPv6()})}, nil
 }
 
 // withForwarder redirects connections with a packet filter, and forwards those that the
 // filter cannot redirect.
 type withForwarder struct {
-	packetFilter
+	traffic.Redirector
 	forwarder *forward.Forwarder
+	pools     atomic.Pointer[[]redirect.Pool] // of the last Apply
 }
 
 // Apply replaces the rules of both. The forwarder comes first, because it cannot fail: a
 // withdrawn task leaves it even if the packet filter hangs.
 func (r *withForwarder) Apply(ctx context.Context, rules redirect.Rules) error {
-	return errors.Join(r.forwarder.Apply(ctx, rules), r.packetFilter.Apply(ctx, rules))
+	r.pools.Store(&rules.Pools)
+	return errors.Join(r.forwarder.Apply(ctx, rules), r.Redirector.Apply(ctx, rules))
 }
 
 // Resume implements traffic.Resumer.
@@ -57,17 +56,24 @@ func (r *withForwarder) Resume(ctx context.Context, rules redirect.Rules) error 
 
 // Cut ends the given flows in both.
 func (r *withForwarder) Cut(ctx context.Context, flows []redirect.Flow) error {
-	return errors.Join(r.forwarder.Cut(ctx, flows), r.packetFilter.Cut(ctx, flows))
+	return errors.Join(r.forwarder.Cut(ctx, flows), r.Redirector.Cut(ctx, flows))
 }
 
-// Warnings returns the warnings of both.
-func (r *withForwarder) Warnings(ctx context.Context, bridges []string) []string {
-	return append(r.packetFilter.Warnings(ctx, bridges), r.forwarder.Warnings()...)
+// proxiedPorts returns the IPv4 ports with the PROXY protocol that other hosts can connect to.
+func (r *withForwarder) proxiedPorts() (ports []firewall.Port) {
+	if pools := r.pools.Load(); pools != nil {
+		for _, p := range *pools {
+			if port := (firewall.Port{Proto: p.Proto, First: int(p.Published)}); p.Proxied() && !p.HostIP.Is6() && !p.HostIP.IsLoopback() && !slices.Contains(ports, port) {
+				ports = append(ports, port)
+			}
+		}
+	}
+	return ports
 }
 
 // Watch implements traffic.Watcher. Only nftables reports changes.
 func (r *withForwarder) Watch(ctx context.Context, lost func()) error {
-	if w, ok := r.packetFilter.(traffic.Watcher); ok {
+	if w, ok := r.Redirector.(traffic.Watcher); ok {
 		return w.Watch(ctx, lost)
 	}
 	return nil

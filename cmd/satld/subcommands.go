@@ -20,29 +20,25 @@ type subcommand struct {
 }
 
 var subcommands = map[string]subcommand{
+	"doctor": {
+		usage: "doctor [flags]",
+		help: `Checks this host, and prints the command that fixes each finding: the runtime and its
+version, cgroups or racct, address conflicts, forwarding, checksum offload, nftables or
+pf, other firewalls, and disk space. The daemon logs the same findings when it starts,
+and 'satl info' shows them. It changes nothing, and works whether or not the daemon
+runs. Some checks need root. The exit status is 1 if there is a failure or a warning,
+or if a check could not run.
+`,
+		run: doctor,
+	},
 	"validate": {
 		usage: "validate [flags]",
 		help: `Checks the flags and the configuration file, also against this machine's addresses and
-files, and says what keys of SatL stand for. It changes nothing, and works while the
-daemon runs.
+files. It changes nothing, and works while the daemon runs. satld also reads the
+configuration file of SatL, the daemon that it can replace: for each key that only SatL
+has, such as pf_mode, validate prints satld's key, or that it has no effect.
 `,
-		run: func(args []string, stdout, _ io.Writer) error {
-			cfg, err := load(platform.OS, args)
-			if err != nil {
-				return err
-			}
-			if err := cfg.checkMachine(context.Background()); err != nil {
-				return cfg.file.attribute(err)
-			}
-			fmt.Fprintln(stdout, "configuration is valid")
-			if w := cfg.certValidityWarning(); w != "" {
-				fmt.Fprintln(stdout, "warning: "+w)
-			}
-			for _, n := range cfg.satlNotes() {
-				fmt.Fprintln(stdout, n)
-			}
-			return nil
-		},
+		run: validate,
 	},
 	"ping": {
 		usage: "ping [flags]",
@@ -103,6 +99,7 @@ Docker CLI or any other Docker client, over a unix socket. It needs no setup: a 
 daemon is a cluster of one node.
 
 Commands:
+  doctor         Check this host, and print the commands that fix it
   validate       Check the flags and the configuration file
   ping           Check that the daemon answers
   restore FILE   Restore the cluster from a backup, while the daemon is stopped

@@ -5,13 +5,40 @@ package main
 import (
 	"context"
 	"errors"
+	"fmt"
+	"io"
 	"io/fs"
 	"net"
 	"os"
 
+	"satld/internal/finding"
 	"satld/internal/platform"
 	"satld/jail"
 )
+
+// validate checks the configuration, and prints the remarks on it.
+func validate(args []string, stdout, _ io.Writer) error {
+	c, err := load(platform.OS, args)
+	if err != nil {
+		return err
+	}
+	if err := c.checkMachine(context.Background()); err != nil {
+		return c.file.attribute(err)
+	}
+	if c.Runtime != defaults(platform.OS).Runtime { // whether the default one is installed is no matter of the configuration
+		if err := jail.CheckRuntime(c.Runtime); err != nil {
+			return c.file.attribute(invalid("runtime", c.Runtime, err.Error()))
+		}
+	}
+	fmt.Fprintln(stdout, "configuration is valid")
+	for _, f := range c.remarks() {
+		if f.Severity == finding.Warning {
+			fmt.Fprint(stdout, "warning: ")
+		}
+		fmt.Fprintln(stdout, f)
+	}
+	return nil
+}
 
 // checkMachine returns an error for a setting with which the daemon cannot start on this machine. It changes
 // nothing, and ignores what a running daemon holds: its ports, its socket and its interfaces.
@@ -35,11 +62,6 @@ func (c Config) checkMachine(ctx context.Context) error {
 	}
 	if _, err := readFormat(c.StateDir); err != nil && !errors.Is(err, fs.ErrPermission) {
 		return err
-	}
-	if c.Runtime != defaults(platform.OS).Runtime { // whether the default one is installed is no matter of the configuration
-		if err := jail.CheckRuntime(c.Runtime); err != nil {
-			return invalid("runtime", c.Runtime, err.Error())
-		}
 	}
 	for _, a := range c.listenAddrs() {
 		if err := checkLocal(ctx, a.value); err != nil {

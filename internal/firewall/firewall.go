@@ -148,7 +148,7 @@ func (n Needs) judgeContainers(t table, links []uplink) []finding.Finding {
 			try("connections of containers to other hosts", packet{hook: forward, family: f, in: b, from: gateway.Next(), to: elsewhere[f], proto: "tcp"})
 			try("connections to published ports", packet{hook: forward, family: f, out: b, to: gateway.Next(), proto: "tcp", redirected: true})
 			if f == ipv4 {
-				try("DNS queries to the networks' gateways", packet{hook: input, family: f, in: b, from: gateway.Next(), to: gateway, proto: "udp", port: 53})
+				try("DNS queries of builds", packet{hook: input, family: f, in: b, from: gateway.Next(), to: gateway, proto: "udp", port: 53})
 			}
 		}
 	}
@@ -156,7 +156,7 @@ func (n Needs) judgeContainers(t table, links []uplink) []finding.Finding {
 		return nil
 	}
 	o := ownerOf(t)
-	return []finding.Finding{Topic.Warning(o.name+" drops "+strings.Join(dropped, ", and ")+o.caveat, o.passBridges(n.Bridges, chains))}
+	return []finding.Finding{Topic.Warning(o.name+" drops "+strings.Join(dropped, ", ")+o.caveat, o.passBridges(n.Bridges, chains))}
 }
 
 func (n Needs) judgePorts(t table, links []uplink) (out []finding.Finding) {

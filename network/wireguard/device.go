@@ -47,7 +47,7 @@ type devices interface {
 // itself can find that out: a port that was tried with another socket can be taken by then, or still be held by a
 // child process that has inherited the socket. It skips those in taken, because Linux logs each failure.
 func bindFreePort(taken []uint16, bind func(port int) (inUse bool, err error)) (uint16, error) {
-	for port := firstPort; port <= lastPort; port++ {
+	for port := FirstPort; port <= lastPort; port++ {
 		if slices.Contains(taken, uint16(port)) {
 			continue
 		}
@@ -55,7 +55,7 @@ func bindFreePort(taken []uint16, bind func(port int) (inUse bool, err error)) (
 			return uint16(port), err
 		}
 	}
-	return 0, fmt.Errorf("no UDP port from %d to %d is free", firstPort, lastPort)
+	return 0, fmt.Errorf("no UDP port from %d to %d is free", FirstPort, lastPort)
 }
 
 // peerChange adds or changes a peer, or removes it.

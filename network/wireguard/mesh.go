@@ -18,11 +18,11 @@ import (
 	"satld/network"
 )
 
-// The interfaces receive on UDP ports from firstPort to lastPort: usually on the first, and while keys
+// The interfaces receive on UDP ports from FirstPort to lastPort: usually on the first, and while keys
 // change also on the second. A change that begins within drainTime of the last one needs a third.
 // Several daemons on a host use further ones.
 const (
-	firstPort = 4790
+	FirstPort = 4790
 	lastPort  = 4999
 )
 

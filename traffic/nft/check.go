@@ -17,17 +17,18 @@ import (
 	"satld/traffic/redirect"
 )
 
-const topic finding.Topic = "nftables"
+// Topic is that of the findings about nftables.
+const Topic finding.Topic = "nftables"
 
 // Check returns whether this host can run a Redirector. It changes nothing.
 func Check(ctx context.Context) finding.Finding {
 	if _, err := exec.LookPath("nft"); err != nil {
-		return topic.Failure("published ports and routing need nft, which is not in PATH", finding.InstallCommand("nftables"))
+		return Topic.Failure("published ports and routing need nft, which is not in PATH", finding.InstallCommand("nftables"))
 	}
 	if err := try(ctx, ipv4); command.Refused(err) {
-		return topic.Failure("the kernel refuses satld's rules: "+err.Error(), "")
+		return Topic.Failure("the kernel refuses satld's rules: "+err.Error(), "")
 	} else if err != nil {
-		return topic.Unchecked(err)
+		return Topic.Unchecked(err)
 	}
 	var r Redirector
 	r.tryIPv6(ctx)
@@ -37,10 +38,10 @@ func Check(ctx context.Context) finding.Finding {
 // Finding returns the result of Check as New found it.
 func (r *Redirector) Finding() finding.Finding {
 	if r.lacksIPv6 != nil {
-		return topic.Warning(fmt.Sprintf("the kernel cannot redirect IPv6 with nftables: containers are not reached over IPv6, and networks with IPv6 are not isolated: %v",
+		return Topic.Warning(fmt.Sprintf("the kernel cannot redirect IPv6 with nftables: containers are not reached over IPv6, and networks with IPv6 are not isolated: %v",
 			r.lacksIPv6), "")
 	}
-	return topic.OK("the kernel supports satld's rules")
+	return Topic.OK("the kernel supports satld's rules")
 }
 
 // tryIPv6 adds IPv6 to the families if the host supports it. Some kernels have IPv6, but not all modules that the rules need.

@@ -1,0 +1,153 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"net/netip"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/docker/go-units"
+	"golang.org/x/sys/unix"
+
+	"satld/internal/command"
+	"satld/internal/finding"
+	"satld/internal/firewall"
+	"satld/network"
+	"satld/network/wireguard"
+	"satld/pf"
+	"satld/traffic/nft"
+)
+
+const (
+	configTopic finding.Topic = "configuration"
+	diskTopic   finding.Topic = "disk"
+)
+
+// checkup has the results that a daemon gets from its open parts, and `satld doctor` without them.
+type checkup struct {
+	runtime  []finding.Finding
+	networks network.Report
+	nft      func() finding.Finding
+	served   []firewall.Port // see firewall.Needs
+}
+
+// findings returns the results of all checks of the host, for the start, `docker info` and `satld doctor`.
+func (c Config) findings(ctx context.Context, u checkup) []finding.Finding {
+	return slices.Concat(c.remarks(), u.runtime, u.networks.Findings, c.checkFilter(ctx, u), []finding.Finding{checkDisk(c.StateDir)})
+}
+
+// checkTimeout is how long `docker info` waits for the system's tools.
+const checkTimeout = 4 * time.Second
+
+// findings checks the host of a running daemon.
+func (d *daemon) findings() []finding.Finding {
+	ctx, cancel := context.WithTimeout(context.Background(), checkTimeout)
+	defer cancel()
+	u := checkup{runtime: d.host.runtime.Findings(), networks: d.host.networks.Check(ctx, d.cfg.networks(d.log))}
+	if r, ok := d.host.redirect.(*withForwarder); ok {
+		u.served = r.proxiedPorts()
+		if filter, ok := r.Redirector.(*nft.Redirector); ok {
+			u.nft = filter.Finding
+		}
+	}
+	return d.cfg.findings(ctx, u)
+}
+
+// remarks returns what is unusual in a valid configuration.
+func (c Config) remarks() (out []finding.Finding) {
+	for _, w := range []string{c.certValidityWarning(), c.NodeHealth.warning()} {
+		if w != "" {
+			out = append(out, configTopic.Warning(w, ""))
+		}
+	}
+	for _, n := range c.satlNotes() {
+		out = append(out, configTopic.Note(n, ""))
+	}
+	return out
+}
+
+var errNeedsRoot = errors.New("needs root")
+
+// checkFilter checks the packet filter that --redirect names, and other firewalls.
+func (c Config) checkFilter(ctx context.Context, u checkup) []finding.Finding {
+	switch {
+	case c.Redirect == "off":
+		return []finding.Finding{firewall.Topic.Note("not checked: with --redirect off, satld publishes no ports and translates no addresses", "")}
+	case os.Geteuid() != 0:
+		own := pf.Topic
+		if c.Redirect == "nft" {
+			own = nft.Topic
+		}
+		return []finding.Finding{own.Unchecked(errNeedsRoot), firewall.Topic.Unchecked(errNeedsRoot)}
+	case c.Redirect != "nft":
+		return append(pf.Check(ctx, pf.Config{Group: u.networks.Group, CheckOnly: c.Redirect == pfCheck}, u.networks.Subnets), checkIPFW(ctx, u.networks.Bridges))
+	}
+	own := u.nft()
+	if own.Severity == finding.Failure {
+		return []finding.Finding{own, firewall.Topic.Unchecked(errors.New("nft does not work"))}
+	}
+	return append([]finding.Finding{own}, firewall.Check(ctx, command.Run, firewall.Needs{
+		Bridges: u.networks.Bridges, Subnets: u.networks.Subnets, Served: u.served, Nodes: c.nodePorts(u.networks), Clustered: u.networks.Tunnels,
+	})...)
+}
+
+// nodePorts returns the ports that other nodes connect to.
+func (c Config) nodePorts(r network.Report) []firewall.Port {
+	at, _ := parseListenAddr(c.ListenAddr) // load has checked it
+	if ip, _ := netip.ParseAddr(at.host); ip.IsLoopback() || at.host == "localhost" || at.port == 0 {
+		return nil
+	}
+	ports := []firewall.Port{{Proto: "tcp", First: at.port}, {Proto: "udp", First: r.TunnelPort}}
+	if r.Encrypted {
+		ports = append(ports, firewall.Port{Proto: "udp", First: wireguard.FirstPort, Last: wireguard.FirstPort + 2})
+	}
+	return ports
+}
+
+// checkIPFW returns a note if ipfw(8) filters beside pf. Its rules are not read.
+func checkIPFW(ctx context.Context, bridges []string) finding.Finding {
+	switch on, err := command.Run(ctx, command.New("sysctl", "-n", "net.inet.ip.fw.enable")); {
+	case err != nil && !errors.Is(err, command.ErrUnknownOID):
+		return firewall.Topic.Unchecked(err)
+	case strings.TrimSpace(on) == "1":
+		return firewall.Topic.Note("ipfw filters too: its rules must pass the published ports and the packets on satld's bridges",
+			"for b in '"+strings.Join(bridges, "' '")+`'; do ipfw add 1 allow ip from any to any via "$b"; done`)
+	}
+	return firewall.Topic.OK("ipfw is off")
+}
+
+// Below these, the pull of an ordinary image may fail.
+const (
+	minFreeBytes  = 1 << 30
+	minFreeInodes = 10_000
+)
+
+// checkDisk checks the free space on the file system that has, or will have, the directory.
+func checkDisk(dir string) finding.Finding {
+	var st unix.Statfs_t
+	err := unix.Statfs(dir, &st)
+	for at := dir; at != "/" && (errors.Is(err, fs.ErrNotExist) || errors.Is(err, fs.ErrPermission)); {
+		at = filepath.Dir(at)
+		err = unix.Statfs(at, &st)
+	}
+	if err != nil {
+		return diskTopic.Unchecked(fmt.Errorf("%s: %w", dir, err))
+	}
+	const prune = "satl system prune --all"
+	free := max(float64(st.Bavail), 0) * float64(st.Bsize)
+	switch {
+	case free < minFreeBytes:
+		return diskTopic.Warning(fmt.Sprintf("only %s are free for %s: pulls, builds and logs may fail", units.BytesSize(free), dir), prune)
+	case st.Files > 0 && st.Ffree < minFreeInodes:
+		return diskTopic.Warning(fmt.Sprintf("only %d inodes are free for %s: pulls and builds may fail", st.Ffree, dir), prune)
+	}
+	return diskTopic.OK(fmt.Sprintf("%s are free for %s", units.BytesSize(free), dir))
+}

@@ -1,0 +1,82 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"strings"
+
+	"satld/internal/escape"
+	"satld/internal/finding"
+	"satld/internal/platform"
+	"satld/jail"
+	"satld/network"
+	"satld/traffic/nft"
+)
+
+const portsTopic finding.Topic = "ports"
+
+// doctor prints all findings about this host. It returns an error unless all checks ran, and found no more than notes.
+func doctor(args []string, stdout, _ io.Writer) error {
+	cfg, err := load(platform.OS, args)
+	if err != nil {
+		return err
+	}
+	if os.Geteuid() != 0 { // look for programs where the daemon will
+		if err := os.Setenv("PATH", os.Getenv("PATH")+":/usr/local/sbin:/usr/sbin:/sbin"); err != nil {
+			return err
+		}
+	}
+	ctx := context.Background()
+	return printFindings(stdout, append(cfg.checkStart(ctx), cfg.findings(ctx, checkup{
+		runtime: jail.Check(ctx, cfg.Runtime), networks: network.Check(ctx, cfg.networks(nil)),
+		nft: func() finding.Finding { return nft.Check(ctx) },
+	})...))
+}
+
+// checkStart makes the checks that a running daemon has passed.
+func (c Config) checkStart(ctx context.Context) []finding.Finding {
+	if err := c.checkMachine(ctx); err != nil {
+		return []finding.Finding{configTopic.Failure(c.file.attribute(err).Error(), "")}
+	}
+	ports := portsTopic.OK("satld answers on " + c.Socket)
+	if err := ping(c.Socket); errors.Is(err, fs.ErrPermission) {
+		ports = portsTopic.Unchecked(errNeedsRoot)
+	} else if err != nil {
+		ports = portsTopic.OK("satld does not run, and its ports are free")
+		if err := checkAddresses(ctx, c); errors.Is(err, fs.ErrPermission) {
+			ports = portsTopic.Unchecked(errNeedsRoot)
+		} else if err != nil {
+			ports = portsTopic.Failure(err.Error(), "")
+		}
+	}
+	return []finding.Finding{ports, configTopic.OK("valid")}
+}
+
+func printFindings(w io.Writer, findings []finding.Finding) error {
+	count := make(map[finding.Severity]int)
+	for _, f := range findings {
+		count[f.Severity]++
+		fmt.Fprintf(w, "%-9s  %-13s  %s\n", f.Severity, f.Topic, escape.Line(f.Text))
+		if f.Fix != "" {
+			fmt.Fprintf(w, "%24s  %s\n", "run:", escape.Line(f.Fix))
+		}
+	}
+	var sums []string
+	for _, s := range []finding.Severity{finding.Failure, finding.Warning, finding.Unchecked} {
+		if n := count[s]; n > 1 && s != finding.Unchecked {
+			sums = append(sums, fmt.Sprintf("%d %ss", n, s))
+		} else if n > 0 {
+			sums = append(sums, fmt.Sprintf("%d %s", n, s))
+		}
+	}
+	if len(sums) > 0 {
+		return errors.New(strings.Join(sums, ", "))
+	}
+	return nil
+}

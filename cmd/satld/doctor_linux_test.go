@@ -1,0 +1,78 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+package main
+
+import (
+	"bytes"
+	"net"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+
+	"golang.org/x/sys/unix"
+
+	"satld/internal/command"
+	"satld/internal/finding"
+	"satld/test/nettest"
+)
+
+func TestDoctor(t *testing.T) {
+	nettest.Require(t)
+	if _, err := exec.LookPath("nft"); err != nil {
+		t.Skip("SKIPPED: nft is not installed")
+	}
+	dir := t.TempDir()
+	examine := func(flags ...string) (int, string) {
+		var out bytes.Buffer
+		status := run(append([]string{"doctor", "--config", os.DevNull, "--state-dir", dir + "/state", "--socket", "/nonexistent/s", "--network-name", "doctor0",
+			"--listen-addr", "127.0.0.1:0"}, flags...), &out, &out)
+		return status, out.String()
+	}
+	shell := func(line string) {
+		_, err := command.Run(t.Context(), command.New("sh", "-c", line))
+		nettest.Must(t, err)
+	}
+	busy, err := net.Listen("tcp", "127.0.0.1:0")
+	nettest.Must(t, err)
+	defer busy.Close()
+	shell("nft 'add table inet doctor; add chain inet doctor through { type filter hook forward priority 0; policy drop; }'")
+	defer shell("nft delete table inet doctor")
+
+	status, out := examine("--runtime", "/nonexistent/runc", "--metrics-addr", busy.Addr().String())
+	for _, want := range []string{`failure +ports .*--metrics-addr`, `failure +runtime .*\n +run: .* runc\n`, `warning +firewall .*inet doctor`, `ok +addresses`, `ok +nftables`} {
+		if status != exitFailed || !regexp.MustCompile(`(?m)^`+want).MatchString(out) {
+			t.Fatalf("status %d, want %s in:\n%s", status, want, out)
+		}
+	}
+	shell(regexp.MustCompile(`run: +(for .*)`).FindStringSubmatch(out)[1])
+	if _, out := examine(); !regexp.MustCompile(`(?m)^ok +firewall`).MatchString(out) {
+		t.Errorf("after the command:\n%s", out)
+	}
+	if left, err := os.ReadDir(dir); err != nil || len(left) > 0 {
+		t.Errorf("doctor has created files: %v, %v", left, err)
+	}
+}
+
+func TestDoctorStatus(t *testing.T) {
+	for s, passes := range map[finding.Severity]bool{finding.OK: true, finding.Note: true, finding.Unchecked: false, finding.Warning: false, finding.Failure: false} {
+		if err := printFindings(new(bytes.Buffer), []finding.Finding{{Severity: s}, diskTopic.OK("")}); (err == nil) != passes {
+			t.Errorf("%s: %v", s, err)
+		}
+	}
+}
+
+func TestCheckDisk(t *testing.T) {
+	nettest.Require(t)
+	for options, want := range map[string]string{"size=100m": "only 100MiB are free", "size=2g,nr_inodes=100": "inodes are free", "size=2g,nr_inodes=0": "2GiB are free"} {
+		dir := t.TempDir()
+		nettest.Must(t, unix.Mount("tmpfs", dir, "tmpfs", 0, options))
+		f := checkDisk(filepath.Join(dir, "not", "yet"))
+		nettest.Must(t, unix.Unmount(dir, 0))
+		if !strings.Contains(f.Text, want) || (f.Severity == finding.Warning) != strings.HasPrefix(f.Text, "only") {
+			t.Errorf("%s: %s: %s", options, f.Severity, f)
+		}
+	}
+}
