@@ -84,7 +84,7 @@ func copyOut(ctx context.Context, docker command.Cli, container, from, to string
 	case dest.IsDir:
 	case dest.Exists && stat.Mode.IsDir():
 		return 0, archive.ErrCannotCopyDir
-	case !stat.Mode.IsDir() && dest.Path != strings.TrimRight(dest.Path, `/`+string(filepath.Separator)):
+	case !stat.Mode.IsDir() && strings.HasSuffix(dest.Path, string(filepath.Separator)):
 		return 0, archive.ErrDirNotExists
 	default:
 		dir, name = filepath.Dir(dir), filepath.Base(dir)
