@@ -19,6 +19,7 @@ import (
 	registrytypes "github.com/docker/docker/api/types/registry"
 	"github.com/moby/swarmkit/v2/agent/exec"
 	"github.com/moby/swarmkit/v2/api"
+	"github.com/opencontainers/go-digest"
 
 	"satld/image"
 	"satld/internal/loop"
@@ -144,7 +145,7 @@ func (s *slowRegistry) Pull(ctx context.Context, _, _ string, _ image.Auth, prog
 	return image.Image{ID: "new"}, cmp.Or(ctx.Err(), s.err)
 }
 
-var pulled = image.Image{ID: "old", RepoDigests: []string{"shop@sha256:1"}}
+var pulled = image.Image{ID: "old", RepoDigests: []string{"shop@" + digest.FromString("shop").String()}}
 
 // The tasks of one version of a service ask once whether their tag has moved.
 func TestMovedTag(t *testing.T) {
