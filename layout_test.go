@@ -271,20 +271,8 @@ func TestCitedFilesExist(t *testing.T) {
 			check(path, c.Text())
 		}
 	})
-	pages, err := filepath.Glob("docs/*.md")
-	if err != nil {
-		t.Fatal(err)
-	}
-	top, err := filepath.Glob("*.md")
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, page := range append(pages, top...) {
-		text, err := os.ReadFile(page)
-		if err != nil {
-			t.Fatal(err)
-		}
-		check(page, string(text))
+	for page, text := range pages(t) {
+		check(page, text)
 	}
 }
 
@@ -338,7 +326,7 @@ func TestFieldCases(t *testing.T) {
 	}
 }
 
-// TestDocsNameRealTests reports tests that README.md or docs/ name and that do
+// TestDocsNameRealTests reports tests that a page names and that do
 // not exist.
 func TestDocsNameRealTests(t *testing.T) {
 	exists := map[string]bool{}
@@ -349,16 +337,8 @@ func TestDocsNameRealTests(t *testing.T) {
 			}
 		}
 	})
-	pages, err := filepath.Glob("docs/*.md")
-	if err != nil || len(pages) == 0 {
-		t.Fatalf("no pages in docs: %v", err)
-	}
-	for _, page := range append(pages, "README.md") {
-		text, err := os.ReadFile(page)
-		if err != nil {
-			t.Fatal(err)
-		}
-		for _, name := range regexp.MustCompile(`\b(Test|Fuzz|Benchmark)[A-Z]\w+`).FindAllString(string(text), -1) {
+	for page, text := range pages(t) {
+		for _, name := range regexp.MustCompile(`\b(Test|Fuzz|Benchmark)[A-Z]\w+`).FindAllString(text, -1) {
 			if !exists[name] {
 				t.Errorf("%s names %s, which does not exist", page, name)
 			}

@@ -105,6 +105,7 @@ func TestServiceThatCannotStartProbes(t *testing.T) {
 				t.Errorf("%s is late by %v", id, late)
 			}
 		}
+		const lateHelp = "Probes on this node that have been due for a second or more, and do not run yet."
 		late := func(n int) {
 			t.Helper()
 			want := fmt.Sprintf("# HELP satl_health_probes_late %s\n# TYPE satl_health_probes_late gauge\nsatl_health_probes_late %d\n", lateHelp, n)

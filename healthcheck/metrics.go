@@ -17,8 +17,6 @@ type metrics struct {
 	delay          prometheus.Histogram
 }
 
-const lateHelp = "Probes on this node that have been due for a second or more, and do not run yet."
-
 // newMetrics registers the metrics with reg, which may be nil. all returns the health of
 // every container.
 func newMetrics(reg prometheus.Registerer, all func() map[string]Health) metrics {
@@ -42,7 +40,9 @@ func newMetrics(reg prometheus.Registerer, all func() map[string]Health) metrics
 		Name: "satl_health_probe_delay_seconds", Help: "Time from when a probe was due until it ran, on this node.",
 		Buckets: []float64{0.01, 0.1, 1, 5, 30},
 	})
-	promauto.With(reg).NewGaugeFunc(prometheus.GaugeOpts{Name: "satl_health_probes_late", Help: lateHelp}, func() (late float64) {
+	promauto.With(reg).NewGaugeFunc(prometheus.GaugeOpts{
+		Name: "satl_health_probes_late", Help: "Probes on this node that have been due for a second or more, and do not run yet.",
+	}, func() (late float64) {
 		now := time.Now()
 		for _, h := range all() {
 			if h.Late(now) > 0 {

@@ -26,7 +26,7 @@ import (
 
 var releases = flag.String("releases", "", "directories with the programs of the releases that TestUpgrade starts from, separated by spaces")
 
-// A node, and a cluster node by node, is upgraded from each release as docs/operations.md
+// A node, and a cluster node by node, is upgraded from each release as docs/upgrade.md
 // describes. No request fails, containers keep their processes and data, and new containers get
 // the new shim. `make upgrade-test` builds the releases and runs this test.
 func TestUpgrade(t *testing.T) {
@@ -38,6 +38,9 @@ func TestUpgrade(t *testing.T) {
 			t.Run("socket", func(t *testing.T) { testUpgradeWithSocket(t, release) })
 			t.Run("node", func(t *testing.T) { testUpgrade(t, release) })
 			t.Run("cluster", func(t *testing.T) { testUpgrade(t, release, "manager", "manager", "worker") })
+			if filepath.Base(release) != "9a80fcb" { // it cannot read an encrypted store
+				t.Run("back", func(t *testing.T) { testGoingBack(t, release) })
+			}
 		})
 	}
 }
@@ -81,6 +84,30 @@ func testUpgrade(t *testing.T, release string, roles ...string) {
 		u.finishContainers(i)
 		eventually(t, time.Minute, "the release's shim ends after its last container", func() bool { return !processAlive(u.before[i].shim) })
 	}
+}
+
+// testGoingBack returns an upgraded node to the release, which runs its services again, with their
+// secrets and volumes.
+func testGoingBack(t *testing.T, release string) {
+	u := newUpgrade(t, release, nil)
+	d := u.nodes[0]
+	u.deploy()
+	u.upgradeNode(0)
+	u.update()
+	d.term()
+	argv := append(d.inNamespace(d.program(), "cleanup"), d.flags()...)
+	if out, err := exec.Command(argv[0], argv[1:]...).CombinedOutput(); err != nil { //nolint:gosec // the program under test
+		t.Fatalf("cleanup: %v\n%s", err, out)
+	}
+	install(t, release, d.programs)
+	d.start()
+	eventually(t, 2*time.Minute, "the services run again", func() bool {
+		_, err := u.fetch(u.addr(0) + ":8080")
+		return err == nil && d.docker("ps", "-q", "--filter", "name=db.") != ""
+	})
+	u.dbPID = d.onlyContainer("db").State.Pid
+	u.checkData()
+	u.checkCluster("back")
 }
 
 // upgrade is a site whose nodes begin with the programs of a release.

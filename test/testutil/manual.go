@@ -3,8 +3,6 @@
 package testutil
 
 import (
-	"os"
-	"regexp"
 	"strings"
 	"testing"
 
@@ -34,28 +32,7 @@ func CheckManual(t *testing.T, name, commands string, flags *pflag.FlagSet) {
 			options.WriteString(ManualItem(head, usage))
 		}
 	})
-	root, err := os.OpenRoot("../../packaging/man")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer root.Close()
-	page, err := root.ReadFile(name)
-	if err != nil {
-		t.Fatal(err)
-	}
-	want := string(page)
 	for what, items := range map[string]string{"commands": commands, "flags": options.String()} {
-		mark := "TestManualPage writes the " + what + ".\n"
-		if !strings.Contains(want, mark) {
-			t.Fatalf("%s lacks the comment %q", name, mark)
-		}
-		want = regexp.MustCompile(`(?ms)`+mark+`.*?^\.El$`).ReplaceAllLiteralString(want, mark+items+".El")
-	}
-	if os.Getenv("SATL_TEST_UPDATE") != "" {
-		if err := root.WriteFile(name, []byte(want), 0o600); err != nil {
-			t.Fatal(err)
-		}
-	} else if want != string(page) {
-		t.Errorf("%s is outdated: run this test with SATL_TEST_UPDATE=1", name)
+		checkGenerated(t, "../../packaging/man/"+name, "TestManualPage writes the "+what+".\n", ".El\n", items)
 	}
 }

@@ -4,8 +4,6 @@ package apitest
 
 import (
 	"fmt"
-	"os"
-	"strings"
 	"testing"
 
 	"github.com/docker/go-units"
@@ -14,30 +12,32 @@ import (
 
 	"satld/api/internal/httpx"
 	"satld/internal/limits"
+	"satld/test/testutil"
 )
 
 func TestDocsListTheLimits(t *testing.T) {
-	doc, err := os.ReadFile("../../../docs/api.md")
-	if err != nil {
-		t.Fatal(err)
+	size := func(l limits.Limit, meaning string) []string {
+		return []string{l.Name, units.BytesSize(float64(l.Bytes)), meaning}
 	}
-	want := map[string]string{"tasks of a service": fmt.Sprint(limits.ServiceTasks), "request entries": fmt.Sprint(httpx.MaxEntries),
-		"log readers": fmt.Sprint(limits.LogReaders), "metrics readers": fmt.Sprint(limits.MetricsReaders)}
-	for _, l := range []limits.Limit{
-		limits.ServiceSpec, limits.ObjectSpec, limits.Templates, limits.Workload, limits.Networks, limits.Payloads, limits.History, limits.Tasks,
-		limits.TaskFiles, limits.Reports, limits.LogBacklog,
-		{Name: "request body", Bytes: httpx.MaxBody}, {Name: "secret data", Bytes: validation.MaxSecretSize}, {Name: "config data", Bytes: controlapi.MaxConfigSize},
-	} {
-		want[l.Name] = units.BytesSize(float64(l.Bytes))
-	}
-	_, table, _ := strings.Cut(string(doc), "| limit | value | applies to |\n|---|---|---|\n")
-	table, _, _ = strings.Cut(table, "\n\n")
-	got := map[string]string{}
-	for row := range strings.Lines(table) {
-		cells := strings.Split(row, "|")
-		got[strings.TrimSpace(cells[1])] = strings.NewReplacer(" ", "", ",", "").Replace(cells[2])
-	}
-	if fmt.Sprint(got) != fmt.Sprint(want) {
-		t.Errorf("the table in docs/api.md has\n%v, want\n%v", got, want)
-	}
+	testutil.CheckTable(t, "../../../docs/limits.md", "limits", [][]string{
+		{"limit", "value", "applies to"},
+		size(limits.Limit{Name: "request body", Bytes: httpx.MaxBody}, "the JSON of a request; the status is 413"),
+		{"request entries", fmt.Sprint(httpx.MaxEntries), "the entries of all lists in that JSON"},
+		size(limits.ServiceSpec, "the spec of one service: about 10,000 labels"),
+		{"tasks of a service", fmt.Sprint(limits.ServiceTasks), "its replicas, or the completions of a job"},
+		size(limits.Workload, "all services, the tasks that they ask for, and a copy of each network for each node"),
+		size(limits.Networks, "all networks"),
+		size(limits.ObjectSpec, "the name, labels and options of one network, node, volume, secret or config, or of the cluster"),
+		size(limits.Limit{Name: "secret data", Bytes: validation.MaxSecretSize}, "one secret"),
+		size(limits.Limit{Name: "config data", Bytes: controlapi.MaxConfigSize}, "one config"),
+		size(limits.Payloads, "all of them, with their data"),
+		size(limits.Templates, "the most that the templates of one service, secret or config could produce"),
+		size(limits.TaskFiles, "the secrets and configs of one task, with the most that their templates could produce"),
+		size(limits.History, "all replaced tasks, and earlier runs of jobs; the oldest are deleted, whatever `--task-history-limit` says"),
+		size(limits.Tasks, "all tasks that exist; see [below](#a-store-beyond-the-limits)"),
+		size(limits.Reports, "the [reports](api.md#versions) of all services; the oldest are deleted"),
+		{"log readers", fmt.Sprint(limits.LogReaders), "open logs of containers on one node; the status is 503. A service or task counts as 4, plus its containers there"},
+		size(limits.LogBacklog, "the output of other nodes that the leader holds for one reader; the nodes wait, their containers do not"),
+		{"metrics readers", fmt.Sprint(limits.MetricsReaders), "requests for `/metrics` at a time; the status is 503. They are served one after the other, within a minute"},
+	})
 }

@@ -1,0 +1,67 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+package admit
+
+import (
+	"slices"
+	"strings"
+	"testing"
+
+	"satld/api/apps"
+	"satld/cluster/allocator"
+	"satld/healthcheck"
+	"satld/internal/platform"
+	"satld/orchestrator"
+	"satld/swarmspec"
+	"satld/test/testutil"
+	"satld/volume"
+)
+
+// Package healthcheck writes the table of its own labels of containers.
+func TestDocsListTheLabels(t *testing.T) {
+	missing := slices.DeleteFunc(slices.Clone(knownLabels), healthcheck.IsLabel)
+	for name, labels := range map[string][][3]string{
+		"containers": {
+			{apps.LabelHealth, "true", "reports [one verdict](health.md#4-an-application-as-a-whole) for the stack or project; also on a service"},
+			{apps.LabelFile, "/run/health", "the same, with a status file in which the application reports its own health"},
+			{platform.ImageLabel, "linux/amd64", "the platform of a service's image; unset: the best one for each node"},
+			{jailPrefix + "PARAM", "true", "sets a [parameter of the jail](freebsd.md#limits-and-jail-parameters); refused on Linux"},
+		},
+		"services": {
+			{healthcheck.LabelDrain, "5s", "a fixed time from withdrawal to the [stop](health.md#stopping), at most " + maxDrain.String() + "; unset: until clients have left"},
+			{healthcheck.LabelFailOpen, "true", "while no task is healthy, all that run [get traffic](health.md#who-gets-traffic)"},
+			{healthcheck.LabelReplaceParallelism, "1", "how many unhealthy tasks are [replaced](health.md#replacement) at a time; unset: all"},
+			{healthcheck.LabelNotReady, "true", "`tasks.NAME` also lists starting tasks, for clusters whose members must find each other first"},
+			{allocator.LabelNameVIP, "true", "the name resolves to the [virtual IP](addresses.md#virtual-ips)"},
+			{orchestrator.LabelProxyProtocol, "v2", "tells tasks their [clients' addresses](addresses.md#client-addresses); a change replaces the tasks"},
+			{orchestrator.LabelAfter, "db,cache", "[starts after](scheduling.md#start-order) these services are healthy"},
+			{orchestrator.LabelSchedule, "0 3 * * *", "runs a job [on a schedule](scheduling.md#cron-jobs)"},
+			{orchestrator.LabelMissed, "skip", "leaves out scheduled runs that could not begin within a minute; unset: `run`"},
+			{orchestrator.LabelRebalance, "true", "[moves tasks](scheduling.md#moving-tasks-back-to-a-node) to nodes that have fewer"},
+		},
+		"nodes": {
+			{swarmspec.ReadyLabel, "false", "[withdraws](api.md#ready) all tasks of the node from traffic"},
+			{orchestrator.LabelDrainDeadline, "20m", "when a [drain](scheduling.md#drains) stops the tasks that are left"},
+		},
+		"volumes": {
+			{volume.LabelSchedule, "hourly:24,daily:7", "the schedule of [snapshots](volumes.md#snapshots)"},
+			{volume.LabelBefore, "sync", "a shell command for the volume's containers before each snapshot, clone and export. If it fails, there is none"},
+			{volume.LabelAfter, "rm /tmp/frozen", "the same afterwards, also if the snapshot failed"},
+			{volume.LabelTimeout, "1m", "the time limit of each command; unset: " + volume.DefaultHookTimeout.String()},
+			{volume.PlacementLabel, volume.PlaceAnywhere, "tasks do not [return to the volume's node](scheduling.md#tasks-and-their-volumes): for caches"},
+		},
+	} {
+		rows := [][]string{{"Label", "For example", "Meaning"}}
+		for _, l := range labels {
+			missing = slices.DeleteFunc(missing, func(known string) bool { return known == strings.TrimSuffix(l[0], "PARAM") })
+			if check := serviceLabels[l[0]]; check != nil && check(l[1]) != "" {
+				t.Errorf("the example of %s %s", l[0], check(l[1]))
+			}
+			rows = append(rows, []string{"`" + l[0] + "`", "`" + l[1] + "`", l[2]})
+		}
+		testutil.CheckTable(t, "../../../docs/labels.md", name, rows)
+	}
+	if len(missing) > 0 {
+		t.Errorf("the tables lack %q", missing)
+	}
+}
