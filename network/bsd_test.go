@@ -123,6 +123,9 @@ func (b *bsd) do(args []string, stdin string) (out, said string) {
 		return "default 192.0.2.1 UGS vtnet0\n" + out, ""
 	case "ifconfig", "route":
 		if slices.Contains(args, "get") {
+			if !b.links[0].up {
+				return "", ""
+			}
 			return fmt.Sprintf("  interface: vtnet0\n recvpipe  sendpipe  ssthresh  rtt,msec    mtu        weight    expire\n 0 0 0 0 %d 1 0 \n", b.links[0].mtu), ""
 		}
 		if args[0] != "-j" {

@@ -84,7 +84,8 @@ func (l *ifconfigLinks) used(ctx context.Context) ([]usedPrefix, error) {
 
 func (l *ifconfigLinks) uplinkMTU(ctx context.Context) (int, error) {
 	out, err := l.run(ctx, command.New("route", "-n", "get", outside.String()))
-	if errors.Is(err, command.Message("route has not been found")) {
+	// Without a route, that of FreeBSD 14 prints the same message, but succeeds.
+	if errors.Is(err, command.Message("route has not been found")) || err == nil && out == "" {
 		return 0, nil
 	}
 	if err != nil {

@@ -147,8 +147,9 @@ func (m *Manager) start(ctx context.Context, cfg Config) error {
 	for _, n := range l.networks { // the last daemon may have ended during a change
 		m.resizer.unfinished[n.ID] = true
 	}
-	if !cfg.Pool.IsValid() && !l.kept.IsValid() && l.Network != DefaultPool {
-		cfg.Logger.Info("the default network pool is in use: picked another", "default", DefaultPool, "network_pool", l.Network)
+	moved := !cfg.Pool.IsValid() && l.Network != DefaultPool || !l.overlayChosen && l.Overlay != DefaultOverlayPool
+	if moved && !l.kept.IsValid() {
+		cfg.Logger.Info("a default pool is in use: picked another", "network_pool", l.Network, "overlay_pool", l.Overlay)
 	}
 	// Without the record, the next start derives the pool from the default network.
 	if err := writePool(cfg.path(poolFile), l.Network); err != nil {

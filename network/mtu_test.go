@@ -139,8 +139,13 @@ func TestChosenMTUOfOverlay(t *testing.T) {
 func TestBSDFollowsTheUplink(t *testing.T) {
 	b := newBSD()
 	b.links[0].mtu = 1400
-	if _, err := Open(t.Context(), Config{StateDir: t.TempDir(), tools: b.run}); err != nil {
+	m, err := Open(t.Context(), Config{StateDir: t.TempDir(), tools: b.run})
+	if err != nil {
 		t.Fatal(err)
+	}
+	b.links[0].up = false
+	if _, err := m.Repair(t.Context()); err != nil {
+		t.Errorf("Repair without a default route: %v", err)
 	}
 	if got := b.link("", DefaultName).mtu; got != 1400 {
 		t.Errorf("MTU of the bridge is %d, want 1400", got)
