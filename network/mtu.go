@@ -21,8 +21,9 @@ const (
 
 	// ethernetMTU is that of an ordinary Ethernet.
 	ethernetMTU = 1500
-	// MinMTU is a size that every host accepts (RFC 791), MaxMTU that of the largest packet.
+	// MinMTU is a size that every host accepts (RFC 791).
 	MinMTU = 576
+	// MaxMTU is the size of the largest IPv4 packet.
 	MaxMTU = 65535
 	// minIPv6MTU is the least that IPv6 needs (RFC 8200). On a carrier that is too small for
 	// it, the tunnel's datagrams are fragmented.
