@@ -12,7 +12,6 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/docker/go-units"
 	"golang.org/x/sys/unix"
@@ -44,13 +43,9 @@ func (c Config) findings(ctx context.Context, u checkup) []finding.Finding {
 	return slices.Concat(c.remarks(), u.runtime, u.networks.Findings, c.checkFilter(ctx, u), []finding.Finding{checkDisk(c.StateDir)})
 }
 
-// checkTimeout is how long `docker info` waits for the system's tools.
-const checkTimeout = 4 * time.Second
-
-// findings checks the host of a running daemon.
+// findings checks the host of a running daemon. Each tool has a time limit of its own.
 func (d *daemon) findings() []finding.Finding {
-	ctx, cancel := context.WithTimeout(context.Background(), checkTimeout)
-	defer cancel()
+	ctx := context.Background()
 	u := checkup{runtime: d.host.runtime.Findings(), networks: d.host.networks.Check(ctx, d.cfg.networks(d.log))}
 	if r, ok := d.host.redirect.(*withForwarder); ok {
 		u.served = r.proxiedPorts()

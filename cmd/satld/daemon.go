@@ -34,7 +34,6 @@ import (
 	"satld/healthcheck"
 	"satld/internal/command"
 	"satld/internal/events"
-	"satld/internal/finding"
 	"satld/internal/platform"
 	"satld/internal/release"
 	"satld/network/wireguard"
@@ -77,7 +76,8 @@ type daemon struct {
 	cluster atomic.Pointer[cluster.Node]
 	api     atomic.Pointer[served]
 
-	apps *apps.Cache
+	apps   *apps.Cache
+	checks *recentFindings
 }
 
 // served holds the API and the parts below it, which need the cluster.
@@ -122,6 +122,7 @@ func runDaemon(ctx context.Context, cfg Config, log *slog.Logger, reload func(co
 	defer func() { err = errors.Join(err, socket.Close()) }()
 
 	d := &daemon{cfg: cfg, log: log, begun: begun, hostname: hostname, self: self, host: host, socket: socket, events: new(events.Log)}
+	d.checks = &recentFindings{check: d.findings, log: log}
 	d.openTraffic(ctx)
 	if err := d.openExecutor(ctx); err != nil {
 		return err
@@ -280,7 +281,7 @@ func (d *daemon) openAPI() {
 		NetworkOps: s.networks, VolumeOps: &volumeops.Operator{Cluster: c, CopyImage: s.copier.Copy}, VolumeCatalog: volumes,
 		Apps: d.apps, Cluster: c, Containers: d.exec, Images: d.host.images, Networks: d.networks, Volumes: d.volumes, Events: d.events,
 		Builder: d.builder, Registries: d.host.registries,
-		TrafficStatus: func() string { return d.host.trafficStatus(d.traffic) }, Warnings: func() []string { return finding.Warnings(d.findings()...) },
+		TrafficStatus: func() string { return d.host.trafficStatus(d.traffic) }, Warnings: d.checks.warnings,
 		SecurityOptions: d.host.runtime.SecurityOptions(), Observed: c.Verdict,
 		Version: version, Commit: cmp.Or(commit, release.Commit()), Root: d.cfg.StateDir, NodeName: d.hostname,
 		NetworkName: d.cfg.NetworkName, NetworkPool: d.host.networks.Pools().Network, Runtime: d.cfg.Runtime, Redirect: d.cfg.Redirect,
@@ -362,13 +363,7 @@ func (d *daemon) run(ctx context.Context, reload, ready func(context.Context) er
 }
 
 func (d *daemon) logStarted() {
-	for _, f := range d.findings() {
-		if f.Severity > finding.Note {
-			d.log.Warn(f.String(), "check", f.Topic)
-		} else if f.Severity == finding.Note {
-			d.log.Info(f.String(), "check", f.Topic)
-		}
-	}
+	d.checks.warnings() // logs them
 	d.log.Info("satld started", "version", version, "socket", d.cfg.Socket, "state_dir", d.cfg.StateDir,
 		"node_id", d.cluster.Load().NodeID(), "network_pool", d.host.networks.Pools().Network, "took", time.Since(d.begun).String())
 }

@@ -63,7 +63,7 @@ func (r *withForwarder) Cut(ctx context.Context, flows []redirect.Flow) error {
 func (r *withForwarder) proxiedPorts() (ports []firewall.Port) {
 	if pools := r.pools.Load(); pools != nil {
 		for _, p := range *pools {
-			if port := (firewall.Port{Proto: p.Proto, First: int(p.Published)}); p.Proxied() && !p.HostIP.Is6() && !p.HostIP.IsLoopback() && !slices.Contains(ports, port) {
+			if port := (firewall.Port{Proto: p.Proto, First: int(p.Published)}); p.Proxied() && !p.Key().IPv6() && !p.HostIP.IsLoopback() && !slices.Contains(ports, port) {
 				ports = append(ports, port)
 			}
 		}
