@@ -37,7 +37,7 @@ func (noNetworks) Get(string) (network.Network, bool) { return network.Network{}
 // openBuilder returns a builder on a new store. Only steps need cfg.Runtime.
 func openBuilder(t *testing.T, state string, cfg Config) (*image.Store, *Builder) {
 	t.Helper()
-	if os.Getuid() != 0 {
+	if !testutil.Privileged() {
 		t.Skip("SKIPPED: needs root (mounts)")
 	}
 	images, err := image.Open(image.Config{StateDir: state})

@@ -16,13 +16,15 @@ import (
 	"golang.org/x/sys/unix"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
+
+	"satld/test/testutil"
 )
 
 // smallDisk returns the path of a file system of a few MiB, and a function that
 // fills it.
 func smallDisk(t *testing.T) (dir string, fill func()) {
 	t.Helper()
-	if os.Getuid() != 0 {
+	if !testutil.Privileged() {
 		t.Skip("needs root to mount a small file system")
 	}
 	dir = t.TempDir()

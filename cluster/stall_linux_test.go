@@ -24,7 +24,7 @@ import (
 // stallingDisk is a file system whose writes can be paused.
 func stallingDisk(t *testing.T) (dir string, stall, resume func()) {
 	t.Helper()
-	if os.Getuid() != 0 {
+	if !testutil.Privileged() {
 		t.Skip("needs root to mount a file system")
 	}
 	disk := filepath.Join(testutil.MemDir(t), "disk")

@@ -38,7 +38,7 @@ func (*fakeImages) Pull(context.Context, string, string, image.Auth, image.Progr
 }
 func (f *fakeImages) Mount(context.Context, string, string) (string, error) {
 	f.j.add("mount")
-	return cmp.Or(f.root, "/root"), nil
+	return cmp.Or(f.root, "/nonexistent/root"), nil
 }
 func (f *fakeImages) Unmount(context.Context, string) error {
 	f.j.add("unmount")

@@ -16,7 +16,7 @@ import (
 // The parents of containers' cgroups stay while any daemon creates a container, because
 // the runtime creates them first and the container's own cgroups later.
 func TestParentsStayForACreate(t *testing.T) {
-	if os.Getuid() != 0 || cgroup.Missing() != "" {
+	if !testutil.Privileged() || cgroup.Missing() != "" {
 		t.Skip("SKIPPED: needs root and cgroups")
 	}
 	parent := "/satl-test" + strconv.Itoa(os.Getpid())

@@ -21,7 +21,7 @@ func cleanMain() {}
 func needRuntime(t testing.TB) {
 	t.Helper()
 	testutil.Slow(t, "starts real containers")
-	if os.Getuid() != 0 {
+	if !testutil.Privileged() {
 		t.Skip("SKIPPED: real containers need root")
 	}
 	if _, err := exec.LookPath("runc"); err != nil {

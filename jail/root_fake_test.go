@@ -11,6 +11,8 @@ import (
 	"satld/internal/platform"
 	"satld/test/fakefreebsd"
 	"satld/test/fakefreebsd/world"
+
+	"satld/test/testutil"
 )
 
 func init() { platform.OS, onJails = "freebsd", true }
@@ -25,7 +27,7 @@ var fakes = make(map[testing.TB]*fakefreebsd.Fake)
 // needJails installs a fake host for the test.
 func needJails(t testing.TB) {
 	t.Helper()
-	if os.Getuid() != 0 {
+	if !testutil.Privileged() {
 		t.Skip("SKIPPED: the fake's jails are chrooted processes and need root")
 	}
 	if _, err := os.Stat("/bin/busybox"); err != nil {

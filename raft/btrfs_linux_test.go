@@ -10,11 +10,13 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"satld/test/testutil"
 )
 
 // The store can be opened on a full btrfs, whose files otherwise need new space for each change.
 func TestOpenOnFullBtrfs(t *testing.T) {
-	if os.Getuid() != 0 {
+	if !testutil.Privileged() {
 		t.Skip("SKIPPED: mounting requires root")
 	}
 	image, disk := filepath.Join(t.TempDir(), "disk"), t.TempDir()

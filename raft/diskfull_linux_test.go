@@ -18,7 +18,7 @@ import (
 
 // smallDisk mounts a file system of a few MiB for the test.
 func smallDisk(t *testing.T) string {
-	if os.Getuid() != 0 {
+	if !testutil.Privileged() {
 		t.Skip("needs root to mount a small file system")
 	}
 	dir := t.TempDir()

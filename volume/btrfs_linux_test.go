@@ -18,17 +18,24 @@ import (
 	"golang.org/x/sys/unix"
 
 	"satld/internal/command"
+
+	"satld/test/testutil"
 )
+
+func needDisks(t testing.TB, mkfs string) {
+	t.Helper()
+	if !testutil.Privileged() {
+		t.Skip("SKIPPED: mounting requires root")
+	}
+	if _, err := exec.LookPath(mkfs); err != nil {
+		t.Skipf("SKIPPED: %v (scripts/debian-setup installs it)", err)
+	}
+}
 
 // loopDisk formats a file with mkfs and mounts it.
 func loopDisk(t testing.TB, size int64, options string, mkfs ...string) string {
 	t.Helper()
-	if os.Geteuid() != 0 {
-		t.Skip("SKIPPED: mounting requires root")
-	}
-	if _, err := exec.LookPath(mkfs[0]); err != nil {
-		t.Skipf("SKIPPED: %v (scripts/debian-setup installs it)", err)
-	}
+	needDisks(t, mkfs[0])
 	image := filepath.Join(t.TempDir(), "disk")
 	for _, err := range []error{os.WriteFile(image, nil, 0o600), os.Truncate(image, size)} {
 		if err != nil {
@@ -239,6 +246,7 @@ func TestBtrfsSize(t *testing.T) {
 
 // What a rollback and a receive have done survives a power cut.
 func TestBtrfsPowerCut(t *testing.T) {
+	needDisks(t, "mkfs.btrfs")
 	image := filepath.Join(t.TempDir(), "disk")
 	t.Run("", func(t *testing.T) {
 		try(t, os.WriteFile(image, nil, 0o600), os.Truncate(image, 256<<20))

@@ -192,6 +192,9 @@ func TestPreparedRollback(t *testing.T) {
 func errorOf[T any](_ T, err error) error { return err }
 
 func TestClone(t *testing.T) {
+	if os.Geteuid() != 0 {
+		t.Skip("SKIPPED: changing owners requires root")
+	}
 	onEachStorage(t, func(t *testing.T, start func() *Store) {
 		s := start()
 		labels := map[string]string{"a": "1", "b": "2", LabelSchedule: "daily:1", AnonymousLabel: "", "com.docker.compose.project": "x"}

@@ -17,6 +17,8 @@ import (
 
 	"github.com/containerd/errdefs"
 	"golang.org/x/sys/unix"
+
+	"satld/test/testutil"
 )
 
 // A daemon that is killed at any moment leaves volumes that exist or do not, and never a part of
@@ -69,7 +71,7 @@ func TestKilled(t *testing.T) {
 
 func requireRoot(t testing.TB) {
 	t.Helper()
-	if os.Geteuid() != 0 {
+	if !testutil.Privileged() {
 		t.Skip("SKIPPED: mounting requires root")
 	}
 }

@@ -13,6 +13,8 @@ import (
 
 	"satld/test/fakefreebsd"
 	"satld/test/fakefreebsd/world"
+
+	"satld/test/testutil"
 )
 
 // newPool returns a root dataset on a simulated FreeBSD host, and a state directory.
@@ -24,7 +26,7 @@ func newPool(t *testing.T) (root, dir string) {
 
 func simulatedPool(t *testing.T) (host *fakefreebsd.Fake, root, dir string) {
 	t.Helper()
-	if os.Geteuid() != 0 {
+	if !testutil.Privileged() {
 		t.Skip("SKIPPED: mounting requires root")
 	}
 	host = fakefreebsd.Install(t)

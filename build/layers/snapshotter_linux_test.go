@@ -22,7 +22,7 @@ import (
 // open opens an image store and its snapshots.
 func open(t testing.TB, state string) (*image.Store, *Snapshotter) {
 	t.Helper()
-	if os.Getuid() != 0 {
+	if !testutil.Privileged() {
 		t.Skip("SKIPPED: needs root (mounts)")
 	}
 	images, err := image.Open(image.Config{StateDir: state})
@@ -41,6 +41,9 @@ func open(t testing.TB, state string) (*image.Store, *Snapshotter) {
 }
 
 func TestConformance(t *testing.T) {
+	if !testutil.Privileged() { // the suite cannot skip in open
+		t.Skip("SKIPPED: needs root (mounts)")
+	}
 	t.Setenv("TMPDIR", testutil.MemDir(t)) // each unmount of an overlay would wait for the whole disk
 	// The name makes the suite expect that renaming a directory of a lower layer fails.
 	testsuite.SnapshotterSuite(t, "overlayfs", func(_ context.Context, state string) (snapshots.Snapshotter, func() error, error) {

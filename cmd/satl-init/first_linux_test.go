@@ -12,6 +12,8 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+
+	"satld/test/testutil"
 )
 
 // first returns `satl-init -- sh -c COMMAND`.
@@ -63,7 +65,7 @@ func TestFirstProcessPassesSignals(t *testing.T) {
 
 // In a PID namespace all orphans become children of the first process.
 func TestFirstProcessReapsOrphans(t *testing.T) {
-	if os.Geteuid() != 0 {
+	if !testutil.Privileged() {
 		t.Skip("SKIPPED: needs root for a PID namespace")
 	}
 	cmd := first("sh", "-c", "for i in 1 2 3; do (true &); done; echo ready; read x")

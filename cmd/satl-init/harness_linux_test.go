@@ -56,7 +56,7 @@ type probe struct {
 // newProbe prepares satl-init without a request. kill is used in place of cgroup.kill.
 func newProbe(t *testing.T, kill *os.File) *probe {
 	t.Helper()
-	if os.Geteuid() != 0 {
+	if !testutil.Privileged() {
 		t.Skip("SKIPPED: satl-init starts as root")
 	}
 	pair, err := syscall.Socketpair(syscall.AF_UNIX, syscall.SOCK_STREAM|syscall.SOCK_CLOEXEC, 0)

@@ -13,6 +13,8 @@ import (
 	"testing"
 
 	"golang.org/x/sys/unix"
+
+	"satld/test/testutil"
 )
 
 // mount mounts a file system for the duration of the test.
@@ -30,7 +32,7 @@ func mount(t *testing.T, source, dir, kind, options string) {
 
 func needRoot(t *testing.T) {
 	t.Helper()
-	if os.Getuid() != 0 {
+	if !testutil.Privileged() {
 		t.Skip("SKIPPED: needs root to mount file systems")
 	}
 }

@@ -17,12 +17,14 @@ import (
 	"github.com/google/go-containerregistry/pkg/v1/tarball"
 
 	"satld/image"
+
+	"satld/test/testutil"
 )
 
 // TestImageLoads checks that an image made by mkimage can be loaded and
 // mounted, with its modes and links, and with everything owned by root.
 func TestImageLoads(t *testing.T) {
-	if os.Getuid() != 0 {
+	if !testutil.Privileged() {
 		t.Skip("SKIPPED: needs root (loading an image)")
 	}
 	root, out := t.TempDir(), filepath.Join(t.TempDir(), "out.tar")

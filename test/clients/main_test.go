@@ -103,7 +103,7 @@ func unsupported() string {
 	if testing.Short() {
 		return "these tests take longer than -short allows"
 	}
-	if os.Geteuid() != 0 {
+	if !testutil.Privileged() {
 		return "must be root"
 	}
 	var missing []string

@@ -52,7 +52,7 @@ exec /run/bin/satld "$@" --config /dev/null --listen-addr 127.0.0.1:2377 --metri
 func newNode(t *testing.T, bin string) *node {
 	t.Helper()
 	testutil.Slow(t, "starts containers")
-	if os.Geteuid() != 0 {
+	if !testutil.Privileged() {
 		t.Skip("SKIPPED: needs root")
 	}
 	for _, tool := range []string{"runc", "nft", "ip", "nsenter", "busybox"} {

@@ -64,7 +64,7 @@ func unsupported() string {
 	if runtime.GOOS != "linux" {
 		return "these tests run on Linux only"
 	}
-	if os.Geteuid() != 0 {
+	if !testutil.Privileged() {
 		return "must be root"
 	}
 	var missing []string

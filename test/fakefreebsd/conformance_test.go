@@ -13,6 +13,8 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+
+	"satld/test/testutil"
 )
 
 // TestConformance runs the sessions in testdata: on Linux with the fake, and on FreeBSD with the real
@@ -25,7 +27,7 @@ func TestConformance(t *testing.T) {
 	}
 	for _, file := range sessions {
 		t.Run(filepath.Base(file), func(t *testing.T) {
-			if os.Geteuid() != 0 {
+			if !testutil.Privileged() {
 				t.Skip("SKIPPED: the tools need root")
 			}
 			text, err := os.ReadFile(file)

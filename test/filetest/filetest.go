@@ -11,6 +11,8 @@ import (
 	"path/filepath"
 	"testing"
 	"time"
+
+	"satld/test/testutil"
 )
 
 // File is an entry of an archive.
@@ -61,7 +63,7 @@ func Tar(t testing.TB, files ...File) []byte {
 // NeedRoot skips a test that needs root: for owners, devices or mounts.
 func NeedRoot(t testing.TB) {
 	t.Helper()
-	if os.Getuid() != 0 {
+	if !testutil.Privileged() {
 		t.Skip("SKIPPED: needs root (owners, device nodes, mounts)")
 	}
 }

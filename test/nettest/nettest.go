@@ -24,6 +24,8 @@ import (
 	"github.com/vishvananda/netlink"
 	"github.com/vishvananda/netns"
 	"golang.org/x/sys/unix"
+
+	"satld/test/testutil"
 )
 
 const inside = "SATL_NETTEST_INSIDE"
@@ -47,7 +49,7 @@ func Outside() []string {
 // Run is like Main, but returns the exit code, for packages that do more before or after
 // their tests. Code before Run is executed twice, outside and inside the namespaces.
 func Run(tests func() int) int {
-	if os.Geteuid() != 0 {
+	if !testutil.Privileged() {
 		return tests()
 	}
 	if Inside() {

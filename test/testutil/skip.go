@@ -3,10 +3,28 @@
 package testutil
 
 import (
+	"fmt"
+	"os"
+	"runtime"
 	"runtime/debug"
 	"slices"
+	"strings"
 	"testing"
 )
+
+// Privileged reports whether the process is root with the right to mount and to create networks.
+// Root in an ordinary container is not.
+func Privileged() bool {
+	status, err := os.ReadFile("/proc/self/status")
+	if runtime.GOOS != "linux" || err != nil {
+		return os.Geteuid() == 0
+	}
+	const needed = 1<<12 | 1<<21 // CAP_NET_ADMIN, CAP_SYS_ADMIN
+	var caps uint64
+	_, rest, _ := strings.Cut(string(status), "CapEff:")
+	_, err = fmt.Sscanf(rest, "%x", &caps)
+	return err == nil && caps&needed == needed && os.Geteuid() == 0
+}
 
 // Slow skips the test under -short, as make test-quick runs it. why says what
 // takes its time.

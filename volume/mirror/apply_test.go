@@ -11,6 +11,8 @@ import (
 	"testing"
 
 	"golang.org/x/sys/unix"
+
+	"satld/test/testutil"
 )
 
 // stream makes a stream of messages. An entry is written as JSON.
@@ -90,7 +92,7 @@ func checkOutside(t testing.TB, outside string, was map[string]string) {
 
 // A malicious node cannot reach files outside the copy.
 func TestHostileStreams(t *testing.T) {
-	if os.Geteuid() != 0 {
+	if !testutil.Privileged() {
 		t.Skip("SKIPPED: devices require root")
 	}
 	_, outside := surroundings(t)

@@ -18,6 +18,8 @@ import (
 
 	"satld/internal/atomicfile"
 	"satld/internal/fstree"
+
+	"satld/test/testutil"
 )
 
 // world is a tree with its copy, and the Source between them.
@@ -173,7 +175,7 @@ func (l *limited) Write(b []byte) (int, error) {
 // Random trees with random changes between the passes, some of which are interrupted: in the end the
 // copy is equal.
 func TestMirror(t *testing.T) {
-	if os.Geteuid() != 0 {
+	if !testutil.Privileged() {
 		t.Skip("SKIPPED: owners and devices require root")
 	}
 	base := disk(t)
