@@ -26,7 +26,7 @@ func overlayNetwork(id string) *api.Network {
 	}
 }
 
-// Every node applies the MTU that a network was created with.
+// Every node applies the MTU and the other options that a network was created with.
 func TestMTUOption(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newBench(t, withLeader)
@@ -38,7 +38,8 @@ func TestMTUOption(t *testing.T) {
 			t.Errorf("overlay networks: %+v, %v", got, err)
 		}
 		n.Spec.DriverConfig.Name = "bridge"
-		if got, err := networkOf(n); err != nil || got.MTU != 1400 {
+		n.Spec.DriverConfig.Options["com.docker.network.bridge.enable_icc"], n.Spec.Ipv6Enabled = "false", true
+		if got, err := networkOf(n); err != nil || got.MTU != 1400 || !got.Isolated || !got.Subnet6.IsValid() || got.Subnet.String() != n.IPAM.Configs[0].Subnet {
 			t.Errorf("bridge network: %+v, %v", got, err)
 		}
 	})

@@ -8,7 +8,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"net/netip"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -22,9 +21,6 @@ import (
 	"satld/internal/fault"
 	"satld/internal/platform"
 	"satld/internal/reason"
-	"satld/network"
-	"satld/swarmspec"
-	"satld/traffic"
 )
 
 // controller runs one task for SwarmKit's agent. It keeps no state of the task: every call
@@ -328,25 +324,4 @@ func containerStatus(ctr *Container) *api.ContainerStatus {
 	ctr.mu.Lock()
 	defer ctr.mu.Unlock()
 	return &api.ContainerStatus{ContainerID: ctr.id, PID: int32(ctr.pid), ExitCode: int32(ctr.rec.ExitCode)}
-}
-
-// networkOf translates a network from the cluster's store.
-func networkOf(n *api.Network) (network.Network, error) {
-	out := network.Network{ID: n.ID, Name: n.Spec.Annotations.Name, Internal: n.Spec.Internal, App: traffic.AppOf(n.Spec.Annotations.Labels)}
-	out.MTU = swarmspec.MTUOf(n)
-	ipam := cmp.Or(n.IPAM, n.Spec.IPAM)
-	if ipam == nil || len(ipam.Configs) == 0 {
-		return out, nil
-	}
-	subnet, err := netip.ParsePrefix(ipam.Configs[0].Subnet)
-	if err != nil {
-		return out, fmt.Errorf("parse subnet of network %s: %w", out.Name, err)
-	}
-	out.Subnet = subnet
-	if g := ipam.Configs[0].Gateway; g != "" {
-		if out.Gateway, err = netip.ParseAddr(g); err != nil {
-			return out, fmt.Errorf("parse gateway of network %s: %w", out.Name, err)
-		}
-	}
-	return out, nil
 }

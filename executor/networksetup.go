@@ -177,6 +177,15 @@ func (m *networkSetup) ensure(ctx context.Context, attachments []*api.NetworkAtt
 	return nil
 }
 
+// networkOf returns the bridge network of a task. It has the subnet that the node which created it has picked.
+func networkOf(n *api.Network) (network.Network, error) {
+	allocated := n.Copy()
+	if v4, _ := swarmspec.ChosenSubnets(n.IPAM); v4 != nil {
+		allocated.Spec.IPAM = n.IPAM
+	}
+	return swarmspec.BridgeOf(allocated)
+}
+
 // configure creates the overlay networks that this node is in, and removes those that it has
 // left.
 func (m *networkSetup) configure(ctx context.Context, node *api.Node) {

@@ -264,7 +264,7 @@ func (j Joiner) ensureBridge(ctx context.Context, name string) (Joinable, error)
 	if DriverOf(stored) == "overlay" && !stored.Spec.Attachable {
 		return Joinable{}, fault.Forbidden("could not attach to network %s: network %s not manually attachable", name, name)
 	}
-	chosen, _ := subnetsOf(stored.Spec.IPAM)
+	chosen, _ := swarmspec.ChosenSubnets(stored.Spec.IPAM)
 	fixed := chosen != nil && chosen.Subnet != ""
 	if swarmspec.IsOverlay(stored) {
 		// The node joins it once it gets an address there.
@@ -273,7 +273,7 @@ func (j Joiner) ensureBridge(ctx context.Context, name string) (Joinable, error)
 		_, n.Subnet6 = swarmspec.SubnetsOf(stored.IPAM)
 		return Joinable{n, false, fixed}, nil
 	}
-	spec, err := BridgeSpec(stored)
+	spec, err := swarmspec.BridgeOf(stored)
 	if err != nil {
 		return Joinable{}, err
 	}

@@ -21,6 +21,7 @@ import (
 	"satld/internal/fault"
 	"satld/internal/platform"
 	"satld/network"
+	"satld/swarmspec"
 )
 
 func checkPort(port nat.Port) error {
@@ -212,7 +213,7 @@ func Endpoint(n networkops.Joinable, ep *dockernet.EndpointSettings) (e executor
 	}
 	e.Aliases, e.Links, e.Priority, e.DriverOpts = ep.Aliases, ep.Links, ep.GwPriority, ep.DriverOpts
 	for name := range ep.DriverOpts {
-		if strings.HasPrefix(name, networkops.DockerOptions) { // Docker ignores others, too
+		if strings.HasPrefix(name, swarmspec.DockerOptions) { // Docker ignores others, too
 			return e, fault.NotSupported("not supported: endpoint option %s in network %s", name, n.Name)
 		}
 	}

@@ -38,7 +38,7 @@ func (k *Checker) Network(req *dockernet.CreateRequest) (*api.Network, network.N
 		}
 	}
 	stored := &api.Network{ID: identity.NewID(), Spec: spec, DriverState: &api.Driver{Name: req.Driver}}
-	wanted, err := networkops.BridgeSpec(stored) // also checks the addresses of an overlay network
+	wanted, err := swarmspec.BridgeOf(stored) // also checks the addresses of an overlay network
 	if err != nil {
 		return stored, wanted, err
 	}
@@ -132,7 +132,7 @@ func admitIPAM(ipam *dockernet.IPAM) error {
 	}
 	count := map[bool]int{}
 	for _, c := range ipam.Config {
-		if count[networkops.IsIPv6(c.Subnet)]++; count[networkops.IsIPv6(c.Subnet)] > 1 {
+		if count[swarmspec.IsIPv6(c.Subnet)]++; count[swarmspec.IsIPv6(c.Subnet)] > 1 {
 			return fault.NotSupported("more than one subnet in a network is not supported")
 		}
 	}
@@ -143,13 +143,13 @@ func admitIPAM(ipam *dockernet.IPAM) error {
 // cannot send that field, only options and subnets.
 func defaultIPv6(req *dockernet.CreateRequest) error {
 	enabled := req.Driver == "overlay" && req.IPAM != nil &&
-		slices.ContainsFunc(req.IPAM.Config, func(c dockernet.IPAMConfig) bool { return networkops.IsIPv6(c.Subnet) })
-	if value, ok := req.Options[networkops.OptionIPv6]; ok {
+		slices.ContainsFunc(req.IPAM.Config, func(c dockernet.IPAMConfig) bool { return swarmspec.IsIPv6(c.Subnet) })
+	if value, ok := req.Options[swarmspec.OptionIPv6]; ok {
 		var err error
 		if enabled, err = strconv.ParseBool(value); err != nil {
-			return fault.Invalid("invalid value %q of network option %s: must be true or false", value, networkops.OptionIPv6)
+			return fault.Invalid("invalid value %q of network option %s: must be true or false", value, swarmspec.OptionIPv6)
 		}
-		delete(req.Options, networkops.OptionIPv6)
+		delete(req.Options, swarmspec.OptionIPv6)
 	}
 	if req.EnableIPv6 == nil {
 		req.EnableIPv6 = &enabled
@@ -164,10 +164,10 @@ func admitIPv6(req *dockernet.CreateRequest) error {
 		return nil
 	}
 	for _, c := range req.IPAM.Config {
-		if networkops.IsIPv6(c.Subnet) && !enabled {
+		if swarmspec.IsIPv6(c.Subnet) && !enabled {
 			return fault.Invalid("invalid subnet %s: IPv6 has not been enabled for this network", c.Subnet)
 		}
-		if networkops.IsIPv6(c.Subnet) && len(c.AuxAddress) > 0 {
+		if swarmspec.IsIPv6(c.Subnet) && len(c.AuxAddress) > 0 {
 			return fault.NotSupported("auxiliary IPv6 addresses are not supported")
 		}
 	}
