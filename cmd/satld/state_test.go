@@ -16,6 +16,8 @@ import (
 	"sync"
 	"testing"
 
+	"satld/test/testutil"
+
 	"golang.org/x/sys/unix"
 )
 
@@ -82,7 +84,7 @@ func TestStateOfNewerRelease(t *testing.T) {
 // mounted mounts an empty file system at dir until undo is called or the test ends.
 func mounted(t *testing.T, dir string) (undo func()) {
 	t.Helper()
-	if os.Getuid() != 0 || runtime.GOOS != "linux" {
+	if !testutil.Privileged() || runtime.GOOS != "linux" {
 		t.Skip("SKIPPED: needs root on Linux")
 	}
 	if out, err := exec.Command("mount", "-t", "tmpfs", "-o", "size=1m", "tmpfs", dir).CombinedOutput(); err != nil {

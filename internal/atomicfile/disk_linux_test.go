@@ -13,8 +13,6 @@ import (
 	"testing"
 
 	"golang.org/x/sys/unix"
-
-	"satld/test/testutil"
 )
 
 // mount mounts a file system for the duration of the test.
@@ -32,7 +30,7 @@ func mount(t *testing.T, source, dir, kind, options string) {
 
 func needRoot(t *testing.T) {
 	t.Helper()
-	if !testutil.Privileged() {
+	if exec.CommandContext(t.Context(), "unshare", "--mount", "true").Run() != nil { // testutil imports this package
 		t.Skip("SKIPPED: needs root to mount file systems")
 	}
 }

@@ -8,13 +8,15 @@ import (
 	"path/filepath"
 	"testing"
 
+	"satld/test/testutil"
+
 	"golang.org/x/sys/unix"
 )
 
 // A copy has the owners, modes, links, devices and attributes of the original. Names that mean
 // something in a layer are ordinary here.
 func TestCopyTree(t *testing.T) {
-	if os.Geteuid() != 0 {
+	if !testutil.Privileged() {
 		t.Skip("SKIPPED: changing owners requires root")
 	}
 	from, to := t.TempDir(), t.TempDir()
@@ -81,7 +83,7 @@ func TestCopyTree(t *testing.T) {
 // A container that replaces a directory by a link to the host's files gets nothing of them into a copy,
 // and a copy over its directory does not change them.
 func TestCopyFilesRace(t *testing.T) {
-	if os.Geteuid() != 0 {
+	if !testutil.Privileged() {
 		t.Skip("SKIPPED: changing owners requires root")
 	}
 	tmp := t.TempDir()

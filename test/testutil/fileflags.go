@@ -3,7 +3,6 @@
 package testutil
 
 import (
-	"os"
 	"os/exec"
 	"runtime"
 	"testing"
@@ -22,7 +21,7 @@ func FileFlags() []string {
 // file system does not have the flag.
 func SetFileFlag(t testing.TB, flag string, paths ...string) {
 	t.Helper()
-	if os.Geteuid() != 0 {
+	if !Privileged() {
 		t.Skip("SKIPPED: file flags need root")
 	}
 	set, unset := []string{"chflags", "-h", flag}, []string{"chflags", "-h", "0"}
