@@ -27,6 +27,7 @@ import (
 
 const (
 	configTopic finding.Topic = "configuration"
+	recordTopic finding.Topic = "records"
 	diskTopic   finding.Topic = "disk"
 )
 
@@ -43,7 +44,7 @@ func (c Config) findings(ctx context.Context, u checkup) []finding.Finding {
 	return slices.Concat(c.remarks(), u.runtime, u.networks.Findings, c.checkFilter(ctx, u), []finding.Finding{checkDisk(c.StateDir)})
 }
 
-// findings checks the host of a running daemon. Each tool has a time limit of its own.
+// findings checks the host of a running daemon, and adds the records that it cannot read. Each tool has a time limit of its own.
 func (d *daemon) findings() []finding.Finding {
 	ctx := context.Background()
 	u := checkup{runtime: d.host.runtime.Findings(), networks: d.host.networks.Check(ctx, d.cfg.networks(d.log))}
@@ -53,7 +54,11 @@ func (d *daemon) findings() []finding.Finding {
 			u.nft = filter.Finding
 		}
 	}
-	return d.cfg.findings(ctx, u)
+	out := d.cfg.findings(ctx, u)
+	for _, w := range slices.Concat(d.host.images.Warnings(), d.volumes.Warnings(), d.exec.Warnings()) {
+		out = append(out, recordTopic.Warning(w, ""))
+	}
+	return out
 }
 
 // remarks returns what is unusual in a valid configuration.
