@@ -2,7 +2,7 @@
 
 // Package satl defines the types of satld's own API, /satl/v1, for the daemon and
 // its client. As in the Docker API, durations are nanoseconds and times are RFC
-// 3339. docs/api.md is the reference.
+// 3339. docs/api.md lists the requests.
 package satl
 
 import (
