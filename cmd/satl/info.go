@@ -37,7 +37,8 @@ Server:
   Is Manager: {{.Swarm.ControlAvailable}}{{if .Swarm.Cluster}}
   ClusterID: {{.Swarm.Cluster.ID}}
   Managers: {{.Swarm.Managers}}
-  Nodes: {{.Swarm.Nodes}}{{end}}
+  Nodes: {{.Swarm.Nodes}}{{with .Swarm.Cluster.DefaultAddrPool}}
+  Default Address Pool: {{join . " "}}{{end}}{{end}}
   Node Address: {{.Swarm.NodeAddr}}{{if .Swarm.RemoteManagers}}
   Manager Addresses:{{range .Swarm.RemoteManagers}}
    {{.Addr}}{{end}}{{end}}{{end}}
@@ -58,7 +59,9 @@ Server:
   {{.Name}}{{end}}{{end}}{{range .InsecureRegistryCIDRs}}
   {{.}}{{end}}{{with .Mirrors}}
  Registry Mirrors:{{range .}}
-  {{.}}{{end}}{{end}}{{end}}`
+  {{.}}{{end}}{{end}}{{end}}{{with .DefaultAddressPools}}
+ Default Address Pools:{{range .}}
+   Base: {{.Base}}, Size: {{.Size}}{{end}}{{end}}`
 
 // clientInfo describes the client in `satl info`.
 type clientInfo struct {

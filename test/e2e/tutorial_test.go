@@ -237,7 +237,7 @@ func TestDatabaseTutorial(t *testing.T) {
 	shows(t, page.run("Spread a service", "node2", s.addr(1)), "\ntea\nrice\n")
 
 	operations := readTutorial(d, "operations.md")
-	shows(t, operations.run("Check"), "Leader", "shop_web", "shop_data")
+	shows(t, operations.run("Check"), "Default Address Pool: 10.88.128.0/17", "Base: 10.88.0.0/17", "Leader", "shop_web", "shop_data")
 	operations.run("Backup", "/root/", "", "/backup/", "")
 	s.losesNoRequest("8000", func() { shows(t, operations.run("Drain a node", "NODE", nodeID), "is drained") })
 	operations.done("Restore", "Recover from a lost majority of managers", "Replace a manager", "Uninstall") // operations_test.go has the steps
