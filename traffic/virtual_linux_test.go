@@ -21,6 +21,7 @@ import (
 
 // With br_netfilter, which dockerd loads, the packet filter also sees what a bridge forwards.
 func TestVirtualAddresses(t *testing.T) {
+	nettest.WithoutProtocolNames(t)
 	for _, filtered := range []string{"0", "1"} {
 		t.Run("bridge-nf-call="+filtered, func(t *testing.T) {
 			n := newNode(t)

@@ -17,7 +17,7 @@ func TestMain(m *testing.M) { nettest.Main(m) }
 
 // zones has the structure of the rules of firewalld 1.3.
 const zones = `table inet firewalld {
-	chain public { tcp dport 22 accept; ip6 daddr fe80::/64 udp dport 4790 accept; meta l4proto { icmp, ipv6-icmp } accept; reject with icmpx admin-prohibited; }
+	chain public { tcp dport 22 accept; ip6 daddr fe80::/64 udp dport 4790 accept; meta l4proto { icmp, icmpv6 } accept; reject with icmpx admin-prohibited; }
 	chain trusted { accept; }
 	chain ZONES { TRUSTED goto public; }
 	chain filter_INPUT { type filter hook input priority 10; ct state { established, related } accept; ct status dnat accept; iifname "lo" accept; ct state invalid drop; jump ZONES; reject; }
@@ -46,6 +46,7 @@ func TestNftables(t *testing.T) {
 		return "table inet filter {\nset open { type inet_service; }\nset bad { type ipv4_addr; }\nchain lan { udp dport 4000-4999 accept; }\n" +
 			"chain in { type filter hook input priority 0; " + rules + "; }\n}\n"
 	}
+	nettest.WithoutProtocolNames(t)
 	for name, c := range map[string]struct {
 		rules   string
 		dropped []string
@@ -56,6 +57,7 @@ func TestNftables(t *testing.T) {
 		"banned hosts":              {in("ip saddr @bad drop; meta mark 1 drop; tcp flags & (fin|syn) == fin|syn drop"), nil},
 		"verdict maps":              {in(`policy drop; ct state vmap { established : accept, invalid : drop }; iifname vmap { "lo" : accept, "eth1" : jump lan }`), []string{names, served, cluster}},
 		"sets and limits":           {in("policy drop; tcp dport { 22, 2000-3000 } limit rate 5/second counter accept; udp dport @open accept"), []string{served}},
+		"protocols":                 {in("policy drop; meta l4proto { tcp, udp } accept"), nil},
 		"negation":                  {in(`iifname != "eth*" fib daddr type local return; meta nfproto ipv4 drop`), []string{served, cluster, tunnels}},
 		"the containers' addresses": {in("policy drop; ip saddr 10.88.0.0/16 udp dport 53 accept; ip6 saddr fd00::/8 accept"), []string{served, cluster, tunnels}},
 	} {

@@ -90,7 +90,8 @@ func (c condition) test(p packet) answer {
 	case toTypeField:
 		equals = named(map[hook]string{input: "local", forward: "unicast"}[p.hook])
 	case protoField:
-		equals = named(p.proto)
+		number := map[string]string{"tcp": "6", "udp": "17"}[p.proto] // as printed without /etc/protocols
+		equals = func(v string) bool { return v == p.proto || v == number }
 	case portField:
 		equals = spans(p.port)
 	case stateField:

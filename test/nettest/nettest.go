@@ -9,6 +9,7 @@
 package nettest
 
 import (
+	"errors"
 	"fmt"
 	"net"
 	"net/netip"
@@ -93,6 +94,17 @@ func Require(t testing.TB) {
 		err = netlink.LinkSetUp(lo)
 	}
 	Must(t, err)
+}
+
+// WithoutProtocolNames empties /etc/protocols until the test ends. A minimal Debian lacks the file.
+func WithoutProtocolNames(t testing.TB) {
+	t.Helper()
+	Require(t)
+	const path = "/etc/protocols"
+	if err := unix.Mount(os.DevNull, path, "", unix.MS_BIND, ""); !errors.Is(err, os.ErrNotExist) {
+		Must(t, err)
+		t.Cleanup(func() { Must(t, unix.Unmount(path, unix.MNT_DETACH)) })
+	}
 }
 
 // Forget deletes all tracked connections. conntrack still has those of earlier tests,
