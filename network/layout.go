@@ -5,9 +5,7 @@ package network
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
-	"io/fs"
 	"net/netip"
 	"os"
 	"slices"
@@ -66,9 +64,7 @@ func survey(ctx context.Context, cfg Config, host links, s *state) (l layout, er
 			return l, fmt.Errorf("look for bridge %s: %w", own.Bridge, err)
 		}
 	}
-	if l.kept, err = readPool(cfg.path(poolFile)); err != nil {
-		return l, err
-	}
+	l.kept = readPool(cfg.path(poolFile))
 	if known && (!l.kept.IsValid() || ownSubnet(l.kept) != own.Subnet) { // the last daemon recorded no pool
 		if l.kept = poolOf(own.Subnet); cfg.Pool.IsValid() && ownSubnet(cfg.Pool) == own.Subnet {
 			l.kept = cfg.Pool
@@ -119,26 +115,21 @@ func firstOverlays(pool netip.Prefix) netip.Prefix {
 	return netip.PrefixFrom(pool.Addr(), max(pool.Bits(), FirstOverlays.Bits()))
 }
 
-// readPool returns the recorded network pool, which is invalid if there is none.
-func readPool(path string) (netip.Prefix, error) {
+// readPool returns the recorded network pool. It is invalid if the record is missing, damaged or unreadable:
+// the default network then tells the pool, and writePool replaces the record.
+func readPool(path string) netip.Prefix {
 	text, err := os.ReadFile(path)
-	if errors.Is(err, fs.ErrNotExist) {
-		return netip.Prefix{}, nil
+	pool, parseErr := netip.ParsePrefix(strings.TrimSpace(string(text)))
+	if cmp.Or(err, parseErr, checkPool(pool)) != nil {
+		return netip.Prefix{}
 	}
-	if err != nil {
-		return netip.Prefix{}, fmt.Errorf("read the node's network pool: %w", err)
-	}
-	pool, err := netip.ParsePrefix(strings.TrimSpace(string(text)))
-	if err := cmp.Or(err, checkPool(pool)); err != nil {
-		return netip.Prefix{}, fmt.Errorf("%s is damaged, remove it: %w", path, err)
-	}
-	return pool, nil
+	return pool
 }
 
 // writePool records the network pool, unless it is recorded already.
 func writePool(path string, pool netip.Prefix) error {
-	if has, err := readPool(path); err != nil || has == pool {
-		return err
+	if readPool(path) == pool {
+		return nil
 	}
 	return atomicfile.WriteDurably(path, []byte(pool.String()+"\n"), 0o600)
 }

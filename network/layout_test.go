@@ -83,8 +83,9 @@ func TestNodeKeepsItsPool(t *testing.T) {
 	if err := os.WriteFile(record, []byte("10.20."), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := tryOpen(t, dir, newFakeLinks()); err == nil || !strings.Contains(err.Error(), record+" is damaged") {
-		t.Errorf("damaged record: unexpected error %v", err)
+	check("damaged record", "10.20.0.0/17")
+	if got := readPool(record); got.String() != "10.20.0.0/17" {
+		t.Errorf("the damaged record was replaced by %s", got)
 	}
 	if err := os.Remove(record); err != nil {
 		t.Fatal(err)

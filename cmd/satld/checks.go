@@ -27,7 +27,6 @@ import (
 
 const (
 	configTopic finding.Topic = "configuration"
-	recordTopic finding.Topic = "records"
 	diskTopic   finding.Topic = "disk"
 )
 
@@ -44,7 +43,7 @@ func (c Config) findings(ctx context.Context, u checkup) []finding.Finding {
 	return slices.Concat(c.remarks(), u.runtime, u.networks.Findings, c.checkFilter(ctx, u), []finding.Finding{checkDisk(c.StateDir)})
 }
 
-// findings checks the host of a running daemon, and adds the records that it cannot read. Each tool has a time limit of its own.
+// findings checks the host of a running daemon. Each tool has a time limit of its own.
 func (d *daemon) findings() []finding.Finding {
 	ctx := context.Background()
 	u := checkup{runtime: d.host.runtime.Findings(), networks: d.host.networks.Check(ctx, d.cfg.networks(d.log))}
@@ -54,11 +53,12 @@ func (d *daemon) findings() []finding.Finding {
 			u.nft = filter.Finding
 		}
 	}
-	out := d.cfg.findings(ctx, u)
-	for _, w := range slices.Concat(d.host.images.Warnings(), d.volumes.Warnings(), d.exec.Warnings()) {
-		out = append(out, recordTopic.Warning(w, ""))
-	}
-	return out
+	return d.cfg.findings(ctx, u)
+}
+
+// warnings returns those of `docker info`: about the host, and about records that cannot be read.
+func (d *daemon) warnings() []string {
+	return slices.Concat(d.checks.warnings(), d.host.images.Warnings(), d.volumes.Warnings(), d.exec.Warnings())
 }
 
 // remarks returns what is unusual in a valid configuration.

@@ -281,7 +281,7 @@ func (d *daemon) openAPI() {
 		NetworkOps: s.networks, VolumeOps: &volumeops.Operator{Cluster: c, CopyImage: s.copier.Copy}, VolumeCatalog: volumes,
 		Apps: d.apps, Cluster: c, Containers: d.exec, Images: d.host.images, Networks: d.networks, Volumes: d.volumes, Events: d.events,
 		Builder: d.builder, Registries: d.host.registries,
-		TrafficStatus: func() string { return d.host.trafficStatus(d.traffic) }, Warnings: d.checks.warnings,
+		TrafficStatus: func() string { return d.host.trafficStatus(d.traffic) }, Warnings: d.warnings,
 		SecurityOptions: d.host.runtime.SecurityOptions(), Observed: c.Verdict,
 		Version: version, Commit: cmp.Or(commit, release.Commit()), Root: d.cfg.StateDir, NodeName: d.hostname,
 		NetworkName: d.cfg.NetworkName, NetworkPool: d.host.networks.Pools().Network, Runtime: d.cfg.Runtime, Redirect: d.cfg.Redirect,

@@ -99,8 +99,9 @@ func Refused(err error) bool {
 // the command cannot be killed. Errors are of type *Error.
 func Run(ctx context.Context, c Command) (string, error) {
 	out, err := run(ctx, c)
+	failures := Failures.WithLabelValues(filepath.Base(c.Argv[0])) // the series exists before the first failure
 	if err != nil {
-		Failures.WithLabelValues(filepath.Base(c.Argv[0])).Inc()
+		failures.Inc()
 	}
 	return out, err
 }

@@ -15,8 +15,7 @@ import (
 	"time"
 )
 
-// dockerAndSatLMetrics are the series of dockerd and SatL that dashboards use. satl_external_command_failures_total
-// is missing, because it exists only after a failure.
+// dockerAndSatLMetrics are the series of dockerd and SatL that dashboards use.
 var dockerAndSatLMetrics = []string{
 	`engine_daemon_container_states_containers{state="running"} `, `engine_daemon_engine_info{`, "engine_daemon_engine_cpus_cpus ",
 	"engine_daemon_engine_memory_bytes ", "engine_daemon_health_checks_total ", "engine_daemon_health_checks_failed_total ",
@@ -24,6 +23,7 @@ var dockerAndSatLMetrics = []string{
 	"satl_raft_last_applied_index ", `satl_tasks{state="running"} 1`, "satl_services 1", "satl_dispatcher_sessions 1",
 	`satl_reconcile_pass_seconds_count{sweep="network"} `, `satl_reconcile_passes_total{outcome="ok",sweep="network"} `,
 	"satl_node_certificate_not_after_timestamp_seconds ", "satl_container_memory_usage_bytes{", "satl_container_cpu_time_seconds{",
+	`satl_external_command_failures_total{tool="nft"} `,
 }
 
 // Metrics and the read-only dashboard are served if they are configured.

@@ -10,6 +10,7 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -105,8 +106,16 @@ func TestLimitsOldStore(t *testing.T) {
 		t.Errorf("the service has %d labels, want all", got)
 	}
 	d.refused("the largest is service huge", "service", "scale", "-d", "huge=501")
-	d.docker("service", "scale", "-d", "huge=400")
-	d.docker("service", "scale", "-d", "huge=1")
+	for _, scale := range []string{"huge=400", "huge=1"} {
+		// A busy disk can take longer for these megabytes than a request waits.
+		eventually(t, 2*time.Minute, "the service scales to "+scale, func() bool {
+			_, stderr, err := d.try("service", "scale", "-d", scale)
+			if err != nil && !slices.ContainsFunc([]string{unknownWords, ": try again", "out of sequence"}, func(s string) bool { return strings.Contains(stderr, s) }) {
+				t.Fatalf("scale %s: %v: %s", scale, err, stderr)
+			}
+			return err == nil
+		})
+	}
 	d.refused(`the limit "workload"`, "service", "rollback", "-d", "huge")
 	d.docker("service", "rm", "huge")
 	d.awaitTasks("one task is left", "", func(all, _ int) bool { return all == 1 })
