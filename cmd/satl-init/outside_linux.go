@@ -76,13 +76,13 @@ func supervise(pid uintptr) {
 	var code, flags uintptr = 255, 0
 	for {
 		var status uint32
-		got, _, errno := syscall.RawSyscall6(syscall.SYS_WAIT4, ^uintptr(0), uintptr(unsafe.Pointer(&status)), flags, 0, 0, 0)
+		got, _, errno := syscall.RawSyscall6(syscall.SYS_WAIT4, ^uintptr(0), uintptr(unsafe.Pointer(&status)), flags, 0, 0, 0) //nolint:gosec // a raw system call
 		switch signal := uintptr(status & 0x7f); {
 		case errno == syscall.EINTR:
 		case errno != 0: // ECHILD
 			syscall.RawSyscall(syscall.SYS_EXIT_GROUP, code, 0, 0)
 		case got == 0:
-			syscall.RawSyscall(syscall.SYS_WRITE, orphansFD, uintptr(unsafe.Pointer(&status)), 1)
+			syscall.RawSyscall(syscall.SYS_WRITE, orphansFD, uintptr(unsafe.Pointer(&status)), 1) //nolint:gosec // a raw system call
 			flags = 0
 		case got == pid && signal != 0:
 			code, flags = 128+signal, syscall.WNOHANG

@@ -98,7 +98,7 @@ func (p *planner) refuseTaken() {
 	}
 	if len(p.Virtual.Taken) > 0 {
 		p.add(refuseChain, `meta l4proto icmpv6 accept`) // neighbour discovery; nft knows this name without /etc/protocols
-		p.add(refuseChain, `ct state invalid drop`)         // see input
+		p.add(refuseChain, `ct state invalid drop`)      // see input
 		p.add(refuseChain, `meta l4proto tcp %s`, p.refusal("tcp"))
 		p.add(refuseChain, `%s`, p.refusal("udp"))
 	}
