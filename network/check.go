@@ -69,7 +69,7 @@ func (m *Manager) check(ctx context.Context, cfg Config, s *state, err error) Re
 	if err = errors.Join(err, lookErr); err != nil {
 		r.Findings, l.Network = []finding.Finding{addressTopic.Unchecked(err)}, DefaultPool
 	} else {
-		r.Findings = l.findings()
+		r.Findings = l.findings(cfg.PoolCommand)
 	}
 	if exists && !ours {
 		r.Findings = append(r.Findings, addressTopic.Failure(nameTaken(cfg.Name), ""))
@@ -101,9 +101,12 @@ func (m *Manager) check(ctx context.Context, cfg Config, s *state, err error) Re
 // routes6 reports whether the host must forward IPv6 for the network.
 func (n Network) routes6() bool { return n.Subnet6.IsValid() && !n.Internal }
 
-func (l layout) findings() (out []finding.Finding) {
+func (l layout) findings(poolCommand func(netip.Prefix) string) (out []finding.Finding) {
 	for _, c := range l.conflicts() {
 		f := addressTopic.Warning(c.String()+": "+c.Fix, "")
+		if c.free.IsValid() && poolCommand != nil {
+			f.Text, f.Fix = f.Text+", and restart satld", poolCommand(c.free)
+		}
 		if c.Fatal {
 			f.Severity = finding.Failure
 		}

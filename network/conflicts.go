@@ -35,6 +35,8 @@ type Conflict struct {
 	By    string // "interface podman0"
 	Fatal bool   // Open fails
 	Fix   string // what an operator can do
+
+	free netip.Prefix // a network pool that the next start could change to; invalid if there is none
 }
 
 // String describes the overlap.
@@ -64,13 +66,13 @@ func (l layout) conflicts() (out []Conflict) {
 func (l layout) conflict(u usedPrefix) (Conflict, bool) {
 	own := ownSubnet(l.Network)
 	if !u.Routed && u.Prefix.Overlaps(l.Network) || u.obstructs(own) {
-		c := Conflict{What: "network pool", Ours: l.Network, Fix: "choose another with --network-pool"}
+		c := Conflict{What: "network pool", Ours: l.Network, Fix: "choose another with --network-pool or network_pool"}
 		c.Fatal = !u.Routed && (l.Network != l.kept || !l.bridged && u.Prefix.Overlaps(own))
-		if free, ok := l.freePool(); ok {
-			c.Fix += ", such as " + free.String()
+		if c.free, _ = l.freePool(); c.free.IsValid() {
+			c.Fix += ", such as " + c.free.String()
 		}
-		if l.bridged && !c.Fatal {
-			c.Fix = "change that network, or remove this node's containers and " + c.Fix
+		if l.occupied && !c.Fatal {
+			c.Fix, c.free = "change that network, or remove this node's containers and "+c.Fix, netip.Prefix{}
 		}
 		return c, true
 	}

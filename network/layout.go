@@ -48,6 +48,7 @@ type layout struct {
 	kept          netip.Prefix // the network pool of the last start; invalid on a new node
 	overlayChosen bool         // Overlay is configured
 	bridged       bool         // the default network's bridge exists
+	occupied      bool         // it has containers, so its subnet cannot change
 	networks      []Network
 	used          []usedPrefix
 }
@@ -60,6 +61,7 @@ func survey(ctx context.Context, cfg Config, host links, s *state) (l layout, er
 	}
 	own, known := s.Networks[DefaultID]
 	if known {
+		l.occupied = len(s.attachedTo(DefaultID)) > 0
 		if _, l.bridged, err = host.exists(ctx, own.Bridge); err != nil {
 			return l, fmt.Errorf("look for bridge %s: %w", own.Bridge, err)
 		}

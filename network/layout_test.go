@@ -54,7 +54,7 @@ func TestNewNodePicksPools(t *testing.T) {
 		}
 	}
 	_, err := tryOpen(t, t.TempDir(), uses("10.0.0.0/8 172.16.0.0/12 192.168.0.0/16"))
-	if !errdefs.IsConflict(err) || !strings.Contains(err.Error(), "10.0.0.0/8 (interface other0): choose another with --network-pool:") {
+	if !errdefs.IsConflict(err) || !strings.Contains(err.Error(), "10.0.0.0/8 (interface other0): choose another with --network-pool or network_pool:") {
 		t.Errorf("Open without a free pool: unexpected error %v", err)
 	}
 }
@@ -120,7 +120,7 @@ func TestLaterConflict(t *testing.T) {
 		if err != nil || len(got) != 1 || got[0].String() != c.want || got[0].Fatal != c.fatal {
 			t.Errorf("host with %s: Conflicts = %#v, %v; want %s, fatal %t", c.host, got, err, c.want, c.fatal)
 		}
-		if _, err = tryOpen(t, dir, f); (err != nil) != c.fatal || c.fatal && !strings.Contains(err.Error(), c.want+": choose another with --network-pool, such as 10.87.0.0/16") {
+		if _, err = tryOpen(t, dir, f); (err != nil) != c.fatal || c.fatal && !strings.Contains(err.Error(), c.want+": choose another with --network-pool or network_pool, such as 10.87.0.0/16") {
 			t.Errorf("host with %s: Open: unexpected error %v", c.host, err)
 		}
 		if err := open(t, dir, f, func(c *Config) { c.Teardown = true }).Destroy(t.Context()); err != nil || len(f.bridges) > 0 {

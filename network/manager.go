@@ -32,6 +32,8 @@ type Config struct {
 	MTU int
 	// Teardown opens the Manager only for removals. It creates no network, so no conflict is in its way.
 	Teardown bool
+	// PoolCommand returns the shell command that configures a network pool, or "". Check uses it. It may be nil.
+	PoolCommand func(netip.Prefix) string
 
 	// Tests replace the rest.
 	netnsDir string // "" selects defaultNetnsDir

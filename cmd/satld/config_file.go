@@ -3,17 +3,21 @@
 package main
 
 import (
+	"bytes"
 	"cmp"
 	"errors"
 	"fmt"
+	"io/fs"
 	"maps"
 	"math"
 	"os"
+	"path/filepath"
 	"reflect"
 	"regexp"
 	"slices"
 	"strconv"
 	"strings"
+	"unicode/utf8"
 
 	"github.com/pelletier/go-toml/v2"
 
@@ -149,3 +153,16 @@ func (f *configFile) attribute(err error) error {
 type invalidValue struct{ flag, value, why string }
 
 func (e invalidValue) Error() string { return fmt.Sprintf("--%s %s: %s", e.flag, e.value, e.why) }
+
+var plainPath = regexp.MustCompile(`^/[\w./-]+$`)
+
+// setCommand returns a shell command that sets a top-level key to a string, or "" if the file's
+// encoding or name needs more care.
+func (f *configFile) setCommand(key, value string) string {
+	text, err := os.ReadFile(f.path)
+	if !plainPath.MatchString(f.path) || err != nil && !errors.Is(err, fs.ErrNotExist) || !utf8.Valid(text) || bytes.HasPrefix(text, []byte("\ufeff")) {
+		return ""
+	}
+	return fmt.Sprintf(`mkdir -p %[1]s; rest=$(grep -sv '^[[:space:]]*%[3]s[[:space:]]*=' %[2]s); printf '%%s\n' '%[3]s = "%[4]s"' "$rest" >%[2]s`,
+		filepath.Dir(f.path), f.path, key, value)
+}

@@ -54,6 +54,19 @@ func TestDoctor(t *testing.T) {
 	if left, err := os.ReadDir(dir); err != nil || len(left) > 0 {
 		t.Errorf("doctor has created files: %v, %v", left, err)
 	}
+
+	shell("ip address add 10.20.0.1/24 dev lo")
+	defer shell("ip address del 10.20.0.1/24 dev lo")
+	config := writeConfig(t, "mtu = 1400\nnetwork_pool = \"10.20.0.0/16\"\n")
+	_, out = examine("--config", config)
+	fix := regexp.MustCompile(`failure +addresses .*\n +run: +(.*)`).FindStringSubmatch(out)
+	if fix == nil {
+		t.Fatalf("no command for the conflict:\n%s", out)
+	}
+	shell(fix[1])
+	if c, err := load("linux", []string{"--config", config}); err != nil || c.NetworkPool != "10.88.0.0/16" || c.MTU != 1400 {
+		t.Errorf("after %s: pool %s, MTU %d, %v", fix[1], c.NetworkPool, c.MTU, err)
+	}
 }
 
 func TestDoctorStatus(t *testing.T) {

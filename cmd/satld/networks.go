@@ -5,6 +5,7 @@ package main
 import (
 	"context"
 	"log/slog"
+	"net/netip"
 
 	"satld/network"
 	"satld/traffic"
@@ -15,7 +16,15 @@ import (
 // networks returns the configuration of this node's networks.
 func (c Config) networks(log *slog.Logger) network.Config {
 	own, overlay := c.pools()
-	return network.Config{StateDir: c.StateDir, Name: c.NetworkName, Pool: own, OverlayPool: overlay, MTU: c.MTU, Teardown: c.teardown, Logger: log}
+	return network.Config{
+		StateDir: c.StateDir, Name: c.NetworkName, Pool: own, OverlayPool: overlay, MTU: c.MTU, Teardown: c.teardown, Logger: log,
+		PoolCommand: func(pool netip.Prefix) string {
+			if c.file == nil || c.NetworkPool != "" && c.file.keys["network-pool"] == "" { // a flag overrides the file
+				return ""
+			}
+			return c.file.setCommand("network_pool", pool.String())
+		},
+	}
 }
 
 // announcedNetworks are this node's networks. It tells DNS and the packet filter when a
