@@ -175,14 +175,15 @@ func TestFullDisk(t *testing.T) {
 	if _, err := images.Get("made:1"); !errdefs.IsNotFound(err) {
 		t.Errorf("the image of the failed builds: %v", err)
 	}
-	// BuildKit releases the results of a build in the background.
+	// BuildKit ends the steps of a failed build in the background. Until then they can take the space that a prune needs.
 	for deadline := time.Now().Add(time.Minute); ; time.Sleep(10 * time.Millisecond) {
 		var disk unix.Statfs_t
-		_, err := b.Prune(t.Context(), Prune{All: true})
-		if err := errors.Join(err, unix.Statfs(state, &disk)); err != nil {
-			t.Fatal(err)
-		}
-		if disk.Bavail > disk.Blocks*4/5 {
+		_, pruneErr := b.Prune(t.Context(), Prune{All: true})
+		if err := unix.Statfs(state, &disk); err != nil || pruneErr != nil && !errors.Is(pruneErr, unix.ENOSPC) {
+			t.Fatal(errors.Join(pruneErr, err))
+		} else if pruneErr != nil {
+			t.Log(pruneErr)
+		} else if disk.Bavail > disk.Blocks*4/5 {
 			break
 		}
 		if time.Now().After(deadline) {
