@@ -12,10 +12,14 @@ import (
 	"fmt"
 	"io"
 	"maps"
+	"os"
+	"os/exec"
 	"path"
+	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"time"
 	"unicode/utf8"
 
@@ -95,8 +99,22 @@ func summarize(r io.Reader, size int64) (string, error) {
 	}
 	sum := sha256.New()
 	_, err := io.Copy(sum, r)
+	busybox, busyboxErr := busyboxSum()
+	if err = errors.Join(err, busyboxErr); [sha256.Size]byte(sum.Sum(nil)) == busybox {
+		return "busybox", err
+	}
 	return fmt.Sprintf("%d bytes %.8x", size, sum.Sum(nil)), err
 }
+
+// busyboxSum identifies the machine's busybox, which differs between releases of Debian.
+var busyboxSum = sync.OnceValues(func() ([sha256.Size]byte, error) {
+	path, err := exec.LookPath("busybox")
+	if err != nil {
+		return [sha256.Size]byte{}, err
+	}
+	data, err := os.ReadFile(filepath.Clean(path))
+	return sha256.Sum256(data), err
+})
 
 // lines describes the files by path: type, mode, owner, time, attributes and content. It leaves out
 // the times of directories, and those of files written during the build.

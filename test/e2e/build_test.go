@@ -129,7 +129,7 @@ func buildSteps(t *testing.T, d *daemon) int {
 func TestBuildAfterCrash(t *testing.T) {
 	t.Parallel()
 	d, dir := loaded(t), t.TempDir()
-	writeFile(t, filepath.Join(dir, "Dockerfile"), "FROM app:1\nRUN echo kept > /kept\nRUN sleep 600\n")
+	writeFile(t, filepath.Join(dir, "Dockerfile"), "FROM app:1\nRUN echo kept > /kept\nRUN sleep 6017\n")
 	other := buildclient.Build{Socket: d.sock, Dir: t.TempDir(), Name: "other:1"}
 	writeFile(t, filepath.Join(other.Dir, "Dockerfile"), "FROM app:1\nCOPY data /\n")
 	writeFile(t, filepath.Join(other.Dir, "data"), "old")
@@ -138,7 +138,7 @@ func TestBuildAfterCrash(t *testing.T) {
 	}
 	cmd, _ := d.startDocker("build", dir)
 	eventually(t, 20*time.Second, "the second step runs", func() bool {
-		out, _ := exec.Command("pgrep", "-f", "^sleep 600$").Output()
+		out, _ := exec.Command("pgrep", "-f", "^sleep 6017$").Output() // other tests sleep too
 		return len(out) > 0 && buildSteps(t, d) == 1
 	})
 	d.kill()

@@ -41,6 +41,7 @@ const (
 // Messages of nft(8).
 const (
 	errExists      command.Message = "File exists"
+	errRedeclared  command.Message = "with different declaration" // errUnsupported, as nft 1.1 words it
 	errUnsupported command.Message = "Operation not supported"
 	errNoTable     command.Message = "No such file or directory"
 )
@@ -107,7 +108,7 @@ func (r *Redirector) Apply(ctx context.Context, rules redirect.Rules) error {
 		text += script(f, r.table, want[f]) + chainRemoval(f, r.table, append(virtualChains(r.written[f]), r.strays[f]...), want[f])
 	}
 	_, err := r.nft(ctx, text, "-f", "-")
-	if errors.Is(err, errExists) || errors.Is(err, errUnsupported) {
+	if errors.Is(err, errExists) || errors.Is(err, errUnsupported) || errors.Is(err, errRedeclared) {
 		// A chain has another hook or priority than ours, by an older version or a
 		// manual change. (Which error it is depends on the kernel.) Recreate the
 		// table, still in one transaction; but a packet that is under way then may
