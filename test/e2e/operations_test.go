@@ -28,7 +28,7 @@ func (d *daemon) createChecked(name string, more ...string) {
 // onlyContainer returns the only container of a service on this node.
 func (d *daemon) onlyContainer(service string) container.InspectResponse {
 	d.t.Helper()
-	ids := strings.Fields(d.docker("ps", "-q", "--no-trunc", "--filter", "name="+service+"."))
+	ids := strings.Fields(d.docker("ps", "-q", "--no-trunc", "--filter", "name=^/?"+service+`\.`))
 	if len(ids) != 1 {
 		d.t.Fatalf("containers of %s on this node: %v, want one", service, ids)
 	}

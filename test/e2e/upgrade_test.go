@@ -103,7 +103,7 @@ func testGoingBack(t *testing.T, release string) {
 	d.start()
 	eventually(t, 2*time.Minute, "the services run again", func() bool {
 		_, err := u.fetch(u.addr(0) + ":8080")
-		return err == nil && d.docker("ps", "-q", "--filter", "name=db.") != ""
+		return err == nil && d.docker("ps", "-q", "--filter", "name=^/?db\\.") != ""
 	})
 	u.dbPID = d.onlyContainer("db").State.Pid
 	u.checkData()
