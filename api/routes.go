@@ -9,6 +9,7 @@ import (
 	"satld/api/internal/admit"
 	"satld/api/internal/builds"
 	"satld/api/internal/containers"
+	"satld/api/internal/diagnosis"
 	"satld/api/internal/hostfacts"
 	"satld/api/internal/httpx"
 	"satld/api/internal/images"
@@ -46,6 +47,11 @@ func routes(cfg Config) (clients, forwarded http.Handler) {
 	v := &volumes.Handler{
 		Volumes: cfg.Volumes, Containers: cfg.Containers, Cluster: c, Catalog: cfg.VolumeCatalog, Operator: cfg.VolumeOps, Events: events, Log: log,
 	}
+	examiner := diagnosis.Examiner{Cluster: c, Observed: cfg.Observed, Log: log}
+	svc := &services.Handler{
+		Cluster: c, Writer: objects.ServiceWriter{Cluster: c, Pin: cfg.Images.Pin}, Networks: joiner.Catalog, Admit: checker,
+		Containers: cfg.Containers, Apps: cfg.Apps, AskPeer: cfg.PeerHealth, Observed: cfg.Observed, Examiner: examiner, Evidence: cfg.Evidence, Log: log,
+	}
 	sys := &system.Handler{
 		Cluster: c, Containers: cfg.Containers, Images: cfg.Images, Registries: cfg.Registries, Events: events,
 		Usage:   system.Usage{Images: i.Usage, Containers: ct.Usage, Volumes: v.Usage, BuildCache: b.Usage},
@@ -57,15 +63,11 @@ func routes(cfg Config) (clients, forwarded http.Handler) {
 
 	r := httpx.NewRouter(gate, cfg.Version, log)
 	for _, h := range []interface{ Routes(httpx.Router) }{
-		sys, ct, i, b, v,
+		sys, ct, i, b, v, svc,
 		&logs.Handler{Cluster: c, Gate: gate, Containers: cfg.Containers, Events: events, Log: log},
 		&networks.Handler{Networks: cfg.NetworkOps, Joiner: joiner, Containers: cfg.Containers, Admit: checker},
 		&nodes.Handler{Cluster: c, Volumes: cfg.VolumeCatalog},
 		&secrets.Handler{Cluster: c},
-		&services.Handler{
-			Cluster: c, Writer: objects.ServiceWriter{Cluster: c, Pin: cfg.Images.Pin}, Networks: joiner.Catalog, Admit: checker,
-			Containers: cfg.Containers, Apps: cfg.Apps, AskPeer: cfg.PeerHealth, Observed: cfg.Observed, Log: log,
-		},
 		&swarm.Handler{Cluster: c, Operator: swarmops.Operator{Cluster: c, Gate: gate, Admit: admit.Swarm}, Gate: gate},
 	} {
 		h.Routes(r)
@@ -74,6 +76,7 @@ func routes(cfg Config) (clients, forwarded http.Handler) {
 
 	node := httpx.NewRouter(gate, cfg.Version, log)
 	v.NodeRoutes(node)
+	svc.NodeRoutes(node)
 	if cfg.Metrics == nil {
 		return r, node
 	}

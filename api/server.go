@@ -26,6 +26,7 @@ import (
 	"satld/cluster/networkops"
 	"satld/cluster/peers"
 	"satld/cluster/volumeops"
+	"satld/healthcheck"
 	"satld/internal/events"
 	"satld/internal/registries"
 )
@@ -64,6 +65,10 @@ type Config struct {
 	// Observed returns what this node knows about a task of another node, or
 	// "". It may be nil.
 	Observed func(taskID string) peers.Verdict
+
+	// Evidence returns what this node knows about why its tasks fail. If it is nil, diagnoses have only
+	// what the store knows.
+	Evidence func(ctx context.Context, taskIDs []string) map[string]healthcheck.Evidence
 
 	// Registries checks logins. If it is nil, a client without settings does.
 	Registries *registries.Client

@@ -280,7 +280,7 @@ func (n *Node) AskHealth(ctx context.Context, nodeID, serviceID string, out any)
 }
 
 // FailureReports returns why tasks of a service's rollouts failed, ordered by the version of the
-// service and then by time.
+// service and then by time. For "" it returns those of all services.
 func (n *Node) FailureReports(serviceID string) ([]FailureReport, error) {
 	var out []FailureReport
 	var err error

@@ -54,6 +54,8 @@ type Container struct {
 	pending  []healthcheck.Transition // changes of verdict not handled yet
 	verdicts chan struct{}            // wakes the supervisor when there are any
 	health   *healthcheck.Health      // its last state, once the probing of this run has ended; nil until then
+
+	listeners listeners // the last sample, taken while its probe failed
 }
 
 // runExit is how a run ended. Clients that wait for that may read it after the next run has begun.

@@ -103,7 +103,7 @@ func (c *controller) prepare(ctx context.Context) error {
 	img, err := c.awaitImage(ctx, spec)
 	if err != nil {
 		if ctx.Err() == nil && !reason.GettingImage.Caused(err) {
-			c.executor.reports.reportUnprepared(c.task.ID, stepImage, "The image of the task is not available: see the error of the task.")
+			c.executor.reports.reportUnprepared(c.task.ID, StepImage, "The image of the task is not available: see the error of the task.")
 		}
 		return err
 	}
@@ -245,7 +245,7 @@ func (c *controller) endError(ctr *Container) error {
 	case rec.ExitCode != 0:
 		var cause error
 		if rec.OOMKilled {
-			cause = errors.New("killed: out of memory")
+			cause = errors.New(reason.OutOfMemory.String())
 		}
 		if rec.ExitCode < 0 {
 			cause = errors.New(cmp.Or(rec.Error, "exit status lost"))

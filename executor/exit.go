@@ -116,9 +116,9 @@ func (e *exitError) Error() string {
 		return e.cause.Error()
 	}
 	if e.cause != nil {
-		return fmt.Sprintf("task: non-zero exit (%d): %v", e.code, e.cause)
+		return fmt.Sprintf("%v%d): %v", reason.NonZeroExit, e.code, e.cause)
 	}
-	return fmt.Sprintf("task: non-zero exit (%d)", e.code)
+	return fmt.Sprintf("%v%d)", reason.NonZeroExit, e.code)
 }
 
 func (e *exitError) Unwrap() error { return e.cause }

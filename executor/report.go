@@ -33,7 +33,7 @@ type Report struct {
 
 // The steps of a deploy on a node.
 const (
-	stepImage = "image_pull"    // pull the image
+	StepImage = "image_pull"    // pull the image
 	stepApply = "compute_apply" // create and start the container
 	stepGate  = "health_gate"   // pass the probe
 )
@@ -81,12 +81,7 @@ func (rep *reporter) reportFailure(c *Container, step string) {
 
 // collect returns the report of a task that failed at a step.
 func (rep *reporter) collect(c *Container, rec Record, step string) Report {
-	e := healthcheck.NoEvidence()
-	if h := rep.probes.health(c); h != nil && h.Evidence.ProbeSequence != nil {
-		e = h.Evidence
-	}
-	e.Compute = rec.compute()
-	e.Console = rep.console(rec)
+	e := rep.evidence(c, rec)
 	r := Report{State: "failed", Step: step, Detail: healthcheck.Detail(e), Gate: &e}
 	switch _, probed := rec.settings(); {
 	case step != "":

@@ -156,7 +156,7 @@ func TestReportOfATaskThatWasNotStarted(t *testing.T) {
 		if r, ok := b.reported("task1"); !ok || r.Step != stepApply || strings.Contains(r.Detail, "10.1.2.3") {
 			t.Errorf("wrong report of the failed start: %+v, %t", r, ok)
 		}
-		if r, ok := b.reported("task2"); !ok || r.Step != stepImage || r.Gate != nil {
+		if r, ok := b.reported("task2"); !ok || r.Step != StepImage || r.Gate != nil {
 			t.Errorf("wrong report of the missing image: %+v, %t", r, ok)
 		}
 	})

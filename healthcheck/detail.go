@@ -51,6 +51,11 @@ func (e Evidence) cause() string {
 	case len(e.ProbeSequence) == 0:
 		return "The task ended before its first probe."
 	}
+	return e.ProbeCause()
+}
+
+// ProbeCause returns the likely cause of the last probe's result, and a remedy. There must have been a probe.
+func (e Evidence) ProbeCause() string {
 	last := e.ProbeSequence[len(e.ProbeSequence)-1].Result
 	if code, err := strconv.Atoi(last); err == nil {
 		return statusCause(code)

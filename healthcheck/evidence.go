@@ -19,7 +19,7 @@ const (
 )
 
 // Evidence explains a failed deploy. It is the field `gate` of the deploy's record.
-// Fold fills it in, except for Compute and Console, which package executor adds.
+// Fold fills it in, except for Compute, Console, Listening and Unhealthy, which package executor adds.
 //
 // Rule: docs/health.md, "A gate on every rollout".
 type Evidence struct {
@@ -35,6 +35,29 @@ type Evidence struct {
 	Console *Console `json:"console"`
 	// EndedEarly reports whether the task's own client errors ended the gate early.
 	EndedEarly bool `json:"ended_early"`
+	// LastPassed reports whether the last probe passed.
+	LastPassed bool `json:"last_passed,omitempty"`
+	// Listening has the TCP ports that the task listened on while its probe failed, in order.
+	Listening []Listener `json:"listening,omitempty"`
+	// Unhealthy reports whether that was the verdict.
+	Unhealthy bool `json:"unhealthy,omitempty"`
+}
+
+// Listener is a TCP port that a task listens on.
+type Listener struct {
+	Port     uint16 `json:"port"`
+	Loopback bool   `json:"loopback,omitempty"` // only the task itself can connect
+}
+
+// Failing reports whether the last probe failed.
+func (e Evidence) Failing() bool { return len(e.ProbeSequence) > 0 && !e.LastPassed }
+
+// ExitCode returns the exit code of the last probe. ok is false unless that was a command which failed.
+func (e Evidence) ExitCode() (code int, ok bool) {
+	if !e.Failing() || e.Last == nil || e.Last.ExitCode == nil {
+		return 0, false
+	}
+	return *e.Last.ExitCode, true
 }
 
 // NoEvidence returns the evidence of a task that was never probed.
@@ -107,7 +130,7 @@ func (e Evidence) with(r Result) Evidence {
 	} else {
 		runs = append(slices.Clone(runs[max(0, len(runs)-MaxRuns+1):]), Run{word, 1})
 	}
-	e.ProbeSequence = runs
+	e.ProbeSequence, e.LastPassed = runs, r.Passed()
 	e.AnsweredBy = cmp.Or(r.By, probe.Unknown)
 	switch {
 	case r.Passed():

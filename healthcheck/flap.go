@@ -46,8 +46,9 @@ func (f Flap) Warning(now time.Time) string {
 // budgetWarning warns once half of the restart attempts are used.
 func (f Flap) budgetWarning(now time.Time) string {
 	if f.Max == 0 {
+		// The store keeps only the last few tasks, so it may not know all failures of the window.
 		if n := countRecent(f.Failures, now, flapWindow); n >= flapFailures {
-			return fmt.Sprintf("failed %d times in %v, and no MaxAttempts ends its replacement", n, flapWindow)
+			return fmt.Sprintf("failed %d times, the last %d within %v, and no MaxAttempts ends its replacement", max(f.Used, uint64(n)), n, flapWindow) //nolint:gosec // a count
 		}
 		return ""
 	}

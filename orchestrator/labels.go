@@ -27,6 +27,9 @@ const (
 	// LabelDue is the earliest time at which a task in desired state READY may
 	// start: the failure of its predecessor plus the restart delay.
 	LabelDue = "satl.restart.due"
+	// LabelFailing is set on the successor of a task that failed. It is when the series
+	// of failures began that the slot has not recovered from: see FailingSince.
+	LabelFailing = "satl.restart.failing-since"
 	// LabelEnd is the reason why a task that ended gets no successor: "none" or
 	// "complete" (see the restart policy).
 	LabelEnd = "satl.restart.end"

@@ -131,7 +131,10 @@ func (r restartPlanner) restart(sl *slot, t *api.Task) Change {
 		change.Reason = exhaustedReason
 	default:
 		due := loop.Later(at, dueAt(t, r.now)).Add(p.delay)
-		r.addSuccessor(&change, sl, old, used.plus(p, at), due)
+		next := r.addSuccessor(&change, sl, old, used.plus(p, at), due)
+		if began := FailingSince(t); EndedByItself(t) && !began.IsZero() {
+			setLabel(next, LabelFailing, formatTime(began))
+		}
 	}
 	return change
 }
@@ -146,8 +149,8 @@ func (r restartPlanner) used(t *api.Task) tally {
 }
 
 // addSuccessor adds to a change the task that follows old in its slot: its stand-in, or else
-// a new one. Unless it runs already, it starts when due.
-func (r restartPlanner) addSuccessor(change *Change, sl *slot, old *api.Task, used tally, due time.Time) {
+// a new one, and returns it. Unless it runs already, it starts when due.
+func (r restartPlanner) addSuccessor(change *Change, sl *slot, old *api.Task, used tally, due time.Time) *api.Task {
 	t := sl.standInFor(old)
 	if t != nil && !r.standInFailed(t) {
 		t = promote(t)
@@ -159,6 +162,7 @@ func (r restartPlanner) addSuccessor(change *Change, sl *slot, old *api.Task, us
 	used.write(t)
 	inherit(old, t, LabelRollout, LabelProven, LabelFailed)
 	setLabel(t, LabelDue, formatTime(due))
+	return t
 }
 
 // recordOutcome labels a task that ended by itself as proven or failed, if a

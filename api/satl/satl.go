@@ -122,6 +122,7 @@ type Health struct {
 	Probed      bool
 	Budget      Budget
 	Tasks       []TaskHealth
+	Diagnosis   Diagnosis
 }
 
 // TaskHealth is the health of one task.

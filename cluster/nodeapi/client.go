@@ -56,6 +56,31 @@ func Find(c Cluster, id string) (n Node, err error) {
 	return n, err
 }
 
+// AskEach calls ask for the nodes of the given IDs, in parallel. It returns the answers in any order, and
+// the errors of the other nodes.
+func AskEach[T any](c Cluster, ids []string, ask func(Node) (T, error)) (answers []T, errs []error) {
+	var mu sync.Mutex
+	var wg sync.WaitGroup
+	for _, id := range ids {
+		wg.Go(func() {
+			var answer T
+			n, err := Find(c, id)
+			if err == nil {
+				answer, err = ask(n)
+			}
+			mu.Lock()
+			defer mu.Unlock()
+			if err != nil {
+				errs = append(errs, err)
+			} else {
+				answers = append(answers, answer)
+			}
+		})
+	}
+	wg.Wait()
+	return answers, errs
+}
+
 // Host returns the node's name for messages.
 func (n Node) Host() string { return swarmspec.NodeName(n.Node) }
 

@@ -282,7 +282,7 @@ func (d *daemon) openAPI() {
 		Apps: d.apps, Cluster: c, Containers: d.exec, Images: d.host.images, Networks: d.networks, Volumes: d.volumes, Events: d.events,
 		Builder: d.builder, Registries: d.host.registries,
 		TrafficStatus: func() string { return d.host.trafficStatus(d.traffic) }, Warnings: d.warnings,
-		SecurityOptions: d.host.runtime.SecurityOptions(), Observed: c.Verdict,
+		SecurityOptions: d.host.runtime.SecurityOptions(), Observed: c.Verdict, Evidence: d.exec.Evidence,
 		Version: version, Commit: cmp.Or(commit, release.Commit()), Root: d.cfg.StateDir, NodeName: d.hostname,
 		NetworkName: d.cfg.NetworkName, NetworkPool: d.host.networks.Pools().Network, Runtime: d.cfg.Runtime, Redirect: d.cfg.Redirect,
 		Debug: d.cfg.LogLevel == "debug", Metrics: d.metrics, Logger: d.log,

@@ -23,6 +23,8 @@ const (
 	BudgetExhausted                  // a task gets no successor; how the budget was spent and ")" follow
 	RolledBack                       // an update was rolled back automatically; why follows
 	GettingImage                     // a PREPARING task still receives its image; for how long follows
+	NonZeroExit                      // a task's process has failed; its exit code and ")" follow
+	OutOfMemory                      // NonZeroExit, because the kernel has killed it
 
 	// Of SwarmKit.
 
@@ -31,6 +33,7 @@ const (
 	HostPortInUse         // nodes have the task's host port in use
 	MaxReplicasPerNode    // nodes have as many tasks of the service as they may
 	InsufficientResources // nodes lack what the task reserves
+	Started               // the message of a task that has been RUNNING, which it keeps when it fails
 	SequenceConflict      // a write was based on an outdated version
 	FingerprintMismatch   // a join token is for another root certificate
 
@@ -57,12 +60,15 @@ var table = [...]struct {
 	BudgetExhausted:    {"(restart budget exhausted: ", strings.Contains},
 	RolledBack:         {"update rolled back ", strings.HasPrefix},
 	GettingImage:       {"still getting the image after ", strings.HasPrefix},
+	NonZeroExit:        {"task: non-zero exit (", strings.HasPrefix},
+	OutOfMemory:        {"killed: out of memory", strings.Contains},
 
-	ConstraintEnforced:    {"task rejected by constraint enforcer", func(message, text string) bool { return message == text }},
+	ConstraintEnforced:    {"task rejected by constraint enforcer", equal},
 	ConstraintsUnmet:      {"constraints", strings.Contains},
 	HostPortInUse:         {"host-mode port already in use", strings.Contains},
 	MaxReplicasPerNode:    {"max replicas per node", strings.Contains},
 	InsufficientResources: {"insufficient resources", strings.Contains},
+	Started:               {"started", equal},
 	SequenceConflict:      {"update out of sequence", strings.Contains},
 	FingerprintMismatch:   {"remote CA does not match fingerprint", strings.Contains},
 
@@ -72,6 +78,8 @@ var table = [...]struct {
 	MissingPort:      {"missing port", strings.Contains},
 	UAPIPortInUse:    {"errno=-98", strings.HasSuffix},
 }
+
+func equal(message, text string) bool { return message == text }
 
 // String returns the text that a writer puts into its message.
 func (r Reason) String() string { return table[r].text }

@@ -84,6 +84,7 @@ func ofThread() (s Sample, err error) {
 			udp = append(udp, socketOf(d))
 		}
 	}
+	s.Listeners = listeners(tcp)
 	var listens bool
 	if s.Conns, listens = connections(tcp); listens {
 		if s.Accepted, err = counter("Tcp:", "PassiveOpens"); err != nil {

@@ -84,5 +84,5 @@ func OfJail(ctx context.Context, run command.Runner, jail string) (Sample, error
 			return Sample{}, err
 		}
 	}
-	return Sample{Conns: conns, Accepted: got.Statistics.TCP.Accepted, Datagrams: got.Statistics.UDP.Delivered}, nil
+	return Sample{Conns: conns, Listeners: listeners(tcp), Accepted: got.Statistics.TCP.Accepted, Datagrams: got.Statistics.UDP.Delivered}, nil
 }

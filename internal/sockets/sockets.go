@@ -5,6 +5,7 @@
 package sockets
 
 import (
+	"cmp"
 	"net/netip"
 	"slices"
 	"time"
@@ -14,6 +15,9 @@ import (
 type Sample struct {
 	// Conns are the TCP connections to other stacks.
 	Conns []Conn
+	// Listeners are the addresses that TCP sockets listen on, by port. An address is invalid or unspecified
+	// for all addresses.
+	Listeners []netip.AddrPort
 	// Accepted counts the TCP connections that the stack has accepted so far. It is 0 if no TCP
 	// socket listens for other stacks.
 	Accepted uint64
@@ -63,6 +67,17 @@ func connections(tcp []socket) (conns []Conn, listens bool) {
 		}
 	}
 	return conns, len(listeners) > 0
+}
+
+// listeners returns the addresses of the TCP sockets that listen, by port.
+func listeners(tcp []socket) (all []netip.AddrPort) {
+	for _, s := range tcp {
+		if s.Remote.Port() == 0 && s.local.Port() != 0 {
+			all = append(all, s.local)
+		}
+	}
+	slices.SortFunc(all, func(a, b netip.AddrPort) int { return cmp.Or(cmp.Compare(a.Port(), b.Port()), a.Compare(b)) })
+	return all
 }
 
 // hasServer reports whether any of the UDP sockets belongs to a server. Clients need not connect

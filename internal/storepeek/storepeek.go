@@ -70,6 +70,11 @@ func Secrets(tx store.ReadTx) []*api.Secret { return find[api.Secret](tx, "secre
 // Configs returns all configs.
 func Configs(tx store.ReadTx) []*api.Config { return find[api.Config](tx, "config", "id") }
 
+// Resources returns the resources of a kind.
+func Resources(tx store.ReadTx, kind string) []*api.Resource {
+	return find[api.Resource](tx, "resource", "kind", kind)
+}
+
 func first[T any](tx store.ReadTx, table, index, key string) *T {
 	found, err := transaction(tx).First(table, index, key)
 	if err != nil {

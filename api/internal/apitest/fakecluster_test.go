@@ -185,7 +185,7 @@ func (c *fakeCluster) RemoveNetwork(ctx context.Context, id string) error {
 
 func (c *fakeCluster) FailureReports(serviceID string) (out []cluster.FailureReport, err error) {
 	for _, r := range c.reports {
-		if r.ServiceID == serviceID {
+		if r.ServiceID == serviceID || serviceID == "" {
 			out = append(out, r)
 		}
 	}

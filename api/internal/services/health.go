@@ -12,6 +12,7 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 
 	"satld/api/apps"
+	"satld/api/internal/diagnosis"
 	"satld/api/internal/httpx"
 	"satld/api/satl"
 	"satld/cluster/objects"
@@ -47,6 +48,9 @@ func (h *Handler) health(w http.ResponseWriter, r *http.Request) error {
 	for i := range table.Tasks {
 		t := &table.Tasks[i]
 		t.Flapping = objects.Flapping(view, t.Slot, t.NodeID, t.Dips, now).Warning(now)
+	}
+	if table.Diagnosis, err = h.diagnose(r.Context(), view.Service.ID); err != nil {
+		return err
 	}
 	return httpx.WriteJSON(w, http.StatusOK, &table)
 }
@@ -145,7 +149,7 @@ func storedTable(view objects.ServiceView, now time.Time) satl.Health {
 	if r := spec.GetReplicated(); r != nil {
 		h.Desired = r.Replicas
 	}
-	_, h.Probed = probeOf(&api.Task{Spec: spec.Task, Endpoint: &api.Endpoint{Spec: spec.Endpoint}})
+	_, h.Probed = diagnosis.ProbeOf(&api.Task{Spec: spec.Task, Endpoint: &api.Endpoint{Spec: spec.Endpoint}})
 	return h
 }
 
@@ -206,58 +210,18 @@ func storedRow(view objects.ServiceView, t *api.Task, now time.Time) satl.TaskHe
 	row := satl.TaskHealth{
 		ID: t.ID, Name: view.Service.Spec.Annotations.Name + "." + objects.SlotKey(t), Slot: t.Slot, NodeID: t.NodeID, Node: view.Host(t.NodeID),
 		State: objects.Lower(t.Status.State), DesiredState: objects.Lower(t.DesiredState), Since: swarmspec.Time(t.Status.Timestamp), Error: orchestrator.ErrorOf(t),
-		Ready:   swarmspec.Ready(t.Annotations) && (node == nil || swarmspec.Ready(node.Spec.Annotations)),
+		Ready:   diagnosis.Ready(t, node),
 		Verdict: verdictNone, Log: []satl.Result{},
 	}
-	if settings, probed := probeOf(t); probed {
+	if settings, probed := diagnosis.ProbeOf(t); probed {
 		setThresholds(&row, settings)
 		if row.Verdict = verdictUnknown; t.Status.State < api.TaskStateRunning {
 			row.Verdict = healthcheck.Starting.String() // a task is RUNNING only after its first pass
 		}
 	}
-	row.Why = notServingReason(t, node, row.Ready, now)
+	row.Why = diagnosis.NotServing(t, node, now)
 	row.Serving = row.Why == ""
 	return row
-}
-
-// notServingReason returns why a task gets no traffic according to the store, or "".
-func notServingReason(t *api.Task, node *api.Node, ready bool, now time.Time) string {
-	state := objects.Lower(t.Status.State)
-	switch {
-	case t.Status.State != api.TaskStateRunning:
-		if _, why := orchestrator.VolumeWait(t); why != "" {
-			return why
-		}
-		why := state
-		if t.Status.Err != "" {
-			why += ": " + t.Status.Err
-		}
-		waits := orchestrator.DelayText(t, now)
-		switch {
-		case waits != "" && t.Status.Err != "":
-			return waits + "; " + why
-		case waits != "":
-			return waits
-		case t.Status.State == api.TaskStateReady && t.DesiredState == api.TaskStateReady:
-			return "prepared, waiting for its turn"
-		}
-		return why
-	case t.DesiredState > api.TaskStateRunning && t.DesiredState != api.TaskStateCompleted:
-		return "stopping"
-	case !ready:
-		return "not ready (withdrawn by an operator)"
-	case reason.Withdrawn.In(t.Status.Err):
-		return t.Status.Err
-	case node != nil && node.Status.State == api.NodeStatus_DOWN:
-		return "node is down"
-	}
-	return ""
-}
-
-// probeOf resolves the probe of a task, which was valid when it was created.
-func probeOf(t *api.Task) (healthcheck.Settings, bool) {
-	p, err := healthcheck.Resolve(healthcheck.SpecOf(t))
-	return p.Settings, err == nil && p.Probed
 }
 
 // Apps returns the last verdicts on applications, without computing them.

@@ -18,6 +18,7 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 
 	"satld/api/internal/admit"
+	"satld/api/internal/diagnosis"
 	"satld/api/internal/httpx"
 	"satld/api/satl"
 	"satld/cluster"
@@ -26,6 +27,7 @@ import (
 	"satld/cluster/objects"
 	"satld/cluster/peers"
 	"satld/executor"
+	"satld/healthcheck"
 	"satld/internal/fault"
 )
 
@@ -49,6 +51,8 @@ type Handler struct {
 	Apps       Apps                                                                           // nil: not available
 	AskPeer    func(ctx context.Context, nodeID, serviceID string) ([]satl.TaskHealth, error) // may be nil
 	Observed   func(taskID string) peers.Verdict
+	Examiner   diagnosis.Examiner
+	Evidence   func(ctx context.Context, taskIDs []string) map[string]healthcheck.Evidence // of this node's tasks; may be nil
 	Log        *slog.Logger
 }
 
@@ -68,8 +72,9 @@ func (h *Handler) Routes(r httpx.Router) {
 
 	managers.Get("/satl/v1/services/{id}", r.Reading.Serve(h.details))
 	managers.Get("/satl/v1/services/{id}/versions", r.Reading.Serve(h.versions))
-	// It waits for other nodes, so it has turns of its own.
-	managers.Get("/satl/v1/services/{id}/health", make(httpx.Turns, 2*httpx.LargeRequests).Serve(h.health))
+	asking := make(httpx.Turns, 2*httpx.LargeRequests) // these wait for other nodes, so they have turns of their own
+	managers.Get("/satl/v1/services/{id}/health", asking.Serve(h.health))
+	managers.Get("/satl/v1/status", asking.Serve(h.status))
 	r.Post("/satl/v1/health/explain", healthExplain)
 	r.Post("/satl/v1/stacks/check", h.checkStack)
 

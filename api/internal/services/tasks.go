@@ -43,6 +43,11 @@ func (h *Handler) listTasks(w http.ResponseWriter, r *http.Request) error {
 		}
 		tasks = append(tasks, shown)
 	}
+	if args.Contains("_up-to-date") && len(f.ServiceIDs) == 1 {
+		if err := h.showCause(r.Context(), f.ServiceIDs[0], tasks); err != nil {
+			return err
+		}
+	}
 	return httpx.WriteList(w, tasks)
 }
 

@@ -22,6 +22,7 @@ import (
 
 	"satld/cluster/internal/records"
 	"satld/internal/limits"
+	"satld/internal/storepeek"
 	"satld/orchestrator"
 )
 
@@ -196,19 +197,16 @@ func specVersion(t *api.Task) uint64 {
 	return 0
 }
 
-// Of returns the reports of a service, oldest version first.
+// Of returns the reports of a service, or for "" those of all, oldest version first. Their payloads must
+// not be modified.
 func Of(tx store.ReadTx, serviceID string) ([]Report, error) {
-	all, err := store.FindResources(tx, store.ByKind(reportKind))
-	if err != nil {
-		return nil, fmt.Errorf("read reports of service %s: %w", serviceID, err)
-	}
 	var out []Report
-	for _, r := range all {
+	for _, r := range storepeek.Resources(tx, reportKind) {
 		labels := r.Annotations.Labels
-		if labels[reportService] != serviceID || r.Payload == nil {
+		if serviceID != "" && labels[reportService] != serviceID || r.Payload == nil {
 			continue
 		}
-		report := Report{TaskID: r.ID, ServiceID: serviceID, NodeID: labels[reportNode], Image: labels[reportImage], Payload: r.Payload.Value}
+		report := Report{TaskID: r.ID, ServiceID: labels[reportService], NodeID: labels[reportNode], Image: labels[reportImage], Payload: r.Payload.Value}
 		var errs [3]error
 		report.Version, errs[0] = strconv.ParseUint(labels[reportVersion], 10, 64)
 		report.Slot, errs[1] = strconv.ParseUint(labels[reportSlot], 10, 64)

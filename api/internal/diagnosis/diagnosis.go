@@ -1,0 +1,276 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+// Package diagnosis says whether a service is broken, since when and why. Of decides that, as a pure
+// function of the store and of what nodes know about failing tasks. An Examiner collects both. The CLI, the
+// metrics and the dashboard only render the result.
+//
+// Rules: docs/status.md.
+package diagnosis
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/docker/docker/api/types/swarm"
+	"github.com/moby/swarmkit/v2/api"
+
+	"satld/api/apps"
+	"satld/api/satl"
+	"satld/cluster/objects"
+	"satld/executor"
+	"satld/healthcheck"
+	"satld/internal/fault"
+	"satld/internal/loop"
+	"satld/internal/reason"
+	"satld/orchestrator"
+	"satld/swarmspec"
+)
+
+// Input is what is known about a service.
+type Input struct {
+	objects.ServiceView
+	Now      time.Time
+	Selected bool                            // the caller asks for this service, and gets its last failure
+	Silent   map[string]bool                 // tasks whose nodes do not answer, by ID
+	Evidence map[string]healthcheck.Evidence // what nodes know about the tasks of Suspects, by ID
+	Records  []Record                        // of failed deploys, oldest first
+}
+
+// Record is the record of a failed deploy.
+type Record struct {
+	executor.Report
+	TaskID, NodeID string
+	Slot           uint64
+	Version        uint64 // as clients see it
+	Image          string
+	At             time.Time
+}
+
+// Of returns the diagnosis of a service.
+func Of(in Input) satl.Diagnosis {
+	svc, slots := in.Service, in.slots()
+	d := satl.Diagnosis{
+		ID: svc.ID, Name: svc.Spec.Annotations.Name, Stack: svc.Spec.Annotations.Labels[apps.LabelStack],
+		Image: objects.ImageOf(svc.Spec.Task), Version: objects.ServiceVersion(svc), Job: svc.JobStatus != nil,
+		Rollout: in.rollout(),
+	}
+	d.Restarts, d.RestartsLeft = in.budget()
+	var completed uint64
+	for _, s := range slots {
+		d.Serving += s.serving
+		if s.completed {
+			completed++
+		} else {
+			d.Desired++
+		}
+	}
+	if r := svc.Spec.GetReplicated(); r != nil {
+		d.Desired = r.Replicas - min(completed, r.Replicas)
+	}
+	if in.wantsLastFailure() {
+		d.LastFailure = in.lastFailure()
+	}
+
+	troubles := in.troubles(slots, d)
+	certain := slices.DeleteFunc(slices.Clone(troubles), func(t trouble) bool { return t.tentative })
+	switch {
+	case len(certain) > 0 && d.Serving == 0:
+		d.State, d.Since, d.Problem = satl.Down, slices.MaxFunc(certain, bySince).since, certain[0].problem
+	case len(certain) > 0:
+		d.State, d.Since, d.Problem = satl.Degraded, slices.MinFunc(certain, bySince).since, certain[0].problem
+	case d.Rollout.Active():
+		d.State, d.Since = satl.Updating, d.Rollout.Started
+	case d.Serving < d.Desired && !d.Job:
+		d.State, d.Since = satl.Updating, in.startingSince(slots)
+	default:
+		d.State, d.Since = satl.Healthy, in.healthySince(slots)
+	}
+	if d.Problem == nil && len(troubles) > 0 {
+		d.Problem = troubles[0].problem
+	}
+	d.Summary = in.summary(d, slots, completed)
+	if d.Job {
+		d.Serving, d.Desired = 0, 0
+	}
+	return d
+}
+
+// trouble is a problem of one slot, or of the service.
+type trouble struct {
+	problem   *satl.Problem
+	since     time.Time
+	tentative bool // it may be no more than a slow start
+}
+
+func bySince(a, b trouble) int { return a.since.Compare(b.since) }
+
+// troubles returns the problems of the slots, or else that of the service as a whole.
+func (in Input) troubles(slots []slot, d satl.Diagnosis) (all []trouble) {
+	for _, s := range slots {
+		if t := in.troubleOf(s); t.problem != nil {
+			all = append(all, t)
+		}
+	}
+	if d.Rollout.Paused() && !slices.ContainsFunc(all, func(t trouble) bool { return !t.tentative }) {
+		p := &satl.Problem{
+			Kind: satl.RolloutPaused, Cause: "the rollout is paused after a failure", Evidence: []string{d.Rollout.Message}, At: d.Rollout.Started,
+			Advice: fmt.Sprintf("Update the service again to continue, or run `satl service rollback %s`.", d.Name),
+		}
+		if last := d.LastFailure; last != nil {
+			p.Cause, p.Evidence, p.Console = p.Cause+": "+last.Cause, append(p.Evidence, last.Evidence...), last.Console
+		}
+		return []trouble{{problem: p, since: p.At}}
+	}
+	if len(slots) == 0 && in.Service.Spec.GetGlobal() != nil { // it gets no task for a node that does not match
+		if p := in.unmetConstraints(&in.Service.Spec.Task); p != nil {
+			p.At = swarmspec.Time(in.Service.Meta.UpdatedAt)
+			return []trouble{{problem: p, since: p.At}}
+		}
+	}
+	return all
+}
+
+// troubleOf returns the problem of a slot. The trouble has none if the slot is well.
+func (in Input) troubleOf(s slot) trouble {
+	t := s.task
+	status := orchestrator.Since(t)
+	own := func(p *satl.Problem) trouble { return trouble{problem: in.about(t, p), since: status} }
+	switch {
+	case s.completed:
+		return trouble{}
+	case in.Silent[t.ID]:
+		node := in.Nodes[t.NodeID]
+		return trouble{problem: in.about(t, nodeLost(in.Host(t.NodeID))), since: loop.Later(status, nodeSince(node))}
+	case t.Status.State == api.TaskStateRunning && reason.WithdrawnUnhealthy.In(t.Status.Err):
+		return own(in.probeProblem(t))
+	case t.Status.State == api.TaskStateRunning && !Ready(t, in.Nodes[t.NodeID]):
+		return own(in.withdrawn(t))
+	case t.Status.State == api.TaskStateRunning && reason.Withdrawn.In(t.Status.Err):
+		return own(&satl.Problem{Kind: satl.Withdrawn, Cause: fault.Line(t.Status.Err), Advice: "See `satl health " + t.ServiceAnnotations.Name + "`."})
+	case t.Status.State <= api.TaskStatePending && orchestrator.ErrorOf(t) != "":
+		unplaced := own(in.placementProblem(t))
+		unplaced.since = created(t) // the scheduler renews the status at each attempt
+		unplaced.tentative = s.serving > 0 && unplaced.problem.Kind == satl.Placement && in.rollout().Active()
+		return unplaced
+	case !s.failingSince.IsZero():
+		return trouble{problem: in.slotFailure(s), since: s.failingSince}
+	case t.DesiredState < api.TaskStateRunning && t.Annotations.Labels[orchestrator.LabelAwaits] != "":
+		return trouble{problem: in.about(t, waiting(t.Annotations.Labels[orchestrator.LabelAwaits])), since: created(t)}
+	case !in.Evidence[t.ID].Failing():
+		return trouble{}
+	case t.Status.State == api.TaskStateStarting:
+		p := in.about(t, in.probeProblem(t))
+		return trouble{problem: p, since: created(t), tentative: p.Kind == satl.ProbeFails}
+	case ignoresVerdict(t) && in.Evidence[t.ID].Unhealthy:
+		return own(in.probeProblem(t))
+	}
+	return trouble{}
+}
+
+// Suspects returns the tasks about which their nodes should be asked. They are few, however many tasks fail.
+func Suspects(in Input) (tasks []*api.Task) {
+	const most = 8
+	for _, s := range in.slots() {
+		t := s.task
+		if s.failed != nil && !s.failingSince.IsZero() {
+			tasks = append(tasks, s.failed)
+		}
+		if t.Status.State == api.TaskStateStarting || t.Status.State == api.TaskStateRunning && (reason.WithdrawnUnhealthy.In(t.Status.Err) || ignoresVerdict(t)) {
+			tasks = append(tasks, t)
+		}
+	}
+	tasks = tasks[:min(len(tasks), most)]
+	if last := in.lastFailed(); last != nil && in.wantsLastFailure() && !slices.Contains(tasks, last) {
+		tasks = append(tasks, last)
+	}
+	return tasks
+}
+
+// ignoresVerdict reports whether a task keeps its traffic when it is unhealthy. The store then does not know.
+func ignoresVerdict(t *api.Task) bool {
+	c := t.Spec.GetContainer()
+	return c != nil && c.Labels[healthcheck.LabelPrefix+"action"] == healthcheck.None.String()
+}
+
+// wantsLastFailure reports whether the last failure is worth a request to its node.
+func (in Input) wantsLastFailure() bool {
+	u := in.Service.UpdateStatus
+	return in.Selected || u != nil && u.State != api.UpdateStatus_UPDATING && u.State != api.UpdateStatus_COMPLETED
+}
+
+func (in Input) rollout() *satl.Rollout {
+	u := in.Service.UpdateStatus
+	if u == nil {
+		return nil
+	}
+	r := &satl.Rollout{
+		State: swarm.UpdateState(objects.Lower(u.State)), Message: fault.Line(u.Message),
+		Started: swarmspec.Time(u.StartedAt), Completed: swarmspec.Time(u.CompletedAt),
+	}
+	for _, t := range in.Tasks {
+		if in.serves(t) && (!r.Completed.IsZero() || !orchestrator.IsOutdated(t, in.Service, in.Nodes[t.NodeID])) {
+			r.Updated++
+		}
+	}
+	return r
+}
+
+func (in Input) budget() (restarts uint64, left *uint64) {
+	for _, b := range orchestrator.BudgetOf(in.Service, in.Tasks, in.Now) {
+		restarts += b.Total
+		if n := b.Max - min(b.Used, b.Max); b.Max > 0 && (left == nil || n < *left) {
+			left = &n
+		}
+	}
+	return restarts, left
+}
+
+// startingSince returns when the oldest task was created that does not serve yet.
+func (in Input) startingSince(slots []slot) (since time.Time) {
+	for _, s := range slots {
+		if at := created(s.task); s.serving == 0 && !s.completed && (since.IsZero() || at.Before(since)) {
+			since = at
+		}
+	}
+	return cmp.Or(since, swarmspec.Time(in.Service.Meta.UpdatedAt))
+}
+
+// healthySince returns when the last task began to serve, or completed.
+func (in Input) healthySince(slots []slot) (since time.Time) {
+	for _, s := range slots {
+		since = loop.Later(since, orchestrator.Since(s.task))
+	}
+	return cmp.Or(since, swarmspec.Time(in.Service.Meta.UpdatedAt))
+}
+
+func (in Input) summary(d satl.Diagnosis, slots []slot, completed uint64) string {
+	progress := "starting"
+	if d.Rollout.Active() {
+		progress = fmt.Sprintf("rolling out: %d of %d tasks updated", min(d.Rollout.Updated, d.Desired), d.Desired)
+		if d.Rollout.State == swarm.UpdateStateRollbackStarted {
+			progress = fmt.Sprintf("rolling back: %d of %d tasks restored", min(d.Rollout.Updated, d.Desired), d.Desired)
+		}
+	}
+	pulls := slices.IndexFunc(slots, func(s slot) bool { return reason.GettingImage.In(s.task.Status.Err) })
+	switch {
+	case d.State.Broken():
+		return d.Problem.Cause
+	case d.Problem != nil:
+		return progress + "; " + d.Problem.Cause
+	case pulls >= 0:
+		return progress + "; " + fault.Line(slots[pulls].task.Status.Err)
+	case d.State == satl.Updating:
+		return progress
+	case d.Job && d.Desired > 0:
+		return fmt.Sprintf("job: %d running, %d completed", d.Desired, completed)
+	case completed > 0 && d.Desired == 0:
+		return "completed"
+	case d.Desired == 0:
+		return "no task is desired"
+	case d.Rollout != nil && reason.RolledBack.In(d.Rollout.Message) && d.LastFailure != nil:
+		return "the last update was rolled back: " + d.LastFailure.Cause
+	}
+	return "all tasks serve"
+}

@@ -1,0 +1,184 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+package diagnosis
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"log/slog"
+	"maps"
+	"net/http"
+	"slices"
+	"time"
+
+	"github.com/docker/docker/api/types/swarm"
+	"github.com/moby/swarmkit/v2/api"
+	"github.com/moby/swarmkit/v2/manager/state/store"
+
+	"satld/api/satl"
+	"satld/cluster"
+	"satld/cluster/nodeapi"
+	"satld/cluster/objects"
+	"satld/cluster/peers"
+	"satld/healthcheck"
+	"satld/internal/storepeek"
+)
+
+// EvidencePath is where a node answers a list of task IDs with their evidence, by ID.
+const EvidencePath = "/satl/v1/evidence"
+
+// askTimeout is how long a request waits for nodes. Without their evidence, a diagnosis has what the
+// store knows.
+const askTimeout = time.Second
+
+// Cluster is the cluster as a manager sees it.
+type Cluster interface {
+	nodeapi.Cluster
+	NodeID() string
+	LeaderID() string
+	// FailureReports returns why tasks of a service's rollouts failed; for "", those of all services.
+	FailureReports(serviceID string) ([]cluster.FailureReport, error)
+}
+
+// Examiner collects what is known about services, on a manager. It asks nodes only about tasks that
+// start or fail, so a healthy cluster costs no request.
+type Examiner struct {
+	Cluster  Cluster
+	Observed func(taskID string) peers.Verdict
+	Log      *slog.Logger
+}
+
+// Status returns the status of the cluster with the services of the given IDs, or with all.
+func (x Examiner) Status(ctx context.Context, serviceIDs ...string) (satl.Status, error) {
+	now, leader := time.Now(), x.Cluster.LeaderID()
+	inputs, nodes := x.read(serviceIDs, now)
+	if err := x.addEvidence(ctx, inputs); err != nil {
+		return satl.Status{}, err
+	}
+	s := satl.Status{At: now, Problems: []string{}, Nodes: nodeStatuses(nodes, inputs, leader), Services: make([]satl.Diagnosis, len(inputs))}
+	if self := nodes[x.Cluster.NodeID()]; self != nil {
+		s.Node = objects.HostName(self)
+	}
+	if leader == "" {
+		s.Problems = append(s.Problems, "the cluster has no leader: tasks are not replaced, and what follows may be out of date")
+	}
+	for _, n := range s.Nodes {
+		if n.State == swarm.NodeStateDown {
+			s.Problems = append(s.Problems, "node "+n.Name+" is down")
+		}
+	}
+	for i, in := range inputs {
+		s.Services[i] = Of(in)
+	}
+	slices.SortFunc(s.Services, func(a, b satl.Diagnosis) int {
+		return cmp.Or(cmp.Compare(slices.Index(satl.States, a.State), slices.Index(satl.States, b.State)), cmp.Compare(a.Name, b.Name))
+	})
+	return s, nil
+}
+
+// read returns what the store and this node know about services.
+func (x Examiner) read(ids []string, now time.Time) (inputs []Input, nodes map[string]*api.Node) {
+	nodes = make(map[string]*api.Node)
+	silent := make(map[string]bool)
+	x.Cluster.Store().View(func(tx store.ReadTx) {
+		for _, n := range storepeek.Nodes(tx) {
+			nodes[n.ID] = n
+		}
+		var services []*api.Service
+		if len(ids) == 0 {
+			services = storepeek.Services(tx)
+		}
+		for _, id := range slices.Compact(slices.Sorted(slices.Values(ids))) {
+			if svc := storepeek.Service(tx, id); svc != nil {
+				services = append(services, svc)
+			}
+		}
+		for _, svc := range services {
+			view := objects.ServiceView{Service: svc, Tasks: storepeek.TasksOf(tx, svc.ID), Nodes: nodes}
+			inputs = append(inputs, Input{ServiceView: view, Now: now, Selected: len(ids) > 0, Silent: silent})
+		}
+	})
+	for _, in := range inputs {
+		for _, t := range in.Tasks {
+			if n := nodes[t.NodeID]; t.Status.State == api.TaskStateRunning && (x.Observed(t.ID) == peers.Silent || n != nil && n.Status.State == api.NodeStatus_DOWN) {
+				silent[t.ID] = true
+			}
+		}
+	}
+	return inputs, nodes
+}
+
+// addEvidence asks each node once about its suspect tasks, and adds the records of failed deploys.
+func (x Examiner) addEvidence(ctx context.Context, inputs []Input) error {
+	byNode, byService := make(map[string][]string), make(map[string]*Input)
+	evidence := make(map[string]healthcheck.Evidence)
+	for i := range inputs {
+		in := &inputs[i]
+		in.Evidence = evidence
+		suspects := Suspects(*in)
+		for _, t := range suspects {
+			if !in.Silent[t.ID] {
+				byNode[t.NodeID] = append(byNode[t.NodeID], t.ID)
+			}
+		}
+		if len(suspects) > 0 || in.wantsLastFailure() || slices.ContainsFunc(in.Tasks, func(t *api.Task) bool { return t.Status.State < api.TaskStateRunning }) {
+			byService[in.Service.ID] = in
+		}
+	}
+	ctx, cancel := context.WithTimeout(ctx, askTimeout)
+	defer cancel()
+	answers, errs := nodeapi.AskEach(x.Cluster, slices.Collect(maps.Keys(byNode)), func(n nodeapi.Node) (told map[string]healthcheck.Evidence, err error) {
+		err = n.Ask(ctx, http.MethodPost, EvidencePath, nil, byNode[n.ID], &told)
+		return told, err
+	})
+	for _, told := range answers {
+		maps.Copy(evidence, told)
+	}
+	for _, err := range errs {
+		x.Log.Debug("cannot get evidence from node", "err", err)
+	}
+	return x.addRecords(byService)
+}
+
+func (x Examiner) addRecords(byService map[string]*Input) error {
+	if len(byService) == 0 {
+		return nil
+	}
+	reports, err := x.Cluster.FailureReports("")
+	for _, r := range reports {
+		in := byService[r.ServiceID]
+		if in == nil {
+			continue
+		}
+		record := Record{TaskID: r.TaskID, NodeID: r.NodeID, Slot: r.Slot, Version: r.Version + 1, Image: r.Image, At: r.At}
+		if err := json.Unmarshal(r.Payload, &record.Report); err != nil {
+			x.Log.Debug("cannot decode record of failed deploy", "task_id", r.TaskID, "err", err)
+			continue
+		}
+		in.Records = append(in.Records, record)
+	}
+	return err
+}
+
+// nodeStatuses returns the nodes by name.
+func nodeStatuses(nodes map[string]*api.Node, inputs []Input, leader string) []satl.NodeStatus {
+	running := make(map[string]int)
+	for _, in := range inputs {
+		for _, t := range in.Tasks {
+			if t.Status.State == api.TaskStateRunning && !in.Silent[t.ID] {
+				running[t.NodeID]++
+			}
+		}
+	}
+	all := make([]satl.NodeStatus, 0, len(nodes))
+	for id, n := range nodes {
+		all = append(all, satl.NodeStatus{
+			ID: id, Name: objects.HostName(n), Role: swarm.NodeRole(objects.Lower(n.Role)), Leader: id == leader,
+			State: swarm.NodeState(objects.Lower(n.Status.State)), Availability: swarm.NodeAvailability(objects.Lower(n.Spec.Availability)),
+			Since: nodeSince(n), Tasks: running[id],
+		})
+	}
+	slices.SortFunc(all, func(a, b satl.NodeStatus) int { return cmp.Or(cmp.Compare(a.Name, b.Name), cmp.Compare(a.ID, b.ID)) })
+	return all
+}

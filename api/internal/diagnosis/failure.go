@@ -1,0 +1,204 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+package diagnosis
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"syscall"
+
+	"github.com/docker/go-units"
+	"github.com/moby/swarmkit/v2/api"
+
+	"satld/api/satl"
+	"satld/cluster/objects"
+	"satld/executor"
+	"satld/healthcheck"
+	"satld/internal/fault"
+	"satld/internal/reason"
+	"satld/orchestrator"
+)
+
+// consoleLines is how many of a task's last lines a problem has.
+const consoleLines = 10
+
+// about completes a problem with the task that has it.
+func (in Input) about(t *api.Task, p *satl.Problem) *satl.Problem {
+	p.TaskID, p.Task, p.Node, p.At = t.ID, in.taskName(t.Slot, t.NodeID), in.Host(t.NodeID), orchestrator.Since(t)
+	return withConsole(p, in.evidence(t))
+}
+
+func withConsole(p *satl.Problem, e healthcheck.Evidence) *satl.Problem {
+	if c := e.Console; c != nil {
+		p.Console = c.Lines[max(0, len(c.Lines)-consoleLines):]
+	}
+	if p.Evidence == nil {
+		p.Evidence = []string{}
+	}
+	return p
+}
+
+func (in Input) taskName(slot uint64, nodeID string) string {
+	return in.Service.Spec.Annotations.Name + "." + objects.SlotKey(&api.Task{Slot: slot, NodeID: nodeID})
+}
+
+// evidence returns what a task's node has told, or else what its record has. A node forgets the probes of
+// ended tasks when its daemon restarts.
+func (in Input) evidence(t *api.Task) healthcheck.Evidence {
+	e := in.Evidence[t.ID]
+	if i := slices.IndexFunc(in.Records, func(r Record) bool { return r.TaskID == t.ID }); i >= 0 && len(e.ProbeSequence) == 0 && in.Records[i].Gate != nil {
+		return *in.Records[i].Gate
+	}
+	return e
+}
+
+// lastRecord returns the last record of the spec that a task was made from, or nil.
+func (in Input) lastRecord(t *api.Task) *Record {
+	for i, r := range slices.Backward(in.Records) {
+		if r.Version == objects.ClientVersion(orchestrator.SpecVersion(t)) {
+			return &in.Records[i]
+		}
+	}
+	return nil
+}
+
+// slotFailure returns why the tasks of a slot fail, and what follows.
+func (in Input) slotFailure(s slot) *satl.Problem {
+	var p *satl.Problem
+	switch r := in.lastRecord(s.task); {
+	case s.failed != nil:
+		p = in.failure(s.failed)
+	case r != nil && !r.At.Before(s.failingSince):
+		p = in.recorded(*r, &s.task.Spec)
+	default:
+		p = in.about(s.task, &satl.Problem{
+			Kind: satl.Exits, Cause: "the last task has failed",
+			Advice: "The cluster has deleted it. To see why tasks fail, run `satl swarm update --task-history-limit 5`.",
+		})
+	}
+	spent, exhausted := orchestrator.Exhausted(s.task)
+	switch delay := orchestrator.DelayText(s.task, in.Now); {
+	case exhausted:
+		p.Evidence = append(p.Evidence, "not restarted: its restart budget is exhausted ("+spent+")")
+	case s.task.DesiredState > api.TaskStateCompleted:
+		p.Evidence = append(p.Evidence, "not restarted: its restart policy does not allow it")
+	case delay != "":
+		p.Evidence = append(p.Evidence, delay)
+	case s.task.Status.State == api.TaskStateRunning:
+		p.Evidence = append(p.Evidence, fmt.Sprintf("its successor runs, and counts as stable after %v", orchestrator.StableAfter))
+	}
+	if s.task.DesiredState > api.TaskStateCompleted {
+		p.Advice += fmt.Sprintf(" Then run `satl service update --force %s`, unless you change the service anyway.", in.Service.Spec.Annotations.Name)
+	}
+	return p
+}
+
+// lastFailure returns why the last task failed, or nil if none is known to have.
+func (in Input) lastFailure() *satl.Problem {
+	if t := in.lastFailed(); t != nil {
+		return in.failure(t)
+	}
+	if len(in.Records) == 0 {
+		return nil
+	}
+	last := slices.MaxFunc(in.Records, func(a, b Record) int { return a.At.Compare(b.At) })
+	if last.Version == objects.ServiceVersion(in.Service) {
+		return in.recorded(last, &in.Service.Spec.Task)
+	}
+	return in.recorded(last, &api.TaskSpec{})
+}
+
+// failure returns why a task has failed.
+func (in Input) failure(t *api.Task) *satl.Problem {
+	e, status := in.evidence(t), fault.Line(orchestrator.ErrorOf(t))
+	var code int
+	if c := t.Status.GetContainer(); c != nil {
+		code = int(c.ExitCode)
+	}
+	switch record := in.lastRecord(t); {
+	case reason.OutOfMemory.In(t.Status.Err), e.Compute != nil && e.Compute.OOMKilled:
+		return in.about(t, outOfMemory(&t.Spec))
+	case reason.Unhealthy.In(t.Status.Err):
+		return in.about(t, in.probeProblem(t))
+	case t.Status.State == api.TaskStateCompleted, reason.NonZeroExit.In(t.Status.Err):
+		return in.about(t, exits(code, e))
+	case t.Status.State == api.TaskStateRejected && record != nil && record.Step == executor.StepImage:
+		return in.about(t, imageMissing(objects.ImageOf(t.Spec), status))
+	}
+	return in.about(t, &satl.Problem{
+		Kind: satl.StartFails, Cause: "cannot be started: " + status,
+		Advice: "Correct what the error names, in the service or on the node.",
+	})
+}
+
+// recorded returns why a task failed of which only the record is left. spec is empty if it is not known.
+func (in Input) recorded(r Record, spec *api.TaskSpec) *satl.Problem {
+	var e healthcheck.Evidence
+	if r.Gate != nil {
+		e = *r.Gate
+	}
+	var p *satl.Problem
+	switch c := e.Compute; {
+	case r.Step == executor.StepImage:
+		p = imageMissing(r.Image)
+	case c != nil && c.OOMKilled:
+		p = outOfMemory(spec)
+	case c != nil && c.ExitCode != nil:
+		p = exits(*c.ExitCode, e)
+	case e.Failing():
+		settings, _ := ProbeOf(&api.Task{Spec: *spec, Endpoint: in.Service.Endpoint})
+		p = probeFailure(settings, e)
+	default:
+		p = &satl.Problem{Kind: satl.StartFails, Cause: "cannot be started", Advice: "The log of satld on its node has the error."}
+	}
+	p.TaskID, p.Task, p.Node, p.At = r.TaskID, in.taskName(r.Slot, r.NodeID), in.Host(r.NodeID), r.At
+	return withConsole(p, e)
+}
+
+func outOfMemory(spec *api.TaskSpec) *satl.Problem {
+	p := &satl.Problem{
+		Kind: satl.OutOfMemory, Cause: "out of memory", Evidence: []string{"the kernel killed it"},
+		Advice: "Reduce what the tasks of its node use, or give the node more memory.",
+	}
+	if r := spec.Resources; r != nil && r.Limits != nil && r.Limits.MemoryBytes > 0 {
+		p.Cause += ": killed at its limit of " + units.BytesSize(float64(r.Limits.MemoryBytes))
+		p.Advice = "Raise the limit (--limit-memory), or reduce what the application uses."
+	}
+	return p
+}
+
+// exits returns the problem of a process that has ended.
+func exits(code int, e healthcheck.Evidence) *satl.Problem {
+	p := &satl.Problem{
+		Kind: satl.Exits, Cause: fmt.Sprintf("crashes with exit code %d", code),
+		Advice: "Read its last log lines: they usually name a missing setting or file, or a service that it cannot reach.",
+	}
+	switch signal := syscall.Signal(code - 128); {
+	case code == 0:
+		p.Cause = "exits with code 0, and is restarted"
+		p.Advice = "Keep the application in the foreground. If it is meant to end, use --restart-condition on-failure, or a job."
+	case code < 0:
+		p.Cause = "has ended with an unknown exit code"
+	case code == 126, code == 127:
+		p.Cause += ": a command is missing or cannot be executed"
+		p.Advice = "Check the service's command against the programs of the image."
+	case signal > 0 && signal <= syscall.SIGTERM:
+		p.Cause += " (" + signal.String() + ")"
+	}
+	if e.Console != nil && len(e.Console.Lines) == 0 {
+		p.Evidence = []string{e.Console.Note}
+		if code > 0 && code < 126 {
+			p.Advice = "Run its image with `satl run -it` to find out why."
+		}
+	}
+	return p
+}
+
+func imageMissing(image string, evidence ...string) *satl.Problem {
+	name, _, _ := strings.Cut(image, "@")
+	return &satl.Problem{
+		Kind: satl.ImageMissing, Cause: "image " + name + " is not available", Evidence: evidence,
+		Advice: "Check its name and tag, and that the node reaches its registry. For a private image, log in and add --with-registry-auth.",
+	}
+}

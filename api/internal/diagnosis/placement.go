@@ -1,0 +1,106 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+package diagnosis
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/docker/go-units"
+	"github.com/moby/swarmkit/v2/api"
+	"github.com/moby/swarmkit/v2/manager/constraint"
+
+	"satld/api/satl"
+	"satld/cluster/objects"
+	"satld/internal/fault"
+	"satld/internal/reason"
+	"satld/orchestrator"
+	"satld/swarmspec"
+)
+
+// placementProblem returns why a task has no node.
+func (in Input) placementProblem(t *api.Task) *satl.Problem {
+	status := fault.Line(orchestrator.ErrorOf(t))
+	if p := in.unmetConstraints(orchestrator.SpecOf(t)); p != nil {
+		p.Evidence = append(p.Evidence, status)
+		return p
+	}
+	p := &satl.Problem{Kind: satl.Placement, Cause: status, Advice: "See which nodes are ready and active with `satl node ls`."}
+	switch {
+	case reason.InsufficientResources.In(t.Status.Err):
+		p.Cause, p.Evidence = "no node has room for what it reserves", []string{status}
+		if r := t.Spec.Resources; r != nil && r.Reservations != nil {
+			p.Evidence = append(p.Evidence, fmt.Sprintf("it reserves %s of memory and %g CPUs",
+				units.BytesSize(float64(r.Reservations.MemoryBytes)), float64(r.Reservations.NanoCPUs)/1e9))
+		}
+		p.Advice = "Reserve less (--reserve-memory, --reserve-cpu), or add a node."
+	case reason.HostPortInUse.In(t.Status.Err):
+		p.Advice = "A node can run only one task with a port in host mode. Use fewer replicas, or publish the port in ingress mode."
+	case reason.MaxReplicasPerNode.In(t.Status.Err):
+		p.Advice = "Use fewer replicas, raise --replicas-max-per-node, or add a node."
+	}
+	return p
+}
+
+// unmetConstraints returns the problem of a spec whose constraints no available node meets, or nil.
+func (in Input) unmetConstraints(spec *api.TaskSpec) *satl.Problem {
+	if spec.Placement == nil || len(spec.Placement.Constraints) == 0 {
+		return nil
+	}
+	texts := spec.Placement.Constraints
+	parsed, err := constraint.Parse(texts)
+	if err != nil { // the API admits none that is invalid
+		return nil
+	}
+	nodes := slices.Collect(maps.Values(in.Nodes))
+	p := &satl.Problem{Kind: satl.Constraint, Evidence: []string{}}
+	for _, n := range nodes {
+		switch {
+		case !constraint.NodeMatches(parsed, n):
+		case available(n):
+			return nil
+		default:
+			p.Evidence = append(p.Evidence, fmt.Sprintf("node %s meets it; its state is %s, its availability %s",
+				objects.HostName(n), objects.Lower(n.Status.State), objects.Lower(n.Spec.Availability)))
+		}
+	}
+	if slices.Sort(p.Evidence); len(p.Evidence) > 0 {
+		p.Cause, p.Evidence = "no available node meets the constraint "+fault.Line(strings.Join(texts, ", ")), p.Evidence[:min(len(p.Evidence), 3)]
+		p.Advice = "Bring such a node back, or run `satl node update --availability active NODE`."
+		return p
+	}
+	p.Cause = "no node meets all of the constraints " + fault.Line(strings.Join(texts, ", "))
+	p.Advice = "Correct the constraint, or label a node with `satl node update --label-add KEY=VALUE NODE`."
+	for i := range parsed {
+		if !slices.ContainsFunc(nodes, func(n *api.Node) bool { return constraint.NodeMatches(parsed[i:i+1], n) }) {
+			p.Cause = "no node meets the constraint " + fault.Line(texts[i])
+			break
+		}
+	}
+	return p
+}
+
+func waiting(services string) *satl.Problem {
+	return &satl.Problem{
+		Kind: satl.Waiting, Cause: "waits until healthy: " + fault.Line(services),
+		Advice: "It starts once a task of each of them serves (label " + orchestrator.LabelAfter + "). See their status.",
+	}
+}
+
+func nodeLost(host string) *satl.Problem {
+	return &satl.Problem{
+		Kind: satl.NodeLost, Cause: "node " + host + " does not answer",
+		Advice: "Check the machine and its network. Its tasks are replaced on other nodes once it counts as down.",
+	}
+}
+
+// withdrawn returns the problem of a task that an operator has withdrawn.
+func (in Input) withdrawn(t *api.Task) *satl.Problem {
+	command := "satl ready " + t.ID
+	if swarmspec.Ready(t.Annotations) {
+		command = "satl ready " + in.Host(t.NodeID)
+	}
+	return &satl.Problem{Kind: satl.Withdrawn, Cause: "withdrawn from traffic by an operator", Advice: "To return it, run `" + command + "`."}
+}

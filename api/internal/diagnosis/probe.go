@@ -1,0 +1,132 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+package diagnosis
+
+import (
+	"cmp"
+	"fmt"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/moby/swarmkit/v2/api"
+
+	"satld/api/satl"
+	"satld/healthcheck"
+	"satld/internal/fault"
+)
+
+// ProbeOf resolves the probe of a task, which was valid when it was created.
+func ProbeOf(t *api.Task) (healthcheck.Settings, bool) {
+	p, err := healthcheck.Resolve(healthcheck.SpecOf(t))
+	return p.Settings, err == nil && p.Probed
+}
+
+// probeProblem returns why the probes of a task fail.
+func (in Input) probeProblem(t *api.Task) *satl.Problem {
+	settings, _ := ProbeOf(t)
+	if e := in.evidence(t); e.Failing() {
+		return probeFailure(settings, e)
+	}
+	return &satl.Problem{
+		Kind: satl.ProbeFails, Cause: "its probe fails", Evidence: []string{fault.Line(t.Status.Err)},
+		Advice: fmt.Sprintf("See what the probe asks for with `satl health explain %s`.", in.Service.Spec.Annotations.Name),
+	}
+}
+
+// probeFailure explains evidence whose last probe has failed. Its cause and advice quote neither the probe's
+// command, which may hold a password, nor its output.
+func probeFailure(s healthcheck.Settings, e healthcheck.Evidence) *satl.Problem {
+	last := e.ProbeSequence[len(e.ProbeSequence)-1]
+	p := &satl.Problem{Kind: satl.ProbeFails, Cause: "its probe fails: " + strings.ReplaceAll(last.Result, "_", " "), Advice: e.ProbeCause()}
+	p.Evidence = []string{fmt.Sprintf("last probe results: %s x %d", last.Result, last.Count)}
+	code, ran := e.ExitCode()
+	var output string
+	switch a := e.Last; {
+	case ran:
+		output = a.Output
+		p.Cause = fmt.Sprintf("its probe fails with exit code %d", code)
+		p.Advice = "Read the probe's output, or run its command in a task with `satl exec`."
+		if code < 0 {
+			p.Cause = "its probe times out, or cannot run"
+		}
+	case a != nil && strconv.Itoa(a.Status) == last.Result:
+		output = a.Body
+		p.Cause = "its probe gets HTTP " + last.Result
+	case last.Result == "refused":
+		p.Cause = "nothing listens on the probed port"
+		if s.Port != 0 {
+			p.Cause = fmt.Sprintf("nothing listens on %d", s.Port)
+		}
+	}
+	if output = strings.TrimSpace(output); output != "" {
+		p.Evidence = append(p.Evidence, "probe output: "+fault.Line(output))
+	}
+	switch program := missingProgram(s.Argv, code, output); {
+	case ran && (program != "" || code == 127):
+		p.Kind, p.Cause = satl.ProbeCommand, fmt.Sprintf("the probe needs %s, which is not in the image", cmp.Or(program, "a program"))
+		p.Advice = "Install it in the image, or let satld probe from outside, which needs no program: --health-http PATH or --health-tcp PORT."
+	case ran && code == 126:
+		p.Kind, p.Cause, p.Advice = satl.ProbeCommand, "the probe's command cannot be executed", "Check its mode and format in the image."
+	case ran:
+		explainPort(p, commandPort(s.Argv), true, e.Listening)
+	case last.Result == "refused":
+		explainPort(p, s.Port, false, e.Listening)
+	}
+	return p
+}
+
+// notFound matches how shells, runc and ocijail report a missing program.
+var notFound = regexp.MustCompile(`([\w./+-]+): (?:command )?not found|exec: "([\w./+-]+)": (?:executable file not found|stat .*no such file)|'([\w./+-]+)' not found in \$PATH`)
+
+// missingProgram returns the program that a probe's output reports as missing, or "". After
+// "curl ... || exit 1" the exit code does not tell, so the program must then be a word of the command.
+func missingProgram(argv []string, code int, output string) string {
+	for _, m := range notFound.FindAllStringSubmatch(output, -1) {
+		if program := cmp.Or(m[1:]...); code == 127 || code < 0 || slices.Contains(strings.Fields(strings.Join(argv, " ")), program) {
+			return program
+		}
+	}
+	return ""
+}
+
+// localURL matches an address of the task itself in a command, with a scheme, a port or both.
+var localURL = regexp.MustCompile(`(?:(https?)://)?(?:localhost|127\.0\.0\.1|0\.0\.0\.0|\[::1?\])(:\d*)?`)
+
+// commandPort returns the port of its own task that a command connects to, or 0 if that is not evident.
+func commandPort(argv []string) uint16 {
+	m := localURL.FindStringSubmatch(strings.Join(argv, " "))
+	if m == nil || slices.ContainsFunc(argv, func(arg string) bool { return strings.Contains(arg, "--unix-socket") }) {
+		return 0
+	}
+	if m[2] == "" {
+		return map[string]uint16{"http": 80, "https": 443}[m[1]]
+	}
+	port, _ := strconv.ParseUint(m[2][1:], 10, 16) // 0 before a variable of the shell
+	return uint16(port)
+}
+
+// explainPort compares the probed port with those that the task listens on. A probe from inside the task
+// also reaches its loopback.
+func explainPort(p *satl.Problem, port uint16, inside bool, listening []healthcheck.Listener) {
+	if port == 0 || len(listening) == 0 || slices.ContainsFunc(listening, func(l healthcheck.Listener) bool { return l.Port == port && (inside || !l.Loopback) }) {
+		return
+	}
+	p.Kind = satl.ProbePort
+	if slices.Contains(listening, healthcheck.Listener{Port: port, Loopback: true}) {
+		p.Cause = fmt.Sprintf("the task listens on %d only on its loopback", port)
+		p.Advice = "Let the application listen on all addresses, 0.0.0.0: neither probes nor clients reach 127.0.0.1."
+		return
+	}
+	const most = 5
+	var ports []string
+	for _, l := range listening {
+		ports = append(ports, strconv.Itoa(int(l.Port)))
+	}
+	if ports = slices.Compact(ports); len(ports) > most {
+		ports = append(ports[:most], "...")
+	}
+	p.Cause = fmt.Sprintf("nothing listens on %d; the task listens on %s", port, strings.Join(ports, ", "))
+	p.Advice = fmt.Sprintf("Probe the port that the application listens on, or let it listen on %d.", port)
+}

@@ -1,0 +1,169 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+package diagnosis
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"github.com/moby/swarmkit/v2/api"
+
+	"satld/cluster/objects"
+	"satld/internal/reason"
+	"satld/orchestrator"
+	"satld/swarmspec"
+)
+
+// slot is a slot of a service, or a node of a global one.
+type slot struct {
+	task      *api.Task // the newest one that should run, or else the one that ended last
+	failed    *api.Task // task if it has failed, or else its predecessor if that has; may be nil
+	serving   uint64    // 2 while a new task serves beside the old one
+	completed bool      // it ended as intended
+	// failingSince is when the failures began from which it has not recovered, or zero.
+	failingSince time.Time
+}
+
+// slots returns the slots that have or should have a task, in order.
+func (in Input) slots() (all []slot) {
+	tasks := slices.DeleteFunc(slices.Clone(in.Tasks), func(t *api.Task) bool {
+		job := in.Service.JobStatus
+		return t.DesiredState == api.TaskStateRemove || job != nil && (t.JobIteration == nil || *t.JobIteration != job.JobIteration)
+	})
+	slices.SortFunc(tasks, func(a, b *api.Task) int {
+		return cmp.Or(cmp.Compare(a.Slot, b.Slot), cmp.Compare(objects.SlotKey(a), objects.SlotKey(b)), created(b).Compare(created(a)), cmp.Compare(a.ID, b.ID))
+	})
+	for len(tasks) > 0 {
+		n := 1
+		for n < len(tasks) && objects.SlotKey(tasks[n]) == objects.SlotKey(tasks[0]) {
+			n++
+		}
+		if s, ok := in.slotOf(tasks[:n]); ok {
+			all = append(all, s)
+		}
+		tasks = tasks[n:]
+	}
+	return all
+}
+
+// slotOf returns the slot of tasks, which are the newest first. ok is false if it needs no task.
+func (in Input) slotOf(tasks []*api.Task) (s slot, ok bool) {
+	i := slices.IndexFunc(tasks, func(t *api.Task) bool { return t.DesiredState <= api.TaskStateCompleted })
+	if i < 0 {
+		if i = 0; !in.givenUp(tasks[0]) {
+			return slot{}, false
+		}
+	}
+	s.task = tasks[i]
+	for _, t := range tasks {
+		if in.serves(t) {
+			s.serving++
+		}
+	}
+	began := orchestrator.FailingSince(s.task)
+	switch {
+	case completed(s.task):
+		s.completed = true
+		return s, true
+	case failed(s.task):
+		s.failed = s.task
+	case i+1 < len(tasks) && failed(tasks[i+1]) && (!began.IsZero() || s.task.JobIteration != nil): // SwarmKit restarts jobs
+		s.failed = tasks[i+1]
+		began = cmp.Or(began, orchestrator.FailingSince(s.failed))
+	}
+	if s.task.Status.State != api.TaskStateRunning || s.loops(began, in.Now) {
+		s.failingSince = began
+	}
+	return s, true
+}
+
+// loops reports whether a slot's running task is likely to fail too: it is young, and its predecessor
+// also ran before it failed, as the second or a later one in a row.
+func (s slot) loops(began, now time.Time) bool {
+	return s.failed != nil && orchestrator.Served(s.failed) && began.Before(orchestrator.Since(s.failed)) &&
+		now.Sub(orchestrator.Since(s.task)) < orchestrator.StableAfter
+}
+
+// givenUp reports whether the last task of a slot gets no successor, although the slot is still wanted.
+func (in Input) givenUp(t *api.Task) bool {
+	if n := in.Nodes[t.NodeID]; t.Slot == 0 && t.JobIteration == nil && !available(n) {
+		return false
+	}
+	_, exhausted := orchestrator.Exhausted(t)
+	return orchestrator.EndedByItself(t) && (exhausted || t.Annotations.Labels[orchestrator.LabelEnd] != "" || t.JobIteration != nil)
+}
+
+// completed reports whether a task was meant to end, and has done so with exit code 0.
+func completed(t *api.Task) bool {
+	return t.Status.State == api.TaskStateCompleted && (t.JobIteration != nil || !orchestrator.RestartsCompleted(t))
+}
+
+func failed(t *api.Task) bool { return orchestrator.EndedByItself(t) && !completed(t) }
+
+// lastFailed returns the task that failed last, or nil.
+func (in Input) lastFailed() (last *api.Task) {
+	for _, t := range in.Tasks {
+		if failed(t) && (last == nil || orchestrator.Since(t).After(orchestrator.Since(last))) {
+			last = t
+		}
+	}
+	return last
+}
+
+func (in Input) serves(t *api.Task) bool {
+	return t.Status.State == api.TaskStateRunning && !in.Silent[t.ID] && NotServing(t, in.Nodes[t.NodeID], in.Now) == ""
+}
+
+// Ready reports whether no operator has withdrawn a task or its node, which may be nil.
+func Ready(t *api.Task, node *api.Node) bool {
+	return swarmspec.Ready(t.Annotations) && (node == nil || swarmspec.Ready(node.Spec.Annotations))
+}
+
+// NotServing returns why a task gets no traffic according to the store, or "".
+func NotServing(t *api.Task, node *api.Node, now time.Time) string {
+	switch {
+	case t.Status.State != api.TaskStateRunning:
+		if _, why := orchestrator.VolumeWait(t); why != "" {
+			return why
+		}
+		why := objects.Lower(t.Status.State)
+		if t.Status.Err != "" {
+			why += ": " + t.Status.Err
+		}
+		waits := orchestrator.DelayText(t, now)
+		switch {
+		case waits != "" && t.Status.Err != "":
+			return waits + "; " + why
+		case waits != "":
+			return waits
+		case t.Status.State == api.TaskStateReady && t.DesiredState == api.TaskStateReady:
+			return "prepared, waiting for its turn"
+		}
+		return why
+	case t.DesiredState > api.TaskStateRunning && t.DesiredState != api.TaskStateCompleted:
+		return "stopping"
+	case !Ready(t, node):
+		return "not ready (withdrawn by an operator)"
+	case reason.Withdrawn.In(t.Status.Err):
+		return t.Status.Err
+	case node != nil && node.Status.State == api.NodeStatus_DOWN:
+		return "node is down"
+	}
+	return ""
+}
+
+// available reports whether a node takes tasks.
+func available(n *api.Node) bool {
+	return n != nil && n.Status.State != api.NodeStatus_DOWN && n.Spec.Availability == api.NodeAvailabilityActive
+}
+
+func created(t *api.Task) time.Time { return swarmspec.Time(t.Meta.CreatedAt) }
+
+// nodeSince returns when a node last changed, or the zero time for nil.
+func nodeSince(n *api.Node) time.Time {
+	if n == nil {
+		return time.Time{}
+	}
+	return swarmspec.Time(n.Meta.UpdatedAt)
+}

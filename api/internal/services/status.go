@@ -1,0 +1,86 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+package services
+
+import (
+	"context"
+	"net/http"
+	"slices"
+
+	"github.com/docker/docker/api/types/swarm"
+
+	"satld/api/internal/diagnosis"
+	"satld/api/internal/httpx"
+	"satld/api/satl"
+	"satld/cluster/objects"
+	"satld/internal/fault"
+)
+
+// status returns the diagnoses of the services that the request names, or of all.
+func (h *Handler) status(w http.ResponseWriter, r *http.Request) error {
+	var ids []string
+	for _, name := range r.URL.Query()["service"] {
+		svc, err := objects.FindService(r.Context(), h.Cluster, name)
+		if err != nil {
+			return err
+		}
+		ids = append(ids, svc.ID)
+	}
+	status, err := h.Examiner.Status(r.Context(), ids...)
+	if err != nil {
+		return err
+	}
+	return httpx.WriteJSON(w, http.StatusOK, &status)
+}
+
+// diagnose returns the diagnosis of one service.
+func (h *Handler) diagnose(ctx context.Context, serviceID string) (satl.Diagnosis, error) {
+	status, err := h.Examiner.Status(ctx, serviceID)
+	if err != nil {
+		return satl.Diagnosis{}, err
+	}
+	if len(status.Services) == 0 {
+		return satl.Diagnosis{}, fault.NotFound("service %s not found", serviceID)
+	}
+	return status.Services[0], nil
+}
+
+// showCause gives the tasks of a service that do not run yet its cause as their error. That is all
+// that the docker CLI prints while it waits, and it looks only at the newest task of a slot.
+func (h *Handler) showCause(ctx context.Context, serviceID string, tasks []swarm.Task) error {
+	waits := func(t swarm.Task) bool {
+		return t.Status.State != swarm.TaskStateRunning && t.Status.State != swarm.TaskStateComplete &&
+			(t.DesiredState == swarm.TaskStateReady || t.DesiredState == swarm.TaskStateRunning)
+	}
+	if !slices.ContainsFunc(tasks, waits) {
+		return nil
+	}
+	d, err := h.diagnose(ctx, serviceID)
+	if err != nil || d.Problem == nil {
+		return err
+	}
+	cause := d.Problem.Cause
+	if lines := d.Problem.Console; d.Problem.Kind == satl.Exits && len(lines) > 0 {
+		cause += ": " + fault.Line(lines[len(lines)-1])
+	}
+	for i, t := range tasks {
+		if waits(t) && (t.Status.Err == "" || d.Problem.Kind == satl.Constraint) {
+			tasks[i].Status.Err = cause
+		}
+	}
+	return nil
+}
+
+// NodeRoutes registers the routes that this node serves to managers.
+func (h *Handler) NodeRoutes(r httpx.Router) {
+	if h.Evidence == nil {
+		return
+	}
+	r.WhileLoading().Post(diagnosis.EvidencePath, func(w http.ResponseWriter, r *http.Request) error {
+		var taskIDs []string
+		if err := httpx.DecodeJSON(w, r, &taskIDs); err != nil {
+			return err
+		}
+		return httpx.WriteJSON(w, http.StatusOK, h.Evidence(r.Context(), taskIDs))
+	})
+}

@@ -1,0 +1,129 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+package satl
+
+import (
+	"time"
+
+	"github.com/docker/docker/api/types/swarm"
+)
+
+// Status is the response of GET /satl/v1/status. Each parameter "service" selects a service by name
+// or ID; without one it has all.
+type Status struct {
+	At       time.Time // the daemon's clock
+	Node     string    // the manager that answered
+	Problems []string  // of the cluster itself, such as having no leader
+	Nodes    []NodeStatus
+	Services []Diagnosis // by State, the worst first, then by name
+}
+
+// NodeStatus is the state of a node.
+type NodeStatus struct {
+	ID           string
+	Name         string
+	Role         swarm.NodeRole
+	Leader       bool
+	State        swarm.NodeState
+	Availability swarm.NodeAvailability
+	Since        time.Time // when it last changed
+	Tasks        int       // running tasks of the selected services
+}
+
+// State says how a service is doing.
+type State string
+
+// The states of a service.
+const (
+	Down     State = "down"     // it has a problem, and no task serves
+	Degraded State = "degraded" // it has a problem, and some tasks serve
+	Updating State = "updating" // tasks are being started or replaced, and none has failed
+	Healthy  State = "healthy"  // all tasks serve; also a service that is scaled to 0, and a job that does not fail
+)
+
+// States lists the states, the worst first.
+var States = []State{Down, Degraded, Updating, Healthy}
+
+// Broken reports whether the state needs attention.
+func (s State) Broken() bool { return s == Down || s == Degraded }
+
+// Diagnosis says whether a service is broken, since when and why.
+type Diagnosis struct {
+	ID      string
+	Name    string
+	Stack   string `json:",omitempty"`
+	Image   string
+	Version uint64 // as Version.Index of `service inspect`
+	Job     bool   `json:",omitempty"` // it runs to completion; Serving and Desired are 0
+
+	State   State
+	Since   time.Time // when it entered State
+	Serving uint64    // tasks that get traffic on their own merit, so not by failing open
+	Desired uint64
+	Summary string // one line: the cause of Problem, or else the progress
+
+	// Problem is why tasks do not serve. A broken service has one. So has one that is updating while the
+	// probes of a new task fail, which may still be a slow start.
+	Problem *Problem `json:",omitempty"`
+	// LastFailure is why the last task failed, however long ago. It is set only for selected services,
+	// and after a rollback.
+	LastFailure *Problem `json:",omitempty"`
+	Rollout     *Rollout `json:",omitempty"` // the last update, if there was one
+
+	Restarts uint64 // tasks that were replaced after a failure since the spec changed
+	// RestartsLeft is the smallest budget that any slot has left. It is nil without a limit.
+	RestartsLeft *uint64 `json:",omitempty"`
+}
+
+// ProblemKind classifies a Problem for programs.
+type ProblemKind string
+
+// The kinds of problems.
+const (
+	ProbeFails    ProblemKind = "probe"         // for a reason other than the next two
+	ProbePort     ProblemKind = "probe-port"    // the task listens elsewhere
+	ProbeCommand  ProblemKind = "probe-command" // the image lacks it, or it cannot be executed
+	OutOfMemory   ProblemKind = "out-of-memory"
+	Exits         ProblemKind = "exit"
+	ImageMissing  ProblemKind = "image"
+	StartFails    ProblemKind = "start"
+	Constraint    ProblemKind = "constraint"
+	Placement     ProblemKind = "placement" // no node can take the task, for another reason
+	Waiting       ProblemKind = "waiting"   // for another service
+	NodeLost      ProblemKind = "node"
+	Withdrawn     ProblemKind = "withdrawn" // by an operator
+	RolloutPaused ProblemKind = "rollout-paused"
+)
+
+// Problem says why a task does not serve, or has failed. All its texts may quote users and tasks.
+type Problem struct {
+	Kind     ProblemKind
+	Cause    string   // one line: "nothing listens on 8080; the task listens on 80"
+	Advice   string   // what to try, in sentences
+	Evidence []string // observations, one line each; they quote the probe's output
+	Console  []string `json:",omitempty"` // the last lines of the task's log
+
+	TaskID string    `json:",omitempty"`
+	Task   string    `json:",omitempty"` // "web.1"
+	Node   string    `json:",omitempty"` // hostname
+	At     time.Time // when the task failed, or entered its state
+}
+
+// Rollout is the state of an update.
+type Rollout struct {
+	State     swarm.UpdateState
+	Message   string
+	Started   time.Time
+	Completed time.Time `json:",omitzero"`
+	Updated   uint64    // tasks of the current spec that serve
+}
+
+// Active reports whether tasks are being replaced.
+func (r *Rollout) Active() bool {
+	return r != nil && (r.State == swarm.UpdateStateUpdating || r.State == swarm.UpdateStateRollbackStarted)
+}
+
+// Paused reports whether the rollout waits for an operator.
+func (r *Rollout) Paused() bool {
+	return r != nil && (r.State == swarm.UpdateStatePaused || r.State == swarm.UpdateStateRollbackPaused)
+}

@@ -1,0 +1,81 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+package executor
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"satld/healthcheck"
+	"satld/traffic/resolver"
+)
+
+// listenersFor is how long the listeners of a task are reused: on FreeBSD a sample runs netstat(1), and
+// waiting clients ask five times a second.
+const listenersFor = 2 * time.Second
+
+// listeners are the TCP ports that a task listened on at one moment.
+type listeners struct {
+	ports []healthcheck.Listener
+	at    time.Time
+}
+
+// Evidence returns what this node knows about why tasks fail or have failed, by their IDs. It leaves out
+// tasks that have no container here, and those that it has not reached when ctx ends.
+func (e *taskExecutor) Evidence(ctx context.Context, taskIDs []string) map[string]healthcheck.Evidence {
+	all := make(map[string]healthcheck.Evidence)
+	for _, id := range taskIDs {
+		if c, ok := e.registry.byID(e.registry.idOfTask(id)); ok && ctx.Err() == nil {
+			all[id] = e.reports.evidence(c, c.record())
+		}
+	}
+	return all
+}
+
+// evidence returns the probe results, the state, the listeners and the last output of a task.
+func (rep *reporter) evidence(c *Container, rec Record) healthcheck.Evidence {
+	e := healthcheck.NoEvidence()
+	if h := rep.probes.health(c); h != nil && h.Evidence.ProbeSequence != nil {
+		e = h.Evidence
+		e.Unhealthy = h.Status == healthcheck.Unhealthy
+	}
+	if e.Failing() {
+		e.Listening = rep.listening(c, rec)
+	}
+	e.Compute = rec.compute()
+	e.Console = rep.console(rec)
+	return e
+}
+
+// listening returns the ports that a task listens on. After its stop signal they are those of the last sample.
+func (rep *reporter) listening(c *Container, rec Record) []healthcheck.Listener {
+	c.mu.Lock()
+	known, signalled := c.listeners, c.signalled != 0
+	c.mu.Unlock()
+	networks, ok := rep.probes.networks.(sampler)
+	if !ok || rec.Host || !rec.State.Live() || signalled || time.Since(known.at) < listenersFor {
+		return known.ports
+	}
+	err := rep.bg.bounded(consoleTimeout, func(ctx context.Context) error {
+		s, err := networks.Sockets(ctx, rec.runtimeID())
+		if err != nil {
+			return err
+		}
+		known = listeners{at: time.Now()}
+		for _, l := range s.Listeners {
+			if l.Addr() != resolver.Addr {
+				known.ports = append(known.ports, healthcheck.Listener{Port: l.Port(), Loopback: l.Addr().IsLoopback()})
+			}
+		}
+		known.ports = slices.Compact(known.ports)
+		return nil
+	})
+	if err != nil {
+		rep.log.with(rec).Debug("cannot list ports of task", "err", err) // it may have just ended
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.listeners = known
+	return known.ports
+}

@@ -1,0 +1,46 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+package orchestrator
+
+import (
+	"time"
+
+	"github.com/moby/swarmkit/v2/api"
+
+	"satld/internal/reason"
+)
+
+// StableAfter is how long a task must run after failures for its slot to have recovered.
+const StableAfter = time.Minute
+
+// Since returns when a task reached its present status.
+func Since(t *api.Task) time.Time { return since(t) }
+
+// EndedByItself reports whether a task has failed or completed, and neither its node nor the cluster was
+// the cause.
+func EndedByItself(t *api.Task) bool {
+	return t.Status.State != api.TaskStateShutdown && endedByItself(t)
+}
+
+// Served reports whether a task that has ended by itself was RUNNING before, so that it had passed its probe.
+func Served(t *api.Task) bool {
+	return t.Status.State == api.TaskStateCompleted || reason.Started.In(t.Status.Message)
+}
+
+// FailingSince returns when the series of failures began that a task ends or follows. It returns the
+// zero time for a task that has not failed and replaces none that has.
+func FailingSince(t *api.Task) time.Time {
+	began := labelTime(t, LabelFailing)
+	switch {
+	case !EndedByItself(t):
+		return began
+	case Served(t) && (began.IsZero() || since(t).Sub(labelTime(t, LabelDue)) >= StableAfter):
+		return since(t)
+	case began.IsZero():
+		return createdAt(t)
+	}
+	return began
+}
+
+// RestartsCompleted reports whether a task's policy replaces it even after exit code 0.
+func RestartsCompleted(t *api.Task) bool { return policyOf(t).condition == api.RestartOnAny }
