@@ -93,7 +93,11 @@ func find[T any](tx store.ReadTx, table, index string, key ...any) (list []*T) {
 		panic(fmt.Errorf("the schema of SwarmKit's store has changed: %w", err))
 	}
 	for found := all.Next(); found != nil; found = all.Next() {
-		shallow := *found.(*T)
+		object, ok := found.(*T)
+		if !ok { // a resource is the only field of an unexported type
+			object = reflect.ValueOf(found).Field(0).Interface().(*T)
+		}
+		shallow := *object
 		list = append(list, &shallow)
 	}
 	return list
