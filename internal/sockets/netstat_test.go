@@ -46,7 +46,7 @@ func TestOfJail(t *testing.T) {
 		}
 		return "", errors.New("Jail not found")
 	}
-	want := Sample{Accepted: 4, Datagrams: 7, Conns: []Conn{
+	want := Sample{Accepted: 4, Datagrams: 7, Listeners: []netip.AddrPort{netip.AddrPortFrom(netip.Addr{}, 80)}, Conns: []Conn{
 		{Remote: netip.MustParseAddrPort("10.0.0.3:47292"), Inbound: true, Unsent: 48980, Idle: 1500 * time.Millisecond},
 		{Remote: netip.MustParseAddrPort("[fd00::3]:16298"), Inbound: true, Closed: true, Idle: time.Second},
 		{Remote: netip.MustParseAddrPort("10.0.0.4:5432"), Idle: 90250 * time.Millisecond},

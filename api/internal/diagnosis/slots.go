@@ -78,11 +78,14 @@ func (in Input) slotOf(tasks []*api.Task) (s slot, ok bool) {
 	return s, true
 }
 
-// loops reports whether a slot's running task is likely to fail too: it is young, and its predecessor
-// also ran before it failed, as the second or a later one in a row.
+// loops reports whether a slot's running task is likely to fail too: it is young, and follows two or
+// more failures. One that has passed a probe which its predecessor never passed has recovered.
 func (s slot) loops(began, now time.Time) bool {
-	return s.failed != nil && orchestrator.Served(s.failed) && began.Before(orchestrator.Since(s.failed)) &&
-		now.Sub(orchestrator.Since(s.task)) < orchestrator.StableAfter
+	if s.failed == nil || !began.Before(orchestrator.Since(s.failed)) || now.Sub(orchestrator.Since(s.task)) >= orchestrator.StableAfter {
+		return false
+	}
+	_, probed := ProbeOf(s.task)
+	return !probed || orchestrator.Served(s.failed)
 }
 
 // givenUp reports whether the last task of a slot gets no successor, although the slot is still wanted.
