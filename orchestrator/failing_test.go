@@ -1,0 +1,38 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+package orchestrator
+
+import (
+	"testing"
+	"time"
+
+	"github.com/moby/swarmkit/v2/api"
+)
+
+func TestFailingSince(t *testing.T) {
+	earlier, created := epoch.Add(-time.Hour), epoch.Add(-time.Second)
+	for name, c := range map[string]struct {
+		inherited bool
+		message   string
+		lived     time.Duration
+		want      time.Time
+	}{
+		"the first failure of a task that served": {false, "started", time.Second, epoch.Add(time.Second)},
+		"the first task never served":             {false, "starting", time.Second, created},
+		"a successor never served":                {true, "starting", time.Hour, earlier},
+		"a successor served briefly":              {true, "started", StableAfter - 1, earlier},
+		"a successor was stable":                  {true, "started", StableAfter, epoch.Add(StableAfter)},
+	} {
+		task := &api.Task{
+			Meta:   api.Meta{CreatedAt: timestamp(created)},
+			Status: api.TaskStatus{State: api.TaskStateFailed, Message: c.message, Timestamp: timestamp(epoch.Add(c.lived))},
+		}
+		if c.inherited {
+			setLabel(task, LabelFailing, formatTime(earlier))
+			setLabel(task, LabelDue, formatTime(epoch))
+		}
+		if got := FailingSince(task); !got.Equal(c.want) {
+			t.Errorf("%s: got %v, want %v", name, got, c.want)
+		}
+	}
+}
