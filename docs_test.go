@@ -74,7 +74,7 @@ func TestDocsListTheMetrics(t *testing.T) {
 			if opts, ok := call.Args[0].(*ast.CompositeLit); ok {
 				kind = types.ExprString(opts.Type)
 			}
-			if !strings.HasPrefix(kind, "prometheus.") && (path != "api/internal/system/metrics.go" || types.ExprString(call.Fun) != "describe") {
+			if !strings.HasPrefix(kind, "prometheus.") && (filepath.Base(path) != "metrics.go" || types.ExprString(call.Fun) != "describe") {
 				continue
 			}
 			var texts []string // name, help and labels

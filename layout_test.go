@@ -28,9 +28,9 @@ var layers = [][]string{
 	{"api"},
 	{
 		"api/internal/builds", "api/internal/containers", "api/internal/images", "api/internal/logs", "api/internal/networks", "api/internal/nodes",
-		"api/internal/secrets", "api/internal/services", "api/internal/swarm", "api/internal/system", "api/internal/volumes",
+		"api/internal/monitoring", "api/internal/secrets", "api/internal/services", "api/internal/swarm", "api/internal/system", "api/internal/volumes",
 	},
-	{"api/internal/admit", "api/internal/diagnosis", "api/internal/httpx", "api/internal/hostfacts"},
+	{"api/history", "api/internal/admit", "api/internal/diagnosis", "api/internal/httpx", "api/internal/hostfacts"},
 	{"api/satl", "api/apps"},
 	{"cluster/storeevents"},
 	{"cluster/networkops", "cluster/volumeops", "cluster/swarmops", "cluster/imageops", "cluster/imagecopy"},

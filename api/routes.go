@@ -14,6 +14,7 @@ import (
 	"satld/api/internal/httpx"
 	"satld/api/internal/images"
 	"satld/api/internal/logs"
+	"satld/api/internal/monitoring"
 	"satld/api/internal/networks"
 	"satld/api/internal/nodes"
 	"satld/api/internal/secrets"
@@ -52,6 +53,7 @@ func routes(cfg Config) (clients, forwarded http.Handler) {
 		Cluster: c, Writer: objects.ServiceWriter{Cluster: c, Pin: cfg.Images.Pin}, Networks: joiner.Catalog, Admit: checker,
 		Containers: cfg.Containers, Apps: cfg.Apps, AskPeer: cfg.PeerHealth, Observed: cfg.Observed, Examiner: examiner, Evidence: cfg.Evidence, Log: log,
 	}
+	mon := &monitoring.Handler{Cluster: c, Containers: cfg.Containers, Recorder: cfg.History, Deploys: cfg.Deploys, Examiner: examiner, Log: log}
 	sys := &system.Handler{
 		Cluster: c, Containers: cfg.Containers, Images: cfg.Images, Registries: cfg.Registries, Events: events,
 		Usage:   system.Usage{Images: i.Usage, Containers: ct.Usage, Volumes: v.Usage, BuildCache: b.Usage},
@@ -63,7 +65,7 @@ func routes(cfg Config) (clients, forwarded http.Handler) {
 
 	r := httpx.NewRouter(gate, cfg.Version, log)
 	for _, h := range []interface{ Routes(httpx.Router) }{
-		sys, ct, i, b, v, svc,
+		sys, ct, i, b, v, svc, mon,
 		&logs.Handler{Cluster: c, Gate: gate, Containers: cfg.Containers, Events: events, Log: log},
 		&networks.Handler{Networks: cfg.NetworkOps, Joiner: joiner, Containers: cfg.Containers, Admit: checker},
 		&nodes.Handler{Cluster: c, Volumes: cfg.VolumeCatalog},
@@ -77,10 +79,11 @@ func routes(cfg Config) (clients, forwarded http.Handler) {
 	node := httpx.NewRouter(gate, cfg.Version, log)
 	v.NodeRoutes(node)
 	svc.NodeRoutes(node)
+	mon.NodeRoutes(node)
 	if cfg.Metrics == nil {
 		return r, node
 	}
-	cfg.Metrics.MustRegister(sys)
+	cfg.Metrics.MustRegister(sys, mon)
 	return system.CountRequests(cfg.Metrics, r), node
 }
 

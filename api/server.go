@@ -20,6 +20,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"satld/api/history"
 	"satld/api/internal/admit"
 	"satld/api/internal/services"
 	"satld/api/satl"
@@ -69,6 +70,10 @@ type Config struct {
 	// Evidence returns what this node knows about why its tasks fail. If it is nil, diagnoses have only
 	// what the store knows.
 	Evidence func(ctx context.Context, taskIDs []string) map[string]healthcheck.Evidence
+
+	// History and Deploys have the last hour of services. The caller runs them; nil records nothing.
+	History *history.Recorder
+	Deploys *history.Deploys
 
 	// Registries checks logins. If it is nil, a client without settings does.
 	Registries *registries.Client
@@ -123,6 +128,8 @@ func (cfg *Config) setDefaults() {
 	cfg.LeaderTimeout = cmp.Or(cfg.LeaderTimeout, defaultLeaderTimeout)
 	cfg.Logger = cmp.Or(cfg.Logger, slog.Default())
 	cfg.Events = cmp.Or(cfg.Events, new(events.Log))
+	cfg.History = cmp.Or(cfg.History, new(history.Recorder))
+	cfg.Deploys = cmp.Or(cfg.Deploys, new(history.Deploys))
 	cfg.Registries = cmp.Or(cfg.Registries, registries.New(registries.Config{}))
 	if cfg.NodeName == "" {
 		name, err := os.Hostname()

@@ -197,6 +197,9 @@ func (m *Monitor) fold(c *watched, r Result) {
 		return
 	}
 	m.metrics.probed(r)
+	if m.probed != nil && c.Service != c.ID { // see newWatched
+		m.probed(c.Service, r)
+	}
 	if !r.Passed() {
 		m.log.Debug("probe failed", "task_id", c.TaskID, "container", short(c.ID),
 			"failing_streak", c.health.FailingStreak, "exit_code", r.ExitCode, "output", excerpt(r.Output))

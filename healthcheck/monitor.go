@@ -20,6 +20,10 @@ type Options struct {
 	LightSlots int                   // other probes being started at a time; 0 is DefaultLightSlots
 	Logger     *slog.Logger          // nil is slog.Default()
 	Registerer prometheus.Registerer // nil registers no metrics
+
+	// Probed is called with each judged result of a container that has a Watch.Service. The monitor's
+	// loop calls it, so it must not block.
+	Probed func(service string, r Result)
 }
 
 // Monitor runs every probe of the node. Run is its only loop: it owns the
@@ -31,6 +35,7 @@ type Options struct {
 type Monitor struct {
 	log     *slog.Logger
 	metrics metrics
+	probed  func(service string, r Result) // may be nil
 
 	mu       sync.RWMutex
 	registry map[string]*watched   // by container ID
@@ -69,6 +74,7 @@ func NewMonitor(o Options) *Monitor {
 		execs:    newLane(cmp.Or(max(o.Slots, 0), DefaultSlots)),
 		lights:   newLane(cmp.Or(max(o.LightSlots, 0), DefaultLightSlots)),
 		log:      cmp.Or(o.Logger, slog.Default()),
+		probed:   o.Probed,
 		registry: make(map[string]*watched),
 		nudge:    make(chan struct{}, 1),
 		results:  make(chan ended),

@@ -22,12 +22,12 @@ type Point struct {
 	Failed     uint64
 	Latency    time.Duration // mean duration of these probes
 	MaxLatency time.Duration
-	Usage      *Usage `json:",omitempty"` // nil if no task was measured
+	Usage      *Usage `json:",omitempty"` // measured when the step begins; nil if no task was
 }
 
 // Usage is what the tasks of a service use together.
 type Usage struct {
-	CPU    float64 // cores
+	CPU    float64 // cores, the mean since the step before
 	Memory uint64  // bytes
 }
 

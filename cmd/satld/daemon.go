@@ -22,6 +22,7 @@ import (
 
 	"satld/api"
 	"satld/api/apps"
+	"satld/api/history"
 	"satld/api/satl"
 	"satld/build"
 	"satld/cluster"
@@ -60,6 +61,8 @@ type daemon struct {
 	host     *host
 	socket   *api.Socket
 	metrics  *prometheus.Registry
+	history  history.Recorder
+	deploys  history.Deploys
 	monitor  *healthcheck.Monitor
 	traffic  *traffic.Table
 	names    *resolver.Resolver
@@ -151,7 +154,7 @@ func runDaemon(ctx context.Context, cfg Config, log *slog.Logger, reload func(co
 func (d *daemon) openTraffic(ctx context.Context) {
 	d.metrics = prometheus.NewRegistry()
 	d.metrics.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}), command.Failures)
-	d.monitor = healthcheck.NewMonitor(healthcheck.Options{Logger: d.log, Registerer: d.metrics})
+	d.monitor = healthcheck.NewMonitor(healthcheck.Options{Logger: d.log, Registerer: d.metrics, Probed: d.history.Probed})
 	services := &resolver.Services{Find: func(name string) []traffic.Backend {
 		if c := d.cluster.Load(); c != nil {
 			return c.ServicesNamed(name)
@@ -285,7 +288,7 @@ func (d *daemon) openAPI() {
 		SecurityOptions: d.host.runtime.SecurityOptions(), Observed: c.Verdict, Evidence: d.exec.Evidence,
 		Version: version, Commit: cmp.Or(commit, release.Commit()), Root: d.cfg.StateDir, NodeName: d.hostname,
 		NetworkName: d.cfg.NetworkName, NetworkPool: d.host.networks.Pools().Network, Runtime: d.cfg.Runtime, Redirect: d.cfg.Redirect,
-		Debug: d.cfg.LogLevel == "debug", Metrics: d.metrics, Logger: d.log,
+		Debug: d.cfg.LogLevel == "debug", Metrics: d.metrics, History: &d.history, Deploys: &d.deploys, Logger: d.log,
 		PeerHealth: func(ctx context.Context, nodeID, serviceID string) (health []satl.TaskHealth, err error) {
 			err = c.AskHealth(ctx, nodeID, serviceID, &health)
 			return health, err
@@ -338,6 +341,8 @@ func (d *daemon) run(ctx context.Context, reload, ready func(context.Context) er
 	upper.Go(func() error {
 		return (&storeevents.Watcher{Cluster: d.cluster.Load(), Events: d.events, Log: d.log}).Run(upperCtx)
 	})
+	upper.Go(func() error { return d.history.Run(upperCtx, d.exec, d.log) })
+	upper.Go(func() error { return d.deploys.Run(upperCtx, d.cluster.Load()) })
 	upper.Go(func() error { return d.api.Load().ServeSocket(upperCtx, d.socket) })
 	if d.cfg.MetricsAddr != "" {
 		upper.Go(func() error { return serveHTTP(upperCtx, "metrics-addr", d.cfg.MetricsAddr, metricsHandler(d.metrics)) })

@@ -1,0 +1,126 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+package monitoring
+
+import (
+	"context"
+	"time"
+
+	"github.com/moby/swarmkit/v2/manager/state/store"
+	"github.com/prometheus/client_golang/prometheus"
+
+	"satld/api/history"
+	"satld/api/internal/diagnosis"
+	"satld/api/satl"
+	"satld/cluster/access"
+	"satld/executor"
+	"satld/internal/storepeek"
+	"satld/orchestrator"
+)
+
+func describe(name, help string, labels ...string) *prometheus.Desc {
+	return prometheus.NewDesc(name, help, labels, nil)
+}
+
+// Of the whole cluster, on each manager.
+var (
+	serving   = describe("satl_service_tasks_serving", "Tasks that get traffic on their own merit; 0 for a job.", "service")
+	stable    = describe("satl_service_tasks_stable", "Serving tasks, without those of a degraded service that replaced a failed one within the last minute.", "service")
+	desired   = describe("satl_service_tasks_desired", "Tasks that should serve; 0 for a job.", "service")
+	state     = describe("satl_service_state", "1 for the service's state, 0 for the others: down, degraded, updating, healthy.", "service", "state")
+	problem   = describe("satl_service_problem", "1 for the kind of problem that keeps tasks from serving; absent without one.", "service", "kind")
+	restarts  = describe("satl_service_restarts", "Tasks that were replaced after a failure since the spec changed. A gauge: it falls when slots are removed.", "service")
+	remaining = describe("satl_service_restarts_remaining", "The smallest restart budget that a slot has left; absent without a limit.", "service")
+	rollout   = describe("satl_service_rollout_state", "1 for the state of the last rollout: updating, paused, completed, rollback_started, rollback_paused or rollback_completed.", "service", "state")
+)
+
+// Of this node.
+var (
+	probes   = describe("satl_service_probes_total", "Judged probes of the service's tasks on this node, by result: pass, fail or error.", "service", "result")
+	duration = describe("satl_service_probe_duration_seconds", "Duration of the probes of the service's tasks on this node. A histogram.", "service")
+)
+
+// Describe implements prometheus.Collector. What Collect returns depends on the node's role.
+func (h *Handler) Describe(chan<- *prometheus.Desc) {}
+
+// Collect implements prometheus.Collector. It derives the series at each scrape, so they end with their service.
+func (h *Handler) Collect(out chan<- prometheus.Metric) {
+	h.collectProbes(out)
+	ctx := context.Background()
+	if !h.Cluster.Manager() || (access.Gate{Cluster: h.Cluster}).Loaded(ctx) != nil { // does not wait
+		return
+	}
+	status, err := h.Examiner.Status(ctx)
+	if err != nil {
+		h.Log.Warn("cannot collect the metrics of services", "err", err) // an invalid metric would fail the whole scrape
+		return
+	}
+	for _, d := range status.Services {
+		gauge := func(desc *prometheus.Desc, value uint64, labels ...string) {
+			out <- prometheus.MustNewConstMetric(desc, prometheus.GaugeValue, float64(value), append([]string{d.Name}, labels...)...)
+		}
+		gauge(serving, d.Serving)
+		gauge(stable, h.stableTasks(d, status.At))
+		gauge(desired, d.Desired)
+		gauge(restarts, d.Restarts)
+		for _, s := range satl.States {
+			var is uint64
+			if s == d.State {
+				is = 1
+			}
+			gauge(state, is, string(s))
+		}
+		if d.Problem != nil {
+			gauge(problem, 1, string(d.Problem.Kind))
+		}
+		if d.RestartsLeft != nil {
+			gauge(remaining, *d.RestartsLeft)
+		}
+		if d.Rollout != nil {
+			gauge(rollout, 1, string(d.Rollout.State))
+		}
+	}
+}
+
+// stableTasks returns how many tasks serve and are not part of a crash loop. A task without a probe serves
+// between its crashes, and scrapes may never see the gaps.
+func (h *Handler) stableTasks(d satl.Diagnosis, now time.Time) uint64 {
+	n := d.Serving
+	if d.State != satl.Degraded {
+		return n
+	}
+	h.Cluster.Store().View(func(tx store.ReadTx) {
+		for _, t := range storepeek.TasksOf(tx, d.ID) {
+			young := !orchestrator.FailingSince(t).IsZero() && now.Sub(orchestrator.Since(t)) < orchestrator.StableAfter
+			if n > 0 && young && diagnosis.NotServing(t, storepeek.Node(tx, t.NodeID), now) == "" {
+				n--
+			}
+		}
+	})
+	return n
+}
+
+// collectProbes collects the probes of the services that have containers here.
+func (h *Handler) collectProbes(out chan<- prometheus.Metric) {
+	newest := make(map[string]executor.Snapshot) // a removed service may still stop while another has its name
+	for _, c := range h.Containers.List() {
+		if c.ServiceID != "" && !c.Created.Before(newest[c.ServiceName].Created) {
+			newest[c.ServiceName] = c
+		}
+	}
+	for name, c := range newest {
+		t := h.Recorder.Totals(c.ServiceID)
+		count := t.Passed + t.Failed + t.Errors
+		if count == 0 {
+			continue
+		}
+		for result, n := range map[string]uint64{"pass": t.Passed, "fail": t.Failed, "error": t.Errors} {
+			out <- prometheus.MustNewConstMetric(probes, prometheus.CounterValue, float64(n), name, result)
+		}
+		buckets := make(map[float64]uint64, len(t.Within))
+		for i, n := range t.Within {
+			buckets[history.DurationBounds[i].Seconds()] = n
+		}
+		out <- prometheus.MustNewConstHistogram(duration, count, t.Took.Seconds(), buckets, name)
+	}
+}
