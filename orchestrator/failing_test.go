@@ -36,3 +36,18 @@ func TestFailingSince(t *testing.T) {
 		}
 	}
 }
+
+// The beginning of a crash loop outlasts the history of tasks and a change of the leader.
+func TestCrashLoopKeepsItsBeginning(t *testing.T) {
+	simulate(t, 1, func(s *sim) {
+		s.setScript(failsAfter(time.Second))
+		s.create(simSpec(1, restart(0, 5, 0)))
+		begun := time.Now()
+		s.await(time.Hour, "10 failures", func() bool { return s.watch.made(1) > 10 })
+		s.newLeader()
+		s.await(time.Hour, "20 failures", func() bool { return s.watch.made(1) > 20 })
+		if got := FailingSince(s.last()); got.Sub(begun).Abs() > 5*time.Second {
+			t.Errorf("failing since %v, want about %v", got, begun)
+		}
+	})
+}

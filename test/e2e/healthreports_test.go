@@ -56,6 +56,10 @@ func TestHealthAcrossNodes(t *testing.T) {
 	if out, code := a.satl("health", "--no-trunc", "web"); code != 1 || !strings.Contains(out, "web: 1 of 2 tasks serving") || !strings.Contains(out, "HTTP 503") || !strings.Contains(out, "no: ") {
 		t.Errorf("satl health: exit %d, want 1 and the worker's HTTP 503\n%s", code, out)
 	}
+	await("the diagnosis has the worker's evidence", func(h satl.Health, x satl.TaskHealth) bool {
+		p := h.Diagnosis.Problem
+		return h.Diagnosis.State == satl.Degraded && p.TaskID == x.ID && p.Cause == "its probe gets HTTP 503"
+	})
 	b.makeHealthy(id)
 	await("the worker's task serves again", func(h satl.Health, x satl.TaskHealth) bool { return h.Serving == 2 && x.FailingStreak == 0 })
 	if out, code := a.satl("unready", "--node", worker); code != 0 {

@@ -204,6 +204,13 @@ func TestOf(t *testing.T) {
 			satl.Healthy, 2, "all tasks serve", "",
 		},
 		"passes after starts that never did": {func(w *world) { _, next := w.failed(unhealthy, 0); run(next) }, satl.Healthy, 2, "all tasks serve", ""},
+		"ended with its machine, long after a failure": {
+			func(w *world) {
+				_, next := w.failed(crashed, 3)
+				next.Status.State, next.Status.Err = api.TaskStateFailed, "the machine restarted"
+			},
+			satl.Updating, 2, "starting", "",
+		},
 		"updated after failures": {
 			func(w *world) {
 				_, next := w.failed(crashed, 3)

@@ -72,7 +72,7 @@ func (in Input) slotOf(tasks []*api.Task) (s slot, ok bool) {
 		s.failed = tasks[i+1]
 		began = cmp.Or(began, orchestrator.FailingSince(s.failed))
 	}
-	if s.task.Status.State != api.TaskStateRunning || s.loops(began, in.Now) {
+	if state := s.task.Status.State; state < api.TaskStateRunning || s.failed == s.task || state == api.TaskStateRunning && s.loops(began, in.Now) {
 		s.failingSince = began
 	}
 	return s, true
