@@ -3,15 +3,16 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"slices"
 	"strings"
 
 	"github.com/distribution/reference"
 	"github.com/docker/cli/cli/command"
-	"github.com/docker/cli/cli/command/service"
 	"github.com/docker/cli/cli/command/stack/options"
 	stackswarm "github.com/docker/cli/cli/command/stack/swarm"
 	"github.com/docker/cli/cli/compose/convert"
@@ -125,18 +126,19 @@ func (d deployment) run(cmd *cobra.Command, wait bool) error {
 	}
 	ctx := cmd.Context()
 	opts := options.Deploy{Namespace: d.project.Name, ResolveImage: stackswarm.ResolveImageAlways, Detach: true} //nolint:staticcheck // see checkBeforeDeploy
+	w := newWaiter(d, false)
 	var started []composetypes.ServiceConfig
 	for _, stage := range d.project.Stages() {
 		for _, s := range started {
 			if slices.Contains(stage.After, s.Name) {
-				if err := d.await(ctx, s, true); err != nil {
-					return err
+				if err := d.await(ctx, w, s, true); err != nil {
+					return w.explain(err)
 				}
 			}
 		}
 		part := *d.project.Stack
 		part.Services, started = stage.Services, append(started, stage.Services...)
-		if err := stackswarm.RunDeploy(ctx, withWarnings{d}, cmd.Flags(), &opts, &part); err != nil { //nolint:staticcheck // see checkBeforeDeploy
+		if err := stackswarm.RunDeploy(ctx, withWarnings{w}, cmd.Flags(), &opts, &part); err != nil { //nolint:staticcheck // see checkBeforeDeploy
 			return err
 		}
 	}
@@ -144,19 +146,18 @@ func (d deployment) run(cmd *cobra.Command, wait bool) error {
 		return nil
 	}
 	for _, s := range started {
-		if err := d.await(ctx, s, false); err != nil {
-			return err
+		if err := d.await(ctx, w, s, false); err != nil {
+			return w.explain(err)
 		}
 	}
 	return nil
 }
 
 // await waits until a service has completed or, without toEnd, converged. It fails if that can no longer happen.
-func (d deployment) await(ctx context.Context, s composetypes.ServiceConfig, toEnd bool) error {
+func (d deployment) await(ctx context.Context, w waiter, s composetypes.ServiceConfig, toEnd bool) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	name := d.project.Name + "_" + s.Name
-	go func() { cancel(awaitEnd(ctx, d.client, name)) }()
 	for _, other := range d.project.StartsAfter(s.Name) {
 		go func() {
 			if err := awaitEnd(ctx, d.client, d.project.Name+"_"+other); toEnd && errors.As(err, new(exhaustedError)) {
@@ -164,14 +165,18 @@ func (d deployment) await(ctx context.Context, s composetypes.ServiceConfig, toE
 			}
 		}()
 	}
+	var err error
 	if toEnd && !isJob(s.Deploy) {
 		fmt.Fprintf(d.Out(), "Waiting for service %s to complete\n", name)
-		<-ctx.Done()
-	} else if err := service.WaitOnService(ctx, d, name, false); err != nil {
-		cancel(fmt.Errorf("%s: %w", name, err))
+		err = w.reporting(ctx, func(io.WriteCloser) error { return cmp.Or(awaitEnd(ctx, d.client, name), context.Cause(ctx)) })
+	} else {
+		err = w.converge(ctx, name)
 	}
-	if err := context.Cause(ctx); !errors.Is(err, errCompleted) {
+	switch {
+	case err == nil, errors.Is(err, errCompleted):
+		return nil
+	case errors.As(err, new(exhaustedError)): // it names its service
 		return err
 	}
-	return nil
+	return fmt.Errorf("%s: %w", name, err)
 }

@@ -35,8 +35,7 @@ func awaitEnd(ctx context.Context, docker client.APIClient, name string) error {
 		if err != nil || service.Spec.Mode.Replicated == nil {
 			continue // not created yet
 		}
-		tasks, err := docker.TaskList(ctx, swarm.TaskListOptions{Filters: filters.NewArgs(
-			filters.Arg("service", service.ID), filters.Arg("_up-to-date", "true"))})
+		tasks, err := currentTasks(ctx, docker, service.ID)
 		if err != nil {
 			continue
 		}
@@ -51,11 +50,16 @@ func awaitEnd(ctx context.Context, docker client.APIClient, name string) error {
 		// docker's progress bar knows when a rollout ends.
 		if s := service.UpdateStatus; s == nil || s.State == swarm.UpdateStateCompleted || s.State == swarm.UpdateStateRollbackCompleted {
 			if slot, why := exhausted(tasks, replicas, restart == swarm.RestartPolicyConditionNone); slot > 0 {
-				return exhaustedError(fmt.Sprintf("service %s does not converge: slot %d: %s", name, slot, why))
+				return exhaustedError(fmt.Sprintf("service %s does not converge: slot %d: %s", service.Spec.Name, slot, why))
 			}
 		}
 	}
 	return nil
+}
+
+// currentTasks returns the tasks that have a service's current spec.
+func currentTasks(ctx context.Context, docker client.APIClient, serviceID string) ([]swarm.Task, error) {
+	return docker.TaskList(ctx, swarm.TaskListOptions{Filters: filters.NewArgs(filters.Arg("service", serviceID), filters.Arg("_up-to-date", "true"))})
 }
 
 // exhausted returns the first slot whose last task will not be replaced, and that task's

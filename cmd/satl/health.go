@@ -18,9 +18,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"satld/api/satl"
+	"satld/internal/loop"
 )
-
-const watchInterval = time.Second
 
 // newHealth returns `satl health`.
 func newHealth(docker command.Cli) *cobra.Command {
@@ -36,17 +35,17 @@ func newHealth(docker command.Cli) *cobra.Command {
 	noTrunc := cmd.Flags().Bool("no-trunc", false, "Don't truncate output")
 	format := formatFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		show := func(h satl.Health) error {
+		show := func(out io.Writer, h satl.Health) error {
 			switch {
 			case *quiet:
 				for _, t := range h.Tasks {
-					fmt.Fprintln(docker.Out(), t.ID)
+					fmt.Fprintln(out, t.ID)
 				}
 				return nil
 			case *format != "":
-				return printFormatted(docker.Out(), *format, h)
+				return printFormatted(out, *format, h)
 			}
-			return printHealth(docker.Out(), h, *noTrunc, time.Now())
+			return printHealth(out, screenOf(docker.Out()), h, *noTrunc, time.Now())
 		}
 		fetch := func(ctx context.Context) (h satl.Health, err error) {
 			err = call(ctx, docker, http.MethodGet, objectPath("services", args[0], "/health"), nil, &h)
@@ -59,7 +58,7 @@ func newHealth(docker command.Cli) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		if err := show(h); err != nil {
+		if err := show(docker.Out(), h); err != nil {
 			return err
 		}
 		if h.Serving < h.Desired {
@@ -71,35 +70,25 @@ func newHealth(docker command.Cli) *cobra.Command {
 	return cmd
 }
 
-// watchHealth shows the table every second until ctx ends. On a terminal it clears the
-// screen before each table.
-func watchHealth(ctx context.Context, docker command.Cli, fetch func(context.Context) (satl.Health, error), show func(satl.Health) error) error {
-	tick := time.NewTicker(watchInterval)
-	defer tick.Stop()
-	for {
+// watchHealth shows the table every second until ctx ends.
+func watchHealth(ctx context.Context, docker command.Cli, fetch func(context.Context) (satl.Health, error), show func(io.Writer, satl.Health) error) error {
+	for first := true; ; first = false {
 		h, err := fetch(ctx)
 		if err != nil {
 			return err
 		}
-		if docker.Out().IsTerminal() {
-			fmt.Fprint(docker.Out(), "\x1b[H\x1b[2J")
-		}
-		if err := show(h); err != nil {
+		var text strings.Builder
+		if err := show(&text, h); err != nil {
 			return err
 		}
-		select {
-		case <-ctx.Done():
-			return nil
-		case <-tick.C:
-		}
-		if !docker.Out().IsTerminal() {
-			fmt.Fprintln(docker.Out())
+		if err := redraw(docker.Out(), text.String(), first); err != nil || !loop.Sleep(ctx, watchInterval) {
+			return err
 		}
 	}
 }
 
-// printHealth prints the table of a service's tasks.
-func printHealth(out io.Writer, h satl.Health, noTrunc bool, now time.Time) error {
+// printHealth prints the table of a service's tasks, its problem and its last failure.
+func printHealth(out io.Writer, s screen, h satl.Health, noTrunc bool, now time.Time) error {
 	fmt.Fprintf(out, "%s: %d of %s serving", printable(h.Name), h.Serving, plural(int(h.Desired), "task"))
 	if h.FailingOpen {
 		fmt.Fprint(out, ", failing open: no task is healthy, so all running tasks get traffic")
@@ -132,7 +121,16 @@ func printHealth(out io.Writer, h satl.Health, noTrunc bool, now time.Time) erro
 			printLine(out, "%s: %s", t.Name, t.Flapping)
 		}
 	}
-	return nil
+	d, p := h.Diagnosis, page{screen: s} // an older daemon sends no diagnosis
+	if d.Problem != nil {
+		p.add("", fmt.Sprintf("%s for %s:", d.State, age(now.Sub(d.Since))))
+		p.addProblem(d.Problem)
+	}
+	if p.addLastFailure(d, now); len(p.lines) == 0 {
+		return nil
+	}
+	_, err := fmt.Fprint(out, "\n", p)
+	return err
 }
 
 // streak returns the STREAK column: the number of failures in a row, and after how many

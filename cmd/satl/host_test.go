@@ -103,7 +103,7 @@ func TestContexts(t *testing.T) {
 func TestCompletesServices(t *testing.T) {
 	t.Parallel()
 	d := startDaemon(t, func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, `[{"Spec":{"Name":"web"}}]`) })
-	for _, command := range []string{"health", "service versions", "service update"} {
+	for _, command := range []string{"health", "status", "status db", "service versions", "service update"} {
 		args := slices.Concat([]string{"__complete"}, strings.Fields(command), []string{""})
 		if stdout, stderr, _ := runSatl(t, []string{envHost + "=" + d.socket}, args...); !slices.Contains(strings.Fields(stdout), "web") {
 			t.Errorf("%s: %s%s", command, stdout, stderr)

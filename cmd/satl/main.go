@@ -62,11 +62,14 @@ func run(ctx context.Context, args []string) error {
 	if err != nil {
 		return err
 	}
-	if err := connect(docker, *options, root.Flags()); err != nil {
-		return err
+	if err = connect(docker, *options, root.Flags()); err == nil {
+		cmd.SetArgs(args)
+		err = cmd.ExecuteContext(ctx)
 	}
-	cmd.SetArgs(args)
-	return cmd.ExecuteContext(ctx)
+	if len(args) > 0 && args[0] == "status" {
+		return statusError(err)
+	}
+	return err
 }
 
 // plainLog prints the log messages of libraries like satl's own warnings.

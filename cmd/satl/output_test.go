@@ -28,7 +28,11 @@ func TestOutputCannotControlTheTerminal(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	problem := satl.Problem{Kind: satl.Exits, Cause: raw, Advice: raw, Evidence: []string{raw}, Console: []string{raw}, Task: raw, Node: raw}
+	status := statusOf(0, down(raw, problem), satl.Diagnosis{Name: raw, Image: raw, State: satl.Healthy, Rollout: &satl.Rollout{Message: raw}})
+	status.Problems = []string{raw}
 	d, _ := answering(t, map[string]any{
+		"GET /satl/v1/status":  status,
 		"GET /satl/v1/volumes": []satl.Volume{{Name: "data", Node: raw, Labels: map[string]string{"a": raw}, Problem: raw}},
 		"GET /satl/v1/apps":    []satl.App{app}, "GET /satl/v1/apps/shop": app,
 		"GET /satl/v1/services/web":        satl.Service{Budget: budget, Explain: satl.Explanation{Warnings: []string{raw}}},
@@ -37,7 +41,7 @@ func TestOutputCannotControlTheTerminal(t *testing.T) {
 			Image: raw, Update: &swarm.UpdateStatus{State: "paused", Message: raw}, Reports: []satl.Report{{Node: raw, Record: record}},
 		}}},
 	})
-	for _, line := range []string{"apps", "apps -q", "apps shop", "health web", "health explain web", "service versions --reports web", "volume ls"} {
+	for _, line := range []string{"apps", "apps -q", "apps shop", "health web", "health explain web", "service versions --reports web", "status", "status web", "volume ls"} {
 		stdout, stderr, _ := runSatl(t, []string{envHost + "=" + d.socket}, strings.Fields(line)...)
 		if out := stdout + stderr; !strings.Contains(out, shown) || strings.Contains(out, "\x1b") || strings.Contains(out, "\nb") {
 			t.Errorf("satl %s: %q", line, out)

@@ -74,7 +74,7 @@ func newRoot(docker *command.DockerCli) (root *cobra.Command, options *cliflags.
 	}
 	health := newHealth(docker)
 	health.SetUsageTemplate(usageWithArgs.Replace(root.UsageTemplate()))
-	root.AddCommand(health, newApps(docker), newReady(docker), newUnready(docker))
+	root.AddCommand(health, newStatus(docker), newApps(docker), newReady(docker), newUnready(docker))
 	if service, _, err := root.Find([]string{"service"}); err == nil {
 		service.AddCommand(newVersions(docker))
 	}
@@ -124,7 +124,7 @@ func setGlobalFlags(root *cobra.Command) {
 func completeServices(root *cobra.Command) {
 	names := find(root, "service ps").ValidArgsFunction
 	visit(root, func(c *cobra.Command) {
-		if c.ValidArgsFunction == nil && strings.HasSuffix(c.Use, " SERVICE") {
+		if c.ValidArgsFunction == nil && (strings.HasSuffix(c.Use, " SERVICE") || c.Name() == "status") {
 			c.ValidArgsFunction = names
 		}
 	})

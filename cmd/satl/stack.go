@@ -48,21 +48,22 @@ func checkBeforeDeploy(root *cobra.Command, docker command.Cli) {
 		if err := checkStack(cmd.Context(), docker, opts.Namespace, file, func(*swarm.ServiceSpec) {}); err != nil {
 			return fmt.Errorf("nothing was deployed: %w", err)
 		}
-		return stackswarm.RunDeploy(cmd.Context(), withWarnings{docker}, cmd.Flags(), &opts, file) //nolint:staticcheck // see above
+		w, detached := newWaiter(docker, opts.Quiet), opts.Detach
+		opts.Detach = true
+		if err := stackswarm.RunDeploy(cmd.Context(), withWarnings{w}, cmd.Flags(), &opts, file); err != nil || detached { //nolint:staticcheck // see above
+			return err
+		}
+		return w.explain(w.awaitAll(cmd.Context(), nil))
 	}
 }
 
 // deployOptions returns the options of `stack deploy` from its flags.
 func deployOptions(cmd *cobra.Command, stack string) options.Deploy { //nolint:staticcheck // see checkBeforeDeploy
-	flag := func(name string) bool {
-		v, _ := cmd.Flags().GetBool(name) // the command has all of these flags
-		return v
-	}
 	files, _ := cmd.Flags().GetStringSlice("compose-file")
 	resolve, _ := cmd.Flags().GetString("resolve-image")
 	return options.Deploy{ //nolint:staticcheck
 		Composefiles: files, Namespace: stack, ResolveImage: resolve,
-		SendRegistryAuth: flag("with-registry-auth"), Prune: flag("prune"), Detach: flag("detach"), Quiet: flag("quiet"),
+		SendRegistryAuth: isSet(cmd, "with-registry-auth"), Prune: isSet(cmd, "prune"), Detach: isSet(cmd, "detach"), Quiet: isSet(cmd, "quiet"),
 	}
 }
 

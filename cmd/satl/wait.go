@@ -9,7 +9,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/docker/cli/cli"
 	"github.com/docker/cli/cli/command"
 	"github.com/docker/docker/api/types/swarm"
 	"github.com/spf13/cobra"
@@ -21,7 +20,7 @@ var waitCommands = []string{"service create", "service update", "service scale",
 // addWaitTimeout adds --wait-timeout to the commands that wait. It also makes them exit
 // with 1 after a timeout, if the update was rolled back, and if a slot has used up its
 // restart budget.
-func addWaitTimeout(root *cobra.Command, docker command.Cli) {
+func addWaitTimeout(root *cobra.Command, docker *command.DockerCli) {
 	for _, path := range waitCommands {
 		c, _, err := root.Find(strings.Fields(path))
 		if err != nil || c.RunE == nil {
@@ -35,81 +34,51 @@ func addWaitTimeout(root *cobra.Command, docker command.Cli) {
 	}
 }
 
-// wait runs one of docker's commands that wait for services. It ends the wait after the
-// timeout, and when a service can no longer converge, for which docker's progress bar
-// would wait forever.
-func wait(cmd *cobra.Command, args []string, docker command.Cli, timeout time.Duration, inner func(*cobra.Command, []string) error) error {
+// wait runs one of docker's commands that change services, and waits in its place. It ends the wait after
+// the timeout, and when a service can no longer converge, for which docker's progress bar would wait forever.
+func wait(cmd *cobra.Command, args []string, docker *command.DockerCli, timeout time.Duration, inner func(*cobra.Command, []string) error) error {
 	parent := cmd.Context()
-	ctx, cancel := context.WithCancelCause(parent)
-	defer cancel(nil)
-	bounded := ctx
+	ctx := parent
 	if timeout > 0 {
 		var stop context.CancelFunc
-		bounded, stop = context.WithTimeout(ctx, timeout)
+		ctx, stop = context.WithTimeout(parent, timeout)
 		defer stop()
 	}
-	detached, _ := cmd.Flags().GetBool("detach") // all of them have the flag
-	names := serviceNames(cmd, args)
-	if !detached {
-		for _, name := range names {
-			go func() {
-				if err := awaitEnd(bounded, docker.Client(), name); err != nil {
-					cancel(err)
-				}
-			}()
-		}
+	cmd.SetContext(ctx)
+	if isSet(cmd, "detach") {
+		return inner(cmd, args)
 	}
-	cmd.SetContext(bounded)
-	err := inner(cmd, args)
-	var exhausted exhaustedError
-	switch {
-	case errors.Is(context.Cause(ctx), errCompleted) && parent.Err() == nil:
-		fmt.Fprintln(docker.Err(), "satl: "+errCompleted.Error())
-		return nil
-	case err != nil && errors.As(context.Cause(ctx), &exhausted) && parent.Err() == nil:
-		return cli.StatusError{StatusCode: 1, Status: exhausted.Error()}
-	case err != nil && errors.Is(bounded.Err(), context.DeadlineExceeded):
-		return cli.StatusError{StatusCode: 1, Status: fmt.Sprintf("service not converged within %s; the operation continues in the background, see: satl service ps %s", timeout, strings.Join(names, " "))}
-	case err != nil || detached:
+	w := newWaiter(docker, isSet(cmd, "quiet"))
+	if err := errors.Join(cmd.Flags().Set("detach", "true"), docker.Apply(command.WithAPIClient(w.client))); err != nil {
 		return err
 	}
-	return checkRollback(parent, docker, cmd, names)
+	refused := inner(cmd, args) // scale may have changed other services all the same
+	err := w.awaitAll(ctx, func(s changed) error {
+		if isSet(cmd, "rollback") || cmd.Name() == "rollback" || cmd.Name() == "create" {
+			return nil
+		}
+		return checkRollback(parent, docker, s)
+	})
+	if errors.Is(err, context.DeadlineExceeded) {
+		err = fmt.Errorf("service not converged within %s; the operation continues in the background, see: satl status %s", timeout, strings.Join(w.names(), " "))
+	}
+	return errors.Join(refused, w.explain(err))
 }
 
-// serviceNames returns the services that the command line names. A create without
-// --name has none.
-func serviceNames(cmd *cobra.Command, args []string) []string {
-	switch cmd.Name() {
-	case "create":
-		if name, _ := cmd.Flags().GetString("name"); name != "" {
-			return []string{name}
-		}
-		return nil
-	case "scale":
-		var names []string
-		for _, a := range args {
-			name, _, _ := strings.Cut(a, "=")
-			names = append(names, name)
-		}
-		return names
-	}
-	return args
+// isSet reports whether a command has a boolean flag that is true.
+func isSet(cmd *cobra.Command, flag string) bool {
+	set, err := cmd.Flags().GetBool(flag)
+	return err == nil && set
 }
 
-// checkRollback returns an error if an update ended in a rollback that the user
-// did not ask for.
-func checkRollback(ctx context.Context, docker command.Cli, cmd *cobra.Command, names []string) error {
-	if rollback, err := cmd.Flags().GetBool("rollback"); err == nil && rollback || cmd.Name() == "rollback" || cmd.Name() == "create" {
-		return nil
+// checkRollback returns an error if an update ended in a rollback.
+func checkRollback(ctx context.Context, docker command.Cli, s changed) error {
+	service, _, err := docker.Client().ServiceInspectWithRaw(ctx, s.id, swarm.ServiceInspectOptions{})
+	if err != nil {
+		return err
 	}
-	for _, name := range names {
-		service, _, err := docker.Client().ServiceInspectWithRaw(ctx, name, swarm.ServiceInspectOptions{})
-		if err != nil {
-			return err
-		}
-		if s := service.UpdateStatus; s != nil && (s.State == swarm.UpdateStateRollbackCompleted || s.State == swarm.UpdateStateRollbackStarted) {
-			return cli.StatusError{StatusCode: 1, Status: fmt.Sprintf("service %s was rolled back: %s", name, s.Message)}
-		}
+	if u := service.UpdateStatus; u != nil && (u.State == swarm.UpdateStateRollbackCompleted || u.State == swarm.UpdateStateRollbackStarted) {
+		return fmt.Errorf("service %s was rolled back: %s", s.name, u.Message)
 	}
 	return nil
 }

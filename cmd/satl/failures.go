@@ -1,0 +1,102 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+package main
+
+import (
+	"context"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/containerd/errdefs"
+	"github.com/docker/cli/cli/command"
+	"github.com/docker/docker/api/types/swarm"
+
+	"satld/api/satl"
+)
+
+const (
+	failurePoll = 500 * time.Millisecond
+	// patience is how long a command waits before it mentions what is normal during a start: probes that
+	// do not pass yet, and the wait for another service.
+	patience = 10 * time.Second
+)
+
+// failures follows the diagnoses of the services that a command waits for.
+type failures struct {
+	docker  command.Cli
+	began   time.Time
+	printed map[[2]string]bool // by service ID and cause
+	causes  map[string]string  // by service ID: the latest cause, as a line of an error
+}
+
+func newFailures(docker command.Cli) *failures {
+	return &failures{docker: docker, began: time.Now(), printed: map[[2]string]bool{}, causes: map[string]string{}}
+}
+
+// news returns the causes that it has not returned before, with their evidence and advice.
+func (f *failures) news(ctx context.Context, services []changed) string {
+	var ids []string
+	for _, s := range services {
+		ids = append(ids, s.id)
+	}
+	waited := time.Since(f.began)
+	status, err := fetchStatus(ctx, f.docker, watchTimeout, ids)
+	if err != nil { // an older daemon has no diagnoses, and the wait itself reports one that is gone
+		return ""
+	}
+	began := status.At.Add(-waited) // on the daemon's clock
+	var text strings.Builder
+	for _, d := range status.Services {
+		p, verb := currentProblem(d, began)
+		if p == nil {
+			delete(f.causes, d.ID)
+			continue
+		}
+		key := [2]string{d.ID, p.Cause}
+		if !f.printed[key] && !f.concerns(ctx, d.ID, p, began) {
+			continue
+		}
+		f.causes[d.ID] = printable(d.Name + ": " + strings.TrimSuffix(p.Cause+": "+lastLogLine(p), ": "))
+		if f.printed[key] || verb == stillStarts && waited < patience {
+			continue
+		}
+		f.printed[key] = true
+		report := page{screen: screenOf(f.docker.Err())}
+		report.add("", "service "+d.Name+" "+verb+":")
+		report.addProblem(p)
+		text.WriteString(report.String())
+	}
+	return text.String()
+}
+
+const stillStarts = "is still starting"
+
+// currentProblem returns what keeps a service from converging, or has since began, and how to announce it.
+func currentProblem(d satl.Diagnosis, began time.Time) (p *satl.Problem, verb string) {
+	switch p, last := d.Problem, d.LastFailure; {
+	case p != nil && d.State.Broken() && p.Kind != satl.Waiting && p.Kind != satl.RolloutPaused:
+		return p, "is " + string(d.State)
+	case last != nil && last.At.After(began):
+		return last, "had a failure"
+	default:
+		return p, stillStarts
+	}
+}
+
+// concerns reports whether a problem belongs to what the command has deployed, and not to the spec that
+// it replaces. After a rollback its tasks are no longer up to date, but they are younger than the command.
+func (f *failures) concerns(ctx context.Context, serviceID string, p *satl.Problem, began time.Time) bool {
+	if p.TaskID == "" {
+		return true
+	}
+	task, _, err := f.docker.Client().TaskInspectWithRaw(ctx, p.TaskID)
+	if err != nil { // the next poll asks again
+		return errdefs.IsNotFound(err) && p.At.After(began)
+	}
+	if task.CreatedAt.After(began) {
+		return true
+	}
+	current, err := currentTasks(ctx, f.docker.Client(), serviceID)
+	return err == nil && slices.ContainsFunc(current, func(t swarm.Task) bool { return t.ID == p.TaskID })
+}

@@ -1,0 +1,90 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+package main
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/docker/cli/cli/command"
+	"github.com/docker/cli/cli/context/docker"
+	"github.com/docker/cli/cli/streams"
+	"github.com/docker/docker/api/types/swarm"
+	"github.com/docker/docker/client"
+
+	"satld/api/satl"
+)
+
+func TestFailuresOfThisCommand(t *testing.T) {
+	t.Parallel()
+	before, since := daemonNow.Add(-time.Hour), daemonNow.Add(time.Hour)
+	problem := func(kind satl.ProblemKind, task string, at time.Time) *satl.Problem {
+		return &satl.Problem{Kind: kind, Cause: "the cause", Advice: "the advice", TaskID: task, At: at}
+	}
+	for name, tc := range map[string]struct {
+		d      satl.Diagnosis
+		waited time.Duration
+		want   string
+	}{
+		"new task":                 {satl.Diagnosis{State: satl.Down, Problem: problem(satl.Exits, "new", since)}, 0, "is down"},
+		"replaced spec":            {satl.Diagnosis{State: satl.Down, Problem: problem(satl.Exits, "outdated", since)}, 0, ""},
+		"unchanged spec":           {satl.Diagnosis{State: satl.Degraded, Problem: problem(satl.Constraint, "current", before)}, 0, "is degraded"},
+		"no task":                  {satl.Diagnosis{State: satl.Down, Problem: problem(satl.Constraint, "", before)}, 0, "is down"},
+		"deleted task":             {satl.Diagnosis{State: satl.Down, Problem: problem(satl.Exits, "gone", since)}, 0, "is down"},
+		"task deleted long ago":    {satl.Diagnosis{State: satl.Down, Problem: problem(satl.Exits, "gone", before)}, 0, ""},
+		"rolled back":              {satl.Diagnosis{State: satl.Healthy, LastFailure: problem(satl.Exits, "new", since)}, 0, "had a failure"},
+		"earlier failure":          {satl.Diagnosis{State: satl.Healthy, LastFailure: problem(satl.Exits, "current", before)}, 0, ""},
+		"start":                    {satl.Diagnosis{State: satl.Updating, Problem: problem(satl.ProbeFails, "new", since)}, 0, ""},
+		"slow start":               {satl.Diagnosis{State: satl.Updating, Problem: problem(satl.ProbeFails, "new", since)}, patience, stillStarts},
+		"wait for another service": {satl.Diagnosis{State: satl.Down, Problem: problem(satl.Waiting, "new", since)}, 0, ""},
+	} {
+		tc.d.ID, tc.d.Name = "s1", "web"
+		old := swarm.Task{Meta: swarm.Meta{CreatedAt: before}}
+		d, _ := answering(t, map[string]any{
+			"GET /satl/v1/status": statusOf(0, tc.d), "GET /tasks": []swarm.Task{{ID: "current"}},
+			"GET /tasks/new": swarm.Task{Meta: swarm.Meta{CreatedAt: since}}, "GET /tasks/outdated": old, "GET /tasks/current": old,
+		})
+		api, err := client.NewClientWithOpts(client.WithHost("unix://" + d.socket))
+		if err != nil {
+			t.Fatal(err)
+		}
+		f, services := newFailures(fakeCli{api: api}), []changed{{id: "s1"}}
+		f.began = f.began.Add(-tc.waited)
+		got := f.news(t.Context(), services)
+		if tc.want == "" && got != "" || tc.want != "" && (!strings.HasPrefix(got, "service web "+tc.want) || !strings.Contains(got, "the advice") || f.causes["s1"] != "web: the cause") {
+			t.Errorf("%s: got %q and %q, want %q", name, got, f.causes, tc.want)
+		}
+		if again := f.news(t.Context(), services); again != "" {
+			t.Errorf("%s: repeats %q", name, again)
+		}
+	}
+}
+
+type fakeCli struct {
+	command.Cli
+	api client.APIClient
+}
+
+func (c fakeCli) Client() client.APIClient      { return c.api }
+func (fakeCli) Err() *streams.Out               { return streams.NewOut(nil) }
+func (fakeCli) DockerEndpoint() docker.Endpoint { return docker.Endpoint{} }
+
+// After other text, the cursor must not move up to a bar from before it.
+func TestBarsContinueBelowOtherText(t *testing.T) {
+	var screen strings.Builder
+	b := &bars{out: streams.NewOut(&screen)}
+	b.out.SetIsTerminal(true)
+	bar := func(id string) { fmt.Fprintf(b, `{"id":%q,"status":"starting","progressDetail":{}}`, id) }
+	bar("1/2")
+	bar("2/2")
+	b.interrupt(&screen, "the cause\n")
+	bar("1/2")
+	if err := b.Close(); err != nil {
+		t.Fatal(err)
+	}
+	if above, below, _ := strings.Cut(screen.String(), "the cause\n"); !strings.Contains(above, "2/2") || !strings.HasPrefix(below, "\n\x1b[1A") || !strings.Contains(below, "1/2") {
+		t.Errorf("%q", screen.String())
+	}
+}
