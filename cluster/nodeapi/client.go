@@ -98,14 +98,16 @@ func isLost(err error) bool {
 // Ask sends a request with a JSON body and decodes the response into out. Both may be nil.
 func (n Node) Ask(ctx context.Context, method, path string, query url.Values, in, out any) error {
 	var body io.Reader
+	header := http.Header{}
 	if in != nil {
 		b, err := json.Marshal(in)
 		if err != nil {
 			return err
 		}
 		body = bytes.NewReader(b)
+		header.Set("Content-Type", "application/json")
 	}
-	resp, err := n.Do(ctx, method, path, query, body)
+	resp, err := n.send(ctx, method, path, query, header, body)
 	if err != nil {
 		return err
 	}
@@ -121,10 +123,15 @@ func (n Node) Ask(ctx context.Context, method, path string, query url.Values, in
 
 // Do sends a request. The errors of the node's handler keep their types.
 func (n Node) Do(ctx context.Context, method, path string, query url.Values, body io.Reader) (*http.Response, error) {
+	return n.send(ctx, method, path, query, http.Header{}, body)
+}
+
+func (n Node) send(ctx context.Context, method, path string, query url.Values, header http.Header, body io.Reader) (*http.Response, error) {
 	r, err := http.NewRequestWithContext(ctx, method, "http://node"+path+"?"+query.Encode(), body)
 	if err != nil {
 		return nil, err
 	}
+	r.Header = header
 	resp, err := n.Client.Do(r)
 	if err != nil {
 		if e := new(url.Error); errors.As(err, &e) {
