@@ -21,6 +21,8 @@ import (
 	"github.com/moby/swarmkit/v2/agent/secrets"
 	"github.com/moby/swarmkit/v2/api"
 	"github.com/moby/swarmkit/v2/manager/state/store"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 
 	"satld/raft"
 	"satld/test/testutil"
@@ -223,15 +225,29 @@ func replicas(name string, n uint64, ports ...*api.PortConfig) *api.ServiceSpec 
 
 func create(t testing.TB, n *running, spec *api.ServiceSpec) *api.Service {
 	t.Helper()
-	var r *api.CreateServiceResponse
-	err := withLeader(func() (err error) {
-		r, err = n.Control().CreateService(t.Context(), &api.CreateServiceRequest{Spec: spec})
-		return err
-	})
-	if err != nil {
-		t.Fatal(err)
+	for unknown := 0; ; unknown++ {
+		var r *api.CreateServiceResponse
+		err := withLeader(func() (err error) {
+			r, err = n.Control().CreateService(t.Context(), &api.CreateServiceRequest{Spec: spec})
+			return err
+		})
+		switch {
+		case err == nil:
+			return r.Service
+		case unknown > 0 && status.Code(err) == codes.AlreadyExists:
+			var found []*api.Service
+			eventually(t, 10*time.Second, "the node has the service", func() string {
+				n.Store().View(func(tx store.ReadTx) { found, err = store.FindServices(tx, store.ByName(spec.Annotations.Name)) })
+				if len(found) == 0 {
+					return fmt.Sprint("not yet: ", err)
+				}
+				return ""
+			})
+			return found[0]
+		case unknown == 3 || !strings.Contains(err.Error(), raft.ErrUnknown.Error()): // a leader that stalls for a second loses its office
+			t.Fatal(err)
+		}
 	}
-	return r.Service
 }
 
 // withLeader repeats a call until there is a leader to answer it.

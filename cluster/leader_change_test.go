@@ -96,7 +96,7 @@ func TestReplacedLeader(t *testing.T) {
 		}
 		return ""
 	})
-	if err := old.m().raft.StepDown(); err != nil {
+	if err := old.m().raft.StepDown(); err != nil && !errors.Is(err, raft.ErrNotLeader) { // a stall of a second also replaces it
 		t.Fatal(err)
 	}
 	for range calls {
@@ -136,7 +136,7 @@ func TestStreamOfReplacedLeader(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := old.m().raft.StepDown(); err != nil {
+	if err := old.m().raft.StepDown(); err != nil && !errors.Is(err, raft.ErrNotLeader) { // a stall of a second also replaces it
 		t.Fatal(err)
 	}
 	if err := stream.RecvMsg(new(api.SessionMessage)); !errors.Is(err, status.Error(codes.Unavailable, "the leader did not answer and was replaced")) {
