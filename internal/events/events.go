@@ -14,9 +14,9 @@ import (
 	"github.com/docker/docker/api/types/events"
 )
 
-// MaxPast is the number of past events that are kept for `docker events --since`, the same as
-// in Docker.
-const MaxPast = 256
+// MaxPast is the number of past events that are kept for `docker events --since`. Docker's 256 are
+// used up by 40 restarts of tasks.
+const MaxPast = 2048
 
 // subscriberBuffer is the number of events by which a subscriber may lag behind. After that
 // it is disconnected: the client sees the end of its stream, and can continue with --since.
@@ -41,7 +41,8 @@ func (l *Log) Publish(m events.Message) {
 	m.Scope = cmp.Or(m.Scope, "local")
 	l.past = append(l.past, m)
 	if len(l.past) > MaxPast {
-		l.past = append(l.past[:0:0], l.past[len(l.past)-MaxPast:]...)
+		l.past[0] = events.Message{} // the array keeps it until append moves on
+		l.past = l.past[1:]
 	}
 	for ch := range l.subs {
 		select {
