@@ -49,9 +49,11 @@ func routes(cfg Config) (clients, forwarded http.Handler) {
 		Volumes: cfg.Volumes, Containers: cfg.Containers, Cluster: c, Catalog: cfg.VolumeCatalog, Operator: cfg.VolumeOps, Events: events, Log: log,
 	}
 	examiner := diagnosis.Examiner{Cluster: c, Observed: cfg.Observed, Log: log}
+	lg := &logs.Handler{Cluster: c, Gate: gate, Containers: cfg.Containers, Events: events, Log: log}
 	svc := &services.Handler{
 		Cluster: c, Writer: objects.ServiceWriter{Cluster: c, Pin: cfg.Images.Pin}, Networks: joiner.Catalog, Admit: checker,
 		Containers: cfg.Containers, Apps: cfg.Apps, AskPeer: cfg.PeerHealth, Observed: cfg.Observed, Examiner: examiner, Evidence: cfg.Evidence, Log: log,
+		DeletedTask: lg.Sources.Deleted,
 	}
 	mon := &monitoring.Handler{Cluster: c, Containers: cfg.Containers, Recorder: cfg.History, Deploys: cfg.Deploys, Examiner: examiner, Log: log}
 	sys := &system.Handler{
@@ -65,8 +67,7 @@ func routes(cfg Config) (clients, forwarded http.Handler) {
 
 	r := httpx.NewRouter(gate, cfg.Version, log)
 	for _, h := range []interface{ Routes(httpx.Router) }{
-		sys, ct, i, b, v, svc, mon,
-		&logs.Handler{Cluster: c, Gate: gate, Containers: cfg.Containers, Events: events, Log: log},
+		sys, ct, i, b, v, svc, mon, lg,
 		&networks.Handler{Networks: cfg.NetworkOps, Joiner: joiner, Containers: cfg.Containers, Admit: checker},
 		&nodes.Handler{Cluster: c, Volumes: cfg.VolumeCatalog},
 		&secrets.Handler{Cluster: c},

@@ -19,6 +19,7 @@ import (
 
 	"satld/image"
 	"satld/internal/fault"
+	"satld/internal/loop"
 	"satld/internal/platform"
 	"satld/internal/reason"
 )
@@ -31,6 +32,9 @@ type controller struct {
 	id       string
 
 	stopped atomic.Bool // Shutdown was called; it reports how the task ended
+
+	closed     atomic.Bool // the agent is done with the task
+	progressed loop.Signal // the task has got its container, or closed is set
 
 	mu       sync.Mutex
 	reported string    // the Status.Err that was reported last
@@ -122,6 +126,7 @@ func (c *controller) prepare(ctx context.Context) error {
 		return errors.Join(err, removeDir(c.executor.records.dir, ctr.id))
 	}
 	c.executor.registry.add(ctr)
+	c.progressed.Notify()
 	c.executor.events.publish(rec, dockerevents.ActionCreate)
 	return nil
 }
@@ -290,6 +295,8 @@ func (c *controller) Remove(ctx context.Context) error {
 
 // Close leaves the task running.
 func (c *controller) Close() error {
+	c.closed.Store(true)
+	c.progressed.Notify()
 	c.leaveTransfer()
 	return nil
 }

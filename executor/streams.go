@@ -133,25 +133,20 @@ func (a *containerAPI) Logs(ctx context.Context, ref string, q jail.LogQuery, ea
 	}
 	defer c.addReader()()
 	c.mu.Lock()
-	began := c.began
+	began, ran := c.began, !c.rec.Started.IsZero()
 	c.mu.Unlock()
 	q.Log = c.id
-	err = a.runtime.Logs(ctx, c.runtimeID(), q, each)
-	if !cerrdefs.IsNotFound(err) {
-		return err
-	}
-	// It has never run.
-	if !q.Follow {
-		return nil
-	}
-	select {
-	case <-began:
-	case <-c.gone: // it may have run before
-	case <-ctx.Done():
-		return ctx.Err()
+	if q.Follow && !ran { // while it is being started, the runtime takes its empty log for complete
+		select {
+		case <-began:
+		case <-c.gone: // it may have run before
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+		q.Tail = -1 // all its lines are new
 	}
 	if err = a.runtime.Logs(ctx, c.runtimeID(), q, each); cerrdefs.IsNotFound(err) {
-		return nil // it was not started
+		return nil // it has never run
 	}
 	return err
 }

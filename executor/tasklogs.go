@@ -5,6 +5,7 @@ package executor
 import (
 	"context"
 	"fmt"
+	"strconv"
 	"time"
 
 	gogotypes "github.com/gogo/protobuf/types"
@@ -17,8 +18,9 @@ import (
 
 var _ exec.ControllerLogs = (*controller)(nil)
 
-// logPoll is how often Logs checks whether a followed task has a container yet.
-const logPoll = 200 * time.Millisecond
+// LogAttrSlot is the attribute of a published line that has its task's slot. The manager may have
+// deleted the task when the line arrives.
+const LogAttrSlot = "satl-slot"
 
 // Logs publishes the task's output to a subscriber on a manager. If the subscriber follows the
 // output, Logs returns when the task ends.
@@ -31,18 +33,20 @@ func (c *controller) Logs(ctx context.Context, publisher exec.LogPublisher, opti
 		return nil
 	}
 	for {
+		changed := c.progressed.Next()
 		if _, ok := c.executor.registry.byID(c.id); ok {
 			break
 		}
-		if !q.Follow || c.stopped.Load() {
+		if !q.Follow || c.closed.Load() {
 			return nil // it has no output
 		}
-		if !loop.Sleep(ctx, logPoll) {
+		if !loop.Wait(ctx, changed, -1) {
 			return ctx.Err()
 		}
+		q.Tail = -1 // all its lines are new
 	}
 	from := api.LogContext{NodeID: c.task.NodeID, ServiceID: c.task.ServiceID, TaskID: c.task.ID}
-	var attributes []api.LogAttr
+	attributes := []api.LogAttr{{Key: LogAttrSlot, Value: strconv.FormatUint(c.task.Slot, 10)}}
 	if s, err := c.executor.containers.Get(c.id); err == nil {
 		for name, value := range s.LogAttributes() {
 			attributes = append(attributes, api.LogAttr{Key: name, Value: value})

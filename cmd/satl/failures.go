@@ -91,10 +91,10 @@ func (f *failures) concerns(ctx context.Context, serviceID string, p *satl.Probl
 		return true
 	}
 	task, _, err := f.docker.Client().TaskInspectWithRaw(ctx, p.TaskID)
-	if err != nil { // the next poll asks again
-		return errdefs.IsNotFound(err) && p.At.After(began)
+	if errdefs.IsNotFound(err) || err == nil && task.CreatedAt.IsZero() { // it is deleted
+		return p.At.After(began)
 	}
-	if task.CreatedAt.After(began) {
+	if err == nil && task.CreatedAt.After(began) {
 		return true
 	}
 	current, err := currentTasks(ctx, f.docker.Client(), serviceID)

@@ -99,6 +99,8 @@ func TestTrafficAcrossNodes(t *testing.T) {
 		})
 	}
 
+	s.checkCrashLoop(b)
+
 	// A container without a task can join the network too, even on a worker.
 	c.docker("run", "-d", "--name", "own", "--network", "back", "--network-alias", "mine", "app:1", "/app")
 	at, _ := path(c.inspect("", "own"), "NetworkSettings", "Networks", "back", "IPAddress").(string)

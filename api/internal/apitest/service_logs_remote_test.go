@@ -61,9 +61,7 @@ func TestLogsOfMissingNodes(t *testing.T) {
 // without losing or repeating lines.
 func TestFollowOverLeaderChange(t *testing.T) {
 	f, web, _ := logFixture(t)
-	f.cluster.update(t, func(tx store.Tx) error {
-		return store.CreateTask(tx, &api.Task{ID: "faraway", ServiceID: web, NodeID: "other", Spec: store.GetService(tx, web).Spec.Task})
-	})
+	f.addFarTask(t, web, api.TaskStateRunning)
 	var mu sync.Mutex
 	var asked []api.LogSubscriptionOptions
 	f.cluster.subscribed = func(in *api.SubscribeLogsRequest) ([]api.LogMessage, error) {

@@ -56,6 +56,7 @@ type Handler struct {
 	Readers *semaphore.Weighted // set by Routes
 	Events  *events.Log
 	Log     *slog.Logger
+	Sources Sources
 }
 
 // Routes registers the routes.

@@ -7,7 +7,9 @@ import (
 	"errors"
 	"io"
 	"slices"
+	"strconv"
 	"strings"
+	"sync"
 	"time"
 
 	gogotypes "github.com/gogo/protobuf/types"
@@ -28,16 +30,15 @@ const logRetry = 500 * time.Millisecond
 // copyRemote writes the output of tasks on other nodes, which the leader relays, as
 // it arrives. If the leader changes while logs are followed, it continues with the
 // new one without repeating lines.
-func (l *taskLogWriter) copyRemote(ctx context.Context) {
-	progress := remoteProgress{started: time.Now(), last: make(map[string]time.Time)}
-	for resumed := false; ; resumed = true {
-		err := l.subscribe(ctx, &progress, resumed)
-		if ctx.Err() != nil || !l.options.query.Follow && errors.Is(err, io.EOF) {
+func (l *taskLogWriter) copyRemote(ctx context.Context, o options) {
+	for wanted := o; ; wanted = l.remaining(o) {
+		err := l.subscribe(ctx, wanted)
+		if ctx.Err() != nil || !o.query.Follow && errors.Is(err, io.EOF) {
 			return
 		}
 		if demoted := l.Gate.MustManage(false); demoted != nil {
 			err = demoted
-		} else if l.options.query.Follow && status.Code(err) != codes.InvalidArgument {
+		} else if o.query.Follow && status.Code(err) != codes.InvalidArgument {
 			l.Log.Debug("retrying logs of other nodes", "err", err)
 			if !loop.Sleep(ctx, logRetry) {
 				return
@@ -55,6 +56,26 @@ func (l *taskLogWriter) copyRemote(ctx context.Context) {
 		l.reportMissing(errors.New(message))
 		return
 	}
+}
+
+// followRemote follows the output of other nodes in the background. finish ends that. The subscription does
+// not tell when a task's last line has arrived, so finish then asks for the rest.
+func (l *taskLogWriter) followRemote(ctx context.Context) (finish func()) {
+	following, stop := context.WithCancel(ctx)
+	var wg sync.WaitGroup
+	wg.Go(func() { l.copyRemote(following, l.options) })
+	return func() {
+		stop()
+		wg.Wait()
+		rest := l.remaining(l.options)
+		if rest.query.Follow = false; ctx.Err() == nil && len(l.sel.selector.TaskIDs) > 0 { // a removed service has no output left
+			l.copyRemote(ctx, rest)
+		}
+	}
+}
+
+func (l *taskLogWriter) remaining(o options) options {
+	return l.progress.remaining(o, func(id string) bool { return objects.Task(l.Cluster, id) != nil })
 }
 
 // remoteProgress records how far the output of other nodes has been read.
@@ -95,11 +116,7 @@ func (r *remoteProgress) isNew(taskID string, at time.Time) bool {
 }
 
 // subscribe writes lines until the subscription ends, with io.EOF if it is complete.
-func (l *taskLogWriter) subscribe(ctx context.Context, progress *remoteProgress, resumed bool) error {
-	wanted := l.options
-	if resumed {
-		wanted = progress.remaining(wanted, func(id string) bool { return objects.Task(l.Cluster, id) != nil })
-	}
+func (l *taskLogWriter) subscribe(ctx context.Context, wanted options) error {
 	options, err := wanted.subscription()
 	if err != nil {
 		return err
@@ -124,7 +141,11 @@ func (l *taskLogWriter) subscribe(ctx context.Context, progress *remoteProgress,
 			}
 			line.attributes = make(map[string]string)
 			for _, a := range m.Attrs {
-				line.attributes[a.Key] = a.Value
+				if a.Key == executor.LogAttrSlot {
+					line.from.Slot, _ = strconv.ParseUint(a.Value, 10, 64) // it only names a deleted task
+				} else {
+					line.attributes[a.Key] = a.Value
+				}
 			}
 			if m.Stream == api.LogStreamStderr {
 				line.Stream = "stderr"
@@ -132,7 +153,8 @@ func (l *taskLogWriter) subscribe(ctx context.Context, progress *remoteProgress,
 			if line.Time, err = gogotypes.TimestampFromProto(m.Timestamp); err != nil {
 				return err
 			}
-			if !progress.isNew(m.Context.TaskID, line.Time) && resumed || !until.IsZero() && line.Time.After(until) {
+			// A node that reconnects also sends its lines again.
+			if !l.progress.isNew(m.Context.TaskID, line.Time) && l.options.query.Follow || !until.IsZero() && line.Time.After(until) {
 				continue
 			}
 			if err := l.writeLine(line, l.options.query.Follow); err != nil {

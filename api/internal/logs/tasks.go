@@ -3,6 +3,7 @@
 package logs
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -13,6 +14,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/containerd/errdefs"
 	"github.com/moby/swarmkit/v2/api"
 
 	"satld/api/internal/httpx"
@@ -20,6 +22,7 @@ import (
 	"satld/executor"
 	"satld/internal/fault"
 	"satld/jail"
+	"satld/jail/logfile"
 )
 
 // logPoll is how often a followed service is checked for new tasks, in case an event
@@ -111,13 +114,14 @@ func (l *taskLogWriter) stream(w http.ResponseWriter, r *http.Request) error {
 	l.out, l.cancel = newLogWriter(w, o, !sel.tty), cancel
 	l.out.flush()
 	defer l.wg.Wait()
-	if l.remote && (o.query.Follow || o.query.Tail != 0) {
-		l.wg.Go(func() { l.copyRemote(ctx) })
-	}
+	l.progress = remoteProgress{started: time.Now(), last: make(map[string]time.Time)}
 	if o.query.Follow {
 		defer cancel()
 		l.follow(ctx)
 		return nil
+	}
+	if l.remote && o.query.Tail != 0 {
+		l.wg.Go(func() { l.copyRemote(ctx, o) })
 	}
 	l.merge(ctx)
 	l.wg.Wait()
@@ -136,6 +140,8 @@ type taskLogWriter struct {
 	remote  bool // see hasRemote
 	cancel  context.CancelFunc
 	wg      sync.WaitGroup
+
+	progress remoteProgress
 
 	mu      sync.Mutex // guards out and missing
 	out     *logWriter
@@ -222,7 +228,7 @@ func (l *taskLogWriter) merge(ctx context.Context) {
 // follow writes lines as they arrive, also from tasks that start later.
 func (l *taskLogWriter) follow(ctx context.Context) {
 	_, changes, unsubscribe := l.Events.Subscribe(time.Time{})
-	defer unsubscribe()
+	defer func() { unsubscribe() }()
 	tick := time.NewTicker(logPoll)
 	defer tick.Stop()
 	seen := make(map[string]bool)
@@ -232,7 +238,12 @@ func (l *taskLogWriter) follow(ctx context.Context) {
 	if query.Tail == 0 { // no past lines
 		query.Since, query.Tail = laterOf(query.Since, time.Now()), -1
 	}
+	followsRemote := false
 	for {
+		if l.remote && !followsRemote {
+			followsRemote = true
+			defer l.followRemote(ctx)()
+		}
 		last := l.sel.ended()
 		for _, c := range l.selected() {
 			if seen[c.ID] {
@@ -259,10 +270,11 @@ func (l *taskLogWriter) follow(ctx context.Context) {
 		case <-done:
 			running--
 		case _, open := <-changes:
-			if !open {
-				changes = nil // the ticker remains
+			if !open { // it has lagged behind, and the ticker is too slow for tasks that crash
+				_, changes, unsubscribe = l.Events.Subscribe(time.Time{})
 			}
 		case <-tick.C:
+			l.remote = l.remote || l.hasRemote() // a node may have joined, or the task have got one
 		}
 	}
 }
@@ -281,7 +293,7 @@ func (l *taskLogWriter) read(ctx context.Context, c executor.Snapshot, q jail.Lo
 	err := l.asReaders(1, func() error {
 		return l.Containers.Logs(ctx, c.ID, q, func(line jail.LogLine) error { return each(taskLine{line, c, attributes}) })
 	})
-	if err == nil || ctx.Err() != nil {
+	if err == nil || ctx.Err() != nil || errdefs.IsNotFound(err) { // removed since it was selected
 		return
 	}
 	l.Log.Warn("log stream aborted", "task_id", c.TaskID, "err", err)
@@ -293,6 +305,11 @@ func (l *taskLogWriter) read(ctx context.Context, c executor.Snapshot, q jail.Lo
 func (l *taskLogWriter) writeLine(line taskLine, flush bool) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	l.Sources.add(line.from)
+	// Only the end of a task's output is this short without a newline. Another task's line would continue it.
+	if len(line.Line) < logfile.MaxLine && !bytes.HasSuffix(line.Line, []byte("\n")) {
+		line.Line = append(slices.Clip(line.Line), '\n')
+	}
 	details := ""
 	if l.options.details {
 		details = taskDetails(line)

@@ -54,6 +54,9 @@ type Handler struct {
 	Examiner   diagnosis.Examiner
 	Evidence   func(ctx context.Context, taskIDs []string) map[string]healthcheck.Evidence // of this node's tasks; may be nil
 	Log        *slog.Logger
+
+	// DeletedTask returns a deleted task that clients may still ask for, see logs.Sources.
+	DeletedTask func(id string) (swarm.Task, bool)
 }
 
 // Routes registers the routes.

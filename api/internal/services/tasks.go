@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/containerd/errdefs"
 	"github.com/docker/docker/api/types/filters"
 	"github.com/docker/docker/api/types/swarm"
 	"github.com/docker/docker/daemon/cluster/convert"
@@ -101,6 +102,9 @@ func (h *Handler) taskFilters(ctx context.Context, args filters.Args) (*api.List
 
 func (h *Handler) inspectTask(w http.ResponseWriter, r *http.Request) error {
 	t, err := objects.FindTask(r.Context(), h.Cluster, httpx.PathVar(r, "id"))
+	if deleted, known := h.DeletedTask(httpx.PathVar(r, "id")); known && errdefs.IsNotFound(err) {
+		return httpx.WriteJSON(w, http.StatusOK, deleted)
+	}
 	if err != nil {
 		return err
 	}
