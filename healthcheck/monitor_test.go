@@ -335,3 +335,19 @@ func TestBeforeRun(t *testing.T) {
 		}
 	})
 }
+
+// TestProbed checks that the hook gets the results of services, and none of other containers.
+func TestProbed(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var got []string
+		m := NewMonitor(Options{Probed: func(service string, r Result) { got = append(got, fmt.Sprint(service, " ", r.ExitCode)) }})
+		s := Settings{Argv: []string{"true"}, Interval: 5 * sec, StartInterval: 5 * sec, Timeout: sec, Retries: 9}
+		m.Watch(Watch{ID: "task", Service: "web", Settings: s, Probe: answers(func(n int) int { return n - 1 })})
+		m.Watch(Watch{ID: "container", Settings: s, Probe: always(1)})
+		ctx, cancel := context.WithTimeout(t.Context(), 12*sec)
+		defer cancel()
+		if err := m.Run(ctx); err != nil || !slices.Equal(got, []string{"web 0", "web 1"}) {
+			t.Errorf("got %q, %v", got, err)
+		}
+	})
+}
