@@ -85,19 +85,19 @@ func (h *Handler) Collect(out chan<- prometheus.Metric) {
 // stableTasks returns how many tasks serve and are not part of a crash loop. A task without a probe serves
 // between its crashes, and scrapes may never see the gaps.
 func (h *Handler) stableTasks(d satl.Diagnosis, now time.Time) uint64 {
-	n := d.Serving
 	if d.State != satl.Degraded {
-		return n
+		return d.Serving
 	}
+	var n uint64 // counted, not subtracted from Serving: a task may have crashed since the diagnosis
 	h.Cluster.Store().View(func(tx store.ReadTx) {
 		for _, t := range storepeek.TasksOf(tx, d.ID) {
 			young := !orchestrator.FailingSince(t).IsZero() && now.Sub(orchestrator.Since(t)) < orchestrator.StableAfter
-			if n > 0 && young && diagnosis.NotServing(t, storepeek.Node(tx, t.NodeID), now) == "" {
-				n--
+			if !young && diagnosis.NotServing(t, storepeek.Node(tx, t.NodeID), now) == "" {
+				n++
 			}
 		}
 	})
-	return n
+	return min(n, d.Serving)
 }
 
 // collectProbes collects the probes of the services that have containers here.
