@@ -27,13 +27,15 @@ type Containers interface {
 // Run measures this node's tasks when a step begins, and drops what is an hour old, until ctx ends.
 func (r *Recorder) Run(ctx context.Context, containers Containers, log *slog.Logger) error {
 	m := meter{containers: containers}
-	failing := false
+	failures := 0 // in a row. One alone is mostly a process that was just exiting.
 	for loop.Sleep(ctx, time.Until(time.Now().Truncate(Step).Add(Step))) {
 		used, err := m.measure(ctx)
-		if err != nil && !failing && ctx.Err() == nil {
+		if failures++; err == nil {
+			failures = 0
+		}
+		if failures == 2 && ctx.Err() == nil {
 			log.Warn("cannot measure CPU and memory of tasks", "err", err)
 		}
-		failing = err != nil
 		r.record(used)
 	}
 	return nil

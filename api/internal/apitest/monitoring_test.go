@@ -89,7 +89,8 @@ func TestServiceMetrics(t *testing.T) {
 		failed := store.GetTask(tx, id[:20]+"1")
 		failed.Status.Timestamp = gogotypes.TimestampNow()
 		next := failed.Copy()
-		next.ID, next.Annotations.Labels = "next", map[string]string{orchestrator.LabelFailing: time.Now().Add(-time.Hour).Format(time.RFC3339)}
+		next.ID, next.Meta = "next", api.Meta{} // so that it is the newer one
+		next.Annotations.Labels = map[string]string{orchestrator.LabelFailing: time.Now().Add(-time.Hour).Format(time.RFC3339)}
 		failed.DesiredState, failed.Status.State, failed.Status.Message = api.TaskStateShutdown, api.TaskStateFailed, reason.Started.String()
 		failed.Status.Err = "task: non-zero exit (3)"
 		failed.Status.RuntimeStatus = &api.TaskStatus_Container{Container: &api.ContainerStatus{ExitCode: 3}}
