@@ -42,7 +42,7 @@ type Deploys struct {
 }
 
 type deployed struct {
-	seen    *api.Service  // the store's own object, which is never modified
+	seen    *api.Service  // must not be modified; see storepeek
 	deploys []satl.Deploy // oldest first
 }
 
@@ -100,7 +100,7 @@ func (d deployed) after(svc *api.Service, now time.Time) deployed {
 	switch {
 	case d.seen == nil:
 		deploys = storedDeploys(svc)
-	case d.seen != svc && needsNewTasks(d.seen, svc):
+	case needsNewTasks(d.seen, svc):
 		deploys = append(slices.Clip(deploys), deploy(swarmspec.Time(svc.Meta.UpdatedAt), svc.SpecVersion, &svc.Spec))
 	}
 	for len(deploys) > maxDeploys || len(deploys) > 0 && now.Sub(deploys[0].At) >= Span {

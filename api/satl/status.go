@@ -35,7 +35,7 @@ type State string
 
 // The states of a service.
 const (
-	Down     State = "down"     // it has a problem, and no task serves
+	Down     State = "down"     // it has a problem, and no task serves, except between its crashes
 	Degraded State = "degraded" // it has a problem, and some tasks serve
 	Updating State = "updating" // tasks are being started or replaced, and none has failed
 	Healthy  State = "healthy"  // all tasks serve; also a service that is scaled to 0, and a job that does not fail
@@ -54,11 +54,12 @@ type Diagnosis struct {
 	Stack   string `json:",omitempty"`
 	Image   string
 	Version uint64 // as Version.Index of `service inspect`
-	Job     bool   `json:",omitempty"` // it runs to completion; Serving and Desired are 0
+	Job     bool   `json:",omitempty"` // it runs to completion; Serving, Stable and Desired are 0
 
 	State   State
 	Since   time.Time // when it entered State
 	Serving uint64    // tasks that get traffic on their own merit, so not by failing open
+	Stable  uint64    // those of them that are not part of a crash loop
 	Desired uint64
 	Summary string // one line: the cause of Problem, or else the progress
 

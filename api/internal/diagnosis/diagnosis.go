@@ -57,9 +57,15 @@ func Of(in Input) satl.Diagnosis {
 		Rollout: in.rollout(),
 	}
 	d.Restarts, d.RestartsLeft = in.budget()
-	var completed uint64
+	var completed, lasting uint64
 	for _, s := range slots {
 		d.Serving += s.serving
+		if s.failingSince.IsZero() || s.task.Status.State != api.TaskStateRunning {
+			d.Stable += s.serving
+		}
+		if !s.doomed(in.Now) {
+			lasting += s.serving
+		}
 		if s.completed {
 			completed++
 		} else {
@@ -76,7 +82,7 @@ func Of(in Input) satl.Diagnosis {
 	troubles := in.troubles(slots, d)
 	certain := slices.DeleteFunc(slices.Clone(troubles), func(t trouble) bool { return t.tentative })
 	switch {
-	case len(certain) > 0 && d.Serving == 0:
+	case len(certain) > 0 && lasting == 0:
 		d.State, d.Since, d.Problem = satl.Down, slices.MaxFunc(certain, bySince).since, certain[0].problem
 	case len(certain) > 0:
 		d.State, d.Since, d.Problem = satl.Degraded, slices.MinFunc(certain, bySince).since, certain[0].problem
@@ -92,7 +98,7 @@ func Of(in Input) satl.Diagnosis {
 	}
 	d.Summary = in.summary(d, slots, completed)
 	if d.Job {
-		d.Serving, d.Desired = 0, 0
+		d.Serving, d.Stable, d.Desired = 0, 0, 0
 	}
 	return d
 }

@@ -144,6 +144,14 @@ func TestOf(t *testing.T) {
 			},
 			satl.Down, 3600, "nothing listens on 8080; the task listens on 80", "",
 		},
+		"wrong port, from the record of an earlier task": {
+			func(w *world) {
+				old, next := w.failed(unhealthy, 0)
+				e := refused(on80)
+				old.Annotations, w.Records = next.Annotations, []Record{{Version: 1, At: ago(3000), Report: executor.Report{Gate: &e}}}
+			},
+			satl.Down, 3600, "nothing listens on 8080; the task listens on 80", "",
+		},
 		"only on loopback": {
 			func(w *world) {
 				w.Evidence[w.task(api.TaskStateStarting, 7, 6).ID] = refused(healthcheck.Listener{Port: 8080, Loopback: true})
@@ -185,6 +193,14 @@ func TestOf(t *testing.T) {
 		},
 		"a crash loop, while a task runs": {
 			func(w *world) { old, next := w.failed(crashed, 3); old.Status.Message = "started"; run(next) },
+			satl.Down, 3600, "crashes with exit code 3", "its successor runs",
+		},
+		"a crash loop whose task has outlived its predecessor": {
+			func(w *world) {
+				old, next := w.failed(crashed, 3)
+				old.Status.Message, w.Now = "started", now.Add(40*time.Second)
+				run(next)
+			},
 			satl.Degraded, 3600, "crashes with exit code 3", "its successor runs",
 		},
 		"a crash loop that has ended": {

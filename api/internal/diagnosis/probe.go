@@ -15,6 +15,7 @@ import (
 	"satld/api/satl"
 	"satld/healthcheck"
 	"satld/internal/fault"
+	"satld/orchestrator"
 )
 
 // ProbeOf resolves the probe of a task, which was valid when it was created.
@@ -28,6 +29,10 @@ func (in Input) probeProblem(t *api.Task) *satl.Problem {
 	settings, _ := ProbeOf(t)
 	if e := in.evidence(t); e.Failing() {
 		return probeFailure(settings, e)
+	}
+	// Only the first failures of a version have records, and they stand for the rest of their series.
+	if r := in.lastRecord(t); r != nil && r.Gate != nil && r.Gate.Failing() && failed(t) && !r.At.Before(orchestrator.FailingSince(t)) {
+		return probeFailure(settings, *r.Gate)
 	}
 	return &satl.Problem{
 		Kind: satl.ProbeFails, Cause: "its probe fails", Evidence: []string{fault.Line(t.Status.Err)},

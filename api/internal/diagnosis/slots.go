@@ -88,6 +88,13 @@ func (s slot) loops(began, now time.Time) bool {
 	return !probed || orchestrator.Served(s.failed)
 }
 
+// doomed reports whether a slot's running task is in a crash loop, and has not clearly outlived its predecessor.
+func (s slot) doomed(now time.Time) bool {
+	const least = 10 * time.Second
+	return !s.failingSince.IsZero() && s.task.Status.State == api.TaskStateRunning &&
+		now.Sub(orchestrator.Since(s.task)) < max(least, 2*orchestrator.Since(s.failed).Sub(created(s.failed)))
+}
+
 // givenUp reports whether the last task of a slot gets no successor, although the slot is still wanted.
 func (in Input) givenUp(t *api.Task) bool {
 	if n := in.Nodes[t.NodeID]; t.Slot == 0 && t.JobIteration == nil && !available(n) {

@@ -4,18 +4,13 @@ package monitoring
 
 import (
 	"context"
-	"time"
 
-	"github.com/moby/swarmkit/v2/manager/state/store"
 	"github.com/prometheus/client_golang/prometheus"
 
 	"satld/api/history"
-	"satld/api/internal/diagnosis"
 	"satld/api/satl"
 	"satld/cluster/access"
 	"satld/executor"
-	"satld/internal/storepeek"
-	"satld/orchestrator"
 )
 
 func describe(name, help string, labels ...string) *prometheus.Desc {
@@ -25,7 +20,7 @@ func describe(name, help string, labels ...string) *prometheus.Desc {
 // Of the whole cluster, on each manager.
 var (
 	serving   = describe("satl_service_tasks_serving", "Tasks that get traffic on their own merit; 0 for a job.", "service")
-	stable    = describe("satl_service_tasks_stable", "Serving tasks, without those of a degraded service that replaced a failed one within the last minute.", "service")
+	stable    = describe("satl_service_tasks_stable", "Serving tasks that are not part of a crash loop.", "service")
 	desired   = describe("satl_service_tasks_desired", "Tasks that should serve; 0 for a job.", "service")
 	state     = describe("satl_service_state", "1 for the service's state, 0 for the others: down, degraded, updating, healthy.", "service", "state")
 	problem   = describe("satl_service_problem", "1 for the kind of problem that keeps tasks from serving; absent without one.", "service", "kind")
@@ -60,7 +55,7 @@ func (h *Handler) Collect(out chan<- prometheus.Metric) {
 			out <- prometheus.MustNewConstMetric(desc, prometheus.GaugeValue, float64(value), append([]string{d.Name}, labels...)...)
 		}
 		gauge(serving, d.Serving)
-		gauge(stable, h.stableTasks(d, status.At))
+		gauge(stable, d.Stable)
 		gauge(desired, d.Desired)
 		gauge(restarts, d.Restarts)
 		for _, s := range satl.States {
@@ -80,24 +75,6 @@ func (h *Handler) Collect(out chan<- prometheus.Metric) {
 			gauge(rollout, 1, string(d.Rollout.State))
 		}
 	}
-}
-
-// stableTasks returns how many tasks serve and are not part of a crash loop. A task without a probe serves
-// between its crashes, and scrapes may never see the gaps.
-func (h *Handler) stableTasks(d satl.Diagnosis, now time.Time) uint64 {
-	if d.State != satl.Degraded {
-		return d.Serving
-	}
-	var n uint64 // counted, not subtracted from Serving: a task may have crashed since the diagnosis
-	h.Cluster.Store().View(func(tx store.ReadTx) {
-		for _, t := range storepeek.TasksOf(tx, d.ID) {
-			young := !orchestrator.FailingSince(t).IsZero() && now.Sub(orchestrator.Since(t)) < orchestrator.StableAfter
-			if !young && diagnosis.NotServing(t, storepeek.Node(tx, t.NodeID), now) == "" {
-				n++
-			}
-		}
-	})
-	return min(n, d.Serving)
 }
 
 // collectProbes collects the probes of the services that have containers here.
