@@ -145,7 +145,7 @@ func TestDrainKeepsEstablishedConnections(t *testing.T) {
 	if !slices.ContainsFunc(r.States(""), func(s world.State) bool { return s.Dialled == hostAddr+":22" }) {
 		t.Error("the operator's SSH session was cut")
 	}
-	r.checkStatesKilledAfterReplace()
+	r.checkStatesKilledAfterReplace(leaving)
 }
 
 // jailCountIs reports whether there are n jails, including dying ones.
@@ -156,15 +156,20 @@ func (r *testHost) jailCountIs(n int) bool {
 
 // checkStatesKilledAfterReplace checks in the log of commands that no state was
 // killed before the table had changed (case pool-9).
-func (r *testHost) checkStatesKilledAfterReplace() {
+func (r *testHost) checkStatesKilledAfterReplace(endpoint string) {
 	r.t.Helper()
-	replaced := 0
+	named := regexp.MustCompile(`\b` + regexp.QuoteMeta(endpoint) + `\b`)
+	declared := regexp.MustCompile(`table <` + webTable + `>.*`)
+	inTable, wasIn := false, false
 	for i, c := range r.Calls() {
 		line := c.String()
 		if strings.Contains(line, "-t "+webTable+" -T replace") {
-			replaced++
+			inTable = named.MatchString(line + " " + c.Stdin)
+		} else if table := declared.FindString(c.Stdin); table != "" { // a load of the anchor also sets it
+			inTable = named.MatchString(table)
 		}
-		if strings.HasPrefix(line, "pfctl -k ") && replaced < 2 { // the first replace added the endpoints
+		wasIn = wasIn || inTable
+		if strings.HasPrefix(line, "pfctl -k ") && (inTable || !wasIn) {
 			r.t.Errorf("call %d killed a state before the endpoint was out of the table: %s", i, line)
 		}
 	}
