@@ -31,6 +31,7 @@ var layers = [][]string{
 		"api/internal/monitoring", "api/internal/secrets", "api/internal/services", "api/internal/swarm", "api/internal/system", "api/internal/volumes",
 	},
 	{"api/history", "api/internal/admit", "api/internal/diagnosis", "api/internal/httpx", "api/internal/hostfacts"},
+	{"dashboard"},
 	{"api/satl", "api/apps"},
 	{"cluster/storeevents"},
 	{"cluster/networkops", "cluster/volumeops", "cluster/swarmops", "cluster/imageops", "cluster/imagecopy"},
@@ -170,7 +171,7 @@ func TestImportsPointDown(t *testing.T) {
 // The client, and what it shares with the daemon, import nothing else of it. `make vet` builds it for
 // other systems.
 func TestClientImportsNoDaemon(t *testing.T) {
-	shared := regexp.MustCompile(`^(cmd/satl|api/satl|build/request|internal)(/|$)`)
+	shared := regexp.MustCompile(`^(cmd/satl|api/satl|build/request|dashboard|internal)(/|$)`)
 	product(t, func(path, pkg string, file *ast.File, _ *token.FileSet) {
 		for _, spec := range file.Imports {
 			if imported, ok := strings.CutPrefix(strings.Trim(spec.Path.Value, `"`), "satld/"); ok && shared.MatchString(pkg) && !shared.MatchString(imported) {

@@ -21,6 +21,9 @@ import (
 	"github.com/docker/docker/client"
 )
 
+// ownAPI is the prefix of the paths that Docker does not have.
+const ownAPI = "/satl/v1"
+
 // maxResponse is the maximum size in bytes of a response of satld's own API.
 const maxResponse = 64 << 20
 
@@ -29,7 +32,12 @@ const maxResponse = 64 << 20
 // archive. If the daemon returns an error, call returns its message, as an ErrNotFound for
 // status 404.
 func call(ctx context.Context, docker command.Cli, method, path string, in, out any) error {
-	resp, err := request(ctx, docker, method, path, in)
+	return callAPI(ctx, docker, method, ownAPI+path, in, out)
+}
+
+// callAPI is like call, for any path of the API.
+func callAPI(ctx context.Context, docker command.Cli, method, path string, in, out any) error {
+	resp, err := requestAPI(ctx, docker, method, path, in)
 	if err != nil {
 		return err
 	}
@@ -49,6 +57,10 @@ func call(ctx context.Context, docker command.Cli, method, path string, in, out 
 
 // request is like call, but returns the response. The caller reads and closes its body.
 func request(ctx context.Context, docker command.Cli, method, path string, in any) (*http.Response, error) {
+	return requestAPI(ctx, docker, method, ownAPI+path, in)
+}
+
+func requestAPI(ctx context.Context, docker command.Cli, method, path string, in any) (*http.Response, error) {
 	if name := nameWithSlash(path); name != "" {
 		return nil, errdefs.ErrNotFound.WithMessage(fmt.Sprintf("not found: %s (names do not contain /)", name))
 	}
@@ -77,7 +89,7 @@ func request(ctx context.Context, docker command.Cli, method, path string, in an
 		}
 		body, contentType = bytes.NewReader(data), "application/json"
 	}
-	req, err := http.NewRequestWithContext(ctx, method, target.String()+"/satl/v1"+path, body)
+	req, err := http.NewRequestWithContext(ctx, method, target.String()+path, body)
 	if err != nil {
 		return nil, err
 	}

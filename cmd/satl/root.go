@@ -74,7 +74,7 @@ func newRoot(docker *command.DockerCli) (root *cobra.Command, options *cliflags.
 	}
 	health := newHealth(docker)
 	health.SetUsageTemplate(usageWithArgs.Replace(root.UsageTemplate()))
-	root.AddCommand(health, newStatus(docker), newApps(docker), newReady(docker), newUnready(docker))
+	root.AddCommand(health, newStatus(docker), newDashboard(docker), newApps(docker), newReady(docker), newUnready(docker))
 	if service, _, err := root.Find([]string{"service"}); err == nil {
 		service.AddCommand(newVersions(docker))
 	}

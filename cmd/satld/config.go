@@ -55,6 +55,8 @@ type Config struct {
 	LogOutput     string `toml:"log_output"`
 	JSONLogs      bool   `toml:"json_logs"`
 
+	DashboardPasswordFile string `toml:"dashboard_password_file"`
+
 	RegistryMirrors    []string `toml:"registry_mirrors"`
 	InsecureRegistries []string `toml:"insecure_registries"`
 	RegistryCerts      string   `toml:"registry_certs"`
@@ -137,7 +139,8 @@ func (c *Config) register(f *pflag.FlagSet) {
 	f.IntVar(&c.MTU, "mtu", c.MTU, "MTU of the default network in `bytes` (default: that of the default route, at most 1500)")
 	f.StringVar(&c.Redirect, "redirect", c.Redirect, "packet `filter` for published ports: nft (Linux), pf (FreeBSD) or off; pf-check checks the rules without loading them")
 	f.StringVar(&c.MetricsAddr, "metrics-addr", c.MetricsAddr, "serve Prometheus metrics and Go profiles on `host:port` (default: off)")
-	f.StringVar(&c.DashboardAddr, "dashboard-addr", c.DashboardAddr, "serve a read-only status page on `host:port` (default: off)")
+	f.StringVar(&c.DashboardAddr, "dashboard-addr", c.DashboardAddr, "serve the read-only dashboard on `host:port` (default: off)")
+	f.StringVar(&c.DashboardPasswordFile, passwordFlag, c.DashboardPasswordFile, "`path` of a file with the dashboard's password; containers' logs are shown only with one (default: none)")
 	f.StringVar(&c.AppsAddr, "apps-addr", c.AppsAddr, "serve the health of applications to load balancers on `host:port` (default: off)")
 	f.StringVar(&c.ZFSRoot, "zfs-root", c.ZFSRoot, "ZFS `dataset` for images, container roots and volumes, or off for plain copies (FreeBSD; default: the dataset mounted at --state-dir)")
 	f.StringSliceVar(&c.RegistryMirrors, "registry-mirrors", c.RegistryMirrors, "`URLs` of mirrors to ask before Docker Hub, separated by commas")
@@ -199,7 +202,7 @@ var (
 // check returns an error that names the flag of the first invalid value.
 func (c Config) check() error {
 	_, registryErr := c.registries()
-	return cmp.Or(c.checkHost(), c.checkPools(), c.checkNetworks(), c.checkAddresses(), c.checkCluster(), c.checkLog(), c.NodeHealth.check(), registryErr)
+	return cmp.Or(c.checkHost(), c.checkPools(), c.checkNetworks(), c.checkAddresses(), c.checkDashboard(), c.checkCluster(), c.checkLog(), c.NodeHealth.check(), registryErr)
 }
 
 // invalid returns the error for an invalid value of a flag.

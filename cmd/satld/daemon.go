@@ -58,6 +58,8 @@ type daemon struct {
 	hostname string
 	self     string // path of this program
 
+	dashboardPassword string
+
 	host     *host
 	socket   *api.Socket
 	metrics  *prometheus.Registry
@@ -100,6 +102,10 @@ func runDaemon(ctx context.Context, cfg Config, log *slog.Logger, reload func(co
 	if err := checkAddresses(ctx, cfg); err != nil {
 		return err
 	}
+	password, err := cfg.dashboardPassword()
+	if err != nil {
+		return cfg.file.attribute(err)
+	}
 	hostname := cfg.NodeName
 	if hostname == "" {
 		if hostname, err = os.Hostname(); err != nil {
@@ -124,7 +130,7 @@ func runDaemon(ctx context.Context, cfg Config, log *slog.Logger, reload func(co
 	}
 	defer func() { err = errors.Join(err, socket.Close()) }()
 
-	d := &daemon{cfg: cfg, log: log, begun: begun, hostname: hostname, self: self, host: host, socket: socket, events: new(events.Log)}
+	d := &daemon{cfg: cfg, log: log, begun: begun, hostname: hostname, self: self, host: host, socket: socket, events: new(events.Log), dashboardPassword: password}
 	d.checks = &recentFindings{check: d.findings, log: log}
 	d.openTraffic(ctx)
 	if err := d.openExecutor(ctx); err != nil {
@@ -351,9 +357,7 @@ func (d *daemon) run(ctx context.Context, reload, ready func(context.Context) er
 		upper.Go(func() error { return serveApps(upperCtx, d.cfg.AppsAddr, d.apps) })
 	}
 	if d.cfg.DashboardAddr != "" {
-		c := d.cluster.Load()
-		page := dashboard{store: c.Store, containers: d.exec, observed: c.Verdict}
-		upper.Go(func() error { return serveHTTP(upperCtx, "dashboard-addr", d.cfg.DashboardAddr, http.Handler(page)) })
+		upper.Go(func() error { return d.serveDashboard(upperCtx) })
 	}
 
 	d.logStarted()

@@ -63,6 +63,9 @@ func (c Config) checkMachine(ctx context.Context) error {
 	if _, err := readFormat(c.StateDir); err != nil && !errors.Is(err, fs.ErrPermission) {
 		return err
 	}
+	if _, err := c.dashboardPassword(); err != nil {
+		return err
+	}
 	for _, a := range c.listenAddrs() {
 		if err := checkLocal(ctx, a.value); err != nil {
 			return invalid(a.flag, a.value, "is not an address of this machine: "+err.Error())

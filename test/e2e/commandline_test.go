@@ -46,7 +46,7 @@ func TestMetricsAndDashboard(t *testing.T) {
 	}
 	eventually(t, 10*time.Second, "the dashboard shows failed probes", func() bool {
 		text := read("http://" + page + "/")
-		return strings.Contains(text, "<h2>web</h2>") && strings.Contains(text, "/100 probes failed)")
+		return strings.Contains(text, `href="service?name=web"`) && strings.Contains(text, "its probe fails with exit code 1")
 	})
 	d.docker("exec", "web.1", "touch", "/tmp/ok")
 	eventually(t, 10*time.Second, "the metrics count the healthy verdict", func() bool {

@@ -1,0 +1,126 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+// Package dashboard serves read-only web pages about services. It renders what GET requests to the API
+// return, so the daemon and the client can both serve it.
+//
+// Rules: docs/dashboard.md.
+package dashboard
+
+import (
+	"bytes"
+	"context"
+	"embed"
+	"errors"
+	"net/http"
+	"sync/atomic"
+	"time"
+
+	"github.com/containerd/errdefs"
+	"github.com/klauspost/compress/gzhttp"
+)
+
+const (
+	// pageLifetime is how long viewers share a rendered page. With a request each second, they see a change
+	// within 2 s.
+	pageLifetime = 500 * time.Millisecond
+	// readTimeout limits the requests for one page.
+	readTimeout = 10 * time.Second
+	// sendTimeout limits how long a viewer that does not read holds a page.
+	sendTimeout = time.Minute
+)
+
+//go:embed assets templates
+var files embed.FS
+
+// Config holds the settings of a dashboard.
+type Config struct {
+	API API
+	// Password protects all pages, which then also show containers' logs. It may be empty.
+	Password string
+	// Hosts are the names under which it may be read on loopback, besides localhost and IP addresses.
+	Hosts []string
+}
+
+type dashboard struct {
+	Config
+	pages   cache[response]
+	masks   cache[mask]
+	refused atomic.Bool // the last request for the status failed
+}
+
+// New returns the handler of a dashboard.
+func New(cfg Config) http.Handler {
+	d := &dashboard{Config: cfg}
+	mux := http.NewServeMux()
+	mux.HandleFunc("/{$}", func(w http.ResponseWriter, r *http.Request) { d.serve(w, r, "", d.overview) })
+	mux.HandleFunc("/service", func(w http.ResponseWriter, r *http.Request) {
+		name := r.URL.Query().Get("name")
+		d.serve(w, r, "service "+name, func(ctx context.Context) (page, error) { return d.service(ctx, name) })
+	})
+	mux.HandleFunc("/assets/{file}", func(w http.ResponseWriter, r *http.Request) {
+		http.ServeFileFS(w, r, files, "assets/"+r.PathValue("file"))
+	})
+	return cfg.guard(gzhttp.GzipHandler(mux))
+}
+
+// page is the data of a template.
+type page interface{ template() string }
+
+// notice is a page that says why there is nothing to show.
+type notice struct {
+	Title, Text string
+	status      int
+}
+
+func (notice) template() string { return "notice" }
+
+// Error implements error.
+func (n notice) Error() string { return n.Text }
+
+// Failed reports whether the daemon did not tell.
+func (n notice) Failed() bool { return n.status == http.StatusServiceUnavailable }
+
+// noticeOf returns the page for an error.
+func noticeOf(err error) (n notice) {
+	switch {
+	case errors.As(err, &n):
+		return n
+	case errdefs.IsNotFound(err):
+		return notice{"No such service", err.Error(), http.StatusNotFound}
+	}
+	return notice{"The status is not available", err.Error(), http.StatusServiceUnavailable}
+}
+
+// response is a rendered page.
+type response struct {
+	status int
+	body   []byte
+	err    error
+}
+
+// serve sends the page that read returns. Viewers of the same key share the work.
+func (d *dashboard) serve(w http.ResponseWriter, r *http.Request, key string, read func(context.Context) (page, error)) {
+	resp := d.pages.get(key, func() (response, time.Duration) {
+		ctx, cancel := context.WithTimeout(context.WithoutCancel(r.Context()), readTimeout)
+		defer cancel()
+		return render(read(ctx)), pageLifetime
+	})
+	if resp.err != nil {
+		http.Error(w, resp.err.Error(), http.StatusInternalServerError)
+		return
+	}
+	w.Header().Set("Content-Type", "text/html; charset=utf-8")
+	w.WriteHeader(resp.status)
+	_, _ = w.Write(resp.body) // an error means that the viewer is gone
+}
+
+func render(p page, err error) response {
+	status := http.StatusOK
+	if err != nil {
+		n := noticeOf(err)
+		p, status = n, n.status
+	}
+	var body bytes.Buffer
+	err = templates().ExecuteTemplate(&body, p.template(), p)
+	return response{status, body.Bytes(), err}
+}

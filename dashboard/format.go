@@ -1,0 +1,72 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+package dashboard
+
+import (
+	"fmt"
+	"html/template"
+	"regexp"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"satld/internal/escape"
+)
+
+// templates parses them at the first use, because most runs of the client show no dashboard.
+var templates = sync.OnceValue(func() *template.Template {
+	return template.Must(template.New("").Funcs(template.FuncMap{
+		"line":     escape.Line,
+		"image":    imageName,
+		"took":     took,
+		"backward": slices.Backward[[]probe],
+		"spans":    spans,
+		"odd":      func(i int) bool { return i%2 == 1 },
+		"last":     func(n int, lines []string) []string { return lines[max(0, len(lines)-n):] },
+	}).ParseFS(files, "templates/*.html"))
+})
+
+// code matches commands between backquotes, and flags.
+var code = regexp.MustCompile("`([^`]*)`|(--[a-z][a-z-]*)")
+
+// spans splits a text into prose and code, in turns.
+func spans(text string) []string {
+	return strings.Split(code.ReplaceAllString(escape.Line(text), "`$1$2`"), "`")
+}
+
+// moment is a time as seen from the daemon's clock, which may differ from that of the client and the browser.
+type moment struct{ at, now time.Time }
+
+// Age returns the time since then, in one or two units.
+func (m moment) Age() string {
+	switch s := int(max(m.now.Sub(m.at), 0).Seconds()); {
+	case s < 60:
+		return fmt.Sprintf("%d s", s)
+	case s < 3600:
+		return fmt.Sprintf("%d min", s/60)
+	case s < 48*3600:
+		return fmt.Sprintf("%d h %d min", s/3600, s/60%60)
+	default:
+		return fmt.Sprintf("%d days", s/(24*3600))
+	}
+}
+
+// Exact returns the time in RFC 3339.
+func (m moment) Exact() string { return m.at.UTC().Format(time.RFC3339) }
+
+// took formats the duration of a probe.
+func took(d time.Duration) string {
+	if d < time.Second {
+		return fmt.Sprintf("%.1f ms", d.Seconds()*1000)
+	}
+	return fmt.Sprintf("%.1f s", d.Seconds())
+}
+
+// imageName returns a reference with a short digest.
+func imageName(ref string) string {
+	if name, digest, ok := strings.Cut(ref, "@sha256:"); ok {
+		ref = name + "@" + digest[:min(len(digest), 12)]
+	}
+	return escape.Line(ref)
+}

@@ -1,0 +1,132 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+package dashboard
+
+import (
+	"context"
+	"fmt"
+	"net/url"
+	"strings"
+	"time"
+
+	"github.com/docker/docker/api/types/swarm"
+
+	"satld/api/satl"
+	"satld/internal/escape"
+)
+
+const (
+	// shortestValue is the length from which values are masked. Shorter ones, such as "true" and "8080", are
+	// common in any text.
+	shortestValue = 6
+	// pieceLength is the length from which parts of a value are masked too, because quotes are cut off and
+	// split into lines.
+	pieceLength = 12
+	masked      = "[masked]"
+	// maskLifetime only bounds the memory: a mask is valid until its service changes.
+	maskLifetime = 10 * time.Minute
+)
+
+// mask hides a service's environment in what its tasks have printed.
+type mask struct {
+	pieces map[string]bool // masked anywhere
+	starts map[string]bool // masked at the end of a text
+	tasks  map[string]bool // whose specs it covers, by ID
+	err    error           // why the environment is not known; all text is then withheld
+}
+
+// maskOf returns the mask for all specs of a service that the cluster still has.
+func (d *dashboard) maskOf(ctx context.Context, s satl.Diagnosis) mask {
+	key := fmt.Sprint(s.ID, " ", s.Version)
+	if r := s.Rollout; r != nil { // a rollback returns to an old version, with tasks of a newer spec
+		key += fmt.Sprint(" ", r.State, r.Started.UnixNano())
+	}
+	return d.masks.get(key, func() (mask, time.Duration) {
+		var service swarm.Service
+		if err := d.API(ctx, "/services/"+s.ID, &service); err != nil {
+			return mask{err: err}, 0
+		}
+		var tasks []swarm.Task
+		if err := d.API(ctx, "/tasks?filters="+url.QueryEscape(`{"service":{"`+s.ID+`":true}}`), &tasks); err != nil {
+			return mask{err: err}, 0
+		}
+		m := mask{pieces: map[string]bool{}, starts: map[string]bool{}, tasks: map[string]bool{}}
+		m.addSpec(service.Spec.TaskTemplate.ContainerSpec)
+		if service.PreviousSpec != nil {
+			m.addSpec(service.PreviousSpec.TaskTemplate.ContainerSpec)
+		}
+		for _, t := range tasks {
+			m.addSpec(t.Spec.ContainerSpec)
+			m.tasks[t.ID] = true
+		}
+		return m, maskLifetime
+	})
+}
+
+// addSpec adds the environment of a spec, which may be nil, and the headers of its probe.
+func (m mask) addSpec(c *swarm.ContainerSpec) {
+	if c == nil {
+		return
+	}
+	for _, variable := range c.Env {
+		_, value, _ := strings.Cut(variable, "=")
+		m.add(value)
+		if u, err := url.Parse(value); err == nil {
+			password, _ := u.User.Password()
+			m.add(password)
+		}
+	}
+	for name, value := range c.Labels {
+		if strings.HasPrefix(name, "satl.health.") && strings.Contains(name, ".header.") {
+			m.add(value)
+		}
+	}
+}
+
+// add adds each line of a value, also in the form in which diagnoses quote it.
+func (m mask) add(value string) {
+	for line := range strings.Lines(value + "\n" + escape.Line(value)) {
+		line = strings.TrimSpace(line)
+		n := min(len(line), pieceLength)
+		for i := 0; n >= shortestValue && i+n <= len(line); i++ {
+			m.pieces[line[i:i+n]] = true
+		}
+		for i := shortestValue; i < n; i++ {
+			m.starts[line[:i]] = true
+		}
+	}
+}
+
+// text returns a task's text without the values, and with its control characters escaped.
+func (m mask) text(text string) string {
+	if m.err != nil && text != "" {
+		return "(withheld, because the service's environment cannot be read: " + escape.Line(m.err.Error()) + ")"
+	}
+	text = strings.TrimRight(text, " \t\r\n")
+	var out strings.Builder
+	hiddenTo := -1
+	for i := range len(text) {
+		for end := i + shortestValue; end <= min(i+pieceLength, len(text)); end++ {
+			if piece := text[i:end]; m.pieces[piece] || end == len(text) && m.starts[piece] {
+				if i > hiddenTo {
+					out.WriteString(masked)
+				}
+				hiddenTo = max(hiddenTo, end)
+			}
+		}
+		if i >= hiddenTo {
+			out.WriteByte(text[i])
+		}
+	}
+	return escape.Text(out.String())
+}
+
+func (m mask) lines(lines []string) (out []string) {
+	for _, line := range lines {
+		out = append(out, m.text(line))
+		if m.err != nil {
+			break
+		}
+	}
+	return out
+}

@@ -1,0 +1,188 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+package dashboard
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"fmt"
+	"net/url"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/containerd/errdefs"
+
+	"satld/api/satl"
+)
+
+// mostTasks limits the tasks on a service's page. Those with failures come first.
+const mostTasks = 50
+
+// service is the page of a service.
+type service struct {
+	Node        string
+	Alerts      []string // about the cluster
+	Service     diagnosis
+	Budget      satl.Budget
+	Probed      bool
+	FailingOpen bool
+	Tasks       []task
+	MoreTasks   int
+
+	// A section that cannot be read has an error, and the page shows the others.
+	Hour        hour
+	HourErr     error
+	Versions    []version
+	VersionsErr error
+}
+
+func (service) template() string { return "service" }
+
+// Title returns the text of the browser's tab.
+func (s service) Title() string { return fmt.Sprint(s.Service.Name, " ", s.Service.State) }
+
+type task struct {
+	ID, Name, Node, State, Verdict string
+	Look                           satl.State
+	Since                          moment
+	Serving                        bool
+	Notes                          []string
+	Probes                         []probe // oldest first
+}
+
+type probe struct {
+	ID     string
+	Passed bool
+	At     moment
+	Took   time.Duration
+	Output string
+}
+
+type version struct {
+	Version, Running uint64
+	Image, State     string
+	Update           string
+	Failed           int
+	Records          []record
+}
+
+// record is the record of a failed deploy. It is the newest of Times in a row with the same detail.
+type record struct {
+	Times                int
+	TaskID, Node, Detail string
+	At                   moment
+	Quote                quote
+}
+
+func (d *dashboard) service(ctx context.Context, name string) (page, error) {
+	if name == "" {
+		return nil, errdefs.ErrNotFound.WithMessage("the address names no service")
+	}
+	status, err := d.status(ctx, "?service="+url.QueryEscape(name))
+	if err != nil {
+		return nil, err
+	}
+	if len(status.Services) == 0 {
+		return nil, errdefs.ErrNotFound.WithMessage("service " + name + " not found")
+	}
+	var (
+		s, now   = status.Services[0], status.At
+		path     = "/satl/v1/services/" + s.ID
+		p        = service{Node: status.Node, Alerts: status.Problems}
+		health   satl.Health
+		history  satl.History
+		versions satl.Versions
+		wg       sync.WaitGroup
+	)
+	// Both wait for other nodes. More than two requests at a time would start ssh for each page.
+	wg.Go(func() { p.HourErr = d.API(ctx, path+"/history", &history) })
+	err = d.API(ctx, path+"/health", &health)
+	wg.Wait()
+	if err != nil {
+		return nil, err
+	}
+	p.VersionsErr = d.API(ctx, path+"/versions", &versions)
+
+	q := d.quoterOf(ctx, s)
+	p.Service, p.Hour = q.diagnosis(s, now), hourOf(history, now)
+	p.Budget, p.Probed, p.FailingOpen = health.Budget, health.Probed, health.FailingOpen
+	slices.SortStableFunc(health.Tasks, func(a, b satl.TaskHealth) int {
+		return cmp.Compare(slices.Index(satl.States, lookOfTask(a)), slices.Index(satl.States, lookOfTask(b)))
+	})
+	p.MoreTasks = max(0, len(health.Tasks)-mostTasks)
+	for _, t := range health.Tasks[:len(health.Tasks)-p.MoreTasks] {
+		p.Tasks = append(p.Tasks, q.task(t, now))
+	}
+	for _, v := range versions.Versions {
+		p.Versions = append(p.Versions, q.version(v, now))
+		if last := p.Service.LastFailure; last != nil && q.forgotten(v) && slices.ContainsFunc(v.Reports, func(r satl.Report) bool { return r.TaskID == last.TaskID }) {
+			last.Quote = quote{Forgotten: true}
+		}
+	}
+	return p, nil
+}
+
+func lookOfTask(t satl.TaskHealth) satl.State {
+	switch {
+	case t.Serving && (t.FailOpen || t.FailingStreak > 0):
+		return satl.Degraded
+	case t.Serving, t.State == "complete":
+		return satl.Healthy
+	case t.Error != "", t.FailingStreak > 0, t.State == "running" && t.DesiredState == "running":
+		return satl.Down
+	}
+	return satl.Updating
+}
+
+func (q quoter) task(t satl.TaskHealth, now time.Time) task {
+	shown := task{ID: t.ID, Name: t.Name, Node: t.Node, State: t.State, Verdict: t.Verdict, Look: lookOfTask(t), Since: moment{t.Since, now}, Serving: t.Serving}
+	if strings.Contains(t.Why, t.Error) {
+		t.Error = ""
+	}
+	shown.Notes = q.lines(slices.DeleteFunc([]string{t.Why, t.Error, t.Flapping}, func(note string) bool { return note == "" || note == t.State }))
+	for _, r := range t.Log {
+		shown.Probes = append(shown.Probes, probe{fmt.Sprint(t.ID, "-", r.Start.UnixNano()), r.ExitCode == 0, moment{r.End, now}, r.End.Sub(r.Start), q.text(r.Output)})
+	}
+	return shown
+}
+
+// forgotten reports whether the mask lacks the spec of a version with reports.
+func (q quoter) forgotten(v satl.Version) bool {
+	return v.State == "earlier" && !slices.ContainsFunc(v.Reports, func(r satl.Report) bool { return q.tasks[r.TaskID] })
+}
+
+func (q quoter) version(v satl.Version, now time.Time) version {
+	shown := version{Version: v.Version, Running: v.Running, Image: v.Image, State: v.State, Failed: len(v.Reports)}
+	if v.Update != nil {
+		shown.Update = q.text(cmp.Or(v.Update.Message, string(v.Update.State)))
+	}
+	for _, r := range slices.Backward(v.Reports) {
+		var told struct { // docs/api.md, "The record of a failed deploy"
+			Detail string
+			Gate   struct {
+				Last    struct{ Output, Body string }
+				Console struct{ Lines []string }
+			}
+		}
+		if err := json.Unmarshal(r.Record, &told); err != nil {
+			told.Detail = "The record cannot be read: " + err.Error()
+		}
+		rec := record{Times: 1, TaskID: r.TaskID, Node: r.Node, Detail: q.text(told.Detail), At: moment{r.At, now}, Quote: quote{Forgotten: true}}
+		if last := len(shown.Records) - 1; last >= 0 && shown.Records[last].Detail == rec.Detail {
+			shown.Records[last].Times++
+			continue
+		}
+		var evidence []string
+		if output := strings.TrimSpace(cmp.Or(told.Gate.Last.Output, told.Gate.Last.Body)); output != "" {
+			evidence = []string{"probe output: " + output}
+		}
+		if !q.forgotten(v) {
+			rec.Quote = q.quote(evidence, told.Gate.Console.Lines)
+		}
+		shown.Records = append(shown.Records, rec)
+	}
+	return shown
+}
