@@ -112,9 +112,9 @@ func (p *page) addOverview(s satl.Status, level detail) {
 	if len(healthy) == 0 {
 		return
 	}
-	lines := 0
+	lines := p.height
 	if level < everything {
-		lines = 2
+		lines = 1
 	}
 	p.blank()
 	p.addAtMost(lines, "healthy: ", strings.Join(healthy, " "))
@@ -122,10 +122,10 @@ func (p *page) addOverview(s satl.Status, level detail) {
 
 // addBriefly adds what the overview shows below a cause.
 func (p *page) addBriefly(problem *satl.Problem, level detail) {
-	switch line := lastLogLine(problem); {
-	case line != "":
+	for _, line := range lastLogLines(problem) {
 		p.addAtMost(2, "  log: ", line)
-	case problem.Kind == satl.ProbeFails && len(problem.Evidence) > 0 && level > shortAdvice:
+	}
+	if problem.Kind == satl.ProbeFails && level > shortAdvice {
 		for _, e := range problem.Evidence {
 			p.addAtMost(1, "  ", e)
 		}
@@ -139,14 +139,14 @@ func (p *page) addBriefly(problem *satl.Problem, level detail) {
 	}
 }
 
-// lastLogLine returns what a crashed task wrote last, or "".
-func lastLogLine(p *satl.Problem) string {
-	for _, line := range slices.Backward(p.Console) {
-		if p.Kind == satl.Exits && strings.TrimSpace(line) != "" {
-			return line
-		}
+// lastLogLines returns what a crashed task wrote last. It returns two lines, because an error on stderr
+// may overtake the line before it on stdout.
+func lastLogLines(p *satl.Problem) []string {
+	if p.Kind != satl.Exits {
+		return nil
 	}
-	return ""
+	lines := slices.DeleteFunc(slices.Clone(p.Console), func(line string) bool { return strings.TrimSpace(line) == "" })
+	return lines[max(0, len(lines)-2):]
 }
 
 // addService adds all that is known about a service.

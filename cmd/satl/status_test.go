@@ -49,7 +49,7 @@ func TestSixCausesFitOnOneScreen(t *testing.T) {
 			services = append(services, down(name, satl.Problem{Cause: fmt.Sprint("nothing listens on 8080; the task listens on 8", i), Advice: strings.Repeat("試 this. ", 15)}))
 		}
 		p := statusPage(terminal, statusOf(1000, services...), false)
-		want := []string{"1000 of 1006 services healthy, 6 down; 1 of 1 node ready\n", "DOWN 35s", "log: no DATABASE_URL\n", "try: Read its last log lines.\n", "healthy: shop_web0(2/2)"}
+		want := []string{"1000 of 1006 services healthy, 6 down; 1 of 1 node ready\n", "DOWN 35s", "log: booting\n  log: no DATABASE_URL\n", "try: Read its last log lines.\n", "healthy: shop_web0(2/2)"}
 		for _, d := range services {
 			want = append(want, d.Summary+"\n")
 		}

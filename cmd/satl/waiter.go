@@ -8,7 +8,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"slices"
 	"sync"
 
 	"github.com/docker/cli/cli/command"
@@ -147,7 +146,7 @@ func (w waiter) names() (names []string) {
 	for _, s := range w.client.services {
 		names = append(names, s.name)
 	}
-	return slices.Compact(names)
+	return names
 }
 
 // bars displays progress messages. Docker's display moves the cursor up to its earlier lines, so

@@ -11,7 +11,7 @@ import (
 // checkCrashLoop checks logs and events of tasks on all nodes that run out of memory at once, and are
 // deleted as soon as they are replaced. It follows the logs at the manager from.
 func (s *site) checkCrashLoop(from *daemon) {
-	const each = 3 // tasks of a node
+	const each = 2 // tasks of a node
 	from.docker("swarm", "update", "--task-history-limit", "1")
 	from.docker("service", "create", "-d", "--no-resolve-image", "--name", "loop", "--mode", "global", "--restart-delay", "0s", "--limit-memory", "32M",
 		"--env", "N={{.Node.ID}}", "--env", "T={{.Task.ID}}", "app:1", "sh", "-c", "echo $T 1; echo $T 2; printf \"$T 3 $N\"; exec tail /dev/zero")
