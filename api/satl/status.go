@@ -103,6 +103,8 @@ type Problem struct {
 	Advice   string   // what to try, in sentences
 	Evidence []string // observations, one line each; they quote the probe's output
 	Console  []string `json:",omitempty"` // the last lines of the task's log
+	// LastWords is the line of the log that most likely says why the task has exited.
+	LastWords string `json:",omitempty"`
 
 	TaskID string    `json:",omitempty"`
 	Task   string    `json:",omitempty"` // "web.1"

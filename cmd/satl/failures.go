@@ -57,7 +57,7 @@ func (f *failures) news(ctx context.Context, services []changed) string {
 		if !f.printed[key] && !f.concerns(ctx, d.ID, p, began) {
 			continue
 		}
-		f.causes[d.ID] = printable(d.Name + ": " + strings.TrimSuffix(p.Cause+": "+strings.Join(lastLogLines(p), " | "), ": "))
+		f.causes[d.ID] = printable(d.Name + ": " + strings.TrimSuffix(p.Cause+": "+p.LastWords, ": "))
 		if f.printed[key] || verb == stillStarts && waited < patience {
 			continue
 		}

@@ -28,7 +28,7 @@ func TestOutputCannotControlTheTerminal(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	problem := satl.Problem{Kind: satl.Exits, Cause: raw, Advice: raw, Evidence: []string{raw}, Console: []string{raw}, Task: raw, Node: raw}
+	problem := satl.Problem{Kind: satl.Exits, Cause: raw, Advice: raw, Evidence: []string{raw}, Console: []string{raw}, LastWords: raw, Task: raw, Node: raw}
 	status := statusOf(0, down(raw, problem), satl.Diagnosis{Name: raw, Image: raw, State: satl.Healthy, Rollout: &satl.Rollout{Message: raw}})
 	status.Problems = []string{raw}
 	d, _ := answering(t, map[string]any{

@@ -122,8 +122,8 @@ func (p *page) addOverview(s satl.Status, level detail) {
 
 // addBriefly adds what the overview shows below a cause.
 func (p *page) addBriefly(problem *satl.Problem, level detail) {
-	for _, line := range lastLogLines(problem) {
-		p.addAtMost(2, "  log: ", line)
+	if problem.LastWords != "" {
+		p.addAtMost(2, "  log: ", problem.LastWords)
 	}
 	if problem.Kind == satl.ProbeFails && level > shortAdvice {
 		for _, e := range problem.Evidence {
@@ -137,16 +137,6 @@ func (p *page) addBriefly(problem *satl.Problem, level detail) {
 	default:
 		p.add("  try: ", problem.Advice)
 	}
-}
-
-// lastLogLines returns what a crashed task wrote last. It returns two lines, because an error on stderr
-// may overtake the line before it on stdout.
-func lastLogLines(p *satl.Problem) []string {
-	if p.Kind != satl.Exits {
-		return nil
-	}
-	lines := slices.DeleteFunc(slices.Clone(p.Console), func(line string) bool { return strings.TrimSpace(line) == "" })
-	return lines[max(0, len(lines)-2):]
 }
 
 // addService adds all that is known about a service.

@@ -38,7 +38,7 @@ func statusOf(healthy int, services ...satl.Diagnosis) satl.Status {
 }
 
 var crash = satl.Problem{
-	Kind: satl.Exits, Cause: "crashes with exit code 3", Evidence: []string{"restarts in 4s"}, Console: []string{"booting", "no DATABASE_URL", ""},
+	Kind: satl.Exits, Cause: "crashes with exit code 3", Evidence: []string{"restarts in 4s"}, Console: []string{"booting", "no DATABASE_URL", ""}, LastWords: "no DATABASE_URL",
 	Advice: "Read its last log lines.", Task: "api.1", TaskID: "t1", Node: "vm", At: daemonNow.Add(-3 * time.Minute),
 }
 
@@ -49,7 +49,7 @@ func TestSixCausesFitOnOneScreen(t *testing.T) {
 			services = append(services, down(name, satl.Problem{Cause: fmt.Sprint("nothing listens on 8080; the task listens on 8", i), Advice: strings.Repeat("試 this. ", 15)}))
 		}
 		p := statusPage(terminal, statusOf(1000, services...), false)
-		want := []string{"1000 of 1006 services healthy, 6 down; 1 of 1 node ready\n", "DOWN 35s", "log: booting\n  log: no DATABASE_URL\n", "try: Read its last log lines.\n", "healthy: shop_web0(2/2)"}
+		want := []string{"1000 of 1006 services healthy, 6 down; 1 of 1 node ready\n", "DOWN 35s", "  log: no DATABASE_URL\n", "try: Read its last log lines.\n", "healthy: shop_web0(2/2)"}
 		for _, d := range services {
 			want = append(want, d.Summary+"\n")
 		}

@@ -57,7 +57,7 @@ func (w *world) task(state api.TaskState, created, changed int) *api.Task {
 		Meta: api.Meta{CreatedAt: stamp(created)}, DesiredState: api.TaskStateRunning, Status: api.TaskStatus{State: state, Timestamp: stamp(changed)},
 	}
 	if job := w.Service.JobStatus; job != nil {
-		t.JobIteration, t.DesiredState = &job.JobIteration, api.TaskStateCompleted
+		t.Slot, t.JobIteration, t.DesiredState = 0, &job.JobIteration, api.TaskStateCompleted
 	}
 	w.Tasks = append(w.Tasks, t)
 	return t
@@ -329,6 +329,14 @@ func TestOf(t *testing.T) {
 			func(w *world) { w.job(); _, next := w.failed(crashed, 3); clear(next.Annotations.Labels) },
 			satl.Down, 20, "crashes with exit code 3", "",
 		},
+		"a job that completed on another node": {
+			func(w *world) {
+				w.job()
+				_, next := w.failed(crashed, 3)
+				next.NodeID, next.Status.State = "n2", api.TaskStateCompleted
+			},
+			satl.Healthy, 2, "completed", "",
+		},
 		"a job that gave up": {
 			func(w *world) { w.job(); w.failed(crashed, 3); w.Tasks = w.Tasks[:1] },
 			satl.Down, 20, "crashes with exit code 3", "not restarted",
@@ -385,6 +393,20 @@ func TestProbeCommands(t *testing.T) {
 		w.Evidence[w.task(api.TaskStateStarting, 7, 6).ID] = c.evidence
 		if p := Of(w.Input).Problem; p.Cause != c.want || strings.Contains(fmt.Sprint(p), "hunter2") {
 			t.Errorf("%s, %q: got %+v, want %q", c.command, c.evidence.Last.Output, p, c.want)
+		}
+	}
+}
+
+func TestLastWords(t *testing.T) {
+	for log, want := range map[string]string{
+		"booting\nbye\n": "bye",
+		"FATAL: DATABASE_URL is not set\nbooting":                      "FATAL: DATABASE_URL is not set",
+		"panic: nil map\n\ngoroutine 1 [running]:\n\t/src/errors.go:9": "panic: nil map",
+		"Traceback:\n  raise KeyError(key)\nKeyError: 'PORT'":          "KeyError: 'PORT'",
+		"": "",
+	} {
+		if got := lastWords(strings.Split(log, "\n")); got != want {
+			t.Errorf("%q: got %q, want %q", log, got, want)
 		}
 	}
 }

@@ -3,7 +3,9 @@
 package diagnosis
 
 import (
+	"cmp"
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 	"syscall"
@@ -32,6 +34,9 @@ func (in Input) about(t *api.Task, p *satl.Problem) *satl.Problem {
 func withConsole(p *satl.Problem, e healthcheck.Evidence) *satl.Problem {
 	if c := e.Console; c != nil {
 		p.Console = c.Lines[max(0, len(c.Lines)-consoleLines):]
+		if p.Kind == satl.Exits {
+			p.LastWords = lastWords(c.Lines)
+		}
 	}
 	if p.Evidence == nil {
 		p.Evidence = []string{}
@@ -39,8 +44,23 @@ func withConsole(p *satl.Problem, e healthcheck.Evidence) *satl.Problem {
 	return p
 }
 
+// complaint matches a line that probably reports an error.
+var complaint = regexp.MustCompile(`(?i)error|fatal|panic|exception|emerg|fail|cannot|can't|unable|missing|invalid|denied|refused|required|not (found|set)|no such`)
+
+// lastWords returns the line that most likely says why a process has ended. The very last one may be part
+// of a stack trace, or a line on stdout that stderr has overtaken.
+func lastWords(lines []string) (words string) {
+	for _, line := range slices.Backward(lines) {
+		if complaint.MatchString(line) && !strings.HasPrefix(line, " ") && !strings.HasPrefix(line, "\t") {
+			return fault.Line(line)
+		}
+		words = cmp.Or(words, strings.TrimSpace(fault.Line(line)))
+	}
+	return words
+}
+
 func (in Input) taskName(slot uint64, nodeID string) string {
-	return in.Service.Spec.Annotations.Name + "." + objects.SlotKey(&api.Task{Slot: slot, NodeID: nodeID})
+	return in.Service.Spec.Annotations.Name + "." + in.slotKey(slot, nodeID)
 }
 
 // evidence returns what a task's node has told, or else what its record has. A node forgets the probes of

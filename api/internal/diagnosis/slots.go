@@ -5,6 +5,7 @@ package diagnosis
 import (
 	"cmp"
 	"slices"
+	"strconv"
 	"time"
 
 	"github.com/moby/swarmkit/v2/api"
@@ -32,11 +33,11 @@ func (in Input) slots() (all []slot) {
 		return t.DesiredState == api.TaskStateRemove || job != nil && (t.JobIteration == nil || *t.JobIteration != job.JobIteration)
 	})
 	slices.SortFunc(tasks, func(a, b *api.Task) int {
-		return cmp.Or(cmp.Compare(a.Slot, b.Slot), cmp.Compare(objects.SlotKey(a), objects.SlotKey(b)), created(b).Compare(created(a)), cmp.Compare(a.ID, b.ID))
+		return cmp.Or(cmp.Compare(a.Slot, b.Slot), cmp.Compare(in.slotKey(a.Slot, a.NodeID), in.slotKey(b.Slot, b.NodeID)), created(b).Compare(created(a)), cmp.Compare(a.ID, b.ID))
 	})
 	for len(tasks) > 0 {
 		n := 1
-		for n < len(tasks) && objects.SlotKey(tasks[n]) == objects.SlotKey(tasks[0]) {
+		for n < len(tasks) && in.slotKey(tasks[n].Slot, tasks[n].NodeID) == in.slotKey(tasks[0].Slot, tasks[0].NodeID) {
 			n++
 		}
 		if s, ok := in.slotOf(tasks[:n]); ok {
@@ -45,6 +46,14 @@ func (in Input) slots() (all []slot) {
 		tasks = tasks[n:]
 	}
 	return all
+}
+
+// slotKey returns what the tasks of a slot share. The slots of a replicated job begin at 0.
+func (in Input) slotKey(slot uint64, nodeID string) string {
+	if slot == 0 && in.Service.Spec.GetReplicatedJob() == nil {
+		return nodeID
+	}
+	return strconv.FormatUint(slot, 10)
 }
 
 // slotOf returns the slot of tasks, which are the newest first. ok is false if it needs no task.

@@ -60,8 +60,8 @@ func (h *Handler) showCause(ctx context.Context, serviceID string, tasks []swarm
 		return err
 	}
 	cause := d.Problem.Cause
-	if lines := d.Problem.Console; d.Problem.Kind == satl.Exits && len(lines) > 0 {
-		cause += ": " + fault.Line(lines[len(lines)-1])
+	if words := d.Problem.LastWords; words != "" {
+		cause += ": " + words
 	}
 	for i, t := range tasks {
 		if waits(t) && (t.Status.Err == "" || d.Problem.Kind == satl.Constraint) {
