@@ -167,11 +167,19 @@ func TestPidsLimitAndList(t *testing.T) {
 			t.Fatalf("pids %v, %v", pids, err)
 		}
 	}
-	// A probe in a container at its process limit fails with a clear error. satl-init does not
-	// count towards the limit.
 	_, _, _, err := n.probe(s.ID, patience, "true")
-	if err == nil || !strings.Contains(err.Error(), "resource temporarily unavailable") {
+	if err == nil || !strings.Contains(err.Error(), "20 of at most 20 processes") || !strings.Contains(err.Error(), "resource temporarily unavailable") {
 		t.Errorf("probe in a full container: %v", err)
+	}
+	// With cgroup v2, this leaves room for satl-init, but not for its threads.
+	for _, room := range []int64{2, probePids} {
+		if err := n.Update(context.Background(), s.ID, Limits{Pids: limit + room}); err != nil {
+			t.Fatal(err)
+		}
+		_, _, _, err := n.probe(s.ID, patience, "true")
+		if err != nil && (room == probePids || !strings.Contains(err.Error(), "20 of at most 22 processes")) {
+			t.Errorf("probe with room for %d processes: %v", room, err)
+		}
 	}
 }
 

@@ -30,8 +30,8 @@ const (
 // privileges.
 //
 // satl-init gets little more than the container has: its namespaces, its root, its device rules,
-// its capabilities and helperCaps. The container's other limits apply only to the command, and
-// with v1 cgroups satl-init does not count towards them.
+// its capabilities and helperCaps. With v1 cgroups, the container's other limits apply only to the
+// command. With v2, one cgroup has both the device rules and the limits, so satl-init counts too.
 type nsEntry struct {
 	keyring string // the container's session keyring, as runc names it
 	pidfd   int    // of the container's first process

@@ -20,6 +20,7 @@ import (
 	"testing"
 	"time"
 
+	"satld/jail/cgroup"
 	"satld/test/testutil"
 )
 
@@ -99,8 +100,10 @@ func TestProbeLeavesNothing(t *testing.T) { // case probe-2
 					t.Errorf("%q left %d processes, %d zombies: %v", script, len(after)-len(before), zombies, after)
 				}
 			}
-			if left, _ := filepath.Glob("/sys/fs/cgroup/unified/satl/" + s.ID + "/probe-*"); len(left) > 0 {
-				t.Errorf("cgroups of probes are left: %v", left)
+			for _, root := range []string{"/sys/fs/cgroup", "/sys/fs/cgroup/unified"} {
+				if left, _ := filepath.Glob(root + s.cgroup() + "/probe-*"); len(left) > 0 {
+					t.Errorf("cgroups of probes are left: %v", left)
+				}
 			}
 		})
 	}
@@ -225,7 +228,10 @@ func TestRootProbeMatchesRunc(t *testing.T) {
 	s := n.spec(noReaper)
 	s.CapAdd = []string{"NET_ADMIN"}
 	n.start(s)
-	script := `id; grep -e ^Cap -e NoNewPrivs -e ^Groups -e Seccomp: /proc/self/status; ls /proc/self/fd 2>/dev/null; ls -l /proc/self/ns | grep -o '[a-z_]*:.*'; cat /proc/self/cgroup | grep -v ^0:`
+	script := `id; grep -e ^Cap -e NoNewPrivs -e ^Groups -e Seccomp: /proc/self/status; ls /proc/self/fd 2>/dev/null; ls -l /proc/self/ns | grep -o '[a-z_]*:.*'; sed /^0:/d /proc/self/cgroup`
+	if cgroup.NamespacesDelegate() { // a probe then stays out of the cgroup namespace
+		script = "(" + script + ") | grep -v 'cgroup ->'"
+	}
 	_, got, _, err := n.probe(s.ID, 10*time.Second, "busybox", "sh", "-c", script)
 	if err != nil {
 		t.Fatal(err)

@@ -185,12 +185,24 @@ func rlimitsOf(pid int, set []specs.POSIXRlimit) []entry.Rlimit {
 // helperLimit is how long satl-init may take to kill a probe before it is killed too.
 const helperLimit = 5 * time.Second
 
+// probePids is how many processes and threads a probe may need to start. With cgroup v2, the
+// threads of satl-init count towards the container's limit, as those of `runc exec` do.
+const probePids = 8
+
 // attempt runs one probe. It returns ESRCH if the container has ended.
 func (p *nsProber) attempt(kill context.Context, t *target, argv []string, out io.Writer, started func()) (code int, err error) {
 	groups, err := cgroup.Of(t.init.Pid)
 	if err != nil {
 		return -1, unix.ESRCH
 	}
+	defer func() {
+		if err == nil {
+			return
+		}
+		if current, limit, short := cgroup.ShortOfPids(groups, probePids); short {
+			err = fmt.Errorf("the container has %d of at most %d processes, and a probe needs up to %d more: %w", current, limit, probePids, err)
+		}
+	}()
 	leaf, err := p.newLeaf(groups)
 	if err != nil {
 		return -1, err

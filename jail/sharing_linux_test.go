@@ -142,8 +142,8 @@ func TestUpdateAndUsage(t *testing.T) {
 			t.Errorf("after %+v: %+v, %v", l, u, err)
 		}
 	}
-	err := n.Update(t.Context(), s.ID, Limits{CPUShares: 1})
-	if want := "change the limits of container " + s.ID + ": the minimum allowed cpu-shares is 2"; err == nil || err.Error() != want {
+	err := n.Update(t.Context(), s.ID, Limits{CPUs: "99999"})
+	if want := "change the limits of container " + s.ID + `: failed to write "99999"`; err == nil || !strings.HasPrefix(err.Error(), want) {
 		t.Errorf("an impossible limit: %v, want %s", err, want)
 	}
 	if err := n.Delete(t.Context(), s.ID); err != nil {

@@ -245,6 +245,18 @@ func OOMFile(groups []Group) string {
 	return ""
 }
 
+// ShortOfPids reports whether the kernel has refused a process or thread of the cgroups, and
+// their limit leaves room for fewer than need more.
+func ShortOfPids(groups []Group, need uint64) (current, limit uint64, short bool) {
+	for _, g := range groups {
+		if r := (reader{dir: g.Dir}); r.table("pids.events")["max"] > 0 {
+			current, limit = r.number("pids.current"), r.number("pids.max")
+			return current, limit, limit > 0 && current+need > limit
+		}
+	}
+	return 0, 0, false
+}
+
 // gone reports whether err means that a cgroup was removed while it was read.
 func gone(err error) bool {
 	return errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.ENODEV)
