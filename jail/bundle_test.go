@@ -166,7 +166,7 @@ func TestJailParams(t *testing.T) {
 
 func TestLimitRules(t *testing.T) {
 	got := limitRules("abc-2", Limits{MemoryBytes: 64 << 20, NanoCPUs: 1.5e9, Pids: 100})
-	want := []string{"jail:abc-2:memoryuse:sigkill=67108864", "jail:abc-2:pcpu:deny=150", "jail:abc-2:maxproc:deny=100"}
+	want := []string{"jail:abc-2:memoryuse:sigkill=67108864", "jail:abc-2:memoryuse:log=67108864", "jail:abc-2:pcpu:deny=150", "jail:abc-2:maxproc:deny=100"}
 	if !slices.Equal(got, want) {
 		t.Errorf("rules %q, want %q", got, want)
 	}

@@ -283,7 +283,7 @@ func TestJailLimits(t *testing.T) {
 	s := n.spec(noReaper)
 	s.MemoryBytes, s.Pids = 1<<20, 7
 	n.start(s)
-	want := []string{"jail:" + s.ID + ":memoryuse:sigkill=1048576", "jail:" + s.ID + ":maxproc:deny=7"}
+	want := []string{"jail:" + s.ID + ":memoryuse:sigkill=1048576", "jail:" + s.ID + ":memoryuse:log=1048576", "jail:" + s.ID + ":maxproc:deny=7"}
 	got := n.fake().World().Rctl
 	slices.Sort(got)
 	slices.Sort(want)

@@ -84,8 +84,14 @@ func TestHostJailLimits(t *testing.T) {
 	s.Args = []string{"dd", "if=/dev/zero", "of=/dev/null", "bs=200000000", "count=100"}
 	s.MemoryBytes = 32 << 20
 	n.start(s)
-	if e := n.wait(s.ID); e.Code != 137 {
+	if e := n.wait(s.ID); e.Code != 137 || !e.OOMKilled {
 		t.Errorf("a process with too much memory: %+v", e)
+	}
+	s = n.spec("exit 137")
+	s.MemoryBytes = 32 << 20
+	n.start(s)
+	if e := n.wait(s.ID); e.Code != 137 || e.OOMKilled {
+		t.Errorf("a process within its memory limit: %+v", e)
 	}
 	s = n.spec(`sleep 1000 & sleep 1000 & sleep 1000 & sleep 1000 & echo all; wait`)
 	s.Pids = 3

@@ -25,6 +25,7 @@ func limitRules(name string, l Limits) (rules []string) {
 	}
 	if l.MemoryBytes > 0 {
 		add("memoryuse", "sigkill", l.MemoryBytes)
+		add("memoryuse", "log", l.MemoryBytes) // tells the shim why a process was killed
 	}
 	switch {
 	case l.NanoCPUs > 0:

@@ -61,7 +61,7 @@ func newContainer(id string, init Init, log *logfile.Writer) *container {
 
 // exit returns the Exit of a container that has just ended.
 func (c *container) exit(code int) Exit {
-	return Exit{Code: code, At: time.Now(), OOMKilled: c.init.OOMFile != "" && oomKilled(c.init.OOMFile)}
+	return Exit{Code: code, At: time.Now(), OOMKilled: c.oomKilled()}
 }
 
 // copyOutput moves output from a pipe to the log until all writers have closed the pipe. While

@@ -3,6 +3,7 @@
 package shim
 
 import (
+	"strings"
 	"syscall"
 
 	"golang.org/x/sys/unix"
@@ -68,7 +69,16 @@ func commandLine(pid int) string { return Comm(pid) }
 
 func oomFile(int) string { return "" }
 
-func oomKilled(string) bool { return false }
+// oomKilled reports whether the jail has exceeded its memory limit. Only the kernel's messages
+// tell, for a rule with the action "log" (rctl(8)). Each run has a jail with a new name.
+func (c *container) oomKilled() bool {
+	for range 5 { // the call fails if a message is added while it runs
+		if messages, err := unix.Sysctl("kern.msgbuf"); err == nil {
+			return strings.Contains(messages, `rctl: rule "jail:`+c.id+":memoryuse:log=")
+		}
+	}
+	return false
+}
 
 // killCommand kills a command of the runtime and all its descendants. If the command hangs, it
 // may have forked the container's first process, which would wait for it forever.

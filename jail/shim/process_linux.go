@@ -186,4 +186,6 @@ func oomFile(pid int) string {
 	return cgroup.OOMFile(groups)
 }
 
-func oomKilled(file string) bool { return cgroup.OOMKills(file) > 0 }
+func (c *container) oomKilled() bool {
+	return c.init.OOMFile != "" && cgroup.OOMKills(c.init.OOMFile) > 0
+}

@@ -169,7 +169,7 @@ func rctl(c *call) error {
 	return nil
 }
 
-const limit = `^jail:[\w.-]+:(memoryuse:sigkill|pcpu:deny|maxproc:deny)=\d+$`
+const limit = `^jail:[\w.-]+:(memoryuse:sigkill|memoryuse:log|pcpu:deny|maxproc:deny)=\d+$`
 
 // rctlUsage prints what a jail uses, in the form of rctl(8).
 func rctlUsage(c *call) error {
