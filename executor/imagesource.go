@@ -22,8 +22,6 @@ import (
 )
 
 const (
-	// tagTimeout is how long a task waits for a registry to say whether a tag has moved.
-	tagTimeout = 5 * time.Second
 	// transferReport is the time between a task's reports that its image is still on its way.
 	transferReport = time.Minute
 	// maxCheckedTags bounds the memory for checks of tags. Forgetting one only repeats it.
@@ -160,7 +158,7 @@ func (r imageRequest) pinned() bool { return strings.Contains(r.ref, "@") }
 func (s *imageSource) refresh(ctx context.Context, r imageRequest, local image.Image) (image.Image, error) {
 	limited, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	unanswered := time.AfterFunc(tagTimeout, func() { cancel(fmt.Errorf("no answer within %s", tagTimeout)) })
+	unanswered := time.AfterFunc(image.TagTimeout, func() { cancel(fmt.Errorf("no answer within %s", image.TagTimeout)) })
 	defer unanswered.Stop()
 	img, err := s.pull(limited, r, func(string, string, int64, int64) { unanswered.Stop() })
 	if err == nil || ctx.Err() != nil {

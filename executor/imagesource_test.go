@@ -158,7 +158,7 @@ func TestMovedTag(t *testing.T) {
 	}{
 		"moved":              {"shop:1", &slowRegistry{local: pulled, answer: time.Second, send: time.Hour}, "new", 1, time.Hour + time.Second},
 		"refused":            {"shop:1", &slowRegistry{local: pulled, answer: time.Second, err: errors.New("refused")}, "old", 1, time.Second},
-		"no answer":          {"shop:1", &slowRegistry{local: pulled, answer: time.Hour}, "old", 1, tagTimeout},
+		"no answer":          {"shop:1", &slowRegistry{local: pulled, answer: time.Hour}, "old", 1, image.TagTimeout},
 		"pinned":             {"shop:1@sha256:1", &slowRegistry{local: pulled}, "old", 0, 0},
 		"another repository": {"other:1", &slowRegistry{local: pulled}, "old", 0, 0},
 		"built here":         {"shop:1", &slowRegistry{local: image.Image{ID: "old"}}, "old", 0, 0},

@@ -6,6 +6,7 @@ import (
 	"context"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/distribution/reference"
 	v1 "github.com/google/go-containerregistry/pkg/v1"
@@ -56,6 +57,9 @@ func fromRegistry(named reference.Named, id string, digests []string) bool {
 	})
 }
 
+// TagTimeout is how long a node waits for a registry to say what a tag stands for, if it has an image of that name.
+const TagTimeout = 5 * time.Second
+
 // Digest asks the registry for the digest and platforms of ref. If the registry does not have the image,
 // or does not answer, but Pin knows ref, they are those of the image's config, whose digest is the ID.
 func (s *Store) Digest(ctx context.Context, ref string, auth Auth) (v1.Descriptor, []v1.Platform, error) {
@@ -65,15 +69,21 @@ func (s *Store) Digest(ctx context.Context, ref string, auth Auth) (v1.Descripto
 	}
 	var desc v1.Descriptor
 	var platforms []v1.Platform
-	err = s.registries.Read(ctx, named, auth, s.log, func(source registries.Source) (err error) {
-		desc, platforms, err = platformsAt(ctx, source, named)
+	c, _, local := s.pin(ref)
+	asking := ctx
+	if local { // or each deploy on a host without internet would wait for all retries
+		var cancel context.CancelFunc
+		asking, cancel = context.WithTimeout(ctx, TagTimeout)
+		defer cancel()
+	}
+	err = s.registries.Read(asking, named, auth, s.log, func(source registries.Source) (err error) {
+		desc, platforms, err = platformsAt(asking, source, named)
 		return err
 	})
 	if err == nil {
 		return desc, platforms, nil
 	}
-	c, _, ok := s.pin(ref)
-	if !ok || ctx.Err() != nil {
+	if !local || ctx.Err() != nil {
 		return desc, platforms, registryError(ctx, named, err)
 	}
 	return v1.Descriptor{MediaType: types.DockerConfigJSON, Digest: v1.Hash{Algorithm: "sha256", Hex: hexOf(c.id)}, Size: int64(len(c.raw))},

@@ -7,6 +7,7 @@ import (
 	"context"
 	"errors"
 	"io"
+	"net"
 	"strings"
 	"sync"
 	"testing"
@@ -191,5 +192,22 @@ func TestPin(t *testing.T) {
 		if got, ok := s.Pin(ref); ok != (want != "") || ok && got != want {
 			t.Errorf("%s: pinned to %q, %v, want %q", ref, got, ok, want)
 		}
+	}
+}
+
+// A registry that does not answer delays the deploy of a loaded image only briefly.
+func TestDigestOfLoadedImageWithSilentRegistry(t *testing.T) {
+	t.Parallel()
+	silent, err := new(net.ListenConfig).Listen(t.Context(), "tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer silent.Close()
+	s, ref := open(t, Config{}), silent.Addr().String()+"/shop:1"
+	img := load(t, s, saved(t, ref, v1.Config{}, baseLayer(t)))
+	ctx, cancel := context.WithTimeout(t.Context(), 4*TagTimeout) // less than the retries take
+	defer cancel()
+	if desc, _, err := s.Digest(ctx, ref, Auth{}); err != nil || desc.Digest.String() != img.ID {
+		t.Errorf("got %v, %v; want the image's ID %s", desc.Digest, err, img.ID)
 	}
 }

@@ -5,7 +5,9 @@ package e2e
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
+	"io/fs"
 	"net"
 	"os"
 	"os/exec"
@@ -15,6 +17,8 @@ import (
 	"sync"
 	"syscall"
 	"testing"
+
+	"satld/internal/resolvconf"
 
 	"github.com/vishvananda/netns"
 )
@@ -85,6 +89,16 @@ func (s *site) plug(ns, addr string) {
 	s.in(ns, "link", "set", "eth0", "up")
 	s.in(ns, "addr", "add", addr+"/24", "dev", "eth0")
 	s.in(ns, "route", "add", "default", "via", "10.77.0.254")
+	// A site has no internet. Without this, each question to a registry would wait for the timeouts of DNS.
+	conf, err := os.ReadFile(resolvconf.Path)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		s.t.Fatal(err)
+	}
+	for _, server := range resolvconf.Parse(conf).Servers {
+		if addr := server.Addr(); addr.Is4() && !addr.IsLoopback() {
+			s.in(ns, "route", "replace", "unreachable", addr.String())
+		}
+	}
 }
 
 func (s *site) ip(args ...string) {
