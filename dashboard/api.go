@@ -25,7 +25,7 @@ type API func(ctx context.Context, path string, out any) error
 // InProcess returns the API that a handler serves.
 func InProcess(h http.Handler) API {
 	return func(ctx context.Context, path string, out any) error {
-		req, err := http.NewRequestWithContext(ctx, http.MethodGet, path, http.NoBody)
+		req, err := http.NewRequestWithContext(ctx, http.MethodGet, path, http.NoBody) //nolint:gosec // it is sent nowhere
 		if err != nil {
 			return err
 		}

@@ -58,7 +58,8 @@ func New(cfg Config) http.Handler {
 		d.serve(w, r, "service "+name, func(ctx context.Context) (page, error) { return d.service(ctx, name) })
 	})
 	mux.HandleFunc("/assets/{file}", func(w http.ResponseWriter, r *http.Request) {
-		http.ServeFileFS(w, r, files, "assets/"+r.PathValue("file"))
+		w.Header().Set("Cache-Control", "private, max-age=86400")
+		http.ServeFileFS(w, r, files, "assets/"+r.PathValue("file")) //nolint:gosec // embedded files; it refuses ".."
 	})
 	return cfg.guard(gzhttp.GzipHandler(mux))
 }

@@ -4,6 +4,7 @@ package dashboard
 
 import (
 	"fmt"
+	"hash/crc32"
 	"html/template"
 	"regexp"
 	"slices"
@@ -17,6 +18,7 @@ import (
 // templates parses them at the first use, because most runs of the client show no dashboard.
 var templates = sync.OnceValue(func() *template.Template {
 	return template.Must(template.New("").Funcs(template.FuncMap{
+		"asset":    assetURL,
 		"line":     escape.Line,
 		"image":    imageName,
 		"took":     took,
@@ -26,6 +28,12 @@ var templates = sync.OnceValue(func() *template.Template {
 		"last":     func(n int, lines []string) []string { return lines[max(0, len(lines)-n):] },
 	}).ParseFS(files, "templates/*.html"))
 })
+
+// assetURL returns an address that changes with the file, so that browsers can keep it.
+func assetURL(name string) (string, error) {
+	data, err := files.ReadFile("assets/" + name)
+	return fmt.Sprintf("assets/%s?%x", name, crc32.ChecksumIEEE(data)), err
+}
 
 // code matches commands between backquotes, and flags.
 var code = regexp.MustCompile("`([^`]*)`|(--[a-z][a-z-]*)")

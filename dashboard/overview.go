@@ -114,7 +114,7 @@ func (o overview) Worst() satl.State {
 
 // Title returns the text of the browser's tab.
 func (o overview) Title() string {
-	var parts []string
+	parts := slices.Clone(o.Alerts[:min(len(o.Alerts), 1)])
 	for _, c := range o.Counts {
 		parts = append(parts, fmt.Sprint(c.N, " ", c.State))
 	}

@@ -75,6 +75,10 @@ function applyFilter(root) {
   filter.hidden = !unmatched;
 }
 
+/** @param {Document} doc */
+const assetsOf = (doc) =>
+  [...doc.querySelectorAll('[href^="assets/"], [src^="assets/"]')].map((e) => e.getAttribute("href") ?? e.getAttribute("src")).join();
+
 /** load returns why the page was not updated, or "". */
 async function load() {
   // fetch refuses an address that has a password.
@@ -84,6 +88,7 @@ async function load() {
   const reason = doc.querySelector("#failure p");
   if (!next) return `The server answers with status ${response.status}.`;
   if (reason) return reason.textContent ?? "";
+  if (assetsOf(doc) !== assetsOf(document)) location.reload(); // satld was upgraded
   applyFilter(next);
   const focused = document.activeElement;
   morph(page, next);

@@ -115,6 +115,15 @@ func TestDashboardInChromium(t *testing.T) {
 	b.await("both have stayed", `document.querySelector("#tasks details").open && String(getSelection()).includes("its probe fails")`)
 	b.await("there is no value and no log", `!/hunter2|from-the-log/.test(document.body.innerHTML) && `+staysText)
 
+	b.await("a hidden tab sends no request", `window.hiding ??= (async () => {
+		const realFetch = fetch
+		Object.defineProperty(document, "hidden", {value: true, configurable: true})
+		window.fetch = (...args) => (window.polled = true, realFetch(...args))
+		await new Promise((done) => setTimeout(done, 1100)) // after the page's own timer
+		window.quiet = !window.polled && document.title.includes("paused")
+		delete document.hidden
+	})(), window.quiet`)
+
 	d.cmd.Process.Signal(syscall.SIGSTOP)
 	defer d.cmd.Process.Signal(syscall.SIGCONT)
 	b.await("a daemon that hangs makes the page stale", `/Stale\. Last updated \d+ s ago/.test(text)`)
