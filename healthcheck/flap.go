@@ -48,7 +48,7 @@ func (f Flap) budgetWarning(now time.Time) string {
 	if f.Max == 0 {
 		// The store keeps only the last few tasks, so it may not know all failures of the window.
 		if n := countRecent(f.Failures, now, flapWindow); n >= flapFailures {
-			return fmt.Sprintf("failed %d times, the last %d within %v, and no MaxAttempts ends its replacement", max(f.Used, uint64(n)), n, flapWindow) //nolint:gosec // a count
+			return fmt.Sprintf("failed %d times, the last %d within %v, and is restarted without a limit", max(f.Used, uint64(n)), n, flapWindow) //nolint:gosec // a count
 		}
 		return ""
 	}

@@ -208,7 +208,7 @@ func exits(code int, e healthcheck.Evidence) *satl.Problem {
 	}
 	if e.Console != nil && len(e.Console.Lines) == 0 {
 		p.Evidence = []string{e.Console.Note}
-		if code > 0 && code < 126 {
+		if code > 0 && code != 126 && code != 127 {
 			p.Advice = "Run its image with `satl run -it` to find out why."
 		}
 	}
