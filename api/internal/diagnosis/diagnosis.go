@@ -83,9 +83,9 @@ func Of(in Input) satl.Diagnosis {
 	certain := slices.DeleteFunc(slices.Clone(troubles), func(t trouble) bool { return t.tentative })
 	switch {
 	case len(certain) > 0 && lasting == 0:
-		d.State, d.Since, d.Problem = satl.Down, slices.MaxFunc(certain, bySince).since, certain[0].problem
+		d.State, d.Since, d.Problem = satl.Down, slices.MaxFunc(certain, bySince).since, certain[0].explain()
 	case len(certain) > 0:
-		d.State, d.Since, d.Problem = satl.Degraded, slices.MinFunc(certain, bySince).since, certain[0].problem
+		d.State, d.Since, d.Problem = satl.Degraded, slices.MinFunc(certain, bySince).since, certain[0].explain()
 	case d.Rollout.Active():
 		d.State, d.Since = satl.Updating, d.Rollout.Started
 	case d.Serving < d.Desired && !d.Job:
@@ -94,7 +94,7 @@ func Of(in Input) satl.Diagnosis {
 		d.State, d.Since = satl.Healthy, in.healthySince(slots)
 	}
 	if d.Problem == nil && len(troubles) > 0 {
-		d.Problem = troubles[0].problem
+		d.Problem = troubles[0].explain()
 	}
 	d.Summary = in.summary(d, slots, completed)
 	if d.Job {
@@ -105,7 +105,7 @@ func Of(in Input) satl.Diagnosis {
 
 // trouble is a problem of one slot, or of the service.
 type trouble struct {
-	problem   *satl.Problem
+	explain   func() *satl.Problem // only one of thousands is shown
 	since     time.Time
 	tentative bool // it may be no more than a slow start
 }
@@ -115,62 +115,67 @@ func bySince(a, b trouble) int { return a.since.Compare(b.since) }
 // troubles returns the problems of the slots, or else that of the service as a whole.
 func (in Input) troubles(slots []slot, d satl.Diagnosis) (all []trouble) {
 	for _, s := range slots {
-		if t := in.troubleOf(s); t.problem != nil {
+		if t := in.troubleOf(s, d.Rollout.Active()); t.explain != nil {
 			all = append(all, t)
 		}
 	}
-	if d.Rollout.Paused() && !slices.ContainsFunc(all, func(t trouble) bool { return !t.tentative }) {
-		p := &satl.Problem{
-			Kind: satl.RolloutPaused, Cause: "the rollout is paused after a failure", Evidence: []string{d.Rollout.Message}, At: d.Rollout.Started,
-			Advice: fmt.Sprintf("Update the service again to continue, or run `satl service rollback %s`.", d.Name),
-		}
-		if last := d.LastFailure; last != nil {
-			p.Cause, p.Evidence, p.Console = p.Cause+": "+last.Cause, append(p.Evidence, last.Evidence...), last.Console
-		}
-		return []trouble{{problem: p, since: p.At}}
-	}
-	if len(slots) == 0 && in.Service.Spec.GetGlobal() != nil { // it gets no task for a node that does not match
-		if p := in.unmetConstraints(&in.Service.Spec.Task); p != nil {
+	var p *satl.Problem
+	switch {
+	case d.Rollout.Paused() && !slices.ContainsFunc(all, func(t trouble) bool { return !t.tentative }):
+		p = paused(d)
+	case len(slots) == 0 && in.Service.Spec.GetGlobal() != nil: // it gets no task for a node that does not match
+		if p = in.unmetConstraints(&in.Service.Spec.Task); p != nil {
 			p.At = swarmspec.Time(in.Service.Meta.UpdatedAt)
-			return []trouble{{problem: p, since: p.At}}
 		}
 	}
-	return all
+	if p == nil {
+		return all
+	}
+	return []trouble{{explain: func() *satl.Problem { return p }, since: p.At}}
 }
 
-// troubleOf returns the problem of a slot. The trouble has none if the slot is well.
-func (in Input) troubleOf(s slot) trouble {
+func paused(d satl.Diagnosis) *satl.Problem {
+	p := &satl.Problem{
+		Kind: satl.RolloutPaused, Cause: "the rollout is paused after a failure", Evidence: []string{d.Rollout.Message}, At: d.Rollout.Started,
+		Advice: fmt.Sprintf("Update the service again to continue, or run `satl service rollback %s`.", d.Name),
+	}
+	if last := d.LastFailure; last != nil {
+		p.Cause, p.Evidence = p.Cause+": "+last.Cause, append(p.Evidence, last.Evidence...)
+		p.Console, p.LastWords = last.Console, last.LastWords
+	}
+	return p
+}
+
+// troubleOf returns the trouble of a slot, which is zero if the slot is well.
+func (in Input) troubleOf(s slot, rollsOut bool) trouble {
 	t := s.task
-	status := orchestrator.Since(t)
-	own := func(p *satl.Problem) trouble { return trouble{problem: in.about(t, p), since: status} }
+	status, running := orchestrator.Since(t), t.Status.State == api.TaskStateRunning
+	of := func(since time.Time, problem func(*api.Task) *satl.Problem) trouble {
+		return trouble{explain: func() *satl.Problem { return in.about(t, problem(t)) }, since: since}
+	}
 	switch {
 	case s.completed:
-		return trouble{}
 	case in.Silent[t.ID]:
-		node := in.Nodes[t.NodeID]
-		return trouble{problem: in.about(t, nodeLost(in.Host(t.NodeID))), since: loop.Later(status, nodeSince(node))}
-	case t.Status.State == api.TaskStateRunning && reason.WithdrawnUnhealthy.In(t.Status.Err):
-		return own(in.probeProblem(t))
-	case t.Status.State == api.TaskStateRunning && !Ready(t, in.Nodes[t.NodeID]):
-		return own(in.withdrawn(t))
-	case t.Status.State == api.TaskStateRunning && reason.Withdrawn.In(t.Status.Err):
-		return own(&satl.Problem{Kind: satl.Withdrawn, Cause: fault.Line(t.Status.Err), Advice: "See `satl health " + t.ServiceAnnotations.Name + "`."})
+		return of(loop.Later(status, nodeSince(in.Nodes[t.NodeID])), in.nodeLost)
+	case running && reason.WithdrawnUnhealthy.In(t.Status.Err):
+		return of(status, in.probeProblem)
+	case running && (!Ready(t, in.Nodes[t.NodeID]) || reason.Withdrawn.In(t.Status.Err)):
+		return of(status, in.withdrawn)
 	case t.Status.State <= api.TaskStatePending && orchestrator.ErrorOf(t) != "":
-		unplaced := own(in.placementProblem(t))
-		unplaced.since = created(t) // the scheduler renews the status at each attempt
-		unplaced.tentative = s.serving > 0 && unplaced.problem.Kind == satl.Placement && in.rollout().Active()
+		unplaced := of(created(t), in.placementProblem)                                             // the scheduler renews the status at each attempt
+		unplaced.tentative = rollsOut && s.serving > 0 && unplaced.explain().Kind == satl.Placement // the old task may make room
 		return unplaced
 	case !s.failingSince.IsZero():
-		return trouble{problem: in.slotFailure(s), since: s.failingSince}
+		return trouble{explain: func() *satl.Problem { return in.slotFailure(s) }, since: s.failingSince}
 	case t.DesiredState < api.TaskStateRunning && t.Annotations.Labels[orchestrator.LabelAwaits] != "":
-		return trouble{problem: in.about(t, waiting(t.Annotations.Labels[orchestrator.LabelAwaits])), since: created(t)}
+		return of(created(t), waiting)
 	case !in.Evidence[t.ID].Failing():
-		return trouble{}
 	case t.Status.State == api.TaskStateStarting:
-		p := in.about(t, in.probeProblem(t))
-		return trouble{problem: p, since: created(t), tentative: p.Kind == satl.ProbeFails}
+		starting := of(created(t), in.probeProblem)
+		starting.tentative = starting.explain().Kind == satl.ProbeFails
+		return starting
 	case ignoresVerdict(t) && in.Evidence[t.ID].Unhealthy:
-		return own(in.probeProblem(t))
+		return of(status, in.probeProblem)
 	}
 	return trouble{}
 }

@@ -82,22 +82,25 @@ func (in Input) unmetConstraints(spec *api.TaskSpec) *satl.Problem {
 	return p
 }
 
-func waiting(services string) *satl.Problem {
+func waiting(t *api.Task) *satl.Problem {
 	return &satl.Problem{
-		Kind: satl.Waiting, Cause: "waits until healthy: " + fault.Line(services),
+		Kind: satl.Waiting, Cause: "waits until healthy: " + fault.Line(t.Annotations.Labels[orchestrator.LabelAwaits]),
 		Advice: "It starts once a task of each of them serves (label " + orchestrator.LabelAfter + "). See their status.",
 	}
 }
 
-func nodeLost(host string) *satl.Problem {
+func (in Input) nodeLost(t *api.Task) *satl.Problem {
 	return &satl.Problem{
-		Kind: satl.NodeLost, Cause: "node " + host + " does not answer",
+		Kind: satl.NodeLost, Cause: "node " + in.Host(t.NodeID) + " does not answer",
 		Advice: "Check the machine and its network. Its tasks are replaced on other nodes once it counts as down.",
 	}
 }
 
-// withdrawn returns the problem of a task that an operator has withdrawn.
+// withdrawn returns the problem of a task that an operator has withdrawn, or paused.
 func (in Input) withdrawn(t *api.Task) *satl.Problem {
+	if Ready(t, in.Nodes[t.NodeID]) {
+		return &satl.Problem{Kind: satl.Withdrawn, Cause: fault.Line(t.Status.Err), Advice: "See `satl health " + t.ServiceAnnotations.Name + "`."}
+	}
 	command := "satl ready " + t.ID
 	if swarmspec.Ready(t.Annotations) {
 		command = "satl ready " + in.Host(t.NodeID)
