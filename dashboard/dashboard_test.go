@@ -203,7 +203,7 @@ func TestViewersShareTheWork(t *testing.T) {
 
 // quoting returns a daemon that has output in each field that quotes a task, and console in each log.
 func quoting(output, console string) *daemon {
-	p := satl.Problem{Kind: satl.StartFails, Cause: "cannot be started: " + output, Evidence: []string{output}, Console: []string{console}}
+	p := satl.Problem{Kind: satl.StartFails, Cause: "cannot be started: " + output, Evidence: []string{output}, Console: []string{console}, LastWords: console}
 	s := broken(p)
 	s.State, s.LastFailure, s.Rollout = satl.Degraded, &p, &satl.Rollout{Message: output}
 	d := newDaemon(s)

@@ -36,6 +36,7 @@ type problem struct {
 	TaskID, Task, Node string
 	At                 moment
 	Quote              quote
+	LastWords          []string // the line that names a crash, if there is one and logs are shown
 }
 
 func (q quoter) problem(p *satl.Problem, now time.Time) *problem {
@@ -43,6 +44,9 @@ func (q quoter) problem(p *satl.Problem, now time.Time) *problem {
 		return nil
 	}
 	shown := &problem{Cause: p.Cause, Advice: p.Advice, TaskID: p.TaskID, Task: p.Task, Node: p.Node, At: moment{p.At, now}, Quote: q.quote(p.Evidence, p.Console)}
+	if p.LastWords != "" {
+		shown.LastWords = q.quote(nil, []string{p.LastWords}).Console
+	}
 	switch p.Kind {
 	case satl.Constraint, satl.ImageMissing, satl.Waiting, satl.NodeLost, satl.OutOfMemory, satl.ProbePort: // these quote no task
 	default:
