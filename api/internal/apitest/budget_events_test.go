@@ -101,7 +101,7 @@ func TestFlapping(t *testing.T) {
 	for n := 1; n <= 8; n++ {
 		restart(loop, n)
 	}
-	if got := warnings(loop); len(got) != 1 || !strings.Contains(got[0], "no MaxAttempts ends its replacement") {
+	if got := warnings(loop); len(got) != 1 || !strings.Contains(got[0], "is restarted without a limit") {
 		t.Errorf("warning events: got %q", got)
 	}
 	now = now.Add(storeevents.WarningInterval)
