@@ -46,9 +46,9 @@ func (f Flap) Warning(now time.Time) string {
 // budgetWarning warns once half of the restart attempts are used.
 func (f Flap) budgetWarning(now time.Time) string {
 	if f.Max == 0 {
-		// The store keeps only the last few tasks, so it may not know all failures of the window.
+		// The store keeps only the last few tasks, so Failures may not have all.
 		if n := countRecent(f.Failures, now, flapWindow); n >= flapFailures {
-			return fmt.Sprintf("failed %d times, the last %d within %v, and is restarted without a limit", max(f.Used, uint64(n)), n, flapWindow) //nolint:gosec // a count
+			return fmt.Sprintf("failed %d times, lately every %v, and is restarted without a limit", max(f.Used, uint64(n)), f.pace().Round(100*time.Millisecond)) //nolint:gosec // a count
 		}
 		return ""
 	}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/moby/swarmkit/v2/api"
 
+	"satld/internal/loop"
 	"satld/internal/reason"
 )
 
@@ -34,7 +35,7 @@ func FailingSince(t *api.Task) time.Time {
 	switch {
 	case !EndedByItself(t):
 		return began
-	case Served(t) && (began.IsZero() || since(t).Sub(labelTime(t, LabelDue)) >= StableAfter):
+	case Served(t) && (began.IsZero() || since(t).Sub(StartedAt(t)) >= StableAfter):
 		return since(t)
 	case began.IsZero():
 		return createdAt(t)
@@ -44,3 +45,6 @@ func FailingSince(t *api.Task) time.Time {
 
 // RestartsCompleted reports whether a task's policy replaces it even after exit code 0.
 func RestartsCompleted(t *api.Task) bool { return policyOf(t).condition == api.RestartOnAny }
+
+// StartedAt returns when a task was due to start. Unlike Since, it stays when the daemon of its node restarts.
+func StartedAt(t *api.Task) time.Time { return loop.Later(createdAt(t), labelTime(t, LabelDue)) }

@@ -26,7 +26,7 @@ type NodeStatus struct {
 	Leader       bool
 	State        swarm.NodeState
 	Availability swarm.NodeAvailability
-	Since        time.Time // when it last changed
+	DownSince    time.Time `json:",omitzero"`
 	Tasks        int       // running tasks of the selected services
 }
 

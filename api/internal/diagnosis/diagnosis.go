@@ -156,7 +156,7 @@ func (in Input) troubleOf(s slot, rollsOut bool) trouble {
 	switch {
 	case s.completed:
 	case in.Silent[t.ID]:
-		return of(loop.Later(status, nodeSince(in.Nodes[t.NodeID])), in.nodeLost)
+		return of(cmp.Or(downSince(in.Nodes[t.NodeID]), in.Now), in.nodeLost) // it is not known when it last answered
 	case running && reason.WithdrawnUnhealthy.In(t.Status.Err):
 		return of(status, in.probeProblem)
 	case running && (!Ready(t, in.Nodes[t.NodeID]) || reason.Withdrawn.In(t.Status.Err)):

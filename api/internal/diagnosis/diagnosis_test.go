@@ -130,7 +130,7 @@ func TestOf(t *testing.T) {
 		},
 		"wrong port, at the first probe": {
 			func(w *world) { w.Evidence[w.task(api.TaskStateStarting, 7, 6).ID] = refused(on80) },
-			satl.Down, 7, "nothing listens on 8080; the task listens on 80", "refused x 2",
+			satl.Down, 7, "nothing listens on 8080; the task listens on 80", "the last 2 probes: refused",
 		},
 		"wrong port, between attempts": {
 			func(w *world) { old, _ := w.failed(unhealthy, 0); w.Evidence[old.ID] = refused(on80) },
@@ -206,10 +206,11 @@ func TestOf(t *testing.T) {
 		"a crash loop that has ended": {
 			func(w *world) {
 				old, next := w.failed(crashed, 3)
-				old.Status.Message, w.Now = "started", now.Add(orchestrator.StableAfter)
+				old.Status.Message, w.Now = "started", now.Add(time.Hour)
 				run(next)
+				next.Status.Timestamp = stamp(-3599) // the daemon of its node has just restarted
 			},
-			satl.Healthy, 2, "all tasks serve", "",
+			satl.Healthy, -3599, "all tasks serve", "",
 		},
 		"recovered from a single crash": {
 			func(w *world) {
@@ -275,7 +276,7 @@ func TestOf(t *testing.T) {
 				w.constrain("node.hostname==n2")
 				w.Nodes["n2"].Spec.Availability = api.NodeAvailabilityDrain
 			},
-			satl.Down, 50, "no available node meets the constraint node.hostname==n2", "its availability drain",
+			satl.Down, 50, "node n2 is drained or paused, and no available node meets the constraint node.hostname==n2", "--availability active n2",
 		},
 		"a global service that fits no node": {
 			func(w *world) {
@@ -300,7 +301,7 @@ func TestOf(t *testing.T) {
 		},
 		"silent node": {
 			func(w *world) { w.second(); w.Silent[w.task(api.TaskStateRunning, 70, 60).ID] = true },
-			satl.Degraded, 60, "node n1 does not answer", "",
+			satl.Degraded, 0, "node n1 does not answer", "",
 		},
 		"withdrawn by an operator": {
 			func(w *world) { w.task(api.TaskStateRunning, 70, 5).Annotations.Labels[swarmspec.ReadyLabel] = "false" },
@@ -403,7 +404,8 @@ func TestLastWords(t *testing.T) {
 		"FATAL: DATABASE_URL is not set\nbooting":                      "FATAL: DATABASE_URL is not set",
 		"panic: nil map\n\ngoroutine 1 [running]:\n\t/src/errors.go:9": "panic: nil map",
 		"Traceback:\n  raise KeyError(key)\nKeyError: 'PORT'":          "KeyError: 'PORT'",
-		"": "",
+		"2026/12/27 00:38:14 [emerg] 1#1: bad":                         "[emerg] 1#1: bad",
+		"":                                                             "",
 	} {
 		if got := lastWords(strings.Split(log, "\n")); got != want {
 			t.Errorf("%q: got %q, want %q", log, got, want)

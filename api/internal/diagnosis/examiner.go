@@ -6,6 +6,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"fmt"
 	"log/slog"
 	"maps"
 	"net/http"
@@ -65,7 +66,7 @@ func (x Examiner) Status(ctx context.Context, serviceIDs ...string) (satl.Status
 	}
 	for _, n := range s.Nodes {
 		if n.State == swarm.NodeStateDown {
-			s.Problems = append(s.Problems, "node "+n.Name+" is down")
+			s.Problems = append(s.Problems, fmt.Sprintf("node %s is down, for %v", n.Name, max(now.Sub(n.DownSince), 0).Round(time.Second)))
 		}
 	}
 	for i, in := range inputs {
@@ -176,7 +177,7 @@ func nodeStatuses(nodes map[string]*api.Node, inputs []Input, leader string) []s
 		all = append(all, satl.NodeStatus{
 			ID: id, Name: objects.HostName(n), Role: swarm.NodeRole(objects.Lower(n.Role)), Leader: id == leader,
 			State: swarm.NodeState(objects.Lower(n.Status.State)), Availability: swarm.NodeAvailability(objects.Lower(n.Spec.Availability)),
-			Since: nodeSince(n), Tasks: running[id],
+			DownSince: downSince(n), Tasks: running[id],
 		})
 	}
 	slices.SortFunc(all, func(a, b satl.NodeStatus) int { return cmp.Or(cmp.Compare(a.Name, b.Name), cmp.Compare(a.ID, b.ID)) })

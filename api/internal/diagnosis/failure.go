@@ -32,7 +32,7 @@ func (in Input) about(t *api.Task, p *satl.Problem) *satl.Problem {
 }
 
 func withConsole(p *satl.Problem, e healthcheck.Evidence) *satl.Problem {
-	if c := e.Console; c != nil {
+	if c := e.Console; c != nil && p.Kind != satl.ProbePort && p.Kind != satl.ProbeCommand { // these are no faults of the application
 		p.Console = c.Lines[max(0, len(c.Lines)-consoleLines):]
 		if p.Kind == satl.Exits {
 			p.LastWords = lastWords(c.Lines)
@@ -47,16 +47,20 @@ func withConsole(p *satl.Problem, e healthcheck.Evidence) *satl.Problem {
 // complaint matches a line that probably reports an error.
 var complaint = regexp.MustCompile(`(?i)error|fatal|panic|exception|emerg|fail|cannot|can't|unable|missing|invalid|denied|refused|required|not (found|set)|no such`)
 
+// timestamp matches the date and time at the beginning of a line, which would crowd out its message.
+var timestamp = regexp.MustCompile(`^\[?\d{4}[-/]\d\d[-/]\d\d[T ]\d\d:\d\d:[\d.,]+(Z| UTC|[+-][\d:]+)?\]? +`)
+
 // lastWords returns the line that most likely says why a process has ended. The very last one may be part
 // of a stack trace, or a line on stdout that stderr has overtaken.
 func lastWords(lines []string) (words string) {
 	for _, line := range slices.Backward(lines) {
 		if complaint.MatchString(line) && !strings.HasPrefix(line, " ") && !strings.HasPrefix(line, "\t") {
-			return fault.Line(line)
+			words = line
+			break
 		}
-		words = cmp.Or(words, strings.TrimSpace(fault.Line(line)))
+		words = cmp.Or(words, strings.TrimSpace(line))
 	}
-	return words
+	return timestamp.ReplaceAllString(strings.TrimSpace(fault.Line(words)), "")
 }
 
 func (in Input) taskName(slot uint64, nodeID string) string {

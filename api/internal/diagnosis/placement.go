@@ -54,24 +54,25 @@ func (in Input) unmetConstraints(spec *api.TaskSpec) *satl.Problem {
 	if err != nil { // the API admits none that is invalid
 		return nil
 	}
-	nodes := slices.Collect(maps.Values(in.Nodes))
+	nodes := slices.SortedFunc(maps.Values(in.Nodes), func(a, b *api.Node) int { return strings.Compare(a.ID, b.ID) })
+	all := fault.Line(strings.Join(texts, ", "))
 	p := &satl.Problem{Kind: satl.Constraint, Evidence: []string{}}
 	for _, n := range nodes {
-		switch {
+		switch host := objects.HostName(n); {
 		case !constraint.NodeMatches(parsed, n):
 		case available(n):
 			return nil
+		case n.Status.State == api.NodeStatus_DOWN:
+			p.Cause, p.Advice = "node "+host+" is down", "Bring the node back, or change the constraint."
 		default:
-			p.Evidence = append(p.Evidence, fmt.Sprintf("node %s meets it; its state is %s, its availability %s",
-				objects.HostName(n), objects.Lower(n.Status.State), objects.Lower(n.Spec.Availability)))
+			p.Cause, p.Advice = "node "+host+" is drained or paused", "Run `satl node update --availability active "+host+"`."
 		}
 	}
-	if slices.Sort(p.Evidence); len(p.Evidence) > 0 {
-		p.Cause, p.Evidence = "no available node meets the constraint "+fault.Line(strings.Join(texts, ", ")), p.Evidence[:min(len(p.Evidence), 3)]
-		p.Advice = "Bring such a node back, or run `satl node update --availability active NODE`."
+	if p.Cause != "" {
+		p.Cause += ", and no available node meets the constraint " + all
 		return p
 	}
-	p.Cause = "no node meets all of the constraints " + fault.Line(strings.Join(texts, ", "))
+	p.Cause = "no node meets all of the constraints " + all
 	p.Advice = "Correct the constraint, or label a node with `satl node update --label-add KEY=VALUE NODE`."
 	for i := range parsed {
 		if !slices.ContainsFunc(nodes, func(n *api.Node) bool { return constraint.NodeMatches(parsed[i:i+1], n) }) {

@@ -45,7 +45,10 @@ func (in Input) probeProblem(t *api.Task) *satl.Problem {
 func probeFailure(s healthcheck.Settings, e healthcheck.Evidence) *satl.Problem {
 	last := e.ProbeSequence[len(e.ProbeSequence)-1]
 	p := &satl.Problem{Kind: satl.ProbeFails, Cause: "its probe fails: " + strings.ReplaceAll(last.Result, "_", " "), Advice: e.ProbeCause()}
-	p.Evidence = []string{fmt.Sprintf("last probe results: %s x %d", last.Result, last.Count)}
+	p.Evidence = []string{"the last probe: " + last.Result}
+	if last.Count > 1 {
+		p.Evidence[0] = fmt.Sprintf("the last %d probes: %s", last.Count, last.Result)
+	}
 	code, ran := e.ExitCode()
 	var output string
 	switch a := e.Last; {
@@ -71,7 +74,7 @@ func probeFailure(s healthcheck.Settings, e healthcheck.Evidence) *satl.Problem 
 	switch program := missingProgram(s.Argv, code, output); {
 	case ran && (program != "" || code == 127):
 		p.Kind, p.Cause = satl.ProbeCommand, fmt.Sprintf("the probe needs %s, which is not in the image", cmp.Or(program, "a program"))
-		p.Advice = "Install it in the image, or let satld probe from outside, which needs no program: --health-http PATH or --health-tcp PORT."
+		p.Advice = "Install it in the image, or let satld probe from outside, which needs no program: --health-tcp PORT, or --health-http PATH with --health-port PORT."
 	case ran && code == 126:
 		p.Kind, p.Cause, p.Advice = satl.ProbeCommand, "the probe's command cannot be executed", "Check its mode and format in the image."
 	case ran:

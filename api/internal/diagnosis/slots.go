@@ -90,7 +90,7 @@ func (in Input) slotOf(tasks []*api.Task) (s slot, ok bool) {
 // loops reports whether a slot's running task is likely to fail too: it is young, and follows two or
 // more failures. One that has passed a probe which its predecessor never passed has recovered.
 func (s slot) loops(began, now time.Time) bool {
-	if s.failed == nil || !began.Before(orchestrator.Since(s.failed)) || now.Sub(orchestrator.Since(s.task)) >= orchestrator.StableAfter {
+	if s.failed == nil || !began.Before(orchestrator.Since(s.failed)) || now.Sub(orchestrator.StartedAt(s.task)) >= orchestrator.StableAfter {
 		return false
 	}
 	_, probed := ProbeOf(s.task)
@@ -101,7 +101,7 @@ func (s slot) loops(began, now time.Time) bool {
 func (s slot) doomed(now time.Time) bool {
 	const least = 10 * time.Second
 	return !s.failingSince.IsZero() && s.task.Status.State == api.TaskStateRunning &&
-		now.Sub(orchestrator.Since(s.task)) < max(least, 2*orchestrator.Since(s.failed).Sub(created(s.failed)))
+		now.Sub(orchestrator.StartedAt(s.task)) < max(least, 2*orchestrator.Since(s.failed).Sub(created(s.failed)))
 }
 
 // givenUp reports whether the last task of a slot gets no successor, although the slot is still wanted.
@@ -179,9 +179,9 @@ func available(n *api.Node) bool {
 
 func created(t *api.Task) time.Time { return swarmspec.Time(t.Meta.CreatedAt) }
 
-// nodeSince returns when a node last changed, or the zero time for nil.
-func nodeSince(n *api.Node) time.Time {
-	if n == nil {
+// downSince returns when a node that is down last changed, and the zero time for any other or nil.
+func downSince(n *api.Node) time.Time {
+	if n == nil || n.Status.State != api.NodeStatus_DOWN {
 		return time.Time{}
 	}
 	return swarmspec.Time(n.Meta.UpdatedAt)
