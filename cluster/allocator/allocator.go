@@ -66,7 +66,7 @@ func (a *Allocator) Run(ctx context.Context) error {
 	freesVolumes := func(_, t *api.Task) bool {
 		return t.Status.State > api.TaskStateRunning && len(orchestrator.VolumeMounts(&t.Spec)) > 0
 	}
-	watch, cancel := storewatch.Watch(a.store.WatchQueue(),
+	watch, cancel := storewatch.Changes(a.store.WatchQueue(),
 		api.EventCreateService{}, api.EventUpdateService{}, api.EventDeleteService{},
 		api.EventCreateTask{}, api.EventCreateNode{}, api.EventCreateNetwork{}, api.EventDeleteNetwork{},
 		api.EventUpdateTask{Task: &api.Task{}, Checks: []api.TaskCheckFunc{isNew}},
@@ -81,7 +81,6 @@ func (a *Allocator) Run(ctx context.Context) error {
 		case <-ctx.Done():
 			return ctx.Err()
 		case <-watch:
-			storewatch.Drain(watch)
 		case <-timer.C:
 			if err := volumestate.ForgetNodes(a.store); err != nil {
 				a.log.Warn("cannot remove the volumes of removed nodes", "err", err)

@@ -8,6 +8,8 @@ import (
 	"testing/synctest"
 
 	events "github.com/docker/go-events"
+	"github.com/moby/swarmkit/v2/api"
+	"github.com/moby/swarmkit/v2/manager/state/store"
 	"github.com/moby/swarmkit/v2/watch"
 )
 
@@ -39,4 +41,25 @@ func TestCancelWhileQueueCloses(t *testing.T) {
 			both.Wait()
 		})
 	}
+}
+
+func TestBurstDuringAPassLeadsToOneMore(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := store.NewMemoryStore(nil)
+		defer s.Close()
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		defer cancel()
+		passes := 0
+		Repeat(ctx, s, time.Hour, func() {
+			if passes++; passes == 1 {
+				for range 1000 {
+					s.WatchQueue().Publish(api.EventCreateTask{Task: &api.Task{}})
+				}
+			}
+			time.Sleep(time.Second)
+		}, api.EventCreateTask{})
+		if passes != 2 {
+			t.Errorf("%d passes, want 2", passes)
+		}
+	})
 }

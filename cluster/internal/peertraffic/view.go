@@ -161,7 +161,7 @@ const watchInterval = 20 * time.Millisecond
 // storeWatch reports changes of the services, tasks, nodes and resources in the store, and of this node's own
 // backends.
 type storeWatch struct {
-	events  chan events.Event
+	events  <-chan struct{}
 	cancel  func()
 	own     func() ([]traffic.Backend, <-chan struct{})
 	changed loop.Signal
@@ -169,7 +169,7 @@ type storeWatch struct {
 
 func newStoreWatch(s *store.MemoryStore, own func() ([]traffic.Backend, <-chan struct{})) *storeWatch {
 	w := &storeWatch{own: own}
-	w.events, w.cancel = storewatch.Watch(s.WatchQueue(),
+	w.events, w.cancel = storewatch.Changes(s.WatchQueue(),
 		api.EventCreateTask{}, api.EventUpdateTask{}, api.EventDeleteTask{},
 		api.EventCreateService{}, api.EventUpdateService{}, api.EventDeleteService{},
 		api.EventCreateNode{}, api.EventUpdateNode{}, api.EventDeleteNode{},
@@ -186,7 +186,6 @@ func (w *storeWatch) run(ctx context.Context) error {
 		case <-ctx.Done():
 			return nil
 		case <-w.events:
-			storewatch.Drain(w.events)
 		case <-ownChanged:
 		}
 		w.changed.Notify()
