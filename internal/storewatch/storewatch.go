@@ -5,6 +5,7 @@ package storewatch
 
 import (
 	"context"
+	"sync"
 	"time"
 
 	events "github.com/docker/go-events"

@@ -3,9 +3,11 @@
 package storewatch
 
 import (
+	"context"
 	"sync"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	events "github.com/docker/go-events"
 	"github.com/moby/swarmkit/v2/api"
