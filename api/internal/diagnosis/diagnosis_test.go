@@ -426,3 +426,16 @@ func TestLastFailure(t *testing.T) {
 		t.Errorf("selected: %+v, last failure %+v", d, d.LastFailure)
 	}
 }
+
+// A waiting client prints a cause only once, so it must not get the record before the task's error.
+func TestRecordBeforeStatus(t *testing.T) {
+	w := newWorld()
+	w.Selected, w.Records = true, []Record{{TaskID: w.task(api.TaskStatePreparing, 2, 1).ID, Version: 1, Report: executor.Report{Step: executor.StepImage}}}
+	if p := Of(w.Input).LastFailure; p != nil {
+		t.Errorf("while the task is being prepared: %+v", p)
+	}
+	w.Tasks = nil
+	if p := Of(w.Input).LastFailure; p == nil || p.Kind != satl.ImageMissing {
+		t.Errorf("after the task is deleted: %+v", p)
+	}
+}

@@ -127,6 +127,9 @@ func (in Input) lastFailure() *satl.Problem {
 		return nil
 	}
 	last := slices.MaxFunc(in.Records, func(a, b Record) int { return a.At.Compare(b.At) })
+	if slices.ContainsFunc(in.Tasks, func(t *api.Task) bool { return t.ID == last.TaskID && t.Status.State <= api.TaskStateRunning }) {
+		return nil // its status follows in a moment, and has the error that the record lacks
+	}
 	if last.Version == objects.ServiceVersion(in.Service) {
 		return in.recorded(last, &in.Service.Spec.Task)
 	}
