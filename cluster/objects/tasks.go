@@ -108,6 +108,18 @@ func withoutOutdated(c Store, tasks []*api.Task) (current []*api.Task) {
 	return current
 }
 
+// WithoutRemoved deletes the ended tasks of removed services from a list, as the store will in a moment.
+// `docker stack rm --detach=false` adds up the ended tasks of all its polls until they equal the length of
+// the list. If it sees any, it may return early, or never.
+func WithoutRemoved(c Store, tasks []*api.Task) []*api.Task {
+	c.Store().View(func(tx store.ReadTx) {
+		tasks = slices.DeleteFunc(tasks, func(t *api.Task) bool {
+			return t.Status.State > api.TaskStateRunning && storepeek.Service(tx, t.ServiceID) == nil
+		})
+	})
+	return tasks
+}
+
 func rollsOut(s *api.Service) bool {
 	u := s.UpdateStatus
 	return u != nil && (u.State == api.UpdateStatus_UPDATING || u.State == api.UpdateStatus_ROLLBACK_STARTED)

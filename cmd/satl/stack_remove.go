@@ -20,7 +20,7 @@ import (
 const removalPoll = 200 * time.Millisecond
 
 // awaitStackRemoval makes `stack rm --detach=false` wait until all tasks have ended. Docker's own
-// wait adds up the ended tasks of all its polls, so it returns early or never.
+// wait adds up the ended tasks of all its polls, so with earlier releases of satld it returns early or never.
 func awaitStackRemoval(rm *cobra.Command, docker command.Cli) {
 	inner := rm.RunE
 	rm.RunE = func(cmd *cobra.Command, stacks []string) error {

@@ -5,6 +5,7 @@ package apitest
 import (
 	"fmt"
 	"maps"
+	"net/url"
 	"testing"
 
 	"github.com/docker/docker/api/types/swarm"
@@ -32,6 +33,33 @@ func TestOrchestratorLabelsAreHidden(t *testing.T) {
 	}
 	if got := into[[]swarm.Task](t, f.must(t, 200, "GET", "/tasks", ""))[0].Labels; !maps.Equal(got, want) {
 		t.Errorf("list: %v", got)
+	}
+}
+
+// The docker CLI waits forever for the removal of a stack if it is shown ended tasks.
+func TestEndedTasksOfRemovedStackAreNotListed(t *testing.T) {
+	f := newFixture(t)
+	web, _ := f.create(t, webSpec("2"))
+	f.runTasks(t, web, 2)
+	f.cluster.update(t, func(tx store.Tx) error {
+		for id, state := range map[string]api.TaskState{"1": api.TaskStateShutdown, "2": api.TaskStateRunning} {
+			task := store.GetTask(tx, web[:20]+id)
+			task.Status.State, task.ServiceAnnotations.Labels = state, map[string]string{"stack": "shop"}
+			if err := store.UpdateTask(tx, task); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+	list := func() []swarm.Task {
+		return into[[]swarm.Task](t, f.must(t, 200, "GET", "/tasks?filters="+url.QueryEscape(`{"label":{"stack=shop":true}}`), ""))
+	}
+	if got := list(); len(got) != 2 {
+		t.Errorf("%d tasks of the service, want 2", len(got))
+	}
+	f.cluster.update(t, func(tx store.Tx) error { return store.DeleteService(tx, web) })
+	if got := list(); len(got) != 1 || got[0].Status.State != swarm.TaskStateRunning {
+		t.Errorf("after its removal: %+v, want the running task", got)
 	}
 }
 

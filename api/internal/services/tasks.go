@@ -60,6 +60,9 @@ func (h *Handler) findTasks(ctx context.Context, f *api.ListTasksRequest_Filters
 	if err != nil {
 		return nil, err
 	}
+	if len(f.Labels) > 0 {
+		return objects.WithoutRemoved(h.Cluster, resp.Tasks), nil
+	}
 	return resp.Tasks, nil
 }
 
