@@ -25,6 +25,12 @@ const (
 	GettingImage                     // a PREPARING task still receives its image; for how long follows
 	NonZeroExit                      // a task's process has failed; its exit code and ")" follow
 	OutOfMemory                      // NonZeroExit, because the kernel has killed it
+	RequiredDown                     // a task fails, or has failed, while a service that it requires is down; its name follows
+	CanaryStandby                    // Withdrawn, only because it is a canary that gets no traffic; it is healthy
+	CanaryFailing                    // the last probe of a RUNNING canary has failed
+	CanariesStarting                 // an update waits for its canaries to be healthy; how many are follows
+	CanariesWatched                  // an update waits for the time of its automatic promotion
+	CanariesHeld                     // an update is paused until its canaries are promoted
 
 	// Of SwarmKit.
 
@@ -62,6 +68,12 @@ var table = [...]struct {
 	GettingImage:       {"still getting the image after ", strings.HasPrefix},
 	NonZeroExit:        {"task: non-zero exit (", strings.HasPrefix},
 	OutOfMemory:        {"killed: out of memory", strings.Contains},
+	RequiredDown:       {"not counted: requires ", strings.Contains},
+	CanaryStandby:      {"withdrawn: canary, gets no traffic until it is promoted", strings.HasPrefix},
+	CanaryFailing:      {"the canary's last probe failed", strings.Contains},
+	CanariesStarting:   {"waiting for canaries: ", strings.HasPrefix},
+	CanariesWatched:    {"watching canaries: ", strings.HasPrefix},
+	CanariesHeld:       {"canaries await promotion: ", strings.HasPrefix},
 
 	ConstraintEnforced:    {"task rejected by constraint enforcer", equal},
 	ConstraintsUnmet:      {"constraints", strings.Contains},

@@ -1,0 +1,81 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+package swarmspec
+
+import (
+	"fmt"
+	"math"
+	"strconv"
+	"time"
+
+	"github.com/moby/swarmkit/v2/api"
+)
+
+// Service labels that make an update begin with canaries.
+const (
+	// LabelCanaries is how many new tasks start beside old ones before the update holds: a number, or "all".
+	LabelCanaries = "satl.update.canaries"
+	// LabelCanaryTraffic is a CanaryTraffic.
+	LabelCanaryTraffic = "satl.update.canary-traffic"
+	// LabelPromoteAfter is how long the canaries must stay healthy for the update to continue by itself.
+	LabelPromoteAfter = "satl.update.promote-after"
+)
+
+// LabelCanary is set on a task until it is promoted, and has its CanaryTraffic.
+const LabelCanary = "satl.rollout.canary"
+
+// CanaryTraffic says whether canaries get the traffic of their service.
+type CanaryTraffic string
+
+// The kinds of canaries.
+const (
+	NoCanary      CanaryTraffic = ""
+	CanaryShares  CanaryTraffic = "share" // like any other task
+	CanaryStandby CanaryTraffic = "none"  // only under the canaries' own name
+)
+
+// AllSlots is the Canaries.Count that gives each slot a canary.
+const AllSlots = math.MaxInt32
+
+// Canaries is how the updates of a service use canaries.
+type Canaries struct {
+	Count        int // 0 if they use none
+	Traffic      CanaryTraffic
+	PromoteAfter time.Duration // 0 waits for an operator
+}
+
+// CanariesOf reads the labels of a service. Invalid ones give no canaries and an error.
+func CanariesOf(labels map[string]string) (Canaries, error) {
+	count, ok := labels[LabelCanaries]
+	if !ok {
+		for _, name := range []string{LabelCanaryTraffic, LabelPromoteAfter} {
+			if _, set := labels[name]; set {
+				return Canaries{}, fmt.Errorf("label %s needs %s", name, LabelCanaries)
+			}
+		}
+		return Canaries{}, nil
+	}
+	c := Canaries{Count: AllSlots, Traffic: CanaryShares}
+	if count != "all" {
+		n, err := strconv.ParseUint(count, 10, 31)
+		if err != nil {
+			return Canaries{}, fmt.Errorf("label %s must be a number of tasks or all, not %q", LabelCanaries, count)
+		}
+		c.Count = int(n)
+	}
+	if value, set := labels[LabelCanaryTraffic]; set {
+		if c.Traffic = CanaryTraffic(value); c.Traffic != CanaryShares && c.Traffic != CanaryStandby {
+			return Canaries{}, fmt.Errorf("label %s must be %s or %s, not %q", LabelCanaryTraffic, CanaryShares, CanaryStandby, value)
+		}
+	}
+	if value, set := labels[LabelPromoteAfter]; set {
+		var err error
+		if c.PromoteAfter, err = time.ParseDuration(value); err != nil || c.PromoteAfter <= 0 {
+			return Canaries{}, fmt.Errorf("label %s must be a duration such as 10m, longer than 0, not %q", LabelPromoteAfter, value)
+		}
+	}
+	return c, nil
+}
+
+// CanaryOf returns the kind of canary that a task is.
+func CanaryOf(t *api.Task) CanaryTraffic { return CanaryTraffic(t.Annotations.Labels[LabelCanary]) }
