@@ -49,11 +49,22 @@ func (p *probes) start(c *Container, s healthcheck.Settings, pid int, adopted bo
 		ID: c.id, TaskID: rec.TaskID, Service: rec.ServiceID, Started: rec.Started,
 		Adopted: adopted, Proved: adopted && rec.Phase.passed() && s.GatesRunning(),
 		Withdrawn: adopted && (rec.Phase == phaseUnhealthy || rec.Phase == phaseReplaceable),
-		Settings:  s, Probe: healthcheck.NewProbe(s, p.target(rec, pid)), Changed: c.addVerdict,
+		Settings:  s, Probe: healthcheck.NewProbe(s, p.target(rec, pid)), Changed: c.addVerdict, Failing: c.countFailing,
 	})
 	if rec.State == Paused {
 		p.prober.Pause(c.id)
 	}
+}
+
+// countFailing records that a probe has begun or ended a streak of failures.
+func (c *Container) countFailing(failing bool) {
+	c.change(func(r *Record) {
+		if failing {
+			r.failingProbes++
+		} else {
+			r.failingProbes--
+		}
+	})
 }
 
 // target returns what a probe needs to reach a container: the container's own address, not a

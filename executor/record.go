@@ -99,6 +99,7 @@ type Record struct {
 	StopBy     time.Time     // when the grace period ends; zero: no signal sent yet, or never killed
 
 	// These are not saved.
+	failingProbes int    // how many of its probes have a streak of failures, also below their thresholds
 	limitsRefused string // why the task keeps other limits than its spec has
 	unreadable    error  // why its file, or that of its process, cannot be read; the record is then not saved
 }
@@ -127,7 +128,7 @@ func (r Record) earlierRun() string {
 func (r *Record) endRun() {
 	r.Phase, r.Reason, r.Killed, r.Error = phaseStarting, "", false, ""
 	r.StopSignal, r.StopGrace, r.DrainBy, r.StopBy = 0, 0, time.Time{}, time.Time{}
-	r.InUse, r.HandedOver = false, false
+	r.InUse, r.HandedOver, r.failingProbes = false, false, 0
 	r.OOMKilled, r.SnapshotOf = false, nil
 	r.Signal, r.SignalAt = 0, time.Time{}
 }

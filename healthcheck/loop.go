@@ -215,6 +215,9 @@ func (m *Monitor) report(c *watched, before Health) {
 	if len(h.Dips) > 0 && !slices.Equal(h.Dips, before.Dips) {
 		m.warnFlapping(c, last.End)
 	}
+	if failing := h.FailingStreak > 0; failing != (before.FailingStreak > 0) && c.Failing != nil {
+		c.Failing(failing)
+	}
 	if h.Status == before.Status && h.Withdrawn == before.Withdrawn && h.ReplaceReason == before.ReplaceReason {
 		return
 	}

@@ -30,6 +30,8 @@ type Watch struct {
 	// order. The monitor's loop calls it, so it must not block. It is not called
 	// after Remove has returned.
 	Changed func(Transition)
+	// Failing is called like Changed, when FailingStreak leaves 0 and when it returns to 0.
+	Failing func(failing bool)
 }
 
 // watched is a container that is watched. If Watch is called again for the same
