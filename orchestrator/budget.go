@@ -29,10 +29,12 @@ type policy struct {
 	delay     time.Duration
 	max       uint64        // 0: unlimited
 	window    time.Duration // 0: the lifetime of the spec version
+	backoff   Backoff
 }
 
 func policyOf(t *api.Task) policy {
 	p := policy{condition: swarm.RestartCondition(t), delay: DefaultDelay}
+	p.backoff, _ = BackoffOf(t.ServiceAnnotations.Labels) // the API refuses invalid labels
 	r := t.Spec.Restart
 	if r == nil {
 		return p
@@ -63,14 +65,11 @@ func (p policy) endReason(t *api.Task) string {
 type tally struct {
 	count uint64      // replacements caused by failures
 	times []time.Time // of the failures that the window still needs
+	inRow uint64      // failures since a task last ran long enough to reset the back-off
 }
 
 func tallyOf(t *api.Task) tally {
-	count, err := strconv.ParseUint(label(t, LabelCount), 10, 64)
-	if err != nil {
-		count = 0
-	}
-	return tally{count: count, times: labelTimes(t)}
+	return tally{count: labelNumber(t, LabelCount), times: labelTimes(t), inRow: labelNumber(t, labelInRow)}
 }
 
 // used returns how many attempts count at a given time: those whose failure
@@ -98,6 +97,9 @@ func (t tally) exhausted(p policy, at time.Time) bool {
 // time.
 func (t tally) plus(p policy, at time.Time) tally {
 	out := tally{count: t.count + 1}
+	if p.backoff.Max > 0 {
+		out.inRow = t.inRow + 1
+	}
 	if p.max == 0 || p.window == 0 {
 		return out
 	}
@@ -116,6 +118,9 @@ func (t tally) plus(p policy, at time.Time) tally {
 func (t tally) write(to *api.Task) {
 	if t.count > 0 {
 		setLabel(to, LabelCount, strconv.FormatUint(t.count, 10))
+	}
+	if t.inRow > 0 {
+		setLabel(to, labelInRow, strconv.FormatUint(t.inRow, 10))
 	}
 	if len(t.times) > 0 {
 		setLabel(to, LabelTimes, formatTimes(t.times))

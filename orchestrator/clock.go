@@ -88,11 +88,11 @@ func atMostNow(t *api.Task, now time.Time, nth int) *api.Task {
 }
 
 // dueAt returns when a waiting task should start; zero means at once. It ignores
-// a time that is further away than the restart delay: that was written before
+// a time that is further away than any restart delay: that was written before
 // the clock was set back, or by a leader whose clock was ahead.
 func dueAt(t *api.Task, now time.Time) time.Time {
 	at := labelTime(t, LabelDue)
-	if at.Add(-clockSkew).After(now.Add(policyOf(t).delay)) {
+	if p := policyOf(t); at.Add(-clockSkew).After(now.Add(max(p.delay, p.backoff.Max))) {
 		return time.Time{}
 	}
 	return at

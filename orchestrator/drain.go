@@ -94,7 +94,7 @@ func (d drainPlanner) advance() (changes []Change, next time.Time) {
 					room--
 					changes = append(changes, d.takeOver(sl, old))
 				}
-			case serving(t):
+			case sound(t):
 				window := min(config.window, drainLimit(d.Nodes[old.NodeID])/windowShare)
 				if at := loop.Later(since(t), d.Stepped).Add(window); at.After(d.now) {
 					next = earliest(next, at)
@@ -173,7 +173,7 @@ func (d drainPlanner) begin() (changes []Change, next time.Time) {
 
 // replacedAnyway reports whether a rollout or a move for balance is replacing a task right now.
 func (d drainPlanner) replacedAnyway(sl *slot, t *api.Task) bool {
-	return slices.ContainsFunc(sl.live(), moves) || d.rollout.active && d.outdated[t.ID] && progressOf(sl, d.snapshot).inFlight()
+	return slices.ContainsFunc(sl.live(), moves) || d.rollout.active && !d.canaries.holds && d.outdated[t.ID] && progressOf(sl, d.snapshot).inFlight()
 }
 
 func standsIn(t *api.Task) bool { return label(t, labelStandIn) != "" }

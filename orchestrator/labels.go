@@ -24,6 +24,8 @@ const (
 	// window: Unix milliseconds, oldest first, separated by commas. It is
 	// absent without a window.
 	LabelTimes = "satl.restart.times"
+	// labelInRow is how many failures in a row the back-off has counted in this slot.
+	labelInRow = "satl.restart.in-a-row"
 	// LabelDue is the earliest time at which a task in desired state READY may
 	// start: the failure of its predecessor plus the restart delay.
 	LabelDue = "satl.restart.due"
@@ -95,6 +97,15 @@ func labelTime(t *api.Task, key string) time.Time {
 	}
 	at, _ := time.Parse(time.RFC3339Nano, label(t, key))
 	return at
+}
+
+// labelNumber returns 0 if the label is absent or invalid.
+func labelNumber(t *api.Task, key string) uint64 {
+	n, err := strconv.ParseUint(label(t, key), 10, 64)
+	if err != nil {
+		return 0
+	}
+	return n
 }
 
 func formatTimes(times []time.Time) string {

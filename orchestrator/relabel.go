@@ -12,12 +12,12 @@ import (
 	"satld/healthcheck"
 )
 
-// relabelPlanner keeps healthcheck.LiveLabels up to date in running tasks: a node sees only its tasks'
-// copy of them. It leaves starting tasks for later, because an update interrupts their agent.
+// relabelPlanner keeps healthcheck.LiveLabels and those of the back-off up to date in running tasks, whose
+// copy of them counts. It leaves starting tasks for later, because an update interrupts their agent.
 type relabelPlanner struct{ *snapshot }
 
 func (r relabelPlanner) plan() (changes []Change, next time.Time) {
-	want, liveLabels := r.Service.Spec.Annotations.Labels, healthcheck.LiveLabels()
+	want, liveLabels := r.Service.Spec.Annotations.Labels, append(healthcheck.LiveLabels(), LabelMaxDelay, LabelResetAfter)
 	for _, sl := range r.slots {
 		for _, t := range sl.live() {
 			stale := func(key string) bool { return t.ServiceAnnotations.Labels[key] != want[key] }

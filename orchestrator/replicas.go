@@ -79,13 +79,21 @@ func (r replicaPlanner) planGlobal() (changes []Change) {
 // still stopping there. sl is nil if the slot never had a task.
 func (r replicaPlanner) fill(sl *slot, key slotKey) Change {
 	if sl == nil {
-		return Change{Reason: "slot is empty", Create: []*api.Task{r.hold(r.newTask(key, false))}}
+		sl = &slot{key: key}
 	}
-	t := r.hold(r.newTask(key, len(sl.stopping) > 0))
-	if last := sl.last(); r.rollout.active && last != nil && unproven(last) {
-		setLabel(t, LabelRollout, r.rollout.id)
+	var t *api.Task
+	if model := r.canaries.model; model != nil { // the new spec is not promoted yet
+		t = r.again(model, key)
+	} else {
+		t = r.newTask(key, true)
+		if last := sl.last(); r.rollout.active && last != nil && unproven(last) {
+			setLabel(t, LabelRollout, r.rollout.id)
+		}
 	}
-	return Change{Reason: "slot is empty", Create: []*api.Task{t}, Unchanged: sl.tasks}
+	if len(sl.stopping) == 0 {
+		t.DesiredState = api.TaskStateRunning
+	}
+	return Change{Reason: "slot is empty", Create: []*api.Task{r.hold(t)}, Unchanged: sl.tasks}
 }
 
 // empty removes all tasks of a slot, each in a change of its own.

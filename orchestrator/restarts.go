@@ -117,7 +117,8 @@ func (r restartPlanner) restart(sl *slot, t *api.Task) Change {
 	change := Change{Reason: "task ended", Update: []*api.Task{old}}
 	p, used, at := policyOf(t), r.used(t), since(t)
 	end := p.endReason(t)
-	failedInRollout := r.recordOutcome(sl, old, end == "complete")
+	counts := !excused(t) || end != "" // a rollout must not go on from a slot that stays empty
+	failedInRollout := counts && r.recordOutcome(sl, old, end == "complete")
 	switch {
 	case failedInRollout && newRolloutPlanner(r.snapshot).rollsBack(sl.key):
 		// The rollback replaces the task.
@@ -125,13 +126,16 @@ func (r restartPlanner) restart(sl *slot, t *api.Task) Change {
 		// The slot stays empty for now.
 	case end != "":
 		setLabel(old, LabelEnd, end)
-	case used.exhausted(p, at):
+	case counts && used.exhausted(p, at):
 		setLabel(old, LabelExhausted, describeBudget(p))
 		markExhausted(old)
 		change.Reason = exhaustedReason
 	default:
-		due := loop.Later(at, dueAt(t, r.now)).Add(p.delay)
-		next := r.addSuccessor(&change, sl, old, used.plus(p, at), due)
+		delay := p.delay
+		if counts {
+			delay, used = p.delayAfter(t.ID, used.inRow), used.plus(p, at)
+		}
+		next := r.addSuccessor(&change, sl, old, used, loop.Later(at, dueAt(t, r.now)).Add(delay))
 		if began := FailingSince(t); EndedByItself(t) && !began.IsZero() {
 			setLabel(next, LabelFailing, formatTime(began))
 		}
@@ -142,10 +146,17 @@ func (r restartPlanner) restart(sl *slot, t *api.Task) Change {
 // used returns what counts against the budget of a task's successor. A new spec
 // starts with a full budget.
 func (r restartPlanner) used(t *api.Task) tally {
-	if r.outdated[t.ID] || sameVersion(SpecVersion(t), r.Service.SpecVersion) {
-		return tallyOf(t)
+	if !r.outdated[t.ID] && !sameVersion(SpecVersion(t), r.Service.SpecVersion) {
+		return tally{}
 	}
-	return tally{}
+	used, until := tallyOf(t), r.now
+	if ended(t) {
+		until = since(t)
+	}
+	if Served(t) && until.Sub(StartedAt(t)) >= policyOf(t).backoff.ResetAfter {
+		used.inRow = 0
+	}
+	return used
 }
 
 // addSuccessor adds to a change the task that follows old in its slot: its stand-in, or else

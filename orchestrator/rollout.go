@@ -10,6 +10,7 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 	"github.com/moby/swarmkit/v2/api/defaults"
 
+	"satld/internal/reason"
 	"satld/swarmspec"
 )
 
@@ -44,7 +45,8 @@ func rolloutOf(s *api.Service) rollout {
 		case api.UpdateStatus_UPDATING:
 			r.active = true
 		case api.UpdateStatus_PAUSED:
-			r.paused = true
+			r.active = reason.CanariesHeld.In(u.Message) // canaries are still watched
+			r.paused = !r.active
 		case api.UpdateStatus_ROLLBACK_STARTED:
 			r.active, r.back = true, true
 		case api.UpdateStatus_ROLLBACK_PAUSED:

@@ -44,6 +44,15 @@ func (r rolloutPlanner) plan() (changes []Change, next time.Time) {
 		return []Change{change}, time.Time{}
 	}
 	changes, proof := r.advance()
+	if r.canaries.holds {
+		if changes = append(changes, r.placeCanaries()...); len(changes) == 0 {
+			changes, next = r.watchCanaries()
+		}
+		return changes, earliest(next, earliest(deadline, proof))
+	}
+	if announcesCanaries(r.Service.UpdateStatus) { // the phase has ended without a promotion
+		return []Change{r.announce(api.UpdateStatus_UPDATING, inProgress)}, time.Time{}
+	}
 	changes = append(changes, r.startSlots()...)
 	if len(changes) == 0 && !slices.ContainsFunc(r.progress, (*progress).unfinished) {
 		changes = append(changes, r.complete())
@@ -55,19 +64,28 @@ func (r rolloutPlanner) plan() (changes []Change, next time.Time) {
 // the tasks that a superseded one left unproven.
 func (r rolloutPlanner) mustBegin() bool {
 	isNew := r.Service.UpdateStatus == nil // each update clears it
-	return slices.ContainsFunc(r.progress, func(p *progress) bool {
+	return r.canaries.holds || slices.ContainsFunc(r.progress, func(p *progress) bool {
 		return p.notStarted() || isNew && p.new != nil && (len(p.old) > 0 || unproven(p.new))
 	})
 }
 
+const inProgress = "update in progress"
+
 // begin marks a rollout as started.
 func (r rolloutPlanner) begin() Change {
-	state, message := api.UpdateStatus_UPDATING, "update in progress"
+	state, message := api.UpdateStatus_UPDATING, inProgress
 	if r.rollout.back {
 		state, message = api.UpdateStatus_ROLLBACK_STARTED, "rollback in progress"
 	}
 	service := r.Service.Copy()
 	service.UpdateStatus = &api.UpdateStatus{State: state, Message: message, StartedAt: timestamp(r.now)}
+	return Change{Reason: message, Service: service}
+}
+
+// announce changes the status of a rollout that has begun.
+func (r rolloutPlanner) announce(state api.UpdateStatus_UpdateState, message string) Change {
+	service := r.Service.Copy()
+	service.UpdateStatus.State, service.UpdateStatus.Message = state, message
 	return Change{Reason: message, Service: service}
 }
 
@@ -117,6 +135,9 @@ func (r rolloutPlanner) failures() (failed, total int, last *api.Task) {
 		if last == nil || since(p.failure).After(since(last)) {
 			last = p.failure
 		}
+	}
+	if r.canaries.holds {
+		total = r.wantedCanaries()
 	}
 	return failed, total, last
 }
@@ -205,7 +226,7 @@ func (r rolloutPlanner) advance() (changes []Change, next time.Time) {
 		}
 		disrupts := !proven && unproven(p.new) && best(p.old) >= fitRunning
 		for _, t := range p.old {
-			if proven || r.yields(p.new, t) && (!disrupts || room > 0) {
+			if !r.canaries.holds && (proven || r.yields(p.new, t) && (!disrupts || room > 0)) {
 				change.Reason = "old task is replaced"
 				change.Update = append(change.Update, stop(t, r.now))
 				change.Unchanged = []*api.Task{p.new}
@@ -225,8 +246,11 @@ func (r rolloutPlanner) advance() (changes []Change, next time.Time) {
 // provenAt returns when a task will have served for the monitoring window
 // without a break. ok is false if it does not serve now.
 func (r rolloutPlanner) provenAt(t *api.Task) (at time.Time, ok bool) {
-	if !serving(t) || t.DesiredState != api.TaskStateRunning {
+	if !sound(t) || t.DesiredState != api.TaskStateRunning {
 		return time.Time{}, false
+	}
+	if label(t, labelPromoted) != "" {
+		return time.Time{}, true
 	}
 	return loop.Later(since(t), r.Stepped).Add(r.rollout.config.window), true
 }
@@ -241,7 +265,7 @@ func (r rolloutPlanner) yields(next, old *api.Task) bool {
 	if pendingFor(next, reason.HostPortInUse) {
 		return true
 	}
-	if r.rollout.config.startFirst {
+	if r.rollout.config.startFirst || label(next, labelPromoted) != "" { // the latter is about to get traffic
 		return false
 	}
 	if next.Status.State >= api.TaskStateReady {
@@ -288,14 +312,19 @@ func (r rolloutPlanner) startSlots() (changes []Change) {
 		waiting = waiting[:min(len(waiting), max(limit-inFlight-len(now), 0))]
 	}
 	for _, p := range append(now, waiting...) {
-		t := r.newTask(p.key, !r.rollout.config.startFirst || len(p.old) == 0)
-		setLabel(t, LabelRollout, r.rollout.id)
-		if label(p.last(), LabelAwaits) != "" {
-			t = r.hold(t)
-		}
-		changes = append(changes, Change{Reason: "slot is updated", Create: []*api.Task{t}, Unchanged: p.tasks})
+		changes = append(changes, r.startSlot(p))
 	}
 	return changes
+}
+
+// startSlot creates the new task of a slot.
+func (r rolloutPlanner) startSlot(p *progress) Change {
+	t := r.newTask(p.key, !r.rollout.config.startFirst || len(p.old) == 0)
+	setLabel(t, LabelRollout, r.rollout.id)
+	if label(p.last(), LabelAwaits) != "" {
+		t = r.hold(t)
+	}
+	return Change{Reason: "slot is updated", Create: []*api.Task{t}, Unchanged: p.tasks}
 }
 
 // complete marks a rollout as finished.

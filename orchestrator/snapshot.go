@@ -11,6 +11,8 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 	"github.com/moby/swarmkit/v2/manager/constraint"
 	swarm "github.com/moby/swarmkit/v2/manager/orchestrator"
+
+	"satld/swarmspec"
 )
 
 // snapshot is a service at a point in time: its view, and what follows from it.
@@ -20,6 +22,7 @@ type snapshot struct {
 	now      time.Time
 	slots    []*slot // those that have tasks, sorted by key
 	rollout  rollout
+	canaries canaryPhase
 	outdated map[string]bool  // by task ID; has only live tasks and the newest of each slot
 	surplus  map[slotKey]bool // slots to remove, because there are more than replicas
 	held     []string         // services that new tasks wait for
@@ -36,6 +39,11 @@ func newSnapshot(v View, now time.Time) *snapshot {
 				s.outdated[t.ID] = true
 			}
 		}
+	}
+	if s.canaries = s.canaryPhase(); s.canaries.holds {
+		// The phase is a rollout of its own, so that what fails in it does not count after the promotion.
+		s.rollout.id += "/canary"
+		s.rollout.config.startFirst = true
 	}
 	s.surplus = s.surplusSlots()
 	s.progress = sync.OnceValue(s.rolloutProgress)
@@ -120,7 +128,7 @@ func (s *snapshot) occupied(sl *slot) bool {
 	}
 	_, exhausted := Exhausted(last)
 	if s.outdated[last.ID] {
-		return exhausted || !s.rollout.paused
+		return exhausted || !s.rollout.paused && !s.canaries.holds
 	}
 	// A new spec starts with a full budget (case budget-2).
 	return exhausted && sameVersion(SpecVersion(last), s.Service.SpecVersion)
@@ -164,7 +172,11 @@ func (s *snapshot) inScope(sl *slot) bool {
 // newTask creates a task of the service's spec in a slot. With wait it starts
 // when a later plan says so, otherwise at once.
 func (s *snapshot) newTask(key slotKey, wait bool) *api.Task {
-	return s.taskOf(s.Service, key, wait)
+	t := s.taskOf(s.Service, key, wait)
+	if s.canaries.holds {
+		setLabel(t, swarmspec.LabelCanary, string(s.canaries.Traffic))
+	}
+	return t
 }
 
 func (s *snapshot) taskOf(service *api.Service, key slotKey, wait bool) *api.Task {
@@ -189,5 +201,7 @@ func (s *snapshot) again(old *api.Task, key slotKey) *api.Task {
 	if old.Endpoint != nil {
 		service.Spec.Endpoint = old.Endpoint.Spec.Copy()
 	}
-	return s.taskOf(service, key, true)
+	t := s.taskOf(service, key, true)
+	inherit(old, t, swarmspec.LabelCanary)
+	return t
 }

@@ -75,6 +75,10 @@ func withdrawnForHealth(t *api.Task) bool {
 	return withdrawn(t) && reason.WithdrawnUnhealthy.In(t.Status.Err)
 }
 
+// excused reports whether a task fails, or has failed, while a service that it requires is down. Its
+// node decides that.
+func excused(t *api.Task) bool { return reason.RequiredDown.In(t.Status.Err) }
+
 // endedByItself reports whether a task ended, successfully or not, and neither
 // its node nor SwarmKit's constraint enforcer was the cause.
 func endedByItself(t *api.Task) bool {

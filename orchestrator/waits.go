@@ -25,5 +25,9 @@ func DelayText(t *api.Task, now time.Time) string {
 	if ended(t) {
 		then = "next try"
 	}
-	return fmt.Sprintf("restart delay, %s in %v", then, (left + time.Second - 1).Truncate(time.Second))
+	what := "restart delay"
+	if n := labelNumber(t, labelInRow); n > 1 {
+		what = fmt.Sprintf("back-off after %d failures in a row", n)
+	}
+	return fmt.Sprintf("%s, %s in %v", what, then, (left + time.Second - 1).Truncate(time.Second))
 }
