@@ -188,6 +188,7 @@ func (l addressedExecutor) Describe(ctx context.Context) (*api.NodeDescription, 
 		labels = make(map[string]string)
 	}
 	labels[swarmspec.AddrLabel] = l.addr
+	labels[swarmspec.CanariesLabel] = "true"
 	delete(labels, swarmspec.DataPathLabel)
 	if l.dataPath != "" {
 		labels[swarmspec.DataPathLabel] = l.dataPath

@@ -11,6 +11,7 @@ import (
 	"satld/healthcheck"
 	"satld/internal/reason"
 	"satld/network"
+	"satld/swarmspec"
 	"satld/traffic"
 )
 
@@ -27,6 +28,7 @@ type trafficStatus struct {
 	serving  bool   // it gets new connections
 	fallback bool   // it is unhealthy, and gets new connections only if its service fails open
 	excluded bool   // it gets no new connections, even if its service fails open
+	fit      bool   // it is a canary without traffic, and would serve otherwise
 	reason   string // why it is not serving
 }
 
@@ -35,7 +37,8 @@ type trafficStatus struct {
 // but not the containers of `run`.
 func (r Record) trafficStatus(nodeUnready bool) trafficStatus {
 	nodeUnready = nodeUnready && r.TaskID != ""
-	ready := !r.Unready && !nodeUnready
+	standby := r.Canary == swarmspec.CanaryStandby
+	ready := !r.Unready && !nodeUnready && !standby
 	switch {
 	case !r.State.Live():
 		return trafficStatus{excluded: r.Phase != phaseStarting, reason: r.State.String()}
@@ -55,6 +58,8 @@ func (r Record) trafficStatus(nodeUnready bool) trafficStatus {
 		return trafficStatus{excluded: true, reason: reason.Withdrawn.String() + "not ready (task set so by an operator)"}
 	case nodeUnready:
 		return trafficStatus{excluded: true, reason: reason.Withdrawn.String() + "not ready (node set so by an operator)"}
+	case standby:
+		return trafficStatus{fit: true, reason: reason.CanaryStandby.String()}
 	}
 	return trafficStatus{serving: true}
 }
@@ -84,7 +89,7 @@ func (b *backends) withdrawal(r Record) (text string, running bool) {
 // container that is the progress of its probe; without a probe h is nil.
 func (b *backends) notServing(r Record, h *healthcheck.Health, s healthcheck.Settings) string {
 	status := b.status(r)
-	if starting := !status.serving && !status.excluded && !status.fallback && r.State == Running; starting && h != nil {
+	if starting := !status.serving && !status.excluded && !status.fallback && !status.fit && r.State == Running; starting && h != nil {
 		return h.Progress(s.Retries)
 	}
 	return status.reason
@@ -104,10 +109,11 @@ func (b *backends) backend(r Record) traffic.Backend {
 		ContainerID: r.ID, Name: r.Name,
 		TaskID: r.TaskID, ServiceID: r.ServiceID, ServiceName: r.ServiceName, Slot: r.Slot, NodeID: r.NodeID,
 		NotReadyNames: r.NotReadyNames, FailOpen: r.FailOpen,
-		Serving: status.serving, Unhealthy: status.fallback, Stage: r.stage(),
+		Serving: status.serving || status.fit, Unhealthy: status.fallback, Stage: r.stage(),
 		// Names may list a starting container, but not while it is paused.
 		Process: r.State.Live() && (r.State != Paused || r.Frozen || r.Phase != phaseStarting),
 	}
+	r.Canary.Mark(&out)
 	if r.Config != nil {
 		out.App = traffic.AppOf(r.Config.Labels)
 	}

@@ -22,6 +22,7 @@ import (
 	"satld/internal/loop"
 	"satld/internal/platform"
 	"satld/internal/reason"
+	"satld/swarmspec"
 )
 
 // controller runs one task for SwarmKit's agent. It keeps no state of the task: every call
@@ -203,7 +204,10 @@ func (c *controller) Wait(ctx context.Context) error {
 	for {
 		rec, changed := ctr.watch()
 		if text, running := c.executor.backends.withdrawal(rec); running {
-			if text = cmp.Or(text, rec.limitsRefused); c.setReported(text) {
+			if err := c.enterTraffic(ctx, ctr, rec, done); err != nil {
+				return err
+			}
+			if text = rec.statusErr(text); c.setReported(text) {
 				return exec.MakeTemporary(errors.New(text))
 			}
 		}
@@ -225,6 +229,32 @@ func (c *controller) Wait(ctx context.Context) error {
 			return ctx.Err()
 		}
 	}
+}
+
+// statusErr returns the Status.Err of a running task that is withdrawn for the given reason, if any.
+// A canary also reports failures below the threshold, which restart the time to its promotion.
+func (r Record) statusErr(withdrawal string) string {
+	text := cmp.Or(withdrawal, r.limitsRefused)
+	switch {
+	case r.Canary == swarmspec.NoCanary || r.failingProbes == 0:
+		return text
+	case text == "":
+		return reason.CanaryFailing.String()
+	}
+	return text + "; " + reason.CanaryFailing.String()
+}
+
+// enterTraffic waits until the packet filter has a canary that was promoted since the last report. The
+// next report stops the old task of its slot.
+func (c *controller) enterTraffic(ctx context.Context, ctr *Container, rec Record, done <-chan struct{}) error {
+	c.mu.Lock()
+	promoted := reason.CanaryStandby.In(c.reported) && rec.Canary != swarmspec.CanaryStandby
+	c.mu.Unlock()
+	if !promoted {
+		return nil
+	}
+	c.executor.backends.update(ctx, ctr)
+	return cmp.Or(c.executor.backends.awaitConfirmed(ctx, ctr, done, entryTimeout), ctx.Err())
 }
 
 // setReported records the text that is reported now, and reports whether it has changed.

@@ -26,6 +26,7 @@ const (
 // setTaskLabels applies the labels of the container's task.
 func (r *Record) setTaskLabels(labels map[string]string) {
 	r.Unready = labels[labelReady] == "false"
+	r.Canary = swarmspec.CanaryTraffic(labels[swarmspec.LabelCanary])
 	r.InRollout = labels[labelRollout] != "" && labels[labelProven] == ""
 	if n, err := strconv.Atoi(labels[labelRestarts]); err == nil {
 		r.Restarts = n

@@ -18,7 +18,7 @@ import (
 
 	"satld/internal/atomicfile"
 	"satld/internal/unreadable"
-
+	"satld/swarmspec"
 	"satld/traffic/redirect"
 )
 
@@ -85,6 +85,8 @@ type Record struct {
 	Unready   bool   // an operator has withdrawn the task from traffic
 	InRollout bool   // a rollout created the task and still watches it
 	Discarded bool   // its task is no longer assigned to this node: remove the container when it has ended
+
+	Canary swarmspec.CanaryTraffic `json:",omitempty"` // until its task is promoted
 
 	// SnapshotOf names the volumes of which a snapshot is being taken. The next daemon runs the
 	// commands after it. The slice is never changed in place.

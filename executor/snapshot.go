@@ -10,6 +10,7 @@ import (
 	"satld/healthcheck"
 	"satld/network"
 
+	"satld/swarmspec"
 	"satld/traffic/redirect"
 )
 
@@ -36,6 +37,8 @@ type Snapshot struct {
 	// These are of its task, and empty for `run`.
 	TaskID, ServiceID, ServiceName, NodeID string
 	Slot                                   uint64
+
+	Standby bool // it is a canary that gets no traffic
 
 	// Config and HostConfig have defaults filled in.
 	Config       *container.Config
@@ -107,6 +110,7 @@ func (a *containerAPI) snapshot(c *Container) Snapshot {
 		s.Settings = &settings
 	}
 	s.NotServing = a.backends.notServing(r, health, settings)
+	s.Standby = r.Canary == swarmspec.CanaryStandby
 	s.Serving = s.NotServing == ""
 	s.FailOpen = a.backends.failsOpen(r)
 	return s

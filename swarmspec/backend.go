@@ -66,6 +66,7 @@ func RemoteBackend(t *api.Task) (b traffic.Backend, ok bool) {
 		NotReadyNames: labels[healthcheck.LabelNotReady] == "true", FailOpen: labels[healthcheck.LabelFailOpen] == "true",
 		Serving: t.Status.State == api.TaskStateRunning && t.DesiredState <= api.TaskStateRunning, Process: live,
 	}
+	CanaryOf(t).Mark(&b)
 	if t.Slot == 0 { // every node gets this, so it has only what is needed
 		b.NodeID = t.NodeID
 	}

@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/moby/swarmkit/v2/api"
+
+	"satld/traffic"
 )
 
 // Service labels that make an update begin with canaries.
@@ -24,6 +26,9 @@ const (
 // LabelCanary is set on a task until it is promoted, and has its CanaryTraffic.
 const LabelCanary = "satl.rollout.canary"
 
+// CanariesLabel is an engine label of the nodes whose release knows canaries.
+const CanariesLabel = "satl.canaries"
+
 // CanaryTraffic says whether canaries get the traffic of their service.
 type CanaryTraffic string
 
@@ -33,6 +38,13 @@ const (
 	CanaryShares  CanaryTraffic = "share" // like any other task
 	CanaryStandby CanaryTraffic = "none"  // only under the canaries' own name
 )
+
+// Mark turns the backend of an ordinary task into that of a canary of this kind.
+func (c CanaryTraffic) Mark(b *traffic.Backend) {
+	if b.Canary = c != NoCanary; c == CanaryStandby {
+		b.Standby, b.Fit, b.Serving, b.Unhealthy = true, b.Serving, false, false
+	}
+}
 
 // AllSlots is the Canaries.Count that gives each slot a canary.
 const AllSlots = math.MaxInt32

@@ -17,6 +17,9 @@ import (
 // tasksPrefix starts the names that list the tasks of a service, as in Docker.
 const tasksPrefix = "tasks."
 
+// canaryPrefix starts the names that list the canaries of a service.
+const canaryPrefix = "canary."
+
 // shortID is the length of a container ID as it is used in names.
 const shortID = 12
 
@@ -24,6 +27,7 @@ const shortID = 12
 //
 //	SERVICE, an alias         the backends that serve, or that the service falls back on; or its virtual IP
 //	tasks.SERVICE or .ALIAS   the same backends; with NotReadyNames also those that are starting
+//	canary.SERVICE or .ALIAS  its canaries that serve or are fit to; the name exists only while it has any
 //	CONTAINER, SERVICE.SLOT,
 //	12 characters of its ID   that container while its process runs
 //	any of these.NETWORK      the same, in that network only
@@ -51,7 +55,8 @@ func (t *Table) Await(ctx context.Context, asker netip.Addr, name string) (settl
 	}
 	ofService := false
 	for name := range t.scopeOf(asker, t.records()).readings(strings.TrimSuffix(name, ".")) {
-		ofService = ofService || !strings.Contains(strings.TrimPrefix(name, tasksPrefix), ".")
+		prefix := name[:strings.LastIndexByte(name, '.')+1]
+		ofService = ofService || prefix == "" || prefix == tasksPrefix || prefix == canaryPrefix
 	}
 	return !ofService || loop.Wait(ctx, t.namesComplete, -1)
 }
@@ -149,12 +154,16 @@ const (
 	byAlias
 	byTasksAlias
 	byContainer
+	byCanary
+	byCanaryAlias
 )
 
 func (r *record) match(e Endpoint, name string) match {
 	service := strings.ToLower(r.ServiceName)
 	ofTasks, isTasks := strings.CutPrefix(name, tasksPrefix)
 	isTasks = isTasks && service != ""
+	ofCanary, isCanary := strings.CutPrefix(name, canaryPrefix)
+	isCanary = isCanary && r.Canary
 	isAlias := func(name string) bool {
 		return slices.ContainsFunc(e.Aliases, func(a string) bool { return strings.EqualFold(a, name) })
 	}
@@ -169,8 +178,12 @@ func (r *record) match(e Endpoint, name string) match {
 		return byTasksAlias
 	case strings.EqualFold(r.Name, name),
 		len(r.ContainerID) >= shortID && r.ContainerID[:shortID] == name,
-		service != "" && r.Slot > 0 && name == service+"."+strconv.FormatUint(r.Slot, 10):
+		service != "" && r.Slot > 0 && !r.Standby && name == service+"."+strconv.FormatUint(r.Slot, 10):
 		return byContainer
+	case isCanary && ofCanary == service:
+		return byCanary
+	case isCanary && isAlias(ofCanary):
+		return byCanaryAlias
 	}
 	return noMatch
 }
@@ -178,8 +191,13 @@ func (r *record) match(e Endpoint, name string) match {
 // listed reports whether an answer has the backend's address. open returns the
 // groups that fail open.
 func (r *record) listed(kind match, open func() map[string]bool) bool {
-	if kind == byContainer {
+	switch {
+	case kind == byContainer:
 		return r.Process
+	case kind == byCanary || kind == byCanaryAlias:
+		return r.Process && (r.Serving || r.Fit)
+	case r.Standby:
+		return false
 	}
 	return r.serves() || r.fallback() && open()[r.group()] ||
 		(kind == byTasks || kind == byTasksAlias) && r.NotReadyNames && r.starting()

@@ -171,7 +171,7 @@ func (t *Table) Withdraw(ctx context.Context, containerID string) error {
 		return nil
 	}
 	b, served := r.Backend, r.serves()
-	b.Serving, b.Unhealthy = false, false
+	b.Serving, b.Unhealthy, b.Fit = false, false, false
 	t.local[containerID] = &record{Backend: b, withdrawn: true}
 	gen := t.changed()
 	loop.Nudge(t.withdrawal)

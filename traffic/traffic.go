@@ -65,6 +65,13 @@ type Backend struct {
 	// withdrawn for its health alone. FailOpen falls back on such containers, and
 	// not on those that are starting or draining.
 	Unhealthy bool
+	// Canary is set for a task that awaits its promotion. It also has the canaries' names.
+	Canary bool `json:",omitempty"`
+	// Standby is set for a canary that gets none of its service's traffic. It is never Serving or
+	// Unhealthy, which is all that earlier releases look at.
+	Standby bool `json:",omitempty"`
+	// Fit is set while a Standby would serve if it were promoted.
+	Fit bool `json:",omitempty"`
 	// Process is set while the main process lives. Without it, the container is in no
 	// pool and has no name.
 	Process bool

@@ -19,7 +19,9 @@ func FromNode(list func() []executor.Snapshot) func(context.Context) []Container
 		all := list()
 		out := make([]Container, 0, len(all))
 		for _, s := range all {
-			out = append(out, containerOf(ctx, s))
+			if !s.Standby { // it says nothing about what clients get
+				out = append(out, containerOf(ctx, s))
+			}
 		}
 		return out
 	}

@@ -53,7 +53,7 @@ func divert(backends []traffic.Backend, verdicts map[string]Verdict, suspected m
 			b.Stage = traffic.HandedOver
 		case !suspected[b.TaskID] || b.Stage == traffic.Ended:
 		case covers(serving, b):
-			b.Serving, b.Unhealthy, b.Stage, verdicts[b.TaskID] = false, false, traffic.HandedOver, Silent
+			b.Serving, b.Unhealthy, b.Fit, b.Stage, verdicts[b.TaskID] = false, false, false, traffic.HandedOver, Silent
 		case b.Unhealthy && covers(fallback, b):
 			b.Unhealthy, verdicts[b.TaskID] = false, Silent
 		}

@@ -102,7 +102,7 @@ func (o Observation) accept(r Report, newer bool) Observation {
 		maps.DeleteFunc(r.Stages, func(id string, _ traffic.Stage) bool { return r.Tasks[id] != Out })
 	}
 	o.overtaken = maps.Clone(o.overtaken)
-	maps.DeleteFunc(o.overtaken, func(id string, _ bool) bool { return r.Tasks[id] == Serving || r.Tasks[id] == Unhealthy })
+	maps.DeleteFunc(o.overtaken, func(id string, _ bool) bool { return r.Tasks[id].started() })
 	ended := make(map[string]bool)
 	if newer {
 		for id := range o.report.Tasks {
@@ -118,7 +118,7 @@ func (o Observation) accept(r Report, newer bool) Observation {
 // started returns the observation after a task became RUNNING in the store. If no report has
 // said so yet, the peer is due for a poll.
 func (o Observation) started(taskID string) Observation {
-	if state := o.report.Tasks[taskID]; state == Serving || state == Unhealthy {
+	if o.report.Tasks[taskID].started() {
 		return o
 	}
 	overtaken := map[string]bool{taskID: true}
@@ -154,7 +154,8 @@ const (
 	Ungated Verdict = "unknown (gating off)" // Settings.Enabled is false
 
 	Fails    Verdict = "unhealthy" // or starting, withdrawn or stopping
-	Ended    Verdict = "ended"     // its node no longer reports it
+	Held     Verdict = "canary without traffic"
+	Ended    Verdict = "ended" // its node no longer reports it
 	Silent   Verdict = "node does not answer"
 	NodeDown Verdict = "node is down"
 )
@@ -162,7 +163,22 @@ const (
 // Judge decides whether a task on another node gets traffic from this one, by the
 // last report of its node and by whether that node answers. It returns the task's
 // backend as package traffic should treat it.
+//
+// The store says whether a canary is promoted, and its node whether it is healthy. So the view that
+// ends an old task's traffic always has its successor in traffic.
 func Judge(s Settings, p Peer, o Observation, t Task) (b traffic.Backend, v Verdict) {
+	if !t.Backend.Standby {
+		return judge(s, p, o, t)
+	}
+	t.Backend.Serving = t.Backend.Fit
+	if b, v = judge(s, p, o, t); b.Serving {
+		v = Held
+	}
+	b.Fit, b.Serving, b.Unhealthy = b.Serving, false, false
+	return b, v
+}
+
+func judge(s Settings, p Peer, o Observation, t Task) (b traffic.Backend, v Verdict) {
 	b = t.Backend
 	b.Unhealthy, b.Stage = false, o.report.Stages[b.TaskID]
 	state, reported := o.report.Tasks[b.TaskID]
@@ -183,7 +199,7 @@ func Judge(s Settings, p Peer, o Observation, t Task) (b traffic.Backend, v Verd
 		return b, Unknown
 	}
 	switch state {
-	case Serving:
+	case Serving, Standby:
 		return b, Passes
 	case Unhealthy:
 		b.Serving, b.Unhealthy = false, b.Serving // a task that should stop is no fallback

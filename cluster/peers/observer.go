@@ -35,7 +35,7 @@ func (v View) KeepReported(earlier View, reports map[string]Report) View {
 	for _, t := range earlier.Tasks {
 		if id := t.Backend.TaskID; !stored[id] && reports[t.NodeID].Stages[id] != "" &&
 			!slices.ContainsFunc(t.Backend.Endpoints, func(e traffic.Endpoint) bool { return taken[e.Addr] }) {
-			t.Backend.Serving = false
+			t.Backend.Serving, t.Backend.Fit = false, false
 			v.Tasks = append(v.Tasks, t)
 		}
 	}
@@ -178,7 +178,7 @@ func noteStarts(known map[string]Observation, tasks []Task, ran map[string]bool)
 	next := make(map[string]bool, len(tasks))
 	for _, t := range tasks {
 		id := t.Backend.TaskID
-		if next[id] = ran[id] || t.Backend.Serving; ran != nil && next[id] && !ran[id] {
+		if next[id] = ran[id] || t.Backend.Serving || t.Backend.Fit; ran != nil && next[id] && !ran[id] {
 			known[t.NodeID] = known[t.NodeID].started(id)
 		}
 	}

@@ -16,8 +16,12 @@ type State string
 const (
 	Serving   State = "serving"
 	Unhealthy State = "unhealthy" // withdrawn for its health alone: a service that fails open may use it
+	Standby   State = "standby"   // a canary that would serve if it were promoted; Out to earlier releases
 	Out       State = "out"       // starting, withdrawn or stopping
 )
+
+// started reports whether the task has passed its first probe and is not being stopped.
+func (s State) started() bool { return s == Serving || s == Unhealthy || s == Standby }
 
 // Report is a node's report about its tasks.
 type Report struct {
@@ -41,6 +45,8 @@ func stateOf(b traffic.Backend) State {
 		return Serving
 	case b.Unhealthy && b.Process:
 		return Unhealthy
+	case b.Fit && b.Process:
+		return Standby
 	}
 	return Out
 }

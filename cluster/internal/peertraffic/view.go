@@ -76,7 +76,9 @@ func readClusterView(s *store.MemoryStore, self string) clusterView {
 			continue
 		}
 		// What an operator has withdrawn gets no traffic, whatever its node reports.
-		backend.Serving = backend.Serving && swarmspec.Ready(t.Annotations) && !withdrawn[t.NodeID]
+		if !swarmspec.Ready(t.Annotations) || withdrawn[t.NodeID] {
+			backend.Serving, backend.Fit = false, false
+		}
 		if t.NodeID == self {
 			v.ownTasks = append(v.ownTasks, peers.Entry{NodeID: self, Host: v.hosts[self], Backend: backend})
 		} else {
