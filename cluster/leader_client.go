@@ -82,6 +82,11 @@ func (l leaderClient) SetTaskReady(ctx context.Context, taskID string, ready boo
 	return l.calls().AskLeader(ctx, rpc.CallSetTaskReady, taskReadiness{taskID, ready}, nil)
 }
 
+// Promote continues the update of a service whose canaries await that.
+func (l leaderClient) Promote(ctx context.Context, serviceID string) error {
+	return l.calls().AskLeader(ctx, rpc.CallPromote, serviceID, nil)
+}
+
 // CreateNetwork creates a network and updates it to what was stored. If it has no ID, it gets
 // one. If the name is taken, the code is AlreadyExists.
 //

@@ -48,6 +48,7 @@ func (h *leaderHandlers) register(calls map[string]rpc.Call) {
 	calls[rpc.CallAttachContainer] = rpc.Handle(rpc.AnyNode, h.attachContainer)
 	calls[rpc.CallDetachContainer] = rpc.Perform(rpc.AnyNode, h.detachContainer)
 	calls[rpc.CallSetTaskReady] = rpc.Perform(rpc.ManagerOnly, h.setTaskReady)
+	calls[rpc.CallPromote] = rpc.Perform(rpc.ManagerOnly, h.promote)
 	calls[rpc.CallReportVolumes] = rpc.Handle(rpc.AnyNode, h.volumes.Receive)
 	calls[rpc.CallFetchImage] = rpc.Perform(rpc.AnyNode, h.fetchImage)
 	calls[rpc.CallGetNeeded] = rpc.Handle(rpc.AnyNode, h.neededVolumes)
@@ -242,6 +243,10 @@ func (h *leaderHandlers) setTaskReady(_ context.Context, _ string, in taskReadin
 		return fmt.Errorf("change readiness of task %s: %w", in.Task, err)
 	}
 	return nil
+}
+
+func (h *leaderHandlers) promote(_ context.Context, _, serviceID string) error {
+	return h.store.Update(func(tx store.Tx) error { return orchestrator.Promote(tx, serviceID, time.Now()) })
 }
 
 // SetReady sets or removes the label and reports whether that changed anything.

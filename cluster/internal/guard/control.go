@@ -36,10 +36,13 @@ type control struct {
 
 var _ api.ControlServer = (*control)(nil)
 
+func swarmKitControl(s *store.MemoryStore, sec *ca.SecurityConfig) api.ControlServer {
+	return controlapi.NewServer(s, nil, sec, nil, drivers.New(nil))
+}
+
 func newControl(q *rpc.Quorum, sec *ca.SecurityConfig, log *slog.Logger) *control {
-	swarmkit := controlapi.NewServer(q.MemoryStore(), nil, sec, nil, drivers.New(nil))
 	return &control{
-		ControlServer: limited{swarmkit, q.MemoryStore(), make(chan struct{}, 1)},
+		ControlServer: limited{swarmKitControl(q.MemoryStore(), sec), q.MemoryStore(), make(chan struct{}, 1)},
 		store:         q.MemoryStore(),
 		quorum:        q,
 		log:           log,
@@ -226,7 +229,7 @@ func (l limited) CreateService(ctx context.Context, r *api.CreateServiceRequest)
 }
 
 func (l limited) UpdateService(ctx context.Context, r *api.UpdateServiceRequest) (*api.UpdateServiceResponse, error) {
-	return checked(ctx, l, r, l.ControlServer.UpdateService, func(tx store.ReadTx) error {
+	return checked(ctx, l, r, l.updateService, func(tx store.ReadTx) error {
 		old := store.GetService(tx, r.ServiceID)
 		if old == nil || r.Spec == nil {
 			return nil

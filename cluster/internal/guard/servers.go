@@ -46,7 +46,7 @@ func Register(s *rpc.Servers, a *rpc.Access, q *rpc.Quorum, unlockKey func() ca.
 	authority := &CAServer{Server: ca.NewServer(a.Store, a.Sec), store: a.Store, unlockKey: unlockKey}
 	l := Services{dispatcher.New(), authority, logbroker.New(a.Store)}
 	ctl := newControl(q, a.Sec, log)
-	dispatch, broker := dispatcherServer{l.Dispatcher}, logServer{l.Logs, a.Store, newLogFlow()}
+	dispatch, broker := dispatcherServer{l.Dispatcher, a.Store}, logServer{l.Logs, a.Store, newLogFlow()}
 	healthy := health.NewHealthServer()
 	healthy.SetServingStatus("Raft", api.HealthCheckResponse_SERVING)
 	auth, forward := a.Authorize, ca.WithMetadataForwardTLSInfo
@@ -78,6 +78,7 @@ func Register(s *rpc.Servers, a *rpc.Access, q *rpc.Quorum, unlockKey func() ca.
 // methods that satld's agents use.
 type dispatcherServer struct {
 	*dispatcher.Dispatcher
+	store *store.MemoryStore
 }
 
 var _ api.DispatcherServer = dispatcherServer{}
@@ -96,6 +97,7 @@ func (a dispatcherServer) UpdateTaskStatus(ctx context.Context, r *api.UpdateTas
 	if err := checkStatuses(r.Updates); err != nil {
 		return nil, err
 	}
+	markStandby(a.store, r.Updates)
 	return a.Dispatcher.UpdateTaskStatus(ctx, r)
 }
 

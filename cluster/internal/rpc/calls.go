@@ -67,6 +67,7 @@ const (
 	CallReportKeys      = "report-keys"
 	CallUseUnlockKey    = "use-unlock-key"
 	CallReportUsed      = "report-used"
+	CallPromote         = "promote"
 )
 
 // leaderCalls are the calls that the leader answers. Other managers forward them. The value
@@ -88,6 +89,7 @@ var leaderCalls = map[string]bool{
 	CallReportKeys:      true, // the same report changes nothing
 	CallUseUnlockKey:    true,
 	CallReportUsed:      true,
+	CallPromote:         false,
 }
 
 func isLeaderCall(name string) bool {
