@@ -43,6 +43,9 @@ var labelFlags = []labelFlag{
 	{name: "dns-vip", label: labelNameVIP, service: true, usage: "Resolve the name of the service to its virtual IP instead of its tasks"},
 	{name: "fail-open", label: "satl.traffic.fail-open", service: true, usage: "Send traffic to all running tasks while none is healthy"},
 	{name: "publish-proxy-protocol", label: "satl.publish.proxy_protocol", service: true, value: "version", usage: "Begin connections to published TCP ports with a PROXY protocol header (v2) that names the client"},
+	{name: "update-canaries", label: "satl.update.canaries", service: true, value: "number|all", usage: "Begin an update with this many new tasks beside the old ones, and hold until they are promoted"},
+	{name: "update-canary-traffic", label: "satl.update.canary-traffic", service: true, value: "share|none", usage: "Traffic that canaries get before their promotion (default: share)"},
+	{name: "update-promote-after", label: "satl.update.promote-after", service: true, value: "duration", usage: "Promote canaries that have passed every probe for this time (default: wait for 'satl service promote')"},
 	{name: "replace-parallelism", label: "satl.health.replace-parallelism", service: true, value: "number", usage: "Maximum number of unhealthy tasks replaced at a time (default: all)"},
 }
 

@@ -76,7 +76,7 @@ func newRoot(docker *command.DockerCli) (root *cobra.Command, options *cliflags.
 	health.SetUsageTemplate(usageWithArgs.Replace(root.UsageTemplate()))
 	root.AddCommand(health, newStatus(docker), newDashboard(docker), newApps(docker), newReady(docker), newUnready(docker))
 	if service, _, err := root.Find([]string{"service"}); err == nil {
-		service.AddCommand(newVersions(docker))
+		service.AddCommand(newVersions(docker), newPromote(docker))
 	}
 	if swarm, _, err := root.Find([]string{"swarm"}); err == nil {
 		swarm.AddCommand(newBackup(docker))
@@ -124,7 +124,7 @@ func setGlobalFlags(root *cobra.Command) {
 func completeServices(root *cobra.Command) {
 	names := find(root, "service ps").ValidArgsFunction
 	visit(root, func(c *cobra.Command) {
-		if c.ValidArgsFunction == nil && (strings.HasSuffix(c.Use, " SERVICE") || c.Name() == "status") {
+		if c.ValidArgsFunction == nil && (strings.HasSuffix(c.Use, " SERVICE") || c.Name() == "status" || c.Name() == "promote") {
 			c.ValidArgsFunction = names
 		}
 	})

@@ -15,7 +15,7 @@ import (
 )
 
 // waitCommands wait until a service has converged.
-var waitCommands = []string{"service create", "service update", "service scale", "service rollback"}
+var waitCommands = []string{"service create", "service update", "service scale", "service rollback", "service promote"}
 
 // addWaitTimeout adds --wait-timeout to the commands that wait. It also makes them exit
 // with 1 after a timeout, if the update was rolled back, and if a slot has used up its

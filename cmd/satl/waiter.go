@@ -89,15 +89,19 @@ func (w waiter) awaitAll(ctx context.Context, check func(changed) error) error {
 }
 
 // converge shows docker's progress bars until a service has converged. Unlike docker, it also returns
-// when that can no longer happen, with the error of awaitEnd.
+// when that can no longer happen, with the error of awaitEnd. A hold at healthy canaries is a success.
 func (w waiter) converge(ctx context.Context, service string) error {
-	return w.reporting(ctx, func(out io.WriteCloser) error {
+	err := w.reporting(ctx, func(out io.WriteCloser) error {
 		ctx, cancel := context.WithCancelCause(ctx)
 		defer cancel(nil)
 		go func() { cancel(awaitEnd(ctx, w.client, service)) }()
 		err := progress.ServiceProgress(ctx, w.client, service, out)
 		return cmp.Or(context.Cause(ctx), err)
 	})
+	if err != nil && w.reportHold(ctx, service) {
+		return nil
+	}
+	return err
 }
 
 // reporting runs wait, which may write progress messages. Meanwhile it prints the failures of all changed

@@ -23,6 +23,7 @@ import (
 	"satld/internal/platform"
 	"satld/jail"
 	"satld/orchestrator"
+	"satld/swarmspec"
 	"satld/volume"
 )
 
@@ -35,7 +36,7 @@ const jailPrefix = "satl.jail."
 
 // ownPrefixes are the prefixes of satld's labels. Unknown labels with such a prefix
 // are refused.
-var ownPrefixes = []string{healthcheck.LabelPrefix, apps.LabelPrefix, "satl.traffic.", "satl.publish.", "satl.dns.", "satl.schedule", "satl.start.", "satl.rebalance", platform.ImageLabel, jailPrefix}
+var ownPrefixes = []string{healthcheck.LabelPrefix, apps.LabelPrefix, "satl.traffic.", "satl.publish.", "satl.dns.", "satl.schedule", "satl.start.", "satl.rebalance", "satl.update.", platform.ImageLabel, jailPrefix}
 
 // serviceLabels maps each label of services to a function that returns what is wrong
 // with its value ("must be ..."), or "". Packages healthcheck and jail check the labels
@@ -51,6 +52,9 @@ var serviceLabels = map[string]func(value string) string{
 	orchestrator.LabelMissed:            checkMissed,
 	orchestrator.LabelAfter:             checkAfter,
 	orchestrator.LabelRebalance:         checkBoolean,
+	swarmspec.LabelCanaries:             checkedTogether,
+	swarmspec.LabelCanaryTraffic:        checkedTogether,
+	swarmspec.LabelPromoteAfter:         checkedTogether,
 }
 
 func checkBoolean(value string) string {

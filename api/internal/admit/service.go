@@ -46,6 +46,7 @@ func (k *Checker) Service(ctx context.Context, spec *swarm.ServiceSpec, current 
 	} else {
 		admitted.Warnings = append(admitted.Warnings, k.portWarnings(spec, current)...)
 	}
+	admitted.Warnings = append(admitted.Warnings, canaryWarnings(spec, onHost)...)
 	admitted.Warnings = append(admitted.Warnings, k.encryptionWarnings(grpcSpec)...)
 	return grpcSpec, admitted, nil
 }
@@ -67,7 +68,7 @@ func Spec(spec *swarm.ServiceSpec) (Result, error) {
 		key   string // of a Compose file
 		check func(*swarm.ServiceSpec) error
 	}{
-		{"", admitRuntime}, {"", admitName}, {"labels", admitServiceLabels}, {"labels", admitScheduling},
+		{"", admitRuntime}, {"", admitName}, {"labels", admitServiceLabels}, {"labels", admitScheduling}, {"labels", admitCanaries},
 		{"", admitContainer}, {"volumes", admitMounts}, {"deploy.resources", admitResources},
 		{"deploy.restart_policy", admitRestart}, {"deploy.placement", admitPlacement}, {"logging", admitLogDriver}, {"ports", admitPorts},
 	} {
@@ -220,6 +221,9 @@ func (k *Checker) resolveNetworks(ctx context.Context, spec *swarm.ServiceSpec) 
 func admitOnHost(spec *swarm.ServiceSpec) error {
 	if e := spec.EndpointSpec; e != nil && slices.ContainsFunc(e.Ports, func(p swarm.PortConfig) bool { return p.PublishMode != swarm.PortConfigPublishModeHost }) {
 		return fault.Invalid("ports cannot be published in mode ingress by a service in the host network: its tasks listen on the host itself")
+	}
+	if err := admitCanariesOnHost(spec); err != nil {
+		return err
 	}
 	c, h := asContainer(spec.TaskTemplate.ContainerSpec)
 	h.NetworkMode = dockernet.NetworkHost

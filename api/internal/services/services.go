@@ -74,6 +74,7 @@ func (h *Handler) Routes(r httpx.Router) {
 	managers.Post("/satl/v1/tasks/{id}/unready", h.setReady(false))
 
 	managers.Get("/satl/v1/services/{id}", r.Reading.Serve(h.details))
+	managers.Post("/satl/v1/services/{id}/promote", h.promote)
 	managers.Get("/satl/v1/services/{id}/versions", r.Reading.Serve(h.versions))
 	asking := make(httpx.Turns, 2*httpx.LargeRequests) // these wait for other nodes, so they have turns of their own
 	managers.Get("/satl/v1/services/{id}/health", asking.Serve(h.health))
@@ -154,6 +155,7 @@ func (h *Handler) list(w http.ResponseWriter, r *http.Request) error {
 		}
 		for i := range services {
 			services[i].ServiceStatus = byID[services[i].ID]
+			h.subtractCanaries(&services[i])
 		}
 	}
 	return httpx.WriteList(w, services)
@@ -267,6 +269,11 @@ func (h *Handler) update(w http.ResponseWriter, r *http.Request) error {
 	grpcSpec, admitted, err := h.Admit.Service(r.Context(), &spec, current)
 	if err != nil {
 		return err
+	}
+	if rollback == api.UpdateServiceRequest_NONE {
+		if err := h.Admit.CanaryNodes(grpcSpec, current); err != nil {
+			return err
+		}
 	}
 	req := &api.UpdateServiceRequest{ServiceID: current.ID, Spec: grpcSpec, Rollback: rollback}
 	if err := h.Writer.Update(r.Context(), req, version, auth, r.URL.Query().Get("registryAuthFrom")); err != nil {

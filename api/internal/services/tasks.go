@@ -49,6 +49,9 @@ func (h *Handler) listTasks(w http.ResponseWriter, r *http.Request) error {
 			return err
 		}
 	}
+	if args.Contains("_up-to-date") {
+		delayConvergence(tasks)
+	}
 	return httpx.WriteList(w, tasks)
 }
 
@@ -119,8 +122,8 @@ func (h *Handler) inspectTask(w http.ResponseWriter, r *http.Request) error {
 }
 
 // renderTask renders a task. It hides what the orchestrator and the allocator keep on
-// tasks, except the label that operators set. The message of a task that waits for its
-// restart says for how long.
+// tasks, except the label that operators set and that of canaries. The message of a task that
+// waits for its restart says for how long.
 func renderTask(t *api.Task, now time.Time) (swarm.Task, error) {
 	asked := *t
 	asked.Spec = *orchestrator.SpecOf(t)
@@ -131,13 +134,14 @@ func renderTask(t *api.Task, now time.Time) (swarm.Task, error) {
 	showConsistency(&out.Spec, &asked.Spec)
 	shown := make(map[string]string, len(out.Labels))
 	for name, value := range out.Labels {
-		if !strings.HasPrefix(name, "satl.") || name == swarmspec.ReadyLabel {
+		if !strings.HasPrefix(name, "satl.") || name == swarmspec.ReadyLabel || name == swarmspec.LabelCanary {
 			shown[name] = value
 		}
 	}
 	out.Labels = shown
 	out.Status.Err = fault.Line(orchestrator.ErrorOf(t))
 	out.Status.Message = cmp.Or(orchestrator.DelayText(t, now), out.Status.Message)
+	showCanary(&out)
 	return out, nil
 }
 

@@ -1,0 +1,110 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+package admit
+
+import (
+	"fmt"
+
+	"github.com/docker/docker/api/types/swarm"
+	"github.com/moby/swarmkit/v2/api"
+	"github.com/moby/swarmkit/v2/manager/state/store"
+
+	"satld/internal/fault"
+	"satld/swarmspec"
+)
+
+// checkedTogether is the check of a label whose value is checked with those of others.
+func checkedTogether(string) string { return "" }
+
+// admitCanaries checks the labels of canaries, and refuses services whose canaries could never start.
+func admitCanaries(spec *swarm.ServiceSpec) error {
+	c, err := swarmspec.CanariesOf(spec.Labels)
+	switch port := hostPort(spec); {
+	case err != nil:
+		return fault.Invalid("%v", err)
+	case c.Count == 0:
+		return nil
+	case spec.Mode.ReplicatedJob != nil || spec.Mode.GlobalJob != nil:
+		return fault.Invalid("label %s is not supported for jobs", swarmspec.LabelCanaries)
+	case spec.Mode.Global != nil && port != 0:
+		return fault.Invalid("label %s cannot be used with port %d (mode host) in mode global: a canary and the old task of its node cannot share the port",
+			swarmspec.LabelCanaries, port)
+	}
+	return nil
+}
+
+// admitCanariesOnHost refuses the canaries that cannot work in the host network.
+func admitCanariesOnHost(spec *swarm.ServiceSpec) error {
+	if c := canariesOf(spec.Labels); c.Count > 0 && c.Traffic == swarmspec.CanaryStandby {
+		return fault.Invalid("label %s=%s cannot be used in the host network: clients reach its tasks directly", swarmspec.LabelCanaryTraffic, c.Traffic)
+	}
+	return nil
+}
+
+// canariesOf reads labels that admitCanaries has checked.
+func canariesOf(labels map[string]string) swarmspec.Canaries {
+	c, _ := swarmspec.CanariesOf(labels)
+	return c
+}
+
+// hostPort returns a fixed port of mode host that a service publishes, or 0.
+func hostPort(spec *swarm.ServiceSpec) uint32 {
+	if spec.EndpointSpec == nil {
+		return 0
+	}
+	for _, p := range spec.EndpointSpec.Ports {
+		if p.PublishMode == swarm.PortConfigPublishModeHost && p.PublishedPort != 0 {
+			return p.PublishedPort
+		}
+	}
+	return 0
+}
+
+// canaryWarnings warns about what hinders a canary beside the old task of its slot.
+func canaryWarnings(spec *swarm.ServiceSpec, onHost bool) (warnings []string) {
+	if canariesOf(spec.Labels).Count == 0 {
+		return nil
+	}
+	warn := func(format string, args ...any) {
+		warnings = append(warnings, fmt.Sprintf("service %s: with label %s, ", spec.Name, swarmspec.LabelCanaries)+fmt.Sprintf(format, args...))
+	}
+	if onHost {
+		warn("two tasks may run on one node, where they cannot listen on the same port of the host network")
+	} else if port := hostPort(spec); port != 0 {
+		warn("each canary needs a free node, because two tasks on one node cannot share port %d (mode host): without one it stays pending", port)
+	}
+	if p := spec.TaskTemplate.Placement; p != nil && p.MaxReplicas > 0 {
+		warn("canaries count toward the limit of %d replicas per node: without room they stay pending", p.MaxReplicas)
+	}
+	if name := volumeOf(spec); name != "" {
+		warn("an update runs two tasks with volume %s at the same time, which damages most databases", name)
+	}
+	return warnings
+}
+
+// CanaryNodes refuses an update with canaries while a node has a release that would ignore them: as the
+// leader it would replace all tasks, and any node would send traffic to a canary that must get none.
+func (k *Checker) CanaryNodes(spec *api.ServiceSpec, current *api.Service) (err error) {
+	c := canariesOf(spec.Annotations.Labels)
+	if c.Count == 0 || sameTasks(spec, &current.Spec) { // such as scaling, which starts no canaries
+		return nil
+	}
+	var nodes []*api.Node
+	k.Cluster.Store().View(func(tx store.ReadTx) { nodes, err = store.FindNodes(tx, store.All) })
+	for _, n := range nodes {
+		matters := n.Spec.DesiredRole == api.NodeRoleManager || c.Traffic == swarmspec.CanaryStandby || c.PromoteAfter > 0
+		if matters && swarmspec.EngineLabel(n, swarmspec.AddrLabel) != "" && swarmspec.EngineLabel(n, swarmspec.CanariesLabel) == "" {
+			return fault.Conflict("label %s: node %s runs a release of satld without canaries: upgrade or remove the node, or remove the label",
+				swarmspec.LabelCanaries, swarmspec.NodeName(n))
+		}
+	}
+	return err
+}
+
+// sameTasks reports whether two specs differ in no more than their tasks' registry credentials, their
+// labels, their replicas and how they are rolled out.
+func sameTasks(a, b *api.ServiceSpec) bool {
+	a, b = a.Copy(), b.Copy()
+	a.Task.GetContainer().PullOptions, b.Task.GetContainer().PullOptions = nil, nil
+	return a.Task.String() == b.Task.String() && a.Endpoint.String() == b.Endpoint.String() // as text, nil equals empty
+}

@@ -1,0 +1,52 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+package apitest
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/moby/swarmkit/v2/api"
+	"github.com/moby/swarmkit/v2/manager/state/store"
+
+	"satld/swarmspec"
+)
+
+func canarySpec(labels, task, more string) string {
+	return fmt.Sprintf(`{"Name":"web","Labels":{%s},"TaskTemplate":{"ContainerSpec":{"Image":"bb:1"}%s}%s}`, labels, task, more)
+}
+
+func TestCanaryAdmission(t *testing.T) {
+	const one, hostPort = `"satl.update.canaries":"1"`, `,"EndpointSpec":{"Ports":[{"TargetPort":80,"PublishedPort":8080,"PublishMode":"host"}]}`
+	f := newFixture(t)
+	for says, spec := range map[string]string{
+		"must be a number of tasks or all":                     canarySpec(`"satl.update.canaries":"-1"`, "", ""),
+		"satl.update.promote-after needs satl.update.canaries": canarySpec(`"satl.update.promote-after":"1m"`, "", ""),
+		"did you mean the service label satl.update.canaries":  canarySpec(`"satl.update.canary":"1"`, "", ""),
+		"not supported for jobs":                               canarySpec(one, "", `,"Mode":{"GlobalJob":{}}`),
+		"port 8080 (mode host) in mode global":                 canarySpec(one, "", `,"Mode":{"Global":{}}`+hostPort),
+		"cannot be used in the host network":                   canarySpec(one+`,"satl.update.canary-traffic":"none"`, `,"Networks":[{"Target":"host"}]`, ""),
+	} {
+		f.refused(t, 400, says, "POST", "/services/create", spec)
+	}
+	_, warnings := f.create(t, canarySpec(one, `,"Placement":{"MaxReplicas":1}`, hostPort))
+	if all := strings.Join(warnings, "\n"); !strings.Contains(all, "each canary needs a free node") || !strings.Contains(all, "1 replicas per node") {
+		t.Errorf("warnings: %s", all)
+	}
+}
+
+func TestCanariesWithEarlierRelease(t *testing.T) {
+	const shared = `"satl.update.canaries":"1"`
+	const standby = shared + `,"satl.update.canary-traffic":"none"`
+	f := newFixture(t)
+	f.create(t, canarySpec(standby, "", ""))
+	f.cluster.update(t, func(tx store.Tx) error {
+		engine := &api.EngineDescription{Labels: map[string]string{swarmspec.AddrLabel: "192.0.2.1:2377"}}
+		return store.CreateNode(tx, &api.Node{ID: "worker", Description: &api.NodeDescription{Hostname: "old", Engine: engine}})
+	})
+	update := func() string { return fmt.Sprint("/services/web/update?version=", f.service(t, "web").Version.Index) }
+	f.refused(t, 409, "node old runs a release of satld without canaries", "POST", update(), canarySpec(standby, `,"ForceUpdate":1`, ""))
+	f.must(t, 200, "POST", update(), canarySpec(standby, "", `,"Mode":{"Replicated":{"Replicas":3}}`))
+	f.must(t, 200, "POST", update(), canarySpec(shared, `,"ForceUpdate":1`, ""))
+}
