@@ -8,7 +8,6 @@ import (
 	"slices"
 	"time"
 
-	"satld/healthcheck"
 	"satld/internal/loop"
 	"satld/internal/sockets"
 	"satld/network"
@@ -61,7 +60,7 @@ func (r Record) ignoredConns() int {
 	switch {
 	case len(r.Ports) > 0:
 		return math.MaxInt
-	case probed && (s.Kind == healthcheck.HTTP || s.Kind == healthcheck.TCP):
+	case probed && s.Kind.Connects():
 		return int(quietTime/max(s.Interval, time.Millisecond)) + 1
 	}
 	return 0

@@ -17,6 +17,7 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 	"github.com/moby/swarmkit/v2/template"
 
+	"satld/healthcheck"
 	"satld/image"
 	"satld/internal/fault"
 	"satld/internal/loop"
@@ -32,6 +33,7 @@ type controller struct {
 	task     *api.Task
 	id       string
 
+	begun   atomic.Bool // Start has seen the container started
 	stopped atomic.Bool // Shutdown was called; it reports how the task ended
 
 	closed     atomic.Bool // the agent is done with the task
@@ -115,6 +117,9 @@ func (c *controller) prepare(ctx context.Context) error {
 	if err := rec.fillFrom(img); err != nil {
 		return err
 	}
+	if _, err := rec.inheritHealthcheck(img); err != nil {
+		return err
+	}
 	if rec.Mounts, err = resolveMounts(rec.Config, rec.HostConfig, nil); err != nil {
 		return err
 	}
@@ -174,6 +179,9 @@ func (c *controller) Start(ctx context.Context) error {
 			return fmt.Errorf("start container: %w", err)
 		}
 	}
+	if text := c.longStart(ctr); text != "" {
+		return exec.MakeTemporary(errors.New(text)) // the agent reports it, and calls Start again
+	}
 	ready, done := ctr.run()
 	select {
 	case <-ready:
@@ -187,6 +195,15 @@ func (c *controller) Start(ctx context.Context) error {
 	case <-ctx.Done():
 		return ctx.Err()
 	}
+}
+
+// longStart returns, once, what managers must know of a start that the task's image prolongs. Otherwise it returns "".
+func (c *controller) longStart(ctr *Container) string {
+	p, err := ctr.record().probe()
+	if err != nil || c.begun.Swap(true) {
+		return ""
+	}
+	return healthcheck.LongStart(c.task, p)
 }
 
 // Wait returns when the task has ended: nil for exit code 0, otherwise an error. A task that

@@ -37,9 +37,21 @@ func (r Record) settings() (s healthcheck.Settings, ok bool) {
 }
 
 func (r Record) probe() (healthcheck.Policy, error) {
-	return healthcheck.Resolve(healthcheck.Spec{
-		Healthcheck: r.Config.Healthcheck, Labels: r.Config.Labels, TargetPort: r.ProbePort, Container: r.TaskID == "",
-	})
+	return healthcheck.Resolve(r.probeSpec())
+}
+
+func (r Record) probeSpec() healthcheck.Spec {
+	return healthcheck.Spec{Healthcheck: r.Config.Healthcheck, Labels: r.Config.Labels, TargetPort: r.ProbePort, Container: r.TaskID == ""}
+}
+
+// inheritHealthcheck completes the healthcheck from the image, if the container inherits, and checks the result.
+func (r *Record) inheritHealthcheck(img image.Image) (healthcheck.Policy, error) {
+	spec, err := r.probeSpec().WithImage(img.Config.Config.Healthcheck)
+	if err != nil {
+		return healthcheck.Policy{}, err
+	}
+	r.Config.Healthcheck = spec.Healthcheck
+	return r.probe()
 }
 
 // start begins to probe a container's run.
@@ -130,7 +142,6 @@ func (p *probes) health(c *Container) *healthcheck.Health {
 // setHealthcheck completes the healthcheck of a container of `run` from its image, and checks it. It
 // returns warnings. Rules: docs/health.md, "Containers of docker run".
 func (r *Record) setHealthcheck(img image.Image) (warnings []string, err error) {
-	r.Config.Healthcheck = healthcheck.Inherit(r.Config.Healthcheck, img.Config.Config.Healthcheck, r.Config.Labels)
 	ports, err := requestedPorts(r.Config, r.HostConfig)
 	if err != nil {
 		return nil, err
@@ -138,7 +149,7 @@ func (r *Record) setHealthcheck(img image.Image) (warnings []string, err error) 
 	if len(ports) > 0 {
 		r.ProbePort = ports[0].Target
 	}
-	p, err := r.probe()
+	p, err := r.inheritHealthcheck(img)
 	if err != nil {
 		return nil, err
 	}

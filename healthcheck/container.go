@@ -6,37 +6,11 @@ import (
 	"cmp"
 
 	"github.com/docker/docker/api/types/container"
-	v1 "github.com/google/go-containerregistry/pkg/v1"
 )
 
 // DefaultStartInterval is Docker's wait between the probes of a container of `run` during its
 // StartPeriod.
 const DefaultStartInterval = MaxStartInterval
-
-// Inherit returns the healthcheck of a container of `run`: its own, which may be nil, with the
-// image's values where it has none. With another probe from a label it inherits nothing, and with a
-// profile that has its own timings only the command.
-func Inherit(own *container.HealthConfig, image *v1.HealthConfig, labels map[string]string) *container.HealthConfig {
-	l, err := parseLabels(labels)
-	if image == nil || err != nil || l.kindLabel != "" {
-		return own
-	}
-	var c container.HealthConfig
-	if own != nil {
-		c = *own
-	}
-	if len(c.Test) == 0 {
-		c.Test = image.Test
-	}
-	if l.profile != Docker {
-		return &c
-	}
-	c.Interval = cmp.Or(c.Interval, image.Interval)
-	c.Timeout = cmp.Or(c.Timeout, image.Timeout)
-	c.StartPeriod = cmp.Or(c.StartPeriod, image.StartPeriod)
-	c.Retries = cmp.Or(c.Retries, image.Retries)
-	return &c
-}
 
 // asContainer changes labels to what they mean for a container of `run`: its health is only shown,
 // as in Docker, unless a label asks for an action.

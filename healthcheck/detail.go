@@ -80,6 +80,20 @@ var causes = map[string]string{
 	"failed":      "The probe could not be made: the task has no address or root to probe, or the node is out of resources.",
 	"connected":   notHealth,
 
+	probe.WrongBody:      "The status of the response passes, but its body does not meet the probe's condition: see the probe's output.",
+	probe.NotTLS:         "The probed port does not speak TLS: probe the port that does, or probe without TLS.",
+	probe.TLSFailed:      "The TLS handshake fails: the probe needs TLS 1.2 or later, and has no client certificate. Its output says more.",
+	probe.UnknownCA:      "The task's certificate is not signed by the probe's CA: let the task send its intermediate certificates, or name the right CA file.",
+	probe.WrongName:      "The task's certificate is not for the probe's server name: set a name that the certificate has.",
+	probe.CertExpired:    "A certificate has expired or is not valid yet: renew it, or correct the node's clock.",
+	probe.InvalidCA:      "The probe's CA file is missing or has no certificate: give its path as the task sees it, such as that of a secret.",
+	probe.Serving:        notHealth,
+	probe.NotServing:     "The task itself answers the gRPC health check that it is not serving.",
+	probe.UnknownService: "The gRPC server has no health status for the probe's service name: set one in the server, or correct the name.",
+	probe.Unimplemented:  "The server does not implement grpc.health.v1.Health: register that service, or probe by TCP.",
+	probe.NotGRPC:        "The probed port speaks another protocol than gRPC, or expects TLS: see the probe's output.",
+	probe.GRPCError:      "The gRPC health check fails with an error: see the probe's output, and exempt the check from authentication.",
+
 	probe.StatusHealthy:    notHealth,
 	probe.StatusUnhealthy:  "The task itself says in its status file that it is unhealthy.",
 	probe.StatusStale:      "The status file is out of date: write it at least twice a minute, with the current time in seconds.",
@@ -97,7 +111,7 @@ func statusCause(code int) string {
 	case code == 401, code == 403, code == 407:
 		return fmt.Sprintf("The health path asks for credentials (%d): exempt it, or send them in a header of the check.", code)
 	case code == 400, code == 421:
-		return fmt.Sprintf("The application rejects the request (%d), often because it accepts only certain host names: accept any at the health path, or set the check's Host header.", code)
+		return fmt.Sprintf("The application rejects the request (%d), often because it accepts only certain host names: accept any at the health path, or set the check's Host header. A port that expects TLS also answers so.", code)
 	case code == 405:
 		return "The health path does not accept GET (405): let it do so."
 	case code == 408, code == 425, code == 429:

@@ -59,8 +59,12 @@ func limitsTable() [][]string {
 		{"results kept", fmt.Sprint(MaxLog), "State.Health.Log"},
 		{"output kept", fmt.Sprintf("%d bytes", probe.MaxOutput), "of each result"},
 		{"output in a task's error", fmt.Sprintf("%d bytes", ReasonOutput), "service ps --no-trunc"},
+		{"body that a condition sees", fmt.Sprintf("%d KiB", probe.MaxMatch>>10), "its beginning, after decompression"},
+		{"text or regular expression of a condition", fmt.Sprintf("%d bytes", maxText), fmt.Sprintf("an expression compiles to at most %d instructions, about one for each character with counts written out", maxPatternSize)},
+		{"CA file", fmt.Sprintf("%d MiB", probe.MaxCA>>20), "read for each probe"},
+		{"gRPC response", fmt.Sprintf("%d KiB", probe.MaxMessage>>10), "its message, and its header"},
 		{"commands being started", fmt.Sprint(DefaultSlots), "at a time, on one node; waiting for a turn is not a failure"},
-		{"other probes being started", fmt.Sprint(DefaultLightSlots), "HTTP, TCP and file, at a time, on one node"},
+		{"other probes being started", fmt.Sprint(DefaultLightSlots), "HTTP, gRPC, TCP and file, at a time, on one node"},
 		{"turn", human(SlotLimit), "a start that takes longer continues, but no longer delays others"},
 		{"late", human(LateAfter), "a probe that has been due for so long and does not run yet"},
 		{"set-up", human(probe.SetupLimit), "until the probe's process runs; not part of the timeout"},
@@ -106,6 +110,15 @@ func labelsTable(t *testing.T) [][]string {
 		{labelPort, "8080", "the port; unset: the target of the service's first published port. Also `satl.health.port`"},
 		{labelPass, "200-299,404", fmt.Sprintf("status codes that pass; unset: %v, or %v with profile gate. Also `satl.health.pass`", defaultPass, probe.GatePass)},
 		{labelHeader + "NAME", "value", "a header to add or replace, such as Host. Also `satl.health.header.NAME`"},
+		{labelBody, "ready", "a text that the [body](probes.md#a-condition-on-the-body) must contain"},
+		{labelBodyRegex, "^(ok|up)", "a regular expression that the body must match"},
+		{labelHTTPS, "/health", "sends GET over [TLS](probes.md#tls). It takes all options of `satl.health.http`, also as `satl.health.https.port` and so on"},
+		{labelGRPC, "50051", "calls [gRPC's health check](probes.md#grpc-probes) at the port"},
+		{labelGRPCService, "shop.Cart", "the service that it asks about; unset: the whole server"},
+		{labelGRPCTLS, "true", "it uses TLS"},
+		{labelCA, "/run/secrets/ca", "a file in the container with the certificates that verify the task's; unset: not verified"},
+		{labelServerName, "shop.example.com", "the name that is sent and, with a CA, verified; unset: that of a Host header, or none"},
+		{LabelInherit, "true", "runs the [HEALTHCHECK of the image](probes.md#the-images-healthcheck)"},
 		{labelTCP, "5432", "opens a connection to the port"},
 		{labelFile, "/run/health", "reads a status file of the task"},
 		{labelFirst, "30s", "time from the start to the first probe; unset: one wait. 0s only in automatic and manual"},
@@ -118,8 +131,11 @@ func labelsTable(t *testing.T) [][]string {
 		delete(missing, row[0])
 		labels := map[string]string{row[0]: row[1], labelHTTP: "/health"}
 		switch row[0] {
-		case labelTCP, labelFile:
+		case labelTCP, labelFile, labelHTTPS, labelGRPC, LabelInherit:
 			delete(labels, labelHTTP)
+		case labelGRPCService, labelGRPCTLS, labelCA, labelServerName:
+			labels = map[string]string{labelGRPC: "50051", labelGRPCTLS: "true"}
+			labels[row[0]] = row[1]
 		}
 		if _, ok, warnings, err := resolve(nil, labels); !ok || err != nil || len(warnings) > 0 {
 			t.Errorf("%v: %v %q %v", labels, ok, warnings, err)

@@ -69,8 +69,8 @@ func NoEvidence() Evidence {
 type Run struct {
 	// Result is a probe's outcome: an HTTP status ("404"), what became of a
 	// connection ("refused", "timed_out", "reset", "closed", "unreachable",
-	// "malformed", "failed", "connected"), the state of a status file, or a
-	// command's exit code ("exit 1").
+	// "malformed", "failed", "connected"), an outcome of TLS, gRPC or a body as in
+	// package probe, the state of a status file, or a command's exit code ("exit 1").
 	Result string `json:"result"`
 	Count  int    `json:"count"`
 }

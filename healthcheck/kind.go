@@ -16,10 +16,20 @@ const (
 	TCP
 	// File reads a status file that the task keeps up to date.
 	File
+	// HTTPS is HTTP over TLS.
+	HTTPS
+	// GRPC calls the health service of gRPC at the task's own address.
+	GRPC
 )
 
 // String returns the kind's name.
-func (k Kind) String() string { return name(k, "exec", "http", "tcp", "file") }
+func (k Kind) String() string { return name(k, "exec", "http", "tcp", "file", "https", "grpc") }
+
+// Connects reports whether the probe opens a connection to a port of the task.
+func (k Kind) Connects() bool { return k != Exec && k != File }
+
+// isHTTP reports whether the probe sends a GET request.
+func (k Kind) isHTTP() bool { return k == HTTP || k == HTTPS }
 
 // Profile is a preset of settings. See docs/health.md, "Labels".
 type Profile int

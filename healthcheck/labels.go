@@ -20,26 +20,43 @@ import (
 const (
 	LabelPrefix = "satl.health."
 
-	labelHTTP       = LabelPrefix + "http"
-	labelPort       = LabelPrefix + "http.port"
-	labelPass       = LabelPrefix + "http.pass"
-	labelHeader     = LabelPrefix + "http.header." // + name
-	labelTCP        = LabelPrefix + "tcp"
-	labelFile       = LabelPrefix + "file"
-	labelFirst      = LabelPrefix + "first"
-	labelUnroute    = LabelPrefix + "unroute-after"
-	labelReplace    = LabelPrefix + "replace-after"
-	labelStartLimit = LabelPrefix + "start-limit"
-	labelProfile    = LabelPrefix + "profile"
-	labelAction     = LabelPrefix + "action"
+	labelHTTP        = LabelPrefix + "http"
+	labelPort        = LabelPrefix + "http.port"
+	labelPass        = LabelPrefix + "http.pass"
+	labelHeader      = LabelPrefix + "http.header." // + name
+	labelBody        = LabelPrefix + "http.body"
+	labelBodyRegex   = LabelPrefix + "http.body-regex"
+	labelHTTPS       = LabelPrefix + "https"
+	labelGRPC        = LabelPrefix + "grpc"
+	labelGRPCService = LabelPrefix + "grpc.service"
+	labelGRPCTLS     = LabelPrefix + "grpc.tls"
+	labelCA          = LabelPrefix + "tls.ca"
+	labelServerName  = LabelPrefix + "tls.server-name"
+	labelTCP         = LabelPrefix + "tcp"
+	labelFile        = LabelPrefix + "file"
+	labelFirst       = LabelPrefix + "first"
+	labelUnroute     = LabelPrefix + "unroute-after"
+	labelReplace     = LabelPrefix + "replace-after"
+	labelStartLimit  = LabelPrefix + "start-limit"
+	labelProfile     = LabelPrefix + "profile"
+	labelAction      = LabelPrefix + "action"
+
+	// LabelInherit lets a service use the HEALTHCHECK of its image: "true".
+	LabelInherit = LabelPrefix + "inherit"
 )
 
-// aliases are short names for the labels below satl.health.http. One that ends
+// aliases are other names for the labels below satl.health.http. One that ends
 // in a dot is a prefix. Other labels need none.
 var aliases = map[string]string{
 	LabelPrefix + "port":    labelPort,
 	LabelPrefix + "pass":    labelPass,
 	LabelPrefix + "header.": labelHeader,
+
+	labelHTTPS + ".port":       labelPort,
+	labelHTTPS + ".pass":       labelPass,
+	labelHTTPS + ".header.":    labelHeader,
+	labelHTTPS + ".body":       labelBody,
+	labelHTTPS + ".body-regex": labelBodyRegex,
 }
 
 // IsLabel reports whether label is one that this package reads.
@@ -81,10 +98,17 @@ type labelled struct {
 	kind      Kind
 	kindLabel string // the label that names the probe, "" if none does
 
-	path   string
-	port   uint16
-	pass   probe.Codes
-	header []probe.Header
+	path    string
+	port    uint16
+	pass    probe.Codes
+	header  []probe.Header
+	body    probe.Condition
+	service string
+	grpcTLS bool
+	tls     probe.TLS
+
+	inherit      bool
+	imagePending bool // the command and the timings are those of an image that is not known
 
 	first      *time.Duration
 	unroute    *threshold
@@ -95,8 +119,8 @@ type labelled struct {
 	hasAction  bool // a label names the action
 }
 
-// parseLabels reads the labels below LabelPrefix. It refuses unknown ones, and those
-// below satl.health.http if that label is missing. err is a *FieldError.
+// parseLabels reads the labels below LabelPrefix. It refuses unknown ones, and
+// options that the kind of probe does not take. err is a *FieldError.
 func parseLabels(labels map[string]string) (labelled, error) {
 	var l labelled
 	given := make(map[string]string) // the label as given, by its canonical name
@@ -104,7 +128,9 @@ func parseLabels(labels map[string]string) (labelled, error) {
 		if !strings.HasPrefix(label, LabelPrefix) {
 			continue
 		}
-		l.any = cmp.Or(l.any, label)
+		if label != LabelInherit { // which needs no other probe
+			l.any = cmp.Or(l.any, label)
+		}
 		name := canonical(label)
 		if other, twice := given[name]; twice {
 			return labelled{}, fieldError(label, "duplicates %s", other)
@@ -115,9 +141,12 @@ func parseLabels(labels map[string]string) (labelled, error) {
 		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(given)) {
-		if l.kind != HTTP && strings.HasPrefix(name, labelHTTP+".") {
-			return labelled{}, fieldError(given[name], "needs %s", labelHTTP)
+		if err := l.checkOption(name, given[name]); err != nil {
+			return labelled{}, err
 		}
+	}
+	if l.inherit && l.kindLabel != "" {
+		return labelled{}, fieldError(LabelInherit, "contradicts %s: a task has one probe", l.kindLabel)
 	}
 	return l, nil
 }
@@ -154,17 +183,40 @@ func (l *labelled) set(name, label, value string) (problem string) {
 // setters has a function for each label but labelHeader. It applies the value, and
 // returns what is wrong with it, or "". label is the label's name as given.
 var setters = map[string]func(l *labelled, label, value string) (problem string){
-	labelHTTP: func(l *labelled, label, value string) string {
-		l.path = value
-		return cmp.Or(l.setKind(HTTP, label), pathProblem(value))
+	labelHTTP:  kindWithPath(HTTP),
+	labelHTTPS: kindWithPath(HTTPS),
+	labelFile:  kindWithPath(File),
+	labelTCP:   kindWithPort(TCP),
+	labelGRPC:  kindWithPort(GRPC),
+	labelBody: func(l *labelled, _, value string) string {
+		l.body.Text = value
+		return textProblem(value)
 	},
-	labelTCP: func(l *labelled, label, value string) string {
-		problem := l.setPort(value)
-		return cmp.Or(l.setKind(TCP, label), problem)
+	labelBodyRegex: func(l *labelled, _, value string) (problem string) {
+		l.body.Pattern, problem = parsePattern(value)
+		return problem
 	},
-	labelFile: func(l *labelled, label, value string) string {
-		l.path = value
-		return cmp.Or(l.setKind(File, label), pathProblem(value))
+	labelGRPCService: func(l *labelled, _, value string) string {
+		if l.service = value; value == "" { // the protocol's name for the whole server
+			return ""
+		}
+		return textProblem(value)
+	},
+	labelGRPCTLS: func(l *labelled, _, value string) (problem string) {
+		l.grpcTLS, problem = parseBool(value)
+		return problem
+	},
+	labelCA: func(l *labelled, _, value string) string {
+		l.tls.CA = value
+		return pathProblem(value)
+	},
+	labelServerName: func(l *labelled, _, value string) string {
+		l.tls.ServerName = value
+		return serverNameProblem(value)
+	},
+	LabelInherit: func(l *labelled, _, value string) (problem string) {
+		l.inherit, problem = parseBool(value)
+		return problem
 	},
 	labelPort: func(l *labelled, _, value string) string { return l.setPort(value) },
 	labelPass: func(l *labelled, _, value string) string {
@@ -220,6 +272,21 @@ var setters = map[string]func(l *labelled, label, value string) (problem string)
 	},
 }
 
+// kindWithPath returns the setter of a label that selects a kind of probe, and has its path.
+func kindWithPath(kind Kind) func(l *labelled, label, value string) string {
+	return func(l *labelled, label, value string) string {
+		l.path = value
+		return cmp.Or(l.setKind(kind, label), pathProblem(value))
+	}
+}
+
+// kindWithPort returns the setter of a label that selects a kind of probe, and has its port.
+func kindWithPort(kind Kind) func(l *labelled, label, value string) string {
+	return func(l *labelled, label, value string) string {
+		return cmp.Or(l.setKind(kind, label), l.setPort(value))
+	}
+}
+
 // setKind sets the kind of probe, which only one label may do.
 func (l *labelled) setKind(kind Kind, label string) (problem string) {
 	if l.kindLabel != "" {
@@ -266,7 +333,7 @@ func tokenChar(r rune) bool {
 }
 
 // pathProblem returns what is wrong with an HTTP request target or the path of
-// a status file, or "".
+// a file in the container, or "".
 func pathProblem(path string) string {
 	switch {
 	case !strings.HasPrefix(path, "/"):

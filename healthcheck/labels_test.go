@@ -247,7 +247,7 @@ func TestLabelsAreTheirOwn(t *testing.T) {
 			t.Errorf("%s is not known", name)
 		}
 	}
-	for _, name := range []string{"", "satl.health", "satl.health.", "satl.health.replace-parallelism", "satl.health.http.", "satl.health.https", "satl.traffic.drain", "http"} {
+	for _, name := range []string{"", "satl.health", "satl.health.", "satl.health.replace-parallelism", "satl.health.http.", "satl.health.https.", "satl.traffic.drain", "http"} {
 		if IsLabel(name) {
 			t.Errorf("%s is known", name)
 		}
@@ -319,6 +319,8 @@ func FuzzResolve(f *testing.F) {
 		"http=/health", "http=/x\nport=80\npass=200-399,418\nheader.X-A=b", "tcp=80\nprofile=off", "file=/a\nfirst=5m",
 		"http=/\nprofile=automatic\nfirst=0", "http=/\nprofile=gate\nreplace-after=5m", "http=/\nunroute-after=2\nreplace-after=9000000h",
 		"http=/\nprofile=manual\naction=unroute", "http=/ \nx=1", "tcp=1\nstart-limit=99999h", "header.\u00e9=1\nhttp=/",
+		"https=/\nhttps.port=443\nhttps.header.host=a:1\ntls.ca=/ca", "https=/\ntls.server-name=::1\nhttp.body=ok\nhttp.body-regex=^(a|b){3}$",
+		"grpc=1\ngrpc.service=a.B\ngrpc.tls=true\ntls.server-name=a.b", "inherit=true\nreplace-after=2", "inherit=false",
 	} {
 		f.Add(s, int64(0), 0)
 		f.Add(s, int64(10*sec), 3)
@@ -354,7 +356,7 @@ func FuzzResolve(f *testing.F) {
 			s.First < 0 || s.StartLimit < 0 || s.StartPeriod < 0 {
 			t.Fatalf("settings %+v", s)
 		}
-		if s.Kind == HTTP {
+		if s.Kind.isHTTP() {
 			addr := netip.MustParseAddr("127.0.0.1")
 			target := probe.Target{Addr: addr}
 			lines := strings.Split(string(NewProbe(s, target).(*probe.HTTP).Request(addr)), "\r\n")

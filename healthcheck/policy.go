@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/docker/docker/api/types/container"
+
+	"satld/healthcheck/probe"
 )
 
 // Spec is what declares a task's probe.
@@ -38,7 +40,8 @@ type Policy struct {
 
 // Resolve decides everything about a task's probe. The task has no probe if its
 // labels name none and its Test is empty, NONE or of an unknown kind, or if its
-// profile is off. The error is a *FieldError.
+// profile is off. A spec with LabelInherit that has not been through WithImage
+// has the timings of an image that sets none. The error is a *FieldError.
 //
 // Rules: docs/health.md, "Labels", "What a command is", "Settings" and "Containers of docker run".
 func Resolve(spec Spec) (Policy, error) {
@@ -49,7 +52,7 @@ func Resolve(spec Spec) (Policy, error) {
 	if !probed {
 		return Policy{Warnings: warnings, Shown: spec.Healthcheck}, nil
 	}
-	if s.Kind == HTTP && s.Port == 0 {
+	if s.Kind.isHTTP() && s.Port == 0 {
 		if s.Port = spec.TargetPort; s.Port == 0 {
 			return Policy{}, fieldError(labelPort, "is needed: the %s publishes no port to probe", spec.owner())
 		}
@@ -87,12 +90,40 @@ func (s Settings) firstProbe() time.Duration {
 // text describes what the probe does.
 func (s Settings) text() string {
 	switch s.Kind {
-	case HTTP:
-		return fmt.Sprintf("GET %s on port %d, %v passes", s.Path, s.Port, s.Pass)
+	case HTTP, HTTPS:
+		text := fmt.Sprintf("GET %s on port %d%s, %v passes", s.Path, s.Port, tlsText(s.TLS), s.Pass)
+		if !s.Body.IsZero() {
+			text += " if the body " + s.Body.String()
+		}
+		return text
+	case GRPC:
+		text := fmt.Sprintf("gRPC health check on port %d%s, SERVING passes", s.Port, tlsText(s.TLS))
+		if s.Service != "" {
+			text += fmt.Sprintf(" for service %q", s.Service)
+		}
+		return text
 	case TCP:
 		return fmt.Sprintf("a connection to port %d opens", s.Port)
 	case File:
 		return fmt.Sprintf("status file %s says healthy and is fresh", s.Path)
 	}
+	if s.Argv == nil {
+		return "exit code 0 of the image's HEALTHCHECK"
+	}
 	return "exit code 0 of: " + strings.Join(s.Argv, " ")
+}
+
+// tlsText describes how a probe secures its connection, after its port.
+func tlsText(c *probe.TLS) string {
+	if c == nil {
+		return ""
+	}
+	text := " over TLS"
+	if c.ServerName != "" {
+		text += " to " + c.ServerName
+	}
+	if c.CA == "" {
+		return text + " (not verified)"
+	}
+	return text + " (verified by " + c.CA + ")"
 }

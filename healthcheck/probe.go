@@ -7,8 +7,10 @@ import "satld/healthcheck/probe"
 // NewProbe returns the probe that the settings ask for.
 func NewProbe(s Settings, t probe.Target) probe.Probe {
 	switch s.Kind {
-	case HTTP:
-		return &probe.HTTP{Target: t, Port: s.Port, Path: s.Path, Header: s.Header, Pass: s.Pass}
+	case HTTP, HTTPS:
+		return &probe.HTTP{Target: t, Port: s.Port, Path: s.Path, Header: s.Header, Pass: s.Pass, Body: s.Body, TLS: s.TLS}
+	case GRPC:
+		return &probe.GRPC{Target: t, Port: s.Port, Service: s.Service, TLS: s.TLS}
 	case TCP:
 		return &probe.TCP{Target: t, Port: s.Port}
 	case File:

@@ -54,8 +54,9 @@ func (l labelled) settings(hc *container.HealthConfig, argv []string) (Settings,
 	s := Settings{
 		Argv: argv, Profile: l.profile, Kind: l.kind, Action: l.action,
 		Path: l.path, Port: l.port, Pass: l.pass, Header: l.header,
+		Body: l.body, Service: l.service, TLS: l.tlsSettings(),
 	}
-	if s.Kind == HTTP && s.Pass == nil {
+	if s.Kind.isHTTP() && s.Pass == nil {
 		if s.Pass = defaultPass; l.profile == Gate {
 			s.Pass = probe.GatePass
 		}
@@ -161,7 +162,7 @@ func (l labelled) thresholds(s *Settings, hc *container.HealthConfig, minimum in
 		s.ReplaceAfter = l.replace.count(s.Interval, minimum)
 	}
 	switch {
-	case s.ReplaceAfter == s.Retries:
+	case s.ReplaceAfter == s.Retries, s.ReplaceAfter < s.Retries && l.imagePending:
 		s.ReplaceAfter = 0
 	case s.ReplaceAfter == 0 || s.ReplaceAfter > s.Retries:
 	case l.replace != nil:

@@ -17,14 +17,14 @@ import (
 // is nil and a label names the probe. applied lists what was filled in:
 // "interval=5s timeout=3s retries=2".
 //
-// It changes nothing if there is no probe, if the profile has its own timings, or if
-// hc is invalid, which Resolve reports later. It does not set the retries if a label
-// does.
+// It changes nothing if there is no probe, if the profile has its own timings, if the
+// image may have some (see WithImage), or if hc is invalid, which Resolve reports later.
+// It does not set the retries if a label does.
 //
 // Rule: docs/health.md, "Settings".
 func TightenSpec(hc *container.HealthConfig, labels map[string]string) (tightened *container.HealthConfig, applied string) {
 	l, err := parseLabels(labels)
-	if err != nil || l.profile != Docker && l.profile != Gate {
+	if err != nil || l.inherit || l.profile != Docker && l.profile != Gate {
 		return hc, ""
 	}
 	tight := cmp.Or(hc, &container.HealthConfig{})

@@ -18,7 +18,7 @@ import (
 // With the fields after StartInterval unset, they run a command and judge it as
 // Docker does.
 type Settings struct {
-	Argv          []string // the command of an Exec probe
+	Argv          []string // the command of an Exec probe; nil if it is that of an unknown image
 	Interval      time.Duration
 	Timeout       time.Duration
 	Retries       int // failures in a row until it is unhealthy, and out of traffic
@@ -27,10 +27,13 @@ type Settings struct {
 
 	Profile Profile // the preset that the settings come from
 	Kind    Kind
-	Path    string         // the request target of HTTP, or the status file of File
-	Port    uint16         // of HTTP and TCP
-	Pass    probe.Codes    // the status codes of HTTP that pass
-	Header  []probe.Header // header fields that HTTP adds to its own, or replaces
+	Path    string          // the request target of HTTP, or the status file of File
+	Port    uint16          // of the kinds that connect
+	Pass    probe.Codes     // the status codes of HTTP that pass
+	Header  []probe.Header  // header fields that HTTP adds to its own, or replaces
+	Body    probe.Condition // what the body of an HTTP response must have
+	Service string          // what GRPC asks about; "" is the whole server
+	TLS     *probe.TLS      // of HTTPS, and optionally of GRPC
 
 	First        time.Duration // from the main process's start to the first probe; 0 is StartInterval, AtOnce no wait
 	FixedRate    bool          // probes begin one interval apart, instead of waiting one interval after the last
@@ -103,15 +106,20 @@ func (spec Spec) resolve() (s Settings, ok bool, warnings []string, err error) {
 	if err != nil {
 		return Settings{}, false, warnings, err
 	}
+	l.imagePending = l.inherit && !hasTest(hc)
 	switch named := l.kindLabel != ""; {
 	case named && argv != nil:
 		return Settings{}, false, nil, fieldError("Test", "contradicts %s: a task has one probe", l.kindLabel)
 	case named && len(hc.Test) > 0 && hc.Test[0] == "NONE":
 		return Settings{}, false, nil, fieldError("Test", "is NONE, which contradicts %s", l.kindLabel)
+	case l.imagePending:
+		hc, warnings = spec.tightened(l), nil
+	case l.inherit && argv == nil:
+		return Settings{}, false, nil, fieldError("Test", "is %+q, which contradicts %s", hc.Test[0], LabelInherit)
 	case named:
 		warnings = nil // they say that there is no probe
 	case argv == nil && l.any != "" && l.profile != Off:
-		return Settings{}, false, nil, fieldError(l.any, "needs a probe: a Test, %s, %s or %s", labelHTTP, labelTCP, labelFile)
+		return Settings{}, false, nil, fieldError(l.any, "needs a probe: a Test, %s, .https, .grpc, .tcp, .file or .inherit", labelHTTP)
 	case argv == nil && spec.Container && len(hc.Test) == 0:
 		return Settings{}, false, nil, nil // an image's Test would have been inherited
 	case argv == nil:

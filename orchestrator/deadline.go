@@ -92,5 +92,5 @@ func startLimit(t *api.Task) time.Duration {
 	if err != nil {
 		return StartLimit // the API refuses invalid settings
 	}
-	return StartLimit + p.StartTimeout
+	return StartLimit + max(p.StartTimeout, healthcheck.ReportedStart(t))
 }

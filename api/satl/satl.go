@@ -51,7 +51,7 @@ type Explanation struct {
 
 // Probe holds the effective settings of a probe.
 type Probe struct {
-	Kind    string // "exec", "http", "tcp", "file"
+	Kind    string // "exec", "http", "https", "grpc", "tcp", "file"
 	Text    string // "GET /health on port 8080, 200-399 passes"
 	Profile string // "docker", "automatic", "manual", "gate"
 	Action  string // "replace", "unroute", "none"

@@ -24,12 +24,24 @@ type labelFlag struct {
 	usage       string
 }
 
-const labelHTTP = "satl.health.http"
+const (
+	labelHTTP    = "satl.health.http"
+	labelInherit = "satl.health.inherit"
+)
 
 var labelFlags = []labelFlag{
 	{name: "health-http", label: labelHTTP, kind: true, value: "path", usage: "Probe by HTTP: GET this path, such as /health"},
-	{name: "health-port", label: labelHTTP + ".port", value: "port", usage: "Container port for --health-http (default: target of the first published port)"},
+	{name: "health-port", label: labelHTTP + ".port", value: "port", usage: "Container port for --health-http or --health-https (default: target of the first published port)"},
 	{name: "health-pass", label: labelHTTP + ".pass", value: "codes", usage: "HTTP status codes that pass, such as 200-399"},
+	{name: "health-body", label: labelHTTP + ".body", value: "text", usage: "Text that the body of the HTTP response must contain"},
+	{name: "health-body-regex", label: labelHTTP + ".body-regex", value: "regexp", usage: "Regular expression that the body of the HTTP response must match"},
+	{name: "health-https", label: labelHTTP + "s", kind: true, value: "path", usage: "Probe by HTTP over TLS: GET this path, with the options of --health-http"},
+	{name: "health-grpc", label: "satl.health.grpc", kind: true, value: "port", usage: "Probe by gRPC's health check at this container port"},
+	{name: "health-grpc-service", label: "satl.health.grpc.service", value: "name", usage: "Service that --health-grpc asks about (default: the whole server)"},
+	{name: "health-grpc-tls", label: "satl.health.grpc.tls", usage: "Use TLS for --health-grpc"},
+	{name: "health-tls-ca", label: "satl.health.tls.ca", value: "path", usage: "File in the container with the CA that verifies the task's certificate (default: not verified)"},
+	{name: "health-tls-server-name", label: "satl.health.tls.server-name", value: "name", usage: "Server name that a probe over TLS sends and, with a CA, verifies"},
+	{name: "health-inherit", label: labelInherit, kind: true, usage: "Probe by the HEALTHCHECK of the image; other --health options override its values"},
 	{name: "health-tcp", label: "satl.health.tcp", kind: true, value: "port", usage: "Probe by TCP: connect to this container port"},
 	{name: "health-file", label: "satl.health.file", kind: true, value: "path", usage: "Probe by status file: its path in the container"},
 	{name: "health-profile", label: "satl.health.profile", value: "profile", usage: "Preset of health settings: automatic, manual, gate or off"},
@@ -65,10 +77,12 @@ func (v *labelValue) Set(text string) error { v.text = text; return nil }
 func (v *labelValue) Type() string          { return v.typ }
 
 // labelAliases maps labels to the other names that the daemon accepts for them. An update
-// removes the label under both names.
-var labelAliases = map[string]string{
-	labelHTTP + ".port": "satl.health.port",
-	labelHTTP + ".pass": "satl.health.pass",
+// removes the label under all names.
+var labelAliases = map[string][]string{
+	labelHTTP + ".port":       {"satl.health.port", labelHTTP + "s.port"},
+	labelHTTP + ".pass":       {"satl.health.pass", labelHTTP + "s.pass"},
+	labelHTTP + ".body":       {labelHTTP + "s.body"},
+	labelHTTP + ".body-regex": {labelHTTP + "s.body-regex"},
 }
 
 // addLabelFlags adds the label flags to service create and service update.
@@ -163,15 +177,20 @@ func translateCreate(cmd *cobra.Command, flags []labelFlag) error {
 	return nil
 }
 
+// selects reports whether the flag, with this value, selects the kind of probe.
+func (f labelFlag) selects(value string) bool {
+	return f.kind && value != "" && (f.value != "" || value == "true")
+}
+
 // checkOneProbe returns an error if two flags select the kind of probe.
 func checkOneProbe(cmd *cobra.Command) error {
 	var kinds []string
 	for f, value := range given(cmd, labelFlags) {
-		if f.kind && value != "" {
+		if f.selects(value) {
 			kinds = append(kinds, "--"+f.name)
 		}
 	}
-	if command, err := cmd.Flags().GetString("health-cmd"); err == nil && command != "" {
+	if command, err := cmd.Flags().GetString("health-cmd"); err == nil && command != "" && !slices.Equal(kinds, []string{"--health-inherit"}) {
 		kinds = append(kinds, "--health-cmd")
 	}
 	if len(kinds) > 1 {
@@ -182,8 +201,8 @@ func checkOneProbe(cmd *cobra.Command) error {
 }
 
 // translateUpdate translates the label flags of an update to flags that add and remove
-// labels. A new kind of probe replaces the old one, a new profile resets the timings
-// to its own, and --no-healthcheck removes all health labels.
+// labels. A new kind of probe replaces the old one, a new profile or the image resets the
+// timings to its own, and --no-healthcheck removes all health labels.
 func translateUpdate(cmd *cobra.Command, args []string, docker command.Cli) error {
 	flags := given(cmd, labelFlags)
 	off, _ := cmd.Flags().GetBool("no-healthcheck") // service update always has the flag
@@ -216,19 +235,19 @@ func translateUpdate(cmd *cobra.Command, args []string, docker command.Cli) erro
 			add, remove = "label-add", "label-rm"
 		}
 		set(remove, f.label)
-		if other := labelAliases[f.label]; other != "" {
+		for _, other := range labelAliases[f.label] {
 			set(remove, other)
 		}
 		if value != "" {
 			set(add, f.label+"="+value)
 		}
-		if f.kind && value != "" {
+		if f.selects(value) {
 			for _, label := range staleLabels(current, f.label) {
 				set("container-label-rm", label)
 			}
 			unset("health-cmd", "")
 		}
-		if f.name == "health-profile" && value != "" && value != "docker" {
+		if f.name == "health-profile" && value != "" && value != "docker" || f.label == labelInherit && f.selects(value) && current[labelInherit] != value {
 			for _, timing := range []string{"health-interval", "health-timeout", "health-start-period"} {
 				unset(timing, "0s")
 			}
@@ -238,18 +257,26 @@ func translateUpdate(cmd *cobra.Command, args []string, docker command.Cli) erro
 	return errors.Join(errs...)
 }
 
+// probeOptions lists for each kind of probe the words that the labels of its options begin with.
+var probeOptions = map[string][]string{
+	"http":  {"http", "port", "pass", "header"},
+	"https": {"https", "http", "port", "pass", "header", "tls"},
+	"grpc":  {"grpc", "tls"},
+	"tcp":   nil, "file": nil, "inherit": nil,
+}
+
 // staleLabels returns the current labels that belong to another kind of probe than the
 // one that label selects.
 func staleLabels(current map[string]string, label string) []string {
+	dot := strings.LastIndex(label, ".") + 1
+	prefix, kind := label[:dot], label[dot:]
 	var out []string
 	for name := range current {
-		switch {
-		case name == label:
-		case name == labelHTTP, name == "satl.health.tcp", name == "satl.health.file":
-			out = append(out, name)
-		case label == labelHTTP:
-		case strings.HasPrefix(name, labelHTTP+"."), strings.HasPrefix(name, "satl.health.header."),
-			name == "satl.health.port", name == "satl.health.pass":
+		rest, ours := strings.CutPrefix(name, prefix)
+		word, _, _ := strings.Cut(rest, ".")
+		_, isKind := probeOptions[rest]
+		isOption := slices.Contains(probeOptions["https"], word) || word == "grpc"
+		if ours && name != label && (isKind || isOption && !slices.Contains(probeOptions[kind], word)) {
 			out = append(out, name)
 		}
 	}

@@ -82,25 +82,26 @@ func (p *File) Attempt(ctx context.Context, timeout time.Duration) Result {
 // result quotes the file, because its content may be a secret that a link
 // points to.
 func ReadStatus(ctx context.Context, root, name string) (outcome, problem string) {
-	for reads, pause := 1, statusReread; ; reads, pause = reads+1, loop.Double(pause, statusReread, statusReread<<statusReads) {
+	reread(ctx, func() bool {
 		outcome, problem = readStatus(root, name, time.Now())
-		if outcome != StatusMalformed || reads == statusReads || !loop.Sleep(ctx, pause) {
-			return outcome, problem
-		}
+		return outcome == StatusMalformed
+	})
+	return outcome, problem
+}
+
+// reread calls read until the file is not malformed, for at most statusReads times or until ctx ends.
+func reread(ctx context.Context, read func() (malformed bool)) {
+	for reads, pause := 1, statusReread; read() && reads < statusReads && loop.Sleep(ctx, pause); reads++ {
+		pause = loop.Double(pause, statusReread, statusReread<<statusReads)
 	}
 }
 
 // readStatus reads a status file once.
 func readStatus(root, name string, now time.Time) (outcome, problem string) {
-	file, err := openIn(root, name)
-	if err == nil {
-		defer file.Close()
-		var data []byte
-		if data, err = io.ReadAll(io.LimitReader(file, maxStatus+1)); err == nil {
-			return parseStatus(data, now)
-		}
-	}
+	data, err := readIn(root, name, maxStatus+1)
 	switch {
+	case err == nil:
+		return parseStatus(data, now)
 	case errors.Is(err, errNotRegular):
 		return StatusNotRegular, "it is not a regular file"
 	case errors.Is(err, fs.ErrNotExist):
@@ -144,6 +145,16 @@ func parseStatus(data []byte, now time.Time) (outcome, problem string) {
 }
 
 var errNotRegular = errors.New("not a regular file")
+
+// readIn returns up to limit bytes of a regular file below root.
+func readIn(root, name string, limit int64) ([]byte, error) {
+	file, err := openIn(root, name)
+	if err != nil {
+		return nil, err
+	}
+	defer file.Close()
+	return io.ReadAll(io.LimitReader(file, limit))
+}
 
 // openIn opens a regular file below root, following symbolic links as a
 // process with that root would. It checks the file before and after it opens

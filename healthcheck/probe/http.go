@@ -28,7 +28,7 @@ const (
 )
 
 // HTTP sends a GET request to the task's own address, over a new connection
-// each time, and judges the response by its status code alone. It never
+// each time, and judges the response by its status code and Body. It never
 // follows a redirect, so that no other host is contacted. Of a response that
 // does not pass it keeps the beginning of the body.
 //
@@ -39,6 +39,18 @@ type HTTP struct {
 	Path   string   // the request target
 	Header []Header // sent besides the probe's own, or instead of them
 	Pass   Codes    // which status codes pass
+	Body   Condition
+	TLS    *TLS // nil is plain HTTP
+}
+
+const userAgent = "satld-health"
+
+// hostOf returns a name or an address as it stands in a URL.
+func hostOf(name string) string {
+	if strings.Contains(name, ":") {
+		return "[" + name + "]"
+	}
+	return name
 }
 
 // Header is a header field of a request.
@@ -47,16 +59,19 @@ type Header struct{ Name, Value string }
 // Request returns the request as it is sent to an address. It does not ask for
 // "Connection: close", so that the probe is the first to end the connection.
 func (p *HTTP) Request(addr netip.Addr) []byte {
-	host := netip.AddrPortFrom(addr, p.Port).String()
-	if p.Port == 80 {
-		host = addr.String()
-		if addr.Is6() {
-			host = "[" + host + "]"
-		}
+	host, usual := netip.AddrPortFrom(addr, p.Port).String(), uint16(80)
+	if p.TLS != nil {
+		usual = 443
+	}
+	switch {
+	case p.TLS != nil && p.TLS.ServerName != "":
+		host = hostOf(p.TLS.ServerName)
+	case p.Port == usual:
+		host = hostOf(addr.String())
 	}
 	header := []Header{
 		{"Host", host},
-		{"User-Agent", "satld-health"},
+		{"User-Agent", userAgent},
 		{"Accept", "*/*"},
 		// As if from a proxy that terminates TLS, so that an application which
 		// redirects HTTP to HTTPS answers as it answers its users.
@@ -78,8 +93,8 @@ func (p *HTTP) Request(addr netip.Addr) []byte {
 	return b.Bytes()
 }
 
-// Attempt implements Probe. The result is exit code -1 if no complete header
-// arrives in time, and 1 for any other failure.
+// Attempt implements Probe. The result is exit code -1 if no complete header, or too
+// little of a body with a condition, arrives in time, and 1 for any other failure.
 func (p *HTTP) Attempt(ctx context.Context, timeout time.Duration) Result {
 	return p.get(ctx, timeout, p.Pass)
 }
@@ -98,29 +113,24 @@ func (p *HTTP) AttemptControl(ctx context.Context, timeout time.Duration) Result
 }
 
 func (p *HTTP) get(ctx context.Context, timeout time.Duration, pass Codes) Result {
-	start := time.Now()
-	r := p.exchange(ctx, start, timeout, pass)
-	r.Start, r.End = start, time.Now()
-	return r
+	return timed(ctx, timeout, func(ctx context.Context) Result { return p.exchange(ctx, timeout, pass) })
 }
 
-func (p *HTTP) exchange(ctx context.Context, start time.Time, timeout time.Duration, pass Codes) Result {
-	if !p.Target.Addr.IsValid() {
-		return noAddress()
+func (p *HTTP) exchange(ctx context.Context, timeout time.Duration, pass Codes) Result {
+	conn, failure := p.Target.connect(ctx, p.Port, p.TLS, timeout)
+	if failure != nil {
+		return *failure
 	}
-	deadline := start.Add(timeout)
-	ctx, cancel := context.WithDeadline(ctx, deadline)
-	defer cancel()
-	conn, addr, finish, err := p.Target.open(ctx, p.Port)
-	if err != nil {
-		return broken(err, timeout, fmt.Sprintf("connect to port %d", p.Port))
-	}
-	defer finish()
-	if _, err := conn.Write(p.Request(addr)); err != nil {
+	defer conn.finish()
+	if _, err := conn.Write(p.Request(conn.addr)); err != nil {
 		return broken(err, timeout, "send the request")
 	}
 	in := &limitedConn{conn: conn, left: maxRead}
-	response, err := readResponse(bufio.NewReader(in))
+	buffered := bufio.NewReader(in)
+	if first, _ := buffered.Peek(2); beginsTLS(first) { // in keeps the error
+		return Result{ExitCode: 1, Outcome: "malformed", By: p.Target.answerer(), Output: "the response is not HTTP: the port expects TLS"}
+	}
+	response, err := readResponse(buffered) //nolint:bodyclose // that would read all of it
 	if err != nil {
 		return p.noResponse(cmp.Or(in.err, err), timeout)
 	}
@@ -132,15 +142,34 @@ func (p *HTTP) exchange(ctx context.Context, start time.Time, timeout time.Durat
 	if code >= 300 && code <= 399 {
 		r.Output += " (redirect not followed)"
 	}
-	if pass.Contains(code) {
+	switch {
+	case !pass.Contains(code):
+		deadline, _ := ctx.Deadline()
+		body := readBody(conn, response, deadline)
+		if p.TLS == nil && code == http.StatusBadRequest && strings.Contains(body, "HTTPS") { // as nginx, Apache and Go say
+			r.Output += " (the port seems to expect TLS)"
+		}
+		r.ExitCode, r.Answer = 1, &Answer{}
+		return withBody(r, response, body)
+	case p.Body.IsZero():
 		return r
 	}
-	r.ExitCode = 1
-	body := readBody(conn, response, deadline)
-	r.Answer = &Answer{
-		Status:      code,
-		ContentType: head(strings.ToValidUTF8(response.Header.Get("Content-Type"), "?"), maxType),
+	body, problem, err := p.Body.check(response)
+	switch {
+	case err != nil && connectionOutcome(err) == "timed_out":
+		return broken(err, timeout, fmt.Sprintf("%s, but %d bytes of the body are not enough to tell that it %v", r.Output, len(body), p.Body))
+	case err != nil:
+		problem = fmt.Sprintf("the body cannot be read after %d bytes: %s", len(body), reasonOf(err))
+	case problem == "":
+		return r
 	}
+	return withBody(p.Target.rejected(WrongBody, "%s, but %s", r.Output, problem), response, clip(string(body)))
+}
+
+// withBody adds a response that does not pass, and the beginning of its body, to a result with an Answer.
+func withBody(r Result, response *http.Response, body string) Result {
+	r.Answer.Status = response.StatusCode
+	r.Answer.ContentType = head(strings.ToValidUTF8(response.Header.Get("Content-Type"), "?"), maxType)
 	if r.By == Application { // a record keeps nothing that others may have said
 		r.Answer.Body = head(body, MaxBody)
 	}
@@ -152,19 +181,22 @@ func (p *HTTP) exchange(ctx context.Context, start time.Time, timeout time.Durat
 
 // noResponse returns the result if reading a final response failed with err.
 func (p *HTTP) noResponse(err error, timeout time.Duration) Result {
+	if isAlert(err) {
+		return p.Target.handshakeFailure(err, timeout)
+	}
 	var broke net.Error
 	if errors.As(err, &broke) || errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
 		return broken(err, timeout, "wait for the response")
 	}
-	why := err.Error()
-	if !errors.Is(err, errLongHeader) {
-		why = "the response is not HTTP: " + why
+	why := "the response is not HTTP: " + err.Error()
+	if errors.Is(err, errLongResponse) {
+		why = fmt.Sprintf("the header of the response is longer than %d bytes", maxRead)
 	}
 	return Result{ExitCode: 1, Outcome: "malformed", By: p.Target.answerer(), Output: clip(why)}
 }
 
-// errLongHeader means that a response's header exceeds maxRead.
-var errLongHeader = fmt.Errorf("the header of the response is longer than %d bytes", maxRead)
+// errLongResponse means that a response exceeds maxRead.
+var errLongResponse = fmt.Errorf("the response is longer than %d bytes", maxRead)
 
 // limitedConn reads up to left bytes of a connection. It keeps the error that
 // ended it, which the HTTP parser does not report if the text before it makes
@@ -178,7 +210,7 @@ type limitedConn struct {
 // Read implements io.Reader.
 func (c *limitedConn) Read(p []byte) (int, error) {
 	if c.left == 0 {
-		c.err = errLongHeader
+		c.err = errLongResponse
 	}
 	if c.err != nil {
 		return 0, c.err
@@ -209,7 +241,11 @@ func readBody(conn net.Conn, r *http.Response, deadline time.Time) string {
 			return ""
 		}
 	}
+	body, err := decoded(r)
+	if err != nil {
+		return "" // the status says enough
+	}
 	var out output
-	_, _ = io.CopyN(&out, r.Body, MaxOutput+1) // an error is the end of the body, or of the wait
+	_, _ = io.CopyN(&out, body, MaxOutput+1) // an error is the end of the body, or of the wait
 	return out.String()
 }

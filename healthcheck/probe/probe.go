@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: BSD-2-Clause
 
 // Package probe makes one attempt to find out whether a task works: a command
-// in its container, an HTTP or TCP request to its address, or a look at its
+// in its container, an HTTP, gRPC or TCP request to its address, or a look at its
 // status file. An attempt is bounded in time and output, and returns only when
 // nothing that it started still runs.
 //

@@ -9,7 +9,7 @@ type Result struct {
 	Start time.Time // when the attempt began
 	End   time.Time
 	// ExitCode is 0 for a pass. It is -1 if the probe could not run or exceeded
-	// its timeout, and 1 for any other failure of an HTTP, TCP or file probe.
+	// its timeout, and 1 for any other failure of a probe that is no command.
 	ExitCode int
 	Output   string // valid UTF-8, at most MaxOutput bytes
 
@@ -27,18 +27,20 @@ func (r Result) Passed() bool { return r.ExitCode == 0 }
 // MaxBody is how many bytes of a response or of a command's output an Answer keeps.
 const MaxBody = 512
 
-// Answer is a response that did not pass: an HTTP response, or what a command
-// printed.
+// Answer is a response that did not pass: an HTTP response, what a command
+// printed, or what was wrong with TLS or gRPC.
 type Answer struct {
 	Status      int    `json:"status,omitempty"`
 	ContentType string `json:"content_type,omitempty"`
 	Body        string `json:"body,omitempty"` // only if the task itself answered: valid UTF-8, the first MaxBody bytes
 
+	// Outcome is set if neither a status nor an exit code says why it failed. Output then does.
+	Outcome  string `json:"outcome,omitempty"`
 	ExitCode *int   `json:"exit_code,omitempty"`
 	Output   string `json:"output,omitempty"` // valid UTF-8, the first MaxBody bytes
 }
 
-// Answerer is who answered a probe. HTTP and TCP probes dial the task's own
+// Answerer is who answered a probe. Probes dial the task's own
 // address in the task's own network stack, where only the task listens: an
 // answer comes from the Application. For a task in the host's network, and for
 // a command, it is Unknown.

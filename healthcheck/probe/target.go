@@ -31,6 +31,23 @@ type Target struct {
 // dialer sends no keep-alives: no connection lives long enough.
 var dialer = net.Dialer{KeepAlive: -1}
 
+// link is an open connection of an attempt.
+type link struct {
+	net.Conn
+	addr   netip.Addr // which has answered
+	finish func()     // see Target.open
+}
+
+// timed runs an attempt, whose context ends after the timeout, and adds its times to the result.
+func timed(ctx context.Context, timeout time.Duration, attempt func(context.Context) Result) Result {
+	start := time.Now()
+	ctx, cancel := context.WithDeadline(ctx, start.Add(timeout))
+	defer cancel()
+	r := attempt(ctx)
+	r.Start, r.End = start, time.Now()
+	return r
+}
+
 // open connects to a port of the container, and returns the address that
 // answered. Every wait on the connection ends with ctx. finish closes it with a
 // reset, so that neither side is left in TIME_WAIT, which would use up this
@@ -68,12 +85,40 @@ func (t Target) open(ctx context.Context, port uint16) (conn net.Conn, addr neti
 	return conn, addr, finish, nil
 }
 
+// connect opens a connection to a port of the container, with TLS unless c is nil. protocols are
+// offered by ALPN. If it fails, failure is the result of the attempt.
+func (t Target) connect(ctx context.Context, port uint16, c *TLS, timeout time.Duration, protocols ...string) (l link, failure *Result) {
+	if !t.Addr.IsValid() {
+		return link{}, new(noAddress())
+	}
+	var err error
+	if l.Conn, l.addr, l.finish, err = t.open(ctx, port); err != nil {
+		return link{}, new(broken(err, timeout, fmt.Sprintf("connect to port %d", port)))
+	}
+	if c != nil {
+		if l.Conn, failure = c.secure(ctx, t, l.Conn, timeout, protocols); failure != nil {
+			l.finish()
+		}
+	}
+	return l, failure
+}
+
 // answerer returns who gave an answer that came from the target's address.
 func (t Target) answerer() Answerer {
 	if t.Shared {
 		return Unknown
 	}
 	return Application
+}
+
+// rejected returns the result of an answer that does not pass, for a reason that is no HTTP status.
+func (t Target) rejected(outcome, format string, args ...any) Result {
+	r := Result{ExitCode: 1, Outcome: outcome, By: t.answerer(), Output: clip(fmt.Sprintf(format, args...))}
+	r.Answer = &Answer{Outcome: outcome}
+	if r.By == Application { // a record keeps nothing that others may have said
+		r.Answer.Output = head(r.Output, MaxBody)
+	}
+	return r
 }
 
 // noAddress returns the result of probing a container without an address.
@@ -87,7 +132,7 @@ func broken(err error, timeout time.Duration, doing string) Result {
 	r := Result{ExitCode: 1, Outcome: connectionOutcome(err), By: Nothing}
 	switch r.Outcome {
 	case "timed_out":
-		r.ExitCode, r.Output = -1, fmt.Sprintf("Health check exceeded timeout (%v): %s", timeout, doing)
+		r.ExitCode, r.Output = -1, clip(fmt.Sprintf("Health check exceeded timeout (%v): %s", timeout, doing))
 	case "closed":
 		r.Output = doing + ": connection closed before a response"
 	default:

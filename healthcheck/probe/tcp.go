@@ -17,22 +17,12 @@ type TCP struct {
 // Attempt implements Probe. The result is exit code -1 if the connection does
 // not open in time, and 1 if it is refused.
 func (p *TCP) Attempt(ctx context.Context, timeout time.Duration) Result {
-	start := time.Now()
-	r := p.connect(ctx, start, timeout)
-	r.Start, r.End = start, time.Now()
-	return r
-}
-
-func (p *TCP) connect(ctx context.Context, start time.Time, timeout time.Duration) Result {
-	if !p.Target.Addr.IsValid() {
-		return noAddress()
-	}
-	ctx, cancel := context.WithDeadline(ctx, start.Add(timeout))
-	defer cancel()
-	_, _, finish, err := p.Target.open(ctx, p.Port)
-	if err != nil {
-		return broken(err, timeout, fmt.Sprintf("connect to port %d", p.Port))
-	}
-	finish()
-	return Result{Outcome: "connected", By: p.Target.answerer(), Output: fmt.Sprintf("port %d accepts connections", p.Port)}
+	return timed(ctx, timeout, func(ctx context.Context) Result {
+		l, failure := p.Target.connect(ctx, p.Port, nil, timeout)
+		if failure != nil {
+			return *failure
+		}
+		l.finish()
+		return Result{Outcome: "connected", By: p.Target.answerer(), Output: fmt.Sprintf("port %d accepts connections", p.Port)}
+	})
 }

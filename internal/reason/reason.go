@@ -31,6 +31,7 @@ const (
 	CanariesStarting                 // an update waits for its canaries to be healthy; how many are follows
 	CanariesWatched                  // an update waits for the time of its automatic promotion
 	CanariesHeld                     // an update is paused until its canaries are promoted
+	LongStart                        // a STARTING task has more time for its first pass than its spec says; how much follows
 
 	// Of SwarmKit.
 
@@ -74,6 +75,7 @@ var table = [...]struct {
 	CanariesStarting:   {"waiting for canaries: ", strings.HasPrefix},
 	CanariesWatched:    {"watching canaries: ", strings.HasPrefix},
 	CanariesHeld:       {"canaries await promotion: ", strings.HasPrefix},
+	LongStart:          {"starting: the HEALTHCHECK of its image may take up to ", strings.HasPrefix},
 
 	ConstraintEnforced:    {"task rejected by constraint enforcer", equal},
 	ConstraintsUnmet:      {"constraints", strings.Contains},

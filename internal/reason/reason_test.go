@@ -50,7 +50,8 @@ func TestMessages(t *testing.T) {
 		"read: wguser: errno=-98":           {UAPIPortInUse},
 		"step: " + context.Canceled.Error(): {Canceled},
 		escapes.Error():                     {PathEscapes},
-		noPort.Error():                      {MissingPort},
+		"starting: the HEALTHCHECK of its image may take up to 1h0m0s": {LongStart},
+		noPort.Error(): {MissingPort},
 	} {
 		for r := range Reason(len(table)) {
 			gives := slices.Contains(want, r)

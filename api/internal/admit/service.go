@@ -24,7 +24,7 @@ import (
 // Service checks a spec, fills in defaults, resolves its networks, and converts it for
 // the store. current is the service to update, nil at creation.
 func (k *Checker) Service(ctx context.Context, spec *swarm.ServiceSpec, current *api.Service) (*api.ServiceSpec, Result, error) {
-	admitted, err := Spec(spec)
+	admitted, err := SpecWith(spec, k.Images)
 	if err != nil {
 		return nil, Result{}, err
 	}
@@ -56,6 +56,9 @@ type Result struct {
 	Warnings  []string
 	Applied   string // probe defaults for published services that were written into the spec
 	Published string // "8080->80/tcp", for the log line
+
+	Probe   healthcheck.Policy // with the values of the image, if the service inherits them and they are known
+	Assumed bool               // they are not known
 }
 
 // Spec checks a service spec. It also writes the probe defaults of published
@@ -63,7 +66,10 @@ type Result struct {
 //
 // It refuses, and never ignores, unsupported options that isolate, restrict or change
 // a container.
-func Spec(spec *swarm.ServiceSpec) (Result, error) {
+func Spec(spec *swarm.ServiceSpec) (Result, error) { return SpecWith(spec, nil) }
+
+// SpecWith is Spec, and also considers the HEALTHCHECK of the service's image if images has it.
+func SpecWith(spec *swarm.ServiceSpec, images Images) (Result, error) {
 	for _, c := range []struct {
 		key   string // of a Compose file
 		check func(*swarm.ServiceSpec) error
@@ -76,7 +82,7 @@ func Spec(spec *swarm.ServiceSpec) (Result, error) {
 			return Result{}, inStack(spec, under(c.key, err))
 		}
 	}
-	a, err := admitHealth(spec)
+	a, err := admitHealth(spec, images)
 	a.Warnings = escape.Lines(append(serviceLabelWarnings(spec), a.Warnings...))
 	return a, inStack(spec, under("healthcheck", err))
 }
@@ -84,7 +90,7 @@ func Spec(spec *swarm.ServiceSpec) (Result, error) {
 // admitHealth validates the probe. A service that publishes a port gets tighter
 // probe defaults, or a warning if it has no probe. Further warnings are about
 // settings that cannot work together.
-func admitHealth(spec *swarm.ServiceSpec) (Result, error) {
+func admitHealth(spec *swarm.ServiceSpec, images Images) (Result, error) {
 	c := spec.TaskTemplate.ContainerSpec
 	var a Result
 	if ports := publishedPorts(spec); len(ports) > 0 {
@@ -95,9 +101,15 @@ func admitHealth(spec *swarm.ServiceSpec) (Result, error) {
 	if err != nil {
 		return Result{}, err
 	}
-	a.Warnings = probe.Warnings
+	image, known := imageHealthcheck(spec, images)
+	if inherits := probeSpec(spec).Inherits(); inherits && known {
+		probe = withImage(spec, image, probe)
+	} else {
+		a.Assumed = inherits
+	}
+	a.Probe, a.Warnings = probe, probe.Warnings
 	if a.Published != "" && !probe.Probed {
-		a.Warnings = append(a.Warnings, healthcheck.NoProbeWarning(spec.Name, a.Published))
+		a.Warnings = append(a.Warnings, healthcheck.NoProbeWarning(spec.Name, a.Published)+probeSpec(spec).InheritHint(image))
 	}
 	a.Warnings = append(a.Warnings, specWarnings(spec, probe)...)
 	return a, nil
@@ -105,12 +117,17 @@ func admitHealth(spec *swarm.ServiceSpec) (Result, error) {
 
 // EffectiveProbe resolves the probe of a spec.
 func EffectiveProbe(spec *swarm.ServiceSpec) (healthcheck.Policy, error) {
-	c := spec.TaskTemplate.ContainerSpec
-	probe, err := healthcheck.Resolve(healthcheck.Spec{Healthcheck: c.Healthcheck, Labels: c.Labels, TargetPort: firstPort(spec)})
+	probe, err := healthcheck.Resolve(probeSpec(spec))
 	if err != nil {
 		return healthcheck.Policy{}, fault.Invalid("%v", err)
 	}
 	return probe, nil
+}
+
+// probeSpec returns what declares the probe of a service.
+func probeSpec(spec *swarm.ServiceSpec) healthcheck.Spec {
+	c := spec.TaskTemplate.ContainerSpec
+	return healthcheck.Spec{Healthcheck: c.Healthcheck, Labels: c.Labels, TargetPort: firstPort(spec)}
 }
 
 // firstPort returns the first target port of a service, or 0.

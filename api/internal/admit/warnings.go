@@ -74,15 +74,23 @@ func proxyProtocolWarning(spec *swarm.ServiceSpec, probe healthcheck.Policy) str
 			continue
 		}
 		published = true
-		if probe.Probed && probe.Settings.Kind == healthcheck.HTTP && uint32(probe.Settings.Port) == p.Target {
+		if kind := probe.Settings.Kind; kind.Connects() && kind != healthcheck.TCP && uint32(probe.Settings.Port) == p.Target {
 			return fmt.Sprintf("service %s: its probe connects to port %d without the PROXY protocol header that clients' connections have: "+
-				"let the program serve another port without it, and probe that (label satl.health.http.port)", spec.Name, p.Target)
+				"let the program serve another port without it, and probe that (label %s)", spec.Name, p.Target, portLabel(kind))
 		}
 	}
 	if !published {
 		return fmt.Sprintf("service %s publishes no TCP port: label %s has no effect", spec.Name, orchestrator.LabelProxyProtocol)
 	}
 	return ""
+}
+
+// portLabel returns the label with the port of an HTTP or gRPC probe.
+func portLabel(kind healthcheck.Kind) string {
+	if kind == healthcheck.GRPC {
+		return healthcheck.LabelPrefix + "grpc"
+	}
+	return healthcheck.LabelPrefix + "http.port"
 }
 
 // expectsHeader reports whether connections to the service's TCP ports begin with a PROXY

@@ -62,6 +62,8 @@ func probeFailure(s healthcheck.Settings, e healthcheck.Evidence) *satl.Problem 
 	case a != nil && strconv.Itoa(a.Status) == last.Result:
 		output = a.Body
 		p.Cause = "its probe gets HTTP " + last.Result
+	case a != nil && a.Outcome == last.Result:
+		output = a.Output
 	case last.Result == "refused":
 		p.Cause = "nothing listens on the probed port"
 		if s.Port != 0 {

@@ -18,7 +18,7 @@ import (
 
 // healthExplain returns the effective probe and the detection times of a service spec,
 // before the service is created. It checks the spec as create does, and stores nothing.
-func healthExplain(w http.ResponseWriter, r *http.Request) error {
+func (h *Handler) healthExplain(w http.ResponseWriter, r *http.Request) error {
 	var spec swarm.ServiceSpec
 	if err := httpx.DecodeJSON(w, r, &spec); err != nil {
 		return err
@@ -26,7 +26,7 @@ func healthExplain(w http.ResponseWriter, r *http.Request) error {
 	if spec.Name == "" {
 		spec.Name = "unnamed"
 	}
-	e, err := explain(&spec)
+	e, err := h.explain(&spec)
 	if err != nil {
 		return err
 	}
@@ -34,15 +34,18 @@ func healthExplain(w http.ResponseWriter, r *http.Request) error {
 }
 
 // explain checks a spec as create does, and computes the detection times of its probe.
-func explain(spec *swarm.ServiceSpec) (satl.Explanation, error) {
-	admitted, err := admit.Spec(spec)
+func (h *Handler) explain(spec *swarm.ServiceSpec) (satl.Explanation, error) {
+	admitted, err := admit.SpecWith(spec, h.Admit.Images)
 	if err != nil {
 		return satl.Explanation{}, err
 	}
 	e := satl.Explanation{Warnings: append([]string{}, admitted.Warnings...), Table: []satl.Row{}}
-	probe, err := admit.EffectiveProbe(spec)
-	if err != nil || !probe.Probed {
-		return e, err
+	probe := admitted.Probe
+	if !probe.Probed {
+		return e, nil
+	}
+	if admitted.Assumed {
+		e.Warnings = append(e.Warnings, "this node does not have the image: the times are those of a HEALTHCHECK without options")
 	}
 	grace := admit.StopGrace(spec)
 	e.Probe = shownProbe(probe, grace)

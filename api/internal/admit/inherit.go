@@ -1,0 +1,41 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+package admit
+
+import (
+	"fmt"
+
+	"github.com/docker/docker/api/types/swarm"
+	v1 "github.com/google/go-containerregistry/pkg/v1"
+
+	"satld/healthcheck"
+	"satld/internal/fault"
+)
+
+// imageHealthcheck returns the HEALTHCHECK of a service's image, or nil. known is false if images,
+// which may be nil, cannot tell: other nodes may have the image all the same.
+func imageHealthcheck(spec *swarm.ServiceSpec, images Images) (hc *v1.HealthConfig, known bool) {
+	if images == nil {
+		return nil, false
+	}
+	img, err := images.Get(spec.TaskTemplate.ContainerSpec.Image)
+	if err != nil {
+		return nil, false
+	}
+	return img.Config.Config.Healthcheck, true
+}
+
+// withImage returns the probe of a service that inherits the HEALTHCHECK of an image. What is wrong with the
+// image is only a warning, because the task's node may get another one under the same name.
+func withImage(spec *swarm.ServiceSpec, image *v1.HealthConfig, assumed healthcheck.Policy) healthcheck.Policy {
+	completed, err := probeSpec(spec).WithImage(image)
+	var probe healthcheck.Policy
+	if err == nil {
+		probe, err = healthcheck.Resolve(completed)
+	}
+	if err != nil {
+		assumed.Warnings = append(assumed.Warnings, fmt.Sprintf("service %s: with the image that this node has, its tasks will be rejected: %s", spec.Name, fault.Text(err)))
+		return assumed
+	}
+	return probe
+}
