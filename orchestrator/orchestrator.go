@@ -178,7 +178,7 @@ func (o *Orchestrator) pass(ctx context.Context, a *agenda) {
 }
 
 // full schedules a look at each service that needs changes, now or later. It
-// returns the changes that keep the task history within its limit.
+// returns the changes that delete removed tasks, and keep the task history within its limit.
 func (o *Orchestrator) full(a *agenda, now time.Time) (history []Change) {
 	var views map[string]View
 	o.store.View(func(tx store.ReadTx) { views = allViews(tx, o.leader) })
@@ -191,7 +191,7 @@ func (o *Orchestrator) full(a *agenda, now time.Time) (history []Change) {
 			a.schedule(id, next)
 		}
 	}
-	return planHistory(views, limits.History.Bytes)
+	return append(planRemoved(views), planHistory(views, limits.History.Bytes)...)
 }
 
 // plan calls Plan with the current time.
