@@ -43,6 +43,8 @@ type Container struct {
 	unsaved    bool           // the record has changed since the write in the background began
 	written    chan struct{}  // closed when that write is done; nil while there is none
 
+	commandEnded chan struct{} // closed when the stop command has ended; nil unless this daemon began it
+
 	readers     int           // clients that read the output
 	readersGone chan struct{} // closed when readers drops to 0
 
@@ -77,7 +79,7 @@ func newContainer(rec Record) *Container {
 // newRun resets what belongs to one run of the main process. The caller holds the lock.
 func (c *Container) newRun() {
 	c.ready, c.done, c.exit = make(chan struct{}), make(chan struct{}), new(runExit)
-	c.stuck = make(chan struct{})
+	c.stuck, c.commandEnded = make(chan struct{}), nil
 	c.pending, c.health = nil, nil
 	c.signalled, c.published, c.requesting = 0, unpublished, false
 }

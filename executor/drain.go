@@ -53,7 +53,7 @@ type departure struct {
 // healthcheck.PoolWait together.
 func (s *supervisor) leave(ctx context.Context, c *Container, o stopOptions, done <-chan struct{}) (ended bool, err error) {
 	rec := c.record()
-	if !rec.StopBy.IsZero() {
+	if !rec.StopBy.IsZero() || !rec.CommandAt.IsZero() {
 		return false, nil
 	}
 	if !o.planned {

@@ -98,6 +98,7 @@ type Record struct {
 	DrainBy    time.Time     // when the fixed part of the drain ends; zero: not begun, or no drain
 	InUse      bool          `json:",omitempty"` // the drain has found clients
 	HandedOver bool          `json:",omitempty"` // new connections to its addresses go to other tasks
+	CommandAt  time.Time     `json:",omitzero"`  // when the stop command, and with it the grace period, began
 	StopBy     time.Time     // when the grace period ends; zero: no signal sent yet, or never killed
 
 	// These are not saved.
@@ -131,7 +132,7 @@ func (r *Record) endRun() {
 	r.Phase, r.Reason, r.Killed, r.Error = phaseStarting, "", false, ""
 	r.StopSignal, r.StopGrace, r.DrainBy, r.StopBy = 0, 0, time.Time{}, time.Time{}
 	r.InUse, r.HandedOver, r.failingProbes = false, false, 0
-	r.OOMKilled, r.SnapshotOf = false, nil
+	r.OOMKilled, r.SnapshotOf, r.CommandAt = false, nil, time.Time{}
 	r.Signal, r.SignalAt = 0, time.Time{}
 }
 

@@ -21,7 +21,7 @@ import (
 // stopOptions says how to stop a container.
 type stopOptions struct {
 	signal syscall.Signal
-	grace  time.Duration // from the signal to SIGKILL; negative: never killed
+	grace  time.Duration // from the stop command, or else the signal, to SIGKILL; negative: never killed
 	// planned means that the container is a task that serves its clients until they are sent
 	// elsewhere: see supervisor.leave.
 	planned bool
@@ -85,9 +85,9 @@ func (r *Record) beginStop(o stopOptions, reason string) {
 	r.HandedOver = r.HandedOver || !o.planned
 }
 
-// stop withdraws a container from traffic, drains it, sends its stop signal, and kills it
-// after the grace period. It returns when no process is left. A repeated call, also by a later
-// daemon, continues where the last one stopped.
+// stop withdraws a container from traffic, drains it, runs its stop command, sends its stop signal,
+// and kills it after the grace period. It returns when no process is left. A repeated call, also
+// by a later daemon, continues where the last one stopped.
 func (s *supervisor) stop(ctx context.Context, c *Container, o stopOptions) error {
 	rec := c.record()
 	if !rec.State.Live() {
@@ -107,7 +107,13 @@ func (s *supervisor) stop(ctx context.Context, c *Container, o stopOptions) erro
 	if ended, err := s.records.awaitSaved(ctx, c, done); ended || err != nil {
 		return err
 	}
-	grace := s.sendStopSignal(ctx, c, o)
+	grace := s.awaitStopCommand(ctx, c, o, done)
+	if ctx.Err() != nil {
+		return ctx.Err()
+	}
+	if !loop.Closed(done) {
+		grace = s.sendStopSignal(ctx, c, o.signal, grace)
+	}
 	if !loop.Wait(ctx, done, grace) {
 		if ctx.Err() != nil {
 			return ctx.Err()
@@ -125,35 +131,40 @@ func (s *supervisor) stop(ctx context.Context, c *Container, o stopOptions) erro
 
 // sendStopSignal sends the stop signal, unless this stop has already sent it, and returns how
 // long to wait for the container's end.
-func (s *supervisor) sendStopSignal(ctx context.Context, c *Container, o stopOptions) (grace time.Duration) {
+func (s *supervisor) sendStopSignal(ctx context.Context, c *Container, sig syscall.Signal, grace time.Duration) time.Duration {
 	c.mu.Lock()
 	rec := c.rec
-	sent := c.signalled == o.signal || !rec.StopBy.IsZero() && syscall.Signal(rec.StopSignal) == o.signal
-	c.signalled = o.signal
+	sent := c.signalled == sig || !rec.StopBy.IsZero() && syscall.Signal(rec.StopSignal) == sig
+	c.signalled = sig
 	c.mu.Unlock()
-	grace = o.grace
 	if !rec.StopBy.IsZero() {
-		grace = remaining(rec.StopBy, finite(o.grace))
+		grace = remaining(rec.StopBy, finite(grace))
 	}
 	if sent {
 		return grace
 	}
 	log := s.log.with(rec)
-	if err := s.runtime.Kill(ctx, rec.runtimeID(), int(o.signal)); err != nil {
-		log.Warn("cannot send stop signal", "signal", o.signal.String(), "err", err)
+	if err := s.runtime.Kill(ctx, rec.runtimeID(), int(sig)); err != nil {
+		log.Warn("cannot send stop signal", "signal", sig.String(), "err", err)
 	}
-	if rec.State == Paused { // a frozen process cannot handle its signal
-		if err := s.runtime.Resume(ctx, rec.runtimeID()); err != nil {
-			log.Warn("cannot resume paused container to stop it", "err", err)
-		}
-	}
-	log.Info("stop signal sent", "signal", o.signal.String(), "grace", grace.String())
-	s.events.publish(rec, dockerevents.ActionKill, "signal", fmt.Sprint(int(o.signal)))
+	s.resumePaused(ctx, rec)
+	log.Info("stop signal sent", "signal", sig.String(), "grace", grace.String())
+	s.events.publish(rec, dockerevents.ActionKill, "signal", fmt.Sprint(int(sig)))
 	if grace >= 0 {
 		by := time.Now().Add(grace)
 		s.records.updateAsync(c, func(r *Record) { r.StopBy = by })
 	}
 	return grace
+}
+
+// resumePaused resumes a paused container, which could neither run a command nor handle a signal.
+func (s *supervisor) resumePaused(ctx context.Context, rec Record) {
+	if rec.State != Paused {
+		return
+	}
+	if err := s.runtime.Resume(ctx, rec.runtimeID()); err != nil {
+		s.log.with(rec).Warn("cannot resume paused container to stop it", "err", err)
+	}
 }
 
 // beginKill records that the container is being killed, and reports whether that is new.

@@ -77,11 +77,7 @@ func taskRecord(t *api.Task, spec *api.ContainerSpec) (Record, error) {
 		Healthcheck: healthcheck.SpecOf(t).Healthcheck, ExposedPorts: exposedPorts(r.Ports),
 	}
 	if spec.StopGracePeriod != nil {
-		seconds := int(swarmspec.Duration(spec.StopGracePeriod).Round(time.Second) / time.Second)
-		if swarmspec.Duration(spec.StopGracePeriod) < 0 {
-			seconds = -1 // it never ends
-		}
-		r.Config.StopTimeout = &seconds
+		r.Config.StopTimeout = StopTimeout(swarmspec.Duration(spec.StopGracePeriod))
 	}
 	r.HostConfig = taskHostConfig(t, spec)
 	r.setTaskLabels(t.Annotations.Labels)

@@ -9,7 +9,6 @@ import (
 	"fmt"
 	"io"
 	"slices"
-	"strings"
 	"sync"
 
 	cerrdefs "github.com/containerd/errdefs"
@@ -171,39 +170,12 @@ func (s *volumeSnapshots) runHook(ctx context.Context, c *Container, v volume.Vo
 	if !c.record().State.Live() {
 		return nil
 	}
-	limited, cancel := context.WithTimeout(ctx, limit)
+	limited, cancel := context.WithTimeoutCause(ctx, limit, fmt.Errorf("not finished after %v (see label %s)", limit, volume.LabelTimeout))
 	defer cancel()
-	var out tail
-	code, err := s.runtime.RunProbe(limited, c.runtimeID(), []string{"/bin/sh", "-c", command}, &out, func() {})
-	why := ""
-	switch {
-	case ctx.Err() != nil:
+	if _, err = runInside(limited, s.runtime, c.runtimeID(), shellCommand(command)); err == nil || ctx.Err() != nil {
 		return ctx.Err()
-	case limited.Err() != nil:
-		why = fmt.Sprintf("not finished after %v (see label %s)", limit, volume.LabelTimeout)
-	case err != nil:
-		why = err.Error()
-	case code != 0:
-		why = fmt.Sprintf("exit code %d", code)
-	default:
-		return nil
 	}
-	if printed := strings.TrimSpace(strings.ToValidUTF8(string(out), "")); printed != "" {
-		why += ": " + printed
-	}
-	return cerrdefs.ErrFailedPrecondition.WithMessage(fmt.Sprintf("the command of label %s failed in container %s: %s", label, c.record().Name, why))
-}
-
-// tail keeps the end of what is written to it.
-type tail []byte
-
-// maxTail is how many bytes of a command's output an error contains.
-const maxTail = 1000
-
-func (t *tail) Write(p []byte) (int, error) {
-	*t = append(*t, p...)
-	*t = (*t)[max(0, len(*t)-maxTail):]
-	return len(p), nil
+	return cerrdefs.ErrFailedPrecondition.WithMessage(fmt.Sprintf("the command of label %s failed in container %s: %v", label, c.record().Name, err))
 }
 
 // freezer returns the volume.Freeze that pauses the running containers that can write to a

@@ -51,6 +51,7 @@ var labelFlags = []labelFlag{
 	{name: "health-replace-after", label: "satl.health.replace-after", value: "number|duration", usage: "Replace a task after this many failures in a row, or after failures for this time"},
 	{name: "health-action", label: "satl.health.action", value: "action", usage: "What to do with an unhealthy task: replace, unroute (only withdraw it from traffic) or none"},
 	{name: "platform", label: "satl.platform", value: "platform", usage: "Platform of the image, such as linux/amd64 (default: the best one for each node)"},
+	{name: "stop-command", label: "satl.stop.command", value: "command", usage: "Run a shell line, or a JSON array, in a task before its stop signal, within the grace period"},
 	{name: "drain", label: "satl.traffic.drain", service: true, value: "duration", usage: "Fixed time between withdrawal from traffic and the stop signal, instead of waiting for clients to leave"},
 	{name: "dns-vip", label: labelNameVIP, service: true, usage: "Resolve the name of the service to its virtual IP instead of its tasks"},
 	{name: "fail-open", label: "satl.traffic.fail-open", service: true, usage: "Send traffic to all running tasks while none is healthy"},

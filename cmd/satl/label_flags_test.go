@@ -12,6 +12,7 @@ import (
 	"github.com/docker/docker/api/types/container"
 	"github.com/docker/docker/api/types/swarm"
 
+	"satld/executor"
 	"satld/healthcheck"
 	"satld/internal/platform"
 )
@@ -52,7 +53,7 @@ func TestLabelFlagsOfCreate(t *testing.T) {
 
 func TestLabelFlagsSetKnownLabels(t *testing.T) {
 	for _, f := range labelFlags {
-		if !f.service && !healthcheck.IsLabel(f.label) && f.label != platform.ImageLabel {
+		if !f.service && !healthcheck.IsLabel(f.label) && f.label != platform.ImageLabel && f.label != executor.LabelStopCommand {
 			t.Errorf("--%s sets %s, which the daemon does not know", f.name, f.label)
 		}
 	}

@@ -46,6 +46,7 @@ func TestContainersRestartAndHaveHealth(t *testing.T) {
 		}
 		d.docker("rm", "loop")
 	})
+	t.Run("stop command", func(t *testing.T) { testStopCommand(t, d.forTest(t)) })
 	t.Run("health", func(t *testing.T) {
 		d := d.forTest(t)
 		port := d.port(3)

@@ -41,7 +41,9 @@ type Checker struct {
 // checkOptions refuses invalid values of the options that both containers and services have, so
 // that neither accepts less than the other. Errors carry their key in a Compose file.
 func checkOptions(c *container.Config, h *container.HostConfig) error {
+	_, stopErr := executor.StopCommand(c)
 	return cmp.Or(
+		under("labels", stopErr),
 		under("environment", Env(c.Env)),
 		under("working_dir", checkWorkingDir(c.WorkingDir)),
 		under("stop_signal", checkStopSignal(c.StopSignal)),

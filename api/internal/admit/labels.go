@@ -18,6 +18,7 @@ import (
 
 	"satld/api/apps"
 	"satld/cluster/allocator"
+	"satld/executor"
 	"satld/healthcheck"
 	"satld/internal/fault"
 	"satld/internal/platform"
@@ -36,7 +37,7 @@ const jailPrefix = "satl.jail."
 
 // ownPrefixes are the prefixes of satld's labels. Unknown labels with such a prefix
 // are refused.
-var ownPrefixes = []string{healthcheck.LabelPrefix, apps.LabelPrefix, "satl.traffic.", "satl.publish.", "satl.dns.", "satl.schedule", "satl.start.", "satl.rebalance", "satl.update.", platform.ImageLabel, jailPrefix}
+var ownPrefixes = []string{healthcheck.LabelPrefix, apps.LabelPrefix, "satl.traffic.", "satl.publish.", "satl.dns.", "satl.schedule", "satl.start.", "satl.stop.", "satl.rebalance", "satl.update.", platform.ImageLabel, jailPrefix}
 
 // serviceLabels maps each label of services to a function that returns what is wrong
 // with its value ("must be ..."), or "". Packages healthcheck and jail check the labels
@@ -187,7 +188,7 @@ func ownLabels(labels map[string]string) []string {
 
 // isContainerLabel reports whether a label belongs on containers.
 func isContainerLabel(name string) bool {
-	return healthcheck.IsLabel(name) || name == platform.ImageLabel || strings.HasPrefix(name, jailPrefix) && name != jailPrefix
+	return healthcheck.IsLabel(name) || name == platform.ImageLabel || name == executor.LabelStopCommand || strings.HasPrefix(name, jailPrefix) && name != jailPrefix
 }
 
 func checkSchedule(value string) string {
@@ -244,7 +245,7 @@ const (
 
 // knownLabels are the labels of services and containers. One that ends in a dot is a prefix.
 var knownLabels = slices.Concat(healthcheck.Labels(), slices.Sorted(maps.Keys(serviceLabels)),
-	[]string{apps.LabelHealth, apps.LabelFile, platform.ImageLabel, jailPrefix})
+	[]string{apps.LabelHealth, apps.LabelFile, platform.ImageLabel, executor.LabelStopCommand, jailPrefix})
 
 // serviceLabelWarnings warns about misspelled labels of a service and of its containers.
 func serviceLabelWarnings(spec *swarm.ServiceSpec) []string {

@@ -59,7 +59,11 @@ func asContainer(c *swarm.ContainerSpec) (*container.Config, *container.HostConf
 	if d := c.DNSConfig; d != nil {
 		h.DNS, h.DNSSearch, h.DNSOptions = d.Nameservers, d.Search, d.Options
 	}
-	return &container.Config{Env: c.Env, WorkingDir: c.Dir, StopSignal: c.StopSignal, Hostname: c.Hostname}, h
+	config := &container.Config{Env: c.Env, WorkingDir: c.Dir, StopSignal: c.StopSignal, Hostname: c.Hostname, Labels: c.Labels}
+	if c.StopGracePeriod != nil {
+		config.StopTimeout = executor.StopTimeout(*c.StopGracePeriod)
+	}
+	return config, h
 }
 
 // StopGrace returns the grace period of a service's tasks. A negative one never ends.
