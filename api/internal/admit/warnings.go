@@ -149,16 +149,12 @@ func windowWarning(spec *swarm.ServiceSpec) string {
 // orderWarning warns if order start-first cannot work because both tasks need the
 // same port of the host. The old task is then stopped first.
 func orderWarning(spec *swarm.ServiceSpec) string {
-	if spec.EndpointSpec == nil || !startsFirst(spec.UpdateConfig) && !startsFirst(spec.RollbackConfig) {
+	port := hostPort(spec)
+	if port == 0 || !startsFirst(spec.UpdateConfig) && !startsFirst(spec.RollbackConfig) {
 		return ""
 	}
-	for _, p := range spec.EndpointSpec.Ports {
-		if p.PublishMode == swarm.PortConfigPublishModeHost && p.PublishedPort != 0 {
-			return fmt.Sprintf("service %s: order start-first needs a second free node, because two tasks on one node cannot share port %d (mode host): "+
-				"without one the old task is stopped first", spec.Name, p.PublishedPort)
-		}
-	}
-	return ""
+	return fmt.Sprintf("service %s: order start-first needs a second free node, because two tasks on one node cannot share port %d (mode host): "+
+		"without one the old task is stopped first", spec.Name, port)
 }
 
 // sharedVolumeWarning warns if order start-first runs two tasks with the same data.

@@ -4,12 +4,15 @@ package apitest
 
 import (
 	"fmt"
+	"net/url"
 	"strings"
 	"testing"
 
+	"github.com/docker/docker/api/types/swarm"
 	"github.com/moby/swarmkit/v2/api"
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
+	"satld/internal/reason"
 	"satld/swarmspec"
 )
 
@@ -49,4 +52,33 @@ func TestCanariesWithEarlierRelease(t *testing.T) {
 	f.refused(t, 409, "node old runs a release of satld without canaries", "POST", update(), canarySpec(standby, `,"ForceUpdate":1`, ""))
 	f.must(t, 200, "POST", update(), canarySpec(standby, "", `,"Mode":{"Replicated":{"Replicas":3}}`))
 	f.must(t, 200, "POST", update(), canarySpec(shared, `,"ForceUpdate":1`, ""))
+}
+
+func TestCanariesAreShown(t *testing.T) {
+	f := newFixture(t)
+	web, _ := f.create(t, canarySpec(`"satl.update.canaries":"1"`, "", ""))
+	f.runTasks(t, web, 1)
+	for _, c := range []struct {
+		kind      swarmspec.CanaryTraffic
+		err, want string // the states for a proxy and for a waiting client, and the running replicas
+	}{
+		{swarmspec.CanaryShares, "", "running ready 0"},
+		{swarmspec.CanaryStandby, reason.CanaryStandby.String(), "ready ready 0"},
+		{swarmspec.CanaryStandby, reason.WithdrawnUnhealthy.String(), "ready ready 0"},
+		{swarmspec.NoCanary, reason.CanaryStandby.String(), "ready ready 1"},
+		{swarmspec.NoCanary, "", "running running 1"},
+	} {
+		f.cluster.update(t, func(tx store.Tx) error {
+			task := store.GetTask(tx, web[:20]+"1")
+			task.Annotations.Labels, task.Status.Err = map[string]string{swarmspec.LabelCanary: string(c.kind)}, c.err
+			return store.UpdateTask(tx, task)
+		})
+		state := func(filters string) swarm.TaskState {
+			return into[[]swarm.Task](t, f.must(t, 200, "GET", "/tasks?filters="+url.QueryEscape(filters), ""))[0].Status.State
+		}
+		running := into[[]swarm.Service](t, f.must(t, 200, "GET", "/services?status=true", ""))[0].ServiceStatus.RunningTasks
+		if got := fmt.Sprintf("%s %s %d", state(`{}`), state(`{"_up-to-date":{"true":true}}`), running); got != c.want {
+			t.Errorf("traffic %q, error %q: %s, want %s", c.kind, c.err, got, c.want)
+		}
+	}
 }

@@ -15,6 +15,7 @@ import (
 	"satld/cluster"
 	"satld/cluster/objects"
 	"satld/internal/fault"
+	"satld/internal/reason"
 	"satld/internal/storepeek"
 	"satld/swarmspec"
 )
@@ -42,13 +43,13 @@ func (h *Handler) promote(_ http.ResponseWriter, r *http.Request) error {
 // One without traffic is shown as ready, because proxies such as Traefik route to every running task.
 func showCanary(shown *swarm.Task) {
 	kind := swarmspec.CanaryTraffic(shown.Labels[swarmspec.LabelCanary])
-	if kind == swarmspec.NoCanary || shown.Status.State != swarm.TaskStateRunning {
+	if shown.Status.State != swarm.TaskStateRunning {
 		return
 	}
-	if kind == swarmspec.CanaryStandby {
+	if kind == swarmspec.CanaryStandby || reason.CanaryStandby.In(shown.Status.Err) { // its node may not have acted on the promotion yet
 		shown.Status.State = swarm.TaskStateReady
 	}
-	if shown.DesiredState == swarm.TaskStateRunning {
+	if kind != swarmspec.NoCanary && shown.DesiredState == swarm.TaskStateRunning {
 		shown.Status.Err = cmp.Or(shown.Status.Err, "canary, not promoted yet")
 	}
 }
