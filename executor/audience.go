@@ -55,15 +55,16 @@ func (a *audience) observe(s sockets.Sample, now time.Time) {
 
 // ignoredConns returns audience.ignored for a task. Its probes come from this node, and so may
 // the clients of its published ports, which have been sent elsewhere.
-func (r Record) ignoredConns() int {
-	s, probed := r.settings()
-	switch {
-	case len(r.Ports) > 0:
+func (r Record) ignoredConns() (n int) {
+	if len(r.Ports) > 0 {
 		return math.MaxInt
-	case probed && s.Kind.Connects():
-		return int(quietTime/max(s.Interval, time.Millisecond)) + 1
 	}
-	return 0
+	for _, s := range r.probing().All() {
+		if s.Kind.Connects() {
+			n += int(quietTime/max(s.Interval, time.Millisecond)) + 1
+		}
+	}
+	return n
 }
 
 // leavesAt returns when the clients have left, if they stay away for quiet.

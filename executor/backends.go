@@ -51,9 +51,9 @@ func (r Record) trafficStatus(nodeUnready bool) trafficStatus {
 	case r.Phase == phaseStarting:
 		return trafficStatus{reason: "starting"}
 	case r.Phase == phaseUnhealthy:
-		return trafficStatus{fallback: ready, excluded: !ready, reason: reason.Withdrawn.String() + r.Reason}
+		return trafficStatus{fallback: ready, excluded: !ready, reason: r.Outage.explain(reason.Withdrawn.String() + r.Reason)}
 	case r.Phase == phaseReplaceable:
-		return trafficStatus{fallback: ready, excluded: !ready, reason: reason.Withdrawn.String() + r.Reason + "; waiting to be replaced"}
+		return trafficStatus{fallback: ready, excluded: !ready, reason: r.Outage.explain(reason.Withdrawn.String() + r.Reason + "; waiting to be replaced")}
 	case r.Unready:
 		return trafficStatus{excluded: true, reason: reason.Withdrawn.String() + "not ready (task set so by an operator)"}
 	case nodeUnready:
@@ -90,7 +90,7 @@ func (b *backends) withdrawal(r Record) (text string, running bool) {
 func (b *backends) notServing(r Record, h *healthcheck.Health, s healthcheck.Settings) string {
 	status := b.status(r)
 	if starting := !status.serving && !status.excluded && !status.fallback && !status.fit && r.State == Running; starting && h != nil {
-		return h.Progress(s.Retries)
+		return r.Outage.explain(h.Progress(s.Retries))
 	}
 	return status.reason
 }
@@ -115,6 +115,9 @@ func (b *backends) backend(r Record) traffic.Backend {
 	}
 	r.Canary.Mark(&out)
 	if r.Config != nil {
+		if r.TaskID != "" {
+			out.Detection = r.probing().Detection()
+		}
 		out.App = traffic.AppOf(r.Config.Labels)
 	}
 	if r.HostConfig != nil {
@@ -281,7 +284,7 @@ func (b *backends) handOver(c *Container) {
 func (b *backends) served(serviceID string) bool {
 	table, ok := b.traffic.(filterTable)
 	return ok && slices.ContainsFunc(table.Backends(), func(other traffic.Backend) bool {
-		return other.ServiceID == serviceID && other.Serving && other.Process
+		return other.ServiceID == serviceID && other.Serving && other.Process && (!other.Remote || len(other.Endpoints) > 0)
 	})
 }
 

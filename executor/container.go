@@ -53,9 +53,11 @@ type Container struct {
 	published   published          // what the traffic system knows of this run
 	unconfirmed bool               // the last update ended before the packet filter had it
 
-	pending  []healthcheck.Transition // changes of verdict not handled yet
-	verdicts chan struct{}            // wakes the supervisor when there are any
-	health   *healthcheck.Health      // its last state, once the probing of this run has ended; nil until then
+	pending   []healthcheck.Transition // changes of verdict not handled yet
+	verdicts  chan struct{}            // wakes the supervisor when there are any
+	health    *healthcheck.Health      // its last state, once the probing of this run has ended; nil until then
+	readiness *healthcheck.Health      // the same, of a readiness probe beside the liveness probe
+	required  healthcheck.Requirements
 
 	listeners listeners // the last sample, taken while its probe failed
 }
@@ -80,7 +82,7 @@ func newContainer(rec Record) *Container {
 func (c *Container) newRun() {
 	c.ready, c.done, c.exit = make(chan struct{}), make(chan struct{}), new(runExit)
 	c.stuck, c.commandEnded = make(chan struct{}), nil
-	c.pending, c.health = nil, nil
+	c.pending, c.health, c.readiness = nil, nil, nil
 	c.signalled, c.published, c.requesting = 0, unpublished, false
 }
 

@@ -29,7 +29,6 @@ type containerAPI struct {
 	runtime      jail.Runtime
 	images       Images
 	networks     Networks
-	prober       Prober
 	networkSetup *networkSetup
 	registry     *registry
 	records      *recordStore

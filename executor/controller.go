@@ -33,7 +33,6 @@ type controller struct {
 	task     *api.Task
 	id       string
 
-	begun   atomic.Bool // Start has seen the container started
 	stopped atomic.Bool // Shutdown was called; it reports how the task ended
 
 	closed     atomic.Bool // the agent is done with the task
@@ -51,7 +50,7 @@ func (e *taskExecutor) Controller(t *api.Task) (exec.Controller, error) {
 		return nil, exec.ErrRuntimeUnsupported
 	}
 	c := &controller{executor: e, task: t, id: e.registry.idOfTask(t.ID)}
-	if t.Status.State == api.TaskStateRunning {
+	if t.Status.State == api.TaskStateStarting || t.Status.State == api.TaskStateRunning {
 		c.reported = t.Status.Err
 	}
 	if ctr, ok := e.registry.byID(c.id); ok {
@@ -179,31 +178,36 @@ func (c *controller) Start(ctx context.Context) error {
 			return fmt.Errorf("start container: %w", err)
 		}
 	}
-	if text := c.longStart(ctr); text != "" {
-		return exec.MakeTemporary(errors.New(text)) // the agent reports it, and calls Start again
-	}
-	ready, done := ctr.run()
-	select {
-	case <-ready:
-		return c.executor.backends.awaitConfirmed(ctx, ctr, done, entryTimeout)
-	case <-done:
-		return c.endError(ctr) // nil if it exited with 0 before it passed a probe: Wait reports that
-	case <-ctr.abandoned():
-		return abandonedError(ctr)
-	case <-ctr.gone:
-		return c.removedError()
-	case <-ctx.Done():
-		return ctx.Err()
-	}
+	return c.awaitReady(ctx, ctr)
 }
 
-// longStart returns, once, what managers must know of a start that the task's image prolongs. Otherwise it returns "".
-func (c *controller) longStart(ctr *Container) string {
-	p, err := ctr.record().probe()
-	if err != nil || c.begun.Swap(true) {
-		return ""
+// awaitReady waits until a started task may be reported as RUNNING. It returns a temporary error
+// if the status of the STARTING task changes: the agent reports it, and calls Start again.
+func (c *controller) awaitReady(ctx context.Context, ctr *Container) error {
+	ready, done := ctr.run()
+	longStart := healthcheck.LongStart(c.task, ctr.record().probing())
+	for {
+		rec, changed := ctr.watch()
+		if rec.State.Live() && rec.Phase == phaseStarting {
+			if text := cmp.Or(rec.Outage.explain(""), longStart); c.setReported(text) {
+				return exec.MakeTemporary(errors.New(text))
+			}
+		}
+		select {
+		case <-ready:
+			c.setReported("") // the agent clears it
+			return c.executor.backends.awaitConfirmed(ctx, ctr, done, entryTimeout)
+		case <-done:
+			return c.endError(ctr) // nil if it exited with 0 before it passed a probe: Wait reports that
+		case <-ctr.abandoned():
+			return abandonedError(ctr)
+		case <-ctr.gone:
+			return c.removedError()
+		case <-changed:
+		case <-ctx.Done():
+			return ctx.Err()
+		}
 	}
-	return healthcheck.LongStart(c.task, p)
 }
 
 // Wait returns when the task has ended: nil for exit code 0, otherwise an error. A task that
@@ -290,7 +294,7 @@ func (c *controller) endError(ctr *Container) error {
 	case reason.MemoryRefused.In(rec.failure()):
 		return errors.New(rec.failure())
 	case rec.failure() != "":
-		return &exitError{code: rec.ExitCode, cause: fmt.Errorf("%w%s", errUnhealthy, trimUnhealthy(rec.failure())), status: containerStatus(ctr)}
+		return &exitError{code: rec.ExitCode, cause: fmt.Errorf("%w%s", errUnhealthy, trimUnhealthy(rec.failure())), outage: rec.excusedExit(), status: containerStatus(ctr)}
 	case c.task.JobIteration != nil && rec.ExitCode == 0: // it may have completed before the shutdown, and must not run twice
 	case rec.Error == reason.MachineRestarted.String():
 		return &exitError{code: rec.ExitCode, cause: errMachineRestarted, status: containerStatus(ctr)}
@@ -302,7 +306,7 @@ func (c *controller) endError(ctr *Container) error {
 		if rec.ExitCode < 0 {
 			cause = errors.New(cmp.Or(rec.Error, "exit status lost"))
 		}
-		return &exitError{code: rec.ExitCode, cause: cause, status: containerStatus(ctr)}
+		return &exitError{code: rec.ExitCode, cause: cause, outage: rec.excusedExit(), status: containerStatus(ctr)}
 	}
 	return nil
 }

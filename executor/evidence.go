@@ -36,7 +36,11 @@ func (e *taskExecutor) Evidence(ctx context.Context, taskIDs []string) map[strin
 // evidence returns the probe results, the state, the listeners and the last output of a task.
 func (rep *reporter) evidence(c *Container, rec Record) healthcheck.Evidence {
 	e := healthcheck.NoEvidence()
-	if h := rep.probes.health(c); h != nil && h.Evidence.ProbeSequence != nil {
+	h := rep.probes.health(c)
+	if ready := rep.probes.readiness(c); h != nil && !h.Evidence.Failing() && ready != nil && ready.Evidence.Failing() {
+		h = ready
+	}
+	if h != nil && h.Evidence.ProbeSequence != nil {
 		e = h.Evidence
 		e.Unhealthy = h.Status == healthcheck.Unhealthy
 	}

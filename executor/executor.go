@@ -162,7 +162,7 @@ func newExecutor(cfg Config) (*Executor, *adoption) {
 		volumes: volumes, bg: bg, events: containerEvents, log: log, uses: map[string]int{},
 	}
 	clients := &containerAPI{
-		runtime: cfg.Runtime, images: cfg.Images, networks: cfg.Networks, prober: cfg.Prober, networkSetup: networkSetup,
+		runtime: cfg.Runtime, images: cfg.Images, networks: cfg.Networks, networkSetup: networkSetup,
 		registry: containers, records: records, backends: backends, probes: probes, specs: specs, supervisor: supervisor, remover: remover, files: files,
 		volumes: volumes, bg: bg, events: containerEvents, log: log, jsonLogDir: cfg.JSONLogDir,
 	}

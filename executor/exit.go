@@ -43,6 +43,9 @@ func (s *supervisor) handleExit(c *Container, id string, exit jail.Exit) {
 	if err != nil {
 		log.Warn("cannot delete ended container; retrying", "err", err)
 	}
+	if len(rec.required()) > 0 && exit.Code != 0 && !rec.Phase.stops() && !rebooted {
+		s.awaitOutage(s.bg.ctx, c)
+	}
 	if err = c.end(exit, rebooted); err != nil {
 		log.Error("container ended in an unexpected state", "err", err)
 	}
@@ -53,7 +56,7 @@ func (s *supervisor) handleExit(c *Container, id string, exit jail.Exit) {
 	if exit.OOMKilled {
 		s.events.publish(rec, dockerevents.ActionOOM)
 	}
-	if !rec.Phase.stops() && !rebooted && (exit.Code != 0 || !rec.Phase.passed() || rec.failure() != "") {
+	if !rec.Phase.stops() && !rebooted && c.record().Outage.Service == "" && (exit.Code != 0 || !rec.Phase.passed() || rec.failure() != "") {
 		s.reports.reportFailure(c, "")
 	}
 	// Clients inspect the container on this event, so it follows the change of state. It is
@@ -103,6 +106,7 @@ func (c *Container) setError(why string) {
 type exitError struct {
 	code   int
 	cause  error
+	outage Outage
 	status *api.ContainerStatus
 }
 
@@ -113,12 +117,12 @@ var errMachineRestarted = errors.New(reason.MachineRestarted.String())
 // the task was told to stop, because it was unhealthy or the machine was shut down.
 func (e *exitError) Error() string {
 	if errors.Is(e.cause, errUnhealthy) || errors.Is(e.cause, errMachineRestarted) {
-		return e.cause.Error()
+		return e.outage.explain(e.cause.Error())
 	}
 	if e.cause != nil {
-		return fmt.Sprintf("%v%d): %v", reason.NonZeroExit, e.code, e.cause)
+		return e.outage.explain(fmt.Sprintf("%v%d): %v", reason.NonZeroExit, e.code, e.cause))
 	}
-	return fmt.Sprintf("%v%d)", reason.NonZeroExit, e.code)
+	return e.outage.explain(fmt.Sprintf("%v%d)", reason.NonZeroExit, e.code))
 }
 
 func (e *exitError) Unwrap() error { return e.cause }

@@ -20,6 +20,7 @@ type fakeTraffic struct {
 	stuckUntil time.Time     // Withdraw is not confirmed before this time
 	peersNeed  time.Duration // for each Confirm
 
+	incomplete  bool // other nodes have not reported yet
 	removeStuck bool // Remove is never confirmed
 	putStuck    bool // Put of a serving backend is never confirmed
 }

@@ -55,6 +55,7 @@ func (r *Record) setServiceLabels(labels map[string]string) error {
 	r.FailOpen = labels[healthcheck.LabelFailOpen] == "true"
 	r.NotReadyNames = labels[healthcheck.LabelNotReady] == "true"
 	r.ReplaceLimited = labels[healthcheck.LabelReplaceParallelism] != ""
+	r.Requires, r.Stack = labels[healthcheck.LabelRequires], labels[swarmspec.LabelStack]
 	r.Ports = swarmspec.SetProxyProtocol(r.Ports, labels)
 	return nil
 }

@@ -29,7 +29,7 @@ var nextPhases = [...][]phase{
 	phaseStarting:    {phaseServing, phaseAborting},
 	phaseServing:     {phaseUnhealthy, phaseReplaceable, phaseStopping},
 	phaseUnhealthy:   {phaseServing, phaseReplaceable, phaseStopping},
-	phaseReplaceable: {phaseServing, phaseStopping},
+	phaseReplaceable: {phaseServing, phaseUnhealthy, phaseStopping},
 	phaseStopping:    {},
 	phaseAborting:    {},
 }

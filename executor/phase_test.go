@@ -21,7 +21,7 @@ func TestPhases(t *testing.T) {
 		phaseStarting:    ".y...y",
 		phaseServing:     "..yyy.",
 		phaseUnhealthy:   ".y.yy.",
-		phaseReplaceable: ".y..y.",
+		phaseReplaceable: ".yy.y.",
 		phaseStopping:    "......",
 		phaseAborting:    "......",
 	} {

@@ -5,6 +5,7 @@ package executor
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"net/netip"
 	"time"
@@ -26,14 +27,19 @@ type probes struct {
 	log       logger
 }
 
-// settings returns the settings of the container's probe: its healthcheck and labels,
-// completed by defaults. ok is false if it has no probe.
-func (r Record) settings() (s healthcheck.Settings, ok bool) {
+// probing returns how the container is probed: its healthcheck and labels, completed by defaults.
+func (r Record) probing() healthcheck.Policy {
 	if r.Config == nil {
-		return healthcheck.Settings{}, false
+		return healthcheck.Policy{}
 	}
-	p, err := r.probe()
-	return p.Settings, err == nil && p.Probed
+	p, _ := r.probe() // invalid settings were refused at its creation
+	return p
+}
+
+// settings returns the settings of the container's first or only probe. ok is false if it has none.
+func (r Record) settings() (s healthcheck.Settings, ok bool) {
+	p := r.probing()
+	return p.Settings, p.Probed
 }
 
 func (r Record) probe() (healthcheck.Policy, error) {
@@ -54,18 +60,38 @@ func (r *Record) inheritHealthcheck(img image.Image) (healthcheck.Policy, error)
 	return r.probe()
 }
 
+// readyID returns the monitor's ID for a readiness probe beside the container's liveness probe.
+func (c *Container) readyID() string { return c.id + "/ready" }
+
 // start begins to probe a container's run.
-func (p *probes) start(c *Container, s healthcheck.Settings, pid int, adopted bool) {
+func (p *probes) start(c *Container, policy healthcheck.Policy, pid int, adopted bool) {
 	rec := c.record()
-	p.prober.Watch(healthcheck.Watch{
-		ID: c.id, TaskID: rec.TaskID, Service: rec.ServiceID, Started: rec.Started,
-		Adopted: adopted, Proved: adopted && rec.Phase.passed() && s.GatesRunning(),
-		Withdrawn: adopted && (rec.Phase == phaseUnhealthy || rec.Phase == phaseReplaceable),
-		Settings:  s, Probe: healthcheck.NewProbe(s, p.target(rec, pid)), Changed: c.addVerdict, Failing: c.countFailing,
-	})
-	if rec.State == Paused {
-		p.prober.Pause(c.id)
+	watch := func(id string, s healthcheck.Settings, v verdict, required func() healthcheck.Requirements) {
+		p.prober.Watch(healthcheck.Watch{
+			ID: id, TaskID: rec.TaskID, Service: rec.ServiceID, Started: rec.Started,
+			Adopted: adopted, Proved: adopted && !v.Pending && s.GatesRunning(), Withdrawn: adopted && v.Reason != "",
+			Settings: s, Probe: healthcheck.NewProbe(s, p.target(rec, pid)), Changed: c.addVerdict, Failing: c.countFailing, Required: required,
+		})
 	}
+	watch(c.id, policy.Settings, rec.Live, c.requirements)
+	if policy.Ready != nil {
+		watch(c.readyID(), policy.Ready.Settings, rec.Ready, nil)
+	}
+	if rec.State == Paused {
+		p.pause(c)
+	}
+}
+
+// pause suspends the probes of a container.
+func (p *probes) pause(c *Container) {
+	p.prober.Pause(c.id)
+	p.prober.Pause(c.readyID())
+}
+
+// resume undoes pause.
+func (p *probes) resume(c *Container) {
+	p.prober.Resume(c.id)
+	p.prober.Resume(c.readyID())
 }
 
 // countFailing records that a probe has begun or ended a streak of failures.
@@ -104,13 +130,19 @@ func (p *probes) hostRoot(r Record, pid int) string {
 // stop ends the probing of a container, and waits for a limited time for a running probe. It
 // keeps the last health.
 func (p *probes) stop(c *Container) {
-	if h, ok := p.prober.Get(c.id); ok {
-		h.NextProbe, h.DueSince = time.Time{}, time.Time{}
-		c.mu.Lock()
-		c.health = &h
-		c.mu.Unlock()
+	keep := func(id string, last **healthcheck.Health) {
+		if h, ok := p.prober.Get(id); ok {
+			h.NextProbe, h.DueSince = time.Time{}, time.Time{}
+			c.mu.Lock()
+			*last = &h
+			c.mu.Unlock()
+		}
 	}
-	err := p.bg.bounded(probeStopTimeout, func(ctx context.Context) error { return p.prober.Remove(ctx, c.id) })
+	keep(c.id, &c.health)
+	keep(c.readyID(), &c.readiness)
+	err := p.bg.bounded(probeStopTimeout, func(ctx context.Context) error {
+		return errors.Join(p.prober.Remove(ctx, c.id), p.prober.Remove(ctx, c.readyID()))
+	})
 	if err != nil {
 		p.log.with(c.record()).Warn("probe still running", "err", err)
 	}
@@ -137,6 +169,16 @@ func (p *probes) health(c *Container) *healthcheck.Health {
 		return nil
 	}
 	return &h
+}
+
+// readiness returns the current or last health by a readiness probe beside the liveness probe, or nil.
+func (p *probes) readiness(c *Container) *healthcheck.Health {
+	if h, ok := p.prober.Get(c.readyID()); ok {
+		return &h
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.readiness
 }
 
 // setHealthcheck completes the healthcheck of a container of `run` from its image, and checks it. It

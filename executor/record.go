@@ -56,6 +56,8 @@ type Record struct {
 	Drain          time.Duration // service label satl.traffic.drain
 	DrainFollows   bool          `json:",omitempty"` // there is no such label: the drain also lasts while clients use the task
 	ReplaceLimited bool          `json:"InTurn"`     // service label satl.health.replace-parallelism: the leader must permit its replacement
+	Requires       string        `json:",omitempty"` // service label satl.health.requires
+	Stack          string        `json:",omitempty"` // in which the names of required services are looked up first
 	Host           bool          // uses the host's own network stack
 
 	State     State
@@ -87,6 +89,10 @@ type Record struct {
 	Discarded bool   // its task is no longer assigned to this node: remove the container when it has ended
 
 	Canary swarmspec.CanaryTraffic `json:",omitempty"` // until its task is promoted
+
+	// Live is the verdict of its first or only probe, and Ready that of a readiness probe beside it.
+	Live, Ready verdict `json:",omitzero"`
+	Outage      Outage  `json:",omitzero"` // that excuses its failures; an ended run keeps its last one
 
 	// SnapshotOf names the volumes of which a snapshot is being taken. The next daemon runs the
 	// commands after it. The slice is never changed in place.
@@ -133,6 +139,7 @@ func (r *Record) endRun() {
 	r.StopSignal, r.StopGrace, r.DrainBy, r.StopBy = 0, 0, time.Time{}, time.Time{}
 	r.InUse, r.HandedOver, r.failingProbes = false, false, 0
 	r.OOMKilled, r.SnapshotOf, r.CommandAt = false, nil, time.Time{}
+	r.Live, r.Ready, r.Outage = verdict{}, verdict{}, Outage{}
 	r.Signal, r.SignalAt = 0, time.Time{}
 }
 

@@ -46,7 +46,9 @@ func (s *supervisor) awaitPermission(c *Container) {
 		}
 		var allowed bool
 		err := withTimeout(s.bg.ctx, permissionTimeout, func(ctx context.Context) (err error) {
-			allowed, err = s.leader.MayReplace(ctx, rec.TaskID)
+			if c.record().Outage.Service == "" { // else its next probe lifts the verdict
+				allowed, err = s.leader.MayReplace(ctx, rec.TaskID)
+			}
 			return err
 		})
 		if err != nil && s.bg.ctx.Err() == nil && err.Error() != failed {

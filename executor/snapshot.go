@@ -54,6 +54,11 @@ type Snapshot struct {
 	// Health is nil if there is no probe.
 	Health   *healthcheck.Health
 	Settings *healthcheck.Settings // of its probe, with defaults; nil without one
+	// Readiness and ReadySettings are the same for a readiness probe beside a liveness probe. One that
+	// stands alone is in Health and Settings.
+	Readiness     *healthcheck.Health
+	ReadySettings *healthcheck.Settings
+	Outage        Outage // of a required service, which excuses its failures
 
 	// Serving means that it gets new connections; otherwise NotServing says why it does not.
 	Serving    bool
@@ -105,11 +110,19 @@ func (a *containerAPI) snapshot(c *Container) Snapshot {
 	}
 	s.Config = r.shownConfig()
 	s.Health = health
-	settings, probed := r.settings()
-	if probed {
-		s.Settings = &settings
+	s.Readiness, s.Outage = a.probes.readiness(c), r.Outage
+	policy := r.probing()
+	if policy.Probed {
+		s.Settings = &policy.Settings
 	}
-	s.NotServing = a.backends.notServing(r, health, settings)
+	if policy.Ready != nil {
+		s.ReadySettings = &policy.Ready.Settings
+	}
+	if r.Ready.Pending && !r.Live.Pending && s.Readiness != nil {
+		s.NotServing = a.backends.notServing(r, s.Readiness, *s.ReadySettings)
+	} else {
+		s.NotServing = a.backends.notServing(r, health, policy.Settings)
+	}
 	s.Standby = r.Canary == swarmspec.CanaryStandby
 	s.Serving = s.NotServing == ""
 	s.FailOpen = a.backends.failsOpen(r)

@@ -10,6 +10,7 @@ import (
 
 	dockerevents "github.com/docker/docker/api/types/events"
 
+	"satld/healthcheck"
 	"satld/internal/fault"
 	"satld/internal/loop"
 	"satld/jail"
@@ -229,8 +230,8 @@ func startExitCode(err error) int {
 // started records that the main process runs, and begins to supervise it. adopted means that
 // an earlier daemon started it.
 func (s *supervisor) started(ctx context.Context, c *Container, pid int, at time.Time, adopted bool) error {
-	settings, probed := c.record().settings()
-	if err := s.recordStart(c, pid, at, adopted, probed && settings.GatesRunning()); err != nil {
+	policy := c.record().probing()
+	if err := s.recordStart(c, pid, at, adopted, policy); err != nil {
 		return err
 	}
 	c.mu.Lock()
@@ -259,8 +260,8 @@ func (s *supervisor) started(ctx context.Context, c *Container, pid int, at time
 	cancel()
 	waits := rec.Phase == phaseReplaceable && s.needsPermission(rec)
 	stops := rec.Phase.stops() || rec.Phase == phaseReplaceable && !waits
-	if probed && !stops {
-		s.probes.start(c, settings, pid, adopted)
+	if policy.Probed && !stops {
+		s.probes.start(c, policy, pid, adopted)
 	}
 	s.bg.Go(func() { s.supervise(c, rec.runtimeID()) })
 	switch {
@@ -274,9 +275,8 @@ func (s *supervisor) started(ctx context.Context, c *Container, pid int, at time
 	return nil
 }
 
-// recordStart records that the main process runs. gated means that a probe must pass before
-// the container gets traffic.
-func (s *supervisor) recordStart(c *Container, pid int, at time.Time, adopted, gated bool) error {
+// recordStart records that the main process runs.
+func (s *supervisor) recordStart(c *Container, pid int, at time.Time, adopted bool, policy healthcheck.Policy) error {
 	c.mu.Lock()
 	before, to := c.rec.State, Running
 	if before == Paused {
@@ -292,7 +292,9 @@ func (s *supervisor) recordStart(c *Container, pid int, at time.Time, adopted, g
 			r.Boot = s.boot
 		}
 		r.ExitCode = 0
-		if !gated {
+		if policy.GatesRunning {
+			r.initVerdicts(policy)
+		} else {
 			r.enter(phaseServing, "")
 		}
 	})

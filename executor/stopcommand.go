@@ -4,18 +4,16 @@ package executor
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
-	"regexp"
 	"strconv"
-	"strings"
 	"syscall"
 	"time"
 
 	"github.com/docker/docker/api/types/container"
 	dockerevents "github.com/docker/docker/api/types/events"
 
+	"satld/healthcheck"
 	"satld/internal/fault"
 	"satld/internal/loop"
 )
@@ -35,28 +33,16 @@ const (
 	actionStopCommand dockerevents.Action = "stop_command"
 )
 
-// arrayStart matches the beginning of a JSON array that cannot be the shell's [ or [[.
-var arrayStart = regexp.MustCompile(`^\[([^\s\[]|\s*"[^"]*"\s*(,|\]$)|\s*\]|$)`)
-
 // StopCommand returns the arguments of a container's stop command, or nil if it has none.
 func StopCommand(c *container.Config) (argv []string, err error) {
 	line, set := c.Labels[LabelStopCommand]
 	if !set {
 		return nil, nil
 	}
-	line = strings.TrimSpace(line)
-	argv = shellCommand(line)
-	if arrayStart.MatchString(line) {
-		argv = nil
-		if err := json.Unmarshal([]byte(line), &argv); err != nil {
-			return nil, fault.Invalid(`label %s must be a shell line, or a JSON array of strings such as ["nginx", "-s", "quit"]: %v`, LabelStopCommand, err)
-		}
-	}
+	argv, problem := healthcheck.ParseCommand(line)
 	switch {
-	case line == "" || len(argv) == 0 || argv[0] == "":
-		return nil, fault.Invalid("label %s names no command", LabelStopCommand)
-	case strings.ContainsRune(strings.Join(argv, ""), 0):
-		return nil, fault.Invalid("label %s contains a NUL character", LabelStopCommand)
+	case problem != "":
+		return nil, fault.Invalid("label %s %s", LabelStopCommand, problem)
 	case c.StopTimeout != nil && *c.StopTimeout == 0:
 		return nil, fault.Invalid("label %s contradicts a stop grace period of 0 (--stop-grace-period, --stop-timeout): the command runs within that time", LabelStopCommand)
 	}

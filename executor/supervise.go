@@ -24,8 +24,17 @@ func (s *supervisor) supervise(c *Container, id string) {
 	ctx, cancel := context.WithCancel(s.bg.ctx)
 	defer cancel()
 	gone := s.processGone(ctx, id)
+	live, _ := c.record().settings()
 	for {
+		var recheck <-chan time.Time
+		rec, changed := c.watch() // a label can add required services
+		if len(rec.required()) > 0 || rec.Outage.Service != "" || c.requirements().Patience > 0 {
+			s.checkRequired(c, live)
+			recheck = time.After(requiredInterval)
+		}
 		select {
+		case <-changed:
+		case <-recheck:
 		case <-gone:
 			gone = nil
 			s.endTraffic(c, time.Now())

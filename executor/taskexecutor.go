@@ -130,7 +130,7 @@ func (e *taskExecutor) updateLabels(c *Container, t *api.Task) bool {
 	same := before.Unready == c.rec.Unready && before.InRollout == c.rec.InRollout && before.Restarts == c.rec.Restarts &&
 		before.Canary == c.rec.Canary && before.Drain == c.rec.Drain && before.DrainFollows == c.rec.DrainFollows &&
 		before.FailOpen == c.rec.FailOpen && before.NotReadyNames == c.rec.NotReadyNames && before.ReplaceLimited == c.rec.ReplaceLimited &&
-		slices.Equal(before.Ports, c.rec.Ports)
+		before.Requires == c.rec.Requires && slices.Equal(before.Ports, c.rec.Ports)
 	if !same {
 		c.changed.Notify()
 	}

@@ -3,6 +3,7 @@
 package executor
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"time"
@@ -19,25 +20,74 @@ import (
 var errUnhealthy = errors.New(reason.Unhealthy.String())
 
 // handleVerdicts sends a Docker event for each change of verdict, in order, and acts on the
-// decisive one.
+// decisive one of each probe. A container serves while all its probes admit it.
 func (s *supervisor) handleVerdicts(c *Container, all []healthcheck.Transition) {
 	rec := c.record()
 	if rec.Phase.stops() {
 		return
 	}
+	var first, second []healthcheck.Transition
 	for _, t := range all {
+		action := "health_status: "
+		if t.ID == c.id {
+			first = append(first, t)
+		} else {
+			second, action = append(second, t), "readiness_status: "
+		}
 		if t.From != t.To {
-			s.events.publish(rec, dockerevents.Action("health_status: "+t.To.String()))
+			s.events.publish(rec, dockerevents.Action(action+t.To.String()))
 		}
 	}
-	t := s.decisive(rec, all)
-	switch {
+	replaceable := rec.Phase == phaseReplaceable
+	if len(second) > 0 {
+		rec.Ready.apply(second[len(second)-1])
+	}
+	var t healthcheck.Transition
+	if len(first) > 0 {
+		t = s.decisive(rec, first)
+		rec.Live.apply(t)
+		replaceable = replaceable && t.To != healthcheck.Healthy && t.Health.Passes == 0 && !t.Health.Excused
+	}
+	c.change(func(r *Record) { r.Live, r.Ready = rec.Live, rec.Ready })
+	switch why := cmp.Or(rec.Live.Reason, rec.Ready.Reason); {
 	case t.Health.ReplaceReason != "":
 		s.replaceUnhealthy(c, t.Health.ReplaceReason)
-	case t.Health.Withdrawn:
-		s.withdrawUnhealthy(c, t.Reason())
-	case t.To == healthcheck.Healthy:
+	case replaceable:
+		s.records.saveAsync(c)
+	case why != "":
+		s.withdrawUnhealthy(c, why)
+	case rec.Live.Pending || rec.Ready.Pending:
+		s.records.saveAsync(c)
+	default:
 		s.handlePass(c)
+	}
+}
+
+// verdict is what one probe says about the traffic of a container. The zero value admits it.
+type verdict struct {
+	Pending bool   `json:",omitempty"` // the probe has yet to pass
+	Reason  string `json:",omitempty"` // why it has withdrawn the container
+}
+
+// apply updates the verdict. The first reason stays, because a new one would begin a rollout's deadline again.
+func (v *verdict) apply(t healthcheck.Transition) {
+	v.Pending = v.Pending && !t.Health.EverHealthy
+	if t.Health.Withdrawn {
+		v.Reason = cmp.Or(v.Reason, t.Reason())
+	} else {
+		v.Reason = ""
+	}
+}
+
+// initVerdicts sets the verdicts of a run that begins, or that an earlier release has recorded without them.
+func (r *Record) initVerdicts(p healthcheck.Policy) {
+	gates := p.Settings.GatesRunning()
+	switch {
+	case r.Live != verdict{} || r.Ready != verdict{}:
+	case r.Phase == phaseStarting:
+		r.Live.Pending, r.Ready.Pending = gates, p.Ready != nil
+	case gates:
+		r.Live.Reason = r.Reason
 	}
 }
 
@@ -76,10 +126,15 @@ func (s *supervisor) handlePass(c *Container) {
 // withdrawUnhealthy withdraws a task that is unhealthy but not to be replaced yet, until it
 // passes its probe again. It ignores a task that has never passed, which is not in traffic.
 func (s *supervisor) withdrawUnhealthy(c *Container, reason string) {
-	if !c.enter(phaseUnhealthy, reason) {
+	var entered bool
+	s.records.updateAsync(c, func(r *Record) {
+		if entered = r.enter(phaseUnhealthy, reason); r.Phase == phaseUnhealthy {
+			r.Reason = reason // one probe may have taken over from the other
+		}
+	})
+	if !entered {
 		return
 	}
-	s.records.saveAsync(c)
 	s.backends.update(s.bg.ctx, c)
 	s.log.with(c.record()).Warn("task unhealthy: withdrawn", "reason", reason)
 }

@@ -124,6 +124,7 @@ func labelsTable(t *testing.T) [][]string {
 		{labelFirst, "30s", "time from the start to the first probe; unset: one wait. 0s only in automatic and manual"},
 		{labelUnroute, "5", "failures in a row, or the time they cover, until the task gets no traffic; unset: retries"},
 		{labelReplace, "5m", "the same until the task is replaced; unset: as soon as it gets no traffic"},
+		{labelReturn, "3", "passes in a row until a withdrawn task gets traffic again; unset: 1"},
 		{labelStartLimit, "10m", "time from the first probe to the latest first pass; failures before that pass are not counted"},
 		{labelProfile, "automatic", strings.Join(profiles, ", ")},
 		{labelAction, "unroute", strings.Join(actions, ", ")},

@@ -41,6 +41,8 @@ type Evidence struct {
 	Listening []Listener `json:"listening,omitempty"`
 	// Unhealthy reports whether that was the verdict.
 	Unhealthy bool `json:"unhealthy,omitempty"`
+	// Readiness reports whether the probes are those of readiness.
+	Readiness bool `json:"readiness,omitempty"`
 }
 
 // Listener is a TCP port that a task listens on.

@@ -8,11 +8,13 @@ import (
 	"time"
 
 	"satld/healthcheck/probe"
+	"satld/internal/loop"
 )
 
 // Fold returns the health after one more result. started is when the container's
 // main process started. Every verdict is reached here, except that of a start whose
-// time runs out between two probes: see expire. NextProbe is left to the Monitor.
+// time runs out between two probes: see expire. NextProbe and Required are left to
+// the Monitor.
 //
 // Rules: docs/health.md, "How it is judged".
 func Fold(h Health, s Settings, started time.Time, r Result) Health {
@@ -26,20 +28,23 @@ func Fold(h Health, s Settings, started time.Time, r Result) Health {
 	h.Evidence = h.Evidence.with(r)
 	h.controlDue = false
 	h.startOver = s.StartByPeriod && r.End.Sub(started) >= s.StartPeriod
+	excusedUntil := h.Required.ExcusedUntil
+	h.Excused = !r.Passed() && r.Start.Before(excusedUntil)
 	switch {
 	case h.final:
 		// It is replaced, whatever its probes say now.
 	case r.Passed():
-		if h.EverHealthy && h.FailingStreak > 0 {
-			h.Dips = appendDip(h.Dips, h.FailingSince)
-		}
-		h.Status, h.FailingStreak, h.EverHealthy = Healthy, 0, true
-		h.Withdrawn, h.ReplaceReason, h.FailingSince, h.StartBound = false, "", time.Time{}, time.Time{}
-	case h.starting() && r.Start.Sub(started) < s.StartPeriod:
+		h.countPass(s)
+	case h.starting() && h.Excused:
+		h.FailingStreak, h.FailingSince, h.StartBound = 0, time.Time{}, time.Time{}
+	case h.starting() && r.Start.Sub(loop.Later(started, excusedUntil)) < s.StartPeriod:
 		// Inside the grace period: logged, but not counted.
 	case h.startLimited(s):
 		h.StartBound = h.startBound(s, started)
-		h.controlDue = h.inGate(s) && h.Evidence.stableClientError(r)
+		if h.Required.patient(loop.Later(h.FirstProbe, excusedUntil), r.End) {
+			break
+		}
+		h.controlDue = h.inGate(s) && h.Evidence.stableClientError(r) && r.Start.Sub(excusedUntil) >= (GateRun-1)*GateInterval
 		if !h.StartBound.After(r.End) {
 			return expire(h, s)
 		}
@@ -49,16 +54,46 @@ func Fold(h Health, s Settings, started time.Time, r Result) Health {
 	return h
 }
 
-// countFailure adds a failure to the streak and applies the thresholds.
+// countPass ends the streak. A container that was withdrawn after its start is healthy again after
+// ReturnAfter passes in a row.
+func (h *Health) countPass(s Settings) {
+	if h.EverHealthy && h.FailingStreak > 0 {
+		h.Dips = appendDip(h.Dips, h.FailingSince)
+	}
+	if h.Passes++; h.Withdrawn && !h.starting() && h.Passes < s.ReturnAfter {
+		h.Status = Unhealthy
+	} else {
+		h.Status, h.Withdrawn, h.Passes = Healthy, false, 0
+	}
+	h.FailingStreak, h.counted, h.EverHealthy = 0, 0, true
+	h.ReplaceReason, h.FailingSince, h.StartBound = "", time.Time{}, time.Time{}
+}
+
+// countFailure adds a failure to the streak and applies the thresholds. Toward a replacement, only the
+// failures since the last excuse count.
 func (h *Health) countFailure(s Settings, r Result) {
+	h.Passes = 0
 	if h.FailingStreak++; h.FailingStreak == 1 {
 		h.FailingSince = r.Start
 	}
 	if h.FailingStreak >= s.Retries {
 		h.Status, h.Withdrawn = Unhealthy, s.Action != None
 	}
-	if h.FailingStreak >= s.replaceAfter() && s.Action == Replace && h.ReplaceReason == "" {
-		h.ReplaceReason = fmt.Sprintf("%v: %d/%d probes failed, %s", Unhealthy, h.FailingStreak, s.replaceAfter(), lastProbe(r))
+	if h.Excused || h.counted > 0 && h.countedSince.Before(h.Required.ExcusedUntil) {
+		h.counted, h.ReplaceReason = 0, ""
+	}
+	if h.Excused {
+		return
+	}
+	if h.counted++; h.counted == 1 {
+		h.countedSince = r.Start
+	}
+	failures := h.FailingStreak
+	if !h.Required.ExcusedUntil.IsZero() {
+		failures = h.counted
+	}
+	if failures >= s.replaceAfter() && s.Action == Replace && h.ReplaceReason == "" && !h.Required.patient(h.countedSince, r.End) {
+		h.ReplaceReason = fmt.Sprintf("%v: %d/%d probes failed, %s", Unhealthy, failures, s.replaceAfter(), lastProbe(r))
 	}
 }
 
@@ -107,12 +142,12 @@ func (h Health) startLimited(s Settings) bool {
 	return h.starting() && h.ReplaceReason == "" && s.Action != None && (s.Profile == Gate || s.StartLimit > 0)
 }
 
-// startBound returns when the time limit on the start ends.
+// startBound returns when the time limit on the start ends. It begins again after an excuse.
 func (h Health) startBound(s Settings, started time.Time) time.Time {
 	if s.Profile == Gate {
-		return started.Add(GateBound)
+		return loop.Later(started, h.Required.ExcusedUntil).Add(GateBound)
 	}
-	return h.FirstProbe.Add(s.StartLimit)
+	return loop.Later(h.FirstProbe, h.Required.ExcusedUntil).Add(s.StartLimit)
 }
 
 // NextDelay returns the wait from the end of a probe to the next, or from the
@@ -139,7 +174,7 @@ func attemptTimeout(h Health, s Settings, started, now time.Time) time.Duration 
 	if !h.inGate(s) {
 		return s.Timeout
 	}
-	return min(GateTimeout, max(started.Add(GateBound).Sub(now), GateMinTimeout))
+	return min(GateTimeout, max(h.startBound(s, started).Sub(now), GateMinTimeout))
 }
 
 // appendLog returns a new log of the last MaxLog results.

@@ -48,6 +48,13 @@ type Health struct {
 	Dips          []time.Time // when the last MaxDips streaks began that ended with a pass
 	Evidence      Evidence    // for the record of a failed deploy
 
+	Passes   int          // passes in a row of a container that is still withdrawn: see Settings.ReturnAfter
+	Required Requirements // at the last result
+	Excused  bool         // the last probe failed during or shortly after an outage of a required service
+
+	counted      int       // the failures of FailingStreak since the last excuse
+	countedSince time.Time // when the first of them began
+
 	proved     bool // passed under an earlier daemon: the rules for a start do not apply
 	final      bool // failed its gate: later passes do not count
 	startOver  bool // StartPeriod has passed, and StartInterval no longer applies
@@ -73,4 +80,6 @@ type Transition struct {
 	Retries int    // failures in a row that make it unhealthy
 	Last    Result // the result that caused the change
 	Health  Health
+
+	Readiness bool // of a readiness probe
 }

@@ -37,6 +37,7 @@ const (
 	labelFirst       = LabelPrefix + "first"
 	labelUnroute     = LabelPrefix + "unroute-after"
 	labelReplace     = LabelPrefix + "replace-after"
+	labelReturn      = LabelPrefix + "return-after"
 	labelStartLimit  = LabelPrefix + "start-limit"
 	labelProfile     = LabelPrefix + "profile"
 	labelAction      = LabelPrefix + "action"
@@ -110,13 +111,14 @@ type labelled struct {
 	inherit      bool
 	imagePending bool // the command and the timings are those of an image that is not known
 
-	first      *time.Duration
-	unroute    *threshold
-	replace    *threshold
-	startLimit time.Duration
-	profile    Profile
-	action     Action
-	hasAction  bool // a label names the action
+	first       *time.Duration
+	unroute     *threshold
+	replace     *threshold
+	startLimit  time.Duration
+	returnAfter int
+	profile     Profile
+	action      Action
+	hasAction   bool // a label names the action
 }
 
 // parseLabels reads the labels below LabelPrefix. It refuses unknown ones, and
@@ -125,7 +127,7 @@ func parseLabels(labels map[string]string) (labelled, error) {
 	var l labelled
 	given := make(map[string]string) // the label as given, by its canonical name
 	for _, label := range slices.Sorted(maps.Keys(labels)) {
-		if !strings.HasPrefix(label, LabelPrefix) {
+		if !strings.HasPrefix(label, LabelPrefix) || label == LabelRequires { // not of the probe
 			continue
 		}
 		if label != LabelInherit { // which needs no other probe
@@ -243,13 +245,13 @@ var setters = map[string]func(l *labelled, label, value string) (problem string)
 		l.replace, problem = parseThreshold(value)
 		return problem
 	},
-	labelStartLimit: func(l *labelled, _, value string) string {
-		limit, ok := parseTime(value)
-		if !ok || limit < MinDuration {
-			return "must be a duration such as 10m, longer than 0" + not(value)
-		}
-		l.startLimit = limit
-		return ""
+	labelReturn: func(l *labelled, _, value string) (problem string) {
+		l.returnAfter, problem = parseCount(value)
+		return problem
+	},
+	labelStartLimit: func(l *labelled, _, value string) (problem string) {
+		l.startLimit, problem = parsePositive(value)
+		return problem
 	},
 	labelProfile: func(l *labelled, _, value string) string {
 		if value == "false" { // YAML's reading of an unquoted off
@@ -383,5 +385,5 @@ const (
 
 // LiveLabels returns the service labels whose changes apply to running tasks.
 func LiveLabels() []string {
-	return []string{LabelDrain, LabelFailOpen, LabelNotReady, LabelReplaceParallelism}
+	return []string{LabelDrain, LabelFailOpen, LabelNotReady, LabelReplaceParallelism, LabelRequires}
 }

@@ -72,11 +72,12 @@ func (m *Monitor) next() (at time.Time, ok bool) {
 
 // startDue hands the probes that are due to their lanes, and starts those that get a
 // slot. Waiting for a slot is not a failure, and probes missed meanwhile are skipped.
-// A start that has reached its limit is judged without another probe.
+// A start that has reached its limit is judged without another probe, unless a required
+// service may excuse it.
 func (m *Monitor) startDue(now time.Time) {
 	for c := m.scheduled.first(); c != nil && !c.health.NextProbe.After(now); c = m.scheduled.first() {
 		switch {
-		case c.health.NextProbe.Equal(c.health.StartBound):
+		case c.health.NextProbe.Equal(c.health.StartBound) && c.requirements() == Requirements{}:
 			before := c.health
 			c.health = expire(c.health, c.Settings)
 			m.schedule(c, now)
@@ -191,12 +192,16 @@ func (m *Monitor) expireAttempts(now time.Time) {
 
 // fold updates a container's health with a result.
 func (m *Monitor) fold(c *watched, r Result) {
+	c.health.Required = c.requirements()
 	c.health = Fold(c.health, c.Settings, c.Started, r)
 	if r.Control {
 		m.log.Debug("health gate: control probe answered", "task_id", c.TaskID, "container", short(c.ID), "answered_by", string(c.health.Evidence.AnsweredBy))
 		return
 	}
 	m.metrics.probed(r)
+	if c.health.Excused {
+		m.metrics.excused.Inc()
+	}
 	if m.probed != nil && c.Service != c.ID { // see newWatched
 		m.probed(c.Service, r)
 	}
@@ -223,14 +228,18 @@ func (m *Monitor) report(c *watched, before Health) {
 	}
 	t := Transition{
 		ID: c.ID, From: before.Status, To: h.Status,
-		Streak: h.FailingStreak, Retries: c.Settings.Retries, Last: last, Health: h,
+		Streak: h.FailingStreak, Retries: c.Settings.Retries, Last: last, Health: h, Readiness: c.Settings.Readiness,
 	}
 	if t.From != t.To {
 		level := slog.LevelInfo
 		if t.To == Unhealthy {
 			level = slog.LevelWarn
 		}
-		m.log.Log(context.Background(), level, "health changed", "task_id", c.TaskID, "container", short(c.ID),
+		message := "health changed"
+		if t.Readiness {
+			message = "readiness changed"
+		}
+		m.log.Log(context.Background(), level, message, "task_id", c.TaskID, "container", short(c.ID),
 			"from", t.From.String(), "to", t.To.String(), "failing_streak", t.Streak, "retries", t.Retries,
 			"exit_code", last.ExitCode, "output", excerpt(last.Output))
 		m.metrics.verdicts.WithLabelValues(t.To.String()).Inc()

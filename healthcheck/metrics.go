@@ -14,6 +14,7 @@ type metrics struct {
 	verdicts       *prometheus.CounterVec
 	probes         *prometheus.CounterVec
 	checks, failed prometheus.Counter // as dockerd has them
+	excused        prometheus.Counter
 	delay          prometheus.Histogram
 }
 
@@ -35,6 +36,9 @@ func newMetrics(reg prometheus.Registerer, all func() map[string]Health) metrics
 	})
 	m.failed = promauto.With(reg).NewCounter(prometheus.CounterOpts{
 		Name: "engine_daemon_health_checks_failed_total", Help: "Failed probes on this node.",
+	})
+	m.excused = promauto.With(reg).NewCounter(prometheus.CounterOpts{
+		Name: "satl_health_probes_excused_total", Help: "Failed probes on this node that did not count, because a required service was down.",
 	})
 	m.delay = promauto.With(reg).NewHistogram(prometheus.HistogramOpts{
 		Name: "satl_health_probe_delay_seconds", Help: "Time from when a probe was due until it ran, on this node.",

@@ -15,7 +15,7 @@ import (
 // Spec is what declares a task's probe.
 type Spec struct {
 	Healthcheck *container.HealthConfig // nil is an empty one
-	Labels      map[string]string       // the container's; only those below LabelPrefix count
+	Labels      map[string]string       // the container's; only those below LabelPrefix and ReadyPrefix count
 	TargetPort  uint16                  // the service's first target port, 0 without one; an HTTP probe's default
 	Container   bool                    // it belongs to a container of `run`, not to a task
 }
@@ -36,6 +36,11 @@ type Policy struct {
 
 	Text  string                  // what the probe does: "GET /health on port 80, 200-399 passes"
 	Shown *container.HealthConfig // what inspect shows: the spec's, with the settings in effect
+
+	// Ready is the readiness probe of a task that also has a liveness probe, else nil. GatesRunning and
+	// StartTimeout above cover both. A readiness probe that stands alone is the Policy itself: see
+	// Settings.Readiness.
+	Ready *Policy
 }
 
 // Resolve decides everything about a task's probe. The task has no probe if its
@@ -45,6 +50,15 @@ type Policy struct {
 //
 // Rules: docs/health.md, "Labels", "What a command is", "Settings" and "Containers of docker run".
 func Resolve(spec Spec) (Policy, error) {
+	p, err := resolveProbe(spec)
+	if err != nil {
+		return Policy{}, err
+	}
+	return p.withReadiness(spec)
+}
+
+// resolveProbe resolves the healthcheck and the labels below LabelPrefix.
+func resolveProbe(spec Spec) (Policy, error) {
 	s, probed, warnings, err := spec.resolve()
 	if err != nil {
 		return Policy{}, err

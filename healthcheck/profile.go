@@ -147,6 +147,9 @@ func (l labelled) automatic(s *Settings, hc *container.HealthConfig) error {
 // thresholds applies unroute-after and replace-after. If replace-after is a time, it
 // means no fewer than minimum failures.
 func (l labelled) thresholds(s *Settings, hc *container.HealthConfig, minimum int) error {
+	if s.ReturnAfter = l.returnAfter; l.returnAfter != 0 && l.action == None {
+		return fieldError(labelReturn, "contradicts %s=%v, which withdraws no container", labelAction, None)
+	}
 	if l.unroute != nil {
 		if hc.Retries != 0 {
 			return fieldError(labelUnroute, "duplicates Retries")

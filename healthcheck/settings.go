@@ -40,6 +40,8 @@ type Settings struct {
 	ReplaceAfter int           // failures in a row until it is replaced; 0 is Retries
 	StartLimit   time.Duration // from the first probe to the latest first pass; 0 is no limit
 	Action       Action
+	ReturnAfter  int  // passes in a row until a withdrawn container gets traffic again; 0 is 1
+	Readiness    bool // it comes from the labels below ReadyPrefix, and its Action is Unroute
 
 	StartByPeriod bool // StartInterval applies only during StartPeriod
 }
@@ -55,6 +57,9 @@ func (s Settings) GatesRunning() bool { return s.Action != None }
 // Shown returns what inspect shows for a healthcheck, which may be nil: its
 // Test, with the settings in effect.
 func (s Settings) Shown(hc *container.HealthConfig) *container.HealthConfig {
+	if s.Readiness { // its labels show it
+		return hc
+	}
 	shown := &container.HealthConfig{
 		Interval: s.Interval, Timeout: s.Timeout, Retries: s.Retries,
 		StartPeriod: s.StartPeriod, StartInterval: s.StartInterval,

@@ -20,10 +20,14 @@ func (h Health) String() string {
 // "starting (health: 1/3 probes failed)".
 func (h Health) Progress(retries int) string {
 	switch {
+	case h.Evidence.Readiness && h.starting() && h.Evidence.Failing():
+		return fmt.Sprintf("starting (not ready yet, last %s)", h.Evidence.ProbeSequence[len(h.Evidence.ProbeSequence)-1].Result)
 	case h.Status != Starting:
 		return h.Status.String()
 	case len(h.Log) == 0:
 		return "starting (health: not probed yet)"
+	case h.Excused:
+		return "starting (health: failures not counted, a required service is or was down)"
 	case !h.StartBound.IsZero():
 		return fmt.Sprintf("starting (health: not passed yet, last %s)", h.Evidence.ProbeSequence[len(h.Evidence.ProbeSequence)-1].Result)
 	case h.FailingStreak == 0:
@@ -42,7 +46,11 @@ func (t Transition) Reason() string {
 	if t.Health.ReplaceReason != "" {
 		return t.Health.ReplaceReason
 	}
-	return fmt.Sprintf("%v: %d/%d probes failed, %s", t.To, t.Streak, t.Retries, lastProbe(t.Last))
+	probes := "probes"
+	if t.Readiness {
+		probes = "readiness probes"
+	}
+	return fmt.Sprintf("%v: %d/%d %s failed, %s", t.To, t.Streak, t.Retries, probes, lastProbe(t.Last))
 }
 
 // lastProbe describes the last probe of a failed task: "last exit code 1:

@@ -32,6 +32,8 @@ type Watch struct {
 	Changed func(Transition)
 	// Failing is called like Changed, when FailingStreak leaves 0 and when it returns to 0.
 	Failing func(failing bool)
+	// Required is called before each result is judged, and must not block. It may be nil.
+	Required func() Requirements
 }
 
 // watched is a container that is watched. If Watch is called again for the same
@@ -53,6 +55,7 @@ func newWatched(w Watch, first time.Time) *watched {
 	c := &watched{Watch: w, index: -1}
 	c.Service = cmp.Or(w.Service, w.ID)
 	c.health = Health{Log: []Result{}, NextProbe: first, Evidence: NoEvidence()}
+	c.health.Evidence.Readiness = w.Settings.Readiness
 	if w.Adopted {
 		c.health.proved, c.health.Withdrawn = w.Proved, w.Withdrawn
 		if probed := w.Started.Add(NextDelay(Health{}, w.Settings)); !w.Proved && probed.Before(first) {
@@ -67,6 +70,14 @@ func newWatched(w Watch, first time.Time) *watched {
 func (c *watched) publish() {
 	h := c.health
 	c.published.Store(&h)
+}
+
+// requirements returns what is known now of the services that the container requires.
+func (c *watched) requirements() Requirements {
+	if c.Required == nil {
+		return Requirements{}
+	}
+	return c.Required()
 }
 
 // delay returns the wait from the end of a probe to the next.

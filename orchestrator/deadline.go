@@ -11,6 +11,7 @@ import (
 	"satld/healthcheck"
 	"satld/internal/loop"
 	"satld/internal/reason"
+	"satld/swarmspec"
 )
 
 // stopsUntil returns the latest time until which a live task waits for others in
@@ -92,5 +93,9 @@ func startLimit(t *api.Task) time.Duration {
 	if err != nil {
 		return StartLimit // the API refuses invalid settings
 	}
-	return StartLimit + max(p.StartTimeout, healthcheck.ReportedStart(t))
+	limit := StartLimit + max(p.StartTimeout, healthcheck.ReportedStart(t))
+	if p.GatesRunning && len(swarmspec.RequiredBy(t)) > 0 {
+		limit += healthcheck.MaxPatience // a required service may hang unnoticed for so long
+	}
+	return limit
 }

@@ -8,6 +8,8 @@ import (
 
 	"github.com/moby/swarmkit/v2/api"
 	swarm "github.com/moby/swarmkit/v2/manager/orchestrator"
+
+	"satld/swarmspec"
 )
 
 const (
@@ -17,28 +19,18 @@ const (
 	LabelAfter = "satl.start.after"
 	// LabelAwaits is set on a task that waits for other services, and has their names.
 	LabelAwaits = "satl.start.awaits"
-
-	labelStack = "com.docker.stack.namespace"
 )
 
 // After returns the names of the services that must be healthy before a service with these
 // labels starts. Each may be that of a service in the same stack.
 func After(labels map[string]string) (names []string) {
-	for name := range strings.SplitSeq(labels[LabelAfter], ",") {
-		if name = strings.TrimSpace(name); name != "" {
-			names = append(names, name)
-		}
-	}
-	return names
+	return swarmspec.ServiceList(labels[LabelAfter])
 }
 
 // InStack returns the full name of a service that another one with these labels refers to.
 // exists reports whether there is a service of that name.
 func InStack(labels map[string]string, name string, exists func(string) bool) string {
-	if stack := labels[labelStack]; stack != "" && exists(stack+"_"+name) {
-		return stack + "_" + name
-	}
-	return name
+	return swarmspec.InStack(labels[swarmspec.LabelStack], name, exists)
 }
 
 // healthy reports whether others may start after a service: a task of it serves, or all its

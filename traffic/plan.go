@@ -222,7 +222,7 @@ func failsOpen(backends []Backend) map[string]bool {
 	serving, open := make(map[string]bool), make(map[string]bool)
 	for _, b := range backends {
 		g := b.group()
-		serving[g] = serving[g] || b.serves()
+		serving[g] = serving[g] || b.serves() && (!b.Remote || len(b.Endpoints) > 0) // else out of reach
 		if b.fallback() {
 			open[g] = true
 		}

@@ -81,6 +81,7 @@ type Table struct {
 	ended        []Backend          // removed since Run last looked
 	virtual      []netip.Addr       // the taken addresses that the packet filter may hold
 	settling     bool
+	index        serviceIndex
 }
 
 // record is a backend as a Table keeps it.

@@ -26,6 +26,7 @@ package traffic
 import (
 	"context"
 	"net/netip"
+	"time"
 
 	"satld/traffic/redirect"
 )
@@ -57,6 +58,9 @@ type Backend struct {
 	Search        []string          `json:"-"`          // its own search domains, if it does not have the host's
 	NotReadyNames bool              // service label satl.dns.not-ready=true: tasks.<service> lists it while it starts
 	FailOpen      bool              // service label satl.traffic.fail-open=true
+	// Detection is the longest time until its probes withdraw it if it hangs. Of a task on another node, it
+	// is known only if its service is required by another.
+	Detection time.Duration `json:",omitempty"`
 
 	// Serving is set while the container is RUNNING, should stay so and is not
 	// withdrawn. It has no effect without Process.

@@ -42,6 +42,9 @@ func containerOf(ctx context.Context, s executor.Snapshot) Container {
 	}
 	if s.Health != nil {
 		c.Health = s.Health.Status
+		if s.Readiness != nil && c.Health != healthcheck.Unhealthy && s.Readiness.Status != healthcheck.Healthy {
+			c.Health = s.Readiness.Status
+		}
 		if c.Health == healthcheck.Starting && s.Serving {
 			// It passed its probe under an earlier daemon, and still gets traffic. A load
 			// balancer must not drop this node because satld was restarted.

@@ -29,7 +29,7 @@ const (
 	labelInherit = "satl.health.inherit"
 )
 
-var labelFlags = []labelFlag{
+var labelFlags = withReadyFlags([]labelFlag{
 	{name: "health-http", label: labelHTTP, kind: true, value: "path", usage: "Probe by HTTP: GET this path, such as /health"},
 	{name: "health-port", label: labelHTTP + ".port", value: "port", usage: "Container port for --health-http or --health-https (default: target of the first published port)"},
 	{name: "health-pass", label: labelHTTP + ".pass", value: "codes", usage: "HTTP status codes that pass, such as 200-399"},
@@ -49,6 +49,7 @@ var labelFlags = []labelFlag{
 	{name: "health-start-limit", label: "satl.health.start-limit", value: "duration", usage: "Replace a task that does not pass within this time after its first probe"},
 	{name: "health-unroute-after", label: "satl.health.unroute-after", value: "number|duration", usage: "Withdraw a task from traffic after this many failures in a row, or after failures for this time"},
 	{name: "health-replace-after", label: "satl.health.replace-after", value: "number|duration", usage: "Replace a task after this many failures in a row, or after failures for this time"},
+	{name: "health-return-after", label: "satl.health.return-after", value: "number", usage: "Passes in a row until a withdrawn task gets traffic again (default 1)"},
 	{name: "health-action", label: "satl.health.action", value: "action", usage: "What to do with an unhealthy task: replace, unroute (only withdraw it from traffic) or none"},
 	{name: "platform", label: "satl.platform", value: "platform", usage: "Platform of the image, such as linux/amd64 (default: the best one for each node)"},
 	{name: "stop-command", label: "satl.stop.command", value: "command", usage: "Run a shell line, or a JSON array, in a task before its stop signal, within the grace period"},
@@ -60,7 +61,8 @@ var labelFlags = []labelFlag{
 	{name: "update-canary-traffic", label: "satl.update.canary-traffic", service: true, value: "share|none", usage: "Traffic that canaries get before their promotion (default: share)"},
 	{name: "update-promote-after", label: "satl.update.promote-after", service: true, value: "duration", usage: "Promote canaries that have passed every probe for this time (default: wait for 'satl service promote')"},
 	{name: "replace-parallelism", label: "satl.health.replace-parallelism", service: true, value: "number", usage: "Maximum number of unhealthy tasks replaced at a time (default: all)"},
-}
+	{name: "health-requires", label: "satl.health.requires", service: true, value: "services", usage: "Do not count failures while one of these services, separated by commas, has no serving task"},
+})
 
 // volumeFlags set labels of volumes.
 var volumeFlags = []labelFlag{
@@ -185,14 +187,22 @@ func (f labelFlag) selects(value string) bool {
 
 // checkOneProbe returns an error if two flags select the kind of probe.
 func checkOneProbe(cmd *cobra.Command) error {
-	var kinds []string
+	var kinds, ready []string
 	for f, value := range given(cmd, labelFlags) {
-		if f.selects(value) {
+		switch {
+		case !f.selects(value):
+		case f.ofReadiness():
+			ready = append(ready, "--"+f.name)
+		default:
 			kinds = append(kinds, "--"+f.name)
 		}
 	}
 	if command, err := cmd.Flags().GetString("health-cmd"); err == nil && command != "" && !slices.Equal(kinds, []string{"--health-inherit"}) {
 		kinds = append(kinds, "--health-cmd")
+	}
+	if len(ready) > 1 {
+		slices.Sort(ready)
+		return fmt.Errorf("%s: a service has one readiness probe", strings.Join(ready, " and "))
 	}
 	if len(kinds) > 1 {
 		slices.Sort(kinds)
@@ -226,7 +236,7 @@ func translateUpdate(cmd *cobra.Command, args []string, docker command.Cli) erro
 		}
 	}
 	for name := range current {
-		if off && strings.HasPrefix(name, "satl.health.") {
+		if off && (strings.HasPrefix(name, healthPrefix) || strings.HasPrefix(name, readyPrefix)) {
 			set("container-label-rm", name)
 		}
 	}
@@ -236,7 +246,10 @@ func translateUpdate(cmd *cobra.Command, args []string, docker command.Cli) erro
 			add, remove = "label-add", "label-rm"
 		}
 		set(remove, f.label)
-		for _, other := range labelAliases[f.label] {
+		if _, ok := current[f.label]; ok && f.service { // satl.health.requires can be on both
+			set("container-label-rm", f.label)
+		}
+		for _, other := range f.aliases() {
 			set(remove, other)
 		}
 		if value != "" {
@@ -246,7 +259,16 @@ func translateUpdate(cmd *cobra.Command, args []string, docker command.Cli) erro
 			for _, label := range staleLabels(current, f.label) {
 				set("container-label-rm", label)
 			}
-			unset("health-cmd", "")
+			if !f.ofReadiness() {
+				unset("health-cmd", "")
+			}
+		}
+		if _, had := current[f.label]; had && f.ofReadiness() && f.kind && value == "" && !selectsReadiness(flags) {
+			for name := range current { // its timings need a probe
+				if strings.HasPrefix(name, readyPrefix) {
+					set("container-label-rm", name)
+				}
+			}
 		}
 		if f.name == "health-profile" && value != "" && value != "docker" || f.label == labelInherit && f.selects(value) && current[labelInherit] != value {
 			for _, timing := range []string{"health-interval", "health-timeout", "health-start-period"} {
@@ -263,7 +285,7 @@ var probeOptions = map[string][]string{
 	"http":  {"http", "port", "pass", "header"},
 	"https": {"https", "http", "port", "pass", "header", "tls"},
 	"grpc":  {"grpc", "tls"},
-	"tcp":   nil, "file": nil, "inherit": nil,
+	"tcp":   nil, "file": nil, "inherit": nil, "cmd": nil,
 }
 
 // staleLabels returns the current labels that belong to another kind of probe than the

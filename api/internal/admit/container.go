@@ -102,7 +102,10 @@ func checkRun(c *container.Config, h *container.HostConfig) error {
 		return err
 	}
 	for _, name := range ownLabels(c.Labels) {
-		if strings.HasPrefix(name, healthcheck.LabelPrefix) && misspelled(name) != "" {
+		if name == healthcheck.LabelRequires {
+			return fault.Invalid("label %s is only for services", name)
+		}
+		if (strings.HasPrefix(name, healthcheck.LabelPrefix) || strings.HasPrefix(name, healthcheck.ReadyPrefix)) && misspelled(name) != "" {
 			return fault.Invalid("label %s is unknown: %s", name, misspelled(name))
 		}
 		if err := admitAppLabel(name, c.Labels[name]); err != nil {

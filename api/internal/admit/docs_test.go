@@ -20,9 +20,10 @@ import (
 
 // Package healthcheck writes the table of its own labels of containers.
 func TestDocsListTheLabels(t *testing.T) {
-	missing := slices.DeleteFunc(slices.Clone(knownLabels), healthcheck.IsLabel)
+	missing := slices.DeleteFunc(slices.Clone(knownLabels), func(l string) bool { return healthcheck.IsLabel(l) || healthcheck.IsReadyLabel(l) })
 	for name, labels := range map[string][][3]string{
 		"containers": {
+			{healthcheck.ReadyPrefix + "*", "satl.ready.http=/ready", "a [readiness probe](health.md#readiness), which only decides on traffic"},
 			{apps.LabelHealth, "true", "reports [one verdict](health.md#4-an-application-as-a-whole) for the stack or project; also on a service"},
 			{apps.LabelFile, "/run/health", "the same, with a status file in which the application reports its own health"},
 			{platform.ImageLabel, "linux/amd64", "the platform of a service's image; unset: the best one for each node"},
@@ -33,6 +34,7 @@ func TestDocsListTheLabels(t *testing.T) {
 			{healthcheck.LabelDrain, "5s", "a fixed time from withdrawal to the [stop](health.md#stopping), at most " + maxDrain.String() + "; unset: until clients have left"},
 			{healthcheck.LabelFailOpen, "true", "while no task is healthy, all that run [get traffic](health.md#who-gets-traffic)"},
 			{healthcheck.LabelReplaceParallelism, "1", "how many unhealthy tasks are [replaced](health.md#replacement) at a time; unset: all"},
+			{healthcheck.LabelRequires, "db,cache", "failures [do not count](health.md#required-services) while one of these services is down; also a container label"},
 			{healthcheck.LabelNotReady, "true", "`tasks.NAME` also lists starting tasks, for clusters whose members must find each other first"},
 			{allocator.LabelNameVIP, "true", "the name resolves to the [virtual IP](addresses.md#virtual-ips)"},
 			{orchestrator.LabelProxyProtocol, "v2", "tells tasks their [clients' addresses](addresses.md#client-addresses); a change replaces the tasks"},

@@ -37,7 +37,7 @@ const jailPrefix = "satl.jail."
 
 // ownPrefixes are the prefixes of satld's labels. Unknown labels with such a prefix
 // are refused.
-var ownPrefixes = []string{healthcheck.LabelPrefix, apps.LabelPrefix, "satl.traffic.", "satl.publish.", "satl.dns.", "satl.schedule", "satl.start.", "satl.stop.", "satl.rebalance", "satl.update.", platform.ImageLabel, jailPrefix}
+var ownPrefixes = []string{healthcheck.LabelPrefix, healthcheck.ReadyPrefix, apps.LabelPrefix, "satl.traffic.", "satl.publish.", "satl.dns.", "satl.schedule", "satl.start.", "satl.stop.", "satl.rebalance", "satl.update.", platform.ImageLabel, jailPrefix}
 
 // serviceLabels maps each label of services to a function that returns what is wrong
 // with its value ("must be ..."), or "". Packages healthcheck and jail check the labels
@@ -48,6 +48,7 @@ var serviceLabels = map[string]func(value string) string{
 	healthcheck.LabelFailOpen:           checkBoolean,
 	healthcheck.LabelDrain:              checkDrain,
 	healthcheck.LabelReplaceParallelism: checkParallelism,
+	healthcheck.LabelRequires:           checkedTogether,
 	orchestrator.LabelProxyProtocol:     checkProxyProtocol,
 	orchestrator.LabelSchedule:          checkSchedule,
 	orchestrator.LabelMissed:            checkMissed,
@@ -121,6 +122,7 @@ func admitServiceLabels(spec *swarm.ServiceSpec) error {
 			continue
 		}
 		switch _, ofService := serviceLabels[name]; {
+		case name == healthcheck.LabelRequires:
 		case ofService:
 			return fault.Invalid("label %s is a service label, not a container label", name)
 		case !isContainerLabel(name):
@@ -188,7 +190,7 @@ func ownLabels(labels map[string]string) []string {
 
 // isContainerLabel reports whether a label belongs on containers.
 func isContainerLabel(name string) bool {
-	return healthcheck.IsLabel(name) || name == platform.ImageLabel || name == executor.LabelStopCommand || strings.HasPrefix(name, jailPrefix) && name != jailPrefix
+	return healthcheck.IsLabel(name) || healthcheck.IsReadyLabel(name) || name == platform.ImageLabel || name == executor.LabelStopCommand || strings.HasPrefix(name, jailPrefix) && name != jailPrefix
 }
 
 func checkSchedule(value string) string {
@@ -244,7 +246,7 @@ const (
 )
 
 // knownLabels are the labels of services and containers. One that ends in a dot is a prefix.
-var knownLabels = slices.Concat(healthcheck.Labels(), slices.Sorted(maps.Keys(serviceLabels)),
+var knownLabels = slices.Concat(healthcheck.Labels(), healthcheck.ReadyLabels(), slices.Sorted(maps.Keys(serviceLabels)),
 	[]string{apps.LabelHealth, apps.LabelFile, platform.ImageLabel, executor.LabelStopCommand, jailPrefix})
 
 // serviceLabelWarnings warns about misspelled labels of a service and of its containers.
@@ -287,6 +289,7 @@ func misspelled(name string) string {
 		}
 		return unicode.ToLower(r)
 	}, name)
+	plain = strings.Replace(plain, "satl.readiness", "satl.ready", 1)
 	limit := maxTypos
 	if hasOwnTopic(plain) {
 		limit = math.MaxInt
@@ -294,7 +297,7 @@ func misspelled(name string) string {
 		plain = "satl." + rest
 	}
 	nearest := nearestLabel(plain, limit)
-	if plain+"." == healthcheck.LabelPrefix { // names no kind of probe
+	if plain+"." == healthcheck.LabelPrefix || plain+"." == healthcheck.ReadyPrefix { // names no kind of probe
 		nearest = plain + ".http"
 	}
 	switch {

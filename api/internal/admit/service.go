@@ -33,6 +33,14 @@ func (k *Checker) Service(ctx context.Context, spec *swarm.ServiceSpec, current 
 			return nil, Result{}, inStack(spec, err)
 		}
 	}
+	if len(dependantOf(spec).required) > 0 {
+		warnings, err := k.dependants(*spec).admit(spec)
+		if err != nil {
+			return nil, Result{}, err
+		}
+		admitted.Warnings = append(admitted.Warnings, warnings...)
+	}
+	admitted.Warnings = append(admitted.Warnings, k.readinessWarnings(spec)...)
 	onHost, err := k.resolveNetworks(ctx, spec)
 	if err != nil {
 		return nil, Result{}, err
@@ -74,7 +82,7 @@ func SpecWith(spec *swarm.ServiceSpec, images Images) (Result, error) {
 		key   string // of a Compose file
 		check func(*swarm.ServiceSpec) error
 	}{
-		{"", admitRuntime}, {"", admitName}, {"labels", admitServiceLabels}, {"labels", admitScheduling}, {"labels", admitCanaries},
+		{"", admitRuntime}, {"", admitName}, {"labels", admitServiceLabels}, {"labels", admitScheduling}, {"labels", admitCanaries}, {"labels", admitRequires},
 		{"", admitContainer}, {"volumes", admitMounts}, {"deploy.resources", admitResources},
 		{"deploy.restart_policy", admitRestart}, {"deploy.placement", admitPlacement}, {"logging", admitLogDriver}, {"ports", admitPorts},
 	} {

@@ -15,10 +15,11 @@ import (
 	"satld/cluster/objects"
 	"satld/internal/fault"
 	"satld/orchestrator"
+	"satld/swarmspec"
 )
 
 // stackLabel is the label that `stack deploy` sets to the stack's name.
-const stackLabel = "com.docker.stack.namespace"
+const stackLabel = swarmspec.LabelStack
 
 // keyError is an error about one key of a service in a Compose file.
 type keyError struct {
@@ -68,6 +69,7 @@ func (k *Checker) Stack(stack satl.Stack) error {
 	for _, spec := range stack.Services {
 		others[spec.Name] = spec.Labels
 	}
+	dependants := k.dependants(stack.Services...)
 	var specs []*api.ServiceSpec
 	for i := range stack.Services {
 		spec := &stack.Services[i]
@@ -76,6 +78,9 @@ func (k *Checker) Stack(stack satl.Stack) error {
 		}
 		if err := admitStartOrder(spec, others); err != nil {
 			return inStack(spec, err)
+		}
+		if _, err := dependants.admit(spec); err != nil {
+			return err
 		}
 		converted, err := storedSpec(spec)
 		if err != nil {
@@ -151,13 +156,26 @@ func admitStartOrder(spec *swarm.ServiceSpec, others map[string]map[string]strin
 		return labels, ok
 	}
 	exists := func(name string) bool { _, ok := labelsOf(name); return ok }
+	cycle := findCycle(spec.Name, func(name string) (names []string) {
+		labels, _ := labelsOf(name)
+		for _, next := range orchestrator.After(labels) {
+			names = append(names, orchestrator.InStack(labels, next, exists))
+		}
+		return names
+	})
+	if cycle != nil {
+		return under("labels", fault.Invalid("label %s: services would wait for each other: %s", orchestrator.LabelAfter, strings.Join(cycle, " after ")))
+	}
+	return nil
+}
+
+// findCycle returns a path of services from start back to it, or nil. refersTo returns the services that one refers to.
+func findCycle(start string, refersTo func(name string) []string) []string {
 	seen := map[string]bool{}
 	var find func(name string, path []string) []string
 	find = func(name string, path []string) []string {
-		labels, _ := labelsOf(name)
-		for _, next := range orchestrator.After(labels) {
-			next = orchestrator.InStack(labels, next, exists)
-			if next == spec.Name {
+		for _, next := range refersTo(name) {
+			if next == start {
 				return append(path, next)
 			}
 			if !seen[next] {
@@ -169,10 +187,7 @@ func admitStartOrder(spec *swarm.ServiceSpec, others map[string]map[string]strin
 		}
 		return nil
 	}
-	if cycle := find(spec.Name, []string{spec.Name}); cycle != nil {
-		return under("labels", fault.Invalid("label %s: services would wait for each other: %s", orchestrator.LabelAfter, strings.Join(cycle, " after ")))
-	}
-	return nil
+	return find(start, []string{start})
 }
 
 // serviceLabelsByName returns the labels of all services in the store.

@@ -32,6 +32,7 @@ func specWarnings(spec *swarm.ServiceSpec, probe healthcheck.Policy) []string {
 		note(monitorWarning(spec.Name, "update", spec.UpdateConfig, probe.Settings))
 		note(monitorWarning(spec.Name, "rollback", spec.RollbackConfig, probe.Settings))
 		note(graceWarning(spec))
+		note(returnWarning(spec, probe.Settings))
 	}
 	note(windowWarning(spec))
 	note(orderWarning(spec))
@@ -74,9 +75,11 @@ func proxyProtocolWarning(spec *swarm.ServiceSpec, probe healthcheck.Policy) str
 			continue
 		}
 		published = true
-		if kind := probe.Settings.Kind; kind.Connects() && kind != healthcheck.TCP && uint32(probe.Settings.Port) == p.Target {
-			return fmt.Sprintf("service %s: its probe connects to port %d without the PROXY protocol header that clients' connections have: "+
-				"let the program serve another port without it, and probe that (label %s)", spec.Name, p.Target, portLabel(kind))
+		for _, s := range probe.All() {
+			if s.Kind.Connects() && s.Kind != healthcheck.TCP && uint32(s.Port) == p.Target {
+				return fmt.Sprintf("service %s: its probe connects to port %d without the PROXY protocol header that clients' connections have: "+
+					"let the program serve another port without it, and probe that (label %s)", spec.Name, p.Target, portLabel(s))
+			}
 		}
 	}
 	if !published {
@@ -86,11 +89,11 @@ func proxyProtocolWarning(spec *swarm.ServiceSpec, probe healthcheck.Policy) str
 }
 
 // portLabel returns the label with the port of an HTTP or gRPC probe.
-func portLabel(kind healthcheck.Kind) string {
-	if kind == healthcheck.GRPC {
-		return healthcheck.LabelPrefix + "grpc"
+func portLabel(s healthcheck.Settings) string {
+	if s.Kind == healthcheck.GRPC {
+		return s.Prefix() + "grpc"
 	}
-	return healthcheck.LabelPrefix + "http.port"
+	return s.Prefix() + "http.port"
 }
 
 // expectsHeader reports whether connections to the service's TCP ports begin with a PROXY

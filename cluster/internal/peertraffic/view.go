@@ -67,11 +67,12 @@ func readClusterView(s *store.MemoryStore, self string) clusterView {
 			v.view.Peers = append(v.view.Peers, p)
 		}
 	}
+	required := requiredBy(tasks)
 	for _, t := range tasks {
 		if v.hosts[t.NodeID] == "" || t.Status.State > api.TaskStateRunning || t.Status.State < api.TaskStateAssigned {
 			continue
 		}
-		backend, ok := swarmspec.RemoteBackend(t)
+		backend, ok := required.backend(t)
 		if !ok {
 			continue
 		}

@@ -1,0 +1,133 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+package admit
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/docker/docker/api/types/swarm"
+	"github.com/moby/swarmkit/v2/api"
+
+	"satld/cluster/objects"
+	"satld/healthcheck"
+	"satld/internal/fault"
+	"satld/swarmspec"
+)
+
+// dependant is a service with the services that it requires.
+type dependant struct {
+	name, stack string
+	required    []string // before swarmspec.InStack
+	job         bool
+}
+
+// dependants has services by their names in lower case, as the store compares them.
+type dependants map[string]dependant
+
+// dependants returns the services of the store, and in place of them those that are about to be stored.
+func (k *Checker) dependants(planned ...swarm.ServiceSpec) dependants {
+	all := dependants{}
+	for _, s := range objects.Services(k.Cluster) {
+		d := dependant{
+			name: s.Spec.Annotations.Name, stack: s.Spec.Annotations.Labels[stackLabel], required: requiredBy(&s.Spec),
+			job: s.Spec.GetReplicatedJob() != nil || s.Spec.GetGlobalJob() != nil,
+		}
+		// An automatic rollback restores the previous spec without admission.
+		if u := s.UpdateStatus; u != nil && s.PreviousSpec != nil && (u.State == api.UpdateStatus_UPDATING || u.State == api.UpdateStatus_PAUSED) {
+			d.required = append(d.required, requiredBy(s.PreviousSpec)...)
+		}
+		all[strings.ToLower(d.name)] = d
+	}
+	for i := range planned {
+		all[strings.ToLower(planned[i].Name)] = dependantOf(&planned[i])
+	}
+	return all
+}
+
+func requiredBy(spec *api.ServiceSpec) []string {
+	return swarmspec.RequiredBy(&api.Task{ServiceAnnotations: spec.Annotations, Spec: spec.Task})
+}
+
+func dependantOf(spec *swarm.ServiceSpec) dependant {
+	d := dependant{name: spec.Name, stack: spec.Labels[stackLabel], job: spec.Mode.ReplicatedJob != nil || spec.Mode.GlobalJob != nil}
+	if c := spec.TaskTemplate.ContainerSpec; c != nil {
+		d.required = swarmspec.Required(spec.Labels, c.Labels)
+	}
+	return d
+}
+
+// requiredBy returns the full names of the services that one requires.
+func (all dependants) requiredBy(name string) (names []string) {
+	d := all[strings.ToLower(name)]
+	for _, required := range d.required {
+		full := swarmspec.InStack(d.stack, required, func(n string) bool { _, ok := all[strings.ToLower(n)]; return ok })
+		if other, ok := all[strings.ToLower(full)]; ok {
+			full = other.name
+		}
+		names = append(names, full)
+	}
+	return names
+}
+
+// admit refuses a service that requires itself, directly or through others: their failures would excuse each
+// other without end. It warns of required services that cannot serve.
+func (all dependants) admit(spec *swarm.ServiceSpec) (warnings []string, err error) {
+	if cycle := findCycle(spec.Name, all.requiredBy); cycle != nil {
+		return nil, inStack(spec, under("labels", fault.Invalid("label %s: services would require each other: %s",
+			healthcheck.LabelRequires, strings.Join(cycle, " requires "))))
+	}
+	for _, name := range all.requiredBy(spec.Name) {
+		why := "is a job"
+		if other, ok := all[strings.ToLower(name)]; !ok {
+			why = "does not exist yet"
+		} else if !other.job {
+			continue
+		}
+		warnings = append(warnings, fmt.Sprintf("service %s requires %s, which %s: while it has no serving task, failures of %s do not count",
+			spec.Name, name, why, spec.Name))
+	}
+	return warnings, nil
+}
+
+// admitRequires checks the label satl.health.requires, which both a service and its containers can have.
+func admitRequires(spec *swarm.ServiceSpec) error {
+	for _, labels := range []map[string]string{spec.Labels, spec.TaskTemplate.ContainerSpec.Labels} {
+		value, set := labels[healthcheck.LabelRequires]
+		switch wrong := checkAfter(value); {
+		case !set:
+		case wrong != "":
+			return fault.Invalid("label %s %s", healthcheck.LabelRequires, wrong)
+		case dependantOf(spec).job:
+			return fault.Invalid("label %s is not supported for jobs", healthcheck.LabelRequires)
+		}
+	}
+	return nil
+}
+
+// returnWarning warns if a withdrawn task is always replaced at once, so that it cannot return.
+func returnWarning(spec *swarm.ServiceSpec, s healthcheck.Settings) string {
+	if s.ReturnAfter < 2 || s.Action != healthcheck.Replace || s.ReplaceAfter != 0 ||
+		spec.Labels[healthcheck.LabelReplaceParallelism] != "" || len(dependantOf(spec).required) > 0 {
+		return ""
+	}
+	return fmt.Sprintf("service %s: label satl.health.return-after has no effect, because an unhealthy task is replaced at once: "+
+		"set satl.health.replace-after, or satl.health.action=unroute", spec.Name)
+}
+
+// readinessWarnings warns of nodes whose release ignores a readiness probe or required services.
+func (k *Checker) readinessWarnings(spec *swarm.ServiceSpec) (warnings []string) {
+	names := slices.Concat(slices.Sorted(maps.Keys(spec.TaskTemplate.ContainerSpec.Labels)), slices.Sorted(maps.Keys(spec.Labels)))
+	i := slices.IndexFunc(names, func(name string) bool { return name == healthcheck.LabelRequires || healthcheck.IsReadyLabel(name) })
+	if i < 0 {
+		return nil
+	}
+	for _, n := range objects.Nodes(k.Cluster) {
+		if swarmspec.EngineLabel(n, swarmspec.AddrLabel) != "" && swarmspec.EngineLabel(n, swarmspec.CanariesLabel) == "" {
+			warnings = append(warnings, fmt.Sprintf("service %s: node %s runs a release of satld that does not know label %s: upgrade it", spec.Name, swarmspec.NodeName(n), names[i]))
+		}
+	}
+	return warnings
+}

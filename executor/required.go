@@ -1,0 +1,155 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+package executor
+
+import (
+	"context"
+	"fmt"
+	"math"
+	"time"
+
+	"satld/healthcheck"
+	"satld/internal/loop"
+	"satld/internal/reason"
+	"satld/swarmspec"
+	"satld/traffic"
+)
+
+// See docs/health.md, "Required services".
+const (
+	// requiredInterval is the time between two looks at the services that a task requires.
+	requiredInterval = 500 * time.Millisecond
+	// localLag and remoteLag are how long it takes to learn that a task on this node, or on another one, was
+	// withdrawn. Without a manager, nodes ask each other every 5 s.
+	localLag  = time.Second
+	remoteLag = 6 * time.Second
+)
+
+// Outage is a required service that excuses the failures of a task.
+type Outage struct {
+	Service string // "" if there is none
+	Over    bool   `json:",omitempty"` // it has served again for less than healthcheck.RequiredGrace
+}
+
+// explain adds the outage, if there is one, to a text for Status.Err, which may be empty.
+func (o Outage) explain(text string) string {
+	if o.Service == "" {
+		return text
+	}
+	if text != "" {
+		text += "; "
+	}
+	if o.Over {
+		return fmt.Sprintf("%s%v%s, which has only just come back", text, reason.RequiredDown, o.Service)
+	}
+	return fmt.Sprintf("%s%v%s, which has no serving task", text, reason.RequiredDown, o.Service)
+}
+
+// serviceTable is a traffic system that knows the services of the cluster.
+type serviceTable interface {
+	Availability(service, except string) traffic.Availability
+	HasService(name string) bool
+}
+
+var _ serviceTable = (*traffic.Table)(nil)
+
+// required returns the services that a task requires, as its labels name them.
+func (r Record) required() []string {
+	if r.TaskID == "" || r.Config == nil {
+		return nil
+	}
+	return swarmspec.ServiceList(r.Requires, r.Config.Labels[healthcheck.LabelRequires])
+}
+
+// requirements returns what the container's probe must know of the services that it requires.
+func (c *Container) requirements() healthcheck.Requirements {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.required
+}
+
+// requiredView is the state of the services that a task requires.
+type requiredView struct {
+	down      string        // the first one without a serving task
+	unknown   bool          // one may have none, but this daemon has yet to learn of all tasks
+	detection time.Duration // the longest time until one that hangs is withdrawn
+}
+
+func viewRequired(table serviceTable, r Record) (v requiredView) {
+	for _, name := range r.required() {
+		name = swarmspec.InStack(r.Stack, name, table.HasService)
+		switch a := table.Availability(name, ""); {
+		case a.Serves():
+			v.detection = max(v.detection, a.Detection)
+		case !a.Complete:
+			v.unknown = true
+		case v.down == "":
+			v.down = name
+		}
+	}
+	return v
+}
+
+// checkRequired brings a task's Outage and its requirements up to date, and returns what it saw. live has the
+// settings of its liveness probe.
+func (s *supervisor) checkRequired(c *Container, live healthcheck.Settings) requiredView {
+	rec, q, now := c.record(), c.requirements(), time.Now()
+	table, ok := s.backends.traffic.(serviceTable)
+	if !ok {
+		return requiredView{}
+	}
+	v, outage := viewRequired(table, rec), rec.Outage
+	switch {
+	case v.down != "":
+		outage, q.ExcusedUntil = Outage{Service: v.down}, now.Add(healthcheck.RequiredGrace)
+	case outage.Service == "":
+	case v.unknown || q.ExcusedUntil.IsZero(): // an earlier daemon saw it
+		q.ExcusedUntil = now.Add(healthcheck.RequiredGrace)
+	case now.Before(q.ExcusedUntil):
+		outage.Over = true
+	default:
+		outage = Outage{}
+	}
+	siblings, lag := table.Availability(rec.ServiceName, c.id), remoteLag
+	if siblings.Local > 0 {
+		lag = localLag
+	}
+	switch {
+	case len(rec.required()) == 0: // the label was removed
+		outage, q = Outage{}, healthcheck.Requirements{}
+	case v.unknown:
+		q.Patience = math.MaxInt64
+	default:
+		q.Patience = healthcheck.Patience(live, v.detection, siblings.Serves(), lag)
+	}
+	c.mu.Lock()
+	c.required = q
+	c.mu.Unlock()
+	if outage != rec.Outage {
+		s.records.updateAsync(c, func(r *Record) { r.Outage = outage })
+		s.log.with(rec).Info("required services changed", "down", v.down, "excused", outage.Service != "")
+	}
+	return v
+}
+
+// awaitOutage delays the report of a task that has crashed, because it may have noticed the end of a required
+// service before this node did.
+func (s *supervisor) awaitOutage(ctx context.Context, c *Container) {
+	for begun := time.Now(); ; {
+		limit := localLag
+		if s.checkRequired(c, healthcheck.Settings{}).unknown {
+			limit = remoteLag
+		}
+		if c.record().Outage.Service != "" || time.Since(begun) >= limit || !loop.Sleep(ctx, requiredInterval) {
+			return
+		}
+	}
+}
+
+// excusedExit returns the outage during which a task has ended by itself.
+func (r Record) excusedExit() Outage {
+	if r.Phase.stops() {
+		return Outage{}
+	}
+	return r.Outage
+}

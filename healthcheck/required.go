@@ -1,0 +1,57 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+package healthcheck
+
+import "time"
+
+// LabelRequires names the services, separated by commas, whose outage excuses the failures of a
+// task. It can be a label of the service and of its containers.
+const LabelRequires = LabelPrefix + "requires"
+
+// Timings of required services. See docs/health.md, "Required services".
+const (
+	// RequiredGrace is how long failures are still excused after an outage: clients need time to reconnect.
+	RequiredGrace = 30 * time.Second
+	// MaxPatience is the longest wait for a required service to be found unhealthy. It covers a probe with
+	// Docker's defaults.
+	MaxPatience = 5 * time.Minute
+	// nodeLoss is how long a node may take to learn that another one is lost, with the default [node_health].
+	nodeLoss = 15 * time.Second
+)
+
+// Requirements are what a node knows about the services that a task requires. The zero value is that of a task
+// that requires none.
+type Requirements struct {
+	// ExcusedUntil is RequiredGrace after the last moment at which one of them had no serving task.
+	ExcusedUntil time.Time
+	// Patience is how long the task must have failed before it is replaced, because one of them may hang
+	// unnoticed until then.
+	Patience time.Duration
+}
+
+// Patience returns Requirements.Patience for a task with the liveness probe s. detection is the longest
+// Policy.Detection of the required services. If another task of its own service serves, it is enough to
+// wait until that would have been withdrawn too; lag is how long the news of that takes.
+func Patience(s Settings, detection time.Duration, siblingServes bool, lag time.Duration) time.Duration {
+	wait := min(sum(detection, nodeLoss), MaxPatience)
+	if siblingServes {
+		return min(wait, sum(times(s.Retries, cycle(s)), lag))
+	}
+	return wait
+}
+
+// Detection returns the longest time from when a task stops answering until its probes withdraw it, or 0
+// if they never do.
+func (p Policy) Detection() (d time.Duration) {
+	for _, s := range p.All() {
+		if s.Action != None {
+			d = max(d, detection(s, s.Retries))
+		}
+	}
+	return d
+}
+
+// patient reports whether it is too early to replace a task that has been failing since the given time.
+func (q Requirements) patient(since, now time.Time) bool {
+	return q.Patience > 0 && now.Sub(since) < q.Patience
+}

@@ -1,0 +1,51 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+package swarmspec
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/moby/swarmkit/v2/api"
+
+	"satld/healthcheck"
+)
+
+// LabelStack is the label that `stack deploy` sets to the stack's name.
+const LabelStack = "com.docker.stack.namespace"
+
+// ServiceList returns the names in lists of services that are separated by commas, without duplicates.
+func ServiceList(lists ...string) (names []string) {
+	for _, list := range lists {
+		for name := range strings.SplitSeq(list, ",") {
+			if name = strings.TrimSpace(name); name != "" && !slices.Contains(names, name) {
+				names = append(names, name)
+			}
+		}
+	}
+	return names
+}
+
+// InStack returns the full name of a service that one of a stack refers to. stack may be "". exists
+// reports whether there is a service of that name.
+func InStack(stack, name string, exists func(string) bool) string {
+	if stack != "" && exists(stack+"_"+name) {
+		return stack + "_" + name
+	}
+	return name
+}
+
+// Required returns the services that a service requires by its own labels and those of its containers,
+// before InStack.
+func Required(service, container map[string]string) []string {
+	return ServiceList(service[healthcheck.LabelRequires], container[healthcheck.LabelRequires])
+}
+
+// RequiredBy returns the services that a task requires, before InStack.
+func RequiredBy(t *api.Task) []string {
+	c := t.Spec.GetContainer()
+	if c == nil {
+		return nil
+	}
+	return Required(t.ServiceAnnotations.Labels, c.Labels)
+}
