@@ -127,7 +127,11 @@ func (s *supervisor) checkRequired(c *Container, live healthcheck.Settings) requ
 	c.mu.Unlock()
 	if outage != rec.Outage {
 		s.records.updateAsync(c, func(r *Record) { r.Outage = outage })
-		s.log.with(rec).Info("required services changed", "down", v.down, "excused", outage.Service != "")
+		if v.down != "" {
+			s.log.with(rec).Warn("required service is down", "required", v.down)
+		} else if outage.Over {
+			s.log.with(rec).Info("required service is back", "required", outage.Service)
+		}
 	}
 	return v
 }

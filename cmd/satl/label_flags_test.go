@@ -53,7 +53,7 @@ func TestLabelFlagsOfCreate(t *testing.T) {
 
 func TestLabelFlagsSetKnownLabels(t *testing.T) {
 	for _, f := range labelFlags {
-		if !f.service && !healthcheck.IsLabel(f.label) && f.label != platform.ImageLabel && f.label != executor.LabelStopCommand {
+		if !f.service && !healthcheck.IsLabel(f.label) && !healthcheck.IsReadyLabel(f.label) && f.label != platform.ImageLabel && f.label != executor.LabelStopCommand {
 			t.Errorf("--%s sets %s, which the daemon does not know", f.name, f.label)
 		}
 	}
@@ -92,6 +92,10 @@ func TestLabelFlagsOfUpdate(t *testing.T) {
 			labels{"a": "b", "satl.health.https": "/v2", "satl.health.tls.ca": "/ca", "satl.health.port": "80", "satl.health.http.header.X-A": "1", "satl.health.action": "unroute"}, &container.HealthConfig{}},
 		{service(nil, labels{"satl.health.grpc": "1", "satl.health.grpc.tls": "true", "satl.health.tls.ca": "/ca"}, nil), []string{"--health-http", "/"}, nil, labels{"satl.health.http": "/"}, &container.HealthConfig{}},
 		{service(nil, http, command()), []string{"--health-inherit", "--health-retries", "7"}, nil, labels{"a": "b", "satl.health.inherit": "true", "satl.health.action": "unroute"}, &container.HealthConfig{Retries: 7}},
+		{service(nil, labels{"satl.ready.http": "/", "satl.ready.port": "80", "satl.ready.retries": "1"}, command()), []string{"--ready-cmd", "y"}, nil,
+			labels{"satl.ready.cmd": "y", "satl.ready.retries": "1"}, command()},
+		{service(nil, labels{"satl.ready.http": "/", "satl.ready.retries": "1"}, command()), []string{"--ready-http", ""}, nil, labels{}, command()},
+		{service(nil, labels{"satl.health.requires": "db"}, nil), []string{"--health-requires", "db,cache"}, labels{"satl.health.requires": "db,cache"}, labels{}, nil},
 		{service(nil, http, nil), []string{"--no-healthcheck"}, nil, labels{"a": "b"}, &container.HealthConfig{Test: []string{"NONE"}}},
 		{service(nil, nil, command()), []string{"--health-profile", "gate", "--health-timeout", "4s"}, nil, labels{"satl.health.profile": "gate"},
 			&container.HealthConfig{Test: []string{"CMD-SHELL", "x"}, Timeout: 4 * time.Second}},

@@ -108,6 +108,7 @@ func main() {
 		fmt.Fprintln(w, host)
 	})
 	handleFaults()
+	handleDatabase()
 	if *udp != "" {
 		go echo(*udp, host)
 	}

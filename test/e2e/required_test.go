@@ -1,0 +1,117 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+package e2e
+
+import (
+	"os"
+	"slices"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+)
+
+// Ten replicas outlast outages of PostgreSQL, which runs on another node and shares no network with them. So
+// does a service that asks the database only in its readiness probe. See docs/health.md, "Required services".
+func TestDatabaseOutage(t *testing.T) {
+	t.Parallel()
+	const replicas, interval = 10, time.Second
+	s := newSite(t, 3)
+	archive, err := postgresImage()
+	skipWithoutPackages(t, err)
+	manager, dbNode, webNode := s.nodes[0], s.nodes[1], s.nodes[2]
+	dbNode.docker("load", "-q", "-i", archive)
+	manager.docker("swarm", "init", "--advertise-addr", s.addr(0))
+	s.join(1, "worker")
+	s.join(2, "worker")
+	create := func(name string, on *daemon, args ...string) {
+		t.Helper()
+		args = slices.Concat([]string{"service", "create", "-d", "--no-resolve-image", "--name", name, "--constraint", "node.id==" + on.docker("info", "-f", "{{.Swarm.NodeID}}")}, args)
+		if out, code := manager.satl(args...); code != 0 {
+			t.Fatalf("satl %q: %s", args, out)
+		}
+	}
+	asksDB := "/db?at=" + s.addr(1) + ":5432"
+	create("web", webNode, "--replicas", "10", "-p", "8080:80", "--health-requires", "db", "--health-http", asksDB,
+		"--health-interval", interval.String(), "--health-timeout", "3s", "--health-retries", "2", "--restart-max-attempts", "1", "--restart-delay", "0s", "app:1", "/app")
+	create("api", webNode, "-p", "8081:80", "--health-http", "/health", "--health-interval", interval.String(), "--health-timeout", "10s",
+		"--ready-http", asksDB, "--ready-interval", interval.String(), "--ready-timeout", "3s", "app:1", "/app")
+
+	const excuse = "not counted: requires db, which has no serving task"
+	awaitStatus := func(service string, n int, state, text string) {
+		t.Helper()
+		eventually(t, time.Minute, service+" is "+state+": "+text, func() bool {
+			tasks, err := manager.tryTasks(service)
+			return err == nil && n == len(slices.DeleteFunc(tasks, func(x task) bool { return x.Status.State != state || !strings.Contains(x.Status.Err, text) }))
+		})
+	}
+	// Before the database exists, one slot crashes more often than its budget allows.
+	for crashes := range 2 {
+		awaitStatus("web", replicas, "starting", excuse)
+		webNode.docker("kill", webNode.docker("ps", "-q", "--filter", "name=web.1\\."))
+		awaitStatus("web", crashes+1, "failed", excuse)
+	}
+	create("db", dbNode, "--network", "host", "-e", "POSTGRES_PASSWORD=secret", "--health-cmd", "pg_isready -t 1 -h 127.0.0.1", "--health-action", "unroute",
+		"--health-interval", "2s", "--health-timeout", "10s", "--health-retries", "5", "postgres:17")
+	serving := func() int {
+		answers := s.countAnswers(s.addr(2)+":8080", replicas)
+		for body := range s.countAnswers(s.addr(2)+":8081", 1) {
+			answers[body]++
+		}
+		n := 0
+		for body := range answers {
+			if !strings.HasPrefix(body, "error") {
+				n++
+			}
+		}
+		return n
+	}
+	eventually(t, 3*time.Minute, "all tasks serve", func() bool { return serving() == replicas+1 })
+	awaitStatus("web", replicas, "running", "")
+	awaitStatus("db", 1, "running", "")
+	before := webNode.docker("ps", "-q", "--no-trunc")
+	load := s.startLoad(8080, 5*time.Second)
+
+	// The database hangs while there is no manager. Its own probe notices that long after the others.
+	pid := manager.running("db")[0].Status.ContainerStatus.PID
+	signal := func(sig syscall.Signal) {
+		t.Helper()
+		if err := syscall.Kill(pid, sig); err != nil {
+			t.Fatal(err)
+		}
+	}
+	outagesSeen := func() int {
+		log, err := os.ReadFile(webNode.log.Name())
+		if err != nil {
+			t.Fatal(err)
+		}
+		return strings.Count(string(log), "required service is down")
+	}
+	seen := outagesSeen()
+	manager.kill()
+	hung := time.Now()
+	signal(syscall.SIGSTOP)
+	eventually(t, time.Minute, "all tasks are withdrawn", func() bool { return serving() == 0 })
+	eventually(t, 2*time.Minute, "their node excuses them", func() bool {
+		return outagesSeen() >= seen+replicas
+	})
+	signal(syscall.SIGCONT)
+	back := time.Now()
+	eventually(t, time.Minute, "all tasks serve again", func() bool { return serving() == replicas+1 })
+	served := time.Now()
+	t.Logf("the database hung for %v; all tasks served %v after it", back.Sub(hung), served.Sub(back))
+	if served.Sub(back) > 2*interval+slack() {
+		t.Errorf("all tasks served only %v after the database was back", served.Sub(back))
+	}
+
+	manager.start()
+	load.down = [][]span{{{from: hung}}, {{from: hung}}, {{hung, served}}} // other nodes learn of the tasks by polls
+	awaitStatus("web", replicas, "running", "")
+	if up, _ := load.finish(); len(up) > 0 {
+		t.Errorf("%d requests failed while the database served; the first: %v", len(up), up[0])
+	}
+	if after := webNode.docker("ps", "-q", "--no-trunc"); after != before {
+		t.Errorf("tasks were replaced:\n%s\nbecame\n%s", before, after)
+	}
+	manager.refused("db requires web requires db", "service", "update", "-d", "--label-add", "satl.health.requires=web", "db")
+}
