@@ -153,7 +153,11 @@ func (r rolloutPlanner) healthySince() (at time.Time) {
 		if reason.CanaryFailing.In(t.Status.Err) {
 			return time.Time{}
 		}
-		at = loop.Later(at, loop.Later(since(t), r.Stepped))
+		began := since(t)
+		if own := swarmspec.Time(t.Status.Timestamp); own.After(createdAt(t)) && own.Before(began) {
+			began = own // however long ago: a new leader has only heard it again
+		}
+		at = loop.Later(at, loop.Later(began, r.Stepped))
 	}
 	return at
 }

@@ -17,11 +17,13 @@
 // order. The first that has anything to do decides alone:
 //
 //   - clockPlanner moves timestamps that lie in the future back to now.
+//   - canaryPlanner promotes canaries when their phase has ended, and stops outdated ones.
 //   - relabelPlanner and resizePlanner change labels and limits of running tasks in place.
 //   - restartPlanner gives each task that ended or lost its node one successor,
 //     unless the restart budget is exhausted, and starts successors when due.
 //   - rolloutPlanner replaces tasks of older specs, some slots at a time. When
-//     too many new tasks fail, it pauses the rollout or rolls it back.
+//     too many new tasks fail, it pauses the rollout or rolls it back. In the
+//     canary phase it starts some new tasks, and stops no old one.
 //   - drainPlanner moves tasks away from draining nodes, some at a time.
 //   - replicaPlanner fills missing slots and removes surplus ones.
 //   - balancePlanner moves tasks to nodes that have fewer, if the service wants that.
@@ -44,5 +46,5 @@
 // not it does. It is outdated if it runs an older spec of its service. A new task
 // is proven once it has served for the rollout's monitoring window.
 //
-// The rules are in docs/health.md.
+// The rules are in docs/health.md and docs/canaries.md.
 package orchestrator

@@ -12,6 +12,8 @@ import (
 
 	"github.com/moby/swarmkit/v2/api"
 
+	"satld/internal/reason"
+	"satld/swarmspec"
 	"satld/test/testutil"
 )
 
@@ -21,7 +23,8 @@ var (
 )
 
 // TestRandomSchedules takes hundreds of clusters through updates, rollbacks,
-// scaling, failures, lost nodes, lost writes and changes of leader. The watcher
+// canaries, scaling, failures with back-off, outages of required services, lost
+// nodes, lost writes and changes of leader. The watcher
 // checks the invariants after every commit. At the end the service must match
 // its spec, with nothing left to plan.
 func TestRandomSchedules(t *testing.T) {
@@ -69,7 +72,20 @@ func randomSpec(rng *rand.Rand) api.ServiceSpec {
 		if rng.IntN(4) == 0 {
 			withVolume(spec)
 		}
+		if rng.IntN(3) == 0 && spec.Task.Restart.Delay.Seconds > 0 {
+			labels(LabelMaxDelay, "30s", LabelResetAfter, "10s")(spec)
+		}
+		if rng.IntN(5) < 2 {
+			randomCanaries(rng)(spec)
+			if rng.IntN(2) == 0 {
+				labels(swarmspec.LabelPromoteAfter, "10s")(spec)
+			}
+		}
 	})
+}
+
+func randomCanaries(rng *rand.Rand) func(*api.ServiceSpec) {
+	return labels(swarmspec.LabelCanaries, pick(rng, "1", "2", "all"), swarmspec.LabelCanaryTraffic, pick(rng, "share", "none"))
 }
 
 // randomScript returns the script of a task whose image has a quality: 0 is
@@ -101,7 +117,18 @@ func (s *sim) randomSchedule(rng *rand.Rand) {
 	s.rarePasses()
 	quality := map[string]int{}
 	var agents, faults = rand.New(rand.NewPCG(rng.Uint64(), 1)), rand.New(rand.NewPCG(rng.Uint64(), 2))
-	s.setScript(func(t *api.Task) script { return randomScript(agents, quality[imageOf(t)]) })
+	outage := false // of a required service: tasks that start during it fail
+	s.setScript(func(t *api.Task) script {
+		if outage {
+			return script{start: pick(agents, -1, time.Second), lives: 2 * time.Second, err: "task: non-zero exit (1)" + excuse, code: 1}
+		}
+		return randomScript(agents, quality[imageOf(t)])
+	})
+	setOutage := func(on bool) {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		outage = on
+	}
 	s.create(randomSpec(rng))
 	s.prop.mu.Lock()
 	s.prop.fault = func() int {
@@ -118,7 +145,7 @@ func (s *sim) randomSchedule(rng *rand.Rand) {
 	images := 1
 	for range 5 + rng.IntN(15) {
 		time.Sleep(time.Duration(rng.IntN(15000)) * time.Millisecond)
-		switch rng.IntN(13) {
+		switch rng.IntN(17) {
 		case 0, 1, 2:
 			images++
 			name := fmt.Sprint("v", images)
@@ -154,8 +181,17 @@ func (s *sim) randomSchedule(rng *rand.Rand) {
 			s.startOrchestrator()
 		case 12:
 			s.hold(pick(rng, append(nodes, "")...))
+		case 13, 14:
+			_ = s.promote() // may be refused
+		case 15:
+			if s.service().Spec.Annotations.Labels[swarmspec.LabelCanaries] != "" {
+				s.change(randomCanaries(rng))
+			}
+		case 16:
+			setOutage(rng.IntN(3) > 0)
 		}
 	}
+	setOutage(false)
 	s.hold("")
 	s.prop.mu.Lock()
 	s.prop.fault = nil
@@ -166,10 +202,15 @@ func (s *sim) randomSchedule(rng *rand.Rand) {
 	}
 	// The service settles by itself: paused, or at its spec with whatever can
 	// run.
-	s.await(2*time.Hour, "rest", func() bool { return s.status() != "UPDATING" && s.status() != "ROLLBACK_STARTED" })
+	s.await(2*time.Hour, "rest", func() bool {
+		return s.status() != "UPDATING" && s.status() != "ROLLBACK_STARTED" || reason.CanariesStarting.In(s.service().UpdateStatus.Message)
+	})
 	s.image("final")
 	wanted := 3
 	s.await(30*time.Minute, "the last update is complete", func() bool {
+		if u := s.service().UpdateStatus; u != nil && reason.CanariesHeld.In(u.Message) {
+			_ = s.promote() // refused while a canary moves
+		}
 		if r := s.service().Spec.GetReplicated(); r != nil {
 			wanted = int(r.Replicas)
 		}

@@ -11,6 +11,7 @@ import (
 	"github.com/moby/swarmkit/v2/manager/state"
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
+	"satld/internal/reason"
 	"satld/internal/storepeek"
 )
 
@@ -158,6 +159,9 @@ func (s *sim) step(t *api.Task) time.Duration {
 	case t.Status.State == api.TaskStateStarting && b.script.start >= 0:
 		due = b.at.Add(b.script.start)
 		status.State, status.Message = api.TaskStateRunning, "started"
+		status.Err = standby(t)
+	case t.Status.State == api.TaskStateRunning && t.Status.Err != standby(t) && (t.Status.Err == "" || reason.CanaryStandby.In(t.Status.Err)):
+		due, status.Err = now, standby(t)
 	case b.script.lives == 0:
 		return time.Hour
 	default:
@@ -174,7 +178,7 @@ func (s *sim) step(t *api.Task) time.Duration {
 	status.Timestamp, status.AppliedAt = timestamp(now), timestamp(now)
 	written := s.tryUpdate(func(tx store.Tx) error {
 		t := storepeek.Task(tx, t.ID)
-		if t == nil || t.Status.State >= status.State {
+		if t == nil || t.Status.State > status.State || t.Status.State == status.State && status.State != api.TaskStateRunning {
 			return nil
 		}
 		t.Status = *status

@@ -40,7 +40,9 @@ func (s *sim) create(spec api.ServiceSpec) {
 func (s *sim) change(change func(*api.ServiceSpec)) {
 	s.update(func(tx store.Tx) error {
 		svc := store.GetService(tx, "web")
-		svc.PreviousSpec, svc.PreviousSpecVersion = svc.Spec.Copy(), svc.SpecVersion
+		if !HasCanaries(tx, "web") {
+			svc.PreviousSpec, svc.PreviousSpecVersion = svc.Spec.Copy(), svc.SpecVersion
+		}
 		change(&svc.Spec)
 		svc.SpecVersion = svc.Meta.Version.Copy()
 		svc.UpdateStatus = nil

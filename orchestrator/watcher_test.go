@@ -14,6 +14,7 @@ import (
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
 	"satld/internal/storepeek"
+	"satld/swarmspec"
 )
 
 // watcher checks the invariants of the store after every commit, and counts
@@ -31,6 +32,7 @@ type watcher struct {
 	maximum int                  // the most tasks that had a process since then
 	minimum int                  // the fewest serving tasks since it was reset
 	unfit   map[string]time.Time // when nodes were last seen to be ineligible for the service
+	allowed sync.Map             // the specs that may have ordinary tasks, by releaseOf
 	oddity  []string
 }
 
@@ -130,6 +132,7 @@ func (w *watcher) check() {
 			if w.before[t.ID] == nil {
 				fresh[sl.key] = append(fresh[sl.key], t)
 				w.created[sl.key] = append(w.created[sl.key], t.ID)
+				w.successor(sit, sl, t)
 			}
 			if ended(t) && w.down[sl.key] == versionOf(t) {
 				delete(w.down, sl.key) // it failed
@@ -148,6 +151,7 @@ func (w *watcher) check() {
 		w.violation("%d slots are down for a rollout with parallelism %d: %v", len(w.down), p, w.down)
 	}
 	w.rollback(sit, after, fresh)
+	w.releases(sit, after)
 	w.before, w.service = after, svc
 }
 
@@ -166,7 +170,7 @@ func (w *watcher) slot(s *snapshot, sl *slot) {
 		w.violation("slot %v has %d stand-ins", sl.key, len(sl.standIns))
 	}
 	first := func(c *api.UpdateConfig) bool { return c != nil && c.Order == api.UpdateConfig_START_FIRST }
-	if wanted > 1 && !first(s.Service.Spec.Update) && !first(s.Service.Spec.Rollback) {
+	if _, beside := s.Service.Spec.Annotations.Labels[swarmspec.LabelCanaries]; wanted > 1 && !beside && !first(s.Service.Spec.Update) && !first(s.Service.Spec.Rollback) {
 		w.violation("slot %v has %d tasks in desired state RUNNING", sl.key, wanted)
 	}
 }
@@ -184,12 +188,20 @@ func (w *watcher) stops(s *snapshot, sl *slot) {
 		if at, ok := w.unfit[t.NodeID]; ok && s.now.Sub(at) < time.Second {
 			continue // decided while the node was ineligible
 		}
+		if isCanary(t) {
+			continue // discarded
+		}
 		// A rollout stopped it.
 		proof := false
 		prepared := false
 		for _, o := range sl.live() {
 			ran := w.runs[o.ID]
 			proof = proof || o.Status.State == api.TaskStateRunning && !ran.IsZero() && s.now.Sub(ran)+w.s.prop.later >= s.rollout.config.window // a report may be late
+			if label(o, labelPromoted) != "" || isCanary(o) {
+				if proof = serving(o) && !isCanary(o); !proof && o.Status.State == api.TaskStateRunning && !s.outdated[o.ID] {
+					w.violation("task %s was stopped before the canary beside it had the traffic", t.ID)
+				}
+			}
 			prepared = prepared || o.Status.State >= api.TaskStateReady && !ended(o) || strings.HasPrefix(o.Status.Err, "no suitable node")
 		}
 		switch {
