@@ -3,7 +3,6 @@
 package orchestrator
 
 import (
-	"fmt"
 	"hash/fnv"
 	"time"
 )
@@ -19,9 +18,6 @@ const (
 // DefaultResetAfter applies to services without LabelResetAfter.
 const DefaultResetAfter = 10 * time.Minute
 
-// maxBackoff bounds both labels. A longer time is probably in the wrong unit.
-const maxBackoff = 24 * time.Hour
-
 // jitterShare is the inverse of the part of a delay that chance may take off.
 const jitterShare = 4
 
@@ -31,33 +27,24 @@ type Backoff struct {
 	ResetAfter time.Duration
 }
 
-// BackoffOf reads the labels of a service. Invalid ones give no back-off and an error.
-func BackoffOf(labels map[string]string) (Backoff, error) {
-	b := Backoff{ResetAfter: DefaultResetAfter}
-	for _, field := range []struct {
-		label string
-		to    *time.Duration
-	}{{LabelMaxDelay, &b.Max}, {LabelResetAfter, &b.ResetAfter}} {
-		value, ok := labels[field.label]
-		if !ok {
-			continue
+// BackoffOf reads the labels of a service. It ignores invalid ones, which the API refuses.
+func BackoffOf(labels map[string]string) Backoff {
+	read := func(name string, unset time.Duration) time.Duration {
+		if value, ok := labels[name]; ok {
+			if d, err := time.ParseDuration(value); err == nil && d > 0 {
+				return d
+			}
 		}
-		d, err := time.ParseDuration(value)
-		if err != nil || d <= 0 || d > maxBackoff {
-			return Backoff{}, fmt.Errorf("label %s must be a duration such as 5m, longer than 0 and at most %s, not %q", field.label, shortDuration(maxBackoff), value)
-		}
-		if *field.to = d; b.Max == 0 {
-			return Backoff{}, fmt.Errorf("label %s needs %s", LabelResetAfter, LabelMaxDelay)
-		}
+		return unset
 	}
-	return b, nil
+	return Backoff{Max: read(LabelMaxDelay, 0), ResetAfter: read(LabelResetAfter, DefaultResetAfter)}
 }
 
 // Delay returns the longest restart delay after a number of earlier failures in a row.
 func (b Backoff) Delay(first time.Duration, failures uint64) time.Duration {
 	delay := first
 	for ; failures > 0 && delay > 0 && delay < b.Max; failures-- {
-		delay = min(2*delay, b.Max)
+		delay = min(plus(delay, delay), b.Max)
 	}
 	return delay
 }

@@ -33,8 +33,7 @@ type policy struct {
 }
 
 func policyOf(t *api.Task) policy {
-	p := policy{condition: swarm.RestartCondition(t), delay: DefaultDelay}
-	p.backoff, _ = BackoffOf(t.ServiceAnnotations.Labels) // the API refuses invalid labels
+	p := policy{condition: swarm.RestartCondition(t), delay: DefaultDelay, backoff: BackoffOf(t.ServiceAnnotations.Labels)}
 	r := t.Spec.Restart
 	if r == nil {
 		return p

@@ -60,6 +60,8 @@ var labelFlags = withReadyFlags([]labelFlag{
 	{name: "update-canaries", label: "satl.update.canaries", service: true, value: "number|all", usage: "Begin an update with this many new tasks beside the old ones, and hold until they are promoted"},
 	{name: "update-canary-traffic", label: "satl.update.canary-traffic", service: true, value: "share|none", usage: "Traffic that canaries get before their promotion (default: share)"},
 	{name: "update-promote-after", label: "satl.update.promote-after", service: true, value: "duration", usage: "Promote canaries that have passed every probe for this time (default: wait for 'satl service promote')"},
+	{name: "restart-max-delay", label: "satl.restart.max-delay", service: true, value: "duration", usage: "Double the restart delay with each failure in a row, up to this time"},
+	{name: "restart-reset-after", label: "satl.restart.reset-after", service: true, value: "duration", usage: "Return to the first restart delay once a task has run for this time (default 10m)"},
 	{name: "replace-parallelism", label: "satl.health.replace-parallelism", service: true, value: "number", usage: "Maximum number of unhealthy tasks replaced at a time (default: all)"},
 	{name: "health-requires", label: "satl.health.requires", service: true, value: "services", usage: "Do not count failures while one of these services, separated by commas, has no serving task"},
 })

@@ -35,6 +35,8 @@ func TestDocsListTheLabels(t *testing.T) {
 			{healthcheck.LabelFailOpen, "true", "while no task is healthy, all that run [get traffic](health.md#who-gets-traffic)"},
 			{healthcheck.LabelReplaceParallelism, "1", "how many unhealthy tasks are [replaced](health.md#replacement) at a time; unset: all"},
 			{healthcheck.LabelRequires, "db,cache", "failures [do not count](health.md#required-services) while one of these services is down; also a container label"},
+			{orchestrator.LabelMaxDelay, "5m", "the restart delay [doubles](health.md#replacement) with each failure in a row, up to this; at most " + maxBackoff.String()},
+			{orchestrator.LabelResetAfter, "2m", "how long a task must run for that to begin again; unset: " + orchestrator.DefaultResetAfter.String()},
 			{healthcheck.LabelNotReady, "true", "`tasks.NAME` also lists starting tasks, for clusters whose members must find each other first"},
 			{allocator.LabelNameVIP, "true", "the name resolves to the [virtual IP](addresses.md#virtual-ips)"},
 			{orchestrator.LabelProxyProtocol, "v2", "tells tasks their [clients' addresses](addresses.md#client-addresses); a change replaces the tasks"},

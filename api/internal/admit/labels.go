@@ -37,7 +37,7 @@ const jailPrefix = "satl.jail."
 
 // ownPrefixes are the prefixes of satld's labels. Unknown labels with such a prefix
 // are refused.
-var ownPrefixes = []string{healthcheck.LabelPrefix, healthcheck.ReadyPrefix, apps.LabelPrefix, "satl.traffic.", "satl.publish.", "satl.dns.", "satl.schedule", "satl.start.", "satl.stop.", "satl.rebalance", "satl.update.", platform.ImageLabel, jailPrefix}
+var ownPrefixes = []string{healthcheck.LabelPrefix, healthcheck.ReadyPrefix, apps.LabelPrefix, "satl.traffic.", "satl.publish.", "satl.dns.", "satl.schedule", "satl.start.", "satl.stop.", "satl.rebalance", "satl.update.", orchestrator.LabelMaxDelay, orchestrator.LabelResetAfter, platform.ImageLabel, jailPrefix}
 
 // serviceLabels maps each label of services to a function that returns what is wrong
 // with its value ("must be ..."), or "". Packages healthcheck and jail check the labels
@@ -57,6 +57,8 @@ var serviceLabels = map[string]func(value string) string{
 	swarmspec.LabelCanaries:             checkedTogether,
 	swarmspec.LabelCanaryTraffic:        checkedTogether,
 	swarmspec.LabelPromoteAfter:         checkedTogether,
+	orchestrator.LabelMaxDelay:          checkBackoff,
+	orchestrator.LabelResetAfter:        checkBackoff,
 }
 
 func checkBoolean(value string) string {

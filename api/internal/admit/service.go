@@ -84,7 +84,7 @@ func SpecWith(spec *swarm.ServiceSpec, images Images) (Result, error) {
 	}{
 		{"", admitRuntime}, {"", admitName}, {"labels", admitServiceLabels}, {"labels", admitScheduling}, {"labels", admitCanaries}, {"labels", admitRequires},
 		{"", admitContainer}, {"volumes", admitMounts}, {"deploy.resources", admitResources},
-		{"deploy.restart_policy", admitRestart}, {"deploy.placement", admitPlacement}, {"logging", admitLogDriver}, {"ports", admitPorts},
+		{"deploy.restart_policy", admitRestart}, {"labels", admitBackoff}, {"deploy.placement", admitPlacement}, {"logging", admitLogDriver}, {"ports", admitPorts},
 	} {
 		if err := c.check(spec); err != nil {
 			return Result{}, inStack(spec, under(c.key, err))

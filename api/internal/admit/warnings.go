@@ -132,22 +132,23 @@ func windowWarning(spec *swarm.ServiceSpec) string {
 	if p == nil || p.MaxAttempts == nil || *p.MaxAttempts == 0 || p.Window == nil || *p.Window == 0 {
 		return ""
 	}
-	delay := swarmspec.Duration(defaults.Service.Task.Restart.Delay)
-	if p.Delay != nil {
-		delay = *p.Delay
-	}
 	if *p.MaxAttempts > orchestrator.MaxWindowed {
 		return fmt.Sprintf("service %s: at most %d restart attempts are counted in a window: the limit is %d in %v, not %d",
 			spec.Name, orchestrator.MaxWindowed, orchestrator.MaxWindowed, *p.Window, *p.MaxAttempts)
 	}
+	if orchestrator.BackoffOf(spec.Labels).Max > 0 {
+		return backoffWarning(spec, *p.MaxAttempts, *p.Window)
+	}
+	delay := restartDelay(spec)
 	// Window > MaxAttempts x Delay, without overflow.
 	if delay == 0 || uint64((*p.Window-1)/delay) >= *p.MaxAttempts {
 		return ""
 	}
-	return fmt.Sprintf("service %s: restart window %v is not longer than max attempts x delay (%d x %v): "+
-		"failures leave the window before they reach the limit, so restarts may never stop; use a longer --restart-window, or 0 to count all",
-		spec.Name, *p.Window, *p.MaxAttempts, delay)
+	return fmt.Sprintf("service %s: restart window %v is not longer than max attempts x delay (%d x %v): %s",
+		spec.Name, *p.Window, *p.MaxAttempts, delay, windowAdvice)
 }
+
+const windowAdvice = "failures leave the window before they reach the limit, so restarts may never stop; use a longer --restart-window, or 0 to count all"
 
 // orderWarning warns if order start-first cannot work because both tasks need the
 // same port of the host. The old task is then stopped first.

@@ -1,0 +1,64 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+package admit
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/docker/docker/api/types/swarm"
+
+	"satld/internal/fault"
+	"satld/orchestrator"
+)
+
+// maxBackoff bounds the labels of the back-off. A longer time is probably in the wrong unit.
+const maxBackoff = 24 * time.Hour
+
+func checkBackoff(value string) string {
+	if d, err := time.ParseDuration(value); err == nil && d > 0 && d <= maxBackoff {
+		return ""
+	}
+	return fmt.Sprintf("must be a duration such as 5m, longer than 0 and at most %v, not %q", maxBackoff, value)
+}
+
+// admitBackoff refuses a back-off that the restart policy leaves without effect.
+func admitBackoff(spec *swarm.ServiceSpec) error {
+	const name = orchestrator.LabelMaxDelay
+	limit, p, delay := orchestrator.BackoffOf(spec.Labels).Max, spec.TaskTemplate.RestartPolicy, restartDelay(spec)
+	switch {
+	case limit == 0 && spec.Labels[orchestrator.LabelResetAfter] != "":
+		return fault.Invalid("label %s needs %s", orchestrator.LabelResetAfter, name)
+	case limit == 0:
+	case spec.Mode.ReplicatedJob != nil || spec.Mode.GlobalJob != nil:
+		return fault.Invalid("label %s requires mode replicated or global", name)
+	case p != nil && p.Condition == swarm.RestartPolicyConditionNone:
+		return fault.Invalid("label %s contradicts RestartPolicy.Condition none: nothing is restarted", name)
+	case delay == 0:
+		return fault.Invalid("label %s contradicts RestartPolicy.Delay 0s, which stays 0s when it doubles", name)
+	case limit < delay:
+		return fault.Invalid("label %s=%v contradicts RestartPolicy.Delay %v: it cannot be shorter", name, limit, delay)
+	}
+	return nil
+}
+
+func restartDelay(spec *swarm.ServiceSpec) time.Duration {
+	if p := spec.TaskTemplate.RestartPolicy; p != nil && p.Delay != nil {
+		return *p.Delay
+	}
+	return orchestrator.DefaultDelay
+}
+
+// backoffWarning warns if the growing delays before the last attempt do not fit into the budget's window.
+func backoffWarning(spec *swarm.ServiceSpec, attempts uint64, window time.Duration) string {
+	backoff, first := orchestrator.BackoffOf(spec.Labels), restartDelay(spec)
+	var sum time.Duration
+	for failures := range attempts {
+		sum += backoff.Delay(first, failures)
+	}
+	if window > sum {
+		return ""
+	}
+	return fmt.Sprintf("service %s: restart window %v is not longer than the %v that %d attempts take with %s: %s",
+		spec.Name, window, sum, attempts, orchestrator.LabelMaxDelay, windowAdvice)
+}
