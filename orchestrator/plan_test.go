@@ -299,6 +299,11 @@ func TestStartLimit(t *testing.T) {
 	if got := startLimit(x); got <= 0 {
 		t.Errorf("the limit overflowed: %v", got)
 	}
+	x.Spec.GetContainer().Healthcheck, x.Spec.GetContainer().Labels = nil, map[string]string{"satl.health.inherit": "true"}
+	x.Status.Err = "starting: the HEALTHCHECK of its image may take up to 2h0m0s"
+	if got := startLimit(x); got != StartLimit+2*time.Hour {
+		t.Errorf("limit %v, want the two hours that the node reports", got)
+	}
 }
 
 // TestStopOfAnOlderSpec checks that a stop decided for one spec of a service

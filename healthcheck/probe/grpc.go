@@ -59,7 +59,7 @@ func (p *GRPC) Attempt(ctx context.Context, timeout time.Duration) Result {
 		defer context.AfterFunc(ctx, func() { _ = conn.Close() })() // grpc-go would wait up to 5 s for a blocked write
 		answer, err := p.check(ctx, conn)
 		if err != nil {
-			return p.failure(err, conn, timeout)
+			return p.failure(ctx, err, conn, timeout)
 		}
 		return p.judge(answer)
 	})
@@ -101,7 +101,7 @@ func (p *GRPC) judge(answer healthapi.HealthCheckResponse_ServingStatus) Result 
 }
 
 // failure returns the result of a call that failed with err.
-func (p *GRPC) failure(err error, conn *grpcConn, timeout time.Duration) Result {
+func (p *GRPC) failure(ctx context.Context, err error, conn *grpcConn, timeout time.Duration) Result {
 	const doing = "wait for the gRPC response"
 	status := grpcstatus.Convert(err)
 	first, broke := conn.seen()
@@ -110,7 +110,7 @@ func (p *GRPC) failure(err error, conn *grpcConn, timeout time.Duration) Result 
 		return p.judge(healthapi.HealthCheckResponse_SERVICE_UNKNOWN)
 	case code == codes.Unimplemented:
 		return p.Target.rejected(Unimplemented, "the server does not implement grpc.health.v1.Health: %s", status.Message())
-	case code == codes.DeadlineExceeded:
+	case code == codes.DeadlineExceeded, ctx.Err() != nil:
 		return broken(context.DeadlineExceeded, timeout, doing)
 	case beginsTLS(first):
 		return p.Target.rejected(NotGRPC, "the port expects TLS")

@@ -90,6 +90,9 @@ func TestHTTPProbes(t *testing.T) {
 	})
 	for name, f := range map[string]func(*testing.T, *daemon){
 		"nginx":          nginxProbe,
+		"nginx with TLS": nginxTLSProbes,
+		"gRPC":           grpcProbe,
+		"inherited":      inheritedProbe,
 		"Go":             goProbe,
 		"no answer":      hungServer,
 		"redirects":      redirects,
