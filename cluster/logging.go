@@ -55,6 +55,9 @@ func (b slogHook) Fire(e *logrus.Entry) error {
 		// The next daemon checks the task.
 		level = slog.LevelDebug
 	}
+	if e.Level == logrus.InfoLevel && e.Data["module"] == "grpc" {
+		level = slog.LevelDebug - 4 // each gRPC probe would log over a dozen states of its connection
+	}
 	l := b.logger()
 	if e.Message == buildMessage || !l.Enabled(ctx, level) {
 		return nil

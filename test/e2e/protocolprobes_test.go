@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/sirupsen/logrus"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials/insecure"
 	testapi "google.golang.org/grpc/interop/grpc_testing"
@@ -98,6 +99,7 @@ func grpcProbe(t *testing.T, d *daemon) {
 		"--update-order start-first --update-parallelism 2 --update-monitor 1s --drain 2s app:1 /grpcapp", d.port(2), dir))
 	eventually(t, 30*time.Second+slack(), "two tasks serve", func() bool { return len(d.running("shop")) == 2 })
 
+	logrus.SetLevel(logrus.WarnLevel) // SwarmKit sends the log of grpc-go there
 	var mu sync.Mutex
 	var answers []string
 	var load sync.WaitGroup
@@ -130,7 +132,7 @@ func grpcProbe(t *testing.T, d *daemon) {
 		})
 	}
 	awaitHosts(2, "")
-	sick := d.awaitHealth(20*time.Second, "shop", "healthy")
+	sick := d.awaitHealth(20*time.Second, "shop.1", "healthy")
 	d.docker("exec", sick.ID, "kill", "-USR1", "1")
 	awaitHosts(1, sick.Config.Hostname)
 	d.awaitSatl(`gRPC service "shop" is NOT_SERVING`, "status", "shop")
