@@ -20,9 +20,10 @@ type fakeTraffic struct {
 	stuckUntil time.Time     // Withdraw is not confirmed before this time
 	peersNeed  time.Duration // for each Confirm
 
-	incomplete  bool // other nodes have not reported yet
-	removeStuck bool // Remove is never confirmed
-	putStuck    bool // Put of a serving backend is never confirmed
+	incomplete  bool      // other nodes have not reported yet
+	back        time.Time // when the services last began to serve
+	removeStuck bool      // Remove is never confirmed
+	putStuck    bool      // Put of a serving backend is never confirmed
 }
 
 func (f *fakeTraffic) Put(ctx context.Context, m traffic.Backend) error {

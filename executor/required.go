@@ -71,6 +71,8 @@ func (c *Container) requirements() healthcheck.Requirements {
 // requiredView is the state of the services that a task requires.
 type requiredView struct {
 	down      string        // the first one without a serving task
+	back      string        // the last one to serve again
+	backAt    time.Time     // when it did; zero if this daemon saw no outage
 	unknown   bool          // one may have none, but this daemon has yet to learn of all tasks
 	detection time.Duration // the longest time until one that hangs is withdrawn
 }
@@ -80,7 +82,9 @@ func viewRequired(table serviceTable, r Record) (v requiredView) {
 		name = swarmspec.InStack(r.Stack, name, table.HasService)
 		switch a := table.Availability(name, ""); {
 		case a.Serves():
-			v.detection = max(v.detection, a.Detection)
+			if v.detection = max(v.detection, a.Detection); a.Back.After(v.backAt) {
+				v.back, v.backAt = name, a.Back
+			}
 		case !a.Complete:
 			v.unknown = true
 		case v.down == "":
@@ -102,6 +106,8 @@ func (s *supervisor) checkRequired(c *Container, live healthcheck.Settings) requ
 	switch {
 	case v.down != "":
 		outage, q.ExcusedUntil = Outage{Service: v.down}, now.Add(healthcheck.RequiredGrace)
+	case now.Sub(v.backAt) < healthcheck.RequiredGrace: // perhaps before this task started
+		outage, q.ExcusedUntil = Outage{Service: v.back, Over: true}, v.backAt.Add(healthcheck.RequiredGrace)
 	case outage.Service == "":
 	case v.unknown || q.ExcusedUntil.IsZero(): // an earlier daemon saw it
 		q.ExcusedUntil = now.Add(healthcheck.RequiredGrace)

@@ -23,7 +23,7 @@ import (
 func (f *fakeTraffic) Availability(service, except string) traffic.Availability {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	a := traffic.Availability{Complete: !f.incomplete}
+	a := traffic.Availability{Complete: !f.incomplete, Back: f.back}
 	for id, b := range f.backends {
 		if b.ServiceName == service && b.Serving && id != except {
 			a.Local, a.Detection = a.Local+1, b.Detection
@@ -167,6 +167,24 @@ func TestRequiredService(t *testing.T) {
 		a.after(t, 2*time.Second, running)
 		bad.Store(true)
 		a.after(t, 10*time.Second, failed, "unhealthy")
+	})
+	withDatabase(t, "starts just after the outage", func(t *testing.T, b *bench, task *api.Task, bad *atomic.Bool) {
+		b.traffic.back = time.Now()
+		bad.Store(true)
+		a := startAgent(t, b, task)
+		a.after(t, 20*time.Second, starting, dbBack)
+		b.rt.end(taskContainerID("task1"), 3)
+		a.after(t, 2*time.Second, failed, dbBack)
+	})
+	withDatabase(t, "label removed", func(t *testing.T, b *bench, task *api.Task, bad *atomic.Bool) {
+		b.traffic.setService("shop_db", false)
+		bad.Store(true)
+		a := startAgent(t, b, task)
+		a.after(t, time.Minute, starting, dbDown)
+		task = task.Copy()
+		task.ServiceAnnotations.Labels = nil
+		controllerOf(t, b, task)
+		a.after(t, 5*time.Second, failed, "3/3")
 	})
 	withDatabase(t, "incomplete view", func(t *testing.T, b *bench, task *api.Task, bad *atomic.Bool) {
 		b.traffic.incomplete = true

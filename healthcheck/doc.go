@@ -7,6 +7,9 @@
 // into verdicts. WorstCase and the functions beside it compute how long it takes to
 // detect a failure, and Detail explains why a deploy failed.
 //
+// A readiness probe is resolved from its labels like any other, and watched apart. The outage
+// of a required service reaches Fold as Requirements.
+//
 // The Monitor is one loop with one timer and a heap of due times. It limits how many probes
 // are being started, and shares that between services: see lane.
 //

@@ -38,6 +38,10 @@ func TestReadinessLabels(t *testing.T) {
 		s.Interval != PublishedInterval || s.StartLimit != 0 || p.ReplaceAfter != 0 || p.StartTimeout != 605*time.Second {
 		t.Errorf("readiness alone: %+v", p)
 	}
+	p, err := Resolve(Spec{Labels: labelsIn("health.tcp=80 ready.tcp=81"), Container: true})
+	if err != nil || p.Settings.Action != None || p.Ready.Settings.Action != Unroute || !p.GatesRunning {
+		t.Errorf("container of run: %+v, %v", p, err)
+	}
 	for labels, want := range map[string]string{
 		"ready.http=/ ready.tcp=80":                              "satl.ready.tcp contradicts satl.ready.http: a task has one readiness probe",
 		"ready.cmd=x ready.grpc=80":                              "satl.ready.cmd contradicts satl.ready.grpc",

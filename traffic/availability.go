@@ -14,6 +14,7 @@ import (
 type Availability struct {
 	Local, Remote int           // how many serve on this node and on others
 	Detection     time.Duration // the longest Backend.Detection of those
+	Back          time.Time     // when it last began to serve after an outage that this table saw; else zero
 	Complete      bool          // the table has been told the backends of this node and of the others
 }
 
@@ -22,8 +23,9 @@ func (a Availability) Serves() bool { return a.Local+a.Remote > 0 }
 
 // serviceIndex has the Availability of each service with a backend, by its name in lower case.
 type serviceIndex struct {
-	gen    uint64
-	byName map[string]Availability
+	gen      uint64
+	complete bool
+	byName   map[string]Availability
 }
 
 // Availability returns how many tasks of the service with that name serve, besides the local container except.
@@ -34,7 +36,7 @@ func (t *Table) Availability(service, except string) Availability {
 	if r := t.local[except]; r != nil && r.serves() && strings.EqualFold(r.ServiceName, service) {
 		a.Local--
 	}
-	a.Complete = !t.settling && loop.Closed(t.remoteKnown)
+	a.Complete = t.index.complete
 	return a
 }
 
@@ -49,11 +51,13 @@ func (t *Table) HasService(name string) bool {
 }
 
 // services returns the index of services, which it computes once for each generation; the caller holds the lock.
+// Run calls it at each change, so that it sees outages while no task asks.
 func (t *Table) services() map[string]Availability {
-	if t.index.gen == t.gen {
-		return t.index.byName
+	old, complete := t.index, !t.settling && loop.Closed(t.remoteKnown)
+	if old.gen == t.gen && old.complete == complete {
+		return old.byName
 	}
-	t.index = serviceIndex{t.gen, make(map[string]Availability)}
+	t.index = serviceIndex{t.gen, complete, make(map[string]Availability, len(old.byName))}
 	for r := range t.all() {
 		name := strings.ToLower(r.ServiceName)
 		a := t.index.byName[name]
@@ -62,6 +66,9 @@ func (t *Table) services() map[string]Availability {
 				a.Remote++
 			} else {
 				a.Local++
+			}
+			if a.Back = old.byName[name].Back; old.complete && !old.byName[name].Serves() {
+				a.Back = time.Now()
 			}
 		}
 		t.index.byName[name] = a

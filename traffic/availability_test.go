@@ -37,6 +37,12 @@ func TestAvailability(t *testing.T) {
 	}
 	table.SetRemote(nil)
 	check("here", Availability{Complete: true})
+	table.SetRemote([]Backend{there})
+	table.takeChanges()
+	returned := time.Now()
+	if back := table.Availability("db", "").Back; back.IsZero() || back.After(returned) {
+		t.Errorf("back at %v, want just before %v", back, returned)
+	}
 	for name, want := range map[string]bool{"db": true, "idle": true, "alias": false} {
 		if table.HasService(name) != want {
 			t.Errorf("service %s exists: %t", name, !want)

@@ -234,6 +234,7 @@ func (t *Table) takeChanges() (gen uint64, backends, ended []Backend) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	ended, t.ended = t.ended, nil
+	t.services()
 	return t.gen, sorted(t.all()), ended
 }
 
