@@ -93,7 +93,7 @@ func (p Policy) withReadiness(spec Spec) (Policy, error) {
 // readyNames rewrites the names in an error about a readiness probe to those that were given.
 var readyNames = strings.NewReplacer(
 	LabelPrefix, ReadyPrefix, "a Test", labelReadyCmd, "Test", labelReadyCmd, "Retries", labelReadyRetries,
-	"a task has one probe", "a task has one readiness probe",
+	", .file or .inherit", " or .file", "a task has one probe", "a task has one readiness probe",
 )
 
 // resolveReadiness resolves the labels below ReadyPrefix as those of a probe that only withdraws.

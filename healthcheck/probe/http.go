@@ -156,6 +156,8 @@ func (p *HTTP) exchange(ctx context.Context, timeout time.Duration, pass Codes) 
 	}
 	body, problem, err := p.Body.check(response)
 	switch {
+	case err == nil && ctx.Err() != nil:
+		return broken(ctx.Err(), timeout, "match the body")
 	case err != nil && connectionOutcome(err) == "timed_out":
 		return broken(err, timeout, fmt.Sprintf("%s, but %d bytes of the body are not enough to tell that it %v", r.Output, len(body), p.Body))
 	case err != nil:
