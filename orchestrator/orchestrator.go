@@ -142,7 +142,7 @@ func (o *Orchestrator) pass(ctx context.Context, a *agenda) {
 		history := o.full(a, begun)
 		a.full, a.created = begun.Add(max(o.period, fullShare*time.Since(begun))), 0
 		if len(history) > 0 {
-			if err := o.write(ctx, View{}, history); err != nil && ctx.Err() == nil {
+			if err := o.write(ctx, View{}, history); err != nil && ctx.Err() == nil && !cerrdefs.IsUnavailable(err) {
 				o.log.Warn("cannot delete task history; will retry", "err", err)
 			}
 		}
