@@ -12,6 +12,7 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 
 	"satld/cluster/objects"
+	"satld/executor"
 	"satld/healthcheck"
 	"satld/internal/fault"
 	"satld/swarmspec"
@@ -117,10 +118,12 @@ func returnWarning(spec *swarm.ServiceSpec, s healthcheck.Settings) string {
 		"set satl.health.replace-after, or satl.health.action=unroute", spec.Name)
 }
 
-// readinessWarnings warns of nodes whose release ignores a readiness probe or required services.
-func (k *Checker) readinessWarnings(spec *swarm.ServiceSpec) (warnings []string) {
+// releaseWarnings warns of nodes whose release ignores a readiness probe, required services or a stop command.
+func (k *Checker) releaseWarnings(spec *swarm.ServiceSpec) (warnings []string) {
 	names := slices.Concat(slices.Sorted(maps.Keys(spec.TaskTemplate.ContainerSpec.Labels)), slices.Sorted(maps.Keys(spec.Labels)))
-	i := slices.IndexFunc(names, func(name string) bool { return name == healthcheck.LabelRequires || healthcheck.IsReadyLabel(name) })
+	i := slices.IndexFunc(names, func(name string) bool {
+		return name == healthcheck.LabelRequires || name == executor.LabelStopCommand || healthcheck.IsReadyLabel(name)
+	})
 	if i < 0 {
 		return nil
 	}

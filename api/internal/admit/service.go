@@ -40,7 +40,7 @@ func (k *Checker) Service(ctx context.Context, spec *swarm.ServiceSpec, current 
 		}
 		admitted.Warnings = append(admitted.Warnings, warnings...)
 	}
-	admitted.Warnings = append(admitted.Warnings, k.readinessWarnings(spec)...)
+	admitted.Warnings = append(admitted.Warnings, k.releaseWarnings(spec)...)
 	onHost, err := k.resolveNetworks(ctx, spec)
 	if err != nil {
 		return nil, Result{}, err
