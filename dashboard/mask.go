@@ -77,7 +77,7 @@ func (m mask) addSpec(c *swarm.ContainerSpec) {
 		}
 	}
 	for name, value := range c.Labels {
-		if strings.HasPrefix(name, "satl.health.") && strings.Contains(name, ".header.") {
+		if (strings.HasPrefix(name, "satl.health.") || strings.HasPrefix(name, "satl.ready.")) && strings.Contains(name, ".header.") {
 			m.add(value)
 		}
 	}

@@ -36,19 +36,20 @@ type problem struct {
 	TaskID, Task, Node string
 	At                 moment
 	Quote              quote
-	LastWords          []string // the line that names a crash, if there is one and logs are shown
+	LastWords          []string       // the line that names a crash, if there is one and logs are shown
+	Required           *satl.Required // its Summary is not shown, because the mask is that of this service
 }
 
 func (q quoter) problem(p *satl.Problem, now time.Time) *problem {
 	if p == nil {
 		return nil
 	}
-	shown := &problem{Cause: p.Cause, Advice: p.Advice, TaskID: p.TaskID, Task: p.Task, Node: p.Node, At: moment{p.At, now}, Quote: q.quote(p.Evidence, p.Console)}
+	shown := &problem{Cause: p.Cause, Advice: p.Advice, TaskID: p.TaskID, Task: p.Task, Node: p.Node, At: moment{p.At, now}, Quote: q.quote(p.Evidence, p.Console), Required: p.Required}
 	if p.LastWords != "" {
 		shown.LastWords = q.quote(nil, []string{p.LastWords}).Console
 	}
 	switch p.Kind {
-	case satl.Constraint, satl.ImageMissing, satl.Waiting, satl.NodeLost, satl.OutOfMemory, satl.ProbePort: // these quote no task
+	case satl.Constraint, satl.ImageMissing, satl.Waiting, satl.NodeLost, satl.OutOfMemory, satl.ProbePort, satl.RequiredDown: // these quote no task
 	default:
 		shown.Cause = q.text(p.Cause)
 	}

@@ -48,9 +48,15 @@ type task struct {
 	ID, Name, Node, State, Verdict string
 	Look                           satl.State
 	Since                          moment
-	Serving                        bool
+	Serving, Canary, Standby       bool
 	Notes                          []string
-	Probes                         []probe // oldest first
+	Results                        []results
+}
+
+// results are the last ones of one probe of a task.
+type results struct {
+	Name   string  // "" for a task's only probe, unless that is one of readiness
+	Probes []probe // oldest first
 }
 
 type probe struct {
@@ -126,25 +132,45 @@ func (d *dashboard) service(ctx context.Context, name string) (page, error) {
 }
 
 func lookOfTask(t satl.TaskHealth) satl.State {
+	failing := t.FailingStreak > 0 || t.Readiness != nil && t.Readiness.FailingStreak > 0
 	switch {
-	case t.Serving && (t.FailOpen || t.FailingStreak > 0):
+	case t.Serving && t.FailOpen, (t.Serving || t.Standby) && failing:
 		return satl.Degraded
+	case t.Standby:
+		return satl.Updating
 	case t.Serving, t.State == "complete":
 		return satl.Healthy
-	case t.Error != "", t.FailingStreak > 0, t.State == "running" && t.DesiredState == "running":
+	case t.Error != "", failing, t.State == "running" && t.DesiredState == "running":
 		return satl.Down
 	}
 	return satl.Updating
 }
 
 func (q quoter) task(t satl.TaskHealth, now time.Time) task {
-	shown := task{ID: t.ID, Name: t.Name, Node: t.Node, State: t.State, Verdict: t.Verdict, Look: lookOfTask(t), Since: moment{t.Since, now}, Serving: t.Serving}
+	shown := task{ID: t.ID, Name: t.Name, Node: t.Node, State: t.State, Verdict: t.Verdict, Look: lookOfTask(t), Since: moment{t.Since, now}, Serving: t.Serving, Canary: t.Canary, Standby: t.Standby}
+	if t.Standby {
+		t.Why, t.Error = "", ""
+	}
 	if strings.Contains(t.Why, t.Error) {
 		t.Error = ""
 	}
 	shown.Notes = q.lines(slices.DeleteFunc([]string{t.Why, t.Error, t.Flapping}, func(note string) bool { return note == "" || note == t.State }))
-	for _, r := range t.Log {
-		shown.Probes = append(shown.Probes, probe{fmt.Sprint(t.ID, "-", r.Start.UnixNano()), r.ExitCode == 0, moment{r.End, now}, r.End.Sub(r.Start), q.text(r.Output)})
+	for _, p := range []*satl.TaskHealth{&t, t.Readiness} {
+		if p == nil {
+			continue
+		}
+		var s results
+		if p.OfReadiness {
+			s.Name = "readiness"
+		} else if t.Readiness != nil {
+			s.Name = "liveness"
+		}
+		for _, r := range p.Log {
+			s.Probes = append(s.Probes, probe{fmt.Sprint(t.ID, "-", s.Name, r.Start.UnixNano()), r.ExitCode == 0, moment{r.End, now}, r.End.Sub(r.Start), q.text(r.Output)})
+		}
+		if shown.Results = append(shown.Results, s); p.Passes > 0 {
+			shown.Notes = append(shown.Notes, fmt.Sprintf("%d of %d passes in a row until it returns", p.Passes, p.ReturnAfter))
+		}
 	}
 	return shown
 }

@@ -37,12 +37,12 @@ func (e *taskExecutor) Evidence(ctx context.Context, taskIDs []string) map[strin
 func (rep *reporter) evidence(c *Container, rec Record) healthcheck.Evidence {
 	e := healthcheck.NoEvidence()
 	h := rep.probes.health(c)
-	if ready := rep.probes.readiness(c); h != nil && !h.Evidence.Failing() && ready != nil && ready.Evidence.Failing() {
+	if ready := rep.probes.readiness(c); h != nil && !h.Evidence.Failing() && ready != nil && (ready.Evidence.Failing() || ready.Passes > 0) {
 		h = ready
 	}
 	if h != nil && h.Evidence.ProbeSequence != nil {
 		e = h.Evidence
-		e.Unhealthy = h.Status == healthcheck.Unhealthy
+		e.Unhealthy, e.Passes = h.Status == healthcheck.Unhealthy, h.Passes
 	}
 	if e.Failing() {
 		e.Listening = rep.listening(c, rec)

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"strings"
 	"sync"
 	"syscall"
 	"time"
@@ -207,7 +208,11 @@ func (f *fakeRuntime) Logs(ctx context.Context, id string, q jail.LogQuery, each
 		lines = lines[max(0, len(lines)-q.Tail):]
 	}
 	for _, l := range lines {
-		if err := each(jail.LogLine{Stream: "stdout", Line: []byte(l + "\n")}); err != nil {
+		stream := "stdout"
+		if strings.HasPrefix(l, "stderr:") {
+			stream = "stderr"
+		}
+		if err := each(jail.LogLine{Time: time.Now(), Stream: stream, Line: []byte(l + "\n")}); err != nil {
 			return err
 		}
 	}

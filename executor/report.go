@@ -133,7 +133,8 @@ func (r Record) compute() *healthcheck.Compute {
 // know whether any were cut off.
 func (rep *reporter) console(r Record) *healthcheck.Console {
 	var lines []string
-	whole := true
+	var stderrAt time.Time // of its last line
+	whole, afterStderr := true, 0
 	err := rep.bg.bounded(consoleTimeout, func(ctx context.Context) error {
 		q := jail.LogQuery{Log: r.ID, Stdout: true, Stderr: true, Tail: healthcheck.MaxConsoleLines + 1}
 		return rep.runtime.Logs(ctx, r.runtimeID(), q, func(l jail.LogLine) error {
@@ -141,6 +142,14 @@ func (rep *reporter) console(r Record) *healthcheck.Console {
 				lines[len(lines)-1] += string(l.Line)
 			} else {
 				lines = append(lines, string(l.Line))
+			}
+			switch {
+			case l.Stream == "stderr":
+				stderrAt, afterStderr = l.Time, 0
+			case stderrAt.IsZero() || l.Time.Sub(stderrAt) > pipeSkew:
+				afterStderr = 0
+			case whole:
+				afterStderr++
 			}
 			whole = !l.Partial
 			return nil
@@ -150,6 +159,7 @@ func (rep *reporter) console(r Record) *healthcheck.Console {
 		err = nil // it never ran
 	}
 	c := healthcheck.Tail(lines)
+	c.AfterStderr = afterStderr
 	if err != nil {
 		rep.log.with(r).Warn("cannot read output of failed task", "err", err)
 		c.Note = "the console could not be read"

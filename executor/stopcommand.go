@@ -23,8 +23,8 @@ import (
 const LabelStopCommand = "satl.stop.command"
 
 const (
-	// signalReserve is what the stop signal gets if the stop command has left less of the grace period.
-	signalReserve = 2 * time.Second
+	// SignalReserve is what the stop signal gets if the stop command has left less of the grace period.
+	SignalReserve = 2 * time.Second
 	// endlessCommand limits a stop command if the grace period has no end.
 	endlessCommand = 10 * time.Minute
 	// teardownTime is how long after the death of a stop command the end of its container counts as the cause.
@@ -99,7 +99,7 @@ func (s *supervisor) awaitStopCommand(ctx context.Context, c *Container, o stopO
 	if endless {
 		return o.grace
 	}
-	return max(left-time.Since(now), min(signalReserve, finite(o.grace), finite(rec.StopGrace)))
+	return max(left-time.Since(now), min(SignalReserve, finite(o.grace), finite(rec.StopGrace)))
 }
 
 // runStopCommand runs a stop command for at most limit, and reports its outcome.

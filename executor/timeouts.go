@@ -21,6 +21,8 @@ const (
 	// slowDiskAfter is how long a stop waits for its record to be saved before it logs a
 	// warning.
 	slowDiskAfter = time.Second
+	// pipeSkew is how much later than a line of stderr an older line of stdout may reach the log.
+	pipeSkew = time.Second
 	// closeTimeout is how long a stopping daemon waits for unfinished work.
 	closeTimeout = 2 * killTimeout
 	// DefaultGrace is Docker's default time between stop signal and SIGKILL.

@@ -19,7 +19,7 @@ const (
 )
 
 // Evidence explains a failed deploy. It is the field `gate` of the deploy's record.
-// Fold fills it in, except for Compute, Console, Listening and Unhealthy, which package executor adds.
+// Fold fills it in, except for Compute, Console, Listening, Unhealthy and Passes, which package executor adds.
 //
 // Rule: docs/health.md, "A gate on every rollout".
 type Evidence struct {
@@ -41,6 +41,8 @@ type Evidence struct {
 	Listening []Listener `json:"listening,omitempty"`
 	// Unhealthy reports whether that was the verdict.
 	Unhealthy bool `json:"unhealthy,omitempty"`
+	// Passes is Health.Passes.
+	Passes int `json:"passes,omitempty"`
 	// Readiness reports whether the probes are those of readiness.
 	Readiness bool `json:"readiness,omitempty"`
 }
@@ -92,6 +94,9 @@ type Console struct {
 	Lines     []string `json:"lines"` // oldest first; valid UTF-8
 	Truncated bool     `json:"truncated"`
 	Note      string   `json:"note,omitempty"` // why Lines is empty
+	// AfterStderr is how many lines of stdout arrived just after the last one of stderr. The streams are
+	// separate pipes, so they may have been written before it.
+	AfterStderr int `json:"after_stderr,omitempty"`
 }
 
 // Tail returns the end of a task's output: at most MaxConsoleLines lines, and

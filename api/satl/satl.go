@@ -47,6 +47,29 @@ type Explanation struct {
 	Bounds   *Bounds  // nil without a probe
 	Table    []Row    // the spec, followed by alternative settings
 	Warnings []string // as returned by create and update
+
+	// Readiness is a readiness probe beside Probe. One that stands alone is Probe.
+	Readiness       *Probe  `json:",omitempty"`
+	ReadinessBounds *Bounds `json:",omitempty"`
+
+	Requires    []string      `json:",omitempty"` // services whose outage excuses failures
+	StopCommand []string      `json:",omitempty"` // runs before the stop signal
+	Backoff     *Backoff      `json:",omitempty"` // nil if the restart delay does not grow
+	Canaries    *CanaryPolicy `json:",omitempty"` // nil if updates use none
+}
+
+// Backoff is how the restart delay grows.
+type Backoff struct {
+	Delay      time.Duration // after the first failure
+	Max        time.Duration
+	ResetAfter time.Duration // how long a task must run for the delay to begin again
+}
+
+// CanaryPolicy is how updates use canaries.
+type CanaryPolicy struct {
+	Count        int           // 0: one in each slot
+	Standby      bool          // they get no traffic until they are promoted
+	PromoteAfter time.Duration // 0: they wait for an operator
 }
 
 // Probe holds the effective settings of a probe.
@@ -65,6 +88,8 @@ type Probe struct {
 	UnrouteAfter  int           // consecutive failures until the task leaves traffic
 	ReplaceAfter  int           // consecutive failures until the task is replaced; 0: never
 	StopGrace     time.Duration
+	ReturnAfter   int  `json:",omitempty"` // consecutive passes until a withdrawn task returns; 0 is 1
+	Readiness     bool `json:",omitempty"` // it only decides on traffic
 }
 
 // Bounds holds detection times, computed from the settings. OutOfPool and Replaced are
@@ -155,6 +180,16 @@ type TaskHealth struct {
 	Log           []Result    // the last results, oldest first
 	// Late is for how long a probe has been due without running, if that is a second or more.
 	Late time.Duration `json:",omitempty"`
+	// Passes is how many of the ReturnAfter passes in a row a withdrawn task has.
+	Passes      int `json:",omitempty"`
+	ReturnAfter int `json:",omitempty"`
+
+	OfReadiness bool `json:",omitempty"` // the fields from Verdict on are those of a readiness probe
+	// Readiness has these fields for a readiness probe beside a liveness probe.
+	Readiness *TaskHealth `json:",omitempty"`
+
+	Canary  bool `json:",omitempty"` // it is not promoted yet
+	Standby bool `json:",omitempty"` // it is a healthy canary that is to get no traffic
 }
 
 // Result is the result of one probe.

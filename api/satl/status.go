@@ -70,6 +70,8 @@ type Diagnosis struct {
 	// and after a rollback.
 	LastFailure *Problem `json:",omitempty"`
 	Rollout     *Rollout `json:",omitempty"` // the last update, if there was one
+	// Canaries is set while an update waits for them. They count as Serving only up to Desired.
+	Canaries *Canaries `json:",omitempty"`
 
 	Restarts uint64 // tasks that were replaced after a failure since the spec changed
 	// RestartsLeft is the smallest budget that any slot has left. It is nil without a limit.
@@ -84,6 +86,8 @@ const (
 	ProbeFails    ProblemKind = "probe"         // for a reason other than the next two
 	ProbePort     ProblemKind = "probe-port"    // the task listens elsewhere
 	ProbeCommand  ProblemKind = "probe-command" // the image lacks it, or it cannot be executed
+	NotReady      ProblemKind = "readiness"     // like ProbeFails, for a readiness probe
+	RequiredDown  ProblemKind = "required"      // tasks fail during an outage of a service that they require
 	OutOfMemory   ProblemKind = "out-of-memory"
 	Exits         ProblemKind = "exit"
 	ImageMissing  ProblemKind = "image"
@@ -104,12 +108,29 @@ type Problem struct {
 	Evidence []string // observations, one line each; they quote the probe's output
 	Console  []string `json:",omitempty"` // the last lines of the task's log
 	// LastWords is the line of the log that most likely says why the task has exited.
-	LastWords string `json:",omitempty"`
+	LastWords string    `json:",omitempty"`
+	Required  *Required `json:",omitempty"` // for RequiredDown
 
 	TaskID string    `json:",omitempty"`
 	Task   string    `json:",omitempty"` // "web.1"
 	Node   string    `json:",omitempty"` // hostname
 	At     time.Time // when the task failed, or entered its state
+}
+
+// Required is a service that another one requires. A LastFailure has only its name.
+type Required struct {
+	Name    string
+	State   State  `json:",omitempty"` // "" if it does not exist
+	Summary string `json:",omitempty"` // of its own diagnosis
+}
+
+// Canaries is the state of the canaries of an update.
+type Canaries struct {
+	Standby      bool // they get no traffic until they are promoted
+	Wanted       int
+	Healthy      int
+	HealthySince time.Time `json:",omitzero"` // since when all have passed every probe
+	PromoteAt    time.Time `json:",omitzero"` // when they are promoted automatically if they stay healthy
 }
 
 // Rollout is the state of an update.
@@ -119,14 +140,15 @@ type Rollout struct {
 	Started   time.Time
 	Completed time.Time `json:",omitzero"`
 	Updated   uint64    // tasks of the current spec that serve
+	Held      bool      `json:",omitempty"` // State is paused only because canaries await their promotion
 }
 
-// Active reports whether tasks are being replaced.
+// Active reports whether tasks are being replaced, or canaries are watched.
 func (r *Rollout) Active() bool {
-	return r != nil && (r.State == swarm.UpdateStateUpdating || r.State == swarm.UpdateStateRollbackStarted)
+	return r != nil && (r.Held || r.State == swarm.UpdateStateUpdating || r.State == swarm.UpdateStateRollbackStarted)
 }
 
-// Paused reports whether the rollout waits for an operator.
+// Paused reports whether the rollout waits for an operator after a failure.
 func (r *Rollout) Paused() bool {
-	return r != nil && (r.State == swarm.UpdateStatePaused || r.State == swarm.UpdateStateRollbackPaused)
+	return r != nil && !r.Held && (r.State == swarm.UpdateStatePaused || r.State == swarm.UpdateStateRollbackPaused)
 }

@@ -8,6 +8,8 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"strconv"
+	"strings"
 	"text/tabwriter"
 	"time"
 
@@ -117,40 +119,14 @@ func printExplanation(out, errs io.Writer, e satl.Explanation) error {
 	for _, warning := range e.Warnings {
 		printLine(errs, "WARNING: %s", warning)
 	}
-	p, b := e.Probe, e.Bounds
-	if p == nil || b == nil {
-		fmt.Fprintln(out, "No probe: a task gets traffic as soon as its process runs, until the process exits.")
-		return nil
-	}
 	w := tabwriter.NewWriter(out, 0, 0, 3, ' ', 0)
 	line := func(what, format string, args ...any) { fmt.Fprintf(w, what+"\t"+format+"\n", args...) }
-	line("Probe", "%s", printable(p.Text))
-	if p.Profile != "docker" {
-		line("Profile", "%s", p.Profile)
+	if e.Probe == nil || e.Bounds == nil {
+		fmt.Fprintln(out, "No probe: a task gets traffic as soon as its process runs, until the process exits.")
+	} else {
+		explainProbes(line, e)
 	}
-	line("Runs", "every %v, timeout %v; first after %v, then every %v until the first pass", p.Interval, p.Timeout, p.First, p.StartInterval)
-	switch {
-	case p.Action == "none":
-		line("Unhealthy", "reported, without consequences")
-	case p.ReplaceAfter == 0:
-		line("Unhealthy", "after %d failures in a row: out of traffic until it passes, never replaced", p.UnrouteAfter)
-	case p.ReplaceAfter > p.UnrouteAfter:
-		line("Unhealthy", "after %d failures in a row: out of traffic until it passes; after %d: replaced", p.UnrouteAfter, p.ReplaceAfter)
-	default:
-		line("Unhealthy", "after %d failures in a row: out of traffic and replaced", p.UnrouteAfter)
-	}
-	if p.Action != "none" {
-		line("First traffic", "%v after the start, at the earliest", b.FirstPass)
-		line("Start that never passes", "%s", startLimit(b.StartFailed))
-		line("Sustained failure needed", "%v", b.Sustained)
-	}
-	line("Worst case out of the pool", "%s", b.OutOfPoolText)
-	line("Worst case stopped", "%s", b.ReplacedText)
-	if b.DrainBound > b.Drain {
-		line("Drain", "before a planned stop, until clients have left, at most %v", b.DrainBound)
-	} else if b.Drain > 0 {
-		line("Drain", "%v between withdrawal from traffic and a planned stop", b.Drain)
-	}
+	explainLabels(line, e)
 	if err := w.Flush(); err != nil {
 		return err
 	}
@@ -167,6 +143,86 @@ func printExplanation(out, errs io.Writer, e satl.Explanation) error {
 	}
 	fmt.Fprintln(out, "\nMore retries tolerate slow tasks; a shorter interval detects dead ones sooner.")
 	return nil
+}
+
+// lineFunc prints one row of an explanation.
+type lineFunc func(what, format string, args ...any)
+
+func explainProbes(line lineFunc, e satl.Explanation) {
+	p, b := e.Probe, e.Bounds
+	explainProbe(line, p, e.Readiness != nil)
+	if ready := e.Readiness; ready != nil && e.ReadinessBounds != nil {
+		explainProbe(line, ready, true)
+		line("Worst case not ready", "%s", e.ReadinessBounds.OutOfPoolText)
+	}
+	if p.Action != "none" {
+		line("First traffic", "%v after the start, at the earliest", b.FirstPass)
+		line("Start that never passes", "%s", startLimit(b.StartFailed))
+		line("Sustained failure needed", "%v", b.Sustained)
+	}
+	line("Worst case out of the pool", "%s", b.OutOfPoolText)
+	line("Worst case stopped", "%s", b.ReplacedText)
+	if b.DrainBound > b.Drain {
+		line("Drain", "before a planned stop, until clients have left, at most %v", b.DrainBound)
+	} else if b.Drain > 0 {
+		line("Drain", "%v between withdrawal from traffic and a planned stop", b.Drain)
+	}
+}
+
+// explainProbe prints what a probe does. paired says whether the task has two.
+func explainProbe(line lineFunc, p *satl.Probe, paired bool) {
+	name, verdict := "Probe", "Unhealthy"
+	if p.Readiness {
+		name, verdict = "Readiness probe", "Not ready"
+	} else if paired {
+		name = "Liveness probe"
+	}
+	line(name, "%s", printable(p.Text))
+	if p.Profile != "docker" {
+		line("Profile", "%s", p.Profile)
+	}
+	line("Runs", "every %v, timeout %v; first after %v, then every %v until the first pass", p.Interval, p.Timeout, p.First, p.StartInterval)
+	switch {
+	case p.Action == "none":
+		line(verdict, "reported, without consequences")
+	case p.ReplaceAfter == 0:
+		line(verdict, "after %d failures in a row: out of traffic until it passes, never replaced", p.UnrouteAfter)
+	case p.ReplaceAfter > p.UnrouteAfter:
+		line(verdict, "after %d failures in a row: out of traffic until it passes; after %d: replaced", p.UnrouteAfter, p.ReplaceAfter)
+	default:
+		line(verdict, "after %d failures in a row: out of traffic and replaced", p.UnrouteAfter)
+	}
+	if p.ReturnAfter > 1 {
+		line("Returns", "after %d passes in a row", p.ReturnAfter)
+	}
+}
+
+// explainLabels prints the settings that do not belong to a probe.
+func explainLabels(line lineFunc, e satl.Explanation) {
+	if len(e.Requires) > 0 {
+		line("Requires", "%s: while one is down, failing tasks are only withdrawn, and spend no budget", printable(strings.Join(e.Requires, ", ")))
+	}
+	if len(e.StopCommand) > 0 {
+		line("Stop command", "%q, before the stop signal and within the grace period", e.StopCommand)
+	}
+	if b := e.Backoff; b != nil {
+		line("Restart delay", "%v, doubling up to %v; reset when a task has run for %v", b.Delay, b.Max, b.ResetAfter)
+	}
+	c := e.Canaries
+	if c == nil {
+		return
+	}
+	count, traffic, promotion := strconv.Itoa(c.Count), "with their share of the traffic", "by satl service promote"
+	if c.Count == 0 {
+		count = "one per slot"
+	}
+	if c.Standby {
+		traffic = "without traffic"
+	}
+	if c.PromoteAfter > 0 {
+		promotion = fmt.Sprintf("after %v without a failed probe", c.PromoteAfter)
+	}
+	line("Canaries", "%s, %s; promoted %s", count, traffic, promotion)
 }
 
 // startLimit describes when a start is given up; 0 means never.

@@ -107,11 +107,21 @@ func printHealth(out io.Writer, s screen, h satl.Health, noTrunc bool, now time.
 		if noTrunc {
 			id = t.ID
 		}
-		if !t.Serving {
+		if t.Standby {
+			serving = "no: stands by until it is promoted"
+		} else if !t.Serving {
 			serving = "no: " + clip(t.Why, 60, noTrunc)
 		}
-		printCells(w, id, t.Name, cmp.Or(t.Node, "-"), t.State+" "+brief(now.Sub(t.Since)),
-			t.Verdict, streak(t), clip(lastProbe(t, now), 40, noTrunc), nextProbe(t, now), serving)
+		name := t.Name
+		if t.Canary {
+			name += " (canary)"
+		}
+		printCells(w, id, name, cmp.Or(t.Node, "-"), t.State+" "+brief(now.Sub(t.Since)),
+			verdict(t), streak(t), clip(lastProbe(t, now), 40, noTrunc), nextProbe(t, now), serving)
+		if r := t.Readiness; r != nil {
+			r.Why = t.Why
+			printCells(w, "", "  readiness", "", "", verdict(*r), streak(*r), clip(lastProbe(*r, now), 40, noTrunc), nextProbe(*r, now), "")
+		}
 	}
 	if err := w.Flush(); err != nil {
 		return err
@@ -125,6 +135,8 @@ func printHealth(out io.Writer, s screen, h satl.Health, noTrunc bool, now time.
 	if d.Problem != nil {
 		p.add("", fmt.Sprintf("%s for %s:", d.State, age(now.Sub(d.Since))))
 		p.addProblem(d.Problem)
+	} else if d.Canaries != nil {
+		p.add("", d.Summary)
 	}
 	if p.addLastFailure(d, now); len(p.lines) == 0 {
 		return nil
@@ -133,11 +145,22 @@ func printHealth(out io.Writer, s screen, h satl.Health, noTrunc bool, now time.
 	return err
 }
 
+// verdict returns the HEALTH column.
+func verdict(t satl.TaskHealth) string {
+	if word := map[string]string{"healthy": "ready", "unhealthy": "not ready"}[t.Verdict]; t.OfReadiness && word != "" {
+		return word
+	}
+	return t.Verdict
+}
+
 // streak returns the STREAK column: the number of failures in a row, and after how many
-// the task is withdrawn and replaced, such as "2/5/30".
+// the task is withdrawn and replaced, such as "2/5/30". A task that is returning has its passes.
 func streak(t satl.TaskHealth) string {
 	if t.Verdict == "none" || strings.HasPrefix(t.Verdict, "unknown") {
 		return "-"
+	}
+	if t.Passes > 0 {
+		return fmt.Sprintf("%d/%d passes", t.Passes, t.ReturnAfter)
 	}
 	thresholds := []string{}
 	for _, n := range []int{t.UnrouteAfter, t.ReplaceAfter} {

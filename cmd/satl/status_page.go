@@ -125,7 +125,8 @@ func (p *page) addBriefly(problem *satl.Problem, level detail) {
 	if problem.LastWords != "" {
 		p.addAtMost(2, "  log: ", problem.LastWords)
 	}
-	if problem.Kind == satl.ProbeFails && level > shortAdvice {
+	p.addRequired(problem.Required)
+	if (problem.Kind == satl.ProbeFails || problem.Kind == satl.NotReady) && level > shortAdvice {
 		for _, e := range problem.Evidence {
 			p.addAtMost(1, "  ", e)
 		}
@@ -158,7 +159,7 @@ func (p *page) addService(d satl.Diagnosis, now time.Time) {
 	} else if d.Restarts > 0 {
 		p.add("  restarts: ", fmt.Sprint(d.Restarts))
 	}
-	if r := d.Rollout; r != nil {
+	if r := d.Rollout; r != nil && !r.Held { // the summary has that
 		p.add("  rollout: ", strings.TrimSuffix(fmt.Sprintf("%s, started %s ago: %s", r.State, age(now.Sub(r.Started)), r.Message), ": "))
 	}
 	p.addLastFailure(d, now)
@@ -182,6 +183,7 @@ func (p *page) addLastFailure(d satl.Diagnosis, now time.Time) {
 // addProblem adds a cause with its evidence and advice.
 func (p *page) addProblem(problem *satl.Problem) {
 	p.add("  cause: ", problem.Cause)
+	p.addRequired(problem.Required)
 	if problem.Task != "" {
 		p.add("  task:  ", taskOf(problem)+" ("+shortID(problem.TaskID)+")")
 	}
@@ -193,6 +195,13 @@ func (p *page) addProblem(problem *satl.Problem) {
 	}
 	if problem.Advice != "" {
 		p.add("  try:   ", problem.Advice)
+	}
+}
+
+// addRequired adds the state of a required service, if that is known.
+func (p *page) addRequired(r *satl.Required) {
+	if r != nil && r.State != "" {
+		p.add("  ", fmt.Sprintf("%s is %s: %s", r.Name, r.State, r.Summary))
 	}
 }
 

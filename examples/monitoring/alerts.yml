@@ -19,6 +19,7 @@ groups:
             satl_service_tasks_desired > 0
             and satl_service_tasks_stable == 0
             and on (job, instance, service) satl:service_broken
+            unless on (job, instance, service) satl_service_problem{kind="required"}
           )
         for: 2m
         labels:
@@ -31,13 +32,22 @@ groups:
           max by (job, service) (
             satl_service_tasks_stable > 0
             and on (job, instance, service) satl:service_broken
-            unless on (job, instance, service) satl_service_problem{kind=~"withdrawn|rollout-paused"}
+            unless on (job, instance, service) satl_service_problem{kind=~"withdrawn|rollout-paused|required"}
           )
         for: 5m
         labels:
           severity: warning
         annotations:
           summary: "Some tasks of {{ $labels.service }} do not serve; see `satl status {{ $labels.service }}`"
+
+      # One alert for all that a database takes down with it.
+      - alert: SatlRequiredServiceDown
+        expr: count by (job) (max by (job, service) (satl_service_problem{kind="required"} and on (job, instance, service) satl:service_broken))
+        for: 2m
+        labels:
+          severity: critical
+        annotations:
+          summary: "Services that fail because one that they require is down: {{ $value }}; see `satl status`"
 
       - alert: SatlJobFailing
         expr: max by (job, service) (satl_service_tasks_desired == 0 and on (job, instance, service) satl:service_broken)
@@ -69,6 +79,7 @@ groups:
         annotations:
           summary: "Failed tasks of {{ $labels.service }} are no longer replaced; see `satl health {{ $labels.service }}`"
 
+      # Canaries that await their promotion have the state canaries_held.
       - alert: SatlRolloutPaused
         expr: max by (job, service) (satl_service_rollout_state{state=~"paused|rollback_paused"} and on (job, instance) satl:manager_current)
         for: 1m

@@ -203,3 +203,21 @@ tests:
         eval_time: 3m
         exp_samples:
           - {labels: 'ALERTS{alertname="SatldDown",alertstate="firing",job="satld",severity="critical",instance="a"}', value: 1}
+
+  - name: services that require a failed one give one alert, and held canaries none
+    interval: 1m
+    input_series:
+      - {series: 'satl_raft_leader_id{job="satld",instance="a"}', values: 7x20}
+      - {series: 'satl_service_tasks_desired{job="satld",instance="a",service="web"}', values: 2x9}
+      - {series: 'satl_service_tasks_stable{job="satld",instance="a",service="web"}', values: 0x9}
+      - {series: 'satl_service_state{job="satld",instance="a",service="web",state="down"}', values: 1x9}
+      - {series: 'satl_service_problem{job="satld",instance="a",service="web",kind="required"}', values: 1x9}
+      - {series: 'satl_service_tasks_stable{job="satld",instance="a",service="api"}', values: 1x9}
+      - {series: 'satl_service_state{job="satld",instance="a",service="api",state="degraded"}', values: 1x9}
+      - {series: 'satl_service_problem{job="satld",instance="a",service="api",kind="required"}', values: 1x9}
+      - {series: 'satl_service_rollout_state{job="satld",instance="a",service="shop",state="canaries_held"}', values: 1x9}
+    promql_expr_test:
+      - expr: ALERTS{alertstate="firing"}
+        eval_time: 8m
+        exp_samples:
+          - {labels: 'ALERTS{alertname="SatlRequiredServiceDown",alertstate="firing",job="satld",severity="critical"}', value: 1}

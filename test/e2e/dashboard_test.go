@@ -89,6 +89,7 @@ func TestDashboardInChromium(t *testing.T) {
 	const staysText = `!document.querySelector("main img, #injected")`
 	addr := fmt.Sprintf("127.0.0.1:%d", 30002+processOffset()*10)
 	d := loaded(t, "--dashboard-addr", addr, "--node-name", "node"+hostile)
+	checkShownStates(d, b, "http://"+addr+"/")
 	d.docker("service", "create", "-q", "-d", "--no-resolve-image", "--name", "web", "--label", "com.docker.stack.namespace=stack"+hostile,
 		"--env", "TOKEN=hunter2hunter2", "--container-label", "satl.health.action=unroute", "--stop-grace-period", "0s",
 		"--health-cmd", `test ! -e /tmp/bad || { echo 'probe`+hostile+`' $TOKEN; exit 1; }`, "--health-interval", "500ms", "--health-timeout", "20s",

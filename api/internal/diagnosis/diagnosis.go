@@ -50,15 +50,16 @@ type Record struct {
 
 // Of returns the diagnosis of a service.
 func Of(in Input) satl.Diagnosis {
-	svc, slots := in.Service, in.slots()
+	svc := in.Service
 	d := satl.Diagnosis{
 		ID: svc.ID, Name: svc.Spec.Annotations.Name, Stack: svc.Spec.Annotations.Labels[apps.LabelStack],
 		Image: objects.ImageOf(svc.Spec.Task), Version: objects.ServiceVersion(svc), Job: svc.JobStatus != nil,
-		Rollout: in.rollout(),
+		Rollout: in.rollout(), Canaries: in.canaries(),
 	}
+	slots, canaries := in.slots(d.Canaries != nil)
 	d.Restarts, d.RestartsLeft = in.budget()
 	var completed, lasting uint64
-	for _, s := range slots {
+	count := func(s slot) {
 		d.Serving += s.serving
 		if s.failingSince.IsZero() || s.task.Status.State != api.TaskStateRunning {
 			d.Stable += s.serving
@@ -66,6 +67,9 @@ func Of(in Input) satl.Diagnosis {
 		if !s.doomed(in.Now) {
 			lasting += s.serving
 		}
+	}
+	for _, s := range slots {
+		count(s)
 		if s.completed {
 			completed++
 		} else {
@@ -75,11 +79,16 @@ func Of(in Input) satl.Diagnosis {
 	if r := svc.Spec.GetReplicated(); r != nil {
 		d.Desired = r.Replicas - min(completed, r.Replicas)
 	}
+	for _, s := range canaries {
+		if d.Serving < d.Desired {
+			count(s)
+		}
+	}
 	if in.wantsLastFailure() {
 		d.LastFailure = in.lastFailure()
 	}
 
-	troubles := in.troubles(slots, d)
+	troubles := in.troubles(slots, canaries, d)
 	certain := slices.DeleteFunc(slices.Clone(troubles), func(t trouble) bool { return t.tentative })
 	switch {
 	case len(certain) > 0 && lasting == 0:
@@ -96,7 +105,7 @@ func Of(in Input) satl.Diagnosis {
 	if d.Problem == nil && len(troubles) > 0 {
 		d.Problem = troubles[0].explain()
 	}
-	d.Summary = in.summary(d, slots, completed)
+	d.Summary = in.summary(d, append(slots, canaries...), completed)
 	if d.Job {
 		d.Serving, d.Stable, d.Desired = 0, 0, 0
 	}
@@ -113,10 +122,15 @@ type trouble struct {
 func bySince(a, b trouble) int { return a.since.Compare(b.since) }
 
 // troubles returns the problems of the slots, or else that of the service as a whole.
-func (in Input) troubles(slots []slot, d satl.Diagnosis) (all []trouble) {
+func (in Input) troubles(slots, canaries []slot, d satl.Diagnosis) (all []trouble) {
 	for _, s := range slots {
 		if t := in.troubleOf(s, d.Rollout.Active()); t.explain != nil {
 			all = append(all, t)
+		}
+	}
+	for _, s := range canaries {
+		if t := in.troubleOf(s, false); t.explain != nil { // no old task makes room
+			all = append(all, t.ofCanary(d.Name))
 		}
 	}
 	var p *satl.Problem
@@ -157,9 +171,9 @@ func (in Input) troubleOf(s slot, rollsOut bool) trouble {
 	case s.completed:
 	case in.Silent[t.ID]:
 		return of(cmp.Or(downSince(in.Nodes[t.NodeID]), in.Now), in.nodeLost) // it is not known when it last answered
-	case running && reason.WithdrawnUnhealthy.In(t.Status.Err):
-		return of(status, in.probeProblem)
-	case running && (!Ready(t, in.Nodes[t.NodeID]) || reason.Withdrawn.In(t.Status.Err)):
+	case running && reason.WithdrawnUnhealthy.In(t.Status.Err), t.Status.State == api.TaskStateStarting && reason.RequiredDown.In(t.Status.Err):
+		return of(status, func(t *api.Task) *satl.Problem { return excuse(t.Status.Err, in.probeProblem(t)) })
+	case running && (!Ready(t, in.Nodes[t.NodeID]) || reason.Withdrawn.In(t.Status.Err) && !reason.CanaryStandby.In(t.Status.Err)):
 		return of(status, in.withdrawn)
 	case t.Status.State <= api.TaskStatePending && orchestrator.ErrorOf(t) != "":
 		unplaced := of(created(t), in.placementProblem)                                             // the scheduler renews the status at each attempt
@@ -172,7 +186,8 @@ func (in Input) troubleOf(s slot, rollsOut bool) trouble {
 	case !in.Evidence[t.ID].Failing():
 	case t.Status.State == api.TaskStateStarting:
 		starting := of(created(t), in.probeProblem)
-		starting.tentative = starting.explain().Kind == satl.ProbeFails
+		kind := starting.explain().Kind
+		starting.tentative = kind == satl.ProbeFails || kind == satl.NotReady
 		return starting
 	case ignoresVerdict(t) && in.Evidence[t.ID].Unhealthy:
 		return of(status, in.probeProblem)
@@ -183,7 +198,7 @@ func (in Input) troubleOf(s slot, rollsOut bool) trouble {
 // Suspects returns the tasks about which their nodes should be asked. They are few, however many tasks fail.
 func Suspects(in Input) (tasks []*api.Task) {
 	const most = 8
-	for _, s := range in.slots() {
+	for _, s := range slices.Concat(in.slots(in.canaries() != nil)) {
 		t := s.task
 		if s.failed != nil && !s.failingSince.IsZero() {
 			tasks = append(tasks, s.failed)
@@ -208,7 +223,7 @@ func ignoresVerdict(t *api.Task) bool {
 // wantsLastFailure reports whether the last failure is worth a request to its node.
 func (in Input) wantsLastFailure() bool {
 	u := in.Service.UpdateStatus
-	return in.Selected || u != nil && u.State != api.UpdateStatus_UPDATING && u.State != api.UpdateStatus_COMPLETED
+	return in.Selected || u != nil && u.State != api.UpdateStatus_UPDATING && u.State != api.UpdateStatus_COMPLETED && !reason.CanariesHeld.In(u.Message)
 }
 
 func (in Input) rollout() *satl.Rollout {
@@ -218,7 +233,7 @@ func (in Input) rollout() *satl.Rollout {
 	}
 	r := &satl.Rollout{
 		State: swarm.UpdateState(objects.Lower(u.State)), Message: fault.Line(u.Message),
-		Started: swarmspec.Time(u.StartedAt), Completed: swarmspec.Time(u.CompletedAt),
+		Started: swarmspec.Time(u.StartedAt), Completed: swarmspec.Time(u.CompletedAt), Held: reason.CanariesHeld.In(u.Message),
 	}
 	for _, t := range in.Tasks {
 		if in.serves(t) && (!r.Completed.IsZero() || !orchestrator.IsOutdated(t, in.Service, in.Nodes[t.NodeID])) {
@@ -258,7 +273,9 @@ func (in Input) healthySince(slots []slot) (since time.Time) {
 
 func (in Input) summary(d satl.Diagnosis, slots []slot, completed uint64) string {
 	progress := "starting"
-	if d.Rollout.Active() {
+	if d.Canaries != nil {
+		progress = canaryProgress(d, in.Now)
+	} else if d.Rollout.Active() {
 		progress = fmt.Sprintf("rolling out: %d of %d tasks updated", min(d.Rollout.Updated, d.Desired), d.Desired)
 		if d.Rollout.State == swarm.UpdateStateRollbackStarted {
 			progress = fmt.Sprintf("rolling back: %d of %d tasks restored", min(d.Rollout.Updated, d.Desired), d.Desired)

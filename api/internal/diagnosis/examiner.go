@@ -72,6 +72,9 @@ func (x Examiner) Status(ctx context.Context, serviceIDs ...string) (satl.Status
 	for i, in := range inputs {
 		s.Services[i] = Of(in)
 	}
+	if err := x.addRequired(ctx, s.Services, now); err != nil {
+		return satl.Status{}, err
+	}
 	slices.SortFunc(s.Services, func(a, b satl.Diagnosis) int {
 		return cmp.Or(cmp.Compare(slices.Index(satl.States, a.State), slices.Index(satl.States, b.State)), cmp.Compare(a.Name, b.Name))
 	})

@@ -35,13 +35,22 @@ func withConsole(p *satl.Problem, e healthcheck.Evidence) *satl.Problem {
 	if c := e.Console; c != nil && p.Kind != satl.ProbePort && p.Kind != satl.ProbeCommand { // these are no faults of the application
 		p.Console = c.Lines[max(0, len(c.Lines)-consoleLines):]
 		if p.Kind == satl.Exits {
-			p.LastWords = lastWords(c.Lines)
+			p.LastWords = lastWords(stderrLast(c))
 		}
 	}
 	if p.Evidence == nil {
 		p.Evidence = []string{}
 	}
 	return p
+}
+
+// stderrLast returns a console's lines, with the last one of stderr after those that may have overtaken it.
+func stderrLast(c *healthcheck.Console) []string {
+	i := len(c.Lines) - 1 - c.AfterStderr
+	if i < 0 || i >= len(c.Lines) {
+		return c.Lines
+	}
+	return slices.Concat(c.Lines[:i], c.Lines[i+1:], c.Lines[i:i+1])
 }
 
 // complaint matches a line that probably reports an error.
@@ -51,7 +60,7 @@ var complaint = regexp.MustCompile(`(?i)error|fatal|panic|exception|emerg|fail|c
 var timestamp = regexp.MustCompile(`^\[?\d{4}[-/]\d\d[-/]\d\d[T ]\d\d:\d\d:[\d.,]+(Z| UTC|[+-][\d:]+)?\]? +`)
 
 // lastWords returns the line that most likely says why a process has ended. The very last one may be part
-// of a stack trace, or a line on stdout that stderr has overtaken.
+// of a stack trace.
 func lastWords(lines []string) (words string) {
 	for _, line := range slices.Backward(lines) {
 		if complaint.MatchString(line) && !strings.HasPrefix(line, " ") && !strings.HasPrefix(line, "\t") {
@@ -147,9 +156,9 @@ func (in Input) failure(t *api.Task) *satl.Problem {
 	case reason.OutOfMemory.In(t.Status.Err), e.Compute != nil && e.Compute.OOMKilled:
 		return in.about(t, outOfMemory(&t.Spec))
 	case reason.Unhealthy.In(t.Status.Err):
-		return in.about(t, in.probeProblem(t))
+		return excuse(t.Status.Err, in.about(t, in.probeProblem(t)))
 	case t.Status.State == api.TaskStateCompleted, reason.NonZeroExit.In(t.Status.Err):
-		return in.about(t, exits(code, e))
+		return excuse(t.Status.Err, in.about(t, exits(code, e)))
 	case t.Status.State == api.TaskStateRejected && record != nil && record.Step == executor.StepImage:
 		return in.about(t, imageMissing(objects.ImageOf(t.Spec), status))
 	}
@@ -174,8 +183,7 @@ func (in Input) recorded(r Record, spec *api.TaskSpec) *satl.Problem {
 	case c != nil && c.ExitCode != nil:
 		p = exits(*c.ExitCode, e)
 	case e.Failing():
-		settings, _ := ProbeOf(&api.Task{Spec: *spec, Endpoint: in.Service.Endpoint})
-		p = probeFailure(settings, e)
+		p = probeFailure(settingsFor(&api.Task{Spec: *spec, Endpoint: in.Service.Endpoint}, e), e)
 	default:
 		p = &satl.Problem{Kind: satl.StartFails, Cause: "cannot be started", Advice: "The log of satld on its node has the error."}
 	}

@@ -5,6 +5,7 @@ package diagnosis
 import (
 	"cmp"
 	"fmt"
+	"net/http"
 	"regexp"
 	"slices"
 	"strconv"
@@ -24,15 +25,29 @@ func ProbeOf(t *api.Task) (healthcheck.Settings, bool) {
 	return p.Settings, err == nil && p.Probed
 }
 
+// settingsFor returns the settings of the task's probe that some evidence is about.
+func settingsFor(t *api.Task, e healthcheck.Evidence) healthcheck.Settings {
+	p, _ := healthcheck.Resolve(healthcheck.SpecOf(t)) // valid when it was created
+	if e.Readiness && p.Ready != nil {
+		return p.Ready.Settings
+	}
+	return p.Settings
+}
+
 // probeProblem returns why the probes of a task fail.
 func (in Input) probeProblem(t *api.Task) *satl.Problem {
-	settings, _ := ProbeOf(t)
-	if e := in.evidence(t); e.Failing() {
-		return probeFailure(settings, e)
+	switch e := in.evidence(t); {
+	case e.Failing():
+		return probeFailure(settingsFor(t, e), e)
+	case e.Passes > 0:
+		return ofReadiness(e, &satl.Problem{
+			Kind: satl.ProbeFails, Cause: fmt.Sprintf("its probe passes again: %d of %d passes in a row", e.Passes, settingsFor(t, e).ReturnAfter),
+			Advice: "Wait: it gets traffic again after the last of them.",
+		})
 	}
 	// Only the first failures of a version have records, and they stand for the rest of their series.
 	if r := in.lastRecord(t); r != nil && r.Gate != nil && r.Gate.Failing() && failed(t) && !r.At.Before(orchestrator.FailingSince(t)) {
-		return probeFailure(settings, *r.Gate)
+		return probeFailure(settingsFor(t, *r.Gate), *r.Gate)
 	}
 	return &satl.Problem{
 		Kind: satl.ProbeFails, Cause: "its probe fails", Evidence: []string{fault.Line(t.Status.Err)},
@@ -62,6 +77,9 @@ func probeFailure(s healthcheck.Settings, e healthcheck.Evidence) *satl.Problem 
 	case a != nil && strconv.Itoa(a.Status) == last.Result:
 		output = a.Body
 		p.Cause = "its probe gets HTTP " + last.Result
+		if e.Readiness && a.Status == http.StatusServiceUnavailable {
+			p.Advice = "The application says that it is not ready: find out what it waits for."
+		}
 	case a != nil && a.Outcome == last.Result:
 		output = a.Output
 	case last.Result == "refused":
@@ -83,6 +101,18 @@ func probeFailure(s healthcheck.Settings, e healthcheck.Evidence) *satl.Problem 
 		explainPort(p, commandPort(s.Argv), true, e.Listening)
 	case last.Result == "refused":
 		explainPort(p, s.Port, false, e.Listening)
+	}
+	return ofReadiness(e, p)
+}
+
+// ofReadiness marks a problem whose evidence is that of a readiness probe.
+func ofReadiness(e healthcheck.Evidence, p *satl.Problem) *satl.Problem {
+	if !e.Readiness {
+		return p
+	}
+	p.Cause = "not ready: " + strings.Replace(p.Cause, " probe ", " readiness probe ", 1)
+	if p.Kind == satl.ProbeFails {
+		p.Kind = satl.NotReady
 	}
 	return p
 }

@@ -26,9 +26,9 @@ type slot struct {
 	failingSince time.Time
 }
 
-// slots returns the slots that have or should have a task, in order.
-func (in Input) slots() (all []slot) {
-	tasks := slices.DeleteFunc(slices.Clone(in.Tasks), func(t *api.Task) bool {
+// slotsOf returns the slots that have or should have one of the tasks, in order. It changes the slice.
+func (in Input) slotsOf(tasks []*api.Task) (all []slot) {
+	tasks = slices.DeleteFunc(tasks, func(t *api.Task) bool {
 		job := in.Service.JobStatus
 		return t.DesiredState == api.TaskStateRemove || job != nil && (t.JobIteration == nil || *t.JobIteration != job.JobIteration)
 	})

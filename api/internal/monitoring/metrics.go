@@ -26,7 +26,7 @@ var (
 	problem   = describe("satl_service_problem", "1 for the kind of problem that keeps tasks from serving; absent without one.", "service", "kind")
 	restarts  = describe("satl_service_restarts", "Tasks that were replaced after a failure since the spec changed. A gauge: it falls when slots are removed.", "service")
 	remaining = describe("satl_service_restarts_remaining", "The smallest restart budget that a slot has left; absent without a limit.", "service")
-	rollout   = describe("satl_service_rollout_state", "1 for the state of the last rollout: updating, paused, completed, rollback_started, rollback_paused or rollback_completed.", "service", "state")
+	rollout   = describe("satl_service_rollout_state", "1 for the state of the last rollout: updating, canaries_held, paused, completed, rollback_started, rollback_paused or rollback_completed.", "service", "state")
 )
 
 // Of this node.
@@ -71,7 +71,9 @@ func (h *Handler) Collect(out chan<- prometheus.Metric) {
 		if d.RestartsLeft != nil {
 			gauge(remaining, *d.RestartsLeft)
 		}
-		if d.Rollout != nil {
+		if d.Rollout != nil && d.Rollout.Held { // paused is a fault
+			gauge(rollout, 1, "canaries_held")
+		} else if d.Rollout != nil {
 			gauge(rollout, 1, string(d.Rollout.State))
 		}
 	}

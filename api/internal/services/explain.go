@@ -3,17 +3,22 @@
 package services
 
 import (
+	"cmp"
 	"fmt"
 	"net/http"
 	"strconv"
 	"time"
 
+	"github.com/docker/docker/api/types/container"
 	"github.com/docker/docker/api/types/swarm"
 
 	"satld/api/internal/admit"
 	"satld/api/internal/httpx"
 	"satld/api/satl"
+	"satld/executor"
 	"satld/healthcheck"
+	"satld/orchestrator"
+	"satld/swarmspec"
 )
 
 // healthExplain returns the effective probe and the detection times of a service spec,
@@ -40,6 +45,9 @@ func (h *Handler) explain(spec *swarm.ServiceSpec) (satl.Explanation, error) {
 		return satl.Explanation{}, err
 	}
 	e := satl.Explanation{Warnings: append([]string{}, admitted.Warnings...), Table: []satl.Row{}}
+	if err := explainLabels(&e, spec); err != nil {
+		return e, err
+	}
 	probe := admitted.Probe
 	if !probe.Probed {
 		return e, nil
@@ -49,8 +57,18 @@ func (h *Handler) explain(spec *swarm.ServiceSpec) (satl.Explanation, error) {
 	}
 	grace := admit.StopGrace(spec)
 	e.Probe = shownProbe(probe, grace)
+	if e.StopCommand != nil && grace != admit.Never {
+		grace += executor.SignalReserve
+	}
+	if ready := probe.Ready; ready != nil {
+		bounds := boundsOf(ready.Settings, grace)
+		bounds.FirstPass = ready.FirstProbe
+		e.Readiness, e.ReadinessBounds = shownProbe(*ready, e.Probe.StopGrace), &bounds
+	}
 	bounds := boundsOf(probe.Settings, grace)
-	bounds.FirstPass = probe.FirstProbe
+	if bounds.FirstPass = probe.FirstProbe; probe.Ready != nil {
+		bounds.FirstPass = max(bounds.FirstPass, probe.Ready.FirstProbe)
+	}
 	var fixed bool
 	if bounds.DrainBound, fixed, err = healthcheck.Drain(spec.Labels); err != nil {
 		return e, err
@@ -63,6 +81,28 @@ func (h *Handler) explain(spec *swarm.ServiceSpec) (satl.Explanation, error) {
 	return e, nil
 }
 
+// explainLabels adds the settings that do not belong to a probe.
+func explainLabels(e *satl.Explanation, spec *swarm.ServiceSpec) error {
+	labels := spec.TaskTemplate.ContainerSpec.Labels
+	e.Requires = swarmspec.Required(spec.Labels, labels)
+	if backoff := orchestrator.BackoffOf(spec.Labels); backoff.Max > 0 {
+		e.Backoff = &satl.Backoff{Delay: orchestrator.DefaultDelay, Max: backoff.Max, ResetAfter: backoff.ResetAfter}
+		if p := spec.TaskTemplate.RestartPolicy; p != nil && p.Delay != nil {
+			e.Backoff.Delay = *p.Delay
+		}
+	}
+	canaries, canariesErr := swarmspec.CanariesOf(spec.Labels)
+	if canaries.Count > 0 {
+		e.Canaries = &satl.CanaryPolicy{Standby: canaries.Traffic == swarmspec.CanaryStandby, PromoteAfter: canaries.PromoteAfter}
+		if canaries.Count != swarmspec.AllSlots {
+			e.Canaries.Count = canaries.Count
+		}
+	}
+	var err error
+	e.StopCommand, err = executor.StopCommand(&container.Config{Labels: labels})
+	return cmp.Or(canariesErr, err)
+}
+
 func shownProbe(probe healthcheck.Policy, grace time.Duration) *satl.Probe {
 	s := probe.Settings
 	p := &satl.Probe{
@@ -70,6 +110,7 @@ func shownProbe(probe healthcheck.Policy, grace time.Duration) *satl.Probe {
 		Interval: s.Interval, Timeout: s.Timeout, StartPeriod: s.StartPeriod, StartInterval: s.StartInterval,
 		First: probe.FirstProbe, StartLimit: s.StartLimit,
 		UnrouteAfter: probe.UnrouteAfter, ReplaceAfter: probe.ReplaceAfter, StopGrace: grace,
+		ReturnAfter: s.ReturnAfter, Readiness: s.Readiness,
 	}
 	if s.Profile == healthcheck.Gate {
 		p.StartLimit = healthcheck.GateBound

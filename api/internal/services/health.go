@@ -72,14 +72,23 @@ func localHealth(c executor.Snapshot) satl.TaskHealth {
 		ID: c.TaskID, Serving: c.Serving || c.FailOpen, FailOpen: c.FailOpen, Why: c.NotServing, Since: c.Started,
 		Verdict: verdictNone, Log: []satl.Result{},
 	}
-	if c.Settings != nil {
-		setThresholds(&t, *c.Settings)
+	setProbe(&t, c.Settings, c.Health)
+	if c.Readiness != nil {
+		t.Readiness = &satl.TaskHealth{Log: []satl.Result{}}
+		setProbe(t.Readiness, c.ReadySettings, c.Readiness)
 	}
-	h := c.Health
+	return t
+}
+
+// setProbe sets the fields of one probe. Its settings and its health may be nil.
+func setProbe(t *satl.TaskHealth, s *healthcheck.Settings, h *healthcheck.Health) {
+	if s != nil {
+		setThresholds(t, *s)
+	}
 	if h == nil {
-		return t
+		return
 	}
-	t.Verdict, t.FailingStreak, t.Dips = h.Status.String(), h.FailingStreak, h.Dips
+	t.Verdict, t.FailingStreak, t.Dips, t.Passes = h.Status.String(), h.FailingStreak, h.Dips, h.Passes
 	t.Late = h.Late(time.Now())
 	if !h.NextProbe.IsZero() {
 		t.NextProbe = &h.NextProbe
@@ -87,10 +96,10 @@ func localHealth(c executor.Snapshot) satl.TaskHealth {
 	for _, r := range h.Log {
 		t.Log = append(t.Log, satl.Result{Start: r.Start, End: r.End, ExitCode: r.ExitCode, Output: r.Output})
 	}
-	return t
 }
 
 func setThresholds(t *satl.TaskHealth, s healthcheck.Settings) {
+	t.ReturnAfter, t.OfReadiness = s.ReturnAfter, s.Readiness
 	if s.Action != healthcheck.None {
 		t.UnrouteAfter = s.Retries
 	}
@@ -142,7 +151,7 @@ func storedTable(view objects.ServiceView, now time.Time) satl.Health {
 	}
 	for _, t := range objects.ShownTasks(view.Tasks) {
 		h.Tasks = append(h.Tasks, storedRow(view, t, now))
-		if shouldRun(t) {
+		if shouldRun(t) && swarmspec.CanaryOf(t) == swarmspec.NoCanary {
 			h.Desired++
 		}
 	}
@@ -160,14 +169,14 @@ func applyReports(h *satl.Health, known []satl.TaskHealth, observed func(taskID 
 	for _, k := range known {
 		byID[k.ID] = k
 	}
-	h.Serving = 0
+	var replicas, canaries uint64 // that serve
 	for i := range h.Tasks {
 		t := &h.Tasks[i]
 		k, ok := byID[t.ID]
 		switch verdict := observed(t.ID); {
 		case verdict == peers.Ungated:
 			t.Verdict = string(verdict)
-			if reason.Withdrawn.In(t.Why) { // affects traffic on its own node only
+			if reason.Withdrawn.In(t.Why) && !reason.CanaryStandby.In(t.Why) { // affects traffic on its own node only
 				t.Serving, t.Why = true, ""
 			}
 		case verdict == peers.Silent && t.Why == "":
@@ -182,14 +191,19 @@ func applyReports(h *satl.Health, known []satl.TaskHealth, observed func(taskID 
 			}
 			t.Verdict, t.FailingStreak, t.Dips, t.NextProbe, t.Log = k.Verdict, k.FailingStreak, k.Dips, k.NextProbe, k.Log
 			t.UnrouteAfter, t.ReplaceAfter, t.Late = k.UnrouteAfter, k.ReplaceAfter, k.Late
+			t.Passes, t.Readiness = k.Passes, k.Readiness
 			if !k.Since.IsZero() {
 				t.Since = k.Since
 			}
 		}
-		if t.Serving {
-			h.Serving++
+		t.Standby = reason.CanaryStandby.In(t.Why)
+		if t.Serving && t.Canary {
+			canaries++
+		} else if t.Serving {
+			replicas++
 		}
 	}
+	h.Serving = max(replicas, min(replicas+canaries, h.Desired))
 }
 
 // hasProcess reports whether a task in a state has a process, or will soon.
@@ -210,7 +224,7 @@ func storedRow(view objects.ServiceView, t *api.Task, now time.Time) satl.TaskHe
 	row := satl.TaskHealth{
 		ID: t.ID, Name: view.Service.Spec.Annotations.Name + "." + objects.SlotKey(t), Slot: t.Slot, NodeID: t.NodeID, Node: view.Host(t.NodeID),
 		State: objects.Lower(t.Status.State), DesiredState: objects.Lower(t.DesiredState), Since: swarmspec.Time(t.Status.Timestamp), Error: orchestrator.ErrorOf(t),
-		Ready:   diagnosis.Ready(t, node),
+		Ready: diagnosis.Ready(t, node), Canary: swarmspec.CanaryOf(t) != swarmspec.NoCanary,
 		Verdict: verdictNone, Log: []satl.Result{},
 	}
 	if settings, probed := diagnosis.ProbeOf(t); probed {

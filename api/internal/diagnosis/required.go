@@ -1,0 +1,73 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+package diagnosis
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/moby/swarmkit/v2/manager/state/store"
+
+	"satld/api/satl"
+	"satld/internal/fault"
+	"satld/internal/reason"
+	"satld/internal/storepeek"
+)
+
+// excuse returns the problem of a task whose status blames a required service, and otherwise own, which
+// is what the task itself shows.
+func excuse(status string, own *satl.Problem) *satl.Problem {
+	if !reason.RequiredDown.In(status) {
+		return own
+	}
+	parts := strings.Split(status, reason.RequiredDown.String()) // the probe's output comes first
+	why, _, _ := strings.Cut(fault.Line(parts[len(parts)-1]), ";")
+	name, _, _ := strings.Cut(why, ",")
+	own.Evidence = append([]string{own.Cause}, own.Evidence...)
+	own.Kind, own.Cause, own.Required = satl.RequiredDown, "requires "+why, &satl.Required{Name: name}
+	own.Advice = fmt.Sprintf("See `satl status %s`. Until it is back, these failures spend no restart budget, and replace no task that runs.", name)
+	return own
+}
+
+// addRequired completes the problems that name a required service with the state of that.
+func (x Examiner) addRequired(ctx context.Context, all []satl.Diagnosis, now time.Time) error {
+	waiting := make(map[string][]*satl.Required)
+	for _, d := range all {
+		if p := d.Problem; p != nil && p.Required != nil {
+			waiting[p.Required.Name] = append(waiting[p.Required.Name], p.Required)
+		}
+	}
+	complete := func(d satl.Diagnosis) {
+		for _, r := range waiting[d.Name] {
+			r.State, r.Summary = d.State, d.Summary
+		}
+		delete(waiting, d.Name)
+	}
+	for _, d := range all {
+		complete(d)
+	}
+	if len(waiting) == 0 {
+		return nil
+	}
+	var ids []string // of those that the caller has not selected
+	x.Cluster.Store().View(func(tx store.ReadTx) {
+		for _, s := range storepeek.Services(tx) {
+			if waiting[s.Spec.Annotations.Name] != nil {
+				ids = append(ids, s.ID)
+			}
+		}
+	})
+	if len(ids) == 0 {
+		return nil
+	}
+	inputs, _ := x.read(ids, now)
+	if err := x.addEvidence(ctx, inputs); err != nil {
+		return err
+	}
+	for _, in := range inputs {
+		complete(Of(in))
+	}
+	return nil
+}

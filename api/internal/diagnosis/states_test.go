@@ -1,0 +1,108 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+package diagnosis
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/moby/swarmkit/v2/api"
+
+	"satld/api/satl"
+	"satld/healthcheck"
+	"satld/healthcheck/probe"
+	"satld/internal/reason"
+	"satld/orchestrator"
+	"satld/swarmspec"
+)
+
+// canary adds an old task that serves, updates the service, and returns a canary that has run for 5 minutes.
+func (w *world) canary(traffic swarmspec.CanaryTraffic) *api.Task {
+	w.task(api.TaskStateRunning, 8000, 7000)
+	svc := w.Service
+	svc.Spec.Annotations.Labels = map[string]string{swarmspec.LabelCanaries: "1", swarmspec.LabelCanaryTraffic: string(traffic)}
+	svc.Spec.Task.GetContainer().Image, svc.SpecVersion = "web:2", &api.Version{Index: 9}
+	svc.UpdateStatus = &api.UpdateStatus{State: api.UpdateStatus_PAUSED, StartedAt: stamp(310), Message: reason.CanariesHeld.String()}
+	t := w.task(api.TaskStateRunning, 310, 300)
+	t.SpecVersion, t.Annotations.Labels[swarmspec.LabelCanary] = svc.SpecVersion, string(traffic)
+	if traffic == swarmspec.CanaryStandby {
+		t.Status.Err = reason.CanaryStandby.String()
+	}
+	return t
+}
+
+func TestCanariesReadinessAndRequiredServices(t *testing.T) {
+	const excused = "; not counted: requires db, which has no serving task"
+	unavailable := healthcheck.Evidence{ProbeSequence: []healthcheck.Run{{Result: "503"}}, Last: &probe.Answer{Status: 503}}
+	withdraw := func(w *world, t *api.Task, more string, e healthcheck.Evidence) {
+		t.Status.Err, w.Evidence[t.ID] = "withdrawn: "+unhealthy+more, e
+	}
+	unready := func(w *world, e healthcheck.Evidence) {
+		labels := w.Service.Spec.Task.GetContainer().Labels
+		labels["satl.ready.tcp"], labels["satl.ready.return-after"], e.Readiness = "9090", "3", true
+		withdraw(w, w.task(api.TaskStateRunning, 500, 40), "", e)
+	}
+	for want, arrange := range map[string]func(w *world){
+		"updating 1/1 : 1 canary healthy for 5m0s; promote with: satl service promote web": func(w *world) { w.canary(swarmspec.CanaryShares) },
+		"updating 1/1 : 1 canary without traffic healthy for 5m0s; automatic promotion in 2m0s": func(w *world) {
+			w.canary(swarmspec.CanaryStandby)
+			w.Service.Spec.Annotations.Labels[swarmspec.LabelPromoteAfter] = "7m"
+			w.Service.UpdateStatus.State, w.Service.UpdateStatus.Message = api.UpdateStatus_UPDATING, reason.CanariesWatched.String()
+		},
+		"updating 1/1 : 1 canary: a probe has just failed":    func(w *world) { w.canary(swarmspec.CanaryShares).Status.Err = reason.CanaryFailing.String() },
+		"updating 1/1 : starting 1 canary: 0 healthy":         func(w *world) { w.canary(swarmspec.CanaryShares).Status.State = api.TaskStateStarting },
+		"degraded 1/1 probe: canary: its probe gets HTTP 503": func(w *world) { withdraw(w, w.canary(swarmspec.CanaryShares), "", unavailable) },
+		"degraded 1/1 probe: its probe gets HTTP 503": func(w *world) { // only the canary serves
+			w.canary(swarmspec.CanaryShares)
+			withdraw(w, w.Tasks[0], "", unavailable)
+		},
+		"down 0/1 probe: its probe gets HTTP 503": func(w *world) {
+			w.canary(swarmspec.CanaryStandby)
+			withdraw(w, w.Tasks[0], "", unavailable)
+		},
+		"degraded 1/1 exit: canary: crashes with exit code 3": func(w *world) {
+			t := w.canary(swarmspec.CanaryShares)
+			t.DesiredState, t.Status.State, t.Status.Err = api.TaskStateShutdown, api.TaskStateFailed, crashed
+			t.Status.RuntimeStatus = &api.TaskStatus_Container{Container: &api.ContainerStatus{ExitCode: 3}}
+			t.Annotations.Labels[orchestrator.LabelEnd], w.Service.UpdateStatus.Message = "failed", "update paused"
+		},
+		"down 0/1 readiness: not ready: its readiness probe gets HTTP 503": func(w *world) { unready(w, unavailable) },
+		"down 0/1 readiness: not ready: nothing listens on 9090":           func(w *world) { unready(w, refused()) },
+		"down 0/1 readiness: not ready: its readiness probe passes again: 2 of 3 passes in a row": func(w *world) {
+			unready(w, healthcheck.Evidence{ProbeSequence: []healthcheck.Run{{Result: "connected"}}, LastPassed: true, Passes: 2})
+		},
+		"down 0/1 required: requires db, which has no serving task (db: its probe gets HTTP 503)": func(w *world) {
+			withdraw(w, w.task(api.TaskStateRunning, 500, 40), ": not counted: requires output"+excused, unavailable)
+		},
+		"down 0/1 required: requires db, which has no serving task (db: nothing listens on 8080)": func(w *world) {
+			t := w.task(api.TaskStateStarting, 500, 40)
+			t.Status.Err, w.Evidence[t.ID] = excused[2:], refused()
+		},
+		"down 0/1 required: requires db, which has no serving task (db: crashes with exit code 3)": func(w *world) { w.failed(crashed+excused, 3) },
+	} {
+		w := newWorld()
+		arrange(w)
+		d := Of(w.Input)
+		var kind satl.ProblemKind
+		if p := d.Problem; p != nil {
+			if kind = p.Kind; p.Required != nil {
+				d.Summary += fmt.Sprintf(" (%s: %s)", p.Required.Name, p.Evidence[0])
+			}
+		}
+		if got := fmt.Sprintf("%s %d/%d %s: %s", d.State, d.Serving, d.Desired, kind, d.Summary); got != want {
+			t.Errorf("got  %s\nwant %s", got, want)
+		}
+	}
+}
+
+func TestStderrOvertakenByStdout(t *testing.T) {
+	for after, want := range map[int]string{0: "booting", 1: "no DATABASE_URL", 2: "booting", -1: "booting"} {
+		w := newWorld()
+		old, _ := w.failed(crashed, 3)
+		w.Evidence[old.ID] = healthcheck.Evidence{Console: &healthcheck.Console{Lines: strings.Split("no DATABASE_URL,booting", ","), AfterStderr: after}}
+		if got := Of(w.Input).Problem.LastWords; got != want {
+			t.Errorf("%d lines after stderr: got %q, want %q", after, got, want)
+		}
+	}
+}
