@@ -87,9 +87,9 @@ func TestCanaries(t *testing.T) {
 	})
 
 	f.losesNothing("automatic promotion", nil, func() {
-		satl(0, "converged", "update", "--env-add", "V=3", "--update-canaries", "all", "--update-canary-traffic", "none", "--update-promote-after", "3s", "web")
+		satl(0, "web", "update", "-q", "--env-add", "V=3", "--update-canaries", "all", "--update-canary-traffic", "none", "--update-promote-after", "3s", "web")
 		if n := len(d.canaries()); n > 0 {
-			t.Errorf("converged with %d canaries", n)
+			t.Errorf("the wait has ended with %d canaries", n)
 		}
 		f.awaitSuccessors(old...)
 	})
