@@ -49,9 +49,9 @@ const (
 // aliases are other names for the labels below satl.health.http. One that ends
 // in a dot is a prefix. Other labels need none.
 var aliases = map[string]string{
-	LabelPrefix + "port":    labelPort,
-	LabelPrefix + "pass":    labelPass,
-	LabelPrefix + "header.": labelHeader,
+	LabelPrefix + "port":  labelPort,
+	LabelPrefix + "pass":  labelPass,
+	"satl.health.header.": labelHeader,
 
 	labelHTTPS + ".port":       labelPort,
 	labelHTTPS + ".pass":       labelPass,
