@@ -52,6 +52,7 @@ func (h *Handler) listTasks(w http.ResponseWriter, r *http.Request) error {
 	if args.Contains("_up-to-date") {
 		delayConvergence(tasks)
 	}
+	hideUnready(tasks)
 	return httpx.WriteList(w, tasks)
 }
 
