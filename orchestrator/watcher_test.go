@@ -188,8 +188,8 @@ func (w *watcher) stops(s *snapshot, sl *slot) {
 		if at, ok := w.unfit[t.NodeID]; ok && s.now.Sub(at) < time.Second {
 			continue // decided while the node was ineligible
 		}
-		if isCanary(t) {
-			continue // discarded
+		if isCanary(t) || moves(old) && s.rollout.active {
+			continue // discarded, or its move was called off
 		}
 		// A rollout stopped it.
 		proof := false
