@@ -117,12 +117,7 @@ func (a *adoption) adopt(ctx context.Context, c *Container) {
 		a.adoptCreated(ctx, c)
 	case Exited, Restarting:
 		loop.CloseOnce(c.done)
-		if rec.startsWithDaemon() {
-			c.change(func(r *Record) {
-				r.resetRestarts()
-				r.State, r.RestartAt = Restarting, time.Now()
-			})
-		}
+		c.change((*Record).planStartWithDaemon)
 		if c.record().State == Restarting {
 			a.bg.Go(func() { a.supervisor.restartWhenDue(c) })
 			return
@@ -170,7 +165,13 @@ func (a *adoption) adoptRunning(ctx context.Context, c *Container) {
 	}
 	if !running {
 		log.Info("container ended while the daemon was down")
-		a.bg.Go(func() { a.supervisor.supervise(c, rec.runtimeID()) })
+		a.bg.Go(func() {
+			a.supervisor.supervise(c, rec.runtimeID())
+			if rec.ManuallyStopped { // its end has planned no restart
+				c.change((*Record).planStartWithDaemon)
+				a.supervisor.restartWhenDue(c)
+			}
+		})
 		return
 	}
 	if rec.State != Paused || rec.Frozen { // the earlier daemon may have ended in a pause before it recorded that

@@ -81,6 +81,14 @@ func (r Record) startsWithDaemon() bool {
 	return p.IsUnlessStopped() || p.IsOnFailure() && r.failed() && r.retriesLeft()
 }
 
+// planStartWithDaemon makes a restart due now if startsWithDaemon says so.
+func (r *Record) planStartWithDaemon() {
+	if r.startsWithDaemon() {
+		r.resetRestarts()
+		r.State, r.RestartAt = Restarting, time.Now()
+	}
+}
+
 // resetRestarts forgets earlier restarts and stops, because a client or a new daemon starts the
 // container.
 func (r *Record) resetRestarts() {
