@@ -189,7 +189,7 @@ func TestAutomaticPromotion(t *testing.T) {
 }
 
 func TestChangesWhileCanariesAreHeld(t *testing.T) {
-	withCanaries(t, func(s *sim, old []string) {
+	withCanaries(t, func(s *sim, _ []string) {
 		s.image("v2")
 		s.awaitHeld("v2", 1)
 		s.change(scale(6))
@@ -209,7 +209,7 @@ func TestChangesWhileCanariesAreHeld(t *testing.T) {
 		}
 		s.await(2*time.Minute, "the nodes are empty", func() bool { return len(slices.Compact(s.nodesOf())) == 1 && len(s.serving()) == 8 })
 		s.awaitHeld("v2", 2)
-		old = ids(s.servingOf("v1"))
+		old := ids(s.servingOf("v1"))
 		s.image("v3")
 		s.awaitHeld("v3", 2)
 		s.expectOld(old)

@@ -80,7 +80,7 @@ func (p *GRPC) check(ctx context.Context, conn *grpcConn) (healthapi.HealthCheck
 	}
 	defer client.Close()
 	answer, err := healthapi.NewHealthClient(client).Check(ctx, &healthapi.HealthCheckRequest{Service: p.Service}, grpc.MaxCallRecvMsgSize(MaxMessage))
-	conn.note(nil, errCallOver)
+	_ = conn.note(nil, errCallOver) // returns its argument
 	return answer.GetStatus(), err
 }
 
