@@ -7,8 +7,8 @@ import (
 
 	"github.com/docker/docker/api/types/swarm"
 	"github.com/moby/swarmkit/v2/api"
-	"github.com/moby/swarmkit/v2/manager/state/store"
 
+	"satld/cluster/objects"
 	"satld/internal/fault"
 	"satld/swarmspec"
 )
@@ -84,26 +84,32 @@ func canaryWarnings(spec *swarm.ServiceSpec, onHost bool) (warnings []string) {
 
 // CanaryNodes refuses an update with canaries while a node has a release that would ignore them: as the
 // leader it would replace all tasks, and any node would send traffic to a canary that must get none.
-func (k *Checker) CanaryNodes(spec *api.ServiceSpec, current *api.Service) (err error) {
+func (k *Checker) CanaryNodes(spec *api.ServiceSpec, current *api.Service) error {
 	c := canariesOf(spec.Annotations.Labels)
 	if c.Count == 0 || sameTasks(spec, &current.Spec) { // such as scaling, which starts no canaries
 		return nil
 	}
-	var nodes []*api.Node
-	k.Cluster.Store().View(func(tx store.ReadTx) { nodes, err = store.FindNodes(tx, store.All) })
-	for _, n := range nodes {
+	for _, n := range objects.Nodes(k.Cluster) {
 		matters := n.Spec.DesiredRole == api.NodeRoleManager || c.Traffic == swarmspec.CanaryStandby || c.PromoteAfter > 0
-		if matters && swarmspec.EngineLabel(n, swarmspec.AddrLabel) != "" && swarmspec.EngineLabel(n, swarmspec.CanariesLabel) == "" {
+		if matters && runsEarlierRelease(n) {
 			return fault.Conflict("label %s: node %s runs a release of satld without canaries: upgrade or remove the node, or remove the label",
 				swarmspec.LabelCanaries, swarmspec.NodeName(n))
 		}
 	}
-	return err
+	return nil
+}
+
+// runsEarlierRelease reports whether a node knows neither canaries, nor readiness probes, required services or stop commands.
+func runsEarlierRelease(n *api.Node) bool {
+	return swarmspec.EngineLabel(n, swarmspec.AddrLabel) != "" && swarmspec.EngineLabel(n, swarmspec.CanariesLabel) == ""
 }
 
 // sameTasks reports whether two specs differ in no more than their tasks' registry credentials, their
 // labels, their replicas and how they are rolled out.
 func sameTasks(a, b *api.ServiceSpec) bool {
+	if a.Task.GetContainer() == nil || b.Task.GetContainer() == nil {
+		return false
+	}
 	a, b = a.Copy(), b.Copy()
 	a.Task.GetContainer().PullOptions, b.Task.GetContainer().PullOptions = nil, nil
 	return a.Task.String() == b.Task.String() && a.Endpoint.String() == b.Endpoint.String() // as text, nil equals empty

@@ -18,21 +18,21 @@ import (
 	"satld/swarmspec"
 )
 
-// dependant is a service with the services that it requires.
-type dependant struct {
+// dependent is a service with the services that it requires.
+type dependent struct {
 	name, stack string
 	required    []string // before swarmspec.InStack
 	job         bool
 }
 
-// dependants has services by their names in lower case, as the store compares them.
-type dependants map[string]dependant
+// dependents has services by their names in lower case, as the store compares them.
+type dependents map[string]dependent
 
-// dependants returns the services of the store, and in place of them those that are about to be stored.
-func (k *Checker) dependants(planned ...swarm.ServiceSpec) dependants {
-	all := dependants{}
+// dependents returns the services of the store, and in place of them those that are about to be stored.
+func (k *Checker) dependents(planned ...swarm.ServiceSpec) dependents {
+	all := dependents{}
 	for _, s := range objects.Services(k.Cluster) {
-		d := dependant{
+		d := dependent{
 			name: s.Spec.Annotations.Name, stack: s.Spec.Annotations.Labels[stackLabel], required: requiredBy(&s.Spec),
 			job: s.Spec.GetReplicatedJob() != nil || s.Spec.GetGlobalJob() != nil,
 		}
@@ -43,7 +43,7 @@ func (k *Checker) dependants(planned ...swarm.ServiceSpec) dependants {
 		all[strings.ToLower(d.name)] = d
 	}
 	for i := range planned {
-		all[strings.ToLower(planned[i].Name)] = dependantOf(&planned[i])
+		all[strings.ToLower(planned[i].Name)] = dependentOf(&planned[i])
 	}
 	return all
 }
@@ -52,8 +52,8 @@ func requiredBy(spec *api.ServiceSpec) []string {
 	return swarmspec.RequiredBy(&api.Task{ServiceAnnotations: spec.Annotations, Spec: spec.Task})
 }
 
-func dependantOf(spec *swarm.ServiceSpec) dependant {
-	d := dependant{name: spec.Name, stack: spec.Labels[stackLabel], job: spec.Mode.ReplicatedJob != nil || spec.Mode.GlobalJob != nil}
+func dependentOf(spec *swarm.ServiceSpec) dependent {
+	d := dependent{name: spec.Name, stack: spec.Labels[stackLabel], job: spec.Mode.ReplicatedJob != nil || spec.Mode.GlobalJob != nil}
 	if c := spec.TaskTemplate.ContainerSpec; c != nil {
 		d.required = swarmspec.Required(spec.Labels, c.Labels)
 	}
@@ -61,7 +61,7 @@ func dependantOf(spec *swarm.ServiceSpec) dependant {
 }
 
 // requiredBy returns the full names of the services that one requires.
-func (all dependants) requiredBy(name string) (names []string) {
+func (all dependents) requiredBy(name string) (names []string) {
 	d := all[strings.ToLower(name)]
 	for _, required := range d.required {
 		full := swarmspec.InStack(d.stack, required, func(n string) bool { _, ok := all[strings.ToLower(n)]; return ok })
@@ -75,7 +75,7 @@ func (all dependants) requiredBy(name string) (names []string) {
 
 // admit refuses a service that requires itself, directly or through others: their failures would excuse each
 // other without end. It warns of required services that cannot serve.
-func (all dependants) admit(spec *swarm.ServiceSpec) (warnings []string, err error) {
+func (all dependents) admit(spec *swarm.ServiceSpec) (warnings []string, err error) {
 	if cycle := findCycle(spec.Name, all.requiredBy); cycle != nil {
 		return nil, inStack(spec, under("labels", fault.Invalid("label %s: services would require each other: %s",
 			healthcheck.LabelRequires, strings.Join(cycle, " requires "))))
@@ -101,7 +101,7 @@ func admitRequires(spec *swarm.ServiceSpec) error {
 		case !set:
 		case wrong != "":
 			return fault.Invalid("label %s %s", healthcheck.LabelRequires, wrong)
-		case dependantOf(spec).job:
+		case dependentOf(spec).job:
 			return fault.Invalid("label %s is not supported for jobs", healthcheck.LabelRequires)
 		}
 	}
@@ -111,7 +111,7 @@ func admitRequires(spec *swarm.ServiceSpec) error {
 // returnWarning warns if a withdrawn task is always replaced at once, so that it cannot return.
 func returnWarning(spec *swarm.ServiceSpec, s healthcheck.Settings) string {
 	if s.ReturnAfter < 2 || s.Action != healthcheck.Replace || s.ReplaceAfter != 0 ||
-		spec.Labels[healthcheck.LabelReplaceParallelism] != "" || len(dependantOf(spec).required) > 0 {
+		spec.Labels[healthcheck.LabelReplaceParallelism] != "" || len(dependentOf(spec).required) > 0 {
 		return ""
 	}
 	return fmt.Sprintf("service %s: label satl.health.return-after has no effect, because an unhealthy task is replaced at once: "+
@@ -128,7 +128,7 @@ func (k *Checker) releaseWarnings(spec *swarm.ServiceSpec) (warnings []string) {
 		return nil
 	}
 	for _, n := range objects.Nodes(k.Cluster) {
-		if swarmspec.EngineLabel(n, swarmspec.AddrLabel) != "" && swarmspec.EngineLabel(n, swarmspec.CanariesLabel) == "" {
+		if runsEarlierRelease(n) {
 			warnings = append(warnings, fmt.Sprintf("service %s: node %s runs a release of satld that does not know label %s: upgrade it", spec.Name, swarmspec.NodeName(n), names[i]))
 		}
 	}

@@ -47,7 +47,7 @@ func TestRequiredServices(t *testing.T) {
 	} {
 		spec := specOf(t, minimal)
 		spec.Name, spec.Labels = c.name, map[string]string{stackLabel: c.stack, healthcheck.LabelRequires: c.requires}
-		if got := fmt.Sprint(k.dependants(*spec).admit(spec)); !strings.Contains(got, c.want) {
+		if got := fmt.Sprint(k.dependents(*spec).admit(spec)); !strings.Contains(got, c.want) {
 			t.Errorf("%s requires %s: %s, want %s", c.name, c.requires, got, c.want)
 		}
 	}

@@ -33,8 +33,8 @@ func (k *Checker) Service(ctx context.Context, spec *swarm.ServiceSpec, current 
 			return nil, Result{}, inStack(spec, err)
 		}
 	}
-	if len(dependantOf(spec).required) > 0 {
-		warnings, err := k.dependants(*spec).admit(spec)
+	if len(dependentOf(spec).required) > 0 {
+		warnings, err := k.dependents(*spec).admit(spec)
 		if err != nil {
 			return nil, Result{}, err
 		}

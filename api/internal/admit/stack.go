@@ -69,7 +69,7 @@ func (k *Checker) Stack(stack satl.Stack) error {
 	for _, spec := range stack.Services {
 		others[spec.Name] = spec.Labels
 	}
-	dependants := k.dependants(stack.Services...)
+	dependents := k.dependents(stack.Services...)
 	var specs []*api.ServiceSpec
 	for i := range stack.Services {
 		spec := &stack.Services[i]
@@ -79,7 +79,7 @@ func (k *Checker) Stack(stack satl.Stack) error {
 		if err := admitStartOrder(spec, others); err != nil {
 			return inStack(spec, err)
 		}
-		if _, err := dependants.admit(spec); err != nil {
+		if _, err := dependents.admit(spec); err != nil {
 			return err
 		}
 		converted, err := storedSpec(spec)
