@@ -222,8 +222,12 @@ func (c *controller) Wait(ctx context.Context) error {
 		return c.removedError()
 	}
 	_, done := ctr.run()
+	var slow <-chan time.Time
 	for {
 		rec, changed := ctr.watch()
+		if slow == nil && rec.Phase == phaseStopping && reason.Unhealthy.In(rec.Reason) {
+			slow = time.After(slowStop)
+		}
 		if text, running := c.executor.backends.withdrawal(rec); running {
 			if err := c.enterTraffic(ctx, ctr, rec, done); err != nil {
 				return err
@@ -245,12 +249,20 @@ func (c *controller) Wait(ctx context.Context) error {
 			return abandonedError(ctr)
 		case <-ctr.gone:
 			return c.removedError()
+		case <-slow:
+			if text := reason.Withdrawn.String() + rec.Reason + "; stopping"; c.setReported(text) {
+				return exec.MakeTemporary(errors.New(text))
+			}
 		case <-changed:
 		case <-ctx.Done():
 			return ctx.Err()
 		}
 	}
 }
+
+// slowStop is when an unhealthy task that has not ended yet is reported as withdrawn. Doing that at once
+// would delay the report of each quick stop by the agent's pause.
+const slowStop = time.Second
 
 // statusErr returns the Status.Err of a running task that is withdrawn for the given reason, if any.
 // A canary also reports failures below the threshold, which restart the time to its promotion.

@@ -336,3 +336,21 @@ func TestEveryVerdictIsAnEvent(t *testing.T) {
 		}
 	})
 }
+
+// The cluster must not count a task as serving for its whole grace period.
+func TestSlowStopOfUnhealthyTaskIsReported(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := newBench(t)
+		defer b.close()
+		bad := failingSwitch(b)
+		b.rt.ignoreTerm = true
+		c := startedTask(t, b, webTask(everySecond(2)))
+		bad.Store(true)
+		if text := reportedStatus(t, c); !strings.HasPrefix(text, "withdrawn: unhealthy: 2/2") || !strings.HasSuffix(text, "; stopping") {
+			t.Errorf("the reported status is %q", text)
+		}
+		if err := c.Wait(t.Context()); !errors.Is(err, errUnhealthy) {
+			t.Errorf("it ended with %v", err)
+		}
+	})
+}
