@@ -77,7 +77,7 @@ func TestCanariesHoldUntilPromoted(t *testing.T) {
 					s.t.Errorf("promotion without an update: %v", err)
 				}
 				s.image("v2")
-				if err := s.promote(); err == nil || !strings.Contains(err.Error(), "0 of 2 canaries are healthy") {
+				if err := s.promote(); err == nil || !strings.Contains(err.Error(), "cannot be promoted") {
 					s.t.Errorf("promotion of starting canaries: %v", err)
 				}
 				s.awaitHeld("v2", 2)
@@ -168,6 +168,9 @@ func TestAutomaticPromotion(t *testing.T) {
 			s.reportMessage(x, text)
 		}
 		time.Sleep(time.Hour)
+		if err := s.promote(); err == nil || !reason.CanaryFailing.Caused(err) {
+			s.t.Errorf("promotion of a failing canary: %v", err)
+		}
 		s.expectOld(old)
 		s.reportMessage(x, "")
 		v := s.view()

@@ -3,13 +3,13 @@
 package orchestrator
 
 import (
-	"slices"
 	"time"
 
 	"github.com/moby/swarmkit/v2/api"
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
 	"satld/internal/fault"
+	"satld/internal/reason"
 	"satld/swarmspec"
 )
 
@@ -59,12 +59,13 @@ func Promote(tx store.Tx, serviceID string, now time.Time) error {
 		return fault.Conflict("service %s has no canaries to promote", name)
 	}
 	r := newRolloutPlanner(newSnapshot(v, now))
-	if state.Healthy < max(state.Wanted, 1) {
-		why := ""
-		if i := slices.IndexFunc(r.progress, func(p *progress) bool { return p.new != nil && !sound(p.new) }); i >= 0 {
-			why = "; " + describe(r.progress[i].new)
+	for _, p := range r.progress {
+		if p.new != nil && (!sound(p.new) || reason.CanaryFailing.In(p.new.Status.Err)) {
+			return fault.Conflict("service %s cannot be promoted: a canary is not healthy: %s", name, describe(p.new))
 		}
-		return fault.Conflict("service %s cannot be promoted: %d of %d canaries are healthy%s", name, state.Healthy, state.Wanted, why)
+	}
+	if state.Healthy < max(state.Wanted, 1) {
+		return fault.Conflict("service %s cannot be promoted: %d of %d canaries are healthy", name, state.Healthy, state.Wanted)
 	}
 	if v.Service.UpdateStatus == nil { // updated a moment ago
 		v.Service = r.begin().Service
