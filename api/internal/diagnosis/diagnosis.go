@@ -172,7 +172,7 @@ func (in Input) troubleOf(s slot, rollsOut bool) trouble {
 	case in.Silent[t.ID]:
 		return of(cmp.Or(downSince(in.Nodes[t.NodeID]), in.Now), in.nodeLost) // it is not known when it last answered
 	case running && reason.WithdrawnUnhealthy.In(t.Status.Err), t.Status.State == api.TaskStateStarting && reason.RequiredDown.In(t.Status.Err):
-		return of(status, func(t *api.Task) *satl.Problem { return excuse(t.Status.Err, in.probeProblem(t)) })
+		return of(status, func(t *api.Task) *satl.Problem { return excuse(t.Status.Err, suspectRequired(t, in.probeProblem(t))) })
 	case running && (!Ready(t, in.Nodes[t.NodeID]) || reason.Withdrawn.In(t.Status.Err) && !reason.CanaryStandby.In(t.Status.Err)):
 		return of(status, in.withdrawn)
 	case t.Status.State <= api.TaskStatePending && orchestrator.ErrorOf(t) != "":

@@ -8,12 +8,14 @@ import (
 	"strings"
 	"time"
 
+	"github.com/moby/swarmkit/v2/api"
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
 	"satld/api/satl"
 	"satld/internal/fault"
 	"satld/internal/reason"
 	"satld/internal/storepeek"
+	"satld/swarmspec"
 )
 
 // excuse returns the problem of a task whose status blames a required service, and otherwise own, which
@@ -28,6 +30,15 @@ func excuse(status string, own *satl.Problem) *satl.Problem {
 	own.Evidence = append([]string{own.Cause}, own.Evidence...)
 	own.Kind, own.Cause, own.Required = satl.RequiredDown, "requires "+why, &satl.Required{Name: name}
 	own.Advice = fmt.Sprintf("See `satl status %s`. Until it is back, these failures spend no restart budget, and replace no task that runs.", name)
+	return own
+}
+
+// suspectRequired adds to the problem of a withdrawn task that a required service may hang unnoticed.
+func suspectRequired(t *api.Task, own *satl.Problem) *satl.Problem {
+	if names := swarmspec.RequiredBy(t); len(names) > 0 {
+		own.Advice = fmt.Sprintf("It requires %s, which may hang although its own probe has not said so yet: see `satl health`. %s",
+			strings.Join(names, " and "), own.Advice)
+	}
 	return own
 }
 

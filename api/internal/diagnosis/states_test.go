@@ -106,3 +106,13 @@ func TestStderrOvertakenByStdout(t *testing.T) {
 		}
 	}
 }
+
+func TestRequiredServiceMayHang(t *testing.T) {
+	w := newWorld()
+	w.Service.Spec.Task.GetContainer().Labels[healthcheck.LabelRequires] = "db"
+	task := w.task(api.TaskStateRunning, 500, 40)
+	task.Status.Err, w.Evidence[task.ID] = "withdrawn: "+unhealthy, refused()
+	if p := Of(w.Input).Problem; p == nil || !strings.HasPrefix(p.Advice, "It requires db, which may hang") {
+		t.Errorf("problem: %+v", p)
+	}
+}
