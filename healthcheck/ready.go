@@ -76,6 +76,9 @@ func (p Policy) All() []Settings {
 
 // withReadiness adds the readiness probe that spec declares to the policy of its liveness probe.
 func (p Policy) withReadiness(spec Spec) (Policy, error) {
+	if k := p.Settings.Kind; k == HTTP || k == HTTPS {
+		spec.TargetPort = cmp.Or(spec.TargetPort, p.Settings.Port)
+	}
 	ready, err := resolveReadiness(spec)
 	switch {
 	case err != nil:

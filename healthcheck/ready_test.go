@@ -42,6 +42,10 @@ func TestReadinessLabels(t *testing.T) {
 	if err != nil || p.Settings.Action != None || p.Ready.Settings.Action != Unroute || !p.GatesRunning {
 		t.Errorf("container of run: %+v, %v", p, err)
 	}
+	p, err = Resolve(Spec{Labels: labelsIn("health.http=/live health.http.port=81 ready.http=/ready")})
+	if err != nil || p.Ready.Settings.Port != 81 {
+		t.Errorf("without a published port: %+v, %v", p, err)
+	}
 	for labels, want := range map[string]string{
 		"ready.http=/ ready.tcp=80":                              "satl.ready.tcp contradicts satl.ready.http: a task has one readiness probe",
 		"ready.cmd=x ready.grpc=80":                              "satl.ready.cmd contradicts satl.ready.grpc",
