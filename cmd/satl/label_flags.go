@@ -256,6 +256,10 @@ func translateUpdate(cmd *cobra.Command, args []string, docker command.Cli) erro
 		}
 		if value != "" {
 			set(add, f.label+"="+value)
+		} else {
+			for _, option := range serviceOptions[f.label] {
+				set(remove, option)
+			}
 		}
 		if f.selects(value) {
 			for _, label := range staleLabels(current, f.label) {
@@ -280,6 +284,12 @@ func translateUpdate(cmd *cobra.Command, args []string, docker command.Cli) erro
 		}
 	}
 	return errors.Join(errs...)
+}
+
+// serviceOptions has the service labels that are refused without another one, by that.
+var serviceOptions = map[string][]string{
+	"satl.update.canaries":   {"satl.update.canary-traffic", "satl.update.promote-after"},
+	"satl.restart.max-delay": {"satl.restart.reset-after"},
 }
 
 // probeOptions lists for each kind of probe the words that the labels of its options begin with.

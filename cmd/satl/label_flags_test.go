@@ -95,6 +95,8 @@ func TestLabelFlagsOfUpdate(t *testing.T) {
 		{service(nil, labels{"satl.ready.http": "/", "satl.ready.port": "80", "satl.ready.retries": "1"}, command()), []string{"--ready-cmd", "y"}, nil,
 			labels{"satl.ready.cmd": "y", "satl.ready.retries": "1"}, command()},
 		{service(nil, labels{"satl.ready.http": "/", "satl.ready.retries": "1"}, command()), []string{"--ready-http", ""}, nil, labels{}, command()},
+		{service(labels{"a": "b", "satl.update.canaries": "1", "satl.update.promote-after": "1m", "satl.restart.max-delay": "1m", "satl.restart.reset-after": "1m"}, nil, nil),
+			[]string{"--update-canaries", "", "--restart-max-delay", ""}, labels{"a": "b"}, nil, nil},
 		{service(nil, labels{"satl.health.requires": "db"}, nil), []string{"--health-requires", "db,cache"}, labels{"satl.health.requires": "db,cache"}, labels{}, nil},
 		{service(nil, http, nil), []string{"--no-healthcheck"}, nil, labels{"a": "b"}, &container.HealthConfig{Test: []string{"NONE"}}},
 		{service(nil, nil, command()), []string{"--health-profile", "gate", "--health-timeout", "4s"}, nil, labels{"satl.health.profile": "gate"},
