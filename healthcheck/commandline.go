@@ -17,7 +17,7 @@ func ParseCommand(line string) (argv []string, problem string) {
 	if line = strings.TrimSpace(line); !arrayStart.MatchString(line) {
 		argv = []string{"/bin/sh", "-c", line}
 	} else if err := json.Unmarshal([]byte(line), &argv); err != nil {
-		return nil, fmt.Sprintf(`must be a shell line, or a JSON array of strings such as ["nginx", "-s", "quit"]: %v`, err)
+		return nil, fmt.Sprintf(`must be a shell line, or a JSON array of strings such as ["/app/check", "-q"]: %v`, err)
 	}
 	switch {
 	case line == "" || len(argv) == 0 || argv[0] == "":

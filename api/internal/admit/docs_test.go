@@ -27,7 +27,7 @@ func TestDocsListTheLabels(t *testing.T) {
 			{apps.LabelHealth, "true", "reports [one verdict](health.md#4-an-application-as-a-whole) for the stack or project; also on a service"},
 			{apps.LabelFile, "/run/health", "the same, with a status file in which the application reports its own health"},
 			{platform.ImageLabel, "linux/amd64", "the platform of a service's image; unset: the best one for each node"},
-			{executor.LabelStopCommand, "nginx -s quit", "runs in the container [before its stop signal](health.md#stopping): a shell line, or a JSON array"},
+			{executor.LabelStopCommand, "/app/deregister", "runs in the container [before its stop signal](health.md#stopping): a shell line, or a JSON array"},
 			{jailPrefix + "PARAM", "true", "sets a [parameter of the jail](freebsd.md#limits-and-jail-parameters); refused on Linux"},
 		},
 		"services": {
