@@ -230,7 +230,7 @@ func (w *watcher) rollback(s *snapshot, after map[string]*api.Task, fresh map[sl
 		w.kept = map[string]slotKey{}
 		for _, sl := range s.slots {
 			for _, t := range sl.live() {
-				if !s.outdated[t.ID] && s.inScope(sl) {
+				if !s.outdated[t.ID] && s.inScope(sl) && !moves(t) {
 					w.kept[t.ID] = sl.key
 				}
 			}
