@@ -23,10 +23,14 @@ import (
 const LabelStopCommand = "satl.stop.command"
 
 const (
-	// SignalReserve is what the stop signal gets if the stop command has left less of the grace period.
-	SignalReserve = 2 * time.Second
+	// StopCommandOverrun is how much longer than its grace period a stop with a stop command can take.
+	StopCommandOverrun = dyingTime + signalReserve
+	// signalReserve is what the stop signal gets if the stop command has left less of the grace period.
+	signalReserve = 2 * time.Second
 	// endlessCommand limits a stop command if the grace period has no end.
 	endlessCommand = 10 * time.Minute
+	// dyingTime is how long the stop signal waits for the processes of a killed stop command to end.
+	dyingTime = time.Second
 	// teardownTime is how long after the death of a stop command the end of its container counts as the cause.
 	teardownTime = time.Second
 
@@ -92,14 +96,18 @@ func (s *supervisor) awaitStopCommand(ctx context.Context, c *Container, o stopO
 		})
 	}
 	if ended != nil {
-		loop.Wait(ctx, ended, max(0, left))
+		patience := max(0, left)
+		if first || left < finite(o.grace) { // else this stop is more urgent than the command's, and does not kill it
+			patience += dyingTime
+		}
+		loop.Wait(ctx, ended, patience)
 	} else {
 		s.log.with(rec).Warn("stop command not repeated: an earlier daemon began it, and may have cut it short")
 	}
 	if endless {
 		return o.grace
 	}
-	return max(left-time.Since(now), min(SignalReserve, finite(o.grace), finite(rec.StopGrace)))
+	return max(left-time.Since(now), min(signalReserve, finite(o.grace), finite(rec.StopGrace)))
 }
 
 // runStopCommand runs a stop command for at most limit, and reports its outcome.

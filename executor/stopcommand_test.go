@@ -89,6 +89,17 @@ func TestStopCommand(t *testing.T) {
 		}
 	}
 	kill := func(ctx context.Context, _ *bench, c exec.Controller) error { return c.Terminate(ctx) }
+	// diesAfter returns a shutdown whose command takes some time to die.
+	diesAfter := func(d time.Duration) func(context.Context, *bench, exec.Controller) error {
+		return func(ctx context.Context, b *bench, c exec.Controller) error {
+			shell := b.rt.shell
+			b.rt.shell = func(ctx context.Context, id, command string) (int, string) {
+				defer time.Sleep(d)
+				return shell(ctx, id, command)
+			}
+			return c.Shutdown(ctx)
+		}
+	}
 	for name, tc := range map[string]struct {
 		takes        time.Duration
 		code         int
@@ -99,6 +110,8 @@ func TestStopCommand(t *testing.T) {
 		"shares the grace period": {3 * time.Second, 0, stop(10), 11 * time.Second, all, "0 "},
 		"fails":                   {0, 3, stop(10), 11 * time.Second, all, "3 exit code 3: " + strings.Repeat("x", maxTail-7) + "the end"},
 		"hangs":                   {time.Hour, 0, stop(10), 13 * time.Second, all, "-1 not finished after 10s: cut"},
+		"dies before the signal":  {time.Hour, 0, diesAfter(time.Second / 2), 13500 * time.Millisecond, all, "-1 not finished after 10s: cut"},
+		"dies too late":           {time.Hour, 0, diesAfter(2 * time.Second), 14 * time.Second, all, "-1 not finished after 10s: cut"},
 		"leaves little":           {9 * time.Second, 0, stop(10), 12 * time.Second, all, "0 "},
 		"no grace period":         {0, 0, stop(0), time.Second, "kill 15, kill 9", ""},
 		"kill":                    {0, 0, kill, 0, "kill 9", ""},

@@ -58,7 +58,7 @@ func (h *Handler) explain(spec *swarm.ServiceSpec) (satl.Explanation, error) {
 	grace := admit.StopGrace(spec)
 	e.Probe = shownProbe(probe, grace)
 	if e.StopCommand != nil && grace != admit.Never {
-		grace += executor.SignalReserve
+		grace += executor.StopCommandOverrun
 	}
 	if ready := probe.Ready; ready != nil {
 		bounds := boundsOf(ready.Settings, grace)
