@@ -77,6 +77,7 @@ func (w *watcher) successor(s *snapshot, sl *slot, t *api.Task) {
 	}
 	for _, o := range sl.tasks {
 		if was := w.before[o.ID]; was != nil && was.DesiredState <= api.TaskStateRunning && o.DesiredState > api.TaskStateRunning && excused(o) &&
+			releaseOf(&o.Spec) == releaseOf(&t.Spec) &&
 			(tallyOf(t).count > tallyOf(o).count || label(t, LabelFailed) != label(was, LabelFailed)) {
 			w.violation("the excused failure of task %s has counted", o.ID)
 		}
