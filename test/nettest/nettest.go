@@ -16,8 +16,10 @@ import (
 	"os"
 	"os/exec"
 	"runtime"
+	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"syscall"
 	"testing"
 	"time"
@@ -283,7 +285,30 @@ func (n *NS) Ask(network, addr string) (string, error) {
 		return "", err
 	}
 	defer c.Close()
+	if local, udp := c.LocalAddr().(*net.UDPAddr); udp && !freshPort(local.Port) {
+		return n.Ask(network, addr)
+	}
 	return Exchange(c)
+}
+
+// recentPorts has the source ports of the last questions over UDP.
+var recentPorts struct {
+	sync.Mutex
+	ports []int
+}
+
+// freshPort records a source port, and reports whether no recent question had it. Otherwise the
+// packet filter would take the next one for part of the old flow.
+func freshPort(port int) bool {
+	const remembered = 1000
+	r := &recentPorts
+	r.Lock()
+	defer r.Unlock()
+	if slices.Contains(r.ports, port) {
+		return false
+	}
+	r.ports = append(r.ports[max(0, len(r.ports)-remembered):], port)
+	return true
 }
 
 // Exchange returns one answer. If c is UDP it first sends a datagram.
