@@ -46,10 +46,10 @@ func TestDatabaseOutage(t *testing.T) {
 		})
 	}
 	// Before the database exists, one slot crashes more often than its budget allows.
-	for crashes := range 2 {
+	for range 2 {
 		awaitStatus("web", replicas, "starting", excuse)
 		webNode.docker("kill", webNode.docker("ps", "-q", "--filter", "name=web.1\\."))
-		awaitStatus("web", crashes+1, "failed", excuse)
+		awaitStatus("web", 1, "failed", excuse) // the slot's history keeps no more
 	}
 	create("db", dbNode, "--network", "host", "-e", "POSTGRES_PASSWORD=secret", "--health-cmd", "pg_isready -t 1 -h 127.0.0.1", "--health-action", "unroute",
 		"--health-interval", "2s", "--health-timeout", "10s", "--health-retries", "5", "postgres:17")
