@@ -106,16 +106,21 @@ func TestLimitsOldStore(t *testing.T) {
 		t.Errorf("the service has %d labels, want all", got)
 	}
 	d.refused("the largest is service huge", "service", "scale", "-d", "huge=501")
-	for _, scale := range []string{"huge=400", "huge=1"} {
-		// A busy disk can take longer for these megabytes than a request waits.
-		eventually(t, 2*time.Minute, "the service scales to "+scale, func() bool {
-			_, stderr, err := d.try("service", "scale", "-d", scale)
-			if err != nil && !slices.ContainsFunc([]string{unknownWords, ": try again", "out of sequence"}, func(s string) bool { return strings.Contains(stderr, s) }) {
-				t.Fatalf("scale %s: %v: %s", scale, err, stderr)
-			}
-			return err == nil
-		})
-	}
+	// A busy disk can take longer for these megabytes than a request waits, and the write may still happen.
+	eventually(t, 4*time.Minute, "the service scales to 400, and from there to 1", func() bool {
+		huge, scale := d.service("huge"), "huge=400"
+		switch replicas := *huge.Spec.Mode.Replicated.Replicas; {
+		case replicas == 400:
+			scale = "huge=1"
+		case replicas == 1 && *huge.PreviousSpec.Mode.Replicated.Replicas == 400:
+			return true
+		}
+		_, stderr, err := d.try("service", "scale", "-d", scale)
+		if err != nil && !slices.ContainsFunc([]string{unknownWords, ": try again", "out of sequence"}, func(s string) bool { return strings.Contains(stderr, s) }) {
+			t.Fatalf("scale %s: %v: %s", scale, err, stderr)
+		}
+		return false
+	})
 	d.refused(`the limit "workload"`, "service", "rollback", "-d", "huge")
 	d.docker("service", "rm", "huge")
 	d.awaitTasks("one task is left", "", func(all, _ int) bool { return all == 1 })
