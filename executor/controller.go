@@ -225,7 +225,7 @@ func (c *controller) Wait(ctx context.Context) error {
 	var slow <-chan time.Time
 	for {
 		rec, changed := ctr.watch()
-		if slow == nil && rec.Phase == phaseStopping && reason.Unhealthy.In(rec.Reason) {
+		if slow == nil && rec.Phase == phaseStopping && reason.Unhealthy.In(rec.Reason) && finite(rec.StopGrace) > 2*slowStop {
 			slow = time.After(slowStop)
 		}
 		if text, running := c.executor.backends.withdrawal(rec); running {
@@ -260,8 +260,8 @@ func (c *controller) Wait(ctx context.Context) error {
 	}
 }
 
-// slowStop is when an unhealthy task that has not ended yet is reported as withdrawn. Doing that at once
-// would delay the report of each quick stop by the agent's pause.
+// slowStop is when an unhealthy task that has not ended yet is reported as withdrawn. The agent then pauses
+// for as long, so doing that at once, or with a short grace period, would delay the report of its end.
 const slowStop = time.Second
 
 // statusErr returns the Status.Err of a running task that is withdrawn for the given reason, if any.

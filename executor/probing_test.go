@@ -344,7 +344,9 @@ func TestSlowStopOfUnhealthyTaskIsReported(t *testing.T) {
 		defer b.close()
 		bad := failingSwitch(b)
 		b.rt.ignoreTerm = true
-		c := startedTask(t, b, webTask(everySecond(2)))
+		task := webTask(everySecond(2))
+		task.Spec.GetContainer().StopGracePeriod = gogotypes.DurationProto(10 * time.Second)
+		c := startedTask(t, b, task)
 		bad.Store(true)
 		if text := reportedStatus(t, c); !strings.HasPrefix(text, "withdrawn: unhealthy: 2/2") || !strings.HasSuffix(text, "; stopping") {
 			t.Errorf("the reported status is %q", text)

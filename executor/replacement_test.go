@@ -32,15 +32,6 @@ func failingSwitch(b *bench) *atomic.Bool {
 	return bad
 }
 
-// ending returns the error with which a task ends, after any report of a slow stop.
-func ending(t *testing.T, c exec.Controller) error {
-	err := c.Wait(t.Context())
-	if err != nil && exec.IsTemporary(err) && strings.HasSuffix(err.Error(), "; stopping") {
-		return c.Wait(t.Context())
-	}
-	return err
-}
-
 // reportedStatus returns what Wait reports about a running task: the text of a temporary
 // error, which the agent stores as Status.Err.
 func reportedStatus(t *testing.T, c exec.Controller) string {

@@ -65,7 +65,7 @@ func TestVerdictOnAStalledDisk(t *testing.T) {
 		goOn := s.disk.Close()
 		bad.Store(true)
 		ended := make(chan error, 1)
-		go func() { ended <- ending(t, c) }()
+		go func() { ended <- c.Wait(t.Context()) }()
 		time.Sleep(3*time.Second + time.Millisecond)
 		synctest.Wait()
 		if s.traffic.serving(taskContainerID("task1")) || s.j.at("withdraw") < 0 {

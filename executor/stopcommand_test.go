@@ -169,7 +169,8 @@ func TestStopCommandOfUnhealthyTask(t *testing.T) {
 		bad := failingSwitch(b)
 		_, c := commanded(t, b, everySecond(2), time.Second, 0)
 		bad.Store(true)
-		if err := ending(t, c); err == nil || commandSteps(b) != "command, kill 15, kill 9" || b.j.at("withdraw") > b.j.at("command") {
+		reportedStatus(t, c) // its slow stop
+		if err := c.Wait(t.Context()); err == nil || commandSteps(b) != "command, kill 15, kill 9" || b.j.at("withdraw") > b.j.at("command") {
 			t.Errorf("ended with %v after %q", err, b.j.all())
 		}
 	})

@@ -41,9 +41,6 @@ func TestUnstoppableTaskFails(t *testing.T) {
 			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 			defer cancel()
 			status, err := exec.Do(ctx, task, c)
-			if errors.Is(err, exec.ErrTaskRetry) { // it has reported the slow stop
-				status, err = exec.Do(ctx, task, c)
-			}
 			if err != nil || status.State != api.TaskStateFailed || !strings.Contains(status.Err, "after SIGKILL") ||
 				strings.HasPrefix(status.Err, "unhealthy") != row.unhealthy {
 				t.Errorf("%s: status %v, %v", name, status, err)

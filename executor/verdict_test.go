@@ -103,7 +103,7 @@ func TestPassAfterTheVerdictIsTooLate(t *testing.T) {
 				}
 			}
 		})
-		if err := ending(t, c); !errors.Is(err, errUnhealthy) || !strings.Contains(err.Error(), "3/3") {
+		if err := c.Wait(t.Context()); !errors.Is(err, errUnhealthy) || !strings.Contains(err.Error(), "3/3") {
 			t.Errorf("Wait returned %v, want the failed probes that led to the verdict", err)
 		}
 		close(stop)
