@@ -293,6 +293,24 @@ func (t *Table) SetRemote(backends []Backend) {
 	t.Nudge()
 }
 
+// UpdateRemote is SetRemote for a difference: it removes the backends of other nodes with the
+// container IDs in gone, and then adds or replaces those in changed.
+func (t *Table) UpdateRemote(changed []Backend, gone []string) {
+	next := make(map[string]Backend)
+	t.mu.Lock()
+	for id, r := range t.remote {
+		next[id] = r.Backend
+	}
+	t.mu.Unlock()
+	for _, id := range gone {
+		delete(next, id)
+	}
+	for _, b := range changed {
+		next[b.ContainerID] = b
+	}
+	t.SetRemote(slices.Collect(maps.Values(next)))
+}
+
 // equal reports whether two backends are the same to the traffic system.
 func equal(a, b Backend) bool {
 	ae, be, ap, bp := a.Endpoints, b.Endpoints, a.Ports, b.Ports
