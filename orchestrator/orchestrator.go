@@ -123,7 +123,7 @@ func (a *agenda) note(event events.Event) {
 		a.schedule(e.Service.ID, now)
 	case api.EventCreateTask:
 		a.schedule(e.Task.ServiceID, now)
-		if a.created += limits.Stored(e.Task); a.created > limits.History.Bytes/2 {
+		if a.created += limits.Stored(e.Task); a.created > limits.History().Bytes/2 {
 			a.full = now // as much may have become history
 		}
 	case api.EventUpdateTask:
@@ -191,7 +191,7 @@ func (o *Orchestrator) full(a *agenda, now time.Time) (history []Change) {
 			a.schedule(id, next)
 		}
 	}
-	return append(planRemoved(views), planHistory(views, limits.History.Bytes)...)
+	return append(planRemoved(views), planHistory(views, limits.History().Bytes)...)
 }
 
 // plan calls Plan with the current time.

@@ -53,8 +53,9 @@ func (l *taskLedger) exceeded(t *api.Task) *limits.Limit {
 	switch own := l.tasks[t.ID]; {
 	case l.services[t.ServiceID]-own <= smallService:
 		return nil
-	case l.total-own > limits.Tasks.Bytes:
-		return &limits.Tasks
+	case l.total-own > limits.Tasks().Bytes:
+		limit := limits.Tasks()
+		return &limit
 	case limits.Size(t.Spec.GetContainer())+limits.Size(&t.ServiceAnnotations) > limits.ServiceSpec.Bytes:
 		return &limits.ServiceSpec // a few such tasks fit, but copying them keeps the leader busy
 	}

@@ -18,7 +18,7 @@ import (
 var megabyte = []string{strings.Repeat("x", 1<<20-1024)} // just within limits.ServiceSpec
 
 // fitting is how many large tasks reach limits.Tasks.
-var fitting = int(limits.Tasks.Bytes >> 20)
+var fitting = int(limits.Tasks().Bytes >> 20)
 
 func largeTask(service string, slot int, state, desired api.TaskState) *api.Task {
 	return &api.Task{

@@ -23,6 +23,7 @@ import (
 
 	"satld/api"
 	"satld/image"
+	"satld/internal/limits"
 	"satld/internal/platform"
 	"satld/internal/registries"
 	"satld/internal/zfs"
@@ -61,6 +62,8 @@ type Config struct {
 	InsecureRegistries []string `toml:"insecure_registries"`
 	RegistryCerts      string   `toml:"registry_certs"`
 
+	WorkloadLimit byteSize `toml:"workload_limit"`
+
 	CertValidity duration `toml:"cert_validity"`
 	// The keys of encrypted networks are replaced at this age. For KeySettle at least, the old ones remain valid.
 	KeyRotation duration   `toml:"key_rotation"`
@@ -93,6 +96,7 @@ func defaults(goos string) Config {
 		KeySettle:    duration(wireguard.DefaultRotation.Settle),
 		NodeHealth:   defaultNodeHealth(),
 
+		WorkloadLimit: limits.DefaultWorkload,
 		RegistryCerts: filepath.Join(filepath.Dir(defaultConfigFile(goos)), "certs.d"),
 	}
 	if goos == "freebsd" {
@@ -132,6 +136,7 @@ func (c *Config) register(f *pflag.FlagSet) {
 	f.Var(&c.CertValidity, "cert-validity", "`time` for which certificates of nodes are valid, such as 90d; only used at the first start, which creates the cluster")
 	f.Var(&c.KeyRotation, "key-rotation", "`age` at which the keys of encrypted networks are replaced; the leader's value counts")
 	f.Var(&c.KeySettle, "key-settle", "`time` for which old and new keys are valid together, at least")
+	f.Var(&c.WorkloadLimit, "workload-limit", "`size` of all services, tasks and networks that a manager accepts, about 5MiB for 1,000 tasks; give all managers the same")
 	f.StringVar(&c.Runtime, "runtime", c.Runtime, "name or `path` of the container runtime")
 	f.StringVar(&c.NetworkName, "network-name", c.NetworkName, "`name` of the default network and its bridge, at most 15 characters; on FreeBSD, a 0 is added to a name that ends in no digit")
 	f.StringVar(&c.NetworkPool, "network-pool", c.NetworkPool, "address range (`CIDR`) of this node's networks (default: that of the last start; at first 10.88.0.0/16, or another if the host uses it)")
@@ -309,6 +314,9 @@ func (c Config) checkCluster() error {
 	}
 	if c.KeySettle < 0 {
 		return invalid("key-settle", c.KeySettle.String(), "must not be negative")
+	}
+	if c.WorkloadLimit < limits.MinWorkload || c.WorkloadLimit > limits.MaxWorkload {
+		return invalid("workload-limit", c.WorkloadLimit.String(), fmt.Sprintf("must be from %v to %v", byteSize(limits.MinWorkload), byteSize(limits.MaxWorkload)))
 	}
 	if strings.ContainsFunc(c.NodeName, func(r rune) bool { return unicode.IsSpace(r) || !unicode.IsPrint(r) }) {
 		return invalid("node-name", c.NodeName, "must not contain spaces")

@@ -116,6 +116,9 @@ func fits(value any, field reflect.Type) (ok bool, want string) {
 		return isNumber, "an integer, without quotes"
 	case reflect.TypeFor[*uint32]():
 		return isNumber && number >= 0 && number <= math.MaxUint32, "a number of seconds, without quotes"
+	case reflect.TypeFor[byteSize]():
+		text, _ := value.(string)
+		return new(byteSize).Set(text) == nil, `a size in quotes, such as "512MiB"`
 	case reflect.TypeFor[duration]():
 		return new(duration).Set(fmt.Sprint(value)) == nil, `a duration in quotes, such as "30s" or "90d"`
 	}

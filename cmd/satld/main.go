@@ -20,6 +20,7 @@ import (
 	"github.com/moby/sys/reexec"
 	"github.com/spf13/pflag"
 
+	"satld/internal/limits"
 	"satld/internal/platform"
 	"satld/internal/release"
 	"satld/jail/shim"
@@ -115,6 +116,7 @@ func runUntilSignal(args []string) error {
 	if err != nil {
 		return err
 	}
+	limits.SetWorkload(int64(cfg.WorkloadLimit))
 	hup := make(chan os.Signal, 1) // from here on SIGHUP does not end the daemon
 	signal.Notify(hup, syscall.SIGHUP)
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM, syscall.SIGINT)

@@ -13,6 +13,7 @@ import (
 	"golang.org/x/term"
 
 	"satld/cluster"
+	"satld/internal/limits"
 	"satld/internal/platform"
 	"satld/internal/textfile"
 )
@@ -42,6 +43,7 @@ func restore(args []string, out, errOut io.Writer) error {
 		return err
 	}
 	defer unlock()
+	limits.SetWorkload(int64(cfg.WorkloadLimit))
 	info, err := cluster.Restore(cfg.StateDir, f, func() (string, error) { return readPassphrase(os.Stdin, errOut) }, log)
 	if err != nil {
 		return fmt.Errorf("restore %s: %w", file, err)

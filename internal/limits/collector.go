@@ -11,8 +11,9 @@ import (
 	"time"
 )
 
-// relaxedHeap is the memory up to which the garbage collector keeps its usual pace.
-const relaxedHeap = 1 << 30
+// relaxedHeap is the memory up to which the garbage collector keeps its usual pace. It leaves
+// room for a full store, whose indexes and garbage take several times its size.
+func relaxedHeap() int64 { return max(1<<30, 4*Workload().Bytes) }
 
 // PaceCollector keeps the garbage of a large heap to a third of what is in use, until ctx is done.
 // By default the heap doubles between collections, and with a fixed limit a process that needs
@@ -21,19 +22,19 @@ func PaceCollector(ctx context.Context) error {
 	if os.Getenv("GOMEMLIMIT") != "" {
 		return nil
 	}
-	debug.SetMemoryLimit(relaxedHeap)
+	debug.SetMemoryLimit(relaxedHeap())
 	defer debug.SetMemoryLimit(math.MaxInt64)
 	tick := time.NewTicker(time.Second)
 	defer tick.Stop()
 	live := []metrics.Sample{{Name: "/gc/heap/live:bytes"}}
-	for limit := int64(relaxedHeap); ; {
+	for limit := relaxedHeap(); ; {
 		select {
 		case <-ctx.Done():
 			return nil
 		case <-tick.C:
 		}
 		metrics.Read(live)
-		if next := max(relaxedHeap, int64(live[0].Value.Uint64())*4/3); next != limit {
+		if next := max(relaxedHeap(), int64(live[0].Value.Uint64())*4/3); next != limit {
 			limit = next
 			debug.SetMemoryLimit(limit) // stops the world
 		}

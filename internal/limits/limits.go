@@ -3,7 +3,7 @@
 // Package limits bounds what requests can make a manager keep in memory.
 //
 // SwarmKit's store returns a deep copy for each read, and its components and clients' lists
-// read all tasks at once, so a manager needs many times the size of what it stores. The limits are
+// read all tasks at once, so a manager needs many times the size of what it stores. The defaults are
 // chosen for a manager with 2 GiB. docs/limits.md lists them.
 package limits
 
@@ -19,36 +19,31 @@ import (
 type Limit struct {
 	Name  string
 	Bytes int64
+	flag  string // of satld that changes it, if any
 }
 
 // Requests that would exceed one of these limits are refused.
 var (
 	// ServiceSpec bounds the spec of a service.
-	ServiceSpec = Limit{"service spec", 1 << 20}
+	ServiceSpec = Limit{Name: "service spec", Bytes: 1 << 20}
 	// ObjectSpec bounds any other spec, without the data of a secret or config.
-	ObjectSpec = Limit{"object spec", 256 << 10}
+	ObjectSpec = Limit{Name: "object spec", Bytes: 256 << 10}
 	// Templates bounds what the templates of a service, secret or config can produce.
-	Templates = Limit{"template output", 16 << 20}
+	Templates = Limit{Name: "template output", Bytes: 16 << 20}
 	// TaskFiles bounds the secrets and configs of one task, with their templates expanded.
-	TaskFiles = Limit{"files of a task", 32 << 20}
-	// Workload bounds all services with the tasks that they ask for, and all networks.
-	Workload = Limit{"workload", 48 << 20}
+	TaskFiles = Limit{Name: "files of a task", Bytes: 32 << 20}
 	// Networks bounds all networks. A node has a copy of each, and must fit into a raft entry.
-	Networks = Limit{"networks", 8 << 20}
+	Networks = Limit{Name: "networks", Bytes: 8 << 20}
 	// Payloads bounds all secrets and configs.
-	Payloads = Limit{"secrets and configs", 64 << 20}
+	Payloads = Limit{Name: "secrets and configs", Bytes: 64 << 20}
 )
 
 // These limits bound what grows without a request.
 var (
-	// History bounds the tasks that were replaced. The oldest are deleted.
-	History = Limit{"task history", 16 << 20}
-	// Tasks bounds all tasks in the store. Beyond it, large services get no further slots.
-	Tasks = Limit{"stored tasks", Workload.Bytes + History.Bytes}
 	// Reports bounds the reports of all failed rollouts. The oldest are deleted.
-	Reports = Limit{"failure reports", 16 << 20}
+	Reports = Limit{Name: "failure reports", Bytes: 16 << 20}
 	// LogBacklog bounds the output of other nodes that the leader holds for one reader. The nodes wait.
-	LogBacklog = Limit{"log backlog", 256 << 10}
+	LogBacklog = Limit{Name: "log backlog", Bytes: 256 << 10}
 )
 
 // ServiceTasks bounds the replicas of a service and the completions of a job.
@@ -63,7 +58,13 @@ const (
 )
 
 // String describes the limit for messages.
-func (l Limit) String() string { return fmt.Sprintf("the limit %q of %s", l.Name, format(l.Bytes)) }
+func (l Limit) String() string {
+	text := fmt.Sprintf("the limit %q of %s", l.Name, format(l.Bytes))
+	if l.flag != "" {
+		text += " (see satld " + l.flag + ")"
+	}
+	return text
+}
 
 // Check returns an error with codes.InvalidArgument if size exceeds the limit.
 func (l Limit) Check(what string, size int64) error { return l.CheckChange(what, 0, size) }

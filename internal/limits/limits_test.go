@@ -107,6 +107,27 @@ func TestWorkload(t *testing.T) {
 	}
 }
 
+func TestWorkloadSetting(t *testing.T) {
+	s := store.NewMemoryStore(nil)
+	defer s.Close()
+	var specs []*api.ServiceSpec // the example of docs/limits.md
+	for i := range 100 {
+		specs = append(specs, spec(fmt.Sprint("s", i), 0, 1000))
+	}
+	check := func() (err error) {
+		s.View(func(tx store.ReadTx) { err = CheckServices(tx, specs...) })
+		return err
+	}
+	if err := check(); err == nil || !strings.Contains(err.Error(), "--workload-limit") {
+		t.Errorf("by default: %v, want a refusal that names the setting", err)
+	}
+	SetWorkload(512 << 20)
+	defer SetWorkload(DefaultWorkload)
+	if err := check(); err != nil || Tasks().Bytes <= Workload().Bytes {
+		t.Errorf("with %v: %v, and %v", Workload(), err, Tasks())
+	}
+}
+
 func TestTemplateSize(t *testing.T) {
 	for text, fits := range map[string]bool{
 		`data-{{.Task.Slot}}`:                                                   true,

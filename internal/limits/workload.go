@@ -118,11 +118,11 @@ func checkWorkload(tx store.ReadTx, change func(*workload) error) error {
 		return err
 	}
 	after, what := w.size()
-	if after <= Workload.Bytes {
+	if after <= Workload().Bytes {
 		return nil
 	}
 	before, _ := old.size()
-	return Workload.CheckChange(what, before, after)
+	return Workload().CheckChange(what, before, after)
 }
 
 // CheckServices returns an error if the specs exceed a limit. Each replaces that of the service
