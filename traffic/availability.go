@@ -23,9 +23,9 @@ func (a Availability) Serves() bool { return a.Local+a.Remote > 0 }
 
 // serviceIndex has the Availability of each service with a backend, by its name in lower case.
 type serviceIndex struct {
-	gen      uint64
 	complete bool
 	byName   map[string]Availability
+	stale    map[string]bool // the names whose backends have changed since
 }
 
 // Availability returns how many tasks of the service with that name serve, besides the local container except.
@@ -33,10 +33,10 @@ func (t *Table) Availability(service, except string) Availability {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	a := t.services()[strings.ToLower(service)]
-	if r := t.local[except]; r != nil && r.serves() && strings.EqualFold(r.ServiceName, service) {
+	if r := t.local[except]; r != nil && r.serves() && service != "" && strings.EqualFold(r.ServiceName, service) {
 		a.Local--
 	}
-	a.Complete = t.index.complete
+	a.Complete = t.availability.complete
 	return a
 }
 
@@ -50,28 +50,37 @@ func (t *Table) HasService(name string) bool {
 	})
 }
 
-// services returns the index of services, which it computes once for each generation; the caller holds the lock.
+// services brings the index of services up to date, and returns it; the caller holds the lock.
 // Run calls it at each change, so that it sees outages while no task asks.
 func (t *Table) services() map[string]Availability {
-	old, complete := t.index, !t.settling && loop.Closed(t.remoteKnown)
-	if old.gen == t.gen && old.complete == complete {
-		return old.byName
-	}
-	t.index = serviceIndex{t.gen, complete, make(map[string]Availability, len(old.byName))}
-	for r := range t.all() {
-		name := strings.ToLower(r.ServiceName)
-		a := t.index.byName[name]
-		if r.serves() {
+	x := &t.availability
+	for name := range x.stale {
+		old, records := x.byName[name], t.catalogue.byService[name]
+		var a Availability
+		for _, r := range records {
+			if !r.serves() {
+				continue
+			}
 			if a.Detection = max(a.Detection, r.Detection); r.Remote {
 				a.Remote++
 			} else {
 				a.Local++
 			}
-			if a.Back = old.byName[name].Back; old.complete && !old.byName[name].Serves() {
-				a.Back = time.Now()
-			}
 		}
-		t.index.byName[name] = a
+		switch {
+		case !a.Serves():
+		case x.complete && !old.Serves():
+			a.Back = time.Now()
+		default:
+			a.Back = old.Back
+		}
+		if x.byName[name] = a; len(records) == 0 {
+			delete(x.byName, name)
+		}
 	}
-	return t.index.byName
+	if len(x.stale) > 0 {
+		x.stale = make(map[string]bool) // a cleared one would stay as slow to walk as at its largest
+	}
+	x.complete = !t.settling && loop.Closed(t.remoteKnown)
+	return x.byName
 }

@@ -69,7 +69,7 @@ func (c *cutter) start(ctx context.Context, rules redirect.Rules, now time.Time)
 // stops the running Cut, which does not know that endpoint and would cut its
 // connections too. The flows of that Cut become pending again.
 func (c *cutter) yield(rules redirect.Rules) {
-	if c.running == nil || !addsEndpoint(c.running.rules, rules) && (!c.running.virtual || !rules.Virtual.Revives(c.running.rules.Virtual)) {
+	if c.running == nil || !addsEndpoint(c.running.rules, rules) && (!c.running.virtual || !revives(c.running.rules, rules)) {
 		return
 	}
 	c.running.cancel()

@@ -13,17 +13,24 @@ import (
 // the rules has changed. If the old rules are unknown (nil), all pools count as
 // changed. refresh must be called next: it fills in which connections to keep.
 func staleFlows(old *redirect.Rules, now redirect.Rules) []redirect.Flow {
+	var was []redirect.Pool
+	if old != nil {
+		was = old.Pools
+	}
+	was, is := differing(was, now.Pools, comparePools, samePool)
 	before := make(map[redirect.Key][]netip.AddrPort)
 	changed := make(map[redirect.Key]bool)
-	if old != nil {
-		for _, p := range old.Pools {
-			before[p.Key()] = p.Endpoints
-			changed[p.Key()] = true
-		}
+	for _, p := range was {
+		before[p.Key()] = p.Endpoints
+		changed[p.Key()] = true
 	}
-	for _, p := range now.Pools {
-		was, existed := before[p.Key()]
-		changed[p.Key()] = !existed || !slices.Equal(was, p.Endpoints)
+	for _, p := range is {
+		endpoints, existed := before[p.Key()]
+		changed[p.Key()] = !existed || !slices.Equal(endpoints, p.Endpoints)
+		if old != nil && p.Proto != "udp" {
+			// Only an endpoint that leaves can have connections to cut, and each Cut walks all that the host has.
+			changed[p.Key()] = len(missing(endpoints, p.Endpoints)) > 0
+		}
 	}
 	var flows []redirect.Flow
 	for k := range changed {
@@ -31,15 +38,24 @@ func staleFlows(old *redirect.Rules, now redirect.Rules) []redirect.Flow {
 			continue
 		}
 		flow := redirect.Flow{Key: k}
-		for _, e := range now.Endpoints(k) {
-			if old != nil && k.Proto == "udp" && !slices.Contains(before[k], e) {
-				flow.Joined = append(flow.Joined, e)
-			}
+		if old != nil && k.Proto == "udp" {
+			flow.Joined = missing(now.Endpoints(k), before[k])
 		}
 		flows = append(flows, flow)
 	}
 	slices.SortFunc(flows, func(a, b redirect.Flow) int { return a.Key.Compare(b.Key) })
 	return flows
+}
+
+// missing returns the endpoints of a list that another one lacks.
+func missing(list, other []netip.AddrPort) (out []netip.AddrPort) {
+	other = slices.SortedFunc(slices.Values(other), netip.AddrPort.Compare)
+	for _, e := range list {
+		if _, found := slices.BinarySearchFunc(other, e, netip.AddrPort.Compare); !found {
+			out = append(out, e)
+		}
+	}
+	return out
 }
 
 // endedFlows selects all connections to a backend whose process has ended.
@@ -66,20 +82,31 @@ func refresh(flows []redirect.Flow, rules redirect.Rules) []redirect.Flow {
 	if slices.ContainsFunc(flows, func(f redirect.Flow) bool { return f.Virtual != nil }) {
 		out = append(out, redirect.Flow{Virtual: redirect.NewVirtualFlow(rules.Virtual)})
 	}
+	type identity struct {
+		redirect.Key
+		endpoint netip.AddrPort
+		all      bool
+	}
+	position, pools := make(map[identity]int), make(map[redirect.Key][]netip.AddrPort)
 	for _, f := range flows {
 		if f.Virtual != nil {
 			continue
 		}
-		endpoints := rules.Endpoints(f.Key)
+		endpoints, known := pools[f.Key]
+		if !known {
+			endpoints = rules.Endpoints(f.Key)
+			pools[f.Key] = endpoints
+		}
 		if !f.Endpoint.IsValid() {
 			f.Keep = endpoints
 		} else if slices.Contains(endpoints, f.Endpoint) {
 			continue
 		}
-		duplicate := func(o redirect.Flow) bool { return o.Key == f.Key && o.Endpoint == f.Endpoint && o.All == f.All }
-		if i := slices.IndexFunc(out, duplicate); i >= 0 {
+		id := identity{f.Key, f.Endpoint, f.All}
+		if i, duplicate := position[id]; duplicate {
 			out[i].Joined = slices.Concat(out[i].Joined, f.Joined)
 		} else {
+			position[id] = len(out)
 			out = append(out, f)
 		}
 	}
@@ -89,13 +116,18 @@ func refresh(flows []redirect.Flow, rules redirect.Rules) []redirect.Flow {
 // addsEndpoint reports whether a port has an endpoint in now that it does not have
 // in old.
 func addsEndpoint(old, now redirect.Rules) bool {
-	for _, p := range now.Pools {
-		known := old.Endpoints(p.Key())
-		for _, e := range p.Endpoints {
-			if !slices.Contains(known, e) {
-				return true
-			}
-		}
-	}
-	return false
+	_, changed := differing(old.Pools, now.Pools, comparePools, samePool)
+	return slices.ContainsFunc(changed, func(p redirect.Pool) bool { return len(missing(p.Endpoints, old.Endpoints(p.Key()))) > 0 })
+}
+
+// outdates is redirect.Virtual.Outdates for what has changed.
+func outdates(old, now redirect.Rules) bool {
+	old, now = differingRules(old, now)
+	return now.Virtual.Outdates(old.Virtual)
+}
+
+// revives is redirect.Virtual.Revives for what has changed.
+func revives(old, now redirect.Rules) bool {
+	old, now = differingRules(old, now)
+	return now.Virtual.Revives(old.Virtual)
 }

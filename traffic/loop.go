@@ -4,7 +4,6 @@ package traffic
 
 import (
 	"context"
-	"net/netip"
 	"sync"
 	"time"
 
@@ -72,6 +71,7 @@ func (t *Table) awaitRemote(ctx context.Context) {
 // goroutine of Table.Run uses it.
 type reconciler struct {
 	table      *Table
+	planner    *planner
 	cuts       cutter
 	written    *redirect.Rules // what the filter was last given; nil before the first time
 	attempted  uint64          // the generation that the last attempt was for
@@ -79,13 +79,14 @@ type reconciler struct {
 	retryAt    time.Time
 	auditAt    time.Time
 	reassertAt time.Time
-	urgent     bool                // the next audit must not be interrupted by a change
-	open       map[string]bool     // groups that fail open
-	removed    map[netip.Addr]bool // see virtualView
-	sampleAt   time.Time           // when to look which virtual addresses are in use
+	urgent     bool              // the next audit must not be interrupted by a change
+	open       map[string]string // see catalogue.open
+	sampleAt   time.Time         // when to look which virtual addresses are in use
 }
 
-func newReconciler(t *Table) *reconciler { return &reconciler{table: t, cuts: cutter{table: t}} }
+func newReconciler(t *Table) *reconciler {
+	return &reconciler{table: t, planner: newPlanner(t.cfg.WatchDraining), cuts: cutter{table: t}}
+}
 
 func (r *reconciler) run(ctx context.Context) {
 	defer func() {
@@ -144,24 +145,27 @@ func (r *reconciler) next() time.Time {
 // audit finds a difference, or if it is time to write them again anyway.
 func (r *reconciler) reconcile(ctx context.Context, now time.Time) {
 	t := r.table
-	gen, backends, ended := t.takeChanges()
-	for _, b := range ended {
+	current, in := t.takeChanges()
+	gen := current.gen
+	for _, b := range in.ended {
 		r.cuts.pending = append(r.cuts.pending, endedFlows(b)...)
 	}
-	var subnets []redirect.Subnet
 	if t.cfg.Subnets != nil {
-		subnets = t.cfg.Subnets()
+		in.subnets = t.cfg.Subnets()
 	}
-	rules := Plan(backends, subnets)
-	rules.Virtual = r.planVirtual(backends, ended, subnets)
-	r.logFailOpen(backends)
-	t.metrics.show(rules, backends)
+	if t.cfg.Addresses != nil {
+		in.claims, in.services = t.cfg.Addresses.Claims()
+	}
+	rules := r.planner.update(in)
+	r.logFailOpen(current.open)
+	t.metrics.show(rules, current.serving)
 
 	if r.backoff > 0 && now.Before(r.retryAt) && gen == r.attempted {
 		return // nothing changed, and the retry is not due
 	}
 	r.attempted = gen
-	write := r.backoff > 0 || r.written == nil || !r.written.Equal(rules) || !now.Before(r.reassertAt)
+	all := r.backoff > 0 || r.written == nil || !now.Before(r.reassertAt)
+	write := all || !redirect.Rules.Equal(differingRules(*r.written, rules))
 	if !now.Before(r.auditAt) {
 		r.auditAt = now.Add(auditEvery)
 		if !write {
@@ -169,13 +173,13 @@ func (r *reconciler) reconcile(ctx context.Context, now time.Time) {
 			if !completed {
 				return // the loop continues with the change, or ends
 			}
-			write = !intact
+			write, all = !intact, !intact
 		}
 		r.cuts.repeat()
 	}
 	if write {
 		r.cuts.yield(rules)
-		if !r.write(ctx, rules, now) {
+		if !r.write(ctx, rules, all, now) {
 			return
 		}
 	}
@@ -186,11 +190,11 @@ func (r *reconciler) reconcile(ctx context.Context, now time.Time) {
 	r.cuts.start(ctx, rules, now)
 }
 
-// write applies the rules and reports whether that worked.
-func (r *reconciler) write(ctx context.Context, rules redirect.Rules, now time.Time) bool {
+// write applies the rules and reports whether that worked. For all, see apply.
+func (r *reconciler) write(ctx context.Context, rules redirect.Rules, all bool, now time.Time) bool {
 	t := r.table
 	start := time.Now()
-	err := r.apply(ctx, rules)
+	err := r.apply(ctx, rules, all)
 	t.metrics.applied(time.Since(start), err)
 	if err != nil {
 		r.backoff = loop.Double(r.backoff, firstBackoff, maxBackoff)
@@ -202,7 +206,7 @@ func (r *reconciler) write(ctx context.Context, rules redirect.Rules, now time.T
 		return false
 	}
 	r.cuts.pending = append(r.cuts.pending, staleFlows(r.written, rules)...)
-	if v := rules.Virtual; len(v.Taken)+len(v.Shared) > 0 && (r.written == nil || v.Outdates(r.written.Virtual) || !now.Before(r.sampleAt)) {
+	if v := rules.Virtual; len(v.Taken)+len(v.Shared) > 0 && (r.written == nil || outdates(*r.written, rules) || !now.Before(r.sampleAt)) {
 		r.cuts.pending, r.sampleAt = append(r.cuts.pending, redirect.Flow{Virtual: new(redirect.VirtualFlow)}), now.Add(sampleEvery)
 	}
 	r.written, r.reassertAt = &rules, now.Add(reassertEvery)
@@ -244,24 +248,15 @@ func (r *reconciler) audit(ctx context.Context, gen uint64) (intact, completed b
 }
 
 // logFailOpen logs when a service starts and stops failing open.
-func (r *reconciler) logFailOpen(backends []Backend) {
-	open := failsOpen(backends)
-	name := func(group string) string {
-		for _, b := range backends {
-			if b.group() == group {
-				return b.ServiceName
-			}
-		}
-		return group
-	}
-	for g := range open {
-		if !r.open[g] {
-			r.table.log.Warn("no healthy task: failing open to all running tasks", "service", name(g))
+func (r *reconciler) logFailOpen(open map[string]string) {
+	for g, name := range open {
+		if _, was := r.open[g]; !was {
+			r.table.log.Warn("no healthy task: failing open to all running tasks", "service", name)
 		}
 	}
-	for g := range r.open {
-		if !open[g] {
-			r.table.log.Info("service no longer fails open", "service", name(g))
+	for g, name := range r.open {
+		if _, is := open[g]; !is {
+			r.table.log.Info("service no longer fails open", "service", name)
 		}
 	}
 	r.open = open

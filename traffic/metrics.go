@@ -47,13 +47,8 @@ func (m metrics) applied(took time.Duration, err error) {
 }
 
 // show sets the gauges.
-func (m metrics) show(rules redirect.Rules, backends []Backend) {
-	serving, empty := 0, 0
-	for _, b := range backends {
-		if b.serves() {
-			serving++
-		}
-	}
+func (m metrics) show(rules redirect.Rules, serving int) {
+	empty := 0
 	for _, p := range rules.Pools {
 		if len(p.Endpoints) == 0 {
 			empty++

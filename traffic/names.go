@@ -9,7 +9,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"sync"
 
 	"satld/internal/loop"
 )
@@ -39,9 +38,8 @@ const shortID = 12
 func (t *Table) Lookup(asker netip.Addr, name string) (addrs []netip.Addr, known bool) {
 	name = strings.ToLower(strings.TrimSuffix(name, "."))
 	name = t.linked(asker, name)
-	records := t.records()
-	for name, in := range t.scopeOf(asker, records).readings(name) {
-		if addrs, known = t.lookup(records, in, name); known {
+	for name, in := range t.readings(asker, name) {
+		if addrs, known = t.lookup(in, name); known {
 			return addrs, true
 		}
 	}
@@ -54,7 +52,7 @@ func (t *Table) Await(ctx context.Context, asker netip.Addr, name string) (settl
 		return true
 	}
 	ofService := false
-	for name := range t.scopeOf(asker, t.records()).readings(strings.TrimSuffix(name, ".")) {
+	for name := range t.readings(asker, strings.TrimSuffix(name, ".")) {
 		prefix := name[:strings.LastIndexByte(name, '.')+1]
 		ofService = ofService || prefix == "" || prefix == tasksPrefix || prefix == canaryPrefix
 	}
@@ -63,32 +61,37 @@ func (t *Table) Await(ctx context.Context, asker netip.Addr, name string) (settl
 
 // Search implements dns.Searcher.
 func (t *Table) Search(asker netip.Addr) []string {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	for _, r := range t.local { // only these ask, and have a search list
-		if r.Process && r.has(asker) {
+	for _, r := range t.at(asker) {
+		if !r.Remote && r.Process && r.has(asker) { // only local ones ask, and have a search list
 			return r.Search
 		}
 	}
 	return nil
 }
 
-// records returns the backends of all nodes. A record never changes.
-func (t *Table) records() []*record {
+// at returns the backends that have an address.
+func (t *Table) at(addr netip.Addr) []*record {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	return slices.Collect(t.all())
+	return slices.Clone(t.catalogue.byAddr[addr])
+}
+
+// named returns the backends that a name may refer to, and which of their groups fail open at that moment.
+func (t *Table) named(s scope, name string) (records []*record, open map[string]bool) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	records, open = t.catalogue.named(s, name), make(map[string]bool)
+	for _, r := range records {
+		if r.fallback() {
+			open[r.group()] = t.catalogue.failsOpen(r.group())
+		}
+	}
+	return records, open
 }
 
 // lookup resolves a name in the networks of a scope.
-func (t *Table) lookup(records []*record, s scope, name string) (addrs []netip.Addr, known bool) {
-	open := sync.OnceValue(func() map[string]bool {
-		backends := make([]Backend, 0, len(records))
-		for _, r := range records {
-			backends = append(backends, r.Backend)
-		}
-		return failsOpen(backends)
-	})
+func (t *Table) lookup(s scope, name string) (addrs []netip.Addr, known bool) {
+	records, open := t.named(s, name)
 	best := unknown
 	consider := func(r *record) {
 		for _, e := range r.Endpoints {
@@ -108,7 +111,7 @@ func (t *Table) lookup(records []*record, s scope, name string) (addrs []netip.A
 			if order < 0 {
 				best, addrs = p, nil
 			}
-			if vip := t.namedVIP(r.Backend, e, kind); vip.IsValid() {
+			if vip := t.namedVIP(r.ServiceID, e, kind); vip.IsValid() {
 				addrs = append(addrs, vip)
 			} else if r.listed(kind, open) {
 				if addrs = append(addrs, e.Addr); e.Addr6.IsValid() {
@@ -188,9 +191,9 @@ func (r *record) match(e Endpoint, name string) match {
 	return noMatch
 }
 
-// listed reports whether an answer has the backend's address. open returns the
+// listed reports whether an answer has the backend's address. open has the
 // groups that fail open.
-func (r *record) listed(kind match, open func() map[string]bool) bool {
+func (r *record) listed(kind match, open map[string]bool) bool {
 	switch {
 	case kind == byContainer:
 		return r.Process
@@ -199,7 +202,7 @@ func (r *record) listed(kind match, open func() map[string]bool) bool {
 	case r.Standby:
 		return false
 	}
-	return r.serves() || r.fallback() && open()[r.group()] ||
+	return r.serves() || r.fallback() && open[r.group()] ||
 		(kind == byTasks || kind == byTasksAlias) && r.NotReadyNames && r.starting()
 }
 
@@ -209,9 +212,8 @@ func (r *record) has(addr netip.Addr) bool {
 
 // Reverse implements dns.Names.
 func (t *Table) Reverse(asker, addr netip.Addr) (name string, known bool) {
-	records := t.records()
-	s := t.scopeOf(asker, records)
-	for _, r := range records {
+	s := t.withNetworks(t.scopeOf(asker))
+	for _, r := range t.at(addr) {
 		for _, e := range r.Endpoints {
 			if e.Addr != addr && e.Addr6 != addr || !r.Process {
 				continue
@@ -231,9 +233,7 @@ func (t *Table) Reverse(asker, addr netip.Addr) (name string, known bool) {
 // linked returns the container that the asker has linked under a name (`run --link`), or else
 // the name itself.
 func (t *Table) linked(asker netip.Addr, name string) string {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	for r := range t.all() {
+	for _, r := range t.at(asker) {
 		if len(r.Links) == 0 || !r.has(asker) {
 			continue
 		}

@@ -9,6 +9,7 @@ import (
 	"maps"
 	"net/netip"
 	"slices"
+	"sort"
 
 	"github.com/containerd/errdefs"
 
@@ -17,6 +18,9 @@ import (
 
 // serves reports whether the backend gets new connections.
 func (b Backend) serves() bool { return b.Serving && b.Process }
+
+// reachable reports whether the backend serves, and is not on another node without an address here.
+func (b Backend) reachable() bool { return b.serves() && (!b.Remote || len(b.Endpoints) > 0) }
 
 // group identifies the backends that share pools: the tasks of one service, or a
 // single container.
@@ -96,7 +100,23 @@ func (b Backend) published() iter.Seq2[redirect.Key, redirect.Port] {
 //     lives gets it.
 //   - The backends of this node see the client's address, those of other nodes do not.
 func Plan(backends []Backend, subnets []redirect.Subnet) redirect.Rules {
-	backends = slices.Clone(backends)
+	var here, there []netip.Addr
+	for _, b := range backends {
+		if b.Remote {
+			there = append(there, b.redirectedTo(subnets)...)
+		} else {
+			here = append(here, b.redirectedTo(subnets)...)
+		}
+	}
+	slices.SortFunc(here, netip.Addr.Compare)
+	slices.SortFunc(there, netip.Addr.Compare)
+	rules := placed(here, there, subnets)
+	rules.Pools = planPools(slices.Clone(backends), subnets)
+	return rules
+}
+
+// planPools returns the pools of Plan. It reorders the backends.
+func planPools(backends []Backend, subnets []redirect.Subnet) []redirect.Pool {
 	slices.SortFunc(backends, func(a, b Backend) int {
 		return cmp.Or(compareBool(b.Process, a.Process), cmp.Compare(a.ContainerID, b.ContainerID))
 	})
@@ -132,8 +152,7 @@ func Plan(backends []Backend, subnets []redirect.Subnet) redirect.Rules {
 			claims[k][b.group()] = c
 		}
 	}
-	rules := redirect.Rules{}
-	rules.Subnets, rules.Local = placed(backends, subnets)
+	var rules redirect.Rules
 	for k, groups := range claims {
 		c := winner(groups)
 		pool := redirect.Pool{
@@ -145,42 +164,35 @@ func Plan(backends []Backend, subnets []redirect.Subnet) redirect.Rules {
 		}
 		rules.Pools = append(rules.Pools, pool)
 	}
-	return rules.Normalise()
+	return rules.Normalise().Pools
 }
 
-// placed returns the networks, with Remote set for those in which backends of other nodes
-// get redirected connections, and the addresses in these networks that backends of this
-// node get them at. It ignores which of them serve, so that a withdrawal changes neither.
-func placed(backends []Backend, subnets []redirect.Subnet) (_ []redirect.Subnet, local []netip.Addr) {
-	var here, there []netip.Addr
-	for _, b := range backends {
-		switch {
-		case len(b.Endpoints) == 0 || len(b.Ports) == 0:
-		case b.Remote:
-			there = append(there, b.Endpoints[0].Addr, b.addr6(subnets))
-		default:
-			here = append(here, b.Endpoints[0].Addr, b.addr6(subnets))
-		}
+// redirectedTo returns the addresses at which the backend gets redirected connections. It ignores whether
+// it serves, so that a withdrawal does not change the result of placed.
+func (b Backend) redirectedTo(subnets []redirect.Subnet) []netip.Addr {
+	if len(b.Endpoints) == 0 || len(b.Ports) == 0 {
+		return nil
 	}
-	slices.SortFunc(here, netip.Addr.Compare)
-	slices.SortFunc(there, netip.Addr.Compare)
-	subnets = slices.Clone(subnets)
-	for i, s := range subnets {
-		if subnets[i].Remote = len(within(there, s.Prefix)) > 0; subnets[i].Remote && !s.Internal {
-			local = append(local, within(here, s.Prefix)...)
+	return slices.Compact([]netip.Addr{b.Endpoints[0].Addr, b.addr6(subnets)})
+}
+
+// placed returns rules with Subnets and Local. here and there are the sorted addresses at which
+// backends of this node and of others get redirected connections.
+func placed(here, there []netip.Addr, subnets []redirect.Subnet) (rules redirect.Rules) {
+	for _, s := range subnets {
+		if s.Remote = len(within(there, s.Prefix)) > 0; s.Remote && !s.Internal {
+			rules.Local = append(rules.Local, within(here, s.Prefix)...)
 		}
+		rules.Subnets = append(rules.Subnets, s)
 	}
-	return subnets, local
+	return rules.Normalise()
 }
 
 // within returns the part of a sorted list of addresses that is in a network.
 func within(sorted []netip.Addr, network netip.Prefix) []netip.Addr {
 	first, _ := slices.BinarySearchFunc(sorted, network.Masked().Addr(), netip.Addr.Compare)
-	n := first
-	for n < len(sorted) && network.Contains(sorted[n]) {
-		n++
-	}
-	return sorted[first:n]
+	sorted = sorted[first:]
+	return sorted[:sort.Search(len(sorted), func(i int) bool { return !network.Contains(sorted[i]) })]
 }
 
 // claim is what one group contributes to the pool of a port.
@@ -222,7 +234,7 @@ func failsOpen(backends []Backend) map[string]bool {
 	serving, open := make(map[string]bool), make(map[string]bool)
 	for _, b := range backends {
 		g := b.group()
-		serving[g] = serving[g] || b.serves() && (!b.Remote || len(b.Endpoints) > 0) // else out of reach
+		serving[g] = serving[g] || b.reachable()
 		if b.fallback() {
 			open[g] = true
 		}

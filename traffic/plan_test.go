@@ -264,6 +264,12 @@ func TestStaleFlows(t *testing.T) {
 		return flows
 	}
 	rules := func(pools ...redirect.Pool) redirect.Rules { return redirect.Rules{Pools: pools} }
+	tcp := func(backends ...netip.AddrPort) redirect.Pool {
+		p := pool(backends...)
+		p.Proto = "tcp"
+		return p
+	}
+	tcpFlow := func(keep ...netip.AddrPort) []redirect.Flow { return []redirect.Flow{{Key: tcp().Key(), Keep: keep}} }
 	none := rules()
 	back := slices.Concat(staleFlows(ptr(rules(pool(a))), rules(pool())), staleFlows(ptr(rules(pool())), rules(pool(a))))
 	if got := refresh(back, rules(pool(a))); !reflect.DeepEqual(got, joined(a, flow(a))) {
@@ -281,8 +287,11 @@ func TestStaleFlows(t *testing.T) {
 		{ptr(rules(pool(a))), rules(pool()), flow()},                    // none left
 		{ptr(rules(pool(a))), none, flow()},                             // the service goes
 		{ptr(rules(pool(a))), rules(pool(a)), nil},                      // nothing changed
-		{ptr(rules(pool(a, b))), rules(pool(a, b), redirect.Pool{Port: redirect.Port{Proto: "tcp", HostIP: netip.IPv4Unspecified(), Published: 53}}),
-			[]redirect.Flow{{Key: redirect.Key{Proto: "tcp", HostIP: netip.IPv4Unspecified(), Published: 53}}}},
+		{ptr(rules(pool(a, b))), rules(pool(a, b), redirect.Pool{Port: redirect.Port{Proto: "tcp", HostIP: netip.IPv4Unspecified(), Published: 53}}), nil},
+		{nil, rules(tcp(a)), tcpFlow(a)},
+		{ptr(rules(tcp(a))), rules(tcp(a, b)), nil}, // no connection of TCP can be stale
+		{ptr(rules(tcp(a))), rules(tcp(b)), tcpFlow(b)},
+		{ptr(rules(tcp(a))), none, tcpFlow()},
 	} {
 		if got := refresh(staleFlows(c.old, c.now), c.now); !reflect.DeepEqual(got, c.want) && len(got)+len(c.want) > 0 {
 			t.Errorf("row %d: %+v, want %+v", i, got, c.want)

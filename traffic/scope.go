@@ -5,6 +5,7 @@ package traffic
 import (
 	"cmp"
 	"iter"
+	"maps"
 	"net/netip"
 	"slices"
 	"strings"
@@ -38,16 +39,16 @@ func AppOf(labels map[string]string) string {
 //
 // All but the first rule are Docker's.
 type scope struct {
-	app        string // the asker's
-	networks   []Network
-	everywhere bool // the asker is in no network: it sees all of them at once
+	app        string    // the asker's
+	networks   []Network // with everywhere, only after withNetworks
+	everywhere bool      // the asker is in no network: it sees all of them at once
 }
 
 // scopeOf returns the scope of the backend with an address, or that of any other asker.
-func (t *Table) scopeOf(asker netip.Addr, records []*record) scope {
+func (t *Table) scopeOf(asker netip.Addr) scope {
 	s := scope{everywhere: true}
-	networks := make(map[string]int) // by ID, with their priorities
-	for _, r := range records {
+	networks := make(map[string]int)
+	for _, r := range t.at(asker) {
 		if !r.has(asker) {
 			continue
 		}
@@ -58,13 +59,30 @@ func (t *Table) scopeOf(asker netip.Addr, records []*record) scope {
 			}
 		}
 	}
-	if s.everywhere {
-		for _, r := range records {
-			for _, e := range r.Endpoints {
-				networks[e.NetworkID] = 0
-			}
-		}
+	return t.describe(s, networks)
+}
+
+// withNetworks lists the networks of a scope that has all of them, which only their names need.
+func (t *Table) withNetworks(s scope) scope {
+	if !s.everywhere {
+		return s
 	}
+	networks := make(map[string]int)
+	for _, id := range t.networkIDs() {
+		networks[id] = 0
+	}
+	return t.describe(s, networks)
+}
+
+// networkIDs returns the networks of all backends.
+func (t *Table) networkIDs() []string {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return slices.Collect(maps.Keys(t.catalogue.networks))
+}
+
+// describe gives a scope the networks with some IDs and priorities.
+func (t *Table) describe(s scope, networks map[string]int) scope {
 	for id, priority := range networks {
 		n := Network{ID: id}
 		if t.cfg.Network != nil {
@@ -106,13 +124,15 @@ func (s scope) rank(id string) (rank int, in bool) {
 	return rank, rank >= 0
 }
 
-// readings returns the ways to read a name: as it is, and as NAME.NETWORK. In a.b.c, the network
+// readings returns the ways to read an asker's name: as it is, and as NAME.NETWORK. In a.b.c, the network
 // can be c or b.c.
-func (s scope) readings(name string) iter.Seq2[string, scope] {
+func (t *Table) readings(asker netip.Addr, name string) iter.Seq2[string, scope] {
 	return func(yield func(string, scope) bool) {
-		if !yield(name, s) {
+		s := t.scopeOf(asker)
+		if !yield(name, s) || !strings.Contains(name, ".") {
 			return
 		}
+		s = t.withNetworks(s)
 		for i := strings.LastIndexByte(name, '.'); i > 0; i = strings.LastIndexByte(name[:i], '.') {
 			if in := s.named(name[i+1:]); len(in.networks) > 0 && !yield(name[:i], in) {
 				return

@@ -30,22 +30,80 @@ func (t *Table) Generation() uint64 {
 func (t *Table) NamesComplete() bool { return loop.Closed(t.namesComplete) }
 
 // Snapshot returns the current names.
-func (t *Table) Snapshot() Snapshot {
+func (t *Table) Snapshot() Snapshot { return t.snapshotOf(t.records()) }
+
+// SnapshotSince returns a Snapshot with only the backends that have changed after a generation, and
+// the container IDs of those that are gone. ok is false if that generation is too long ago.
+func (t *Table) SnapshotSince(gen uint64) (s Snapshot, gone []string, ok bool) {
+	var records []*record
+	t.mu.Lock()
+	ids, ok := t.journal.since(gen)
+	for _, id := range ids {
+		if r := t.shown(id); r != nil {
+			records = append(records, r)
+		} else {
+			gone = append(gone, id)
+		}
+	}
+	t.mu.Unlock()
+	if !ok {
+		return Snapshot{}, nil, false
+	}
+	return t.snapshotOf(records), gone, true
+}
+
+func (t *Table) snapshotOf(records []*record) Snapshot {
 	s := Snapshot{Withdrawn: make(map[string]bool), Networks: make(map[string]Network), VIPs: t.namedVIPs()}
-	for _, r := range t.records() {
+	for _, r := range records {
 		b := r.Backend
 		b.Ports = nil
 		s.Backends = append(s.Backends, b)
 		if r.withdrawn {
 			s.Withdrawn[b.ContainerID] = true
 		}
-		for _, e := range b.Endpoints {
-			if _, have := s.Networks[e.NetworkID]; !have && t.cfg.Network != nil {
-				s.Networks[e.NetworkID] = t.cfg.Network(e.NetworkID)
-			}
+	}
+	if t.cfg.Network != nil {
+		for _, id := range t.networkIDs() {
+			s.Networks[id] = t.cfg.Network(id)
 		}
 	}
 	return s
+}
+
+// journalSize is how many changes of backends a Table remembers at least.
+const journalSize = 2048
+
+// journal has the latest changes of backends, in their order.
+type journal struct {
+	entries   []journalEntry
+	forgotten uint64 // the last generation of which entries may be missing
+}
+
+type journalEntry struct {
+	gen         uint64
+	containerID string
+}
+
+func (j *journal) add(gen uint64, containerID string) {
+	if len(j.entries) == 2*journalSize {
+		j.forgotten, j.entries = j.entries[journalSize-1].gen, slices.Delete(j.entries, 0, journalSize)
+	}
+	j.entries = append(j.entries, journalEntry{gen, containerID})
+}
+
+// since returns the containers that have changed after a generation, if it knows all of them.
+func (j *journal) since(gen uint64) (ids []string, ok bool) {
+	if gen < j.forgotten {
+		return nil, false
+	}
+	for _, e := range slices.Backward(j.entries) {
+		if e.gen <= gen {
+			break
+		}
+		ids = append(ids, e.containerID)
+	}
+	slices.Sort(ids)
+	return slices.Compact(ids), true
 }
 
 // WithRemote returns the snapshot with what an earlier one knew of the rest of the cluster.
@@ -76,14 +134,15 @@ func (s Snapshot) Table() *Table {
 		},
 		Known: func(name string) []Backend { return s.Services[name] },
 	})
-	t.vips, t.remote = s.VIPs, make(map[string]*record)
+	t.vips = s.VIPs
 	for _, b := range s.Backends {
 		records := t.local
 		if b.Remote {
 			records = t.remote
 		}
-		records[b.ContainerID] = &record{Backend: b, withdrawn: s.Withdrawn[b.ContainerID]}
+		t.set(records, b.ContainerID, &record{Backend: b, withdrawn: s.Withdrawn[b.ContainerID]})
 	}
+	t.gen++
 	return t
 }
 

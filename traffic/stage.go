@@ -30,7 +30,7 @@ func (t *Table) SetStage(containerID string, stage Stage) {
 	if old := t.local[containerID]; old != nil && old.Stage != stage {
 		r := *old
 		r.Stage = stage
-		t.local[containerID] = &r
+		t.set(t.local, containerID, &r)
 		t.changed()
 	}
 }

@@ -6,11 +6,9 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"iter"
 	"log/slog"
 	"maps"
 	"net/netip"
-	"reflect"
 	"slices"
 	"strings"
 	"sync"
@@ -79,12 +77,15 @@ type Table struct {
 	localChanged loop.Signal        // when a local backend changes
 	gen          uint64             // generation: the number of changes so far
 	ended        []Backend          // removed since Run last looked
-	virtual      []netip.Addr       // the taken addresses that the packet filter may hold
+	changes      map[string]change  // since Run last looked, by container ID
+	virtual      []netip.Addr       // the taken addresses that the packet filter may hold; sorted, and replaced at a change
 	settling     bool
-	index        serviceIndex
+	catalogue    catalogue
+	availability serviceIndex
+	journal      journal
 }
 
-// record is a backend as a Table keeps it.
+// record is a backend as a Table keeps it. It never changes.
 type record struct {
 	Backend
 	withdrawn bool // by Withdraw; until a Put with Serving
@@ -105,7 +106,8 @@ func New(cfg Config) *Table {
 		cfg: cfg, log: cfg.Logger, metrics: newMetrics(cfg.Registerer),
 		nudge: make(chan struct{}, 1), settled: make(chan struct{}), settling: true,
 		remoteKnown: make(chan struct{}), namesComplete: make(chan struct{}), withdrawal: make(chan struct{}, 1),
-		local: make(map[string]*record),
+		local: make(map[string]*record), remote: make(map[string]*record), changes: make(map[string]change), catalogue: newCatalogue(),
+		availability: serviceIndex{byName: make(map[string]Availability), stale: make(map[string]bool)},
 	}
 	t.progress = &progress{log: t.log, healthy: t.metrics.healthy}
 	if cfg.SettleRemote == 0 {
@@ -140,7 +142,10 @@ func (t *Table) Put(ctx context.Context, b Backend) error {
 		b.Stage = cmp.Or(b.Stage, old.Stage)
 	}
 	r := &record{Backend: b, withdrawn: old != nil && old.withdrawn && !b.Serving}
-	t.local[b.ContainerID] = r
+	if moved := t.remote[b.ContainerID]; old == nil && moved != nil {
+		t.ended = append(t.ended, moved.Backend)
+	}
+	t.set(t.local, b.ContainerID, r)
 	served, serves := old != nil && old.serves(), r.serves()
 	gen, wait := t.changed(), serves && t.filtered(b) && !t.settling
 	reclaimed := old == nil && t.taken(b)
@@ -173,7 +178,7 @@ func (t *Table) Withdraw(ctx context.Context, containerID string) error {
 	}
 	b, served := r.Backend, r.serves()
 	b.Serving, b.Unhealthy, b.Fit = false, false, false
-	t.local[containerID] = &record{Backend: b, withdrawn: true}
+	t.set(t.local, containerID, &record{Backend: b, withdrawn: true})
 	gen := t.changed()
 	loop.Nudge(t.withdrawal)
 	t.mu.Unlock()
@@ -198,7 +203,7 @@ func (t *Table) Remove(ctx context.Context, containerID string) error {
 		t.mu.Unlock()
 		return nil
 	}
-	delete(t.local, containerID)
+	t.set(t.local, containerID, nil)
 	t.ended = append(t.ended, r.Backend)
 	gen := t.changed()
 	loop.Nudge(t.withdrawal)
@@ -228,14 +233,50 @@ func (t *Table) changed() (gen uint64) {
 	return t.gen
 }
 
-// takeChanges returns the current generation with its backends, and the
-// backends that were removed since the last call.
-func (t *Table) takeChanges() (gen uint64, backends, ended []Backend) {
+// shown returns the backend of a container that counts, or nil; the caller holds the lock.
+func (t *Table) shown(id string) *record { return cmp.Or(t.local[id], t.remote[id]) }
+
+// set puts a record into t.local or t.remote, or deletes it if r is nil. The caller holds the lock,
+// and then begins the next generation.
+func (t *Table) set(records map[string]*record, id string, r *record) {
+	old := t.shown(id)
+	if records[id] = r; r == nil {
+		delete(records, id)
+	}
+	now := t.shown(id)
+	if now == old {
+		return
+	}
+	edit := func(r *record, sign int) {
+		if r != nil {
+			t.catalogue.edit(r, sign)
+			t.availability.stale[strings.ToLower(r.ServiceName)] = true
+		}
+	}
+	edit(old, -1)
+	edit(now, 1)
+	if earlier, pending := t.changes[id]; pending {
+		old = earlier.old
+	}
+	t.changes[id] = change{old, now}
+	t.journal.add(t.gen+1, id)
+}
+
+// status is what Run logs and measures of a generation.
+type status struct {
+	gen     uint64
+	serving int               // backends
+	open    map[string]string // see catalogue.open
+}
+
+// takeChanges returns the current generation, and what became of the backends since the last call.
+func (t *Table) takeChanges() (status, inputs) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	ended, t.ended = t.ended, nil
+	in := inputs{changes: t.changes, ended: t.ended}
+	t.changes, t.ended = make(map[string]change), nil
 	t.services()
-	return t.gen, sorted(t.all()), ended
+	return status{t.gen, t.catalogue.serving, t.catalogue.open()}, in
 }
 
 // awaitChange returns when there is a change after generation gen, or ctx is done.
@@ -255,95 +296,26 @@ func (t *Table) awaitChange(ctx context.Context, gen uint64) {
 	}
 }
 
-// SetRemote replaces the backends of other nodes. They are in pools and names like
-// local ones. A container that is also local, because it moved here, is ignored.
-// SetRemote does not wait for the packet filter.
-func (t *Table) SetRemote(backends []Backend) {
+// records returns the backends of all nodes.
+func (t *Table) records() []*record {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if !loop.Closed(t.remoteKnown) {
-		close(t.remoteKnown)
-	}
-	next := make(map[string]*record, len(backends))
-	same := true
-	for _, b := range backends {
-		if b.Check() != nil || t.local[b.ContainerID] != nil {
-			continue
-		}
-		b.Remote = true
-		old := t.remote[b.ContainerID]
-		if old != nil && equal(old.Backend, b) {
-			next[b.ContainerID] = old
-			continue
-		}
-		same = false
-		next[b.ContainerID] = &record{Backend: b, withdrawn: old != nil && (old.withdrawn || old.Serving) && !b.Serving}
-	}
+	all := slices.AppendSeq(make([]*record, 0, len(t.local)+len(t.remote)), maps.Values(t.local))
 	for id, r := range t.remote {
-		if next[id] == nil {
-			same = false
-			t.ended = append(t.ended, r.Backend)
+		if t.local[id] == nil {
+			all = append(all, r)
 		}
 	}
-	if same {
-		return
-	}
-	t.remote = next
-	t.gen++
-	t.Nudge()
+	return all
 }
 
-// UpdateRemote is SetRemote for a difference: it removes the backends of other nodes with the
-// container IDs in gone, and then adds or replaces those in changed.
-func (t *Table) UpdateRemote(changed []Backend, gone []string) {
-	next := make(map[string]Backend)
-	t.mu.Lock()
-	for id, r := range t.remote {
-		next[id] = r.Backend
-	}
-	t.mu.Unlock()
-	for _, id := range gone {
-		delete(next, id)
-	}
-	for _, b := range changed {
-		next[b.ContainerID] = b
-	}
-	t.SetRemote(slices.Collect(maps.Values(next)))
-}
-
-// equal reports whether two backends are the same to the traffic system.
-func equal(a, b Backend) bool {
-	ae, be, ap, bp := a.Endpoints, b.Endpoints, a.Ports, b.Ports
-	a.Endpoints, b.Endpoints, a.Ports, b.Ports = nil, nil, nil, nil
-	return reflect.DeepEqual(a, b) && slices.Equal(ap, bp) && slices.EqualFunc(ae, be, func(x, y Endpoint) bool {
-		return x.NetworkID == y.NetworkID && x.Addr == y.Addr && x.Addr6 == y.Addr6 && x.Nameless == y.Nameless && x.Priority == y.Priority && slices.Equal(x.Aliases, y.Aliases)
-	})
-}
-
-// all returns the backends of all nodes, the local ones first; the caller holds the
-// lock.
-func (t *Table) all() iter.Seq[*record] {
-	return func(yield func(*record) bool) {
-		for _, r := range t.local {
-			if !yield(r) {
-				return
-			}
-		}
-		for id, r := range t.remote {
-			if t.local[id] == nil && !yield(r) {
-				return
-			}
-		}
-	}
-}
-
-// sorted returns backends sorted by container ID.
-func sorted(records iter.Seq[*record]) []Backend {
-	var out []Backend
-	for r := range records {
+// sorted sorts records by container ID, and returns their backends.
+func sorted(records []*record) []Backend {
+	slices.SortFunc(records, func(a, b *record) int { return strings.Compare(a.ContainerID, b.ContainerID) })
+	out := slices.Grow([]Backend(nil), len(records))
+	for _, r := range records {
 		out = append(out, r.Backend)
 	}
-	slices.SortFunc(out, func(a, b Backend) int { return strings.Compare(a.ContainerID, b.ContainerID) })
 	return out
 }
 
@@ -352,22 +324,27 @@ func sorted(records iter.Seq[*record]) []Backend {
 func (t *Table) LocalBackends() ([]Backend, <-chan struct{}) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	return sorted(maps.Values(t.local)), t.localChanged.Next()
+	return sorted(slices.Collect(maps.Values(t.local))), t.localChanged.Next()
 }
 
 // Backends returns the backends of all nodes, sorted by container ID.
-func (t *Table) Backends() []Backend {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	return sorted(t.all())
-}
+func (t *Table) Backends() []Backend { return sorted(t.records()) }
 
 // Pools returns the pools as they should be now.
 func (t *Table) Pools() []redirect.Pool { return Plan(t.Backends(), nil).Pools }
 
 // FailOpen returns the IDs of the services that fail open now, sorted.
 func (t *Table) FailOpen() []string {
-	return slices.Sorted(maps.Keys(failsOpen(t.Backends())))
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return slices.Sorted(maps.Keys(t.catalogue.open()))
+}
+
+// Served reports whether a task of the service with that ID serves where this node can reach it.
+func (t *Table) Served(serviceID string) bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.catalogue.reachable[serviceID] > 0
 }
 
 // Health returns nil while the packet filter is up to date, and otherwise an error

@@ -5,8 +5,8 @@
 //
 // A Table holds the backends of this node and of others. DNS answers come directly
 // from it, so that a change takes effect at once. Table.Run brings the packet filter
-// up to date: at each change it computes all pools (Plan) and applies the whole set.
-// It retries failures, audits the filter every 5 s, and writes it again once a
+// up to date: at each change it computes the pools (Plan) of the services that this touches,
+// and passes the whole set to the Redirector. It retries failures, audits the filter every 5 s, and writes it again once a
 // minute.
 //
 // There is a pool for each port that any backend publishes, even if none of them
@@ -89,7 +89,8 @@ type Backend struct {
 type Redirector interface {
 	// Apply replaces what the filter holds of ours by rules: nft in one transaction, pf
 	// with one for each anchor or pool that has changed. It touches nothing outside our
-	// own table or anchors.
+	// own table or anchors. Neither side modifies the rules: those of the next call share
+	// the lists that have not changed.
 	Apply(ctx context.Context, rules redirect.Rules) error
 	// Audit reports whether the filter still holds what Apply wrote last.
 	Audit(ctx context.Context) (same bool, err error)

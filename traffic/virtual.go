@@ -3,9 +3,8 @@
 package traffic
 
 import (
-	"cmp"
 	"context"
-	"maps"
+	"iter"
 	"net/netip"
 	"slices"
 	"time"
@@ -16,6 +15,7 @@ import (
 
 // Addresses is the part of network.Manager that virtual addresses need.
 type Addresses interface {
+	// Claims returns maps that nobody modifies. While they stay the same ones, they are not compared.
 	Claims() (network.Claims, map[string]network.Service)
 	NamedVIP(serviceID, networkID string) netip.Addr
 	Take(ctx context.Context, taken, attracted []netip.Addr) error
@@ -41,7 +41,7 @@ type virtualView struct {
 //   - Both lead only to the task's successor while that serves. A proxy avoids an address for a while
 //     after a failed request, so one crash must not fail the requests to all of its addresses.
 func (v virtualView) plan() (out redirect.Virtual) {
-	holders, serving, local := v.tasks()
+	holders, serving := v.tasks()
 	pools := make(map[poolKey]*redirect.VirtualPool)
 	add := func(key poolKey, bridge string, a netip.Addr) {
 		if pools[key] == nil {
@@ -53,9 +53,8 @@ func (v virtualView) plan() (out redirect.Virtual) {
 		if c.ServiceID == "" {
 			continue
 		}
-		service, known := v.services[c.ServiceID]
 		holder, held := holders[addr]
-		replaceable := known && !service.Distinct
+		replaceable := replaceable(v.services, c.ServiceID)
 		for _, a := range []netip.Addr{addr, c.Addr6} {
 			i := slices.IndexFunc(v.subnets, func(s redirect.Subnet) bool { return s.Prefix.Contains(a) })
 			if i < 0 {
@@ -86,22 +85,57 @@ func (v virtualView) plan() (out redirect.Virtual) {
 			}
 		}
 	}
-	for _, here := range local {
-		if slices.ContainsFunc(here, func(a netip.Addr) bool { return slices.Contains(out.Shared, a) }) {
-			out.Local = append(out.Local, here...)
-		}
-	}
-	lists := [][]netip.Addr{out.Taken, out.Shared, out.Watched, out.Local}
+	lists := [][]netip.Addr{out.Taken, out.Shared, out.Watched}
 	for _, p := range pools {
 		out.Pools, lists = append(out.Pools, *p), append(lists, p.Addrs, p.Endpoints)
 	}
 	for _, list := range lists {
 		slices.SortFunc(list, netip.Addr.Compare)
 	}
-	slices.SortFunc(out.Pools, func(a, b redirect.VirtualPool) int {
-		return cmp.Or(cmp.Compare(a.Service, b.Service), a.Prefix.Addr().Compare(b.Prefix.Addr()), cmp.Compare(b.Slot, a.Slot))
+	slices.SortFunc(out.Pools, compareVirtualPools)
+	out.Local = localClients(out.Shared, v.subnets, func(yield func(*Backend) bool) {
+		for i, b := range v.backends {
+			if !b.Remote && !yield(&v.backends[i]) {
+				return
+			}
+		}
 	})
 	return out
+}
+
+// replaceable reports whether any task of a service can stand in for another.
+func replaceable(services map[string]network.Service, id string) bool {
+	service, known := services[id]
+	return known && !service.Distinct
+}
+
+// localClients returns redirect.Virtual.Local for the backends of this node.
+func localClients(shared []netip.Addr, subnets []redirect.Subnet, local iter.Seq[*Backend]) (out []netip.Addr) {
+	for _, s := range subnets {
+		if !s.Tunnel || len(within(shared, s.Prefix)) == 0 {
+			continue
+		}
+		var here []netip.Addr
+		for b := range local {
+			for _, e := range b.Endpoints {
+				for _, a := range []netip.Addr{e.Addr, e.Addr6} {
+					if s.Prefix.Contains(a) {
+						here = append(here, a)
+					}
+				}
+			}
+		}
+		if slices.ContainsFunc(here, func(a netip.Addr) bool { return has(shared, a) }) {
+			out = append(out, here...)
+		}
+	}
+	slices.SortFunc(out, netip.Addr.Compare)
+	return out
+}
+
+func has(sorted []netip.Addr, a netip.Addr) bool {
+	_, found := slices.BinarySearchFunc(sorted, a, netip.Addr.Compare)
+	return found
 }
 
 // poolKey identifies the pool of a service, or of one of its slots, in one address family of a network.
@@ -113,9 +147,8 @@ type poolKey struct {
 
 // tasks returns the backend that has each IPv4 address, and the endpoints of each pool. A slot whose
 // task does not serve has an empty pool, so that a withdrawal changes only tables in pf, and no rules.
-// local has the addresses of this node's containers in each subnet that is an overlay.
-func (v virtualView) tasks() (holders map[netip.Addr]*Backend, serving map[poolKey][]netip.Addr, local [][]netip.Addr) {
-	holders, serving, local = make(map[netip.Addr]*Backend), make(map[poolKey][]netip.Addr), make([][]netip.Addr, len(v.subnets))
+func (v virtualView) tasks() (holders map[netip.Addr]*Backend, serving map[poolKey][]netip.Addr) {
+	holders, serving = make(map[netip.Addr]*Backend), make(map[poolKey][]netip.Addr)
 	for i, b := range v.backends {
 		for _, e := range b.Endpoints {
 			if other := holders[e.Addr]; other == nil || other.Stage == Ended || b.Process && !other.Process {
@@ -127,11 +160,8 @@ func (v virtualView) tasks() (holders map[netip.Addr]*Backend, serving map[poolK
 	for i, b := range v.backends {
 		serves, slot := b.serves() || open[b.group()] && b.fallback(), network.SlotOf(b.Slot, b.NodeID)
 		for _, e := range b.Endpoints {
-			for j, s := range v.subnets {
+			for _, s := range v.subnets {
 				for _, a := range []netip.Addr{e.Addr, e.Addr6} {
-					if s.Tunnel && !b.Remote && s.Prefix.Contains(a) {
-						local[j] = append(local[j], a)
-					}
 					if b.ServiceID == "" || !s.Prefix.Contains(a) || holders[e.Addr] != &v.backends[i] {
 						continue
 					}
@@ -146,56 +176,37 @@ func (v virtualView) tasks() (holders map[netip.Addr]*Backend, serving map[poolK
 			}
 		}
 	}
-	return holders, serving, local
+	return holders, serving
 }
 
-// planVirtual returns the virtual addresses for the packet filter.
-func (r *reconciler) planVirtual(backends, removed []Backend, subnets []redirect.Subnet) redirect.Virtual {
-	cfg := r.table.cfg
-	if cfg.Addresses == nil {
-		return redirect.Virtual{}
-	}
-	v := virtualView{backends: backends, subnets: subnets, removed: make(map[netip.Addr]bool), watch: cfg.WatchDraining}
-	v.claims, v.services = cfg.Addresses.Claims()
-	maps.Copy(v.removed, r.removed)
-	for _, b := range removed {
-		for _, e := range b.Endpoints {
-			v.removed[e.Addr] = true
-		}
-	}
-	for _, b := range backends {
-		for _, e := range b.Endpoints {
-			delete(v.removed, e.Addr)
-		}
-	}
-	r.removed = make(map[netip.Addr]bool)
-	for a := range v.removed {
-		if c, claimed := v.claims[a]; claimed && !c.Ended {
-			r.removed[a] = true
-		}
-	}
-	return v.plan()
-}
-
-// apply writes the rules, and then draws the packets for their virtual addresses to the host.
-func (r *reconciler) apply(ctx context.Context, rules redirect.Rules) error {
+// apply writes the rules, and then draws the packets for their virtual addresses to the host. Unless
+// all is set, the last write has succeeded and its effects are intact.
+func (r *reconciler) apply(ctx context.Context, rules redirect.Rules, all bool) error {
 	t, v := r.table, rules.Virtual
 	t.mu.Lock()
-	t.virtual = append(t.virtual, v.Taken...)
+	if !same(t.virtual, v.Taken) {
+		_, added := differing(t.virtual, v.Taken, netip.Addr.Compare, func(a, b netip.Addr) bool { return a == b })
+		t.virtual = applyAddrs(difference[netip.Addr]{add: added}, t.virtual)
+	}
 	t.mu.Unlock()
-	err := t.cfg.Redirector.Apply(ctx, rules)
-	if err == nil && t.cfg.Addresses != nil {
-		err = t.cfg.Addresses.Take(ctx, v.Taken, slices.Concat(v.Shared, v.Watched))
+	if err := t.cfg.Redirector.Apply(ctx, rules); err != nil {
+		return err
+	}
+	if t.cfg.Addresses != nil && (all || !sameTakeover(*r.written, rules)) {
+		if err := t.cfg.Addresses.Take(ctx, v.Taken, slices.Concat(v.Shared, v.Watched)); err != nil {
+			return err
+		}
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if err == nil {
-		t.virtual = slices.Clone(v.Taken)
-	} else {
-		slices.SortFunc(t.virtual, netip.Addr.Compare)
-		t.virtual = slices.Compact(t.virtual)
-	}
-	return err
+	t.virtual = v.Taken
+	return nil
+}
+
+// sameTakeover reports whether both draw the same packets to the host.
+func sameTakeover(a, b redirect.Rules) bool {
+	v, w := a.Virtual, b.Virtual
+	return same(a.Subnets, b.Subnets) && same(v.Taken, w.Taken) && same(v.Shared, w.Shared) && same(v.Watched, w.Watched)
 }
 
 // filtered reports whether the packet filter decides which connections a backend gets.
@@ -206,7 +217,7 @@ func (t *Table) filtered(b Backend) bool {
 // taken reports whether the packet filter may still redirect an address of a new backend, which another
 // container had before; the caller holds the lock.
 func (t *Table) taken(b Backend) bool {
-	return slices.ContainsFunc(b.Endpoints, func(e Endpoint) bool { return slices.Contains(t.virtual, e.Addr) })
+	return slices.ContainsFunc(b.Endpoints, func(e Endpoint) bool { return has(t.virtual, e.Addr) })
 }
 
 // releaseWait is how long the start of a container waits until its address is no longer redirected.
@@ -222,14 +233,14 @@ func (t *Table) awaitRelease(ctx context.Context, b Backend, gen uint64) {
 }
 
 // namedVIP returns the virtual IP that a name of a backend resolves to in a network, or an invalid address.
-func (t *Table) namedVIP(b Backend, e Endpoint, kind match) netip.Addr {
+func (t *Table) namedVIP(serviceID string, e Endpoint, kind match) netip.Addr {
 	switch {
 	case kind != byService && kind != byAlias:
 		return netip.Addr{}
 	case t.cfg.Addresses == nil:
-		return t.vips[vipKey(b.ServiceID, e.NetworkID)]
+		return t.vips[vipKey(serviceID, e.NetworkID)]
 	}
-	return t.cfg.Addresses.NamedVIP(b.ServiceID, e.NetworkID)
+	return t.cfg.Addresses.NamedVIP(serviceID, e.NetworkID)
 }
 
 func vipKey(serviceID, networkID string) string { return serviceID + " " + networkID }

@@ -1,0 +1,324 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+package traffic
+
+import (
+	"maps"
+	"net/netip"
+	"reflect"
+	"slices"
+
+	"satld/network"
+	"satld/traffic/redirect"
+)
+
+// change is what became of one container. Each side is nil if it has no backend there.
+type change struct{ old, now *record }
+
+// inputs is what the rules depend on, with the backends as a difference.
+type inputs struct {
+	changes  map[string]change // by container ID
+	ended    []Backend
+	subnets  []redirect.Subnet
+	claims   network.Claims
+	services map[string]network.Service
+}
+
+// planner has the rules that Plan and virtualView.plan give for all backends. After a change it calls
+// them for the services that it touches, and keeps the rest. It never modifies rules that it has returned.
+type planner struct {
+	watch bool // see Config.WatchDraining
+
+	byGroup     index[string, *record]
+	byAddr      index[netip.Addr, *record]     // IPv4
+	publishers  map[redirect.Key]tally[string] // groups
+	local       map[*Backend]bool
+	here, there []netip.Addr // see placed
+
+	subnets  []redirect.Subnet
+	claims   network.Claims
+	claimed  index[string, netip.Addr] // by service
+	services map[string]network.Service
+	removed  map[netip.Addr]bool // see virtualView
+
+	virtual map[string]redirect.Virtual // the part of each service
+	rules   redirect.Rules
+
+	// What the current update has touched.
+	groups map[string]bool
+	keys   map[redirect.Key]bool
+}
+
+func newPlanner(watch bool) *planner {
+	return &planner{
+		watch: watch, byGroup: index[string, *record]{}, byAddr: index[netip.Addr, *record]{}, publishers: map[redirect.Key]tally[string]{},
+		local: map[*Backend]bool{}, claimed: index[string, netip.Addr]{}, removed: map[netip.Addr]bool{}, virtual: map[string]redirect.Virtual{},
+	}
+}
+
+// update returns the rules after a change.
+func (p *planner) update(in inputs) redirect.Rules {
+	p.groups, p.keys = map[string]bool{}, map[redirect.Key]bool{}
+	p.setClaims(in.claims, in.services)
+	p.setBackends(in.changes, in.subnets)
+	p.setRemoved(in.ended)
+	p.planPools()
+	p.planVirtual()
+	return p.rules
+}
+
+func (p *planner) setClaims(claims network.Claims, services map[string]network.Service) {
+	note := func(a netip.Addr, c network.Claim, sign int) {
+		if c.ServiceID != "" {
+			p.claimed.edit(c.ServiceID, a, sign)
+			p.groups[c.ServiceID] = true
+		}
+	}
+	if !sameMap(p.claims, claims) {
+		for a, c := range p.claims {
+			if claims[a] != c {
+				note(a, c, -1)
+			}
+		}
+		for a, c := range claims {
+			if p.claims[a] != c {
+				note(a, c, 1)
+			}
+		}
+	}
+	if !sameMap(p.services, services) {
+		for id := range p.claimed {
+			if replaceable(p.services, id) != replaceable(services, id) {
+				p.groups[id] = true
+			}
+		}
+	}
+	p.claims, p.services = claims, services
+}
+
+// sameMap reports whether both are one map, and not merely equal.
+func sameMap[M ~map[K]V, K comparable, V any](a, b M) bool {
+	return reflect.ValueOf(a).Pointer() == reflect.ValueOf(b).Pointer()
+}
+
+func (p *planner) setBackends(changes map[string]change, subnets []redirect.Subnet) {
+	var here, there difference[netip.Addr]
+	edit := func(r *record, sign int) {
+		if r == nil {
+			return
+		}
+		p.edit(r, sign)
+		if r.Remote {
+			there.edit(sign, r.redirectedTo(p.subnets)...)
+		} else {
+			here.edit(sign, r.redirectedTo(p.subnets)...)
+		}
+	}
+	for _, c := range changes {
+		edit(c.old, -1)
+	}
+	changed := changedSubnets(p.subnets, subnets)
+	moved := p.touchSubnets(changed)
+	for _, r := range moved {
+		edit(r, -1)
+	}
+	p.subnets = slices.Clone(subnets)
+	for _, r := range moved {
+		edit(r, 1)
+	}
+	for _, c := range changes {
+		edit(c.now, 1)
+	}
+	oldHere, oldThere := p.here, p.there
+	p.here, p.there = applyAddrs(here, p.here), applyAddrs(there, p.there)
+	if len(changed) > 0 || !identical(p.here, oldHere) || !identical(p.there, oldThere) {
+		placement := placed(p.here, p.there, subnets)
+		p.rules.Subnets, p.rules.Local = placement.Subnets, placement.Local
+	}
+}
+
+// edit adds a backend (sign 1) or removes it (sign -1).
+func (p *planner) edit(r *record, sign int) {
+	group := r.group()
+	p.groups[group] = true
+	p.byGroup.edit(group, r, sign)
+	for _, e := range r.Endpoints {
+		p.byAddr.edit(e.Addr, r, sign)
+		p.touch(e.Addr)
+	}
+	for k := range r.published() {
+		if p.keys[k] = true; p.publishers[k] == nil {
+			p.publishers[k] = tally[string]{}
+		}
+		if p.publishers[k].edit(group, sign); len(p.publishers[k]) == 0 {
+			delete(p.publishers, k)
+		}
+	}
+	if sign < 0 {
+		delete(p.local, &r.Backend)
+	} else if !r.Remote {
+		p.local[&r.Backend] = true
+	}
+}
+
+// touch marks the groups that have or claim an address.
+func (p *planner) touch(a netip.Addr) {
+	for _, r := range p.byAddr[a] {
+		p.groups[r.group()] = true
+	}
+	if id := p.claims[a].ServiceID; id != "" {
+		p.groups[id] = true
+	}
+}
+
+// changedSubnets returns what remains of both lists without their common start and end.
+func changedSubnets(a, b []redirect.Subnet) []redirect.Subnet {
+	for len(a) > 0 && len(b) > 0 && a[0] == b[0] {
+		a, b = a[1:], b[1:]
+	}
+	for len(a) > 0 && len(b) > 0 && a[len(a)-1] == b[len(b)-1] {
+		a, b = a[:len(a)-1], b[:len(b)-1]
+	}
+	return slices.Concat(a, b)
+}
+
+// touchSubnets marks the services with claims in some subnets, and returns the backends there.
+func (p *planner) touchSubnets(subnets []redirect.Subnet) (in []*record) {
+	if len(subnets) == 0 {
+		return nil
+	}
+	view := redirect.HostView{Subnets: subnets}
+	for a, c := range p.claims {
+		if view.InSubnets(a) || view.InSubnets(c.Addr6) {
+			p.touch(a)
+		}
+	}
+	for _, group := range p.byGroup {
+		for _, r := range group {
+			if slices.ContainsFunc(r.Endpoints, func(e Endpoint) bool { return view.InSubnets(e.Addr) || view.InSubnets(e.Addr6) }) {
+				in = append(in, r)
+			}
+		}
+	}
+	return in
+}
+
+// setRemoved remembers the addresses of ended backends until their claims end, or others have them.
+func (p *planner) setRemoved(ended []Backend) {
+	for _, b := range ended {
+		for _, e := range b.Endpoints {
+			p.removed[e.Addr] = true
+			p.touch(e.Addr)
+		}
+	}
+	maps.DeleteFunc(p.removed, func(a netip.Addr, _ bool) bool {
+		c, claimed := p.claims[a]
+		return !claimed || c.Ended || len(p.byAddr[a]) > 0
+	})
+}
+
+// involved returns the backends of some groups, and all others that have one of their addresses or
+// of the given ones.
+func (p *planner) involved(groups map[string]bool, addrs []netip.Addr) []Backend {
+	var records []*record
+	others := make(map[*record]bool)
+	at := func(a netip.Addr) {
+		for _, r := range p.byAddr[a] {
+			if !groups[r.group()] {
+				others[r] = true
+			}
+		}
+	}
+	for g := range groups {
+		records = append(records, p.byGroup[g]...)
+	}
+	for _, r := range records {
+		for _, e := range r.Endpoints {
+			at(e.Addr)
+		}
+	}
+	for _, a := range addrs {
+		at(a)
+	}
+	return sorted(slices.AppendSeq(records, maps.Keys(others)))
+}
+
+// planPools computes the pools of the ports that the touched groups publish or have published.
+func (p *planner) planPools() {
+	for g := range p.groups {
+		for _, r := range p.byGroup[g] {
+			for k := range r.published() {
+				p.keys[k] = true
+			}
+		}
+	}
+	rivals := make(map[string]bool)
+	for k := range p.keys {
+		for g := range p.publishers[k] {
+			rivals[g] = true
+		}
+	}
+	now := planPools(p.involved(rivals, nil), p.subnets)
+	var d difference[redirect.Pool]
+	for k := range p.keys {
+		if old, now := poolAt(p.rules.Pools, k), poolAt(now, k); !slices.EqualFunc(old, now, samePool) {
+			d.edit(-1, old...)
+			d.edit(1, now...)
+		}
+	}
+	p.rules.Pools = d.apply(p.rules.Pools, comparePools)
+}
+
+// poolAt returns the pool with a key as a list, which is empty if there is none.
+func poolAt(sorted []redirect.Pool, k redirect.Key) []redirect.Pool {
+	i, found := slices.BinarySearchFunc(sorted, k, func(p redirect.Pool, k redirect.Key) int { return p.Key().Compare(k) })
+	if !found {
+		return nil
+	}
+	return sorted[i : i+1]
+}
+
+// planVirtual computes the virtual addresses of the touched groups.
+func (p *planner) planVirtual() {
+	var pools difference[redirect.VirtualPool]
+	var taken, shared, watched difference[netip.Addr]
+	edit := func(sign int, v redirect.Virtual) {
+		pools.edit(sign, v.Pools...)
+		taken.edit(sign, v.Taken...)
+		shared.edit(sign, v.Shared...)
+		watched.edit(sign, v.Watched...)
+	}
+	for g := range p.groups {
+		old, now := p.virtual[g], p.virtualOf(g)
+		if now.Equal(old) {
+			continue
+		}
+		edit(-1, old)
+		edit(1, now)
+		if p.virtual[g] = now; now.Equal(redirect.Virtual{}) {
+			delete(p.virtual, g)
+		}
+	}
+	v := &p.rules.Virtual
+	v.Pools = pools.apply(v.Pools, compareVirtualPools)
+	v.Taken, v.Shared, v.Watched = applyAddrs(taken, v.Taken), applyAddrs(shared, v.Shared), applyAddrs(watched, v.Watched)
+	v.Local = localClients(v.Shared, p.subnets, maps.Keys(p.local))
+}
+
+// virtualOf returns the virtual addresses of one service, without Local.
+func (p *planner) virtualOf(service string) redirect.Virtual {
+	addrs := p.claimed[service]
+	if len(addrs) == 0 {
+		return redirect.Virtual{}
+	}
+	claims := make(network.Claims, len(addrs))
+	for _, a := range addrs {
+		claims[a] = p.claims[a]
+	}
+	v := virtualView{
+		backends: p.involved(map[string]bool{service: true}, addrs),
+		subnets:  p.subnets, claims: claims, services: p.services, removed: p.removed, watch: p.watch,
+	}.plan()
+	v.Local = nil
+	return v
+}
