@@ -37,6 +37,7 @@ import (
 	"satld/internal/events"
 	"satld/internal/platform"
 	"satld/internal/release"
+	"satld/internal/resident"
 	"satld/network/wireguard"
 	"satld/swarmspec"
 	"satld/traffic"
@@ -364,6 +365,7 @@ func (d *daemon) run(ctx context.Context, reload, ready func(context.Context) er
 	if err := ready(ctx); err != nil {
 		d.log.Warn("cannot tell systemd that satld has started", "err", err)
 	}
+	resident.Trim()
 	upperErr := upper.Wait()
 	d.exec.Close()
 	stopLower()

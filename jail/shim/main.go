@@ -18,6 +18,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"satld/internal/resident"
 	"satld/jail/reap"
 )
 
@@ -54,7 +55,6 @@ func MainWith(ctx context.Context, args []string, guest Guest) error {
 	slog.SetDefault(slog.New(slog.NewTextHandler(os.Stderr, nil))) // the daemon redirects stderr to Dir.ShimLog
 	debug.SetGCPercent(25)
 	debug.SetMemoryLimit(24 << 20)
-	debug.FreeOSMemory() // memory that the packages of satld have allocated at their start
 	// Catch these signals instead of ignoring them: containers would inherit SIG_IGN.
 	signal.Notify(make(chan os.Signal, 1), syscall.SIGHUP, syscall.SIGINT, syscall.SIGQUIT, syscall.SIGPIPE, syscall.SIGTERM)
 	ready := reporter()
@@ -104,6 +104,7 @@ func run(ctx context.Context, dir Dir, g Generation, guest Guest, ready func()) 
 		return fmt.Errorf("shim: listen in %s: %w", dir, err)
 	}
 	ready()
+	resident.Trim()
 	stop := context.AfterFunc(ctx, func() { // SIGTERM
 		if s.quit() {
 			close(s.done)
