@@ -53,7 +53,7 @@ func (n *names) Reverse(asker, addr netip.Addr) (string, bool) {
 	return n.current().Reverse(asker, addr)
 }
 
-// version changes with the result of snapshot.
+// version changes with the backends and the services that names have.
 type version struct {
 	table, services uint64
 	complete        bool
@@ -65,12 +65,6 @@ func (n *names) version() version {
 		v.services = n.services.changes.Load()
 	}
 	return v
-}
-
-func (n *names) snapshot() traffic.Snapshot {
-	s := n.current().Snapshot()
-	s.Services = n.services.known()
-	return s
 }
 
 // maxServices bounds what Services keeps of services that have been removed since.

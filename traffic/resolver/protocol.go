@@ -30,6 +30,7 @@ const (
 	kindState                   // the body is a state, or empty; from a daemon it implies kindAlive
 	kindDrop                    // the body is the key of sockets to close
 	kindAlive                   // the daemon answers queries
+	kindChanges                 // the body is changes; it implies kindAlive, and goes only to the standby of the same program
 )
 
 type message struct {
@@ -56,18 +57,22 @@ type listenerState struct {
 	Addr   netip.AddrPort // of a gateway
 }
 
+func (s state) encode() ([]byte, error) { return encode(s) }
+
+func decodeState(body []byte) (state, error) { return decode[state](body) }
+
 // encode uses gob, because the JSON of a backend lacks what other nodes need not know.
-func (s state) encode() ([]byte, error) {
+func encode[T state | changes](v T) ([]byte, error) {
 	var b bytes.Buffer
-	err := gob.NewEncoder(&b).Encode(s)
+	err := gob.NewEncoder(&b).Encode(v)
 	return b.Bytes(), err
 }
 
-func decodeState(body []byte) (s state, err error) {
+func decode[T state | changes](body []byte) (v T, err error) {
 	if len(body) > 0 {
-		err = gob.NewDecoder(bytes.NewReader(body)).Decode(&s)
+		err = gob.NewDecoder(bytes.NewReader(body)).Decode(&v)
 	}
-	return s, err
+	return v, err
 }
 
 const (

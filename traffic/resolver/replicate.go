@@ -21,16 +21,16 @@ const (
 	heartbeat = 500 * time.Millisecond
 	// updatePause is the shortest one, which limits the cost of a burst of changes.
 	updatePause = 50 * time.Millisecond
-	// refresh is how often the state is sent anyway: not all that names depend on has a version.
+	// refresh is how often the state is compared anyway: not all that names depend on has a version.
 	refresh = 5 * time.Second
 )
 
 // standbyConn is a daemon's connection to a standby.
 type standbyConn struct {
 	*net.UnixConn
-	holds map[key]*listener // nil for sockets that it had before
-	names *version          // of the last state that was sent
-	sent  time.Time
+	holds    map[key]*listener // nil for sockets that it had before
+	names    copied
+	compared time.Time
 }
 
 // fetch passes the sockets of a standby to offer, and returns its state. It closes the connection
@@ -167,7 +167,7 @@ func (r *Resolver) replicate(ctx context.Context, tried func()) {
 func (r *Resolver) awaitChange(ctx context.Context, conn *standbyConn) (changed bool) {
 	loop.Sleep(ctx, updatePause)
 	backends := r.cfg.Table.LocalChanged()
-	if conn != nil && *conn.names != r.names.version() {
+	if conn != nil && conn.names.version != r.names.version() {
 		return false
 	}
 	select {
@@ -193,18 +193,17 @@ func (r *Resolver) connect(ctx context.Context) (*standbyConn, error) {
 
 // update sends a standby what has changed, or else a heartbeat.
 func (r *Resolver) update(c *standbyConn, listenersChanged bool) error {
-	names := r.names.version()
-	if !listenersChanged && c.names != nil && *c.names == names && time.Since(c.sent) < refresh {
+	if !listenersChanged && c.names.version == r.names.version() && time.Since(c.compared) < refresh {
 		return send(c.UnixConn, message{kind: kindAlive})
 	}
 	r.mu.Lock()
 	open := maps.Clone(r.listeners)
 	maps.DeleteFunc(open, func(_ key, l *listener) bool { return l.sockets == nil })
 	r.mu.Unlock()
-	s := state{Names: r.names.snapshot(), Listeners: make(map[key]listenerState, len(open))}
+	listeners := make(map[key]listenerState, len(open))
 	for k, l := range open {
 		if l.client != nil {
-			s.Listeners[k] = listenerState{Client: l.client(), Addr: l.addr}
+			listeners[k] = listenerState{Client: l.client(), Addr: l.addr}
 		}
 		if c.holds[k] != l {
 			if err := r.sendSockets(c, k, l); err != nil {
@@ -221,12 +220,12 @@ func (r *Resolver) update(c *standbyConn, listenersChanged bool) error {
 		}
 		delete(c.holds, k)
 	}
-	body, err := s.encode()
+	m, err := c.names.next(r.names, listeners)
 	if err != nil {
 		return err
 	}
-	c.names, c.sent = &names, time.Now()
-	return send(c.UnixConn, message{kind: kindState, body: body})
+	c.compared = time.Now()
+	return send(c.UnixConn, m)
 }
 
 // sendSockets sends copies, because the listener may be closed while a standby that hangs blocks this.

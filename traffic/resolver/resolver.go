@@ -6,6 +6,7 @@
 // its gateway. The daemon's Resolver answers on them from the traffic.Table. A Standby in the
 // shim holds the same sockets and a copy of the names, and answers while the daemon is gone or
 // hangs. The next daemon gets the sockets from it, so that they are never closed.
+// The Standby gets the whole names once, and then their changes.
 package resolver
 
 import (

@@ -23,7 +23,7 @@ const silence = 4 * heartbeat
 type Standby struct {
 	mu      sync.Mutex
 	sockets map[key]sockets
-	state   []byte        // decoded only when it is needed
+	replica replica
 	daemon  *net.UnixConn // the connection of the daemon that answers, or nil
 	heard   time.Time     // when that last said so
 	stops   []func(context.Context)
@@ -57,7 +57,7 @@ func (s *Standby) Serve(c *net.UnixConn) {
 			}
 			return
 		}
-		if m.kind == kindState || m.kind == kindAlive {
+		if m.kind == kindState || m.kind == kindChanges || m.kind == kindAlive {
 			watchdog.Reset(silence)
 		}
 	}
@@ -73,7 +73,11 @@ func (s *Standby) handle(c *net.UnixConn, m message) error {
 				return err
 			}
 		}
-		return send(c, message{kind: kindState, body: s.state})
+		body, err := s.replica.whole()
+		if err != nil { // the daemon still needs the sockets
+			slog.Error("cannot read the last daemon's names", "err", err)
+		}
+		return send(c, message{kind: kindState, body: body})
 	case kindSockets:
 		if s.sockets == nil {
 			s.sockets = make(map[key]sockets)
@@ -84,9 +88,17 @@ func (s *Standby) handle(c *net.UnixConn, m message) error {
 		s.sockets[k].close()
 		delete(s.sockets, k)
 	case kindState:
-		s.state = m.body
+		s.replica = replica{from: c, state: m.body}
 		s.standBy(c)
-	case kindAlive:
+	case kindChanges, kindAlive:
+		// After a hang, messages of a connection that the daemon has given up can arrive late.
+		// It sends the whole state when it connects again.
+		if s.replica.from != c {
+			return errors.New("another connection has replaced the names")
+		}
+		if m.kind == kindChanges {
+			s.replica.changes = append(s.replica.changes, m.body)
+		}
 		s.standBy(c)
 	default: // of a later release
 		m.sockets.close()
@@ -115,7 +127,7 @@ func (s *Standby) takeOver(daemon *net.UnixConn, silent time.Duration) {
 		return
 	}
 	s.daemon = nil
-	saved, err := decodeState(s.state)
+	saved, err := s.replica.decode()
 	if err != nil {
 		slog.Error("cannot read the daemon's names", "err", err)
 		return
