@@ -87,16 +87,20 @@ func refresh(flows []redirect.Flow, rules redirect.Rules) []redirect.Flow {
 		endpoint netip.AddrPort
 		all      bool
 	}
-	position, pools := make(map[identity]int), make(map[redirect.Key][]netip.AddrPort)
+	position, pools := make(map[identity]int), make(map[uint16][]redirect.Pool) // by published port
+	for _, f := range flows {
+		pools[f.Published] = nil
+	}
+	for _, p := range rules.Pools {
+		if others, wanted := pools[p.Published]; wanted {
+			pools[p.Published] = append(others, p)
+		}
+	}
 	for _, f := range flows {
 		if f.Virtual != nil {
 			continue
 		}
-		endpoints, known := pools[f.Key]
-		if !known {
-			endpoints = rules.Endpoints(f.Key)
-			pools[f.Key] = endpoints
-		}
+		endpoints := redirect.Rules{Pools: pools[f.Published]}.Endpoints(f.Key)
 		if !f.Endpoint.IsValid() {
 			f.Keep = endpoints
 		} else if slices.Contains(endpoints, f.Endpoint) {
