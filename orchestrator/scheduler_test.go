@@ -1,0 +1,95 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+package orchestrator
+
+import (
+	"context"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+	"testing/synctest"
+
+	"github.com/moby/swarmkit/v2/api"
+	"github.com/moby/swarmkit/v2/manager/state/store"
+)
+
+// An upgrade of SwarmKit must not change the methods that scheduler.go links to.
+func TestSchedulerSteps(t *testing.T) {
+	dir, err := exec.CommandContext(t.Context(), "go", "list", "-f", "{{.Dir}}", "github.com/moby/swarmkit/v2/manager/scheduler").Output()
+	if err != nil {
+		t.Skipf("SwarmKit's source is not available: %v", err)
+	}
+	source, err := os.ReadFile(filepath.Join(strings.TrimSpace(string(dir)), "scheduler.go"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, method := range []string{
+		"setupTasksList(tx store.ReadTx) error",
+		"createOrUpdateNode(n *api.Node)",
+		"updateTask(ctx context.Context, t *api.Task) bool",
+		"deleteTask(t *api.Task) bool",
+		"processPreassignedTasks(ctx context.Context)",
+		"tick(ctx context.Context)",
+	} {
+		if !strings.Contains(string(source), "\nfunc (s *Scheduler) "+method+" {\n") {
+			t.Errorf("the scheduler has no method %s", method)
+		}
+	}
+}
+
+// No time passes in this test: every task is placed without a wait.
+func TestSchedulerDoesNotWait(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := store.NewMemoryStore(nil)
+		defer s.Close()
+		ctx, cancel := context.WithCancel(t.Context())
+		ended := make(chan error)
+		go func() { ended <- RunScheduler(ctx, s) }()
+		write := func(f func(store.Tx) error) {
+			t.Helper()
+			if err := s.Update(f); err != nil {
+				t.Fatal(err)
+			}
+			synctest.Wait()
+		}
+		addNode := func(id string) {
+			write(func(tx store.Tx) error {
+				return store.CreateNode(tx, &api.Node{ID: id, Status: api.NodeStatus{State: api.NodeStatus_READY}})
+			})
+		}
+		addTask := func(id, node string) {
+			write(func(tx store.Tx) error {
+				return store.CreateTask(tx, &api.Task{
+					ID: id, ServiceID: "web", NodeID: node, DesiredState: api.TaskStateRunning, Status: api.TaskStatus{State: api.TaskStatePending},
+				})
+			})
+		}
+		expect := func(id string, state api.TaskState, node string) {
+			t.Helper()
+			s.View(func(tx store.ReadTx) {
+				if got := store.GetTask(tx, id); got.Status.State != state || got.NodeID != node {
+					t.Errorf("task %s is %v on %q, want %v on %q", id, got.Status.State, got.NodeID, state, node)
+				}
+			})
+		}
+		write(func(tx store.Tx) error { return store.CreateService(tx, &api.Service{ID: "web"}) })
+		addTask("early", "")
+		expect("early", api.TaskStatePending, "")
+		addNode("a")
+		expect("early", api.TaskStateAssigned, "a")
+		addTask("global", "a")
+		expect("global", api.TaskStateAssigned, "a")
+		addNode("b")
+		addTask("spread", "")
+		expect("spread", api.TaskStateAssigned, "b")
+		write(func(tx store.Tx) error { return store.DeleteNode(tx, "b") })
+		addTask("late", "")
+		expect("late", api.TaskStateAssigned, "a")
+		cancel()
+		if err := <-ended; err != nil {
+			t.Error(err)
+		}
+	})
+}
