@@ -11,7 +11,7 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
-	"satld/cluster/internal/guard"
+	"satld/cluster/internal/dispatch"
 )
 
 // A heartbeat period that no node can keep is refused. If the store already has
@@ -41,7 +41,7 @@ func TestHeartbeatPeriod(t *testing.T) {
 		t.Fatal(err)
 	}
 	n = startNode(t, dir, newFake(), nil)
-	if got, err := gogotypes.DurationFromProto(clusterOf(n).Spec.Dispatcher.HeartbeatPeriod); err != nil || got != guard.MinHeartbeat {
+	if got, err := gogotypes.DurationFromProto(clusterOf(n).Spec.Dispatcher.HeartbeatPeriod); err != nil || got != dispatch.MinHeartbeat {
 		t.Errorf("the next leader took over %v (%v)", got, err)
 	}
 	s := create(t, n, replicas("web", 1))

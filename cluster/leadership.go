@@ -13,17 +13,13 @@ import (
 
 	"github.com/containerd/errdefs"
 	gogotypes "github.com/gogo/protobuf/types"
-	"github.com/moby/swarmkit/v2/api"
-	"github.com/moby/swarmkit/v2/manager/dispatcher"
-	"github.com/moby/swarmkit/v2/manager/drivers"
 	"github.com/moby/swarmkit/v2/manager/orchestrator/constraintenforcer"
 	"github.com/moby/swarmkit/v2/manager/orchestrator/jobs"
 	"github.com/moby/swarmkit/v2/manager/orchestrator/taskreaper"
 	"github.com/moby/swarmkit/v2/manager/state/store"
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
 
 	"satld/cluster/allocator"
+	"satld/cluster/internal/dispatch"
 	"satld/cluster/internal/guard"
 	"satld/cluster/internal/keys"
 	"satld/cluster/internal/rpc"
@@ -36,11 +32,10 @@ import (
 // seedRetry is the wait between attempts to write the first objects.
 const seedRetry = 250 * time.Millisecond
 
-// leadership runs the components that only the leader runs: most of SwarmKit's
-// manager, our allocator and our orchestrator.
+// leadership runs the components that only the leader runs: parts of SwarmKit's
+// manager, and our dispatcher, allocator and orchestrator.
 type leadership struct {
 	id           *keys.Identity
-	access       *rpc.Access
 	quorum       *rpc.Quorum
 	store        *store.MemoryStore
 	stateDir     string
@@ -123,23 +118,19 @@ func (l *leadership) start(ctx context.Context) *components {
 			l.log.Error("leader component failed", "component", component, "err", err)
 		}
 	}
-	// Components are ended by their stop function. If its context were done instead,
-	// SwarmKit's dispatcher would not release its callers.
+	// Components are ended by their stop functions, in order.
 	ctx, c.cancel = context.WithCancel(context.WithoutCancel(ctx))
 	run := func(name string, run func(context.Context) error) {
 		ctx, cancel := context.WithCancel(ctx)
 		c.add(func() { logFailure(name, run(ctx)) }, cancel)
 	}
 
-	l.services.Dispatcher.Init(l.quorum, l.dispatcherConfig(), drivers.New(nil), l.id.Sec)
-	c.add(func() { logFailure("dispatcher", l.services.Dispatcher.Run(ctx)) }, func() { _ = l.services.Dispatcher.Stop() })
+	dispatching, stopDispatching := context.WithCancel(ctx)
+	dispatched := l.services.Dispatcher.Start(dispatching)
+	c.add(func() { <-dispatched }, stopDispatching)
 	logFailure("log broker", l.services.Logs.Start(ctx))
 	c.stops = append(c.stops, func() { _ = l.services.Logs.Stop() })
 	c.add(func() { logFailure("certificate authority", l.services.CA.Run(ctx)) }, func() { _ = l.services.CA.Stop() })
-
-	// In a large store the others hold its lock for long, and the dispatcher panics if a node's
-	// heartbeat expires while it waits for that lock to start.
-	logFailure("dispatcher", l.awaitDispatcher(leading))
 
 	roles := &roleManager{store: l.store, raft: l.quorum.Raft, self: l.id.NodeID(), log: l.log}
 	run("role manager", roles.run)
@@ -156,24 +147,7 @@ func (l *leadership) start(ctx context.Context) *components {
 	return c
 }
 
-// dispatcherConfig returns SwarmKit's defaults with the heartbeat period of the cluster's
-// spec. A node is Down after three periods without a heartbeat, or six if it has not contacted
-// a new leader yet. Its tasks are orphaned 24 h later.
-func (l *leadership) dispatcherConfig() *dispatcher.Config {
-	config := dispatcher.DefaultConfig()
-	l.store.View(func(tx store.ReadTx) {
-		c := store.GetCluster(tx, l.id.ClusterID())
-		if c == nil {
-			return
-		}
-		if d, err := gogotypes.DurationFromProto(c.Spec.Dispatcher.HeartbeatPeriod); err == nil && d > 0 {
-			config.HeartbeatPeriod = d
-		}
-	})
-	return config
-}
-
-// raiseHeartbeat raises a heartbeat period below guard.MinHeartbeat, which older
+// raiseHeartbeat raises a heartbeat period below dispatch.MinHeartbeat, which older
 // versions accepted.
 func (l *leadership) raiseHeartbeat() error {
 	return l.store.Update(func(tx store.Tx) error {
@@ -181,24 +155,9 @@ func (l *leadership) raiseHeartbeat() error {
 		if c == nil || guard.CheckHeartbeat(&c.Spec) == nil {
 			return nil
 		}
-		l.log.Warn("heartbeat period too short: raising it", "period", guard.MinHeartbeat)
+		l.log.Warn("heartbeat period too short: raising it", "period", dispatch.MinHeartbeat)
 		c = c.Copy()
-		c.Spec.Dispatcher.HeartbeatPeriod = gogotypes.DurationProto(guard.MinHeartbeat)
+		c.Spec.Dispatcher.HeartbeatPeriod = gogotypes.DurationProto(dispatch.MinHeartbeat)
 		return store.UpdateCluster(tx, c)
 	})
-}
-
-// awaitDispatcher waits until the dispatcher accepts calls. An agent that connects earlier is
-// refused, and then backs off for longer than necessary.
-func (l *leadership) awaitDispatcher(ctx context.Context) error {
-	for {
-		lctx, _ := l.access.AsLocal(ctx)
-		_, err := l.services.Dispatcher.Heartbeat(lctx, &api.HeartbeatRequest{})
-		if status.Code(err) != codes.Aborted {
-			return nil
-		}
-		if !loop.Sleep(ctx, 2*time.Millisecond) {
-			return ctx.Err()
-		}
-	}
 }

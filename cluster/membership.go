@@ -195,7 +195,7 @@ func (m *membership) connect(joined bool) (err error) {
 func (m *membership) connectManager(access *rpc.Access, applied rpc.AppliedIndex, joined bool) {
 	m.keeper = &keys.Keeper{ID: m.id, Store: m.store, Raft: m.raft, Renew: m.cert.Renew, Log: m.log}
 	m.leadership = &leadership{
-		id: m.id, access: access, quorum: m.quorum, store: m.store, stateDir: m.cfg.StateDir, pool: m.cfg.OverlayPool, certValidity: m.cfg.CertValidity, log: m.log,
+		id: m.id, quorum: m.quorum, store: m.store, stateDir: m.cfg.StateDir, pool: m.cfg.OverlayPool, certValidity: m.cfg.CertValidity, log: m.log,
 		rotation: m.cfg.KeyRotation,
 		wanted:   m.record.get().Seed,
 		services: guard.Register(m.servers, access, m.quorum, m.keeper.InUse, m.log),
@@ -327,9 +327,6 @@ func (m *membership) close() error {
 			m.servers.Pipe.Close()
 		}
 		m.listener.Close()
-		if m.quorum != nil {
-			m.quorum.Close()
-		}
 		if m.raft != nil {
 			err = errors.Join(err, m.raft.Close())
 		}

@@ -14,10 +14,10 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 	"github.com/moby/swarmkit/v2/ca"
 	swarmid "github.com/moby/swarmkit/v2/identity"
-	"github.com/moby/swarmkit/v2/manager/dispatcher"
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
 	"satld/cluster/allocator"
+	"satld/cluster/internal/dispatch"
 	"satld/cluster/internal/keys"
 	"satld/raft"
 	"satld/swarmspec"
@@ -99,7 +99,7 @@ func newCluster(id *keys.Identity, seed clusterSeed, pool netip.Prefix, certVali
 		Spec: api.ClusterSpec{
 			Annotations:   api.Annotations{Name: store.DefaultClusterName},
 			Orchestration: api.OrchestrationConfig{TaskHistoryRetentionLimit: taskHistoryLimit},
-			Dispatcher:    api.DispatcherConfig{HeartbeatPeriod: gogotypes.DurationProto(dispatcher.DefaultHeartBeatPeriod)},
+			Dispatcher:    api.DispatcherConfig{HeartbeatPeriod: gogotypes.DurationProto(dispatch.DefaultHeartbeat)},
 			// Only `docker info` uses the ticks: hashicorp/raft has its own. See tuneRaft.
 			Raft: api.RaftConfig{
 				KeepOldSnapshots: 1, SnapshotInterval: raft.DefaultSnapshotThreshold, LogEntriesForSlowFollowers: raft.DefaultTrailingLogs,

@@ -11,6 +11,7 @@ import (
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
 	"satld/internal/reason"
+	"satld/internal/storepeek"
 	"satld/orchestrator"
 	"satld/swarmspec"
 )
@@ -23,7 +24,7 @@ func markStandby(s *store.MemoryStore, updates []*api.UpdateTaskStatusRequest_Ta
 			if u.Status == nil || u.Status.State != api.TaskStateRunning || u.Status.Err != "" {
 				continue
 			}
-			if t := store.GetTask(tx, u.TaskID); t != nil && t.Status.State < api.TaskStateRunning && swarmspec.CanaryOf(t) == swarmspec.CanaryStandby {
+			if t := storepeek.Task(tx, u.TaskID); t != nil && t.Status.State < api.TaskStateRunning && swarmspec.CanaryOf(t) == swarmspec.CanaryStandby {
 				u.Status.Err = reason.CanaryStandby.String()
 			}
 		}

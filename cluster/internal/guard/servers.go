@@ -4,7 +4,7 @@
 // methods that satld does not use.
 //
 // SwarmKit trusts what nodes send. It processes much of it after it has answered the request, in
-// goroutines of the dispatcher, the scheduler and the certificate authority, where a panic ends the
+// goroutines of the scheduler and the certificate authority, where a panic ends the
 // daemon. So invalid messages are refused before SwarmKit sees them. FuzzPort in package cluster
 // calls every method without a certificate, as a worker, and as a removed node.
 package guard
@@ -16,12 +16,10 @@ import (
 	"encoding/pem"
 	"log/slog"
 	"sync"
-	"time"
 
 	gogotypes "github.com/gogo/protobuf/types"
 	"github.com/moby/swarmkit/v2/api"
 	"github.com/moby/swarmkit/v2/ca"
-	"github.com/moby/swarmkit/v2/manager/dispatcher"
 	"github.com/moby/swarmkit/v2/manager/health"
 	"github.com/moby/swarmkit/v2/manager/logbroker"
 	"github.com/moby/swarmkit/v2/manager/state/store"
@@ -29,13 +27,14 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"satld/cluster/internal/dispatch"
 	"satld/cluster/internal/rpc"
 )
 
-// Services are SwarmKit's components that serve gRPC. They live as long as the membership,
+// Services are the leader's components that serve gRPC. They live as long as the membership,
 // and are started and stopped with each period of leadership.
 type Services struct {
-	Dispatcher *dispatcher.Dispatcher
+	Dispatcher *dispatch.Dispatcher
 	CA         *CAServer
 	Logs       *logbroker.LogBroker
 }
@@ -44,9 +43,10 @@ type Services struct {
 // protects the files of a manager with a new certificate.
 func Register(s *rpc.Servers, a *rpc.Access, q *rpc.Quorum, unlockKey func() ca.KEKData, log *slog.Logger) Services {
 	authority := &CAServer{Server: ca.NewServer(a.Store, a.Sec), store: a.Store, unlockKey: unlockKey}
-	l := Services{dispatcher.New(), authority, logbroker.New(a.Store)}
+	dispatcher := &dispatch.Dispatcher{Store: a.Store, Self: a.Sec.ClientTLSCreds.NodeID(), Managers: q.FollowManagers, Log: log}
+	l := Services{dispatcher, authority, logbroker.New(a.Store)}
 	ctl := newControl(q, a.Sec, log)
-	dispatch, broker := dispatcherServer{l.Dispatcher, a.Store}, logServer{l.Logs, a.Store, newLogFlow()}
+	agents, broker := dispatcherServer{dispatcher}, logServer{l.Logs, a.Store, newLogFlow()}
 	healthy := health.NewHealthServer()
 	healthy.SetServingStatus("Raft", api.HealthCheckResponse_SERVING)
 	auth, forward := a.Authorize, ca.WithMetadataForwardTLSInfo
@@ -56,7 +56,7 @@ func Register(s *rpc.Servers, a *rpc.Access, q *rpc.Quorum, unlockKey func() ca.
 		api.RegisterNodeCAServer(to, api.NewRaftProxyNodeCAServer(api.NewAuthenticatedWrapperNodeCAServer(l.CA, auth), q, nil, forward))
 	}
 	for _, to := range []*grpc.Server{s.Managers, s.Workers} {
-		api.RegisterDispatcherServer(to, api.NewRaftProxyDispatcherServer(api.NewAuthenticatedWrapperDispatcherServer(dispatch, auth), q, nil, forward))
+		api.RegisterDispatcherServer(to, api.NewRaftProxyDispatcherServer(api.NewAuthenticatedWrapperDispatcherServer(agents, auth), q, nil, forward))
 		api.RegisterLogBrokerServer(to, api.NewRaftProxyLogBrokerServer(api.NewAuthenticatedWrapperLogBrokerServer(broker, auth), q, nil, forward))
 		api.RegisterControlServer(to, api.NewAuthenticatedWrapperControlServer(ctl, auth))
 		api.RegisterLogsServer(to, api.NewAuthenticatedWrapperLogsServer(broker, auth))
@@ -67,19 +67,15 @@ func Register(s *rpc.Servers, a *rpc.Access, q *rpc.Quorum, unlockKey func() ca.
 	asLocal, unchanged := a.AsLocal, func(ctx context.Context) (context.Context, error) { return ctx, nil }
 	api.RegisterControlServer(s.Local, &localReads{ControlServer: api.NewRaftProxyControlServer(ctl, q, asLocal, unchanged), local: ctl, leads: q.Raft.Leads, behind: q.Behind})
 	api.RegisterLogsServer(s.Local, api.NewRaftProxyLogsServer(broker, q, asLocal, unchanged))
-	api.RegisterDispatcherServer(s.Local, api.NewRaftProxyDispatcherServer(dispatch, q, asLocal, unchanged))
+	api.RegisterDispatcherServer(s.Local, api.NewRaftProxyDispatcherServer(agents, q, asLocal, unchanged))
 	api.RegisterCAServer(s.Local, api.NewRaftProxyCAServer(l.CA, q, asLocal, unchanged))
 	api.RegisterNodeCAServer(s.Local, api.NewRaftProxyNodeCAServer(l.CA, q, asLocal, unchanged))
 	api.RegisterLogBrokerServer(s.Local, api.NewRaftProxyLogBrokerServer(broker, q, asLocal, unchanged))
 	return l
 }
 
-// dispatcherServer is SwarmKit's dispatcher with checks of its requests, and only the
-// methods that satld's agents use.
-type dispatcherServer struct {
-	*dispatcher.Dispatcher
-	store *store.MemoryStore
-}
+// dispatcherServer is the dispatcher with checks of its requests.
+type dispatcherServer struct{ *dispatch.Dispatcher }
 
 var _ api.DispatcherServer = dispatcherServer{}
 
@@ -91,25 +87,13 @@ func (a dispatcherServer) Session(r *api.SessionRequest, stream api.Dispatcher_S
 	return a.Dispatcher.Session(r, stream)
 }
 
-// UpdateTaskStatus checks the statuses. SwarmKit itself refuses those of other
-// nodes' tasks.
+// UpdateTaskStatus checks the statuses. The dispatcher refuses those of other nodes' tasks.
 func (a dispatcherServer) UpdateTaskStatus(ctx context.Context, r *api.UpdateTaskStatusRequest) (*api.UpdateTaskStatusResponse, error) {
 	if err := checkStatuses(r.Updates); err != nil {
 		return nil, err
 	}
-	markStandby(a.store, r.Updates)
+	markStandby(a.Store, r.Updates)
 	return a.Dispatcher.UpdateTaskStatus(ctx, r)
-}
-
-// UpdateVolumeStatus is not implemented: satld has no CSI volumes. SwarmKit
-// panics, in its own goroutine, if the volume does not exist.
-func (dispatcherServer) UpdateVolumeStatus(context.Context, *api.UpdateVolumeStatusRequest) (*api.UpdateVolumeStatusResponse, error) {
-	return nil, status.Error(codes.Unimplemented, "CSI volumes are not supported")
-}
-
-// Tasks is not implemented: agents use Assignments.
-func (dispatcherServer) Tasks(*api.TasksRequest, api.Dispatcher_TasksServer) error {
-	return status.Error(codes.Unimplemented, "use Assignments")
 }
 
 // CAServer is SwarmKit's certificate authority with checks of its requests.
@@ -267,7 +251,7 @@ func checkDescription(d *api.NodeDescription) error {
 func checkStatuses(updates []*api.UpdateTaskStatusRequest_TaskStatusUpdate) error {
 	for _, u := range updates {
 		if u.Status == nil {
-			continue // SwarmKit skips it
+			continue // the dispatcher skips it
 		}
 		if u.Status.Size() > maxStatus {
 			return invalid("the status of task %s has %d bytes, more than %d", u.TaskID, u.Status.Size(), maxStatus)
@@ -313,11 +297,6 @@ func invalid(format string, args ...any) error {
 	return status.Errorf(codes.InvalidArgument, format, args...)
 }
 
-// MinHeartbeat is the shortest heartbeat period that a cluster may have. With a shorter
-// one, SwarmKit's dispatcher considers nodes lost before they can answer, and panics if
-// that happens while it starts.
-const MinHeartbeat = time.Second
-
 // CheckHeartbeat returns an error for a heartbeat period that nodes could not keep. No period
 // means SwarmKit's default.
 func CheckHeartbeat(spec *api.ClusterSpec) error {
@@ -325,8 +304,8 @@ func CheckHeartbeat(spec *api.ClusterSpec) error {
 	if period == nil {
 		return nil
 	}
-	if d, err := gogotypes.DurationFromProto(period); err != nil || d < MinHeartbeat {
-		return status.Errorf(codes.InvalidArgument, "the dispatcher's heartbeat period must be at least %v", MinHeartbeat)
+	if d, err := gogotypes.DurationFromProto(period); err != nil || d < dispatch.MinHeartbeat {
+		return status.Errorf(codes.InvalidArgument, "the dispatcher's heartbeat period must be at least %v", dispatch.MinHeartbeat)
 	}
 	return nil
 }

@@ -8,12 +8,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/docker/go-events"
 	"github.com/moby/swarmkit/v2/api"
-	"github.com/moby/swarmkit/v2/manager/dispatcher"
 	"github.com/moby/swarmkit/v2/manager/raftselector"
 	"github.com/moby/swarmkit/v2/manager/state/store"
-	"github.com/moby/swarmkit/v2/watch"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/metadata"
@@ -30,53 +27,32 @@ type Quorum struct {
 	Raft    *raft.Proposer
 	self    string
 	conns   *Conns
-	peers   *watch.Queue // of []*api.Peer
-	changed loop.Signal  // the leader or the managers
+	changed loop.Signal // the leader or the managers
 }
 
-var (
-	_ dispatcher.Cluster        = (*Quorum)(nil)
-	_ raftselector.ConnProvider = (*Quorum)(nil)
-)
+var _ raftselector.ConnProvider = (*Quorum)(nil)
 
 // NewQuorum returns the view of the manager with the ID self.
 func NewQuorum(r *raft.Proposer, self string, conns *Conns) *Quorum {
-	return &Quorum{Raft: r, self: self, conns: conns, peers: watch.NewQueue()}
+	return &Quorum{Raft: r, self: self, conns: conns}
 }
 
-// MemoryStore implements dispatcher.Cluster.
+// MemoryStore returns the replicated store.
 func (q *Quorum) MemoryStore() *store.MemoryStore { return q.Raft.Store() }
 
-// GetMemberlist implements dispatcher.Cluster.
-func (q *Quorum) GetMemberlist() map[uint64]*api.RaftMember {
-	out := map[uint64]*api.RaftMember{}
+// Status returns a node's status as a manager, or nil if it is not a manager.
+func (q *Quorum) Status(nodeID string) *api.ManagerStatus {
 	for _, m := range q.Raft.Members() {
-		id := raft.NumericID(m.ID)
+		if m.ID != nodeID {
+			continue
+		}
 		reach := api.RaftMemberStatus_REACHABLE
 		if m.Unreachable {
 			reach = api.RaftMemberStatus_UNREACHABLE
 		}
-		out[id] = &api.RaftMember{
-			RaftID: id, NodeID: m.ID, Addr: m.Addr,
-			Status: api.RaftMemberStatus{Leader: m.Leader, Reachability: reach},
-		}
+		return &api.ManagerStatus{RaftID: raft.NumericID(m.ID), Addr: m.Addr, Leader: m.Leader, Reachability: reach}
 	}
-	return out
-}
-
-// SubscribePeers implements dispatcher.Cluster.
-func (q *Quorum) SubscribePeers() (chan events.Event, func()) { return q.peers.Watch() }
-
-// Status returns a node's status as a manager, or nil if it is not a manager.
-func (q *Quorum) Status(nodeID string) *api.ManagerStatus {
-	member, ok := q.GetMemberlist()[raft.NumericID(nodeID)]
-	if !ok || member.NodeID != nodeID {
-		return nil
-	}
-	return &api.ManagerStatus{
-		RaftID: member.RaftID, Addr: member.Addr,
-		Leader: member.Status.Leader, Reachability: member.Status.Reachability,
-	}
+	return nil
 }
 
 // Managers returns all managers, including this one.
@@ -87,7 +63,13 @@ func (q *Quorum) Managers() (out []api.Peer) {
 	return out
 }
 
-// Publish publishes every change of managers to the dispatcher until ctx is done.
+// FollowManagers returns all managers, and a channel that is closed when they may have changed.
+func (q *Quorum) FollowManagers() ([]api.Peer, <-chan struct{}) {
+	changed := q.changed.Next()
+	return q.Managers(), changed
+}
+
+// Publish passes every change of managers on until ctx is done.
 func (q *Quorum) Publish(ctx context.Context) {
 	for {
 		select {
@@ -95,13 +77,10 @@ func (q *Quorum) Publish(ctx context.Context) {
 			return
 		case <-q.Raft.Changed():
 			q.changed.Notify()
-			var peers []*api.Peer
 			addrs := make(map[string]bool)
 			for _, p := range q.Managers() {
-				peers = append(peers, &p)
 				addrs[p.Addr] = true
 			}
-			q.peers.Publish(peers)
 			q.conns.KeepManagers(addrs)
 		}
 	}
@@ -165,9 +144,6 @@ func (q *Quorum) findLeader(ctx context.Context) string {
 // Behind reports whether this manager's store misses changes of the others because it cannot
 // be written.
 func (q *Quorum) Behind() bool { return q.Raft.StorageError() != nil && len(q.Raft.Members()) > 1 }
-
-// Close ends the subscriptions.
-func (q *Quorum) Close() { q.peers.Close() }
 
 // AnswerGrace is how long a leader may still answer a call after this manager has learned of
 // the next leader. If the old leader is alive, it answers at once, and the caller learns the
