@@ -4,6 +4,7 @@ package traffic
 
 import (
 	"context"
+	"slices"
 	"sync"
 	"time"
 
@@ -153,9 +154,7 @@ func (r *reconciler) reconcile(ctx context.Context, now time.Time) {
 	if t.cfg.Subnets != nil {
 		in.subnets = t.cfg.Subnets()
 	}
-	if t.cfg.Addresses != nil {
-		in.claims, in.services = t.cfg.Addresses.Claims()
-	}
+	in.claims = t.currentClaims(!now.Before(r.auditAt) || !slices.Equal(in.subnets, r.planner.subnets))
 	rules := r.planner.update(in)
 	r.logFailOpen(current.open)
 	t.metrics.show(rules, current.serving)

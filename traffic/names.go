@@ -93,6 +93,17 @@ func (t *Table) named(s scope, name string) (records []*record, open map[string]
 func (t *Table) lookup(s scope, name string) (addrs []netip.Addr, known bool) {
 	records, open := t.named(s, name)
 	best := unknown
+	vips := make(map[[2]string]netip.Addr) // by service and network
+	vipOf := func(r *record, e Endpoint, kind match) netip.Addr {
+		if kind != byService && kind != byAlias {
+			return netip.Addr{}
+		}
+		at := [2]string{r.ServiceID, e.NetworkID}
+		if _, asked := vips[at]; !asked {
+			vips[at] = t.namedVIP(r.ServiceID, e.NetworkID)
+		}
+		return vips[at]
+	}
 	consider := func(r *record) {
 		for _, e := range r.Endpoints {
 			rank, visible := s.rank(e.NetworkID)
@@ -111,7 +122,7 @@ func (t *Table) lookup(s scope, name string) (addrs []netip.Addr, known bool) {
 			if order < 0 {
 				best, addrs = p, nil
 			}
-			if vip := t.namedVIP(r.ServiceID, e, kind); vip.IsValid() {
+			if vip := vipOf(r, e, kind); vip.IsValid() {
 				addrs = append(addrs, vip)
 			} else if r.listed(kind, open) {
 				if addrs = append(addrs, e.Addr); e.Addr6.IsValid() {

@@ -5,7 +5,6 @@ package traffic
 import (
 	"maps"
 	"net/netip"
-	"reflect"
 	"slices"
 
 	"satld/network"
@@ -17,11 +16,10 @@ type change struct{ old, now *record }
 
 // inputs is what the rules depend on, with the backends as a difference.
 type inputs struct {
-	changes  map[string]change // by container ID
-	ended    []Backend
-	subnets  []redirect.Subnet
-	claims   network.Claims
-	services map[string]network.Service
+	changes map[string]change // by container ID
+	ended   []Backend
+	subnets []redirect.Subnet
+	claims  *claimView
 }
 
 // planner has the rules that Plan and virtualView.plan give for all backends. After a change it calls
@@ -35,11 +33,10 @@ type planner struct {
 	local       map[*Backend]bool
 	here, there []netip.Addr // see placed
 
-	subnets  []redirect.Subnet
-	claims   network.Claims
-	claimed  index[string, netip.Addr] // by service
-	services map[string]network.Service
-	removed  map[netip.Addr]bool // see virtualView
+	subnets []redirect.Subnet
+	*claimView
+	claimed index[string, netip.Addr] // by service
+	removed map[netip.Addr]bool       // see virtualView
 
 	virtual map[string]redirect.Virtual // the part of each service
 	rules   redirect.Rules
@@ -51,7 +48,8 @@ type planner struct {
 
 func newPlanner(watch bool) *planner {
 	return &planner{
-		watch: watch, byGroup: index[string, *record]{}, byAddr: index[netip.Addr, *record]{}, publishers: map[redirect.Key]tally[string]{},
+		watch: watch, claimView: new(claimView),
+		byGroup: index[string, *record]{}, byAddr: index[netip.Addr, *record]{}, publishers: map[redirect.Key]tally[string]{},
 		local: map[*Backend]bool{}, claimed: index[string, netip.Addr]{}, removed: map[netip.Addr]bool{}, virtual: map[string]redirect.Virtual{},
 	}
 }
@@ -59,7 +57,7 @@ func newPlanner(watch bool) *planner {
 // update returns the rules after a change.
 func (p *planner) update(in inputs) redirect.Rules {
 	p.groups, p.keys = map[string]bool{}, map[redirect.Key]bool{}
-	p.setClaims(in.claims, in.services)
+	p.setClaims(in.claims)
 	p.setBackends(in.changes, in.subnets)
 	p.setRemoved(in.ended)
 	p.planPools()
@@ -67,38 +65,26 @@ func (p *planner) update(in inputs) redirect.Rules {
 	return p.rules
 }
 
-func (p *planner) setClaims(claims network.Claims, services map[string]network.Service) {
-	note := func(a netip.Addr, c network.Claim, sign int) {
-		if c.ServiceID != "" {
-			p.claimed.edit(c.ServiceID, a, sign)
-			p.groups[c.ServiceID] = true
-		}
+func (p *planner) setClaims(now *claimView) {
+	old := p.claimView
+	if p.claimView = now; now == old {
+		return
 	}
-	if !sameMap(p.claims, claims) {
-		for a, c := range p.claims {
-			if claims[a] != c {
-				note(a, c, -1)
-			}
-		}
-		for a, c := range claims {
-			if p.claims[a] != c {
-				note(a, c, 1)
+	edit := func(of, unless network.Claims, sign int) {
+		for a, c := range of {
+			if c.ServiceID != "" && unless[a] != c {
+				p.claimed.edit(c.ServiceID, a, sign)
+				p.groups[c.ServiceID] = true
 			}
 		}
 	}
-	if !sameMap(p.services, services) {
-		for id := range p.claimed {
-			if replaceable(p.services, id) != replaceable(services, id) {
-				p.groups[id] = true
-			}
+	edit(old.claims, now.claims, -1)
+	edit(now.claims, old.claims, 1)
+	for id := range p.claimed {
+		if replaceable(old.services, id) != replaceable(now.services, id) {
+			p.groups[id] = true
 		}
 	}
-	p.claims, p.services = claims, services
-}
-
-// sameMap reports whether both are one map, and not merely equal.
-func sameMap[M ~map[K]V, K comparable, V any](a, b M) bool {
-	return reflect.ValueOf(a).Pointer() == reflect.ValueOf(b).Pointer()
 }
 
 func (p *planner) setBackends(changes map[string]change, subnets []redirect.Subnet) {

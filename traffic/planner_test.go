@@ -24,9 +24,11 @@ type fakeAddresses struct {
 	claims   network.Claims
 	services map[string]network.Service
 	taken    []netip.Addr
+	reads    int
 }
 
 func (f *fakeAddresses) Claims() (network.Claims, map[string]network.Service) {
+	f.reads++
 	return f.claims, f.services
 }
 func (f *fakeAddresses) NamedVIP(string, string) netip.Addr { return netip.Addr{} }
@@ -127,8 +129,10 @@ func (s *steppedTable) change(t *rapid.T) {
 		if s.addrs.claims[a] = (network.Claim{Owner: owner, Addr6: a6, VIP: kind == 2, Ended: kind == 3}); kind == 4 {
 			delete(s.addrs.claims, a)
 		}
+		s.ClaimsChanged()
 	case 9:
 		s.addrs.services = rapid.MapOf(anyService, rapid.SampledFrom([]network.Service{{}, {Distinct: true}})).Draw(t, "services")
+		s.ClaimsChanged()
 	case 10:
 		s.subnets = rapid.SliceOfDistinct(rapid.SampledFrom(someSubnets), func(s redirect.Subnet) netip.Prefix { return s.Prefix }).Draw(t, "subnets")
 	}
@@ -221,6 +225,24 @@ func TestCatalogueAgreesWithScan(t *testing.T) {
 	})
 }
 
+// Leases change claims without a call of ClaimsChanged.
+func TestUnannouncedClaims(t *testing.T) {
+	for name, then := range map[string]func(s *steppedTable, b Backend){
+		"new backend":     func(s *steppedTable, b Backend) { b.ContainerID = "other"; _ = s.Put(s.done, b) },
+		"other addresses": func(s *steppedTable, b Backend) { b.Endpoints = nil; _ = s.Put(s.done, b) },
+		"removal":         func(s *steppedTable, b Backend) { _ = s.Remove(s.done, b.ContainerID) },
+		"other subnets":   func(s *steppedTable, _ Backend) { s.subnets = append(s.subnets, someSubnets[1]) },
+		"audit":           func(s *steppedTable, _ Backend) { s.loop.auditAt = time.Time{} },
+	} {
+		s, b := crowded(1)
+		s.addrs.claims = nil
+		then(s, b)
+		if s.step(); len(s.filter.rules.Virtual.Taken) > 0 {
+			t.Errorf("%s: the claims are not read again", name)
+		}
+	}
+}
+
 // crowded returns a table with so many services, each with a port, a virtual IP, a task here and two elsewhere.
 func crowded(services int) (s *steppedTable, first Backend) {
 	s = newSteppedTable(false)
@@ -278,11 +300,15 @@ var operations = map[string]func(s *steppedTable, b Backend){
 func TestWorkDoesNotGrow(t *testing.T) {
 	small, b := crowded(30)
 	large, _ := crowded(1000)
+	reads := large.addrs.reads
 	for name, do := range operations {
 		few, many := testing.AllocsPerRun(5, func() { do(small, b) }), testing.AllocsPerRun(5, func() { do(large, b) })
 		if many > 1.2*few {
 			t.Errorf("%s: %.0f allocations beside 30 services, and %.0f beside 1000", name, few, many)
 		}
+	}
+	if large.addrs.reads != reads {
+		t.Error("all claims are read, though none can have changed")
 	}
 	if found, _ := large.named(large.scopeOf(b.Endpoints[0].Addr), "db"); len(found) != 3 {
 		t.Errorf("a query looks at %d backends", len(found))

@@ -53,7 +53,7 @@ func (t *Table) SnapshotSince(gen uint64) (s Snapshot, gone []string, ok bool) {
 }
 
 func (t *Table) snapshotOf(records []*record) Snapshot {
-	s := Snapshot{Withdrawn: make(map[string]bool), Networks: make(map[string]Network), VIPs: t.namedVIPs()}
+	s := Snapshot{Withdrawn: make(map[string]bool), Networks: make(map[string]Network), VIPs: maps.Clone(t.currentClaims(false).vips)}
 	for _, r := range records {
 		b := r.Backend
 		b.Ports = nil

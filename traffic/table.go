@@ -79,6 +79,7 @@ type Table struct {
 	ended        []Backend          // removed since Run last looked
 	changes      map[string]change  // since Run last looked, by container ID
 	virtual      []netip.Addr       // the taken addresses that the packet filter may hold; sorted, and replaced at a change
+	claims       func() *claimView  // see forgetClaims
 	settling     bool
 	catalogue    catalogue
 	availability serviceIndex
@@ -109,6 +110,7 @@ func New(cfg Config) *Table {
 		local: make(map[string]*record), remote: make(map[string]*record), changes: make(map[string]change), catalogue: newCatalogue(),
 		availability: serviceIndex{byName: make(map[string]Availability), stale: make(map[string]bool)},
 	}
+	t.forgetClaims()
 	t.progress = &progress{log: t.log, healthy: t.metrics.healthy}
 	if cfg.SettleRemote == 0 {
 		close(t.namesComplete)
@@ -144,6 +146,9 @@ func (t *Table) Put(ctx context.Context, b Backend) error {
 	r := &record{Backend: b, withdrawn: old != nil && old.withdrawn && !b.Serving}
 	if moved := t.remote[b.ContainerID]; old == nil && moved != nil {
 		t.ended = append(t.ended, moved.Backend)
+	}
+	if old == nil || !slices.EqualFunc(old.Endpoints, b.Endpoints, func(x, y Endpoint) bool { return x.Addr == y.Addr && x.Addr6 == y.Addr6 }) {
+		t.forgetClaims()
 	}
 	t.set(t.local, b.ContainerID, r)
 	served, serves := old != nil && old.serves(), r.serves()
@@ -204,6 +209,7 @@ func (t *Table) Remove(ctx context.Context, containerID string) error {
 		return nil
 	}
 	t.set(t.local, containerID, nil)
+	t.forgetClaims()
 	t.ended = append(t.ended, r.Backend)
 	gen := t.changed()
 	loop.Nudge(t.withdrawal)

@@ -7,6 +7,7 @@ import (
 	"iter"
 	"net/netip"
 	"slices"
+	"sync"
 	"time"
 
 	"satld/network"
@@ -15,7 +16,7 @@ import (
 
 // Addresses is the part of network.Manager that virtual addresses need.
 type Addresses interface {
-	// Claims returns maps that nobody modifies. While they stay the same ones, they are not compared.
+	// Claims returns maps that nobody modifies afterwards.
 	Claims() (network.Claims, map[string]network.Service)
 	NamedVIP(serviceID, networkID string) netip.Addr
 	Take(ctx context.Context, taken, attracted []netip.Addr) error
@@ -232,37 +233,57 @@ func (t *Table) awaitRelease(ctx context.Context, b Backend, gen uint64) {
 	}
 }
 
-// namedVIP returns the virtual IP that a name of a backend resolves to in a network, or an invalid address.
-func (t *Table) namedVIP(serviceID string, e Endpoint, kind match) netip.Addr {
-	switch {
-	case kind != byService && kind != byAlias:
-		return netip.Addr{}
-	case t.cfg.Addresses == nil:
-		return t.vips[vipKey(serviceID, e.NetworkID)]
+// namedVIP returns the virtual IP that the names of a service resolve to in a network, or an invalid address.
+func (t *Table) namedVIP(serviceID, networkID string) netip.Addr {
+	if t.cfg.Addresses == nil {
+		return t.vips[vipKey(serviceID, networkID)]
 	}
-	return t.cfg.Addresses.NamedVIP(serviceID, e.NetworkID)
+	return t.cfg.Addresses.NamedVIP(serviceID, networkID)
 }
 
 func vipKey(serviceID, networkID string) string { return serviceID + " " + networkID }
 
-// namedVIPs returns all virtual IPs that names resolve to.
-func (t *Table) namedVIPs() map[string]netip.Addr {
-	if t.cfg.Addresses == nil {
-		return t.vips
-	}
-	vips := make(map[string]netip.Addr)
-	claims, services := t.cfg.Addresses.Claims()
-	for a, c := range claims {
-		if c.VIP && services[c.ServiceID].Named {
-			vips[vipKey(c.ServiceID, c.NetworkID)] = a
-		}
-	}
-	return vips
+// claimView is a result of Addresses.Claims. It never changes.
+type claimView struct {
+	claims   network.Claims
+	services map[string]network.Service
+	vips     map[string]netip.Addr // those that names resolve to, by vipKey
 }
 
-// ClaimsChanged makes the Table look at Config.Addresses again.
+// forgetClaims makes currentClaims ask Config.Addresses again; the caller holds the lock. That copies all
+// claims, so a verdict does without it.
+func (t *Table) forgetClaims() {
+	t.claims = sync.OnceValue(func() *claimView {
+		if t.cfg.Addresses == nil {
+			return &claimView{vips: t.vips}
+		}
+		v := &claimView{vips: make(map[string]netip.Addr)}
+		v.claims, v.services = t.cfg.Addresses.Claims()
+		for a, c := range v.claims {
+			if c.VIP && v.services[c.ServiceID].Named {
+				v.vips[vipKey(c.ServiceID, c.NetworkID)] = a
+			}
+		}
+		return v
+	})
+}
+
+// currentClaims returns the claims, which it reads again if fresh is set or they may have changed.
+func (t *Table) currentClaims(fresh bool) *claimView {
+	t.mu.Lock()
+	if fresh {
+		t.forgetClaims()
+	}
+	read := t.claims
+	t.mu.Unlock()
+	return read()
+}
+
+// ClaimsChanged makes the Table look at Config.Addresses again. It does so by itself when a backend
+// of this node gets or loses an address, when the subnets change, and at each audit.
 func (t *Table) ClaimsChanged() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+	t.forgetClaims()
 	t.changed()
 }
