@@ -1,0 +1,82 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+// Package profile reads the Go profiles and the metrics of a running satld.
+package profile
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"log"
+	"net/http"
+	"os"
+	"path/filepath"
+	"time"
+
+	"satld/internal/loop"
+)
+
+// span is the length of one CPU profile. satld must be told it in advance, so longer work gets several, which
+// `go tool pprof` adds up.
+const span = 5 * time.Second
+
+// Daemon is a satld that serves profiles.
+type Daemon struct {
+	Addr string // its --metrics-addr
+	Dir  string // where Record saves profiles; "" for nowhere
+}
+
+// Get returns the body of a page.
+func (d Daemon) Get(ctx context.Context, path string) ([]byte, error) {
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+d.Addr+path, nil)
+	if err != nil {
+		return nil, err
+	}
+	resp, err := http.DefaultClient.Do(req)
+	if err != nil {
+		return nil, err
+	}
+	defer resp.Body.Close()
+	if resp.StatusCode != http.StatusOK {
+		return nil, fmt.Errorf("GET %s: %s", path, resp.Status)
+	}
+	return io.ReadAll(resp.Body)
+}
+
+// Record saves CPU profiles as NAME-cpu-N.pprof until stop is called, and then the heap as NAME-heap.pprof. It
+// logs failures, which are no reason to lose a measurement.
+func (d Daemon) Record(ctx context.Context, name string) (stop func()) {
+	if d.Dir == "" {
+		return func() {}
+	}
+	stopped := make(chan struct{})
+	done := loop.Go(func() {
+		var err error
+		for i := 1; err == nil && !loop.Closed(stopped); i++ {
+			err = d.save(ctx, fmt.Sprintf("profile?seconds=%.0f", span.Seconds()), fmt.Sprintf("%s-cpu-%03d", name, i))
+		}
+		if err == nil {
+			err = d.save(ctx, "heap?gc=1", name+"-heap")
+		}
+		if err != nil {
+			log.Printf("save the profiles of %s: %v", name, err)
+		}
+	})
+	return func() {
+		close(stopped)
+		<-done
+	}
+}
+
+func (d Daemon) save(ctx context.Context, profile, name string) error {
+	ctx, cancel := context.WithTimeout(ctx, span+time.Minute)
+	defer cancel()
+	data, err := d.Get(ctx, "/debug/pprof/"+profile)
+	if err != nil {
+		return err
+	}
+	if err := os.MkdirAll(d.Dir, 0o750); err != nil {
+		return err
+	}
+	return os.WriteFile(filepath.Join(d.Dir, name+".pprof"), data, 0o600)
+}
