@@ -207,7 +207,7 @@ type filterTable interface {
 	Flush(ctx context.Context) error
 	SetStage(containerID string, stage traffic.Stage)
 	Confirm(ctx context.Context) error
-	Backends() []traffic.Backend // of all nodes
+	Served(serviceID string) bool
 }
 
 var _ filterTable = (*traffic.Table)(nil)
@@ -283,9 +283,7 @@ func (b *backends) handOver(c *Container) {
 // served reports whether a task of a service serves, on any node.
 func (b *backends) served(serviceID string) bool {
 	table, ok := b.traffic.(filterTable)
-	return ok && slices.ContainsFunc(table.Backends(), func(other traffic.Backend) bool {
-		return other.ServiceID == serviceID && other.Serving && other.Process && (!other.Remote || len(other.Endpoints) > 0)
-	})
+	return ok && table.Served(serviceID)
 }
 
 // end removes an ended container from pools and DNS, once for each run. With handOver, its addresses

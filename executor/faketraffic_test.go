@@ -83,10 +83,12 @@ func (f *fakeTraffic) Confirm(ctx context.Context) error {
 	return f.Flush(ctx)
 }
 
-func (f *fakeTraffic) Backends() []traffic.Backend {
+func (f *fakeTraffic) Served(serviceID string) bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	return slices.Collect(maps.Values(f.backends))
+	return slices.ContainsFunc(slices.Collect(maps.Values(f.backends)), func(b traffic.Backend) bool {
+		return b.ServiceID == serviceID && b.Serving && b.Process
+	})
 }
 
 // stick leaves Withdraw and Flush unconfirmed for d.
