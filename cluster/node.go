@@ -21,6 +21,7 @@ import (
 	"satld/cluster/internal/failures"
 	"satld/cluster/internal/rpc"
 	"satld/cluster/peers"
+	"satld/internal/storepeek"
 	"satld/network/wireguard"
 	"satld/raft"
 	"satld/swarmspec"
@@ -296,8 +297,7 @@ func (n *Node) ServicesNamed(name string) (found []traffic.Backend) {
 		return m.traffic.ServicesNamed(name)
 	}
 	m.store.View(func(tx store.ReadTx) {
-		services, _ := store.FindServices(tx, store.All) // fails only for invalid selectors
-		for _, s := range services {
+		for _, s := range storepeek.Services(tx) {
 			if swarmspec.HasName(&s.Spec, name) {
 				found = append(found, swarmspec.ServiceNames(s, func(id string) *api.Network { return store.GetNetwork(tx, id) }))
 			}
