@@ -11,6 +11,7 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
+	"satld/internal/storepeek"
 	"satld/internal/storewatch"
 	"satld/raft"
 )
@@ -95,11 +96,7 @@ func (r *roleManager) run(ctx context.Context) error {
 // pass takes all steps that are possible now.
 func (r *roleManager) pass(ctx context.Context) error {
 	var nodes []*api.Node
-	var err error
-	r.store.View(func(tx store.ReadTx) { nodes, err = store.FindNodes(tx, store.All) })
-	if err != nil {
-		return err
-	}
+	r.store.View(func(tx store.ReadTx) { nodes = storepeek.Nodes(tx) })
 	var errs []error
 	for _, s := range planRoles(nodes, r.raft.Members(), r.self) {
 		r.log.Info("changing role of node", "node_id", s.node, "step", s.do.String())

@@ -14,6 +14,7 @@ import (
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
 	"satld/internal/limits"
+	"satld/internal/storepeek"
 )
 
 // A snapshot is a header (magic, index of the last command) followed by chunks.
@@ -30,14 +31,13 @@ const (
 // snapshot is the store at one index. The read transaction is an immutable
 // view, so writing the snapshot does not block the log.
 type snapshot struct {
-	store *store.MemoryStore
 	view  store.ReadTx
 	index uint64
 }
 
 // Snapshot implements hraft.FSM.
 func (f *fsm) Snapshot() (hraft.FSMSnapshot, error) {
-	s := &snapshot{store: f.store, index: f.version()}
+	s := &snapshot{index: f.version()}
 	f.store.View(func(tx store.ReadTx) { s.view = tx })
 	return s, nil
 }
@@ -47,8 +47,19 @@ func (s *snapshot) Release() {}
 
 // Persist implements hraft.FSMSnapshot.
 func (s *snapshot) Persist(sink hraft.SnapshotSink) error {
-	all, err := s.store.Save(s.view)
-	if err != nil {
+	// store.Save would hold a deep copy of everything.
+	tx := s.view
+	all := &api.StoreSnapshot{
+		Nodes: storepeek.Nodes(tx), Services: storepeek.Services(tx), Tasks: storepeek.Tasks(tx),
+		Secrets: storepeek.Secrets(tx), Configs: storepeek.Configs(tx),
+	}
+	var errs [5]error
+	all.Networks, errs[0] = store.FindNetworks(tx, store.All)
+	all.Clusters, errs[1] = store.FindClusters(tx, store.All)
+	all.Resources, errs[2] = store.FindResources(tx, store.All)
+	all.Extensions, errs[3] = store.FindExtensions(tx, store.All)
+	all.Volumes, errs[4] = store.FindVolumes(tx, store.All)
+	if err := errors.Join(errs[:]...); err != nil {
 		return fmt.Errorf("read the store: %w", err)
 	}
 	return writeSnapshot(sink, s.index, all)

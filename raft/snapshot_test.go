@@ -37,6 +37,9 @@ func TestSnapshotRoundTrip(t *testing.T) {
 			store.CreateNetwork(tx, &api.Network{ID: "net", Spec: api.NetworkSpec{Annotations: api.Annotations{Name: "net"}}}),
 			store.CreateSecret(tx, &api.Secret{ID: "sec", Spec: api.SecretSpec{Annotations: api.Annotations{Name: "sec"}}}),
 			store.CreateConfig(tx, &api.Config{ID: "cfg", Spec: api.ConfigSpec{Annotations: api.Annotations{Name: "cfg"}}}),
+			store.CreateExtension(tx, &api.Extension{ID: "ext", Annotations: api.Annotations{Name: "ext"}}),
+			store.CreateResource(tx, &api.Resource{ID: "res", Kind: "ext", Annotations: api.Annotations{Name: "res"}}),
+			store.CreateVolume(tx, &api.Volume{ID: "vol", Spec: api.VolumeSpec{Annotations: api.Annotations{Name: "vol"}, Driver: &api.Driver{Name: "d"}}}),
 		} {
 			if err != nil {
 				return err
@@ -56,6 +59,11 @@ func TestSnapshotRoundTrip(t *testing.T) {
 	f.store.View(func(tx store.ReadTx) { want, err = f.store.Save(tx) })
 	if err != nil {
 		t.Fatal(err)
+	}
+	for kind, objects := range reflect.ValueOf(*want).Fields() { // an upgrade of SwarmKit may add one
+		if objects.Len() == 0 {
+			t.Fatalf("the store has no %s", kind.Name)
+		}
 	}
 	snap, err := f.Snapshot()
 	if err != nil {

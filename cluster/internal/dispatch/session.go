@@ -108,7 +108,7 @@ func (t *term) register(caller ca.RemoteNodeInfo, r *api.SessionRequest) (*sessi
 	}
 	t.awaitBeat(n)
 	ready := api.NodeStatus{State: api.NodeStatus_READY}
-	if host, _, err := net.SplitHostPort(caller.RemoteAddr); err == nil { // the leader's own agent has no address
+	if host, _, err := net.SplitHostPort(caller.RemoteAddr); err == nil {
 		ready.Addr = host
 	}
 	return n.session, t.writer.setNode(n.id, ready, r.Description), nil

@@ -13,6 +13,8 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 	"google.golang.org/grpc/tap"
+
+	"satld/internal/storepeek"
 )
 
 // Access decides which callers this node answers.
@@ -47,7 +49,7 @@ func (a *Access) caller(ctx context.Context, roles []string) (string, error) {
 // cluster, by node ID.
 func (a *Access) removedNodes() (removed map[string]*api.BlacklistedCertificate) {
 	a.Store.View(func(tx store.ReadTx) {
-		if c := store.GetCluster(tx, a.Sec.ClientTLSCreds.Organization()); c != nil {
+		if c := storepeek.Cluster(tx); c != nil {
 			removed = c.BlacklistedCertificates
 		}
 	})
