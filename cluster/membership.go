@@ -266,6 +266,7 @@ func (m *membership) run(ctx context.Context) error {
 		g, ctx := errgroup.WithContext(ctx)
 		g.Go(func() error { return m.cert.run(ctx) })
 		g.Go(func() error { return m.agent.run(ctx) })
+		g.Go(func() error { m.tasks.keepSynced(ctx, m.log); return nil })
 		g.Go(func() error { return m.ready.load(ctx) })
 		g.Go(func() error { return m.managers.run(ctx) })
 		g.Go(func() error { return m.traffic.Run(ctx, m.ready.loaded) })

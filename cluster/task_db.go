@@ -30,6 +30,9 @@ const taskReserve = 512 << 10
 // repairInterval is the time between attempts to write to the agent's database.
 const repairInterval = time.Second
 
+// syncInterval is the time between two syncs of the agent's database, if it has changed.
+const syncInterval = time.Second
+
 // taskDBPath returns the path of the agent's database of this node's tasks.
 func taskDBPath(stateDir string) string { return filepath.Join(stateDir, "worker", "tasks.db") }
 
@@ -66,14 +69,43 @@ func openTaskDB(stateDir string, log *slog.Logger) (*taskDB, error) {
 		db.Close()
 		return nil, fmt.Errorf("write %s: %w", path, err)
 	}
+	db.NoSync = true
 	return &taskDB{db, failures}, nil
 }
 
-// taskDB is the agent's database.
+// taskDB is the agent's database. The agent commits five times during the start of a task, so
+// commits do not wait for the disk. A power failure can take back the last second, which the agent
+// makes up for from the containers and the store. One during a sync can damage the file.
 type taskDB struct {
 	*bolt.DB
 	failures writeFailures
 }
+
+// keepSynced syncs the changes until ctx is done.
+func (db *taskDB) keepSynced(ctx context.Context, log *slog.Logger) {
+	var synced int64
+	for loop.Sleep(ctx, syncInterval) {
+		stats := db.Stats()
+		if writes := stats.TxStats.GetWrite(); writes != synced {
+			if err := db.sync(); err != nil {
+				log.Error("cannot sync the task database of the agent", "file", db.Path(), "err", err)
+			}
+			synced = writes
+		}
+	}
+}
+
+// sync holds commits back meanwhile, so that the disk does not get half of one.
+func (db *taskDB) sync() error {
+	tx, err := db.Begin(true)
+	if err != nil {
+		return err
+	}
+	return errors.Join(db.Sync(), tx.Rollback())
+}
+
+// Close syncs and closes the database.
+func (db *taskDB) Close() error { return errors.Join(db.sync(), db.DB.Close()) }
 
 // writeFailures is the database's logger. It reports failed writes, because SwarmKit's agent only
 // logs them.
