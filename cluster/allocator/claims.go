@@ -49,6 +49,16 @@ func claimServices(services []*api.Service, networks []*api.Network, clusters []
 	return out
 }
 
+// Claimant returns what the claims of a service depend on. networks are at least its own.
+func Claimant(s *api.Service, networks []*api.Network, clusters []*api.Cluster) network.Service {
+	return claimServices([]*api.Service{s}, networks, clusters)[s.ID]
+}
+
+// Holders returns the addresses of nodes and tasks that claims depend on, by the ID of their network.
+func Holders(nodes []*api.Node, tasks []*api.Task) map[string]map[netip.Addr]network.Owner {
+	return holdersOf(nodes, tasks)
+}
+
 // hasOwnData reports whether a template gives each task, or each node, a mount of its own.
 func hasOwnData(c *api.ContainerSpec) bool {
 	return c != nil && slices.ContainsFunc(c.Mounts, func(m api.Mount) bool {
@@ -152,20 +162,20 @@ func addVIPs(all overlayClaims, v allocView, holders addressHolders, now time.Ti
 }
 
 // claimChanges are the writes that turn the stored claims into others.
-type claimChanges struct{ put, deleted []storedClaim }
+type claimChanges struct{ put, deleted []StoredClaim }
 
 func diffClaims(old, now overlayClaims) (d claimChanges) {
 	for id, claims := range now {
 		for a, c := range claims {
 			if before, had := old[id][a]; !had || before != c {
-				d.put = append(d.put, storedClaim{a, c})
+				d.put = append(d.put, StoredClaim{a, c})
 			}
 		}
 	}
 	for id, claims := range old {
 		for a, c := range claims {
 			if _, stays := now[id][a]; !stays {
-				d.deleted = append(d.deleted, storedClaim{a, c})
+				d.deleted = append(d.deleted, StoredClaim{a, c})
 			}
 		}
 	}
@@ -174,7 +184,7 @@ func diffClaims(old, now overlayClaims) (d claimChanges) {
 
 func (d claimChanges) apply(batch *store.Batch) error {
 	for _, c := range d.put {
-		if err := batch.Update(func(tx store.Tx) error { return records.Put(tx, claimKind, c.id(), c) }); err != nil {
+		if err := batch.Update(func(tx store.Tx) error { return records.Put(tx, ClaimKind, c.id(), c) }); err != nil {
 			return err
 		}
 	}
@@ -210,22 +220,22 @@ func updated[T api.StoreObject](objects, changed []T) []T {
 	return out
 }
 
-// claimKind is the kind of the resources that hold the claims in overlay networks. Each claim is
+// ClaimKind is the kind of the resources that hold the claims in overlay networks. Each claim is
 // one, so that a task adds a small write, and its service's version stays.
-const claimKind = "satl.claim"
+const ClaimKind = "satl.claim"
 
-// storedClaim is the payload of such a resource.
-type storedClaim struct {
+// StoredClaim is the payload of such a resource.
+type StoredClaim struct {
 	Addr netip.Addr
 	network.Claim
 }
 
-func (c storedClaim) id() string { return c.NetworkID + "." + c.Addr.String() }
+func (c StoredClaim) id() string { return c.NetworkID + "." + c.Addr.String() }
 
 // overlayClaims are claims by the ID of their network. The subnets of removed networks may overlap others.
 type overlayClaims map[string]network.Claims
 
-func (o overlayClaims) set(c storedClaim) {
+func (o overlayClaims) set(c StoredClaim) {
 	if o[c.NetworkID] == nil {
 		o[c.NetworkID] = make(network.Claims)
 	}
@@ -235,7 +245,7 @@ func (o overlayClaims) set(c storedClaim) {
 // readClaims returns the claims in the store. If one cannot be read, it returns the others and an error.
 func readClaims(tx store.ReadTx) (overlayClaims, error) {
 	claims := make(overlayClaims)
-	found, err := records.All[storedClaim](tx, claimKind)
+	found, err := records.All[StoredClaim](tx, ClaimKind)
 	for _, c := range found {
 		claims.set(c)
 	}
@@ -244,7 +254,7 @@ func readClaims(tx store.ReadTx) (overlayClaims, error) {
 
 // changeClaim applies edit to a claim, if the store has it. edit reports whether to write the result.
 func changeClaim(tx store.Tx, networkID string, addr netip.Addr, edit func(*network.Claim) bool) error {
-	c := storedClaim{addr, network.Claim{NetworkID: networkID}}
+	c := StoredClaim{addr, network.Claim{NetworkID: networkID}}
 	r := store.GetResource(tx, c.id())
 	if r == nil {
 		return nil
@@ -252,7 +262,7 @@ func changeClaim(tx store.Tx, networkID string, addr netip.Addr, edit func(*netw
 	if err := records.Decode(r, &c); err != nil || !edit(&c.Claim) {
 		return err
 	}
-	return records.Put(tx, claimKind, c.id(), c)
+	return records.Put(tx, ClaimKind, c.id(), c)
 }
 
 // VirtualIPs returns the virtual IPs of services in overlay networks, by the IDs of the service and the network.

@@ -23,12 +23,12 @@ type Receipt struct {
 	Wanted []string
 }
 
-// Receipt returns the receipt for a report, from a node whose packet filter holds the page.
-func (p Page) Receipt(r Report) Receipt {
+// Receipt returns the receipt for a report, from a node whose packet filter holds the directory.
+func (s Items) Receipt(r Report) Receipt {
 	var receipt Receipt
-	for _, e := range p.Entries {
-		if e.Backend.Serving && r.Stages[e.Backend.TaskID] != "" {
-			receipt.Wanted = append(receipt.Wanted, e.Backend.TaskID)
+	for id, stage := range r.Stages {
+		if e := s[Key{KindEntry, id}].Entry; e != nil && e.Backend.Serving && stage != "" {
+			receipt.Wanted = append(receipt.Wanted, id)
 		}
 	}
 	return receipt

@@ -145,16 +145,30 @@ func TestStages(t *testing.T) {
 
 // A task that the store drops stays known for as long as its node is stopping it.
 func TestKeepReported(t *testing.T) {
-	earlier := View{Tasks: []Task{task("a", "t", true)}}
-	stopping := map[string]Report{"a": {Stages: map[string]traffic.Stage{"t": traffic.Draining}}}
-	if v := (View{}).KeepReported(earlier, stopping); len(v.Tasks) != 1 || v.Tasks[0].Backend.Serving || !v.Tasks[0].Backend.Process {
-		t.Errorf("while it stops: %+v", v)
+	stopping := map[string]Report{"a": {Boot: "b", Seq: 1, Stages: map[string]traffic.Stage{"t": traffic.Draining}}}
+	entryOf := func(t Task) Entry { return Entry{NodeID: t.NodeID, Backend: t.Backend} }
+	dropped := func() (edit func(Items, map[string]Report) []Entry) {
+		var e Editor
+		directory := make(Items)
+		edit = func(change Items, reported map[string]Report) []Entry {
+			e.Edit(change, reported)
+			directory.Apply(change)
+			return directory.Page().Entries
+		}
+		edit(Page{Nodes: []Peer{{ID: "a"}}, Entries: []Entry{entryOf(task("a", "t", true))}}.Items(), stopping)
+		if kept := edit(Items{{KindEntry, "t"}: {}}, nil); len(kept) != 1 || kept[0].Backend.Serving || !kept[0].Backend.Process {
+			t.Errorf("while it stops: %+v", kept)
+		}
+		return edit
 	}
-	if v := (View{}).KeepReported(earlier, nil); len(v.Tasks) != 0 {
-		t.Errorf("after its end: %+v", v)
+	if left := dropped()(Items{}, map[string]Report{"a": {Boot: "b", Seq: 2}}); len(left) != 0 {
+		t.Errorf("after its end: %+v", left)
 	}
-	if v := (View{Tasks: []Task{task("b", "u", true)}}).KeepReported(earlier, stopping); len(v.Tasks) != 1 {
-		t.Errorf("after its address was given away: %+v", v)
+	if left := dropped()(Page{Nodes: []Peer{{ID: "a", Down: true}}}.Items(), nil); len(left) != 0 {
+		t.Errorf("after its node is down: %+v", left)
+	}
+	if left := dropped()(Page{Entries: []Entry{entryOf(task("b", "u", true))}}.Items(), nil); len(left) != 1 || left[0].NodeID != "b" {
+		t.Errorf("after its address was given away: %+v", left)
 	}
 }
 

@@ -62,28 +62,14 @@ func (r Report) Attached(stored map[string][]traffic.Endpoint) []traffic.Backend
 	return backends
 }
 
-// KeepContainers returns the page with the containers of an earlier one, for the nodes that it
-// knows nothing about. Its manager may have just started, or be of an older release.
-func (p Page) KeepContainers(earlier Page) Page {
-	known := make(map[string][]traffic.Backend, len(earlier.Nodes))
-	for _, n := range earlier.Nodes {
-		known[n.ID] = n.Containers
-	}
-	p.Nodes = slices.Clone(p.Nodes)
-	for i, n := range p.Nodes {
-		if n.Containers == nil && !n.Down {
-			p.Nodes[i].Containers = known[n.ID]
+// keepContainers gives the nodes in a change the containers that they have in an earlier directory, if
+// the change knows nothing about them. Its manager may have just started, or be of an older release.
+func keepContainers(change, earlier Items) {
+	for k, v := range change {
+		if before := earlier[k].Node; before != nil && v.Node != nil && v.Node.Containers == nil && !v.Node.Down {
+			kept := *v.Node
+			kept.Containers = before.Containers
+			change[k] = Value{Node: &kept}
 		}
 	}
-	return p
-}
-
-// Containers returns the containers without a task on nodes other than self that are not down.
-func (p Page) Containers(self string) (backends []traffic.Backend) {
-	for _, n := range p.Nodes {
-		if n.ID != self && !n.Down {
-			backends = append(backends, n.Containers...)
-		}
-	}
-	return backends
 }

@@ -61,7 +61,12 @@ func TestKeepContainers(t *testing.T) {
 		"the node is down":          {Peer{ID: "a", Down: true, Containers: earlier.Nodes[0].Containers}, 0},
 		"the node is this one":      {Peer{ID: "self", Containers: earlier.Nodes[0].Containers}, 0},
 	} {
-		if got := (Page{Nodes: []Peer{c.node}}).KeepContainers(earlier).Containers("self"); len(got) != c.want {
+		change := Page{Nodes: []Peer{c.node}}.Items()
+		keepContainers(change, earlier.Items())
+		var v verdicts
+		v.init(DefaultSettings(), "self", false)
+		v.apply(change)
+		if got := v.update(nil, func(*observed) {}).Changed; len(got) != c.want {
 			t.Errorf("%s: %+v", name, got)
 		}
 	}

@@ -3,114 +3,205 @@
 package peers
 
 import (
+	"cmp"
 	"context"
+	"encoding/json"
+	"errors"
 	"fmt"
-	"log/slog"
-	"reflect"
+	"slices"
 	"sync"
 	"time"
 
+	"golang.org/x/time/rate"
+
 	"satld/internal/loop"
-	"satld/network"
-	"satld/network/wireguard"
-	"satld/traffic"
 )
 
-// Entry is a task, or a node itself, with its addresses in overlay networks.
-type Entry struct {
-	NodeID string // the node that it is on
-	Host   string // that node's address, without a port
-	// Backend is the one of Task. For a node itself, it has only an ID and
-	// addresses. Its JSON name is part of the protocol between nodes.
-	Backend traffic.Backend `json:"Member"`
+const (
+	// DirectoryWait is how long a read waits for a change.
+	DirectoryWait = 20 * time.Second
+	// partSize is the size in bytes at which a Part ends. It bounds the memory for each reader.
+	partSize = 256 << 10
+	// answerRate is how many reads a Directory answers in a second, and at once after a quiet
+	// second. So a lone change is not delayed, and in a burst each answer has several.
+	answerRate = 2000
+	// keepRemoved is how long a removal stays in the log at least. A reader that has been away
+	// for longer may have to read everything.
+	keepRemoved = time.Minute
+)
+
+// Cursor says how much of a manager's directory a reader has. The zero value has nothing.
+type Cursor struct {
+	Boot string // the Directory's
+	Seq  uint64 // of the last item that it has read
+	// Base is the directory's last Seq when the reader began with nothing. Earlier removals do
+	// not concern it.
+	Base uint64
 }
 
-// Page is one version of a manager's Directory: the nodes and tasks in its store,
-// and the last report of each node.
-type Page struct {
-	Version string // unique across managers, and across runs of a manager's daemon
-	Nodes   []Peer
-	Entries []Entry
-	// Services have only names and networks, which stay theirs while they have no tasks.
-	Services []traffic.Backend
-	Keys     wireguard.Cluster // for encrypted networks
-	Claims   network.ClusterClaims
+// Item is an item of a Part. Without a Value it was removed.
+type Item struct {
+	Key
+	Value
 }
 
-// Reach says how a node reaches the overlay addresses on other nodes.
-type Reach struct {
-	Self    string // the node's own ID
-	Host    string // its own address, without a port
-	Entries []Entry
-	Keys    wireguard.Cluster
-	Claims  network.ClusterClaims
+// Part has the items that follow a cursor. I is Item, or its encoding.
+type Part[I Item | json.RawMessage] struct {
+	Next  Cursor
+	Items []I
+	// Whole means that a whole directory begins here, which replaces what the reader has.
+	Whole bool `json:",omitempty"`
+	// More means that other parts follow at once. Only together are they one point of the store.
+	More bool `json:",omitempty"`
+	// Stale means that the manager's store may miss changes.
+	Stale bool `json:",omitempty"`
 }
 
-// View returns what the node with the ID self has to observe: the tasks on other
-// nodes, and the nodes that have any.
-func (p Page) View(self string) View {
-	var v View
-	runs := make(map[string]bool)
-	for _, e := range p.Entries {
-		if e.NodeID != self && e.Backend.TaskID != "" {
-			v.Tasks = append(v.Tasks, Task{e.NodeID, e.Backend})
-			runs[e.NodeID] = true
-		}
-	}
-	for _, peer := range p.Nodes {
-		if runs[peer.ID] {
-			v.Peers = append(v.Peers, peer)
-		}
-	}
-	return v
-}
+// ErrNoDirectory is the error of a manager that has not read its store yet.
+var ErrNoDirectory = errors.New("this manager has no directory yet")
 
-// Directory is where workers read a manager's nodes and tasks. The manager
-// replaces it with Set, and each worker calls Read for the next version.
+// Directory is where workers read a manager's nodes and tasks. It is a log that has only the latest
+// version of each item. So it serves readers that have nothing and those that miss one change in the
+// same way, and keeps no state for them.
 type Directory struct {
 	Boot string // unique to this run of the daemon
 
-	mu     sync.Mutex // one Set at a time
-	n      uint64
-	latest LatestPage // Version "" before the first Set
+	mu      sync.Mutex
+	items   Items // nil before the first Update
+	log     []*logged
+	latest  map[Key]*logged
+	seq     uint64 // of the last item in the log
+	dropped uint64 // Seq of the last removal that is not in the log
+	tidied  int    // length of the log after the last tidy
+	page    Page   // of the last Read
+	changed loop.Signal
+	answers *rate.Limiter
 }
 
-// DirectoryWait is how long Read waits for a change.
-const DirectoryWait = 20 * time.Second
+// logged is a version of an item.
+type logged struct {
+	key     Key
+	seq     uint64
+	removed time.Time       // zero if the item exists
+	encoded json.RawMessage // nil until it is first read
+}
 
-// Set replaces the directory. It sets the page's Version.
-func (d *Directory) Set(page Page) {
+// Update applies a change, and deletes from it what makes no difference.
+func (d *Directory) Update(change Items) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	last, _ := d.latest.Get()
-	page.Version = last.Version
-	if d.n > 0 && reflect.DeepEqual(page, last) {
-		return
-	}
-	d.n++
-	page.Version = fmt.Sprintf("%s/%d", d.Boot, d.n)
-	d.latest.Set(page)
+	d.update(change)
 }
 
-// Read returns the directory as soon as its version is not the known one, or
-// unchanged after DirectoryWait. A caller that has no version yet passes "".
-func (d *Directory) Read(ctx context.Context, known string) (Page, error) {
+func (d *Directory) update(change Items) {
+	if d.items == nil {
+		d.items, d.latest, d.answers = make(Items), make(map[Key]*logged), rate.NewLimiter(answerRate, answerRate)
+	}
+	if d.items.Apply(change); len(change) == 0 {
+		return
+	}
+	for k, v := range change {
+		d.seq++
+		l := &logged{key: k, seq: d.seq}
+		if v.gone() {
+			l.removed = time.Now()
+		}
+		d.log, d.latest[k] = append(d.log, l), l
+	}
+	if len(d.log) > 2*d.tidied {
+		d.tidy()
+	}
+	d.changed.Notify()
+}
+
+// tidy drops replaced versions and old removals from the log.
+func (d *Directory) tidy() {
+	d.log = slices.DeleteFunc(d.log, func(l *logged) bool {
+		if d.latest[l.key] == l && !l.removed.IsZero() && time.Since(l.removed) > keepRemoved {
+			delete(d.latest, l.key)
+			d.dropped = max(d.dropped, l.seq)
+		}
+		return d.latest[l.key] != l
+	})
+	d.tidied = len(d.log)
+}
+
+// await waits until there is a directory for which differs is true, but at most for DirectoryWait.
+// It calls differs with the lock held.
+func (d *Directory) await(ctx context.Context, differs func() bool) error {
 	limit := time.NewTimer(DirectoryWait)
 	defer limit.Stop()
 	for {
-		page, changed := d.latest.Get()
-		if page.Version != "" && page.Version != known {
-			return page, nil
+		d.mu.Lock()
+		ready, changed, answers := d.items != nil && differs(), d.changed.Next(), d.answers
+		d.mu.Unlock()
+		if ready {
+			return answers.Wait(ctx)
 		}
 		select {
 		case <-changed:
 		case <-limit.C:
-			return page, nil
+			return nil
 		case <-ctx.Done():
-			return Page{}, ctx.Err()
+			return ctx.Err()
 		}
 	}
 }
+
+// ReadAfter returns the items after a cursor as soon as there are any, or none after DirectoryWait.
+func (d *Directory) ReadAfter(ctx context.Context, c Cursor) (p Part[json.RawMessage], err error) {
+	d.mu.Lock()
+	missing := d.items == nil
+	d.mu.Unlock()
+	if missing {
+		return p, ErrNoDirectory
+	}
+	if err := d.await(ctx, func() bool { return c.Boot != d.Boot || c.Seq != d.seq }); err != nil {
+		return p, err
+	}
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if p.Whole = c.Boot != d.Boot || c.Seq > d.seq || max(c.Seq, c.Base) < d.dropped; p.Whole {
+		c = Cursor{Boot: d.Boot, Base: d.seq}
+	}
+	first, _ := slices.BinarySearchFunc(d.log, c.Seq+1, func(l *logged, seq uint64) int { return cmp.Compare(l.seq, seq) })
+	size := 0
+	for _, l := range d.log[first:] {
+		if d.latest[l.key] != l || !l.removed.IsZero() && l.seq <= c.Base {
+			continue
+		}
+		if p.More = size >= partSize; p.More {
+			break
+		}
+		if l.encoded == nil {
+			if l.encoded, err = json.Marshal(Item{l.key, d.items[l.key]}); err != nil {
+				return p, fmt.Errorf("encode %s %s: %w", l.key.Kind, l.key.ID, err)
+			}
+		}
+		p.Items, c.Seq, size = append(p.Items, l.encoded), l.seq, size+len(l.encoded)
+	}
+	if p.Next = c; !p.More {
+		p.Next.Seq = d.seq
+	}
+	return p, nil
+}
+
+// Read returns the whole directory, for workers of earlier releases, as soon as its version is not
+// the known one, or unchanged after DirectoryWait. A caller that has no version yet passes "".
+func (d *Directory) Read(ctx context.Context, known string) (Page, error) {
+	if err := d.await(ctx, func() bool { return d.version() != known }); err != nil {
+		return Page{}, err
+	}
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if d.items != nil && d.page.Version != d.version() {
+		d.page = d.items.Page()
+		d.page.Version = d.version()
+	}
+	return d.page, nil
+}
+
+func (d *Directory) version() string { return fmt.Sprintf("%s/%d", d.Boot, d.seq) }
 
 // LatestPage holds the newest page. It is safe for concurrent use.
 type LatestPage struct {
@@ -132,38 +223,4 @@ func (l *LatestPage) Get() (Page, <-chan struct{}) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.page, l.changed.Next()
-}
-
-// DirectoryReader follows the directory of any manager that answers.
-type DirectoryReader struct {
-	// Ask calls Directory.Read on any manager.
-	Ask func(ctx context.Context, known string) (Page, error)
-	// OnPage is called with the whole directory at each change.
-	OnPage func(page Page)
-	Log    *slog.Logger
-}
-
-// readRetry is the wait after a manager did not answer.
-const readRetry = 500 * time.Millisecond
-
-// Run follows the directory until ctx is done. While no manager answers, the last
-// page remains valid.
-func (r *DirectoryReader) Run(ctx context.Context) error {
-	version := ""
-	for ctx.Err() == nil {
-		bounded, cancel := context.WithTimeout(ctx, DirectoryWait+5*time.Second)
-		page, err := r.Ask(bounded, version)
-		cancel()
-		switch {
-		case ctx.Err() != nil:
-			return nil
-		case err != nil:
-			r.Log.Debug("cannot read the directory of a manager", "err", err)
-			loop.Sleep(ctx, readRetry)
-		case page.Version != version:
-			version = page.Version
-			r.OnPage(page)
-		}
-	}
-	return nil
 }

@@ -3,10 +3,15 @@
 // Package peers decides which tasks on other nodes get traffic from this one.
 //
 // Each node reports to the managers which of its tasks serve, as soon as that
-// changes. Workers read these reports in a manager's Directory. Each node also
-// polls every other node for its report, and so notices the ones that it cannot
+// changes. A manager's Editor joins these reports with its store in a Directory,
+// which each worker reads with a Follower. Each node's Observer also polls the nodes
+// that have tasks in the directory, and so notices the ones that it cannot
 // reach. Judge decides by both. A Detector notices a lost machine before the polls do.
 // Verdicts are neither stored nor shared with other nodes.
+//
+// All of these pass on only what has changed, as Items. A task that has no overlay address, and
+// that no other task requires, is not in the directory, and its changes reach no worker. Nodes of
+// earlier releases exchange the whole directory as a Page.
 //
 // The package does no I/O of its own: package peertraffic carries the calls, and
 // package traffic acts on the verdicts.

@@ -31,9 +31,8 @@ type Peer struct {
 	ID   string
 	Addr string // host:port
 	Down bool   // it is not polled, and its tasks get no traffic
-	// Forwarded is the last report that the peer sent to the manager whose
-	// Directory this node reads. It is empty on a manager, which reads its own
-	// store. Its JSON name is part of the protocol between nodes.
+	// Forwarded is a report that the peer sent to the manager whose Directory this
+	// node reads: see Editor. Its JSON name is part of the protocol between nodes.
 	Forwarded Report `json:"Said"`
 	// Containers are those without a task that run on the peer, in overlay networks. In a
 	// Directory it is nil, not empty, if the manager does not know them.
@@ -106,7 +105,9 @@ func (o Observation) accept(r Report, newer bool) Observation {
 	ended := make(map[string]bool)
 	if newer {
 		for id := range o.report.Tasks {
-			ended[id] = true
+			if r.Tasks[id] == "" {
+				ended[id] = true
+			}
 		}
 		maps.Copy(ended, o.ended)
 		maps.DeleteFunc(ended, func(id string, _ bool) bool { return r.Tasks[id] != "" })
@@ -136,9 +137,9 @@ func (o Observation) answered(r Report) Observation {
 }
 
 // dropRemoved drops the ended tasks that are no longer in the store.
-func (o Observation) dropRemoved(stored map[string]bool) Observation {
+func (o Observation) dropRemoved(stored func(taskID string) bool) Observation {
 	ended := maps.Clone(o.ended)
-	maps.DeleteFunc(ended, func(id string, _ bool) bool { return !stored[id] })
+	maps.DeleteFunc(ended, func(id string, _ bool) bool { return !stored(id) })
 	o.ended = ended
 	return o
 }

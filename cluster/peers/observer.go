@@ -5,78 +5,55 @@ package peers
 import (
 	"context"
 	"log/slog"
-	"maps"
-	"net/netip"
-	"slices"
 	"sync"
-	"time"
 
 	"satld/traffic"
 )
 
-// View lists the other nodes and their tasks. A manager has it from its store, and
-// a worker from a manager's Directory.
-type View struct {
-	Peers []Peer
-	Tasks []Task
-}
-
-// KeepReported returns v with those tasks of an earlier view that the store has ended or dropped,
-// but that their nodes are still stopping. They get no new traffic, and keep their connections.
-func (v View) KeepReported(earlier View, reports map[string]Report) View {
-	stored, taken := make(map[string]bool, len(v.Tasks)), make(map[netip.Addr]bool, len(v.Tasks))
-	for _, t := range v.Tasks {
-		stored[t.Backend.TaskID] = true
-		for _, e := range t.Backend.Endpoints {
-			taken[e.Addr] = true
-		}
-	}
-	v.Tasks = slices.Clip(v.Tasks)
-	for _, t := range earlier.Tasks {
-		if id := t.Backend.TaskID; !stored[id] && reports[t.NodeID].Stages[id] != "" &&
-			!slices.ContainsFunc(t.Backend.Endpoints, func(e traffic.Endpoint) bool { return taken[e.Addr] }) {
-			t.Backend.Serving, t.Backend.Fit = false, false
-			v.Tasks = append(v.Tasks, t)
-		}
-	}
-	return v
-}
-
-// Observer watches the other nodes and judges their tasks.
+// Observer watches the other nodes and judges their tasks. An event costs as much as the tasks of
+// the nodes that it is about. It polls the nodes that have tasks or containers in the directory.
 type Observer struct {
 	Settings Settings
-	// View returns the current view, and a channel that is closed when there may
-	// be a new one.
-	View func() (v View, changed <-chan struct{})
+	Self     string // this node's ID, whose items it ignores
+	// Changes returns how the directory has changed since the last call, and a channel that is
+	// closed when it may have changed again. reported has the reports that nodes have sent or
+	// answered since then, by their IDs.
+	Changes func(reported map[string]Report) (change Items, changed <-chan struct{})
 	// Own returns this node's backends, and a channel that is closed when they change; optional.
 	Own func() ([]traffic.Backend, <-chan struct{})
 	// Suspects is Detector.Suspects; optional.
 	Suspects func() (map[string]bool, <-chan struct{})
-	// Ask asks a peer for its report.
+	// Ask asks a peer for its report. p.Forwarded is its last answer, which it need not send again.
 	Ask func(ctx context.Context, p Peer) (Report, error)
-	// OnChange is called after each event, even if it changed nothing. It gets the
-	// backends of all tasks on other nodes, as Judge returns them, and the last report
-	// of each node.
-	OnChange func(backends []traffic.Backend, reports map[string]Report)
+	// OnUpdate is called after each event, even if it changed nothing.
+	OnUpdate func(Update)
 	Log      *slog.Logger
 
-	once        sync.Once
-	received    chan receivedReport
-	mu          sync.Mutex
-	verdicts    map[string]Verdict // by task ID
-	unreachable map[string]bool    // by node ID
+	// View returns the current view, and a channel that is closed when there may be a new one.
+	//
+	// Deprecated: use Changes. With View, each event costs as much as all tasks.
+	View func() (v View, changed <-chan struct{})
+	// OnChange is OnUpdate for an Observer with a View. It gets the backends of all tasks on
+	// other nodes, and the last report of each node.
+	//
+	// Deprecated: use OnUpdate.
+	OnChange func(backends []traffic.Backend, reports map[string]Report)
+
+	once     sync.Once
+	received chan receivedReport
+	verdicts verdicts
 }
 
 type receivedReport struct {
 	node    string
 	report  Report
-	applied chan struct{} // closed after the next OnChange
+	applied chan struct{} // closed after the next OnUpdate
 }
 
 // init makes the channel that Receive and Run share, whichever is called first.
 func (o *Observer) init() { o.once.Do(func() { o.received = make(chan receivedReport) }) }
 
-// Receive passes a report that a node sent to Run, and waits until OnChange has had the result.
+// Receive passes a report that a node sent to Run, and waits until OnUpdate has had the result.
 func (o *Observer) Receive(ctx context.Context, node string, r Report) error {
 	o.init()
 	applied := make(chan struct{})
@@ -95,182 +72,101 @@ func (o *Observer) Receive(ctx context.Context, node string, r Report) error {
 
 // Verdict returns the verdict on a task on another node, "" for any other task.
 func (o *Observer) Verdict(taskID string) Verdict {
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	return o.verdicts[taskID]
+	o.verdicts.mu.Lock()
+	defer o.verdicts.mu.Unlock()
+	return o.verdicts.final[taskID]
 }
 
 // Unreachable reports whether a node is silent or suspected.
 func (o *Observer) Unreachable(nodeID string) bool {
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	return o.unreachable[nodeID]
-}
-
-// answer is the result of asking a peer.
-type answer struct {
-	node   string
-	report Report
-	err    error
+	o.verdicts.mu.Lock()
+	defer o.verdicts.mu.Unlock()
+	return o.verdicts.unreachable[nodeID]
 }
 
 // Run observes until ctx is done.
 func (o *Observer) Run(ctx context.Context) error {
 	o.init()
-	known := make(map[string]Observation) // by node ID
-	asking := make(map[string]bool)       // the IDs of nodes that have yet to answer
-	answers := make(chan answer)
-	timer := time.NewTimer(0)
-	defer timer.Stop()
-	var ran map[string]bool
-	var applied chan struct{}
-	for {
-		view, changed := o.View()
-		var own []traffic.Backend
-		var ownChanged <-chan struct{}
+	v := &o.verdicts
+	v.init(o.Settings, o.Self, o.Changes == nil)
+	p := &polls{settings: o.Settings, ask: o.Ask, due: make(chan *observed), answers: make(chan answer)}
+	defer func() {
+		for _, n := range v.nodes {
+			n.poll.stop()
+		}
+	}()
+	changes, onUpdate := o.Changes, o.OnUpdate
+	if changes == nil {
+		changes, onUpdate = o.wholeViews()
+	}
+	var ownChanged, suspectsChanged <-chan struct{} // nil until they are read
+	own := func() (backends []traffic.Backend) {
 		if o.Own != nil {
-			own, ownChanged = o.Own()
-		}
-		var suspects map[string]bool
-		var suspectsChanged <-chan struct{}
-		if o.Suspects != nil {
-			suspects, suspectsChanged = o.Suspects()
-		}
-		for _, p := range view.Peers {
-			if k := known[p.ID].receiveForwarded(p.Forwarded); !p.Down && k.known() {
-				known[p.ID] = k
+			var changed <-chan struct{}
+			if backends, changed = o.Own(); ownChanged == nil { // else other services have yet to see a change
+				ownChanged = changed
 			}
 		}
-		forgetEnded(known, view.Tasks)
-		ran = noteStarts(known, view.Tasks, ran)
-		o.publish(view, known, own, suspects)
+		return backends
+	}
+	reported := make(map[string]Report)
+	var applied chan struct{}
+	for {
+		change, changed := changes(reported)
+		clear(reported)
+		v.apply(change)
+		if suspectsChanged == nil && o.Suspects != nil {
+			var suspects map[string]bool
+			suspects, suspectsChanged = o.Suspects()
+			v.setSuspects(suspects)
+		}
+		u := v.update(own, func(n *observed) { p.schedule(ctx, n, v.watches(n)) })
+		u.Items = change
+		onUpdate(u)
 		if applied != nil {
 			close(applied)
 			applied = nil
 		}
-		wait := o.ask(ctx, view, known, asking, answers)
-		timer.Reset(wait)
+		p.send(ctx)
 		select {
 		case <-ctx.Done():
 			return nil
 		case <-changed:
 		case <-ownChanged:
+			ownChanged = nil
+			v.touchDivertible()
 		case <-suspectsChanged:
-		case <-timer.C:
-		case t := <-o.received:
-			known[t.node], applied = known[t.node].Receive(t.report), t.applied
-		case a := <-answers:
-			delete(asking, a.node)
-			k := known[a.node]
-			if a.err == nil {
-				k = k.answered(a.report)
-			} else if k = k.Missed(); k.misses == o.Settings.FailureThreshold {
-				o.Log.Warn("node does not answer: withdrawing its tasks from traffic", "node_id", a.node, "misses", k.misses, "err", a.err)
-			}
-			known[a.node] = k
-		}
-	}
-}
-
-// noteStarts tells the observations which tasks serve for the first time according to the store.
-// It returns the tasks that ever did; ran is its last result.
-func noteStarts(known map[string]Observation, tasks []Task, ran map[string]bool) map[string]bool {
-	next := make(map[string]bool, len(tasks))
-	for _, t := range tasks {
-		id := t.Backend.TaskID
-		if next[id] = ran[id] || t.Backend.Serving || t.Backend.Fit; ran != nil && next[id] && !ran[id] {
-			known[t.NodeID] = known[t.NodeID].started(id)
-		}
-	}
-	return next
-}
-
-// forgetEnded drops the ended tasks that are no longer in the store from all
-// observations. It costs nothing in the usual case, that there are none.
-func forgetEnded(known map[string]Observation, tasks []Task) {
-	var there map[string]bool
-	for id, k := range known {
-		if len(k.ended) == 0 {
-			continue
-		}
-		if there == nil {
-			there = make(map[string]bool, len(tasks))
-			for _, t := range tasks {
-				there[t.Backend.TaskID] = true
+			suspectsChanged = nil
+		case n := <-p.due:
+			p.enqueue(n)
+		case r := <-o.received:
+			n := v.touch(r.node)
+			n.seen, reported[r.node], applied = n.seen.Receive(r.report), r.report, r.applied
+		case a := <-p.answers:
+			p.done(a)
+			if a.node.poll.wanted {
+				o.take(a, reported)
+				p.schedule(ctx, a.node, true)
 			}
 		}
-		known[id] = k.dropRemoved(there)
 	}
 }
 
-// ask sends a request to each peer that is due for one. It returns the time until
-// the next one is due.
-func (o *Observer) ask(ctx context.Context, view View, known map[string]Observation, asking map[string]bool, answers chan<- answer) time.Duration {
-	wait := o.Settings.Interval
-	listed := make(map[string]bool, len(view.Peers))
-	now := time.Now()
-	for _, p := range view.Peers {
-		listed[p.ID] = true
-		if p.Down {
-			// What it reported before no longer counts when it is back.
-			delete(known, p.ID)
-			continue
+// take records the result of a poll. The usual one touches nothing.
+func (o *Observer) take(a answer, reported map[string]Report) {
+	n, before := a.node, a.node.seen
+	wasSilent := o.verdicts.silent(n)
+	if a.err != nil {
+		if n.seen = before.Missed(); n.seen.misses == o.Settings.FailureThreshold {
+			o.Log.Warn("node does not answer: withdrawing its tasks from traffic", "node_id", n.id, "misses", n.seen.misses, "err", a.err)
 		}
-		if !o.Settings.Enabled || asking[p.ID] || p.Addr == "" {
-			continue
+	} else {
+		if r := a.report; r.Boot != n.poll.last.Boot || r.Seq != n.poll.last.Seq || r.Boot != before.report.Boot {
+			reported[n.id] = r
 		}
-		if due := known[p.ID].asked.Add(o.Settings.Interval); due.After(now) {
-			wait = min(wait, due.Sub(now))
-			continue
-		}
-		if len(asking) >= o.Settings.Concurrency {
-			continue // Run calls ask again after the next answer
-		}
-		k := known[p.ID]
-		k.asked = now
-		known[p.ID] = k
-		asking[p.ID] = true
-		go func() {
-			bounded, cancel := context.WithTimeout(ctx, o.Settings.Timeout)
-			defer cancel()
-			r, err := o.Ask(bounded, p)
-			select {
-			case answers <- answer{p.ID, r, err}:
-			case <-ctx.Done():
-			}
-		}()
+		n.seen, n.poll.last = before.answered(a.report), a.report
 	}
-	maps.DeleteFunc(known, func(id string, _ Observation) bool { return !listed[id] })
-	return wait
-}
-
-// publish judges every task and calls OnChange.
-func (o *Observer) publish(view View, known map[string]Observation, own []traffic.Backend, suspects map[string]bool) {
-	nodes := make(map[string]Peer, len(view.Peers))
-	for _, p := range view.Peers {
-		nodes[p.ID] = p
+	if _, news := reported[n.id]; news || o.verdicts.silent(n) != wasSilent || len(before.overtaken) > 0 {
+		o.verdicts.touch(n.id)
 	}
-	verdicts, suspected := make(map[string]Verdict, len(view.Tasks)), make(map[string]bool)
-	backends := make([]traffic.Backend, 0, len(view.Tasks))
-	for _, t := range view.Tasks {
-		p, there := nodes[t.NodeID]
-		if !there {
-			p.Down = true
-		}
-		b, v := Judge(o.Settings, p, known[t.NodeID], t)
-		if verdicts[b.TaskID] = v; suspects[t.NodeID] {
-			suspected[b.TaskID] = true
-		}
-		backends = append(backends, b)
-	}
-	divert(backends, verdicts, suspected, own)
-	reports, unreachable := make(map[string]Report, len(known)), make(map[string]bool)
-	for id, k := range known {
-		reports[id], unreachable[id] = k.report, o.Settings.Enabled && k.misses >= o.Settings.FailureThreshold
-	}
-	maps.Copy(unreachable, suspects)
-	o.mu.Lock()
-	o.verdicts, o.unreachable = verdicts, unreachable
-	o.mu.Unlock()
-	o.OnChange(backends, reports)
 }

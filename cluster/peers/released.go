@@ -4,11 +4,13 @@ package peers
 
 import (
 	"context"
+	"log/slog"
 
+	"satld/internal/loop"
 	"satld/traffic"
 )
 
-// This file keeps names of release 9a80fcb.
+// This file keeps names of the releases 9a80fcb and 3095a71.
 
 // Name is the former name of Boot.
 //
@@ -27,4 +29,98 @@ func (s *ReportSequence) Report(own func() ([]traffic.Backend, <-chan struct{}))
 // Deprecated: use Receive.
 func (o *Observer) Told(ctx context.Context, nodeID string, r Report) error {
 	return o.Receive(ctx, nodeID, r)
+}
+
+// View lists the other nodes and their tasks, for Observer.View.
+type View struct {
+	Peers []Peer
+	Tasks []Task
+}
+
+// View returns what the node with the ID self has to observe: the tasks on other
+// nodes, and the nodes that have any.
+func (p Page) View(self string) View {
+	var v View
+	runs := make(map[string]bool)
+	for _, e := range p.Entries {
+		if e.NodeID != self && e.Backend.TaskID != "" {
+			v.Tasks = append(v.Tasks, Task{e.NodeID, e.Backend})
+			runs[e.NodeID] = true
+		}
+	}
+	for _, peer := range p.Nodes {
+		if runs[peer.ID] {
+			v.Peers = append(v.Peers, peer)
+		}
+	}
+	return v
+}
+
+// wholeViews returns the Changes and OnUpdate that go with View and OnChange.
+func (o *Observer) wholeViews() (func(map[string]Report) (Items, <-chan struct{}), func(Update)) {
+	have := make(Items)
+	var view View
+	changes := func(map[string]Report) (_ Items, changed <-chan struct{}) {
+		view, changed = o.View()
+		page := Page{Nodes: view.Peers}
+		for _, t := range view.Tasks {
+			page.Entries = append(page.Entries, Entry{NodeID: t.NodeID, Backend: t.Backend})
+		}
+		change := page.Items().Replacing(have)
+		have.Apply(change)
+		return change, changed
+	}
+	return changes, func(Update) {
+		backends, reports := make([]traffic.Backend, 0, len(view.Tasks)), make(map[string]Report)
+		for _, t := range view.Tasks {
+			if judged := o.verdicts.tasks[t.Backend.TaskID]; judged != nil {
+				backends = append(backends, judged.result)
+			}
+		}
+		for id, n := range o.verdicts.nodes {
+			reports[id] = n.seen.report
+		}
+		o.OnChange(backends, reports)
+	}
+}
+
+// Set replaces the directory.
+//
+// Deprecated: use Update.
+func (d *Directory) Set(page Page) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.update(page.Items().Replacing(d.items))
+}
+
+// DirectoryReader follows the directory of any manager that answers, in whole pages. A Follower
+// reads only what has changed.
+type DirectoryReader struct {
+	// Ask calls Directory.Read on any manager.
+	Ask func(ctx context.Context, known string) (Page, error)
+	// OnPage is called with the whole directory at each change.
+	OnPage func(page Page)
+	Log    *slog.Logger
+}
+
+// Run follows the directory until ctx is done. While no manager answers, the last
+// page remains valid.
+func (r *DirectoryReader) Run(ctx context.Context) error {
+	version := ""
+	for ctx.Err() == nil {
+		bounded, cancel := context.WithTimeout(ctx, readTimeout)
+		page, err := r.Ask(bounded, version)
+		cancel()
+		switch {
+		case ctx.Err() != nil:
+			return nil
+		case err != nil:
+			r.Log.Debug("cannot read the directory of a manager", "err", err)
+			loop.Sleep(ctx, readRetry)
+		case page.Version != version:
+			version = page.Version
+			r.OnPage(page)
+		}
+	}
+	return nil
 }

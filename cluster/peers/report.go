@@ -6,6 +6,7 @@ import (
 	"reflect"
 	"sync"
 
+	"satld/internal/loop"
 	"satld/traffic"
 )
 
@@ -28,9 +29,12 @@ type Report struct {
 	// Boot and Seq order a node's reports. Boot is random, and differs for each
 	// run of the daemon. Of two reports with the same Boot, the one with the larger
 	// Seq is newer; with the same Seq, they are equal.
-	Boot  string
-	Seq   uint64
-	Tasks map[string]State // by task ID
+	Boot string
+	Seq  uint64
+	// Urgent is the Seq of the last report that changed something that other nodes need. They may
+	// have seen that, even if a later report has undone it. It is 0 from earlier releases.
+	Urgent uint64           `json:",omitempty"`
+	Tasks  map[string]State // by task ID
 	// Stages has the tasks that are being stopped. It is nil, not empty, if the report was
 	// made or forwarded by a release without stages.
 	Stages map[string]traffic.Stage
@@ -75,13 +79,32 @@ type ReportSequence struct {
 
 	boot string
 
-	mu   sync.Mutex
-	last Report
+	mu      sync.Mutex
+	needed  func(taskID string) bool
+	last    Report
+	changed <-chan struct{} // closed when last may be out of date
 }
 
 // NewReportSequence starts a sequence. boot must be unique.
 func NewReportSequence(boot string) *ReportSequence {
-	return &ReportSequence{boot: boot, last: Report{Boot: boot}}
+	return &ReportSequence{boot: boot, last: Report{Boot: boot}, needed: anyTask}
+}
+
+func anyTask(string) bool { return true }
+
+// SetNeeded sets the function that reports whether other nodes need to know about a task. Without it
+// they need all.
+func (s *ReportSequence) SetNeeded(needed func(taskID string) bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.needed = needed
+}
+
+// urgent reports whether a node that has an earlier report needs a later one at once.
+func (s *ReportSequence) urgent(later, earlier Report) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return later.Urgent > earlier.Seq || later.Seq != earlier.Seq && !later.sameFor(earlier, s.needed)
 }
 
 // Boot returns the Boot of the reports.
@@ -95,9 +118,36 @@ func (s *ReportSequence) Current(own func() ([]traffic.Backend, <-chan struct{})
 	backends, changed := own()
 	r = reportOn(backends)
 	r.Containers = containersOf(backends, s.Overlay)
-	if r.Boot, r.Seq = s.boot, s.last.Seq; !reflect.DeepEqual(r, s.last) {
-		r.Seq++
+	if !r.sameFor(s.last, anyTask) {
+		if r.Boot, r.Seq, r.Urgent = s.boot, s.last.Seq+1, s.last.Urgent; !r.sameFor(s.last, s.needed) {
+			r.Urgent = r.Seq
+		}
 		s.last = r
 	}
+	s.changed = changed
 	return s.last, changed
+}
+
+// Recent is like Current, but does not call own again until its channel is closed.
+func (s *ReportSequence) Recent(own func() ([]traffic.Backend, <-chan struct{})) (r Report, changed <-chan struct{}) {
+	s.mu.Lock()
+	r, changed = s.last, s.changed
+	s.mu.Unlock()
+	if changed == nil || loop.Closed(changed) {
+		return s.Current(own)
+	}
+	return r, changed
+}
+
+// sameFor reports whether two reports have the same containers, and say the same about some tasks.
+// The zero Report differs from all others.
+func (r Report) sameFor(other Report, matters func(taskID string) bool) bool {
+	for _, tasks := range []map[string]State{r.Tasks, other.Tasks} {
+		for id := range tasks {
+			if (r.Tasks[id] != other.Tasks[id] || r.Stages[id] != other.Stages[id]) && matters(id) {
+				return false
+			}
+		}
+	}
+	return reflect.DeepEqual(r.Containers, other.Containers)
 }

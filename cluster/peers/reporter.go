@@ -21,6 +21,8 @@ type Reporter struct {
 	Managers func() []string
 	// Send sends a report to one manager.
 	Send func(ctx context.Context, addr string, r Report) error
+	// Wake gets a value when other nodes may need more tasks; optional. See ReportSequence.SetNeeded.
+	Wake <-chan struct{}
 	Log  *slog.Logger
 }
 
@@ -34,15 +36,16 @@ const (
 	resendInterval = 10 * time.Second
 )
 
-// Run sends a report to every manager at each change, until ctx is done.
+// Run sends a report to every manager at each change, until ctx is done. Changes that no other node
+// needs wait for up to resendInterval.
 func (r *Reporter) Run(ctx context.Context) error {
 	type result struct {
-		addr string
-		seq  uint64 // 0 after a failure
+		addr   string
+		report Report // zero after a failure
 	}
 	results := make(chan result)
 	// All by the manager's address.
-	reported := make(map[string]uint64)  // Seq of the last report that it got
+	reported := make(map[string]Report)  // the last report that it got
 	busy := make(map[string]bool)        // a report is on its way
 	failed := make(map[string]time.Time) // when the last attempt failed
 	retry := time.NewTicker(sendRetry / 2)
@@ -50,21 +53,21 @@ func (r *Reporter) Run(ctx context.Context) error {
 	resend := time.NewTicker(resendInterval)
 	defer resend.Stop()
 	for {
-		report, changed := r.Sequence.Current(r.Own)
+		report, changed := r.Sequence.Recent(r.Own)
 		managers := make(map[string]bool)
 		for _, addr := range r.Managers() {
 			managers[addr] = true
-			if busy[addr] || reported[addr] == report.Seq || time.Since(failed[addr]) < sendRetry {
+			if busy[addr] || time.Since(failed[addr]) < sendRetry || !r.Sequence.urgent(report, reported[addr]) {
 				continue
 			}
 			busy[addr] = true
 			go func() {
 				bounded, cancel := context.WithTimeout(ctx, sendTimeout)
 				defer cancel()
-				res := result{addr: addr, seq: report.Seq}
+				res := result{addr, report}
 				if err := r.Send(bounded, addr, report); err != nil {
 					r.Log.Debug("cannot report serving tasks to a manager", "manager", addr, "err", err)
-					res.seq = 0
+					res.report = Report{}
 				}
 				select {
 				case results <- res:
@@ -72,25 +75,24 @@ func (r *Reporter) Run(ctx context.Context) error {
 				}
 			}()
 		}
-		maps.DeleteFunc(reported, func(addr string, _ uint64) bool { return !managers[addr] })
+		maps.DeleteFunc(reported, func(addr string, _ Report) bool { return !managers[addr] })
 		maps.DeleteFunc(failed, func(addr string, _ time.Time) bool { return !managers[addr] })
 		select {
 		case <-ctx.Done():
 			return nil
 		case <-changed:
 		case <-retry.C:
+		case <-r.Wake:
 		case <-resend.C:
-			if len(report.Containers) > 0 {
-				clear(reported)
-			}
+			maps.DeleteFunc(reported, func(_ string, last Report) bool { return last.Seq != report.Seq || len(report.Containers) > 0 })
 		case res := <-results:
 			delete(busy, res.addr)
 			delete(reported, res.addr)
 			delete(failed, res.addr)
-			if res.seq == 0 {
+			if res.report.Seq == 0 {
 				failed[res.addr] = time.Now()
 			} else {
-				reported[res.addr] = res.seq
+				reported[res.addr] = res.report
 			}
 		}
 	}

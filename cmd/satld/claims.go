@@ -8,6 +8,7 @@ import (
 	"net/netip"
 	"time"
 
+	"satld/internal/loop"
 	"satld/network"
 )
 
@@ -24,10 +25,11 @@ type claimKeeper struct {
 
 	updates chan network.ClusterClaims // has the latest one
 	used    chan []netip.Addr          // has the latest ones
+	again   chan struct{}              // capacity 1
 }
 
 func newClaimKeeper(m *network.Manager, log *slog.Logger) *claimKeeper {
-	return &claimKeeper{Manager: m, log: log, updates: make(chan network.ClusterClaims, 1), used: make(chan []netip.Addr, 1)}
+	return &claimKeeper{Manager: m, log: log, updates: make(chan network.ClusterClaims, 1), used: make(chan []netip.Addr, 1), again: make(chan struct{}, 1)}
 }
 
 // replace sends on a channel with capacity 1, in place of what it has.
@@ -43,6 +45,9 @@ func replace[T any](c chan T, value T) {
 
 func (k *claimKeeper) update(c network.ClusterClaims) { replace(k.updates, c) }
 
+// repeat makes follow record the last update again, for a network that this node has joined since.
+func (k *claimKeeper) repeat() { loop.Nudge(k.again) }
+
 // Used implements traffic.Addresses.
 func (k *claimKeeper) Used(addrs []netip.Addr) {
 	if len(addrs) > 0 {
@@ -50,8 +55,8 @@ func (k *claimKeeper) Used(addrs []netip.Addr) {
 	}
 }
 
-// follow records each update until ctx ends. It repeats the last one, because this node may have
-// joined a network since, or the write has failed.
+// follow records each update until ctx ends. It repeats the last one, because the write may have
+// failed, or a network was restored.
 func (k *claimKeeper) follow(ctx context.Context) error {
 	tick := time.NewTicker(repairInterval)
 	defer tick.Stop()
@@ -61,6 +66,7 @@ func (k *claimKeeper) follow(ctx context.Context) error {
 		case <-ctx.Done():
 			return ctx.Err()
 		case latest = <-k.updates:
+		case <-k.again:
 		case <-tick.C:
 		}
 		changed, err := k.SetClaims(latest)

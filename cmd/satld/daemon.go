@@ -196,6 +196,7 @@ func (d *daemon) openTraffic(ctx context.Context) {
 		return d.cluster.Load().ReportUsed(ctx, used)
 	}
 	d.peers = newOverlayPeers(d.host.networks.SetPeers, d.host.networks.SetEncryptedPeers, d.log)
+	d.networks.joined = func() { d.peers.repeat(); d.claims.repeat() }
 	d.mesh = wireguard.New(wireguard.Config{
 		Underlay: d.host.networks.Underlay(), Self: []string{d.self, wireGuardCommand}, Logger: d.log,
 		ProcessLog: filepath.Join(d.cfg.StateDir, "network", "wireguard.log"),
@@ -207,9 +208,13 @@ func (d *daemon) openTraffic(ctx context.Context) {
 
 // reach passes on how this node reaches the others.
 func (d *daemon) reach(r peers.Reach) {
-	d.mesh.Update(r.Self, r.Keys)
+	if !r.SameKeys {
+		d.mesh.Update(r.Self, r.Keys)
+	}
 	d.peers.update(r)
-	d.claims.update(r.Claims)
+	if !r.SameClaims {
+		d.claims.update(r.Claims)
+	}
 }
 
 // openExecutor opens the executor, which adopts the last daemon's containers. Only then

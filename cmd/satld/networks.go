@@ -31,9 +31,10 @@ func (c Config) networks(log *slog.Logger) network.Config {
 // network is added, changed or removed.
 type announcedNetworks struct {
 	*network.Manager
-	names *resolver.Resolver
-	table *traffic.Table
-	log   *slog.Logger
+	names  *resolver.Resolver
+	table  *traffic.Table
+	log    *slog.Logger
+	joined func() // called after an overlay network was created or changed
 }
 
 // Ensure creates or updates a network and serves DNS on it.
@@ -41,6 +42,9 @@ func (a *announcedNetworks) Ensure(ctx context.Context, n network.Network) (netw
 	old, known := a.Get(n.ID)
 	current, err := a.Manager.Ensure(ctx, n)
 	if err == nil && (!known || current != old) {
+		if current.VNI != 0 {
+			a.joined()
+		}
 		a.announce(ctx)
 	}
 	return current, err

@@ -55,6 +55,9 @@ func newOverlayPeers(set, setEncrypted setPeers, log *slog.Logger) *overlayPeers
 // update records the containers of other nodes; run applies them. It does not wait for
 // system tools, so that it never delays the caller, which withdraws tasks from traffic.
 func (o *overlayPeers) update(r peers.Reach) {
+	if r.SameEntries && r.SameKeys {
+		return
+	}
 	local, err := netip.ParseAddr(r.Host)
 	if err != nil {
 		return // a hostname: overlay networks need an address, and the cluster warns of it
@@ -80,6 +83,9 @@ func (o *overlayPeers) update(r peers.Reach) {
 	o.mu.Unlock()
 	loop.Nudge(o.updated)
 }
+
+// repeat makes run apply the last update again, for a network that this node has joined since.
+func (o *overlayPeers) repeat() { loop.Nudge(o.updated) }
 
 // apply configures the tunnels according to the last update.
 func (o *overlayPeers) apply(ctx context.Context) error {

@@ -103,6 +103,9 @@ const (
 	ringID   = "satl.ring"
 )
 
+// IsPublic reports whether ReadPublic reads the resources of a kind.
+func IsPublic(kind string) bool { return kind == keysKind || kind == ringKind }
+
 // keysID returns the ID of the resource with a node's keys.
 func keysID(nodeID string) string { return "keys." + nodeID }
 

@@ -14,9 +14,6 @@ import (
 	"log/slog"
 	"net"
 	"slices"
-	"strings"
-	"sync"
-	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -28,6 +25,7 @@ import (
 
 	"satld/cluster/internal/rpc"
 	"satld/cluster/peers"
+	"satld/internal/loop"
 	"satld/traffic"
 )
 
@@ -40,6 +38,13 @@ type Table interface {
 	SetRemote(backends []traffic.Backend)
 }
 
+// Conns are the connections to other nodes. *rpc.Conns implements it.
+type Conns interface {
+	CallManager(ctx context.Context, addr, name string, in, out any) error
+	CallNode(ctx context.Context, id, addr, name string, in, out any) error
+	KeepNodes(nodes []peers.Peer)
+}
+
 // Config configures an Exchange.
 type Config struct {
 	Self     string
@@ -48,11 +53,12 @@ type Config struct {
 	Reports  *peers.ReportSequence
 	Settings peers.Settings
 	Reach    func(peers.Reach) // gets the overlay addresses on other nodes; may be nil
-	Conns    *rpc.Conns
+	Conns    Conns
 	Remotes  remotes.Remotes
 	Managers func() []string // the addresses of the other managers
 	Store    *store.MemoryStore
-	Manager  bool // a worker's store is empty
+	Manager  bool        // a worker's store is empty
+	Stale    func() bool // reports whether a manager's store may miss changes
 	Log      *slog.Logger
 }
 
@@ -62,25 +68,28 @@ type Exchange struct {
 	Config
 	Observer  *peers.Observer
 	Confirmer *peers.Confirmer
-	Applied   peers.LatestPage // the page whose tasks the table has; without Nodes before the first
+	// Applied has only the nodes of the directory that the table holds, without their reports. It is also
+	// set when others become unreachable.
+	Applied peers.LatestPage
 
-	directory *peers.Directory                  // nil on a worker, which reads a manager's
-	services  atomic.Pointer[[]traffic.Backend] // of the manager's directory
+	directory *peers.Directory // nil on a worker, which reads a manager's
+	follower  *peers.Follower  // nil on a manager
 	detector  *peers.Detector
+	pending   pending
+	held      held
+	page      encodedPage
 }
 
 // New returns an exchange that is ready to run.
 func New(cfg Config) *Exchange {
 	t := &Exchange{Config: cfg}
-	t.Observer = &peers.Observer{
-		Settings: cfg.Settings, Log: cfg.Log,
-		Ask: func(ctx context.Context, p peers.Peer) (r peers.Report, err error) {
-			return r, cfg.Conns.CallNode(ctx, p.ID, p.Addr, rpc.CallGetServing, struct{}{}, &r)
-		},
-	}
+	t.held.init()
+	t.Observer = &peers.Observer{Settings: cfg.Settings, Self: cfg.Self, Log: cfg.Log, Ask: t.poll, OnUpdate: t.apply}
 	t.Confirmer, t.detector = t.newConfirmer(), t.newDetector()
 	if cfg.Manager {
 		t.directory = &peers.Directory{Boot: cfg.Reports.Boot()}
+	} else {
+		t.follower = t.newFollower()
 	}
 	return t
 }
@@ -93,9 +102,10 @@ func (t *Exchange) Run(ctx context.Context, loaded <-chan struct{}) error {
 		return nil
 	}
 	t.Observer.Own, t.Observer.Suspects = t.Table.LocalBackends, t.detector.Suspects
+	t.Reports.SetNeeded(t.needed)
 	g, ctx := errgroup.WithContext(ctx)
 	reporter := &peers.Reporter{
-		Sequence: t.Reports, Own: t.Table.LocalBackends, Log: t.Log, Managers: t.Managers,
+		Sequence: t.Reports, Own: t.Table.LocalBackends, Log: t.Log, Managers: t.Managers, Wake: t.held.ownChanged,
 		Send: func(ctx context.Context, addr string, r peers.Report) error {
 			return t.Conns.CallManager(ctx, addr, rpc.CallSendServing, r, nil)
 		},
@@ -104,116 +114,36 @@ func (t *Exchange) Run(ctx context.Context, loaded <-chan struct{}) error {
 	if t.Observer.Settings.Enabled {
 		g.Go(func() error { return t.detector.Run(ctx) })
 	}
+	if t.Reach != nil {
+		g.Go(func() error { return t.publishReach(ctx) })
+	}
 	if t.directory == nil {
-		g.Go(func() error { return t.followDirectory(ctx) })
+		t.Observer.Changes = func(map[string]peers.Report) (peers.Items, <-chan struct{}) { return t.pending.take() }
+		g.Go(func() error { return t.follower.Run(ctx) })
 	} else {
-		g.Go(func() error { return t.followStore(ctx, loaded) })
-	}
-	return g.Wait()
-}
-
-// followStore observes the nodes and tasks in a manager's store, and publishes the directory
-// for workers.
-func (t *Exchange) followStore(ctx context.Context, loaded <-chan struct{}) error {
-	// Right after a start the store may know no other node, which would remove
-	// all of them from traffic.
-	select {
-	case <-loaded:
-	case <-ctx.Done():
-		return nil
-	}
-	watch := newStoreWatch(t.Store, t.Table.LocalBackends)
-	defer watch.cancel()
-	// These are shared by View and OnChange, which one goroutine calls in turn.
-	var seen clusterView
-	reported := map[string]peers.Report{}
-	t.Observer.View = func() (peers.View, <-chan struct{}) {
-		changed := watch.changed.Next()
-		reported[t.Self], _ = t.Reports.Current(t.Table.LocalBackends)
-		seen = readClusterView(t.Store, t.Self).keepReported(seen, reported)
-		t.Conns.KeepNodes(seen.view.Peers)
-		return seen.view, changed
-	}
-	t.Observer.OnChange = func(backends []traffic.Backend, reports map[string]peers.Report) {
-		reports[t.Self], _ = t.Reports.Current(t.Table.LocalBackends)
-		reported = reports
-		nodes, entries := seen.directory(reports)
-		page := peers.Page{Nodes: nodes, Entries: entries, Services: seen.services, Keys: seen.keys, Claims: seen.claims}
-		t.apply(page, backends)
-		t.directory.Set(page)
-		t.publishReach(page)
-	}
-	g, ctx := errgroup.WithContext(ctx)
-	g.Go(func() error { return watch.run(ctx) })
-	g.Go(func() error { return t.Observer.Run(ctx) })
-	return g.Wait()
-}
-
-// followDirectory observes the nodes and tasks in a manager's directory. The directory also
-// has the reports that those nodes sent to the manager.
-func (t *Exchange) followDirectory(ctx context.Context) error {
-	g, ctx := errgroup.WithContext(ctx)
-	var latest peers.LatestPage
-	var seen peers.Page // shared by View and OnChange, which one goroutine calls in turn
-	t.Observer.View = func() (_ peers.View, changed <-chan struct{}) {
-		seen, changed = latest.Get()
-		t.Conns.KeepNodes(seen.Nodes)
-		return seen.View(t.Self), changed
-	}
-	t.Observer.OnChange = func(backends []traffic.Backend, _ map[string]peers.Report) { t.apply(seen, backends) }
-	// Without a directory the observer would remove all other nodes from traffic.
-	observe := sync.OnceFunc(func() { g.Go(func() error { return t.Observer.Run(ctx) }) })
-	reader := &peers.DirectoryReader{
-		Log: t.Log,
-		Ask: func(ctx context.Context, known string) (page peers.Page, err error) {
-			manager, err := t.Remotes.Select()
-			if err != nil {
-				return page, err
+		t.Observer.Changes = t.editDirectory()
+		g.Go(func() error { return t.wakeAtOwnChanges(ctx) })
+		g.Go(func() error {
+			// Right after a start the store may know no other node.
+			if !loop.Wait(ctx, loaded, -1) {
+				return nil
 			}
-			return page, t.Conns.CallManager(ctx, manager.Addr, rpc.CallGetDirectory, known, &page)
-		},
-		OnPage: func(page peers.Page) {
-			t.services.Store(&page.Services)
-			earlier, _ := latest.Get()
-			latest.Set(page.KeepContainers(earlier))
-			observe()
-			t.publishReach(page)
-		},
+			return followStore(ctx, t.Store, t.pending.add)
+		})
 	}
-	g.Go(func() error { return reader.Run(ctx) })
+	g.Go(func() error {
+		// Without a directory the observer would remove all other nodes from traffic.
+		if !t.pending.await(ctx) {
+			return nil
+		}
+		return t.Observer.Run(ctx)
+	})
 	return g.Wait()
 }
 
-// apply gives the table the judged tasks of a page, and its containers.
-func (t *Exchange) apply(page peers.Page, tasks []traffic.Backend) {
-	t.Table.SetRemote(append(page.Containers(t.Self), tasks...)) // of two with one ID, the task counts
-	t.Applied.Set(page)
-}
-
-// ServicesNamed returns the services with a name or alias that a manager's directory has.
-func (t *Exchange) ServicesNamed(name string) (found []traffic.Backend) {
-	services := t.services.Load()
-	if services == nil {
-		return nil
-	}
-	for _, b := range *services {
-		if strings.EqualFold(b.ServiceName, name) || slices.ContainsFunc(b.Endpoints, func(e traffic.Endpoint) bool {
-			return slices.ContainsFunc(e.Aliases, func(a string) bool { return strings.EqualFold(a, name) })
-		}) {
-			found = append(found, b)
-		}
-	}
-	return found
-}
-
-// publishReach tells reach which overlay addresses are on which other node, the keys of
-// all nodes, and the claims on addresses.
-func (t *Exchange) publishReach(page peers.Page) {
-	if t.Reach == nil {
-		return
-	}
-	others := slices.DeleteFunc(slices.Clone(page.Entries), func(e peers.Entry) bool { return e.NodeID == t.Self })
-	t.Reach(peers.Reach{Self: t.Self, Host: t.Host, Entries: others, Keys: page.Keys, Claims: page.Claims})
+// needed reports whether other nodes may need to know about a task of this one.
+func (t *Exchange) needed(taskID string) bool {
+	return t.held.has(taskID) || t.follower != nil && !t.follower.Current() || t.follower == nil && t.Stale()
 }
 
 // Register adds the calls that the exchange answers.
@@ -223,7 +153,8 @@ func (t *Exchange) Register(calls map[string]rpc.Call) {
 	calls[rpc.CallPing] = rpc.Handle(rpc.AnyNode, t.ping)
 	calls[rpc.CallCheckNode] = rpc.Perform(rpc.AnyNode, t.checkNode)
 	calls[rpc.CallGetServing] = rpc.Handle(rpc.AnyNode, t.report)
-	calls[rpc.CallGetDirectory] = rpc.Handle(rpc.AnyNode, t.readDirectory)
+	calls[rpc.CallGetDirectory] = rpc.Handle(rpc.AnyNode, t.readPage)
+	calls[rpc.CallGetChanges] = rpc.Handle(rpc.AnyNode, t.readChanges)
 }
 
 // receiveReport accepts another node's report about its tasks.
@@ -234,22 +165,38 @@ func (t *Exchange) receiveReport(ctx context.Context, caller string, r peers.Rep
 	return t.Observer.Receive(ctx, caller, r)
 }
 
-// report returns the report about this node's tasks.
-func (t *Exchange) report(context.Context, string, struct{}) (peers.Report, error) {
-	if t.Table == nil {
-		return peers.Report{}, status.Error(codes.Unimplemented, "this node has no traffic")
-	}
-	r, _ := t.Reports.Current(t.Table.LocalBackends)
-	return r, nil
+// reportVersion identifies a report. Earlier releases ask with none, and ignore it.
+type reportVersion struct {
+	Boot string
+	Seq  uint64
 }
 
-// readDirectory returns the directory as soon as it differs from the version that the caller
-// knows.
-func (t *Exchange) readDirectory(ctx context.Context, _ string, known string) (peers.Page, error) {
-	if t.directory == nil {
-		return peers.Page{}, rpc.ErrNotManager
+// polled is the answer to a poll.
+type polled struct {
+	*peers.Report
+	Same bool `json:",omitempty"` // as the caller's, so there is no Report
+}
+
+// poll asks a node for its report.
+func (t *Exchange) poll(ctx context.Context, p peers.Peer) (peers.Report, error) {
+	answer := polled{Report: new(peers.Report)}
+	err := t.Conns.CallNode(ctx, p.ID, p.Addr, rpc.CallGetServing, reportVersion{p.Forwarded.Boot, p.Forwarded.Seq}, &answer)
+	if answer.Same {
+		return p.Forwarded, err
 	}
-	return t.directory.Read(ctx, known)
+	return *answer.Report, err
+}
+
+// report returns the report about this node's tasks, unless the caller has it.
+func (t *Exchange) report(_ context.Context, _ string, known reportVersion) (polled, error) {
+	if t.Table == nil {
+		return polled{}, status.Error(codes.Unimplemented, "this node has no traffic")
+	}
+	r, _ := t.Reports.Recent(t.Table.LocalBackends)
+	if known == (reportVersion{r.Boot, r.Seq}) {
+		return polled{Same: true}, nil
+	}
+	return polled{Report: &r}, nil
 }
 
 func (t *Exchange) newDetector() *peers.Detector {
@@ -345,11 +292,11 @@ func (t *Exchange) applyReport(ctx context.Context, caller string, r peers.Repor
 
 // receipt returns the receipt for a report that the table has, once the packet filter holds it.
 func (t *Exchange) receipt(ctx context.Context, r peers.Report) (receipt peers.Receipt, err error) {
-	page, _ := t.Applied.Get()
+	receipt = t.held.receipt(r)
 	if table, ok := t.Table.(flusher); ok {
 		err = flush(ctx, table)
 	}
-	return page.Receipt(r), err
+	return receipt, err
 }
 
 // flush waits for a packet filter for as long as it works.

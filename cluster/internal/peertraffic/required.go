@@ -3,6 +3,7 @@
 package peertraffic
 
 import (
+	"slices"
 	"strings"
 
 	"github.com/moby/swarmkit/v2/api"
@@ -14,26 +15,48 @@ import (
 
 // requiredServices has the names, in lower case, of the services that tasks may require. Nodes must know of
 // their tasks, even if they share no network.
-type requiredServices map[string]bool
+type requiredServices struct {
+	names   map[string]int      // how often each one is in byTask
+	byTask  map[string][]string // only for tasks that require any
+	changed bool                // a name was added or removed
+}
 
-func requiredBy(tasks []*api.Task) requiredServices {
-	names := requiredServices{}
-	for _, t := range tasks {
-		if t.Status.State > api.TaskStateRunning {
-			continue
-		}
+func newRequiredServices() requiredServices {
+	return requiredServices{names: make(map[string]int), byTask: make(map[string][]string)}
+}
+
+// set takes the new version of a task, or nil if it was removed.
+func (r *requiredServices) set(id string, t *api.Task) {
+	var names []string
+	if t != nil && t.Status.State <= api.TaskStateRunning {
 		for _, name := range swarmspec.RequiredBy(t) {
 			inStack := swarmspec.InStack(t.ServiceAnnotations.Labels[swarmspec.LabelStack], name, func(string) bool { return true })
-			names[strings.ToLower(name)], names[strings.ToLower(inStack)] = true, true
+			names = append(names, strings.ToLower(name), strings.ToLower(inStack))
 		}
 	}
-	return names
+	for _, name := range names {
+		r.names[name]++
+		r.changed = r.changed || r.names[name] == 1
+	}
+	for _, name := range r.byTask[id] {
+		if r.names[name]--; r.names[name] == 0 {
+			delete(r.names, name)
+			r.changed = true
+		}
+	}
+	if delete(r.byTask, id); names != nil {
+		r.byTask[id] = names
+	}
 }
 
 // backend is swarmspec.RemoteBackend, with what nodes must know of a task of a required service.
-func (names requiredServices) backend(t *api.Task) (b traffic.Backend, ok bool) {
+func (r *requiredServices) backend(t *api.Task) (b traffic.Backend, ok bool) {
+	required := len(r.names) > 0 && r.names[strings.ToLower(t.ServiceAnnotations.Name)] > 0
+	if !required && !slices.ContainsFunc(t.Networks, inOverlay) {
+		return b, false
+	}
 	b, reachable := swarmspec.RemoteBackend(t)
-	if len(names) == 0 || !names[strings.ToLower(b.ServiceName)] {
+	if !required || b.TaskID == "" {
 		return b, reachable
 	}
 	if !reachable {
@@ -43,4 +66,8 @@ func (names requiredServices) backend(t *api.Task) (b traffic.Backend, ok bool) 
 		b.Detection = p.Detection()
 	}
 	return b, true
+}
+
+func inOverlay(at *api.NetworkAttachment) bool {
+	return at.Network != nil && swarmspec.IsOverlay(at.Network)
 }

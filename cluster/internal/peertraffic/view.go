@@ -3,115 +3,242 @@
 package peertraffic
 
 import (
-	"context"
-	"slices"
-	"strings"
-	"time"
-
 	"github.com/moby/swarmkit/v2/api"
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
 	"satld/cluster/allocator"
 	"satld/cluster/internal/keys"
 	"satld/cluster/peers"
-	"satld/internal/loop"
 	"satld/internal/storepeek"
-	"satld/internal/storewatch"
 	"satld/network"
-	"satld/network/wireguard"
 	"satld/swarmspec"
 	"satld/traffic"
 )
 
-// clusterView is the part of a manager's store that traffic needs: nodes, their tasks, and the
-// names of services.
+// clusterView is the part of a manager's store that traffic needs, as items of a directory: nodes,
+// their tasks, the names of services, keys and claims. It takes changes object by object, and holds
+// nothing for a task that no other node needs.
 type clusterView struct {
-	view     peers.View // the other nodes and their tasks
-	self     peers.Peer // this node, as others see it
-	ownTasks []peers.Entry
-	nodes    []peers.Entry                            // the nodes' own addresses in overlay networks
-	services []traffic.Backend                        // with names only
-	hosts    map[string]string                        // by node ID
-	attached map[string]map[string][]traffic.Endpoint // of containers without a task, by node ID and container ID
-	keys     wireguard.Cluster
-	claims   network.ClusterClaims
+	items   peers.Items
+	changed peers.Items // since the last call of take
+
+	nodes    map[string]viewedNode                 // those with an address
+	tasks    map[string]map[string]traffic.Backend // by node ID and task ID
+	nodeOf   map[string]string                     // by the ID of each of these tasks
+	services map[string]*api.Service
+	networks map[string]*api.Network
+	clusters []*api.Cluster
+	required requiredServices
+	claims   claimView
+
+	keyed       map[string]bool // the IDs of the nodes whose keys are items
+	keysChanged bool
 }
 
-func readClusterView(s *store.MemoryStore, self string) clusterView {
-	v := clusterView{hosts: map[string]string{}, attached: map[string]map[string][]traffic.Endpoint{}}
-	var nodes []*api.Node
-	var tasks []*api.Task
-	s.View(func(tx store.ReadTx) { // these fail only for unknown selectors
-		nodes, _ = store.FindNodes(tx, store.All)
-		v.keys = keys.ReadPublic(tx, nodes)
-		tasks = storepeek.Tasks(tx)
-		services := storepeek.Services(tx)
-		v.claims = allocator.ReadClusterClaims(tx, nodes, tasks, services)
-		for _, service := range services {
-			v.services = append(v.services, swarmspec.ServiceNames(service, func(id string) *api.Network { return store.GetNetwork(tx, id) }))
-		}
-	})
-	withdrawn := map[string]bool{} // nodes, by an operator
-	for _, node := range nodes {
-		withdrawn[node.ID] = !swarmspec.Ready(node.Spec.Annotations)
-		host, ok := swarmspec.DataPathOf(node)
-		if !ok {
-			continue
-		}
-		v.hosts[node.ID], v.attached[node.ID] = host, containerEndpoints(node)
-		v.nodes = append(v.nodes, nodeAddresses(node, host))
-		down := node.Status.State == api.NodeStatus_DOWN || node.Status.State == api.NodeStatus_DISCONNECTED
-		if p := (peers.Peer{ID: node.ID, Addr: swarmspec.EngineLabel(node, swarmspec.AddrLabel), Down: down}); node.ID == self {
-			v.self = p
-		} else {
-			v.view.Peers = append(v.view.Peers, p)
-		}
+type viewedNode struct {
+	host      string
+	withdrawn bool // by an operator
+}
+
+// readClusterView reads the whole store.
+func readClusterView(tx store.ReadTx) *clusterView {
+	v := &clusterView{
+		items: peers.Items{}, changed: peers.Items{}, nodes: map[string]viewedNode{}, tasks: map[string]map[string]traffic.Backend{},
+		nodeOf: map[string]string{}, services: map[string]*api.Service{}, networks: map[string]*api.Network{},
+		required: newRequiredServices(), claims: newClaimView(), keysChanged: true,
 	}
-	required := requiredBy(tasks)
+	networks, _ := store.FindNetworks(tx, store.All) // these fail only for unknown selectors
+	v.clusters, _ = store.FindClusters(tx, store.All)
+	for _, n := range networks {
+		v.networks[n.ID] = n
+	}
+	for _, s := range storepeek.Services(tx) {
+		v.setService(s.ID, s)
+	}
+	for _, n := range storepeek.Nodes(tx) {
+		v.setNode(n.ID, n)
+	}
+	for _, r := range storepeek.Resources(tx, allocator.ClaimKind) {
+		v.setResource(r, true)
+	}
+	tasks := storepeek.Tasks(tx)
 	for _, t := range tasks {
-		if v.hosts[t.NodeID] == "" || t.Status.State > api.TaskStateRunning || t.Status.State < api.TaskStateAssigned {
-			continue
-		}
-		backend, ok := required.backend(t)
-		if !ok {
-			continue
-		}
-		// What an operator has withdrawn gets no traffic, whatever its node reports.
-		if !swarmspec.Ready(t.Annotations) || withdrawn[t.NodeID] {
-			backend.Serving, backend.Fit = false, false
-		}
-		if t.NodeID == self {
-			v.ownTasks = append(v.ownTasks, peers.Entry{NodeID: self, Host: v.hosts[self], Backend: backend})
-		} else {
-			v.view.Tasks = append(v.view.Tasks, peers.Task{NodeID: t.NodeID, Backend: backend})
-		}
+		v.required.set(t.ID, t)
 	}
+	for _, t := range tasks {
+		v.setTask(t.ID, t)
+	}
+	v.required.changed = false
+	v.readKeys(tx)
 	return v
 }
 
-// directory returns all nodes with their last reports, and all addresses.
-func (v clusterView) directory(reports map[string]peers.Report) ([]peers.Peer, []peers.Entry) {
-	nodes, entries := slices.Clone(v.view.Peers), slices.Concat(v.nodes, v.ownTasks)
-	if v.self.ID != "" {
-		nodes = append(nodes, v.self)
+func (v *clusterView) set(kind peers.Kind, id string, value peers.Value) {
+	if k := (peers.Key{Kind: kind, ID: id}); v.items.Set(k, value) {
+		v.changed[k] = value
 	}
-	for i, n := range nodes {
-		r := reports[n.ID]
-		nodes[i].Containers = r.Attached(v.attached[n.ID])
-		r.Containers = nil
-		nodes[i].Forwarded = r
-	}
-	for _, t := range v.view.Tasks {
-		entries = append(entries, peers.Entry{NodeID: t.NodeID, Host: v.hosts[t.NodeID], Backend: t.Backend})
-	}
-	slices.SortFunc(entries, func(a, b peers.Entry) int { return strings.Compare(a.Backend.ContainerID, b.Backend.ContainerID) })
-	return nodes, entries
 }
+
+// take returns the items that have changed since the last call, or nil.
+func (v *clusterView) take() (change peers.Items) {
+	for a := range v.claims.touched {
+		v.set(peers.KindClaim, a.String(), peers.Value{Claim: v.claims.at(a, v.networks)})
+	}
+	v.claims.touched = nil
+	if len(v.changed) > 0 {
+		change, v.changed = v.changed, peers.Items{}
+	}
+	return change
+}
+
+// setNode takes the new version of a node, or nil if it was removed. The other setters do the same.
+func (v *clusterView) setNode(id string, node *api.Node) {
+	v.claims.setNode(id, node)
+	before := v.nodes[id]
+	var peer, addresses peers.Value
+	if host, ok := swarmspec.DataPathOf(node); ok {
+		v.nodes[id] = viewedNode{host: host, withdrawn: !swarmspec.Ready(node.Spec.Annotations)}
+		down := node.Status.State == api.NodeStatus_DOWN || node.Status.State == api.NodeStatus_DISCONNECTED
+		entry := nodeAddresses(node, host)
+		peer.Node = &peers.Peer{ID: id, Addr: swarmspec.EngineLabel(node, swarmspec.AddrLabel), Down: down}
+		peer.Attached, addresses.Entry = containerEndpoints(node), &entry
+	} else {
+		delete(v.nodes, id)
+	}
+	v.set(peers.KindNode, id, peer)
+	v.set(peers.KindEntry, nodeEntryPrefix+id, addresses)
+	if v.nodes[id] != before {
+		v.keysChanged = true
+		for taskID, b := range v.tasks[id] {
+			v.setEntry(id, taskID, b)
+		}
+	}
+}
+
+func (v *clusterView) setTask(id string, t *api.Task) {
+	v.claims.setTask(id, t)
+	v.required.set(id, t)
+	var b traffic.Backend
+	needed := false
+	if t != nil && t.Status.State >= api.TaskStateAssigned && t.Status.State <= api.TaskStateRunning {
+		b, needed = v.required.backend(t)
+	}
+	if node, had := v.nodeOf[id]; had {
+		delete(v.nodeOf, id)
+		remove(v.tasks, node, id)
+		if !needed {
+			v.set(peers.KindEntry, id, peers.Value{})
+		}
+	}
+	if !needed {
+		return
+	}
+	// What an operator has withdrawn gets no traffic, whatever its node reports.
+	if !swarmspec.Ready(t.Annotations) {
+		b.Serving, b.Fit = false, false
+	}
+	put(v.tasks, t.NodeID, id, b)
+	v.nodeOf[id] = t.NodeID
+	v.setEntry(t.NodeID, id, b)
+}
+
+// setEntry sets the item of a task, which also depends on its node.
+func (v *clusterView) setEntry(nodeID, taskID string, b traffic.Backend) {
+	var value peers.Value
+	if node := v.nodes[nodeID]; node.host != "" {
+		if node.withdrawn {
+			b.Serving, b.Fit = false, false
+		}
+		value.Entry = &peers.Entry{NodeID: nodeID, Host: node.host, Backend: b}
+	}
+	v.set(peers.KindEntry, taskID, value)
+}
+
+func (v *clusterView) setService(id string, s *api.Service) {
+	var names, claimant peers.Value
+	if s == nil {
+		delete(v.services, id)
+	} else {
+		v.services[id] = s
+		var networks []*api.Network
+		b := swarmspec.ServiceNames(s, func(id string) *api.Network {
+			if n := v.networks[id]; n != nil {
+				networks = append(networks, n)
+			}
+			return v.networks[id]
+		})
+		service := allocator.Claimant(s, networks, v.clusters)
+		names.Service, claimant.Claimant = &b, &service
+	}
+	v.set(peers.KindService, id, names)
+	v.set(peers.KindClaimant, id, claimant)
+}
+
+func (v *clusterView) setNetwork(id string, n *api.Network) {
+	before := v.networks[id]
+	if v.networks[id] = n; n == nil {
+		delete(v.networks, id)
+	}
+	v.claims.touchNetwork(id)
+	if isHost := func(n *api.Network) bool { return n != nil && swarmspec.IsHostNetwork(n) }; isHost(before) != isHost(n) {
+		v.setAllServices()
+	}
+}
+
+func (v *clusterView) setCluster(c *api.Cluster) {
+	named := func() string {
+		if len(v.clusters) == 0 {
+			return ""
+		}
+		return v.clusters[0].Spec.Annotations.Labels[allocator.LabelNameVIP]
+	}
+	before := named()
+	if v.clusters = []*api.Cluster{c}; named() != before {
+		v.setAllServices()
+	}
+}
+
+func (v *clusterView) setAllServices() {
+	for id, s := range v.services {
+		v.setService(id, s)
+	}
+}
+
+func (v *clusterView) setResource(r *api.Resource, exists bool) {
+	if r.Kind == allocator.ClaimKind {
+		v.claims.setClaim(r, exists)
+	}
+	v.keysChanged = v.keysChanged || keys.IsPublic(r.Kind)
+}
+
+// readKeys reads the keys of all nodes if they may have changed. They depend on no task, so tx may be
+// ahead of the view.
+func (v *clusterView) readKeys(tx store.ReadTx) {
+	if !v.keysChanged {
+		return
+	}
+	v.keysChanged = false
+	c := keys.ReadPublic(tx, storepeek.Nodes(tx))
+	v.set(peers.KindCluster, "", peers.Value{Cluster: &peers.Cluster{Ring: c.Ring, Claims: true}})
+	gone := v.keyed
+	v.keyed = make(map[string]bool, len(c.Nodes))
+	for _, n := range c.Nodes {
+		v.set(peers.KindNodeKeys, n.ID, peers.Value{NodeKeys: &n})
+		v.keyed[n.ID] = true
+		delete(gone, n.ID)
+	}
+	for id := range gone {
+		v.set(peers.KindNodeKeys, id, peers.Value{})
+	}
+}
+
+// nodeEntryPrefix precedes a node's ID in the ID of its own entry.
+const nodeEntryPrefix = "node."
 
 // nodeAddresses returns a node's own addresses in overlay networks. Answers to redirected
 // traffic go to them.
 func nodeAddresses(node *api.Node, host string) peers.Entry {
-	e := peers.Entry{NodeID: node.ID, Host: host, Backend: traffic.Backend{ContainerID: "node." + node.ID}}
+	e := peers.Entry{NodeID: node.ID, Host: host, Backend: traffic.Backend{ContainerID: nodeEntryPrefix + node.ID}}
 	for _, at := range node.Attachments {
 		if p, ok := swarmspec.AttachmentAddr(at); ok && at.Network != nil {
 			e.Backend.Endpoints = append(e.Backend.Endpoints, traffic.Endpoint{NetworkID: at.Network.ID, Addr: p.Addr(), Nameless: true})
@@ -131,68 +258,4 @@ func containerEndpoints(node *api.Node) map[string][]traffic.Endpoint {
 		}
 	}
 	return endpoints
-}
-
-// keepReported returns v with the tasks of an earlier view that their nodes are still stopping:
-// see peers.View.KeepReported. That includes this node's own, which workers read in its directory.
-func (v clusterView) keepReported(earlier clusterView, reports map[string]peers.Report) clusterView {
-	all := v.allTasks()
-	for _, t := range all.KeepReported(earlier.allTasks(), reports).Tasks[len(all.Tasks):] {
-		if t.NodeID == v.self.ID {
-			v.ownTasks = append(v.ownTasks, peers.Entry{NodeID: t.NodeID, Host: v.hosts[t.NodeID], Backend: t.Backend})
-		} else {
-			v.view.Tasks = append(v.view.Tasks, t)
-		}
-	}
-	return v
-}
-
-// allTasks returns a view of the tasks on all nodes.
-func (v clusterView) allTasks() peers.View {
-	tasks := slices.Clone(v.view.Tasks)
-	for _, e := range v.ownTasks {
-		tasks = append(tasks, peers.Task{NodeID: e.NodeID, Backend: e.Backend})
-	}
-	return peers.View{Tasks: tasks}
-}
-
-// watchInterval is the shortest time between two changes that storeWatch reports, because the
-// store may change continuously. A task may take 250 ms to get into traffic.
-const watchInterval = 20 * time.Millisecond
-
-// storeWatch reports changes of the services, tasks, nodes and resources in the store, and of this node's own
-// backends.
-type storeWatch struct {
-	events  <-chan struct{}
-	cancel  func()
-	own     func() ([]traffic.Backend, <-chan struct{})
-	changed loop.Signal
-}
-
-func newStoreWatch(s *store.MemoryStore, own func() ([]traffic.Backend, <-chan struct{})) *storeWatch {
-	w := &storeWatch{own: own}
-	w.events, w.cancel = storewatch.Changes(s.WatchQueue(),
-		api.EventCreateTask{}, api.EventUpdateTask{}, api.EventDeleteTask{},
-		api.EventCreateService{}, api.EventUpdateService{}, api.EventDeleteService{},
-		api.EventCreateNode{}, api.EventUpdateNode{}, api.EventDeleteNode{},
-		api.EventUpdateCluster{},                                                        // LabelNameVIP
-		api.EventCreateResource{}, api.EventUpdateResource{}, api.EventDeleteResource{}) // the keys of nodes, and claims
-	return w
-}
-
-// run watches until ctx is done.
-func (w *storeWatch) run(ctx context.Context) error {
-	for {
-		_, ownChanged := w.own()
-		select {
-		case <-ctx.Done():
-			return nil
-		case <-w.events:
-		case <-ownChanged:
-		}
-		w.changed.Notify()
-		if !loop.Sleep(ctx, watchInterval) {
-			return nil
-		}
-	}
 }

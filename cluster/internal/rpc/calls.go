@@ -50,6 +50,7 @@ const (
 	CallPing            = "ping"
 	CallCheckNode       = "check-node"
 	CallGetDirectory    = "directory"
+	CallGetChanges      = "directory-changes"
 	CallGetLeader       = "leader"
 	CallGetIndex        = "applied"
 	CallGetHealth       = "health"

@@ -1,0 +1,149 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+package peertraffic
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"sync"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"satld/cluster/internal/rpc"
+	"satld/cluster/peers"
+	"satld/internal/loop"
+)
+
+// pending collects the changes of the store, or of a manager's directory, while the observer is busy.
+type pending struct {
+	mu      sync.Mutex
+	change  peers.Items // nil if there is none
+	changed loop.Signal
+}
+
+func (p *pending) add(change peers.Items) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.change == nil {
+		p.change = change
+	} else {
+		maps.Copy(p.change, change)
+	}
+	p.changed.Notify()
+}
+
+// take returns the changes as one, and a channel that is closed at the next.
+func (p *pending) take() (change peers.Items, changed <-chan struct{}) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	change, p.change = p.change, nil
+	return change, p.changed.Next()
+}
+
+// await reports whether there is a change before ctx is done.
+func (p *pending) await(ctx context.Context) bool {
+	for {
+		p.mu.Lock()
+		has, changed := p.change != nil, p.changed.Next()
+		p.mu.Unlock()
+		if has || !loop.Wait(ctx, changed, -1) {
+			return has
+		}
+	}
+}
+
+// editDirectory returns the Observer.Changes of a manager, which also publishes them for workers.
+func (t *Exchange) editDirectory() func(map[string]peers.Report) (peers.Items, <-chan struct{}) {
+	var editor peers.Editor
+	var ownSeq uint64
+	return func(reported map[string]peers.Report) (peers.Items, <-chan struct{}) {
+		change, changed := t.pending.take()
+		// The editor drops the report of a node that is down or not in the store.
+		_, rejoined := change[peers.Key{Kind: peers.KindNode, ID: t.Self}]
+		if own, _ := t.Reports.Recent(t.Table.LocalBackends); own.Seq != ownSeq || rejoined {
+			reported[t.Self], ownSeq = own, own.Seq
+		}
+		if len(change)+len(reported) == 0 {
+			return nil, changed
+		}
+		if change == nil {
+			change = make(peers.Items)
+		}
+		editor.Edit(change, reported)
+		t.directory.Update(change)
+		return change, changed
+	}
+}
+
+// wakeAtOwnChanges makes a manager's observer put its own reports into the directory, until ctx is done.
+func (t *Exchange) wakeAtOwnChanges(ctx context.Context) error {
+	for {
+		_, changed := t.Reports.Recent(t.Table.LocalBackends)
+		t.pending.changed.Notify()
+		if !loop.Wait(ctx, changed, -1) {
+			return nil
+		}
+	}
+}
+
+func (t *Exchange) newFollower() *peers.Follower {
+	return &peers.Follower{
+		Log: t.Log, OnChange: t.pending.add,
+		Select: func(except ...string) (string, error) {
+			manager, err := t.Remotes.Select(except...)
+			return manager.Addr, err
+		},
+		Ask: func(ctx context.Context, addr string, r peers.Request) (part peers.Part[peers.Item], err error) {
+			err = t.Conns.CallManager(ctx, addr, rpc.CallGetChanges, r, &part)
+			if status.Code(err) == codes.Unimplemented {
+				err = fmt.Errorf("%w: %w", peers.ErrOnlyPages, err)
+			}
+			return part, err
+		},
+		AskPage: func(ctx context.Context, addr, known string) (page peers.Page, err error) {
+			err = t.Conns.CallManager(ctx, addr, rpc.CallGetDirectory, known, &page)
+			return page, err
+		},
+	}
+}
+
+// readChanges returns what the caller does not have of the directory, as soon as there is something.
+func (t *Exchange) readChanges(ctx context.Context, _ string, r peers.Request) (part peers.Part[json.RawMessage], err error) {
+	if t.directory == nil {
+		return part, rpc.ErrNotManager
+	}
+	if r.Current && t.Stale() {
+		return part, status.Error(codes.Unavailable, "this manager's store may be out of date")
+	}
+	part, err = t.directory.ReadAfter(ctx, r.After)
+	part.Stale = t.Stale()
+	return part, err
+}
+
+// encodedPage is the last page that a worker of an earlier release has read.
+type encodedPage struct {
+	mu      sync.Mutex
+	version string
+	encoded json.RawMessage
+}
+
+// readPage returns the whole directory as soon as it differs from the version that the caller knows.
+func (t *Exchange) readPage(ctx context.Context, _ string, known string) (json.RawMessage, error) {
+	if t.directory == nil {
+		return nil, rpc.ErrNotManager
+	}
+	page, err := t.directory.Read(ctx, known)
+	if err != nil {
+		return nil, err
+	}
+	t.page.mu.Lock()
+	defer t.page.mu.Unlock()
+	if t.page.encoded == nil || t.page.version != page.Version {
+		t.page.version = page.Version
+		t.page.encoded, err = json.Marshal(page)
+	}
+	return t.page.encoded, err
+}

@@ -1,0 +1,222 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+package peertraffic
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"satld/cluster/peers"
+	"satld/internal/loop"
+	"satld/traffic"
+)
+
+// updater is implemented by a Table that takes differences.
+type updater interface {
+	UpdateRemote(changed []traffic.Backend, gone []string)
+}
+
+var _ updater = (*traffic.Table)(nil)
+
+// held is the directory that the table holds.
+type held struct {
+	ownChanged   chan struct{} // capacity 1: the directory has another task of this node
+	reachChanged chan struct{} // capacity 1
+
+	// Only the observer uses these.
+	begun  bool
+	remote map[string]traffic.Backend // by container ID, for a Table that is no updater
+
+	mu    sync.Mutex
+	items map[peers.Kind]peers.Items
+	// Which parts of the last Reach are out of date.
+	entriesChanged, keysChanged, claimsChanged bool
+}
+
+func (h *held) init() {
+	h.ownChanged, h.reachChanged = make(chan struct{}, 1), make(chan struct{}, 1)
+	h.remote, h.items = make(map[string]traffic.Backend), make(map[peers.Kind]peers.Items)
+	h.entriesChanged, h.keysChanged, h.claimsChanged = true, true, true
+}
+
+// apply passes an update to the table, and then to all that depend on what the table holds.
+func (t *Exchange) apply(u peers.Update) {
+	t.held.updateTable(t.Table, u)
+	page, _ := t.Applied.Get()
+	nodes, changed := withNodes(page.Nodes, u.Items)
+	t.held.take(t.Self, u.Items)
+	if changed {
+		t.Conns.KeepNodes(nodes)
+	}
+	if changed || u.Unreachable {
+		t.Applied.Set(peers.Page{Nodes: nodes})
+	}
+}
+
+func (h *held) updateTable(table Table, u peers.Update) {
+	first := !h.begun // the table may have the backends of an earlier membership
+	h.begun = true
+	switch differences, ok := table.(updater); {
+	case !first && len(u.Changed)+len(u.Gone) == 0:
+	case ok && first:
+		table.SetRemote(u.Changed)
+	case ok:
+		differences.UpdateRemote(u.Changed, u.Gone)
+	default:
+		for _, id := range u.Gone {
+			delete(h.remote, id)
+		}
+		for _, b := range u.Changed {
+			h.remote[b.ContainerID] = b
+		}
+		table.SetRemote(slices.Collect(maps.Values(h.remote)))
+	}
+}
+
+// withNodes returns a sorted list of nodes after a change. It makes a copy if they differ.
+func withNodes(nodes []peers.Peer, change peers.Items) (_ []peers.Peer, changed bool) {
+	var added []peers.Peer
+	replaced := make(map[string]bool)
+	for k, v := range change {
+		if k.Kind != peers.KindNode {
+			continue
+		}
+		i, had := slices.BinarySearchFunc(nodes, k.ID, func(p peers.Peer, id string) int { return strings.Compare(p.ID, id) })
+		if had && v.Node != nil && nodes[i].Addr == v.Node.Addr && nodes[i].Down == v.Node.Down {
+			continue
+		}
+		if replaced[k.ID] = true; v.Node != nil {
+			added = append(added, peers.Peer{ID: k.ID, Addr: v.Node.Addr, Down: v.Node.Down})
+		}
+	}
+	if len(replaced) == 0 {
+		return nodes, false
+	}
+	nodes = slices.DeleteFunc(slices.Clone(nodes), func(p peers.Peer) bool { return replaced[p.ID] })
+	nodes = append(nodes, added...)
+	slices.SortFunc(nodes, func(a, b peers.Peer) int { return strings.Compare(a.ID, b.ID) })
+	return nodes, true
+}
+
+// take applies a change of the directory.
+func (h *held) take(self string, change peers.Items) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	for k, v := range change {
+		switch before := h.items[k.Kind][k].Entry; k.Kind {
+		case peers.KindEntry:
+			if before == nil && v.Entry != nil && v.Entry.NodeID == self {
+				loop.Nudge(h.ownChanged)
+			}
+			h.entriesChanged = h.entriesChanged || !sameAddresses(self, before, v.Entry)
+		case peers.KindNodeKeys:
+			h.keysChanged = true
+		case peers.KindClaim, peers.KindClaimant:
+			h.claimsChanged = true
+		case peers.KindCluster:
+			h.keysChanged, h.claimsChanged = true, true
+		case peers.KindService:
+		default:
+			continue
+		}
+		if h.items[k.Kind] == nil {
+			h.items[k.Kind] = make(peers.Items)
+		}
+		h.items[k.Kind].Set(k, v)
+	}
+	if h.entriesChanged || h.keysChanged || h.claimsChanged {
+		loop.Nudge(h.reachChanged)
+	}
+}
+
+// sameAddresses reports whether two versions of an entry, which may be nil, need the same tunnels.
+func sameAddresses(self string, a, b *peers.Entry) bool {
+	if a == nil || b == nil {
+		e := cmp.Or(a, b)
+		return e == nil || e.NodeID == self || len(e.Backend.Endpoints) == 0
+	}
+	return a.NodeID == b.NodeID && a.Host == b.Host && slices.EqualFunc(a.Backend.Endpoints, b.Backend.Endpoints, func(x, y traffic.Endpoint) bool {
+		return x.NetworkID == y.NetworkID && x.Addr == y.Addr
+	})
+}
+
+// has reports whether the directory has a task.
+func (h *held) has(taskID string) bool {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return h.items[peers.KindEntry][peers.Key{Kind: peers.KindEntry, ID: taskID}].Entry != nil
+}
+
+func (h *held) receipt(r peers.Report) peers.Receipt {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return h.items[peers.KindEntry].Receipt(r)
+}
+
+// ServicesNamed returns the services with a name or alias that a manager's directory has.
+func (t *Exchange) ServicesNamed(name string) (found []traffic.Backend) {
+	t.held.mu.Lock()
+	defer t.held.mu.Unlock()
+	for _, v := range t.held.items[peers.KindService] {
+		if b := v.Service; b != nil && (strings.EqualFold(b.ServiceName, name) || slices.ContainsFunc(b.Endpoints, func(e traffic.Endpoint) bool {
+			return slices.ContainsFunc(e.Aliases, func(a string) bool { return strings.EqualFold(a, name) })
+		})) {
+			found = append(found, *b)
+		}
+	}
+	slices.SortFunc(found, func(a, b traffic.Backend) int { return strings.Compare(a.ServiceID, b.ServiceID) })
+	return found
+}
+
+// reachInterval is the shortest time between two calls of Config.Reach, which gets everything. A task may
+// take 250 ms to get into traffic.
+const reachInterval = 20 * time.Millisecond
+
+// publishReach tells Config.Reach which overlay addresses are on which other node, the keys of all
+// nodes, and the claims on addresses, whenever these change, until ctx is done.
+func (t *Exchange) publishReach(ctx context.Context) error {
+	r := peers.Reach{Self: t.Self, Host: t.Host}
+	for {
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-t.held.reachChanged:
+		}
+		if t.held.renew(&r) {
+			t.Reach(r)
+			loop.Sleep(ctx, reachInterval)
+		}
+	}
+}
+
+// renew replaces the parts of the last Reach that are out of date, and reports whether there were any.
+func (h *held) renew(r *peers.Reach) bool {
+	items := make(peers.Items)
+	h.mu.Lock()
+	r.SameEntries, r.SameKeys, r.SameClaims = !h.entriesChanged, !h.keysChanged, !h.claimsChanged
+	h.entriesChanged, h.keysChanged, h.claimsChanged = false, false, false
+	for kind, same := range map[peers.Kind]bool{
+		peers.KindCluster: false, peers.KindEntry: r.SameEntries, peers.KindNodeKeys: r.SameKeys, peers.KindClaim: r.SameClaims, peers.KindClaimant: r.SameClaims,
+	} {
+		if !same {
+			maps.Copy(items, h.items[kind])
+		}
+	}
+	h.mu.Unlock()
+	page := items.Page()
+	if !r.SameEntries {
+		r.Entries = slices.DeleteFunc(page.Entries, func(e peers.Entry) bool { return e.NodeID == r.Self })
+	}
+	if !r.SameKeys {
+		r.Keys = page.Keys
+	}
+	if !r.SameClaims {
+		r.Claims = page.Claims
+	}
+	return !r.SameEntries || !r.SameKeys || !r.SameClaims
+}
