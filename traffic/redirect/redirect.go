@@ -96,6 +96,16 @@ func (p Pool) Proxied() bool {
 	return len(p.Endpoints) > 0 && p.ProxyProtocol || slices.ContainsFunc(p.Endpoints, func(e netip.AddrPort) bool { return e.Addr().Is6() != p.Key().IPv6() })
 }
 
+// Equal reports whether both are the same.
+func (p Pool) Equal(o Pool) bool {
+	return p.Port == o.Port && same(p.Endpoints, o.Endpoints) && same(p.Plain, o.Plain)
+}
+
+// same is slices.Equal, but does not read a list that both share, as successive rules do with most.
+func same[T comparable](a, b []T) bool {
+	return len(a) == len(b) && (len(a) == 0 || &a[0] == &b[0] || slices.Equal(a, b))
+}
+
 // Check returns an error if the pool is invalid.
 func (p Pool) Check() error {
 	if p.Proto != "tcp" && p.Proto != "udp" && p.Proto != "sctp" {
@@ -104,8 +114,9 @@ func (p Pool) Check() error {
 	if p.HostIP.Zone() != "" {
 		return fmt.Errorf("pool %s: host address has a zone", p.Key())
 	}
+	ipv6 := p.Key().IPv6()
 	for _, e := range p.Endpoints {
-		if !e.IsValid() || e.Port() == 0 || e.Addr().Is6() && !p.Key().IPv6() {
+		if !e.IsValid() || e.Port() == 0 || e.Addr().Is6() && !ipv6 {
 			return fmt.Errorf("pool %s: endpoint %s is not an address of that family with a port", p.Key(), e)
 		}
 	}
@@ -175,10 +186,49 @@ func (r Rules) Family(ipv6 bool) Rules {
 }
 
 // Normalise returns the rules in canonical form: sorted, with one pool for each
-// key. Pools with the same key are merged.
+// key. Pools with the same key are merged. If they have that form already, the result shares their endpoints.
 func (r Rules) Normalise() Rules {
-	pools := make(map[Key]Pool, len(r.Pools))
-	for _, p := range r.Pools {
+	out := Rules{Subnets: slices.Clone(r.Subnets), Local: slices.Clone(r.Local), Virtual: r.Virtual}
+	if canonical(r.Pools) {
+		out.Pools = append(out.Pools, r.Pools...)
+	} else {
+		out.Pools = merge(r.Pools)
+	}
+	slices.SortFunc(out.Subnets, func(a, b Subnet) int {
+		return cmp.Or(strings.Compare(a.Bridge, b.Bridge), a.Prefix.Addr().Compare(b.Prefix.Addr()))
+	})
+	slices.SortFunc(out.Local, netip.Addr.Compare)
+	out.Local = slices.Compact(out.Local)
+	return out
+}
+
+// canonical reports whether merge would return the same pools.
+func canonical(pools []Pool) bool {
+	var last Key
+	for i := range pools {
+		p := &pools[i]
+		k := p.Key()
+		if k.HostIP != p.HostIP || i > 0 && last.Compare(k) >= 0 || !ascending(p.Endpoints) || !ascending(p.Plain) {
+			return false
+		}
+		last = k
+	}
+	return true
+}
+
+func ascending(endpoints []netip.AddrPort) bool {
+	for i := 1; i < len(endpoints); i++ {
+		if endpoints[i-1].Compare(endpoints[i]) >= 0 {
+			return false
+		}
+	}
+	return true
+}
+
+// merge returns one pool for each key, sorted.
+func merge(all []Pool) (out []Pool) {
+	pools := make(map[Key]Pool, len(all))
+	for _, p := range all {
 		k := p.Key()
 		merged := pools[k]
 		merged.Port = Port{
@@ -189,17 +239,11 @@ func (r Rules) Normalise() Rules {
 		merged.Plain = append(merged.Plain, p.Plain...)
 		pools[k] = merged
 	}
-	out := Rules{Subnets: slices.Clone(r.Subnets), Local: slices.Clone(r.Local), Virtual: r.Virtual}
 	for _, p := range pools {
 		p.Endpoints, p.Plain = sorted(p.Endpoints), sorted(p.Plain)
-		out.Pools = append(out.Pools, p)
+		out = append(out, p)
 	}
-	slices.SortFunc(out.Pools, func(a, b Pool) int { return a.Key().Compare(b.Key()) })
-	slices.SortFunc(out.Subnets, func(a, b Subnet) int {
-		return cmp.Or(strings.Compare(a.Bridge, b.Bridge), a.Prefix.Addr().Compare(b.Prefix.Addr()))
-	})
-	slices.SortFunc(out.Local, netip.Addr.Compare)
-	out.Local = slices.Compact(out.Local)
+	slices.SortFunc(out, func(a, b Pool) int { return a.Key().Compare(b.Key()) })
 	return out
 }
 
@@ -210,9 +254,7 @@ func sorted(endpoints []netip.AddrPort) []netip.AddrPort {
 
 // Equal reports whether two normalised sets of rules are the same.
 func (r Rules) Equal(o Rules) bool {
-	return slices.Equal(r.Subnets, o.Subnets) && slices.Equal(r.Local, o.Local) && r.Virtual.Equal(o.Virtual) && slices.EqualFunc(r.Pools, o.Pools, func(a, b Pool) bool {
-		return a.Port == b.Port && slices.Equal(a.Endpoints, b.Endpoints) && slices.Equal(a.Plain, b.Plain)
-	})
+	return same(r.Subnets, o.Subnets) && same(r.Local, o.Local) && r.Virtual.Equal(o.Virtual) && slices.EqualFunc(r.Pools, o.Pools, Pool.Equal)
 }
 
 // SpecificFirst returns the pools for one host address before those for every address,

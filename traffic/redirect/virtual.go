@@ -32,6 +32,11 @@ func (p VirtualPool) ID() string {
 	return hex.EncodeToString(sum[:8])
 }
 
+// Equal reports whether both are the same.
+func (p VirtualPool) Equal(o VirtualPool) bool {
+	return p.Service == o.Service && p.Slot == o.Slot && p.Bridge == o.Bridge && p.Prefix == o.Prefix && same(p.Addrs, o.Addrs) && same(p.Endpoints, o.Endpoints)
+}
+
 // Virtual has the addresses in container networks whose packets come to the host. All
 // lists are sorted.
 type Virtual struct {
@@ -50,10 +55,8 @@ type Virtual struct {
 
 // Equal reports whether both are the same.
 func (v Virtual) Equal(o Virtual) bool {
-	return slices.Equal(v.Taken, o.Taken) && slices.Equal(v.Shared, o.Shared) && slices.Equal(v.Watched, o.Watched) && slices.Equal(v.Local, o.Local) &&
-		slices.EqualFunc(v.Pools, o.Pools, func(a, b VirtualPool) bool {
-			return a.Service == b.Service && a.Slot == b.Slot && a.Bridge == b.Bridge && a.Prefix == b.Prefix && slices.Equal(a.Addrs, b.Addrs) && slices.Equal(a.Endpoints, b.Endpoints)
-		})
+	return same(v.Taken, o.Taken) && same(v.Shared, o.Shared) && same(v.Watched, o.Watched) && same(v.Local, o.Local) &&
+		slices.EqualFunc(v.Pools, o.Pools, VirtualPool.Equal)
 }
 
 // family returns the part for IPv6, or that for IPv4.
