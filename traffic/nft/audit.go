@@ -3,10 +3,13 @@
 package nft
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"maps"
+	"regexp"
 	"slices"
+	"strings"
 )
 
 // listing is the part of `nft -j list table` that we use (libnftables-json(5)).
@@ -19,9 +22,8 @@ type listing struct {
 			Prio   int    `json:"prio"`
 			Policy string `json:"policy"`
 		} `json:"chain"`
-		Map *struct {
-			Elem []json.RawMessage `json:"elem"`
-		} `json:"map"`
+		Set  *listedSet `json:"set"`
+		Map  *listedSet `json:"map"`
 		Rule *struct {
 			Chain   string `json:"chain"`
 			Comment string `json:"comment"`
@@ -29,22 +31,37 @@ type listing struct {
 	} `json:"nftables"`
 }
 
-// holds reports whether a listing has exactly the rules that were written: the base
-// chains with their hooks and priorities, and in each chain the same rules in the
+type listedSet struct {
+	Name string            `json:"name"`
+	Elem []json.RawMessage `json:"elem"`
+}
+
+var word = regexp.MustCompile(`[^\s"{}\[\],]+`)
+
+// words returns what an element's text and its JSON have in common: the parts of its key and its value.
+func words(element string) string {
+	return strings.Join(slices.DeleteFunc(word.FindAllString(element, -1), func(w string) bool {
+		return w == "." || w == ":" || w == "concat" || w == "target"
+	}), " ")
+}
+
+// holds reports whether a listing has exactly what was written: the base
+// chains with their hooks and priorities, the elements, and in each chain the same rules in the
 // same order. Rules are compared by their comments, which hash their text: nftables
-// cannot change a rule without replacing it. The elements of the maps are counted.
-func holds(text []byte, written []rule) (bool, error) {
+// cannot change a rule without replacing it.
+func holds(text []byte, written table) (bool, error) {
 	var l listing
 	if err := json.Unmarshal(text, &l); err != nil {
 		return false, fmt.Errorf("parse listing of nft: %w", err)
 	}
 	want, got := make(map[string][]string), make(map[string][]string)
-	missing := 0 // elements of the maps
-	for _, r := range written {
-		if r.element() {
-			missing++
-		} else {
-			want[r.chain] = append(want[r.chain], r.comment())
+	for _, r := range written.rules {
+		want[r.chain] = append(want[r.chain], r.comment())
+	}
+	missing := make(map[[2]string]bool) // set and element
+	for name, elements := range written.elements {
+		for _, e := range elements {
+			missing[[2]string{name, words(e)}] = true
 		}
 	}
 	found := make(map[baseChain]bool)
@@ -52,8 +69,14 @@ func holds(text []byte, written []rule) (bool, error) {
 		if r := o.Rule; r != nil {
 			got[r.Chain] = append(got[r.Chain], r.Comment)
 		}
-		if o.Map != nil {
-			missing -= len(o.Map.Elem)
+		if s := cmp.Or(o.Set, o.Map); s != nil && slices.ContainsFunc(sets, func(ours *set) bool { return ours.name == s.Name }) {
+			for _, e := range s.Elem {
+				key := [2]string{s.Name, words(string(e))}
+				if !missing[key] {
+					return false, nil
+				}
+				delete(missing, key)
+			}
 		}
 		if c := o.Chain; c != nil && c.Policy == "accept" {
 			found[baseChain{c.Name, c.Type, c.Hook, c.Prio}] = true
@@ -64,5 +87,5 @@ func holds(text []byte, written []rule) (bool, error) {
 			return false, nil
 		}
 	}
-	return missing == 0 && maps.EqualFunc(want, got, slices.Equal), nil
+	return len(missing) == 0 && maps.EqualFunc(want, got, slices.Equal), nil
 }

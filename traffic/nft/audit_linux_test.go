@@ -3,12 +3,10 @@
 package nft
 
 import (
-	"context"
 	"net/netip"
 	"strings"
 	"testing"
 
-	"satld/internal/command"
 	"satld/test/nettest"
 	"satld/traffic/redirect"
 )
@@ -67,6 +65,10 @@ func TestAuditSeesDrift(t *testing.T) {
 		"a rule added":       "add rule ip " + table + " forward drop\n",
 		"a rule inserted":    "insert rule ip " + table + " pools tcp dport 18081 accept\n",
 		"a chain added":      "add chain ip " + table + " x\nadd rule ip " + table + " x drop\n",
+		"a pool flushed":     "flush chain ip " + table + " port_tcp_18081\n",
+		"a map flushed":      "flush map ip " + table + " port_pools\n",
+		"an element added":   "add element ip " + table + " taken_addrs { 192.0.2.1 }\n",
+		"an element changed": "flush map ip " + table + " port_pools\nadd element ip " + table + " port_pools { 6 . 18081 : accept }\n",
 		"the policy changed": "add chain ip " + table + " forward { policy drop; }\n",
 	} {
 		nft(t, change)
@@ -97,25 +99,22 @@ func TestAuditSeesDrift(t *testing.T) {
 	audit("another daemon left", true)
 }
 
-// The table is listed only after a change of any nftables rules.
+// The table is listed only after another program has changed any nftables rules.
 func TestAuditListsOnlyChanges(t *testing.T) {
 	l := newLab(t)
 	l.apply(t, l.pool("tcp", l.addrA))
-	calls, run := 0, l.r.run
-	l.r.run = func(ctx context.Context, c command.Command) (string, error) {
-		calls++
-		return run(ctx, c)
-	}
+	calls := countCalls(l.r)
 	audit := func(what string, wantCalls int, want bool) {
 		t.Helper()
-		calls = 0
-		if same, err := l.r.Audit(t.Context()); same != want || err != nil || calls != wantCalls {
-			t.Errorf("%s: %t, %v, %d calls; want %t, %d calls", what, same, err, calls, want, wantCalls)
+		*calls = 0
+		if same, err := l.r.Audit(t.Context()); same != want || err != nil || *calls != wantCalls {
+			t.Errorf("%s: %t, %v, %d calls; want %t, %d calls", what, same, err, *calls, want, wantCalls)
 		}
 	}
 	all := len(l.r.families)
-	audit("after Apply", all, true)
-	audit("unchanged", 0, true)
+	audit("after Apply", 0, true)
+	l.apply(t, l.pool("tcp", l.addrB))
+	audit("after a change of ours", 0, true)
 	nft(t, "table ip foreign {\n}\n")
 	t.Cleanup(func() { nft(t, "delete table ip foreign\n") })
 	audit("another table added", all, true)
@@ -124,7 +123,7 @@ func TestAuditListsOnlyChanges(t *testing.T) {
 	audit("flushed", 1, false)
 	audit("still flushed", 1, false)
 	l.apply(t, l.pool("tcp", l.addrA))
-	audit("repaired", all, true)
+	audit("repaired", 0, true)
 }
 
 func stripHandles(s string) string {

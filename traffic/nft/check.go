@@ -67,7 +67,7 @@ func try(ctx context.Context, f family) error {
 		{Port: redirect.Port{Proto: "tcp", HostIP: host, Published: 1}, Endpoints: []netip.AddrPort{netip.AddrPortFrom(task, 1), netip.AddrPortFrom(task.Next(), 1)}},
 		{Port: redirect.Port{Proto: "udp", HostIP: host, Published: 1}},
 	}}
-	_, err := command.Run(ctx, command.Command{Timeout: Timeout, Argv: []string{"nft", "-c", "-f", "-"}, Stdin: script(f, "satl_try", plan(rules, "", f))})
+	_, err := command.Run(ctx, command.Command{Timeout: Timeout, Argv: []string{"nft", "-c", "-f", "-"}, Stdin: plan(rules, "", f).script("satl_try", nil)})
 	if failed, ok := errors.AsType[*command.Error](err); ok {
 		failed.Stderr, _, _ = strings.Cut(failed.Stderr, "\n") // the rest quotes rules
 	}
@@ -78,7 +78,7 @@ func try(ctx context.Context, f family) error {
 func (r *Redirector) Warnings(ctx context.Context, bridges []string) []string {
 	needs := firewall.Needs{Bridges: bridges}
 	r.mu.Lock()
-	for _, s := range r.subnets {
+	for _, s := range r.subnets() {
 		needs.Subnets = append(needs.Subnets, s.Prefix)
 	}
 	r.mu.Unlock()

@@ -77,6 +77,9 @@ func TestClientAddress(t *testing.T) {
 		"a neighbour there, with other nodes":          {task: bothAddr, remote: true, local: []netip.Addr{bothAddr}, client: l.other, egress: "vr", want: gateway},
 	} {
 		rules := l.rules(redirect.Pool{Port: redirect.Port{Proto: "tcp", Published: 18081}, Endpoints: []netip.AddrPort{netip.AddrPortFrom(c.task, 90)}})
+		if c.egress != l.r.egress {
+			l.r.known = 0 // the fixed rules have it
+		}
 		rules.Subnets[0].Remote, rules.Subnets[0].Internal, rules.Local, l.r.egress = c.remote, c.internal, c.local, c.egress
 		nettest.Must(t, l.r.Apply(t.Context(), rules))
 		if got, err := c.client.Ask("tcp4", "192.0.2.1:18081"); got != c.want {

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"net/netip"
 	"slices"
+	"sync"
 
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
@@ -56,6 +57,40 @@ func (f flowFilter) MatchConntrackFlow(c *netlink.ConntrackFlow) bool {
 	return slices.ContainsFunc(f.flows, func(flow redirect.Flow) bool { return flow.Selects(conn, f.host) }) && !closed
 }
 
+// conntrack holds the sockets of Cut. They stay open for the same reason as that of kernel.
+type conntrack struct {
+	mu     sync.Mutex
+	handle *netlink.Handle // nil before the first use, and after a failure
+}
+
+// use calls f with the sockets, which no other call has meanwhile.
+func (c *conntrack) use(f func(*netlink.Handle) error) (err error) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.handle == nil {
+		if c.handle, err = netlink.NewHandle(unix.NETLINK_NETFILTER, unix.NETLINK_ROUTE); err != nil {
+			return fmt.Errorf("open netlink: %w", err)
+		}
+	}
+	if err = c.handle.SetSocketTimeout(Timeout); err == nil {
+		err = f(c.handle)
+	}
+	if err != nil { // a dump may be unfinished
+		c.handle.Close()
+		c.handle = nil
+	}
+	return err
+}
+
+func (c *conntrack) close() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.handle != nil {
+		c.handle.Close()
+		c.handle = nil
+	}
+}
+
 // Cut deletes the conntrack entries that the flows select. The next packet of such a
 // connection meets the current rules.
 func (r *Redirector) Cut(ctx context.Context, flows []redirect.Flow) error {
@@ -63,19 +98,20 @@ func (r *Redirector) Cut(ctx context.Context, flows []redirect.Flow) error {
 		return nil
 	}
 	r.mu.Lock()
-	subnets, routed6 := r.subnets, r.routed6
+	subnets, routed6 := r.subnets(), r.routed6
 	r.mu.Unlock()
-	h, err := netlink.NewHandle(unix.NETLINK_NETFILTER, unix.NETLINK_ROUTE)
-	if err != nil {
-		return fmt.Errorf("cut connections: open netlink: %w", err)
-	}
-	defer h.Close()
-	if err := h.SetSocketTimeout(Timeout); err != nil {
+	// For each family the kernel walks its whole table.
+	families := slices.DeleteFunc(slices.Clone(r.families), func(f family) bool { return f == ipv6 && !routed6 })
+	if err := r.conntrack.use(func(h *netlink.Handle) error { return cut(ctx, h, flows, subnets, families) }); err != nil {
 		return fmt.Errorf("cut connections: %w", err)
 	}
+	return nil
+}
+
+func cut(ctx context.Context, h *netlink.Handle, flows []redirect.Flow, subnets []redirect.Subnet, families []family) error {
 	addrs, err := h.AddrList(nil, netlink.FAMILY_ALL)
 	if err != nil {
-		return fmt.Errorf("cut connections: list addresses of the host: %w", err)
+		return fmt.Errorf("list addresses of the host: %w", err)
 	}
 	local := make(map[netip.Addr]bool)
 	for _, a := range addrs {
@@ -88,20 +124,17 @@ func (r *Redirector) Cut(ctx context.Context, flows []redirect.Flow) error {
 		Subnets: subnets,
 	}}
 	var errs []error
-	for _, f := range r.families {
-		if f == ipv4 || routed6 { // for each family the kernel walks its whole table
-			errs = append(errs, deleteEntries(ctx, h, f, filter))
-		}
+	for _, f := range families {
+		errs = append(errs, deleteEntries(ctx, h, f, filter))
 	}
 	return errors.Join(errs...)
 }
 
 // deleteEntries deletes the conntrack entries of a family that the filter selects.
 func deleteEntries(ctx context.Context, h *netlink.Handle, f family, filter flowFilter) (err error) {
-	number := map[family]netlink.InetFamily{ipv4: unix.AF_INET, ipv6: unix.AF_INET6}[f]
 	// A dump misses entries if the table changes meanwhile.
 	for attempt := 0; ; attempt++ {
-		_, err = h.ConntrackDeleteFilters(netlink.ConntrackTable, number, filter)
+		_, err = h.ConntrackDeleteFilters(netlink.ConntrackTable, netlink.InetFamily(f.number()), filter)
 		if !errors.Is(err, netlink.ErrDumpInterrupted) || attempt == 4 || ctx.Err() != nil {
 			break
 		}
@@ -110,7 +143,7 @@ func deleteEntries(ctx context.Context, h *netlink.Handle, f family, filter flow
 		err = fmt.Errorf("%w: %w", context.DeadlineExceeded, err) // not a failure: the next call continues
 	}
 	if err != nil {
-		return fmt.Errorf("cut connections: delete conntrack entries: %w", err)
+		return fmt.Errorf("delete conntrack entries: %w", err)
 	}
 	return nil
 }

@@ -5,24 +5,27 @@ package nft
 import (
 	"fmt"
 	"net/netip"
+	"strings"
 
 	"satld/traffic/redirect"
 )
 
 // The rules for a pool with two endpoints: they take turns.
 func Example_plan() {
-	rules := plan(redirect.Rules{Pools: []redirect.Pool{{
+	table := plan(redirect.Rules{Pools: []redirect.Pool{{
 		Port:      redirect.Port{Proto: "tcp", Published: 8080, Target: 80},
 		Endpoints: []netip.AddrPort{netip.MustParseAddrPort("10.88.0.2:80"), netip.MustParseAddrPort("10.88.0.3:80")},
 	}}}, "", ipv4)
-	for _, r := range rules {
-		fmt.Println(r.chain+":", r.text)
+	fmt.Println(portPools.name+":", table.elements[portPools.name])
+	for _, r := range table.rules {
+		if r.chain == poolsChain || strings.HasPrefix(r.chain, portPrefix) {
+			fmt.Println(r.chain+":", r.text)
+		}
 	}
 	// Output:
-	// pools: tcp dport 8080 numgen inc mod 2 0 dnat to 10.88.0.2:80
-	// pools: tcp dport 8080 dnat to 10.88.0.3:80
-	// prerouting: ip daddr 127.0.0.0/8 accept
-	// prerouting: fib daddr type local jump pools
-	// output: fib daddr type local jump pools
-	// input: ct state invalid tcp dport 8080 drop
+	// port_pools: [6 . 8080 : goto port_tcp_8080]
+	// pools: ip daddr . meta l4proto . th dport vmap @host_port_pools
+	// pools: meta l4proto . th dport vmap @port_pools
+	// port_tcp_8080: meta l4proto 6 numgen inc mod 2 < 1 dnat to 10.88.0.2:80
+	// port_tcp_8080: meta l4proto 6 dnat to 10.88.0.3:80
 }

@@ -4,6 +4,7 @@ package nft
 
 import (
 	"fmt"
+	"net/netip"
 	"os"
 	"strings"
 	"testing"
@@ -15,11 +16,12 @@ import (
 	"satld/traffic/redirect"
 )
 
-// While the same pool is written again and again, no connection is refused or misses its
-// redirect.
+// While a pool is written again and again, as a difference or with the whole table,
+// no connection is refused or misses its redirect.
 func TestNoGap(t *testing.T) {
 	l := newLab(t)
 	l.apply(t, l.pool("tcp", l.addrA))
+	l.a.Serve(t, "0.0.0.0:81", "a")
 	stop, bad := make(chan struct{}), make(chan string, 1)
 	go func() {
 		defer close(bad)
@@ -36,10 +38,14 @@ func TestNoGap(t *testing.T) {
 			}
 		}
 	}()
-	for i := range 100 {
+	for i := range 1000 {
 		p := []redirect.Pool{l.pool("tcp", l.addrA)}
 		if i%2 == 0 {
+			p[0].Endpoints = append(p[0].Endpoints, netip.AddrPortFrom(l.addrA, 81))
 			p = append(p, l.pool("udp", l.addrB))
+		}
+		if i%25 == 0 {
+			l.r.known = 0
 		}
 		l.apply(t, p...)
 	}

@@ -8,28 +8,108 @@ import (
 	"fmt"
 
 	"github.com/vishvananda/netlink/nl"
+	"github.com/vishvananda/netns"
 	"golang.org/x/sys/unix"
+
+	"satld/internal/nfbatch"
 )
 
-// generation returns the ID of the current nftables ruleset. It changes with each
-// transaction of any program, and is never 0.
-func generation() (uint32, error) {
-	id, err := ask(unix.AF_UNSPEC, unix.NFT_MSG_GETGEN, unix.NFT_MSG_NEWGEN, unix.NFTA_GEN_ID)
+// kernel is a socket to nftables, for one goroutine at a time. It is opened at its first use and stays open:
+// closing one after a transaction waits for an RCU grace period, and delays the next transaction as long.
+type kernel struct{ socket *nl.SocketHandle }
+
+func (k *kernel) open() error {
+	if k.socket != nil {
+		return nil
+	}
+	s, err := nl.GetNetlinkSocketAt(netns.None(), netns.None(), unix.NETLINK_NETFILTER)
+	if err != nil {
+		return fmt.Errorf("open netlink: %w", err)
+	}
+	timeout := unix.NsecToTimeval(Timeout.Nanoseconds())
+	if err := s.SetReceiveTimeout(&timeout); err != nil {
+		s.Close()
+		return err
+	}
+	k.socket = &nl.SocketHandle{Socket: s}
+	return nil
+}
+
+func (k *kernel) close() {
+	if k.socket != nil {
+		k.socket.Close()
+		k.socket = nil
+	}
+}
+
+func (f family) number() uint8 {
+	if f == ipv6 {
+		return unix.NFPROTO_IPV6
+	}
+	return unix.NFPROTO_IPV4
+}
+
+// commit makes the changes in one transaction, if the ruleset is of that generation.
+func (k *kernel) commit(table string, generation uint32, changes []change) error {
+	if err := k.open(); err != nil {
+		return err
+	}
+	var requests []*nl.NetlinkRequest
+	for _, c := range changes {
+		requests = append(requests, c.requests(table)...)
+	}
+	err := nfbatch.Commit(k.socket.Socket.GetFd(), generation, requests)
+	if errors.Is(err, unix.ERESTART) {
+		return errOutdated
+	}
+	if err != nil {
+		k.close() // with its further answers
+	}
+	return err
+}
+
+func (k *kernel) generation() (uint32, error) {
+	id, err := k.number(nfbatch.Request(unix.AF_UNSPEC, unix.NFT_MSG_GETGEN, 0), unix.NFTA_GEN_ID)
 	if err != nil {
 		return 0, fmt.Errorf("read nftables generation: %w", err)
 	}
 	return binary.BigEndian.Uint32(id), nil
 }
 
-// ask sends a request to nftables, and returns a numeric attribute of its answer.
-func ask(family uint8, request int, answer, attribute uint16, args ...*nl.RtAttr) ([]byte, error) {
-	req := nl.NewNetlinkRequest(unix.NFNL_SUBSYS_NFTABLES<<8|request, 0)
-	req.AddData(&nl.Nfgenmsg{NfgenFamily: family, Version: nl.NFNETLINK_V0})
-	for _, a := range args {
-		req.AddData(a)
+// chains returns the names of a table's chains.
+func (k *kernel) chains(f family, table string) (names []string, err error) {
+	all, err := k.ask(nfbatch.Request(f.number(), unix.NFT_MSG_GETCHAIN, unix.NLM_F_DUMP))
+	for _, chain := range all {
+		if unix.ByteSliceToString(chain[unix.NFTA_CHAIN_TABLE]) == table {
+			names = append(names, unix.ByteSliceToString(chain[unix.NFTA_CHAIN_NAME]))
+		}
 	}
-	answers, err := req.Execute(unix.NETLINK_NETFILTER, unix.NFNL_SUBSYS_NFTABLES<<8|answer)
+	return names, err
+}
+
+// number returns a numeric attribute of the answer to a request.
+func (k *kernel) number(req *nl.NetlinkRequest, attribute uint16) ([]byte, error) {
+	answers, err := k.ask(req)
 	if err != nil {
+		return nil, err
+	}
+	if len(answers) != 1 || len(answers[0][attribute]) < 4 {
+		return nil, errors.New("the kernel's answer lacks the value")
+	}
+	return answers[0][attribute], nil
+}
+
+// ask returns the attributes of each answer to a request.
+func (k *kernel) ask(req *nl.NetlinkRequest) (out []map[uint16][]byte, err error) {
+	if err := k.open(); err != nil {
+		return nil, err
+	}
+	req.Sockets = map[int]*nl.SocketHandle{unix.NETLINK_NETFILTER: k.socket}
+	answers, err := req.Execute(unix.NETLINK_NETFILTER, 0)
+	if err != nil {
+		if !errors.Is(err, unix.ENOENT) {
+			k.close() // the answer may be unfinished
+		}
 		return nil, err
 	}
 	for _, a := range answers {
@@ -37,11 +117,11 @@ func ask(family uint8, request int, answer, attribute uint16, args ...*nl.RtAttr
 		if err != nil {
 			return nil, err
 		}
+		values := make(map[uint16][]byte, len(attrs))
 		for _, attr := range attrs {
-			if attr.Attr.Type == attribute && len(attr.Value) >= 4 {
-				return attr.Value, nil
-			}
+			values[attr.Attr.Type] = attr.Value
 		}
+		out = append(out, values)
 	}
-	return nil, errors.New("the kernel's answer lacks the value")
+	return out, nil
 }

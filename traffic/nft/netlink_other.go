@@ -22,5 +22,14 @@ func (r *Redirector) Cut(context.Context, []redirect.Flow) error {
 // Watch is implemented on Linux only.
 func (r *Redirector) Watch(context.Context, func()) error { return errors.ErrUnsupported }
 
-// generation is implemented on Linux only.
-func generation() (uint32, error) { return 0, errors.ErrUnsupported }
+// kernel and conntrack are implemented on Linux only.
+type (
+	kernel    struct{}
+	conntrack struct{}
+)
+
+func (*kernel) generation() (uint32, error)             { return 0, errors.ErrUnsupported }
+func (*kernel) chains(family, string) ([]string, error) { return nil, errors.ErrUnsupported }
+func (*kernel) commit(string, uint32, []change) error   { return errors.ErrUnsupported }
+func (*kernel) close()                                  {}
+func (*conntrack) close()                               {}

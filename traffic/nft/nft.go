@@ -3,8 +3,16 @@
 // Package nft redirects published ports and routes container networks with
 // nftables.
 //
-// It reads and writes its own tables, one for IPv4 and one for IPv6. Each write is one transaction
-// of nft(8), so that the rules are in force at all times. Connections are cut through netlink.
+// It reads and writes its own tables, one for IPv4 and one for IPv6. Their fixed rules (rules.go) depend
+// on the networks alone, and look packets up in sets and maps, which lead to a chain for each pool (pools.go).
+// So a packet costs the same however many services there are.
+//
+// Each write is one transaction, so that the rules are in force at all times. As a rule it has only the
+// chains and elements that differ (change.go), and goes over netlink. nft(8) writes the whole tables (script.go)
+// at first, when networks change, after a failure, and when another program has changed any nftables rules
+// since the last write or audit.
+//
+// Connections are cut through netlink.
 // Connections over IPv6 to ::1, and those to endpoints without an IPv6 address, are left to
 // package forward.
 //
@@ -42,9 +50,13 @@ const (
 const (
 	errExists      command.Message = "File exists"
 	errRedeclared  command.Message = "with different declaration" // errUnsupported, as nft 1.1 words it
+	errBusy        command.Message = "Device or resource busy"
 	errUnsupported command.Message = "Operation not supported"
 	errNoTable     command.Message = "No such file or directory"
 )
+
+// errOutdated means that the ruleset is not of the generation that a transaction was made for.
+var errOutdated = errors.New("nftables rules have changed")
 
 // Config of a Redirector.
 type Config struct {
@@ -63,12 +75,14 @@ type Redirector struct {
 	families  []family // that the kernel supports
 	lacksIPv6 error    // why ipv6 is not one of them although the host has IPv6
 
-	mu      sync.Mutex        // serialises calls of nft(8) and guards what follows
-	written map[family][]rule // by the last Apply; nil before the first one
-	audited uint32            // the generation in which the tables were last found to hold written; 0: none
-	subnets []redirect.Subnet
-	routed6 bool                // an Apply had an IPv6 subnet; stays set for the connections that it leaves
-	strays  map[family][]string // empty chains of an earlier daemon's pools, for the next Apply to delete
+	mu      sync.Mutex      // serialises calls of nft(8) and guards what follows
+	kernel  kernel          // for all but Watch and Cut
+	written *redirect.Rules // by the last Apply, normalised; nil before the first one
+	known   uint32          // the generation in which the tables are known to hold written; 0: none
+	audited bool            // known rests on an Audit, which does not see every kind of change
+	routed6 bool            // an Apply had an IPv6 subnet; stays set for the connections that it leaves
+
+	conntrack conntrack
 }
 
 var tableName = regexp.MustCompile(`^[A-Za-z][A-Za-z0-9_]{0,30}$`)
@@ -84,7 +98,7 @@ func New(cfg Config) (*Redirector, error) {
 	}
 	log := cmp.Or(cfg.Logger, slog.Default())
 	timeout := &command.AdaptiveTimeout{Min: Timeout, Max: maxTimeout}
-	r := &Redirector{table: cfg.Table, egress: cfg.Egress, log: log, run: timeout.Runner(command.Run), families: []family{ipv4}, strays: make(map[family][]string)}
+	r := &Redirector{table: cfg.Table, egress: cfg.Egress, log: log, run: timeout.Runner(command.Run), families: []family{ipv4}}
 	r.tryIPv6(context.Background())
 	return r, nil
 }
@@ -93,36 +107,88 @@ func (r *Redirector) nft(ctx context.Context, stdin string, args ...string) (std
 	return r.run(ctx, command.Command{Argv: append([]string{"nft"}, args...), Stdin: stdin})
 }
 
-// Apply makes the tables hold exactly rules, in one transaction. It writes them even if they have
-// not changed.
+// Apply makes the tables hold exactly rules, in one transaction. It keeps the rules to compare
+// the next ones with, so the caller must not modify their lists of addresses, or their virtual pools.
 func (r *Redirector) Apply(ctx context.Context, rules redirect.Rules) error {
 	if err := check(rules); err != nil {
 		return err
 	}
+	rules = rules.Normalise()
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	want := make(map[family][]rule)
-	text := ""
+	if !r.update(rules) {
+		if err := r.replace(ctx, rules); err != nil {
+			return fmt.Errorf("write nft table %s: %w", r.table, err)
+		}
+	}
+	r.written = &rules
+	r.routed6 = r.routed6 || slices.ContainsFunc(rules.Subnets, func(s redirect.Subnet) bool { return s.Prefix.Addr().Is6() })
+	return nil
+}
+
+// update writes the difference to the last rules, and reports whether the tables hold rules then.
+func (r *Redirector) update(rules redirect.Rules) bool {
+	if r.known == 0 || !sameFixedRules(r.written.Subnets, rules.Subnets) {
+		return false
+	}
+	list := changes(*r.written, rules, r.families)
+	if len(list) == 0 {
+		// The periodic write of the same rules repairs what an Audit has missed.
+		return !r.audited && r.generation() == r.known
+	}
+	if err := r.kernel.commit(r.table, r.known, list); errors.Is(err, errOutdated) {
+		r.log.Debug("another program has changed nftables rules; writing the whole table", "table", r.table)
+		return false
+	} else if err != nil {
+		r.log.Warn("cannot change nft table; writing all of it", "table", r.table, "err", err)
+		return false
+	}
+	r.known++
+	return true
+}
+
+// replace writes the whole tables, whatever they hold.
+func (r *Redirector) replace(ctx context.Context, rules redirect.Rules) error {
+	r.known, r.audited = 0, false
+	before, text := r.generation(), ""
 	for _, f := range r.families {
-		want[f] = plan(rules, r.egress, f)
-		text += script(f, r.table, want[f]) + chainRemoval(f, r.table, append(virtualChains(r.written[f]), r.strays[f]...), want[f])
+		had, err := r.kernel.chains(f, r.table)
+		if err != nil {
+			r.log.Debug("cannot list chains; unused ones may stay, empty", "table", r.table, "err", err)
+		}
+		text += plan(rules, r.egress, f).script(r.table, had)
 	}
 	_, err := r.nft(ctx, text, "-f", "-")
-	if errors.Is(err, errExists) || errors.Is(err, errUnsupported) || errors.Is(err, errRedeclared) {
-		// A chain has another hook or priority than ours, by an older version or a
-		// manual change. (Which error it is depends on the kernel.) Recreate the
+	if errors.Is(err, errExists) || errors.Is(err, errUnsupported) || errors.Is(err, errRedeclared) || errors.Is(err, errBusy) {
+		// A chain has another hook or priority than ours, or an unknown map leads to it, by an older
+		// version or a manual change. (Which error it is depends on the kernel.) Recreate the
 		// table, still in one transaction; but a packet that is under way then may
 		// meet neither the old chains nor the new ones.
 		r.log.Warn("nft table has chains of another kind; recreating it", "table", r.table, "err", err)
 		_, err = r.nft(ctx, r.removal()+text, "-f", "-")
 	}
-	if err != nil {
-		return fmt.Errorf("write nft table %s: %w", r.table, err)
+	if err == nil && before != 0 && r.generation() == before+1 { // ours was the only transaction
+		r.known = before + 1
 	}
-	r.written, r.subnets, r.audited = want, rules.Subnets, 0
-	r.routed6 = r.routed6 || slices.ContainsFunc(rules.Subnets, func(s redirect.Subnet) bool { return s.Prefix.Addr().Is6() })
-	clear(r.strays)
-	return nil
+	return err
+}
+
+// generation returns the ID of the current nftables ruleset, which each transaction of any
+// program increments, or 0 if it cannot be read.
+func (r *Redirector) generation() uint32 {
+	id, err := r.kernel.generation()
+	if err != nil {
+		r.log.Debug("cannot tell whether nftables rules have changed", "err", err)
+	}
+	return id
+}
+
+// subnets returns those of the last Apply; the caller holds the lock.
+func (r *Redirector) subnets() []redirect.Subnet {
+	if r.written == nil {
+		return nil
+	}
+	return r.written.Subnets
 }
 
 // removal returns the input of nft(8) that deletes the tables of all families.
@@ -134,8 +200,8 @@ func (r *Redirector) removal() (text string) {
 }
 
 // Audit reports whether the tables hold the rules that the last Apply wrote, in
-// order. Before the first Apply it returns true. It lists the tables only if the kernel's
-// rules have changed since the last Audit that returned true.
+// order. Before the first Apply it returns true. It lists the tables only if another
+// program has changed any nftables rules since the last Apply, or Audit that returned true.
 func (r *Redirector) Audit(ctx context.Context) (same bool, err error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -143,26 +209,23 @@ func (r *Redirector) Audit(ctx context.Context) (same bool, err error) {
 		return true, nil
 	}
 	// Read before the listing: what changes after this is seen by the next Audit.
-	gen, err := generation()
-	if err != nil {
-		r.log.Debug("cannot tell whether nftables rules have changed", "err", err)
-	} else if gen == r.audited {
+	gen := r.generation()
+	if gen != 0 && gen == r.known {
 		return true, nil
 	}
 	for _, f := range r.families {
-		listing, err := r.nft(ctx, "", "-j", "list", "table", string(f), r.table)
+		listing, err := r.nft(ctx, "", "--json", "--numeric-protocol", "list", "table", string(f), r.table)
 		if errors.Is(err, errNoTable) {
 			return false, nil
 		}
 		if err != nil {
 			return false, fmt.Errorf("list nft table %s: %w", r.table, err)
 		}
-		r.strays[f] = strayChains(listing, r.written[f])
-		if same, err = holds([]byte(listing), r.written[f]); !same {
+		if same, err = holds([]byte(listing), plan(*r.written, r.egress, f)); !same {
 			return false, err
 		}
 	}
-	r.audited = gen
+	r.known, r.audited = gen, true
 	return true, nil
 }
 
@@ -173,6 +236,8 @@ func (r *Redirector) Clear(ctx context.Context) error {
 	if _, err := r.nft(ctx, r.removal(), "-f", "-"); err != nil {
 		return fmt.Errorf("delete nft table %s: %w", r.table, err)
 	}
-	r.written, r.subnets = nil, nil
+	r.written, r.known = nil, 0
+	r.kernel.close()
+	r.conntrack.close()
 	return nil
 }

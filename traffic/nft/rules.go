@@ -6,6 +6,8 @@ import (
 	"crypto/sha256"
 	"encoding/hex"
 	"fmt"
+	"net"
+	"net/netip"
 	"slices"
 	"strings"
 
@@ -21,11 +23,23 @@ const (
 	ipv6 family = "ip6"
 )
 
-// rule is one rule of a chain, or an element of a map. Its comment is a hash of its text: versions of nft(8)
+func familyOf(a netip.Addr) family {
+	if a.Is6() {
+		return ipv6
+	}
+	return ipv4
+}
+
+func (f family) addrType() string {
+	if f == ipv6 {
+		return "ipv6_addr"
+	}
+	return "ipv4_addr"
+}
+
+// rule is one rule of a chain. Its comment is a hash of its text: versions of nft(8)
 // print rules differently, but the comment can be compared with what was written.
 type rule struct{ chain, text string }
-
-func (r rule) element() bool { return slices.Contains(mapNames, r.chain) }
 
 func (r rule) comment() string {
 	sum := sha256.Sum256([]byte(r.chain + "\x00" + r.text))
@@ -48,70 +62,81 @@ var baseChains = []baseChain{
 
 // Chains that others jump to.
 const (
-	poolsChain  = "pools"  // the redirects
-	remoteChain = "remote" // redirected connections into a network that reaches other nodes
+	poolsChain    = "pools"     // connections to addresses of the host
+	virtualChain  = "virtual"   // connections to virtual addresses
+	handOverChain = "hand_over" // what precedes the turns in each of their pools
+	refuseChain   = "refuse"
+	// Packets that were not redirected, by the state of their published port.
+	redirectedChain = "guard_redirected"
+	proxiedChain    = "guard_proxied"
+	emptyChain      = "guard_empty"
 )
 
-// The table always has these chains, beside baseChains, and these maps.
-var (
-	fixedChains = []string{poolsChain, remoteChain, refuseChain, localChain}
-	mapNames    = []string{virtualMap, successorMap}
-)
+// The table always has these chains, beside baseChains.
+var fixedChains = []string{poolsChain, virtualChain, handOverChain, refuseChain, redirectedChain, proxiedChain, emptyChain}
 
-// plan returns all rules of the family's table, in order. egress is that of Config.
+// firstClientPort is where Linux begins to choose source ports.
+const firstClientPort = 32768
+
+// fixedRules returns the rules that do not depend on services and tasks, for the subnets of a family.
 //
 // No rule uses an anonymous map or set. Although a transaction replaces the rules in one step,
 // the elements of an anonymous map disappear at once for packets that are still being
 // matched against the old rules (nft_map_deactivate in net/netfilter/nf_tables_api.c;
 // a lookup reads the generation again). With `dnat to numgen ... map`, a few
-// connections in ten thousand were not redirected while rules were rewritten.
-func plan(r redirect.Rules, egress string, f family) []rule {
-	p := planner{Rules: r.Normalise().Family(f == ipv6), egress: egress, family: f}
-	p.pools()
+// connections in ten thousand were not redirected while rules were rewritten. A named
+// map outlives the rules, so a packet meets its old elements or the new ones.
+func fixedRules(subnets []redirect.Subnet, egress string, f family) []rule {
+	p := planner{subnets: subnets, egress: egress, family: f}
 	p.virtual()
 	p.prerouting()
 	p.postrouting()
-	p.remote()
 	p.input()
 	p.forward()
 	return p.out
 }
 
+// sameFixedRules reports whether two lists of subnets need the same fixedRules.
+func sameFixedRules(a, b []redirect.Subnet) bool {
+	return slices.EqualFunc(a, b, func(a, b redirect.Subnet) bool {
+		a.Remote = b.Remote // in remoteBridges
+		return a == b
+	})
+}
+
 // planner collects the rules of each chain.
 type planner struct {
-	redirect.Rules
-	family family
-	egress string
-	out    []rule
+	subnets []redirect.Subnet
+	family  family
+	egress  string
+	out     []rule
 }
 
 func (p *planner) add(chain, format string, args ...any) {
 	p.out = append(p.out, rule{chain, fmt.Sprintf(format, args...)})
 }
 
-// pools redirects connections to the endpoints of each pool, in turn.
-func (p *planner) pools() {
-	for _, pool := range p.SpecificFirst() {
-		if len(pool.Endpoints) == 0 || pool.Proxied() {
-			if !pool.Key().AnyHost() {
-				// Do not fall through to the pool for every address.
-				p.add(poolsChain, `%saccept`, p.match(pool))
-			}
-			continue
-		}
-		for i, e := range pool.Endpoints {
-			p.add(poolsChain, `%s%sdnat to %s`, p.match(pool), nth(len(pool.Endpoints)-i), e)
-		}
-	}
+// byPort looks a packet up by its published port: on its address first, and then on every address.
+func (p *planner) byPort(chain string, onHost, onAny *set) {
+	p.add(chain, `%s daddr . meta l4proto . th dport vmap @%s`, p.family, onHost.name)
+	p.add(chain, `meta l4proto . th dport vmap @%s`, onAny.name)
 }
 
-// nth selects the share of the first of the endpoints that are left. Of 3 endpoints, the first
-// gets 1/3, the second 1/2 of the rest, and the third what is left.
-func nth(left int) string {
-	if left == 1 {
-		return ""
-	}
-	return fmt.Sprintf("numgen inc mod %d 0 ", left)
+// virtual leads connections to virtual addresses to their pools.
+func (p *planner) virtual() {
+	// Connections from nodes that have not taken a shared address yet must reach its task. With
+	// br_netfilter they would be redirected here, and the bridge sends no frame back into its tunnel.
+	p.add("prerouting", `%s daddr @%s %[1]s daddr @%[3]s %[1]s saddr != @%[3]s accept`, p.family, sharedAddrs.name, overlayAddrs.name)
+	// One rule for all networks: at each transaction, the kernel checks each path to each pool.
+	p.add("prerouting", `iifname . %s daddr @%s jump %s`, p.family, claimed.name, virtualChain)
+	p.add("output", `jump %s`, virtualChain)
+	p.add(virtualChain, `%s daddr vmap @%s`, p.family, virtualPools.name)
+	p.add(virtualChain, `%s daddr @%s accept`, p.family, takenAddrs.name) // not to a published port
+	// Conntrack may first see a connection to a shared address in its middle.
+	p.add(handOverChain, `tcp flags & (syn | ack) != syn accept`)
+	// Answers to the stopping task.
+	p.add(handOverChain, `%s daddr @%s udp dport >= %d fib daddr type != local accept`, p.family, sharedAddrs.name, firstClientPort)
+	p.add(handOverChain, `dnat to %s daddr map @%s`, p.family, successors.name)
 }
 
 // prerouting selects what is redirected: connections to addresses of the host.
@@ -127,6 +152,7 @@ func (p *planner) prerouting() {
 	}
 	p.add("prerouting", `fib daddr type local jump %s`, poolsChain)
 	p.add("output", `fib daddr type local jump %s`, poolsChain)
+	p.byPort(poolsChain, hostPortPools, portPools)
 }
 
 // acceptDNS lets DNS queries of tasks to their gateway reach our server, even if a
@@ -135,7 +161,7 @@ func (p *planner) acceptDNS(chain string) {
 	if p.family == ipv6 {
 		return
 	}
-	for _, s := range p.Subnets {
+	for _, s := range p.subnets {
 		p.add(chain, `iifname %q ip daddr %s udp dport 53 accept`, s.Bridge, s.Gateway())
 		p.add(chain, `iifname %q ip daddr %s tcp dport 53 accept`, s.Bridge, s.Gateway())
 	}
@@ -144,11 +170,14 @@ func (p *planner) acceptDNS(chain string) {
 // postrouting translates the source of outgoing connections, and of redirected ones
 // whose answers would otherwise not return through the host.
 func (p *planner) postrouting() {
-	if len(p.Subnets) > 0 {
+	if len(p.subnets) > 0 {
 		// The host talks to itself, for example to the resolver on a bridge.
 		p.add("postrouting", `oifname "lo" accept`)
 	}
-	for _, s := range p.Subnets {
+	// Tasks on other nodes would answer through their node. In IPv4, tasks of this node are
+	// in such networks only if their own networks are all internal.
+	p.add("postrouting", `oifname @%s ct status dnat %s daddr != @%s masquerade`, remoteBridges.name, p.family, localEndpoints.name)
+	for _, s := range p.subnets {
 		p.redirected(s)
 		if s.Internal {
 			continue
@@ -159,7 +188,12 @@ func (p *planner) postrouting() {
 			p.add("postrouting", `%s saddr %s %s ct status dnat masquerade`, p.family, s.Prefix, out)
 			out = fmt.Sprintf("oifname %q", p.egress)
 		}
-		for _, ports := range serverPorts(p.Pools) {
+		// Masquerading must change the UDP source ports of servers. When a backend is withdrawn and
+		// its connections are cut, an answer that it has just sent looks like a new connection from
+		// inside. Masqueraded from the published port, it would claim the client's next datagrams for
+		// the withdrawn backend as long as the client continues (seen in one of five withdrawals).
+		// Ports of clients are kept.
+		for _, ports := range []string{fmt.Sprint("< ", firstClientPort), "@" + serverPorts.name} {
 			p.add("postrouting", `%s saddr %s %s udp sport %s masquerade to :32768-60999 fully-random`, p.family, s.Prefix, out, ports)
 		}
 		p.add("postrouting", `%s saddr %s %s masquerade`, p.family, s.Prefix, out)
@@ -174,30 +208,13 @@ func (p *planner) redirected(s redirect.Subnet) {
 		// Connections from the host's 127.0.0.1.
 		p.add("postrouting", `ip saddr 127.0.0.0/8 oifname %q masquerade`, s.Bridge)
 	}
-	local := p.LocalIn(s)
-	if s.Internal || s.Remote && len(local) == 0 {
-		// Tasks in an internal network have no default route. Those on other nodes
-		// would answer through their node.
+	if s.Internal {
+		// Tasks in an internal network have no default route.
 		p.add("postrouting", `oifname %q ct status dnat masquerade`, s.Bridge)
 		return
 	}
 	// A task that reaches a neighbour, or itself, through a published port.
 	p.add("postrouting", `%s saddr %s oifname %q ct status dnat masquerade`, p.family, s.Prefix, s.Bridge)
-	if s.Remote {
-		p.add("postrouting", `oifname %q ct status dnat jump %s`, s.Bridge, remoteChain)
-	}
-}
-
-// remote translates the source of connections to tasks on other nodes, in networks where
-// this node has tasks, too. In IPv4 these are only tasks whose own networks are all
-// internal. The packet continues in postrouting if it is for one of them.
-func (p *planner) remote() {
-	for _, a := range p.Local {
-		p.add(remoteChain, `%s daddr %s return`, p.family, a)
-	}
-	if len(p.Local) > 0 {
-		p.add(remoteChain, `masquerade`)
-	}
 }
 
 // input protects the host's loopback and refuses connections to empty pools.
@@ -206,7 +223,7 @@ func (p *planner) input() {
 	p.refuseTaken()
 	// The bridges have route_localnet, so that connections to 127.0.0.1 can be
 	// redirected into them. Tasks must not reach the host's loopback through it.
-	for _, s := range p.Subnets {
+	for _, s := range p.subnets {
 		if p.family == ipv6 {
 			break // the kernel drops such packets for ::1
 		}
@@ -214,44 +231,61 @@ func (p *planner) input() {
 		p.add("input", `iifname %q ip daddr 127.0.0.0/8 ct state invalid,new,untracked drop`, s.Bridge)
 	}
 	p.acceptDNS("input")
-	for _, pool := range p.SpecificFirst() {
-		if pool.Proxied() {
-			p.isolateProxied(pool)
-		} else if len(pool.Endpoints) > 0 && pool.Proto == "tcp" {
-			// Packets that conntrack finds invalid, such as a TCP segment outside the
-			// window, are not redirected. The host would answer with a reset, which
-			// ends a connection to a task.
-			p.add("input", `ct state invalid %sdrop`, p.match(pool))
-		}
-		if len(pool.Endpoints) == 0 {
-			p.add("input", `ct state new %s%s`, p.match(pool), p.refusal(pool.Proto))
-		} else if !pool.Key().AnyHost() {
-			// The pool for every address may be empty, and would refuse it.
-			p.add("input", `%saccept`, p.match(pool))
-		}
-	}
+	p.byPort("input", hostPortGuards, portGuards)
+	p.guards()
 }
 
-// isolateProxied keeps tasks in internal networks from a port that is served on the host.
-// If it were redirected, the rules in forward would do that.
-func (p *planner) isolateProxied(pool redirect.Pool) {
-	for _, s := range p.Subnets {
+// guards treats the packets to published ports that were not redirected. Those that a pool for
+// one address lets pass are accepted: the pool for every address may be empty, and would refuse them.
+func (p *planner) guards() {
+	// Packets that conntrack finds invalid, such as a TCP segment outside the window, are not
+	// redirected. The host would answer with a reset, which ends a connection to a task.
+	p.add(redirectedChain, `meta l4proto tcp ct state invalid drop`)
+	p.add(redirectedChain, `accept`)
+	// Tasks in internal networks must not reach a port that is served on the host. If it were
+	// redirected, the rules in forward would see to that.
+	for _, s := range p.subnets {
 		if s.Internal {
-			p.add("input", `iifname %q %sdrop`, s.Bridge, p.match(pool))
+			p.add(proxiedChain, `iifname %q drop`, s.Bridge)
 		}
 	}
+	p.add(proxiedChain, `accept`)
+	p.refuse(emptyChain, `ct state new `)
+}
+
+// refuseTaken keeps the host's own servers from getting the connections to virtual addresses
+// that were not redirected. That includes addresses which the host is about to give up.
+func (p *planner) refuseTaken() {
+	for _, s := range p.subnets {
+		mask, _ := netip.AddrFromSlice(net.CIDRMask(s.Prefix.Bits(), s.Prefix.Addr().BitLen()))
+		p.add("input", `%s daddr %s %[1]s daddr != %[3]s %[1]s daddr & %[4]s @%[5]s fib daddr type local goto %[6]s`,
+			p.family, s.Prefix, s.Gateway(), mask, takenSubnets.name, refuseChain)
+	}
+	p.add(refuseChain, `meta l4proto icmpv6 accept`) // neighbour discovery; nft knows this name without /etc/protocols
+	p.add(refuseChain, `ct state invalid drop`)      // see guards
+	p.refuse(refuseChain, "")
+}
+
+// refuse tells the senders of the packets that match that nothing listens.
+func (p *planner) refuse(chain, match string) {
+	icmp := "icmp"
+	if p.family == ipv6 {
+		icmp = "icmpv6"
+	}
+	p.add(chain, `%smeta l4proto tcp reject with tcp reset`, match)
+	p.add(chain, `%sreject with %s type port-unreachable`, match, icmp)
 }
 
 // forward separates the networks from each other and from other hosts.
 func (p *planner) forward() {
-	for _, s := range p.Subnets {
+	for _, s := range p.subnets {
 		if s.Internal {
 			p.add("forward", `iifname %q oifname != %q drop`, s.Bridge, s.Bridge)
 			p.add("forward", `iifname != %q oifname %q drop`, s.Bridge, s.Bridge)
 		}
 	}
 	p.acceptEstablished("forward")
-	for _, s := range p.Subnets {
+	for _, s := range p.subnets {
 		if p.family == ipv4 {
 			p.add("forward", `iifname %q ip saddr 127.0.0.0/8 drop`, s.Bridge)
 		}
@@ -271,92 +305,9 @@ func (p *planner) forward() {
 // acceptEstablished skips the rules of each network for packets of known connections, whose
 // first packet has passed them. With 200 networks, they would add 30 µs to each packet.
 func (p *planner) acceptEstablished(chain string) {
-	if len(p.Subnets) > 0 {
+	if len(p.subnets) > 0 {
 		p.add(chain, `ct state established accept`)
 	}
-}
-
-// serverPorts returns the UDP source ports that masquerading must change: those of
-// servers. When a backend is withdrawn and its connections are cut, an answer that it
-// has just sent looks like a new connection from inside. Masqueraded from the
-// published port, it would claim the client's next datagrams for the withdrawn backend
-// as long as the client continues (seen in one of five withdrawals). Ports of clients
-// are kept.
-func serverPorts(pools []redirect.Pool) []string {
-	ports := []string{"< 32768"}
-	for _, p := range pools {
-		if p.Proto == "udp" && p.Published >= 32768 {
-			ports = append(ports, fmt.Sprint(p.Published))
-		}
-	}
-	return slices.Compact(ports)
-}
-
-// match returns the start of a rule for the packets to a published port.
-func (p *planner) match(pool redirect.Pool) string {
-	if pool.Key().AnyHost() {
-		return fmt.Sprintf("%s dport %d ", pool.Proto, pool.Published)
-	}
-	return fmt.Sprintf("%s daddr %s %s dport %d ", p.family, pool.HostIP, pool.Proto, pool.Published)
-}
-
-func (p *planner) refusal(proto string) string {
-	switch {
-	case proto == "tcp":
-		return "reject with tcp reset"
-	case p.family == ipv6:
-		return "reject with icmpv6 type port-unreachable"
-	}
-	return "reject with icmp type port-unreachable"
-}
-
-// script returns the input of nft(8) that makes the table hold exactly the rules, in
-// one transaction: it declares the chains, which does nothing if they exist, flushes
-// all rules and adds the new ones.
-func script(f family, table string, rules []rule) string {
-	var b strings.Builder
-	fmt.Fprintf(&b, "table %s %s {\n", f, table)
-	addr := map[family]string{ipv4: "ipv4_addr", ipv6: "ipv6_addr"}[f]
-	values := map[string]string{virtualMap: "verdict", successorMap: addr}
-	for _, name := range mapNames {
-		fmt.Fprintf(&b, "\tmap %s {\n\t\ttype %s : %s\n\t}\n", name, addr, values[name])
-	}
-	for _, chain := range slices.Concat(fixedChains, virtualChains(rules)) {
-		fmt.Fprintf(&b, "\tchain %s {\n\t}\n", chain)
-	}
-	chains := slices.Clone(fixedChains)
-	for _, c := range baseChains {
-		chains = append(chains, c.name)
-		fmt.Fprintf(&b, "\tchain %s {\n\t\ttype %s hook %s priority %d; policy accept;\n\t}\n", c.name, c.kind, c.hook, c.priority)
-	}
-	fmt.Fprintf(&b, "}\nflush table %s %s\n", f, table)
-	for _, name := range mapNames {
-		fmt.Fprintf(&b, "flush map %s %s %s\n", f, table, name)
-	}
-	fmt.Fprintf(&b, "table %s %s {\n", f, table)
-	lines := make(map[string][]string)
-	for _, r := range rules {
-		if r.element() {
-			lines[r.chain] = append(lines[r.chain], r.text)
-		} else {
-			lines[r.chain] = append(lines[r.chain], fmt.Sprintf("\t\t%s comment %q\n", r.text, r.comment()))
-		}
-	}
-	for _, chain := range append(chains, virtualChains(rules)...) {
-		fmt.Fprintf(&b, "\tchain %s {\n%s\t}\n", chain, strings.Join(lines[chain], ""))
-	}
-	b.WriteString("}\n")
-	for _, name := range mapNames {
-		if elements := lines[name]; len(elements) > 0 {
-			fmt.Fprintf(&b, "add element %s %s %s { %s }\n", f, table, name, strings.Join(elements, ", "))
-		}
-	}
-	return b.String()
-}
-
-// removal returns the input of nft(8) that deletes the table if it exists.
-func removal(f family, table string) string {
-	return fmt.Sprintf("table %s %s {\n}\ndelete table %s %s\n", f, table, f, table)
 }
 
 // check returns an error if the table cannot express the rules. Names that would need

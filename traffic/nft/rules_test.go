@@ -12,6 +12,7 @@ import (
 	"net/netip"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -26,6 +27,13 @@ var update = flag.Bool("update", false, "update the golden files")
 func ports(list ...string) (out []netip.AddrPort) {
 	for _, s := range list {
 		out = append(out, netip.MustParseAddrPort(s))
+	}
+	return out
+}
+
+func addrs(list ...string) (out []netip.Addr) {
+	for _, s := range list {
+		out = append(out, netip.MustParseAddr(s))
 	}
 	return out
 }
@@ -70,6 +78,14 @@ func TestGolden(t *testing.T) {
 		"remote": {Subnets: []redirect.Subnet{across, shared}, Local: []netip.Addr{netip.MustParseAddr("10.0.2.9")}, Pools: []redirect.Pool{
 			{Port: redirect.Port{Proto: "tcp", Published: 8080}, Endpoints: ports("10.0.1.3:80", "10.0.2.3:80", "10.0.2.9:80")},
 		}},
+		// A virtual IP, an ended task's address that refuses, and a stopping task with a successor.
+		"virtual": {Subnets: []redirect.Subnet{shared}, Virtual: redirect.Virtual{
+			Taken: addrs("10.0.2.2", "10.0.2.5"), Shared: addrs("10.0.2.3"), Local: addrs("10.0.2.3", "10.0.2.9"),
+			Pools: []redirect.VirtualPool{
+				{Service: "web", Slot: "1", Bridge: shared.Bridge, Prefix: shared.Prefix, Addrs: addrs("10.0.2.3"), Endpoints: addrs("10.0.2.9")},
+				{Service: "web", Bridge: shared.Bridge, Prefix: shared.Prefix, Addrs: addrs("10.0.2.2", "10.0.2.3"), Endpoints: addrs("10.0.2.4", "10.0.2.9")},
+			},
+		}},
 		// Of these rules, the table for IPv6 has what concerns IPv6.
 		"ipv6": {Subnets: []redirect.Subnet{front, front6, internal6}, Pools: []redirect.Pool{
 			{Port: redirect.Port{Proto: "tcp", Published: 8080}, Endpoints: ports("10.88.0.2:80")},
@@ -84,7 +100,7 @@ func TestGolden(t *testing.T) {
 		if name == "ipv6" {
 			f = ipv6
 		}
-		got := script(f, "satl_test", plan(r, egress, f))
+		got := plan(r, egress, f).script("satl_test", nil)
 		path := filepath.Join("testdata", name+".nft")
 		if *update {
 			if err := os.WriteFile(path, []byte(got), 0o644); err != nil {
@@ -98,6 +114,60 @@ func TestGolden(t *testing.T) {
 		if got != string(want) {
 			t.Errorf("%s (go test -update rewrites it):\n%s", path, got)
 		}
+	}
+}
+
+// withdrawn returns the rules without the first task of the service in the middle.
+func withdrawn(r redirect.Rules) redirect.Rules {
+	r.Pools, r.Virtual.Pools = slices.Clone(r.Pools), slices.Clone(r.Virtual.Pools)
+	p, v := &r.Pools[len(r.Pools)/2], &r.Virtual.Pools[len(r.Pools)/2]
+	p.Endpoints, v.Endpoints = p.Endpoints[1:], v.Endpoints[1:]
+	return r
+}
+
+// Neither a change nor the rules that a packet passes grow with the number of services.
+func TestWorkDoesNotGrow(t *testing.T) {
+	type work struct{ changed, allocations, fixedRules int }
+	measure := func(services int) (w work) {
+		all := manyRules(services).Normalise()
+		without := all
+		without.Pools, without.Virtual.Pools, without.Virtual.Taken = all.Pools[1:], all.Virtual.Pools[1:], all.Virtual.Taken[1:]
+		for _, step := range [][2]redirect.Rules{{all, withdrawn(all)}, {without, all}, {all, without}} {
+			var list []change
+			w.allocations += int(testing.AllocsPerRun(20, func() {
+				if err := check(step[1]); err != nil {
+					t.Fatal(err)
+				}
+				list = changes(step[0], step[1].Normalise(), []family{ipv4, ipv6})
+			}))
+			w.changed += list[0].size()
+		}
+		for _, r := range plan(all, "", ipv4).rules {
+			if !ourChain.MatchString(r.chain) {
+				w.fixedRules++
+			}
+		}
+		return w
+	}
+	// The race detector makes fmt allocate at random.
+	if small, large := measure(30), measure(300); large.changed != small.changed || large.fixedRules != small.fixedRules || large.allocations > small.allocations*5/4 {
+		t.Errorf("beside 30 services %+v, beside 300 %+v", small, large)
+	}
+}
+
+func TestLargePoolChangesInPart(t *testing.T) {
+	pool := redirect.Pool{Port: redirect.Port{Proto: "tcp", Published: 80}}
+	for a := front.Gateway().Next(); len(pool.Endpoints) < 1000; a = a.Next() {
+		pool.Endpoints = append(pool.Endpoints, netip.AddrPortFrom(a, 80))
+	}
+	old := redirect.Rules{Pools: []redirect.Pool{pool}}.Normalise()
+	pool.Endpoints = slices.Delete(slices.Clone(pool.Endpoints), 500, 501)
+	written := 0
+	for _, turns := range changes(old, redirect.Rules{Pools: []redirect.Pool{pool}}.Normalise(), []family{ipv4})[0].added.chains {
+		written += len(turns)
+	}
+	if written > 64 {
+		t.Errorf("withdrawing one of 1000 endpoints writes %d rules", written)
 	}
 }
 
@@ -161,7 +231,7 @@ func TestApplyFallsBackToANewTable(t *testing.T) {
 
 func TestFailedApplyIsNotWritten(t *testing.T) {
 	f := &fake{fail: func(command.Command) error { return refused("Error: no") }}
-	r := &Redirector{table: "satl_t", run: f.run}
+	r := &Redirector{table: "satl_t", run: f.run, log: slog.New(slog.DiscardHandler)}
 	err := r.Apply(t.Context(), redirect.Rules{})
 	if err == nil || !strings.Contains(err.Error(), "nft -f -: exit status 1: Error: no") {
 		t.Errorf("%v", err)
@@ -205,7 +275,9 @@ func TestNew(t *testing.T) {
 
 // holds sees each difference in a listing.
 func TestHolds(t *testing.T) {
-	written := plan(redirect.Rules{Subnets: []redirect.Subnet{front}, Pools: []redirect.Pool{{Port: redirect.Port{Proto: "tcp", Published: 80}, Endpoints: ports("10.88.0.2:80")}, {Port: redirect.Port{Proto: "tcp", Published: 81}}}}, "", ipv4)
+	table := plan(redirect.Rules{Subnets: []redirect.Subnet{front}, Pools: []redirect.Pool{{Port: redirect.Port{Proto: "tcp", Published: 80}, Endpoints: ports("10.88.0.2:80")}, {Port: redirect.Port{Proto: "tcp", Published: 81}}}}, "", ipv4)
+	table.elements = nil // see TestAuditSeesDrift
+	written := table.rules
 	render := func(rules []rule, chains []baseChain) []byte {
 		var objects []map[string]any
 		for _, c := range chains {
@@ -220,35 +292,35 @@ func TestHolds(t *testing.T) {
 		}
 		return text
 	}
-	if same, err := holds(render(written, baseChains), written); !same || err != nil {
+	if same, err := holds(render(written, baseChains), table); !same || err != nil {
 		t.Fatalf("%t, %v", same, err)
 	}
 	for i := range written {
 		without := append(append([]rule{}, written[:i]...), written[i+1:]...)
-		if same, _ := holds(render(without, baseChains), written); same {
+		if same, _ := holds(render(without, baseChains), table); same {
 			t.Errorf("%v is missing, but the listing passes", written[i])
 		}
 		changed := append([]rule{}, written...)
 		changed[i].text += " "
-		if same, _ := holds(render(changed, baseChains), written); same {
+		if same, _ := holds(render(changed, baseChains), table); same {
 			t.Errorf("%v is changed", written[i])
 		}
 		twice := append(append([]rule{}, written...), written[i])
-		if same, _ := holds(render(twice, baseChains), written); same {
+		if same, _ := holds(render(twice, baseChains), table); same {
 			t.Errorf("%v is there twice, but the listing passes", written[i])
 		}
 	}
 	for i := range baseChains {
 		without := append(append([]baseChain{}, baseChains[:i]...), baseChains[i+1:]...)
-		if same, _ := holds(render(written, without), written); same {
+		if same, _ := holds(render(written, without), table); same {
 			t.Errorf("chain %v is missing, but the listing passes", baseChains[i])
 		}
 	}
 	extra := append(append([]rule{}, written...), rule{"foreign", "drop"})
-	if same, _ := holds(render(extra, baseChains), written); same {
+	if same, _ := holds(render(extra, baseChains), table); same {
 		t.Error("rules in an unknown chain are not noticed")
 	}
-	if _, err := holds([]byte("{"), written); err == nil {
+	if _, err := holds([]byte("{"), table); err == nil {
 		t.Error("a truncated listing is accepted")
 	}
 }
@@ -262,13 +334,17 @@ func FuzzHolds(f *testing.F) {
 	})
 }
 
+// manyRules returns up to 400 services, each with a published port, a virtual IP and three tasks.
 func manyRules(n int) redirect.Rules {
 	r := redirect.Rules{Subnets: []redirect.Subnet{front}}
 	for i := range n {
 		p := redirect.Pool{Port: redirect.Port{Proto: "tcp", Published: uint16(20000 + i)}}
+		v := redirect.VirtualPool{Service: fmt.Sprintf("s%04d", i), Bridge: front.Bridge, Prefix: front.Prefix, Addrs: addrs(fmt.Sprintf("10.88.%d.%d", 8+i/200, i%200+2))}
 		for j := range 3 {
-			p.Endpoints = append(p.Endpoints, netip.MustParseAddrPort(fmt.Sprintf("10.88.%d.%d:80", j, i+2)))
+			p.Endpoints = append(p.Endpoints, netip.MustParseAddrPort(fmt.Sprintf("10.88.%d.%d:80", 2*j+i/200, i%200+2)))
+			v.Endpoints = append(v.Endpoints, p.Endpoints[j].Addr())
 		}
+		r.Virtual.Pools, r.Virtual.Taken = append(r.Virtual.Pools, v), append(r.Virtual.Taken, v.Addrs...)
 		r.Pools = append(r.Pools, p)
 	}
 	return r

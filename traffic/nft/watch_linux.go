@@ -9,8 +9,9 @@ import (
 	"fmt"
 	"os"
 
-	"github.com/vishvananda/netlink/nl"
 	"golang.org/x/sys/unix"
+
+	"satld/internal/nfbatch"
 )
 
 // tableHandle is NFTA_TABLE_HANDLE, a number that differs for each table that is created.
@@ -25,10 +26,12 @@ func (r *Redirector) Watch(ctx context.Context, lost func()) error {
 	}
 	defer commits.Close()
 	defer context.AfterFunc(ctx, func() { commits.Close() })()
+	var k kernel
+	defer k.close()
 	handles := make(map[family]string)
 	for {
 		for _, f := range r.families {
-			handle, err := handleOf(f, r.table)
+			handle, err := k.handleOf(f, r.table)
 			if err != nil {
 				return fmt.Errorf("look for nft table %s: %w", r.table, err)
 			}
@@ -72,9 +75,8 @@ func subscribe() (*os.File, error) {
 }
 
 // handleOf returns the handle of a table, or "" if it does not exist.
-func handleOf(f family, table string) (string, error) {
-	handle, err := ask(map[family]uint8{ipv4: unix.NFPROTO_IPV4, ipv6: unix.NFPROTO_IPV6}[f], unix.NFT_MSG_GETTABLE, unix.NFT_MSG_NEWTABLE, tableHandle,
-		nl.NewRtAttr(unix.NFTA_TABLE_NAME, nl.ZeroTerminated(table)))
+func (k *kernel) handleOf(f family, table string) (string, error) {
+	handle, err := k.number(nfbatch.Request(f.number(), unix.NFT_MSG_GETTABLE, 0, nfbatch.Text(unix.NFTA_TABLE_NAME, table)), tableHandle)
 	if errors.Is(err, unix.ENOENT) {
 		return "", nil
 	}
