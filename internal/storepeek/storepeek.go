@@ -6,6 +6,9 @@
 // A result is a shallow copy: its own fields may be assigned, but the maps, slices and messages
 // that they refer to are the store's, and must not be modified. That includes sorting them, and
 // passing them to code that fills in defaults. Call Copy first, or read with package store.
+//
+// The functions named Each yield the store's own objects, of which nothing may be modified. Writing
+// one back modifies it too. They allocate nothing for an object, and it has the same address until it changes.
 package storepeek
 
 import (
@@ -88,15 +91,7 @@ func first[T any](tx store.ReadTx, table, index, key string) *T {
 }
 
 func find[T any](tx store.ReadTx, table, index string, key ...any) (list []*T) {
-	all, err := transaction(tx).Get(table, index, key...)
-	if err != nil {
-		panic(fmt.Errorf("the schema of SwarmKit's store has changed: %w", err))
-	}
-	for found := all.Next(); found != nil; found = all.Next() {
-		object, ok := found.(*T)
-		if !ok { // a resource is the only field of an unexported type
-			object = reflect.ValueOf(found).Field(0).Interface().(*T)
-		}
+	for object := range each[T](tx, table, index, key...) {
 		shallow := *object
 		list = append(list, &shallow)
 	}

@@ -5,6 +5,7 @@ package storepeek
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"testing"
 
 	"github.com/moby/swarmkit/v2/api"
@@ -14,11 +15,14 @@ import (
 // fill creates objects whose IDs and slots are prefixes of each other.
 func fill(tx store.Tx) error {
 	err := store.CreateCluster(tx, &api.Cluster{ID: "c", Spec: api.ClusterSpec{Annotations: api.Annotations{Name: store.DefaultClusterName}}})
+	err = errors.Join(err, store.CreateExtension(tx, &api.Extension{ID: "e", Annotations: api.Annotations{Name: "kind"}}))
 	for _, id := range []string{"ab", "a", "b"} {
 		a := api.Annotations{Name: "Name-" + id}
 		err = errors.Join(err,
 			store.CreateService(tx, &api.Service{ID: id, Spec: api.ServiceSpec{Annotations: a}}),
 			store.CreateNode(tx, &api.Node{ID: id}),
+			store.CreateNetwork(tx, &api.Network{ID: id, Spec: api.NetworkSpec{Annotations: a}}),
+			store.CreateResource(tx, &api.Resource{ID: id, Kind: "kind", Annotations: a}),
 			store.CreateSecret(tx, &api.Secret{ID: id, Spec: api.SecretSpec{Annotations: a}}),
 			store.CreateConfig(tx, &api.Config{ID: id, Spec: api.ConfigSpec{Annotations: a}}))
 		for i, slot := range []uint64{10, 1, 1, 0} {
@@ -42,6 +46,12 @@ func TestSameAsTheStore(t *testing.T) {
 		same("Tasks", Tasks(tx))(store.FindTasks(tx, store.All))
 		same("Services", Services(tx))(store.FindServices(tx, store.All))
 		same("Nodes", Nodes(tx))(store.FindNodes(tx, store.All))
+		same("EachTask", slices.Collect(EachTask(tx)))(store.FindTasks(tx, store.All))
+		same("EachTaskInState", slices.Collect(EachTaskInState(tx, api.TaskStateNew)))(store.FindTasks(tx, store.ByTaskState(api.TaskStateNew)))
+		same("EachService", slices.Collect(EachService(tx)))(store.FindServices(tx, store.All))
+		same("EachNode", slices.Collect(EachNode(tx)))(store.FindNodes(tx, store.All))
+		same("EachNetwork", slices.Collect(EachNetwork(tx)))(store.FindNetworks(tx, store.All))
+		same("EachResource", slices.Collect(EachResource(tx, "a")))(store.FindResources(tx, store.ByIDPrefix("a")))
 		same("Secrets", Secrets(tx))(store.FindSecrets(tx, store.All))
 		same("Configs", Configs(tx))(store.FindConfigs(tx, store.All))
 		same("Cluster", Cluster(tx))(store.GetCluster(tx, "c"), nil)
@@ -52,6 +62,8 @@ func TestSameAsTheStore(t *testing.T) {
 			same("Node "+id, Node(tx, id))(store.GetNode(tx, id), nil)
 			same("TasksOf "+id, TasksOf(tx, id))(store.FindTasks(tx, store.ByServiceID(id)))
 			same("TasksOn "+id, TasksOn(tx, id))(store.FindTasks(tx, store.ByNodeID(id)))
+			same("EachTaskOf "+id, slices.Collect(EachTaskOf(tx, id)))(store.FindTasks(tx, store.ByServiceID(id)))
+			same("EachTaskOn "+id, slices.Collect(EachTaskOn(tx, id)))(store.FindTasks(tx, store.ByNodeID(id)))
 			same("TasksIn "+id, TasksIn(tx, id, 1))(store.FindTasks(tx, store.BySlot(id, 1)))
 		}
 	}

@@ -5,7 +5,6 @@ package storewatch
 
 import (
 	"context"
-	"sync"
 	"time"
 
 	events "github.com/docker/go-events"
@@ -13,8 +12,6 @@ import (
 	"github.com/moby/swarmkit/v2/manager/state"
 	"github.com/moby/swarmkit/v2/manager/state/store"
 	"github.com/moby/swarmkit/v2/watch"
-
-	"satld/internal/loop"
 )
 
 // Watch is state.Watch, but cancel may be called while the store is being closed. There,
@@ -37,27 +34,16 @@ func Watch(queue *watch.Queue, specifiers ...api.Event) (changes chan events.Eve
 	}
 }
 
-// Changes is like Watch for callers that only need to know that something has changed. It consumes events
-// while the caller is busy, so that a burst wakes it once more, and not once for each event.
+// Changes is like Collect for callers that only need to know that something has changed.
 func Changes(queue *watch.Queue, specifiers ...api.Event) (changed <-chan struct{}, cancel func()) {
-	changes, stop := Watch(queue, specifiers...)
-	nudge, done := make(chan struct{}, 1), make(chan struct{})
-	var wg sync.WaitGroup
-	wg.Go(func() {
-		for {
-			select {
-			case <-changes:
-				loop.Nudge(nudge)
-			case <-done:
-				return
-			}
-		}
-	})
-	return nudge, sync.OnceFunc(func() {
-		close(done)
-		wg.Wait()
-		stop()
-	})
+	c := Collect(queue, func(*struct{}, events.Event) {}, specifiers...)
+	return c.Changed, c.Cancel
+}
+
+// FullPassWait returns the time from a pass over the whole store, which took so long, to the next. It is
+// period, or up to a minute if the passes would take more than a hundredth of the time.
+func FullPassWait(period, took time.Duration) time.Duration {
+	return max(period, min(100*took, time.Minute))
 }
 
 // Repeat calls pass at once, after each of the given events in the store, and at least once per
