@@ -4,6 +4,7 @@ package orchestrator
 
 import (
 	"cmp"
+	"iter"
 	"maps"
 	"slices"
 	"time"
@@ -47,9 +48,9 @@ func rebalances(s *api.Service) bool {
 	return s != nil && s.Spec.GetReplicated() != nil && s.Spec.Annotations.Labels[LabelRebalance] == "true" && len(VolumeMounts(&s.Spec.Task)) == 0
 }
 
-func balanceOf(tasks []*api.Task) *balance {
+func balanceOf(tasks iter.Seq[*api.Task]) *balance {
 	b := &balance{load: map[string]int{}}
-	for _, t := range tasks {
+	for t := range tasks {
 		if t.DesiredState > api.TaskStateRunning || ended(t) {
 			continue
 		}
@@ -91,7 +92,7 @@ func (b balancePlanner) plan() (changes []Change, next time.Time) {
 // finish ends a move: the new task takes over once it has served for the monitoring window,
 // or it is removed if it does not start. next is the time of the next look.
 func (b balancePlanner) finish(sl *slot, t *api.Task) (change Change, next time.Time) {
-	others := slices.DeleteFunc(sl.live(), func(o *api.Task) bool { return o.ID == t.ID })
+	others := slices.DeleteFunc(slices.Clone(sl.live()), func(o *api.Task) bool { return o.ID == t.ID })
 	deadline, _ := sl.startDeadline(t, b.now)
 	switch {
 	case b.outdated[t.ID] || b.rollout.active || b.rollout.paused: // the rollout replaces the others

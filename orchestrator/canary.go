@@ -62,6 +62,9 @@ func (s *snapshot) canaryPhase() canaryPhase {
 type canaryPlanner struct{ *snapshot }
 
 func (c canaryPlanner) plan() (changes []Change, next time.Time) {
+	if !slices.ContainsFunc(c.Tasks, isCanary) {
+		return nil, time.Time{}
+	}
 	for _, sl := range c.slots {
 		for _, t := range slices.Concat(sl.live(), sl.standIns) {
 			switch {

@@ -42,7 +42,7 @@ func TestPlanHistory(t *testing.T) {
 	for room, want := range map[int64]string{
 		0:                                    "[unused-slot earlier-run never-ran replaced]",
 		limits.Stored(views["job"].Tasks[1]): "[earlier-run never-ran replaced]",
-		limits.History().Bytes:                 "[]",
+		limits.History().Bytes:               "[]",
 	} {
 		var deleted []string
 		for _, c := range planHistory(views, room) {

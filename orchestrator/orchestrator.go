@@ -10,24 +10,23 @@ import (
 	"time"
 
 	cerrdefs "github.com/containerd/errdefs"
-	"github.com/docker/go-events"
 	"github.com/moby/swarmkit/v2/api"
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
 	"satld/internal/limits"
+	"satld/internal/loop"
 	"satld/internal/storewatch"
 )
 
 const (
 	// fullPeriod is the time between two full passes, which look at all
-	// services. They limit the harm of a missed event to a short delay.
+	// services, if they are cheap. They limit the harm of a missed event to a short delay.
 	fullPeriod = time.Second
-	// fullShare limits the cost of full passes in a large store: they take at
-	// most 1/fullShare of the leader's time.
-	fullShare = 20
 	// retryWait is the wait after a write that failed or whose outcome is
 	// unknown.
 	retryWait = 200 * time.Millisecond
+	// limitRetry is the wait after there was no room for tasks.
+	limitRetry = 5 * time.Second
 	// limitWarning is the time between warnings that there is no room for tasks.
 	limitWarning = time.Minute
 	// maxRounds is how often a service is planned before the others get their
@@ -37,6 +36,10 @@ const (
 
 // Orchestrator looks after the services in the store while this node leads.
 type Orchestrator struct {
+	// Allocate, unless nil, may allocate tasks of a service before they are created, which saves
+	// a write for each. It may assign their fields, but not modify what these refer to.
+	Allocate func(*api.Service, []*api.Task)
+
 	store  *store.MemoryStore
 	leader string
 	log    *slog.Logger
@@ -50,43 +53,16 @@ func New(s *store.MemoryStore, leader string, log *slog.Logger) *Orchestrator {
 	return &Orchestrator{store: s, leader: leader, log: log, steps: stepDetector{base: time.Now()}, period: fullPeriod}
 }
 
-// agenda holds when the loop has to look at services. A full pass derives all of
-// it again.
-type agenda struct {
-	services map[string]time.Time // by service ID
-	full     time.Time            // of the next full pass
-	created  int64                // size of the tasks created since the last one
-	warned   time.Time            // see limitWarning
-}
-
-// schedule schedules a look at a service, unless an earlier one is scheduled.
-func (a *agenda) schedule(serviceID string, at time.Time) {
-	if old, ok := a.services[serviceID]; serviceID != "" && (!ok || at.Before(old)) {
-		a.services[serviceID] = at
-	}
-}
-
-// first returns the time of the next look.
-func (a *agenda) first() time.Time {
-	at := a.full
-	for _, t := range a.services {
-		if t.Before(at) {
-			at = t
-		}
-	}
-	return at
-}
-
 // Run looks after the services until ctx is done. A change in the store
 // triggers a look at the service concerned; all services are looked at once a
 // second, or less often if that takes long.
 func (o *Orchestrator) Run(ctx context.Context) error {
-	watch, cancel := storewatch.Watch(o.store.WatchQueue(),
+	watch := storewatch.Collect(o.store.WatchQueue(), (*news).note,
 		api.EventCreateService{}, api.EventUpdateService{}, api.EventDeleteService{},
 		api.EventCreateTask{}, api.EventUpdateTask{}, api.EventDeleteTask{},
 		api.EventCreateNode{}, api.EventUpdateNode{}, api.EventDeleteNode{},
 	)
-	defer cancel()
+	defer watch.Cancel()
 	a := &agenda{services: map[string]time.Time{}}
 	timer := time.NewTimer(0)
 	defer timer.Stop()
@@ -94,44 +70,12 @@ func (o *Orchestrator) Run(ctx context.Context) error {
 		select {
 		case <-ctx.Done():
 			return ctx.Err()
-		case event := <-watch:
-			a.note(event)
-			for more := true; more; {
-				select {
-				case event := <-watch:
-					a.note(event)
-				default:
-					more = false
-				}
-			}
+		case <-watch.Changed:
 		case <-timer.C:
 		}
+		a.add(watch.Take(), o.store, time.Now())
 		o.pass(ctx, a)
 		timer.Reset(time.Until(a.first()))
-	}
-}
-
-// note schedules a look at the service that an event concerns, or a full pass.
-func (a *agenda) note(event events.Event) {
-	now := time.Now()
-	switch e := event.(type) {
-	case api.EventCreateService:
-		a.schedule(e.Service.ID, now)
-	case api.EventUpdateService:
-		a.schedule(e.Service.ID, now)
-	case api.EventDeleteService:
-		a.schedule(e.Service.ID, now)
-	case api.EventCreateTask:
-		a.schedule(e.Task.ServiceID, now)
-		if a.created += limits.Stored(e.Task); a.created > limits.History().Bytes/2 {
-			a.full = now // as much may have become history
-		}
-	case api.EventUpdateTask:
-		a.schedule(e.Task.ServiceID, now)
-	case api.EventDeleteTask:
-		a.schedule(e.Task.ServiceID, now)
-	default:
-		a.full = now // a node may concern any service
 	}
 }
 
@@ -140,7 +84,7 @@ func (o *Orchestrator) pass(ctx context.Context, a *agenda) {
 	begun := time.Now()
 	if !a.full.After(begun) {
 		history := o.full(a, begun)
-		a.full, a.created = begun.Add(max(o.period, fullShare*time.Since(begun))), 0
+		a.full, a.created = begun.Add(storewatch.FullPassWait(o.period, time.Since(begun))), 0
 		if len(history) > 0 {
 			if err := o.write(ctx, View{}, history); err != nil && ctx.Err() == nil && !cerrdefs.IsUnavailable(err) {
 				o.log.Warn("cannot delete task history; will retry", "err", err)
@@ -152,7 +96,7 @@ func (o *Orchestrator) pass(ctx context.Context, a *agenda) {
 			continue
 		}
 		delete(a.services, id)
-		next, err := o.settle(ctx, id)
+		next, err := o.settle(ctx, a, id)
 		if ctx.Err() != nil {
 			return
 		}
@@ -161,7 +105,8 @@ func (o *Orchestrator) pass(ctx context.Context, a *agenda) {
 				a.warned = time.Now()
 				o.log.Warn("cannot create tasks", "service_id", id, "err", err)
 			}
-			continue // the next full pass retries
+			a.schedule(id, time.Now().Add(limitRetry))
+			continue
 		}
 		if err != nil {
 			// The outcome may be unknown, so the service is read again.
@@ -187,6 +132,8 @@ func (o *Orchestrator) full(a *agenda, now time.Time) (history []Change) {
 		switch {
 		case len(changes) > 0:
 			a.schedule(id, now)
+		case v.dependsOnOthers():
+			a.schedule(id, earliest(next, now.Add(o.period)))
 		case !next.IsZero():
 			a.schedule(id, next)
 		}
@@ -203,7 +150,7 @@ func (o *Orchestrator) plan(v View) ([]Change, time.Time) {
 
 // settle plans and writes until nothing is left to do for a service. It returns
 // the time of the next look, zero if that is the next change in the store.
-func (o *Orchestrator) settle(ctx context.Context, serviceID string) (time.Time, error) {
+func (o *Orchestrator) settle(ctx context.Context, a *agenda, serviceID string) (time.Time, error) {
 	for range maxRounds {
 		if err := ctx.Err(); err != nil {
 			return time.Time{}, err
@@ -212,14 +159,30 @@ func (o *Orchestrator) settle(ctx context.Context, serviceID string) (time.Time,
 		o.store.View(func(tx store.ReadTx) { v = viewOf(tx, serviceID, o.leader) })
 		changes, next := o.plan(v)
 		if len(changes) == 0 {
+			a.charge(v, time.Now())
+			if v.dependsOnOthers() {
+				next = earliest(next, loop.Later(time.Now().Add(o.period), a.routine))
+			}
 			return next, nil
 		}
+		o.allocate(v, changes)
 		if err := o.write(ctx, v, changes); err != nil {
 			return time.Time{}, fmt.Errorf("write service %s: %w", serviceID, err)
 		}
 	}
 	o.log.Warn("service does not settle; will retry", "service_id", serviceID, "rounds", maxRounds)
 	return time.Now().Add(retryWait), nil
+}
+
+// allocate passes the tasks that changes create to o.Allocate.
+func (o *Orchestrator) allocate(v View, changes []Change) {
+	var created []*api.Task
+	for _, c := range changes {
+		created = append(created, c.Create...)
+	}
+	if o.Allocate != nil && len(created) > 0 {
+		o.Allocate(v.Service, created)
+	}
 }
 
 // write applies changes, each in full or not at all. A change whose basis has

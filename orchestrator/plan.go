@@ -5,6 +5,7 @@ package orchestrator
 import (
 	"errors"
 	"fmt"
+	"iter"
 	"slices"
 	"time"
 
@@ -130,13 +131,13 @@ func (c Change) holds(tx store.ReadTx, v View) error {
 		}
 	}
 	for _, t := range c.Create {
-		var there []*api.Task
+		var there iter.Seq[*api.Task]
 		if t.Slot == 0 {
-			there = storepeek.TasksOn(tx, t.NodeID)
+			there = storepeek.EachTaskOn(tx, t.NodeID)
 		} else {
-			there = storepeek.TasksIn(tx, t.ServiceID, t.Slot)
+			there = slices.Values(storepeek.TasksIn(tx, t.ServiceID, t.Slot))
 		}
-		for _, o := range there {
+		for o := range there {
 			if o.ServiceID == t.ServiceID && !slices.ContainsFunc(v.Tasks, func(known *api.Task) bool { return known.ID == o.ID }) {
 				return errChanged
 			}

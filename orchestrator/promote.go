@@ -26,18 +26,26 @@ type CanaryState struct {
 // CanariesOf returns the state of a service's canaries, or nil if no update waits for any. tasks
 // are those of the service. nodes has the cluster's by ID.
 func CanariesOf(service *api.Service, tasks []*api.Task, nodes map[string]*api.Node) *CanaryState {
-	if !managed(service) || service.Spec.Annotations.Labels[swarmspec.LabelCanaries] == "" {
+	r, ok := canaryRollout(View{Service: service, Tasks: tasks, Nodes: nodes}, time.Time{})
+	if !ok {
 		return nil
 	}
-	s := newSnapshot(View{Service: service, Tasks: tasks, Nodes: nodes}, time.Time{})
-	if !s.canaries.holds {
-		return nil
-	}
-	r := newRolloutPlanner(s)
 	return &CanaryState{
-		Traffic: s.canaries.Traffic, Wanted: r.wantedCanaries(), Healthy: len(r.soundCanaries()),
-		HealthySince: r.healthySince(), PromoteAfter: s.canaries.PromoteAfter, PromoteAt: r.promoteAt(),
+		Traffic: r.canaries.Traffic, Wanted: r.wantedCanaries(), Healthy: len(r.soundCanaries()),
+		HealthySince: r.healthySince(), PromoteAfter: r.canaries.PromoteAfter, PromoteAt: r.promoteAt(),
 	}
+}
+
+// canaryRollout returns the planner of an update that waits for its canaries.
+func canaryRollout(v View, now time.Time) (r rolloutPlanner, ok bool) {
+	if !managed(v.Service) || v.Service.Spec.Annotations.Labels[swarmspec.LabelCanaries] == "" {
+		return r, false
+	}
+	s := newSnapshot(v, now)
+	if !s.canaries.holds {
+		return r, false
+	}
+	return newRolloutPlanner(s), true
 }
 
 // HasCanaries reports whether a service's spec waits for its promotion. Until then it must not
@@ -54,18 +62,17 @@ func Promote(tx store.Tx, serviceID string, now time.Time) error {
 		return fault.NotFound("service %s not found", serviceID)
 	}
 	name := v.Service.Spec.Annotations.Name
-	state := CanariesOf(v.Service, v.Tasks, v.Nodes)
-	if state == nil {
+	r, ok := canaryRollout(v, now)
+	if !ok {
 		return fault.Conflict("service %s has no canaries to promote", name)
 	}
-	r := newRolloutPlanner(newSnapshot(v, now))
 	for _, p := range r.progress {
 		if p.new != nil && (!sound(p.new) || reason.CanaryFailing.In(p.new.Status.Err)) {
 			return fault.Conflict("service %s cannot be promoted: a canary is not healthy: %s", name, describe(p.new))
 		}
 	}
-	if state.Healthy < max(state.Wanted, 1) {
-		return fault.Conflict("service %s cannot be promoted: %d of %d canaries are healthy", name, state.Healthy, state.Wanted)
+	if healthy, wanted := len(r.soundCanaries()), r.wantedCanaries(); healthy < max(wanted, 1) {
+		return fault.Conflict("service %s cannot be promoted: %d of %d canaries are healthy", name, healthy, wanted)
 	}
 	if v.Service.UpdateStatus == nil { // updated a moment ago
 		v.Service = r.begin().Service

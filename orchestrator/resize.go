@@ -145,7 +145,7 @@ func roomFor(tx store.ReadTx, v View) room {
 			continue
 		}
 		left := amount{n.Description.Resources.MemoryBytes, n.Description.Resources.NanoCPUs}
-		for _, o := range storepeek.TasksOn(tx, t.NodeID) {
+		for o := range storepeek.EachTaskOn(tx, t.NodeID) {
 			if o.Status.State <= api.TaskStateRunning {
 				left = left.minus(reserved(&o.Spec))
 			}

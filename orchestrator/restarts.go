@@ -34,7 +34,7 @@ func (r restartPlanner) plan() (changes []Change, next time.Time) {
 				switch {
 				case at.After(r.now):
 					next = earliest(next, at)
-				case label(t, LabelAwaits) != "" && len(r.held) > 0: // a full pass sees when the others are healthy
+				case label(t, LabelAwaits) != "" && len(r.held) > 0: // see View.dependsOnOthers
 				case !r.blocked(sl, t):
 					changes = append(changes, start(sl, t))
 					settled = false // one start at a time in a slot

@@ -66,15 +66,20 @@ func slotsOf(v View) (slots []*slot) {
 	return slots
 }
 
-// live returns the tasks that should run, whether or not they do.
+// live returns the tasks that should run, whether or not they do. The result must not be modified.
 func (sl *slot) live() (out []*api.Task) {
+	if len(sl.tasks) > 0 && !slices.ContainsFunc(sl.tasks[1:], isLive) && isLive(sl.tasks[0]) {
+		return sl.tasks[:1:1] // the usual case, for which each planner would allocate
+	}
 	for _, t := range sl.tasks {
-		if t.DesiredState <= api.TaskStateRunning {
+		if isLive(t) {
 			out = append(out, t)
 		}
 	}
 	return out
 }
+
+func isLive(t *api.Task) bool { return t.DesiredState <= api.TaskStateRunning }
 
 // last returns the newest task, or nil if all are marked for removal.
 func (sl *slot) last() *api.Task {

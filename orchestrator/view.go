@@ -30,6 +30,16 @@ type View struct {
 	Stepped time.Time
 }
 
+// dependsOnOthers reports whether the service waits for something that no event of its own tasks
+// or their nodes announces: for other services to be healthy, or to leave a draining node.
+// Moves for a better balance can wait for a full pass.
+func (v View) dependsOnOthers() bool { return len(heldBy(v)) > 0 || v.drains() }
+
+// drains reports whether a task is on a draining node.
+func (v View) drains() bool {
+	return slices.ContainsFunc(v.Tasks, func(t *api.Task) bool { return occupies(t) && draining(v.Nodes[t.NodeID]) })
+}
+
 // asSeenBy returns a node as the leader sees it. The leader's own node is never
 // down: its agent runs in the same process, so missing heartbeats mean that the
 // machine stood still. The agent registers again within a second.
@@ -45,11 +55,12 @@ func asSeenBy(n *api.Node, leader string) *api.Node {
 // viewOf reads one service. leader is the ID of the leading node.
 func viewOf(tx store.ReadTx, serviceID, leader string) View {
 	v := View{
-		Service: storepeek.Service(tx, serviceID), Tasks: storepeek.TasksOf(tx, serviceID),
+		Service: storepeek.Service(tx, serviceID), Tasks: slices.Collect(storepeek.EachTaskOf(tx, serviceID)),
 		Nodes: map[string]*api.Node{}, Cluster: storepeek.Cluster(tx),
 	}
-	if rebalances(v.Service) {
-		v.Balance = balanceOf(storepeek.Tasks(tx))
+	starts := func(t *api.Task) bool { return isLive(t) && !standsIn(t) && !serving(t) }
+	if rebalances(v.Service) && !slices.ContainsFunc(v.Tasks, starts) { // or else no move begins
+		v.Balance = balanceOf(storepeek.EachTask(tx))
 	}
 	for _, t := range v.Tasks {
 		if _, ok := v.Nodes[t.NodeID]; ok || t.NodeID == "" {
@@ -59,9 +70,9 @@ func viewOf(tx store.ReadTx, serviceID, leader string) View {
 			v.Nodes[n.ID] = asSeenBy(n, leader)
 		}
 	}
-	drains := slices.ContainsFunc(v.Tasks, func(t *api.Task) bool { return occupies(t) && draining(v.Nodes[t.NodeID]) })
+	drains := v.drains()
 	if v.Service != nil && (isGlobal(v.Service) || v.Balance != nil || drains) {
-		for _, n := range storepeek.Nodes(tx) {
+		for n := range storepeek.EachNode(tx) {
 			v.Nodes[n.ID] = asSeenBy(n, leader)
 		}
 	}
@@ -75,7 +86,7 @@ func viewOf(tx store.ReadTx, serviceID, leader string) View {
 			if other == nil {
 				return nil, nil
 			}
-			return other, storepeek.TasksOf(tx, other.ID)
+			return other, slices.Collect(storepeek.EachTaskOf(tx, other.ID))
 		})
 	}
 	return v
@@ -84,9 +95,9 @@ func viewOf(tx store.ReadTx, serviceID, leader string) View {
 // allViews reads all services by ID. Tasks whose service is gone are under its
 // old ID.
 func allViews(tx store.ReadTx, leader string) map[string]View {
-	services, tasks, nodes, cluster := storepeek.Services(tx), storepeek.Tasks(tx), storepeek.Nodes(tx), storepeek.Cluster(tx)
-	byID := make(map[string]*api.Node, len(nodes))
-	for _, n := range nodes {
+	services, tasks, cluster := slices.Collect(storepeek.EachService(tx)), storepeek.EachTask(tx), storepeek.Cluster(tx)
+	byID := map[string]*api.Node{}
+	for n := range storepeek.EachNode(tx) {
 		byID[n.ID] = asSeenBy(n, leader)
 	}
 	busy := vacating(tx, byID)
@@ -94,7 +105,7 @@ func allViews(tx store.ReadTx, leader string) map[string]View {
 	for _, s := range services {
 		views[s.ID] = View{Service: s, Nodes: byID, Cluster: cluster, Vacating: busy}
 	}
-	for _, t := range tasks {
+	for t := range tasks {
 		if t.ServiceID == "" {
 			continue
 		}

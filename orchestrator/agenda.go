@@ -1,0 +1,132 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+package orchestrator
+
+import (
+	"time"
+
+	"github.com/docker/go-events"
+	"github.com/moby/swarmkit/v2/api"
+	"github.com/moby/swarmkit/v2/manager/state/store"
+
+	"satld/internal/limits"
+	"satld/internal/loop"
+	"satld/internal/storepeek"
+)
+
+// A look reads a whole service, and each task causes several events on its way to RUNNING. So looks after
+// such routine events are spaced out, once there are many.
+const (
+	// routineCost is the wait for each task that a look has read: about 20 times what that takes.
+	routineCost = 100 * time.Microsecond
+	// routineCredit is how much of such waits is forgiven, so that a calm cluster has none.
+	routineCredit = time.Second
+	// maxRoutineWait is the longest wait.
+	maxRoutineWait = 5 * time.Second
+)
+
+// news sums up the events of the store.
+type news struct {
+	services map[string]bool // by ID; true if an event is not routine
+	nodes    map[string]bool // by ID
+	created  int64           // size of new tasks
+}
+
+func (n *news) note(event events.Event) {
+	if n.services == nil {
+		n.services, n.nodes = map[string]bool{}, map[string]bool{}
+	}
+	task := func(t *api.Task, routine bool) {
+		n.services[t.ServiceID] = n.services[t.ServiceID] || !routine && t.DesiredState != api.TaskStateRemove
+	}
+	switch e := event.(type) {
+	case api.EventCreateService:
+		n.services[e.Service.ID] = true
+	case api.EventUpdateService:
+		n.services[e.Service.ID] = true
+	case api.EventDeleteService:
+		n.services[e.Service.ID] = true
+	case api.EventCreateTask:
+		task(e.Task, true)
+		n.created += limits.Stored(e.Task)
+	case api.EventUpdateTask:
+		task(e.Task, e.OldTask != nil && e.OldTask.Status.State < api.TaskStateRunning && !ended(e.Task))
+	case api.EventDeleteTask:
+		task(e.Task, ended(e.Task) && e.Task.DesiredState > api.TaskStateRunning)
+	case api.EventCreateNode:
+		n.nodes[e.Node.ID] = true
+	case api.EventUpdateNode:
+		n.nodes[e.Node.ID] = true
+	case api.EventDeleteNode:
+		n.nodes[e.Node.ID] = true
+	}
+}
+
+// concerned returns n.services with those that the changed nodes concern: global services, and those
+// with a task there. For others, see View.dependsOnOthers.
+func (n *news) concerned(s *store.MemoryStore) map[string]bool {
+	if len(n.nodes) == 0 {
+		return n.services
+	}
+	s.View(func(tx store.ReadTx) {
+		for id := range n.nodes {
+			for t := range storepeek.EachTaskOn(tx, id) {
+				n.services[t.ServiceID] = true
+			}
+		}
+		for service := range storepeek.EachService(tx) {
+			if isGlobal(service) || service.Spec.GetGlobalJob() != nil {
+				n.services[service.ID] = true
+			}
+		}
+	})
+	return n.services
+}
+
+// agenda holds when the loop has to look at services. A full pass derives all of
+// it again.
+type agenda struct {
+	services map[string]time.Time // by service ID
+	full     time.Time            // of the next full pass
+	created  int64                // size of the tasks created since the last one
+	routine  time.Time            // until when routine events wait
+	warned   time.Time            // see limitWarning
+}
+
+// add schedules the looks that news call for.
+func (a *agenda) add(n news, s *store.MemoryStore, now time.Time) {
+	for id, urgent := range n.concerned(s) {
+		if urgent {
+			a.schedule(id, now)
+		} else {
+			a.schedule(id, loop.Later(now, a.routine))
+		}
+	}
+	if a.created += n.created; a.created > limits.History().Bytes/2 {
+		a.full = now // as much may have become history
+	}
+}
+
+// charge accounts for a look that found nothing to do.
+func (a *agenda) charge(v View, now time.Time) {
+	cost := time.Duration(max(len(v.Tasks), len(v.Nodes))) * routineCost
+	a.routine = earliest(loop.Later(a.routine, now.Add(-routineCredit)).Add(cost), now.Add(maxRoutineWait))
+}
+
+// schedule schedules a look at a service, unless an earlier one is scheduled.
+func (a *agenda) schedule(serviceID string, at time.Time) {
+	if old, ok := a.services[serviceID]; serviceID != "" && (!ok || at.Before(old)) {
+		a.services[serviceID] = at
+	}
+}
+
+// first returns the time of the next look.
+func (a *agenda) first() time.Time {
+	at := a.full
+	for _, t := range a.services {
+		if t.Before(at) {
+			at = t
+		}
+	}
+	return at
+}
