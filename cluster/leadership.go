@@ -134,14 +134,17 @@ func (l *leadership) start(ctx context.Context) *components {
 
 	roles := &roleManager{store: l.store, raft: l.quorum.Raft, self: l.id.NodeID(), log: l.log}
 	run("role manager", roles.run)
-	run("allocator", allocator.New(l.store, l.pool, l.log).Run)
+	alloc := allocator.New(l.store, l.pool, l.log)
+	run("allocator", alloc.Run)
 	run("key ring", (&keys.Ring{Store: l.store, Rotation: l.rotation, Log: l.log}).Run)
 	run("scheduler", func(ctx context.Context) error { return orchestrator.RunScheduler(ctx, l.store) })
 	enforcer := constraintenforcer.New(l.store)
 	c.add(enforcer.Run, enforcer.Stop)
 	reaper := taskreaper.New(l.store)
 	c.add(func() { reaper.Run(ctx) }, reaper.Stop)
-	run("orchestrator", orchestrator.New(l.store, l.id.NodeID(), l.log).Run)
+	orch := orchestrator.New(l.store, l.id.NodeID(), l.log)
+	orch.Allocate = alloc.Ahead
+	run("orchestrator", orch.Run)
 	job := jobs.NewOrchestrator(l.store)
 	c.add(func() { job.Run(ctx) }, job.Stop)
 	return c

@@ -3,6 +3,7 @@
 package allocator
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"net/netip"
@@ -53,7 +54,7 @@ func newAddressPool(n *api.Network, subnet netip.Prefix, nodes []*api.Node, task
 			if ok && live && t.DesiredState > api.TaskStateRunning && t.ServiceID != "" && up[t.NodeID] {
 				a.stopping[t.ServiceID] = true
 			}
-			if ok && t.Meta.Version.Index >= newest {
+			if ok && cmp.Or(cmp.Compare(t.Meta.Version.Index, newest), addr.Compare(a.last)) > 0 {
 				newest, a.last = t.Meta.Version.Index, addr
 			}
 		}
@@ -140,6 +141,14 @@ func planOverlays(v allocView, claims overlayClaims, now time.Time) (p overlayPl
 	// The oldest first: if two request the same subnet, the same one always
 	// gets it.
 	slices.SortFunc(networks, records.OldestFirst)
+	tasks := make(map[string][]*api.Task) // by the ID of their network
+	for _, t := range slices.Concat(v.tasks, v.bystanders) {
+		for _, at := range t.Networks {
+			if at.Network != nil {
+				tasks[at.Network.ID] = append(tasks[at.Network.ID], t)
+			}
+		}
+	}
 	var overlays []*api.Network
 	for i, n := range networks {
 		if !swarmspec.IsOverlay(n) {
@@ -155,12 +164,12 @@ func planOverlays(v allocView, claims overlayClaims, now time.Time) (p overlayPl
 			p.networks = append(p.networks, n)
 		}
 		subnet, _, _ := swarmspec.OverlayOf(n)
-		p.pools[n.ID] = newAddressPool(n, subnet, nodes, v.tasks)
+		p.pools[n.ID] = newAddressPool(n, subnet, nodes, tasks[n.ID])
 		p.pools[n.ID].respect(n.ID, claims[n.ID], now)
 		overlays = append(overlays, n)
 	}
 	for _, node := range nodes {
-		next, changed, aerr := attachNode(node, overlays, p.pools)
+		next, changed, aerr := attachNode(node, overlays, p.pools, v.unread)
 		err = errors.Join(err, aerr)
 		if changed {
 			p.nodes = append(p.nodes, next)
@@ -170,18 +179,20 @@ func planOverlays(v allocView, claims overlayClaims, now time.Time) (p overlayPl
 }
 
 // attachNode gives a node an address in each overlay network, and removes its addresses in
-// networks that no longer exist.
-func attachNode(node *api.Node, overlays []*api.Network, pools map[string]*addressPool) (next *api.Node, changed bool, err error) {
+// networks that no longer exist. unread is allocView.unread.
+func attachNode(node *api.Node, overlays []*api.Network, pools map[string]*addressPool, unread map[string]bool) (next *api.Node, changed bool, err error) {
 	has := make(map[string]bool)
-	next = node.Copy()
-	next.Attachments = slices.DeleteFunc(next.Attachments, func(at *api.NetworkAttachment) bool {
-		gone := at.Network == nil || pools[at.Network.ID] == nil
-		if !gone && len(at.Aliases) == 0 { // with an alias it belongs to a container
+	var kept []*api.NetworkAttachment
+	for _, at := range node.Attachments {
+		if at.Network == nil || pools[at.Network.ID] == nil && !unread[at.Network.ID] {
+			changed = true
+			continue
+		}
+		if len(at.Aliases) == 0 { // with an alias it belongs to a container
 			has[at.Network.ID] = true
 		}
-		changed = changed || gone
-		return gone
-	})
+		kept = append(kept, at)
+	}
 	for _, n := range overlays {
 		if has[n.ID] {
 			continue
@@ -191,10 +202,15 @@ func attachNode(node *api.Node, overlays []*api.Network, pools map[string]*addre
 			err = errors.Join(err, fmt.Errorf("network %s has no address left for node %s", n.Spec.Annotations.Name, node.ID))
 			continue
 		}
-		next.Attachments = append(next.Attachments, &api.NetworkAttachment{Network: n.Copy(), Addresses: []string{addr.String()}})
+		kept = append(kept, &api.NetworkAttachment{Network: n.Copy(), Addresses: []string{addr.String()}})
 		changed = true
 	}
-	return next, changed, err
+	if !changed {
+		return node, false, err
+	}
+	shallow := *node
+	shallow.Attachments = kept
+	return &shallow, true, err
 }
 
 // takeAddresses gives a task its addresses in overlay networks. full names a network that has

@@ -30,9 +30,7 @@ import (
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
 	"satld/cluster/internal/volumestate"
-	"satld/internal/storepeek"
 	"satld/internal/storewatch"
-	"satld/network"
 	"satld/orchestrator"
 	"satld/raft"
 )
@@ -40,14 +38,14 @@ import (
 const (
 	// allocatedMessage is the same as that of SwarmKit's allocator.
 	allocatedMessage = "pending task scheduling"
-	// allocatorPeriod is the time between passes without an event, in case an event
+	// allocatorPeriod is the time between passes without an event, in case one
 	// was missed.
 	allocatorPeriod = 5 * time.Second
 	// allocatorRetry is the wait after a failed write.
 	allocatorRetry = 200 * time.Millisecond
 )
 
-// Allocator applies the rules to a store. Each pass starts from the store alone.
+// Allocator applies the rules to a store. Each pass starts from the store alone: events only say which part to read.
 type Allocator struct {
 	store *store.MemoryStore
 	pool  netip.Prefix // see New
@@ -59,55 +57,54 @@ func New(s *store.MemoryStore, pool netip.Prefix, log *slog.Logger) *Allocator {
 	return &Allocator{store: s, pool: pool, log: log}
 }
 
-// Run makes a pass after each relevant change, and every allocatorPeriod, until
-// ctx is done.
+// Run makes a pass over what each relevant change concerns, and a full one every allocatorPeriod, or
+// less often if that takes long, until ctx is done.
 func (a *Allocator) Run(ctx context.Context) error {
-	isNew := func(_, t *api.Task) bool { return t.Status.State == api.TaskStateNew }
-	freesVolumes := func(_, t *api.Task) bool {
-		return t.Status.State > api.TaskStateRunning && len(orchestrator.VolumeMounts(&t.Spec)) > 0
-	}
-	watch, cancel := storewatch.Changes(a.store.WatchQueue(),
+	isNew := []api.TaskCheckFunc{func(_, t *api.Task) bool { return t.Status.State == api.TaskStateNew }}
+	freesVolumes := []api.TaskCheckFunc{func(_, t *api.Task) bool { return t.Status.State > api.TaskStateRunning && hasVolumes(t) }}
+	noClaim := []api.ResourceCheckFunc{func(_, r *api.Resource) bool { return r.Kind != ClaimKind }}
+	watch := storewatch.Collect(a.store.WatchQueue(), (*scope).note,
 		api.EventCreateService{}, api.EventUpdateService{}, api.EventDeleteService{},
-		api.EventCreateTask{}, api.EventCreateNode{}, api.EventCreateNetwork{}, api.EventDeleteNetwork{},
-		api.EventUpdateTask{Task: &api.Task{}, Checks: []api.TaskCheckFunc{isNew}},
-		api.EventUpdateTask{Task: &api.Task{}, Checks: []api.TaskCheckFunc{freesVolumes}},
-		api.EventUpdateNode{}, api.EventCreateResource{}, api.EventUpdateResource{}, api.EventDeleteResource{},
+		api.EventCreateNode{}, api.EventUpdateNode{}, api.EventCreateNetwork{}, api.EventDeleteNetwork{},
+		api.EventCreateTask{Checks: isNew}, api.EventUpdateTask{Checks: isNew}, api.EventUpdateTask{Checks: freesVolumes},
+		api.EventCreateResource{Checks: noClaim}, api.EventUpdateResource{Checks: noClaim}, api.EventDeleteResource{Checks: noClaim},
 	)
-	defer cancel()
-	timer := time.NewTimer(0)
-	defer timer.Stop()
+	defer watch.Cancel()
+	tick, full := time.NewTicker(allocatorPeriod), time.NewTimer(0)
+	defer tick.Stop()
+	defer full.Stop()
+	var in scope // stays after a failed pass
 	for {
 		select {
 		case <-ctx.Done():
 			return ctx.Err()
-		case <-watch:
-		case <-timer.C:
+		case <-watch.Changed:
+		case <-tick.C: // for tasks that wait for an address, and those that a pass has skipped
+			in.placements = true
+		case <-full.C:
+			in.full = true
 			if err := volumestate.ForgetNodes(a.store); err != nil {
 				a.log.Warn("cannot remove the volumes of removed nodes", "err", err)
 			}
 		}
-		wait := allocatorPeriod
-		if err := a.pass(time.Now()); err != nil {
-			wait = allocatorRetry
-			if ignoreConflict(err) != nil && !errors.As(err, new(*raft.WriteError)) {
-				a.log.Error("cannot allocate ports and addresses", "err", err)
-			}
+		in.add(watch.Take())
+		begun := time.Now()
+		lack, err := a.pass(in, begun)
+		if ignoreConflict(err) != nil && !errors.As(err, new(*raft.WriteError)) || lack != nil && in.full {
+			a.log.Error("cannot allocate ports and addresses", "err", errors.Join(err, lack))
 		}
-		timer.Reset(wait)
+		if in.full {
+			full.Reset(storewatch.FullPassWait(allocatorPeriod, time.Since(begun)))
+		}
+		if err != nil {
+			tick.Reset(allocatorRetry)
+			continue
+		}
+		if in.full || in.placements {
+			tick.Reset(allocatorPeriod)
+		}
+		in = scope{}
 	}
-}
-
-// allocView is the part of the store that a pass reads. Its services and tasks share memory with
-// the store (see storepeek): a rule copies one before it changes it.
-type allocView struct {
-	services  []*api.Service
-	tasks     []*api.Task
-	networks  []*api.Network
-	nodes     []*api.Node
-	pool      subnetPool
-	volumes   volumestate.State
-	claims    overlayClaims
-	claimants map[string]network.Service // by ID
 }
 
 // allocPlan holds the new versions of the objects that a pass changes.
@@ -121,45 +118,27 @@ type allocPlan struct {
 	err       error         // for networks and nodes without a subnet or address
 }
 
-// pass allocates what is missing in the store.
-func (a *Allocator) pass(now time.Time) error {
-	view, err := readAllocView(a.store, a.pool)
+// pass allocates what is missing in a scope. lack names the networks and nodes that get no subnet or address.
+func (a *Allocator) pass(in scope, now time.Time) (lack, err error) {
+	var view allocView
+	a.store.View(func(tx store.ReadTx) { view, err = readAllocView(tx, a.pool, in) })
 	if err != nil {
-		return err
+		return nil, err
 	}
 	plan := planAllocation(view, now)
 	if len(plan.endpoints)+len(plan.networks)+len(plan.nodes)+len(plan.tasks)+len(plan.claims.put)+len(plan.claims.deleted) == 0 {
-		return plan.err
+		return plan.err, nil
 	}
 	for _, c := range plan.claims.put {
 		plan.settled[c.NetworkID][c.Addr].WarnReclaimed(a.log, c.Addr, c.Owner, now)
 	}
-	return errors.Join(a.apply(view, plan), plan.err)
-}
-
-// readAllocView reads the store. pool is as in New.
-func readAllocView(s *store.MemoryStore, pool netip.Prefix) (v allocView, err error) {
-	s.View(func(tx store.ReadTx) {
-		var errs [5]error
-		var clusters []*api.Cluster
-		v.services, v.tasks = storepeek.Services(tx), storepeek.Tasks(tx)
-		v.networks, errs[0] = store.FindNetworks(tx, store.All)
-		v.nodes, errs[1] = store.FindNodes(tx, store.All)
-		clusters, errs[2] = store.FindClusters(tx, store.All)
-		v.volumes, errs[3] = volumestate.Read(tx)
-		v.claims, errs[4] = readClaims(tx)
-		v.claimants = claimServices(v.services, v.networks, clusters)
-		if err = errors.Join(errs[:]...); err == nil {
-			v.pool, err = poolOf(clusters, pool)
-		}
-	})
-	return v, err
+	return plan.err, a.apply(view, plan)
 }
 
 // planAllocation decides what a pass changes.
 func planAllocation(v allocView, now time.Time) allocPlan {
 	ports := planPorts(v.services)
-	claims := settleClaims(v.claims, v, holdersOf(v.nodes, v.tasks), now)
+	claims := settleClaims(v.claims, v, holdersOf(v.nodes, slices.Concat(v.tasks, v.bystanders)), now)
 	overlays, err := planOverlays(v, claims, now)
 	plan := allocPlan{endpoints: ports.endpoints, networks: overlays.networks, nodes: overlays.nodes, settled: claims, err: err}
 	networks := make(map[string]*api.Network, len(v.networks))
@@ -173,11 +152,7 @@ func planAllocation(v allocView, now time.Time) allocPlan {
 		services[s.ID] = s
 	}
 	placer := newVolumePlacer(v)
-	// Older slots choose a node first: the volume that they used may be there.
-	slices.SortStableFunc(v.tasks, func(a, b *api.Task) int { return cmp.Compare(a.Slot, b.Slot) })
-	freebsd := slices.ContainsFunc(v.nodes, func(n *api.Node) bool {
-		return n.Description != nil && n.Description.Platform != nil && n.Description.Platform.OS == "freebsd"
-	})
+	freebsd := slices.ContainsFunc(v.nodes, isFreeBSD)
 	for _, t := range v.tasks {
 		if t.Status.State != api.TaskStateNew {
 			if reason := placer.lost(t); reason != "" {
@@ -234,15 +209,20 @@ func planAllocation(v allocView, now time.Time) allocPlan {
 			orchestrator.BindToVolume(t, at.volume, at.nodeID, placer.host(at.nodeID))
 			placer.update(t)
 		}
-		t.Status = api.TaskStatus{
-			State:     api.TaskStatePending,
-			Message:   allocatedMessage,
-			Timestamp: timestamp(now),
-		}
+		t.Status = allocated(now)
 		plan.tasks = append(plan.tasks, t)
 	}
 	plan.claims = planClaims(v, plan, claims, now)
 	return plan
+}
+
+// allocated returns the status of a task that has what it needs.
+func allocated(now time.Time) api.TaskStatus {
+	return api.TaskStatus{State: api.TaskStatePending, Message: allocatedMessage, Timestamp: timestamp(now)}
+}
+
+func isFreeBSD(n *api.Node) bool {
+	return n.Description != nil && n.Description.Platform != nil && n.Description.Platform.OS == "freebsd"
 }
 
 // withLabel returns a copy of a task with a label.
@@ -290,7 +270,6 @@ func (a *Allocator) apply(v allocView, plan allocPlan) error {
 				if node == nil {
 					return nil
 				}
-				node = node.Copy()
 				node.Attachments = n.Attachments
 				return store.UpdateNode(tx, node)
 			}); err != nil {

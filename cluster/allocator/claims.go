@@ -3,7 +3,9 @@
 package allocator
 
 import (
+	"bytes"
 	"cmp"
+	"errors"
 	"maps"
 	"net/netip"
 	"slices"
@@ -15,6 +17,7 @@ import (
 
 	"satld/cluster/internal/records"
 	"satld/healthcheck"
+	"satld/internal/storepeek"
 	"satld/network"
 	"satld/swarmspec"
 )
@@ -199,7 +202,7 @@ func (d claimChanges) apply(batch *store.Batch) error {
 // planClaims returns the changes of claims that go with a plan. settled are those before the plan.
 func planClaims(v allocView, plan allocPlan, settled overlayClaims, now time.Time) claimChanges {
 	v.networks = updated(v.networks, plan.networks)
-	holders := holdersOf(updated(v.nodes, plan.nodes), updated(v.tasks, plan.tasks))
+	holders := holdersOf(updated(v.nodes, plan.nodes), append(updated(v.tasks, plan.tasks), v.bystanders...))
 	claims := settleClaims(settled, v, holders, now)
 	addVIPs(claims, v, holders, now)
 	return diffClaims(v.claims, claims)
@@ -252,6 +255,29 @@ func readClaims(tx store.ReadTx) (overlayClaims, error) {
 	return claims, err
 }
 
+// readClaimsIn is like readClaims for some networks.
+func readClaimsIn(tx store.ReadTx, networks ...*api.Network) (overlayClaims, error) {
+	return readSomeClaims(tx, networks, func(*api.Resource) bool { return true })
+}
+
+func readSomeClaims(tx store.ReadTx, networks []*api.Network, wanted func(*api.Resource) bool) (claims overlayClaims, err error) {
+	claims = make(overlayClaims)
+	for _, n := range networks {
+		for r := range storepeek.EachResource(tx, n.ID+".") {
+			if r.Kind != ClaimKind || !wanted(r) {
+				continue
+			}
+			var c StoredClaim
+			if decodeErr := records.Decode(r, &c); decodeErr != nil {
+				err = errors.Join(err, decodeErr)
+			} else {
+				claims.set(c)
+			}
+		}
+	}
+	return claims, err
+}
+
 // changeClaim applies edit to a claim, if the store has it. edit reports whether to write the result.
 func changeClaim(tx store.Tx, networkID string, addr netip.Addr, edit func(*network.Claim) bool) error {
 	c := StoredClaim{addr, network.Claim{NetworkID: networkID}}
@@ -267,7 +293,10 @@ func changeClaim(tx store.Tx, networkID string, addr netip.Addr, edit func(*netw
 
 // VirtualIPs returns the virtual IPs of services in overlay networks, by the IDs of the service and the network.
 func VirtualIPs(tx store.ReadTx) (map[string]map[string]netip.Addr, error) {
-	all, err := readClaims(tx)
+	// Most claims are those of tasks, which omit the field. Decoding them all would slow down each list of services.
+	all, err := readSomeClaims(tx, slices.Collect(storepeek.EachNetwork(tx)), func(r *api.Resource) bool {
+		return bytes.Contains(r.Payload.GetValue(), []byte(`"VIP"`))
+	})
 	vips := make(map[string]map[string]netip.Addr)
 	for id, claims := range all {
 		for a, c := range claims {

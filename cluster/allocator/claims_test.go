@@ -3,6 +3,7 @@
 package allocator
 
 import (
+	"errors"
 	"fmt"
 	"log/slog"
 	"net/netip"
@@ -36,8 +37,10 @@ func TestClaimsOfAService(t *testing.T) {
 	pass := func() (claims network.Claims) {
 		t.Helper()
 		now = now.Add(10 * time.Second)
-		must(a.pass(now))
-		view, err := readAllocView(s, defaultPool)
+		must(errors.Join(a.pass(scope{full: true}, now)))
+		var view allocView
+		var err error
+		s.View(func(tx store.ReadTx) { view, err = wholeView(tx) })
 		must(err)
 		if again := planReadOnly(view, now).claims; len(again.put)+len(again.deleted) > 0 {
 			t.Fatalf("a second pass changes %+v", again)

@@ -3,7 +3,6 @@
 package allocator
 
 import (
-	"errors"
 	"net/netip"
 	"slices"
 	"time"
@@ -13,6 +12,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"satld/internal/storepeek"
 	"satld/swarmspec"
 )
 
@@ -59,13 +59,11 @@ func AttachContainer(s *store.MemoryStore, nodeID string, in Attachment) (addr n
 				return nil
 			}
 		}
-		nodes, nodesErr := store.FindNodes(tx, store.All)
-		tasks, tasksErr := store.FindTasks(tx, store.All)
-		claims, claimsErr := readClaims(tx)
-		if err := errors.Join(nodesErr, tasksErr, claimsErr); err != nil {
+		claims, err := readClaimsIn(tx, network)
+		if err != nil {
 			return err
 		}
-		pool := newAddressPool(network, subnet, nodes, tasks)
+		pool := newAddressPool(network, subnet, slices.Collect(storepeek.EachNode(tx)), slices.Collect(storepeek.EachTask(tx)))
 		pool.respect(network.ID, claims[network.ID], time.Now())
 		if in.Address.IsValid() {
 			if c := pool.claims[in.Address]; c.VIP {

@@ -19,6 +19,7 @@ import (
 
 	"satld/internal/limits"
 	"satld/internal/loop"
+	"satld/internal/storepeek"
 	"satld/network"
 	"satld/swarmspec"
 )
@@ -260,9 +261,8 @@ func storeNetwork(s *store.MemoryStore, network *api.Network, defaultPool netip.
 	err := s.Update(func(tx store.Tx) error {
 		others, networksErr := store.FindNetworks(tx, store.All)
 		clusters, clustersErr := store.FindClusters(tx, store.All)
-		nodes, nodesErr := store.FindNodes(tx, store.All)
-		tasks, tasksErr := store.FindTasks(tx, store.All)
-		if err := errors.Join(networksErr, clustersErr, nodesErr, tasksErr); err != nil {
+		nodes, tasks := slices.Collect(storepeek.EachNode(tx)), slices.Collect(storepeek.EachTask(tx))
+		if err := errors.Join(networksErr, clustersErr); err != nil {
 			return err
 		}
 		if network.Spec.Ingress {

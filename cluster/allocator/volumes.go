@@ -5,7 +5,6 @@ package allocator
 import (
 	"cmp"
 	"fmt"
-	"net/netip"
 	"slices"
 	"strings"
 
@@ -16,6 +15,7 @@ import (
 
 	"satld/cluster/internal/records"
 	"satld/cluster/internal/volumestate"
+	"satld/internal/storepeek"
 	"satld/orchestrator"
 )
 
@@ -55,7 +55,7 @@ func newVolumePlacer(v allocView) *volumePlacer {
 		}
 	}
 	for _, t := range v.tasks {
-		if len(orchestrator.VolumeMounts(&t.Spec)) > 0 {
+		if hasVolumes(t) {
 			p.tasks[slotOf(t)] = append(p.tasks[slotOf(t)], t)
 			p.take(t)
 		}
@@ -211,7 +211,7 @@ func (p *volumePlacer) stopping(t *api.Task, at placement) string {
 func (p *volumePlacer) lost(t *api.Task) string {
 	holds := func(h volumestate.StoredHold) bool { return h.On(t.NodeID) }
 	if t.Status.State < api.TaskStatePending || t.Status.State > api.TaskStateRunning || t.DesiredState > api.TaskStateCompleted ||
-		t.Annotations.Labels[orchestrator.LabelVolumeLost] != "" || t.NodeID != "" && !slices.ContainsFunc(p.volumes.Holds, holds) || len(orchestrator.VolumeMounts(&t.Spec)) == 0 {
+		t.Annotations.Labels[orchestrator.LabelVolumeLost] != "" || t.NodeID != "" && !slices.ContainsFunc(p.volumes.Holds, holds) || !hasVolumes(t) {
 		return ""
 	}
 	at := p.place(t)
@@ -241,9 +241,13 @@ func (p *volumePlacer) names(on []volumestate.Location) string {
 }
 
 // NeededVolumes returns the volumes of a node that tasks run with, or are about to, each with the
-// name of a task. defaultPool is as in New.
-func NeededVolumes(s *store.MemoryStore, defaultPool netip.Prefix, nodeID string) (map[string]string, error) {
-	v, err := readAllocView(s, defaultPool)
+// name of a task.
+func NeededVolumes(s *store.MemoryStore, nodeID string) (_ map[string]string, err error) {
+	var v allocView
+	s.View(func(tx store.ReadTx) {
+		v.nodes, v.tasks = slices.Collect(storepeek.EachNode(tx)), slices.Collect(storepeek.EachTask(tx))
+		v.volumes, err = volumestate.Read(tx)
+	})
 	if err != nil {
 		return nil, status.Errorf(codes.Unavailable, "read the tasks: %v", err)
 	}

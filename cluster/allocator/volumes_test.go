@@ -189,7 +189,7 @@ func TestReplicasReturnToVolumes(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if err := New(s, defaultPool, slog.New(slog.DiscardHandler)).pass(time.Now()); err != nil {
+	if err := errors.Join(New(s, defaultPool, slog.New(slog.DiscardHandler)).pass(scope{full: true}, time.Now())); err != nil {
 		t.Fatal(err)
 	}
 	sched := scheduler.New(s)

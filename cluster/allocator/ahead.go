@@ -1,0 +1,38 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+package allocator
+
+import (
+	"slices"
+	"time"
+
+	"github.com/moby/swarmkit/v2/api"
+	"github.com/moby/swarmkit/v2/manager/state/store"
+
+	"satld/internal/storepeek"
+	"satld/orchestrator"
+)
+
+// Ahead allocates those of a service's tasks that are about to be created, and need no port, network or
+// volume. They compete for nothing, so they need no pass, and no write of their own.
+func (a *Allocator) Ahead(s *api.Service, tasks []*api.Task) {
+	if len(specPorts(s)) > 0 || len(s.Spec.Networks) > 0 {
+		return
+	}
+	// If the first FreeBSD node joins meanwhile, a pass places the tasks that are still pending.
+	var freebsd bool
+	a.store.View(func(tx store.ReadTx) {
+		freebsd = slices.ContainsFunc(slices.Collect(storepeek.EachNode(tx)), isFreeBSD)
+	})
+	now := time.Now()
+	for _, t := range tasks {
+		if len(t.Spec.Networks) > 0 || hasVolumes(t) || t.Endpoint != nil && t.Endpoint.Spec != nil && len(t.Endpoint.Spec.Ports) > 0 {
+			continue
+		}
+		*t = *orchestrator.PlaceImage(t, freebsd)
+		if s.Spec.Endpoint != nil {
+			t.Endpoint = &api.Endpoint{Spec: s.Spec.Endpoint}
+		}
+		t.Status = allocated(now)
+	}
+}

@@ -1,0 +1,193 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+package allocator
+
+import (
+	"cmp"
+	"errors"
+	"net/netip"
+	"slices"
+	"strings"
+
+	"github.com/docker/go-events"
+	"github.com/moby/swarmkit/v2/api"
+	"github.com/moby/swarmkit/v2/manager/state/store"
+
+	"satld/cluster/internal/volumestate"
+	"satld/internal/storepeek"
+	"satld/network"
+	"satld/orchestrator"
+	"satld/swarmspec"
+)
+
+// scope is what a pass settles besides the ports of all services, and the NEW tasks with their networks.
+type scope struct {
+	full       bool            // everything
+	placements bool            // tasks that are allocated, but may have to run elsewhere
+	networks   map[string]bool // the addresses and claims in these, by ID
+}
+
+// note widens the scope to what an event concerns.
+func (s *scope) note(event events.Event) {
+	switch e := event.(type) {
+	case api.EventCreateService:
+		s.addService(e.Service)
+	case api.EventUpdateService:
+		s.addService(e.Service)
+		s.addService(e.OldService)
+	case api.EventDeleteService:
+		s.addService(e.Service)
+	case api.EventCreateNode, api.EventCreateNetwork, api.EventDeleteNetwork:
+		s.full = true // each node has an address in each overlay network
+	case api.EventUpdateNode, api.EventCreateResource, api.EventUpdateResource, api.EventDeleteResource:
+		s.placements = true
+	}
+}
+
+// add widens the scope by another.
+func (s *scope) add(o scope) {
+	s.full, s.placements = s.full || o.full, s.placements || o.placements
+	for id := range o.networks {
+		s.addNetwork(id)
+	}
+}
+
+func (s *scope) addNetwork(id string) {
+	if s.networks == nil {
+		s.networks = map[string]bool{}
+	}
+	s.networks[id] = true
+}
+
+// addService adds the networks in which a service, which may be nil, can have a virtual IP.
+func (s *scope) addService(service *api.Service) {
+	if service == nil {
+		return
+	}
+	for _, c := range slices.Concat(service.Spec.Task.Networks, service.Spec.Networks) {
+		s.addNetwork(c.Target)
+	}
+}
+
+// allocView is the part of the store that a pass reads. Its objects are the store's own (see
+// storepeek): a rule copies one before it changes it.
+type allocView struct {
+	services   []*api.Service
+	tasks      []*api.Task     // those that the pass may change, and those that this depends on
+	bystanders []*api.Task     // further tasks with addresses in the networks, which the pass does not change
+	networks   []*api.Network  // those in the scope
+	unread     map[string]bool // IDs of the other networks
+	nodes      []*api.Node
+	pool       subnetPool
+	volumes    volumestate.State
+	claims     overlayClaims
+	claimants  map[string]network.Service // by ID
+}
+
+// readAllocView reads what a pass needs. pool is as in New.
+func readAllocView(tx store.ReadTx, pool netip.Prefix, in scope) (v allocView, err error) {
+	v.services, v.nodes = slices.Collect(storepeek.EachService(tx)), slices.Collect(storepeek.EachNode(tx))
+	v.tasks = slices.Collect(storepeek.EachTaskInState(tx, api.TaskStateNew))
+	v.readNetworks(tx, in)
+	var volumesErr, claimsErr error
+	placements := in.full || in.placements
+	if placements || slices.ContainsFunc(v.tasks, hasVolumes) {
+		v.volumes, volumesErr = volumestate.Read(tx)
+	}
+	if placements {
+		v.readPlaced(tx)
+	}
+	v.readVolumeUsers(tx)
+	clusters, clustersErr := store.FindClusters(tx, store.All)
+	if in.full { // also the claims in removed networks
+		v.claims, claimsErr = readClaims(tx)
+	} else {
+		v.claims, claimsErr = readClaimsIn(tx, v.networks...)
+	}
+	if slices.ContainsFunc(v.networks, swarmspec.IsOverlay) {
+		v.readAddressHolders(tx)
+		v.claimants = claimServices(v.services, slices.Collect(storepeek.EachNetwork(tx)), clusters)
+	}
+	// Older slots choose a node first: the volume that they used may be there.
+	slices.SortFunc(v.tasks, func(a, b *api.Task) int { return cmp.Or(cmp.Compare(a.Slot, b.Slot), strings.Compare(a.ID, b.ID)) })
+	v.tasks = slices.Compact(v.tasks)
+	v.pool, err = poolOf(clusters, pool)
+	return v, errors.Join(err, volumesErr, clustersErr, claimsErr)
+}
+
+// readNetworks reads the networks of the scope and of v.tasks.
+func (v *allocView) readNetworks(tx store.ReadTx, in scope) {
+	var wanted scope
+	wanted.add(in)
+	services, ingress := map[string]bool{}, false
+	for _, t := range v.tasks {
+		services[t.ServiceID], ingress = true, ingress || publishes(t)
+		for _, c := range t.Spec.Networks {
+			wanted.addNetwork(c.Target)
+		}
+		for _, at := range t.Networks {
+			wanted.addNetwork(at.Network.ID)
+		}
+	}
+	for _, s := range v.services {
+		if services[s.ID] {
+			wanted.addService(s)
+			ingress = ingress || len(specPorts(s)) > 0
+		}
+	}
+	all := slices.Collect(storepeek.EachNetwork(tx))
+	incomplete := slices.ContainsFunc(all, func(n *api.Network) bool { // its subnet must not overlap any other
+		if !swarmspec.IsOverlay(n) {
+			return false
+		}
+		_, _, done := swarmspec.OverlayOf(n)
+		return !done
+	})
+	v.unread = map[string]bool{}
+	for _, n := range all {
+		if in.full || incomplete || wanted.networks[n.ID] || ingress && n.Spec.Ingress {
+			v.networks = append(v.networks, n)
+		} else {
+			v.unread[n.ID] = true
+		}
+	}
+}
+
+// readPlaced adds the tasks that wait for the scheduler, and those on nodes with a held volume.
+func (v *allocView) readPlaced(tx store.ReadTx) {
+	v.tasks = slices.AppendSeq(v.tasks, storepeek.EachTaskInState(tx, api.TaskStatePending))
+	for _, n := range v.nodes {
+		if slices.ContainsFunc(v.volumes.Holds, func(h volumestate.StoredHold) bool { return h.On(n.ID) }) {
+			v.tasks = slices.AppendSeq(v.tasks, storepeek.EachTaskOn(tx, n.ID))
+		}
+	}
+}
+
+// readVolumeUsers adds all tasks of the services that have one with volumes in v.tasks.
+func (v *allocView) readVolumeUsers(tx store.ReadTx) {
+	services := map[string]bool{}
+	for _, t := range v.tasks {
+		if !services[t.ServiceID] && hasVolumes(t) {
+			services[t.ServiceID] = true
+		}
+	}
+	for id := range services {
+		v.tasks = slices.AppendSeq(v.tasks, storepeek.EachTaskOf(tx, id))
+	}
+}
+
+// readAddressHolders reads v.bystanders, for which the store has no index.
+func (v *allocView) readAddressHolders(tx store.ReadTx) {
+	known := make(map[*api.Task]bool, len(v.tasks))
+	for _, t := range v.tasks {
+		known[t] = true
+	}
+	read := func(at *api.NetworkAttachment) bool { return at.Network != nil && !v.unread[at.Network.ID] }
+	for t := range storepeek.EachTask(tx) {
+		if slices.ContainsFunc(t.Networks, read) && !known[t] {
+			v.bystanders = append(v.bystanders, t)
+		}
+	}
+}
+
+func hasVolumes(t *api.Task) bool { return len(orchestrator.VolumeMounts(&t.Spec)) > 0 }
