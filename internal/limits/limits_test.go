@@ -128,6 +128,29 @@ func TestWorkloadSetting(t *testing.T) {
 	}
 }
 
+func TestCheckDoesNotGrowWithTheServices(t *testing.T) {
+	cost := func(services int) float64 {
+		s := store.NewMemoryStore(nil)
+		defer s.Close()
+		for i := range services {
+			id := fmt.Sprint(i)
+			if err := s.Update(func(tx store.Tx) error { return store.CreateService(tx, &api.Service{ID: id, Spec: *spec(id, 5, 1)}) }); err != nil {
+				t.Fatal(err)
+			}
+		}
+		return testing.AllocsPerRun(3, func() {
+			s.View(func(tx store.ReadTx) {
+				if err := CheckServices(tx, spec("new", 5, 1)); err != nil {
+					t.Error(err)
+				}
+			})
+		})
+	}
+	if few, many := cost(30), cost(300); many > 1.5*few {
+		t.Errorf("%v allocations beside 300 services, %v beside 30", many, few)
+	}
+}
+
 func TestTemplateSize(t *testing.T) {
 	for text, fits := range map[string]bool{
 		`data-{{.Task.Slot}}`:                                                   true,

@@ -3,14 +3,12 @@
 package limits
 
 import (
-	"errors"
 	"fmt"
 	"maps"
 	"math"
 	"slices"
 
 	"github.com/moby/swarmkit/v2/api"
-	"github.com/moby/swarmkit/v2/manager/orchestrator"
 	"github.com/moby/swarmkit/v2/manager/state/store"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
@@ -31,11 +29,12 @@ type workload struct {
 }
 
 func readWorkload(tx store.ReadTx) (workload, error) {
-	networks, e1 := store.FindNetworks(tx, store.All)
-	nodes, e2 := store.FindNodes(tx, store.All)
-	clusters, e3 := store.FindClusters(tx, store.All)
-	w := workload{services: storepeek.Services(tx), networks: map[string]int64{}, nodes: int64(len(nodes))}
-	for _, n := range networks {
+	clusters, err := store.FindClusters(tx, store.All)
+	w := workload{services: slices.Collect(storepeek.EachService(tx)), networks: map[string]int64{}}
+	for range storepeek.EachNode(tx) {
+		w.nodes++
+	}
+	for n := range storepeek.EachNetwork(tx) {
 		w.networks[n.ID] = Size(n)
 		if n.Spec.Ingress {
 			w.ingress = n.ID
@@ -44,7 +43,7 @@ func readWorkload(tx store.ReadTx) (workload, error) {
 	if len(clusters) > 0 {
 		w.cluster = clusters[0]
 	}
-	return w, errors.Join(e1, e2, e3)
+	return w, err
 }
 
 // tasksOf returns how many tasks a spec asks for. A job keeps those that have completed.
@@ -58,29 +57,30 @@ func (w workload) tasksOf(spec *api.ServiceSpec) uint64 {
 	return uint64(w.nodes)
 }
 
-// tasksSize returns the size of the tasks of a spec. Each has a copy of the spec, of the
-// published ports and of its networks, and on its node what its templates produce.
-func (w workload) tasksSize(spec *api.ServiceSpec) int64 {
-	size := taskState + Stored(orchestrator.NewTask(w.cluster, &api.Service{Spec: *spec}, 0, ""))
-	size += min(serviceTemplatesSize(spec), Templates.Bytes) // older versions took any template
-	for _, n := range slices.Concat(spec.Task.Networks, spec.Networks) {
-		size += Size(n) + w.networks[n.Target]
+// tasksSize returns the size of the tasks of a spec. Each has size, and a copy of its networks and log driver.
+func (w workload) tasksSize(spec *api.ServiceSpec, size int64) int64 {
+	for _, list := range [][]*api.NetworkAttachmentConfig{spec.Task.Networks, spec.Networks} {
+		for _, n := range list {
+			size += w.networks[n.Target]
+		}
 	}
-	if spec.Endpoint != nil && len(spec.Endpoint.Ports) > 0 {
-		size += Size(spec.Endpoint) + w.networks[w.ingress]
+	if publishes(spec) {
+		size += w.networks[w.ingress]
+	}
+	if spec.Task.LogDriver == nil && w.cluster != nil {
+		size += Size(w.cluster.Spec.TaskDefaults.LogDriver)
 	}
 	return size * int64(min(w.tasksOf(spec), math.MaxInt32)) // older versions took any number of completions
 }
 
-// serviceSize returns the size of a service with its tasks. It reserves room for a previous spec,
-// so that scaling down never adds to it.
-func (w workload) serviceSize(s *api.Service) int64 {
-	spec, tasks := Size(&s.Spec), w.tasksSize(&s.Spec)
+// serviceSize returns the size of a service with its tasks.
+func (w workload) serviceSize(s *api.Service, f footprint) int64 {
+	tasks := w.tasksSize(&s.Spec, f.task)
 	if u := s.UpdateStatus; u != nil && s.PreviousSpec != nil &&
 		u.State != api.UpdateStatus_COMPLETED && u.State != api.UpdateStatus_ROLLBACK_COMPLETED {
-		tasks = max(tasks, w.tasksSize(s.PreviousSpec)) // these still exist, or may return
+		tasks = max(tasks, w.tasksSize(s.PreviousSpec, f.previousTask)) // these still exist, or may return
 	}
-	return indexed + spec + max(spec, Size(s.PreviousSpec)) + tasks
+	return f.stored + tasks
 }
 
 func (w workload) networksSize() (size int64) {
@@ -95,8 +95,9 @@ func (w workload) size() (total int64, what string) {
 	const all = "all services, tasks and networks"
 	total, what = w.networksSize()*(1+w.nodes), all
 	var largest int64
+	known := footprints(w.services)
 	for _, s := range w.services {
-		size := w.serviceSize(s)
+		size := w.serviceSize(s, known[s])
 		total += size
 		if size > largest {
 			largest = size
