@@ -4,6 +4,7 @@ package api
 
 import (
 	"context"
+	"slices"
 
 	"github.com/moby/swarmkit/v2/api"
 	"github.com/moby/swarmkit/v2/manager/state/store"
@@ -23,6 +24,7 @@ import (
 	"satld/cluster/networkops"
 	"satld/cluster/volumeops"
 	"satld/image"
+	"satld/internal/storepeek"
 )
 
 // Cluster is the cluster that this node belongs to. *cluster.Node implements it.
@@ -82,11 +84,7 @@ func DeclaredApps(from *store.MemoryStore) map[string]apps.Declared {
 		return nil
 	}
 	var services []*api.Service
-	var err error
-	from.View(func(tx store.ReadTx) { services, err = store.FindServices(tx, store.All) })
-	if err != nil { // only for unknown selectors
-		return nil
-	}
+	from.View(func(tx store.ReadTx) { services = slices.Collect(storepeek.EachService(tx)) })
 	out := make(map[string]apps.Declared)
 	for _, svc := range services {
 		name := svc.Spec.Annotations.Labels[apps.LabelStack]

@@ -54,7 +54,7 @@ func New(s *store.MemoryStore, leader string, log *slog.Logger) *Orchestrator {
 }
 
 // Run looks after the services until ctx is done. A change in the store
-// triggers a look at the service concerned; all services are looked at once a
+// triggers a look at the services concerned; all services are looked at once a
 // second, or less often if that takes long.
 func (o *Orchestrator) Run(ctx context.Context) error {
 	watch := storewatch.Collect(o.store.WatchQueue(), (*news).note,

@@ -76,7 +76,7 @@ func (d *Deploys) observe(s *store.MemoryStore) {
 	now, before := time.Now(), d.services
 	d.services = make(map[string]deployed, len(before))
 	s.View(func(tx store.ReadTx) {
-		for _, svc := range storepeek.Services(tx) {
+		for svc := range storepeek.EachService(tx) {
 			d.services[svc.ID] = before[svc.ID].after(svc, now)
 		}
 	})
@@ -100,7 +100,7 @@ func (d deployed) after(svc *api.Service, now time.Time) deployed {
 	switch {
 	case d.seen == nil:
 		deploys = storedDeploys(svc)
-	case needsNewTasks(d.seen, svc):
+	case d.seen != svc && needsNewTasks(d.seen, svc):
 		deploys = append(slices.Clip(deploys), deploy(swarmspec.Time(svc.Meta.UpdatedAt), svc.SpecVersion, &svc.Spec))
 	}
 	for len(deploys) > maxDeploys || len(deploys) > 0 && now.Sub(deploys[0].At) >= Span {

@@ -12,6 +12,9 @@
 //     them with the directory, redirect them, and report which ones clients still use.
 //   - volumes.go: the node that has a task's volumes.
 //
+// A pass reads only what a change concerns (view.go). A task that needs none of this is created as
+// PENDING (ahead.go).
+//
 // SwarmKit's scheduler knows one platform of each node, but FreeBSD nodes may also run Linux images.
 // So the allocator changes a task's placement (orchestrator.PlaceImage), never the service's spec.
 package allocator

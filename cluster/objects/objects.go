@@ -21,6 +21,7 @@ import (
 
 	"satld/internal/fault"
 	"satld/internal/reason"
+	"satld/internal/storepeek"
 )
 
 // Store gives access to the replicated store, for reading and watching.
@@ -54,8 +55,14 @@ func one[T any](c Store, get func(store.ReadTx, string) *T, id string) (found *T
 	return found
 }
 
-// Services returns all services.
-func Services(c Store) []*api.Service { return all(c, store.FindServices, store.All) }
+// peek returns a list of package storepeek.
+func peek[T any](c Store, read func(store.ReadTx) []T) (list []T) {
+	c.Store().View(func(tx store.ReadTx) { list = read(tx) })
+	return list
+}
+
+// Services returns all services. Like all tasks and nodes, they must not be modified; see storepeek.
+func Services(c Store) []*api.Service { return peek(c, storepeek.Services) }
 
 // ServicesNamed returns the service of a name, if there is one.
 func ServicesNamed(c Store, name string) []*api.Service {
@@ -63,7 +70,7 @@ func ServicesNamed(c Store, name string) []*api.Service {
 }
 
 // Tasks returns all tasks.
-func Tasks(c Store) []*api.Task { return all(c, store.FindTasks, store.All) }
+func Tasks(c Store) []*api.Task { return peek(c, storepeek.Tasks) }
 
 // TasksOf returns the tasks of a service.
 func TasksOf(c Store, serviceID string) []*api.Task {
@@ -71,7 +78,7 @@ func TasksOf(c Store, serviceID string) []*api.Task {
 }
 
 // Nodes returns all nodes.
-func Nodes(c Store) []*api.Node { return all(c, store.FindNodes, store.All) }
+func Nodes(c Store) []*api.Node { return peek(c, storepeek.Nodes) }
 
 // Networks returns all networks.
 func Networks(c Store) []*api.Network { return all(c, store.FindNetworks, store.All) }

@@ -38,7 +38,7 @@ func ClientVersion(v *api.Version) uint64 {
 type ServiceView struct {
 	Service *api.Service
 	Tasks   []*api.Task          // must not be modified; see storepeek
-	Nodes   map[string]*api.Node // by ID
+	Nodes   map[string]*api.Node // by ID; must not be modified either
 }
 
 // Host returns the name of a node, or "" if it is gone.
@@ -57,12 +57,8 @@ func ViewService(c Store, id string) (v ServiceView, err error) {
 			return
 		}
 		v.Tasks = storepeek.TasksOf(tx, id)
-		var nodes []*api.Node
-		if nodes, err = store.FindNodes(tx, store.All); err != nil {
-			return
-		}
-		v.Nodes = make(map[string]*api.Node, len(nodes))
-		for _, n := range nodes {
+		v.Nodes = map[string]*api.Node{}
+		for n := range storepeek.EachNode(tx) {
 			v.Nodes[n.ID] = n
 		}
 	})

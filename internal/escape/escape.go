@@ -13,6 +13,9 @@ import (
 
 // Text returns text with its control characters written as in Go, such as \x1b. It keeps line ends and tabs.
 func Text(text string) string {
+	if !strings.ContainsFunc(text, func(r rune) bool { return (r < ' ' || r > '~') && r != '\n' && r != '\t' }) {
+		return text
+	}
 	var b strings.Builder
 	for text != "" {
 		r, size := utf8.DecodeRuneInString(text)

@@ -25,7 +25,7 @@ func checkBackoff(value string) string {
 // admitBackoff refuses a back-off that the restart policy leaves without effect.
 func admitBackoff(spec *swarm.ServiceSpec) error {
 	const name = orchestrator.LabelMaxDelay
-	limit, p, delay := orchestrator.BackoffOf(spec.Labels).Max, spec.TaskTemplate.RestartPolicy, restartDelay(spec)
+	limit, p, delay := orchestrator.BackoffOf(spec.Labels).Max, spec.TaskTemplate.RestartPolicy, RestartDelay(spec)
 	switch {
 	case limit == 0 && spec.Labels[orchestrator.LabelResetAfter] != "":
 		return fault.Invalid("label %s needs %s", orchestrator.LabelResetAfter, name)
@@ -42,7 +42,8 @@ func admitBackoff(spec *swarm.ServiceSpec) error {
 	return nil
 }
 
-func restartDelay(spec *swarm.ServiceSpec) time.Duration {
+// RestartDelay returns the delay before the first restart of a task.
+func RestartDelay(spec *swarm.ServiceSpec) time.Duration {
 	if p := spec.TaskTemplate.RestartPolicy; p != nil && p.Delay != nil {
 		return *p.Delay
 	}
@@ -51,7 +52,7 @@ func restartDelay(spec *swarm.ServiceSpec) time.Duration {
 
 // backoffWarning warns if the growing delays before the last attempt do not fit into the budget's window.
 func backoffWarning(spec *swarm.ServiceSpec, attempts uint64, window time.Duration) string {
-	backoff, first := orchestrator.BackoffOf(spec.Labels), restartDelay(spec)
+	backoff, first := orchestrator.BackoffOf(spec.Labels), RestartDelay(spec)
 	var sum time.Duration
 	for failures := range attempts {
 		sum += backoff.Delay(first, failures)

@@ -139,7 +139,7 @@ func windowWarning(spec *swarm.ServiceSpec) string {
 	if orchestrator.BackoffOf(spec.Labels).Max > 0 {
 		return backoffWarning(spec, *p.MaxAttempts, *p.Window)
 	}
-	delay := restartDelay(spec)
+	delay := RestartDelay(spec)
 	// Window > MaxAttempts x Delay, without overflow.
 	if delay == 0 || uint64((*p.Window-1)/delay) >= *p.MaxAttempts {
 		return ""

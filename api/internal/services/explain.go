@@ -86,10 +86,7 @@ func explainLabels(e *satl.Explanation, spec *swarm.ServiceSpec) error {
 	labels := spec.TaskTemplate.ContainerSpec.Labels
 	e.Requires = swarmspec.Required(spec.Labels, labels)
 	if backoff := orchestrator.BackoffOf(spec.Labels); backoff.Max > 0 {
-		e.Backoff = &satl.Backoff{Delay: orchestrator.DefaultDelay, Max: backoff.Max, ResetAfter: backoff.ResetAfter}
-		if p := spec.TaskTemplate.RestartPolicy; p != nil && p.Delay != nil {
-			e.Backoff.Delay = *p.Delay
-		}
+		e.Backoff = &satl.Backoff{Delay: admit.RestartDelay(spec), Max: backoff.Max, ResetAfter: backoff.ResetAfter}
 	}
 	canaries, canariesErr := swarmspec.CanariesOf(spec.Labels)
 	if canaries.Count > 0 {

@@ -19,6 +19,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"satld/cluster/internal/records"
+	"satld/internal/storepeek"
 	"satld/internal/storewatch"
 	"satld/network"
 	"satld/network/wireguard"
@@ -73,10 +74,8 @@ func (k *Ring) pass(now time.Time) error {
 
 // plan returns the present ring, the next one, and the resources to remove.
 func (k *Ring) plan(tx store.ReadTx, now time.Time) (ring, next wireguard.Ring, gone []string, err error) {
-	networks, networksErr := store.FindNetworks(tx, store.All)
-	nodes, nodesErr := store.FindNodes(tx, store.All)
-	ring, ringErr := readRing(tx)
-	if err := errors.Join(networksErr, nodesErr, ringErr); err != nil {
+	networks, nodes := slices.Collect(storepeek.EachNetwork(tx)), slices.Collect(storepeek.EachNode(tx))
+	if ring, err = readRing(tx); err != nil {
 		return ring, ring, nil, err
 	}
 	down := make(map[string]bool)
