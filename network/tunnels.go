@@ -29,7 +29,7 @@ type tunnels struct {
 func (t *tunnels) SetPeers(ctx context.Context, local netip.Addr, peers map[string][]Peer) error {
 	t.bridges.mu.Lock()
 	defer t.bridges.mu.Unlock()
-	return errors.Join(t.resizer.followCarrier(ctx, local), t.connect(ctx, false, local, peers))
+	return errors.Join(t.resizer.followCarrier(ctx, local), t.connect(ctx, t.overlays(), false, local, peers))
 }
 
 // SetEncryptedPeers is like SetPeers for encrypted networks. local and the hosts of the
@@ -37,13 +37,21 @@ func (t *tunnels) SetPeers(ctx context.Context, local netip.Addr, peers map[stri
 func (t *tunnels) SetEncryptedPeers(ctx context.Context, local netip.Addr, peers map[string][]Peer) error {
 	t.bridges.mu.Lock()
 	defer t.bridges.mu.Unlock()
-	return t.connect(ctx, true, local, peers)
+	return t.connect(ctx, t.overlays(), true, local, peers)
 }
 
-// connect connects the networks that are encrypted, or those that are not.
-func (t *tunnels) connect(ctx context.Context, encrypted bool, local netip.Addr, peers map[string][]Peer) error {
+// UpdatePeers is like SetPeers, or SetEncryptedPeers, for only the networks that are keys of peers.
+func (t *tunnels) UpdatePeers(ctx context.Context, encrypted bool, local netip.Addr, peers map[string][]Peer) error {
+	t.bridges.mu.Lock()
+	defer t.bridges.mu.Unlock()
+	changed := slices.DeleteFunc(t.overlays(), func(n Network) bool { _, has := peers[n.ID]; return !has })
+	return t.connect(ctx, changed, encrypted, local, peers)
+}
+
+// connect connects those of some networks that are encrypted, or those that are not.
+func (t *tunnels) connect(ctx context.Context, networks []Network, encrypted bool, local netip.Addr, peers map[string][]Peer) error {
 	var errs []error
-	for _, n := range t.overlays() {
+	for _, n := range networks {
 		if n.Encrypted != encrypted {
 			continue
 		}

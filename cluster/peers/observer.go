@@ -161,10 +161,9 @@ func (o *Observer) take(a answer, reported map[string]Report) {
 			o.Log.Warn("node does not answer: withdrawing its tasks from traffic", "node_id", n.id, "misses", n.seen.misses, "err", a.err)
 		}
 	} else {
-		if r := a.report; r.Boot != n.poll.last.Boot || r.Seq != n.poll.last.Seq || r.Boot != before.report.Boot {
-			reported[n.id] = r
+		if n.seen = before.answered(a.report); !a.report.is(n.poll.last) || !n.seen.report.is(before.report) {
+			reported[n.id], n.poll.last = a.report, a.report
 		}
-		n.seen, n.poll.last = before.answered(a.report), a.report
 	}
 	if _, news := reported[n.id]; news || o.verdicts.silent(n) != wasSilent || len(before.overtaken) > 0 {
 		o.verdicts.touch(n.id)

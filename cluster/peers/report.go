@@ -42,6 +42,9 @@ type Report struct {
 	Containers map[string]Container
 }
 
+// is reports whether two reports are the same one.
+func (r Report) is(other Report) bool { return r.Boot == other.Boot && r.Seq == other.Seq }
+
 // stateOf returns a backend's state.
 func stateOf(b traffic.Backend) State {
 	switch {

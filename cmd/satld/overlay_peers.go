@@ -7,6 +7,7 @@ import (
 	"errors"
 	"log/slog"
 	"net/netip"
+	"slices"
 	"sync"
 	"time"
 
@@ -23,12 +24,16 @@ const maxPeerUpdate = 2 * time.Minute
 // setPeers is network.Manager.SetPeers or SetEncryptedPeers.
 type setPeers func(ctx context.Context, local netip.Addr, peers map[string][]network.Peer) error
 
+// updatePeers is network.Manager.UpdatePeers.
+type updatePeers func(ctx context.Context, encrypted bool, local netip.Addr, peers map[string][]network.Peer) error
+
 // overlayPeers configures the tunnels of overlay networks: which addresses are on which
 // other node.
 type overlayPeers struct {
 	set          setPeers
 	setEncrypted setPeers
-	timeout      command.AdaptiveTimeout // for both
+	setSome      updatePeers
+	timeout      command.AdaptiveTimeout // for all of them
 	log          *slog.Logger
 	updated      chan struct{} // has one element while an update is to be applied
 
@@ -37,6 +42,9 @@ type overlayPeers struct {
 	mu    sync.Mutex
 	hosts reached // through the nodes' own addresses
 	inner reached // through their addresses in the underlay, for encrypted networks
+	// changed has the IDs of the networks whose peers have changed since they were applied. It is
+	// nil if all networks have to be looked at.
+	changed map[string]bool
 }
 
 // reached are the peers of a node.
@@ -45,9 +53,9 @@ type reached struct {
 	peers map[string][]network.Peer // by network ID; nil before the first update
 }
 
-func newOverlayPeers(set, setEncrypted setPeers, log *slog.Logger) *overlayPeers {
+func newOverlayPeers(set, setEncrypted setPeers, setSome updatePeers, log *slog.Logger) *overlayPeers {
 	return &overlayPeers{
-		set: set, setEncrypted: setEncrypted, log: log, updated: make(chan struct{}, 1),
+		set: set, setEncrypted: setEncrypted, setSome: setSome, log: log, updated: make(chan struct{}, 1),
 		timeout: command.AdaptiveTimeout{Min: repairInterval, Max: maxPeerUpdate},
 	}
 }
@@ -79,27 +87,64 @@ func (o *overlayPeers) update(r peers.Reach) {
 		}
 	}
 	o.mu.Lock()
+	defer o.mu.Unlock()
+	if hosts.local != o.hosts.local || inner.local != o.inner.local {
+		o.changed = nil
+	}
+	for _, networks := range []map[string][]network.Peer{hosts.peers, o.hosts.peers} {
+		for id := range networks {
+			if o.changed != nil && (!slices.Equal(hosts.peers[id], o.hosts.peers[id]) || !slices.Equal(inner.peers[id], o.inner.peers[id])) {
+				o.changed[id] = true
+			}
+		}
+	}
 	o.hosts, o.inner = hosts, inner
-	o.mu.Unlock()
 	loop.Nudge(o.updated)
 }
 
 // repeat makes run apply the last update again, for a network that this node has joined since.
-func (o *overlayPeers) repeat() { loop.Nudge(o.updated) }
+func (o *overlayPeers) repeat() {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	o.changed = nil
+	loop.Nudge(o.updated)
+}
 
-// apply configures the tunnels according to the last update.
-func (o *overlayPeers) apply(ctx context.Context) error {
+// apply configures all tunnels according to the last update.
+func (o *overlayPeers) apply(ctx context.Context) error { return o.configure(ctx, true) }
+
+// configure configures all tunnels, or only those that may have changed.
+func (o *overlayPeers) configure(ctx context.Context, all bool) error {
 	o.applying.Lock()
 	defer o.applying.Unlock()
 	o.mu.Lock()
-	hosts, inner := o.hosts, o.inner
+	hosts, inner, changed := o.hosts, o.inner, o.changed
+	o.changed = make(map[string]bool)
 	o.mu.Unlock()
 	if hosts.peers == nil {
 		return nil
 	}
-	return o.timeout.Do(ctx, func(ctx context.Context) error {
-		return errors.Join(o.set(ctx, hosts.local, hosts.peers), o.setEncrypted(ctx, inner.local, inner.peers))
+	err := o.timeout.Do(ctx, func(ctx context.Context) error {
+		if all || changed == nil {
+			return errors.Join(o.set(ctx, hosts.local, hosts.peers), o.setEncrypted(ctx, inner.local, inner.peers))
+		}
+		return errors.Join(o.setSome(ctx, false, hosts.local, hosts.of(changed)), o.setSome(ctx, true, inner.local, inner.of(changed)))
 	})
+	if err != nil {
+		o.mu.Lock()
+		o.changed = nil
+		o.mu.Unlock()
+	}
+	return err
+}
+
+// of returns the peers in some networks, with a key for each one.
+func (r reached) of(networks map[string]bool) map[string][]network.Peer {
+	some := make(map[string][]network.Peer, len(networks))
+	for id := range networks {
+		some[id] = r.peers[id]
+	}
+	return some
 }
 
 // run applies each update until ctx ends. networkRepair retries what fails.
@@ -110,7 +155,7 @@ func (o *overlayPeers) run(ctx context.Context) error {
 			return ctx.Err()
 		case <-o.updated:
 		}
-		if err := o.apply(ctx); err != nil && ctx.Err() == nil {
+		if err := o.configure(ctx, false); err != nil && ctx.Err() == nil {
 			o.log.Warn("cannot update overlay tunnels, retrying", "err", err)
 		}
 	}

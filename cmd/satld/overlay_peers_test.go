@@ -5,7 +5,9 @@ package main
 import (
 	"context"
 	"log/slog"
+	"maps"
 	"net/netip"
+	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -30,7 +32,7 @@ func TestPeersOnASlowHost(t *testing.T) {
 			case <-ctx.Done():
 				return ctx.Err()
 			}
-		}, func(context.Context, netip.Addr, map[string][]network.Peer) error { return nil }, slog.New(slog.DiscardHandler))
+		}, func(context.Context, netip.Addr, map[string][]network.Peer) error { return nil }, nil, slog.New(slog.DiscardHandler))
 		ctx, cancel := context.WithCancel(t.Context())
 		done := make(chan error)
 		go func() { done <- o.run(ctx) }()
@@ -51,5 +53,39 @@ func TestPeersOnASlowHost(t *testing.T) {
 		}
 		cancel()
 		<-done
+	})
+}
+
+// A change costs only the tunnel of its network, until this node joins another one.
+func TestOverlayPeersUpdateChangedNetworks(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var got []string
+		o := newOverlayPeers(
+			func(context.Context, netip.Addr, map[string][]network.Peer) error {
+				got = append(got, "all")
+				return nil
+			},
+			func(context.Context, netip.Addr, map[string][]network.Peer) error { return nil },
+			func(_ context.Context, encrypted bool, _ netip.Addr, peers map[string][]network.Peer) error {
+				if !encrypted {
+					got = slices.AppendSeq(got, maps.Keys(peers))
+				}
+				return nil
+			}, slog.New(slog.DiscardHandler))
+		go o.run(t.Context())
+		for _, networks := range []string{"a", "ab", "abb", "bb", "bb"} {
+			r := peers.Reach{Host: "192.0.2.1"}
+			for _, id := range networks {
+				endpoint := traffic.Endpoint{NetworkID: string(id), Addr: netip.MustParseAddr("10.89.0.3")}
+				r.Entries = append(r.Entries, peers.Entry{Host: "192.0.2.2", Backend: traffic.Backend{Endpoints: []traffic.Endpoint{endpoint}}})
+			}
+			o.update(r)
+			synctest.Wait()
+		}
+		o.repeat()
+		synctest.Wait()
+		if want := []string{"all", "b", "b", "a", "all"}; !slices.Equal(got, want) {
+			t.Errorf("got %q, want %q", got, want)
+		}
 	})
 }

@@ -187,9 +187,9 @@ func (t *Exchange) publishReach(ctx context.Context) error {
 			return nil
 		case <-t.held.reachChanged:
 		}
-		if t.held.renew(&r) {
+		if begun := time.Now(); t.held.renew(&r) {
 			t.Reach(r)
-			loop.Sleep(ctx, reachInterval)
+			loop.Sleep(ctx, max(reachInterval, time.Since(begun))) // a burst leaves half of the time to others
 		}
 	}
 }
