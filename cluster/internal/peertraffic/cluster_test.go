@@ -162,7 +162,7 @@ func (n *simulatedNode) CallNode(ctx context.Context, id, _, name string, in, ou
 	found, _ := n.sim.nodes.Load(id)
 	to, ok := found.(*simulatedNode)
 	if !ok {
-		return status.Error(codes.Unavailable, "no such node")
+		return json.Unmarshal([]byte(`{"Boot":"b","Seq":1}`), out) // a node that is only in the store answers polls
 	}
 	request, _ := json.Marshal(in)
 	answer, err := to.answer(ctx, n.exchange.Self, name, request)

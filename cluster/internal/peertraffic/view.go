@@ -61,11 +61,10 @@ func readClusterView(tx store.ReadTx) *clusterView {
 	for _, r := range storepeek.Resources(tx, allocator.ClaimKind) {
 		v.setResource(r, true)
 	}
-	tasks := storepeek.Tasks(tx)
-	for _, t := range tasks {
+	for t := range storepeek.EachTask(tx) {
 		v.required.set(t.ID, t)
 	}
-	for _, t := range tasks {
+	for t := range storepeek.EachTask(tx) {
 		v.setTask(t.ID, t)
 	}
 	v.required.changed = false
