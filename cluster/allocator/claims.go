@@ -248,34 +248,32 @@ func (o overlayClaims) set(c StoredClaim) {
 // readClaims returns the claims in the store. If one cannot be read, it returns the others and an error.
 func readClaims(tx store.ReadTx) (overlayClaims, error) {
 	claims := make(overlayClaims)
-	found, err := records.All[StoredClaim](tx, ClaimKind)
-	for _, c := range found {
-		claims.set(c)
-	}
-	return claims, err
+	return claims, claims.read(tx, "", "")
 }
 
 // readClaimsIn is like readClaims for some networks.
-func readClaimsIn(tx store.ReadTx, networks ...*api.Network) (overlayClaims, error) {
-	return readSomeClaims(tx, networks, func(*api.Resource) bool { return true })
-}
-
-func readSomeClaims(tx store.ReadTx, networks []*api.Network, wanted func(*api.Resource) bool) (claims overlayClaims, err error) {
+func readClaimsIn(tx store.ReadTx, networks ...*api.Network) (claims overlayClaims, err error) {
 	claims = make(overlayClaims)
 	for _, n := range networks {
-		for r := range storepeek.EachResource(tx, n.ID+".") {
-			if r.Kind != ClaimKind || !wanted(r) {
-				continue
-			}
-			var c StoredClaim
-			if decodeErr := records.Decode(r, &c); decodeErr != nil {
-				err = errors.Join(err, decodeErr)
-			} else {
-				claims.set(c)
-			}
-		}
+		err = errors.Join(err, claims.read(tx, n.ID+".", ""))
 	}
 	return claims, err
+}
+
+// read adds the stored claims whose IDs have a prefix, and whose payloads contain a text.
+func (o overlayClaims) read(tx store.ReadTx, idPrefix, text string) (err error) {
+	for r := range storepeek.EachResource(tx, idPrefix) {
+		if r.Kind != ClaimKind || !bytes.Contains(r.Payload.GetValue(), []byte(text)) {
+			continue
+		}
+		var c StoredClaim
+		if decodeErr := records.Decode(r, &c); decodeErr != nil {
+			err = errors.Join(err, decodeErr)
+		} else {
+			o.set(c)
+		}
+	}
+	return err
 }
 
 // changeClaim applies edit to a claim, if the store has it. edit reports whether to write the result.
@@ -294,9 +292,8 @@ func changeClaim(tx store.Tx, networkID string, addr netip.Addr, edit func(*netw
 // VirtualIPs returns the virtual IPs of services in overlay networks, by the IDs of the service and the network.
 func VirtualIPs(tx store.ReadTx) (map[string]map[string]netip.Addr, error) {
 	// Most claims are those of tasks, which omit the field. Decoding them all would slow down each list of services.
-	all, err := readSomeClaims(tx, slices.Collect(storepeek.EachNetwork(tx)), func(r *api.Resource) bool {
-		return bytes.Contains(r.Payload.GetValue(), []byte(`"VIP"`))
-	})
+	all := make(overlayClaims)
+	err := all.read(tx, "", `"VIP"`)
 	vips := make(map[string]map[string]netip.Addr)
 	for id, claims := range all {
 		for a, c := range claims {
