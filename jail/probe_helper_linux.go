@@ -29,6 +29,9 @@ type helper struct {
 	control *os.File // carries the request and the reports
 }
 
+// helperEnv turns off the parts of Go's runtime that satl-init has no use for.
+var helperEnv = []string{"GOGC=off", "GOMAXPROCS=1", "GODEBUG=asyncpreemptoff=1,updatemaxprocs=0,decoratemappings=0,memprofilerate=0"}
+
 // start starts satl-init in the container's namespaces. It counts the v1 cgroups in
 // req.Tasks, and returns ESRCH if the container has ended.
 func (p *nsProber) start(t *target, req *entry.Request, groups []cgroup.Group, l *leaf, out *os.File) (*helper, error) {
@@ -63,7 +66,7 @@ func (p *nsProber) start(t *target, req *entry.Request, groups []cgroup.Group, l
 		if g.V2() || p.noV1 {
 			continue
 		}
-		f, err := os.OpenFile(filepath.Join(g.Dir, "tasks"), os.O_WRONLY, 0)
+		f, err := openGroupFile(filepath.Join(g.Dir, "tasks"), unix.O_WRONLY)
 		if err != nil {
 			unix.Close(pair[0])
 			if errors.Is(err, os.ErrNotExist) {
@@ -78,9 +81,7 @@ func (p *nsProber) start(t *target, req *entry.Request, groups []cgroup.Group, l
 			enter.devices = int(f.Fd())
 		}
 	}
-	h.pid, err = enter.fork(&syscall.ProcAttr{
-		Env: []string{"GOGC=off", "GOMAXPROCS=1", "GODEBUG=asyncpreemptoff=1"}, Files: files,
-	})
+	h.pid, err = enter.fork(&syscall.ProcAttr{Env: helperEnv, Files: files})
 	runtime.KeepAlive(pidfd)
 	runtime.KeepAlive(out)
 	runtime.KeepAlive(l)

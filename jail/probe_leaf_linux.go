@@ -55,17 +55,27 @@ func (l *leaf) make() (err error) {
 			return err
 		}
 	}
-	if l.dir, err = os.Open(l.path); err != nil {
+	if l.dir, err = openGroupFile(l.path, unix.O_RDONLY); err != nil {
 		return err
 	}
-	if l.cmd, err = os.Open(cmd); err != nil {
+	if l.cmd, err = openGroupFile(cmd, unix.O_RDONLY); err != nil {
 		return err
 	}
-	l.kill, err = os.OpenFile(filepath.Join(cmd, "cgroup.kill"), os.O_WRONLY, 0)
+	l.kill, err = openGroupFile(filepath.Join(cmd, "cgroup.kill"), unix.O_WRONLY)
 	if errors.Is(err, os.ErrNotExist) {
 		return nil
 	}
 	return err
+}
+
+// openGroupFile opens a cgroup or one of its files. os.OpenFile would add it to Go's poller, which
+// takes five more system calls and wakes a thread.
+func openGroupFile(path string, mode int) (*os.File, error) {
+	fd, err := unix.Open(path, mode|unix.O_CLOEXEC, 0)
+	if err != nil {
+		return nil, &os.PathError{Op: "open", Path: path, Err: err}
+	}
+	return os.NewFile(uintptr(fd), path), nil
 }
 
 func (l *leaf) command() string { return filepath.Join(l.path, "command") }
