@@ -44,14 +44,24 @@ func (l *lane) remove(c *watched) {
 // another slot only while it has fewer than are free, so that one whose probes are slow
 // to start leaves some to the others.
 func (l *lane) take() *watched {
+	if l.busy == l.slots {
+		return nil
+	}
+	// The search passes only services that have a slot, and only these are moved.
 	i := slices.IndexFunc(l.turns, func(service string) bool { return l.starting[service] < l.slots-l.busy })
 	if i < 0 {
 		return nil
 	}
 	service := l.turns[i]
-	l.turns = append(slices.Delete(l.turns, i, i+1), service)
-	c := l.waiting[service][0]
-	l.remove(c)
+	copy(l.turns[1:], l.turns[:i])
+	l.turns = l.turns[1:]
+	waiting := l.waiting[service]
+	c := waiting[0]
+	if len(waiting) > 1 {
+		l.waiting[service], l.turns = waiting[1:], append(l.turns, service)
+	} else {
+		delete(l.waiting, service)
+	}
 	l.busy++
 	l.starting[service]++
 	return c

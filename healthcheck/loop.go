@@ -59,13 +59,9 @@ func (m *Monitor) runCommands(now time.Time) {
 // next returns when the loop has to act again: when a probe is due, or at the deadline
 // of an attempt. ok is false if there is neither.
 func (m *Monitor) next() (at time.Time, ok bool) {
-	if c := m.scheduled.first(); c != nil {
-		at, ok = c.health.NextProbe, true
-	}
-	for _, a := range m.attempts {
-		if !a.done() && (!ok || a.deadline().Before(at)) {
-			at, ok = a.deadline(), true
-		}
+	at, ok = m.scheduled.next()
+	if deadline, has := m.deadlines.next(); has && (!ok || deadline.Before(at)) {
+		return deadline, true
 	}
 	return at, ok
 }
@@ -75,7 +71,7 @@ func (m *Monitor) next() (at time.Time, ok bool) {
 // A start that has reached its limit is judged without another probe, unless a required
 // service may excuse it.
 func (m *Monitor) startDue(now time.Time) {
-	for c := m.scheduled.first(); c != nil && !c.health.NextProbe.After(now); c = m.scheduled.first() {
+	for c, ok := m.scheduled.takeDue(now); ok; c, ok = m.scheduled.takeDue(now) {
 		switch {
 		case c.health.NextProbe.Equal(c.health.StartBound) && c.requirements() == Requirements{}:
 			before := c.health
@@ -87,7 +83,6 @@ func (m *Monitor) startDue(now time.Time) {
 			m.schedule(c, now)
 			c.publish()
 		default:
-			m.scheduled.remove(c)
 			c.lane.add(c)
 			c.health.DueSince = c.health.NextProbe
 			c.publish()
@@ -100,7 +95,7 @@ func (m *Monitor) startDue(now time.Time) {
 	}
 }
 
-// start makes one attempt in a new goroutine. Its context is not Run's: only
+// start makes one attempt in another goroutine. Its context is not Run's: only
 // the loop abandons attempts, so that none is killed by the daemon's end and
 // then counted as a failure.
 func (m *Monitor) start(c *watched, now time.Time) {
@@ -113,8 +108,9 @@ func (m *Monitor) start(c *watched, now time.Time) {
 		overdue: now.Add(probe.SetupLimit).Add(timeout).Add(KillLimit),
 	}
 	m.attempts[c.ID] = a
+	m.deadlines.put(a, a.deadline())
 	do := c.nextAttempt()
-	go func() {
+	m.workers.run(func() {
 		r := do(ctx, timeout, func() {
 			m.mu.Lock()
 			defer m.mu.Unlock()
@@ -130,7 +126,7 @@ func (m *Monitor) start(c *watched, now time.Time) {
 		case m.results <- ended{a, r}:
 		case <-m.stopped:
 		}
-	}()
+	})
 }
 
 // endSetup records that an attempt's probe runs, or has ended without running.
@@ -148,6 +144,7 @@ func (m *Monitor) finish(r ended, now time.Time) {
 	a, c := r.attempt, r.attempt.of
 	a.kill()
 	delete(m.attempts, c.ID)
+	m.deadlines.remove(a)
 	m.endSetup(a, now)
 	if a.abandoned {
 		return
@@ -160,34 +157,39 @@ func (m *Monitor) finish(r ended, now time.Time) {
 	m.report(c, before)
 }
 
-// expireAttempts takes back the slots that have reached SlotLimit, and handles attempts
-// that have not ended although they were killed, because a process is stuck in the
-// kernel. Such an attempt counts as a failure. While it lasts, the container is not
+// expireAttempts takes back the slots that have reached SlotLimit, and handles attempts that are
+// overdue. A deadline only ever moves to a later time, so the queue learns of that here.
+func (m *Monitor) expireAttempts(now time.Time) {
+	for a, ok := m.deadlines.takeDue(now); ok; a, ok = m.deadlines.takeDue(now) {
+		a.releaseSlot()
+		if !a.overdue.After(now) {
+			m.countStuck(a, now)
+		}
+		if !a.done() {
+			m.deadlines.put(a, a.deadline())
+		}
+	}
+}
+
+// countStuck handles an attempt that has not ended although it was killed, because a process is
+// stuck in the kernel. It counts as a failure. While it lasts, the container is not
 // probed again. Instead another failure counts each time that a probe would have timed
 // out, so that the container turns unhealthy as usual.
-func (m *Monitor) expireAttempts(now time.Time) {
-	for _, a := range m.attempts {
-		if !a.deadline().After(now) {
-			a.releaseSlot()
-		}
-		if a.done() || a.overdue.After(now) {
-			continue
-		}
-		if !a.stuck {
-			a.stuck = true
-			m.log.Warn("cannot kill probe", "task_id", a.of.TaskID, "container", short(a.of.ID), "begun", a.begun)
-		}
-		if a.abandoned {
-			continue
-		}
-		c, before := a.of, a.of.health
-		m.fold(c, Result{
-			Start: a.begun, End: now, ExitCode: -1,
-			Output: fmt.Sprintf("Health check has not ended after %v and cannot be killed", now.Sub(a.begun).Round(time.Millisecond)),
-		})
-		a.overdue = now.Add(c.delay()).Add(c.Settings.Timeout)
-		m.report(c, before)
+func (m *Monitor) countStuck(a *attempt, now time.Time) {
+	if !a.stuck {
+		a.stuck = true
+		m.log.Warn("cannot kill probe", "task_id", a.of.TaskID, "container", short(a.of.ID), "begun", a.begun)
 	}
+	if a.abandoned {
+		return
+	}
+	c, before := a.of, a.of.health
+	m.fold(c, Result{
+		Start: a.begun, End: now, ExitCode: -1,
+		Output: fmt.Sprintf("Health check has not ended after %v and cannot be killed", now.Sub(a.begun).Round(time.Millisecond)),
+	})
+	a.overdue = now.Add(max(c.delay()+c.Settings.Timeout, MinDuration))
+	m.report(c, before)
 }
 
 // fold updates a container's health with a result.
@@ -275,7 +277,7 @@ func (m *Monitor) schedule(c *watched, now time.Time) {
 	if bound := c.health.StartBound; bound.After(now) && bound.Before(c.health.NextProbe) {
 		c.health.NextProbe = bound
 	}
-	m.scheduled.put(c)
+	m.scheduled.put(c, c.health.NextProbe)
 }
 
 // unschedule removes a container's next probe.

@@ -3,8 +3,6 @@
 package healthcheck
 
 import (
-	"time"
-
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/promauto"
 )
@@ -18,9 +16,8 @@ type metrics struct {
 	delay          prometheus.Histogram
 }
 
-// newMetrics registers the metrics with reg, which may be nil. all returns the health of
-// every container.
-func newMetrics(reg prometheus.Registerer, all func() map[string]Health) metrics {
+// newMetrics registers the metrics with reg, which may be nil. late counts the probes that are late.
+func newMetrics(reg prometheus.Registerer, late func() float64) metrics {
 	m := metrics{
 		verdicts: promauto.With(reg).NewCounterVec(prometheus.CounterOpts{
 			Name: "satl_health_verdicts_total",
@@ -46,15 +43,7 @@ func newMetrics(reg prometheus.Registerer, all func() map[string]Health) metrics
 	})
 	promauto.With(reg).NewGaugeFunc(prometheus.GaugeOpts{
 		Name: "satl_health_probes_late", Help: "Probes on this node that have been due for a second or more, and do not run yet.",
-	}, func() (late float64) {
-		now := time.Now()
-		for _, h := range all() {
-			if h.Late(now) > 0 {
-				late++
-			}
-		}
-		return late
-	})
+	}, late)
 	for _, s := range []Status{Healthy, Unhealthy} {
 		m.verdicts.WithLabelValues(s.String()) // shown as 0 before the first
 	}

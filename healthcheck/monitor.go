@@ -49,7 +49,9 @@ type Monitor struct {
 	err     error         // what Run returned; set before stopped is closed
 
 	// Only the loop uses these.
-	scheduled     queue // containers whose probe is not due yet
+	scheduled     queue[*watched] // containers whose probe is not due yet
+	deadlines     queue[*attempt] // attempts that are not done, at their deadline or before it
+	workers       workers
 	execs, lights *lane
 	attempts      map[string]*attempt // in flight, by container ID; at most one for each
 }
@@ -77,11 +79,12 @@ func NewMonitor(o Options) *Monitor {
 		probed:   o.Probed,
 		registry: make(map[string]*watched),
 		nudge:    make(chan struct{}, 1),
-		results:  make(chan ended),
+		results:  make(chan ended, DefaultLightSlots), // the loop takes many in one turn on a processor
 		stopped:  make(chan struct{}),
 		attempts: make(map[string]*attempt),
 	}
-	m.metrics = newMetrics(o.Registerer, m.All)
+	m.workers = workers{resting: make(chan func()), stopped: m.stopped}
+	m.metrics = newMetrics(o.Registerer, m.countLate)
 	return m
 }
 
@@ -103,7 +106,7 @@ func (m *Monitor) Watch(w Watch) {
 		if old != nil {
 			m.suspend(old)
 		}
-		m.scheduled.put(c)
+		m.scheduled.put(c, c.health.NextProbe)
 	})
 }
 
@@ -181,6 +184,19 @@ func (m *Monitor) All() map[string]Health {
 		all[id] = *c.published.Load()
 	}
 	return all
+}
+
+// countLate returns how many probes are late.
+func (m *Monitor) countLate() (late float64) {
+	m.mu.RLock()
+	defer m.mu.RUnlock()
+	now := time.Now()
+	for _, c := range m.registry {
+		if c.published.Load().Late(now) > 0 {
+			late++
+		}
+	}
+	return late
 }
 
 // update has the loop call do for a watched container, and returns the

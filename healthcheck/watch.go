@@ -45,14 +45,14 @@ type watched struct {
 	paused     bool
 	warnedFlap time.Time // when the last warning of flapping was logged
 	lane       *lane
-	index      int // place in the monitor's queue, -1 outside of it
+	place      // in Monitor.scheduled
 
 	published atomic.Pointer[Health] // what readers see
 }
 
 // newWatched returns a container without results, whose first probe is due at first.
 func newWatched(w Watch, first time.Time) *watched {
-	c := &watched{Watch: w, index: -1}
+	c := &watched{Watch: w}
 	c.Service = cmp.Or(w.Service, w.ID)
 	c.health = Health{Log: []Result{}, NextProbe: first, Evidence: NoEvidence()}
 	c.health.Evidence.Readiness = w.Settings.Readiness
@@ -106,6 +106,7 @@ func (c *watched) nextAttempt() func(ctx context.Context, timeout time.Duration,
 
 // attempt is a probe in flight. Only the loop uses it, except for ended.
 type attempt struct {
+	place     // in Monitor.deadlines
 	of        *watched
 	kill      context.CancelFunc
 	ended     chan struct{} // closed when nothing it started still runs

@@ -4,7 +4,6 @@ package probe
 
 import (
 	"bufio"
-	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -16,6 +15,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"time"
 )
 
@@ -44,6 +44,9 @@ type HTTP struct {
 }
 
 const userAgent = "satld-health"
+
+// readers holds the buffers for responses, which would be half of what an attempt allocates.
+var readers = sync.Pool{New: func() any { return bufio.NewReader(nil) }}
 
 // hostOf returns a name or an address as it stands in a URL.
 func hostOf(name string) string {
@@ -84,13 +87,11 @@ func (p *HTTP) Request(addr netip.Addr) []byte {
 			header = append(header, h)
 		}
 	}
-	var b bytes.Buffer
-	fmt.Fprintf(&b, "GET %s HTTP/1.1\r\n", p.Path)
+	b := append(make([]byte, 0, 192), "GET "+p.Path+" HTTP/1.1\r\n"...)
 	for _, h := range header {
-		fmt.Fprintf(&b, "%s: %s\r\n", h.Name, h.Value)
+		b = append(b, h.Name+": "+h.Value+"\r\n"...)
 	}
-	b.WriteString("\r\n")
-	return b.Bytes()
+	return append(b, "\r\n"...)
 }
 
 // Attempt implements Probe. The result is exit code -1 if no complete header, or too
@@ -126,7 +127,9 @@ func (p *HTTP) exchange(ctx context.Context, timeout time.Duration, pass Codes) 
 		return broken(err, timeout, "send the request")
 	}
 	in := &limitedConn{conn: conn, left: maxRead}
-	buffered := bufio.NewReader(in)
+	buffered := readers.Get().(*bufio.Reader)
+	buffered.Reset(in)
+	defer readers.Put(buffered)
 	if first, _ := buffered.Peek(2); beginsTLS(first) { // in keeps the error
 		return Result{ExitCode: 1, Outcome: "malformed", By: p.Target.answerer(), Output: "the response is not HTTP: the port expects TLS"}
 	}

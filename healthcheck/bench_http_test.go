@@ -1,0 +1,178 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+package healthcheck
+
+import (
+	"context"
+	"flag"
+	"fmt"
+	"io"
+	"log"
+	"log/slog"
+	"net"
+	"net/netip"
+	"os"
+	"os/exec"
+	"slices"
+	"strconv"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"satld/healthcheck/probe"
+)
+
+var manyProbes = flag.Int("probes", 50_000, "how many containers BenchmarkManyHTTPProbes watches")
+
+// asServer is the variable that makes the test binary the server of BenchmarkManyHTTPProbes.
+const asServer = "SATL_TEST_PROBED_SERVER"
+
+func TestMain(m *testing.M) {
+	if os.Getenv(asServer) != "" {
+		log.Fatal(serveProbes())
+	}
+	os.Exit(m.Run())
+}
+
+// serveProbes prints its address, and answers each request with 200 until stdin ends.
+func serveProbes() error {
+	l, err := (&net.ListenConfig{KeepAlive: -1}).Listen(context.Background(), "tcp4", "127.0.0.1:0")
+	if err != nil {
+		return err
+	}
+	fmt.Println(l.Addr())
+	go func() {
+		_, _ = io.Copy(io.Discard, os.Stdin)
+		os.Exit(0)
+	}()
+	response := []byte("HTTP/1.1 200 OK\r\nDate: Thu, 01 Jan 2026 00:00:00 GMT\r\nContent-Type: text/plain\r\nContent-Length: 3\r\n\r\nok\n")
+	for {
+		c, err := l.Accept()
+		if err != nil {
+			return err
+		}
+		go func() {
+			defer c.Close()
+			for request := make([]byte, 256); ; {
+				if _, err := c.Read(request); err != nil {
+					return
+				}
+				_, _ = c.Write(response) // the probe reports it
+			}
+		}()
+	}
+}
+
+// startServer starts serveProbes in another process, whose CPU time is not this one's.
+func startServer(b *testing.B) netip.AddrPort {
+	self, err := os.Executable()
+	if err != nil {
+		b.Fatal(err)
+	}
+	cmd := exec.Command(self)
+	cmd.Env, cmd.Stderr = append(os.Environ(), asServer+"=1", "GOMAXPROCS=1"), os.Stderr
+	in, err := cmd.StdinPipe()
+	if err != nil {
+		b.Fatal(err)
+	}
+	out, err := cmd.StdoutPipe()
+	if err != nil {
+		b.Fatal(err)
+	}
+	if err := cmd.Start(); err != nil {
+		b.Fatal(err)
+	}
+	b.Cleanup(func() {
+		in.Close()
+		if err := cmd.Wait(); err != nil {
+			b.Errorf("server: %v", err)
+		}
+	})
+	var addr string
+	if _, err := fmt.Fscan(out, &addr); err != nil {
+		b.Fatal(err)
+	}
+	return netip.MustParseAddrPort(addr)
+}
+
+// punctuality collects how late attempts have begun.
+type punctuality struct {
+	mu     sync.Mutex
+	late   []time.Duration
+	failed []string // the output of those that did not pass
+}
+
+// take returns what was collected since the last call.
+func (p *punctuality) take() (late []time.Duration, failed []string) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	late, failed, p.late, p.failed = p.late, p.failed, nil, nil
+	return late, failed
+}
+
+// timedProbe is a probe that is due PublishedInterval after its last end. It does not take that
+// time from the monitor, so a result that waits for the loop counts as lateness too.
+type timedProbe struct {
+	probe.Probe
+	due time.Time
+	to  *punctuality
+}
+
+func (p *timedProbe) Attempt(ctx context.Context, timeout time.Duration) Result {
+	r := p.Probe.Attempt(ctx, timeout)
+	p.to.mu.Lock()
+	defer p.to.mu.Unlock()
+	p.to.late = append(p.to.late, r.Start.Sub(p.due))
+	if !r.Passed() {
+		p.to.failed = append(p.to.failed, r.Output)
+	}
+	p.due = r.End.Add(PublishedInterval)
+	return r
+}
+
+// BenchmarkManyHTTPProbes probes -probes containers, ten of each service, every 5 s over loopback.
+// An operation is one such interval, after two to warm up. It reports the cores that this
+// process uses, and the 99th percentile of the time from when a probe is due until it begins.
+func BenchmarkManyHTTPProbes(b *testing.B) {
+	server := startServer(b)
+	m := NewMonitor(Options{Logger: slog.New(slog.DiscardHandler), Registerer: prometheus.NewRegistry()})
+	ctx, stop := context.WithCancel(b.Context())
+	done := make(chan error, 1)
+	go func() { done <- m.Run(ctx) }()
+	defer func() {
+		stop()
+		if err := <-done; err != nil {
+			b.Error(err)
+		}
+	}()
+	var all punctuality
+	s := Settings{Kind: HTTP, Interval: PublishedInterval, StartInterval: PublishedInterval, Timeout: PublishedTimeout, Retries: PublishedRetries}
+	begun := time.Now()
+	for i := range *manyProbes {
+		// Their starts are spread evenly over the last interval.
+		due := begun.Add(PublishedInterval * time.Duration(i) / time.Duration(*manyProbes))
+		get := &probe.HTTP{Target: probe.Target{Addr: server.Addr()}, Port: server.Port(), Path: "/healthz", Pass: probe.GatePass}
+		m.Watch(Watch{
+			ID: fmt.Sprintf("%064x", i), Service: strconv.Itoa(i / 10), Started: due.Add(-PublishedInterval),
+			Settings: s, Probe: &timedProbe{Probe: get, due: due, to: &all},
+		})
+	}
+	time.Sleep(2 * PublishedInterval)
+	all.take()
+	before := cpu()
+	for b.Loop() {
+		time.Sleep(PublishedInterval)
+	}
+	used := float64(cpu() - before)
+	late, failed := all.take()
+	if len(late) == 0 || len(failed) > 0 {
+		b.Fatalf("%d of %d probes failed: %q", len(failed), len(late), failed[:min(len(failed), 3)])
+	}
+	slices.Sort(late)
+	b.ReportMetric(used/float64(b.Elapsed()), "cores")
+	b.ReportMetric(late[len(late)*99/100].Seconds()*1000, "p99-late-ms")
+	b.ReportMetric(float64(len(late))/b.Elapsed().Seconds(), "probes/s")
+	b.ReportMetric(used/1000/float64(len(late)), "cpu-µs/probe")
+}
