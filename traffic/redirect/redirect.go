@@ -101,10 +101,8 @@ func (p Pool) Equal(o Pool) bool {
 	return p.Port == o.Port && same(p.Endpoints, o.Endpoints) && same(p.Plain, o.Plain)
 }
 
-// same is slices.Equal, but does not read a list that both share, as successive rules do with most.
-func same[T comparable](a, b []T) bool {
-	return len(a) == len(b) && (len(a) == 0 || &a[0] == &b[0] || slices.Equal(a, b))
-}
+// Compare orders pools as in Rules.
+func (p Pool) Compare(o Pool) int { return p.Key().Compare(o.Key()) }
 
 // Check returns an error if the pool is invalid.
 func (p Pool) Check() error {
@@ -243,7 +241,7 @@ func merge(all []Pool) (out []Pool) {
 		p.Endpoints, p.Plain = sorted(p.Endpoints), sorted(p.Plain)
 		out = append(out, p)
 	}
-	slices.SortFunc(out, func(a, b Pool) int { return a.Key().Compare(b.Key()) })
+	slices.SortFunc(out, Pool.Compare)
 	return out
 }
 

@@ -3,6 +3,7 @@
 package redirect
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"encoding/hex"
 	"net/netip"
@@ -35,6 +36,11 @@ func (p VirtualPool) ID() string {
 // Equal reports whether both are the same.
 func (p VirtualPool) Equal(o VirtualPool) bool {
 	return p.Service == o.Service && p.Slot == o.Slot && p.Bridge == o.Bridge && p.Prefix == o.Prefix && same(p.Addrs, o.Addrs) && same(p.Endpoints, o.Endpoints)
+}
+
+// Compare orders pools as in Virtual: those of slots before that of their service.
+func (p VirtualPool) Compare(o VirtualPool) int {
+	return cmp.Or(cmp.Compare(p.Service, o.Service), p.Prefix.Compare(o.Prefix), cmp.Compare(o.Slot, p.Slot))
 }
 
 // Virtual has the addresses in container networks whose packets come to the host. All
