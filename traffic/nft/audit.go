@@ -55,14 +55,12 @@ func holds(text []byte, written table) (bool, error) {
 		return false, fmt.Errorf("parse listing of nft: %w", err)
 	}
 	want, got := make(map[string][]string), make(map[string][]string)
-	for _, r := range written.rules {
+	for _, r := range slices.Concat(written.fixed, written.rules()) {
 		want[r.chain] = append(want[r.chain], r.comment())
 	}
 	missing := make(map[[2]string]bool) // set and element
-	for name, elements := range written.elements {
-		for _, e := range elements {
-			missing[[2]string{name, words(e)}] = true
-		}
+	for e := range written.elements {
+		missing[[2]string{e.set.name, words(e.String())}] = true
 	}
 	found := make(map[baseChain]bool)
 	for _, o := range l.Nftables {

@@ -11,8 +11,7 @@ import (
 	"satld/internal/nfbatch"
 )
 
-// requests returns the messages that make the change. What they write is what nft(8) makes of the
-// text of turns and elements. Chains exist before anything leads to them, and until nothing does.
+// requests returns the messages that make the change. They do what nft(8) makes of script.change.
 func (c change) requests(table string) (out []*nl.NetlinkRequest) {
 	request := func(kind, flags int, attributes ...*nl.RtAttr) {
 		// The table's name has the same number in all these messages.

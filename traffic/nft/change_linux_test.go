@@ -99,16 +99,20 @@ func TestChangesAddUp(t *testing.T) {
 	r := newLab(t).r
 	calls := countCalls(r)
 	for round := range 5 {
-		nettest.Must(t, r.Apply(t.Context(), anyRules.Example(round)))
-		*calls = 0
-		var rules redirect.Rules
+		rules := anyRules.Example(round)
+		nettest.Must(t, r.Apply(t.Context(), rules))
 		for step := range 20 {
 			rules = anyRules.Example(100*round + step + 10)
+			*calls = 0
+			wantCalls := 0
+			if round%2 == 1 && step >= 16 { // the networks change as well
+				rules.Subnets[0].Bridge, rules.Subnets[1].Internal, wantCalls = fmt.Sprint("br", step), step%2 == 0, 1
+			}
 			nettest.Must(t, r.Apply(t.Context(), rules))
 			nettest.Must(t, r.Apply(t.Context(), rules))
-		}
-		if *calls > 0 {
-			t.Errorf("round %d: %d calls of nft", round, *calls)
+			if *calls != wantCalls {
+				t.Errorf("round %d, step %d: %d calls of nft", round, step, *calls)
+			}
 		}
 		got := listed(t, r)
 		r.known = 0
@@ -145,6 +149,10 @@ func TestWholeTableFollowsDoubt(t *testing.T) {
 	nft(t, "flush chain ip "+l.r.table+" prerouting\n")
 	apply("after another program", l.addrA, "a", 1)
 	apply("a change", l.addrB, "b", 0)
+
+	l.foreign.Internal = true
+	nft(t, "flush map ip "+l.r.table+" port_pools\n")
+	apply("other networks after another program", l.addrB, "b", 1)
 
 	l.r.written.Pools[0].Published++ // so that the kernel refuses the next difference
 	apply("after a refusal", l.addrA, "a", 1)

@@ -5,7 +5,6 @@ package nft
 import (
 	"fmt"
 	"net/netip"
-	"strings"
 
 	"satld/traffic/redirect"
 )
@@ -16,16 +15,15 @@ func Example_plan() {
 		Port:      redirect.Port{Proto: "tcp", Published: 8080, Target: 80},
 		Endpoints: []netip.AddrPort{netip.MustParseAddrPort("10.88.0.2:80"), netip.MustParseAddrPort("10.88.0.3:80")},
 	}}}, "", ipv4)
-	fmt.Println(portPools.name+":", table.elements[portPools.name])
-	for _, r := range table.rules {
-		if r.chain == poolsChain || strings.HasPrefix(r.chain, portPrefix) {
-			fmt.Println(r.chain+":", r.text)
-		}
+	for e := range table.elements {
+		fmt.Println(e.set.name+":", e)
 	}
-	// Output:
-	// port_pools: [6 . 8080 : goto port_tcp_8080]
-	// pools: ip daddr . meta l4proto . th dport vmap @host_port_pools
-	// pools: meta l4proto . th dport vmap @port_pools
+	for _, r := range table.rules() {
+		fmt.Println(r.chain+":", r.text)
+	}
+	// Unordered output:
+	// port_pools: 6 . 8080 : goto port_tcp_8080
+	// port_guards: 6 . 8080 : jump guard_redirected
 	// port_tcp_8080: meta l4proto 6 numgen inc mod 2 < 1 dnat to 10.88.0.2:80
 	// port_tcp_8080: meta l4proto 6 dnat to 10.88.0.3:80
 }

@@ -7,14 +7,13 @@
 // on the networks alone, and look packets up in sets and maps, which lead to a chain for each pool (pools.go).
 // So a packet costs the same however many services there are.
 //
-// Each write is one transaction, so that the rules are in force at all times. As a rule it has only the
-// chains and elements that differ (change.go), and goes over netlink. nft(8) writes the whole tables (script.go)
-// at first, when networks change, after a failure, and when another program has changed any nftables rules
-// since the last write or audit.
+// Each write is one transaction, so that the rules are in force at all times. It has only the chains and
+// elements that differ (change.go), and goes over netlink; or through nft(8) if networks have changed (script.go).
+// nft(8) writes the whole tables at first, after a failure, and when another program has changed any
+// nftables rules since the last write or audit.
 //
-// Connections are cut through netlink.
-// Connections over IPv6 to ::1, and those to endpoints without an IPv6 address, are left to
-// package forward.
+// Connections are cut through netlink. Those over IPv6 to ::1, and those to endpoints without an
+// IPv6 address, are left to package forward.
 //
 // What the host's other rules drop stays dropped: an accept in one nftables table
 // does not override a drop in another. Package firewall finds such rules.
@@ -116,7 +115,7 @@ func (r *Redirector) Apply(ctx context.Context, rules redirect.Rules) error {
 	rules = rules.Normalise()
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if !r.update(rules) {
+	if !r.update(ctx, rules) {
 		if err := r.replace(ctx, rules); err != nil {
 			return fmt.Errorf("write nft table %s: %w", r.table, err)
 		}
@@ -127,24 +126,46 @@ func (r *Redirector) Apply(ctx context.Context, rules redirect.Rules) error {
 }
 
 // update writes the difference to the last rules, and reports whether the tables hold rules then.
-func (r *Redirector) update(rules redirect.Rules) bool {
-	if r.known == 0 || !sameFixedRules(r.written.Subnets, rules.Subnets) {
+func (r *Redirector) update(ctx context.Context, rules redirect.Rules) bool {
+	if r.known == 0 {
 		return false
 	}
-	list := changes(*r.written, rules, r.families)
-	if len(list) == 0 {
+	var err error
+	switch list := changes(*r.written, rules, r.families); {
+	case !sameFixedRules(r.written.Subnets, rules.Subnets):
+		err = r.updateNetworks(ctx, rules.Subnets, list)
+	case slices.ContainsFunc(list, func(c change) bool { return c.size() > 0 }):
+		err = r.kernel.commit(r.table, r.known, list)
+	default:
 		// The periodic write of the same rules repairs what an Audit has missed.
 		return !r.audited && r.generation() == r.known
 	}
-	if err := r.kernel.commit(r.table, r.known, list); errors.Is(err, errOutdated) {
+	switch {
+	case err == nil:
+		r.known++
+	case errors.Is(err, errOutdated):
 		r.log.Debug("another program has changed nftables rules; writing the whole table", "table", r.table)
-		return false
-	} else if err != nil {
+	case ctx.Err() == nil:
 		r.log.Warn("cannot change nft table; writing all of it", "table", r.table, "err", err)
-		return false
 	}
-	r.known++
-	return true
+	return err == nil
+}
+
+// updateNetworks makes the changes, and replaces the fixed rules.
+func (r *Redirector) updateNetworks(ctx context.Context, subnets []redirect.Subnet, changes []change) error {
+	if r.generation() != r.known {
+		return errOutdated
+	}
+	text := ""
+	for _, c := range changes {
+		own := redirect.Rules{Subnets: subnets}.Family(c.family == ipv6)
+		text += c.script(r.table, fixedRules(own.Subnets, r.egress, c.family))
+	}
+	_, err := r.nft(ctx, text, "-f", "-")
+	if err == nil && r.generation() != r.known+1 {
+		return errOutdated
+	}
+	return err
 }
 
 // replace writes the whole tables, whatever they hold.

@@ -78,7 +78,7 @@ type element struct {
 // hasPort tells the port 0 from none.
 func (e element) hasPort() bool { return e.proto != 0 || e.set == serverPorts }
 
-func (e element) String() string {
+func (e element) keyText() string {
 	var key []string
 	if e.bridge != "" {
 		key = append(key, fmt.Sprintf("%q", e.bridge))
@@ -92,7 +92,11 @@ func (e element) String() string {
 	if e.hasPort() {
 		key = append(key, fmt.Sprint(e.port))
 	}
-	text := strings.Join(key, " . ")
+	return strings.Join(key, " . ")
+}
+
+func (e element) String() string {
+	text := e.keyText()
 	switch {
 	case e.to.IsValid():
 		return text + " : " + e.to.String()

@@ -142,11 +142,7 @@ func TestWorkDoesNotGrow(t *testing.T) {
 			}))
 			w.changed += list[0].size()
 		}
-		for _, r := range plan(all, "", ipv4).rules {
-			if !ourChain.MatchString(r.chain) {
-				w.fixedRules++
-			}
-		}
+		w.fixedRules = len(plan(all, "", ipv4).fixed)
 		return w
 	}
 	// The race detector makes fmt allocate at random.
@@ -277,7 +273,7 @@ func TestNew(t *testing.T) {
 func TestHolds(t *testing.T) {
 	table := plan(redirect.Rules{Subnets: []redirect.Subnet{front}, Pools: []redirect.Pool{{Port: redirect.Port{Proto: "tcp", Published: 80}, Endpoints: ports("10.88.0.2:80")}, {Port: redirect.Port{Proto: "tcp", Published: 81}}}}, "", ipv4)
 	table.elements = nil // see TestAuditSeesDrift
-	written := table.rules
+	written := slices.Concat(table.fixed, table.rules())
 	render := func(rules []rule, chains []baseChain) []byte {
 		var objects []map[string]any
 		for _, c := range chains {

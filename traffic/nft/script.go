@@ -12,33 +12,29 @@ import (
 	"satld/traffic/redirect"
 )
 
-// table is everything that the table of a family holds, as text for nft(8).
+// table is everything that the table of a family holds.
 type table struct {
-	family   family
-	chains   []string // all but baseChains
-	rules    []rule
-	elements map[string][]string // by the name of their set, sorted
+	family family
+	fixed  []rule
+	contents
 }
 
 // plan returns the family's table. egress is that of Config.
 func plan(r redirect.Rules, egress string, f family) table {
 	r = r.Normalise().Family(f == ipv6)
-	c := contentsOf(r)
-	c.add(summary(r, f)...)
-	pools := slices.Sorted(maps.Keys(c.chains))
-	t := table{f, slices.Concat(fixedChains, pools), fixedRules(r.Subnets, egress, f), make(map[string][]string)}
-	for _, chain := range pools {
+	t := table{f, fixedRules(r.Subnets, egress, f), contentsOf(r)}
+	t.add(summary(r, f)...)
+	return t
+}
+
+// rules returns those of all chains.
+func (c contents) rules() (out []rule) {
+	for _, chain := range slices.Sorted(maps.Keys(c.chains)) {
 		for _, turn := range c.chains[chain] {
-			t.rules = append(t.rules, rule{chain, turn.String()})
+			out = append(out, rule{chain, turn.String()})
 		}
 	}
-	for e := range c.elements {
-		t.elements[e.set.name] = append(t.elements[e.set.name], e.String())
-	}
-	for _, list := range t.elements {
-		slices.Sort(list)
-	}
-	return t
+	return out
 }
 
 // ourChain matches the names of the pools' chains, and of those that only earlier releases have.
@@ -48,39 +44,94 @@ var ourChain = regexp.MustCompile(`^((` + portPrefix + `|` + virtualPrefix + `)[
 // chains and sets, which does nothing if they exist, empties them and fills them again. Of the chains that
 // the table had, it deletes those of ours that t lacks.
 func (t table) script(name string, had []string) string {
-	var b strings.Builder
-	in := fmt.Sprintf("%s %s", t.family, name)
-	fmt.Fprintf(&b, "table %s {\n", in)
-	for _, s := range sets {
-		types := strings.TrimSuffix(s.key+" : "+s.value, " : ")
-		fmt.Fprintf(&b, "\t%s %s { type %s; }\n", s.kind(), s.name, strings.ReplaceAll(types, "ADDR", t.family.addrType()))
+	s := newScript(t.family, name)
+	fmt.Fprintf(s, "table %s {\n", s.table)
+	for _, set := range sets {
+		types := strings.TrimSuffix(set.key+" : "+set.value, " : ")
+		fmt.Fprintf(s, "\t%s %s { type %s; }\n", set.kind(), set.name, strings.ReplaceAll(types, "ADDR", t.family.addrType()))
 	}
 	for _, c := range baseChains {
-		fmt.Fprintf(&b, "\tchain %s { type %s hook %s priority %d; policy accept; }\n", c.name, c.kind, c.hook, c.priority)
+		fmt.Fprintf(s, "\tchain %s { type %s hook %s priority %d; policy accept; }\n", c.name, c.kind, c.hook, c.priority)
 	}
-	wanted := make(map[string]bool)
-	for _, chain := range t.chains {
-		wanted[chain] = true
-		fmt.Fprintf(&b, "\tchain %s { }\n", chain)
+	for _, chain := range fixedChains {
+		fmt.Fprintf(s, "\tchain %s { }\n", chain)
 	}
-	fmt.Fprintf(&b, "}\nflush table %s\n", in)
-	for _, s := range sets {
-		fmt.Fprintf(&b, "flush %s %s %s\n", s.kind(), in, s.name)
+	fmt.Fprintf(s, "}\nflush table %s\n", s.table)
+	for _, set := range sets {
+		s.command("flush "+set.kind(), set.name)
 	}
-	for _, r := range t.rules {
-		fmt.Fprintf(&b, "add rule %s %s %s comment %q\n", in, r.chain, r.text, r.comment())
-	}
-	for _, s := range sets {
-		if elements := t.elements[s.name]; len(elements) > 0 {
-			fmt.Fprintf(&b, "add element %s %s { %s }\n", in, s.name, strings.Join(elements, ", "))
-		}
-	}
+	strays := make(map[string][]turn)
 	for _, chain := range had {
-		if !wanted[chain] && ourChain.MatchString(chain) {
-			fmt.Fprintf(&b, "add chain %s %s\ndelete chain %[1]s %[2]s\n", in, chain)
+		if _, wanted := t.chains[chain]; !wanted && ourChain.MatchString(chain) {
+			strays[chain] = nil
+			s.command("add chain", chain) // in case the table is deleted first
 		}
 	}
-	return b.String()
+	s.addRules(t.fixed)
+	s.change(contents{chains: strays}, t.contents)
+	return s.String()
+}
+
+// script returns the input of nft(8) that makes the change, and replaces the fixed rules.
+func (c change) script(name string, fixed []rule) string {
+	s := newScript(c.family, name)
+	for _, chain := range baseChains {
+		s.command("flush chain", chain.name)
+	}
+	for _, chain := range fixedChains {
+		s.command("flush chain", chain)
+	}
+	s.addRules(fixed)
+	s.change(c.gone, c.added)
+	return s.String()
+}
+
+// script collects commands of nft(8) for a table.
+type script struct {
+	strings.Builder
+	table string // with its family
+}
+
+func newScript(f family, name string) *script { return &script{table: string(f) + " " + name} }
+
+func (s *script) command(verb, object string) { fmt.Fprintf(s, "%s %s %s\n", verb, s.table, object) }
+
+func (s *script) addRules(rules []rule) {
+	for _, r := range rules {
+		s.command("add rule", fmt.Sprintf("%s %s comment %q", r.chain, r.text, r.comment()))
+	}
+}
+
+// change replaces chains and elements. Chains exist before anything leads to them, and until nothing does.
+func (s *script) change(gone, added contents) {
+	emptied := slices.Sorted(maps.Keys(gone.chains))
+	for _, chain := range emptied {
+		s.command("flush chain", chain)
+	}
+	for _, chain := range slices.Sorted(maps.Keys(added.chains)) {
+		s.command("add chain", chain)
+	}
+	s.addRules(added.rules())
+	s.elements("delete element", gone, element.keyText)
+	s.elements("add element", added, element.String)
+	for _, chain := range emptied {
+		if _, stays := added.chains[chain]; !stays {
+			s.command("delete chain", chain)
+		}
+	}
+}
+
+func (s *script) elements(verb string, c contents, text func(element) string) {
+	lists := make(map[*set][]string)
+	for e := range c.elements {
+		lists[e.set] = append(lists[e.set], text(e))
+	}
+	for _, set := range sets {
+		if list := lists[set]; len(list) > 0 {
+			slices.Sort(list)
+			s.command(verb, fmt.Sprintf("%s { %s }", set.name, strings.Join(list, ", ")))
+		}
+	}
 }
 
 // removal returns the input of nft(8) that deletes the table if it exists.
