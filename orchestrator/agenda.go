@@ -50,7 +50,7 @@ func (n *news) note(event events.Event) {
 		task(e.Task, true)
 		n.created += limits.Stored(e.Task)
 	case api.EventUpdateTask:
-		task(e.Task, e.OldTask != nil && e.OldTask.Status.State < api.TaskStateRunning && !ended(e.Task))
+		task(e.Task, e.OldTask != nil && !ended(e.Task) && (e.OldTask.Status.State < api.TaskStateRunning || repeats(e.OldTask, e.Task)))
 	case api.EventDeleteTask:
 		task(e.Task, ended(e.Task) && e.Task.DesiredState > api.TaskStateRunning)
 	case api.EventCreateNode:
@@ -60,6 +60,11 @@ func (n *news) note(event events.Event) {
 	case api.EventDeleteNode:
 		n.nodes[e.Node.ID] = true
 	}
+}
+
+// repeats reports whether an update of a running task is a report of its node that says nothing new.
+func repeats(old, t *api.Task) bool {
+	return !t.Status.AppliedAt.Equal(old.Status.AppliedAt) && t.Status.Err == old.Status.Err
 }
 
 // concerned returns n.services with those that the changed nodes concern: global services, and those

@@ -39,6 +39,18 @@ func TestNodeConcernsItsOwnAndGlobalServices(t *testing.T) {
 	}
 }
 
+func TestRepeatedReportIsRoutine(t *testing.T) {
+	for text, urgent := range map[string]bool{"": false, "withdrawn": true} {
+		old := taskAt(1, "n1", api.TaskStateRunning, 0)
+		task := old.Copy()
+		task.Status.AppliedAt, task.Status.Err = timestamp(epoch.Add(time.Hour)), text
+		var n news
+		if n.note(api.EventUpdateTask{OldTask: old, Task: task}); n.services[task.ServiceID] != urgent {
+			t.Errorf("a report with the error %q: want urgent=%v", text, urgent)
+		}
+	}
+}
+
 func TestOnlyRoutineEventsWait(t *testing.T) {
 	const pending, running, failed = api.TaskStatePending, api.TaskStateRunning, api.TaskStateFailed
 	for _, c := range []struct {
@@ -51,7 +63,7 @@ func TestOnlyRoutineEventsWait(t *testing.T) {
 		{pending, running, 10_000, maxRoutineWait},
 		{pending, failed, 10_000, 0},
 		{running, failed, 10_000, 0},
-		{running, running, 10_000, 0}, // such as a withdrawal
+		{running, running, 10_000, 0}, // such as a label
 	} {
 		a := &agenda{services: map[string]time.Time{}}
 		v := View{Tasks: make([]*api.Task, 100)}
