@@ -11,11 +11,18 @@ import (
 	"path/filepath"
 
 	"golang.org/x/sys/unix"
+
+	"satld/jail/cgroup"
 )
 
 // prepare implements host. It mounts the /dev/shm of a container that shares it, and records
 // where its cgroup is.
 func (h linuxHost) prepare(_ context.Context, spec Spec) error {
+	go func() { // while the runtime starts
+		if err := cgroup.PrepareMove(); err != nil {
+			h.log.Debug("cannot prepare the move of a container to its cgroups", "err", err)
+		}
+	}()
 	if !spec.BuildStep {
 		addRootFiles(spec.Rootfs)
 	}
