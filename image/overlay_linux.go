@@ -87,7 +87,7 @@ const (
 // overlayNames are the names that a root uses in its container's directory.
 var overlayNames = []string{rootName, upperName, workName, linksName}
 
-func (overlay) kind() string                                        { return "overlay" }
+func (overlay) kind() string                                        { return overlayKind }
 func (overlay) kept(context.Context) (int64, error)                 { return 0, nil }
 func (overlay) sweep(context.Context, func() map[string]bool) error { return nil }
 func (overlay) remove(_ context.Context, dir string) error          { return removeAll(dir, overlayNames...) }

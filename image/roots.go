@@ -49,6 +49,7 @@ type containerRoots struct {
 const (
 	rootName      = "rootfs"
 	containerMeta = "image.json"
+	overlayKind   = "overlay"
 )
 
 // container describes a container's root; image.json holds it. It lists the
@@ -233,8 +234,10 @@ func (r *containerRoots) claim(id string, old container, imageID string) (contai
 	return c, nil
 }
 
-// writeContainer writes the record of a new root, durably: a root that survives a
-// reboot without its record would count as foreign and stay forever.
+// writeContainer writes the record of a new root. A root that survives a reboot without its
+// record would count as foreign and stay forever, so it waits for the disk, except for an overlay.
+// That is created later in the same directory, so a power failure can only damage its record, and
+// restore then reads the layers from the root.
 func writeContainer(dir string, c container) error {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return err
@@ -243,7 +246,11 @@ func writeContainer(dir string, c container) error {
 	if err != nil {
 		return err
 	}
-	return atomicfile.WriteDurably(filepath.Join(dir, containerMeta), data, fileMode)
+	write := atomicfile.WriteDurably
+	if c.Kind == overlayKind {
+		write = atomicfile.Write
+	}
+	return write(filepath.Join(dir, containerMeta), data, fileMode)
 }
 
 func (r *containerRoots) unmount(ctx context.Context, id string) error {

@@ -260,7 +260,7 @@ func (s *Store) Usage(ctx context.Context, containerID string) (int64, error) {
 }
 
 // drivers maps the kinds of roots to Docker's names for them.
-var drivers = map[string]string{"overlay": "overlay2", "zfs": "zfs", "copy": "vfs"}
+var drivers = map[string]string{overlayKind: "overlay2", "zfs": "zfs", "copy": "vfs"}
 
 // Driver returns Docker's name for how a container's root is made: "overlay2",
 // "zfs", or "vfs" for a full copy. Without a root, or for "", it returns the one
