@@ -66,6 +66,7 @@ type Container struct {
 type runExit struct{ code int }
 
 func newContainer(rec Record) *Container {
+	rec.resolved = new(rec.probing())
 	c := &Container{
 		id: rec.ID, rec: rec,
 		op:       make(chan struct{}, 1),

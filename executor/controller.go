@@ -181,19 +181,28 @@ func (c *controller) Start(ctx context.Context) error {
 	return c.awaitReady(ctx, ctr)
 }
 
+// longStartAfter is when a task that has not passed its probe yet reports that its image allows a long
+// start. The agent pauses for a second after each report, and the leader waits for a minute without one.
+const longStartAfter = 5 * time.Second
+
 // awaitReady waits until a started task may be reported as RUNNING. It returns a temporary error
 // if the status of the STARTING task changes: the agent reports it, and calls Start again.
 func (c *controller) awaitReady(ctx context.Context, ctr *Container) error {
 	ready, done := ctr.run()
-	longStart := healthcheck.LongStart(c.task, ctr.record().probing())
 	for {
 		rec, changed := ctr.watch()
+		var long <-chan time.Time
 		if rec.State.Live() && rec.Phase == phaseStarting {
+			longStart := healthcheck.LongStart(c.task, rec.probing())
+			if left := longStartAfter - time.Since(rec.Started); longStart != "" && left > 0 && left <= longStartAfter {
+				longStart, long = "", time.After(left)
+			}
 			if text := cmp.Or(rec.Outage.explain(""), longStart); c.setReported(text) {
 				return exec.MakeTemporary(errors.New(text))
 			}
 		}
 		select {
+		case <-long:
 		case <-ready:
 			c.setReported("") // the agent clears it
 			return c.executor.backends.awaitConfirmed(ctx, ctr, done, entryTimeout)

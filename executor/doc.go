@@ -5,7 +5,7 @@
 // and networks, starts and stops it, acts on its health, and takes it over after a restart
 // of the daemon.
 //
-// A start mounts the root, attaches the container to its networks, and starts the first
+// A start mounts the root while it attaches the container to its networks, and starts the first
 // process. A Linux container joins a network namespace that exists before it; a jail is
 // created first and then attached (Config.JailFirst). A task is RUNNING, and gets traffic,
 // when its probe has passed.

@@ -5,6 +5,7 @@ package executor
 import (
 	"cmp"
 	"context"
+	"time"
 
 	cerrdefs "github.com/containerd/errdefs"
 	v1 "github.com/google/go-containerregistry/pkg/v1"
@@ -20,6 +21,10 @@ type fakeImages struct {
 	only string // the container whose root is busy; "": all
 	root string // "": /root
 
+	mountErr func() error // nil: Mount succeeds
+
+	startPeriod, interval time.Duration // of every image's HEALTHCHECK
+
 	labels  map[string]string   // of every image
 	volumes map[string]struct{} // of every image
 }
@@ -30,7 +35,7 @@ func (f *fakeImages) Get(ref string) (image.Image, error) {
 	}
 	return image.Image{ID: "sha256:1", Config: v1.ConfigFile{Config: v1.Config{
 		Cmd: []string{"/app"}, Env: []string{"PATH=/bin", "A=1"}, WorkingDir: "/srv", User: "web", Labels: f.labels, Volumes: f.volumes,
-		Healthcheck: &v1.HealthConfig{Test: []string{"CMD", "/image-probe"}},
+		Healthcheck: &v1.HealthConfig{Test: []string{"CMD", "/image-probe"}, StartPeriod: f.startPeriod, Interval: f.interval},
 	}}}, nil
 }
 func (*fakeImages) Pull(context.Context, string, string, image.Auth, image.Progress) (image.Image, error) {
@@ -38,6 +43,9 @@ func (*fakeImages) Pull(context.Context, string, string, image.Auth, image.Progr
 }
 func (f *fakeImages) Mount(context.Context, string, string) (string, error) {
 	f.j.add("mount")
+	if f.mountErr != nil {
+		return "", f.mountErr()
+	}
 	return cmp.Or(f.root, "/nonexistent/root"), nil
 }
 func (f *fakeImages) Unmount(context.Context, string) error {

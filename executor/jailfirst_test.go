@@ -35,8 +35,8 @@ func TestOrderOfAJail(t *testing.T) {
 		if err := b.node.Start(t.Context(), id); err != nil {
 			t.Fatal(err)
 		}
-		up := []string{"mount", "lease", "create", "attach " + id, "put serving=false", "start", "put serving=true"}
-		if got := b.j.all(); !slices.Equal(got, up) {
+		up := []string{"lease", "mount", "create", "attach " + id, "put serving=false", "start", "put serving=true"}
+		if got := startSteps(b); !slices.Equal(got, up) {
 			t.Errorf("steps of the start: %q, want %q", got, up)
 		}
 		begun := time.Now()
@@ -64,6 +64,13 @@ func TestOrderOfAJail(t *testing.T) {
 	})
 }
 
+// startSteps returns the journal with its first two steps, which run in parallel, sorted.
+func startSteps(b *bench) []string {
+	steps := b.j.all()
+	slices.Sort(steps[:min(2, len(steps))])
+	return steps
+}
+
 // On Linux a container joins a network namespace that already exists.
 func TestOrderOfANamespace(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
@@ -73,7 +80,7 @@ func TestOrderOfANamespace(t *testing.T) {
 		if err := b.node.Start(t.Context(), id); err != nil {
 			t.Fatal(err)
 		}
-		if got, want := b.j.all(), []string{"mount", "attach " + id, "create", "put serving=false", "start", "put serving=true"}; !slices.Equal(got, want) {
+		if got, want := startSteps(b), []string{"attach " + id, "mount", "create", "put serving=false", "start", "put serving=true"}; !slices.Equal(got, want) {
 			t.Errorf("steps of the start: %q, want %q", got, want)
 		}
 		b.rt.end(id, 0)

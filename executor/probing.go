@@ -29,7 +29,10 @@ type probes struct {
 
 // probing returns how the container is probed: its healthcheck and labels, completed by defaults.
 func (r Record) probing() healthcheck.Policy {
-	if r.Config == nil {
+	switch {
+	case r.resolved != nil:
+		return *r.resolved
+	case r.Config == nil:
 		return healthcheck.Policy{}
 	}
 	p, _ := r.probe() // invalid settings were refused at its creation

@@ -16,6 +16,7 @@ import (
 
 	"github.com/docker/docker/api/types/container"
 
+	"satld/healthcheck"
 	"satld/internal/atomicfile"
 	"satld/internal/unreadable"
 	"satld/swarmspec"
@@ -111,6 +112,8 @@ type Record struct {
 	failingProbes int    // how many of its probes have a streak of failures, also below their thresholds
 	limitsRefused string // why the task keeps other limits than its spec has
 	unreadable    error  // why its file, or that of its process, cannot be read; the record is then not saved
+
+	resolved *healthcheck.Policy // what probing returns, which is fixed once the container exists
 }
 
 // runtimeID returns the name of the container's run in the runtime and the networks. That is

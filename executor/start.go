@@ -3,9 +3,11 @@
 package executor
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"sync"
 	"time"
 
 	dockerevents "github.com/docker/docker/api/types/events"
@@ -39,9 +41,9 @@ type supervisor struct {
 	log          logger
 }
 
-// start mounts the container's root, attaches its networks, and starts it in the runtime. The
-// first process needs its address and routes, hence this order. A failed start is undone, and
-// can be repeated. files are a task's secrets and configs, which no record contains.
+// start mounts the container's root while it attaches its networks, and then starts it in the
+// runtime: the first process needs its address and routes. A failed start is undone, and can be
+// repeated. files are a task's secrets and configs, which no record contains.
 func (s *supervisor) start(ctx context.Context, c *Container, files []jail.File) error {
 	if err := c.acquire(ctx); err != nil {
 		return err
@@ -90,25 +92,25 @@ const startAttempts = 3
 
 // tryStart makes one attempt at a start.
 func (s *supervisor) tryStart(ctx context.Context, c *Container, files []jail.File) error {
-	rec := c.record()
-	root, err := s.images.Mount(ctx, rec.ImageID, c.id)
-	if err != nil {
-		return fmt.Errorf("mount root of container %s: %w", rec.Name, err)
+	var (
+		mounting sync.WaitGroup
+		root     string
+		rootErr  error
+	)
+	mounting.Go(func() { root, rootErr = s.mountRoot(ctx, c) })
+	netns, err := s.prepareNetworks(ctx, c)
+	mounting.Wait()
+	if err := cmp.Or(rootErr, err); err != nil {
+		return err
 	}
-	c.mu.Lock()
-	c.rec.Root = root
-	c.mu.Unlock()
 	if err := s.volumes.provide(ctx, c, root); err != nil {
 		return err
 	}
-	if rec, err = s.networkSetup.attach(ctx, c); err != nil {
-		return err
-	}
-	rec, created, err := s.volumes.mount(ctx, rec)
+	rec, created, err := s.volumes.mount(ctx, c.record())
 	if err != nil {
 		return err
 	}
-	pid, err := s.createInRuntime(ctx, rec, root, files)
+	pid, err := s.createInRuntime(ctx, rec, root, netns, files)
 	created()
 	if err != nil {
 		return err
@@ -121,6 +123,39 @@ func (s *supervisor) tryStart(ctx context.Context, c *Container, files []jail.Fi
 		return err
 	}
 	return s.started(ctx, c, pid, started, false)
+}
+
+func (s *supervisor) mountRoot(ctx context.Context, c *Container) (string, error) {
+	rec := c.record()
+	root, err := s.images.Mount(ctx, rec.ImageID, c.id)
+	if err != nil {
+		return "", fmt.Errorf("mount root of container %s: %w", rec.Name, err)
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.rec.Root = root
+	return root, nil
+}
+
+// prepareNetworks gives the container its addresses and, on Linux, the network namespace that it
+// will join. netns is "" if it gets none of its own.
+func (s *supervisor) prepareNetworks(ctx context.Context, c *Container) (netns string, err error) {
+	rec, err := s.networkSetup.attach(ctx, c)
+	switch {
+	case err != nil:
+		return "", err
+	case rec.Host, rec.HostConfig.NetworkMode.IsContainer():
+	case s.jailFirst:
+		// The container's /etc/hosts needs the addresses before the jail is attached.
+		if _, err := s.networks.Lease(ctx, rec.runtimeID(), rec.places()); err != nil {
+			return "", fmt.Errorf("lease addresses for container %s: %w", rec.Name, err)
+		}
+	default:
+		if netns, _, err = s.networks.Attach(ctx, rec.runtimeID(), rec.places()); err != nil {
+			return "", fmt.Errorf("attach container %s to its networks: %w", rec.Name, err)
+		}
+	}
+	return netns, nil
 }
 
 // newRun resets the fields that belong to one run, and names the new run.
@@ -150,25 +185,12 @@ func (s *supervisor) newRun(c *Container) error {
 	return nil
 }
 
-// createInRuntime creates the container and attaches it to its networks. A Linux container
-// joins a network namespace that exists before it. A jail has its own: it is created with its
-// first process waiting, and then gets its interfaces.
-func (s *supervisor) createInRuntime(ctx context.Context, rec Record, root string, files []jail.File) (pid int, err error) {
-	id, netns := rec.runtimeID(), ""
-	switch {
-	case rec.Host:
-	case rec.HostConfig.NetworkMode.IsContainer():
+// createInRuntime creates the container. A jail has a network stack of its own: it is created with
+// its first process waiting, and then gets its interfaces.
+func (s *supervisor) createInRuntime(ctx context.Context, rec Record, root, netns string, files []jail.File) (pid int, err error) {
+	if !rec.Host && rec.HostConfig.NetworkMode.IsContainer() {
 		if netns, err = s.networkSetup.sharedNetns(rec); err != nil {
 			return 0, err
-		}
-	case s.jailFirst:
-		// The container's /etc/hosts needs the addresses before the jail is attached.
-		if _, err := s.networks.Lease(ctx, id, rec.places()); err != nil {
-			return 0, fmt.Errorf("lease addresses for container %s: %w", rec.Name, err)
-		}
-	default:
-		if netns, _, err = s.networks.Attach(ctx, id, rec.places()); err != nil {
-			return 0, fmt.Errorf("attach container %s to its networks: %w", rec.Name, err)
 		}
 	}
 	spec, err := s.specs.runtimeSpec(rec, root, netns)
@@ -186,7 +208,7 @@ func (s *supervisor) createInRuntime(ctx context.Context, rec Record, root strin
 		return 0, err
 	}
 	if s.jailFirst && !rec.Host {
-		if _, _, err := s.networks.Attach(ctx, id, rec.places()); err != nil {
+		if _, _, err := s.networks.Attach(ctx, rec.runtimeID(), rec.places()); err != nil {
 			return 0, fmt.Errorf("attach jail of container %s to its networks: %w", rec.Name, err)
 		}
 	}

@@ -7,7 +7,10 @@ import (
 	"slices"
 	"testing"
 	"testing/synctest"
+	"time"
 
+	"satld/healthcheck"
+	"satld/internal/reason"
 	"satld/jail"
 )
 
@@ -66,4 +69,46 @@ func TestNetworksAreKnownBeforeTheProcessRuns(t *testing.T) {
 			t.Error("the container does not serve after its second start")
 		}
 	})
+}
+
+// The networks do not wait for the root, and are removed again if it cannot be mounted.
+func TestRootAndNetworksInParallel(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := newBench(t, func(b *bench) { b.nets.j = b.j })
+		defer b.close()
+		id, full := created(t, b, nil), errors.New("disk full")
+		b.images.mountErr = func() error {
+			if synctest.Wait(); b.j.at("attach "+id) < 0 {
+				t.Error("the networks wait for the root")
+			}
+			return full
+		}
+		if err := b.node.Start(t.Context(), id); !errors.Is(err, full) {
+			t.Errorf("unexpected error %v", err)
+		}
+		if b.j.at("detach "+id) < 0 {
+			t.Errorf("the networks are left: %q", b.j.all())
+		}
+	})
+}
+
+// A report makes the agent pause for a second, which must not delay a task that passes soon.
+func TestLongStartIsReportedLate(t *testing.T) {
+	for _, passes := range []bool{true, false} {
+		synctest.Test(t, func(t *testing.T) {
+			b := newBench(t)
+			defer b.close()
+			b.images.startPeriod, b.images.interval = time.Hour, time.Second
+			task := webTask(nil)
+			task.Spec.GetContainer().Labels = map[string]string{healthcheck.LabelInherit: "true"}
+			if !passes {
+				b.rt.probe = func(string) (int, string) { return 1, "not yet" }
+			}
+			begun := time.Now()
+			err := prepared(t, b, task).Start(t.Context())
+			if passes && err != nil || !passes && (!reason.LongStart.Caused(err) || time.Since(begun) != longStartAfter) {
+				t.Errorf("with a probe that passes: %t: %v after %v", passes, err, time.Since(begun))
+			}
+		})
+	}
 }
