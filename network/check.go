@@ -44,7 +44,7 @@ func Check(ctx context.Context, cfg Config) Report {
 // peekState reads the state without repairing its file. After an error the state is empty.
 func peekState(cfg Config) (*state, error) {
 	s, err := readState(cfg.path(leasesFile), "")
-	if err == nil {
+	if s != nil { // perhaps without a change that the daemon is writing
 		return s, nil
 	}
 	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, errDamaged) {

@@ -137,6 +137,10 @@ type Service struct {
 	Distinct bool     `json:",omitempty"` // no task can stand in for another
 }
 
+func (s Service) equal(o Service) bool {
+	return s.VIP == o.VIP && s.Named == o.Named && s.Distinct == o.Distinct && slices.Equal(s.Networks, o.Networks)
+}
+
 // Releases reports whether a claim of the service is no longer needed. The zero value is a removed service.
 func (s Service) Releases(c Claim) bool {
 	return (c.VIP || c.Ended) && !slices.Contains(s.Networks, c.NetworkID) || c.VIP && !s.VIP

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"maps"
 	"net/netip"
-	"reflect"
 	"slices"
 	"time"
 )
@@ -27,9 +26,12 @@ func (s *state) ofCluster(c Claim) bool { return c.ServiceID != "" && s.Networks
 
 // kept returns the address that a plain container had last in a network, under its ID or else its name.
 func (s *state) kept(networkID string, o Owner) (addr netip.Addr) {
+	if o.ContainerID == "" {
+		return addr
+	}
 	for a, c := range s.Claims {
 		switch {
-		case c.NetworkID != networkID || c.ServiceID != "" || o.ContainerID == "":
+		case c.NetworkID != networkID || c.ServiceID != "":
 		case c.ContainerID == o.ContainerID:
 			return a
 		case c.Container == o.Container && (!addr.IsValid() || c.Since.After(s.Claims[addr].Since)):
@@ -197,7 +199,7 @@ func (m *Manager) SetClaims(from ClusterClaims) (changed bool, err error) {
 			}
 		}
 		s.settleClaims(time.Now())
-		if maps.Equal(s.Claims, before.Claims) && reflect.DeepEqual(s.Services, before.Services) {
+		if maps.Equal(s.Claims, before.Claims) && before.Services != nil && maps.EqualFunc(s.Services, before.Services, Service.equal) {
 			return errUnchanged
 		}
 		return nil

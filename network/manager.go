@@ -112,7 +112,7 @@ func Open(ctx context.Context, cfg Config) (*Manager, error) {
 		return nil, err
 	}
 	if damaged != "" {
-		cfg.Logger.Error("network leases are damaged; using those before the last change", "damaged_file", damaged)
+		cfg.Logger.Error("network leases are damaged; using their copy", "damaged_file", damaged)
 	}
 	m.bridges = &bridges{name: cfg.Name, mtu: hostMTU{configured: cfg.MTU}, mark: m.mark, links: m.links, file: m.file, log: cfg.Logger}
 	m.containers = &containers{links: m.links, file: m.file, log: cfg.Logger, strays: make(map[string]bool)}

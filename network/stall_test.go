@@ -18,6 +18,7 @@ func TestReadsOnAStalledDisk(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	m.file.limit = 0 // only a rewrite can be stalled
 	goOn := testutil.StallFile(t, m.file.path)
 	attached, detached := make(chan error, 1), make(chan error, 1)
 	go func() {

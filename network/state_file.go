@@ -3,9 +3,12 @@
 package network
 
 import (
+	"bytes"
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"maps"
 	"os"
@@ -19,16 +22,27 @@ import (
 // stateFile keeps the state on disk. Each change is written before anything
 // that it names is created, so a crash leaves nothing unrecorded.
 //
+// The file has a state in JSON, followed by a line for each change since. It is rewritten
+// when these outweigh the state. A second file has the same content, in case of damage.
+//
 // Writes are not synced. Only a crash of the machine can lose them, and that
 // also removes the interfaces.
 type stateFile struct {
 	path     string
 	changing sync.Mutex            // held from a change until it is written
 	state    atomic.Pointer[state] // replaced by each change, never modified
+
+	// These are in bytes, and guarded by changing.
+	size  int64 // of each file, after the last write
+	limit int64 // the size beyond which they are rewritten; 0 if the next change must do that
 }
 
+// minChanges is how many bytes of changes may follow a small state.
+const minChanges = 64 << 10
+
 // load reads the state that was recorded since boot. If the file is damaged or
-// unreadable, it is renamed to damaged, and the state before the last change is used.
+// unreadable, it is renamed to damaged, and its copy is used. If both are, load uses what
+// precedes the damage.
 func (f *stateFile) load(path, boot string) (damaged string, err error) {
 	s, err := readState(path, boot)
 	if errors.Is(err, errDamaged) {
@@ -38,21 +52,26 @@ func (f *stateFile) load(path, boot string) (damaged string, err error) {
 		}
 	}
 	if errors.Is(err, errDamaged) || errors.Is(err, fs.ErrNotExist) {
-		s, err = readState(oldPath(path), boot)
+		var copied *state
+		copied, err = readState(oldPath(path), boot)
+		s = cmp.Or(copied, s)
 	}
 	if errors.Is(err, errDamaged) || errors.Is(err, fs.ErrNotExist) {
-		s, err = newState(boot), nil
+		s, err = cmp.Or(s, newState(boot)), nil
 	}
 	f.path = path
 	f.state.Store(s)
 	return damaged, err
 }
 
-// oldPath returns the path of the state before the last change.
+// oldPath returns the path of the file's copy. Earlier releases kept the state before the last
+// change there.
 func oldPath(path string) string { return path + ".old" }
 
 var errDamaged = errors.New("damaged")
 
+// readState reads a file. If only a change in it is damaged, it returns the state before that
+// one, too.
 func readState(path, boot string) (*state, error) {
 	text, err := os.ReadFile(path)
 	if unreadable.Is(err) {
@@ -61,8 +80,9 @@ func readState(path, boot string) (*state, error) {
 	if err != nil {
 		return nil, fmt.Errorf("read leases: %w", err)
 	}
+	values := json.NewDecoder(bytes.NewReader(text))
 	read := state{Boot: boot} // for a file without one
-	if err := json.Unmarshal(text, &read); err != nil {
+	if err := values.Decode(&read); err != nil {
 		return nil, fmt.Errorf("read leases %s: %w: %w", path, errDamaged, err)
 	}
 	if read.Version > stateVersion {
@@ -70,12 +90,24 @@ func readState(path, boot string) (*state, error) {
 	}
 	s := newState(boot)
 	maps.Copy(s.Networks, read.Networks)
+	maps.Copy(s.Leases, read.Leases)
+	maps.Copy(s.Released, read.Released)
+	maps.Copy(s.Making, read.Making)
 	maps.Copy(s.Claims, read.Claims)
 	s.Services = read.Services
-	if read.Boot == boot {
-		maps.Copy(s.Leases, read.Leases)
-		maps.Copy(s.Released, read.Released)
-		maps.Copy(s.Making, read.Making)
+	for err == nil {
+		var c stateChange
+		if err = values.Decode(&c); err == nil {
+			s.apply(c)
+		}
+	}
+	if read.Boot != boot {
+		clear(s.Leases)
+		clear(s.Released)
+		clear(s.Making)
+	}
+	if !errors.Is(err, io.EOF) {
+		return s, fmt.Errorf("read leases %s: %w: %w", path, errDamaged, err)
 	}
 	return s, nil
 }
@@ -95,7 +127,7 @@ func (f *stateFile) change(edit func(*state) error) error {
 		return err
 	}
 	f.state.Store(changed)
-	if err := f.write(changed); err != nil {
+	if err := f.write(old, changed); err != nil {
 		f.state.Store(old)
 		return fmt.Errorf("write leases: %w", err)
 	}
@@ -110,15 +142,53 @@ func (f *stateFile) set(edit func(*state)) error {
 	})
 }
 
-func (f *stateFile) write(s *state) error {
-	text, err := json.MarshalIndent(s, "", " ")
+// write records the change from old to s. The copy is written first, so that it never lacks a
+// change.
+func (f *stateFile) write(old, s *state) error {
+	line, err := json.Marshal(old.changeTo(s))
 	if err != nil {
 		return err
 	}
-	if err := atomicfile.LinkOld(f.path, oldPath(f.path)); err != nil {
+	line = append(line, '\n')
+	size := f.size + int64(len(line))
+	if size <= f.limit && appendAt(oldPath(f.path), f.size, line) == nil && appendAt(f.path, f.size, line) == nil {
+		f.size = size
+		return nil
+	}
+	return f.rewrite(s) // also repairs files that could not be appended to, or reports why not
+}
+
+func (f *stateFile) rewrite(s *state) error {
+	f.limit = 0
+	text, err := json.Marshal(s)
+	if err != nil {
 		return err
 	}
-	return atomicfile.Write(f.path, append(text, '\n'), 0o600)
+	text = append(text, '\n')
+	for _, path := range []string{oldPath(f.path), f.path} {
+		if err := atomicfile.Write(path, text, 0o600); err != nil {
+			return err
+		}
+	}
+	f.size = int64(len(text))
+	f.limit = f.size + max(f.size, minChanges)
+	return nil
+}
+
+// appendAt appends to a file, which must have the given size.
+func appendAt(path string, size int64, data []byte) error {
+	file, err := os.OpenFile(path, os.O_WRONLY, 0)
+	if err != nil {
+		return err
+	}
+	end, err := file.Seek(0, io.SeekEnd)
+	if err == nil && end != size {
+		err = errDamaged
+	}
+	if err == nil {
+		_, err = file.Write(data)
+	}
+	return errors.Join(err, file.Close())
 }
 
 // clear empties the state and deletes it from disk.
@@ -126,6 +196,7 @@ func (f *stateFile) clear() error {
 	f.changing.Lock()
 	defer f.changing.Unlock()
 	f.state.Store(newState(f.get().Boot))
+	f.limit = 0
 	for _, path := range []string{oldPath(f.path), f.path} { // in this order, because a remaining old file would be used
 		if err := os.Remove(path); err != nil && !errors.Is(err, os.ErrNotExist) {
 			return err

@@ -40,11 +40,10 @@ func TestStateFile(t *testing.T) {
 	if err := os.WriteFile(path, []byte(`{"leases":`), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if got, aside, err := load("boot1"); err != nil || aside == "" || len(got.Leases) > 0 {
+	if got, aside, err := load("boot1"); err != nil || aside == "" || len(got.Leases) != 1 {
 		t.Errorf("torn file: loaded %+v, moved aside to %q, %v", got, aside, err)
 	}
 	change(func(s *state) { s.Leases["last"] = lease })
-	change(func(*state) {}) // the state before the last change has both leases, too
 	for _, lose := range []func() error{
 		func() error { return os.WriteFile(path, []byte(`{"leases":`), 0o600) },
 		func() error { return os.Remove(path) },
@@ -53,7 +52,7 @@ func TestStateFile(t *testing.T) {
 			t.Fatal(err)
 		}
 		if got, _, err := load("boot1"); err != nil || len(got.Leases) != 2 {
-			t.Errorf("file damaged or lost: loaded %+v, %v; want the previous version", got, err)
+			t.Errorf("file damaged or lost: loaded %+v, %v; want its copy", got, err)
 		}
 		if err := os.WriteFile(path, nil, 0o600); err != nil {
 			t.Fatal(err)
@@ -69,7 +68,7 @@ func TestStateFile(t *testing.T) {
 		t.Fatal(err)
 	}
 	if got, aside, err := load("boot1"); err != nil || aside == "" || len(got.Leases) != 2 {
-		t.Errorf("file unreadable: loaded %+v, moved aside to %q, %v; want the previous version", got, aside, err)
+		t.Errorf("file unreadable: loaded %+v, moved aside to %q, %v; want its copy", got, aside, err)
 	}
 	if err := os.WriteFile(path, []byte(`{"version":99}`), 0o600); err != nil {
 		t.Fatal(err)
