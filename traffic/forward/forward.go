@@ -70,7 +70,9 @@ type Forwarder struct {
 
 	mu         sync.Mutex // guards what follows
 	pools      map[redirect.Key]*pool
-	addrs      []netip.Addr // by Config.Addrs; nil before its first success
+	subnets    []redirect.Subnet // of the last Apply
+	applies    uint64            // how many there were
+	addrs      []netip.Addr      // by Config.Addrs; nil before its first success
 	listeners  map[place]*listener
 	failures   map[place]error // why there is no listener
 	conns      map[*conn]bool
@@ -100,26 +102,39 @@ func (f *Forwarder) Apply(ctx context.Context, rules redirect.Rules) error {
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	wanted := make(map[redirect.Key]bool)
-	for _, p := range rules.Normalise().Pools {
+	rules = rules.Normalise()
+	sameSubnets := slices.Equal(f.subnets, rules.Subnets)
+	f.subnets = rules.Subnets
+	f.applies++
+	changed := make(map[uint16]bool) // published ports
+	for _, p := range rules.Pools {
 		k := p.Key()
 		if k.IPv6() && f.cfg.NoIPv6 || p.Proto != "tcp" && (p.Proto != "udp" || !k.IPv6()) {
 			continue
 		}
-		wanted[k] = true
-		if f.pools[k] == nil {
-			f.pools[k] = &pool{key: k}
+		own := f.pools[k]
+		if own == nil {
+			own = &pool{key: k}
+			f.pools[k] = own
 		}
-		f.pools[k].private = p.Proxied() && rules.Internal(p)
-		f.pools[k].set(p, p.Proxied() && !f.pools[k].private)
+		if own.wanted = f.applies; sameSubnets && own.holds(p) {
+			continue
+		}
+		own.private = p.Proxied() && rules.Internal(p)
+		own.set(p, p.Proxied() && !own.private)
+		changed[k.Published] = true
 	}
 	for k, p := range f.pools {
-		if !wanted[k] {
+		if p.wanted != f.applies {
 			p.set(redirect.Pool{}, false)
 			delete(f.pools, k)
+			changed[k.Published] = true
 		}
 	}
-	f.listen()
+	for at := range f.failures {
+		changed[at.Port()] = true
+	}
+	f.listen(func(port uint16) bool { return first || changed[port] })
 	return nil
 }
 
@@ -195,5 +210,5 @@ func (f *Forwarder) retry(ctx context.Context) {
 	f.updateAddrs(ctx)
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.listen()
+	f.listen(func(uint16) bool { return true })
 }

@@ -90,7 +90,7 @@ func TestPlacesOfIPv6(t *testing.T) {
 		port := redirect.Port{Proto: "tcp", HostIP: c.host, Published: 8080}
 		must(t, f.Apply(t.Context(), redirect.Rules{Subnets: c.subnets, Pools: []redirect.Pool{{Port: port, Endpoints: []netip.AddrPort{c.endpoint}}}}))
 		var got netip.Addr
-		for at := range f.places() {
+		for at := range f.places(func(uint16) bool { return true }) {
 			got = at.Addr()
 		}
 		if got != c.want {

@@ -29,13 +29,13 @@ type listener struct {
 	pool      *pool
 }
 
-// places returns where to listen, and for which pool. On an address, a port that is published
+// places returns where to listen on some ports, and for which pool. On an address, a port that is published
 // there has precedence over one that is published on every address.
-func (f *Forwarder) places() map[place]*pool {
+func (f *Forwarder) places(ports func(uint16) bool) map[place]*pool {
 	out := make(map[place]*pool)
 	for _, anyHost := range []bool{true, false} {
 		for _, p := range f.pools {
-			if p.key.AnyHost() != anyHost {
+			if p.key.AnyHost() != anyHost || !ports(p.key.Published) {
 				continue
 			}
 			for _, a := range f.addrsOf(p) {
@@ -67,19 +67,19 @@ func (f *Forwarder) addrsOf(p *pool) (out []netip.Addr) {
 	return out
 }
 
-// listen opens and closes listeners as the pools require; the caller holds the lock.
-func (f *Forwarder) listen() {
+// listen opens and closes the listeners on some ports as the pools require; the caller holds the lock.
+func (f *Forwarder) listen(ports func(uint16) bool) {
 	if f.closed {
 		return
 	}
-	wanted := f.places()
+	wanted := f.places(ports)
 	for at, l := range f.listeners {
-		if wanted[at] != l.pool {
+		if ports(at.Port()) && wanted[at] != l.pool {
 			l.Close()
 			delete(f.listeners, at)
 		}
 	}
-	maps.DeleteFunc(f.failures, func(at place, _ error) bool { return wanted[at] == nil })
+	maps.DeleteFunc(f.failures, func(at place, _ error) bool { return ports(at.Port()) && wanted[at] == nil })
 	for at, p := range wanted {
 		if f.listeners[at] != nil {
 			continue

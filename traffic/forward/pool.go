@@ -13,6 +13,8 @@ import (
 // pool is a published port with its endpoints. The Forwarder's lock guards it.
 type pool struct {
 	key       redirect.Key
+	given     redirect.Pool // to set
+	wanted    uint64        // the number of the last Apply that had it
 	endpoints []*endpoint
 	turn      int  // index of the next endpoint
 	proxied   bool // by the last Apply: no packet filter redirects the port for other hosts
@@ -34,27 +36,36 @@ type endpoint struct {
 	cancel context.CancelFunc
 }
 
-// set makes the pool hold exactly the endpoints of to. Those that stay keep their place. proxied says that
-// no packet filter redirects the port for other hosts.
+// holds reports whether set would change nothing.
+func (p *pool) holds(to redirect.Pool) bool { return p.public == p.proxied && p.given.Equal(to) }
+
+// set makes the pool hold exactly the endpoints of to, which is normalised. Those that stay keep their
+// place. proxied says that no packet filter redirects the port for other hosts.
 func (p *pool) set(to redirect.Pool, proxied bool) {
-	p.proxied, p.public = proxied, proxied || p.proxied
-	header := func(a netip.AddrPort) bool { return to.ProxyProtocol && !slices.Contains(to.Plain, a) }
+	p.given, p.proxied, p.public = to, proxied, proxied || p.proxied
+	header := func(a netip.AddrPort) bool { return to.ProxyProtocol && !has(to.Plain, a) }
 	var now []*endpoint
+	stays := make(map[netip.AddrPort]bool)
 	for _, e := range p.endpoints {
-		if slices.Contains(to.Endpoints, e.addr) && e.header == header(e.addr) {
-			now = append(now, e)
+		if has(to.Endpoints, e.addr) && e.header == header(e.addr) {
+			now, stays[e.addr] = append(now, e), true
 		} else {
 			e.cancel()
 		}
 	}
 	for _, a := range to.Endpoints {
-		if !slices.ContainsFunc(now, func(e *endpoint) bool { return e.addr == a }) {
+		if !stays[a] {
 			e := &endpoint{addr: a, header: header(a)}
 			e.ctx, e.cancel = context.WithCancel(context.Background())
 			now = append(now, e)
 		}
 	}
 	p.endpoints = now
+}
+
+func has(sorted []netip.AddrPort, a netip.AddrPort) bool {
+	_, found := slices.BinarySearchFunc(sorted, a, netip.AddrPort.Compare)
+	return found
 }
 
 // next returns the endpoints in turn, nil if there are none.
