@@ -3,11 +3,8 @@
 package traffic
 
 import (
-	"cmp"
 	"net/netip"
 	"slices"
-
-	"satld/traffic/redirect"
 )
 
 // difference has what is to leave a sorted list, and what is to enter it.
@@ -58,48 +55,3 @@ func identical[T any](a, b []T) bool { return len(a) == len(b) && (len(a) == 0 |
 
 // same is slices.Equal, which does not look at the items of identical lists.
 func same[T comparable](a, b []T) bool { return identical(a, b) || slices.Equal(a, b) }
-
-// differing returns two sorted lists without the items that they have in common.
-func differing[T any](a, b []T, compare func(a, b T) int, equal func(a, b T) bool) (onlyA, onlyB []T) {
-	if identical(a, b) {
-		return nil, nil
-	}
-	for len(a) > 0 && len(b) > 0 {
-		switch {
-		case equal(a[0], b[0]):
-			a, b = a[1:], b[1:]
-		case compare(a[0], b[0]) <= 0:
-			onlyA, a = append(onlyA, a[0]), a[1:]
-		default:
-			onlyB, b = append(onlyB, b[0]), b[1:]
-		}
-	}
-	return append(onlyA, a...), append(onlyB, b...)
-}
-
-func comparePools(a, b redirect.Pool) int { return a.Key().Compare(b.Key()) }
-
-func samePool(a, b redirect.Pool) bool {
-	return a.Port == b.Port && same(a.Endpoints, b.Endpoints) && same(a.Plain, b.Plain)
-}
-
-// compareVirtualPools puts the pools of slots before that of their service.
-func compareVirtualPools(a, b redirect.VirtualPool) int {
-	return cmp.Or(cmp.Compare(a.Service, b.Service), a.Prefix.Compare(b.Prefix), cmp.Compare(b.Slot, a.Slot))
-}
-
-func sameVirtualPool(a, b redirect.VirtualPool) bool {
-	return a.Service == b.Service && a.Slot == b.Slot && a.Bridge == b.Bridge && a.Prefix == b.Prefix && same(a.Addrs, b.Addrs) && same(a.Endpoints, b.Endpoints)
-}
-
-// differingRules returns both without the pools that they have in common, and without their
-// taken and shared addresses if these are the same.
-func differingRules(a, b redirect.Rules) (redirect.Rules, redirect.Rules) {
-	v, w := &a.Virtual, &b.Virtual
-	a.Pools, b.Pools = differing(a.Pools, b.Pools, comparePools, samePool)
-	v.Pools, w.Pools = differing(v.Pools, w.Pools, compareVirtualPools, sameVirtualPool)
-	if same(v.Taken, w.Taken) && same(v.Shared, w.Shared) {
-		v.Taken, w.Taken, v.Shared, w.Shared = nil, nil, nil, nil
-	}
-	return a, b
-}

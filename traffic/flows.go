@@ -13,18 +13,17 @@ import (
 // the rules has changed. If the old rules are unknown (nil), all pools count as
 // changed. refresh must be called next: it fills in which connections to keep.
 func staleFlows(old *redirect.Rules, now redirect.Rules) []redirect.Flow {
-	var was []redirect.Pool
+	was, is := redirect.Rules{}, now
 	if old != nil {
-		was = old.Pools
+		was, is = redirect.Differing(*old, now)
 	}
-	was, is := differing(was, now.Pools, comparePools, samePool)
 	before := make(map[redirect.Key][]netip.AddrPort)
 	changed := make(map[redirect.Key]bool)
-	for _, p := range was {
+	for _, p := range was.Pools {
 		before[p.Key()] = p.Endpoints
 		changed[p.Key()] = true
 	}
-	for _, p := range is {
+	for _, p := range is.Pools {
 		endpoints, existed := before[p.Key()]
 		changed[p.Key()] = !existed || !slices.Equal(endpoints, p.Endpoints)
 		if old != nil && p.Proto != "udp" {
@@ -120,18 +119,18 @@ func refresh(flows []redirect.Flow, rules redirect.Rules) []redirect.Flow {
 // addsEndpoint reports whether a port has an endpoint in now that it does not have
 // in old.
 func addsEndpoint(old, now redirect.Rules) bool {
-	_, changed := differing(old.Pools, now.Pools, comparePools, samePool)
-	return slices.ContainsFunc(changed, func(p redirect.Pool) bool { return len(missing(p.Endpoints, old.Endpoints(p.Key()))) > 0 })
+	_, changed := redirect.Differing(old, now)
+	return slices.ContainsFunc(changed.Pools, func(p redirect.Pool) bool { return len(missing(p.Endpoints, old.Endpoints(p.Key()))) > 0 })
 }
 
 // outdates is redirect.Virtual.Outdates for what has changed.
 func outdates(old, now redirect.Rules) bool {
-	old, now = differingRules(old, now)
+	old, now = redirect.Differing(old, now)
 	return now.Virtual.Outdates(old.Virtual)
 }
 
 // revives is redirect.Virtual.Revives for what has changed.
 func revives(old, now redirect.Rules) bool {
-	old, now = differingRules(old, now)
+	old, now = redirect.Differing(old, now)
 	return now.Virtual.Revives(old.Virtual)
 }

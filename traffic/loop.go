@@ -164,7 +164,7 @@ func (r *reconciler) reconcile(ctx context.Context, now time.Time) {
 	}
 	r.attempted = gen
 	all := r.backoff > 0 || r.written == nil || !now.Before(r.reassertAt)
-	write := all || !redirect.Rules.Equal(differingRules(*r.written, rules))
+	write := all || !r.written.Equal(rules)
 	if !now.Before(r.auditAt) {
 		r.auditAt = now.Add(auditEvery)
 		if !write {

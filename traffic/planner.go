@@ -247,12 +247,12 @@ func (p *planner) planPools() {
 	now := planPools(p.involved(rivals, nil), p.subnets)
 	var d difference[redirect.Pool]
 	for k := range p.keys {
-		if old, now := poolAt(p.rules.Pools, k), poolAt(now, k); !slices.EqualFunc(old, now, samePool) {
+		if old, now := poolAt(p.rules.Pools, k), poolAt(now, k); !slices.EqualFunc(old, now, redirect.Pool.Equal) {
 			d.edit(-1, old...)
 			d.edit(1, now...)
 		}
 	}
-	p.rules.Pools = d.apply(p.rules.Pools, comparePools)
+	p.rules.Pools = d.apply(p.rules.Pools, redirect.Pool.Compare)
 }
 
 // poolAt returns the pool with a key as a list, which is empty if there is none.
@@ -286,7 +286,7 @@ func (p *planner) planVirtual() {
 		}
 	}
 	v := &p.rules.Virtual
-	v.Pools = pools.apply(v.Pools, compareVirtualPools)
+	v.Pools = pools.apply(v.Pools, redirect.VirtualPool.Compare)
 	v.Taken, v.Shared, v.Watched = applyAddrs(taken, v.Taken), applyAddrs(shared, v.Shared), applyAddrs(watched, v.Watched)
 	v.Local = localClients(v.Shared, p.subnets, maps.Keys(p.local))
 }

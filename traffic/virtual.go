@@ -69,11 +69,11 @@ func (v virtualView) plan() (out redirect.Virtual) {
 				if !c.VIP && !replaceable {
 					continue
 				}
-			case !held || !replaceable || holder.ServiceID != c.ServiceID || slices.Contains(endpoints, a):
+			case !held || holder.Stage == "" || !replaceable || holder.ServiceID != c.ServiceID || slices.Contains(endpoints, a):
 				continue
 			case holder.Stage == HandedOver && len(endpoints) > 0:
 				out.Shared = append(out.Shared, a)
-			case holder.Stage != "" && v.watch:
+			case v.watch:
 				out.Watched = append(out.Watched, a)
 				continue
 			default:
@@ -93,7 +93,7 @@ func (v virtualView) plan() (out redirect.Virtual) {
 	for _, list := range lists {
 		slices.SortFunc(list, netip.Addr.Compare)
 	}
-	slices.SortFunc(out.Pools, compareVirtualPools)
+	slices.SortFunc(out.Pools, redirect.VirtualPool.Compare)
 	out.Local = localClients(out.Shared, v.subnets, func(yield func(*Backend) bool) {
 		for i, b := range v.backends {
 			if !b.Remote && !yield(&v.backends[i]) {
@@ -186,7 +186,7 @@ func (r *reconciler) apply(ctx context.Context, rules redirect.Rules, all bool) 
 	t, v := r.table, rules.Virtual
 	t.mu.Lock()
 	if !same(t.virtual, v.Taken) {
-		_, added := differing(t.virtual, v.Taken, netip.Addr.Compare, func(a, b netip.Addr) bool { return a == b })
+		added := slices.DeleteFunc(slices.Clone(v.Taken), func(a netip.Addr) bool { return has(t.virtual, a) })
 		t.virtual = applyAddrs(difference[netip.Addr]{add: added}, t.virtual)
 	}
 	t.mu.Unlock()
