@@ -112,14 +112,14 @@ type row struct {
 func rows(tasks int) []row {
 	const half = "less than half of dockerd's"
 	return []row{
-		{"create to RUNNING, one task", "s", func(f figures) float64 { return median(f.Create).Seconds() }, "< 1 s"},
-		{fmt.Sprintf("%d tasks to RUNNING", tasks), "s", func(f figures) float64 { return f.Many.Seconds() }, half},
+		{"create to RUNNING, one task", "s", func(f figures) float64 { return median(f.Create).Seconds() }, "0.35 of dockerd's"},
+		{fmt.Sprintf("%d tasks to RUNNING", tasks), "s", func(f figures) float64 { return f.Many.Seconds() }, "0.4 of dockerd's"},
 		{fmt.Sprintf("%d tasks to RUNNING, CPU", tasks), "cpu-s", func(f figures) float64 { return f.ManyCPU.Seconds() }, half},
-		{"CPU of one exec probe", "ms", func(f figures) float64 { return f.ProbeCPU.Seconds() * 1000 }, half},
+		{"CPU of one exec probe", "ms", func(f figures) float64 { return f.ProbeCPU.Seconds() * 1000 }, "0.08 of dockerd's"},
 		{"memory of one task, RSS", "MiB", func(f figures) float64 { return f.Task.RSS }, half},
 		{"memory of one task, PSS", "MiB", func(f figures) float64 { return f.Task.PSS }, half},
 		{"memory without tasks, RSS", "MiB", func(f figures) float64 { return f.Idle.RSS }, half},
-		{"memory without tasks, PSS", "MiB", func(f figures) float64 { return f.Idle.PSS }, half},
+		{"memory without tasks, PSS", "MiB", func(f figures) float64 { return f.Idle.PSS }, "0.35 of dockerd's"},
 		{"failure to FAILED, 2 x 1 s, grace 1 s", "s", func(f figures) float64 { return medianOf(f.Failures, failure.total) }, half},
 		{"  of that, to the verdict", "s", func(f figures) float64 {
 			return medianOf(f.Failures, func(f failure) time.Duration { return f.verdict })
