@@ -232,6 +232,9 @@ func (l *netlinkLinks) connect(inside *netlink.Handle, nsFd int, containerID str
 		if err := l.add(pair, l.mark.label("c", containerID)); err != nil {
 			return fmt.Errorf("add veth pair %s: %w", name, err)
 		}
+		// A port needs no IPv6 of its own. It would get an address and routes, which the kernel keeps in
+		// lists with those of all other ports.
+		_ = setSysctl("net/ipv6/conf/"+name+"/disable_ipv6", "1") // fails if the host has no IPv6
 		if err := l.hairpin(pair); err != nil {
 			return err
 		}
@@ -285,8 +288,9 @@ func (l *netlinkLinks) detach(_ context.Context, containerID string, wires []wir
 	for _, w := range wires {
 		errs = append(errs, l.deleteOurs(l.mark.veth(containerID, w.Interface)))
 	}
-	if len(wires) == 0 {
-		// Without a lease, look for links with the container's mark.
+	if len(wires) == 0 && isNetns(l.netns(containerID)) {
+		// Without a lease, look for links with the container's mark. Without a name, the
+		// namespace ends with the container, and its links with it.
 		all, err := l.owned(context.Background())
 		errs = append(errs, err)
 		for _, o := range all {
