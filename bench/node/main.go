@@ -5,6 +5,8 @@
 //
 //	node compare -satld SOCKET=CGROUP [-dockerd SOCKET=CGROUP] -image app:1
 //	node withdrawal -satld SOCKET=CGROUP -image app:1
+//	node growth -satld SOCKET=CGROUP -image app:1 -services 300
+//	node churn -satld SOCKET=CGROUP -image app:1 -pid PID -metrics HOST:PORT -tasks 10000
 //	node images -satld SOCKET=CGROUP [-dockerd SOCKET=CGROUP -dockerd-namespace NAME] -image app:1
 //
 // CGROUP is the directory of the cgroup (v2) that the daemon was started in.
@@ -23,13 +25,15 @@ import (
 	"time"
 
 	"github.com/docker/docker/client"
+
+	"satld/bench/internal/profile"
 )
 
 func main() {
 	log.SetFlags(0)
 	log.SetPrefix("bench/node: ")
 	if len(os.Args) < 2 {
-		log.Fatal("want compare, withdrawal or images")
+		log.Fatal("want compare, withdrawal, growth, churn or images")
 	}
 	flags := flag.NewFlagSet(os.Args[1], flag.ExitOnError)
 	satld := flags.String("satld", "", "satld as SOCKET=CGROUP")
@@ -40,7 +44,17 @@ func main() {
 	buildKit := flags.String("buildkit-client", "docker", "docker CLI that can use BuildKit")
 	tasks := flags.Int("tasks", 30, "number of tasks in the measurement of many tasks")
 	rounds := flags.Int("rounds", 5, "repetitions of the short measurements")
+	services := flags.Int("services", 300, "number of services that growth compares with a tenth of them")
+	subnet := flags.String("subnet", "", "overlay network for these services")
+	limit := flags.Duration("limit", 4*time.Minute, "time limit of growth and churn")
+	pid := flags.Int("pid", 0, "satld's process")
+	var profiles profile.Daemon
+	flags.StringVar(&profiles.Addr, "metrics", "", "satld's --metrics-addr")
+	flags.StringVar(&profiles.Dir, "profiles", "", "directory for satld's profiles in growth and churn")
 	_ = flags.Parse(os.Args[2:])
+	if *satld == "" {
+		log.Fatalf("%s: -satld is missing", os.Args[1])
+	}
 	ctx := context.Background()
 	switch os.Args[1] {
 	case "compare":
@@ -58,11 +72,18 @@ func main() {
 		}
 		report(names, results, *tasks)
 	case "withdrawal":
-		t := open("satld", *satld, *image, "")
-		if t == nil {
-			log.Fatal("withdrawal: -satld is missing")
+		if err := open("satld", *satld, *image, "").withdrawal(ctx, *rounds); err != nil {
+			log.Fatal(err)
 		}
-		if err := t.withdrawal(ctx, *rounds); err != nil {
+	case "growth":
+		ctx, cancel := context.WithTimeout(ctx, *limit)
+		err := measureGrowth(ctx, open("satld", *satld, *image, ""), profiles, *subnet, max(*services/10, 1), *services)
+		cancel()
+		if err != nil {
+			log.Fatal(err)
+		}
+	case "churn":
+		if err := measureChurn(ctx, open("satld", *satld, *image, ""), profiles, *pid, *tasks, *limit); err != nil {
 			log.Fatal(err)
 		}
 	case "images":
@@ -70,7 +91,7 @@ func main() {
 			log.Fatal(err)
 		}
 	default:
-		log.Fatalf("%q: want compare, withdrawal or images", os.Args[1])
+		log.Fatalf("%q: want compare, withdrawal, growth, churn or images", os.Args[1])
 	}
 }
 

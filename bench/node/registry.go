@@ -21,7 +21,6 @@ import (
 	"github.com/google/go-containerregistry/pkg/v1/empty"
 	"github.com/google/go-containerregistry/pkg/v1/mutate"
 	"github.com/google/go-containerregistry/pkg/v1/tarball"
-	"github.com/vishvananda/netns"
 )
 
 // memoryRegistry is a registry in this process, on loopback.
@@ -32,34 +31,17 @@ type memoryRegistry struct {
 
 // newRegistry starts a registry in the network namespace of that name, or in this process's own.
 func newRegistry(namespace string) (*memoryRegistry, error) {
-	type listening struct {
-		net.Listener
-		error
+	if namespace != "" {
+		namespace = "/run/netns/" + namespace
 	}
-	listened := make(chan listening)
-	go func() {
-		if namespace != "" {
-			runtime.LockOSThread() // never unlocked: the thread ends with this function
-			ns, err := netns.GetFromName(namespace)
-			if err == nil {
-				err = errors.Join(netns.Set(ns), ns.Close())
-			}
-			if err != nil {
-				listened <- listening{nil, err}
-				return
-			}
-		}
-		l, err := net.Listen("tcp4", "127.0.0.1:0")
-		listened <- listening{l, err}
-	}()
-	l := <-listened
-	if l.error != nil {
-		return nil, l.error
+	l, err := inNamespace(namespace, func() (net.Listener, error) { return net.Listen("tcp4", "127.0.0.1:0") })
+	if err != nil {
+		return nil, err
 	}
 	r := &memoryRegistry{addr: l.Addr().String()}
 	r.clear()
 	go func() {
-		log.Fatal(http.Serve(l.Listener, http.HandlerFunc(func(w http.ResponseWriter, req *http.Request) { (*r.handler.Load()).ServeHTTP(w, req) })))
+		log.Fatal(http.Serve(l, http.HandlerFunc(func(w http.ResponseWriter, req *http.Request) { (*r.handler.Load()).ServeHTTP(w, req) })))
 	}()
 	return r, nil
 }

@@ -19,13 +19,19 @@ import (
 	"github.com/docker/docker/api/types/filters"
 	"github.com/docker/docker/api/types/swarm"
 	"github.com/miekg/dns"
+	"golang.org/x/sys/unix"
 )
 
 // Settings of the probed service.
 const (
-	interval     = time.Second
-	retries      = 2
-	pollInterval = 2 * time.Millisecond // between two requests of one client
+	interval = time.Second
+	retries  = 2
+)
+
+// The pauses between two requests of a client. Both clients share the cores with the daemon.
+const (
+	connectPause = 100 * time.Microsecond
+	queryPause   = 500 * time.Microsecond
 )
 
 // attempt is one request of a client, over a new socket.
@@ -48,6 +54,7 @@ type round struct {
 type outage struct {
 	lastHit time.Duration // start of the last request that reached the task; negative if before the verdict
 	clear   time.Duration // start of the first request that should have reached the task and did not
+	step    time.Duration // median from one request to the next: the resolution of these times
 	asked   int
 	failed  int // requests without an answer
 }
@@ -66,18 +73,18 @@ func (t *target) withdrawal(ctx context.Context, rounds int) error {
 	}
 	w := tabwriter.NewWriter(os.Stdout, 0, 8, 2, ' ', 0)
 	defer w.Flush()
-	fmt.Fprintln(w, "round\tverdict after failure\tbound\tport: last hit\tport: clear\tname: last hit\tname: clear\tquestions\tunanswered")
+	fmt.Fprintln(w, "round\tverdict after failure\tbound\tport: last hit\tport: clear\tname: last hit\tname: clear\tquestions\tevery\tunanswered")
 	ms := func(d time.Duration) string { return fmt.Sprintf("%+.1f ms", d.Seconds()*1000) }
 	var worst round
 	for i, r := range all {
-		fmt.Fprintf(w, "%d\t%.2f s\t%.2f s\t%s\t%s\t%s\t%s\t%d+%d\t%d+%d\n", i+1, r.verdict.Seconds(), r.bound().Seconds(),
+		fmt.Fprintf(w, "%d\t%.2f s\t%.2f s\t%s\t%s\t%s\t%s\t%d+%d\t%.1f, %.1f ms\t%d+%d\n", i+1, r.verdict.Seconds(), r.bound().Seconds(),
 			ms(r.port.lastHit), ms(r.port.clear), ms(r.name.lastHit), ms(r.name.clear),
-			r.port.asked, r.name.asked, r.port.failed, r.name.failed)
+			r.port.asked, r.name.asked, r.port.step.Seconds()*1000, r.name.step.Seconds()*1000, r.port.failed, r.name.failed)
 		worst.verdict = max(worst.verdict, r.verdict)
 		worst.port.clear, worst.name.clear = max(worst.port.clear, r.port.clear), max(worst.name.clear, r.name.clear)
 	}
-	fmt.Fprintf(w, "worst\t%.2f s\t\t\t%s\t\t%s\t\t\n", worst.verdict.Seconds(), ms(worst.port.clear), ms(worst.name.clear))
-	fmt.Fprintln(w, "target\t<= bound\t\t\t< 250 ms\t\t< 250 ms\t\t")
+	fmt.Fprintf(w, "worst\t%.2f s\t\t\t%s\t\t%s\t\t\t\n", worst.verdict.Seconds(), ms(worst.port.clear), ms(worst.name.clear))
+	fmt.Fprintln(w, "target\t<= bound\t\t\t<= 5 ms\t\t<= 5 ms\t\t\t")
 	return nil
 }
 
@@ -123,13 +130,13 @@ func (t *target) withdraw(ctx context.Context, service string) (r round, err err
 	var wg sync.WaitGroup
 	var asked, named []attempt
 	wg.Go(func() {
-		asked = poll(polling, func() (bool, error) {
+		asked = poll(polling, connectPause, func() (bool, error) {
 			who, err := taskNameAt(fmt.Sprintf("127.0.0.1:%d", port))
 			return who == victim.ID[:12], err // the hostname defaults to the short ID
 		})
 	})
 	wg.Go(func() {
-		named = poll(polling, func() (bool, error) { return resolvesTo(resolver+":53", service, address) })
+		named = poll(polling, queryPause, func() (bool, error) { return resolvesTo(resolver+":53", service, address) })
 	})
 	time.Sleep(500 * time.Millisecond) // let the clients reach the task first
 	if err := t.exec(ctx, victim.ID, "rm", "/tmp/ready"); err != nil {
@@ -147,11 +154,12 @@ func (t *target) withdraw(ctx context.Context, service string) (r round, err err
 			return r, fmt.Errorf("wait for the verdict on %s: %w", service, err)
 		}
 	}
+	time.Sleep(interval / 4) // so that the next request does not delay the withdrawal
 	now, err := t.api.ContainerInspect(ctx, victim.ID)
 	if err != nil {
 		return r, err
 	}
-	time.Sleep(time.Second)
+	time.Sleep(interval * 3 / 4)
 	stop()
 	wg.Wait()
 	r.verdict = verdict.Sub(failed)
@@ -173,7 +181,11 @@ func (t *target) withdraw(ctx context.Context, service string) (r round, err err
 // broken task.
 func outageOf(all []attempt, verdict time.Time, turn int) (o outage, err error) {
 	last := -1
+	var steps []time.Duration
 	for i, a := range all {
+		if i > 0 {
+			steps = append(steps, a.start.Sub(all[i-1].start))
+		}
 		if a.hit {
 			last = i
 		}
@@ -181,7 +193,7 @@ func outageOf(all []attempt, verdict time.Time, turn int) (o outage, err error) 
 			o.failed++
 		}
 	}
-	o.asked = len(all)
+	o.asked, o.step = len(all), median(steps)
 	if last < 0 {
 		return o, errors.New("the task was never reached")
 	}
@@ -192,12 +204,13 @@ func outageOf(all []attempt, verdict time.Time, turn int) (o outage, err error) 
 	return o, nil
 }
 
-func poll(ctx context.Context, once func() (bool, error)) (all []attempt) {
+func poll(ctx context.Context, pause time.Duration, once func() (bool, error)) (all []attempt) {
+	sleep := unix.NsecToTimespec(pause.Nanoseconds())
 	for ctx.Err() == nil {
 		a := attempt{start: time.Now()}
 		a.hit, a.err = once()
 		all = append(all, a)
-		time.Sleep(pollInterval)
+		_ = unix.Nanosleep(&sleep, nil) // time.Sleep takes at least a millisecond; a signal only shortens the pause
 	}
 	return all
 }

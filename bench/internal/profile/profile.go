@@ -5,6 +5,7 @@ package profile
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"log"
@@ -23,7 +24,7 @@ const span = 5 * time.Second
 // Daemon is a satld that serves profiles.
 type Daemon struct {
 	Addr string // its --metrics-addr
-	Dir  string // where Record saves profiles; "" for nowhere
+	Dir  string // where profiles are saved; "" for nowhere
 }
 
 // Get returns the body of a page.
@@ -43,7 +44,7 @@ func (d Daemon) Get(ctx context.Context, path string) ([]byte, error) {
 	return io.ReadAll(resp.Body)
 }
 
-// Record saves CPU profiles as NAME-cpu-N.pprof until stop is called, and then the heap as NAME-heap.pprof. It
+// Record saves CPU profiles as NAME-cpu-N.pprof until stop is called, and then a Snapshot. It
 // logs failures, which are no reason to lose a measurement.
 func (d Daemon) Record(ctx context.Context, name string) (stop func()) {
 	if d.Dir == "" {
@@ -56,7 +57,7 @@ func (d Daemon) Record(ctx context.Context, name string) (stop func()) {
 			err = d.save(ctx, fmt.Sprintf("profile?seconds=%.0f", span.Seconds()), fmt.Sprintf("%s-cpu-%03d", name, i))
 		}
 		if err == nil {
-			err = d.save(ctx, "heap?gc=1", name+"-heap")
+			err = d.Snapshot(ctx, name)
 		}
 		if err != nil {
 			log.Printf("save the profiles of %s: %v", name, err)
@@ -66,6 +67,14 @@ func (d Daemon) Record(ctx context.Context, name string) (stop func()) {
 		close(stopped)
 		<-done
 	}
+}
+
+// Snapshot saves the heap after a collection as NAME-heap.pprof, and the goroutines as NAME-goroutine.pprof.
+func (d Daemon) Snapshot(ctx context.Context, name string) error {
+	if d.Dir == "" {
+		return nil
+	}
+	return errors.Join(d.save(ctx, "heap?gc=1", name+"-heap"), d.save(ctx, "goroutine", name+"-goroutine"))
 }
 
 func (d Daemon) save(ctx context.Context, profile, name string) error {
