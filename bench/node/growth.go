@@ -153,9 +153,6 @@ func (g *growth) costs(ctx context.Context) (c costs, err error) {
 		return c, err
 	}
 	c.background = idle.Seconds() / span.Seconds()
-	if c.connection, err = g.connect(ctx); err != nil {
-		return c, fmt.Errorf("connect to published ports: %w", err)
-	}
 	for _, step := range []struct {
 		name  string
 		cost  *time.Duration
@@ -171,6 +168,10 @@ func (g *growth) costs(ctx context.Context) (c costs, err error) {
 			return c, fmt.Errorf("%s: %w", step.name, err)
 		}
 		*step.cost = (used - time.Duration(c.background*float64(span))) / time.Duration(step.count)
+	}
+	// Last, because a withdrawal reads all connections that the kernel tracks.
+	if c.connection, err = g.connect(ctx); err != nil {
+		return c, fmt.Errorf("connect to published ports: %w", err)
 	}
 	return c, nil
 }
@@ -269,8 +270,9 @@ func (g *growth) connect(ctx context.Context) (time.Duration, error) {
 			return 0, err
 		}
 		costs[i] = threadCPU() - before
-		// Wait for the server, whose backlog is short.
-		err = errors.Join(conn.SetDeadline(time.Now().Add(cycle)), conn.(*net.TCPConn).CloseWrite())
+		// Wait for the server, whose backlog is short. End with a reset, after which the kernel soon forgets the connection.
+		_, err = io.WriteString(conn, "GET / HTTP/1.0\r\n\r\n")
+		err = errors.Join(err, conn.SetDeadline(time.Now().Add(cycle)), conn.(*net.TCPConn).SetLinger(0))
 		if err == nil {
 			_, err = io.Copy(io.Discard, conn)
 		}
