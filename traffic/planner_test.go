@@ -85,7 +85,7 @@ var anyBackend = rapid.Custom(func(t *rapid.T) Backend {
 	flag := func(name string) bool { return rapid.Bool().Draw(t, name) }
 	b := Backend{
 		ContainerID: anyID.Draw(t, "id"), ServiceID: anyService.Draw(t, "service"), Slot: rapid.Uint64Range(0, 2).Draw(t, "slot"),
-		Serving: flag("serving"), Unhealthy: flag("unhealthy"), FailOpen: flag("fail open"), Process: flag("process") || flag("process"), Canary: flag("canary"),
+		Serving: flag("serving"), Unhealthy: flag("unhealthy"), FailOpen: flag("fail open"), Process: flag("process") || flag("likely a process"), Canary: flag("canary"),
 		Stage: rapid.SampledFrom([]Stage{"", Draining, HandedOver, Ended}).Draw(t, "stage"),
 	}
 	b.Name, b.ServiceName = "Box-"+b.ContainerID, strings.ToUpper(b.ServiceID)
