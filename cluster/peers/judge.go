@@ -60,9 +60,6 @@ type Observation struct {
 	overtaken map[string]bool
 }
 
-// known reports whether there is a report.
-func (o Observation) known() bool { return o.report.Boot != "" }
-
 // Missed returns the observation after a request that the peer did not answer.
 func (o Observation) Missed() Observation {
 	o.misses++
