@@ -204,12 +204,15 @@ func TestNoViewLacksTheSuccessor(t *testing.T) {
 func TestMissedEventIsMadeUpFor(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s, have := newStore(t), make(peers.Items)
-		go followStore(t.Context(), s, have.Apply)
+		var changes pending
+		go followStore(t.Context(), s, changes.add)
 		synctest.Wait()
 		s.WatchQueue().Publish(api.EventCreateNode{Node: storedNode("phantom")})
 		update(t, s, func(tx store.Tx) error { return store.CreateNode(tx, storedNode("a")) })
 		for _, want := range []int{2, 1} {
 			synctest.Wait()
+			change, _ := changes.take()
+			have.Apply(change)
 			if nodes := have.Page().Nodes; len(nodes) != want {
 				t.Errorf("%+v, want %d", nodes, want)
 			}
