@@ -44,7 +44,11 @@ func TestChangesAreReadBack(t *testing.T) {
 			func(s *state, id string) {
 				s.setNetwork(Network{ID: id, Subnet: netip.MustParsePrefix(fmt.Sprintf("10.%d.0.0/24", id[0]))})
 			},
-			func(s *state, id string) { delete(s.Networks, id) },
+			func(s *state, id string) {
+				if len(s.Leases)+len(s.Claims) == 0 { // no state has addresses in a network that it lacks
+					delete(s.Networks, id)
+				}
+			},
 			func(s *state, id string) { _, _, _ = s.lease(id, nil, now) },
 			func(s *state, id string) {
 				_, _, _ = s.lease(id, []Place{{NetworkID: "a", Owner: Owner{ServiceID: id}}}, now) // the network may be missing
