@@ -10,6 +10,7 @@ import (
 	"net/netip"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 	"time"
 
@@ -23,7 +24,7 @@ func encoded(t rapid.TB, s *state) string {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return string(text)
+	return strings.ReplaceAll(string(text), ":[]", ":null") // a lease without attachments has either
 }
 
 // After any changes, and any damage to one of the files, the next daemon reads the same state.
