@@ -200,7 +200,9 @@ func TestDatabaseTutorial(t *testing.T) {
 	d.loadNginx()
 	page := readTutorial(d, "tutorial-database.md")
 	page.run("Build the application")
-	published := []string{"stop_grace_period: 1m", "stop_grace_period: 1m\n    ports: [5432:5432]"} // for the load
+	// The load needs a port. The probe keeps the guide's timeout and retries, which a port would tighten.
+	published := []string{"stop_grace_period: 1m", "stop_grace_period: 1m\n    ports: [5432:5432]",
+		"start_period: 10m", "start_period: 10m, timeout: 30s, retries: 3"}
 	shows(t, page.run("Deploy", slices.Concat(quickStack, published)...), "\ntea\nrice\n")
 	password, err := os.ReadFile(filepath.Join(page.dir, "password.txt"))
 	if err != nil {
