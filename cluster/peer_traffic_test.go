@@ -123,8 +123,17 @@ func TestWorkerCutOff(t *testing.T) {
 	join(t, b, a, api.NodeRoleWorker)
 	task := publisher(t, a, a)
 	manager.setServing(task, true)
-	passes := func() string { return strings.TrimPrefix(string(b.Verdict(task)), string(peers.Passes)) }
+	passes := func() string {
+		if v := b.Verdict(task); v != peers.Passes {
+			return fmt.Sprintf("the verdict is %q", v)
+		}
+		return ""
+	}
 	eventually(t, 20*time.Second, "the worker is answered", passes)
+	// The report may be ahead of the worker's directory, where a task that still starts does not serve.
+	if !worker.awaitRemote(task, true, 20*time.Second) {
+		t.Fatal("the worker sends no traffic to a node that answers")
+	}
 
 	conn, err := b.m().conns.ToNode(a.NodeID(), a.AdvertiseAddr())
 	if err != nil {
