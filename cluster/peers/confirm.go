@@ -43,6 +43,9 @@ const (
 	// change: if its disk is full, or it reaches no manager.
 	catchUpLimit = 10 * time.Second
 	catchUpRetry = 50 * time.Millisecond
+	// A receipt is overdue after firstOverdue, and again after each nextOverdue.
+	firstOverdue = 500 * time.Millisecond
+	nextOverdue  = 5 * time.Second
 )
 
 // Confirmer waits until the packet filters of all nodes hold this node's report.
@@ -54,6 +57,8 @@ type Confirmer struct {
 	Nodes func() ([]Peer, <-chan struct{})
 	// Send sends a report to a node, and waits for the receipt.
 	Send func(ctx context.Context, p Peer, r Report) (Receipt, error)
+	// Overdue is Observer.Doubt; optional. It gets the IDs of the nodes whose receipts take long.
+	Overdue func(ctx context.Context, nodes []string)
 
 	once  sync.Once
 	turn  chan struct{} // capacity 1: held during a round, and guards last
@@ -155,8 +160,15 @@ func (c *Confirmer) sendToAll(ctx context.Context) (receipts map[string]Receipt,
 		}()
 	}
 	receipts = make(map[string]Receipt, len(nodes))
+	overdue := time.NewTimer(firstOverdue)
+	defer overdue.Stop()
 	for len(waiting) > 0 {
 		select {
+		case <-overdue.C:
+			if c.Overdue != nil {
+				c.Overdue(ctx, slices.Collect(maps.Keys(waiting)))
+				overdue.Reset(nextOverdue)
+			}
 		case res := <-results:
 			if res.err == nil {
 				receipts[res.node] = res.receipt

@@ -17,8 +17,8 @@
 // package traffic acts on the verdicts.
 //
 // A report also has the stage of each task that is being stopped, which a Confirmer sends to every
-// reachable node. If the store has a task as RUNNING before its node's report says so, it counts as
-// serving until that node has answered a new poll.
+// reachable node. One that does not answer is polled even if it has no tasks. If the store has a task
+// as RUNNING before its node's report says so, it counts as serving until that node has answered a new poll.
 //
 // hashicorp/memberlist (0.5.3) cannot replace the Detector. With its LAN settings a failed probe
 // takes 1 s and the suspicion at least 4 s more, and only the end of that is an event. Shorter times

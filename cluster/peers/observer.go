@@ -11,7 +11,8 @@ import (
 )
 
 // Observer watches the other nodes and judges their tasks. An event costs as much as the tasks of
-// the nodes that it is about. It polls the nodes that have tasks or containers in the directory.
+// the nodes that it is about. It polls the nodes that have tasks or containers in the directory,
+// and those that are in doubt.
 type Observer struct {
 	Settings Settings
 	Self     string // this node's ID, whose items it ignores
@@ -41,6 +42,7 @@ type Observer struct {
 
 	once     sync.Once
 	received chan receivedReport
+	doubts   chan []string
 	verdicts verdicts
 }
 
@@ -50,8 +52,10 @@ type receivedReport struct {
 	applied chan struct{} // closed after the next OnUpdate
 }
 
-// init makes the channel that Receive and Run share, whichever is called first.
-func (o *Observer) init() { o.once.Do(func() { o.received = make(chan receivedReport) }) }
+// init makes the channels that Run shares with other methods, whichever is called first.
+func (o *Observer) init() {
+	o.once.Do(func() { o.received, o.doubts = make(chan receivedReport), make(chan []string) })
+}
 
 // Receive passes a report that a node sent to Run, and waits until OnUpdate has had the result.
 func (o *Observer) Receive(ctx context.Context, node string, r Report) error {
@@ -67,6 +71,16 @@ func (o *Observer) Receive(ctx context.Context, node string, r Report) error {
 		return nil
 	case <-ctx.Done():
 		return ctx.Err()
+	}
+}
+
+// Doubt makes Run poll some nodes until they answer, even if they have no tasks. So those that hang
+// become Unreachable.
+func (o *Observer) Doubt(ctx context.Context, nodes []string) {
+	o.init()
+	select {
+	case o.doubts <- nodes:
+	case <-ctx.Done():
 	}
 }
 
@@ -139,6 +153,10 @@ func (o *Observer) Run(ctx context.Context) error {
 			suspectsChanged = nil
 		case n := <-p.due:
 			p.enqueue(n)
+		case nodes := <-o.doubts:
+			for _, id := range nodes {
+				v.touch(id).doubted = true
+			}
 		case r := <-o.received:
 			n := v.touch(r.node)
 			n.seen, reported[r.node], applied = n.seen.Receive(r.report), r.report, r.applied
@@ -155,8 +173,8 @@ func (o *Observer) Run(ctx context.Context) error {
 // take records the result of a poll. The usual one touches nothing.
 func (o *Observer) take(a answer, reported map[string]Report) {
 	n, before := a.node, a.node.seen
-	wasSilent := o.verdicts.silent(n)
-	if a.err != nil {
+	wasSilent, wasDoubted := o.verdicts.silent(n), n.doubted
+	if n.doubted = a.err != nil; n.doubted {
 		if n.seen = before.Missed(); n.seen.misses == o.Settings.FailureThreshold {
 			o.Log.Warn("node does not answer: withdrawing its tasks from traffic", "node_id", n.id, "misses", n.seen.misses, "err", a.err)
 		}
@@ -165,7 +183,7 @@ func (o *Observer) take(a answer, reported map[string]Report) {
 			reported[n.id], n.poll.last = a.report, a.report
 		}
 	}
-	if _, news := reported[n.id]; news || o.verdicts.silent(n) != wasSilent || len(before.overtaken) > 0 {
+	if _, news := reported[n.id]; news || o.verdicts.silent(n) != wasSilent || n.doubted != wasDoubted || len(before.overtaken) > 0 {
 		o.verdicts.touch(n.id)
 	}
 }

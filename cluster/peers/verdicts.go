@@ -27,6 +27,7 @@ type observed struct {
 	id         string
 	peer       *Peer // nil if the directory does not have it
 	attached   bool  // the store has containers on it, whose names only it knows
+	doubted    bool  // it is polled until it answers
 	seen       Observation
 	tasks      map[string]*observedTask // by ID
 	containers map[string]traffic.Backend
@@ -98,7 +99,7 @@ func (v *verdicts) touch(id string) *observed {
 
 // watches reports whether a node's reports matter.
 func (v *verdicts) watches(n *observed) bool {
-	return n.peer != nil && !n.peer.Down && (len(n.tasks) > 0 || n.attached || v.watchAll)
+	return n.peer != nil && !n.peer.Down && (len(n.tasks) > 0 || n.attached || n.doubted || v.watchAll)
 }
 
 func (v *verdicts) silent(n *observed) bool {
@@ -229,7 +230,7 @@ func (v *verdicts) settle(n *observed) {
 	if watched {
 		n.seen = n.seen.receiveForwarded(n.peer.Forwarded).dropRemoved(func(id string) bool { return n.tasks[id] != nil })
 	} else {
-		n.seen = Observation{} // what it has reported does not count when it is back
+		n.seen, n.doubted = Observation{}, false // what it has reported does not count when it is back
 	}
 	for id, t := range n.tasks {
 		if !t.ran && (t.Backend.Serving || t.Backend.Fit) {

@@ -45,7 +45,9 @@ type simulatedNode struct {
 	sim        *simulation
 	exchange   *Exchange
 	old, stale atomic.Bool // it has only the calls of earlier releases; its store is out of date
+	hangs      atomic.Bool
 	reads      atomic.Int64
+	polls      atomic.Int64 // that it was sent
 
 	mu      sync.Mutex
 	own     []traffic.Backend
@@ -174,7 +176,15 @@ func (n *simulatedNode) CallNode(ctx context.Context, id, _, name string, in, ou
 }
 
 func (n *simulatedNode) answer(ctx context.Context, caller, name string, request []byte) ([]byte, error) {
+	if name == rpc.CallGetServing {
+		n.polls.Add(1)
+	}
 	switch e, old := n.exchange, n.old.Load(); {
+	case n.hangs.Load():
+		<-ctx.Done()
+		return nil, ctx.Err()
+	case name == rpc.CallConfirm:
+		return serve(ctx, caller, request, e.applyReport)
 	case name == rpc.CallSendServing:
 		return serve(ctx, caller, request, func(ctx context.Context, caller string, r peers.Report) (*struct{}, error) {
 			return nil, e.receiveReport(ctx, caller, r)
@@ -378,5 +388,43 @@ func TestWorkerLeavesStaleManager(t *testing.T) {
 				t.Errorf("stale: %v; serving: %t", stale, w.serves(task))
 			}
 		}
+	})
+}
+
+// A node without tasks is not polled at rest. If it hangs, it holds up only the first stop, and only
+// until the polls have failed.
+func TestHangingNodeWithoutTasks(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s, manager := simulate(t, "w", "idle")
+		w, idle := s.start("w", nil, "m"), s.start("idle", nil, "m")
+		settings := peers.DefaultSettings()
+		confirm := func(when string, within time.Duration) {
+			t.Helper()
+			for _, n := range []*simulatedNode{manager, w} {
+				ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+				begun := time.Now()
+				if err := n.exchange.Confirmer.Confirm(ctx); err != nil || time.Since(begun) > within {
+					t.Errorf("%s, on %s: %v after %v", when, n.exchange.Self, err, time.Since(begun))
+				}
+				cancel()
+			}
+		}
+		atRest := func(when string) {
+			t.Helper()
+			time.Sleep(2 * settings.Interval)
+			idle.polls.Store(0)
+			confirm(when, 0)
+			time.Sleep(2 * settings.Interval)
+			if n := idle.polls.Load(); n > 0 || w.exchange.Observer.Unreachable("idle") {
+				t.Errorf("%s: %d polls; unreachable: %t", when, n, w.exchange.Observer.Unreachable("idle"))
+			}
+		}
+		atRest("before")
+		idle.hangs.Store(true)
+		confirm("the first stop", time.Second+settings.Interval+settings.Timeout)
+		time.Sleep(time.Minute)
+		confirm("a later stop", 0)
+		idle.hangs.Store(false)
+		atRest("afterwards")
 	})
 }

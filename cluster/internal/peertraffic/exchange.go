@@ -255,6 +255,7 @@ const brokenFilterWait = 10 * time.Second
 
 func (t *Exchange) newConfirmer() *peers.Confirmer {
 	return &peers.Confirmer{
+		Overdue: t.Observer.Doubt,
 		Report: func() peers.Report {
 			r, _ := t.Reports.Current(t.Table.LocalBackends)
 			return r
