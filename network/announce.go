@@ -15,7 +15,7 @@ import (
 // announce tells the containers on a bridge that an address is at a hardware address, or at the
 // bridge's own if mac is "".
 func announce(bridge string, addr netip.Addr, mac string) error {
-	link, err := net.InterfaceByName(bridge)
+	link, err := findInterface(bridge)
 	if err != nil {
 		return fmt.Errorf("announce %s: find %s: %w", addr, bridge, err)
 	}

@@ -10,6 +10,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
+func findInterface(name string) (*net.Interface, error) { return net.InterfaceByName(name) }
+
 // sendFrame sends an Ethernet frame through bpf(4).
 func sendFrame(link *net.Interface, frame []byte) error {
 	fd, err := unix.Open("/dev/bpf", unix.O_WRONLY|unix.O_CLOEXEC, 0)

@@ -10,15 +10,20 @@ import (
 	"time"
 )
 
-// claims returns a copy of the claims in which Ended is up to date. Only the cluster knows when
-// a task of an overlay network has ended, but not before this node has released its address.
+// claims returns a copy of the claims in which Ended is up to date.
 func (s *state) claims() Claims {
-	out, leased := maps.Clone(s.Claims), s.taken()
-	for a, c := range out {
-		c.Ended = !c.VIP && !leased[a] && (c.Ended || !s.ofCluster(c))
+	out, leased := make(Claims, len(s.Claims)), s.taken()
+	for a, c := range s.Claims {
+		c.Ended = s.ended(c, leased[a])
 		out[a] = c
 	}
 	return out
+}
+
+// ended returns the current value of a claim's field Ended. Only the cluster knows when a task of
+// an overlay network has ended, but not before this node has released its address.
+func (s *state) ended(c Claim, leased bool) bool {
+	return !c.VIP && !leased && (c.Ended || !s.ofCluster(c))
 }
 
 // ofCluster reports whether the cluster decides a claim, and not this node.
@@ -102,18 +107,30 @@ func (s *state) unclaimed(containerID string, places []Place) bool {
 	})
 }
 
+// membership is a service in one of its networks.
+type membership struct{ service, network string }
+
 // settleClaims ends the claims of this node's networks that are no longer needed, and gives a
 // virtual IP to each service with a task in them.
 func (s *state) settleClaims(now time.Time) {
-	type place struct{ service, network string }
-	claims, wanted := s.claims(), make(map[place]bool)
-	for a, c := range claims {
-		if s.Services == nil || c.ServiceID == "" || s.ofCluster(c) {
+	leased, wanted, spare := s.taken(), make(map[membership]bool), make(map[string]int)
+	for a, c := range s.Claims {
+		if s.ofCluster(c) {
 			continue
 		}
-		switch service, at := s.Services[c.ServiceID], (place{c.ServiceID, c.NetworkID}); {
+		if c.Ended { // the cluster has said so of a network that is gone
+			c.Ended = false
+			s.Claims[a] = c
+		}
+		if c.Ended = s.ended(c, leased[a]); c.Ended {
+			spare[c.NetworkID]++
+		}
+		if s.Services == nil || c.ServiceID == "" {
+			continue
+		}
+		switch service, at := s.Services[c.ServiceID], (membership{c.ServiceID, c.NetworkID}); {
 		case service.Releases(c):
-			delete(claims, a)
+			delete(s.Claims, a)
 		case c.VIP:
 			wanted[at] = false
 		case c.NetworkID == DefaultID && !service.Named:
@@ -126,29 +143,29 @@ func (s *state) settleClaims(now time.Time) {
 	}
 	for at, want := range wanted {
 		if want {
-			leased := s.taken()
-			claims.AddVIP(s.Networks[at.network].Network, at.service, func(a netip.Addr) bool { return leased[a] }, now)
+			s.addVIP(at, leased, now)
 		}
 	}
-	count := make(map[string]int)
-	for _, c := range claims {
-		count[c.NetworkID]++
-	}
-	for id, n := range count {
-		if n <= maxSpare {
+	for id, n := range spare {
+		if n <= maxSpare && s.Networks[id].VNI == 0 { // in an overlay, those of tasks count too
 			continue
 		}
-		for _, a := range claims.Excess(id, now) {
-			if !s.ofCluster(claims[a]) {
-				delete(claims, a)
+		for _, a := range s.claims().Excess(id, now) {
+			if !s.ofCluster(s.Claims[a]) {
+				delete(s.Claims, a)
 			}
 		}
 	}
+}
+
+func (s *state) addVIP(at membership, leased map[netip.Addr]bool, now time.Time) {
+	claims := s.claims()
+	claims.AddVIP(s.Networks[at.network].Network, at.service, func(a netip.Addr) bool { return leased[a] }, now)
 	for a, c := range claims {
-		c.Ended = s.Claims[a].Ended && s.ofCluster(c)
-		claims[a] = c
+		if c.VIP {
+			s.Claims[a] = c
+		}
 	}
-	s.Claims = claims
 }
 
 // Claims returns the claims in this node's networks, and the services that they may belong to.
@@ -158,15 +175,25 @@ func (m *Manager) Claims() (Claims, map[string]Service) {
 	return s.claims(), s.Services
 }
 
+// vipIndex has the virtual IPs of a state. It never changes.
+type vipIndex struct {
+	of    *state
+	addrs map[membership]netip.Addr
+}
+
 // VIP returns the virtual IP of a service in a network, which is invalid if it has none on this node.
-func (m *Manager) VIP(serviceID, networkID string) (addr netip.Addr) {
-	s := m.file.get()
-	for a, c := range s.Claims {
-		if c.VIP && c.ServiceID == serviceID && c.NetworkID == networkID {
-			return a
+func (m *Manager) VIP(serviceID, networkID string) netip.Addr {
+	s, index := m.file.get(), m.vips.Load()
+	if index == nil || index.of != s {
+		index = &vipIndex{of: s, addrs: make(map[membership]netip.Addr)}
+		for a, c := range s.Claims {
+			if c.VIP {
+				index.addrs[membership{c.ServiceID, c.NetworkID}] = a
+			}
 		}
+		m.vips.Store(index)
 	}
-	return addr
+	return index.addrs[membership{serviceID, networkID}]
 }
 
 // NamedVIP is like VIP, but only for a service whose name resolves to it.
@@ -191,10 +218,14 @@ func (m *Manager) SetClaims(from ClusterClaims) (changed bool, err error) {
 	err = m.file.change(func(s *state) error {
 		before := m.file.get()
 		s.Services = from.Services
-		maps.DeleteFunc(s.Claims, func(_ netip.Addr, c Claim) bool { return s.ofCluster(c) })
+		accepts := func(a netip.Addr, c Claim) bool {
+			n := s.Networks[c.NetworkID]
+			return n.VNI != 0 && n.Subnet.Contains(a) && a != n.Gateway
+		}
+		maps.DeleteFunc(s.Claims, func(a netip.Addr, c Claim) bool { return s.ofCluster(c) && !accepts(a, from.Overlays[a]) })
 		for a, c := range from.Overlays {
-			if n := s.Networks[c.NetworkID]; n.VNI != 0 && n.Subnet.Contains(a) && a != n.Gateway {
-				c.Addr6 = n.addr6(a)
+			if accepts(a, c) {
+				c.Addr6 = s.Networks[c.NetworkID].addr6(a)
 				s.Claims[a] = c
 			}
 		}

@@ -13,6 +13,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"sync/atomic"
 
 	"github.com/containerd/errdefs"
 
@@ -68,6 +69,7 @@ type Manager struct {
 	file    *stateFile
 	pools   Pools
 	resizer *resizer
+	vips    atomic.Pointer[vipIndex] // of the state that was last asked
 }
 
 // newManager fills in the defaults of cfg, and returns a Manager that has only its links.

@@ -251,7 +251,7 @@ func (s *state) free(a Attachment, now time.Time) {
 
 // taken returns the addresses of all containers.
 func (s *state) taken() map[netip.Addr]bool {
-	t := make(map[netip.Addr]bool)
+	t := make(map[netip.Addr]bool, len(s.Leases))
 	for _, at := range s.Leases {
 		for _, a := range at {
 			t[a.Addr.Addr()], t[a.Addr6.Addr()] = true, true

@@ -136,9 +136,10 @@ func (t *takeover) repair(ctx context.Context) error {
 // holds the lock.
 func (t *takeover) announce(due func(netip.Addr) bool) {
 	s := t.file.get()
-	for a, c := range s.claims() {
-		for _, a := range []netip.Addr{a, c.Addr6} {
-			if _, ours := t.taken[a]; ours && !c.VIP && !c.Ended {
+	leased := sync.OnceValue(s.taken)
+	for addr, c := range s.Claims {
+		for _, a := range []netip.Addr{addr, c.Addr6} {
+			if _, ours := t.taken[a]; ours && !c.VIP && !s.ended(c, leased()[addr]) {
 				t.announced[a] = max(t.announced[a], 1)
 			}
 		}
