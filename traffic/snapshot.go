@@ -26,6 +26,13 @@ func (t *Table) Generation() uint64 {
 	return t.gen
 }
 
+// Moves returns a number that grows whenever a backend of this node gets or loses an address.
+func (t *Table) Moves() uint64 {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.moves
+}
+
 // NamesComplete reports whether other nodes have reported their backends, or have had the time to.
 func (t *Table) NamesComplete() bool { return loop.Closed(t.namesComplete) }
 

@@ -76,6 +76,7 @@ type Table struct {
 	remote       map[string]*record // of other nodes; local has precedence
 	localChanged loop.Signal        // when a local backend changes
 	gen          uint64             // generation: the number of changes so far
+	moves        uint64             // see Moves
 	ended        []Backend          // removed since Run last looked
 	changes      map[string]change  // since Run last looked, by container ID
 	virtual      []netip.Addr       // the taken addresses that the packet filter may hold; sorted, and replaced at a change
@@ -148,7 +149,7 @@ func (t *Table) Put(ctx context.Context, b Backend) error {
 		t.ended = append(t.ended, moved.Backend)
 	}
 	if old == nil || !slices.EqualFunc(old.Endpoints, b.Endpoints, func(x, y Endpoint) bool { return x.Addr == y.Addr && x.Addr6 == y.Addr6 }) {
-		t.forgetClaims()
+		t.moved()
 	}
 	t.set(t.local, b.ContainerID, r)
 	served, serves := old != nil && old.serves(), r.serves()
@@ -209,7 +210,7 @@ func (t *Table) Remove(ctx context.Context, containerID string) error {
 		return nil
 	}
 	t.set(t.local, containerID, nil)
-	t.forgetClaims()
+	t.moved()
 	t.ended = append(t.ended, r.Backend)
 	gen := t.changed()
 	loop.Nudge(t.withdrawal)
@@ -237,6 +238,12 @@ func (t *Table) changed() (gen uint64) {
 	t.localChanged.Notify()
 	t.Nudge()
 	return t.gen
+}
+
+// moved counts a change of a local backend's addresses; the caller holds the lock.
+func (t *Table) moved() {
+	t.moves++
+	t.forgetClaims()
 }
 
 // shown returns the backend of a container that counts, or nil; the caller holds the lock.

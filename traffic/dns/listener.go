@@ -7,6 +7,7 @@ import (
 	"errors"
 	"net"
 	"net/netip"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -36,6 +37,11 @@ type Client struct {
 	Upstreams []netip.AddrPort
 	// Internal keeps queries from being forwarded to the host's resolvers.
 	Internal bool
+}
+
+// Equal reports whether both are answered alike.
+func (c Client) Equal(o Client) bool {
+	return c.Subnet == o.Subnet && c.Asker == o.Asker && c.Detached == o.Detached && c.Internal == o.Internal && slices.Equal(c.Upstreams, o.Upstreams)
 }
 
 // DialFunc connects to a resolver over "udp" or "tcp".

@@ -59,15 +59,19 @@ func (c mapChanges[K, V]) apply(m map[K]V) map[K]V {
 	return m
 }
 
-// compareStates returns the changes from old to now, which has only the backends that have changed.
+// compareStates returns the changes from old to now, which has only the backends that have changed, and
+// nil for its listeners if none has.
 func compareStates(old, now state, gone []string) changes {
-	return changes{
+	c := changes{
 		Backends: now.Names.Backends, Withdrawn: now.Names.Withdrawn, Gone: gone,
-		Networks:  compareMaps(old.Names.Networks, now.Names.Networks, func(a, b traffic.Network) bool { return a == b }),
-		Services:  compareMaps(old.Names.Services, now.Names.Services, func(a, b []traffic.Backend) bool { return reflect.DeepEqual(a, b) }),
-		VIPs:      compareMaps(old.Names.VIPs, now.Names.VIPs, func(a, b netip.Addr) bool { return a == b }),
-		Listeners: compareMaps(old.Listeners, now.Listeners, func(a, b listenerState) bool { return reflect.DeepEqual(a, b) }),
+		Networks: compareMaps(old.Names.Networks, now.Names.Networks, func(a, b traffic.Network) bool { return a == b }),
+		Services: compareMaps(old.Names.Services, now.Names.Services, func(a, b []traffic.Backend) bool { return reflect.DeepEqual(a, b) }),
+		VIPs:     compareMaps(old.Names.VIPs, now.Names.VIPs, func(a, b netip.Addr) bool { return a == b }),
 	}
+	if now.Listeners != nil {
+		c.Listeners = compareMaps(old.Listeners, now.Listeners, func(a, b listenerState) bool { return a.Addr == b.Addr && a.Client.Equal(b.Client) })
+	}
+	return c
 }
 
 func (c changes) empty() bool {
@@ -138,10 +142,14 @@ type copied struct {
 	credit   int   // how many more bytes these may have before a whole state is cheaper
 }
 
-// next returns the message that brings the replica up to date, and counts it as sent.
+// next returns the message that brings the replica up to date, and counts it as sent. listeners is nil
+// if they are those of the last call.
 func (c *copied) next(n *names, listeners map[key]listenerState) (m message, err error) {
 	version, table := n.version(), n.current()
 	now, gone, partial := state{Listeners: listeners}, []string(nil), false
+	if listeners == nil {
+		listeners = c.state.Listeners
+	}
 	if table == c.table && table == n.Table && c.messages < maxChanges && c.credit > 0 {
 		now.Names, gone, partial = table.SnapshotSince(c.version.table)
 	}
@@ -150,7 +158,7 @@ func (c *copied) next(n *names, listeners map[key]listenerState) (m message, err
 	}
 	now.Names.Services = n.services.known()
 	if !partial {
-		m.kind = kindState
+		m.kind, now.Listeners = kindState, listeners
 		m.body, err = now.encode()
 		c.messages, c.credit = 0, len(m.body)
 	} else if d := compareStates(c.state, now, gone); d.empty() {
@@ -160,7 +168,7 @@ func (c *copied) next(n *names, listeners map[key]listenerState) (m message, err
 		m.body, err = encode(d)
 		c.messages, c.credit = c.messages+1, c.credit-len(m.body)
 	}
-	now.Names.Backends, now.Names.Withdrawn = nil, nil
+	now.Names.Backends, now.Names.Withdrawn, now.Listeners = nil, nil, listeners
 	c.table, c.version, c.state = table, version, now
 	return m, err
 }

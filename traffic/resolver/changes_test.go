@@ -8,6 +8,7 @@ import (
 	"maps"
 	"net"
 	"net/netip"
+	"reflect"
 	"slices"
 	"strings"
 	"testing"
@@ -49,7 +50,11 @@ func tasks(first, count int) (out []traffic.Backend) {
 
 // update passes the next message to the standby, and returns it.
 func (p *pair) update(t rapid.TB) message {
-	m, err := p.copied.next(&p.names, maps.Clone(p.listeners))
+	listeners := maps.Clone(p.listeners)
+	if reflect.DeepEqual(listeners, p.copied.state.Listeners) {
+		listeners = nil
+	}
+	m, err := p.copied.next(&p.names, listeners)
 	if err == nil {
 		err = p.standby.handle(nil, m)
 	}

@@ -30,7 +30,8 @@ type standbyConn struct {
 	*net.UnixConn
 	holds    map[key]*listener // nil for sockets that it had before
 	names    copied
-	compared time.Time
+	moves    uint64    // of the table, when the listeners were last compared
+	compared time.Time // when that was
 }
 
 // fetch passes the sockets of a standby to offer, and returns its state. It closes the connection
@@ -168,7 +169,12 @@ func (r *Resolver) awaitChange(ctx context.Context, conn *standbyConn) (changed 
 	loop.Sleep(ctx, updatePause)
 	backends := r.cfg.Table.LocalChanged()
 	if conn != nil && conn.names.version != r.names.version() {
-		return false
+		select {
+		case <-r.changed:
+			return true
+		default:
+			return false
+		}
 	}
 	select {
 	case <-r.changed:
@@ -191,11 +197,27 @@ func (r *Resolver) connect(ctx context.Context) (*standbyConn, error) {
 	return conn, err
 }
 
-// update sends a standby what has changed, or else a heartbeat.
-func (r *Resolver) update(c *standbyConn, listenersChanged bool) error {
-	if !listenersChanged && c.names.version == r.names.version() && time.Since(c.compared) < refresh {
+// update sends a standby what has changed, or else a heartbeat. A verdict changes no listener.
+func (r *Resolver) update(c *standbyConn, listenersChanged bool) (err error) {
+	var listeners map[key]listenerState
+	switch moves := r.cfg.Table.Moves(); {
+	case listenersChanged || moves != c.moves || time.Since(c.compared) >= refresh:
+		if listeners, err = r.updateSockets(c); err != nil {
+			return err
+		}
+		c.moves, c.compared = moves, time.Now()
+	case c.names.version == r.names.version():
 		return send(c.UnixConn, message{kind: kindAlive})
 	}
+	m, err := c.names.next(r.names, listeners)
+	if err != nil {
+		return err
+	}
+	return send(c.UnixConn, m)
+}
+
+// updateSockets makes a standby hold the sockets of exactly the open listeners, and returns those that serve.
+func (r *Resolver) updateSockets(c *standbyConn) (map[key]listenerState, error) {
 	r.mu.Lock()
 	open := maps.Clone(r.listeners)
 	maps.DeleteFunc(open, func(_ key, l *listener) bool { return l.sockets == nil })
@@ -207,7 +229,7 @@ func (r *Resolver) update(c *standbyConn, listenersChanged bool) error {
 		}
 		if c.holds[k] != l {
 			if err := r.sendSockets(c, k, l); err != nil {
-				return err
+				return nil, err
 			}
 		}
 	}
@@ -216,16 +238,11 @@ func (r *Resolver) update(c *standbyConn, listenersChanged bool) error {
 			continue
 		}
 		if err := send(c.UnixConn, message{kind: kindDrop, body: []byte(k)}); err != nil {
-			return err
+			return nil, err
 		}
 		delete(c.holds, k)
 	}
-	m, err := c.names.next(r.names, listeners)
-	if err != nil {
-		return err
-	}
-	c.compared = time.Now()
-	return send(c.UnixConn, m)
+	return listeners, nil
 }
 
 // sendSockets sends copies, because the listener may be closed while a standby that hangs blocks this.
