@@ -49,9 +49,3 @@ func applyAddrs(d difference[netip.Addr], list []netip.Addr) []netip.Addr {
 	}
 	return d.apply(list, netip.Addr.Compare)
 }
-
-// identical reports whether both are one list, and not merely equal.
-func identical[T any](a, b []T) bool { return len(a) == len(b) && (len(a) == 0 || &a[0] == &b[0]) }
-
-// same is slices.Equal, which does not look at the items of identical lists.
-func same[T comparable](a, b []T) bool { return identical(a, b) || slices.Equal(a, b) }

@@ -117,7 +117,7 @@ func (p *planner) setBackends(changes map[string]change, subnets []redirect.Subn
 	}
 	oldHere, oldThere := p.here, p.there
 	p.here, p.there = applyAddrs(here, p.here), applyAddrs(there, p.there)
-	if len(changed) > 0 || !identical(p.here, oldHere) || !identical(p.there, oldThere) {
+	if len(changed) > 0 || !redirect.Identical(p.here, oldHere) || !redirect.Identical(p.there, oldThere) {
 		placement := placed(p.here, p.there, subnets)
 		p.rules.Subnets, p.rules.Local = placement.Subnets, placement.Local
 	}

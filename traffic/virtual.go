@@ -185,7 +185,7 @@ func (v virtualView) tasks() (holders map[netip.Addr]*Backend, serving map[poolK
 func (r *reconciler) apply(ctx context.Context, rules redirect.Rules, all bool) error {
 	t, v := r.table, rules.Virtual
 	t.mu.Lock()
-	if !same(t.virtual, v.Taken) {
+	if !redirect.Same(t.virtual, v.Taken) {
 		added := slices.DeleteFunc(slices.Clone(v.Taken), func(a netip.Addr) bool { return has(t.virtual, a) })
 		t.virtual = applyAddrs(difference[netip.Addr]{add: added}, t.virtual)
 	}
@@ -207,7 +207,7 @@ func (r *reconciler) apply(ctx context.Context, rules redirect.Rules, all bool) 
 // sameTakeover reports whether both draw the same packets to the host.
 func sameTakeover(a, b redirect.Rules) bool {
 	v, w := a.Virtual, b.Virtual
-	return same(a.Subnets, b.Subnets) && same(v.Taken, w.Taken) && same(v.Shared, w.Shared) && same(v.Watched, w.Watched)
+	return redirect.Same(a.Subnets, b.Subnets) && redirect.Same(v.Taken, w.Taken) && redirect.Same(v.Shared, w.Shared) && redirect.Same(v.Watched, w.Watched)
 }
 
 // filtered reports whether the packet filter decides which connections a backend gets.

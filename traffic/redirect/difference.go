@@ -27,7 +27,7 @@ func differingAddrs(a, b []netip.Addr) (onlyA, onlyB []netip.Addr) {
 
 // differing returns two sorted lists without the items that they have in common.
 func differing[T any](a, b []T, compare func(a, b T) int, equal func(a, b T) bool) (onlyA, onlyB []T) {
-	if identical(a, b) {
+	if Identical(a, b) {
 		return nil, nil
 	}
 	for len(a) > 0 && len(b) > 0 {
@@ -43,8 +43,8 @@ func differing[T any](a, b []T, compare func(a, b T) int, equal func(a, b T) boo
 	return append(onlyA, a...), append(onlyB, b...)
 }
 
-// identical reports whether both are one list, as most lists of successive rules are.
-func identical[T any](a, b []T) bool { return len(a) == len(b) && (len(a) == 0 || &a[0] == &b[0]) }
+// Identical reports whether both are one list, as most lists of successive rules are.
+func Identical[T any](a, b []T) bool { return len(a) == len(b) && (len(a) == 0 || &a[0] == &b[0]) }
 
-// same is slices.Equal, but does not read identical lists.
-func same[T comparable](a, b []T) bool { return identical(a, b) || slices.Equal(a, b) }
+// Same is slices.Equal, but does not read identical lists.
+func Same[T comparable](a, b []T) bool { return Identical(a, b) || slices.Equal(a, b) }

@@ -98,7 +98,7 @@ func (p Pool) Proxied() bool {
 
 // Equal reports whether both are the same.
 func (p Pool) Equal(o Pool) bool {
-	return p.Port == o.Port && same(p.Endpoints, o.Endpoints) && same(p.Plain, o.Plain)
+	return p.Port == o.Port && Same(p.Endpoints, o.Endpoints) && Same(p.Plain, o.Plain)
 }
 
 // Compare orders pools as in Rules.
@@ -252,7 +252,7 @@ func sorted(endpoints []netip.AddrPort) []netip.AddrPort {
 
 // Equal reports whether two normalised sets of rules are the same.
 func (r Rules) Equal(o Rules) bool {
-	return same(r.Subnets, o.Subnets) && same(r.Local, o.Local) && r.Virtual.Equal(o.Virtual) && slices.EqualFunc(r.Pools, o.Pools, Pool.Equal)
+	return Same(r.Subnets, o.Subnets) && Same(r.Local, o.Local) && r.Virtual.Equal(o.Virtual) && slices.EqualFunc(r.Pools, o.Pools, Pool.Equal)
 }
 
 // SpecificFirst returns the pools for one host address before those for every address,

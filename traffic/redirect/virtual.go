@@ -35,7 +35,7 @@ func (p VirtualPool) ID() string {
 
 // Equal reports whether both are the same.
 func (p VirtualPool) Equal(o VirtualPool) bool {
-	return p.Service == o.Service && p.Slot == o.Slot && p.Bridge == o.Bridge && p.Prefix == o.Prefix && same(p.Addrs, o.Addrs) && same(p.Endpoints, o.Endpoints)
+	return p.Service == o.Service && p.Slot == o.Slot && p.Bridge == o.Bridge && p.Prefix == o.Prefix && Same(p.Addrs, o.Addrs) && Same(p.Endpoints, o.Endpoints)
 }
 
 // Compare orders pools as in Virtual: those of slots before that of their service.
@@ -61,7 +61,7 @@ type Virtual struct {
 
 // Equal reports whether both are the same.
 func (v Virtual) Equal(o Virtual) bool {
-	return same(v.Taken, o.Taken) && same(v.Shared, o.Shared) && same(v.Watched, o.Watched) && same(v.Local, o.Local) &&
+	return Same(v.Taken, o.Taken) && Same(v.Shared, o.Shared) && Same(v.Watched, o.Watched) && Same(v.Local, o.Local) &&
 		slices.EqualFunc(v.Pools, o.Pools, VirtualPool.Equal)
 }
 
