@@ -29,7 +29,7 @@ func (copier) changes(dir string) fstree.Source {
 	return fstree.Source{Dir: filepath.Join(dir, rootName)}
 }
 func (copier) remove(_ context.Context, dir string) error {
-	return removeAll(dir, rootName, unfinishedName)
+	return fstree.RemoveIn(dir, rootName, unfinishedName)
 }
 
 // mounted reports true while the copy exists: whether a container runs in it

@@ -299,7 +299,7 @@ func (r *containerRoots) discard(ctx context.Context, id string) error {
 	if err := maker.remove(ctx, dir); err != nil {
 		return err
 	}
-	if err := removeAll(dir, atomicfile.TempName(containerMeta), containerMeta); err != nil {
+	if err := fstree.RemoveIn(dir, atomicfile.TempName(containerMeta), containerMeta); err != nil {
 		return err
 	}
 	err := os.Remove(dir)
@@ -388,16 +388,6 @@ func readContainer(dir string) (container, error) {
 		}
 	}
 	return c, nil
-}
-
-// removeAll deletes the given names in dir.
-func removeAll(dir string, names ...string) error {
-	for _, name := range names {
-		if err := fstree.Remove(filepath.Join(dir, name)); err != nil {
-			return err
-		}
-	}
-	return nil
 }
 
 func exists(path string) bool {

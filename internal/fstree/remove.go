@@ -8,6 +8,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"slices"
 
 	"golang.org/x/sys/unix"
 
@@ -25,30 +26,52 @@ import (
 // path must be absolute, clean and at least two levels deep, so that an empty
 // name passed by mistake cannot mean the working directory.
 func Remove(path string) error {
-	if !filepath.IsAbs(path) || filepath.Clean(path) != path || filepath.Dir(path) == "/" {
-		return fault.Invalid("refusing to delete %q: not an absolute, clean path below a directory other than /", path)
+	if filepath.Clean(path) != path {
+		return errUnsafe(path)
 	}
-	parent, err := filepath.EvalSymlinks(filepath.Dir(path))
+	return RemoveIn(filepath.Dir(path), filepath.Base(path))
+}
+
+// RemoveIn is Remove for some entries of a directory. It lists the mounts, which include those of
+// all containers, only once.
+func RemoveIn(dir string, names ...string) error {
+	for _, name := range names {
+		if path := dir + "/" + name; !filepath.IsAbs(dir) || filepath.Clean(path) != path || filepath.Base(path) != name {
+			return errUnsafe(filepath.Join(dir, name))
+		}
+	}
+	parent, err := filepath.EvalSymlinks(dir)
 	if errors.Is(err, os.ErrNotExist) {
 		return nil
 	}
 	if err != nil {
-		return fmt.Errorf("deleting %s: %w", path, err)
+		return fmt.Errorf("deleting in %s: %w", dir, err)
 	}
-	path = filepath.Join(parent, filepath.Base(path))
-	mounts, err := mounttable.MountedBelow(path)
+	all, err := mounttable.MountedBelow(parent)
 	if err != nil {
-		return fmt.Errorf("deleting %s: listing mounts: %w", path, err)
+		return fmt.Errorf("deleting in %s: listing mounts: %w", parent, err)
 	}
-	if len(mounts) > 0 {
-		return errMounted(path, mounts)
+	for _, name := range names {
+		path := filepath.Join(parent, name)
+		if mounts := slices.DeleteFunc(slices.Clone(all), func(m string) bool { return !mounttable.IsBelow(path, m) }); len(mounts) > 0 {
+			return errMounted(path, mounts)
+		}
 	}
-	dir, err := os.Open(parent)
+	d, err := os.Open(parent)
 	if err != nil {
-		return fmt.Errorf("deleting %s: %w", path, err)
+		return fmt.Errorf("deleting in %s: %w", parent, err)
 	}
-	defer dir.Close()
-	return removeEntry(dir, filepath.Base(path), overrideFlags)
+	defer d.Close()
+	for _, name := range names {
+		if err := removeEntry(d, name, overrideFlags); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func errUnsafe(path string) error {
+	return fault.Invalid("refusing to delete %q: not an absolute, clean path below a directory other than /", path)
 }
 
 func errMounted(path string, mounts []string) error {
