@@ -14,13 +14,9 @@ import (
 )
 
 func (l *netlinkLinks) faults(_ context.Context, nets []Network, wires map[string][]wire) ([]fault, error) {
-	all, err := retried(func() ([]netlink.Link, error) { return l.host.LinkList() })
+	byName, err := l.linksOf(nets, wires)
 	if err != nil {
 		return nil, fmt.Errorf("list interfaces: %w", err)
-	}
-	byName := make(map[string]netlink.Link, len(all))
-	for _, link := range all {
-		byName[link.Attrs().Name] = link
 	}
 	out, err := l.bridgeFaults(nets, byName)
 	if err != nil {
@@ -46,6 +42,31 @@ func (l *netlinkLinks) faults(_ context.Context, nets []Network, wires map[strin
 		}
 	}
 	return out, nil
+}
+
+// linksOf returns at least the links that faults looks at, by name. For one container it does not
+// list all: during a burst of starts, many are checked again.
+func (l *netlinkLinks) linksOf(nets []Network, wires map[string][]wire) (map[string]netlink.Link, error) {
+	byName := make(map[string]netlink.Link)
+	if len(nets) > 0 || len(wires) > 1 {
+		all, err := retried(func() ([]netlink.Link, error) { return l.host.LinkList() })
+		for _, link := range all {
+			byName[link.Attrs().Name] = link
+		}
+		return byName, err
+	}
+	for id, of := range wires {
+		for _, w := range of {
+			for _, name := range []string{l.mark.veth(id, w.Interface), w.Bridge} {
+				if link, err := l.host.LinkByName(name); err == nil {
+					byName[name] = link
+				} else if !notFound(err) {
+					return nil, err
+				}
+			}
+		}
+	}
+	return byName, nil
 }
 
 func (l *netlinkLinks) bridgeFaults(nets []Network, byName map[string]netlink.Link) (out []fault, err error) {
