@@ -7,7 +7,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log"
 	"os"
+	"slices"
 	"sync/atomic"
 	"text/tabwriter"
 	"time"
@@ -22,22 +24,27 @@ import (
 const (
 	// A wave is a service that is started and removed. Several overlap, so that the node is busy while one waits.
 	waveTasks, wavesAtOnce = 50, 3
+	// wavePoll is long, because each poll lists the containers of all waves.
+	wavePoll = time.Second / 2
 	// restTime lets connections and goroutines end that wait for a time.
 	restTime = 10 * time.Second
 )
 
 // level is what satld holds while it has no tasks.
 type level struct {
+	tasks            int64   // that were started and removed before
 	heap, goroutines float64 // of the daemon; MiB after a collection
 	daemon, shim     resources
 }
 
 // resources are those of some processes.
 type resources struct {
-	pss, descriptors, threads float64 // MiB, and numbers
+	pss, anonymous       float64 // MiB
+	descriptors, threads float64
 }
 
-// measureChurn starts and removes tasks, and prints the level after a warm-up and at the end. It begins no wave after the limit.
+// measureChurn starts and removes tasks, and prints the level after the first waves, after a tenth of the tasks and at the
+// end. It begins no wave after the limit.
 func measureChurn(ctx context.Context, t *target, profiles profile.Daemon, pid, tasks int, limit time.Duration) error {
 	begun := time.Now()
 	var done atomic.Int64
@@ -46,31 +53,32 @@ func measureChurn(ctx context.Context, t *target, profiles profile.Daemon, pid, 
 			return nil
 		}
 		name := fmt.Sprint("wave", i)
-		if err := t.start(ctx, t.webService(name, waveTasks), time.Second/4); err != nil {
+		if err := t.start(ctx, t.webService(name, waveTasks), wavePoll); err != nil {
 			return err
 		}
-		if err := t.remove(ctx, name); err != nil {
+		if err := t.removePolling(ctx, name, wavePoll); err != nil {
 			return err
 		}
 		done.Add(waveTasks)
 		return nil
 	}
-	if err := each(ctx, 0, wavesAtOnce, wavesAtOnce, wave); err != nil {
-		return fmt.Errorf("warm up: %w", err)
+	var levels []level
+	defer func() { printLevels(levels) }()
+	waves, first := max((tasks+waveTasks-1)/waveTasks, wavesAtOnce), 0
+	for _, end := range slices.Compact([]int{wavesAtOnce, max(waves/10, wavesAtOnce), waves}) {
+		failure := each(ctx, first, end, wavesAtOnce, wave)
+		log.Printf("%d of %d tasks started and removed after %.0f s", done.Load(), tasks, time.Since(begun).Seconds())
+		l, err := t.level(ctx, profiles, pid, fmt.Sprint("churn-", done.Load()))
+		if err == nil {
+			l.tasks = done.Load()
+			levels = append(levels, l)
+		}
+		if err := errors.Join(failure, err); err != nil {
+			return err
+		}
+		first = end
 	}
-	before, err := t.level(ctx, profiles, pid, "churn-before")
-	if err != nil {
-		return err
-	}
-	done.Store(0)
-	begun = time.Now()
-	failure := each(ctx, wavesAtOnce, wavesAtOnce+(tasks+waveTasks-1)/waveTasks, wavesAtOnce, wave)
-	fmt.Printf("%d of %d tasks started and removed in %.0f s\n", done.Load(), tasks, time.Since(begun).Seconds())
-	after, err := t.level(ctx, profiles, pid, "churn-after")
-	if err == nil {
-		printLevels(before, after)
-	}
-	return errors.Join(failure, err)
+	return nil
 }
 
 // level waits until the daemon with that process ID is at rest, and measures it. It saves its profiles under the name.
@@ -118,25 +126,39 @@ func (r *resources) add(dir string) error {
 	}
 	threads, err := os.ReadDir(dir + "/task")
 	r.pss += kib(dir+"/smaps_rollup", "Pss:") / 1024
+	r.anonymous += kib(dir+"/smaps_rollup", "Pss_Anon:") / 1024
 	r.descriptors += float64(len(descriptors))
 	r.threads += float64(len(threads))
 	return err
 }
 
-func printLevels(before, after level) {
+// printLevels prints the levels, and the difference between the last two. The daemon's histories of events and
+// changes have a limited size, which they reach within the first thousand tasks.
+func printLevels(levels []level) {
+	if len(levels) < 2 {
+		return
+	}
 	w := tabwriter.NewWriter(os.Stdout, 0, 8, 2, ' ', 0)
 	defer w.Flush()
-	fmt.Fprintf(w, "\tafter %d tasks\tat the end\tdifference (target: none)\n", wavesAtOnce*waveTasks)
-	row := func(what string, decimals int, before, after float64) {
-		fmt.Fprintf(w, "%s\t%.*f\t%.*f\t%+.*f\n", what, decimals, before, decimals, after, decimals, after-before)
+	for _, l := range levels {
+		fmt.Fprintf(w, "\tafter %d tasks", l.tasks)
 	}
-	rows := func(of string, before, after resources) {
-		row(of+": PSS, MiB", 1, before.pss, after.pss)
-		row(of+": descriptors", 0, before.descriptors, after.descriptors)
-		row(of+": threads", 0, before.threads, after.threads)
+	fmt.Fprintln(w, "\tlast difference (target: none)")
+	row := func(what string, decimals int, value func(level) float64) {
+		fmt.Fprint(w, what)
+		for _, l := range levels {
+			fmt.Fprintf(w, "\t%.*f", decimals, value(l))
+		}
+		fmt.Fprintf(w, "\t%+.*f\n", decimals, value(levels[len(levels)-1])-value(levels[len(levels)-2]))
 	}
-	row("daemon: heap after a collection, MiB", 1, before.heap, after.heap)
-	row("daemon: goroutines", 0, before.goroutines, after.goroutines)
-	rows("daemon", before.daemon, after.daemon)
-	rows("shim", before.shim, after.shim)
+	rows := func(name string, of func(level) resources) {
+		row(name+": PSS, MiB", 1, func(l level) float64 { return of(l).pss })
+		row(name+":   of that anonymous", 1, func(l level) float64 { return of(l).anonymous })
+		row(name+": descriptors", 0, func(l level) float64 { return of(l).descriptors })
+		row(name+": threads", 0, func(l level) float64 { return of(l).threads })
+	}
+	row("daemon: heap after a collection, MiB", 1, func(l level) float64 { return l.heap })
+	row("daemon: goroutines", 0, func(l level) float64 { return l.goroutines })
+	rows("daemon", func(l level) resources { return l.daemon })
+	rows("shim", func(l level) resources { return l.shim })
 }

@@ -95,6 +95,10 @@ func (t *target) containers(ctx context.Context, service string) ([]container.Su
 
 // remove removes a service and waits until its containers are gone.
 func (t *target) remove(ctx context.Context, service string) error {
+	return t.removePolling(ctx, service, seldom)
+}
+
+func (t *target) removePolling(ctx context.Context, service string, poll time.Duration) error {
 	if err := t.api.ServiceRemove(ctx, service); err != nil {
 		return fmt.Errorf("remove service %s: %w", service, err)
 	}
@@ -107,7 +111,7 @@ func (t *target) remove(ctx context.Context, service string) error {
 		if time.Now().After(deadline) {
 			return fmt.Errorf("%d containers of %s are left after %s", len(list), service, waitTimeout)
 		}
-		time.Sleep(seldom)
+		time.Sleep(poll)
 	}
 }
 
