@@ -91,7 +91,7 @@ func (f *fleet) join(ctx context.Context, to invitation, w work) error {
 		return fmt.Errorf("%d of %d workers have joined: %w", joined.Load(), w.nodes, err)
 	}
 	// They read the directory from here on, so that the joins do not take long.
-	for _, reader := range f.workers[:min(w.readers, w.nodes)] {
+	for _, reader := range f.workers {
 		reader.directories.Observe(api.Peer{Addr: to.addr}, remotes.DefaultObservationWeight)
 	}
 	return nil

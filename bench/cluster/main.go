@@ -29,7 +29,6 @@ import (
 // work is the size of a measurement.
 type work struct {
 	nodes, services, replicas int
-	readers                   int           // of the nodes, how many read satld's directory
 	limit                     time.Duration // for each step
 }
 
@@ -60,7 +59,6 @@ func run(command string, args []string) error {
 	flags.IntVar(&w.nodes, "nodes", 20, "number of workers")
 	flags.IntVar(&w.services, "services", 20, "number of services")
 	flags.IntVar(&w.replicas, "replicas", 100, "tasks of each service")
-	flags.IntVar(&w.readers, "readers", 20, "number of workers that read satld's directory; for verdicts, all do")
 	flags.DurationVar(&w.limit, "limit", 4*time.Minute, "time limit of each step")
 	_ = flags.Parse(args)
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)

@@ -132,7 +132,7 @@ func (s *swarmKit) removeNetworks(ctx context.Context) error {
 	return nil
 }
 
-// close kills the manager, whose state nobody needs.
+// close kills the manager without a clean shutdown: its state is not used again.
 func (s *swarmKit) close() {
 	s.conn.Close()
 	_ = s.cmd.Process.Kill()

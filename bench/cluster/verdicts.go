@@ -75,7 +75,7 @@ func measureVerdicts(ctx context.Context, daemon *satld, w work, rounds int) err
 	observe.Concurrency = 0
 	workers := &fleet{observe: &observe}
 	defer workers.close()
-	daemon.publish, w.readers = true, w.nodes
+	daemon.publish = true
 	if err := workers.join(ctx, daemon.invitation(), w); err != nil {
 		return err
 	}
