@@ -28,8 +28,12 @@ const (
 	peerRetry = time.Second
 	// callWindow is the flow control window for calls, in bytes. With a fixed window, gRPC does not
 	// measure the link, for which it sends a ping with almost every message that it receives. HTTP
-	// connections keep the measured window, and so do the servers, which they share with calls.
+	// connections keep the measured window, and so does the server for managers, which they share with calls.
 	callWindow = 1 << 20
+	// workerWindow is how much a worker may send on a stream before it is read. A message that is being read gets more.
+	workerWindow = 256 << 10
+	// readBuffer is the size of each connection's buffer, instead of gRPC's 32 KiB. TLS has one of its own.
+	readBuffer = 1 << 10
 	// connScheme precedes the address in a connection's target.
 	connScheme = "passthrough:///"
 )
@@ -131,7 +135,7 @@ func newGRPCClient(addr string, creds credentials.TransportCredentials, options 
 	wait := backoff.DefaultConfig
 	wait.BaseDelay, wait.MaxDelay = peerRetry/5, peerRetry
 	return grpc.NewClient(connScheme+addr, append(options,
-		grpc.WithTransportCredentials(creds), grpc.WithNoProxy(),
+		grpc.WithTransportCredentials(creds), grpc.WithNoProxy(), grpc.WithReadBufferSize(readBuffer),
 		grpc.WithConnectParams(grpc.ConnectParams{Backoff: wait, MinConnectTimeout: peerAnswer}),
 		grpc.WithKeepaliveParams(keepalive.ClientParameters{Time: peerSilence, Timeout: peerAnswer}),
 		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(maxMessage)))...)

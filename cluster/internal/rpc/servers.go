@@ -55,10 +55,12 @@ func NewServers(r *Router, streams *Streams, http *HTTP, applied AppliedIndex, l
 	recoverUnary, recoverStream := recoverCalls(log)
 	pings := grpc.KeepaliveEnforcementPolicy(keepalive.EnforcementPolicy{MinTime: peerSilence / 2, PermitWithoutStream: true})
 	unary, stream := grpc.ChainUnaryInterceptor(recoverUnary, applied.sendIndex), grpc.ChainStreamInterceptor(recoverStream)
-	s.Managers = grpc.NewServer(creds, grpc.MaxRecvMsgSize(maxMessage), unary, stream, pings,
+	buffer := grpc.ReadBufferSize(readBuffer)
+	s.Managers = grpc.NewServer(creds, buffer, grpc.MaxRecvMsgSize(maxMessage), unary, stream, pings,
 		grpc.KeepaliveParams(keepalive.ServerParameters{Time: peerSilence, Timeout: peerAnswer})) // ends the streams of a lost machine
-	s.Workers = grpc.NewServer(creds, grpc.MaxRecvMsgSize(WorkerMessage), grpc.InTapHandle(newQuota().take), unary, stream, pings)
-	s.Anonymous = grpc.NewServer(creds, grpc.MaxRecvMsgSize(AnonymousMessage), grpc.MaxConcurrentStreams(anonymousStreams),
+	s.Workers = grpc.NewServer(creds, buffer, grpc.MaxRecvMsgSize(WorkerMessage), grpc.InTapHandle(newQuota().take), unary, stream, pings,
+		grpc.StaticStreamWindowSize(workerWindow), grpc.StaticConnWindowSize(callWindow))
+	s.Anonymous = grpc.NewServer(creds, buffer, grpc.MaxRecvMsgSize(AnonymousMessage), grpc.MaxConcurrentStreams(anonymousStreams),
 		grpc.KeepaliveParams(keepalive.ServerParameters{MaxConnectionAge: anonymousAge, MaxConnectionAgeGrace: peerSilence}), pings,
 		grpc.ChainUnaryInterceptor(recoverUnary), stream, grpc.UnknownServiceHandler(refuseAnonymous))
 	s.Local = newLocalServer(unary, stream)
