@@ -77,7 +77,7 @@ type allocView struct {
 	bystanders []*api.Task     // further tasks with addresses in the networks, which the pass does not change
 	networks   []*api.Network  // those in the scope
 	unread     map[string]bool // IDs of the other networks
-	nodes      []*api.Node
+	nodes      []*api.Node     // all, or none if the pass has neither tasks nor networks
 	pool       subnetPool
 	volumes    volumestate.State
 	claims     overlayClaims
@@ -86,7 +86,7 @@ type allocView struct {
 
 // readAllocView reads what a pass needs. pool is as in New.
 func readAllocView(tx store.ReadTx, pool netip.Prefix, in scope) (v allocView, err error) {
-	v.services, v.nodes = slices.Collect(storepeek.EachService(tx)), slices.Collect(storepeek.EachNode(tx))
+	v.services = slices.Collect(storepeek.EachService(tx))
 	v.tasks = slices.Collect(storepeek.EachTaskInState(tx, api.TaskStateNew))
 	v.readNetworks(tx, in)
 	var volumesErr, claimsErr error
@@ -98,6 +98,9 @@ func readAllocView(tx store.ReadTx, pool netip.Prefix, in scope) (v allocView, e
 		v.readPlaced(tx)
 	}
 	v.readVolumeUsers(tx)
+	if in.full || len(v.tasks)+len(v.networks) > 0 {
+		v.nodes = slices.Collect(storepeek.EachNode(tx))
+	}
 	clusters, clustersErr := store.FindClusters(tx, store.All)
 	if in.full { // also the claims in removed networks
 		v.claims, claimsErr = readClaims(tx)
@@ -156,7 +159,10 @@ func (v *allocView) readNetworks(tx store.ReadTx, in scope) {
 // readPlaced adds the tasks that wait for the scheduler, and those on nodes with a held volume.
 func (v *allocView) readPlaced(tx store.ReadTx) {
 	v.tasks = slices.AppendSeq(v.tasks, storepeek.EachTaskInState(tx, api.TaskStatePending))
-	for _, n := range v.nodes {
+	if len(v.volumes.Holds) == 0 {
+		return
+	}
+	for n := range storepeek.EachNode(tx) {
 		if slices.ContainsFunc(v.volumes.Holds, func(h volumestate.StoredHold) bool { return h.On(n.ID) }) {
 			v.tasks = slices.AppendSeq(v.tasks, storepeek.EachTaskOn(tx, n.ID))
 		}
