@@ -297,7 +297,7 @@ func (n *Node) ServicesNamed(name string) (found []traffic.Backend) {
 		return m.traffic.ServicesNamed(name)
 	}
 	m.store.View(func(tx store.ReadTx) {
-		for _, s := range storepeek.Services(tx) {
+		for s := range storepeek.EachService(tx) { // aliases have no index
 			if swarmspec.HasName(&s.Spec, name) {
 				found = append(found, swarmspec.ServiceNames(s, func(id string) *api.Network { return store.GetNetwork(tx, id) }))
 			}

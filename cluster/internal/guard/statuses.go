@@ -36,7 +36,7 @@ func countTasks(tx store.ReadTx, serviceID string) *api.ListServiceStatusesRespo
 			global = true
 		}
 	}
-	for _, t := range storepeek.TasksOf(tx, serviceID) {
+	for t := range storepeek.EachTaskOf(tx, serviceID) {
 		if job != nil && (t.JobIteration == nil || *t.JobIteration != job.JobIteration) {
 			continue // of an earlier run
 		}
