@@ -3,10 +3,11 @@
 package healthcheck
 
 import (
+	"bufio"
 	"context"
+	"errors"
 	"flag"
 	"fmt"
-	"io"
 	"log"
 	"log/slog"
 	"net"
@@ -16,6 +17,7 @@ import (
 	"slices"
 	"strconv"
 	"sync"
+	"syscall"
 	"testing"
 	"time"
 
@@ -36,43 +38,56 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-// serveProbes prints its address, and answers each request with 200 until stdin ends.
+// serveProbes prints its address, and answers each request with 200 until stdin ends. For each line on
+// stdin it prints its CPU time. It shares the cores with the monitor, so it does as little as it can:
+// it serves one connection at a time, and closes each long after the probe has.
 func serveProbes() error {
-	l, err := (&net.ListenConfig{KeepAlive: -1}).Listen(context.Background(), "tcp4", "127.0.0.1:0")
+	var config net.ListenConfig
+	config.SetMultipathTCP(false)
+	l, err := config.Listen(context.Background(), "tcp4", "127.0.0.1:0")
 	if err != nil {
+		return err
+	}
+	file, err := l.(*net.TCPListener).File()
+	if err != nil {
+		return err
+	}
+	defer file.Close()
+	listener := int(file.Fd())
+	if err := errors.Join(l.Close(), syscall.SetNonblock(listener, false)); err != nil {
 		return err
 	}
 	fmt.Println(l.Addr())
 	go func() {
-		_, _ = io.Copy(io.Discard, os.Stdin)
+		for in := bufio.NewScanner(os.Stdin); in.Scan(); {
+			fmt.Println(cpu())
+		}
 		os.Exit(0)
 	}()
+	request := make([]byte, 256)
 	response := []byte("HTTP/1.1 200 OK\r\nDate: Thu, 01 Jan 2026 00:00:00 GMT\r\nContent-Type: text/plain\r\nContent-Length: 3\r\n\r\nok\n")
-	for {
-		c, err := l.Accept()
+	for open := make(chan int, 512); ; {
+		c, _, err := syscall.Accept(listener)
 		if err != nil {
 			return err
 		}
-		go func() {
-			defer c.Close()
-			for request := make([]byte, 256); ; {
-				if _, err := c.Read(request); err != nil {
-					return
-				}
-				_, _ = c.Write(response) // the probe reports it
-			}
-		}()
+		if _, err := syscall.Read(c, request); err == nil {
+			_, _ = syscall.Write(c, response) // the probe reports a failure
+		}
+		if open <- c; len(open) == cap(open) {
+			syscall.Close(<-open)
+		}
 	}
 }
 
-// startServer starts serveProbes in another process, whose CPU time is not this one's.
-func startServer(b *testing.B) netip.AddrPort {
+// startServer starts serveProbes in another process, whose CPU time is not this one's. used returns it.
+func startServer(b *testing.B) (_ netip.AddrPort, used func() int64) {
 	self, err := os.Executable()
 	if err != nil {
 		b.Fatal(err)
 	}
 	cmd := exec.Command(self)
-	cmd.Env, cmd.Stderr = append(os.Environ(), asServer+"=1", "GOMAXPROCS=1"), os.Stderr
+	cmd.Env, cmd.Stderr = append(os.Environ(), asServer+"=1"), os.Stderr
 	in, err := cmd.StdinPipe()
 	if err != nil {
 		b.Fatal(err)
@@ -94,7 +109,15 @@ func startServer(b *testing.B) netip.AddrPort {
 	if _, err := fmt.Fscan(out, &addr); err != nil {
 		b.Fatal(err)
 	}
-	return netip.MustParseAddrPort(addr)
+	return netip.MustParseAddrPort(addr), func() (ns int64) {
+		if _, err := fmt.Fprintln(in); err != nil {
+			b.Fatal(err)
+		}
+		if _, err := fmt.Fscan(out, &ns); err != nil {
+			b.Fatal(err)
+		}
+		return ns
+	}
 }
 
 // punctuality collects how late attempts have begun.
@@ -133,10 +156,11 @@ func (p *timedProbe) Attempt(ctx context.Context, timeout time.Duration) Result 
 }
 
 // BenchmarkManyHTTPProbes probes -probes containers, ten of each service, every 5 s over loopback.
-// An operation is one such interval, after two to warm up. It reports the cores that this
-// process uses, and the 99th percentile of the time from when a probe is due until it begins.
+// An operation is one such interval, after two to warm up. It reports the cores that this process
+// uses, which includes the kernel's work for both ends of what it sends, those of the server, and the
+// 99th percentile of the time from when a probe is due until it begins.
 func BenchmarkManyHTTPProbes(b *testing.B) {
-	server := startServer(b)
+	server, serverCPU := startServer(b)
 	m := NewMonitor(Options{Logger: slog.New(slog.DiscardHandler), Registerer: prometheus.NewRegistry()})
 	ctx, stop := context.WithCancel(b.Context())
 	done := make(chan error, 1)
@@ -161,17 +185,18 @@ func BenchmarkManyHTTPProbes(b *testing.B) {
 	}
 	time.Sleep(2 * PublishedInterval)
 	all.take()
-	before := cpu()
+	before, serverBefore := cpu(), serverCPU()
 	for b.Loop() {
 		time.Sleep(PublishedInterval)
 	}
-	used := float64(cpu() - before)
+	used, served := float64(cpu()-before), float64(serverCPU()-serverBefore)
 	late, failed := all.take()
 	if len(late) == 0 || len(failed) > 0 {
 		b.Fatalf("%d of %d probes failed: %q", len(failed), len(late), failed[:min(len(failed), 3)])
 	}
 	slices.Sort(late)
 	b.ReportMetric(used/float64(b.Elapsed()), "cores")
+	b.ReportMetric(served/float64(b.Elapsed()), "server-cores")
 	b.ReportMetric(late[len(late)*99/100].Seconds()*1000, "p99-late-ms")
 	b.ReportMetric(float64(len(late))/b.Elapsed().Seconds(), "probes/s")
 	b.ReportMetric(used/1000/float64(len(late)), "cpu-µs/probe")
