@@ -172,7 +172,7 @@ func (m *Monitor) Get(id string) (h Health, ok bool) {
 	if !ok {
 		return Health{}, false
 	}
-	return *c.published.Load(), true
+	return c.read(), true
 }
 
 // All returns the health of every watched container, by its ID.
@@ -181,7 +181,7 @@ func (m *Monitor) All() map[string]Health {
 	defer m.mu.RUnlock()
 	all := make(map[string]Health, len(m.registry))
 	for id, c := range m.registry {
-		all[id] = *c.published.Load()
+		all[id] = c.read()
 	}
 	return all
 }
@@ -192,7 +192,7 @@ func (m *Monitor) countLate() (late float64) {
 	defer m.mu.RUnlock()
 	now := time.Now()
 	for _, c := range m.registry {
-		if c.published.Load().Late(now) > 0 {
+		if c.read().Late(now) > 0 {
 			late++
 		}
 	}

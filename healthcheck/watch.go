@@ -5,7 +5,7 @@ package healthcheck
 import (
 	"cmp"
 	"context"
-	"sync/atomic"
+	"sync"
 	"time"
 
 	"satld/healthcheck/probe"
@@ -47,7 +47,8 @@ type watched struct {
 	lane       *lane
 	place      // in Monitor.scheduled
 
-	published atomic.Pointer[Health] // what readers see
+	mu        sync.Mutex
+	published Health // what readers see
 }
 
 // newWatched returns a container without results, whose first probe is due at first.
@@ -66,10 +67,18 @@ func newWatched(w Watch, first time.Time) *watched {
 	return c
 }
 
-// publish shows the current health to readers.
+// publish shows the current health to readers. A probe does that four times, so it allocates nothing.
 func (c *watched) publish() {
-	h := c.health
-	c.published.Store(&h)
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.published = c.health
+}
+
+// read returns the published health.
+func (c *watched) read() Health {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.published
 }
 
 // requirements returns what is known now of the services that the container requires.

@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
+	"os"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -49,11 +50,13 @@ type GRPC struct {
 // Attempt implements Probe. The result is exit code -1 if no answer arrives in
 // time, and 1 for any other failure.
 func (p *GRPC) Attempt(ctx context.Context, timeout time.Duration) Result {
-	return timed(ctx, timeout, func(ctx context.Context) Result {
+	return timed(func() Result {
 		l, failure := p.Target.connect(ctx, p.Port, p.TLS, timeout, "h2")
 		if failure != nil {
 			return *failure
 		}
+		ctx, cancel := context.WithDeadline(ctx, l.deadline)
+		defer cancel()
 		conn := &grpcConn{link: l}
 		defer conn.Close()
 		defer context.AfterFunc(ctx, func() { _ = conn.Close() })() // grpc-go would wait up to 5 s for a blocked write
@@ -198,7 +201,7 @@ func (c *grpcConn) note(data []byte, err error) error {
 	if c.read += len(data); err == nil && c.read > maxRead {
 		err = errLongResponse
 	}
-	if c.err == nil && !errors.Is(err, net.ErrClosed) {
+	if c.err == nil && !errors.Is(err, net.ErrClosed) && !errors.Is(err, os.ErrClosed) {
 		c.err = err
 	}
 	return err

@@ -12,6 +12,7 @@ import (
 	"net"
 	"net/http"
 	"net/netip"
+	"os"
 	"slices"
 	"strconv"
 	"strings"
@@ -87,9 +88,15 @@ func (p *HTTP) Request(addr netip.Addr) []byte {
 			header = append(header, h)
 		}
 	}
-	b := append(make([]byte, 0, 192), "GET "+p.Path+" HTTP/1.1\r\n"...)
+	b := make([]byte, 0, 192)
+	add := func(parts ...string) {
+		for _, part := range parts {
+			b = append(b, part...)
+		}
+	}
+	add("GET ", p.Path, " HTTP/1.1\r\n")
 	for _, h := range header {
-		b = append(b, h.Name+": "+h.Value+"\r\n"...)
+		add(h.Name, ": ", h.Value, "\r\n")
 	}
 	return append(b, "\r\n"...)
 }
@@ -114,7 +121,7 @@ func (p *HTTP) AttemptControl(ctx context.Context, timeout time.Duration) Result
 }
 
 func (p *HTTP) get(ctx context.Context, timeout time.Duration, pass Codes) Result {
-	return timed(ctx, timeout, func(ctx context.Context) Result { return p.exchange(ctx, timeout, pass) })
+	return timed(func() Result { return p.exchange(ctx, timeout, pass) })
 }
 
 func (p *HTTP) exchange(ctx context.Context, timeout time.Duration, pass Codes) Result {
@@ -126,7 +133,7 @@ func (p *HTTP) exchange(ctx context.Context, timeout time.Duration, pass Codes) 
 	if _, err := conn.Write(p.Request(conn.addr)); err != nil {
 		return broken(err, timeout, "send the request")
 	}
-	in := &limitedConn{conn: conn, left: maxRead}
+	in := &limitedConn{conn: conn.Conn, left: maxRead}
 	buffered := readers.Get().(*bufio.Reader)
 	buffered.Reset(in)
 	defer readers.Put(buffered)
@@ -138,17 +145,14 @@ func (p *HTTP) exchange(ctx context.Context, timeout time.Duration, pass Codes) 
 		return p.noResponse(cmp.Or(in.err, err), timeout)
 	}
 	code := response.StatusCode
-	r := Result{
-		Outcome: strconv.Itoa(code), By: p.Target.answerer(),
-		Output: strings.TrimSpace(fmt.Sprintf("HTTP %d %s", code, http.StatusText(code))),
-	}
+	r := Result{By: p.Target.answerer()}
+	r.Outcome, r.Output = statusTexts(code)
 	if code >= 300 && code <= 399 {
 		r.Output += " (redirect not followed)"
 	}
 	switch {
 	case !pass.Contains(code):
-		deadline, _ := ctx.Deadline()
-		body := readBody(conn, response, deadline)
+		body := readBody(conn.Conn, response, conn.deadline)
 		if p.TLS == nil && code == http.StatusBadRequest && strings.Contains(body, "HTTPS") { // as nginx, Apache and Go say
 			r.Output += " (the port seems to expect TLS)"
 		}
@@ -159,8 +163,8 @@ func (p *HTTP) exchange(ctx context.Context, timeout time.Duration, pass Codes) 
 	}
 	body, problem, err := p.Body.check(response)
 	switch {
-	case err == nil && ctx.Err() != nil:
-		return broken(ctx.Err(), timeout, "match the body")
+	case err == nil && (ctx.Err() != nil || time.Now().After(conn.deadline)):
+		return broken(os.ErrDeadlineExceeded, timeout, "match the body")
 	case err != nil && connectionOutcome(err) == "timed_out":
 		return broken(err, timeout, fmt.Sprintf("%s, but %d bytes of the body are not enough to tell that it %v", r.Output, len(body), p.Body))
 	case err != nil:
@@ -169,6 +173,15 @@ func (p *HTTP) exchange(ctx context.Context, timeout time.Duration, pass Codes) 
 		return r
 	}
 	return withBody(p.Target.rejected(WrongBody, "%s, but %s", r.Output, problem), response, clip(string(body)))
+}
+
+// statusTexts returns the Outcome and the Output for a status code. Each container keeps several
+// results, so the usual ones share their texts.
+func statusTexts(code int) (outcome, output string) {
+	if code == http.StatusOK {
+		return "200", "HTTP 200 OK"
+	}
+	return strconv.Itoa(code), strings.TrimSpace(fmt.Sprintf("HTTP %d %s", code, http.StatusText(code)))
 }
 
 // withBody adds a response that does not pass, and the beginning of its body, to a result with an Answer.

@@ -291,7 +291,7 @@ func TestHTTPReadsLittle(t *testing.T) {
 	var n atomic.Int64
 	p := httpProbe(port)
 	p.Target.Dial = func(ctx context.Context, network, address string) (net.Conn, error) {
-		conn, err := dialer.DialContext(ctx, network, address)
+		conn, err := new(net.Dialer).DialContext(ctx, network, address)
 		return counting{conn, &n}, err
 	}
 	r := p.Attempt(t.Context(), patience)

@@ -23,79 +23,86 @@ type Target struct {
 	Addr6       netip.Addr // its IPv6 address, which is probed if nothing listens at Addr; or invalid
 	Shared      bool       // others listen at Addr too, as in the host's network
 	Root        string     // the directory that the container sees as "/"
-	// Dial opens a connection. nil uses a net.Dialer, which ignores proxies in
+	// Dial opens a connection. nil connects directly, and ignores proxies in
 	// the environment.
 	Dial func(ctx context.Context, network, address string) (net.Conn, error)
 }
 
-// dialer sends no keep-alives: no connection lives long enough.
-var dialer = net.Dialer{KeepAlive: -1}
-
 // link is an open connection of an attempt.
 type link struct {
 	net.Conn
-	addr   netip.Addr // which has answered
-	finish func()     // see Target.open
+	addr     netip.Addr // which has answered
+	deadline time.Time  // of the attempt
+	finish   func()     // see Target.open
 }
 
-// timed runs an attempt, whose context ends after the timeout, and adds its times to the result.
-func timed(ctx context.Context, timeout time.Duration, attempt func(context.Context) Result) Result {
+// timed runs an attempt, and adds its times to the result.
+func timed(attempt func() Result) Result {
 	start := time.Now()
-	ctx, cancel := context.WithDeadline(ctx, start.Add(timeout))
-	defer cancel()
-	r := attempt(ctx)
+	r := attempt()
 	r.Start, r.End = start, time.Now()
 	return r
 }
 
-// open connects to a port of the container, and returns the address that
-// answered. Every wait on the connection ends with ctx. finish closes it with a
-// reset, so that neither side is left in TIME_WAIT, which would use up this
-// node's ports and keep a jail's network stack from going away for a minute.
-func (t Target) open(ctx context.Context, port uint16) (conn net.Conn, addr netip.Addr, finish func(), err error) {
-	dial := t.Dial
-	if dial == nil {
-		dial = dialer.DialContext
+// bound makes every wait on a connection end at the deadline and, until stop is called, with ctx.
+// A context with that deadline would be a third of what an HTTP probe allocates.
+func bound(ctx context.Context, conn net.Conn, deadline time.Time) (stop func() bool, err error) {
+	if err := conn.SetDeadline(deadline); err != nil {
+		return nil, err
 	}
-	addr = t.Addr
-	conn, err = dial(ctx, "tcp", netip.AddrPortFrom(addr, port).String())
+	return context.AfterFunc(ctx, func() { _ = conn.SetDeadline(time.Unix(1, 0)) }), nil // fails only if it is closed
+}
+
+func (t Target) dial(ctx context.Context, peer netip.AddrPort, deadline time.Time) (net.Conn, error) {
+	if t.Dial == nil {
+		return dial(ctx, peer, deadline)
+	}
+	ctx, cancel := context.WithDeadline(ctx, deadline)
+	defer cancel()
+	return t.Dial(ctx, "tcp", peer.String())
+}
+
+// open connects to a port of the container. Every wait on the connection ends with ctx or at the
+// deadline. finish closes it with a reset, so that neither side is left in TIME_WAIT, which would
+// use up this node's ports and keep a jail's network stack from going away for a minute.
+func (t Target) open(ctx context.Context, port uint16, deadline time.Time) (link, error) {
+	addr := t.Addr
+	conn, err := t.dial(ctx, netip.AddrPortFrom(addr, port), deadline)
 	if errors.Is(err, syscall.ECONNREFUSED) && t.Addr6.IsValid() {
-		if over6, err6 := dial(ctx, "tcp", netip.AddrPortFrom(t.Addr6, port).String()); err6 == nil {
+		if over6, err6 := t.dial(ctx, netip.AddrPortFrom(t.Addr6, port), deadline); err6 == nil {
 			conn, addr, err = over6, t.Addr6, nil
 		}
 	}
 	if err != nil {
-		return nil, addr, nil, err
+		return link{}, err
 	}
-	if deadline, ok := ctx.Deadline(); ok {
-		err = conn.SetDeadline(deadline)
+	stop, err := bound(ctx, conn, deadline)
+	if err != nil {
+		_ = conn.Close()
+		return link{}, err
 	}
-	stop := context.AfterFunc(ctx, func() { _ = conn.SetDeadline(time.Unix(1, 0)) }) // fails only if it is closed
-	finish = func() {
+	return link{Conn: conn, addr: addr, deadline: deadline, finish: func() {
 		stop()
 		if tcp, ok := conn.(interface{ SetLinger(sec int) error }); ok {
 			_ = tcp.SetLinger(0) // fails only if the peer has reset it
 		}
 		_ = conn.Close()
-	}
-	if err != nil {
-		finish()
-		return nil, addr, nil, err
-	}
-	return conn, addr, finish, nil
+	}}, nil
 }
 
 // connect opens a connection to a port of the container, with TLS unless c is nil. protocols are
-// offered by ALPN. If it fails, failure is the result of the attempt.
-func (t Target) connect(ctx context.Context, port uint16, c *TLS, timeout time.Duration, protocols ...string) (l link, failure *Result) {
+// offered by ALPN. The attempt's timeout starts here. If it fails, failure is the result of the attempt.
+func (t Target) connect(ctx context.Context, port uint16, c *TLS, timeout time.Duration, protocols ...string) (_ link, failure *Result) {
 	if !t.Addr.IsValid() {
 		return link{}, new(noAddress())
 	}
-	var err error
-	if l.Conn, l.addr, l.finish, err = t.open(ctx, port); err != nil {
+	l, err := t.open(ctx, port, time.Now().Add(timeout))
+	if err != nil {
 		return link{}, new(broken(err, timeout, fmt.Sprintf("connect to port %d", port)))
 	}
 	if c != nil {
+		ctx, cancel := context.WithDeadline(ctx, l.deadline)
+		defer cancel()
 		if l.Conn, failure = c.secure(ctx, t, l.Conn, timeout, protocols); failure != nil {
 			l.finish()
 		}

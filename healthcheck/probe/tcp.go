@@ -17,7 +17,7 @@ type TCP struct {
 // Attempt implements Probe. The result is exit code -1 if the connection does
 // not open in time, and 1 if it is refused.
 func (p *TCP) Attempt(ctx context.Context, timeout time.Duration) Result {
-	return timed(ctx, timeout, func(ctx context.Context) Result {
+	return timed(func() Result {
 		l, failure := p.Target.connect(ctx, p.Port, nil, timeout)
 		if failure != nil {
 			return *failure

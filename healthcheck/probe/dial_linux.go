@@ -1,0 +1,100 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+package probe
+
+import (
+	"context"
+	"errors"
+	"net"
+	"net/netip"
+	"os"
+	"syscall"
+	"time"
+)
+
+// dial opens a TCP connection. Within one machine, the kernel has usually finished the handshake
+// when connect(2) returns. A net.Dialer would still set timers and wait in the poller, which is a
+// quarter of an HTTP probe's CPU time.
+func dial(ctx context.Context, peer netip.AddrPort, deadline time.Time) (net.Conn, error) {
+	family, to := sockaddr(peer)
+	fd, err := syscall.Socket(family, syscall.SOCK_STREAM|syscall.SOCK_NONBLOCK|syscall.SOCK_CLOEXEC, 0)
+	if err != nil {
+		return nil, os.NewSyscallError("socket", err)
+	}
+	err = errors.Join(
+		syscall.SetsockoptInt(fd, syscall.IPPROTO_TCP, syscall.TCP_NODELAY, 1),
+		syscall.SetsockoptLinger(fd, syscall.SOL_SOCKET, syscall.SO_LINGER, &syscall.Linger{Onoff: 1}), // see Target.open
+	)
+	if err == nil {
+		err = syscall.Connect(fd, to)
+	}
+	if errors.Is(err, syscall.EINPROGRESS) {
+		err = syscall.Connect(fd, to) // reports how far the first call has come
+	}
+	s := &socket{File: os.NewFile(uintptr(fd), "socket"), peer: peer}
+	if errors.Is(err, syscall.EALREADY) {
+		err = s.await(ctx, to, deadline)
+	}
+	if err == nil {
+		s.local, err = localAddr(fd)
+	}
+	if err == nil && s.local == peer { // nothing listens, and the kernel chose that very port
+		err = syscall.ECONNREFUSED
+	}
+	if err != nil {
+		s.Close()
+		return nil, os.NewSyscallError("connect", err)
+	}
+	return s, nil
+}
+
+// socket is a connection that dial has opened.
+type socket struct {
+	*os.File
+	local, peer netip.AddrPort
+}
+
+// LocalAddr implements net.Conn.
+func (s *socket) LocalAddr() net.Addr { return net.TCPAddrFromAddrPort(s.local) }
+
+// RemoteAddr implements net.Conn.
+func (s *socket) RemoteAddr() net.Addr { return net.TCPAddrFromAddrPort(s.peer) }
+
+// await waits for the outcome of the handshake.
+func (s *socket) await(ctx context.Context, to syscall.Sockaddr, deadline time.Time) error {
+	raw, err := s.SyscallConn()
+	if err != nil {
+		return err
+	}
+	stop, err := bound(ctx, s, deadline)
+	if err != nil {
+		return err
+	}
+	defer stop()
+	var outcome error
+	if err := raw.Write(func(fd uintptr) bool {
+		outcome = syscall.Connect(int(fd), to)
+		return !errors.Is(outcome, syscall.EALREADY)
+	}); err != nil {
+		return err
+	}
+	return outcome
+}
+
+func sockaddr(a netip.AddrPort) (family int, _ syscall.Sockaddr) {
+	if addr := a.Addr(); addr.Is4() {
+		return syscall.AF_INET, &syscall.SockaddrInet4{Addr: addr.As4(), Port: int(a.Port())}
+	}
+	return syscall.AF_INET6, &syscall.SockaddrInet6{Addr: a.Addr().As16(), Port: int(a.Port())}
+}
+
+func localAddr(fd int) (netip.AddrPort, error) {
+	local, err := syscall.Getsockname(fd)
+	switch a := local.(type) {
+	case *syscall.SockaddrInet4:
+		return netip.AddrPortFrom(netip.AddrFrom4(a.Addr), uint16(a.Port)), nil
+	case *syscall.SockaddrInet6:
+		return netip.AddrPortFrom(netip.AddrFrom16(a.Addr), uint16(a.Port)), nil
+	}
+	return netip.AddrPort{}, err
+}
