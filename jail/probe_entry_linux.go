@@ -8,6 +8,7 @@ import (
 	"os"
 	"runtime"
 	"syscall"
+	"time"
 
 	"golang.org/x/sys/unix"
 
@@ -25,6 +26,10 @@ const (
 	helperCaps = 1<<unix.CAP_SETUID | 1<<unix.CAP_SETGID | 1<<unix.CAP_SETPCAP | 1<<unix.CAP_SYS_RESOURCE | 1<<unix.CAP_KILL
 	searchCaps = 1<<unix.CAP_SYS_ADMIN | 1<<unix.CAP_SYS_PTRACE
 )
+
+// helperSlack is how late the timers of satl-init may be (PR_SET_TIMERSLACK). Go's runtime would
+// otherwise wake up every 20 µs, and start a thread whenever a system call lasts that long.
+const helperSlack = 5 * time.Millisecond
 
 // nsEntry describes how satl-init enters a container: where it starts, and with which
 // privileges.
@@ -107,6 +112,9 @@ func (e nsEntry) forkOnThread(attr *syscall.ProcAttr) (int, error) {
 				return 0, fmt.Errorf("drop %s: %w", capNames[bit], err)
 			}
 		}
+	}
+	if err := unix.Prctl(unix.PR_SET_TIMERSLACK, uintptr(helperSlack), 0, 0, 0); err != nil {
+		return 0, fmt.Errorf("set the timer slack: %w", err)
 	}
 	// Entering the mount namespace changed this thread's root to the container's,
 	// where satl-init has no path.

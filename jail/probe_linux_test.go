@@ -223,6 +223,17 @@ func TestProbeIsTheTask(t *testing.T) { // case probe-9: environment, directory,
 	}
 }
 
+func TestProbeHasUsualTimerSlack(t *testing.T) {
+	n := newNode(t)
+	s := n.spec(noReaper)
+	n.start(s)
+	var out bytes.Buffer
+	code, err := n.RunProbe(t.Context(), s.ID, []string{"cat", "/proc/self/timerslack_ns"}, &out, nil)
+	if code != 0 || err != nil || out.String() != "50000\n" {
+		t.Errorf("%d, %v: %q", code, err, &out)
+	}
+}
+
 func TestRootProbeMatchesRunc(t *testing.T) {
 	n := newNode(t)
 	s := n.spec(noReaper)

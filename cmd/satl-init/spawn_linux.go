@@ -26,6 +26,8 @@ const (
 	sysCloseRange  = 436
 
 	closeRangeCloexec = 4
+
+	usualSlack = 50_000 // ns that a timer may be late, by the kernel's default
 )
 
 // step is the step at which the child failed.
@@ -149,6 +151,7 @@ func (h *helper) fork(p *plan) (pid int, err error) {
 	go func() {
 		defer close(done)
 		runtime.LockOSThread()
+		prctl(syscall.PR_SET_TIMERSLACK, usualSlack) // the command must not inherit satl-init's
 		for i := range int(h.req.Tasks) {
 			if _, werr := syscall.Write(entry.TasksFD+i, []byte("0")); werr != nil {
 				err = errors.New("enter the container's cgroup: " + werr.Error())
