@@ -14,6 +14,7 @@ import (
 	"runtime"
 	"runtime/debug"
 	"strconv"
+	"strings"
 	"time"
 
 	dockerapi "github.com/docker/docker/api"
@@ -101,9 +102,7 @@ func (rt Router) AlsoInactive() Router {
 }
 
 func (rt Router) handle(method, path string, h HandlerFunc) {
-	f := rt.wrap(h)
-	rt.mux.HandleFunc(versionPrefix+path, f).Methods(method)
-	rt.mux.HandleFunc(path, f).Methods(method)
+	rt.mux.Methods(method).Path(versionPrefix + strings.TrimPrefix(path, "/")).HandlerFunc(rt.wrap(h))
 }
 
 // PathVar returns a variable of the route, or "" if the route has none of that name.
@@ -124,7 +123,7 @@ func (rt Router) wrap(h HandlerFunc) http.HandlerFunc {
 }
 
 func (rt Router) call(w *response, r *http.Request, h HandlerFunc) error {
-	version, err := negotiate(PathVar(r, "version"))
+	version, err := negotiate(askedVersion(r))
 	if err != nil {
 		return err
 	}
@@ -198,7 +197,7 @@ func (rt Router) writeError(w *response, r *http.Request, err error) {
 		w.WriteHeader(status)
 		return
 	}
-	if v := PathVar(r, "version"); v != "" && versions.LessThan(v, MinVersion) {
+	if v := askedVersion(r); v != "" && versions.LessThan(v, MinVersion) {
 		http.Error(w, fault.Text(err), status)
 		return
 	}
@@ -231,7 +230,10 @@ const (
 )
 
 // versionPrefix is the optional first element of a path.
-const versionPrefix = "/v{version:[0-9.]+}"
+const versionPrefix = "/{version:(?:v[0-9.]+/)?}"
+
+// askedVersion returns the version in the path of r, or "".
+func askedVersion(r *http.Request) string { return strings.Trim(PathVar(r, "version"), "v/") }
 
 type versionKey struct{}
 
