@@ -239,3 +239,27 @@ func TestPassDoesNotGrowWithTheTasks(t *testing.T) {
 		t.Errorf("%v allocations beside 500 tasks, %v beside 20", many, few)
 	}
 }
+
+func TestIdlePassDoesNotGrowWithTheNodes(t *testing.T) {
+	cost := func(nodes int) float64 {
+		s := store.NewMemoryStore(nil)
+		defer s.Close()
+		if err := s.Update(func(tx store.Tx) (err error) {
+			for i := range nodes {
+				err = errors.Join(err, store.CreateNode(tx, &api.Node{ID: fmt.Sprint(i)}))
+			}
+			return err
+		}); err != nil {
+			t.Fatal(err)
+		}
+		a := New(s, defaultPool, slog.Default())
+		return testing.AllocsPerRun(3, func() {
+			if err := errors.Join(a.pass(scope{placements: true}, time.Now())); err != nil {
+				t.Error(err)
+			}
+		})
+	}
+	if few, many := cost(1), cost(500); many > 1.1*few {
+		t.Errorf("%v allocations beside 500 nodes, %v beside one", many, few)
+	}
+}
