@@ -4,8 +4,10 @@ package guard
 
 import (
 	"context"
+	"slices"
 
 	"github.com/moby/swarmkit/v2/api"
+	"github.com/moby/swarmkit/v2/api/naming"
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
 	"satld/internal/storepeek"
@@ -18,6 +20,25 @@ func (c *control) ListServiceStatuses(_ context.Context, r *api.ListServiceStatu
 		for _, id := range r.Services {
 			resp.Statuses = append(resp.Statuses, countTasks(tx, id))
 		}
+	})
+	return resp, nil
+}
+
+// ListTasks reads only the tasks of the nodes that are asked for. SwarmKit would prefer its index of
+// runtimes, and copy all tasks.
+func (c *control) ListTasks(ctx context.Context, r *api.ListTasksRequest) (*api.ListTasksResponse, error) {
+	if r.Filters == nil || len(r.Filters.NodeIDs) == 0 || len(r.Filters.Runtimes) == 0 {
+		return c.ControlServer.ListTasks(ctx, r)
+	}
+	others := *r.Filters
+	others.Runtimes = nil
+	resp, err := c.ControlServer.ListTasks(ctx, &api.ListTasksRequest{Filters: &others})
+	if err != nil {
+		return nil, err
+	}
+	resp.Tasks = slices.DeleteFunc(resp.Tasks, func(t *api.Task) bool {
+		runtime, err := naming.Runtime(t.Spec)
+		return err != nil || !slices.Contains(r.Filters.Runtimes, runtime)
 	})
 	return resp, nil
 }

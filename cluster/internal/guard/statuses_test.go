@@ -3,6 +3,7 @@
 package guard
 
 import (
+	"errors"
 	"reflect"
 	"strconv"
 	"testing"
@@ -51,5 +52,32 @@ func TestCountsAreSwarmKits(t *testing.T) {
 	}
 	if got, err := (&control{store: s}).ListServiceStatuses(t.Context(), request); err != nil || !reflect.DeepEqual(got, want) {
 		t.Errorf("got %v (%v), want %v", got, err, want)
+	}
+}
+
+func TestTasksOfANodeCostTheSameBesideOthers(t *testing.T) {
+	cost := func(others int) float64 {
+		s := store.NewMemoryStore(nil)
+		defer s.Close()
+		container := api.TaskSpec{Runtime: &api.TaskSpec_Container{Container: &api.ContainerSpec{}}}
+		if err := s.Update(func(tx store.Tx) error {
+			err := errors.Join(store.CreateTask(tx, &api.Task{ID: "wanted", NodeID: "a", Spec: container}), store.CreateTask(tx, &api.Task{ID: "bare", NodeID: "a"}))
+			for i := range others {
+				err = errors.Join(err, store.CreateTask(tx, &api.Task{ID: strconv.Itoa(i), NodeID: "b", Spec: container}))
+			}
+			return err
+		}); err != nil {
+			t.Fatal(err)
+		}
+		c := &control{ControlServer: swarmKitControl(s, nil)}
+		request := &api.ListTasksRequest{Filters: &api.ListTasksRequest_Filters{NodeIDs: []string{"a"}, Runtimes: []string{"container"}}}
+		return testing.AllocsPerRun(3, func() {
+			if got, err := c.ListTasks(t.Context(), request); err != nil || len(got.Tasks) != 1 || got.Tasks[0].ID != "wanted" {
+				t.Errorf("got %v (%v)", got, err)
+			}
+		})
+	}
+	if few, many := cost(10), cost(300); many > 1.5*few {
+		t.Errorf("%v allocations beside 300 tasks, %v beside 10", many, few)
 	}
 }
