@@ -30,6 +30,7 @@ import (
 type work struct {
 	nodes, services, replicas int
 	limit                     time.Duration // for each step
+	rest                      time.Duration // how long the cluster is measured at rest
 }
 
 func (w work) tasks() int { return w.services * w.replicas }
@@ -60,6 +61,7 @@ func run(command string, args []string) error {
 	flags.IntVar(&w.services, "services", 20, "number of services")
 	flags.IntVar(&w.replicas, "replicas", 100, "tasks of each service")
 	flags.DurationVar(&w.limit, "limit", 4*time.Minute, "time limit of each step")
+	flags.DurationVar(&w.rest, "rest", restTime, "how long the cluster is measured at rest")
 	_ = flags.Parse(args)
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()

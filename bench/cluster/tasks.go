@@ -19,8 +19,11 @@ import (
 const (
 	// settleTime lets the work that follows joins or starts end.
 	settleTime = 5 * time.Second
-	// restTime is how long a cluster at rest is measured: three rounds of heartbeats and polls.
-	restTime = 15 * time.Second
+	// restTime is how long a cluster at rest is measured by default. Go collects garbage at least that often, so
+	// each periodic cost falls into it.
+	restTime = 2 * time.Minute
+	// bareRestTime is the limit of that for SwarmKit, which has no target: three rounds of heartbeats.
+	bareRestTime = 15 * time.Second
 	// answerLimit bounds a question to a manager that may be overloaded.
 	answerLimit = 30 * time.Second
 	listings    = 5
@@ -48,7 +51,9 @@ func compareTasks(ctx context.Context, daemon *satld, dir string, w work) error 
 		if err != nil {
 			return err
 		}
-		f, err := measureTasks(ctx, "SwarmKit", bare, new(fleet), w)
+		brief := w
+		brief.rest = min(w.rest, bareRestTime)
+		f, err := measureTasks(ctx, "SwarmKit", bare, new(fleet), brief)
 		bare.close()
 		if err != nil {
 			return fmt.Errorf("SwarmKit: %w", err)
@@ -81,7 +86,7 @@ func measureTasks(ctx context.Context, name string, m manager, workers *fleet, w
 	}
 	log.Printf("%s: %d tasks run after %.1f s", name, f.running, f.took.Seconds())
 	if f.running >= w.tasks() {
-		err = f.measureRest(ctx, m)
+		err = f.measureRest(ctx, m, w.rest)
 	}
 	f.failed = int(workers.failed.Load())
 	return f, err
@@ -118,18 +123,18 @@ func (f *figures) measureStart(ctx context.Context, m manager, workers *fleet, w
 	return context.Cause(ctx)
 }
 
-func (f *figures) measureRest(ctx context.Context, m manager) error {
+func (f *figures) measureRest(ctx context.Context, m manager, rest time.Duration) error {
 	loop.Sleep(ctx, settleTime)
 	stop := m.record(ctx, "rest")
 	cpu, err := m.process().cpuDuring(func() error {
-		loop.Sleep(ctx, restTime)
+		loop.Sleep(ctx, rest)
 		return context.Cause(ctx)
 	})
 	stop()
 	if err != nil {
 		return err
 	}
-	f.rest = 100 * cpu.Seconds() / restTime.Seconds()
+	f.rest = 100 * cpu.Seconds() / rest.Seconds()
 
 	defer m.record(ctx, "list")()
 	ctx, cancel := context.WithTimeout(ctx, 2*answerLimit)
