@@ -273,19 +273,40 @@ func TestCutSparesReusedPorts(t *testing.T) {
 	nettest.Must(t, <-cut)
 }
 
-// BenchmarkCut cuts the connections of one endpoint among ten thousand entries.
-func BenchmarkCut(b *testing.B) {
-	l := newLab(b)
-	l.apply(b, l.pool("udp", l.addrA))
-	for i := range 10000 {
-		nettest.Must(b, netlink.ConntrackCreate(netlink.ConntrackTable, unix.AF_INET, &netlink.ConntrackFlow{
+// track makes the kernel track connections that are not ours.
+func track(t testing.TB, count int) {
+	for i := range count {
+		nettest.Must(t, netlink.ConntrackCreate(netlink.ConntrackTable, unix.AF_INET, &netlink.ConntrackFlow{
 			FamilyType: unix.AF_INET,
 			Forward:    netlink.IPTuple{SrcIP: net.IPv4(198, 51, 100, 1), DstIP: net.IPv4(192, 0, 2, 1), SrcPort: uint16(20000 + i), DstPort: 9, Protocol: unix.IPPROTO_UDP},
 			Reverse:    netlink.IPTuple{SrcIP: net.IPv4(192, 0, 2, 1), DstIP: net.IPv4(198, 51, 100, 1), SrcPort: 9, DstPort: uint16(20000 + i), Protocol: unix.IPPROTO_UDP},
 			TimeOut:    600,
 		}))
 	}
+}
+
+var unrelatedFlows = []redirect.Flow{{Key: redirect.Key{Proto: "udp", Published: 18081}, Keep: ports("10.88.0.3:80")}}
+
+func TestCutAllocatesNothingForOtherConnections(t *testing.T) {
+	l := newLab(t)
+	l.apply(t, l.pool("udp", l.addrA))
+	allocations := func() float64 {
+		return testing.AllocsPerRun(2, func() { nettest.Must(t, l.r.Cut(t.Context(), unrelatedFlows)) })
+	}
+	const count = 1000
+	without := allocations()
+	track(t, count)
+	if with := allocations(); with > without+count/2 {
+		t.Errorf("%.0f allocations beside %d connections, %.0f without them", with, count, without)
+	}
+}
+
+// BenchmarkCut cuts the connections of one endpoint among ten thousand entries.
+func BenchmarkCut(b *testing.B) {
+	l := newLab(b)
+	l.apply(b, l.pool("udp", l.addrA))
+	track(b, 10000)
 	for b.Loop() {
-		nettest.Must(b, l.r.Cut(b.Context(), []redirect.Flow{{Key: redirect.Key{Proto: "udp", Published: 18081}, Keep: ports("10.88.0.3:80")}}))
+		nettest.Must(b, l.r.Cut(b.Context(), unrelatedFlows))
 	}
 }

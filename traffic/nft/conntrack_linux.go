@@ -1,0 +1,111 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+package nft
+
+import (
+	"bytes"
+	"encoding/binary"
+	"errors"
+	"net/netip"
+
+	"github.com/vishvananda/netlink/nl"
+	"golang.org/x/sys/unix"
+
+	"satld/traffic/redirect"
+)
+
+// States of TCP connections (linux/netfilter/nf_conntrack_tcp.h).
+const (
+	synSent  = 1 // TCP_CONNTRACK_SYN_SENT
+	timeWait = 7 // TCP_CONNTRACK_TIME_WAIT
+)
+
+var protocols = map[uint8]string{unix.IPPROTO_TCP: "tcp", unix.IPPROTO_UDP: "udp", unix.IPPROTO_SCTP: "sctp"}
+
+// deleteEntries deletes the conntrack entries of a family that are selected. It reads all that the host has, so
+// it decodes them in place: package netlink takes longer for that than the kernel takes to send them.
+//
+// If the table has changed so that the dump may have missed entries, the error is nl.ErrDumpInterrupted.
+func (k *kernel) deleteEntries(f family, selects func(c redirect.Connection, state uint8) bool) error {
+	if err := k.open(); err != nil {
+		return err
+	}
+	var selected [][]byte
+	dumpErr := k.conntrackRequest(f, nl.IPCTNL_MSG_CT_GET, unix.NLM_F_DUMP).ExecuteIter(unix.NETLINK_NETFILTER, 0, func(message []byte) bool {
+		entry := attributeList(message[nl.SizeofNfgenmsg:])
+		if c, state, ok := entry.connection(f); ok && selects(c, state) {
+			selected = append(selected, bytes.Clone(entry))
+		}
+		return true
+	})
+	if dumpErr != nil && !errors.Is(dumpErr, nl.ErrDumpInterrupted) {
+		k.close() // the dump may be unfinished
+		return dumpErr
+	}
+	var failure error
+	for _, entry := range selected {
+		req := k.conntrackRequest(f, nl.IPCTNL_MSG_CT_DELETE, unix.NLM_F_ACK)
+		req.AddRawData(entry) // its ID tells it from a later connection between the same ports
+		if _, err := req.Execute(unix.NETLINK_NETFILTER, 0); err != nil && !errors.Is(err, unix.ENOENT) {
+			failure = err
+		}
+	}
+	if failure != nil {
+		return failure
+	}
+	return dumpErr
+}
+
+func (k *kernel) conntrackRequest(f family, kind, flags int) *nl.NetlinkRequest {
+	req := nl.NewNetlinkRequest(unix.NFNL_SUBSYS_CTNETLINK<<8|kind, flags)
+	req.AddData(&nl.Nfgenmsg{NfgenFamily: f.number(), Version: nl.NFNETLINK_V0})
+	req.Sockets = map[int]*nl.SocketHandle{unix.NETLINK_NETFILTER: k.socket}
+	return req
+}
+
+// attributeList is a list of netlink attributes, as the kernel encodes it.
+type attributeList []byte
+
+// get returns the value of an attribute, or nil.
+func (a attributeList) get(kind uint16) attributeList {
+	for len(a) >= unix.SizeofNlAttr {
+		size := int(binary.NativeEndian.Uint16(a))
+		if size < unix.SizeofNlAttr || size > len(a) {
+			break
+		}
+		if binary.NativeEndian.Uint16(a[2:])&nl.NLA_TYPE_MASK == kind {
+			return a[unix.SizeofNlAttr:size]
+		}
+		a = a[min((size+unix.NLA_ALIGNTO-1)&^(unix.NLA_ALIGNTO-1), len(a)):]
+	}
+	return nil
+}
+
+// connection decodes a conntrack entry. state is that of TCP, or 0. ok is false for other protocols than ours.
+func (a attributeList) connection(f family) (c redirect.Connection, state uint8, ok bool) {
+	source, destination := uint16(nl.CTA_IP_V4_SRC), uint16(nl.CTA_IP_V4_DST)
+	if f == ipv6 {
+		source, destination = nl.CTA_IP_V6_SRC, nl.CTA_IP_V6_DST
+	}
+	original := a.get(nl.CTA_TUPLE_ORIG)
+	if number := original.get(nl.CTA_TUPLE_PROTO).get(nl.CTA_PROTO_NUM); len(number) == 1 {
+		c.Proto = protocols[number[0]]
+	}
+	c.Dialled = original.end(destination, nl.CTA_PROTO_DST_PORT)
+	c.Answers = a.get(nl.CTA_TUPLE_REPLY).end(source, nl.CTA_PROTO_SRC_PORT)
+	if value := a.get(nl.CTA_PROTOINFO).get(nl.CTA_PROTOINFO_TCP).get(nl.CTA_PROTOINFO_TCP_STATE); len(value) == 1 {
+		state = value[0]
+	}
+	c.HalfOpen = state == synSent
+	return c, state, c.Proto != "" && c.Dialled.IsValid() && c.Answers.IsValid()
+}
+
+// end returns an address and a port of a tuple. It is invalid if the tuple lacks one of them.
+func (a attributeList) end(addrKind, portKind uint16) netip.AddrPort {
+	addr, _ := netip.AddrFromSlice(a.get(nl.CTA_TUPLE_IP).get(addrKind))
+	port := a.get(nl.CTA_TUPLE_PROTO).get(portKind)
+	if len(port) != 2 {
+		return netip.AddrPort{}
+	}
+	return netip.AddrPortFrom(addr.Unmap(), binary.BigEndian.Uint16(port))
+}
