@@ -12,6 +12,8 @@ import (
 	"os"
 	"path/filepath"
 	"runtime"
+	"strconv"
+	"strings"
 	"text/tabwriter"
 	"time"
 
@@ -144,6 +146,9 @@ func (g *growth) setHealthy(healthy bool) error {
 
 func (g *growth) costs(ctx context.Context) (c costs, err error) {
 	settle()
+	if err := awaitFewConnections(ctx); err != nil {
+		return c, err
+	}
 	c.services = g.running
 	idle, span, err := g.usage(ctx, "rest", func(ctx context.Context) error {
 		loop.Sleep(ctx, cycle)
@@ -176,8 +181,34 @@ func (g *growth) costs(ctx context.Context) (c costs, err error) {
 	return c, nil
 }
 
+// awaitFewConnections waits until the kernel tracks few connections, at most as long as it keeps closed ones. Creates and
+// withdrawals read them all, so those of earlier work would hide how these depend on the services.
+func awaitFewConnections(ctx context.Context) error {
+	const few, timeWait = 500, 125 * time.Second
+	for begun := time.Now(); ; {
+		text, err := os.ReadFile("/proc/sys/net/netfilter/nf_conntrack_count")
+		if err != nil {
+			return err
+		}
+		count, err := strconv.Atoi(strings.TrimSpace(string(text)))
+		switch {
+		case err != nil || count <= few:
+			return err
+		case time.Since(begun) > timeWait:
+			log.Printf("the kernel tracks %d connections, which distorts the figures", count)
+			return nil
+		case !loop.Sleep(ctx, time.Second):
+			return ctx.Err()
+		}
+	}
+}
+
 // usage returns the CPU time of the daemon and its children during the cycles in which f runs, and how long these take.
 func (g *growth) usage(ctx context.Context, name string, f func(context.Context) error) (used, span time.Duration, err error) {
+	// At each full minute the daemon reads the statistics of all containers, which is no part of a cycle.
+	if at := time.Since(time.Now().Truncate(time.Minute)); at < time.Second || at > time.Minute-3*cycle {
+		loop.Sleep(ctx, (time.Minute+time.Second-at)%time.Minute)
+	}
 	defer g.profiles.Record(ctx, fmt.Sprintf("%s-%d", name, g.running))()
 	begun := time.Now()
 	before, err := g.group.usage()
