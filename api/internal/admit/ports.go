@@ -79,7 +79,7 @@ func keyOf(p swarm.PortConfig) portKey {
 // process on this node already uses. They are not refused, because the service may
 // run on other nodes. Ports that the service already had are not checked again.
 func (k *Checker) portWarnings(spec *swarm.ServiceSpec, current *api.Service) []string {
-	if spec.EndpointSpec == nil {
+	if spec.EndpointSpec == nil || !slices.ContainsFunc(spec.EndpointSpec.Ports, func(p swarm.PortConfig) bool { return p.PublishedPort != 0 }) {
 		return nil
 	}
 	had := make(map[portKey]bool)
