@@ -3,6 +3,7 @@
 package orchestrator
 
 import (
+	"slices"
 	"time"
 
 	"github.com/docker/go-events"
@@ -18,9 +19,9 @@ import (
 // such routine events are spaced out, once there are many.
 const (
 	// routineCost is the wait for each task that a look has read: about 20 times what that takes.
-	routineCost = 100 * time.Microsecond
+	routineCost = 200 * time.Microsecond
 	// routineCredit is how much of such waits is forgiven, so that a calm cluster has none.
-	routineCredit = time.Second
+	routineCredit = 2 * time.Second
 	// maxRoutineWait is the longest wait.
 	maxRoutineWait = 5 * time.Second
 )
@@ -29,6 +30,7 @@ const (
 type news struct {
 	services map[string]bool // by ID; true if an event is not routine
 	nodes    map[string]bool // by ID
+	fresh    []string        // IDs of new services
 	created  int64           // size of new tasks
 }
 
@@ -41,7 +43,7 @@ func (n *news) note(event events.Event) {
 	}
 	switch e := event.(type) {
 	case api.EventCreateService:
-		n.services[e.Service.ID] = true
+		n.fresh = append(n.fresh, e.Service.ID)
 	case api.EventUpdateService:
 		n.services[e.Service.ID] = true
 	case api.EventDeleteService:
@@ -92,14 +94,18 @@ func (n *news) concerned(s *store.MemoryStore) map[string]bool {
 // it again.
 type agenda struct {
 	services map[string]time.Time // by service ID
-	full     time.Time            // of the next full pass
-	created  int64                // size of the tasks created since the last one
-	routine  time.Time            // until when routine events wait
-	warned   time.Time            // see limitWarning
+	// fresh has the new services, oldest first. Each pass looks at one, after all other services that
+	// are due: the successor of a failed task must not wait for the tasks of a thousand new services.
+	fresh   []string
+	full    time.Time // of the next full pass
+	created int64     // size of the tasks created since the last one
+	routine time.Time // until when routine events wait
+	warned  time.Time // see limitWarning
 }
 
 // add schedules the looks that news call for.
 func (a *agenda) add(n news, s *store.MemoryStore, now time.Time) {
+	a.fresh = append(a.fresh, n.fresh...)
 	for id, urgent := range n.concerned(s) {
 		if urgent {
 			a.schedule(id, now)
@@ -125,8 +131,27 @@ func (a *agenda) schedule(serviceID string, at time.Time) {
 	}
 }
 
+// due removes the looks that are due, and returns their services.
+func (a *agenda) due(now time.Time) (ids []string) {
+	for id, at := range a.services {
+		if !at.After(now) {
+			delete(a.services, id)
+			if !slices.Contains(a.fresh, id) {
+				ids = append(ids, id)
+			}
+		}
+	}
+	if len(a.fresh) > 0 {
+		ids, a.fresh = append(ids, a.fresh[0]), a.fresh[1:]
+	}
+	return ids
+}
+
 // first returns the time of the next look.
-func (a *agenda) first() time.Time {
+func (a *agenda) first(now time.Time) time.Time {
+	if len(a.fresh) > 0 {
+		return now
+	}
 	at := a.full
 	for _, t := range a.services {
 		if t.Before(at) {

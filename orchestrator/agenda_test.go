@@ -39,6 +39,28 @@ func TestNodeConcernsItsOwnAndGlobalServices(t *testing.T) {
 	}
 }
 
+func TestNewServicesWaitForOthers(t *testing.T) {
+	var n news
+	for _, id := range []string{"first", "second"} {
+		n.note(api.EventCreateService{Service: &api.Service{ID: id}})
+	}
+	a := &agenda{services: map[string]time.Time{}, full: epoch.Add(time.Hour)}
+	a.add(n, nil, epoch)
+	for _, want := range [][]string{{"failed", "first"}, {"failed", "second"}} {
+		if at := a.first(epoch); at != epoch {
+			t.Errorf("the look at %s waits until %v", want[1], at)
+		}
+		a.schedule("failed", epoch)
+		a.schedule("second", epoch) // it has been updated
+		if got := a.due(epoch); !slices.Equal(got, want) {
+			t.Errorf("looks at %v, want %v", got, want)
+		}
+	}
+	if at := a.first(epoch); at != a.full {
+		t.Errorf("a look is left at %v", at)
+	}
+}
+
 func TestRepeatedReportIsRoutine(t *testing.T) {
 	for text, urgent := range map[string]bool{"": false, "withdrawn": true} {
 		old := taskAt(1, "n1", api.TaskStateRunning, 0)
@@ -59,7 +81,7 @@ func TestOnlyRoutineEventsWait(t *testing.T) {
 		wait     time.Duration
 	}{
 		{pending, running, 100, 0},
-		{pending, running, 200, time.Second},
+		{pending, running, 200, 2 * time.Second},
 		{pending, running, 10_000, maxRoutineWait},
 		{pending, failed, 10_000, 0},
 		{running, failed, 10_000, 0},

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"slices"
 	"time"
 
 	cerrdefs "github.com/containerd/errdefs"
@@ -75,7 +76,7 @@ func (o *Orchestrator) Run(ctx context.Context) error {
 		}
 		a.add(watch.Take(), o.store, time.Now())
 		o.pass(ctx, a)
-		timer.Reset(time.Until(a.first()))
+		timer.Reset(time.Until(a.first(time.Now())))
 	}
 }
 
@@ -91,11 +92,7 @@ func (o *Orchestrator) pass(ctx context.Context, a *agenda) {
 			}
 		}
 	}
-	for id, at := range a.services {
-		if at.After(begun) {
-			continue
-		}
-		delete(a.services, id)
+	for _, id := range a.due(begun) {
 		next, err := o.settle(ctx, a, id)
 		if ctx.Err() != nil {
 			return
@@ -128,6 +125,9 @@ func (o *Orchestrator) full(a *agenda, now time.Time) (history []Change) {
 	var views map[string]View
 	o.store.View(func(tx store.ReadTx) { views = allViews(tx, o.leader) })
 	for id, v := range views {
+		if slices.Contains(a.fresh, id) {
+			continue
+		}
 		changes, next := o.plan(v)
 		switch {
 		case len(changes) > 0:
