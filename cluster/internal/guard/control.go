@@ -42,7 +42,7 @@ func swarmKitControl(s *store.MemoryStore, sec *ca.SecurityConfig) api.ControlSe
 
 func newControl(q *rpc.Quorum, sec *ca.SecurityConfig, log *slog.Logger) *control {
 	return &control{
-		ControlServer: limited{swarmKitControl(q.MemoryStore(), sec), q.MemoryStore(), make(chan struct{}, 1)},
+		ControlServer: limited{swarmKitControl(q.MemoryStore(), sec), q.MemoryStore(), newTurns()},
 		store:         q.MemoryStore(),
 		quorum:        q,
 		log:           log,
@@ -198,20 +198,16 @@ func checkRootBegun(c *api.Cluster) error {
 type limited struct {
 	api.ControlServer
 	store *store.MemoryStore
-	// writing holds a value from a check until its write has ended. Otherwise concurrent
-	// requests could exceed a limit together, or get the same published port, which SwarmKit
-	// too checks before the transaction. Only the leader writes, so one lock is enough.
-	writing chan struct{}
+	turns *turns
 }
 
 // checked performs a write if check allows it.
-func checked[Q, A any](ctx context.Context, l limited, in Q, write func(context.Context, Q) (*A, error), check func(store.ReadTx) error) (_ *A, err error) {
-	select {
-	case l.writing <- struct{}{}:
-		defer func() { <-l.writing }()
-	case <-ctx.Done():
-		return nil, status.FromContextError(ctx.Err()).Err()
+func checked[Q, A any](ctx context.Context, l limited, in Q, write func(context.Context, Q) (*A, error), check func(store.ReadTx) error) (*A, error) {
+	release, err := l.turns.alone(ctx)
+	if err != nil {
+		return nil, err
 	}
+	defer release()
 	l.store.View(func(tx store.ReadTx) { err = check(tx) })
 	if err != nil {
 		return nil, err
@@ -220,6 +216,10 @@ func checked[Q, A any](ctx context.Context, l limited, in Q, write func(context.
 }
 
 func (l limited) CreateService(ctx context.Context, r *api.CreateServiceRequest) (*api.CreateServiceResponse, error) {
+	if release, ok := l.turns.share(ctx, l.store, r.Spec); ok {
+		defer release()
+		return l.ControlServer.CreateService(ctx, r)
+	}
 	return checked(ctx, l, r, l.ControlServer.CreateService, func(tx store.ReadTx) error {
 		if r.Spec == nil {
 			return nil
