@@ -12,6 +12,7 @@ import (
 	"os"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/moby/swarmkit/v2/api"
 	"github.com/moby/swarmkit/v2/ca"
@@ -22,6 +23,7 @@ import (
 
 	"satld/cluster/peers"
 	"satld/cluster/peertest"
+	"satld/internal/loop"
 	"satld/swarmspec"
 	"satld/traffic"
 )
@@ -90,11 +92,31 @@ func (f *fleet) join(ctx context.Context, to invitation, w work) error {
 	if err := g.Wait(); err != nil {
 		return fmt.Errorf("%d of %d workers have joined: %w", joined.Load(), w.nodes, err)
 	}
-	// They read the directory from here on, so that the joins do not take long.
-	for _, reader := range f.workers {
-		reader.directories.Observe(api.Peer{Addr: to.addr}, remotes.DefaultObservationWeight)
+	if f.observe == nil {
+		return nil
 	}
-	return nil
+	return f.follow(to.addr, w.limit)
+}
+
+// follow makes the workers read a manager's directory, and waits until all have it. They begin only when
+// all have joined, because each join would be sent to all others.
+func (f *fleet) follow(manager string, limit time.Duration) error {
+	ctx, cancel := context.WithTimeout(f.ctx, limit)
+	defer cancel()
+	var g errgroup.Group
+	g.SetLimit(joining)
+	for _, w := range f.workers {
+		g.Go(func() error {
+			w.directories.Observe(api.Peer{Addr: manager}, remotes.DefaultObservationWeight)
+			for !w.table.Availability("", "").Complete {
+				if !loop.Sleep(ctx, pollInterval) {
+					return fmt.Errorf("read the directory: %w", context.Cause(ctx))
+				}
+			}
+			return nil
+		})
+	}
+	return g.Wait()
 }
 
 // unsaved is a ca.KeyWriter for keys that are needed only in memory. A request for a certificate calls only Write.

@@ -44,6 +44,7 @@ type figures struct {
 
 // compareTasks starts many tasks with SwarmKit, if it has a directory, and with satld.
 func compareTasks(ctx context.Context, daemon *satld, dir string, w work) error {
+	debug.SetGCPercent(200) // real workers would not take their CPU time from the manager
 	var all []figures
 	defer func() { printTasks(all, w) }()
 	if dir != "" {
