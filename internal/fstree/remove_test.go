@@ -38,3 +38,23 @@ func TestRemoveTree(t *testing.T) {
 		t.Errorf("a path whose parent is missing: %v", err)
 	}
 }
+
+func TestRemoveIn(t *testing.T) {
+	dir := t.TempDir()
+	for _, name := range []string{"a", "b", "kept"} {
+		write(t, name, dir, name)
+	}
+	for _, name := range []string{"", ".", "..", "b/", "../x", "b/c"} {
+		if RemoveIn(dir, "kept", name) == nil {
+			t.Errorf("%q passes for the name of an entry", name)
+		}
+	}
+	if err := RemoveIn(dir, "a", "missing", "b"); err != nil {
+		t.Fatal(err)
+	}
+	checkMissing(t, filepath.Join(dir, "a"))
+	checkMissing(t, filepath.Join(dir, "b"))
+	if content(t, dir, "kept") != "kept" {
+		t.Error("another entry was changed")
+	}
+}
