@@ -34,6 +34,7 @@ type held struct {
 
 	mu    sync.Mutex
 	items map[peers.Kind]peers.Items
+	named map[string]map[string]*traffic.Backend // the services, by each of namesOf and by ID
 	// Which parts of the last Reach are out of date.
 	entriesChanged, keysChanged, claimsChanged bool
 }
@@ -41,6 +42,7 @@ type held struct {
 func (h *held) init() {
 	h.ownChanged, h.reachChanged = make(chan struct{}, 1), make(chan struct{}, 1)
 	h.remote, h.items = make(map[string]traffic.Backend), make(map[peers.Kind]peers.Items)
+	h.named = make(map[string]map[string]*traffic.Backend)
 	h.entriesChanged, h.keysChanged, h.claimsChanged = true, true, true
 }
 
@@ -121,6 +123,12 @@ func (h *held) take(self string, change peers.Items) {
 		case peers.KindCluster:
 			h.keysChanged, h.claimsChanged = true, true
 		case peers.KindService:
+			for _, name := range namesOf(h.items[k.Kind][k].Service) {
+				remove(h.named, name, k.ID)
+			}
+			for _, name := range namesOf(v.Service) {
+				put(h.named, name, k.ID, v.Service)
+			}
 		default:
 			continue
 		}
@@ -132,6 +140,20 @@ func (h *held) take(self string, change peers.Items) {
 	if h.entriesChanged || h.keysChanged || h.claimsChanged {
 		loop.Nudge(h.reachChanged)
 	}
+}
+
+// namesOf returns the name and the aliases of a service, which may be nil, in lower case.
+func namesOf(service *traffic.Backend) []string {
+	if service == nil {
+		return nil
+	}
+	names := []string{strings.ToLower(service.ServiceName)}
+	for _, e := range service.Endpoints {
+		for _, alias := range e.Aliases {
+			names = append(names, strings.ToLower(alias))
+		}
+	}
+	return names
 }
 
 // sameAddresses reports whether two versions of an entry, which may be nil, need the same tunnels.
@@ -162,12 +184,8 @@ func (h *held) receipt(r peers.Report) peers.Receipt {
 func (t *Exchange) ServicesNamed(name string) (found []traffic.Backend) {
 	t.held.mu.Lock()
 	defer t.held.mu.Unlock()
-	for _, v := range t.held.items[peers.KindService] {
-		if b := v.Service; b != nil && (strings.EqualFold(b.ServiceName, name) || slices.ContainsFunc(b.Endpoints, func(e traffic.Endpoint) bool {
-			return slices.ContainsFunc(e.Aliases, func(a string) bool { return strings.EqualFold(a, name) })
-		})) {
-			found = append(found, *b)
-		}
+	for _, b := range t.held.named[strings.ToLower(name)] {
+		found = append(found, *b)
 	}
 	slices.SortFunc(found, func(a, b traffic.Backend) int { return strings.Compare(a.ServiceID, b.ServiceID) })
 	return found
