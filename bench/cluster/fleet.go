@@ -36,6 +36,7 @@ type fleet struct {
 	// observe is how workers watch other nodes. It is nil for bare SwarmKit, whose workers have only an agent.
 	observe *peers.Settings
 	workers []*worker
+	first   int          // the number of the first worker in the cluster
 	started atomic.Int64 // tasks
 	failed  atomic.Int64 // sessions
 
@@ -132,6 +133,7 @@ func (f *fleet) start(ctx context.Context, i int, sec *ca.SecurityConfig, manage
 	}
 	context.AfterFunc(f.ctx, func() { conn.Close() })
 	w := f.workers[i]
+	i += f.first
 	a := &agent{
 		conn: conn, description: describe(fmt.Sprint("worker", i)), registered: make(chan struct{}),
 		start: func(ctx context.Context, t *api.Task) error {

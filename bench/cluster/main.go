@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: BSD-2-Clause
 
-// Command cluster measures a manager with simulated workers, which all run in this process.
+// Command cluster measures a manager with simulated workers.
 //
 //	cluster tasks -satld SOCKET -pid PID [-swarmkit DIRECTORY] -nodes 1000 -services 1000 -replicas 100
 //	cluster verdicts -satld SOCKET -pid PID -nodes 100 -services 100 -replicas 10
@@ -67,6 +67,9 @@ func run(command string, args []string) error {
 	defer stop()
 	if command == managerCommand {
 		return runSwarmKit(ctx, *dir)
+	}
+	if command == crewCommand {
+		return runCrew(ctx)
 	}
 	daemon, err := openSatld(ctx, *socket, *pid, profiles)
 	if err != nil {

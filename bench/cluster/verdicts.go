@@ -6,148 +6,187 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net/netip"
-	"slices"
-	"sync"
+	"log"
 	"time"
 
-	"satld/cluster/peers"
+	"github.com/prometheus/procfs"
+
 	"satld/internal/loop"
-	"satld/traffic"
-	"satld/traffic/redirect"
 )
 
-// verdictPause separates a verdict from the work that the one before it caused.
-const verdictPause = 50 * time.Millisecond
+const (
+	// verdictPause separates a verdict from the work that the one before it caused.
+	verdictPause = 50 * time.Millisecond
+	// crewSize is the most workers in one process.
+	crewSize = 10
+)
 
-// recorder is a packet filter that only notes what it was given, and when.
-type recorder struct {
-	traffic.NoRedirector
-
-	mu      sync.Mutex
-	rules   redirect.Rules
-	at      time.Time
-	changed loop.Signal
-}
-
-// Apply implements traffic.Redirector.
-func (r *recorder) Apply(_ context.Context, rules redirect.Rules) error {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	r.rules, r.at = rules, time.Now()
-	r.changed.Notify()
-	return nil
-}
-
-// await waits for rules that meet a condition, and returns when they were applied.
-func (r *recorder) await(ctx context.Context, met func(redirect.Rules) bool) (time.Time, error) {
-	for {
-		r.mu.Lock()
-		ok, at, changed := met(r.rules), r.at, r.changed.Next()
-		r.mu.Unlock()
-		if ok {
-			return at, nil
-		}
-		select {
-		case <-changed:
-		case <-ctx.Done():
-			return at, context.Cause(ctx)
-		}
-	}
-}
-
-// awaitFilters waits until the rules of all workers meet a condition, and returns when the last of them were applied.
-func (f *fleet) awaitFilters(ctx context.Context, met func(redirect.Rules) bool) (last time.Time, err error) {
-	for i, w := range f.workers {
-		at, err := w.filter.await(ctx, met)
-		if err != nil {
-			return last, fmt.Errorf("wait for the pools of worker%d: %w", i, err)
-		}
-		last = loop.Later(last, at)
-	}
-	return last, nil
-}
+// crews are the workers of a cluster, in several processes.
+type crews []*crewProcess
 
 // measureVerdicts withdraws tasks of one worker after the other, and prints how long it takes until no pool has them.
 func measureVerdicts(ctx context.Context, daemon *satld, w work, rounds int) error {
-	// The workers ping their neighbours, but do not poll each other: one process cannot hold both ends of so many connections.
-	observe := peers.DefaultSettings()
-	observe.Concurrency = 0
-	workers := &fleet{observe: &observe}
-	defer workers.close()
-	daemon.publish = true
-	if err := workers.join(ctx, daemon.invitation(), w); err != nil {
-		return err
+	if w.tasks() < w.nodes {
+		return errors.New("want at least as many tasks as nodes")
 	}
-	if err := workers.fillPools(daemon, w); err != nil {
-		return fmt.Errorf("the workers have started %d of %d tasks: %w", workers.started.Load(), w.tasks(), err)
-	}
-	loop.Sleep(workers.ctx, settleTime)
-
-	defer daemon.record(ctx, "verdicts")()
-	ctx, cancel := context.WithTimeout(workers.ctx, w.limit)
-	defer cancel()
-	var took []time.Duration
-	var err error
-	for i := 0; i < rounds && err == nil; i++ {
-		var d time.Duration
-		if d, err = workers.withdraw(ctx, workers.workers[i%w.nodes], i/w.nodes); err == nil {
-			took = append(took, d)
+	var all crews
+	ctx, cancel := context.WithCancel(ctx)
+	defer func() {
+		cancel()
+		for _, c := range all {
+			_ = c.cmd.Wait() // it was killed
+		}
+	}()
+	for first := 0; first < w.nodes; first += crewSize {
+		c, err := startCrew(ctx)
+		if err != nil {
+			return err
+		}
+		all = append(all, c)
+		to := daemon.invitation()
+		if err := c.Call("Crew.Join", Joining{to.addr, to.token, first, min(crewSize, w.nodes-first), w.limit}, nil); err != nil {
+			return err
 		}
 	}
+	begun := time.Now()
+	if err := all.connect(ctx, daemon, w); err != nil {
+		return err
+	}
+	log.Printf("all pools have all tasks after %.1f s", time.Since(begun).Seconds())
+	loop.Sleep(ctx, settleTime)
+	if err := all.measureRest(ctx, w); err != nil {
+		return err
+	}
+
+	defer daemon.record(ctx, "verdicts")()
+	var took []time.Duration
+	cpu, err := all.cpuDuring(func() error {
+		for i, begun := 0, time.Now(); i < rounds && time.Since(begun) < w.limit; i++ {
+			d, err := all.withdraw(ctx, i%w.nodes, i/w.nodes)
+			if err != nil {
+				return err
+			}
+			took = append(took, d)
+		}
+		return nil
+	})
 	if len(took) > 0 {
 		ms := func(percent int) float64 { return percentile(took, percent).Seconds() * 1000 }
 		fmt.Printf("%d of %d verdicts: median %.1f ms, 99 %% within %.1f ms, slowest %.1f ms (target: 99 %% within 100 ms)\n",
 			len(took), rounds, ms(50), ms(99), ms(100))
 	}
-	return err
-}
-
-// fillPools deploys the services, and waits until the pools of all workers have all tasks.
-func (f *fleet) fillPools(m manager, w work) error {
-	ctx, cancel := context.WithTimeout(f.ctx, w.limit)
-	defer cancel()
-	if err := deploy(ctx, m, f, w); err != nil {
+	if err != nil {
 		return err
 	}
-	_, err := f.awaitFilters(ctx, func(r redirect.Rules) bool {
-		n := 0
-		for _, p := range r.Pools {
-			if !p.Key().IPv6() {
-				n += len(p.Endpoints)
-			}
+	var failed int64
+	for _, c := range all {
+		var n int64
+		if err := c.Call("Crew.FailedSessions", struct{}{}, &n); err != nil {
+			return err
 		}
-		return n == w.tasks()
+		failed += n
+	}
+	fmt.Printf("meanwhile, CPU of the simulated workers: %.1f cpu-s; sessions that failed in the whole run: %d\n", cpu.Seconds(), failed)
+	return nil
+}
+
+// connect creates the services, and waits until each worker polls all others and has all tasks in its pools.
+// It lets each step end before the next: real nodes would not share their CPUs for this work.
+func (all crews) connect(ctx context.Context, daemon *satld, w work) error {
+	ctx, cancel := context.WithTimeout(ctx, w.limit)
+	defer cancel()
+	daemon.publish = true
+	for i := range w.services {
+		tasks := (i + 1) * w.replicas
+		err := daemon.create(ctx, i, w.replicas)
+		if err == nil {
+			_, err = await(all, "Crew.AwaitTasks", tasks)
+		}
+		if err == nil && tasks-w.replicas < w.nodes { // the scheduler prefers nodes without tasks
+			err = all.awaitConnections(ctx, min(tasks, w.nodes)*(w.nodes-1))
+		}
+		if err != nil {
+			return fmt.Errorf("service %d of %d: %w", i+1, w.services, err)
+		}
+	}
+	return nil
+}
+
+// awaitConnections waits until the crews have as many open files as the ends of so many connections.
+func (all crews) awaitConnections(ctx context.Context, connections int) error {
+	for {
+		open := 0
+		for _, c := range all {
+			proc, err := procfs.NewProc(c.cmd.Process.Pid)
+			if err != nil {
+				return err
+			}
+			n, err := proc.FileDescriptorsLen()
+			if err != nil {
+				return err
+			}
+			open += n
+		}
+		if open >= 2*connections {
+			return nil
+		}
+		if !loop.Sleep(ctx, pollInterval) {
+			return fmt.Errorf("the workers have %d open files, and their polls need %d: %w", open, 2*connections, ctx.Err())
+		}
+	}
+}
+
+// measureRest prints what the polls, pings and heartbeats cost.
+func (all crews) measureRest(ctx context.Context, w work) error {
+	cpu, err := all.cpuDuring(func() error {
+		loop.Sleep(ctx, restTime)
+		return ctx.Err()
 	})
+	if err == nil {
+		fmt.Printf("at rest, CPU of a worker with %d others: %.2f %% of a core\n", w.nodes-1, 100*cpu.Seconds()/restTime.Seconds()/float64(w.nodes))
+	}
 	return err
 }
 
-// withdraw makes the i-th task of a worker unhealthy, and healthy again. It returns the time until no pool had it.
-func (f *fleet) withdraw(ctx context.Context, w *worker, i int) (time.Duration, error) {
-	own, _ := w.table.LocalBackends()
-	if len(own) == 0 {
-		return 0, errors.New("a worker has no task: want at least as many tasks as nodes")
+// cpuDuring returns the CPU time that all crews use while f runs.
+func (all crews) cpuDuring(f func() error) (time.Duration, error) {
+	if len(all) == 0 {
+		return 0, f()
 	}
-	healthy := own[i%len(own)]
-	unhealthy := healthy
-	unhealthy.Serving, unhealthy.Unhealthy = false, true
-	port := healthy.Ports[0]
-	pooled := func(r redirect.Rules) bool {
-		return slices.Contains(r.Endpoints(port.Key()), netip.AddrPortFrom(healthy.Endpoints[0].Addr, port.Target))
-	}
+	var others time.Duration
+	first, err := process(all[0].cmd.Process.Pid).cpuDuring(func() (err error) {
+		others, err = all[1:].cpuDuring(f)
+		return err
+	})
+	return first + others, err
+}
 
+// withdraw makes a task of a worker unhealthy, and healthy again. It returns the time until no pool had it.
+func (all crews) withdraw(ctx context.Context, worker, task int) (time.Duration, error) {
+	judge := func(healthy bool) (time.Duration, error) {
+		var j Judged
+		if err := all[worker/crewSize].Call("Crew.Judge", Verdict{worker % crewSize, task, healthy}, &j); err != nil {
+			return 0, err
+		}
+		last, err := await(all, "Crew.AwaitVerdict", j)
+		return last.Sub(j.At), err
+	}
 	loop.Sleep(ctx, verdictPause)
-	verdict := time.Now()
-	if err := w.table.Put(ctx, unhealthy); err != nil {
-		return 0, err
+	took, err := judge(false)
+	if err == nil {
+		_, err = judge(true)
 	}
-	last, err := f.awaitFilters(ctx, func(r redirect.Rules) bool { return !pooled(r) })
-	if err != nil {
-		return 0, err
+	return took, err
+}
+
+// await calls a method of all crews that waits for their pools, and returns when the last ones were applied.
+func await[T int | Judged](all crews, method string, condition T) (last time.Time, err error) {
+	for _, c := range all {
+		var at time.Time
+		if err := c.Call(method, condition, &at); err != nil {
+			return last, err
+		}
+		last = loop.Later(last, at)
 	}
-	if err := w.table.Put(ctx, healthy); err != nil {
-		return 0, err
-	}
-	_, err = f.awaitFilters(ctx, pooled)
-	return last.Sub(verdict), err
+	return last, nil
 }
