@@ -16,7 +16,7 @@ import (
 
 // Addresses is the part of network.Manager that virtual addresses need.
 type Addresses interface {
-	// Claims returns maps that nobody modifies afterwards.
+	// Claims returns read-only snapshots, which stay valid after later changes.
 	Claims() (network.Claims, map[string]network.Service)
 	NamedVIP(serviceID, networkID string) netip.Addr
 	Take(ctx context.Context, taken, attracted []netip.Addr) error
