@@ -156,9 +156,9 @@ func (p *timedProbe) Attempt(ctx context.Context, timeout time.Duration) Result 
 }
 
 // BenchmarkManyHTTPProbes probes -probes containers, ten of each service, every 5 s over loopback.
-// An operation is one such interval, after two to warm up. It reports the cores that this process
-// uses, which includes the kernel's work for both ends of what it sends, those of the server, and the
-// 99th percentile of the time from when a probe is due until it begins.
+// They start evenly over one interval, and a second one warms up. Each further one is an operation.
+// It reports the cores that this process uses, including the kernel's work to deliver its packets, those
+// of the server, and percentiles of the time from when a probe is due until it begins.
 func BenchmarkManyHTTPProbes(b *testing.B) {
 	server, serverCPU := startServer(b)
 	m := NewMonitor(Options{Logger: slog.New(slog.DiscardHandler), Registerer: prometheus.NewRegistry()})
@@ -175,15 +175,16 @@ func BenchmarkManyHTTPProbes(b *testing.B) {
 	s := Settings{Kind: HTTP, Interval: PublishedInterval, StartInterval: PublishedInterval, Timeout: PublishedTimeout, Retries: PublishedRetries}
 	begun := time.Now()
 	for i := range *manyProbes {
-		// Their starts are spread evenly over the last interval.
-		due := begun.Add(PublishedInterval * time.Duration(i) / time.Duration(*manyProbes))
+		// A probe is due an interval after the last, so any backlog of the set-up would recur in each round.
+		started := begun.Add(PublishedInterval * time.Duration(i) / time.Duration(*manyProbes))
+		time.Sleep(time.Until(started))
 		get := &probe.HTTP{Target: probe.Target{Addr: server.Addr()}, Port: server.Port(), Path: "/healthz", Pass: probe.GatePass}
 		m.Watch(Watch{
-			ID: fmt.Sprintf("%064x", i), Service: strconv.Itoa(i / 10), Started: due.Add(-PublishedInterval),
-			Settings: s, Probe: &timedProbe{Probe: get, due: due, to: &all},
+			ID: fmt.Sprintf("%064x", i), Service: strconv.Itoa(i / 10), Started: started,
+			Settings: s, Probe: &timedProbe{Probe: get, due: started.Add(PublishedInterval), to: &all},
 		})
 	}
-	time.Sleep(2 * PublishedInterval)
+	time.Sleep(PublishedInterval)
 	all.take()
 	before, serverBefore := cpu(), serverCPU()
 	for b.Loop() {
@@ -197,6 +198,7 @@ func BenchmarkManyHTTPProbes(b *testing.B) {
 	slices.Sort(late)
 	b.ReportMetric(used/float64(b.Elapsed()), "cores")
 	b.ReportMetric(served/float64(b.Elapsed()), "server-cores")
+	b.ReportMetric(late[len(late)/2].Seconds()*1000, "p50-late-ms")
 	b.ReportMetric(late[len(late)*99/100].Seconds()*1000, "p99-late-ms")
 	b.ReportMetric(float64(len(late))/b.Elapsed().Seconds(), "probes/s")
 	b.ReportMetric(used/1000/float64(len(late)), "cpu-µs/probe")
