@@ -28,6 +28,9 @@ func (m *Monitor) Run(ctx context.Context) error {
 			m.runCommands(time.Now())
 		case r := <-m.results:
 			m.finish(r, time.Now())
+			for range len(m.results) {
+				m.finish(<-m.results, time.Now())
+			}
 		case <-timer.C:
 		case <-ctx.Done():
 			continue

@@ -15,14 +15,21 @@ import (
 // dial opens a TCP connection. Within one machine, the kernel has usually finished the handshake
 // when connect(2) returns. A net.Dialer would still set timers and wait in the poller, which is a
 // quarter of an HTTP probe's CPU time.
-func dial(ctx context.Context, peer netip.AddrPort, deadline time.Time) (net.Conn, error) {
+//
+// With oneWrite, the caller writes at once, and only once. The last packet of the handshake then
+// carries that data, so the task wakes up once instead of twice (TCP_QUICKACK in tcp(7)).
+func dial(ctx context.Context, peer netip.AddrPort, deadline time.Time, oneWrite bool) (net.Conn, error) {
 	family, to := sockaddr(peer)
 	fd, err := syscall.Socket(family, syscall.SOCK_STREAM|syscall.SOCK_NONBLOCK|syscall.SOCK_CLOEXEC, 0)
 	if err != nil {
 		return nil, os.NewSyscallError("socket", err)
 	}
+	option, value := syscall.TCP_NODELAY, 1
+	if oneWrite {
+		option, value = syscall.TCP_QUICKACK, 0
+	}
 	err = errors.Join(
-		syscall.SetsockoptInt(fd, syscall.IPPROTO_TCP, syscall.TCP_NODELAY, 1),
+		syscall.SetsockoptInt(fd, syscall.IPPROTO_TCP, option, value),
 		syscall.SetsockoptLinger(fd, syscall.SOL_SOCKET, syscall.SO_LINGER, &syscall.Linger{Onoff: 1}), // see Target.open
 	)
 	if err == nil {

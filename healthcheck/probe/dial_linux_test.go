@@ -28,7 +28,7 @@ func TestSlowHandshake(t *testing.T) {
 	must(syscall.Listen(fd, 0))
 	peer, err := localAddr(fd)
 	must(err)
-	queued, err := dial(t.Context(), peer, time.Now().Add(patience))
+	queued, err := dial(t.Context(), peer, time.Now().Add(patience), false)
 	must(err)
 	defer queued.Close()
 
@@ -38,7 +38,7 @@ func TestSlowHandshake(t *testing.T) {
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Millisecond)
 	defer cancel()
-	if _, err := dial(ctx, peer, time.Now().Add(time.Hour)); !errors.Is(err, os.ErrDeadlineExceeded) {
+	if _, err := dial(ctx, peer, time.Now().Add(time.Hour), false); !errors.Is(err, os.ErrDeadlineExceeded) {
 		t.Errorf("abandoned: %v", err)
 	}
 

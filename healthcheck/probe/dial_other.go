@@ -12,7 +12,7 @@ import (
 )
 
 // dial opens a TCP connection. It sends no keep-alives: no connection lives long enough.
-func dial(ctx context.Context, peer netip.AddrPort, deadline time.Time) (net.Conn, error) {
+func dial(ctx context.Context, peer netip.AddrPort, deadline time.Time, _ bool) (net.Conn, error) {
 	dialer := net.Dialer{KeepAlive: -1, Deadline: deadline}
 	return dialer.DialContext(ctx, "tcp", peer.String())
 }

@@ -125,7 +125,9 @@ func (p *HTTP) get(ctx context.Context, timeout time.Duration, pass Codes) Resul
 }
 
 func (p *HTTP) exchange(ctx context.Context, timeout time.Duration, pass Codes) Result {
-	conn, failure := p.Target.connect(ctx, p.Port, p.TLS, timeout)
+	target := p.Target
+	target.oneWrite = p.TLS == nil
+	conn, failure := target.connect(ctx, p.Port, p.TLS, timeout)
 	if failure != nil {
 		return *failure
 	}

@@ -26,6 +26,8 @@ type Target struct {
 	// Dial opens a connection. nil connects directly, and ignores proxies in
 	// the environment.
 	Dial func(ctx context.Context, network, address string) (net.Conn, error)
+
+	oneWrite bool // see dial
 }
 
 // link is an open connection of an attempt.
@@ -55,7 +57,7 @@ func bound(ctx context.Context, conn net.Conn, deadline time.Time) (stop func() 
 
 func (t Target) dial(ctx context.Context, peer netip.AddrPort, deadline time.Time) (net.Conn, error) {
 	if t.Dial == nil {
-		return dial(ctx, peer, deadline)
+		return dial(ctx, peer, deadline, t.oneWrite)
 	}
 	ctx, cancel := context.WithDeadline(ctx, deadline)
 	defer cancel()
