@@ -130,13 +130,14 @@ func checkCall(call specs.LinuxSyscall) error {
 
 // section returns the code for the system calls of one architecture. The number of the call is
 // already loaded.
-func section(c *specs.LinuxSeccomp, info *arch.Info, other uint32) (out []bpf.Instruction) {
+func section(c *specs.LinuxSeccomp, info *arch.Info, other uint32) []bpf.Instruction {
 	rules, last := rulesOf(c, info, other)
 	wide := info == arch.X86_64 || info == arch.AARCH64
+	var spans []span
 	next := uint32(0) // the first call that is not handled yet
 	until := func(nr uint32, r []rule) {
 		if nr >= next {
-			out = append(out, skipIf(bpf.JumpGreaterThan, nr, evaluate(r, other, wide))...)
+			spans = append(spans, span{nr, evaluate(r, other, wide)})
 			next = nr + 1
 		}
 	}
@@ -157,7 +158,23 @@ func section(c *specs.LinuxSeccomp, info *arch.Info, other uint32) (out []bpf.In
 	if other < actions[specs.ActTrace] || other >= actions[specs.ActKillProcess] {
 		other = enosys
 	}
-	return append(out, bpf.RetConstant{Val: other})
+	return search(append(spans, span{math.MaxUint32, evaluate(nil, other, wide)}))
+}
+
+// span is the code for the calls after those of the previous span, up to last.
+type span struct {
+	last uint32
+	code []bpf.Instruction
+}
+
+// search returns a binary search for the span of the loaded call. Each probe installs the filter,
+// and the kernel then runs it once for every system call.
+func search(spans []span) []bpf.Instruction {
+	if len(spans) == 1 {
+		return spans[0].code
+	}
+	half := len(spans) / 2
+	return append(skipIf(bpf.JumpGreaterThan, spans[half-1].last, search(spans[:half])), search(spans[half:])...)
 }
 
 // sameAction reports whether two calls have the same return value, whatever their arguments.
