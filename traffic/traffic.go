@@ -42,33 +42,33 @@ type Endpoint struct {
 }
 
 // Backend is a container as the traffic system sees it. Nodes exchange it as JSON
-// (cluster/peers.Entry), so its field names are part of their protocol.
+// (cluster/peers.Entry), so its field names are part of their protocol. Most are empty for a service.
 type Backend struct {
-	ContainerID   string // unique
-	Name          string // container name: web.1.<task id>, or the name given to run
-	TaskID        string // empty for run
-	ServiceID     string
-	ServiceName   string
-	Slot          uint64
-	NodeID        string     `json:",omitempty"` // stands in for Slot in a global service
-	App           string     // the application that it belongs to, see AppOf
-	Endpoints     []Endpoint // the first one receives published traffic; for IPv6 see addr6
-	Ports         []redirect.Port
+	ContainerID   string            `json:",omitzero"` // unique
+	Name          string            `json:",omitzero"` // container name: web.1.<task id>, or the name given to run
+	TaskID        string            `json:",omitzero"` // empty for run
+	ServiceID     string            `json:",omitzero"`
+	ServiceName   string            `json:",omitzero"`
+	Slot          uint64            `json:",omitzero"`
+	NodeID        string            `json:",omitempty"` // stands in for Slot in a global service
+	App           string            `json:",omitzero"`  // the application that it belongs to, see AppOf
+	Endpoints     []Endpoint        `json:",omitzero"`  // the first one receives published traffic; for IPv6 see addr6
+	Ports         []redirect.Port   `json:",omitzero"`
 	Links         map[string]string `json:",omitempty"` // names of containers by the aliases that only this one resolves
 	Search        []string          `json:"-"`          // its own search domains, if it does not have the host's
-	NotReadyNames bool              // service label satl.dns.not-ready=true: tasks.<service> lists it while it starts
-	FailOpen      bool              // service label satl.traffic.fail-open=true
+	NotReadyNames bool              `json:",omitzero"`  // service label satl.dns.not-ready=true: tasks.<service> lists it while it starts
+	FailOpen      bool              `json:",omitzero"`  // service label satl.traffic.fail-open=true
 	// Detection is the longest time until its probes withdraw it if it hangs. Of a task on another node, it
 	// is known only if its service is required by another.
 	Detection time.Duration `json:",omitempty"`
 
 	// Serving is set while the container is RUNNING, should stay so and is not
 	// withdrawn. It has no effect without Process.
-	Serving bool
+	Serving bool `json:",omitzero"`
 	// Unhealthy is set while the container is RUNNING, should stay so and is
 	// withdrawn for its health alone. FailOpen falls back on such containers, and
 	// not on those that are starting or draining.
-	Unhealthy bool
+	Unhealthy bool `json:",omitzero"`
 	// Canary is set for a task that awaits its promotion. It also has the canaries' names.
 	Canary bool `json:",omitempty"`
 	// Standby is set for a canary that gets none of its service's traffic. It is never Serving or
@@ -78,7 +78,7 @@ type Backend struct {
 	Fit bool `json:",omitempty"`
 	// Process is set while the main process lives. Without it, the container is in no
 	// pool and has no name.
-	Process bool
+	Process bool `json:",omitzero"`
 	// Stage is set by Table.SetStage, or for a task of another node by its report.
 	Stage Stage `json:"-"`
 

@@ -3,6 +3,7 @@
 package peers
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"encoding/json"
@@ -48,13 +49,28 @@ type Item struct {
 // Part has the items that follow a cursor. I is Item, or its encoding.
 type Part[I Item | json.RawMessage] struct {
 	Next  Cursor
-	Items []I
+	Items []I `json:",omitempty"`
 	// Whole means that a whole directory begins here, which replaces what the reader has.
 	Whole bool `json:",omitempty"`
 	// More means that other parts follow at once. Only together are they one point of the store.
 	More bool `json:",omitempty"`
 	// Stale means that the manager's store may miss changes.
 	Stale bool `json:",omitempty"`
+}
+
+// Encode returns a part as JSON. json.Marshal would scan the items again for each reader.
+func Encode(p Part[json.RawMessage]) (json.RawMessage, error) {
+	items := p.Items
+	p.Items = nil
+	rest, err := json.Marshal(p)
+	if err != nil || len(items) == 0 {
+		return rest, err
+	}
+	pieces := make([][]byte, len(items))
+	for i, item := range items {
+		pieces[i] = item
+	}
+	return slices.Concat([]byte(`{"Items":[`), bytes.Join(pieces, []byte(",")), []byte("],"), rest[1:]), nil
 }
 
 // ErrNoDirectory is the error of a manager that has not read its store yet.

@@ -53,7 +53,7 @@ func TestFollowerHasWholeVersions(t *testing.T) {
 						return part, errors.New("no answer")
 					}
 					sent, err := managers[addr].ReadAfter(ctx, r.After)
-					body, _ := json.Marshal(sent)
+					body, _ := Encode(sent)
 					if len(body) > partSize*3/2 {
 						t.Errorf("a part has %d bytes", len(body))
 					}

@@ -111,16 +111,19 @@ func (t *Exchange) newFollower() *peers.Follower {
 }
 
 // readChanges returns what the caller does not have of the directory, as soon as there is something.
-func (t *Exchange) readChanges(ctx context.Context, _ string, r peers.Request) (part peers.Part[json.RawMessage], err error) {
+func (t *Exchange) readChanges(ctx context.Context, _ string, r peers.Request) (json.RawMessage, error) {
 	if t.directory == nil {
-		return part, rpc.ErrNotManager
+		return nil, rpc.ErrNotManager
 	}
 	if r.Current && t.Stale() {
-		return part, status.Error(codes.Unavailable, "this manager's store may be out of date")
+		return nil, status.Error(codes.Unavailable, "this manager's store may be out of date")
 	}
-	part, err = t.directory.ReadAfter(ctx, r.After)
+	part, err := t.directory.ReadAfter(ctx, r.After)
+	if err != nil {
+		return nil, err
+	}
 	part.Stale = t.Stale()
-	return part, err
+	return peers.Encode(part)
 }
 
 // encodedPage is the last page that a worker of an earlier release has read.

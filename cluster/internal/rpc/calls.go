@@ -161,6 +161,9 @@ func encodeAnswer(out any, err error) (*wrapperspb.BytesValue, error) {
 	if err != nil {
 		return nil, err
 	}
+	if encoded, ok := out.(json.RawMessage); ok && len(encoded) > 0 {
+		return &wrapperspb.BytesValue{Value: encoded}, nil
+	}
 	b, err := json.Marshal(out)
 	if err != nil {
 		return nil, err
