@@ -88,8 +88,11 @@ func (c *Crew) Join(j Joining, _ *struct{}) error {
 	observe := peers.DefaultSettings()
 	observe.Concurrency = 1
 	c.limit, c.fleet.first, c.fleet.observe = j.Limit, j.First, &observe
-	return c.fleet.join(c.ctx, invitation{j.Addr, j.Token}, work{nodes: j.Workers, limit: j.Limit})
+	return c.fleet.register(c.ctx, invitation{j.Addr, j.Token}, work{nodes: j.Workers, limit: j.Limit})
 }
+
+// Follow makes the workers read a manager's directory, and so poll the others.
+func (c *Crew) Follow(manager string, _ *struct{}) error { return c.fleet.follow(manager, c.limit) }
 
 // FailedSessions counts the sessions of the workers that have failed.
 func (c *Crew) FailedSessions(_ struct{}, n *int64) error {

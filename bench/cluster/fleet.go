@@ -55,6 +55,14 @@ type worker struct {
 // join connects workers to a manager. They run until ctx is done or close is called, which the caller must do
 // even after an error.
 func (f *fleet) join(ctx context.Context, to invitation, w work) error {
+	if err := f.register(ctx, to, w); err != nil || f.observe == nil {
+		return err
+	}
+	return f.follow(to.addr, w.limit)
+}
+
+// register is join without follow.
+func (f *fleet) register(ctx context.Context, to invitation, w work) error {
 	f.ctx, f.stop = context.WithCancelCause(ctx)
 	ctx, cancel := context.WithTimeout(f.ctx, w.limit)
 	defer cancel()
@@ -93,10 +101,7 @@ func (f *fleet) join(ctx context.Context, to invitation, w work) error {
 	if err := g.Wait(); err != nil {
 		return fmt.Errorf("%d of %d workers have joined: %w", joined.Load(), w.nodes, err)
 	}
-	if f.observe == nil {
-		return nil
-	}
-	return f.follow(to.addr, w.limit)
+	return nil
 }
 
 // follow makes the workers read a manager's directory, and waits until all have it. They begin only when

@@ -19,6 +19,8 @@ const (
 	verdictPause = 50 * time.Millisecond
 	// crewSize is the most workers in one process.
 	crewSize = 10
+	// workerRestTime is how long the workers are measured at rest: three rounds of polls.
+	workerRestTime = 15 * time.Second
 )
 
 // crews are the workers of a cluster, in several processes.
@@ -91,25 +93,32 @@ func measureVerdicts(ctx context.Context, daemon *satld, w work, rounds int) err
 }
 
 // connect creates the services, and waits until each worker polls all others and has all tasks in its pools.
-// It lets each step end before the next: real nodes would not share their CPUs for this work.
+// The crews begin one after the other: real nodes would not share their CPUs for this work.
 func (all crews) connect(ctx context.Context, daemon *satld, w work) error {
 	ctx, cancel := context.WithTimeout(ctx, w.limit)
 	defer cancel()
 	daemon.publish = true
 	for i := range w.services {
-		tasks := (i + 1) * w.replicas
-		err := daemon.create(ctx, i, w.replicas)
-		if err == nil {
-			_, err = await(all, "Crew.AwaitTasks", tasks)
-		}
-		if err == nil && tasks-w.replicas < w.nodes { // the scheduler prefers nodes without tasks
-			err = all.awaitConnections(ctx, min(tasks, w.nodes)*(w.nodes-1))
-		}
-		if err != nil {
-			return fmt.Errorf("service %d of %d: %w", i+1, w.services, err)
+		if err := daemon.create(ctx, i, w.replicas); err != nil {
+			return fmt.Errorf("create the services: %w", err)
 		}
 	}
-	return nil
+	for running := 0; running < w.tasks(); loop.Sleep(ctx, pollInterval) {
+		var err error
+		if running, err = daemon.running(ctx); err != nil {
+			return fmt.Errorf("wait for the tasks: %w", err)
+		}
+	}
+	for i, c := range all {
+		if err := c.Call("Crew.Follow", daemon.invitation().addr, nil); err != nil {
+			return err
+		}
+		if err := all.awaitConnections(ctx, min((i+1)*crewSize, w.nodes)*(w.nodes-1)); err != nil {
+			return err
+		}
+	}
+	_, err := await(all, "Crew.AwaitTasks", w.tasks())
+	return err
 }
 
 // awaitConnections waits until the crews have as many open files as the ends of so many connections.
@@ -139,11 +148,11 @@ func (all crews) awaitConnections(ctx context.Context, connections int) error {
 // measureRest prints what the polls, pings and heartbeats cost.
 func (all crews) measureRest(ctx context.Context, w work) error {
 	cpu, err := all.cpuDuring(func() error {
-		loop.Sleep(ctx, restTime)
+		loop.Sleep(ctx, workerRestTime)
 		return ctx.Err()
 	})
 	if err == nil {
-		fmt.Printf("at rest, CPU of a worker with %d others: %.2f %% of a core\n", w.nodes-1, 100*cpu.Seconds()/restTime.Seconds()/float64(w.nodes))
+		fmt.Printf("at rest, CPU of a worker with %d others: %.2f %% of a core\n", w.nodes-1, 100*cpu.Seconds()/workerRestTime.Seconds()/float64(w.nodes))
 	}
 	return err
 }
