@@ -79,14 +79,14 @@ func startCrew(ctx context.Context) (*crewProcess, error) {
 type Joining struct {
 	Addr, Token    string
 	First, Workers int
-	Limit          time.Duration
+	Poll, Limit    time.Duration
 }
 
-// Join starts the workers. They poll as often as real ones, but only one node at a time: with the default, the
+// Join starts the workers. They poll only one node at a time: with the default, the
 // TLS handshakes of all first polls would share this machine's CPUs, run out of time, and begin again.
 func (c *Crew) Join(j Joining, _ *struct{}) error {
 	observe := peers.DefaultSettings()
-	observe.Concurrency = 1
+	observe.Interval, observe.Concurrency = j.Poll, 1
 	c.limit, c.fleet.first, c.fleet.observe = j.Limit, j.First, &observe
 	return c.fleet.register(c.ctx, invitation{j.Addr, j.Token}, work{nodes: j.Workers, limit: j.Limit})
 }

@@ -24,6 +24,7 @@ import (
 	"github.com/sirupsen/logrus"
 
 	"satld/bench/internal/profile"
+	"satld/cluster/peers"
 )
 
 // work is the size of a measurement.
@@ -54,6 +55,7 @@ func run(command string, args []string) error {
 	socket := flags.String("satld", "", "satld's socket")
 	pid := flags.Int("pid", 0, "satld's process")
 	dir := flags.String("swarmkit", "", "state directory for SwarmKit's manager")
+	poll := flags.Duration("poll", peers.DefaultSettings().Interval, "for verdicts, the time between two polls of another worker")
 	rounds := flags.Int("rounds", 200, "number of verdicts")
 	flags.StringVar(&profiles.Addr, "metrics", "", "satld's --metrics-addr")
 	flags.StringVar(&profiles.Dir, "profiles", "", "directory for satld's profiles")
@@ -79,7 +81,7 @@ func run(command string, args []string) error {
 	case "tasks":
 		return compareTasks(ctx, daemon, *dir, w)
 	case "verdicts":
-		return measureVerdicts(ctx, daemon, w, *rounds)
+		return measureVerdicts(ctx, daemon, w, *rounds, *poll)
 	}
 	return fmt.Errorf("%q: want tasks or verdicts", command)
 }

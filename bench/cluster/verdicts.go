@@ -19,7 +19,7 @@ const (
 	verdictPause = 50 * time.Millisecond
 	// crewSize is the most workers in one process.
 	crewSize = 10
-	// workerRestTime is how long the workers are measured at rest: three rounds of polls.
+	// workerRestTime is how long the workers are measured at rest: three rounds of polls by default.
 	workerRestTime = 15 * time.Second
 )
 
@@ -27,7 +27,7 @@ const (
 type crews []*crewProcess
 
 // measureVerdicts withdraws tasks of one worker after the other, and prints how long it takes until no pool has them.
-func measureVerdicts(ctx context.Context, daemon *satld, w work, rounds int) error {
+func measureVerdicts(ctx context.Context, daemon *satld, w work, rounds int, poll time.Duration) error {
 	if w.tasks() < w.nodes {
 		return errors.New("want at least as many tasks as nodes")
 	}
@@ -46,7 +46,7 @@ func measureVerdicts(ctx context.Context, daemon *satld, w work, rounds int) err
 		}
 		all = append(all, c)
 		to := daemon.invitation()
-		if err := c.Call("Crew.Join", Joining{to.addr, to.token, first, min(crewSize, w.nodes-first), w.limit}, nil); err != nil {
+		if err := c.Call("Crew.Join", Joining{to.addr, to.token, first, min(crewSize, w.nodes-first), poll, w.limit}, nil); err != nil {
 			return err
 		}
 	}
@@ -56,7 +56,7 @@ func measureVerdicts(ctx context.Context, daemon *satld, w work, rounds int) err
 	}
 	log.Printf("all pools have all tasks after %.1f s", time.Since(begun).Seconds())
 	loop.Sleep(ctx, settleTime)
-	if err := all.measureRest(ctx, w); err != nil {
+	if err := all.measureRest(ctx, w, poll); err != nil {
 		return err
 	}
 
@@ -146,13 +146,14 @@ func (all crews) awaitConnections(ctx context.Context, connections int) error {
 }
 
 // measureRest prints what the polls, pings and heartbeats cost.
-func (all crews) measureRest(ctx context.Context, w work) error {
+func (all crews) measureRest(ctx context.Context, w work, poll time.Duration) error {
 	cpu, err := all.cpuDuring(func() error {
 		loop.Sleep(ctx, workerRestTime)
 		return ctx.Err()
 	})
 	if err == nil {
-		fmt.Printf("at rest, CPU of a worker with %d others: %.2f %% of a core\n", w.nodes-1, 100*cpu.Seconds()/workerRestTime.Seconds()/float64(w.nodes))
+		fmt.Printf("at rest, CPU of a worker that polls %d others every %v: %.2f %% of a core\n",
+			w.nodes-1, poll, 100*cpu.Seconds()/workerRestTime.Seconds()/float64(w.nodes))
 	}
 	return err
 }
