@@ -90,7 +90,9 @@ var overlayNames = []string{rootName, upperName, workName, linksName}
 func (overlay) kind() string                                        { return overlayKind }
 func (overlay) kept(context.Context) (int64, error)                 { return 0, nil }
 func (overlay) sweep(context.Context, func() map[string]bool) error { return nil }
-func (overlay) remove(_ context.Context, dir string) error          { return fstree.RemoveIn(dir, overlayNames...) }
+func (overlay) remove(_ context.Context, dir string) error {
+	return fstree.RemoveIn(dir, overlayNames...)
+}
 
 // try mounts an overlay below tmp, with the kinds of files that layers need.
 func (o overlay) try(tmp string) error {
