@@ -223,6 +223,25 @@ func TestProbeIsTheTask(t *testing.T) { // case probe-9: environment, directory,
 	}
 }
 
+// With cgroup v1, satl-init's memory would count against the container's limit if its main thread were in its cgroup.
+func TestProbeHelperStaysOutOfTheMemoryCgroup(t *testing.T) {
+	n := newNode(t)
+	s := n.spec(noReaper)
+	n.start(s)
+	for range 10 {
+		_, out, _, err := n.probe(s.ID, 10*time.Second, "sh", "-c", "cat /proc/self/cgroup /proc/$PPID/cgroup | grep :memory:")
+		if err != nil {
+			t.Fatal(err)
+		}
+		if out == "" {
+			t.Skip("needs cgroup v1")
+		}
+		if groups := strings.Fields(out); len(groups) != 2 || groups[0] == groups[1] {
+			t.Fatalf("the cgroups of the command and of satl-init:\n%s", out)
+		}
+	}
+}
+
 func TestProbeHasUsualTimerSlack(t *testing.T) {
 	n := newNode(t)
 	s := n.spec(noReaper)

@@ -143,6 +143,9 @@ func (h *helper) failure(at step, errno syscall.Errno) error {
 	return errors.New(stepNames[at] + ": " + errno.Error())
 }
 
+// The main thread must not run fork's goroutine: it cannot end, and its cgroups are those of the process.
+func init() { runtime.LockOSThread() }
+
 // fork forks from a thread that has entered the container's v1 cgroups, so that the child
 // is in them too. satl-init itself is not: the thread stays locked to its goroutine and
 // ends with it.
