@@ -33,6 +33,7 @@ import (
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
 	"satld/cluster/internal/volumestate"
+	"satld/internal/reason"
 	"satld/internal/storewatch"
 	"satld/orchestrator"
 	"satld/raft"
@@ -202,8 +203,8 @@ func planAllocation(v allocView, now time.Time) allocPlan {
 			t.Networks = attachments(t, s, networks)
 		}
 		if full := takeAddresses(t, overlays.pools); full != "" {
-			if reason := "no address is left in network " + full; t.Status.Err != reason {
-				t.Status.Err = reason
+			if why := reason.NoAddressLeft.String() + full; t.Status.Err != why {
+				t.Status.Err = why
 				plan.tasks = append(plan.tasks, t)
 			}
 			continue

@@ -32,6 +32,7 @@ const (
 	CanariesWatched                  // an update waits for the time of its automatic promotion
 	CanariesHeld                     // an update is paused until its canaries are promoted
 	LongStart                        // a STARTING task has more time for its first pass than its spec says; how much follows
+	NoAddressLeft                    // a NEW task waits for an address; the name of the network follows
 
 	// Of SwarmKit.
 
@@ -76,6 +77,7 @@ var table = [...]struct {
 	CanariesWatched:    {"watching canaries: ", strings.HasPrefix},
 	CanariesHeld:       {"canaries await promotion: ", strings.HasPrefix},
 	LongStart:          {"starting: the HEALTHCHECK of its image may take up to ", strings.HasPrefix},
+	NoAddressLeft:      {"no address is left in network ", strings.HasPrefix},
 
 	ConstraintEnforced:    {"task rejected by constraint enforcer", equal},
 	ConstraintsUnmet:      {"constraints", strings.Contains},

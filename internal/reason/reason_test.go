@@ -51,7 +51,8 @@ func TestMessages(t *testing.T) {
 		"step: " + context.Canceled.Error(): {Canceled},
 		escapes.Error():                     {PathEscapes},
 		"starting: the HEALTHCHECK of its image may take up to 1h0m0s": {LongStart},
-		noPort.Error(): {MissingPort},
+		"no address is left in network ingress":                        {NoAddressLeft},
+		noPort.Error():                                                 {MissingPort},
 	} {
 		for r := range Reason(len(table)) {
 			gives := slices.Contains(want, r)

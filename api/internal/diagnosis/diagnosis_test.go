@@ -292,6 +292,14 @@ func TestOf(t *testing.T) {
 			},
 			satl.Down, 50, "no node has room for what it reserves", "--reserve-memory",
 		},
+		"full network": {
+			func(w *world) {
+				w.constrain()
+				w.Service.Spec.Task.Placement, w.Tasks[0].Spec.Placement = nil, nil
+				w.Tasks[0].Status.State, w.Tasks[0].Status.Err = api.TaskStateNew, "no address is left in network tiny"
+			},
+			satl.Down, 50, "no address is left in network tiny", "larger --subnet",
+		},
 		"waits for another service": {
 			func(w *world) {
 				t := w.task(api.TaskStateReady, 30, 29)

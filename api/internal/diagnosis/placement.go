@@ -40,6 +40,8 @@ func (in Input) placementProblem(t *api.Task) *satl.Problem {
 		p.Advice = "A node can run only one task with a port in host mode. Use fewer replicas, or publish the port in ingress mode."
 	case reason.MaxReplicasPerNode.In(t.Status.Err):
 		p.Advice = "Use fewer replicas, raise --replicas-max-per-node, or add a node."
+	case reason.NoAddressLeft.In(t.Status.Err):
+		p.Advice = "Use fewer replicas, or replace the network by one with a larger --subnet."
 	}
 	return p
 }
