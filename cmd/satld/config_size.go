@@ -17,7 +17,7 @@ func (s byteSize) String() string { return units.BytesSize(float64(s)) }
 // Set parses a size.
 func (s *byteSize) Set(text string) error {
 	bytes, err := units.RAMInBytes(text)
-	if err != nil {
+	if err != nil || bytes < 0 { // it has overflowed
 		return errors.New("must be a size such as 512MiB or 2GiB")
 	}
 	*s = byteSize(bytes)

@@ -139,6 +139,7 @@ func TestErrorsNameFileAndKey(t *testing.T) {
 		`socket = 2020-01-01`:            "socket must be a string",
 		`workload_limit = 512`:           "workload_limit must be a size",
 		`workload_limit = "much"`:        "workload_limit must be a size",
+		`workload_limit = "9999999999T"`: "workload_limit must be a size",
 		`workload_limit = "512"`:         `workload_limit "512B": must be from 16MiB to 64GiB`,
 		`key_settle = 30`:                "key_settle must be a duration",
 		`key_settle = "soon"`:            "key_settle must be a duration",
