@@ -203,11 +203,17 @@ func TestFlushIsRepaired(t *testing.T) {
 	n := newNode(t)
 	b := n.run(t, 2, serving)
 	must(t, n.Put(t.Context(), b))
+	// nft(8) lists chains in the order of their creation, which differs between a change and a whole write.
 	list := func() string {
-		out, _ := exec.Command("nft", "list", "table", "ip", "satl_"+n.net.Mark()).Output()
-		return string(out)
+		out, _ := exec.Command("nft", "list", "table", "ip", "satl_"+n.net.Mark()).Output() // fails while the table is gone
+		blocks := strings.Split(strings.TrimSuffix(string(out), "\n}\n"), "\n\n")
+		slices.Sort(blocks)
+		return strings.Join(blocks, "\n\n")
 	}
 	before := list()
+	if !strings.Contains(before, "8080") {
+		t.Fatalf("the table lacks the published port:\n%s", before)
+	}
 	if out, err := exec.Command("nft", "flush", "ruleset").CombinedOutput(); err != nil {
 		t.Fatal(err, string(out))
 	}
