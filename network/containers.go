@@ -68,7 +68,7 @@ func (c *containers) lease(ctx context.Context, containerID string, places []Pla
 			}
 		}
 	}
-	for {
+	for begun := time.Now(); ; {
 		var wait time.Duration
 		claims := c.file.get().Claims
 		err := c.file.change(func(s *state) (err error) {
@@ -80,7 +80,7 @@ func (c *containers) lease(ctx context.Context, containerID string, places []Pla
 				claims[a.Addr.Addr()].WarnReclaimed(c.log, a.Addr.Addr(), places[0].Owner, time.Now())
 			}
 		}
-		if err != nil || wait == 0 {
+		if wait == 0 || err != nil && time.Since(begun) >= detachWait {
 			return at, joined, !has, err
 		}
 		if !loop.Sleep(ctx, wait) {

@@ -172,7 +172,7 @@ func freeInterface(used map[string]bool) string {
 }
 
 // choose returns the wanted address if it can be used in the network, or the
-// next free one if none is wanted.
+// next free one if none is wanted. An error with a wait may pass.
 func (s *state) choose(n networkRecord, containerID string, place Place, taken map[netip.Addr]bool, now time.Time) (addr netip.Addr, wait time.Duration, err error) {
 	wanted, kept := place.Addr, s.kept(n.ID, place.Owner)
 	switch {
@@ -193,14 +193,21 @@ func (s *state) choose(n networkRecord, containerID string, place Place, taken m
 	case n.VNI == 0 && s.Claims[wanted].VIP:
 		return netip.Addr{}, 0, fmt.Errorf("network %s: address %s: Address already in use, as the virtual IP of service %s: %w", n.Name, wanted, s.Claims[wanted].ServiceID, errdefs.ErrConflict)
 	case taken[wanted]:
-		return netip.Addr{}, 0, fmt.Errorf("network %s: address %s: Address already in use: %w", n.Name, wanted, errdefs.ErrConflict)
+		// The cluster gives the address of an ended task away, possibly before this node has detached it.
+		if n.VNI != 0 && place.Owner.ServiceID != "" {
+			wait = dyingPoll
+		}
+		return netip.Addr{}, wait, fmt.Errorf("network %s: address %s: Address already in use: %w", n.Name, wanted, errdefs.ErrConflict)
 	}
 	return wanted, 0, nil
 }
 
-// dyingPoll is the time between two attempts to get an address that a dying jail
-// still has.
-const dyingPoll = 250 * time.Millisecond
+const (
+	// dyingPoll is the time between two attempts to get an address that an ended container still has.
+	dyingPoll = 250 * time.Millisecond
+	// detachWait is how long a task waits for that. If it fails, its successor gets another address.
+	detachWait = 2 * time.Minute
+)
 
 // heldByEarlierRun reports whether another run of the same container has an
 // address. Runs of a jail are named ID, ID-2, ID-3 and so on.
