@@ -86,8 +86,10 @@ test-quick:
 	$(GO) test -short $$($(GO) list ./... | grep -v /test/e2e)
 
 PACKAGES ?= $$($(GO) list ./... | grep -v /test/e2e)
+# The timers of a synctest bubble share one context of the race detector, which crashes if two threads
+# run them at once (golang/go#78156). It finds races with one thread too.
 test-race: setup-race
-	CGO_ENABLED=1 $(GO) test -race -vet=off -count=1 -timeout 30m $(PACKAGES)
+	CGO_ENABLED=1 $(GO) test -race -cpu 1 -vet=off -count=1 -timeout 30m $(PACKAGES)
 
 # The end-to-end tests with a daemon that is built with -race. Its reports go to bin/race/report.PID, and
 # do not stop it. They fail the target, except for accesses in KNOWN_RACES, which are inside SwarmKit and BuildKit.
