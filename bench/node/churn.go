@@ -14,6 +14,7 @@ import (
 	"text/tabwriter"
 	"time"
 
+	dto "github.com/prometheus/client_model/go"
 	"github.com/prometheus/common/expfmt"
 	"github.com/prometheus/common/model"
 
@@ -28,6 +29,8 @@ const (
 	wavePoll = time.Second / 2
 	// restTime lets connections and goroutines end that wait for a time.
 	restTime = 10 * time.Second
+	// writeSeconds shows how long a withdrawal waits for the work on other tasks.
+	writeSeconds = "satl_traffic_apply_seconds"
 )
 
 // level is what satld holds while it has no tasks.
@@ -35,6 +38,7 @@ type level struct {
 	tasks            int64   // that were started and removed before
 	heap, goroutines float64 // of the daemon; MiB after a collection
 	daemon, shim     resources
+	writes           *dto.Histogram // of the packet filter, since the daemon's start
 }
 
 // resources are those of some processes.
@@ -106,6 +110,11 @@ func (t *target) level(ctx context.Context, profiles profile.Daemon, pid int, na
 		*to = values[0].GetGauge().GetValue()
 	}
 	l.heap /= 1 << 20
+	writes := metrics[writeSeconds].GetMetric()
+	if len(writes) != 1 {
+		return l, fmt.Errorf("satld has no metric %s", writeSeconds)
+	}
+	l.writes = writes[0].GetHistogram()
 	for _, dir := range t.group.processes() {
 		r := &l.shim
 		if dir == fmt.Sprint("/proc/", pid) {
@@ -143,7 +152,7 @@ func printLevels(levels []level) {
 	for _, l := range levels {
 		fmt.Fprintf(w, "\tafter %d tasks", l.tasks)
 	}
-	fmt.Fprintln(w, "\tlast difference (target: none)")
+	fmt.Fprintln(w, "\tlast difference")
 	row := func(what string, decimals int, value func(level) float64) {
 		fmt.Fprint(w, what)
 		for _, l := range levels {
@@ -161,4 +170,19 @@ func printLevels(levels []level) {
 	row("daemon: goroutines", 0, func(l level) float64 { return l.goroutines })
 	rows("daemon", func(l level) resources { return l.daemon })
 	rows("shim", func(l level) resources { return l.shim })
+	row("writes of the packet filter", 0, func(l level) float64 { return float64(l.writes.GetSampleCount()) })
+	for _, limit := range []float64{0.128, 0.512, 2.048} { // bounds of buckets
+		row(fmt.Sprintf("  of those over %g s", limit), 0, func(l level) float64 { return float64(over(l.writes, limit)) })
+	}
+}
+
+// over returns how many samples are above the last bucket that ends at or below the limit.
+func over(h *dto.Histogram, limit float64) uint64 {
+	var within uint64
+	for _, b := range h.GetBucket() {
+		if b.GetUpperBound() <= limit {
+			within = b.GetCumulativeCount()
+		}
+	}
+	return h.GetSampleCount() - within
 }
