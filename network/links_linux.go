@@ -35,16 +35,22 @@ type netlinkLinks struct {
 	// host is the namespace in which the daemon started. Only the garbage collector closes it: work that a
 	// stopping daemon abandons may still use it, and closing a handle in use is a data race.
 	host *netlink.Handle
+	// A handle serves one request at a time, so these have their own: each deletion of a link takes tens
+	// of milliseconds, and changes of traffic wait for the answers.
+	deletions, answers *netlink.Handle
 
 	creating sync.Mutex // see Underlay
 }
 
 func newNetlinkLinks(m mark, netnsDir string) (links, error) {
-	h, err := netlink.NewHandle(unix.NETLINK_ROUTE)
-	if err != nil {
-		return nil, fmt.Errorf("open rtnetlink: %w", err)
+	l := &netlinkLinks{mark: m, dir: netnsDir}
+	for _, h := range []**netlink.Handle{&l.host, &l.deletions, &l.answers} {
+		var err error
+		if *h, err = netlink.NewHandle(unix.NETLINK_ROUTE); err != nil {
+			return nil, fmt.Errorf("open rtnetlink: %w", err)
+		}
 	}
-	return &netlinkLinks{mark: m, dir: netnsDir, host: h}, nil
+	return l, nil
 }
 
 func (l *netlinkLinks) prepare(context.Context) error {
@@ -131,7 +137,7 @@ func (l *netlinkLinks) deleteOurs(name string) error {
 	if !l.ours(link) {
 		return nil
 	}
-	if err := l.host.LinkDel(link); err != nil && !notFound(err) && !errors.Is(err, unix.ENODEV) {
+	if err := l.deletions.LinkDel(link); err != nil && !notFound(err) && !errors.Is(err, unix.ENODEV) {
 		return fmt.Errorf("delete interface %s: %w", name, err)
 	}
 	return nil

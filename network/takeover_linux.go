@@ -18,7 +18,7 @@ import (
 // answer implements links. An IPv4 address gets a local route, so that the host never uses it
 // as a source. The kernel answers for an IPv6 address only if the bridge has it.
 func (l *netlinkLinks) answer(_ context.Context, n Network, addrs []netip.Addr) error {
-	bridge, err := l.host.LinkByName(n.Bridge)
+	bridge, err := l.answers.LinkByName(n.Bridge)
 	if notFound(err) || err == nil && bridge.Attrs().Flags&net.FlagUp == 0 {
 		return nil // Repair restores the bridge, and then its answers
 	}
@@ -38,7 +38,7 @@ func (l *netlinkLinks) answer4(bridge netlink.Link, n Network, addrs []netip.Add
 		Scope: netlink.SCOPE_HOST, Src: n.Gateway.AsSlice(),
 	}
 	has, err := retried(func() ([]netlink.Route, error) {
-		return l.host.RouteListFiltered(netlink.FAMILY_V4, &ours, netlink.RT_FILTER_OIF|netlink.RT_FILTER_TABLE|netlink.RT_FILTER_PROTOCOL)
+		return l.answers.RouteListFiltered(netlink.FAMILY_V4, &ours, netlink.RT_FILTER_OIF|netlink.RT_FILTER_TABLE|netlink.RT_FILTER_PROTOCOL)
 	})
 	if err != nil {
 		return fmt.Errorf("list routes: %w", err)
@@ -48,13 +48,13 @@ func (l *netlinkLinks) answer4(bridge netlink.Link, n Network, addrs []netip.Add
 		p, _ := prefixOf(r.Dst)
 		if i := slices.Index(missing, p.Addr()); i >= 0 {
 			missing = slices.Delete(missing, i, i+1)
-		} else if err := l.host.RouteDel(&r); err != nil && !errors.Is(err, unix.ESRCH) {
+		} else if err := l.answers.RouteDel(&r); err != nil && !errors.Is(err, unix.ESRCH) {
 			return fmt.Errorf("delete the route to %s: %w", p, err)
 		}
 	}
 	for _, a := range missing {
 		ours.Dst = netlink.NewIPNet(a.AsSlice())
-		if err := l.host.RouteReplace(&ours); err != nil {
+		if err := l.answers.RouteReplace(&ours); err != nil {
 			return fmt.Errorf("add a route to %s: %w", a, err)
 		}
 	}
@@ -65,7 +65,7 @@ func (l *netlinkLinks) answer6(bridge netlink.Link, n Network, addrs []netip.Add
 	if !n.Subnet6.IsValid() {
 		return nil
 	}
-	has, err := retried(func() ([]netlink.Addr, error) { return l.host.AddrList(bridge, netlink.FAMILY_V6) })
+	has, err := retried(func() ([]netlink.Addr, error) { return l.answers.AddrList(bridge, netlink.FAMILY_V6) })
 	if err != nil {
 		return fmt.Errorf("list addresses: %w", err)
 	}
@@ -75,7 +75,7 @@ func (l *netlinkLinks) answer6(bridge netlink.Link, n Network, addrs []netip.Add
 		if i := slices.Index(missing, p.Addr()); i >= 0 {
 			missing = slices.Delete(missing, i, i+1)
 		} else if p.IsSingleIP() && n.Subnet6.Contains(p.Addr()) {
-			if err := l.host.AddrDel(bridge, &a); err != nil {
+			if err := l.answers.AddrDel(bridge, &a); err != nil {
 				return fmt.Errorf("delete address %s: %w", p, err)
 			}
 		}
@@ -83,7 +83,7 @@ func (l *netlinkLinks) answer6(bridge netlink.Link, n Network, addrs []netip.Add
 	for _, a := range missing {
 		// Without a preferred lifetime, it is not chosen as a source.
 		addr := &netlink.Addr{IPNet: netlink.NewIPNet(a.AsSlice()), Flags: unix.IFA_F_NODAD | unix.IFA_F_NOPREFIXROUTE, ValidLft: math.MaxUint32}
-		if err := l.host.AddrReplace(bridge, addr); err != nil {
+		if err := l.answers.AddrReplace(bridge, addr); err != nil {
 			return fmt.Errorf("add address %s: %w", a, err)
 		}
 	}
