@@ -12,13 +12,25 @@ import (
 	"golang.org/x/net/ipv6"
 )
 
-// announce tells the containers on a bridge that an address is at a hardware address, or at the
+// announcer tells the containers on a bridge that an address is at a hardware address, or at the
 // bridge's own if mac is "".
-func announce(bridge string, addr netip.Addr, mac string) error {
-	link, err := findInterface(bridge)
-	if err != nil {
-		return fmt.Errorf("announce %s: find %s: %w", addr, bridge, err)
+type announcer func(bridge string, addr netip.Addr, mac string) error
+
+// newAnnouncer returns an announcer for one round. It looks each bridge up once, because that waits for
+// all other work on interfaces.
+func newAnnouncer() announcer {
+	links := make(map[string]*net.Interface)
+	return func(bridge string, addr netip.Addr, mac string) (err error) {
+		if links[bridge] == nil {
+			if links[bridge], err = findInterface(bridge); err != nil {
+				return fmt.Errorf("announce %s: find %s: %w", addr, bridge, err)
+			}
+		}
+		return announce(links[bridge], addr, mac)
 	}
+}
+
+func announce(link *net.Interface, addr netip.Addr, mac string) (err error) {
 	at := link.HardwareAddr
 	if mac != "" {
 		if at, err = net.ParseMAC(mac); err != nil {
@@ -30,7 +42,7 @@ func announce(bridge string, addr netip.Addr, mac string) error {
 		err = sendFrame(link, frame)
 	}
 	if err != nil {
-		return fmt.Errorf("announce %s on %s: %w", addr, bridge, err)
+		return fmt.Errorf("announce %s on %s: %w", addr, link.Name, err)
 	}
 	return nil
 }

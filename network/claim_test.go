@@ -175,9 +175,11 @@ func TestAnnouncements(t *testing.T) {
 		f := newFakeLinks()
 		m := open(t, t.TempDir(), f)
 		var sent []string
-		m.send = func(_ string, a netip.Addr, mac string) error {
-			sent = append(sent, a.String()+" "+mac)
-			return nil
+		m.announcer = func() announcer {
+			return func(_ string, a netip.Addr, mac string) error {
+				sent = append(sent, a.String()+" "+mac)
+				return nil
+			}
 		}
 		addr := []netip.Addr{attachFor(t, m, "t1", Owner{ServiceID: "web"})}
 		expect := func(what string, taken, attracted []netip.Addr, times int, want string) {

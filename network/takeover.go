@@ -30,7 +30,7 @@ type takeover struct {
 	log        *slog.Logger
 	containers *containers
 	vacating   sync.WaitGroup
-	send       func(bridge string, addr netip.Addr, mac string) error // see announce
+	announcer  func() announcer
 
 	mu        sync.Mutex
 	started   bool                    // Take was called
@@ -43,7 +43,7 @@ type takeover struct {
 
 func newTakeover(c *containers, log *slog.Logger) *takeover {
 	return &takeover{links: c.links, file: c.file, containers: c, log: log,
-		send: announce, answered: make(map[string][]netip.Addr), announced: make(map[netip.Addr]int)}
+		announcer: newAnnouncer, answered: make(map[string][]netip.Addr), announced: make(map[netip.Addr]int)}
 }
 
 // Take makes this host answer ARP requests and neighbour solicitations for exactly the taken
@@ -76,7 +76,12 @@ func (t *takeover) Take(ctx context.Context, taken, attracted []netip.Addr) erro
 		}
 	}
 	if !maps.Equal(before, now) {
-		t.announce(func(a netip.Addr) bool { return t.announced[a] == announcements })
+		var failure error
+		send := t.announcer()
+		for _, a := range t.due(func(left int) bool { return left == announcements }) {
+			failure = errors.Join(failure, t.announce(send, a))
+		}
+		t.warn(failure)
 	}
 	return err
 }
@@ -132,9 +137,9 @@ func (t *takeover) repair(ctx context.Context) error {
 	return t.answer(ctx)
 }
 
-// announce announces the due addresses that need it, and schedules the next time; the caller
-// holds the lock.
-func (t *takeover) announce(due func(netip.Addr) bool) {
+// due returns the addresses to announce now, selected by how many announcements they have left, and
+// schedules the next round; the caller holds the lock.
+func (t *takeover) due(selected func(left int) bool) (addrs []netip.Addr) {
 	s := t.file.get()
 	leased := sync.OnceValue(s.taken)
 	for addr, c := range s.Claims {
@@ -147,26 +152,36 @@ func (t *takeover) announce(due func(netip.Addr) bool) {
 	if len(t.announced) > 0 && t.timer == nil && !t.closed {
 		t.timer = time.AfterFunc(announceEvery, t.announceAgain)
 	}
-	var errs []error
 	for a, left := range t.announced {
-		if !due(a) {
+		if !selected(left) {
 			continue
 		}
 		if t.announced[a] = left - 1; left == 1 {
 			delete(t.announced, a)
 		}
-		for _, n := range s.Networks {
-			if !n.has(a) || n.removing {
-				continue
-			}
-			if _, ours := t.taken[a]; ours {
-				errs = append(errs, t.send(n.Bridge, a, ""))
-			} else if mac := s.macAt(n.Network, a); mac != "" {
-				errs = append(errs, t.send(n.Bridge, a, mac))
-			}
+		addrs = append(addrs, a)
+	}
+	return addrs
+}
+
+// announce says who has an address now; the caller holds the lock.
+func (t *takeover) announce(send announcer, a netip.Addr) (err error) {
+	s := t.file.get()
+	for _, n := range s.Networks {
+		if !n.has(a) || n.removing {
+			continue
+		}
+		if _, ours := t.taken[a]; ours {
+			err = errors.Join(err, send(n.Bridge, a, ""))
+		} else if mac := s.macAt(n.Network, a); mac != "" {
+			err = errors.Join(err, send(n.Bridge, a, mac))
 		}
 	}
-	if err := errors.Join(errs...); err != nil {
+	return err
+}
+
+func (t *takeover) warn(err error) {
+	if err != nil {
 		t.log.Warn("cannot announce virtual addresses", "err", err)
 	}
 }
@@ -185,12 +200,23 @@ func (s *state) macAt(n Network, addr netip.Addr) string {
 	return macOf(addr)
 }
 
+// announceAgain locks for one address at a time: each frame goes to all containers of its network, and a
+// withdrawal must not wait for a whole round.
 func (t *takeover) announceAgain() {
 	t.mu.Lock()
-	defer t.mu.Unlock()
-	if t.timer = nil; !t.closed {
-		t.announce(func(netip.Addr) bool { return true })
+	t.timer = nil
+	addrs := t.due(func(int) bool { return true })
+	t.mu.Unlock()
+	var err error
+	send := t.announcer()
+	for _, a := range addrs {
+		t.mu.Lock()
+		if !t.closed {
+			err = errors.Join(err, t.announce(send, a))
+		}
+		t.mu.Unlock()
 	}
+	t.warn(err)
 }
 
 // stop ends the work in the background.
