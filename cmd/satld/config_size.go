@@ -4,6 +4,7 @@ package main
 
 import (
 	"errors"
+	"math"
 
 	"github.com/docker/go-units"
 )
@@ -17,7 +18,7 @@ func (s byteSize) String() string { return units.BytesSize(float64(s)) }
 // Set parses a size.
 func (s *byteSize) Set(text string) error {
 	bytes, err := units.RAMInBytes(text)
-	if err != nil || bytes < 0 { // it has overflowed
+	if err != nil || bytes < 0 || bytes == math.MaxInt64 { // an overflow gives either, by processor
 		return errors.New("must be a size such as 512MiB or 2GiB")
 	}
 	*s = byteSize(bytes)
