@@ -88,10 +88,8 @@ func measureChurn(ctx context.Context, t *target, profiles profile.Daemon, pid, 
 // level waits until the daemon with that process ID is at rest, and measures it. It saves its profiles under the name.
 func (t *target) level(ctx context.Context, profiles profile.Daemon, pid int, name string) (l level, err error) {
 	loop.Sleep(ctx, restTime)
-	for range 2 { // the first collection only ages the contents of pools
-		if _, err := profiles.Get(ctx, "/debug/pprof/heap?gc=1"); err != nil {
-			return l, err
-		}
+	if l.heap, err = liveHeap(ctx, profiles); err != nil {
+		return l, err
 	}
 	page, err := profiles.Get(ctx, "/metrics")
 	if err != nil {
@@ -102,19 +100,11 @@ func (t *target) level(ctx context.Context, profiles profile.Daemon, pid int, na
 	if err != nil {
 		return l, err
 	}
-	for name, to := range map[string]*float64{"go_memstats_heap_alloc_bytes": &l.heap, "go_goroutines": &l.goroutines} {
-		values := metrics[name].GetMetric()
-		if len(values) != 1 {
-			return l, fmt.Errorf("satld has no metric %s", name)
-		}
-		*to = values[0].GetGauge().GetValue()
+	goroutines, writes := metrics["go_goroutines"].GetMetric(), metrics[writeSeconds].GetMetric()
+	if len(goroutines) != 1 || len(writes) != 1 {
+		return l, fmt.Errorf("satld lacks the metric go_goroutines or %s", writeSeconds)
 	}
-	l.heap /= 1 << 20
-	writes := metrics[writeSeconds].GetMetric()
-	if len(writes) != 1 {
-		return l, fmt.Errorf("satld has no metric %s", writeSeconds)
-	}
-	l.writes = writes[0].GetHistogram()
+	l.goroutines, l.writes = goroutines[0].GetGauge().GetValue(), writes[0].GetHistogram()
 	for _, dir := range t.group.processes() {
 		r := &l.shim
 		if dir == fmt.Sprint("/proc/", pid) {
@@ -125,6 +115,23 @@ func (t *target) level(ctx context.Context, profiles profile.Daemon, pid int, na
 		}
 	}
 	return l, profiles.Snapshot(ctx, name)
+}
+
+// liveHeap returns the daemon's heap after a collection, in MiB. The metrics would include the garbage from writing
+// the profile, which grows with the number of stacks that were ever sampled.
+func liveHeap(ctx context.Context, profiles profile.Daemon) (mib float64, err error) {
+	var page []byte
+	for range 2 { // the first collection only ages the contents of pools
+		if page, err = profiles.Get(ctx, "/debug/pprof/heap?gc=1&debug=1"); err != nil {
+			return 0, err
+		}
+	}
+	_, rest, _ := bytes.Cut(page, []byte("\n# HeapAlloc = "))
+	var size float64
+	if _, err := fmt.Fscan(bytes.NewReader(rest), &size); err != nil {
+		return 0, fmt.Errorf("read HeapAlloc in the heap profile: %w", err)
+	}
+	return size / (1 << 20), nil
 }
 
 // add adds the process with a directory in /proc.
