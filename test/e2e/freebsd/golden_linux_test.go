@@ -49,10 +49,13 @@ func TestCommandLines(t *testing.T) {
 	// Commands for pf run concurrently with the others, so compare them separately.
 	var filter, rest []call
 	for _, c := range r.Calls() {
-		if c.Tool == "pfctl" {
-			filter = append(filter, c)
-		} else {
+		switch {
+		case c.Tool != "pfctl":
 			rest = append(rest, c)
+		case c.Stdin != "" && slices.Contains(c.Args, "-f") && !strings.Contains(c.Stdin, "10.89.0.0/20"):
+			// The ingress network is created while satld starts, before or after the first rules are loaded.
+		default:
+			filter = append(filter, c)
 		}
 	}
 	r.golden("commands.txt", strings.Join(slices.Concat(changes(rest), []string{""}, changes(filter)), "\n")+"\n", names)
