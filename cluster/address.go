@@ -143,7 +143,7 @@ func (n *Node) relisten(addr string) (*nextListener, error) {
 	if addr == n.listen {
 		return nil, nil
 	}
-	l, err := rpc.Listen(addr)
+	l, err := rpc.Listen(n.cfg.Sockets, addr)
 	if err != nil {
 		return nil, err
 	}

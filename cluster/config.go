@@ -14,6 +14,7 @@ import (
 	"satld/cluster/internal/backup"
 	"satld/cluster/internal/failures"
 	"satld/cluster/internal/peertraffic"
+	"satld/cluster/internal/rpc"
 	"satld/cluster/internal/volumestate"
 	"satld/cluster/peers"
 	"satld/network"
@@ -60,6 +61,8 @@ type Config struct {
 	Logger      *slog.Logger // nil means the default logger
 	// ForceNewCluster makes this node the only one of a new cluster, with its present state.
 	ForceNewCluster bool
+	// Sockets replaces those of this machine in a simulation. It may be nil.
+	Sockets Sockets
 
 	reports        *peers.ReportSequence // of this run of the daemon
 	compact        uint64                // log entries per snapshot, for tests; 0 is raft's default
@@ -82,6 +85,8 @@ type (
 	BackupInfo = backup.Info
 	// FailureReport says why a task of a rollout failed.
 	FailureReport = failures.Report
+	// Sockets opens the TCP sockets of a node, except those that gRPC dials itself.
+	Sockets = rpc.Sockets
 	// Traffic is this node's table of backends.
 	Traffic = peertraffic.Table
 	// VolumeHold keeps tasks from using a volume.

@@ -35,6 +35,7 @@ type leaderHandlers struct {
 	pool      netip.Prefix   // see Config.OverlayPool
 	volumes   *volumestate.Leader
 	copyImage func(ctx context.Context, nodeID, ref string) error // see Config.CopyImage
+	sockets   Sockets
 	log       *slog.Logger
 }
 
@@ -65,7 +66,7 @@ func (h *leaderHandlers) joinRaft(ctx context.Context, caller string, in joinReq
 	if node == nil || node.Role != api.NodeRoleManager || node.Spec.DesiredRole != api.NodeRoleManager {
 		return 0, status.Errorf(codes.PermissionDenied, "node %s is not a manager of this cluster", caller)
 	}
-	if err := checkReachable(ctx, in.Addr); err != nil {
+	if err := checkReachable(ctx, h.sockets, in.Addr); err != nil {
 		return 0, err
 	}
 	if in.Empty {

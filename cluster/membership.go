@@ -167,7 +167,7 @@ func (m *membership) connect(joined bool) (err error) {
 	m.managers = &knownManagers{self: self, advertise: m.advertise, record: m.record, remotes: m.broker.Remotes(), quorum: m.quorum, log: log}
 	m.traffic = peertraffic.New(peertraffic.Config{
 		Self: self, Host: cmp.Or(m.record.get().DataPath, hostOf(m.advertise)), Table: cfg.Traffic, Reports: cfg.reports, Settings: cfg.NodeHealth, Reach: cfg.Reach,
-		Conns: m.conns, Remotes: m.broker.Remotes(), Managers: m.managers.otherAddrs, Store: m.store, Manager: m.raft != nil, Log: log,
+		Conns: m.conns, Sockets: cfg.Sockets, Remotes: m.broker.Remotes(), Managers: m.managers.otherAddrs, Store: m.store, Manager: m.raft != nil, Log: log,
 		Stale: func() bool { leader, _ := m.raft.Leader(); return leader == "" || m.quorum.Behind() },
 	})
 	m.ready = &readiness{self: self, raft: m.raft, calls: m.calls, applied: applied, loaded: make(chan struct{})}
@@ -216,12 +216,12 @@ func (m *membership) registerCalls() {
 	calls := m.calls.Handlers
 	leader := &leaderHandlers{
 		self: m.id.NodeID(), store: m.store, raft: m.raft, pool: m.cfg.OverlayPool, copyImage: m.cfg.CopyImage,
-		volumes: m.volumeLeader, log: m.log,
+		volumes: m.volumeLeader, sockets: m.cfg.Sockets, log: m.log,
 	}
 	leader.register(calls)
 	m.traffic.Register(calls)
 	calls[rpc.CallCheckAddr] = rpc.Perform(rpc.ManagerOnly, func(ctx context.Context, _ string, in addrCheck) error {
-		return checkReachable(ctx, in.Addr)
+		return checkReachable(ctx, m.cfg.Sockets, in.Addr)
 	})
 	calls[rpc.CallGetLeader] = rpc.Handle(rpc.ManagerOnly, func(context.Context, string, struct{}) (api.Peer, error) {
 		if m.raft == nil {

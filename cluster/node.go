@@ -60,6 +60,9 @@ func Open(ctx context.Context, cfg Config) (*Node, error) {
 	if cfg.NodeHealth == (peers.Settings{}) {
 		cfg.NodeHealth = peers.DefaultSettings()
 	}
+	if cfg.Sockets == nil {
+		cfg.Sockets = rpc.HostSockets{}
+	}
 	if !cfg.OverlayPool.IsValid() {
 		cfg.OverlayPool = DefaultOverlayPool
 	}
@@ -84,7 +87,7 @@ func Open(ctx context.Context, cfg Config) (*Node, error) {
 		return nil, err
 	}
 	n.listen = cmp.Or(record.get().Listen, cfg.ListenAddr)
-	if n.listener, err = rpc.Listen(n.listen); err != nil {
+	if n.listener, err = rpc.Listen(cfg.Sockets, n.listen); err != nil {
 		return nil, fmt.Errorf("%w (--listen-addr)", err)
 	}
 	if err := n.open(ctx); err != nil {

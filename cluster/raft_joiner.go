@@ -5,7 +5,6 @@ package cluster
 import (
 	"context"
 	"log/slog"
-	"net"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -143,10 +142,10 @@ func (j *raftJoiner) leave(ctx context.Context) error {
 }
 
 // checkReachable returns an error unless addr accepts connections.
-func checkReachable(ctx context.Context, addr string) error {
+func checkReachable(ctx context.Context, sockets Sockets, addr string) error {
 	ctx, cancel := context.WithTimeout(ctx, reachTimeout)
 	defer cancel()
-	c, err := new(net.Dialer).DialContext(ctx, "tcp", addr)
+	c, err := sockets.Dial(ctx, addr)
 	if err != nil {
 		return status.Errorf(codes.FailedPrecondition, "the other managers cannot reach this one at %s (%v): choose another address with --advertise-addr", addr, err)
 	}

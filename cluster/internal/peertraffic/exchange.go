@@ -12,7 +12,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"net"
 	"slices"
 	"syscall"
 	"time"
@@ -54,6 +53,7 @@ type Config struct {
 	Settings peers.Settings
 	Reach    func(peers.Reach) // gets the overlay addresses on other nodes; may be nil
 	Conns    Conns
+	Sockets  rpc.Sockets // nil: those of this machine
 	Remotes  remotes.Remotes
 	Managers func() []string // the addresses of the other managers
 	Store    *store.MemoryStore
@@ -82,6 +82,9 @@ type Exchange struct {
 
 // New returns an exchange that is ready to run.
 func New(cfg Config) *Exchange {
+	if cfg.Sockets == nil {
+		cfg.Sockets = rpc.HostSockets{}
+	}
 	t := &Exchange{Config: cfg}
 	t.held.init()
 	t.Observer = &peers.Observer{Settings: cfg.Settings, Self: cfg.Self, Log: cfg.Log, Ask: t.poll, OnUpdate: t.apply}
@@ -201,7 +204,7 @@ func (t *Exchange) report(_ context.Context, _ string, known reportVersion) (pol
 
 func (t *Exchange) newDetector() *peers.Detector {
 	return &peers.Detector{
-		Self: t.Self, Log: t.Log, Knock: knock,
+		Self: t.Self, Log: t.Log, Knock: t.knock,
 		Nodes: func() ([]peers.Peer, <-chan struct{}) {
 			page, changed := t.Applied.Get()
 			return page.Nodes, changed
@@ -220,8 +223,8 @@ func (t *Exchange) newDetector() *peers.Detector {
 }
 
 // knock reports whether a node's machine accepts or refuses a new connection.
-func knock(ctx context.Context, p peers.Peer) bool {
-	conn, err := new(net.Dialer).DialContext(ctx, "tcp", p.Addr)
+func (t *Exchange) knock(ctx context.Context, p peers.Peer) bool {
+	conn, err := t.Sockets.Dial(ctx, p.Addr)
 	if err != nil {
 		return errors.Is(err, syscall.ECONNREFUSED) || errors.Is(err, syscall.ECONNRESET)
 	}

@@ -28,8 +28,8 @@ type Listener struct {
 }
 
 // Listen opens the port for other nodes.
-func Listen(addr string) (*Listener, error) {
-	l, err := net.Listen("tcp", addr)
+func Listen(sockets Sockets, addr string) (*Listener, error) {
+	l, err := sockets.Listen(addr)
 	if err != nil {
 		return nil, fmt.Errorf("cannot listen for other nodes on %s: %w", addr, err)
 	}
