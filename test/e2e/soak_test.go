@@ -64,17 +64,13 @@ func (s *site) startLoad(port int, timeout time.Duration) *portLoad {
 }
 
 // finish stops the load and returns the failed requests, separated by whether
-// their manager was up or down. If more than one request in ten was sent late,
-// the machine was overloaded and the failures say nothing about satld; finish
-// then logs that and returns none.
+// their manager was up or down.
 func (u *portLoad) finish() (up, down []loadgen.Failure) {
 	u.s.t.Helper()
 	u.stop()
 	u.wg.Wait()
-	requests, late := 0, 0
 	for i, r := range u.reports {
 		u.s.t.Logf("node %d: %s", i, r)
-		requests, late = requests+r.Requests, late+r.Late
 		for _, f := range r.Failures {
 			if slices.ContainsFunc(u.down[i], func(s span) bool { return s.has(f.At) }) {
 				down = append(down, f)
@@ -82,10 +78,6 @@ func (u *portLoad) finish() (up, down []loadgen.Failure) {
 				up = append(up, f)
 			}
 		}
-	}
-	if late*10 > requests {
-		u.s.t.Logf("THE MACHINE IS OVERLOADED: %d of %d requests were sent late; ignoring %d failures", late, requests, len(up)+len(down))
-		return nil, nil
 	}
 	return up, down
 }
