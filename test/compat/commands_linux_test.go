@@ -106,6 +106,10 @@ func configKeys(p *platform) (lines []string) {
 			case key == "" || key == "-":
 			case isTable:
 				add(prefix+key+".", table)
+			case typ == "[]string":
+				lines = append(lines, prefix+key+` = ["a"]`)
+			case strings.HasSuffix(typ, "byteSize"):
+				lines = append(lines, prefix+key+` = "1GiB"`)
 			case typ == "bool":
 				lines = append(lines, prefix+key+" = true")
 			case typ == "int" || typ == "uint32":
