@@ -14,6 +14,7 @@ import (
 	"github.com/moby/swarmkit/v2/manager/state"
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
+	"satld/internal/storepeek"
 	"satld/internal/storewatch"
 )
 
@@ -59,12 +60,15 @@ func RunScheduler(ctx context.Context, s *store.MemoryStore) error {
 
 // schedule runs a scheduler until ctx is done, or until it must load the store again.
 func schedule(ctx context.Context, s *store.MemoryStore) error {
-	p := placer{Scheduler: scheduler.New(s), due: true}
+	p := placer{Scheduler: scheduler.New(s), due: true, waiting: map[string]*api.Task{}}
 	var changes chan events.Event
 	cancel := func() {}
 	err := s.Update(func(tx store.Tx) error { // the lock keeps changes from falling between the two
 		changes, cancel = storewatch.Watch(s.WatchQueue(), state.EventCommit{},
 			api.EventCreateTask{}, api.EventUpdateTask{}, api.EventDeleteTask{}, api.EventCreateNode{}, api.EventUpdateNode{}, api.EventDeleteNode{})
+		for t := range storepeek.EachTask(tx) {
+			p.track(t)
+		}
 		return schedulerLoad(p.Scheduler, tx)
 	})
 	defer cancel()
@@ -80,6 +84,7 @@ func schedule(ctx context.Context, s *store.MemoryStore) error {
 				return nil
 			}
 			began := time.Now()
+			s.View(func(tx store.ReadTx) { p.requeue(ctx, tx) })
 			schedulerConfirm(p.Scheduler, ctx)
 			schedulerPlace(p.Scheduler, ctx)
 			p.due, rest = false, time.After(min(time.Since(began), longestRest))
@@ -103,6 +108,47 @@ type placer struct {
 	*scheduler.Scheduler
 	due   bool // a task may have found a place
 	stale bool // it cannot follow a change: a node is gone, or a task reserves another amount
+	// waiting has the tasks that wait for a node, by ID, as of the last event.
+	waiting map[string]*api.Task
+}
+
+func awaitsNode(t *api.Task) bool {
+	return t.NodeID == "" && t.Status.State == api.TaskStatePending && t.DesiredState <= api.TaskStateCompleted
+}
+
+func (p *placer) track(t *api.Task) {
+	if awaitsNode(t) {
+		p.waiting[t.ID] = t
+	} else {
+		delete(p.waiting, t.ID)
+	}
+}
+
+// requeue puts the waiting tasks into the scheduler's queue again. SwarmKit forgets those that follow a
+// failed write. It also forgets a task that fits nowhere if its service has a later spec version, and
+// does not say why it waits, so such a task goes in without its version.
+func (p *placer) requeue(ctx context.Context, tx store.ReadTx) {
+	for id, known := range p.waiting {
+		t, service := storepeek.Task(tx, id), storepeek.Service(tx, known.ServiceID)
+		if t == nil || service == nil || t.Meta.Version != known.Meta.Version || !awaitsNode(t) {
+			continue // an event is on its way
+		}
+		if t.SpecVersion != nil && !sameVersion(t.SpecVersion, service.SpecVersion) {
+			t = t.Copy()
+			hideVersion(t)
+		}
+		schedulerSetTask(p.Scheduler, ctx, t)
+	}
+}
+
+// offer passes a new or changed task to the scheduler, and reports whether a pass is due.
+func (p *placer) offer(ctx context.Context, t *api.Task) bool {
+	p.track(t)
+	if t.NodeID == "" && t.SpecVersion == nil && t.DesiredState > api.TaskStateCompleted && boundNode(t) == "" {
+		t = shallow(t)
+		t.SpecVersion = SpecVersion(t) // so that the scheduler ends it; see requeue
+	}
+	return schedulerSetTask(p.Scheduler, ctx, t) || t.Status.State == api.TaskStatePending
 }
 
 // note passes a change of the store to the scheduler.
@@ -110,11 +156,12 @@ func (p *placer) note(ctx context.Context, e events.Event) {
 	due := false
 	switch e := e.(type) {
 	case api.EventCreateTask:
-		due = schedulerSetTask(p.Scheduler, ctx, e.Task) || e.Task.Status.State == api.TaskStatePending
+		due = p.offer(ctx, e.Task)
 	case api.EventUpdateTask:
-		due = schedulerSetTask(p.Scheduler, ctx, e.Task) || e.Task.Status.State == api.TaskStatePending
+		due = p.offer(ctx, e.Task)
 		p.stale = p.stale || reserved(&e.OldTask.Spec) != reserved(&e.Task.Spec)
 	case api.EventDeleteTask:
+		delete(p.waiting, e.Task.ID)
 		due = schedulerDeleteTask(p.Scheduler, e.Task)
 	case api.EventCreateNode:
 		schedulerSetNode(p.Scheduler, e.Node)

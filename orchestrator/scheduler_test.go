@@ -7,12 +7,16 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/moby/swarmkit/v2/api"
 	"github.com/moby/swarmkit/v2/manager/state/store"
+
+	"satld/internal/reason"
 )
 
 // An upgrade of SwarmKit must not change the methods that scheduler.go links to.
@@ -91,5 +95,37 @@ func TestSchedulerDoesNotWait(t *testing.T) {
 		if err := <-ended; err != nil {
 			t.Error(err)
 		}
+	})
+}
+
+func TestWaitingTaskOutlivesItsSpecVersion(t *testing.T) {
+	for name, change := range map[string]func(*api.ServiceSpec){"scaled": scale(2), "labelled": labels("a", "b"), "unchanged": scale(1)} {
+		t.Run(name, func(t *testing.T) {
+			simulate(t, 1, func(s *sim) {
+				s.availability("n1", api.NodeAvailabilityDrain)
+				s.create(simSpec(1, constrained("node.labels.gpu==true")))
+				s.await(time.Second, "the task waits", func() bool { return len(s.tasks()) == 1 && s.tasks()[0].Status.Err != "" })
+				s.change(change)
+				time.Sleep(time.Minute)
+				s.availability("n1", api.NodeAvailabilityActive)
+				s.await(time.Second, "the reason is current", func() bool { return pendingFor(s.tasks()[0], reason.ConstraintsUnmet) })
+				s.newLeader()
+				time.Sleep(time.Minute)
+				s.labelNode("n1", "gpu", "true")
+				s.awaitServing("v1", len(s.tasks()))
+			})
+		})
+	}
+}
+
+func TestReplacedWaitingTaskEnds(t *testing.T) {
+	simulate(t, 1, func(s *sim) {
+		s.availability("n1", api.NodeAvailabilityDrain)
+		s.create(simSpec(1, constrained("node.labels.gpu==true")))
+		s.await(time.Second, "the task waits", func() bool { return len(s.tasks()) == 1 && s.tasks()[0].Status.Err != "" })
+		s.change(constrained())
+		s.availability("n1", api.NodeAvailabilityActive)
+		s.awaitServing("v1", 1)
+		s.await(time.Minute, "the first task has ended", func() bool { return slices.ContainsFunc(s.tasks(), ended) })
 	})
 }

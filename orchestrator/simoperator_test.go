@@ -155,3 +155,11 @@ func (s *sim) reportMessage(x *api.Task, text string) {
 		return store.UpdateTask(tx, t)
 	})
 }
+
+func constrained(constraints ...string) func(*api.ServiceSpec) {
+	return func(spec *api.ServiceSpec) { spec.Task.Placement = &api.Placement{Constraints: constraints} }
+}
+
+func (s *sim) labelNode(id, key, value string) {
+	s.node(id, func(n *api.Node) { n.Spec.Annotations.Labels = map[string]string{key: value} })
+}

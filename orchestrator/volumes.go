@@ -26,7 +26,7 @@ const (
 	// another node. It has the reason. That costs nothing of the restart budget.
 	LabelVolumeLost = "satl.volume.lost"
 
-	// labelSpecVersion has the SpecVersion of a task after bindToNode.
+	// labelSpecVersion has the SpecVersion of a task after hideVersion.
 	labelSpecVersion = "satl.spec.version"
 )
 
@@ -69,6 +69,14 @@ func bindToNode(t *api.Task, nodeID string) {
 	p := cmp.Or(t.Spec.Placement.Copy(), &api.Placement{}) // the spec is shared with the service
 	p.Constraints = append(p.Constraints, nodeConstraint(nodeID))
 	t.Spec.Placement = p
+	hideVersion(t)
+}
+
+// boundNode returns the node that bindToNode has given a task, or "".
+func boundNode(t *api.Task) string { return cmp.Or(label(t, LabelVolumeNode), label(t, labelMovedTo)) }
+
+// hideVersion moves a task's SpecVersion to a label, where SwarmKit's scheduler does not see it.
+func hideVersion(t *api.Task) {
 	if t.SpecVersion != nil {
 		setLabel(t, labelSpecVersion, strconv.FormatUint(t.SpecVersion.Index, 10))
 		t.SpecVersion = nil
@@ -89,7 +97,7 @@ func nodeConstraint(nodeID string) string { return "node.id==" + nodeID }
 
 // SpecOf returns the spec that a task was made from, without what BindToVolume, PlaceImage and a move add.
 func SpecOf(t *api.Task) *api.TaskSpec {
-	bound := cmp.Or(label(t, LabelVolumeNode), label(t, labelMovedTo))
+	bound := boundNode(t)
 	platforms, placed := t.Annotations.Labels[labelPlatforms]
 	if bound == "" && !placed || t.Spec.Placement == nil {
 		return &t.Spec
