@@ -13,7 +13,6 @@ import (
 
 	"github.com/containerd/errdefs"
 	gogotypes "github.com/gogo/protobuf/types"
-	"github.com/moby/swarmkit/v2/manager/orchestrator/constraintenforcer"
 	"github.com/moby/swarmkit/v2/manager/orchestrator/jobs"
 	"github.com/moby/swarmkit/v2/manager/orchestrator/taskreaper"
 	"github.com/moby/swarmkit/v2/manager/state/store"
@@ -24,6 +23,7 @@ import (
 	"satld/cluster/internal/keys"
 	"satld/cluster/internal/rpc"
 	"satld/cluster/internal/volumestate"
+	"satld/internal/liveness"
 	"satld/internal/loop"
 	"satld/network/wireguard"
 	"satld/orchestrator"
@@ -43,6 +43,7 @@ type leadership struct {
 	certValidity time.Duration // see Config.CertValidity
 	rotation     wireguard.Rotation
 	wanted       clusterSeed // the settings of the cluster, if it is yet to be created
+	nodes        liveness.Nodes
 	log          *slog.Logger
 
 	services guard.Services
@@ -138,12 +139,10 @@ func (l *leadership) start(ctx context.Context) *components {
 	run("allocator", alloc.Run)
 	run("key ring", (&keys.Ring{Store: l.store, Rotation: l.rotation, Log: l.log}).Run)
 	run("scheduler", func(ctx context.Context) error { return orchestrator.RunScheduler(ctx, l.store) })
-	enforcer := constraintenforcer.New(l.store)
-	c.add(enforcer.Run, enforcer.Stop)
 	reaper := taskreaper.New(l.store)
 	c.add(func() { reaper.Run(ctx) }, reaper.Stop)
 	orch := orchestrator.New(l.store, l.id.NodeID(), l.log)
-	orch.Allocate = alloc.Ahead
+	orch.Allocate, orch.Liveness = alloc.Ahead, liveness.NewChecker(l.nodes)
 	run("orchestrator", orch.Run)
 	job := jobs.NewOrchestrator(l.store)
 	c.add(func() { job.Run(ctx) }, job.Stop)

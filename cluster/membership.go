@@ -198,6 +198,7 @@ func (m *membership) connectManager(access *rpc.Access, applied rpc.AppliedIndex
 	m.leadership = &leadership{
 		id: m.id, quorum: m.quorum, store: m.store, stateDir: m.cfg.StateDir, pool: m.cfg.OverlayPool, certValidity: m.cfg.CertValidity, log: m.log,
 		rotation: m.cfg.KeyRotation,
+		nodes:    m.traffic,
 		wanted:   m.record.get().Seed,
 		services: guard.Register(m.servers, access, m.quorum, m.keeper.InUse, m.log),
 		up:       make(chan struct{}),

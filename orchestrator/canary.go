@@ -66,7 +66,7 @@ func (c canaryPlanner) plan() (changes []Change, next time.Time) {
 		return nil, time.Time{}
 	}
 	for _, sl := range c.slots {
-		for _, t := range slices.Concat(sl.live(), sl.standIns) {
+		for _, t := range slices.Concat(sl.live(), sl.standIns, sl.absent) {
 			switch {
 			case !isCanary(t):
 			case IsOutdated(t, c.Service, c.Nodes[t.NodeID]):

@@ -17,6 +17,7 @@
 // order. The first that has anything to do decides alone:
 //
 //   - clockPlanner moves timestamps that lie in the future back to now.
+//   - absencePlanner stops the tasks of Down nodes once successors serve, or gives them their slots back.
 //   - canaryPlanner promotes canaries when their phase has ended, and stops outdated ones.
 //   - relabelPlanner and resizePlanner change labels and limits of running tasks in place.
 //   - restartPlanner gives each task that ended or lost its node one successor,
@@ -27,6 +28,8 @@
 //   - drainPlanner moves tasks away from draining nodes, some at a time.
 //   - replicaPlanner fills missing slots and removes surplus ones.
 //   - balancePlanner moves tasks to nodes that have fewer, if the service wants that.
+//
+// The changes of every planner pass spareLast, which keeps them from stopping the last serving task.
 //
 // A Change is written in full, and only if the service and the tasks that it is based on have not
 // changed. After a write of unknown outcome, the store is read again.
@@ -43,7 +46,7 @@
 // availability: a task serves until it is stopped.
 //
 // Three words are used throughout. A task is live if it should run, whether or
-// not it does. It is outdated if it runs an older spec of its service. A new task
+// not it does, and is not absent. It is outdated if it runs an older spec of its service. A new task
 // is proven once it has served for the rollout's monitoring window.
 //
 // The rules are in docs/health.md and docs/canaries.md.

@@ -31,7 +31,7 @@ func (d drainPlanner) plan() (changes []Change, next time.Time) {
 		return changes, time.Time{}
 	}
 	changes, proof := d.advance()
-	if len(changes) > 0 {
+	if len(d.spareLast(changes)) > 0 {
 		return changes, time.Time{}
 	}
 	changes, retry := d.begin()
@@ -50,7 +50,7 @@ func (d drainPlanner) mark() (changes []Change, next time.Time) {
 	for _, sl := range d.slots {
 		for _, t := range sl.live() {
 			marked := label(t, labelDraining) != ""
-			switch lingers := d.lingers(t); {
+			switch lingers := d.mayLinger(t); {
 			case lingers && marked:
 				next = earliest(next, d.drainEnd(t, d.now))
 			case lingers:

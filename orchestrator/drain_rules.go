@@ -77,10 +77,15 @@ func (v View) drainEnd(t *api.Task, now time.Time) time.Time {
 // lingers reports whether a task keeps running for now although its node is drained. One that
 // can move waits for its stand-in. The others stop last, because those that move may need them.
 func (s *snapshot) lingers(t *api.Task) bool {
+	return s.mayLinger(t) && (s.Vacating[t.NodeID] || canMove(s.Service, t, s.Nodes))
+}
+
+// mayLinger reports whether a task runs on a draining node, and has not reached the deadline.
+func (s *snapshot) mayLinger(t *api.Task) bool {
 	if !draining(s.Nodes[t.NodeID]) || t.Status.State != api.TaskStateRunning || t.DesiredState != api.TaskStateRunning || standsIn(t) || moves(t) {
 		return false
 	}
-	return s.drainEnd(t, s.now).After(s.now) && (s.Vacating[t.NodeID] || canMove(s.Service, t, s.Nodes))
+	return s.drainEnd(t, s.now).After(s.now)
 }
 
 // canMove reports whether another node could run a task. That node may be unavailable at the

@@ -51,6 +51,8 @@ const (
 	LabelReason = "satl.rollout.reason"
 	// LabelStopped is the time at which a task was told to stop.
 	LabelStopped = "satl.stopped"
+	// labelMisplaced is set on a task that was stopped for misplacedReason.
+	labelMisplaced = "satl.misplaced"
 	// LabelGranted is the time at which replacing an unhealthy task was
 	// allowed.
 	LabelGranted = "satl.replace.granted"

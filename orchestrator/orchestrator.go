@@ -15,6 +15,7 @@ import (
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
 	"satld/internal/limits"
+	"satld/internal/liveness"
 	"satld/internal/loop"
 	"satld/internal/storewatch"
 )
@@ -40,6 +41,8 @@ type Orchestrator struct {
 	// Allocate, unless nil, may allocate tasks of a service before they are created, which saves
 	// a write for each. It may assign their fields, but not modify what these refer to.
 	Allocate func(*api.Service, []*api.Task)
+	// Liveness, unless nil, finds the nodes that are lost but not Down yet. No stop relies on their tasks.
+	Liveness *liveness.Checker
 
 	store  *store.MemoryStore
 	leader string
@@ -84,7 +87,7 @@ func (o *Orchestrator) Run(ctx context.Context) error {
 func (o *Orchestrator) pass(ctx context.Context, a *agenda) {
 	begun := time.Now()
 	if !a.full.After(begun) {
-		history := o.full(a, begun)
+		history := o.full(ctx, a, begun)
 		a.full, a.created = begun.Add(storewatch.FullPassWait(o.period, time.Since(begun))), 0
 		if len(history) > 0 {
 			if err := o.write(ctx, View{}, history); err != nil && ctx.Err() == nil && !cerrdefs.IsUnavailable(err) {
@@ -121,14 +124,14 @@ func (o *Orchestrator) pass(ctx context.Context, a *agenda) {
 
 // full schedules a look at each service that needs changes, now or later. It
 // returns the changes that delete removed tasks, and keep the task history within its limit.
-func (o *Orchestrator) full(a *agenda, now time.Time) (history []Change) {
+func (o *Orchestrator) full(ctx context.Context, a *agenda, now time.Time) (history []Change) {
 	var views map[string]View
 	o.store.View(func(tx store.ReadTx) { views = allViews(tx, o.leader) })
 	for id, v := range views {
 		if slices.Contains(a.fresh, id) {
 			continue
 		}
-		changes, next := o.plan(v)
+		changes, next := o.plan(ctx, v)
 		switch {
 		case len(changes) > 0:
 			a.schedule(id, now)
@@ -141,11 +144,33 @@ func (o *Orchestrator) full(a *agenda, now time.Time) (history []Change) {
 	return append(planRemoved(views), planHistory(views, limits.History().Bytes)...)
 }
 
-// plan calls Plan with the current time.
-func (o *Orchestrator) plan(v View) ([]Change, time.Time) {
+// plan calls Plan with the current time, and with what the leader knows beside the store.
+func (o *Orchestrator) plan(ctx context.Context, v View) ([]Change, time.Time) {
 	now := time.Now()
 	v.Stepped = o.steps.observe(now.Round(0), now.Sub(o.steps.base))
-	return Plan(v, now)
+	var again time.Time
+	known := map[string]bool{} // so that a plan has one answer for each node
+	v.unreachable = func(nodeID string) bool {
+		if _, ok := known[nodeID]; !ok {
+			known[nodeID] = o.Liveness.Unreachable(ctx, nodeID)
+		}
+		if known[nodeID] {
+			again = now.Add(fullPeriod) // no event says that it answers again
+		}
+		return known[nodeID]
+	}
+	changes, next := Plan(v, now)
+	return changes, earliest(next, again)
+}
+
+// confirm reports whether a task that the changes rely on is still there. Its machine may
+// have been lost a moment ago.
+func (o *Orchestrator) confirm(ctx context.Context, changes []Change) bool {
+	i := slices.IndexFunc(changes, func(c Change) bool { return c.reliesOn != nil })
+	if i < 0 {
+		return true
+	}
+	return o.Liveness.Confirm(ctx, changes[i].reliesOn.NodeID)
 }
 
 // settle plans and writes until nothing is left to do for a service. It returns
@@ -157,13 +182,16 @@ func (o *Orchestrator) settle(ctx context.Context, a *agenda, serviceID string) 
 		}
 		var v View
 		o.store.View(func(tx store.ReadTx) { v = viewOf(tx, serviceID, o.leader) })
-		changes, next := o.plan(v)
+		changes, next := o.plan(ctx, v)
 		if len(changes) == 0 {
 			a.charge(v, time.Now())
 			if v.dependsOnOthers() {
 				next = earliest(next, loop.Later(time.Now().Add(o.period), a.routine))
 			}
 			return next, nil
+		}
+		if !o.confirm(ctx, changes) {
+			return time.Now(), nil // the next plan does without that node
 		}
 		o.allocate(v, changes)
 		if err := o.write(ctx, v, changes); err != nil {

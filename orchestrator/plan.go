@@ -25,6 +25,9 @@ type Change struct {
 	Delete  []*api.Task
 	// Unchanged lists further tasks that the decision is based on.
 	Unchanged []*api.Task
+
+	// reliesOn is the task that keeps serving when the change stops others. Its node must answer first.
+	reliesOn *api.Task
 }
 
 // Plan returns the changes that a service needs now or, if it needs none, the
@@ -49,6 +52,7 @@ func Plan(v View, now time.Time) (changes []Change, next time.Time) {
 	s := newSnapshot(v, now)
 	for _, plan := range []func() ([]Change, time.Time){
 		clockPlanner{s}.plan,
+		absencePlanner{s}.plan,
 		canaryPlanner{s}.plan,
 		relabelPlanner{s}.plan,
 		resizePlanner{s}.plan,
@@ -59,7 +63,7 @@ func Plan(v View, now time.Time) (changes []Change, next time.Time) {
 		balancePlanner{s}.plan,
 	} {
 		changes, at := plan()
-		if len(changes) > 0 {
+		if changes = s.spareLast(changes); len(changes) > 0 {
 			return changes, time.Time{}
 		}
 		next = earliest(next, at)

@@ -6,6 +6,7 @@ import (
 	"flag"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -201,8 +202,12 @@ func (s *sim) randomSchedule(rng *rand.Rand) {
 		s.availability(n, api.NodeAvailabilityActive)
 	}
 	// The service settles by itself: paused, or at its spec with whatever can
-	// run.
+	// run. A rollout whose new tasks do not serve waits at the last old one.
 	s.await(2*time.Hour, "rest", func() bool {
+		r := newRolloutPlanner(newSnapshot(s.view(), time.Now()))
+		if slices.ContainsFunc(r.progress, r.stalled) && !slices.ContainsFunc(r.progress, func(p *progress) bool { return p.unfinished() && !r.stalled(p) }) {
+			return true
+		}
 		return s.status() != "UPDATING" && s.status() != "ROLLBACK_STARTED" || reason.CanariesStarting.In(s.service().UpdateStatus.Message)
 	})
 	s.image("final")

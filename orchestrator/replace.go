@@ -59,7 +59,7 @@ func (sl *slot) underReplacement(now time.Time) bool {
 			if next == nil && t.DesiredState <= api.TaskStateRunning {
 				next = t
 			}
-			if t.Status.State == api.TaskStateRunning && t.DesiredState == api.TaskStateRunning {
+			if t.Status.State == api.TaskStateRunning && isLive(t) {
 				return false // running again
 			}
 			continue

@@ -98,6 +98,9 @@ func (r replicaPlanner) fill(sl *slot, key slotKey) Change {
 
 // empty removes all tasks of a slot, each in a change of its own.
 func (r replicaPlanner) empty(sl *slot) (changes []Change) {
+	if slices.ContainsFunc(sl.tasks, r.spared) {
+		return nil // without the others, the slot would no longer count as surplus
+	}
 	for _, t := range slices.Concat(sl.standIns, sl.tasks) {
 		changes = append(changes, Change{Reason: "surplus slot", Update: []*api.Task{remove(t, r.now)}})
 	}
@@ -108,7 +111,7 @@ func (r replicaPlanner) empty(sl *slot) (changes []Change) {
 type candidate struct {
 	key  slotKey
 	best *api.Task // the fittest live task, or the last one that ended
-	rank int       // by the fitness of best, then by whether its node stays, and it runs the current spec
+	rank int       // by the standing of its tasks, the fitness of best, whether its node stays, and whether it runs the current spec
 	nth  int       // how many better candidates are on the same node
 }
 
@@ -123,7 +126,11 @@ func (s *snapshot) candidateOf(sl *slot) *candidate {
 			fit = max(fit-1, 0) // restarts after a failure
 		}
 	}
-	c.rank = 4 * fit
+	top := idle
+	for _, t := range slices.Concat(sl.tasks, sl.standIns) {
+		top = max(top, s.standing(t))
+	}
+	c.rank = 4 * (int(top)*(fitServing+1) + fit)
 	if !draining(s.Nodes[c.best.NodeID]) {
 		c.rank += 2
 	}
@@ -135,7 +142,7 @@ func (s *snapshot) candidateOf(sl *slot) *candidate {
 
 // surplusSlots returns the slots to remove from a replicated service that has
 // more than it should. Slots with failed tasks are removed first, then pending,
-// starting, withdrawn and serving ones. Among equals those on draining nodes go first, then
+// starting, withdrawn and serving ones, these by their standing. Among equals those on draining nodes go first, then
 // outdated tasks, then those on the node with most tasks of this service, then the newest.
 func (s *snapshot) surplusSlots() map[slotKey]bool {
 	if isGlobal(s.Service) {

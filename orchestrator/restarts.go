@@ -7,7 +7,9 @@ import (
 
 	"github.com/moby/swarmkit/v2/api"
 
+	"satld/internal/liveness"
 	"satld/internal/loop"
+	"satld/internal/reason"
 )
 
 // restartPlanner gives each task that ended or lost its node one successor, and
@@ -92,16 +94,19 @@ func start(sl *slot, t *api.Task) Change {
 	return Change{Reason: "restart is due", Update: []*api.Task{t}, Unchanged: sl.others(t)}
 }
 
-// replace stops a task and, unless the slot must stay empty, creates its
+// replace takes a task out of its slot and, unless the slot must stay empty, creates its
 // successor in the same change.
 func (r restartPlanner) replace(sl *slot, t *api.Task) Change {
 	if endedByItself(t) {
 		return r.restart(sl, t)
 	}
-	old := stop(t, r.now)
+	old := r.vacate(t)
 	reason := "task's node is lost"
 	if lost := label(t, LabelVolumeLost); lost != "" {
 		reason = lost
+	} else if r.misplaced(t) {
+		reason = misplacedReason
+		setLabel(old, labelMisplaced, "true")
 	}
 	change := Change{Reason: reason, Update: []*api.Task{old}}
 	if r.mayHaveSuccessor(sl, t) {
@@ -205,4 +210,18 @@ func (r restartPlanner) mayHaveSuccessor(sl *slot, t *api.Task) bool {
 	}
 	// A rollback replaces such a task anyway, when it reaches the slot.
 	return !(r.rollout.active && r.rollout.back && r.outdated[t.ID])
+}
+
+// misplacedReason is Docker's text.
+const misplacedReason = "assigned node no longer meets constraints"
+
+// nodeError returns why a task has given up its slot because of its node, or "".
+func nodeError(t *api.Task) string {
+	switch {
+	case liveness.Absent(t):
+		return reason.NodeDown.String()
+	case toldToStop(t) && label(t, labelMisplaced) != "":
+		return misplacedReason
+	}
+	return ""
 }

@@ -57,7 +57,20 @@ func (r rolloutPlanner) plan() (changes []Change, next time.Time) {
 	if len(changes) == 0 && !slices.ContainsFunc(r.progress, (*progress).unfinished) {
 		changes = append(changes, r.complete())
 	}
+	if u := r.Service.UpdateStatus; len(changes) == 0 && !r.rollout.back {
+		if stalled := slices.ContainsFunc(r.progress, r.stalled); stalled && u.Message == inProgress {
+			changes = append(changes, r.announce(u.State, sparesLast))
+		} else if !stalled && u.Message == sparesLast {
+			changes = append(changes, r.announce(u.State, inProgress))
+		}
+	}
 	return changes, earliest(deadline, proof)
+}
+
+// stalled reports whether a slot's old task would stop if it were not the last that serves. Other slots
+// are updated meanwhile, since only they can change that.
+func (r rolloutPlanner) stalled(p *progress) bool {
+	return p.new != nil && slices.ContainsFunc(p.old, func(old *api.Task) bool { return r.yields(p.new, old) && r.spared(old) })
 }
 
 // mustBegin reports whether a rollout has to begin. A new update also watches
@@ -69,7 +82,11 @@ func (r rolloutPlanner) mustBegin() bool {
 	})
 }
 
-const inProgress = "update in progress"
+// Messages of an update that is under way.
+const (
+	inProgress = "update in progress"
+	sparesLast = inProgress + ": the last serving task stays until another one serves"
+)
 
 // begin marks a rollout as started.
 func (r rolloutPlanner) begin() Change {
@@ -226,7 +243,7 @@ func (r rolloutPlanner) advance() (changes []Change, next time.Time) {
 		}
 		disrupts := !proven && unproven(p.new) && best(p.old) >= fitRunning
 		for _, t := range p.old {
-			if !r.canaries.holds && (proven || r.yields(p.new, t) && (!disrupts || room > 0)) {
+			if !r.canaries.holds && (proven || r.yields(p.new, t) && (!disrupts || room > 0) && !r.spared(t)) {
 				change.Reason = "old task is replaced"
 				change.Update = append(change.Update, stop(t, r.now))
 				change.Unchanged = []*api.Task{p.new}
@@ -292,7 +309,7 @@ func (r rolloutPlanner) startSlots() (changes []Change) {
 	inFlight := 0
 	for _, p := range r.progress {
 		switch {
-		case p.waits():
+		case p.waits(), r.stalled(p):
 		case p.inFlight():
 			inFlight++
 		case p.notStarted() && p.disrupted():

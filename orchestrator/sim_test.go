@@ -20,10 +20,10 @@ import (
 
 	"github.com/containerd/log"
 	"github.com/moby/swarmkit/v2/api"
-	"github.com/moby/swarmkit/v2/manager/orchestrator/constraintenforcer"
 	"github.com/moby/swarmkit/v2/manager/orchestrator/taskreaper"
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
+	"satld/internal/liveness"
 	"satld/raft"
 )
 
@@ -41,6 +41,7 @@ type sim struct {
 	begun  map[string]begun // what agents remember about tasks
 	held   map[uint64]bool  // slots whose volumes cannot be used
 
+	lost             lostNodes
 	stopOrchestrator func()
 	warnings         atomic.Int32 // logged warnings
 	parts            sync.WaitGroup
@@ -143,15 +144,13 @@ func (s *sim) startOrchestrator() {
 	parts.Go(func() { RunScheduler(ctx, s.store) })
 	reaper := taskreaper.New(s.store)
 	parts.Go(func() { reaper.Run(ctx) })
-	enforcer := constraintenforcer.New(s.store)
-	parts.Go(enforcer.Run)
 	o := New(s.store, "", s.simLogger())
+	o.Liveness = liveness.NewChecker(&s.lost)
 	o.period = cmp.Or(s.period, o.period)
 	parts.Go(func() { o.Run(ctx) })
 	s.stopOrchestrator = sync.OnceFunc(func() {
 		cancel()
 		reaper.Stop()
-		enforcer.Stop()
 		parts.Wait()
 	})
 }

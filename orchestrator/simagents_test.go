@@ -5,6 +5,7 @@ package orchestrator
 import (
 	"context"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/moby/swarmkit/v2/api"
@@ -198,4 +199,16 @@ func (s *sim) setScript(f func(*api.Task) script) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.script = f
+}
+
+// lostNodes has the IDs of the nodes that answer no ping, whatever the store says.
+type lostNodes struct{ sync.Map }
+
+func (*lostNodes) Suspected(string) bool { return false }
+
+func (l *lostNodes) Ping(_ context.Context, id string) error {
+	if _, lost := l.Load(id); lost {
+		return context.DeadlineExceeded
+	}
+	return nil
 }

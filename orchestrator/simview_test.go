@@ -29,7 +29,7 @@ func (s *sim) tasks() (out []*api.Task) {
 // serving returns the tasks that run and are meant to.
 func (s *sim) serving() []*api.Task {
 	return slices.DeleteFunc(s.tasks(), func(t *api.Task) bool {
-		return t.Status.State != api.TaskStateRunning || t.DesiredState != api.TaskStateRunning
+		return t.Status.State != api.TaskStateRunning || !isLive(t)
 	})
 }
 

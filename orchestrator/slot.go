@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/moby/swarmkit/v2/api"
+
+	"satld/internal/liveness"
 )
 
 // slotKey identifies a slot: by number, or by node for a global service.
@@ -27,6 +29,7 @@ type slot struct {
 	key      slotKey
 	tasks    []*api.Task // newest first, without those marked for removal and standIns
 	standIns []*api.Task // those that are to take over from tasks on draining nodes
+	absent   []*api.Task // those of tasks whose nodes went Down; see absencePlanner
 	gone     []*api.Task // marked for removal
 	stopping []*api.Task // those of all that were told to stop and may still run
 	stepped  time.Time   // View.Stepped
@@ -55,6 +58,9 @@ func slotsOf(v View) (slots []*slot) {
 		default:
 			sl.tasks = append(sl.tasks, t)
 		}
+		if liveness.Absent(t) {
+			sl.absent = append(sl.absent, t)
+		}
 		if stopping(t, v.Nodes[t.NodeID]) {
 			sl.stopping = append(sl.stopping, t)
 		}
@@ -79,7 +85,7 @@ func (sl *slot) live() (out []*api.Task) {
 	return out
 }
 
-func isLive(t *api.Task) bool { return t.DesiredState <= api.TaskStateRunning }
+func isLive(t *api.Task) bool { return t.DesiredState <= api.TaskStateRunning && !liveness.Absent(t) }
 
 // last returns the newest task, or nil if all are marked for removal.
 func (sl *slot) last() *api.Task {

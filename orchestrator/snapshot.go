@@ -29,6 +29,8 @@ type snapshot struct {
 	// progress returns that of the slots that rollouts work on. It is computed once, when
 	// first needed.
 	progress func() []*progress
+	// mainstays is findMainstays, computed in the same way.
+	mainstays func() ([]*api.Task, standing)
 }
 
 func newSnapshot(v View, now time.Time) *snapshot {
@@ -46,6 +48,7 @@ func newSnapshot(v View, now time.Time) *snapshot {
 		s.rollout.config.startFirst = true
 	}
 	s.surplus = s.surplusSlots()
+	s.mainstays = sync.OnceValues(s.findMainstays)
 	s.progress = sync.OnceValue(s.rolloutProgress)
 	return s
 }
@@ -135,9 +138,19 @@ func (s *snapshot) occupied(sl *slot) bool {
 }
 
 // nodeLost reports whether a task must leave its node now: the node is gone or down, it is drained
-// and the task may not linger, or the task's volume requires it.
+// and the task may not linger, or the task's volume or constraints require it.
 func (s *snapshot) nodeLost(t *api.Task) bool {
-	return label(t, LabelVolumeLost) != "" || t.NodeID != "" && swarm.InvalidNode(s.Nodes[t.NodeID]) && !s.lingers(t)
+	return label(t, LabelVolumeLost) != "" || t.NodeID != "" && swarm.InvalidNode(s.Nodes[t.NodeID]) && !s.lingers(t) || s.misplaced(t)
+}
+
+// misplaced reports whether an active node has ceased to meet the constraints of a task that it runs. New
+// constraints do not count against an old task, because its update may yet fail.
+func (v View) misplaced(t *api.Task) bool {
+	n := v.Nodes[t.NodeID]
+	if n == nil || n.Spec.Availability != api.NodeAvailabilityActive || !occupies(t) {
+		return false
+	}
+	return !Allows(v.Service.Spec.Task.Placement, n) && !Allows(SpecOf(t).Placement, n)
 }
 
 // eligible reports whether a global service should run on a node.
@@ -147,7 +160,7 @@ func (s *snapshot) eligible(n *api.Node) bool {
 
 // Allows reports whether the constraints of a placement, which may be nil, allow a node.
 func Allows(p *api.Placement, n *api.Node) bool {
-	if p == nil {
+	if p == nil || len(p.Constraints) == 0 {
 		return true
 	}
 	// The API refuses constraints that cannot be parsed.

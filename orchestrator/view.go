@@ -28,6 +28,9 @@ type View struct {
 	Vacating map[string]bool
 	// Stepped is when the clock was last set forward. Time limits that were running begin again then.
 	Stepped time.Time
+
+	// unreachable reports whether a node that is not Down fails to answer the leader. It may be nil.
+	unreachable func(nodeID string) bool
 }
 
 // dependsOnOthers reports whether the service waits for something that no event of its own tasks

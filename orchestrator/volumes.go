@@ -141,7 +141,7 @@ func ErrorOf(t *api.Task) string {
 	if _, reason := VolumeWait(t); reason != "" {
 		return reason
 	}
-	return cmp.Or(platformWait(t), t.Status.Err, drainError(t))
+	return cmp.Or(nodeError(t), platformWait(t), t.Status.Err, drainError(t))
 }
 
 // volumeBusy reports whether a task that is stopping may still use the volumes of its successor t.
@@ -153,12 +153,12 @@ func volumeBusy(t, stopping *api.Task) bool {
 // afterOthers is the time at which a task starts that waits without a limit.
 var afterOthers = time.Date(9000, 1, 1, 0, 0, 0, 0, time.UTC)
 
-// planJob stops the tasks of a job that must be replaced for their volumes. SwarmKit creates
+// planJob stops the tasks of a job that must be replaced for their volumes or constraints. SwarmKit creates
 // their successors when it sees the service change.
 func planJob(v View, now time.Time) []Change {
-	change := Change{Reason: "volume is needed"}
+	change := Change{Reason: "job must leave its node"}
 	for _, t := range v.Tasks {
-		if label(t, LabelVolumeLost) != "" && !ended(t) && t.DesiredState <= api.TaskStateCompleted {
+		if !ended(t) && t.DesiredState <= api.TaskStateCompleted && (label(t, LabelVolumeLost) != "" || v.misplaced(t)) {
 			change.Update = append(change.Update, stop(t, now))
 		}
 	}

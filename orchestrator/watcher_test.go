@@ -125,7 +125,7 @@ func (w *watcher) check() {
 					w.runs[t.ID] = now
 				}
 				delete(w.down, sl.key)
-				if t.DesiredState == api.TaskStateRunning {
+				if t.DesiredState == api.TaskStateRunning && isLive(t) {
 					serving++
 				}
 			}
@@ -159,7 +159,7 @@ func (w *watcher) check() {
 func (w *watcher) slot(s *snapshot, sl *slot) {
 	wanted := 0
 	for _, t := range sl.tasks {
-		if t.DesiredState == api.TaskStateRunning && !moves(t) {
+		if t.DesiredState == api.TaskStateRunning && isLive(t) && !moves(t) {
 			wanted++
 		}
 		if p := policyOf(t); p.max > 0 && p.window == 0 && tallyOf(t).count > p.max {
@@ -179,7 +179,7 @@ func (w *watcher) slot(s *snapshot, sl *slot) {
 func (w *watcher) stops(s *snapshot, sl *slot) {
 	for _, t := range sl.tasks {
 		old := w.before[t.ID]
-		if old == nil || old.DesiredState > api.TaskStateRunning || t.DesiredState <= api.TaskStateRunning {
+		if old == nil || !isLive(old) || t.DesiredState <= api.TaskStateRunning {
 			continue
 		}
 		if old.Status.State != api.TaskStateRunning || s.nodeLost(t) || !s.inScope(sl) || ended(t) {

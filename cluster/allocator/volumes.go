@@ -15,6 +15,7 @@ import (
 
 	"satld/cluster/internal/records"
 	"satld/cluster/internal/volumestate"
+	"satld/internal/liveness"
 	"satld/internal/storepeek"
 	"satld/orchestrator"
 )
@@ -200,7 +201,7 @@ func (p *volumePlacer) unusable(t *api.Task, name, nodeID string) string {
 func (p *volumePlacer) stopping(t *api.Task, at placement) string {
 	for _, o := range p.tasks[slotOf(t)] {
 		if o.ID != t.ID && o.NodeID == at.nodeID && t.DesiredState >= api.TaskStateRunning &&
-			o.DesiredState > api.TaskStateCompleted && o.Status.State >= api.TaskStateAssigned && o.Status.State <= api.TaskStateRunning {
+			(o.DesiredState > api.TaskStateCompleted || liveness.Absent(o)) && o.Status.State >= api.TaskStateAssigned && o.Status.State <= api.TaskStateRunning {
 			return fmt.Sprintf("volume %s is still used on node %s by the previous task, which is stopping", at.volume, p.host(at.nodeID))
 		}
 	}

@@ -16,6 +16,7 @@ import (
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
 	"satld/internal/fault"
+	"satld/internal/liveness"
 	"satld/internal/reason"
 	"satld/internal/storepeek"
 	"satld/orchestrator"
@@ -204,7 +205,7 @@ func FindLiveTask(ctx context.Context, c Reader, input string) (string, error) {
 	for _, t := range tasks {
 		switch {
 		case t.DesiredState > api.TaskStateRunning || t.Status.State > api.TaskStateRunning:
-		case t.DesiredState == api.TaskStateRunning:
+		case t.DesiredState == api.TaskStateRunning && !liveness.Absent(t):
 			live = append(live, t.ID)
 		default:
 			waiting = append(waiting, t.ID)

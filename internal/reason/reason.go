@@ -33,10 +33,11 @@ const (
 	CanariesHeld                     // an update is paused until its canaries are promoted
 	LongStart                        // a STARTING task has more time for its first pass than its spec says; how much follows
 	NoAddressLeft                    // a NEW task waits for an address; the name of the network follows
+	NodeDown                         // a task is kept although its node is Down; only in answers of the API
 
 	// Of SwarmKit.
 
-	ConstraintEnforced    // the constraint enforcer removed a task from its node
+	ConstraintEnforced    // the constraint enforcer of an earlier release removed a task from its node
 	ConstraintsUnmet      // the scheduler finds no node; this and the next three may occur together
 	HostPortInUse         // nodes have the task's host port in use
 	MaxReplicasPerNode    // nodes have as many tasks of the service as they may
@@ -78,6 +79,7 @@ var table = [...]struct {
 	CanariesHeld:       {"canaries await promotion: ", strings.HasPrefix},
 	LongStart:          {"starting: the HEALTHCHECK of its image may take up to ", strings.HasPrefix},
 	NoAddressLeft:      {"no address is left in network ", strings.HasPrefix},
+	NodeDown:           {"its node is down", equal},
 
 	ConstraintEnforced:    {"task rejected by constraint enforcer", equal},
 	ConstraintsUnmet:      {"constraints", strings.Contains},

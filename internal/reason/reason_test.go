@@ -41,6 +41,7 @@ func TestMessages(t *testing.T) {
 		"new limits not applied: busy":                                                            {LimitsRefused},
 		"update rolled back due to failure or early termination of task t":                        {RolledBack},
 		"update paused due to failure of task t: update rolled back by hand":                      nil,
+		"its node is down":                                                                        {NodeDown},
 		"task rejected by constraint enforcer":                                                    {ConstraintEnforced},
 		"no suitable node (scheduling constraints not satisfied on 1 node; host-mode port already in use on 1 node)": {ConstraintsUnmet, HostPortInUse},
 		"no suitable node (max replicas per node limit exceed; insufficient resources on 2 nodes)":                   {MaxReplicasPerNode, InsufficientResources},

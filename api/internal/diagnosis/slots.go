@@ -11,6 +11,7 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 
 	"satld/cluster/objects"
+	"satld/internal/liveness"
 	"satld/internal/reason"
 	"satld/orchestrator"
 	"satld/swarmspec"
@@ -58,7 +59,7 @@ func (in Input) slotKey(slot uint64, nodeID string) string {
 
 // slotOf returns the slot of tasks, which are the newest first. ok is false if it needs no task.
 func (in Input) slotOf(tasks []*api.Task) (s slot, ok bool) {
-	i := slices.IndexFunc(tasks, func(t *api.Task) bool { return t.DesiredState <= api.TaskStateCompleted })
+	i := slices.IndexFunc(tasks, func(t *api.Task) bool { return t.DesiredState <= api.TaskStateCompleted && !liveness.Absent(t) })
 	if i < 0 {
 		if i = 0; !in.givenUp(tasks[0]) {
 			return slot{}, false

@@ -15,6 +15,7 @@ import (
 	"satld/cluster"
 	"satld/cluster/objects"
 	"satld/internal/fault"
+	"satld/internal/liveness"
 	"satld/internal/reason"
 	"satld/internal/storepeek"
 	"satld/swarmspec"
@@ -79,7 +80,7 @@ func (h *Handler) subtractCanaries(svc *swarm.Service) {
 			if lost := node != nil && node.Status.State == api.NodeStatus_DOWN; t.Status.State == api.TaskStateRunning && !lost {
 				counts.RunningTasks -= min(counts.RunningTasks, 1)
 			}
-			if svc.Spec.Mode.Global != nil && t.DesiredState == api.TaskStateRunning {
+			if svc.Spec.Mode.Global != nil && t.DesiredState == api.TaskStateRunning && !liveness.Absent(t) {
 				counts.DesiredTasks -= min(counts.DesiredTasks, 1)
 			}
 		}

@@ -20,6 +20,7 @@ import (
 	"satld/executor"
 	"satld/healthcheck"
 	"satld/internal/fault"
+	"satld/internal/liveness"
 	"satld/internal/reason"
 	"satld/orchestrator"
 	"satld/swarmspec"
@@ -214,7 +215,7 @@ func hasProcess(state string) bool {
 
 // shouldRun reports whether a task should run.
 func shouldRun(t *api.Task) bool {
-	return t.DesiredState <= api.TaskStateRunning && t.Status.State <= api.TaskStateRunning ||
+	return t.DesiredState <= api.TaskStateRunning && t.Status.State <= api.TaskStateRunning && !liveness.Absent(t) ||
 		t.DesiredState == api.TaskStateCompleted && t.Status.State <= api.TaskStateRunning // jobs
 }
 

@@ -18,6 +18,8 @@ func TestProxiesDoNotSeeUnreadyTasks(t *testing.T) {
 		{"web", "satl.ready.http", unhealthy, swarm.TaskStateStarting},
 		{"web", "satl.health.http", unhealthy + "; not counted: requires db, which has no serving task", swarm.TaskStateStarting},
 		{"web", "satl.health.http", unhealthy, swarm.TaskStateRunning}, // as in earlier releases
+		{"web", "satl.health.http", "its node is down", swarm.TaskStateStarting},
+		{"down", "satl.health.http", "its node is down", swarm.TaskStateRunning},
 		{"down", "satl.ready.http", unhealthy, swarm.TaskStateRunning},
 	}
 	var tasks []swarm.Task

@@ -10,6 +10,7 @@ import (
 	"github.com/moby/swarmkit/v2/api/naming"
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
+	"satld/internal/liveness"
 	"satld/internal/storepeek"
 )
 
@@ -67,7 +68,7 @@ func countTasks(tx store.ReadTx, serviceID string) *api.ListServiceStatusesRespo
 		} else if completed && job != nil {
 			counts.CompletedTasks++
 		}
-		if global && (t.DesiredState == api.TaskStateRunning || t.DesiredState == api.TaskStateCompleted && !completed) {
+		if global && !liveness.Absent(t) && (t.DesiredState == api.TaskStateRunning || t.DesiredState == api.TaskStateCompleted && !completed) {
 			counts.DesiredTasks++
 		}
 	}

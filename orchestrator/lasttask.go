@@ -1,0 +1,159 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+package orchestrator
+
+import (
+	"slices"
+
+	"github.com/moby/swarmkit/v2/api"
+
+	"satld/internal/liveness"
+	"satld/swarmspec"
+)
+
+// standing is how far a service can rely on a task.
+type standing int
+
+const (
+	idle       standing = iota // it gets no traffic
+	silent                     // it served when its node was last heard
+	onTrial                    // it serves, as a canary or before it is proven
+	dependable                 // it serves
+)
+
+func (s *snapshot) standing(t *api.Task) standing {
+	n := s.Nodes[t.NodeID]
+	switch {
+	case n == nil || t.DesiredState != api.TaskStateRunning || !serving(t) || !swarmspec.Ready(t.Annotations) || !swarmspec.Ready(n.Spec.Annotations):
+		return idle
+	case !s.reaches(t) || liveness.Absent(t):
+		return silent
+	case isCanary(t) || unproven(t):
+		return onTrial
+	}
+	return dependable
+}
+
+// reaches reports whether the leader has no doubt that a task's node is there.
+func (s *snapshot) reaches(t *api.Task) bool {
+	return !isDown(s.Nodes[t.NodeID]) && (s.unreachable == nil || !s.unreachable(t.NodeID))
+}
+
+// findMainstays returns the serving tasks of the highest standing.
+func (s *snapshot) findMainstays() (tasks []*api.Task, top standing) {
+	for _, t := range s.Tasks {
+		switch st := s.standing(t); {
+		case st > top:
+			tasks, top = append(tasks[:0], t), st
+		case st == top && st > idle:
+			tasks = append(tasks, t)
+		}
+	}
+	return tasks, top
+}
+
+// spareLast is the one check of all stops. It drops each change that would stop the last task that the
+// service relies on, unless the user has asked for that. The other stops of such tasks depend on one that stays.
+func (s *snapshot) spareLast(changes []Change) (allowed []Change) {
+	if !slices.ContainsFunc(changes, func(c Change) bool { return slices.ContainsFunc(c.Update, toldToStop) }) {
+		return changes
+	}
+	mainstays, top := s.mainstays()
+	left := make(map[string]*api.Task, len(mainstays))
+	for _, t := range mainstays {
+		left[t.ID] = t
+	}
+	var relying []int // indexes in allowed
+	for _, c := range changes {
+		var taken []*api.Task
+		for _, t := range c.Update {
+			if toldToStop(t) && left[t.ID] != nil {
+				taken = append(taken, left[t.ID])
+			}
+		}
+		switch heir := firstOf(c.Update, func(t *api.Task) bool { return s.standing(t) >= top }); {
+		case len(taken) == 0:
+		case top == silent: // any of them may be the one that still serves
+			if !s.mayGoLast(taken[0]) && (heir == nil || s.standing(heir) == silent) {
+				continue
+			}
+		case heir != nil:
+			c.reliesOn = heir
+		case len(taken) < len(left):
+			relying = append(relying, len(allowed))
+		case !s.mayGoLast(taken[0]):
+			continue
+		}
+		for _, t := range taken {
+			delete(left, t.ID)
+		}
+		allowed = append(allowed, c)
+	}
+	if stays := firstOf(mainstays, func(t *api.Task) bool { return left[t.ID] != nil }); stays != nil {
+		for _, i := range relying {
+			allowed[i].reliesOn, allowed[i].Unchanged = stays, append(slices.Clip(allowed[i].Unchanged), stays)
+		}
+	}
+	return allowed
+}
+
+func toldToStop(t *api.Task) bool { return t.DesiredState > api.TaskStateRunning }
+
+// spared reports whether spareLast would drop a change that only stops t.
+func (s *snapshot) spared(t *api.Task) bool {
+	mainstays, top := s.mainstays()
+	return (len(mainstays) == 1 || top == silent) && s.standing(t) == top && !s.mayGoLast(t)
+}
+
+// mayGoLast reports whether the user has asked for a task's stop even if no other task serves then.
+func (s *snapshot) mayGoLast(t *api.Task) bool {
+	drained := draining(s.Nodes[t.NodeID])
+	switch {
+	case !isGlobal(s.Service) && s.replicas() == 0, label(t, LabelVolumeLost) != "":
+		return true
+	case liveness.Absent(t):
+		return sharesVolume(t)
+	case drained && !s.drainEnd(t, s.now).After(s.now):
+		return true
+	case s.outdated[t.ID] && s.replacesAllAtOnce(t):
+		return true
+	case drained && s.replicas() == 1 && !(drainPlanner{s}).overlaps(t):
+		return true
+	case drained && s.lingers(t) && !hasHostPort(t) && !hasNamedVolume(t):
+		return false // its stand-in starts first
+	}
+	mainstays, _ := s.mainstays()
+	return (drained || s.misplaced(t) || isGlobal(s.Service) && !Allows(s.Service.Spec.Task.Placement, s.Nodes[t.NodeID])) &&
+		len(mainstays) == 1 && !s.expectsRelief(t)
+}
+
+// replacesAllAtOnce reports whether a rollout is meant to stop all old tasks before it starts new ones.
+func (s *snapshot) replacesAllAtOnce(old *api.Task) bool {
+	c := s.rollout.config
+	if !s.rollout.active || c.startFirst && !hasHostPort(old) || len(s.surplus) > 0 {
+		return false
+	}
+	replicas := 0
+	for _, p := range s.progress() {
+		if p.unfinished() || p.last().Status.State != api.TaskStateCompleted { // or else it was meant to run once
+			replicas++
+		}
+	}
+	return c.parallelism == 0 || c.parallelism >= replicas
+}
+
+// expectsRelief reports whether another replica may come to serve while a task stays on a node that it must leave.
+func (s *snapshot) expectsRelief(t *api.Task) bool {
+	if isGlobal(s.Service) {
+		for _, n := range s.Nodes {
+			if s.accepts(n) {
+				return true
+			}
+		}
+	}
+	return slices.ContainsFunc(s.Tasks, func(o *api.Task) bool {
+		stuck := o.Status.State < api.TaskStateAssigned && o.Status.Err != ""
+		beside := o.Slot != t.Slot || o.DesiredState == api.TaskStateRunning
+		return isLive(o) && beside && !stuck && !isCanary(o) && !draining(s.Nodes[o.NodeID]) && !s.misplaced(o)
+	})
+}

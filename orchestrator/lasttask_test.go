@@ -1,0 +1,124 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+package orchestrator
+
+import (
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/moby/swarmkit/v2/api"
+)
+
+// withTwo runs a test on a service that has a task on each of two nodes, once for each order of these tasks.
+func withTwo(t *testing.T, change func(*api.ServiceSpec), run func(s *sim, a, b *api.Task)) {
+	t.Helper()
+	for i := range 2 {
+		simulate(t, 2, func(s *sim) {
+			s.rarePasses()
+			s.create(simSpec(2, change))
+			s.awaitServing("v1", 2)
+			tasks := s.serving()
+			slices.SortFunc(tasks, func(a, b *api.Task) int { return slotKey{a.Slot, a.NodeID}.compare(slotKey{b.Slot, b.NodeID}) })
+			s.watch.reset()
+			run(s, tasks[i], tasks[1-i])
+		})
+	}
+}
+
+// expectKept lets time pass, and checks that a task still serves then.
+func (s *sim) expectKept(x *api.Task, d time.Duration) {
+	s.t.Helper()
+	if time.Sleep(d); !slices.Contains(ids(s.serving()), x.ID) {
+		s.t.Fatalf("task %s was stopped:\n%s", x.ID, s.dump())
+	}
+}
+
+func TestScalingKeepsTheReachableTask(t *testing.T) {
+	for range 4 { // the IDs decide which task is surplus otherwise
+		withTwo(t, nil, func(s *sim, lost, living *api.Task) {
+			s.lost.Store(lost.NodeID, true)
+			s.change(scale(1))
+			s.awaitServing("v1", 1)
+			s.expectKept(living, 0)
+		})
+	}
+}
+
+func TestUpdateKeepsTheReachableTask(t *testing.T) {
+	withTwo(t, global, func(s *sim, lost, living *api.Task) {
+		s.lost.Store(lost.NodeID, true)
+		s.image("v2")
+		s.expectKept(living, time.Minute)
+		s.lost.Delete(lost.NodeID)
+		s.await(20*time.Second, "the update is complete", func() bool { return s.status() == "COMPLETED" })
+	})
+}
+
+func TestUpdateTurnsToASlotThatHasFailedMeanwhile(t *testing.T) {
+	withTwo(t, nil, func(s *sim, sick, _ *api.Task) {
+		s.setScript(func(*api.Task) script { return script{prepare: 10 * time.Second, start: time.Second} })
+		s.image("v2")
+		time.Sleep(time.Second)
+		s.reportMessage(sick, "withdrawn: unhealthy")
+		s.await(time.Minute, "the update is complete", func() bool {
+			if !slices.ContainsFunc(s.serving(), serving) {
+				s.t.Fatalf("nothing serves:\n%s", s.dump())
+			}
+			return s.status() == "COMPLETED"
+		})
+	})
+}
+
+func TestFailingUpdateThatContinuesKeepsOneTask(t *testing.T) {
+	withTwo(t, func(spec *api.ServiceSpec) { spec.Update.FailureAction = api.UpdateConfig_CONTINUE }, func(s *sim, _, _ *api.Task) {
+		s.setScript(byImage(map[string]func(*api.Task) script{"v2": failsAfter(time.Second)}))
+		s.image("v2")
+		if time.Sleep(2 * time.Minute); s.images("v1") != 1 || s.service().UpdateStatus.Message != sparesLast {
+			s.t.Fatal(s.dump())
+		}
+		s.image("v3")
+		s.awaitServing("v3", 2)
+	})
+}
+
+func TestDrainKeepsTheLastTaskUntilItsDeadline(t *testing.T) {
+	withTwo(t, global, func(s *sim, sick, last *api.Task) {
+		s.reportMessage(sick, "withdrawn: unhealthy")
+		s.availability(last.NodeID, api.NodeAvailabilityDrain)
+		s.expectKept(last, DefaultDrainDeadline-time.Second)
+		s.await(2*time.Second, "the deadline stops it", func() bool { return s.images("v1") == 1 })
+	})
+}
+
+func TestUnmetConstraintOfAnUpdateStopsNothing(t *testing.T) {
+	withTwo(t, nil, func(s *sim, a, b *api.Task) {
+		s.change(constrained("node.labels.typo==true"))
+		s.awaitStatus(api.UpdateStatus_PAUSED)
+		s.newLeader()
+		s.labelNode(a.NodeID, "other", "label")
+		s.expectKept(a, time.Minute)
+		s.expectKept(b, 0)
+	})
+}
+
+func TestTasksLeaveANodeThatLosesItsLabel(t *testing.T) {
+	for name, mode := range map[string]func(*api.ServiceSpec){"replicated": scale(2), "global": global} {
+		t.Run(name, func(t *testing.T) {
+			simulate(t, 2, func(s *sim) {
+				s.labelNode("n1", "web", "true")
+				s.create(simSpec(2, func(spec *api.ServiceSpec) { mode(spec); constrained("node.labels.web==true")(spec) }))
+				time.Sleep(time.Minute)
+				s.watch.reset()
+				s.labelNode("n2", "web", "true")
+				s.labelNode("n1", "web", "false")
+				time.Sleep(time.Minute)
+				if s.watch.fewest() == 0 || slices.Contains(s.nodesOf(), "n1") || ErrorOf(s.tasks()[0]) != misplacedReason {
+					s.t.Fatalf("at least %d tasks served:\n%s", s.watch.fewest(), s.dump())
+				}
+				s.labelNode("n2", "web", "false")
+				s.awaitServing("v1", 0)
+			})
+		})
+	}
+}
