@@ -18,12 +18,11 @@ import (
 // labelPromoted is set on a canary that was healthy when it was promoted. It needs no monitoring window.
 const labelPromoted = "satl.rollout.promoted"
 
-// canaryPhase is the first part of an update with canaries. It has no state of its own: it lasts
-// while no ordinary task runs the service's spec, so promoting one canary ends it.
+// canaryPhase is the first part of an update with canaries. It lasts while no ordinary task runs the
+// service's spec, so promoting one canary ends it. Only while there are no tasks does the update's status decide.
 type canaryPhase struct {
 	swarmspec.Canaries
-	holds bool      // old tasks stay, and new tasks of the service's spec are canaries
-	model *api.Task // the newest old task, whose spec empty slots get; may be nil
+	holds bool // old tasks stay, and new tasks of the service's spec are canaries
 }
 
 func isCanary(t *api.Task) bool { return swarmspec.CanaryOf(t) != swarmspec.NoCanary }
@@ -49,11 +48,10 @@ func (s *snapshot) canaryPhase() canaryPhase {
 				return canaryPhase{}
 			case !old:
 				phase.holds = true
-			case !isCanary(t) && (phase.model == nil || newestFirst(t, phase.model) < 0):
-				phase.holds, phase.model = true, t
 			}
 		}
 	}
+	phase.holds = phase.holds || s.findModel() != nil
 	return phase
 }
 
@@ -183,8 +181,8 @@ func (r rolloutPlanner) watchCanaries() (changes []Change, next time.Time) {
 	proven, wanted := len(slices.DeleteFunc(tasks, unproven)), r.wantedCanaries()
 	state, message := api.UpdateStatus_UPDATING, fmt.Sprintf("%v%d of %d healthy", reason.CanariesStarting, proven, wanted)
 	switch name := r.Service.Spec.Annotations.Name; {
-	case proven < cmp.Or(wanted, 1):
-	case r.canaries.PromoteAfter > 0:
+	case proven < cmp.Or(wanted, 1) && !r.scaledToZero():
+	case r.canaries.PromoteAfter > 0 && !r.scaledToZero():
 		message = fmt.Sprintf("%vthe update continues when they have been healthy for %s", reason.CanariesWatched, shortDuration(r.canaries.PromoteAfter))
 	default:
 		// Clients return when an update pauses, and a leader that knows no canaries leaves it alone.
@@ -204,6 +202,9 @@ func (r rolloutPlanner) promotion(canaries []*api.Task) Change {
 	change.Reason, change.Update, change.Unchanged = "canaries are promoted", []*api.Task{r.promoted(canaries[0])}, canaries[1:]
 	return change
 }
+
+// canariesBegin is the first message of the canary phase.
+var canariesBegin = reason.CanariesStarting.String() + "starting"
 
 // announcesCanaries reports whether the status of an update is one of the canary phase.
 func announcesCanaries(u *api.UpdateStatus) bool {

@@ -109,7 +109,7 @@ func (s *snapshot) spared(t *api.Task) bool {
 func (s *snapshot) mayGoLast(t *api.Task) bool {
 	drained := draining(s.Nodes[t.NodeID])
 	switch {
-	case !isGlobal(s.Service) && s.replicas() == 0, label(t, LabelVolumeLost) != "":
+	case s.scaledToZero(), label(t, LabelVolumeLost) != "":
 		return true
 	case liveness.Absent(t):
 		return sharesVolume(t)

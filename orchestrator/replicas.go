@@ -68,7 +68,7 @@ func (r replicaPlanner) planGlobal() (changes []Change) {
 		if !r.accepts(r.Nodes[id]) {
 			continue
 		}
-		if sl := byNode[id]; sl == nil || !r.occupied(sl) {
+		if sl := byNode[id]; sl == nil || !r.occupied(sl) || r.lacksOld(sl) {
 			changes = append(changes, r.fill(sl, slotKey{node: id}))
 		}
 	}
@@ -82,8 +82,8 @@ func (r replicaPlanner) fill(sl *slot, key slotKey) Change {
 		sl = &slot{key: key}
 	}
 	var t *api.Task
-	if model := r.canaries.model; model != nil { // the new spec is not promoted yet
-		t = r.again(model, key)
+	if r.modelFits(key) { // the new spec has failed, or is not promoted yet
+		t = r.again(r.model, key)
 	} else {
 		t = r.newTask(key, true)
 		if last := sl.last(); r.rollout.active && last != nil && unproven(last) {

@@ -93,6 +93,8 @@ func (r rolloutPlanner) begin() Change {
 	state, message := api.UpdateStatus_UPDATING, inProgress
 	if r.rollout.back {
 		state, message = api.UpdateStatus_ROLLBACK_STARTED, "rollback in progress"
+	} else if r.canaries.holds {
+		message = canariesBegin
 	}
 	service := r.Service.Copy()
 	service.UpdateStatus = &api.UpdateStatus{State: state, Message: message, StartedAt: timestamp(r.now)}

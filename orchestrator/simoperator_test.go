@@ -40,12 +40,14 @@ func (s *sim) create(spec api.ServiceSpec) {
 func (s *sim) change(change func(*api.ServiceSpec)) {
 	s.update(func(tx store.Tx) error {
 		svc := store.GetService(tx, "web")
-		if !HasCanaries(tx, "web") {
-			svc.PreviousSpec, svc.PreviousSpecVersion = svc.Spec.Copy(), svc.SpecVersion
-		}
+		old := svc.Copy()
+		svc.PreviousSpec, svc.PreviousSpecVersion = svc.Spec.Copy(), svc.SpecVersion
 		change(&svc.Spec)
 		svc.SpecVersion = svc.Meta.Version.Copy()
 		svc.UpdateStatus = nil
+		if correct := CarryOver(tx, old, &api.UpdateServiceRequest{Spec: &svc.Spec}); correct != nil {
+			correct(svc)
+		}
 		return store.UpdateService(tx, svc)
 	})
 }

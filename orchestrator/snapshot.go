@@ -23,6 +23,7 @@ type snapshot struct {
 	slots    []*slot // those that have tasks, sorted by key
 	rollout  rollout
 	canaries canaryPhase
+	model    *api.Task        // the old task that empty slots get a copy of while an update holds or is paused; may be nil
 	outdated map[string]bool  // by task ID; has only live tasks and the newest of each slot
 	surplus  map[slotKey]bool // slots to remove, because there are more than replicas
 	held     []string         // services that new tasks wait for
@@ -46,6 +47,9 @@ func newSnapshot(v View, now time.Time) *snapshot {
 		// The phase is a rollout of its own, so that what fails in it does not count after the promotion.
 		s.rollout.id += "/canary"
 		s.rollout.config.startFirst = true
+	}
+	if s.canaries.holds || s.rollout.paused && !s.rollout.back {
+		s.model = s.findModel()
 	}
 	s.surplus = s.surplusSlots()
 	s.mainstays = sync.OnceValues(s.findMainstays)
@@ -119,6 +123,8 @@ func (s *snapshot) replicas() uint64 {
 	return 0
 }
 
+func (s *snapshot) scaledToZero() bool { return !isGlobal(s.Service) && s.replicas() == 0 }
+
 // occupied reports whether a slot needs no new task: it has one, its last task
 // must have no successor, or the rollout will create one.
 func (s *snapshot) occupied(sl *slot) bool {
@@ -155,7 +161,7 @@ func (v View) misplaced(t *api.Task) bool {
 
 // eligible reports whether a global service should run on a node.
 func (s *snapshot) eligible(n *api.Node) bool {
-	return !swarm.InvalidNode(n) && Allows(s.Service.Spec.Task.Placement, n)
+	return !swarm.InvalidNode(n) && (Allows(s.Service.Spec.Task.Placement, n) || s.canaries.holds && s.modelFits(slotKey{node: n.ID}))
 }
 
 // Allows reports whether the constraints of a placement, which may be nil, allow a node.
@@ -179,7 +185,8 @@ func (s *snapshot) inScope(sl *slot) bool {
 	if s.surplus[sl.key] || len(sl.tasks) == 0 {
 		return false
 	}
-	return !isGlobal(s.Service) || s.accepts(s.Nodes[sl.key.node])
+	n := s.Nodes[sl.key.node]
+	return !isGlobal(s.Service) || s.accepts(n) && Allows(s.Service.Spec.Task.Placement, n)
 }
 
 // newTask creates a task of the service's spec in a slot. With wait it starts
@@ -211,10 +218,10 @@ func (s *snapshot) again(old *api.Task, key slotKey) *api.Task {
 	service.Spec.Annotations = *old.ServiceAnnotations.Copy()
 	service.Spec.Task = *SpecOf(old).Copy()
 	service.SpecVersion = SpecVersion(old).Copy()
-	if old.Endpoint != nil {
-		service.Spec.Endpoint = old.Endpoint.Spec.Copy()
-	}
 	t := s.taskOf(service, key, true)
+	if old.Endpoint != nil {
+		t.Endpoint = old.Endpoint.Copy()
+	}
 	inherit(old, t, swarmspec.LabelCanary)
 	return t
 }

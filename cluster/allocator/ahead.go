@@ -30,7 +30,7 @@ func (a *Allocator) Ahead(s *api.Service, tasks []*api.Task) {
 			continue
 		}
 		*t = *orchestrator.PlaceImage(t, freebsd)
-		if s.Spec.Endpoint != nil {
+		if s.Spec.Endpoint != nil && !keepsEndpoint(t, s) {
 			t.Endpoint = &api.Endpoint{Spec: s.Spec.Endpoint}
 		}
 		t.Status = allocated(now)

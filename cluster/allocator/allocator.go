@@ -172,7 +172,7 @@ func planAllocation(v allocView, now time.Time) allocPlan {
 		if t.ServiceID != "" && s == nil {
 			continue // its service is gone; the orchestrator removes it
 		}
-		if reason, blocked := ports.blocked[t.ServiceID]; blocked {
+		if reason, blocked := ports.blocked[t.ServiceID]; blocked && !keepsEndpoint(t, s) {
 			if t.Status.Err != reason {
 				t = t.Copy()
 				t.Status.Err = reason
@@ -190,7 +190,7 @@ func planAllocation(v allocView, now time.Time) allocPlan {
 			continue
 		}
 		t = orchestrator.PlaceImage(t.Copy(), freebsd)
-		if s != nil {
+		if s != nil && !keepsEndpoint(t, s) {
 			endpoint, changed := ports.endpoints[s.ID]
 			if !changed {
 				endpoint = s.Endpoint

@@ -4,6 +4,7 @@ package allocator
 
 import (
 	"fmt"
+	"reflect"
 	"slices"
 	"strings"
 
@@ -180,6 +181,13 @@ func portsSettled(s *api.Service) bool {
 		}
 	}
 	return true
+}
+
+// keepsEndpoint reports whether a new task runs an earlier version of its service, with ports that it
+// has from its predecessor. Its program does not listen where the present spec says.
+func keepsEndpoint(t *api.Task, s *api.Service) bool {
+	e := t.Endpoint
+	return e != nil && e.Spec != nil && len(e.Ports) == len(e.Spec.Ports) && !reflect.DeepEqual(e.Spec, s.Spec.Endpoint)
 }
 
 func specPorts(s *api.Service) []*api.PortConfig {

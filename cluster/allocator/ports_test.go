@@ -252,3 +252,12 @@ func TestPlanAllocation(t *testing.T) {
 		t.Errorf("a second plan changes %v %v", again.tasks, again.endpoints)
 	}
 }
+
+func TestRestartOfOldVersionKeepsItsPorts(t *testing.T) {
+	old := []*api.PortConfig{ingress(8080, 80)}
+	task := &api.Task{ID: "old", ServiceID: "a", Endpoint: &api.Endpoint{Spec: &api.EndpointSpec{Ports: old}, Ports: old}}
+	plan := planReadOnly(allocView{services: []*api.Service{portService("a", ingress(8080, 81))}, tasks: []*api.Task{task}}, time.Now())
+	if len(plan.tasks) != 1 || !reflect.DeepEqual(plan.tasks[0].Endpoint, task.Endpoint) {
+		t.Errorf("allocated %v", plan.tasks)
+	}
+}

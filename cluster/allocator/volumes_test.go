@@ -18,6 +18,7 @@ import (
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
 	"satld/cluster/internal/volumestate"
+	"satld/internal/liveness"
 	"satld/test/fieldcase"
 	"satld/test/testutil"
 )
@@ -213,5 +214,15 @@ func TestReplicasReturnToVolumes(t *testing.T) {
 		if testutil.Expired(begun, 30*time.Second) {
 			t.Fatal(misplaced())
 		}
+	}
+}
+
+func TestSuccessorWaitsForAbsentTask(t *testing.T) {
+	spec := api.TaskSpec{Runtime: &api.TaskSpec_Container{Container: &api.ContainerSpec{Mounts: []api.Mount{{Type: api.MountTypeVolume, Source: "data"}}}}}
+	next := &api.Task{ID: "next", Spec: spec, DesiredState: api.TaskStateRunning}
+	old := withLabel(next, liveness.LabelAbsent, "true")
+	old.ID, old.NodeID, old.Status.State = "old", "n1", api.TaskStateRunning
+	if newVolumePlacer(allocView{tasks: []*api.Task{old, next}}).stopping(next, placement{volume: "data", nodeID: "n1"}) == "" {
+		t.Error("the volume gets a second writer")
 	}
 }

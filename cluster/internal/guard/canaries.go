@@ -31,15 +31,19 @@ func markStandby(s *store.MemoryStore, updates []*api.UpdateTaskStatusRequest_Ta
 	})
 }
 
-// updateService is SwarmKit's UpdateService, except that a spec whose canaries were not promoted never
-// becomes the previous one, which a rollback would deploy. SwarmKit has no hook in its transaction, so it
+// updateService is SwarmKit's UpdateService, except that the state of a rollout survives it
+// where it must: see orchestrator.CarryOver. SwarmKit has no hook in its transaction, so it
 // updates a copy of the store, and the corrected result is written in one step.
 func (l limited) updateService(ctx context.Context, r *api.UpdateServiceRequest) (*api.UpdateServiceResponse, error) {
 	var old *api.Service
 	var snapshot *api.StoreSnapshot
+	var correct func(*api.Service)
 	var err error
 	l.store.View(func(tx store.ReadTx) {
-		if old = store.GetService(tx, r.ServiceID); old != nil && orchestrator.HasCanaries(tx, old.ID) {
+		if old = store.GetService(tx, r.ServiceID); old == nil {
+			return
+		}
+		if correct = orchestrator.CarryOver(tx, old, r); correct != nil {
 			snapshot, err = referable(tx)
 		}
 	})
@@ -59,10 +63,7 @@ func (l limited) updateService(ctx context.Context, r *api.UpdateServiceRequest)
 		return nil, err
 	}
 	updated := resp.Service
-	updated.PreviousSpec, updated.PreviousSpecVersion = old.PreviousSpec, old.PreviousSpecVersion
-	if r.Rollback == api.UpdateServiceRequest_PREVIOUS {
-		updated.PreviousSpec, updated.PreviousSpecVersion = nil, nil // as after an automatic rollback
-	}
+	correct(updated)
 	if *r.ServiceVersion != old.Meta.Version {
 		return nil, store.ErrSequenceConflict
 	}

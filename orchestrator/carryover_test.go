@@ -1,0 +1,97 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+package orchestrator
+
+import (
+	"testing"
+	"time"
+
+	"github.com/moby/swarmkit/v2/api"
+
+	"satld/swarmspec"
+)
+
+func TestPausedUpdateStaysPaused(t *testing.T) {
+	withTwo(t, nil, func(s *sim, _, _ *api.Task) {
+		s.setScript(byImage(map[string]func(*api.Task) script{"v2": failsAfter(3 * time.Second)}))
+		s.image("v2")
+		s.awaitStatus(api.UpdateStatus_PAUSED)
+		s.awaitServing("v2", 1) // between its crashes
+		kept := s.servingOf("v1")[0]
+		for _, change := range []func(*api.ServiceSpec){scale(1), labels("a", "b"), scale(3)} {
+			s.change(change)
+			s.expectKept(kept, time.Minute)
+		}
+		s.awaitServing("v1", 3)
+		s.change(scale(0))
+		time.Sleep(time.Minute)
+		s.change(scale(2))
+		s.awaitServing("v1", 2)
+		if previous := s.service().PreviousSpec.Task.GetContainer().Image; s.status() != "PAUSED" || previous != "v1" {
+			s.t.Fatalf("a rollback would deploy %s:\n%s", previous, s.dump())
+		}
+		s.setScript(good)
+		s.change(func(*api.ServiceSpec) {}) // resumes, as in Docker
+		s.expectCompleted("v2", 2)
+	})
+}
+
+func TestScalingKeepsTheTargetOfARollback(t *testing.T) {
+	withTwo(t, func(spec *api.ServiceSpec) { spec.Update.FailureAction = api.UpdateConfig_ROLLBACK }, func(s *sim, _, _ *api.Task) {
+		s.setScript(byImage(map[string]func(*api.Task) script{"v2": failsAfter(3 * time.Second)}))
+		s.image("v2")
+		s.awaitServing("v2", 1)
+		s.change(scale(3))
+		s.awaitStatus(api.UpdateStatus_ROLLBACK_COMPLETED)
+		s.awaitServing("v1", 2)
+	})
+}
+
+func TestHoldOutlivesItsTasks(t *testing.T) {
+	everyNode := func(a api.NodeSpec_Availability) func(*sim) {
+		return func(s *sim) {
+			for _, id := range []string{"n1", "n2", "n3", "n4"} {
+				s.availability(id, a)
+			}
+		}
+	}
+	drain, activate := everyNode(api.NodeAvailabilityDrain), everyNode(api.NodeAvailabilityActive)
+	for name, c := range map[string]struct {
+		mode         func(*api.ServiceSpec)
+		stop, resume func(*sim)
+	}{
+		"scaled to 0":     {scale(4), func(s *sim) { s.change(scale(0)) }, func(s *sim) { s.change(scale(4)) }},
+		"drained":         {scale(4), drain, activate},
+		"global, drained": {global, drain, activate},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withCanaries(t, func(s *sim, _ []string) {
+				s.image("v2")
+				s.awaitHeld("v2", 4)
+				c.stop(s)
+				time.Sleep(2 * DefaultDrainDeadline)
+				s.awaitServing("v1", 0)
+				s.newLeader()
+				c.resume(s)
+				s.awaitServing("v1", 4)
+				s.awaitServing("v2", 4)
+				s.mustPromote()
+				s.expectCompleted("v2", 4)
+			}, c.mode, labels(swarmspec.LabelCanaries, "all", swarmspec.LabelCanaryTraffic, "none"))
+		})
+	}
+}
+
+func TestConstraintsOfAGlobalServiceAwaitThePromotion(t *testing.T) {
+	withCanaries(t, func(s *sim, old []string) {
+		s.change(func(spec *api.ServiceSpec) {
+			spec.Task.GetContainer().Image = "v2"
+			constrained("node.id==n3")(spec)
+		})
+		s.awaitHeld("v2", 1)
+		s.expectOld(old)
+		s.mustPromote()
+		s.awaitServing("v1", 0)
+		s.expectCompleted("v2", 1)
+	}, global, labels(swarmspec.LabelCanaries, "1"))
+}
