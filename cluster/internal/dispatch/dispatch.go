@@ -8,7 +8,8 @@
 // for further changes: what arrives while a message or transaction is underway forms the next one.
 //
 // A node is down after three heartbeat periods without a heartbeat, or six if it has not contacted
-// this leader yet. Its tasks are orphaned 24 h later.
+// this leader yet. It gets six more if the leader was frozen, or heard no other node either. Its tasks
+// are orphaned 24 h after it is down.
 package dispatch
 
 import (
@@ -58,8 +59,10 @@ type term struct {
 	writer  *writer
 	cluster loop.Signal // its spec or root certificate has changed
 
-	mu    sync.Mutex // also guards the nodes and their sessions
-	nodes map[string]*node
+	mu          sync.Mutex // also guards the nodes and their sessions
+	nodes       map[string]*node
+	heard       time.Time // of the last heartbeat of another node
+	reconnected time.Time // of the last one that ended a silence of all other nodes
 }
 
 // Start accepts calls until ctx is done. The channel is closed when all work has ended.

@@ -28,6 +28,7 @@ type proposer struct {
 	state.Proposer
 	writes, objects atomic.Uint64
 	refuse          atomic.Bool
+	bad             atomic.Value // the ID of a task or node whose transactions fail
 }
 
 func (p *proposer) GetVersion() *api.Version { return &api.Version{Index: p.writes.Load()} }
@@ -35,6 +36,11 @@ func (p *proposer) GetVersion() *api.Version { return &api.Version{Index: p.writ
 func (p *proposer) ProposeValue(_ context.Context, actions []api.StoreAction, commit func()) error {
 	if p.refuse.Load() {
 		return errdefs.ErrUnavailable
+	}
+	for _, a := range actions {
+		if t, n := a.GetTask(), a.GetNode(); t != nil && p.bad.Load() == t.ID || n != nil && p.bad.Load() == n.ID {
+			return errdefs.ErrInternal
+		}
 	}
 	p.writes.Add(1)
 	p.objects.Add(uint64(len(actions)))
@@ -160,11 +166,13 @@ type agent struct {
 	session     *stream[api.SessionMessage]
 	assignments *stream[api.AssignmentsMessage]
 	reached     string
+	hangUp      func()
 }
 
 func (l *leader) dial(node, sessionID string) *agent {
 	ctx := context.WithValue(l.t.Context(), ca.LocalRequestKey, ca.RemoteNodeInfo{NodeID: node, RemoteAddr: "192.0.2.1:4000"})
-	a := &agent{leader: l, ctx: ctx, session: &stream[api.SessionMessage]{ctx: ctx}, assignments: &stream[api.AssignmentsMessage]{ctx: ctx}}
+	ctx, hangUp := context.WithCancel(ctx)
+	a := &agent{hangUp: hangUp, leader: l, ctx: ctx, session: &stream[api.SessionMessage]{ctx: ctx}, assignments: &stream[api.AssignmentsMessage]{ctx: ctx}}
 	a.session.serve(func() error { return l.Session(&api.SessionRequest{SessionID: sessionID}, a.session) })
 	return a
 }
@@ -310,7 +318,7 @@ func TestLiveness(t *testing.T) {
 		}
 		l.expectNode("absent", api.NodeStatus_UNKNOWN)
 		period, _ := beat()
-		time.Sleep(3*period - time.Millisecond)
+		time.Sleep(3*period + 6*DefaultHeartbeat - time.Millisecond) // no other node is heard either
 		l.expectNode("absent", api.NodeStatus_DOWN)
 		l.expectNode("a", api.NodeStatus_READY)
 		time.Sleep(time.Millisecond)

@@ -17,6 +17,10 @@ import (
 const (
 	// missedBeats is the number of periods without a heartbeat after which a node is down.
 	missedBeats = 3
+	// reconnectBeats is the number of periods that a node gets to find a leader that is new, or was away.
+	reconnectBeats = 6
+	// frozenAfter is how late a timer must be to show that this process did not run.
+	frozenAfter = time.Second
 	// beatJitter spreads the heartbeats of nodes that connected together.
 	beatJitter = 500 * time.Millisecond
 	// orphanAfter is how long a node is down before its tasks are given up.
@@ -31,6 +35,7 @@ type node struct {
 	session  *session // nil while it is down or has not called
 	sessions *rate.Limiter
 	timer    *time.Timer // marks it down, or orphans its tasks
+	hungUp   bool        // it has closed its session since its last heartbeat, so its silence is its own
 }
 
 // node returns the node with an ID, and adds it if necessary. The caller holds the lock.
@@ -61,9 +66,9 @@ func (t *term) after(n *node, d time.Duration, f func()) {
 func (t *term) expectNodes() {
 	var stored []*api.Node
 	t.Store.View(func(tx store.ReadTx) { stored = storepeek.Nodes(tx) })
-	limit := 2 * missedBeats * t.heartbeatPeriod()
 	t.mu.Lock()
 	defer t.mu.Unlock()
+	t.heard = time.Now()
 	for _, s := range stored {
 		n := t.node(s.ID)
 		if s.Status.State == api.NodeStatus_DOWN {
@@ -71,15 +76,45 @@ func (t *term) expectNodes() {
 			continue
 		}
 		t.writer.setNode(n.id, api.NodeStatus{State: api.NodeStatus_UNKNOWN, Message: `Node moved to "unknown" state due to leadership change in cluster`}, nil)
-		t.after(n, limit, func() { t.markDown(n, `heartbeat failure for node in "unknown" state`) })
+		t.awaitReconnect(n, `heartbeat failure for node in "unknown" state`)
 	}
 }
 
 // awaitBeat gives a node time for its next heartbeat, and returns when it should send it. The caller holds the lock.
 func (t *term) awaitBeat(n *node) time.Duration {
 	period := t.heartbeatPeriod() - beatJitter + rand.N(2*beatJitter) //nolint:gosec // not a secret
-	t.after(n, missedBeats*period, func() { t.markDown(n, "heartbeat failure") })
+	now := time.Now()
+	n.hungUp = false
+	if n.id != t.Self {
+		if t.cutOff() {
+			t.reconnected = now
+		}
+		t.heard = now
+	}
+	t.expire(n, missedBeats*period, "heartbeat failure", func() bool { return !n.hungUp && (t.cutOff() || t.reconnected.After(now)) })
 	return period
+}
+
+// cutOff reports whether the heartbeats of all other nodes are overdue. The caller holds the lock.
+func (t *term) cutOff() bool { return time.Since(t.heard) > t.heartbeatPeriod()*3/2 }
+
+// awaitReconnect gives a node time to find this leader. The silence of the others does not extend it,
+// because they may all be lost. The caller holds the lock.
+func (t *term) awaitReconnect(n *node, why string) {
+	t.expire(n, reconnectBeats*t.heartbeatPeriod(), why, func() bool { return false })
+}
+
+// expire marks a node down after d, unless the fault may be this leader's own: it was frozen, or
+// wasCutOff reports true. The caller holds the lock.
+func (t *term) expire(n *node, d time.Duration, why string, wasCutOff func() bool) {
+	due := time.Now().Add(d)
+	t.after(n, d, func() {
+		if time.Since(due) > frozenAfter || wasCutOff() {
+			t.awaitReconnect(n, why)
+		} else {
+			t.markDown(n, why)
+		}
+	})
 }
 
 // markDown ends a node's session. The caller holds the lock.

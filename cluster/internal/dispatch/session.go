@@ -130,6 +130,8 @@ func (d *Dispatcher) Session(r *api.SessionRequest, stream api.Dispatcher_Sessio
 	for {
 		select {
 		case <-ctx.Done():
+			// A connection that times out ends later, when the heartbeats are overdue.
+			t.withSession(s.nodeID, func(current *session) { t.nodes[s.nodeID].hungUp = current == s && !t.cutOff() })
 			return ctx.Err()
 		case <-t.ended:
 			return errStopped

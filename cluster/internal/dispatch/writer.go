@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"maps"
 	"reflect"
+	"slices"
 	"sync"
 	"time"
 
@@ -45,9 +46,11 @@ type pendingTask struct {
 type pendingNode struct {
 	status      api.NodeStatus       // without an address, the stored one stays
 	description *api.NodeDescription // nil: unchanged
+	due         time.Time            // zero unless the store has refused it
 }
 
-// writer stores the latest status of tasks and nodes.
+// writer stores the latest status of tasks and nodes. What is pending at the end of a term is not lost:
+// the sessions end too, and agents repeat all statuses in their next ones.
 type writer struct {
 	store *store.MemoryStore
 	self  string
@@ -76,8 +79,8 @@ func (w *writer) setTasks(reports []report) {
 		if pending && p.status.State > r.status.State {
 			continue
 		}
-		// A status never puts off the one that it replaces. run wakes within passingDelay if any is pending.
-		if !r.passing || len(w.tasks) == 0 {
+		// A status never puts off the one that it replaces.
+		if !r.passing || !pending {
 			loop.Nudge(w.wake)
 		}
 		if p.status = r.status; !r.passing {
@@ -94,7 +97,7 @@ func (w *writer) setNode(id string, s api.NodeStatus, d *api.NodeDescription) <-
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	s.Addr = cmp.Or(s.Addr, w.nodes[id].status.Addr)
-	w.nodes[id] = pendingNode{s, cmp.Or(d, w.nodes[id].description)}
+	w.nodes[id] = pendingNode{status: s, description: cmp.Or(d, w.nodes[id].description)}
 	loop.Nudge(w.wake)
 	return w.attempted
 }
@@ -118,15 +121,21 @@ func (w *writer) untilDue() time.Duration {
 	now, wait := time.Now(), time.Duration(-1)
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	for _, p := range w.tasks {
-		if d := max(p.due.Sub(now), 0); wait < 0 || d < wait {
+	consider := func(due time.Time) {
+		if d := max(due.Sub(now), 0); wait < 0 || d < wait {
 			wait = d
 		}
+	}
+	for _, p := range w.tasks {
+		consider(p.due)
+	}
+	for _, p := range w.nodes {
+		consider(p.due)
 	}
 	return wait
 }
 
-// flush writes what is due, and reports whether that succeeded. Otherwise it stays pending: the
+// flush writes what is due, and reports whether the store was available. A status is pending until it is stored. The
 // next attempt compares it with the store again, so a write of unknown outcome is not repeated.
 func (w *writer) flush() bool {
 	now, tasks := time.Now(), map[string]*api.TaskStatus{}
@@ -140,27 +149,49 @@ func (w *writer) flush() bool {
 	w.attempted = make(chan struct{})
 	w.mu.Unlock()
 	defer close(attempted)
-	if len(tasks)+len(nodes) == 0 {
-		return true
-	}
+	maps.DeleteFunc(nodes, func(_ string, p pendingNode) bool { return p.due.After(now) })
+	return len(tasks)+len(nodes) == 0 || w.attempt(tasks, nodes)
+}
 
-	switch err := w.write(tasks, nodes); {
+// attempt writes some statuses, and reports whether the store was available. If it refuses them, attempt
+// writes them one by one, so that a bad one holds up no other.
+func (w *writer) attempt(tasks map[string]*api.TaskStatus, nodes map[string]pendingNode) bool {
+	err := w.write(tasks, nodes)
+	switch {
 	case errdefs.IsUnavailable(err):
 		w.log.Debug("cannot store the status of tasks and nodes yet", "err", err)
 		return false
-	case err != nil: // another attempt would fail too, and hold up all other statuses
-		w.log.Error("cannot store the status of tasks and nodes", "tasks", len(tasks), "nodes", len(nodes), "err", err)
+	case err != nil && len(tasks)+len(nodes) > 1:
+		available := true
+		for id, s := range tasks {
+			available = available && w.attempt(map[string]*api.TaskStatus{id: s}, nil)
+		}
+		for id, p := range nodes {
+			available = available && w.attempt(nil, map[string]pendingNode{id: p})
+		}
+		return available
+	case err != nil:
+		w.log.Error("cannot store a status; retrying", "tasks", slices.Collect(maps.Keys(tasks)), "nodes", slices.Collect(maps.Keys(nodes)), "err", err)
 	}
+	retry := time.Now().Add(lastRetry)
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for id, s := range tasks {
-		if w.tasks[id].status == s {
+		switch {
+		case w.tasks[id].status != s: // a newer one has arrived
+		case err == nil:
 			delete(w.tasks, id)
+		default:
+			w.tasks[id] = pendingTask{s, retry}
 		}
 	}
 	for id, p := range nodes {
-		if w.nodes[id] == p {
+		switch {
+		case w.nodes[id] != p:
+		case err == nil:
 			delete(w.nodes, id)
+		default:
+			w.nodes[id] = pendingNode{p.status, p.description, retry}
 		}
 	}
 	return true
