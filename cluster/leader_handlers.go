@@ -136,6 +136,10 @@ func (h *leaderHandlers) mayReplace(ctx context.Context, caller, taskID string) 
 	if err := h.checkOwner(caller, taskID); err != nil {
 		return false, err
 	}
+	// A leader that has just lost its majority does not know it yet, and could create no successor.
+	if err := h.raft.VerifyLeader(ctx); err != nil {
+		return false, err
+	}
 	return orchestrator.New(h.store, h.self, h.log).MayReplace(ctx, taskID)
 }
 

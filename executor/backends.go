@@ -81,6 +81,9 @@ func (b *backends) status(r Record) trafficStatus { return r.trafficStatus(b.ope
 // withdrawal returns why a task gets no traffic, or "". The cluster learns it while the task
 // is RUNNING, which running reports: the task has passed its probe and was not told to stop.
 func (b *backends) withdrawal(r Record) (text string, running bool) {
+	if r.replaceable() && r.stopExpected {
+		return "", false // the agent pauses after each report, which would delay that of the task's end
+	}
 	running = r.State.Live() && r.Phase.passed() && !r.Phase.stops() && !r.Killed
 	return b.status(r).reason, running
 }

@@ -26,12 +26,14 @@ import (
 	"satld/swarmspec"
 )
 
-// controller runs one task for SwarmKit's agent. It keeps no state of the task: every call
+// controller runs one task for SwarmKit's agent. It keeps only the task itself: every call
 // looks at the container, so a new daemon continues where the last one stopped.
 type controller struct {
 	executor *taskExecutor
-	task     *api.Task
 	id       string
+
+	latest   atomic.Pointer[api.Task] // see Update
+	applying chan struct{}            // holds a token during apply
 
 	stopped atomic.Bool // Shutdown was called; it reports how the task ended
 
@@ -49,37 +51,19 @@ func (e *taskExecutor) Controller(t *api.Task) (exec.Controller, error) {
 	if t.Spec.GetContainer() == nil {
 		return nil, exec.ErrRuntimeUnsupported
 	}
-	c := &controller{executor: e, task: t, id: e.registry.idOfTask(t.ID)}
+	c := &controller{executor: e, id: e.registry.idOfTask(t.ID), applying: make(chan struct{}, 1)}
+	c.latest.Store(t)
 	if t.Status.State == api.TaskStateStarting || t.Status.State == api.TaskStateRunning {
 		c.reported = t.Status.Err
 	}
 	if ctr, ok := e.registry.byID(c.id); ok {
 		relabelled := e.updateLabels(ctr, t)
-		e.bg.Go(func() {
-			if relabelled {
-				e.backends.update(e.bg.ctx, ctr)
-			}
-			e.updateLimits(e.bg.ctx, ctr, t)
-		})
+		e.bg.Go(func() { c.apply(e.bg.ctx, ctr, relabelled) })
 	}
 	return c, nil
 }
 
-func (c *controller) log() *slog.Logger { return c.executor.log.With("task_id", c.task.ID) }
-
-// Update applies changes of a running task: its limits, the labels of its service, and what operators
-// have set. Nothing else of its spec ever changes.
-func (c *controller) Update(ctx context.Context, t *api.Task) error {
-	ctr, ok := c.executor.registry.byID(c.id)
-	if !ok {
-		return nil
-	}
-	if c.executor.updateLabels(ctr, t) {
-		c.executor.backends.update(ctx, ctr)
-	}
-	c.executor.updateLimits(ctx, ctr, t)
-	return nil
-}
+func (c *controller) log() *slog.Logger { return c.executor.log.With("task_id", c.task().ID) }
 
 // Prepare pulls the image, creates the networks, and records the container.
 func (c *controller) Prepare(ctx context.Context) error {
@@ -87,29 +71,29 @@ func (c *controller) Prepare(ctx context.Context) error {
 	if err != nil && !errors.Is(err, exec.ErrTaskPrepared) && !reason.GettingImage.Caused(err) && ctx.Err() == nil {
 		c.log().Warn("cannot prepare task", "err", err)
 	}
-	return err
+	return interrupted(ctx, err)
 }
 
 func (c *controller) prepare(ctx context.Context) error {
 	if _, ok := c.executor.registry.byID(c.id); ok {
 		return exec.ErrTaskPrepared
 	}
-	spec, err := template.ExpandContainerSpec(c.executor.description(), c.task)
+	spec, err := template.ExpandContainerSpec(c.executor.description(), c.task())
 	if err != nil {
 		return fmt.Errorf("expand templates of the container spec: %w", err)
 	}
-	rec, err := taskRecord(c.task, spec)
+	rec, err := taskRecord(c.task(), spec)
 	if err != nil {
 		return err
 	}
 	c.executor.specs.setHostname(&rec)
-	if err := c.executor.networkSetup.ensure(ctx, c.task.Networks); err != nil {
+	if err := c.executor.networkSetup.ensure(ctx, c.task().Networks); err != nil {
 		return err
 	}
 	img, err := c.awaitImage(ctx, spec)
 	if err != nil {
 		if ctx.Err() == nil && !reason.GettingImage.Caused(err) {
-			c.executor.reports.reportUnprepared(c.task.ID, StepImage, "The image of the task is not available: see the error of the task.")
+			c.executor.reports.reportUnprepared(c.task().ID, StepImage, "The image of the task is not available: see the error of the task.")
 		}
 		return err
 	}
@@ -140,7 +124,7 @@ func (c *controller) prepare(ctx context.Context) error {
 func (c *controller) awaitImage(ctx context.Context, spec *api.ContainerSpec) (image.Image, error) {
 	c.mu.Lock()
 	if c.transfer == nil {
-		r := imageRequest{ref: spec.Image, platform: spec.Labels[platform.ImageLabel], version: fmt.Sprint(c.task.ServiceID, c.task.SpecVersion)}
+		r := imageRequest{ref: spec.Image, platform: spec.Labels[platform.ImageLabel], version: fmt.Sprint(c.task().ServiceID, c.task().SpecVersion)}
 		if spec.PullOptions != nil {
 			r.auth = spec.PullOptions.RegistryAuth
 		}
@@ -175,7 +159,7 @@ func (c *controller) Start(ctx context.Context) error {
 				c.log().Warn("cannot start task", "err", err)
 				c.executor.reports.reportFailure(ctr, stepApply)
 			}
-			return fmt.Errorf("start container: %w", err)
+			return interrupted(ctx, fmt.Errorf("start container: %w", err))
 		}
 	}
 	return c.awaitReady(ctx, ctr)
@@ -193,7 +177,7 @@ func (c *controller) awaitReady(ctx context.Context, ctr *Container) error {
 		rec, changed := ctr.watch()
 		var long <-chan time.Time
 		if rec.State.Live() && rec.Phase == phaseStarting {
-			longStart := healthcheck.LongStart(c.task, rec.probing())
+			longStart := healthcheck.LongStart(c.task(), rec.probing())
 			if left := longStartAfter - time.Since(rec.Started); longStart != "" && left > 0 && left <= longStartAfter {
 				longStart, long = "", time.After(left)
 			}
@@ -316,7 +300,7 @@ func (c *controller) endError(ctr *Container) error {
 		return errors.New(rec.failure())
 	case rec.failure() != "":
 		return &exitError{code: rec.ExitCode, cause: fmt.Errorf("%w%s", errUnhealthy, trimUnhealthy(rec.failure())), outage: rec.excusedExit(), status: containerStatus(ctr)}
-	case c.task.JobIteration != nil && rec.ExitCode == 0: // it may have completed before the shutdown, and must not run twice
+	case c.task().JobIteration != nil && rec.ExitCode == 0: // it may have completed before the shutdown, and must not run twice
 	case rec.Error == reason.MachineRestarted.String():
 		return &exitError{code: rec.ExitCode, cause: errMachineRestarted, status: containerStatus(ctr)}
 	case rec.ExitCode != 0:
@@ -340,8 +324,10 @@ func (c *controller) Shutdown(ctx context.Context) error {
 	if !ok {
 		return nil
 	}
-	c.executor.backends.awaitSuccessor(ctx, ctr)
-	return c.executor.supervisor.halt(ctx, ctr)
+	if c.executor.backends.awaitSuccessor(ctx, ctr); ctx.Err() != nil {
+		return ctx.Err() // the next call waits again
+	}
+	return interrupted(ctx, c.executor.supervisor.halt(ctx, ctr))
 }
 
 // Terminate kills the task at once.
@@ -362,7 +348,10 @@ func (c *controller) Remove(ctx context.Context) error {
 		return nil
 	}
 	c.executor.records.updateAsync(ctr, func(r *Record) { r.Discarded = true })
-	return c.executor.bg.outlive(ctx, func() error { return c.executor.supervisor.discard(ctr) })
+	return c.executor.bg.outlive(ctx, func() error {
+		c.executor.backends.awaitSuccessor(c.executor.bg.ctx, ctr) // a node that was away has missed the order to stop
+		return c.executor.supervisor.discard(ctr)
+	})
 }
 
 // Close leaves the task running.
@@ -385,8 +374,8 @@ func (c *controller) ContainerStatus(context.Context) (*api.ContainerStatus, err
 // PortStatus returns the ports that the task publishes on its own node only.
 func (c *controller) PortStatus(context.Context) (*api.PortStatus, error) {
 	status := &api.PortStatus{}
-	if c.task.Endpoint != nil {
-		for _, p := range c.task.Endpoint.Ports {
+	if c.task().Endpoint != nil {
+		for _, p := range c.task().Endpoint.Ports {
 			if p.PublishMode == api.PublishModeHost {
 				status.Ports = append(status.Ports, p)
 			}

@@ -205,7 +205,8 @@ type Leader interface {
 	// asks again until it may, or until the task recovers. After an error the task stays
 	// withdrawn, and the caller asks again.
 	//
-	// Only the service label satl.health.replace-parallelism limits replacements.
+	// Only the service label satl.health.replace-parallelism limits replacements. An empty taskID takes no
+	// turn, and only asks whether there is a leader.
 	MayReplace(ctx context.Context, taskID string) (bool, error)
 	// KeepReport stores why a task of a rollout failed, with the version of the service
 	// that it belongs to. Only the first report of a task is kept.

@@ -14,6 +14,7 @@ type fakeLeader struct {
 	mu      sync.Mutex
 	may     bool
 	err     error
+	keepErr error // of KeepReport
 	hangs   bool
 	delay   time.Duration // time it takes to answer
 	asked   []time.Time
@@ -75,8 +76,8 @@ func (f *fakeLeader) FetchImage(_ context.Context, ref string) error { return f.
 func (f *fakeLeader) KeepReport(_ context.Context, taskID string, report []byte) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if f.err != nil {
-		return f.err
+	if f.keepErr != nil {
+		return f.keepErr
 	}
 	if f.reports == nil {
 		f.reports = map[string][]byte{}
@@ -89,6 +90,12 @@ func (f *fakeLeader) set(may bool, err error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.may, f.err = may, err
+}
+
+func (f *fakeLeader) failReports(err error) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.keepErr = err
 }
 
 func (f *fakeLeader) times() int {

@@ -202,7 +202,8 @@ func TestLongPull(t *testing.T) {
 		images := &slowRegistry{local: pulled, send: 30*time.Minute + time.Second}
 		e := &taskExecutor{source: testSource(images, nil)}
 		spec := &api.ContainerSpec{Image: "shop:1"}
-		c := &controller{executor: e, task: &api.Task{ServiceID: "a"}}
+		c := &controller{executor: e}
+		c.latest.Store(&api.Task{ServiceID: "a"})
 		for minute := range time.Duration(30) {
 			_, err := c.awaitImage(t.Context(), spec)
 			if want := fmt.Sprint("still getting the image after ", (minute+1)*time.Minute); !exec.IsTemporary(err) || err.Error() != want {
@@ -212,7 +213,8 @@ func TestLongPull(t *testing.T) {
 		if img, err := c.awaitImage(t.Context(), spec); err != nil || img.ID != "new" || images.pulls.Load() != 1 {
 			t.Errorf("got %q, %v after %d pulls", img.ID, err, images.pulls.Load())
 		}
-		c = &controller{executor: e, task: &api.Task{ServiceID: "b"}}
+		c = &controller{executor: e}
+		c.latest.Store(&api.Task{ServiceID: "b"})
 		if _, err := c.awaitImage(t.Context(), spec); !exec.IsTemporary(err) {
 			t.Fatal(err)
 		}

@@ -109,7 +109,9 @@ type Record struct {
 	StopBy     time.Time     // when the grace period ends; zero: no signal sent yet, or never killed
 
 	// These are not saved.
-	failingProbes int    // how many of its probes have a streak of failures, also below their thresholds
+	failingProbes int // how many of its probes have a streak of failures, also below their thresholds
+	// stopExpected is set while a replaceable task awaits the first answer of a leader that has no reason to refuse.
+	stopExpected  bool
 	limitsRefused string // why the task keeps other limits than its spec has
 	unreadable    error  // why its file, or that of its process, cannot be read; the record is then not saved
 

@@ -16,12 +16,24 @@ const (
 	permissionTimeout = 2 * time.Second
 )
 
-// needsPermission reports whether an unhealthy task must wait until the leader permits its
-// replacement, because its service limits how many tasks are replaced at a time (label
-// satl.health.replace-parallelism). A task that has never passed its probe need not wait: it
-// serves no clients.
-func (s *supervisor) needsPermission(r Record) bool {
-	return r.ReplaceLimited && r.Phase.passed() && s.leader != nil
+// needsPermission reports whether an unhealthy container must wait until the leader permits its
+// stop. Every task must: only a leader can replace it, and only an answer shows that there is one.
+func (s *supervisor) needsPermission(r Record) bool { return r.TaskID != "" && s.leader != nil }
+
+// takesTurns reports whether the label satl.health.replace-parallelism limits the task's replacement. It does
+// not apply to a task that has never passed its probe, which serves no clients.
+func (r Record) takesTurns() bool { return r.ReplaceLimited && r.Phase.passed() }
+
+// replaceable reports whether the task waits for permission to be replaced.
+func (r Record) replaceable() bool {
+	return r.Phase == phaseReplaceable || r.Phase == phaseStarting && r.Reason != ""
+}
+
+// markReplaceable makes the task wait for permission. One that has never passed keeps its phase.
+func (r *Record) markReplaceable(reason string) {
+	if r.enter(phaseReplaceable, reason) || r.Phase == phaseStarting {
+		r.Reason, r.stopExpected = reason, !r.takesTurns()
+	}
 }
 
 // requestReplacement asks the leader for permission in the background, until the leader agrees
@@ -46,8 +58,13 @@ func (s *supervisor) awaitPermission(c *Container) {
 		}
 		var allowed bool
 		err := withTimeout(s.bg.ctx, permissionTimeout, func(ctx context.Context) (err error) {
-			if c.record().Outage.Service == "" { // else its next probe lifts the verdict
-				allowed, err = s.leader.MayReplace(ctx, rec.TaskID)
+			switch r := c.record(); {
+			case r.Outage.Service != "": // its next probe lifts the verdict
+			case r.takesTurns():
+				allowed, err = s.leader.MayReplace(ctx, r.TaskID)
+			default:
+				_, err = s.leader.MayReplace(ctx, "")
+				allowed = true
 			}
 			return err
 		})
@@ -59,10 +76,12 @@ func (s *supervisor) awaitPermission(c *Container) {
 			if c.beginReplacement() {
 				s.records.saveAsync(c)
 				log.Info("leader permits replacement")
+				s.backends.update(s.bg.ctx, c)
 				s.stopUnhealthy(c)
 			}
 			return
 		}
+		c.change(func(r *Record) { r.stopExpected = false })
 		if loop.Wait(s.bg.ctx, done, permissionInterval) || s.bg.ctx.Err() != nil {
 			return
 		}
@@ -74,7 +93,7 @@ func (s *supervisor) awaitPermission(c *Container) {
 func (c *Container) stillReplaceable() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.requesting = c.rec.State.Live() && c.rec.Phase == phaseReplaceable
+	c.requesting = c.rec.State.Live() && c.rec.replaceable()
 	return c.requesting
 }
 
@@ -84,7 +103,7 @@ func (c *Container) beginReplacement() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.requesting = false
-	if c.rec.Phase != phaseReplaceable || !c.rec.State.Live() {
+	if !c.rec.replaceable() || !c.rec.State.Live() {
 		return false
 	}
 	c.rec.beginStop(c.rec.plannedStop(), "")

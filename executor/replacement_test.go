@@ -125,8 +125,8 @@ func TestRecoveryBeforePermission(t *testing.T) {
 	})
 }
 
-// A task is stopped at once, without a request, if its service has no limit, there is no leader, or
-// the task has never passed.
+// A task is stopped at once, whatever the leader answers, if its service has no limit or the task has
+// never passed. So it is by an executor without a cluster.
 func TestReplacedWithoutPermission(t *testing.T) {
 	for name, tc := range map[string]struct {
 		labels map[string]string
@@ -134,7 +134,7 @@ func TestReplacedWithoutPermission(t *testing.T) {
 		never  bool // the task never passes
 	}{
 		"no label":     {nil, &fakeLeader{}, false},
-		"no leader":    {inTurn, nil, false},
+		"no cluster":   {inTurn, nil, false},
 		"never passed": {inTurn, &fakeLeader{}, true},
 	} {
 		synctest.Test(t, func(t *testing.T) {
@@ -155,8 +155,8 @@ func TestReplacedWithoutPermission(t *testing.T) {
 			if took := time.Since(begun); !errors.Is(err, errUnhealthy) || took != 2*time.Second {
 				t.Errorf("%s: Wait returned %v after %v", name, err, took)
 			}
-			if tc.leader != nil && tc.leader.times() != 0 {
-				t.Errorf("%s: the leader was asked", name)
+			if tc.leader != nil && tc.leader.times() != 1 {
+				t.Errorf("%s: the leader was asked %d times", name, tc.leader.times())
 			}
 		})
 	}

@@ -170,7 +170,7 @@ func TestReportIsEventuallySent(t *testing.T) {
 			b := newBench(t, withLeader)
 			defer func() { b.close() }()
 			failingSwitch(b).Store(true)
-			b.leader.set(false, errors.New("no leader"))
+			b.leader.failReports(errors.New("no leader"))
 			b.rt.logsHang = true
 			begun := time.Now()
 			c := prepared(t, b, webTask(everySecond(2)))
@@ -187,7 +187,7 @@ func TestReportIsEventuallySent(t *testing.T) {
 				t.Fatal(err)
 			}
 			time.Sleep(10 * time.Second)
-			b.leader.set(false, nil)
+			b.leader.failReports(nil)
 			time.Sleep(5 * time.Second)
 			if r, ok := b.reported("task1"); !ok || r.Gate == nil || r.Gate.Console.Note == "" {
 				t.Errorf("restarted %t: wrong report %+v, %t", restarted, r, ok)
@@ -205,12 +205,12 @@ func TestRefusedReportIsNotRetried(t *testing.T) {
 			b := newBench(t, withLeader)
 			defer b.close()
 			failingSwitch(b).Store(true)
-			b.leader.set(false, err)
+			b.leader.failReports(err)
 			if err := prepared(t, b, webTask(everySecond(1))).Start(t.Context()); err == nil {
 				t.Fatal("the start succeeded")
 			}
 			time.Sleep(time.Minute)
-			b.leader.set(false, nil)
+			b.leader.failReports(nil)
 			time.Sleep(time.Minute)
 			if _, ok := b.reported("task1"); ok {
 				t.Errorf("%s: the refused report was sent again", name)

@@ -280,8 +280,8 @@ func (s *supervisor) started(ctx context.Context, c *Container, pid int, at time
 	}
 	s.backends.update(publishCtx, c)
 	cancel()
-	waits := rec.Phase == phaseReplaceable && s.needsPermission(rec)
-	stops := rec.Phase.stops() || rec.Phase == phaseReplaceable && !waits
+	waits := rec.replaceable() && s.needsPermission(rec)
+	stops := rec.Phase.stops() || rec.replaceable() && !waits
 	if policy.Probed && !stops {
 		s.probes.start(c, policy, pid, adopted)
 	}
@@ -311,7 +311,7 @@ func (s *supervisor) recordStart(c *Container, pid int, at time.Time, adopted bo
 			r.Started = at
 		}
 		if !adopted {
-			r.Boot = s.boot
+			r.Boot, r.Error = s.boot, "" // an earlier start may have failed
 		}
 		r.ExitCode = 0
 		if policy.GatesRunning {

@@ -55,7 +55,7 @@ func FileOwner(id string) (int, error) {
 func (c *controller) startWithFiles(ctx context.Context, ctr *Container) error {
 	var size int64
 	err := c.awaitFiles(ctx, func(spec *api.ContainerSpec, given *taskDependencies) error {
-		_, size = storelimits.FilesSize(spec, c.task.ServiceAnnotations.Labels, storelimits.Dependencies{
+		_, size = storelimits.FilesSize(spec, c.task().ServiceAnnotations.Labels, storelimits.Dependencies{
 			Secret: func(id string) *api.Secret { s, _ := given.secrets.Get(id); return s }, // files reports a missing one
 			Config: func(id string) *api.Config { s, _ := given.configs.Get(id); return s },
 		})
@@ -80,7 +80,7 @@ func (c *controller) startWithFiles(ctx context.Context, ctr *Container) error {
 // files returns the task's secrets and configs with their contents.
 func (c *controller) files(ctx context.Context) (files []jail.File, err error) {
 	err = c.awaitFiles(ctx, func(spec *api.ContainerSpec, given *taskDependencies) (err error) {
-		files, err = taskFiles(spec, template.NewTemplatedDependencyGetter(given, c.task, c.executor.description()))
+		files, err = taskFiles(spec, template.NewTemplatedDependencyGetter(given, c.task(), c.executor.description()))
 		return err
 	})
 	return files, err
@@ -89,12 +89,12 @@ func (c *controller) files(ctx context.Context) (files []jail.File, err error) {
 // awaitFiles calls use with the task's secrets and configs, if it has any. It waits for missing
 // ones: a new daemon has none until a manager sends them.
 func (c *controller) awaitFiles(ctx context.Context, use func(*api.ContainerSpec, *taskDependencies) error) error {
-	spec := c.task.Spec.GetContainer()
+	spec := c.task().Spec.GetContainer()
 	if len(spec.Secrets)+len(spec.Configs) == 0 {
 		return nil
 	}
 	d := c.executor.dependencies
-	given := d.forTask(c.task)
+	given := d.forTask(c.task())
 	var gone <-chan time.Time
 	for {
 		d.mu.Lock()

@@ -34,7 +34,7 @@ func setTaskLimits(r *container.Resources, t *api.Task) {
 // them keeps the old ones and says so in its status. The leader then replaces it in a rollout.
 func (e *taskExecutor) updateLimits(ctx context.Context, c *Container, t *api.Task) {
 	rec := c.record()
-	if !rec.State.Live() || rec.Phase.stops() {
+	if !rec.State.Live() && rec.State != Created || rec.Phase.stops() {
 		return
 	}
 	host := *rec.HostConfig // snapshots refer to the old one
@@ -43,6 +43,10 @@ func (e *taskExecutor) updateLimits(ctx context.Context, c *Container, t *api.Ta
 		if rec.limitsRefused != "" {
 			c.change(func(r *Record) { r.limitsRefused = "" })
 		}
+		return
+	}
+	if rec.State == Created { // it starts with them
+		e.records.updateAsync(c, func(r *Record) { r.HostConfig = &host })
 		return
 	}
 	err := e.checkUsage(ctx, rec, host.Resources)

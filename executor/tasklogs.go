@@ -27,7 +27,7 @@ const LogAttrSlot = "satl-slot"
 func (c *controller) Logs(ctx context.Context, publisher exec.LogPublisher, options api.LogSubscriptionOptions) error {
 	q, err := logQuery(options, time.Now())
 	if err != nil {
-		return fmt.Errorf("read output of task %s: %w", c.task.ID, err)
+		return fmt.Errorf("read output of task %s: %w", c.task().ID, err)
 	}
 	if q.Tail == 0 {
 		return nil
@@ -45,8 +45,8 @@ func (c *controller) Logs(ctx context.Context, publisher exec.LogPublisher, opti
 		}
 		q.Tail = -1 // all its lines are new
 	}
-	from := api.LogContext{NodeID: c.task.NodeID, ServiceID: c.task.ServiceID, TaskID: c.task.ID}
-	attributes := []api.LogAttr{{Key: LogAttrSlot, Value: strconv.FormatUint(c.task.Slot, 10)}}
+	from := api.LogContext{NodeID: c.task().NodeID, ServiceID: c.task().ServiceID, TaskID: c.task().ID}
+	attributes := []api.LogAttr{{Key: LogAttrSlot, Value: strconv.FormatUint(c.task().Slot, 10)}}
 	if s, err := c.executor.containers.Get(c.id); err == nil {
 		for name, value := range s.LogAttributes() {
 			attributes = append(attributes, api.LogAttr{Key: name, Value: value})

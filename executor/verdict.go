@@ -38,7 +38,7 @@ func (s *supervisor) handleVerdicts(c *Container, all []healthcheck.Transition) 
 			s.events.publish(rec, dockerevents.Action(action+t.To.String()))
 		}
 	}
-	replaceable := rec.Phase == phaseReplaceable
+	replaceable := rec.replaceable()
 	if len(second) > 0 {
 		rec.Ready.apply(second[len(second)-1])
 	}
@@ -48,7 +48,12 @@ func (s *supervisor) handleVerdicts(c *Container, all []healthcheck.Transition) 
 		rec.Live.apply(t)
 		replaceable = replaceable && t.To != healthcheck.Healthy && t.Health.Passes == 0 && !t.Health.Excused
 	}
-	c.change(func(r *Record) { r.Live, r.Ready = rec.Live, rec.Ready })
+	c.change(func(r *Record) {
+		r.Live, r.Ready = rec.Live, rec.Ready
+		if r.Phase == phaseStarting && !replaceable {
+			r.Reason = "" // even if it has yet to pass its readiness probe
+		}
+	})
 	switch why := cmp.Or(rec.Live.Reason, rec.Ready.Reason); {
 	case t.Health.ReplaceReason != "":
 		s.replaceUnhealthy(c, t.Health.ReplaceReason)
@@ -100,9 +105,6 @@ func (s *supervisor) decisive(r Record, all []healthcheck.Transition) healthchec
 		if t.Health.ReplaceReason != "" && !s.needsPermission(r) {
 			return t
 		}
-		if t.To == healthcheck.Healthy { // r is a copy: needsPermission now sees a task that has passed
-			r.enter(phaseServing, "")
-		}
 	}
 	return all[len(all)-1]
 }
@@ -139,15 +141,14 @@ func (s *supervisor) withdrawUnhealthy(c *Container, reason string) {
 	s.log.with(c.record()).Warn("task unhealthy: withdrawn", "reason", reason)
 }
 
-// replaceUnhealthy withdraws an unhealthy task from traffic and stops it. If its service
-// limits how many tasks are replaced at a time, the stop waits for the leader's permission.
+// replaceUnhealthy withdraws an unhealthy task from traffic and stops it. The stop waits for the leader's permission.
 // The task is then FAILED, and the restart policy of its service decides what follows.
 func (s *supervisor) replaceUnhealthy(c *Container, reason string) {
 	begun := time.Now()
 	waits := s.needsPermission(c.record())
 	s.records.updateAsync(c, func(r *Record) {
 		if waits {
-			r.enter(phaseReplaceable, reason)
+			r.markReplaceable(reason)
 		} else {
 			r.beginStop(r.plannedStop().withoutDrain(), reason)
 		}

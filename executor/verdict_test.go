@@ -47,13 +47,13 @@ func TestUnhealthyIsWithdrawnThenStoppedThenFailed(t *testing.T) {
 }
 
 // If several changes arrive together, the last one counts because it contains
-// all the information. But a later pass does not save a task whose replacement
+// all the information. But a later pass does not save a container whose replacement
 // needs no permission.
 func TestDecisiveChange(t *testing.T) {
 	pass := healthcheck.Transition{To: healthcheck.Healthy}
 	withdrawn := healthcheck.Transition{To: healthcheck.Unhealthy, Health: healthcheck.Health{Withdrawn: true}}
 	unrecoverable := healthcheck.Transition{To: healthcheck.Unhealthy, Health: healthcheck.Health{Withdrawn: true, ReplaceReason: "unhealthy"}}
-	waits, never, atOnce := Record{ReplaceLimited: true, Phase: phaseServing}, Record{ReplaceLimited: true}, Record{Phase: phaseServing}
+	waits, never, atOnce := Record{TaskID: "t", Phase: phaseServing}, Record{TaskID: "t"}, Record{Phase: phaseServing}
 	s := &supervisor{leader: &fakeLeader{}}
 	for i, c := range []struct {
 		r    Record
@@ -65,9 +65,7 @@ func TestDecisiveChange(t *testing.T) {
 		{atOnce, []healthcheck.Transition{withdrawn, unrecoverable, pass}, 1},
 		{waits, []healthcheck.Transition{unrecoverable, pass}, 1},
 		{waits, []healthcheck.Transition{unrecoverable, pass, unrecoverable}, 2},
-		{never, []healthcheck.Transition{unrecoverable, pass}, 0},
-		{never, []healthcheck.Transition{withdrawn, unrecoverable, pass}, 1},
-		{never, []healthcheck.Transition{pass, unrecoverable, pass}, 2}, // the task has passed by then
+		{never, []healthcheck.Transition{unrecoverable, pass}, 1},
 	} {
 		if got := s.decisive(c.r, c.all); !reflect.DeepEqual(got, c.all[c.want]) {
 			t.Errorf("row %d: %+v, want change %d", i, got, c.want)
