@@ -21,6 +21,7 @@ import (
 	"satld/cluster/internal/failures"
 	"satld/cluster/internal/rpc"
 	"satld/cluster/peers"
+	"satld/internal/loop"
 	"satld/internal/storepeek"
 	"satld/network/wireguard"
 	"satld/raft"
@@ -296,7 +297,7 @@ func (n *Node) FailureReports(serviceID string) ([]FailureReport, error) {
 // only names and networks. A worker knows them from a manager.
 func (n *Node) ServicesNamed(name string) (found []traffic.Backend) {
 	m := n.current.Load()
-	if m.raft == nil {
+	if m.raft == nil || !loop.Closed(m.ready.loaded) {
 		return m.traffic.ServicesNamed(name)
 	}
 	m.store.View(func(tx store.ReadTx) {
@@ -336,7 +337,7 @@ func (n *Node) ConfirmTraffic(ctx context.Context) error {
 	if m.locked {
 		return nil // it knows no other node
 	}
-	return m.traffic.Confirmer.Confirm(ctx)
+	return m.traffic.Confirm(ctx)
 }
 
 // Status is what this node knows about its part in the cluster, for metrics.

@@ -19,7 +19,7 @@ import (
 // stateDirs are the paths in the state directory that belong to one cluster. Those of the next
 // cluster are prepared beside them.
 type stateDirs struct {
-	certificates, raft, record             string
+	certificates, raft, record, routes     string
 	nextCertificates, nextRaft, nextRecord string
 }
 
@@ -28,6 +28,7 @@ func dirsOf(stateDir string) stateDirs {
 		certificates:     filepath.Join(stateDir, "certificates"),
 		raft:             filepath.Join(stateDir, "raft"),
 		record:           recordPath(stateDir),
+		routes:           filepath.Join(stateDir, "routes.json"),
 		nextCertificates: filepath.Join(stateDir, "certificates.next"),
 		nextRaft:         filepath.Join(stateDir, "raft.next"), // only of a restored cluster
 		nextRecord:       filepath.Join(stateDir, "cluster.next.json"),
@@ -46,6 +47,9 @@ func finishChange(stateDir string) error {
 	next, err := readRecord(d.nextRecord)
 	if err != nil {
 		return err
+	}
+	if err := os.RemoveAll(d.routes); err != nil {
+		return fmt.Errorf("remove the previous cluster's routes: %w", err)
 	}
 	if next.Restored {
 		// Restore requires that there is no store, so none is removed here.

@@ -58,7 +58,7 @@ func (t *Table) services() map[string]Availability {
 		old, records := x.byName[name], t.catalogue.byService[name]
 		var a Availability
 		for _, r := range records {
-			if !r.serves() {
+			if !r.serves() || r.LastResort {
 				continue
 			}
 			if a.Detection = max(a.Detection, r.Detection); r.Remote {

@@ -35,6 +35,10 @@ func TestAvailability(t *testing.T) {
 	if len(table.FailOpen()) != 1 {
 		t.Error("a task that this node cannot reach keeps its service from failing open")
 	}
+	silent := there
+	silent.LastResort = true
+	table.SetRemote([]Backend{silent})
+	check("here", Availability{Complete: true})
 	table.SetRemote(nil)
 	check("here", Availability{Complete: true})
 	table.SetRemote([]Backend{there})

@@ -133,7 +133,7 @@ func TestStages(t *testing.T) {
 		{"first through an older manager", false, withdrawn.receiveForwarded(stripped(r)).Receive(r), traffic.HandedOver},
 		{"then through an older manager", false, withdrawn.Receive(r).receiveForwarded(stripped(r)).receiveForwarded(later), traffic.HandedOver},
 		{"ended", false, withdrawn.Receive(Report{Boot: "b", Seq: 9}), traffic.Ended},
-		{"down", true, withdrawn, traffic.Ended},
+		{"down", true, withdrawn.Missed(), traffic.Ended},
 	} {
 		for _, s := range []Settings{on, off} {
 			if b, _ := Judge(s, Peer{Down: c.down}, c.o, task("a", "t", true)); b.Stage != c.stage || b.Serving {

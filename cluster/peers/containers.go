@@ -66,7 +66,7 @@ func (r Report) Attached(stored map[string][]traffic.Endpoint) []traffic.Backend
 // the change knows nothing about them. Its manager may have just started, or be of an older release.
 func keepContainers(change, earlier Items) {
 	for k, v := range change {
-		if before := earlier[k].Node; before != nil && v.Node != nil && v.Node.Containers == nil && !v.Node.Down {
+		if before := earlier[k].Node; before != nil && v.Node != nil && v.Node.Containers == nil {
 			kept := *v.Node
 			kept.Containers = before.Containers
 			change[k] = Value{Node: &kept}

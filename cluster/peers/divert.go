@@ -60,3 +60,19 @@ func divert(backends []traffic.Backend, verdicts map[string]Verdict, suspected m
 		backends[i] = b
 	}
 }
+
+// keepLastResorts puts the tasks of silent nodes back into traffic if no other task of their service gets
+// any: containers outlive their daemon, and its connections. silent has their lastKnown backends, by task ID.
+func keepLastResorts(backends []traffic.Backend, silent map[string]traffic.Backend, own []traffic.Backend) {
+	getsTraffic := func(b traffic.Backend) bool { return b.Process && (b.Serving || b.Unhealthy && b.FailOpen) }
+	served := make(set[string])
+	for _, b := range slices.Concat(own, backends) {
+		served[b.ServiceID] = served[b.ServiceID] || getsTraffic(b)
+	}
+	for i, b := range backends {
+		if last := silent[b.TaskID]; getsTraffic(last) && !served[b.ServiceID] {
+			last.LastResort = true
+			backends[i] = last
+		}
+	}
+}

@@ -7,7 +7,8 @@
 // which each worker reads with a Follower. Each node's Observer also polls the nodes
 // that have tasks in the directory, and so notices the ones that it cannot
 // reach. Judge decides by both. A Detector notices a lost machine before the polls do.
-// Verdicts are neither stored nor shared with other nodes.
+// Verdicts are not shared with other nodes. Silence never empties a pool, and a node that the leader
+// marks down keeps its traffic while it answers polls.
 //
 // All of these pass on only what has changed, as Items. A task that has no overlay address, and
 // that no other task requires, is not in the directory, and its changes reach no worker. Nodes of

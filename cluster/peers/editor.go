@@ -79,11 +79,9 @@ func (e *Editor) Edit(change Items, reported map[string]Report) {
 		}
 	}
 	for id, n := range touched {
-		if n.stored.Node == nil || n.stored.Node.Down {
-			n.report = Report{} // it does not count when the node is back
-		}
+		absent := n.stored.Node == nil || n.stored.Node.Down // it may never report the end of a stop
 		for t := range n.tasks {
-			if t.kept && (n.report.Stages[t.entry.Backend.TaskID] == "" || slices.ContainsFunc(t.entry.Backend.Endpoints, e.taken)) {
+			if t.kept && (absent || n.report.Stages[t.entry.Backend.TaskID] == "" || slices.ContainsFunc(t.entry.Backend.Endpoints, e.taken)) {
 				e.drop(n, t)
 				change[t.entry.Key()] = Value{}
 			}

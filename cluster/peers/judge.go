@@ -30,7 +30,7 @@ func DefaultSettings() Settings {
 type Peer struct {
 	ID   string
 	Addr string // host:port
-	Down bool   // it is not polled, and its tasks get no traffic
+	Down bool   // the leader does not hear it: its tasks get traffic only while it answers this node
 	// Forwarded is a report that the peer sent to the manager whose Directory this
 	// node reads: see Editor. Its JSON name is part of the protocol between nodes.
 	Forwarded Report `json:"Said"`
@@ -48,10 +48,12 @@ type Task struct {
 // Observation is what this node knows about a peer. The zero value is that of a
 // peer that was never polled. It is a value: methods return a changed copy.
 type Observation struct {
-	report       Report    // the last one; without a Boot before the first
-	previousBoot string    // Boot of the reports from the peer's previous daemon
-	misses       int       // requests in a row without an answer
-	asked        time.Time // when the last request was sent
+	report        Report    // the last one; without a Boot before the first
+	previousBoot  string    // Boot of the reports from the peer's previous daemon
+	misses        int       // requests in a row without an answer
+	answers       bool      // the last request was answered
+	forwardedBoot string    // Boot of the last report that came through a manager
+	asked         time.Time // when the last request was sent
 	// ended has the tasks that the peer reported once and no longer does. They
 	// have ended, even if the store does not say so yet.
 	ended map[string]bool
@@ -62,13 +64,13 @@ type Observation struct {
 
 // Missed returns the observation after a request that the peer did not answer.
 func (o Observation) Missed() Observation {
-	o.misses++
+	o.misses, o.answers = o.misses+1, false
 	return o
 }
 
 // Receive returns the observation after a report from the peer itself.
 func (o Observation) Receive(r Report) Observation {
-	o.misses = 0
+	o.misses, o.answers = 0, true
 	return o.accept(r, true)
 }
 
@@ -76,9 +78,10 @@ func (o Observation) Receive(r Report) Observation {
 // manager. Such a report does not show that this node can reach the peer, and may
 // be from the peer's previous daemon.
 func (o Observation) receiveForwarded(r Report) Observation {
-	if r.Boot == "" || r.Boot == o.previousBoot {
+	if r.Boot == "" || r.Boot == o.previousBoot || r.Boot == o.forwardedBoot && r.Boot != o.report.Boot {
 		return o
 	}
+	o.forwardedBoot = r.Boot
 	return o.accept(r, r.Boot == o.report.Boot)
 }
 
@@ -145,7 +148,7 @@ func (o Observation) dropRemoved(stored func(taskID string) bool) Observation {
 type Verdict string
 
 // The verdicts. A task gets traffic with the first three, if it is RUNNING and
-// should remain so.
+// should remain so. With the last two it does if its service has no other task that can.
 const (
 	Passes  Verdict = "healthy"
 	Unknown Verdict = "unknown"              // its node has not reported it yet
@@ -157,6 +160,9 @@ const (
 	Silent   Verdict = "node does not answer"
 	NodeDown Verdict = "node is down"
 )
+
+// unanswered reports whether the verdict is only about the silence of the task's node.
+func (v Verdict) unanswered() bool { return v == Silent || v == NodeDown }
 
 // Judge decides whether a task on another node gets traffic from this one, by the
 // last report of its node and by whether that node answers. It returns the task's
@@ -176,12 +182,22 @@ func Judge(s Settings, p Peer, o Observation, t Task) (b traffic.Backend, v Verd
 	return b, v
 }
 
+// lost reports whether neither the leader nor this node hears a peer.
+func lost(s Settings, p Peer, o Observation) bool { return p.Down && (!s.Enabled || !o.answers) }
+
+// lastKnown returns a task's backend by the last report of its node, as if that still answered.
+func lastKnown(s Settings, o Observation, t Task) traffic.Backend {
+	o.misses = 0
+	b, _ := Judge(s, Peer{}, o, t)
+	return b
+}
+
 func judge(s Settings, p Peer, o Observation, t Task) (b traffic.Backend, v Verdict) {
 	b = t.Backend
 	b.Unhealthy, b.Stage = false, o.report.Stages[b.TaskID]
 	state, reported := o.report.Tasks[b.TaskID]
 	switch {
-	case p.Down:
+	case lost(s, p, o):
 		b.Serving, b.Process, b.Stage = false, false, traffic.Ended
 		return b, NodeDown
 	case o.ended[b.TaskID]:

@@ -91,7 +91,7 @@ func (o *Observer) Verdict(taskID string) Verdict {
 	return o.verdicts.final[taskID]
 }
 
-// Unreachable reports whether a node is silent or suspected.
+// Unreachable reports whether a node is silent or suspected, or down and not known to answer.
 func (o *Observer) Unreachable(nodeID string) bool {
 	o.verdicts.mu.Lock()
 	defer o.verdicts.mu.Unlock()
@@ -176,14 +176,15 @@ func (o *Observer) take(a answer, reported map[string]Report) {
 	wasSilent, wasDoubted := o.verdicts.silent(n), n.doubted
 	if n.doubted = a.err != nil; n.doubted {
 		if n.seen = before.Missed(); n.seen.misses == o.Settings.FailureThreshold {
-			o.Log.Warn("node does not answer: withdrawing its tasks from traffic", "node_id", n.id, "misses", n.seen.misses, "err", a.err)
+			o.Log.Warn("node does not answer: moving its traffic to other tasks", "node_id", n.id, "misses", n.seen.misses, "err", a.err)
 		}
 	} else {
 		if n.seen = before.answered(a.report); !a.report.is(n.poll.last) || !n.seen.report.is(before.report) {
 			reported[n.id], n.poll.last = a.report, a.report
 		}
 	}
-	if _, news := reported[n.id]; news || o.verdicts.silent(n) != wasSilent || n.doubted != wasDoubted || len(before.overtaken) > 0 {
+	if _, news := reported[n.id]; news || o.verdicts.silent(n) != wasSilent || n.doubted != wasDoubted ||
+		len(before.overtaken) > 0 || n.seen.answers != before.answers {
 		o.verdicts.touch(n.id)
 	}
 }

@@ -66,7 +66,9 @@ func TestJudge(t *testing.T) {
 		{"one miss is no verdict", s, node, missed(said(Serving), 1), true, true, false, Passes},
 		{"two misses are", s, node, missed(said(Serving), 2), true, false, false, Silent},
 		{"two misses, no report", s, node, missed(Observation{}, 2), true, false, false, Silent},
-		{"down", s, down, said(Serving), true, false, false, NodeDown},
+		{"down, but answers", s, down, said(Serving), true, true, false, Passes},
+		{"down, and one miss", s, down, said(Serving).Missed(), true, false, false, NodeDown},
+		{"down, and never heard", s, down, Observation{}, true, false, false, NodeDown},
 		{"gating off, whatever is reported", off, node, missed(said(Out), 9), true, true, false, Ungated},
 		{"gating off, down", off, down, Observation{}, true, false, false, NodeDown},
 	} {
@@ -238,29 +240,29 @@ func TestObserver(t *testing.T) {
 		if !w.serves("t") {
 			t.Error("a newer answer had no effect")
 		}
-		// One miss does no harm, but two do. An answer makes up for both.
+		// One miss is no verdict, but two are, although the only task keeps its traffic. An answer makes up for both.
 		w.set(func() { w.err = errors.New("no answer") })
 		time.Sleep(5 * time.Second)
 		synctest.Wait()
-		if !w.serves("t") {
+		if o.Verdict("t") != Passes {
 			t.Error("one miss took the task out")
 		}
 		time.Sleep(5 * time.Second)
 		synctest.Wait()
-		if w.serves("t") || o.Verdict("t") != Silent {
+		if !w.serves("t") || o.Verdict("t") != Silent {
 			t.Errorf("two misses: %q", o.Verdict("t"))
 		}
 		w.set(func() { w.err = nil })
 		time.Sleep(5 * time.Second)
 		synctest.Wait()
-		if !w.serves("t") {
+		if o.Verdict("t") != Passes {
 			t.Error("an answer did not bring it back")
 		}
-		// A node that is Down is not asked, and its tasks get no traffic.
+		// A node that is Down is still asked.
 		w.set(func() { w.view.Peers = []Peer{{ID: "a", Addr: "a:1", Down: true}}; w.asked = nil })
 		time.Sleep(time.Minute)
 		synctest.Wait()
-		if w.serves("t") || len(w.asked) != 0 {
+		if o.Verdict("t") != Passes || len(w.asked) == 0 {
 			t.Errorf("down: serving %t, asked %d times", w.serves("t"), len(w.asked))
 		}
 	})

@@ -7,6 +7,7 @@ import (
 	"reflect"
 	"slices"
 	"sync"
+	"time"
 
 	"satld/traffic"
 )
@@ -99,8 +100,13 @@ func (v *verdicts) touch(id string) *observed {
 
 // watches reports whether a node's reports matter.
 func (v *verdicts) watches(n *observed) bool {
-	return n.peer != nil && !n.peer.Down && (len(n.tasks) > 0 || n.attached || n.doubted || v.watchAll)
+	if n.peer != nil && n.peer.Down {
+		return len(n.tasks)+len(n.peer.Containers) > 0
+	}
+	return n.peer != nil && (len(n.tasks) > 0 || n.attached || n.doubted || v.watchAll)
 }
+
+func (v *verdicts) lost(n *observed) bool { return n.peer != nil && lost(v.settings, *n.peer, n.seen) }
 
 func (v *verdicts) silent(n *observed) bool {
 	return v.settings.Enabled && n.seen.misses >= v.settings.FailureThreshold
@@ -133,6 +139,10 @@ func (v *verdicts) apply(change Items) {
 		switch {
 		case k.Kind == KindNode && k.ID != v.self:
 			n := v.touch(k.ID)
+			if n.peer != nil && item.Node != nil && n.peer.Down != item.Node.Down {
+				// The leader's word is a reason to ask at once. Until then, a node that has missed no poll keeps its traffic.
+				n.seen.asked, n.seen.answers = time.Time{}, n.seen.misses == 0
+			}
 			n.peer, n.attached = item.Node, len(item.Attached) > 0
 		case k.Kind == KindEntry:
 			v.setTask(k.ID, item.Entry)
@@ -191,13 +201,19 @@ func (v *verdicts) update(own func() []traffic.Backend, settled func(*observed))
 		tasks = slices.AppendSeq(tasks, maps.Keys(v.ofService[service]))
 	}
 	backends, final, suspected := make([]traffic.Backend, len(tasks)), make(map[string]Verdict, len(tasks)), make(map[string]bool)
+	silent := make(map[string]traffic.Backend)
 	for i, t := range tasks {
+		if n := v.nodes[t.NodeID]; t.verdict.unanswered() && n.peer != nil {
+			silent[t.Backend.TaskID] = lastKnown(v.settings, n.seen, t.Task)
+		}
 		if backends[i], final[t.Backend.TaskID] = t.judged, t.verdict; v.suspects[t.NodeID] {
 			suspected[t.Backend.TaskID] = true
 		}
 	}
 	if len(v.touchedServices) > 0 {
-		divert(backends, final, suspected, own())
+		local := own()
+		divert(backends, final, suspected, local)
+		keepLastResorts(backends, silent, local)
 	}
 	for i, t := range tasks {
 		if !sameJudgement(t.result, backends[i]) {
@@ -221,7 +237,8 @@ func (v *verdicts) update(own func() []traffic.Backend, settled func(*observed))
 
 // sameJudgement compares two results for one observedTask, in the fields that Judge and divert set.
 func sameJudgement(a, b traffic.Backend) bool {
-	return a.TaskID == b.TaskID && a.Serving == b.Serving && a.Unhealthy == b.Unhealthy && a.Fit == b.Fit && a.Process == b.Process && a.Stage == b.Stage
+	return a.TaskID == b.TaskID && a.Serving == b.Serving && a.Unhealthy == b.Unhealthy && a.Fit == b.Fit && a.Process == b.Process && a.Stage == b.Stage &&
+		a.LastResort == b.LastResort
 }
 
 // settle brings a node's observation in line with the directory.
@@ -231,6 +248,9 @@ func (v *verdicts) settle(n *observed) {
 		n.seen = n.seen.receiveForwarded(n.peer.Forwarded).dropRemoved(func(id string) bool { return n.tasks[id] != nil })
 	} else {
 		n.seen, n.doubted = Observation{}, false // what it has reported does not count when it is back
+	}
+	if watched && n.peer.Down && v.suspects[n.id] {
+		n.seen.answers = false // the Detector drops a lost node, and its suspicion
 	}
 	for id, t := range n.tasks {
 		if !t.ran && (t.Backend.Serving || t.Backend.Fit) {
@@ -244,7 +264,7 @@ func (v *verdicts) settle(n *observed) {
 // setContainers takes a node's containers without a task from the directory.
 func (v *verdicts) setContainers(n *observed) {
 	earlier := n.containers
-	if n.containers = nil; n.peer != nil && !n.peer.Down && len(n.peer.Containers) > 0 {
+	if n.containers = nil; n.peer != nil && !v.lost(n) && len(n.peer.Containers) > 0 {
 		n.containers = make(map[string]traffic.Backend, len(n.peer.Containers))
 		for _, b := range n.peer.Containers {
 			n.containers[b.ContainerID] = b
@@ -272,7 +292,7 @@ func (v *verdicts) judge(n *observed, changed []*observedTask) []*observedTask {
 	}
 	for _, t := range n.tasks {
 		b, verdict := Judge(v.settings, p, n.seen, t.Task)
-		divertible := verdict == Silent || v.suspects[n.id]
+		divertible := verdict.unanswered() || v.suspects[n.id]
 		if verdict == t.verdict && sameJudgement(b, t.judged) && !divertible && !v.divertible[b.ServiceID][t] {
 			continue
 		}
@@ -294,7 +314,7 @@ func (v *verdicts) publish(final map[string]Verdict) (changed bool) {
 	defer v.mu.Unlock()
 	maps.Copy(v.final, final)
 	for id, n := range v.touchedNodes {
-		unreachable := v.suspects[id] || v.silent(n)
+		unreachable := v.suspects[id] || v.silent(n) || v.lost(n)
 		changed = changed || unreachable != v.unreachable[id]
 		if v.unreachable[id] = true; !unreachable {
 			delete(v.unreachable, id)

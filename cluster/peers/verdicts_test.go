@@ -109,21 +109,26 @@ func TestUpdatesAgreeWithJudgingAll(t *testing.T) {
 func judgeAll(v *verdicts, directory Items, own []traffic.Backend) (map[string]traffic.Backend, map[string]Verdict) {
 	page := directory.Page()
 	table, verdicts, suspected := make(map[string]traffic.Backend), make(map[string]Verdict), make(map[string]bool)
-	for _, n := range slices.DeleteFunc(page.Nodes, func(p Peer) bool { return p.Down }) {
+	for _, n := range slices.DeleteFunc(page.Nodes, func(p Peer) bool { return v.lost(v.nodes[p.ID]) }) {
 		for _, b := range n.Containers {
 			table[b.ContainerID] = b
 		}
 	}
 	var backends []traffic.Backend
+	silent := make(map[string]traffic.Backend)
 	for _, e := range page.Entries {
 		p := Peer{Down: true}
 		if n := directory[Key{KindNode, e.NodeID}].Node; n != nil {
 			p = *n
 		}
 		b, verdict := Judge(v.settings, p, v.nodes[e.NodeID].seen, Task{e.NodeID, e.Backend})
+		if verdict.unanswered() && p.ID != "" {
+			silent[b.TaskID] = lastKnown(v.settings, v.nodes[p.ID].seen, Task{e.NodeID, e.Backend})
+		}
 		backends, verdicts[b.TaskID], suspected[b.TaskID] = append(backends, b), verdict, v.suspects[e.NodeID]
 	}
 	divert(backends, verdicts, suspected, own)
+	keepLastResorts(backends, silent, own)
 	for _, b := range backends {
 		table[b.ContainerID] = b
 	}

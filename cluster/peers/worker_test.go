@@ -8,6 +8,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"satld/traffic"
 )
 
 // A worker gets another node's reports through a manager, at once, and also asks
@@ -32,6 +34,9 @@ func TestWorkerAsks(t *testing.T) {
 		}
 		w := &world{answer: report(1, Serving)}
 		o := w.observer(DefaultSettings())
+		o.Own = func() ([]traffic.Backend, <-chan struct{}) {
+			return []traffic.Backend{task("here", "own", true).Backend}, nil
+		}
 		var latest LatestPage
 		o.View = func() (View, <-chan struct{}) {
 			p, changed := latest.Get()
@@ -83,11 +88,12 @@ func TestWorkerAsks(t *testing.T) {
 		if !w.serves("t") {
 			t.Error("an answer did not bring it back")
 		}
+		w.set(func() { w.err = errors.New("no answer") })
 		page(Report{}, true)
 		n := asked["a:1"]
 		time.Sleep(time.Minute)
 		synctest.Wait()
-		if w.serves("t") || o.Verdict("t") != NodeDown || asked["a:1"] != n {
+		if w.serves("t") || o.Verdict("t") != NodeDown || asked["a:1"] == n {
 			t.Errorf("down: %q, asked %d times", o.Verdict("t"), asked["a:1"]-n)
 		}
 	})

@@ -3,6 +3,7 @@
 package peertraffic
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -31,11 +32,13 @@ import (
 
 // simulation is a cluster whose calls are encoded, counted, and handed over in memory.
 type simulation struct {
-	t     *testing.T
-	store *store.MemoryStore
-	nodes sync.Map // *simulatedNode by ID
-	tasks int
-	reach func(peers.Reach) // of the nodes that are started from now on
+	t      *testing.T
+	store  *store.MemoryStore
+	nodes  sync.Map // *simulatedNode by ID
+	tasks  int
+	reach  func(peers.Reach) // of the nodes that are started from now on
+	file   string            // likewise
+	loaded chan struct{}     // likewise; nil if their stores can be read at once
 
 	calls, bytes, backends atomic.Int64
 }
@@ -45,6 +48,7 @@ type simulatedNode struct {
 	sim        *simulation
 	exchange   *Exchange
 	old, stale atomic.Bool // it has only the calls of earlier releases; its store is out of date
+	stop       func()
 	hangs      atomic.Bool
 	reads      atomic.Int64
 	polls      atomic.Int64 // that it was sent
@@ -64,13 +68,17 @@ func (s *simulation) start(id string, stored *store.MemoryStore, managers ...str
 	n.exchange = New(Config{
 		Self: id, Table: n, Conns: n, Reports: peers.NewReportSequence(id), Settings: peers.DefaultSettings(), Remotes: known,
 		Managers: func() []string { return managers }, Store: stored, Manager: stored != nil, Stale: n.stale.Load,
-		Reach: s.reach, Log: slog.New(slog.DiscardHandler),
+		Reach: s.reach, File: s.file, Log: slog.New(slog.DiscardHandler),
 	})
 	n.exchange.detector.Nodes = func() ([]peers.Peer, <-chan struct{}) { return nil, nil } // or it would open connections
 	s.nodes.Store(id, n)
 	loaded := make(chan struct{})
 	close(loaded)
-	go n.exchange.Run(s.t.Context(), loaded)
+	ctx, cancel := context.WithCancel(s.t.Context())
+	loaded = cmp.Or(s.loaded, loaded)
+	done := loop.Go(func() { n.exchange.Run(ctx, loaded) })
+	n.stop = func() { cancel(); <-done }
+	s.t.Cleanup(n.stop)
 	return n
 }
 
@@ -118,7 +126,7 @@ func (n *simulatedNode) setServing(taskID string, serving bool) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.own = slices.DeleteFunc(slices.Clone(n.own), func(b traffic.Backend) bool { return b.TaskID == taskID })
-	n.own = append(n.own, traffic.Backend{TaskID: taskID, Serving: serving, Process: true})
+	n.own = append(n.own, traffic.Backend{TaskID: taskID, ServiceID: "web", Serving: serving, Process: true})
 	n.changed.Notify()
 }
 

@@ -43,12 +43,17 @@ func (p *pending) take() (change peers.Items, changed <-chan struct{}) {
 	return change, p.changed.Next()
 }
 
+// peek reports whether there is a change, and returns a channel that is closed at the next.
+func (p *pending) peek() (has bool, changed <-chan struct{}) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.change != nil, p.changed.Next()
+}
+
 // await reports whether there is a change before ctx is done.
 func (p *pending) await(ctx context.Context) bool {
 	for {
-		p.mu.Lock()
-		has, changed := p.change != nil, p.changed.Next()
-		p.mu.Unlock()
+		has, changed := p.peek()
 		if has || !loop.Wait(ctx, changed, -1) {
 			return has
 		}
@@ -61,7 +66,7 @@ func (t *Exchange) editDirectory() func(map[string]peers.Report) (peers.Items, <
 	var ownSeq uint64
 	return func(reported map[string]peers.Report) (peers.Items, <-chan struct{}) {
 		change, changed := t.pending.take()
-		// The editor drops the report of a node that is down or not in the store.
+		// The editor drops the report of a node that is not in the store.
 		_, rejoined := change[peers.Key{Kind: peers.KindNode, ID: t.Self}]
 		if own, _ := t.Reports.Recent(t.Table.LocalBackends); own.Seq != ownSeq || rejoined {
 			reported[t.Self], ownSeq = own, own.Seq

@@ -59,6 +59,7 @@ type Config struct {
 	Store    *store.MemoryStore
 	Manager  bool        // a worker's store is empty
 	Stale    func() bool // reports whether a manager's store may miss changes
+	File     string      // keeps the directory for the next daemon; optional
 	Log      *slog.Logger
 }
 
@@ -76,6 +77,7 @@ type Exchange struct {
 	follower  *peers.Follower  // nil on a manager
 	detector  *peers.Detector
 	pending   pending
+	unsaved   pending // for File
 	held      held
 	page      encodedPage
 }
@@ -134,9 +136,12 @@ func (t *Exchange) Run(ctx context.Context, loaded <-chan struct{}) error {
 			return followStore(ctx, t.Store, t.pending.add)
 		})
 	}
+	if t.File != "" {
+		g.Go(func() error { t.keepSaved(ctx); return nil })
+	}
 	g.Go(func() error {
 		// Without a directory the observer would remove all other nodes from traffic.
-		if !t.pending.await(ctx) {
+		if !t.restore(ctx) && !t.pending.await(ctx) {
 			return nil
 		}
 		return t.Observer.Run(ctx)
@@ -202,13 +207,20 @@ func (t *Exchange) report(_ context.Context, _ string, known reportVersion) (pol
 	return polled{Report: &r}, nil
 }
 
+// nodes returns all nodes, and a channel that is closed when they change. One that answers this node is not down.
+func (t *Exchange) nodes() ([]peers.Peer, <-chan struct{}) {
+	page, changed := t.Applied.Get()
+	nodes := slices.Clone(page.Nodes)
+	for i, p := range nodes {
+		nodes[i].Down = p.Down && t.Observer.Unreachable(p.ID)
+	}
+	return nodes, changed
+}
+
 func (t *Exchange) newDetector() *peers.Detector {
 	return &peers.Detector{
 		Self: t.Self, Log: t.Log, Knock: t.knock,
-		Nodes: func() ([]peers.Peer, <-chan struct{}) {
-			page, changed := t.Applied.Get()
-			return page.Nodes, changed
-		},
+		Nodes: t.nodes,
 		Ping: func(ctx context.Context, p peers.Peer) (watches bool, err error) {
 			err = t.Conns.CallNode(ctx, p.ID, p.Addr, rpc.CallPing, struct{}{}, &watches)
 			if status.Code(err) == codes.Unimplemented { // the answer of an older release
@@ -266,7 +278,7 @@ func (t *Exchange) newConfirmer() *peers.Confirmer {
 		Nodes: func() ([]peers.Peer, <-chan struct{}) {
 			page, changed := t.Applied.Get()
 			return slices.DeleteFunc(slices.Clone(page.Nodes), func(p peers.Peer) bool {
-				return p.ID != t.Self && (p.Down || t.Observer.Unreachable(p.ID))
+				return p.ID != t.Self && t.Observer.Unreachable(p.ID)
 			}), changed
 		},
 		Send: func(ctx context.Context, p peers.Peer, r peers.Report) (receipt peers.Receipt, err error) {

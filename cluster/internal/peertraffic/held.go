@@ -52,6 +52,11 @@ func (t *Exchange) apply(u peers.Update) {
 	page, _ := t.Applied.Get()
 	nodes, changed := withNodes(page.Nodes, u.Items)
 	t.held.take(t.Self, u.Items)
+	if t.File != "" && (len(u.Items)+len(u.Changed) > 0 || u.Unreachable) {
+		change := make(peers.Items, len(u.Items))
+		maps.Copy(change, u.Items)
+		t.unsaved.add(change)
+	}
 	if changed {
 		t.Conns.KeepNodes(nodes)
 	}

@@ -1,0 +1,130 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+package peertraffic
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"maps"
+	"os"
+	"time"
+
+	"satld/cluster/peers"
+	"satld/internal/atomicfile"
+	"satld/internal/loop"
+)
+
+const (
+	// restoreAfter is how long a node that starts waits for a current directory before it uses the saved one.
+	// Meanwhile the packet filter keeps the rules of the last daemon.
+	restoreAfter = time.Second
+	// The pause after a write is restFactor times as long as its encoding, which grows with the cluster.
+	restFactor                = 100
+	shortestRest, longestRest = 250 * time.Millisecond, 5 * time.Second
+	// savedBoot is the Boot of the reports that stand for the last daemon's verdicts.
+	savedBoot = "saved"
+)
+
+// savedDirectory is the content of Config.File.
+type savedDirectory struct {
+	Self string // a node has another ID in each cluster
+	Page peers.Page
+}
+
+// keepSaved writes the directory after changes, and a last time when ctx is done. The observer never waits for it.
+func (t *Exchange) keepSaved(ctx context.Context) {
+	items := make(peers.Items)
+	for failing := false; ; {
+		t.unsaved.await(ctx)
+		change, _ := t.unsaved.take()
+		if change == nil {
+			return
+		}
+		begun := time.Now()
+		items.Apply(change)
+		data, err := json.Marshal(savedDirectory{t.Self, t.withVerdicts(items.Page())})
+		rest := min(max(restFactor*time.Since(begun), shortestRest), longestRest)
+		if err == nil {
+			err = atomicfile.Write(t.File, data, 0o600)
+		}
+		if err != nil && !failing {
+			// An old file would take the keys of encrypted networks back.
+			t.Log.Warn("cannot save the routes to other nodes; retrying", "err", errors.Join(err, os.RemoveAll(t.File)))
+		}
+		if failing = err != nil; loop.Sleep(ctx, rest) && failing {
+			t.unsaved.add(peers.Items{})
+		}
+	}
+}
+
+// withVerdicts puts what this node has observed in place of what the manager has forwarded. So the next
+// daemon begins with the same pools, and its first polls show which tasks have ended since.
+func (t *Exchange) withVerdicts(page peers.Page) peers.Page {
+	states := make(map[string]map[string]peers.State)
+	for _, e := range page.Entries {
+		switch id := e.Backend.TaskID; t.Observer.Verdict(id) {
+		case "":
+		case peers.Fails, peers.Ended:
+			put(states, e.NodeID, id, peers.Out)
+		default:
+			put(states, e.NodeID, id, peers.Serving)
+		}
+	}
+	for i, p := range page.Nodes {
+		page.Nodes[i].Down = t.Observer.Unreachable(p.ID)
+		page.Nodes[i].Forwarded = peers.Report{Boot: savedBoot, Seq: 1, Tasks: states[p.ID]}
+	}
+	return page
+}
+
+// restore makes the observer begin with the saved directory if no current one arrives, and reports whether
+// it did. A manager does not pass that on to workers, which may know more.
+func (t *Exchange) restore(ctx context.Context) bool {
+	bounded, cancel := context.WithTimeout(ctx, restoreAfter)
+	defer cancel()
+	if t.File == "" || t.pending.await(bounded) || ctx.Err() != nil {
+		return false
+	}
+	saved, err := t.readSaved()
+	if err != nil {
+		if !errors.Is(err, fs.ErrNotExist) {
+			t.Log.Warn("ignoring the saved routes to other nodes", "file", t.File, "err", err)
+		}
+		return false
+	}
+	t.Log.Info("no current directory yet: using the saved routes to other nodes")
+	current, first, reports := t.Observer.Changes, saved, make(map[string]peers.Report)
+	t.Observer.Changes = func(reported map[string]peers.Report) (change peers.Items, changed <-chan struct{}) {
+		if saved == nil {
+			return current(reported)
+		}
+		maps.Copy(reports, reported)
+		arrived, changed := t.pending.peek()
+		if !arrived {
+			change, first = first, nil
+			return change, changed
+		}
+		change, changed = current(reports) // the whole directory
+		change, saved, reports = change.Replacing(saved), nil, nil
+		return change, changed
+	}
+	return true
+}
+
+func (t *Exchange) readSaved() (peers.Items, error) {
+	data, err := os.ReadFile(t.File)
+	if err != nil {
+		return nil, err
+	}
+	var saved savedDirectory
+	if err := json.Unmarshal(data, &saved); err != nil {
+		return nil, err
+	}
+	if saved.Self != t.Self {
+		return nil, fmt.Errorf("they are those of node %q", saved.Self)
+	}
+	return saved.Page.Items(), nil
+}
