@@ -5,6 +5,7 @@ package build
 import (
 	"errors"
 	"fmt"
+	"path/filepath"
 	"slices"
 
 	"github.com/moby/buildkit/solver/pb"
@@ -14,7 +15,11 @@ import (
 
 // checkDefinitions returns an error if a client's request has a build definition with numbers that BuildKit does not
 // check. It would panic later, in goroutines of its own, and end satld. No frontend makes such definitions.
+// It also refuses names that would lead out of the build's directories (CVE-2026-33747).
 func checkDefinitions(req any) error {
+	if r, ok := req.(interface{ GetContainerID() string }); ok && escapes(r.GetContainerID()) {
+		return status.Errorf(codes.InvalidArgument, "invalid container ID %q", r.GetContainerID())
+	}
 	var all []*pb.Definition
 	if r, ok := req.(interface{ GetDefinition() *pb.Definition }); ok {
 		all = append(all, r.GetDefinition())
@@ -44,6 +49,9 @@ func checkDefinitions(req any) error {
 	return nil
 }
 
+// escapes reports whether a name leads out of the directory that it is joined to.
+func escapes(name string) bool { return !filepath.IsLocal("./" + name) }
+
 func checkOp(op *pb.Op) error {
 	for _, in := range op.Inputs {
 		if in.Index < 0 {
@@ -53,6 +61,10 @@ func checkOp(op *pb.Op) error {
 	switch o := op.Op.(type) {
 	case *pb.Op_Merge, *pb.Op_Diff, *pb.Op_Build:
 		return fmt.Errorf("operations of type %T are not supported", o)
+	case *pb.Op_Source:
+		if name := o.Source.GetAttrs()[pb.AttrHTTPFilename]; escapes(name) {
+			return fmt.Errorf("download to %q, which is outside of its root", name)
+		}
 	case *pb.Op_Exec:
 		return checkMounts(o.Exec.GetMounts(), len(op.Inputs))
 	case *pb.Op_File:
@@ -85,6 +97,9 @@ func checkActions(actions []*pb.FileAction, inputs int) error {
 					return errors.New("the owner of a file has no image")
 				}
 			}
+		}
+		if name := a.GetRm().GetPath(); escapes(name) {
+			return fmt.Errorf("removal of %q, which is outside of its root", name)
 		}
 		if a.GetAction() == nil {
 			return errors.New("empty action")

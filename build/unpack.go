@@ -5,7 +5,6 @@ package build
 import (
 	"archive/tar"
 	"context"
-	"errors"
 	"fmt"
 	"os"
 	"path"
@@ -13,9 +12,7 @@ import (
 	"strings"
 
 	"github.com/containerd/continuity/fs"
-	"github.com/moby/buildkit/cache"
 	"github.com/moby/buildkit/session"
-	"github.com/moby/buildkit/snapshot"
 	"github.com/moby/buildkit/solver"
 	"github.com/moby/buildkit/solver/pb"
 	kitworker "github.com/moby/buildkit/worker"
@@ -38,7 +35,7 @@ func (o unpackOp) Exec(ctx context.Context, g session.Group, inputs []solver.Res
 			continue
 		}
 		if in, ok := inputs[a.SecondaryInput].Sys().(*kitworker.WorkerRef); ok && in.ImmutableRef != nil {
-			if err := checkArchives(ctx, in.ImmutableRef, g, c); err != nil {
+			if err := withMount(ctx, in.ImmutableRef, true, g, func(root string) error { return checkArchives(root, c) }); err != nil {
 				return nil, err
 			}
 		}
@@ -47,17 +44,7 @@ func (o unpackOp) Exec(ctx context.Context, g session.Group, inputs []solver.Res
 }
 
 // checkArchives checks the archives among the files to copy. Missing and unreadable files are left to BuildKit.
-func checkArchives(ctx context.Context, ref cache.ImmutableRef, g session.Group, c *pb.FileActionCopy) (err error) {
-	mounts, err := ref.Mount(ctx, true, g)
-	if err != nil {
-		return err
-	}
-	m := snapshot.LocalMounter(mounts)
-	root, err := m.Mount()
-	if err != nil {
-		return err
-	}
-	defer func() { err = errors.Join(err, m.Unmount()) }()
+func checkArchives(root string, c *pb.FileActionCopy) (err error) {
 	files := []string{c.Src}
 	if c.AllowWildcard {
 		if files, err = fscopy.ResolveWildcards(root, filepath.Join("/", c.Src), c.FollowSymlink); err != nil {

@@ -45,6 +45,11 @@ func newWorker(kit *base.Worker, images Images, steps *steps.Executor, events *e
 		return nil, err
 	}
 	kit.SourceManager.Register(contexts)
+	repos, err := newGitSource(kit.CacheMgr)
+	if err != nil {
+		return nil, err
+	}
+	kit.SourceManager.Register(repos)
 	return w, nil
 }
 
