@@ -19,6 +19,7 @@ import (
 	"github.com/moby/swarmkit/v2/connectionbroker"
 
 	"satld/cluster/internal/keys"
+	"satld/internal/portaddr"
 	"satld/swarmspec"
 )
 
@@ -189,6 +190,7 @@ func (l addressedExecutor) Describe(ctx context.Context) (*api.NodeDescription, 
 	}
 	labels[swarmspec.AddrLabel] = l.addr
 	labels[swarmspec.CanariesLabel] = "true"
+	labels[portaddr.EngineLabel] = "true"
 	delete(labels, swarmspec.DataPathLabel)
 	if l.dataPath != "" {
 		labels[swarmspec.DataPathLabel] = l.dataPath

@@ -79,7 +79,7 @@ func taskPorts(t *api.Task) []redirect.Port {
 		if p.PublishedPort == 0 {
 			continue
 		}
-		out = append(out, swarmspec.Port(p))
+		out = append(out, swarmspec.Ports(p)...)
 	}
 	return out
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/moby/swarmkit/v2/api/naming"
 
 	"satld/healthcheck"
+	"satld/internal/portaddr"
 	"satld/network"
 	"satld/traffic"
 	"satld/traffic/redirect"
@@ -90,7 +91,7 @@ func RemoteBackend(t *api.Task) (b traffic.Backend, ok bool) {
 	if t.Endpoint != nil {
 		for _, p := range t.Endpoint.Ports {
 			if p.PublishMode == api.PublishModeIngress && p.PublishedPort != 0 {
-				b.Ports = append(b.Ports, Port(p))
+				b.Ports = append(b.Ports, Ports(p)...)
 			}
 		}
 	}
@@ -98,7 +99,17 @@ func RemoteBackend(t *api.Task) (b traffic.Backend, ok bool) {
 	return b, len(b.Endpoints) > 0
 }
 
-// Port returns a published port as the packet filter needs it.
+// Ports returns a published port as the packet filter needs it: once for each of its addresses.
+func Ports(p *api.PortConfig) (ports []redirect.Port) {
+	for _, addr := range portaddr.Addrs(p.Name) {
+		port := Port(p)
+		port.HostIP = addr
+		ports = append(ports, port)
+	}
+	return ports
+}
+
+// Port returns a published port without its addresses. Use Ports for the packet filter.
 func Port(p *api.PortConfig) redirect.Port {
 	return redirect.Port{Proto: strings.ToLower(p.Protocol.String()), Published: uint16(p.PublishedPort), Target: uint16(p.TargetPort)}
 }

@@ -6,6 +6,7 @@ import (
 	"bytes"
 	"cmp"
 	"errors"
+	"fmt"
 	"io"
 	"os"
 	"path/filepath"
@@ -94,7 +95,10 @@ func findStackFile(root *cobra.Command, docker *command.DockerCli) {
 			if name == "" {
 				name, err = compose.DefaultFile()
 			}
-			if name == "" || len(files.GetSlice()) > 1 { // docker reports a missing file
+			if len(files.GetSlice()) > 1 {
+				return checkStackFiles(docker, files)
+			}
+			if name == "" { // docker reports a missing file
 				return err
 			}
 			text, err := compose.StackFile(name, docker.In())
@@ -106,6 +110,43 @@ func findStackFile(root *cobra.Command, docker *command.DockerCli) {
 			return errors.Join(os.Chdir(filepath.Dir(name)), files.Replace([]string{"-"}))
 		}
 	}
+}
+
+// checkStackFiles refuses what docker would lose when it merges several files. Docker reads them again, so
+// it gets one that cannot be read twice as standard input.
+func checkStackFiles(docker *command.DockerCli, files pflag.SliceValue) error {
+	names, piped := files.GetSlice(), false
+	for i, name := range names {
+		text, once, err := readStackFile(name, docker.In())
+		if err != nil {
+			return err
+		}
+		if once && piped {
+			return fmt.Errorf("%s: only one file of a stack can be a pipe", name)
+		}
+		if err := compose.RefuseAddresses(text); err != nil {
+			return fmt.Errorf("%s: %w", name, err)
+		}
+		if once {
+			names[i], piped = "-", true
+			docker.SetIn(streams.NewIn(io.NopCloser(bytes.NewReader(text))))
+		}
+	}
+	return files.Replace(names)
+}
+
+// readStackFile reads a file, or stdin for "-", and reports whether that works only once.
+func readStackFile(name string, stdin io.Reader) (text []byte, once bool, err error) {
+	if name == "-" {
+		text, err = io.ReadAll(stdin)
+		return text, true, err
+	}
+	info, err := os.Stat(name)
+	if err != nil {
+		return nil, false, err
+	}
+	text, err = os.ReadFile(name) //nolint:gosec // the user names it
+	return text, !info.Mode().IsRegular(), err
 }
 
 // runOther runs a command of docker's with flags such as "detach=false".

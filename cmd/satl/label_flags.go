@@ -95,6 +95,7 @@ func addLabelFlags(root *cobra.Command, docker command.Cli) {
 	for _, path := range []string{"service create", "service update"} {
 		if c, _, err := root.Find(strings.Fields(path)); err == nil && c.RunE != nil {
 			takeLabelFlags(c, docker)
+			takePortAddresses(c, docker)
 		}
 	}
 }

@@ -36,6 +36,7 @@ func TestUpgrade(t *testing.T) {
 	for _, release := range strings.Fields(*releases) {
 		t.Run(filepath.Base(release), func(t *testing.T) {
 			t.Run("socket", func(t *testing.T) { testUpgradeWithSocket(t, release) })
+			t.Run("addresses", func(t *testing.T) { testAddressesWithRelease(t, release) })
 			t.Run("node", func(t *testing.T) { testUpgrade(t, release) })
 			t.Run("cluster", func(t *testing.T) { testUpgrade(t, release, "manager", "manager", "worker") })
 			if filepath.Base(release) != "9a80fcb" { // it cannot read an encrypted store

@@ -22,6 +22,7 @@ import (
 	"satld/healthcheck"
 	"satld/internal/fault"
 	"satld/internal/platform"
+	"satld/internal/portaddr"
 	"satld/jail"
 	"satld/orchestrator"
 	"satld/swarmspec"
@@ -50,6 +51,7 @@ var serviceLabels = map[string]func(value string) string{
 	healthcheck.LabelReplaceParallelism: checkParallelism,
 	healthcheck.LabelRequires:           checkedTogether,
 	orchestrator.LabelProxyProtocol:     checkProxyProtocol,
+	portaddr.Label:                      checkedTogether,
 	orchestrator.LabelSchedule:          checkSchedule,
 	orchestrator.LabelMissed:            checkMissed,
 	orchestrator.LabelAfter:             checkAfter,

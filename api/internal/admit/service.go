@@ -18,6 +18,7 @@ import (
 	"satld/healthcheck"
 	"satld/internal/escape"
 	"satld/internal/fault"
+	"satld/internal/portaddr"
 	"satld/orchestrator"
 )
 
@@ -40,6 +41,10 @@ func (k *Checker) Service(ctx context.Context, spec *swarm.ServiceSpec, current 
 		}
 		admitted.Warnings = append(admitted.Warnings, warnings...)
 	}
+	if err := k.checkPortNodes(spec); err != nil {
+		return nil, Result{}, err
+	}
+	admitted.Warnings = append(admitted.Warnings, k.addressWarnings(spec)...)
 	admitted.Warnings = append(admitted.Warnings, k.releaseWarnings(spec)...)
 	onHost, err := k.resolveNetworks(ctx, spec)
 	if err != nil {
@@ -85,6 +90,7 @@ func SpecWith(spec *swarm.ServiceSpec, images Images) (Result, error) {
 		{"", admitRuntime}, {"", admitName}, {"labels", admitServiceLabels}, {"labels", admitScheduling}, {"labels", admitCanaries}, {"labels", admitRequires},
 		{"", admitContainer}, {"volumes", admitMounts}, {"deploy.resources", admitResources},
 		{"deploy.restart_policy", admitRestart}, {"labels", admitBackoff}, {"deploy.placement", admitPlacement}, {"logging", admitLogDriver}, {"ports", admitPorts},
+		{"ports", admitPortAddresses},
 	} {
 		if err := c.check(spec); err != nil {
 			return Result{}, inStack(spec, under(c.key, err))
@@ -246,6 +252,9 @@ func (k *Checker) resolveNetworks(ctx context.Context, spec *swarm.ServiceSpec) 
 func admitOnHost(spec *swarm.ServiceSpec) error {
 	if e := spec.EndpointSpec; e != nil && slices.ContainsFunc(e.Ports, func(p swarm.PortConfig) bool { return p.PublishMode != swarm.PortConfigPublishModeHost }) {
 		return fault.Invalid("ports cannot be published in mode ingress by a service in the host network: its tasks listen on the host itself")
+	}
+	if spec.Labels[portaddr.Label] != "" {
+		return fault.Invalid("ports cannot be restricted to an address in the host network: tasks listen on the host itself")
 	}
 	if err := admitCanariesOnHost(spec); err != nil {
 		return err

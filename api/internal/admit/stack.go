@@ -76,6 +76,9 @@ func (k *Checker) Stack(stack satl.Stack) error {
 		if _, err := Spec(spec); err != nil {
 			return err
 		}
+		if err := k.checkPortNodes(spec); err != nil {
+			return err
+		}
 		if err := admitStartOrder(spec, others); err != nil {
 			return inStack(spec, err)
 		}

@@ -94,6 +94,10 @@ func (t *term) register(caller ca.RemoteNodeInfo, r *api.SessionRequest) (*sessi
 	if !known {
 		return nil, nil, status.Error(codes.NotFound, "node not found")
 	}
+	if err := checkRelease(t.Store, r.Description); err != nil {
+		t.Log.Warn("node refused", "node_id", caller.NodeID, "err", err)
+		return nil, nil, err
+	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if loop.Closed(t.ended) {

@@ -5,7 +5,6 @@ package compose
 import (
 	"fmt"
 	"maps"
-	"net"
 	"slices"
 	"strconv"
 	"strings"
@@ -131,33 +130,6 @@ func dropExtensions(file mapping) {
 			}
 		})
 	}
-}
-
-// stackPorts returns the list ports of a stack file.
-func stackPorts(s types.ServiceConfig) []any {
-	ports, seen := []any{}, map[string]bool{}
-	for _, p := range s.Ports {
-		short := fmt.Sprintf("%s:%d/%s", p.Published, p.Target, p.Protocol)
-		if p.HostIP != "" && !net.ParseIP(p.HostIP).IsUnspecified() {
-			logrus.Warnf("services.%s.ports: %s has no effect: %s is published on all addresses", s.Name, p.HostIP, short)
-		}
-		if seen[p.Mode+short] { // with another address
-			continue
-		}
-		seen[p.Mode+short] = true
-		long := mapping{"mode": p.Mode, "target": int(p.Target), "protocol": p.Protocol}
-		switch n, err := strconv.Atoi(p.Published); {
-		case err == nil:
-			long["published"] = n
-		case p.Published != "" && p.Mode == "ingress": // only the short form has ranges
-			ports = append(ports, short)
-			continue
-		case p.Published != "":
-			long["published"] = p.Published // which the schema refuses
-		}
-		ports = append(ports, long)
-	}
-	return ports
 }
 
 // each calls do for every key that matches a pattern such as services.*.image. A star also matches the items of a list.

@@ -111,7 +111,7 @@ func (s *Source) loadStack(text []byte, prepare func(mapping)) (*stacktypes.Conf
 		env = nil // the loader would fill in empty variables
 	}
 	unused := dropUnused(file)
-	warnings, err := asStackFile(file)
+	warnings, err := asStackFile(file, env.Resolve)
 	if err != nil {
 		return nil, nil, err
 	}

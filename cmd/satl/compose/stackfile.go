@@ -6,18 +6,21 @@ import (
 	"fmt"
 	"io"
 	"maps"
+	"os"
 	"slices"
 	"strconv"
 	"strings"
 
 	stackloader "github.com/docker/cli/cli/compose/loader"
+	"github.com/docker/cli/cli/compose/template"
 	"go.yaml.in/yaml/v3"
 )
 
 // mapping is a part of a parsed Compose file.
 type mapping = map[string]any
 
-// StackFile returns a file, or stdin for "-", as docker's `stack deploy` accepts it. Variables are left to docker.
+// StackFile returns a file, or stdin for "-", as docker's `stack deploy` accepts it. Variables are left to docker,
+// except in ports with an address.
 func StackFile(name string, stdin io.Reader) ([]byte, error) {
 	text, err := readFile(name, stdin)
 	if err != nil {
@@ -27,7 +30,7 @@ func StackFile(name string, stdin io.Reader) ([]byte, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", name, err)
 	}
-	warnings, err := asStackFile(file)
+	warnings, err := asStackFile(file, os.LookupEnv)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", name, err)
 	}
@@ -37,7 +40,7 @@ func StackFile(name string, stdin io.Reader) ([]byte, error) {
 
 // asStackFile replaces what Compose and SatL accept in a file, but docker's stacks do not. It returns warnings about
 // keys without effect. Values of the wrong type stay, for docker's loader to refuse.
-func asStackFile(file mapping) (warnings []string, err error) {
+func asStackFile(file mapping, env template.Mapping) (warnings []string, err error) {
 	delete(file, "name")
 	services, _ := file["services"].(mapping)
 	order := func(service mapping) (string, error) { return dependenciesAsOrder(service, services) }
@@ -54,6 +57,9 @@ func asStackFile(file mapping) (warnings []string, err error) {
 			if warning != "" {
 				warnings = append(warnings, "services."+name+"."+warning)
 			}
+		}
+		if _, err := addressesAsLabel(service, env); err != nil {
+			return nil, fmt.Errorf("services.%s.%w", name, err)
 		}
 		// Names resolve to tasks in both modes, but SwarmKit publishes no ingress ports in this one.
 		if deploy, _ := service["deploy"].(mapping); deploy["endpoint_mode"] == "dnsrr" && hasIngressPort(service) {
@@ -120,14 +126,14 @@ func dependenciesAsOrder(service, services mapping) (warning string, err error) 
 		case services[name] == nil:
 			return "", fmt.Errorf("depends_on.%s: the file has no such service", name)
 		default:
-			startAfter(section(service, "deploy"), name)
+			addToLabel(section(service, "deploy"), labelAfter, name)
 		}
 	}
 	return warning, nil
 }
 
-// startAfter adds a service to labelAfter.
-func startAfter(deploy mapping, name string) {
+// addToLabel adds a name to a service label that is a list.
+func addToLabel(deploy mapping, label, name string) {
 	if items, ok := deploy["labels"].([]any); ok {
 		delete(deploy, "labels")
 		for _, item := range items {
@@ -136,8 +142,8 @@ func startAfter(deploy mapping, name string) {
 		}
 	}
 	labels := section(deploy, "labels")
-	if names, _ := labels[labelAfter].(string); !slices.Contains(list(names), name) {
-		labels[labelAfter] = strings.Join(append(list(names), name), ",")
+	if names, _ := labels[label].(string); !slices.Contains(list(names), name) {
+		labels[label] = strings.Join(append(list(names), name), ",")
 	}
 }
 
