@@ -1,0 +1,155 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+// Package operator performs the commands of a schedule through a manager's API, simulated or real.
+package operator
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"fmt"
+	"io"
+	"net/http"
+
+	"github.com/docker/docker/api/types/swarm"
+
+	"satld/api/satl"
+	"satld/test/internal/schedule"
+)
+
+// Operator sends commands to one manager. The nodes must have the names of schedule.Node.
+type Operator struct {
+	API   http.RoundTripper
+	Image func(schedule.Service) string
+}
+
+// Refusal is an error that the API has returned.
+type Refusal struct {
+	Status int
+	Body   string
+}
+
+func (r *Refusal) Error() string { return fmt.Sprintf("status %d: %s", r.Status, r.Body) }
+
+// Do performs a command. The caller has resolved its Node to a number.
+func (o *Operator) Do(ctx context.Context, s schedule.Step) error {
+	post := func(path string, in any) error { return o.call(ctx, http.MethodPost, path, in, nil) }
+	switch s.Op {
+	case schedule.Create:
+		return post("/services/create", o.spec(s.Service, schedule.Default.With(s.Settings...)))
+	case schedule.Update, schedule.Scale, schedule.Rollback:
+		return o.updateService(ctx, s)
+	case schedule.Promote:
+		return post("/satl/v1/services/"+s.Service+"/promote", nil)
+	case schedule.Remove:
+		return o.call(ctx, http.MethodDelete, "/services/"+s.Service, nil, nil)
+	case schedule.MoveVolume:
+		return post("/satl/v1/volumes/"+s.Service+"-1/move", satl.MoveVolume{Node: s.Node.String()})
+	case schedule.Drain:
+		return post(fmt.Sprintf("/satl/v1/nodes/%v/drain", s.Node), satl.DrainNode{Deadline: &s.For})
+	case schedule.Ready, schedule.Unready:
+		return post(fmt.Sprintf("/satl/v1/nodes/%v/%v", s.Node, s.Op), nil)
+	default:
+		return o.updateNode(ctx, s)
+	}
+}
+
+// Status returns the diagnoses of all services.
+func (o *Operator) Status(ctx context.Context) (s satl.Status, err error) {
+	err = o.call(ctx, http.MethodGet, "/satl/v1/status", nil, &s)
+	return s, err
+}
+
+// JoinTokens returns the cluster's tokens.
+func (o *Operator) JoinTokens(ctx context.Context) (swarm.JoinTokens, error) {
+	var s swarm.Swarm
+	err := o.call(ctx, http.MethodGet, "/swarm", nil, &s)
+	return s.JoinTokens, err
+}
+
+// Join makes the node join another cluster.
+func (o *Operator) Join(ctx context.Context, manager, token string) error {
+	return o.call(ctx, http.MethodPost, "/swarm/join", swarm.JoinRequest{RemoteAddrs: []string{manager}, JoinToken: token}, nil)
+}
+
+func (o *Operator) updateService(ctx context.Context, s schedule.Step) error {
+	var stored swarm.Service
+	if err := o.call(ctx, http.MethodGet, "/services/"+s.Service, nil, &stored); err != nil {
+		return err
+	}
+	replicas := new(uint64)
+	if mode := stored.Spec.Mode.Replicated; mode != nil {
+		replicas = mode.Replicas
+	}
+	settings, err := Settings(stored.Spec.Labels, *replicas)
+	if err != nil {
+		return err
+	}
+	settings = settings.With(s.Settings...)
+	path := fmt.Sprintf("/services/%s/update?version=%d", stored.ID, stored.Version.Index)
+	switch s.Op {
+	case schedule.Scale:
+		*replicas = uint64(settings[schedule.Replicas])
+	case schedule.Rollback:
+		path += "&rollback=previous"
+	default:
+		stored.Spec = o.spec(s.Service, settings)
+	}
+	return o.call(ctx, http.MethodPost, path, stored.Spec, nil)
+}
+
+func (o *Operator) updateNode(ctx context.Context, s schedule.Step) error {
+	var n swarm.Node
+	if err := o.call(ctx, http.MethodGet, "/nodes/"+s.Node.String(), nil, &n); err != nil {
+		return err
+	}
+	switch s.Op {
+	case schedule.Pause:
+		n.Spec.Availability = swarm.NodeAvailabilityPause
+	case schedule.Activate:
+		n.Spec.Availability = swarm.NodeAvailabilityActive
+	case schedule.Label:
+		if n.Spec.Labels == nil {
+			n.Spec.Labels = map[string]string{}
+		}
+		n.Spec.Labels[NodeLabel] = "true"
+	case schedule.Unlabel:
+		delete(n.Spec.Labels, NodeLabel)
+	case schedule.MakeManager:
+		n.Spec.Role = swarm.NodeRoleManager
+	case schedule.MakeWorker:
+		n.Spec.Role = swarm.NodeRoleWorker
+	default:
+		return fmt.Errorf("%v is not a command", s.Op)
+	}
+	return o.call(ctx, http.MethodPost, fmt.Sprintf("/nodes/%s/update?version=%d", n.ID, n.Version.Index), n.Spec, nil)
+}
+
+// call sends in and decodes out as JSON. Either may be nil.
+func (o *Operator) call(ctx context.Context, method, path string, in, out any) error {
+	var body bytes.Buffer
+	if in != nil {
+		if err := json.NewEncoder(&body).Encode(in); err != nil {
+			return err
+		}
+	}
+	req, err := http.NewRequestWithContext(ctx, method, "http://satld"+path, &body)
+	if err != nil {
+		return err
+	}
+	req.Header.Set("Content-Type", "application/json")
+	resp, err := o.API.RoundTrip(req)
+	if err != nil {
+		return err
+	}
+	defer resp.Body.Close()
+	switch answer, err := io.ReadAll(resp.Body); {
+	case err != nil:
+		return err
+	case resp.StatusCode >= http.StatusBadRequest:
+		return &Refusal{resp.StatusCode, string(bytes.TrimSpace(answer))}
+	case out != nil:
+		return json.Unmarshal(answer, out)
+	}
+	return nil
+}

@@ -1,0 +1,121 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+package operator
+
+import (
+	"fmt"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/docker/docker/api/types/container"
+	"github.com/docker/docker/api/types/mount"
+	"github.com/docker/docker/api/types/swarm"
+
+	"satld/test/internal/schedule"
+)
+
+// What the tasks of a schedule's services get and must provide.
+const (
+	EnvService  = "SERVICE"  // the ID
+	EnvSlot     = "SLOT"     // not a number in a global service
+	EnvRevision = "REVISION" // for schedule.ParseService
+	LivePath    = "/live"
+	ReadyPath   = "/ready"
+)
+
+// NodeLabel is the label that schedule.Label sets.
+const NodeLabel = "fit"
+
+// settingsLabel keeps the settings in the spec, so that they follow a rollback.
+const settingsLabel = "test.settings"
+
+// Port returns the port that a service publishes.
+func Port(name string) uint16 { return uint16(8080 + slices.Index(schedule.Services, name)) }
+
+// Settings returns what a stored spec was made from.
+func Settings(labels map[string]string, replicas uint64) (schedule.Service, error) {
+	s, err := schedule.ParseService(labels[settingsLabel])
+	s[schedule.Replicas] = int(replicas)
+	return s, err
+}
+
+func (o *Operator) spec(name string, s schedule.Service) swarm.ServiceSpec {
+	update := swarm.UpdateConfig{
+		Parallelism: uint64(s[schedule.Parallelism]), Monitor: 5 * time.Second, Order: swarm.UpdateOrderStartFirst,
+		FailureAction: swarm.UpdateFailureActionPause,
+	}
+	if s.Has(schedule.StopFirst) {
+		update.Order = swarm.UpdateOrderStopFirst
+	}
+	rollback := update
+	switch s[schedule.OnFailure] {
+	case schedule.RollBackUpdate:
+		update.FailureAction = swarm.UpdateFailureActionRollback
+	case schedule.ContinueUpdate:
+		update.FailureAction = swarm.UpdateFailureActionContinue
+	}
+	mode := swarm.ServiceMode{Replicated: &swarm.ReplicatedService{Replicas: new(uint64(s[schedule.Replicas]))}}
+	if s.Has(schedule.Global) {
+		mode = swarm.ServiceMode{Global: &swarm.GlobalService{}}
+	}
+	return swarm.ServiceSpec{
+		Annotations: swarm.Annotations{Name: name, Labels: serviceLabels(s)}, TaskTemplate: o.template(name, s),
+		Mode: mode, UpdateConfig: &update, RollbackConfig: &rollback,
+		EndpointSpec: &swarm.EndpointSpec{Ports: []swarm.PortConfig{{TargetPort: 80, PublishedPort: uint32(Port(name))}}},
+	}
+}
+
+func serviceLabels(s schedule.Service) map[string]string {
+	s[schedule.Replicas] = 0 // scaling changes no label
+	labels := map[string]string{settingsLabel: s.String()}
+	set := func(f schedule.Field, label, value string) {
+		if s.Has(f) {
+			labels[label] = value
+		}
+	}
+	if s.Has(schedule.Canaries) {
+		set(schedule.Canaries, "satl.update.canaries", strconv.Itoa(s[schedule.Canaries]))
+		set(schedule.Standby, "satl.update.canary-traffic", "none")
+		set(schedule.PromoteAfter, "satl.update.promote-after", fmt.Sprint(s[schedule.PromoteAfter], "s"))
+	}
+	set(schedule.RequiresDB, "satl.health.requires", "db")
+	set(schedule.AfterDB, "satl.start.after", "db")
+	set(schedule.ReplaceParallelism, "satl.health.replace-parallelism", strconv.Itoa(s[schedule.ReplaceParallelism]))
+	set(schedule.DrainTime, "satl.traffic.drain", fmt.Sprint(s[schedule.DrainTime], "s"))
+	set(schedule.FailOpen, "satl.traffic.fail-open", "true")
+	set(schedule.Rebalance, "satl.rebalance", "true")
+	return labels
+}
+
+func (o *Operator) template(name string, s schedule.Service) swarm.TaskSpec {
+	c := &swarm.ContainerSpec{
+		Image:       o.Image(s),
+		Env:         []string{EnvService + "={{.Service.ID}}", EnvSlot + "={{.Task.Slot}}", EnvRevision + "=" + s.Revision().String()},
+		Labels:      map[string]string{"satl.health.http": LivePath},
+		Healthcheck: &container.HealthConfig{},
+	}
+	if s.Has(schedule.Readiness) {
+		c.Labels["satl.ready.http"] = ReadyPath
+	}
+	if s.Has(schedule.Unroute) {
+		c.Labels["satl.health.action"] = "unroute"
+	}
+	if s.Has(schedule.Volume) {
+		c.Mounts = []mount.Mount{{Type: mount.TypeVolume, Source: name + "-{{.Task.Slot}}", Target: "/data"}}
+	}
+	placement := &swarm.Placement{MaxReplicas: uint64(s[schedule.PerNode])}
+	switch s[schedule.On] {
+	case schedule.OnWorkers:
+		placement.Constraints = []string{"node.role==worker"}
+	case schedule.OnLabelled:
+		placement.Constraints = []string{"node.labels." + NodeLabel + "==true"}
+	}
+	return swarm.TaskSpec{
+		ContainerSpec: c, Placement: placement, ForceUpdate: uint64(s[schedule.Force]),
+		Resources: &swarm.ResourceRequirements{Limits: &swarm.Limit{MemoryBytes: int64(s[schedule.Memory]) << 26}},
+		RestartPolicy: &swarm.RestartPolicy{
+			Condition: swarm.RestartPolicyConditionAny, Delay: new(5 * time.Second), MaxAttempts: new(uint64(s[schedule.Attempts])),
+		},
+	}
+}

@@ -1,0 +1,176 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+package schedule
+
+import (
+	"math/rand/v2"
+	"slices"
+	"time"
+)
+
+// weights says how often each kind of step is drawn.
+var weights = []int{
+	Settle: 2, Update: 14, Scale: 10, Rollback: 2, Promote: 3, Remove: 1, MoveVolume: 2,
+	Drain: 5, Pause: 1, Unlabel: 2, Unready: 1, MakeManager: 1, MakeWorker: 1,
+	Crash: 3, Fail: 4, Hang: 2, Busy: 2, SlowPulls: 3, Unplug: 4, Cut: 3, Freeze: 2, Stop: 3, Kill: 3, PowerOff: 4,
+}
+
+// opposites are the commands that undo others.
+var opposites = map[Op]Op{Drain: Activate, Pause: Activate, Unlabel: Label, Unready: Ready, MakeWorker: MakeManager}
+
+// choices are the values that a field takes when it is drawn.
+var choices = [fields][]int{
+	Readiness: {0, 1, 1}, Unroute: {0, 1}, Attempts: {0, 1, 2}, Force: {1, 2}, On: {OnAny, OnWorkers, OnLabelled}, PerNode: {0, 1, 2},
+	Memory: {1, 2}, Replicas: {0, 1, 1, 2, 3, 4}, StopFirst: {0, 1, 1}, Parallelism: {0, 1, 2},
+	OnFailure: {PauseUpdate, RollBackUpdate, RollBackUpdate, ContinueUpdate}, Canaries: {0, 0, 1, 4}, PromoteAfter: {0, 20},
+	RequiresDB: {0, 1, 1}, AfterDB: {0, 1}, ReplaceParallelism: {0, 1}, DrainTime: {0, 4}, FailOpen: {0, 1}, Rebalance: {0, 1}, Note: {1, 2},
+}
+
+type generator struct {
+	*rand.Rand
+	Schedule
+	names    []string
+	created  map[string]Service
+	features []Field
+	version  int
+	later    []Step // undo earlier ones
+}
+
+// Generate returns the schedule of a seed. Each seed uses only some kinds of steps and fields, so that
+// these meet more often than in an even mix of all.
+func Generate(seed uint64) Schedule {
+	g := &generator{Rand: rand.New(rand.NewPCG(seed, 1)), created: map[string]Service{}, version: 1}
+	size := pick(g, [][2]int{{1, 0}, {1, 0}, {1, 1}, {1, 2}, {1, 2}, {1, 2}, {3, 0}, {3, 1}}...)
+	g.Schedule = Schedule{Managers: size[0], Workers: size[1], Seed: seed}
+	g.names = Services[:pick(g, 1, 1, 2)]
+	for f, values := range choices {
+		if values != nil && g.oneIn(4) {
+			g.features = append(g.features, Field(f))
+		}
+	}
+	ops := []Op{Update, Scale}
+	for op, weight := range weights {
+		if g.oneIn(2) {
+			ops = append(ops, slices.Repeat([]Op{Op(op)}, weight)...)
+		}
+	}
+	if slices.Contains(g.features, On) {
+		g.later = append(g.later, Step{Op: Label, Node: g.node()}, Step{Op: Label, Node: g.node()})
+	}
+	for _, name := range g.names {
+		g.add(g.create(name))
+	}
+	g.add(Step{Op: Wait, For: g.seconds(2, 15, 15, 15)})
+	for range 6 + g.IntN(10) {
+		if len(g.later) > 0 && g.oneIn(3) {
+			g.add(g.later[0])
+			g.later = g.later[1:]
+		} else if step, ok := g.step(pick(g, ops...)); ok {
+			g.add(step)
+		} else {
+			continue
+		}
+		if pause := g.seconds(0, 0.1, 1, 3, 3, 6, 12, 25); pause > 0 {
+			g.add(Step{Op: Wait, For: pause})
+		}
+	}
+	g.add(g.later...)
+	return g.Schedule
+}
+
+func pick[T any](g *generator, from ...T) T { return from[g.IntN(len(from))] }
+
+func (g *generator) add(steps ...Step) { g.Steps = append(g.Steps, steps...) }
+func (g *generator) oneIn(n int) bool  { return g.IntN(n) == 0 }
+func (g *generator) node() Node        { return Node(1 + g.IntN(g.Managers+g.Workers)) }
+
+func (g *generator) seconds(from ...float64) time.Duration {
+	return time.Duration(pick(g, from...) * float64(time.Second))
+}
+
+func (g *generator) create(name string) Step {
+	settings := []Setting{{Replicas, pick(g, 1, 2, 2, 3)}}
+	switch g.IntN(7) {
+	case 0:
+		settings = []Setting{{Global, 1}}
+	case 1:
+		settings = append(settings, Setting{Volume, 1}, Setting{StopFirst, 1})
+	case 2, 3:
+		settings = append(settings, Setting{Canaries, pick(g, 1, 4)}, Setting{Standby, g.IntN(2)})
+		g.features = append(g.features, Canaries)
+	}
+	g.created[name] = Default.With(settings...)
+	for _, f := range g.features {
+		if !slices.ContainsFunc(settings, func(c Setting) bool { return c.Field == f }) {
+			settings = append(settings, g.setting(name, f)...)
+		}
+	}
+	return Step{Op: Create, Service: name, Settings: settings}
+}
+
+// setting draws a value, unless the manual rules the field out for the service.
+func (g *generator) setting(name string, f Field) []Setting {
+	switch s := g.created[name]; {
+	case s.Has(Volume) && (f == StopFirst || f == Canaries || f == Rebalance),
+		s.Has(Global) && (f == Replicas || f == PerNode || f == Rebalance),
+		(name == "db" || len(g.names) == 1) && (f == RequiresDB || f == AfterDB):
+		return nil
+	}
+	c := Setting{f, pick(g, choices[f]...)}
+	if c == (Setting{On, OnWorkers}) && g.Workers == 0 {
+		c.Value = OnLabelled
+	}
+	return []Setting{c}
+}
+
+// step draws the arguments of a step. ok is false if it makes no sense in this cluster.
+func (g *generator) step(op Op) (s Step, ok bool) {
+	s.Op = op
+	if op.OnNode() {
+		s.Node = g.node()
+	}
+	if op != Settle && !op.OnNode() || op == MoveVolume {
+		s.Service = pick(g, g.names...)
+	}
+	if op > Crash {
+		s.For = g.seconds(1, 4, 13, 20, 20, 40, 70)
+	}
+	if op.OnTasks() {
+		s.Task = g.IntN(3)
+	}
+	if op >= Unplug && g.oneIn(4) {
+		s.Node = Leader
+	}
+	if opposite, ok := opposites[op]; ok && !g.oneIn(5) {
+		g.later = append(g.later, Step{Op: opposite, Node: s.Node})
+	}
+	switch op {
+	case Update:
+		s.Settings = g.update(s.Service)
+	case Scale:
+		s.Settings = g.setting(s.Service, Replicas)
+		return s, s.Settings != nil
+	case Remove:
+		g.add(s, Step{Op: Wait, For: g.seconds(0.1, 15)})
+		return g.create(s.Service), true
+	case MoveVolume:
+		return s, g.created[s.Service].Has(Volume)
+	case Drain:
+		s.For = g.seconds(30, 90)
+	case Cut:
+		s.Peer = g.node()
+		return s, s.Peer != s.Node
+	}
+	return s, true
+}
+
+func (g *generator) update(name string) (settings []Setting) {
+	if g.oneIn(2) {
+		g.version++
+		settings = []Setting{{Version, g.version}, {App, pick(g, Good, Good, Good, Good, Slow, Crashing, Broken, Missing)}}
+	}
+	if len(g.features) > 0 && (settings == nil || g.oneIn(4)) {
+		settings = append(settings, g.setting(name, pick(g, g.features...))...)
+	}
+	return settings
+}

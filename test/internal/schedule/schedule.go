@@ -1,0 +1,104 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+// Package schedule describes what happens to a cluster in a test: the operator's commands, and faults.
+// It generates schedules from seeds and shortens failing ones, and does not know who plays them.
+//
+// The text of a schedule has one step in a line:
+//
+//	cluster managers=1 workers=2 seed=0
+//	create web replicas=2 on=workers
+//	settle
+//	unplug n1 20s   # the next step follows at once
+//	wait 5s
+//	crash web.1
+package schedule
+
+import "time"
+
+// Schedule is a cluster and what happens to it. It ends with an implicit Settle.
+type Schedule struct {
+	Managers, Workers int
+	Seed              uint64 // for the player's own choices, such as latencies
+	Steps             []Step
+}
+
+// Node is the number of a node, from 1. The managers come first.
+type Node int
+
+// Leader stands for the node that leads when the step is played.
+const Leader Node = -1
+
+// Services are the names that services can have.
+var Services = []string{"web", "db"}
+
+// Step is one command or fault. A step whose target does not exist has no effect.
+type Step struct {
+	Op      Op
+	Service string
+	// Task selects a running task of Service, from 1 in the order of slots, and wraps around. In a step
+	// for a node, it selects that task's node.
+	Task       int
+	Node, Peer Node
+	For        time.Duration // how long a fault lasts
+	Settings   []Setting
+}
+
+// Op is the kind of a step.
+type Op int
+
+// The steps of the player itself, on services, on nodes, and faults.
+const (
+	Wait   Op = iota
+	Settle    // waits until all faults have ended and all services have converged
+	Expect    // requires that exactly Replicas tasks of Version get the service's traffic
+
+	Create
+	Update // deploys the whole spec again, with Settings changed
+	Scale
+	Rollback
+	Promote
+	Remove
+	MoveVolume // that of the first slot, to Node
+
+	Drain // For is the deadline
+	Pause
+	Activate
+	Label // makes the node fit services that are OnLabelled
+	Unlabel
+	Unready
+	Ready
+	MakeManager
+	MakeWorker
+
+	Crash     // the task exits; without Task, all do
+	Fail      // it answers 503 to clients and probes
+	Hang      // it answers nothing
+	Busy      // like Fail, but beside a readiness probe, the liveness probe passes
+	SlowPulls // pulls on the node do not finish
+	Unplug    // cuts the node from all others
+	Cut       // cuts Node from Peer
+	Freeze    // SIGSTOP for the daemon
+	Stop      // SIGTERM
+	Kill      // SIGKILL
+	PowerOff
+)
+
+var opNames = []string{
+	Wait: "wait", Settle: "settle", Expect: "expect",
+	Create: "create", Update: "update", Scale: "scale", Rollback: "rollback", Promote: "promote", Remove: "remove", MoveVolume: "move-volume",
+	Drain: "drain", Pause: "pause", Activate: "activate", Label: "label", Unlabel: "unlabel", Unready: "unready", Ready: "ready",
+	MakeManager: "make-manager", MakeWorker: "make-worker",
+	Crash: "crash", Fail: "fail", Hang: "hang", Busy: "busy", SlowPulls: "slow-pulls",
+	Unplug: "unplug", Cut: "cut", Freeze: "freeze", Stop: "stop", Kill: "kill", PowerOff: "power-off",
+}
+
+func (o Op) String() string { return opNames[o] }
+
+// Command reports whether an operator performs the step, through the API.
+func (o Op) Command() bool { return Create <= o && o < Crash }
+
+// OnTasks reports whether the step is a fault of tasks.
+func (o Op) OnTasks() bool { return Crash <= o && o <= Busy }
+
+// OnNode reports whether the step needs a node.
+func (o Op) OnNode() bool { return o >= MoveVolume && !o.OnTasks() }

@@ -1,0 +1,115 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+package schedule
+
+// Field is a part of a service's spec. Its value is a number, 0 or 1 for a switch, or one of the
+// constants below.
+type Field int
+
+// The fields. A change of those before On always replaces the tasks.
+const (
+	Version   Field = iota // of the image
+	App                    // how that behaves
+	Readiness              // it has a readiness probe too
+	Unroute                // unhealthy tasks are only withdrawn
+	Volume                 // each slot has one
+	Attempts               // MaxAttempts
+	Force                  // ForceUpdate
+
+	On      // the constraint
+	PerNode // MaxReplicas
+	Memory  // the limit, in units of 64 MiB
+
+	Global
+	Replicas
+	StopFirst
+	Parallelism // 0: all at once
+	OnFailure
+	Canaries
+	Standby      // canaries get no traffic
+	PromoteAfter // seconds
+	RequiresDB
+	AfterDB
+	ReplaceParallelism
+	DrainTime // seconds
+	FailOpen
+	Rebalance
+	Note // a label without a meaning
+
+	fields
+)
+
+// The values of App.
+const (
+	Good     = iota
+	Slow     // needs some seconds to start, and ignores its stop signal
+	Crashing // exits before it answers
+	Broken   // answers 503
+	Missing  // is in no registry
+)
+
+// The values of On.
+const (
+	OnAny = iota
+	OnWorkers
+	OnLabelled
+)
+
+// The values of OnFailure.
+const (
+	PauseUpdate = iota
+	RollBackUpdate
+	ContinueUpdate
+)
+
+var fieldNames = []string{
+	Version: "version", App: "app", Readiness: "readiness", Unroute: "unroute", Volume: "volume", Attempts: "attempts", Force: "force",
+	On: "on", PerNode: "per-node", Memory: "memory", Global: "global", Replicas: "replicas", StopFirst: "stop-first",
+	Parallelism: "parallelism", OnFailure: "on-failure", Canaries: "canaries", Standby: "standby", PromoteAfter: "promote-after",
+	RequiresDB: "requires-db", AfterDB: "after-db", ReplaceParallelism: "replace-parallelism", DrainTime: "drain-time",
+	FailOpen: "fail-open", Rebalance: "rebalance", Note: "note",
+}
+
+var valueNames = [fields][]string{
+	App:       {Good: "good", Slow: "slow", Crashing: "crashing", Broken: "broken", Missing: "missing"},
+	On:        {OnAny: "any", OnWorkers: "workers", OnLabelled: "labelled"},
+	OnFailure: {PauseUpdate: "pause", RollBackUpdate: "rollback", ContinueUpdate: "continue"},
+}
+
+// Setting gives a field a value.
+type Setting struct {
+	Field Field
+	Value int
+}
+
+// Service has the value of each field.
+type Service [fields]int
+
+// Default is a service without settings. It has a published port and an HTTP probe.
+var Default = Service{Version: 1, Replicas: 1, Parallelism: 1}
+
+// With returns the service with the settings applied.
+func (s Service) With(settings ...Setting) Service {
+	for _, c := range settings {
+		s[c.Field] = c.Value
+	}
+	return s
+}
+
+// Has reports whether a field is set.
+func (s Service) Has(f Field) bool { return s[f] != 0 }
+
+// Works reports whether the service's image can serve.
+func (s Service) Works() bool { return s[App] <= Slow }
+
+// Revision returns only the fields whose change always replaces the tasks.
+func (s Service) Revision() Service {
+	clear(s[On:])
+	return s
+}
+
+// Template returns only the fields that are part of a task's spec.
+func (s Service) Template() Service {
+	clear(s[Global:])
+	return s
+}

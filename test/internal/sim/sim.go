@@ -1,0 +1,126 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+// Package sim plays schedules on simulated clusters (package world), each in a process of its own.
+//
+// That program is built with the tag faketime, the clock of the Go playground, which jumps ahead
+// whenever all goroutines wait. testing/synctest does not do that while one waits for a mutex, and
+// SwarmKit's store holds its mutex until raft has committed a write.
+//
+// A seed fixes the schedule, but not IDs, the order of maps or that of goroutines. So a failure may
+// take some runs to appear again.
+package sim
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"time"
+
+	"satld/test/internal/schedule"
+)
+
+// Rule is something that must hold in every schedule.
+type Rule string
+
+// The rules. CONTRIBUTING.md has their exceptions.
+const (
+	Request       Rule = "request"       // no request fails while a healthy task exists
+	LastTask      Rule = "last-task"     // satld does not stop the last serving task
+	Irreplaceable Rule = "irreplaceable" // nor an unhealthy one while there is no leader
+	Converges     Rule = "converges"     // after the faults a service is as desired, or says why not
+	Unpromoted    Rule = "unpromoted"    // a standby gets no traffic
+	Unproven      Rule = "unproven"      // nor does a task that has not passed
+	Budget        Rule = "budget"        // MaxAttempts is not exceeded
+	OneWriter     Rule = "one-writer"    // of a volume
+	Expected      Rule = "expected"      // see schedule.Expect
+	Runs          Rule = "runs"          // no daemon fails, panics or spins
+)
+
+// Result is the outcome of a schedule.
+type Result struct {
+	Broken Rule // "" if all held
+	Detail string
+	Steps  int // how many were played
+	Trace  string
+}
+
+func (r Result) String() string { return fmt.Sprintf("%s: %s", r.Broken, r.Detail) }
+
+// The files that the player writes. The runtime adds headers to its standard output and error.
+const (
+	TraceFile  = "trace"
+	ResultFile = "result"
+)
+
+var playbackHeader = regexp.MustCompile(`(?s)\x00\x00PB.{1,8}\x00\x00..`)
+
+// spinLimit is the real time after which a simulation counts as stuck in a loop that never waits.
+const spinLimit = 3 * time.Minute
+
+// Player runs simulations.
+type Player struct {
+	Program string // see Build
+	Dir     string // for their state, best in memory
+	Logs    bool   // traces include the logs of the daemons
+}
+
+// Build writes the player's program to a path.
+func Build(path string) error {
+	cmd := exec.Command("go", "build", "-tags", "faketime", "-ldflags", "-s -w", "-o", path, "satld/test/internal/sim/player")
+	cmd.Env = append(os.Environ(), "CGO_ENABLED=0") // with cgo, that clock stands still
+	if out, err := cmd.CombinedOutput(); err != nil {
+		return fmt.Errorf("build the player: %w\n%s", err, out)
+	}
+	return nil
+}
+
+// Play plays a schedule once.
+func (p Player) Play(ctx context.Context, s schedule.Schedule) (r Result, err error) {
+	dir, err := os.MkdirTemp(p.Dir, "")
+	if err != nil {
+		return r, err
+	}
+	defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
+	ctx, cancel := context.WithTimeout(ctx, spinLimit)
+	defer cancel()
+	cmd := exec.CommandContext(ctx, p.Program, fmt.Sprint("-logs=", p.Logs))
+	cmd.Dir, cmd.Stdin = dir, strings.NewReader(s.String())
+	cmd.Env = []string{"GOMAXPROCS=1", "GOGC=400", "GOMEMLIMIT=1GiB"}
+	out, failure := cmd.CombinedOutput()
+	out = playbackHeader.ReplaceAll(out, nil)
+	trace, err := os.ReadFile(filepath.Join(dir, TraceFile))
+	if err != nil {
+		return r, fmt.Errorf("start the player: %w\n%s", errors.Join(failure, err), out)
+	}
+	if failure != nil {
+		return Result{Broken: Runs, Detail: failure.Error(), Steps: len(s.Steps), Trace: string(trace) + string(out)}, nil
+	}
+	result, err := os.ReadFile(filepath.Join(dir, ResultFile))
+	if err == nil {
+		err = json.Unmarshal(result, &r)
+	}
+	r.Trace = string(trace)
+	return r, err
+}
+
+// Shrink shortens a schedule that has failed with r, and returns it with its own result.
+func (p Player) Shrink(ctx context.Context, s schedule.Schedule, r Result) (_ schedule.Schedule, _ Result, err error) {
+	s.Steps = s.Steps[:r.Steps]
+	s = schedule.Shrink(s, func(shorter schedule.Schedule) bool {
+		for try := 0; try < 2 && err == nil; try++ {
+			var next Result
+			if next, err = p.Play(ctx, shorter); next.Broken == r.Broken {
+				r = next
+				return true
+			}
+		}
+		return false
+	})
+	return s, r, err
+}

@@ -1,0 +1,88 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+package sim
+
+import (
+	"flag"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"satld/test/internal/schedule"
+	"satld/test/testutil"
+)
+
+var (
+	scripts = flag.String("scripts", "testdata/*.steps", "the files of the scripts to play")
+	first   = flag.Uint64("seed", 1, "the first seed of a sweep")
+	seeds   = flag.Uint64("seeds", 0, "how many seeds to sweep, instead of the fixed ones")
+	shrink  = flag.Bool("shrink", true, "shorten the schedules of failing seeds")
+	trace   = flag.Bool("show", false, "print the traces of passing schedules too")
+	logs    = flag.Bool("logs", false, "add the logs of the daemons to traces")
+	program = flag.String("player", "", "a player that is built already, for example from another commit")
+)
+
+var fixedSeeds = []uint64{}
+
+func TestCluster(t *testing.T) {
+	if testing.Short() {
+		t.Skip("builds the daemon with another clock")
+	}
+	p := Player{Program: *program, Dir: testutil.MemDir(t), Logs: *logs}
+	if p.Program == "" {
+		p.Program = filepath.Join(t.TempDir(), "player")
+		if err := Build(p.Program); err != nil {
+			t.Fatal(err)
+		}
+	}
+	files, err := filepath.Glob(*scripts)
+	if err != nil || len(files) == 0 {
+		t.Fatalf("no scripts in %s: %v", *scripts, err)
+	}
+	for _, file := range files {
+		t.Run("script="+strings.TrimSuffix(filepath.Base(file), ".steps"), func(t *testing.T) { play(t, p, read(t, file), false) })
+	}
+	for _, seed := range selectedSeeds() {
+		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) { play(t, p, schedule.Generate(seed), *shrink) })
+	}
+}
+
+func selectedSeeds() (all []uint64) {
+	if *seeds == 0 {
+		return fixedSeeds
+	}
+	for i := range *seeds {
+		all = append(all, *first+i)
+	}
+	return all
+}
+
+func read(t *testing.T, file string) schedule.Schedule {
+	text, err := os.ReadFile(file)
+	if err != nil {
+		t.Fatal(err)
+	}
+	s, err := schedule.Parse(string(text))
+	if err != nil {
+		t.Fatal(err)
+	}
+	return s
+}
+
+func play(t *testing.T, p Player, s schedule.Schedule, shrink bool) {
+	t.Parallel()
+	r, err := p.Play(t.Context(), s)
+	if err == nil && shrink && r.Broken != "" && r.Broken != Runs {
+		s, r, err = p.Shrink(t.Context(), s, r)
+	}
+	switch {
+	case err != nil:
+		t.Fatal(err)
+	case r.Broken != "":
+		t.Errorf("%v\n\nAs a file in testdata, these steps are a test:\n\n%v\n%s", r, s, r.Trace)
+	case *trace:
+		t.Logf("\n%v\n%s", s, r.Trace)
+	}
+}

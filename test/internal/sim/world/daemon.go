@@ -1,0 +1,210 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+package world
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net/http"
+	"net/http/httptest"
+	"net/netip"
+	"os"
+	"strconv"
+	"sync"
+	"time"
+
+	"satld/api"
+	"satld/api/satl"
+	"satld/cluster"
+	"satld/executor"
+	"satld/healthcheck"
+	"satld/internal/events"
+	"satld/internal/loop"
+	"satld/test/internal/memnet"
+	"satld/test/internal/operator"
+	"satld/traffic"
+	"satld/volume"
+)
+
+var errKilled = errors.New("the daemon was killed")
+
+// daemon is one run of satld, wired as in cmd/satld/daemon.go.
+type daemon struct {
+	m       *machine
+	sockets *memnet.Process
+	monitor *healthcheck.Monitor
+	table   *traffic.Table
+	volumes *volume.Store
+	exec    *executor.Executor
+	node    *cluster.Node
+	api     *api.Server
+	opened  chan struct{} // closed when node and api are set
+	stop    func()        // as after SIGTERM; it waits for the end
+
+	thawed chan struct{} // nil unless it is frozen
+	dead   bool
+}
+
+func (m *machine) startDaemon() (err error) {
+	d := &daemon{m: m, sockets: m.w.net.Process(m.addr), opened: make(chan struct{})}
+	<-loop.Go(func() {
+		d.sockets.Enter()
+		if err = d.open(context.Background()); err == nil {
+			d.run()
+		}
+	})
+	if err != nil {
+		return fmt.Errorf("start satld on %v: %w", m.name, err)
+	}
+	m.w.locked(func() { m.daemon = d })
+	return nil
+}
+
+func (d *daemon) open(ctx context.Context) (err error) {
+	dir, name, log, events, networks := d.m.dir, d.m.name.String(), d.logger(), new(events.Log), fakeNetworks{d}
+	d.monitor = healthcheck.NewMonitor(healthcheck.Options{Logger: log})
+	d.table = traffic.New(traffic.Config{
+		Redirector: fakeFilter{d}, Logger: log, SettleRemote: 5 * time.Second, Subnets: networks.subnets, Network: networks.named,
+		Peers: func(ctx context.Context) error {
+			if !loop.Closed(d.opened) {
+				return nil
+			}
+			return d.node.ConfirmTraffic(ctx)
+		},
+	})
+	if d.volumes, err = volume.Open(volume.Config{StateDir: dir, Events: events, Logger: log}); err != nil {
+		return err
+	}
+	d.exec, err = executor.Open(ctx, executor.Config{
+		StateDir: dir, Hostname: name, Boot: strconv.Itoa(d.m.boots), Runtime: fakeRuntime{d: d}, Images: fakeImages{d: d}, Networks: networks,
+		Volumes: d.volumes, Traffic: d.table, Prober: prober{d.monitor, d}, Leader: leader{d}, Events: events, Logger: log,
+	})
+	if err != nil {
+		return err
+	}
+	d.table.Settled()
+	d.node, err = cluster.Open(ctx, cluster.Config{
+		StateDir: dir, Hostname: name, ListenAddr: netip.AddrPortFrom(d.m.addr, 2377).String(), Sockets: d.sockets,
+		Executor: d.exec, Volumes: d.volumes, Traffic: d.table, Logger: log,
+		Health:  func(serviceID string) any { return d.api.LocalHealth(serviceID) },
+		NodeAPI: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { d.api.NodeAPI().ServeHTTP(w, r) }),
+		Overlay: func(id string) bool { return networks.named(id).Overlay },
+	})
+	if err != nil {
+		return err
+	}
+	d.api = api.New(api.Config{
+		Cluster: d.node, Containers: d.exec, Images: apiImages{own: fakeImages{d: d}}, Networks: networks, Volumes: d.volumes, Events: events,
+		Observed: d.node.Verdict, Evidence: d.exec.Evidence, Root: dir, NodeName: name, Logger: log,
+		PortBusy: func(string, uint32) bool { return false },
+		PeerHealth: func(ctx context.Context, nodeID, serviceID string) (health []satl.TaskHealth, err error) {
+			err = d.node.AskHealth(ctx, nodeID, serviceID, &health)
+			return health, err
+		},
+	})
+	close(d.opened)
+	return nil
+}
+
+func (d *daemon) run() {
+	stopLower := d.start(d.monitor.Run, d.table.Run, func(ctx context.Context) error { d.volumes.Resume(ctx); return nil })
+	stopUpper := d.start(d.node.Run, d.api.Run)
+	d.stop = func() {
+		stopUpper()
+		d.exec.Close()
+		stopLower()
+	}
+}
+
+// start runs parts of the daemon until stop is called.
+func (d *daemon) start(parts ...func(context.Context) error) (stop func()) {
+	ctx, cancel := context.WithCancel(context.Background())
+	var running sync.WaitGroup
+	for _, run := range parts {
+		running.Go(func() {
+			if err := run(ctx); err != nil && ctx.Err() == nil && d.alive() == nil {
+				d.m.w.abort(fmt.Errorf("satld on %v failed: %w", d.m.name, err))
+			}
+		})
+	}
+	return func() { cancel(); running.Wait() }
+}
+
+// detach cuts the daemon off from its machine; the caller holds the lock.
+func (d *daemon) detach() {
+	d.dead = true
+	d.sockets.End()
+}
+
+// kill ends a detached daemon. Goroutines cannot be killed, so it stops them in order, and then
+// discards what they have written meanwhile.
+func (d *daemon) kill() error {
+	time.Sleep(time.Nanosecond) // the clock advances only when no goroutine is writing
+	dir, saved := d.m.dir, d.m.dir+".saved"
+	if err := os.CopyFS(saved, os.DirFS(dir)); err != nil {
+		return err
+	}
+	d.stop()
+	time.Sleep(time.Nanosecond)
+	return errors.Join(os.RemoveAll(dir), os.Rename(saved, dir))
+}
+
+// freeze holds up everything that the daemon does to others; the caller holds the lock, also for
+// thaw. Unlike after SIGSTOP, its timers keep firing.
+func (d *daemon) freeze() (thaw func()) {
+	d.thawed = make(chan struct{})
+	d.sockets.Freeze(true)
+	return func() {
+		close(d.thawed)
+		d.thawed = nil
+		d.sockets.Freeze(false)
+	}
+}
+
+// act calls f with the lock held, as soon as the daemon is not frozen.
+func (d *daemon) act(f func(*machine) error) error {
+	w := d.m.w
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	for d.thawed != nil {
+		thawed := d.thawed
+		w.mu.Unlock()
+		<-thawed
+		w.mu.Lock()
+	}
+	if d.dead {
+		return errKilled
+	}
+	return f(d.m)
+}
+
+// alive waits while the daemon is frozen, and fails if it was killed.
+func (d *daemon) alive() error { return d.act(func(*machine) error { return nil }) }
+
+func (d *daemon) logger() *slog.Logger {
+	w := d.m.w
+	if !w.Logs {
+		return slog.New(slog.DiscardHandler)
+	}
+	return slog.New(slog.NewTextHandler(w.Trace, &slog.HandlerOptions{Level: slog.LevelDebug, ReplaceAttr: func(_ []string, a slog.Attr) slog.Attr {
+		if a.Key == slog.TimeKey {
+			return slog.String(d.m.name.String(), fmt.Sprintf("%.3f", time.Since(w.begun).Seconds()))
+		}
+		return a
+	}}))
+}
+
+func (d *daemon) operator() *operator.Operator { return &operator.Operator{API: d, Image: imageOf} }
+
+// RoundTrip sends a request to the daemon's API.
+func (d *daemon) RoundTrip(r *http.Request) (*http.Response, error) {
+	answer := httptest.NewRecorder()
+	select {
+	case <-loop.Go(func() { d.sockets.Enter(); d.api.ServeHTTP(answer, r) }):
+		return answer.Result(), nil
+	case <-r.Context().Done():
+		return nil, r.Context().Err()
+	}
+}

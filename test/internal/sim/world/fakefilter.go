@@ -1,0 +1,73 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+package world
+
+import (
+	"context"
+	"errors"
+	"net/netip"
+	"slices"
+	"time"
+
+	"satld/network"
+	"satld/test/internal/operator"
+	"satld/test/internal/schedule"
+	"satld/traffic/redirect"
+)
+
+// fakeFilter is the packet filter of a machine, for published ports over IPv4.
+type fakeFilter struct{ d *daemon }
+
+func (f fakeFilter) Apply(_ context.Context, rules redirect.Rules) error {
+	pools := map[uint16][]netip.Addr{}
+	for _, pool := range rules.Pools {
+		for _, e := range pool.Endpoints {
+			if !pool.Key().IPv6() {
+				pools[pool.Published] = append(pools[pool.Published], e.Addr())
+			}
+		}
+	}
+	return f.d.act(func(m *machine) error {
+		before := m.pools
+		m.pools = pools
+		for _, name := range schedule.Services {
+			if port := operator.Port(name); !slices.Equal(before[port], pools[port]) {
+				m.w.logf("    %v routes %s to %v", m.name, name, m.pool(name))
+			}
+		}
+		for _, p := range m.processes {
+			routed := slices.Contains(m.pool(p.service.name), p)
+			if p.routed && !routed {
+				p.withdrawn = time.Now()
+			}
+			p.routed = routed
+		}
+		return nil
+	})
+}
+
+func (fakeFilter) Audit(context.Context) (bool, error)        { return true, nil }
+func (fakeFilter) Cut(context.Context, []redirect.Flow) error { return nil }
+func (fakeFilter) Clear(context.Context) error                { return errors.ErrUnsupported }
+
+// pool returns the processes to which the machine sends the requests for a service. An address
+// that none ever had yields nil.
+func (m *machine) pool(name string) (pool []*process) {
+	for _, addr := range m.pools[operator.Port(name)] {
+		pool = append(pool, m.processAt(addr))
+	}
+	return pool
+}
+
+// processAt returns the process that was last started with an address.
+func (m *machine) processAt(addr netip.Addr) (last *process) {
+	local := m.networks[network.DefaultID].Subnet.Contains(addr)
+	for _, s := range m.w.services {
+		for _, p := range s.processes {
+			if slices.Contains(p.addrs, addr) && (!local || p.m == m) && (last == nil || p.started.After(last.started)) {
+				last = p
+			}
+		}
+	}
+	return last
+}

@@ -1,0 +1,85 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+package world
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"github.com/containerd/errdefs"
+	v1 "github.com/google/go-containerregistry/pkg/v1"
+	"github.com/opencontainers/go-digest"
+
+	"satld/api"
+	"satld/executor"
+	"satld/image"
+	"satld/internal/loop"
+	"satld/test/internal/schedule"
+)
+
+const (
+	missingImage = "registry.invalid/missing"
+	pullTime     = 2 * time.Second
+)
+
+func imageOf(s schedule.Service) string {
+	if s[schedule.App] == schedule.Missing {
+		return fmt.Sprint(missingImage, ":", s[schedule.Version])
+	}
+	return fmt.Sprint("registry.invalid/app:", s[schedule.Version])
+}
+
+// fakeImages has the images of a machine. Calls that no task needs panic.
+type fakeImages struct {
+	executor.Images
+	d *daemon
+}
+
+func (f fakeImages) Get(ref string) (image.Image, error) {
+	id := ref
+	if !strings.HasPrefix(ref, "sha256:") {
+		id = digest.FromString(ref).String()
+	}
+	return image.Image{ID: id, Config: v1.ConfigFile{Config: v1.Config{Cmd: []string{"/app"}}}}, f.d.act(func(m *machine) error {
+		if !m.images[id] {
+			return errdefs.ErrNotFound.WithMessage("No such image: " + ref)
+		}
+		return nil
+	})
+}
+
+func (f fakeImages) Pull(ctx context.Context, ref, _ string, _ image.Auth, _ image.Progress) (image.Image, error) {
+	for stalled := true; stalled; {
+		if !loop.Sleep(ctx, pullTime) {
+			return image.Image{}, ctx.Err()
+		}
+		f.d.m.w.locked(func() {
+			if stalled = within(0, f.d.m.pullsStall); !stalled && !strings.HasPrefix(ref, missingImage) {
+				f.d.m.images[digest.FromString(ref).String()] = true
+			}
+		})
+	}
+	return f.Get(ref)
+}
+
+func (f fakeImages) Mount(context.Context, string, string) (string, error) {
+	root := filepath.Join(f.d.m.w.Dir, "root")
+	return root, os.MkdirAll(root, 0o700)
+}
+
+func (fakeImages) Unmount(context.Context, string) error        { return nil }
+func (fakeImages) Release(context.Context, string) error        { return nil }
+func (fakeImages) Sweep(context.Context, map[string]bool) error { return nil }
+
+// apiImages is what the admission of services needs.
+type apiImages struct {
+	api.Images
+	own fakeImages
+}
+
+func (a apiImages) Get(ref string) (image.Image, error) { return a.own.Get(ref) }
+func (apiImages) Pin(string) (string, bool)             { return "", false }

@@ -1,0 +1,114 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+package world
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"net/netip"
+	"slices"
+
+	"github.com/containerd/errdefs"
+
+	"satld/internal/sockets"
+	"satld/network"
+	"satld/traffic"
+	"satld/traffic/redirect"
+)
+
+// fakeNetworks has the networks of a machine, and the addresses of its containers.
+type fakeNetworks struct{ d *daemon }
+
+func (f fakeNetworks) Ensure(_ context.Context, n network.Network) (network.Network, error) {
+	defer f.d.table.Nudge()
+	n.Bridge = fmt.Sprint("br", n.VNI)
+	return n, f.d.act(func(m *machine) error { m.networks[n.ID] = n; return nil })
+}
+
+func (f fakeNetworks) Remove(_ context.Context, id string) error {
+	defer f.d.table.Nudge()
+	return f.d.act(func(m *machine) error {
+		for _, lease := range m.leases {
+			if slices.ContainsFunc(lease, func(a network.Attachment) bool { return a.NetworkID == id }) {
+				return errdefs.ErrConflict.WithMessage("network has containers")
+			}
+		}
+		delete(m.networks, id)
+		return nil
+	})
+}
+
+func (f fakeNetworks) Get(id string) (n network.Network, ok bool) {
+	f.d.m.w.locked(func() { n, ok = f.d.m.networks[id] })
+	return n, ok
+}
+
+func (f fakeNetworks) List() (all []network.Network) {
+	f.d.m.w.locked(func() { all = slices.Collect(maps.Values(f.d.m.networks)) })
+	return all
+}
+
+func (f fakeNetworks) Lease(_ context.Context, id string, places []network.Place) (lease []network.Attachment, err error) {
+	err = f.d.act(func(m *machine) error {
+		if lease = slices.Clone(m.leases[id]); lease != nil {
+			return nil
+		}
+		for _, p := range places {
+			n, ok := m.networks[p.NetworkID]
+			if !ok {
+				return errdefs.ErrNotFound.WithMessage("no such network: " + p.NetworkID)
+			}
+			if !p.Addr.IsValid() {
+				m.lastLease = m.lastLease.Next()
+				p.Addr = m.lastLease
+			}
+			lease = append(lease, network.Attachment{NetworkID: n.ID, Addr: netip.PrefixFrom(p.Addr, n.Subnet.Bits()), Gateway: n.Gateway})
+		}
+		m.leases[id] = slices.Clone(lease)
+		return nil
+	})
+	return lease, err
+}
+
+func (f fakeNetworks) Attach(ctx context.Context, id string, places []network.Place) (string, []network.Attachment, error) {
+	lease, err := f.Lease(ctx, id, places)
+	return "/nonexistent/" + id, lease, err
+}
+
+func (f fakeNetworks) Attachments(id string) (lease []network.Attachment) {
+	f.d.m.w.locked(func() { lease = slices.Clone(f.d.m.leases[id]) })
+	return lease
+}
+
+func (fakeNetworks) Leave(context.Context, string, string) error { return errors.ErrUnsupported }
+
+func (f fakeNetworks) Detach(_ context.Context, id string) error {
+	return f.d.act(func(m *machine) error { delete(m.leases, id); return nil })
+}
+
+func (f fakeNetworks) Sweep(_ context.Context, keep map[string]bool) error {
+	return f.d.act(func(m *machine) error {
+		maps.DeleteFunc(m.leases, func(id string, _ []network.Attachment) bool { return !keep[id] })
+		return nil
+	})
+}
+
+// Sockets lets a drain see the requests of the simulated clients.
+func (f fakeNetworks) Sockets(_ context.Context, id string) (s sockets.Sample, err error) {
+	err = fakeRuntime{d: f.d}.with(id, func(p *process) { s.Accepted = p.requests })
+	return s, err
+}
+
+func (f fakeNetworks) subnets() (all []redirect.Subnet) {
+	for _, n := range f.List() {
+		all = append(all, redirect.Subnet{Bridge: n.Bridge, Prefix: n.Subnet, BridgeAddr: n.Gateway, Tunnel: n.VNI != 0})
+	}
+	return all
+}
+
+func (f fakeNetworks) named(id string) traffic.Network {
+	n, _ := f.Get(id)
+	return traffic.Network{ID: id, Name: n.Name, Overlay: n.VNI != 0, Default: id == network.DefaultID}
+}

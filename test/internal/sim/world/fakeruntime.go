@@ -1,0 +1,172 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+package world
+
+import (
+	"context"
+	"strconv"
+	"strings"
+	"syscall"
+	"time"
+
+	"github.com/containerd/errdefs"
+	"github.com/docker/docker/api/types/container"
+
+	"satld/healthcheck"
+	"satld/healthcheck/probe"
+	"satld/internal/loop"
+	"satld/jail"
+	"satld/test/internal/operator"
+	"satld/test/internal/schedule"
+)
+
+// noPID is above the PIDs of all systems.
+const noPID = 1 << 30
+
+// fakeRuntime runs the processes of a machine. Calls that no task needs panic.
+type fakeRuntime struct {
+	jail.Runtime
+	d *daemon
+}
+
+func (r fakeRuntime) with(id string, f func(*process)) error {
+	return r.d.act(func(m *machine) error {
+		if m.processes[id] == nil {
+			return errdefs.ErrNotFound.WithMessage("No such container: " + id)
+		}
+		f(m.processes[id])
+		return nil
+	})
+}
+
+func (r fakeRuntime) Create(_ context.Context, spec jail.Spec) (pid int, err error) {
+	env := map[string]string{}
+	for _, variable := range spec.Env {
+		name, value, _ := strings.Cut(variable, "=")
+		env[name] = value
+	}
+	p := &process{m: r.d.m, taskID: spec.TaskID, done: make(chan struct{}), knownTo: map[*machine]time.Time{}}
+	if p.revision, err = schedule.ParseService(env[operator.EnvRevision]); err != nil {
+		return 0, err
+	}
+	if slot, err := strconv.Atoi(env[operator.EnvSlot]); err == nil {
+		p.slot = slot
+	}
+	time.Sleep(50 * time.Millisecond)
+	return noPID, r.d.act(func(m *machine) error {
+		for _, a := range m.leases[spec.ID] {
+			p.addrs = append(p.addrs, a.Addr.Addr())
+		}
+		if old := m.processes[spec.ID]; old != nil {
+			old.signal(true)
+		}
+		m.processes[spec.ID], p.service = p, m.w.service(env[operator.EnvService])
+		p.service.processes = append(p.service.processes, p)
+		return nil
+	})
+}
+
+func (r fakeRuntime) Start(_ context.Context, id string) (at time.Time, err error) {
+	err = r.with(id, func(p *process) {
+		if p.started.IsZero() && p.exit.At.IsZero() {
+			p.start()
+		}
+		at = p.started
+	})
+	return at, err
+}
+
+func (r fakeRuntime) Wait(ctx context.Context, id string) (jail.Exit, error) {
+	var p *process
+	if err := r.with(id, func(found *process) { p = found }); err != nil {
+		return jail.Exit{}, err
+	}
+	select {
+	case <-p.done:
+		return p.exit, r.d.alive()
+	case <-ctx.Done():
+		return jail.Exit{}, ctx.Err()
+	}
+}
+
+func (r fakeRuntime) AwaitGone(ctx context.Context, id string) error {
+	_, err := r.Wait(ctx, id)
+	return err
+}
+
+func (r fakeRuntime) Running(_ context.Context, id string) (pid int, running bool, err error) {
+	err = r.with(id, func(p *process) { running = p.running() })
+	return noPID, running, err
+}
+
+func (r fakeRuntime) Kill(_ context.Context, id string, sig int) error {
+	return r.with(id, func(p *process) { p.signal(sig == int(syscall.SIGKILL)) })
+}
+
+func (r fakeRuntime) Delete(_ context.Context, id string) error {
+	if err := r.with(id, func(p *process) { p.signal(true); p.deleted = true }); !errdefs.IsNotFound(err) {
+		return err
+	}
+	return nil
+}
+
+func (r fakeRuntime) List(context.Context) (ids []string, err error) {
+	err = r.d.act(func(m *machine) error {
+		for id, p := range m.processes {
+			if !p.deleted {
+				ids = append(ids, id)
+			}
+		}
+		return nil
+	})
+	return ids, err
+}
+
+func (fakeRuntime) Forget(context.Context, string) error              { return nil }
+func (fakeRuntime) ForgetLog(context.Context, string) error           { return nil }
+func (fakeRuntime) RunsLinux(context.Context) error                   { return nil }
+func (fakeRuntime) Update(context.Context, string, jail.Limits) error { return nil }
+
+func (fakeRuntime) Usage(context.Context, string) (container.StatsResponse, error) {
+	return container.StatsResponse{}, nil
+}
+
+func (fakeRuntime) Logs(context.Context, string, jail.LogQuery, func(jail.LogLine) error) error {
+	return nil
+}
+
+// prober is the monitor, with probes that ask a process instead of a socket.
+type prober struct {
+	*healthcheck.Monitor
+	d *daemon
+}
+
+func (p prober) Watch(w healthcheck.Watch) {
+	w.Probe = fakeProbe{w.Probe.(*probe.HTTP).Target.ContainerID, w.Settings.Path, fakeRuntime{d: p.d}}
+	p.Monitor.Watch(w)
+}
+
+type fakeProbe struct {
+	id, path string
+	runtime  fakeRuntime
+}
+
+func (f fakeProbe) Attempt(ctx context.Context, timeout time.Duration) probe.Result {
+	r, takes := probe.Result{ExitCode: 1, Outcome: "503", Output: "status 503", By: probe.Application}, time.Millisecond
+	err := f.runtime.with(f.id, func(p *process) {
+		switch live := f.path == operator.LivePath; {
+		case within(0, p.hanging):
+			r, takes = probe.Result{ExitCode: -1, Outcome: "timeout", Output: "no answer", By: probe.Nothing}, timeout
+		case p.answers(), live && p.revision.Has(schedule.Readiness) && p.listening() && !within(0, p.failing):
+			r = probe.Result{Outcome: "200", By: probe.Application}
+			p.passedLive, p.passedReady = p.passedLive || live, p.passedReady || !live
+		}
+	})
+	if err != nil {
+		r.Output = err.Error()
+	}
+	r.Start = time.Now()
+	loop.Sleep(ctx, takes)
+	r.End = time.Now()
+	return r
+}

@@ -1,0 +1,127 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+package world
+
+import (
+	"net/netip"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"satld/network"
+	"satld/test/internal/schedule"
+)
+
+// machine is what outlives a daemon.
+type machine struct {
+	w      *world
+	name   schedule.Node
+	addr   netip.Addr
+	dir    string
+	daemon *daemon // nil while none runs
+	off    bool
+	boots  int
+
+	processes  map[string]*process // by container ID
+	images     map[string]bool
+	pullsStall time.Time // until then
+	networks   map[string]network.Network
+	leases     map[string][]network.Attachment // by container ID
+	lastLease  netip.Addr
+	pools      map[uint16][]netip.Addr // of the packet filter, by published port
+
+	spec nodeSpec
+
+	// When each of these was last the case.
+	asleep, led, unled, unready time.Time
+	apart, together             map[*machine]time.Time
+
+	unledSince time.Time // the start of the last such period
+}
+
+func newMachine(w *world, name schedule.Node) *machine {
+	own := network.Network{
+		ID: network.DefaultID, Name: network.DefaultName, Bridge: network.DefaultName,
+		Subnet: netip.MustParsePrefix("10.88.0.0/20"), Gateway: netip.MustParseAddr("10.88.0.1"),
+	}
+	return &machine{
+		w: w, name: name, addr: netip.AddrFrom4([4]byte{192, 0, 2, byte(name)}), dir: filepath.Join(w.Dir, name.String()),
+		processes: map[string]*process{}, images: map[string]bool{}, networks: map[string]network.Network{own.ID: own},
+		leases: map[string][]network.Attachment{}, lastLease: own.Gateway, together: map[*machine]time.Time{}, apart: map[*machine]time.Time{},
+	}
+}
+
+func (m *machine) awake() bool             { return m.daemon != nil && m.daemon.thawed == nil }
+func (m *machine) leads() bool             { return m.awake() && m.daemon.node.Leader() }
+func (m *machine) manages() bool           { return m.awake() && m.daemon.node.Manager() }
+func (m *machine) reaches(o *machine) bool { return m.w.net.Linked(m.addr, o.addr) }
+
+func (m *machine) reachesLeader() bool {
+	return slices.ContainsFunc(m.w.machines, func(o *machine) bool { return o.leads() && m.reaches(o) })
+}
+
+// isolated reports whether the machine reaches no other one.
+func (m *machine) isolated() bool { return count(m.w.machines, m.reaches) == 1 }
+
+// observe records the machine's condition.
+func (m *machine) observe() {
+	now := time.Now()
+	if !m.awake() {
+		m.asleep = now
+	}
+	if !m.awake() || !m.reachesLeader() {
+		if !within(reconnection, m.unled) {
+			m.unledSince = now
+		}
+		m.unled = now
+	}
+	if m.spec.unready || m.unready.After(now.Add(-reconnection)) && m.unled.Equal(now) { // it cannot learn otherwise
+		m.unready = now
+	}
+	for _, p := range m.processes {
+		p.observe()
+	}
+	for _, o := range m.w.machines {
+		if !m.reaches(o) {
+			m.apart[o] = now
+			continue
+		}
+		if m.together[o] = now; o.manages() && o.reachesLeader() {
+			m.led = now
+		}
+	}
+}
+
+// inTouch reports whether the daemons of both machines could talk for all of the last d.
+func (m *machine) inTouch(o *machine, d time.Duration) bool {
+	return !within(d, m.asleep) && !within(d, o.asleep) && !within(d, m.apart[o])
+}
+
+// unplug breaks all links of the machine.
+func (m *machine) unplug() (repair func()) {
+	var repairs []func()
+	for _, o := range m.w.machines {
+		repairs = append(repairs, m.w.net.Cut(m.addr, o.addr))
+	}
+	return func() {
+		for _, repair := range repairs {
+			repair()
+		}
+	}
+}
+
+// losePower drops everything but the disk.
+func (m *machine) losePower() {
+	m.off, m.pools = true, nil
+	m.boots++
+	for _, p := range m.processes {
+		p.end(-1, "loses power")
+		p.routed = false
+	}
+	for _, s := range m.w.services {
+		for _, p := range s.processes {
+			delete(p.knownTo, m)
+		}
+	}
+	clear(m.leases)
+}

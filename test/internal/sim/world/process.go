@@ -1,0 +1,112 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+package world
+
+import (
+	"fmt"
+	"net/netip"
+	"slices"
+	"time"
+
+	"satld/jail"
+	"satld/test/internal/schedule"
+)
+
+// process is the application in a container.
+type process struct {
+	m        *machine
+	service  *service
+	taskID   string
+	slot     int              // 0 in a global service
+	revision schedule.Service // see schedule.Service.Revision
+	addrs    []netip.Addr
+
+	started, signalled time.Time
+	exit               jail.Exit
+	done               chan struct{}
+	deleted            bool
+	requests           uint64
+
+	failing, hanging, busy  time.Time // until then
+	harmed                  time.Time // when it last stopped answering
+	passedLive, passedReady bool
+
+	routed    bool                   // it is in the pool of its own machine
+	withdrawn time.Time              // when it last left that
+	knownTo   map[*machine]time.Time // when it was last in their pools
+	trusted   time.Time              // until when the leader may count it as serving
+	troubled  time.Time              // when a fault last affected it
+	outdated  bool                   // the service's task spec has changed since its creation
+	released  bool                   // see service.release
+}
+
+func (p *process) String() string {
+	return fmt.Sprintf("%s.%d(%.4s v%d on %v)", p.service.name, p.slot, p.taskID, p.revision[schedule.Version], p.m.name)
+}
+
+func (p *process) running() bool { return !p.started.IsZero() && p.exit.At.IsZero() }
+
+func (p *process) passed() bool {
+	return p.passedLive && (p.passedReady || !p.revision.Has(schedule.Readiness))
+}
+
+// listening reports whether the application has started, and is not shutting down.
+func (p *process) listening() bool {
+	startup := time.Second
+	if p.revision[schedule.App] == schedule.Slow {
+		startup = 8 * time.Second
+	}
+	return p.running() && p.signalled.IsZero() && p.revision.Works() && !within(startup, p.started)
+}
+
+// recovers returns when the last fault of the process ends.
+func (p *process) recovers() time.Time {
+	return slices.MaxFunc([]time.Time{p.failing, p.hanging, p.busy}, time.Time.Compare)
+}
+
+// answers reports whether a request succeeds now.
+func (p *process) answers() bool { return p.listening() && !within(0, p.recovers()) }
+
+// healthy reports whether the process answers, and its daemon has had the time to find that out.
+func (p *process) healthy() bool {
+	ill := !p.recovers().IsZero() && (within(recovery, p.recovers()) || within(recovery, p.m.asleep))
+	return p.answers() && p.passed() && !ill
+}
+
+func (p *process) start() {
+	p.started = time.Now()
+	p.m.w.logf("  %v starts at %v", p, p.addrs)
+	p.service.checkStart(p)
+	if p.revision[schedule.App] == schedule.Crashing {
+		p.endAfter(time.Second, 1, "crashes")
+	}
+}
+
+func (p *process) signal(kill bool) {
+	if p.running() && p.signalled.IsZero() {
+		p.m.w.logf("  %v gets its stop signal", p)
+		p.service.checkStop(p)
+		p.signalled = time.Now()
+	}
+	if kill {
+		p.end(137, "is killed")
+	} else if p.revision[schedule.App] != schedule.Slow {
+		p.endAfter(100*time.Millisecond, 0, "exits")
+	}
+}
+
+func (p *process) endAfter(d time.Duration, code int, how string) {
+	time.AfterFunc(d, func() { p.m.w.locked(func() { p.end(code, how) }) })
+}
+
+func (p *process) end(code int, how string) {
+	if p.running() && code != 0 {
+		p.m.w.logf("  %v %s", p, how)
+	}
+	if p.exit.At.IsZero() {
+		p.exit = jail.Exit{Code: code, At: time.Now()}
+		close(p.done)
+	}
+}
+
+func (p *process) crashed() bool { return p.exit.Code == 1 && p.signalled.IsZero() }

@@ -1,0 +1,165 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+package world
+
+import (
+	"slices"
+	"time"
+
+	"satld/internal/loop"
+	"satld/test/internal/schedule"
+	"satld/test/internal/sim"
+)
+
+// How long satld may take to notice a change. See docs/health.md and docs/cluster.md.
+const (
+	propagation  = time.Second             // of a verdict to other nodes
+	suspicion    = 2500 * time.Millisecond // of a lost machine
+	orderDelay   = time.Second             // from the order to stop until the task leaves its own node's pool
+	detection    = 24 * time.Second        // of a failing task: (retries + 1) x (interval + timeout)
+	recovery     = 10 * time.Second        // of a task that passes again: a probe that hangs, and an interval
+	reconnection = 20 * time.Second        // of nodes to each other, with their back-off
+)
+
+// checkStart judges the start of a process.
+func (s *service) checkStart(p *process) {
+	crashes := 0
+	for _, o := range s.processes {
+		if o == p || o.slot != p.slot || p.slot == 0 && o.m != p.m {
+			continue
+		}
+		if o.running() && p.revision.Has(schedule.Volume) {
+			s.w.broken(sim.OneWriter, "%v starts while %v runs", p, o)
+		}
+		// A node that is lost or drained costs no attempt, and a new spec has a full budget.
+		if o.crashed() && o.revision == p.revision && o.started.After(loop.Later(s.changed, o.m.unled)) && !o.released {
+			crashes++
+		}
+	}
+	excused := s.spec.Has(schedule.RequiresDB) || slices.ContainsFunc(s.w.machines, func(m *machine) bool { return m.spec.deadline != 0 })
+	if most := p.revision[schedule.Attempts]; most > 0 && crashes > most && p.revision == s.spec.Revision() && !excused {
+		s.w.broken(sim.Budget, "%v starts after %d crashes, with MaxAttempts %d", p, crashes, most)
+	}
+}
+
+// checkStop judges the first signal to a process.
+func (s *service) checkStop(p *process) {
+	s.w.readSpecs()
+	if s.release(); p.released || len(p.knownTo) == 0 {
+		return
+	}
+	decided := p.withdrawn
+	if p.routed {
+		decided = time.Now()
+	}
+	if decided.Sub(p.m.led) > 5*time.Second && p.recovers().After(p.m.led) && p.m.asleep.Before(p.m.led) {
+		s.w.broken(sim.Irreplaceable, "%v is stopped, but its node has had no leader for %v", p, time.Since(p.m.led).Round(tick))
+	}
+	if s.eligible(p) && !s.seemedCovered(p, decided) && !slices.ContainsFunc(s.processes, func(o *process) bool {
+		return o != p && o.answers() && o.routed && (o.m == p.m || !o.m.isolated())
+	}) {
+		s.w.broken(sim.LastTask, "%v is stopped, and no other task serves", p)
+	}
+}
+
+// eligible reports whether a process has served, and nothing justifies keeping traffic from it.
+func (s *service) eligible(p *process) bool {
+	return p.healthy() && len(p.knownTo) > 0 && !p.released && !within(reconnection, p.m.unready)
+}
+
+// seemedCovered reports whether another task served when p left its pool, or had failed too recently for
+// the leader to know. If p's node was out of touch, the order can be that much older.
+func (s *service) seemedCovered(p *process, left time.Time) bool {
+	decided := left.Add(-orderDelay)
+	if p.m.unled.After(left.Add(-reconnection)) && p.m.unledSince.Before(decided) {
+		decided = p.m.unledSince.Add(-orderDelay)
+	}
+	return slices.ContainsFunc(s.processes, func(o *process) bool {
+		return o != p && o.trusted.After(decided) && (o.released || o.troubled.After(decided))
+	})
+}
+
+// observe records whether the leader may take the process for a serving one.
+func (p *process) observe() {
+	now := time.Now()
+	if p.routed && p.running() && (!p.m.isolated() || p.m.leads()) {
+		p.trusted = now.Add(suspicion)
+	}
+	if !p.signalled.IsZero() {
+		return
+	}
+	if within(recovery, p.recovers()) || !p.running() || p.m.spec.unready || !p.m.awake() || count(p.m.w.machines, p.m.reaches) < len(p.m.w.machines) {
+		p.troubled = now
+	}
+}
+
+// request judges what the clients of a machine get. They try each endpoint of its pool.
+func (s *service) request(m *machine) {
+	pool := m.pool(s.name)
+	for _, p := range pool {
+		switch {
+		case p == nil || !p.passed():
+			s.w.broken(sim.Unproven, "%v routes %s to %v, which has not passed", m.name, s.name, p)
+			return
+		case p.service.name != s.name:
+			s.w.broken(sim.Request, "%v routes %s to %v", m.name, s.name, p)
+		case p.service.unpromoted(p) && s.spec.Has(schedule.Standby):
+			s.w.broken(sim.Unpromoted, "%v routes to %v before its promotion", m.name, p)
+		}
+		if p.knownTo[m] = time.Now(); m.reaches(p.m) {
+			p.requests++
+		}
+	}
+	i := slices.IndexFunc(s.processes, func(p *process) bool { return s.available(p, m) })
+	if i < 0 || len(pool) > 0 {
+		delete(s.refusing, m)
+	}
+	if i < 0 {
+		return
+	}
+	good := s.processes[i]
+	if len(pool) == 0 {
+		if s.refusing[m].IsZero() {
+			s.refusing[m] = time.Now()
+		} else {
+			s.w.broken(sim.Request, "%v refuses requests, although %v is healthy", m.name, good)
+		}
+	}
+	for _, p := range pool {
+		if why := overdue(p, m); why != "" {
+			s.w.broken(sim.Request, "%v routes to %v, which %s, although %v is healthy", m.name, p, why, good)
+		}
+	}
+}
+
+// available reports whether a machine could send requests to a process, and could know that.
+func (s *service) available(p *process, m *machine) bool {
+	if !s.eligible(p) || !m.awake() || within(reconnection, m.apart[p.m]) || !p.routed && s.seemedCovered(p, p.withdrawn) {
+		return false
+	}
+	justDropped := within(propagation, p.knownTo[m]) && !within(reconnection, p.recovers())
+	informed := m.inTouch(p.m, reconnection) && (m == p.m || !within(reconnection, m.unled) && !within(reconnection, p.m.unled))
+	return justDropped || informed
+}
+
+// overdue says why a process should have left the pool of a machine by now, or returns "".
+func overdue(p *process, m *machine) string {
+	switch {
+	case !m.reaches(p.m):
+		if !within(detection, m.together[p.m]) && !within(detection, m.asleep) {
+			return "it cannot reach"
+		}
+	case p.answers(), !m.inTouch(p.m, reconnection):
+	case !p.signalled.IsZero():
+		if !within(detection, p.recovers()) || !within(detection, p.signalled) {
+			return "was stopped"
+		}
+	case !p.running():
+		if direct := !within(reconnection, m.unled) && !within(reconnection, p.m.unled); !within(detection, p.exit.At) || direct && !within(propagation, p.exit.At) {
+			return "has ended"
+		}
+	case !within(detection, p.harmed) && !p.service.spec.Has(schedule.FailOpen):
+		return "fails its probes"
+	}
+	return ""
+}

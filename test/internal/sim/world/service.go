@@ -1,0 +1,131 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+package world
+
+import (
+	"slices"
+	"time"
+
+	"satld/test/internal/schedule"
+)
+
+// service is what the operator has asked for, and all processes that came of it.
+type service struct {
+	w                 *world
+	id, name          string
+	version           uint64 // in the store
+	spec              schedule.Service
+	specs             []schedule.Service // all so far
+	changed           time.Time          // by the last command or rollback
+	held              bool               // spec awaits its promotion
+	removing, removed bool
+	moved             time.Time // when a move of its volume last began
+	processes         []*process
+	refusing          map[*machine]time.Time // since when, although a task could serve
+}
+
+func (w *world) service(id string) *service {
+	if i := slices.IndexFunc(w.services, func(s *service) bool { return s.id == id }); i >= 0 {
+		return w.services[i]
+	}
+	s := &service{w: w, id: id, refusing: map[*machine]time.Time{}}
+	w.services = append(w.services, s)
+	return s
+}
+
+func (w *world) serviceNamed(name string) *service {
+	if i := slices.IndexFunc(w.services, func(s *service) bool { return s.name == name && !s.removed }); i >= 0 {
+		return w.services[i]
+	}
+	return nil
+}
+
+func (s *service) running() []*process {
+	return slices.DeleteFunc(slices.Clone(s.processes), func(p *process) bool { return !p.running() })
+}
+
+// announce records a command before it can take effect. refused takes that back.
+func (s *service) announce(step schedule.Step) (refused func()) {
+	s.changed = time.Now()
+	switch held, spec := s.held, s.spec; step.Op {
+	case schedule.Promote:
+		s.held = false
+		return func() { s.held = held && s.spec == spec }
+	case schedule.Remove:
+		s.removing = true
+	case schedule.MoveVolume:
+		s.moved = time.Now()
+	}
+	return func() {}
+}
+
+// change records a new spec.
+func (s *service) change(spec schedule.Service) {
+	if spec.Template() != s.spec.Template() {
+		for _, p := range s.processes {
+			p.outdated = true
+		}
+	}
+	if spec.Revision() != s.spec.Revision() {
+		known := slices.ContainsFunc(s.specs, func(old schedule.Service) bool { return old.Revision() == spec.Revision() })
+		s.held = !known && slices.ContainsFunc(s.processes, func(p *process) bool { return p.routed && p.healthy() && !p.released })
+	}
+	s.held = s.held && spec.Has(schedule.Canaries) && !spec.Has(schedule.PromoteAfter)
+	s.spec, s.specs, s.changed = spec, append(s.specs, spec), time.Now()
+}
+
+// unpromoted reports whether a process runs the version that awaits its promotion.
+func (s *service) unpromoted(p *process) bool { return s.held && p.revision == s.spec.Revision() }
+
+// satisfies reports whether the machine meets the constraint of a spec.
+func (m *machine) satisfies(spec schedule.Service) bool {
+	on := spec[schedule.On]
+	return on == schedule.OnAny || on == schedule.OnWorkers && m.spec.worker || on == schedule.OnLabelled && m.spec.labelled
+}
+
+// takes reports whether the machine may get new tasks of a spec.
+func (m *machine) takes(spec schedule.Service) bool { return m.spec.active && m.satisfies(spec) }
+
+// nodesFor counts the machines that may get new tasks of a spec.
+func (w *world) nodesFor(spec schedule.Service) int {
+	return count(w.machines, func(m *machine) bool { return m.takes(spec) })
+}
+
+func (s *service) replicas() int {
+	if s.spec.Has(schedule.Global) {
+		return s.w.nodesFor(s.spec)
+	}
+	return s.spec[schedule.Replicas]
+}
+
+// specsOf returns the specs that a process may have been made from, and the current one.
+func (s *service) specsOf(p *process) []schedule.Service {
+	return append(slices.DeleteFunc(slices.Clone(s.specs), func(c schedule.Service) bool { return c.Revision() != p.revision }), s.spec)
+}
+
+// release marks the processes whose stop the operator has asked for, even if no other serves. An order to
+// stop cannot be taken back, so they stay marked.
+func (s *service) release() {
+	for _, p := range s.processes {
+		if p.exit.At.IsZero() && !p.released {
+			p.released = s.mayStop(p)
+		}
+	}
+}
+
+func (s *service) mayStop(p *process) bool {
+	spec, node := s.spec, p.m.spec
+	allAtOnce := spec.Has(schedule.StopFirst) && (!spec.Has(schedule.Parallelism) || spec[schedule.Parallelism] >= s.replicas())
+	switch {
+	case s.removing, !spec.Has(schedule.Global) && !spec.Has(schedule.Replicas), p.slot == 1 && within(patience, s.moved):
+		return true
+	case allAtOnce && !s.held && (p.outdated || p.revision != spec.Revision()):
+		return true
+	case slices.ContainsFunc(s.specsOf(p), func(c schedule.Service) bool { return !p.m.satisfies(c) }):
+		return true
+	case node.drained.IsZero():
+		return false
+	}
+	stuck := slices.ContainsFunc(s.specsOf(p), func(c schedule.Service) bool { return s.w.nodesFor(c) == 0 })
+	return stuck || allAtOnce || spec.Has(schedule.Global) || spec.Has(schedule.Volume) || !within(node.deadline-time.Second, node.drained)
+}

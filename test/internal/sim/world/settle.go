@@ -1,0 +1,141 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+package world
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"satld/api/satl"
+	"satld/test/internal/schedule"
+	"satld/test/internal/sim"
+)
+
+const (
+	// convergence is how long a cluster may take after its last fault. It covers a drain's deadline, and
+	// a rollout in which each slot waits a minute for a node.
+	convergence = 6 * time.Minute
+	// steadiness is how long it must then stay so: longer than a restart delay and two probes.
+	steadiness = 16 * time.Second
+)
+
+// settle waits until the faults have ended, and each service is as desired or has a true reason.
+func (w *world) settle() {
+	w.faults.Wait()
+	for begun, unsettled := time.Now(), time.Now(); within(steadiness, unsettled); time.Sleep(4 * time.Second) {
+		if why := w.unsettled(); why != "" {
+			if unsettled = time.Now(); !within(convergence, begun) {
+				w.locked(func() { w.broken(sim.Converges, "%s", why) })
+				return
+			}
+		}
+	}
+}
+
+func (w *world) unsettled() (why string) {
+	var leader *machine
+	if w.locked(func() { leader = w.leader() }); leader == nil {
+		return "there is no leader"
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	defer cancel()
+	status, err := leader.daemon.operator().Status(ctx)
+	if err != nil {
+		return err.Error()
+	}
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	for _, s := range w.services {
+		if s.removed && len(s.running()) > 0 {
+			return fmt.Sprintf("%v outlive their service", s.running())
+		}
+	}
+	for _, d := range status.Services {
+		s := w.service(d.ID)
+		if why := s.deviation(d); why != "" && !s.explains(d) {
+			return fmt.Sprintf("%s: %s; its diagnosis is %s: %s", s.name, why, d.State, d.Summary)
+		}
+		for _, m := range w.machines {
+			pool := m.pool(s.name)
+			for _, p := range s.processes {
+				if slices.Contains(pool, p) != (p.routed && p.running()) {
+					return fmt.Sprintf("%v and %v disagree about %v", m.name, p.m.name, p)
+				}
+			}
+		}
+	}
+	return ""
+}
+
+// deviation says how the service differs from its spec, or returns "".
+func (s *service) deviation(d satl.Diagnosis) string {
+	holds := s.spec.Has(schedule.Canaries) && !s.spec.Has(schedule.PromoteAfter) && (s.held || d.Canaries != nil)
+	paused := d.Rollout.Paused()
+	running, serving := s.running(), 0
+	for _, p := range running {
+		switch current := p.revision == s.spec.Revision(); {
+		case !p.m.spec.drained.IsZero():
+			return fmt.Sprintf("%v runs on a drained node", p)
+		case p.routed && p.m.spec.unready:
+			return fmt.Sprintf("%v serves on an unready node", p)
+		case !current && !holds && !paused:
+			return fmt.Sprintf("%v is outdated", p)
+		case p.answers() && (p.routed || p.m.spec.unready) && !s.unpromoted(p):
+			serving++
+		}
+	}
+	least, most := s.replicas(), s.replicas()
+	if s.spec.Has(schedule.Global) { // a paused node keeps its task, and so may one that only an earlier spec allows
+		most = len(s.w.machines)
+	}
+	if holds || paused { // a slot can have a task of each version
+		most *= 2
+	}
+	if serving < least || len(running) > most {
+		return fmt.Sprintf("%d of %d replicas serve, and %v run", serving, least, running)
+	}
+	if d.Rollout.Active() && !holds {
+		return "its rollout does not end"
+	}
+	return ""
+}
+
+// explains reports whether the diagnosis names a problem, and the service really has one.
+func (s *service) explains(d satl.Diagnosis) bool {
+	if d.Problem == nil {
+		return false
+	}
+	specs := []schedule.Service{s.spec}
+	if d.Rollout.Paused() || d.Rollout.Active() { // some slots keep earlier specs
+		specs = s.specs
+	}
+	return slices.ContainsFunc(specs, func(spec schedule.Service) bool {
+		switch d.Problem.Kind {
+		case satl.Constraint, satl.Placement:
+			return s.lacksRoom(spec)
+		case satl.Waiting, satl.RequiredDown:
+			db := s.w.serviceNamed("db")
+			return db == nil || !slices.ContainsFunc(db.processes, func(p *process) bool { return p.routed })
+		case satl.Withdrawn:
+			return slices.ContainsFunc(s.running(), func(p *process) bool { return p.m.spec.unready })
+		case satl.NodeLost, satl.RolloutPaused:
+			if s.lacksRoom(spec) {
+				return true
+			}
+		}
+		failures := count(s.processes, func(p *process) bool { return p.crashed() || !p.recovers().IsZero() })
+		return !spec.Works() || spec.Has(schedule.Attempts) && failures > spec[schedule.Attempts]
+	})
+}
+
+// lacksRoom reports whether a task of a spec can be without a node.
+func (s *service) lacksRoom(spec schedule.Service) bool {
+	open := count(s.w.machines, func(m *machine) bool {
+		tasks := count(s.running(), func(p *process) bool { return p.m == m })
+		return m.takes(spec) && (!spec.Has(schedule.PerNode) || tasks < spec[schedule.PerNode])
+	})
+	bound := spec.Has(schedule.Volume) || spec.Has(schedule.Global)
+	return open == 0 || bound && open < len(s.w.machines)
+}

@@ -1,0 +1,114 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+package world
+
+import (
+	"slices"
+	"time"
+
+	"github.com/moby/swarmkit/v2/api"
+	"github.com/moby/swarmkit/v2/manager/state/store"
+
+	"satld/internal/storepeek"
+	"satld/orchestrator"
+	"satld/test/internal/operator"
+	"satld/test/internal/schedule"
+	"satld/test/internal/sim"
+)
+
+// nodeSpec is what the operator wants of a node.
+type nodeSpec struct {
+	version                   uint64
+	active                    bool
+	worker, labelled, unready bool
+	drained                   time.Time // since when; zero unless it is
+	deadline                  time.Duration
+}
+
+// readSpecs takes the specs from the managers' stores, because the outcome of a command may be unknown,
+// and a rollback may be automatic.
+func (w *world) readSpecs() {
+	for _, m := range w.machines {
+		if !m.leads() {
+			continue
+		}
+		m.daemon.node.Store().View(func(tx store.ReadTx) {
+			for n := range storepeek.EachNode(tx) {
+				w.readNode(n)
+			}
+			for stored := range storepeek.EachService(tx) {
+				w.service(stored.ID).read(stored)
+			}
+			for _, s := range w.services {
+				s.removed = s.removing && storepeek.Service(tx, s.id) == nil
+			}
+		})
+	}
+}
+
+func hostname(n *api.Node) string {
+	if n == nil || n.Description == nil {
+		return ""
+	}
+	return n.Description.Hostname
+}
+
+func (w *world) readNode(n *api.Node) {
+	i := slices.IndexFunc(w.machines, func(m *machine) bool { return m.name.String() == hostname(n) })
+	if i < 0 || n.Meta.Version.Index <= w.machines[i].spec.version {
+		return
+	}
+	m, labels := w.machines[i], n.Spec.Annotations.Labels
+	w.logf("    %v is %v, %v, %v", m.name, n.Status.State, n.Spec.Availability, n.Role)
+	spec := nodeSpec{
+		version: n.Meta.Version.Index, active: n.Spec.Availability == api.NodeAvailabilityActive, worker: n.Role == api.NodeRoleWorker,
+		labelled: labels[operator.NodeLabel] != "", unready: labels["satl.ready"] == "false",
+	}
+	if n.Spec.Availability == api.NodeAvailabilityDrain {
+		if spec.drained = m.spec.drained; spec.drained.IsZero() {
+			spec.drained = time.Now()
+		}
+		var err error
+		if spec.deadline, err = time.ParseDuration(labels[orchestrator.LabelDrainDeadline]); err != nil {
+			w.broken(sim.Runs, "deadline of %v: %v", m.name, err)
+		}
+	}
+	m.spec = spec
+}
+
+func (s *service) read(stored *api.Service) {
+	if stored.Meta.Version.Index <= s.version {
+		return
+	}
+	s.name, s.version = stored.Spec.Annotations.Name, stored.Meta.Version.Index
+	var replicas uint64
+	if mode := stored.Spec.GetReplicated(); mode != nil {
+		replicas = mode.Replicas
+	}
+	spec, err := operator.Settings(stored.Spec.Annotations.Labels, replicas)
+	if err != nil {
+		s.w.broken(sim.Runs, "spec of %s: %v", s.name, err)
+	}
+	if u := stored.UpdateStatus; u != nil {
+		s.w.logf("    %s v%d is %v: %s", s.name, spec[schedule.Version], u.State, u.Message)
+	}
+	if spec != s.spec {
+		s.change(spec)
+	}
+}
+
+// logTasks adds the leader's view to the trace.
+func (w *world) logTasks() {
+	m := w.leader()
+	if m == nil {
+		return
+	}
+	m.daemon.node.Store().View(func(tx store.ReadTx) {
+		for _, s := range w.services {
+			for t := range storepeek.EachTaskOf(tx, s.id) {
+				w.logf("  store: %s.%d %.4s %s on %q is %v, desired %v %q %v", s.name, t.Slot, t.ID, t.Spec.GetContainer().Image,
+					hostname(storepeek.Node(tx, t.NodeID)), t.Status.State, t.DesiredState, t.Status.Err, t.Annotations.Labels)
+			}
+		}
+	})
+}

@@ -1,0 +1,210 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+package world
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"net/http"
+	"slices"
+	"time"
+
+	"satld/internal/loop"
+	"satld/test/internal/operator"
+	"satld/test/internal/schedule"
+	"satld/test/internal/sim"
+)
+
+// patience is how long the operator waits for an answer.
+const patience = 30 * time.Second
+
+func (w *world) play(step schedule.Step) {
+	var m *machine
+	w.locked(func() { w.step++; m = w.machineOf(step) })
+	if step.Op.OnNode() {
+		if m == nil {
+			w.logf("%v: no such node now", step)
+			return
+		}
+		step.Node = m.name
+	}
+	if step.Op != schedule.Wait {
+		w.logf("%v", step)
+	}
+	switch {
+	case step.Op == schedule.Wait:
+		time.Sleep(step.For)
+	case step.Op == schedule.Settle:
+		w.settle()
+	case step.Op == schedule.Expect:
+		w.locked(func() { w.expect(step) })
+	case step.Op.Command():
+		w.command(step)
+	case step.Op.OnTasks():
+		w.locked(func() { w.harmTasks(step) })
+	default:
+		w.locked(func() { w.harmMachine(m, step) })
+	}
+	w.locked(w.check)
+}
+
+func (w *world) machineOf(step schedule.Step) *machine {
+	if step.Node > 0 {
+		return w.machines[step.Node-1]
+	}
+	if step.Node == schedule.Leader {
+		return w.leader()
+	}
+	if tasks := w.tasksOf(step); len(tasks) > 0 {
+		return tasks[0].m
+	}
+	return nil
+}
+
+func (w *world) leader() *machine {
+	if i := slices.IndexFunc(w.machines, (*machine).leads); i >= 0 {
+		return w.machines[i]
+	}
+	return nil
+}
+
+func (w *world) tasksOf(step schedule.Step) (tasks []*process) {
+	if s := w.serviceNamed(step.Service); s != nil {
+		tasks = s.running()
+	}
+	if step.Task <= 0 || len(tasks) == 0 {
+		return tasks
+	}
+	slices.SortStableFunc(tasks, func(a, b *process) int { return cmp.Compare(a.slot, b.slot) })
+	return tasks[(step.Task-1)%len(tasks):][:1]
+}
+
+// command sends a step to the managers in turn. They may refuse it, but a schedule has no invalid spec.
+func (w *world) command(step schedule.Step) {
+	var managers []*daemon
+	refused := func() {}
+	w.locked(func() {
+		for _, m := range w.machines {
+			if m.manages() && m.reachesLeader() {
+				managers = append(managers, m.daemon)
+			}
+		}
+		if s := w.serviceNamed(step.Service); s != nil && managers != nil {
+			refused = s.announce(step)
+		}
+	})
+	if managers == nil {
+		w.logf("  no leader")
+		return
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	defer cancel()
+	err := managers[w.step%len(managers)].operator().Do(ctx, step)
+	if err != nil {
+		w.logf("  %v", err)
+	}
+	if r, ok := errors.AsType[*operator.Refusal](err); ok && r.Status < http.StatusInternalServerError {
+		w.locked(refused)
+		if r.Status == http.StatusBadRequest && (step.Op == schedule.Create || step.Op == schedule.Update) {
+			w.abort(err)
+		}
+	}
+}
+
+func (w *world) expect(step schedule.Step) {
+	want := schedule.Default.With(step.Settings...)
+	for _, m := range w.machines {
+		pool := m.pool(step.Service)
+		good := count(pool, func(p *process) bool {
+			return p != nil && p.answers() && p.revision[schedule.Version] == want[schedule.Version]
+		})
+		if m.awake() && (good != want[schedule.Replicas] || good != len(pool)) {
+			w.broken(sim.Expected, "%v: %v routes to %v", step, m.name, pool)
+		}
+	}
+}
+
+// lasts calls end, without the lock, when a fault has lasted for its time.
+func (w *world) lasts(step schedule.Step, end func()) {
+	w.faults.Go(func() {
+		time.Sleep(step.For)
+		w.logf("end of %v", step)
+		end()
+	})
+}
+
+func (w *world) harmTasks(step schedule.Step) {
+	until := time.Now().Add(step.For)
+	for _, p := range w.tasksOf(step) {
+		if p.answers() {
+			p.harmed = time.Now()
+		}
+		switch step.Op {
+		case schedule.Crash:
+			p.end(1, "crashes")
+			continue
+		case schedule.Fail:
+			p.failing = loop.Later(p.failing, until)
+		case schedule.Hang:
+			p.hanging = loop.Later(p.hanging, until)
+		case schedule.Busy:
+			p.busy = loop.Later(p.busy, until)
+		}
+		w.logf("  %v stops answering", p)
+	}
+	if step.For > 0 {
+		w.lasts(step, func() {})
+	}
+}
+
+func (w *world) harmMachine(m *machine, step schedule.Step) {
+	switch {
+	case step.Op == schedule.SlowPulls:
+		m.pullsStall = loop.Later(m.pullsStall, time.Now().Add(step.For))
+		w.lasts(step, func() {})
+	case step.Op == schedule.Unplug:
+		w.lasts(step, m.unplug())
+	case step.Op == schedule.Cut:
+		if peer := w.machineOf(schedule.Step{Node: step.Peer}); peer != nil {
+			w.lasts(step, w.net.Cut(m.addr, peer.addr))
+		}
+	case !m.awake():
+		w.logf("  its daemon is away already")
+	case step.Op == schedule.Freeze:
+		thaw := m.daemon.freeze()
+		w.lasts(step, func() { w.locked(thaw) })
+	default:
+		w.restart(m, step)
+	}
+}
+
+// restart ends a daemon, and starts the next one after the step's time.
+func (w *world) restart(m *machine, step schedule.Step) {
+	d, plug := m.daemon, func() {}
+	m.daemon = nil
+	if step.Op == schedule.PowerOff {
+		plug = m.unplug()
+		m.losePower()
+	}
+	if step.Op != schedule.Stop {
+		d.detach()
+	}
+	ended := loop.Go(func() {
+		if step.Op == schedule.Stop {
+			d.stop()
+			w.locked(d.detach)
+		} else if err := d.kill(); err != nil {
+			w.abort(err)
+		}
+	})
+	w.lasts(step, func() {
+		if !loop.Wait(context.Background(), ended, 2*time.Minute) {
+			w.abort(errors.New("satld does not stop on " + m.name.String()))
+		}
+		w.locked(func() { plug(); m.off = false })
+		if err := m.startDaemon(); err != nil {
+			w.abort(err)
+		}
+	})
+}

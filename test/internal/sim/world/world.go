@@ -1,0 +1,145 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+// Package world plays a schedule on a simulated cluster, and judges it by the rules of
+// docs/architecture.md. It needs a virtual clock, and leaves its goroutines running: see package sim.
+//
+// Each machine runs the daemon's own parts, from the API to the traffic table. The runtime, images,
+// networks, packet filter, the sockets of probes and the links between nodes are fakes. The rules look
+// at these, and take from the store only what the operator has asked for.
+package world
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"sync"
+	"time"
+
+	"satld/test/internal/memnet"
+	"satld/test/internal/schedule"
+	"satld/test/internal/sim"
+)
+
+// tick is the time between the requests of each client.
+const tick = 200 * time.Millisecond
+
+// Config says where a simulation writes.
+type Config struct {
+	Dir   string    // for the state directories
+	Trace io.Writer // gets the steps, and what happens to processes and pools
+	Logs  bool      // adds the logs of the daemons
+}
+
+type world struct {
+	Config
+	begun    time.Time
+	net      *memnet.Network
+	machines []*machine
+	faults   sync.WaitGroup // that have not ended
+	result   chan sim.Result
+
+	mu       sync.Mutex // guards what follows, and all machines, services and processes
+	services []*service // also removed ones
+	step     int
+}
+
+// Play returns at the first broken rule, or when the cluster has settled after the last step.
+func Play(s schedule.Schedule, cfg Config) sim.Result {
+	w := &world{Config: cfg, begun: time.Now(), net: memnet.New(s.Seed), result: make(chan sim.Result, 1)}
+	for i := range s.Managers + s.Workers {
+		w.machines = append(w.machines, newMachine(w, schedule.Node(i+1)))
+	}
+	go func() {
+		if err := w.form(s.Managers); err != nil {
+			w.abort(err)
+			return
+		}
+		go w.watch()
+		for _, step := range s.Steps {
+			w.play(step)
+		}
+		w.settle()
+		w.result <- sim.Result{}
+	}()
+	return <-w.result
+}
+
+// form starts the daemons, and joins them to the first.
+func (w *world) form(managers int) error {
+	for _, m := range w.machines {
+		if err := m.startDaemon(); err != nil {
+			return err
+		}
+	}
+	ctx, first := context.Background(), w.machines[0]
+	tokens, err := first.daemon.operator().JoinTokens(ctx)
+	if err != nil {
+		return err
+	}
+	for _, m := range w.machines[1:] {
+		token := tokens.Worker
+		if int(m.name) <= managers {
+			token = tokens.Manager
+		}
+		if err := m.daemon.operator().Join(ctx, first.addr.String(), token); err != nil {
+			return fmt.Errorf("join %v: %w", m.name, err)
+		}
+	}
+	time.Sleep(time.Second)
+	return nil
+}
+
+func (w *world) watch() {
+	for range time.Tick(tick) {
+		w.locked(w.check)
+	}
+}
+
+// check applies the rules that no event of a fake triggers.
+func (w *world) check() {
+	w.readSpecs()
+	for _, m := range w.machines {
+		m.observe()
+	}
+	for _, s := range w.services {
+		s.release()
+		for _, m := range w.machines {
+			if !m.off && !s.removed {
+				s.request(m)
+			}
+		}
+	}
+}
+
+func (w *world) locked(f func()) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	f()
+}
+
+func (w *world) logf(format string, args ...any) {
+	fmt.Fprintf(w.Trace, "%8.3f %s\n", time.Since(w.begun).Seconds(), fmt.Sprintf(format, args...))
+}
+
+// broken ends the simulation; the caller holds the lock.
+func (w *world) broken(rule sim.Rule, format string, args ...any) {
+	if r := (sim.Result{Broken: rule, Detail: fmt.Sprintf(format, args...), Steps: w.step}); len(w.result) == 0 {
+		w.logf("BROKEN %v", r)
+		w.logTasks()
+		w.result <- r
+	}
+}
+
+func (w *world) abort(err error) { w.locked(func() { w.broken(sim.Runs, "%v", err) }) }
+
+// within reports whether t is less than d ago.
+func within(d time.Duration, t time.Time) bool { return time.Since(t) < d }
+
+func count[T any](all []T, selects func(T) bool) (n int) {
+	for _, v := range all {
+		if selects(v) {
+			n++
+		}
+	}
+	return n
+}
