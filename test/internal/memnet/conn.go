@@ -59,7 +59,9 @@ func (c *conn) Write(b []byte) (int, error) {
 	if c.closed || c.owner.ended {
 		return 0, net.ErrClosed
 	}
-	if c.peer.received.Len() == 0 {
+	if c.latency == 0 {
+		c.peer.changed.Broadcast()
+	} else if c.peer.received.Len() == 0 {
 		c.peer.due = time.Now().Add(c.latency)
 		time.AfterFunc(c.latency, c.peer.wake)
 	}

@@ -18,16 +18,17 @@ import (
 type Network struct {
 	mu        sync.Mutex // guards all processes and connections too
 	random    *rand.Rand
+	latency   time.Duration
 	cuts      map[[2]netip.Addr]int
 	listeners map[netip.AddrPort]*listener
 	conns     map[*conn]bool
 }
 
-// New returns a network whose latencies follow from the seed.
-func New(seed uint64) *Network {
+// New returns a network whose connections have latencies of up to most, which follow from the seed.
+func New(seed uint64, most time.Duration) *Network {
 	return &Network{
-		random: rand.New(rand.NewPCG(seed, 0)),
-		cuts:   map[[2]netip.Addr]int{}, listeners: map[netip.AddrPort]*listener{}, conns: map[*conn]bool{},
+		random: rand.New(rand.NewPCG(seed, 0)), latency: most,
+		cuts: map[[2]netip.Addr]int{}, listeners: map[netip.AddrPort]*listener{}, conns: map[*conn]bool{},
 	}
 }
 
@@ -117,7 +118,7 @@ func (p *Process) connect(to netip.AddrPort) (net.Conn, error) {
 	if p.ended || !l.open() {
 		return nil, &net.OpError{Op: "dial", Net: "tcp", Addr: net.TCPAddrFromAddrPort(to), Err: syscall.ECONNREFUSED}
 	}
-	latency := time.Duration(100+n.random.IntN(3000)) * time.Microsecond
+	latency := time.Duration(n.random.Float64() * float64(n.latency))
 	client, server := newConn(p, uint16(32768+n.random.IntN(28000)), latency), newConn(l.owner, to.Port(), latency)
 	client.peer, server.peer = server, client
 	l.backlog = append(l.backlog, server)

@@ -36,7 +36,7 @@ func (o *Operator) Do(ctx context.Context, s schedule.Step) error {
 	post := func(path string, in any) error { return o.call(ctx, http.MethodPost, path, in, nil) }
 	switch s.Op {
 	case schedule.Create:
-		return post("/services/create", o.spec(s.Service, schedule.Default.With(s.Settings...)))
+		return o.deploy(ctx, "/services/create", s.Service, schedule.Default.With(s.Settings...))
 	case schedule.Update, schedule.Scale, schedule.Rollback:
 		return o.updateService(ctx, s)
 	case schedule.Promote:
@@ -72,6 +72,14 @@ func (o *Operator) Join(ctx context.Context, manager, token string) error {
 	return o.call(ctx, http.MethodPost, "/swarm/join", swarm.JoinRequest{RemoteAddrs: []string{manager}, JoinToken: token}, nil)
 }
 
+func (o *Operator) deploy(ctx context.Context, path, name string, s schedule.Service) error {
+	spec := o.spec(name, s)
+	if err := o.attach(ctx, &spec.TaskTemplate, s); err != nil {
+		return err
+	}
+	return o.call(ctx, http.MethodPost, path, spec, nil)
+}
+
 func (o *Operator) updateService(ctx context.Context, s schedule.Step) error {
 	var stored swarm.Service
 	if err := o.call(ctx, http.MethodGet, "/services/"+s.Service, nil, &stored); err != nil {
@@ -93,7 +101,7 @@ func (o *Operator) updateService(ctx context.Context, s schedule.Step) error {
 	case schedule.Rollback:
 		path += "&rollback=previous"
 	default:
-		stored.Spec = o.spec(s.Service, settings)
+		return o.deploy(ctx, path, s.Service, settings)
 	}
 	return o.call(ctx, http.MethodPost, path, stored.Spec, nil)
 }

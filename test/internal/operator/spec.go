@@ -33,6 +33,9 @@ const settingsLabel = "test.settings"
 // Port returns the port that a service publishes.
 func Port(name string) uint16 { return uint16(8080 + slices.Index(schedule.Services, name)) }
 
+// TargetPort returns the port on which tasks must listen.
+func TargetPort(s schedule.Service) uint16 { return uint16(80 + s[schedule.Port]) }
+
 // Settings returns what a stored spec was made from.
 func Settings(labels map[string]string, replicas uint64) (schedule.Service, error) {
 	s, err := schedule.ParseService(labels[settingsLabel])
@@ -62,7 +65,7 @@ func (o *Operator) spec(name string, s schedule.Service) swarm.ServiceSpec {
 	return swarm.ServiceSpec{
 		Annotations: swarm.Annotations{Name: name, Labels: serviceLabels(s)}, TaskTemplate: o.template(name, s),
 		Mode: mode, UpdateConfig: &update, RollbackConfig: &rollback,
-		EndpointSpec: &swarm.EndpointSpec{Ports: []swarm.PortConfig{{TargetPort: 80, PublishedPort: uint32(Port(name))}}},
+		EndpointSpec: &swarm.EndpointSpec{Ports: []swarm.PortConfig{{TargetPort: uint32(TargetPort(s)), PublishedPort: uint32(Port(name))}}},
 	}
 }
 
@@ -113,7 +116,10 @@ func (o *Operator) template(name string, s schedule.Service) swarm.TaskSpec {
 	}
 	return swarm.TaskSpec{
 		ContainerSpec: c, Placement: placement, ForceUpdate: uint64(s[schedule.Force]),
-		Resources: &swarm.ResourceRequirements{Limits: &swarm.Limit{MemoryBytes: int64(s[schedule.Memory]) << 26}},
+		Resources: &swarm.ResourceRequirements{
+			Limits:       &swarm.Limit{MemoryBytes: int64(s[schedule.Memory]) << 26},
+			Reservations: &swarm.Resources{MemoryBytes: int64(s[schedule.Reserve]) << 23},
+		},
 		RestartPolicy: &swarm.RestartPolicy{
 			Condition: swarm.RestartPolicyConditionAny, Delay: new(5 * time.Second), MaxAttempts: new(uint64(s[schedule.Attempts])),
 		},

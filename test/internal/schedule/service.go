@@ -15,10 +15,14 @@ const (
 	Volume                 // each slot has one
 	Attempts               // MaxAttempts
 	Force                  // ForceUpdate
+	Port                   // added to the target port
+	Network                // the number of an overlay network
+	Files                  // that of a secret and a config
 
 	On      // the constraint
 	PerNode // MaxReplicas
 	Memory  // the limit, in units of 64 MiB
+	Reserve // the reservation, in units of 8 MiB
 
 	Global
 	Replicas
@@ -64,6 +68,7 @@ const (
 
 var fieldNames = []string{
 	Version: "version", App: "app", Readiness: "readiness", Unroute: "unroute", Volume: "volume", Attempts: "attempts", Force: "force",
+	Port: "port", Network: "network", Files: "files", Reserve: "reserve",
 	On: "on", PerNode: "per-node", Memory: "memory", Global: "global", Replicas: "replicas", StopFirst: "stop-first",
 	Parallelism: "parallelism", OnFailure: "on-failure", Canaries: "canaries", Standby: "standby", PromoteAfter: "promote-after",
 	RequiresDB: "requires-db", AfterDB: "after-db", ReplaceParallelism: "replace-parallelism", DrainTime: "drain-time",

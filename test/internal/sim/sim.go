@@ -39,6 +39,7 @@ const (
 	Budget        Rule = "budget"        // MaxAttempts is not exceeded
 	OneWriter     Rule = "one-writer"    // of a volume
 	Expected      Rule = "expected"      // see schedule.Expect
+	AsSpecified   Rule = "as-specified"  // a task keeps the port, networks and files of its own version
 	Runs          Rule = "runs"          // no daemon fails, panics or spins
 )
 

@@ -19,12 +19,10 @@ import (
 type fakeFilter struct{ d *daemon }
 
 func (f fakeFilter) Apply(_ context.Context, rules redirect.Rules) error {
-	pools := map[uint16][]netip.Addr{}
+	pools := map[uint16][]netip.AddrPort{}
 	for _, pool := range rules.Pools {
-		for _, e := range pool.Endpoints {
-			if !pool.Key().IPv6() {
-				pools[pool.Published] = append(pools[pool.Published], e.Addr())
-			}
+		if !pool.Key().IPv6() {
+			pools[pool.Published] = pool.Endpoints
 		}
 	}
 	return f.d.act(func(m *machine) error {
@@ -53,8 +51,8 @@ func (fakeFilter) Clear(context.Context) error                { return errors.Er
 // pool returns the processes to which the machine sends the requests for a service. An address
 // that none ever had yields nil.
 func (m *machine) pool(name string) (pool []*process) {
-	for _, addr := range m.pools[operator.Port(name)] {
-		pool = append(pool, m.processAt(addr))
+	for _, e := range m.pools[operator.Port(name)] {
+		pool = append(pool, m.processAt(e.Addr()))
 	}
 	return pool
 }

@@ -62,6 +62,7 @@ func (r fakeRuntime) Create(_ context.Context, spec jail.Spec) (pid int, err err
 		}
 		m.processes[spec.ID], p.service = p, m.w.service(env[operator.EnvService])
 		p.service.processes = append(p.service.processes, p)
+		p.checkSpec(spec)
 		return nil
 	})
 }
@@ -122,6 +123,7 @@ func (r fakeRuntime) List(context.Context) (ids []string, err error) {
 	return ids, err
 }
 
+func (fakeRuntime) Resume(context.Context, string) error              { return nil }
 func (fakeRuntime) Forget(context.Context, string) error              { return nil }
 func (fakeRuntime) ForgetLog(context.Context, string) error           { return nil }
 func (fakeRuntime) RunsLinux(context.Context) error                   { return nil }
@@ -142,18 +144,20 @@ type prober struct {
 }
 
 func (p prober) Watch(w healthcheck.Watch) {
-	w.Probe = fakeProbe{w.Probe.(*probe.HTTP).Target.ContainerID, w.Settings.Path, fakeRuntime{d: p.d}}
+	w.Probe = fakeProbe{w.Probe.(*probe.HTTP).Target.ContainerID, w.Settings.Path, w.Settings.Port, fakeRuntime{d: p.d}}
 	p.Monitor.Watch(w)
 }
 
 type fakeProbe struct {
 	id, path string
+	port     uint16
 	runtime  fakeRuntime
 }
 
 func (f fakeProbe) Attempt(ctx context.Context, timeout time.Duration) probe.Result {
 	r, takes := probe.Result{ExitCode: 1, Outcome: "503", Output: "status 503", By: probe.Application}, time.Millisecond
 	err := f.runtime.with(f.id, func(p *process) {
+		p.checkPort(f.port)
 		switch live := f.path == operator.LivePath; {
 		case within(0, p.hanging):
 			r, takes = probe.Result{ExitCode: -1, Outcome: "timeout", Output: "no answer", By: probe.Nothing}, timeout

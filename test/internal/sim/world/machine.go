@@ -28,7 +28,7 @@ type machine struct {
 	networks   map[string]network.Network
 	leases     map[string][]network.Attachment // by container ID
 	lastLease  netip.Addr
-	pools      map[uint16][]netip.Addr // of the packet filter, by published port
+	pools      map[uint16][]netip.AddrPort // of the packet filter, by published port
 
 	spec nodeSpec
 

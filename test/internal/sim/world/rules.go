@@ -3,10 +3,14 @@
 package world
 
 import (
+	"fmt"
 	"slices"
 	"time"
 
 	"satld/internal/loop"
+	"satld/jail"
+	"satld/network"
+	"satld/test/internal/operator"
 	"satld/test/internal/schedule"
 	"satld/test/internal/sim"
 )
@@ -20,6 +24,25 @@ const (
 	recovery     = 10 * time.Second        // of a task that passes again: a probe that hangs, and an interval
 	reconnection = 20 * time.Second        // of nodes to each other, with their back-off
 )
+
+// checkSpec judges the container that a process gets.
+func (p *process) checkSpec(spec jail.Spec) {
+	name := fmt.Sprint("net", p.revision[schedule.Network])
+	if p.revision.Has(schedule.Network) && !slices.ContainsFunc(p.m.leases[spec.ID], func(a network.Attachment) bool { return p.m.networks[a.NetworkID].Name == name }) {
+		p.m.w.broken(sim.AsSpecified, "%v is not in %s", p, name)
+	}
+	name = fmt.Sprint("file", p.revision[schedule.Files])
+	if p.revision.Has(schedule.Files) && count(spec.Files, func(f jail.File) bool { return string(f.Data) == name }) != 2 {
+		p.m.w.broken(sim.AsSpecified, "%v lacks the secret or config %s", p, name)
+	}
+}
+
+// checkPort judges the port at which a probe or a client arrives.
+func (p *process) checkPort(port uint16) {
+	if want := operator.TargetPort(p.revision); port != want {
+		p.m.w.broken(sim.AsSpecified, "%v listens on %d, but is asked on %d", p, want, port)
+	}
+}
 
 // checkStart judges the start of a process.
 func (s *service) checkStart(p *process) {
@@ -96,7 +119,7 @@ func (p *process) observe() {
 // request judges what the clients of a machine get. They try each endpoint of its pool.
 func (s *service) request(m *machine) {
 	pool := m.pool(s.name)
-	for _, p := range pool {
+	for i, p := range pool {
 		switch {
 		case p == nil || !p.passed():
 			s.w.broken(sim.Unproven, "%v routes %s to %v, which has not passed", m.name, s.name, p)
@@ -106,6 +129,7 @@ func (s *service) request(m *machine) {
 		case p.service.unpromoted(p) && s.spec.Has(schedule.Standby):
 			s.w.broken(sim.Unpromoted, "%v routes to %v before its promotion", m.name, p)
 		}
+		p.checkPort(m.pools[operator.Port(s.name)][i].Port())
 		if p.knownTo[m] = time.Now(); m.reaches(p.m) {
 			p.requests++
 		}

@@ -17,6 +17,7 @@ type service struct {
 	spec              schedule.Service
 	specs             []schedule.Service // all so far
 	changed           time.Time          // by the last command or rollback
+	paused            bool               // a failure had paused its update when it was last scaled
 	held              bool               // spec awaits its promotion
 	removing, removed bool
 	moved             time.Time // when a move of its volume last began
@@ -51,6 +52,11 @@ func (s *service) announce(step schedule.Step) (refused func()) {
 	case schedule.Promote:
 		s.held = false
 		return func() { s.held = held && s.spec == spec }
+	case schedule.Scale:
+		s.paused = spec[schedule.OnFailure] == schedule.PauseUpdate && !spec.Works() &&
+			slices.ContainsFunc(s.processes, func(p *process) bool { return p.revision == spec.Revision() && !p.started.IsZero() && !p.running() })
+	case schedule.Update, schedule.Rollback:
+		s.paused = false
 	case schedule.Remove:
 		s.removing = true
 	case schedule.MoveVolume:
@@ -119,7 +125,7 @@ func (s *service) mayStop(p *process) bool {
 	switch {
 	case s.removing, !spec.Has(schedule.Global) && !spec.Has(schedule.Replicas), p.slot == 1 && within(patience, s.moved):
 		return true
-	case allAtOnce && !s.held && (p.outdated || p.revision != spec.Revision()):
+	case allAtOnce && !s.held && !s.paused && (p.outdated || p.revision != spec.Revision()):
 		return true
 	case slices.ContainsFunc(s.specsOf(p), func(c schedule.Service) bool { return !p.m.satisfies(c) }):
 		return true

@@ -45,7 +45,11 @@ type world struct {
 
 // Play returns at the first broken rule, or when the cluster has settled after the last step.
 func Play(s schedule.Schedule, cfg Config) sim.Result {
-	w := &world{Config: cfg, begun: time.Now(), net: memnet.New(s.Seed), result: make(chan sim.Result, 1)}
+	var latency time.Duration
+	if s.Seed%4 == 3 { // only some, because each jump of the clock costs CPU time
+		latency = 10 * time.Millisecond
+	}
+	w := &world{Config: cfg, begun: time.Now(), net: memnet.New(s.Seed, latency), result: make(chan sim.Result, 1)}
 	for i := range s.Managers + s.Workers {
 		w.machines = append(w.machines, newMachine(w, schedule.Node(i+1)))
 	}

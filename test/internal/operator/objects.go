@@ -1,0 +1,50 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+package operator
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+
+	"github.com/docker/docker/api/types/network"
+	"github.com/docker/docker/api/types/swarm"
+
+	"satld/test/internal/schedule"
+)
+
+// attach adds the network, secret and config that a service's settings name to its template.
+func (o *Operator) attach(ctx context.Context, t *swarm.TaskSpec, s schedule.Service) error {
+	if s.Has(schedule.Network) {
+		name := fmt.Sprint("net", s[schedule.Network])
+		id, err := o.ensure(ctx, "/networks/", name, network.CreateRequest{Name: name, CreateOptions: network.CreateOptions{Driver: "overlay"}})
+		if err != nil {
+			return err
+		}
+		t.Networks = []swarm.NetworkAttachmentConfig{{Target: id}}
+	}
+	if !s.Has(schedule.Files) {
+		return nil
+	}
+	name := fmt.Sprint("file", s[schedule.Files])
+	secret, err := o.ensure(ctx, "/secrets/", name, swarm.SecretSpec{Annotations: swarm.Annotations{Name: name}, Data: []byte(name)})
+	if err != nil {
+		return err
+	}
+	config, err := o.ensure(ctx, "/configs/", name, swarm.ConfigSpec{Annotations: swarm.Annotations{Name: name}, Data: []byte(name)})
+	file := &swarm.SecretReferenceFileTarget{Name: name, UID: "0", GID: "0", Mode: 0o444}
+	t.ContainerSpec.Secrets = []*swarm.SecretReference{{SecretID: secret, SecretName: name, File: file}}
+	t.ContainerSpec.Configs = []*swarm.ConfigReference{{ConfigID: config, ConfigName: name, File: (*swarm.ConfigReferenceFileTarget)(file)}}
+	return err
+}
+
+// ensure returns the ID of an object, which it creates if necessary.
+func (o *Operator) ensure(ctx context.Context, path, name string, spec any) (id string, err error) {
+	var object struct{ ID string }
+	err = o.call(ctx, http.MethodGet, path+name, nil, &object)
+	if r, ok := errors.AsType[*Refusal](err); ok && r.Status == http.StatusNotFound {
+		err = o.call(ctx, http.MethodPost, path+"create", spec, &object)
+	}
+	return object.ID, err
+}
