@@ -5,6 +5,7 @@
 # make test         all tests
 # make test-quick   the tests that need no root, in under 3 minutes
 # make upgrade-test upgrades a node and a cluster from each release, under load
+# make chaos        random operations and faults on real clusters, for CHAOS_TIME
 # make clients      Docker's clients on satld and, if it is installed, on dockerd
 # make test-race    the tests of PACKAGES with the race detector
 # make fuzz         every fuzz target for FUZZTIME
@@ -33,7 +34,7 @@ SETUP    = scripts/$$($(FREEBSD) && echo freebsd || echo debian)-setup
 # For tests that drive Docker's CLI.
 WITH_TOOLS = scripts/test-tools && PATH="$$PWD/bin/tools:$$PATH"
 
-.PHONY: all build setup setup-race demo vet lint test test-quick test-race test-race-e2e fuzz upgrade-test soak clients bench install package release clean
+.PHONY: all build setup setup-race demo vet lint test test-quick test-race test-race-e2e fuzz upgrade-test soak chaos clients bench install package release clean
 
 all: build
 
@@ -123,6 +124,16 @@ upgrade-test: setup
 soak: setup
 	$(WITH_TOOLS) $(GO) test -count=1 -timeout 60m -parallel 1 -v ./test/e2e -run '^(TestSoak|TestLostNode|TestHistory|TestSevenManagers|TestRebalance|TestLimitsFit)$$' \
 		-seven -rebalance -all-limits -election 5s -rate 40 -kills 30 -lost 5 -history-kills 20 -history-operations 20000
+
+# Schedules of operations and faults on real daemons; see CONTRIBUTING.md.
+CHAOS_TIME     ?= 10m
+CHAOS_SEED     ?= 0
+CHAOS_CLUSTERS ?= 3
+chaos: setup
+	mkdir -p $(BIN)/chaos
+	steps=$$([ -z '$(CHAOS_STEPS)' ] || realpath $(CHAOS_STEPS)) && \
+	$(WITH_TOOLS) $(GO) test -count=1 -timeout 0 -v -artifacts -outputdir $(ABS_BIN)/chaos ./test/e2e -run '^TestChaos$$' \
+		-chaos $(CHAOS_TIME) -chaos-seed $(CHAOS_SEED) -chaos-clusters $(CHAOS_CLUSTERS) -chaos-steps "$$steps"
 
 # Dockerfiles, Compose files, the test suites of client libraries and lazydocker; see test/clients. DOCKER_PY and
 # LAZYDOCKER are the URLs or directories of their repositories. RUN selects tests, as in go test.

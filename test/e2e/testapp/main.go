@@ -38,12 +38,11 @@ func main() {
 	lookup := flag.String("lookup", "", "print the addresses of this name and exit")
 	socket := flag.String("socket", "", "send the request of -probe to this unix socket")
 	root := flag.String("root", "", "serve the files of this directory instead")
+	master := flag.String("puppet", "", "do only what the test behind this unix socket says")
 	flag.Parse()
 	runtime.GOMAXPROCS(1) // its threads would mostly wake each other
 	if *socket != "" {
-		http.DefaultClient.Transport = &http.Transport{DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
-			return new(net.Dialer).DialContext(ctx, "unix", *socket)
-		}}
+		http.DefaultClient.Transport = unixTransport(*socket)
 	}
 	if *lookup != "" {
 		addrs, err := net.LookupHost(*lookup)
@@ -68,6 +67,9 @@ func main() {
 	host, err := os.Hostname()
 	if err != nil {
 		log.Fatal(err)
+	}
+	if *master != "" {
+		log.Fatal(puppet(*master, host))
 	}
 	time.Sleep(*delay)
 	if *root != "" {

@@ -1,0 +1,126 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+package chaos
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+
+	"satld/test/internal/schedule"
+	"satld/test/internal/sim"
+)
+
+// Violation is a broken rule.
+type Violation struct {
+	At     Time
+	Rule   sim.Rule
+	Detail string
+}
+
+func (v Violation) String() string { return fmt.Sprintf("%s: %s", v.Rule, v.Detail) }
+
+// Counts are numbers of requests.
+type Counts struct {
+	Sent, Failed int
+	Excused      map[Excuse]int
+}
+
+// Add adds other counts.
+func (c *Counts) Add(o Counts) {
+	c.Sent += o.Sent
+	c.Failed += o.Failed
+	for e, n := range o.Excused {
+		c.Excused[e] += n
+	}
+}
+
+func (c Counts) String() string {
+	excused, reasons := 0, ""
+	for _, e := range slices.Sorted(maps.Keys(c.Excused)) {
+		excused += c.Excused[e]
+		reasons += fmt.Sprintf("; %s: %d", e, c.Excused[e])
+	}
+	return fmt.Sprintf("%d requests sent, %d failed, %d excused%s", c.Sent, c.Failed, excused, reasons)
+}
+
+// Judge applies the rules to a history whose requests have all ended.
+func Judge(h *History) (counts Counts, broken []Violation) {
+	counts = Counts{Sent: len(h.Requests), Excused: map[Excuse]int{}}
+	for _, r := range h.Requests {
+		report := func(rule sim.Rule, what string) {
+			broken = append(broken, Violation{r.From, rule, fmt.Sprintf("%s at %v: %s", r.Service, r.Node, what)})
+		}
+		switch t := r.Task; {
+		case t == nil:
+		case t.Service != r.Service:
+			report(sim.Request, "answered by "+t.String())
+		case t.passed() > r.To:
+			report(sim.Unproven, t.String()+" has not passed")
+		case !h.wanted(r.From, r.To, func(in *Intent) bool { return !in.standby(t) }):
+			report(sim.Unpromoted, t.String()+" is a standby")
+		}
+		if r.Err == nil {
+			continue
+		}
+		counts.Failed++
+		if e, err := h.excuse(r); err != nil {
+			report(sim.Request, err.Error())
+		} else {
+			counts.Excused[e]++
+		}
+	}
+	for i, t := range h.Tasks {
+		earlier := filter(h.Tasks[:i], func(o *Task) bool {
+			return o.ServiceID == t.ServiceID && o.Slot == t.Slot && (t.Slot != 0 || o.Node == t.Node)
+		})
+		if t.Revision.Has(schedule.Volume) && slices.ContainsFunc(earlier, func(o *Task) bool { return o.Ended > t.Started }) {
+			broken = append(broken, Violation{t.Started, sim.OneWriter, t.String() + " starts while its predecessor runs"})
+		}
+		if h.overBudget(t, earlier) {
+			broken = append(broken, Violation{t.Started, sim.Budget, t.String() + " exceeds MaxAttempts"})
+		}
+		if h.irreplaceable(t) {
+			broken = append(broken, Violation{t.Signalled, sim.Irreplaceable, t.String() + " is stopped without a leader"})
+		}
+	}
+	return counts, broken
+}
+
+func (in *Intent) standby(t *Task) bool {
+	s := in.Services[t.ServiceID]
+	return s.Held && s.Spec.Has(schedule.Standby) && s.Spec.Revision() == t.Revision
+}
+
+// overBudget reports whether a task follows too many crashes. A new spec has a full budget, and lost
+// nodes, drains and outages of a required service cost none.
+func (h *History) overBudget(t *Task, earlier []*Task) bool {
+	most := t.Revision[schedule.Attempts]
+	return most > 0 && most < len(filter(earlier, func(o *Task) bool {
+		return o.Crashed && o.Revision == t.Revision && !h.during(o.Started-reconnection, t.Started, (*Fault).disturbs) &&
+			!h.wanted(o.Started, t.Started, func(in *Intent) bool {
+				return in.From > o.Started || in.nodeOf(o).Drained || in.Services[t.ServiceID].Spec.Has(schedule.RequiresDB)
+			})
+	}))
+}
+
+// irreplaceable reports whether a task was stopped for a fault that began when the managers had no quorum.
+func (h *History) irreplaceable(t *Task) bool {
+	i := slices.IndexFunc(h.Faults, func(f *Fault) bool { return f.Task == t })
+	if i < 0 || t.Signalled == never || h.lastRequest(t) < h.Faults[i].From+2*propagation+h.Slack {
+		return false // it may have had its order before
+	}
+	return !h.wanted(t.Signalled, t.Signalled, func(in *Intent) bool {
+		lead := 0 // of the managers that run over those that do not
+		for n := schedule.Node(1); int(n) <= len(in.Nodes); n++ {
+			switch {
+			case in.Nodes[n.String()].Worker:
+			case h.during(t.Signalled, t.Signalled, func(f *Fault) bool { return f.silences(n) && f.From <= h.Faults[i].From }):
+				lead--
+			default:
+				lead++
+			}
+		}
+		return lead > 0
+	})
+}

@@ -1,0 +1,125 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+package chaos
+
+import (
+	"cmp"
+	"slices"
+	"syscall"
+	"testing"
+	"time"
+
+	"satld/test/internal/schedule"
+	"satld/test/internal/sim"
+)
+
+const sec = time.Second
+
+// story builds the history of a service on the manager n1 and two workers. Its task a runs on n2.
+type story struct {
+	History
+	a *Task
+}
+
+func (s *story) task(n schedule.Node, start Time) *Task {
+	t := &Task{Node: n, Slot: 1, Revision: s.intent().Services[""].Spec.Revision(), Started: start, Live: start + sec, Signalled: never, Ended: never}
+	s.Tasks = append(s.Tasks, t)
+	s.reach(t, start+5*sec, nil)
+	return t
+}
+
+func (s *story) reach(t *Task, at Time, err error) {
+	s.Requests = append(s.Requests, &Request{Span: Span{at, at}, Node: 1, Task: t, Err: err})
+}
+
+func (s *story) refuse(at Time) { s.reach(nil, at, syscall.ECONNREFUSED) }
+
+// fault adds one that lasts from 60 s to 120 s.
+func (s *story) fault(op schedule.Op, n schedule.Node, t *Task) {
+	s.Faults = append(s.Faults, &Fault{Span: Span{60 * sec, 120 * sec}, Op: op, Node: n, Task: t})
+}
+
+func (s *story) stop(t *Task, at Time) { s.reach(t, at-sec, nil); t.Signalled, t.Ended = at, at }
+func crash(t *Task, at Time)           { t.Crashed, t.Ended = true, at }
+
+func (s *story) want(at Time, spec schedule.Service) {
+	s.intent().To = at
+	s.Intents = append(s.Intents, &Intent{Span{at, never}, map[string]Service{"": {Spec: spec, Held: spec.Has(schedule.Canaries)}},
+		map[string]Node{"n1": {}, "n2": {Worker: true}, "n3": {Worker: true}}})
+}
+
+func TestJudge(t *testing.T) {
+	failing := func(at Time) func(*story) {
+		return func(s *story) { s.fault(schedule.Fail, 0, s.task(3, 0)); s.reach(s.Tasks[1], at, syscall.EIO) }
+	}
+	crashed := func(at Time) func(*story) { return func(s *story) { crash(s.task(3, 0), 60*sec); s.refuse(at) } }
+	lost := func(at Time) func(*story) {
+		return func(s *story) { s.reach(s.task(3, 0), 60*sec, nil); s.fault(schedule.Unplug, 3, nil); s.refuse(at) }
+	}
+	stopped := func(spec schedule.Service) func(*story) {
+		return func(s *story) { s.want(50*sec, spec); s.stop(s.a, 60*sec); s.refuse(61 * sec) }
+	}
+	crashes := func(n Time) func(*story) {
+		return func(s *story) {
+			s.want(0, schedule.Service{schedule.Attempts: 1})
+			for i := range n {
+				crash(s.task(3, (i+1)*10*sec), (i+2)*10*sec)
+			}
+		}
+	}
+	for _, c := range []struct {
+		name   string
+		tell   func(*story)
+		excuse Excuse
+		broken sim.Rule
+	}{
+		{"refused without a fault", func(s *story) { s.refuse(60 * sec) }, "", sim.Request},
+		{"refused before the first pass", func(s *story) { s.refuse(0) }, noTask, ""},
+		{"node without power", func(s *story) { s.fault(schedule.PowerOff, 1, nil); s.refuse(70 * sec) }, nodeOff, ""},
+		{"routes lost in a restart", func(s *story) { s.fault(schedule.Stop, 1, nil); s.refuse(125 * sec) }, "", sim.Request},
+		{"silence empties the pool", func(s *story) { s.fault(schedule.Freeze, 2, nil); s.refuse(80 * sec) }, "", sim.Request},
+		{"frozen routes", func(s *story) { s.fault(schedule.Freeze, 1, nil); crashed(90 * sec)(s) }, stale, ""},
+		{"failing task", failing(70 * sec), undetected, ""},
+		{"failing task stays", failing(90 * sec), "", sim.Request},
+		{"a 503 explains no refusal", func(s *story) { s.fault(schedule.Fail, 0, s.task(3, 0)); s.refuse(70 * sec) }, "", sim.Request},
+		{"only task fails", func(s *story) { s.fault(schedule.Fail, 0, s.a); s.refuse(125 * sec) }, noTask, ""},
+		{"only task does not return", func(s *story) { s.fault(schedule.Fail, 0, s.a); s.refuse(135 * sec) }, "", sim.Request},
+		{"crashed task", crashed(61 * sec), undetected, ""},
+		{"crashed task stays", crashed(63 * sec), "", sim.Request},
+		{"lost machine", lost(61 * sec), undetected, ""},
+		{"lost machine stays", lost(65 * sec), "", sim.Request},
+		{"stop before a loss is known", func(s *story) { lost(70 * sec)(s); s.stop(s.a, 62*sec) }, noTask, ""},
+		{"stop after a loss is known", func(s *story) { lost(70 * sec)(s); s.stop(s.a, 68*sec) }, "", sim.Request},
+		{"last task stopped", stopped(schedule.Service{schedule.Replicas: 1}), "", sim.Request},
+		{"stop-first", stopped(schedule.Service{schedule.Replicas: 1, schedule.StopFirst: 1}), noTask, ""},
+		{"scaled to 0", stopped(schedule.Service{}), noTask, ""},
+		{"gap before the successor", func(s *story) { s.task(3, 59*sec); s.stop(s.a, 60*sec); s.refuse(60 * sec) }, "", sim.Request},
+		{"traffic before a pass", func(s *story) { s.reach(s.a, 0, nil) }, "", sim.Unproven},
+		{"standby", func(s *story) { s.want(0, schedule.Service{schedule.Canaries: 1, schedule.Standby: 1}); s.task(3, 0) }, "", sim.Unpromoted},
+		{"two writers", func(s *story) { s.want(0, schedule.Service{schedule.Volume: 1}); s.task(3, sec) }, "", sim.OneWriter},
+		{"last attempt", crashes(2), "", ""},
+		{"one attempt more", crashes(3), "", sim.Budget},
+		{"unhealthy", func(s *story) { s.fault(schedule.Fail, 0, s.a); s.stop(s.a, 70*sec) }, "", ""},
+		{"unhealthy without a leader", func(s *story) {
+			s.fault(schedule.Kill, 1, nil)
+			s.fault(schedule.Fail, 0, s.a)
+			s.stop(s.a, 70*sec)
+		}, "", sim.Irreplaceable},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			s := &story{History: History{Intents: []*Intent{{Span: Span{From: -sec}}}}}
+			s.want(0, schedule.Default)
+			s.a = s.task(2, 0)
+			c.tell(s)
+			slices.SortStableFunc(s.Requests, func(a, b *Request) int { return cmp.Compare(a.From, b.From) })
+			counts, broken := Judge(&s.History)
+			var got sim.Rule
+			for _, v := range broken {
+				got += v.Rule
+			}
+			if got != c.broken || c.excuse != "" && counts.Excused[c.excuse] != 1 {
+				t.Errorf("got %v and %v, want the excuse %q and the broken rule %q", counts, broken, c.excuse, c.broken)
+			}
+		})
+	}
+}
