@@ -20,6 +20,7 @@ import (
 	"path/filepath"
 	"regexp"
 	"strings"
+	"syscall"
 	"time"
 
 	"satld/test/internal/schedule"
@@ -61,14 +62,12 @@ const (
 
 var playbackHeader = regexp.MustCompile(`(?s)\x00\x00PB.{1,8}\x00\x00..`)
 
-// spinLimit is the real time after which a simulation counts as stuck in a loop that never waits.
-const spinLimit = 3 * time.Minute
-
 // Player runs simulations.
 type Player struct {
-	Program string // see Build
-	Dir     string // for their state, best in memory
-	Logs    bool   // traces include the logs of the daemons
+	Program string        // see Build
+	Dir     string        // for their state, best in memory
+	Limit   time.Duration // the real time after which one counts as stuck in a loop that never waits
+	Logs    bool          // traces include the logs of the daemons
 }
 
 // Build writes the player's program to a path.
@@ -88,11 +87,12 @@ func (p Player) Play(ctx context.Context, s schedule.Schedule) (r Result, err er
 		return r, err
 	}
 	defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
-	ctx, cancel := context.WithTimeout(ctx, spinLimit)
+	ctx, cancel := context.WithTimeout(ctx, p.Limit)
 	defer cancel()
 	cmd := exec.CommandContext(ctx, p.Program, fmt.Sprint("-logs=", p.Logs))
 	cmd.Dir, cmd.Stdin = dir, strings.NewReader(s.String())
 	cmd.Env = []string{"GOMAXPROCS=1", "GOGC=400", "GOMEMLIMIT=1GiB"}
+	cmd.Cancel = func() error { return cmd.Process.Signal(syscall.SIGQUIT) } // prints the stacks
 	out, failure := cmd.CombinedOutput()
 	out = playbackHeader.ReplaceAll(out, nil)
 	trace, err := os.ReadFile(filepath.Join(dir, TraceFile))

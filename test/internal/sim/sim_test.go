@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"satld/test/internal/schedule"
 	"satld/test/testutil"
@@ -21,6 +22,7 @@ var (
 	shrink  = flag.Bool("shrink", true, "shorten the schedules of failing seeds")
 	trace   = flag.Bool("show", false, "print the traces of passing schedules too")
 	logs    = flag.Bool("logs", false, "add the logs of the daemons to traces")
+	limit   = flag.Duration("limit", 3*time.Minute, "the real time that one schedule may take")
 	program = flag.String("player", "", "a player that is built already, for example from another commit")
 )
 
@@ -30,7 +32,7 @@ func TestCluster(t *testing.T) {
 	if testing.Short() {
 		t.Skip("builds the daemon with another clock")
 	}
-	p := Player{Program: *program, Dir: testutil.MemDir(t), Logs: *logs}
+	p := Player{Program: *program, Dir: testutil.MemDir(t), Limit: *limit, Logs: *logs}
 	if p.Program == "" {
 		p.Program = filepath.Join(t.TempDir(), "player")
 		if err := Build(p.Program); err != nil {

@@ -138,14 +138,15 @@ func (d *daemon) detach() {
 	d.sockets.End()
 }
 
-// kill ends a detached daemon. Goroutines cannot be killed, so it stops them in order, and then
+// kill ends a frozen daemon. Goroutines cannot be killed, so it stops them in order, and then
 // discards what they have written meanwhile.
-func (d *daemon) kill() error {
+func (d *daemon) kill(thaw func()) error {
 	time.Sleep(time.Nanosecond) // the clock advances only when no goroutine is writing
 	dir, saved := d.m.dir, d.m.dir+".saved"
 	if err := os.CopyFS(saved, os.DirFS(dir)); err != nil {
 		return err
 	}
+	d.m.w.locked(func() { d.detach(); thaw() })
 	d.stop()
 	time.Sleep(time.Nanosecond)
 	return errors.Join(os.RemoveAll(dir), os.Rename(saved, dir))

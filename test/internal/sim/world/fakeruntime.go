@@ -144,19 +144,20 @@ type prober struct {
 }
 
 func (p prober) Watch(w healthcheck.Watch) {
-	w.Probe = fakeProbe{w.Probe.(*probe.HTTP).Target.ContainerID, w.Settings.Path, w.Settings.Port, fakeRuntime{d: p.d}}
+	w.Probe = fakeProbe{w.Probe.(*probe.HTTP).Target.ContainerID, w.Settings.Path, w.Settings.Port, p.d.m}
 	p.Monitor.Watch(w)
 }
 
 type fakeProbe struct {
 	id, path string
 	port     uint16
-	runtime  fakeRuntime
+	m        *machine
 }
 
 func (f fakeProbe) Attempt(ctx context.Context, timeout time.Duration) probe.Result {
 	r, takes := probe.Result{ExitCode: 1, Outcome: "503", Output: "status 503", By: probe.Application}, time.Millisecond
-	err := f.runtime.with(f.id, func(p *process) {
+	f.m.w.locked(func() { // also for a frozen daemon, whose timers would take a probe that is held up for a failure
+		p := f.m.processes[f.id]
 		p.checkPort(f.port)
 		switch live := f.path == operator.LivePath; {
 		case within(0, p.hanging):
@@ -166,9 +167,6 @@ func (f fakeProbe) Attempt(ctx context.Context, timeout time.Duration) probe.Res
 			p.passedLive, p.passedReady = p.passedLive || live, p.passedReady || !live
 		}
 	})
-	if err != nil {
-		r.Output = err.Error()
-	}
 	r.Start = time.Now()
 	loop.Sleep(ctx, takes)
 	r.End = time.Now()

@@ -82,8 +82,9 @@ func (w *world) tasksOf(step schedule.Step) (tasks []*process) {
 
 // command sends a step to the managers in turn. They may refuse it, but a schedule has no invalid spec.
 func (w *world) command(step schedule.Step) {
+	w.awaitLeader()
 	var managers []*daemon
-	refused := func() {}
+	exists, refused := false, func() {}
 	w.locked(func() {
 		for _, m := range w.machines {
 			if m.manages() && m.reachesLeader() {
@@ -91,7 +92,7 @@ func (w *world) command(step schedule.Step) {
 			}
 		}
 		if s := w.serviceNamed(step.Service); s != nil && managers != nil {
-			refused = s.announce(step)
+			exists, refused = true, s.announce(step)
 		}
 	})
 	if managers == nil {
@@ -106,8 +107,18 @@ func (w *world) command(step schedule.Step) {
 	}
 	if r, ok := errors.AsType[*operator.Refusal](err); ok && r.Status < http.StatusInternalServerError {
 		w.locked(refused)
-		if r.Status == http.StatusBadRequest && (step.Op == schedule.Create || step.Op == schedule.Update) {
+		if r.Status == http.StatusBadRequest && (step.Op == schedule.Create && !exists || step.Op == schedule.Update) {
 			w.abort(err)
+		}
+	}
+}
+
+// awaitLeader waits for a while, so that commands often meet a cluster that has only just recovered.
+func (w *world) awaitLeader() {
+	for begun := time.Now(); within(patience/2, begun); time.Sleep(tick) {
+		var leader *machine
+		if w.locked(func() { leader = w.leader() }); leader != nil {
+			return
 		}
 	}
 }
@@ -187,14 +198,15 @@ func (w *world) restart(m *machine, step schedule.Step) {
 		plug = m.unplug()
 		m.losePower()
 	}
+	var thaw func()
 	if step.Op != schedule.Stop {
-		d.detach()
+		thaw = d.freeze()
 	}
 	ended := loop.Go(func() {
 		if step.Op == schedule.Stop {
 			d.stop()
 			w.locked(d.detach)
-		} else if err := d.kill(); err != nil {
+		} else if err := d.kill(thaw); err != nil {
 			w.abort(err)
 		}
 	})
