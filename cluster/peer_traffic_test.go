@@ -55,12 +55,12 @@ func (f *fakeTraffic) setServing(taskID string, serving bool) {
 }
 
 // awaitRemote waits until the node knows that a task of another node serves, or
-// that it does not.
+// that it does not. A last resort is not known to serve.
 func (f *fakeTraffic) awaitRemote(taskID string, serving bool, within time.Duration) bool {
 	deadline := time.After(within)
 	for {
 		f.mu.Lock()
-		found := slices.ContainsFunc(f.remote, func(b traffic.Backend) bool { return b.TaskID == taskID && b.Serving == serving })
+		found := slices.ContainsFunc(f.remote, func(b traffic.Backend) bool { return b.TaskID == taskID && (b.Serving && !b.LastResort) == serving })
 		set := f.set
 		f.mu.Unlock()
 		if found {
@@ -113,7 +113,7 @@ func publisher(t testing.TB, manager, on *running) (taskID string) {
 }
 
 // A worker asks the other nodes itself. If one does not answer, the worker
-// sends no traffic there, even if the manager gets that node's reports: here it
+// uses its tasks only as a last resort, even if the manager gets that node's reports: here it
 // is the manager.
 func TestWorkerCutOff(t *testing.T) {
 	t.Parallel()
@@ -141,7 +141,7 @@ func TestWorkerCutOff(t *testing.T) {
 	}
 	conn.Close() // and the node keeps it, so that calls fail
 	if !worker.awaitRemote(task, false, 20*time.Second) {
-		t.Error("the worker sends traffic to a node that does not answer")
+		t.Error("the worker relies on a node that does not answer")
 	}
 	if v := b.Verdict(task); v != peers.Silent {
 		t.Errorf("the verdict is %q", v)

@@ -9,8 +9,7 @@ import (
 )
 
 // The daemon on the node with a task's volume is killed. The cluster does not start the task without
-// its data, and says why. When the node returns, the old container, which ran on, is stopped before the
-// next one uses the volume.
+// its data, and says why. When the node returns, the old container, which ran on, stays.
 func TestTaskReturnsToVolume(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, 2)
@@ -36,18 +35,19 @@ func TestTaskReturnsToVolume(t *testing.T) {
 			t.Errorf("the task runs without its data")
 		}
 	}
+	first := manager.running("db")[0].ID
 	worker.kill()
 	waits("which is down: start it. If it is lost, import a backup with `satl volume import --node NODE data FILE`, then run `docker node rm --force " + away + "`")
 	worker.start()
-	eventually(t, 60*time.Second, "the next task runs on the worker", func() bool {
-		return manager.placement("db")[away] == 1 && strings.Count(log(), "start") == 2
+	eventually(t, 60*time.Second, "the successor is given up", func() bool {
+		return manager.placement("db")[away] == 1 && manager.docker("service", "ps", "-q", "--no-trunc", "-f", "desired-state=running", "db") == first
 	})
-	if got := log(); got != "start\nstart" {
+	if got := log(); got != "start" {
 		t.Errorf("what the tasks have written:\n%s", got)
 	}
 
 	manager.docker("node", "update", "--availability", "drain", away)
 	waits("which is drained: activate it, or run `satl volume move data NODE`")
 	manager.docker("node", "update", "--availability", "active", away)
-	eventually(t, 60*time.Second, "the task runs with its data", func() bool { return log() == "start\nstart\nstart" })
+	eventually(t, 60*time.Second, "the task runs with its data", func() bool { return log() == "start\nstart" })
 }
