@@ -234,7 +234,7 @@ func (m *Manager) Forget(ctx context.Context, id string) error {
 }
 
 func (m *Manager) forget(id string) error {
-	if err := os.RemoveAll(m.dir.Container(id)); err != nil {
+	if err := m.dir.Remove(id); err != nil {
 		return fmt.Errorf("forget container %s: %w", id, err)
 	}
 	m.changes.notify(id)

@@ -38,6 +38,9 @@ func (s *server) adopt(id string) error {
 	if _, ok, err := s.dir.ReadExit(id); ok || err != nil {
 		return err
 	}
+	if _, ok, err := s.dir.ReadInit(id); !ok || err != nil { // the exit is missing because it is being removed
+		return err
+	}
 	log, err := logfile.NewWriter(s.dir.Logs(id), init.LogMaxSize, init.LogMaxFiles)
 	if err != nil {
 		return err

@@ -214,3 +214,12 @@ func writeJSON(write func(path string, data []byte, mode fs.FileMode) error, pat
 	}
 	return write(path, b, 0o600)
 }
+
+// Remove deletes the directory of a container. Its record goes first: a shim would adopt a container
+// that has a record but no exit, and hold it forever.
+func (d Dir) Remove(id string) error {
+	if err := os.RemoveAll(d.file(id, initName)); err != nil {
+		return err
+	}
+	return os.RemoveAll(d.Container(id))
+}

@@ -227,7 +227,7 @@ func (u *upgrade) checkCluster(service string) {
 		"--stop-signal", "KILL", "--update-monitor", "1s", "app:1", "sleep", "10000")
 	var addresses []string
 	for _, d := range u.nodes {
-		for _, id := range strings.Fields(d.docker("ps", "-q", "--filter", "name=web.")) {
+		for _, id := range strings.Fields(d.docker("ps", "-q", "--filter", `name=^/?web\.`)) {
 			addresses = append(addresses, d.docker("inspect", "--format", "{{.NetworkSettings.Networks.back.IPAddress}}", id))
 		}
 	}
@@ -255,7 +255,7 @@ func (u *upgrade) checkCluster(service string) {
 // checkData checks the secret of each task of web, and the volume.
 func (u *upgrade) checkData() {
 	for i, d := range u.nodes {
-		for _, id := range strings.Fields(d.docker("ps", "-q", "--filter", "name=web.")) {
+		for _, id := range strings.Fields(d.docker("ps", "-q", "--filter", `name=^/?web\.`)) {
 			if got := d.docker("exec", id, "cat", "/run/secrets/password"); got != upgradeSecret {
 				u.t.Errorf("node %d: task %s has the secret %q", i, id, got)
 			}
