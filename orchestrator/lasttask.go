@@ -3,6 +3,7 @@
 package orchestrator
 
 import (
+	"math"
 	"slices"
 
 	"github.com/moby/swarmkit/v2/api"
@@ -28,10 +29,20 @@ func (s *snapshot) standing(t *api.Task) standing {
 		return idle
 	case !s.reaches(t) || liveness.Absent(t):
 		return silent
-	case isCanary(t) || unproven(t):
+	case isCanary(t) || unproven(t) && !s.needsNoProof(t):
 		return onTrial
 	}
 	return dependable
+}
+
+// needsNoProof reports whether a new task is as good as an old one, because the rollout is about to stop
+// all old ones at once. A service that is scaled down to that point keeps the new task, and so keeps serving.
+func (s *snapshot) needsNoProof(t *api.Task) bool {
+	c := s.rollout.config
+	if !s.rollout.active || c.startFirst || isGlobal(s.Service) || s.outdated[t.ID] || label(t, LabelFailed) != "" {
+		return false
+	}
+	return c.parallelism == 0 || int(min(s.replicas(), math.MaxInt32)) <= c.parallelism
 }
 
 // reaches reports whether the leader has no doubt that a task's node is there.

@@ -45,6 +45,16 @@ func TestScalingKeepsTheReachableTask(t *testing.T) {
 	}
 }
 
+func TestScalingToOneKeepsTheUpdatedTask(t *testing.T) {
+	withTwo(t, nil, func(s *sim, _, _ *api.Task) {
+		s.image("v2")
+		s.awaitServing("v2", 1)
+		s.change(scale(1))
+		s.expectCompleted("v2", 1)
+		s.wantFewest(1)
+	})
+}
+
 func TestUpdateKeepsTheReachableTask(t *testing.T) {
 	withTwo(t, global, func(s *sim, lost, living *api.Task) {
 		s.lost.Store(lost.NodeID, true)
