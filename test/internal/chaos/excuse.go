@@ -14,6 +14,7 @@ import (
 const (
 	propagation  = time.Second      // of a verdict or an order to other nodes
 	suspicion    = 2 * time.Second  // of a lost machine
+	catchUp      = 3 * time.Second  // of a daemon that returns: its wait for current routes, and one poll
 	polling      = 12 * time.Second // of other nodes: two intervals and a timeout
 	detection    = 24 * time.Second // of a failing task: (retries + 1) x (interval + timeout)
 	recovery     = 9 * time.Second  // of a task that passes again: a timeout, an interval, and propagation
@@ -32,7 +33,7 @@ const (
 
 // excuse returns the excuse of a failed request, or else an error that says why it has none.
 func (h *History) excuse(r *Request) (Excuse, error) {
-	if h.during(r.From-propagation-h.Slack, r.To, func(f *Fault) bool { return f.Op == schedule.PowerOff && f.Node == r.Node }) {
+	if h.during(r.From-catchUp-h.Slack, r.To, func(f *Fault) bool { return f.Op == schedule.PowerOff && f.Node == r.Node }) {
 		return nodeOff, nil
 	}
 	tasks := filter(h.Tasks, func(t *Task) bool { return t.Service == r.Service && t.passed() <= r.To })
@@ -60,7 +61,7 @@ func (h *History) excuse(r *Request) (Excuse, error) {
 
 // blame returns the excuse if a request may have gone to a task that could not answer.
 func (h *History) blame(t *Task, r *Request, blind bool) Excuse {
-	if t.closed() <= r.To && h.during(r.From-polling-h.Slack, r.To, func(f *Fault) bool {
+	if t.closed() <= r.To && h.during(r.From-catchUp-h.Slack, r.To, func(f *Fault) bool {
 		return f.silences(r.Node) && f.From <= t.closed()
 	}) {
 		return stale
@@ -72,7 +73,7 @@ func (h *History) blame(t *Task, r *Request, blind bool) Excuse {
 	if h.during(t.Ended-reconnection, t.Ended+propagation, (*Fault).disturbs) {
 		news = polling
 	}
-	if t.Crashed && pending(t.Ended, news, r.Node, t.Node) || h.during(r.From-polling, r.To, func(f *Fault) bool {
+	if t.Crashed && pending(t.Ended, news, t.Node) || h.during(r.From-polling, r.To, func(f *Fault) bool {
 		if f.Task == t {
 			return r.Task == t && f.To >= r.From && pending(f.From, detection, r.Node, t.Node)
 		}
@@ -91,8 +92,8 @@ func (h *History) blame(t *Task, r *Request, blind bool) Excuse {
 func (h *History) noticed(event Time, limit time.Duration, nodes ...schedule.Node) Time {
 	by := event + limit + h.Slack
 	for _, f := range h.Faults {
-		if f.overlaps(event-polling, by) && slices.ContainsFunc(nodes, f.silences) {
-			by = max(by, f.To+max(limit, polling)+h.Slack)
+		if f.overlaps(event-catchUp, by) && slices.ContainsFunc(nodes, f.silences) {
+			by = max(by, f.To+max(limit, catchUp)+h.Slack)
 		}
 	}
 	return by
