@@ -86,67 +86,49 @@ func newCompose(root *cobra.Command, docker *command.DockerCli) *cobra.Command {
 }
 
 // findStackFile makes `stack deploy` and `stack config` find their file and accept more keys, as in SatL.
-// Several files are left to docker.
 func findStackFile(root *cobra.Command, docker *command.DockerCli) {
 	for _, path := range []string{"stack deploy", "stack config"} {
-		find(root, path).PreRunE = func(cmd *cobra.Command, _ []string) (err error) {
+		find(root, path).PreRunE = func(cmd *cobra.Command, _ []string) error {
 			files := cmd.Flag("compose-file").Value.(pflag.SliceValue)
-			name := cmp.Or(files.GetSlice()...)
-			if name == "" {
-				name, err = compose.DefaultFile()
+			names := files.GetSlice()
+			if cmp.Or(names...) == "" {
+				name, err := compose.DefaultFile()
+				if name == "" { // docker reports a missing file
+					return err
+				}
+				names = []string{name}
 			}
-			if len(files.GetSlice()) > 1 {
-				return checkStackFiles(docker, files)
-			}
-			if name == "" { // docker reports a missing file
-				return err
-			}
-			text, err := compose.StackFile(name, docker.In())
+			texts, err := compose.StackFiles(names, docker.In())
 			if err != nil {
 				return err
 			}
-			// For standard input, docker resolves relative paths in the current directory.
-			docker.SetIn(streams.NewIn(io.NopCloser(bytes.NewReader(text))))
-			return errors.Join(os.Chdir(filepath.Dir(name)), files.Replace([]string{"-"}))
+			// If the first file is standard input, docker resolves relative paths in the current directory.
+			docker.SetIn(streams.NewIn(io.NopCloser(bytes.NewReader(texts[0]))))
+			if len(texts) > 1 {
+				passOverrides(cmd, files, texts[1:])
+			}
+			return errors.Join(os.Chdir(filepath.Dir(names[0])), files.Replace([]string{"-"}))
 		}
 	}
 }
 
-// checkStackFiles refuses what docker would lose when it merges several files. Docker reads them again, so
-// it gets one that cannot be read twice as standard input.
-func checkStackFiles(docker *command.DockerCli, files pflag.SliceValue) error {
-	names, piped := files.GetSlice(), false
-	for i, name := range names {
-		text, once, err := readStackFile(name, docker.In())
+// passOverrides gives a command further files of a stack, which exist while it runs.
+func passOverrides(cmd *cobra.Command, files pflag.SliceValue, texts [][]byte) {
+	run := cmd.RunE
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		dir, err := os.MkdirTemp("", "satl-stack")
 		if err != nil {
 			return err
 		}
-		if once && piped {
-			return fmt.Errorf("%s: only one file of a stack can be a pipe", name)
+		for i, text := range texts {
+			name := filepath.Join(dir, fmt.Sprintf("override-%d.yaml", i+1))
+			err = errors.Join(err, os.WriteFile(name, text, 0o600), files.Append(name))
 		}
-		if err := compose.RefuseAddresses(text); err != nil {
-			return fmt.Errorf("%s: %w", name, err)
+		if err == nil {
+			err = run(cmd, args)
 		}
-		if once {
-			names[i], piped = "-", true
-			docker.SetIn(streams.NewIn(io.NopCloser(bytes.NewReader(text))))
-		}
+		return cmp.Or(err, os.RemoveAll(dir))
 	}
-	return files.Replace(names)
-}
-
-// readStackFile reads a file, or stdin for "-", and reports whether that works only once.
-func readStackFile(name string, stdin io.Reader) (text []byte, once bool, err error) {
-	if name == "-" {
-		text, err = io.ReadAll(stdin)
-		return text, true, err
-	}
-	info, err := os.Stat(name)
-	if err != nil {
-		return nil, false, err
-	}
-	text, err = os.ReadFile(name) //nolint:gosec // the user names it
-	return text, !info.Mode().IsRegular(), err
 }
 
 // runOther runs a command of docker's with flags such as "detach=false".

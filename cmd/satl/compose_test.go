@@ -93,3 +93,18 @@ func TestProjectName(t *testing.T) {
 	check(compose.Options{Files: []string{file}}, "store")
 	check(compose.Options{Name: "mine"}, "mine")
 }
+
+func TestAddressesInSeveralStackFiles(t *testing.T) {
+	t.Chdir(t.TempDir())
+	for name, text := range map[string]string{
+		"base.yaml": `services: {web: {image: app, ports: ["127.0.0.1:81:81", "127.0.0.1:82:82", "83:83", "0.0.0.0:84:84"], deploy: {labels: [a=b]}}}`,
+		"prod.yaml": `services: {web: {ports: ["82:82", "10.0.0.5:83:83"]}}`,
+	} {
+		if err := os.WriteFile(name, []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	want := []string{"satl.traffic.port-addresses: 10.0.0.5:83:83/tcp,127.0.0.1:81:81/tcp\n", "a: b", "published: 82", "published: 84"}
+	d, _ := answering(t, nil)
+	expect(t, d, 0, want, nil, "stack", "config", "-c", "base.yaml", "-c", "prod.yaml")
+}

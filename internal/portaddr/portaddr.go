@@ -112,11 +112,15 @@ func FromLabels(labels map[string]string) (all []Binding, err error) {
 	return all, nil
 }
 
-// Format returns the value of Label, or "" if no binding has an address.
+// Format returns the value of Label, or "" if no binding has an address. 0.0.0.0 and :: count as none,
+// so such ports answer in both families, and work with every release.
 func Format(bindings []Binding) (string, error) {
 	var items []string
 	bound := make(map[Port]bool)
 	for _, b := range bindings {
+		if b.Addr.IsUnspecified() {
+			b.Addr = netip.Addr{}
+		}
 		if was, seen := bound[b.Port]; seen && was != b.Addr.IsValid() {
 			return "", fmt.Errorf("port %s is published both with and without an address: remove one of them", b.Port)
 		}

@@ -75,7 +75,7 @@ func TestPortsOnOneAddress(t *testing.T) {
 	d := s.nodes[0]
 	file := filepath.Join(d.dir, "compose.yaml")
 	writeFile(t, file, boundProject)
-	for _, deploy := range []string{"compose -p shop -f " + file + " up", "stack deploy --detach=false -c " + file + " shop"} {
+	for _, deploy := range []string{"compose -p shop -f " + file + " up", "stack deploy --detach=false -c " + file + " -c " + file + " shop"} {
 		d.expectSatl(0, "", deploy)
 		s.awaitOnly("tcp", "8000", "127.0.0.1", "::1", s.addr(0), s.addr(1))
 		s.awaitOnly("tcp", "8001", "127.0.0.1")
@@ -84,7 +84,6 @@ func TestPortsOnOneAddress(t *testing.T) {
 		s.awaitOnly("udp", "8004", "127.0.0.1")
 		s.awaitOnly("tcp", "30000", "127.0.0.1")
 	}
-	d.expectSatl(1, "not supported in a stack of several files", "stack deploy -c "+file+" -c "+file+" shop")
 
 	// A port that was open is closed, and the others keep their addresses.
 	d.expectSatl(0, "does not have the address 10.77.0.2", "service update -d --publish-add 127.0.0.1:8000:80 --publish-rm 53/udp shop_web")

@@ -7,13 +7,11 @@ import (
 	"fmt"
 	"maps"
 	"net"
-	"os"
 	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/compose-spec/compose-go/v2/types"
-	stackloader "github.com/docker/cli/cli/compose/loader"
 	"github.com/docker/cli/cli/compose/template"
 
 	"satld/internal/portaddr"
@@ -24,6 +22,9 @@ func stackPorts(s types.ServiceConfig) []any {
 	ports, seen := []any{}, map[string]bool{}
 	for _, p := range s.Ports {
 		short := fmt.Sprintf("%s:%d/%s", p.Published, p.Target, p.Protocol)
+		if net.ParseIP(p.HostIP).IsUnspecified() {
+			p.HostIP = ""
+		}
 		if seen[p.HostIP+p.Mode+short] {
 			continue
 		}
@@ -44,17 +45,41 @@ func stackPorts(s types.ServiceConfig) []any {
 }
 
 // addressesAsLabel moves the addresses of a service's ports, which docker's loader would drop, to a label.
-// It reports whether there were any.
-func addressesAsLabel(service mapping, env template.Mapping) (found bool, err error) {
-	items, _ := service["ports"].([]any)
+// parts are the service's sections in the files that the loader will merge.
+func addressesAsLabel(env template.Mapping, parts ...mapping) error {
 	var all []portaddr.Binding
+	for _, part := range parts {
+		later, err := takeAddresses(part, env)
+		if err != nil {
+			return fmt.Errorf("ports: %w", err)
+		}
+		replaced := func(b portaddr.Binding) bool { // the loader merges ports by their published number
+			return slices.ContainsFunc(later, func(o portaddr.Binding) bool { return o.Published == b.Published })
+		}
+		all = append(slices.DeleteFunc(all, replaced), later...)
+	}
+	value, err := portaddr.Format(all)
+	if err != nil {
+		return fmt.Errorf("ports: %w", err)
+	}
+	for i, part := range parts {
+		if value != "" && (i == 0 || labelsOf(section(part, "deploy"))[portaddr.Label] != nil) { // a later one replaces the first
+			addToLabel(section(part, "deploy"), portaddr.Label, value)
+		}
+	}
+	return nil
+}
+
+// takeAddresses removes the addresses from a service's ports, and returns the bindings of all its ports.
+func takeAddresses(service mapping, env template.Mapping) (all []portaddr.Binding, _ error) {
+	items, _ := service["ports"].([]any)
 	var ports []any
 	seen := map[string]bool{}
 	for _, item := range items {
 		long, _ := item.(mapping)
 		bindings, err := parsePort(item, env)
 		if err != nil && long["host_ip"] != nil && long["host_ip"] != "" {
-			return false, fmt.Errorf("ports: %w", err)
+			return nil, err
 		}
 		delete(long, "host_ip")
 		all = append(all, bindings...)
@@ -71,15 +96,10 @@ func addressesAsLabel(service mapping, env template.Mapping) (found bool, err er
 			}
 		}
 	}
-	value, err := portaddr.Format(all)
-	if err != nil {
-		return false, fmt.Errorf("ports: %w", err)
-	}
-	if value != "" {
+	if len(seen) > 0 {
 		service["ports"] = ports
-		addToLabel(section(service, "deploy"), portaddr.Label, value)
 	}
-	return value != "", nil
+	return all, nil
 }
 
 // parsePort reads an item of the key ports, in short or long syntax.
@@ -105,22 +125,4 @@ func parsePort(item any, env template.Mapping) ([]portaddr.Binding, error) {
 	}
 	host := net.JoinHostPort(strings.Trim(field["host_ip"], "[]"), field["published"])
 	return portaddr.Parse(host + ":" + field["target"] + "/" + cmp.Or(field["protocol"], "tcp"))
-}
-
-// RefuseAddresses returns an error if one of the files of a stack has a port with an address. Docker's
-// loader, which merges them, would publish it on all addresses.
-func RefuseAddresses(text []byte) error {
-	file, err := stackloader.ParseYAML(text)
-	if err != nil {
-		return err
-	}
-	services := section(file, "services")
-	for _, service := range slices.Sorted(maps.Keys(services)) {
-		if found, err := addressesAsLabel(section(services, service), os.LookupEnv); err != nil {
-			return fmt.Errorf("services.%s.%w", service, err)
-		} else if found {
-			return fmt.Errorf("services.%s.ports: an address is not supported in a stack of several files: use 'satl compose', or the label %s", service, portaddr.Label)
-		}
-	}
-	return nil
 }

@@ -38,6 +38,41 @@ func StackFile(name string, stdin io.Reader) ([]byte, error) {
 	return yaml.Marshal(file)
 }
 
+// StackFiles returns the files of a stack for docker's `stack deploy`. One file is a StackFile. In several,
+// only the addresses of ports are rewritten.
+func StackFiles(names []string, stdin io.Reader) (texts [][]byte, err error) {
+	if len(names) == 1 {
+		text, err := StackFile(names[0], stdin)
+		return [][]byte{text}, err
+	}
+	files, parts := make([]mapping, len(names)), map[string][]mapping{}
+	for i, name := range names {
+		text, err := readFile(name, stdin)
+		if err != nil {
+			return nil, err
+		}
+		if files[i], err = stackloader.ParseYAML(text); err != nil {
+			return nil, fmt.Errorf("%s: %w", name, err)
+		}
+		services := section(files[i], "services")
+		for service := range services {
+			parts[service] = append(parts[service], section(services, service))
+		}
+	}
+	for _, service := range slices.Sorted(maps.Keys(parts)) {
+		if err := addressesAsLabel(os.LookupEnv, parts[service]...); err != nil {
+			return nil, fmt.Errorf("services.%s.%w", service, err)
+		}
+	}
+	texts = make([][]byte, len(files))
+	for i, file := range files {
+		if texts[i], err = yaml.Marshal(file); err != nil {
+			return nil, err
+		}
+	}
+	return texts, nil
+}
+
 // asStackFile replaces what Compose and SatL accept in a file, but docker's stacks do not. It returns warnings about
 // keys without effect. Values of the wrong type stay, for docker's loader to refuse.
 func asStackFile(file mapping, env template.Mapping) (warnings []string, err error) {
@@ -58,7 +93,7 @@ func asStackFile(file mapping, env template.Mapping) (warnings []string, err err
 				warnings = append(warnings, "services."+name+"."+warning)
 			}
 		}
-		if _, err := addressesAsLabel(service, env); err != nil {
+		if err := addressesAsLabel(env, service); err != nil {
 			return nil, fmt.Errorf("services.%s.%w", name, err)
 		}
 		// Names resolve to tasks in both modes, but SwarmKit publishes no ingress ports in this one.
@@ -132,8 +167,8 @@ func dependenciesAsOrder(service, services mapping) (warning string, err error) 
 	return warning, nil
 }
 
-// addToLabel adds a name to a service label that is a list.
-func addToLabel(deploy mapping, label, name string) {
+// labelsOf returns the labels of a service, and turns them into a mapping if they are a list.
+func labelsOf(deploy mapping) mapping {
 	if items, ok := deploy["labels"].([]any); ok {
 		delete(deploy, "labels")
 		for _, item := range items {
@@ -141,7 +176,12 @@ func addToLabel(deploy mapping, label, name string) {
 			section(deploy, "labels")[key] = value
 		}
 	}
-	labels := section(deploy, "labels")
+	return section(deploy, "labels")
+}
+
+// addToLabel adds a name to a service label that is a list.
+func addToLabel(deploy mapping, label, name string) {
+	labels := labelsOf(deploy)
 	if names, _ := labels[label].(string); !slices.Contains(list(names), name) {
 		labels[label] = strings.Join(append(list(names), name), ",")
 	}
