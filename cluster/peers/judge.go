@@ -52,9 +52,10 @@ type Observation struct {
 	previousBoot  string    // Boot of the reports from the peer's previous daemon
 	misses        int       // requests in a row without an answer
 	answers       bool      // the last request was answered
+	returned      bool      // its machine was away, and may have lost its tasks since the last report
 	forwardedBoot string    // Boot of the last report that came through a manager
 	asked         time.Time // when the last request was sent
-	// ended has the tasks that the peer reported once and no longer does. They
+	// ended has the tasks that have run, and that the peer no longer reports. They
 	// have ended, even if the store does not say so yet.
 	ended map[string]bool
 	// overtaken has the tasks that became RUNNING in the store before a report said that
@@ -70,7 +71,7 @@ func (o Observation) Missed() Observation {
 
 // Receive returns the observation after a report from the peer itself.
 func (o Observation) Receive(r Report) Observation {
-	o.misses, o.answers = 0, true
+	o.misses, o.answers, o.returned = 0, true, false
 	return o.accept(r, true)
 }
 
@@ -134,6 +135,14 @@ func (o Observation) answered(r Report) Observation {
 		o.overtaken = nil
 	}
 	return o.Receive(r)
+}
+
+// withEnded returns the observation with one more task that has ended.
+func (o Observation) withEnded(taskID string) Observation {
+	ended := map[string]bool{taskID: true}
+	maps.Copy(ended, o.ended)
+	o.ended = ended
+	return o
 }
 
 // dropRemoved drops the ended tasks that are no longer in the store.

@@ -182,9 +182,16 @@ func (o *Observer) take(a answer, reported map[string]Report) {
 		if n.seen = before.answered(a.report); !a.report.is(n.poll.last) || !n.seen.report.is(before.report) {
 			reported[n.id], n.poll.last = a.report, a.report
 		}
+		// A task that ran before the poll was sent is in the answer, unless it has ended.
+		for id, t := range n.tasks {
+			if t.ran && !before.asked.IsZero() && n.seen.report.Tasks[id] == "" && !n.seen.ended[id] {
+				n.seen = n.seen.withEnded(id)
+				o.verdicts.touch(n.id)
+			}
+		}
 	}
 	if _, news := reported[n.id]; news || o.verdicts.silent(n) != wasSilent || n.doubted != wasDoubted ||
-		len(before.overtaken) > 0 || n.seen.answers != before.answers {
+		len(before.overtaken) > 0 || n.seen.answers != before.answers || before.returned {
 		o.verdicts.touch(n.id)
 	}
 }

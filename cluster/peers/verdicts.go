@@ -117,12 +117,17 @@ func (v *verdicts) setSuspects(suspects map[string]bool) {
 	for _, ids := range []map[string]bool{v.suspects, suspects} {
 		for id := range ids {
 			if v.suspects[id] != suspects[id] {
-				v.touch(id)
+				if n := v.touch(id); !suspects[id] && n.poll.wanted {
+					n.seen.asked, n.seen.returned = time.Time{}, true
+				}
 			}
 		}
 	}
 	v.suspects = suspects
 }
+
+// suspected reports whether traffic avoids a node because its machine is, or has just been, away.
+func (v *verdicts) suspected(n *observed) bool { return v.suspects[n.id] || n.seen.returned }
 
 // touchDivertible makes the next update divert all tasks again, because this node's own have changed.
 func (v *verdicts) touchDivertible() {
@@ -206,7 +211,7 @@ func (v *verdicts) update(own func() []traffic.Backend, settled func(*observed))
 		if n := v.nodes[t.NodeID]; t.verdict.unanswered() && n.peer != nil {
 			silent[t.Backend.TaskID] = lastKnown(v.settings, n.seen, t.Task)
 		}
-		if backends[i], final[t.Backend.TaskID] = t.judged, t.verdict; v.suspects[t.NodeID] {
+		if backends[i], final[t.Backend.TaskID] = t.judged, t.verdict; v.suspected(v.nodes[t.NodeID]) {
 			suspected[t.Backend.TaskID] = true
 		}
 	}
@@ -292,7 +297,7 @@ func (v *verdicts) judge(n *observed, changed []*observedTask) []*observedTask {
 	}
 	for _, t := range n.tasks {
 		b, verdict := Judge(v.settings, p, n.seen, t.Task)
-		divertible := verdict.unanswered() || v.suspects[n.id]
+		divertible := verdict.unanswered() || v.suspected(n)
 		if verdict == t.verdict && sameJudgement(b, t.judged) && !divertible && !v.divertible[b.ServiceID][t] {
 			continue
 		}
@@ -314,7 +319,7 @@ func (v *verdicts) publish(final map[string]Verdict) (changed bool) {
 	defer v.mu.Unlock()
 	maps.Copy(v.final, final)
 	for id, n := range v.touchedNodes {
-		unreachable := v.suspects[id] || v.silent(n) || v.lost(n)
+		unreachable := v.suspected(n) || v.silent(n) || v.lost(n)
 		changed = changed || unreachable != v.unreachable[id]
 		if v.unreachable[id] = true; !unreachable {
 			delete(v.unreachable, id)

@@ -1,0 +1,62 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+package peers
+
+import (
+	"context"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"satld/internal/loop"
+)
+
+// twoNodes returns an observer of the nodes a and b, each with a task of that name. A poll takes a second.
+func twoNodes(lostTaskOfA *atomic.Bool) (*world, *Observer) {
+	w := &world{view: View{Peers: []Peer{{ID: "a", Addr: "a"}, {ID: "b", Addr: "b"}}, Tasks: []Task{task("a", "a", true), task("b", "b", true)}}}
+	o := w.observer(DefaultSettings())
+	o.Ask = func(ctx context.Context, p Peer) (Report, error) {
+		if loop.Sleep(ctx, time.Second); p.ID == "a" && lostTaskOfA.Load() {
+			return Report{Boot: "second", Seq: 1}, nil
+		}
+		return Report{Boot: "first", Seq: 1, Tasks: map[string]State{p.ID: Serving}}, nil
+	}
+	return w, o
+}
+
+func TestFirstPollFindsEndedTask(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var lost atomic.Bool
+		lost.Store(true)
+		w, o := twoNodes(&lost)
+		go o.Run(t.Context())
+		if time.Sleep(2 * time.Second); w.serves("a") || !w.serves("b") {
+			t.Errorf("the ended task is %s, and the other %s", o.Verdict("a"), o.Verdict("b"))
+		}
+	})
+}
+
+func TestReturnedMachineGetsTrafficAfterItsReport(t *testing.T) {
+	for _, rebooted := range []bool{true, false} {
+		synctest.Test(t, func(t *testing.T) {
+			var lost, suspected atomic.Bool
+			w, o := twoNodes(&lost)
+			changed := make(chan struct{})
+			o.Suspects = func() (map[string]bool, <-chan struct{}) { return map[string]bool{"a": suspected.Load()}, changed }
+			go o.Run(t.Context())
+			time.Sleep(time.Minute)
+			lost.Store(rebooted)
+			for _, away := range []bool{true, false} {
+				suspected.Store(away)
+				changed <- struct{}{}
+				if synctest.Wait(); w.serves("a") {
+					t.Errorf("suspected %t: the task gets traffic on an old report", away)
+				}
+			}
+			if time.Sleep(2 * time.Second); w.serves("a") == rebooted {
+				t.Errorf("rebooted %t: the task is %s", rebooted, o.Verdict("a"))
+			}
+		})
+	}
+}
