@@ -102,12 +102,13 @@ func (r *Reporter) Run(ctx context.Context) error {
 	for {
 		changed := r.volumes.Changed()
 		wait := volumePeriod
-		if err := r.Report(ctx, true); err != nil {
+		if err := r.send(ctx, true); err != nil {
 			wait = volumeRetry
 			r.log.Debug("cannot report volumes", "err", err)
 		}
 		for id, moved := range r.takeDecided() {
 			finishing.Go(func() { r.finish(ctx, id, moved) }) // deleting much data takes long
+			wait = volumeRetry
 		}
 		timer.Reset(wait)
 		select {
@@ -123,6 +124,17 @@ func (r *Reporter) Run(ctx context.Context) error {
 // Report tells the leader about this node's volumes. Without always, it does so only if they have
 // changed since the last report.
 func (r *Reporter) Report(ctx context.Context, always bool) error {
+	err := r.send(ctx, always)
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if len(r.decided) > 0 {
+		loop.Nudge(r.wake)
+	}
+	return err
+}
+
+// send is Report without waking Run. Each answer repeats the unfinished moves, so Run must not wake itself.
+func (r *Reporter) send(ctx context.Context, always bool) error {
 	if r.volumes == nil {
 		return nil
 	}
@@ -158,9 +170,6 @@ func (r *Reporter) Report(ctx context.Context, always bool) error {
 	}
 	for _, id := range out.NotMoved {
 		r.decided[id] = false
-	}
-	if len(r.decided) > 0 {
-		loop.Nudge(r.wake)
 	}
 	return nil
 }
