@@ -33,11 +33,13 @@ func (t *Table) Run(ctx context.Context) error {
 	t.Settled()
 	t.resume(ctx)
 	go t.awaitRemote(ctx)
+	begun := time.Now()
 	select {
 	case <-ctx.Done():
 		return nil
 	case <-t.remoteKnown:
 	case <-t.withdrawal:
+		loop.Wait(ctx, t.remoteKnown, max(min(savedRoutesWait, t.cfg.SettleRemote)-time.Since(begun), 0))
 	case <-time.After(t.cfg.SettleRemote):
 	}
 	newReconciler(t).run(ctx)

@@ -49,12 +49,16 @@ type Config struct {
 	Settle time.Duration
 	// SettleRemote is how much longer Run waits for the first call of SetRemote, so
 	// that the pools do not lose their endpoints on other nodes either. The wait
-	// ends early if a backend of this node is withdrawn. 0 means no wait.
+	// ends after 2 s if a backend of this node is withdrawn. 0 means no wait.
 	SettleRemote time.Duration
 }
 
 // DefaultSettle is the default of Config.Settle.
 const DefaultSettle = time.Second
+
+// savedRoutesWait is the part of Config.SettleRemote that no withdrawal cuts short. Without a manager,
+// the cluster supplies its saved routes after a second.
+const savedRoutesWait = 2 * time.Second
 
 // Table holds the backends of this node and of others. It implements Traffic and
 // dns.Names.
