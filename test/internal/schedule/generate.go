@@ -10,7 +10,7 @@ import (
 
 // weights says how often each kind of step is drawn.
 var weights = []int{
-	Settle: 2, Update: 14, Scale: 10, Rollback: 2, Promote: 3, Remove: 1, MoveVolume: 2,
+	Settle: 4, Update: 14, Scale: 10, Rollback: 2, Promote: 3, Remove: 1, MoveVolume: 2,
 	Drain: 5, Pause: 1, Unlabel: 2, Unready: 1, MakeManager: 1, MakeWorker: 1,
 	Crash: 3, Fail: 4, Hang: 2, Busy: 2, SlowPulls: 3, Unplug: 4, Cut: 3, Freeze: 2, Stop: 3, Kill: 3, PowerOff: 4,
 }
@@ -43,15 +43,19 @@ func Generate(seed uint64) Schedule {
 	g := &generator{Rand: rand.New(rand.NewPCG(seed, 1)), created: map[string]Service{}, version: 1}
 	size := pick(g, [][2]int{{1, 0}, {1, 0}, {1, 1}, {1, 2}, {1, 2}, {1, 2}, {3, 0}, {3, 1}}...)
 	g.Schedule = Schedule{Managers: size[0], Workers: size[1], Seed: seed}
+	alone, steps := g.Managers+g.Workers == 1, 6+g.IntN(10)
+	if alone { // it is much cheaper to play
+		steps *= 3
+	}
 	g.names = Services[:pick(g, 1, 1, 2)]
 	for f, values := range choices {
 		if values != nil && g.oneIn(4) {
 			g.features = append(g.features, Field(f))
 		}
 	}
-	ops := []Op{Update, Scale}
+	ops := []Op{Update, Update, Update, Scale, Scale, Settle}
 	for op, weight := range weights {
-		if g.oneIn(2) {
+		if g.oneIn(2) && (!alone || !slices.Contains([]Op{MoveVolume, MakeManager, MakeWorker, Unplug, Cut}, Op(op))) {
 			ops = append(ops, slices.Repeat([]Op{Op(op)}, weight)...)
 		}
 	}
@@ -62,12 +66,13 @@ func Generate(seed uint64) Schedule {
 		g.add(g.create(name))
 	}
 	g.add(Step{Op: Wait, For: g.seconds(2, 15, 15, 15)})
-	for range 6 + g.IntN(10) {
+	for range steps {
 		if len(g.later) > 0 && g.oneIn(3) {
 			g.add(g.later[0])
 			g.later = g.later[1:]
 		} else if step, ok := g.step(pick(g, ops...)); ok {
 			g.add(step)
+			g.interfere(step)
 		} else {
 			continue
 		}
@@ -77,6 +82,16 @@ func Generate(seed uint64) Schedule {
 	}
 	g.add(g.later...)
 	return g.Schedule
+}
+
+// interfere often adds a change of a service while the cluster is still reacting to a step.
+func (g *generator) interfere(first Step) {
+	if first.Op == Settle || !g.oneIn(3) {
+		return
+	}
+	if step, ok := g.step(pick(g, Update, Scale)); ok {
+		g.add(Step{Op: Wait, For: g.seconds(0.1, 1, 3, 4)}, step)
+	}
 }
 
 func pick[T any](g *generator, from ...T) T { return from[g.IntN(len(from))] }
@@ -98,7 +113,7 @@ func (g *generator) create(name string) Step {
 		settings = append(settings, Setting{Volume, 1}, Setting{StopFirst, 1})
 	case 2, 3:
 		settings = append(settings, Setting{Canaries, pick(g, 1, 4)}, Setting{Standby, g.IntN(2)})
-		g.features = append(g.features, Canaries)
+		g.features = append(g.features, Canaries, Canaries, Canaries)
 	}
 	g.created[name] = Default.With(settings...)
 	for _, f := range g.features {
@@ -141,6 +156,8 @@ func (g *generator) step(op Op) (s Step, ok bool) {
 	}
 	if op >= Unplug && g.oneIn(4) {
 		s.Node = Leader
+	} else if op >= Unplug && g.oneIn(2) {
+		s.Node, s.Service, s.Task = 0, pick(g, g.names...), 1+g.IntN(2)
 	}
 	if opposite, ok := opposites[op]; ok && !g.oneIn(5) {
 		g.later = append(g.later, Step{Op: opposite, Node: s.Node})
@@ -150,6 +167,9 @@ func (g *generator) step(op Op) (s Step, ok bool) {
 		s.Settings = g.update(s.Service)
 	case Scale:
 		s.Settings = g.setting(s.Service, Replicas)
+		if slices.Contains(s.Settings, Setting{Replicas, 0}) {
+			g.later = append(g.later, Step{Op: Scale, Service: s.Service, Settings: []Setting{{Replicas, 2}}})
+		}
 		return s, s.Settings != nil
 	case Remove:
 		g.add(s, Step{Op: Wait, For: g.seconds(0.1, 15)})
@@ -168,7 +188,7 @@ func (g *generator) step(op Op) (s Step, ok bool) {
 func (g *generator) update(name string) (settings []Setting) {
 	if g.oneIn(2) {
 		g.version++
-		settings = []Setting{{Version, g.version}, {App, pick(g, Good, Good, Good, Good, Slow, Crashing, Broken, Missing)}}
+		settings = []Setting{{Version, g.version}, {App, pick(g, Good, Good, Good, Good, Good, Slow, Crashing, Broken, Missing)}}
 	}
 	if len(g.features) > 0 && (settings == nil || g.oneIn(4)) {
 		settings = append(settings, g.setting(name, pick(g, g.features...))...)

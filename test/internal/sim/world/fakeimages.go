@@ -40,6 +40,7 @@ type fakeImages struct {
 }
 
 func (f fakeImages) Get(ref string) (image.Image, error) {
+	time.Sleep(time.Millisecond) // or else a rejected task and its successor have the same age
 	id := ref
 	if !strings.HasPrefix(ref, "sha256:") {
 		id = digest.FromString(ref).String()

@@ -4,6 +4,7 @@ package world
 
 import (
 	"fmt"
+	"net/netip"
 	"slices"
 	"time"
 
@@ -121,6 +122,8 @@ func (s *service) request(m *machine) {
 	pool := m.pool(s.name)
 	for i, p := range pool {
 		switch {
+		case p != nil && m.stale(p):
+			continue
 		case p == nil || !p.passed():
 			s.w.broken(sim.Unproven, "%v routes %s to %v, which has not passed", m.name, s.name, p)
 			return
@@ -150,15 +153,28 @@ func (s *service) request(m *machine) {
 		}
 	}
 	for _, p := range pool {
-		if why := overdue(p, m); why != "" {
+		if why := overdue(p, m); why != "" && !m.stale(p) {
 			s.w.broken(sim.Request, "%v routes to %v, which %s, although %v is healthy", m.name, p, why, good)
 		}
 	}
 }
 
+// stale reports whether the machine may route to a process only because an earlier one had its address.
+func (m *machine) stale(p *process) bool {
+	return within(reconnection, m.unled) && slices.ContainsFunc(m.w.services, func(s *service) bool {
+		return slices.ContainsFunc(s.processes, func(o *process) bool {
+			return o != p && o.knownTo[m].After(m.unledSince.Add(-propagation)) && slices.ContainsFunc(o.addrs, func(a netip.Addr) bool { return m.processAt(a) == p })
+		})
+	})
+}
+
 // available reports whether a machine could send requests to a process, and could know that.
 func (s *service) available(p *process, m *machine) bool {
-	if !s.eligible(p) || !m.awake() || within(reconnection, m.apart[p.m]) || !p.routed && s.seemedCovered(p, p.withdrawn) {
+	if !s.eligible(p) || !m.awake() || within(reconnection, m.apart[p.m]) {
+		return false
+	}
+	// Other nodes follow an order to stop before the task's own does.
+	if !p.routed && s.seemedCovered(p, p.withdrawn) || !slices.Contains(m.pool(s.name), p) && within(orderDelay+2*tick, p.knownTo[m]) && s.seemedCovered(p, p.knownTo[m]) {
 		return false
 	}
 	justDropped := within(propagation, p.knownTo[m]) && !within(reconnection, p.recovers())

@@ -47,6 +47,7 @@ func (w *world) play(step schedule.Step) {
 		w.locked(func() { w.harmMachine(m, step) })
 	}
 	w.locked(w.check)
+	time.Sleep(time.Millisecond) // or else tasks of two steps have the same age
 }
 
 func (w *world) machineOf(step schedule.Step) *machine {
