@@ -101,3 +101,17 @@ func TestAbsentTaskDoesNotReturnToASharedVolume(t *testing.T) {
 		}
 	})
 }
+
+func TestUpdateReturnsToANodeThatWasDown(t *testing.T) {
+	withTwo(t, global, func(s *sim, x, _ *api.Task) {
+		s.setScript(func(*api.Task) script { return script{prepare: 10 * time.Second} })
+		s.image("v2")
+		s.await(time.Minute, "the node prepares its new task", func() bool {
+			return slices.ContainsFunc(s.tasks(), func(o *api.Task) bool { return o.NodeID == x.NodeID && o.ID != x.ID })
+		})
+		s.down(x.NodeID)
+		time.Sleep(time.Minute)
+		s.up(x.NodeID)
+		s.awaitServing("v2", 2)
+	})
+}

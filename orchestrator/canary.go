@@ -112,10 +112,7 @@ func (r rolloutPlanner) placeCanaries() (changes []Change) {
 	missing := r.wantedCanaries()
 	var free, earlier []*progress
 	for _, p := range r.progress {
-		final := slices.ContainsFunc(p.tasks, func(t *api.Task) bool { // its restart policy gave it no successor
-			return label(t, LabelRollout) == r.rollout.id && (label(t, LabelEnd) != "" || label(t, LabelExhausted) != "")
-		})
-		if p.new == nil && !final {
+		if p.new == nil && !concluded(p.slot, r.rollout.id) {
 			free = append(free, p)
 			continue
 		}

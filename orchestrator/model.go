@@ -66,5 +66,5 @@ func (s *snapshot) lacksOld(sl *slot) bool {
 		return false
 	}
 	last := firstOf(sl.tasks, ordinary)
-	return last != nil && label(last, LabelEnd) == "" && label(last, LabelExhausted) == ""
+	return last != nil && !isFinal(last)
 }

@@ -31,6 +31,9 @@ func progressOf(sl *slot, s *snapshot) *progress {
 	p.old, p.outdated = old, len(old) > 0 || s.outdated[sl.last().ID]
 	if id := s.rollout.id; id != "" {
 		p.attempted, p.failure = attempted(sl, id), failure(sl, id)
+		if p.new == nil && p.failure == nil && len(old) > 0 && !concluded(sl, id) {
+			p.attempted = false // the new task was stopped because of its node, and the old one has stayed
+		}
 	}
 	return p
 }
@@ -87,6 +90,14 @@ func unproven(t *api.Task) bool {
 func attempted(sl *slot, id string) bool {
 	return slices.ContainsFunc(sl.tasks, func(t *api.Task) bool { return label(t, LabelRollout) == id })
 }
+
+// concluded reports whether the restart policy gave a rollout's task in a slot no successor.
+func concluded(sl *slot, id string) bool {
+	return slices.ContainsFunc(sl.tasks, func(t *api.Task) bool { return label(t, LabelRollout) == id && isFinal(t) })
+}
+
+// isFinal reports whether the restart policy gave a task no successor.
+func isFinal(t *api.Task) bool { return label(t, LabelEnd) != "" || label(t, LabelExhausted) != "" }
 
 // failure returns a task of the slot that failed in a rollout, or nil if none
 // did or a later one was proven. It prefers a task that says why. Successors of a
