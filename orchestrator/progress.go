@@ -31,8 +31,8 @@ func progressOf(sl *slot, s *snapshot) *progress {
 	p.old, p.outdated = old, len(old) > 0 || s.outdated[sl.last().ID]
 	if id := s.rollout.id; id != "" {
 		p.attempted, p.failure = attempted(sl, id), failure(sl, id)
-		if p.new == nil && p.failure == nil && len(old) > 0 && !concluded(sl, id) {
-			p.attempted = false // the new task was stopped because of its node, and the old one has stayed
+		if p.new == nil && p.outdated && (p.failure == nil || len(old) == 0) && !concluded(sl, id) {
+			p.attempted = false // the new task was stopped because of its node, so the slot needs another
 		}
 	}
 	return p

@@ -298,3 +298,16 @@ func TestTallyIsInherited(t *testing.T) {
 		t.Error("the budget is not exhausted after three failures within the window")
 	}
 }
+
+// The newest task of a slot can be the restart of an old one.
+func TestEmptiedSlotOfARolloutIsFilled(t *testing.T) {
+	service := serviceOf(1)
+	service.UpdateStatus = &api.UpdateStatus{State: api.UpdateStatus_UPDATING, StartedAt: timestamp(epoch.Add(-time.Hour))}
+	next, old := stop(taskAt(1, "n1", api.TaskStateShutdown, time.Hour), epoch), stop(taskAt(1, "n1", api.TaskStateShutdown, time.Minute), epoch)
+	old.ID += "-old"
+	withOlderSpec(old)
+	setLabel(next, LabelRollout, rolloutOf(service).id)
+	if changes, _ := Plan(View{Service: service, Tasks: []*api.Task{next, old}, Nodes: upNodes("n1")}, epoch); len(changes) != 1 || len(changes[0].Create) != 1 {
+		t.Errorf("planned %+v", changes)
+	}
+}
