@@ -5,6 +5,7 @@
 # make test         all tests
 # make test-quick   the tests that need no root, in under 3 minutes
 # make upgrade-test upgrades a node and a cluster from each release, under load
+# make simulate     random operations and faults on SEEDS simulated clusters
 # make chaos        random operations and faults on real clusters, for CHAOS_TIME
 # make clients      Docker's clients on satld and, if it is installed, on dockerd
 # make test-race    the tests of PACKAGES with the race detector
@@ -34,7 +35,7 @@ SETUP    = scripts/$$($(FREEBSD) && echo freebsd || echo debian)-setup
 # For tests that drive Docker's CLI.
 WITH_TOOLS = scripts/test-tools && PATH="$$PWD/bin/tools:$$PATH"
 
-.PHONY: all build setup setup-race demo vet lint test test-quick test-race test-race-e2e fuzz upgrade-test soak chaos clients bench install package release clean
+.PHONY: all build setup setup-race demo vet lint test test-quick test-race test-race-e2e fuzz upgrade-test soak simulate chaos clients bench install package release clean
 
 all: build
 
@@ -124,6 +125,12 @@ upgrade-test: setup
 soak: setup
 	$(WITH_TOOLS) $(GO) test -count=1 -timeout 60m -parallel 1 -v ./test/e2e -run '^(TestSoak|TestLostNode|TestHistory|TestSevenManagers|TestRebalance|TestLimitsFit)$$' \
 		-seven -rebalance -all-limits -election 5s -rate 40 -kills 30 -lost 5 -history-kills 20 -history-operations 20000
+
+SEED   ?= $$(date +%s)0000
+SEEDS  ?= 200
+SHRINK ?= true
+simulate:
+	$(GO) test -count=1 -timeout 0 -v ./test/internal/sim -run '^TestCluster$$/^seed' -seed $(SEED) -seeds $(SEEDS) -shrink=$(SHRINK)
 
 # Schedules of operations and faults on real daemons; see CONTRIBUTING.md.
 CHAOS_TIME     ?= 10m

@@ -100,6 +100,9 @@ func (p Player) Play(ctx context.Context, s schedule.Schedule) (r Result, err er
 		return r, fmt.Errorf("start the player: %w\n%s", errors.Join(failure, err), out)
 	}
 	if failure != nil {
+		if ctx.Err() != nil {
+			failure = fmt.Errorf("unfinished after %v, with %v of CPU time", p.Limit, cmd.ProcessState.UserTime())
+		}
 		return Result{Broken: Runs, Detail: failure.Error(), Steps: len(s.Steps), Trace: string(trace) + string(out)}, nil
 	}
 	result, err := os.ReadFile(filepath.Join(dir, ResultFile))

@@ -26,7 +26,7 @@ var (
 	program = flag.String("player", "", "a player that is built already, for example from another commit")
 )
 
-var fixedSeeds = []uint64{}
+var fixedSeeds = []uint64{1, 2, 4, 5, 6, 8, 9, 10}
 
 func TestCluster(t *testing.T) {
 	if testing.Short() {
@@ -46,8 +46,26 @@ func TestCluster(t *testing.T) {
 	for _, file := range files {
 		t.Run("script="+strings.TrimSuffix(filepath.Base(file), ".steps"), func(t *testing.T) { play(t, p, read(t, file), false) })
 	}
+	t.Run("failure", func(t *testing.T) { testFailure(t, p) })
 	for _, seed := range selectedSeeds() {
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) { play(t, p, schedule.Generate(seed), *shrink) })
+	}
+}
+
+// With start-first, the operator asks for two tasks on one volume.
+func testFailure(t *testing.T, p Player) {
+	const head = "cluster managers=1 workers=0 seed=0\n"
+	s, err := schedule.Parse(head + "create db volume=1 note=1\nlabel n1\nwait 10s\nupdate db version=2\n")
+	if err != nil {
+		t.Fatal(err)
+	}
+	r, err := p.Play(t.Context(), s)
+	if err != nil || r.Broken != OneWriter {
+		t.Fatalf("result %v, error %v, want %s", r, err, OneWriter)
+	}
+	s, _, err = p.Shrink(t.Context(), s, r)
+	if err != nil || !strings.HasPrefix(s.String(), head+"create db volume=1\n") || strings.Contains(s.String(), "label") {
+		t.Errorf("shortened to\n%verror: %v", s, err)
 	}
 }
 

@@ -38,6 +38,9 @@ func (f fakeFilter) Apply(_ context.Context, rules redirect.Rules) error {
 			if p.routed && !routed {
 				p.withdrawn = time.Now()
 			}
+			if routed && p.entered.IsZero() {
+				p.entered = time.Now()
+			}
 			p.routed = routed
 		}
 		return nil

@@ -32,6 +32,7 @@ type process struct {
 	passedLive, passedReady bool
 
 	routed    bool                   // it is in the pool of its own machine
+	entered   time.Time              // when it first was
 	withdrawn time.Time              // when it last left that
 	knownTo   map[*machine]time.Time // when it was last in their pools
 	trusted   time.Time              // until when the leader may count it as serving
@@ -48,6 +49,12 @@ func (p *process) running() bool { return !p.started.IsZero() && p.exit.At.IsZer
 
 func (p *process) passed() bool {
 	return p.passedLive && (p.passedReady || !p.revision.Has(schedule.Readiness))
+}
+
+// served reports whether the process has had traffic. One that passes just after its order to stop
+// does not count: it is only in its own node's pool, until that follows the order.
+func (p *process) served() bool {
+	return len(p.knownTo) > 1 || !p.entered.IsZero() && p.knownTo[p.m].Sub(p.entered) > orderDelay
 }
 
 // listening reports whether the application has started, and is not shutting down.

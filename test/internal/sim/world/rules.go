@@ -88,7 +88,7 @@ func (s *service) checkStop(p *process) {
 
 // eligible reports whether a process has served, and nothing justifies keeping traffic from it.
 func (s *service) eligible(p *process) bool {
-	return p.healthy() && len(p.knownTo) > 0 && !p.released && !within(reconnection, p.m.unready)
+	return p.healthy() && p.served() && !p.released && !within(reconnection, p.m.unready)
 }
 
 // seemedCovered reports whether another task served when p left its pool, or had failed too recently for
