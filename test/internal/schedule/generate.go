@@ -3,6 +3,7 @@
 package schedule
 
 import (
+	"cmp"
 	"math/rand/v2"
 	"slices"
 	"time"
@@ -84,13 +85,28 @@ func Generate(seed uint64) Schedule {
 	return g.Schedule
 }
 
-// interfere often adds a change of a service while the cluster is still reacting to a step.
+// interfere often adds a step while the cluster is still reacting to the first: a second fault during a
+// long one, or a change of a service. Outages hide at the edges, so it scales to few replicas.
 func (g *generator) interfere(first Step) {
-	if first.Op == Settle || !g.oneIn(3) {
+	if first.Op == Settle || g.oneIn(2) {
 		return
 	}
-	if step, ok := g.step(pick(g, Update, Scale)); ok {
-		g.add(Step{Op: Wait, For: g.seconds(0.1, 1, 3, 4)}, step)
+	name := cmp.Or(first.Service, pick(g, g.names...))
+	pause := Step{Op: Wait, For: g.seconds(0.1, 1, 3, 4, 8)}
+	switch s := g.created[name]; {
+	case first.Op >= Unplug && first.For >= 20*time.Second && g.oneIn(2):
+		if step, ok := g.step(pick(g, Crash, Fail, Stop, Kill, Unplug)); ok {
+			step.For = min(step.For, g.seconds(1, 13))
+			g.add(pause, step)
+		}
+	case first.Op == Update && s.Has(Canaries) && g.oneIn(3): // Docker's way to promote
+		g.add(pause, Step{Op: Update, Service: name, Settings: []Setting{{Canaries, 0}}})
+		g.later = append(g.later, Step{Op: Settle}, Step{Op: Update, Service: name, Settings: []Setting{{Canaries, s[Canaries]}}})
+	case !s.Has(Global) && g.oneIn(2):
+		g.add(pause, Step{Op: Scale, Service: name, Settings: []Setting{{Replicas, pick(g, 0, 1, 1, 1)}}})
+		g.later = append(g.later, Step{Op: Scale, Service: name, Settings: []Setting{{Replicas, 2}}})
+	default:
+		g.add(pause, Step{Op: Update, Service: name, Settings: g.update(name)})
 	}
 }
 
@@ -111,6 +127,8 @@ func (g *generator) create(name string) Step {
 		settings = []Setting{{Global, 1}}
 	case 1:
 		settings = append(settings, Setting{Volume, 1}, Setting{StopFirst, 1})
+	case 4:
+		settings = append(settings, Setting{StopFirst, 1})
 	case 2, 3:
 		settings = append(settings, Setting{Canaries, pick(g, 1, 4)}, Setting{Standby, g.IntN(2)})
 		g.features = append(g.features, Canaries, Canaries, Canaries)
@@ -188,7 +206,7 @@ func (g *generator) step(op Op) (s Step, ok bool) {
 func (g *generator) update(name string) (settings []Setting) {
 	if g.oneIn(2) {
 		g.version++
-		settings = []Setting{{Version, g.version}, {App, pick(g, Good, Good, Good, Good, Good, Slow, Crashing, Broken, Missing)}}
+		settings = []Setting{{Version, g.version}, {App, pick(g, Good, Good, Good, Good, Good, Slow, Crashing, Crashing, Broken, Missing)}}
 	}
 	if len(g.features) > 0 && (settings == nil || g.oneIn(4)) {
 		settings = append(settings, g.setting(name, pick(g, g.features...))...)

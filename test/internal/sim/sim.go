@@ -11,6 +11,7 @@
 package sim
 
 import (
+	"bytes"
 	"context"
 	"encoding/json"
 	"errors"
@@ -18,7 +19,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"regexp"
 	"strings"
 	"syscall"
 	"time"
@@ -60,7 +60,14 @@ const (
 	ResultFile = "result"
 )
 
-var playbackHeader = regexp.MustCompile(`(?s)\x00\x00PB.{1,8}\x00\x00..`)
+// withoutHeaders returns the text of that output. Each header has a mark, 8 bytes of time and 4 of length.
+func withoutHeaders(out []byte) []byte {
+	writes := bytes.Split(out, []byte("\x00\x00PB"))
+	for i, w := range writes[1:] {
+		writes[i+1] = w[min(12, len(w)):]
+	}
+	return bytes.Join(writes, nil)
+}
 
 // Player runs simulations.
 type Player struct {
@@ -94,7 +101,7 @@ func (p Player) Play(ctx context.Context, s schedule.Schedule) (r Result, err er
 	cmd.Env = []string{"GOMAXPROCS=1", "GOGC=400", "GOMEMLIMIT=1GiB"}
 	cmd.Cancel = func() error { return cmd.Process.Signal(syscall.SIGQUIT) } // prints the stacks
 	out, failure := cmd.CombinedOutput()
-	out = playbackHeader.ReplaceAll(out, nil)
+	out = withoutHeaders(out)
 	trace, err := os.ReadFile(filepath.Join(dir, TraceFile))
 	if err != nil {
 		return r, fmt.Errorf("start the player: %w\n%s", errors.Join(failure, err), out)

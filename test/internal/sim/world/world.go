@@ -40,6 +40,7 @@ type world struct {
 
 	mu       sync.Mutex // guards what follows, and all machines, services and processes
 	services []*service // also removed ones
+	failed   bool
 	step     int
 }
 
@@ -127,7 +128,8 @@ func (w *world) logf(format string, args ...any) {
 
 // broken ends the simulation; the caller holds the lock.
 func (w *world) broken(rule sim.Rule, format string, args ...any) {
-	if r := (sim.Result{Broken: rule, Detail: fmt.Sprintf(format, args...), Steps: w.step}); len(w.result) == 0 {
+	if r := (sim.Result{Broken: rule, Detail: fmt.Sprintf(format, args...), Steps: w.step}); !w.failed {
+		w.failed = true
 		w.logf("BROKEN %v", r)
 		w.logTasks()
 		w.result <- r
