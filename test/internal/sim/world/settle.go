@@ -73,13 +73,15 @@ func (w *world) unsettled() (why string) {
 func (s *service) deviation(d satl.Diagnosis) string {
 	holds := s.spec.Has(schedule.Canaries) && !s.spec.Has(schedule.PromoteAfter) && (s.held || d.Canaries != nil)
 	paused := d.Rollout.Paused()
-	running, serving := s.running(), 0
+	running, serving, kept := s.running(), 0, 0
 	for _, p := range running {
 		switch current := p.revision == s.spec.Revision(); {
 		case !p.m.spec.drained.IsZero():
 			return fmt.Sprintf("%v runs on a drained node", p)
 		case p.routed && p.m.spec.unready:
 			return fmt.Sprintf("%v serves on an unready node", p)
+		case s.spec.Has(schedule.Global) && !p.m.spec.active: // a paused node keeps what it has
+			kept++
 		case !current && !holds && !paused:
 			return fmt.Sprintf("%v is outdated", p)
 		case p.answers() && (p.routed || p.m.spec.unready) && !s.unpromoted(p):
@@ -87,13 +89,13 @@ func (s *service) deviation(d satl.Diagnosis) string {
 		}
 	}
 	least, most := s.replicas(), s.replicas()
-	if s.spec.Has(schedule.Global) { // a paused node keeps its task, and so may one that only an earlier spec allows
+	if s.spec.Has(schedule.Global) { // a node that only an earlier spec allows may keep its task
 		most = len(s.w.machines)
 	}
 	if holds || paused { // a slot can have a task of each version
 		most *= 2
 	}
-	if serving < least || len(running) > most {
+	if serving < least || len(running)-kept > most {
 		return fmt.Sprintf("%d of %d replicas serve, and %v run", serving, least, running)
 	}
 	if d.Rollout.Active() && !holds {
