@@ -53,7 +53,8 @@ func (s *service) announce(step schedule.Step) (refused func()) {
 		s.held = false
 		return func() { s.held = held && s.spec == spec }
 	case schedule.Scale:
-		s.paused = spec[schedule.OnFailure] == schedule.PauseUpdate && !spec.Works() &&
+		resumes := spec.With(step.Settings...) == spec // as any update with an unchanged spec does
+		s.paused = !resumes && spec[schedule.OnFailure] == schedule.PauseUpdate && !spec.Works() &&
 			slices.ContainsFunc(s.processes, func(p *process) bool { return p.revision == spec.Revision() && !p.started.IsZero() && !p.running() })
 	case schedule.Update, schedule.Rollback:
 		s.paused = false
