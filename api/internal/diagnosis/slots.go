@@ -65,6 +65,13 @@ func (in Input) slotOf(tasks []*api.Task) (s slot, ok bool) {
 			return slot{}, false
 		}
 	}
+	if u := in.Service.UpdateStatus; u != nil && u.CompletedAt != nil && len(tasks) > 1 {
+		// An update that continues after failures leaves the old task where the new one has given up.
+		outdated := func(t *api.Task) bool { return orchestrator.IsOutdated(t, in.Service, in.Nodes[t.NodeID]) }
+		if j := slices.IndexFunc(tasks, func(t *api.Task) bool { return failed(t) && in.givenUp(t) && !outdated(t) }); j >= 0 && outdated(tasks[i]) {
+			i = j
+		}
+	}
 	s.task = tasks[i]
 	for _, t := range tasks {
 		if in.serves(t) {
