@@ -28,6 +28,14 @@ func poolsOf(b traffic.Backend) []pool {
 	return pools
 }
 
+// avoidSilence gives the traffic of each service to the tasks that are most likely to answer: those on nodes
+// that do, or else those whose machines are not suspected, or else all. See divert and keepLastResorts.
+func avoidSilence(backends []traffic.Backend, verdicts map[string]Verdict, suspected map[string]bool, silent map[string]traffic.Backend, own []traffic.Backend) {
+	keepLastResorts(backends, silent, suspected, own)
+	divert(backends, verdicts, suspected, own)
+	keepLastResorts(backends, silent, nil, own)
+}
+
 // divert moves the traffic of tasks on silent or suspected nodes to other tasks of their services,
 // and changes backends and verdicts accordingly. A suspicion never empties a pool. suspected has
 // task IDs, and own the backends of this node.
@@ -49,6 +57,7 @@ func divert(backends []traffic.Backend, verdicts map[string]Verdict, suspected m
 	}
 	for i, b := range backends {
 		switch {
+		case b.LastResort:
 		case verdicts[b.TaskID] == Silent && serving[pool{service: b.ServiceID}]:
 			b.Stage = traffic.HandedOver
 		case !suspected[b.TaskID] || b.Stage == traffic.Ended:
@@ -63,8 +72,11 @@ func divert(backends []traffic.Backend, verdicts map[string]Verdict, suspected m
 
 // keepLastResorts puts the tasks of silent nodes back into traffic if no other task of their service gets
 // any: containers outlive their daemon, and its connections. silent has their lastKnown backends, by task ID.
-func keepLastResorts(backends []traffic.Backend, silent map[string]traffic.Backend, own []traffic.Backend) {
-	getsTraffic := func(b traffic.Backend) bool { return b.Process && (b.Serving || b.Unhealthy && b.FailOpen) }
+// The tasks in ignored neither count nor return.
+func keepLastResorts(backends []traffic.Backend, silent map[string]traffic.Backend, ignored map[string]bool, own []traffic.Backend) {
+	getsTraffic := func(b traffic.Backend) bool {
+		return !ignored[b.TaskID] && b.Process && (b.Serving || b.Unhealthy && b.FailOpen)
+	}
 	served := make(set[string])
 	for _, b := range slices.Concat(own, backends) {
 		served[b.ServiceID] = served[b.ServiceID] || getsTraffic(b)

@@ -216,9 +216,7 @@ func (v *verdicts) update(own func() []traffic.Backend, settled func(*observed))
 		}
 	}
 	if len(v.touchedServices) > 0 {
-		local := own()
-		divert(backends, final, suspected, local)
-		keepLastResorts(backends, silent, local)
+		avoidSilence(backends, final, suspected, silent, own())
 	}
 	for i, t := range tasks {
 		if !sameJudgement(t.result, backends[i]) {
