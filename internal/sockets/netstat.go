@@ -24,7 +24,7 @@ type netstatOutput struct {
 			Protocol      string // tcp4, tcp46, udp6, ...
 			Local, Remote netstatAddr
 			Unsent        int     `json:"send-bytes-waiting"`
-			Closing       float64 `json:"msl2-timer,string"` // runs in TIME_WAIT and FIN_WAIT_2
+			Closing       string  `json:"msl2-timer"` // runs in TIME_WAIT and FIN_WAIT_2; if overdue, no number: 0.-1
 			Idle          float64 `json:"inactivity-timer,string"`
 		}
 		TCP struct {
@@ -65,7 +65,7 @@ func OfJail(ctx context.Context, run command.Runner, jail string) (Sample, error
 	var tcp, udp []socket
 	for _, s := range got.Statistics.Socket {
 		one := socket{local: s.Local.parse(), Conn: Conn{
-			Remote: s.Remote.parse(), Closed: s.Closing != 0, Unsent: s.Unsent, Idle: time.Duration(s.Idle * float64(time.Second)),
+			Remote: s.Remote.parse(), Closed: strings.Trim(s.Closing, " 0.") != "", Unsent: s.Unsent, Idle: time.Duration(s.Idle * float64(time.Second)),
 		}}
 		if strings.HasPrefix(s.Protocol, "tcp") {
 			tcp = append(tcp, one)

@@ -30,6 +30,7 @@ func TestOfJail(t *testing.T) {
 		"netstat -j web -anxW --libxo json": `{"statistics": {"socket": [` + strings.Join([]string{
 			netstatLine("tcp4", "10.0.0.2 80", "10.0.0.3 47292", 48980, "0.00", "1.50"),
 			netstatLine("tcp6", "fd00::2 80", "fd00::3 16298", 0, "3.00", "1.00"),
+			netstatLine("tcp6", "fd00::2 80", "fd00::3 16299", 0, "0.-1", "1.00"),
 			netstatLine("tcp4", "10.0.0.2 20000", "10.0.0.4 5432", 0, "0.00", "90.25"),
 			netstatLine("tcp6", "::1 80", "::1 16298", 0, "0.00", "0.00"),
 			netstatLine("tcp4", "10.0.0.2 80", "10.0.0.2 30000", 0, "0.00", "0.00"),
@@ -49,6 +50,7 @@ func TestOfJail(t *testing.T) {
 	want := Sample{Accepted: 4, Datagrams: 7, Listeners: []netip.AddrPort{netip.AddrPortFrom(netip.Addr{}, 80)}, Conns: []Conn{
 		{Remote: netip.MustParseAddrPort("10.0.0.3:47292"), Inbound: true, Unsent: 48980, Idle: 1500 * time.Millisecond},
 		{Remote: netip.MustParseAddrPort("[fd00::3]:16298"), Inbound: true, Closed: true, Idle: time.Second},
+		{Remote: netip.MustParseAddrPort("[fd00::3]:16299"), Inbound: true, Closed: true, Idle: time.Second},
 		{Remote: netip.MustParseAddrPort("10.0.0.4:5432"), Idle: 90250 * time.Millisecond},
 	}}
 	if got, err := OfJail(t.Context(), run, "web"); err != nil || !reflect.DeepEqual(got, want) {
