@@ -66,6 +66,9 @@ func Promote(tx store.Tx, serviceID string, now time.Time) error {
 	if !ok {
 		return fault.Conflict("service %s has no canaries to promote", name)
 	}
+	if r.scaledToZero() {
+		return fault.Conflict("service %s cannot be promoted: it has no canaries while it is scaled to 0", name)
+	}
 	for _, p := range r.progress {
 		if p.new != nil && (!sound(p.new) || reason.CanaryFailing.In(p.new.Status.Err)) {
 			return fault.Conflict("service %s cannot be promoted: a canary is not healthy: %s", name, describe(p.new))

@@ -63,6 +63,8 @@ func canaryProgress(d satl.Diagnosis, now time.Time) string {
 		subject += " without traffic"
 	}
 	switch {
+	case c.Wanted == 0:
+		return "the update is held: its canaries start when the service has replicas again"
 	case c.Healthy < c.Wanted:
 		return fmt.Sprintf("starting %s: %d healthy", subject, c.Healthy)
 	case c.HealthySince.IsZero():
