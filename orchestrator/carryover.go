@@ -25,7 +25,8 @@ func CarryOver(tx store.ReadTx, old *api.Service, r *api.UpdateServiceRequest) f
 		s.PreviousSpec, s.PreviousSpecVersion = old.PreviousSpec, old.PreviousSpecVersion
 	}
 	state, holds, back := rolloutOf(old), HasCanaries(tx, old.ID), r.Rollback == api.UpdateServiceRequest_PREVIOUS
-	aside := !back && (state.active || state.paused) && besideRollout(old, r.Spec)
+	continues := !back && (state.active || state.paused) && sameTasks(old, r.Spec)
+	aside := continues && besideRollout(old, r.Spec)
 	switch {
 	case holds && back:
 		return func(s *api.Service) { s.PreviousSpec, s.PreviousSpecVersion = nil, nil } // as after an automatic rollback
@@ -41,13 +42,13 @@ func CarryOver(tx store.ReadTx, old *api.Service, r *api.UpdateServiceRequest) f
 			keepPrevious(s)
 			s.UpdateStatus = &api.UpdateStatus{State: api.UpdateStatus_UPDATING, Message: canariesBegin, StartedAt: timestamp(time.Now())}
 		}
-	case aside:
+	case continues && !state.back:
 		return keepPrevious
 	}
 	return nil
 }
 
-// besideRollout reports whether a spec differs from a service's only in what a rollout does not concern:
+// besideRollout reports whether a spec with the same tasks differs from a service's only in what a rollout does not concern:
 // replicas and labels. An unchanged spec is Docker's way to resume a paused update.
 func besideRollout(old *api.Service, spec *api.ServiceSpec) bool {
 	before, after := old.Spec.Annotations.Labels, spec.Annotations.Labels
@@ -55,7 +56,12 @@ func besideRollout(old *api.Service, spec *api.ServiceSpec) bool {
 		return false
 	}
 	next := &api.Service{Spec: *spec, UpdateStatus: old.UpdateStatus}
+	return before[swarmspec.LabelCanaries] == after[swarmspec.LabelCanaries] && rolloutOf(old).config == rolloutOf(next).config
+}
+
+// sameTasks reports whether a running task of a service also matches another spec.
+func sameTasks(old *api.Service, spec *api.ServiceSpec) bool {
 	t := swarm.NewTask(nil, old, 0, "")
 	t.Status.State = api.TaskStateRunning // so that new credentials for its image do not count
-	return before[swarmspec.LabelCanaries] == after[swarmspec.LabelCanaries] && rolloutOf(old).config == rolloutOf(next).config && !IsOutdated(t, next, nil)
+	return !IsOutdated(t, &api.Service{Spec: *spec}, nil)
 }

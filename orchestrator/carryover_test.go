@@ -33,6 +33,8 @@ func TestPausedUpdateStaysPaused(t *testing.T) {
 		s.setScript(good)
 		s.change(func(*api.ServiceSpec) {}) // resumes, as in Docker
 		s.expectCompleted("v2", 2)
+		s.rollback()
+		s.awaitServing("v1", 2)
 	})
 }
 
