@@ -17,7 +17,7 @@ type standing int
 
 const (
 	idle       standing = iota // it gets no traffic
-	silent                     // it served when its node was last heard
+	silent                     // it served, or was about to, when its node was last heard
 	onTrial                    // it serves, as a canary or before it is proven
 	dependable                 // it serves
 )
@@ -25,7 +25,11 @@ const (
 func (s *snapshot) standing(t *api.Task) standing {
 	n := s.Nodes[t.NodeID]
 	switch {
-	case n == nil || t.DesiredState != api.TaskStateRunning || !serving(t) || !swarmspec.Ready(t.Annotations) || !swarmspec.Ready(n.Spec.Annotations):
+	case n == nil || t.DesiredState != api.TaskStateRunning || !swarmspec.Ready(t.Annotations) || !swarmspec.Ready(n.Spec.Annotations):
+		return idle
+	case t.Status.State < api.TaskStateRunning && occupies(t) && (isDown(n) || liveness.Absent(t)) && !standsIn(t) && !moves(t):
+		return silent
+	case !serving(t):
 		return idle
 	case !s.reaches(t) || liveness.Absent(t):
 		return silent

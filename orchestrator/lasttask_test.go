@@ -55,6 +55,15 @@ func TestScalingToOneKeepsTheUpdatedTask(t *testing.T) {
 	})
 }
 
+func TestScalingKeepsATaskThatMayHaveStartedUnseen(t *testing.T) {
+	unseen, starting := taskAt(1, "n1", api.TaskStatePreparing, time.Minute), taskAt(2, "n2", api.TaskStateStarting, time.Second)
+	nodes := upNodes("n1", "n2")
+	nodes["n1"].Status.State = api.NodeStatus_DOWN
+	if s := newSnapshot(View{Service: serviceOf(1), Tasks: []*api.Task{unseen, starting}, Nodes: nodes}, epoch); !s.surplus[slotKey{number: 2}] {
+		t.Errorf("surplus slots: %v", s.surplus)
+	}
+}
+
 func TestUpdateKeepsTheReachableTask(t *testing.T) {
 	withTwo(t, global, func(s *sim, lost, living *api.Task) {
 		s.lost.Store(lost.NodeID, true)
