@@ -130,7 +130,7 @@ SEED   ?= $$(date +%s)0000
 SEEDS  ?= 200
 SHRINK ?= true
 simulate:
-	$(GO) test -count=1 -timeout 0 -v ./test/internal/sim -run '^TestCluster$$/^seed' -seed $(SEED) -seeds $(SEEDS) -shrink=$(SHRINK)
+	$(GO) test -count=1 -timeout 0 -v ./test/internal/sim -run '^TestCluster$$/^seed' -seed $(SEED) -seeds $(SEEDS) -shrink=$(SHRINK) -limit 3m
 
 # Schedules of operations and faults on real daemons; see CONTRIBUTING.md.
 CHAOS_TIME     ?= 10m

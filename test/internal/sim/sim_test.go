@@ -22,7 +22,7 @@ var (
 	shrink  = flag.Bool("shrink", true, "shorten the schedules of failing seeds")
 	trace   = flag.Bool("show", false, "print the traces of passing schedules too")
 	logs    = flag.Bool("logs", false, "add the logs of the daemons to traces")
-	limit   = flag.Duration("limit", 3*time.Minute, "the real time that one schedule may take")
+	limit   = flag.Duration("limit", 15*time.Minute, "the real time that one schedule may take")
 	program = flag.String("player", "", "a player that is built already, for example from another commit")
 )
 
