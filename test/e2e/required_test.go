@@ -3,6 +3,7 @@
 package e2e
 
 import (
+	"maps"
 	"os"
 	"slices"
 	"strings"
@@ -53,20 +54,19 @@ func TestDatabaseOutage(t *testing.T) {
 	}
 	create("db", dbNode, "--network", "host", "-e", "POSTGRES_PASSWORD=secret", "--health-cmd", "pg_isready -t 1 -h 127.0.0.1", "--health-action", "unroute",
 		"--health-interval", "2s", "--health-timeout", "10s", "--health-retries", "5", "postgres:17")
-	serving := func() int {
+	serving := func() map[string]int {
 		answers := s.countAnswers(s.addr(2)+":8080", replicas)
-		for body := range s.countAnswers(s.addr(2)+":8081", 1) {
-			answers[body]++
-		}
-		n := 0
-		for body := range answers {
-			if !strings.HasPrefix(body, "error") {
-				n++
-			}
-		}
-		return n
+		maps.Copy(answers, s.countAnswers(s.addr(2)+":8081", 1))
+		maps.DeleteFunc(answers, func(body string, _ int) bool { return strings.HasPrefix(body, "error") })
+		return answers
 	}
-	eventually(t, 3*time.Minute, "all tasks serve", func() bool { return serving() == replicas+1 })
+	// The load takes turns of the round robin too, so one round may miss some tasks.
+	awaitAll := func(limit time.Duration, what string) {
+		t.Helper()
+		answered := map[string]int{}
+		eventually(t, limit, what, func() bool { maps.Copy(answered, serving()); return len(answered) == replicas+1 })
+	}
+	awaitAll(3*time.Minute, "all tasks serve")
 	awaitStatus("web", replicas, "running", "")
 	awaitStatus("db", 1, "running", "")
 	before := webNode.docker("ps", "-q", "--no-trunc")
@@ -91,13 +91,13 @@ func TestDatabaseOutage(t *testing.T) {
 	manager.kill()
 	hung := time.Now()
 	signal(syscall.SIGSTOP)
-	eventually(t, time.Minute, "all tasks are withdrawn", func() bool { return serving() == 0 })
+	eventually(t, time.Minute, "all tasks are withdrawn", func() bool { return len(serving()) == 0 })
 	eventually(t, 2*time.Minute, "their node excuses them", func() bool {
 		return outagesSeen() >= seen+replicas
 	})
 	signal(syscall.SIGCONT)
 	back := time.Now()
-	eventually(t, time.Minute, "all tasks serve again", func() bool { return serving() == replicas+1 })
+	awaitAll(time.Minute, "all tasks serve again")
 	served := time.Now()
 	t.Logf("the database hung for %v; all tasks served %v after it", back.Sub(hung), served.Sub(back))
 	if served.Sub(back) > 2*interval+slack() {
