@@ -118,7 +118,9 @@ func tcpSocket(d *netlink.Socket, info *netlink.TCPInfo) socket {
 		return s
 	}
 	s.Idle = time.Duration(min(info.Last_data_recv, info.Last_data_sent)) * time.Millisecond
-	s.Unanswered = d.State == netlink.TCP_ESTABLISHED && info.Last_data_recv < info.Last_data_sent
+	// The handshake counts as the last data sent, so the times tie for a request that follows it at once.
+	first := info.Data_segs_in > 0 && info.Data_segs_out == 0
+	s.Unanswered = d.State == netlink.TCP_ESTABLISHED && (first || info.Last_data_recv < info.Last_data_sent)
 	switch d.State {
 	case netlink.TCP_ESTABLISHED, netlink.TCP_CLOSE_WAIT:
 		s.Unsent = int(d.WQueue)

@@ -8,6 +8,7 @@ import (
 	"net"
 	"net/netip"
 	"os"
+	"slices"
 	"testing"
 	"time"
 
@@ -77,6 +78,15 @@ func TestOfNamespace(t *testing.T) {
 	}
 	nettest.Must(t, client.Close())
 	awaitConn("a closed connection", func(c Conn) bool { return c.Closed && c.Unsent == 0 && c.Idle < 30*time.Second })
+
+	hasty, err := net.Dial("tcp", "10.9.0.2:80")
+	nettest.Must(t, err)
+	defer hasty.Close()
+	_, err = hasty.Write([]byte("?"))
+	nettest.Must(t, err)
+	await("a request right after the handshake", func(s Sample) bool {
+		return slices.ContainsFunc(s.Conns, func(c Conn) bool { return c.Unanswered })
+	})
 
 	server.ServeUDP(t, "10.9.0.2:40000", "hello") // a port like those of clients
 	_, err = (*nettest.NS)(nil).Ask("udp", "10.9.0.2:40000")
