@@ -14,6 +14,8 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
+
+	"satld/raft"
 )
 
 // A follower serves the whole API: it forwards writes, and reads them back at
@@ -36,7 +38,7 @@ func TestFollowerAnswers(t *testing.T) {
 			if err == nil {
 				break
 			}
-			if !strings.Contains(err.Error(), "out of sequence") && !leaderless(err) {
+			if !strings.Contains(err.Error(), "out of sequence") && !leaderless(err) && !outcomeUnknown(err) {
 				t.Fatal(err)
 			}
 		}
@@ -44,24 +46,42 @@ func TestFollowerAnswers(t *testing.T) {
 			t.Fatalf("node %d does not see its own update", i%3)
 		}
 		network := &api.Network{Spec: api.NetworkSpec{Annotations: api.Annotations{Name: fmt.Sprint("net", i)}}}
-		if err := withLeader(func() error { return n.CreateNetwork(t.Context(), network) }); err != nil {
+		if err := untilKnown(codes.AlreadyExists, func() error { return n.CreateNetwork(t.Context(), network) }); err != nil {
 			t.Fatal(err)
 		}
-		var found *api.Network
-		n.Store().View(func(tx store.ReadTx) { found = store.GetNetwork(tx, network.ID) })
-		if found == nil {
+		var found []*api.Network
+		n.Store().View(func(tx store.ReadTx) { found, _ = store.FindNetworks(tx, store.ByName(network.Spec.Annotations.Name)) })
+		if len(found) != 1 {
 			t.Fatalf("node %d does not see its own network", i%3)
 		}
 		if err := withLeader(func() error { return n.CreateNetwork(t.Context(), &api.Network{Spec: network.Spec}) }); status.Code(err) != codes.AlreadyExists {
 			t.Errorf("same name again: %v", err)
 		}
-		if _, err := n.Control().RemoveService(t.Context(), &api.RemoveServiceRequest{ServiceID: s.ID}); err != nil {
+		if err := untilKnown(codes.NotFound, func() error {
+			_, err := n.Control().RemoveService(t.Context(), &api.RemoveServiceRequest{ServiceID: s.ID})
+			return err
+		}); err != nil {
 			t.Fatal(err)
 		}
 		if service(n, s.ID) != nil {
 			t.Fatalf("node %d still sees what it removed", i%3)
 		}
 	}
+}
+
+func outcomeUnknown(err error) bool {
+	return err != nil && strings.Contains(err.Error(), raft.ErrUnknown.Error())
+}
+
+// untilKnown repeats a write whose leader has lost its office. done is the answer if an earlier attempt took effect.
+func untilKnown(done codes.Code, write func() error) error {
+	err := withLeader(write)
+	for try := 0; try < 3 && outcomeUnknown(err); try++ {
+		if err = withLeader(write); status.Code(err) == done {
+			return nil
+		}
+	}
+	return err
 }
 
 // An error carries the index of the leader's store too. A client that learns
