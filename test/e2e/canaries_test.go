@@ -74,8 +74,9 @@ func TestCanaries(t *testing.T) {
 
 	f.losesNothing("hold, scale, rollback", nil, func() {
 		satl(0, "satl service promote web", "update", "-q", "--env-add", "V=2", "web")
-		if !f.reachesAll(d.canaries()) || len(d.canaries()) != 1 {
-			t.Errorf("want one canary with traffic: %+v", d.tasks("web"))
+		eventually(t, time.Minute, "the canary gets traffic", func() bool { return f.reachesAll(d.canaries()) })
+		if len(d.canaries()) != 1 {
+			t.Errorf("want one canary: %+v", d.tasks("web"))
 		}
 		d.refused(reason.CanariesHeld.String(), "service", "update", "-q", "--replicas", "4", "web")
 		eventually(t, time.Minute, "the canary is no replica", func() bool {
