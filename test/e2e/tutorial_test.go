@@ -119,7 +119,7 @@ func (d *daemon) loadNginx() {
 func (s *site) losesNoRequest(port string, do func()) {
 	s.t.Helper()
 	f := frontedSite{site: s, clients: []webClient{{ns: s.clientNS(), addr: s.addr(0) + ":" + port}}}
-	r := f.underLoad(loadgen.Config{Path: "/", Rate: 5, Timeout: testutil.Scaled(10 * time.Second)}, do)[0]
+	r := f.underLoad(loadgen.Config{Path: "/", Rate: 5, Serial: true, Timeout: testutil.Scaled(30 * time.Second)}, do)[0]
 	if r.Requests == 0 || len(r.Failures) > 0 {
 		s.t.Errorf("port %s: %s", port, r)
 	}

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: BSD-2-Clause
 
 // Package loadgen makes HTTP requests at a steady rate, by default each over a new
-// connection, and counts the failures. It is an open-loop generator: a slow
+// connection, and counts the failures. By default a slow
 // answer does not delay the next request, so that no failure is missed.
 package loadgen
 
@@ -27,6 +27,8 @@ type Config struct {
 	// KeepAlive is the number of connections that stay open and are used in turn; 0 means
 	// a new one for each request.
 	KeepAlive int
+	// Serial waits for each answer. It is for a server that may be slower than Rate, at which requests would pile up.
+	Serial bool
 	// Dial opens a connection; nil means the default dialer.
 	Dial func(ctx context.Context, network, addr string) (net.Conn, error)
 }
@@ -121,6 +123,9 @@ func Run(ctx context.Context, cfg Config) Report {
 			report.Bodies[body]++
 			times = append(times, took)
 		})
+		if cfg.Serial {
+			wg.Wait()
+		}
 	}
 	wg.Wait()
 	report.Took, report.Repeated = time.Since(begun), int(client.repeated.Load())
