@@ -14,7 +14,6 @@ import (
 	"github.com/containerd/errdefs"
 	gogotypes "github.com/gogo/protobuf/types"
 	"github.com/moby/swarmkit/v2/manager/orchestrator/jobs"
-	"github.com/moby/swarmkit/v2/manager/orchestrator/taskreaper"
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
 	"satld/cluster/allocator"
@@ -139,8 +138,6 @@ func (l *leadership) start(ctx context.Context) *components {
 	run("allocator", alloc.Run)
 	run("key ring", (&keys.Ring{Store: l.store, Rotation: l.rotation, Log: l.log}).Run)
 	run("scheduler", func(ctx context.Context) error { return orchestrator.RunScheduler(ctx, l.store) })
-	reaper := taskreaper.New(l.store)
-	c.add(func() { reaper.Run(ctx) }, reaper.Stop)
 	orch := orchestrator.New(l.store, l.id.NodeID(), l.log)
 	orch.Allocate, orch.Liveness = alloc.Ahead, liveness.NewChecker(l.nodes)
 	run("orchestrator", orch.Run)

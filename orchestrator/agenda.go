@@ -3,6 +3,7 @@
 package orchestrator
 
 import (
+	"maps"
 	"slices"
 	"time"
 
@@ -26,17 +27,21 @@ const (
 	maxRoutineWait = 5 * time.Second
 )
 
+// tidyWait collects deletions, so that they share a write.
+const tidyWait = 250 * time.Millisecond
+
 // news sums up the events of the store.
 type news struct {
 	services map[string]bool // by ID; true if an event is not routine
 	nodes    map[string]bool // by ID
 	fresh    []string        // IDs of new services
+	untidy   map[string]bool // IDs of the services that may have tasks to delete
 	created  int64           // size of new tasks
 }
 
 func (n *news) note(event events.Event) {
 	if n.services == nil {
-		n.services, n.nodes = map[string]bool{}, map[string]bool{}
+		n.services, n.nodes, n.untidy = map[string]bool{}, map[string]bool{}, map[string]bool{}
 	}
 	task := func(t *api.Task, routine bool) {
 		n.services[t.ServiceID] = n.services[t.ServiceID] || !routine && t.DesiredState != api.TaskStateRemove
@@ -53,6 +58,9 @@ func (n *news) note(event events.Event) {
 		n.created += limits.Stored(e.Task)
 	case api.EventUpdateTask:
 		task(e.Task, e.OldTask != nil && !ended(e.Task) && (e.OldTask.Status.State < api.TaskStateRunning || repeats(e.OldTask, e.Task)))
+		if toldToStop(e.Task) && inert(e.Task) {
+			n.untidy[e.Task.ServiceID] = true
+		}
 	case api.EventDeleteTask:
 		task(e.Task, ended(e.Task) && e.Task.DesiredState > api.TaskStateRunning)
 	case api.EventCreateNode:
@@ -101,6 +109,9 @@ type agenda struct {
 	created int64     // size of the tasks created since the last one
 	routine time.Time // until when routine events wait
 	warned  time.Time // see limitWarning
+
+	untidy map[string]bool // see news
+	tidy   time.Time       // when their tasks are deleted; zero if there are none
 }
 
 // add schedules the looks that news call for.
@@ -112,6 +123,11 @@ func (a *agenda) add(n news, s *store.MemoryStore, now time.Time) {
 		} else {
 			a.schedule(id, loop.Later(now, a.routine))
 		}
+	}
+	if a.untidy != nil {
+		maps.Copy(a.untidy, n.untidy)
+	} else if len(n.untidy) > 0 {
+		a.untidy, a.tidy = n.untidy, now.Add(tidyWait)
 	}
 	if a.created += n.created; a.created > limits.History().Bytes/2 {
 		a.full = now // as much may have become history
@@ -152,7 +168,7 @@ func (a *agenda) first(now time.Time) time.Time {
 	if len(a.fresh) > 0 {
 		return now
 	}
-	at := a.full
+	at := earliest(a.full, a.tidy)
 	for _, t := range a.services {
 		if t.Before(at) {
 			at = t

@@ -3,52 +3,101 @@
 package orchestrator
 
 import (
+	"iter"
+	"math"
 	"slices"
+	"strings"
 
 	"github.com/moby/swarmkit/v2/api"
 
 	"satld/internal/limits"
 )
 
-// planHistory deletes the oldest history of all services until the rest takes at most room
-// bytes. SwarmKit's reaper only counts tasks per slot, up to any number that the cluster's
-// spec or MaxAttempts names, and never deletes those of replicated jobs.
-func planHistory(views map[string]View, room int64) (changes []Change) {
-	var history []*api.Task
-	for _, v := range views {
-		if v.Service != nil {
-			history = append(history, historyOf(v)...)
-		}
-	}
-	slices.SortFunc(history, newestFirst)
-	for _, t := range history {
-		if room -= limits.Stored(t); room < 0 {
-			changes = append(changes, Change{Reason: "task history is full", Delete: []*api.Task{t}})
+// This file deletes tasks. SwarmKit's reaper cannot be used for that: it also deletes the task that has a slot's
+// restart budget, and forgets the tasks of a write that fails.
+
+// planRemoved deletes the tasks that are marked for removal and do not run, and the attachments of lost nodes.
+func planRemoved(tasks iter.Seq[*api.Task]) (changes []Change) {
+	for t := range tasks {
+		if t.DesiredState == api.TaskStateRemove && inert(t) || t.ServiceID == "" && t.Status.State == api.TaskStateOrphaned {
+			changes = append(changes, Change{Reason: "removed task has ended", Delete: []*api.Task{t}})
 		}
 	}
 	return changes
 }
 
-// historyOf returns the tasks of a service that no decision depends on. A slot needs its newest
-// task for the restart budget, and the newest one with a node to return to its volumes.
-func historyOf(v View) (history []*api.Task) {
-	job := v.Service.Spec.GetReplicatedJob()
-	for _, sl := range slotsOf(v) {
-		placed := slices.IndexFunc(sl.tasks, func(t *api.Task) bool { return t.NodeID != "" })
-		unused := job != nil && sl.key.number >= job.TotalCompletions
-		for i, t := range sl.tasks {
-			if (unused || i != 0 && i != placed) && retired(t, v.Service) {
-				history = append(history, t)
+// planHistory deletes the oldest history of each slot that has too many tasks, and then that of all services
+// until the rest takes at most room bytes.
+func planHistory(views map[string]View, room int64) (changes []Change) {
+	var kept []*api.Task
+	drop := func(t *api.Task) {
+		changes = append(changes, Change{Reason: "task history is full", Delete: []*api.Task{t}})
+	}
+	for _, v := range views {
+		if v.Service == nil {
+			continue
+		}
+		limit := tasksPerSlot(v)
+		for _, sl := range slotsOf(v) {
+			history := historyOf(sl, v.Service)
+			needed := len(sl.tasks) - len(history)
+			for i, t := range history {
+				if needed+i < limit {
+					kept = append(kept, t)
+				} else {
+					drop(t)
+				}
 			}
 		}
 	}
-	return history
+	slices.SortFunc(kept, newestFirst)
+	for _, t := range kept {
+		if room -= limits.Stored(t); room < 0 {
+			drop(t)
+		}
+	}
+	return changes
 }
+
+// tasksPerSlot returns how many tasks a slot keeps. As in Docker, MaxAttempts overrides the cluster's limit, and jobs have none.
+func tasksPerSlot(v View) int {
+	switch restart := v.Service.Spec.Task.Restart; {
+	case !managed(v.Service):
+	case restart != nil && restart.MaxAttempts > 0:
+		return int(min(restart.MaxAttempts, math.MaxInt32-1)) + 1
+	case v.Cluster != nil && v.Cluster.Spec.Orchestration.TaskHistoryRetentionLimit >= 0:
+		return int(min(v.Cluster.Spec.Orchestration.TaskHistoryRetentionLimit, math.MaxInt32))
+	}
+	return math.MaxInt
+}
+
+// historyOf returns the tasks of a slot that no decision depends on, newest first.
+func historyOf(sl *slot, s *api.Service) (history []*api.Task) {
+	for _, t := range sl.tasks {
+		if retired(t, s) {
+			history = append(history, t)
+		}
+	}
+	if job := s.Spec.GetReplicatedJob(); len(history) == 0 || job != nil && sl.key.number >= job.TotalCompletions {
+		return history
+	}
+	id := rolloutOf(s).id
+	needed := []*api.Task{
+		sl.last(), // has the restart budget
+		firstOf(sl.tasks, func(t *api.Task) bool { return !isCanary(t) }),                                              // that of the version beside a canary
+		firstOf(sl.tasks, func(t *api.Task) bool { return id != "" && strings.HasPrefix(label(t, LabelRollout), id) }), // the rollout's outcome
+		firstOf(sl.tasks, func(t *api.Task) bool { return t.NodeID != "" }),                                            // the node with the volumes
+	}
+	return slices.DeleteFunc(history, func(t *api.Task) bool { return slices.Contains(needed, t) })
+}
+
+// inert reports whether no node runs or prepares a task.
+func inert(t *api.Task) bool { return ended(t) || t.Status.State < api.TaskStateAssigned }
 
 // retired reports whether a task does not run, never will, and is no result of a job's current run.
 func retired(t *api.Task, s *api.Service) bool {
 	if t.DesiredState >= api.TaskStateShutdown {
-		return ended(t) || t.NodeID == ""
+		return inert(t)
 	}
 	return ended(t) && t.JobIteration != nil && s.JobStatus != nil && *t.JobIteration != s.JobStatus.JobIteration
 }

@@ -4,6 +4,8 @@ package orchestrator
 
 import (
 	"fmt"
+	"math"
+	"slices"
 	"testing"
 	"time"
 
@@ -44,12 +46,51 @@ func TestPlanHistory(t *testing.T) {
 		limits.Stored(views["job"].Tasks[1]): "[earlier-run never-ran replaced]",
 		limits.History().Bytes:               "[]",
 	} {
-		var deleted []string
-		for _, c := range planHistory(views, room) {
-			deleted = append(deleted, c.Delete[0].ID)
-		}
-		if got := fmt.Sprint(deleted); got != want {
+		if got := deletedBy(planHistory(views, room)); got != want {
 			t.Errorf("with room for %d bytes it deletes %s, want %s", room, got, want)
 		}
 	}
+}
+
+func TestHistoryOfASlot(t *testing.T) {
+	const failed, running, stopped = api.TaskStateFailed, api.TaskStateRunning, api.TaskStateShutdown
+	service := &api.Service{Spec: simSpec(1, nil), UpdateStatus: &api.UpdateStatus{State: api.UpdateStatus_COMPLETED, StartedAt: timestamp(time.Unix(1, 0))}}
+	v := View{Service: service, Cluster: &api.Cluster{}}
+	add := func(id string, state, desired api.TaskState) *api.Task {
+		v.Tasks = append(v.Tasks, &api.Task{ID: id, Slot: 1, NodeID: "n", Status: api.TaskStatus{State: state}, DesiredState: desired,
+			Meta: api.Meta{CreatedAt: timestamp(time.Unix(int64(len(v.Tasks)), 0))}})
+		return v.Tasks[len(v.Tasks)-1]
+	}
+	add("first", failed, stopped)
+	add("second", failed, stopped)
+	add("not-replaced-yet", failed, running)
+	setLabel(add("outcome", failed, stopped), LabelRollout, rolloutOf(service).id)
+	add("restarted-old", running, running)
+	for _, c := range []struct {
+		limit    int64
+		attempts uint64
+		want     string
+	}{{-1, 0, "[]"}, {5, 0, "[]"}, {4, 0, "[first]"}, {0, 0, "[second first]"}, {0, 3, "[first]"}, {0, math.MaxUint64, "[]"}} {
+		v.Cluster.Spec.Orchestration.TaskHistoryRetentionLimit = c.limit
+		service.Spec.Task.Restart = &api.RestartPolicy{MaxAttempts: c.attempts}
+		if got := deletedBy(planHistory(map[string]View{"web": v}, limits.History().Bytes)); got != c.want {
+			t.Errorf("limit %d, MaxAttempts %d: it deletes %s, want %s", c.limit, c.attempts, got, c.want)
+		}
+	}
+}
+
+func TestAttachmentsOfLostNodesAreDeleted(t *testing.T) {
+	orphaned := api.TaskStatus{State: api.TaskStateOrphaned}
+	tasks := []*api.Task{{ID: "lost", Status: orphaned}, {ID: "attached"}, {ID: "history", ServiceID: "web", Status: orphaned}}
+	if got := deletedBy(planRemoved(slices.Values(tasks))); got != "[lost]" {
+		t.Errorf("it deletes %s", got)
+	}
+}
+
+func deletedBy(changes []Change) string {
+	var ids []string
+	for _, c := range changes {
+		ids = append(ids, c.Delete[0].ID)
+	}
+	return fmt.Sprint(ids)
 }

@@ -17,6 +17,7 @@ import (
 	"satld/internal/limits"
 	"satld/internal/liveness"
 	"satld/internal/loop"
+	"satld/internal/storepeek"
 	"satld/internal/storewatch"
 )
 
@@ -89,11 +90,11 @@ func (o *Orchestrator) pass(ctx context.Context, a *agenda) {
 	if !a.full.After(begun) {
 		history := o.full(ctx, a, begun)
 		a.full, a.created = begun.Add(storewatch.FullPassWait(o.period, time.Since(begun))), 0
-		if len(history) > 0 {
-			if err := o.write(ctx, View{}, history); err != nil && ctx.Err() == nil && !cerrdefs.IsUnavailable(err) {
-				o.log.Warn("cannot delete task history; will retry", "err", err)
-			}
-		}
+		o.deleteTasks(ctx, history)
+	}
+	if a.untidy != nil && !a.tidy.After(begun) {
+		o.tidy(ctx, a.untidy)
+		a.untidy, a.tidy = nil, time.Time{}
 	}
 	for _, id := range a.due(begun) {
 		next, err := o.settle(ctx, a, id)
@@ -126,7 +127,7 @@ func (o *Orchestrator) pass(ctx context.Context, a *agenda) {
 // returns the changes that delete removed tasks, and keep the task history within its limit.
 func (o *Orchestrator) full(ctx context.Context, a *agenda, now time.Time) (history []Change) {
 	var views map[string]View
-	o.store.View(func(tx store.ReadTx) { views = allViews(tx, o.leader) })
+	o.store.View(func(tx store.ReadTx) { views, history = allViews(tx, o.leader), planRemoved(storepeek.EachTask(tx)) })
 	for id, v := range views {
 		if slices.Contains(a.fresh, id) {
 			continue
@@ -141,7 +142,30 @@ func (o *Orchestrator) full(ctx context.Context, a *agenda, now time.Time) (hist
 			a.schedule(id, next)
 		}
 	}
-	return append(planRemoved(views), planHistory(views, limits.History().Bytes)...)
+	return append(history, planHistory(views, limits.History().Bytes)...)
+}
+
+// tidy deletes tasks of some services, because in a large cluster the next full pass may be a minute away.
+func (o *Orchestrator) tidy(ctx context.Context, serviceIDs map[string]bool) {
+	var removed []Change
+	views := map[string]View{}
+	o.store.View(func(tx store.ReadTx) {
+		for id := range serviceIDs {
+			views[id] = viewOf(tx, id, o.leader)
+			removed = append(removed, planRemoved(slices.Values(views[id].Tasks))...)
+		}
+	})
+	o.deleteTasks(ctx, append(removed, planHistory(views, limits.History().Bytes)...))
+}
+
+// deleteTasks applies deletions. If that fails, the next full pass repeats them.
+func (o *Orchestrator) deleteTasks(ctx context.Context, changes []Change) {
+	if len(changes) == 0 {
+		return
+	}
+	if err := o.write(ctx, View{}, changes); err != nil && ctx.Err() == nil && !cerrdefs.IsUnavailable(err) {
+		o.log.Warn("cannot delete task history; will retry", "err", err)
+	}
 }
 
 // plan calls Plan with the current time, and with what the leader knows beside the store.

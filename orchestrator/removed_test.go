@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"github.com/moby/swarmkit/v2/api"
-	"github.com/moby/swarmkit/v2/manager/orchestrator/taskreaper"
 	"github.com/moby/swarmkit/v2/manager/state/store"
 	"github.com/moby/swarmkit/v2/manager/state/testutils"
 )
@@ -41,9 +40,6 @@ func TestRemovedTasksAreDeletedAfterFailedWrite(t *testing.T) {
 			}
 		}
 		disk.stalled.Store(true)
-		reaper := taskreaper.New(s)
-		go reaper.Run(t.Context())
-		defer reaper.Stop()
 		go func() { _ = New(s, "n1", slog.New(slog.DiscardHandler)).Run(t.Context()) }() // it ends with the test
 		time.Sleep(time.Minute)
 		disk.stalled.Store(false)

@@ -9,7 +9,7 @@ import (
 )
 
 // The simulated cluster: a real store behind a proposer that fails on demand,
-// SwarmKit's own scheduler and reaper, and agents that do with tasks
+// SwarmKit's own scheduler, and agents that do with tasks
 // what scripts say. All of it in virtual time.
 
 // script says how a task behaves.

@@ -20,7 +20,6 @@ import (
 
 	"github.com/containerd/log"
 	"github.com/moby/swarmkit/v2/api"
-	"github.com/moby/swarmkit/v2/manager/orchestrator/taskreaper"
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
 	"satld/internal/liveness"
@@ -142,15 +141,12 @@ func (s *sim) startOrchestrator() {
 	ctx, cancel := context.WithCancel(context.Background())
 	var parts sync.WaitGroup
 	parts.Go(func() { RunScheduler(ctx, s.store) })
-	reaper := taskreaper.New(s.store)
-	parts.Go(func() { reaper.Run(ctx) })
 	o := New(s.store, "", s.simLogger())
 	o.Liveness = liveness.NewChecker(&s.lost)
 	o.period = cmp.Or(s.period, o.period)
 	parts.Go(func() { o.Run(ctx) })
 	s.stopOrchestrator = sync.OnceFunc(func() {
 		cancel()
-		reaper.Stop()
 		parts.Wait()
 	})
 }
