@@ -67,12 +67,16 @@ func TestChaos(t *testing.T) {
 		nettest.Must(t, err)
 		s, err := schedule.Parse(string(text))
 		nettest.Must(t, err)
+		if chaos.Playable(s).String() != s.String() {
+			t.Logf("skipping %s: only the simulation can play it", file)
+			continue
+		}
 		start(filepath.Base(file), s)
 	}
 	begun := time.Now()
 	first := cmp.Or(*chaosSeed, uint64(begun.Unix()))
 	for seed := first; *chaosSteps == "" && (seed == first || time.Since(begun) < *chaosTime); seed++ {
-		start(fmt.Sprint("seed-", seed), schedule.Generate(seed))
+		start(fmt.Sprint("seed-", seed), chaos.Playable(schedule.Generate(seed)))
 	}
 }
 

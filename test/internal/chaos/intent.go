@@ -85,7 +85,7 @@ func (h *History) released(t *Task, by Time) bool {
 		if !exists {
 			return len(earlier) > 0
 		}
-		allAtOnce := spec.Has(schedule.StopFirst) && (!spec.Has(schedule.Parallelism) || spec[schedule.Parallelism] >= in.replicas(spec))
+		allAtOnce := spec.AllAtOnce(in.replicas(spec))
 		// A process knows only a part of the spec that it was made from.
 		origins := append(filter(earlier, func(c schedule.Service) bool { return c.Revision() == t.Revision }), spec)
 		return !spec.Has(schedule.Global) && !spec.Has(schedule.Replicas) || slices.ContainsFunc(origins, func(c schedule.Service) bool {

@@ -69,7 +69,7 @@ func (h *History) settled(status satl.Status, now Time) error {
 func (h *History) asDesired(d satl.Diagnosis, running []*Task, now Time) error {
 	in := h.intent()
 	spec := in.Services[d.ID].Spec
-	holds := spec.Has(schedule.Canaries) && !spec.Has(schedule.PromoteAfter) && d.Canaries != nil
+	holds := spec.Has(schedule.Canaries) && (!spec.Has(schedule.PromoteAfter) || in.replicas(spec) == 0) && d.Canaries != nil
 	mixed := holds || in.Services[d.ID].Held || d.Rollout.Paused()
 	least, most := in.replicas(spec), in.replicas(spec)
 	if spec.Has(schedule.Global) { // a paused node keeps its task
@@ -82,6 +82,7 @@ func (h *History) asDesired(d satl.Diagnosis, running []*Task, now Time) error {
 	}
 	for _, t := range running {
 		switch node := in.nodeOf(t); {
+		case node.Paused && spec.Has(schedule.Global): // it keeps what it has
 		case node.Drained, t.Revision != spec.Revision() && !mixed:
 			return fmt.Errorf("%v still runs", t)
 		case node.Unready:
@@ -134,9 +135,9 @@ func (in *Intent) lacksRoom(spec schedule.Service, running []*Task) bool {
 	open := 0
 	for name, n := range in.Nodes {
 		tasks := filter(running, func(t *Task) bool { return t.Node.String() == name })
-		if n.takes(spec) && (!spec.Has(schedule.PerNode) || len(tasks) < spec[schedule.PerNode]) {
+		if n.takes(spec) && spec.Fits(len(tasks), len(tasks)) {
 			open++
 		}
 	}
-	return open == 0 || open < len(in.Nodes) && (spec.Has(schedule.Volume) || spec.Has(schedule.Global))
+	return open == 0 || !spec.FitsAll(in.replicas(spec), in.nodesFor(spec)) || open < len(in.Nodes) && (spec.Has(schedule.Volume) || spec.Has(schedule.Global))
 }

@@ -7,9 +7,11 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
+	"time"
 
 	"github.com/docker/docker/api/types/swarm"
 
@@ -43,6 +45,18 @@ func (o *Operator) Do(ctx context.Context, s schedule.Step) error {
 		return post("/satl/v1/services/"+s.Service+"/promote", nil)
 	case schedule.Remove:
 		return o.call(ctx, http.MethodDelete, "/services/"+s.Service, nil, nil)
+	case schedule.Withdraw:
+		return post(fmt.Sprintf("/satl/v1/tasks/%s.%d/unready", s.Service, s.Task), nil)
+	case schedule.Readmit:
+		return post(fmt.Sprintf("/satl/v1/tasks/%s.%d/ready", s.Service, s.Task), nil)
+	case schedule.DropHistory:
+		return o.dropHistory(ctx)
+	case schedule.RollBackVolume:
+		volume, name := "/satl/v1/volumes/"+s.Service+"-1", fmt.Sprint("s", time.Now().UnixNano())
+		if err := post(volume+"/snapshots", satl.SnapshotVolume{Name: name}); err != nil {
+			return err
+		}
+		return post(volume+"/rollback", satl.RollbackVolume{Snapshot: name})
 	case schedule.MoveVolume:
 		return post("/satl/v1/volumes/"+s.Service+"-1/move", satl.MoveVolume{Node: s.Node.String()})
 	case schedule.Drain:
@@ -70,6 +84,32 @@ func (o *Operator) JoinTokens(ctx context.Context) (swarm.JoinTokens, error) {
 // Join makes the node join another cluster.
 func (o *Operator) Join(ctx context.Context, manager, token string) error {
 	return o.call(ctx, http.MethodPost, "/swarm/join", swarm.JoinRequest{RemoteAddrs: []string{manager}, JoinToken: token}, nil)
+}
+
+// Leave makes a worker leave its cluster.
+func (o *Operator) Leave(ctx context.Context) error {
+	return o.call(ctx, http.MethodPost, "/swarm/leave", nil, nil)
+}
+
+// RemoveNode demotes and removes a node, if it exists. It fails until a demotion has taken effect.
+func (o *Operator) RemoveNode(ctx context.Context, name schedule.Node) error {
+	err := o.updateNode(ctx, schedule.Step{Op: schedule.MakeWorker, Node: name})
+	if err == nil {
+		err = o.call(ctx, http.MethodDelete, "/nodes/"+name.String()+"?force=1", nil, nil)
+	}
+	if r, ok := errors.AsType[*Refusal](err); ok && r.Status == http.StatusNotFound {
+		return nil
+	}
+	return err
+}
+
+func (o *Operator) dropHistory(ctx context.Context) error {
+	var s swarm.Swarm
+	if err := o.call(ctx, http.MethodGet, "/swarm", nil, &s); err != nil {
+		return err
+	}
+	s.Spec.Orchestration.TaskHistoryRetentionLimit = new(int64)
+	return o.call(ctx, http.MethodPost, fmt.Sprint("/swarm/update?version=", s.Version.Index), s.Spec, nil)
 }
 
 func (o *Operator) deploy(ctx context.Context, path, name string, s schedule.Service) error {

@@ -12,6 +12,7 @@ import (
 	"github.com/docker/docker/api/types/mount"
 	"github.com/docker/docker/api/types/swarm"
 
+	"satld/internal/platform"
 	"satld/test/internal/schedule"
 )
 
@@ -46,7 +47,7 @@ func Settings(labels map[string]string, replicas uint64) (schedule.Service, erro
 func (o *Operator) spec(name string, s schedule.Service) swarm.ServiceSpec {
 	update := swarm.UpdateConfig{
 		Parallelism: uint64(s[schedule.Parallelism]), Monitor: 5 * time.Second, Order: swarm.UpdateOrderStartFirst,
-		FailureAction: swarm.UpdateFailureActionPause,
+		FailureAction: swarm.UpdateFailureActionPause, Delay: seconds(s[schedule.UpdateDelay]), MaxFailureRatio: float32(s[schedule.Tolerance]) / 100,
 	}
 	if s.Has(schedule.StopFirst) {
 		update.Order = swarm.UpdateOrderStopFirst
@@ -62,12 +63,18 @@ func (o *Operator) spec(name string, s schedule.Service) swarm.ServiceSpec {
 	if s.Has(schedule.Global) {
 		mode = swarm.ServiceMode{Global: &swarm.GlobalService{}}
 	}
+	ports := []swarm.PortConfig{{TargetPort: uint32(TargetPort(s)), PublishedPort: uint32(Port(name))}}
+	if s.Has(schedule.HostPort) {
+		ports = append(ports, swarm.PortConfig{TargetPort: ports[0].TargetPort, PublishedPort: ports[0].PublishedPort + 1000, PublishMode: swarm.PortConfigPublishModeHost})
+	}
 	return swarm.ServiceSpec{
 		Annotations: swarm.Annotations{Name: name, Labels: serviceLabels(s)}, TaskTemplate: o.template(name, s),
 		Mode: mode, UpdateConfig: &update, RollbackConfig: &rollback,
-		EndpointSpec: &swarm.EndpointSpec{Ports: []swarm.PortConfig{{TargetPort: uint32(TargetPort(s)), PublishedPort: uint32(Port(name))}}},
+		EndpointSpec: &swarm.EndpointSpec{Ports: ports},
 	}
 }
+
+func seconds(n int) time.Duration { return time.Duration(n) * time.Second }
 
 func serviceLabels(s schedule.Service) map[string]string {
 	s[schedule.Replicas] = 0 // scaling changes no label
@@ -88,6 +95,7 @@ func serviceLabels(s schedule.Service) map[string]string {
 	set(schedule.DrainTime, "satl.traffic.drain", fmt.Sprint(s[schedule.DrainTime], "s"))
 	set(schedule.FailOpen, "satl.traffic.fail-open", "true")
 	set(schedule.Rebalance, "satl.rebalance", "true")
+	set(schedule.MaxDelay, "satl.restart.max-delay", fmt.Sprint(s[schedule.MaxDelay], "s"))
 	return labels
 }
 
@@ -96,7 +104,10 @@ func (o *Operator) template(name string, s schedule.Service) swarm.TaskSpec {
 		Image:       o.Image(s),
 		Env:         []string{EnvService + "={{.Service.ID}}", EnvSlot + "={{.Task.Slot}}", EnvRevision + "=" + s.Revision().String()},
 		Labels:      map[string]string{"satl.health.http": LivePath},
-		Healthcheck: &container.HealthConfig{},
+		Healthcheck: &container.HealthConfig{Interval: seconds(s[schedule.Interval])},
+	}
+	if s.Has(schedule.Grace) {
+		c.StopGracePeriod = new(seconds(s[schedule.Grace]))
 	}
 	if s.Has(schedule.Readiness) {
 		c.Labels["satl.ready.http"] = ReadyPath
@@ -114,11 +125,15 @@ func (o *Operator) template(name string, s schedule.Service) swarm.TaskSpec {
 	case schedule.OnLabelled:
 		placement.Constraints = []string{"node.labels." + NodeLabel + "==true"}
 	}
+	if s.Has(schedule.Spread) {
+		placement.Preferences = []swarm.PlacementPreference{{Spread: &swarm.SpreadOver{SpreadDescriptor: "node.labels." + NodeLabel}}}
+	}
+	reserved := []int64{schedule.Little: 8 << 20, schedule.Much: platform.TotalMemory() * 2 / 5}
 	return swarm.TaskSpec{
 		ContainerSpec: c, Placement: placement, ForceUpdate: uint64(s[schedule.Force]),
 		Resources: &swarm.ResourceRequirements{
 			Limits:       &swarm.Limit{MemoryBytes: int64(s[schedule.Memory]) << 26},
-			Reservations: &swarm.Resources{MemoryBytes: int64(s[schedule.Reserve]) << 23},
+			Reservations: &swarm.Resources{MemoryBytes: reserved[s[schedule.Reserve]]},
 		},
 		RestartPolicy: &swarm.RestartPolicy{
 			Condition: swarm.RestartPolicyConditionAny, Delay: new(5 * time.Second), MaxAttempts: new(uint64(s[schedule.Attempts])),

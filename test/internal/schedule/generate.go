@@ -11,18 +11,19 @@ import (
 
 // weights says how often each kind of step is drawn.
 var weights = []int{
-	Settle: 4, Update: 14, Scale: 10, Rollback: 2, Promote: 3, Remove: 1, MoveVolume: 2,
+	Settle: 4, Update: 14, Scale: 10, Rollback: 2, Promote: 3, Remove: 1, MoveVolume: 2, RollBackVolume: 2, Withdraw: 2, DropHistory: 1,
 	Drain: 5, Pause: 1, Unlabel: 2, Unready: 1, MakeManager: 1, MakeWorker: 1,
-	Crash: 3, Fail: 4, Hang: 2, Busy: 2, SlowPulls: 3, Unplug: 4, Cut: 3, Freeze: 2, Stop: 3, Kill: 3, PowerOff: 4,
+	Crash: 3, Fail: 4, Hang: 2, Busy: 2, SlowPulls: 3, Unplug: 4, Cut: 3, Freeze: 2, Stop: 3, Kill: 3, PowerOff: 4, Leave: 1, Lose: 2,
 }
 
 // opposites are the commands that undo others.
-var opposites = map[Op]Op{Drain: Activate, Pause: Activate, Unlabel: Label, Unready: Ready, MakeWorker: MakeManager}
+var opposites = map[Op]Op{Drain: Activate, Pause: Activate, Unlabel: Label, Unready: Ready, MakeWorker: MakeManager, Withdraw: Readmit}
 
 // choices are the values that a field takes when it is drawn.
 var choices = [fields][]int{
 	Readiness: {0, 1, 1}, Unroute: {0, 1}, Attempts: {0, 1, 2}, Force: {1, 2}, On: {OnAny, OnWorkers, OnLabelled}, PerNode: {0, 1, 2},
-	Port: {0, 1}, Network: {0, 1, 2}, Files: {0, 1, 2}, Reserve: {0, 1},
+	Port: {0, 1}, Network: {0, 1, 2}, Files: {0, 1, 2}, Reserve: {Nothing, Little, Much}, HostPort: {0, 1}, Grace: {0, 1, 30}, Interval: {0, 4},
+	Spread: {0, 1}, UpdateDelay: {0, 10}, Tolerance: {0, 50}, MaxDelay: {0, 20},
 	Memory: {1, 2}, Replicas: {0, 1, 1, 2, 3, 4}, StopFirst: {0, 1, 1}, Parallelism: {0, 1, 2},
 	OnFailure: {PauseUpdate, RollBackUpdate, RollBackUpdate, ContinueUpdate}, Canaries: {0, 0, 1, 4}, PromoteAfter: {0, 20},
 	RequiresDB: {0, 1, 1}, AfterDB: {0, 1}, ReplaceParallelism: {0, 1}, DrainTime: {0, 4}, FailOpen: {0, 1}, Rebalance: {0, 1}, Note: {1, 2},
@@ -56,7 +57,7 @@ func Generate(seed uint64) Schedule {
 	}
 	ops := []Op{Update, Update, Update, Scale, Scale, Settle}
 	for op, weight := range weights {
-		if g.oneIn(2) && (!alone || !slices.Contains([]Op{MoveVolume, MakeManager, MakeWorker, Unplug, Cut}, Op(op))) {
+		if g.oneIn(2) && (!alone || !slices.Contains([]Op{MoveVolume, MakeManager, MakeWorker, Unplug, Cut, Leave, Lose}, Op(op))) {
 			ops = append(ops, slices.Repeat([]Op{Op(op)}, weight)...)
 		}
 	}
@@ -146,7 +147,8 @@ func (g *generator) create(name string) Step {
 func (g *generator) setting(name string, f Field) []Setting {
 	switch s := g.created[name]; {
 	case s.Has(Volume) && (f == StopFirst || f == Canaries || f == Rebalance),
-		s.Has(Global) && (f == Replicas || f == PerNode || f == Rebalance),
+		s.Has(Global) && (f == Replicas || f == PerNode || f == Rebalance || f == Spread),
+		s.Has(Global) && f == Canaries && slices.Contains(g.features, HostPort),
 		(name == "db" || len(g.names) == 1) && (f == RequiresDB || f == AfterDB):
 		return nil
 	}
@@ -163,7 +165,7 @@ func (g *generator) step(op Op) (s Step, ok bool) {
 	if op.OnNode() {
 		s.Node = g.node()
 	}
-	if op != Settle && !op.OnNode() || op == MoveVolume {
+	if op != Settle && op != DropHistory && !op.OnNode() || op == MoveVolume {
 		s.Service = pick(g, g.names...)
 	}
 	if op > Crash {
@@ -171,6 +173,8 @@ func (g *generator) step(op Op) (s Step, ok bool) {
 	}
 	if op.OnTasks() {
 		s.Task = g.IntN(3)
+	} else if op == Withdraw {
+		s.Task = 1 + g.IntN(2)
 	}
 	if op >= Unplug && g.oneIn(4) {
 		s.Node = Leader
@@ -178,7 +182,7 @@ func (g *generator) step(op Op) (s Step, ok bool) {
 		s.Node, s.Service, s.Task = 0, pick(g, g.names...), 1+g.IntN(2)
 	}
 	if opposite, ok := opposites[op]; ok && !g.oneIn(5) {
-		g.later = append(g.later, Step{Op: opposite, Node: s.Node})
+		g.later = append(g.later, Step{Op: opposite, Node: s.Node, Service: s.Service, Task: s.Task})
 	}
 	switch op {
 	case Update:
@@ -190,9 +194,10 @@ func (g *generator) step(op Op) (s Step, ok bool) {
 		}
 		return s, s.Settings != nil
 	case Remove:
+		g.later = slices.DeleteFunc(g.later, func(l Step) bool { return l.Service == s.Service })
 		g.add(s, Step{Op: Wait, For: g.seconds(0.1, 15)})
 		return g.create(s.Service), true
-	case MoveVolume:
+	case MoveVolume, RollBackVolume:
 		return s, g.created[s.Service].Has(Volume)
 	case Drain:
 		s.For = g.seconds(30, 90)

@@ -58,7 +58,11 @@ const (
 	Rollback
 	Promote
 	Remove
-	MoveVolume // that of the first slot, to Node
+	Withdraw       // satl unready for the slot Task
+	Readmit        // satl ready
+	DropHistory    // sets the cluster's limit for ended tasks to 0
+	RollBackVolume // that of the first slot, to a new snapshot
+	MoveVolume     // that of the first slot, to Node
 
 	Drain // For is the deadline
 	Pause
@@ -81,15 +85,18 @@ const (
 	Stop      // SIGTERM
 	Kill      // SIGKILL
 	PowerOff
+	Leave // a worker leaves the cluster. After For, the operator removes the node and joins it again
+	Lose  // the same for a machine that is lost with its disk, unless the managers would lose their majority
 )
 
 var opNames = []string{
 	Wait: "wait", Settle: "settle", Expect: "expect",
 	Create: "create", Update: "update", Scale: "scale", Rollback: "rollback", Promote: "promote", Remove: "remove", MoveVolume: "move-volume",
+	Withdraw: "withdraw", Readmit: "readmit", DropHistory: "drop-history", RollBackVolume: "roll-back-volume",
 	Drain: "drain", Pause: "pause", Activate: "activate", Label: "label", Unlabel: "unlabel", Unready: "unready", Ready: "ready",
 	MakeManager: "make-manager", MakeWorker: "make-worker",
 	Crash: "crash", Fail: "fail", Hang: "hang", Busy: "busy", SlowPulls: "slow-pulls",
-	Unplug: "unplug", Cut: "cut", Freeze: "freeze", Stop: "stop", Kill: "kill", PowerOff: "power-off",
+	Unplug: "unplug", Cut: "cut", Freeze: "freeze", Stop: "stop", Kill: "kill", PowerOff: "power-off", Leave: "leave", Lose: "lose",
 }
 
 func (o Op) String() string { return opNames[o] }

@@ -10,7 +10,7 @@ import (
 
 func TestGeneratedSchedulesSurviveTheirText(t *testing.T) {
 	unusedOps, unusedFields := map[Op]bool{}, map[Field]bool{}
-	for op := Create; op <= PowerOff; op++ {
+	for op := Create; op <= Lose; op++ {
 		unusedOps[op] = true
 	}
 	for f := range fields {

@@ -18,17 +18,23 @@ const (
 	Port                   // added to the target port
 	Network                // the number of an overlay network
 	Files                  // that of a secret and a config
+	HostPort               // it also publishes a port in host mode
+	Grace                  // seconds until a stop ends with SIGKILL, instead of 10
+	Interval               // seconds between probes, instead of the default
 
 	On      // the constraint
 	PerNode // MaxReplicas
 	Memory  // the limit, in units of 64 MiB
-	Reserve // the reservation, in units of 8 MiB
+	Reserve // memory
+	Spread  // it prefers to spread over labelled and other nodes
 
 	Global
 	Replicas
 	StopFirst
 	Parallelism // 0: all at once
 	OnFailure
+	UpdateDelay // seconds
+	Tolerance   // MaxFailureRatio, in percent
 	Canaries
 	Standby      // canaries get no traffic
 	PromoteAfter // seconds
@@ -38,7 +44,8 @@ const (
 	DrainTime // seconds
 	FailOpen
 	Rebalance
-	Note // a label without a meaning
+	MaxDelay // seconds up to which the restart delay doubles
+	Note     // a label without a meaning
 
 	fields
 )
@@ -59,6 +66,13 @@ const (
 	OnLabelled
 )
 
+// The values of Reserve.
+const (
+	Nothing = iota
+	Little
+	Much // a node has room for two such tasks
+)
+
 // The values of OnFailure.
 const (
 	PauseUpdate = iota
@@ -68,7 +82,8 @@ const (
 
 var fieldNames = []string{
 	Version: "version", App: "app", Readiness: "readiness", Unroute: "unroute", Volume: "volume", Attempts: "attempts", Force: "force",
-	Port: "port", Network: "network", Files: "files", Reserve: "reserve",
+	Port: "port", Network: "network", Files: "files", Reserve: "reserve", HostPort: "host-port", Grace: "grace", Interval: "interval",
+	Spread: "spread", UpdateDelay: "update-delay", Tolerance: "tolerance", MaxDelay: "max-delay",
 	On: "on", PerNode: "per-node", Memory: "memory", Global: "global", Replicas: "replicas", StopFirst: "stop-first",
 	Parallelism: "parallelism", OnFailure: "on-failure", Canaries: "canaries", Standby: "standby", PromoteAfter: "promote-after",
 	RequiresDB: "requires-db", AfterDB: "after-db", ReplaceParallelism: "replace-parallelism", DrainTime: "drain-time",
@@ -78,6 +93,7 @@ var fieldNames = []string{
 var valueNames = [fields][]string{
 	App:       {Good: "good", Slow: "slow", Crashing: "crashing", Broken: "broken", Missing: "missing"},
 	On:        {OnAny: "any", OnWorkers: "workers", OnLabelled: "labelled"},
+	Reserve:   {Nothing: "nothing", Little: "little", Much: "much"},
 	OnFailure: {PauseUpdate: "pause", RollBackUpdate: "rollback", ContinueUpdate: "continue"},
 }
 
@@ -117,4 +133,20 @@ func (s Service) Revision() Service {
 func (s Service) Template() Service {
 	clear(s[Global:])
 	return s
+}
+
+// AllAtOnce reports whether an update of so many replicas stops them all before it starts new ones. Two
+// tasks cannot have the same port on a host, whatever the order.
+func (s Service) AllAtOnce(replicas int) bool {
+	return (s.Has(StopFirst) || s.Has(HostPort)) && (!s.Has(Parallelism) || s[Parallelism] >= replicas)
+}
+
+// Fits reports whether a node has room for another task, beside those of this service and of all services.
+func (s Service) Fits(own, all int) bool {
+	return (!s.Has(PerNode) || own < s[PerNode]) && (!s.Has(HostPort) || own == 0) && (s[Reserve] != Much || all < 2)
+}
+
+// FitsAll reports whether so many replicas fit on so many empty nodes.
+func (s Service) FitsAll(replicas, nodes int) bool {
+	return nodes > 0 && s.Fits((replicas-1)/nodes, (replicas-1)/nodes)
 }

@@ -123,6 +123,7 @@ func (r fakeRuntime) List(context.Context) (ids []string, err error) {
 	return ids, err
 }
 
+func (fakeRuntime) Pause(context.Context, string) error               { return nil }
 func (fakeRuntime) Resume(context.Context, string) error              { return nil }
 func (fakeRuntime) Forget(context.Context, string) error              { return nil }
 func (fakeRuntime) ForgetLog(context.Context, string) error           { return nil }

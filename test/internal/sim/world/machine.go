@@ -14,13 +14,14 @@ import (
 
 // machine is what outlives a daemon.
 type machine struct {
-	w      *world
-	name   schedule.Node
-	addr   netip.Addr
-	dir    string
-	daemon *daemon // nil while none runs
-	off    bool
-	boots  int
+	w       *world
+	name    schedule.Node
+	addr    netip.Addr
+	dir     string
+	daemon  *daemon // nil while none runs
+	off     bool
+	outside bool // it has left the cluster, or is a new machine that has not joined
+	boots   int
 
 	processes  map[string]*process // by container ID
 	images     map[string]bool
@@ -51,7 +52,7 @@ func newMachine(w *world, name schedule.Node) *machine {
 	}
 }
 
-func (m *machine) awake() bool             { return m.daemon != nil && m.daemon.thawed == nil }
+func (m *machine) awake() bool             { return m.daemon != nil && m.daemon.thawed == nil && !m.outside }
 func (m *machine) leads() bool             { return m.awake() && m.daemon.node.Leader() }
 func (m *machine) manages() bool           { return m.awake() && m.daemon.node.Manager() }
 func (m *machine) reaches(o *machine) bool { return m.w.net.Linked(m.addr, o.addr) }

@@ -31,14 +31,17 @@ type process struct {
 	harmed                  time.Time // when it last stopped answering
 	passedLive, passedReady bool
 
-	routed    bool                   // it is in the pool of its own machine
-	entered   time.Time              // when it first was
-	withdrawn time.Time              // when it last left that
-	knownTo   map[*machine]time.Time // when it was last in their pools
-	trusted   time.Time              // until when the leader may count it as serving
-	troubled  time.Time              // when a fault last affected it
-	outdated  bool                   // the service's task spec has changed since its creation
-	released  bool                   // see service.release
+	routed     bool                   // it is in the pool of its own machine
+	entered    time.Time              // when it first was
+	withdrawn  time.Time              // when it last left that
+	knownTo    map[*machine]time.Time // when it was last in their pools
+	ordered    time.Time              // when a leader told it to stop
+	trusted    time.Time              // until when the leader may count it as serving
+	troubled   time.Time              // when a fault last affected it
+	heldBack   bool                   // by satl unready for the task
+	wasUnready time.Time              // when its node could last take it for unready
+	outdated   bool                   // the service's task spec has changed since its creation
+	released   bool                   // see service.release
 }
 
 func (p *process) String() string {
@@ -47,6 +50,9 @@ func (p *process) String() string {
 
 func (p *process) running() bool { return !p.started.IsZero() && p.exit.At.IsZero() }
 
+// unready reports whether the operator has withdrawn the task or its node.
+func (p *process) unready() bool { return p.heldBack || p.m.spec.unready }
+
 func (p *process) passed() bool {
 	return p.passedLive && (p.passedReady || !p.revision.Has(schedule.Readiness))
 }
@@ -54,6 +60,9 @@ func (p *process) passed() bool {
 // served reports whether the process has had traffic. One that passes just after its order to stop
 // does not count: it is only in its own node's pool, until that follows the order.
 func (p *process) served() bool {
+	if !p.ordered.IsZero() && p.ordered.Before(p.entered.Add(tick)) {
+		return false
+	}
 	return len(p.knownTo) > 1 || !p.entered.IsZero() && p.knownTo[p.m].Sub(p.entered) > orderDelay
 }
 

@@ -56,7 +56,7 @@ func (s *service) checkStart(p *process) {
 			s.w.broken(sim.OneWriter, "%v starts while %v runs", p, o)
 		}
 		// A node that is lost or drained costs no attempt, and a new spec has a full budget.
-		if o.crashed() && o.revision == p.revision && o.started.After(loop.Later(s.changed, o.m.unled)) && !o.released {
+		if o.crashed() && o.revision == p.revision && o.started.After(loop.Later(s.changed, loop.Later(o.m.unled, p.m.unled))) && !o.released {
 			crashes++
 		}
 	}
@@ -76,7 +76,7 @@ func (s *service) checkStop(p *process) {
 	if p.routed {
 		decided = time.Now()
 	}
-	if decided.Sub(p.m.led) > 5*time.Second && p.recovers().After(p.m.led) && p.m.asleep.Before(p.m.led) {
+	if decided.Sub(p.m.led) > 5*time.Second && p.recovers().After(p.m.led) && p.m.asleep.Before(p.m.led) && !p.m.reachesLeader() && p.ordered.IsZero() {
 		s.w.broken(sim.Irreplaceable, "%v is stopped, but its node has had no leader for %v", p, time.Since(p.m.led).Round(tick))
 	}
 	if s.eligible(p) && !s.seemedCovered(p, decided) && !slices.ContainsFunc(s.processes, func(o *process) bool {
@@ -88,7 +88,7 @@ func (s *service) checkStop(p *process) {
 
 // eligible reports whether a process has served, and nothing justifies keeping traffic from it.
 func (s *service) eligible(p *process) bool {
-	return p.healthy() && p.served() && !p.released && !within(reconnection, p.m.unready)
+	return p.healthy() && p.served() && !p.released && !within(reconnection, loop.Later(p.m.unready, p.wasUnready))
 }
 
 // seemedCovered reports whether another task served when p left its pool, or had failed too recently for
@@ -109,10 +109,13 @@ func (p *process) observe() {
 	if p.routed && p.running() && (!p.m.isolated() || p.m.leads()) {
 		p.trusted = now.Add(suspicion)
 	}
+	if p.heldBack || within(reconnection, p.wasUnready) && p.m.unled.Equal(now) {
+		p.wasUnready = now
+	}
 	if !p.signalled.IsZero() {
 		return
 	}
-	if within(recovery, p.recovers()) || !p.running() || p.m.spec.unready || !p.m.awake() || count(p.m.w.machines, p.m.reaches) < len(p.m.w.machines) {
+	if within(recovery, p.recovers()) || !p.running() || p.unready() || !p.m.awake() || count(p.m.w.machines, p.m.reaches) < len(p.m.w.machines) {
 		p.troubled = now
 	}
 }
@@ -148,7 +151,7 @@ func (s *service) request(m *machine) {
 	if len(pool) == 0 {
 		if s.refusing[m].IsZero() {
 			s.refusing[m] = time.Now()
-		} else {
+		} else if !within(tick, s.refusing[m]) {
 			s.w.broken(sim.Request, "%v refuses requests, although %v is healthy", m.name, good)
 		}
 	}
@@ -175,6 +178,10 @@ func (s *service) available(p *process, m *machine) bool {
 	}
 	// Other nodes follow an order to stop before the task's own does.
 	if !p.routed && s.seemedCovered(p, p.withdrawn) || !slices.Contains(m.pool(s.name), p) && within(orderDelay+2*tick, p.knownTo[m]) && s.seemedCovered(p, p.knownTo[m]) {
+		return false
+	}
+	// A node without a leader cannot learn of a successor, and a rollout cannot wait for it without end.
+	if m != p.m && !p.ordered.IsZero() && within(reconnection, m.unled) && slices.ContainsFunc(s.processes, func(o *process) bool { return o != p && o.routed && o.answers() }) {
 		return false
 	}
 	justDropped := within(propagation, p.knownTo[m]) && !within(reconnection, p.recovers())

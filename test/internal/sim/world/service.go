@@ -18,9 +18,10 @@ type service struct {
 	specs             []schedule.Service // all so far
 	changed           time.Time          // by the last command or rollback
 	paused            bool               // a failure had paused its update when it was last scaled
+	showsPause        bool               // the store says that a failure has paused it
 	held              bool               // spec awaits its promotion
 	removing, removed bool
-	moved             time.Time // when a move of its volume last began
+	moved             time.Time // when a move or rollback of its volume last began
 	processes         []*process
 	refusing          map[*machine]time.Time // since when, although a task could serve
 }
@@ -54,13 +55,12 @@ func (s *service) announce(step schedule.Step) (refused func()) {
 		return func() { s.held = held && s.spec == spec }
 	case schedule.Scale:
 		resumes := spec.With(step.Settings...) == spec // as any update with an unchanged spec does
-		s.paused = !resumes && spec[schedule.OnFailure] == schedule.PauseUpdate && !spec.Works() &&
-			slices.ContainsFunc(s.processes, func(p *process) bool { return p.revision == spec.Revision() && !p.started.IsZero() && !p.running() })
+		s.paused = !resumes && (s.paused || s.showsPause)
 	case schedule.Update, schedule.Rollback:
 		s.paused = false
 	case schedule.Remove:
 		s.removing = true
-	case schedule.MoveVolume:
+	case schedule.MoveVolume, schedule.RollBackVolume:
 		s.moved = time.Now()
 	}
 	return func() {}
@@ -91,7 +91,9 @@ func (m *machine) satisfies(spec schedule.Service) bool {
 }
 
 // takes reports whether the machine may get new tasks of a spec.
-func (m *machine) takes(spec schedule.Service) bool { return m.spec.active && m.satisfies(spec) }
+func (m *machine) takes(spec schedule.Service) bool {
+	return m.spec.active && !m.outside && m.satisfies(spec)
+}
 
 // nodesFor counts the machines that may get new tasks of a spec.
 func (w *world) nodesFor(spec schedule.Service) int {
@@ -103,6 +105,14 @@ func (s *service) replicas() int {
 		return s.w.nodesFor(s.spec)
 	}
 	return s.spec[schedule.Replicas]
+}
+
+// vacancies counts the Down nodes on which a global service had no task to keep.
+func (s *service) vacancies() int {
+	return count(s.w.machines, func(m *machine) bool {
+		kept := func(p *process) bool { return p.m == m && p.served() && p.ordered.IsZero() }
+		return s.spec.Has(schedule.Global) && m.spec.down && m.takes(s.spec) && !slices.ContainsFunc(s.processes, kept)
+	})
 }
 
 // specsOf returns the specs that a process may have been made from, and the current one.
@@ -122,9 +132,9 @@ func (s *service) release() {
 
 func (s *service) mayStop(p *process) bool {
 	spec, node := s.spec, p.m.spec
-	allAtOnce := spec.Has(schedule.StopFirst) && (!spec.Has(schedule.Parallelism) || spec[schedule.Parallelism] >= s.replicas())
+	allAtOnce := spec.AllAtOnce(s.replicas() - s.vacancies())
 	switch {
-	case s.removing, !spec.Has(schedule.Global) && !spec.Has(schedule.Replicas), p.slot == 1 && within(patience, s.moved):
+	case s.removing, p.m.outside, !spec.Has(schedule.Global) && !spec.Has(schedule.Replicas), p.slot == 1 && within(patience, s.moved):
 		return true
 	case allAtOnce && !s.held && !s.paused && (p.outdated || p.revision != spec.Revision()):
 		return true

@@ -5,6 +5,7 @@ package world
 import (
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
@@ -71,20 +72,20 @@ func (w *world) unsettled() (why string) {
 
 // deviation says how the service differs from its spec, or returns "".
 func (s *service) deviation(d satl.Diagnosis) string {
-	holds := s.spec.Has(schedule.Canaries) && !s.spec.Has(schedule.PromoteAfter) && (s.held || d.Canaries != nil)
+	holds := s.spec.Has(schedule.Canaries) && (!s.spec.Has(schedule.PromoteAfter) || s.replicas() == 0) && (s.held || d.Canaries != nil)
 	paused := d.Rollout.Paused()
 	running, serving, kept := s.running(), 0, 0
 	for _, p := range running {
 		switch current := p.revision == s.spec.Revision(); {
 		case !p.m.spec.drained.IsZero():
 			return fmt.Sprintf("%v runs on a drained node", p)
-		case p.routed && p.m.spec.unready:
-			return fmt.Sprintf("%v serves on an unready node", p)
+		case p.routed && p.unready():
+			return fmt.Sprintf("%v serves although it is unready", p)
 		case s.spec.Has(schedule.Global) && !p.m.spec.active: // a paused node keeps what it has
 			kept++
 		case !current && !holds && !paused:
 			return fmt.Sprintf("%v is outdated", p)
-		case p.answers() && (p.routed || p.m.spec.unready) && !s.unpromoted(p):
+		case p.answers() && (p.routed || p.unready()) && !s.unpromoted(p):
 			serving++
 		}
 	}
@@ -121,7 +122,7 @@ func (s *service) explains(d satl.Diagnosis) bool {
 			db := s.w.serviceNamed("db")
 			return db == nil || !slices.ContainsFunc(db.processes, func(p *process) bool { return p.routed })
 		case satl.Withdrawn:
-			return slices.ContainsFunc(s.running(), func(p *process) bool { return p.m.spec.unready })
+			return slices.ContainsFunc(s.running(), (*process).unready)
 		case satl.NodeLost, satl.RolloutPaused:
 			if s.lacksRoom(spec) {
 				return true
@@ -135,9 +136,9 @@ func (s *service) explains(d satl.Diagnosis) bool {
 // lacksRoom reports whether a task of a spec can be without a node.
 func (s *service) lacksRoom(spec schedule.Service) bool {
 	open := count(s.w.machines, func(m *machine) bool {
-		tasks := count(s.running(), func(p *process) bool { return p.m == m })
-		return m.takes(spec) && (!spec.Has(schedule.PerNode) || tasks < spec[schedule.PerNode])
+		there := slices.DeleteFunc(slices.Collect(maps.Values(m.processes)), func(p *process) bool { return !p.exit.At.IsZero() })
+		return m.takes(spec) && spec.Fits(count(there, func(p *process) bool { return p.service == s }), len(there))
 	})
 	bound := spec.Has(schedule.Volume) || spec.Has(schedule.Global)
-	return open == 0 || bound && open < len(s.w.machines)
+	return open == 0 || !spec.FitsAll(s.replicas(), s.w.nodesFor(spec)) || bound && open < len(s.w.machines)
 }

@@ -9,8 +9,10 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
+	"satld/internal/reason"
 	"satld/internal/storepeek"
 	"satld/orchestrator"
+	"satld/swarmspec"
 	"satld/test/internal/operator"
 	"satld/test/internal/schedule"
 	"satld/test/internal/sim"
@@ -19,7 +21,7 @@ import (
 // nodeSpec is what the operator wants of a node.
 type nodeSpec struct {
 	version                   uint64
-	active                    bool
+	active, down              bool
 	worker, labelled, unready bool
 	drained                   time.Time // since when; zero unless it is
 	deadline                  time.Duration
@@ -41,6 +43,9 @@ func (w *world) readSpecs() {
 			}
 			for _, s := range w.services {
 				s.removed = s.removing && storepeek.Service(tx, s.id) == nil
+				for _, p := range s.processes {
+					p.read(tx)
+				}
 			}
 		})
 	}
@@ -62,7 +67,7 @@ func (w *world) readNode(n *api.Node) {
 	w.logf("    %v is %v, %v, %v", m.name, n.Status.State, n.Spec.Availability, n.Role)
 	spec := nodeSpec{
 		version: n.Meta.Version.Index, active: n.Spec.Availability == api.NodeAvailabilityActive, worker: n.Role == api.NodeRoleWorker,
-		labelled: labels[operator.NodeLabel] != "", unready: labels["satl.ready"] == "false",
+		labelled: labels[operator.NodeLabel] != "", unready: labels["satl.ready"] == "false", down: n.Status.State == api.NodeStatus_DOWN,
 	}
 	if n.Spec.Availability == api.NodeAvailabilityDrain {
 		if spec.drained = m.spec.drained; spec.drained.IsZero() {
@@ -89,11 +94,24 @@ func (s *service) read(stored *api.Service) {
 	if err != nil {
 		s.w.broken(sim.Runs, "spec of %s: %v", s.name, err)
 	}
-	if u := stored.UpdateStatus; u != nil {
+	u := stored.UpdateStatus
+	s.showsPause = u != nil && u.State == api.UpdateStatus_PAUSED && !reason.CanariesHeld.In(u.Message)
+	if u != nil {
 		s.w.logf("    %s v%d is %v: %s", s.name, spec[schedule.Version], u.State, u.Message)
 	}
 	if spec != s.spec {
 		s.change(spec)
+	}
+}
+
+func (p *process) read(tx store.ReadTx) {
+	if !p.ordered.IsZero() {
+		return
+	}
+	if t := storepeek.Task(tx, p.taskID); t != nil {
+		if p.heldBack = !swarmspec.Ready(t.Annotations); t.DesiredState > api.TaskStateRunning {
+			p.ordered = time.Now()
+		}
 	}
 }
 

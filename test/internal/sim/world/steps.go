@@ -87,6 +87,12 @@ func (w *world) command(step schedule.Step) {
 	var managers []*daemon
 	exists, refused := false, func() {}
 	w.locked(func() {
+		if step.Op == schedule.MakeManager || step.Op == schedule.MakeWorker {
+			if w.replacing() { // it could cost the majority for good
+				return
+			}
+			w.rolesChanged = time.Now()
+		}
 		for _, m := range w.machines {
 			if m.manages() && m.reachesLeader() {
 				managers = append(managers, m.daemon)
@@ -97,7 +103,7 @@ func (w *world) command(step schedule.Step) {
 		}
 	})
 	if managers == nil {
-		w.logf("  no leader")
+		w.logf("  not sent")
 		return
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), patience)
@@ -186,16 +192,18 @@ func (w *world) harmMachine(m *machine, step schedule.Step) {
 	case step.Op == schedule.Freeze:
 		thaw := m.daemon.freeze()
 		w.lasts(step, func() { w.locked(thaw) })
+	case step.Op >= schedule.Leave:
+		w.replace(m, step)
 	default:
-		w.restart(m, step)
+		w.restart(m, step, func() {})
 	}
 }
 
 // restart ends a daemon, and starts the next one after the step's time.
-func (w *world) restart(m *machine, step schedule.Step) {
+func (w *world) restart(m *machine, step schedule.Step, then func()) {
 	d, plug := m.daemon, func() {}
 	m.daemon = nil
-	if step.Op == schedule.PowerOff {
+	if step.Op >= schedule.PowerOff {
 		plug = m.unplug()
 		m.losePower()
 	}
@@ -215,9 +223,16 @@ func (w *world) restart(m *machine, step schedule.Step) {
 		if !loop.Wait(context.Background(), ended, 2*time.Minute) {
 			w.abort(errors.New("satld does not stop on " + m.name.String()))
 		}
+		if step.Op == schedule.Lose {
+			if err := m.loseDisk(); err != nil {
+				w.abort(err)
+			}
+		}
 		w.locked(func() { plug(); m.off = false })
 		if err := m.startDaemon(); err != nil {
 			w.abort(err)
+			return
 		}
+		then()
 	})
 }

@@ -5,11 +5,10 @@
 //
 // Each machine runs the daemon's own parts, from the API to the traffic table. The runtime, images,
 // networks, packet filter, the sockets of probes and the links between nodes are fakes. The rules look
-// at these, and take from the store only what the operator has asked for.
+// at these, and take from the store only what the operator has asked for, and the orders to stop.
 package world
 
 import (
-	"context"
 	"fmt"
 	"io"
 	"sync"
@@ -42,6 +41,8 @@ type world struct {
 	services []*service // also removed ones
 	failed   bool
 	step     int
+
+	rolesChanged time.Time
 }
 
 // Play returns at the first broken rule, or when the cluster has settled after the last step.
@@ -69,31 +70,6 @@ func Play(s schedule.Schedule, cfg Config) sim.Result {
 	return <-w.result
 }
 
-// form starts the daemons, and joins them to the first.
-func (w *world) form(managers int) error {
-	for _, m := range w.machines {
-		if err := m.startDaemon(); err != nil {
-			return err
-		}
-	}
-	ctx, first := context.Background(), w.machines[0]
-	tokens, err := first.daemon.operator().JoinTokens(ctx)
-	if err != nil {
-		return err
-	}
-	for _, m := range w.machines[1:] {
-		token := tokens.Worker
-		if int(m.name) <= managers {
-			token = tokens.Manager
-		}
-		if err := m.daemon.operator().Join(ctx, first.addr.String(), token); err != nil {
-			return fmt.Errorf("join %v: %w", m.name, err)
-		}
-	}
-	time.Sleep(time.Second)
-	return nil
-}
-
 func (w *world) watch() {
 	for range time.Tick(tick) {
 		w.locked(w.check)
@@ -109,7 +85,7 @@ func (w *world) check() {
 	for _, s := range w.services {
 		s.release()
 		for _, m := range w.machines {
-			if !m.off && !s.removed {
+			if !m.off && !m.outside && !s.removed {
 				s.request(m)
 			}
 		}
