@@ -65,10 +65,14 @@ func (in Input) slotOf(tasks []*api.Task) (s slot, ok bool) {
 			return slot{}, false
 		}
 	}
-	if u := in.Service.UpdateStatus; u != nil && u.CompletedAt != nil && len(tasks) > 1 {
-		// An update that continues after failures leaves the old task where the new one has given up.
+	if u := in.Service.UpdateStatus; u != nil && len(tasks) > 1 {
+		// An old task must not hide a new one that does not start, or that has given up in an update that continued.
 		outdated := func(t *api.Task) bool { return orchestrator.IsOutdated(t, in.Service, in.Nodes[t.NodeID]) }
-		if j := slices.IndexFunc(tasks, func(t *api.Task) bool { return failed(t) && in.givenUp(t) && !outdated(t) }); j >= 0 && outdated(tasks[i]) {
+		hidden := func(t *api.Task) bool {
+			starts := t.DesiredState <= api.TaskStateRunning && t.Status.State < api.TaskStateRunning && !liveness.Absent(t)
+			return (starts && in.serves(tasks[i]) || u.CompletedAt != nil && failed(t) && in.givenUp(t)) && !outdated(t)
+		}
+		if j := slices.IndexFunc(tasks, hidden); j >= 0 && outdated(tasks[i]) {
 			i = j
 		}
 	}
