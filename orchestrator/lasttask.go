@@ -27,7 +27,7 @@ func (s *snapshot) standing(t *api.Task) standing {
 	switch {
 	case n == nil || t.DesiredState != api.TaskStateRunning || !swarmspec.Ready(t.Annotations) || !swarmspec.Ready(n.Spec.Annotations):
 		return idle
-	case t.Status.State < api.TaskStateRunning && occupies(t) && (isDown(n) || liveness.Absent(t)) && !standsIn(t) && !moves(t):
+	case t.Status.State < api.TaskStateRunning && occupies(t) && (s.unreported(t) || liveness.Absent(t)) && !standsIn(t) && !moves(t):
 		return silent
 	case !serving(t):
 		return idle
@@ -37,6 +37,14 @@ func (s *snapshot) standing(t *api.Task) standing {
 		return onTrial
 	}
 	return dependable
+}
+
+// unreported reports whether the status of a task may be out of date: its node is out of touch, as all are for
+// a new leader, or has only just registered.
+func (s *snapshot) unreported(t *api.Task) bool {
+	n := s.Nodes[t.NodeID]
+	changed := swarmspec.Time(n.Meta.UpdatedAt)
+	return n.Status.State != api.NodeStatus_READY || swarmspec.Time(t.Meta.UpdatedAt).Before(changed) && s.now.Sub(changed).Abs() < reportTime
 }
 
 // needsNoProof reports whether a new task is as good as an old one, because the rollout is about to stop
@@ -151,6 +159,11 @@ func (s *snapshot) replacesAllAtOnce(old *api.Task) bool {
 	replicas := 0
 	for _, p := range s.progress() {
 		if p.unfinished() || p.last().Status.State != api.TaskStateCompleted { // or else it was meant to run once
+			replicas++
+		}
+	}
+	for _, sl := range s.slots {
+		if len(sl.absent) > 0 && !s.inScope(sl) { // a global service keeps the replica of a silent node
 			replicas++
 		}
 	}
