@@ -109,10 +109,13 @@ func (r rolloutPlanner) wantedCanaries() int { return min(r.canaries.Count, len(
 
 // placeCanaries starts canaries in further slots, and stops those that are too many since the label changed.
 func (r rolloutPlanner) placeCanaries() (changes []Change) {
+	if !r.headStartEnd().IsZero() {
+		return nil
+	}
 	missing := r.wantedCanaries()
 	var free, earlier []*progress
 	for _, p := range r.progress {
-		if p.new == nil && !concluded(p.slot, r.rollout.id) {
+		if p.new == nil && !r.concluded(p.slot) {
 			free = append(free, p)
 			continue
 		}

@@ -6,7 +6,6 @@ import (
 	"iter"
 	"math"
 	"slices"
-	"strings"
 
 	"github.com/moby/swarmkit/v2/api"
 
@@ -81,11 +80,10 @@ func historyOf(sl *slot, s *api.Service) (history []*api.Task) {
 	if job := s.Spec.GetReplicatedJob(); len(history) == 0 || job != nil && sl.key.number >= job.TotalCompletions {
 		return history
 	}
-	id := rolloutOf(s).id
 	needed := []*api.Task{
 		sl.last(), // has the restart budget
 		firstOf(sl.tasks, func(t *api.Task) bool { return !isCanary(t) }),                                              // that of the version beside a canary
-		firstOf(sl.tasks, func(t *api.Task) bool { return id != "" && strings.HasPrefix(label(t, LabelRollout), id) }), // the rollout's outcome
+		firstOf(sl.tasks, func(t *api.Task) bool { return unproven(t) && sameVersion(SpecVersion(t), s.SpecVersion) }), // a rollout's outcome
 		firstOf(sl.tasks, func(t *api.Task) bool { return t.NodeID != "" }),                                            // the node with the volumes
 	}
 	return slices.DeleteFunc(history, func(t *api.Task) bool { return slices.Contains(needed, t) })

@@ -54,7 +54,7 @@ func TestPlanHistory(t *testing.T) {
 
 func TestHistoryOfASlot(t *testing.T) {
 	const failed, running, stopped = api.TaskStateFailed, api.TaskStateRunning, api.TaskStateShutdown
-	service := &api.Service{Spec: simSpec(1, nil), UpdateStatus: &api.UpdateStatus{State: api.UpdateStatus_COMPLETED, StartedAt: timestamp(time.Unix(1, 0))}}
+	service := &api.Service{Spec: simSpec(1, nil), SpecVersion: &api.Version{Index: 2}}
 	v := View{Service: service, Cluster: &api.Cluster{}}
 	add := func(id string, state, desired api.TaskState) *api.Task {
 		v.Tasks = append(v.Tasks, &api.Task{ID: id, Slot: 1, NodeID: "n", Status: api.TaskStatus{State: state}, DesiredState: desired,
@@ -64,7 +64,9 @@ func TestHistoryOfASlot(t *testing.T) {
 	add("first", failed, stopped)
 	add("second", failed, stopped)
 	add("not-replaced-yet", failed, running)
-	setLabel(add("outcome", failed, stopped), LabelRollout, rolloutOf(service).id)
+	outcome := add("outcome", failed, stopped)
+	outcome.SpecVersion = service.SpecVersion
+	setLabel(outcome, LabelRollout, "a rollout")
 	add("restarted-old", running, running)
 	for _, c := range []struct {
 		limit    int64

@@ -57,6 +57,7 @@ func Plan(v View, now time.Time) (changes []Change, next time.Time) {
 		relabelPlanner{s}.plan,
 		resizePlanner{s}.plan,
 		restartPlanner{s}.plan,
+		crowdingPlanner{s}.plan,
 		func() ([]Change, time.Time) { return newRolloutPlanner(s).plan() }, // examines all slots, so not before its turn
 		drainPlanner{s}.plan,
 		replicaPlanner{s}.plan,

@@ -31,7 +31,9 @@ func progressOf(sl *slot, s *snapshot) *progress {
 	p.old, p.outdated = old, len(old) > 0 || s.outdated[sl.last().ID]
 	if id := s.rollout.id; id != "" {
 		p.attempted, p.failure = attempted(sl, id), failure(sl, id)
-		if p.new == nil && p.outdated && (p.failure == nil || len(old) == 0) && !concluded(sl, id) {
+		if p.new == nil && s.concluded(sl) {
+			p.attempted = true
+		} else if p.new == nil && p.outdated && (p.failure == nil || len(old) == 0) {
 			p.attempted = false // the new task was stopped because of its node, so the slot needs another
 		}
 	}
@@ -91,9 +93,14 @@ func attempted(sl *slot, id string) bool {
 	return slices.ContainsFunc(sl.tasks, func(t *api.Task) bool { return label(t, LabelRollout) == id })
 }
 
-// concluded reports whether the restart policy gave a rollout's task in a slot no successor.
-func concluded(sl *slot, id string) bool {
-	return slices.ContainsFunc(sl.tasks, func(t *api.Task) bool { return label(t, LabelRollout) == id && isFinal(t) })
+// concluded reports whether the restart policy gave the new task of a slot no successor. That task may be
+// from an earlier rollout of the same spec, unless a rollback has returned to this spec.
+func (s *snapshot) concluded(sl *slot) bool {
+	id := s.rollout.id
+	return slices.ContainsFunc(sl.tasks, func(t *api.Task) bool {
+		return isFinal(t) && (label(t, LabelRollout) == id || label(t, LabelFailed) == id ||
+			!s.rollout.back && sameVersion(SpecVersion(t), s.Service.SpecVersion))
+	})
 }
 
 // isFinal reports whether the restart policy gave a task no successor.

@@ -229,7 +229,8 @@ func (r rolloutPlanner) advance() (changes []Change, next time.Time) {
 		for _, t := range p.duplicates { // not created by this orchestrator
 			changes = append(changes, Change{Reason: "slot has two tasks", Update: []*api.Task{stop(t, r.now)}, Unchanged: []*api.Task{p.new}})
 		}
-		if p.new == nil {
+		if superseded := r.superseded(p); len(superseded) > 0 || p.new == nil {
+			changes = append(changes, superseded...)
 			continue
 		}
 		proof, serves := r.provenAt(p.new)
@@ -260,6 +261,21 @@ func (r rolloutPlanner) advance() (changes []Change, next time.Time) {
 		changes = append(changes, change)
 	}
 	return changes, next
+}
+
+// superseded stops the unproven tasks of earlier updates while the task that they were to replace still
+// serves. Otherwise each update that follows quickly would add a task to the slot.
+func (r rolloutPlanner) superseded(p *progress) (changes []Change) {
+	if len(p.old) < 2 {
+		return nil
+	}
+	stays := firstOf(p.old, func(t *api.Task) bool { return r.standing(t) == dependable })
+	for _, t := range p.old {
+		if stays != nil && unproven(t) {
+			changes = append(changes, Change{Reason: "update is superseded", Update: []*api.Task{stop(t, r.now)}, Unchanged: []*api.Task{stays}, reliesOn: stays})
+		}
+	}
+	return changes
 }
 
 // provenAt returns when a task will have served for the monitoring window
@@ -299,14 +315,17 @@ func pendingFor(t *api.Task, why reason.Reason) bool {
 }
 
 // fitsInstead reports whether a task has room on the node of another once that has stopped.
-func (r rolloutPlanner) fitsInstead(next, old *api.Task) bool {
-	return r.Nodes[old.NodeID] != nil && r.Free.copy().take(old.NodeID, growth(old, next))
+func (v View) fitsInstead(next, old *api.Task) bool {
+	return v.Nodes[old.NodeID] != nil && v.Free.copy().take(old.NodeID, growth(old, next))
 }
 
 // startSlots creates new tasks in as many further slots as the parallelism
 // allows, beginning with the slots that serve least, then those on draining nodes.
 // Slots that are disrupted already do not wait.
 func (r rolloutPlanner) startSlots() (changes []Change) {
+	if !r.headStartEnd().IsZero() {
+		return nil
+	}
 	var now, waiting []*progress
 	inFlight := 0
 	for _, p := range r.progress {

@@ -1,0 +1,84 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+package orchestrator
+
+import (
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/moby/swarmkit/v2/api"
+)
+
+const (
+	tooManyReplicas = "no suitable node (max replicas per node limit exceed)"
+	tooLittleMemory = "no suitable node (insufficient resources on 1 node)"
+	portInUse       = "no suitable node (host-mode port already in use on 1 node)"
+)
+
+// rolloutView returns a stop-first update of all tasks but the first, which is old.
+func rolloutView(state api.UpdateStatus_UpdateState, tasks ...*api.Task) View {
+	service := serviceOf(tasks[len(tasks)-1].Slot)
+	service.UpdateStatus = &api.UpdateStatus{State: state, StartedAt: timestamp(epoch)}
+	withOlderSpec(tasks[0])
+	for _, t := range tasks[1:] {
+		setLabel(t, LabelRollout, rolloutOf(service).id)
+	}
+	return View{Service: service, Tasks: tasks, Nodes: upNodes("n1", "n2")}
+}
+
+func pendingTask(slot uint64, why string) *api.Task {
+	t := taskAt(slot, "", api.TaskStatePending, time.Second)
+	t.Status.Err = why
+	return t
+}
+
+func plansStop(v View, now time.Time, t *api.Task) bool {
+	changes, _ := Plan(v, now)
+	return slices.ContainsFunc(changes, func(c Change) bool {
+		return slices.ContainsFunc(c.Update, func(u *api.Task) bool { return u.ID == t.ID && toldToStop(u) })
+	})
+}
+
+func TestFailedUpdateYieldsOnlyRoomThatHelps(t *testing.T) {
+	reserve := func(t *api.Task, n uint32) {
+		t.Spec.Resources = &api.ResourceRequirements{Reservations: &api.Resources{MemoryBytes: int64(n)}}
+	}
+	publish := func(t *api.Task, n uint32) {
+		t.Endpoint = &api.Endpoint{Ports: []*api.PortConfig{{PublishMode: api.PublishModeHost, PublishedPort: n}}}
+	}
+	for why, claim := range map[string]func(*api.Task, uint32){tooLittleMemory: reserve, portInUse: publish} {
+		for wanted, yields := range map[uint32]bool{80: true, 81: false} {
+			old, next := pendingTask(1, why), taskAt(1, "n1", api.TaskStateStarting, time.Minute)
+			claim(old, wanted)
+			claim(next, 80)
+			if got := plansStop(rolloutView(api.UpdateStatus_PAUSED, old, next), epoch, next); got != yields {
+				t.Errorf("%s, wants %d: the new task stops: %t", why, wanted, got)
+			}
+		}
+	}
+}
+
+func TestStalledSlotYieldsItsRoom(t *testing.T) {
+	prepared := taskAt(1, "n2", api.TaskStateReady, time.Second)
+	prepared.DesiredState = api.TaskStateReady
+	v := rolloutView(api.UpdateStatus_UPDATING, taskAt(1, "n1", api.TaskStateRunning, time.Hour), prepared, pendingTask(2, tooManyReplicas))
+	if !plansStop(v, epoch, prepared) {
+		t.Error("the two slots wait for each other")
+	}
+}
+
+func TestUnreportedStartIsSpared(t *testing.T) {
+	old := taskAt(1, "n1", api.TaskStateStarting, time.Minute)
+	v := rolloutView(api.UpdateStatus_UPDATING, old, pendingTask(1, tooManyReplicas), pendingTask(2, ""))
+	v.Service.Spec.Update.Parallelism = 1
+	node := v.Nodes["n1"]
+	node.Status.State, node.Meta.UpdatedAt = api.NodeStatus_UNKNOWN, timestamp(epoch)
+	if plansStop(v, epoch.Add(reportTime), old) {
+		t.Error("it stops before its node has found the leader")
+	}
+	node.Status.State = api.NodeStatus_READY
+	if plansStop(v, epoch, old) || !plansStop(v, epoch.Add(reportTime), old) {
+		t.Error("it must stop once its node has had the time to report, and not before")
+	}
+}
