@@ -65,7 +65,7 @@ func (a absencePlanner) succeeds(o, t *api.Task) bool {
 
 // lostVolume reports whether a later task may have written to a volume that an absent one has open.
 func (s *snapshot) lostVolume(sl *slot, t *api.Task) bool {
-	return liveness.Absent(t) && sharesVolume(t) && slices.ContainsFunc(sl.tasks, func(o *api.Task) bool {
+	return sharesVolume(t) && slices.ContainsFunc(sl.tasks, func(o *api.Task) bool {
 		return newestFirst(o, t) < 0 && o.NodeID != t.NodeID && o.DesiredState >= api.TaskStateRunning && o.Status.State >= api.TaskStateAssigned
 	})
 }

@@ -3,7 +3,7 @@
 // Package orchestrator keeps replicated and global services in line with their
 // specs: it restarts failed tasks, performs rolling updates and rollbacks, and
 // maintains the number of replicas. It also starts the runs of jobs that have a
-// schedule. The tasks of jobs, the choice of nodes and dispatching are left to
+// schedule, and deletes ended tasks. The tasks of jobs, the choice of nodes and dispatching are left to
 // SwarmKit.
 //
 // Plan decides everything. It is a pure function of the time and of what the
@@ -22,6 +22,7 @@
 //   - relabelPlanner and resizePlanner change labels and limits of running tasks in place.
 //   - restartPlanner gives each task that ended or lost its node one successor,
 //     unless the restart budget is exhausted, and starts successors when due.
+//   - crowdingPlanner stops new tasks that have the room which others need more.
 //   - rolloutPlanner replaces tasks of older specs, some slots at a time. When
 //     too many new tasks fail, it pauses the rollout or rolls it back. In the
 //     canary phase it starts some new tasks, and stops no old one.

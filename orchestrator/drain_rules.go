@@ -57,7 +57,7 @@ func drainLimit(n *api.Node) time.Duration {
 
 // draining reports whether a node, which may be nil, is drained and can still run tasks.
 func draining(n *api.Node) bool {
-	return n != nil && n.Spec.Availability == api.NodeAvailabilityDrain && n.Status.State != api.NodeStatus_DOWN
+	return n != nil && n.Spec.Availability == api.NodeAvailabilityDrain && !isDown(n)
 }
 
 // occupies reports whether a task of a service may have a container on its node.

@@ -185,7 +185,7 @@ func planOrphans(v View) (out []Change) {
 	for _, t := range v.Tasks {
 		n := v.Nodes[t.NodeID]
 		switch {
-		case t.NodeID != "" && (n == nil || n.Status.State == api.NodeStatus_DOWN):
+		case t.NodeID != "" && (n == nil || isDown(n)):
 			out = append(out, Change{Reason: "service and node were removed", Delete: []*api.Task{t}})
 		case t.DesiredState < api.TaskStateRemove:
 			t = t.Copy()

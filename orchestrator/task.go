@@ -97,7 +97,7 @@ func endedByItself(t *api.Task) bool {
 // node. Nothing waits for a task whose node is down or gone.
 func stopping(t *api.Task, n *api.Node) bool {
 	return t.DesiredState > api.TaskStateRunning && t.Status.State >= api.TaskStateAssigned && !ended(t) &&
-		n != nil && n.Status.State != api.NodeStatus_DOWN
+		n != nil && !isDown(n)
 }
 
 // stopSlack is how long a stop may take in addition to its long waits: for the

@@ -47,7 +47,7 @@ func (v View) drains() bool {
 // down: its agent runs in the same process, so missing heartbeats mean that the
 // machine stood still. The agent registers again within a second.
 func asSeenBy(n *api.Node, leader string) *api.Node {
-	if n.ID != leader || n.Status.State != api.NodeStatus_DOWN {
+	if n.ID != leader || !isDown(n) {
 		return n
 	}
 	n = n.Copy()
