@@ -136,7 +136,7 @@ func (in Input) troubles(slots, canaries []slot, d satl.Diagnosis) (all []troubl
 	var p *satl.Problem
 	switch {
 	case d.Rollout.Paused() && !slices.ContainsFunc(all, func(t trouble) bool { return !t.tentative }):
-		p = paused(d)
+		p = in.paused(d)
 	case len(slots) == 0 && in.Service.Spec.GetGlobal() != nil: // it gets no task for a node that does not match
 		if p = in.unmetConstraints(&in.Service.Spec.Task); p != nil {
 			p.At = swarmspec.Time(in.Service.Meta.UpdatedAt)
@@ -148,10 +148,13 @@ func (in Input) troubles(slots, canaries []slot, d satl.Diagnosis) (all []troubl
 	return []trouble{{explain: func() *satl.Problem { return p }, since: p.At}}
 }
 
-func paused(d satl.Diagnosis) *satl.Problem {
+func (in Input) paused(d satl.Diagnosis) *satl.Problem {
 	p := &satl.Problem{
 		Kind: satl.RolloutPaused, Cause: "the rollout is paused after a failure", Evidence: []string{d.Rollout.Message}, At: d.Rollout.Started,
 		Advice: fmt.Sprintf("Update the service again to continue, or run `satl service rollback %s`.", d.Name),
+	}
+	if t := in.lastFailed(); t != nil && orchestrator.IsOutdated(t, in.Service, in.Nodes[t.NodeID]) {
+		return p // no old task pauses a rollout
 	}
 	if last := d.LastFailure; last != nil {
 		p.Cause, p.Evidence = p.Cause+": "+last.Cause, append(p.Evidence, last.Evidence...)

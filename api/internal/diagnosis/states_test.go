@@ -116,3 +116,14 @@ func TestRequiredServiceMayHang(t *testing.T) {
 		t.Errorf("problem: %+v", p)
 	}
 }
+
+func TestOldTaskIsNotTheCauseOfAPause(t *testing.T) {
+	w := newWorld()
+	_, next := w.failed(crashed, 3)
+	run(next)
+	w.Service.UpdateStatus = &api.UpdateStatus{State: api.UpdateStatus_PAUSED}
+	w.Service.Spec.Task.ForceUpdate, w.Service.SpecVersion = 1, &api.Version{Index: 1}
+	if p := Of(w.Input).Problem; p.Cause != "the rollout is paused after a failure" {
+		t.Errorf("cause %q", p.Cause)
+	}
+}
