@@ -14,7 +14,8 @@ import (
 
 const (
 	// labelEvicted is set on a task that was stopped because another one needs its room.
-	labelEvicted = "satl.evicted"
+	labelEvicted  = "satl.evicted"
+	evictedReason = "another task of the service needs its room on the node"
 	// headStart is how long a rollout then creates no task, which the scheduler would prefer to an older one.
 	headStart = 2 * schedulerPeriod
 )
@@ -36,7 +37,7 @@ func (c crowdingPlanner) plan() (changes []Change, next time.Time) {
 	for _, t := range tasks {
 		t = stop(t, c.now)
 		setLabel(t, labelEvicted, "true")
-		changes = append(changes, Change{Reason: "another task needs the room", Update: []*api.Task{t}})
+		changes = append(changes, Change{Reason: evictedReason, Update: []*api.Task{t}})
 	}
 	return changes, c.headStartEnd()
 }

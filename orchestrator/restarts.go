@@ -222,6 +222,8 @@ func nodeError(t *api.Task) string {
 		return reason.NodeDown.String()
 	case toldToStop(t) && label(t, labelMisplaced) != "":
 		return misplacedReason
+	case label(t, labelEvicted) != "":
+		return evictedReason
 	}
 	return ""
 }
