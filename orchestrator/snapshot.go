@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/moby/swarmkit/v2/api"
+	"github.com/moby/swarmkit/v2/api/defaults"
 	"github.com/moby/swarmkit/v2/manager/constraint"
 	swarm "github.com/moby/swarmkit/v2/manager/orchestrator"
 
@@ -43,6 +44,10 @@ func newSnapshot(v View, now time.Time) *snapshot {
 			}
 		}
 	}
+	if s.rollout.back && slices.ContainsFunc(v.Tasks, s.predatesSpec) {
+		// The rollback returns to an update that was superseded before it could prove itself.
+		s.rollout.config.startFirst = s.rollout.config.startFirst || configOf(v.Service.Spec.Update, defaults.Service.Update).startFirst
+	}
 	if s.canaries = s.canaryPhase(); s.canaries.holds {
 		// The phase is a rollout of its own, so that what fails in it does not count after the promotion.
 		s.rollout.id += "/canary"
@@ -55,6 +60,12 @@ func newSnapshot(v View, now time.Time) *snapshot {
 	s.mainstays = sync.OnceValues(s.findMainstays)
 	s.progress = sync.OnceValue(s.rolloutProgress)
 	return s
+}
+
+// predatesSpec reports whether a task is outdated, and from an earlier version than the service's spec.
+func (s *snapshot) predatesSpec(t *api.Task) bool {
+	own, wanted := SpecVersion(t), s.Service.SpecVersion
+	return !toldToStop(t) && s.outdated[t.ID] && own != nil && wanted != nil && own.Index < wanted.Index
 }
 
 func (s *snapshot) rolloutProgress() (all []*progress) {

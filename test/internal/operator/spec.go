@@ -53,6 +53,9 @@ func (o *Operator) spec(name string, s schedule.Service) swarm.ServiceSpec {
 		update.Order = swarm.UpdateOrderStopFirst
 	}
 	rollback := update
+	if s.Has(schedule.RollBackStopFirst) {
+		rollback.Order = swarm.UpdateOrderStopFirst
+	}
 	switch s[schedule.OnFailure] {
 	case schedule.RollBackUpdate:
 		update.FailureAction = swarm.UpdateFailureActionRollback

@@ -23,7 +23,7 @@ var opposites = map[Op]Op{Drain: Activate, Pause: Activate, Unlabel: Label, Unre
 var choices = [fields][]int{
 	Readiness: {0, 1, 1}, Unroute: {0, 1}, Attempts: {0, 1, 2}, Force: {1, 2}, On: {OnAny, OnWorkers, OnLabelled}, PerNode: {0, 1, 2},
 	Port: {0, 1}, Network: {0, 1, 2}, Files: {0, 1, 2}, Reserve: {Nothing, Little, Much}, HostPort: {0, 1}, Grace: {0, 1, 30}, Interval: {0, 4},
-	Spread: {0, 1}, UpdateDelay: {0, 10}, Tolerance: {0, 50}, MaxDelay: {0, 20},
+	RollBackStopFirst: {1}, Spread: {0, 1}, UpdateDelay: {0, 10}, Tolerance: {0, 50}, MaxDelay: {0, 20},
 	Memory: {1, 2}, Replicas: {0, 1, 1, 2, 3, 4}, StopFirst: {0, 1, 1}, Parallelism: {0, 1, 2},
 	OnFailure: {PauseUpdate, RollBackUpdate, RollBackUpdate, ContinueUpdate}, Canaries: {0, 0, 1, 4}, PromoteAfter: {0, 20},
 	RequiresDB: {0, 1, 1}, AfterDB: {0, 1}, ReplaceParallelism: {0, 1}, DrainTime: {0, 4}, FailOpen: {0, 1}, Rebalance: {0, 1}, Note: {1, 2},

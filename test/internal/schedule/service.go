@@ -31,7 +31,8 @@ const (
 	Global
 	Replicas
 	StopFirst
-	Parallelism // 0: all at once
+	RollBackStopFirst // whatever the order of updates is, as by default
+	Parallelism       // 0: all at once
 	OnFailure
 	UpdateDelay // seconds
 	Tolerance   // MaxFailureRatio, in percent
@@ -83,7 +84,7 @@ const (
 var fieldNames = []string{
 	Version: "version", App: "app", Readiness: "readiness", Unroute: "unroute", Volume: "volume", Attempts: "attempts", Force: "force",
 	Port: "port", Network: "network", Files: "files", Reserve: "reserve", HostPort: "host-port", Grace: "grace", Interval: "interval",
-	Spread: "spread", UpdateDelay: "update-delay", Tolerance: "tolerance", MaxDelay: "max-delay",
+	RollBackStopFirst: "roll-back-stop-first", Spread: "spread", UpdateDelay: "update-delay", Tolerance: "tolerance", MaxDelay: "max-delay",
 	On: "on", PerNode: "per-node", Memory: "memory", Global: "global", Replicas: "replicas", StopFirst: "stop-first",
 	Parallelism: "parallelism", OnFailure: "on-failure", Canaries: "canaries", Standby: "standby", PromoteAfter: "promote-after",
 	RequiresDB: "requires-db", AfterDB: "after-db", ReplaceParallelism: "replace-parallelism", DrainTime: "drain-time",

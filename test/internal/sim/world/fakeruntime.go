@@ -62,6 +62,7 @@ func (r fakeRuntime) Create(_ context.Context, spec jail.Spec) (pid int, err err
 		}
 		m.processes[spec.ID], p.service = p, m.w.service(env[operator.EnvService])
 		p.service.processes = append(p.service.processes, p)
+		p.specs = len(p.service.specs)
 		p.checkSpec(spec)
 		return nil
 	})

@@ -19,7 +19,8 @@ type service struct {
 	changed           time.Time          // by the last command or rollback
 	paused            bool               // a failure had paused its update when it was last scaled
 	showsPause        bool               // the store says that a failure has paused it
-	held              bool               // spec awaits its promotion
+	rollsBack         bool
+	held              bool // spec awaits its promotion
 	removing, removed bool
 	moved             time.Time // when a move or rollback of its volume last began
 	processes         []*process
@@ -132,6 +133,11 @@ func (s *service) release() {
 
 func (s *service) mayStop(p *process) bool {
 	spec, node := s.spec, p.m.spec
+	// Towards a version that is newer than the process, a rollback is an update.
+	older := slices.ContainsFunc(s.specs[:p.specs], func(c schedule.Service) bool { return c.Revision() == spec.Revision() })
+	if s.rollsBack && older && spec.Has(schedule.RollBackStopFirst) {
+		spec[schedule.StopFirst] = 1
+	}
 	allAtOnce := spec.AllAtOnce(s.replicas() - s.vacancies())
 	switch {
 	case s.removing, p.m.outside, !spec.Has(schedule.Global) && !spec.Has(schedule.Replicas), p.slot == 1 && within(patience, s.moved):

@@ -96,6 +96,7 @@ func (s *service) read(stored *api.Service) {
 	}
 	u := stored.UpdateStatus
 	s.showsPause = u != nil && u.State == api.UpdateStatus_PAUSED && !reason.CanariesHeld.In(u.Message)
+	s.rollsBack = u != nil && u.State >= api.UpdateStatus_ROLLBACK_STARTED
 	if u != nil {
 		s.w.logf("    %s v%d is %v: %s", s.name, spec[schedule.Version], u.State, u.Message)
 	}
