@@ -57,9 +57,9 @@ func (s *snapshot) needsNoProof(t *api.Task) bool {
 	return c.parallelism == 0 || int(min(s.replicas(), math.MaxInt32)) <= c.parallelism
 }
 
-// reaches reports whether the leader has no doubt that a task's node is there.
+// reaches reports whether the leader has no doubt that a task is there.
 func (s *snapshot) reaches(t *api.Task) bool {
-	return !isDown(s.Nodes[t.NodeID]) && (s.unreachable == nil || !s.unreachable(t.NodeID))
+	return !isDown(s.Nodes[t.NodeID]) && (s.unreachable == nil || !s.unreachable(t))
 }
 
 // findMainstays returns the serving tasks of the highest standing.

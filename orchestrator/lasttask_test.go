@@ -35,9 +35,9 @@ func (s *sim) expectKept(x *api.Task, d time.Duration) {
 }
 
 func TestScalingKeepsTheReachableTask(t *testing.T) {
-	for range 4 { // the IDs decide which task is surplus otherwise
+	for i := range 8 { // the IDs decide which task is surplus otherwise
 		withTwo(t, nil, func(s *sim, lost, living *api.Task) {
-			s.lost.Store(lost.NodeID, true)
+			s.lost.Store([]string{lost.NodeID, lost.ID}[i%2], true)
 			s.change(scale(1))
 			s.awaitServing("v1", 1)
 			s.expectKept(living, 0)

@@ -173,15 +173,15 @@ func (o *Orchestrator) plan(ctx context.Context, v View) ([]Change, time.Time) {
 	now := time.Now()
 	v.Stepped = o.steps.observe(now.Round(0), now.Sub(o.steps.base))
 	var again time.Time
-	known := map[string]bool{} // so that a plan has one answer for each node
-	v.unreachable = func(nodeID string) bool {
-		if _, ok := known[nodeID]; !ok {
-			known[nodeID] = o.Liveness.Unreachable(ctx, nodeID)
+	known := map[string]bool{} // so that a plan has one answer for each task
+	v.unreachable = func(t *api.Task) bool {
+		if _, ok := known[t.ID]; !ok {
+			known[t.ID] = o.Liveness.Unreachable(ctx, t.NodeID) || o.Liveness.Disowned(t.ID)
 		}
-		if known[nodeID] {
+		if known[t.ID] {
 			again = now.Add(fullPeriod) // no event says that it answers again
 		}
-		return known[nodeID]
+		return known[t.ID]
 	}
 	changes, next := Plan(v, now)
 	return changes, earliest(next, again)

@@ -206,6 +206,11 @@ type lostNodes struct{ sync.Map }
 
 func (*lostNodes) Suspected(string) bool { return false }
 
+func (l *lostNodes) Disowned(taskID string) bool {
+	_, lost := l.Load(taskID)
+	return lost
+}
+
 func (l *lostNodes) Ping(_ context.Context, id string) error {
 	if _, lost := l.Load(id); lost {
 		return context.DeadlineExceeded

@@ -29,8 +29,8 @@ type View struct {
 	// Stepped is when the clock was last set forward. Time limits that were running begin again then.
 	Stepped time.Time
 
-	// unreachable reports whether a node that is not Down fails to answer the leader. It may be nil.
-	unreachable func(nodeID string) bool
+	// unreachable reports whether a task's node fails to answer the leader, or says that the task does not serve. It may be nil.
+	unreachable func(*api.Task) bool
 }
 
 // dependsOnOthers reports whether the service waits for something that no event of its own tasks

@@ -26,6 +26,8 @@ const (
 type Nodes interface {
 	// Suspected reports whether traffic avoids a node.
 	Suspected(nodeID string) bool
+	// Disowned reports whether a task does not serve, according to the last report of its node.
+	Disowned(taskID string) bool
 	// Ping calls a node's daemon. It returns nil for a node that is Down or gone, of which there is nothing to find out.
 	Ping(ctx context.Context, nodeID string) error
 }
@@ -60,6 +62,9 @@ func (c *Checker) Unreachable(ctx context.Context, nodeID string) bool {
 	c.call(ctx, nodeID) // starts doubtLimit
 	return true
 }
+
+// Disowned is Nodes.Disowned. After a quick reboot, that report arrives long before the task's status.
+func (c *Checker) Disowned(taskID string) bool { return c != nil && c.nodes.Disowned(taskID) }
 
 // Confirm reports whether a node answers now. If not, it is Unreachable until it does.
 func (c *Checker) Confirm(ctx context.Context, nodeID string) bool {

@@ -18,6 +18,8 @@ type fakeNode struct {
 
 func (n fakeNode) Suspected(string) bool { return n.suspected }
 
+func (fakeNode) Disowned(string) bool { return false }
+
 func (n fakeNode) Ping(ctx context.Context, _ string) error {
 	loop.Sleep(ctx, n.roundTrip)
 	return ctx.Err()

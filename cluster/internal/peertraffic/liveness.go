@@ -12,6 +12,12 @@ import (
 // Suspected implements liveness.Nodes.
 func (t *Exchange) Suspected(nodeID string) bool { return t.Observer.Unreachable(nodeID) }
 
+// Disowned implements liveness.Nodes.
+func (t *Exchange) Disowned(taskID string) bool {
+	v := t.Observer.Verdict(taskID)
+	return v == peers.Ended || v == peers.Fails
+}
+
 // Ping implements liveness.Nodes.
 func (t *Exchange) Ping(ctx context.Context, nodeID string) error {
 	page, _ := t.Applied.Get()
