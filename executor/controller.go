@@ -154,6 +154,10 @@ func (c *controller) Start(ctx context.Context) error {
 	case rec.State == Removing || rec.State == Dead:
 		return fault.Conflict("container %s is being removed", shortID(c.id))
 	case rec.State == Created && !rec.Phase.stops():
+		if err := c.executor.registry.checkFormerWriters(rec); err != nil {
+			c.setReported(err.Error())
+			return exec.MakeTemporary(err)
+		}
 		if err := c.startWithFiles(ctx, ctr); err != nil {
 			if ctx.Err() == nil {
 				c.log().Warn("cannot start task", "err", err)

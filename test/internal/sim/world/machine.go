@@ -34,8 +34,8 @@ type machine struct {
 	spec nodeSpec
 
 	// When each of these was last the case.
-	asleep, led, unled, unready time.Time
-	apart, together             map[*machine]time.Time
+	asleep, led, unled, unready, left time.Time
+	apart, together                   map[*machine]time.Time
 
 	unledSince time.Time // the start of the last such period
 }

@@ -58,7 +58,7 @@ func (w *world) replace(m *machine, step schedule.Step) {
 		w.logf("  the cluster needs that node")
 		return
 	}
-	m.outside = true
+	m.outside, m.left = true, time.Now()
 	if step.Op == schedule.Lose {
 		w.restart(m, step, func() { m.rejoin(manager) })
 		return

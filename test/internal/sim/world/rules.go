@@ -47,13 +47,11 @@ func (p *process) checkPort(port uint16) {
 
 // checkStart judges the start of a process.
 func (s *service) checkStart(p *process) {
+	p.checkWriters()
 	crashes := 0
 	for _, o := range s.processes {
 		if o == p || o.slot != p.slot || p.slot == 0 && o.m != p.m {
 			continue
-		}
-		if o.running() && p.revision.Has(schedule.Volume) {
-			s.w.broken(sim.OneWriter, "%v starts while %v runs", p, o)
 		}
 		// A node that is lost or drained costs no attempt, and a new spec has a full budget.
 		if o.crashed() && o.revision == p.revision && o.started.After(loop.Later(s.changed, loop.Later(o.m.unled, p.m.unled))) && !o.released {
@@ -63,6 +61,19 @@ func (s *service) checkStart(p *process) {
 	excused := s.spec.Has(schedule.RequiresDB) || slices.ContainsFunc(s.w.machines, func(m *machine) bool { return m.spec.deadline != 0 })
 	if most := p.revision[schedule.Attempts]; most > 0 && crashes > most && p.revision == s.spec.Revision() && !excused {
 		s.w.broken(sim.Budget, "%v starts after %d crashes, with MaxAttempts %d", p, crashes, most)
+	}
+}
+
+// checkWriters looks for another process with the volume of one that starts, also in a removed service.
+func (p *process) checkWriters() {
+	for _, s := range p.m.w.services {
+		for _, o := range s.running() {
+			same := s.name == p.service.name && o.slot == p.slot && o.revision.Has(schedule.Volume) && p.revision.Has(schedule.Volume)
+			givenUp := o.m != p.m && o.started.Before(o.m.left) // by the removal of its node
+			if o != p && same && !givenUp {
+				s.w.broken(sim.OneWriter, "%v starts while %v runs", p, o)
+			}
+		}
 	}
 }
 
