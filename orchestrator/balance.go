@@ -51,7 +51,8 @@ func rebalances(s *api.Service) bool {
 func balanceOf(tasks iter.Seq[*api.Task]) *balance {
 	b := &balance{load: map[string]int{}}
 	for t := range tasks {
-		if t.DesiredState > api.TaskStateRunning || ended(t) {
+		restarts := label(t, LabelFailing) != "" && t.Status.State < api.TaskStateRunning // each time on another node
+		if t.DesiredState > api.TaskStateRunning || ended(t) || restarts {
 			continue
 		}
 		b.load[t.NodeID]++

@@ -4,6 +4,7 @@ package orchestrator
 
 import (
 	"fmt"
+	"slices"
 	"testing"
 	"time"
 
@@ -116,5 +117,15 @@ func TestImproves(t *testing.T) {
 		if got := improves(c.own, c.all); got != c.want {
 			t.Errorf("%+v: %v", c, got)
 		}
+	}
+}
+
+func TestFailingTasksAreNoLoad(t *testing.T) {
+	tasks := []*api.Task{taskAt(1, "n1", api.TaskStatePreparing, 0), taskAt(2, "n2", api.TaskStateRunning, 0)}
+	for _, task := range tasks {
+		setLabel(task, LabelFailing, formatTime(epoch))
+	}
+	if load := balanceOf(slices.Values(tasks)).load; load["n1"] != 0 || load["n2"] != 1 {
+		t.Errorf("load %v, want only the task that has recovered", load)
 	}
 }
