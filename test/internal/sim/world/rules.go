@@ -109,6 +109,9 @@ func (s *service) seemedCovered(p *process, left time.Time) bool {
 	if p.m.unled.After(left.Add(-reconnection)) && p.m.unledSince.Before(decided) {
 		decided = p.m.unledSince.Add(-orderDelay)
 	}
+	if !p.ordered.IsZero() && p.ordered.Before(decided) { // its node has waited for others
+		decided = p.ordered.Add(-tick)
+	}
 	return slices.ContainsFunc(s.processes, func(o *process) bool {
 		return o != p && o.trusted.After(decided) && (o.released || o.troubled.After(decided))
 	})
@@ -193,6 +196,9 @@ func (s *service) available(p *process, m *machine) bool {
 	}
 	// A node without a leader cannot learn of a successor, and a rollout cannot wait for it without end.
 	if m != p.m && !p.ordered.IsZero() && within(reconnection, m.unled) && slices.ContainsFunc(s.processes, func(o *process) bool { return o != p && o.routed && o.answers() }) {
+		return false
+	}
+	if !p.ordered.IsZero() && s.seemedCovered(p, p.ordered) {
 		return false
 	}
 	justDropped := within(propagation, p.knownTo[m]) && !within(reconnection, p.recovers())

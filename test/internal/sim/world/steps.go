@@ -21,7 +21,7 @@ const patience = 30 * time.Second
 
 func (w *world) play(step schedule.Step) {
 	var m *machine
-	w.locked(func() { w.step++; m = w.machineOf(step) })
+	w.locked(func() { w.readSpecs(); w.step++; m = w.machineOf(step) })
 	if step.Op.OnNode() {
 		if m == nil {
 			w.logf("%v: no such node now", step)
