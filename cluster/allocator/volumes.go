@@ -124,13 +124,30 @@ func (p *volumePlacer) place(t *api.Task) placement {
 	}
 	nodeID := p.choose(t, candidates)
 	if nodeID == "" {
-		return placement{}
+		return p.unreported(t, names)
 	}
 	out := placement{volume: found, nodeID: nodeID, wait: p.unusable(t, found, nodeID)}
 	for _, name := range names {
 		out.wait = cmp.Or(out.wait, p.volumes.Held(name, nodeID))
 	}
 	return out
+}
+
+// unreported makes a task wait if a predecessor on a silent node may have created one of its volumes.
+// Each would otherwise take writes that the other lacks.
+func (p *volumePlacer) unreported(t *api.Task, names []string) placement {
+	for _, o := range p.tasks[slotOf(t)] {
+		n := p.nodes[o.NodeID]
+		if n == nil || !liveness.Absent(o) || o.Status.State >= api.TaskStateRunning {
+			continue
+		}
+		for _, name := range volumestate.NamesOf(o, n) {
+			if slices.Contains(names, name) {
+				return placement{name, n.ID, p.unusable(t, name, n.ID)}
+			}
+		}
+	}
+	return placement{}
 }
 
 // locations returns where a volume is, on nodes of the cluster.
