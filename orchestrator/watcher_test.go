@@ -191,6 +191,11 @@ func (w *watcher) stops(s *snapshot, sl *slot) {
 		if isCanary(t) || moves(old) && s.rollout.active {
 			continue // discarded, or its move was called off
 		}
+		if unproven(t) && IsOutdated(t, s.Service, s.Nodes[t.NodeID]) && slices.ContainsFunc(sl.live(), func(o *api.Task) bool {
+			return s.outdated[o.ID] && serving(o) && !unproven(o)
+		}) {
+			continue // superseded, and the task that it was to replace still serves
+		}
 		// A rollout stopped it.
 		proof := false
 		prepared := false
