@@ -16,7 +16,7 @@ const (
 	// labelEvicted is set on a task that was stopped because another one needs its room.
 	labelEvicted  = "satl.evicted"
 	evictedReason = "another task of the service needs its room on the node"
-	// headStart is how long a rollout then creates no task, which the scheduler would prefer to an older one.
+	// headStart is how long a rollout creates no task after an eviction. The scheduler would give a new task the room first.
 	headStart = 2 * schedulerPeriod
 )
 
@@ -57,7 +57,7 @@ func (s *snapshot) headStartEnd() (end time.Time) {
 }
 
 // displacingOld returns the new tasks without traffic if one of them keeps an old task waiting. Canaries that
-// have not failed give way only if the service has nothing else, or it could never be updated while it lacks room.
+// have not failed give way only if the service has nothing else. Otherwise a service that lacks room could never be updated.
 func (c crowdingPlanner) displacingOld() (tasks []*api.Task) {
 	var waiting *api.Task
 	for _, t := range c.Tasks {

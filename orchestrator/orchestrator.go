@@ -151,7 +151,7 @@ func (o *Orchestrator) tidy(ctx context.Context, serviceIDs map[string]bool) {
 	views := map[string]View{}
 	o.store.View(func(tx store.ReadTx) {
 		for id := range serviceIDs {
-			views[id] = viewOf(tx, id, o.leader)
+			views[id] = bareView(tx, id)
 			removed = append(removed, planRemoved(slices.Values(views[id].Tasks))...)
 		}
 	})

@@ -55,12 +55,15 @@ func asSeenBy(n *api.Node, leader string) *api.Node {
 	return n
 }
 
+// bareView reads a service, its tasks and the cluster, without what only Plan needs.
+func bareView(tx store.ReadTx, serviceID string) View {
+	return View{Service: storepeek.Service(tx, serviceID), Tasks: slices.Collect(storepeek.EachTaskOf(tx, serviceID)), Cluster: storepeek.Cluster(tx)}
+}
+
 // viewOf reads one service. leader is the ID of the leading node.
 func viewOf(tx store.ReadTx, serviceID, leader string) View {
-	v := View{
-		Service: storepeek.Service(tx, serviceID), Tasks: slices.Collect(storepeek.EachTaskOf(tx, serviceID)),
-		Nodes: map[string]*api.Node{}, Cluster: storepeek.Cluster(tx),
-	}
+	v := bareView(tx, serviceID)
+	v.Nodes = map[string]*api.Node{}
 	starts := func(t *api.Task) bool { return isLive(t) && !standsIn(t) && !serving(t) }
 	if rebalances(v.Service) && !slices.ContainsFunc(v.Tasks, starts) { // or else no move begins
 		v.Balance = balanceOf(storepeek.EachTask(tx))

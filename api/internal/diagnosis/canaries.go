@@ -33,7 +33,7 @@ func (in Input) slots(apart bool) (replicas, canaries []slot) {
 	for _, t := range in.Tasks {
 		if swarmspec.CanaryOf(t) == swarmspec.NoCanary {
 			old = append(old, t)
-		} else if !orchestrator.IsOutdated(t, in.Service, in.Nodes[t.NodeID]) {
+		} else if !in.outdated(t) {
 			current = append(current, t)
 		}
 	}

@@ -153,7 +153,7 @@ func (in Input) paused(d satl.Diagnosis) *satl.Problem {
 		Kind: satl.RolloutPaused, Cause: "the rollout is paused after a failure", Evidence: []string{d.Rollout.Message}, At: d.Rollout.Started,
 		Advice: fmt.Sprintf("Update the service again to continue, or run `satl service rollback %s`.", d.Name),
 	}
-	if t := in.lastFailed(); t != nil && orchestrator.IsOutdated(t, in.Service, in.Nodes[t.NodeID]) {
+	if t := in.lastFailed(); t != nil && in.outdated(t) {
 		return p // no old task pauses a rollout
 	}
 	if last := d.LastFailure; last != nil {
@@ -239,7 +239,7 @@ func (in Input) rollout() *satl.Rollout {
 		Started: swarmspec.Time(u.StartedAt), Completed: swarmspec.Time(u.CompletedAt), Held: reason.CanariesHeld.In(u.Message),
 	}
 	for _, t := range in.Tasks {
-		if in.serves(t) && (!r.Completed.IsZero() || !orchestrator.IsOutdated(t, in.Service, in.Nodes[t.NodeID])) {
+		if in.serves(t) && (!r.Completed.IsZero() || !in.outdated(t)) {
 			r.Updated++
 		}
 	}

@@ -67,12 +67,11 @@ func (in Input) slotOf(tasks []*api.Task) (s slot, ok bool) {
 	}
 	if u := in.Service.UpdateStatus; u != nil && len(tasks) > 1 {
 		// An old task must not hide a new one that does not start, or that has given up in an update that continued.
-		outdated := func(t *api.Task) bool { return orchestrator.IsOutdated(t, in.Service, in.Nodes[t.NodeID]) }
 		hidden := func(t *api.Task) bool {
 			starts := t.DesiredState <= api.TaskStateRunning && t.Status.State < api.TaskStateRunning && !liveness.Absent(t)
-			return (starts && in.serves(tasks[i]) || u.CompletedAt != nil && failed(t) && in.givenUp(t)) && !outdated(t)
+			return (starts && in.serves(tasks[i]) || u.CompletedAt != nil && failed(t) && in.givenUp(t)) && !in.outdated(t)
 		}
-		if j := slices.IndexFunc(tasks, hidden); j >= 0 && outdated(tasks[i]) {
+		if j := slices.IndexFunc(tasks, hidden); j >= 0 && in.outdated(tasks[i]) {
 			i = j
 		}
 	}
@@ -140,6 +139,10 @@ func (in Input) lastFailed() (last *api.Task) {
 		}
 	}
 	return last
+}
+
+func (in Input) outdated(t *api.Task) bool {
+	return orchestrator.IsOutdated(t, in.Service, in.Nodes[t.NodeID])
 }
 
 func (in Input) serves(t *api.Task) bool {

@@ -4,7 +4,6 @@ package operator
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"net/http"
 
@@ -43,7 +42,7 @@ func (o *Operator) attach(ctx context.Context, t *swarm.TaskSpec, s schedule.Ser
 func (o *Operator) ensure(ctx context.Context, path, name string, spec any) (id string, err error) {
 	var object struct{ ID string }
 	err = o.call(ctx, http.MethodGet, path+name, nil, &object)
-	if r, ok := errors.AsType[*Refusal](err); ok && r.Status == http.StatusNotFound {
+	if notFound(err) {
 		err = o.call(ctx, http.MethodPost, path+"create", spec, &object)
 	}
 	return object.ID, err

@@ -33,6 +33,11 @@ type Refusal struct {
 
 func (r *Refusal) Error() string { return fmt.Sprintf("status %d: %s", r.Status, r.Body) }
 
+func notFound(err error) bool {
+	r, ok := errors.AsType[*Refusal](err)
+	return ok && r.Status == http.StatusNotFound
+}
+
 // Do performs a command. The caller has resolved its Node to a number.
 func (o *Operator) Do(ctx context.Context, s schedule.Step) error {
 	post := func(path string, in any) error { return o.call(ctx, http.MethodPost, path, in, nil) }
@@ -97,7 +102,7 @@ func (o *Operator) RemoveNode(ctx context.Context, name schedule.Node) error {
 	if err == nil {
 		err = o.call(ctx, http.MethodDelete, "/nodes/"+name.String()+"?force=1", nil, nil)
 	}
-	if r, ok := errors.AsType[*Refusal](err); ok && r.Status == http.StatusNotFound {
+	if notFound(err) {
 		return nil
 	}
 	return err

@@ -40,7 +40,7 @@ type process struct {
 	troubled   time.Time              // when a fault last affected it
 	heldBack   bool                   // by satl unready for the task
 	wasUnready time.Time              // when its node could last take it for unready
-	specs      int                    // how many its service had had at its creation
+	specs      int                    // the length of service.specs when it was created
 	outdated   bool                   // the service's task spec has changed since its creation
 	released   bool                   // see service.release
 }

@@ -88,7 +88,7 @@ func (w *world) command(step schedule.Step) {
 	exists, refused := false, func() {}
 	w.locked(func() {
 		if step.Op == schedule.MakeManager || step.Op == schedule.MakeWorker {
-			if w.replacing() { // it could cost the majority for good
+			if w.replacing() { // with a node missing, a role change could leave the managers without a quorum
 				return
 			}
 			w.rolesChanged = time.Now()

@@ -5,7 +5,8 @@
 //
 // Each machine runs the daemon's own parts, from the API to the traffic table. The runtime, images,
 // networks, packet filter, the sockets of probes and the links between nodes are fakes. The rules look
-// at these, and take from the store only what the operator has asked for, and the orders to stop.
+// at these, and take from the store only what the operator has asked for, the orders to stop, and the
+// states of nodes and rollouts.
 package world
 
 import (
