@@ -3,6 +3,7 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"log/slog"
 	"slices"
@@ -51,18 +52,18 @@ type raftJoiner struct {
 // makes it a worker: raft itself does not notify removed members.
 func (j *raftJoiner) run(ctx context.Context) error {
 	empty := j.raft.Empty()
+	var target uint64 // the leader's index at the first join
 	for wait := time.Duration(0); loop.Sleep(ctx, wait); {
 		joined := j.joined() && !empty
-		if leader, _ := j.raft.Leader(); joined && leader != "" {
+		if leader, _ := j.raft.Leader(); joined && leader != "" && j.caughtUp.Load() {
 			wait = memberCheck
 			continue
 		}
 		wait = joinRetry
 		switch index, err := j.join(ctx, empty); {
 		case err == nil:
-			empty = false
-			j.applied.Await(ctx, index)
-			j.caughtUp.Store(true)
+			empty, target = false, cmp.Or(target, index)
+			j.catchUp(ctx, target)
 		case status.Code(err) == codes.PermissionDenied:
 			j.log.Info("node is no longer a manager", "reason", status.Convert(err).Message())
 			j.cert.demote()
@@ -72,6 +73,15 @@ func (j *raftJoiner) run(ctx context.Context) error {
 		}
 	}
 	return nil
+}
+
+// catchUp waits for the store to reach an index. The wait is limited, because a manager that is removed meanwhile gets no more entries.
+func (j *raftJoiner) catchUp(ctx context.Context, index uint64) {
+	ctx, cancel := context.WithTimeout(ctx, memberCheck)
+	defer cancel()
+	if j.applied.Await(ctx, index); ctx.Err() == nil {
+		j.caughtUp.Store(true)
+	}
 }
 
 // joined reports whether raft knows this node under its current address.

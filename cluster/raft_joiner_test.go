@@ -4,6 +4,7 @@ package cluster
 
 import (
 	"fmt"
+	"math"
 	"slices"
 	"testing"
 	"time"
@@ -121,4 +122,17 @@ func TestStopDuringRemoval(t *testing.T) {
 		}
 		return ""
 	})
+}
+
+// A manager that is removed just after its join never gets the leader's index, and must be free to ask again.
+func TestCatchUpEnds(t *testing.T) {
+	t.Parallel()
+	m := startNode(t, stateDir(t), newFake(), nil).m()
+	j := &raftJoiner{applied: m.joiner.applied}
+	if j.catchUp(t.Context(), math.MaxUint64); j.caughtUp.Load() {
+		t.Error("it has caught up with an index that does not exist")
+	}
+	if j.catchUp(t.Context(), m.raft.GetVersion().Index); !j.caughtUp.Load() {
+		t.Error("it has not caught up with its own index")
+	}
 }
