@@ -39,6 +39,7 @@ type taskAgent struct {
 	broker     *connectionbroker.Broker
 	tasks      *taskDB
 	leaderUp   <-chan struct{} // see readiness; nil on a worker
+	loaded     <-chan struct{} // likewise
 	cert       *certRenewer
 	registered atomic.Bool // a manager has answered
 	log        *slog.Logger
@@ -51,6 +52,7 @@ func (t *taskAgent) run(ctx context.Context) error {
 		case <-ctx.Done():
 			return nil
 		case <-t.leaderUp:
+		case <-t.loaded: // another manager leads
 		case <-time.After(agentStartWait):
 		}
 	}

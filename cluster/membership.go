@@ -205,6 +205,7 @@ func (m *membership) connectManager(access *rpc.Access, applied rpc.AppliedIndex
 		up:       make(chan struct{}),
 	}
 	m.ready.leaderUp, m.agent.leaderUp = m.leadership.up, m.leadership.up
+	m.agent.loaded = m.ready.loaded
 	m.joiner = &raftJoiner{
 		self: m.id.NodeID(), advertise: m.advertise, raft: m.raft, conns: m.conns, managers: m.managers,
 		calls: m.calls, applied: applied, cert: m.cert, log: m.log,
