@@ -133,16 +133,17 @@ func (p *volumePlacer) place(t *api.Task) placement {
 	return out
 }
 
-// unreported makes a task wait if a predecessor on a silent node may have created one of its volumes.
-// Each would otherwise take writes that the other lacks.
+// unreported places a task with a predecessor that has not ended, and whose node may have created one of its volumes
+// without saying so yet. A second volume would take writes that the first one lacks.
 func (p *volumePlacer) unreported(t *api.Task, names []string) placement {
 	for _, o := range p.tasks[slotOf(t)] {
 		n := p.nodes[o.NodeID]
-		if n == nil || !liveness.Absent(o) || o.Status.State >= api.TaskStateRunning {
+		if n == nil || o.Status.State < api.TaskStateAssigned || o.Status.State > api.TaskStateRunning {
 			continue
 		}
 		for _, name := range volumestate.NamesOf(o, n) {
-			if slices.Contains(names, name) {
+			reported := slices.ContainsFunc(p.volumes.Locations[name], func(l volumestate.Location) bool { return l.NodeID == n.ID })
+			if !reported && slices.Contains(names, name) {
 				return placement{name, n.ID, p.unusable(t, name, n.ID)}
 			}
 		}
