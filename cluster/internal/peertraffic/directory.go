@@ -5,7 +5,6 @@ package peertraffic
 import (
 	"context"
 	"encoding/json"
-	"fmt"
 	"maps"
 	"sync"
 
@@ -91,27 +90,6 @@ func (t *Exchange) wakeAtOwnChanges(ctx context.Context) error {
 		if !loop.Wait(ctx, changed, -1) {
 			return nil
 		}
-	}
-}
-
-func (t *Exchange) newFollower() *peers.Follower {
-	return &peers.Follower{
-		Log: t.Log, OnChange: t.pending.add,
-		Select: func(except ...string) (string, error) {
-			manager, err := t.Remotes.Select(except...)
-			return manager.Addr, err
-		},
-		Ask: func(ctx context.Context, addr string, r peers.Request) (part peers.Part[peers.Item], err error) {
-			err = t.Conns.CallManager(ctx, addr, rpc.CallGetChanges, r, &part)
-			if status.Code(err) == codes.Unimplemented {
-				err = fmt.Errorf("%w: %w", peers.ErrOnlyPages, err)
-			}
-			return part, err
-		},
-		AskPage: func(ctx context.Context, addr, known string) (page peers.Page, err error) {
-			err = t.Conns.CallManager(ctx, addr, rpc.CallGetDirectory, known, &page)
-			return page, err
-		},
 	}
 }
 
