@@ -38,6 +38,9 @@ type machine struct {
 	apart, together                   map[*machine]time.Time
 
 	unledSince time.Time // the start of the last such period
+
+	managers    int       // how many it reaches
+	lostManager time.Time // when that number last fell
 }
 
 func newMachine(w *world, name schedule.Node) *machine {
@@ -64,6 +67,9 @@ func (m *machine) reachesLeader() bool {
 // isolated reports whether the machine reaches no other one.
 func (m *machine) isolated() bool { return count(m.w.machines, m.reaches) == 1 }
 
+// changesManager reports whether the machine is a worker that may still wait for a manager that is gone.
+func (m *machine) changesManager() bool { return !m.manages() && within(reconnection, m.lostManager) }
+
 // observe records the machine's condition.
 func (m *machine) observe() {
 	now := time.Now()
@@ -79,6 +85,11 @@ func (m *machine) observe() {
 	if m.spec.unready || m.unready.After(now.Add(-reconnection)) && m.unled.Equal(now) { // it cannot learn otherwise
 		m.unready = now
 	}
+	managers := count(m.w.machines, func(o *machine) bool { return o.manages() && m.reaches(o) && o.reachesLeader() })
+	if managers < m.managers {
+		m.lostManager = now
+	}
+	m.managers = managers
 	for _, p := range m.processes {
 		p.observe()
 	}

@@ -103,6 +103,7 @@ func (p *process) signal(kill bool) {
 	if p.running() && p.signalled.IsZero() {
 		p.m.w.logf("  %v gets its stop signal", p)
 		p.service.checkStop(p)
+		p.observe()
 		p.signalled = time.Now()
 	}
 	if kill {

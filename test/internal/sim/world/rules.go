@@ -109,7 +109,7 @@ func (s *service) seemedCovered(p *process, left time.Time) bool {
 	if p.m.unled.After(left.Add(-reconnection)) && p.m.unledSince.Before(decided) {
 		decided = p.m.unledSince.Add(-orderDelay)
 	}
-	if !p.ordered.IsZero() && p.ordered.Before(decided) { // its node has waited for others
+	if !p.ordered.IsZero() && p.ordered.Add(-tick).Before(decided) { // its node has waited for others
 		decided = p.ordered.Add(-tick)
 	}
 	return slices.ContainsFunc(s.processes, func(o *process) bool {
@@ -199,6 +199,10 @@ func (s *service) available(p *process, m *machine) bool {
 		return false
 	}
 	if !p.ordered.IsZero() && s.seemedCovered(p, p.ordered) {
+		return false
+	}
+	// News of a task travels through the managers of both nodes.
+	if m != p.m && p.knownTo[m].IsZero() && (m.changesManager() || p.m.changesManager()) {
 		return false
 	}
 	justDropped := within(propagation, p.knownTo[m]) && !within(reconnection, p.recovers())

@@ -93,12 +93,16 @@ func (w *world) command(step schedule.Step) {
 			}
 			w.rolesChanged = time.Now()
 		}
+		s := w.serviceNamed(step.Service)
+		if s != nil && step.Op == schedule.Update && s.spec.With(step.Settings...).SharesVolume() {
+			return // the update was meant for a later service of that name, but the removal of this one failed
+		}
 		for _, m := range w.machines {
 			if m.manages() && m.reachesLeader() {
 				managers = append(managers, m.daemon)
 			}
 		}
-		if s := w.serviceNamed(step.Service); s != nil && managers != nil {
+		if s != nil && managers != nil {
 			exists, refused = true, s.announce(step)
 		}
 	})
