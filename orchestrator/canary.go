@@ -87,7 +87,7 @@ func (c canaryPlanner) plan() (changes []Change, next time.Time) {
 // served reports whether any task serves that is not an outdated canary.
 func (c canaryPlanner) served() bool {
 	return slices.ContainsFunc(c.Tasks, func(t *api.Task) bool {
-		return t.DesiredState == api.TaskStateRunning && serving(t) && (!isCanary(t) || !c.outdated[t.ID])
+		return t.DesiredState == api.TaskStateRunning && serving(t) && c.reaches(t) && (!isCanary(t) || !c.outdated[t.ID])
 	})
 }
 

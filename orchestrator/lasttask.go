@@ -153,7 +153,7 @@ func (s *snapshot) mayGoLast(t *api.Task) bool {
 // replacesAllAtOnce reports whether a rollout is meant to stop all old tasks before it starts new ones.
 func (s *snapshot) replacesAllAtOnce(old *api.Task) bool {
 	c := s.rollout.config
-	if !s.rollout.active || c.startFirst && !hasHostPort(old) || len(s.surplus) > 0 {
+	if !s.rollout.active || s.canaries.holds || c.startFirst && !hasHostPort(old) || len(s.surplus) > 0 {
 		return false
 	}
 	replicas := 0
