@@ -23,15 +23,15 @@ const diocKillStatesNV = 0xc0000000 | unsafe.Sizeof(pfiocNV{})<<16 | 'D'<<8 | 41
 
 // killStates kills states through /dev/pf, which takes some microseconds for each. It
 // returns how many existed.
-func killStates(ids []uint64) (killed int, err error) {
+func killStates(ids []uint64, creators []uint32) (killed int, err error) {
 	dev, err := os.OpenFile("/dev/pf", os.O_RDWR, 0)
 	if err != nil {
 		return 0, err
 	}
 	defer dev.Close()
 	data := make([]byte, 4096) // for the request, and then the reply
-	for _, id := range ids {
-		nv := &pfiocNV{data: unsafe.Pointer(&data[0]), len: uintptr(copy(data, killRequest(id))), size: uintptr(len(data))}
+	for i, id := range ids {
+		nv := &pfiocNV{data: unsafe.Pointer(&data[0]), len: uintptr(copy(data, killRequest(id, creators[i]))), size: uintptr(len(data))}
 		_, _, errno := unix.Syscall(unix.SYS_IOCTL, dev.Fd(), diocKillStatesNV, uintptr(unsafe.Pointer(nv)))
 		runtime.KeepAlive(data)
 		if errno != 0 {

@@ -7,4 +7,4 @@ package pf
 import "errors"
 
 // killStates is implemented on FreeBSD only.
-func killStates([]uint64) (killed int, err error) { return 0, errors.ErrUnsupported }
+func killStates([]uint64, []uint32) (killed int, err error) { return 0, errors.ErrUnsupported }

@@ -21,8 +21,11 @@ func TestKillRequest(t *testing.T) {
 	must(t, err)
 	want, err := hex.DecodeString(strings.Join(strings.Fields(string(text)), ""))
 	must(t, err)
-	if got := killRequest(0xa48e0c6b00000001); !bytes.Equal(got, want) {
+	if got := killRequest(0xa48e0c6b00000001, 0); !bytes.Equal(got, want) {
 		t.Errorf("got\n%x\nwant\n%x", got, want)
+	}
+	if got := killRequest(1, 0x5242698a); !bytes.Contains(got, []byte("creatorid\x00\x52\x42\x69\x8a\x00")) {
+		t.Errorf("the creator is not in network byte order: %x", got)
 	}
 	reply, err := hex.DecodeString("6c000000000000000000002200000000000000030700080000000000000000000000000000006b696c6c6564000100000000000000")
 	must(t, err)

@@ -2,17 +2,20 @@
 
 package pf
 
-import "encoding/binary"
+import (
+	"encoding/binary"
+	"math/bits"
+)
 
 // killRequest returns the argument of the ioctl DIOCKILLSTATESNV of pf(4) that kills
 // the state with the ID, packed as by nv(9). The kernel requires all fields, but
 // ignores the others if there is an ID.
-func killRequest(id uint64) []byte {
+func killRequest(id uint64, creator uint32) []byte {
 	var p packer
 	p.begin()
 	p.list("cmp", func() {
 		p.number("id", id)
-		p.number("creatorid", 0) // this host
+		p.number("creatorid", uint64(bits.ReverseBytes32(creator))) // in network byte order, unlike the ID
 		p.number("direction", 0)
 	})
 	p.number("af", 0)

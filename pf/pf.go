@@ -87,9 +87,6 @@ func New(ctx context.Context, cfg Config) (*Redirector, error) {
 	if r.cfg.Addrs == nil {
 		r.cfg.Addrs = HostAddrs
 	}
-	if r.cfg.KillStates == nil {
-		r.cfg.KillStates = killStates
-	}
 	if cfg.Suffix != "" {
 		r.anchors.nat, r.anchors.rdr = r.anchors.nat+"_"+cfg.Suffix, r.anchors.rdr+"_"+cfg.Suffix
 	}

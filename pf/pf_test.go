@@ -309,7 +309,7 @@ func TestCut(t *testing.T) {
 		"all udp 10.88.0.3:53 (192.0.2.1:5300) <- 192.0.2.9:2 SINGLE:SINGLE\n   id: 9 creatorid: 8\n" +
 		"all tcp 192.0.2.1:22 <- 192.0.2.9:3 ESTABLISHED:ESTABLISHED\n   id: a creatorid: 8\n"
 	must(t, r.Cut(t.Context(), []redirect.Flow{{Key: redirect.Key{Proto: "udp", Published: 5300}, Keep: ports("10.88.0.3:53")}}))
-	if !slices.Equal(m.killed, []string{"7"}) {
+	if !slices.Equal(m.killed, []string{"7/8"}) {
 		t.Errorf("killed %v", m.killed)
 	}
 	m.calls = nil

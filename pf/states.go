@@ -9,7 +9,6 @@ import (
 	"net"
 	"net/netip"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
@@ -36,8 +35,12 @@ type pfState struct {
 	in                  bool // inbound
 	client              netip.AddrPort
 	via                 netip.AddrPort // outbound: the client as the endpoint sees it
-	id                  string
+	stateID
 }
+
+// stateID identifies a state by two hexadecimal numbers. The creator is pf's host ID when the state was
+// created, and each load of pf.conf draws a new one.
+type stateID struct{ id, creator string }
 
 // ends identifies a connection. Its inbound and outbound states have the same ends.
 type ends struct {
@@ -55,9 +58,9 @@ func parseStates(text string) (out []pfState) {
 			continue
 		}
 		if line[0] == ' ' || line[0] == '\t' {
-			for i := 0; len(out) > 0 && out[len(out)-1].id == "" && i+1 < len(f); i++ {
-				if f[i] == "id:" {
-					out[len(out)-1].id = f[i+1]
+			for i := 0; len(out) > 0 && out[len(out)-1].id == "" && i+3 < len(f); i++ {
+				if f[i] == "id:" && f[i+2] == "creatorid:" {
+					out[len(out)-1].stateID = stateID{f[i+1], f[i+3]}
 				}
 			}
 			continue
@@ -113,12 +116,12 @@ func parseHost(text string) (netip.AddrPort, error) {
 //
 // Both states of a UDP flow that an endpoint began from its own port are killed when it joins a
 // pool. Otherwise its replies to that peer would leave from the flow's translated port.
-func statesToKill(states []pfState, flows []redirect.Flow, h redirect.HostView) (ids []string) {
+func statesToKill(states []pfState, flows []redirect.Flow, h redirect.HostView) (ids []stateID) {
 	cut, live := make(map[ends]bool), make(map[ends]bool)
 	for _, s := range states {
 		switch {
 		case slices.ContainsFunc(flows, func(f redirect.Flow) bool { return s.in && f.Selects(s.Connection, h) }):
-			ids = append(ids, s.id)
+			ids = append(ids, s.stateID)
 			cut[s.ends()] = true
 		case s.in:
 			live[s.ends()] = true
@@ -132,7 +135,7 @@ func statesToKill(states []pfState, flows []redirect.Flow, h redirect.HostView) 
 		orphan := certain && h.InSubnets(s.Answers.Addr()) && !h.Local(s.client.Addr()) && !live[s.ends()]
 		reversed := slices.ContainsFunc(flows, func(f redirect.Flow) bool { return s.Proto == f.Proto && slices.Contains(f.Joined, s.client) })
 		if !cut[s.ends()] && reversed || !s.in && (cut[s.ends()] || orphan) {
-			ids = append(ids, s.id)
+			ids = append(ids, s.stateID)
 		}
 	}
 	return ids
@@ -177,23 +180,26 @@ func (r *Redirector) Cut(ctx context.Context, flows []redirect.Flow) error {
 	return r.killByPfctl(ctx, ids)
 }
 
-// killByKernel kills states without pfctl(8), which prints IDs as hexadecimal numbers.
-func (r *Redirector) killByKernel(ids []string) (killed int, err error) {
-	numbers := make([]uint64, len(ids))
-	for i, id := range ids {
-		if numbers[i], err = strconv.ParseUint(id, 16, 64); err != nil {
+// killByKernel kills states without pfctl(8).
+func (r *Redirector) killByKernel(states []stateID) (killed int, err error) {
+	ids, creators := make([]uint64, len(states)), make([]uint32, len(states))
+	for i, s := range states {
+		if _, err := fmt.Sscanf(s.id+" "+s.creator, "%x %x", &ids[i], &creators[i]); err != nil {
 			return 0, fmt.Errorf("parse ID of pf state: %w", err)
 		}
 	}
-	return r.cfg.KillStates(numbers)
+	if r.cfg.KillStates != nil {
+		return r.cfg.KillStates(ids)
+	}
+	return killStates(ids, creators)
 }
 
 // killByPfctl kills states with a call of pfctl(8) for each.
-func (r *Redirector) killByPfctl(ctx context.Context, ids []string) error {
+func (r *Redirector) killByPfctl(ctx context.Context, ids []stateID) error {
 	until := time.Now().Add(killTimeout)
 	var work errgroup.Group
 	work.SetLimit(maxKills)
-	for i, id := range ids {
+	for i, s := range ids {
 		if ctx.Err() != nil {
 			return errors.Join(work.Wait(), ctx.Err())
 		}
@@ -204,8 +210,8 @@ func (r *Redirector) killByPfctl(ctx context.Context, ids []string) error {
 			return fmt.Errorf("kill pf states: %d of %d left after %s: %w", len(ids)-i, len(ids), killTimeout, context.DeadlineExceeded)
 		}
 		work.Go(func() error {
-			if _, err := r.pfctl(ctx, call{args: []string{"-k", "id", "-k", id}}); err != nil {
-				return fmt.Errorf("kill pf state %s: %w", id, err)
+			if _, err := r.pfctl(ctx, call{args: []string{"-k", "id", "-k", s.id + "/" + s.creator}}); err != nil {
+				return fmt.Errorf("kill pf state %s: %w", s.id, err)
 			}
 			return nil
 		})

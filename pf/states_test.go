@@ -16,6 +16,14 @@ func anyOf(addrs ...netip.Addr) func(netip.Addr) bool {
 	return func(a netip.Addr) bool { return slices.Contains(addrs, a) }
 }
 
+func idsOf(states []stateID) string {
+	var ids []string
+	for _, s := range states {
+		ids = append(ids, s.id)
+	}
+	return strings.Join(ids, " ")
+}
+
 // The listing is from FreeBSD 14.
 func TestStates(t *testing.T) {
 	text, err := os.ReadFile("../testdata/freebsd/pfctl-states.txt")
@@ -59,7 +67,7 @@ func TestStates(t *testing.T) {
 		if c.keep != "" {
 			c.flow.Keep = ports(c.keep)
 		}
-		if got := strings.Join(statesToKill(states, []redirect.Flow{c.flow}, h), " "); got != c.want {
+		if got := idsOf(statesToKill(states, []redirect.Flow{c.flow}, h)); got != c.want {
 			t.Errorf("row %d: %s, want %s", i, got, c.want)
 		}
 	}
@@ -81,7 +89,7 @@ all tcp 192.0.2.1:59211 (10.89.0.2:53) -> 192.0.2.9:4445       ESTABLISHED:ESTAB
 `)
 	h := redirect.HostView{Subnets: []redirect.Subnet{{Prefix: netip.MustParsePrefix("10.89.0.0/24")}}, Local: anyOf(netip.MustParseAddr("192.0.2.1"))}
 	flow := redirect.Flow{Key: redirect.Key{Proto: "udp", Published: 5300}, Keep: ports("10.89.0.2:53", "10.89.0.3:53"), Joined: ports("10.89.0.2:53")}
-	if got := strings.Join(statesToKill(states, []redirect.Flow{flow}, h), " "); got != "01 02" {
+	if got := idsOf(statesToKill(states, []redirect.Flow{flow}, h)); got != "01 02" {
 		t.Errorf("killed %s, want 01 02", got)
 	}
 }
@@ -133,11 +141,11 @@ all udp 10.0.1.7:60005 (198.51.100.7:4003) -> 10.0.1.20:5300       MULTIPLE:MULT
 		{redirect.Flow{Key: redirect.Key{Proto: "tcp", Published: 8080}}, ""},
 		{redirect.Flow{Key: redirect.Key{Proto: "tcp", Published: 8080}, Endpoint: gone, All: true}, "03 04"},
 	} {
-		if got := strings.Join(statesToKill(parseStates(listing), []redirect.Flow{c.flow}, h), " "); got != c.want {
+		if got := idsOf(statesToKill(parseStates(listing), []redirect.Flow{c.flow}, h)); got != c.want {
 			t.Errorf("row %d: %s, want %s", i, got, c.want)
 		}
 		// States whose counterparts an earlier attempt has killed.
-		if got, want := strings.Join(statesToKill(parseStates(listing+left), []redirect.Flow{c.flow}, h), " "), strings.TrimSpace(c.want+" 13 14"); got != want {
+		if got, want := idsOf(statesToKill(parseStates(listing+left), []redirect.Flow{c.flow}, h)), strings.TrimSpace(c.want+" 13 14"); got != want {
 			t.Errorf("row %d: %s, want %s", i, got, want)
 		}
 	}
@@ -158,7 +166,7 @@ all ipv6-icmp ff02::1:ff00:2[135] <- fd00:1::3       NO_TRAFFIC:NO_TRAFFIC
 	h := redirect.HostView{Subnets: []redirect.Subnet{back6}, Local: anyOf(host6, back6.Gateway())}
 	for host, want := range map[netip.Addr]string{netip.IPv6Unspecified(): "01 02", host6: "01 02", netip.IPv4Unspecified(): ""} {
 		flow := redirect.Flow{Key: redirect.Key{Proto: "udp", HostIP: host, Published: 5300}, Keep: ports("[fd00:1::3]:53")}
-		if got := strings.Join(statesToKill(parseStates(listing), []redirect.Flow{flow}, h), " "); got != want {
+		if got := idsOf(statesToKill(parseStates(listing), []redirect.Flow{flow}, h)); got != want {
 			t.Errorf("%s: %s, want %s", flow.Key, got, want)
 		}
 	}

@@ -131,7 +131,9 @@ func pfReplace(c *call) error {
 }
 
 func pfKill(c *call) error {
-	c.w.PF.States = slices.DeleteFunc(c.w.PF.States, func(s world.State) bool { return s.ID == c.arg["ID"] })
+	c.w.PF.States = slices.DeleteFunc(c.w.PF.States, func(s world.State) bool {
+		return c.arg["ID"] == fmt.Sprintf("%s/%08x", s.ID, s.Creator) || c.arg["ID"] == s.ID && s.Creator == c.w.PF.HostID
+	})
 	return nil
 }
 
@@ -154,8 +156,8 @@ func pfStates(c *call) error {
 		case s.HalfOpen:
 			ends = [2]string{"SYN_SENT", "CLOSED"}
 		}
-		c.printf("all %s %s       %s:%s\n   age 00:00:01, expires in 00:00:59, %d:%d pkts, 60:60 bytes, rule 0\n   id: %s creatorid: 5242698a\n",
-			s.Proto, ipv6Port.ReplaceAllString(flow, "$1[$2]"), ends[0], ends[1], s.Packets, s.Packets, s.ID)
+		c.printf("all %s %s       %s:%s\n   age 00:00:01, expires in 00:00:59, %d:%d pkts, 60:60 bytes, rule 0\n   id: %s creatorid: %08x\n",
+			s.Proto, ipv6Port.ReplaceAllString(flow, "$1[$2]"), ends[0], ends[1], s.Packets, s.Packets, s.ID, s.Creator)
 	}
 	return nil
 }

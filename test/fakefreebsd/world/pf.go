@@ -15,6 +15,7 @@ type PF struct {
 	Anchors map[string]*Anchor // by name; "" is the main ruleset
 	States  []State
 	NextID  int
+	HostID  int // changes with each load of the main ruleset
 }
 
 // Anchor is a ruleset with its tables.
@@ -33,6 +34,7 @@ type Table struct {
 // State is one entry of pf's state table. A redirected flow has two.
 type State struct {
 	ID       string
+	Creator  int // the HostID of its time
 	Proto    string
 	In       bool   // made by an arriving packet
 	Client   string // address:port
@@ -52,6 +54,9 @@ func (p *PF) Load(anchor, text string) error {
 	rules, err := pfconf.Parse(text)
 	if err != nil {
 		return err
+	}
+	if anchor == "" {
+		p.HostID++
 	}
 	next := &Anchor{Text: text, Tables: make(map[string]*Table)}
 	if old := p.Anchors[anchor]; old != nil {
@@ -100,6 +105,6 @@ func (p *PF) AnchorNames() []string {
 // AddState adds a state with a new ID.
 func (p *PF) AddState(s State) {
 	p.NextID++
-	s.ID = fmt.Sprintf("a48e0c6b%08x", p.NextID)
+	s.ID, s.Creator = fmt.Sprintf("a48e0c6b%08x", p.NextID), p.HostID
 	p.States = append(p.States, s)
 }
