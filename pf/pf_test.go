@@ -256,7 +256,7 @@ func TestAuditAdaptsToHost(t *testing.T) {
 	if same, err := r.Audit(t.Context()); !same || err != nil {
 		t.Errorf("audit: same %t, error %v", same, err)
 	}
-	if text := m.anchors["satl/nat"].text; !strings.Contains(text, "nat on wg0 inet from 10.88.0.0/20 to any -> (wg0)") {
+	if text := m.anchors["satl/nat"].text; !strings.Contains(text, "nat on wg0 inet from 10.88.0.0/20 to any -> (wg0:0)") {
 		t.Errorf("nat rules: got %s", text)
 	}
 	if w := r.Warnings(t.Context(), nil); len(w) > 0 {

@@ -20,6 +20,11 @@ const maxTableName = 31
 // tag marks redirected packets until they leave the host.
 const tag = "satl"
 
+// natPorts are the source ports of translated connections. pf keeps the port of a closed connection for 90 s, so its
+// default range of 15,535 allows only 170 new connections a second to one destination. A shorter timeout is no remedy:
+// the destination may still have the port in TIME_WAIT.
+const natPorts = "1024:65535"
+
 // family returns pf's name for the family of an address.
 func family(a netip.Addr) string {
 	if a.Is6() {
@@ -240,6 +245,9 @@ func rdrText(r redirect.Rules, host hostConfig, what extent) string {
 	}
 	isolate(&tables, &filter, r.Subnets, host)
 	filterVirtual(&filter, r.Virtual, host)
+	for _, s := range r.Subnets { // if pf.conf blocked probes, healthy tasks would be replaced
+		fmt.Fprintf(&filter, "pass out quick on %s %s proto tcp from %s to %s ! tagged %s\n", s.Bridge, family(s.Prefix.Addr()), s.Gateway(), s.Prefix, tag)
+	}
 	return tables.String() + translation.String() + filter.String()
 }
 
@@ -289,16 +297,13 @@ func natText(r redirect.Rules, host hostConfig) string {
 				fmt.Fprintf(&b, "no nat on %s %s from ! <satl_networks> to %s tagged %s\n", s.Bridge, af, a, tag)
 			}
 		}
-		fmt.Fprintf(&b, "nat on %s %s from %s to %s tagged %s -> %s\n", s.Bridge, af, from, s.Prefix, tag, s.Gateway())
+		fmt.Fprintf(&b, "nat on %s %s from %s to %s tagged %s -> %s port %s\n", s.Bridge, af, from, s.Prefix, tag, s.Gateway(), natPorts)
 		if s.Internal {
 			continue
 		}
 		for _, up := range host.uplinks {
-			to := up
-			if s.Prefix.Addr().Is6() {
-				to += ":0" // or pf would also use the link-local address (sys/netpfil/pf/pf_if.c)
-			}
-			fmt.Fprintf(&b, "nat on %s %s from %s to any -> (%s)\n", up, af, s.Prefix, to)
+			// Without :0, pf would also use aliases and the link-local address (sys/netpfil/pf/pf_if.c).
+			fmt.Fprintf(&b, "nat on %s %s from %s to any -> (%[1]s:0) port %[4]s\n", up, af, s.Prefix, natPorts)
 		}
 	}
 	return b.String()

@@ -58,7 +58,7 @@ func (b both) Cut(ctx context.Context, f []redirect.Flow) error {
 	return errors.Join(b.local.Cut(ctx, f), b.Redirector.Cut(ctx, f))
 }
 
-func newHost(t *testing.T) *host {
+func newHost(t *testing.T, change ...func(*pf.Config)) *host {
 	t.Helper()
 	jailtest.Require(t)
 	if out, err := jailtest.Run("sysctl", "-n", "net.inet.ip.forwarding"); err != nil || strings.TrimSpace(out) != "1" {
@@ -86,7 +86,11 @@ func newHost(t *testing.T) *host {
 			}
 		}
 	})
-	filter, err := pf.New(t.Context(), pf.Config{Suffix: m.Mark(), Group: m.Group(), Uplinks: m.Uplinks, Run: slow})
+	cfg := pf.Config{Suffix: m.Mark(), Group: m.Group(), Uplinks: m.Uplinks, Run: slow}
+	for _, c := range change {
+		c(&cfg)
+	}
+	filter, err := pf.New(t.Context(), cfg)
 	if err != nil && strings.Contains(err.Error(), "pf") {
 		t.Skip("SKIPPED: ", err)
 	}

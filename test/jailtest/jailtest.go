@@ -25,7 +25,7 @@ import (
 )
 
 // taskEnv is the environment variable that tells the test binary what to do in a
-// jail: "serve NETWORK ADDR TEXT" or "talk NETWORK ADDR".
+// jail: "serve NETWORK ADDR TEXT", "talk NETWORK ADDR" or "flood ADDR COUNT".
 const taskEnv = "SATL_JAILTEST_DO"
 
 // Main runs a package's tests, or the task that one of them started in a jail.
@@ -38,6 +38,8 @@ func Main(m *testing.M) {
 	switch words[0] {
 	case "serve":
 		err = serve(words[1], words[2], words[3])
+	case "flood":
+		err = flood(words[1], words[2])
 	case "talk":
 		err = talk(words[1], words[2])
 	}

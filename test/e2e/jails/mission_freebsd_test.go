@@ -52,16 +52,25 @@ func runMission(t *testing.T, launch func(*daemon) launcher, zfsRoot string) {
 	if clones := strings.Contains(run(t, "mount", "-p"), zfsRoot+"/containers/"); clones != (zfsRoot != "off") {
 		t.Fatalf("with --zfs-root %s, roots are clones: %t", zfsRoot, clones)
 	}
+	m.loadFirewall()
 	m.gate()
 	func() {
 		defer startLoad(t, m.client, missionPort)()
 		m.withdrawal()
+		m.loadFirewall()
 		m.rollingUpdate()
 		m.crash()
 	}()
 	m.hangingProbe()
 	m.maxAttempts()
 	m.cleanUp()
+}
+
+// loadFirewall loads the manual's pf.conf, which blocks by default, if the host is disposable.
+func (m *mission) loadFirewall() {
+	if jailtest.MayLoadPF() {
+		jailtest.BlockByDefault(m.t, "epair951a", "10.68.0.0/16", jailtest.PassTasks)
+	}
 }
 
 // runContainer starts testapp in the network front, and returns its ID.

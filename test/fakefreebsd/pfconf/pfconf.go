@@ -55,11 +55,11 @@ const (
 var (
 	tableForm  = form(`^table <(` + tableName + `)> (persist|const)(?: \{(?: (.+))? \})?$`)
 	anchorForm = form(`^((?:nat-|rdr-)?anchor) "(.+)"$`)
-	ruleForm   = form(`^(nat|no nat|no rdr|rdr pass|pass (?:in )?quick|block (?:drop|return) (?:in|out) quick)(?: on ((?:! )?` + iface + `))?(?: (inet6?))?` +
-		`(?: proto (tcp|udp|ipv6-icmp))? from ` + host + ` to ` + host + `(?: port (\d{1,5}(?::\d{1,5})?))?(?: tag(?:ged)? \w+)?` +
+	ruleForm   = form(`^(nat|no nat|no rdr|rdr pass|pass (?:in |out )?quick|block (?:drop|return) (?:in|out) quick)(?: on ((?:! )?` + iface + `))?(?: (inet6?))?` +
+		`(?: proto (tcp|udp|ipv6-icmp))? from ` + host + ` to ` + host + `(?: port (\d{1,5}(?::\d{1,5})?))?(?: (?:tag|tagged|! tagged) \w+)?` +
 		`(?: icmp6-type \{ neighbrsol, neighbradv \} no state)?` +
 		`(?: flags any keep state \(sloppy(?:, tcp\.(?:closing|finwait|closed) \d+)*\))?` +
-		`(?: -> (<` + tableName + `>|\(` + iface + `(?::0)?\)|[\da-f:.]+)(?:(?: port (\d{1,5}))? round-robin)?)?$`)
+		`(?: -> (<` + tableName + `>|\(` + iface + `(?::0)?\)|[\da-f:.]+)(?:(?: port (\d{1,5}))? round-robin| port \d{1,5}:\d{1,5})?)?$`)
 )
 
 func form(pattern string) func() *regexp.Regexp {

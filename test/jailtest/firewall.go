@@ -1,0 +1,48 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+//go:build freebsdhost
+
+package jailtest
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"testing"
+)
+
+// firewall is the pf.conf of docs/freebsd.md, except that ssh passes on all interfaces.
+const firewall = `ext_if = %q
+tasks = %q
+set skip on lo0
+nat-anchor "satl/*"
+rdr-anchor "satl/*"
+anchor "satl/*"
+block all
+pass in proto tcp to port ssh
+pass out on $ext_if
+%s`
+
+// PassTasks are the rules of the manual for the traffic of tasks.
+const PassTasks = `pass out tagged satl
+pass on ! $ext_if from $tasks
+`
+
+// MayLoadPF reports whether the tests may replace pf's main ruleset.
+func MayLoadPF() bool { return os.Getenv("SATL_TEST_LOAD_PF") != "" }
+
+// BlockByDefault loads a pf.conf that blocks by default and ends with the given rules, until the test ends.
+func BlockByDefault(t testing.TB, uplink, subnet, rules string) {
+	t.Helper()
+	if !MayLoadPF() {
+		t.Skip("SKIPPED: replaces pf's rules; allow that with scripts/freebsd-test -D")
+	}
+	load := func(path string) {
+		_, err := Run("pfctl", "-f", path)
+		Must(t, err)
+	}
+	path := filepath.Join(t.TempDir(), "pf.conf")
+	Must(t, os.WriteFile(path, fmt.Appendf(nil, firewall, uplink, subnet, rules), 0o600))
+	t.Cleanup(func() { load("/etc/pf.conf") })
+	load(path)
+}
