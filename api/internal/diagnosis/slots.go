@@ -66,10 +66,10 @@ func (in Input) slotOf(tasks []*api.Task) (s slot, ok bool) {
 		}
 	}
 	if u := in.Service.UpdateStatus; u != nil && len(tasks) > 1 {
-		// An old task must not hide a new one that does not start, or that has given up in an update that continued.
+		// An old task must not hide a new one that does not serve, or that has given up in an update that continued.
 		hidden := func(t *api.Task) bool {
-			starts := t.DesiredState <= api.TaskStateRunning && t.Status.State < api.TaskStateRunning && !liveness.Absent(t)
-			return (starts && in.serves(tasks[i]) || u.CompletedAt != nil && failed(t) && in.givenUp(t)) && !in.outdated(t)
+			waits := t.DesiredState <= api.TaskStateRunning && t.Status.State <= api.TaskStateRunning && !in.serves(t) && !liveness.Absent(t)
+			return (waits && in.serves(tasks[i]) || u.CompletedAt != nil && failed(t) && in.givenUp(t)) && !in.outdated(t)
 		}
 		if j := slices.IndexFunc(tasks, hidden); j >= 0 && in.outdated(tasks[i]) {
 			i = j
