@@ -19,6 +19,7 @@ type process struct {
 	taskID   string
 	slot     int              // 0 in a global service
 	revision schedule.Service // see schedule.Service.Revision
+	demands  string           // the resources and placement of its task, which are not part of revision
 	addrs    []netip.Addr
 
 	started, signalled time.Time

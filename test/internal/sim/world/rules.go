@@ -48,9 +48,10 @@ func (p *process) checkPort(port uint16) {
 // checkStart judges the start of a process.
 func (s *service) checkStart(p *process) {
 	p.checkWriters()
+	s.w.readSpecs()
 	crashes := 0
 	for _, o := range s.processes {
-		if o == p || o.slot != p.slot || p.slot == 0 && o.m != p.m {
+		if o == p || o.demands != p.demands || o.slot != p.slot || p.slot == 0 && o.m != p.m {
 			continue
 		}
 		// A node that is lost or drained costs no attempt, and a new spec has a full budget.

@@ -110,6 +110,10 @@ func (p *process) read(tx store.ReadTx) {
 		return
 	}
 	if t := storepeek.Task(tx, p.taskID); t != nil {
+		if p.demands == "" {
+			spec := orchestrator.SpecOf(t)
+			p.demands = spec.Resources.String() + spec.Placement.String()
+		}
 		if p.heldBack = !swarmspec.Ready(t.Annotations); t.DesiredState > api.TaskStateRunning {
 			p.ordered = time.Now()
 		}
