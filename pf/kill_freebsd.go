@@ -31,7 +31,7 @@ func killStates(ids []uint64, creators []uint32) (killed int, err error) {
 	defer dev.Close()
 	data := make([]byte, 4096) // for the request, and then the reply
 	for i, id := range ids {
-		nv := &pfiocNV{data: unsafe.Pointer(&data[0]), len: uintptr(copy(data, killRequest(id, creators[i]))), size: uintptr(len(data))}
+		nv := &pfiocNV{data: unsafe.Pointer(&data[0]), len: uintptr(copy(data, killRequest(id, creators[i]))), size: uintptr(len(data))} //nolint:gosec // the ioctl takes a pointer, and size bounds it
 		_, _, errno := unix.Syscall(unix.SYS_IOCTL, dev.Fd(), diocKillStatesNV, uintptr(unsafe.Pointer(nv)))
 		runtime.KeepAlive(data)
 		if errno != 0 {
