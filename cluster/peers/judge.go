@@ -53,6 +53,7 @@ type Observation struct {
 	misses        int       // requests in a row without an answer
 	answers       bool      // the last request was answered
 	returned      bool      // its machine was away, and may have lost its tasks since the last report
+	unheard       bool      // it may have been lost while this node did not watch it
 	forwardedBoot string    // Boot of the last report that came through a manager
 	asked         time.Time // when the last request was sent
 	// ended has the tasks that have run, and that the peer no longer reports. They
@@ -71,7 +72,7 @@ func (o Observation) Missed() Observation {
 
 // Receive returns the observation after a report from the peer itself.
 func (o Observation) Receive(r Report) Observation {
-	o.misses, o.answers, o.returned = 0, true, false
+	o.misses, o.answers, o.returned, o.unheard = 0, true, false, false
 	return o.accept(r, true)
 }
 

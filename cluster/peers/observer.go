@@ -24,6 +24,8 @@ type Observer struct {
 	Own func() ([]traffic.Backend, <-chan struct{})
 	// Suspects is Detector.Suspects; optional.
 	Suspects func() (map[string]bool, <-chan struct{})
+	// Absent has the IDs of the nodes that the last daemon could not reach. Traffic avoids them until they answer.
+	Absent map[string]bool
 	// Ask asks a peer for its report. p.Forwarded is its last answer, which it need not send again.
 	Ask func(ctx context.Context, p Peer) (Report, error)
 	// OnUpdate is called after each event, even if it changed nothing.
@@ -92,10 +94,15 @@ func (o *Observer) Verdict(taskID string) Verdict {
 }
 
 // Unreachable reports whether a node is silent or suspected, or down and not known to answer.
-func (o *Observer) Unreachable(nodeID string) bool {
+func (o *Observer) Unreachable(nodeID string) bool { return o.contact(nodeID) != inTouch }
+
+// Abandoned reports whether a node is down, and has no task or container that could get traffic.
+func (o *Observer) Abandoned(nodeID string) bool { return o.contact(nodeID) == abandoned }
+
+func (o *Observer) contact(nodeID string) contact {
 	o.verdicts.mu.Lock()
 	defer o.verdicts.mu.Unlock()
-	return o.verdicts.unreachable[nodeID]
+	return o.verdicts.contacts[nodeID]
 }
 
 // Run observes until ctx is done.
@@ -103,6 +110,7 @@ func (o *Observer) Run(ctx context.Context) error {
 	o.init()
 	v := &o.verdicts
 	v.init(o.Settings, o.Self, o.Changes == nil)
+	v.absent = o.Absent
 	p := &polls{settings: o.Settings, ask: o.Ask, due: make(chan *observed), answers: make(chan answer)}
 	defer func() {
 		for _, n := range v.nodes {
@@ -191,7 +199,7 @@ func (o *Observer) take(a answer, reported map[string]Report) {
 		}
 	}
 	if _, news := reported[n.id]; news || o.verdicts.silent(n) != wasSilent || n.doubted != wasDoubted ||
-		len(before.overtaken) > 0 || n.seen.answers != before.answers || before.returned {
+		len(before.overtaken) > 0 || n.seen.answers != before.answers || before.returned || before.unheard {
 		o.verdicts.touch(n.id)
 	}
 }

@@ -19,9 +19,20 @@ type Update struct {
 	// containers without a task. Gone has the container IDs of those that are gone.
 	Changed []traffic.Backend
 	Gone    []string
-	// Unreachable is set if Observer.Unreachable has changed for a node.
+	// Unreachable is set if Observer.Unreachable or Observer.Abandoned has changed for a node.
 	Unreachable bool
+	// Missing has the IDs of the nodes with tasks that have become unreachable without being suspected.
+	Missing []string
 }
+
+// contact is how a node is in touch with this one.
+type contact int
+
+const (
+	inTouch   contact = iota
+	missing           // it is silent, suspected or lost
+	abandoned         // it is lost, and has nothing that could get traffic
+)
 
 // observed is another node.
 type observed struct {
@@ -55,7 +66,8 @@ type verdicts struct {
 	ofService  groups[string, *observedTask]
 	divertible groups[string, *observedTask] // by service ID: those on silent or suspected nodes
 	suspects   map[string]bool
-	begun      bool // there has been an Update
+	absent     map[string]bool // see Observer.Absent
+	begun      bool            // there has been an Update
 
 	// By container ID. If several have the same ID, the task counts.
 	taskWith  map[string]*observedTask
@@ -66,9 +78,9 @@ type verdicts struct {
 	touchedServices set[string]
 	touchedIDs      set[string] // of containers
 
-	mu          sync.Mutex
-	final       map[string]Verdict // by task ID
-	unreachable set[string]        // by node ID
+	mu       sync.Mutex
+	final    map[string]Verdict // by task ID
+	contacts map[string]contact // by node ID
 }
 
 func (v *verdicts) init(s Settings, self string, watchAll bool) {
@@ -78,7 +90,7 @@ func (v *verdicts) init(s Settings, self string, watchAll bool) {
 	v.settings, v.self, v.watchAll = s, self, watchAll
 	v.nodes, v.tasks, v.taskWith = map[string]*observed{}, map[string]*observedTask{}, map[string]*observedTask{}
 	v.ofService, v.divertible, v.nodesWith = groups[string, *observedTask]{}, groups[string, *observedTask]{}, groups[string, string]{}
-	v.final, v.unreachable = map[string]Verdict{}, set[string]{}
+	v.final, v.contacts = map[string]Verdict{}, map[string]contact{}
 	v.untouch()
 }
 
@@ -126,8 +138,12 @@ func (v *verdicts) setSuspects(suspects map[string]bool) {
 	v.suspects = suspects
 }
 
-// suspected reports whether traffic avoids a node because its machine is, or has just been, away.
+// suspected reports whether a node's machine is, or has just been, away.
 func (v *verdicts) suspected(n *observed) bool { return v.suspects[n.id] || n.seen.returned }
+
+// avoided reports whether other tasks take a node's traffic if they can. By the time that an unheard
+// node is silent, the Detector has looked at its machine.
+func (v *verdicts) avoided(n *observed) bool { return v.suspected(n) || n.seen.unheard && !v.silent(n) }
 
 // touchDivertible makes the next update divert all tasks again, because this node's own have changed.
 func (v *verdicts) touchDivertible() {
@@ -211,7 +227,7 @@ func (v *verdicts) update(own func() []traffic.Backend, settled func(*observed))
 		if n := v.nodes[t.NodeID]; t.verdict.unanswered() && n.peer != nil {
 			silent[t.Backend.TaskID] = lastKnown(v.settings, n.seen, t.Task)
 		}
-		if backends[i], final[t.Backend.TaskID] = t.judged, t.verdict; v.suspected(v.nodes[t.NodeID]) {
+		if backends[i], final[t.Backend.TaskID] = t.judged, t.verdict; v.avoided(v.nodes[t.NodeID]) {
 			suspected[t.Backend.TaskID] = true
 		}
 	}
@@ -232,7 +248,7 @@ func (v *verdicts) update(own func() []traffic.Backend, settled func(*observed))
 			u.Gone = append(u.Gone, id)
 		}
 	}
-	u.Unreachable = v.publish(final)
+	v.publish(final, &u)
 	v.untouch()
 	v.begun = true
 	return u
@@ -253,7 +269,10 @@ func (v *verdicts) settle(n *observed) {
 		n.seen, n.doubted = Observation{}, false // what it has reported does not count when it is back
 	}
 	if watched && n.peer.Down && v.suspects[n.id] {
-		n.seen.answers = false // the Detector drops a lost node, and its suspicion
+		n.seen.answers = false
+	}
+	if watched && !n.poll.wanted && v.settings.Enabled && n.peer.Addr != "" {
+		n.seen.unheard = v.begun || v.absent[n.id] // until the answer to its first poll
 	}
 	for id, t := range n.tasks {
 		if !t.ran && (t.Backend.Serving || t.Backend.Fit) {
@@ -295,7 +314,7 @@ func (v *verdicts) judge(n *observed, changed []*observedTask) []*observedTask {
 	}
 	for _, t := range n.tasks {
 		b, verdict := Judge(v.settings, p, n.seen, t.Task)
-		divertible := verdict.unanswered() || v.suspected(n)
+		divertible := verdict.unanswered() || v.avoided(n)
 		if verdict == t.verdict && sameJudgement(b, t.judged) && !divertible && !v.divertible[b.ServiceID][t] {
 			continue
 		}
@@ -311,20 +330,26 @@ func (v *verdicts) judge(n *observed, changed []*observedTask) []*observedTask {
 }
 
 // publish makes the results known to other goroutines, and drops the nodes that are gone. It
-// reports whether the unreachable nodes have changed.
-func (v *verdicts) publish(final map[string]Verdict) (changed bool) {
+// notes in u how the contacts have changed.
+func (v *verdicts) publish(final map[string]Verdict, u *Update) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	maps.Copy(v.final, final)
 	for id, n := range v.touchedNodes {
-		unreachable := v.suspected(n) || v.silent(n) || v.lost(n)
-		changed = changed || unreachable != v.unreachable[id]
-		if v.unreachable[id] = true; !unreachable {
-			delete(v.unreachable, id)
+		before := v.contacts[id]
+		switch {
+		case v.lost(n) && !v.watches(n):
+			v.contacts[id] = abandoned
+		case v.suspected(n) || v.silent(n) || v.lost(n):
+			if v.contacts[id] = missing; before != missing && len(n.tasks) > 0 && !v.suspected(n) {
+				u.Missing = append(u.Missing, id)
+			}
+		default:
+			delete(v.contacts, id)
 		}
+		u.Unreachable = u.Unreachable || v.contacts[id] != before
 		if n.peer == nil && len(n.tasks) == 0 {
 			delete(v.nodes, id)
 		}
 	}
-	return changed
 }

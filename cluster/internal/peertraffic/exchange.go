@@ -207,12 +207,13 @@ func (t *Exchange) report(_ context.Context, _ string, known reportVersion) (pol
 	return polled{Report: &r}, nil
 }
 
-// nodes returns all nodes, and a channel that is closed when they change. One that answers this node is not down.
+// nodes returns all nodes, and a channel that is closed when they change.
+// One that still has tasks is not down: they may be the last resort, so it matters whether its machine runs.
 func (t *Exchange) nodes() ([]peers.Peer, <-chan struct{}) {
 	page, changed := t.Applied.Get()
 	nodes := slices.Clone(page.Nodes)
 	for i, p := range nodes {
-		nodes[i].Down = p.Down && t.Observer.Unreachable(p.ID)
+		nodes[i].Down = p.Down && t.Observer.Abandoned(p.ID)
 	}
 	return nodes, changed
 }

@@ -63,6 +63,9 @@ func (t *Exchange) apply(u peers.Update) {
 	if changed || u.Unreachable {
 		t.Applied.Set(peers.Page{Nodes: nodes})
 	}
+	for _, id := range u.Missing { // this node may have missed the alert
+		t.detector.Check(id)
+	}
 }
 
 func (h *held) updateTable(table Table, u peers.Update) {

@@ -144,3 +144,23 @@ func TestSavedFiles(t *testing.T) {
 		})
 	}
 }
+
+func TestRestartAvoidsAbsentNode(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s, _ := simulate(t, "a", "b", "w")
+		a, b := s.start("a", nil, "m"), s.start("b", nil, "m")
+		onA, onB := s.addTask(a, "web", true), s.addTask(b, "web", true)
+		s.file = filepath.Join(t.TempDir(), "routes.json")
+		w := s.start("w", nil, "m")
+		a.hangs.Store(true)
+		w.expect("a is silent", onB)
+		w.stop()
+		w = s.start("w", nil, "m")
+		time.Sleep(time.Second) // less than a poll's timeout
+		if w.serves(onA) || !w.serves(onB) {
+			t.Errorf("after a restart, a gets traffic: %t, b: %t", w.serves(onA), w.serves(onB))
+		}
+		a.hangs.Store(false)
+		w.expect("a answers again", onA, onB)
+	})
+}

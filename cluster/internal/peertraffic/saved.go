@@ -85,10 +85,14 @@ func (t *Exchange) withVerdicts(page peers.Page) peers.Page {
 func (t *Exchange) restore(ctx context.Context) bool {
 	bounded, cancel := context.WithTimeout(ctx, restoreAfter)
 	defer cancel()
-	if t.File == "" || t.pending.await(bounded) || ctx.Err() != nil {
+	if t.File == "" {
 		return false
 	}
 	saved, err := t.readSaved()
+	t.Observer.Absent = downIn(saved)
+	if t.pending.await(bounded) || ctx.Err() != nil {
+		return false
+	}
 	if err != nil {
 		if !errors.Is(err, fs.ErrNotExist) {
 			t.Log.Warn("ignoring the saved routes to other nodes", "file", t.File, "err", err)
@@ -112,6 +116,17 @@ func (t *Exchange) restore(ctx context.Context) bool {
 		return change, changed
 	}
 	return true
+}
+
+// downIn returns the IDs of the nodes that are down.
+func downIn(items peers.Items) map[string]bool {
+	down := make(map[string]bool)
+	for k, item := range items {
+		if item.Node != nil && item.Node.Down {
+			down[k.ID] = true
+		}
+	}
+	return down
 }
 
 func (t *Exchange) readSaved() (peers.Items, error) {
