@@ -60,20 +60,19 @@ func (s *snapshot) headStartEnd() (end time.Time) {
 // have not failed give way only if the service has nothing else. Otherwise a service that lacks room could never be updated.
 func (c crowdingPlanner) displacingOld() (tasks []*api.Task) {
 	var waiting *api.Task
+	failed, hasOthers := c.rollout.paused, false
 	for _, t := range c.Tasks {
 		switch isNew := isCanary(t) || unproven(t); {
 		case !isLive(t) || ended(t) || standsIn(t):
 		case serving(t) || !isNew && occupies(t):
-			if !c.rollout.paused {
-				return nil
-			}
+			hasOthers = true
 		case isNew:
-			tasks = append(tasks, t)
+			tasks, failed = append(tasks, t), failed || label(t, LabelFailed) != ""
 		case c.outdated[t.ID] && t.Status.State == api.TaskStatePending:
 			waiting = t
 		}
 	}
-	if waiting == nil || !slices.ContainsFunc(tasks, func(t *api.Task) bool { return c.obstructs(t, waiting) }) {
+	if waiting == nil || hasOthers && !failed || !slices.ContainsFunc(tasks, func(t *api.Task) bool { return c.obstructs(t, waiting) }) {
 		return nil
 	}
 	return tasks
