@@ -137,8 +137,8 @@ func (s *service) explains(d satl.Diagnosis) bool {
 func (s *service) lacksRoom(spec schedule.Service) bool {
 	open := count(s.w.machines, func(m *machine) bool {
 		there := slices.DeleteFunc(slices.Collect(maps.Values(m.processes)), func(p *process) bool {
-			// A successor holds the room during its restart delay. Only volumes make a service compete with itself.
-			return !p.exit.At.IsZero() && (!within(patience, p.exit.At) || p.service == s && !spec.Has(schedule.Volume))
+			// A successor holds the room during its restart delay. Only volumes and crash loops make a service compete with itself.
+			return !p.exit.At.IsZero() && (!within(patience, p.exit.At) || p.service == s && !spec.Has(schedule.Volume) && spec.Works())
 		})
 		return m.takes(spec) && spec.Fits(count(there, func(p *process) bool { return p.service == s }), len(there))
 	})

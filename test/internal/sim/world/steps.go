@@ -94,7 +94,7 @@ func (w *world) command(step schedule.Step) {
 			w.rolesChanged = time.Now()
 		}
 		s := w.serviceNamed(step.Service)
-		if s != nil && step.Op == schedule.Update && s.spec.With(step.Settings...).SharesVolume() {
+		if s != nil && step.Op == schedule.Update && !s.spec.SharesVolume() && s.spec.With(step.Settings...).SharesVolume() {
 			return // the update was meant for a later service of that name, but the removal of this one failed
 		}
 		for _, m := range w.machines {
