@@ -50,10 +50,16 @@ func TestStore3(t *testing.T) {
 			return ""
 		})
 	}
-	known, err := openRecord(a.cfg.StateDir)
-	if err != nil || len(known.managers()) != 1 || known.managers()[0].Addr != said {
-		t.Errorf("written down: %v, %v", known.managers(), err)
-	}
+	eventually(t, 10*time.Second, "the address on disk", func() string {
+		known, err := openRecord(a.cfg.StateDir)
+		if err != nil {
+			return err.Error()
+		}
+		if managers := known.managers(); len(managers) != 1 || managers[0].Addr != said {
+			return fmt.Sprint(managers)
+		}
+		return ""
+	})
 }
 
 // TestStore6 stops a manager while the others compact their log. It catches up
