@@ -30,7 +30,10 @@ func newRolloutPlanner(s *snapshot) rolloutPlanner {
 func (r rolloutPlanner) plan() (changes []Change, next time.Time) {
 	switch {
 	case r.rollout.paused:
-		return nil, time.Time{}
+		for _, p := range r.progress {
+			changes = append(changes, r.superseded(p)...)
+		}
+		return changes, time.Time{}
 	case !r.rollout.active && r.mustBegin():
 		return []Change{r.begin()}, time.Time{}
 	case !r.rollout.active:
@@ -264,15 +267,16 @@ func (r rolloutPlanner) advance() (changes []Change, next time.Time) {
 }
 
 // superseded stops the unproven tasks of earlier updates while the task that they were to replace still
-// serves. Otherwise each update that follows quickly would add a task to the slot.
+// serves, or while they wait for a node. Otherwise each update that follows quickly would add a task to the slot.
 func (r rolloutPlanner) superseded(p *progress) (changes []Change) {
 	if len(p.old) < 2 {
 		return nil
 	}
 	stays := firstOf(p.old, func(t *api.Task) bool { return r.standing(t) == dependable })
+	kept := cmp.Or(stays, firstOf(p.old, func(t *api.Task) bool { return !unproven(t) }), p.old[0])
 	for _, t := range p.old {
-		if stays != nil && unproven(t) {
-			changes = append(changes, Change{Reason: "update is superseded", Update: []*api.Task{stop(t, r.now)}, Unchanged: []*api.Task{stays}, reliesOn: stays})
+		if t != kept && unproven(t) && (stays != nil || t.Status.State <= api.TaskStatePending) {
+			changes = append(changes, Change{Reason: "update is superseded", Update: []*api.Task{stop(t, r.now)}, Unchanged: []*api.Task{kept}, reliesOn: stays})
 		}
 	}
 	return changes
