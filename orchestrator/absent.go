@@ -4,6 +4,7 @@ package orchestrator
 
 import (
 	"slices"
+	"strconv"
 	"time"
 
 	"github.com/moby/swarmkit/v2/api"
@@ -89,11 +90,23 @@ func (a absencePlanner) reinstate(sl *slot, t *api.Task, successors []*api.Task)
 		default:
 			continue
 		}
-		if used := tallyOf(o); used.count > tallyOf(back).count && sameVersion(SpecVersion(o), SpecVersion(t)) {
-			used.write(back)
-		}
+		a.takeBudget(back, o)
 	}
 	return changes
+}
+
+// takeBudget gives a task what its successor has used of the budget, which may be that of a later spec version.
+func (a absencePlanner) takeBudget(t, successor *api.Task) {
+	version := SpecVersion(successor)
+	if !a.outdated[t.ID] && sameVersion(version, a.Service.SpecVersion) && !sameVersion(version, SpecVersion(t)) {
+		setLabel(t, labelSpecVersion, strconv.FormatUint(version.Index, 10))
+		for _, key := range []string{LabelCount, labelInRow, LabelTimes} {
+			delete(t.Annotations.Labels, key)
+		}
+	}
+	if used := tallyOf(successor); used.count > tallyOf(t).count && sameVersion(version, SpecVersion(t)) {
+		used.write(t)
+	}
 }
 
 // vacate returns a copy of a task that gives up its slot. It is told to stop, unless its node is only silent.

@@ -26,7 +26,7 @@ const (
 	// another node. It has the reason. That costs nothing of the restart budget.
 	LabelVolumeLost = "satl.volume.lost"
 
-	// labelSpecVersion has the SpecVersion of a task after hideVersion.
+	// labelSpecVersion has the SpecVersion of a task after hideVersion or takeBudget.
 	labelSpecVersion = "satl.spec.version"
 )
 
