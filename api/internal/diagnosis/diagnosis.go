@@ -167,6 +167,7 @@ func (in Input) paused(d satl.Diagnosis) *satl.Problem {
 func (in Input) troubleOf(s slot, rollsOut bool) trouble {
 	t := s.task
 	status, running := orchestrator.Since(t), t.Status.State == api.TaskStateRunning
+	awaits := t.DesiredState < api.TaskStateRunning && t.Annotations.Labels[orchestrator.LabelAwaits] != ""
 	of := func(since time.Time, problem func(*api.Task) *satl.Problem) trouble {
 		return trouble{explain: func() *satl.Problem { return in.about(t, problem(t)) }, since: since}
 	}
@@ -182,9 +183,9 @@ func (in Input) troubleOf(s slot, rollsOut bool) trouble {
 		unplaced := of(created(t), in.placementProblem)                                             // the scheduler renews the status at each attempt
 		unplaced.tentative = rollsOut && s.serving > 0 && unplaced.explain().Kind == satl.Placement // the old task may make room
 		return unplaced
-	case !s.failingSince.IsZero():
+	case !s.failingSince.IsZero() && (!awaits || in.Now.Before(orchestrator.StartedAt(t))): // else the wait keeps it down
 		return trouble{explain: func() *satl.Problem { return in.slotFailure(s) }, since: s.failingSince}
-	case t.DesiredState < api.TaskStateRunning && t.Annotations.Labels[orchestrator.LabelAwaits] != "":
+	case awaits:
 		return of(created(t), waiting)
 	case !in.Evidence[t.ID].Failing():
 	case t.Status.State == api.TaskStateStarting:
