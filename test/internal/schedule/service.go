@@ -142,9 +142,6 @@ func (s Service) AllAtOnce(replicas int) bool {
 	return (s.Has(StopFirst) || s.Has(HostPort)) && (!s.Has(Parallelism) || s[Parallelism] >= replicas)
 }
 
-// SharesVolume reports whether the service asks for two tasks with one volume during an update.
-func (s Service) SharesVolume() bool { return s.Has(Volume) && (s.Has(Canaries) || !s.Has(StopFirst)) }
-
 // Fits reports whether a node has room for another task, beside those of this service and of all services.
 func (s Service) Fits(own, all int) bool {
 	return (!s.Has(PerNode) || own < s[PerNode]) && (!s.Has(HostPort) || own == 0) && (s[Reserve] != Much || all < 2)

@@ -25,6 +25,7 @@ type service struct {
 	moved             time.Time // when a move or rollback of its volume last began
 	processes         []*process
 	refusing          map[*machine]time.Time // since when, although a task could serve
+	doomed            bool                   // the operator has tried to remove it
 }
 
 func (w *world) service(id string) *service {

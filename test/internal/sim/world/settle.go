@@ -111,7 +111,7 @@ func (s *service) explains(d satl.Diagnosis) bool {
 		return false
 	}
 	specs := []schedule.Service{s.spec}
-	if d.Rollout.Paused() || d.Rollout.Active() { // some slots keep earlier specs
+	if d.Rollout.Paused() || d.Rollout.Active() || slices.ContainsFunc(s.running(), (*process).unready) { // some slots keep earlier specs
 		specs = s.specs
 	}
 	return slices.ContainsFunc(specs, func(spec schedule.Service) bool {

@@ -94,8 +94,11 @@ func (w *world) command(step schedule.Step) {
 			w.rolesChanged = time.Now()
 		}
 		s := w.serviceNamed(step.Service)
-		if s != nil && step.Op == schedule.Update && !s.spec.SharesVolume() && s.spec.With(step.Settings...).SharesVolume() {
-			return // the update was meant for a later service of that name, but the removal of this one failed
+		if s != nil {
+			s.doomed = s.doomed || step.Op == schedule.Remove
+			if s.doomed && step.Op == schedule.Update {
+				return // the update was meant for a later service of that name, but the removal of this one failed
+			}
 		}
 		for _, m := range w.machines {
 			if m.manages() && m.reachesLeader() {
