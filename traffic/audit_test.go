@@ -13,7 +13,7 @@ import (
 	"satld/traffic/redirect"
 )
 
-// A withdrawal does not wait for a slow audit, and audits complete all the same.
+// No change waits for a slow audit. If none completes, everything is still written once a minute.
 func TestChangeGoesBeforeAnAudit(t *testing.T) {
 	f := &fakeFilter{}
 	bubble(t, f, func(t *testing.T, tab *Table) {
@@ -25,17 +25,19 @@ func TestChangeGoesBeforeAnAudit(t *testing.T) {
 		if took := time.Since(start); took != 0 || f.endpoints() != "" {
 			t.Errorf("the withdrawal took %s, endpoints %q", took, f.endpoints())
 		}
-		_, before := f.count()
 		applied, _ := f.count()
 		for i := range 120 {
-			must(t, tab.Put(t.Context(), task(byte(3+i), serving)))
+			start = time.Now()
+			for range 2 { // the second one changes no rule
+				must(t, tab.Put(t.Context(), task(byte(3+i), serving)))
+			}
+			if took := time.Since(start); took != 0 {
+				t.Fatalf("change %d took %s", i, took)
+			}
 			time.Sleep(3 * time.Second)
 		}
-		if _, after := f.count(); after-before < 5 {
-			t.Errorf("%d audits in six minutes of changes", after-before)
-		}
-		if after, _ := f.count(); after-applied > 140 {
-			t.Errorf("%d writes for 120 changes", after-applied)
+		if after, _ := f.count(); after-applied < 125 || after-applied > 127 {
+			t.Errorf("%d writes for 120 changes in six minutes", after-applied)
 		}
 	})
 }

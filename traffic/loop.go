@@ -5,7 +5,6 @@ package traffic
 import (
 	"context"
 	"slices"
-	"sync"
 	"time"
 
 	"satld/internal/loop"
@@ -82,7 +81,7 @@ type reconciler struct {
 	retryAt    time.Time
 	auditAt    time.Time
 	reassertAt time.Time
-	urgent     bool              // the next audit must not be interrupted by a change
+	suspect    bool              // a Watcher has reported that the rules may be gone
 	open       map[string]string // see catalogue.open
 	sampleAt   time.Time         // when to look which virtual addresses are in use
 }
@@ -108,7 +107,7 @@ func (r *reconciler) run(ctx context.Context) {
 			return
 		case <-r.table.nudge:
 		case <-lost:
-			r.auditAt, r.urgent = time.Time{}, true
+			r.auditAt, r.suspect = time.Time{}, true
 		case <-timer.C:
 		case err := <-r.cuts.done():
 			r.cuts.finish(ctx, err)
@@ -165,20 +164,16 @@ func (r *reconciler) reconcile(ctx context.Context, now time.Time) {
 		return // nothing changed, and the retry is not due
 	}
 	r.attempted = gen
-	all := r.backoff > 0 || r.written == nil || !now.Before(r.reassertAt)
-	write := all || !r.written.Equal(rules)
-	if !now.Before(r.auditAt) {
+	// A change goes first, and does not put off the next complete write.
+	all := r.backoff > 0 || r.written == nil
+	changed := !all && !r.written.Equal(rules)
+	all = all || !changed && !now.Before(r.reassertAt)
+	auditDue := !now.Before(r.auditAt)
+	if auditDue {
 		r.auditAt = now.Add(auditEvery)
-		if !write {
-			intact, completed := r.audit(ctx, gen)
-			if !completed {
-				return // the loop continues with the change, or ends
-			}
-			write, all = !intact, !intact
-		}
 		r.cuts.repeat()
 	}
-	if write {
+	if all || changed {
 		r.cuts.yield(rules)
 		if !r.write(ctx, rules, all, now) {
 			return
@@ -189,6 +184,9 @@ func (r *reconciler) reconcile(ctx context.Context, now time.Time) {
 	t.progress.succeeded(writing)
 	// After the write, so that a client that reconnects at once meets the new rules.
 	r.cuts.start(ctx, rules, now)
+	if auditDue && !all {
+		r.audit(ctx, gen, now)
+	}
 }
 
 // write applies the rules and reports whether that worked. For all, see apply.
@@ -210,42 +208,38 @@ func (r *reconciler) write(ctx context.Context, rules redirect.Rules, all bool, 
 	if v := rules.Virtual; len(v.Taken)+len(v.Shared) > 0 && (r.written == nil || outdates(*r.written, rules) || !now.Before(r.sampleAt)) {
 		r.cuts.pending, r.sampleAt = append(r.cuts.pending, redirect.Flow{Virtual: new(redirect.VirtualFlow)}), now.Add(sampleEvery)
 	}
-	r.written, r.reassertAt = &rules, now.Add(reassertEvery)
+	if r.written = &rules; all {
+		r.reassertAt = now.Add(reassertEvery)
+	}
 	return true
 }
 
-// audit reports whether the packet filter still holds what was written last. If the
-// audit fails, it counts as a difference.
+// audit has everything written again unless the packet filter still holds what was written last.
 //
-// A change interrupts the audit, and completed is false: on a slow host an audit
-// takes many seconds, during which a withdrawn container would still get
-// connections. The next audit is not interrupted, so that a stream of changes cannot
-// prevent all of them.
-func (r *reconciler) audit(ctx context.Context, gen uint64) (intact, completed bool) {
+// A change interrupts it: on a slow host an audit takes many seconds, during which a withdrawn
+// container would still get connections.
+func (r *reconciler) audit(ctx context.Context, gen uint64, now time.Time) {
 	auditing, interrupt := context.WithCancel(ctx)
-	var watcher sync.WaitGroup
-	if !r.urgent {
-		watcher.Go(func() {
-			r.table.awaitChange(auditing, gen)
-			interrupt()
-		})
-	}
+	watching := loop.Go(func() {
+		r.table.awaitChange(auditing, gen)
+		interrupt()
+	})
 	intact, err := r.table.cfg.Redirector.Audit(auditing)
-	r.urgent = auditing.Err() != nil && (err != nil || !intact)
+	interrupted, suspect := auditing.Err() != nil, r.suspect
 	interrupt()
-	watcher.Wait()
-	switch {
-	case ctx.Err() != nil, r.urgent:
-		return false, false
+	<-watching
+	switch r.suspect = false; {
+	case err == nil && intact, interrupted && !suspect:
+		return
+	case interrupted:
 	case err != nil:
 		r.table.log.Warn("cannot audit packet filter; writing it again", "err", err)
-	case !intact:
-		r.table.log.Warn("packet filter was changed by another program; writing it again")
+		r.table.metrics.drift.Inc()
 	default:
-		return true, true
+		r.table.log.Warn("packet filter was changed by another program; writing it again")
+		r.table.metrics.drift.Inc()
 	}
-	r.table.metrics.drift.Inc()
-	return false, true
+	r.reassertAt = now
 }
 
 // logFailOpen logs when a service starts and stops failing open.
