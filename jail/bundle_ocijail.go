@@ -81,8 +81,10 @@ func checkJailSupports(spec Spec) error {
 		}
 	}
 	switch spec.OS {
-	case "", "freebsd", "linux":
+	case "", "freebsd":
 		return nil
+	case "linux":
+		return refuseSystemd(spec)
 	default:
 		return fault.NotSupported("images for %s are not supported: FreeBSD runs images for FreeBSD and Linux", spec.OS)
 	}
