@@ -4,6 +4,7 @@ package resolver
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/binary"
 	"errors"
@@ -43,13 +44,13 @@ func runInJail(ctx context.Context, self []string, jid int) (sockets, error) {
 		return nil, err
 	}
 	defer ours.Close()
-	ctx, cancel := context.WithTimeout(ctx, jailTimeout)
+	ctx, cancel := context.WithTimeoutCause(ctx, jailTimeout, fmt.Errorf("not done within the time limit of %v", jailTimeout))
 	defer cancel()
 	var stderr bytes.Buffer
 	cmd := exec.CommandContext(ctx, self[0], append(self[1:len(self):len(self)], strconv.Itoa(jid))...)
 	cmd.Stdin, cmd.Stderr, cmd.Env = theirs, &stderr, []string{} // the jail can see the process
 	if err := cmd.Run(); err != nil {
-		return nil, fmt.Errorf("%s: %w: %s", cmd, err, bytes.TrimSpace(stderr.Bytes()))
+		return nil, fmt.Errorf("%s: %w: %s", cmd, cmp.Or(context.Cause(ctx), err), bytes.TrimSpace(stderr.Bytes()))
 	}
 	theirs.Close()
 	m, err := receive(ours)
@@ -91,10 +92,8 @@ func JailMain(args []string) error {
 		return err
 	}
 	runtime.LockOSThread() // other threads see the new jail slightly later
-	const procTraceCtl = 7 // procctl(2)
-	disable := int32(2)
-	if _, _, errno := unix.Syscall6(unix.SYS_PROCCTL, 0, uintptr(os.Getpid()), procTraceCtl, uintptr(unsafe.Pointer(&disable)), 0, 0); errno != 0 {
-		return fmt.Errorf("forbid tracing: %w", errno)
+	if err := forbidTracing(); err != nil {
+		return fmt.Errorf("forbid tracing: %w", err)
 	}
 	if _, _, errno := unix.Syscall(unix.SYS_JAIL_ATTACH, uintptr(jid), 0, 0); errno != 0 {
 		return fmt.Errorf("attach to jail %d: %w", jid, errno)
@@ -110,6 +109,23 @@ func JailMain(args []string) error {
 		return err
 	}
 	return send(parent, message{kind: kindSockets, sockets: s})
+}
+
+// forbidTracing keeps the jail's processes from controlling this one. procctl(2) refuses that while a process is traced,
+// so it first ends a trace that it has inherited from `ktrace -i`.
+func forbidTracing() error {
+	const (
+		ktropClear, ktrfacMask = 1, 0x00ffffff // sys/ktrace.h
+		procTraceCtl           = 7             // sys/procctl.h
+	)
+	pid, disable := uintptr(os.Getpid()), int32(2)
+	if _, _, errno := unix.Syscall6(unix.SYS_KTRACE, 0, ktropClear, ktrfacMask, pid, 0, 0); errno != 0 && errno != unix.ENOSYS {
+		return os.NewSyscallError("ktrace", errno)
+	}
+	if _, _, errno := unix.Syscall6(unix.SYS_PROCCTL, 0, pid, procTraceCtl, uintptr(unsafe.Pointer(&disable)), 0, 0); errno != 0 { //nolint:gosec // the kernel only reads it
+		return os.NewSyscallError("procctl", errno)
+	}
+	return nil
 }
 
 // addToLoopback works like `ifconfig lo0 inet ADDR/32 alias`.
