@@ -19,6 +19,11 @@ import (
 // Topic is that of the findings about pf.
 const Topic finding.Topic = "pf"
 
+const startPF = "sysrc pf_enable=YES && service pf start"
+
+// enabled reports whether pf filters, given the output of `pfctl -s info`.
+func enabled(info string) bool { return strings.Contains(info, "Status: Enabled") }
+
 // Check returns what keeps pf from redirecting published ports and from routing the subnets. It uses Group, CheckOnly and
 // Run of cfg, changes nothing, and needs root.
 func Check(ctx context.Context, cfg Config, subnets []netip.Prefix) (out []finding.Finding) {
@@ -35,15 +40,14 @@ func Check(ctx context.Context, cfg Config, subnets []netip.Prefix) (out []findi
 		create = `printf '%s\n' '` + strings.Join(anchorLines, "' '") + "' pass > /etc/pf.conf && "
 		edit = create
 	}
-	const start = "sysrc pf_enable=YES && service pf start"
 	info, err := r.pfctl(ctx, call{args: []string{"-s", "info"}})
 	switch {
 	case unloaded(err):
-		return append(out, Topic.Failure("pf is not loaded", create+start))
+		return append(out, Topic.Failure("pf is not loaded", create+startPF))
 	case err != nil:
 		return append(out, Topic.Unchecked(err))
-	case !strings.Contains(info, "Status: Enabled"):
-		out = append(out, Topic.Warning("pf is disabled: published ports are not redirected, and tasks cannot reach other hosts", create+start))
+	case !enabled(info):
+		out = append(out, Topic.Warning("pf is disabled: published ports are not redirected, and tasks cannot reach other hosts", create+startPF))
 	}
 	rules, err := r.mainRules(ctx)
 	if errors.As(err, new(missingLinesError)) {

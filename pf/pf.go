@@ -25,6 +25,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"satld/internal/command"
@@ -65,13 +66,14 @@ type Redirector struct {
 	log     *slog.Logger
 	anchors anchors
 	run     command.Runner
+	problem atomic.Pointer[string]
 
-	mu             sync.Mutex // held while the anchors are written or checked; guards the fields below
-	host           hostConfig // by the last readHost
-	written        *contents  // what the anchors hold; nil: unknown
-	subnets        []redirect.Subnet
-	listed         string // by list, after the anchors were last loaded
-	anchorLinesErr error  // the last result of mainRules
+	mu      sync.Mutex // held while the anchors are written or checked; guards the fields below
+	host    hostConfig // by the last readHost
+	written *contents  // what the anchors hold; nil: unknown
+	subnets []redirect.Subnet
+	listed  string // by list, after the anchors were last loaded
+	audits  int    // that compared entries
 }
 
 // New returns a Redirector. It fails if the main ruleset does not evaluate our anchors,
@@ -92,7 +94,7 @@ func New(ctx context.Context, cfg Config) (*Redirector, error) {
 	}
 	_, err := r.mainRules(ctx)
 	if cfg.CheckOnly && errors.As(err, new(missingLinesError)) {
-		r.anchorLinesErr, err = err, nil // reported by Check
+		err = nil // reported by Check
 	}
 	if err != nil {
 		return nil, err
@@ -216,75 +218,6 @@ func (r *Redirector) list(ctx context.Context) (string, error) {
 		all.WriteString(out)
 	}
 	return all.String(), nil
-}
-
-// Audit reports whether the anchors are as the last Apply left them. It also adapts them
-// to changes of the host's interfaces, and logs when the main ruleset stops and starts
-// evaluating them. ctx does not interrupt writes: killing pfctl(8) while it loads rules
-// would break later loads (see load).
-func (r *Redirector) Audit(ctx context.Context) (same bool, err error) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if r.cfg.CheckOnly || r.written == nil {
-		return true, nil
-	}
-	if err := r.auditAnchorLines(ctx); err != nil {
-		return false, err
-	}
-	host, err := r.readHost(ctx)
-	if err != nil {
-		return false, err
-	}
-	r.host = host
-	if same, err = r.holds(ctx); !same {
-		if ctx.Err() == nil { // else the audit was interrupted
-			r.written = nil // the next Apply writes everything
-		}
-		return false, err
-	}
-	if !r.host.equal(r.written.host) {
-		r.log.Info("host interfaces changed, updating pf rules", "uplinks", strings.Join(r.host.uplinks, " "), "filter_local", r.host.local)
-		if err := r.write(context.WithoutCancel(ctx), r.written, contents{r.written.rules, r.host}); err != nil {
-			return false, err
-		}
-	}
-	return true, nil
-}
-
-func (r *Redirector) auditAnchorLines(ctx context.Context) error {
-	_, err := r.mainRules(ctx)
-	switch {
-	case err != nil && !errors.As(err, new(missingLinesError)):
-		return err
-	case err != nil && (r.anchorLinesErr == nil || r.anchorLinesErr.Error() != err.Error()):
-		r.log.Error("published ports are not redirected", "err", err)
-	case err == nil && r.anchorLinesErr != nil:
-		r.log.Info("published ports are redirected again")
-	}
-	r.anchorLinesErr = err
-	return nil
-}
-
-// holds reports whether the anchors have the rules and tables that were written.
-func (r *Redirector) holds(ctx context.Context) (bool, error) {
-	listed, err := r.list(ctx)
-	if err != nil || listed != r.listed {
-		return false, err
-	}
-	for _, t := range tablesOf(r.written.rules) {
-		out, err := r.pfctl(ctx, call{args: []string{"-a", r.anchors.rdr, "-t", t.name, "-T", "show"}})
-		if command.Refused(err) {
-			return false, nil // no such table; the message depends on the version
-		}
-		if err != nil {
-			return false, fmt.Errorf("list pf table %s: %w", t.name, err)
-		}
-		has := slices.Sorted(slices.Values(strings.Fields(out)))
-		if !slices.Equal(has, slices.Sorted(slices.Values(t.entries))) {
-			return false, nil
-		}
-	}
-	return true, nil
 }
 
 // Clear empties both anchors. If that fails for one, it still empties the other.

@@ -275,7 +275,10 @@ func TestAuditAdaptsToHost(t *testing.T) {
 	if w := strings.Join(r.Warnings(t.Context(), nil), "; "); !strings.Contains(w, "pf is disabled") || !strings.Contains(w, `anchor "satl/*" missing`) {
 		t.Errorf("warnings: got %s", w)
 	}
-	m.rules = "anchor \"satl/*\" all\n"
+	if got := r.Problem(); !strings.Contains(got, "pf is disabled") {
+		t.Errorf("problem: got %q", got)
+	}
+	m.rules, m.off = "anchor \"satl/*\" all\n", false
 	if _, err := r.Audit(t.Context()); err != nil || !strings.Contains(out.String(), "again") {
 		t.Errorf("audit: error %v, log %s", err, out.String())
 	}

@@ -326,10 +326,11 @@ func TestFakeFlushIsRepaired(t *testing.T) {
 			t.Errorf("%s flushed: %s, table %s", anchor, after, n.pool())
 		}
 	}
-	for _, change := range []string{"10.88.0.2 10.88.0.9", "10.88.0.9", ""} {
+	// A table that keeps its size must wait for its turn.
+	for change, limit := range map[string]time.Duration{"10.88.0.2 10.88.0.9": auditEvery, "10.88.0.9": reassertEvery, "": auditEvery} {
 		_, err := n.Fake.Run("pfctl", strings.Fields("-a satl/rdr -t satl_p8080_tcp_80 -T replace "+change)...)
 		must(t, err)
-		n.steps(auditEvery)
+		n.steps(limit)
 		if got := n.pool(); got != "10.88.0.2" {
 			t.Errorf("-T replace %s: %s", change, got)
 		}

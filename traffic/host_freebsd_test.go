@@ -349,6 +349,9 @@ func TestHostFlushIsRepaired(t *testing.T) {
 	}
 	t.Logf("repaired after %s", time.Since(begun).Round(100*time.Millisecond))
 	n.expect(t, "repaired", n.jails[2], "2")
+	if same, err := n.filter.Audit(t.Context()); !same || err != nil {
+		t.Errorf("audit after the repair: same %t, error %v", same, err)
+	}
 	for i := range 20 {
 		b := task(9, serving, func(b *Backend) { b.Ports[0].Published, b.Ports[1].Published = uint16(19000+i%2), uint16(19100+i%3) })
 		b.Endpoints[0].Addr = netip.MustParseAddr("10.67.0.99")
