@@ -95,6 +95,7 @@ type Config struct {
 	Debug           bool
 	SecurityOptions []string        // the security features that confine containers, such as seccomp
 	Warnings        func() []string // unsupported or missing features of this host; may be nil
+	FilterProblem   func() string   // why the packet filter ignores its rules, "" if it does not; may be nil
 	TrafficStatus   func() string   // why published ports or names may fail, "" if they work; may be nil
 
 	Metrics       prometheus.Registerer // nil registers no metrics

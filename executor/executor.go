@@ -60,8 +60,10 @@ type Config struct {
 	// JSONLogDir is where package jsonlog writes the output of containers, or "" if it does not run.
 	JSONLogDir string
 	Version    string // of the engine, shown in the node's description
-	Labels     map[string]string
-	Boot       string // identifies the last boot of the machine; "" if unknown
+	// FilterProblem returns why the packet filter ignores its rules, or "", for the node's description. It may be nil.
+	FilterProblem func() string
+	Labels        map[string]string
+	Boot          string // identifies the last boot of the machine; "" if unknown
 	// APISocket is the path of the daemon's socket, which is already open. Containers that mount it
 	// keep their access to it under the next daemon.
 	APISocket string
@@ -171,7 +173,7 @@ func newExecutor(cfg Config) (*Executor, *adoption) {
 		hostname: cfg.Hostname, version: cfg.Version, labels: cfg.Labels, runtime: cfg.Runtime, source: newImageSource(cfg.Images, cfg.Leader, bg, log),
 		registry: containers, records: records, operator: operator, backends: backends, reports: reports, specs: specs,
 		networkSetup: networkSetup, supervisor: supervisor, volumes: volumes, containers: clients, dependencies: newDependencies(),
-		bg: bg, events: containerEvents, log: log,
+		filterProblem: cfg.FilterProblem, bg: bg, events: containerEvents, log: log,
 	}
 	return &Executor{taskExecutor: tasks, containerAPI: clients, containerFiles: files, volumeSnapshots: snapshots, bg: bg}, &adoption{
 		runtime: cfg.Runtime, images: cfg.Images, networks: cfg.Networks, registry: containers, records: records, reports: reports,

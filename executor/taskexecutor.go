@@ -23,27 +23,28 @@ import (
 // taskExecutor runs the tasks that the cluster assigns to this node. It implements SwarmKit's
 // exec.Executor.
 type taskExecutor struct {
-	hostname     string
-	version      string
-	labels       map[string]string
-	runtime      jail.Runtime
-	runsLinux    atomic.Bool // see platforms
-	source       *imageSource
-	publishing   keylock.Locks // by subscription to logs
-	registry     *registry
-	records      *recordStore
-	operator     *operatorState
-	backends     *backends
-	reports      *reporter
-	specs        *specWriter
-	networkSetup *networkSetup
-	supervisor   *supervisor
-	volumes      *containerVolumes
-	containers   *containerAPI
-	dependencies *dependencies
-	bg           *background
-	events       eventLog
-	log          logger
+	hostname      string
+	version       string
+	labels        map[string]string
+	runtime       jail.Runtime
+	runsLinux     atomic.Bool   // see platforms
+	filterProblem func() string // see Config.FilterProblem
+	source        *imageSource
+	publishing    keylock.Locks // by subscription to logs
+	registry      *registry
+	records       *recordStore
+	operator      *operatorState
+	backends      *backends
+	reports       *reporter
+	specs         *specWriter
+	networkSetup  *networkSetup
+	supervisor    *supervisor
+	volumes       *containerVolumes
+	containers    *containerAPI
+	dependencies  *dependencies
+	bg            *background
+	events        eventLog
+	log           logger
 }
 
 // Describe describes this node to the cluster. It implements exec.Executor.
@@ -54,6 +55,11 @@ func (e *taskExecutor) Describe(ctx context.Context) (*api.NodeDescription, erro
 			d.Engine.Labels = make(map[string]string)
 		}
 		d.Engine.Labels[platform.NodeLabel] = e.platforms(ctx)
+		if e.filterProblem != nil {
+			if problem := e.filterProblem(); problem != "" {
+				d.Engine.Labels[platform.FilterLabel] = problem
+			}
+		}
 	}
 	return d, nil
 }

@@ -228,7 +228,7 @@ func (d *daemon) openExecutor(ctx context.Context) (err error) {
 		StateDir: d.cfg.StateDir, Hostname: d.hostname, Version: version, Labels: map[string]string{swarmspec.PoolLabel: d.host.networks.Pools().Network.String()},
 		JailFirst: platform.OS == "freebsd", Boot: platform.BootID(), JSONLogDir: d.cfg.jsonLogDir(), APISocket: d.cfg.Socket,
 		Runtime: d.host.runtime, Images: d.host.images, Networks: d.networks, Volumes: d.volumes, Traffic: d.traffic, Prober: d.monitor,
-		Resolver: d.names, Leader: leader{&d.cluster}, Events: d.events, Logger: d.log,
+		Resolver: d.names, Leader: leader{&d.cluster}, FilterProblem: d.host.filterProblem, Events: d.events, Logger: d.log,
 	})
 	if err != nil {
 		return err
@@ -296,7 +296,7 @@ func (d *daemon) openAPI() {
 		NetworkOps: s.networks, VolumeOps: &volumeops.Operator{Cluster: c, CopyImage: s.copier.Copy}, VolumeCatalog: volumes,
 		Apps: d.apps, Cluster: c, Containers: d.exec, Images: d.host.images, Networks: d.networks, Volumes: d.volumes, Events: d.events,
 		Builder: d.builder, Registries: d.host.registries,
-		TrafficStatus: func() string { return d.host.trafficStatus(d.traffic) }, Warnings: d.warnings,
+		TrafficStatus: func() string { return d.host.trafficStatus(d.traffic) }, Warnings: d.warnings, FilterProblem: d.host.filterProblem,
 		SecurityOptions: d.host.runtime.SecurityOptions(), Observed: c.Verdict, Evidence: d.exec.Evidence,
 		Version: version, Commit: cmp.Or(commit, release.Commit()), Root: d.cfg.StateDir, NodeName: d.hostname,
 		NetworkName: d.cfg.NetworkName, NetworkPool: d.host.networks.Pools().Network, Runtime: d.cfg.Runtime, Redirect: d.cfg.Redirect,

@@ -12,6 +12,7 @@ import (
 	"satld/internal/registries"
 	"satld/jail"
 	"satld/network"
+	"satld/pf"
 	"satld/traffic"
 )
 
@@ -91,4 +92,14 @@ func (h *host) trafficStatus(table *traffic.Table) string {
 		problems = append(problems, r.forwarder.Warnings()...)
 	}
 	return strings.Join(problems, "; ")
+}
+
+// filterProblem returns why pf ignores satld's rules, or "". The tables of nftables need nothing from the operator.
+func (h *host) filterProblem() string {
+	if r, ok := h.redirect.(*withForwarder); ok {
+		if filter, ok := r.Redirector.(*pf.Redirector); ok {
+			return filter.Problem()
+		}
+	}
+	return ""
 }

@@ -9,4 +9,6 @@ const (
 	// NodeLabel is the engine label in which a FreeBSD node reports all platforms that it can run,
 	// preferred ones first: "freebsd/amd64 linux/amd64". SwarmKit knows only one of each node.
 	NodeLabel = "satl.platforms"
+	// FilterLabel is the engine label in which a node reports why its packet filter ignores satld's rules.
+	FilterLabel = "satl.filter.problem"
 )

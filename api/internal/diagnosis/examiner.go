@@ -23,6 +23,8 @@ import (
 	"satld/cluster/objects"
 	"satld/cluster/peers"
 	"satld/healthcheck"
+	"satld/internal/fault"
+	"satld/internal/platform"
 	"satld/internal/storepeek"
 )
 
@@ -45,9 +47,10 @@ type Cluster interface {
 // Examiner collects what is known about services, on a manager. It asks nodes only about tasks that
 // start or fail, so a healthy cluster costs no request.
 type Examiner struct {
-	Cluster  Cluster
-	Observed func(taskID string) peers.Verdict
-	Log      *slog.Logger
+	Cluster       Cluster
+	Observed      func(taskID string) peers.Verdict
+	FilterProblem func() string // of this node; may be nil
+	Log           *slog.Logger
 }
 
 // Status returns the status of the cluster with the services of the given IDs, or with all.
@@ -67,6 +70,8 @@ func (x Examiner) Status(ctx context.Context, serviceIDs ...string) (satl.Status
 	for _, n := range s.Nodes {
 		if n.State == swarm.NodeStateDown {
 			s.Problems = append(s.Problems, fmt.Sprintf("node %s is down, for %v", n.Name, max(now.Sub(n.DownSince), 0).Round(time.Second)))
+		} else if problem := x.filterProblem(nodes[n.ID]); problem != "" {
+			s.Problems = append(s.Problems, fmt.Sprintf("published ports and virtual IPs fail on node %s: %s", n.Name, fault.Line(problem)))
 		}
 	}
 	for i, in := range inputs {
@@ -79,6 +84,17 @@ func (x Examiner) Status(ctx context.Context, serviceIDs ...string) (satl.Status
 		return cmp.Or(cmp.Compare(slices.Index(satl.States, a.State), slices.Index(satl.States, b.State)), cmp.Compare(a.Name, b.Name))
 	})
 	return s, nil
+}
+
+// filterProblem returns why a node's packet filter ignores its rules, or "". A description is up to 20 s old.
+func (x Examiner) filterProblem(n *api.Node) string {
+	switch {
+	case n.ID == x.Cluster.NodeID() && x.FilterProblem != nil:
+		return x.FilterProblem()
+	case n.Description != nil && n.Description.Engine != nil:
+		return n.Description.Engine.Labels[platform.FilterLabel]
+	}
+	return ""
 }
 
 // read returns what the store and this node know about services.
