@@ -51,6 +51,8 @@ func (s *snapshot) headStartEnd() (end time.Time) {
 			return s.now.Add(headStart)
 		case ended(t) && s.now.Sub(since(t)).Abs() < headStart:
 			end = loop.Later(end, since(t).Add(headStart))
+		case s.now.Sub(labelTime(t, LabelStopped)).Abs() < headStart: // it has no node that could report its end
+			end = loop.Later(end, labelTime(t, LabelStopped).Add(headStart))
 		}
 	}
 	return end
@@ -72,7 +74,7 @@ func (c crowdingPlanner) displacingOld() (tasks []*api.Task) {
 			waiting = t
 		}
 	}
-	if waiting == nil || hasOthers && !failed || !slices.ContainsFunc(tasks, func(t *api.Task) bool { return c.obstructs(t, waiting) }) {
+	if waiting == nil || hasOthers && !failed || !slices.ContainsFunc(tasks, func(t *api.Task) bool { return c.obstructs(t, waiting) && !c.spared(t) }) {
 		return nil
 	}
 	return tasks
