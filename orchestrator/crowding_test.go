@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/moby/swarmkit/v2/api"
+
+	"satld/internal/reason"
 )
 
 const (
@@ -80,5 +82,34 @@ func TestUnreportedStartIsSpared(t *testing.T) {
 	node.Status.State = api.NodeStatus_READY
 	if plansStop(v, epoch, old) || !plansStop(v, epoch.Add(reportTime), old) {
 		t.Error("it must stop once its node has had the time to report, and not before")
+	}
+}
+
+// A task that holds the room may serve without having said so. It then stays, and stopping the
+// others would only have them created again.
+func TestEvictionNeedsTheObstructingTask(t *testing.T) {
+	for state, want := range map[api.NodeStatus_State]int{api.NodeStatus_READY: 2, api.NodeStatus_UNKNOWN: 0} {
+		service, nodes := serviceOf(3), upNodes("n1")
+		service.UpdateStatus = &api.UpdateStatus{State: api.UpdateStatus_PAUSED, StartedAt: timestamp(epoch)}
+		nodes["n1"].Status.State = state
+		holder, fresh := taskAt(1, "n1", api.TaskStateStarting, time.Minute), taskAt(2, "", api.TaskStateNew, 0)
+		setLabel(holder, LabelRollout, "r")
+		setLabel(fresh, LabelRollout, "r")
+		old := taskAt(3, "", api.TaskStatePending, time.Minute)
+		old.Status.Err = "no suitable node (" + reason.MaxReplicasPerNode.String() + ")"
+		withOlderSpec(old)
+		s := newSnapshot(View{Service: service, Tasks: []*api.Task{holder, fresh, old}, Nodes: nodes}, epoch)
+		if got := (crowdingPlanner{s}).displacingOld(); len(got) != want {
+			t.Errorf("node %v: %d tasks are evicted, want %d", state, len(got), want)
+		}
+	}
+}
+
+func TestHeadStartAfterEvictionWithoutNode(t *testing.T) {
+	evicted := stop(taskAt(1, "", api.TaskStateNew, 0), epoch)
+	setLabel(evicted, labelEvicted, "true")
+	s := newSnapshot(View{Service: serviceOf(1), Tasks: []*api.Task{evicted}}, epoch)
+	if got, want := s.headStartEnd(), epoch.Add(headStart); !got.Equal(want) {
+		t.Errorf("the head start ends at %v, want %v", got, want)
 	}
 }
