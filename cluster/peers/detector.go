@@ -195,8 +195,8 @@ func (d *Detector) watch(ctx context.Context, m *monitor, alerted bool) {
 			if !alerted {
 				d.alertAll(ctx, m.peer.ID)
 			}
-			// A knock is not enough now: the machine may have booted, and lost its tasks.
-			for !ping(lateTimeout) {
+			// The machine may have booted, and lost its tasks. So an Observer avoids it until its daemon reports.
+			for !ping(lateTimeout) && !d.knock(ctx, m.peer, pingTimeout) {
 				if !loop.Sleep(ctx, pingInterval) {
 					return
 				}
@@ -227,9 +227,7 @@ func (d *Detector) answers(ctx context.Context, p Peer, roundTrip time.Duration)
 	defer answered()
 	for left := knocks + roundTrip/knockInterval; left > 0; {
 		go func() {
-			bounded, cancel := context.WithTimeout(ctx, lateTimeout)
-			defer cancel()
-			if d.Knock(bounded, p) {
+			if d.knock(ctx, p, lateTimeout) {
 				answered()
 			}
 		}()
@@ -246,6 +244,12 @@ func (d *Detector) answers(ctx context.Context, p Peer, roundTrip time.Duration)
 		}
 	}
 	return false
+}
+
+func (d *Detector) knock(ctx context.Context, p Peer, timeout time.Duration) bool {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	return d.Knock(ctx, p)
 }
 
 // alertAll asks the other nodes to check a suspect. Those that it does not reach rely on the

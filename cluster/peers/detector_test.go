@@ -181,7 +181,7 @@ func TestLostMachine(t *testing.T) {
 	}
 }
 
-// A machine that boots answers knocks, but has lost its tasks. A node that is down needs no suspicion.
+// A suspicion ends when the machine answers, also without its daemon, or when the node is down.
 func TestSuspicionEnds(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := simulate(t, 5)
@@ -189,7 +189,10 @@ func TestSuspicionEnds(t *testing.T) {
 		time.Sleep(2 * time.Second)
 		s.change("n002", machine{dead: true})
 		time.Sleep(time.Minute)
-		s.expect(t, "without its daemon", "n002")
+		s.expect(t, "without its daemon")
+		s.change("n002", machine{lost: true})
+		time.Sleep(2 * time.Second)
+		s.expect(t, "lost again", "n002")
 		page := pageOf("n000", "n001", "n002", "n003", "n004")
 		page.Nodes[2].Down = true
 		s.page.Set(page)

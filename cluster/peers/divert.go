@@ -29,10 +29,13 @@ func poolsOf(b traffic.Backend) []pool {
 }
 
 // avoidSilence gives the traffic of each service to the tasks that are most likely to answer: those on nodes
-// that do, or else those whose machines are not suspected, or else all. See divert and keepLastResorts.
-func avoidSilence(backends []traffic.Backend, verdicts map[string]Verdict, suspected map[string]bool, silent map[string]traffic.Backend, own []traffic.Backend) {
-	keepLastResorts(backends, silent, suspected, own)
-	divert(backends, verdicts, suspected, own)
+// that do, or else those whose machines were not away, or else those whose machines are back, or else all.
+// The tasks in suspected are also in avoided. See divert and keepLastResorts.
+func avoidSilence(backends []traffic.Backend, verdicts map[string]Verdict, avoided, suspected map[string]bool, silent map[string]traffic.Backend, own []traffic.Backend) {
+	for _, worse := range []map[string]bool{avoided, suspected} {
+		keepLastResorts(backends, silent, worse, own)
+		divert(backends, verdicts, worse, own)
+	}
 	keepLastResorts(backends, silent, nil, own)
 }
 

@@ -222,17 +222,17 @@ func (v *verdicts) update(own func() []traffic.Backend, settled func(*observed))
 		tasks = slices.AppendSeq(tasks, maps.Keys(v.ofService[service]))
 	}
 	backends, final, suspected := make([]traffic.Backend, len(tasks)), make(map[string]Verdict, len(tasks)), make(map[string]bool)
-	silent := make(map[string]traffic.Backend)
+	avoided, silent := make(map[string]bool), make(map[string]traffic.Backend)
 	for i, t := range tasks {
 		if n := v.nodes[t.NodeID]; t.verdict.unanswered() && n.peer != nil {
 			silent[t.Backend.TaskID] = lastKnown(v.settings, n.seen, t.Task)
 		}
 		if backends[i], final[t.Backend.TaskID] = t.judged, t.verdict; v.avoided(v.nodes[t.NodeID]) {
-			suspected[t.Backend.TaskID] = true
+			avoided[t.Backend.TaskID], suspected[t.Backend.TaskID] = true, v.suspects[t.NodeID]
 		}
 	}
 	if len(v.touchedServices) > 0 {
-		avoidSilence(backends, final, suspected, silent, own())
+		avoidSilence(backends, final, avoided, suspected, silent, own())
 	}
 	for i, t := range tasks {
 		if !sameJudgement(t.result, backends[i]) {

@@ -127,7 +127,7 @@ func judgeAll(v *verdicts, directory Items, own []traffic.Backend) (map[string]t
 		}
 		backends, verdicts[b.TaskID], suspected[b.TaskID] = append(backends, b), verdict, v.suspects[e.NodeID]
 	}
-	avoidSilence(backends, verdicts, suspected, silent, own)
+	avoidSilence(backends, verdicts, suspected, suspected, silent, own)
 	for _, b := range backends {
 		table[b.ContainerID] = b
 	}
