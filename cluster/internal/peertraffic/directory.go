@@ -60,7 +60,7 @@ func (p *pending) await(ctx context.Context) bool {
 }
 
 // editDirectory returns the Observer.Changes of a manager, which also publishes them for workers.
-func (t *Exchange) editDirectory() func(map[string]peers.Report) (peers.Items, <-chan struct{}) {
+func (t *Exchange) editDirectory() changes {
 	var editor peers.Editor
 	var ownSeq uint64
 	return func(reported map[string]peers.Report) (peers.Items, <-chan struct{}) {

@@ -13,6 +13,7 @@ import (
 	"fmt"
 	"log/slog"
 	"slices"
+	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -77,7 +78,8 @@ type Exchange struct {
 	follower  *peers.Follower  // nil on a manager
 	detector  *peers.Detector
 	pending   pending
-	unsaved   pending // for File
+	loan      atomic.Pointer[pending] // the changes of another manager's directory, while that is used
+	unsaved   pending                 // for File
 	held      held
 	page      encodedPage
 }
@@ -127,6 +129,7 @@ func (t *Exchange) Run(ctx context.Context, loaded <-chan struct{}) error {
 		g.Go(func() error { return t.follower.Run(ctx) })
 	} else {
 		t.Observer.Changes = t.editDirectory()
+		g.Go(func() error { return t.borrowWhileStale(ctx) })
 		g.Go(func() error { return t.wakeAtOwnChanges(ctx) })
 		g.Go(func() error {
 			// Right after a start the store may know no other node.
@@ -143,6 +146,9 @@ func (t *Exchange) Run(ctx context.Context, loaded <-chan struct{}) error {
 		// Without a directory the observer would remove all other nodes from traffic.
 		if !t.restore(ctx) && !t.pending.await(ctx) {
 			return nil
+		}
+		if t.Manager {
+			t.Observer.Changes = t.withLoans(t.Observer.Changes)
 		}
 		return t.Observer.Run(ctx)
 	})

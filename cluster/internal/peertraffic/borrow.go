@@ -1,0 +1,123 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+package peertraffic
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"slices"
+	"time"
+
+	"satld/cluster/peers"
+	"satld/internal/loop"
+)
+
+const (
+	staleCheck = 500 * time.Millisecond
+	// borrowAfter is how long another manager must be current while this one is not. After an election, one is always first.
+	borrowAfter = 2 * time.Second
+	// returnAfter is how long the store may take to catch up once it has a leader, which retries with a back-off of up to 10 s.
+	returnAfter = 15 * time.Second
+)
+
+// changes is the type of Observer.Changes.
+type changes = func(reported map[string]peers.Report) (peers.Items, <-chan struct{})
+
+// borrowWhileStale makes a manager route by another one's directory whenever its own store is stale, until ctx
+// is done. Otherwise a broken link to the leader would leave its ports without a task after an update.
+func (t *Exchange) borrowWhileStale(ctx context.Context) error {
+	for loop.Sleep(ctx, staleCheck) {
+		if t.Stale() && len(t.Managers()) > 0 {
+			if err := t.borrow(ctx); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// borrow follows other managers until this one's store is the better source again.
+func (t *Exchange) borrow(ctx context.Context) error {
+	ctx, cancel := context.WithCancel(ctx)
+	loan, ended := new(pending), make(chan error, 1)
+	f := t.newBorrower(loan)
+	go func() { ended <- f.Run(ctx) }()
+	for failed, stale := time.Now(), time.Now(); loop.Sleep(ctx, staleCheck); {
+		if !f.Current() {
+			failed = time.Now()
+		}
+		if t.Stale() {
+			stale = time.Now()
+		} else if t.loan.Load() == nil || !f.Current() || time.Since(stale) >= returnAfter {
+			break
+		}
+		if time.Since(failed) >= borrowAfter && t.loan.CompareAndSwap(nil, loan) {
+			t.Log.Info("the store may be out of date: using the routes of another manager")
+			t.pending.changed.Notify()
+		}
+	}
+	cancel()
+	t.loan.Store(nil)
+	t.pending.changed.Notify()
+	return <-ended
+}
+
+// newBorrower returns a follower that reads only from other managers that are not stale.
+func (t *Exchange) newBorrower(loan *pending) *peers.Follower {
+	f, turn := t.newFollower(), 0
+	ask := f.Ask
+	f.Ask = func(ctx context.Context, addr string, r peers.Request) (peers.Part[peers.Item], error) {
+		r.Current = true
+		return ask(ctx, addr, r)
+	}
+	f.AskPage = func(context.Context, string, string) (peers.Page, error) {
+		return peers.Page{}, peers.ErrOnlyPages // such a manager does not say whether it is stale
+	}
+	f.Select = func(except ...string) (string, error) {
+		lost, _ := t.lostManagers()
+		others := slices.DeleteFunc(slices.Sorted(slices.Values(t.Managers())), func(addr string) bool {
+			return slices.Contains(lost, addr) || slices.Contains(except, addr)
+		})
+		if len(others) == 0 {
+			return "", errors.New("no other manager answers")
+		}
+		turn++
+		return others[turn%len(others)], nil
+	}
+	f.OnChange = func(change peers.Items) {
+		loan.add(change)
+		t.pending.changed.Notify()
+	}
+	return f
+}
+
+// withLoans returns the changes of the borrowed directory while there is one, and otherwise those of the manager's own.
+func (t *Exchange) withLoans(own changes) changes {
+	var source *pending // nil: own
+	owned, borrowed := peers.Items{}, peers.Items{}
+	return func(reported map[string]peers.Report) (peers.Items, <-chan struct{}) {
+		change, changed := own(reported)
+		loan, lent := t.loan.Load(), peers.Items(nil)
+		if loan != nil {
+			lent, _ = loan.take()
+		}
+		if loan != source && lent != nil { // the first change is the whole directory
+			source, lent = loan, lent.Replacing(owned).Replacing(borrowed)
+		}
+		for k, v := range change {
+			owned.Set(k, v)
+		}
+		switch {
+		case source == nil:
+		case loan == nil:
+			source, change, borrowed = nil, maps.Clone(owned).Replacing(borrowed), peers.Items{}
+		default:
+			for k, v := range lent {
+				borrowed.Set(k, v)
+			}
+			change = lent
+		}
+		return change, changed
+	}
+}
