@@ -84,6 +84,7 @@ func TestChaos(t *testing.T) {
 type chaosPlayer struct {
 	*chaosSite
 	commands []schedule.Step // sent since the leader's objects were last read
+	doomed   []string        // services that still exist, although the schedule has removed them
 	slack    time.Duration
 }
 
@@ -137,7 +138,12 @@ func (p *chaosPlayer) play(step schedule.Step) {
 		step.Node = tasks[0].Node
 	}
 	p.rec.Note(step.String())
+	if step.Op == schedule.Remove {
+		p.doomed = append(p.doomed, step.Service)
+	}
 	switch {
+	case (step.Op == schedule.Create || step.Op == schedule.Update) && slices.Contains(p.doomed, step.Service):
+		p.rec.Note("  skipped: the removal of the earlier service has failed")
 	case step.Op.OnNode() && step.Node == 0, step.Op.Command() && leader == 0:
 		p.rec.Note("  skipped: no such node, or no leader")
 	case step.Op == schedule.Settle:
@@ -181,6 +187,9 @@ func (p *chaosPlayer) observe() schedule.Node {
 		}
 		nettest.Must(p.t, p.rec.Intend(services, nodes, p.commands))
 		p.commands = nil
+		p.doomed = slices.DeleteFunc(p.doomed, func(name string) bool {
+			return !slices.ContainsFunc(services, func(s swarm.Service) bool { return s.Spec.Name == name })
+		})
 		return n
 	}
 	return 0
