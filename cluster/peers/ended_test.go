@@ -60,3 +60,31 @@ func TestReturnedMachineGetsTrafficAfterItsReport(t *testing.T) {
 		})
 	}
 }
+
+// The first poll after a machine's return may still use a connection that has died meanwhile.
+func TestReturnedMachineIsAskedAgainSoon(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var suspected, dead atomic.Bool
+		w, o := twoNodes(new(atomic.Bool))
+		changed, ask := make(chan struct{}), o.Ask
+		o.Settings.Interval = 1000 * time.Hour
+		o.Suspects = func() (map[string]bool, <-chan struct{}) { return map[string]bool{"a": suspected.Load()}, changed }
+		o.Ask = func(ctx context.Context, p Peer) (Report, error) {
+			if p.ID == "a" && dead.Swap(false) {
+				return Report{}, context.DeadlineExceeded
+			}
+			return ask(ctx, p)
+		}
+		go o.Run(t.Context())
+		time.Sleep(time.Minute)
+		dead.Store(true)
+		for _, away := range []bool{true, false} {
+			suspected.Store(away)
+			changed <- struct{}{}
+			synctest.Wait()
+		}
+		if time.Sleep(10 * time.Second); !w.serves("a") {
+			t.Errorf("the task is %s, and gets no traffic", o.Verdict("a"))
+		}
+	})
+}

@@ -47,7 +47,10 @@ func (p *polls) schedule(ctx context.Context, n *observed, wanted bool) {
 		return
 	}
 	wait := time.Until(n.seen.asked.Add(p.settings.Interval))
-	if n.seen.misses == 0 && p.settings.Interval > 0 {
+	if n.seen.returned || n.seen.unheard {
+		// Traffic avoids it until it answers, which a long interval must not put off.
+		wait = min(wait, time.Until(n.seen.asked.Add(DefaultSettings().Interval)))
+	} else if n.seen.misses == 0 && p.settings.Interval > 0 {
 		// All nodes learn of a service at the same time. Without a phase their polls would come in waves.
 		if n.poll.phase.IsZero() {
 			n.poll.phase = n.seen.asked.Add(-rand.N(p.settings.Interval)) //nolint:gosec // only spreads load
