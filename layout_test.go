@@ -132,7 +132,7 @@ func sources(t *testing.T, each func(path, pkg string, file *ast.File, fset *tok
 func product(t *testing.T, each func(path, pkg string, file *ast.File, fset *token.FileSet)) {
 	t.Helper()
 	sources(t, func(path, pkg string, file *ast.File, fset *token.FileSet) {
-		if top, _, _ := strings.Cut(pkg, "/"); pkg != "." && !slices.Contains(unlayered, top) && !strings.HasSuffix(path, "_test.go") {
+		if top, _, _ := strings.Cut(pkg, "/"); pkg != "." && !slices.Contains(unlayered, top) && path != "cmd/satld/fakefreebsd.go" && !strings.HasSuffix(path, "_test.go") {
 			each(path, pkg, file, fset)
 		}
 	})

@@ -39,7 +39,7 @@ func (w *specWriter) runtimeSpec(r Record, root, netns string) (jail.Spec, error
 		Init: h.Init != nil && *h.Init, Limits: limits(h.Resources), Devices: devices(h.Resources), DeviceRules: h.DeviceCgroupRules,
 		CgroupParent: h.CgroupParent, MaskedPaths: h.MaskedPaths, ReadonlyPaths: h.ReadonlyPaths,
 		ShmSize: h.ShmSize, OOMScoreAdj: h.OomScoreAdj, Annotations: h.Annotations,
-		OS: r.OS, JailParams: jailParams(c.Labels),
+		OS: r.OS, JailParams: jailParams(c.Labels), GetsResolver: w.dns.serves(r),
 	}
 	for _, u := range h.Ulimits {
 		s.Ulimits = append(s.Ulimits, jail.Ulimit{Name: u.Name, Soft: uint64(u.Soft), Hard: uint64(u.Hard)})

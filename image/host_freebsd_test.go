@@ -17,6 +17,7 @@ import (
 	v1 "github.com/google/go-containerregistry/pkg/v1"
 	"golang.org/x/sys/unix"
 
+	"satld/internal/bsdsys"
 	"satld/internal/command"
 	"satld/internal/mounttable"
 	"satld/test/jailtest"
@@ -62,7 +63,7 @@ func TestHostMountTable(t *testing.T) {
 		mountOn(t, filepath.Join(dir, name), "-t", "tmpfs", "-o", "size=1m", "tmpfs")
 		mountOn(t, filepath.Join(dir, "of "+name), "-t", "nullfs", filepath.Join(dir, name))
 	}
-	table, err := mounttable.Read(t.Context(), command.Run)
+	table, err := bsdsys.Host.Mounts(t.Context())
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -6,8 +6,8 @@ import (
 	"context"
 	"fmt"
 
+	"satld/internal/bsdsys"
 	"satld/internal/command"
-	"satld/internal/mounttable"
 )
 
 // ZFSOff is the value of Config.ZFSRoot that selects plain copies on any file
@@ -25,7 +25,7 @@ func newJailRoots(c Config, tmp string, run command.Runner) (rootMaker, error) {
 	root := c.ZFSRoot
 	if root == "" {
 		var err error
-		if root, err = datasetAt(ctx, run, c.StateDir); err != nil {
+		if root, err = datasetAt(ctx, c.StateDir); err != nil {
 			return nil, fmt.Errorf("looking for a dataset at %s: %w", c.StateDir, err)
 		}
 	}
@@ -41,8 +41,8 @@ func newJailRoots(c Config, tmp string, run command.Runner) (rootMaker, error) {
 }
 
 // datasetAt returns the dataset that is mounted at dir, or "".
-func datasetAt(ctx context.Context, run command.Runner, dir string) (name string, err error) {
-	mounts, err := mounttable.Read(ctx, run)
+func datasetAt(ctx context.Context, dir string) (name string, err error) {
+	mounts, err := bsdsys.Host.Mounts(ctx)
 	if err != nil {
 		return "", err
 	}

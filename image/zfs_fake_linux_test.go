@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"satld/internal/bsdsys"
 	"satld/internal/command"
 	"satld/internal/mounttable"
 	"satld/test/fakefreebsd"
@@ -39,7 +40,7 @@ func TestZFSOnFakeHost(t *testing.T) {
 	if n, err := s.Usage(t.Context(), "c"); err != nil || n < 10000 {
 		t.Errorf("usage %d %v", n, err)
 	}
-	table, err := mounttable.Read(t.Context(), command.Run)
+	table, err := bsdsys.Host.Mounts(t.Context())
 	if err != nil || !slices.Contains(table, mounttable.Mount{From: "zroot/satl/containers/c", On: root, Type: "zfs"}) {
 		t.Errorf("mounts %v %v, want the root's", table, err)
 	}

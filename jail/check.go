@@ -32,7 +32,7 @@ func (m *Manager) Warnings() []string { return finding.Warnings(m.Findings()...)
 
 // checkJails is checkSystem for FreeBSD.
 func checkJails(ctx context.Context, path string) []finding.Finding {
-	return (&freebsdHost{limits: tool(runTool).hasLimits(ctx), release: newOcijailRelease(ctx, path, runTool)}).findings()
+	return (&freebsdHost{limits: hasLimits(ctx), release: newOcijailRelease(ctx, path, runTool)}).findings()
 }
 
 func (h *freebsdHost) findings() []finding.Finding {

@@ -19,7 +19,7 @@ import (
 
 	"github.com/containerd/errdefs"
 
-	"satld/internal/command"
+	"satld/internal/bsdsys"
 	"satld/internal/fault"
 	"satld/internal/loop"
 	"satld/jail/reap"
@@ -27,8 +27,7 @@ import (
 )
 
 // freebsdHost is the host on FreeBSD. It applies settings for which ocijail has no option, and
-// removes jails. The sweeper removes what a dying jail still holds. It only runs the system's
-// commands.
+// removes jails. The sweeper removes what a dying jail still holds.
 type freebsdHost struct {
 	*jailSweeper // work
 	jailMemory   // mountMemory, sealMemory
@@ -60,15 +59,13 @@ func newFreebsdHost(ctx context.Context, cfg Config, dir stateDir, driver ocijai
 	return &freebsdHost{
 		jailSweeper: newJailSweeper(records, states, memory, runTool, cfg.Logger), jailMemory: memory,
 		dir: dir, records: records, states: states, roots: filepath.Join(real, "containers"),
-		tool: runTool, log: cfg.Logger, limits: tool(runTool).hasLimits(ctx),
+		tool: runTool, log: cfg.Logger, limits: hasLimits(ctx),
 		release: newOcijailRelease(ctx, driver.path, runTool),
 		self:    append([]string{cfg.Self}, cfg.ShimArgs...),
 	}, nil
 }
 
 func (h *freebsdHost) creating() (done func()) { return func() {} }
-
-func (h *freebsdHost) runsLinux(ctx context.Context) error { return h.tool.runsLinux(ctx) }
 
 func (h *freebsdHost) securityOptions() []string { return nil }
 
@@ -83,13 +80,13 @@ func (h *freebsdHost) prepare(ctx context.Context, spec Spec) error {
 			return err
 		}
 	}
-	j, ok, err := h.tool.jail(ctx, spec.ID)
+	j, ok, err := lookUpJail(ctx, spec.ID)
 	if err != nil {
 		return fmt.Errorf("look for a jail named %s: %w", spec.ID, err)
 	}
 	if ok {
 		state := "alive"
-		if j.dying {
+		if j.Dying {
 			state = "dying"
 		}
 		return errdefs.ErrConflict.WithMessage(fmt.Sprintf("a jail named %s still exists (%s)", spec.ID, state))
@@ -150,30 +147,28 @@ func (h *freebsdHost) created(ctx context.Context, spec Spec) error {
 	if err := h.createSymlinks(spec); err != nil {
 		return err
 	}
-	if spec.HostNetwork {
+	if spec.HostNetwork || spec.GetsResolver {
 		return nil
 	}
-	j, ok, err := h.tool.jail(ctx, spec.ID)
+	j, ok, err := lookUpJail(ctx, spec.ID)
 	if err != nil {
 		return fmt.Errorf("look for jail %s: %w", spec.ID, err)
 	}
-	if !ok || j.dying {
+	if !ok || j.Dying {
 		return fmt.Errorf("jail %s disappeared after its creation", spec.ID)
 	}
-	if err := h.shortenTimeWait(ctx, j.jid); err != nil {
+	if err := h.shortenTimeWait(ctx, j.ID); err != nil {
 		h.log.Warn("cannot shorten TIME_WAIT in jail; its removal may take a minute", "task_id", spec.TaskID, "jail", spec.ID, "err", err)
 	}
 	return nil
 }
 
-// shortenTimeWait shortens TIME_WAIT of closed connections in a jail from 60 s to 4 s. A jail
-// with its own network stack cannot die before that. satld itself sets the value from inside
-// the jail, which may have no sysctl(8).
+// shortenTimeWait sets bsdsys.SegmentLifetime. satld itself does that from inside the jail, which may have no sysctl(8).
 func (h *freebsdHost) shortenTimeWait(ctx context.Context, jid int) error {
 	if runtime.GOOS != "freebsd" { // the fake jails of tests have no network stack
 		return nil
 	}
-	_, err := h.tool(ctx, append(slices.Clone(h.self), shim.InJailFlag, strconv.Itoa(jid), shim.SetFlag, "net.inet.tcp.msl=2000")...)
+	_, err := h.tool(ctx, append(slices.Clone(h.self), shim.InJailFlag, strconv.Itoa(jid), shim.SetFlag, fmt.Sprint(bsdsys.SegmentLifetime, "=", bsdsys.JailSegmentLifetime))...)
 	return err
 }
 
@@ -267,23 +262,23 @@ func (h *freebsdHost) endProcesses(ctx context.Context, id string, ours bool) er
 	var removeErr error
 	for pause := 5 * time.Millisecond; ; pause = loop.Double(pause, 5*time.Millisecond, 250*time.Millisecond) {
 		reap.Orphans()
-		j, found, err := h.tool.jail(ctx, id)
+		j, found, err := lookUpJail(ctx, id)
 		if err != nil {
 			return fmt.Errorf("delete container %s: %w", id, err)
 		}
-		if !found || !ours && !h.inside(j.path) {
+		if !found || !ours && !h.inside(j.Path) {
 			return nil
 		}
-		if !j.dying {
+		if !j.Dying {
 			if _, removeErr = h.tool(ctx, removeJail(id)...); removeErr == nil {
 				continue
 			}
 		}
-		pids, err := h.tool.processes(ctx, j.jid)
+		pids, err := bsdsys.Host.Processes(ctx, j.ID)
 		if err != nil {
 			return fmt.Errorf("delete container %s: %w", id, err)
 		}
-		if j.dying && len(pids) == 0 {
+		if j.Dying && len(pids) == 0 {
 			return nil
 		}
 		if !loop.Sleep(ctx, pause) {
@@ -305,11 +300,11 @@ func (h *freebsdHost) jailRemains(ctx context.Context, id string) (bool, error) 
 		return false, err
 	}
 	if !known || rec.Deleted.IsZero() {
-		j, found, err := h.tool.jail(ctx, id)
+		j, found, err := lookUpJail(ctx, id)
 		if err != nil {
 			return false, err
 		}
-		return found && (known || h.inside(j.path)), nil
+		return found && (known || h.inside(j.Path)), nil
 	}
 	left, err := h.sweep(ctx, id)
 	if ctx.Err() != nil {
@@ -327,14 +322,14 @@ func (h *freebsdHost) dying(ctx context.Context) ([]DyingJail, error) {
 	if err != nil {
 		return nil, err
 	}
-	all, err := h.tool.jails(ctx)
+	all, err := bsdsys.Host.Jails(ctx)
 	if err != nil {
 		return nil, err
 	}
 	var out []DyingJail
 	for _, j := range all {
-		if r, ok := records[j.name]; ok && j.dying {
-			out = append(out, DyingJail{Name: j.name, Since: r.Deleted})
+		if r, ok := records[j.Name]; ok && j.Dying {
+			out = append(out, DyingJail{Name: j.Name, Since: r.Deleted})
 		}
 	}
 	return out, nil
@@ -342,11 +337,11 @@ func (h *freebsdHost) dying(ctx context.Context) ([]DyingJail, error) {
 
 // pids implements host.
 func (h *freebsdHost) pids(ctx context.Context, id string) ([]int, error) {
-	jid, err := h.tool.jid(ctx, id)
+	jid, err := jailID(ctx, id)
 	if err != nil {
 		return nil, err
 	}
-	return h.tool.processes(ctx, jid)
+	return bsdsys.Host.Processes(ctx, jid)
 }
 
 func (h *freebsdHost) frozen(string) bool { return false } // FreeBSD cannot freeze a jail
@@ -355,18 +350,18 @@ func (h *freebsdHost) close()             {}
 
 // runsLinux returns an error unless the Linuxulator can run Linux programs: its module
 // is loaded (linux(4), called linux64elf on amd64) and it emulates a kernel version.
-func (t tool) runsLinux(ctx context.Context) error {
-	if _, err := t(ctx, "kldstat", "-q", "-m", "linux64elf"); command.Refused(err) {
+func (h *freebsdHost) runsLinux(ctx context.Context) error {
+	if loaded, err := bsdsys.Host.HasModule(ctx, "linux64elf"); err == nil && !loaded {
 		return fault.NotSupported("cannot run an image for Linux: the Linuxulator is not loaded: " +
 			"run sysrc linux_enable=YES and service linux start, or use an image for FreeBSD")
 	} else if err != nil {
 		return err
 	}
-	out, err := t(ctx, "sysctl", "-n", "compat.linux.osrelease")
+	out, err := bsdsys.Host.Text(ctx, "compat.linux.osrelease")
 	if err != nil {
 		return fault.NotSupported("cannot run an image for Linux: the Linuxulator does not work: %v", err)
 	}
-	if strings.TrimSpace(string(out)) == "" {
+	if out == "" {
 		return fault.NotSupported("cannot run an image for Linux: the Linuxulator does not work: compat.linux.osrelease is empty")
 	}
 	return nil

@@ -4,17 +4,16 @@ package jail
 
 import (
 	"context"
-	"fmt"
-	"strings"
 	"sync"
 	"time"
 
+	"satld/internal/bsdsys"
 	"satld/internal/keylock"
 )
 
 // jailClocks has the CPU time of each jail whose usage was read. No figure of the system is enough by
 // itself. The cputime of rctl(8) has whole seconds. Its pcpu is an estimate, to which each short process
-// adds up to 100 %. ps(1) is exact, but forgets the processes that were reaped outside of the jail.
+// adds up to 100 %. The times of processes are exact, but lack those that were reaped outside of the jail.
 type jailClocks struct {
 	reading keylock.Locks // keeps the readings of a jail in order
 
@@ -43,21 +42,17 @@ func (c cpuClock) next(now time.Time, counted, processes time.Duration) cpuClock
 	return cpuClock{now, used, processes}
 }
 
-func (j *jailClocks) read(ctx context.Context, t tool, name string, counted time.Duration) (cpuClock, error) {
+func (j *jailClocks) read(ctx context.Context, name string, counted time.Duration) (cpuClock, error) {
 	unlock, err := j.reading.LockContext(ctx, name)
 	if err != nil {
 		return cpuClock{}, err
 	}
 	defer unlock()
-	out, err := t(ctx, "ps", "-S", "-J", name, "-o", "time=")
+	processes, err := bsdsys.Host.CPUTime(ctx, name)
 	if err != nil {
 		return cpuClock{}, err
 	}
 	now := time.Now()
-	processes, err := sumTimes(string(out))
-	if err != nil {
-		return cpuClock{}, err
-	}
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	if j.clock == nil {
@@ -71,16 +66,4 @@ func (j *jailClocks) forget(name string) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	delete(j.clock, name)
-}
-
-// sumTimes adds times that ps(1) has printed as MINUTES:SECONDS, such as 135:07.25.
-func sumTimes(text string) (sum time.Duration, err error) {
-	for field := range strings.FieldsSeq(text) {
-		d, err := time.ParseDuration(strings.Replace(field, ":", "m", 1) + "s")
-		if err != nil {
-			return 0, fmt.Errorf("ps printed %q as a CPU time", field)
-		}
-		sum += d
-	}
-	return sum, nil
 }

@@ -27,12 +27,3 @@ func TestCPUClock(t *testing.T) {
 		}
 	}
 }
-
-func TestSumTimes(t *testing.T) {
-	if got, err := sumTimes("  0:00.01\n135:07.25\n"); err != nil || got != 135*time.Minute+7260*time.Millisecond {
-		t.Errorf("got %v, %v", got, err)
-	}
-	if _, err := sumTimes("TIME\n"); err == nil {
-		t.Error("a heading is read as a time")
-	}
-}

@@ -13,6 +13,7 @@ import (
 	"slices"
 	"strconv"
 
+	"satld/internal/bsdsys"
 	"satld/internal/fault"
 	"satld/internal/mounttable"
 )
@@ -41,7 +42,7 @@ func (m jailMemory) checkMounted(ctx context.Context, spec Spec) error {
 	if len(spec.Files) == 0 {
 		return nil
 	}
-	mounts, err := m.tool.mounts(ctx)
+	mounts, err := bsdsys.Host.Mounts(ctx)
 	if err != nil {
 		return fmt.Errorf("check the files of container %s: %w", spec.ID, err)
 	}
@@ -60,7 +61,7 @@ func (m jailMemory) unmount(ctx context.Context, id string) error {
 	if _, err := os.Lstat(dir); errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
-	mounts, err := m.tool.mounts(ctx)
+	mounts, err := bsdsys.Host.Mounts(ctx)
 	if err != nil {
 		return err
 	}

@@ -140,7 +140,7 @@ func TestHostProcesses(t *testing.T) {
 // An image for Linux runs if the Linuxulator is loaded.
 func TestHostLinuxImage(t *testing.T) {
 	n := newNode(t)
-	if err := n.jails().tool.runsLinux(context.Background()); err != nil {
+	if err := n.jails().runsLinux(context.Background()); err != nil {
 		t.Skipf("SKIPPED: %v", err)
 	}
 	busybox := os.Getenv("SATL_LINUX_BUSYBOX")

@@ -17,8 +17,10 @@ import (
 
 	"github.com/containerd/errdefs"
 
+	"satld/internal/bsdsys"
 	"satld/internal/mounttable"
 	"satld/jail/shim"
+	"satld/test/fakefreebsd/toolkernel"
 )
 
 // tool runs one of the host's commands in the same way as the Manager.
@@ -34,7 +36,7 @@ func (n *node) tool(argv ...string) string {
 // mounted returns the mount points below a container's root.
 func (n *node) mounted(s Spec) []string {
 	n.t.Helper()
-	mounts, err := mounttable.Parse(n.tool("mount", "-p"))
+	mounts, err := toolkernel.ParseMounts(n.tool("mount", "-p"))
 	if err != nil {
 		n.t.Fatal(err)
 	}
@@ -44,12 +46,12 @@ func (n *node) mounted(s Spec) []string {
 // jailed reports whether a jail with this name exists, and whether it is dying.
 func (n *node) jailed(name string) (there, dying bool) {
 	n.t.Helper()
-	all, err := n.jails().tool.jails(context.Background())
+	all, err := bsdsys.Host.Jails(context.Background())
 	if err != nil {
 		n.t.Fatal(err)
 	}
 	p, ok := findJail(all, name)
-	return ok, p.dying
+	return ok, p.Dying
 }
 
 func (n *node) remove(id string) {
@@ -136,7 +138,7 @@ func TestJailCreateRefuses(t *testing.T) {
 	} {
 		s := n.spec("true")
 		c.change(&s)
-		if s.OS == "linux" && n.jails().tool.runsLinux(ctx) == nil {
+		if s.OS == "linux" && n.jails().runsLinux(ctx) == nil {
 			continue // it would be run
 		}
 		_, err := n.Create(ctx, s)

@@ -13,7 +13,9 @@ import (
 
 	"github.com/docker/docker/api/types/container"
 
+	"satld/internal/bsdsys"
 	"satld/internal/fault"
+	"satld/internal/resources"
 )
 
 // clockStart is when this program started.
@@ -26,12 +28,12 @@ func (h *freebsdHost) usage(ctx context.Context, id string, _ int) (container.St
 		return s, fault.NotSupported("the usage of resources is not counted, because kern.racct.enable is not 1: " +
 			"put kern.racct.enable=1 into /boot/loader.conf and reboot")
 	}
-	out, err := h.tool(ctx, "rctl", "-u", "jail:"+id)
+	accounts, err := bsdsys.Host.Accounts(ctx, id)
 	if err != nil {
 		return s, err
 	}
-	used := parseUsage(string(out))
-	clock, err := h.clocks.read(ctx, h.tool, id, time.Duration(used["cputime"])*time.Second)
+	used := parseUsage(accounts)
+	clock, err := h.clocks.read(ctx, id, time.Duration(used["cputime"])*time.Second)
 	if err != nil {
 		return s, err
 	}
@@ -40,22 +42,26 @@ func (h *freebsdHost) usage(ctx context.Context, id string, _ int) (container.St
 	s.CPUStats.SystemUsage = uint64(clock.at.Sub(clockStart)) * uint64(s.CPUStats.OnlineCPUs)
 	s.MemoryStats.Usage = used["memoryuse"]
 	s.PidsStats.Current = used["maxproc"]
+	if !resources.WantsNetworks(ctx) {
+		return s, nil
+	}
 	config, err := h.dir.bundle(id)
 	if err != nil || config.Annotations[vnetAnnotation] == "" { // netstat would show the host's counters
 		return s, err
 	}
-	if out, err = h.tool(ctx, "netstat", "-j", id, "-ibn", "--libxo", "json"); err != nil {
+	out, err := h.tool(ctx, "netstat", "-j", id, "-ibn", "--libxo", "json")
+	if err != nil {
 		return s, err
 	}
 	s.Networks, err = parseInterfaces(out)
 	return s, err
 }
 
-// parseUsage parses the output of `rctl -u`: NAME=NUMBER in each line.
-func parseUsage(text string) map[string]uint64 {
+// parseUsage parses accounts of the form NAME=NUMBER.
+func parseUsage(accounts []string) map[string]uint64 {
 	out := make(map[string]uint64)
-	for line := range strings.Lines(text) {
-		if name, value, ok := strings.Cut(strings.TrimSpace(line), "="); ok {
+	for _, account := range accounts {
+		if name, value, ok := strings.Cut(account, "="); ok {
 			if n, err := strconv.ParseUint(value, 10, 64); err == nil {
 				out[name] = n
 			}

@@ -10,8 +10,8 @@ import (
 	"maps"
 	"slices"
 	"strconv"
-	"strings"
 
+	"satld/internal/bsdsys"
 	"satld/internal/command"
 	"satld/internal/fault"
 )
@@ -68,7 +68,7 @@ func (t tool) setCPUs(ctx context.Context, name, cpus string) error {
 	if cpus == "" {
 		return nil
 	}
-	jid, err := t.jid(ctx, name)
+	jid, err := jailID(ctx, name)
 	if err != nil {
 		return err
 	}
@@ -77,9 +77,9 @@ func (t tool) setCPUs(ctx context.Context, name, cpus string) error {
 }
 
 // hasLimits reports whether rctl(4) is available and enabled.
-func (t tool) hasLimits(ctx context.Context) bool {
-	out, err := t(ctx, "sysctl", "-n", "kern.racct.enable")
-	return err == nil && strings.TrimSpace(string(out)) == "1"
+func hasLimits(ctx context.Context) bool {
+	enabled, err := bsdsys.Host.Number(ctx, "kern.racct.enable")
+	return err == nil && enabled == 1
 }
 
 func (t tool) addLimits(ctx context.Context, rules []string) error {

@@ -13,6 +13,8 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+
+	"satld/internal/bsdsys"
 )
 
 func cleanMain() { cleanRoot() }
@@ -44,7 +46,7 @@ func (n *node) spec(script string) Spec {
 func (n *node) processes(id string) (names []string, zombies int) {
 	n.t.Helper()
 	ctx := context.Background()
-	all, err := n.jails().tool.jails(ctx)
+	all, err := bsdsys.Host.Jails(ctx)
 	if err != nil {
 		n.t.Fatal(err)
 	}
@@ -52,13 +54,13 @@ func (n *node) processes(id string) (names []string, zombies int) {
 	if !ok {
 		return nil, 0
 	}
-	out, err := n.jails().tool(ctx, processesArgv...)
+	out, err := n.jails().tool(ctx, "ps", "-ax", "-o", "jid=", "-o", "pid=", "-o", "stat=")
 	if err != nil {
 		n.t.Fatal(err)
 	}
 	for line := range strings.Lines(string(out)) {
 		switch f := strings.Fields(line); {
-		case f[0] != strconv.Itoa(p.jid):
+		case f[0] != strconv.Itoa(p.ID):
 		case strings.HasPrefix(f[2], "Z"):
 			zombies++
 		default:
@@ -84,7 +86,7 @@ func (n *node) gone(id string) {
 func (n *node) checkLeftovers() {
 	ctx := context.Background()
 	eventually(n.t, "the end of all jails", func() bool {
-		all, err := n.jails().tool.jails(ctx)
+		all, err := bsdsys.Host.Jails(ctx)
 		if err != nil {
 			n.t.Fatal(err)
 		}

@@ -7,7 +7,8 @@ import (
 	"slices"
 	"testing"
 
-	"satld/internal/mounttable"
+	"satld/internal/bsdsys"
+	"satld/test/fakefreebsd/toolkernel"
 )
 
 func TestOrphanPoints(t *testing.T) {
@@ -15,7 +16,7 @@ func TestOrphanPoints(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	mounts, err := mounttable.Parse(string(b))
+	mounts, err := toolkernel.ParseMounts(string(b))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -26,27 +27,12 @@ func TestOrphanPoints(t *testing.T) {
 	}
 }
 
-func TestParseJails(t *testing.T) {
-	got, err := parseJails([]byte("jid name dying path\n1 web false /jails/web\n7 a-2 true /x/y z\n8 two words false /w\n9 a-2 false /x\nnonsense\n"))
-	if err != nil {
-		t.Fatal(err)
+func TestFindJail(t *testing.T) {
+	all := []bsdsys.Jail{{ID: 1, Name: "web"}, {ID: 7, Name: "a-2", Dying: true}, {ID: 9, Name: "a-2"}}
+	if j, ok := findJail(all, "a-2"); !ok || j.ID != 9 {
+		t.Errorf("a live jail does not take precedence: %+v", j)
 	}
-	want := []kernelJail{{1, "web", false, "/jails/web"}, {7, "a-2", true, "/x/y z"}, {8, "two words", false, "/w"}, {9, "a-2", false, "/x"}}
-	if !slices.Equal(got, want) {
-		t.Errorf("got %+v", got)
-	}
-	if p, ok := findJail(got, "a-2"); !ok || p.jid != 9 {
-		t.Errorf("a live jail does not take precedence: %+v", p)
-	}
-	if _, ok := findJail(got, "a"); ok {
+	if _, ok := findJail(all, "a"); ok {
 		t.Error("findJail accepts part of a name")
-	}
-	for _, bad := range []string{"", "name dying\n", "jls: unknown parameter: dying\n"} {
-		if _, err := parseJails([]byte(bad)); err == nil {
-			t.Errorf("%q was accepted", bad)
-		}
-	}
-	if got := parseProcesses([]byte("  0     1 ILs\n 7  4711 S\n 7   300 Is+J\n 7 12 Z\n77 13 S\n"), 7); !slices.Equal(got, []int{300, 4711}) {
-		t.Errorf("processes %v", got)
 	}
 }

@@ -3,28 +3,10 @@
 package jail
 
 import (
-	"fmt"
 	"slices"
 	"strings"
 	"testing"
 )
-
-// Whatever other jails are called, one of ours is found with its ID, state and path.
-func FuzzParseJails(f *testing.F) {
-	f.Add("1 web false /jails/web\n8 two words true /w x\nnonsense", uint16(7), true, "/x/y z")
-	f.Add("99999999999999999999 big false /\n", uint16(1), false, "/a true b")
-	f.Fuzz(func(t *testing.T, others string, jid uint16, dying bool, path string) {
-		const name = "ours-2"
-		if strings.Contains(others, name) || strings.ContainsAny(path, "\r\n") || len(others)+len(path) > 1<<15 {
-			t.Skip()
-		}
-		all, err := parseJails(fmt.Appendf(nil, "jid name dying path\n%s\n%d %s %t %s\n%[1]s", others, jid, name, dying, path))
-		want := kernelJail{jid: int(jid), name: name, dying: dying, path: path}
-		if got, found := findJail(all, name); err != nil || !found || got != want {
-			t.Errorf("found %+v, %v; want %+v", got, err, want)
-		}
-	})
-}
 
 // A mount of a jail is read-only if it was asked for in either way, and a tmpfs allows no
 // programs unless an option says so.

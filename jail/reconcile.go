@@ -11,6 +11,7 @@ import (
 	"path/filepath"
 	"slices"
 
+	"satld/internal/bsdsys"
 	"satld/jail/shim"
 )
 
@@ -31,7 +32,7 @@ func (h *freebsdHost) tryReconcile(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	all, err := h.tool.jails(ctx)
+	all, err := bsdsys.Host.Jails(ctx)
 	if err != nil {
 		return err
 	}
@@ -65,7 +66,7 @@ func (h *freebsdHost) tryReconcile(ctx context.Context) error {
 
 // unmountOrphans unmounts what is mounted in roots that exist and belong to no jail.
 func (h *freebsdHost) unmountOrphans(ctx context.Context, records map[string]jailRecord) error {
-	mounts, err := h.tool.mounts(ctx)
+	mounts, err := bsdsys.Host.Mounts(ctx)
 	if err != nil {
 		return err
 	}
@@ -113,10 +114,10 @@ func (h *freebsdHost) repairRecords() error {
 // strays returns our jails without a record. ocijail leaves one if its create command dies
 // after it has created the jail and before it has written its state. Its delete command then
 // does nothing. inside reports whether a path is ours.
-func strays(all []kernelJail, records map[string]jailRecord, inside func(path string) bool) (names []string) {
+func strays(all []bsdsys.Jail, records map[string]jailRecord, inside func(path string) bool) (names []string) {
 	for _, j := range all {
-		if _, known := records[j.name]; !known && !j.dying && inside(j.path) {
-			names = append(names, j.name)
+		if _, known := records[j.Name]; !known && !j.Dying && inside(j.Path) {
+			names = append(names, j.Name)
 		}
 	}
 	return names

@@ -143,7 +143,7 @@ func (n *node) strayJail(name, root string) {
 // needAccounting skips the test unless rctl(4) is enabled.
 func needAccounting(t testing.TB) {
 	t.Helper()
-	if !tool(runTool).hasLimits(t.Context()) {
+	if !hasLimits(t.Context()) {
 		t.Skip("SKIPPED: kern.racct.enable is not 1")
 	}
 }

@@ -8,6 +8,8 @@ import (
 	"io/fs"
 	"path/filepath"
 	"strings"
+
+	"satld/internal/bsdsys"
 )
 
 // runningJails returns the jails that have their roots in a daemon's state directory.
@@ -19,10 +21,10 @@ func runningJails(ctx context.Context, stateDir string) (names []string, err err
 	if err != nil {
 		return nil, err
 	}
-	all, err := tool(runTool).jails(ctx)
+	all, err := bsdsys.Host.Jails(ctx)
 	for _, j := range all {
-		if !j.dying && strings.HasPrefix(j.path, real+"/containers/") {
-			names = append(names, "jail "+j.name)
+		if !j.Dying && strings.HasPrefix(j.Path, real+"/containers/") {
+			names = append(names, "jail "+j.Name)
 		}
 	}
 	return names, err

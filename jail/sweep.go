@@ -15,6 +15,7 @@ import (
 	"syscall"
 	"time"
 
+	"satld/internal/bsdsys"
 	"satld/internal/mounttable"
 	"satld/jail/reap"
 )
@@ -126,11 +127,11 @@ func (s *jailSweeper) sweep(ctx context.Context, name string) (dying bool, err e
 		return false, err
 	}
 	reap.Orphans() // a zombie would keep its jail from dying
-	j, found, err := s.tool.jail(ctx, name)
+	j, found, err := lookUpJail(ctx, name)
 	if err != nil {
 		return false, err
 	}
-	if found && !j.dying {
+	if found && !j.Dying {
 		if _, err := s.tool(ctx, removeJail(name)...); err != nil {
 			return false, err
 		}
@@ -163,18 +164,18 @@ func (s *jailSweeper) sweep(ctx context.Context, name string) (dying bool, err e
 }
 
 // warnStillDying logs once that a jail has been dying for long.
-func (s *jailSweeper) warnStillDying(rec jailRecord, j kernelJail) {
-	if time.Since(rec.Deleted) > dyingWarnAfter && !s.warnedDying[j.name] {
-		s.warnedDying[j.name] = true
+func (s *jailSweeper) warnStillDying(rec jailRecord, j bsdsys.Jail) {
+	if time.Since(rec.Deleted) > dyingWarnAfter && !s.warnedDying[j.Name] {
+		s.warnedDying[j.Name] = true
 		s.log.Warn("jail still dying; its root remains in use",
-			"jail", j.name, "jid", j.jid, "path", j.path, "since", rec.Deleted)
+			"jail", j.Name, "jid", j.ID, "path", j.Path, "since", rec.Deleted)
 	}
 }
 
 // unmount unmounts everything below a jail's root, unless a later run of the same
 // container uses that root.
 func (s *jailSweeper) unmount(ctx context.Context, name string, rec jailRecord) error {
-	mounts, err := s.tool.mounts(ctx)
+	mounts, err := bsdsys.Host.Mounts(ctx)
 	if err != nil {
 		return err
 	}

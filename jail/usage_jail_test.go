@@ -8,6 +8,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"satld/test/fakefreebsd/toolkernel"
 )
 
 // The CPU time of a jail is that of its processes, although short ones inflate the kernel's estimate of
@@ -28,7 +30,7 @@ func TestJailCPUTime(t *testing.T) {
 			if n.tool("ps", "-S", "-J", s.ID, "-o", "time=") != before {
 				continue
 			}
-			if ofProcesses, err = sumTimes(before); err != nil {
+			if ofProcesses, err = toolkernel.SumTimes(before); err != nil {
 				t.Fatal(err)
 			}
 			return time.Duration(u.CPUStats.CPUUsage.TotalUsage), ofProcesses

@@ -18,16 +18,16 @@ import (
 	"satld/internal/command"
 )
 
-// bsd simulates ifconfig(8), route(8), netstat(1), sysctl(8), arp(8), ndp(8) and
-// jexec(8) on a FreeBSD host, as observed on FreeBSD 14 and 15.
+// bsd simulates ifconfig(8), route(8), netstat(1), sysctl(8), arp(8) and ndp(8)
+// on a FreeBSD host, as observed on FreeBSD 14 and 15.
 type bsd struct {
-	mu                       sync.Mutex // held by run and remove
-	links                    []*bsdLink
-	jails                    map[string]*bsdJail
-	calls                    []string // changes only
-	dieAfter                 int      // the daemon dies right after this many changes; 0: never
-	noJ, noTools, forwarding bool
-	epairOptions             string // of new epairs
+	mu              sync.Mutex // held by run and remove
+	links           []*bsdLink
+	jails           map[string]*bsdJail
+	calls           []string // changes only
+	dieAfter        int      // the daemon dies right after this many changes; 0: never
+	noJ, forwarding bool
+	epairOptions    string // of new epairs
 }
 
 type bsdLink struct {
@@ -45,6 +45,11 @@ type bsdLink struct {
 	addrs  map[string]port       // a bridge's address table
 	arp    map[netip.Addr]string // ARP entries published on a bridge
 	ndp    map[string]string     // its proxy entries for IPv6
+}
+
+type port struct {
+	name   string
+	static bool
 }
 
 type bsdJail struct {
@@ -135,11 +140,6 @@ func (b *bsd) do(args []string, stdin string) (out, said string) {
 			return "", tool + ": illegal option -- j\nusage: ..."
 		}
 		return b.tool(tool, args[1], args[2:])
-	case "jexec":
-		if b.noTools {
-			return "", fmt.Sprintf("jexec: execvp: %s: No such file or directory", args[1])
-		}
-		return b.tool(strings.TrimPrefix(args[1], "/sbin/"), args[0], args[2:])
 	}
 	return "", args[0] + ": not found"
 }

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"satld/internal/finding"
+	"satld/test/fakefreebsd/toolkernel"
 )
 
 // Conflicts returns the overlaps that Check reports.
@@ -29,7 +30,7 @@ func Conflicts(ctx context.Context, cfg Config) ([]Conflict, error) {
 // A daemon and a check beside it report the same, and its own bridge is no conflict.
 func TestCheckBesideADaemon(t *testing.T) {
 	b := newBSD()
-	cfg := Config{StateDir: t.TempDir(), Name: DefaultName, Pool: DefaultPool, tools: b.run, frames: b.frame}
+	cfg := Config{StateDir: t.TempDir(), Name: DefaultName, Pool: DefaultPool, tools: b.run, kernel: toolkernel.New(b.run), frames: b.frame}
 	m, err := Open(t.Context(), cfg)
 	if err != nil {
 		t.Fatal(err)

@@ -2,9 +2,12 @@
 
 package network
 
-import "satld/internal/command"
+import (
+	"satld/internal/bsdsys"
+	"satld/internal/command"
+)
 
 // newLinks returns the links of this system.
 func newLinks(m mark, _ string, j journal) (links, error) {
-	return newIfconfigLinks(m, j, command.Run, setFrame), nil
+	return newIfconfigLinks(m, j, command.Run, bsdsys.Host, setFrame), nil
 }

@@ -16,7 +16,9 @@ import (
 
 	"github.com/containerd/errdefs"
 
+	"satld/internal/bsdsys"
 	"satld/internal/command"
+	"satld/test/fakefreebsd/toolkernel"
 	"satld/test/jailtest"
 )
 
@@ -31,7 +33,7 @@ func freebsd(t *testing.T, dir string) *Manager {
 		c.Timeout = time.Minute // the host may be an emulated guest on a busy machine
 		return command.Run(ctx, c)
 	}
-	m, err := Open(t.Context(), Config{StateDir: dir, Name: "nth0", Pool: netip.MustParsePrefix("10.66.0.0/16"), tools: slow, frames: setFrame})
+	m, err := Open(t.Context(), Config{StateDir: dir, Name: "nth0", Pool: netip.MustParsePrefix("10.66.0.0/16"), tools: slow, kernel: bsdsys.Host, frames: setFrame})
 	jailtest.Must(t, err)
 	return m
 }
@@ -85,7 +87,7 @@ func TestHostJailsReachEachOther(t *testing.T) {
 	}
 	out, err := jailtest.Run("jexec", a.Name, "ifconfig", "-a")
 	jailtest.Must(t, err)
-	inside := parseIfconfig(out)
+	inside := toolkernel.ParseIfconfig(out)
 	if lo, _ := find(inside, "lo0"); !lo.Up || len(lo.Inet) != 1 {
 		t.Errorf("lo0 is down or has not one address: %+v", lo)
 	}
@@ -255,7 +257,7 @@ func TestHostMTU(t *testing.T) {
 	jailtest.Must(t, err)
 	out, err := jailtest.Run("jexec", j.Name, "ifconfig", m.mark.inner(j.Name, "eth0"))
 	jailtest.Must(t, err)
-	if i := parseIfconfig(out)[0]; i.MTU != 1400 {
+	if i := toolkernel.ParseIfconfig(out)[0]; i.MTU != 1400 {
 		t.Errorf("the MTU in the jail is not 1400: %+v", i)
 	}
 	jailtest.Must(t, j.Remove())

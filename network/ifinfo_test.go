@@ -7,32 +7,18 @@ import (
 	"os"
 	"slices"
 	"testing"
+
+	"satld/internal/bsdsys"
+	"satld/test/fakefreebsd/toolkernel"
 )
 
-// TestParseIfconfig parses what ifconfig(8) printed on FreeBSD hosts.
-func TestParseIfconfig(t *testing.T) {
+// TestUplinks uses what ifconfig(8) printed on FreeBSD hosts.
+func TestUplinks(t *testing.T) {
 	text, err := os.ReadFile("../testdata/freebsd/ifconfig-a.txt")
 	if err != nil {
 		t.Fatal(err)
 	}
-	got := parseIfconfig(string(text))
-	want := []ifInfo{
-		{Name: "satlnt-br0", Description: "satl:01234567:n:n1", Up: true, MTU: 1500, Inet: []netip.Prefix{netip.MustParsePrefix("10.77.77.1/24")}, Members: []string{"epair0a", "sv0"}},
-		{Name: "lo0", Up: true, Loopback: true, MTU: 16384, Inet: []netip.Prefix{netip.MustParsePrefix("127.0.0.1/8")}},
-		{Name: "seabcdef012345", Description: "satl:01234567:c:cid", MTU: 1450},
-		{Name: "tun0", Up: true, MTU: 1500, Inet: []netip.Prefix{netip.MustParsePrefix("192.168.9.2/32")}},
-	}
-	if len(got) != len(want) {
-		t.Fatalf("parsed %+v, want %d interfaces", got, len(want))
-	}
-	for i := range want {
-		if g, w := got[i], want[i]; g.Name != w.Name || g.Description != w.Description || g.Up != w.Up || g.Loopback != w.Loopback || g.MTU != w.MTU ||
-			!slices.Equal(g.Inet, w.Inet) || !slices.Equal(g.Members, w.Members) {
-			t.Errorf("got  %+v\nwant %+v", g, w)
-		}
-	}
-	m := mark("01234567")
-	if up := m.uplinks(got); !slices.Equal(up, []string{"tun0"}) {
+	if up := mark("01234567").uplinks(toolkernel.ParseIfconfig(string(text))); !slices.Equal(up, []string{"tun0"}) {
 		t.Errorf("uplinks = %v, want tun0", up)
 	}
 }
@@ -53,7 +39,7 @@ default            100.64.0.1         UGS            ice0
 10.99.0.0/16       100.64.0.9         UGS            ice0
 127.0.0.1          link#2             UH              lo0
 `)
-	all := []ifInfo{
+	all := []bsdsys.Interface{
 		{Name: "sb0123456789", Description: "satl:01234567:n:n1", Inet: []netip.Prefix{netip.MustParsePrefix("10.88.0.1/20")}},
 		{Name: "satl9", Description: "satl:76543210:n:n1", Inet: []netip.Prefix{netip.MustParsePrefix("10.66.0.1/20")}},
 	}
@@ -97,11 +83,4 @@ func TestBSDNames(t *testing.T) {
 			}
 		}
 	}
-}
-
-func FuzzParseIfconfig(f *testing.F) {
-	f.Add("a: flags=1<UP> metric 0 mtu 1500\n\tinet 1.2.3.4 netmask 0xffffff00\n")
-	f.Add("\tinet x netmask")
-	f.Add("a: flags=\n\tinet 1.2.3.4 netmask 1 netmask\n\tdescription: \n\tmember: x\n\tgroups: a b")
-	f.Fuzz(func(t *testing.T, text string) { parseIfconfig(text); parseNetstat(text); _, _ = parseRouteMTU(text) })
 }

@@ -6,9 +6,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
 
 	"github.com/containerd/errdefs"
 
+	"satld/internal/bsdsys"
 	"satld/internal/command"
 )
 
@@ -22,33 +24,34 @@ type interfaceMaker struct {
 	journal journal
 }
 
-// markArgs returns the ifconfig command that marks an interface, then names it.
-func (m mark) markArgs(from, kind, id, name string) []string {
-	return []string{"ifconfig", from, "description", m.label(kind, id), "group", m.group(), "name", name}
+// marking marks an interface, then names it.
+func (m mark) marking(from, kind, id, name string) bsdsys.Change {
+	return bsdsys.Set(from, bsdsys.Setting{Op: bsdsys.Describe, Name: m.label(kind, id)},
+		bsdsys.Setting{Op: bsdsys.AddGroup, Name: m.group()}, bsdsys.Setting{Op: bsdsys.Rename, Name: name})
 }
 
 // makeAttempts is how many numbers are tried. One in some thousands is taken.
 const makeAttempts = 8
 
-// make creates an interface and runs the commands that finish returns, which
+// make creates an interface and makes the changes that finish returns, which
 // must mark and name it. kind is the interface's type, followed by arguments of
 // `ifconfig create`.
-func (m *interfaceMaker) make(ctx context.Context, kind []string, u unfinished, finish func(made string, unit int) [][]string) error {
+func (m *interfaceMaker) make(ctx context.Context, kind []string, u unfinished, finish func(made string, unit int) []bsdsys.Change) error {
 	for attempt := range makeAttempts {
 		unit := m.mark.unit(u, attempt)
 		name := fmt.Sprintf("%s%d", kind[0], unit)
 		if err := m.journal.begin(name, u); err != nil {
 			return err
 		}
-		_, err := m.run(ctx, command.New(append([]string{"ifconfig", name, "create"}, kind[1:]...)...))
-		if errors.Is(err, command.ErrInterfaceExists) || errors.Is(err, command.ErrFileExists) { // not ours
+		err := m.create(ctx, name, kind[1:])
+		if errors.Is(err, fs.ErrExist) || errors.Is(err, command.ErrInterfaceExists) || errors.Is(err, command.ErrFileExists) { // not ours
 			if err := m.journal.end(name); err != nil {
 				return err
 			}
 			continue
 		}
 		if err == nil {
-			err = m.runAll(ctx, finish(name, unit))
+			err = m.change(ctx, finish(name, unit)...)
 		}
 		if err == nil {
 			return m.journal.end(name)
@@ -58,6 +61,14 @@ func (m *interfaceMaker) make(ctx context.Context, kind []string, u unfinished, 
 		return errors.Join(err, m.remove(undo, name, u))
 	}
 	return fmt.Errorf("create %s: no free number in %d attempts: %w", u.As, makeAttempts, errdefs.ErrConflict)
+}
+
+func (m *interfaceMaker) create(ctx context.Context, name string, args []string) error {
+	if len(args) == 0 {
+		return m.change(ctx, bsdsys.Set(name, bsdsys.Setting{Op: bsdsys.Create}))
+	}
+	_, err := m.run(ctx, command.New(append([]string{"ifconfig", name, "create"}, args...)...))
+	return err
 }
 
 // removeUnfinished removes the unfinished interfaces of a container or network,

@@ -9,6 +9,8 @@ import (
 	"strings"
 	"testing"
 
+	"satld/internal/command"
+	"satld/test/fakefreebsd/toolkernel"
 	"satld/test/jailtest"
 )
 
@@ -67,9 +69,9 @@ func TestHostIPv6(t *testing.T) {
 	setPeers := func(peers ...Peer) {
 		t.Helper()
 		jailtest.Must(t, m.SetPeers(t.Context(), here.Addr(), map[string][]Peer{n.ID: peers}))
-		out := do("ndp -an")
-		if has := parseNDP(out, n.Bridge); len(has) != len(peers) || len(peers) > 0 && has[n.addr6(far)] != macOf(far) {
-			t.Errorf("want proxy entries for %v:\n%s", peers, out)
+		has, err := toolkernel.New(command.Run).Proxies(t.Context(), n.Bridge, true)
+		if err != nil || len(has) != len(peers) || len(peers) > 0 && has[n.addr6(far)] != macOf(far) {
+			t.Errorf("want proxy entries for %v: %v, %v", peers, has, err)
 		}
 	}
 	setPeers(Peer{far, there.Addr()}, Peer{far.Next(), there.Addr()})

@@ -10,7 +10,7 @@ import (
 	"time"
 )
 
-// links changes the host's interfaces, with netlink on Linux and ifconfig(8) on
+// links changes the host's interfaces, on Linux or
 // FreeBSD. All methods are idempotent and change only what has our mark.
 type links interface {
 	// boot returns an ID that changes with each start of the machine.

@@ -13,12 +13,12 @@ import (
 
 	"github.com/containerd/errdefs"
 
+	"satld/internal/bsdsys"
 	"satld/internal/command"
 	"satld/internal/finding"
 )
 
-// ifconfigLinks implements links for FreeBSD with ifconfig(8), route(8) and
-// netstat(1). A container's namespace is its VNET jail, whose name is the
+// ifconfigLinks implements links for FreeBSD. A container's namespace is its VNET jail, whose name is the
 // container's ID. attach therefore requires the jail to exist, and returns no
 // path.
 type ifconfigLinks struct {
@@ -31,9 +31,9 @@ type ifconfigLinks struct {
 // maxToolTimeout is the time limit of a tool that exceeded shorter ones.
 const maxToolTimeout = 4 * command.DefaultTimeout
 
-func newIfconfigLinks(m mark, j journal, run command.Runner, set framer) *ifconfigLinks {
+func newIfconfigLinks(m mark, j journal, run command.Runner, kernel bsdsys.Kernel, set framer) *ifconfigLinks {
 	timeout := &command.AdaptiveTimeout{Min: command.DefaultTimeout, Max: maxToolTimeout}
-	c := &ifconfig{run: timeout.Runner(run)}
+	c := &ifconfig{run: timeout.Runner(run), kernel: kernel}
 	return &ifconfigLinks{
 		ifconfig: c, mark: m,
 		maker:  &interfaceMaker{ifconfig: c, mark: m, journal: j},
@@ -58,8 +58,8 @@ func (l *ifconfigLinks) prepare(ctx context.Context) error { return l.maker.remo
 // findings checks forwarding, without which no packets pass between the bridges and the outside, and offload.
 func (l *ifconfigLinks) findings(ctx context.Context, nets []Network, _ bool) (out []finding.Finding) {
 	check := func(what, oid, variable string) {
-		value, err := l.run(ctx, command.New("sysctl", "-n", oid))
-		out = append(out, forwarding(what, oid, value, err, "sysrc "+variable+"=YES && sysctl "+oid+"=1"))
+		value, err := l.kernel.Number(ctx, oid)
+		out = append(out, forwarding(what, oid, strconv.Itoa(value), err, "sysrc "+variable+"=YES && sysctl "+oid+"=1"))
 	}
 	if check("packets", "net.inet.ip.forwarding", "gateway_enable"); slices.ContainsFunc(nets, Network.routes6) {
 		check("IPv6 packets", "net.inet6.ip6.forwarding", "ipv6_gateway_enable")
@@ -83,15 +83,7 @@ func (l *ifconfigLinks) used(ctx context.Context) ([]usedPrefix, error) {
 }
 
 func (l *ifconfigLinks) uplinkMTU(ctx context.Context) (int, error) {
-	out, err := l.run(ctx, command.New("route", "-n", "get", outside.String()))
-	// Without a route, that of FreeBSD 14 prints the same message, but succeeds.
-	if errors.Is(err, command.Message("route has not been found")) || err == nil && out == "" {
-		return 0, nil
-	}
-	if err != nil {
-		return 0, err
-	}
-	return parseRouteMTU(out)
+	return l.kernel.RouteMTU(ctx, outside)
 }
 
 func (l *ifconfigLinks) uplinks(ctx context.Context) ([]string, error) {
@@ -129,12 +121,15 @@ func (l *ifconfigLinks) ensureBridge(ctx context.Context, n Network) error {
 	case found && !l.mark.owns(bridge):
 		return fmt.Errorf("interface %s exists and does not belong to this satld: %w", n.Bridge, errdefs.ErrConflict)
 	case !found:
-		err := l.maker.make(ctx, []string{"bridge"}, unfinished{For: n.ID, As: n.Bridge}, func(made string, _ int) [][]string {
-			return [][]string{l.mark.markArgs(made, "n", n.ID, n.Bridge)}
+		err := l.maker.make(ctx, []string{"bridge"}, unfinished{For: n.ID, As: n.Bridge}, func(made string, _ int) []bsdsys.Change {
+			return []bsdsys.Change{l.mark.marking(made, "n", n.ID, n.Bridge)}
 		})
 		if err != nil {
 			return err
 		}
+	}
+	if err := l.change(ctx, bridgeChange(n, bridge)); err != nil {
+		return err
 	}
 	return l.runAll(ctx, append(bridgeCommands(n, bridge), bridgeCommands6(n, bridge)...))
 }
@@ -147,18 +142,21 @@ func (l *ifconfigLinks) deleteLink(ctx context.Context, name string) error {
 	return l.destroy(ctx, name)
 }
 
-// bridgeCommands returns the commands that correct a bridge; is describes it,
-// and is empty for a new one. An address that is present is not set again:
-// ifconfig would first remove it, and with it routes and neighbours.
-//
-// The bridge of an overlay network needs the hardware address that other nodes
-// derive from its IP address, and an MTU that fits into the tunnel.
-func bridgeCommands(n Network, is ifInfo) (out [][]string) {
+// bridgeChange corrects a bridge; is describes it, and is empty for a new one. The bridge of an overlay network
+// needs the hardware address that other nodes derive from its IP address, and an MTU that fits into the tunnel.
+func bridgeChange(n Network, is bsdsys.Interface) bsdsys.Change {
+	mtu := bsdsys.Setting{Op: bsdsys.SetMTU, MTU: n.mtu()}
 	if mac := macOf(n.Gateway); n.VNI != 0 && (is.Ether != mac || is.MTU != n.mtu()) {
-		out = append(out, []string{"ifconfig", n.Bridge, "ether", mac, "mtu", strconv.Itoa(n.mtu())})
+		return bsdsys.Set(n.Bridge, bsdsys.Setting{Op: bsdsys.SetEther, MAC: mac}, mtu)
 	} else if n.mtu() != 0 && is.MTU != n.mtu() {
-		out = append(out, []string{"ifconfig", n.Bridge, "mtu", strconv.Itoa(n.mtu())})
+		return bsdsys.Set(n.Bridge, mtu)
 	}
+	return bsdsys.Set(n.Bridge)
+}
+
+// bridgeCommands returns the commands that correct a bridge's IPv4 address. One that is present is not set again:
+// ifconfig would first remove it, and with it routes and neighbours.
+func bridgeCommands(n Network, is bsdsys.Interface) (out [][]string) {
 	if addr := netip.PrefixFrom(n.Gateway, n.Subnet.Bits()); !slices.Contains(is.Inet, addr) || !is.Up {
 		out = append(out, []string{"ifconfig", n.Bridge, "inet", addr.String(), "up"})
 	}
@@ -167,7 +165,7 @@ func bridgeCommands(n Network, is ifInfo) (out [][]string) {
 
 // bridgeCommands6 returns the commands that correct a bridge's IPv6 address. Unlike an IPv4
 // address, a new one does not replace the one that this node had before.
-func bridgeCommands6(n Network, is ifInfo) (out [][]string) {
+func bridgeCommands6(n Network, is bsdsys.Interface) (out [][]string) {
 	if !n.Subnet6.IsValid() {
 		return nil
 	}

@@ -17,6 +17,8 @@ import (
 	"time"
 
 	"github.com/containerd/errdefs"
+
+	"satld/test/fakefreebsd/toolkernel"
 )
 
 var update = flag.Bool("update", false, "rewrite the golden files")
@@ -25,7 +27,7 @@ var update = flag.Bool("update", false, "rewrite the golden files")
 // state directory outlives a daemon. The mark is always the same.
 func bsdHost(t testing.TB, b *bsd, dir string) (*Manager, error) {
 	t.Helper()
-	return Open(t.Context(), Config{StateDir: dir, mark: "01234567", tools: b.run, frames: b.frame})
+	return Open(t.Context(), Config{StateDir: dir, mark: "01234567", tools: b.run, kernel: toolkernel.New(b.run), frames: b.frame})
 }
 
 func mustBSD(t testing.TB, b *bsd, dir string) *Manager {
@@ -45,7 +47,6 @@ func TestIfconfigCommands(t *testing.T) {
 		host func(*bsd)
 	}{
 		{"ifconfig", func(*bsd) {}},
-		{"ifconfig-old", func(b *bsd) { b.noJ = true }},
 		{"ifconfig-mtu", func(b *bsd) { b.link("", "satl0").mtu = 1450 }},
 	} {
 		b := newBSD()
@@ -245,9 +246,9 @@ func TestDetachWaitsForTheJail(t *testing.T) {
 func TestMissingTools(t *testing.T) {
 	b := newBSD()
 	m := mustBSD(t, b, t.TempDir())
-	b.noJ, b.noTools = true, true
+	b.noJ = true
 	b.jails["cid"] = &bsdJail{}
-	if _, _, err := m.Attach(t.Context(), "cid", Anywhere(DefaultID)); err == nil || !strings.Contains(err.Error(), "the image has no /sbin/ifconfig") || !strings.Contains(err.Error(), "FreeBSD 14.0") {
+	if _, _, err := m.Attach(t.Context(), "cid", Anywhere(DefaultID)); err == nil || !strings.Contains(err.Error(), "FreeBSD 14.0") {
 		t.Errorf("unexpected error %v", err)
 	}
 }

@@ -19,6 +19,7 @@ import (
 	"github.com/vishvananda/netns"
 	"golang.org/x/sys/unix"
 
+	"satld/internal/bsdsys"
 	"satld/internal/command"
 	"satld/internal/platform"
 )
@@ -343,7 +344,7 @@ func setAddr(h *netlink.Handle, link netlink.Link, want netip.Prefix) error {
 // newLinks returns the links of the system whose tools are used.
 func newLinks(m mark, netnsDir string, j journal) (links, error) {
 	if platform.OS == "freebsd" {
-		return newIfconfigLinks(m, j, command.Run, setFrame), nil
+		return newIfconfigLinks(m, j, command.Run, bsdsys.Host, setFrame), nil
 	}
 	return newNetlinkLinks(m, netnsDir)
 }

@@ -17,6 +17,7 @@ import (
 
 	"github.com/containerd/errdefs"
 
+	"satld/internal/bsdsys"
 	"satld/internal/command"
 )
 
@@ -41,6 +42,7 @@ type Config struct {
 	links    links  // nil selects the system's
 	mark     mark   // "" derives it from the state directory
 	tools    command.Runner
+	kernel   bsdsys.Kernel
 	frames   framer
 }
 
@@ -84,7 +86,7 @@ func newManager(cfg *Config) (m *Manager, err error) {
 	}
 	m = &Manager{mark: cmp.Or(cfg.mark, markOf(cfg.StateDir)), links: cfg.links, file: new(stateFile)}
 	if cfg.tools != nil {
-		m.links = newIfconfigLinks(m.mark, m.file, cfg.tools, cfg.frames)
+		m.links = newIfconfigLinks(m.mark, m.file, cfg.tools, cfg.kernel, cfg.frames)
 	}
 	if m.links == nil {
 		if m.links, err = newLinks(m.mark, cmp.Or(cfg.netnsDir, defaultNetnsDir), m.file); err != nil {

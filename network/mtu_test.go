@@ -6,6 +6,8 @@ import (
 	"errors"
 	"net/netip"
 	"testing"
+
+	"satld/test/fakefreebsd/toolkernel"
 )
 
 // TestMTUFollowsItsCarrier checks that overlay networks and their containers
@@ -139,7 +141,7 @@ func TestChosenMTUOfOverlay(t *testing.T) {
 func TestBSDFollowsTheUplink(t *testing.T) {
 	b := newBSD()
 	b.links[0].mtu = 1400
-	m, err := Open(t.Context(), Config{StateDir: t.TempDir(), tools: b.run})
+	m, err := Open(t.Context(), Config{StateDir: t.TempDir(), tools: b.run, kernel: toolkernel.New(b.run)})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -4,25 +4,20 @@ package network
 
 import (
 	"context"
-	"slices"
 	"strings"
 
+	"satld/internal/bsdsys"
 	"satld/internal/finding"
 )
 
-// offloadCommands returns the command, if one is needed, that makes both ends of an epair compute
+// offloadChanges returns the change, if one is needed, that makes both ends of an epair compute
 // their checksums. Since FreeBSD 14.4 they leave that to a network card, although pf or a tunnel may
-// rewrite the packet first. It must run before addm: a bridge restores what its members had then.
-func offloadCommands(outer ifInfo) [][]string {
-	if !outer.hasOption("TXCSUM", "TXCSUM_IPV6") {
+// rewrite the packet first. It must come before addm: a bridge restores what its members had then.
+func offloadChanges(outer bsdsys.Interface) []bsdsys.Change {
+	if !outer.TxChecksums {
 		return nil
 	}
-	return [][]string{{"ifconfig", outer.Name, "-txcsum", "-txcsum6"}}
-}
-
-// hasOption reports whether one of the capabilities is enabled.
-func (i ifInfo) hasOption(names ...string) bool {
-	return slices.ContainsFunc(names, func(name string) bool { return slices.Contains(i.Options, name) })
+	return []bsdsys.Change{bsdsys.Set(outer.Name, bsdsys.Setting{Op: bsdsys.NoTxChecksums})}
 }
 
 // checkOffload looks for settings of the host's interfaces that can make the traffic of containers slow.
@@ -33,7 +28,7 @@ func (l *ifconfigLinks) checkOffload(ctx context.Context) finding.Finding {
 	}
 	var names []string
 	for _, i := range all {
-		if i.Up && strings.HasPrefix(i.Name, "vtnet") && i.hasOption("RXCSUM", "RXCSUM_IPV6", "TXCSUM", "TXCSUM_IPV6") {
+		if i.Up && strings.HasPrefix(i.Name, "vtnet") && (i.RxChecksums || i.TxChecksums) {
 			names = append(names, i.Name)
 		}
 	}

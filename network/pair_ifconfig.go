@@ -7,12 +7,12 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
 	"github.com/containerd/errdefs"
 
+	"satld/internal/bsdsys"
 	"satld/internal/command"
 	"satld/internal/loop"
 )
@@ -30,66 +30,75 @@ func (l *ifconfigLinks) attach(ctx context.Context, jail string, wires []wire) (
 	if _, err := l.inJail(ctx, jail, "ifconfig", "lo0", "inet", "127.0.0.1/8", "alias", "up"); err != nil {
 		return "", fmt.Errorf("bring up lo0: %w", err)
 	}
+	fresh := true // the jail had no link, and so no route
 	for _, w := range wires {
-		if err := l.connect(ctx, l.mark.pair(jail, w)); err != nil {
+		created, err := l.ensurePair(ctx, l.mark.pair(jail, w))
+		if err != nil {
+			return "", fmt.Errorf("interface %s: %w", w.Interface, err)
+		}
+		fresh = fresh && created
+	}
+	for _, w := range wires {
+		if err := l.connect(ctx, l.mark.pair(jail, w), fresh); err != nil {
 			return "", fmt.Errorf("interface %s: %w", w.Interface, err)
 		}
 	}
 	return "", nil
 }
 
-func (l *ifconfigLinks) connect(ctx context.Context, p pair) error {
-	exists, ours, err := l.exists(ctx, p.outer)
-	switch {
-	case err != nil:
-		return err
-	case exists && !ours:
-		return fmt.Errorf("interface %s exists and does not belong to this satld: %w", p.outer, errdefs.ErrConflict)
-	case !exists:
-		err := l.maker.make(ctx, []string{"epair"}, unfinished{For: p.jail, As: p.outer}, func(made string, _ int) [][]string {
-			return [][]string{
-				l.mark.markArgs(made+"a", "c", p.jail, p.outer),
-				l.mark.markArgs(made+"b", "c", p.jail, p.inner),
-			}
-		})
+func (l *ifconfigLinks) ensurePair(ctx context.Context, p pair) (created bool, err error) {
+	switch exists, ours, err := l.exists(ctx, p.outer); {
+	case err != nil || ours:
+		return false, err
+	case exists:
+		return false, fmt.Errorf("interface %s exists and does not belong to this satld: %w", p.outer, errdefs.ErrConflict)
+	}
+	return true, l.maker.make(ctx, []string{"epair"}, unfinished{For: p.jail, As: p.outer}, func(made string, _ int) []bsdsys.Change {
+		return []bsdsys.Change{l.mark.marking(made+"a", "c", p.jail, p.outer), l.mark.marking(made+"b", "c", p.jail, p.inner)}
+	})
+}
+
+func (l *ifconfigLinks) connect(ctx context.Context, p pair, fresh bool) error {
+	var found []bsdsys.Interface
+	for _, name := range []string{p.Bridge, p.outer, p.inner} {
+		i, _, err := l.look(ctx, name)
 		if err != nil {
 			return err
 		}
+		found = append(found, i)
 	}
-	all, err := l.list(ctx)
+	changes, err := p.hostChanges(found)
 	if err != nil {
 		return err
 	}
-	commands, err := p.hostCommands(all)
-	if err != nil {
+	if err := l.change(ctx, changes...); err != nil {
 		return err
 	}
-	if err := l.runAll(ctx, commands); err != nil {
-		return err
-	}
-	return l.configure(ctx, p)
+	return l.configure(ctx, p, fresh)
 }
 
 // configure gives the inner end of a pair its addresses and default routes.
-func (l *ifconfigLinks) configure(ctx context.Context, p pair) error {
+func (l *ifconfigLinks) configure(ctx context.Context, p pair, fresh bool) error {
 	_, err := l.inJail(ctx, p.jail, "ifconfig", p.inner, "inet", p.Addr.String(), "up")
 	if err == nil && p.Default {
-		err = l.setRoute(ctx, p.jail, "default", p.Gateway.String())
+		err = l.setRoute(ctx, p.jail, fresh, "default", p.Gateway.String())
 	}
 	if err == nil && p.Addr6.IsValid() {
 		_, err = l.inJail(ctx, p.jail, "ifconfig", inet6Args(p.inner, p.Addr6)...)
 	}
 	if err == nil && p.Default6 {
-		err = l.setRoute(ctx, p.jail, "-inet6", "default", p.Gateway6.String())
+		err = l.setRoute(ctx, p.jail, fresh, "-inet6", "default", p.Gateway6.String())
 	}
 	return err
 }
 
-// setRoute adds or replaces a route of a jail. It tries to replace first: a kernel with
+// setRoute adds or replaces a route of a jail. Unless the jail is fresh, it tries to replace first: a kernel with
 // multipath routing, which is the default, would add a second gateway to an existing route.
-func (l *ifconfigLinks) setRoute(ctx context.Context, jail string, route ...string) error {
-	_, err := l.inJail(ctx, jail, "route", append([]string{"change"}, route...)...)
-	if command.Refused(err) {
+func (l *ifconfigLinks) setRoute(ctx context.Context, jail string, fresh bool, route ...string) (err error) {
+	if !fresh {
+		_, err = l.inJail(ctx, jail, "route", append([]string{"change"}, route...)...)
+	}
+	if fresh || command.Refused(err) {
 		_, err = l.inJail(ctx, jail, "route", append([]string{"add"}, route...)...)
 	}
 	return err
@@ -105,7 +114,7 @@ func (l *ifconfigLinks) unplug(ctx context.Context, jail string, w wire) error {
 	if _, here, err := l.look(ctx, p.inner); err != nil {
 		return err
 	} else if !here {
-		if _, err := l.run(ctx, command.New("ifconfig", p.inner, "-vnet", jail)); err != nil {
+		if err := l.change(ctx, bsdsys.Set(p.inner, bsdsys.Setting{Op: bsdsys.FromJail, Name: jail})); err != nil {
 			return err
 		}
 	}
@@ -171,10 +180,10 @@ func (m mark) pair(jail string, w wire) pair {
 	return pair{wire: w, jail: jail, outer: m.veth(jail, w.Interface), inner: m.inner(jail, w.Interface)}
 }
 
-// hostCommands returns the commands that set up a pair and move its inner end into
+// hostChanges set up a pair and move its inner end into
 // the jail. The MTU is set first, because that of a bridge's member is fixed, and
 // a bridge without members takes that of the first.
-func (p pair) hostCommands(all []ifInfo) ([][]string, error) {
+func (p pair) hostChanges(all []bsdsys.Interface) ([]bsdsys.Change, error) {
 	bridge, ok := find(all, p.Bridge)
 	if !ok {
 		return nil, fmt.Errorf("bridge %s does not exist", p.Bridge)
@@ -183,55 +192,47 @@ func (p pair) hostCommands(all []ifInfo) ([][]string, error) {
 	if !ok {
 		return nil, fmt.Errorf("link %s does not exist", p.outer)
 	}
-	var out [][]string
-	member := slices.Contains(bridge.Members, p.outer)
-	mtu := strconv.Itoa(bridge.MTU)
-	if !member && outer.MTU != bridge.MTU {
-		out = append(out, []string{"ifconfig", p.outer, "mtu", mtu})
+	var out []bsdsys.Change
+	mtu := bsdsys.Setting{Op: bsdsys.SetMTU, MTU: bridge.MTU}
+	if !bridge.HasMember(p.outer) && outer.MTU != bridge.MTU {
+		out = append(out, bsdsys.Set(p.outer, mtu))
 	}
 	inner, here := find(all, p.inner)
 	if here {
-		set := []string{"ifconfig", p.inner, "ether", p.MAC}
+		set := []bsdsys.Setting{{Op: bsdsys.SetEther, MAC: p.MAC}}
 		if inner.MTU != bridge.MTU {
-			set = append(set, "mtu", mtu)
+			set = append(set, mtu)
 		}
-		out = append(out, set)
+		out = append(out, bsdsys.Set(p.inner, set...))
 	}
-	out = append(out, p.joinCommands(bridge, outer)...)
+	out = append(out, p.joinChanges(bridge, outer)...)
 	if here {
-		out = append(out, []string{"ifconfig", p.inner, "vnet", p.jail})
+		out = append(out, bsdsys.Set(p.inner, bsdsys.Setting{Op: bsdsys.ToJail, Name: p.jail}))
 	}
 	return out, nil
 }
 
-// joinCommands returns the commands that add the outer end to its bridge and bring
-// it up, as far as necessary. A bridge's private ports cannot reach each other.
-func (p pair) joinCommands(bridge, outer ifInfo) (out [][]string) {
-	var set []string
-	if !slices.Contains(bridge.Members, p.outer) {
-		out, set = offloadCommands(outer), append(set, "addm", p.outer)
+// joinChanges add the outer end to its bridge and bring it up, as far as necessary. A bridge's
+// private ports cannot reach each other.
+func (p pair) joinChanges(bridge, outer bsdsys.Interface) (out []bsdsys.Change) {
+	var set []bsdsys.Setting
+	if !bridge.HasMember(p.outer) {
+		out, set = offloadChanges(outer), append(set, bsdsys.Setting{Op: bsdsys.AddMember, Name: p.outer})
 	}
-	if p.Isolated && !slices.Contains(bridge.Ports[p.outer], "PRIVATE") {
-		set = append(set, "private", p.outer)
+	if p.Isolated && !bridge.Ports[p.outer].Private {
+		set = append(set, bsdsys.Setting{Op: bsdsys.Private, Name: p.outer})
 	}
-	if len(set) > 0 {
-		out = append(out, append([]string{"ifconfig", p.Bridge}, set...))
-	}
-	return append(out, portCommands(p.Bridge, outer, !outer.Up)...)
+	return append(out, bsdsys.Set(p.Bridge, set...), portChange(p.Bridge, outer, !outer.Up))
 }
 
-// portCommands returns the command, if one is needed, that adds a port to the group of its bridge
-// and then, with up, brings it up.
-func portCommands(bridge string, port ifInfo, up bool) [][]string {
-	var set []string
+// portChange adds a port to the group of its bridge and then, with up, brings it up.
+func portChange(bridge string, port bsdsys.Interface, up bool) bsdsys.Change {
+	var set []bsdsys.Setting
 	if group := PortGroup(bridge); !slices.Contains(port.Groups, group) {
-		set = append(set, "group", group)
+		set = append(set, bsdsys.Setting{Op: bsdsys.AddGroup, Name: group})
 	}
 	if up {
-		set = append(set, "up")
+		set = append(set, bsdsys.Setting{Op: bsdsys.Up})
 	}
-	if len(set) == 0 {
-		return nil
-	}
-	return [][]string{append([]string{"ifconfig", port.Name}, set...)}
+	return bsdsys.Set(port.Name, set...)
 }

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net/netip"
 	"slices"
+	"strings"
 )
 
 func (l *ifconfigLinks) faults(ctx context.Context, nets []Network, wires map[string][]wire) (out []fault, err error) {
@@ -43,7 +44,7 @@ func (l *ifconfigLinks) faults(ctx context.Context, nets []Network, wires map[st
 			if !found || !l.mark.owns(outer) {
 				continue
 			}
-			if bridge, _ := find(all, p.Bridge); !slices.Contains(bridge.Members, p.outer) {
+			if bridge, _ := find(all, p.Bridge); !bridge.HasMember(p.outer) {
 				out = append(out, linkFault(p.outer, jail, "was not in bridge "+p.Bridge))
 			}
 			if group := PortGroup(p.Bridge); !slices.Contains(outer.Groups, group) {
@@ -60,12 +61,8 @@ func (l *ifconfigLinks) faults(ctx context.Context, nets []Network, wires map[st
 // attached reports whether a jail exists and was given links: attach starts by
 // bringing up its lo0.
 func (l *ifconfigLinks) attached(ctx context.Context, jail string) bool {
-	out, err := l.inJail(ctx, jail, "ifconfig", "lo0")
-	if err != nil {
-		return false // the jail does not exist or is dying
-	}
-	lo, found := find(parseIfconfig(out), "lo0")
-	return found && lo.Up
+	out, err := l.inJail(ctx, jail, "ifconfig", "lo0") // fails if the jail does not exist or is dying
+	return err == nil && strings.Contains(out, "<UP,")
 }
 
 // join adds existing outer ends to their bridges again.
@@ -84,7 +81,7 @@ func (l *ifconfigLinks) join(ctx context.Context, jail string, wires []wire) err
 		if !bridged {
 			return fmt.Errorf("find bridge %s: it does not exist", p.Bridge)
 		}
-		if err := l.runAll(ctx, p.joinCommands(bridge, outer)); err != nil {
+		if err := l.change(ctx, p.joinChanges(bridge, outer)...); err != nil {
 			return err
 		}
 	}

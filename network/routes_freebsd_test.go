@@ -10,6 +10,7 @@ import (
 	"strings"
 	"testing"
 
+	"satld/test/fakefreebsd/toolkernel"
 	"satld/test/jailtest"
 )
 
@@ -52,7 +53,7 @@ func TestHostJailFollowsTheUplink(t *testing.T) {
 		jailtest.Must(t, err)
 		bridge, err := jailtest.Run("ifconfig", "nth0")
 		jailtest.Must(t, err)
-		if all := parseIfconfig(inside + "\n" + bridge); len(all) != 2 || all[0].MTU != want || all[1].MTU != want {
+		if all := toolkernel.ParseIfconfig(inside + "\n" + bridge); len(all) != 2 || all[0].MTU != want || all[1].MTU != want {
 			t.Errorf("the jail's interface and the bridge: %+v, want MTU %d", all, want)
 		}
 	}

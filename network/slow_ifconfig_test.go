@@ -9,10 +9,11 @@ import (
 	"time"
 
 	"satld/internal/command"
+	"satld/test/fakefreebsd/toolkernel"
 )
 
-// TestSlowIfconfig checks that interfaces are listed in the end on a host where
-// ifconfig takes longer than its timeout, after attempts with a timeout that
+// TestSlowIfconfig checks that routes are listed in the end on a host where
+// a tool takes longer than its timeout, after attempts with a timeout that
 // was too short.
 func TestSlowIfconfig(t *testing.T) {
 	b := newBSD()
@@ -27,14 +28,14 @@ func TestSlowIfconfig(t *testing.T) {
 				return "", &command.Error{Command: c, Status: -1, Err: context.DeadlineExceeded}
 			}
 			return b.run(ctx, c)
-		}, nil)
+		}, toolkernel.New(b.run), nil)
 		for attempts := 1; ; attempts++ {
-			links, err := l.list(t.Context())
-			if err == nil && len(links) > 0 {
+			used, err := l.used(t.Context())
+			if err == nil && len(used) > 0 {
 				return
 			}
 			if attempts > 3 {
-				t.Fatalf("no interfaces listed after 4 attempts with an ifconfig that takes 25 s: %v", err)
+				t.Fatalf("no routes listed after 4 attempts with a tool that takes 25 s: %v", err)
 			}
 		}
 	})

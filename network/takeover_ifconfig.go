@@ -7,7 +7,7 @@ import (
 	"errors"
 	"net/netip"
 
-	"satld/internal/command"
+	"satld/internal/bsdsys"
 )
 
 // answer implements links with proxy entries that have the bridge's hardware address.
@@ -28,7 +28,7 @@ func (l *ifconfigLinks) vacate(ctx context.Context, jail string, w wire, ended b
 	if !ended && l.attached(ctx, jail) {
 		return false, nil
 	}
-	if _, err := l.run(ctx, command.New("ifconfig", l.mark.pair(jail, w).outer, "down")); err != nil && !errors.Is(err, command.ErrNoInterface) {
+	if err := l.change(ctx, bsdsys.Set(l.mark.pair(jail, w).outer, bsdsys.Setting{Op: bsdsys.Down})); err != nil && !errors.Is(err, bsdsys.ErrNoInterface) {
 		return false, err
 	}
 	return true, nil

@@ -7,7 +7,6 @@ package network
 import (
 	"errors"
 	"net/netip"
-	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -73,7 +72,7 @@ func TestHostTunnel(t *testing.T) {
 		has, known, err := link.tables.frames(t.Context(), info)
 		arp, arpErr := jailtest.Run("arp", "-an", "-i", n.Bridge)
 		addrs, addrErr := jailtest.Run("ifconfig", n.Bridge, "addr")
-		if len(has) != want || !known || len(parseARP(arp)) != want || strings.Count(addrs, "STATIC") != want || errors.Join(err, arpErr, addrErr) != nil {
+		if len(has) != want || !known || strings.Count(arp, "published") != want || strings.Count(addrs, "STATIC") != want || errors.Join(err, arpErr, addrErr) != nil {
 			t.Errorf("want %d peers, got %v, %v\n%s\n%s", want, has, errors.Join(err, arpErr, addrErr), arp, addrs)
 		}
 	}
@@ -98,7 +97,7 @@ func TestHostTunnel(t *testing.T) {
 	if want := netip.MustParsePrefix("10.67.1.7/24"); err != nil || len(bridge.Inet) != 1 || bridge.Inet[0] != want || bridge.Ether != macOf(want.Addr()) {
 		t.Errorf("the bridge does not have the new address: %+v, %v", bridge, err)
 	}
-	if flags := bridge.Ports[m.mark.veth("nthA", "eth0")]; !slices.Contains(flags, "PRIVATE") {
+	if flags := bridge.Ports[m.mark.veth("nthA", "eth0")]; !flags.Private {
 		t.Errorf("the task's port is not private: %v", flags)
 	}
 	if got, err := task.Ask(t, afar+":80"); got != "afar" {

@@ -8,8 +8,11 @@ import (
 	"net/netip"
 	"slices"
 	"strconv"
+	"strings"
 
 	"github.com/containerd/errdefs"
+
+	"satld/internal/bsdsys"
 )
 
 // tunnel implements links with a vxlan(4) interface, which is a member of the
@@ -33,15 +36,15 @@ func (l *ifconfigLinks) tunnel(ctx context.Context, n Network, local netip.Addr,
 		return nil
 	case found && !l.mark.owns(link):
 		return fmt.Errorf("interface %s exists and does not belong to this satld: %w", name, errdefs.ErrConflict)
-	case found && link.VXLAN != want.text():
+	case found && link.VXLAN != want:
 		if err := l.destroy(ctx, name); err != nil {
 			return err
 		}
 		fallthrough
 	case !found:
 		delete(l.tables.last, name)
-		err := l.maker.make(ctx, want.create(), unfinished{For: n.ID, As: name}, func(made string, unit int) [][]string {
-			return [][]string{l.mark.markArgs(made, fmt.Sprintf("x%d", unit), n.ID, name)}
+		err := l.maker.make(ctx, vxlanArgs(want), unfinished{For: n.ID, As: name}, func(made string, unit int) []bsdsys.Change {
+			return []bsdsys.Change{l.mark.marking(made, fmt.Sprintf("x%d", unit), n.ID, name)}
 		})
 		if err != nil {
 			return err
@@ -53,14 +56,10 @@ func (l *ifconfigLinks) tunnel(ctx context.Context, n Network, local netip.Addr,
 	return l.syncTunnel(ctx, n, name, all, peers)
 }
 
-// vxlan holds the settings of a tunnel that cannot be changed while it is up.
-type vxlan struct {
-	vni           uint32
-	port          int
-	local, remote netip.Addr
+func vxlanOf(n Network, local netip.Addr) bsdsys.VXLAN {
+	port := uint16(n.port()) //nolint:gosec // it is a UDP port
+	return bsdsys.VXLAN{VNI: n.VNI, Local: netip.AddrPortFrom(local, port), Remote: netip.AddrPortFrom(nowhere(n), port)}
 }
-
-func vxlanOf(n Network, local netip.Addr) vxlan { return vxlan{n.VNI, n.port(), local, nowhere(n)} }
 
 // nowhere returns the tunnel's destination for frames without an entry, which
 // vxlan(4) requires. They must not be sent, so it is the network's broadcast
@@ -68,19 +67,14 @@ func vxlanOf(n Network, local netip.Addr) vxlan { return vxlan{n.VNI, n.port(), 
 // EACCES).
 func nowhere(n Network) netip.Addr { return lastOf(n.Subnet) }
 
-// create returns the kind of interface and the arguments to create it.
-func (v vxlan) create() []string {
-	return []string{"vxlan", "vxlanid", fmt.Sprint(v.vni), "vxlanlocal", v.local.String(), "vxlanremote", v.remote.String(),
-		"vxlanlocalport", strconv.Itoa(v.port), "vxlanremoteport", strconv.Itoa(v.port), "-vxlanlearn"}
-}
-
-// text returns the settings in ifconfig's format.
-func (v vxlan) text() string {
-	return fmt.Sprintf("vxlan vni %d local %s:%d remote %s:%d", v.vni, v.local, v.port, v.remote, v.port)
+// vxlanArgs returns the kind of interface and the arguments to create it.
+func vxlanArgs(v bsdsys.VXLAN) []string {
+	return []string{"vxlan", "vxlanid", fmt.Sprint(v.VNI), "vxlanlocal", v.Local.Addr().String(), "vxlanremote", v.Remote.Addr().String(),
+		"vxlanlocalport", fmt.Sprint(v.Local.Port()), "vxlanremoteport", fmt.Sprint(v.Remote.Port()), "-vxlanlearn"}
 }
 
 // syncTunnel connects an existing tunnel to exactly the peers.
-func (l *ifconfigLinks) syncTunnel(ctx context.Context, n Network, name string, all []ifInfo, peers []Peer) error {
+func (l *ifconfigLinks) syncTunnel(ctx context.Context, n Network, name string, all []bsdsys.Interface, peers []Peer) error {
 	link, found := find(all, name)
 	bridge, bridged := find(all, n.Bridge)
 	if !found || !bridged {
@@ -93,8 +87,7 @@ func (l *ifconfigLinks) syncTunnel(ctx context.Context, n Network, name string, 
 	if err := l.tables.syncFrames(ctx, link, want); err != nil {
 		return fmt.Errorf("forwarding entries of %s: %w", name, err)
 	}
-	commands := plugCommands(bridge, link)
-	if err := l.runAll(ctx, commands); err != nil {
+	if err := l.change(ctx, plugChanges(bridge, link)...); err != nil {
 		return err
 	}
 	if err := l.tables.syncBridge(ctx, n.Bridge, name, want); err != nil {
@@ -111,36 +104,33 @@ func (l *ifconfigLinks) syncTunnel(ctx context.Context, n Network, name string, 
 	case err != nil:
 		return err
 	case !link.Running:
-		return fmt.Errorf("tunnel %s is not running: check that its local address belongs to this host and that UDP port %d is free (%s)", name, n.port(), link.VXLAN)
+		return fmt.Errorf("tunnel %s is not running: check that its local address belongs to this host and that UDP port %d is free (%s)", name, n.port(), link.VXLAN.Local)
 	}
 	return nil
 }
 
-// plugCommands returns the commands that add the tunnel to its bridge and bring it
-// up. A tunnel that is up but not running is restarted, because its local address
-// may exist by now.
-func plugCommands(bridge, link ifInfo) (out [][]string) {
-	flags := bridge.Ports[link.Name]
-	var set []string
-	if !slices.Contains(bridge.Members, link.Name) {
+// plugChanges add the tunnel to its bridge and bring it up. A tunnel that is up but not running is
+// restarted, because its local address may exist by now.
+func plugChanges(bridge, link bsdsys.Interface) (out []bsdsys.Change) {
+	port, member := bridge.Ports[link.Name]
+	var set []bsdsys.Setting
+	if !member {
 		if link.MTU != bridge.MTU { // a bridge takes that of its first member
-			out = append(out, []string{"ifconfig", link.Name, "mtu", strconv.Itoa(bridge.MTU)})
+			out = append(out, bsdsys.Set(link.Name, bsdsys.Setting{Op: bsdsys.SetMTU, MTU: bridge.MTU}))
 		}
-		set, flags = append(set, "addm", link.Name), []string{"LEARNING", "DISCOVER"}
+		set = append(set, bsdsys.Setting{Op: bsdsys.AddMember, Name: link.Name})
 	}
-	if slices.Contains(flags, "LEARNING") {
-		set = append(set, "-learn", link.Name)
+	if !member || port.Learns {
+		set = append(set, bsdsys.Setting{Op: bsdsys.NoLearning, Name: link.Name})
 	}
-	if slices.Contains(flags, "DISCOVER") {
-		set = append(set, "-discover", link.Name)
+	if !member || port.Discovers {
+		set = append(set, bsdsys.Setting{Op: bsdsys.NoDiscovery, Name: link.Name})
 	}
-	if len(set) > 0 {
-		out = append(out, append([]string{"ifconfig", bridge.Name}, set...))
-	}
+	out = append(out, bsdsys.Set(bridge.Name, set...))
 	if link.Up && !link.Running {
-		out = append(out, []string{"ifconfig", link.Name, "down"})
+		out = append(out, bsdsys.Set(link.Name, bsdsys.Setting{Op: bsdsys.Down}))
 	}
-	return append(out, portCommands(bridge.Name, link, !link.Up || !link.Running)...)
+	return append(out, portChange(bridge.Name, link, !link.Up || !link.Running))
 }
 
 func (l *ifconfigLinks) mtuOf(ctx context.Context, local netip.Addr) (int, error) {
@@ -166,7 +156,7 @@ func (l *ifconfigLinks) resize(ctx context.Context, jail string, wires []wire) e
 		if err != nil {
 			continue // not created yet, or being removed
 		}
-		if is, found := find(parseIfconfig(out), inner); found && is.MTU != w.MTU {
+		if !strings.Contains(out, fmt.Sprintf(" mtu %d\n", w.MTU)) {
 			if _, err := l.inJail(ctx, jail, "ifconfig", inner, "mtu", strconv.Itoa(w.MTU)); err != nil {
 				return err
 			}

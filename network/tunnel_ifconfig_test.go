@@ -282,16 +282,14 @@ func TestIsolatedPorts(t *testing.T) {
 }
 
 func FuzzFrames(f *testing.F) {
-	f.Add("S 0x02 02:42:0A:59:01:08 192.0.2.2 1\n", "02:42:0a:59:01:08 Vlan1 sx0 0 flags=1<STATIC>\n", "? (10.89.1.8) at 02:42:0a:59:01:08 on sb permanent published [bridge]\n")
-	f.Add(" a b c d\n", "<\n>", "? ( at at published")
-	f.Fuzz(func(t *testing.T, frames, addrs, arp string) {
+	f.Add("S 0x02 02:42:0A:59:01:08 192.0.2.2 1\n")
+	f.Add(" a b c d\n")
+	f.Fuzz(func(t *testing.T, frames string) {
 		for mac, to := range parseFrames(frames) {
 			if !to.IsValid() || mac == "" {
 				t.Errorf("parsed an invalid entry: %q to %v", mac, to)
 			}
 		}
-		neighbourChanges(parseARP(arp), parseNDP(arp, "sb0"), "pub")
-		bridgeAddrs(parseBridgeAddrs(addrs), nil, "sx0")
 	})
 }
 

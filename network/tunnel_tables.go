@@ -7,11 +7,10 @@ import (
 	"fmt"
 	"maps"
 	"net/netip"
-	"slices"
-	"strconv"
 	"strings"
 	"sync"
 
+	"satld/internal/bsdsys"
 	"satld/internal/command"
 )
 
@@ -38,22 +37,19 @@ const maxDump = 64
 // frames returns the entries of a tunnel: the node for each hardware address. If
 // there are more than the kernel can print, it returns those that were set last.
 // known is false if their number does not match.
-func (t *tunnelTables) frames(ctx context.Context, tunnel ifInfo) (has map[string]netip.Addr, known bool, err error) {
+func (t *tunnelTables) frames(ctx context.Context, tunnel bsdsys.Interface) (has map[string]netip.Addr, known bool, err error) {
 	kind, _, _ := t.mark.parse(tunnel.Description)
 	table := "net.link.vxlan." + strings.TrimPrefix(kind, "x") + ".ftable."
-	out, err := t.run(ctx, command.New("sysctl", "-n", table+"count"))
+	count, err := t.kernel.Number(ctx, table+"count")
 	if err != nil {
 		return nil, false, err
-	}
-	count, err := strconv.Atoi(strings.TrimSpace(out))
-	if err != nil {
-		return nil, false, fmt.Errorf("count them: sysctl printed %q", out)
 	}
 	if count > maxDump {
 		has, known = t.last[tunnel.Name]
 		return has, known && len(has) == count, nil
 	}
-	if out, err = t.run(ctx, command.New("sysctl", "-n", table+"dump")); err != nil {
+	out, err := t.kernel.Text(ctx, table+"dump")
+	if err != nil {
 		return nil, false, err
 	}
 	has = parseFrames(out)
@@ -61,7 +57,7 @@ func (t *tunnelTables) frames(ctx context.Context, tunnel ifInfo) (has map[strin
 }
 
 // syncFrames makes want the entries of a tunnel.
-func (t *tunnelTables) syncFrames(ctx context.Context, tunnel ifInfo, want map[string]netip.Addr) error {
+func (t *tunnelTables) syncFrames(ctx context.Context, tunnel bsdsys.Interface, want map[string]netip.Addr) error {
 	has, known, err := t.frames(ctx, tunnel)
 	if err != nil {
 		return err
@@ -82,22 +78,14 @@ func (t *tunnelTables) syncFrames(ctx context.Context, tunnel ifInfo, want map[s
 	return nil
 }
 
-// addrsPerCall is how many addresses one call of ifconfig sets.
-const addrsPerCall = 64
-
 // syncBridge makes the bridge send exactly the frames for the hardware addresses
 // in want into the tunnel.
 func (t *tunnelTables) syncBridge(ctx context.Context, bridge, tunnel string, want map[string]netip.Addr) error {
-	out, err := t.run(ctx, command.New("ifconfig", bridge, "addr"))
+	has, err := t.kernel.BridgeAddrs(ctx, bridge)
 	if err != nil {
 		return err
 	}
-	for some := range slices.Chunk(bridgeAddrs(parseBridgeAddrs(out), want, tunnel), addrsPerCall) {
-		if _, err := t.run(ctx, command.New(append([]string{"ifconfig", bridge}, slices.Concat(some...)...)...)); err != nil {
-			return err
-		}
-	}
-	return nil
+	return t.change(ctx, bsdsys.Set(bridge, bridgeAddrs(has, want, tunnel)...))
 }
 
 // proxies are the addresses for which this host answers on a bridge, with their hardware
@@ -126,7 +114,11 @@ func (t *tunnelTables) syncProxies(ctx context.Context, n Network, own string, c
 	p := t.proxies[n.ID]
 	change(&p)
 	t.proxies[n.ID] = p
-	update := func(tool, flag string, ipv6 bool, has map[netip.Addr]string) error {
+	update := func(ipv6 bool) error {
+		has, err := t.kernel.Proxies(ctx, n.Bridge, ipv6)
+		if err != nil {
+			return err
+		}
 		want := maps.Clone(has)
 		maps.DeleteFunc(want, func(_ netip.Addr, mac string) bool {
 			return mac == own && p.taken != nil || mac != own && (p.peers != nil || n.VNI == 0)
@@ -134,35 +126,10 @@ func (t *tunnelTables) syncProxies(ctx context.Context, n Network, own string, c
 		maps.Copy(want, p.peers)
 		maps.Copy(want, p.taken)
 		maps.DeleteFunc(want, func(a netip.Addr, _ string) bool { return a.Is6() != ipv6 })
-		return t.publish(ctx, tool, flag, has, want)
+		return t.kernel.SetProxies(ctx, n.Bridge, proxyChanges(has, want))
 	}
-	out, err := t.run(ctx, command.New("arp", "-an", "-i", n.Bridge))
-	if err != nil {
+	if err := update(false); err != nil || !n.Subnet6.IsValid() {
 		return err
 	}
-	if err := update("arp", "pub", false, parseARP(out)); err != nil || !n.Subnet6.IsValid() {
-		return err
-	}
-	if out, err = t.run(ctx, command.New("ndp", "-an")); err != nil {
-		return err
-	}
-	return update("ndp", "proxy", true, parseNDP(out, n.Bridge))
-}
-
-// publish turns the entries in has into want with arp(8) or ndp(8). flag is the tool's
-// word for an entry that the host answers for.
-func (t *tunnelTables) publish(ctx context.Context, tool, flag string, has, want map[netip.Addr]string) error {
-	gone, lines := neighbourChanges(has, want, flag)
-	for _, addr := range gone {
-		if _, err := t.run(ctx, command.New(tool, "-d", addr)); err != nil {
-			return err
-		}
-	}
-	if lines == "" {
-		return nil
-	}
-	set := command.New(tool, "-f", "/dev/stdin")
-	set.Stdin = lines
-	_, err := t.run(ctx, set)
-	return err
+	return update(true)
 }

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"sync"
 
+	"satld/internal/bsdsys"
 	"satld/internal/command"
 )
 
@@ -66,8 +67,8 @@ func (u Underlay) Links(ctx context.Context) (names []string, err error) {
 
 // CreateLink creates an interface of a kind, such as wg(4), and marks it as ours.
 func (u Underlay) CreateLink(ctx context.Context, kind, name string) error {
-	return u.tools.maker.make(ctx, []string{kind}, unfinished{For: "underlay", As: name}, func(made string, _ int) [][]string {
-		return [][]string{u.mark.markArgs(made, "w", "underlay", name)}
+	return u.tools.maker.make(ctx, []string{kind}, unfinished{For: "underlay", As: name}, func(made string, _ int) []bsdsys.Change {
+		return []bsdsys.Change{u.mark.marking(made, "w", "underlay", name)}
 	})
 }
 

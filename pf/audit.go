@@ -3,14 +3,13 @@
 package pf
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
 	"slices"
-	"strconv"
 	"strings"
-
-	"satld/internal/command"
 )
 
 // Audit reports whether the anchors are as the last Apply left them. It also adapts them
@@ -54,17 +53,31 @@ func (r *Redirector) Problem() string {
 	return ""
 }
 
+// mainCheck is what an audit found in a version of the main ruleset.
+type mainCheck struct {
+	done             bool
+	version, problem string
+}
+
 // auditMainRules renews Problem, and logs its changes.
 func (r *Redirector) auditMainRules(ctx context.Context) error {
-	var problem string
-	if _, err := r.mainRules(ctx); errors.As(err, new(missingLinesError)) {
-		problem = err.Error()
-	} else if err != nil {
-		return err
+	version, err := r.kernel.RulesVersion(ctx, "")
+	if err != nil {
+		return fmt.Errorf("list pf rules: %w", err)
 	}
-	if info, err := r.pfctl(ctx, call{args: []string{"-s", "info"}}); err != nil {
+	if !r.main.done || r.main.version != version {
+		check := mainCheck{done: true, version: version}
+		if _, err := r.mainRules(ctx); errors.As(err, new(missingLinesError)) {
+			check.problem = err.Error()
+		} else if err != nil {
+			return err
+		}
+		r.main = check
+	}
+	problem := r.main.problem
+	if status, err := r.kernel.FilterStatus(ctx); err != nil {
 		return fmt.Errorf("read the status of pf: %w", err)
-	} else if !enabled(info) {
+	} else if !status.Enabled {
 		problem = "pf is disabled: run " + startPF
 	}
 	switch problem {
@@ -78,61 +91,19 @@ func (r *Redirector) auditMainRules(ctx context.Context) error {
 	return nil
 }
 
-// holds reports whether the anchors have the rules that were written, and tables of the same sizes.
-// pfctl lists the entries of only one table at a time, so each audit compares those of another one.
+// holds reports whether the anchors have the rules and tables that were written.
 func (r *Redirector) holds(ctx context.Context) (bool, error) {
-	listed, err := r.list(ctx)
-	if err != nil || listed != r.listed {
+	if version, err := r.version(ctx); err != nil || version != r.loaded {
 		return false, err
 	}
-	tables := tablesOf(r.written.rules)
-	if len(tables) == 0 {
-		return true, nil
-	}
-	sizes, err := r.tableSizes(ctx)
-	if err != nil {
-		return false, err
-	}
-	for _, t := range tables {
-		if size, exists := sizes[t.name]; !exists || size != len(t.entries) {
+	for _, t := range tablesOf(r.written.rules) {
+		entries, err := r.kernel.Table(ctx, r.anchors.rdr, t.name)
+		if err = cmp.Or(ctx.Err(), err); err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return false, fmt.Errorf("list pf table %s: %w", t.name, err)
+		}
+		if slices.Sort(entries); err != nil || !slices.Equal(entries, slices.Compact(slices.Sorted(slices.Values(t.entries)))) {
 			return false, nil
 		}
 	}
-	if tables = slices.DeleteFunc(tables, func(t table) bool { return len(t.entries) == 0 }); len(tables) == 0 {
-		return true, nil
-	}
-	r.audits++
-	return r.holdsEntries(ctx, tables[r.audits%len(tables)])
-}
-
-// tableSizes returns the number of entries of each table in the anchor for redirects.
-func (r *Redirector) tableSizes(ctx context.Context) (map[string]int, error) {
-	out, err := r.pfctl(ctx, call{args: []string{"-a", r.anchors.rdr, "-vv", "-s", "Tables"}})
-	if err != nil {
-		return nil, fmt.Errorf("list pf tables: %w", err)
-	}
-	sizes, name := make(map[string]int), ""
-	for line := range strings.Lines(out) {
-		switch f := strings.Fields(line); {
-		case len(f) < 2:
-		case line[0] != '\t': // flags, name and anchor
-			name, _, _ = strings.Cut(f[1], "@")
-		case f[0] == "Addresses:":
-			if sizes[name], err = strconv.Atoi(f[1]); err != nil {
-				return nil, fmt.Errorf("size of pf table %s: %w", name, err)
-			}
-		}
-	}
-	return sizes, nil
-}
-
-func (r *Redirector) holdsEntries(ctx context.Context, t table) (bool, error) {
-	out, err := r.pfctl(ctx, call{args: []string{"-a", r.anchors.rdr, "-t", t.name, "-T", "show"}})
-	if command.Refused(err) {
-		return false, nil // no such table; the message depends on the version
-	}
-	if err != nil {
-		return false, fmt.Errorf("list pf table %s: %w", t.name, err)
-	}
-	return slices.Equal(slices.Sorted(strings.FieldsSeq(out)), slices.Sorted(slices.Values(t.entries))), nil
+	return true, nil
 }

@@ -21,9 +21,6 @@ const Topic finding.Topic = "pf"
 
 const startPF = "sysrc pf_enable=YES && service pf start"
 
-// enabled reports whether pf filters, given the output of `pfctl -s info`.
-func enabled(info string) bool { return strings.Contains(info, "Status: Enabled") }
-
 // Check returns what keeps pf from redirecting published ports and from routing the subnets. It uses Group, CheckOnly and
 // Run of cfg, changes nothing, and needs root.
 func Check(ctx context.Context, cfg Config, subnets []netip.Prefix) (out []finding.Finding) {
@@ -31,6 +28,7 @@ func Check(ctx context.Context, cfg Config, subnets []netip.Prefix) (out []findi
 	if r.run == nil {
 		r.run = command.Run
 	}
+	r.kernel = cfg.kernel(r.run)
 	unusable := Topic.Failure // New fails
 	if cfg.CheckOnly {
 		out, unusable = append(out, Topic.Warning("published ports are not redirected: pf rules are only checked (--redirect pf-check)", "")), Topic.Warning
@@ -40,13 +38,13 @@ func Check(ctx context.Context, cfg Config, subnets []netip.Prefix) (out []findi
 		create = `printf '%s\n' '` + strings.Join(anchorLines, "' '") + "' pass > /etc/pf.conf && "
 		edit = create
 	}
-	info, err := r.pfctl(ctx, call{args: []string{"-s", "info"}})
+	status, err := r.kernel.FilterStatus(ctx)
 	switch {
 	case unloaded(err):
 		return append(out, Topic.Failure("pf is not loaded", create+startPF))
 	case err != nil:
 		return append(out, Topic.Unchecked(err))
-	case !enabled(info):
+	case !status.Enabled:
 		out = append(out, Topic.Warning("pf is disabled: published ports are not redirected, and tasks cannot reach other hosts", create+startPF))
 	}
 	rules, err := r.mainRules(ctx)
@@ -54,8 +52,8 @@ func Check(ctx context.Context, cfg Config, subnets []netip.Prefix) (out []findi
 		out, err = append(out, unusable(err.Error(), edit+"pfctl -f /etc/pf.conf")), nil
 	}
 	if err == nil && len(subnets) > 0 && blocksTasks(rules, cfg.Group, subnets) {
-		var skipped string
-		if skipped, err = r.pfctl(ctx, call{args: []string{"-s", "Interfaces", "-v"}}); err == nil && !skips(skipped, cfg.Group) {
+		var skipped bool
+		if skipped, err = r.kernel.Skips(ctx, cfg.Group); err == nil && !skipped {
 			out = append(out, Topic.Warning("/etc/pf.conf blocks by default, and passes nothing from satld's bridges: tasks cannot reach other hosts",
 				fmt.Sprintf("echo 'pass on %s' >> /etc/pf.conf && pfctl -f /etc/pf.conf", cfg.Group)))
 		}

@@ -17,7 +17,6 @@ const (
 	errNoTransaction command.Message = "pfctl_rules"
 	errBusy          command.Message = "busy"
 	errInterfaceGone command.Message = "Device not configured"
-	errNoAnchor      command.Message = "does not exist"
 )
 
 // anchors has the names of a daemon's anchors.
@@ -35,16 +34,16 @@ type contents struct {
 	host  hostConfig
 }
 
-// calls returns the calls that change the anchors from old (nil: unknown) to now. If the
+// changes returns what changes the anchors from old (nil: unknown) to now. If the
 // published ports, the networks or the host's configuration have changed, the text of an
 // anchor differs, and it is loaded as a whole. Otherwise only the entries of tables are
 // replaced.
-func (a anchors) calls(old *contents, now contents) (out []call) {
+func (a anchors) changes(old *contents, now contents) (loads []call, tables []table) {
 	if old == nil || natText(old.rules, old.host) != natText(now.rules, now.host) {
-		out = append(out, a.loadCall(a.nat, natText(now.rules, now.host)))
+		loads = append(loads, a.loadCall(a.nat, natText(now.rules, now.host)))
 	}
 	if old == nil || rdrText(old.rules, old.host, rulesOnly) != rdrText(now.rules, now.host, rulesOnly) {
-		return append(out, a.loadCall(a.rdr, rdrText(now.rules, now.host, withEndpoints)))
+		return append(loads, a.loadCall(a.rdr, rdrText(now.rules, now.host, withEndpoints))), nil
 	}
 	before := make(map[string][]string)
 	for _, t := range tablesOf(old.rules) {
@@ -58,7 +57,7 @@ func (a anchors) calls(old *contents, now contents) (out []call) {
 		}
 		for _, t := range order {
 			if !slices.Equal(before[t.name], t.entries) {
-				out = append(out, a.replaceCall(t))
+				tables = append(tables, t)
 			}
 		}
 	}
@@ -69,16 +68,11 @@ func (a anchors) calls(old *contents, now contents) (out []call) {
 		replace(virtualTables(p), len(p.Endpoints) == 0)
 	}
 	replace(kindTables(now.rules.Virtual), false)
-	return out
+	return loads, tables
 }
 
 func (a anchors) loadCall(anchor, text string) call {
 	return call{args: []string{"-a", anchor, "-f", "-"}, stdin: text}
-}
-
-// replaceCall sets the entries of a table.
-func (a anchors) replaceCall(t table) call {
-	return call{args: append([]string{"-a", a.rdr, "-t", t.name, "-T", "replace"}, t.entries...)}
 }
 
 // checks returns the calls that check the syntax of now without loading it.
@@ -89,15 +83,15 @@ func (a anchors) checks(now contents) []call {
 	}
 }
 
-// leftovers returns the tables in a listing (`pfctl -s Tables`) that belong to no pool
+// leftovers returns the tables in a listing that belong to no pool
 // of the rules. pfctl keeps persistent tables of the previous text when it loads an
 // anchor.
-func leftovers(listing string, now redirect.Rules) (names []string) {
+func leftovers(listing []string, now redirect.Rules) (names []string) {
 	wanted := make(map[string]bool)
 	for _, t := range tablesOf(now) {
 		wanted[t.name] = true
 	}
-	for _, name := range strings.Fields(listing) {
+	for _, name := range listing {
 		pool := strings.HasPrefix(name, "satl_p") || strings.HasPrefix(name, "satl_c") || strings.HasPrefix(name, "satl_v")
 		if pool && !wanted[name] {
 			names = append(names, name)

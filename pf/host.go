@@ -6,10 +6,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
 	"slices"
 	"strings"
-
-	"satld/internal/command"
 )
 
 // anchorLines are the lines that the operator's pf.conf must have, in this order.
@@ -60,7 +59,9 @@ func (r *Redirector) mainRules(ctx context.Context) (string, error) {
 }
 
 // unloaded reports whether the cause of err is that pf is not loaded.
-func unloaded(err error) bool { return errors.Is(err, errNoDevice) || errors.Is(err, errNoNetlink) }
+func unloaded(err error) bool {
+	return errors.Is(err, errNoDevice) || errors.Is(err, errNoNetlink) || errors.Is(err, fs.ErrNotExist)
+}
 
 // explainUnloaded adds advice to an error if its cause is that pf is not loaded.
 func explainUnloaded(err error) error {
@@ -88,29 +89,18 @@ func (r *Redirector) readHost(ctx context.Context) (hostConfig, error) {
 // addresses: net.pf.filter_local is set (FreeBSD 13.3 and later) and the operator's rules
 // do not skip lo0. Connections to 127.0.0.1 are never redirected.
 func (r *Redirector) FiltersLocal(ctx context.Context) (bool, error) {
-	out, err := r.run(ctx, command.New("sysctl", "-n", "net.pf.filter_local"))
+	on, err := r.kernel.Number(ctx, "net.pf.filter_local")
 	switch {
-	case errors.Is(err, command.ErrUnknownOID):
+	case errors.Is(err, fs.ErrNotExist):
 		return false, nil
 	case err != nil:
 		return false, fmt.Errorf("check whether pf filters local connections: %w", err)
-	case strings.TrimSpace(out) != "1":
+	case on != 1:
 		return false, nil
 	}
-	out, err = r.pfctl(ctx, call{args: []string{"-s", "Interfaces", "-v"}})
+	skipped, err := r.kernel.Skips(ctx, "lo0")
 	if err != nil {
 		return false, fmt.Errorf("list interfaces that pf skips: %w", err)
 	}
-	return !skips(out, "lo0"), nil
-}
-
-// skips reports whether pf skips an interface, given the output of
-// `pfctl -s Interfaces -v`, which has lines such as "lo0 (skip)".
-func skips(listing, name string) bool {
-	for line := range strings.Lines(listing) {
-		if f := strings.Fields(line); len(f) > 1 && f[0] == name && f[1] == "(skip)" {
-			return true
-		}
-	}
-	return false
+	return !skipped, nil
 }

@@ -23,11 +23,11 @@ import (
 	"log/slog"
 	"net/netip"
 	"slices"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
 
+	"satld/internal/bsdsys"
 	"satld/internal/command"
 	"satld/traffic/redirect"
 )
@@ -54,10 +54,18 @@ type Config struct {
 	// CheckOnly makes pfctl check the rules without loading them.
 	CheckOnly bool
 	Logger    *slog.Logger   // nil: slog.Default
-	Run       command.Runner // nil: command.Run
+	Run       command.Runner // nil: command.Run, and system calls where they can replace a command
 	// KillStates kills states by their IDs and returns how many existed; nil: through
 	// /dev/pf.
 	KillStates func(ids []uint64) (killed int, err error)
+}
+
+// kernel returns the way to pf's tables and status. A caller's own runner gets all operations.
+func (c Config) kernel(run command.Runner) bsdsys.Filter {
+	if c.Run != nil || bsdsys.Host == nil {
+		return bsdsys.Tools{Run: run}
+	}
+	return bsdsys.Host
 }
 
 // Redirector implements traffic.Redirector with two anchors of pf.
@@ -66,14 +74,15 @@ type Redirector struct {
 	log     *slog.Logger
 	anchors anchors
 	run     command.Runner
+	kernel  bsdsys.Filter
 	problem atomic.Pointer[string]
 
 	mu      sync.Mutex // held while the anchors are written or checked; guards the fields below
 	host    hostConfig // by the last readHost
 	written *contents  // what the anchors hold; nil: unknown
 	subnets []redirect.Subnet
-	listed  string // by list, after the anchors were last loaded
-	audits  int    // that compared entries
+	loaded  string // the version of the anchors after they were last loaded
+	main    mainCheck
 }
 
 // New returns a Redirector. It fails if the main ruleset does not evaluate our anchors,
@@ -86,6 +95,7 @@ func New(ctx context.Context, cfg Config) (*Redirector, error) {
 	}
 	timeout := &command.AdaptiveTimeout{Min: Timeout, Max: maxTimeout}
 	r.run = timeout.Runner(r.run)
+	r.kernel = cfg.kernel(r.run)
 	if r.cfg.Addrs == nil {
 		r.cfg.Addrs = HostAddrs
 	}
@@ -132,29 +142,26 @@ func (r *Redirector) Apply(ctx context.Context, rules redirect.Rules) error {
 }
 
 // write changes the anchors from old (nil: unknown) to now.
-func (r *Redirector) write(ctx context.Context, old *contents, now contents) error {
+func (r *Redirector) write(ctx context.Context, old *contents, now contents) (err error) {
 	r.written, r.subnets = nil, now.rules.Subnets // unknown until all calls have succeeded
-	loaded := false
-	for _, c := range r.anchors.calls(old, now) {
-		var err error
-		if slices.Contains(c.args, "-f") {
-			loaded, err = true, r.load(ctx, c)
-		} else {
-			_, err = r.pfctl(ctx, c)
-		}
-		if err != nil {
+	loads, tables := r.anchors.changes(old, now)
+	for _, c := range loads {
+		if err := r.load(ctx, c); err != nil {
 			return fmt.Errorf("write pf anchors: %w", err)
 		}
 	}
-	if loaded {
+	for _, t := range tables {
+		if err := r.kernel.SetTable(ctx, r.anchors.rdr, t.name, t.entries); err != nil {
+			return fmt.Errorf("write pf anchors: %w", err)
+		}
+	}
+	if len(loads) > 0 {
 		if err := r.killLeftovers(ctx, now.rules); err != nil {
 			return err
 		}
-		listed, err := r.list(ctx)
-		if err != nil {
+		if r.loaded, err = r.version(ctx); err != nil {
 			return err
 		}
-		r.listed = listed
 	}
 	r.written = &now
 	return nil
@@ -195,29 +202,26 @@ func (r *Redirector) check(ctx context.Context, now contents) error {
 
 // killLeftovers removes the tables of pools that no longer exist.
 func (r *Redirector) killLeftovers(ctx context.Context, now redirect.Rules) error {
-	listing, err := r.pfctl(ctx, call{args: []string{"-a", r.anchors.rdr, "-s", "Tables"}})
+	listing, err := r.kernel.Tables(ctx, r.anchors.rdr)
 	if err != nil {
 		return fmt.Errorf("list pf tables: %w", err)
 	}
 	for _, name := range leftovers(listing, now) {
-		if _, err := r.pfctl(ctx, call{args: []string{"-a", r.anchors.rdr, "-t", name, "-T", "kill"}}); err != nil {
+		if err := r.kernel.DeleteTable(ctx, r.anchors.rdr, name); err != nil {
 			return fmt.Errorf("remove pf table %s: %w", name, err)
 		}
 	}
 	return nil
 }
 
-// list returns the rules in the anchors as pfctl prints them.
-func (r *Redirector) list(ctx context.Context) (string, error) {
-	var all strings.Builder
-	for _, args := range [][]string{{r.anchors.nat, "nat"}, {r.anchors.rdr, "nat"}, {r.anchors.rdr, "rules"}} {
-		out, err := r.pfctl(ctx, call{args: []string{"-a", args[0], "-P", "-s", args[1]}})
-		if err != nil && !errors.Is(err, errNoAnchor) { // the anchor is empty
-			return "", fmt.Errorf("list pf anchors: %w", err)
-		}
-		all.WriteString(out)
+// version returns a text that changes with the rules in the anchors.
+func (r *Redirector) version(ctx context.Context) (string, error) {
+	nat, natErr := r.kernel.RulesVersion(ctx, r.anchors.nat)
+	rdr, rdrErr := r.kernel.RulesVersion(ctx, r.anchors.rdr)
+	if err := cmp.Or(natErr, rdrErr); err != nil {
+		return "", fmt.Errorf("list pf anchors: %w", err)
 	}
-	return all.String(), nil
+	return nat + rdr, nil
 }
 
 // Clear empties both anchors. If that fails for one, it still empties the other.

@@ -61,16 +61,19 @@ func must(t *testing.T, err error) {
 // An anchor is loaded if its text changes, which depends only on ports and networks. Changes
 // of endpoints replace the entries of tables, even if none is left.
 func TestCalls(t *testing.T) {
-	text := func(cs []call) string {
+	text := func(cs []call, tables []table) string {
 		var b strings.Builder
 		for _, c := range cs {
 			b.WriteString(strings.Join(c.args, " ") + "\n")
+		}
+		for _, t := range tables {
+			b.WriteString(strings.Join(append([]string{t.name}, t.entries...), " ") + "\n")
 		}
 		return b.String()
 	}
 	a := rulesOf(web("10.88.0.2:80"))
 	where := anchors{nat: "satl/nat", rdr: "satl/rdr"}
-	const pool, closed = "-a satl/rdr -t satl_p8080_tcp_80 -T replace", "-a satl/rdr -t satl_c8080_tcp -T replace"
+	const pool, closed = "satl_p8080_tcp_80", "satl_c8080_tcp"
 	for i, c := range []struct {
 		old  *contents
 		now  contents
@@ -87,7 +90,7 @@ func TestCalls(t *testing.T) {
 		{&contents{a, here}, contents{redirect.Rules{Pools: a.Pools, Subnets: []redirect.Subnet{front, internal}}, here}, "-a satl/nat -f -\n-a satl/rdr -f -\n"},
 		{&contents{a, here}, contents{a, hostConfig{group: here.group, uplinks: []string{"em0"}}}, "-a satl/nat -f -\n"},
 	} {
-		if got := text(where.calls(c.old, c.now)); got != c.want {
+		if got := text(where.changes(c.old, c.now)); got != c.want {
 			t.Errorf("row %d:\n%swant:\n%s", i, got, c.want)
 		}
 	}
@@ -449,9 +452,11 @@ func TestInterruptedAudit(t *testing.T) {
 	some, none := rulesOf(web("10.88.0.2:80")), rulesOf(web())
 	must(t, r.Apply(t.Context(), some))
 	rdr, nat := m.anchors["satl/rdr"].text, m.anchors["satl/nat"].text
-	m.calls = nil
-	if same, err := r.Audit(t.Context()); !same || err != nil {
-		t.Fatalf("audit: same %t, error %v", same, err)
+	for range 2 { // the first one also reads the main ruleset
+		m.calls = nil
+		if same, err := r.Audit(t.Context()); !same || err != nil {
+			t.Fatalf("audit: same %t, error %v", same, err)
+		}
 	}
 	steps := len(m.calls)
 	if steps < 5 {

@@ -154,11 +154,6 @@ func (m *memory) anchor(name string, args []string, stdin string) (out, said str
 	case joined == "-F all":
 		delete(m.anchors, name)
 		return "", ""
-	case joined == "-vv -s Tables":
-		for t, addrs := range a.tables {
-			out += fmt.Sprintf("-pa-r--\t%s\t%s\n\tAddresses:   %d\n\tCleared:     Thu Jan  1 00:00:00 1970\n", t, name, len(addrs))
-		}
-		return out, ""
 	case joined == "-s Tables":
 		if a != nil {
 			for t := range a.tables {

@@ -182,7 +182,6 @@ func FuzzParseStates(f *testing.F) {
 			}
 		}
 		missingAnchorLines(text, text)
-		skips(text, "lo0")
-		leftovers(text, redirect.Rules{})
+		leftovers(strings.Fields(text), redirect.Rules{})
 	})
 }

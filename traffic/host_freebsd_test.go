@@ -15,7 +15,6 @@ import (
 
 	"github.com/containerd/errdefs"
 
-	"satld/internal/command"
 	"satld/network"
 	"satld/pf"
 	"satld/test/jailtest"
@@ -64,10 +63,6 @@ func newHost(t *testing.T, change ...func(*pf.Config)) *host {
 	if out, err := jailtest.Run("sysctl", "-n", "net.inet.ip.forwarding"); err != nil || strings.TrimSpace(out) != "1" {
 		t.Skipf("SKIPPED: needs net.inet.ip.forwarding=1: %s %v", out, err)
 	}
-	slow := func(ctx context.Context, c command.Command) (string, error) {
-		c.Timeout = time.Minute // a guest may be emulated, on a busy machine
-		return command.Run(ctx, c)
-	}
 	m, err := network.Open(t.Context(), network.Config{StateDir: t.TempDir(), Name: "nth1", Pool: netip.MustParsePrefix("10.67.0.0/17")})
 	jailtest.Must(t, err)
 	n := &host{net: m, jails: map[byte]*jailtest.Jail{}}
@@ -86,7 +81,7 @@ func newHost(t *testing.T, change ...func(*pf.Config)) *host {
 			}
 		}
 	})
-	cfg := pf.Config{Suffix: m.Mark(), Group: m.Group(), Uplinks: m.Uplinks, Run: slow}
+	cfg := pf.Config{Suffix: m.Mark(), Group: m.Group(), Uplinks: m.Uplinks}
 	for _, c := range change {
 		c(&cfg)
 	}

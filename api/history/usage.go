@@ -13,6 +13,7 @@ import (
 
 	"satld/executor"
 	"satld/internal/loop"
+	"satld/internal/resources"
 )
 
 // statsTimeout keeps a container that hangs from delaying the others for long.
@@ -104,7 +105,7 @@ func (m *meter) measure(ctx context.Context) (used map[string]Sample, first erro
 func (m *meter) stats(ctx context.Context, id string) (container.StatsResponse, error) {
 	ctx, cancel := context.WithTimeout(ctx, statsTimeout)
 	defer cancel()
-	return m.containers.Stats(ctx, id)
+	return m.containers.Stats(resources.WithoutNetworks(ctx), id)
 }
 
 // cores returns a task's mean use of CPUs since the reading before, which may be zero. The time of a new

@@ -16,6 +16,7 @@ import (
 	"github.com/docker/go-units"
 	"golang.org/x/sys/unix"
 
+	"satld/internal/bsdsys"
 	"satld/internal/command"
 	"satld/internal/finding"
 	"satld/internal/firewall"
@@ -114,10 +115,10 @@ func (c Config) nodePorts(r network.Report) []firewall.Port {
 
 // checkIPFW returns a note if ipfw(8) filters beside pf. Its rules are not read.
 func checkIPFW(ctx context.Context, bridges []string) finding.Finding {
-	switch on, err := command.Run(ctx, command.New("sysctl", "-n", "net.inet.ip.fw.enable")); {
-	case err != nil && !errors.Is(err, command.ErrUnknownOID):
+	switch on, err := bsdsys.Host.Number(ctx, "net.inet.ip.fw.enable"); {
+	case err != nil && !errors.Is(err, fs.ErrNotExist):
 		return firewall.Topic.Unchecked(err)
-	case strings.TrimSpace(on) == "1":
+	case on == 1:
 		return firewall.Topic.Note("ipfw filters too: its rules must pass the published ports and the packets on satld's bridges",
 			"for b in '"+strings.Join(bridges, "' '")+`'; do ipfw add 1 allow ip from any to any via "$b"; done`)
 	}

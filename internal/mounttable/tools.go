@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"time"
 
+	"satld/internal/bsdsys"
 	"satld/internal/command"
 )
 
@@ -20,20 +21,10 @@ func call(ctx context.Context, run command.Runner, argv ...string) (string, erro
 	return run(ctx, command.Command{Argv: argv, Timeout: toolBound})
 }
 
-// Read lists the mounts of a FreeBSD host, the oldest first. -p implies -v,
-// which includes ocijail's mounts (MNT_IGNORE).
-func Read(ctx context.Context, run command.Runner) ([]Mount, error) {
-	out, err := call(ctx, run, "mount", "-p")
-	if err != nil {
-		return nil, err
-	}
-	return Parse(out)
-}
-
 // toolMountedBelow implements MountedBelow on a FreeBSD host. The mount points are in
 // the order in which they can be unmounted.
 func toolMountedBelow(path string) ([]string, error) {
-	mounts, err := Read(context.Background(), command.Run)
+	mounts, err := bsdsys.Host.Mounts(context.Background())
 	if err != nil {
 		return nil, err
 	}

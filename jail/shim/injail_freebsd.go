@@ -7,9 +7,10 @@ import (
 	"runtime"
 	"strconv"
 	"strings"
-	"unsafe"
 
 	"golang.org/x/sys/unix"
+
+	"satld/internal/bsdsys"
 )
 
 // setInJail attaches this process to a jail, which it cannot leave again, and sets a numeric
@@ -24,15 +25,5 @@ func setInJail(jid int, setting string) error {
 	if _, _, errno := unix.Syscall(unix.SYS_JAIL_ATTACH, uintptr(jid), 0, 0); errno != 0 {
 		return fmt.Errorf("attach to jail %d: %w", jid, errno)
 	}
-	const sysctlByName = 570 // __sysctlbyname(name, length, old, oldlen, new, newlen), since FreeBSD 12.2
-	cname, err := unix.BytePtrFromString(name)
-	if err != nil {
-		return err
-	}
-	value := int32(n)
-	_, _, errno := unix.Syscall6(sysctlByName, uintptr(unsafe.Pointer(cname)), uintptr(len(name)), 0, 0, uintptr(unsafe.Pointer(&value)), unsafe.Sizeof(value))
-	if errno != 0 {
-		return fmt.Errorf("set %s in jail %d: %w", setting, jid, errno)
-	}
-	return nil
+	return bsdsys.SetNumber(name, int32(n))
 }

@@ -9,6 +9,8 @@
 // in tool/forms_linux.go. Any other one fails the test. A change of satld that
 // needs another command extends the table.
 //
+// satld's system calls reach the same stand-ins, through package toolkernel.
+//
 // TestConformance runs the same commands on the fake and, with the build tag
 // freebsdhost, on FreeBSD, and expects the same output of both.
 //

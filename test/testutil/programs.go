@@ -22,12 +22,12 @@ func BuildForFake(packages ...string) (dir string, err error) {
 	return build("fakefreebsd", "-X satld/internal/platform.OS=freebsd", packages)
 }
 
-func build(subdir, ldflags string, packages []string) (dir string, err error) {
+func build(tag, ldflags string, packages []string) (dir string, err error) {
 	mod, err := exec.Command("go", "env", "GOMOD").Output()
 	if err != nil {
 		return "", fmt.Errorf("find the module: %w", err)
 	}
-	dir = filepath.Join(filepath.Dir(strings.TrimSpace(string(mod))), "bin", "programs", subdir)
+	dir = filepath.Join(filepath.Dir(strings.TrimSpace(string(mod))), "bin", "programs", tag)
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return "", err
 	}
@@ -39,7 +39,7 @@ func build(subdir, ldflags string, packages []string) (dir string, err error) {
 	if err := syscall.Flock(int(lock.Fd()), syscall.LOCK_EX); err != nil {
 		return "", fmt.Errorf("lock %s: %w", dir, err)
 	}
-	cmd := exec.Command("go", append([]string{"build", "-buildvcs=false", "-ldflags=-s -w " + ldflags, "-o", dir + "/"}, packages...)...)
+	cmd := exec.Command("go", append([]string{"build", "-buildvcs=false", "-tags=" + tag, "-ldflags=-s -w " + ldflags, "-o", dir + "/"}, packages...)...)
 	cmd.Env = append(os.Environ(), "CGO_ENABLED=0")
 	if out, err := cmd.CombinedOutput(); err != nil {
 		return "", fmt.Errorf("build %s: %w\n%s", packages, err, out)

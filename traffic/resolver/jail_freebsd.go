@@ -19,6 +19,8 @@ import (
 	"unsafe"
 
 	"golang.org/x/sys/unix"
+
+	"satld/internal/bsdsys"
 )
 
 // Flags of jail_set(2), from sys/jail.h.
@@ -73,8 +75,8 @@ func unixConn(f *os.File) (*net.UnixConn, error) {
 	return nil, errors.Join(fmt.Errorf("%s is no unix socket", f.Name()), c.Close())
 }
 
-// JailMain enters the jail with the given number, which a process cannot leave again. It opens
-// sockets there, and sends them over its standard input.
+// JailMain enters the jail with the given number, which a process cannot leave again. It shortens
+// TIME_WAIT, opens sockets there, and sends them over its standard input.
 //
 // The sockets belong to a child jail that has only Addr. The kernel then lets the container's own
 // servers bind 0.0.0.0:53, whatever their user and options (in_pcblookup_local in
@@ -97,6 +99,9 @@ func JailMain(args []string) error {
 	}
 	if _, _, errno := unix.Syscall(unix.SYS_JAIL_ATTACH, uintptr(jid), 0, 0); errno != 0 {
 		return fmt.Errorf("attach to jail %d: %w", jid, errno)
+	}
+	if err := bsdsys.SetNumber(bsdsys.SegmentLifetime, bsdsys.JailSegmentLifetime); err != nil {
+		return err
 	}
 	if err := addToLoopback(Addr); err != nil {
 		return fmt.Errorf("add %s to lo0: %w", Addr, err)

@@ -9,7 +9,7 @@ import (
 	"testing"
 )
 
-// commandsAtRest returns the commands from one audit of pf to the next. Of some rounds it takes the
+// commandsAtRest returns the processes from one audit of pf to the next. Of some rounds it takes the
 // shortest, which leaves out what happens once a minute.
 func (r *testHost) commandsAtRest() []string {
 	r.t.Helper()
@@ -18,10 +18,10 @@ func (r *testHost) commandsAtRest() []string {
 	r.eventually("three audits have passed", func() bool {
 		rounds = nil
 		for _, c := range r.Calls()[first:] {
-			if c.String() == "pfctl -s nat" {
+			if c.String() == "pfctl -s info" {
 				rounds = append(rounds, nil)
 			}
-			if last := len(rounds) - 1; last >= 0 {
+			if last := len(rounds) - 1; last >= 0 && !c.Syscall {
 				rounds[last] = append(rounds[last], c.String())
 			}
 		}
@@ -30,11 +30,10 @@ func (r *testHost) commandsAtRest() []string {
 	return slices.MinFunc(rounds[:3], func(a, b []string) int { return len(a) - len(b) })
 }
 
-// No command at rest is repeated for each service.
+// The audits of pf and of the networks start no process, whatever the number of services.
 func TestCommandsAtRest(t *testing.T) {
 	t.Parallel()
-	// A round has about 16 commands. The rest allows for other loops, which drift against the audit.
-	const services, most = 10, 24
+	const services = 10
 	r := startHost(t)
 	r.docker("network", "create", "--driver", "overlay", "back")
 	for i := range services {
@@ -44,7 +43,7 @@ func TestCommandsAtRest(t *testing.T) {
 	for i := range services {
 		r.awaitRunning(fmt.Sprint("web", i), 1)
 	}
-	if calls := r.commandsAtRest(); len(calls) > most {
-		t.Errorf("%d commands between two audits, want at most %d:\n%s", len(calls), most, strings.Join(calls, "\n"))
+	if calls := r.commandsAtRest(); len(calls) > 0 {
+		t.Errorf("%d commands between two audits:\n%s", len(calls), strings.Join(calls, "\n"))
 	}
 }

@@ -94,7 +94,6 @@ func init() {
 		{"pfctl -a ANCHOR -f -", pfLoad},
 		{"pfctl -a ANCHOR -F all", pfFlush},
 		{"pfctl -a ANCHOR -s Tables", pfTables},
-		{"pfctl -a ANCHOR -vv -s Tables", pfTableSizes},
 		{"pfctl -a ANCHOR -P -s KIND", pfRules},
 		{"pfctl -s info", pfInfo},
 		{"pfctl -s Interfaces -v", pfInterfaces},

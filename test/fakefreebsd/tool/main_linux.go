@@ -59,6 +59,9 @@ func main() {
 	}
 	c := &call{dir: filepath.Join(filepath.Dir(filepath.Dir(self)), "state")}
 	c.Call = world.Call{ID: fmt.Sprintf("%d.%d", os.Getpid(), time.Now().UnixNano()), Tool: filepath.Base(self), Args: os.Args[1:]}
+	if c.Syscall = os.Args[len(os.Args)-1] == world.SyscallArg; c.Syscall {
+		c.Args = c.Args[:len(c.Args)-1]
+	}
 	exit, err := c.run()
 	fmt.Print(c.out.String())
 	if err != nil {

@@ -73,15 +73,6 @@ func pfTables(c *call) error {
 	return nil
 }
 
-func pfTableSizes(c *call) error {
-	if a := c.w.PF.Anchors[c.arg["ANCHOR"]]; a != nil {
-		for _, name := range slices.Sorted(maps.Keys(a.Tables)) {
-			c.printf("-pa-r--\t%s\t%s\n\tAddresses:   %d\n\tCleared:     Thu Jan  1 00:00:00 1970\n", name, c.arg["ANCHOR"], len(a.Tables[name].Addrs))
-		}
-	}
-	return nil
-}
-
 // table returns the table that the command is about.
 func (c *call) table() (*world.Table, error) {
 	if a := c.w.PF.Anchors[c.arg["ANCHOR"]]; a != nil && a.Tables[c.arg["TABLE"]] != nil {

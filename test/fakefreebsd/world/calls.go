@@ -19,6 +19,9 @@ const Running = -1
 // OperatorEnv marks calls that are not logged and that faults do not apply to.
 const OperatorEnv = "FAKEFREEBSD_OPERATOR"
 
+// SyscallArg is the last argument of a call that stands for a system call.
+const SyscallArg = "--syscall"
+
 // Call is one call of a tool.
 type Call struct {
 	ID    string // unique
@@ -26,6 +29,8 @@ type Call struct {
 	Args  []string
 	Stdin string // of pfctl -f -
 	Exit  int
+	// Syscall is set if no process would be started on FreeBSD.
+	Syscall bool
 }
 
 // String returns the command line.

@@ -1,0 +1,12 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+//go:build fakefreebsd
+
+package main
+
+import (
+	"satld/internal/bsdsys"
+	"satld/test/fakefreebsd/toolkernel"
+)
+
+func init() { bsdsys.Host = toolkernel.OfFake() }

@@ -1,0 +1,10 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+package fakefreebsd
+
+import (
+	"satld/internal/bsdsys"
+	"satld/test/fakefreebsd/toolkernel"
+)
+
+func init() { bsdsys.Host = toolkernel.OfFake() }
