@@ -1,0 +1,189 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/docker/docker/api/types/filters"
+	"github.com/docker/docker/api/types/swarm"
+
+	"satld/internal/bsdsys"
+	"satld/internal/command"
+	"satld/internal/loop"
+)
+
+const (
+	firstPort   = 28000
+	scaleRounds = 3
+	withdrawals = 20
+	// aftermath covers the work that follows a start or stop, until the jail is gone.
+	aftermath = 15 * time.Second
+)
+
+func serviceName(i int) string { return fmt.Sprint("web", i) }
+
+func (d *daemon) measureServices(ctx context.Context, services int) error {
+	var slowest []time.Duration
+	created := 0
+	for _, count := range []int{1, services} {
+		for ; created < count; created++ {
+			if err := d.createService(ctx, created); err != nil {
+				return err
+			}
+		}
+		if loop.Sleep(ctx, aftermath); slowest == nil {
+			if err := d.measureScaling(ctx); err != nil {
+				return err
+			}
+		}
+		idle, err := countProcesses(ctx, time.Minute, func() error { return nil })
+		if err != nil {
+			return err
+		}
+		printRow(fmt.Sprintf("processes in an idle minute, services: %d", count), fmt.Sprint(idle), "30")
+		took, err := d.withdraw(ctx)
+		if err != nil {
+			return err
+		}
+		slowest = append(slowest, slices.Max(took))
+		printRow("  the median withdrawal", median(took).Round(time.Millisecond).String(), "")
+	}
+	printRow(fmt.Sprintf("the slowest of %d withdrawals, %d services against 1", withdrawals, services), ratio(slowest[1], slowest[0]), "2 times")
+	return nil
+}
+
+// createService starts a published service in an overlay network, with an HTTP probe.
+func (d *daemon) createService(ctx context.Context, i int) error {
+	_, err := d.ServiceCreate(ctx, swarm.ServiceSpec{
+		Annotations: swarm.Annotations{Name: serviceName(i)},
+		TaskTemplate: swarm.TaskSpec{
+			ContainerSpec: &swarm.ContainerSpec{Image: imageName, Command: []string{"/testapp"}, Labels: map[string]string{"satl.health.http": "/health"}},
+			Networks:      []swarm.NetworkAttachmentConfig{{Target: networkName}},
+		},
+		EndpointSpec: &swarm.EndpointSpec{Ports: []swarm.PortConfig{{PublishedPort: uint32(firstPort + i), TargetPort: 80}}}, //nolint:gosec // satld checks it
+	}, swarm.ServiceCreateOptions{})
+	if err != nil {
+		return err
+	}
+	return d.awaitTasks(ctx, i, 1, swarm.TaskStateStarting)
+}
+
+// awaitTasks waits until a service has this many tasks between a state and RUNNING.
+func (d *daemon) awaitTasks(ctx context.Context, i int, count uint64, first swarm.TaskState) error {
+	return await(ctx, "the tasks of "+serviceName(i), time.Second, func() (bool, error) {
+		tasks, err := d.TaskList(ctx, swarm.TaskListOptions{Filters: filters.NewArgs(filters.Arg("service", serviceName(i)))})
+		tasks = slices.DeleteFunc(tasks, func(t swarm.Task) bool { return t.Status.State != first && t.Status.State != swarm.TaskStateRunning })
+		return uint64(len(tasks)) == count, err
+	})
+}
+
+func (d *daemon) scale(ctx context.Context, replicas uint64) error {
+	s, _, err := d.ServiceInspectWithRaw(ctx, serviceName(0), swarm.ServiceInspectOptions{})
+	if err != nil {
+		return err
+	}
+	s.Spec.Mode.Replicated.Replicas = &replicas
+	if _, err := d.ServiceUpdate(ctx, s.ID, s.Version, s.Spec, swarm.ServiceUpdateOptions{}); err != nil {
+		return err
+	}
+	return d.awaitTasks(ctx, 0, replicas, swarm.TaskStateRunning)
+}
+
+// measureScaling reports the lowest counts, because other rounds include what satld does once a minute.
+func (d *daemon) measureScaling(ctx context.Context) error {
+	counts := map[uint64][]int{}
+	for _, replicas := range slices.Repeat([]uint64{2, 1}, scaleRounds) {
+		n, err := countProcesses(ctx, aftermath, func() error { return d.scale(ctx, replicas) })
+		if err != nil {
+			return err
+		}
+		counts[replicas] = append(counts[replicas], n)
+	}
+	printRow("processes for a task's start, with overlay and ingress", fmt.Sprint(slices.Min(counts[2]), " of ", counts[2]), "12")
+	printRow("processes for its stop", fmt.Sprint(slices.Min(counts[1]), " of ", counts[1]), "10")
+	return nil
+}
+
+// countProcesses returns how many processes start on the host during f and for a time after it.
+func countProcesses(ctx context.Context, after time.Duration, f func() error) (int, error) {
+	var failure error
+	started := func() (sum int) {
+		for _, kind := range []string{"v_forks", "v_vforks", "v_rforks"} {
+			n, err := bsdsys.Host.Number(ctx, "vm.stats.vm."+kind)
+			sum, failure = sum+n, errors.Join(failure, err)
+		}
+		return sum
+	}
+	before := started()
+	if err := f(); err != nil {
+		return 0, err
+	}
+	loop.Sleep(ctx, after)
+	count := started() - before
+	return count, errors.Join(failure, ctx.Err())
+}
+
+// withdraw returns the times from requests to withdraw a task until pf's table is empty. They are spread over a minute.
+func (d *daemon) withdraw(ctx context.Context) (all []time.Duration, err error) {
+	listing, err := command.Run(ctx, command.New("pfctl", "-a", "satl", "-s", "Anchors"))
+	if err != nil {
+		return nil, err
+	}
+	table := fmt.Sprintf("satl_p%d_tcp_80", firstPort)
+	anchors := slices.DeleteFunc(strings.Fields(listing), func(anchor string) bool {
+		entries, err := bsdsys.Host.Table(ctx, anchor, table)
+		return err != nil || len(entries) != 1
+	})
+	if len(anchors) != 1 {
+		return nil, fmt.Errorf("%d anchors have a task in the table %s", len(anchors), table)
+	}
+	tasks, err := d.TaskList(ctx, swarm.TaskListOptions{Filters: filters.NewArgs(filters.Arg("service", serviceName(0)), filters.Arg("desired-state", "running"))})
+	if err != nil || len(tasks) != 1 {
+		return nil, errors.Join(fmt.Errorf("%d tasks, want 1", len(tasks)), err)
+	}
+	for range withdrawals {
+		for size, verb := range []string{"unready", "ready"} {
+			took, err := timed(func() error {
+				if err := d.post(ctx, "/satl/v1/tasks/"+tasks[0].ID+"/"+verb); err != nil {
+					return err
+				}
+				return await(ctx, "the table "+table, time.Millisecond, func() (bool, error) {
+					entries, err := bsdsys.Host.Table(ctx, anchors[0], table)
+					return len(entries) == size, err
+				})
+			})
+			if err != nil {
+				return nil, err
+			}
+			if loop.Sleep(ctx, time.Minute/withdrawals/2); size == 0 {
+				all = append(all, took)
+			}
+		}
+	}
+	return all, nil
+}
+
+func (d *daemon) post(ctx context.Context, path string) error {
+	request, err := http.NewRequestWithContext(ctx, http.MethodPost, "http://satld"+path, nil)
+	if err != nil {
+		return err
+	}
+	response, err := d.HTTPClient().Do(request)
+	if err != nil {
+		return err
+	}
+	defer response.Body.Close()
+	text, err := io.ReadAll(response.Body)
+	if response.StatusCode != http.StatusOK {
+		return fmt.Errorf("POST %s: %s: %s", path, response.Status, text)
+	}
+	return err
+}
