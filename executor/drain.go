@@ -4,6 +4,7 @@ package executor
 
 import (
 	"context"
+	"net/netip"
 	"slices"
 	"time"
 
@@ -11,6 +12,7 @@ import (
 	"satld/internal/loop"
 	"satld/internal/sockets"
 	"satld/network"
+	"satld/traffic"
 )
 
 const (
@@ -38,6 +40,13 @@ type sampler interface {
 
 var _ sampler = (*network.Manager)(nil)
 
+// listenerTable is a traffic system that hands over the ports that a task listens on.
+type listenerTable interface {
+	SetListeners(containerID string, listeners []netip.AddrPort)
+}
+
+var _ listenerTable = (*traffic.Table)(nil)
+
 // departure takes a withdrawn task from its clients before a planned stop. All its waits end
 // with the run.
 type departure struct {
@@ -57,6 +66,9 @@ func (s *supervisor) leave(ctx context.Context, c *Container, o stopOptions, don
 		return false, nil
 	}
 	if !o.planned {
+		if s.jailFirst && rec.TaskID != "" {
+			s.newDeparture(c, done).sample(ctx) // for its ports
+		}
 		s.backends.awaitTakeover(ctx, rec)
 		return false, nil
 	}
@@ -176,6 +188,9 @@ func (d *departure) sample(ctx context.Context) {
 	s, err := d.sampler.Sockets(limited, rec.runtimeID())
 	if err == nil {
 		d.audience.observe(s, time.Now())
+		if table, ok := d.backends.traffic.(listenerTable); ok {
+			table.SetListeners(rec.ID, s.Listeners)
+		}
 	} else if d.sampler = nil; d.pause(ctx, 0) {
 		d.log.with(rec).Warn("cannot look for clients of task; not waiting for them", "err", err)
 	}

@@ -17,8 +17,21 @@ const (
 	forwardedTable = "satl_v_forwarded" // shared and watched ones
 )
 
-// clientPorts are those from which a jail makes connections, by default (net.inet.ip.portrange).
-const clientPorts = "10000:65535"
+// clientPorts returns the ranges of ports from which a jail makes connections, without the sorted ports of servers.
+func clientPorts(servers []uint16) (ranges []string) {
+	first := redirect.FirstClientPort
+	endBefore := func(port int) {
+		if port > first {
+			ranges = append(ranges, fmt.Sprintf("%d:%d", first, port-1))
+		}
+		first = max(first, port+1)
+	}
+	for _, port := range servers {
+		endBefore(int(port))
+	}
+	endBefore(1 << 16)
+	return ranges
+}
 
 // virtualTables returns the tables of a virtual pool: that of its endpoints and that of its
 // addresses. The second is empty while the first is, which turns the rule off (see type pool).
@@ -49,7 +62,9 @@ func redirectVirtual(translation *strings.Builder, v redirect.Virtual, host host
 	if kindTables(v) != nil {
 		// A stopping task still makes connections of its own, whose answers look like new ones here.
 		for _, proto := range []string{"tcp", "udp"} {
-			fmt.Fprintf(translation, "no rdr on %s proto %s from any to <%s> port %s\n", host.group, proto, forwardedTable, clientPorts)
+			for _, ports := range clientPorts(v.ServerPorts) {
+				fmt.Fprintf(translation, "no rdr on %s proto %s from any to <%s> port %s\n", host.group, proto, forwardedTable, ports)
+			}
 		}
 	}
 	for _, p := range v.Pools {

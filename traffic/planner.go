@@ -288,10 +288,11 @@ func (p *planner) planVirtual() {
 	v := &p.rules.Virtual
 	v.Pools = pools.apply(v.Pools, redirect.VirtualPool.Compare)
 	v.Taken, v.Shared, v.Watched = applyAddrs(taken, v.Taken), applyAddrs(shared, v.Shared), applyAddrs(watched, v.Watched)
+	v.ServerPorts = serverPorts(p.involved(nil, v.Shared), v.Shared)
 	v.Local = localClients(v.Shared, p.subnets, maps.Keys(p.local))
 }
 
-// virtualOf returns the virtual addresses of one service, without Local.
+// virtualOf returns the virtual addresses of one service, without Local and ServerPorts.
 func (p *planner) virtualOf(service string) redirect.Virtual {
 	addrs := p.claimed[service]
 	if len(addrs) == 0 {
@@ -305,6 +306,6 @@ func (p *planner) virtualOf(service string) redirect.Virtual {
 		backends: p.involved(map[string]bool{service: true}, addrs),
 		subnets:  p.subnets, claims: claims, services: p.services, removed: p.removed, watch: p.watch,
 	}.plan()
-	v.Local = nil
+	v.Local, v.ServerPorts = nil, nil
 	return v
 }

@@ -6,6 +6,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/netip"
+	"slices"
+
+	"satld/traffic/redirect"
 )
 
 // Stage says what becomes of connections to a task's own addresses once it no longer serves.
@@ -33,6 +37,46 @@ func (t *Table) SetStage(containerID string, stage Stage) {
 		t.set(t.local, containerID, &r)
 		t.changed()
 	}
+}
+
+// SetListeners records where a stopping backend of this node listens, so that those ports are handed over.
+func (t *Table) SetListeners(containerID string, listeners []netip.AddrPort) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	old := t.local[containerID]
+	if old == nil {
+		return
+	}
+	r := *old
+	for _, l := range listeners { // a port that it has closed still has clients
+		if l.Port() >= redirect.FirstClientPort && !l.Addr().IsLoopback() && !slices.Contains(r.Listens, l.Port()) && len(r.Listens) < maxListens {
+			r.Listens = append(slices.Clip(r.Listens), l.Port())
+		}
+	}
+	if len(r.Listens) > len(old.Listens) {
+		t.set(t.local, containerID, &r)
+		t.changed()
+	}
+}
+
+// maxListens keeps a task from filling reports and rules.
+const maxListens = 64
+
+// serverPorts returns redirect.Virtual.ServerPorts for the backends that have the shared addresses.
+func serverPorts(backends []Backend, shared []netip.Addr) (ports []uint16) {
+	for _, b := range backends {
+		if !slices.ContainsFunc(b.Endpoints, func(e Endpoint) bool { return has(shared, e.Addr) }) {
+			continue
+		}
+		ports = append(ports, b.Listens...)
+		for _, p := range b.Ports {
+			if p.Target >= redirect.FirstClientPort {
+				ports = append(ports, p.Target)
+			}
+		}
+	}
+	slices.Sort(ports)
+	return slices.Compact(ports)
 }
 
 // Confirm waits until the packet filters of this node and of the others (Config.Peers) hold

@@ -146,7 +146,7 @@ func (t *Table) Put(ctx context.Context, b Backend) error {
 	t.mu.Lock()
 	old := t.local[b.ContainerID]
 	if old != nil && !b.Serving {
-		b.Stage = cmp.Or(b.Stage, old.Stage)
+		b.Stage, b.Listens = cmp.Or(b.Stage, old.Stage), old.Listens
 	}
 	r := &record{Backend: b, withdrawn: old != nil && old.withdrawn && !b.Serving}
 	if moved := t.remote[b.ContainerID]; old == nil && moved != nil {

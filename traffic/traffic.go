@@ -81,6 +81,9 @@ type Backend struct {
 	Process bool `json:",omitzero"`
 	// Stage is set by Table.SetStage, or for a task of another node by its report.
 	Stage Stage `json:"-"`
+	// Listens has the ports that a stopping task listens on, from redirect.FirstClientPort on. It is set by
+	// Table.SetListeners, or by a report.
+	Listens []uint16 `json:"-"`
 	// LastResort is set for a task that gets traffic although its node does not answer, because no other
 	// task can. It does not count toward the Availability of its service.
 	LastResort bool `json:"-"`

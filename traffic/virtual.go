@@ -94,6 +94,7 @@ func (v virtualView) plan() (out redirect.Virtual) {
 		slices.SortFunc(list, netip.Addr.Compare)
 	}
 	slices.SortFunc(out.Pools, redirect.VirtualPool.Compare)
+	out.ServerPorts = serverPorts(v.backends, out.Shared)
 	out.Local = localClients(out.Shared, v.subnets, func(yield func(*Backend) bool) {
 		for i, b := range v.backends {
 			if !b.Remote && !yield(&v.backends[i]) {

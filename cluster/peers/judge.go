@@ -93,7 +93,7 @@ func (o Observation) accept(r Report, newer bool) Observation {
 	switch {
 	case r.Boot != o.report.Boot:
 		o.previousBoot = o.report.Boot
-	case r.Seq == o.report.Seq && r.Stages != nil:
+	case r.Seq == o.report.Seq && r.Stages != nil && len(r.Listens) >= len(o.report.Listens):
 		o.report = r // the first copy may have come through an older manager
 		return o
 	case r.Seq <= o.report.Seq:
@@ -204,7 +204,7 @@ func lastKnown(s Settings, o Observation, t Task) traffic.Backend {
 
 func judge(s Settings, p Peer, o Observation, t Task) (b traffic.Backend, v Verdict) {
 	b = t.Backend
-	b.Unhealthy, b.Stage = false, o.report.Stages[b.TaskID]
+	b.Unhealthy, b.Stage, b.Listens = false, o.report.Stages[b.TaskID], o.report.Listens[b.TaskID]
 	state, reported := o.report.Tasks[b.TaskID]
 	switch {
 	case lost(s, p, o):

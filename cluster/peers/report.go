@@ -4,6 +4,7 @@ package peers
 
 import (
 	"reflect"
+	"slices"
 	"sync"
 
 	"satld/internal/loop"
@@ -38,6 +39,8 @@ type Report struct {
 	// Stages has the tasks that are being stopped. It is nil, not empty, if the report was
 	// made or forwarded by a release without stages.
 	Stages map[string]traffic.Stage
+	// Listens has traffic.Backend.Listens of such tasks.
+	Listens map[string][]uint16 `json:",omitempty"`
 	// Containers are by ID. Managers forward them in Peer.Containers instead.
 	Containers map[string]Container
 }
@@ -68,6 +71,12 @@ func reportOn(backends []traffic.Backend) Report {
 		r.Tasks[b.TaskID] = stateOf(b)
 		if b.Stage != "" {
 			r.Stages[b.TaskID] = b.Stage
+		}
+		if len(b.Listens) > 0 {
+			if r.Listens == nil {
+				r.Listens = make(map[string][]uint16)
+			}
+			r.Listens[b.TaskID] = b.Listens
 		}
 	}
 	return r
@@ -147,7 +156,7 @@ func (s *ReportSequence) Recent(own func() ([]traffic.Backend, <-chan struct{}))
 func (r Report) sameFor(other Report, matters func(taskID string) bool) bool {
 	for _, tasks := range []map[string]State{r.Tasks, other.Tasks} {
 		for id := range tasks {
-			if (r.Tasks[id] != other.Tasks[id] || r.Stages[id] != other.Stages[id]) && matters(id) {
+			if (r.Tasks[id] != other.Tasks[id] || r.Stages[id] != other.Stages[id] || !slices.Equal(r.Listens[id], other.Listens[id])) && matters(id) {
 				return false
 			}
 		}

@@ -22,7 +22,7 @@ import (
 )
 
 // Clients of a single replica know only the address of its first task, or its virtual IP. No request
-// fails in two updates.
+// fails in two updates, although its port is among those that clients use.
 func TestLearnedAddresses(t *testing.T) {
 	d := newDaemon(t, asChild)
 	_, err := d.NetworkCreate(t.Context(), "front", network.CreateOptions{Driver: "overlay", Attachable: true})
@@ -30,6 +30,8 @@ func TestLearnedAddresses(t *testing.T) {
 	spec := webSpec(0)
 	spec.EndpointSpec, spec.Mode.Replicated.Replicas = nil, new(uint64(1))
 	spec.TaskTemplate.Networks = []swarm.NetworkAttachmentConfig{{Target: "front"}}
+	spec.TaskTemplate.ContainerSpec.Args = []string{"-addr", ":18080"}
+	spec.TaskTemplate.ContainerSpec.Healthcheck = probeOf(":18080/health")
 	spec.UpdateConfig = &swarm.UpdateConfig{Order: swarm.UpdateOrderStartFirst, Monitor: time.Millisecond}
 	d.create(spec)
 	d.await("the task", func() bool { _, running := d.tasks("web"); return len(running) == 1 })
@@ -42,7 +44,7 @@ func TestLearnedAddresses(t *testing.T) {
 	jailtest.Must(t, os.Mkdir(programs, 0o755))
 	run(t, "cp", self, filepath.Join(programs, "load"))
 	start := func(name, prefix string) {
-		addr := netip.AddrPortFrom(netip.MustParsePrefix(prefix).Addr(), 80)
+		addr := netip.AddrPortFrom(netip.MustParsePrefix(prefix).Addr(), 18080)
 		_, err := d.ContainerCreate(t.Context(),
 			&container.Config{Image: "app:1", Cmd: []string{"/programs/load"}, Env: []string{loadEnv + "=" + addr.String()}, OpenStdin: true},
 			&container.HostConfig{NetworkMode: "front", Binds: []string{programs + ":/programs"}}, nil, nil, name)
