@@ -31,7 +31,11 @@ func install(ctx context.Context, root, dir string, packages satlfile.Packages, 
 		return fmt.Errorf("opening root of build step: %w", err)
 	}
 	defer files.Close()
-	cmd := exec.CommandContext(ctx, "pkg", pkgArgs(root, dir, packages)...)
+	abi := abiOption(files, packages)
+	if abi == nil && p.Stderr != nil {
+		fmt.Fprintln(p.Stderr, "WARNING: the image has no C library, so packages are for this host's FreeBSD; set PKG_ABI to choose another")
+	}
+	cmd := exec.CommandContext(ctx, "pkg", pkgArgs(root, dir, abi, packages.Names)...)
 	cmd.Env = append(os.Environ(), "LC_ALL=C", "ASSUME_ALWAYS_YES=yes")
 	cmd.Stdout, cmd.Stderr = writer(p.Stdout), writer(p.Stderr)
 	// pkg starts scripts and downloads, which must not outlive the root.
@@ -56,15 +60,26 @@ func install(ctx context.Context, root, dir string, packages satlfile.Packages, 
 
 // pkgArgs returns the arguments of pkg(8). It would read its configuration from the image, which could make it
 // run code on the host, and keep its downloads there.
-func pkgArgs(root, dir string, p satlfile.Packages) []string {
+func pkgArgs(root, dir string, abi, names []string) []string {
 	args := []string{
 		"--config", "/usr/local/etc/pkg.conf", "--rootdir", root,
 		"-o", "PKG_DBDIR=" + filepath.Join(root, "var/db/pkg"), "-o", "PKG_CACHEDIR=" + dir,
 	}
+	return slices.Concat(args, abi, []string{"install", "-y"}, names)
+}
+
+// abiOption returns the option of pkg(8) that selects the release of the packages, or nil if the image has no sign
+// of its own. Without it, pkg takes the host's release for any image that lacks uname(1).
+func abiOption(files *os.Root, p satlfile.Packages) []string {
 	if p.ABI != "" {
-		args = append(args, "-o", "ABI="+p.ABI)
+		return []string{"-o", "ABI=" + p.ABI}
 	}
-	return append(append(args, "install", "-y"), p.Names...)
+	for _, name := range []string{"usr/bin/uname", "bin/sh", "lib/libc.so.7"} {
+		if info, err := files.Stat(name); err == nil && info.Mode().IsRegular() {
+			return []string{"-o", "ABI_FILE=" + filepath.Join(files.Name(), name)}
+		}
+	}
+	return nil
 }
 
 // removeCatalogs removes what pkg knows about repositories. The list of installed packages stays.

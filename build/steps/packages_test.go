@@ -102,3 +102,14 @@ func TestInstallCancelled(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+func TestInstallUsesTheImagesABI(t *testing.T) {
+	root := fakePkg(t, "mkdir -p lib bin; touch lib/libc.so.7; ln -sf /bin/sh bin/sh") // the link leads to the host
+	for _, want := range []string{"packages are for this host's FreeBSD", "-o ABI_FILE=" + root + "/lib/libc.so.7 install"} {
+		var out buffer
+		err := install(t.Context(), root, "/cache", satlfile.Packages{Names: []string{"nginx"}}, executor.ProcessInfo{Stdout: &out, Stderr: &out})
+		if err != nil || !strings.Contains(out.String(), want) {
+			t.Errorf("got %q, %v; want %q", out.String(), err, want)
+		}
+	}
+}

@@ -41,6 +41,7 @@ func init() {
 		{"sysctl -nx OID", sysctl},
 		{"kldstat -q -m linux64elf", kldstat},
 		{"pkg --config FILE --rootdir ROOT -o DBDIR -o CACHEDIR install -y ...", installPackages},
+		{"pkg --config FILE --rootdir ROOT -o DBDIR -o CACHEDIR -o ABI install -y ...", installPackages},
 
 		{"mount -p", mountTable},
 		{"mount -t TYPE FROM DIR", mount},
