@@ -4,6 +4,7 @@ package jail
 
 import (
 	"cmp"
+	"maps"
 	"path/filepath"
 	"slices"
 	"strconv"
@@ -25,10 +26,15 @@ func (o ocijail) config(spec Spec, who identity) (*specs.Spec, error) {
 	if err := checkJailSupports(spec); err != nil {
 		return nil, err
 	}
-	params, err := paramAnnotations(spec.JailParams)
+	params, err := spec.params()
+	if err == nil {
+		params, err = paramAnnotations(params)
+	}
 	if err != nil {
 		return nil, err
 	}
+	spec.Annotations = maps.Clone(spec.Annotations)
+	maps.DeleteFunc(spec.Annotations, func(key, _ string) bool { return strings.HasPrefix(key, paramAnnotation) })
 	mounts := jailMounts(spec)
 	for _, m := range spec.Mounts {
 		mount, err := jailMount(m)
@@ -74,11 +80,6 @@ func checkJailSupports(spec Spec) error {
 	}
 	if err := cmp.Or(refuseInJails(asked), checkJailLimits(spec.Limits)); err != nil {
 		return err
-	}
-	for key := range spec.Annotations {
-		if strings.HasPrefix(key, "org.freebsd.") {
-			return fault.Invalid("annotation %s is not allowed; set the parameters of a jail with labels %s*", key, paramLabel)
-		}
 	}
 	switch spec.OS {
 	case "", "freebsd":

@@ -131,11 +131,18 @@ func TestBundleWithoutSeccomp(t *testing.T) {
 	}
 }
 
-// Annotations cannot set a jail's parameters. Only labels can.
+// Annotations can set exactly what labels can.
 func TestJailAnnotations(t *testing.T) {
-	for _, key := range []string{"org.freebsd.jail.allow.mount", "org.freebsd.parentJail"} {
-		if _, err := (ocijail{}).config(Spec{Annotations: map[string]string{key: "true"}}, identity{}); !errdefs.IsInvalidArgument(err) {
+	const mlock = "org.freebsd.jail.allow.mlock"
+	for _, key := range []string{"org.freebsd.jail.vnet", "org.freebsd.jail.sysvshm", "org.freebsd.parentJail", mlock} {
+		spec := Spec{Annotations: map[string]string{key: "true"}, JailParams: map[string]string{"allow.mlock": "false"}}
+		if _, err := (ocijail{}).config(spec, identity{}); !errdefs.IsInvalidArgument(err) || !strings.Contains(err.Error(), key) {
 			t.Errorf("%s: %v", key, err)
+		}
+	}
+	for value, want := range map[string]string{"true": "true", "1": "true", "false": ""} {
+		if got, err := (ocijail{}).config(Spec{Annotations: map[string]string{mlock: value}}, identity{}); err != nil || got.Annotations[mlock] != want {
+			t.Errorf("%s=%s: %+v, %v", mlock, value, got, err)
 		}
 	}
 }

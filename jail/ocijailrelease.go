@@ -72,8 +72,10 @@ func (r *ocijailRelease) lacks(want ocijailVersion) string {
 // supports returns an error if ocijail would ignore a part of spec.
 func (r *ocijailRelease) supports(ctx context.Context, spec Spec) error {
 	what, want := "containers need", withVNET
-	if len(spec.JailParams) > 0 {
-		what, want = "the label "+paramLabel+slices.Min(slices.Collect(maps.Keys(spec.JailParams)))+" needs", withParams
+	if params, err := spec.params(); err != nil {
+		return err
+	} else if len(params) > 0 {
+		what, want = "the label "+paramLabel+slices.Min(slices.Collect(maps.Keys(params)))+" needs", withParams
 	} else if spec.HostNetwork && spec.Address.IsValid() {
 		what, want = "an address in the host's network needs", withParams
 	}

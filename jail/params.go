@@ -14,6 +14,9 @@ import (
 // as satl.jail.allow.mlock=true.
 const paramLabel = "satl.jail."
 
+// paramAnnotation is the prefix of the annotations that do the same, as in Podman.
+const paramAnnotation = "org.freebsd.jail."
+
 // allowParams are the allow.* parameters that ocijail accepts as annotations (its create.cpp).
 // It would ignore others. The kernel checks whether it knows them.
 var allowParams = []string{
@@ -33,6 +36,28 @@ func CheckParams(params map[string]string) error {
 	return err
 }
 
+// params returns the jail's parameters from its labels and annotations.
+func (s Spec) params() (map[string]string, error) {
+	params := make(map[string]string)
+	for key, value := range s.Annotations {
+		param, ok := strings.CutPrefix(key, paramAnnotation)
+		if !ok && strings.HasPrefix(key, "org.freebsd.") {
+			return nil, fault.Invalid("annotation %s is not allowed; set the parameters of a jail with labels %s*", key, paramLabel)
+		} else if !ok {
+			continue
+		}
+		if err := CheckParams(map[string]string{param: value}); err != nil {
+			return nil, fault.Invalid("annotation %s stands for the %v", key, err)
+		}
+		if label, both := s.JailParams[param]; both && label != value {
+			return nil, fault.Invalid("annotation %s=%s differs from the label %s%s=%s", key, value, paramLabel, param, label)
+		}
+		params[param] = value
+	}
+	maps.Copy(params, s.JailParams)
+	return params, nil
+}
+
 // paramAnnotations returns the bundle's annotations that set a jail's parameters.
 func paramAnnotations(params map[string]string) (map[string]string, error) {
 	out := make(map[string]string, len(params))
@@ -46,7 +71,7 @@ func paramAnnotations(params map[string]string) (map[string]string, error) {
 		case isAllow && slices.Contains(allowParams, allow):
 			switch value {
 			case "true", "1":
-				out["org.freebsd.jail."+param] = "true"
+				out[paramAnnotation+param] = "true"
 			case "false", "0":
 				if slices.Contains(alwaysAllowed, allow) {
 					return nil, bad("ocijail allows it for every jail")
@@ -58,7 +83,7 @@ func paramAnnotations(params map[string]string) (map[string]string, error) {
 			if value != "new" && value != "inherit" && value != "disable" {
 				return nil, bad("must be new, inherit or disable")
 			}
-			out["org.freebsd.jail."+param] = value
+			out[paramAnnotation+param] = value
 		default:
 			return nil, bad("no such jail parameter; supported are sysvmsg, sysvsem, sysvshm (new, inherit, disable) and allow." +
 				strings.Join(allowParams, ", allow.") + " (true, false)")

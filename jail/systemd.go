@@ -6,8 +6,6 @@ import (
 	"path/filepath"
 	"slices"
 
-	"github.com/moby/sys/symlink"
-
 	"satld/internal/fault"
 )
 
@@ -17,7 +15,7 @@ func refuseSystemd(spec Spec) error {
 		return nil
 	}
 	// /sbin/init is usually a link. The runtime reports one that cannot be followed.
-	program, err := symlink.FollowSymlinkInScope(filepath.Join(spec.Rootfs, filepath.Clean("/"+spec.Args[0])), spec.Rootfs)
+	program, err := resolveIn(spec.Rootfs, "/"+spec.Args[0])
 	if err == nil && filepath.Base(program) == "systemd" {
 		return fault.NotSupported("cannot run %s: systemd needs cgroups and process ID 1, which jails do not have; make the application the entrypoint", spec.Args[0])
 	}

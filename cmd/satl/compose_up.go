@@ -41,6 +41,11 @@ func newComposeUp(docker command.Cli, project inProject) *cobra.Command {
 		if err != nil {
 			return err
 		}
+		daemon, err := docker.Client().Ping(ctx)
+		if err != nil {
+			return err
+		}
+		p.AdaptTo(daemon.OSType)
 		d := deployment{docker, p, p.Client(docker.Client(), deployed), deployed}
 		if err := d.check(ctx, source.NameWithoutEnvFile); err != nil {
 			return fmt.Errorf("nothing was deployed: %w", err)

@@ -24,7 +24,8 @@ type Project struct {
 	Name  string
 	Stack *stacktypes.Config
 
-	model *types.Project // also has what a stack file cannot express
+	model     *types.Project      // also has what a stack file cannot express
+	annotated map[string][]string // see labelAnnotations
 	extras
 }
 
@@ -87,6 +88,7 @@ func (s *Source) loadModel(ctx context.Context, services []string) (_ *types.Pro
 func (s *Source) translate(model *types.Project) (*Project, error) {
 	p := &Project{Name: s.Name, model: model}
 	p.prepareOrder()
+	p.labelAnnotations()
 	text, err := yaml.Marshal(model)
 	if err != nil {
 		return nil, err

@@ -155,3 +155,15 @@ func TestProfilesAndStages(t *testing.T) {
 		}
 	}
 }
+
+func TestJailAnnotations(t *testing.T) {
+	for system, want := range map[string]string{"freebsd": "true", "linux": ""} {
+		p, warnings, err := load(t, Options{}, files{"compose.yaml": "services: {db: {image: app, annotations: {org.freebsd.jail.allow.mlock: true}}}"})
+		if err != nil || warnings != "" {
+			t.Fatal(err, warnings)
+		}
+		if p.AdaptTo(system); p.Stack.Services[0].Labels["satl.jail.allow.mlock"] != want {
+			t.Errorf("labels on %s: %v", system, p.Stack.Services[0].Labels)
+		}
+	}
+}
