@@ -18,6 +18,7 @@ import (
 
 	"satld/internal/bsdsys"
 	"satld/internal/command"
+	"satld/internal/filterlimits"
 	"satld/internal/finding"
 	"satld/internal/firewall"
 	"satld/network"
@@ -41,7 +42,7 @@ type checkup struct {
 
 // findings returns the results of all checks of the host, for the start, `docker info` and `satld doctor`.
 func (c Config) findings(ctx context.Context, u checkup) []finding.Finding {
-	return slices.Concat(c.remarks(), u.runtime, u.networks.Findings, c.checkFilter(ctx, u), []finding.Finding{checkDisk(c.StateDir)})
+	return slices.Concat(c.remarks(), u.runtime, u.networks.Findings, c.checkFilter(ctx, u), filterlimits.Check(ctx), []finding.Finding{checkDisk(c.StateDir)})
 }
 
 // findings checks the host of a running daemon. Each tool has a time limit of its own.

@@ -35,6 +35,7 @@ import (
 	"satld/healthcheck"
 	"satld/internal/command"
 	"satld/internal/events"
+	"satld/internal/filterlimits"
 	"satld/internal/platform"
 	"satld/internal/release"
 	"satld/internal/resident"
@@ -160,7 +161,7 @@ func runDaemon(ctx context.Context, cfg Config, log *slog.Logger, reload func(co
 // and networks.
 func (d *daemon) openTraffic(ctx context.Context) {
 	d.metrics = prometheus.NewRegistry()
-	d.metrics.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}), command.Failures)
+	d.metrics.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}), command.Failures, filterlimits.Metrics)
 	d.monitor = healthcheck.NewMonitor(healthcheck.Options{Logger: d.log, Registerer: d.metrics, Probed: d.history.Probed})
 	services := &resolver.Services{Find: func(name string) []traffic.Backend {
 		if c := d.cluster.Load(); c != nil {
