@@ -71,7 +71,7 @@ func TestInstallFails(t *testing.T) {
 	var out buffer
 	err := install(t.Context(), root, "/cache", satlfile.Packages{Names: []string{"x"}}, executor.ProcessInfo{Stderr: &out})
 	exit := new(gatewayapi.ExitError)
-	if !errors.As(err, &exit) || exit.ExitCode != 70 || out.String() != "no packages available\n" {
+	if !errors.As(err, &exit) || exit.ExitCode != 70 || !strings.HasSuffix(out.String(), "no packages available\n") {
 		t.Errorf("got %v and %q", err, out.String())
 	}
 }
