@@ -14,8 +14,6 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/prometheus/client_golang/prometheus"
-
 	"satld/internal/bsdsys"
 	"satld/internal/finding"
 	"satld/internal/platform"
@@ -85,21 +83,4 @@ func warnings(all []limit) (out []finding.Finding) {
 		}
 	}
 	return out
-}
-
-var (
-	usedDesc  = prometheus.NewDesc("satl_filter_entries", "Entries of the host's packet filter: states and table-entries of pf, or conntrack.", []string{"kind"}, nil)
-	limitDesc = prometheus.NewDesc("satl_filter_entries_limit", "The kernel's limit for satl_filter_entries.", []string{"kind"}, nil)
-)
-
-// Metrics collects the limits and their use.
-var Metrics prometheus.CollectorFunc = func(out chan<- prometheus.Metric) {
-	all, err := read(context.Background())
-	if err != nil {
-		return // Check reports it, and the other metrics must not fail with it
-	}
-	for _, l := range all {
-		out <- prometheus.MustNewConstMetric(usedDesc, prometheus.GaugeValue, float64(l.Used), l.name)
-		out <- prometheus.MustNewConstMetric(limitDesc, prometheus.GaugeValue, float64(l.Limit), l.name)
-	}
 }
