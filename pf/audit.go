@@ -10,6 +10,8 @@ import (
 	"io/fs"
 	"slices"
 	"strings"
+
+	"satld/traffic/redirect"
 )
 
 // Audit reports whether the anchors are as the last Apply left them. It also adapts them
@@ -65,14 +67,12 @@ func (r *Redirector) auditMainRules(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("list pf rules: %w", err)
 	}
-	if !r.main.done || r.main.version != version {
-		check := mainCheck{done: true, version: version}
-		if _, err := r.mainRules(ctx); errors.As(err, new(missingLinesError)) {
-			check.problem = err.Error()
-		} else if err != nil {
+	if !r.main.done || r.main.version != version || r.main.problem == blockedProbes {
+		problem, err := r.findProblem(ctx)
+		if err != nil {
 			return err
 		}
-		r.main = check
+		r.main = mainCheck{done: true, version: version, problem: problem}
 	}
 	problem := r.main.problem
 	if status, err := r.kernel.FilterStatus(ctx); err != nil {
@@ -89,6 +89,22 @@ func (r *Redirector) auditMainRules(ctx context.Context) error {
 	}
 	r.problem.Store(&problem)
 	return nil
+}
+
+// findProblem returns what is wrong with the main ruleset, or "".
+func (r *Redirector) findProblem(ctx context.Context) (string, error) {
+	rules, err := r.mainRules(ctx)
+	if errors.As(err, new(missingLinesError)) {
+		return err.Error(), nil
+	}
+	i := slices.IndexFunc(r.subnets, func(s redirect.Subnet) bool { return s.Prefix.Addr().Is4() && !s.Internal })
+	if err != nil || i < 0 {
+		return "", err
+	}
+	if blocked, err := r.blocksProbes(ctx, rules, r.subnets[i].Prefix); !blocked {
+		return "", err
+	}
+	return blockedProbes, nil
 }
 
 // holds reports whether the anchors have the rules and tables that were written.

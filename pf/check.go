@@ -51,12 +51,12 @@ func Check(ctx context.Context, cfg Config, subnets []netip.Prefix) (out []findi
 	if errors.As(err, new(missingLinesError)) {
 		out, err = append(out, unusable(err.Error(), edit+"pfctl -f /etc/pf.conf")), nil
 	}
-	if err == nil && len(subnets) > 0 && blocksTasks(rules, cfg.Group, subnets) {
-		var skipped bool
-		if skipped, err = r.kernel.Skips(ctx, cfg.Group); err == nil && !skipped {
-			out = append(out, Topic.Warning("/etc/pf.conf blocks by default, and passes nothing from satld's bridges: tasks cannot reach other hosts",
-				fmt.Sprintf("echo 'pass on %s' >> /etc/pf.conf && pfctl -f /etc/pf.conf", cfg.Group)))
+	if err == nil && len(subnets) > 0 {
+		var blocked bool
+		if blocked, err = r.blocksProbes(ctx, rules, subnets[0]); blocked {
+			out = append(out, Topic.Warning(blockedProbes, ""))
 		}
+		out = append(out, r.checkTasks(ctx, rules, subnets)...)
 	}
 	if err != nil {
 		out = append(out, Topic.Unchecked(err))
@@ -67,14 +67,52 @@ func Check(ctx context.Context, cfg Config, subnets []netip.Prefix) (out []findi
 	return out
 }
 
+const blockedProbes = `pf blocks satld's probes, so healthy tasks fail: in /etc/pf.conf, move the line anchor "satl/*" before each "block quick" rule, and reload it`
+
+// blocksProbes tries a probe. Our anchor passes it once it is loaded, so only an earlier quick rule can be at fault.
+func (r *Redirector) blocksProbes(ctx context.Context, rules string, subnet netip.Prefix) (bool, error) {
+	if earlier, _, _ := strings.Cut(rules, anchorLines[2]); !strings.Contains(earlier, " quick ") {
+		return false, nil
+	}
+	blocked, err := r.kernel.BlocksHost(ctx, subnet)
+	if errors.Is(err, errors.ErrUnsupported) {
+		return false, nil
+	} else if !blocked {
+		return false, err
+	}
+	loaded, err := r.pfctl(ctx, call{args: []string{"-a", "satl", "-s", "Anchors"}})
+	return strings.Contains(loaded, "satl/rdr"), err
+}
+
+// checkTasks tries a task's connection to another host. Without a container in the network, it can only read the rules.
+func (r *Redirector) checkTasks(ctx context.Context, rules string, subnets []netip.Prefix) []finding.Finding {
+	blocked, err := r.kernel.BlocksTasks(ctx, subnets[0])
+	if errors.Is(err, errors.ErrUnsupported) {
+		if !r.blocksTasks(ctx, rules, subnets) {
+			return nil
+		}
+		var skipped bool
+		skipped, err = r.kernel.Skips(ctx, r.cfg.Group)
+		blocked = !skipped
+	}
+	switch {
+	case err != nil:
+		return []finding.Finding{Topic.Unchecked(err)}
+	case blocked:
+		return []finding.Finding{Topic.Warning("/etc/pf.conf blocks connections from satld's bridges: tasks cannot reach other hosts",
+			fmt.Sprintf("echo 'pass on %s' >> /etc/pf.conf && pfctl -f /etc/pf.conf", r.cfg.Group))}
+	}
+	return nil
+}
+
 // Warnings returns the results of Check that are warnings or worse.
 func (r *Redirector) Warnings(ctx context.Context, _ []string) []string {
 	return finding.Warnings(Check(ctx, r.cfg, nil)...)
 }
 
 // blocksTasks reports whether the output of `pfctl -s rules` blocks all incoming packets, and no rule that wins over that
-// is meant for the tasks: one for all packets, for our interfaces, or for a source that may be in the subnets.
-func blocksTasks(rules, group string, subnets []netip.Prefix) (blocked bool) {
+// is meant for the tasks: one for all packets, for our interfaces, or for a source in the subnets.
+func (r *Redirector) blocksTasks(ctx context.Context, rules string, subnets []netip.Prefix) (blocked bool) {
 	for line := range strings.Lines(rules) {
 		words := strings.Fields(line)
 		has := func(word string) bool { return slices.Contains(words, word) }
@@ -85,16 +123,14 @@ func blocksTasks(rules, group string, subnets []netip.Prefix) (blocked bool) {
 			return ""
 		}
 		on, from := after("on"), after("from")
-		source, err := netip.ParsePrefix(from)
 		everything := has("all") && on == "" && !has("proto")
-		ours := on == group || on == "bridge" || on == "!" || strings.HasPrefix(on, "satl") || on == "" && strings.HasPrefix(from, "<") ||
-			err == nil && slices.ContainsFunc(subnets, source.Overlaps)
+		ours := on == r.cfg.Group || on == "bridge" || on == "!" || strings.HasPrefix(on, "satl")
 		switch {
 		case has("out") || has("inet6"):
 			continue
 		case has("block") && everything:
 			blocked = true
-		case has("pass") && (everything || ours):
+		case has("pass") && (everything || ours || on == "" && r.overlaps(ctx, from, subnets)):
 			blocked = false
 		default:
 			continue
@@ -104,4 +140,19 @@ func blocksTasks(rules, group string, subnets []netip.Prefix) (blocked bool) {
 		}
 	}
 	return blocked
+}
+
+// overlaps reports whether the source of a rule, a prefix or a table, has addresses of the subnets.
+func (r *Redirector) overlaps(ctx context.Context, source string, subnets []netip.Prefix) bool {
+	entries := []string{source}
+	if name, ok := strings.CutPrefix(source, "<"); ok {
+		var err error
+		if entries, err = r.kernel.Table(ctx, "", strings.TrimSuffix(name, ">")); err != nil {
+			return false // a missing table matches nothing
+		}
+	}
+	return slices.ContainsFunc(entries, func(entry string) bool {
+		p, err := netip.ParsePrefix(entry)
+		return err == nil && slices.ContainsFunc(subnets, p.Overlaps)
+	})
 }

@@ -7,10 +7,13 @@ package traffic
 import (
 	"context"
 	"fmt"
+	"net/netip"
 	"strings"
 	"testing"
 	"time"
 
+	"satld/internal/command"
+	"satld/network"
 	"satld/pf"
 	"satld/test/jailtest"
 )
@@ -51,18 +54,49 @@ func TestHostCutsAfterReload(t *testing.T) {
 	hears("3")
 }
 
-// More connections to one task are translated than pf's default range has ports.
+// More connections to one virtual IP are translated than pf's default range has ports.
 func TestHostTranslatesManyConnections(t *testing.T) {
 	n := newHost(t)
-	must(t, n.Put(t.Context(), n.run(t, 2, serving)))
-	n.run(t, 3)
+	const in = "front"
+	_, err := n.net.Ensure(t.Context(), network.Network{ID: in, Name: in})
+	must(t, err)
+	server := n.runIn(t, in, 2, serving)
+	_, err = n.net.SetClaims(network.ClusterClaims{Services: map[string]network.Service{server.ServiceID: {Networks: []string{in}, VIP: true}}})
+	must(t, err)
+	must(t, n.Put(t.Context(), server))
+	n.runIn(t, in, 3)
 	// No state may expire, however slow the host is.
 	jailtest.BlockByDefault(t, uplink, taskPool, "pass out tagged satl keep state (tcp.finwait 3600, tcp.closed 3600)\n")
 	t.Cleanup(func() {
 		_, err := jailtest.Run("pfctl", "-k", taskPool)
 		must(t, err)
 	})
-	n.jails[3].Flood(t, fmt.Sprintf("%s:%d", hostEnd.Addr(), webPort), 20_000)
+	n.jails[3].Flood(t, n.net.VIP(server.ServiceID, in).String()+":80", 20_000)
+}
+
+// The checks try packets, so they understand every kind of rule.
+func TestHostChecksTryPackets(t *testing.T) {
+	n := newHost(t)
+	must(t, n.Put(t.Context(), n.run(t, 2, serving)))
+	own, _ := n.net.Get(network.DefaultID)
+	check := func(want string) {
+		t.Helper()
+		if got := pf.Check(t.Context(), pf.Config{Group: n.net.Group()}, []netip.Prefix{own.Subnet}); len(got) != 1 || !strings.Contains(got[0].Text, want) {
+			t.Errorf("got %v, want %q", got, want)
+		}
+	}
+	for entry, want := range map[string]string{"192.0.2.0/24": "tasks cannot reach", taskPool: "enabled"} {
+		jailtest.BlockByDefault(t, uplink, taskPool, "table <some> { "+entry+" }\npass in from <some>\n")
+		check(want)
+	}
+	jailtest.BlockByDefault(t, uplink, taskPool, "pass in proto udp from $tasks\n") // looks sufficient
+	check("tasks cannot reach")
+	for to, want := range map[string]string{"198.51.100.0/24": "enabled", taskPool: "blocks satld's probes"} {
+		_, err := command.Run(t.Context(), command.Command{Argv: []string{"pfctl", "-f", "-"},
+			Stdin: "nat-anchor \"satl/*\"\nrdr-anchor \"satl/*\"\nblock out quick to " + to + "\nanchor \"satl/*\"\n"})
+		must(t, err)
+		check(want)
+	}
 }
 
 // An alias of the uplink may belong to a classic jail, or move to another host.

@@ -94,6 +94,11 @@ type Filter interface {
 	RulesVersion(ctx context.Context, anchor string) (string, error)
 	// Skips reports whether `set skip` applies to an interface or group.
 	Skips(ctx context.Context, name string) (bool, error)
+	// BlocksHost tries whether pf blocks TCP from the host into the IPv4 subnet of a bridge. The error is
+	// errors.ErrUnsupported if it cannot try, for example because there is no such bridge.
+	BlocksHost(ctx context.Context, subnet netip.Prefix) (bool, error)
+	// BlocksTasks is BlocksHost for TCP from the subnet to another host. It needs a container on the bridge.
+	BlocksTasks(ctx context.Context, subnet netip.Prefix) (bool, error)
 	Tables(ctx context.Context, anchor string) ([]string, error)
 	DeleteTable(ctx context.Context, anchor, name string) error
 	// Table returns the entries of a table in the notation of pf.conf(5), or fs.ErrNotExist.

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"net/netip"
 	"slices"
 	"strconv"
 	"strings"
@@ -15,7 +16,7 @@ import (
 )
 
 // Tools implements Filter with pfctl(8) and sysctl(8), for programs that give package pf a runner of their own.
-// It does not know the limits.
+// It does not know the limits, and sends no packets.
 type Tools struct{ Run command.Runner }
 
 func (t Tools) pfctl(ctx context.Context, args ...string) (string, error) {
@@ -48,6 +49,16 @@ func (t Tools) RulesVersion(ctx context.Context, anchor string) (version string,
 func (t Tools) Skips(ctx context.Context, name string) (bool, error) {
 	out, err := t.pfctl(ctx, "-s", "Interfaces", "-v")
 	return slices.Contains(strings.Split(out, "\n"), name+" (skip)"), err
+}
+
+// BlocksHost implements Filter.
+func (Tools) BlocksHost(context.Context, netip.Prefix) (bool, error) {
+	return false, errors.ErrUnsupported
+}
+
+// BlocksTasks implements Filter.
+func (Tools) BlocksTasks(context.Context, netip.Prefix) (bool, error) {
+	return false, errors.ErrUnsupported
 }
 
 // Tables implements Filter.

@@ -57,8 +57,15 @@ func runMission(t *testing.T, launch func(*daemon) launcher, zfsRoot string) {
 	func() {
 		defer startLoad(t, m.client, missionPort)()
 		m.withdrawal()
+		udp, err := m.client.Talk(t, "udp4", published(missionPort))
+		jailtest.Must(t, err)
+		before, err := udp.Say("?")
+		jailtest.Must(t, err)
 		m.loadFirewall()
 		m.rollingUpdate()
+		if after, err := udp.Say("?"); err != nil || after == before {
+			t.Errorf("a UDP client got %q before the update, and then %q, %v", before, after, err)
+		}
 		m.crash()
 	}()
 	m.hangingProbe()
@@ -173,6 +180,8 @@ func (m *mission) gate() {
 	spec := webSpec(missionPort)
 	spec.TaskTemplate.Networks = []swarm.NetworkAttachmentConfig{{Target: "front"}}
 	spec.TaskTemplate.ContainerSpec.Mounts = []mount.Mount{{Type: mount.TypeBind, Source: m.dir + "/slot{{.Task.Slot}}", Target: "/tmp"}}
+	spec.TaskTemplate.ContainerSpec.Args = []string{"-udp", ":5300"}
+	spec.EndpointSpec.Ports = append(spec.EndpointSpec.Ports, swarm.PortConfig{Protocol: "udp", PublishedPort: missionPort, TargetPort: 5300})
 	m.create(spec)
 	m.awaitFailedProbe(1)
 	m.awaitFailedProbe(2)
