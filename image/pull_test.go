@@ -45,7 +45,7 @@ func (h *progressLog) has(t *testing.T, want ...string) {
 
 func TestPull(t *testing.T) {
 	s, reg := open(t, Config{}), newRegistry(t)
-	img := imageOf(t, here, baseLayer(t), topLayer(t))
+	img := imageOf(t, v1.Platform{OS: runtime.GOOS, Architecture: runtime.GOARCH}, baseLayer(t), topLayer(t))
 	ref := reg.push(t, "team/web:1", img)
 	digest, _ := img.Digest()
 	blobs, _ := img.Layers()

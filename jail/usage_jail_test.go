@@ -41,8 +41,9 @@ func TestJailCPUTime(t *testing.T) {
 			t.Fatal(code, err)
 		}
 	}
+	const rounding = 20 * time.Millisecond // by ps(1), for two processes
 	first, idle := read()
-	if used, now := read(); used-first != now-idle {
+	if used, now := read(); (used - first - (now - idle)).Abs() > rounding {
 		t.Errorf("the idle jail has used %v, its processes %v", used-first, now-idle)
 	}
 	if err := n.Kill(t.Context(), s.ID, int(syscall.SIGUSR1)); err != nil {
@@ -50,7 +51,7 @@ func TestJailCPUTime(t *testing.T) {
 	}
 	n.says(s.ID, "worked")
 	// After a long time, the probes are added.
-	if used, now := read(); now == idle || used-first < now-idle || used-first > now-idle+2*time.Second {
+	if used, now := read(); now == idle || used-first < now-idle-rounding || used-first > now-idle+2*time.Second {
 		t.Errorf("the busy jail has used %v, its processes %v", used-first, now-idle)
 	}
 }

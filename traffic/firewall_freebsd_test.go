@@ -60,11 +60,11 @@ func TestHostTranslatesManyConnections(t *testing.T) {
 	const in = "front"
 	_, err := n.net.Ensure(t.Context(), network.Network{ID: in, Name: in})
 	must(t, err)
-	server := n.runIn(t, in, 2, serving)
+	server := n.runIn(t, network.Place{NetworkID: in, Owner: network.Owner{ServiceID: task(2).ServiceID}}, 2, serving)
 	_, err = n.net.SetClaims(network.ClusterClaims{Services: map[string]network.Service{server.ServiceID: {Networks: []string{in}, VIP: true}}})
 	must(t, err)
 	must(t, n.Put(t.Context(), server))
-	n.runIn(t, in, 3)
+	n.runIn(t, network.Place{NetworkID: in}, 3)
 	// No state may expire, however slow the host is.
 	jailtest.BlockByDefault(t, uplink, taskPool, "pass out tagged satl keep state (tcp.finwait 3600, tcp.closed 3600)\n")
 	t.Cleanup(func() {

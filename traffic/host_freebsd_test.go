@@ -125,18 +125,18 @@ func newHost(t *testing.T, change ...func(*pf.Config)) *host {
 // run starts a jail that answers with its number, and returns it as a starting backend.
 func (n *host) run(t *testing.T, i byte, change ...func(*Backend)) Backend {
 	t.Helper()
-	return n.runIn(t, network.DefaultID, i, change...)
+	return n.runIn(t, network.Place{NetworkID: network.DefaultID}, i, change...)
 }
 
-func (n *host) runIn(t *testing.T, networkID string, i byte, change ...func(*Backend)) Backend {
+func (n *host) runIn(t *testing.T, at network.Place, i byte, change ...func(*Backend)) Backend {
 	t.Helper()
 	b := task(i, change...)
 	b.Ports = []redirect.Port{{Proto: "tcp", Published: webPort, Target: 80}, {Proto: "udp", Published: dnsPort, Target: 53}}
 	j := jailtest.New(t, fmt.Sprintf("nthT%d", i))
 	b.ContainerID = j.Name
-	_, at, err := n.net.Attach(t.Context(), j.Name, network.Anywhere(networkID))
+	_, has, err := n.net.Attach(t.Context(), j.Name, []network.Place{at})
 	jailtest.Must(t, err)
-	b.Endpoints = []Endpoint{{NetworkID: networkID, Addr: at[0].Addr.Addr()}}
+	b.Endpoints = []Endpoint{{NetworkID: at.NetworkID, Addr: has[0].Addr.Addr()}}
 	n.jails[i] = j
 	j.Serve(t, "tcp4", "0.0.0.0:80", fmt.Sprint(i))
 	j.Serve(t, "udp4", "0.0.0.0:53", fmt.Sprint(i))
