@@ -34,6 +34,7 @@ const (
 type daemon struct {
 	*client.Client
 	programs, dir string
+	log           *os.File
 	process       *exec.Cmd
 }
 
@@ -44,20 +45,23 @@ func startDaemon(programs string) (*daemon, error) {
 	}
 	d := &daemon{programs: programs, dir: dir}
 	if d.Client, err = client.NewClientWithOpts(client.WithHost("unix://" + dir + "/satl.sock")); err == nil {
+		d.log, err = os.Create(dir + "/satld.log")
+	}
+	if err == nil {
 		d.process = d.satld()
 		err = d.process.Start()
 	}
 	if err != nil {
-		return nil, errors.Join(err, os.Remove(dir))
+		return nil, errors.Join(err, os.RemoveAll(dir))
 	}
 	return d, nil
 }
 
 func (d *daemon) satld(args ...string) *exec.Cmd {
-	cmd := exec.Command(d.programs+"/satld", append(args, "--config", os.DevNull, "--log-output", "stderr", "--log-level", "error",
+	cmd := exec.Command(d.programs+"/satld", append(args, "--config", os.DevNull, "--log-output", "stderr",
 		"--socket", d.dir+"/satl.sock", "--state-dir", d.dir+"/state", "--listen-addr", "127.0.0.1:0",
 		"--network-name", "satbench0", "--network-pool", "10.96.0.0/17", "--overlay-pool", "10.96.128.0/17")...)
-	cmd.Stderr = os.Stderr
+	cmd.Stderr = d.log
 	return cmd
 }
 
@@ -78,7 +82,7 @@ func (d *daemon) prepare(ctx context.Context) error {
 	}
 	var archive bytes.Buffer
 	w := tar.NewWriter(&archive)
-	err := errors.Join(w.AddFS(os.DirFS(root)), w.Close(), await(ctx, "an answer of satld", time.Second, func() (bool, error) {
+	err := errors.Join(w.AddFS(os.DirFS(root)), w.Close(), await(ctx, "an answer of satld (try satld doctor)", time.Second, func() (bool, error) {
 		_, err := d.ServiceList(ctx, swarm.ServiceListOptions{})
 		return err == nil, nil
 	}))
@@ -105,7 +109,7 @@ func (d *daemon) remove() error {
 	if err == nil {
 		err = os.RemoveAll(d.dir)
 	}
-	return errors.Join(stopErr, err)
+	return errors.Join(stopErr, err, d.log.Close())
 }
 
 func await(ctx context.Context, what string, poll time.Duration, done func() (bool, error)) error {

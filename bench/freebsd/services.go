@@ -8,15 +8,15 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"os"
+	"regexp"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/docker/docker/api/types/filters"
 	"github.com/docker/docker/api/types/swarm"
 
 	"satld/internal/bsdsys"
-	"satld/internal/command"
 	"satld/internal/loop"
 )
 
@@ -131,42 +131,42 @@ func countProcesses(ctx context.Context, after time.Duration, f func() error) (i
 	return count, errors.Join(failure, ctx.Err())
 }
 
-// withdraw returns the times from requests to withdraw a task until pf's table is empty. They are spread over a minute.
+// withdraw returns the times from the node's decisions to withdraw a task until pf has the change, as satld logs
+// them. A client's own clock would mostly measure the manager, which collects changes for a while.
 func (d *daemon) withdraw(ctx context.Context) (all []time.Duration, err error) {
-	listing, err := command.Run(ctx, command.New("pfctl", "-a", "satl", "-s", "Anchors"))
-	if err != nil {
-		return nil, err
-	}
-	table := fmt.Sprintf("satl_p%d_tcp_80", firstPort)
-	anchors := slices.DeleteFunc(strings.Fields(listing), func(anchor string) bool {
-		entries, err := bsdsys.Host.Table(ctx, anchor, table)
-		return err != nil || len(entries) != 1
-	})
-	if len(anchors) != 1 {
-		return nil, fmt.Errorf("%d anchors have a task in the table %s", len(anchors), table)
+	logged := regexp.MustCompile(`msg="withdrawn from traffic".* name=` + serviceName(0) + `\..* took=(\S+)\n`)
+	read := func() ([][]string, error) {
+		text, err := os.ReadFile(d.log.Name())
+		return logged.FindAllStringSubmatch(string(text), -1), err
 	}
 	tasks, err := d.TaskList(ctx, swarm.TaskListOptions{Filters: filters.NewArgs(filters.Arg("service", serviceName(0)), filters.Arg("desired-state", "running"))})
 	if err != nil || len(tasks) != 1 {
 		return nil, errors.Join(fmt.Errorf("%d tasks, want 1", len(tasks)), err)
 	}
-	for range withdrawals {
-		for size, verb := range []string{"unready", "ready"} {
-			took, err := timed(func() error {
-				if err := d.post(ctx, "/satl/v1/tasks/"+tasks[0].ID+"/"+verb); err != nil {
-					return err
-				}
-				return await(ctx, "the table "+table, time.Millisecond, func() (bool, error) {
-					entries, err := bsdsys.Host.Table(ctx, anchors[0], table)
-					return len(entries) == size, err
-				})
-			})
-			if err != nil {
-				return nil, err
-			}
-			if loop.Sleep(ctx, time.Minute/withdrawals/2); size == 0 {
-				all = append(all, took)
-			}
+	earlier, err := read()
+	if err != nil {
+		return nil, err
+	}
+	var lines [][]string
+	err = await(ctx, "the withdrawals", 0, func() (done bool, err error) {
+		for _, verb := range []string{"unready", "ready"} {
+			err = errors.Join(err, d.post(ctx, "/satl/v1/tasks/"+tasks[0].ID+"/"+verb))
+			loop.Sleep(ctx, 2*time.Second) // together they span over a minute, and so all periodic work
 		}
+		if err == nil {
+			lines, err = read()
+		}
+		return len(lines) >= len(earlier)+withdrawals, err
+	})
+	if err != nil {
+		return nil, err
+	}
+	for _, line := range lines[len(earlier):] {
+		took, err := time.ParseDuration(line[1])
+		if err != nil {
+			return nil, err
+		}
+		all = append(all, took)
 	}
 	return all, nil
 }
