@@ -4,6 +4,7 @@ package resolver
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net/netip"
 	"slices"
@@ -35,7 +36,9 @@ func containerKey(id string) string { return containerPrefix + id + " " }
 // Open serves DNS at Addr in a container. After an error, Run retries until Close is called.
 func (r *Resolver) Open(ctx context.Context, c Container) error {
 	err := r.add(ctx, key(fmt.Sprint(containerKey(c.ID), c.Pid)), &listener{
-		open:   func(ctx context.Context) (sockets, error) { return openInside(ctx, c, r.cfg.Self) },
+		open: func(ctx context.Context) (sockets, error) {
+			return retryLate(func() (sockets, error) { return openInside(ctx, c, r.cfg.Self) })
+		},
 		reopen: reopenContainer,
 		client: func() dns.Client { return clientOf(c, r.cfg.Networks) },
 	})
@@ -43,6 +46,18 @@ func (r *Resolver) Open(ctx context.Context, c Container) error {
 		return fmt.Errorf("serve DNS at %s: %w", Addr, err)
 	}
 	return nil
+}
+
+var errTimeLimit = errors.New("not done within the time limit")
+
+// retryLate gives an overloaded host more attempts, because a failed task would pause an update.
+func retryLate(open func() (sockets, error)) (s sockets, err error) {
+	for range 3 {
+		if s, err = open(); !errors.Is(err, errTimeLimit) {
+			break
+		}
+	}
+	return s, err
 }
 
 // Close closes the sockets in a container, which keep its network stack from being freed.

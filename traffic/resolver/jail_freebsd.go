@@ -46,7 +46,7 @@ func runInJail(ctx context.Context, self []string, jid int) (sockets, error) {
 		return nil, err
 	}
 	defer ours.Close()
-	ctx, cancel := context.WithTimeoutCause(ctx, jailTimeout, fmt.Errorf("not done within the time limit of %v", jailTimeout))
+	ctx, cancel := context.WithTimeoutCause(ctx, jailTimeout, fmt.Errorf("%w of %v", errTimeLimit, jailTimeout))
 	defer cancel()
 	var stderr bytes.Buffer
 	cmd := exec.CommandContext(ctx, self[0], append(self[1:len(self):len(self)], strconv.Itoa(jid))...)
