@@ -35,14 +35,10 @@ func changed(t *testing.T, root string) {
 		os.Symlink("/dir/new", at("link")),
 		os.Mkdir(at("moved"), 0o755), os.WriteFile(at("moved/deep"), []byte("d"), 0o644),
 		unix.Mkfifo(at("fifo"), 0o640),
+		setXattr(at("dir/new"), "user.note", []byte("a\x00b")),
 		os.Mkdir(at("etc"), 0o755), os.WriteFile(at("etc/hosts"), nil, 0o755), // by the start of the container
 	)
 	if err != nil {
-		t.Fatal(err)
-	}
-	if err := setXattr(at("dir/new"), "user.note", []byte("a\x00b")); errors.Is(err, errors.ErrUnsupported) {
-		t.Log("this file system has no extended attributes")
-	} else if err != nil {
 		t.Fatal(err)
 	}
 	err = filepath.WalkDir(root, func(path string, _ os.DirEntry, err error) error {

@@ -12,7 +12,10 @@ import (
 
 	"github.com/containerd/errdefs"
 
+	"satld/internal/bsdsys"
+	"satld/internal/command"
 	"satld/test/fakefreebsd"
+	"satld/test/fakefreebsd/toolkernel"
 )
 
 // The files of a jail are removed even if it does not finish dying.
@@ -59,7 +62,9 @@ func TestFilesAreCopied(t *testing.T) {
 	s := Spec{ID: "x", Files: []File{{Target: "/run/secrets/a"}, {Target: "/b"}}}
 	table := "zroot/satl\t\t/var/db/satl\tzfs\trw\t0 0\ntmpfs\t\t\t/var/db/satl/jail/memory/x tmpfs\trw\t0 0\n" +
 		"/var/db/satl/jail/memory/x/0 /var/db/satl/containers/x/rootfs/run/secrets/a nullfs\tro\t0 0\n"
-	m := jailMemory{dir: "/var/db/satl/jail/memory", tool: func(context.Context, ...string) ([]byte, error) { return []byte(table), nil }}
+	m := jailMemory{dir: "/var/db/satl/jail/memory"}
+	defer func(k bsdsys.Kernel) { bsdsys.Host = k }(bsdsys.Host)
+	bsdsys.Host = toolkernel.New(func(context.Context, command.Command) (string, error) { return table, nil })
 	if err := m.checkMounted(context.Background(), s); !errdefs.IsNotImplemented(err) || !strings.Contains(err.Error(), "would copy /b to a disk") {
 		t.Errorf("unexpected error %v", err)
 	}

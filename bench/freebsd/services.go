@@ -132,7 +132,7 @@ func countProcesses(ctx context.Context, after time.Duration, f func() error) (i
 }
 
 // withdraw returns the times from the node's decisions to withdraw a task until pf has the change, as satld logs
-// them. A client's own clock would mostly measure the manager, which collects changes for a while.
+// them. A client's own clock would mostly measure the order's way to the node.
 func (d *daemon) withdraw(ctx context.Context) (all []time.Duration, err error) {
 	logged := regexp.MustCompile(`msg="withdrawn from traffic".* name=` + serviceName(0) + `\..* took=(\S+)\n`)
 	read := func() ([][]string, error) {

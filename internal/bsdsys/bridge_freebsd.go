@@ -40,7 +40,7 @@ type bridgeEntry struct {
 	_     uint64
 	flags uint8
 	mac   [6]byte
-	vlan  uint16
+	_     uint16
 }
 
 // listOfBridge reads a list that the kernel cuts to the size of the buffer.

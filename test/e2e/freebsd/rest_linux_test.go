@@ -4,31 +4,8 @@ package freebsd
 
 import (
 	"fmt"
-	"slices"
-	"strings"
 	"testing"
 )
-
-// commandsAtRest returns the processes from one audit of pf to the next. Of some rounds it takes the
-// shortest, which leaves out what happens once a minute.
-func (r *testHost) commandsAtRest() []string {
-	r.t.Helper()
-	first := len(r.Calls())
-	var rounds [][]string
-	r.eventually("three audits have passed", func() bool {
-		rounds = nil
-		for _, c := range r.Calls()[first:] {
-			if c.String() == "pfctl -s info" {
-				rounds = append(rounds, nil)
-			}
-			if last := len(rounds) - 1; last >= 0 && !c.Syscall {
-				rounds[last] = append(rounds[last], c.String())
-			}
-		}
-		return len(rounds) > 3
-	})
-	return slices.MinFunc(rounds[:3], func(a, b []string) int { return len(a) - len(b) })
-}
 
 // The audits of pf and of the networks start no process, whatever the number of services.
 func TestCommandsAtRest(t *testing.T) {
@@ -43,7 +20,19 @@ func TestCommandsAtRest(t *testing.T) {
 	for i := range services {
 		r.awaitRunning(fmt.Sprint("web", i), 1)
 	}
-	if calls := r.commandsAtRest(); len(calls) > 0 {
-		t.Errorf("%d commands between two audits:\n%s", len(calls), strings.Join(calls, "\n"))
-	}
+	first := len(r.Calls())
+	// Some rounds have the end of the starts, or what happens once a minute.
+	r.eventually("two rounds of audits have started no process", func() bool {
+		audits := 0
+		for _, c := range r.Calls()[first:] {
+			if !c.Syscall {
+				audits = 0
+			} else if c.String() == "pfctl -s nat" {
+				if audits++; audits > 2 {
+					return true
+				}
+			}
+		}
+		return false
+	})
 }
