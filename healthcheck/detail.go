@@ -77,6 +77,7 @@ var causes = map[string]string{
 	"closed":      "The application closed the connection before it answered: the probed port may speak another protocol, such as TLS.",
 	"malformed":   "The answer is malformed: the probed port may speak another protocol than HTTP, or the status file is not two lines with a word and a time.",
 	"unreachable": "The task's address could not be reached: its network was gone, or a packet filter in the task blocks the node.",
+	"blocked":     "The node's own firewall, such as pf, blocks the probe: run `satld doctor` there for the rule to change.",
 	"failed":      "The probe could not be made: the task has no address or root to probe, or the node is out of resources.",
 	"connected":   notHealth,
 

@@ -99,7 +99,7 @@ func (r *Redirector) checkTasks(ctx context.Context, rules string, subnets []net
 	case err != nil:
 		return []finding.Finding{Topic.Unchecked(err)}
 	case blocked:
-		return []finding.Finding{Topic.Warning("/etc/pf.conf blocks connections from satld's bridges: tasks cannot reach other hosts",
+		return []finding.Finding{Topic.Warning("/etc/pf.conf blocks connections from satld's bridges: tasks cannot reach other hosts, and published ports may fail",
 			fmt.Sprintf("echo 'pass on %s' >> /etc/pf.conf && pfctl -f /etc/pf.conf", r.cfg.Group))}
 	}
 	return nil

@@ -37,7 +37,7 @@ func missingAnchorLines(nat, rules string) (missing []string) {
 type missingLinesError struct{ missing []string }
 
 func (e missingLinesError) Error() string {
-	return fmt.Sprintf("pf ignores satld's anchors, %s missing: add these three lines to /etc/pf.conf, translation before filter rules, and reload it (pfctl -f /etc/pf.conf): %s",
+	return fmt.Sprintf("pf ignores satld's anchors, %s missing: add these three lines to /etc/pf.conf unless it has them, translation before filter rules, and reload it (pfctl -f /etc/pf.conf): %s",
 		strings.Join(e.missing, " and "), strings.Join(anchorLines, "; "))
 }
 

@@ -161,6 +161,8 @@ func connectionOutcome(err error) string {
 	case errors.Is(err, syscall.EHOSTUNREACH), errors.Is(err, syscall.ENETUNREACH),
 		errors.Is(err, syscall.EHOSTDOWN), errors.Is(err, syscall.ENETDOWN):
 		return "unreachable"
+	case errors.Is(err, syscall.EACCES):
+		return "blocked"
 	case errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF):
 		return "closed"
 	case errors.Is(err, os.ErrDeadlineExceeded), errors.Is(err, context.Canceled),
