@@ -72,7 +72,7 @@ func NoEvidence() Evidence {
 // Run is a number of probes in a row with the same outcome.
 type Run struct {
 	// Result is a probe's outcome: an HTTP status ("404"), what became of a
-	// connection ("refused", "timed_out", "reset", "closed", "unreachable",
+	// connection ("refused", "timed_out", "reset", "closed", "unreachable", "blocked",
 	// "malformed", "failed", "connected"), an outcome of TLS, gRPC or a body as in
 	// package probe, the state of a status file, or a command's exit code ("exit 1").
 	Result string `json:"result"`

@@ -20,7 +20,7 @@ const announced = unix.RTF_PROTO2
 
 // dump reads a list of the sysctl net.route.
 func dump(family int, kind route.RIBType, arg int) ([]route.Message, error) {
-	raw, err := route.FetchRIB(family, kind, arg)
+	raw, err := whileGrowing(func() ([]byte, error) { return route.FetchRIB(family, kind, arg) })
 	if err != nil {
 		return nil, err
 	}

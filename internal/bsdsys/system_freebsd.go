@@ -29,7 +29,7 @@ func (kernel) Number(_ context.Context, oid string) (int, error) {
 }
 
 func (kernel) Text(_ context.Context, oid string) (string, error) {
-	raw, err := readGrowing(oid)
+	raw, err := readSysctl(oid)
 	return unix.ByteSliceToString(raw), err
 }
 
@@ -44,13 +44,18 @@ func SetNumber(oid string, value int32) error {
 	return nil
 }
 
-// readGrowing reads a sysctl whose value may grow after the kernel has told its size.
-func readGrowing(oid string) (raw []byte, err error) {
+// whileGrowing repeats the reading of a value that has grown since the kernel told its size.
+func whileGrowing(read func() ([]byte, error)) (raw []byte, err error) {
 	for range 100 {
-		if raw, err = unix.SysctlRaw(oid); !errors.Is(err, unix.ENOMEM) {
+		if raw, err = read(); !errors.Is(err, unix.ENOMEM) {
 			break
 		}
 	}
+	return raw, err
+}
+
+func readSysctl(oid string) ([]byte, error) {
+	raw, err := whileGrowing(func() ([]byte, error) { return unix.SysctlRaw(oid) })
 	return raw, os.NewSyscallError("sysctl "+oid, err)
 }
 
@@ -110,7 +115,7 @@ type process struct {
 
 func processesOf(jid int) (all []*process, err error) {
 	const size = int(unsafe.Sizeof(process{}))
-	raw, err := readGrowing("kern.proc.proc")
+	raw, err := readSysctl("kern.proc.proc")
 	for one := range slices.Chunk(raw, size) {
 		if len(one) != size || int(binary.NativeEndian.Uint32(one)) != size {
 			return nil, fmt.Errorf("sysctl kern.proc.proc: this kernel's struct kinfo_proc does not have %d bytes", size)

@@ -106,7 +106,7 @@ func expiringSYN(from netip.Addr) []byte {
 // expiredPackets returns how many ICMP messages "time exceeded" the host has made.
 func expiredPackets() (uint64, error) {
 	const at = 8 * (3 + 11) // icps_outhist[ICMP_TIMXCEED] of struct icmpstat
-	raw, err := readGrowing("net.inet.icmp.stats")
+	raw, err := readSysctl("net.inet.icmp.stats")
 	if len(raw) < at+8 {
 		return 0, cmp.Or(err, errors.ErrUnsupported)
 	}
