@@ -13,6 +13,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/docker/docker/api/types/container"
 	"github.com/docker/docker/api/types/filters"
 	"github.com/docker/docker/api/types/swarm"
 
@@ -65,22 +66,26 @@ func (d *daemon) createService(ctx context.Context, i int) error {
 	_, err := d.ServiceCreate(ctx, swarm.ServiceSpec{
 		Annotations: swarm.Annotations{Name: serviceName(i)},
 		TaskTemplate: swarm.TaskSpec{
-			ContainerSpec: &swarm.ContainerSpec{Image: imageName, Command: []string{"/testapp"}, Labels: map[string]string{"satl.health.http": "/health"}},
-			Networks:      []swarm.NetworkAttachmentConfig{{Target: networkName}},
+			ContainerSpec: &swarm.ContainerSpec{
+				Image: imageName, Command: []string{"/testapp"}, Labels: map[string]string{"satl.health.http": "/health"},
+				// With the default interval, the probes alone would overload an emulated machine.
+				Healthcheck: &container.HealthConfig{Interval: 30 * time.Second, Timeout: 30 * time.Second, StartPeriod: patience, StartInterval: time.Second},
+			},
+			Networks: []swarm.NetworkAttachmentConfig{{Target: networkName}},
 		},
 		EndpointSpec: &swarm.EndpointSpec{Ports: []swarm.PortConfig{{PublishedPort: uint32(firstPort + i), TargetPort: 80}}}, //nolint:gosec // satld checks it
 	}, swarm.ServiceCreateOptions{})
 	if err != nil {
 		return err
 	}
-	return d.awaitTasks(ctx, i, 1, swarm.TaskStateStarting)
+	return d.awaitTasks(ctx, i, 1)
 }
 
-// awaitTasks waits until a service has this many tasks between a state and RUNNING.
-func (d *daemon) awaitTasks(ctx context.Context, i int, count uint64, first swarm.TaskState) error {
+// awaitTasks waits until a service has this many running tasks.
+func (d *daemon) awaitTasks(ctx context.Context, i int, count uint64) error {
 	return await(ctx, "the tasks of "+serviceName(i), time.Second, func() (bool, error) {
 		tasks, err := d.TaskList(ctx, swarm.TaskListOptions{Filters: filters.NewArgs(filters.Arg("service", serviceName(i)))})
-		tasks = slices.DeleteFunc(tasks, func(t swarm.Task) bool { return t.Status.State != first && t.Status.State != swarm.TaskStateRunning })
+		tasks = slices.DeleteFunc(tasks, func(t swarm.Task) bool { return t.Status.State != swarm.TaskStateRunning })
 		return uint64(len(tasks)) == count, err
 	})
 }
@@ -94,7 +99,7 @@ func (d *daemon) scale(ctx context.Context, replicas uint64) error {
 	if _, err := d.ServiceUpdate(ctx, s.ID, s.Version, s.Spec, swarm.ServiceUpdateOptions{}); err != nil {
 		return err
 	}
-	return d.awaitTasks(ctx, 0, replicas, swarm.TaskStateRunning)
+	return d.awaitTasks(ctx, 0, replicas)
 }
 
 // measureScaling reports the lowest counts, because other rounds include what satld does once a minute.
