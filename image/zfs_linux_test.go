@@ -16,7 +16,9 @@ import (
 	"github.com/containerd/errdefs"
 	v1 "github.com/google/go-containerregistry/pkg/v1"
 
+	"satld/internal/bsdsys"
 	"satld/internal/command"
+	"satld/test/fakefreebsd/toolkernel"
 )
 
 // openPool opens a store whose container roots are clones in the pool.
@@ -100,12 +102,9 @@ func TestZFSFound(t *testing.T) {
 			p := newPool(t)
 			state := t.TempDir()
 			table := strings.NewReplacer("STATE", state, "PARENT", filepath.Dir(state)).Replace(tc.table)
-			s := open(t, Config{StateDir: state, ZFSRoot: tc.zfsRoot, tools: func(ctx context.Context, c command.Command) (string, error) {
-				if c.Argv[0] == "mount" {
-					return table, nil
-				}
-				return p.run(ctx, c)
-			}})
+			defer func(k bsdsys.Kernel) { bsdsys.Host = k }(bsdsys.Host)
+			bsdsys.Host = toolkernel.New(func(context.Context, command.Command) (string, error) { return table, nil })
+			s := open(t, Config{StateDir: state, ZFSRoot: tc.zfsRoot, tools: p.run})
 			if got := s.containers.maker.kind(); got != tc.kind {
 				t.Errorf("roots are of kind %s, want %s", got, tc.kind)
 			}
