@@ -42,11 +42,15 @@ func (a anchors) changes(old *contents, now contents) (loads []call, tables []ta
 	if old == nil || natText(old.rules, old.host) != natText(now.rules, now.host) {
 		loads = append(loads, a.loadCall(a.nat, natText(now.rules, now.host)))
 	}
-	if old == nil || rdrText(old.rules, old.host, rulesOnly) != rdrText(now.rules, now.host, rulesOnly) {
+	var was, is redirect.Rules
+	if old != nil {
+		was, is = withoutCommonPools(old.rules, now.rules)
+	}
+	if old == nil || rdrText(was, old.host, rulesOnly) != rdrText(is, now.host, rulesOnly) {
 		return append(loads, a.loadCall(a.rdr, rdrText(now.rules, now.host, withEndpoints))), nil
 	}
 	before := make(map[string][]string)
-	for _, t := range tablesOf(old.rules) {
+	for _, t := range tablesOf(was) {
 		before[t.name] = t.entries
 	}
 	// A rule must never be on while its table is empty (see type pool), so the order
@@ -61,14 +65,22 @@ func (a anchors) changes(old *contents, now contents) (loads []call, tables []ta
 			}
 		}
 	}
-	for _, p := range poolsOf(now.rules) {
+	for _, p := range poolsOf(is) {
 		replace(p.tables(), len(p.addrs) == 0)
 	}
-	for _, p := range now.rules.Virtual.Pools {
+	for _, p := range is.Virtual.Pools {
 		replace(virtualTables(p), len(p.Endpoints) == 0)
 	}
-	replace(kindTables(now.rules.Virtual), false)
+	replace(kindTables(is.Virtual), false)
 	return loads, tables
+}
+
+// withoutCommonPools keeps the cost of a change from growing with the number of services.
+func withoutCommonPools(a, b redirect.Rules) (_, _ redirect.Rules) {
+	onlyA, onlyB := redirect.Differing(a, b)
+	a.Pools, a.Virtual.Pools = onlyA.Pools, onlyA.Virtual.Pools
+	b.Pools, b.Virtual.Pools = onlyB.Pools, onlyB.Virtual.Pools
+	return a, b
 }
 
 func (a anchors) loadCall(anchor, text string) call {
