@@ -4,7 +4,6 @@ package network
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"net/netip"
 	"strings"
@@ -80,8 +79,7 @@ func (u Underlay) DeleteLink(ctx context.Context, name string) error {
 // Block makes the host drop datagrams for inner addresses without a route of their own. Otherwise they would
 // leave through the default route, in plain text.
 func (u Underlay) Block(ctx context.Context) error {
-	_, err := u.Run(ctx, command.New("route", "-n", "add", "-net", InnerPool.String(), "127.0.0.1", "-blackhole"))
-	if err != nil && !errors.Is(err, command.ErrFileExists) && !errors.Is(err, command.ErrRouteExists) {
+	if err := u.tools.kernel.AddBlackhole(ctx, InnerPool); err != nil {
 		return fmt.Errorf("block unencrypted datagrams to %s: %w", InnerPool, err)
 	}
 	return nil

@@ -77,6 +77,8 @@ type Network interface {
 	Change(ctx context.Context, c Change) error
 	// RouteMTU returns the MTU of the route to an IPv4 address, or 0 if there is none.
 	RouteMTU(ctx context.Context, to netip.Addr) (int, error)
+	// AddBlackhole adds a route that drops the packets for an IPv4 prefix, unless the prefix has a route.
+	AddBlackhole(ctx context.Context, to netip.Prefix) error
 	// BridgeAddrs returns a bridge's table, by hardware address.
 	BridgeAddrs(ctx context.Context, bridge string) (map[string]BridgeAddr, error)
 	// Proxies returns the addresses of one family for which the host answers ARP requests or neighbour

@@ -125,6 +125,18 @@ func TestNetwork(t *testing.T) {
 	}
 }
 
+func TestBlackhole(t *testing.T) {
+	jailtest.Require(t)
+	const prefix = "10.68.0.0/15"
+	for range 2 {
+		jailtest.Must(t, bsdsys.Host.AddBlackhole(t.Context(), netip.MustParsePrefix(prefix)))
+	}
+	defer run(t, "route -n delete -net "+prefix, "")
+	if out, err := command.Run(t.Context(), command.New("route", "-n", "get", "10.69.0.1")); !strings.Contains(out, "BLACKHOLE") || !strings.Contains(out, "255.254.0.0") {
+		t.Errorf("route: %s, %v", out, err)
+	}
+}
+
 // The driver of disc(4) is rarely loaded, like that of epair(4) on a new host.
 func TestCreateLoadsDriver(t *testing.T) {
 	jailtest.Require(t)

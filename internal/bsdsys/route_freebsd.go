@@ -105,6 +105,22 @@ func (kernel) RouteMTU(_ context.Context, to netip.Addr) (int, error) {
 	}
 }
 
+func (kernel) AddBlackhole(_ context.Context, to netip.Prefix) error {
+	h, err := newSocket(unix.AF_ROUTE, unix.SOCK_RAW)
+	if err != nil {
+		return err
+	}
+	defer h.close()
+	gateway, mask := &route.Inet4Addr{IP: [4]byte{127, 0, 0, 1}}, &route.Inet4Addr{IP: [4]byte(net.CIDRMask(to.Bits(), 32))}
+	err = h.send(route.RouteMessage{
+		Type: unix.RTM_ADD, Flags: unix.RTF_UP | unix.RTF_GATEWAY | unix.RTF_STATIC | unix.RTF_BLACKHOLE, Addrs: []route.Addr{routeAddr(to.Addr()), gateway, mask},
+	})
+	if errors.Is(err, unix.EEXIST) {
+		return nil
+	}
+	return err
+}
+
 func (kernel) Proxies(_ context.Context, name string, ipv6 bool) (map[netip.Addr]string, error) {
 	index, err := indexOf(name)
 	if err != nil {

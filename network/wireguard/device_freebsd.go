@@ -2,9 +2,13 @@
 
 package wireguard
 
-import "errors"
+import (
+	"errors"
 
-func newDevices(cfg Config) devices { return newToolDevices(cfg.Underlay) }
+	"satld/internal/bsdsys"
+)
+
+func newDevices(cfg Config) devices { return newToolDevices(cfg.Underlay, bsdsys.Host.Interface) }
 
 // Process returns an error: FreeBSD's kernel has WireGuard.
 func Process([]string) error { return errors.New("wireguard: only for Linux") }

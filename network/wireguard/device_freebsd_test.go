@@ -12,6 +12,7 @@ import (
 
 	"golang.zx2c4.com/wireguard/wgctrl/wgtypes"
 
+	"satld/internal/bsdsys"
 	"satld/internal/command"
 	"satld/network"
 	"satld/test/jailtest"
@@ -28,7 +29,7 @@ func TestHostRoutes(t *testing.T) {
 	jailtest.Must(t, err)
 	defer func() { jailtest.Must(t, m.Destroy(context.Background())) }()
 	host := m.Underlay()
-	d := newToolDevices(host)
+	d := newToolDevices(host, bsdsys.Host.Interface)
 	var ports []uint16
 	for generation := range int64(2) {
 		key, err := wgtypes.GeneratePrivateKey()

@@ -17,6 +17,7 @@ import (
 	"golang.zx2c4.com/wireguard/wgctrl"
 	"golang.zx2c4.com/wireguard/wgctrl/wgtypes"
 
+	"satld/internal/bsdsys"
 	"satld/internal/platform"
 	"satld/internal/reason"
 	"satld/network"
@@ -31,7 +32,7 @@ type netlinkDevices struct {
 
 func newDevices(cfg Config) devices {
 	if platform.OS == "freebsd" {
-		return newToolDevices(cfg.Underlay)
+		return newToolDevices(cfg.Underlay, bsdsys.Host.Interface)
 	}
 	return &netlinkDevices{underlay: cfg.Underlay, process: launcher{self: cfg.Self, log: cfg.ProcessLog}}
 }

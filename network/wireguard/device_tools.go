@@ -8,12 +8,14 @@ import (
 	"fmt"
 	"maps"
 	"net/netip"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
 
 	"golang.zx2c4.com/wireguard/wgctrl/wgtypes"
 
+	"satld/internal/bsdsys"
 	"satld/internal/command"
 )
 
@@ -34,11 +36,12 @@ type host interface {
 // system since 14.0. The inner address is on a loopback interface of its own.
 type toolDevices struct {
 	host   host
+	look   func(ctx context.Context, name string) (bsdsys.Interface, error)
 	routes map[netip.Addr]int64 // that this daemon has set
 }
 
-func newToolDevices(h host) *toolDevices {
-	return &toolDevices{host: h, routes: make(map[netip.Addr]int64)}
+func newToolDevices(h host, look func(context.Context, string) (bsdsys.Interface, error)) *toolDevices {
+	return &toolDevices{host: h, look: look, routes: make(map[netip.Addr]int64)}
 }
 
 func (d *toolDevices) name(generation int64) string { return linkName(d.host.Prefix(), generation) }
@@ -189,11 +192,11 @@ func (d *toolDevices) setInner(ctx context.Context, inner netip.Addr) error {
 	if !inner.IsValid() {
 		return nil
 	}
-	has, err := d.run(ctx, "ifconfig", d.loopback())
-	if errors.Is(err, command.ErrNoInterface) {
+	has, err := d.look(ctx, d.loopback())
+	if errors.Is(err, bsdsys.ErrNoInterface) {
 		err = d.host.CreateLink(ctx, "lo", d.loopback())
 	}
-	if err != nil || strings.Contains(has, "inet "+inner.String()+" ") {
+	if err != nil || slices.Contains(has.Inet, netip.PrefixFrom(inner, inner.BitLen())) {
 		return err
 	}
 	_, err = d.run(ctx, "ifconfig", d.loopback(), "inet", inner.String()+"/32", "up")

@@ -14,6 +14,7 @@ import (
 
 	"golang.zx2c4.com/wireguard/wgctrl/wgtypes"
 
+	"satld/internal/bsdsys"
 	"satld/internal/command"
 )
 
@@ -32,9 +33,6 @@ func (f *fakeHost) Run(_ context.Context, c command.Command) (string, error) {
 	if strings.Contains(c.String(), "listen-port 4790") {
 		return "", &command.Error{Command: c, Stderr: "Unable to modify interface: Address already in use"}
 	}
-	if c.Argv[0] == "ifconfig" && len(c.Argv) == 2 && !slices.Contains(f.links, c.Argv[1]) {
-		return "", &command.Error{Command: c, Stderr: "ifconfig: interface " + c.Argv[1] + " does not exist"}
-	}
 	if c.Argv[0] == "route" && c.Argv[2] == "change" && !f.routes[c.Argv[4]] {
 		return "", &command.Error{Command: c, Stdout: "change host " + c.Argv[4] + " fib 0: not in table"}
 	}
@@ -47,6 +45,13 @@ func (f *fakeHost) Run(_ context.Context, c command.Command) (string, error) {
 	}
 	f.calls = append(f.calls, call)
 	return "", nil
+}
+
+func (f *fakeHost) look(_ context.Context, name string) (bsdsys.Interface, error) {
+	if !slices.Contains(f.links, name) {
+		return bsdsys.Interface{}, bsdsys.ErrNoInterface
+	}
+	return bsdsys.Interface{Inet: []netip.Prefix{netip.MustParsePrefix("198.18.0.2/32")}}, nil
 }
 
 func (f *fakeHost) Prefix() string                          { return "sw0000000" }
@@ -69,7 +74,7 @@ func (f *fakeHost) Block(context.Context) error { f.calls = append(f.calls, "blo
 // nothing can leave in plain text once the inner address exists.
 func TestToolDevices(t *testing.T) {
 	f := &fakeHost{dumps: make(map[string]string), routes: make(map[string]bool)}
-	d, ctx := newToolDevices(f), t.Context()
+	d, ctx := newToolDevices(f, f.look), t.Context()
 	inner := func(i byte) netip.Addr { return netip.AddrFrom4([4]byte{198, 18, 0, i}) }
 	peer := func(i byte) Peer {
 		return Peer{Public: fmt.Sprint("key", i), Inner: inner(i), Endpoint: netip.AddrPortFrom(netip.AddrFrom4([4]byte{192, 0, 2, i}), 4790), Calls: i > 2}
@@ -103,16 +108,13 @@ create lo sw00000000
 ifconfig sw00000000 inet 198.18.0.2/32 up
 route -n add -host 198.18.0.1 -interface sw0000000z -ifp sw0000000z
 block
-ifconfig sw00000000 inet 198.18.0.2/32 up
 route -n change -host 198.18.0.1 -interface sw000000010 -ifp sw000000010
 wg set sw0000000z peer key3 remove
 block
-ifconfig sw00000000 inet 198.18.0.2/32 up
 route -n delete -host 198.18.0.1
 delete sw0000000z`
-	got := slices.DeleteFunc(f.calls, func(c string) bool { return c == "ifconfig sw00000000" })
-	if strings.Join(got, "\n") != want {
-		t.Errorf("got:\n%s\nwant:\n%s", strings.Join(got, "\n"), want)
+	if got := strings.Join(f.calls, "\n"); got != want {
+		t.Errorf("got:\n%s\nwant:\n%s", got, want)
 	}
 }
 

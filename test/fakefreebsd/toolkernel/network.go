@@ -65,6 +65,14 @@ func (k kernel) RouteMTU(ctx context.Context, to netip.Addr) (int, error) {
 	return parseRouteMTU(out)
 }
 
+func (k kernel) AddBlackhole(ctx context.Context, to netip.Prefix) error {
+	_, err := k.run(ctx, "route", "-n", "add", "-net", to.String(), "127.0.0.1", "-blackhole")
+	if errors.Is(err, command.ErrFileExists) || errors.Is(err, command.ErrRouteExists) {
+		return nil
+	}
+	return err
+}
+
 func (k kernel) BridgeAddrs(ctx context.Context, bridge string) (map[string]bsdsys.BridgeAddr, error) {
 	out, err := k.ifconfig(ctx, bridge, "addr")
 	return parseBridgeAddrs(out), err
