@@ -3,6 +3,7 @@
 package network
 
 import (
+	"errors"
 	"fmt"
 	"os"
 	"runtime"
@@ -17,8 +18,8 @@ import (
 // retransmission. Asking a device for its link, as ethtool(8) does, makes the
 // kernel do this work for the device at once (linkwatch_sync_dev).
 
-// glink is struct ethtool_value with ETHTOOL_GLINK (linux/ethtool.h).
-type glink struct{ cmd, data uint32 }
+// ethtoolValue is struct ethtool_value (linux/ethtool.h).
+type ethtoolValue struct{ cmd, data uint32 }
 
 // ifreqData is struct ifreq with its pointer member (linux/if.h).
 type ifreqData struct {
@@ -30,18 +31,24 @@ type ifreqData struct {
 // syncLink makes the kernel use a device's carrier state immediately. The
 // device must be in the calling thread's network namespace.
 func syncLink(name string) error {
+	if err := ethtool(name, &ethtoolValue{cmd: unix.ETHTOOL_GLINK}); err != nil && !errors.Is(err, unix.EOPNOTSUPP) {
+		return fmt.Errorf("ask %s for its link: %w", name, err)
+	}
+	return nil
+}
+
+func ethtool(name string, value *ethtoolValue) error {
 	fd, err := unix.Socket(unix.AF_INET, unix.SOCK_DGRAM|unix.SOCK_CLOEXEC, 0)
 	if err != nil {
 		return fmt.Errorf("open a socket: %w", err)
 	}
 	defer unix.Close(fd)
-	value := glink{cmd: unix.ETHTOOL_GLINK}
-	req := ifreqData{data: unsafe.Pointer(&value)}
+	req := ifreqData{data: unsafe.Pointer(value)} //nolint:gosec // the command implies its size
 	copy(req.name[:unix.IFNAMSIZ-1], name)
 	_, _, errno := unix.Syscall(unix.SYS_IOCTL, uintptr(fd), unix.SIOCETHTOOL, uintptr(unsafe.Pointer(&req)))
-	runtime.KeepAlive(&value)
-	if errno != 0 && errno != unix.EOPNOTSUPP {
-		return fmt.Errorf("ask %s for its link: %w", name, errno)
+	runtime.KeepAlive(value)
+	if errno != 0 {
+		return errno
 	}
 	return nil
 }

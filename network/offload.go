@@ -35,6 +35,6 @@ func (l *ifconfigLinks) checkOffload(ctx context.Context) finding.Finding {
 	if len(names) == 0 {
 		return offloadTopic.OK("no vtnet interface offloads checksums")
 	}
-	return offloadTopic.Warning("checksum offload of "+strings.Join(names, ", ")+" can make NAT and published ports very slow, and break TCP to tasks on Linux nodes, until the host boots with hw.vtnet.csum_disable=1",
+	return offloadTopic.Warning("checksum offload of "+strings.Join(names, ", ")+" can make NAT and published ports very slow until the host boots with hw.vtnet.csum_disable=1",
 		"echo hw.vtnet.csum_disable=1 >> /boot/loader.conf")
 }

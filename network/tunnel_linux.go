@@ -96,6 +96,13 @@ func (l *netlinkLinks) plugTunnel(n Network, link netlink.Link) error {
 	return nil
 }
 
+func (*netlinkLinks) stopOffload(name string) error {
+	if err := ethtool(name, &ethtoolValue{cmd: unix.ETHTOOL_STXCSUM}); err != nil {
+		return fmt.Errorf("turn off checksum offload of %s: %w", name, err)
+	}
+	return nil
+}
+
 // entry is a neighbour or forwarding entry.
 type entry struct{ ip, mac string }
 

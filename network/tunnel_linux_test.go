@@ -8,6 +8,8 @@ import (
 	"strings"
 	"testing"
 
+	"golang.org/x/sys/unix"
+
 	"satld/test/nettest"
 )
 
@@ -70,6 +72,17 @@ func TestTunnel(t *testing.T) {
 	}
 	if strings.Contains(neigh, "10.89.1.9 ") || !strings.Contains(neigh, "10.89.1.10 ") {
 		t.Errorf("neighbours:\n%s", neigh)
+	}
+	for _, c := range []struct {
+		freeBSD  string
+		offloads uint32
+	}{{"192.0.2.9", 1}, {"192.0.2.4", 0}} {
+		m.SetFreeBSDHosts([]netip.Addr{netip.MustParseAddr(c.freeBSD)})
+		set(peer("10.89.1.8", "192.0.2.4"))
+		got := ethtoolValue{cmd: unix.ETHTOOL_GTXCSUM}
+		if err := ethtool(name, &got); err != nil || got.data != c.offloads {
+			t.Errorf("with FreeBSD at %s, checksum offload is %d (%v)", c.freeBSD, got.data, err)
+		}
 	}
 	// If the tunnel is deleted, the next call creates it again.
 	output(t, "ip", "link", "del", name)

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"net/netip"
 	"slices"
+	"sync/atomic"
 )
 
 const vxlanPort = 4789 // RFC 7348
@@ -17,6 +18,23 @@ type tunnels struct {
 	bridges *bridges // its mutex guards the tunnels
 	resizer *resizer
 	links   links
+	freeBSD atomic.Pointer[[]netip.Addr]
+}
+
+// offloader is implemented by links whose tunnels leave checksums to the network card.
+type offloader interface {
+	stopOffload(name string) error
+}
+
+// SetFreeBSDHosts names the hosts of peers that run FreeBSD, for later calls of SetPeers. It never waits.
+//
+// Between virtual machines of one hypervisor, nothing computes an offloaded checksum. The packet only
+// has a mark, which FreeBSD's vxlan(4) discards. A tunnel with such a peer therefore computes them itself.
+func (t *tunnels) SetFreeBSDHosts(hosts []netip.Addr) { t.freeBSD.Store(&hosts) }
+
+func (t *tunnels) onFreeBSD(p Peer) bool {
+	hosts := t.freeBSD.Load()
+	return hosts != nil && slices.Contains(*hosts, p.Host)
 }
 
 // SetPeers connects each unencrypted overlay network to exactly the given
@@ -66,7 +84,11 @@ func (t *tunnels) connect(ctx context.Context, networks []Network, encrypted boo
 		})
 		slices.SortFunc(of, func(a, b Peer) int { return a.Addr.Compare(b.Addr) })
 		of = slices.CompactFunc(of, func(a, b Peer) bool { return a.Addr == b.Addr })
-		if err := t.links.tunnel(ctx, n, local, of); err != nil {
+		err := t.links.tunnel(ctx, n, local, of)
+		if l, ok := t.links.(offloader); ok && err == nil && slices.ContainsFunc(of, t.onFreeBSD) {
+			err = l.stopOffload(t.bridges.mark.tunnel(n.ID))
+		}
+		if err != nil {
 			errs = append(errs, fmt.Errorf("network %s: %w", n.Name, err))
 		}
 	}

@@ -98,6 +98,7 @@ type Entry struct {
 	// Backend is the one of Task. For a node itself, it has only an ID and
 	// addresses. Its JSON name is part of the protocol between nodes.
 	Backend traffic.Backend `json:"Member"`
+	FreeBSD bool            `json:",omitempty"` // only in the entry of a node itself
 }
 
 // Key returns the key of the entry's item.
@@ -177,7 +178,7 @@ func (s Items) Page() (p Page) {
 type Reach struct {
 	Self    string  // the node's own ID
 	Host    string  // its own address, without a port
-	Entries []Entry // only their hosts and endpoints are kept up to date
+	Entries []Entry // of their backends, only the endpoints are kept up to date
 	Keys    wireguard.Cluster
 	Claims  network.ClusterClaims
 	// These say which parts are the same as in the last Reach.

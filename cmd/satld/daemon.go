@@ -196,7 +196,7 @@ func (d *daemon) openTraffic(ctx context.Context) {
 	d.claims.report = func(ctx context.Context, used map[string][]netip.Addr) error {
 		return d.cluster.Load().ReportUsed(ctx, used)
 	}
-	d.peers = newOverlayPeers(d.host.networks.SetPeers, d.host.networks.SetEncryptedPeers, d.host.networks.UpdatePeers, d.log)
+	d.peers = newOverlayPeers(d.host.networks.SetPeers, d.host.networks.SetEncryptedPeers, d.host.networks.UpdatePeers, d.host.networks.SetFreeBSDHosts, d.log)
 	d.networks.joined = func() { d.peers.repeat(); d.claims.repeat() }
 	d.mesh = wireguard.New(wireguard.Config{
 		Underlay: d.host.networks.Underlay(), Self: []string{d.self, wireGuardCommand}, Logger: d.log,

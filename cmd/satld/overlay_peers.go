@@ -33,6 +33,7 @@ type overlayPeers struct {
 	set          setPeers
 	setEncrypted setPeers
 	setSome      updatePeers
+	setFreeBSD   func(hosts []netip.Addr)
 	timeout      command.AdaptiveTimeout // for all of them
 	log          *slog.Logger
 	updated      chan struct{} // has one element while an update is to be applied
@@ -53,9 +54,9 @@ type reached struct {
 	peers map[string][]network.Peer // by network ID; nil before the first update
 }
 
-func newOverlayPeers(set, setEncrypted setPeers, setSome updatePeers, log *slog.Logger) *overlayPeers {
+func newOverlayPeers(set, setEncrypted setPeers, setSome updatePeers, setFreeBSD func([]netip.Addr), log *slog.Logger) *overlayPeers {
 	return &overlayPeers{
-		set: set, setEncrypted: setEncrypted, setSome: setSome, log: log, updated: make(chan struct{}, 1),
+		set: set, setEncrypted: setEncrypted, setSome: setSome, setFreeBSD: setFreeBSD, log: log, updated: make(chan struct{}, 1),
 		timeout: command.AdaptiveTimeout{Min: repairInterval, Max: maxPeerUpdate},
 	}
 }
@@ -76,16 +77,21 @@ func (o *overlayPeers) update(r peers.Reach) {
 		addrs[n.ID] = n.Inner
 	}
 	inner.local = addrs[r.Self]
+	var freeBSD []netip.Addr
 	for _, e := range r.Entries {
 		at, err := netip.ParseAddr(e.Host)
 		if err != nil {
 			continue
+		}
+		if e.FreeBSD {
+			freeBSD = append(freeBSD, at)
 		}
 		for _, p := range e.Backend.Endpoints {
 			hosts.peers[p.NetworkID] = append(hosts.peers[p.NetworkID], network.Peer{Addr: p.Addr, Host: at})
 			inner.peers[p.NetworkID] = append(inner.peers[p.NetworkID], network.Peer{Addr: p.Addr, Host: addrs[e.NodeID]})
 		}
 	}
+	o.setFreeBSD(freeBSD)
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	if hosts.local != o.hosts.local || inner.local != o.inner.local {

@@ -32,7 +32,7 @@ func TestPeersOnASlowHost(t *testing.T) {
 			case <-ctx.Done():
 				return ctx.Err()
 			}
-		}, func(context.Context, netip.Addr, map[string][]network.Peer) error { return nil }, nil, slog.New(slog.DiscardHandler))
+		}, func(context.Context, netip.Addr, map[string][]network.Peer) error { return nil }, nil, func([]netip.Addr) {}, slog.New(slog.DiscardHandler))
 		ctx, cancel := context.WithCancel(t.Context())
 		done := make(chan error)
 		go func() { done <- o.run(ctx) }()
@@ -71,7 +71,7 @@ func TestOverlayPeersUpdateChangedNetworks(t *testing.T) {
 					got = slices.AppendSeq(got, maps.Keys(peers))
 				}
 				return nil
-			}, slog.New(slog.DiscardHandler))
+			}, func([]netip.Addr) {}, slog.New(slog.DiscardHandler))
 		go o.run(t.Context())
 		for _, networks := range []string{"a", "ab", "abb", "bb", "bb"} {
 			r := peers.Reach{Host: "192.0.2.1"}
@@ -88,4 +88,13 @@ func TestOverlayPeersUpdateChangedNetworks(t *testing.T) {
 			t.Errorf("got %q, want %q", got, want)
 		}
 	})
+}
+
+func TestOverlayPeersNameFreeBSDHosts(t *testing.T) {
+	var got []netip.Addr
+	o := newOverlayPeers(nil, nil, nil, func(hosts []netip.Addr) { got = hosts }, nil)
+	o.update(peers.Reach{Host: "192.0.2.1", Entries: []peers.Entry{{Host: "192.0.2.2"}, {Host: "192.0.2.3", FreeBSD: true}}})
+	if len(got) != 1 || got[0].String() != "192.0.2.3" {
+		t.Errorf("got %v", got)
+	}
 }

@@ -170,7 +170,7 @@ func sameAddresses(self string, a, b *peers.Entry) bool {
 		e := cmp.Or(a, b)
 		return e == nil || e.NodeID == self || len(e.Backend.Endpoints) == 0
 	}
-	return a.NodeID == b.NodeID && a.Host == b.Host && slices.EqualFunc(a.Backend.Endpoints, b.Backend.Endpoints, func(x, y traffic.Endpoint) bool {
+	return a.NodeID == b.NodeID && a.Host == b.Host && a.FreeBSD == b.FreeBSD && slices.EqualFunc(a.Backend.Endpoints, b.Backend.Endpoints, func(x, y traffic.Endpoint) bool {
 		return x.NetworkID == y.NetworkID && x.Addr == y.Addr
 	})
 }

@@ -238,6 +238,7 @@ const nodeEntryPrefix = "node."
 // traffic go to them.
 func nodeAddresses(node *api.Node, host string) peers.Entry {
 	e := peers.Entry{NodeID: node.ID, Host: host, Backend: traffic.Backend{ContainerID: nodeEntryPrefix + node.ID}}
+	e.FreeBSD = node.Description != nil && node.Description.Platform != nil && node.Description.Platform.OS == "freebsd"
 	for _, at := range node.Attachments {
 		if p, ok := swarmspec.AttachmentAddr(at); ok && at.Network != nil {
 			e.Backend.Endpoints = append(e.Backend.Endpoints, traffic.Endpoint{NetworkID: at.Network.ID, Addr: p.Addr(), Nameless: true})
