@@ -11,3 +11,6 @@ import (
 func newLinks(m mark, _ string, j journal) (links, error) {
 	return newIfconfigLinks(m, j, command.Run, bsdsys.Host, setFrame), nil
 }
+
+// setFrame is a framer for the kernel's own table.
+func setFrame(tunnel string, f frame) error { return bsdsys.SetTunnelEntry(tunnel, f.mac, f.to) }

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"net/netip"
 	"strings"
 
 	"golang.org/x/sys/unix"
@@ -130,4 +131,23 @@ func (h handle) setMAC(name ifName, s Setting) error {
 		mac          [6]byte
 		_            uint64
 	}{name: name, size: 6, family: unix.AF_LINK, mac: [6]byte(mac)})
+}
+
+// AddToLoopback works like `ifconfig lo0 inet ADDR/32 alias`, in the jail of the calling thread.
+func AddToLoopback(a netip.Addr) error {
+	const siocaifaddr = 0x8044692b // package unix has that of FreeBSD 9
+	h, err := newSocket(unix.AF_INET, unix.SOCK_DGRAM)
+	if err != nil {
+		return err
+	}
+	defer h.close()
+	return ioctl(h, "SIOCAIFADDR", siocaifaddr, &struct { // in_aliasreq
+		name          ifName
+		addr, _, mask unix.RawSockaddrInet4
+		_             int32
+	}{name: nameOf("lo0"), addr: sockaddrOf(a.As4()), mask: sockaddrOf([4]byte{255, 255, 255, 255})})
+}
+
+func sockaddrOf(a [4]byte) unix.RawSockaddrInet4 {
+	return unix.RawSockaddrInet4{Len: unix.SizeofSockaddrInet4, Family: unix.AF_INET, Addr: a}
 }

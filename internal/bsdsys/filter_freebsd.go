@@ -26,14 +26,24 @@ func callFilter[T any](name string, number uintptr, arg *T) error {
 	return ioctl(handle(fd), "/dev/pf: "+name, 0xc0000000|'D'<<8|number, arg)
 }
 
+// listRequest is struct pfioc_nv.
+type listRequest struct {
+	data       *byte
+	used, size int
+}
+
+// KillStates passes a packed list of nv(9) to pf, and returns its reply.
+func KillStates(request []byte) ([]byte, error) {
+	list := slices.Clone(request) // the reply is shorter
+	r := listRequest{&list[0], len(list), len(list)}
+	err := callFilter("DIOCKILLSTATESNV", 41, &r)
+	return list[:min(r.used, r.size)], err
+}
+
 func (k kernel) FilterStatus(ctx context.Context) (s FilterStatus, err error) {
 	const states, tableEntries = 0, 3 // PF_LIMIT_*
 	list := make([]byte, 16<<10)
-	r := struct { // pfioc_nv
-		data       *byte
-		used, size int
-	}{data: &list[0], size: len(list)}
-	if err := callFilter("DIOCGETSTATUSNV", 21, &r); err != nil {
+	if err := callFilter("DIOCGETSTATUSNV", 21, &listRequest{data: &list[0], size: len(list)}); err != nil {
 		return s, err
 	}
 	running, count := nvValue(list, "running", 1), nvValue(list, "states", 8)

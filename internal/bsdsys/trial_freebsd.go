@@ -114,16 +114,20 @@ func expiredPackets() (uint64, error) {
 }
 
 // feed makes an interface receive a frame.
-func feed(name string, frame []byte) error {
+func feed(name string, frame []byte) error { return writeFrame(name, frame, 1) }
+
+// SendFrame sends an Ethernet frame from an interface's own address.
+func SendFrame(name string, frame []byte) error { return writeFrame(name, frame, 0) }
+
+func writeFrame(name string, frame []byte, received uint32) error {
 	fd, err := unix.Open("/dev/bpf", unix.O_WRONLY|unix.O_CLOEXEC, 0)
 	if err != nil {
 		return &fs.PathError{Op: "open", Path: "/dev/bpf", Err: err}
 	}
 	h := handle(fd)
 	defer h.close()
-	on := uint32(1)
 	if err := cmp.Or(ioctl(h, "BIOCSETIF", unix.BIOCSETIF, &numberRequest{name: nameOf(name)}),
-		ioctl(h, "BIOCSHDRCMPLT", unix.BIOCSHDRCMPLT, &on), ioctl(h, "BIOCFEEDBACK", unix.BIOCFEEDBACK, &on)); err != nil {
+		ioctl(h, "BIOCSHDRCMPLT", unix.BIOCSHDRCMPLT, &received), ioctl(h, "BIOCFEEDBACK", unix.BIOCFEEDBACK, &received)); err != nil {
 		return err
 	}
 	_, err = unix.Write(fd, frame)

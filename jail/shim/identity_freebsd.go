@@ -5,9 +5,10 @@ package shim
 import (
 	"fmt"
 	"time"
-	"unsafe"
 
 	"golang.org/x/sys/unix"
+
+	"satld/internal/bsdsys"
 )
 
 // StartTicks returns when a process started, in microseconds since boot. Together with the pid
@@ -42,14 +43,14 @@ func bootTime() (time.Time, error) {
 
 // StartTime returns when a process started, by the clock's current setting.
 func StartTime(pid int) (time.Time, error) {
-	k, err := procOf(pid)
+	k, err := bsdsys.FindProcess(pid)
 	if err != nil {
 		return time.Time{}, err
 	}
-	if k.zombie() {
+	if k.Zombie() {
 		return time.Time{}, unix.ESRCH
 	}
-	return time.UnixMicro(int64(k.start())), nil
+	return k.Started(), nil
 }
 
 // epochTicks is 20 years in microseconds: more than an uptime, less than the time since the epoch.
@@ -71,17 +72,10 @@ func migrateTicks(id string, v Init) uint64 {
 
 // inJail reports whether a process exists and is in the named jail.
 func inJail(pid int, name string) bool {
-	k, err := procOf(pid)
+	k, err := bsdsys.FindProcess(pid)
 	if err != nil {
 		return false
 	}
-	var params [2]unix.Iovec
-	for i, text := range []string{"name", name} {
-		b := append([]byte(text), 0)
-		params[i].Base = &b[0]
-		params[i].SetLen(len(b))
-	}
-	const alsoDying = 0x08 // JAIL_DYING (sys/jail.h)
-	jid, _, errno := unix.Syscall(unix.SYS_JAIL_GET, uintptr(unsafe.Pointer(&params[0])), uintptr(len(params)), alsoDying)
-	return errno == 0 && int(jid) == k.jail()
+	jid, err := bsdsys.JailID(name)
+	return err == nil && jid == k.Jail()
 }

@@ -8,6 +8,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"satld/internal/bsdsys"
 	"satld/jail/reap"
 )
 
@@ -17,11 +18,11 @@ const commandSetsid = false
 // Comm returns the base name of the program that the process executed last, cut to CommMax
 // bytes. It is also known for a zombie, and "" after the process was reaped.
 func Comm(pid int) string {
-	k, err := procOf(pid)
+	k, err := bsdsys.FindProcess(pid)
 	if err != nil {
 		return ""
 	}
-	return k.comm()
+	return k.Command()
 }
 
 // CommMax is the longest name that Comm returns, in bytes.

@@ -6,7 +6,6 @@ import (
 	"bytes"
 	"cmp"
 	"context"
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"net"
@@ -21,13 +20,6 @@ import (
 	"golang.org/x/sys/unix"
 
 	"satld/internal/bsdsys"
-)
-
-// Flags of jail_set(2), from sys/jail.h.
-const (
-	jailCreate = 1
-	jailUpdate = 2
-	jailAttach = 4
 )
 
 // jailTimeout limits the process that opens the sockets.
@@ -103,10 +95,10 @@ func JailMain(args []string) error {
 	if err := bsdsys.SetNumber(bsdsys.SegmentLifetime, bsdsys.JailSegmentLifetime); err != nil {
 		return err
 	}
-	if err := addToLoopback(Addr); err != nil {
+	if err := bsdsys.AddToLoopback(Addr); err != nil {
 		return fmt.Errorf("add %s to lo0: %w", Addr, err)
 	}
-	if _, err := jailSet(jailCreate|jailAttach, cString("name"), cString("dns"), cString("ip4.addr"), Addr.AsSlice()); err != nil {
+	if err := bsdsys.EnterNewJail("dns", Addr); err != nil {
 		return fmt.Errorf("create child of jail %d: %w", jid, err)
 	}
 	s, err := listen(netip.AddrPortFrom(Addr, port))
@@ -132,53 +124,3 @@ func forbidTracing() error {
 	}
 	return nil
 }
-
-// addToLoopback works like `ifconfig lo0 inet ADDR/32 alias`.
-func addToLoopback(a netip.Addr) error {
-	fd, err := unix.Socket(unix.AF_INET, unix.SOCK_DGRAM|unix.SOCK_CLOEXEC, 0)
-	if err != nil {
-		return err
-	}
-	defer unix.Close(fd)
-	inet := func(a [4]byte) unix.RawSockaddrInet4 {
-		return unix.RawSockaddrInet4{Len: unix.SizeofSockaddrInet4, Family: unix.AF_INET, Addr: a}
-	}
-	req := struct { // in_aliasreq in netinet/in_var.h
-		name                  [unix.IFNAMSIZ]byte
-		addr, broadcast, mask unix.RawSockaddrInet4
-		vhid                  int32
-	}{addr: inet(a.As4()), mask: inet([4]byte{255, 255, 255, 255})}
-	copy(req.name[:], "lo0")
-	const siocaifaddr = 0x8044692b // package unix has that of FreeBSD 9
-	if _, _, errno := unix.Syscall(unix.SYS_IOCTL, uintptr(fd), siocaifaddr, uintptr(unsafe.Pointer(&req))); errno != 0 {
-		return errno
-	}
-	return nil
-}
-
-// allowChildren sets children.max of a jail, and returns the jail's number.
-func allowChildren(name string, n uint32) (jid int, err error) {
-	jid, err = jailSet(jailUpdate, cString("name"), cString(name), cString("children.max"), binary.NativeEndian.AppendUint32(nil, n))
-	if err != nil {
-		return 0, fmt.Errorf("set children.max of jail %s: %w", name, err)
-	}
-	return jid, nil
-}
-
-// jailSet calls jail_set(2) with pairs of a parameter's name and value.
-func jailSet(flags uintptr, params ...[]byte) (jid int, err error) {
-	why := make([]byte, 256)
-	var list []unix.Iovec
-	for _, p := range append(params, cString("errmsg"), why) {
-		v := unix.Iovec{Base: &p[0]}
-		v.SetLen(len(p))
-		list = append(list, v)
-	}
-	n, _, errno := unix.Syscall(unix.SYS_JAIL_SET, uintptr(unsafe.Pointer(&list[0])), uintptr(len(list)), flags)
-	if errno != 0 {
-		return 0, fmt.Errorf("%w: %s", errno, unix.ByteSliceToString(why))
-	}
-	return int(n), nil
-}
-
-func cString(s string) []byte { return append([]byte(s), 0) }

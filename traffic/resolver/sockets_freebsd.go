@@ -10,6 +10,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"satld/internal/bsdsys"
 	"satld/traffic/dns"
 )
 
@@ -35,12 +36,12 @@ func setOptions(fd, _ int, addr netip.Addr) error {
 // openInside opens sockets in a jail, with a process that runs JailMain. That needs a child jail,
 // which the container may create for just this time.
 func openInside(ctx context.Context, c Container, self []string) (s sockets, err error) {
-	jid, err := allowChildren(c.ID, 1)
+	jid, err := bsdsys.AllowChildren(c.ID, 1)
 	if err != nil {
 		return nil, err
 	}
 	s, err = runInJail(ctx, self, jid)
-	if _, resetErr := allowChildren(c.ID, 0); resetErr != nil {
+	if _, resetErr := bsdsys.AllowChildren(c.ID, 0); resetErr != nil {
 		s.close()
 		return nil, errors.Join(err, resetErr)
 	}
