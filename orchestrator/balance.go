@@ -11,6 +11,7 @@ import (
 
 	"github.com/moby/swarmkit/v2/api"
 
+	"satld/orchestrator/internal/placement"
 	"satld/swarmspec"
 )
 
@@ -150,7 +151,7 @@ func (b balancePlanner) begin() (changes []Change, next time.Time) {
 	var targets []string
 	for _, id := range slices.Sorted(maps.Keys(b.Nodes)) {
 		n := b.Nodes[id]
-		if !b.eligible(n) || !canRun(&b.Service.Spec.Task, n) || n.Spec.Availability != api.NodeAvailabilityActive || n.Status.State != api.NodeStatus_READY {
+		if !b.eligible(n) || !placement.Serves(n) || !canRun(&b.Service.Spec.Task, n) || n.Spec.Availability != api.NodeAvailabilityActive || n.Status.State != api.NodeStatus_READY {
 			continue
 		}
 		if at := swarmspec.Time(n.Meta.UpdatedAt).Add(nodeSettles); at.After(b.now) {

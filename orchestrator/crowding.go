@@ -10,18 +10,19 @@ import (
 
 	"satld/internal/loop"
 	"satld/internal/reason"
+	"satld/orchestrator/internal/placement"
 )
 
 const (
 	// labelEvicted is set on a task that was stopped because another one needs its room.
 	labelEvicted  = "satl.evicted"
 	evictedReason = "another task of the service needs its room on the node"
-	// headStart is how long a rollout creates no task after an eviction. The scheduler would give a new task the room first.
-	headStart = 2 * schedulerPeriod
+	// headStart is how long a rollout creates no task after an eviction. A new task could take the room before it is enough for the waiting one.
+	headStart = 2 * placement.Period
 )
 
 // crowdingPlanner takes room on a node from new tasks that cannot use it. The scheduler gives what becomes
-// free to any task that waits.
+// free to the oldest task that fits.
 type crowdingPlanner struct{ *snapshot }
 
 func (c crowdingPlanner) plan() (changes []Change, next time.Time) {

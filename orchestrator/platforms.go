@@ -28,7 +28,7 @@ func isOwn(constraint string) bool { return strings.HasPrefix(constraint, notOnl
 // freebsdRunsOn has the architectures of satld for FreeBSD.
 var freebsdRunsOn = []string{"amd64", "arm64"}
 
-// PlaceImage returns a task that runs only where its image can: t, or a changed copy. SwarmKit's
+// PlaceImage returns a task that runs only where its image can: t, or a changed copy. The
 // scheduler knows one platform of each node, but FreeBSD may also run programs for Linux: if there
 // are FreeBSD nodes, the task gets their platform too, and a constraint that excludes those
 // without linux(4).
@@ -71,7 +71,7 @@ func imagePlatforms(spec *api.TaskSpec) []*api.Platform {
 	return slices.Clone(spec.Placement.Platforms)
 }
 
-// canRun reports whether SwarmKit's scheduler may give a node the tasks of a spec because of their
+// canRun reports whether the scheduler may give a node the tasks of a spec because of their
 // image and constraints.
 func canRun(spec *api.TaskSpec, n *api.Node) bool {
 	t, node := PlaceImage(&api.Task{Spec: *spec}, true), &scheduler.NodeInfo{Node: n}
@@ -80,7 +80,7 @@ func canRun(spec *api.TaskSpec, n *api.Node) bool {
 	})
 }
 
-// includes reports whether a platform is among others. Like SwarmKit's scheduler, it takes those
+// includes reports whether a platform is among others. Like the scheduler, it takes those
 // without an architecture for any.
 func includes(all []*api.Platform, p *api.Platform) bool {
 	return slices.ContainsFunc(all, func(o *api.Platform) bool {

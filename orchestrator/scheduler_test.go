@@ -4,11 +4,7 @@ package orchestrator
 
 import (
 	"context"
-	"os"
-	"os/exec"
-	"path/filepath"
 	"slices"
-	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -18,30 +14,6 @@ import (
 
 	"satld/internal/reason"
 )
-
-// An upgrade of SwarmKit must not change the methods that scheduler.go links to.
-func TestSchedulerSteps(t *testing.T) {
-	dir, err := exec.CommandContext(t.Context(), "go", "list", "-f", "{{.Dir}}", "github.com/moby/swarmkit/v2/manager/scheduler").Output()
-	if err != nil {
-		t.Skipf("SwarmKit's source is not available: %v", err)
-	}
-	source, err := os.ReadFile(filepath.Join(strings.TrimSpace(string(dir)), "scheduler.go"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, method := range []string{
-		"setupTasksList(tx store.ReadTx) error",
-		"createOrUpdateNode(n *api.Node)",
-		"updateTask(ctx context.Context, t *api.Task) bool",
-		"deleteTask(t *api.Task) bool",
-		"processPreassignedTasks(ctx context.Context)",
-		"tick(ctx context.Context)",
-	} {
-		if !strings.Contains(string(source), "\nfunc (s *Scheduler) "+method+" {\n") {
-			t.Errorf("the scheduler has no method %s", method)
-		}
-	}
-}
 
 // No time passes in this test: every task is placed without a wait.
 func TestSchedulerDoesNotWait(t *testing.T) {

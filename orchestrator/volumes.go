@@ -26,7 +26,7 @@ const (
 	// another node. It has the reason. That costs nothing of the restart budget.
 	LabelVolumeLost = "satl.volume.lost"
 
-	// labelSpecVersion has the SpecVersion of a task after hideVersion or takeBudget.
+	// labelSpecVersion has the SpecVersion of a task after bindToNode or takeBudget.
 	labelSpecVersion = "satl.spec.version"
 )
 
@@ -63,25 +63,20 @@ func BindToVolume(t *api.Task, name, nodeID, host string) {
 	setLabel(t, LabelVolumeHost, host)
 }
 
-// bindToNode makes SwarmKit's scheduler give a task a certain node. The scheduler looks at the constraints
+// bindToNode makes the scheduler give a task a certain node. The scheduler looks at the constraints
 // of only one task among all with the same SpecVersion, so the task must not have one.
 func bindToNode(t *api.Task, nodeID string) {
 	p := cmp.Or(t.Spec.Placement.Copy(), &api.Placement{}) // the spec is shared with the service
 	p.Constraints = append(p.Constraints, nodeConstraint(nodeID))
 	t.Spec.Placement = p
-	hideVersion(t)
-}
-
-// boundNode returns the node that bindToNode has given a task, or "".
-func boundNode(t *api.Task) string { return cmp.Or(label(t, LabelVolumeNode), label(t, labelMovedTo)) }
-
-// hideVersion moves a task's SpecVersion to a label, where SwarmKit's scheduler does not see it.
-func hideVersion(t *api.Task) {
 	if t.SpecVersion != nil {
 		setLabel(t, labelSpecVersion, strconv.FormatUint(t.SpecVersion.Index, 10))
 		t.SpecVersion = nil
 	}
 }
+
+// boundNode returns the node that bindToNode has given a task, or "".
+func boundNode(t *api.Task) string { return cmp.Or(label(t, LabelVolumeNode), label(t, labelMovedTo)) }
 
 // SpecVersion returns the version of the service's spec that a task was made from, or nil.
 func SpecVersion(t *api.Task) *api.Version {

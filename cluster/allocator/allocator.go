@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: BSD-2-Clause
 
-// Package allocator assigns, on the leader, what a task needs before SwarmKit's scheduler gets it.
+// Package allocator assigns, on the leader, what a task needs before the scheduler gets it.
 // A task goes from NEW to PENDING when it has everything, or waits in NEW with the reason. Each rule
 // is a pure function in a file of its own, which planAllocation calls:
 //
@@ -15,7 +15,7 @@
 // A pass reads only what a change concerns (view.go). A task that needs none of this is created as
 // PENDING (ahead.go).
 //
-// SwarmKit's scheduler knows one platform of each node, but FreeBSD nodes may also run Linux images.
+// The scheduler knows one platform of each node, but FreeBSD nodes may also run Linux images.
 // So the allocator changes a task's placement (orchestrator.PlaceImage), never the service's spec.
 package allocator
 

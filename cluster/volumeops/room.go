@@ -14,7 +14,7 @@ import (
 	"satld/orchestrator"
 )
 
-// room is what a node has left for tasks, as SwarmKit's scheduler counts it.
+// room is what a node has left for tasks, as the scheduler counts it.
 type room struct {
 	memory, cpu int64           // bytes and billionths of a processor
 	ports       map[string]bool // published on the node itself, and in use

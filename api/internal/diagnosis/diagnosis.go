@@ -180,7 +180,7 @@ func (in Input) troubleOf(s slot, rollsOut bool) trouble {
 	case running && (!Ready(t, in.Nodes[t.NodeID]) || reason.Withdrawn.In(t.Status.Err) && !reason.CanaryStandby.In(t.Status.Err)):
 		return of(status, in.withdrawn)
 	case t.Status.State <= api.TaskStatePending && orchestrator.ErrorOf(t) != "":
-		unplaced := of(created(t), in.placementProblem)                                             // the scheduler renews the status at each attempt
+		unplaced := of(created(t), in.placementProblem)                                             // the scheduler renews the status with each new reason
 		unplaced.tentative = rollsOut && s.serving > 0 && unplaced.explain().Kind == satl.Placement // the old task may make room
 		return unplaced
 	case !s.failingSince.IsZero() && (!awaits || in.Now.Before(orchestrator.StartedAt(t))): // else the wait keeps it down

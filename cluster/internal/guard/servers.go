@@ -238,8 +238,7 @@ func checkDescription(d *api.NodeDescription) error {
 	case d.Engine == nil || d.Platform == nil || d.Resources == nil:
 		return invalid("the node's description lacks its engine, platform or resources")
 	case len(d.Resources.Generic) > 0:
-		// The scheduler dereferences nil on some of them. No service can
-		// request any.
+		// The scheduler does not count them.
 		return invalid("generic resources are not supported")
 	case len(d.CSIInfo) > 0:
 		return invalid("CSI plugins are not supported")

@@ -1,0 +1,175 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+package placement
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"github.com/moby/swarmkit/v2/api"
+	"github.com/moby/swarmkit/v2/manager/constraint"
+	"github.com/moby/swarmkit/v2/manager/scheduler"
+	"github.com/moby/swarmkit/v2/manager/state/store"
+
+	"satld/internal/platform"
+	"satld/internal/storepeek"
+	"satld/swarmspec"
+)
+
+// manyFailures is the number of recent failures from which a node comes after fuller ones, as in Docker.
+const manyFailures = 5
+
+// Serves reports whether the tasks of a node can get traffic.
+func Serves(n *api.Node) bool {
+	return swarmspec.Ready(n.Spec.Annotations) && swarmspec.EngineLabel(n, platform.FilterLabel) == ""
+}
+
+// candidate is a node as a place for the tasks of one service.
+type candidate struct {
+	node            *api.Node
+	serves          bool
+	zones           []*int // for each spread preference, the service's tasks on nodes with the same labels
+	failures        int
+	replicas, tasks int // of the service, and of all services
+}
+
+// compare puts the better place first.
+func (a *candidate) compare(b *candidate) int {
+	if a.serves != b.serves {
+		if a.serves {
+			return -1
+		}
+		return 1
+	}
+	return cmp.Or(
+		slices.CompareFunc(a.zones, b.zones, func(x, y *int) int { return *x - *y }),
+		max(a.failures, manyFailures-1)-max(b.failures, manyFailures-1),
+		a.replicas-b.replicas,
+		a.tasks-b.tasks,
+		a.failures-b.failures,
+	)
+}
+
+// chooser finds nodes during one pass. Successive tasks of one spec share its candidates.
+type chooser struct {
+	tx         store.ReadTx
+	usage      *usage
+	filters    scheduler.Pipeline
+	spec       trial // zero if the candidates are for one task only
+	candidates []*candidate
+	why        string // if there are none
+}
+
+func newChooser(tx store.ReadTx, u *usage) *chooser {
+	c := &chooser{tx: tx, usage: u}
+	for _, f := range []scheduler.Filter{
+		new(scheduler.ReadyFilter), new(scheduler.ResourceFilter), new(scheduler.PluginFilter), new(scheduler.ConstraintFilter),
+		new(scheduler.PlatformFilter), &portFilter{used: u.ports}, new(scheduler.MaxReplicasFilter),
+	} {
+		c.filters.AddFilter(f)
+	}
+	return c
+}
+
+// choose returns the best node for a task, or why it fits on none. The caller must add the task to the usage.
+func (c *chooser) choose(t *api.Task) (nodeID, why string) {
+	if t.SpecVersion == nil || c.spec != trialOf(t, t.NodeID) {
+		c.list(t)
+	}
+	for len(c.candidates) > 0 {
+		best := slices.MinFunc(c.candidates, (*candidate).compare)
+		if c.fits(best.node) {
+			best.replicas++
+			best.tasks++
+			for _, tasks := range best.zones {
+				*tasks++
+			}
+			return best.node.ID, ""
+		}
+		if c.candidates = slices.DeleteFunc(c.candidates, func(o *candidate) bool { return o == best }); len(c.candidates) == 0 {
+			c.list(t) // for the reasons of all nodes
+		}
+	}
+	return "", c.why
+}
+
+func (c *chooser) list(t *api.Task) {
+	if c.spec, c.candidates = (trial{}), nil; t.SpecVersion != nil {
+		c.spec = trialOf(t, t.NodeID)
+	}
+	var nodes []*api.Node
+	if t.NodeID == "" {
+		nodes = storepeek.Nodes(c.tx)
+	} else if n := storepeek.Node(c.tx, t.NodeID); n != nil {
+		nodes = append(nodes, n)
+	}
+	c.filters.SetTask(t)
+	zones := make(map[string]*int)
+	for _, n := range nodes {
+		l := c.usage.loads[n.ID]
+		one := &candidate{
+			node: n, serves: Serves(n), failures: len(c.usage.failures[trialOf(t, n.ID)]), replicas: l.byService[t.ServiceID], tasks: l.tasks,
+		}
+		for _, zone := range zonesOf(n, t.Spec.Placement) {
+			zones[zone] = cmp.Or(zones[zone], new(int))
+			*zones[zone] += one.replicas
+			one.zones = append(one.zones, zones[zone])
+		}
+		if c.fits(n) {
+			c.candidates = append(c.candidates, one)
+		}
+	}
+	c.why = c.filters.Explain()
+}
+
+func (c *chooser) fits(n *api.Node) bool {
+	l := c.usage.loads[n.ID]
+	var free api.Resources // nodes have no generic ones
+	if n.Description != nil && n.Description.Resources != nil {
+		free.NanoCPUs, free.MemoryBytes = n.Description.Resources.NanoCPUs-l.cpus, n.Description.Resources.MemoryBytes-l.memory
+	}
+	return c.filters.Process(&scheduler.NodeInfo{Node: n, ActiveTasksCountByService: l.byService, AvailableResources: &free})
+}
+
+// zonesOf names a node's zone for each spread preference. Each lies within the previous one.
+func zonesOf(n *api.Node, p *api.Placement) (zones []string) {
+	if p == nil {
+		return nil
+	}
+	zone := ""
+	for _, preference := range p.Preferences {
+		if spread := preference.GetSpread(); spread != nil {
+			zone += labelOf(n, spread.SpreadDescriptor) + "\x00"
+			zones = append(zones, zone)
+		}
+	}
+	return zones
+}
+
+// labelOf returns the value of node.labels.NAME or engine.labels.NAME.
+func labelOf(n *api.Node, descriptor string) string {
+	switch lower := strings.ToLower(descriptor); {
+	case strings.HasPrefix(lower, constraint.NodeLabelPrefix):
+		return n.Spec.Annotations.Labels[descriptor[len(constraint.NodeLabelPrefix):]]
+	case strings.HasPrefix(lower, constraint.EngineLabelPrefix):
+		return swarmspec.EngineLabel(n, descriptor[len(constraint.EngineLabelPrefix):])
+	}
+	return ""
+}
+
+// portFilter replaces the check of SwarmKit's filter, which reads a private field of NodeInfo.
+type portFilter struct {
+	scheduler.HostPortFilter
+	used map[hostPort]int
+	task *api.Task
+}
+
+func (f *portFilter) SetTask(t *api.Task) bool {
+	f.task = t
+	return f.HostPortFilter.SetTask(t)
+}
+
+func (f *portFilter) Check(n *scheduler.NodeInfo) bool {
+	return !slices.ContainsFunc(hostPorts(f.task, n.ID), func(p hostPort) bool { return f.used[p] > 0 })
+}

@@ -1,0 +1,126 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+package placement
+
+import (
+	"slices"
+	"time"
+
+	"github.com/moby/swarmkit/v2/api"
+)
+
+// failureMemory is how long a task's failure counts against its node.
+const failureMemory = 5 * time.Minute
+
+// usage is what the tasks take of their nodes.
+type usage struct {
+	waiting, placed map[string]*api.Task // by ID
+	loads           map[string]load      // by node ID
+	ports           map[hostPort]int
+	failures        map[trial][]time.Time
+}
+
+// load counts a stopping task's reservations, but not the task.
+type load struct {
+	tasks        int
+	byService    map[string]int
+	cpus, memory int64
+}
+
+type hostPort struct {
+	node     string
+	protocol api.PortConfig_Protocol
+	port     uint32
+}
+
+// trial is a version of a service on a node.
+type trial struct {
+	node, service string
+	version       api.Version
+}
+
+func trialOf(t *api.Task, node string) trial {
+	if t.SpecVersion == nil {
+		return trial{node: node, service: t.ServiceID}
+	}
+	return trial{node, t.ServiceID, *t.SpecVersion}
+}
+
+func newUsage() *usage {
+	return &usage{map[string]*api.Task{}, map[string]*api.Task{}, map[string]load{}, map[hostPort]int{}, map[trial][]time.Time{}}
+}
+
+func active(t *api.Task) bool { return t.DesiredState <= api.TaskStateCompleted }
+
+// set takes the new version of a task, or nil. It reports whether a waiting task may have found a place.
+func (u *usage) set(id string, t *api.Task) bool {
+	old := u.placed[id]
+	if old != nil {
+		u.count(old, -1)
+	}
+	delete(u.placed, id)
+	delete(u.waiting, id)
+	switch {
+	case t == nil:
+	case t.Status.State < api.TaskStatePending:
+		return false
+	case t.Status.State == api.TaskStatePending:
+		u.waiting[id] = t
+	case t.Status.State <= api.TaskStateRunning:
+		u.placed[id] = t
+		u.count(t, 1)
+		return old != nil && old.Status.State == t.Status.State || !active(t) // a start makes no room
+	case old != nil && (t.Status.State == api.TaskStateFailed || t.Status.State == api.TaskStateRejected):
+		k := trialOf(t, t.NodeID)
+		u.failures[k] = append(u.failures[k], time.Now())
+	}
+	return true
+}
+
+// count adds a task to its node, or with -1 subtracts it.
+func (u *usage) count(t *api.Task, n int) {
+	l := u.loads[t.NodeID]
+	if l.byService == nil {
+		l.byService = make(map[string]int)
+	}
+	if active(t) {
+		l.tasks += n
+		add(l.byService, t.ServiceID, n)
+	}
+	if r := t.Spec.Resources; r != nil && r.Reservations != nil {
+		l.cpus += int64(n) * r.Reservations.NanoCPUs
+		l.memory += int64(n) * r.Reservations.MemoryBytes
+	}
+	if u.loads[t.NodeID] = l; l.tasks == 0 && l.cpus == 0 && l.memory == 0 {
+		delete(u.loads, t.NodeID)
+	}
+	for _, p := range hostPorts(t, t.NodeID) {
+		add(u.ports, p, n)
+	}
+}
+
+func add[K comparable](counts map[K]int, k K, n int) {
+	if counts[k] += n; counts[k] == 0 {
+		delete(counts, k)
+	}
+}
+
+func hostPorts(t *api.Task, node string) (all []hostPort) {
+	if t.Endpoint == nil {
+		return nil
+	}
+	for _, p := range t.Endpoint.Ports {
+		if p.PublishMode == api.PublishModeHost && p.PublishedPort != 0 {
+			all = append(all, hostPort{node, p.Protocol, p.PublishedPort})
+		}
+	}
+	return all
+}
+
+func (u *usage) forgetFailures() {
+	for k, times := range u.failures {
+		if u.failures[k] = slices.DeleteFunc(times, func(at time.Time) bool { return time.Since(at) > failureMemory }); len(u.failures[k]) == 0 {
+			delete(u.failures, k)
+		}
+	}
+}
