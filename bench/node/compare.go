@@ -61,7 +61,7 @@ func (t *target) many(ctx context.Context, tasks int, f *figures) error {
 	}
 	f.ManyCPU = used - cpu
 	after := t.group.memory()
-	f.Task = memory{(after.RSS - before.RSS) / float64(tasks), (after.PSS - before.PSS) / float64(tasks)}
+	f.Task = memory{(after.RSS - before.RSS) / float64(tasks), (after.PSS - before.PSS) / float64(tasks), (after.Anon - before.Anon) / float64(tasks)}
 	return t.remove(ctx, "many")
 }
 

@@ -69,24 +69,26 @@ func (g group) processes() []string {
 
 // memory is the memory use of a group's daemons in MiB.
 type memory struct {
-	RSS float64 // resident
-	PSS float64 // resident, with shared pages divided among the processes
+	RSS  float64 // resident
+	PSS  float64 // resident, with shared pages divided among the processes
+	Anon float64 // the part of PSS that belongs to no file
 }
 
 // memory returns the median of several samples, because a forking process
 // briefly counts as two daemons.
 func (g group) memory() memory {
-	var rss, pss []float64
+	var rss, pss, anon []float64
 	for range 5 {
 		var m memory
 		for _, dir := range g.processes() {
 			m.RSS += kib(dir+"/smaps_rollup", "Rss:") / 1024
 			m.PSS += kib(dir+"/smaps_rollup", "Pss:") / 1024
+			m.Anon += kib(dir+"/smaps_rollup", "Pss_Anon:") / 1024
 		}
-		rss, pss = append(rss, m.RSS), append(pss, m.PSS)
+		rss, pss, anon = append(rss, m.RSS), append(pss, m.PSS), append(anon, m.Anon)
 		time.Sleep(50 * time.Millisecond)
 	}
-	return memory{median(rss), median(pss)}
+	return memory{median(rss), median(pss), median(anon)}
 }
 
 // kib returns the value of a "Name:  N kB" line, or 0 if the process has ended.

@@ -139,8 +139,10 @@ func rows(tasks int) []row {
 		{"CPU of one exec probe", "ms", func(f figures) float64 { return f.ProbeCPU.Seconds() * 1000 }, "0.08 of dockerd's"},
 		{"memory of one task, RSS", "MiB", func(f figures) float64 { return f.Task.RSS }, half},
 		{"memory of one task, PSS", "MiB", func(f figures) float64 { return f.Task.PSS }, half},
+		{"memory of one task, anonymous", "MiB", func(f figures) float64 { return f.Task.Anon }, "-"},
 		{"memory without tasks, RSS", "MiB", func(f figures) float64 { return f.Idle.RSS }, half},
-		{"memory without tasks, PSS", "MiB", func(f figures) float64 { return f.Idle.PSS }, "0.35 of dockerd's"},
+		{"memory without tasks, PSS", "MiB", func(f figures) float64 { return f.Idle.PSS }, "-"},
+		{"memory without tasks, anonymous", "MiB", func(f figures) float64 { return f.Idle.Anon }, "-"},
 		{"failure to FAILED, 2 x 1 s, grace 1 s", "s", func(f figures) float64 { return medianOf(f.Failures, failure.total) }, half},
 		{"  of that, to the verdict", "s", func(f figures) float64 {
 			return medianOf(f.Failures, func(f failure) time.Duration { return f.verdict })

@@ -12,6 +12,7 @@ import (
 	"net/netip"
 	"os"
 	"path/filepath"
+	"runtime/debug"
 	"sync/atomic"
 	"time"
 
@@ -38,7 +39,6 @@ import (
 	"satld/internal/filterlimits"
 	"satld/internal/platform"
 	"satld/internal/release"
-	"satld/internal/resident"
 	"satld/network/wireguard"
 	"satld/swarmspec"
 	"satld/traffic"
@@ -371,7 +371,7 @@ func (d *daemon) run(ctx context.Context, reload, ready func(context.Context) er
 	if err := ready(ctx); err != nil {
 		d.log.Warn("cannot tell systemd that satld has started", "err", err)
 	}
-	resident.Trim()
+	debug.FreeOSMemory() // what only the start needed
 	upperErr := upper.Wait()
 	d.exec.Close()
 	stopLower()

@@ -15,6 +15,7 @@ import (
 	"os"
 	"os/signal"
 	"path/filepath"
+	"runtime/debug"
 	"syscall"
 
 	"github.com/moby/sys/reexec"
@@ -23,7 +24,6 @@ import (
 	"satld/internal/limits"
 	"satld/internal/platform"
 	"satld/internal/release"
-	"satld/internal/resident"
 	"satld/jail/shim"
 	"satld/network/wireguard"
 	"satld/traffic/resolver"
@@ -85,7 +85,7 @@ func run(args []string, stdout, stderr io.Writer) int {
 	case jailDNSCommand: // started by the daemon, not by users
 		return exitStatus(resolver.JailMain(args[1:]), stderr)
 	case wireGuardCommand: // started by the daemon, not by users
-		resident.Trim()
+		debug.FreeOSMemory() // what only the start needed
 		return exitStatus(wireguard.Process(args[1:]), stderr)
 	case "version", "--version", "-v":
 		fmt.Fprintf(stdout, "satld version %s, build %s\n", version, cmp.Or(commit, release.Commit()))

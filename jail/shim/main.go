@@ -18,7 +18,6 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"satld/internal/resident"
 	"satld/jail/reap"
 )
 
@@ -104,7 +103,7 @@ func run(ctx context.Context, dir Dir, g Generation, guest Guest, ready func()) 
 		return fmt.Errorf("shim: listen in %s: %w", dir, err)
 	}
 	ready()
-	resident.Trim()
+	debug.FreeOSMemory()                    // what only the start needed
 	stop := context.AfterFunc(ctx, func() { // SIGTERM
 		if s.quit() {
 			close(s.done)
