@@ -62,6 +62,18 @@ func TestRebalance(t *testing.T) {
 	})
 }
 
+func TestRebalanceAvoidsUnreadyNode(t *testing.T) {
+	simulate(t, 2, func(s *sim) {
+		s.labelNode("n2", "satl.ready", "false")
+		s.create(movable(2))
+		s.awaitServing("v1", 2)
+		time.Sleep(10 * nodeSettles)
+		if got := s.perNode("n1", "n2"); got != "n1:2 n2:0 " || len(s.tasks()) != 2 {
+			t.Errorf("tasks went to the unready node\n%s", s.dump())
+		}
+	})
+}
+
 // TestRebalanceFails moves a task to a node where it cannot start.
 func TestRebalanceFails(t *testing.T) {
 	simulate(t, 2, func(s *sim) {
