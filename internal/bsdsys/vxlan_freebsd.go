@@ -19,14 +19,12 @@ const (
 
 // vxlanCommand is struct ifvxlancmd.
 type vxlanCommand struct {
-	flags, vni, timeout, max uint32
-	port, portMin, portMax   uint16
-	mac                      [6]byte
-	ttl                      uint8
-	_                        [3]byte
-	to                       unix.RawSockaddrInet4
-	_                        [12]byte // the union has room for an IPv6 one
-	ifname                   [unix.IFNAMSIZ]byte
+	_   [22]byte
+	mac [6]byte
+	_   uint32
+	to  unix.RawSockaddrInet4
+	_   [12]byte // the union has room for an IPv6 one
+	_   ifName
 }
 
 // SetTunnelEntry makes a vxlan(4) interface send the frames for a hardware address to a host. Without a host, it
