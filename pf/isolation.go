@@ -46,7 +46,10 @@ func isolate(tables, filter *strings.Builder, subnets []redirect.Subnet, host ho
 	fmt.Fprintf(tables, "table <satl_inside> const { %s }\n", strings.Join(inside, ", "))
 	fmt.Fprintf(filter, "block drop in quick on ! %s from any to <satl_inside>\n", host.group)
 	if i := slices.IndexFunc(subnets, func(s redirect.Subnet) bool { return s.Underlay.IsValid() }); i >= 0 {
-		fmt.Fprintf(filter, "block drop in quick on ! %s inet from any to %s\n", host.group, subnets[i].Underlay)
+		for _, group := range []string{host.group, "wg"} { // only our WireGuard interfaces are in both
+			fmt.Fprintf(filter, "block drop in quick on ! %s inet from any to %s\n", group, subnets[i].Underlay)
+		}
+		fmt.Fprintf(filter, "pass quick on wg inet proto udp from %s to %[1]s no state\n", subnets[i].Underlay)
 	}
 	for first, end := 0, 0; first < len(subnets); first = end {
 		bridge := subnets[first].Bridge

@@ -203,3 +203,15 @@ func TestCheck(t *testing.T) {
 		}
 	}
 }
+
+// The order matters: other WireGuard interfaces must be blocked before the last rule passes ours.
+func TestOnlyOurWireGuardReachesTheUnderlay(t *testing.T) {
+	subnet := redirect.Subnet{Bridge: "satl0", Prefix: netip.MustParsePrefix("10.89.0.0/24"), Underlay: netip.MustParsePrefix("198.18.0.0/15")}
+	const want = `block drop in quick on ! ours inet from any to 198.18.0.0/15
+block drop in quick on ! wg inet from any to 198.18.0.0/15
+pass quick on wg inet proto udp from 198.18.0.0/15 to 198.18.0.0/15 no state
+`
+	if got := rdrText(redirect.Rules{Subnets: []redirect.Subnet{subnet}}, hostConfig{group: "ours"}, rulesOnly); !strings.Contains(got, want) {
+		t.Errorf("rules:\n%s", got)
+	}
+}
