@@ -20,21 +20,22 @@ func offloadChanges(outer bsdsys.Interface) []bsdsys.Change {
 	return []bsdsys.Change{bsdsys.Set(outer.Name, bsdsys.Setting{Op: bsdsys.NoTxChecksums})}
 }
 
-// checkOffload looks for settings of the host's interfaces that can make the traffic of containers slow.
+// checkOffload looks for settings of the host's interfaces that harm the traffic of containers. With receive offload,
+// the hypervisor delivers packets that have no checksum, or are too large to be forwarded.
 func (l *ifconfigLinks) checkOffload(ctx context.Context) finding.Finding {
 	all, err := l.list(ctx)
 	if err != nil {
 		return offloadTopic.Unchecked(err)
 	}
-	var names []string
+	var names, fixes []string
 	for _, i := range all {
-		if i.Up && strings.HasPrefix(i.Name, "vtnet") && (i.RxChecksums || i.TxChecksums) {
-			names = append(names, i.Name)
+		if i.Up && strings.HasPrefix(i.Name, "vtnet") && i.RxChecksums {
+			names, fixes = append(names, i.Name), append(fixes, "ifconfig "+i.Name+" -rxcsum -rxcsum6 -lro")
 		}
 	}
 	if len(names) == 0 {
-		return offloadTopic.OK("no vtnet interface offloads checksums")
+		return offloadTopic.OK("no vtnet interface offloads received packets")
 	}
-	return offloadTopic.Warning("checksum offload of "+strings.Join(names, ", ")+" can make NAT and published ports very slow until the host boots with hw.vtnet.csum_disable=1",
-		"echo hw.vtnet.csum_disable=1 >> /boot/loader.conf")
+	return offloadTopic.Warning("checksum offload of "+strings.Join(names, ", ")+" can make connections through NAT and published ports stall or fail",
+		strings.Join(append(fixes, "echo hw.vtnet.csum_disable=1 >> /boot/loader.conf"), " && "))
 }

@@ -36,12 +36,12 @@ func TestOffloadWarnings(t *testing.T) {
 	b := newBSD()
 	m := mustBSD(t, b, t.TempDir())
 	b.link("", "lo0").options = "RXCSUM,TXCSUM"
-	b.link("", "vtnet0").options = "VLAN_MTU,LINKSTATE"
+	b.link("", "vtnet0").options = "TXCSUM,VLAN_MTU,LINKSTATE"
 	if w := m.Warnings(t.Context()); len(w) > 0 {
 		t.Errorf("unexpected warnings %q", w)
 	}
 	b.link("", "vtnet0").options = "RXCSUM,TXCSUM,VLAN_MTU,TSO4,LRO"
-	if w := m.Warnings(t.Context()); len(w) != 1 || !strings.Contains(w[0], "vtnet0") || !strings.Contains(w[0], "hw.vtnet.csum_disable=1") {
+	if w := m.Warnings(t.Context()); len(w) != 1 || !strings.Contains(w[0], "ifconfig vtnet0 -rxcsum") || !strings.Contains(w[0], "hw.vtnet.csum_disable=1") {
 		t.Errorf("warnings %q", w)
 	}
 }
