@@ -104,9 +104,8 @@ func TestHostTunnel(t *testing.T) {
 		t.Errorf("after the change of address: got %q, %v", got, err)
 	}
 
-	// More entries than the kernel can print.
-	peers[n.ID] = nil
-	for i := range 150 {
+	// More entries than the kernel can print. The real peer stays, or an unanswered FIN could keep the jail dying for minutes.
+	for i := range 149 {
 		peers[n.ID] = append(peers[n.ID], Peer{netip.AddrFrom4([4]byte{10, 67, 1, byte(i + 50)}), host})
 	}
 	jailtest.Must(t, m.SetPeers(t.Context(), local, peers))
