@@ -44,7 +44,7 @@ func (a anchors) changes(old *contents, now contents) (loads []call, tables []ta
 	}
 	var was, is redirect.Rules
 	if old != nil {
-		was, is = withoutCommonPools(old.rules, now.rules)
+		was, is = withoutCommonPools(*old, now)
 	}
 	if old == nil || rdrText(was, old.host, rulesOnly) != rdrText(is, now.host, rulesOnly) {
 		return append(loads, a.loadCall(a.rdr, rdrText(now.rules, now.host, withEndpoints))), nil
@@ -76,7 +76,11 @@ func (a anchors) changes(old *contents, now contents) (loads []call, tables []ta
 }
 
 // withoutCommonPools keeps the cost of a change from growing with the number of services.
-func withoutCommonPools(a, b redirect.Rules) (_, _ redirect.Rules) {
+func withoutCommonPools(old, now contents) (a, b redirect.Rules) {
+	a, b = old.rules, now.rules
+	if !old.host.equal(now.host) || !slices.Equal(a.Subnets, b.Subnets) {
+		return a, b // the rules of every pool depend on these
+	}
 	onlyA, onlyB := redirect.Differing(a, b)
 	a.Pools, a.Virtual.Pools = onlyA.Pools, onlyA.Virtual.Pools
 	b.Pools, b.Virtual.Pools = onlyB.Pools, onlyB.Virtual.Pools
