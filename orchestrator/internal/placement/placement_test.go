@@ -160,7 +160,8 @@ func TestSameAsSwarmKit(t *testing.T) {
 		},
 		"several reasons": func(c *cluster) {
 			c.changeNode("a", func(n *api.Node) { n.Spec.Availability = api.NodeAvailabilityPause })
-			c.add(4, reserves(3))
+			c.add(3, reserves(3))
+			c.add(1, reserves(3)) // within one pass, SwarmKit's counts depend on the order of a map
 			c.expect("bcd", "no suitable node (insufficient resources on 3 nodes; 1 node not available for new tasks)")
 			c.changeNode("a", func(n *api.Node) { n.Spec.Availability = api.NodeAvailabilityActive })
 			c.expect("abcd")
