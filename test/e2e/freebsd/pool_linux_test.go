@@ -228,13 +228,13 @@ func TestPoolsDoNotDrift(t *testing.T) {
 	}
 }
 
-// A failed or hanging change of a pool is retried, and the task is not killed
-// before the change has succeeded (case pool-4).
+// A failed or hanging write is retried, and the task is not killed before it has
+// left its pool (case pool-4).
 func TestFailedApplyIsRetried(t *testing.T) {
 	t.Parallel()
 	for name, fault := range map[string]func(r *testHost){
 		"fails": func(r *testHost) { r.Fail("-T replace", 1) },
-		"hangs": func(r *testHost) { r.Hang("-T replace", 1, time.Minute) },
+		"hangs": (*testHost).hangLoad,
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -260,6 +260,18 @@ func TestFailedApplyIsRetried(t *testing.T) {
 			r.checkWithdrawnBeforeRemoval(addr, jail)
 		})
 	}
+}
+
+// hangLoad returns while pfctl hangs in the load of an anchor. Changes of pools, which are system calls, wait behind it.
+func (r *testHost) hangLoad() {
+	r.t.Helper()
+	const load = " -f -"
+	r.Hang(load, 1, 10*time.Minute)
+	first := len(r.Calls())
+	r.docker("service", "create", "--detach", "--no-resolve-image", "--name", "other", "--publish", "8081:80", "app:1", "/app")
+	r.eventually("an anchor is being loaded", func() bool {
+		return slices.ContainsFunc(r.Calls()[first:], func(c call) bool { return strings.HasSuffix(c.String(), load) })
+	})
 }
 
 // checkWithdrawnBeforeRemoval checks in the log of commands that a successful
