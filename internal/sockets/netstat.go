@@ -74,15 +74,17 @@ func OfJail(ctx context.Context, run command.Runner, jail string) (Sample, error
 		}
 	}
 	conns, listens := connections(tcp)
+	sample, servesUDP := Sample{Conns: conns, Listeners: listeners(tcp)}, hasServer(udp, firstEphemeralFreeBSD)
+	if listens || servesUDP {
+		if err := netstat("-s", "-f", "inet"); err != nil { // the counters of TCP and UDP include IPv6
+			return Sample{}, err
+		}
+	}
 	if listens {
-		if err := netstat("-s", "-p", "tcp"); err != nil {
-			return Sample{}, err
-		}
+		sample.Accepted = got.Statistics.TCP.Accepted
 	}
-	if hasServer(udp, firstEphemeralFreeBSD) {
-		if err := netstat("-s", "-p", "udp"); err != nil {
-			return Sample{}, err
-		}
+	if servesUDP {
+		sample.Datagrams = got.Statistics.UDP.Delivered
 	}
-	return Sample{Conns: conns, Listeners: listeners(tcp), Accepted: got.Statistics.TCP.Accepted, Datagrams: got.Statistics.UDP.Delivered}, nil
+	return sample, nil
 }

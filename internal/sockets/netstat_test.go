@@ -26,6 +26,8 @@ func netstatLine(protocol, local, remote string, unsent int, msl2, inactivity st
 }
 
 func TestOfJail(t *testing.T) {
+	const counters = `{"statistics": {"tcp": {"connection-requests":1,"connections-accepts":4},
+		"udp": {"received-datagrams":9,"delivered-packets":7}, "ip": {"received-packets":30}}}`
 	answers := map[string]string{
 		"netstat -j web -anxW --libxo json": `{"statistics": {"socket": [` + strings.Join([]string{
 			netstatLine("tcp4", "10.0.0.2 80", "10.0.0.3 47292", 48980, "0.00", "1.50"),
@@ -38,8 +40,9 @@ func TestOfJail(t *testing.T) {
 			`{"protocol":"udp4","local":{"address":"*","port":"53"},"remote":{"address":"*","port":"*"}}`,
 			`{"address":"fffff800","type":"stream","receive-bytes-waiting":0,"send-bytes-waiting":0}`,
 		}, ",") + `]}}`,
-		"netstat -j web -s -p tcp --libxo json": `{"statistics": {"tcp": {"connection-requests":1,"connections-accepts":4}}}`,
-		"netstat -j web -s -p udp --libxo json": `{"statistics": {"udp": {"received-datagrams":9,"delivered-packets":7}}}`,
+		"netstat -j web -s -f inet --libxo json": counters,
+		"netstat -j tcp -anxW --libxo json":      `{"statistics": {"socket": [` + netstatLine("tcp4", "* 80", "* *", 0, "0.00", "2.17") + `]}}`,
+		"netstat -j tcp -s -f inet --libxo json": counters,
 	}
 	run := func(_ context.Context, c command.Command) (string, error) {
 		if out, ok := answers[strings.Join(c.Argv, " ")]; ok {
@@ -55,6 +58,9 @@ func TestOfJail(t *testing.T) {
 	}}
 	if got, err := OfJail(t.Context(), run, "web"); err != nil || !reflect.DeepEqual(got, want) {
 		t.Errorf("got %+v, %v\nwant %+v", got, err, want)
+	}
+	if got, err := OfJail(t.Context(), run, "tcp"); err != nil || got.Accepted != 4 || got.Datagrams != 0 {
+		t.Errorf("without a server of UDP: %+v, %v", got, err)
 	}
 	if _, err := OfJail(t.Context(), run, "gone"); err == nil || !strings.Contains(err.Error(), "jail gone") {
 		t.Errorf("a missing jail: %v", err)
