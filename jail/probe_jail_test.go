@@ -145,9 +145,6 @@ func TestJailProbeCannotRun(t *testing.T) { // case probe-10
 		t.Errorf("a direct command: %d, %v", code, err)
 	}
 	n.settled(s.ID, "commands that cannot be run")
-	if left, _ := filepath.Glob(n.dir.Container(s.ID) + "/probe-*"); len(left) > 0 {
-		t.Errorf("left: %v", left)
-	}
 }
 
 func TestJailProbeInEndedContainer(t *testing.T) {
@@ -254,18 +251,24 @@ func TestNameOfLinkedProgram(t *testing.T) {
 	}
 }
 
-// The timeout of a probe does not include the removal of its file, which a slow disk delays.
-func TestJailProbeFileIsRemovedBeforeTimeoutBegins(t *testing.T) {
+// A probe writes no file, so a full disk cannot fail it. Its environment may be larger than a pipe's buffer,
+// and its input is empty.
+func TestJailProbeNeedsNoDisk(t *testing.T) {
 	n := newNode(t)
 	s := n.spec(noReaper)
+	s.Env = []string{"PATH=/bin", "LARGE=" + strings.Repeat("x", 100_000)}
 	n.start(s)
-	left := []string{"the timeout did not begin"}
-	var globErr error
-	code, err := n.RunProbe(t.Context(), s.ID, []string{"true"}, io.Discard, func() {
-		left, globErr = filepath.Glob(n.dir.Container(s.ID) + "/probe-*")
-	})
-	if err = errors.Join(err, globErr); code != 0 || err != nil || len(left) > 0 {
-		t.Errorf("exit code %d, %v, left: %q", code, err, left)
+	long := time.Unix(1e9, 0)
+	if err := os.Chtimes(n.dir.Container(s.ID), long, long); err != nil {
+		t.Fatal(err)
+	}
+	var out bytes.Buffer
+	code, err := n.RunProbe(t.Context(), s.ID, []string{"sh", "-c", `read line; echo "$? [$line] ${#LARGE}"`}, &out, nil)
+	if want := "1 [] 100000\n"; code != 0 || err != nil || out.String() != want {
+		t.Errorf("exit code %d, %v, output %.80q, want %q", code, err, out.String(), want)
+	}
+	if st, err := os.Stat(n.dir.Container(s.ID)); err != nil || !st.ModTime().Equal(long) {
+		t.Errorf("the probe has changed the container's directory (%v)", err)
 	}
 }
 

@@ -3,7 +3,6 @@
 package jail
 
 import (
-	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -44,18 +43,14 @@ func (p *ocijailProber) run(kill context.Context, id string, argv []string, out 
 	if err := p.dir.requireRunning(id); err != nil {
 		return -1, err
 	}
-	file, err := p.writeProcess(id, argv)
+	process, err := p.process(id, argv)
 	if err != nil {
 		return -1, err
 	}
-	remove := sync.OnceFunc(func() { os.Remove(file) })
-	defer remove()
-	code, err := p.attempt(kill, p.driver.exec(id, file, "", "", "", false), out, func() {
-		remove() // now, so that a slow disk does not count against the timeout
-		if started != nil {
-			started()
-		}
-	})
+	if started == nil {
+		started = func() {}
+	}
+	code, err := p.attempt(kill, p.driver.exec(id, "/dev/stdin", "", "", "", false), process, out, started)
 	if err != nil {
 		// If the container has just ended, report that instead.
 		if rerr := p.dir.requireRunning(id); rerr != nil {
@@ -65,41 +60,31 @@ func (p *ocijailProber) run(kill context.Context, id string, argv []string, out 
 	return code, err
 }
 
-// writeProcess writes the process.json of a probe: the container's process with
-// another command.
-func (p *ocijailProber) writeProcess(id string, argv []string) (path string, err error) {
+// process returns the process.json of a probe: the container's process with another command.
+// ocijail reads it from a pipe, so that a full or slow disk fails no probe.
+func (p *ocijailProber) process(id string, argv []string) ([]byte, error) {
 	config, err := p.dir.bundle(id)
 	if err != nil {
-		return "", err
+		return nil, err
 	}
 	process := *config.Process
 	process.Args, process.Terminal = argv, false
 	b, err := json.Marshal(&process)
 	if err != nil {
-		return "", fmt.Errorf("probe container %s: %w", id, err)
+		return nil, fmt.Errorf("probe container %s: %w", id, err)
 	}
-	file, err := os.CreateTemp(p.dir.Container(id), "probe-*.json")
-	if err != nil {
-		return "", fmt.Errorf("probe container %s: %w", id, err)
-	}
-	_, err = file.Write(b)
-	err = cmp.Or(err, file.Close())
-	if err != nil {
-		os.Remove(file.Name())
-		return "", fmt.Errorf("probe container %s: %w", id, err)
-	}
-	return file.Name(), nil
+	return b, nil
 }
 
 // attempt runs `ocijail exec` and returns when none of the processes that it started
 // is left.
-func (p *ocijailProber) attempt(kill context.Context, argv []string, out io.Writer, started func()) (int, error) {
+func (p *ocijailProber) attempt(kill context.Context, argv []string, process []byte, out io.Writer, started func()) (int, error) {
 	r, w, err := os.Pipe()
 	if err != nil {
 		return -1, fmt.Errorf("create output pipe of probe: %w", err)
 	}
 	defer r.Close()
-	pid, err := launch(argv, w)
+	pid, err := launch(argv, process, w)
 	w.Close()
 	if err != nil {
 		return -1, err
@@ -157,16 +142,20 @@ func (p *ocijailProber) attempt(kill context.Context, argv []string, out io.Writ
 	}
 }
 
-// launch starts `ocijail exec` with out as its output. The process must not lead a
+// launch starts `ocijail exec` with input, and with out as its output. The process must not lead a
 // group or session, because ocijail calls setsid(2), which fails for a leader.
-func launch(argv []string, out *os.File) (pid int, err error) {
-	null, err := os.Open(os.DevNull)
+func launch(argv []string, input []byte, out *os.File) (pid int, err error) {
+	in, feed, err := os.Pipe()
 	if err != nil {
-		return 0, err
+		return 0, fmt.Errorf("create input pipe of probe: %w", err)
 	}
-	defer null.Close()
+	defer in.Close()
+	go func() { // a large environment does not fit into the pipe
+		defer feed.Close()
+		feed.Write(input) //nolint:errcheck,gosec // it fails only if ocijail has ended, which attempt reports
+	}()
 	pid, err = reap.Start(argv, &syscall.ProcAttr{
-		Env: os.Environ(), Files: []uintptr{null.Fd(), out.Fd(), out.Fd()},
+		Env: os.Environ(), Files: []uintptr{in.Fd(), out.Fd(), out.Fd()},
 		Sys: &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}, // a probe is useless without the daemon
 	})
 	if err != nil {
