@@ -13,6 +13,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/docker/go-events"
 	"github.com/moby/swarmkit/v2/agent"
 	"github.com/moby/swarmkit/v2/api"
 	"github.com/moby/swarmkit/v2/ca"
@@ -34,6 +35,7 @@ const (
 // taskAgent runs SwarmKit's agent, which runs this node's tasks.
 type taskAgent struct {
 	executor   Executor
+	redescribe <-chan struct{} // see Config
 	hostname   string
 	id         *keys.Identity
 	broker     *connectionbroker.Broker
@@ -72,19 +74,19 @@ func (t *taskAgent) runOnce(ctx context.Context) (again bool, err error) {
 	defer cancel()
 	changes := make(chan *agent.NodeChanges, 1)
 	root, issuer := t.id.Sec.RootCA(), t.id.Sec.IssuerInfo()
+	info := &api.NodeTLSInfo{TrustRoot: root.Certs, CertIssuerPublicKey: issuer.PublicKey, CertIssuerSubject: issuer.Subject}
+	// The agent describes the node again whenever it gets the TLS info, and offers no other way to ask for that.
+	describe := make(chan events.Event)
+	var due chan<- events.Event // describe, or nil
 	a, err := agent.New(&agent.Config{
 		Hostname:         t.hostname,
 		ConnBroker:       t.broker,
 		Executor:         t.executor,
 		DB:               t.tasks.DB,
 		NotifyNodeChange: changes,
-		NotifyTLSChange:  tls,
+		NotifyTLSChange:  describe,
 		Credentials:      t.id.Sec.ClientTLSCreds,
-		NodeTLSInfo: &api.NodeTLSInfo{
-			TrustRoot:           root.Certs,
-			CertIssuerPublicKey: issuer.PublicKey,
-			CertIssuerSubject:   issuer.Subject,
-		},
+		NodeTLSInfo:      info,
 	})
 	if err != nil {
 		return false, err
@@ -125,6 +127,14 @@ func (t *taskAgent) runOnce(ctx context.Context) (again bool, err error) {
 				}
 			}
 			return false, fmt.Errorf("SwarmKit's agent stopped: %w", err)
+		case event := <-tls:
+			if renewed, ok := event.(*api.NodeTLSInfo); ok {
+				info, due = renewed, describe
+			}
+		case <-t.redescribe:
+			due = describe
+		case due <- info:
+			due = nil
 		case c := <-changes:
 			if c.Node != nil {
 				t.registered.Store(true)

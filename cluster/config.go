@@ -31,6 +31,9 @@ type Config struct {
 	AdvertiseAddr string
 	Hostname      string // for `node ls`; "" means the executor's
 	Executor      Executor
+	// Redescribe gets a value when the Executor's description has changed. Otherwise the managers learn it
+	// within 20 s. It may be nil.
+	Redescribe <-chan struct{}
 	// Health returns what this node knows about the health of its tasks of a service, as a
 	// value to encode as JSON. See Node.AskHealth.
 	Health  func(serviceID string) any

@@ -176,7 +176,7 @@ func (m *membership) connect(joined bool) (err error) {
 	m.cert = &certRenewer{TLSRenewer: ca.NewTLSRenewer(m.id.Sec, m.broker, m.id.Paths.RootCA), id: m.id, local: m.local, log: log}
 	m.agent = &taskAgent{
 		executor: addressedExecutor{cfg.Executor, m.advertise, m.record.get().DataPath}, hostname: cfg.Hostname,
-		id: m.id, broker: m.broker, tasks: m.tasks, cert: m.cert, log: log,
+		redescribe: cfg.Redescribe, id: m.id, broker: m.broker, tasks: m.tasks, cert: m.cert, log: log,
 	}
 	m.volumes = volumestate.NewReporter(cfg.Volumes, m.calls, cfg.reports.Boot(), log)
 	m.volumeLeader = &volumestate.Leader{Store: m.store, Raft: m.raft, Nudge: m.nudgeVolumes}

@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strings"
 
+	"satld/internal/loop"
 	"satld/traffic/redirect"
 )
 
@@ -55,6 +56,9 @@ func (r *Redirector) Problem() string {
 	return ""
 }
 
+// ProblemChanged returns a channel for one receiver, which gets a value after Problem has changed.
+func (r *Redirector) ProblemChanged() <-chan struct{} { return r.news }
+
 // mainCheck is what an audit found in a version of the main ruleset.
 type mainCheck struct {
 	done             bool
@@ -82,12 +86,14 @@ func (r *Redirector) auditMainRules(ctx context.Context) error {
 	}
 	switch problem {
 	case r.Problem():
+		return nil
 	case "":
 		r.log.Info("published ports are redirected again")
 	default:
 		r.log.Error("published ports are not redirected", "err", problem)
 	}
 	r.problem.Store(&problem)
+	loop.Nudge(r.news)
 	return nil
 }
 

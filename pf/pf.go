@@ -76,6 +76,7 @@ type Redirector struct {
 	run     command.Runner
 	kernel  bsdsys.Filter
 	problem atomic.Pointer[string]
+	news    chan struct{} // see ProblemChanged
 
 	mu      sync.Mutex // held while the anchors are written or checked; guards the fields below
 	host    hostConfig // by the last readHost
@@ -88,7 +89,7 @@ type Redirector struct {
 // New returns a Redirector. It fails if the main ruleset does not evaluate our anchors,
 // and writes nothing before the first Apply.
 func New(ctx context.Context, cfg Config) (*Redirector, error) {
-	r := &Redirector{cfg: cfg, log: cfg.Logger, run: cfg.Run, anchors: anchors{nat: "satl/nat", rdr: "satl/rdr"}}
+	r := &Redirector{cfg: cfg, log: cfg.Logger, run: cfg.Run, news: make(chan struct{}, 1), anchors: anchors{nat: "satl/nat", rdr: "satl/rdr"}}
 	r.log = cmp.Or(r.log, slog.Default())
 	if r.run == nil {
 		r.run = command.Run

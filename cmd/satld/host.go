@@ -96,10 +96,24 @@ func (h *host) trafficStatus(table *traffic.Table) string {
 
 // filterProblem returns why pf ignores satld's rules, or "". The tables of nftables need nothing from the operator.
 func (h *host) filterProblem() string {
-	if r, ok := h.redirect.(*withForwarder); ok {
-		if filter, ok := r.Redirector.(*pf.Redirector); ok {
-			return filter.Problem()
-		}
+	if filter := h.pf(); filter != nil {
+		return filter.Problem()
 	}
 	return ""
+}
+
+// filterProblemChanged returns a channel that gets a value after filterProblem has changed.
+func (h *host) filterProblemChanged() <-chan struct{} {
+	if filter := h.pf(); filter != nil {
+		return filter.ProblemChanged()
+	}
+	return nil
+}
+
+// pf returns nil unless pf redirects the published ports.
+func (h *host) pf() (filter *pf.Redirector) {
+	if r, ok := h.redirect.(*withForwarder); ok {
+		filter, _ = r.Redirector.(*pf.Redirector)
+	}
+	return filter
 }

@@ -86,7 +86,7 @@ func (x Examiner) Status(ctx context.Context, serviceIDs ...string) (satl.Status
 	return s, nil
 }
 
-// filterProblem returns why a node's packet filter ignores its rules, or "". A description is up to 20 s old.
+// filterProblem returns why a node's packet filter ignores its rules, or "".
 func (x Examiner) filterProblem(n *api.Node) string {
 	switch {
 	case n.ID == x.Cluster.NodeID() && x.FilterProblem != nil:
