@@ -8,7 +8,6 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"time"
 
@@ -153,7 +152,7 @@ func (m *Manager) runCreate(ctx context.Context, spec Spec) (pid int, err error)
 		Errors:  file(errorFile),
 		Timeout: runtimeLimit,
 		Init: shim.Init{
-			End: m.endCommand(spec.ID), TTY: spec.TTY, Stdin: spec.OpenStdin, StdinOnce: spec.StdinOnce, Transient: spec.BuildStep,
+			Jail: m.JailName(spec.ID), TTY: spec.TTY, Stdin: spec.OpenStdin, StdinOnce: spec.StdinOnce, Transient: spec.BuildStep,
 			LogMaxSize: spec.LogMaxSize, LogMaxFiles: spec.LogMaxFiles, LogCompress: spec.LogCompress, Attached: spec.Attached,
 		},
 	}
@@ -211,19 +210,4 @@ func (m *Manager) createMessage(id string) []byte {
 			message = append(message, p.Data...)
 		}
 	}
-}
-
-// endCommand returns the command that the shim runs when the first process has ended. The
-// program has its full path, because the shim does not search PATH.
-func (m *Manager) endCommand(id string) []string {
-	argv := m.host.endCommand(id)
-	if len(argv) == 0 {
-		return nil
-	}
-	path, err := exec.LookPath(argv[0])
-	if err != nil {
-		m.log.Warn("remaining processes of an ended container will run until it is deleted", "container", id, "err", err)
-		return nil
-	}
-	return append([]string{path}, argv[1:]...)
 }

@@ -172,14 +172,6 @@ func (h *freebsdHost) shortenTimeWait(ctx context.Context, jid int) error {
 	return err
 }
 
-// endCommand implements host.
-func (h *freebsdHost) endCommand(id string) []string { return removeJail(id) }
-
-// removeJail returns the command that removes a jail and kills its processes at once. `jail
-// -r` would wait for stop.timeout seconds, which only a configuration file can change
-// (jail(8)).
-func removeJail(name string) []string { return []string{"jail", "-R", name} }
-
 // cleanUp implements host.
 func (h *freebsdHost) cleanUp(ctx context.Context, id string) error {
 	h.clocks.forget(id)
@@ -270,7 +262,7 @@ func (h *freebsdHost) endProcesses(ctx context.Context, id string, ours bool) er
 			return nil
 		}
 		if !j.Dying {
-			if _, removeErr = h.tool(ctx, removeJail(id)...); removeErr == nil {
+			if removeErr = bsdsys.Host.RemoveJail(ctx, id); removeErr == nil {
 				continue
 			}
 		}

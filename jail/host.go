@@ -24,9 +24,6 @@ type host interface {
 	// created is called when the container exists and its first process waits to be
 	// started.
 	created(ctx context.Context, spec Spec) error
-	// endCommand returns the command that kills the container's other processes after the
-	// first one has ended. It is nil if the kernel does that.
-	endCommand(id string) []string
 	// cleanUp is called when the first process is gone. It returns when no process of
 	// the container is left, and removes what the runtime created. It can be repeated
 	// after a failure or a crash at any step.

@@ -34,7 +34,6 @@ type linuxHost struct {
 }
 
 func (linuxHost) created(context.Context, Spec) error               { return nil }
-func (linuxHost) endCommand(string) []string                        { return nil } // the kernel kills a PID namespace when its first process ends
 func (linuxHost) jailRemains(context.Context, string) (bool, error) { return false, nil }
 func (linuxHost) dying(context.Context) ([]DyingJail, error)        { return nil, nil }
 func (linuxHost) runsLinux(context.Context) error                   { return nil }

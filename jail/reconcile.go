@@ -53,8 +53,7 @@ func (h *freebsdHost) tryReconcile(ctx context.Context) error {
 			continue
 		}
 		h.log.Warn("removing jail of unknown container", "jail", name)
-		_, err = h.tool(ctx, removeJail(name)...)
-		errs = append(errs, err)
+		errs = append(errs, bsdsys.Host.RemoveJail(ctx, name))
 	}
 	hasContainer := func(name string) bool { return mayExist(h.dir.Container(name)) }
 	for _, name := range abandoned(records, hasContainer) {

@@ -132,7 +132,7 @@ func (s *jailSweeper) sweep(ctx context.Context, name string) (dying bool, err e
 		return false, err
 	}
 	if found && !j.Dying {
-		if _, err := s.tool(ctx, removeJail(name)...); err != nil {
+		if err := bsdsys.Host.RemoveJail(ctx, name); err != nil {
 			return false, err
 		}
 	}

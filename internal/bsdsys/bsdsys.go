@@ -37,6 +37,8 @@ type System interface {
 	HasModule(ctx context.Context, name string) (bool, error)
 	// Jails includes the dying ones.
 	Jails(ctx context.Context) ([]Jail, error)
+	// RemoveJail kills the processes of a live jail, which is then dying or gone.
+	RemoveJail(ctx context.Context, name string) error
 	// Processes returns the sorted pids of a jail, without zombies.
 	Processes(ctx context.Context, jid int) ([]int, error)
 	// CPUTime returns that of a jail's processes, and of the children that they have reaped.

@@ -38,6 +38,19 @@ func (kernel) Jails(context.Context) (all []Jail, err error) {
 	}
 }
 
+func (kernel) RemoveJail(_ context.Context, name string) error {
+	jid, err := jailGet(0, cString("name"), cString(name))
+	if err == nil {
+		if _, _, errno := unix.Syscall(unix.SYS_JAIL_REMOVE, uintptr(jid), 0, 0); errno != 0 { //nolint:gosec // it is positive
+			err = os.NewSyscallError("jail_remove", errno)
+		}
+	}
+	if err != nil {
+		return fmt.Errorf("remove jail %s: %w", name, err)
+	}
+	return nil
+}
+
 // JailID returns the number of a jail, which may be dying.
 func JailID(name string) (int, error) {
 	jid, err := jailGet(jailDying, cString("name"), cString(name))

@@ -51,8 +51,9 @@ type Init struct {
 	Ticks   uint64 // its start (StartTicks), which distinguishes it from later processes with the same pid
 	Waiting string `json:",omitempty"` // its command line before it is started
 	OOMFile string `json:",omitempty"` // see cgroup.OOMFile
-	// End is a command that ends the container's other processes after the first one, if the
-	// kernel does not do that.
+	// Jail is removed when the first process has ended, which ends the others. Linux does that by itself.
+	Jail string `json:",omitempty"`
+	// End is a command with the same purpose, in the records of earlier releases.
 	End         []string   `json:",omitempty"`
 	TTY         bool       `json:",omitempty"`
 	Stdin       bool       `json:",omitempty"`

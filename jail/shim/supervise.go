@@ -3,6 +3,7 @@
 package shim
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -12,6 +13,7 @@ import (
 	"slices"
 	"time"
 
+	"satld/internal/bsdsys"
 	"satld/internal/loop"
 )
 
@@ -56,10 +58,13 @@ func retryWrite(c *container, write func() error) {
 // endOthers ends processes that are left after the first one, if the kernel does not do that.
 // They would hold the output open, and continue to run.
 func (s *server) endOthers(c *container) {
-	if len(c.init.End) == 0 {
-		return
+	var err error
+	if c.init.Jail != "" {
+		err = bsdsys.Host.RemoveJail(context.Background(), c.init.Jail)
+	} else if len(c.init.End) > 0 {
+		err = s.runQuietly(c.init.End, endLimit)
 	}
-	if err := s.runQuietly(c.init.End, endLimit); err != nil { // also if there are none
+	if err != nil { // also if there are none
 		slog.Warn("cannot end remaining processes of container", "container", c.id, "err", err)
 	}
 }

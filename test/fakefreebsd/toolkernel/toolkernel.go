@@ -57,6 +57,11 @@ func (k kernel) Jails(ctx context.Context) (all []bsdsys.Jail, err error) {
 	return all, err
 }
 
+func (k kernel) RemoveJail(ctx context.Context, name string) error {
+	_, err := k.run(ctx, "jail", "-R", name)
+	return err
+}
+
 func (k kernel) Processes(ctx context.Context, jid int) (pids []int, err error) {
 	out, err := k.run(ctx, "ps", "-ax", "-o", "jid=", "-o", "pid=", "-o", "stat=")
 	for line := range strings.Lines(out) {
