@@ -11,12 +11,18 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/promauto"
 
+	"satld/internal/bsdsys"
+	"satld/internal/loop"
+	"satld/internal/platform"
 	"satld/network"
 )
 
 // repairInterval is the time between two checks of the networks. The packet filter is
 // checked as often.
 const repairInterval = 5 * time.Second
+
+// repairDelay is the time from the loss of a link to the check, so that one check follows many changes.
+const repairDelay = 250 * time.Millisecond
 
 // networkRepair restores networks that another program changed.
 type networkRepair struct {
@@ -32,15 +38,32 @@ type networkRepair struct {
 func (r *networkRepair) run(ctx context.Context) error {
 	tick := time.NewTicker(repairInterval)
 	defer tick.Stop()
+	lost := make(chan struct{}, 1)
+	watching := loop.Go(func() { r.watch(ctx, lost) })
+	defer func() { <-watching }()
 	for {
 		select {
 		case <-ctx.Done():
 			return ctx.Err()
 		case <-tick.C:
-			begun := time.Now()
-			r.pass(ctx)
-			r.passes.observe(time.Since(begun), r.lastErr == "")
+		case <-lost:
+			if !loop.Sleep(ctx, repairDelay) {
+				return ctx.Err()
+			}
 		}
+		begun := time.Now()
+		r.pass(ctx)
+		r.passes.observe(time.Since(begun), r.lastErr == "")
+	}
+}
+
+// watch nudges lost when FreeBSD reports the loss of a link or an address.
+func (r *networkRepair) watch(ctx context.Context, lost chan<- struct{}) {
+	if platform.OS != "freebsd" {
+		return
+	}
+	if err := bsdsys.Host.WatchLinks(ctx, func() { loop.Nudge(lost) }); err != nil {
+		r.log.Warn("cannot watch interfaces; only the periodic check repairs them", "err", err)
 	}
 }
 

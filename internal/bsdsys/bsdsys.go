@@ -16,7 +16,7 @@ import (
 // Host is the kernel of this machine. It is nil on other systems than FreeBSD, unless a test has set a fake one.
 var Host Kernel
 
-// Kernel is a FreeBSD kernel. Only a fake one looks at the contexts.
+// Kernel is a FreeBSD kernel. Except in WatchLinks, only a fake one looks at the contexts.
 type Kernel interface {
 	System
 	Network
@@ -77,6 +77,8 @@ type Network interface {
 	Interface(ctx context.Context, name string) (Interface, error)
 	// Change stops at the first setting that fails.
 	Change(ctx context.Context, c Change) error
+	// WatchLinks calls lost whenever an interface goes down or loses an address, until ctx ends.
+	WatchLinks(ctx context.Context, lost func()) error
 	// RouteMTU returns the MTU of the route to an IPv4 address, or 0 if there is none.
 	RouteMTU(ctx context.Context, to netip.Addr) (int, error)
 	// AddBlackhole adds a route that drops the packets for an IPv4 prefix, unless the prefix has a route.

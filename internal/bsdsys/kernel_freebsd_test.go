@@ -14,11 +14,13 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"satld/internal/bsdsys"
 	"satld/internal/command"
 	"satld/test/fakefreebsd/toolkernel"
 	"satld/test/jailtest"
+	"satld/test/testutil"
 )
 
 func TestMain(m *testing.M) { jailtest.Main(m) }
@@ -122,6 +124,31 @@ func TestNetwork(t *testing.T) {
 		if !errors.Is(err, bsdsys.ErrNoInterface) {
 			t.Errorf("missing interface: %v", err)
 		}
+	}
+}
+
+func TestWatchLinks(t *testing.T) {
+	jailtest.Require(t)
+	const bridge = "bridge962"
+	run(t, "ifconfig "+bridge+" create", "")
+	defer run(t, "ifconfig "+bridge+" destroy", "")
+	for _, change := range []string{"down", "inet 10.67.8.1 -alias"} {
+		ctx, cancel := context.WithCancel(t.Context())
+		done := make(chan error, 1)
+		go func() { done <- bsdsys.Host.WatchLinks(ctx, cancel) }()
+		for begun := time.Now(); ctx.Err() == nil; { // the watch may not have begun yet
+			if testutil.Expired(begun, time.Minute) {
+				t.Errorf("%s was not reported", change)
+				break
+			}
+			if i, err := bsdsys.Host.Interface(ctx, bridge); err != nil || len(i.Inet) == 0 {
+				run(t, "ifconfig "+bridge+" inet 10.67.8.1/24", "")
+			}
+			run(t, "ifconfig "+bridge+" up", "")
+			run(t, "ifconfig "+bridge+" "+change, "")
+		}
+		cancel()
+		jailtest.Must(t, <-done)
 	}
 }
 

@@ -53,6 +53,12 @@ func (k kernel) Change(ctx context.Context, c bsdsys.Change) error {
 	return err
 }
 
+// WatchLinks reports nothing, so tests depend on the periodic repair.
+func (kernel) WatchLinks(ctx context.Context, _ func()) error {
+	<-ctx.Done()
+	return nil
+}
+
 func (k kernel) RouteMTU(ctx context.Context, to netip.Addr) (int, error) {
 	out, err := k.run(ctx, "route", "-n", "get", to.String())
 	// Without a route, that of FreeBSD 14 prints the same message, but succeeds.
