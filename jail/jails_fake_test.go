@@ -36,7 +36,7 @@ func fakeNode(t *testing.T, prepare func(f *fakefreebsd.Fake)) *node {
 	return newNode(t)
 }
 
-var scratch = regexp.MustCompile(`\b(probe|exec)-[0-9]+`)
+var scratch = regexp.MustCompile(`\bexec-[0-9]+`)
 
 // The commands that are run for one container, in order. The golden file is
 // worth reading.
@@ -64,7 +64,7 @@ func TestJailCommandLines(t *testing.T) {
 	last := ""
 	for _, c := range n.fake().Calls() {
 		line := strings.NewReplacer(n.state, "/STATE", s.ID, "ID").Replace(c.String())
-		line = scratch.ReplaceAllString(line, "$1-N") // names of temporary files
+		line = scratch.ReplaceAllString(line, "exec-N") // names of temporary files
 		if line != last {                             // the number of repetitions depends on timing
 			fmt.Fprintln(&got, line)
 		}
