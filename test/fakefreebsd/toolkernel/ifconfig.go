@@ -75,7 +75,6 @@ func parseHead(line string) (bsdsys.Interface, bool) {
 		return bsdsys.Interface{}, false
 	}
 	set := flagsIn(rest)
-	_, rest, _ = strings.Cut(rest, ">")
 	i := bsdsys.Interface{Name: name, Up: slices.Contains(set, "UP"), Running: slices.Contains(set, "RUNNING"), Loopback: slices.Contains(set, "LOOPBACK")}
 	fields := strings.Fields(rest)
 	if at := slices.Index(fields, "mtu"); at >= 0 && at+1 < len(fields) {
