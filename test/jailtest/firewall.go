@@ -11,7 +11,8 @@ import (
 	"testing"
 )
 
-// firewall is the pf.conf of docs/freebsd.md, except that ssh passes on all interfaces.
+// firewall is the pf.conf of docs/freebsd.md, except that ssh passes on all interfaces. The session
+// that runs the tests is already open, and may have no state in pf.
 const firewall = `ext_if = %q
 tasks = %q
 set skip on lo0
@@ -19,7 +20,8 @@ nat-anchor "satl/*"
 rdr-anchor "satl/*"
 anchor "satl/*"
 block all
-pass in proto tcp to port ssh
+pass in proto tcp to port ssh no state
+pass out proto tcp from port ssh no state
 pass out on $ext_if
 %s`
 
