@@ -42,7 +42,9 @@ func runInJail(ctx context.Context, self []string, jid int) (sockets, error) {
 	defer cancel()
 	var stderr bytes.Buffer
 	cmd := exec.CommandContext(ctx, self[0], append(self[1:len(self):len(self)], strconv.Itoa(jid))...)
-	cmd.Stdin, cmd.Stderr, cmd.Env = theirs, &stderr, []string{} // the jail can see the process
+	cmd.Stdin, cmd.Stderr = theirs, &stderr
+	// The jail can see the process, so it inherits no environment. It is too short-lived to gain from threads or garbage collection.
+	cmd.Env = []string{"GOGC=off", "GOMAXPROCS=1"}
 	if err := cmd.Run(); err != nil {
 		return nil, fmt.Errorf("%s: %w: %s", cmd, cmp.Or(context.Cause(ctx), err), bytes.TrimSpace(stderr.Bytes()))
 	}
