@@ -121,7 +121,7 @@ func (r *Redirector) pfctl(ctx context.Context, c call) (string, error) {
 }
 
 // Apply replaces the contents of the anchors with rules. Applying the same rules again is a
-// repair: it loads both anchors as a whole.
+// repair: it loads both anchors as a whole, unless they are intact.
 func (r *Redirector) Apply(ctx context.Context, rules redirect.Rules) error {
 	if !hasIPv6(rules.Subnets) {
 		rules = rules.Family(false) // package forward serves all IPv6 clients, and the kernel may lack IPv6
@@ -137,7 +137,10 @@ func (r *Redirector) Apply(ctx context.Context, rules redirect.Rules) error {
 	}
 	old := r.written
 	if old != nil && old.rules.Equal(now.rules) {
-		old = nil
+		// With many services a load takes seconds, for which a withdrawal would have to wait.
+		if intact, err := r.holds(ctx); !intact || err != nil {
+			old = nil
+		}
 	}
 	return r.write(ctx, old, now)
 }
@@ -215,14 +218,18 @@ func (r *Redirector) killLeftovers(ctx context.Context, now redirect.Rules) erro
 	return nil
 }
 
-// version returns a text that changes with the rules in the anchors.
-func (r *Redirector) version(ctx context.Context) (string, error) {
-	nat, natErr := r.kernel.RulesVersion(ctx, r.anchors.nat)
-	rdr, rdrErr := r.kernel.RulesVersion(ctx, r.anchors.rdr)
-	if err := cmp.Or(natErr, rdrErr); err != nil {
-		return "", fmt.Errorf("list pf anchors: %w", err)
+// version returns a text that changes with the rules in the anchors, and with the names of their tables:
+// a constant table cannot be changed, but it can be deleted.
+func (r *Redirector) version(ctx context.Context) (version string, err error) {
+	for _, anchor := range []string{r.anchors.nat, r.anchors.rdr} {
+		rules, rulesErr := r.kernel.RulesVersion(ctx, anchor)
+		tables, tablesErr := r.kernel.Tables(ctx, anchor)
+		if err := cmp.Or(rulesErr, tablesErr); err != nil {
+			return "", fmt.Errorf("list pf anchors: %w", err)
+		}
+		version += fmt.Sprintln(rules, slices.Sorted(slices.Values(tables)))
 	}
-	return nat + rdr, nil
+	return version, nil
 }
 
 // Clear empties both anchors. If that fails for one, it still empties the other.

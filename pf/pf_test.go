@@ -219,6 +219,7 @@ func TestAudit(t *testing.T) {
 			m.anchors["satl/rdr"].tables["satl_p8080_tcp_80"] = []string{"10.88.0.2", "10.88.0.9"}
 		},
 		"closed by another program": func(m *memory) { m.anchors["satl/rdr"].tables["satl_c8080_tcp"] = []string{"0.0.0.0/0"} },
+		"constant table killed":     func(m *memory) { delete(m.anchors["satl/nat"].tables, "satl_networks") },
 		"table killed":              func(m *memory) { delete(m.anchors["satl/rdr"].tables, "satl_p8080_tcp_80") },
 	} {
 		m := newMemory()
@@ -240,6 +241,25 @@ func TestAudit(t *testing.T) {
 		if m.holds("satl/rdr") != was || m.anchors["satl/rdr"].text != text {
 			t.Errorf("%s: not repaired", name)
 		}
+	}
+}
+
+// The periodic Apply of the same rules loads them only if the anchors differ, even without an audit.
+func TestRepeatedApply(t *testing.T) {
+	m := newMemory()
+	r, rules := open(t, m), rulesOf(web("10.88.0.2:80"))
+	loads := func() bool {
+		m.calls = nil
+		must(t, r.Apply(t.Context(), rules))
+		return slices.ContainsFunc(m.calls, func(c string) bool { return strings.Contains(c, " -f -") })
+	}
+	if first, second := loads(), loads(); !first || second {
+		t.Errorf("loaded at first: %t, and again: %t", first, second)
+	}
+	was := m.holds("satl/rdr")
+	m.anchors["satl/rdr"].tables["satl_p8080_tcp_80"] = nil
+	if !loads() || m.holds("satl/rdr") != was {
+		t.Errorf("not repaired: %s", m.holds("satl/rdr"))
 	}
 }
 

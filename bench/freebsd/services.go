@@ -102,7 +102,7 @@ func (d *daemon) scale(ctx context.Context, replicas uint64) error {
 	return d.awaitTasks(ctx, 0, replicas)
 }
 
-// measureScaling reports the lowest counts, because other rounds include what satld does once a minute.
+// measureScaling reports the lowest counts, because other rounds can include periodic work.
 func (d *daemon) measureScaling(ctx context.Context) error {
 	counts := map[uint64][]int{}
 	for _, replicas := range slices.Repeat([]uint64{2, 1}, scaleRounds) {

@@ -19,6 +19,9 @@ import (
 // It does not know the limits, and sends no packets.
 type Tools struct{ Run command.Runner }
 
+// errEmptyAnchor is what pfctl of FreeBSD 15 says about an anchor without rules.
+const errEmptyAnchor command.Message = "does not exist"
+
 func (t Tools) pfctl(ctx context.Context, args ...string) (string, error) {
 	return t.Run(ctx, command.New(append([]string{"pfctl"}, args...)...))
 }
@@ -37,7 +40,7 @@ func (t Tools) RulesVersion(ctx context.Context, anchor string) (version string,
 			args = append([]string{"-a", anchor, "-P"}, args...)
 		}
 		out, err := t.pfctl(ctx, args...)
-		if err != nil && !errors.Is(err, command.Message("does not exist")) { // the anchor is empty
+		if err != nil && !errors.Is(err, errEmptyAnchor) {
 			return "", err
 		}
 		version += out
@@ -64,6 +67,9 @@ func (Tools) BlocksTasks(context.Context, netip.Prefix) (bool, error) {
 // Tables implements Filter.
 func (t Tools) Tables(ctx context.Context, anchor string) ([]string, error) {
 	out, err := t.pfctl(ctx, "-a", anchor, "-s", "Tables")
+	if errors.Is(err, errEmptyAnchor) {
+		return nil, nil
+	}
 	return strings.Fields(out), err
 }
 

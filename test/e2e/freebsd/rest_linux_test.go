@@ -21,7 +21,7 @@ func TestCommandsAtRest(t *testing.T) {
 		r.awaitRunning(fmt.Sprint("web", i), 1)
 	}
 	first := len(r.Calls())
-	// Some rounds have the end of the starts, or what happens once a minute.
+	// Some rounds have the end of the starts.
 	r.eventually("two rounds of audits have started no process", func() bool {
 		audits := 0
 		for _, c := range r.Calls()[first:] {
