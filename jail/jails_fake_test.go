@@ -65,7 +65,7 @@ func TestJailCommandLines(t *testing.T) {
 	for _, c := range n.fake().Calls() {
 		line := strings.NewReplacer(n.state, "/STATE", s.ID, "ID").Replace(c.String())
 		line = scratch.ReplaceAllString(line, "exec-N") // names of temporary files
-		if line != last {                             // the number of repetitions depends on timing
+		if line != last {                               // the number of repetitions depends on timing
 			fmt.Fprintln(&got, line)
 		}
 		last = line
