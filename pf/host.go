@@ -37,8 +37,12 @@ func missingAnchorLines(nat, rules string) (missing []string) {
 type missingLinesError struct{ missing []string }
 
 func (e missingLinesError) Error() string {
+	missing := strings.Join(e.missing, " and ")
+	if len(e.missing) == len(anchorLines) {
+		missing = "which are all"
+	}
 	return fmt.Sprintf("pf ignores satld's anchors, %s missing: add these three lines to /etc/pf.conf unless it has them, translation before filter rules, and reload it (pfctl -f /etc/pf.conf): %s",
-		strings.Join(e.missing, " and "), strings.Join(anchorLines, "; "))
+		missing, strings.Join(anchorLines, "; "))
 }
 
 // mainRules returns the filter rules of the main ruleset, and a missingLinesError if it does not
