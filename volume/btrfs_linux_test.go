@@ -220,26 +220,28 @@ func TestBtrfsRestoredAsDirectory(t *testing.T) {
 // A size also limits the data that a rollback or a clone has brought.
 func TestBtrfsSize(t *testing.T) {
 	s := open(t, btrfsDisk(t))
-	v := create(t, s, Spec{Name: "data", Options: map[string]string{"size": "10M"}}, "")
-	store := s.storage(s.get("data"))
-	fill := func(size int) error { return os.WriteFile(filepath.Join(v.Path, "file"), make([]byte, size), 0o600) }
-	for _, prepare := range []func() error{
-		func() error { return nil },
-		func() error {
-			return errors.Join(fill(0), store.snapshot(t.Context(), v.Path, "first", nil), store.rollback(t.Context(), v.Path, "first", nil, false))
-		},
-	} {
-		try(t, prepare())
-		if _, err := s.Mount(t.Context(), "data", "c1"); err != nil {
-			t.Fatal(err)
+	for name, rollBack := range map[string]bool{"new": false, "rolled-back": true} {
+		v := create(t, s, Spec{Name: name, Options: map[string]string{"size": "10M"}}, "")
+		fill := func(file string, size int) error {
+			return os.WriteFile(filepath.Join(v.Path, file), make([]byte, size), 0o600)
 		}
-		if err := fill(20 << 20); !errors.Is(err, unix.EDQUOT) {
-			t.Errorf("wrote 20 MB to a volume of 10 MB: %v", err)
+		mount := func() {
+			_, err := s.Mount(t.Context(), name, "c1")
+			try(t, err)
 		}
-		try(t, fill(5<<20))
+		mount()
+		if store := s.storage(s.get(name)); rollBack {
+			try(t, fill("file", 0), store.snapshot(t.Context(), v.Path, "first", nil), store.rollback(t.Context(), v.Path, "first", nil, false))
+			mount()
+		}
+		try(t, fill("file", 5<<20))
 		unix.Sync()
-		if n, err := s.Usage(t.Context(), "data"); err != nil || n < 5<<20 || n > 6<<20 {
-			t.Errorf("usage %d, %v", n, err)
+		if n, err := s.Usage(t.Context(), name); err != nil || n < 5<<20 || n > 6<<20 {
+			t.Errorf("%s: usage %d, %v", name, n, err)
+		}
+		// This comes last: at its limit, btrfs may refuse even to truncate a file.
+		if err := fill("more", 20<<20); !errors.Is(err, unix.EDQUOT) {
+			t.Errorf("%s: wrote 20 MB to a volume of 10 MB: %v", name, err)
 		}
 	}
 }
