@@ -102,7 +102,7 @@ test-race-e2e: setup-race
 	$(GO) build -o $(RACE)/ ./cmd/satl ./cmd/satl-init ./test/e2e/testapp
 	CGO_ENABLED=1 $(GO) build -race -o $(RACE)/ ./cmd/satld
 	$(WITH_TOOLS) SATL_E2E_BIN=$(RACE) GORACE="log_path=$(RACE)/report exitcode=0 atexit_sleep_ms=0" \
-		$(GO) test -count=1 -timeout 90m -parallel 4 -run '$(RUN)' -skip '^TestLimits' ./test/e2e
+		$(GO) test -count=1 -timeout 90m -p 1 -parallel 4 -run '$(RUN)' -skip '^TestLimits' $$(scripts/e2e-packages)
 	find $(RACE) -name 'report.*' -exec awk -v RS='=+\n' \
 		'/DATA RACE/ && !/[Ww]rite at [^\n]*\n[^\n]*($(KNOWN_RACES))\(\)/ { print; found = 1 } END { exit found }' {} +
 
@@ -118,12 +118,12 @@ upgrade-test: setup
 		[ -e "$$out/satld" ] || { git archive --prefix $$r/ -o "$$src/tar" $$r && tar -xf "$$src/tar" -C "$$src" && \
 			$(GO) -C "$$src/$$r" build -ldflags "-s -w -X main.version=$$r" -o "$$out/" ./cmd/satld ./cmd/satl ./cmd/satl-init; } || exit; \
 	done && \
-	$(WITH_TOOLS) $(GO) test -count=1 -timeout 60m -v ./test/e2e -run '^TestUpgrade$$' -rate 40 -releases "$$dirs"
+	$(WITH_TOOLS) $(GO) test -count=1 -timeout 60m -v ./test/e2e/cluster -run '^TestUpgrade$$' -rate 40 -releases "$$dirs"
 
 # The end-to-end tests that kill leaders, with more kills than in make test, and those that
 # fill a manager to its limits. Results are in docs/performance.md.
 soak: setup
-	$(WITH_TOOLS) $(GO) test -count=1 -timeout 60m -parallel 1 -v ./test/e2e -run '^(TestSoak|TestLostNode|TestHistory|TestSevenManagers|TestRebalance|TestLimitsFit)$$' \
+	$(WITH_TOOLS) $(GO) test -count=1 -timeout 60m -parallel 1 -v ./test/e2e/cluster -run '^(TestSoak|TestLostNode|TestHistory|TestSevenManagers|TestRebalance|TestLimitsFit)$$' \
 		-seven -rebalance -all-limits -election 5s -rate 40 -kills 30 -lost 5 -history-kills 20 -history-operations 20000
 
 SEED   ?= $$(date +%s)0000
@@ -139,7 +139,7 @@ CHAOS_CLUSTERS ?= 3
 chaos: setup
 	mkdir -p $(BIN)/chaos
 	steps=$$([ -z '$(CHAOS_STEPS)' ] || realpath $(CHAOS_STEPS)) && \
-	$(WITH_TOOLS) $(GO) test -count=1 -timeout 0 -v -artifacts -outputdir $(ABS_BIN)/chaos ./test/e2e -run '^TestChaos$$' \
+	$(WITH_TOOLS) $(GO) test -count=1 -timeout 0 -v -artifacts -outputdir $(ABS_BIN)/chaos ./test/e2e/cluster -run '^TestChaos$$' \
 		-chaos $(CHAOS_TIME) -chaos-seed $(CHAOS_SEED) -chaos-clusters $(CHAOS_CLUSTERS) -chaos-steps "$$steps"
 
 # Dockerfiles, Compose files, the test suites of client libraries and lazydocker; see test/clients. DOCKER_PY and

@@ -4,6 +4,8 @@
 // runtime, network namespaces and packet filter, with the docker CLI as the
 // client.
 //
+// The tests are in a package for each subject, and share internal/harness.
+//
 // Every test starts its own daemon in a scratch directory and fails if a
 // process, mount, interface, namespace or nft table is left behind. All daemons
 // run in a separate network and mount namespace. The tests need root, runc, nft

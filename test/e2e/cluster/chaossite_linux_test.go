@@ -1,0 +1,219 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+package cluster
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"log"
+	"net"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
+	"strings"
+	"sync"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/docker/docker/api/types/mount"
+	"github.com/docker/docker/api/types/swarm"
+	"github.com/google/go-containerregistry/pkg/registry"
+	"github.com/google/go-containerregistry/pkg/v1/remote"
+	"github.com/google/go-containerregistry/pkg/v1/tarball"
+
+	"satld/internal/loop"
+	"satld/test/e2e/internal/harness"
+	"satld/test/internal/chaos"
+	"satld/test/internal/operator"
+	"satld/test/internal/schedule"
+	"satld/test/nettest"
+)
+
+// chaosRegistry is in the client's namespace.
+const chaosRegistry = "10.77.0.100:5000"
+
+// chaosSite is the cluster of a schedule, with its registry and its faults.
+type chaosSite struct {
+	*harness.Site
+	rec     *chaos.Recorder
+	control string // the directory with the recorder's socket
+	faults  sync.WaitGroup
+	wiring  sync.Mutex // held while drop rules are written
+}
+
+func newChaosSite(t *testing.T, s schedule.Schedule) *chaosSite {
+	c := &chaosSite{Site: harness.NewSite(t, 0), rec: chaos.NewRecorder()}
+	var err error
+	c.control, err = os.MkdirTemp(harness.Scratch, "") // t.TempDir can be too long for a socket
+	nettest.Must(t, err)
+	c.serve("unix", filepath.Join(c.control, "socket"), c.rec)
+	c.serve("tcp", chaosRegistry, c.registry(s.Managers+s.Workers))
+	for i := range s.Managers + s.Workers {
+		c.AddNode("--node-name", schedule.Node(i+1).String(), "--insecure-registries", chaosRegistry)
+		if i >= s.Managers {
+			c.Join(i, "worker")
+		} else if i > 0 {
+			c.Join(i, "manager")
+		}
+	}
+	harness.Eventually(t, time.Minute, "all nodes are Ready", func() bool {
+		return strings.Count(c.Nodes[0].Docker("node", "ls"), " Ready ") == len(c.Nodes)
+	})
+	return c
+}
+
+// serve runs a server in the client's namespace until the test ends.
+func (c *chaosSite) serve(network, addr string, h http.Handler) {
+	server := &httptest.Server{Config: &http.Server{Handler: h}}
+	nettest.Must(c.T, nettest.Open(c.T, harness.NetnsDir+c.ClientNS()).Do(func() (err error) {
+		server.Listener, err = net.Listen(network, addr)
+		return err
+	}))
+	server.Start()
+	c.T.Cleanup(func() { server.CloseClientConnections(); server.Close() })
+}
+
+// registry has the test image under every tag of app. It stalls for nodes with slow pulls.
+func (c *chaosSite) registry(nodes int) http.Handler {
+	store := registry.New(registry.Logger(log.New(io.Discard, "", 0)))
+	upload := httptest.NewServer(store)
+	defer upload.Close()
+	archive, err := harness.AppImage()
+	nettest.Must(c.T, err)
+	img, err := tarball.ImageFromPath(archive, new(harness.Tag("app:1")))
+	nettest.Must(c.T, err)
+	nettest.Must(c.T, remote.Write(harness.Tag(upload.Listener.Addr().String()+"/app:v"), img))
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		for i := range nodes {
+			for strings.HasPrefix(r.RemoteAddr, c.Addr(i)+":") && c.rec.Suffers(schedule.Node(i+1), schedule.SlowPulls) {
+				if !loop.Sleep(r.Context(), chaos.Tick) {
+					return
+				}
+			}
+		}
+		if manifest := "/v2/app/manifests/v"; strings.HasPrefix(r.URL.Path, manifest) {
+			r.URL.Path = manifest
+		}
+		store.ServeHTTP(w, r)
+	})
+}
+
+func (c *chaosSite) operator(n schedule.Node) *operator.Operator {
+	return &operator.Operator{
+		API: puppetSpecs{harness.UnixClient(c.Nodes[n-1].Sock, 0).Transport, c.control},
+		Image: func(s schedule.Service) string {
+			if s[schedule.App] == schedule.Missing {
+				return fmt.Sprint(chaosRegistry, "/missing:v", s[schedule.Version])
+			}
+			return fmt.Sprint(chaosRegistry, "/app:v", s[schedule.Version])
+		},
+	}
+}
+
+// puppetSpecs connects the tasks of each spec that passes it to the recorder.
+type puppetSpecs struct {
+	api     http.RoundTripper
+	control string
+}
+
+func (p puppetSpecs) RoundTrip(r *http.Request) (*http.Response, error) {
+	if r.Method != http.MethodPost || !strings.HasPrefix(r.URL.Path, "/services/") {
+		return p.api.RoundTrip(r)
+	}
+	var spec swarm.ServiceSpec
+	if err := json.NewDecoder(r.Body).Decode(&spec); err != nil {
+		return nil, err
+	}
+	if c := spec.TaskTemplate.ContainerSpec; c.Command == nil {
+		c.Command, c.Env = []string{"/app", "-puppet", "/ctl/socket"}, append(c.Env, chaos.EnvPlace)
+		c.Mounts = append(c.Mounts, mount.Mount{Type: mount.TypeBind, Source: p.control, Target: "/ctl"})
+	}
+	body, err := json.Marshal(spec)
+	if err != nil {
+		return nil, err
+	}
+	r = r.Clone(r.Context())
+	r.Body, r.GetBody, r.ContentLength = io.NopCloser(bytes.NewReader(body)), nil, int64(len(body))
+	return p.api.RoundTrip(r)
+}
+
+func (c *chaosSite) request(service string, i int) {
+	c.rec.Request(service, schedule.Node(i+1), func(path string) error {
+		_, err := c.Fetch(fmt.Sprintf("%s:%d%s", c.Addr(i), operator.Port(service), path))
+		for errors.Unwrap(err) != nil { // without their addresses, equal failures share a line of the timeline
+			err = errors.Unwrap(err)
+		}
+		return err
+	})
+}
+
+// harm starts a fault of a node, which ends in the background.
+func (c *chaosSite) harm(step schedule.Step) {
+	if step.Op >= schedule.Freeze && c.rec.Away(step.Node) {
+		c.rec.Note("  skipped: its daemon is away already")
+		return
+	}
+	i := int(step.Node - 1)
+	d, end, repair := c.Nodes[i], c.rec.Begin(step), func() {}
+	switch step.Op {
+	case schedule.SlowPulls: // the registry asks the recorder
+	case schedule.Unplug, schedule.Cut:
+		c.rewire()
+		repair = func() { end(); c.rewire() }
+	case schedule.Freeze:
+		harness.Signal(c.T, d.Cmd.Process.Pid, syscall.SIGSTOP)
+		repair = func() { harness.Signal(c.T, d.Cmd.Process.Pid, syscall.SIGCONT) }
+	case schedule.Stop:
+		d.Term()
+		repair = d.Start
+	case schedule.Kill:
+		d.Kill()
+		repair = d.Start
+	case schedule.PowerOff:
+		c.powerOff(i)
+		repair = func() { c.rec.EndTasks(step.Node); c.Cut(i, false); d.Start() } // one may have been starting
+	default:
+		c.T.Fatalf("cannot play %v", step)
+	}
+	c.faults.Go(func() {
+		defer end()
+		time.Sleep(step.For)
+		repair()
+		c.rec.Note("end of " + step.String())
+	})
+}
+
+// rewire drops the packets between the nodes that are cut from each other now. The client still reaches all.
+func (c *chaosSite) rewire() {
+	c.wiring.Lock()
+	defer c.wiring.Unlock()
+	for i := range c.Nodes {
+		var from []int
+		for j := range c.Nodes {
+			if c.rec.Cut(schedule.Node(i+1), schedule.Node(j+1)) {
+				from = append(from, j)
+			}
+		}
+		dropPacketsFrom(c.Site, i, from...)
+	}
+}
+
+// powerOff takes a node's link, processes and packet filter rules. Its interfaces, mounts and boot ID stay.
+func (c *chaosSite) powerOff(i int) {
+	d := c.Nodes[i]
+	c.Cut(i, true)
+	d.Kill()
+	for _, pid := range harness.ProcessesOf(d.Dir + "/") {
+		if err := syscall.Kill(pid, syscall.SIGKILL); !errors.Is(err, syscall.ESRCH) {
+			nettest.Must(c.T, err)
+		}
+	}
+	c.rec.EndTasks(schedule.Node(i + 1))
+	c.IP("netns", "exec", c.NodeNS(i), "nft", "flush", "ruleset")
+	c.rewire()
+}

@@ -1,0 +1,184 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+package guides
+
+import (
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"satld/test/e2e/internal/harness"
+	"satld/test/loadgen"
+	"satld/test/testutil"
+)
+
+// done fails if the page has commands that were not run, outside of the given sections.
+func done(p *harness.Tutorial, except ...string) {
+	p.T.Helper()
+	for title := range p.Sections {
+		if !slices.Contains(except, title) {
+			p.T.Errorf("the commands of section %q were not tested", title)
+		}
+	}
+}
+
+// shows fails unless the output of commands contains each of the texts.
+func shows(t *testing.T, output string, want ...string) {
+	t.Helper()
+	for _, text := range want {
+		if !strings.Contains(output, text) {
+			t.Errorf("the commands do not show %q:\n%s", text, output)
+		}
+	}
+}
+
+// loadNginx loads the tests' image of nginx under the name that the guides use.
+func loadNginx(d *harness.Daemon) {
+	d.T.Helper()
+	archive, err := harness.NginxImage()
+	harness.SkipWithoutPackages(d.T, err)
+	d.Docker("load", "-q", "-i", archive)
+	d.Docker("tag", "nginx:e2e", "nginx:1")
+}
+
+// losesNoRequest fails if a request to a port of the first node fails while do runs.
+func losesNoRequest(s *harness.Site, port string, do func()) {
+	s.T.Helper()
+	f := harness.FrontedSite{Site: s, Clients: []harness.WebClient{{NS: s.ClientNS(), Addr: s.Addr(0) + ":" + port}}}
+	r := f.UnderLoad(loadgen.Config{Path: "/", Rate: 5, Serial: true, Timeout: testutil.Scaled(30 * time.Second)}, do)[0]
+	if r.Requests == 0 || len(r.Failures) > 0 {
+		s.T.Errorf("port %s: %s", port, r)
+	}
+}
+
+// These replacements shorten a guide's monitor periods, and skip the wait for a registry that a site cannot reach.
+var (
+	quickService = []string{" --update-monitor 20s", "", "create", "create -q --no-resolve-image --health-start-interval 500ms --update-monitor 1s --rollback-monitor 1s"}
+	quickStack   = []string{"20s", "1s", "stack deploy", "stack deploy -q --resolve-image never"}
+)
+
+// The first three guides work as they say.
+func TestGuides(t *testing.T) {
+	t.Parallel()
+	s := harness.NewSite(t, 1)
+	d := s.Nodes[0]
+	loadNginx(d)
+	const served = "nginx answers."
+
+	page := harness.ReadTutorial(d, "tutorial-service.md")
+	shows(t, page.Run("Start", quickService...), served)
+	shows(t, page.Run("Look"), "2/2", "hello.2", `"GET / HTTP/1.1" 200`, "nginx version")
+	page.Run("Change")
+	if s := d.Service("hello"); len(s.Spec.TaskTemplate.ContainerSpec.Env) > 0 || len(d.Running("hello")) != 3 {
+		t.Errorf("want three tasks without the variable: %+v", s)
+	}
+	page.Run("Remove")
+	done(page)
+
+	page = harness.ReadTutorial(d, "tutorial-health.md")
+	shows(t, page.Run("Add a probe", quickService...), "healthy")
+	shows(t, page.Run("Break a task", "/usr/share/nginx/html", "/srv/www"), "unhealthy: 2/2 probes failed", served)
+	shows(t, page.Run("Deploy a broken version"), "+ satl service versions", "404", served)
+	shows(t, page.Run("Choose a probe"), "55 s")
+	done(page)
+
+	page = harness.ReadTutorial(d, "reverse-proxy.md")
+	shows(t, page.Run("Deploy", quickStack...), served)
+	losesNoRequest(s, "8082", func() { page.Run("Update") })
+	page.Run("Remove")
+	done(page, "Traefik") // TestAvailability has it
+
+	// nginx exits if a name does not resolve when it starts. A stack with nginx and its upstream
+	// converges all the same, and with a start order nginx starts only once.
+	d.Docker("stack", "deploy", "-q", "--detach", "--resolve-image", "never", "-c", "../traffic/testdata/proxies/stack.yaml", "site")
+	for _, port := range []string{":8081", ":8082"} {
+		harness.Eventually(t, time.Minute, "nginx serves web on port "+port, func() bool { _, err := s.Fetch(s.Addr(0) + port); return err == nil })
+	}
+	if tasks := d.Tasks("site_ordered"); len(tasks) != 1 {
+		t.Errorf("nginx with a start order has had %d tasks: %s", len(tasks), d.Docker("service", "logs", "site_ordered"))
+	}
+}
+
+// A database loses no confirmed transaction while its task, the daemon and its node change, and
+// a rollback returns exactly the rows of the snapshot's moment. The commands are those of
+// docs/tutorial-database.md, docs/tutorial-cluster.md and docs/operations.md.
+func TestDatabaseTutorial(t *testing.T) {
+	t.Parallel()
+	s := harness.NewSite(t, 2)
+	archive, err := harness.PostgresImage()
+	harness.SkipWithoutPackages(t, err)
+	d := s.Nodes[0]
+	d.Docker("load", "-q", "-i", archive)
+	loadNginx(d)
+	page := harness.ReadTutorial(d, "tutorial-database.md")
+	page.Run("Build the application")
+	// The load needs a port. The probe keeps the guide's timeout and retries, which a port would tighten.
+	published := []string{"stop_grace_period: 1m", "stop_grace_period: 1m\n    ports: [5432:5432]",
+		"start_period: 10m", "start_period: 10m, timeout: 30s, retries: 3"}
+	shows(t, page.Run("Deploy", slices.Concat(quickStack, published)...), "\ntea\nrice\n")
+	password, err := os.ReadFile(filepath.Join(page.Dir, "password.txt"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	load := startRowLoad(s, strings.TrimSpace(string(password)))
+	const orders = " item \n------\n tea\n rice\n(2 rows)\n"
+	shows(t, page.Run("Crash"), orders)
+	load.check("a crash of the database")
+	losesNoRequest(s, "8000", func() {
+		d.Kill()
+		load.check("a crash of the daemon")
+		d.Start()
+		load.check("the next daemon has started")
+	})
+	shows(t, page.Run("Update", quickStack...), " 200\n")
+	load.check("an update")
+
+	_, before := load.position()
+	shows(t, page.Next("Snapshot and rollback"), "before-cleanup\n", "DELETE 2\n")
+	after, _ := load.position()
+	load.more("the snapshot")
+	shows(t, page.Next("Snapshot and rollback"), orders)
+	load.rolledBack(before, after)
+	load.check("a rollback")
+
+	page.Run("Scheduled snapshots")
+	shows(t, page.Run("Backup"), orders)
+	done(page)
+
+	page = harness.ReadTutorial(d, "tutorial-cluster.md")
+	page.Run("Join", "ssh://root@node2", "unix://"+s.Nodes[1].Sock, "node1", s.Addr(0))
+	nodeID := harness.Node(t, s.Nodes[1])
+	shows(t, page.Run("Spread a service", "node2", s.Addr(1)), "\ntea\nrice\n")
+
+	operations := harness.ReadTutorial(d, "operations.md")
+	shows(t, operations.Run("Check"), "Default Address Pool: 10.88.128.0/17", "Base: 10.88.0.0/17", "Leader", "shop_web", "shop_data")
+	operations.Run("Backup", "/root/", "", "/backup/", "")
+	losesNoRequest(s, "8000", func() { shows(t, operations.Run("Drain a node", "NODE", nodeID), "is drained") })
+	done(operations, "Restore", "Recover from a lost majority of managers", "Replace a manager", "Uninstall") // operations_test.go has the steps
+
+	harness.Eventually(t, 5*time.Minute, "a scheduled snapshot is taken after a checkpoint", func() bool {
+		_, list := d.Call("GET", "/satl/v1/volumes/shop_data/snapshots", nil)
+		if !strings.Contains(string(list), "daily") {
+			time.Sleep(time.Second) // it takes minutes
+			return false
+		}
+		return true
+	})
+	list, _ := d.Satl("volume", "snapshots", "shop_data")
+	shows(t, list, "daily")
+	if log, _ := d.Satl("service", "logs", "shop_db"); !strings.Contains(log, "checkpoint starting: immediate force wait") {
+		t.Errorf("the command before a snapshot has not run:\n%s", log)
+	}
+	shows(t, page.Run("Move the database", "node2", nodeID), "down for ")
+	load.check("a move")
+	if running := s.Nodes[1].Docker("ps", "--format", "{{.Names}}"); !strings.HasPrefix(running, "shop_db.1.") {
+		t.Errorf("containers of the other node after the move: %s", running)
+	}
+
+	s.Nodes[1].Kill()
+	shows(t, page.Run("Lose a node", "node2", nodeID), orders)
+	done(page)
+}

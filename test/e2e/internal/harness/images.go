@@ -1,0 +1,188 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+package harness
+
+import (
+	"archive/tar"
+	"bytes"
+	"compress/gzip"
+	"fmt"
+	"io"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/google/go-containerregistry/pkg/name"
+	v1 "github.com/google/go-containerregistry/pkg/v1"
+	"github.com/google/go-containerregistry/pkg/v1/empty"
+	"github.com/google/go-containerregistry/pkg/v1/mutate"
+	"github.com/google/go-containerregistry/pkg/v1/tarball"
+
+	"satld/test/testutil"
+)
+
+// AppImage returns the path of an archive with app:1 and app:2, which contain
+// the test server and busybox.
+var AppImage = sync.OnceValues(func() (string, error) {
+	root := new(bytes.Buffer)
+	w := tar.NewWriter(root)
+	for _, dir := range []string{"bin", "etc", "tmp", "root", "var", "proc", "sys", "dev"} {
+		mode := int64(0o755)
+		if dir == "tmp" {
+			mode = 0o1777
+		}
+		if err := w.WriteHeader(&tar.Header{Name: dir + "/", Typeflag: tar.TypeDir, Mode: mode}); err != nil {
+			return "", err
+		}
+	}
+	busybox, err := exec.LookPath("busybox")
+	if err != nil {
+		return "", err
+	}
+	for name, from := range map[string]string{"bin/busybox": busybox, "app": filepath.Join(Bin, "testapp")} {
+		data, err := os.ReadFile(from)
+		if err != nil {
+			return "", err
+		}
+		if err := w.WriteHeader(&tar.Header{Name: name, Typeflag: tar.TypeReg, Mode: 0o755, Size: int64(len(data))}); err != nil {
+			return "", err
+		}
+		if _, err := w.Write(data); err != nil {
+			return "", err
+		}
+	}
+	for name, text := range map[string]string{
+		"etc/passwd": "root:x:0:0:root:/root:/bin/sh\nweb:x:1000:1000:web:/tmp:/bin/sh\n",
+		"etc/group":  "root:x:0:\nweb:x:1000:\n",
+	} {
+		if err := w.WriteHeader(&tar.Header{Name: name, Typeflag: tar.TypeReg, Mode: 0o644, Size: int64(len(text))}); err != nil {
+			return "", err
+		}
+		if _, err := io.WriteString(w, text); err != nil {
+			return "", err
+		}
+	}
+	applets, err := exec.Command(busybox, "--list").Output()
+	if err != nil {
+		return "", err
+	}
+	for _, a := range strings.Fields(string(applets)) {
+		if a == "busybox" {
+			continue
+		}
+		if err := w.WriteHeader(&tar.Header{Name: "bin/" + a, Typeflag: tar.TypeSymlink, Linkname: "/bin/busybox", Mode: 0o777}); err != nil {
+			return "", err
+		}
+	}
+	if err := w.Close(); err != nil {
+		return "", err
+	}
+	layer, err := tarball.LayerFromOpener(func() (io.ReadCloser, error) { return io.NopCloser(bytes.NewReader(root.Bytes())), nil },
+		tarball.WithCompressionLevel(gzip.NoCompression)) // cheap to unpack: almost every test loads it
+	if err != nil {
+		return "", err
+	}
+	img, err := mutate.AppendLayers(empty.Image, layer)
+	if err != nil {
+		return "", err
+	}
+	img, err = mutate.Config(img, v1.Config{Entrypoint: nil, Cmd: []string{"/app"}, Env: []string{"PATH=/bin"}, WorkingDir: "/tmp"})
+	if err != nil {
+		return "", err
+	}
+	second, err := mutate.Config(img, v1.Config{Cmd: []string{"/app"}, Env: []string{"PATH=/bin", "V=2"}, WorkingDir: "/tmp"})
+	if err != nil {
+		return "", err
+	}
+	f, err := os.CreateTemp(Scratch, "image-*.tar")
+	if err != nil {
+		return "", err
+	}
+	defer f.Close()
+	return f.Name(), tarball.MultiWrite(map[name.Tag]v1.Image{Tag("app:1"): img, Tag("app:2"): second}, f)
+})
+
+// Tag parses an image's name, which must be valid.
+func Tag(s string) name.Tag {
+	t, err := name.NewTag(s)
+	if err != nil {
+		panic(err)
+	}
+	return t
+}
+
+// Loaded starts a daemon and loads app:1 and app:2.
+func Loaded(t *testing.T, extra ...string) *Daemon {
+	t.Helper()
+	d := NewDaemon(t, extra...)
+	d.loadApp()
+	return d
+}
+
+// loadApp loads app:1 and app:2. Almost every test does, so it saves the start of a CLI.
+func (d *Daemon) loadApp() {
+	d.T.Helper()
+	archive, err := AppImage()
+	if err != nil {
+		d.T.Fatal(err)
+	}
+	f, err := os.Open(filepath.Clean(archive))
+	if err != nil {
+		d.T.Fatal(err)
+	}
+	resp, err := UnixClient(d.Sock, testutil.Scaled(time.Minute)).Post("http://satl/images/load?quiet=1", "application/x-tar", f) // closes f
+	if err != nil {
+		d.T.Fatal(err)
+	}
+	defer resp.Body.Close()
+	if out, err := io.ReadAll(resp.Body); err != nil || !bytes.Contains(out, []byte("Loaded image: app:2")) {
+		d.T.Fatalf("load the test images: %s: %s, %v", resp.Status, out, err)
+	}
+}
+
+// NginxImage returns the path of an archive with a real nginx, nginx:e2e.
+var NginxImage = sync.OnceValues(func() (string, error) {
+	out := filepath.Join(Scratch, "nginx.tar")
+	script, err := filepath.Abs("../../../scripts/make-nginx-image")
+	if err != nil {
+		return "", err
+	}
+	argv := append(outside(), script, out, "nginx:e2e") // apt needs the network
+	if said, err := exec.Command(argv[0], argv[1:]...).CombinedOutput(); err != nil {
+		return "", fmt.Errorf("make-nginx-image: %w\n%s", err, said)
+	}
+	return out, nil
+})
+
+// SkipWithoutPackages skips the test if err says that Debian's packages cannot be downloaded. Other
+// errors fail it.
+func SkipWithoutPackages(t *testing.T, err error) {
+	t.Helper()
+	if err == nil {
+		return
+	}
+	for _, why := range []string{"apt-", "Unable to locate", "Failed to fetch", "Could not resolve", "Temporary failure"} {
+		if strings.Contains(err.Error(), why) {
+			t.Skipf("*** SKIPPED: cannot download Debian's packages: %v ***", err)
+		}
+	}
+	t.Fatal(err)
+}
+
+// PostgresImage returns the path of an archive with PostgreSQL, postgres:17.
+var PostgresImage = sync.OnceValues(func() (string, error) {
+	out := filepath.Join(Scratch, "postgres.tar")
+	script, err := filepath.Abs("../../../scripts/make-postgres-image")
+	if err != nil {
+		return "", err
+	}
+	argv := append(outside(), script, out) // apt needs the network
+	if said, err := exec.Command(argv[0], argv[1:]...).CombinedOutput(); err != nil {
+		return "", fmt.Errorf("make-postgres-image: %w\n%s", err, said)
+	}
+	return out, nil
+})

@@ -1,0 +1,143 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+package services
+
+import (
+	"bufio"
+	"context"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/chromedp/chromedp"
+	"github.com/chromedp/chromedp/kb"
+
+	"satld/test/browser"
+	"satld/test/e2e/internal/harness"
+	"satld/test/testutil"
+)
+
+// tab is a page in Chromium.
+type tab struct {
+	t   *testing.T
+	ctx context.Context
+}
+
+func (b tab) do(steps ...chromedp.Action[chromedp.Void]) {
+	b.t.Helper()
+	if err := chromedp.Do(b.ctx, steps...); err != nil {
+		b.t.Fatal(err)
+	}
+}
+
+// await waits until a JavaScript expression is true. text is what the page shows.
+func (b tab) await(what, expression string) {
+	b.t.Helper()
+	var shown string
+	defer func() {
+		if b.t.Failed() {
+			b.t.Logf("the page shows:\n%s", shown)
+		}
+	}()
+	harness.Eventually(b.t, 20*time.Second, what, func() bool {
+		got, err := chromedp.Run(b.ctx, chromedp.Evaluate[struct {
+			OK   bool
+			Text string
+		}](`(text => ({text, ok: !!(`+expression+`)}))(document.body.innerText)`))
+		if shown = got.Text; err != nil { // also while the next page loads
+			shown = err.Error()
+		}
+		return got.OK
+	})
+}
+
+// satlDashboard runs `satl dashboard` until the test ends, and returns its address.
+func satlDashboard(d *harness.Daemon, args ...string) string {
+	d.T.Helper()
+	cmd := exec.CommandContext(d.T.Context(), filepath.Join(harness.Bin, "satl"), append([]string{"-H", "unix://" + d.Sock, "dashboard"}, args...)...)
+	var stderr testutil.Buffer
+	cmd.Stderr = &stderr
+	out, err := cmd.StdoutPipe()
+	if err != nil {
+		d.T.Fatal(err)
+	}
+	if err := cmd.Start(); err != nil {
+		d.T.Fatal(err)
+	}
+	d.T.Cleanup(func() { cmd.Wait() })
+	address, err := bufio.NewReader(out).ReadString('\n')
+	if err != nil {
+		d.T.Fatalf("satl dashboard printed no address: %v\n%s", err, stderr.String())
+	}
+	return strings.TrimSpace(address)
+}
+
+func TestDashboardInChromium(t *testing.T) {
+	t.Parallel()
+	ctx, stop, err := browser.Open(t.Context())
+	if err != nil {
+		t.Skipf("SKIPPED: %v (on Debian, make test installs it)", err)
+	}
+	defer stop()
+	b := tab{t, ctx}
+
+	const hostile = `"><img/src=x/onerror=document.body.remove()><b/id=injected>`
+	const staysText = `!document.querySelector("main img, #injected")`
+	addr := fmt.Sprintf("127.0.0.1:%d", 30002+harness.ProcessOffset()*10)
+	d := harness.Loaded(t, "--dashboard-addr", addr, "--node-name", "node"+hostile)
+	checkShownStates(d, b, "http://"+addr+"/")
+	d.Docker("service", "create", "-q", "-d", "--no-resolve-image", "--name", "web", "--label", "com.docker.stack.namespace=stack"+hostile,
+		"--env", "TOKEN=hunter2hunter2", "--container-label", "satl.health.action=unroute", "--stop-grace-period", "0s",
+		"--health-cmd", `test ! -e /tmp/bad || { echo 'probe`+hostile+`' $TOKEN; exit 1; }`, "--health-interval", "500ms", "--health-timeout", "20s",
+		"--health-retries", "1", "app:1", "sh", "-c", "echo from-the-log; exec sleep 1000")
+	d.Docker("service", "create", "-q", "-d", "--no-resolve-image", "--name", "idle", "--replicas", "0", "app:1")
+
+	b.do(chromedp.Navigate("http://" + addr + "/"))
+	b.await("all is healthy", `text.includes("2 of 2 services healthy") && (window.notReloaded = true)`)
+	b.do(chromedp.KeyEvent("/" + kb.Backspace + "web")) // unlike a keyboard, chromedp also types the shortcut
+	b.await("the filter hides the other service", `text.includes("web") && !text.includes("idle")`)
+	b.do(chromedp.KeyEvent(kb.Tab))
+	b.await("the link has the focus", `(window.link = document.activeElement).href.endsWith("name=web")`)
+
+	d.Docker("exec", "web.1", "touch", "/tmp/bad")
+	b.await("the page shows the failure", fmt.Sprintf(`text.includes("1 of 2 services healthy") && text.includes(%q)`, "probe"+hostile+" [masked]"))
+	b.await("the page, its filter and its focus have stayed", `window.notReloaded && !text.includes("idle") && document.activeElement === window.link`)
+	b.await("names stay text", fmt.Sprintf(`text.includes(%q) && text.includes(%q) && %s`, "stack"+hostile, "node"+hostile, staysText))
+
+	b.do(chromedp.KeyEvent(kb.Enter))
+	b.await("the service's page has its history", `document.querySelector(".strip rect.down") && document.querySelector(".strip .deploy")`)
+	b.await("a task is opened and the cause selected", `document.querySelector("#tasks details").open = true,
+		getSelection().selectAllChildren(document.querySelector(".cause")), window.newest = document.querySelector(".probe")`)
+	b.await("another probe arrives", `document.querySelector(".probe") !== window.newest`)
+	b.await("both have stayed", `document.querySelector("#tasks details").open && String(getSelection()).includes("its probe fails")`)
+	b.await("there is no value and no log", `!/hunter2|from-the-log/.test(document.body.innerHTML) && `+staysText)
+
+	b.await("a hidden tab sends no request", `window.hiding ??= (async () => {
+		const realFetch = fetch
+		Object.defineProperty(document, "hidden", {value: true, configurable: true})
+		window.fetch = (...args) => (window.polled = true, realFetch(...args))
+		await new Promise((done) => setTimeout(done, 1100)) // after the page's own timer
+		window.quiet = !window.polled && document.title.includes("paused")
+		delete document.hidden
+	})(), window.quiet`)
+
+	d.Cmd.Process.Signal(syscall.SIGSTOP)
+	defer d.Cmd.Process.Signal(syscall.SIGCONT)
+	b.await("a daemon that hangs makes the page stale", `/Stale\. Last updated \d+ s ago/.test(text)`)
+	d.Cmd.Process.Signal(syscall.SIGCONT)
+	b.await("the page is live again", `!text.includes("Stale")`)
+
+	password := filepath.Join(t.TempDir(), "password")
+	if err := os.WriteFile(password, []byte("sesame\n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	b.do(chromedp.Navigate(strings.Replace(satlDashboard(d, "--password-file", password), "//", "//me:sesame@", 1)))
+	b.await("satl dashboard shows the log with a password", `text.includes("from-the-log") && text.includes("[masked]")`)
+	d.Term()
+	b.await("the page says why it is stale", `/Stale.*Cannot connect to satld/.test(text) && text.includes("1 of 2 services healthy")`)
+}
