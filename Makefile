@@ -102,7 +102,7 @@ test-race-e2e: setup-race
 	$(GO) build -o $(RACE)/ ./cmd/satl ./cmd/satl-init ./test/e2e/testapp
 	CGO_ENABLED=1 $(GO) build -race -o $(RACE)/ ./cmd/satld
 	$(WITH_TOOLS) SATL_E2E_BIN=$(RACE) GORACE="log_path=$(RACE)/report exitcode=0 atexit_sleep_ms=0" \
-		$(GO) test -count=1 -timeout 90m -p 1 -parallel 4 -run '$(RUN)' -skip '^TestLimits' $$(scripts/e2e-packages)
+		$(GO) test -count=1 -timeout 90m -parallel 4 -run '$(RUN)' -skip '^TestLimits' $$(scripts/e2e-packages)
 	find $(RACE) -name 'report.*' -exec awk -v RS='=+\n' \
 		'/DATA RACE/ && !/[Ww]rite at [^\n]*\n[^\n]*($(KNOWN_RACES))\(\)/ { print; found = 1 } END { exit found }' {} +
 

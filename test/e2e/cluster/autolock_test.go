@@ -37,7 +37,7 @@ func swarmState(d *harness.Daemon) string {
 // A manager with autolock needs its key after each restart. Until then its containers run, are probed
 // and get traffic. Its disk never shows a secret.
 func TestAutolock(t *testing.T) {
-	t.Parallel()
+	harness.Parallel(t)
 	d := harness.Loaded(t)
 	key := unlockKey.FindString(d.Docker("swarm", "init", "--autolock"))
 	if key == "" || key != d.Docker("swarm", "unlock-key", "-q") {
@@ -126,7 +126,7 @@ func answers(addr string) bool {
 // One of three managers restarts locked. The cluster works without it, and with it again after the
 // unlock. Autolock that was turned on at one manager protects all.
 func TestLockedManager(t *testing.T) {
-	t.Parallel()
+	harness.Parallel(t)
 	s := harness.NewSite(t, 3)
 	a, c := s.Nodes[0], s.Nodes[2]
 	s.Join(1, "manager")

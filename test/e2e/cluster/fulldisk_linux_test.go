@@ -23,7 +23,7 @@ import (
 // once, and tasks keep running and are probed. Changes work again when there is
 // space.
 func TestFullDisk(t *testing.T) {
-	t.Parallel()
+	harness.Parallel(t)
 	harness.RequireTools(t)
 	disk := t.TempDir()
 	if err := unix.Mount("tmpfs", disk, "tmpfs", 0, "size=128m"); err != nil {
@@ -122,7 +122,7 @@ func btrfsDisk(t *testing.T) string {
 // On a worker whose disk is full, tasks fail with that reason and start when there is space. A
 // rollback is refused before it stops anything, and containers end and release their volumes.
 func TestFullDiskOfWorker(t *testing.T) {
-	t.Parallel()
+	harness.Parallel(t)
 	harness.RequireTools(t)
 	disk := btrfsDisk(t)
 	s := harness.NewSite(t, 1)

@@ -16,7 +16,7 @@ import (
 // The nodes do not take an address over at the same instant. Until the client's node has, its
 // connections reach the task, even if br_netfilter shows them to the rules of the task's node.
 func TestHandOverBeforeTheClientsNode(t *testing.T) {
-	t.Parallel()
+	harness.Parallel(t)
 	const filterBridges = "/proc/sys/net/bridge/bridge-nf-call-iptables"
 	if _, err := os.Stat(filterBridges); errors.Is(err, os.ErrNotExist) {
 		t.Skip("SKIPPED: br_netfilter is not loaded")

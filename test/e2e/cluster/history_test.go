@@ -39,7 +39,7 @@ const historyKeys = 24
 // or frozen. No acknowledged write is lost, none is applied twice, and no
 // refused write is applied (case store-2).
 func TestHistory(t *testing.T) {
-	t.Parallel()
+	harness.Parallel(t)
 	s := harness.NewSite(t, 3)
 	s.Join(1, "manager")
 	s.Join(2, "manager")

@@ -16,7 +16,7 @@ import (
 // Images that exist only on a manager run on a worker: each kind, and the build that the service was created
 // with, until it is updated.
 func TestImagesReachNodes(t *testing.T) {
-	t.Parallel()
+	harness.Parallel(t)
 	s := harness.NewSite(t, 2)
 	s.Join(1, "worker")
 	manager, worker := s.Nodes[0], s.Nodes[1]

@@ -13,7 +13,7 @@ import (
 // A rolling update continues when the leader is killed: it stays the same
 // update, and each slot is replaced once.
 func TestUpdateSurvivesLeaderKill(t *testing.T) {
-	t.Parallel()
+	harness.Parallel(t)
 	const slots = 6
 	s := harness.NewSite(t, 3)
 	s.Join(1, "manager")

@@ -19,7 +19,7 @@ import (
 // While the only manager is frozen, unhealthy tasks are not stopped, and a worker that restarts
 // keeps its routes to the tasks of another.
 func TestWithoutLeader(t *testing.T) {
-	t.Parallel()
+	harness.Parallel(t)
 	s := harness.NewSite(t, 3, "--node-health-interval", "500ms")
 	manager, a, b := s.Nodes[0], s.Nodes[1], s.Nodes[2]
 	s.Join(1, "worker")
@@ -81,7 +81,7 @@ func TestWithoutLeader(t *testing.T) {
 // The node of the only task loses the manager, but not the other worker. The task is replaced, and
 // stopped when its node is back. No request through a worker fails.
 func TestWorkerLosesManager(t *testing.T) {
-	t.Parallel()
+	harness.Parallel(t)
 	s := harness.NewSite(t, 3)
 	manager, away := s.Nodes[0], s.Nodes[1]
 	manager.Docker("swarm", "update", "--dispatcher-heartbeat", "2s")

@@ -141,7 +141,7 @@ func readAtOnce(d *harness.Daemon, paths ...string) {
 }
 
 func TestLimitsRefuse(t *testing.T) {
-	t.Parallel()
+	harness.Parallel(t)
 	d := capped(t)
 	var cluster swarm.Swarm
 	var nodes []swarm.Node
@@ -192,6 +192,7 @@ func TestLimitsRefuse(t *testing.T) {
 
 // A manager that is filled up to the limits lists, updates and removes what it has, also after a crash.
 func TestLimitsFit(t *testing.T) {
+	harness.Alone(t)
 	for _, c := range []struct {
 		name     string
 		shape    harness.Option

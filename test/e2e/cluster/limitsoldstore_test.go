@@ -69,6 +69,7 @@ func (c encodedContainer) MarshalTo(to []byte) (int, error) { return copy(to, c.
 // Older versions accepted a service with 100,000 labels and 500 replicas, and were killed while they
 // created its tasks.
 func TestLimitsOldStore(t *testing.T) {
+	harness.Alone(t)
 	d := capped(t)
 	d.Create("web", nil)
 	web := d.AwaitTask(30*time.Second, "web", "runs", func(t harness.Task) bool { return !harness.NotRunning(t) })

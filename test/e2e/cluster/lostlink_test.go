@@ -15,7 +15,7 @@ import (
 // A machine that loses its link leaves the pools of the other nodes without their polls, but
 // keeps the traffic that no other task can take. Lost packets and a stalled daemon remove no node.
 func TestLostLink(t *testing.T) {
-	t.Parallel()
+	harness.Parallel(t)
 	s := harness.NewSite(t, 4, "--node-health-interval", "1h") // two nodes watch the lost one, and alert the third
 	a, c := s.Nodes[0], s.Nodes[3]
 	s.Join(1, "worker")

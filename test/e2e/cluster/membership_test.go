@@ -13,7 +13,7 @@ import (
 
 // A cluster is built and taken apart with the docker CLI alone.
 func TestMembership(t *testing.T) {
-	t.Parallel()
+	harness.Parallel(t)
 	s := harness.NewSite(t, 3)
 	a, b, c := s.Nodes[0], s.Nodes[1], s.Nodes[2]
 	if out := a.Docker("swarm", "init", "--advertise-addr", s.Addr(0)); !strings.Contains(out, "swarm join --token SWMTKN-1-") || !strings.Contains(out, s.Addr(0)+":2377") {

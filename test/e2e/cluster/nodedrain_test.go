@@ -13,7 +13,7 @@ import (
 // The node that has both replicas of a slowly starting service is drained under load, and no
 // request fails (docs/operations.md).
 func TestNodeDrain(t *testing.T) {
-	t.Parallel()
+	harness.Parallel(t)
 	s := harness.NewSite(t, 2)
 	s.Join(1, "worker")
 	manager, worker := s.Nodes[0], s.Nodes[1]

@@ -70,7 +70,7 @@ func checkReadOnly(d *harness.Daemon, service string) {
 // running and probing its tasks. It recovers when it is connected again, and
 // after a change of its address.
 func TestMinority(t *testing.T) {
-	t.Parallel()
+	harness.Parallel(t)
 	s := harness.NewSite(t, 3)
 	a, c := s.Nodes[0], s.Nodes[2]
 	s.Join(1, "manager")
@@ -111,7 +111,7 @@ func TestMinority(t *testing.T) {
 // undisturbed, and accept new nodes. The daemon's option --force-new-cluster
 // does the same.
 func TestLostQuorum(t *testing.T) {
-	t.Parallel()
+	harness.Parallel(t)
 	s := harness.NewSite(t, 4)
 	a, d := s.Nodes[0], s.Nodes[3]
 	s.Join(1, "manager")
@@ -161,7 +161,7 @@ func TestLostQuorum(t *testing.T) {
 // with the same services, tokens and node ID. An incomplete or damaged backup
 // is refused.
 func TestBackupRestore(t *testing.T) {
-	t.Parallel()
+	harness.Parallel(t)
 	s := harness.NewSite(t, 3)
 	a, b, c := s.Nodes[0], s.Nodes[1], s.Nodes[2]
 	s.Join(1, "worker")
@@ -257,7 +257,7 @@ func TestBackupRestore(t *testing.T) {
 // TestOperations covers the remaining operations on a cluster: refusals, join
 // tokens, certificates and placement.
 func TestOperations(t *testing.T) {
-	t.Parallel()
+	harness.Parallel(t)
 	s := harness.NewSite(t, 4)
 	a, b, c, d := s.Nodes[0], s.Nodes[1], s.Nodes[2], s.Nodes[3]
 	s.Join(1, "manager")

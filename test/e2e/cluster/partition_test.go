@@ -44,7 +44,7 @@ func dropPacketsFrom(s *harness.Site, i int, to ...int) {
 // when the leader cannot hear one manager, and when a fifth of all packets is
 // lost.
 func TestPartition(t *testing.T) {
-	t.Parallel()
+	harness.Parallel(t)
 	s := harness.NewSite(t, 5)
 	for i := 1; i < 5; i++ {
 		s.Join(i, "manager")

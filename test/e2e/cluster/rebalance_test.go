@@ -19,7 +19,7 @@ func TestRebalance(t *testing.T) {
 	if !*runRebalance {
 		t.Skip("SKIPPED: runs in `make soak`; package orchestrator simulates it")
 	}
-	t.Parallel()
+	harness.Parallel(t)
 	s := harness.NewSite(t, 2)
 	s.Join(1, "worker")
 	manager, away := s.Nodes[0], harness.Node(t, s.Nodes[1])

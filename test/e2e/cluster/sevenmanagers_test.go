@@ -19,7 +19,7 @@ func TestSevenManagers(t *testing.T) {
 	if !*runSevenManagers {
 		t.Skip("SKIPPED: runs in `make soak`; TestPartition covers five managers")
 	}
-	t.Parallel()
+	harness.Parallel(t)
 	s := harness.NewSite(t, 7)
 	for i := 1; i < 7; i++ {
 		s.Join(i, "manager")

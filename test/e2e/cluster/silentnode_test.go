@@ -17,7 +17,7 @@ import (
 // keep running and are still probed. When the node is back, its surplus task is
 // stopped.
 func TestSilentNode(t *testing.T) {
-	t.Parallel()
+	harness.Parallel(t)
 	s := harness.NewSite(t, 3, "--node-health-interval", "500ms", "--node-health-timeout", "500ms")
 	a, c := s.Nodes[0], s.Nodes[2]
 	s.Join(1, "worker")
@@ -72,7 +72,7 @@ func TestSilentNode(t *testing.T) {
 // With node_health.enabled = false, unhealthy tasks on other nodes get traffic too, and
 // satl health and info say so. Withdrawal by an operator still works.
 func TestGatingOff(t *testing.T) {
-	t.Parallel()
+	harness.Parallel(t)
 	s := harness.NewSite(t, 2, "--node-health-enabled=false")
 	a, b := s.Nodes[0], s.Nodes[1]
 	s.Join(1, "worker")

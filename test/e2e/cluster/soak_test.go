@@ -69,7 +69,7 @@ func soakService(s *harness.Site) {
 // polls have failed, and no container is disturbed. The published port of a killed daemon keeps working too, because
 // the kernel keeps its rules.
 func TestSoak(t *testing.T) {
-	t.Parallel()
+	harness.Parallel(t)
 	s := harness.NewSite(t, 3)
 	soakService(s)
 	before := containerPIDs(s, "web", -1)
@@ -132,7 +132,7 @@ func lose(s *harness.Site, i int) {
 // it. If they are too busy for that, two missed polls end it: after 12 seconds at
 // most (docs/cluster.md). The lost tasks are replaced, and the machine can rejoin.
 func TestLostNode(t *testing.T) {
-	t.Parallel()
+	harness.Parallel(t)
 	const interval, timeout = 5 * time.Second, 2 * time.Second
 	s := harness.NewSite(t, 3)
 	soakService(s)
@@ -191,7 +191,7 @@ func TestLostNode(t *testing.T) {
 // A service that keeps failing uses up its restart budget while leaders are
 // killed. No attempt is lost or counted twice.
 func TestBudgetSurvivesLeaderKills(t *testing.T) {
-	t.Parallel()
+	harness.Parallel(t)
 	const attempts = 6
 	s := harness.NewSite(t, 3)
 	s.Join(1, "manager")

@@ -30,7 +30,7 @@ import (
 // probe's output, and that the first result is visible at once (case store-1).
 // TestManyProbes does the same with many containers.
 func TestStore1(t *testing.T) {
-	t.Parallel()
+	harness.Parallel(t)
 	d := harness.Loaded(t)
 	ctl := harness.ControlDir(t)
 	const words = "the last words: 42"
@@ -97,7 +97,7 @@ func TestStore1(t *testing.T) {
 // the file and what to do, without touching a container. With an intact copy in
 // its place it adopts the containers (case store-4).
 func TestStore4(t *testing.T) {
-	t.Parallel()
+	harness.Parallel(t)
 	d := harness.Loaded(t)
 	d.Create("web", harness.Shell("true"))
 	c := d.AwaitHealth(20*time.Second, "web", "healthy")

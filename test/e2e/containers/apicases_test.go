@@ -35,7 +35,7 @@ import (
 //	       service whose task completed, so the test uses a job. It reports a
 //	       rollback, but exits with 0.
 func TestAPICases(t *testing.T) {
-	t.Parallel()
+	harness.Parallel(t)
 	shared := harness.Loaded(t)
 	for name, f := range map[string]func(*testing.T, *harness.Daemon){
 		"versions":                        versions,
@@ -49,7 +49,7 @@ func TestAPICases(t *testing.T) {
 		"waiting for a rollback":          func(t *testing.T, d *harness.Daemon) { waitForFailedUpdate(t, d, "rollback", "rolling back") },
 	} {
 		t.Run(name, func(t *testing.T) {
-			t.Parallel()
+			harness.Parallel(t)
 			f(t, shared.ForTest(t))
 		})
 	}

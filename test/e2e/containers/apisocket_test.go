@@ -21,7 +21,7 @@ import (
 // Containers that mount the API socket reach every later daemon through it, with the access that
 // the socket gives and no more.
 func TestMountedSocketSurvivesRestarts(t *testing.T) {
-	t.Parallel()
+	harness.Parallel(t)
 	const target = "/var/run/docker.sock"
 	d := harness.Loaded(t, "--socket-group", "4242")
 	link := filepath.Join(d.Dir, "docker.sock")

@@ -22,7 +22,7 @@ import (
 
 // docker build without and with buildx.
 func TestBuild(t *testing.T) {
-	t.Parallel()
+	harness.Parallel(t)
 	d := harness.Loaded(t)
 	for _, test := range []struct {
 		name string
@@ -121,7 +121,7 @@ func buildSteps(t *testing.T, d *harness.Daemon) int {
 
 // TestBuildAfterCrash kills the daemon during a build. The next one removes what is left and keeps the cache.
 func TestBuildAfterCrash(t *testing.T) {
-	t.Parallel()
+	harness.Parallel(t)
 	d, dir := harness.Loaded(t), t.TempDir()
 	harness.WriteFile(t, filepath.Join(dir, "Dockerfile"), "FROM app:1\nRUN echo kept > /kept\nRUN sleep 6017\n")
 	other := buildclient.Build{Socket: d.Sock, Dir: t.TempDir(), Name: "other:1"}

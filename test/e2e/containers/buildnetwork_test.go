@@ -12,7 +12,7 @@ import (
 
 // The steps of a build reach the containers of its network, also if another network has the same names.
 func TestBuildNetwork(t *testing.T) {
-	t.Parallel()
+	harness.Parallel(t)
 	d, dir := harness.Loaded(t), t.TempDir()
 	networks := []string{"shop_default", "blog_default"}
 	for _, name := range networks {

@@ -12,7 +12,7 @@ import (
 
 // Clients without BuildKit parse the output of Docker's classic builder.
 func TestClassicBuildOutput(t *testing.T) {
-	t.Parallel()
+	harness.Parallel(t)
 	d, dir := harness.Loaded(t), t.TempDir()
 	file := filepath.Join(dir, "Dockerfile")
 	expect := func(want string, args ...string) {

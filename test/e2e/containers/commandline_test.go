@@ -30,7 +30,7 @@ var dockerAndSatLMetrics = []string{
 
 // Metrics and the read-only dashboard are served if they are configured.
 func TestMetricsAndDashboard(t *testing.T) {
-	t.Parallel()
+	harness.Parallel(t)
 	metrics, page := fmt.Sprintf("127.0.0.1:%d", 30000+harness.ProcessOffset()*10), fmt.Sprintf("127.0.0.1:%d", 30001+harness.ProcessOffset()*10)
 	d := harness.Loaded(t, "--metrics-addr", metrics, "--dashboard-addr", page)
 	d.Docker("service", "create", "-q", "--name", "web", "--health-cmd", "test -e /tmp/ok", "--health-interval", "1s", "--health-retries", "100", "-d", "app:1")
@@ -71,7 +71,7 @@ func TestMetricsAndDashboard(t *testing.T) {
 
 // A daemon that cannot start leaves neither a bridge nor a state directory.
 func TestFailedStartLeavesNothing(t *testing.T) {
-	t.Parallel()
+	harness.Parallel(t)
 	d := harness.NewDaemon(t)
 	state := filepath.Join(d.Dir, "other")
 	for want, args := range map[string][]string{
@@ -95,7 +95,7 @@ func TestFailedStartLeavesNothing(t *testing.T) {
 // Mistakes on the command line and in the configuration file are reported in
 // one line, with the exit code for wrong usage.
 func TestCommandLine(t *testing.T) {
-	t.Parallel()
+	harness.Parallel(t)
 	harness.RequireTools(t)
 	dir := t.TempDir()
 	good, bad := filepath.Join(dir, "good.toml"), filepath.Join(dir, "bad.toml")

@@ -15,7 +15,7 @@ import (
 // The files of containers: docker cp, diff, export and commit, in all states of a
 // container, and with its mounts.
 func TestContainerFiles(t *testing.T) {
-	t.Parallel()
+	harness.Parallel(t)
 	d := harness.Loaded(t)
 	dir := t.TempDir()
 	for name, text := range map[string]string{"file": "from the host\n", "shared": ""} {

@@ -13,7 +13,7 @@ import (
 // TestContainerNetworks connects containers of `docker run` to networks and disconnects them, before
 // and while they run, and across a restart of the daemon.
 func TestContainerNetworks(t *testing.T) {
-	t.Parallel()
+	harness.Parallel(t)
 	d := harness.Loaded(t)
 	subnet := "172.29." + d.Subnet[strings.IndexByte(d.Subnet, '.')+1:] + ".0/24"
 	fixed := strings.TrimSuffix(subnet, "0/24") + "77"

@@ -49,7 +49,7 @@ func reachableFiles(d *harness.Daemon) string {
 // so cannot run a container's set-uid program (CVE-2021-41091). The container's
 // own users are not restricted by that.
 func TestHostUsersReachNoState(t *testing.T) {
-	t.Parallel()
+	harness.Parallel(t)
 	d := harness.Loaded(t)
 	if err := os.Chmod(d.Dir, 0o755); err != nil { // like /var/lib
 		t.Fatal(err)

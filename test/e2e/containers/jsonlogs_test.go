@@ -16,7 +16,7 @@ import (
 
 // With --json-logs, LogPath has what `docker logs` shows, over runs of the container and of the daemon.
 func TestJSONLogs(t *testing.T) {
-	t.Parallel()
+	harness.Parallel(t)
 	d := harness.Loaded(t, "--json-logs")
 	d.Docker("create", "--name", "one", "app:1", "/app", "-help")
 	var file string

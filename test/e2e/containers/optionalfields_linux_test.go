@@ -23,7 +23,7 @@ import (
 
 // TestOptionalImageFields uses images that lack what the OCI image specification does not require.
 func TestOptionalImageFields(t *testing.T) {
-	t.Parallel()
+	harness.Parallel(t)
 	d := harness.NewDaemon(t)
 	platform := fmt.Sprintf(`"os":"linux","architecture":%q,`, runtime.GOARCH)
 	for _, c := range []struct {

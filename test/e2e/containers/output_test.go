@@ -16,7 +16,7 @@ import (
 // TestOutput checks that the output of containers arrives byte for byte (case clients-7), also that
 // of earlier runs, and at a syslog server.
 func TestOutput(t *testing.T) {
-	t.Parallel()
+	harness.Parallel(t)
 	d := harness.Loaded(t)
 	text := func(args ...string) string {
 		t.Helper()

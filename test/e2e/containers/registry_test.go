@@ -18,7 +18,7 @@ import (
 // Images can be pulled from a plain HTTP registry on loopback that requires a
 // login, by hand and for a service.
 func TestRegistryWithLogin(t *testing.T) {
-	t.Parallel()
+	harness.Parallel(t)
 	d := harness.NewDaemon(t)
 	archive, err := harness.AppImage()
 	if err != nil {

@@ -14,7 +14,7 @@ import (
 // `docker stats` and `docker update` work for containers of `run` and of services, and new
 // limits are kept by later runs and daemons.
 func TestStatsAndUpdate(t *testing.T) {
-	t.Parallel()
+	harness.Parallel(t)
 	d := harness.Loaded(t)
 	d.Docker("run", "-d", "--name", "web", "-m", "64m", "app:1", "sleep", "1000")
 	d.Docker("create", "--name", "idle", "app:1", "true")
@@ -47,7 +47,7 @@ func TestStatsAndUpdate(t *testing.T) {
 
 // `docker service update` changes the limits of running tasks, without new ones.
 func TestLimitsOfService(t *testing.T) {
-	t.Parallel()
+	harness.Parallel(t)
 	d := harness.Loaded(t)
 	d.Docker("service", "create", "-q", "--name", "web", "--limit-memory", "64m", "--stop-signal", "KILL", "--restart-delay", "1ms", "app:1", "sleep", "1000")
 	tasks := func() string { return d.Docker("service", "ps", "-q", "--no-trunc", "web") }

@@ -21,7 +21,7 @@ func inState(state container.ContainerState) func(container.InspectResponse) boo
 // Containers of `docker run` follow their restart policies and have health, also over restarts of the
 // daemon (case clients-10).
 func TestContainersRestartAndHaveHealth(t *testing.T) {
-	t.Parallel()
+	harness.Parallel(t)
 	d := harness.Loaded(t)
 	const count = `echo $(date +%s) >> /runs; echo run $(wc -l < /runs); exit 3`
 	t.Run("on-failure", func(t *testing.T) {

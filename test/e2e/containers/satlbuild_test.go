@@ -14,7 +14,7 @@ import (
 
 // satl build, with the examples of docs/building.md, and Satlfiles with other clients.
 func TestSatlBuild(t *testing.T) {
-	t.Parallel()
+	harness.Parallel(t)
 	d := harness.Loaded(t)
 	page := harness.ReadTutorial(d, "building.md")
 	if out := page.Run("Example", "debian:13", "app:1"); !strings.Contains(out, "\nHello from satld\n") {
@@ -65,7 +65,7 @@ func TestSatlBuild(t *testing.T) {
 
 // satl build --push with credentials that nothing stores.
 func TestSatlBuildPush(t *testing.T) {
-	t.Parallel()
+	harness.Parallel(t)
 	d := harness.Loaded(t)
 	name := testutil.PrivateRegistry(t) + "/made:1"
 	dir := t.TempDir()

@@ -43,7 +43,7 @@ configs: {motd: {content: " hello"}}
 `
 
 func TestSatlCompose(t *testing.T) {
-	t.Parallel()
+	harness.Parallel(t)
 	d := harness.NewSite(t, 1).Nodes[0]
 	file, env := filepath.Join(d.Dir, "compose.yaml"), filepath.Join(d.Dir, ".env")
 	harness.WriteFile(t, file, composeProject)

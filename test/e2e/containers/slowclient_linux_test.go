@@ -52,7 +52,7 @@ func stalledClient(d *harness.Daemon, args ...string) (finish func() (n int64, s
 
 // A slow client gets every byte, even of a container that is gone, or else it fails.
 func TestSlowClient(t *testing.T) {
-	t.Parallel()
+	harness.Parallel(t)
 	d := harness.Loaded(t)
 	const size, script = 5_000_000, "head -c 5000000 /dev/zero"
 	const gate = "echo; until [ -e /tmp/go ]; do sleep 0.05; done; "
@@ -121,7 +121,7 @@ func TestSlowClient(t *testing.T) {
 }
 
 func TestOutputOnFullDiskIsAnError(t *testing.T) {
-	t.Parallel()
+	harness.Parallel(t)
 	d := harness.Loaded(t)
 	logs := filepath.Join(d.State, "jail", "logs")
 	if err := os.MkdirAll(logs, 0o700); err != nil {

@@ -13,7 +13,7 @@ import (
 )
 
 func TestBackupsRestore(t *testing.T) {
-	t.Parallel()
+	harness.Parallel(t)
 	d := harness.NewDaemon(t)
 	backup, file := filepath.Join(d.Dir, "backup"), filepath.Join(d.Dir, "passphrase")
 	restore := func(passphrase string) {
@@ -66,7 +66,7 @@ func TestBackupsRestore(t *testing.T) {
 }
 
 func TestBuildFilesInEveryEncoding(t *testing.T) {
-	t.Parallel()
+	harness.Parallel(t)
 	d := harness.NewDaemon(t)
 	for name, label := range map[string]string{"Dockerfile": `"a b"`, "Satlfile": "a b"} {
 		for i, text := range textfile.Encodings("FROM scratch\r\nCOPY . /\r\nLABEL l=" + label + "\r\n") {

@@ -17,7 +17,7 @@ import (
 // TestSatLTutorial follows the tutorial of SatL, with its commands: a web application with three replicas, a
 // database on a volume, a secret, a rolling update, a change of limits, and a crash.
 func TestSatLTutorial(t *testing.T) {
-	t.Parallel()
+	harness.Parallel(t)
 	s := harness.NewSite(t, 2)
 	archive, err := harness.PostgresImage()
 	harness.SkipWithoutPackages(t, err)

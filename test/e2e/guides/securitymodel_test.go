@@ -21,7 +21,7 @@ import (
 // not in the table and for a row without a listener. Other users of the host
 // must not reach the API.
 func TestSecurityModel(t *testing.T) {
-	t.Parallel()
+	harness.Parallel(t)
 	s := harness.NewSite(t, 1,
 		"--metrics-addr", "127.0.0.1:9101", "--dashboard-addr", "127.0.0.1:9102", "--apps-addr", "127.0.0.1:9103")
 	d := s.Nodes[0]

@@ -62,7 +62,7 @@ var (
 
 // The first three guides work as they say.
 func TestGuides(t *testing.T) {
-	t.Parallel()
+	harness.Parallel(t)
 	s := harness.NewSite(t, 1)
 	d := s.Nodes[0]
 	loadNginx(d)
@@ -106,7 +106,7 @@ func TestGuides(t *testing.T) {
 // a rollback returns exactly the rows of the snapshot's moment. The commands are those of
 // docs/tutorial-database.md, docs/tutorial-cluster.md and docs/operations.md.
 func TestDatabaseTutorial(t *testing.T) {
-	t.Parallel()
+	harness.Parallel(t)
 	s := harness.NewSite(t, 2)
 	archive, err := harness.PostgresImage()
 	harness.SkipWithoutPackages(t, err)

@@ -16,7 +16,7 @@ import (
 // A task's health decides whether it gets traffic and whether it is replaced
 // (docs/health.md, "Who gets traffic").
 func TestHealthAndTraffic(t *testing.T) {
-	t.Parallel()
+	harness.Parallel(t)
 	shared := harness.Loaded(t)
 	for i, c := range []struct {
 		name string
@@ -31,7 +31,7 @@ func TestHealthAndTraffic(t *testing.T) {
 		{"changed check", checkChanged},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			t.Parallel()
+			harness.Parallel(t)
 			c.f(t, shared.ForTest(t), shared.Port(i))
 		})
 	}

@@ -19,7 +19,7 @@ import (
 // Health, failure records and withdrawal by an operator work across nodes: a
 // manager reports and controls tasks on a worker.
 func TestHealthAcrossNodes(t *testing.T) {
-	t.Parallel()
+	harness.Parallel(t)
 	s := harness.NewSite(t, 2)
 	a, b := s.Nodes[0], s.Nodes[1]
 	a.Docker("swarm", "init", "--advertise-addr", s.Addr(0))
@@ -93,7 +93,7 @@ func TestHealthAcrossNodes(t *testing.T) {
 // whose probe alternates between failing and passing, and one that has used
 // half of its restarts.
 func TestFlapping(t *testing.T) {
-	t.Parallel()
+	harness.Parallel(t)
 	d := harness.Loaded(t)
 	start := time.Now()
 	d.CreateProbed("flapping", "http=/health http.port=80", "--health-retries", "1000")
@@ -137,7 +137,7 @@ func TestFlapping(t *testing.T) {
 // `satl health explain` describes a healthcheck before the service is deployed,
 // for each kind of probe, with a table of trade-offs (docs/health.md).
 func TestExplainBeforeDeploy(t *testing.T) {
-	t.Parallel()
+	harness.Parallel(t)
 	d := harness.Loaded(t)
 	for _, c := range []struct {
 		args []string
@@ -169,7 +169,7 @@ func TestExplainBeforeDeploy(t *testing.T) {
 // Every example in docs/health.md is accepted as it stands, except for its
 // image and ports. The examples that fit the test server also serve.
 func TestDocumentedExamples(t *testing.T) {
-	t.Parallel()
+	harness.Parallel(t)
 	text, err := os.ReadFile("../../../docs/health.md")
 	if err != nil {
 		t.Fatal(err)

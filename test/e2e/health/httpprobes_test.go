@@ -29,7 +29,7 @@ func hits(t *testing.T, c container.InspectResponse, path string) string {
 // satld's own probes against real servers (docs/health.md; cases probe-7 and
 // probe-8).
 func TestHTTPProbes(t *testing.T) {
-	t.Parallel()
+	harness.Parallel(t)
 	shared := harness.Loaded(t)
 	proxy, asked := harness.CountConnections(t)
 	shared.Term()
@@ -55,7 +55,7 @@ func TestHTTPProbes(t *testing.T) {
 		"refused specs":  refusedSpecs,
 	} {
 		t.Run(name, func(t *testing.T) {
-			t.Parallel()
+			harness.Parallel(t)
 			f(t, shared.ForTest(t))
 		})
 	}
@@ -227,7 +227,7 @@ func refusedSpecs(t *testing.T, d *harness.Daemon) {
 // written in place. It fails the probe if it is stale, a FIFO, or a link that
 // leads out of the task's root.
 func TestFileProbe(t *testing.T) {
-	t.Parallel()
+	harness.Parallel(t)
 	d := harness.Loaded(t)
 	ctl := harness.ControlDir(t)
 	const secret = "hunter2"

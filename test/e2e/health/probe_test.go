@@ -35,7 +35,7 @@ import (
 //	probe-12  TestProbes/paused; jails cannot be paused
 
 func TestProbes(t *testing.T) {
-	t.Parallel()
+	harness.Parallel(t)
 	shared := harness.Loaded(t)
 	for name, f := range map[string]func(*testing.T, *harness.Daemon){
 		"exceeds its timeout":         func(t *testing.T, d *harness.Daemon) { killedAtTimeout(t, d, "late", harness.Cmd("sleep", "3600"), "") },
@@ -52,7 +52,7 @@ func TestProbes(t *testing.T) {
 		"status and events":           statusAndEvents,
 	} {
 		t.Run(name, func(t *testing.T) {
-			t.Parallel()
+			harness.Parallel(t)
 			f(t, shared.ForTest(t))
 		})
 	}
@@ -410,7 +410,7 @@ func statusAndEvents(t *testing.T, d *harness.Daemon) {
 
 // The command of a probe ends when its helper or the daemon is killed.
 func TestProbeDiesWithItsHelper(t *testing.T) {
-	t.Parallel()
+	harness.Parallel(t)
 	d := harness.Loaded(t)
 	d.Create("web", harness.Shell("sleep 3602 & sleep 3602", harness.Timing(time.Second, time.Minute, 1000)))
 	c := d.AwaitContainer(20*time.Second, "web", "up", func(c container.InspectResponse) bool { return c.State.Running })

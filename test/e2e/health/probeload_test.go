@@ -17,7 +17,7 @@ import (
 // A probe that prints 300 MB neither grows the daemon's memory nor delays its
 // DNS answers.
 func TestGiantProbeOutput(t *testing.T) {
-	t.Parallel()
+	harness.Parallel(t)
 	d := harness.Loaded(t)
 	d.Term()
 	d.Env = append(d.Env, "GOGC=100") // as in production; scripts/test raises it
@@ -71,6 +71,7 @@ func TestGiantProbeOutput(t *testing.T) {
 // store. After a restart the daemon spreads the first probes (cases store-1,
 // probe-5 and probe-6).
 func TestManyProbes(t *testing.T) {
+	harness.Alone(t)
 	const tasks = 20
 	d := harness.Loaded(t)
 	ctl := harness.ControlDir(t)
@@ -186,6 +187,7 @@ func TestManyProbes(t *testing.T) {
 
 // While the probes of one service hang, a task of another becomes RUNNING, and is withdrawn when it fails.
 func TestHangingProbesDelayNoOthers(t *testing.T) {
+	harness.Alone(t)
 	const tasks = 16
 	d := harness.Loaded(t)
 	d.Create("stuck", harness.Shell("sleep 3600", harness.Timing(time.Second, time.Hour, 3)), harness.Replicas(tasks))

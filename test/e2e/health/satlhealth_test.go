@@ -27,7 +27,7 @@ func health(d *harness.Daemon, service string) (h satl.Health) {
 // TestHealthCommands covers satl's health commands, with a service that is
 // probed over HTTP and leaves traffic long before it is replaced.
 func TestHealthCommands(t *testing.T) {
-	t.Parallel()
+	harness.Parallel(t)
 	d := harness.Loaded(t)
 	port := d.Port(0)
 	url := fmt.Sprintf("http://127.0.0.1:%d/", port)

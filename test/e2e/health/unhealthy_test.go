@@ -15,7 +15,7 @@ import (
 // An unhealthy task leaves traffic at the first threshold, which `service ps`
 // explains. After a pass the same process is back in traffic.
 func TestWithdrawnTaskReturns(t *testing.T) {
-	t.Parallel()
+	harness.Parallel(t)
 	d := harness.Loaded(t)
 	port := d.Port(0)
 	d.Docker("service", "create", "--quiet", "-d", "--name", "web", "-p", fmt.Sprintf("%d:80", port),
@@ -50,7 +50,7 @@ func TestWithdrawnTaskReturns(t *testing.T) {
 // Of several unhealthy replicas only one at a time is replaced; the others can
 // recover (case budget-7).
 func TestUnhealthyTasksAreReplacedOneAtATime(t *testing.T) {
-	t.Parallel()
+	harness.Parallel(t)
 	d := harness.Loaded(t)
 	d.Docker("service", "create", "--quiet", "-d", "--name", "web", "--replicas", "4", "--label", "satl.health.replace-parallelism=1",
 		"--restart-delay", "1s", "--stop-grace-period", "1s", "--health-interval", "1s", "--health-timeout", "10s", "--health-retries", "2",
@@ -96,7 +96,7 @@ func taskOf(d *harness.Daemon, service, id string) harness.Task {
 // A task that never passes its probe leaves a record of the reason, with its
 // console output.
 func TestFailedDeployRecord(t *testing.T) {
-	t.Parallel()
+	harness.Parallel(t)
 	d := harness.Loaded(t)
 	d.Docker("service", "create", "--quiet", "-d", "--name", "web", "--restart-max-attempts", "1", "--health-interval", "1s",
 		"--health-retries", "2", "--container-label", "satl.health.http=/nothing-there/", "--container-label", "satl.health.http.port=81", "app:1", "/app")

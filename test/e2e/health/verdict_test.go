@@ -35,7 +35,7 @@ import (
 //	verdict-7  TestVerdicts/edge values
 //	verdict-8  TestVerdicts/first probe, with retries 1; healthcheck.TestInvariant
 func TestVerdicts(t *testing.T) {
-	t.Parallel()
+	harness.Parallel(t)
 	shared := harness.Loaded(t)
 	for name, f := range map[string]func(*testing.T, *harness.Daemon){
 		"first probe":                    firstProbe,
@@ -46,7 +46,7 @@ func TestVerdicts(t *testing.T) {
 		"edge values":                    edgeValues,
 	} {
 		t.Run(name, func(t *testing.T) {
-			t.Parallel()
+			harness.Parallel(t)
 			f(t, shared.ForTest(t))
 		})
 	}
@@ -272,7 +272,7 @@ func edgeValues(t *testing.T, d *harness.Daemon) {
 // probe serve without a gap, an unhealthy task never serves again, and a
 // starting task keeps the rest of its start period.
 func TestVerdictsSurviveRestart(t *testing.T) {
-	t.Parallel()
+	harness.Parallel(t)
 	d := harness.Loaded(t)
 	ctl := harness.ControlDir(t)
 	const period = 12 * time.Second

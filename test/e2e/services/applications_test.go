@@ -24,7 +24,7 @@ import (
 // The health of an application (docs/health.md), which is a stack or a compose
 // project, is served on the socket and on the listener for load balancers.
 func TestApplications(t *testing.T) {
-	t.Parallel()
+	harness.Parallel(t)
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
@@ -41,7 +41,7 @@ func TestApplications(t *testing.T) {
 		"load balancers": serveOnlyVerdicts,
 	} {
 		t.Run(name, func(t *testing.T) {
-			t.Parallel()
+			harness.Parallel(t)
 			f(t, &harness.Apps{Daemon: shared.ForTest(t), Addr: addr})
 		})
 	}

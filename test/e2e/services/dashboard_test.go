@@ -78,7 +78,7 @@ func satlDashboard(d *harness.Daemon, args ...string) string {
 }
 
 func TestDashboardInChromium(t *testing.T) {
-	t.Parallel()
+	harness.Parallel(t)
 	ctx, stop, err := browser.Open(t.Context())
 	if err != nil {
 		t.Skipf("SKIPPED: %v (on Debian, make test installs it)", err)

@@ -13,7 +13,7 @@ import (
 // success: it exits with 1 after an automatic rollback and with 0 after one
 // that the user asked for.
 func TestUpdateExitCodes(t *testing.T) {
-	t.Parallel()
+	harness.Parallel(t)
 	d := harness.Loaded(t)
 	d.Docker("service", "create", "-q", "--no-resolve-image", "--name", "web", "--health-cmd", "test $V != 2", "--health-interval", "1s", "--health-retries", "1",
 		"--env", "V=1", "--update-failure-action", "rollback", "--update-monitor", "1s", "--rollback-monitor", "1s", "--update-order", "start-first",

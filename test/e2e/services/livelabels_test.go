@@ -12,7 +12,7 @@ import (
 
 // A task drains for its service's current time, even if the update that replaces it sets that.
 func TestDrainLabelOfRunningTask(t *testing.T) {
-	t.Parallel()
+	harness.Parallel(t)
 	d := harness.Loaded(t)
 	d.Docker("service", "create", "-q", "--name", "web", "app:1")
 	d.Docker("service", "update", "-d", "--force", "--label-add", "satl.traffic.drain=3s", "web")

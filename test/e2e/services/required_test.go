@@ -17,7 +17,7 @@ import (
 // Ten replicas outlast outages of PostgreSQL, which runs on another node and shares no network with them. So
 // does a service that asks the database only in its readiness probe. See docs/health.md, "Required services".
 func TestDatabaseOutage(t *testing.T) {
-	t.Parallel()
+	harness.Parallel(t)
 	const replicas, interval = 10, time.Second
 	s := harness.NewSite(t, 3)
 	archive, err := harness.PostgresImage()

@@ -32,6 +32,7 @@ func createWeb(d *harness.Daemon, name string, i int, more ...string) string {
 // overloaded machine a server may not accept a connection within half a second
 // of its withdrawal, which is not the update's fault.
 func TestUpdateLosesNoRequest(t *testing.T) {
+	harness.Alone(t)
 	d := harness.Loaded(t)
 	const least, rate = 5_000, 200 // for each update
 	type run struct {
@@ -100,7 +101,7 @@ func TestUpdateLosesNoRequest(t *testing.T) {
 
 // A response that takes 20 s completes although its task is drained meanwhile.
 func TestUpdateLetsAnswersComplete(t *testing.T) {
-	t.Parallel()
+	harness.Parallel(t)
 	d := harness.Loaded(t)
 	addr := createWeb(d, "long", 0, "--replicas", "2", "--update-order", "start-first", "--update-parallelism", "0", "--update-monitor", "1s")
 	old := map[string]bool{}
@@ -149,7 +150,7 @@ func TestUpdateLetsAnswersComplete(t *testing.T) {
 // The label satl.traffic.drain delays the stop signal after the withdrawal.
 // Until then the old task still listens, but gets no new connections.
 func TestDrainDelay(t *testing.T) {
-	t.Parallel()
+	harness.Parallel(t)
 	d := harness.Loaded(t)
 	addr := createWeb(d, "drained", 0, "--replicas", "1", "--label", "satl.traffic.drain=4s", "--update-order", "start-first", "--update-monitor", "500ms")
 	old := d.Running("drained")[0]
@@ -194,7 +195,7 @@ func TestDrainDelay(t *testing.T) {
 // When a start-first update fails because its tasks never pass, the old tasks
 // keep running and serving under the same IDs (case update-1).
 func TestFailedUpdateLeavesTheOldTasks(t *testing.T) {
-	t.Parallel()
+	harness.Parallel(t)
 	d := harness.Loaded(t)
 	for _, parallelism := range []string{"1", "0"} {
 		name := "kept" + parallelism
@@ -231,7 +232,7 @@ func TestFailedUpdateLeavesTheOldTasks(t *testing.T) {
 // The message of a paused update names the failed task, its exit code and the
 // probe's last output. The CLI that waits for the update exits with 1.
 func TestPausedUpdateSaysWhy(t *testing.T) {
-	t.Parallel()
+	harness.Parallel(t)
 	d := harness.Loaded(t)
 	createWeb(d, "paused", 0, "--replicas", "2", "--update-monitor", "1s", "--update-failure-action", "pause", "--health-retries", "1", "--restart-max-attempts", "0")
 	_, stderr, err := d.Try("service", "update", "-q", "--health-cmd", "echo not today; exit 7", "paused")

@@ -15,7 +15,7 @@ import (
 // Failed deploys leave a record of what the rollout's health gate saw
 // (docs/health.md).
 func TestRolloutGate(t *testing.T) {
-	t.Parallel()
+	harness.Parallel(t)
 	shared := harness.Loaded(t)
 	for i, c := range []struct {
 		name string
@@ -27,7 +27,7 @@ func TestRolloutGate(t *testing.T) {
 		{"a command", recordOfACommand},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			t.Parallel()
+			harness.Parallel(t)
 			c.f(t, shared.ForTest(t), shared.Port(i))
 		})
 	}

@@ -141,7 +141,7 @@ func (f *fakeSatL) cat(w http.ResponseWriter) error {
 
 // TestImportFromSatL moves a stack from a SatL on the same machine.
 func TestImportFromSatL(t *testing.T) {
-	t.Parallel()
+	harness.Parallel(t)
 	d := harness.Loaded(t)
 	f := &fakeSatL{
 		info:     d.Docker("info", "--format", `{"Name":"{{.Name}}","NCPU":{{.NCPU}},"MemTotal":{{.MemTotal}},"Swarm":{"NodeID":"node1"}}`),

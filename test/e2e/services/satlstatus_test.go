@@ -33,7 +33,7 @@ services:
 
 // Each ordinary failure has its cause in the status, in the health, and in the output of waiting clients.
 func TestCausesOfBrokenServices(t *testing.T) {
-	t.Parallel()
+	harness.Parallel(t)
 	d := harness.Loaded(t)
 	causes := map[string]struct {
 		kind satl.ProblemKind

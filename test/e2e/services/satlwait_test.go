@@ -12,7 +12,7 @@ import (
 // satl can bound its wait for a service, and its exit codes are right where
 // docker's are not (case api-4).
 func TestSatlWaitTimeout(t *testing.T) {
-	t.Parallel()
+	harness.Parallel(t)
 	d := harness.Loaded(t)
 	out, code := d.Satl("service", "create", "-q", "--no-resolve-image", "--name", "nowhere", "--constraint", "node.labels.is==none", "--wait-timeout", "2s", "app:1")
 	if code != 1 || !strings.Contains(out, "continues in the background") {

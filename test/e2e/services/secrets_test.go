@@ -15,7 +15,7 @@ import (
 // A task on a worker gets its secrets and configs, which exist there in memory
 // only. They survive a restart of the daemon, and an update can replace them.
 func TestSecrets(t *testing.T) {
-	t.Parallel()
+	harness.Parallel(t)
 	s := harness.NewSite(t, 3)
 	a, b, c := s.Nodes[0], s.Nodes[1], s.Nodes[2]
 	s.Join(1, "manager")

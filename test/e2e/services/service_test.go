@@ -19,7 +19,7 @@ import (
 // A service passes its probe, is published, and survives the failure of a task:
 // the unhealthy task is withdrawn, fails and is replaced.
 func TestServiceLifecycle(t *testing.T) {
-	t.Parallel()
+	harness.Parallel(t)
 	d := harness.Loaded(t)
 	port := d.Port(0)
 	url := fmt.Sprintf("http://127.0.0.1:%d/", port)
@@ -101,7 +101,7 @@ func keys(m map[string]int) []string {
 // Services and tasks keep running undisturbed when the daemon is killed or
 // stopped. No log line and no exit code is lost.
 func TestTasksSurviveTheDaemon(t *testing.T) {
-	t.Parallel()
+	harness.Parallel(t)
 	d := harness.Loaded(t)
 	port := d.Port(0)
 	url := fmt.Sprintf("http://127.0.0.1:%d/", port)
@@ -142,7 +142,7 @@ func TestTasksSurviveTheDaemon(t *testing.T) {
 // A published service gets tighter probe defaults, which are stored in its
 // spec.
 func TestPublishedDefaults(t *testing.T) {
-	t.Parallel()
+	harness.Parallel(t)
 	d := harness.Loaded(t)
 	port := d.Port(0)
 	stored := func() map[string]any {
@@ -175,7 +175,7 @@ func TestPublishedDefaults(t *testing.T) {
 
 // The docker CLI and satl work against the same daemon.
 func TestClientCommands(t *testing.T) {
-	t.Parallel()
+	harness.Parallel(t)
 	d := harness.Loaded(t)
 	d.Docker("service", "create", "-q", "--name", "web", "--label", "tier=front", "--health-cmd", "true", "--health-interval", "1s", "app:1")
 	for _, c := range []struct {
@@ -254,7 +254,7 @@ func TestClientCommands(t *testing.T) {
 
 // DNS resolves a service name to serving tasks only.
 func TestDNSFollowsHealth(t *testing.T) {
-	t.Parallel()
+	harness.Parallel(t)
 	d := harness.Loaded(t)
 	d.Docker("service", "create", "-q", "--name", "client", "app:1", "sleep", "1000")
 	d.Docker("service", "create", "-q", "--name", "web", "--replicas", "3", "--restart-condition", "none", "--health-cmd", "test ! -e /tmp/bad", "--health-interval", "1s", "--health-retries", "1", "--health-timeout", "10s", "app:1")
@@ -285,7 +285,7 @@ func TestDNSFollowsHealth(t *testing.T) {
 // Invalid requests are refused with Docker's form of error and leave nothing
 // behind.
 func TestBadInput(t *testing.T) {
-	t.Parallel()
+	harness.Parallel(t)
 	d := harness.Loaded(t)
 	d.Refused("name", "service", "create", "-d", "--name", "bad name", "app:1")
 	d.Refused("Retries", "service", "create", "-d", "--name", "x", "--health-cmd", "true", "--health-retries", "-1", "app:1")
@@ -310,7 +310,7 @@ func TestBadInput(t *testing.T) {
 
 // Several daemons on one host do not interfere.
 func TestTwoDaemonsSideBySide(t *testing.T) {
-	t.Parallel()
+	harness.Parallel(t)
 	a, b := harness.Loaded(t), harness.Loaded(t)
 	for _, d := range []*harness.Daemon{a, b} {
 		d.Docker("service", "create", "-q", "--name", "web", "-p", strconv.Itoa(d.Port(0))+":80", "--health-cmd", "true", "--health-interval", "1s", "--health-timeout", "10s", "app:1")

@@ -15,7 +15,7 @@ import (
 
 // A client that stops reading the logs of another node holds up no other, and later gets all of them.
 func TestStalledReaderOfServiceLogs(t *testing.T) {
-	t.Parallel()
+	harness.Parallel(t)
 	const tasks, each = 4, 8_000_000
 	s := harness.NewSite(t, 2)
 	manager := s.Nodes[0]

@@ -15,7 +15,7 @@ import (
 // A stack with its own network, secret and config converges, does not change
 // when it is deployed again, and is removed without leftovers.
 func TestStack(t *testing.T) {
-	t.Parallel()
+	harness.Parallel(t)
 	s := harness.NewSite(t, 1)
 	d := s.Nodes[0]
 	links := func() string {

@@ -17,7 +17,7 @@ import (
 // another stack in a shared network (case clients-2). db.NETWORK is the one in that network (case
 // clients-3).
 func TestNamesOfTwoStacks(t *testing.T) {
-	t.Parallel()
+	harness.Parallel(t)
 	s := harness.NewSite(t, 2)
 	manager := s.Nodes[0]
 	s.Join(1, "worker")

@@ -19,7 +19,7 @@ import (
 // A client that keeps our DNS answers for their TTL loses no request in an update. In mode dnsrr
 // no other task takes over a stopped one's address, so only the drain can achieve that.
 func TestDrainOutlastsTTL(t *testing.T) {
-	t.Parallel()
+	harness.Parallel(t)
 	d := harness.Loaded(t)
 	d.Docker("service", "create", "-q", "--name", "web", "--endpoint-mode", "dnsrr", "--update-order", "start-first", "--update-monitor", "1ms",
 		"--health-cmd", "/app -probe http://127.0.0.1/health", "--health-interval", "200ms", "--health-timeout", "10s", "--health-start-period", "1m", "app:1", "/app")
@@ -56,7 +56,7 @@ func TestDrainOutlastsTTL(t *testing.T) {
 // What a task has sent arrives after it has ended, on every way to it. Neither its successor nor
 // its removal waits for that.
 func TestDeliveryAfterExit(t *testing.T) {
-	t.Parallel()
+	harness.Parallel(t)
 	const size = 300_000
 	s := harness.NewSite(t, 2)
 	manager := s.Nodes[0]

@@ -54,7 +54,7 @@ func containsTasks(all, some []harness.Task) bool {
 }
 
 func TestCanaries(t *testing.T) {
-	t.Parallel()
+	harness.Parallel(t)
 	f := canarySite(t, 1, "--label=satl.update.canaries=1")
 	d, old := f.Nodes[0], awaitTasks(f, harness.WebReplicas)
 	satl := func(code int, says string, args ...string) {
@@ -103,7 +103,7 @@ func TestCanaries(t *testing.T) {
 
 // A blue-green switch loses no request, although the leader is killed during the hold and right after the promotion.
 func TestBlueGreen(t *testing.T) {
-	t.Parallel()
+	harness.Parallel(t)
 	f := canarySite(t, 3, "--label=satl.update.canaries=all", "--label=satl.update.canary-traffic=none")
 	d, blue := f.Nodes[0], awaitTasks(f, harness.WebReplicas)
 	for i := 1; i < len(f.Nodes); i++ {

@@ -16,7 +16,7 @@ import (
 // without a lost request. After satld was killed, the port works again and the task is the
 // same. TestTrafficAcrossNodes checks the header on several nodes.
 func TestProxyProtocol(t *testing.T) {
-	t.Parallel()
+	harness.Parallel(t)
 	s := harness.NewSite(t, 1)
 	d := s.Nodes[0]
 	const addr = "10.77.0.1:8080"
@@ -72,7 +72,7 @@ func TestProxyProtocol(t *testing.T) {
 // Whatever networks a container is in, it sees the address of a remote client, and answers
 // clients in all of its networks. TestTrafficAcrossNodes checks several nodes.
 func TestClientAddress(t *testing.T) {
-	t.Parallel()
+	harness.Parallel(t)
 	s := harness.NewSite(t, 1)
 	d := s.Nodes[0]
 	for _, network := range [][]string{{"-d", "overlay", "--attachable", "back"}, {"-d", "overlay", "--attachable", "front"}, {"-d", "overlay", "--internal", "inner"}, {"own"}} {

@@ -29,7 +29,7 @@ import (
 // A task that passes its first probe within a millisecond is in DNS and in the
 // pool as soon as it is reported RUNNING.
 func TestFastFirstPass(t *testing.T) {
-	t.Parallel()
+	harness.Parallel(t)
 	const services, deploys = 3, 5
 	d := harness.Loaded(t)
 	name := func(i int) string { return fmt.Sprintf("fast%d", i) }
@@ -143,7 +143,7 @@ func (a *poller) finish() []answer {
 // A task gets traffic only after its first pass and until it is unhealthy or
 // asked to stop. No request is lost on the way.
 func TestTrafficFollowsHealth(t *testing.T) {
-	t.Parallel()
+	harness.Parallel(t)
 	d := harness.Loaded(t)
 	start := time.Now()
 	// The application answers from its start, so premature traffic shows.
@@ -227,7 +227,7 @@ func TestTrafficFollowsHealth(t *testing.T) {
 // service has the label satl.dns.not-ready. Without the label, and under the
 // plain service name, only serving tasks resolve.
 func TestPeersFindEachOther(t *testing.T) {
-	t.Parallel()
+	harness.Parallel(t)
 	d := harness.Loaded(t)
 	peers := func(name string) *container.HealthConfig {
 		return harness.Shell(`n=$(nslookup -type=a `+name+` | sed 1,2d | grep -c '^Address'); echo "$n of `+name+`"; [ "$n" -eq 3 ]`,
@@ -286,7 +286,7 @@ func TestPeersFindEachOther(t *testing.T) {
 // DNS follows the tasks through scaling and removal. A released address is not
 // reused while a resolver may still have it cached.
 func TestAddressesFollowTheTasks(t *testing.T) {
-	t.Parallel()
+	harness.Parallel(t)
 	d := harness.Loaded(t)
 	start := time.Now()
 	d.Create("web", harness.Shell("exit 0", harness.Starting(0, 100*time.Millisecond)), harness.Replicas(3), harness.Restarts(0))

@@ -107,7 +107,7 @@ func serveAllNames(t *testing.T, ns *nettest.NS, at, addr string) (stop func()) 
 
 // Names resolve while the daemon is killed, hangs, restarts or is upgraded.
 func TestNamesWithoutDaemon(t *testing.T) {
-	t.Parallel()
+	harness.Parallel(t)
 	d := harness.Loaded(t)
 	d.Docker("network", "create", "-d", "overlay", "--attachable", "front")
 	d.Docker("network", "create", "--internal", "sealed")
@@ -179,7 +179,7 @@ func TestNamesWithoutDaemon(t *testing.T) {
 
 // A task on another node keeps its name while the asker's daemon restarts.
 func TestRemoteNamesInRestart(t *testing.T) {
-	t.Parallel()
+	harness.Parallel(t)
 	s := harness.NewSite(t, 2)
 	s.Join(1, "worker")
 	manager := s.Nodes[0]
@@ -208,7 +208,7 @@ func TestRemoteNamesInRestart(t *testing.T) {
 
 // Port 53 is free for the host, for containers, and to be published.
 func TestPort53(t *testing.T) {
-	t.Parallel()
+	harness.Parallel(t)
 	s := harness.NewSite(t, 1)
 	d, host := s.Nodes[0], nettest.Open(t, harness.NetnsDir+s.NodeNS(0))
 	d.Docker("network", "create", "early")
@@ -234,7 +234,7 @@ func TestPort53(t *testing.T) {
 
 // With --dns, containers' names resolve, and the given servers get all other queries.
 func TestOwnResolvers(t *testing.T) {
-	t.Parallel()
+	harness.Parallel(t)
 	d := harness.Loaded(t)
 	d.Docker("network", "create", "open")
 	d.Docker("network", "create", "--internal", "sealed")
@@ -264,7 +264,7 @@ func TestOwnResolvers(t *testing.T) {
 
 // nginx has a DNS client of its own, and configurations for Docker name its server.
 func TestNginxResolver(t *testing.T) {
-	t.Parallel()
+	harness.Parallel(t)
 	d := harness.Loaded(t)
 	archive, err := harness.NginxImage()
 	harness.SkipWithoutPackages(t, err)

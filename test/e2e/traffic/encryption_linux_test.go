@@ -103,7 +103,7 @@ func (c *capture) has(text string) bool {
 // The traffic of an encrypted network cannot be read between the nodes, that of another one can. While the
 // keys are replaced, and both daemons are killed and started again, no datagram is lost.
 func TestEncryptedNetwork(t *testing.T) {
-	t.Parallel()
+	harness.Parallel(t)
 	s := harness.NewSite(t, 2, "--key-rotation", "5s", "--key-settle", "1s")
 	a, b := s.Nodes[0], s.Nodes[1]
 	a.Docker("swarm", "init", "--advertise-addr", s.Addr(0))

@@ -30,7 +30,7 @@ func answersAt(host string, port int) bool {
 // Published ports answer on IPv6 addresses, whether the container has one or not.
 func TestPublishedOnIPv6(t *testing.T) {
 	requireIPv6(t)
-	t.Parallel()
+	harness.Parallel(t)
 	d := harness.Loaded(t)
 	d.Docker("network", "create", "--ipv6", "six")
 	for i, network := range []string{"bridge", "six"} {
@@ -80,7 +80,7 @@ func TestPublishedOnIPv6(t *testing.T) {
 // A task that becomes unhealthy gets no new connections over IPv6 either.
 func TestIPv6FollowsHealth(t *testing.T) {
 	requireIPv6(t)
-	t.Parallel()
+	harness.Parallel(t)
 	d := harness.Loaded(t)
 	port := d.Port(0)
 	d.Docker("service", "create", "-q", "--name", "web", "--restart-condition", "none", "-p", fmt.Sprintf("%d:80", port),
@@ -99,7 +99,7 @@ func TestIPv6FollowsHealth(t *testing.T) {
 // but no container in another network.
 func TestIPv6Networks(t *testing.T) {
 	requireIPv6(t)
-	t.Parallel()
+	harness.Parallel(t)
 	d := harness.Loaded(t)
 	prefix := fmt.Sprintf("fd00:%x", 0x1000+d.N)
 	d.Docker("network", "create", "--ipv6", "--subnet", prefix+":1::/64", "left")

@@ -15,7 +15,7 @@ import (
 // A container reaches and resolves only containers in its own networks. One
 // that is in two networks can use both.
 func TestNetworksAreIsolated(t *testing.T) {
-	t.Parallel()
+	harness.Parallel(t)
 	d := harness.Loaded(t)
 	d.Docker("network", "create", "-d", "overlay", "red")
 	d.Docker("network", "create", "-d", "overlay", "blue")
@@ -46,7 +46,7 @@ func TestNetworksAreIsolated(t *testing.T) {
 // A UDP flow through a published port moves to a serving task as soon as its
 // own is withdrawn (case pool-1).
 func TestUDPFollowsThePool(t *testing.T) {
-	t.Parallel()
+	harness.Parallel(t)
 	d := harness.Loaded(t)
 	port := d.Port(0)
 	d.Docker("service", "create", "-q", "--name", "echo", "--replicas", "2", "--restart-condition", "none", "-p", strconv.Itoa(port)+":53/udp",

@@ -16,7 +16,7 @@ import (
 // nginx loses no request in an update, whether it resolves the service's name once or again and
 // again. When a task turns unhealthy, no request hangs, and when one crashes, nginx finds another.
 func TestBehindNginx(t *testing.T) {
-	t.Parallel()
+	harness.Parallel(t)
 	s := harness.NewSite(t, 1)
 	archive, err := harness.NginxImage()
 	harness.SkipWithoutPackages(t, err)

@@ -25,7 +25,7 @@ const boundProject = `services:
 
 func TestPortsOnOneAddress(t *testing.T) {
 	requireIPv6(t)
-	t.Parallel()
+	harness.Parallel(t)
 	s := harness.NewSite(t, 2)
 	s.Join(1, "worker")
 	d := s.Nodes[0]

@@ -11,7 +11,7 @@ import (
 
 // Outside names resolve in a container's search domains, and not in an internal network.
 func TestOutsideNames(t *testing.T) {
-	t.Parallel()
+	harness.Parallel(t)
 	d := harness.Loaded(t)
 	d.Docker("network", "create", "--internal", "sealed")
 	d.Docker("network", "create", "open")

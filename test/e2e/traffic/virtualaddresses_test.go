@@ -19,7 +19,7 @@ func addressIn(d *harness.Daemon, container, network string) string {
 // Clients on both nodes keep reaching a single replica at the address of its first task, and at the
 // virtual IP, while it moves between the nodes and satld restarts.
 func TestLearnedAddressesLeadToTheService(t *testing.T) {
-	t.Parallel()
+	harness.Parallel(t)
 	s := harness.NewSite(t, 2)
 	a, b := s.Nodes[0], s.Nodes[1]
 	a.Docker("swarm", "init", "--advertise-addr", s.Addr(0))
@@ -89,7 +89,7 @@ func TestLearnedAddressesLeadToTheService(t *testing.T) {
 
 // A new network of either driver gets the subnet of one whose task is still stopping.
 func TestSubnetOfRemovedNetwork(t *testing.T) {
-	t.Parallel()
+	harness.Parallel(t)
 	d := harness.NewSite(t, 1).Nodes[0]
 	for range 2 {
 		d.Docker("network", "create", "-d", "overlay", "--subnet", "172.29.7.0/24", "front")
@@ -108,7 +108,7 @@ func TestSubnetOfRemovedNetwork(t *testing.T) {
 }
 
 func TestPlainContainerKeepsItsAddress(t *testing.T) {
-	t.Parallel()
+	harness.Parallel(t)
 	d := harness.Loaded(t)
 	d.Docker("network", "create", "front")
 	run := func() {

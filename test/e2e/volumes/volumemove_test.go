@@ -22,7 +22,7 @@ const firstGap = "$1 != NR { print NR, $1; exit }"
 // A volume moves to another node while its task writes numbered lines. The next task finds all lines
 // that the last one has reported as written, and no gap. Meanwhile all unused volumes are pruned.
 func TestVolumeMove(t *testing.T) {
-	t.Parallel()
+	harness.Parallel(t)
 	s := harness.NewSite(t, 2)
 	s.Join(1, "worker")
 	manager, worker := s.Nodes[0], s.Nodes[1]
@@ -93,7 +93,7 @@ func TestVolumeMove(t *testing.T) {
 // A move is interrupted on either node, while the task runs and while it is stopped. Then one node has the
 // volume with all lines, the task runs there, and nothing is left on the other one.
 func TestInterruptedVolumeMove(t *testing.T) {
-	t.Parallel()
+	harness.Parallel(t)
 	s := harness.NewSite(t, 2)
 	s.Join(1, "worker")
 	nodes := s.Nodes

@@ -13,7 +13,7 @@ import (
 // The daemon on the node with a task's volume is killed. The cluster does not start the task without
 // its data, and says why. When the node returns, the old container, which ran on, stays.
 func TestTaskReturnsToVolume(t *testing.T) {
-	t.Parallel()
+	harness.Parallel(t)
 	s := harness.NewSite(t, 2)
 	s.Join(1, "worker")
 	manager, worker := s.Nodes[0], s.Nodes[1]

@@ -17,7 +17,7 @@ import (
 // Volumes keep their data when containers, tasks and the daemon end, and cannot be removed while
 // they are in use.
 func TestVolumes(t *testing.T) {
-	t.Parallel()
+	harness.Parallel(t)
 	d := harness.Loaded(t)
 	// An empty volume gets the files of the image, and a missing directory of the host is created.
 	missing := filepath.Join(d.Dir, "missing")
@@ -93,7 +93,7 @@ func TestVolumes(t *testing.T) {
 // The machine restarts without the file system that has the volumes: the task waits for its data, and other
 // containers run.
 func TestVolumesNotMounted(t *testing.T) {
-	t.Parallel()
+	harness.Parallel(t)
 	d := harness.Loaded(t)
 	d.Docker("service", "create", "-q", "--name", "db", "--restart-delay", "1s", "--mount", "type=volume,source=data,target=/data",
 		"app:1", "sh", "-c", "echo $HOSTNAME >>/data/log; exec sleep 1000")

@@ -17,7 +17,7 @@ import (
 
 // Commands lock and unlock the data around each snapshot, also if the daemon is killed in between.
 func TestCommandsAroundSnapshots(t *testing.T) {
-	t.Parallel()
+	harness.Parallel(t)
 	d := harness.Loaded(t)
 	d.Docker("volume", "create", "--label", volume.LabelSchedule+"=hourly:2", "--label", volume.LabelBefore+"=echo locked >/data/state",
 		"--label", volume.LabelAfter+"=echo open >/data/state", "db")

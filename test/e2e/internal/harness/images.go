@@ -12,7 +12,6 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
-	"sync"
 	"testing"
 	"time"
 
@@ -27,7 +26,7 @@ import (
 
 // AppImage returns the path of an archive with app:1 and app:2, which contain
 // the test server and busybox.
-var AppImage = sync.OnceValues(func() (string, error) {
+var AppImage = once("app", func() (string, error) {
 	root := new(bytes.Buffer)
 	w := tar.NewWriter(root)
 	for _, dir := range []string{"bin", "etc", "tmp", "root", "var", "proc", "sys", "dev"} {
@@ -98,7 +97,7 @@ var AppImage = sync.OnceValues(func() (string, error) {
 	if err != nil {
 		return "", err
 	}
-	f, err := os.CreateTemp(Scratch, "image-*.tar")
+	f, err := os.CreateTemp(imageDir(), "image-*.tar")
 	if err != nil {
 		return "", err
 	}
@@ -145,8 +144,8 @@ func (d *Daemon) loadApp() {
 }
 
 // NginxImage returns the path of an archive with a real nginx, nginx:e2e.
-var NginxImage = sync.OnceValues(func() (string, error) {
-	out := filepath.Join(Scratch, "nginx.tar")
+var NginxImage = once("nginx", func() (string, error) {
+	out := filepath.Join(imageDir(), "nginx.tar")
 	script, err := filepath.Abs("../../../scripts/make-nginx-image")
 	if err != nil {
 		return "", err
@@ -174,8 +173,8 @@ func SkipWithoutPackages(t *testing.T, err error) {
 }
 
 // PostgresImage returns the path of an archive with PostgreSQL, postgres:17.
-var PostgresImage = sync.OnceValues(func() (string, error) {
-	out := filepath.Join(Scratch, "postgres.tar")
+var PostgresImage = once("postgres", func() (string, error) {
+	out := filepath.Join(imageDir(), "postgres.tar")
 	script, err := filepath.Abs("../../../scripts/make-postgres-image")
 	if err != nil {
 		return "", err

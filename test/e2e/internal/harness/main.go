@@ -17,7 +17,7 @@ import (
 // Bin is the directory of the programs under test.
 var Bin string
 
-// Scratch holds the images that the tests build. It is removed after the run.
+// Scratch holds the files that the tests of one package build. It is removed after them.
 var Scratch string
 
 // nodesDir holds the state of the nodes of sites, in memory: managers that share one busy disk lose
@@ -35,7 +35,7 @@ func Main(m *testing.M) int {
 		return m.Run()
 	}
 	var err error
-	if Bin, err = testutil.Programs(); err == nil {
+	if Bin, err = once("programs", testutil.Programs)(); err == nil {
 		// The first is for the process in the namespaces. With the second, the CLI needs no buildx.
 		err = errors.Join(os.Setenv(testutil.ProgramsEnv, Bin), os.Setenv("DOCKER_BUILDKIT", "0"))
 	}
