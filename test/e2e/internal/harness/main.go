@@ -52,9 +52,9 @@ const (
 	Uplink = "192.0.2.2"
 	// Uplink6 is its IPv6 address, if the kernel has IPv6.
 	Uplink6 = "2001:db8::2"
-	// ExternalName is the only name that the machine's resolver knows, and
-	// ExternalAddr its address.
+	// ExternalName is the only name that the machine's resolver knows.
 	ExternalName = "www.elsewhere.test"
+	// ExternalAddr is its address.
 	ExternalAddr = "192.0.2.80"
 )
 
