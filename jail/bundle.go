@@ -25,8 +25,6 @@ func (s Spec) shmSize() int64 {
 	return s.ShmSize
 }
 
-func (s Spec) cwd() string { return cmp.Or(s.Cwd, "/") }
-
 // withoutReplaced returns the standard mounts without those that the spec's mounts replace.
 func withoutReplaced(standard []specs.Mount, mounts []Mount) []specs.Mount {
 	return slices.DeleteFunc(standard, func(m specs.Mount) bool {
@@ -129,4 +127,23 @@ func execProcess(container *specs.Process, spec ExecSpec, who *identity) specs.P
 		p.User = who.user()
 	}
 	return p
+}
+
+// baseConfig returns the part of a bundle's config.json that is the same for both runtimes.
+// more has additional annotations.
+func baseConfig(spec Spec, who identity, mounts []specs.Mount, more map[string]string) *specs.Spec {
+	return &specs.Spec{
+		Version: "1.0.2",
+		Process: &specs.Process{
+			Terminal: spec.TTY,
+			User:     who.user(),
+			Args:     spec.Args,
+			Env:      environment(spec.Env, spec.Hostname, who.home, spec.TTY),
+			Cwd:      cmp.Or(spec.Cwd, "/"),
+		},
+		Root:        &specs.Root{Path: spec.Rootfs, Readonly: spec.ReadOnly},
+		Hostname:    spec.Hostname,
+		Mounts:      mounts,
+		Annotations: annotations(spec, more),
+	}
 }

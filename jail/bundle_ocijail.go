@@ -51,20 +51,7 @@ func (o ocijail) config(spec Spec, who identity) (*specs.Spec, error) {
 	case spec.Address.IsValid():
 		params["org.freebsd.jail.ip4.addr"] = spec.Address.String()
 	}
-	return &specs.Spec{
-		Version: "1.0.2",
-		Process: &specs.Process{
-			Terminal: spec.TTY,
-			User:     who.user(),
-			Args:     spec.Args,
-			Env:      environment(spec.Env, spec.Hostname, who.home, spec.TTY),
-			Cwd:      spec.cwd(),
-		},
-		Root:        &specs.Root{Path: spec.Rootfs, Readonly: spec.ReadOnly},
-		Hostname:    spec.Hostname,
-		Mounts:      mounts,
-		Annotations: annotations(spec, params),
-	}, nil
+	return baseConfig(spec, who, mounts, params), nil
 }
 
 // checkJailSupports returns an error if the spec has an option that jails do not support.
@@ -162,4 +149,17 @@ func jailMount(m Mount) (specs.Mount, error) {
 		out.Options = append(out.Options, "ro")
 	}
 	return out, nil
+}
+
+// refuseSystemd returns an error if a jail would boot systemd, which ends there without a message.
+func refuseSystemd(spec Spec) error {
+	if len(spec.Args) == 0 || slices.ContainsFunc(spec.Args, func(a string) bool { return a == "--version" || a == "--help" || a == "--test" }) {
+		return nil
+	}
+	// /sbin/init is usually a link. The runtime reports one that cannot be followed.
+	program, err := resolveIn(spec.Rootfs, "/"+spec.Args[0])
+	if err == nil && filepath.Base(program) == "systemd" {
+		return fault.NotSupported("cannot run %s: systemd needs cgroups and process ID 1, which jails do not have; make the application the entrypoint", spec.Args[0])
+	}
+	return nil
 }

@@ -73,43 +73,30 @@ func (r runc) config(spec Spec, who identity) (*specs.Spec, error) {
 		return nil, err
 	}
 	resources.Devices = rules
-	args := spec.Args
 	mounts := r.mounts(spec)
 	if spec.Init {
 		if r.initPath == "" {
 			return nil, fault.NotSupported("cannot run an init process: satl-init is not installed beside satld")
 		}
-		args = append([]string{initInside, "--"}, args...)
+		spec.Args = append([]string{initInside, "--"}, spec.Args...)
 		mounts = append(mounts, specs.Mount{
 			Destination: initInside, Type: "bind", Source: r.initPath, Options: []string{"bind", "ro", "nosuid", "nodev"},
 		})
 	}
-	c := &specs.Spec{
-		Version: "1.0.2",
-		Process: &specs.Process{
-			Terminal: spec.TTY, ConsoleSize: spec.Size.box(spec.TTY),
-			User: who.user(),
-			Args: args,
-			Env:  environment(spec.Env, spec.Hostname, who.home, spec.TTY),
-			Cwd:  spec.cwd(),
-			// Neither inheritable nor ambient capabilities: CVE-2022-24769.
-			Capabilities:    &specs.LinuxCapabilities{Bounding: caps, Effective: caps, Permitted: caps},
-			Rlimits:         rlimits,
-			NoNewPrivileges: spec.NoNewPrivileges,
-		},
-		Root:        &specs.Root{Path: spec.Rootfs, Readonly: spec.ReadOnly},
-		Hostname:    spec.Hostname,
-		Mounts:      mounts,
-		Annotations: annotations(spec, nil),
-		Linux: &specs.Linux{
-			CgroupsPath: spec.cgroup(),
-			Namespaces:  namespaces(spec),
-			Sysctl:      r.sysctls(spec),
-			Resources:   resources,
-			Devices:     devices,
+	c := baseConfig(spec, who, mounts, nil)
+	c.Process.ConsoleSize = spec.Size.box(spec.TTY)
+	// Neither inheritable nor ambient capabilities: CVE-2022-24769.
+	c.Process.Capabilities = &specs.LinuxCapabilities{Bounding: caps, Effective: caps, Permitted: caps}
+	c.Process.Rlimits = rlimits
+	c.Process.NoNewPrivileges = spec.NoNewPrivileges
+	c.Linux = &specs.Linux{
+		CgroupsPath: spec.cgroup(),
+		Namespaces:  namespaces(spec),
+		Sysctl:      r.sysctls(spec),
+		Resources:   resources,
+		Devices:     devices,
 
-			RootfsPropagation: rootPropagation(spec.Mounts),
-		},
+		RootfsPropagation: rootPropagation(spec.Mounts),
 	}
 	if spec.HostUTS {
 		c.Hostname = ""
@@ -229,3 +216,58 @@ var deviceRules = func() []specs.LinuxDeviceCgroup {
 	}
 	return rules
 }()
+
+// checkMounts returns an error for a mount that this system cannot make as requested.
+func (h hostFacts) checkMounts(mounts []Mount) error {
+	for _, m := range mounts {
+		if m.ReadOnly && m.ReadOnlyBelow && !h.readOnlyAll {
+			return fault.NotSupported("cannot make the mounts below %s read-only: that requires Linux 5.12", m.Target)
+		}
+	}
+	return nil
+}
+
+// mount translates a mount and adds Docker's default options.
+func (h hostFacts) mount(m Mount) specs.Mount {
+	o := specs.Mount{Destination: m.Target, Type: m.Type, Source: m.Source, Options: slices.Clone(m.Options)}
+	has := func(names ...string) bool {
+		return slices.ContainsFunc(names, func(n string) bool { return slices.Contains(o.Options, n) })
+	}
+	switch m.Type {
+	case "bind":
+		if !has("bind", "rbind") {
+			o.Options = append(o.Options, "rbind")
+		}
+		if !has("private", "rprivate", "shared", "rshared", "slave", "rslave") {
+			o.Options = append(o.Options, "rprivate")
+		}
+	case "tmpfs":
+		o.Source = cmp.Or(o.Source, "tmpfs")
+		for _, def := range []string{"nosuid", "noexec", "nodev"} {
+			if !has(def, strings.TrimPrefix(def, "no")) {
+				o.Options = append(o.Options, def)
+			}
+		}
+	}
+	if m.ReadOnly {
+		o.Options = append(o.Options, "ro")
+		if m.Type == "bind" && h.readOnlyAll && !m.WritableBelow {
+			o.Options = append(o.Options, "rro")
+		}
+	}
+	return o
+}
+
+// rootPropagation returns the propagation of the container's root, which limits that of the
+// mounts in it. "" is the runtime's default, which passes nothing on to the host.
+func rootPropagation(mounts []Mount) (propagation string) {
+	for _, m := range mounts {
+		switch {
+		case slices.Contains(m.Options, "shared") || slices.Contains(m.Options, "rshared"):
+			return "shared"
+		case slices.Contains(m.Options, "slave") || slices.Contains(m.Options, "rslave"):
+			propagation = "rslave"
+		}
+	}
+	return propagation
+}

@@ -346,7 +346,7 @@ func TestLeftoverOfSameID(t *testing.T) {
 	n.shim.Forget(ctx, s.ID)
 	n.start(s)
 	n.wait(s.ID)
-	os.RemoveAll(filepath.Join(n.driver.stateDir(), s.ID))
+	os.RemoveAll(filepath.Join(n.dir.runtime(), s.ID))
 	if err := n.Delete(ctx, s.ID); err != nil {
 		t.Error(err)
 	}

@@ -155,7 +155,7 @@ func TestDamagedRuntimeState(t *testing.T) {
 	defer cancel()
 	s := n.spec("sleep 1000")
 	n.start(s)
-	for _, name := range []string{filepath.Join(n.driver.stateDir(), s.ID, "state.json"), n.dir.file(s.ID, "init.json")} {
+	for _, name := range []string{filepath.Join(n.dir.runtime(), s.ID, "state.json"), n.dir.file(s.ID, "init.json")} {
 		if err := os.WriteFile(name, nil, 0o600); err != nil {
 			t.Fatal(err)
 		}

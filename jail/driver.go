@@ -41,9 +41,6 @@ type driver interface {
 	// and not to its log.
 	failsOnStderr() bool
 	pause(id string) []string // nil if not supported
-	// stateDir returns the directory with one entry for each container that the
-	// runtime knows.
-	stateDir() string
 }
 
 // runtimeLimit bounds each command of the runtime.

@@ -20,8 +20,6 @@ func (o ocijail) base() []string {
 	return []string{o.path, "--root", o.root, "--log-format", "json"}
 }
 
-func (o ocijail) stateDir() string { return o.root }
-
 func (o ocijail) create(id, bundle, pidFile, _ string, console bool) []string {
 	argv := append(o.base(), "create", "-b", bundle, "--pid-file", pidFile)
 	if console {

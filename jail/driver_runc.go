@@ -27,8 +27,6 @@ func (r runc) base(log string) []string {
 	return append(argv, "--log-format", "json")
 }
 
-func (r runc) stateDir() string { return r.root }
-
 func (r runc) create(id, bundle, pidFile, log string, console bool) []string {
 	argv := append(r.base(log), "create", "--bundle", bundle, "--pid-file", pidFile)
 	if console {

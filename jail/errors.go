@@ -29,8 +29,6 @@ func notFound(id string) error {
 	return errdefs.ErrNotFound.WithMessage("No such container: " + id)
 }
 
-func isNotFound(err error) bool { return errdefs.IsNotFound(err) }
-
 func notRunning(id string) error {
 	return errdefs.ErrConflict.WithMessage("container " + id + " is not running")
 }

@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"log/slog"
 	"os"
 	"path/filepath"
 	"runtime"
@@ -29,16 +28,11 @@ import (
 // freebsdHost is the host on FreeBSD. It applies settings for which ocijail has no option, and
 // removes jails. The sweeper removes what a dying jail still holds.
 type freebsdHost struct {
-	*jailSweeper // work
-	jailMemory   // mountMemory, sealMemory
+	*jailSweeper // work, and the records, states, memory, tool and log
 
 	dir     stateDir
-	records *jailRecords
-	states  ocijailStates
 	roots   string // parent of the containers' roots: ROOTS/ID/rootfs; a real path
-	tool    tool
-	log     *slog.Logger
-	limits  bool // rctl(4) works
+	limits  bool   // rctl(4) works
 	clocks  jailClocks
 	release *ocijailRelease
 	self    []string // the command line that shim.InJailFlag is added to
@@ -57,9 +51,8 @@ func newFreebsdHost(ctx context.Context, cfg Config, dir stateDir, driver ocijai
 	states := ocijailStates{driver: driver, tool: runTool}
 	memory := jailMemory{dir: memoryDir, tool: runTool, log: cfg.Logger}
 	return &freebsdHost{
-		jailSweeper: newJailSweeper(records, states, memory, runTool, cfg.Logger), jailMemory: memory,
-		dir: dir, records: records, states: states, roots: filepath.Join(real, "containers"),
-		tool: runTool, log: cfg.Logger, limits: hasLimits(ctx),
+		jailSweeper: newJailSweeper(records, states, memory, runTool, cfg.Logger),
+		dir:         dir, roots: filepath.Join(real, "containers"), limits: hasLimits(ctx),
 		release: newOcijailRelease(ctx, driver.path, runTool),
 		self:    append([]string{cfg.Self}, cfg.ShimArgs...),
 	}, nil
@@ -141,7 +134,7 @@ func (h *freebsdHost) created(ctx context.Context, spec Spec) error {
 	if err := h.tool.setCPUs(ctx, spec.ID, spec.CPUs); err != nil {
 		return fmt.Errorf("limit container %s: %w", spec.ID, err)
 	}
-	if err := h.jailMemory.checkMounted(ctx, spec); err != nil {
+	if err := h.memory.checkMounted(ctx, spec); err != nil {
 		return err
 	}
 	if err := h.createSymlinks(spec); err != nil {

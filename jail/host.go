@@ -14,7 +14,11 @@ import (
 // host does what containers need from the system besides the runtime's commands, such as
 // cgroups on Linux and the removal of jails on FreeBSD.
 type host interface {
-	memoryMounter
+	// mountMemory mounts an empty tmpfs at dir for files of size bytes. Only root can read it.
+	mountMemory(ctx context.Context, dir string, size int64) error
+	// sealMemory is called when the files in dir are written and mounted in the container. It
+	// unmounts dir if those mounts are enough. Otherwise cleanUp does that.
+	sealMemory(ctx context.Context, dir string) error
 	// prepare is called before a container is created. It returns an error for options that
 	// the system does not support, and records what cleanUp needs.
 	prepare(ctx context.Context, spec Spec) error

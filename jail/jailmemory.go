@@ -18,7 +18,7 @@ import (
 	"satld/internal/mounttable"
 )
 
-// jailMemory mounts and unmounts the file systems of memoryFiles on FreeBSD.
+// jailMemory checks and unmounts the file systems of memoryFiles on FreeBSD.
 type jailMemory struct {
 	dir  string // see memoryFiles
 	tool tool
@@ -26,14 +26,14 @@ type jailMemory struct {
 }
 
 // mountMemory implements host.
-func (m jailMemory) mountMemory(ctx context.Context, dir string, size int64) error {
-	_, err := m.tool(ctx, "mount", "-t", "tmpfs", "-o", "nosuid,mode=0700,size="+strconv.FormatInt(size, 10), "tmpfs", dir)
+func (h *freebsdHost) mountMemory(ctx context.Context, dir string, size int64) error {
+	_, err := h.tool(ctx, "mount", "-t", "tmpfs", "-o", "nosuid,mode=0700,size="+strconv.FormatInt(size, 10), "tmpfs", dir)
 	return err
 }
 
 // sealMemory implements host. It does nothing: the jail's mounts are already read-only, and
 // need the tmpfs.
-func (m jailMemory) sealMemory(context.Context, string) error { return nil }
+func (h *freebsdHost) sealMemory(context.Context, string) error { return nil }
 
 // checkMounted returns an error unless all files are mounted in the jail. Before FreeBSD 14
 // the kernel cannot mount a single file, and ocijail copies it into the root instead, which

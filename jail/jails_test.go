@@ -261,7 +261,7 @@ func TestJailWithoutState(t *testing.T) {
 	n := newNode(t)
 	s := n.spec("sleep 1000")
 	n.start(s)
-	if err := os.RemoveAll(filepath.Join(n.driver.stateDir(), s.ID)); err != nil {
+	if err := os.RemoveAll(filepath.Join(n.dir.runtime(), s.ID)); err != nil {
 		t.Fatal(err)
 	}
 	n.remove(s.ID)
@@ -387,7 +387,7 @@ func TestJailRecycledPid(t *testing.T) {
 		t.Fatal(err)
 	}
 	// With the same pid in its state, ocijail's delete would kill the process.
-	path := filepath.Join(n.driver.stateDir(), s.ID, "state.json")
+	path := filepath.Join(n.dir.runtime(), s.ID, "state.json")
 	var state map[string]any
 	if b, err = os.ReadFile(path); err == nil {
 		err = json.Unmarshal(b, &state)

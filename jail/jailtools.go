@@ -6,6 +6,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
+	"path/filepath"
 	"strings"
 	"time"
 
@@ -72,4 +74,22 @@ func (t tool) unmount(ctx context.Context, points []string) error {
 		return fmt.Errorf("still mounted: %s: %w", strings.Join(busy, ", "), errors.Join(errs...))
 	}
 	return nil
+}
+
+// runningJails returns the jails that have their roots in a daemon's state directory.
+func runningJails(ctx context.Context, stateDir string) (names []string, err error) {
+	real, err := filepath.EvalSymlinks(stateDir) // the kernel lists real paths
+	if errors.Is(err, fs.ErrNotExist) {
+		real, err = stateDir, nil
+	}
+	if err != nil {
+		return nil, err
+	}
+	all, err := bsdsys.Host.Jails(ctx)
+	for _, j := range all {
+		if !j.Dying && strings.HasPrefix(j.Path, real+"/containers/") {
+			names = append(names, "jail "+j.Name)
+		}
+	}
+	return names, err
 }

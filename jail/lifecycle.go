@@ -11,6 +11,8 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/containerd/errdefs"
+
 	"satld/jail/shim"
 )
 
@@ -75,7 +77,7 @@ func (m *Manager) Pids(ctx context.Context, id string) ([]int, error) {
 // partly deleted.
 func (m *Manager) List(context.Context) ([]string, error) {
 	var ids []string
-	for _, dir := range []string{m.driver.stateDir(), m.dir.Containers()} {
+	for _, dir := range []string{m.dir.runtime(), m.dir.Containers()} {
 		entries, err := os.ReadDir(dir)
 		if err != nil && !errors.Is(err, os.ErrNotExist) {
 			return nil, fmt.Errorf("list containers: %w", err)
@@ -190,7 +192,7 @@ func (m *Manager) killInit(ctx context.Context, id string) error {
 	damaged := errors.Is(err, shim.ErrDamaged)
 	if damaged {
 		init, live = m.recoverInit(ctx, id)
-	} else if err != nil && !isNotFound(err) {
+	} else if err != nil && !errdefs.IsNotFound(err) {
 		return err
 	}
 	if !live {

@@ -11,6 +11,8 @@ import (
 	"path/filepath"
 	"testing"
 	"time"
+
+	"github.com/containerd/errdefs"
 )
 
 // text returns the bytes of the selected output.
@@ -95,7 +97,7 @@ func TestLogContinues(t *testing.T) {
 	if err := n.ForgetLog(ctx, first.ID); err != nil {
 		t.Fatal(err)
 	}
-	if err := n.Logs(ctx, first.ID, LogQuery{Log: first.ID}, nil); !isNotFound(err) {
+	if err := n.Logs(ctx, first.ID, LogQuery{Log: first.ID}, nil); !errdefs.IsNotFound(err) {
 		t.Errorf("log after ForgetLog: %v", err)
 	}
 }

@@ -13,6 +13,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/containerd/errdefs"
 )
 
 // lines returns the selected log lines, each as its stream, its text and a mark if partial.
@@ -61,7 +63,7 @@ func TestLogQueries(t *testing.T) {
 	if got := strings.Join(n.lines(s.ID, LogQuery{Since: times[2], Until: times[4]}), " "); got != "stdout:o2 stderr:e2 stdout:o3" {
 		t.Errorf("since and until: %s", got)
 	}
-	if err := n.Logs(context.Background(), newID(), LogQuery{}, nil); !isNotFound(err) {
+	if err := n.Logs(context.Background(), newID(), LogQuery{}, nil); !errdefs.IsNotFound(err) {
 		t.Errorf("unknown container: %v", err)
 	}
 }

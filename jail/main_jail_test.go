@@ -105,7 +105,7 @@ func (n *node) checkLeftovers() {
 	if records, err := n.jails().records.all(); err != nil || len(records) > 0 {
 		n.t.Errorf("records are left: %v, %v", records, err)
 	}
-	if entries, _ := os.ReadDir(n.driver.stateDir()); len(entries) > 0 {
+	if entries, _ := os.ReadDir(n.dir.runtime()); len(entries) > 0 {
 		n.t.Errorf("states of the runtime are left: %v", entries)
 	}
 	if out, err := n.jails().tool(ctx, "rctl"); err == nil {

@@ -31,16 +31,7 @@ type File struct {
 // it stays mounted until the jail is swept.
 type memoryFiles struct {
 	dir  string // has the mount points; a real path
-	host memoryMounter
-}
-
-// memoryMounter mounts and unmounts a container's tmpfs on the host.
-type memoryMounter interface {
-	// mountMemory mounts an empty tmpfs at dir for files of size bytes. Only root can read it.
-	mountMemory(ctx context.Context, dir string, size int64) error
-	// sealMemory is called when the files in dir are written and mounted in the container. It
-	// unmounts dir if those mounts are enough. Otherwise cleanUp does that.
-	sealMemory(ctx context.Context, dir string) error
+	host host
 }
 
 // memorySpare is the additional size of a tmpfs besides its files, in bytes.

@@ -8,6 +8,8 @@ import (
 	"io"
 	"time"
 
+	"github.com/containerd/errdefs"
+
 	"satld/internal/loop"
 	"satld/jail/logfile"
 	"satld/jail/shim"
@@ -43,7 +45,7 @@ func (f *follower) connect(ctx context.Context) error {
 	const interval = 20 * time.Millisecond
 	for ctx.Err() == nil {
 		run, live, err := f.output.dir.live(f.id)
-		if isNotFound(err) { // the next run has replaced this one; a shared log is still there
+		if errdefs.IsNotFound(err) { // the next run has replaced this one; a shared log is still there
 			f.done = true
 			return nil
 		}

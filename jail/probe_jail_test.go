@@ -22,6 +22,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/containerd/errdefs"
+
 	"satld/jail/shim"
 )
 
@@ -159,7 +161,7 @@ func TestJailProbeInEndedContainer(t *testing.T) {
 	if code, _, _, err := n.probe(s.ID, time.Second, "true"); code != -1 || err == nil || !strings.Contains(err.Error(), "is not running") {
 		t.Errorf("in an ended container: %d, %v", code, err)
 	}
-	if _, _, _, err := n.probe(newID(), time.Second, "true"); !isNotFound(err) {
+	if _, _, _, err := n.probe(newID(), time.Second, "true"); !errdefs.IsNotFound(err) {
 		t.Errorf("in an unknown container: unexpected error %v", err)
 	}
 }
@@ -280,7 +282,7 @@ func TestJailProbeStartIsNotCounted(t *testing.T) {
 	n := newNode(t)
 	s := n.spec(noReaper)
 	n.start(s)
-	lock, err := os.Open(filepath.Join(n.driver.stateDir(), s.ID, "state.lock"))
+	lock, err := os.Open(filepath.Join(n.dir.runtime(), s.ID, "state.lock"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -305,7 +307,7 @@ func TestJailProbeStartIsNotCounted(t *testing.T) {
 	}
 	eventually(t, "the start of all probes", func() bool {
 		// Other commands of ocijail may be children too.
-		children, err := exec.Command("pgrep", "-f", "-P", strconv.Itoa(os.Getpid()), "ocijail .*"+regexp.QuoteMeta(n.driver.stateDir())+".* exec ").Output()
+		children, err := exec.Command("pgrep", "-f", "-P", strconv.Itoa(os.Getpid()), "ocijail .*"+regexp.QuoteMeta(n.dir.runtime())+".* exec ").Output()
 		return err == nil && len(bytes.Fields(children)) == probes
 	})
 	released.Store(true)

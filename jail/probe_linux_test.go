@@ -20,6 +20,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/containerd/errdefs"
+
 	"satld/jail/cgroup"
 	"satld/test/testutil"
 )
@@ -201,7 +203,7 @@ func TestProbeIsTheTask(t *testing.T) { // case probe-9: environment, directory,
 	if err != nil {
 		t.Fatal(err)
 	}
-	want, err := exec.Command("runc", "--root", n.driver.stateDir(), "exec", s.ID, "busybox", "sh", "-c", script).CombinedOutput()
+	want, err := exec.Command("runc", "--root", n.dir.runtime(), "exec", s.ID, "busybox", "sh", "-c", script).CombinedOutput()
 	if err != nil {
 		t.Fatalf("%v: %s", err, want)
 	}
@@ -266,7 +268,7 @@ func TestRootProbeMatchesRunc(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	want, err := exec.Command("runc", "--root", n.driver.stateDir(), "exec", s.ID, "busybox", "sh", "-c", script).CombinedOutput()
+	want, err := exec.Command("runc", "--root", n.dir.runtime(), "exec", s.ID, "busybox", "sh", "-c", script).CombinedOutput()
 	if err != nil {
 		t.Fatalf("%v: %s", err, want)
 	}
@@ -319,7 +321,7 @@ func TestProbeInEndedContainer(t *testing.T) {
 			t.Errorf("in an ended container: %d, %v", code, err)
 		}
 	}
-	if _, _, _, err := n.probe(newID(), time.Second, "true"); !isNotFound(err) {
+	if _, _, _, err := n.probe(newID(), time.Second, "true"); !errdefs.IsNotFound(err) {
 		t.Errorf("in an unknown container: unexpected error %v", err)
 	}
 }

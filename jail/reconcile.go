@@ -10,8 +10,10 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 
 	"satld/internal/bsdsys"
+	"satld/internal/mounttable"
 	"satld/jail/shim"
 )
 
@@ -59,7 +61,7 @@ func (h *freebsdHost) tryReconcile(ctx context.Context) error {
 	for _, name := range abandoned(records, hasContainer) {
 		h.records.markDeleted(name, records[name], h.log) // the sweeper removes it
 	}
-	errs = append(errs, h.unmountOrphans(ctx, records), h.jailMemory.reconcile(ctx, records))
+	errs = append(errs, h.unmountOrphans(ctx, records), h.memory.reconcile(ctx, records))
 	return errors.Join(errs...)
 }
 
@@ -137,3 +139,27 @@ func mayExist(path string) bool {
 	_, err := os.Lstat(path)
 	return !errors.Is(err, fs.ErrNotExist)
 }
+
+// jailTypes are the types of file system that bundles mount.
+var jailTypes = []string{"devfs", "fdescfs", "tmpfs", "nullfs", "linprocfs", "linsysfs"}
+
+// orphanPoints returns the mount points in the roots of unknown containers, which are
+// at ROOTS/ID/rootfs, in the order in which they can be unmounted. It ignores types of
+// file system that bundles do not mount.
+func orphanPoints(mounts []mounttable.Mount, roots string, known func(id string) bool) []string {
+	var orphans []mounttable.Mount
+	for _, m := range mounts {
+		rest, ok := strings.CutPrefix(m.On, roots+"/")
+		if !ok || !slices.Contains(jailTypes, m.Type) {
+			continue
+		}
+		id, below, _ := strings.Cut(rest, "/")
+		if strings.HasPrefix(below, rootName+"/") && !known(id) {
+			orphans = append(orphans, m)
+		}
+	}
+	return mounttable.Below(orphans, roots)
+}
+
+// rootName is the name that package image gives a container's root.
+const rootName = "rootfs"

@@ -44,12 +44,9 @@ func (m *Manager) resolveSharing(spec *Spec) error {
 		if ns.Of == "" {
 			continue
 		}
-		pid, running, err := m.dir.running(ns.Of)
+		pid, err := m.dir.runningPid(ns.Of)
 		if err != nil {
 			return err
-		}
-		if !running {
-			return notRunning(ns.Of)
 		}
 		ns.path = fmt.Sprintf("/proc/%d/ns/%s", pid, ns.file)
 	}

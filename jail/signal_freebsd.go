@@ -13,8 +13,7 @@ import (
 // FreeBSD has no pidfd, so signalInit first checks the start time. The pid is not reused in
 // between, because the kernel assigns pids in order.
 func signalInit(init shim.Init, sig int) error {
-	ticks, err := shim.StartTicks(init.Pid)
-	if err != nil || ticks != init.Ticks {
+	if !alive(init) {
 		return nil
 	}
 	if err := syscall.Kill(init.Pid, syscall.Signal(sig)); err != nil && !errors.Is(err, syscall.ESRCH) {

@@ -27,7 +27,8 @@ const (
 // its bundle, its log, and the shim's records of its first process.
 type stateDir struct{ shim.Dir }
 
-// runtime returns the directory where the container runtime keeps its own state.
+// runtime returns the directory where the container runtime keeps its own state. It has
+// one entry for each container that the runtime knows.
 func (d stateDir) runtime() string { return filepath.Join(string(d.Dir), "runtime") }
 
 func (d stateDir) file(id, name string) string { return filepath.Join(d.Container(id), name) }
@@ -92,16 +93,20 @@ func (d stateDir) running(id string) (pid int, running bool, err error) {
 	return init.Pid, started, err
 }
 
-// requireRunning returns Docker's conflict error unless the container runs.
+// runningPid returns the pid of a container's first process, or Docker's conflict error unless
+// the container runs.
+func (d stateDir) runningPid(id string) (int, error) {
+	pid, running, err := d.running(id)
+	if err == nil && !running {
+		err = notRunning(id)
+	}
+	return pid, err
+}
+
+// requireRunning returns the error of runningPid.
 func (d stateDir) requireRunning(id string) error {
-	_, running, err := d.running(id)
-	if err != nil {
-		return err
-	}
-	if !running {
-		return notRunning(id)
-	}
-	return nil
+	_, err := d.runningPid(id)
+	return err
 }
 
 // bundle reads the config.json of a container's bundle.

@@ -31,10 +31,7 @@ func (m *Manager) Usage(ctx context.Context, id string) (container.StatsResponse
 	if err := checkID(id); err != nil {
 		return container.StatsResponse{}, err
 	}
-	pid, running, err := m.dir.running(id)
-	if err == nil && !running {
-		err = notRunning(id)
-	}
+	pid, err := m.dir.runningPid(id)
 	if err != nil {
 		return container.StatsResponse{}, err
 	}
