@@ -7,16 +7,17 @@ import (
 	"fmt"
 	"io"
 
+	"satld/jail/internal/oci"
 	"satld/jail/logfile"
 	"satld/jail/shim"
 )
 
 // Attach implements Runtime.
 func (o *output) Attach(ctx context.Context, id string, from OutputFrom, stdin io.Reader, stdout, stderr io.Writer) error {
-	if err := checkID(id); err != nil {
+	if err := oci.CheckID(id); err != nil {
 		return err
 	}
-	if err := o.dir.exists(id); err != nil {
+	if err := o.dir.Exists(id); err != nil {
 		return err
 	}
 	ctx, cancel := context.WithCancel(ctx)
@@ -82,15 +83,15 @@ func (o *output) copyStdin(ctx context.Context, id string, r io.Reader) error {
 
 // Resize implements Runtime.
 func (o *output) Resize(ctx context.Context, id string, width, height uint16) error {
-	if err := checkID(id); err != nil {
+	if err := oci.CheckID(id); err != nil {
 		return err
 	}
-	if err := o.dir.exists(id); err != nil {
+	if err := o.dir.Exists(id); err != nil {
 		return err
 	}
 	err := o.shim.retry(ctx, func() error { return o.shim.holder(ctx, id).Resize(ctx, id, width, height) })
 	if shim.IsKind(err, shim.KindNotFound) {
-		return notRunning(id)
+		return oci.NotRunning(id)
 	}
 	return err
 }

@@ -56,7 +56,7 @@ func BenchmarkProbe(b *testing.B) {
 	})
 	b.Run("runc-exec", func(b *testing.B) {
 		measure(b, func() {
-			if out, err := exec.Command("runc", "--root", n.dir.runtime(), "exec", s.ID, "/bin/true").CombinedOutput(); err != nil {
+			if out, err := exec.Command("runc", "--root", n.dir.Runtime(), "exec", s.ID, "/bin/true").CombinedOutput(); err != nil {
 				b.Fatalf("%v: %s", err, out)
 			}
 		})

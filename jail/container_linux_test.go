@@ -19,6 +19,7 @@ import (
 
 	"github.com/containerd/errdefs"
 
+	"satld/jail/internal/runc"
 	"satld/test/testutil"
 )
 
@@ -172,12 +173,12 @@ func TestPidsLimitAndList(t *testing.T) {
 		t.Errorf("probe in a full container: %v", err)
 	}
 	// With cgroup v2, this leaves room for satl-init, but not for its threads.
-	for _, room := range []int64{2, probePids} {
+	for _, room := range []int64{2, runc.ProbePids} {
 		if err := n.Update(context.Background(), s.ID, Limits{Pids: limit + room}); err != nil {
 			t.Fatal(err)
 		}
 		_, _, _, err := n.probe(s.ID, patience, "true")
-		if err != nil && (room == probePids || !strings.Contains(err.Error(), "20 of at most 22 processes")) {
+		if err != nil && (room == runc.ProbePids || !strings.Contains(err.Error(), "20 of at most 22 processes")) {
 			t.Errorf("probe with room for %d processes: %v", room, err)
 		}
 	}
@@ -223,7 +224,7 @@ func TestPidsOfEndedContainer(t *testing.T) {
 	s := n.spec("exit 0")
 	n.start(s)
 	n.wait(s.ID)
-	pids, err := (linuxHost{}).pids(context.Background(), s.ID)
+	pids, err := n.host.Pids(context.Background(), s.ID)
 	if err != nil || len(pids) != 0 {
 		t.Errorf("got %v, %v", pids, err)
 	}
@@ -271,7 +272,7 @@ func TestSecondShimInOneDirectory(t *testing.T) {
 	}
 	m.cancel() // Close would end the shim of the other Manager
 	m.done.Wait()
-	m.probes.runner.close()
+	m.probes.runner.Close()
 	if err := ShimMain(context.Background(), n.shim.argv[2:]); err == nil || !strings.Contains(err.Error(), "another one runs") {
 		t.Errorf("a second shim: %v", err)
 	}

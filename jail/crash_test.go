@@ -21,6 +21,7 @@ import (
 	"testing"
 	"time"
 
+	"satld/jail/internal/oci"
 	"satld/jail/shim"
 )
 
@@ -58,7 +59,7 @@ func testDaemon(args []string) {
 	if o.Pause != "" {
 		m.driver = stuckPause{m.driver, o.Pause}
 		go m.Pause(ctx, o.Spec.ID)
-		for !m.host.frozen(o.Spec.ID) {
+		for !m.host.Frozen(o.Spec.ID) {
 			time.Sleep(time.Millisecond)
 		}
 	}
@@ -346,7 +347,7 @@ func TestLeftoverOfSameID(t *testing.T) {
 	n.shim.Forget(ctx, s.ID)
 	n.start(s)
 	n.wait(s.ID)
-	os.RemoveAll(filepath.Join(n.dir.runtime(), s.ID))
+	os.RemoveAll(filepath.Join(n.dir.Runtime(), s.ID))
 	if err := n.Delete(ctx, s.ID); err != nil {
 		t.Error(err)
 	}
@@ -415,10 +416,10 @@ func TestShimKilledDuringCreate(t *testing.T) {
 
 // stuckPause is a runtime whose pause does not end after it has frozen the container.
 type stuckPause struct {
-	driver
+	oci.Driver
 	file string // gets its process ID
 }
 
-func (d stuckPause) pause(id string) []string {
-	return append([]string{"sh", "-c", `echo $$ >"$0"; "$@"; exec sleep 1000`, d.file}, d.driver.pause(id)...)
+func (d stuckPause) Pause(id string) []string {
+	return append([]string{"sh", "-c", `echo $$ >"$0"; "$@"; exec sleep 1000`, d.file}, d.Driver.Pause(id)...)
 }

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"satld/internal/fault"
+	"satld/jail/internal/oci"
 	"satld/jail/logfile"
 	"satld/jail/shim"
 )
@@ -62,11 +63,11 @@ func (m *Manager) Create(ctx context.Context, spec Spec) (int, error) {
 }
 
 func checkSpec(spec Spec) error {
-	if err := checkID(spec.ID); err != nil {
+	if err := oci.CheckID(spec.ID); err != nil {
 		return err
 	}
 	if spec.Log != "" {
-		if err := checkID(spec.Log); err != nil {
+		if err := oci.CheckID(spec.Log); err != nil {
 			return err
 		}
 	}
@@ -102,10 +103,10 @@ func (m *Manager) create(ctx context.Context, spec Spec, logEnd logfile.Position
 	if err != nil {
 		return 0, err
 	}
-	if err := m.resolveSharing(&spec); err != nil {
+	if err := m.dir.ResolveSharing(&spec); err != nil {
 		return 0, err
 	}
-	config, err := m.driver.config(m.memory.addMounts(spec), who)
+	config, err := m.driver.Config(m.memory.addMounts(spec), who)
 	if err != nil {
 		return 0, err
 	}
@@ -113,7 +114,7 @@ func (m *Manager) create(ctx context.Context, spec Spec, logEnd logfile.Position
 	if err != nil {
 		return 0, fmt.Errorf("encode bundle of container %s: %w", spec.ID, err)
 	}
-	if err := m.host.prepare(ctx, spec); err != nil {
+	if err := m.host.Prepare(ctx, spec); err != nil {
 		return 0, err
 	}
 	if err := m.memory.prepare(ctx, spec); err != nil {
@@ -122,7 +123,7 @@ func (m *Manager) create(ctx context.Context, spec Spec, logEnd logfile.Position
 	if err := os.Mkdir(m.dir.Container(spec.ID), 0o700); err != nil {
 		return 0, fmt.Errorf("create bundle of container %s: %w", spec.ID, err)
 	}
-	if err := os.WriteFile(m.dir.file(spec.ID, configFile), b, 0o600); err != nil {
+	if err := os.WriteFile(m.dir.File(spec.ID, oci.ConfigFile), b, 0o600); err != nil {
 		return 0, fmt.Errorf("write bundle of container %s: %w", spec.ID, err)
 	}
 	if err := m.dir.linkLog(spec, logEnd); err != nil {
@@ -135,7 +136,7 @@ func (m *Manager) create(ctx context.Context, spec Spec, logEnd logfile.Position
 	if err := m.forwardOutput(ctx, spec); err != nil {
 		return 0, err
 	}
-	if err := m.host.created(ctx, spec); err != nil {
+	if err := m.host.Created(ctx, spec); err != nil {
 		return 0, err
 	}
 	return pid, m.memory.fill(ctx, spec)
@@ -143,20 +144,20 @@ func (m *Manager) create(ctx context.Context, spec Spec, logEnd logfile.Position
 
 // runCreate runs the runtime's create command through the shim.
 func (m *Manager) runCreate(ctx context.Context, spec Spec) (pid int, err error) {
-	size := spec.Size.orDefault()
-	file := func(name string) string { return m.dir.file(spec.ID, name) }
+	size := oci.SizeOrDefault(spec.Size)
+	file := func(name string) string { return m.dir.File(spec.ID, name) }
 	req := shim.CreateRequest{
 		Rows: size.Rows, Columns: size.Columns,
-		Argv:    m.driver.create(spec.ID, m.dir.Container(spec.ID), file(pidFile), file(errorFile), spec.TTY),
-		PidFile: file(pidFile),
-		Errors:  file(errorFile),
-		Timeout: runtimeLimit,
+		Argv:    m.driver.Create(spec.ID, m.dir.Container(spec.ID), file(oci.PidFile), file(oci.ErrorFile), spec.TTY),
+		PidFile: file(oci.PidFile),
+		Errors:  file(oci.ErrorFile),
+		Timeout: oci.RuntimeLimit,
 		Init: shim.Init{
 			Jail: m.JailName(spec.ID), TTY: spec.TTY, Stdin: spec.OpenStdin, StdinOnce: spec.StdinOnce, Transient: spec.BuildStep,
 			LogMaxSize: spec.LogMaxSize, LogMaxFiles: spec.LogMaxFiles, LogCompress: spec.LogCompress, Attached: spec.Attached,
 		},
 	}
-	done := m.host.creating()
+	done := m.host.Creating()
 	err = m.shim.call(ctx, func() (err error) {
 		pid, err = m.shim.Create(ctx, spec.ID, req)
 		return err
@@ -167,7 +168,7 @@ func (m *Manager) runCreate(ctx context.Context, spec Spec) (pid int, err error)
 	}
 	if shim.IsKind(err, shim.KindRuntime) {
 		if message := m.createMessage(spec.ID); len(message) > 0 {
-			return 0, m.driver.failure(message)
+			return 0, m.driver.Failure(message)
 		}
 	}
 	var refusal *shim.Error
@@ -192,7 +193,7 @@ func (m *Manager) forwardOutput(ctx context.Context, spec Spec) error {
 // createMessage returns the runtime's message after it failed to create a container. It is in
 // the runtime's log, or else in its stderr, which goes to the container's log.
 func (m *Manager) createMessage(id string) []byte {
-	if message, err := os.ReadFile(m.dir.file(id, errorFile)); err == nil && len(message) > 0 {
+	if message, err := os.ReadFile(m.dir.File(id, oci.ErrorFile)); err == nil && len(message) > 0 {
 		return message
 	}
 	r, err := m.dir.ownOutput(id)

@@ -27,9 +27,9 @@ func TestLostRecordOfFirstProcess(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		file := n.dir.file(s.ID, "init.json")
+		file := n.dir.File(s.ID, "init.json")
 		if text == "missing" {
-			err = errors.Join(os.Remove(file), os.Remove(n.dir.file(s.ID, "started.json")))
+			err = errors.Join(os.Remove(file), os.Remove(n.dir.File(s.ID, "started.json")))
 		} else {
 			err = os.WriteFile(file, []byte(text), 0o600)
 		}
@@ -59,7 +59,7 @@ func TestDamagedRecordOfFirstProcess(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if err := os.WriteFile(n.dir.file(s.ID, "init.json"), []byte(text), 0o600); err != nil {
+		if err := os.WriteFile(n.dir.File(s.ID, "init.json"), []byte(text), 0o600); err != nil {
 			t.Fatal(err)
 		}
 		n.killShim()
@@ -88,7 +88,7 @@ func TestDamagedRecordKill(t *testing.T) {
 	s := n.spec(`trap 'exit 3' TERM; echo on; while :; do sleep 0.05; done`)
 	n.start(s)
 	n.says(s.ID, "on")
-	if err := os.WriteFile(n.dir.file(s.ID, "init.json"), nil, 0o600); err != nil {
+	if err := os.WriteFile(n.dir.File(s.ID, "init.json"), nil, 0o600); err != nil {
 		t.Fatal(err)
 	}
 	if err := n.Kill(context.Background(), s.ID, int(syscall.SIGTERM)); err != nil {
@@ -106,7 +106,7 @@ func TestDamagedTimeOfStart(t *testing.T) {
 	ctx := context.Background()
 	s := n.spec("exec sleep 1000")
 	at := n.start(s)
-	path := n.dir.file(s.ID, "started.json")
+	path := n.dir.File(s.ID, "started.json")
 	if err := os.WriteFile(path, []byte("\x00\x00"), 0o600); err != nil {
 		t.Fatal(err)
 	}
@@ -130,7 +130,7 @@ func TestDamagedExit(t *testing.T) {
 	s := n.spec("exit 3")
 	n.start(s)
 	n.wait(s.ID)
-	if err := os.WriteFile(n.dir.file(s.ID, "exit.json"), []byte("\x00\x00"), 0o600); err != nil {
+	if err := os.WriteFile(n.dir.File(s.ID, "exit.json"), []byte("\x00\x00"), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	n.restart()
@@ -155,7 +155,7 @@ func TestDamagedRuntimeState(t *testing.T) {
 	defer cancel()
 	s := n.spec("sleep 1000")
 	n.start(s)
-	for _, name := range []string{filepath.Join(n.dir.runtime(), s.ID, "state.json"), n.dir.file(s.ID, "init.json")} {
+	for _, name := range []string{filepath.Join(n.dir.Runtime(), s.ID, "state.json"), n.dir.File(s.ID, "init.json")} {
 		if err := os.WriteFile(name, nil, 0o600); err != nil {
 			t.Fatal(err)
 		}

@@ -23,16 +23,7 @@ var errRotated = fmt.Errorf("%w: the container's log was rotated before all of i
 // requested.
 var errShimLost = errors.New("the shim died")
 
-// The texts of notFound, notRunning and errPaused are Docker's.
-
-func notFound(id string) error {
-	return errdefs.ErrNotFound.WithMessage("No such container: " + id)
-}
-
-func notRunning(id string) error {
-	return errdefs.ErrConflict.WithMessage("container " + id + " is not running")
-}
-
+// errPaused has Docker's text.
 func errPaused(id string) error {
 	return errdefs.ErrConflict.WithMessage("Container " + id + " is paused, unpause the container before exec")
 }

@@ -7,7 +7,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"log/slog"
 	"os"
 	"path/filepath"
@@ -16,22 +15,9 @@ import (
 	specs "github.com/opencontainers/runtime-spec/specs-go"
 
 	"satld/internal/fault"
+	"satld/jail/internal/oci"
 	"satld/jail/shim"
 )
-
-// ExecSpec describes an `exec` in a running container.
-type ExecSpec struct {
-	Args       []string
-	Env        []string // added to the container's own
-	Cwd        string   // "" means the container's
-	User       string   // "" means the container's
-	TTY        bool
-	Size       TermSize // initial size of the terminal; zero is DefaultTermSize
-	Privileged bool
-	Stdin      io.Reader // nil is /dev/null
-	Stdout     io.Writer // nil discards; receives all output if TTY is set
-	Stderr     io.Writer // nil discards
-}
 
 // Process is a started exec.
 type Process interface {
@@ -46,22 +32,22 @@ type Process interface {
 
 // execs runs additional commands in containers.
 type execs struct {
-	dir    stateDir
+	dir    oci.StateDir
 	shim   *shimLink
-	driver driver
+	driver oci.Driver
 	guard  *commandGuard
 	log    *slog.Logger
 }
 
 // Exec implements Runtime.
 func (x *execs) Exec(ctx context.Context, id string, spec ExecSpec) (Process, error) {
-	if err := checkID(id); err != nil {
+	if err := oci.CheckID(id); err != nil {
 		return nil, err
 	}
 	if len(spec.Args) == 0 || spec.Args[0] == "" {
 		return nil, fault.Invalid("no exec command specified")
 	}
-	if err := x.dir.requireRunning(id); err != nil {
+	if err := x.dir.RequireRunning(id); err != nil {
 		return nil, err
 	}
 	if err := x.guard.check(id); err != nil {
@@ -89,7 +75,7 @@ func (x *execs) Exec(ctx context.Context, id string, spec ExecSpec) (Process, er
 		return s, nil
 	}
 	// If the container has just ended, report that instead.
-	if rerr := x.dir.requireRunning(id); rerr != nil {
+	if rerr := x.dir.RequireRunning(id); rerr != nil {
 		return nil, rerr
 	}
 	if shim.IsKind(err, shim.KindRuntime) {
@@ -98,7 +84,7 @@ func (x *execs) Exec(ctx context.Context, id string, spec ExecSpec) (Process, er
 			message = log
 		}
 		if len(message) > 0 {
-			return nil, x.driver.failure(message)
+			return nil, x.driver.Failure(message)
 		}
 	}
 	return nil, fmt.Errorf("exec in container %s: %w", id, err)
@@ -106,21 +92,21 @@ func (x *execs) Exec(ctx context.Context, id string, spec ExecSpec) (Process, er
 
 // process returns the OCI process for an exec, derived from the container's own.
 func (x *execs) process(id string, spec ExecSpec) (*specs.Process, error) {
-	config, err := x.dir.bundle(id)
+	config, err := x.dir.Bundle(id)
 	if err != nil {
 		return nil, err
 	}
 	if spec.User == "" {
-		return x.driver.processFor(config.Process, spec, nil)
+		return x.driver.ProcessFor(config.Process, spec, nil)
 	}
-	who, err := lookupUser(config.Root.Path, spec.User, addedGroups(config))
+	who, err := lookupUser(config.Root.Path, spec.User, oci.AddedGroups(config))
 	if err != nil {
 		return nil, err
 	}
-	if config.Annotations[homeAnnotation] != "" {
-		config.Process.Env = mergeEnv(config.Process.Env, []string{"HOME=" + who.home})
+	if config.Annotations[oci.HomeAnnotation] != "" {
+		config.Process.Env = oci.MergeEnv(config.Process.Env, []string{"HOME=" + who.Home})
 	}
-	return x.driver.processFor(config.Process, spec, &who)
+	return x.driver.ProcessFor(config.Process, spec, &who)
 }
 
 // execFiles is the directory with the files that start one exec.
@@ -150,12 +136,12 @@ func (x *execs) start(ctx context.Context, id string, files execFiles, spec Exec
 		defer console.Close()
 		consolePath = console.Path
 	}
-	if err := s.open(spec, x.driver.failsOnStderr(), files.log()); err != nil {
+	if err := s.open(spec, x.driver.FailsOnStderr(), files.log()); err != nil {
 		return nil, nil, err
 	}
 	req := shim.ExecRequest{
-		Argv:    x.driver.exec(id, files.process(), files.pid(), files.log(), consolePath, true),
-		PidFile: files.pid(), Timeout: runtimeLimit,
+		Argv:    x.driver.Exec(id, files.process(), files.pid(), files.log(), consolePath, true),
+		PidFile: files.pid(), Timeout: oci.RuntimeLimit,
 	}
 	err = x.shim.call(ctx, func() (err error) {
 		s.exec, err = x.shim.Exec(ctx, req, s.theirs)
@@ -172,7 +158,7 @@ func (x *execs) start(ctx context.Context, id string, files execFiles, spec Exec
 			return nil, nil, errors.Join(err, signalInit(s.process, int(syscall.SIGKILL)))
 		}
 		// Not every runtime applies the size in process.json.
-		size := spec.Size.orDefault()
+		size := oci.SizeOrDefault(spec.Size)
 		if err := s.Resize(size.Columns, size.Rows); err != nil {
 			x.log.Warn("cannot set terminal size of exec", "container", id, "err", err)
 		}

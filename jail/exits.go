@@ -9,13 +9,14 @@ import (
 	"time"
 
 	"satld/internal/loop"
+	"satld/jail/internal/oci"
 	"satld/jail/shim"
 )
 
 // exits waits for containers to end. The shim records exit statuses on disk
 // and sends a notification for each.
 type exits struct {
-	dir     stateDir
+	dir     oci.StateDir
 	shim    *shimLink
 	changes *notifier
 }
@@ -29,7 +30,7 @@ const (
 
 // Wait implements Runtime.
 func (e *exits) Wait(ctx context.Context, id string) (Exit, error) {
-	if err := checkID(id); err != nil {
+	if err := oci.CheckID(id); err != nil {
 		return Exit{}, err
 	}
 	changes, stop := e.changes.subscribe(id)
@@ -38,7 +39,7 @@ func (e *exits) Wait(ctx context.Context, id string) (Exit, error) {
 		if exit, ok, err := e.dir.ReadExit(id); ok || err != nil {
 			return Exit{Code: exit.Code, At: exit.At, OOMKilled: exit.OOMKilled}, err
 		}
-		if err := e.dir.exists(id); err != nil {
+		if err := e.dir.Exists(id); err != nil {
 			return Exit{}, err
 		}
 		init, made, err := e.dir.ReadInit(id)
@@ -49,7 +50,7 @@ func (e *exits) Wait(ctx context.Context, id string) (Exit, error) {
 		if shimErr, _ := e.shim.holder(ctx, id).Unavailable(); shimErr == nil {
 			missing = 0
 		} else {
-			if made && !alive(init) {
+			if made && !oci.Alive(init) {
 				if missing++; missing > missingChecks {
 					return Exit{}, fmt.Errorf("container %s ended and its exit status is lost: %w", id, shimErr)
 				}
@@ -67,13 +68,13 @@ func (e *exits) Wait(ctx context.Context, id string) (Exit, error) {
 
 // AwaitGone implements Runtime.
 func (e *exits) AwaitGone(ctx context.Context, id string) error {
-	if err := checkID(id); err != nil {
+	if err := oci.CheckID(id); err != nil {
 		return err
 	}
 	changes, stop := e.changes.subscribe(id)
 	defer stop()
 	for {
-		if _, live, err := e.dir.live(id); err != nil || !live {
+		if _, live, err := e.dir.Live(id); err != nil || !live {
 			return err
 		}
 		if !loop.Wait(ctx, changes, -1) {
@@ -100,7 +101,7 @@ func (e *exits) awaitRecord(ctx context.Context, id string, init shim.Init) erro
 		select {
 		case <-changes:
 		case <-tick.C:
-			if !alive(init) {
+			if !oci.Alive(init) {
 				if missing++; missing > checks {
 					return nil
 				}

@@ -69,7 +69,7 @@ func TestFilterMatchesRunc(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			config, err := n.dir.bundle(s.ID)
+			config, err := n.dir.Bundle(s.ID)
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -47,7 +47,7 @@ func TestSupplementaryGroups(t *testing.T) {
 		{"1000:1000", []string{"777"}, []uint32{1000, 777}},
 	} {
 		who, err := lookupUser(root, c.user, c.added)
-		if err != nil || !slices.Equal(who.groups, c.want) || who.gid != c.want[0] {
+		if err != nil || !slices.Equal(who.Groups, c.want) || who.GID != c.want[0] {
 			t.Errorf("user %q with groups %q: %+v, %v, want groups %v", c.user, c.added, who, err, c.want)
 		}
 	}
@@ -60,7 +60,7 @@ func TestGroupsOfContainer(t *testing.T) {
 	s := n.spec(noReaper)
 	s.User, s.Groups = "web", []string{"extra"}
 	n.start(s)
-	config, err := n.dir.bundle(s.ID)
+	config, err := n.dir.Bundle(s.ID)
 	if err != nil || !slices.Equal(config.Process.User.AdditionalGids, []uint32{1000, 44, 45}) {
 		t.Errorf("the bundle has %v, %v", config.Process.User, err)
 	}

@@ -2,13 +2,17 @@
 
 package jail
 
-import "sync"
+import (
+	"sync"
+
+	"satld/jail/internal/oci"
+)
 
 // commandGuard decides whether a probe or exec may start in a container. None may start while
 // the container is paused, being paused or being deleted.
 type commandGuard struct {
-	dir    stateDir
-	frozen func(id string) bool // see host
+	dir    oci.StateDir
+	frozen func(id string) bool // see oci.Host
 
 	mu      sync.Mutex
 	refused map[string]error // by container: why no command may start

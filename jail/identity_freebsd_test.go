@@ -27,7 +27,7 @@ func TestHostRecordOfEarlierRelease(t *testing.T) {
 		init.Pid, init.Ticks = pid, uint64(time.Now().Add(-time.Hour).UnixMicro())
 		record, err := json.Marshal(init)
 		if err == nil {
-			err = os.WriteFile(n.Manager.dir.file(s.ID, "init.json"), record, 0o600)
+			err = os.WriteFile(n.Manager.dir.File(s.ID, "init.json"), record, 0o600)
 		}
 		if err != nil {
 			t.Fatal(err)

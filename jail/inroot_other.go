@@ -9,10 +9,5 @@ import "os"
 // openInRoot opens a file in rootfs for reading. It returns an error for a link that leads out
 // of rootfs (os.Root).
 func openInRoot(rootfs, name string) (*os.File, error) {
-	root, err := os.OpenRoot(rootfs)
-	if err != nil {
-		return nil, err
-	}
-	defer root.Close()
-	return root.Open(name)
+	return os.OpenInRoot(rootfs, name)
 }

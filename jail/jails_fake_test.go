@@ -5,9 +5,10 @@
 package jail
 
 import (
-	"bytes"
 	"context"
+	"encoding/json"
 	"errors"
+	"flag"
 	"fmt"
 	"log/slog"
 	"os"
@@ -22,8 +23,10 @@ import (
 	"github.com/containerd/errdefs"
 	"github.com/docker/docker/api/types/container"
 
+	"satld/internal/atomicfile"
 	"satld/test/fakefreebsd"
 	"satld/test/fakefreebsd/world"
+	"satld/test/testutil"
 )
 
 func (n *node) fake() *fakefreebsd.Fake { return fakes[n.t] }
@@ -137,33 +140,45 @@ func TestJailIsSweptInTheBackground(t *testing.T) {
 		t.Fatal(err)
 	}
 	eventually(t, "the end of its record", func() bool {
-		_, ok, err := n.jails().records.read(s.ID)
-		return !ok && err == nil
+		_, err := n.record(s.ID)
+		return errors.Is(err, os.ErrNotExist)
 	})
 }
 
 // A dying jail is logged only when it takes too long.
 func TestJailSlowDeathIsLogged(t *testing.T) {
 	n := fakeNode(t, func(f *fakefreebsd.Fake) { f.Dying(-1) })
-	var log bytes.Buffer
-	n.jails().jailSweeper.log = slog.New(slog.NewTextHandler(&log, nil))
+	var log testutil.Buffer
+	cfg := testConfig(n.state)
+	cfg.Logger = slog.New(slog.NewTextHandler(&log, nil))
+	err := n.Close()
+	if err == nil {
+		n.Manager, err = Open(t.Context(), cfg)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
 	s := n.spec(noReaper)
 	n.start(s)
 	n.remove(s.ID)
 	ctx := context.Background()
-	if _, err := n.jails().sweep(ctx, s.ID); err != nil || log.Len() > 0 {
+	if _, err := n.jails().Sweep(ctx, s.ID); err != nil || log.String() != "" {
 		t.Errorf("%v; logged at once: %s", err, log.String())
 	}
-	rec, _, err := n.jails().records.read(s.ID)
+	rec, err := n.record(s.ID)
 	if err != nil {
 		t.Fatal(err)
 	}
-	rec.Deleted = time.Now().Add(-dyingWarnAfter - time.Second)
-	if err := n.jails().records.write(s.ID, rec); err != nil {
+	rec.Deleted = time.Now().Add(-2*time.Minute - time.Second)
+	b, err := json.Marshal(rec)
+	if err == nil {
+		err = atomicfile.Write(n.recordFile(s.ID), b, 0o600)
+	}
+	if err != nil {
 		t.Fatal(err)
 	}
 	for range 3 {
-		if _, err := n.jails().sweep(ctx, s.ID); err != nil {
+		if _, err := n.jails().Sweep(ctx, s.ID); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -378,7 +393,7 @@ func TestJailStartIsCompleted(t *testing.T) {
 	ctx := context.Background()
 	s := n.spec("echo runs; exit 4")
 	n.create(s)
-	if err := os.WriteFile(n.dir.file(s.ID, "started.json"), []byte(`{"At":"2026-01-01T00:00:00Z"}`), 0o600); err != nil {
+	if err := os.WriteFile(n.dir.File(s.ID, "started.json"), []byte(`{"At":"2026-01-01T00:00:00Z"}`), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := n.Start(ctx, s.ID); err != nil {
@@ -444,3 +459,5 @@ func TestJailDeleteOnFullDisk(t *testing.T) {
 		t.Errorf("unexpected exit %+v", e)
 	}
 }
+
+var update = flag.Bool("update", false, "write the golden files")

@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"satld/jail/internal/ocijail"
 	"satld/jail/shim"
 )
 
@@ -117,8 +118,8 @@ func TestHostProcesses(t *testing.T) {
 	if err != nil || time.Since(at) > time.Hour || time.Since(at) < 0 {
 		t.Errorf("this process was started at %v, %v", at, err)
 	}
-	if got := shim.Comm(pid); got == "" || !strings.HasPrefix(commOf(os.Args[0]), got) {
-		t.Errorf("name %q, want %q", got, commOf(os.Args[0]))
+	if got := shim.Comm(pid); got == "" || !strings.HasPrefix(ocijail.CommOf(os.Args[0]), got) {
+		t.Errorf("name %q, want %q", got, ocijail.CommOf(os.Args[0]))
 	}
 	dead, err := os.StartProcess("/usr/bin/true", []string{"true"}, &os.ProcAttr{})
 	if err != nil {
@@ -140,7 +141,7 @@ func TestHostProcesses(t *testing.T) {
 // An image for Linux runs if the Linuxulator is loaded.
 func TestHostLinuxImage(t *testing.T) {
 	n := newNode(t)
-	if err := n.jails().runsLinux(context.Background()); err != nil {
+	if err := n.RunsLinux(context.Background()); err != nil {
 		t.Skipf("SKIPPED: %v", err)
 	}
 	busybox := os.Getenv("SATL_LINUX_BUSYBOX")

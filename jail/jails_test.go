@@ -19,18 +19,20 @@ import (
 
 	"satld/internal/bsdsys"
 	"satld/internal/mounttable"
+	"satld/jail/internal/oci"
+	"satld/jail/internal/ocijail"
 	"satld/jail/shim"
 	"satld/test/fakefreebsd/toolkernel"
 )
 
-// tool runs one of the host's commands in the same way as the Manager.
+// tool runs one of the host's commands, which must succeed.
 func (n *node) tool(argv ...string) string {
 	n.t.Helper()
-	out, err := n.jails().tool(context.Background(), argv...)
+	out, err := hostTool(context.Background(), argv...)
 	if err != nil {
 		n.t.Fatal(err)
 	}
-	return string(out)
+	return out
 }
 
 // mounted returns the mount points below a container's root.
@@ -50,7 +52,7 @@ func (n *node) jailed(name string) (there, dying bool) {
 	if err != nil {
 		n.t.Fatal(err)
 	}
-	p, ok := findJail(all, name)
+	p, ok := ocijail.FindJail(all, name)
 	return ok, p.Dying
 }
 
@@ -138,7 +140,7 @@ func TestJailCreateRefuses(t *testing.T) {
 	} {
 		s := n.spec("true")
 		c.change(&s)
-		if s.OS == "linux" && n.jails().runsLinux(ctx) == nil {
+		if s.OS == "linux" && n.RunsLinux(ctx) == nil {
 			continue // it would be run
 		}
 		_, err := n.Create(ctx, s)
@@ -261,7 +263,7 @@ func TestJailWithoutState(t *testing.T) {
 	n := newNode(t)
 	s := n.spec("sleep 1000")
 	n.start(s)
-	if err := os.RemoveAll(filepath.Join(n.dir.runtime(), s.ID)); err != nil {
+	if err := os.RemoveAll(filepath.Join(n.dir.Runtime(), s.ID)); err != nil {
 		t.Fatal(err)
 	}
 	n.remove(s.ID)
@@ -302,7 +304,7 @@ func TestJailBusyMount(t *testing.T) {
 	if got := n.mounted(s); !slices.Equal(got, []string{extra}) {
 		t.Errorf("mounted: %v", got)
 	}
-	if _, err := n.jails().sweep(context.Background(), s.ID); err == nil || !strings.Contains(err.Error(), "still mounted: "+extra) {
+	if _, err := n.jails().Sweep(context.Background(), s.ID); err == nil || !strings.Contains(err.Error(), "still mounted: "+extra) {
 		t.Errorf("the error does not name the mount: %v", err)
 	}
 	holder.Close()
@@ -383,11 +385,11 @@ func TestJailRecycledPid(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := os.WriteFile(n.dir.file(s.ID, "init.json"), b, 0o600); err != nil {
+	if err := os.WriteFile(n.dir.File(s.ID, "init.json"), b, 0o600); err != nil {
 		t.Fatal(err)
 	}
 	// With the same pid in its state, ocijail's delete would kill the process.
-	path := filepath.Join(n.dir.runtime(), s.ID, "state.json")
+	path := filepath.Join(n.dir.Runtime(), s.ID, "state.json")
 	var state map[string]any
 	if b, err = os.ReadFile(path); err == nil {
 		err = json.Unmarshal(b, &state)
@@ -446,7 +448,7 @@ func TestJailUnheldProcess(t *testing.T) {
 		if err := os.Mkdir(n.dir.Container(id), 0o700); err != nil {
 			t.Fatal(err)
 		}
-		if err := os.WriteFile(n.dir.file(id, pidFile), []byte(strconv.Itoa(cmd.Process.Pid)), 0o600); err != nil {
+		if err := os.WriteFile(n.dir.File(id, oci.PidFile), []byte(strconv.Itoa(cmd.Process.Pid)), 0o600); err != nil {
 			t.Fatal(err)
 		}
 		n.ids = append(n.ids, id)
@@ -472,14 +474,14 @@ func TestDamagedJailRecord(t *testing.T) {
 	n.start(damaged)
 	n.start(whole)
 	n.start(lost)
-	if err := os.WriteFile(n.jails().records.file(damaged.ID), nil, 0o600); err != nil {
+	if err := os.WriteFile(n.recordFile(damaged.ID), nil, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if err := os.Remove(n.jails().records.file(lost.ID)); err != nil {
+	if err := os.Remove(n.recordFile(lost.ID)); err != nil {
 		t.Fatal(err)
 	}
 	// The record of a jail that was never created.
-	if err := os.WriteFile(n.jails().records.file("lost"), []byte(`{"Root`), 0o600); err != nil {
+	if err := os.WriteFile(n.recordFile("lost"), []byte(`{"Root`), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	n.restart()
@@ -488,14 +490,14 @@ func TestDamagedJailRecord(t *testing.T) {
 			t.Errorf("Running = %t, %v", running, err)
 		}
 	}
-	if rec, ok, err := n.jails().records.read(damaged.ID); !ok || err != nil || rec.Rootfs == "" || !rec.Deleted.IsZero() {
-		t.Errorf("restored record: %+v, %t, %v", rec, ok, err)
+	if rec, err := n.record(damaged.ID); err != nil || rec.Rootfs == "" || !rec.Deleted.IsZero() {
+		t.Errorf("restored record: %+v, %v", rec, err)
 	}
 	for _, s := range []Spec{whole, damaged, lost} {
 		n.remove(s.ID)
 		n.gone(s.ID)
 	}
-	if left, err := n.jails().records.all(); err != nil || len(left) > 0 {
+	if left, err := n.records(); err != nil || len(left) > 0 {
 		t.Errorf("records left: %v, %v", left, err)
 	}
 }

@@ -13,6 +13,7 @@ import (
 
 	"github.com/containerd/errdefs"
 
+	"satld/jail/internal/oci"
 	"satld/jail/shim"
 )
 
@@ -23,11 +24,11 @@ func (m *Manager) Start(ctx context.Context, id string) (time.Time, error) {
 		return time.Time{}, err
 	}
 	defer unlock()
-	if err := m.dir.exists(id); err != nil {
+	if err := m.dir.Exists(id); err != nil {
 		return time.Time{}, err
 	}
-	req := m.driver.start(id)
-	req.Timeout = runtimeLimit
+	req := m.driver.Start(id)
+	req.Timeout = oci.RuntimeLimit
 	var at time.Time
 	err = m.shim.retry(ctx, func() (err error) {
 		at, err = m.shim.holder(ctx, id).Start(ctx, id, req)
@@ -48,25 +49,25 @@ func (m *Manager) Start(ctx context.Context, id string) (time.Time, error) {
 
 // Running implements Runtime.
 func (m *Manager) Running(_ context.Context, id string) (pid int, running bool, err error) {
-	if err := checkID(id); err != nil {
+	if err := oci.CheckID(id); err != nil {
 		return 0, false, err
 	}
-	return m.dir.running(id)
+	return m.dir.Running(id)
 }
 
 // Pids implements Runtime.
 func (m *Manager) Pids(ctx context.Context, id string) ([]int, error) {
-	if err := checkID(id); err != nil {
+	if err := oci.CheckID(id); err != nil {
 		return nil, err
 	}
-	_, live, err := m.dir.live(id)
+	_, live, err := m.dir.Live(id)
 	if err != nil {
 		return nil, err
 	}
 	if !live {
-		return nil, notRunning(id)
+		return nil, oci.NotRunning(id)
 	}
-	pids, err := m.host.pids(ctx, id)
+	pids, err := m.host.Pids(ctx, id)
 	if err != nil {
 		return nil, fmt.Errorf("list processes of container %s: %w", id, err)
 	}
@@ -77,14 +78,14 @@ func (m *Manager) Pids(ctx context.Context, id string) ([]int, error) {
 // partly deleted.
 func (m *Manager) List(context.Context) ([]string, error) {
 	var ids []string
-	for _, dir := range []string{m.dir.runtime(), m.dir.Containers()} {
+	for _, dir := range []string{m.dir.Runtime(), m.dir.Containers()} {
 		entries, err := os.ReadDir(dir)
 		if err != nil && !errors.Is(err, os.ErrNotExist) {
 			return nil, fmt.Errorf("list containers: %w", err)
 		}
 		for _, e := range entries {
 			id := e.Name()
-			if checkID(id) != nil || dir == m.dir.Containers() && m.deleted(id) {
+			if oci.CheckID(id) != nil || dir == m.dir.Containers() && m.deleted(id) {
 				continue
 			}
 			ids = append(ids, id)
@@ -97,7 +98,7 @@ func (m *Manager) List(context.Context) ([]string, error) {
 // deleted reports whether a container was completely deleted. Its exit is then recorded, and
 // the bundle's config, which is removed last, is gone.
 func (m *Manager) deleted(id string) bool {
-	if _, err := os.Lstat(m.dir.file(id, configFile)); err == nil {
+	if _, err := os.Lstat(m.dir.File(id, oci.ConfigFile)); err == nil {
 		return false
 	}
 	_, ended, _ := m.dir.ReadExit(id)
@@ -106,10 +107,10 @@ func (m *Manager) deleted(id string) bool {
 
 // Kill implements Runtime.
 func (m *Manager) Kill(ctx context.Context, id string, sig int) error {
-	if err := checkID(id); err != nil {
+	if err := oci.CheckID(id); err != nil {
 		return err
 	}
-	init, live, err := m.dir.live(id)
+	init, live, err := m.dir.Live(id)
 	if errors.Is(err, shim.ErrDamaged) {
 		if init, live = m.recoverInit(ctx, id); live {
 			err = nil
@@ -127,7 +128,7 @@ func (m *Manager) Kill(ctx context.Context, id string, sig int) error {
 // recoverInit finds the first process of a container if the record of that process is damaged.
 // It uses the pid that the runtime wrote, if that belongs to the container.
 func (m *Manager) recoverInit(ctx context.Context, id string) (shim.Init, bool) {
-	pid, err := shim.ReadPid(m.dir.file(id, pidFile))
+	pid, err := shim.ReadPid(m.dir.File(id, oci.PidFile))
 	if err != nil {
 		return shim.Init{}, false
 	}
@@ -135,7 +136,7 @@ func (m *Manager) recoverInit(ctx context.Context, id string) (shim.Init, bool) 
 	if err != nil {
 		return shim.Init{}, false
 	}
-	pids, err := m.host.pids(ctx, id)
+	pids, err := m.host.Pids(ctx, id)
 	return shim.Init{Pid: pid, Ticks: ticks}, err == nil && slices.Contains(pids, pid)
 }
 
@@ -156,25 +157,25 @@ func (m *Manager) remove(ctx context.Context, id string) error {
 	if err := m.shim.tellAll(ctx, id, (*shim.Client).AwaitCreate); err != nil {
 		return fmt.Errorf("delete container %s: %w", id, err)
 	}
-	defer m.guard.refuse(id, notRunning(id))()
+	defer m.guard.refuse(id, oci.NotRunning(id))()
 	if err := m.probes.abort(ctx, id); err != nil {
 		return fmt.Errorf("end probes of container %s: %w", id, err)
 	}
 	if err := m.killInit(ctx, id); err != nil {
 		return err
 	}
-	if err := m.host.cleanUp(ctx, id); err != nil {
+	if err := m.host.CleanUp(ctx, id); err != nil {
 		return err
 	}
-	m.probes.runner.forget(id)
+	m.probes.runner.Forget(id)
 	if err := m.shim.tellAll(ctx, id, (*shim.Client).Forget); err != nil {
 		return fmt.Errorf("delete container %s: %w", id, err)
 	}
-	if err := m.dir.exists(id); err != nil {
+	if err := m.dir.Exists(id); err != nil {
 		return nil
 	}
 	// On a full disk, removing these files makes space for the exit record.
-	if err := m.removeFiles(id, pidFile, errorFile, "stdin", "stdout", "stderr", "console.sock"); err != nil {
+	if err := m.removeFiles(id, oci.PidFile, oci.ErrorFile, "stdin", "stdout", "stderr", "console.sock"); err != nil {
 		return err
 	}
 	// If the exit status was lost, this ends calls of Wait.
@@ -183,12 +184,12 @@ func (m *Manager) remove(ctx context.Context, id string) error {
 	}
 	m.changes.notify(id)
 	// The config is removed last: while it exists, List returns the container.
-	return m.removeFiles(id, configFile)
+	return m.removeFiles(id, oci.ConfigFile)
 }
 
 // killInit kills a container's first process and waits for its exit to be recorded.
 func (m *Manager) killInit(ctx context.Context, id string) error {
-	init, live, err := m.dir.live(id)
+	init, live, err := m.dir.Live(id)
 	damaged := errors.Is(err, shim.ErrDamaged)
 	if damaged {
 		init, live = m.recoverInit(ctx, id)
@@ -198,7 +199,7 @@ func (m *Manager) killInit(ctx context.Context, id string) error {
 	if !live {
 		return nil
 	}
-	if err := m.host.thaw(id); err != nil {
+	if err := m.host.Thaw(id); err != nil {
 		m.log.Warn("cannot thaw container before killing it", "container", id, "err", err)
 	}
 	if err := signalInit(init, int(syscall.SIGKILL)); err != nil {
@@ -215,7 +216,7 @@ func (m *Manager) killInit(ctx context.Context, id string) error {
 
 func (m *Manager) removeFiles(id string, names ...string) error {
 	for _, name := range names {
-		if err := os.Remove(m.dir.file(id, name)); err != nil && !errors.Is(err, os.ErrNotExist) {
+		if err := os.Remove(m.dir.File(id, name)); err != nil && !errors.Is(err, os.ErrNotExist) {
 			return fmt.Errorf("delete container %s: %w", id, err)
 		}
 	}
@@ -229,7 +230,7 @@ func (m *Manager) Forget(ctx context.Context, id string) error {
 		return err
 	}
 	defer unlock()
-	if _, live, err := m.dir.live(id); err == nil && live {
+	if _, live, err := m.dir.Live(id); err == nil && live {
 		return fmt.Errorf("cannot forget container %s: it must be deleted first", id)
 	}
 	return m.forget(id)

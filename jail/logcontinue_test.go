@@ -112,7 +112,7 @@ func TestOldLog(t *testing.T) {
 	if err := os.CopyFS(dir, os.DirFS(filepath.Join("logfile", "testdata", "old"))); err != nil {
 		t.Fatal(err)
 	}
-	if err := os.WriteFile(n.dir.file(s.ID, "exit.json"), []byte(`{"Code":0,"At":"2026-01-02T03:04:05Z"}`), 0o600); err != nil {
+	if err := os.WriteFile(n.dir.File(s.ID, "exit.json"), []byte(`{"Code":0,"At":"2026-01-02T03:04:05Z"}`), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	const old = "first\r\nsecond\x00\xff\nno newline"

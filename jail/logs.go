@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"time"
 
+	"satld/jail/internal/oci"
 	"satld/jail/logfile"
 )
 
@@ -35,7 +36,7 @@ type LogQuery struct {
 // container writes. Tail counts back from the same moment. A follower that falls behind the
 // rotation gets the rest of the output, and then ErrOutputLost.
 func (o *output) Logs(ctx context.Context, id string, q LogQuery, each func(LogLine) error) error {
-	if err := checkID(id); err != nil {
+	if err := oci.CheckID(id); err != nil {
 		return err
 	}
 	dir, err := o.dir.logDir(id, q)
@@ -43,7 +44,7 @@ func (o *output) Logs(ctx context.Context, id string, q LogQuery, each func(LogL
 		return err
 	}
 	var f *follower
-	if q.Follow && o.dir.exists(id) == nil {
+	if q.Follow && o.dir.Exists(id) == nil {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithCancel(ctx)
 		defer cancel()

@@ -6,6 +6,7 @@ package jail
 
 import (
 	"context"
+	"encoding/json"
 	"io"
 	"log/slog"
 	"os"
@@ -13,8 +14,11 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+	"time"
 
 	"satld/internal/bsdsys"
+	"satld/internal/command"
+	"satld/jail/internal/ocijail"
 )
 
 func cleanMain() { cleanRoot() }
@@ -25,8 +29,43 @@ func testConfig(state string) Config {
 	return Config{StateDir: state, ShimArgs: []string{"test-shim"}, Logger: slog.New(slog.NewTextHandler(io.Discard, nil))}
 }
 
-// jails returns the host of the node's Manager.
-func (n *node) jails() *freebsdHost { return n.host.(*freebsdHost) }
+// sweeper is what the host of jails does in the background.
+type sweeper interface {
+	Sweep(ctx context.Context, name string) (dying bool, err error)
+	SweepAll(ctx context.Context) (left bool)
+}
+
+// jails returns the sweeper of the node's Manager.
+func (n *node) jails() sweeper { return n.host.(sweeper) }
+
+// hostTool runs one of the host's commands.
+func hostTool(ctx context.Context, argv ...string) (string, error) {
+	return command.Run(ctx, command.Command{Argv: argv, Timeout: patience})
+}
+
+// recordFile returns the path of a jail's record.
+func (n *node) recordFile(name string) string {
+	return filepath.Join(n.state, "jail", "jails", name+".json")
+}
+
+// records returns the files of all records of jails.
+func (n *node) records() ([]string, error) { return filepath.Glob(n.recordFile("*")) }
+
+// savedRecord is the content of a recordFile.
+type savedRecord struct {
+	Rootfs  string
+	Limits  bool
+	Deleted time.Time
+}
+
+func (n *node) record(name string) (r savedRecord, err error) {
+	b, err := os.ReadFile(n.recordFile(name))
+	if err != nil {
+		return r, err
+	}
+	err = json.Unmarshal(b, &r)
+	return r, err
+}
 
 // spec returns a container that runs a shell script. Its root is where package image would
 // put it.
@@ -34,7 +73,7 @@ func (n *node) spec(script string) Spec {
 	n.t.Helper()
 	id := newID()
 	n.ids = append(n.ids, id)
-	root := filepath.Join(n.state, "containers", id, rootName)
+	root := filepath.Join(n.state, "containers", id, "rootfs")
 	if err := os.MkdirAll(root, 0o755); err != nil {
 		n.t.Fatal(err)
 	}
@@ -50,15 +89,15 @@ func (n *node) processes(id string) (names []string, zombies int) {
 	if err != nil {
 		n.t.Fatal(err)
 	}
-	p, ok := findJail(all, id)
+	p, ok := ocijail.FindJail(all, id)
 	if !ok {
 		return nil, 0
 	}
-	out, err := n.jails().tool(ctx, "ps", "-ax", "-o", "jid=", "-o", "pid=", "-o", "stat=")
+	out, err := hostTool(ctx, "ps", "-ax", "-o", "jid=", "-o", "pid=", "-o", "stat=")
 	if err != nil {
 		n.t.Fatal(err)
 	}
-	for line := range strings.Lines(string(out)) {
+	for line := range strings.Lines(out) {
 		switch f := strings.Fields(line); {
 		case f[0] != strconv.Itoa(p.ID):
 		case strings.HasPrefix(f[2], "Z"):
@@ -91,26 +130,26 @@ func (n *node) checkLeftovers() {
 			n.t.Fatal(err)
 		}
 		for _, id := range n.ids {
-			if _, ok := findJail(all, id); ok {
+			if _, ok := ocijail.FindJail(all, id); ok {
 				return false
 			}
 		}
 		return true
 	})
-	n.jails().sweepAll(ctx)
-	out, err := n.jails().tool(ctx, "mount", "-p")
-	if err != nil || strings.Contains(string(out), n.state) {
+	n.jails().SweepAll(ctx)
+	out, err := hostTool(ctx, "mount", "-p")
+	if err != nil || strings.Contains(out, n.state) {
 		n.t.Errorf("a mount is left under %s: %v\n%s", n.state, err, out)
 	}
-	if records, err := n.jails().records.all(); err != nil || len(records) > 0 {
+	if records, err := n.records(); err != nil || len(records) > 0 {
 		n.t.Errorf("records are left: %v, %v", records, err)
 	}
-	if entries, _ := os.ReadDir(n.dir.runtime()); len(entries) > 0 {
+	if entries, _ := os.ReadDir(n.dir.Runtime()); len(entries) > 0 {
 		n.t.Errorf("states of the runtime are left: %v", entries)
 	}
-	if out, err := n.jails().tool(ctx, "rctl"); err == nil {
+	if out, err := hostTool(ctx, "rctl"); err == nil {
 		for _, id := range n.ids {
-			if strings.Contains(string(out), id) {
+			if strings.Contains(out, id) {
 				n.t.Errorf("limits of %s are left", id)
 			}
 		}

@@ -13,9 +13,9 @@ import (
 	"sync"
 	"time"
 
-	"satld/jail/shim"
-
 	"satld/internal/keylock"
+	"satld/jail/internal/oci"
+	"satld/jail/shim"
 )
 
 // Config configures a Manager. Only StateDir is required.
@@ -42,10 +42,10 @@ type Manager struct {
 	probes // RunProbe
 
 	cfg     Config
-	dir     stateDir
+	dir     logDirs
 	shim    *shimLink
-	driver  driver
-	host    host
+	driver  oci.Driver
+	host    oci.Host
 	memory  memoryFiles
 	changes *notifier
 	guard   *commandGuard
@@ -69,8 +69,8 @@ func Open(ctx context.Context, cfg Config) (*Manager, error) {
 	if err != nil {
 		return nil, err
 	}
-	dir := stateDir{shim.Dir(filepath.Join(cfg.StateDir, "jail"))}
-	for _, d := range []string{string(dir.Dir), dir.Containers(), dir.runtime()} {
+	dir := oci.StateDir{Dir: shim.Dir(filepath.Join(cfg.StateDir, "jail"))}
+	for _, d := range []string{string(dir.Dir), dir.Containers(), dir.Runtime()} {
 		if err := os.MkdirAll(d, 0o700); err != nil {
 			return nil, fmt.Errorf("create state directory: %w", err)
 		}
@@ -87,10 +87,10 @@ func Open(ctx context.Context, cfg Config) (*Manager, error) {
 	}
 	m := newManager(cfg, dir, memoryDir, sys)
 	if err := m.shim.open(ctx); err != nil {
-		m.probes.runner.close()
+		m.probes.runner.Close()
 		return nil, err
 	}
-	m.host.reconcile(ctx)
+	m.host.Reconcile(ctx)
 	if err := m.startBackground(ctx); err != nil {
 		m.Close()
 		return nil, err
@@ -146,17 +146,17 @@ func findSatlInit(self string) string {
 	return ""
 }
 
-func newManager(cfg Config, dir stateDir, memoryDir string, sys system) *Manager {
+func newManager(cfg Config, dir oci.StateDir, memoryDir string, sys oci.System) *Manager {
 	changes := newNotifier()
 	link := newShimLink(cfg, dir.Dir, changes)
-	guard := &commandGuard{dir: dir, frozen: sys.host.frozen}
+	guard := &commandGuard{dir: dir, frozen: sys.Host.Frozen}
 	return &Manager{
 		exits:  exits{dir: dir, shim: link, changes: changes},
-		output: output{dir: dir, shim: link},
-		execs:  execs{dir: dir, shim: link, driver: sys.driver, guard: guard, log: cfg.Logger},
-		probes: probes{runner: sys.prober, guard: guard},
-		cfg:    cfg, dir: dir, shim: link, driver: sys.driver, host: sys.host,
-		memory: memoryFiles{dir: memoryDir, host: sys.host}, changes: changes, guard: guard, log: cfg.Logger,
+		output: output{dir: logDirs{dir}, shim: link},
+		execs:  execs{dir: dir, shim: link, driver: sys.Driver, guard: guard, log: cfg.Logger},
+		probes: probes{runner: sys.Prober, guard: guard},
+		cfg:    cfg, dir: logDirs{dir}, shim: link, driver: sys.Driver, host: sys.Host,
+		memory: memoryFiles{dir: memoryDir, host: sys.Host}, changes: changes, guard: guard, log: cfg.Logger,
 	}
 }
 
@@ -172,7 +172,7 @@ func (m *Manager) startBackground(ctx context.Context) error {
 	for _, e := range m.shim.earlier {
 		m.done.Go(func() { m.shim.attend(run, e) })
 	}
-	m.done.Go(func() { m.host.work(run) })
+	m.done.Go(func() { m.host.Work(run) })
 	select {
 	case <-listening:
 	case <-unavailable:
@@ -187,12 +187,12 @@ func (m *Manager) startBackground(ctx context.Context) error {
 func (m *Manager) Close() error {
 	m.cancel()
 	m.done.Wait()
-	m.probes.runner.close()
+	m.probes.runner.Close()
 	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
 	defer cancel()
 	ended, err := m.shim.quit(ctx)
 	if ended {
-		m.host.close()
+		m.host.Close()
 	}
 	return err
 }
@@ -200,7 +200,7 @@ func (m *Manager) Close() error {
 // lock locks a container against other changes. It returns an error if the ID is invalid, or if ctx is
 // done first.
 func (m *Manager) lock(ctx context.Context, id string) (unlock func(), err error) {
-	if err := checkID(id); err != nil {
+	if err := oci.CheckID(id); err != nil {
 		return nil, err
 	}
 	unlock, err = m.locks.LockContext(ctx, id)
@@ -209,3 +209,6 @@ func (m *Manager) lock(ctx context.Context, id string) (unlock func(), err error
 	}
 	return unlock, nil
 }
+
+// shimCommand returns the command line of the shim, without options.
+func (cfg Config) shimCommand() []string { return append([]string{cfg.Self}, cfg.ShimArgs...) }

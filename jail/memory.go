@@ -6,20 +6,11 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"io/fs"
 	"os"
 	"path/filepath"
-	"strconv"
-)
 
-// File is a file in a container that is never written to a disk: a secret or a
-// config.
-type File struct {
-	Target   string // absolute
-	Data     []byte
-	Mode     fs.FileMode // permission bits
-	UID, GID int
-}
+	"satld/jail/internal/oci"
+)
 
 // memoryFiles provides a container's Spec.Files. Each container has a tmpfs for them at
 // STATE/jail/memory/ID, and read-only bind mounts from there to their targets. The files stay
@@ -31,7 +22,7 @@ type File struct {
 // it stays mounted until the jail is swept.
 type memoryFiles struct {
 	dir  string // has the mount points; a real path
-	host host
+	host oci.Host
 }
 
 // memorySpare is the additional size of a tmpfs besides its files, in bytes.
@@ -39,20 +30,11 @@ const memorySpare = 1 << 20
 
 func (m memoryFiles) path(id string) string { return filepath.Join(m.dir, id) }
 
-// memoryPaths returns the paths of a container's files in its tmpfs.
-func memoryPaths(dir string, files []File) []string {
-	paths := make([]string, len(files))
-	for i := range files {
-		paths[i] = filepath.Join(dir, strconv.Itoa(i))
-	}
-	return paths
-}
-
 // addMounts returns spec with mounts for its files, after all other mounts.
 func (m memoryFiles) addMounts(spec Spec) Spec {
 	mounts := make([]Mount, 0, len(spec.Mounts)+len(spec.Files))
 	mounts = append(mounts, spec.Mounts...)
-	for i, path := range memoryPaths(m.path(spec.ID), spec.Files) {
+	for i, path := range oci.MemoryPaths(m.path(spec.ID), spec.Files) {
 		mounts = append(mounts, Mount{
 			Type: "bind", Source: path, Target: spec.Files[i].Target, ReadOnly: true, Options: []string{"nosuid", "nodev"},
 		})
@@ -74,10 +56,10 @@ func (m memoryFiles) prepare(ctx context.Context, spec Spec) error {
 	for _, f := range spec.Files {
 		size += int64(len(f.Data) + 2*os.Getpagesize()) // files share no pages
 	}
-	if err := m.host.mountMemory(ctx, dir, size); err != nil {
+	if err := m.host.MountMemory(ctx, dir, size); err != nil {
 		return fmt.Errorf("prepare the files of container %s: %w", spec.ID, err)
 	}
-	for i, path := range memoryPaths(dir, spec.Files) {
+	for i, path := range oci.MemoryPaths(dir, spec.Files) {
 		if err := createEmpty(path, spec.Files[i]); err != nil {
 			return fmt.Errorf("create file %s of container %s: %w", spec.Files[i].Target, spec.ID, err)
 		}
@@ -101,7 +83,7 @@ func (m memoryFiles) fill(ctx context.Context, spec Spec) error {
 		return nil
 	}
 	dir := m.path(spec.ID)
-	for i, path := range memoryPaths(dir, spec.Files) {
+	for i, path := range oci.MemoryPaths(dir, spec.Files) {
 		f, err := os.OpenFile(path, os.O_WRONLY, 0)
 		if err == nil {
 			_, err = f.Write(spec.Files[i].Data)
@@ -111,7 +93,7 @@ func (m memoryFiles) fill(ctx context.Context, spec Spec) error {
 			return fmt.Errorf("write file %s of container %s: %w", spec.Files[i].Target, spec.ID, err)
 		}
 	}
-	if err := m.host.sealMemory(ctx, dir); err != nil {
+	if err := m.host.SealMemory(ctx, dir); err != nil {
 		return fmt.Errorf("seal the files of container %s: %w", spec.ID, err)
 	}
 	return nil

@@ -10,12 +10,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/containerd/errdefs"
-
-	"satld/internal/bsdsys"
-	"satld/internal/command"
+	"satld/jail/internal/oci"
 	"satld/test/fakefreebsd"
-	"satld/test/fakefreebsd/toolkernel"
 )
 
 // The files of a jail are removed even if it does not finish dying.
@@ -45,7 +41,7 @@ func TestFilesUnmountFails(t *testing.T) {
 	n := newNode(t)
 	s := n.withFilesIn(noReaper)
 	n.start(s)
-	busy, err := os.Open(memoryPaths(n.memory.path(s.ID), s.Files)[0])
+	busy, err := os.Open(oci.MemoryPaths(n.memory.path(s.ID), s.Files)[0])
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -55,21 +51,4 @@ func TestFilesUnmountFails(t *testing.T) {
 	}
 	busy.Close()
 	n.gone(s.ID)
-}
-
-// A system that copies files instead of mounting them gets no secrets.
-func TestFilesAreCopied(t *testing.T) {
-	s := Spec{ID: "x", Files: []File{{Target: "/run/secrets/a"}, {Target: "/b"}}}
-	table := "zroot/satl\t\t/var/db/satl\tzfs\trw\t0 0\ntmpfs\t\t\t/var/db/satl/jail/memory/x tmpfs\trw\t0 0\n" +
-		"/var/db/satl/jail/memory/x/0 /var/db/satl/containers/x/rootfs/run/secrets/a nullfs\tro\t0 0\n"
-	m := jailMemory{dir: "/var/db/satl/jail/memory"}
-	defer func(k bsdsys.Kernel) { bsdsys.Host = k }(bsdsys.Host)
-	bsdsys.Host = toolkernel.New(func(context.Context, command.Command) (string, error) { return table, nil })
-	if err := m.checkMounted(context.Background(), s); !errdefs.IsNotImplemented(err) || !strings.Contains(err.Error(), "would copy /b to a disk") {
-		t.Errorf("unexpected error %v", err)
-	}
-	s.Files = s.Files[:1]
-	if err := m.checkMounted(context.Background(), s); err != nil {
-		t.Error(err)
-	}
 }

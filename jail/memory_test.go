@@ -17,6 +17,8 @@ import (
 	"testing"
 
 	"github.com/containerd/errdefs"
+
+	"satld/jail/internal/oci"
 )
 
 // onDisk returns the files below dir that contain text, except those on other
@@ -140,7 +142,7 @@ func TestFilesAfterFailedCreate(t *testing.T) {
 	if err := n.memory.prepare(ctx, s); err != nil {
 		t.Fatal(err)
 	}
-	for i, path := range memoryPaths(n.memory.path(s.ID), s.Files) {
+	for i, path := range oci.MemoryPaths(n.memory.path(s.ID), s.Files) {
 		if err := os.WriteFile(path, s.Files[i].Data, 0); err != nil {
 			t.Fatal(err)
 		}

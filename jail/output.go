@@ -18,7 +18,7 @@ import (
 // output provides the output of containers, live and from their logs, and connects their stdin
 // and terminals. The shim writes the logs and reports new output.
 type output struct {
-	dir  stateDir
+	dir  logDirs
 	shim *shimLink
 }
 
@@ -44,7 +44,7 @@ func (o *output) follow(ctx context.Context, id string, reads int) (*follower, e
 func (f *follower) connect(ctx context.Context) error {
 	const interval = 20 * time.Millisecond
 	for ctx.Err() == nil {
-		run, live, err := f.output.dir.live(f.id)
+		run, live, err := f.output.dir.Live(f.id)
 		if errdefs.IsNotFound(err) { // the next run has replaced this one; a shared log is still there
 			f.done = true
 			return nil

@@ -8,6 +8,7 @@ import (
 	"fmt"
 
 	"satld/internal/fault"
+	"satld/jail/internal/oci"
 )
 
 // freezeTries is how often a freeze is attempted. The freezer of cgroup v1 can miss a process
@@ -17,10 +18,10 @@ const freezeTries = 5
 // Pause implements Runtime. It kills probes in progress first, because frozen processes cannot
 // be killed. If it fails, it thaws what a killed runc has frozen.
 func (m *Manager) Pause(ctx context.Context, id string) error {
-	if err := checkID(id); err != nil {
+	if err := oci.CheckID(id); err != nil {
 		return err
 	}
-	argv := m.driver.pause(id)
+	argv := m.driver.Pause(id)
 	if argv == nil {
 		return fault.NotSupported("pausing containers is not supported: FreeBSD cannot freeze a jail")
 	}
@@ -29,7 +30,7 @@ func (m *Manager) Pause(ctx context.Context, id string) error {
 		return err
 	}
 	defer unlock()
-	if err := m.dir.requireRunning(id); err != nil || m.host.frozen(id) {
+	if err := m.dir.RequireRunning(id); err != nil || m.host.Frozen(id) {
 		return err
 	}
 	// When the container is frozen, the guard detects that itself.
@@ -38,11 +39,11 @@ func (m *Manager) Pause(ctx context.Context, id string) error {
 		return fmt.Errorf("pause container %s: %w", id, err)
 	}
 	for try := 1; ; try++ {
-		if err = runOrDie(ctx, argv); err == nil {
+		if err = oci.RunOrDie(ctx, argv); err == nil {
 			return nil
 		}
-		err = errors.Join(err, m.host.thaw(id))
-		if try == freezeTries || ctx.Err() != nil || m.dir.requireRunning(id) != nil {
+		err = errors.Join(err, m.host.Thaw(id))
+		if try == freezeTries || ctx.Err() != nil || m.dir.RequireRunning(id) != nil {
 			return fmt.Errorf("pause container %s: %w", id, err)
 		}
 	}
@@ -56,10 +57,10 @@ func (m *Manager) Resume(ctx context.Context, id string) error {
 		return err
 	}
 	defer unlock()
-	if err := m.dir.requireRunning(id); err != nil {
+	if err := m.dir.RequireRunning(id); err != nil {
 		return err
 	}
-	if err := m.host.thaw(id); err != nil {
+	if err := m.host.Thaw(id); err != nil {
 		return fmt.Errorf("resume container %s: %w", id, err)
 	}
 	return nil

@@ -52,7 +52,7 @@ func TestCancelledPause(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	go func() {
 		defer cancel()
-		for !n.host.frozen(s.ID) && t.Context().Err() == nil {
+		for !n.host.Frozen(s.ID) && t.Context().Err() == nil {
 			time.Sleep(time.Millisecond)
 		}
 	}()
@@ -64,8 +64,8 @@ func TestCancelledPause(t *testing.T) {
 
 func (n *node) checkResumed(id string, err error) {
 	n.t.Helper()
-	if err != nil || n.host.frozen(id) {
-		n.t.Errorf("the container is frozen %t: %v", n.host.frozen(id), err)
+	if err != nil || n.host.Frozen(id) {
+		n.t.Errorf("the container is frozen %t: %v", n.host.Frozen(id), err)
 	}
 	if code, _, _, err := n.probe(id, patience, "true"); code != 0 || err != nil {
 		n.t.Errorf("probe: %d, %v", code, err)

@@ -6,30 +6,16 @@ import (
 	"context"
 	"io"
 	"sync"
-	"time"
 
 	"satld/internal/fault"
 	"satld/internal/loop"
+	"satld/jail/internal/oci"
 )
-
-// prober runs probes in containers: satl-init in the container's namespaces on
-// Linux, `ocijail exec` on FreeBSD. When a probe ends, all its processes have ended.
-type prober interface {
-	// run implements Runtime.RunProbe. argv is not empty.
-	run(kill context.Context, id string, argv []string, out io.Writer, started func()) (exitCode int, err error)
-	// forget removes cached data about a container.
-	forget(id string)
-	close()
-}
-
-// killLimit is how long a killed probe may take to end. A process that takes longer hangs in
-// the kernel, and the caller must not wait for it.
-const killLimit = 30 * time.Second
 
 // probes tracks the probes in progress, so that they can be ended before their
 // container is paused or deleted.
 type probes struct {
-	runner prober
+	runner oci.Prober
 	guard  *commandGuard
 
 	mu      sync.Mutex
@@ -43,7 +29,7 @@ type probe struct {
 
 // RunProbe implements Runtime.
 func (ps *probes) RunProbe(kill context.Context, id string, argv []string, out io.Writer, started func()) (int, error) {
-	if err := checkID(id); err != nil {
+	if err := oci.CheckID(id); err != nil {
 		return -1, err
 	}
 	if len(argv) == 0 || argv[0] == "" {
@@ -56,7 +42,7 @@ func (ps *probes) RunProbe(kill context.Context, id string, argv []string, out i
 	if err := ps.guard.check(id); err != nil {
 		return -1, err
 	}
-	return ps.runner.run(kill, id, argv, out, started)
+	return ps.runner.Run(kill, id, argv, out, started)
 }
 
 // add registers a probe. abort cancels the returned context and waits for remove.

@@ -24,6 +24,7 @@ import (
 
 	"github.com/containerd/errdefs"
 
+	"satld/jail/internal/ocijail"
 	"satld/jail/shim"
 )
 
@@ -247,7 +248,7 @@ func TestNameOfLinkedProgram(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, "the name "+commOf(link), func() bool { return shim.Comm(cmd.Process.Pid) == commOf(link) })
+	eventually(t, "the name "+ocijail.CommOf(link), func() bool { return shim.Comm(cmd.Process.Pid) == ocijail.CommOf(link) })
 	if err := errors.Join(input.Close(), cmd.Wait()); err != nil {
 		t.Error(err)
 	}
@@ -282,7 +283,7 @@ func TestJailProbeStartIsNotCounted(t *testing.T) {
 	n := newNode(t)
 	s := n.spec(noReaper)
 	n.start(s)
-	lock, err := os.Open(filepath.Join(n.dir.runtime(), s.ID, "state.lock"))
+	lock, err := os.Open(filepath.Join(n.dir.Runtime(), s.ID, "state.lock"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -307,7 +308,7 @@ func TestJailProbeStartIsNotCounted(t *testing.T) {
 	}
 	eventually(t, "the start of all probes", func() bool {
 		// Other commands of ocijail may be children too.
-		children, err := exec.Command("pgrep", "-f", "-P", strconv.Itoa(os.Getpid()), "ocijail .*"+regexp.QuoteMeta(n.dir.runtime())+".* exec ").Output()
+		children, err := exec.Command("pgrep", "-f", "-P", strconv.Itoa(os.Getpid()), "ocijail .*"+regexp.QuoteMeta(n.dir.Runtime())+".* exec ").Output()
 		return err == nil && len(bytes.Fields(children)) == probes
 	})
 	released.Store(true)

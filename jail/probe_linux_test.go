@@ -23,6 +23,7 @@ import (
 	"github.com/containerd/errdefs"
 
 	"satld/jail/cgroup"
+	"satld/jail/internal/runc"
 	"satld/test/testutil"
 )
 
@@ -78,8 +79,8 @@ func TestProbeLeavesNothing(t *testing.T) { // case probe-2
 	for _, how := range []string{"hybrid", "v2", "v1", "outside"} {
 		t.Run(how, func(t *testing.T) {
 			n := newNode(t)
-			p := n.probes.runner.(*nsProber)
-			p.noLeaf, p.noV1 = how == "v1", how == "v2"
+			p := n.probes.runner.(*runc.NSProber)
+			p.NoLeaf, p.NoV1 = how == "v1", how == "v2"
 			s := n.spec(noReaper)
 			if how == "outside" {
 				s.CapAdd = []string{"SYS_PTRACE"}
@@ -103,7 +104,7 @@ func TestProbeLeavesNothing(t *testing.T) { // case probe-2
 				}
 			}
 			for _, root := range []string{"/sys/fs/cgroup", "/sys/fs/cgroup/unified"} {
-				if left, _ := filepath.Glob(root + s.cgroup() + "/probe-*"); len(left) > 0 {
+				if left, _ := filepath.Glob(root + "/satl/" + s.ID + "/probe-*"); len(left) > 0 {
 					t.Errorf("cgroups of probes are left: %v", left)
 				}
 			}
@@ -203,7 +204,7 @@ func TestProbeIsTheTask(t *testing.T) { // case probe-9: environment, directory,
 	if err != nil {
 		t.Fatal(err)
 	}
-	want, err := exec.Command("runc", "--root", n.dir.runtime(), "exec", s.ID, "busybox", "sh", "-c", script).CombinedOutput()
+	want, err := exec.Command("runc", "--root", n.dir.Runtime(), "exec", s.ID, "busybox", "sh", "-c", script).CombinedOutput()
 	if err != nil {
 		t.Fatalf("%v: %s", err, want)
 	}
@@ -268,7 +269,7 @@ func TestRootProbeMatchesRunc(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	want, err := exec.Command("runc", "--root", n.dir.runtime(), "exec", s.ID, "busybox", "sh", "-c", script).CombinedOutput()
+	want, err := exec.Command("runc", "--root", n.dir.Runtime(), "exec", s.ID, "busybox", "sh", "-c", script).CombinedOutput()
 	if err != nil {
 		t.Fatalf("%v: %s", err, want)
 	}

@@ -11,6 +11,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"satld/jail/internal/ocijail"
 )
 
 // builtRoot is the directory that fillRoot links from. It is built once.
@@ -143,7 +145,7 @@ func (n *node) strayJail(name, root string) {
 // needAccounting skips the test unless rctl(4) is enabled.
 func needAccounting(t testing.TB) {
 	t.Helper()
-	if !hasLimits(t.Context()) {
+	if !ocijail.HasLimits(t.Context()) {
 		t.Skip("SKIPPED: kern.racct.enable is not 1")
 	}
 }

@@ -6,9 +6,7 @@
 // while the daemon is not running. The package knows nothing about tasks, health or
 // traffic.
 //
-// Code for FreeBSD that only runs commands is built on every system, so that tests can
-// run it with fake commands. Package platform selects it. Code that makes system calls
-// is in files named after their system.
+// The code for each runtime is in internal/ocijail and internal/runc. Package platform selects it.
 package jail
 
 import (

@@ -12,6 +12,7 @@ import (
 	"github.com/creack/pty"
 
 	"satld/internal/fault"
+	"satld/jail/internal/oci"
 	"satld/jail/shim"
 )
 
@@ -62,7 +63,7 @@ func (s *session) readStderr() []byte {
 		return nil
 	}
 	buf := make([]byte, 4096)
-	return buf[:readNow(s.outputs[1], buf)]
+	return buf[:oci.ReadNow(s.outputs[1], buf)]
 }
 
 func (s *session) closeTheirs() { closeFiles(s.theirs[:]...) }
@@ -86,7 +87,7 @@ func (s *session) copy(spec ExecSpec) {
 			if out[i] == nil {
 				out[i] = io.Discard
 			}
-			s.copies.Go(func() { copyPipe(out[i], r) })
+			s.copies.Go(func() { oci.CopyPipe(out[i], r) })
 		}
 	}
 	if spec.Stdin != nil {
@@ -113,7 +114,7 @@ func (s *session) waitOnce() (int, error) {
 	code, err := s.exec.Wait()
 	for _, r := range s.outputs {
 		if r != nil {
-			endPipe(r, outputGrace)
+			oci.EndPipe(r, outputGrace)
 		}
 	}
 	s.copies.Wait()

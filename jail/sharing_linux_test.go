@@ -12,6 +12,8 @@ import (
 
 	"github.com/containerd/errdefs"
 	"golang.org/x/sys/unix"
+
+	"satld/jail/internal/runc"
 )
 
 // printed runs a container to its end and returns its output without the last newline.
@@ -59,7 +61,7 @@ func TestSharedNamespaces(t *testing.T) {
 	// A crash between prepare and the creation leaves nothing behind.
 	stray := n.spec("true")
 	stray.ShareIPC, stray.CgroupParent = true, "/x"
-	if err := n.host.prepare(t.Context(), stray); err != nil {
+	if err := n.host.Prepare(t.Context(), stray); err != nil {
 		t.Fatal(err)
 	}
 	n.restart()
@@ -155,5 +157,5 @@ func TestUpdateAndUsage(t *testing.T) {
 	if err := n.Update(t.Context(), s.ID, Limits{}); !errdefs.IsConflict(err) {
 		t.Errorf("update of an ended container: %v", err)
 	}
-	removeParents("/satl-test-parent")
+	runc.RemoveParents("/satl-test-parent")
 }

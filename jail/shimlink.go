@@ -38,11 +38,10 @@ type shimLink struct {
 }
 
 func newShimLink(cfg Config, dir shim.Dir, changes *notifier) *shimLink {
-	argv := append([]string{cfg.Self}, cfg.ShimArgs...)
 	g := *cfg.generation
 	return &shimLink{
 		Client: shim.NewClientOf(dir, g, cfg.ShimTimeout), generation: g, earlier: make(map[shim.Generation]*earlierShim),
-		dir: dir, argv: append(argv, "--state-dir", string(dir), shim.GenerationFlag, string(g)),
+		dir: dir, argv: append(cfg.shimCommand(), "--state-dir", string(dir), shim.GenerationFlag, string(g)),
 		changes: changes, log: cfg.Logger,
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"syscall"
 
+	"satld/jail/internal/oci"
 	"satld/jail/shim"
 )
 
@@ -13,7 +14,7 @@ import (
 // FreeBSD has no pidfd, so signalInit first checks the start time. The pid is not reused in
 // between, because the kernel assigns pids in order.
 func signalInit(init shim.Init, sig int) error {
-	if !alive(init) {
+	if !oci.Alive(init) {
 		return nil
 	}
 	if err := syscall.Kill(init.Pid, syscall.Signal(sig)); err != nil && !errors.Is(err, syscall.ESRCH) {

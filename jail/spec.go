@@ -3,115 +3,71 @@
 package jail
 
 import (
-	"net/netip"
-
-	specs "github.com/opencontainers/runtime-spec/specs-go"
-
-	"satld/jail/syslog"
+	"satld/internal/resources"
+	"satld/jail/internal/oci"
+	"satld/jail/internal/ocijail"
+	"satld/jail/internal/runc"
 )
 
-// Spec describes a container.
-type Spec struct {
-	ID         string // also the jail's name on FreeBSD, where no ID can be used twice
-	TaskID     string // empty for a container without a task
-	Rootfs     string // absolute path of the mounted root
-	ReadOnly   bool   // read-only root
-	Args       []string
-	Env        []string
-	Cwd        string   // created if missing; "" is "/"
-	User       string   // as in an image's config: name, uid, name:group, uid:gid; "" is root
-	Groups     []string // additional groups (service --group, run --group-add)
-	TTY        bool
-	Size       TermSize // initial size of the terminal; zero is DefaultTermSize
-	OpenStdin  bool     // keep a stdin for attach; otherwise /dev/null
-	StdinOnce  bool     // close stdin when the first attach with one ends
-	Hostname   string
-	Domainname string
-	// NetNS is the path of the network namespace that the container joins on Linux. On
-	// FreeBSD each jail gets a VNET of its own, which package network configures.
-	NetNS           string
-	HostNetwork     bool // run in the host's own network stack
-	JoinedNetwork   bool // NetNS belongs to another container
-	Mounts          []Mount
-	Files           []File    // mounted after Mounts
-	Symlinks        []Symlink // created after Mounts, and only in jails
-	CapAdd          []string
-	CapDrop         []string
-	Privileged      bool
-	NoNewPrivileges bool
-	// Seccomp is "builtin" (Docker's default profile), "unconfined", or a profile as JSON. ""
-	// means the default profile if the system can filter system calls, and no filter for a
-	// privileged container.
-	Seccomp string
-	Ulimits []Ulimit
-	Sysctls map[string]string
-	Init    bool // run the command under satl-init; not supported for jails
-	Limits
-	Devices      []Device
-	DeviceRules  []string // access to more devices, as in the cgroup file devices.allow: "c 10:200 rwm"
-	CgroupParent string   // absolute path; "" is the parent of all containers of satld
-	Sharing
-	// MaskedPaths and ReadonlyPaths replace the default ones unless they are nil.
-	MaskedPaths, ReadonlyPaths []string
-	ShmSize                    int64 // bytes of /dev/shm; 0 is the default (64 MiB)
-	OOMScoreAdj                int
-	Annotations                map[string]string
-	// GetsResolver says that package resolver will enter the jail. It then also shortens TIME_WAIT, which saves a process.
-	GetsResolver bool
-	// OS is the image's operating system: "freebsd", "linux", or "" for the host's.
-	OS string
-	// JailParams are parameters of the jail, such as allow.mlock, from the container's
-	// labels satl.jail.*. See CheckParams.
-	JailParams  map[string]string
-	LogMaxSize  int64               // bytes per log file before it rotates; 0 is the default
-	LogMaxFiles int                 // files kept, the current one included; 0 is the default
-	Attached    bool                // a client will attach, and wants all output
-	BuildStep   bool                // its root gets no files like /.dockerenv, and its records are not synced to disk
-	LogCompress bool                // compress the files that are complete
-	Syslog      *syslog.Destination // send the output there, too; may be nil
-	// Log names a log that continues after the container: it is kept until ForgetLog, and later
-	// containers can add to it. "" means a log of the container's own, which Forget removes.
-	Log     string
-	Address netip.Addr // of a jail in the host's network; may be invalid
+// These types are defined where the runtimes can import them, and Limits and its parts where the client can.
+type (
+	// Spec describes a container.
+	Spec = oci.Spec
+	// ExecSpec describes an `exec` in a running container.
+	ExecSpec = oci.ExecSpec
+	// TermSize is a terminal's size in characters.
+	TermSize = oci.TermSize
+	// Mount is a mount in addition to the standard ones.
+	Mount = oci.Mount
+	// File is a secret or a config in a container.
+	File = oci.File
+	// Symlink is a symbolic link in a jail.
+	Symlink = oci.Symlink
+	// Ulimit is a resource limit such as "nofile".
+	Ulimit = oci.Ulimit
+	// Device gives a container access to a device of the host.
+	Device = oci.Device
+	// Sharing says which namespaces of Linux a container does not have for itself.
+	Sharing = oci.Sharing
+	// Namespace is a namespace that a container uses.
+	Namespace = oci.Namespace
+	// DyingJail is a removed jail that the kernel still keeps.
+	DyingJail = oci.DyingJail
+	// StartError is the error of a command that could not be started in a container.
+	StartError = oci.StartError
+	// Limits is [resources.Limits].
+	Limits = resources.Limits
+	// BlockIO is [resources.BlockIO].
+	BlockIO = resources.BlockIO
+	// DeviceRate is [resources.DeviceRate].
+	DeviceRate = resources.DeviceRate
+)
+
+// DefaultTermSize is the size that a terminal gets if its own is unknown.
+var DefaultTermSize = oci.DefaultTermSize
+
+// MaskedPaths and ReadonlyPaths are the defaults of a container, the same as Docker's.
+var (
+	MaskedPaths   = runc.MaskedPaths
+	ReadonlyPaths = runc.ReadonlyPaths
+)
+
+// CheckParams returns an error unless the labels satl.jail.* can be set to params, whose keys lack the prefix.
+func CheckParams(params map[string]string) error { return ocijail.CheckParams(params) }
+
+// CheckDeviceRule returns an error unless rule has the form of --device-cgroup-rule.
+func CheckDeviceRule(rule string) error {
+	_, err := runc.ParseDeviceRule(rule)
+	return err
 }
 
-// TermSize is a terminal's size in characters.
-type TermSize struct{ Rows, Columns uint16 }
+// CheckUlimit returns an error unless there is a ulimit with this name.
+func CheckUlimit(name string) error { return runc.CheckUlimit(name) }
 
-// DefaultTermSize replaces an unknown size. With 0x0, programs draw nothing or fail.
-var DefaultTermSize = TermSize{Rows: 24, Columns: 80}
-
-func (s TermSize) orDefault() TermSize {
-	if s.Rows == 0 || s.Columns == 0 {
-		return DefaultTermSize
-	}
-	return s
+// CheckSysctls returns an error for sysctls that a container does not have for itself.
+func CheckSysctls(sysctls map[string]string, hostNetwork, hostIPC, hostUTS bool) error {
+	return runc.CheckSysctls(sysctls, hostNetwork, hostIPC, hostUTS)
 }
 
-// box returns the size in the format of a bundle, or nil without a terminal.
-func (s TermSize) box(tty bool) *specs.Box {
-	if !tty {
-		return nil
-	}
-	s = s.orDefault()
-	return &specs.Box{Height: uint(s.Rows), Width: uint(s.Columns)}
-}
-
-// Mount is a mount in addition to the standard ones.
-type Mount struct {
-	Type     string // "bind" or "tmpfs"
-	Source   string
-	Target   string
-	ReadOnly bool
-	Options  []string // as for mount(8): size=..., mode=..., rprivate ...
-
-	// Mounts below a read-only bind mount are read-only too if the system can do that. With
-	// WritableBelow they stay as they are, and with ReadOnlyBelow it is an error if it cannot.
-	WritableBelow, ReadOnlyBelow bool
-}
-
-// Ulimit is a resource limit with Docker's name for it, such as "nofile".
-type Ulimit struct {
-	Name       string
-	Soft, Hard uint64
-}
+// CheckCapabilities returns an error for unknown capabilities.
+func CheckCapabilities(add, drop []string) error { return runc.CheckCapabilities(add, drop) }

@@ -12,28 +12,8 @@ import (
 
 	"satld/internal/finding"
 	"satld/internal/platform"
+	"satld/jail/internal/oci"
 )
-
-// system contains the parts that differ between platforms.
-type system struct {
-	driver driver
-	host   host
-	prober prober
-}
-
-// newJailSystem returns the system for FreeBSD, and for the fake FreeBSD of tests.
-func newJailSystem(ctx context.Context, cfg Config, dir stateDir, memoryDir string) (system, error) {
-	d := ocijail{path: cfg.RuntimePath, root: dir.runtime()}
-	h, err := newFreebsdHost(ctx, cfg, dir, d, memoryDir)
-	if err != nil {
-		return system{}, err
-	}
-	p, err := newOcijailProber(dir, d)
-	if err != nil {
-		return system{}, err
-	}
-	return system{driver: d, host: h, prober: p}, nil
-}
 
 // runtimeName returns the name of the platform's runtime and of its package.
 func runtimeName() string {
@@ -73,3 +53,50 @@ func isProgram(path string) bool {
 	st, err := os.Stat(path)
 	return err == nil && st.Mode().IsRegular() && st.Mode()&0o111 != 0
 }
+
+// JailRemains reports whether a jail with this name exists, alive or dying, or mounts of its
+// run remain below its root. Until then the root can be neither unmounted nor destroyed.
+// JailRemains also retries the outstanding cleanup. It can be called after Forget. On Linux it
+// returns false.
+func (m *Manager) JailRemains(ctx context.Context, id string) (bool, error) {
+	if err := oci.CheckID(id); err != nil {
+		return false, err
+	}
+	return m.host.JailRemains(ctx, id)
+}
+
+// Dying returns the jails of deleted containers that the kernel still keeps.
+func (m *Manager) Dying(ctx context.Context) ([]DyingJail, error) { return m.host.Dying(ctx) }
+
+// RunsLinux implements Runtime.
+func (m *Manager) RunsLinux(ctx context.Context) error { return m.host.RunsLinux(ctx) }
+
+// SecurityOptions returns what confines containers by default, in the format of
+// `docker info`: "name=seccomp,profile=builtin".
+func (m *Manager) SecurityOptions() []string { return m.host.SecurityOptions() }
+
+// JailName returns the name of a container's jail, or "" where containers are not
+// jails.
+func (m *Manager) JailName(id string) string {
+	if platform.OS == "freebsd" {
+		return id
+	}
+	return ""
+}
+
+// Check returns whether this host can run containers with the runtime at path, or in PATH if path is
+// empty. It changes nothing and needs no Manager.
+func Check(ctx context.Context, path string) []finding.Finding {
+	found, err := findRuntime(path)
+	out := checkSystem(ctx, found)
+	if err != nil {
+		out[0] = oci.RuntimeTopic.Failure(err.Error(), finding.InstallCommand(runtimeName()))
+	}
+	return out
+}
+
+// Findings returns the results of Check. It runs no program.
+func (m *Manager) Findings() []finding.Finding { return m.host.Findings() }
+
+// Warnings returns the Findings that are warnings or worse.
+func (m *Manager) Warnings() []string { return finding.Warnings(m.Findings()...) }

@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/docker/docker/api/types/container"
+
+	"satld/jail/internal/oci"
 )
 
 // Update implements Runtime.
@@ -17,10 +19,10 @@ func (m *Manager) Update(ctx context.Context, id string, l Limits) error {
 		return err
 	}
 	defer unlock()
-	if err := m.dir.requireRunning(id); err != nil {
+	if err := m.dir.RequireRunning(id); err != nil {
 		return err
 	}
-	if err := m.host.update(ctx, id, l); err != nil {
+	if err := m.host.Update(ctx, id, l); err != nil {
 		return fmt.Errorf("change the limits of container %s: %w", id, err)
 	}
 	return nil
@@ -28,19 +30,19 @@ func (m *Manager) Update(ctx context.Context, id string, l Limits) error {
 
 // Usage implements Runtime.
 func (m *Manager) Usage(ctx context.Context, id string) (container.StatsResponse, error) {
-	if err := checkID(id); err != nil {
+	if err := oci.CheckID(id); err != nil {
 		return container.StatsResponse{}, err
 	}
-	pid, err := m.dir.runningPid(id)
+	pid, err := m.dir.RunningPid(id)
 	if err != nil {
 		return container.StatsResponse{}, err
 	}
-	s, err := m.host.usage(ctx, id, pid)
+	s, err := m.host.Usage(ctx, id, pid)
 	if err == nil {
 		s.Read = time.Now()
 		return s, nil
 	}
-	if rerr := m.dir.requireRunning(id); rerr != nil { // it has just ended
+	if rerr := m.dir.RequireRunning(id); rerr != nil { // it has just ended
 		return container.StatsResponse{}, rerr
 	}
 	return container.StatsResponse{}, fmt.Errorf("read the usage of container %s: %w", id, err)

@@ -10,24 +10,13 @@ import (
 	"strings"
 
 	"github.com/moby/sys/user"
-	specs "github.com/opencontainers/runtime-spec/specs-go"
 
 	"satld/internal/fault"
+	"satld/jail/internal/oci"
 )
 
 // maxUserFile bounds how much is read of an image's /etc/passwd and /etc/group.
 const maxUserFile = 4 << 20
-
-// identity is the user and groups of a process in a container.
-type identity struct {
-	uid, gid uint32
-	groups   []uint32 // supplementary, including gid
-	home     string
-}
-
-func (i identity) user() specs.User {
-	return specs.User{UID: i.uid, GID: i.gid, AdditionalGids: i.groups}
-}
 
 // lookupUser resolves a user and additional groups, written as in an image's config, with the
 // container's /etc/passwd and /etc/group. Numeric IDs need no entry there.
@@ -35,37 +24,37 @@ func (i identity) user() specs.User {
 // As in Docker, the primary group is also the first supplementary one. Otherwise a process
 // could drop it by running a set-gid program, and then open files that deny access to that
 // group (CVE-2022-36109).
-func lookupUser(rootfs, spec string, groups []string) (identity, error) {
+func lookupUser(rootfs, spec string, groups []string) (oci.Identity, error) {
 	passwd, err := openUserFile(rootfs, "etc/passwd")
 	if err != nil {
-		return identity{}, err
+		return oci.Identity{}, err
 	}
 	defer passwd.Close()
 	group, err := openUserFile(rootfs, "etc/group")
 	if err != nil {
-		return identity{}, err
+		return oci.Identity{}, err
 	}
 	defer group.Close()
 	u, err := user.GetExecUser(spec, &user.ExecUser{Home: "/"}, passwd, group)
 	if err != nil {
-		return identity{}, fault.Invalid("%v", err) // as in Docker, for example: unable to find user web
+		return oci.Identity{}, fault.Invalid("%v", err) // as in Docker, for example: unable to find user web
 	}
-	who := identity{uid: uint32(u.Uid), gid: uint32(u.Gid), groups: []uint32{uint32(u.Gid)}, home: u.Home}
+	who := oci.Identity{UID: uint32(u.Uid), GID: uint32(u.Gid), Groups: []uint32{uint32(u.Gid)}, Home: u.Home}
 	gids := u.Sgids
 	if len(groups) > 0 {
 		again, err := openUserFile(rootfs, "etc/group")
 		if err != nil {
-			return identity{}, err
+			return oci.Identity{}, err
 		}
 		defer again.Close()
 		more, err := user.GetAdditionalGroups(groups, again)
 		if err != nil {
-			return identity{}, fault.Invalid("groups %s: %v", strings.Join(groups, ","), err)
+			return oci.Identity{}, fault.Invalid("groups %s: %v", strings.Join(groups, ","), err)
 		}
 		gids = append(gids, more...)
 	}
 	for _, g := range gids {
-		who.groups = append(who.groups, uint32(g))
+		who.Groups = append(who.Groups, uint32(g))
 	}
 	return who, nil
 }

@@ -1,0 +1,90 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+// Package oci contains what package jail shares with its runtimes, ocijail and runc: the spec of a
+// container, the state directory, and the interfaces that each runtime implements.
+package oci
+
+import (
+	"context"
+	"io"
+	"time"
+
+	"github.com/docker/docker/api/types/container"
+
+	"satld/internal/finding"
+)
+
+// Host does what containers need from the system besides the runtime's commands, such as
+// cgroups on Linux and the removal of jails on FreeBSD.
+type Host interface {
+	// MountMemory mounts an empty tmpfs at dir for files of size bytes. Only root can read it.
+	MountMemory(ctx context.Context, dir string, size int64) error
+	// SealMemory is called when the files in dir are written and mounted in the container. It
+	// unmounts dir if those mounts are enough. Otherwise CleanUp does that.
+	SealMemory(ctx context.Context, dir string) error
+	// Prepare is called before a container is created. It returns an error for options that
+	// the system does not support, and records what CleanUp needs.
+	Prepare(ctx context.Context, spec Spec) error
+	// Creating is called before the runtime's create command, and done after it, even after a
+	// failure.
+	Creating() (done func())
+	// Created is called when the container exists and its first process waits to be
+	// started.
+	Created(ctx context.Context, spec Spec) error
+	// CleanUp is called when the first process is gone. It returns when no process of
+	// the container is left, and removes what the runtime created. It can be repeated
+	// after a failure or a crash at any step.
+	CleanUp(ctx context.Context, id string) error
+	// Update replaces the limits of a running container.
+	Update(ctx context.Context, id string, l Limits) error
+	// Usage returns what a running container has used. pid is its first process.
+	Usage(ctx context.Context, id string, pid int) (container.StatsResponse, error)
+	// Pids returns the container's processes.
+	Pids(ctx context.Context, id string) ([]int, error)
+	// Frozen reports whether a container is paused or being paused.
+	Frozen(id string) bool
+	// Thaw resumes a container if it is paused or being paused.
+	Thaw(id string) error
+	JailRemains(ctx context.Context, id string) (bool, error) // see Manager.JailRemains
+	Dying(ctx context.Context) ([]DyingJail, error)
+	RunsLinux(ctx context.Context) error // see Runtime.RunsLinux
+	Findings() []finding.Finding
+	SecurityOptions() []string
+	// Reconcile removes remains of a crash that belong to no container. It is called once,
+	// before any container is created.
+	Reconcile(ctx context.Context)
+	// Work runs background tasks until ctx is done.
+	Work(ctx context.Context)
+	Close()
+}
+
+// DyingJail is a removed jail that the kernel still keeps, because of an open
+// connection, a process or another reference. It keeps its root in use.
+type DyingJail struct {
+	Name  string
+	Since time.Time // when its removal began
+}
+
+// Prober runs probes in containers: satl-init in the container's namespaces on
+// Linux, `ocijail exec` on FreeBSD. When a probe ends, all its processes have ended.
+type Prober interface {
+	// Run implements Runtime.RunProbe. argv is not empty.
+	Run(kill context.Context, id string, argv []string, out io.Writer, started func()) (exitCode int, err error)
+	// Forget removes cached data about a container.
+	Forget(id string)
+	Close()
+}
+
+// KillLimit is how long a killed probe may take to end. A process that takes longer hangs in
+// the kernel, and the caller must not wait for it.
+const KillLimit = 30 * time.Second
+
+// System contains the parts that differ between platforms.
+type System struct {
+	Driver Driver
+	Host   Host
+	Prober Prober
+}
+
+// RuntimeTopic is the topic of findings about the runtime.
+const RuntimeTopic finding.Topic = "runtime"

@@ -1,0 +1,114 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+package runc
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"strconv"
+	"strings"
+
+	"golang.org/x/sys/unix"
+
+	"satld/internal/command"
+	"satld/internal/finding"
+	"satld/jail/cgroup"
+	"satld/jail/internal/oci"
+	"satld/jail/seccomp"
+)
+
+// New returns the system for Linux. path is that of runc, and initPath that of satl-init.
+func New(ctx context.Context, dir oci.StateDir, memoryDir, path, initPath string, log *slog.Logger) (oci.System, error) {
+	d := runc{
+		path: path, root: dir.Runtime(), initPath: initPath, shared: filepath.Join(string(dir.Dir), "shm"),
+		host: hostFacts{
+			devicesAt: devicesAt, deviceNumber: deviceNumber, netSysctls: netSysctls(), swapLimits: cgroup.Supported().Swap,
+			capBounding: capBounding(), masked: maskedOfHost(), devices: devicesOfHost(),
+			seccomp: seccomp.Config, noSeccomp: lacksSeccomp(ctx, path),
+			readOnlyAll: canMountReadOnlyAll(),
+		},
+	}
+	p, err := newNSProber(dir, initPath)
+	if err != nil {
+		return oci.System{}, err
+	}
+	h := linuxHost{driver: d, runtime: checkRunc(ctx, d.path), dir: dir, memoryDir: memoryDir, groupsDir: filepath.Join(string(dir.Dir), "cgroups"), log: log}
+	return oci.System{Driver: d, Host: h, Prober: p}, nil
+}
+
+// lacksSeccomp returns why the kernel or runc cannot filter system calls, or "". runc may have been built
+// without libseccomp. Versions before 1.1 do not report this.
+func lacksSeccomp(ctx context.Context, path string) string {
+	if why := seccomp.Missing(); why != "" {
+		return why
+	}
+	var features struct {
+		Linux *struct{ Seccomp *struct{ Enabled bool } }
+	}
+	out, err := command.Run(ctx, command.Command{Argv: []string{path, "features"}, Timeout: oci.RuntimeLimit})
+	if err != nil || json.Unmarshal([]byte(out), &features) != nil || features.Linux == nil {
+		return ""
+	}
+	if s := features.Linux.Seccomp; s == nil || !s.Enabled {
+		return path + " was built without seccomp"
+	}
+	return ""
+}
+
+// capBounding returns the daemon's capability bounding set, or all capabilities if it
+// cannot be read.
+func capBounding() uint64 {
+	b, err := os.ReadFile("/proc/self/status")
+	if err == nil {
+		for line := range strings.Lines(string(b)) {
+			if rest, ok := strings.CutPrefix(line, "CapBnd:"); ok {
+				if mask, err := strconv.ParseUint(strings.TrimSpace(rest), 16, 64); err == nil {
+					return mask
+				}
+			}
+		}
+	}
+	return ^uint64(0)
+}
+
+// maskedOfHost returns paths that Docker masks where they exist (GHSA-jq35-85cj-fj4p).
+func maskedOfHost() []string {
+	paths, _ := filepath.Glob("/sys/devices/system/cpu/cpu[0-9]*/thermal_throttle")
+	return paths
+}
+
+// canMountReadOnlyAll reports whether the kernel can make a mount read-only together with those
+// below it: mount_setattr(2) exists since Linux 5.12.
+func canMountReadOnlyAll() bool {
+	err := unix.MountSetattr(-1, "", unix.AT_EMPTY_PATH, &unix.MountAttr{})
+	return !errors.Is(err, unix.ENOSYS) && !errors.Is(err, unix.EPERM)
+}
+
+const seccompTopic finding.Topic = "seccomp"
+
+// checkRunc returns the version of the runtime, or why it does not run.
+func checkRunc(ctx context.Context, path string) finding.Finding {
+	out, err := command.Run(ctx, command.New(path, "--version"))
+	if err != nil {
+		return oci.RuntimeTopic.Failure("the runtime does not run: "+err.Error(), finding.InstallCommand("runc"))
+	}
+	version, _, _ := strings.Cut(out, "\n")
+	return oci.RuntimeTopic.OK(path + ": " + version)
+}
+
+func (h linuxHost) Findings() []finding.Finding {
+	filter := seccompTopic.OK("the system calls of containers are filtered")
+	if why := h.driver.host.noSeccomp; why != "" {
+		filter = seccompTopic.Warning("containers run without a seccomp profile: "+why, "")
+	}
+	return []finding.Finding{h.runtime, cgroup.Check(), filter}
+}
+
+// Check returns the findings of a host with runc at path. The first is about runc.
+func Check(ctx context.Context, path string) []finding.Finding {
+	return linuxHost{runtime: checkRunc(ctx, path), driver: runc{host: hostFacts{noSeccomp: lacksSeccomp(ctx, path)}}}.Findings()
+}
