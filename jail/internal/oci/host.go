@@ -68,7 +68,7 @@ type DyingJail struct {
 // Prober runs probes in containers: satl-init in the container's namespaces on
 // Linux, `ocijail exec` on FreeBSD. When a probe ends, all its processes have ended.
 type Prober interface {
-	// Run implements Runtime.RunProbe. argv is not empty.
+	// Run implements Runtime.RunProbe. argv is not empty, and started is not nil.
 	Run(kill context.Context, id string, argv []string, out io.Writer, started func()) (exitCode int, err error)
 	// Forget removes cached data about a container.
 	Forget(id string)

@@ -39,9 +39,6 @@ func (p *ocijailProber) Run(kill context.Context, id string, argv []string, out 
 	if err != nil {
 		return -1, err
 	}
-	if started == nil {
-		started = func() {}
-	}
 	code, err := p.attempt(kill, p.driver.Exec(id, "/dev/stdin", "", "", "", false), process, out, started)
 	if err != nil {
 		// If the container has just ended, report that instead.

@@ -190,9 +190,7 @@ func (h *helper) exchange(req *entry.Request, started func()) (entry.Report, err
 		if report.Kind != entry.Started {
 			return report, nil
 		}
-		if started != nil {
-			started()
-		}
+		started()
 	}
 }
 
