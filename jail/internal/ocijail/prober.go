@@ -154,7 +154,7 @@ func launch(argv []string, input []byte, out *os.File) (pid int, err error) {
 }
 
 // awaitProbe waits until the probe has ended. After it was killed, it waits no longer
-// than killLimit.
+// than oci.KillLimit.
 func awaitProbe(kill context.Context, ended <-chan struct{}) error {
 	if loop.Wait(kill, ended, -1) || loop.Wait(context.Background(), ended, oci.KillLimit) {
 		return nil

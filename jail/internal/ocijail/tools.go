@@ -29,7 +29,7 @@ func runTool(ctx context.Context, argv ...string) ([]byte, error) {
 	return []byte(out), err
 }
 
-// lookUpJail looks for the jail with this name: see findJail.
+// lookUpJail looks for the jail with this name: see FindJail.
 func lookUpJail(ctx context.Context, name string) (j bsdsys.Jail, found bool, err error) {
 	all, err := bsdsys.Host.Jails(ctx)
 	j, found = FindJail(all, name)
