@@ -48,7 +48,7 @@ func routes(cfg Config) (clients, forwarded http.Handler) {
 	v := &volumes.Handler{
 		Volumes: cfg.Volumes, Containers: cfg.Containers, Cluster: c, Catalog: cfg.VolumeCatalog, Operator: cfg.VolumeOps, Events: events, Log: log,
 	}
-	examiner := diagnosis.Examiner{Cluster: c, Observed: cfg.Observed, FilterProblem: cfg.FilterProblem, Log: log}
+	examiner := diagnosis.Examiner{Cluster: c, Observed: cfg.Observed, FilterProblem: cfg.FilterProblem, Containers: cfg.Containers, Log: log}
 	lg := &logs.Handler{Cluster: c, Gate: gate, Containers: cfg.Containers, Events: events, Log: log}
 	svc := &services.Handler{
 		Cluster: c, Writer: objects.ServiceWriter{Cluster: c, Pin: cfg.Images.Pin}, Networks: joiner.Catalog, Admit: checker,

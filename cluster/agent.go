@@ -4,42 +4,35 @@ package cluster
 
 import (
 	"bytes"
+	"cmp"
 	"context"
-	"errors"
-	"fmt"
 	"log/slog"
 	"maps"
 	"sync/atomic"
-	"syscall"
 	"time"
 
-	"github.com/docker/go-events"
-	"github.com/moby/swarmkit/v2/agent"
 	"github.com/moby/swarmkit/v2/api"
 	"github.com/moby/swarmkit/v2/ca"
 	"github.com/moby/swarmkit/v2/connectionbroker"
 
+	"satld/cluster/internal/agent"
 	"satld/cluster/internal/keys"
+	"satld/internal/loop"
 	"satld/internal/portaddr"
 	"satld/swarmspec"
 )
 
-const (
-	// agentStartWait is how long the agent waits for the manager on this node before it
-	// starts. If it reached no manager, it would back off. It adopts running tasks when it
-	// starts.
-	agentStartWait   = 2 * time.Second
-	agentStopTimeout = time.Second
-)
+// agentStartWait is how long the agent waits for the manager on this node before it starts. If it
+// reached no manager, it would back off.
+const agentStartWait = 2 * time.Second
 
-// taskAgent runs SwarmKit's agent, which runs this node's tasks.
+// taskAgent runs the agent, and applies what the leader says about this node's certificates.
 type taskAgent struct {
-	executor   Executor
-	redescribe <-chan struct{} // see Config
-	hostname   string
+	cfg        Config
+	addr       string
+	dataPath   string
 	id         *keys.Identity
 	broker     *connectionbroker.Broker
-	tasks      *taskDB
 	leaderUp   <-chan struct{} // see readiness; nil on a worker
 	loaded     <-chan struct{} // likewise
 	cert       *certRenewer
@@ -48,100 +41,37 @@ type taskAgent struct {
 }
 
 // run runs the agent until ctx is done. The tasks then keep running.
-func (t *taskAgent) run(ctx context.Context) error {
+func (t *taskAgent) run(ctx context.Context) {
+	role := api.NodeRoleWorker
 	if t.leaderUp != nil {
+		role = api.NodeRoleManager
 		select {
 		case <-ctx.Done():
-			return nil
 		case <-t.leaderUp:
 		case <-t.loaded: // another manager leads
 		case <-time.After(agentStartWait):
 		}
 	}
-	for {
-		again, err := t.runOnce(ctx)
-		if !again || err != nil {
-			return err
-		}
-		t.log.Info("disk is writable again: restarting the agent", "file", t.tasks.Path())
-	}
-}
-
-// runOnce runs the agent until ctx is done, or until it must start again because it could not store
-// all tasks and now can. A new agent gets them from a manager.
-func (t *taskAgent) runOnce(ctx context.Context) (again bool, err error) {
 	tls, cancel := t.id.Sec.Watch()
 	defer cancel()
-	changes := make(chan *agent.NodeChanges, 1)
-	root, issuer := t.id.Sec.RootCA(), t.id.Sec.IssuerInfo()
-	info := &api.NodeTLSInfo{TrustRoot: root.Certs, CertIssuerPublicKey: issuer.PublicKey, CertIssuerSubject: issuer.Subject}
-	// The agent describes the node again whenever it gets the TLS info, and offers no other way to ask for that.
-	describe := make(chan events.Event)
-	var due chan<- events.Event // describe, or nil
-	a, err := agent.New(&agent.Config{
-		Hostname:         t.hostname,
-		ConnBroker:       t.broker,
-		Executor:         t.executor,
-		DB:               t.tasks.DB,
-		NotifyNodeChange: changes,
-		NotifyTLSChange:  describe,
-		Credentials:      t.id.Sec.ClientTLSCreds,
-		NodeTLSInfo:      info,
-	})
-	if err != nil {
-		return false, err
-	}
-	// The agent's context outlives ctx, so that only Stop ends it.
-	if err := a.Start(context.WithoutCancel(ctx)); err != nil {
-		return false, err
-	}
-	wctx, stopWaiting := context.WithCancel(ctx)
-	defer stopWaiting()
-	repaired := make(chan error, 1)
-	go func() { repaired <- t.tasks.awaitRepair(wctx) }()
-	ended := make(chan error, 1)
-	go func() { ended <- a.Err(context.Background()) }()
-	role := api.NodeRoleWorker
-	if t.id.Manager() {
-		role = api.NodeRoleManager
-	}
-	for {
-		select {
-		case <-ctx.Done():
-			sctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), agentStopTimeout)
-			defer cancel()
-			return false, a.Stop(sctx)
-		case err := <-repaired:
-			if err != nil { // ctx is done
-				continue
-			}
-			return true, a.Stop(ctx)
-		case err := <-ended:
-			if errors.Is(err, syscall.ENOSPC) {
-				t.log.Error("disk full: new tasks start when there is space", "file", t.tasks.Path())
-				select {
-				case err := <-repaired:
-					return err == nil, nil
-				case <-ctx.Done():
-					return false, nil
-				}
-			}
-			return false, fmt.Errorf("SwarmKit's agent stopped: %w", err)
-		case event := <-tls:
-			if renewed, ok := event.(*api.NodeTLSInfo); ok {
-				info, due = renewed, describe
-			}
-		case <-t.redescribe:
-			due = describe
-		case due <- info:
-			due = nil
-		case c := <-changes:
-			if c.Node != nil {
+	changed := make(chan struct{}, 1)
+	a := &agent.Agent{
+		Executor: t.cfg.Executor, Broker: t.broker, Credentials: t.id.Sec.ClientTLSCreds, Describe: t.describe, Redescribe: changed, Log: t.log,
+		Observe: func(node *api.Node, root []byte) {
+			if node != nil {
 				t.registered.Store(true)
-				t.updateRole(c.Node, role)
-				role = c.Node.Spec.DesiredRole
+				t.updateRole(node, role)
+				role = node.Spec.DesiredRole
 			}
-			t.updateRoot(c.RootCert)
+			t.updateRoot(root)
+		},
+	}
+	for ended := loop.Go(func() { a.Run(ctx) }); ; loop.Nudge(changed) {
+		select {
+		case <-ended:
+			return
+		case <-tls:
+		case <-t.cfg.Redescribe:
 		}
 	}
 }
@@ -164,7 +94,7 @@ func (t *taskAgent) updateRole(node *api.Node, role api.NodeRole) {
 
 // updateRoot stores the cluster's root certificate if it changed.
 func (t *taskAgent) updateRoot(cert []byte) {
-	if cert == nil || bytes.Equal(cert, t.id.Sec.RootCA().Certs) {
+	if len(cert) == 0 || bytes.Equal(cert, t.id.Sec.RootCA().Certs) {
 		return
 	}
 	root, err := ca.NewRootCA(cert, nil, nil, ca.DefaultNodeCertExpiration, nil)
@@ -179,20 +109,16 @@ func (t *taskAgent) updateRoot(cert []byte) {
 	}
 }
 
-// addressedExecutor is an executor that adds this node's addresses to its description.
-type addressedExecutor struct {
-	Executor
-	addr     string
-	dataPath string
-}
-
-// Describe implements exec.Executor.
-func (l addressedExecutor) Describe(ctx context.Context) (*api.NodeDescription, error) {
-	d, err := l.Executor.Describe(ctx)
+// describe returns the executor's description of this node, with its name, addresses and certificates.
+func (t *taskAgent) describe(ctx context.Context) (*api.NodeDescription, error) {
+	d, err := t.cfg.Executor.Describe(ctx)
 	if err != nil {
 		return nil, err
 	}
 	d = d.Copy()
+	issuer := t.id.Sec.IssuerInfo()
+	d.Hostname = cmp.Or(t.cfg.Hostname, d.Hostname)
+	d.TLSInfo = &api.NodeTLSInfo{TrustRoot: t.id.Sec.RootCA().Certs, CertIssuerPublicKey: issuer.PublicKey, CertIssuerSubject: issuer.Subject}
 	if d.Engine == nil {
 		d.Engine = new(api.EngineDescription)
 	}
@@ -200,12 +126,12 @@ func (l addressedExecutor) Describe(ctx context.Context) (*api.NodeDescription, 
 	if labels == nil {
 		labels = make(map[string]string)
 	}
-	labels[swarmspec.AddrLabel] = l.addr
+	labels[swarmspec.AddrLabel] = t.addr
 	labels[swarmspec.CanariesLabel] = "true"
 	labels[portaddr.EngineLabel] = "true"
 	delete(labels, swarmspec.DataPathLabel)
-	if l.dataPath != "" {
-		labels[swarmspec.DataPathLabel] = l.dataPath
+	if t.dataPath != "" {
+		labels[swarmspec.DataPathLabel] = t.dataPath
 	}
 	d.Engine.Labels = labels
 	return d, nil

@@ -9,8 +9,7 @@ import (
 	"net/netip"
 	"time"
 
-	"github.com/moby/swarmkit/v2/agent/exec"
-
+	"satld/cluster/internal/agent"
 	"satld/cluster/internal/backup"
 	"satld/cluster/internal/failures"
 	"satld/cluster/internal/peertraffic"
@@ -73,11 +72,7 @@ type Config struct {
 }
 
 // Executor runs a node's tasks and receives their secrets and configs.
-type Executor interface {
-	exec.Executor
-	exec.SecretsProvider
-	exec.ConfigsProvider
-}
+type Executor = agent.Executor
 
 // DefaultOverlayPool is where overlay networks get their subnets from by default, as in Docker.
 var DefaultOverlayPool = network.DefaultOverlayPool

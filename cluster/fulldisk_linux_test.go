@@ -10,9 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/moby/swarmkit/v2/agent"
 	"github.com/moby/swarmkit/v2/api"
-	bolt "go.etcd.io/bbolt"
 	"golang.org/x/sys/unix"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
@@ -106,9 +104,8 @@ func TestFullDiskForwards(t *testing.T) {
 	}
 }
 
-// A worker whose disk is full cannot store new tasks. They run when there is space again, without a
-// restart of the daemon.
-func TestFullDiskDelaysTasks(t *testing.T) {
+// The agent of a worker needs no room on its disk.
+func TestAgentOnFullDisk(t *testing.T) {
 	t.Parallel()
 	disk, fill := smallDisk(t)
 	manager := startNode(t, stateDir(t), newFake(), nil)
@@ -119,24 +116,8 @@ func TestFullDiskDelaysTasks(t *testing.T) {
 	const count = 4
 	spec := replicas("web", count)
 	spec.Task.Placement = &api.Placement{Constraints: []string{"node.id==" + worker.NodeID()}}
-	spec.Task.GetContainer().Env = []string{"PAD=" + strings.Repeat("x", taskReserve/2)}
+	spec.Task.GetContainer().Env = []string{"PAD=" + strings.Repeat("x", 256<<10)}
 	s := create(t, manager, spec)
-	eventually(t, 30*time.Second, "the executor has the tasks", func() string {
-		if n := f.called("wait"); n < count {
-			return fmt.Sprint(n)
-		}
-		return ""
-	})
-	stored := 0
-	err := worker.m().tasks.View(func(tx *bolt.Tx) error {
-		return agent.WalkTasks(tx, func(*api.Task) error { stored++; return nil })
-	})
-	if err != nil || stored == count {
-		t.Fatalf("the disk was not full: %d tasks are stored, %v", stored, err)
-	}
-	if err := os.Remove(filepath.Join(disk, "ballast")); err != nil {
-		t.Fatal(err)
-	}
 	eventually(t, 30*time.Second, "all tasks run", func() string {
 		if n := len(live(manager, s.ID)); n != count {
 			return fmt.Sprint(n, " run")

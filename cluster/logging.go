@@ -4,7 +4,6 @@ package cluster
 
 import (
 	"context"
-	"errors"
 	"io"
 	"log/slog"
 	"maps"
@@ -14,21 +13,13 @@ import (
 
 	"github.com/moby/swarmkit/v2/log"
 	"github.com/sirupsen/logrus"
-	bolterrors "go.etcd.io/bbolt/errors"
 )
 
 // expectedMessages are messages that SwarmKit and BuildKit log as errors or warnings in normal operation:
-// a session ends at a stop or a change of leader, a task fails (the executor logs the reason),
+// a task fails (the executor logs the reason),
 // a batch conflicts and is retried, or a node cannot be reached.
 var expectedMessages = []string{
-	"agent: session failed",
-	"agent: closing session failed",
-	"closing session after fatal error",
 	"fatal task error",
-	"heartbeat to manager",
-	"status reporter failed to report status to agent",
-	"manager does not support log subscriptions",
-	"worker initialization failed: context canceled",
 	"error creating cluster object",
 	"addrConn.createTransport failed",
 	"Server.processRPC failed to write status", // the client has cancelled its build
@@ -48,11 +39,6 @@ func (slogHook) Levels() []logrus.Level { return logrus.AllLevels }
 func (b slogHook) Fire(e *logrus.Entry) error {
 	ctx := context.Background()
 	level := slogLevel(e.Level, e.Message)
-	if err, ok := e.Data[logrus.ErrorKey].(error); ok && errors.Is(err, bolterrors.ErrDatabaseNotOpen) {
-		// A task changed while the agent stopped, after its database was closed.
-		// The next daemon checks the task.
-		level = slog.LevelDebug
-	}
 	if e.Level == logrus.InfoLevel && e.Data["module"] == "grpc" {
 		level = slog.LevelDebug - 4 // each gRPC probe would log over a dozen states of its connection
 	}

@@ -10,6 +10,7 @@ import (
 	"log/slog"
 	"net"
 	"os"
+	"path/filepath"
 	"sync"
 	"time"
 
@@ -48,7 +49,6 @@ type membership struct {
 	id     *keys.Identity
 	record *recordFile
 	store  *store.MemoryStore
-	tasks  *taskDB
 	broker *connectionbroker.Broker // the agent's connections to managers
 	conns  *rpc.Conns
 	http   *rpc.HTTP
@@ -109,12 +109,15 @@ func openMembership(ctx context.Context, cfg Config, log *slog.Logger, listener 
 	}
 	m.conns = rpc.NewConns(m.id.Sec)
 	m.broker = connectionbroker.New(remotes.NewRemotes(m.record.managers()...))
-	if m.tasks, err = openTaskDB(cfg.StateDir, log); err != nil {
-		return nil, err
+	// Earlier releases keep their assignments there. After a downgrade they must not find outdated ones.
+	if err := os.RemoveAll(filepath.Join(cfg.StateDir, "worker")); err != nil {
+		log.Warn("cannot remove the task database of an earlier release", "err", err)
 	}
 	if m.id.Manager() {
 		if state.lostStore {
-			logLostStore(dirs.raft, m.tasks.DB, log)
+			log.Error("cluster store missing: starting a new cluster and stopping this node's tasks", "dir", dirs.raft,
+				"remedy", "stop the daemon and restore the state directory from a copy; "+
+					"or put back the store, and the directory certificates.CLUSTER as certificates")
 		}
 		err = m.openRaft(state)
 	} else {
@@ -174,10 +177,7 @@ func (m *membership) connect(joined bool) (err error) {
 	m.ready = &readiness{self: self, raft: m.raft, calls: m.calls, applied: applied, loaded: make(chan struct{})}
 	m.local = &localManager{broker: m.broker, log: log}
 	m.cert = &certRenewer{TLSRenewer: ca.NewTLSRenewer(m.id.Sec, m.broker, m.id.Paths.RootCA), id: m.id, local: m.local, log: log}
-	m.agent = &taskAgent{
-		executor: addressedExecutor{cfg.Executor, m.advertise, m.record.get().DataPath}, hostname: cfg.Hostname,
-		redescribe: cfg.Redescribe, id: m.id, broker: m.broker, tasks: m.tasks, cert: m.cert, log: log,
-	}
+	m.agent = &taskAgent{cfg: cfg, addr: m.advertise, dataPath: m.record.get().DataPath, id: m.id, broker: m.broker, cert: m.cert, log: log}
 	m.volumes = volumestate.NewReporter(cfg.Volumes, m.calls, cfg.reports.Boot(), log)
 	m.volumeLeader = &volumestate.Leader{Store: m.store, Raft: m.raft, Nudge: m.nudgeVolumes}
 	m.registerCalls()
@@ -269,8 +269,7 @@ func (m *membership) run(ctx context.Context) error {
 	stopAgent := start(base, failed, func(ctx context.Context) error {
 		g, ctx := errgroup.WithContext(ctx)
 		g.Go(func() error { return m.cert.run(ctx) })
-		g.Go(func() error { return m.agent.run(ctx) })
-		g.Go(func() error { m.tasks.keepSynced(ctx, m.log); return nil })
+		g.Go(func() error { m.agent.run(ctx); return nil })
 		g.Go(func() error { return m.ready.load(ctx) })
 		g.Go(func() error { return m.managers.run(ctx) })
 		g.Go(func() error { return m.traffic.Run(ctx, m.ready.loaded) })
@@ -343,9 +342,6 @@ func (m *membership) close() error {
 		}
 		if m.conns != nil {
 			m.conns.Close()
-		}
-		if m.tasks != nil {
-			err = errors.Join(err, m.tasks.Close())
 		}
 		if m.id != nil {
 			_ = m.id.Close()

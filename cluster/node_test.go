@@ -190,6 +190,7 @@ func TestListenAddressInUse(t *testing.T) {
 	}
 }
 
+// The task database of an earlier release is not needed, even if it is damaged.
 func TestDamagedTaskDB(t *testing.T) {
 	t.Parallel()
 	dir := stateDir(t)
@@ -198,6 +199,9 @@ func TestDamagedTaskDB(t *testing.T) {
 	awaitLive(t, n, s.ID, 2)
 	n.stop()
 	path := filepath.Join(dir, "worker", "tasks.db")
+	if err := os.Mkdir(filepath.Dir(path), 0o700); err != nil {
+		t.Fatal(err)
+	}
 	if err := os.WriteFile(path, []byte(strings.Repeat("garbage", 10000)), 0o600); err != nil {
 		t.Fatal(err)
 	}
@@ -212,24 +216,8 @@ func TestDamagedTaskDB(t *testing.T) {
 	if len(tasks(n, s.ID)) != 2 || f.called("start") != 0 {
 		t.Errorf("%d tasks, %d started", len(tasks(n, s.ID)), f.called("start"))
 	}
-	if kept, _ := filepath.Glob(path + ".damaged-*"); len(kept) != 1 {
-		t.Errorf("the damaged file was not kept: %v", kept)
-	}
-}
-
-// TestUnreadableTaskDB checks that a database which cannot be read for now is
-// not treated as damaged.
-func TestUnreadableTaskDB(t *testing.T) {
-	dir := t.TempDir()
-	path := taskDBPath(dir)
-	if err := os.MkdirAll(path, 0o700); err != nil { // EISDIR
-		t.Fatal(err)
-	}
-	if _, err := openTaskDB(dir, testLogger()); err == nil || !strings.Contains(err.Error(), path) {
-		t.Errorf("opened: %v", err)
-	}
-	if _, err := os.Stat(path); err != nil {
-		t.Error(err)
+	if _, err := os.Stat(path); !os.IsNotExist(err) {
+		t.Errorf("a downgrade would find the outdated file: %v", err)
 	}
 }
 
@@ -282,14 +270,6 @@ func TestLostStore(t *testing.T) {
 	}
 	refused("missing", false)
 	refused("missing", true)
-	// The certificates alone are enough to notice it.
-	if err := os.Rename(filepath.Join(dir, "worker"), filepath.Join(dir, "aside")); err != nil {
-		t.Fatal(err)
-	}
-	refused("missing", false)
-	if err := os.Rename(filepath.Join(dir, "aside"), filepath.Join(dir, "worker")); err != nil {
-		t.Fatal(err)
-	}
 	if err := os.WriteFile(path, good, 0o600); err != nil {
 		t.Fatal(err)
 	}

@@ -36,9 +36,7 @@ func dirsOf(stateDir string) stateDirs {
 }
 
 // finishChange completes a join, leave or restore. It does nothing unless nextRecord exists.
-// That file decides the change: from then on, this process or the next one completes it. The
-// agent's database stays, so that the next cluster's agent stops the tasks that the cluster
-// does not know.
+// That file decides the change: from then on, this process or the next one completes it.
 func finishChange(stateDir string) error {
 	d := dirsOf(stateDir)
 	if decided, err := keys.FileExists(d.nextRecord); err != nil || !decided {
@@ -115,14 +113,8 @@ func readSavedState(cfg Config) (s savedState, err error) {
 // usedBefore reports whether the node was part of a cluster before. It checks
 // for files that are created only after the first write to the cluster's store.
 func usedBefore(stateDir string) (bool, error) {
-	for _, pattern := range []string{
-		taskDBPath(stateDir),
-		filepath.Join(stateDir, "executor", "*", "container.json"),
-	} {
-		found, err := filepath.Glob(pattern)
-		if err != nil || len(found) > 0 {
-			return len(found) > 0, err
-		}
+	if found, err := filepath.Glob(filepath.Join(stateDir, "executor", "*", "container.json")); err != nil || len(found) > 0 {
+		return len(found) > 0, err
 	}
 	// The root's key is a file only until the store contains it (see seed).
 	cert, err := keys.FileExists(filepath.Join(stateDir, "certificates", "swarm-node.crt"))

@@ -56,7 +56,7 @@ func TestBackend(t *testing.T) {
 	}
 }
 
-// TestTrafficStatus covers Record.trafficStatus: which containers get traffic,
+// TestTrafficStatus covers Record.condition: which containers get traffic,
 // which may get it when the service fails open, and the reasons.
 func TestTrafficStatus(t *testing.T) {
 	b := newBench(t)
@@ -170,12 +170,12 @@ func TestFailsOpen(t *testing.T) {
 		{"it passes", nil, []string{"s1"}, false},
 		{"it is not ready either", func(r *Record) { unhealthy(r); r.Unready = true }, []string{"s1"}, false},
 	} {
-		b.node.taskExecutor.backends.traffic = openTraffic{b.traffic, c.open}
+		b.node.taskExecutor.backends.table = openTraffic{b.traffic, c.open}
 		if got := b.node.taskExecutor.backends.failsOpen(servingRecord(c.change)); got != c.want {
 			t.Errorf("%s: failsOpen = %t", c.name, got)
 		}
 	}
-	b.node.taskExecutor.backends.traffic = b.traffic
+	b.node.taskExecutor.backends.table = optional[table](struct{ traffic.Traffic }{b.traffic})
 	if b.node.taskExecutor.backends.failsOpen(servingRecord(unhealthy)) {
 		t.Error("a container fails open with a traffic system that does not support it")
 	}

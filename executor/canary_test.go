@@ -11,7 +11,7 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 
 	"satld/healthcheck"
-	"satld/internal/reason"
+	"satld/internal/condition"
 	"satld/swarmspec"
 )
 
@@ -32,19 +32,19 @@ func TestStandbyCanary(t *testing.T) {
 		}
 		check := func(fit bool, prefix string, failing bool) {
 			t.Helper()
-			if text := reportedStatus(t, c); !strings.HasPrefix(text, prefix) || reason.CanaryFailing.In(text) != failing {
+			if text := reportedStatus(t, c); !strings.HasPrefix(text, prefix) || strings.Contains(text, condition.TextStreak) != failing {
 				t.Errorf("status %q, want %q, failing: %t", text, prefix, failing)
 			}
 			if m := b.traffic.backend(id); m.Serving || m.Unhealthy || !m.Canary || fit && !m.Fit {
 				t.Errorf("with status %q: %+v", prefix, m)
 			}
 		}
-		standby := reason.CanaryStandby.String()
+		standby := condition.TextStandby
 		check(true, standby, false)
 		bad.Store(true)
 		check(true, standby, true)
 		time.Sleep(3 * time.Second)
-		check(false, reason.WithdrawnUnhealthy.String(), true)
+		check(false, condition.TextWithdrawn+condition.TextUnhealthy, true)
 		bad.Store(false)
 		time.Sleep(2 * time.Second)
 		check(true, standby, false)
@@ -55,9 +55,8 @@ func TestStandbyCanary(t *testing.T) {
 		check(true, standby, false)
 
 		promoted.Status.State, promoted.Status.Err = api.TaskStateRunning, standby
-		err := controllerOf(t, b, promoted).Wait(t.Context())
-		if err == nil || err.Error() != "" || !b.traffic.serving(id) {
-			t.Errorf("after the promotion: status %v, backend %+v", err, b.traffic.backend(id))
+		if text := reportedStatus(t, controllerOf(t, b, promoted)); text != "" || !b.traffic.serving(id) {
+			t.Errorf("after the promotion: status %q, backend %+v", text, b.traffic.backend(id))
 		}
 	})
 }

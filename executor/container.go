@@ -8,10 +8,11 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
-	"syscall"
 
+	"satld/executor/internal/stop"
 	"satld/healthcheck"
 	"satld/internal/loop"
+	"satld/jail"
 )
 
 // Container is one container of this node. Its lock guards the record, and is never held
@@ -29,21 +30,21 @@ type Container struct {
 	ready chan struct{} // closed when the run is ready for traffic: the STARTING to RUNNING gate
 	began chan struct{} // closed when the next run begins or fails to begin; renewed when it is over
 	done  chan struct{} // closed when no process of this run is left
-	stuck chan struct{} // closed when the run of a task has survived SIGKILL for killTimeout
+	stuck chan struct{} // closed when the run has survived SIGKILL for killTimeout
 	exit  *runExit      // of this run; valid when done is closed
 	gone  chan struct{} // closed when the container is removed
 
 	restarting atomic.Bool // a client restarts it, so that its end does not remove it
 
-	attaching  atomic.Int32   // clients that wait for the next run
-	signalled  syscall.Signal // the last stop signal of this run
-	removing   bool           // a failed removal is being retried
-	requesting bool           // the leader is being asked whether the task may be replaced
-	changed    loop.Signal    // at each change of the record
-	unsaved    bool           // the record has changed since the write in the background began
-	written    chan struct{}  // closed when that write is done; nil while there is none
+	attaching atomic.Int32  // clients that wait for the next run
+	signalled atomic.Bool   // this run has got its stop signal
+	removing  bool          // a failed removal is being retried
+	changed   loop.Signal   // at each change of the record
+	unsaved   bool          // the record has changed since the write in the background began
+	written   chan struct{} // closed when that write is done; nil while there is none
 
-	commandEnded chan struct{} // closed when the stop command has ended; nil unless this daemon began it
+	files     func(context.Context) ([]jail.File, error) // a task's secrets and configs; nil until it is assigned to this daemon
+	delivered <-chan struct{}                            // closed when the network of the last run has delivered its data; may be nil
 
 	readers     int           // clients that read the output
 	readersGone chan struct{} // closed when readers drops to 0
@@ -54,7 +55,8 @@ type Container struct {
 	unconfirmed bool               // the last update ended before the packet filter had it
 
 	pending   []healthcheck.Transition // changes of verdict not handled yet
-	verdicts  chan struct{}            // wakes the supervisor when there are any
+	orders    []stop.Order             // likewise
+	wake      chan struct{}            // wakes the goroutine of the run when there are any
 	health    *healthcheck.Health      // its last state, once the probing of this run has ended; nil until then
 	readiness *healthcheck.Health      // the same, of a readiness probe beside the liveness probe
 	required  healthcheck.Requirements
@@ -69,11 +71,11 @@ func newContainer(rec Record) *Container {
 	rec.resolved = new(rec.probing())
 	c := &Container{
 		id: rec.ID, rec: rec,
-		op:       make(chan struct{}, 1),
-		saving:   make(chan struct{}, 1),
-		began:    make(chan struct{}),
-		gone:     make(chan struct{}),
-		verdicts: make(chan struct{}, 1),
+		op:     make(chan struct{}, 1),
+		saving: make(chan struct{}, 1),
+		began:  make(chan struct{}),
+		gone:   make(chan struct{}),
+		wake:   make(chan struct{}, 1),
 	}
 	c.newRun()
 	return c
@@ -82,9 +84,9 @@ func newContainer(rec Record) *Container {
 // newRun resets what belongs to one run of the main process. The caller holds the lock.
 func (c *Container) newRun() {
 	c.ready, c.done, c.exit = make(chan struct{}), make(chan struct{}), new(runExit)
-	c.stuck, c.commandEnded = make(chan struct{}), nil
-	c.pending, c.health, c.readiness = nil, nil, nil
-	c.signalled, c.published, c.requesting = 0, unpublished, false
+	c.stuck, c.published = make(chan struct{}), unpublished
+	c.pending, c.orders, c.health, c.readiness = nil, nil, nil, nil
+	c.signalled.Store(false)
 }
 
 // renewBegan replaces the channel began if it is closed. The caller holds the lock.
@@ -167,13 +169,12 @@ func (c *Container) enter(next phase, reason string) bool {
 	return true
 }
 
-// takeVerdicts returns the changes of verdict that were not handled yet, in order.
-func (c *Container) takeVerdicts() []healthcheck.Transition {
+// takeMail returns the changes of verdict and the orders to stop that were not handled yet, in order.
+func (c *Container) takeMail() (verdicts []healthcheck.Transition, orders []stop.Order) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	all := c.pending
-	c.pending = nil
-	return all
+	verdicts, orders, c.pending, c.orders = c.pending, c.orders, nil, nil
+	return verdicts, orders
 }
 
 // addVerdict passes a change of verdict to the supervisor. The monitor calls it; it never
@@ -182,7 +183,7 @@ func (c *Container) addVerdict(t healthcheck.Transition) {
 	c.mu.Lock()
 	c.pending = append(c.pending, t)
 	c.mu.Unlock()
-	loop.Nudge(c.verdicts)
+	loop.Nudge(c.wake)
 }
 
 // aliases returns the other names that the API finds a task's container by.

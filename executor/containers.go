@@ -203,12 +203,12 @@ func (a *containerAPI) Stop(ctx context.Context, ref string, grace *int, sig str
 		return notModified("container %s is already stopped", rec.Name)
 	}
 	o := rec.plannedStop()
-	o.follow = false // the caller waits, and has chosen the time limit
+	o.Follow = false // the caller waits, and has chosen the time limit
 	if grace != nil {
-		o.grace = time.Duration(*grace) * time.Second
+		o.Grace = time.Duration(*grace) * time.Second
 	}
 	if sig != "" {
-		if o.signal, err = parseSignal(sig); err != nil {
+		if o.Signal, err = parseSignal(sig); err != nil {
 			return err
 		}
 	}
@@ -280,8 +280,10 @@ func (a *containerAPI) Kill(ctx context.Context, ref, sig string) error {
 			return err
 		}
 	}
-	_, done := c.run()
-	return a.supervisor.kill(ctx, c, done)
+	if _, done := c.run(); loop.Wait(ctx, done, time.Second) {
+		return nil
+	}
+	return a.supervisor.stop(ctx, c, killNow)
 }
 
 // Remove removes a container, and with volumes also its anonymous volumes. With force it first
@@ -299,10 +301,7 @@ func (a *containerAPI) Remove(ctx context.Context, ref string, force, volumes bo
 	}
 	for {
 		if force {
-			if _, err := a.supervisor.cancelRestart(ctx, c, true); err != nil {
-				return err
-			}
-			if err := a.supervisor.haltNow(ctx, c); err != nil {
+			if err := a.supervisor.halt(ctx, c, true); err != nil {
 				return err
 			}
 		}

@@ -17,16 +17,15 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 	"github.com/moby/swarmkit/v2/template"
 
-	"satld/healthcheck"
 	"satld/image"
+	"satld/internal/condition"
 	"satld/internal/fault"
 	"satld/internal/loop"
 	"satld/internal/platform"
-	"satld/internal/reason"
 	"satld/swarmspec"
 )
 
-// controller runs one task for SwarmKit's agent. It keeps only the task itself: every call
+// controller runs one task for the agent. It keeps only the task itself: every call
 // looks at the container, so a new daemon continues where the last one stopped.
 type controller struct {
 	executor *taskExecutor
@@ -34,16 +33,21 @@ type controller struct {
 
 	latest   atomic.Pointer[api.Task] // see Update
 	applying chan struct{}            // holds a token during apply
-
-	stopped atomic.Bool // Shutdown was called; it reports how the task ended
+	standby  atomic.Bool              // it was reported as a canary without traffic, and the packet filter may not have it yet
 
 	closed     atomic.Bool // the agent is done with the task
-	progressed loop.Signal // the task has got its container, or closed is set
+	progressed loop.Signal // the task has got its container, or waiting or closed is set
+	waiting    atomic.Pointer[wait]
 
 	mu       sync.Mutex
-	reported string    // the Status.Err that was reported last
 	transfer *transfer // of the image; nil before Prepare
 	leave    func()
+}
+
+// wait is what keeps a task from being prepared or started.
+type wait struct {
+	cause condition.Cause
+	text  string
 }
 
 // Controller returns the controller of a task. It implements exec.Executor.
@@ -53,14 +57,20 @@ func (e *taskExecutor) Controller(t *api.Task) (exec.Controller, error) {
 	}
 	c := &controller{executor: e, id: e.registry.idOfTask(t.ID), applying: make(chan struct{}, 1)}
 	c.latest.Store(t)
-	if t.Status.State == api.TaskStateStarting || t.Status.State == api.TaskStateRunning {
-		c.reported = t.Status.Err
-	}
+	c.standby.Store(condition.Of(t).Holds&condition.Canary != 0)
 	if ctr, ok := e.registry.byID(c.id); ok {
+		c.own(ctr)
 		relabelled := e.updateLabels(ctr, t)
 		e.bg.Go(func() { c.apply(e.bg.ctx, ctr, relabelled) })
 	}
 	return c, nil
+}
+
+// own lets a container find its task's secrets and configs for a restart.
+func (c *controller) own(ctr *Container) {
+	ctr.mu.Lock()
+	defer ctr.mu.Unlock()
+	ctr.files = c.files
 }
 
 func (c *controller) log() *slog.Logger { return c.executor.log.With("task_id", c.task().ID) }
@@ -68,7 +78,7 @@ func (c *controller) log() *slog.Logger { return c.executor.log.With("task_id", 
 // Prepare pulls the image, creates the networks, and records the container.
 func (c *controller) Prepare(ctx context.Context) error {
 	err := c.prepare(ctx)
-	if err != nil && !errors.Is(err, exec.ErrTaskPrepared) && !reason.GettingImage.Caused(err) && ctx.Err() == nil {
+	if err != nil && !errors.Is(err, exec.ErrTaskPrepared) && ctx.Err() == nil {
 		c.log().Warn("cannot prepare task", "err", err)
 	}
 	return interrupted(ctx, err)
@@ -92,7 +102,7 @@ func (c *controller) prepare(ctx context.Context) error {
 	}
 	img, err := c.awaitImage(ctx, spec)
 	if err != nil {
-		if ctx.Err() == nil && !reason.GettingImage.Caused(err) {
+		if ctx.Err() == nil {
 			c.executor.reports.reportUnprepared(c.task().ID, StepImage, "The image of the task is not available: see the error of the task.")
 		}
 		return err
@@ -107,6 +117,7 @@ func (c *controller) prepare(ctx context.Context) error {
 		return err
 	}
 	ctr := newContainer(rec)
+	c.own(ctr)
 	if err := c.executor.records.save(ctr); err != nil {
 		return err
 	}
@@ -132,7 +143,11 @@ func (c *controller) awaitImage(ctx context.Context, spec *api.ContainerSpec) (i
 	}
 	t := c.transfer
 	c.mu.Unlock()
-	return t.wait(ctx, time.After(transferReport))
+	defer c.waitFor(nil)
+	for !loop.Wait(ctx, t.done, transferReport) && ctx.Err() == nil { // each report makes the leader wait longer
+		c.waitFor(&wait{condition.GettingImage, condition.TextGettingImage + time.Since(t.begun).Round(time.Second).String()})
+	}
+	return t.wait(ctx)
 }
 
 func (c *controller) leaveTransfer() {
@@ -154,9 +169,8 @@ func (c *controller) Start(ctx context.Context) error {
 	case rec.State == Removing || rec.State == Dead:
 		return fault.Conflict("container %s is being removed", shortID(c.id))
 	case rec.State == Created && !rec.Phase.stops():
-		if err := c.executor.registry.checkFormerWriters(rec); err != nil {
-			c.setReported(err.Error())
-			return exec.MakeTemporary(err)
+		if err := c.awaitFormerWriters(ctx, rec); err != nil {
+			return err
 		}
 		if err := c.startWithFiles(ctx, ctr); err != nil {
 			if ctx.Err() == nil {
@@ -166,90 +180,53 @@ func (c *controller) Start(ctx context.Context) error {
 			return interrupted(ctx, fmt.Errorf("start container: %w", err))
 		}
 	}
-	return c.awaitReady(ctx, ctr)
-}
-
-// longStartAfter is when a task that has not passed its probe yet reports that its image allows a long
-// start. The agent pauses for a second after each report, and the leader waits for a minute without one.
-const longStartAfter = 5 * time.Second
-
-// awaitReady waits until a started task may be reported as RUNNING. It returns a temporary error
-// if the status of the STARTING task changes: the agent reports it, and calls Start again.
-func (c *controller) awaitReady(ctx context.Context, ctr *Container) error {
-	ready, done := ctr.run()
-	for {
-		rec, changed := ctr.watch()
-		var long <-chan time.Time
-		if rec.State.Live() && rec.Phase == phaseStarting {
-			longStart := healthcheck.LongStart(c.task(), rec.probing())
-			if left := longStartAfter - time.Since(rec.Started); longStart != "" && left > 0 && left <= longStartAfter {
-				longStart, long = "", time.After(left)
-			}
-			if text := cmp.Or(rec.Outage.explain(""), longStart); c.setReported(text) {
-				return exec.MakeTemporary(errors.New(text))
-			}
-		}
-		select {
-		case <-long:
-		case <-ready:
-			c.setReported("") // the agent clears it
-			return c.executor.backends.awaitConfirmed(ctx, ctr, done, entryTimeout)
-		case <-done:
-			return c.endError(ctr) // nil if it exited with 0 before it passed a probe: Wait reports that
-		case <-ctr.abandoned():
-			return abandonedError(ctr)
-		case <-ctr.gone:
-			return c.removedError()
-		case <-changed:
-		case <-ctx.Done():
-			return ctx.Err()
-		}
-	}
+	long := time.AfterFunc(longStartAfter-time.Since(ctr.record().Started), ctr.changed.Notify)
+	defer long.Stop()
+	return c.await(ctx, ctr, true)
 }
 
 // Wait returns when the task has ended: nil for exit code 0, otherwise an error. A task that
 // was stopped for its health always returns an error.
-//
-// While the task is running, Wait returns a temporary error when the task is withdrawn from
-// traffic or cannot get new limits, and an empty one when that is over. SwarmKit's agent reports it
-// as Status.Err of the RUNNING task, and calls Wait again a second later.
 func (c *controller) Wait(ctx context.Context) error {
 	ctr, ok := c.executor.registry.byID(c.id)
 	if !ok {
 		return c.removedError()
 	}
-	_, done := ctr.run()
-	var slow <-chan time.Time
-	for {
-		rec, changed := ctr.watch()
-		if slow == nil && rec.Phase == phaseStopping && reason.Unhealthy.In(rec.Reason) && finite(rec.StopGrace) > 2*slowStop {
-			slow = time.After(slowStop)
+	if c.standby.Load() && ctr.record().Canary != swarmspec.CanaryStandby { // the next report stops the old task of its slot
+		c.executor.backends.update(ctx, ctr)
+		if err := cmp.Or(c.executor.backends.awaitConfirmed(ctx, ctr), ctx.Err()); err != nil {
+			return err
 		}
-		if text, running := c.executor.backends.withdrawal(rec); running {
-			if err := c.enterTraffic(ctx, ctr, rec, done); err != nil {
-				return err
-			}
-			if text = rec.statusErr(text); c.setReported(text) {
-				return exec.MakeTemporary(errors.New(text))
-			}
+		c.standby.Store(false)
+		ctr.changed.Notify()
+	}
+	return c.await(ctx, ctr, false)
+}
+
+// await waits until the task has ended for good or, with untilReady, is in traffic.
+func (c *controller) await(ctx context.Context, ctr *Container, untilReady bool) error {
+	for {
+		ctr.mu.Lock()
+		rec, changed, ready, done, stuck := ctr.rec, ctr.changed.Next(), ctr.ready, ctr.done, ctr.stuck
+		ctr.mu.Unlock()
+		if !untilReady || rec.State == Restarting {
+			ready = nil
+		}
+		if rec.State.Up() {
+			done = nil // its state changes first
 		}
 		select {
+		case <-ready:
+			return c.executor.backends.awaitConfirmed(ctx, ctr)
 		case <-done:
-			if c.stopped.Load() {
-				// The agent has abandoned this Wait. Its result would contradict the
-				// shutdown.
-				<-ctx.Done()
-				return ctx.Err()
+			if rec = ctr.record(); c.task().JobIteration != nil && !rec.failed() {
+				return nil // it may have completed before the machine was shut down, and must not run twice
 			}
-			return c.endError(ctr)
-		case <-ctr.abandoned():
+			return rec.endError() // if Start returns nil, Wait follows
+		case <-stuck:
 			return abandonedError(ctr)
 		case <-ctr.gone:
 			return c.removedError()
-		case <-slow:
-			if text := reason.Withdrawn.String() + rec.Reason + "; stopping"; c.setReported(text) {
-				return exec.MakeTemporary(errors.New(text))
-			}
 		case <-changed:
 		case <-ctx.Done():
 			return ctx.Err()
@@ -257,90 +234,20 @@ func (c *controller) Wait(ctx context.Context) error {
 	}
 }
 
-// slowStop is when an unhealthy task that has not ended yet is reported as withdrawn. The agent then pauses
-// for as long, so doing that at once, or with a short grace period, would delay the report of its end.
-const slowStop = time.Second
-
-// statusErr returns the Status.Err of a running task that is withdrawn for the given reason, if any.
-// A canary also reports failures below the threshold, which restart the time to its promotion.
-func (r Record) statusErr(withdrawal string) string {
-	text := cmp.Or(withdrawal, r.limitsRefused)
-	switch {
-	case r.Canary == swarmspec.NoCanary || r.failingProbes == 0:
-		return text
-	case text == "":
-		return reason.CanaryFailing.String()
-	}
-	return text + "; " + reason.CanaryFailing.String()
-}
-
-// enterTraffic waits until the packet filter has a canary that was promoted since the last report. The
-// next report stops the old task of its slot.
-func (c *controller) enterTraffic(ctx context.Context, ctr *Container, rec Record, done <-chan struct{}) error {
-	c.mu.Lock()
-	promoted := reason.CanaryStandby.In(c.reported) && rec.Canary != swarmspec.CanaryStandby
-	c.mu.Unlock()
-	if !promoted {
-		return nil
-	}
-	c.executor.backends.update(ctx, ctr)
-	return cmp.Or(c.executor.backends.awaitConfirmed(ctx, ctr, done, entryTimeout), ctx.Err())
-}
-
-// setReported records the text that is reported now, and reports whether it has changed.
-func (c *controller) setReported(text string) (changed bool) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	changed = text != c.reported
-	c.reported = text
-	return changed
-}
-
-// endError returns why an ended task failed, or nil.
-func (c *controller) endError(ctr *Container) error {
-	rec := ctr.record()
-	switch {
-	case reason.MemoryRefused.In(rec.failure()):
-		return errors.New(rec.failure())
-	case rec.failure() != "":
-		return &exitError{code: rec.ExitCode, cause: fmt.Errorf("%w%s", errUnhealthy, trimUnhealthy(rec.failure())), outage: rec.excusedExit(), status: containerStatus(ctr)}
-	case c.task().JobIteration != nil && rec.ExitCode == 0: // it may have completed before the shutdown, and must not run twice
-	case rec.Error == reason.MachineRestarted.String():
-		return &exitError{code: rec.ExitCode, cause: errMachineRestarted, status: containerStatus(ctr)}
-	case rec.ExitCode != 0:
-		var cause error
-		if rec.OOMKilled {
-			cause = errors.New(reason.OutOfMemory.String())
-		}
-		if rec.ExitCode < 0 {
-			cause = errors.New(cmp.Or(rec.Error, "exit status lost"))
-		}
-		return &exitError{code: rec.ExitCode, cause: cause, outage: rec.excusedExit(), status: containerStatus(ctr)}
-	}
-	return nil
-}
-
 // Shutdown stops the task gracefully.
-func (c *controller) Shutdown(ctx context.Context) error {
-	c.stopped.Store(true)
+func (c *controller) Shutdown(ctx context.Context) error { return c.halt(ctx, false) }
+
+// Terminate kills the task at once.
+func (c *controller) Terminate(ctx context.Context) error { return c.halt(ctx, true) }
+
+func (c *controller) halt(ctx context.Context, kill bool) error {
 	c.leaveTransfer()
 	ctr, ok := c.executor.registry.byID(c.id)
 	if !ok {
 		return nil
 	}
-	if c.executor.backends.awaitSuccessor(ctx, ctr); ctx.Err() != nil {
-		return ctx.Err() // the next call waits again
-	}
-	return interrupted(ctx, c.executor.supervisor.halt(ctx, ctr))
-}
-
-// Terminate kills the task at once.
-func (c *controller) Terminate(ctx context.Context) error {
-	ctr, ok := c.executor.registry.byID(c.id)
-	if !ok {
-		return nil
-	}
-	return c.executor.supervisor.haltNow(ctx, ctr)
+	ctr.change(func(r *Record) { r.Alone.Policy = nil })
+	return interrupted(ctx, c.executor.supervisor.halt(ctx, ctr, kill))
 }
 
 // Remove removes the container. The agent calls it only once, and cancels it when the node
@@ -352,10 +259,7 @@ func (c *controller) Remove(ctx context.Context) error {
 		return nil
 	}
 	c.executor.records.updateAsync(ctr, func(r *Record) { r.Discarded = true })
-	return c.executor.bg.outlive(ctx, func() error {
-		c.executor.backends.awaitSuccessor(c.executor.bg.ctx, ctr) // a node that was away has missed the order to stop
-		return c.executor.supervisor.discard(ctr)
-	})
+	return c.executor.bg.outlive(ctx, func() error { return c.executor.supervisor.discard(ctr) })
 }
 
 // Close leaves the task running.
@@ -372,7 +276,9 @@ func (c *controller) ContainerStatus(context.Context) (*api.ContainerStatus, err
 	if !ok {
 		return nil, nil
 	}
-	return containerStatus(ctr), nil
+	ctr.mu.Lock()
+	defer ctr.mu.Unlock()
+	return &api.ContainerStatus{ContainerID: ctr.id, PID: int32(ctr.pid), ExitCode: int32(ctr.rec.ExitCode)}, nil
 }
 
 // PortStatus returns the ports that the task publishes on its own node only.
@@ -390,10 +296,4 @@ func (c *controller) PortStatus(context.Context) (*api.PortStatus, error) {
 
 func (c *controller) removedError() error {
 	return fmt.Errorf("container %s of the task was removed", shortID(c.id))
-}
-
-func containerStatus(ctr *Container) *api.ContainerStatus {
-	ctr.mu.Lock()
-	defer ctr.mu.Unlock()
-	return &api.ContainerStatus{ContainerID: ctr.id, PID: int32(ctr.pid), ExitCode: int32(ctr.rec.ExitCode)}
 }

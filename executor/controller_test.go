@@ -243,7 +243,7 @@ func TestUnhealthyTaskIsStoppedByTheNextDaemon(t *testing.T) {
 		if b.traffic.serving(taskContainerID("task1")) {
 			t.Error("a withdrawn task serves again after a restart")
 		}
-		if err := controllerOf(t, b, task).Wait(t.Context()); !errors.Is(err, errUnhealthy) {
+		if err := controllerOf(t, b, task).Wait(t.Context()); !failedForHealth(err) {
 			t.Errorf("Wait returned unexpected error %v", err)
 		}
 	})

@@ -55,7 +55,11 @@ func (s *supervisor) endTraffic(c *Container, ended time.Time) {
 	if !s.jailFirst { // a dying jail keeps its interfaces anyway
 		s.remover.delivering.Store(rec.runtimeID(), true)
 	}
-	s.bg.Go(func() { s.deliver(c, limit) })
+	delivered := make(chan struct{})
+	c.mu.Lock()
+	c.delivered = delivered
+	c.mu.Unlock()
+	s.bg.Go(func() { s.deliver(c, limit); close(delivered) })
 }
 
 // resumeDelivery continues the delivery of a task that ended under an earlier daemon.
@@ -98,12 +102,11 @@ func (s *supervisor) deliver(c *Container, limit time.Duration) {
 func (s *supervisor) sending(ctx context.Context, rec Record) (sending bool) {
 	err := withTimeout(ctx, sampleTimeout, func(ctx context.Context) (err error) {
 		if s.jailFirst {
-			sending, err = s.remover.jailRemains(ctx, rec.runtimeID())
-		} else if networks, ok := s.networks.(sampler); ok {
-			sample, err := networks.Sockets(ctx, rec.runtimeID())
-			sending = sample.Sending()
+			sending, err = s.remover.jails.JailRemains(ctx, rec.runtimeID())
 			return err
 		}
+		sample, err := s.probes.sampler.Sockets(ctx, rec.runtimeID())
+		sending = sample.Sending()
 		return err
 	})
 	if err != nil && ctx.Err() == nil {

@@ -16,6 +16,7 @@ import (
 
 	"github.com/moby/swarmkit/v2/agent/exec"
 
+	"satld/executor/internal/stop"
 	"satld/healthcheck"
 	"satld/internal/sockets"
 	"satld/network"
@@ -80,14 +81,14 @@ func TestUnhealthyTaskIsHandedOverAtOnce(t *testing.T) {
 }
 
 // A failed task in an overlay network keeps its interface until the other nodes have taken its
-// address over. A node that does not answer delays the report by takeoverWait.
+// address over. A node that does not answer delays the report by stop.TakeoverLimit.
 func TestFailedTaskAwaitsOtherNodes(t *testing.T) {
 	id := taskContainerID("task1")
 	for _, failure := range []struct {
 		crash bool
 		grace time.Duration
 	}{{false, 2 * time.Second}, {true, 2 * time.Second}, {true, 0}} {
-		for needs, want := range map[time.Duration]time.Duration{300 * time.Millisecond: 300 * time.Millisecond, time.Hour: takeoverWait} {
+		for needs, want := range map[time.Duration]time.Duration{300 * time.Millisecond: 300 * time.Millisecond, time.Hour: stop.TakeoverLimit} {
 			synctest.Test(t, func(t *testing.T) {
 				b := newBench(t, func(b *bench) { b.nets = &fakeNetworks{j: b.j} })
 				defer b.close()
@@ -239,10 +240,10 @@ func TestDrainFollowsClients(t *testing.T) {
 		"until the TTL ends": {use: requests(neighbour, 10*time.Millisecond, 5*s), want: 8 * s},
 		"every two seconds":  {use: requests(neighbour, 2*s, 14*s), want: 17 * s},
 		"from this node":     {use: requests(thisNode, s, 5*s), want: 8 * s},
-		"never leaves":       {use: requests(neighbour, s, time.Hour), want: healthcheck.DrainBound + settleQuiet},
+		"never leaves":       {use: requests(neighbour, s, time.Hour), want: healthcheck.DrainBound + stop.SettleQuiet},
 		"download": {use: func(time.Duration) sockets.Sample {
 			return withConns(sockets.Conn{Remote: outsider, Inbound: true, Unsent: 1, Idle: time.Minute})
-		}, want: healthcheck.DrainBound + settleBound},
+		}, want: healthcheck.DrainBound + stop.SettleLimit},
 		"slow request": {use: func(at time.Duration) sockets.Sample {
 			if at < 5*s {
 				return withConns(sockets.Conn{Remote: neighbour, Inbound: true, Unanswered: true, Idle: at + 4*s})
@@ -251,9 +252,9 @@ func TestDrainFollowsClients(t *testing.T) {
 		}, want: 5 * s},
 		"datagrams": {use: func(at time.Duration) sockets.Sample {
 			return sockets.Sample{Datagrams: 1 + uint64(min(at, 4*s)/(s/2))}
-		}, want: 7*s + datagramTime},
+		}, want: 7*s + stop.DatagramTime},
 		"fixed, idle": {use: usedBefore(keptAlive, time.Minute), labels: drainOf("30s"), want: 30 * s},
-		"fixed, busy": {use: requests(neighbour, s, time.Hour), labels: drainOf("2s"), want: 2*s + settleQuiet},
+		"fixed, busy": {use: requests(neighbour, s, time.Hour), labels: drainOf("2s"), want: 2*s + stop.SettleQuiet},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			b, c := inUse(t, tc.use, tc.labels)
@@ -293,7 +294,7 @@ func TestClientsStopDoesNotFollow(t *testing.T) {
 		b, _ := inUse(t, requests(neighbour, time.Second, time.Hour), nil)
 		defer b.close()
 		begun := time.Now()
-		if err := b.node.Stop(t.Context(), "web.1", nil, ""); err != nil || time.Since(begun) != settleQuiet {
+		if err := b.node.Stop(t.Context(), "web.1", nil, ""); err != nil || time.Since(begun) != stop.SettleQuiet {
 			t.Errorf("Stop returned %v after %v", err, time.Since(begun))
 		}
 	})
@@ -318,7 +319,7 @@ func TestNextDaemonFollowsClients(t *testing.T) {
 		b.open()
 		defer b.close()
 		<-b.rt.process(taskContainerID("task1")).done
-		if took := time.Since(begun); took != healthcheck.DrainBound+settleQuiet {
+		if took := time.Since(begun); took != healthcheck.DrainBound+stop.SettleQuiet {
 			t.Errorf("stopped after %v", took)
 		}
 	})
@@ -338,9 +339,12 @@ func TestProbesAreNoClients(t *testing.T) {
 		for idle := time.Duration(0); idle < time.Minute; idle += interval {
 			s.Conns = append(s.Conns, sockets.Conn{Remote: thisNode, Inbound: true, Closed: true, Idle: idle})
 		}
-		a, now := audience{networks: new(fakeNetworks).Attachments(""), ignored: rec.ignoredConns()}, time.Now()
-		a.observe(s, now)
-		if got := a.leavesAt(quietTime).After(now); got != want {
+		// Without a drain time, the third action looks at the sockets.
+		state, now := stop.State{Target: stop.Target{Networks: new(fakeNetworks).Attachments(""), Ignored: rec.ignoredConns()}}, time.Now()
+		for _, e := range []stop.Event{stop.Order{Planned: true, Follow: true}, stop.Done{}, stop.Done{}, stop.Sample{Sample: s, Served: true}} {
+			state, _ = stop.Step(state, e, now)
+		}
+		if got := state.InUse; got != want {
 			t.Errorf("a connection every %v, with a probe every second: in use is %t", interval, got)
 		}
 	}

@@ -55,14 +55,13 @@ func (rep *reporter) evidence(c *Container, rec Record) healthcheck.Evidence {
 // listening returns the ports that a task listens on. After its stop signal they are those of the last sample.
 func (rep *reporter) listening(c *Container, rec Record) []healthcheck.Listener {
 	c.mu.Lock()
-	known, signalled := c.listeners, c.signalled != 0
+	known, signalled := c.listeners, c.signalled.Load()
 	c.mu.Unlock()
-	networks, ok := rep.probes.networks.(sampler)
-	if !ok || rec.Host || !rec.State.Live() || signalled || time.Since(known.at) < listenersFor {
+	if rec.Host || !rec.State.Live() || signalled || time.Since(known.at) < listenersFor {
 		return known.ports
 	}
 	err := rep.bg.bounded(consoleTimeout, func(ctx context.Context) error {
-		s, err := networks.Sockets(ctx, rec.runtimeID())
+		s, err := rep.probes.sampler.Sockets(ctx, rec.runtimeID())
 		if err != nil {
 			return err
 		}

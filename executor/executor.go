@@ -143,15 +143,15 @@ func newExecutor(cfg Config) (*Executor, *adoption) {
 	bg, containers := newBackground(), newRegistry()
 	records := &recordStore{dir: dir, write: cfg.write, bg: bg, log: log}
 	operator := newOperatorState(dir)
-	backends := &backends{traffic: cfg.Traffic, networks: cfg.Networks, operator: operator, log: log}
-	probes := &probes{prober: cfg.Prober, runtime: cfg.Runtime, networks: cfg.Networks, jailFirst: cfg.JailFirst, bg: bg, log: log}
+	backends := &backends{traffic: cfg.Traffic, table: optional[table](cfg.Traffic), networks: cfg.Networks, operator: operator, log: log}
+	probes := &probes{prober: cfg.Prober, runtime: cfg.Runtime, networks: cfg.Networks, sampler: optional[sampler](cfg.Networks), jailFirst: cfg.JailFirst, bg: bg, log: log}
 	reports := &reporter{dir: dir, runtime: cfg.Runtime, leader: cfg.Leader, probes: probes, bg: bg, log: log}
-	networkSetup := &networkSetup{networks: cfg.Networks, leader: cfg.Leader, registry: containers, records: records, bg: bg, log: log}
-	volumes := &containerVolumes{store: cfg.Volumes, images: cfg.Images, leader: cfg.Leader, records: records, events: containerEvents, log: log}
+	networkSetup := &networkSetup{networks: cfg.Networks, keeper: optional[addressKeeper](cfg.Networks), leader: cfg.Leader, registry: containers, records: records, bg: bg, log: log}
+	volumes := &containerVolumes{store: cfg.Volumes, lister: optional[volumeLister](cfg.Volumes), images: cfg.Images, leader: cfg.Leader, records: records, events: containerEvents, log: log}
 	dns := containerDNS{resolver: cfg.Resolver, jails: cfg.JailFirst}
 	specs := &specWriter{dir: dir, hostname: cfg.Hostname, networks: cfg.Networks, networkSetup: networkSetup, dns: dns, socket: apiSocket{path: cfg.APISocket, jails: cfg.JailFirst}, jailFirst: cfg.JailFirst}
 	remover := &remover{
-		runtime: cfg.Runtime, images: cfg.Images, networks: cfg.Networks, dns: dns, jailFirst: cfg.JailFirst,
+		runtime: cfg.Runtime, jails: optional[jailRuntime](cfg.Runtime), images: cfg.Images, networks: cfg.Networks, dns: dns, jailFirst: cfg.JailFirst,
 		registry: containers, records: records, networkSetup: networkSetup, volumes: volumes, bg: bg, events: containerEvents, log: log,
 	}
 	supervisor := &supervisor{

@@ -4,18 +4,14 @@ package executor
 
 import (
 	"context"
-	"errors"
 	"fmt"
-	"strings"
 	"time"
 
 	dockerevents "github.com/docker/docker/api/types/events"
 
+	"satld/internal/condition"
 	"satld/internal/loop"
-	"satld/internal/reason"
 	"satld/jail"
-
-	"github.com/moby/swarmkit/v2/api"
 )
 
 // unknownExit is the exit of a container whose end was not observed.
@@ -34,7 +30,7 @@ func (s *supervisor) handleExit(c *Container, id string, exit jail.Exit) {
 	// code is, the container would still run.
 	rebooted := rec.Boot != "" && s.boot != "" && rec.Boot != s.boot
 	if rebooted {
-		c.setError(reason.MachineRestarted.String())
+		c.setError(condition.TextMachineRestarted)
 	}
 	s.probes.stop(c)
 	s.remover.dns.close(id)
@@ -46,7 +42,8 @@ func (s *supervisor) handleExit(c *Container, id string, exit jail.Exit) {
 	if len(rec.required()) > 0 && exit.Code != 0 && !rec.Phase.stops() && !rebooted {
 		s.awaitOutage(s.bg.ctx, c)
 	}
-	if err = c.end(exit, rebooted); err != nil {
+	alone := !rebooted && c.restartable() && s.leader != nil && s.askLeader(s.bg.ctx, "", false).err != nil
+	if err = c.end(exit, rebooted, alone); err != nil {
 		log.Error("container ended in an unexpected state", "err", err)
 	}
 	s.records.saveAsync(c)
@@ -65,6 +62,9 @@ func (s *supervisor) handleExit(c *Container, id string, exit jail.Exit) {
 	for _, e := range c.record().Endpoints {
 		s.events.network(dockerevents.ActionDisconnect, s.networks, e.NetworkID, rec.ID)
 	}
+	if c.signalled.Load() {
+		s.events.publish(rec, dockerevents.ActionStop)
+	}
 	c.mu.Lock()
 	loop.CloseOnce(c.done)
 	c.renewBegan()
@@ -76,8 +76,8 @@ func (s *supervisor) handleExit(c *Container, id string, exit jail.Exit) {
 	s.remover.cleanUp(c, id)
 }
 
-// end records how a run ended, and whether the container waits for a restart.
-func (c *Container) end(exit jail.Exit, rebooted bool) error {
+// end records how a run ended, and whether the container waits for a restart. alone means that no leader answers.
+func (c *Container) end(exit jail.Exit, rebooted, alone bool) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	defer c.changed.Notify()
@@ -85,9 +85,9 @@ func (c *Container) end(exit jail.Exit, rebooted bool) error {
 	c.exit.code = exit.Code
 	r.Finished, r.ExitCode, r.OOMKilled = exit.At, exit.Code, exit.OOMKilled
 	r.releasePorts()
-	r.ManuallyStopped = r.ManuallyStopped || !rebooted && r.endedBySignal()
+	r.ManuallyStopped = r.ManuallyStopped || !rebooted && r.TaskID == "" && r.endedBySignal()
 	to := Exited
-	if r.planRestart(exit.At.Sub(r.Started), rebooted, time.Now()) {
+	if r.planRestart(exit.At.Sub(r.Started), rebooted, time.Now()) || alone && r.planAlone(time.Now()) {
 		to = Restarting
 	}
 	state, err := r.State.Advance(to)
@@ -101,39 +101,3 @@ func (c *Container) setError(why string) {
 	defer c.mu.Unlock()
 	c.rec.Error = why
 }
-
-// exitError is the failure of a task. Its text becomes Status.Err.
-type exitError struct {
-	code   int
-	cause  error
-	outage Outage
-	status *api.ContainerStatus
-}
-
-// errMachineRestarted is the cause if the task ended with its machine.
-var errMachineRestarted = errors.New(reason.MachineRestarted.String())
-
-// Error returns the cause and the exit code, worded as in Docker. It leaves out the exit code if
-// the task was told to stop, because it was unhealthy or the machine was shut down.
-func (e *exitError) Error() string {
-	if errors.Is(e.cause, errUnhealthy) || errors.Is(e.cause, errMachineRestarted) {
-		return e.outage.explain(e.cause.Error())
-	}
-	if e.cause != nil {
-		return e.outage.explain(fmt.Sprintf("%v%d): %v", reason.NonZeroExit, e.code, e.cause))
-	}
-	return e.outage.explain(fmt.Sprintf("%v%d)", reason.NonZeroExit, e.code))
-}
-
-func (e *exitError) Unwrap() error { return e.cause }
-
-// ExitCode implements SwarmKit's exec.ExitCoder.
-func (e *exitError) ExitCode() int { return e.code }
-
-// ContainerStatus implements SwarmKit's exec.ContainerStatuser.
-func (e *exitError) ContainerStatus(context.Context) (*api.ContainerStatus, error) {
-	return e.status, nil
-}
-
-// trimUnhealthy removes the word "unhealthy", which the text of errUnhealthy repeats.
-func trimUnhealthy(why string) string { return strings.TrimPrefix(why, reason.Unhealthy.String()) }

@@ -5,6 +5,7 @@ package executor
 import (
 	"context"
 	"maps"
+	"net/netip"
 	"slices"
 	"sync"
 	"time"
@@ -82,6 +83,10 @@ func (f *fakeTraffic) Confirm(ctx context.Context) error {
 	}
 	return f.Flush(ctx)
 }
+
+func (*fakeTraffic) AnnounceStop(context.Context, string) error { return nil }
+func (*fakeTraffic) SetListeners(string, []netip.AddrPort)      {}
+func (*fakeTraffic) FailOpen() []string                         { return nil }
 
 func (f *fakeTraffic) Served(serviceID string) bool {
 	f.mu.Lock()

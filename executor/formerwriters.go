@@ -3,16 +3,34 @@
 package executor
 
 import (
+	"context"
 	"fmt"
 	"slices"
+
+	"satld/internal/loop"
 )
 
-// checkFormerWriters returns an error while a volume of a task is in use by a predecessor that the leader cannot
+// awaitFormerWriters waits until formerWriter finds none.
+func (c *controller) awaitFormerWriters(ctx context.Context, r Record) error {
+	defer c.waitFor(nil)
+	for ctx.Err() == nil {
+		writer, volume := c.executor.registry.formerWriter(r)
+		if writer == nil {
+			break
+		}
+		c.waitFor(&wait{text: fmt.Sprintf("waiting for container %s of an earlier task to stop, which uses volume %s", shortID(writer.id), volume)})
+		_, done := writer.run()
+		loop.Wait(ctx, done, -1)
+	}
+	return ctx.Err()
+}
+
+// formerWriter returns the container that uses a volume of a task, if that is a predecessor that the leader cannot
 // know: one of a removed service with the same name, or from before this node left its cluster and joined again.
-func (reg *registry) checkFormerWriters(r Record) error {
+func (reg *registry) formerWriter(r Record) (writer *Container, volume string) {
 	volumes := r.volumes()
 	if len(volumes) == 0 {
-		return nil
+		return nil, ""
 	}
 	for _, c := range reg.all() {
 		o := c.record()
@@ -22,9 +40,9 @@ func (reg *registry) checkFormerWriters(r Record) error {
 		}
 		for _, own := range volumes {
 			if slices.ContainsFunc(o.volumes(), func(m MountPoint) bool { return m.Name == own.Name }) {
-				return fmt.Errorf("waiting for container %s of an earlier task to stop, which uses volume %s", shortID(c.id), own.Name)
+				return c, own.Name
 			}
 		}
 	}
-	return nil
+	return nil, ""
 }

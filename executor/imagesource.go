@@ -12,12 +12,10 @@ import (
 
 	cerrdefs "github.com/containerd/errdefs"
 	registrytypes "github.com/docker/docker/api/types/registry"
-	"github.com/moby/swarmkit/v2/agent/exec"
 
 	"satld/image"
 	"satld/internal/credentials"
 	"satld/internal/fault"
-	"satld/internal/reason"
 	"satld/swarmspec"
 )
 
@@ -63,7 +61,7 @@ func (e *taskExecutor) EnsureImage(ctx context.Context, ref, platform, encodedAu
 func (s *imageSource) ensure(ctx context.Context, r imageRequest) (image.Image, error) {
 	t, leave := s.join(r)
 	defer leave()
-	return t.wait(ctx, nil)
+	return t.wait(ctx)
 }
 
 // transfer gets an image for as long as someone needs it. Without progress it fails by itself.
@@ -118,14 +116,11 @@ func (s *imageSource) join(r imageRequest) (t *transfer, leave func()) {
 	})
 }
 
-// wait returns the image, or a temporary error when report fires. SwarmKit's agent reports that as
-// Status.Err and calls Prepare again, and the leader keeps waiting.
-func (t *transfer) wait(ctx context.Context, report <-chan time.Time) (image.Image, error) {
+// wait returns the image.
+func (t *transfer) wait(ctx context.Context) (image.Image, error) {
 	select {
 	case <-t.done:
 		return t.img, t.err
-	case <-report:
-		return image.Image{}, exec.MakeTemporary(fmt.Errorf("%s%s", reason.GettingImage, time.Since(t.begun).Round(time.Second)))
 	case <-ctx.Done():
 		return image.Image{}, ctx.Err()
 	}

@@ -17,11 +17,11 @@ import (
 
 	cerrdefs "github.com/containerd/errdefs"
 	registrytypes "github.com/docker/docker/api/types/registry"
-	"github.com/moby/swarmkit/v2/agent/exec"
 	"github.com/moby/swarmkit/v2/api"
 	"github.com/opencontainers/go-digest"
 
 	"satld/image"
+	"satld/internal/condition"
 	"satld/internal/loop"
 	"satld/swarmspec"
 )
@@ -200,28 +200,35 @@ func TestMovedTag(t *testing.T) {
 func TestLongPull(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		images := &slowRegistry{local: pulled, send: 30*time.Minute + time.Second}
-		e := &taskExecutor{source: testSource(images, nil)}
+		e := &taskExecutor{source: testSource(images, nil), registry: newRegistry()}
 		spec := &api.ContainerSpec{Image: "shop:1"}
 		c := &controller{executor: e}
 		c.latest.Store(&api.Task{ServiceID: "a"})
+		pull := func(ctx context.Context) error { _, err := c.awaitImage(ctx, spec); return err }
+		if withTimeout(t.Context(), time.Millisecond, pull) == nil {
+			t.Fatal("the pull has ended at once")
+		}
+		pulled := make(chan error)
+		go func() { pulled <- pull(t.Context()) }()
 		for minute := range time.Duration(30) {
-			_, err := c.awaitImage(t.Context(), spec)
-			if want := fmt.Sprint("still getting the image after ", (minute+1)*time.Minute); !exec.IsTemporary(err) || err.Error() != want {
-				t.Fatalf("got %v, want the temporary error %q", err, want)
+			time.Sleep(time.Minute)
+			synctest.Wait()
+			if got, text, _ := c.Condition(api.TaskStatePreparing); got.Cause != condition.GettingImage || text != fmt.Sprint("still getting the image after ", (minute+1)*time.Minute) {
+				t.Fatalf("in minute %d: %+v, %q", minute, got, text)
 			}
 		}
-		if img, err := c.awaitImage(t.Context(), spec); err != nil || img.ID != "new" || images.pulls.Load() != 1 {
-			t.Errorf("got %q, %v after %d pulls", img.ID, err, images.pulls.Load())
+		if err := <-pulled; err != nil || images.pulls.Load() != 1 {
+			t.Errorf("got %v after %d pulls", err, images.pulls.Load())
 		}
 		c = &controller{executor: e}
 		c.latest.Store(&api.Task{ServiceID: "b"})
-		if _, err := c.awaitImage(t.Context(), spec); !exec.IsTemporary(err) {
-			t.Fatal(err)
+		if withTimeout(t.Context(), time.Minute, pull) == nil {
+			t.Fatal("the pull has ended too early")
 		}
 		if err := c.Close(); err != nil {
 			t.Fatal(err)
 		}
-		if _, err := c.transfer.wait(t.Context(), nil); !errors.Is(err, context.Canceled) {
+		if _, err := c.transfer.wait(t.Context()); !errors.Is(err, context.Canceled) {
 			t.Errorf("the pull of a closed task ended with %v", err)
 		}
 	})

@@ -3,10 +3,10 @@
 package executor
 
 import (
-	"strconv"
 	"time"
 
 	"satld/healthcheck"
+	"satld/internal/restart"
 	"satld/swarmspec"
 )
 
@@ -18,9 +18,8 @@ const labelReady = "satl.ready"
 
 // Labels that the orchestrator writes on tasks (package orchestrator, labels.go).
 const (
-	labelRollout  = "satl.rollout"        // the rollout that made the task
-	labelProven   = "satl.rollout.proven" // the rollout has watched it for long enough
-	labelRestarts = "satl.restart.count"  // failures in its slot before it
+	labelRollout = "satl.rollout"        // the rollout that made the task
+	labelProven  = "satl.rollout.proven" // the rollout has watched it for long enough
 )
 
 // setTaskLabels applies the labels of the container's task.
@@ -28,9 +27,7 @@ func (r *Record) setTaskLabels(labels map[string]string) {
 	r.Unready = labels[labelReady] == "false"
 	r.Canary = swarmspec.CanaryTraffic(labels[swarmspec.LabelCanary])
 	r.InRollout = labels[labelRollout] != "" && labels[labelProven] == ""
-	if n, err := strconv.Atoi(labels[labelRestarts]); err == nil {
-		r.Restarts = n
-	}
+	r.Restarts = int(restart.TallyOf(labels).Count)
 }
 
 // PublishedDrain is the shortest default drain of a task that publishes a port. The packet filter

@@ -5,13 +5,10 @@ package executor
 import (
 	"context"
 	"errors"
-	"sync"
-	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
 
-	"github.com/moby/swarmkit/v2/agent/exec"
 	"github.com/moby/swarmkit/v2/api"
 
 	storelimits "satld/internal/limits"
@@ -38,37 +35,5 @@ func TestTemplatesTakeTurns(t *testing.T) {
 		if err := c.Start(t.Context()); err != nil || !room.TryAcquire(storelimits.TaskFiles.Bytes) {
 			t.Errorf("after them: %v, or it keeps its room", err)
 		}
-	})
-}
-
-func TestOneSenderForEachSubscription(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		b := newBench(t)
-		defer b.close()
-		b.rt.printed = []string{"line"}
-		c := startedTask(t, b, webTask(nil)).(*controller)
-		var sending atomic.Int32
-		read := make(chan struct{})
-		stalled := exec.LogPublisherFunc(func(context.Context, api.LogMessage) error {
-			sending.Add(1)
-			<-read
-			return nil
-		})
-		other, cancel := context.WithCancel(t.Context())
-		defer cancel()
-		var wg sync.WaitGroup
-		for _, subscription := range []context.Context{t.Context(), t.Context(), other} {
-			wg.Go(func() {
-				if err := c.Logs(subscription, stalled, api.LogSubscriptionOptions{}); err != nil {
-					t.Error(err)
-				}
-			})
-		}
-		synctest.Wait()
-		if n := sending.Load(); n != 2 {
-			t.Errorf("%d senders for two subscriptions", n)
-		}
-		close(read)
-		wg.Wait()
 	})
 }

@@ -44,6 +44,7 @@ const (
 // networkSetup creates the networks that this node's containers need, and gets addresses in
 // overlay networks for containers of `run`.
 type networkSetup struct {
+	keeper   addressKeeper
 	networks Networks
 	leader   Leader // nil: there are no overlay networks
 	registry *registry
@@ -104,18 +105,11 @@ func (m *networkSetup) attach(ctx context.Context, c *Container) (Record, error)
 	return c.record(), nil
 }
 
-// addressKeeper is implemented by networks that keep a container's address for the next one with its name.
-type addressKeeper interface {
-	Kept(networkID string, o network.Owner) netip.Addr
-}
-
-var _ addressKeeper = (*network.Manager)(nil)
-
 // requestAddress asks the leader for a container's address in an overlay network. Unless the user chose one,
 // it prefers that of the last container with its name, whose release may still be under way.
 func (m *networkSetup) requestAddress(ctx context.Context, rec Record, e Endpoint) (netip.Addr, error) {
-	if keeper, ok := m.networks.(addressKeeper); ok && !e.Wanted.IsValid() {
-		kept := keeper.Kept(e.NetworkID, rec.owner())
+	if !e.Wanted.IsValid() {
+		kept := m.keeper.Kept(e.NetworkID, rec.owner())
 		for range keptAttempts {
 			if !kept.IsValid() {
 				break

@@ -8,7 +8,7 @@ import (
 )
 
 // phase is the progress of one run of a container. With the State and what operators have set,
-// it decides whether the container gets traffic: see Record.trafficStatus.
+// it decides whether the container gets traffic: see Record.condition.
 type phase int
 
 // The phases of a run. An ended run keeps its last phase.

@@ -22,6 +22,7 @@ type probes struct {
 	prober    Prober
 	runtime   jail.Runtime
 	networks  Networks
+	sampler   sampler
 	jailFirst bool
 	bg        *background
 	log       logger

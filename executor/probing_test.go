@@ -3,7 +3,6 @@
 package executor
 
 import (
-	"errors"
 	"fmt"
 	"net/http"
 	"net/http/httptest"
@@ -67,7 +66,7 @@ func TestTwoThresholds(t *testing.T) {
 		bad.Store(true)
 		begun = time.Now()
 		reportedStatus(t, c)
-		if err := c.Wait(t.Context()); !errors.Is(err, errUnhealthy) || !strings.Contains(err.Error(), "8/8") {
+		if err := c.Wait(t.Context()); !failedForHealth(err) || !strings.Contains(err.Error(), "8/8") {
 			t.Errorf("Wait: unexpected error %v", err)
 		}
 		if took := time.Since(begun); took != 8*time.Second {
@@ -172,7 +171,7 @@ func TestStartLimit(t *testing.T) {
 		c := prepared(t, b, labelled(everySecond(2), map[string]string{"satl.health.start-limit": "20s"}))
 		begun := time.Now()
 		err := c.Start(t.Context())
-		if !errors.Is(err, errUnhealthy) || time.Since(begun) != 21*time.Second {
+		if !failedForHealth(err) || time.Since(begun) != 21*time.Second {
 			t.Errorf("Start returned %v after %v, want 20s from the first probe", err, time.Since(begun))
 		}
 	})
@@ -299,7 +298,7 @@ func TestStatusFile(t *testing.T) {
 		task.ID, task.Slot = "task2", 2
 		c = startedTask(t, b, task)
 		write("unhealthy")
-		if err := c.Wait(t.Context()); !errors.Is(err, errUnhealthy) || !strings.Contains(err.Error(), "status file") {
+		if err := c.Wait(t.Context()); !failedForHealth(err) || !strings.Contains(err.Error(), "status file") {
 			t.Errorf("Wait: unexpected error %v", err)
 		}
 	})
@@ -348,10 +347,11 @@ func TestSlowStopOfUnhealthyTaskIsReported(t *testing.T) {
 		task.Spec.GetContainer().StopGracePeriod = gogotypes.DurationProto(10 * time.Second)
 		c := startedTask(t, b, task)
 		bad.Store(true)
+		time.Sleep(2500 * time.Millisecond)
 		if text := reportedStatus(t, c); !strings.HasPrefix(text, "withdrawn: unhealthy: 2/2") || !strings.HasSuffix(text, "; stopping") {
 			t.Errorf("the reported status is %q", text)
 		}
-		if err := c.Wait(t.Context()); !errors.Is(err, errUnhealthy) {
+		if err := c.Wait(t.Context()); !failedForHealth(err) {
 			t.Errorf("it ended with %v", err)
 		}
 	})

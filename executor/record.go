@@ -95,6 +95,8 @@ type Record struct {
 	Live, Ready verdict `json:",omitzero"`
 	Outage      Outage  `json:",omitzero"` // that excuses its failures; an ended run keeps its last one
 
+	Alone alone `json:",omitzero"` // how its node restarts a task while there is no leader
+
 	// SnapshotOf names the volumes of which a snapshot is being taken. The next daemon runs the
 	// commands after it. The slice is never changed in place.
 	SnapshotOf []string
@@ -109,9 +111,7 @@ type Record struct {
 	StopBy     time.Time     // when the grace period ends; zero: no signal sent yet, or never killed
 
 	// These are not saved.
-	failingProbes int // how many of its probes have a streak of failures, also below their thresholds
-	// stopExpected is set while a replaceable task awaits the first answer of a leader that has no reason to refuse.
-	stopExpected  bool
+	failingProbes int    // how many of its probes have a streak of failures, also below their thresholds
 	limitsRefused string // why the task keeps other limits than its spec has
 	unreadable    error  // why its file, or that of its process, cannot be read; the record is then not saved
 

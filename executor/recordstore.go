@@ -74,25 +74,14 @@ func (s *recordStore) saveAsync(c *Container) {
 	})
 }
 
-// awaitSaved waits until the record is saved, or saving has failed. ended is true if the run
-// ended first.
-func (s *recordStore) awaitSaved(ctx context.Context, c *Container, done <-chan struct{}) (ended bool, err error) {
+// awaitSaved waits until the record is saved, saving has failed, or ctx ends.
+func (s *recordStore) awaitSaved(ctx context.Context, c *Container) {
 	c.mu.Lock()
 	written := c.written
 	c.mu.Unlock()
-	if written == nil {
-		return false, nil
-	}
-	if !loop.Wait(ctx, written, slowDiskAfter) && ctx.Err() == nil {
+	if written != nil && !loop.Wait(ctx, written, slowDiskAfter) && ctx.Err() == nil {
 		s.log.with(c.record()).Warn("slow disk: stop signal delayed")
-	}
-	select {
-	case <-written:
-		return false, nil
-	case <-done:
-		return true, nil
-	case <-ctx.Done():
-		return false, ctx.Err()
+		loop.Wait(ctx, written, -1)
 	}
 }
 

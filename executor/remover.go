@@ -23,6 +23,7 @@ import (
 // remover removes containers, and what their ended runs leave behind.
 type remover struct {
 	runtime      jail.Runtime
+	jails        jailRuntime
 	images       Images
 	networks     Networks
 	dns          containerDNS
@@ -105,21 +106,6 @@ func (r *remover) deleteEarlierRun(c *Container, id string) {
 	r.bg.retry(log, "remove exit status of an earlier run", func(ctx context.Context) error { return r.runtime.Forget(ctx, id) })
 }
 
-// jailRuntime is implemented by a runtime whose containers are jails. The kernel may keep a
-// jail, which holds its root, after its last process has ended.
-type jailRuntime interface {
-	// JailRemains reports whether a jail of that name exists, alive or dying.
-	JailRemains(ctx context.Context, id string) (bool, error)
-}
-
-func (r *remover) jailRemains(ctx context.Context, id string) (bool, error) {
-	rt, ok := r.runtime.(jailRuntime)
-	if !ok {
-		return false, nil
-	}
-	return rt.JailRemains(ctx, id)
-}
-
 // A jail with an open connection stays in the state "dying" for twice net.inet.tcp.msl,
 // 60 s by default. Some kernels keep it until they are restarted.
 const (
@@ -134,7 +120,7 @@ func (r *remover) awaitJailGone(log *slog.Logger, id string) {
 	for range loop.Attempts(r.bg.ctx, jailPollMin, jailPollMax) {
 		var left bool
 		err := r.bg.bounded(killTimeout, func(ctx context.Context) (err error) {
-			left, err = r.jailRemains(ctx, id)
+			left, err = r.jails.JailRemains(ctx, id)
 			return err
 		})
 		switch {
@@ -186,7 +172,7 @@ func (r *remover) endLastRun(ctx context.Context, id string) (bool, error) {
 	if err := r.runtime.Delete(ctx, id); err != nil {
 		return false, err
 	}
-	return r.jailRemains(ctx, id)
+	return r.jails.JailRemains(ctx, id)
 }
 
 // removalFailed records that a removal failed, and retries it in the background.

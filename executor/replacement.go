@@ -5,8 +5,6 @@ package executor
 import (
 	"context"
 	"time"
-
-	"satld/internal/loop"
 )
 
 const (
@@ -32,81 +30,69 @@ func (r Record) replaceable() bool {
 // markReplaceable makes the task wait for permission. One that has never passed keeps its phase.
 func (r *Record) markReplaceable(reason string) {
 	if r.enter(phaseReplaceable, reason) || r.Phase == phaseStarting {
-		r.Reason, r.stopExpected = reason, !r.takesTurns()
+		r.Reason = reason
 	}
 }
 
-// requestReplacement asks the leader for permission in the background, until the leader agrees
-// or the task recovers or ends. Meanwhile the task is withdrawn, and still probed.
-func (s *supervisor) requestReplacement(c *Container) {
-	c.mu.Lock()
-	requesting := c.requesting
-	c.requesting = true
-	c.mu.Unlock()
-	if !requesting {
-		s.bg.Go(func() { s.awaitPermission(c) })
+// answer is the leader's answer to a request for a replacement.
+type answer struct {
+	allowed bool
+	err     error
+}
+
+// requestReplacement asks the leader whether an unhealthy task may be stopped, unless a request is under way or was
+// just refused. Meanwhile the task is withdrawn, and still probed.
+func (r *run) requestReplacement(rec Record) {
+	switch {
+	case !rec.replaceable():
+		r.leaderless = time.Time{}
+	case !r.needsPermission(rec):
+		r.stopUnhealthy("task unhealthy: withdrawn, stopping")
+	case r.answer != nil, r.askAgain != nil:
+	case rec.Outage.Service != "": // its next probe lifts the verdict
+		r.leaderless, r.askAgain = time.Time{}, time.After(permissionInterval)
+	default:
+		answers := make(chan answer, 1)
+		r.answer = answers
+		r.bg.Go(func() { answers <- r.askLeader(r.ctx, rec.TaskID, rec.takesTurns()) })
 	}
 }
 
-func (s *supervisor) awaitPermission(c *Container) {
-	rec := c.record()
-	log := s.log.with(rec)
-	_, done := c.run()
-	for failed := ""; ; {
-		if !c.stillReplaceable() {
-			return
-		}
-		var allowed bool
-		err := withTimeout(s.bg.ctx, permissionTimeout, func(ctx context.Context) (err error) {
-			switch r := c.record(); {
-			case r.Outage.Service != "": // its next probe lifts the verdict
-			case r.takesTurns():
-				allowed, err = s.leader.MayReplace(ctx, r.TaskID)
-			default:
-				_, err = s.leader.MayReplace(ctx, "")
-				allowed = true
-			}
-			return err
-		})
-		if err != nil && s.bg.ctx.Err() == nil && err.Error() != failed {
-			failed = err.Error()
-			log.Warn("cannot ask the leader for permission to replace task; retrying", "err", err)
-		}
-		if err == nil && allowed {
-			if c.beginReplacement() {
-				s.records.saveAsync(c)
-				log.Info("leader permits replacement")
-				s.backends.update(s.bg.ctx, c)
-				s.stopUnhealthy(c)
-			}
-			return
-		}
-		c.change(func(r *Record) { r.stopExpected = false })
-		if loop.Wait(s.bg.ctx, done, permissionInterval) || s.bg.ctx.Err() != nil {
-			return
-		}
+// askLeader asks for a task's turn to be replaced, or else only whether there is a leader.
+func (s *supervisor) askLeader(ctx context.Context, taskID string, turn bool) (a answer) {
+	ctx, cancel := context.WithTimeout(ctx, permissionTimeout)
+	defer cancel()
+	if !turn {
+		taskID = ""
+	}
+	a.allowed, a.err = s.leader.MayReplace(ctx, taskID)
+	a.allowed = a.err == nil && (a.allowed || !turn)
+	return a
+}
+
+// answered stops a task that is still unhealthy if the leader allows that, or has been missing for long and
+// this node can restart the task.
+func (r *run) answered(a answer) {
+	r.answer, r.askAgain = nil, time.After(permissionInterval)
+	rec := r.c.record()
+	switch {
+	case !rec.replaceable(), r.ctx.Err() != nil:
+	case a.allowed:
+		r.stopUnhealthy("leader permits replacement")
+	case a.err == nil:
+		r.leaderless = time.Time{}
+	case r.leaderless.IsZero():
+		r.leaderless = time.Now()
+		r.log.with(rec).Warn("cannot ask the leader for permission to replace task; retrying", "err", a.err)
+	case time.Since(r.leaderless) >= lastingFailure && !rec.takesTurns() && r.c.restartable() && rec.planAlone(time.Now()):
+		r.stopUnhealthy("task still unhealthy without a leader: restarting it")
 	}
 }
 
-// stillReplaceable reports whether the task still waits to be replaced. If not, it marks the
-// requests as ended, so that a later verdict begins them again.
-func (c *Container) stillReplaceable() bool {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.requesting = c.rec.State.Live() && c.rec.replaceable()
-	return c.requesting
-}
-
-// beginReplacement marks a task that may be replaced as stopping, and reports whether it did:
-// the task may have recovered or ended.
-func (c *Container) beginReplacement() bool {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.requesting = false
-	if !c.rec.replaceable() || !c.rec.State.Live() {
-		return false
-	}
-	c.rec.beginStop(c.rec.plannedStop(), "")
-	c.changed.Notify()
-	return true
+// stopUnhealthy begins the stop of an unhealthy container.
+func (r *run) stopUnhealthy(message string) {
+	rec := r.c.record()
+	r.log.with(rec).Warn(message, "reason", rec.Reason)
+	r.unreported.Store(true)
+	r.step(rec.plannedStop())
 }

@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -15,6 +16,8 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 
 	"satld/healthcheck"
+	"satld/internal/condition"
+	"satld/internal/loop"
 )
 
 var inTurn = map[string]string{healthcheck.LabelReplaceParallelism: "1"}
@@ -32,16 +35,32 @@ func failingSwitch(b *bench) *atomic.Bool {
 	return bad
 }
 
-// reportedStatus returns what Wait reports about a running task: the text of a temporary
-// error, which the agent stores as Status.Err.
+// failedForHealth reports whether an error is that of a task that was stopped for its health.
+func failedForHealth(err error) bool {
+	return errors.As(err, new(exitError)) && strings.HasPrefix(err.Error(), "unhealthy")
+}
+
+// lastReported has the last result of reportedStatus for each controller.
+var lastReported sync.Map
+
+// reportedStatus waits until the Status.Err of a running task changes, and returns it.
 func reportedStatus(t *testing.T, c exec.Controller) string {
 	t.Helper()
-	err := c.Wait(t.Context())
-	if err == nil || !exec.IsTemporary(err) {
-		t.Fatalf("Wait returned %v, want a temporary error", err)
+	ctx, cancel := context.WithTimeout(t.Context(), time.Hour)
+	defer synctest.Wait() // a withdrawal is reported before it is confirmed
+	defer cancel()
+	go c.Wait(ctx)
+	last, _ := lastReported.LoadOrStore(c, c.(*controller).task().Status.Err)
+	for {
+		cond, text, changed := c.(*controller).Condition(api.TaskStateRunning)
+		if text != last && cond.Stop != condition.Ended {
+			lastReported.Store(c, text)
+			return text
+		}
+		if !loop.Wait(ctx, changed, -1) {
+			t.Fatalf("the status is still %q", text)
+		}
 	}
-	synctest.Wait() // Wait reports a withdrawal before it is confirmed
-	return err.Error()
 }
 
 // An unhealthy task is withdrawn at once, and stopped when the leader allows it
@@ -74,7 +93,7 @@ func TestUnhealthyWaitsForPermission(t *testing.T) {
 			t.Error("the task was stopped without permission")
 		}
 		b.leader.set(true, nil)
-		if err := c.Wait(t.Context()); !errors.Is(err, errUnhealthy) || exec.IsTemporary(err) {
+		if err := c.Wait(t.Context()); !failedForHealth(err) || exec.IsTemporary(err) {
 			t.Errorf("Wait returned unexpected error %v", err)
 		}
 		asked := b.leader.times()
@@ -152,10 +171,10 @@ func TestReplacedWithoutPermission(t *testing.T) {
 				bad.Store(true)
 				err = c.Wait(t.Context())
 			}
-			if took := time.Since(begun); !errors.Is(err, errUnhealthy) || took != 2*time.Second {
+			if took := time.Since(begun); !failedForHealth(err) || took != 2*time.Second {
 				t.Errorf("%s: Wait returned %v after %v", name, err, took)
 			}
-			if tc.leader != nil && tc.leader.times() != 1 {
+			if tc.leader != nil && tc.leader.times() != 2 { // before the stop, and after it
 				t.Errorf("%s: the leader was asked %d times", name, tc.leader.times())
 			}
 		})
@@ -240,7 +259,7 @@ func TestWaitingTaskIsAdopted(t *testing.T) {
 				return
 			}
 			b.leader.set(true, nil)
-			if err := c.Wait(t.Context()); !errors.Is(err, errUnhealthy) {
+			if err := c.Wait(t.Context()); !failedForHealth(err) {
 				t.Errorf("Wait returned unexpected error %v", err)
 			}
 		})
@@ -304,37 +323,23 @@ func TestFailOpenPhases(t *testing.T) {
 	})
 }
 
-// SwarmKit's agent stores what Wait reports as the Err of the RUNNING task, and clears it later. The
-// task still ends as FAILED.
+// A withdrawal is in the condition of the RUNNING task, and no error of Wait. The task still ends as FAILED.
 func TestAgentReportsWithdrawal(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newBench(t, func(b *bench) { b.leader = &fakeLeader{} })
 		defer b.close()
-		bad := failingSwitch(b)
-		task, c := running(t, b, everySecond(2), inTurn)
-		task.DesiredState = api.TaskStateRunning
-		task.Status = api.TaskStatus{State: api.TaskStateRunning, Message: "started"}
-		do := func() error {
-			status, err := exec.Do(t.Context(), task, c)
-			task.Status = *status
-			return err
-		}
-		bad.Store(true)
-		if err := do(); err != exec.ErrTaskRetry || task.Status.State != api.TaskStateRunning || !strings.HasPrefix(task.Status.Err, "withdrawn: unhealthy") {
-			t.Errorf("withdrawn: %v %+v", err, task.Status)
-		}
-		bad.Store(false)
-		if err := do(); err != exec.ErrTaskRetry || task.Status.State != api.TaskStateRunning || task.Status.Err != "" {
-			t.Errorf("back: %v %+v", err, task.Status)
-		}
-		bad.Store(true)
-		if err := do(); err != exec.ErrTaskRetry || task.Status.Err == "" {
-			t.Errorf("withdrawn again: %v %+v", err, task.Status)
+		bad, task := failingSwitch(b), webTask(everySecond(2))
+		task.ServiceAnnotations.Labels = inTurn
+		a := startAgent(t, b, task)
+		a.after(t, 2*time.Second, api.TaskStateRunning)
+		for range 2 {
+			bad.Store(false)
+			a.after(t, time.Second, api.TaskStateRunning)
+			bad.Store(true)
+			a.after(t, 2*time.Second, api.TaskStateRunning, "withdrawn: unhealthy")
 		}
 		b.leader.set(true, nil)
-		if err := do(); err != nil || task.Status.State != api.TaskStateFailed || !strings.HasPrefix(task.Status.Err, "unhealthy") {
-			t.Errorf("replaced: %v %+v", err, task.Status)
-		}
+		a.after(t, time.Second, api.TaskStateFailed, "unhealthy")
 	})
 }
 
@@ -386,36 +391,8 @@ func TestNextPermissionAfterALateOne(t *testing.T) {
 			t.Errorf("asked %d times in 25 s", n)
 		}
 		b.leader.set(true, nil)
-		if err := c.Wait(t.Context()); !errors.Is(err, errUnhealthy) {
+		if err := c.Wait(t.Context()); !failedForHealth(err) {
 			t.Errorf("Wait returned unexpected error %v", err)
-		}
-	})
-}
-
-// A Wait that the agent has abandoned reports nothing about a task that is shut
-// down.
-func TestAbandonedWaitReportsNothing(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		b := newBench(t)
-		defer b.close()
-		b.rt.ignoreTerm = true // so that it ends with 137
-		_, c := running(t, b, nil, nil)
-		ctx, cancel := context.WithCancel(t.Context())
-		left := make(chan error, 1)
-		go func() { left <- c.Wait(ctx) }()
-		synctest.Wait()
-		if err := c.Shutdown(t.Context()); err != nil {
-			t.Fatal(err)
-		}
-		time.Sleep(time.Minute)
-		select {
-		case err := <-left:
-			t.Errorf("Wait returned %v during the shutdown", err)
-		default:
-		}
-		cancel()
-		if err := <-left; !errors.Is(err, context.Canceled) {
-			t.Errorf("Wait returned %v, want context.Canceled", err)
 		}
 	})
 }

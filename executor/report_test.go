@@ -17,6 +17,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"satld/healthcheck"
+	"satld/internal/restart"
 )
 
 // reported returns the report of a task that the leader received.
@@ -45,8 +46,8 @@ func TestReportOfATaskThatNeverPassed(t *testing.T) {
 			b.rt.printed = append(b.rt.printed, fmt.Sprintf("line %d", i))
 		}
 		task := webTask(everySecond(3))
-		task.Annotations.Labels = map[string]string{labelRestarts: "2"}
-		if err := prepared(t, b, task).Start(t.Context()); !errors.Is(err, errUnhealthy) {
+		task.Annotations.Labels = map[string]string{restart.LabelCount: "2"}
+		if err := prepared(t, b, task).Start(t.Context()); !failedForHealth(err) {
 			t.Fatal(err)
 		}
 		synctest.Wait()
@@ -174,7 +175,7 @@ func TestReportIsEventuallySent(t *testing.T) {
 			b.rt.logsHang = true
 			begun := time.Now()
 			c := prepared(t, b, webTask(everySecond(2)))
-			if err := c.Start(t.Context()); !errors.Is(err, errUnhealthy) {
+			if err := c.Start(t.Context()); !failedForHealth(err) {
 				t.Fatal(err)
 			}
 			if took := time.Since(begun); took != 2*time.Second+consoleTimeout {

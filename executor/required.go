@@ -4,15 +4,13 @@ package executor
 
 import (
 	"context"
-	"fmt"
 	"math"
 	"time"
 
 	"satld/healthcheck"
+	"satld/internal/condition"
 	"satld/internal/loop"
-	"satld/internal/reason"
 	"satld/swarmspec"
-	"satld/traffic"
 )
 
 // See docs/health.md, "Required services".
@@ -26,32 +24,7 @@ const (
 )
 
 // Outage is a required service that excuses the failures of a task.
-type Outage struct {
-	Service string // "" if there is none
-	Over    bool   `json:",omitempty"` // it has served again for less than healthcheck.RequiredGrace
-}
-
-// explain adds the outage, if there is one, to a text for Status.Err, which may be empty.
-func (o Outage) explain(text string) string {
-	if o.Service == "" {
-		return text
-	}
-	if text != "" {
-		text += "; "
-	}
-	if o.Over {
-		return fmt.Sprintf("%s%v%s, which has only just come back", text, reason.RequiredDown, o.Service)
-	}
-	return fmt.Sprintf("%s%v%s, which has no serving task", text, reason.RequiredDown, o.Service)
-}
-
-// serviceTable is a traffic system that knows the services of the cluster.
-type serviceTable interface {
-	Availability(service, except string) traffic.Availability
-	HasService(name string) bool
-}
-
-var _ serviceTable = (*traffic.Table)(nil)
+type Outage = condition.Outage
 
 // required returns the services that a task requires, as its labels name them.
 func (r Record) required() []string {
@@ -77,7 +50,7 @@ type requiredView struct {
 	detection time.Duration // the longest time until one that hangs is withdrawn
 }
 
-func viewRequired(table serviceTable, r Record) (v requiredView) {
+func viewRequired(table table, r Record) (v requiredView) {
 	for _, name := range r.required() {
 		name = swarmspec.InStack(r.Stack, name, table.HasService)
 		switch a := table.Availability(name, ""); {
@@ -98,10 +71,7 @@ func viewRequired(table serviceTable, r Record) (v requiredView) {
 // settings of its liveness probe.
 func (s *supervisor) checkRequired(c *Container, live healthcheck.Settings) requiredView {
 	rec, q, now := c.record(), c.requirements(), time.Now()
-	table, ok := s.backends.traffic.(serviceTable)
-	if !ok {
-		return requiredView{}
-	}
+	table := s.backends.table
 	v, outage := viewRequired(table, rec), rec.Outage
 	switch {
 	case v.down != "":

@@ -4,7 +4,6 @@ package executor
 
 import (
 	"context"
-	"errors"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -15,7 +14,6 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 
 	"satld/healthcheck"
-	"satld/internal/reason"
 	"satld/swarmspec"
 	"satld/traffic"
 )
@@ -41,29 +39,35 @@ func (f *fakeTraffic) setService(name string, serving bool) {
 	f.backends[name] = traffic.Backend{ServiceName: name, Serving: serving, Detection: 2 * time.Minute}
 }
 
-// agent calls a controller as SwarmKit's agent does, and keeps the task's status.
+// agent calls a controller as the cluster's agent does, and keeps the task's status.
 type agent struct {
-	status atomic.Pointer[api.TaskStatus]
-	stop   context.CancelFunc
+	c    *controller
+	last atomic.Pointer[api.TaskStatus]
+	stop context.CancelFunc
 }
 
 func runAgent(t *testing.T, c exec.Controller, from api.TaskStatus) *agent {
 	ctx, stop := context.WithCancel(t.Context())
-	a := &agent{stop: stop}
-	a.status.Store(&from)
+	a := &agent{c: c.(*controller), stop: stop}
+	a.last.Store(&from)
 	go func() {
 		for task := (&api.Task{Status: from, DesiredState: api.TaskStateRunning}); ctx.Err() == nil && task.Status.State <= api.TaskStateRunning; {
-			status, err := exec.Do(ctx, task, c)
+			status, _ := exec.Do(ctx, task, c)
 			task.Status = *status
-			if a.status.Store(status); errors.Is(err, exec.ErrTaskRetry) {
-				select {
-				case <-time.After(time.Second):
-				case <-ctx.Done():
-				}
-			}
+			a.last.Store(status)
 		}
 	}()
 	return a
+}
+
+// status returns what the agent would report now.
+func (a *agent) status() api.TaskStatus {
+	s := *a.last.Load()
+	c, text, _ := a.c.Condition(s.State)
+	if c.Put(&s); s.State <= api.TaskStateRunning {
+		s.Err = text
+	}
+	return s
 }
 
 func startAgent(t *testing.T, b *bench, task *api.Task) *agent {
@@ -76,7 +80,7 @@ func (a *agent) restart(t *testing.T, b *bench, task *api.Task) *agent {
 	synctest.Wait()
 	b.close()
 	b.open()
-	task.Status = *a.status.Load()
+	task.Status = a.status()
 	return runAgent(t, controllerOf(t, b, task), task.Status)
 }
 
@@ -85,7 +89,7 @@ func (a *agent) after(t *testing.T, d time.Duration, state api.TaskState, parts 
 	t.Helper()
 	time.Sleep(d)
 	synctest.Wait()
-	s := a.status.Load()
+	s := a.status()
 	ok := s.State == state && (len(parts) > 0 || s.Err == "")
 	for _, part := range parts {
 		ok = ok && strings.Contains(s.Err, part)
@@ -140,7 +144,7 @@ func TestRequiredService(t *testing.T) {
 		b.traffic.setService("shop_db", true)
 		b.traffic.setService("web", true)
 		a.after(t, 28*time.Second, running, dbBack)
-		if text := a.after(t, 19*time.Second, running, "withdrawn"); reason.RequiredDown.In(text) {
+		if text := a.after(t, 19*time.Second, running, "withdrawn"); strings.Contains(text, "not counted") {
 			t.Errorf("still excused: %s", text)
 		}
 		a.after(t, 4*time.Second, failed, "20/20")
@@ -192,7 +196,7 @@ func TestRequiredService(t *testing.T) {
 		a := startAgent(t, b, task)
 		a.after(t, 2*time.Second, running)
 		bad.Store(true)
-		if text := a.after(t, 10*time.Minute, running, "withdrawn"); reason.RequiredDown.In(text) {
+		if text := a.after(t, 10*time.Minute, running, "withdrawn"); strings.Contains(text, "not counted") {
 			t.Errorf("blames a service whose state is unknown: %s", text)
 		}
 	})

@@ -9,6 +9,7 @@ import (
 
 	dockerevents "github.com/docker/docker/api/types/events"
 
+	"satld/executor/internal/stop"
 	"satld/internal/fault"
 	"satld/internal/loop"
 	"satld/jail"
@@ -30,7 +31,7 @@ const (
 func (s *supervisor) restartWhenDue(c *Container) {
 	for s.bg.ctx.Err() == nil {
 		rec, changed := c.watch()
-		if rec.State != Restarting {
+		if rec.State != Restarting || rec.TaskID != "" && !s.awaitTurn(c) {
 			return
 		}
 		if rest := remaining(rec.RestartAt, maxRestartDelay); rest > 0 {
@@ -64,14 +65,25 @@ func (s *supervisor) restart(ctx context.Context, c *Container) error {
 	} else if rec.ManuallyStopped {
 		return s.endRestarts(c)
 	}
-	err := s.startAcquired(ctx, c, nil)
+	var files []jail.File
+	var err error
+	c.mu.Lock()
+	get := c.files
+	c.mu.Unlock()
+	if get != nil {
+		files, err = get(ctx)
+	}
+	if err == nil {
+		err = s.startAcquired(ctx, c, files)
+	}
 	if err == nil || s.bg.ctx.Err() != nil { // the next daemon continues
 		return err
 	}
 	again := true
 	c.change(func(r *Record) {
 		if errors.As(err, new(*jail.StartError)) {
-			again = r.planRestart(0, false, time.Now())
+			r.Alone.Own = r.Alone.Next
+			again = r.planRestart(0, false, time.Now()) || r.planAlone(time.Now())
 		} else {
 			r.delayRestart(time.Now())
 		}
@@ -110,7 +122,7 @@ func (c *Container) willRestart() (bool, <-chan struct{}) {
 
 // stopForClient stops a container because a client asked for it, so that its restart policy does not
 // start it again.
-func (s *supervisor) stopForClient(ctx context.Context, c *Container, o stopOptions) error {
+func (s *supervisor) stopForClient(ctx context.Context, c *Container, o stop.Order) error {
 	waiting, err := s.cancelRestart(ctx, c, true)
 	if err != nil {
 		return err
@@ -122,10 +134,10 @@ func (s *supervisor) stopForClient(ctx context.Context, c *Container, o stopOpti
 	return s.stop(ctx, c, o)
 }
 
-// cancelRestart keeps a container from being restarted, now or, if stop is true, at the end of its
+// cancelRestart keeps a container from being restarted, now or, if always is true, at the end of its
 // current run. It returns false if the container does not wait for a restart.
-func (s *supervisor) cancelRestart(ctx context.Context, c *Container, stop bool) (waiting bool, err error) {
-	if c.keepStopped(stop) != Restarting {
+func (s *supervisor) cancelRestart(ctx context.Context, c *Container, always bool) (waiting bool, err error) {
+	if c.keepStopped(always) != Restarting {
 		return false, nil
 	}
 	if err := c.acquire(ctx); err != nil { // wait for a start in progress
@@ -144,17 +156,20 @@ func (s *supervisor) endRestarts(c *Container) error {
 	err := s.records.advance(c, Exited, nil)
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	if c.rec.TaskID != "" { // a failed attempt has begun a run
+		loop.CloseOnce(c.done)
+	}
 	loop.CloseOnce(c.began) // for clients that wait for the next run or its end
 	c.renewBegan()
 	return err
 }
 
 // keepStopped records that the restart policy must not start the container again: not now or, if
-// stop is true, not at the end of its current run. It returns the container's state.
-func (c *Container) keepStopped(stop bool) State {
+// always is true, not at the end of its current run. It returns the container's state.
+func (c *Container) keepStopped(always bool) State {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.rec.State == Restarting || stop && c.rec.State.Live() {
+	if c.rec.State == Restarting || always && c.rec.State.Live() && c.rec.TaskID == "" {
 		c.rec.ManuallyStopped = true
 		c.changed.Notify()
 	}

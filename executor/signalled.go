@@ -5,6 +5,8 @@ package executor
 import (
 	"syscall"
 	"time"
+
+	"satld/executor/internal/stop"
 )
 
 // asksToStop reports whether a signal has no other meaning to the container than a stop.
@@ -31,7 +33,7 @@ func (r Record) endedBySignal() bool {
 	if r.Signal == 0 {
 		return false
 	}
-	prompt := r.Finished.Sub(r.SignalAt) <= max(finite(r.grace()), DefaultGrace)
+	prompt := r.Finished.Sub(r.SignalAt) <= max(stop.Finite(r.grace()), DefaultGrace)
 	clean := r.ExitCode == 0 || r.ExitCode == 128+int(r.Signal)
 	if r.asksToStop(r.Signal) {
 		return prompt || clean

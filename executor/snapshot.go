@@ -8,6 +8,7 @@ import (
 	"github.com/docker/docker/api/types/container"
 
 	"satld/healthcheck"
+	"satld/internal/condition"
 	"satld/network"
 
 	"satld/swarmspec"
@@ -60,6 +61,7 @@ type Snapshot struct {
 	ReadySettings *healthcheck.Settings
 	Outage        Outage // of a required service, which excuses its failures
 
+	Condition condition.Condition // whether it serves, and why not
 	// Serving means that it gets new connections; otherwise NotServing says why it does not.
 	Serving    bool
 	NotServing string
@@ -67,7 +69,8 @@ type Snapshot struct {
 	// is healthy, and the service fails open.
 	FailOpen bool
 
-	unreadable bool // its record is, so that it may not be what it seems
+	ended      string // why its last run has failed
+	unreadable bool   // its record is, so that it may not be what it seems
 }
 
 // CreateRequest holds the parameters of `docker create`. An empty name is replaced by a random
@@ -95,7 +98,7 @@ func (a *containerAPI) snapshot(c *Container) Snapshot {
 		unreadable: r.unreadable != nil,
 		ID:         r.ID, Name: r.Name, Aliases: r.aliases(), Image: r.Image, ImageID: r.ImageID, Created: r.Created,
 		State: r.State, Started: r.Started, Finished: r.Finished, ExitCode: r.ExitCode, OOMKilled: r.OOMKilled,
-		Error: r.Error, Pid: pid, RestartCount: r.Restarts,
+		Error: r.Error, Pid: pid, RestartCount: r.Restarts + int(r.Alone.Own.Count), Condition: a.backends.condition(r),
 		TaskID: r.TaskID, ServiceID: r.ServiceID, ServiceName: r.ServiceName, NodeID: r.NodeID, Slot: r.Slot,
 		Config: r.Config, HostConfig: r.HostConfig, Ports: r.Ports, Args: r.Args,
 		Endpoints: r.Endpoints, Networks: a.networks.Attachments(r.runtimeID()), HostNetwork: r.Host,
@@ -125,6 +128,9 @@ func (a *containerAPI) snapshot(c *Container) Snapshot {
 	}
 	s.Standby = r.Canary == swarmspec.CanaryStandby
 	s.Serving = s.NotServing == ""
+	if err := r.endError(); err != nil {
+		s.ended = err.Error()
+	}
 	s.FailOpen = a.backends.failsOpen(r)
 	return s
 }

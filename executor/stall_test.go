@@ -4,7 +4,6 @@ package executor
 
 import (
 	"context"
-	"errors"
 	"path/filepath"
 	"sync/atomic"
 	"testing"
@@ -79,7 +78,7 @@ func TestVerdictOnAStalledDisk(t *testing.T) {
 			t.Errorf("the record was written although the disk hangs: %+v", r)
 		}
 		goOn()
-		if err := <-ended; !errors.Is(err, errUnhealthy) {
+		if err := <-ended; !failedForHealth(err) {
 			t.Errorf("Wait returned unexpected error %v", err)
 		}
 		synctest.Wait()

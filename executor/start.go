@@ -280,20 +280,16 @@ func (s *supervisor) started(ctx context.Context, c *Container, pid int, at time
 	}
 	s.backends.update(publishCtx, c)
 	cancel()
-	waits := rec.replaceable() && s.needsPermission(rec)
-	stops := rec.Phase.stops() || rec.replaceable() && !waits
-	if policy.Probed && !stops {
+	if rec.Phase.stops() {
+		log.Info("continuing interrupted stop")
+		c.mu.Lock()
+		c.orders = append(c.orders, rec.recordedStop())
+		c.mu.Unlock()
+		loop.Nudge(c.wake)
+	} else if policy.Probed {
 		s.probes.start(c, policy, pid, adopted)
 	}
 	s.bg.Go(func() { s.supervise(c, rec.runtimeID()) })
-	switch {
-	case stops:
-		log.Info("continuing interrupted stop")
-		s.bg.Go(func() { s.resumeStop(c) })
-	case waits:
-		log.Info("task still waiting to be replaced", "reason", rec.Reason)
-		s.requestReplacement(c)
-	}
 	return nil
 }
 
@@ -313,7 +309,9 @@ func (s *supervisor) recordStart(c *Container, pid int, at time.Time, adopted bo
 		if !adopted {
 			r.Boot, r.Error = s.boot, "" // an earlier start may have failed
 		}
-		r.ExitCode = 0
+		if r.ExitCode = 0; before == Restarting {
+			r.Alone.Own = r.Alone.Next
+		}
 		if policy.GatesRunning {
 			r.initVerdicts(policy)
 		} else {

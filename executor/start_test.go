@@ -9,8 +9,10 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/moby/swarmkit/v2/api"
+
 	"satld/healthcheck"
-	"satld/internal/reason"
+	"satld/internal/condition"
 	"satld/jail"
 )
 
@@ -92,7 +94,7 @@ func TestRootAndNetworksInParallel(t *testing.T) {
 	})
 }
 
-// A report makes the agent pause for a second, which must not delay a task that passes soon.
+// Clients show the report as an error, which a task that passes soon does not need.
 func TestLongStartIsReportedLate(t *testing.T) {
 	for _, passes := range []bool{true, false} {
 		synctest.Test(t, func(t *testing.T) {
@@ -104,10 +106,15 @@ func TestLongStartIsReportedLate(t *testing.T) {
 			if !passes {
 				b.rt.probe = func(string) (int, string) { return 1, "not yet" }
 			}
-			begun := time.Now()
-			err := prepared(t, b, task).Start(t.Context())
-			if passes && err != nil || !passes && (!reason.LongStart.Caused(err) || time.Since(begun) != longStartAfter) {
-				t.Errorf("with a probe that passes: %t: %v after %v", passes, err, time.Since(begun))
+			a := startAgent(t, b, task)
+			if passes {
+				a.after(t, longStartAfter, api.TaskStateRunning)
+				return
+			}
+			a.after(t, longStartAfter-1, api.TaskStateStarting)
+			a.after(t, 1, api.TaskStateStarting, condition.TextStartLimit)
+			if limit := healthcheck.ReportedStart(&api.Task{Status: a.status()}); limit < time.Hour {
+				t.Errorf("the leader allows %v", limit)
 			}
 		})
 	}

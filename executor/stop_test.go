@@ -11,7 +11,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/docker/docker/api/types/container"
 	"github.com/moby/swarmkit/v2/agent/exec"
 	"github.com/moby/swarmkit/v2/api"
 
@@ -340,26 +339,5 @@ func TestStartingTaskIsNotDrained(t *testing.T) {
 			t.Errorf("Shutdown returned %v after %v, want nil at once", err, time.Since(begun))
 		}
 		<-ended
-	})
-}
-
-// If the clock was set back, a stop that an earlier daemon began takes no
-// longer than a complete one.
-func TestStopAfterClockSetBack(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		for _, c := range []struct{ by, grace, want time.Duration }{
-			{4 * time.Second, 10 * time.Second, 4 * time.Second},
-			{time.Hour, 10 * time.Second, 10 * time.Second},
-			{-time.Hour, 10 * time.Second, 0},
-			{time.Hour, -1, time.Hour}, // without a limit
-		} {
-			r := Record{Config: new(container.Config), HostConfig: new(container.HostConfig), Phase: phaseStopping, StopGrace: c.grace, StopBy: time.Now().Add(c.by)}
-			if got := r.recordedStop().grace; got != c.want {
-				t.Errorf("%+v: the remaining grace is %v", c, got)
-			}
-		}
-		if got := remaining(time.Now().Add(time.Hour), 5*time.Second); got != 5*time.Second {
-			t.Errorf("the remaining drain is %v, want 5s", got)
-		}
 	})
 }

@@ -125,7 +125,7 @@ func TestStopCommand(t *testing.T) {
 		"hangs in an endless grace period": {time.Hour, 0, func(ctx context.Context, b *bench, c exec.Controller) error {
 			b.rt.ignoreTerm = false
 			return stop(-1)(ctx, b, c)
-		}, endlessCommand + time.Second, "command, kill 15", "-1 not finished after 10m0s: cut"},
+		}, 10*time.Minute + time.Second, "command, kill 15", "-1 not finished after 10m0s: cut"},
 		"paused": {0, 0, func(ctx context.Context, b *bench, c exec.Controller) error {
 			if err := b.node.Pause(ctx, id); err != nil {
 				return err

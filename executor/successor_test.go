@@ -8,6 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"satld/executor/internal/stop"
 	"satld/internal/loop"
 )
 
@@ -23,13 +24,13 @@ func (l laggingTraffic) AnnounceStop(ctx context.Context, _ string) error {
 }
 
 func TestTaskServesUntilAllNodesKnowItsSuccessor(t *testing.T) {
-	for lag, want := range map[time.Duration]time.Duration{3 * time.Second: 3 * time.Second, time.Hour: successorWait} {
+	for lag, want := range map[time.Duration]time.Duration{3 * time.Second: 3 * time.Second, time.Hour: stop.AnnounceLimit} {
 		synctest.Test(t, func(t *testing.T) {
 			b := newBench(t)
 			defer b.close()
 			c := startedTask(t, b, webTask(nil))
 			synctest.Wait()
-			c.(*controller).executor.backends.traffic = laggingTraffic{b.traffic, lag}
+			c.(*controller).executor.backends.table = laggingTraffic{b.traffic, lag}
 			stopped := make(chan error)
 			go func() { stopped <- c.Shutdown(t.Context()) }()
 			time.Sleep(want - time.Millisecond)

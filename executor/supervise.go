@@ -5,25 +5,42 @@ package executor
 import (
 	"context"
 	"fmt"
+	"sync/atomic"
 	"time"
 
+	"satld/executor/internal/stop"
+	"satld/internal/loop"
 	"satld/jail"
 )
 
-// supervise watches one run of a container until all its processes have ended.
+// run is the state of the goroutine that owns one run of a container. It alone acts on verdicts, asks the
+// leader, and takes the steps of a stop. What may block for long runs beside it, and sends it the outcome.
+type run struct {
+	*supervisor
+	c    *Container
+	ctx  context.Context // ends with the process
+	done <-chan struct{}
+
+	stop         stop.State
+	interrupt    context.CancelFunc // ends the stop's action
+	outcome      <-chan stop.Event  // of that action
+	commandEnded chan struct{}      // nil until the stop command begins
+	unreported   atomic.Bool        // it is stopped for its health, and the report of that is still to be collected
+
+	answer     <-chan answer    // to the request for a replacement
+	askAgain   <-chan time.Time // after that
+	leaderless time.Time        // since when these requests have failed
+}
+
+// supervise owns one run of a container until all its processes have ended.
 func (s *supervisor) supervise(c *Container, id string) {
-	type ended struct {
-		exit jail.Exit
-		err  error
-	}
-	end := make(chan ended, 1)
-	go func() {
-		exit, err := s.runtime.Wait(s.bg.ctx, id)
-		end <- ended{exit, err}
-	}()
 	ctx, cancel := context.WithCancel(s.bg.ctx)
 	defer cancel()
-	gone := s.processGone(ctx, id)
+	_, done := c.run()
+	r := &run{supervisor: s, c: c, ctx: ctx, done: done, interrupt: func() {}}
+	var exit jail.Exit
+	var err error
+	ended, gone := loop.Go(func() { exit, err = s.runtime.Wait(s.bg.ctx, id) }), s.processGone(ctx, id)
 	live, _ := c.record().settings()
 	for {
 		var recheck <-chan time.Time
@@ -32,29 +49,39 @@ func (s *supervisor) supervise(c *Container, id string) {
 			s.checkRequired(c, live)
 			recheck = time.After(requiredInterval)
 		}
+		r.requestReplacement(rec)
 		select {
 		case <-changed:
 		case <-recheck:
+		case <-r.askAgain:
+			r.askAgain = nil
+		case a := <-r.answer:
+			r.answered(a)
+		case e := <-r.outcome:
+			if ctx.Err() == nil {
+				r.step(e)
+			}
 		case <-gone:
 			gone = nil
 			s.endTraffic(c, time.Now())
-		case <-c.verdicts:
-			if all := c.takeVerdicts(); len(all) > 0 {
-				s.handleVerdicts(c, all)
+		case <-c.wake:
+			verdicts, orders := c.takeMail()
+			if len(verdicts) > 0 {
+				s.handleVerdicts(c, verdicts)
 			}
-		case e := <-end:
-			if s.bg.ctx.Err() != nil {
+			for _, o := range orders {
+				r.step(o)
+			}
+		case <-ended:
+			if cancel(); s.bg.ctx.Err() != nil {
 				return
 			}
-			if e.err != nil {
-				s.log.with(c.record()).Error("exit status lost", "err", e.err)
-				c.setError(fmt.Sprintf("exit status lost: %v", e.err))
-				e.exit = unknownExit
+			if err != nil {
+				s.log.with(rec).Error("exit status lost", "err", err)
+				c.setError(fmt.Sprintf("exit status lost: %v", err))
+				exit = unknownExit
 			}
-			s.handleExit(c, id, e.exit)
-			return
-		case <-s.bg.ctx.Done():
-			<-end
+			s.handleExit(c, id, exit)
 			return
 		}
 	}

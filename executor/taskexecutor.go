@@ -5,6 +5,7 @@ package executor
 import (
 	"context"
 	"maps"
+	"reflect"
 	"runtime"
 	"slices"
 	"strings"
@@ -15,7 +16,6 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 
 	"satld/image"
-	"satld/internal/keylock"
 	"satld/internal/platform"
 	"satld/jail"
 )
@@ -30,7 +30,6 @@ type taskExecutor struct {
 	runsLinux     atomic.Bool   // see platforms
 	filterProblem func() string // see Config.FilterProblem
 	source        *imageSource
-	publishing    keylock.Locks // by subscription to logs
 	registry      *registry
 	records       *recordStore
 	operator      *operatorState
@@ -133,10 +132,8 @@ func (e *taskExecutor) updateLabels(c *Container, t *api.Task) bool {
 	before := c.rec
 	err := c.rec.setServiceLabels(t.ServiceAnnotations.Labels)
 	c.rec.setTaskLabels(t.Annotations.Labels)
-	same := before.Unready == c.rec.Unready && before.InRollout == c.rec.InRollout && before.Restarts == c.rec.Restarts &&
-		before.Canary == c.rec.Canary && before.Drain == c.rec.Drain && before.DrainFollows == c.rec.DrainFollows &&
-		before.FailOpen == c.rec.FailOpen && before.NotReadyNames == c.rec.NotReadyNames && before.ReplaceLimited == c.rec.ReplaceLimited &&
-		before.Requires == c.rec.Requires && slices.Equal(before.Ports, c.rec.Ports)
+	c.rec.Alone.assign(t)
+	same := reflect.DeepEqual(before, c.rec)
 	if !same {
 		c.changed.Notify()
 	}
@@ -153,7 +150,19 @@ func (e *taskExecutor) updateLabels(c *Container, t *api.Task) bool {
 		log.Info("operator changed readiness of task", "ready", !rec.Unready)
 	}
 	e.records.saveAsync(c)
-	return rec.State.Live()
+	before.Alone = rec.Alone // which does not concern its traffic
+	return rec.State.Live() && !reflect.DeepEqual(before, rec)
+}
+
+// Sweep stops and removes the containers of tasks that are not assigned to this node, in the background.
+func (e *taskExecutor) Sweep(assigned func(taskID string) bool) {
+	for _, c := range e.registry.all() {
+		if rec := c.record(); rec.TaskID != "" && !rec.Discarded && !assigned(rec.TaskID) {
+			e.log.with(rec).Info("removing task that is no longer assigned to this node")
+			e.records.updateAsync(c, func(r *Record) { r.Discarded = true })
+			e.bg.Go(func() { e.supervisor.resumeDiscard(c) })
+		}
+	}
 }
 
 // Configure applies this node's object from the store: the overlay networks that it is in, and

@@ -13,8 +13,8 @@ import (
 	"github.com/docker/go-units"
 	"github.com/moby/swarmkit/v2/api"
 
+	"satld/internal/condition"
 	"satld/internal/platform"
-	"satld/internal/reason"
 	"satld/jail"
 )
 
@@ -57,7 +57,7 @@ func (e *taskExecutor) updateLimits(ctx context.Context, c *Container, t *api.Ta
 	if err != nil {
 		if ctx.Err() == nil { // otherwise the next daemon tries again
 			log.Warn("cannot change the limits of a running task", "err", err)
-			c.change(func(r *Record) { r.limitsRefused = reason.LimitsRefused.String() + err.Error() })
+			c.change(func(r *Record) { r.limitsRefused = condition.TextLimitsRefused + err.Error() })
 		}
 		return
 	}

@@ -8,10 +8,10 @@ import (
 	"testing"
 	"testing/synctest"
 
+	"satld/internal/condition"
+
 	"github.com/docker/docker/api/types/container"
 	"github.com/moby/swarmkit/v2/api"
-
-	"satld/internal/reason"
 )
 
 // A task that cannot get new limits keeps serving with the old ones, and reports that until its spec has them again.
@@ -49,14 +49,14 @@ func TestRefusedLimits(t *testing.T) {
 				if c.want == "" {
 					return
 				}
-				if err := ctl.Wait(t.Context()); !reason.LimitsRefused.Caused(err) || !strings.Contains(err.Error(), c.want) {
-					t.Errorf("status %v, want %q", err, c.want)
+				if got, text, _ := ctl.(*controller).Condition(api.TaskStateRunning); got.Cause != condition.LimitsRefused || !strings.Contains(text, c.want) {
+					t.Errorf("status %v, want %q", text, c.want)
 				}
 				if err := ctl.Update(t.Context(), task); err != nil {
 					t.Fatal(err)
 				}
-				if err := ctl.Wait(t.Context()); err == nil || err.Error() != "" {
-					t.Errorf("status %v with the old limits, want an empty one", err)
+				if _, text, _ := ctl.(*controller).Condition(api.TaskStateRunning); text != "" {
+					t.Errorf("status %q with the old limits, want an empty one", text)
 				}
 			})
 		})

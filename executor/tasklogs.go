@@ -52,9 +52,6 @@ func (c *controller) Logs(ctx context.Context, publisher exec.LogPublisher, opti
 			attributes = append(attributes, api.LogAttr{Key: name, Value: value})
 		}
 	}
-	// The tasks of a subscription share a gRPC stream, which allows only one sender at a time: with
-	// a slow reader, others could wait forever. SwarmKit identifies it only by its cancellation.
-	subscription := fmt.Sprintf("%p", ctx.Done())
 	return c.executor.containers.Logs(ctx, c.id, q, func(line jail.LogLine) error {
 		at, err := gogotypes.TimestampProto(line.Time)
 		if err != nil {
@@ -64,7 +61,6 @@ func (c *controller) Logs(ctx context.Context, publisher exec.LogPublisher, opti
 		if line.Stream == "stderr" {
 			m.Stream = api.LogStreamStderr
 		}
-		defer c.executor.publishing.Lock(subscription)()
 		return publisher.Publish(ctx, m)
 	})
 }

@@ -81,6 +81,7 @@ func taskRecord(t *api.Task, spec *api.ContainerSpec) (Record, error) {
 	}
 	r.HostConfig = taskHostConfig(t, spec)
 	r.setTaskLabels(t.Annotations.Labels)
+	r.Alone.assign(t)
 	_, err := r.probe() // with invalid settings the task would run unprobed
 	return r, err
 }

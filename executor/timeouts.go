@@ -4,6 +4,8 @@ package executor
 
 import (
 	"time"
+
+	"satld/executor/internal/stop"
 )
 
 const (
@@ -15,9 +17,8 @@ const (
 	entryTimeout = 30 * time.Second
 	// probeStopTimeout is how long a stop waits for a running probe to end.
 	probeStopTimeout = 2 * time.Second
-	// killTimeout is how long a stop waits for a killed container to end before it returns an
-	// error. The container is still supervised then.
-	killTimeout = 10 * time.Second
+	// killTimeout bounds the removal of a run's processes.
+	killTimeout = stop.KillLimit
 	// slowDiskAfter is how long a stop waits for its record to be saved before it logs a
 	// warning.
 	slowDiskAfter = time.Second

@@ -5,19 +5,12 @@ package executor
 import (
 	"cmp"
 	"context"
-	"errors"
-	"time"
 
 	dockerevents "github.com/docker/docker/api/types/events"
 
 	"satld/healthcheck"
 	"satld/internal/loop"
-	"satld/internal/reason"
 )
-
-// errUnhealthy marks the failure of a task that was stopped for its health. Such a task is
-// FAILED even if it exits with 0 on its stop signal.
-var errUnhealthy = errors.New(reason.Unhealthy.String())
 
 // handleVerdicts sends a Docker event for each change of verdict, in order, and acts on the
 // decisive one of each probe. A container serves while all its probes admit it.
@@ -141,31 +134,12 @@ func (s *supervisor) withdrawUnhealthy(c *Container, reason string) {
 	s.log.with(c.record()).Warn("task unhealthy: withdrawn", "reason", reason)
 }
 
-// replaceUnhealthy withdraws an unhealthy task from traffic and stops it. The stop waits for the leader's permission.
-// The task is then FAILED, and the restart policy of its service decides what follows.
+// replaceUnhealthy withdraws an unhealthy container from traffic until it is stopped: see run.requestReplacement.
+// A task is then FAILED, and the restart policy of its service decides what follows.
 func (s *supervisor) replaceUnhealthy(c *Container, reason string) {
-	begun := time.Now()
-	waits := s.needsPermission(c.record())
-	s.records.updateAsync(c, func(r *Record) {
-		if waits {
-			r.markReplaceable(reason)
-		} else {
-			r.beginStop(r.plannedStop().withoutDrain(), reason)
-		}
-	})
-	log := s.log.with(c.record())
-	s.backends.update(s.bg.ctx, c)
-	if waits {
-		log.Warn("task unhealthy: withdrawn, waiting to be replaced", "reason", reason)
-		s.requestReplacement(c)
-		return
+	s.records.updateAsync(c, func(r *Record) { r.markReplaceable(reason) })
+	if rec := c.record(); s.needsPermission(rec) {
+		s.backends.update(s.bg.ctx, c)
+		s.log.with(rec).Warn("task unhealthy: withdrawn, waiting to be replaced", "reason", reason)
 	}
-	log.Warn("task unhealthy: withdrawn, stopping", "reason", reason, "withdrawn_in", time.Since(begun).String())
-	s.bg.Go(func() { s.stopUnhealthy(c) })
-}
-
-// stopUnhealthy collects the report of an unhealthy task, and then stops the task.
-func (s *supervisor) stopUnhealthy(c *Container) {
-	s.reports.reportFailure(c, "")
-	s.resumeStop(c)
 }

@@ -3,7 +3,6 @@
 package executor
 
 import (
-	"errors"
 	"reflect"
 	"strings"
 	"sync"
@@ -29,7 +28,7 @@ func TestUnhealthyIsWithdrawnThenStoppedThenFailed(t *testing.T) {
 		bad.Store(true)
 		begun := time.Now()
 		err := c.Wait(t.Context())
-		if !errors.Is(err, errUnhealthy) {
+		if !failedForHealth(err) {
 			t.Fatalf("Wait returned %v, want an unhealthy error although it exited 0", err)
 		}
 		if took := time.Since(begun); took != 3*time.Second {
@@ -101,7 +100,7 @@ func TestPassAfterTheVerdictIsTooLate(t *testing.T) {
 				}
 			}
 		})
-		if err := c.Wait(t.Context()); !errors.Is(err, errUnhealthy) || !strings.Contains(err.Error(), "3/3") {
+		if err := c.Wait(t.Context()); !failedForHealth(err) || !strings.Contains(err.Error(), "3/3") {
 			t.Errorf("Wait returned %v, want the failed probes that led to the verdict", err)
 		}
 		close(stop)
@@ -127,7 +126,7 @@ func TestPassQueuedAfterTheVerdictIsTooLate(t *testing.T) {
 		if err == nil {
 			err = c.Wait(t.Context())
 		}
-		if !errors.Is(err, errUnhealthy) || !strings.Contains(err.Error(), "2/2") {
+		if !failedForHealth(err) || !strings.Contains(err.Error(), "2/2") {
 			t.Errorf("ended with %v, want the failed probes that led to the verdict", err)
 		}
 	})
@@ -142,7 +141,7 @@ func TestUnhealthyIsKilledAfterItsGrace(t *testing.T) {
 		c := prepared(t, b, webTask(everySecond(2)))
 		begun := time.Now()
 		err := c.Start(t.Context())
-		if !errors.Is(err, errUnhealthy) {
+		if !failedForHealth(err) {
 			t.Fatalf("Start of a task that never becomes healthy returned %v", err)
 		}
 		if took := time.Since(begun); took != 4*time.Second {

@@ -44,6 +44,7 @@ type Volumes interface {
 
 // containerVolumes gives containers their volumes.
 type containerVolumes struct {
+	lister  volumeLister
 	store   Volumes
 	images  Images
 	records *recordStore
@@ -64,12 +65,10 @@ func (r Record) volumes() (list []MountPoint) {
 
 // mountsOfAll returns a mount of every volume, for a container that may have any of them.
 func (v *containerVolumes) mountsOfAll() (mounts []MountPoint) {
-	if store, ok := v.store.(interface{ List() []volume.Volume }); ok {
-		for _, vol := range store.List() {
-			var m MountPoint
-			m.Type, m.Name = mount.TypeVolume, vol.Name
-			mounts = append(mounts, m)
-		}
+	for _, vol := range v.lister.List() {
+		var m MountPoint
+		m.Type, m.Name = mount.TypeVolume, vol.Name
+		mounts = append(mounts, m)
 	}
 	return mounts
 }

@@ -5,14 +5,13 @@ package healthcheck
 import (
 	"cmp"
 	"fmt"
-	"strings"
 	"time"
+
+	"satld/internal/condition"
 
 	"github.com/docker/docker/api/types/container"
 	v1 "github.com/google/go-containerregistry/pkg/v1"
 	"github.com/moby/swarmkit/v2/api"
-
-	"satld/internal/reason"
 )
 
 // Inherit returns a healthcheck, which may be nil, with the image's values where neither it nor a
@@ -107,15 +106,10 @@ func LongStart(t *api.Task, p Policy) string {
 	if assumed, err := Resolve(SpecOf(t)); err != nil || p.StartTimeout <= assumed.StartTimeout {
 		return ""
 	}
-	return reason.LongStart.String() + p.StartTimeout.String()
+	return condition.TextStartLimit + p.StartTimeout.String()
 }
 
-// ReportedStart returns the time that LongStart has put into a task's status, or 0.
+// ReportedStart returns the longer start that a task's node has reported, or 0.
 func ReportedStart(t *api.Task) time.Duration {
-	text, reported := strings.CutPrefix(t.Status.Err, reason.LongStart.String())
-	d, err := time.ParseDuration(text)
-	if !reported || err != nil {
-		return 0
-	}
-	return min(d, maxStartTimeout)
+	return min(condition.Of(t).StartLimit, maxStartTimeout)
 }

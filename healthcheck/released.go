@@ -155,7 +155,7 @@ func AttemptTimeout(h Health, s Settings, started, now time.Time) time.Duration 
 // Expire returns the health of a container that has reached its start limit after a failed probe.
 func Expire(h Health, s Settings) Health { return expire(h, s) }
 
-// The texts of reason.Withdrawn and reason.MachineRestarted.
+// The texts of package condition.
 const (
 	Withdrawn        = "withdrawn: "
 	MachineRestarted = "the machine restarted"

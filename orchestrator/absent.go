@@ -66,13 +66,10 @@ func (a absencePlanner) succeeds(o, t *api.Task) bool {
 
 // lostVolume reports whether a later task may have written to a volume that an absent one has open.
 func (s *snapshot) lostVolume(sl *slot, t *api.Task) bool {
-	return sharesVolume(t) && slices.ContainsFunc(sl.tasks, func(o *api.Task) bool {
+	return swarmspec.SharesVolume(t) && slices.ContainsFunc(sl.tasks, func(o *api.Task) bool {
 		return newestFirst(o, t) < 0 && o.NodeID != t.NodeID && o.DesiredState >= api.TaskStateRunning && o.Status.State >= api.TaskStateAssigned
 	})
 }
-
-// sharesVolume reports whether a task has named volumes, and its successor can mount them on another node.
-func sharesVolume(t *api.Task) bool { return hasNamedVolume(t) && len(VolumeMounts(&t.Spec)) == 0 }
 
 // reinstate gives an absent task its slot back. It removes all successors, because the newest task of
 // a slot has its restart budget, and counts their failures.
@@ -104,8 +101,8 @@ func (a absencePlanner) takeBudget(t, successor *api.Task) {
 			delete(t.Annotations.Labels, key)
 		}
 	}
-	if used := tallyOf(successor); used.count > tallyOf(t).count && sameVersion(version, SpecVersion(t)) {
-		used.write(t)
+	if used := tallyOf(successor); used.Count > tallyOf(t).Count && sameVersion(version, SpecVersion(t)) {
+		writeTally(used, t)
 	}
 }
 

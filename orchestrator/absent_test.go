@@ -77,7 +77,7 @@ func TestSuccessorStaysIfTheMachineHasRestarted(t *testing.T) {
 
 func TestReinstatedTaskInheritsTheBudget(t *testing.T) {
 	neverPasses := func(*api.Task) script { return script{start: -1, lives: time.Second} }
-	withAbsentTask(t, restart(2, 1, 0), neverPasses, func(s *sim, old *api.Task) {
+	withAbsentTask(t, withRestarts(2, 1, 0), neverPasses, func(s *sim, old *api.Task) {
 		s.up(old.NodeID)
 		s.awaitServing("v1", 1)
 		s.fail(old)

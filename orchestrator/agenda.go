@@ -11,6 +11,7 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
+	"satld/internal/condition"
 	"satld/internal/limits"
 	"satld/internal/loop"
 	"satld/internal/storepeek"
@@ -74,7 +75,7 @@ func (n *news) note(event events.Event) {
 
 // repeats reports whether an update of a running task is a report of its node that says nothing new.
 func repeats(old, t *api.Task) bool {
-	return !t.Status.AppliedAt.Equal(old.Status.AppliedAt) && t.Status.Err == old.Status.Err
+	return !t.Status.AppliedAt.Equal(old.Status.AppliedAt) && condition.Same(t.Status, old.Status)
 }
 
 // concerned returns n.services with those that the changed nodes concern: global services, and those

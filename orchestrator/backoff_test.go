@@ -7,6 +7,8 @@ import (
 	"testing"
 	"time"
 
+	"satld/internal/restart"
+
 	"github.com/moby/swarmkit/v2/api"
 )
 
@@ -38,7 +40,7 @@ func (s *sim) failAndWait(text string) (time.Duration, string) {
 
 func TestBackoffDoublesAndResets(t *testing.T) {
 	simulate(t, 1, func(s *sim) {
-		s.create(simSpec(1, restart(0, 10, 0)))
+		s.create(simSpec(1, withRestarts(0, 10, 0)))
 		s.awaitServing("v1", 1)
 		s.change(labels(LabelMaxDelay, "4m", LabelResetAfter, "2m")) // applies to the running task
 		time.Sleep(time.Second)
@@ -64,11 +66,11 @@ func TestBackoffDoublesAndResets(t *testing.T) {
 }
 
 func TestBackoffSpreadsTasks(t *testing.T) {
-	p := policy{delay: time.Second, backoff: Backoff{Max: 100 * time.Second}}
+	p := restart.Policy{Delay: time.Second, Backoff: Backoff{Max: 100 * time.Second}}
 	fifths := map[time.Duration]int{}
 	for range 1000 {
 		id := (&snapshot{}).taskOf(&api.Service{}, slotKey{}, false).ID
-		fifths[(p.backoff.Max-p.delayAfter(id, 1<<63))/(5*time.Second)]++
+		fifths[(p.Backoff.Max-p.DelayAfter(id, 1<<63))/(5*time.Second)]++
 	}
 	for fifth := range time.Duration(5) {
 		if len(fifths) != 5 || fifths[fifth] < 100 {
@@ -81,7 +83,7 @@ const excuse = "; not counted: requires db, which has no serving task"
 
 func TestExcusedFailuresSpendNothing(t *testing.T) {
 	simulate(t, 1, func(s *sim) {
-		s.create(simSpec(1, func(spec *api.ServiceSpec) { restart(1, 2, 0)(spec); labels(LabelMaxDelay, "1m")(spec) }))
+		s.create(simSpec(1, func(spec *api.ServiceSpec) { withRestarts(1, 2, 0)(spec); labels(LabelMaxDelay, "1m")(spec) }))
 		s.failAndWait("task: non-zero exit (1)") // the whole budget
 		for range 5 {
 			if got, _ := s.failAndWait("task: non-zero exit (1)" + excuse); got > 2200*time.Millisecond {

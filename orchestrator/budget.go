@@ -9,131 +9,52 @@ import (
 	"time"
 
 	"github.com/moby/swarmkit/v2/api"
-	swarm "github.com/moby/swarmkit/v2/manager/orchestrator"
 
+	"satld/internal/condition"
 	"satld/internal/reason"
+	"satld/internal/restart"
 )
 
-// DefaultDelay is the restart delay of a spec that sets none, as in SwarmKit.
-// An explicit 0 means no delay.
-const DefaultDelay = 5 * time.Second
-
-// MaxWindowed is the highest MaxAttempts that works together with a window,
-// because each task carries the times of its slot's failures. Higher values are
-// treated as this one.
-const MaxWindowed = 1024
-
-// policy is a restart policy with defaults applied.
-type policy struct {
-	condition api.RestartPolicy_RestartCondition
-	delay     time.Duration
-	max       uint64        // 0: unlimited
-	window    time.Duration // 0: the lifetime of the spec version
-	backoff   Backoff
-}
-
-func policyOf(t *api.Task) policy {
-	p := policy{condition: swarm.RestartCondition(t), delay: DefaultDelay, backoff: BackoffOf(t.ServiceAnnotations.Labels)}
-	r := t.Spec.Restart
-	if r == nil {
-		return p
-	}
-	p.delay = duration(r.Delay, DefaultDelay)
-	p.max = r.MaxAttempts
-	p.window = duration(r.Window, 0)
-	if p.window > 0 {
-		p.max = min(p.max, MaxWindowed)
-	}
-	return p
-}
+// DefaultDelay is the restart delay of a spec that sets none.
+const DefaultDelay = restart.DefaultDelay
 
 // endReason returns the value of LabelEnd for a task that ended, or "" if the
 // policy allows a successor. It does not look at the budget.
-func (p policy) endReason(t *api.Task) string {
+func endReason(p restart.Policy, t *api.Task) string {
 	switch {
-	case p.condition == api.RestartOnNone:
+	case p.Allows(t.Status.State == api.TaskStateCompleted):
+		return ""
+	case p.Condition == api.RestartOnNone:
 		return "none"
-	case p.condition == api.RestartOnFailure && t.Status.State == api.TaskStateCompleted:
-		return "complete"
 	}
-	return ""
+	return "complete"
 }
 
-// tally counts what is used of a slot's restart budget. Each task hands it to
-// its successor, in labels.
-type tally struct {
-	count uint64      // replacements caused by failures
-	times []time.Time // of the failures that the window still needs
-	inRow uint64      // failures since a task last ran long enough to reset the back-off
+// tallyOf returns what is used of a task's budget: by its predecessors, and by its node without a leader.
+func tallyOf(t *api.Task) restart.Tally {
+	return restart.TallyOf(t.Annotations.Labels).And(condition.Of(t).Restarts)
 }
 
-func tallyOf(t *api.Task) tally {
-	return tally{count: labelNumber(t, LabelCount), times: labelTimes(t), inRow: labelNumber(t, labelInRow)}
-}
-
-// used returns how many attempts count at a given time: those whose failure
-// lies within the window, or all if the policy has no window.
-func (t tally) used(p policy, at time.Time) uint64 {
-	if p.window == 0 {
-		return t.count
+func writeTally(t restart.Tally, to *api.Task) {
+	if t.Count > 0 {
+		setLabel(to, LabelCount, strconv.FormatUint(t.Count, 10))
 	}
-	used := uint64(0)
-	for _, failure := range t.times {
-		if failure.After(at.Add(-p.window)) {
-			used++
-		}
+	if t.InRow > 0 {
+		setLabel(to, labelInRow, strconv.FormatUint(t.InRow, 10))
 	}
-	return used
-}
-
-// exhausted reports whether a failure at a given time allows no further
-// attempt.
-func (t tally) exhausted(p policy, at time.Time) bool {
-	return p.max > 0 && t.used(p, at) >= p.max
-}
-
-// plus returns the tally after one more attempt, caused by a failure at a given
-// time.
-func (t tally) plus(p policy, at time.Time) tally {
-	out := tally{count: t.count + 1}
-	if p.backoff.Max > 0 {
-		out.inRow = t.inRow + 1
-	}
-	if p.max == 0 || p.window == 0 {
-		return out
-	}
-	for _, failure := range t.times {
-		if failure.After(at.Add(-p.window)) {
-			out.times = append(out.times, failure)
-		}
-	}
-	out.times = append(out.times, at)
-	if extra := len(out.times) - MaxWindowed; extra > 0 {
-		out.times = out.times[extra:]
-	}
-	return out
-}
-
-func (t tally) write(to *api.Task) {
-	if t.count > 0 {
-		setLabel(to, LabelCount, strconv.FormatUint(t.count, 10))
-	}
-	if t.inRow > 0 {
-		setLabel(to, labelInRow, strconv.FormatUint(t.inRow, 10))
-	}
-	if len(t.times) > 0 {
-		setLabel(to, LabelTimes, formatTimes(t.times))
+	if len(t.Times) > 0 {
+		setLabel(to, LabelTimes, formatTimes(t.Times))
 	}
 }
 
 // describeBudget describes a used-up budget: "3 attempts in 1m".
-func describeBudget(p policy) string {
-	text := fmt.Sprintf("%d attempts", p.max)
-	if p.max == 1 {
+func describeBudget(p restart.Policy) string {
+	text := fmt.Sprintf("%d attempts", p.Max)
+	if p.Max == 1 {
 		text = "1 attempt"
 	}
-	if p.window > 0 {
-		text += " in " + shortDuration(p.window)
+	if p.Window > 0 {
+		text += " in " + shortDuration(p.Window)
 	}
 	return text
 }
@@ -154,14 +75,10 @@ func shortDuration(d time.Duration) string {
 // its budget is exhausted.
 const exhaustedReason = "restart budget exhausted"
 
-// markedExhausted reports whether a task's error has the note that its slot's budget is exhausted.
-func markedExhausted(t *api.Task) bool { return reason.BudgetExhausted.In(t.Status.Err) }
-
-// markExhausted adds the note.
-func markExhausted(t *api.Task) {
-	if !markedExhausted(t) {
-		t.Status.Err = strings.TrimPrefix(fmt.Sprintf("%s %v%s)", t.Status.Err, reason.BudgetExhausted, label(t, LabelExhausted)), " ")
-	}
+// markExhausted returns a task's error with the note that its slot's budget is exhausted.
+func markExhausted(t *api.Task) string {
+	note := fmt.Sprintf("%v%s)", reason.BudgetExhausted, label(t, LabelExhausted))
+	return strings.TrimSpace(strings.TrimSpace(strings.TrimSuffix(t.Status.Err, note)) + " " + note)
 }
 
 // Exhausted reports whether a task is the last of a slot whose restart budget
@@ -196,10 +113,10 @@ func BudgetOf(service *api.Service, tasks []*api.Task, now time.Time) []SlotBudg
 		if last == nil {
 			continue
 		}
-		p, t := policyOf(last), tallyOf(last)
+		p, t := restart.PolicyOf(last), tallyOf(last)
 		b := SlotBudget{
 			Slot: sl.key.number, NodeID: sl.key.node, TaskID: last.ID,
-			Used: t.used(p, now), Total: t.count, Max: p.max, Window: p.window,
+			Used: t.Used(p, now), Total: t.Count, Max: p.Max, Window: p.Window,
 		}
 		if b.Reason, b.Exhausted = Exhausted(last); b.Exhausted {
 			b.Used = max(b.Used, b.Max) // an exhausted budget does not recover with time

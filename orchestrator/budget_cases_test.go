@@ -8,6 +8,8 @@ import (
 	"testing"
 	"time"
 
+	"satld/internal/restart"
+
 	gogotypes "github.com/gogo/protobuf/types"
 	"github.com/moby/swarmkit/v2/api"
 	"github.com/moby/swarmkit/v2/manager/state/store"
@@ -15,7 +17,7 @@ import (
 
 // Cases of testdata/cases/budget.yaml that have no table, and related rules.
 
-func restart(attempts uint64, delay, window int) func(*api.ServiceSpec) {
+func withRestarts(attempts uint64, delay, window int) func(*api.ServiceSpec) {
 	return func(spec *api.ServiceSpec) {
 		spec.Task.Restart = &api.RestartPolicy{Condition: api.RestartOnAny, MaxAttempts: attempts, Delay: seconds(delay), Window: seconds(window)}
 	}
@@ -34,42 +36,42 @@ func (s *sim) last() *api.Task {
 // TestTally checks that the times of failures are kept only if there is a
 // window, and no more of them than it needs.
 func TestTally(t *testing.T) {
-	policy := func(attempts uint64, window int) policy {
+	policy := func(attempts uint64, window int) restart.Policy {
 		x := &api.Task{}
 		x.Spec.Restart = &api.RestartPolicy{MaxAttempts: attempts, Window: seconds(window)}
-		return policyOf(x)
+		return restart.PolicyOf(x)
 	}
-	if p := policy(5000, 0); p.max != 5000 {
-		t.Errorf("without a window: got %d attempts", p.max)
+	if p := policy(5000, 0); p.Max != 5000 {
+		t.Errorf("without a window: got %d attempts", p.Max)
 	}
 	p := policy(5000, 60)
-	if p.max != MaxWindowed {
-		t.Errorf("with a window: got %d attempts", p.max)
+	if p.Max != MaxWindowed {
+		t.Errorf("with a window: got %d attempts", p.Max)
 	}
 	for _, without := range []struct{ attempts, window int }{{0, 60}, {3, 0}, {0, 0}} {
-		if got := (tally{}).plus(policy(uint64(without.attempts), without.window), epoch); got.count != 1 || len(got.times) != 0 {
+		if got := (restart.Tally{}).Plus(policy(uint64(without.attempts), without.window), epoch); got.Count != 1 || len(got.Times) != 0 {
 			t.Errorf("attempts and window %+v: times are kept without need: %+v", without, got)
 		}
 	}
 	// A failure counts until it is as old as the window.
-	one := (tally{}).plus(p, epoch)
+	one := (restart.Tally{}).Plus(p, epoch)
 	for age, used := range map[time.Duration]uint64{0: 1, time.Minute - 1: 1, time.Minute: 0} {
-		if got := one.used(p, epoch.Add(age)); got != used {
+		if got := one.Used(p, epoch.Add(age)); got != used {
 			t.Errorf("after %v: %d attempts count as used", age, got)
 		}
-		if got := one.plus(p, epoch.Add(age)); got.count != 2 || len(got.times) != 1+int(used) {
+		if got := one.Plus(p, epoch.Add(age)); got.Count != 2 || len(got.Times) != 1+int(used) {
 			t.Errorf("after %v: %+v", age, got)
 		}
 	}
-	var many tally
+	var many restart.Tally
 	for i := range MaxWindowed + 1 {
-		many = many.plus(p, epoch.Add(time.Duration(i)))
-		if i < MaxWindowed && len(many.times) != i+1 {
-			t.Fatalf("%d times are kept after %d failures", len(many.times), i+1)
+		many = many.Plus(p, epoch.Add(time.Duration(i)))
+		if i < MaxWindowed && len(many.Times) != i+1 {
+			t.Fatalf("%d times are kept after %d failures", len(many.Times), i+1)
 		}
 	}
-	if len(many.times) != MaxWindowed || many.times[0] != epoch.Add(1) || !many.exhausted(p, epoch.Add(MaxWindowed)) {
-		t.Errorf("%d times are kept, the first is %v", len(many.times), many.times[0])
+	if len(many.Times) != MaxWindowed || many.Times[0] != epoch.Add(1) || !many.Exhausted(p, epoch.Add(MaxWindowed)) {
+		t.Errorf("%d times are kept, the first is %v", len(many.Times), many.Times[0])
 	}
 }
 
@@ -82,7 +84,7 @@ func TestExhaustedWithoutError(t *testing.T) {
 			d.lives, d.complete = time.Second, true
 			return d
 		})
-		s.create(simSpec(1, restart(1, 0, 0)))
+		s.create(simSpec(1, withRestarts(1, 0, 0)))
 		time.Sleep(time.Minute)
 		s.newLeader()
 		time.Sleep(time.Minute)
@@ -103,7 +105,7 @@ func TestExhaustedWithoutError(t *testing.T) {
 func TestBudget5(t *testing.T) {
 	simulate(t, 1, func(s *sim) {
 		s.setScript(failsAfter(time.Millisecond))
-		s.create(simSpec(1, restart(0, 0, 0)))
+		s.create(simSpec(1, withRestarts(0, 0, 0)))
 		s.await(2*time.Hour, "1000 failures", func() bool { return s.watch.made(1) > 1000 })
 		time.Sleep(time.Second)
 		if n := len(s.tasks()); n > 6 {
@@ -120,7 +122,7 @@ func TestBudget5(t *testing.T) {
 // counts (case budget-6).
 func TestBudget6(t *testing.T) {
 	simulate(t, 2, func(s *sim) {
-		s.create(simSpec(10, restart(2, 1, 0)))
+		s.create(simSpec(10, withRestarts(2, 1, 0)))
 		s.awaitServing("v1", 10)
 		before := ids(s.serving())
 		for range 5 {
@@ -204,7 +206,7 @@ func TestBudget7(t *testing.T) {
 func TestSecondFailureInTheDelay(t *testing.T) {
 	simulate(t, 1, func(s *sim) {
 		s.setScript(func(*api.Task) script { return script{prepare: 10 * time.Millisecond, reject: "No such image"} })
-		s.create(simSpec(1, restart(0, 10, 0)))
+		s.create(simSpec(1, withRestarts(0, 10, 0)))
 		time.Sleep(10 * time.Minute)
 		made := s.watch.made(1)
 		if made < 55 || made > 62 {
@@ -234,8 +236,8 @@ func TestDelays(t *testing.T) {
 	}{
 		{"unset", func(spec *api.ServiceSpec) { spec.Task.Restart.Delay = nil }, 5 * time.Second},
 		{"no policy", func(spec *api.ServiceSpec) { spec.Task.Restart = nil }, 5 * time.Second},
-		{"zero", restart(0, 0, 0), 0},
-		{"a minute", restart(0, 60, 0), time.Minute},
+		{"zero", withRestarts(0, 0, 0), 0},
+		{"a minute", withRestarts(0, 60, 0), time.Minute},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			simulate(t, 1, func(s *sim) {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/moby/swarmkit/v2/api"
 
+	"satld/internal/condition"
 	"satld/internal/loop"
 	"satld/internal/reason"
 	"satld/swarmspec"
@@ -29,7 +30,7 @@ func isCanary(t *api.Task) bool { return swarmspec.CanaryOf(t) != swarmspec.NoCa
 
 // sound reports whether a task serves, or would if it were not a canary.
 func sound(t *api.Task) bool {
-	return serving(t) || t.Status.State == api.TaskStateRunning && isCanary(t) && reason.CanaryStandby.In(t.Status.Err)
+	return serving(t) || t.Status.State == api.TaskStateRunning && isCanary(t) && condition.Of(t).Traffic() == condition.Standby
 }
 
 func (s *snapshot) canaryPhase() canaryPhase {
@@ -151,7 +152,7 @@ func (r rolloutPlanner) healthySince() (at time.Time) {
 		return time.Time{}
 	}
 	for _, t := range tasks {
-		if reason.CanaryFailing.In(t.Status.Err) {
+		if condition.Of(t).Streak {
 			return time.Time{}
 		}
 		began := since(t)

@@ -11,6 +11,7 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
+	"satld/internal/condition"
 	"satld/internal/reason"
 	"satld/swarmspec"
 )
@@ -163,12 +164,12 @@ func TestAutomaticPromotion(t *testing.T) {
 		s.image("v2")
 		s.awaitServing("v2", 2)
 		x := s.servingOf("v2")[0]
-		for _, text := range []string{reason.CanaryFailing.String(), "", "withdrawn: unhealthy", "", reason.CanaryFailing.String()} {
+		for _, text := range []string{condition.TextStreak, "", "withdrawn: unhealthy", "", condition.TextStreak} {
 			time.Sleep(4 * time.Minute)
 			s.reportMessage(x, text)
 		}
 		time.Sleep(time.Hour)
-		if err := s.promote(); err == nil || !reason.CanaryFailing.Caused(err) {
+		if err := s.promote(); err == nil || !strings.Contains(err.Error(), condition.TextStreak) {
 			s.t.Errorf("promotion of a failing canary: %v", err)
 		}
 		s.expectOld(old)

@@ -6,6 +6,8 @@ import (
 	"slices"
 	"time"
 
+	"satld/internal/restart"
+
 	"github.com/moby/swarmkit/v2/api"
 )
 
@@ -92,7 +94,7 @@ func atMostNow(t *api.Task, now time.Time, nth int) *api.Task {
 // the clock was set back, or by a leader whose clock was ahead.
 func dueAt(t *api.Task, now time.Time) time.Time {
 	at := labelTime(t, LabelDue)
-	if p := policyOf(t); at.Add(-clockSkew).After(now.Add(max(p.delay, p.backoff.Max))) {
+	if p := restart.PolicyOf(t); at.Add(-clockSkew).After(now.Add(max(p.Delay, p.Backoff.Max))) {
 		return time.Time{}
 	}
 	return at

@@ -85,7 +85,7 @@ func TestClockSetBackInARollout(t *testing.T) {
 // within its budget.
 func TestClockSetBackInAWindow(t *testing.T) {
 	simulate(t, 1, func(s *sim) {
-		s.create(simSpec(1, restart(3, 0, 60)))
+		s.create(simSpec(1, withRestarts(3, 0, 60)))
 		s.awaitServing("v1", 1)
 		fail := func(n int) {
 			for range n {
@@ -123,7 +123,7 @@ func TestTimesInTheFuture(t *testing.T) {
 		x.Spec = service.Spec.Task
 		x.Status.AppliedAt = x.Meta.CreatedAt
 		setLabel(x, LabelExhausted, "3 attempts")
-		markExhausted(x)
+		x.Status.Err = markExhausted(x)
 		setLabel(x, LabelGranted, formatTime(epoch.Add(time.Hour)))
 		setLabel(x, LabelStopped, formatTime(epoch.Add(time.Hour)))
 		setLabel(x, LabelTimes, formatTimes([]time.Time{epoch.Add(-time.Second), epoch.Add(time.Hour)}))

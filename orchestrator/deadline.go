@@ -9,8 +9,8 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 
 	"satld/healthcheck"
+	"satld/internal/condition"
 	"satld/internal/loop"
-	"satld/internal/reason"
 	"satld/swarmspec"
 )
 
@@ -68,7 +68,7 @@ func (sl *slot) startDeadline(t *api.Task, now time.Time) (at time.Time, limit t
 	switch {
 	case t.Status.State < api.TaskStateAssigned && t.Status.Err != "":
 		limit = PendingLimit
-	case t.Status.State == api.TaskStatePreparing && reason.GettingImage.In(t.Status.Err):
+	case t.Status.State == api.TaskStatePreparing && condition.Of(t).Cause == condition.GettingImage:
 		begin, limit = loop.Later(begin, since(t)), PrepareLimit
 	case t.Status.State < api.TaskStateReady:
 		limit = PrepareLimit
@@ -78,7 +78,7 @@ func (sl *slot) startDeadline(t *api.Task, now time.Time) (at time.Time, limit t
 		begin, limit = loop.Later(begin, since(t)), PrepareLimit
 	case t.Status.State == api.TaskStateStarting:
 		begin, limit = since(t), startLimit(t)
-	case withdrawnForHealth(t):
+	case condition.Of(t).Unhealthy():
 		begin, limit = since(t), WithdrawnLimit
 	default:
 		return time.Time{}, 0

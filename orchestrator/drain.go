@@ -14,6 +14,8 @@ import (
 
 	"satld/internal/loop"
 	"satld/internal/reason"
+	"satld/internal/restart"
+	"satld/swarmspec"
 )
 
 // windowShare limits the monitoring window of one move to 1/windowShare of the drain's
@@ -70,7 +72,7 @@ func (d drainPlanner) wantsStandIn(sl *slot, t *api.Task) bool {
 
 // overlaps reports whether a task and its stand-in may run at the same time.
 func (d drainPlanner) overlaps(t *api.Task) bool {
-	return !hasNamedVolume(t) && !hasHostPort(t) && (d.replicas() > 1 || d.config().startFirst)
+	return !swarmspec.HasNamedVolume(t) && !hasHostPort(t) && (d.replicas() > 1 || d.config().startFirst)
 }
 
 // advance lets stand-ins take over, and removes those that failed or are not needed any more.
@@ -149,7 +151,7 @@ func (d drainPlanner) begin() (changes []Change, next time.Time) {
 			if len(sl.standIns) > 0 || !d.wantsStandIn(sl, t) || d.replacedAnyway(sl, t) {
 				continue
 			}
-			if retry := labelTime(t, labelStandInFailed).Add(max(policyOf(t).delay, DefaultDelay)); retry.After(d.now) {
+			if retry := labelTime(t, labelStandInFailed).Add(max(restart.PolicyOf(t).Delay, DefaultDelay)); retry.After(d.now) {
 				next = earliest(next, retry)
 				continue
 			}
@@ -182,7 +184,7 @@ func standsIn(t *api.Task) bool { return label(t, labelStandIn) != "" }
 // has completed, can.
 func (s *snapshot) standInFailed(t *api.Task) bool {
 	if ended(t) {
-		return t.Status.State != api.TaskStateCompleted || policyOf(t).endReason(t) == ""
+		return t.Status.State != api.TaskStateCompleted || endReason(restart.PolicyOf(t), t) == ""
 	}
 	return s.nodeLost(t)
 }

@@ -122,11 +122,6 @@ func vacating(tx store.ReadTx, nodes map[string]*api.Node) map[string]bool {
 
 // hasNamedVolume reports whether a task mounts a volume that its successor would mount too,
 // such as one on a file server.
-func hasNamedVolume(t *api.Task) bool {
-	c := t.Spec.GetContainer()
-	return c != nil && slices.ContainsFunc(c.Mounts, func(m api.Mount) bool { return m.Type == api.MountTypeVolume && m.Source != "" })
-}
-
 func hasHostPort(t *api.Task) bool {
 	return t.Endpoint != nil && slices.ContainsFunc(t.Endpoint.Ports, func(p *api.PortConfig) bool { return p.PublishMode == api.PublishModeHost })
 }

@@ -180,7 +180,7 @@ func TestDrainRetriesFailedSuccessor(t *testing.T) {
 		"cannot be prepared":    {1, 0, script{reject: "No such image"}, "No such image"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			simulateDrain(t, c.replicas, restart(1, 0, 0), func(s *sim) {
+			simulateDrain(t, c.replicas, withRestarts(1, 0, 0), func(s *sim) {
 				s.setScript(func(*api.Task) script { return c.script })
 				s.drain("n1")
 				s.awaitReport("waiting: a successor on another node failed: " + c.reason)

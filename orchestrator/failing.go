@@ -7,8 +7,9 @@ import (
 
 	"github.com/moby/swarmkit/v2/api"
 
+	"satld/internal/condition"
 	"satld/internal/loop"
-	"satld/internal/reason"
+	"satld/internal/restart"
 )
 
 // StableAfter is how long a task must run after failures for its slot to have recovered.
@@ -25,7 +26,7 @@ func EndedByItself(t *api.Task) bool {
 
 // Served reports whether a task that has ended by itself was RUNNING before, so that it had passed its probe.
 func Served(t *api.Task) bool {
-	return t.Status.State == api.TaskStateCompleted || reason.Started.In(t.Status.Message)
+	return t.Status.State == api.TaskStateCompleted || condition.Of(t).Passed()
 }
 
 // FailingSince returns when the series of failures began that a task ends or follows. It returns the
@@ -44,7 +45,7 @@ func FailingSince(t *api.Task) time.Time {
 }
 
 // RestartsCompleted reports whether a task's policy replaces it even after exit code 0.
-func RestartsCompleted(t *api.Task) bool { return policyOf(t).condition == api.RestartOnAny }
+func RestartsCompleted(t *api.Task) bool { return restart.PolicyOf(t).Condition == api.RestartOnAny }
 
 // StartedAt returns when a task was due to start. Unlike Since, it stays when the daemon of its node restarts.
 func StartedAt(t *api.Task) time.Time { return loop.Later(createdAt(t), labelTime(t, LabelDue)) }

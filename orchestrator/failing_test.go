@@ -41,7 +41,7 @@ func TestFailingSince(t *testing.T) {
 func TestCrashLoopKeepsItsBeginning(t *testing.T) {
 	simulate(t, 1, func(s *sim) {
 		s.setScript(failsAfter(time.Second))
-		s.create(simSpec(1, restart(0, 5, 0)))
+		s.create(simSpec(1, withRestarts(0, 5, 0)))
 		begun := time.Now()
 		s.await(time.Hour, "10 failures", func() bool { return s.watch.made(1) > 10 })
 		s.newLeader()

@@ -10,6 +10,7 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 
 	"satld/healthcheck"
+	"satld/internal/restart"
 	"satld/swarmspec"
 )
 
@@ -19,13 +20,13 @@ import (
 const (
 	// LabelCount is how many tasks of this slot were replaced because they
 	// failed, since the spec changed. Absent means 0.
-	LabelCount = "satl.restart.count"
+	LabelCount = restart.LabelCount
 	// LabelTimes lists the times of those failures that lie within the policy's
 	// window: Unix milliseconds, oldest first, separated by commas. It is
 	// absent without a window.
-	LabelTimes = "satl.restart.times"
+	LabelTimes = restart.LabelTimes
 	// labelInRow is how many failures in a row the back-off has counted in this slot.
-	labelInRow = "satl.restart.in-a-row"
+	labelInRow = restart.LabelInRow
 	// LabelDue is the earliest time at which a task in desired state READY may
 	// start: the failure of its predecessor plus the restart delay.
 	LabelDue = "satl.restart.due"
@@ -118,12 +119,4 @@ func formatTimes(times []time.Time) string {
 	return strings.Join(fields, ",")
 }
 
-func labelTimes(t *api.Task) []time.Time {
-	var out []time.Time
-	for field := range strings.FieldsFuncSeq(label(t, LabelTimes), func(r rune) bool { return r == ',' }) {
-		if ms, err := strconv.ParseInt(field, 10, 64); err == nil {
-			out = append(out, time.UnixMilli(ms).UTC())
-		}
-	}
-	return out
-}
+func labelTimes(t *api.Task) []time.Time { return restart.TallyOf(t.Annotations.Labels).Times }

@@ -135,14 +135,14 @@ func (s *snapshot) mayGoLast(t *api.Task) bool {
 	case s.scaledToZero(), label(t, LabelVolumeLost) != "":
 		return true
 	case liveness.Absent(t):
-		return sharesVolume(t)
+		return swarmspec.SharesVolume(t)
 	case drained && !s.drainEnd(t, s.now).After(s.now):
 		return true
 	case s.outdated[t.ID] && s.replacesAllAtOnce(t):
 		return true
 	case drained && s.replicas() == 1 && !(drainPlanner{s}).overlaps(t):
 		return true
-	case drained && s.lingers(t) && !hasHostPort(t) && !hasNamedVolume(t):
+	case drained && s.lingers(t) && !hasHostPort(t) && !swarmspec.HasNamedVolume(t):
 		return false // its stand-in starts first
 	}
 	mainstays, _ := s.mainstays()

@@ -15,6 +15,7 @@ import (
 	"github.com/moby/swarmkit/v2/manager/state/store"
 	"pgregory.net/rapid"
 
+	"satld/internal/restart"
 	"satld/raft"
 )
 
@@ -54,7 +55,7 @@ func drawView(t *rapid.T) View {
 			c.Order, c.FailureAction = order.Draw(t, "order"), action.Draw(t, "action")
 			c.Parallelism = uint64(rapid.IntRange(0, 2).Draw(t, "parallelism"))
 		}
-		restart(uint64(rapid.IntRange(0, 2).Draw(t, "attempts")), rapid.IntRange(0, 9).Draw(t, "delay"), rapid.IntRange(0, 20).Draw(t, "window"))(spec)
+		withRestarts(uint64(rapid.IntRange(0, 2).Draw(t, "attempts")), rapid.IntRange(0, 9).Draw(t, "delay"), rapid.IntRange(0, 20).Draw(t, "window"))(spec)
 		if rapid.IntRange(0, 3).Draw(t, "global") == 0 {
 			global(spec)
 		}
@@ -136,8 +137,8 @@ func TestPlansConverge(t *testing.T) {
 				why = append(why, c.Reason)
 				for _, x := range c.Create {
 					made[slotKey{x.Slot, x.NodeID}]++
-					if p := policyOf(x); p.max > 0 && p.window == 0 && tallyOf(x).count > p.max {
-						t.Fatalf("attempt %d of %d", tallyOf(x).count, p.max)
+					if p := restart.PolicyOf(x); p.Max > 0 && p.Window == 0 && tallyOf(x).Count > p.Max {
+						t.Fatalf("attempt %d of %d", tallyOf(x).Count, p.Max)
 					}
 				}
 				v = v.with(c)
@@ -156,7 +157,7 @@ func TestPlansConverge(t *testing.T) {
 func TestUnknownOutcome(t *testing.T) {
 	for _, change := range []bool{false, true} {
 		simulate(t, 1, func(s *sim) {
-			s.create(simSpec(1, restart(3, 0, 0)))
+			s.create(simSpec(1, withRestarts(3, 0, 0)))
 			s.awaitServing("v1", 1)
 			s.prop.mu.Lock()
 			unknown := 3

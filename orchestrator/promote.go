@@ -8,8 +8,8 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
+	"satld/internal/condition"
 	"satld/internal/fault"
-	"satld/internal/reason"
 	"satld/swarmspec"
 )
 
@@ -70,7 +70,7 @@ func Promote(tx store.Tx, serviceID string, now time.Time) error {
 		return fault.Conflict("service %s cannot be promoted: it has no canaries while it is scaled to 0", name)
 	}
 	for _, p := range r.progress {
-		if p.new != nil && (!sound(p.new) || reason.CanaryFailing.In(p.new.Status.Err)) {
+		if p.new != nil && (!sound(p.new) || condition.Of(p.new).Streak) {
 			return fault.Conflict("service %s cannot be promoted: a canary is not healthy: %s", name, describe(p.new))
 		}
 	}

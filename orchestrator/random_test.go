@@ -62,7 +62,7 @@ func randomSpec(rng *rand.Rand) api.ServiceSpec {
 	return simSpec(uint64(1+rng.IntN(6)), func(spec *api.ServiceSpec) {
 		order := pick(rng, api.UpdateConfig_STOP_FIRST, api.UpdateConfig_START_FIRST)
 		spec.Update, spec.Rollback = randomConfig(rng, order), randomConfig(rng, order)
-		restart(pick(rng, uint64(0), 0, 1, 3), rng.IntN(4), pick(rng, 0, 0, 30))(spec)
+		withRestarts(pick(rng, uint64(0), 0, 1, 3), rng.IntN(4), pick(rng, 0, 0, 30))(spec)
 		spec.Task.Restart.Condition = pick(rng, api.RestartOnAny, api.RestartOnAny, api.RestartOnFailure)
 		switch rng.IntN(8) {
 		case 0, 1:

@@ -13,7 +13,7 @@ import (
 )
 
 // relabelPlanner keeps healthcheck.LiveLabels and those of the back-off up to date in running tasks, whose
-// copy of them counts. It leaves starting tasks for later, because an update interrupts their agent.
+// copy of them counts. It leaves starting tasks for later, because an update interrupts their start.
 type relabelPlanner struct{ *snapshot }
 
 func (r relabelPlanner) plan() (changes []Change, next time.Time) {

@@ -5,6 +5,8 @@ package orchestrator
 import (
 	"time"
 
+	"satld/internal/restart"
+
 	"github.com/moby/swarmkit/v2/api"
 )
 
@@ -14,3 +16,17 @@ import (
 //
 // Deprecated: use DelayText.
 func Waits(t *api.Task, now time.Time) string { return DelayText(t, now) }
+
+// Constants of package restart.
+const (
+	LabelMaxDelay     = restart.LabelMaxDelay
+	LabelResetAfter   = restart.LabelResetAfter
+	DefaultResetAfter = restart.DefaultResetAfter
+	MaxWindowed       = restart.MaxWindowed
+)
+
+// Backoff is how the restart delay of a service grows.
+type Backoff = restart.Backoff
+
+// BackoffOf reads the labels of a service.
+func BackoffOf(labels map[string]string) Backoff { return restart.BackoffOf(labels) }

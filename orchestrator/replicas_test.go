@@ -135,7 +135,7 @@ func TestGlobal(t *testing.T) {
 			t.Helper()
 			s.await(time.Minute, fmt.Sprint("it serves on ", nodes), func() bool { return slices.Equal(s.nodesOf(), nodes) })
 		}
-		s.create(simSpec(0, func(spec *api.ServiceSpec) { global(spec); restart(1, 0, 0)(spec) }))
+		s.create(simSpec(0, func(spec *api.ServiceSpec) { global(spec); withRestarts(1, 0, 0)(spec) }))
 		at("n1", "n2", "n3")
 		s.availability("n1", api.NodeAvailabilityDrain)
 		at("n2", "n3")
@@ -223,7 +223,7 @@ func TestEnforcer(t *testing.T) {
 		}
 		s.create(simSpec(2, func(spec *api.ServiceSpec) {
 			spec.Task.Placement = &api.Placement{Constraints: []string{"node.labels.web==yes"}}
-			restart(1, 0, 0)(spec)
+			withRestarts(1, 0, 0)(spec)
 		}))
 		s.awaitServing("v1", 2)
 		s.node("n1", func(n *api.Node) { n.Spec.Annotations.Labels = nil })

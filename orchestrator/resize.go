@@ -11,7 +11,7 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
-	"satld/internal/reason"
+	"satld/internal/condition"
 	"satld/internal/storepeek"
 )
 
@@ -52,7 +52,7 @@ func (r resizePlanner) plan() (changes []Change, next time.Time) {
 // restoreLimits returns the task with its previous limits if its node has refused the new ones, or else nil.
 // The task is then outdated, and if it ends before the rollout reaches it, its successor gets limits that work.
 func restoreLimits(t *api.Task) *api.Task {
-	if !reason.LimitsRefused.In(t.Status.Err) {
+	if condition.Of(t).Cause != condition.LimitsRefused {
 		return nil
 	}
 	var previous taskLimits

@@ -7,10 +7,10 @@ import (
 	"testing"
 	"time"
 
+	"satld/internal/condition"
+
 	"github.com/moby/swarmkit/v2/api"
 	"github.com/moby/swarmkit/v2/manager/state/store"
-
-	"satld/internal/reason"
 )
 
 func resources(limit, reservation int64) *api.ResourceRequirements {
@@ -90,7 +90,7 @@ func TestRefusedLimits(t *testing.T) {
 				for _, id := range before[:2] {
 					s.update(func(tx store.Tx) error {
 						t := store.GetTask(tx, id)
-						t.Status.Err = reason.LimitsRefused.String() + "too low"
+						t.Status.Err = condition.TextLimitsRefused + "too low"
 						return store.UpdateTask(tx, t)
 					})
 				}

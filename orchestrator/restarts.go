@@ -7,9 +7,11 @@ import (
 
 	"github.com/moby/swarmkit/v2/api"
 
+	"satld/internal/condition"
 	"satld/internal/liveness"
 	"satld/internal/loop"
-	"satld/internal/reason"
+	"satld/internal/restart"
+	"satld/swarmspec"
 )
 
 // restartPlanner gives each task that ended or lost its node one successor, and
@@ -45,9 +47,9 @@ func (r restartPlanner) plan() (changes []Change, next time.Time) {
 		}
 		// A node that repeats its report overwrites the note about the budget.
 		if last := sl.last(); last != nil && ended(last) && last.DesiredState > api.TaskStateRunning {
-			if _, ok := Exhausted(last); ok && !markedExhausted(last) {
+			if _, ok := Exhausted(last); ok && last.Status.Err != markExhausted(last) {
 				last = last.Copy()
-				markExhausted(last)
+				last.Status.Err = markExhausted(last)
 				changes = append(changes, Change{Reason: "restore note about the restart budget", Update: []*api.Task{last}})
 			}
 		}
@@ -120,8 +122,8 @@ func (r restartPlanner) replace(sl *slot, t *api.Task) Change {
 func (r restartPlanner) restart(sl *slot, t *api.Task) Change {
 	old := stop(t, r.now)
 	change := Change{Reason: "task ended", Update: []*api.Task{old}}
-	p, used, at := policyOf(t), r.used(t), since(t)
-	end := p.endReason(t)
+	p, used, at := restart.PolicyOf(t), r.used(t), since(t)
+	end := endReason(p, t)
 	counts := !excused(t) || end != "" // a rollout must not go on from a slot that stays empty
 	failedInRollout := counts && r.recordOutcome(sl, old, end == "complete")
 	switch {
@@ -131,14 +133,14 @@ func (r restartPlanner) restart(sl *slot, t *api.Task) Change {
 		// The slot stays empty for now.
 	case end != "":
 		setLabel(old, LabelEnd, end)
-	case counts && used.exhausted(p, at):
+	case counts && used.Exhausted(p, at):
 		setLabel(old, LabelExhausted, describeBudget(p))
-		markExhausted(old)
+		old.Status.Err = markExhausted(old)
 		change.Reason = exhaustedReason
 	default:
-		delay := p.delay
+		delay := p.Delay
 		if counts {
-			delay, used = p.delayAfter(t.ID, used.inRow), used.plus(p, at)
+			delay, used = p.DelayAfter(t.ID, used.InRow), used.Plus(p, at)
 		}
 		next := r.addSuccessor(&change, sl, old, used, loop.Later(at, dueAt(t, r.now)).Add(delay))
 		if began := FailingSince(t); EndedByItself(t) && !began.IsZero() {
@@ -149,24 +151,27 @@ func (r restartPlanner) restart(sl *slot, t *api.Task) Change {
 }
 
 // used returns what counts against the budget of a task's successor. A new spec
-// starts with a full budget.
-func (r restartPlanner) used(t *api.Task) tally {
+// starts with a full budget, less the restarts of a node without a leader since then.
+func (r restartPlanner) used(t *api.Task) restart.Tally {
 	if !r.outdated[t.ID] && !sameVersion(SpecVersion(t), r.Service.SpecVersion) {
-		return tally{}
+		if own := condition.Of(t).Restarts; own.Last.After(swarmspec.Time(r.Service.Meta.UpdatedAt)) {
+			return own
+		}
+		return restart.Tally{}
 	}
 	used, until := tallyOf(t), r.now
 	if ended(t) {
 		until = since(t)
 	}
-	if Served(t) && until.Sub(StartedAt(t)) >= policyOf(t).backoff.ResetAfter {
-		used.inRow = 0
+	if Served(t) && until.Sub(StartedAt(t)) >= restart.PolicyOf(t).Backoff.ResetAfter {
+		used.InRow = 0
 	}
 	return used
 }
 
 // addSuccessor adds to a change the task that follows old in its slot: its stand-in, or else
 // a new one, and returns it. Unless it runs already, it starts when due.
-func (r restartPlanner) addSuccessor(change *Change, sl *slot, old *api.Task, used tally, due time.Time) *api.Task {
+func (r restartPlanner) addSuccessor(change *Change, sl *slot, old *api.Task, used restart.Tally, due time.Time) *api.Task {
 	t := sl.standInFor(old)
 	if t != nil && !r.standInFailed(t) {
 		t = promote(t)
@@ -175,7 +180,7 @@ func (r restartPlanner) addSuccessor(change *Change, sl *slot, old *api.Task, us
 		t = r.hold(r.again(old, sl.key))
 		change.Create = append(change.Create, t)
 	}
-	used.write(t)
+	writeTally(used, t)
 	inherit(old, t, LabelRollout, LabelProven, LabelFailed)
 	setLabel(t, LabelDue, formatTime(due))
 	return t
@@ -219,7 +224,7 @@ const misplacedReason = "assigned node no longer meets constraints"
 func nodeError(t *api.Task) string {
 	switch {
 	case liveness.Absent(t):
-		return reason.NodeDown.String()
+		return "its node is down"
 	case toldToStop(t) && label(t, labelMisplaced) != "":
 		return misplacedReason
 	case label(t, labelEvicted) != "":

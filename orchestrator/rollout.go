@@ -11,6 +11,7 @@ import (
 	"github.com/moby/swarmkit/v2/api/defaults"
 
 	"satld/internal/reason"
+	"satld/internal/restart"
 	"satld/swarmspec"
 )
 
@@ -69,7 +70,7 @@ func configOf(c, unset *api.UpdateConfig) rolloutConfig {
 		parallelism: int(min(c.Parallelism, 1<<30)),
 		// A delay longer than the monitoring period would hide failures
 		// (case update-2).
-		window:     max(duration(c.Monitor, duration(unset.Monitor, 0)), c.Delay),
+		window:     max(restart.Duration(c.Monitor, restart.Duration(unset.Monitor, 0)), c.Delay),
 		startFirst: c.Order == api.UpdateConfig_START_FIRST,
 		action:     c.FailureAction,
 		ratio:      c.MaxFailureRatio,

@@ -11,6 +11,7 @@ import (
 
 	"github.com/moby/swarmkit/v2/api"
 
+	"satld/internal/condition"
 	"satld/internal/loop"
 	"satld/internal/reason"
 )
@@ -111,7 +112,7 @@ func (r rolloutPlanner) announce(state api.UpdateStatus_UpdateState, message str
 	return Change{Reason: message, Service: service}
 }
 
-// failOverdue marks new tasks as failed if they missed their start deadline.
+// failOverdue marks new tasks as failed if they missed their start deadline, or their node had to restart them.
 // next is the first deadline that is still ahead.
 func (r rolloutPlanner) failOverdue() (changes []Change, next time.Time) {
 	for _, p := range r.progress {
@@ -119,17 +120,19 @@ func (r rolloutPlanner) failOverdue() (changes []Change, next time.Time) {
 			continue
 		}
 		deadline, limit := p.startDeadline(p.new, r.now)
-		switch {
-		case deadline.IsZero():
-		case deadline.After(r.now):
-			next = earliest(next, deadline)
-		default:
-			t := p.new.Copy()
-			setLabel(t, LabelFailed, r.rollout.id)
-			delete(t.Annotations.Labels, LabelProven) // inherited from a predecessor
-			setLabel(t, LabelReason, overdue(t, limit))
-			changes = append(changes, Change{Reason: "task does not start", Update: []*api.Task{t}})
+		why := "it failed while there was no leader, and was restarted by its node"
+		if !unproven(p.new) || condition.Of(p.new).Restarts.Count == 0 {
+			if deadline.IsZero() || deadline.After(r.now) {
+				next = earliest(next, deadline)
+				continue
+			}
+			why = overdue(p.new, limit)
 		}
+		t := p.new.Copy()
+		setLabel(t, LabelFailed, r.rollout.id)
+		delete(t.Annotations.Labels, LabelProven) // inherited from a predecessor
+		setLabel(t, LabelReason, why)
+		changes = append(changes, Change{Reason: "task does not start", Update: []*api.Task{t}})
 	}
 	return changes, next
 }

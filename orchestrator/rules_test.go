@@ -11,6 +11,7 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 
 	"satld/healthcheck"
+	"satld/internal/restart"
 )
 
 // stoppingTask returns a task that was ordered to stop some time ago and has not ended.
@@ -269,9 +270,9 @@ func TestRestartKeepsOldSpec(t *testing.T) {
 
 // TestBudgetText checks the text that says how a budget was used up.
 func TestBudgetText(t *testing.T) {
-	for want, p := range map[string]policy{
-		"1 attempt": {max: 1}, "3 attempts in 1m": {max: 3, window: time.Minute},
-		"2 attempts in 2h": {max: 2, window: 2 * time.Hour}, "2 attempts in 1h0m30s": {max: 2, window: time.Hour + 30*time.Second},
+	for want, p := range map[string]restart.Policy{
+		"1 attempt": {Max: 1}, "3 attempts in 1m": {Max: 3, Window: time.Minute},
+		"2 attempts in 2h": {Max: 2, Window: 2 * time.Hour}, "2 attempts in 1h0m30s": {Max: 2, Window: time.Hour + 30*time.Second},
 	} {
 		if got := describeBudget(p); got != want {
 			t.Errorf("%q, want %q", got, want)
@@ -282,19 +283,19 @@ func TestBudgetText(t *testing.T) {
 // TestTallyIsInherited checks that failure times within the window are passed
 // from task to task.
 func TestTallyIsInherited(t *testing.T) {
-	p := policy{max: 3, window: time.Minute}
-	used := tally{}
+	p := restart.Policy{Max: 3, Window: time.Minute}
+	used := restart.Tally{}
 	for i, ago := range []time.Duration{90 * time.Second, 50 * time.Second, 10 * time.Second} {
 		x := taskAt(1, "n1", api.TaskStateFailed, 0)
-		used.plus(p, epoch.Add(-ago)).write(x)
-		if used = tallyOf(x); used.count != uint64(i+1) {
-			t.Errorf("the count is %d after %d failures", used.count, i+1)
+		writeTally(used.Plus(p, epoch.Add(-ago)), x)
+		if used = tallyOf(x); used.Count != uint64(i+1) {
+			t.Errorf("the count is %d after %d failures", used.Count, i+1)
 		}
 	}
-	if got := used.used(p, epoch); got != 2 || used.exhausted(p, epoch) {
+	if got := used.Used(p, epoch); got != 2 || used.Exhausted(p, epoch) {
 		t.Errorf("%d failures count within the window", got)
 	}
-	if !used.plus(p, epoch).exhausted(p, epoch) {
+	if !used.Plus(p, epoch).Exhausted(p, epoch) {
 		t.Error("the budget is not exhausted after three failures within the window")
 	}
 }

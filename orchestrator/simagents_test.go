@@ -5,6 +5,7 @@ package orchestrator
 import (
 	"context"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -12,7 +13,7 @@ import (
 	"github.com/moby/swarmkit/v2/manager/state"
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
-	"satld/internal/reason"
+	"satld/internal/condition"
 	"satld/internal/storepeek"
 )
 
@@ -161,7 +162,7 @@ func (s *sim) step(t *api.Task) time.Duration {
 		due = b.at.Add(b.script.start)
 		status.State, status.Message = api.TaskStateRunning, "started"
 		status.Err = standby(t)
-	case t.Status.State == api.TaskStateRunning && t.Status.Err != standby(t) && (t.Status.Err == "" || reason.CanaryStandby.In(t.Status.Err)):
+	case t.Status.State == api.TaskStateRunning && t.Status.Err != standby(t) && (t.Status.Err == "" || strings.Contains(t.Status.Err, condition.TextStandby)):
 		due, status.Err = now, standby(t)
 	case b.script.lives == 0:
 		return time.Hour

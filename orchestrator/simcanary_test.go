@@ -11,7 +11,8 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
-	"satld/internal/reason"
+	"satld/internal/condition"
+	"satld/internal/restart"
 	"satld/swarmspec"
 )
 
@@ -30,7 +31,7 @@ func (s *sim) promote() (refusal error) {
 // standby returns the status that a running task has for its kind of canary.
 func standby(t *api.Task) string {
 	if swarmspec.CanaryOf(t) == swarmspec.CanaryStandby {
-		return reason.CanaryStandby.String()
+		return condition.TextStandby
 	}
 	return ""
 }
@@ -72,13 +73,13 @@ func (w *watcher) releases(s *snapshot, after map[string]*api.Task) {
 // successor checks what a task that follows a failed one says about delay and budget.
 func (w *watcher) successor(s *snapshot, sl *slot, t *api.Task) {
 	// Twice, because its predecessor may have been a stand-in that failed before it was due.
-	if p := policyOf(t); labelTime(t, LabelDue).After(s.now.Add(2 * max(p.delay, p.backoff.Max))) {
+	if p := restart.PolicyOf(t); labelTime(t, LabelDue).After(s.now.Add(2 * max(p.Delay, p.Backoff.Max))) {
 		w.violation("task %s is due after the longest delay", t.ID)
 	}
 	for _, o := range sl.tasks {
 		if was := w.before[o.ID]; was != nil && was.DesiredState <= api.TaskStateRunning && o.DesiredState > api.TaskStateRunning && excused(o) &&
 			releaseOf(&o.Spec) == releaseOf(&t.Spec) &&
-			(tallyOf(t).count > tallyOf(o).count || label(t, LabelFailed) != label(was, LabelFailed)) {
+			(tallyOf(t).Count > tallyOf(o).Count || label(t, LabelFailed) != label(was, LabelFailed)) {
 			w.violation("the excused failure of task %s has counted", o.ID)
 		}
 	}

@@ -13,7 +13,8 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 
 	"satld/healthcheck"
-	"satld/internal/reason"
+	"satld/internal/condition"
+	"satld/internal/restart"
 	"satld/swarmspec"
 )
 
@@ -42,42 +43,19 @@ func timestamp(t time.Time) *gogotypes.Timestamp {
 	return &gogotypes.Timestamp{Seconds: t.Unix(), Nanos: int32(t.Nanosecond())}
 }
 
-// duration returns unset for an absent or invalid duration.
-func duration(d *gogotypes.Duration, unset time.Duration) time.Duration {
-	if d == nil {
-		return unset
-	}
-	out, err := gogotypes.DurationFromProto(d)
-	if err != nil || out < 0 {
-		return unset
-	}
-	return out
-}
-
 // ended reports whether a task will never run again.
 func ended(t *api.Task) bool { return t.Status.State > api.TaskStateRunning }
 
 // serving reports whether a task gets traffic: it is RUNNING, so it has passed
 // its probe, and it is not withdrawn.
-func serving(t *api.Task) bool {
-	return t.Status.State == api.TaskStateRunning && !withdrawn(t)
-}
+func serving(t *api.Task) bool { return condition.Serving(t) }
 
-// withdrawn reports whether a task runs without traffic, because it is
-// unhealthy or an operator withdrew it. Its node says so in the status.
-func withdrawn(t *api.Task) bool {
-	return t.Status.State == api.TaskStateRunning && reason.Withdrawn.In(t.Status.Err)
-}
-
-// withdrawnForHealth reports whether a task is withdrawn because it is
-// unhealthy.
-func withdrawnForHealth(t *api.Task) bool {
-	return withdrawn(t) && reason.WithdrawnUnhealthy.In(t.Status.Err)
-}
+// withdrawn reports whether a task runs without traffic.
+func withdrawn(t *api.Task) bool { return t.Status.State == api.TaskStateRunning && !serving(t) }
 
 // excused reports whether a task fails, or has failed, while a service that it requires is down. Its
 // node decides that.
-func excused(t *api.Task) bool { return reason.RequiredDown.In(t.Status.Err) }
+func excused(t *api.Task) bool { return condition.Of(t).Excused() }
 
 // endedByItself reports whether a task ended, successfully or not, and neither
 // its node nor SwarmKit's constraint enforcer was the cause.
@@ -86,9 +64,9 @@ func endedByItself(t *api.Task) bool {
 	case api.TaskStateCompleted, api.TaskStateShutdown:
 		return true
 	case api.TaskStateFailed:
-		return !reason.MachineRestarted.In(t.Status.Err)
+		return condition.Of(t).Cause != condition.MachineRestarted
 	case api.TaskStateRejected:
-		return !reason.ConstraintEnforced.In(t.Status.Message)
+		return condition.Of(t).Cause != condition.Evicted
 	}
 	return false
 }
@@ -118,7 +96,7 @@ func unhealthyStopBound(t *api.Task) time.Duration {
 		if g := c.StopGracePeriod; g.GetSeconds() < 0 || g.GetNanos() < 0 { // it never ends
 			return math.MaxInt64
 		}
-		grace = duration(c.StopGracePeriod, grace)
+		grace = restart.Duration(c.StopGracePeriod, grace)
 	}
 	return plus(stopSlack, grace)
 }

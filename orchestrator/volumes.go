@@ -9,9 +9,9 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/moby/swarmkit/v2/api"
+	"satld/swarmspec"
 
-	"satld/volume"
+	"github.com/moby/swarmkit/v2/api"
 )
 
 // Labels that the allocator sets on tasks with volumes.
@@ -30,30 +30,8 @@ const (
 	labelSpecVersion = "satl.spec.version"
 )
 
-// VolumeMounts returns the mounts of a task that need data on its node: named volumes, unless they
-// are stored elsewhere or the user allows any node.
-func VolumeMounts(spec *api.TaskSpec) (out []api.Mount) {
-	c := spec.GetContainer()
-	if c == nil {
-		return nil
-	}
-	for _, m := range c.Mounts {
-		if m.Type != api.MountTypeVolume || m.Source == "" {
-			continue
-		}
-		var labels, options map[string]string
-		if o := m.VolumeOptions; o != nil {
-			labels = o.Labels
-			if o.DriverConfig != nil {
-				options = o.DriverConfig.Options
-			}
-		}
-		if volume.HoldsTasks(labels, options) {
-			out = append(out, m)
-		}
-	}
-	return out
-}
+// VolumeMounts returns the mounts of a task that need data on its node.
+func VolumeMounts(spec *api.TaskSpec) []api.Mount { return swarmspec.VolumeMounts(spec) }
 
 // BindToVolume makes a new task run on the node that has its volume.
 func BindToVolume(t *api.Task, name, nodeID, host string) {

@@ -16,7 +16,7 @@ func TestHoldDuringUpdate(t *testing.T) {
 	simulate(t, 2, func(s *sim) {
 		s.create(simSpec(1, func(spec *api.ServiceSpec) {
 			withVolume(spec)
-			restart(1, 1, 0)(spec)
+			withRestarts(1, 1, 0)(spec)
 			spec.Update.FailureAction = api.UpdateConfig_ROLLBACK
 		}))
 		s.awaitServing("v1", 1)

@@ -13,6 +13,7 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
+	"satld/internal/restart"
 	"satld/internal/storepeek"
 	"satld/swarmspec"
 )
@@ -162,8 +163,8 @@ func (w *watcher) slot(s *snapshot, sl *slot) {
 		if t.DesiredState == api.TaskStateRunning && isLive(t) && !moves(t) {
 			wanted++
 		}
-		if p := policyOf(t); p.max > 0 && p.window == 0 && tallyOf(t).count > p.max {
-			w.violation("task %s of slot %v is attempt %d of %d", t.ID, sl.key, tallyOf(t).count, p.max)
+		if p := restart.PolicyOf(t); p.Max > 0 && p.Window == 0 && tallyOf(t).Count > p.Max {
+			w.violation("task %s of slot %v is attempt %d of %d", t.ID, sl.key, tallyOf(t).Count, p.Max)
 		}
 	}
 	if len(sl.standIns) > 1 {

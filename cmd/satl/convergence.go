@@ -77,7 +77,7 @@ func exhausted(tasks []swarm.Task, replicas *uint64, never bool) (slot int, why 
 	}
 	for n, t := range last {
 		switch {
-		case reason.BudgetExhausted.In(t.Status.Err), never && failed(t):
+		case t.DesiredState == swarm.TaskStateShutdown && reason.BudgetExhausted.In(t.Status.Err), never && failed(t):
 			if slot == 0 || n < slot {
 				slot, why = n, t.Status.Err
 			}

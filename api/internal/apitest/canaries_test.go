@@ -12,7 +12,7 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
-	"satld/internal/reason"
+	"satld/internal/condition"
 	"satld/swarmspec"
 )
 
@@ -63,9 +63,9 @@ func TestCanariesAreShown(t *testing.T) {
 		err, want string // the states for a proxy and for a waiting client, and the running replicas
 	}{
 		{swarmspec.CanaryShares, "", "running ready 0"},
-		{swarmspec.CanaryStandby, reason.CanaryStandby.String(), "ready ready 0"},
-		{swarmspec.CanaryStandby, reason.WithdrawnUnhealthy.String(), "ready ready 0"},
-		{swarmspec.NoCanary, reason.CanaryStandby.String(), "ready ready 1"},
+		{swarmspec.CanaryStandby, condition.TextStandby, "ready ready 0"},
+		{swarmspec.CanaryStandby, condition.TextWithdrawn + condition.TextUnhealthy, "ready ready 0"},
+		{swarmspec.NoCanary, condition.TextStandby, "ready ready 0"},
 		{swarmspec.NoCanary, "", "running running 1"},
 	} {
 		f.cluster.update(t, func(tx store.Tx) error {

@@ -23,7 +23,6 @@ import (
 	"satld/api/satl"
 	"satld/executor"
 	"satld/healthcheck"
-	"satld/internal/reason"
 	"satld/orchestrator"
 )
 
@@ -74,6 +73,7 @@ func TestServiceMetrics(t *testing.T) {
 			t.Errorf("%s: %v, %v", when, problems, err)
 		}
 	}
+	f.cluster.follows = fakeNodeID // or else the store would not count
 	id, _ := f.create(t, monitoredSpec)
 	f.runTasks(t, id, 2)
 	here := []executor.Snapshot{{ServiceID: id, ServiceName: "web", Created: time.Now()}, {ServiceID: "removed", ServiceName: "web"}}
@@ -91,7 +91,7 @@ func TestServiceMetrics(t *testing.T) {
 		next := failed.Copy()
 		next.ID, next.Meta = "next", api.Meta{} // so that it is the newer one
 		next.Annotations.Labels = map[string]string{orchestrator.LabelFailing: time.Now().Add(-time.Hour).Format(time.RFC3339)}
-		failed.DesiredState, failed.Status.State, failed.Status.Message = api.TaskStateShutdown, api.TaskStateFailed, reason.Started.String()
+		failed.DesiredState, failed.Status.State, failed.Status.Message = api.TaskStateShutdown, api.TaskStateFailed, "started"
 		failed.Status.Err = "task: non-zero exit (3)"
 		failed.Status.RuntimeStatus = &api.TaskStatus_Container{Container: &api.ContainerStatus{ExitCode: 3}}
 		if err := store.UpdateTask(tx, failed); err != nil {

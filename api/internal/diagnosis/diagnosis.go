@@ -21,6 +21,7 @@ import (
 	"satld/cluster/objects"
 	"satld/executor"
 	"satld/healthcheck"
+	"satld/internal/condition"
 	"satld/internal/fault"
 	"satld/internal/loop"
 	"satld/internal/reason"
@@ -165,7 +166,7 @@ func (in Input) paused(d satl.Diagnosis) *satl.Problem {
 
 // troubleOf returns the trouble of a slot, which is zero if the slot is well.
 func (in Input) troubleOf(s slot, rollsOut bool) trouble {
-	t := s.task
+	t, c := s.task, condition.Of(s.task)
 	status, running := orchestrator.Since(t), t.Status.State == api.TaskStateRunning
 	awaits := t.DesiredState < api.TaskStateRunning && t.Annotations.Labels[orchestrator.LabelAwaits] != ""
 	of := func(since time.Time, problem func(*api.Task) *satl.Problem) trouble {
@@ -175,9 +176,9 @@ func (in Input) troubleOf(s slot, rollsOut bool) trouble {
 	case s.completed:
 	case in.Silent[t.ID]:
 		return of(cmp.Or(downSince(in.Nodes[t.NodeID]), in.Now), in.nodeLost) // it is not known when it last answered
-	case running && reason.WithdrawnUnhealthy.In(t.Status.Err), t.Status.State == api.TaskStateStarting && reason.RequiredDown.In(t.Status.Err):
-		return of(status, func(t *api.Task) *satl.Problem { return excuse(t.Status.Err, suspectRequired(t, in.probeProblem(t))) })
-	case running && (!Ready(t, in.Nodes[t.NodeID]) || reason.Withdrawn.In(t.Status.Err) && !reason.CanaryStandby.In(t.Status.Err)):
+	case running && c.Unhealthy(), t.Status.State == api.TaskStateStarting && c.Excused():
+		return of(status, func(t *api.Task) *satl.Problem { return excuse(c, suspectRequired(t, in.probeProblem(t))) })
+	case running && (!Ready(t, in.Nodes[t.NodeID]) || c.Traffic() != condition.Serves && c.Traffic() != condition.Standby):
 		return of(status, in.withdrawn)
 	case t.Status.State <= api.TaskStatePending && orchestrator.ErrorOf(t) != "":
 		unplaced := of(created(t), in.placementProblem)                                             // the scheduler renews the status with each new reason
@@ -207,7 +208,7 @@ func Suspects(in Input) (tasks []*api.Task) {
 		if s.failed != nil && !s.failingSince.IsZero() {
 			tasks = append(tasks, s.failed)
 		}
-		if t.Status.State == api.TaskStateStarting || t.Status.State == api.TaskStateRunning && (reason.WithdrawnUnhealthy.In(t.Status.Err) || ignoresVerdict(t)) {
+		if t.Status.State == api.TaskStateStarting || t.Status.State == api.TaskStateRunning && (condition.Of(t).Unhealthy() || ignoresVerdict(t)) {
 			tasks = append(tasks, t)
 		}
 	}
@@ -285,7 +286,7 @@ func (in Input) summary(d satl.Diagnosis, slots []slot, completed uint64) string
 			progress = fmt.Sprintf("rolling back: %d of %d tasks restored", min(d.Rollout.Updated, d.Desired), d.Desired)
 		}
 	}
-	pulls := slices.IndexFunc(slots, func(s slot) bool { return reason.GettingImage.In(s.task.Status.Err) })
+	pulls := slices.IndexFunc(slots, func(s slot) bool { return condition.Of(s.task).Cause == condition.GettingImage })
 	switch {
 	case d.State.Broken():
 		return d.Problem.Cause

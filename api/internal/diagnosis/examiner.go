@@ -22,6 +22,7 @@ import (
 	"satld/cluster/nodeapi"
 	"satld/cluster/objects"
 	"satld/cluster/peers"
+	"satld/executor"
 	"satld/healthcheck"
 	"satld/internal/fault"
 	"satld/internal/platform"
@@ -49,7 +50,8 @@ type Cluster interface {
 type Examiner struct {
 	Cluster       Cluster
 	Observed      func(taskID string) peers.Verdict
-	FilterProblem func() string // of this node; may be nil
+	FilterProblem func() string                           // of this node; may be nil
+	Containers    interface{ List() []executor.Snapshot } // of this node
 	Log           *slog.Logger
 }
 
@@ -65,7 +67,7 @@ func (x Examiner) Status(ctx context.Context, serviceIDs ...string) (satl.Status
 		s.Node = objects.HostName(self)
 	}
 	if leader == "" {
-		s.Problems = append(s.Problems, "the cluster has no leader: tasks are not replaced, and what follows may be out of date")
+		s.Problems = append(s.Problems, "the cluster has no leader: each node restarts its own tasks, and what follows may be out of date")
 	}
 	for _, n := range s.Nodes {
 		if n.State == swarm.NodeStateDown {
@@ -119,6 +121,9 @@ func (x Examiner) read(ids []string, now time.Time) (inputs []Input, nodes map[s
 			inputs = append(inputs, Input{ServiceView: view, Now: now, Selected: len(ids) > 0, Silent: silent})
 		}
 	})
+	if x.Cluster.LeaderID() == "" {
+		x.refresh(inputs)
+	}
 	for _, in := range inputs {
 		for _, t := range in.Tasks {
 			if n := nodes[t.NodeID]; t.Status.State == api.TaskStateRunning && (x.Observed(t.ID) == peers.Silent || n != nil && n.Status.State == api.NodeStatus_DOWN) {

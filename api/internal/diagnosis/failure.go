@@ -17,8 +17,8 @@ import (
 	"satld/cluster/objects"
 	"satld/executor"
 	"satld/healthcheck"
+	"satld/internal/condition"
 	"satld/internal/fault"
-	"satld/internal/reason"
 	"satld/orchestrator"
 )
 
@@ -152,13 +152,13 @@ func (in Input) failure(t *api.Task) *satl.Problem {
 	if c := t.Status.GetContainer(); c != nil {
 		code = int(c.ExitCode)
 	}
-	switch record := in.lastRecord(t); {
-	case reason.OutOfMemory.In(t.Status.Err), e.Compute != nil && e.Compute.OOMKilled:
+	switch c, record := condition.Of(t), in.lastRecord(t); {
+	case c.Cause == condition.OutOfMemory, e.Compute != nil && e.Compute.OOMKilled:
 		return in.about(t, outOfMemory(&t.Spec))
-	case reason.Unhealthy.In(t.Status.Err):
-		return excuse(t.Status.Err, in.about(t, in.probeProblem(t)))
-	case t.Status.State == api.TaskStateCompleted, reason.NonZeroExit.In(t.Status.Err):
-		return excuse(t.Status.Err, in.about(t, exits(code, e)))
+	case c.Cause == condition.Unhealthy:
+		return excuse(c, in.about(t, in.probeProblem(t)))
+	case t.Status.State == api.TaskStateCompleted, c.Cause == condition.Exited:
+		return excuse(c, in.about(t, exits(code, e)))
 	case t.Status.State == api.TaskStateRejected && record != nil && record.Step == executor.StepImage:
 		return in.about(t, imageMissing(objects.ImageOf(t.Spec), status))
 	}

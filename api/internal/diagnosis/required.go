@@ -12,23 +12,21 @@ import (
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
 	"satld/api/satl"
+	"satld/internal/condition"
 	"satld/internal/fault"
-	"satld/internal/reason"
 	"satld/internal/storepeek"
 	"satld/swarmspec"
 )
 
-// excuse returns the problem of a task whose status blames a required service, and otherwise own, which
+// excuse returns the problem of a task whose condition blames a required service, and otherwise own, which
 // is what the task itself shows.
-func excuse(status string, own *satl.Problem) *satl.Problem {
-	if !reason.RequiredDown.In(status) {
+func excuse(c condition.Condition, own *satl.Problem) *satl.Problem {
+	if !c.Excused() {
 		return own
 	}
-	parts := strings.Split(status, reason.RequiredDown.String()) // the probe's output comes first
-	why, _, _ := strings.Cut(fault.Line(parts[len(parts)-1]), ";")
-	name, _, _ := strings.Cut(why, ",")
+	name := fault.Line(c.Outage.Service)
 	own.Evidence = append([]string{own.Cause}, own.Evidence...)
-	own.Kind, own.Cause, own.Required = satl.RequiredDown, "requires "+why, &satl.Required{Name: name}
+	own.Kind, own.Cause, own.Required = satl.RequiredDown, fault.Line(c.Outage.Why()), &satl.Required{Name: name}
 	own.Advice = fmt.Sprintf("See `satl status %s`. Until it is back, these failures spend no restart budget, and replace no task that runs.", name)
 	return own
 }

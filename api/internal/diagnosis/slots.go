@@ -11,8 +11,8 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 
 	"satld/cluster/objects"
+	"satld/internal/condition"
 	"satld/internal/liveness"
-	"satld/internal/reason"
 	"satld/orchestrator"
 	"satld/swarmspec"
 )
@@ -179,8 +179,8 @@ func NotServing(t *api.Task, node *api.Node, now time.Time) string {
 		return "stopping"
 	case !Ready(t, node):
 		return "not ready (withdrawn by an operator)"
-	case reason.Withdrawn.In(t.Status.Err):
-		return t.Status.Err
+	case !condition.Serving(t):
+		return cmp.Or(t.Status.Err, "withdrawn")
 	case node != nil && node.Status.State == api.NodeStatus_DOWN:
 		return "node is down"
 	}

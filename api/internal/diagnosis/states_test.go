@@ -12,6 +12,7 @@ import (
 	"satld/api/satl"
 	"satld/healthcheck"
 	"satld/healthcheck/probe"
+	"satld/internal/condition"
 	"satld/internal/reason"
 	"satld/orchestrator"
 	"satld/swarmspec"
@@ -27,7 +28,7 @@ func (w *world) canary(traffic swarmspec.CanaryTraffic) *api.Task {
 	t := w.task(api.TaskStateRunning, 310, 300)
 	t.SpecVersion, t.Annotations.Labels[swarmspec.LabelCanary] = svc.SpecVersion, string(traffic)
 	if traffic == swarmspec.CanaryStandby {
-		t.Status.Err = reason.CanaryStandby.String()
+		t.Status.Err = condition.TextStandby
 	}
 	return t
 }
@@ -50,7 +51,7 @@ func TestCanariesReadinessAndRequiredServices(t *testing.T) {
 			w.Service.Spec.Annotations.Labels[swarmspec.LabelPromoteAfter] = "7m"
 			w.Service.UpdateStatus.State, w.Service.UpdateStatus.Message = api.UpdateStatus_UPDATING, reason.CanariesWatched.String()
 		},
-		"updating 1/1 : 1 canary: a probe has just failed":    func(w *world) { w.canary(swarmspec.CanaryShares).Status.Err = reason.CanaryFailing.String() },
+		"updating 1/1 : 1 canary: a probe has just failed":    func(w *world) { w.canary(swarmspec.CanaryShares).Status.Err = condition.TextStreak },
 		"updating 1/1 : starting 1 canary: 0 healthy":         func(w *world) { w.canary(swarmspec.CanaryShares).Status.State = api.TaskStateStarting },
 		"degraded 1/1 probe: canary: its probe gets HTTP 503": func(w *world) { withdraw(w, w.canary(swarmspec.CanaryShares), "", unavailable) },
 		"degraded 1/1 probe: its probe gets HTTP 503": func(w *world) { // only the canary serves

@@ -19,9 +19,9 @@ import (
 	"satld/cluster/peers"
 	"satld/executor"
 	"satld/healthcheck"
+	"satld/internal/condition"
 	"satld/internal/fault"
 	"satld/internal/liveness"
-	"satld/internal/reason"
 	"satld/orchestrator"
 	"satld/swarmspec"
 )
@@ -71,7 +71,7 @@ func LocalHealth(containers []executor.Snapshot, serviceID string) []satl.TaskHe
 func localHealth(c executor.Snapshot) satl.TaskHealth {
 	t := satl.TaskHealth{
 		ID: c.TaskID, Serving: c.Serving || c.FailOpen, FailOpen: c.FailOpen, Why: c.NotServing, Since: c.Started,
-		Verdict: verdictNone, Log: []satl.Result{},
+		Standby: c.Condition.Traffic() == condition.Standby, Verdict: verdictNone, Log: []satl.Result{},
 	}
 	setProbe(&t, c.Settings, c.Health)
 	if c.Readiness != nil {
@@ -177,13 +177,14 @@ func applyReports(h *satl.Health, known []satl.TaskHealth, observed func(taskID 
 		switch verdict := observed(t.ID); {
 		case verdict == peers.Ungated:
 			t.Verdict = string(verdict)
-			if reason.Withdrawn.In(t.Why) && !reason.CanaryStandby.In(t.Why) { // affects traffic on its own node only
+			if t.State == objects.Lower(api.TaskStateRunning) && t.Why == t.Error && !t.Standby { // a withdrawal affects traffic on its own node only
 				t.Serving, t.Why = true, ""
 			}
 		case verdict == peers.Silent && t.Why == "":
 			t.Serving, t.Why = false, string(verdict)
 		case ok && hasProcess(t.State):
 			if t.DesiredState != objects.Lower(api.TaskStateReady) { // otherwise the store knows why it waits
+				t.Standby = k.Standby || t.Standby && k.Why == t.Why // earlier releases do not report it
 				t.Serving, t.FailOpen, t.Why = k.Serving, k.FailOpen, k.Why
 			}
 			h.FailingOpen = h.FailingOpen || k.FailOpen
@@ -197,7 +198,6 @@ func applyReports(h *satl.Health, known []satl.TaskHealth, observed func(taskID 
 				t.Since = k.Since
 			}
 		}
-		t.Standby = reason.CanaryStandby.In(t.Why)
 		if t.Serving && t.Canary {
 			canaries++
 		} else if t.Serving {
@@ -235,7 +235,7 @@ func storedRow(view objects.ServiceView, t *api.Task, now time.Time) satl.TaskHe
 		}
 	}
 	row.Why = diagnosis.NotServing(t, node, now)
-	row.Serving = row.Why == ""
+	row.Serving, row.Standby = row.Why == "", shouldRun(t) && row.Ready && condition.Of(t).Traffic() == condition.Standby
 	return row
 }
 

@@ -155,7 +155,7 @@ func (h *Handler) list(w http.ResponseWriter, r *http.Request) error {
 		}
 		for i := range services {
 			services[i].ServiceStatus = byID[services[i].ID]
-			h.subtractCanaries(&services[i])
+			h.countServing(&services[i])
 		}
 	}
 	return httpx.WriteList(w, services)

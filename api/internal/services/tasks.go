@@ -37,8 +37,9 @@ func (h *Handler) listTasks(w http.ResponseWriter, r *http.Request) error {
 		return err
 	}
 	tasks := make([]swarm.Task, 0, len(found))
+	view := h.newTaskView(args.Contains("_up-to-date"))
 	for _, t := range found {
-		shown, err := renderTask(t, time.Now())
+		shown, err := view.render(t, time.Now())
 		if err != nil {
 			return err
 		}
@@ -49,10 +50,6 @@ func (h *Handler) listTasks(w http.ResponseWriter, r *http.Request) error {
 			return err
 		}
 	}
-	if args.Contains("_up-to-date") {
-		delayConvergence(tasks)
-	}
-	hideUnready(tasks)
 	return httpx.WriteList(w, tasks)
 }
 
@@ -115,19 +112,19 @@ func (h *Handler) inspectTask(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	shown, err := renderTask(t, time.Now())
+	shown, err := h.newTaskView(false).render(t, time.Now())
 	if err != nil {
 		return err
 	}
 	return httpx.WriteJSON(w, http.StatusOK, shown)
 }
 
-// renderTask renders a task. It hides what the orchestrator and the allocator keep on
+// render renders a task. It hides what the orchestrator and the allocator keep on
 // tasks, except the label that operators set and that of canaries. The message of a task that
 // waits for its restart says for how long.
-func renderTask(t *api.Task, now time.Time) (swarm.Task, error) {
+func (v taskView) render(t *api.Task, now time.Time) (swarm.Task, error) {
 	asked := *t
-	asked.Spec = *orchestrator.SpecOf(t)
+	asked.Spec, asked.Status.State = *orchestrator.SpecOf(t), v.state(t)
 	out, err := convert.TaskFromGRPC(asked)
 	if err != nil {
 		return out, err
@@ -142,7 +139,9 @@ func renderTask(t *api.Task, now time.Time) (swarm.Task, error) {
 	out.Labels = shown
 	out.Status.Err = fault.Line(orchestrator.ErrorOf(t))
 	out.Status.Message = cmp.Or(orchestrator.DelayText(t, now), out.Status.Message)
-	showCanary(&out)
+	if swarmspec.CanaryOf(t) != swarmspec.NoCanary && t.Status.State == api.TaskStateRunning && t.DesiredState == api.TaskStateRunning {
+		out.Status.Err = cmp.Or(out.Status.Err, "canary, not promoted yet") // the only free text in `docker service ps`
+	}
 	return out, nil
 }
 

@@ -67,7 +67,7 @@ type term struct {
 
 // Start accepts calls until ctx is done. The channel is closed when all work has ended.
 func (d *Dispatcher) Start(ctx context.Context) <-chan struct{} {
-	t := &term{Dispatcher: d, ended: ctx.Done(), writer: newWriter(d.Store, d.Self, d.Log), nodes: map[string]*node{}}
+	t := &term{Dispatcher: d, ended: ctx.Done(), writer: newWriter(d.Store, d.Log), nodes: map[string]*node{}}
 	changes, cancel := storewatch.Watch(d.Store.WatchQueue(), state.EventCommit{},
 		api.EventCreateTask{}, api.EventUpdateTask{}, api.EventDeleteTask{}, api.EventUpdateNode{}, api.EventUpdateCluster{})
 	t.expectNodes()

@@ -17,6 +17,7 @@ import (
 	"github.com/moby/swarmkit/v2/manager/state/store"
 	"github.com/moby/swarmkit/v2/protobuf/ptypes"
 
+	"satld/internal/condition"
 	"satld/internal/loop"
 	"satld/internal/storepeek"
 )
@@ -50,10 +51,9 @@ type pendingNode struct {
 }
 
 // writer stores the latest status of tasks and nodes. What is pending at the end of a term is not lost:
-// the sessions end too, and agents repeat all statuses in their next ones.
+// the sessions end too, and agents repeat the statuses in their next ones.
 type writer struct {
 	store *store.MemoryStore
-	self  string
 	log   *slog.Logger
 	wake  chan struct{}
 
@@ -63,9 +63,9 @@ type writer struct {
 	attempted chan struct{} // closed after the next attempt to write
 }
 
-func newWriter(s *store.MemoryStore, self string, log *slog.Logger) *writer {
+func newWriter(s *store.MemoryStore, log *slog.Logger) *writer {
 	return &writer{
-		store: s, self: self, log: log, wake: make(chan struct{}, 1),
+		store: s, log: log, wake: make(chan struct{}, 1),
 		tasks: map[string]pendingTask{}, nodes: map[string]pendingNode{}, attempted: make(chan struct{}),
 	}
 }
@@ -200,7 +200,7 @@ func (w *writer) attempt(tasks map[string]*api.TaskStatus, nodes map[string]pend
 func (w *writer) write(tasks map[string]*api.TaskStatus, nodes map[string]pendingNode) error {
 	return w.store.Batch(func(b *store.Batch) error {
 		for id, s := range tasks {
-			if err := b.Update(func(tx store.Tx) error { return w.writeTask(tx, id, *s) }); err != nil {
+			if err := b.Update(func(tx store.Tx) error { return writeTask(tx, id, *s) }); err != nil {
 				return err
 			}
 		}
@@ -213,16 +213,13 @@ func (w *writer) write(tasks map[string]*api.TaskStatus, nodes map[string]pendin
 	})
 }
 
-// writeTask skips a status that the store has: agents repeat all of them in each new session.
-func (w *writer) writeTask(tx store.Tx, id string, s api.TaskStatus) error {
+// writeTask skips a status that the store has: agents of earlier releases repeat all of them in each new session.
+func writeTask(tx store.Tx, id string, s api.TaskStatus) error {
 	t := storepeek.Task(tx, id)
-	if t == nil || t.Status.State > s.State {
+	if t == nil || t.Status.State > s.State || s.Timestamp.Equal(t.Status.Timestamp) && condition.Same(s, t.Status) {
 		return nil
 	}
-	if s.AppliedBy, s.AppliedAt = t.Status.AppliedBy, t.Status.AppliedAt; reflect.DeepEqual(s, t.Status) {
-		return nil
-	}
-	s.AppliedBy, s.AppliedAt = w.self, ptypes.MustTimestampProto(time.Now())
+	s.AppliedAt = ptypes.MustTimestampProto(time.Now())
 	t.Status = s
 	return store.UpdateTask(tx, t)
 }

@@ -10,22 +10,22 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
-	"satld/internal/reason"
+	"satld/internal/condition"
 	"satld/internal/storepeek"
 	"satld/orchestrator"
 	"satld/swarmspec"
 )
 
-// markStandby completes the first RUNNING status of canaries without traffic. SwarmKit's agent
+// markStandby completes the first RUNNING status of canaries without traffic. The agent of earlier releases
 // clears the error at each change of state, and can give the reason only in its next report.
 func markStandby(s *store.MemoryStore, updates []*api.UpdateTaskStatusRequest_TaskStatusUpdate) {
 	s.View(func(tx store.ReadTx) {
 		for _, u := range updates {
-			if u.Status == nil || u.Status.State != api.TaskStateRunning || u.Status.Err != "" {
+			if u.Status == nil || u.Status.State != api.TaskStateRunning || u.Status.Err != "" || condition.In(u.Status) {
 				continue
 			}
 			if t := storepeek.Task(tx, u.TaskID); t != nil && t.Status.State < api.TaskStateRunning && swarmspec.CanaryOf(t) == swarmspec.CanaryStandby {
-				u.Status.Err = reason.CanaryStandby.String()
+				u.Status.Err = condition.TextStandby
 			}
 		}
 	})

@@ -8,14 +8,14 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
-	"satld/internal/reason"
+	"satld/internal/condition"
 	"satld/swarmspec"
 )
 
 func TestFirstStatusOfCanary(t *testing.T) {
 	s := store.NewMemoryStore(nil)
 	defer s.Close()
-	for kind, want := range map[swarmspec.CanaryTraffic]string{swarmspec.CanaryStandby: reason.CanaryStandby.String(), swarmspec.CanaryShares: ""} {
+	for kind, want := range map[swarmspec.CanaryTraffic]string{swarmspec.CanaryStandby: condition.TextStandby, swarmspec.CanaryShares: ""} {
 		task := &api.Task{ID: string(kind), Annotations: api.Annotations{Labels: map[string]string{swarmspec.LabelCanary: string(kind)}}}
 		if err := s.Update(func(tx store.Tx) error { return store.CreateTask(tx, task) }); err != nil {
 			t.Fatal(err)

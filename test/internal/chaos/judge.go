@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"time"
 
 	"satld/test/internal/schedule"
 	"satld/test/internal/sim"
@@ -109,6 +110,9 @@ func (h *History) irreplaceable(t *Task) bool {
 	i := slices.IndexFunc(h.Faults, func(f *Fault) bool { return f.Task == t })
 	if i < 0 || t.Signalled == never || h.lastRequest(t) < h.Faults[i].From+2*propagation+h.Slack {
 		return false // it may have had its order before
+	}
+	if t.Signalled-h.Faults[i].From >= 30*time.Second {
+		return false // its node restarts it
 	}
 	return !h.wanted(t.Signalled, t.Signalled, func(in *Intent) bool {
 		lead := 0 // of the managers that run over those that do not

@@ -97,7 +97,7 @@ func (g *generator) interfere(first Step) {
 	switch s := g.created[name]; {
 	case first.Op >= Unplug && first.For >= 20*time.Second && g.oneIn(2):
 		if step, ok := g.step(pick(g, Crash, Fail, Stop, Kill, Unplug)); ok {
-			step.For = min(step.For, g.seconds(1, 13))
+			step.For = min(step.For, g.seconds(1, 13, 45))
 			g.add(pause, step)
 		}
 	case first.Op == Update && s.Has(Canaries) && g.oneIn(3): // Docker's way to promote

@@ -23,6 +23,7 @@ const (
 	orderDelay   = time.Second             // from the order to stop until the task leaves its own node's pool
 	detection    = 24 * time.Second        // of a failing task: (retries + 1) x (interval + timeout)
 	recovery     = 10 * time.Second        // of a task that passes again: a probe that hangs, and an interval
+	lasting      = 25 * time.Second        // of a failure without a leader, until the node may restart the task
 	reconnection = 20 * time.Second        // of nodes to each other, with their back-off
 )
 
@@ -55,7 +56,8 @@ func (s *service) checkStart(p *process) {
 			continue
 		}
 		// A node that is lost or drained costs no attempt, and a new spec has a full budget.
-		if o.crashed() && o.revision == p.revision && o.started.After(loop.Later(s.changed, loop.Later(o.m.unled, p.m.unled))) && !o.released {
+		counted := o.taskID == p.taskID || o.started.After(loop.Later(s.changed, loop.Later(o.m.unled, p.m.unled)))
+		if o.crashed() && o.revision == p.revision && counted && !o.released {
 			crashes++
 		}
 	}
@@ -88,7 +90,8 @@ func (s *service) checkStop(p *process) {
 	if p.routed {
 		decided = time.Now()
 	}
-	if decided.Sub(p.m.led) > 5*time.Second && p.recovers().After(p.m.led) && p.m.asleep.Before(p.m.led) && !p.m.reachesLeader() && p.ordered.IsZero() {
+	if decided.Sub(p.m.led) > 5*time.Second && p.recovers().After(p.m.led) && p.m.asleep.Before(p.m.led) && !p.m.reachesLeader() && p.ordered.IsZero() &&
+		(within(lasting, p.harmed) || within(lasting, p.m.led)) {
 		s.w.broken(sim.Irreplaceable, "%v is stopped, but its node has had no leader for %v", p, time.Since(p.m.led).Round(tick))
 	}
 	if s.eligible(p) && !s.seemedCovered(p, decided) && !slices.ContainsFunc(s.processes, func(o *process) bool {
@@ -179,6 +182,10 @@ func (s *service) request(m *machine) {
 
 // stale reports whether the machine may route to a process only because an earlier one had its address.
 func (m *machine) stale(p *process) bool {
+	restarted := slices.ContainsFunc(p.service.processes, func(o *process) bool { return o != p && o.taskID == p.taskID && !o.knownTo[m].IsZero() })
+	if restarted && !m.inTouch(p.m, reconnection) {
+		return true
+	}
 	return within(reconnection, m.unled) && slices.ContainsFunc(m.w.services, func(s *service) bool {
 		return slices.ContainsFunc(s.processes, func(o *process) bool {
 			return o != p && o.knownTo[m].After(m.unledSince.Add(-propagation)) && slices.ContainsFunc(o.addrs, func(a netip.Addr) bool { return m.processAt(a) == p })

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: BSD-2-Clause
 
-package orchestrator
+package restart
 
 import (
 	"hash/fnv"
@@ -44,16 +44,16 @@ func BackoffOf(labels map[string]string) Backoff {
 func (b Backoff) Delay(first time.Duration, failures uint64) time.Duration {
 	delay := first
 	for ; failures > 0 && delay > 0 && delay < b.Max; failures-- {
-		delay = min(plus(delay, delay), b.Max)
+		delay += min(delay, b.Max-delay)
 	}
 	return delay
 }
 
-// delayAfter returns the restart delay after a task has failed. The jitter follows from the task's
+// DelayAfter returns the restart delay after a task has failed. The jitter follows from the task's
 // ID, so that each leader plans the same, and tasks that failed together do not return together.
-func (p policy) delayAfter(taskID string, failures uint64) time.Duration {
-	delay := p.backoff.Delay(p.delay, failures)
+func (p Policy) DelayAfter(taskID string, failures uint64) time.Duration {
+	delay := p.Backoff.Delay(p.Delay, failures)
 	h := fnv.New32a()
 	h.Write([]byte(taskID))
-	return max(p.delay, delay-time.Duration(float64(delay/jitterShare)*float64(h.Sum32())/(1<<32)))
+	return max(p.Delay, delay-time.Duration(float64(delay/jitterShare)*float64(h.Sum32())/(1<<32)))
 }

@@ -1,9 +1,8 @@
 // SPDX-License-Identifier: BSD-2-Clause
 
-package executor
+package stop
 
 import (
-	"math"
 	"net/netip"
 	"slices"
 	"time"
@@ -13,14 +12,10 @@ import (
 	"satld/network"
 )
 
-// answerTime is how long a request without an answer counts as being served. The limit is for
-// protocols in which the client has the last word.
-const answerTime = 10 * time.Second
-
 // audience is what samples of a task's sockets have shown of its clients.
 type audience struct {
 	networks []network.Attachment // of the task, except for the ingress network
-	// ignored is how many connections of this node, closed within quietTime, are no sign of a
+	// ignored is how many connections of this node, closed within QuietTime, are no sign of a
 	// client that will come back.
 	ignored int
 
@@ -44,27 +39,13 @@ func (a *audience) observe(s sockets.Sample, now time.Time) {
 			a.used = now
 		case !c.Closed || a.direct(c.Remote.Addr()):
 			a.used = loop.Later(a.used, now.Add(-c.Idle))
-		case c.Idle < quietTime:
+		case c.Idle < QuietTime:
 			own = append(own, c.Idle)
 		}
 	}
 	if len(own) > a.ignored {
 		a.used = loop.Later(a.used, now.Add(-slices.Min(own)))
 	}
-}
-
-// ignoredConns returns audience.ignored for a task. Its probes come from this node, and so may
-// the clients of its published ports, which have been sent elsewhere.
-func (r Record) ignoredConns() (n int) {
-	if len(r.Ports) > 0 {
-		return math.MaxInt
-	}
-	for _, s := range r.probing().All() {
-		if s.Kind.Connects() {
-			n += int(quietTime/max(s.Interval, time.Millisecond)) + 1
-		}
-	}
-	return n
 }
 
 // leavesAt returns when the clients have left, if they stay away for quiet.

@@ -1,0 +1,74 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+package apitest
+
+import (
+	"fmt"
+	"net/url"
+	"strings"
+	"testing"
+
+	"github.com/docker/docker/api/types/swarm"
+	"github.com/moby/swarmkit/v2/manager/state/store"
+
+	"satld/internal/condition"
+	"satld/internal/liveness"
+)
+
+// A task has the same state in the list, with a filter and in inspect, and `service ls` counts those that serve.
+func TestOneRuleForAllViews(t *testing.T) {
+	f := newFixture(t)
+	web, _ := f.create(t, canarySpec(`"a":"b"`, "", `,"Mode":{"Replicated":{"Replicas":3}}`))
+	f.runTasks(t, web, 3)
+	notReady, held := condition.Condition{Readiness: condition.Failing}, condition.Condition{Holds: condition.TaskUnready}
+	for _, c := range []struct {
+		tasks          [3]condition.Condition
+		absent         bool // the third one
+		want, progress string
+		serving        uint64
+	}{
+		{want: "running running running", progress: "running running running", serving: 3},
+		{tasks: [3]condition.Condition{notReady, held}, want: "starting starting running", progress: "starting running running", serving: 1},
+		{tasks: [3]condition.Condition{{Health: condition.Failing}, {Holds: condition.Paused}}, want: "starting starting running", progress: "starting starting running", serving: 1},
+		{tasks: [3]condition.Condition{notReady, held, notReady}, want: "running starting running", progress: "running running running"},
+		{absent: true, want: "running running starting", progress: "running running starting", serving: 3}, // its node is not Down here
+		{tasks: [3]condition.Condition{held, held}, absent: true, want: "starting starting running", progress: "running running running", serving: 1},
+	} {
+		ids := []string{web[:20] + "1", web[:20] + "2", web[:20] + "3"}
+		f.cluster.update(t, func(tx store.Tx) error {
+			for i, id := range ids {
+				task := store.GetTask(tx, id)
+				if c.tasks[i].Put(&task.Status); i == 2 && c.absent {
+					task.Annotations.Labels = map[string]string{liveness.LabelAbsent: "true"}
+				}
+				if err := store.UpdateTask(tx, task); err != nil {
+					return err
+				}
+			}
+			return nil
+		})
+		listed := func(filters, id string) string {
+			for _, task := range into[[]swarm.Task](t, f.must(t, 200, "GET", "/tasks?filters="+url.QueryEscape(filters), "")) {
+				if task.ID == id {
+					return string(task.Status.State)
+				}
+			}
+			return "missing"
+		}
+		views := map[string][]string{}
+		for _, id := range ids {
+			views["list"] = append(views["list"], listed(`{}`, id))
+			views["filter"] = append(views["filter"], listed(fmt.Sprintf(`{"id":{%q:true}}`, id), id))
+			views["inspect"] = append(views["inspect"], string(into[swarm.Task](t, f.must(t, 200, "GET", "/tasks/"+id, "")).Status.State))
+			views["progress"] = append(views["progress"], listed(`{"_up-to-date":{"true":true}}`, id))
+		}
+		for view, states := range views {
+			if got := strings.Join(states, " "); view != "progress" && got != c.want || view == "progress" && got != c.progress {
+				t.Errorf("%+v: the %s shows %s", c, view, got)
+			}
+		}
+		if got := into[[]swarm.Service](t, f.must(t, 200, "GET", "/services?status=true", ""))[0].ServiceStatus.RunningTasks; got != c.serving {
+			t.Errorf("%+v: %d replicas", c, got)
+		}
+	}
+}

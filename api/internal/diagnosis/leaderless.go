@@ -1,0 +1,41 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+package diagnosis
+
+import (
+	"cmp"
+
+	"github.com/moby/swarmkit/v2/api"
+	"github.com/moby/swarmkit/v2/protobuf/ptypes"
+
+	"satld/cluster/peers"
+	"satld/executor"
+	"satld/internal/condition"
+)
+
+// refresh replaces the statuses in the store, which no longer change without a leader, by what this node
+// knows: the conditions of its own tasks, and the reports of the other nodes.
+func (x Examiner) refresh(inputs []Input) {
+	own := map[string]executor.Snapshot{}
+	for _, c := range x.Containers.List() {
+		own[c.TaskID] = c
+	}
+	for _, in := range inputs {
+		for i, t := range in.Tasks {
+			if t.Status.State != api.TaskStateStarting && t.Status.State != api.TaskStateRunning {
+				continue
+			}
+			current := *t
+			if c, ok := own[t.ID]; ok {
+				current.Status = c.TaskStatus()
+			} else if v := x.Observed(t.ID); condition.Serving(t) && (v == peers.Fails || v == peers.Ended || t.NodeID == x.Cluster.NodeID()) {
+				current.Status = api.TaskStatus{State: t.Status.State, Err: condition.TextWithdrawn + "its node reports that it does not serve"}
+				condition.Condition{Stop: condition.Draining}.Put(&current.Status)
+			}
+			if current.Status.State != t.Status.State || condition.Of(&current).Traffic() != condition.Of(t).Traffic() {
+				current.Status.Timestamp = cmp.Or(current.Status.Timestamp, ptypes.MustTimestampProto(in.Now))
+				in.Tasks[i] = &current
+			}
+		}
+	}
+}

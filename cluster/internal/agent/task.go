@@ -1,0 +1,141 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+package agent
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/moby/swarmkit/v2/agent/exec"
+	"github.com/moby/swarmkit/v2/api"
+	"github.com/moby/swarmkit/v2/api/equality"
+	"github.com/moby/swarmkit/v2/protobuf/ptypes"
+
+	"satld/internal/condition"
+	"satld/internal/loop"
+)
+
+// retryDelay follows a temporary error of a controller, unless the task changes first.
+const retryDelay = time.Second
+
+// Observable is a controller that knows the condition of its task.
+type Observable interface {
+	// Condition returns it, with the text for Status.Err of a task in a state that is not final. The
+	// channel is closed when they may have changed.
+	Condition(state api.TaskState) (c condition.Condition, text string, changed <-chan struct{})
+}
+
+// task is a task that is assigned to this node. One goroutine owns it: see Agent.run.
+type task struct {
+	controller exec.Controller // nil if the executor has refused it
+	wake       chan struct{}   // latest has changed
+	// These are guarded by Agent.mu, and replaced, not modified.
+	latest *api.Task // the assignment; nil once the task is removed
+	status *api.TaskStatus
+}
+
+// add begins to run a task from the state that the store has. The caller holds the lock.
+func (a *Agent) add(assigned *api.Task) {
+	t := &task{wake: make(chan struct{}, 1), latest: assigned, status: &assigned.Status}
+	a.tasks[assigned.ID] = t
+	controller, status, err := exec.Resolve(a.ctx, assigned, a.Executor)
+	if err == nil {
+		t.controller = controller
+	}
+	a.running.Go(func() {
+		if err != nil {
+			a.report(t, *status)
+		} else {
+			a.run(t, *assigned)
+		}
+	})
+	a.added.Notify()
+}
+
+// run moves a task towards its desired state, one call of its controller at a time, until it is removed.
+// A new assignment interrupts the call, and the next one begins at once.
+func (a *Agent) run(t *task, current api.Task) {
+	log := a.Log.With("task_id", current.ID)
+	check := func(what string, err error) {
+		if err != nil && !errors.Is(err, context.Canceled) {
+			log.Error("cannot "+what+" task", "err", err)
+		}
+	}
+	defer func() { check("release", t.controller.Close()) }()
+	if current.Status.State > api.TaskStateRunning { // the leader may have given up on it while this node was away
+		check("stop", t.controller.Shutdown(a.ctx))
+	}
+	for updated, pause := false, time.Duration(0); a.ctx.Err() == nil; {
+		ctx, interrupt := context.WithCancel(a.ctx)
+		var status *api.TaskStatus
+		var err error
+		called, update := current, updated
+		done := loop.Go(func() {
+			if update {
+				check("update", t.controller.Update(ctx, &called))
+			} else if pause > 0 {
+				loop.Sleep(ctx, pause)
+			}
+			if status, err = exec.Do(ctx, &called, t.controller); errors.Is(err, exec.ErrTaskNoop) {
+				<-ctx.Done()
+			}
+		})
+		removed := false
+		for updated = false; !loop.Closed(done); {
+			select {
+			case <-a.watch(t, &current):
+			case <-done:
+			case <-t.wake:
+				a.mu.Lock()
+				latest := t.latest
+				a.mu.Unlock()
+				if removed = latest == nil; removed {
+					interrupt()
+				} else if latest.DesiredState >= current.DesiredState && !equality.TasksEqualStable(latest, &current) {
+					current, updated = *latest, true
+					current.Status = called.Status
+					interrupt()
+				}
+			}
+		}
+		interrupt()
+		if removed {
+			check("remove", t.controller.Remove(a.ctx))
+			return
+		}
+		if current.Status, pause = *status, 0; errors.Is(err, exec.ErrTaskRetry) {
+			pause = retryDelay
+		}
+	}
+}
+
+// watch reports a task's status with its condition, and returns a channel that is closed when that changes.
+func (a *Agent) watch(t *task, current *api.Task) (changed <-chan struct{}) {
+	status := current.Status
+	if o, ok := t.controller.(Observable); ok {
+		c, text, next := o.Condition(status.State)
+		if c.Put(&status); status.State <= api.TaskStateRunning {
+			if c.Stop == condition.Ended || current.DesiredState >= api.TaskStateShutdown {
+				return next // the final status follows, and a write now would delay it
+			}
+			status.Err, changed = text, next
+		}
+	} else {
+		status.AppliedBy = ""
+	}
+	a.report(t, status)
+	return changed
+}
+
+// report sends a status if it says something new. A final one is never replaced.
+func (a *Agent) report(t *task, status api.TaskStatus) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if t.latest == nil || t.status.State > api.TaskStateRunning || condition.Same(status, *t.status) {
+		return
+	}
+	status.Timestamp, status.AppliedAt = ptypes.MustTimestampProto(time.Now()), nil
+	t.status, a.unsent[t.latest.ID] = &status, &status
+	a.reported.Notify()
+}

@@ -1,0 +1,74 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+package executor
+
+import (
+	"context"
+	"net/netip"
+
+	"satld/internal/sockets"
+	"satld/network"
+	"satld/traffic"
+	"satld/volume"
+)
+
+// The interfaces of Config are released, and cannot grow. What was added later is optional, and resolved once
+// by optional. satld's own implementations have all of it.
+type (
+	// table is a traffic system that spans the cluster: see traffic.Table.
+	table interface {
+		Flush(ctx context.Context) error
+		Confirm(ctx context.Context) error
+		AnnounceStop(ctx context.Context, containerID string) error
+		SetStage(containerID string, stage traffic.Stage)
+		SetListeners(containerID string, listeners []netip.AddrPort)
+		Served(serviceID string) bool
+		FailOpen() []string
+		Availability(service, except string) traffic.Availability
+		HasService(name string) bool
+	}
+	sampler interface {
+		Sockets(ctx context.Context, containerID string) (sockets.Sample, error)
+	}
+	addressKeeper interface {
+		Kept(networkID string, o network.Owner) netip.Addr
+	}
+	// jailRuntime is a runtime whose containers are jails. The kernel may keep a jail, which holds its
+	// root, after its last process has ended.
+	jailRuntime interface {
+		JailRemains(ctx context.Context, id string) (bool, error)
+	}
+	volumeLister interface{ List() []volume.Volume }
+)
+
+var (
+	_ table         = (*traffic.Table)(nil)
+	_ sampler       = (*network.Manager)(nil)
+	_ addressKeeper = (*network.Manager)(nil)
+	_ volumeLister  = (*volume.Store)(nil)
+)
+
+// optional returns a part of Config as T, or else absent.
+func optional[T any](part any) T {
+	if t, ok := part.(T); ok {
+		return t
+	}
+	return any(absent{}).(T)
+}
+
+// absent implements the optional interfaces. It knows nothing, and makes nothing wait.
+type absent struct{}
+
+func (absent) Flush(context.Context) error                             { return nil }
+func (absent) Confirm(context.Context) error                           { return nil }
+func (absent) AnnounceStop(context.Context, string) error              { return nil }
+func (absent) SetStage(string, traffic.Stage)                          {}
+func (absent) SetListeners(string, []netip.AddrPort)                   {}
+func (absent) Served(string) bool                                      { return false }
+func (absent) FailOpen() []string                                      { return nil }
+func (absent) Availability(_, _ string) traffic.Availability           { return traffic.Availability{Local: 1} }
+func (absent) HasService(string) bool                                  { return false }
+func (absent) Sockets(context.Context, string) (sockets.Sample, error) { return sockets.Sample{}, nil }
+func (absent) Kept(string, network.Owner) netip.Addr                   { return netip.Addr{} }
+func (absent) JailRemains(context.Context, string) (bool, error)       { return false, nil }
+func (absent) List() []volume.Volume                                   { return nil }

@@ -1,0 +1,138 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+// Package condition has the one value that says whether a task serves, and why not. The task's node
+// derives it from the container's record. Its pools and its reports to other nodes follow from Traffic,
+// and the managers find it in the task's status (Of). Text is only for people.
+package condition
+
+import (
+	"time"
+
+	"github.com/moby/swarmkit/v2/api"
+
+	"satld/internal/liveness"
+	"satld/internal/restart"
+)
+
+// Condition is what a node knows about a task. The zero value is that of a task that serves. Stores hold
+// it as JSON, so names and numbers never change. It has no output of probes.
+type Condition struct {
+	Health    Verdict `json:",omitzero"` // of its first or only probe
+	Readiness Verdict `json:",omitzero"` // of a readiness probe beside that
+	Holds     Hold    `json:",omitzero"`
+	Stop      Stage   `json:",omitzero"`
+	Cause     Cause   `json:",omitzero"`
+
+	Outage     Outage        `json:",omitzero"` // that excuses its failures
+	Streak     bool          `json:",omitzero"` // it is a canary whose last probe has failed, even below the threshold
+	StartLimit time.Duration `json:",omitzero"` // for its first pass, if its image allows more than its spec
+	Restarts   restart.Tally `json:",omitzero"` // by its node, while there was no leader
+}
+
+// Verdict is what a probe says about a task's traffic.
+type Verdict int
+
+// The verdicts.
+const (
+	Passing     Verdict = iota // or there is no such probe
+	Pending                    // it has yet to pass
+	Failing                    // until it passes again
+	Replaceable                // until it passes again, or is stopped for its health
+)
+
+// Hold is a set of reasons to keep traffic from a task, whatever its probes say.
+type Hold int
+
+// The holds.
+const (
+	Canary      Hold = 1 << iota // until it is promoted
+	TaskUnready                  // set by an operator
+	NodeUnready                  // likewise
+	Paused
+)
+
+// Stage is how far the stop of a task has come.
+type Stage int
+
+// The stages.
+const (
+	Live       Stage = iota // it was not told to stop
+	Draining                // it is in no pool, but its own address still leads to it
+	HandedOver              // its address leads to the other tasks of its service
+	Ended
+	Restarting // it has ended, and its node starts it again unless a leader returns first
+)
+
+// Cause is why a task has ended, or what else is wrong with it.
+type Cause int
+
+// The causes.
+const (
+	NoCause          Cause = iota
+	Exited                 // its process has failed
+	OutOfMemory            // the kernel has killed it
+	Unhealthy              // it was stopped for its health
+	MachineRestarted       // which is not its failure
+	Evicted                // by the constraint enforcer of an earlier release
+	GettingImage           // it is PREPARING, and still receives its image
+	LimitsRefused          // it runs, and keeps its old limits
+)
+
+// Outage is a required service that excuses the failures of a task.
+type Outage struct {
+	Service string // "" if there is none
+	Over    bool   `json:",omitempty"` // it has served again for less than healthcheck.RequiredGrace
+}
+
+// Traffic is which connections a task gets.
+type Traffic int
+
+// The kinds of traffic.
+const (
+	Serves   Traffic = iota // new connections
+	Fallback                // new connections if its service fails open, and has no task that serves
+	Standby                 // only those to the canaries' own name
+	Starting                // none, but names may list it
+	Excluded                // none
+)
+
+// Traffic decides which connections a task gets. No other code decides this.
+func (c Condition) Traffic() Traffic {
+	switch failing := c.Unhealthy(); {
+	case c.Stop != Live, c.Holds&Paused != 0:
+		return Excluded
+	case !c.Passed():
+		return Starting
+	case c.Holds&(TaskUnready|NodeUnready) != 0, c.Holds&Canary != 0 && failing:
+		return Excluded
+	case failing:
+		return Fallback
+	case c.Holds&Canary != 0:
+		return Standby
+	}
+	return Serves
+}
+
+// Passed reports whether the task has passed all its probes once, so that it could get traffic.
+func (c Condition) Passed() bool { return c.Health != Pending && c.Readiness != Pending }
+
+// Unhealthy reports whether a probe has withdrawn the task.
+func (c Condition) Unhealthy() bool { return c.Health >= Failing || c.Readiness >= Failing }
+
+// Excused reports whether the task fails, or has failed, while a service that it requires is down.
+func (c Condition) Excused() bool { return c.Outage.Service != "" }
+
+// DockerState returns the state in which Docker's clients see a task of this condition. Proxies such as
+// Traefik route to every running task, so one that gets no traffic is not running. But if its service has
+// no task that serves, an unhealthy or silent one is: a proxy would learn of its return only with its next poll.
+func (c Condition) DockerState(t *api.Task, served bool) api.TaskState {
+	switch traffic := c.Traffic(); {
+	case t.Status.State != api.TaskStateRunning:
+		return t.Status.State
+	case c.Holds&Canary != 0:
+		return api.TaskStateReady
+	case t.DesiredState > api.TaskStateRunning, traffic == Serves && !liveness.Absent(t), traffic <= Fallback && !served:
+		return api.TaskStateRunning
+	}
+	return api.TaskStateStarting
+}
