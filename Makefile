@@ -94,8 +94,8 @@ test-race: setup-race
 	CGO_ENABLED=1 $(GO) test -race -cpu 1 -vet=off -count=1 -timeout 30m $(PACKAGES)
 
 # The end-to-end tests with a daemon that is built with -race. Its reports go to bin/race/report.PID, and
-# do not stop it. They fail the target, except for accesses in KNOWN_RACES, which are inside SwarmKit and BuildKit.
-KNOWN_RACES = agent...taskManager..run|builder...withResolveCache..ResolveImageConfig|linter...Linter..Run
+# do not stop it. They fail the target, except for accesses in KNOWN_RACES, which are inside BuildKit.
+KNOWN_RACES = builder...withResolveCache..ResolveImageConfig|linter...Linter..Run
 RACE = $(ABS_BIN)/race
 test-race-e2e: setup-race
 	rm -rf $(RACE)

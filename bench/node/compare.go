@@ -34,6 +34,7 @@ func (t *target) measure(ctx context.Context, tasks, rounds int) (f figures, err
 		func() error { return t.probes(ctx, &f) },
 		func() error { return t.failures(ctx, rounds, &f) },
 		func() error { return t.idle(ctx, &f) },
+		func() error { return t.update(ctx, &f) },
 	} {
 		if err := step(); err != nil {
 			return f, err
@@ -63,6 +64,35 @@ func (t *target) many(ctx context.Context, tasks int, f *figures) error {
 	after := t.group.memory()
 	f.Task = memory{(after.RSS - before.RSS) / float64(tasks), (after.PSS - before.PSS) / float64(tasks), (after.Anon - before.Anon) / float64(tasks)}
 	return t.remove(ctx, "many")
+}
+
+// update replaces 10 idle tasks, one at a time. Each exits on its stop signal, and its successor needs
+// a second to pass its probe and another to be proven.
+func (t *target) update(ctx context.Context, f *figures) error {
+	h := &container.HealthConfig{Test: []string{"CMD", "true"}, Interval: time.Second, Timeout: 5 * time.Second, Retries: 3}
+	spec := t.serviceOf("updated", 10, h, "sh", "-c", "trap 'exit 0' TERM; sleep 10000 & wait")
+	spec.UpdateConfig = &swarm.UpdateConfig{Parallelism: 1, Monitor: time.Second}
+	if err := t.start(ctx, spec, seldom); err != nil {
+		return err
+	}
+	settle()
+	service, _, err := t.api.ServiceInspectWithRaw(ctx, spec.Name, swarm.ServiceInspectOptions{})
+	if err != nil {
+		return err
+	}
+	service.Spec.TaskTemplate.ForceUpdate++
+	begun := time.Now()
+	_, err = t.api.ServiceUpdate(ctx, service.ID, service.Version, service.Spec, swarm.ServiceUpdateOptions{})
+	for err == nil && (service.UpdateStatus == nil || service.UpdateStatus.State != swarm.UpdateStateCompleted) {
+		if time.Sleep(seldom); time.Since(begun) > 2*waitTimeout {
+			return fmt.Errorf("the update of %s has not completed: %+v", spec.Name, service.UpdateStatus)
+		}
+		service, _, err = t.api.ServiceInspectWithRaw(ctx, spec.Name, swarm.ServiceInspectOptions{})
+	}
+	if f.Update = time.Since(begun); err != nil {
+		return fmt.Errorf("update service %s: %w", spec.Name, err)
+	}
+	return t.remove(ctx, spec.Name)
 }
 
 // probes measures the CPU time of 10 tasks probed every second against 10 tasks

@@ -116,6 +116,7 @@ type figures struct {
 	Create     []time.Duration // from creating one task to RUNNING
 	Many       time.Duration   // until all of many tasks are RUNNING
 	ManyCPU    time.Duration   // of the daemon and its children meanwhile
+	Update     time.Duration   // of 10 idle replicas, one at a time
 	ProbeCPU   time.Duration   // the same for one exec probe that runs `true`
 	Idle, Task memory          // of the daemon's processes: without tasks, and added by each task
 	Failures   []failure       // with 2 retries, an interval of 1 s and a grace period of 1 s
@@ -136,6 +137,7 @@ func rows(tasks int) []row {
 		{"create to RUNNING, one task", "s", func(f figures) float64 { return median(f.Create).Seconds() }, "0.35 of dockerd's"},
 		{fmt.Sprintf("%d tasks to RUNNING", tasks), "s", func(f figures) float64 { return f.Many.Seconds() }, "0.4 of dockerd's"},
 		{fmt.Sprintf("%d tasks to RUNNING, CPU", tasks), "cpu-s", func(f figures) float64 { return f.ManyCPU.Seconds() }, half},
+		{"update of 10 idle replicas, probe 1 s, monitor 1 s", "s", func(f figures) float64 { return f.Update.Seconds() }, "0.42 of dockerd's"},
 		{"CPU of one exec probe", "ms", func(f figures) float64 { return f.ProbeCPU.Seconds() * 1000 }, "0.08 of dockerd's"},
 		{"memory of one task, RSS", "MiB", func(f figures) float64 { return f.Task.RSS }, half},
 		{"memory of one task, PSS", "MiB", func(f figures) float64 { return f.Task.PSS }, half},

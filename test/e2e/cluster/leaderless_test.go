@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -13,6 +14,7 @@ import (
 
 	"github.com/docker/docker/api/types/container"
 
+	"satld/api/satl"
 	"satld/test/e2e/internal/harness"
 )
 
@@ -106,5 +108,53 @@ func TestWorkerLosesManager(t *testing.T) {
 		if len(r.Failures) > 0 {
 			t.Errorf("through worker %d: %v", i+1, r)
 		}
+	}
+}
+
+// One of two managers is away. The other restarts its crashed task, with its secret and its address, and its
+// status says what it knows. The restart counts when there is a leader again.
+func TestRestartWithoutLeader(t *testing.T) {
+	harness.Parallel(t)
+	s := harness.NewSite(t, 3)
+	a, away := s.Nodes[0], s.Nodes[1]
+	s.Join(1, "manager")
+	s.Join(2, "worker")
+	a.CreateFromText("secret", "key", "kept")
+	a.CreateChecked("web", "--constraint", "node.id=="+harness.Node(t, a), "-p", "8080:80", "--secret", "key", "--restart-max-attempts", "2", "--restart-delay", "10s")
+	answers := func(what string) {
+		t.Helper()
+		harness.Eventually(t, time.Minute, what, func() bool { _, err := s.Fetch(s.Addr(2) + ":8080"); return err == nil })
+	}
+	status := func(what string, want ...string) {
+		t.Helper()
+		harness.Eventually(t, time.Minute, what, func() bool {
+			out, _ := a.Satl("status", "web")
+			return !slices.ContainsFunc(want, func(text string) bool { return !strings.Contains(out, text) })
+		})
+	}
+	answers("the task answers on another node")
+	before := a.OnlyContainer("web")
+	away.Term()
+	harness.Eventually(t, time.Minute, "there is no leader", func() bool { out, _ := a.Satl("status"); return strings.Contains(out, "no leader") })
+
+	harness.Signal(t, before.State.Pid, syscall.SIGKILL)
+	status("the status has the crash", "web: down", "exit code 137")
+	a.AwaitContainer(time.Minute, before.ID, "the task runs again", func(c container.InspectResponse) bool {
+		return c.RestartCount == 1 && c.State.Health.Status == container.Healthy
+	})
+	answers("the restarted task answers on another node")
+	status("the status has the recovery", "web: healthy")
+	if got := a.Docker("exec", before.ID, "cat", "/run/secrets/key"); got != "kept" {
+		t.Errorf("the secret is %q", got)
+	}
+
+	away.Start()
+	harness.Eventually(t, time.Minute, "the leader counts the restart", func() bool {
+		var all satl.Status
+		a.MustCall("GET", "/satl/v1/status", nil, &all)
+		return len(all.Problems) == 0 && all.Services[0].Restarts == 1 && *all.Services[0].RestartsLeft == 1
+	})
+	if tasks := a.Tasks("web"); len(tasks) != 1 {
+		t.Errorf("the restarted task was replaced: %v", tasks)
 	}
 }
