@@ -3,7 +3,6 @@
 package fstree
 
 import (
-	"errors"
 	"os"
 	"unsafe"
 
@@ -25,17 +24,8 @@ const flagsPrivilege = "this needs root, and a kern.securelevel below 1"
 // openAnyKind opens the entry base of dir for its flags, which links, sockets and devices have too.
 // The error is EXDEV for a mount point.
 func openAnyKind(dir *os.File, base string) (*os.File, error) {
-	fd, err := unix.Openat(int(dir.Fd()), base, oPath|unix.O_NOFOLLOW|unix.O_CLOEXEC, 0)
+	fd, err := openEntrySameDevice(int(dir.Fd()), base, oPath)
 	if err != nil {
-		return nil, err
-	}
-	var outer, inner unix.Stat_t
-	err = errors.Join(unix.Fstat(int(dir.Fd()), &outer), unix.Fstat(fd, &inner))
-	if err == nil && outer.Dev != inner.Dev {
-		err = unix.EXDEV
-	}
-	if err != nil {
-		unix.Close(fd)
 		return nil, err
 	}
 	return os.NewFile(uintptr(fd), base), nil

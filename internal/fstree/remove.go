@@ -161,18 +161,23 @@ func removeEntries(d *os.File, flags flagPolicy) error {
 // openDirSameDevice opens the directory base in fd, or returns EXDEV if it is
 // on another device.
 func openDirSameDevice(fd int, base string) (int, error) {
-	dir, err := unix.Openat(fd, base, unix.O_RDONLY|unix.O_DIRECTORY|unix.O_NOFOLLOW|unix.O_CLOEXEC, 0)
+	return openEntrySameDevice(fd, base, unix.O_RDONLY|unix.O_DIRECTORY)
+}
+
+// openEntrySameDevice is like openDirSameDevice for any entry that flags can open. It follows no link.
+func openEntrySameDevice(fd int, base string, flags int) (int, error) {
+	entry, err := unix.Openat(fd, base, flags|unix.O_NOFOLLOW|unix.O_CLOEXEC, 0)
 	if err != nil {
 		return -1, err
 	}
 	var outer, inner unix.Stat_t
-	err = errors.Join(unix.Fstat(fd, &outer), unix.Fstat(dir, &inner))
+	err = errors.Join(unix.Fstat(fd, &outer), unix.Fstat(entry, &inner))
 	if err == nil && outer.Dev != inner.Dev {
 		err = unix.EXDEV
 	}
 	if err != nil {
-		unix.Close(dir)
+		unix.Close(entry)
 		return -1, err
 	}
-	return dir, nil
+	return entry, nil
 }
