@@ -12,6 +12,7 @@ import (
 
 	"satld/internal/loop"
 	"satld/internal/storepeek"
+	"satld/swarmspec"
 )
 
 // LabelDrainDeadline is the node label that limits how long tasks keep running once the node
@@ -120,11 +121,8 @@ func vacating(tx store.ReadTx, nodes map[string]*api.Node) map[string]bool {
 	return busy
 }
 
-// hasNamedVolume reports whether a task mounts a volume that its successor would mount too,
-// such as one on a file server.
-func hasHostPort(t *api.Task) bool {
-	return t.Endpoint != nil && slices.ContainsFunc(t.Endpoint.Ports, func(p *api.PortConfig) bool { return p.PublishMode == api.PublishModeHost })
-}
+// hasHostPort reports whether a task publishes a port on its own node alone.
+func hasHostPort(t *api.Task) bool { return swarmspec.Publishes(t.Endpoint, api.PublishModeHost) }
 
 // markDraining returns the change that begins the deadline of a task.
 func markDraining(t *api.Task, now time.Time) Change {

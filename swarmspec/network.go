@@ -4,6 +4,7 @@ package swarmspec
 
 import (
 	"net/netip"
+	"slices"
 	"strconv"
 
 	"github.com/moby/swarmkit/v2/api"
@@ -101,4 +102,10 @@ func AttachmentAddr(at *api.NetworkAttachment) (netip.Prefix, bool) {
 func IsHostNetwork(n *api.Network) bool {
 	return n.Spec.DriverConfig != nil && n.Spec.DriverConfig.Name == "host" ||
 		n.DriverState != nil && n.DriverState.Name == "host"
+}
+
+// Publishes reports whether the endpoint of a service or a task, which may be nil, has a port
+// that is published in a mode.
+func Publishes(e *api.Endpoint, mode api.PortConfig_PublishMode) bool {
+	return e != nil && slices.ContainsFunc(e.Ports, func(p *api.PortConfig) bool { return p.PublishMode == mode })
 }

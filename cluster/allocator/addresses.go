@@ -234,12 +234,7 @@ func takeAddresses(t *api.Task, pools map[string]*addressPool) (full string) {
 }
 
 // publishes reports whether a task's service publishes a port on all nodes.
-func publishes(t *api.Task) bool {
-	if t.Endpoint == nil {
-		return false
-	}
-	return slices.ContainsFunc(t.Endpoint.Ports, func(p *api.PortConfig) bool { return p.PublishMode == api.PublishModeIngress })
-}
+func publishes(t *api.Task) bool { return swarmspec.Publishes(t.Endpoint, api.PublishModeIngress) }
 
 // attachments returns the networks that a task is in: those of its own spec, or else of its
 // service's, and the ingress network if it publishes a port. The executor handles networks

@@ -157,7 +157,7 @@ func (c *Catalog) VirtualIPs() func(*api.Service) []swarm.EndpointVirtualIP {
 // node has for itself, it is that of this node. The ingress network has none, because its tasks must not reach
 // each other: there it is this node's address, where the published ports lead to the service.
 func (c *Catalog) virtualIPs(svc *api.Service, overlays map[string]netip.Addr) (out []swarm.EndpointVirtualIP) {
-	if node := objects.Node(c.cluster, c.cluster.NodeID()); node != nil && publishesOnAllNodes(svc) {
+	if node := objects.Node(c.cluster, c.cluster.NodeID()); node != nil && swarmspec.Publishes(svc.Endpoint, api.PublishModeIngress) {
 		for _, at := range node.Attachments {
 			if addr, ok := swarmspec.AttachmentAddr(at); ok && at.Network != nil && at.Network.Spec.Ingress {
 				out = append(out, swarm.EndpointVirtualIP{NetworkID: at.Network.ID, Addr: addr.String()})
@@ -180,8 +180,4 @@ func (c *Catalog) virtualIPs(svc *api.Service, overlays map[string]netip.Addr) (
 		}
 	}
 	return out
-}
-
-func publishesOnAllNodes(svc *api.Service) bool {
-	return svc.Endpoint != nil && slices.ContainsFunc(svc.Endpoint.Ports, func(p *api.PortConfig) bool { return p.PublishMode == api.PublishModeIngress })
 }
