@@ -29,6 +29,7 @@ import (
 	"satld/cluster/internal/rpc"
 	"satld/cluster/internal/volumestate"
 	"satld/internal/limits"
+	"satld/internal/loop"
 	"satld/internal/storewatch"
 	"satld/raft"
 	"satld/swarmspec"
@@ -297,13 +298,11 @@ func (m *membership) run(ctx context.Context) error {
 // waits for it.
 func start(base context.Context, failed chan<- error, f func(context.Context) error) (stop func()) {
 	ctx, cancel := context.WithCancel(base)
-	done := make(chan struct{})
-	go func() {
-		defer close(done)
+	done := loop.Go(func() {
 		if err := f(ctx); err != nil && ctx.Err() == nil {
 			failed <- err
 		}
-	}()
+	})
 	return func() {
 		cancel()
 		<-done

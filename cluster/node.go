@@ -75,11 +75,8 @@ func Open(ctx context.Context, cfg Config) (*Node, error) {
 		return nil, err
 	}
 	cfg.AdvertiseAddr = at
-	n := &Node{cfg: cfg, log: cfg.Logger, changes: make(chan change)}
+	n := &Node{cfg: cfg, log: cmp.Or(cfg.Logger, slog.Default()), changes: make(chan change)}
 	n.leaderClient = leaderClient{calls: func() *rpc.Router { return n.current.Load().calls }}
-	if n.log == nil {
-		n.log = slog.Default()
-	}
 	if err := finishChange(cfg.StateDir); err != nil {
 		return nil, err
 	}

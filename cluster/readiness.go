@@ -51,12 +51,7 @@ func (r *readiness) hasLeader() bool {
 	if id, _ := r.raft.Leader(); id != r.self {
 		return id != ""
 	}
-	select {
-	case <-r.leaderUp:
-		return r.raft.Leads()
-	default:
-		return false
-	}
+	return loop.Closed(r.leaderUp) && r.raft.Leads()
 }
 
 // noLeader returns an error with the reason why there is no leader.
@@ -71,10 +66,8 @@ func (r *readiness) noLeader() error {
 
 // awaitLoaded waits until the store can be read.
 func (r *readiness) awaitLoaded(ctx context.Context) error {
-	select {
-	case <-r.loaded:
+	if loop.Closed(r.loaded) {
 		return nil
-	default:
 	}
 	select {
 	case <-r.loaded:

@@ -81,24 +81,12 @@ type Config struct {
 }
 
 func (c *Config) defaults() {
-	if c.ProposeTimeout == 0 {
-		c.ProposeTimeout = DefaultProposeTimeout
-	}
-	if c.SnapshotThreshold == 0 {
-		c.SnapshotThreshold = DefaultSnapshotThreshold
-	}
-	if c.TrailingLogs == 0 {
-		c.TrailingLogs = DefaultTrailingLogs
-	}
-	if c.SnapshotInterval == 0 {
-		c.SnapshotInterval = DefaultSnapshotInterval
-	}
-	if c.CloseTimeout == 0 {
-		c.CloseTimeout = closeTimeout
-	}
-	if c.Logger == nil {
-		c.Logger = slog.Default()
-	}
+	c.ProposeTimeout = cmp.Or(c.ProposeTimeout, DefaultProposeTimeout)
+	c.SnapshotThreshold = cmp.Or(c.SnapshotThreshold, DefaultSnapshotThreshold)
+	c.TrailingLogs = cmp.Or(c.TrailingLogs, DefaultTrailingLogs)
+	c.SnapshotInterval = cmp.Or(c.SnapshotInterval, DefaultSnapshotInterval)
+	c.CloseTimeout = cmp.Or(c.CloseTimeout, closeTimeout)
+	c.Logger = cmp.Or(c.Logger, slog.Default())
 }
 
 // Proposer is this node's raft server, and the proposer of its store.

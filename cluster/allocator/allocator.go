@@ -28,9 +28,9 @@ import (
 	"slices"
 	"time"
 
-	gogotypes "github.com/gogo/protobuf/types"
 	"github.com/moby/swarmkit/v2/api"
 	"github.com/moby/swarmkit/v2/manager/state/store"
+	"github.com/moby/swarmkit/v2/protobuf/ptypes"
 
 	"satld/cluster/internal/volumestate"
 	"satld/internal/reason"
@@ -222,7 +222,7 @@ func planAllocation(v allocView, now time.Time) allocPlan {
 
 // allocated returns the status of a task that has what it needs.
 func allocated(now time.Time) api.TaskStatus {
-	return api.TaskStatus{State: api.TaskStatePending, Message: allocatedMessage, Timestamp: timestamp(now)}
+	return api.TaskStatus{State: api.TaskStatePending, Message: allocatedMessage, Timestamp: ptypes.MustTimestampProto(now)}
 }
 
 func isFreeBSD(n *api.Node) bool {
@@ -298,8 +298,4 @@ func ignoreConflict(err error) error {
 		return nil
 	}
 	return err
-}
-
-func timestamp(t time.Time) *gogotypes.Timestamp {
-	return &gogotypes.Timestamp{Seconds: t.Unix(), Nanos: int32(t.Nanosecond())}
 }

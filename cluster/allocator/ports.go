@@ -150,12 +150,7 @@ func keptPorts(s *api.Service) map[int]*api.PortConfig {
 
 // explicit reports whether the spec requests the port by number.
 func explicit(s *api.Service, h *api.PortConfig) bool {
-	for _, c := range specPorts(s) {
-		if c.PublishedPort == h.PublishedPort && c.Protocol == h.Protocol {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(specPorts(s), func(c *api.PortConfig) bool { return c.PublishedPort == h.PublishedPort && c.Protocol == h.Protocol })
 }
 
 func samePort(a, b *api.PortConfig) bool {

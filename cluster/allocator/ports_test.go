@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/moby/swarmkit/v2/api"
+	"github.com/moby/swarmkit/v2/protobuf/ptypes"
 	"pgregory.net/rapid"
 )
 
@@ -32,7 +33,7 @@ func udp(published, target uint32) *api.PortConfig {
 
 func portService(id string, ports ...*api.PortConfig) *api.Service {
 	s := &api.Service{ID: id, Spec: api.ServiceSpec{Annotations: api.Annotations{Name: "name-" + id}, Endpoint: &api.EndpointSpec{Ports: ports}}}
-	s.Meta.CreatedAt = timestamp(time.Unix(int64(len(id)), 0))
+	s.Meta.CreatedAt = ptypes.MustTimestampProto(time.Unix(int64(len(id)), 0))
 	return s
 }
 

@@ -21,10 +21,10 @@ import (
 	"github.com/containerd/errdefs"
 	"github.com/distribution/reference"
 	"github.com/moby/swarmkit/v2/api"
-	"github.com/moby/swarmkit/v2/manager/state/store"
 	"golang.org/x/sync/errgroup"
 
 	"satld/cluster/nodeapi"
+	"satld/cluster/objects"
 	"satld/swarmspec"
 )
 
@@ -194,14 +194,8 @@ func (c *Copier) find(ctx context.Context, ref, digest string, except []string) 
 }
 
 // others returns all nodes but some, managers first: images are built there.
-func (c *Copier) others(except []string) (nodes []*api.Node) {
-	c.cluster.Store().View(func(tx store.ReadTx) {
-		all, err := store.FindNodes(tx, store.All)
-		if err != nil { // only for invalid selectors
-			return
-		}
-		nodes = slices.DeleteFunc(all, func(n *api.Node) bool { return slices.Contains(except, n.ID) })
-	})
+func (c *Copier) others(except []string) []*api.Node {
+	nodes := slices.DeleteFunc(objects.Nodes(c.cluster), func(n *api.Node) bool { return slices.Contains(except, n.ID) })
 	slices.SortFunc(nodes, func(a, b *api.Node) int { return cmp.Or(-cmp.Compare(a.Role, b.Role), cmp.Compare(a.ID, b.ID)) })
 	return nodes
 }

@@ -2,7 +2,10 @@
 
 package limits
 
-import "sync/atomic"
+import (
+	"cmp"
+	"sync/atomic"
+)
 
 // The default and the range of the setting that scales a manager.
 const (
@@ -21,11 +24,7 @@ func SetWorkload(bytes int64) { workloadSetting.Store(bytes) }
 
 // Workload bounds all services with the tasks that they ask for, and all networks.
 func Workload() Limit {
-	bytes := workloadSetting.Load()
-	if bytes == 0 {
-		bytes = DefaultWorkload
-	}
-	return Limit{Name: "workload", Bytes: bytes, flag: workloadFlag}
+	return Limit{Name: "workload", Bytes: cmp.Or(workloadSetting.Load(), DefaultWorkload), flag: workloadFlag}
 }
 
 // History bounds the tasks that were replaced. The oldest are deleted.

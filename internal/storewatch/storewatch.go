@@ -12,6 +12,8 @@ import (
 	"github.com/moby/swarmkit/v2/manager/state"
 	"github.com/moby/swarmkit/v2/manager/state/store"
 	"github.com/moby/swarmkit/v2/watch"
+
+	"satld/internal/loop"
 )
 
 // Watch is state.Watch, but cancel may be called while the store is being closed. There,
@@ -19,11 +21,7 @@ import (
 func Watch(queue *watch.Queue, specifiers ...api.Event) (changes chan events.Event, cancel func()) {
 	changes, stop := state.Watch(queue, specifiers...)
 	return changes, func() {
-		stopped := make(chan struct{})
-		go func() {
-			defer close(stopped)
-			stop()
-		}()
+		stopped := loop.Go(stop)
 		for {
 			select {
 			case <-changes:
