@@ -65,7 +65,6 @@ type boltMeta struct {
 // boltCheck walks the pages of a file.
 type boltCheck struct {
 	r    io.ReaderAt
-	size int64
 	meta boltMeta
 	seen map[uint64]bool
 }
@@ -76,7 +75,7 @@ func checkBolt(r io.ReaderAt, size int64) error {
 	if err != nil {
 		return err
 	}
-	c := &boltCheck{r: r, size: size, meta: meta, seen: map[uint64]bool{0: true, 1: true}}
+	c := &boltCheck{r: r, meta: meta, seen: map[uint64]bool{0: true, 1: true}}
 	if want := meta.pages * meta.pageSize; uint64(size) < want {
 		return fmt.Errorf("truncated: %d bytes, at least %d are in use", size, want)
 	}
