@@ -114,10 +114,8 @@ func (b *buildCommand) run(cmd *cobra.Command, args []string) error {
 			return err
 		}
 	}
-	push := find(cmd.Root(), "push")
-	push.SetContext(cmd.Context())
 	for _, name := range o.Tags {
-		if err := push.RunE(push, []string{name}); err != nil {
+		if err := runOther(cmd, find(cmd.Root(), "push"), []string{name}); err != nil {
 			return fmt.Errorf("pushing %s: %w", name, err)
 		}
 	}

@@ -30,14 +30,13 @@ func confineCopy(root *cobra.Command, docker command.Cli) {
 			if container == "" || other != "" || args[1] == "" || to == "-" { // nothing is extracted here
 				return inner(cmd, args)
 			}
-			isSet := func(flag string) bool { return cmd.Flag(flag).Value.String() == "true" }
 			abs, err := filepath.Abs(to)
 			if err != nil {
 				return err
 			}
 			to = archive.PreserveTrailingDotOrSeparator(abs, to)
-			size, err := copyOut(cmd.Context(), docker, container, from, to, isSet("follow-link"))
-			if err == nil && !isSet("quiet") && (cmd.Flag("quiet").Changed || docker.Out().IsTerminal()) {
+			size, err := copyOut(cmd.Context(), docker, container, from, to, isSet(cmd, "follow-link"))
+			if err == nil && !isSet(cmd, "quiet") && (cmd.Flag("quiet").Changed || docker.Out().IsTerminal()) {
 				printLine(docker.Err(), "Successfully copied %s to %s", units.HumanSizeWithPrecision(float64(size), 3), to)
 			}
 			return err

@@ -22,16 +22,12 @@ import (
 func escapeOutput(root *cobra.Command, docker *command.DockerCli) {
 	wrap := func(when func(*cobra.Command) bool, option command.CLIOption, paths ...string) {
 		for _, path := range paths {
-			c := find(root, path)
-			inner := c.RunE
-			c.RunE = func(cmd *cobra.Command, args []string) error {
-				if when(cmd) {
-					if err := docker.Apply(option); err != nil {
-						return err
-					}
+			runBefore(find(root, path), func(cmd *cobra.Command, _ []string) error {
+				if !when(cmd) {
+					return nil
 				}
-				return inner(cmd, args)
-			}
+				return docker.Apply(option)
+			})
 		}
 	}
 	output := func(d *command.DockerCli) error { return d.Apply(command.WithOutputStream(escapingWriter{d.Out()})) }

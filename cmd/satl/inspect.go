@@ -17,10 +17,7 @@ import (
 // addHealthDetails extends `satl service inspect --pretty` with how fast a dead task
 // is detected, and the restart budget.
 func addHealthDetails(root *cobra.Command, docker command.Cli) {
-	c, _, err := root.Find([]string{"service", "inspect"})
-	if err != nil || c.RunE == nil {
-		return
-	}
+	c := find(root, "service inspect")
 	inner := c.RunE
 	c.RunE = func(cmd *cobra.Command, args []string) error {
 		if !isPretty(cmd) {

@@ -93,10 +93,9 @@ var labelAliases = map[string][]string{
 // addLabelFlags adds the label flags to service create and service update.
 func addLabelFlags(root *cobra.Command, docker command.Cli) {
 	for _, path := range []string{"service create", "service update"} {
-		if c, _, err := root.Find(strings.Fields(path)); err == nil && c.RunE != nil {
-			takeLabelFlags(c, docker)
-			takePortAddresses(c, docker)
-		}
+		c := find(root, path)
+		takeLabelFlags(c, docker)
+		takePortAddresses(c, docker)
 	}
 }
 
@@ -108,13 +107,7 @@ func addVolumeFlags(root *cobra.Command) {
 			f.Hidden = f.Hidden || f.Annotations["swarm"] != nil // of cluster volumes, which satld does not support
 		})
 		addFlags(c, volumeFlags)
-		inner := c.RunE
-		c.RunE = func(cmd *cobra.Command, args []string) error {
-			if err := translateCreate(cmd, volumeFlags); err != nil {
-				return err
-			}
-			return inner(cmd, args)
-		}
+		runBefore(c, func(cmd *cobra.Command, _ []string) error { return translateCreate(cmd, volumeFlags) })
 	}
 }
 
@@ -137,21 +130,15 @@ func addFlags(c *cobra.Command, flags []labelFlag) {
 // own flags before it runs.
 func takeLabelFlags(c *cobra.Command, docker command.Cli) {
 	addFlags(c, labelFlags)
-	inner := c.RunE
-	c.RunE = func(cmd *cobra.Command, args []string) error {
-		err := checkOneProbe(cmd)
-		switch {
-		case err != nil:
-		case cmd.Name() == "update":
-			err = translateUpdate(cmd, args, docker)
-		default:
-			err = translateCreate(cmd, labelFlags)
-		}
-		if err != nil {
+	runBefore(c, func(cmd *cobra.Command, args []string) error {
+		if err := checkOneProbe(cmd); err != nil {
 			return err
 		}
-		return inner(cmd, args)
-	}
+		if cmd.Name() == "update" {
+			return translateUpdate(cmd, args, docker)
+		}
+		return translateCreate(cmd, labelFlags)
+	})
 }
 
 // given returns those of the label flags that are on the command line, with their values.

@@ -72,17 +72,9 @@ var hintCommands = []string{"swarm init", "swarm join-token"}
 // connect to another daemon.
 func rebrandHints(root *cobra.Command, docker *command.DockerCli) {
 	for _, path := range hintCommands {
-		c, _, err := root.Find(strings.Fields(path))
-		if err != nil || c.RunE == nil {
-			continue
-		}
-		inner := c.RunE
-		c.RunE = func(cmd *cobra.Command, args []string) error {
-			if err := docker.Apply(command.WithOutputStream(rebrandWriter{docker.Out()})); err != nil {
-				return err
-			}
-			return inner(cmd, args)
-		}
+		runBefore(find(root, path), func(*cobra.Command, []string) error {
+			return docker.Apply(command.WithOutputStream(rebrandWriter{docker.Out()}))
+		})
 	}
 }
 

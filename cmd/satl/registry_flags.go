@@ -83,13 +83,9 @@ func extendPush(root *cobra.Command, docker *command.DockerCli) {
 		c, l := find(root, path), &loginFlags{}
 		l.add(c.Flags())
 		addStoreFlags(c.Flags())
-		inner := c.RunE
-		c.RunE = func(cmd *cobra.Command, args []string) error {
+		runBefore(c, func(cmd *cobra.Command, args []string) error {
 			warnOfStoreFlags(cmd.Flags(), docker.Err())
-			if err := l.apply(docker, args[0]); err != nil {
-				return err
-			}
-			return inner(cmd, args)
-		}
+			return l.apply(docker, args[0])
+		})
 	}
 }

@@ -69,18 +69,12 @@ func newRoot(docker *command.DockerCli) (root *cobra.Command, options *cliflags.
 	}
 	find(root, "context").AddCommand(use)
 	root.AddCommand(newInfo(docker))
-	if system, _, err := root.Find([]string{"system"}); err == nil {
-		system.AddCommand(newInfo(docker))
-	}
+	find(root, "system").AddCommand(newInfo(docker))
 	health := newHealth(docker)
 	health.SetUsageTemplate(usageWithArgs.Replace(root.UsageTemplate()))
 	root.AddCommand(health, newStatus(docker), newDashboard(docker), newApps(docker), newReady(docker), newUnready(docker))
-	if service, _, err := root.Find([]string{"service"}); err == nil {
-		service.AddCommand(newVersions(docker), newPromote(docker))
-	}
-	if swarm, _, err := root.Find([]string{"swarm"}); err == nil {
-		swarm.AddCommand(newBackup(docker))
-	}
+	find(root, "service").AddCommand(newVersions(docker), newPromote(docker))
+	find(root, "swarm").AddCommand(newBackup(docker))
 	find(root, "node").AddCommand(newDrain(docker))
 	addSatLCommands(root, docker)
 	addVolumeCommands(root, docker)
@@ -151,5 +145,16 @@ func visit(c *cobra.Command, do func(*cobra.Command)) {
 	do(c)
 	for _, sub := range c.Commands() {
 		visit(sub, do)
+	}
+}
+
+// runBefore makes a command call prepare first, and run only if that succeeds.
+func runBefore(c *cobra.Command, prepare func(cmd *cobra.Command, args []string) error) {
+	inner := c.RunE
+	c.RunE = func(cmd *cobra.Command, args []string) error {
+		if err := prepare(cmd, args); err != nil {
+			return err
+		}
+		return inner(cmd, args)
 	}
 }

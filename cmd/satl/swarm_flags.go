@@ -15,10 +15,9 @@ const labelNameVIP = "satl.dns.vip"
 // addNameVIP lets swarm update set the cluster's default for the label of the same name.
 func addNameVIP(update *cobra.Command, docker command.Cli) {
 	named := update.Flags().Bool("dns-vip", false, "Resolve the names of services to their virtual IPs, unless their own label says otherwise")
-	inner := update.RunE
-	update.RunE = func(cmd *cobra.Command, args []string) error {
+	runBefore(update, func(cmd *cobra.Command, _ []string) error {
 		if !cmd.Flags().Changed("dns-vip") {
-			return inner(cmd, args)
+			return nil
 		}
 		current, err := docker.Client().SwarmInspect(cmd.Context())
 		if err != nil {
@@ -28,9 +27,6 @@ func addNameVIP(update *cobra.Command, docker command.Cli) {
 			current.Spec.Labels = make(map[string]string)
 		}
 		current.Spec.Labels[labelNameVIP] = strconv.FormatBool(*named)
-		if err := docker.Client().SwarmUpdate(cmd.Context(), current.Version, current.Spec, swarm.UpdateFlags{}); err != nil {
-			return err
-		}
-		return inner(cmd, args)
-	}
+		return docker.Client().SwarmUpdate(cmd.Context(), current.Version, current.Spec, swarm.UpdateFlags{})
+	})
 }

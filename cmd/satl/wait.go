@@ -22,10 +22,7 @@ var waitCommands = []string{"service create", "service update", "service scale",
 // restart budget.
 func addWaitTimeout(root *cobra.Command, docker *command.DockerCli) {
 	for _, path := range waitCommands {
-		c, _, err := root.Find(strings.Fields(path))
-		if err != nil || c.RunE == nil {
-			continue
-		}
+		c := find(root, path)
 		timeout := c.Flags().Duration("wait-timeout", 0, "Maximum time to wait for the service to converge (0s: no limit). The operation continues after that")
 		inner := c.RunE
 		c.RunE = func(cmd *cobra.Command, args []string) error {
