@@ -4,6 +4,7 @@ package main
 
 import (
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"strings"
@@ -106,4 +107,17 @@ func brief(d time.Duration) string {
 		}
 	}
 	return text
+}
+
+// forEachName calls do for all names, even after an error, and prints those for which it succeeds.
+func forEachName(out io.Writer, names []string, do func(name string) error) error {
+	var errs []error
+	for _, name := range names {
+		if err := do(name); err != nil {
+			errs = append(errs, err)
+			continue
+		}
+		fmt.Fprintln(out, name)
+	}
+	return errors.Join(errs...)
 }

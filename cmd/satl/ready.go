@@ -3,7 +3,6 @@
 package main
 
 import (
-	"errors"
 	"fmt"
 	"net/http"
 
@@ -47,15 +46,9 @@ func readyCommand(docker command.Cli, cmd *cobra.Command) *cobra.Command {
 	cmd.Args = cli.RequiresMinArgs(1)
 	node := cmd.Flags().Bool("node", false, "Treat all arguments as nodes")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		var errs []error
-		for _, name := range args {
-			if err := setReady(cmd, docker, name, cmd.Name(), *node); err != nil {
-				errs = append(errs, err)
-				continue
-			}
-			fmt.Fprintln(docker.Out(), name)
-		}
-		return errors.Join(errs...)
+		return forEachName(docker.Out(), args, func(name string) error {
+			return setReady(cmd, docker, name, cmd.Name(), *node)
+		})
 	}
 	return cmd
 }

@@ -3,7 +3,6 @@
 package main
 
 import (
-	"errors"
 	"fmt"
 	"net/http"
 	"net/url"
@@ -95,15 +94,9 @@ func newRemoveSnapshot(docker command.Cli) *cobra.Command {
 	}
 	node := nodeFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		var errs []error
-		for _, name := range args[1:] {
-			if err := call(cmd.Context(), docker, http.MethodDelete, volumePath(args[0], "/snapshots/"+url.PathEscape(name), *node, nil), nil, nil); err != nil {
-				errs = append(errs, err)
-				continue
-			}
-			fmt.Fprintln(docker.Out(), name)
-		}
-		return errors.Join(errs...)
+		return forEachName(docker.Out(), args[1:], func(name string) error {
+			return call(cmd.Context(), docker, http.MethodDelete, volumePath(args[0], "/snapshots/"+url.PathEscape(name), *node, nil), nil, nil)
+		})
 	}
 	return cmd
 }

@@ -5,7 +5,6 @@ package main
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"net/http"
 	"net/url"
@@ -46,15 +45,9 @@ func addNodeFlags(root *cobra.Command, docker command.Cli) {
 		if force, _ := cmd.Flags().GetBool("force"); force { // volume rm always has the flag
 			query.Set("force", "1")
 		}
-		var errs []error
-		for _, name := range args {
-			if err := call(cmd.Context(), docker, http.MethodDelete, volumePath(name, "", *rmNode, query), nil, nil); err != nil {
-				errs = append(errs, err)
-				continue
-			}
-			fmt.Fprintln(docker.Out(), name)
-		}
-		return errors.Join(errs...)
+		return forEachName(docker.Out(), args, func(name string) error {
+			return call(cmd.Context(), docker, http.MethodDelete, volumePath(name, "", *rmNode, query), nil, nil)
+		})
 	}
 	show := find(root, "volume inspect")
 	showNode := nodeFlag(show)
