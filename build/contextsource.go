@@ -18,6 +18,8 @@ import (
 	"github.com/moby/buildkit/source/local"
 	"github.com/opencontainers/go-digest"
 	"github.com/tonistiigi/fsutil"
+
+	"satld/internal/loop"
 )
 
 // contextSource transfers directories from clients, most of whose files may still be here from the last build.
@@ -103,9 +105,7 @@ func dateDirectories(dir string) (latest time.Time, err error) {
 				return latest, err
 			}
 		}
-		if at.After(latest) {
-			latest = at
-		}
+		latest = loop.Later(latest, at)
 	}
 	return latest, nil
 }

@@ -15,6 +15,7 @@ import (
 
 	"satld/internal/fault"
 	"satld/internal/fstree"
+	"satld/internal/loop"
 )
 
 // Commit describes an image to make from a container.
@@ -135,13 +136,11 @@ func (r *containerRoots) changes(id string, c container) fstree.Source {
 // piped calls write and read at the same time, and read gets what write writes.
 func piped(write func(io.Writer) error, read func(io.Reader) error) error {
 	r, w := io.Pipe()
-	done := make(chan struct{})
-	go func() {
-		defer close(done)
+	done := loop.Go(func() {
 		buffered := bufio.NewWriterSize(w, 64<<10) // a pipe hands over each write by itself
 		err := write(buffered)
 		w.CloseWithError(cmp.Or(err, buffered.Flush()))
-	}()
+	})
 	err := read(r)
 	r.Close() // ends the writer after an error
 	<-done

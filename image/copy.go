@@ -35,8 +35,7 @@ func (copier) remove(_ context.Context, dir string) error {
 // mounted reports true while the copy exists: whether a container runs in it
 // cannot be seen here.
 func (copier) mounted(dir string) bool {
-	_, err := os.Lstat(filepath.Join(dir, rootName))
-	return err == nil
+	return exists(filepath.Join(dir, rootName))
 }
 
 func (c copier) mount(ctx context.Context, dir string, layers []tree) error {

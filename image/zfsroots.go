@@ -4,8 +4,6 @@ package image
 
 import (
 	"context"
-	"crypto/sha256"
-	"encoding/hex"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -190,8 +188,7 @@ func chainsOf(layers []tree) []string {
 	for i, l := range layers {
 		id := hexOf(l.diffID)
 		if i > 0 {
-			sum := sha256.Sum256([]byte("sha256:" + chains[i-1] + " " + l.diffID))
-			id = hex.EncodeToString(sum[:])
+			id = hexOf(digestOf([]byte("sha256:" + chains[i-1] + " " + l.diffID)))
 		}
 		chains = append(chains, id)
 	}

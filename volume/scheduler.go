@@ -12,6 +12,7 @@ import (
 	dockerevents "github.com/docker/docker/api/types/events"
 
 	"satld/internal/events"
+	"satld/internal/loop"
 )
 
 // Scheduler takes the snapshots that the labels of volumes ask for, and removes old ones. It leaves
@@ -98,7 +99,7 @@ func (s *Scheduler) Run(ctx context.Context) error {
 				delete(attempts, r.volume)
 				break
 			}
-			delay := min(max(2*attempts[r.volume].delay, firstRetry), lastRetry)
+			delay := loop.Double(attempts[r.volume].delay, firstRetry, lastRetry)
 			attempts[r.volume] = attempt{delay: delay, until: time.Now().Add(delay)}
 			s.failed(r.volume, delay, r.err)
 		case <-changed:

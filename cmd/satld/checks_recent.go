@@ -3,6 +3,7 @@
 package main
 
 import (
+	"context"
 	"log/slog"
 	"sync"
 	"time"
@@ -33,10 +34,7 @@ func (r *recentFindings) warnings() []string {
 	}
 	done := r.done
 	r.mu.Unlock()
-	select {
-	case <-done:
-	case <-time.After(checkWait):
-	}
+	loop.Wait(context.Background(), done, checkWait)
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return finding.Warnings(r.last...)

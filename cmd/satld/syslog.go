@@ -3,6 +3,7 @@
 package main
 
 import (
+	"context"
 	"fmt"
 	"io"
 	"log/slog"
@@ -11,6 +12,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"satld/internal/loop"
 	logsender "satld/jail/syslog"
 )
 
@@ -105,10 +107,7 @@ func (s *syslog) close() {
 		close(s.queue)
 	}
 	s.mu.Unlock()
-	select {
-	case <-s.done:
-	case <-time.After(flushTimeout):
-	}
+	loop.Wait(context.Background(), s.done, flushTimeout)
 }
 
 func (s *syslog) run() {

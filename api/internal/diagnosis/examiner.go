@@ -27,6 +27,7 @@ import (
 	"satld/internal/fault"
 	"satld/internal/platform"
 	"satld/internal/storepeek"
+	"satld/swarmspec"
 )
 
 // EvidencePath is where a node answers a list of task IDs with their evidence, by ID.
@@ -90,13 +91,10 @@ func (x Examiner) Status(ctx context.Context, serviceIDs ...string) (satl.Status
 
 // filterProblem returns why a node's packet filter ignores its rules, or "".
 func (x Examiner) filterProblem(n *api.Node) string {
-	switch {
-	case n.ID == x.Cluster.NodeID() && x.FilterProblem != nil:
+	if n.ID == x.Cluster.NodeID() && x.FilterProblem != nil {
 		return x.FilterProblem()
-	case n.Description != nil && n.Description.Engine != nil:
-		return n.Description.Engine.Labels[platform.FilterLabel]
 	}
-	return ""
+	return swarmspec.EngineLabel(n, platform.FilterLabel)
 }
 
 // read returns what the store and this node know about services.

@@ -23,6 +23,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"satld/internal/fault"
+	"satld/internal/loop"
 )
 
 const (
@@ -177,17 +178,10 @@ func (st *Stream) Finish() {
 // Watch calls hungUp when the client has closed the connection. It returns then, or
 // when ctx ends.
 func (st *Stream) Watch(ctx context.Context, hungUp func()) {
-	tick := time.NewTicker(HangupPeriod)
-	defer tick.Stop()
-	for {
-		select {
-		case <-ctx.Done():
+	for loop.Sleep(ctx, HangupPeriod) {
+		if hasHungUp(st.conn) {
+			hungUp()
 			return
-		case <-tick.C:
-			if hasHungUp(st.conn) {
-				hungUp()
-				return
-			}
 		}
 	}
 }

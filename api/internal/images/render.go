@@ -23,6 +23,7 @@ import (
 	"satld/cluster/imageops"
 	"satld/image"
 	"satld/internal/fault"
+	"satld/internal/loop"
 )
 
 // imageQuery selects images for a list.
@@ -76,9 +77,7 @@ func (h *Handler) query(r *http.Request) (*imageQuery, error) {
 		if err != nil {
 			return nil, err
 		}
-		if q.since.Before(img.Created) {
-			q.since = img.Created
-		}
+		q.since = loop.Later(q.since, img.Created)
 	}
 	return q, nil
 }

@@ -89,13 +89,13 @@ type remoteProgress struct {
 func (r *remoteProgress) remaining(o options, exists func(taskID string) bool) options {
 	if len(r.last) == 0 {
 		if o.query.Tail == 0 {
-			o.query.Since, o.query.Tail = laterOf(o.query.Since, r.started), -1
+			o.query.Since, o.query.Tail = loop.Later(o.query.Since, r.started), -1
 		}
 		return o
 	}
 	since := time.Time{}
 	for _, at := range r.last {
-		since = laterOf(since, at)
+		since = loop.Later(since, at)
 	}
 	for id, at := range r.last {
 		if at.Before(since) && exists(id) {

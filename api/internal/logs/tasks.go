@@ -21,6 +21,7 @@ import (
 	"satld/cluster/objects"
 	"satld/executor"
 	"satld/internal/fault"
+	"satld/internal/loop"
 	"satld/jail"
 	"satld/jail/logfile"
 )
@@ -236,7 +237,7 @@ func (l *taskLogWriter) follow(ctx context.Context) {
 	done := make(chan struct{})
 	query := l.options.query
 	if query.Tail == 0 { // no past lines
-		query.Since, query.Tail = laterOf(query.Since, time.Now()), -1
+		query.Since, query.Tail = loop.Later(query.Since, time.Now()), -1
 	}
 	followsRemote := false
 	for {
@@ -277,13 +278,6 @@ func (l *taskLogWriter) follow(ctx context.Context) {
 			l.remote = l.remote || l.hasRemote() // a node may have joined, or the task have got one
 		}
 	}
-}
-
-func laterOf(a, b time.Time) time.Time {
-	if a.After(b) {
-		return a
-	}
-	return b
 }
 
 // read passes the lines of one container to each. It reports errors in the stream,

@@ -175,10 +175,8 @@ func (h *Handler) setReady(ready bool) httpx.HandlerFunc {
 // drain drains a node, as `docker node update --availability drain` does.
 func (h *Handler) drain(w http.ResponseWriter, r *http.Request) error {
 	var in satl.DrainNode
-	if r.ContentLength != 0 {
-		if err := httpx.DecodeJSON(w, r, &in); err != nil {
-			return err
-		}
+	if err := httpx.DecodeOptionalJSON(w, r, &in); err != nil {
+		return err
 	}
 	if in.Deadline != nil && *in.Deadline < 0 {
 		return fault.Invalid("the deadline must be 0s or more, not %v", *in.Deadline)

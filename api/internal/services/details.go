@@ -129,13 +129,10 @@ func budgetOf(v objects.ServiceView, now time.Time) satl.Budget {
 	}
 	b := satl.Budget{
 		Condition: conditions[r.Condition], MaxAttempts: r.MaxAttempts, Delay: orchestrator.DefaultDelay,
-		Slots: []satl.SlotBudget{},
+		Window: swarmspec.Duration(r.Window), Slots: []satl.SlotBudget{},
 	}
 	if r.Delay != nil {
 		b.Delay = swarmspec.Duration(r.Delay)
-	}
-	if r.Window != nil {
-		b.Window = swarmspec.Duration(r.Window)
 	}
 	var maxUsed uint64
 	var exhausted []string
