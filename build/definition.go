@@ -5,6 +5,7 @@ package build
 import (
 	"errors"
 	"fmt"
+	"maps"
 	"path/filepath"
 	"slices"
 
@@ -30,9 +31,7 @@ func checkDefinitions(req any) error {
 	if r, ok := req.(interface {
 		GetFrontendInputs() map[string]*pb.Definition
 	}); ok {
-		for _, d := range r.GetFrontendInputs() {
-			all = append(all, d)
-		}
+		all = slices.AppendSeq(all, maps.Values(r.GetFrontendInputs()))
 	}
 	for _, d := range all {
 		for _, encoded := range d.GetDef() {

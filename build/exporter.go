@@ -3,6 +3,7 @@
 package build
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -156,9 +157,7 @@ func completeConfig(raw []byte, base ocispecs.Image, stack []string, times []tim
 	if n != len(stack) {
 		return nil, fmt.Errorf("the result has %d layers, but its history %d", len(stack), n)
 	}
-	if config.Created == nil {
-		config.Created = &last
-	}
+	config.Created = cmp.Or(config.Created, &last)
 	if stack == nil {
 		stack = []string{}
 	}

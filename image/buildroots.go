@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -395,10 +396,7 @@ func (b *BuildRoots) discard(ctx context.Context, id string) error {
 // keep. Nothing may use a root then. It continues after failures and returns all of them.
 func (b *BuildRoots) Sweep(ctx context.Context, keep map[string]bool) error {
 	b.mu.Lock()
-	records := make(map[string]buildRoot, len(b.records))
-	for id, r := range b.records {
-		records[id] = r
-	}
+	records := maps.Clone(b.records)
 	b.mu.Unlock()
 	copies, err := filepath.Glob(filepath.Join(os.TempDir(), "buildkit-mount*"))
 	errs := []error{err}

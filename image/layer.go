@@ -3,6 +3,7 @@
 package image
 
 import (
+	"cmp"
 	"compress/gzip"
 	"context"
 	"crypto/sha256"
@@ -123,9 +124,7 @@ func splitLayer(ctx context.Context, split io.Writer, archive io.Reader, unpack 
 		source.stop(err)
 	}
 	_, restErr := io.Copy(io.Discard, stream)
-	if err == nil {
-		err = restErr
-	}
+	err = cmp.Or(err, restErr)
 	if ctx.Err() != nil {
 		return nil, 0, ctx.Err()
 	}

@@ -3,6 +3,7 @@
 package image
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -90,9 +91,7 @@ func Open(c Config) (*Store, error) {
 	if c.StateDir, err = filepath.EvalSymlinks(state); err != nil { // mount tables name real paths
 		return nil, fmt.Errorf("opening image store: %w", err)
 	}
-	if c.Logger == nil {
-		c.Logger = slog.Default()
-	}
+	c.Logger = cmp.Or(c.Logger, slog.Default())
 	if c.Registries == nil {
 		c.Registries = registries.New(registries.Config{Transport: c.Transport})
 	}

@@ -32,11 +32,9 @@ func (s *Store) Clone(ctx context.Context, name, snapshot string, to Spec, freez
 	if err != nil {
 		return Volume{}, err
 	}
-	labels := maps.Clone(original.Labels)
+	labels := make(map[string]string)
+	maps.Copy(labels, original.Labels)
 	maps.DeleteFunc(labels, func(key, _ string) bool { return key == LabelSchedule || strings.HasPrefix(key, composePrefix) })
-	if labels == nil {
-		labels = make(map[string]string)
-	}
 	maps.Copy(labels, to.Labels)
 	to.Labels = labels
 	p := e.properties

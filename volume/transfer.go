@@ -5,6 +5,7 @@ package volume
 import (
 	"cmp"
 	"context"
+	"maps"
 	"regexp"
 	"slices"
 	"strings"
@@ -58,10 +59,7 @@ func (s *Store) Moves() []Move {
 	for name, e := range s.arriving {
 		moves[Move{ID: e.move, Volume: name, In: true}] = true
 	}
-	list := make([]Move, 0, len(moves))
-	for m := range moves {
-		list = append(list, m)
-	}
+	list := slices.AppendSeq(make([]Move, 0, len(moves)), maps.Keys(moves))
 	slices.SortFunc(list, func(a, b Move) int {
 		return cmp.Or(strings.Compare(a.Volume, b.Volume), strings.Compare(a.ID, b.ID))
 	})

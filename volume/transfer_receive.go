@@ -11,6 +11,7 @@ import (
 	"maps"
 	"os"
 	"slices"
+	"strings"
 
 	"github.com/docker/go-units"
 	"golang.org/x/sys/unix"
@@ -108,10 +109,7 @@ func (s *Store) receive(ctx context.Context, name, moveID string, h passHeader, 
 
 // checkStep accepts the names of snapshots, also those of passes.
 func checkStep(name string) error {
-	if temporary(name) {
-		name = name[len(temporaryPrefix):]
-	}
-	return checkSnapshotName(name)
+	return checkSnapshotName(strings.TrimPrefix(name, temporaryPrefix))
 }
 
 // keepSnapshots deletes the snapshots that the original no longer has, and returns the others.

@@ -75,10 +75,8 @@ func (s *Store) updateOptions(ctx context.Context, name string, e *entry, change
 		return err
 	}
 	changed, _ := v.ChangedOptions(change)
-	options := maps.Clone(v.Options)
-	if options == nil {
-		options = make(map[string]string)
-	}
+	options := make(map[string]string)
+	maps.Copy(options, v.Options)
 	for _, option := range changed {
 		if instead := fixedOptions[option]; instead != "" {
 			return fault.Invalid("option %s cannot be changed: %s", option, instead)

@@ -6,6 +6,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
+	"slices"
 	"strings"
 
 	"satld/internal/fault"
@@ -102,10 +104,7 @@ func (s *Store) Unmount(ctx context.Context, name, user string) (was bool, err e
 	if was {
 		e.users[user] = false
 	}
-	used := false
-	for _, mounted := range e.users {
-		used = used || mounted
-	}
+	used := slices.Contains(slices.Collect(maps.Values(e.users)), true)
 	s.mu.Unlock()
 	if used {
 		return was, nil

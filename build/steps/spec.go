@@ -3,6 +3,7 @@
 package steps
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -35,10 +36,7 @@ func fill(s *jail.Spec, p executor.ProcessInfo) error {
 		return errdefs.ErrNotImplemented.WithMessage("devices are not supported in builds")
 	}
 	s.Args, s.Env, s.Cwd, s.User, s.TTY = m.Args, m.Env, m.Cwd, m.User, m.Tty
-	s.ReadOnly, s.OpenStdin, s.Hostname = m.ReadonlyRootFS, p.Stdin != nil, hostname
-	if m.Hostname != "" {
-		s.Hostname = m.Hostname
-	}
+	s.ReadOnly, s.OpenStdin, s.Hostname = m.ReadonlyRootFS, p.Stdin != nil, cmp.Or(m.Hostname, hostname)
 	s.Privileged = m.SecurityMode == pb.SecurityMode_INSECURE
 	var err error
 	if s.CgroupParent, s.Limits, err = request.DecodeLimits(m.CgroupParent); err != nil {

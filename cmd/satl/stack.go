@@ -3,6 +3,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -96,9 +97,7 @@ func checkStack(ctx context.Context, docker command.Cli, name string, file *comp
 	networks, _ := convert.Networks(stack, file.Networks, used)
 	for _, name := range slices.Sorted(maps.Keys(networks)) {
 		n := networks[name]
-		if n.Driver == "" {
-			n.Driver = "overlay" // as `stack deploy` does
-		}
+		n.Driver = cmp.Or(n.Driver, "overlay") // as `stack deploy` does
 		in.Networks = append(in.Networks, network.CreateRequest{Name: name, CreateOptions: n})
 	}
 	for _, name := range slices.Sorted(maps.Keys(services)) {

@@ -3,6 +3,7 @@
 package main
 
 import (
+	"cmp"
 	"fmt"
 	"net/http"
 	"net/url"
@@ -71,10 +72,7 @@ func newSnapshots(docker command.Cli) *cobra.Command {
 		}
 		var rows []formatter.SubContext
 		for _, s := range snapshots {
-			r := snapshotRow{Name: s.Name, Created: units.HumanDuration(time.Since(s.Created)) + " ago", CreatedAt: s.Created.Local().Format(time.DateTime), Schedule: s.Schedule}
-			if r.Schedule == "" {
-				r.Schedule = "-"
-			}
+			r := snapshotRow{Name: s.Name, Created: units.HumanDuration(time.Since(s.Created)) + " ago", CreatedAt: s.Created.Local().Format(time.DateTime), Schedule: cmp.Or(s.Schedule, "-")}
 			rows = append(rows, r)
 		}
 		if *quiet {

@@ -197,12 +197,9 @@ func volumeFilter(args filters.Args) (func(satl.Volume) bool, error) {
 
 func newVolumeRow(v satl.Volume, noTrunc bool, now time.Time) volumeRow {
 	r := volumeRow{
-		Name: v.Name, Node: printable(v.Node), Size: "-", Users: "-", Snapshots: fmt.Sprint(v.Snapshots), LastSnapshot: "-", Status: "ready",
+		Name: v.Name, Node: cmp.Or(printable(v.Node), "-"), Size: "-", Users: "-", Snapshots: fmt.Sprint(v.Snapshots), LastSnapshot: "-", Status: "ready",
 		Driver: "local", Storage: v.Storage, CreatedAt: v.Created.Local().Format(time.DateTime), labels: v.Labels,
 		Mountpoint: v.Mountpoint, Scope: "local", Links: fmt.Sprint(len(v.Users)), Group: "N/A", Availability: "N/A",
-	}
-	if r.Node == "" {
-		r.Node = "-"
 	}
 	if v.Size >= 0 {
 		r.Size = units.HumanSize(float64(v.Size))

@@ -162,19 +162,9 @@ func (k *Checker) resolve(ctx context.Context, mode container.NetworkMode, confi
 		}
 		return nil, nil
 	}
-	if _, ok := wanted[string(mode)]; !ok {
-		wanted[string(mode)] = nil
-	}
 	// The network of the mode comes first: it receives published traffic.
-	names := slices.SortedFunc(maps.Keys(wanted), func(a, b string) int {
-		if (a == string(mode)) != (b == string(mode)) {
-			if a == string(mode) {
-				return -1
-			}
-			return 1
-		}
-		return strings.Compare(a, b)
-	})
+	others := slices.DeleteFunc(slices.Sorted(maps.Keys(wanted)), func(name string) bool { return name == string(mode) })
+	names := append([]string{string(mode)}, others...)
 	var out []executor.Endpoint
 	for _, name := range names {
 		n, err := k.Joiner.Join(ctx, name)

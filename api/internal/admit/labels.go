@@ -182,14 +182,9 @@ func admitAppLabel(name, value string) error {
 // ownLabels returns the sorted names of satld's labels, so that errors are
 // reproducible.
 func ownLabels(labels map[string]string) []string {
-	var names []string
-	for name := range labels {
-		if slices.ContainsFunc(ownPrefixes, func(p string) bool { return strings.HasPrefix(name, p) }) {
-			names = append(names, name)
-		}
-	}
-	slices.Sort(names)
-	return names
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(labels)), func(name string) bool {
+		return !slices.ContainsFunc(ownPrefixes, func(p string) bool { return strings.HasPrefix(name, p) })
+	})
 }
 
 // isContainerLabel reports whether a label belongs on containers.

@@ -3,6 +3,7 @@
 package admit
 
 import (
+	"cmp"
 	"regexp"
 	"slices"
 	"strconv"
@@ -86,9 +87,7 @@ func (k *Checker) networkRequest(req *dockernet.CreateRequest) error {
 	case req.EnableIPv4 != nil && !*req.EnableIPv4:
 		return fault.NotSupported("networks without IPv4 are not supported")
 	}
-	if req.Driver == "" {
-		req.Driver = "bridge"
-	}
+	req.Driver = cmp.Or(req.Driver, "bridge")
 	req.ConfigFrom = nil
 	if err := defaultIPv6(req); err != nil {
 		return err
@@ -151,9 +150,7 @@ func defaultIPv6(req *dockernet.CreateRequest) error {
 		}
 		delete(req.Options, swarmspec.OptionIPv6)
 	}
-	if req.EnableIPv6 == nil {
-		req.EnableIPv6 = &enabled
-	}
+	req.EnableIPv6 = cmp.Or(req.EnableIPv6, &enabled)
 	return nil
 }
 

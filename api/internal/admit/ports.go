@@ -3,6 +3,7 @@
 package admit
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -69,10 +70,7 @@ type portKey struct {
 }
 
 func keyOf(p swarm.PortConfig) portKey {
-	if p.Protocol == "" {
-		p.Protocol = swarm.PortConfigProtocolTCP
-	}
-	return portKey{string(p.Protocol), p.PublishedPort}
+	return portKey{string(cmp.Or(p.Protocol, swarm.PortConfigProtocolTCP)), p.PublishedPort}
 }
 
 // portWarnings warns about published ports that a `docker run` container or a

@@ -3,6 +3,7 @@
 package admit
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"regexp"
@@ -278,9 +279,7 @@ func storedSpec(spec *swarm.ServiceSpec) (*api.ServiceSpec, error) {
 		if b == nil || !b.CreateMountpoint && !b.ReadOnlyNonRecursive && !b.ReadOnlyForceRecursive {
 			continue
 		}
-		if stored.BindOptions == nil {
-			stored.BindOptions = &api.Mount_BindOptions{}
-		}
+		stored.BindOptions = cmp.Or(stored.BindOptions, &api.Mount_BindOptions{})
 		stored.BindOptions.CreateMountpoint = b.CreateMountpoint
 		stored.BindOptions.ReadOnlyNonRecursive = b.ReadOnlyNonRecursive
 		stored.BindOptions.ReadOnlyForceRecursive = b.ReadOnlyForceRecursive

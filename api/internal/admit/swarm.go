@@ -3,6 +3,7 @@
 package admit
 
 import (
+	"cmp"
 	"net/netip"
 	"slices"
 	"strings"
@@ -37,10 +38,7 @@ func InitOptions(in *swarm.InitRequest) (o swarmops.InitOptions, err error) {
 	default:
 		o.VXLANPort = port
 	}
-	size := in.SubnetSize
-	if size == 0 {
-		size = defaultSubnetSize
-	}
+	size := cmp.Or(in.SubnetSize, defaultSubnetSize)
 	if size > smallestSubnet {
 		return o, fault.Invalid("subnet size %d is out of range: the largest is %d", size, smallestSubnet)
 	}
@@ -97,9 +95,7 @@ func Availability(a swarm.NodeAvailability) (api.NodeSpec_Availability, error) {
 // Swarm refuses changes of settings that satld does not support. A zero value
 // means that the client did not change the setting.
 func Swarm(spec, current *swarm.Spec) error {
-	if spec.Name == "" {
-		spec.Name = current.Name
-	}
+	spec.Name = cmp.Or(spec.Name, current.Name)
 	if value, set := spec.Labels[allocator.LabelNameVIP]; set && checkBoolean(value) != "" {
 		return fault.Invalid("label %s %s", allocator.LabelNameVIP, checkBoolean(value))
 	}

@@ -3,6 +3,7 @@
 package admit
 
 import (
+	"cmp"
 	"fmt"
 	"math"
 	"time"
@@ -110,10 +111,7 @@ func monitorWarning(service, kind string, c *swarm.UpdateConfig, probe healthche
 	if c == nil || probe.Action != healthcheck.Replace { // only replaced tasks can fail a rollout
 		return ""
 	}
-	monitor := c.Monitor
-	if monitor == 0 {
-		monitor = swarmspec.Duration(defaults.Service.Update.Monitor)
-	}
+	monitor := cmp.Or(c.Monitor, swarmspec.Duration(defaults.Service.Update.Monitor))
 	failures := max(probe.Retries, probe.ReplaceAfter)
 	needed := healthcheck.SustainedReplace(probe)
 	needed += min(probe.StartPeriod, math.MaxInt64-needed)

@@ -3,6 +3,7 @@
 package containers
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -158,10 +159,7 @@ func (a *attachment) run(ctx context.Context) error {
 		}
 	}
 	err := a.containers.Attach(ctx, a.seen.ID, executor.AttachOptions{Stdin: stdin, Stdout: a.stdout, Stderr: a.stderr, Logs: a.logs, Seen: a.seen})
-	if cause := context.Cause(ctx); cause != nil {
-		return cause
-	}
-	return err
+	return cmp.Or(context.Cause(ctx), err)
 }
 
 // replay writes what the container has logged.
@@ -180,10 +178,7 @@ func (a *attachment) replay(ctx context.Context) error {
 		}
 		return ctx.Err()
 	})
-	if cause := context.Cause(ctx); cause != nil {
-		return cause
-	}
-	return err
+	return cmp.Or(context.Cause(ctx), err)
 }
 
 // attachWebsocket is like attach, over a websocket. All output is in binary messages, without

@@ -3,6 +3,7 @@
 package containers
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -253,9 +254,7 @@ func (x *execRun) wait() {
 	code, err := x.process.Wait()
 	if err != nil {
 		x.Log.Warn("exec process lost", "container", stringid.TruncateID(x.container.ID), "exec", stringid.TruncateID(x.exec.ID), "err", err)
-		if code == 0 {
-			code = exitNotStarted
-		}
+		code = cmp.Or(code, exitNotStarted)
 	}
 	x.execs.End(x.exec.ID, code, time.Now())
 	x.publishExec(x.container, dockerevents.ActionExecDie, x.exec.ID, nil, map[string]string{"exitCode": events.ExitCode(code)})

@@ -201,12 +201,9 @@ func healthName(c executor.Snapshot) string {
 func (q *containerQuery) matchesVolume(c executor.Snapshot) bool {
 	values := q.filters.Get("volume")
 	return len(values) == 0 || slices.ContainsFunc(values, func(v string) bool {
-		for _, m := range shownMounts(c) {
-			if m.Name == v || m.Source == v || m.Destination == v {
-				return true
-			}
-		}
-		return false
+		return slices.ContainsFunc(shownMounts(c), func(m container.MountPoint) bool {
+			return m.Name == v || m.Source == v || m.Destination == v
+		})
 	})
 }
 

@@ -196,24 +196,16 @@ func imageJSON(img image.Image, driver, version string) (*imageDocument, error) 
 	if err != nil {
 		return nil, fmt.Errorf("render config of image %s: %w", img.ID, err)
 	}
-	var config map[string]any
+	config := maps.Clone(configFields) // Unmarshal keeps the fields that the image does not set
+	old := versions.LessThan(version, "1.50")
+	if old {
+		maps.Copy(config, oldConfigFields)
+	}
 	if err := json.Unmarshal(raw, &config); err != nil {
 		return nil, fmt.Errorf("render config of image %s: %w", img.ID, err)
 	}
-	for field, empty := range configFields {
-		if _, ok := config[field]; !ok {
-			config[field] = empty
-		}
-	}
-	if versions.LessThan(version, "1.50") {
-		for field, empty := range oldConfigFields {
-			if _, ok := config[field]; !ok {
-				config[field] = empty
-			}
-		}
-	} else {
-		// Not part of the image specification, and removed in API 1.50.
-		maps.DeleteFunc(config, func(field string, _ any) bool { _, old := oldConfigFields[field]; return old })
+	if !old { // these are not part of the image specification, and were removed in API 1.50
+		maps.DeleteFunc(config, func(field string, _ any) bool { _, ok := oldConfigFields[field]; return ok })
 	}
 	out := &imagetypes.InspectResponse{
 		ID: img.ID, Parent: img.Parent, RepoTags: emptyNotNull(img.RepoTags), RepoDigests: emptyNotNull(img.RepoDigests),

@@ -123,10 +123,7 @@ func versionsOf(view objects.ServiceView, reports []cluster.FailureReport, updat
 
 // budgetOf returns how many restarts a service has left, as numbers and as text.
 func budgetOf(v objects.ServiceView, now time.Time) satl.Budget {
-	r := v.Service.Spec.Task.Restart
-	if r == nil {
-		r = defaults.Service.Task.Restart
-	}
+	r := cmp.Or(v.Service.Spec.Task.Restart, defaults.Service.Task.Restart)
 	b := satl.Budget{
 		Condition: conditions[r.Condition], MaxAttempts: r.MaxAttempts, Delay: orchestrator.DefaultDelay,
 		Window: swarmspec.Duration(r.Window), Slots: []satl.SlotBudget{},

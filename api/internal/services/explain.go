@@ -28,9 +28,7 @@ func (h *Handler) healthExplain(w http.ResponseWriter, r *http.Request) error {
 	if err := httpx.DecodeJSON(w, r, &spec); err != nil {
 		return err
 	}
-	if spec.Name == "" {
-		spec.Name = "unnamed"
-	}
+	spec.Name = cmp.Or(spec.Name, "unnamed")
 	e, err := h.explain(&spec)
 	if err != nil {
 		return err
