@@ -63,23 +63,18 @@ func unpackLayer(ctx context.Context, tmp, want string, format fstree.Format, ar
 	return dir, l, nil
 }
 
+// unpackInto writes the files of a layer and its records to dir.
 func unpackInto(ctx context.Context, dir, want string, format fstree.Format, archive io.Reader) (layer, error) {
 	diff := filepath.Join(dir, layerDiff)
 	if err := errors.Join(os.Mkdir(diff, 0o755), os.Chmod(diff, 0o755)); err != nil {
 		return layer{}, fmt.Errorf("unpacking layer: %w", err)
 	}
-	return describeLayer(ctx, dir, want, format, archive, func(r io.Reader) (int64, error) { return fstree.Unpack(diff, r, format) })
-}
-
-// describeLayer writes everything of a layer to dir except its files, for which it calls unpack with the
-// uncompressed archive. unpack returns their size.
-func describeLayer(ctx context.Context, dir, want string, format fstree.Format, archive io.Reader, unpack func(io.Reader) (int64, error)) (layer, error) {
 	split, err := os.Create(filepath.Join(dir, layerSplit))
 	if err != nil {
 		return layer{}, fmt.Errorf("unpacking layer: %w", err)
 	}
 	defer split.Close()
-	sum, size, err := splitLayer(ctx, split, archive, unpack)
+	sum, size, err := splitLayer(ctx, split, archive, func(r io.Reader) (int64, error) { return fstree.Unpack(diff, r, format) })
 	if err != nil {
 		return layer{}, err
 	}

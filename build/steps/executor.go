@@ -221,7 +221,7 @@ func (e *Executor) follow(ctx context.Context, id string, p executor.ProcessInfo
 	go e.control(ctx, p.Resize, p.Signal, func(w executor.WinSize) error {
 		return e.Runtime.Resize(ctx, id, uint16(w.Cols), uint16(w.Rows))
 	}, func(s syscall.Signal) error { return e.Runtime.Kill(ctx, id, int(s)) })
-	outputErr := e.Runtime.Attach(ctx, id, jail.FromStart, reader(p.Stdin), writer(p.Stdout), writer(p.Stderr))
+	outputErr := e.Runtime.Attach(ctx, id, jail.FromStart, p.Stdin, writer(p.Stdout), writer(p.Stderr))
 	if outputErr != nil && !errors.Is(outputErr, jail.ErrOutputLost) {
 		return false, outputErr
 	}
@@ -276,7 +276,7 @@ func (e *Executor) control(ctx context.Context, sizes <-chan executor.WinSize, s
 func (e *Executor) Exec(ctx context.Context, id string, p executor.ProcessInfo) error {
 	process, err := e.Runtime.Exec(ctx, id, jail.ExecSpec{
 		Args: p.Meta.Args, Env: p.Meta.Env, Cwd: p.Meta.Cwd, User: p.Meta.User, TTY: p.Meta.Tty,
-		Stdin: reader(p.Stdin), Stdout: writer(p.Stdout), Stderr: writer(p.Stderr),
+		Stdin: p.Stdin, Stdout: writer(p.Stdout), Stderr: writer(p.Stderr),
 	})
 	if err != nil {
 		return err

@@ -149,14 +149,6 @@ func (u *places) mount(ctx context.Context, m executor.Mount) (out jail.Mount, e
 	return out, fmt.Errorf("mounts of type %s are not supported", at.Type)
 }
 
-// reader returns nil for no stdin, and not an interface with a nil value.
-func reader(r io.ReadCloser) io.Reader {
-	if r == nil {
-		return nil
-	}
-	return r
-}
-
 func writer(w io.WriteCloser) io.Writer {
 	if w == nil {
 		return io.Discard

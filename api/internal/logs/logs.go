@@ -190,14 +190,14 @@ type logWriter struct {
 	options                 options
 	stdout, stderr, control io.Writer
 	attributes              string // of the container
-	flushNow                func()
+	flush                   func()
 	partial                 map[string]bool // by stream: the last line was incomplete
 	line                    bytes.Buffer
 }
 
 func newLogWriter(w http.ResponseWriter, o options, multiplexed bool) *logWriter {
 	l := &logWriter{options: o, stdout: w, stderr: w, control: w, partial: map[string]bool{}}
-	l.flushNow = func() { _ = http.NewResponseController(w).Flush() }
+	l.flush = func() { _ = http.NewResponseController(w).Flush() }
 	if multiplexed {
 		l.stdout, l.stderr = stdcopy.NewStdWriter(w, stdcopy.Stdout), stdcopy.NewStdWriter(w, stdcopy.Stderr)
 		l.control = stdcopy.NewStdWriter(w, stdcopy.Systemerr)
@@ -213,8 +213,6 @@ func logDetails(attributes map[string]string) string {
 	}
 	return strings.Join(pairs, ",")
 }
-
-func (l *logWriter) flush() { l.flushNow() }
 
 // copy writes the requested logs until they end or ctx does.
 func (l *logWriter) copy(ctx context.Context, containers Containers, id string) error {
