@@ -130,13 +130,19 @@ func (s *Store) stored(ctx context.Context, name string, e *entry) (exist []stri
 
 // rewrite changes the record of a volume, on the disk and then in memory. change is called for both.
 func (s *Store) rewrite(name string, e *entry, change func(*record)) error {
+	return s.changeRecord(e, change, func(_, next record) error { return writeRecord(s.path(name), next) })
+}
+
+// changeRecord applies change to a copy of the record and, once save has stored that, to the record in memory.
+func (s *Store) changeRecord(e *entry, change func(*record), save func(old, next record) error) error {
 	e.writing.Lock()
 	defer e.writing.Unlock()
 	s.mu.Lock()
-	r := e.record
+	old := e.record
 	s.mu.Unlock()
-	change(&r)
-	if err := writeRecord(s.path(name), r); err != nil {
+	next := old
+	change(&next)
+	if err := save(old, next); err != nil {
 		return err
 	}
 	s.mu.Lock()

@@ -402,20 +402,7 @@ func (e *entry) usable(name string) error {
 
 // setState changes the state of a volume: what is not in its record but in the record's name.
 func (s *Store) setState(name string, e *entry, change func(*record)) error {
-	e.writing.Lock()
-	defer e.writing.Unlock()
-	s.mu.Lock()
-	old := e.record
-	s.mu.Unlock()
-	r := old
-	change(&r)
-	if err := renameRecord(s.path(name), old, r); err != nil {
-		return err
-	}
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	change(&e.record)
-	return nil
+	return s.changeRecord(e, change, func(old, next record) error { return renameRecord(s.path(name), old, next) })
 }
 
 // Usage returns the bytes that the data of a volume takes on this node, without its snapshots.
