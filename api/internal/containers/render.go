@@ -317,21 +317,21 @@ func endpoints(c executor.Snapshot, names func(string) string) map[string]*docke
 
 // dnsNames returns the names by which others in a network reach the container.
 func dnsNames(c executor.Snapshot, e executor.Endpoint) []string {
-	var out []string
-	add := func(name string) {
-		if name != "" && !slices.Contains(out, name) {
-			out = append(out, name)
+	names := slices.Concat([]string{c.Name}, e.Aliases, []string{stringid.TruncateID(c.ID)})
+	if c.Config != nil {
+		names = append(names, c.Config.Hostname)
+	}
+	return appendNew(nil, names...)
+}
+
+// appendNew appends the names that are neither empty nor in the list already.
+func appendNew(list []string, names ...string) []string {
+	for _, name := range names {
+		if name != "" && !slices.Contains(list, name) {
+			list = append(list, name)
 		}
 	}
-	add(c.Name)
-	for _, a := range e.Aliases {
-		add(a)
-	}
-	add(stringid.TruncateID(c.ID))
-	if c.Config != nil {
-		add(c.Config.Hostname)
-	}
-	return out
+	return list
 }
 
 // networkMode returns the effective network mode. Tasks have no mode: they join the host
@@ -389,11 +389,7 @@ func withOldAliases(c *container.InspectResponse) {
 	}
 	for name, ep := range c.NetworkSettings.Networks {
 		if container.NetworkMode(name).IsUserDefined() {
-			for _, alias := range []string{stringid.TruncateID(c.ID), c.Config.Hostname} {
-				if alias != "" && !slices.Contains(ep.Aliases, alias) {
-					ep.Aliases = append(ep.Aliases, alias)
-				}
-			}
+			ep.Aliases = appendNew(ep.Aliases, stringid.TruncateID(c.ID), c.Config.Hostname)
 		}
 	}
 }

@@ -189,16 +189,8 @@ func (st *Stream) Watch(ctx context.Context, hungUp func()) {
 // hasHungUp reports whether the other side has closed both directions of a
 // connection, not just its sending side.
 func hasHungUp(conn net.Conn) bool {
-	sc, ok := conn.(syscall.Conn)
-	if !ok {
-		return false
-	}
-	raw, err := sc.SyscallConn()
-	if err != nil {
-		return true
-	}
 	hup := false
-	err = raw.Control(func(fd uintptr) {
+	err := withSocket(conn, func(fd uintptr) {
 		fds := []unix.PollFd{{Fd: int32(fd)}}
 		if n, err := unix.Poll(fds, 0); err == nil && n > 0 {
 			hup = fds[0].Revents&(unix.POLLHUP|unix.POLLERR|unix.POLLNVAL) != 0
@@ -228,19 +220,24 @@ func (st *Stream) awaitHeaderRead() {
 
 // hasUnread reports whether the other side of a unix socket has yet to read something. Only Linux knows that.
 func hasUnread(conn net.Conn) (unread, known bool) {
-	sc, ok := conn.(syscall.Conn)
-	if !ok {
-		return false, false
-	}
-	raw, err := sc.SyscallConn()
-	if err != nil {
-		return false, false
-	}
-	err = raw.Control(func(fd uintptr) {
+	err := withSocket(conn, func(fd uintptr) {
 		queued, err := unix.IoctlGetInt(int(fd), unix.TIOCOUTQ)
 		unread, known = queued > 0, err == nil
 	})
 	return unread, known && err == nil
+}
+
+// withSocket calls use with the descriptor of a connection. It does nothing if the connection has none.
+func withSocket(conn net.Conn, use func(fd uintptr)) error {
+	sc, ok := conn.(syscall.Conn)
+	if !ok {
+		return nil
+	}
+	raw, err := sc.SyscallConn()
+	if err != nil {
+		return err
+	}
+	return raw.Control(use)
 }
 
 // Hijackable is a response with the method that package websocket and BuildKit need.
