@@ -35,10 +35,10 @@ func newDependencies() *dependencies {
 	return d
 }
 
-// Secrets receives secrets from SwarmKit's agent. It implements exec.SecretsProvider.
+// Secrets receives secrets from the agent. It implements exec.SecretsProvider.
 func (e *taskExecutor) Secrets() exec.SecretsManager { return e.dependencies.secrets }
 
-// Configs receives configs from SwarmKit's agent. It implements exec.ConfigsProvider.
+// Configs receives configs from the agent. It implements exec.ConfigsProvider.
 func (e *taskExecutor) Configs() exec.ConfigsManager { return e.dependencies.configs }
 
 type secretReceiver struct {

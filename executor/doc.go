@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: BSD-2-Clause
 
 // Package executor runs the containers of this node: those of the cluster's tasks, for
-// SwarmKit's agent, and those of `run`, for the API. It gives a container its image, root
+// the agent, and those of `run`, for the API. It gives a container its image, root
 // and networks, starts and stops it, acts on its health, and takes it over after a restart
 // of the daemon.
 //
@@ -10,24 +10,18 @@
 // created first and then attached (Config.JailFirst). A task is RUNNING, and gets traffic,
 // when its probe has passed.
 //
-// A stop withdraws the container from traffic, drains its connections, sends the stop signal,
-// and kills what is left after the grace period. The task has ended when all its processes
-// have; jail, interfaces and root are removed in the background. Each step of a stop is
-// recorded, so that the next daemon can finish it. A later stop can shorten it, never extend it.
-// The wait for the packet filter is limited, so that a broken one blocks nothing. A task that
-// survives SIGKILL is reported as FAILED, and stays supervised (stuck.go).
-//
-// A drain samples the sockets of the task's network stack to see whether clients still use it
-// (audience.go). An ended task stays in the traffic system, without a process, and keeps its
+// Package stop decides the steps of a stop. Each is recorded, so that the next daemon can finish
+// it. The task has ended when all its processes have; jail, interfaces and root are removed in the
+// background. A task that survives SIGKILL is reported as FAILED, and stays supervised (stuck.go).
+// An ended task stays in the traffic system, without a process, and keeps its
 // interfaces while its sockets have unsent data or its jail is dying (delivery.go).
 //
 // The State and phase of a container, and what operators have set, decide whether it gets
-// traffic: see Record.trafficStatus.
+// traffic: see Record.condition.
 //
-// Each container has one supervising goroutine, which acts on verdicts. Removing a container from
+// One goroutine owns each run of a container (supervise.go). Removing a container from
 // traffic never waits for the disk: records are written in the background, except before a
-// container is created, started, removed or signalled. While a running task is withdrawn, its
-// Status.Err says so (reason.Withdrawn), because rollouts and scaling depend on it.
+// container is created, started, removed or signalled.
 //
 // Mounts are resolved, and volumes created and filled, when a container is created
 // (mountspec.go). A volume belongs to the containers whose records name it, running or not.
@@ -37,7 +31,8 @@
 // (volumesnapshots.go).
 //
 // When a container of `run` ends, Record.planRestart decides whether and when it starts again.
-// The record keeps that, and the next daemon continues (restartloop.go). All runs of a container
+// The record keeps that, and the next daemon continues (restartloop.go). A task starts again only
+// while there is no leader (leaderless.go). All runs of a container
 // share one log, and each records where its output begins. Jails are named by task ID, or else by
 // container ID, with -2, -3 for later runs.
 package executor

@@ -5,6 +5,7 @@ package executor
 import (
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -90,5 +91,17 @@ func TestRecordsOfAnOlderDaemon(t *testing.T) {
 				}
 			})
 		})
+	}
+}
+
+// The diagram of a task's life has exactly the changes of phase that the code allows.
+func TestDiagramMatchesPhases(t *testing.T) {
+	page := read(t, "../docs/architecture.md")
+	for from, fromName := range phaseNames {
+		for to, toName := range phaseNames {
+			if drawn := strings.Contains(page, " "+fromName+" --> "+toName+":"); drawn != slices.Contains(nextPhases[from], phase(to)) {
+				t.Errorf("from %s to %s: drawn: %t", fromName, toName, drawn)
+			}
+		}
 	}
 }

@@ -41,7 +41,7 @@ func config(id, data string) api.Config {
 	return api.Config{ID: id, Spec: api.ConfigSpec{Data: []byte(data)}}
 }
 
-// assign gives the node secrets and configs as SwarmKit's agent does for a new session.
+// assign gives the node secrets and configs as the agent does for a new session.
 func (b *bench) assign(secrets []api.Secret, configs []api.Config) {
 	b.node.Secrets().Reset()
 	b.node.Secrets().Add(secrets...)

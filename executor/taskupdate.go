@@ -35,7 +35,7 @@ func (c *controller) apply(ctx context.Context, ctr *Container, relabelled bool)
 }
 
 // interrupted returns the bare error of ctx for a call that has failed after the agent cancelled it, as it
-// does at each update. The agent repeats only such a call: any other error, even a wrapped one, ends the task.
+// does at each update. exec.Do repeats only such a call: any other error, even a wrapped one, ends the task.
 func interrupted(ctx context.Context, err error) error {
 	if err != nil && ctx.Err() != nil {
 		return ctx.Err()

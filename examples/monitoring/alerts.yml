@@ -94,7 +94,7 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: "The cluster {{ $labels.job }} has no leader: failed tasks are not replaced"
+          summary: "The cluster {{ $labels.job }} has no leader: failed tasks are only restarted on their own nodes"
 
       - alert: SatldDown
         expr: up{job=~"satld.*"} == 0

@@ -12,7 +12,7 @@ import (
 	"google.golang.org/grpc"
 )
 
-// SwarmKit's agent dials with a fixed option. Only gRPC's hook for each target overrides that, and
+// SwarmKit's connection broker dials with a fixed option. Only gRPC's hook for each target overrides that, and
 // the hook does not say who dials. The profiler's labels do, because goroutines inherit them.
 
 //go:linkname addTargetOptions google.golang.org/grpc/internal.AddGlobalPerTargetDialOptions
