@@ -46,6 +46,7 @@ func TestConfirmTraffic(t *testing.T) {
 		}
 	}
 	task := publisher(t, nodes[0], nodes[2])
+	tables[2].setServing(task, true) // or else a poll could find that it has ended
 	eventually(t, 20*time.Second, "all nodes know each other and the task", func() string {
 		for i, n := range nodes {
 			page, _ := n.m().traffic.Applied.Get()
