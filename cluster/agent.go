@@ -8,6 +8,7 @@ import (
 	"context"
 	"log/slog"
 	"maps"
+	"path/filepath"
 	"sync/atomic"
 	"time"
 
@@ -56,7 +57,8 @@ func (t *taskAgent) run(ctx context.Context) {
 	defer cancel()
 	changed := make(chan struct{}, 1)
 	a := &agent.Agent{
-		Executor: t.cfg.Executor, Broker: t.broker, Credentials: t.id.Sec.ClientTLSCreds, Describe: t.describe, Redescribe: changed, Log: t.log,
+		Executor: t.cfg.Executor, Broker: t.broker, Credentials: t.id.Sec.ClientTLSCreds, Describe: t.describe, Redescribe: changed,
+		Dir: filepath.Join(t.cfg.StateDir, "assigned"), Log: t.log,
 		Observe: func(node *api.Node, root []byte) {
 			if node != nil {
 				t.registered.Store(true)

@@ -192,7 +192,7 @@ func TestRestarts(t *testing.T) {
 	f := newFake()
 	var logged testutil.Buffer
 	n = startNode(t, dir, f, func(c *Config) {
-		c.Logger = slog.New(slog.NewTextHandler(&logged, &slog.HandlerOptions{Level: slog.LevelError}))
+		c.Logger = slog.New(slog.NewTextHandler(&logged, nil))
 	})
 	if n.NodeID() != id {
 		t.Errorf("node ID %s became %s with the loss of the store", id, n.NodeID())

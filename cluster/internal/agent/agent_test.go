@@ -70,7 +70,7 @@ func (controller) Logs(ctx context.Context, p exec.LogPublisher, _ api.LogSubscr
 
 func start(t *testing.T) (*Agent, *node) {
 	n := new(node)
-	return &Agent{Executor: n, Log: slog.New(slog.DiscardHandler), ctx: t.Context(), tasks: map[string]*task{}, unsent: map[string]*api.TaskStatus{}}, n
+	return &Agent{Executor: n, Dir: t.TempDir(), Log: slog.New(slog.DiscardHandler), ctx: t.Context(), tasks: map[string]*task{}, unsent: map[string]*api.TaskStatus{}}, n
 }
 
 // give sends the complete set of tasks, and returns the statuses that the agent then has for the leader.

@@ -15,12 +15,6 @@ import (
 // maxBatch is how many statuses one call carries.
 const maxBatch = 16
 
-// Sweeper is an Executor that has tasks from before the agent's start.
-type Sweeper interface {
-	// Sweep stops and removes the tasks that are not assigned to this node.
-	Sweep(assigned func(taskID string) bool)
-}
-
 // exchange receives the assignments. Statuses follow the first message, which says what the store has.
 func (a *Agent) exchange(ctx context.Context, g *errgroup.Group, leader api.DispatcherClient) error {
 	stream, err := leader.Assignments(ctx, &api.AssignmentsRequest{SessionID: a.sessionID})
@@ -68,26 +62,25 @@ func (a *Agent) assign(m *api.AssignmentsMessage) {
 
 	a.mu.Lock()
 	defer a.mu.Unlock()
+	if complete {
+		a.sweep(func(id string) bool { return assigned[id] != nil || a.tasks[id] != nil })
+	}
 	for id, t := range a.tasks {
-		if latest, named := assigned[id]; named || complete {
+		switch latest, named := assigned[id]; {
+		case latest != nil:
 			t.latest = latest
 			loop.Nudge(t.wake)
-			switch {
-			case latest == nil:
-				delete(a.tasks, id)
-				delete(a.unsent, id)
-			case complete && latest.Status.State <= api.TaskStateRunning && !condition.Same(latest.Status, *t.status):
+			if complete && latest.Status.State <= api.TaskStateRunning && !condition.Same(latest.Status, *t.status) {
 				a.unsent[id] = t.status // the last leader has not stored it
 			}
+		case named, complete:
+			a.remove(t)
 		}
 	}
 	for id, latest := range assigned {
 		if latest != nil && a.tasks[id] == nil {
 			a.add(latest)
 		}
-	}
-	if s, ok := a.Executor.(Sweeper); ok && complete {
-		s.Sweep(func(id string) bool { return assigned[id] != nil })
 	}
 }
 

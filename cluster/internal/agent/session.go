@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: BSD-2-Clause
 
 // Package agent is a node's side of SwarmKit's protocol with the leader. It carries assignments to the
-// executor, and statuses and output back. It keeps nothing on disk: the store has the tasks, and the executor
+// executor, and statuses and output back. It needs no database: the store has the tasks, and the executor
 // knows what has become of them.
 package agent
 
@@ -51,6 +51,7 @@ type Agent struct {
 	Redescribe <-chan struct{}
 	// Observe gets each version of this node's object, and the cluster's root certificate.
 	Observe func(node *api.Node, root []byte)
+	Dir     string // see Sweeper
 	Log     *slog.Logger
 
 	// These outlive sessions.

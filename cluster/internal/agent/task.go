@@ -3,8 +3,10 @@
 package agent
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"os"
 	"time"
 
 	"github.com/moby/swarmkit/v2/agent/exec"
@@ -16,8 +18,13 @@ import (
 	"satld/internal/loop"
 )
 
-// retryDelay follows a temporary error of a controller, unless the task changes first.
-const retryDelay = time.Second
+const (
+	// retryDelay follows a temporary error of a controller, unless the task changes first.
+	retryDelay = time.Second
+	// failureDelay is how long the report is held back that a task is to be replaced. Most have ended by
+	// then, so that a failure costs one write.
+	failureDelay = time.Second
+)
 
 // Observable is a controller that knows the condition of its task.
 type Observable interface {
@@ -30,13 +37,14 @@ type Observable interface {
 type task struct {
 	controller exec.Controller // nil if the executor has refused it
 	wake       chan struct{}   // latest has changed
+	condemned  time.Time       // since when it is to be replaced
 	// These are guarded by Agent.mu, and replaced, not modified.
 	latest *api.Task // the assignment; nil once the task is removed
 	status *api.TaskStatus
 }
 
 // add begins to run a task from the state that the store has. The caller holds the lock.
-func (a *Agent) add(assigned *api.Task) {
+func (a *Agent) add(assigned *api.Task) *task {
 	t := &task{wake: make(chan struct{}, 1), latest: assigned, status: &assigned.Status}
 	a.tasks[assigned.ID] = t
 	controller, status, err := exec.Resolve(a.ctx, assigned, a.Executor)
@@ -51,6 +59,15 @@ func (a *Agent) add(assigned *api.Task) {
 		}
 	})
 	a.added.Notify()
+	return t
+}
+
+// remove has a task's goroutine remove it. The caller holds the lock.
+func (a *Agent) remove(t *task) {
+	delete(a.tasks, t.latest.ID)
+	delete(a.unsent, t.latest.ID)
+	t.latest = nil
+	loop.Nudge(t.wake)
 }
 
 // run moves a task towards its desired state, one call of its controller at a time, until it is removed.
@@ -63,6 +80,7 @@ func (a *Agent) run(t *task, current api.Task) {
 		}
 	}
 	defer func() { check("release", t.controller.Close()) }()
+	check("record", a.remember(&current))
 	if current.Status.State > api.TaskStateRunning { // the leader may have given up on it while this node was away
 		check("stop", t.controller.Shutdown(a.ctx))
 	}
@@ -83,8 +101,10 @@ func (a *Agent) run(t *task, current api.Task) {
 		})
 		removed := false
 		for updated = false; !loop.Closed(done); {
+			changed, due := a.watch(t, &current)
 			select {
-			case <-a.watch(t, &current):
+			case <-changed:
+			case <-due:
 			case <-done:
 			case <-t.wake:
 				a.mu.Lock()
@@ -101,7 +121,7 @@ func (a *Agent) run(t *task, current api.Task) {
 		}
 		interrupt()
 		if removed {
-			check("remove", t.controller.Remove(a.ctx))
+			check("remove", errors.Join(t.controller.Remove(a.ctx), os.RemoveAll(a.file(current.ID))))
 			return
 		}
 		if current.Status, pause = *status, 0; errors.Is(err, exec.ErrTaskRetry) {
@@ -110,14 +130,19 @@ func (a *Agent) run(t *task, current api.Task) {
 	}
 }
 
-// watch reports a task's status with its condition, and returns a channel that is closed when that changes.
-func (a *Agent) watch(t *task, current *api.Task) (changed <-chan struct{}) {
+// watch reports a task's status with its condition, and says when to do that again.
+func (a *Agent) watch(t *task, current *api.Task) (changed <-chan struct{}, due <-chan time.Time) {
 	status := current.Status
 	if o, ok := t.controller.(Observable); ok {
 		c, text, next := o.Condition(status.State)
 		if c.Put(&status); status.State <= api.TaskStateRunning {
 			if c.Stop == condition.Ended || current.DesiredState >= api.TaskStateShutdown {
-				return next // the final status follows, and a write now would delay it
+				return next, nil // the final status follows, and a write now would delay it
+			}
+			if c.Health != condition.Replaceable {
+				t.condemned = time.Time{}
+			} else if t.condemned = cmp.Or(t.condemned, time.Now()); time.Since(t.condemned) < failureDelay {
+				return next, time.After(failureDelay - time.Since(t.condemned))
 			}
 			status.Err, changed = text, next
 		}
@@ -125,7 +150,7 @@ func (a *Agent) watch(t *task, current *api.Task) (changed <-chan struct{}) {
 		status.AppliedBy = ""
 	}
 	a.report(t, status)
-	return changed
+	return changed, nil
 }
 
 // report sends a status if it says something new. A final one is never replaced.
