@@ -32,7 +32,12 @@ func (r *run) step(e stop.Event) {
 	if s.Stage > stop.Announcing && (!rec.Phase.stops() || s.Order != before.Order || s.Progress != before.Progress) {
 		r.records.updateAsync(r.c, func(rec *Record) { rec.recordStop(s) })
 	}
-	switch log := r.log.with(rec); {
+	log := r.log.with(rec)
+	if s.InUse && before.Stage == stop.Draining && s.Stage != stop.Draining {
+		took := time.Since(s.DrainBy) + s.Drain
+		log.Info("drained", "took", took.String(), "in_use", took >= stop.DrainLimit)
+	}
+	switch {
 	case s.Stage == stop.Draining && before.Stage != s.Stage && s.Drain > 0:
 		log.Info("draining", "for", s.Drain.String())
 	case s.InUse && !before.InUse:
