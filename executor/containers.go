@@ -164,7 +164,7 @@ func (a *containerAPI) Start(ctx context.Context, ref string) error {
 	}
 	rec := c.record()
 	if rec.State == Running || rec.State == Restarting {
-		return notModified("container %s is already started", rec.Name)
+		return cerrdefs.ErrNotModified.WithMessage("container " + rec.Name + " is already started")
 	}
 	if err := rec.checkStartable(); err != nil {
 		return err
@@ -200,7 +200,7 @@ func (a *containerAPI) Stop(ctx context.Context, ref string, grace *int, sig str
 	}
 	rec := c.record()
 	if !rec.State.Up() {
-		return notModified("container %s is already stopped", rec.Name)
+		return cerrdefs.ErrNotModified.WithMessage("container " + rec.Name + " is already stopped")
 	}
 	o := rec.plannedStop()
 	o.Follow = false // the caller waits, and has chosen the time limit
@@ -348,7 +348,7 @@ func (a *containerAPI) findLive(ref string) (*Container, error) {
 	}
 	switch rec := c.record(); {
 	case rec.State == Restarting:
-		return nil, rec.isRestarting()
+		return nil, fault.Conflict("Container %s is restarting, wait until the container is running", rec.ID)
 	case !rec.State.Live():
 		return nil, fault.Conflict("container %s is not running", rec.ID)
 	}

@@ -149,7 +149,7 @@ func newExecutor(cfg Config) (*Executor, *adoption) {
 	networkSetup := &networkSetup{networks: cfg.Networks, keeper: optional[addressKeeper](cfg.Networks), leader: cfg.Leader, registry: containers, records: records, bg: bg, log: log}
 	volumes := &containerVolumes{store: cfg.Volumes, lister: optional[volumeLister](cfg.Volumes), images: cfg.Images, leader: cfg.Leader, records: records, events: containerEvents, log: log}
 	dns := containerDNS{resolver: cfg.Resolver, jails: cfg.JailFirst}
-	specs := &specWriter{dir: dir, hostname: cfg.Hostname, networks: cfg.Networks, networkSetup: networkSetup, dns: dns, socket: apiSocket{path: cfg.APISocket, jails: cfg.JailFirst}, jailFirst: cfg.JailFirst}
+	specs := &specWriter{dir: dir, hostname: cfg.Hostname, networks: cfg.Networks, networkSetup: networkSetup, dns: dns, socket: apiSocket{path: cfg.APISocket, jails: cfg.JailFirst}}
 	remover := &remover{
 		runtime: cfg.Runtime, jails: optional[jailRuntime](cfg.Runtime), images: cfg.Images, networks: cfg.Networks, dns: dns, jailFirst: cfg.JailFirst,
 		registry: containers, records: records, networkSetup: networkSetup, volumes: volumes, bg: bg, events: containerEvents, log: log,

@@ -10,8 +10,6 @@ import (
 	"satld/jail"
 )
 
-func shellCommand(line string) []string { return []string{"/bin/sh", "-c", line} }
-
 // runInside runs a command in a container, like a probe, until ctx ends. If the command fails, the
 // error has the end of its output. code is -1 if it could not run or was cut short.
 func runInside(ctx context.Context, runtime jail.Runtime, id string, argv []string) (code int, err error) {

@@ -244,11 +244,8 @@ func readRecord(path, id string) (r Record, err error) {
 	if err != nil {
 		return Record{}, fmt.Errorf("read record of container %s: %w", id, err)
 	}
-	if err := json.Unmarshal(data, &r); err != nil {
-		return Record{}, fmt.Errorf("read record %s: %w: %w", path, errDamaged, err)
-	}
 	var flags phaseFlags // in records of older daemons
-	if err := json.Unmarshal(data, &flags); err != nil {
+	if err := cmp.Or(json.Unmarshal(data, &r), json.Unmarshal(data, &flags)); err != nil {
 		return Record{}, fmt.Errorf("read record %s: %w: %w", path, errDamaged, err)
 	}
 	if flags != (phaseFlags{}) {

@@ -123,8 +123,7 @@ func (rep *reporter) encode(rec Record, r Report) (data []byte, ok bool) {
 func (r Record) compute() *healthcheck.Compute {
 	c := &healthcheck.Compute{State: r.State.String(), OOMKilled: r.OOMKilled, Restarts: r.Restarts}
 	if r.State == Exited {
-		code := r.ExitCode
-		c.ExitCode = &code
+		c.ExitCode = new(r.ExitCode)
 	}
 	return c
 }

@@ -32,8 +32,7 @@ func limits(r container.Resources) jail.Limits {
 		},
 	}
 	if s := r.MemorySwappiness; s != nil && *s >= 0 { // clients send -1 for the default
-		swappiness := uint64(*s)
-		l.Swappiness = &swappiness
+		l.Swappiness = new(uint64(*s))
 	}
 	for _, w := range r.BlkioWeightDevice {
 		l.BlockIO.DeviceWeights = append(l.BlockIO.DeviceWeights, jail.DeviceRate{Path: w.Path, Rate: uint64(w.Weight)})
@@ -83,19 +82,19 @@ func updatedResources(r, change container.Resources) (container.Resources, error
 	case change.MemorySwap == 0 && r.MemorySwap > 0 && change.Memory > r.MemorySwap:
 		return r, fault.Invalid("Memory limit should be smaller than already set memoryswap limit, update the memoryswap at the same time")
 	}
-	set(&r.BlkioWeight, change.BlkioWeight)
-	set(&r.CPUShares, change.CPUShares)
-	set(&r.NanoCPUs, change.NanoCPUs)
-	set(&r.CPUPeriod, change.CPUPeriod)
-	set(&r.CPUQuota, change.CPUQuota)
-	set(&r.CPURealtimePeriod, change.CPURealtimePeriod)
-	set(&r.CPURealtimeRuntime, change.CPURealtimeRuntime)
-	set(&r.CpusetCpus, change.CpusetCpus)
-	set(&r.CpusetMems, change.CpusetMems)
-	set(&r.Memory, change.Memory)
-	set(&r.MemorySwap, change.MemorySwap)
-	set(&r.MemoryReservation, change.MemoryReservation)
-	set(&r.PidsLimit, change.PidsLimit)
+	r.BlkioWeight = cmp.Or(change.BlkioWeight, r.BlkioWeight)
+	r.CPUShares = cmp.Or(change.CPUShares, r.CPUShares)
+	r.NanoCPUs = cmp.Or(change.NanoCPUs, r.NanoCPUs)
+	r.CPUPeriod = cmp.Or(change.CPUPeriod, r.CPUPeriod)
+	r.CPUQuota = cmp.Or(change.CPUQuota, r.CPUQuota)
+	r.CPURealtimePeriod = cmp.Or(change.CPURealtimePeriod, r.CPURealtimePeriod)
+	r.CPURealtimeRuntime = cmp.Or(change.CPURealtimeRuntime, r.CPURealtimeRuntime)
+	r.CpusetCpus = cmp.Or(change.CpusetCpus, r.CpusetCpus)
+	r.CpusetMems = cmp.Or(change.CpusetMems, r.CpusetMems)
+	r.Memory = cmp.Or(change.Memory, r.Memory)
+	r.MemorySwap = cmp.Or(change.MemorySwap, r.MemorySwap)
+	r.MemoryReservation = cmp.Or(change.MemoryReservation, r.MemoryReservation)
+	r.PidsLimit = cmp.Or(change.PidsLimit, r.PidsLimit)
 	limitSwap(&r)
 	if r.MemorySwap > 0 && r.Memory == 0 {
 		return r, fault.Invalid("You should always set the Memory limit when using Memoryswap limit, see usage")
@@ -104,13 +103,6 @@ func updatedResources(r, change container.Resources) (container.Resources, error
 		return r, fault.Invalid("Minimum memory limit can not be less than memory reservation limit, see usage")
 	}
 	return r, nil
-}
-
-// set replaces a value unless the new one is zero.
-func set[T comparable](to *T, value T) {
-	if value != *new(T) {
-		*to = value
-	}
 }
 
 // UpdateResources changes the limits of a container, at once if it is running. Zero values keep

@@ -4,7 +4,6 @@ package executor
 
 import (
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/docker/docker/api/types/container"
@@ -105,8 +104,8 @@ func (r Record) needs() []string {
 	}
 	out := []string{h.NetworkMode.ConnectedContainer(), h.IpcMode.Container(), h.PidMode.Container()}
 	for _, link := range h.Links {
-		name, _, _ := strings.Cut(link, ":")
-		out = append(out, strings.TrimPrefix(name, "/"))
+		name, _ := SplitLink(link)
+		out = append(out, name)
 	}
 	return slices.DeleteFunc(out, func(s string) bool { return s == "" })
 }

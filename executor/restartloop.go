@@ -176,11 +176,6 @@ func (c *Container) keepStopped(always bool) State {
 	return c.rec.State
 }
 
-// isRestarting returns the error for a request that needs a running container.
-func (r Record) isRestarting() error {
-	return fault.Conflict("Container %s is restarting, wait until the container is running", r.ID)
-}
-
 // SetRestartPolicy changes the restart policy of a container of `run`.
 func (a *containerAPI) SetRestartPolicy(_ context.Context, ref string, p container.RestartPolicy) error {
 	c, err := a.registry.find(ref)

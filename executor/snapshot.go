@@ -100,7 +100,7 @@ func (a *containerAPI) snapshot(c *Container) Snapshot {
 		State: r.State, Started: r.Started, Finished: r.Finished, ExitCode: r.ExitCode, OOMKilled: r.OOMKilled,
 		Error: r.Error, Pid: pid, RestartCount: r.Restarts + int(r.Alone.Own.Count), Condition: a.backends.condition(r),
 		TaskID: r.TaskID, ServiceID: r.ServiceID, ServiceName: r.ServiceName, NodeID: r.NodeID, Slot: r.Slot,
-		Config: r.Config, HostConfig: r.HostConfig, Ports: r.Ports, Args: r.Args,
+		Config: r.shownConfig(), HostConfig: r.HostConfig, Ports: r.Ports, Args: r.Args,
 		Endpoints: r.Endpoints, Networks: a.networks.Attachments(r.runtimeID()), HostNetwork: r.Host,
 	}
 	s.LogPath = s.jsonLogPath(a.jsonLogDir)
@@ -111,7 +111,6 @@ func (a *containerAPI) snapshot(c *Container) Snapshot {
 	for _, m := range r.Mounts {
 		s.Mounts = append(s.Mounts, m.MountPoint)
 	}
-	s.Config = r.shownConfig()
 	s.Health = health
 	s.Readiness, s.Outage = a.probes.readiness(c), r.Outage
 	policy := r.probing()

@@ -22,7 +22,6 @@ type specWriter struct {
 	networkSetup *networkSetup
 	socket       apiSocket
 	dns          containerDNS
-	jailFirst    bool
 }
 
 // runtimeSpec returns the container's spec for the runtime. It also writes the files that

@@ -130,7 +130,7 @@ func TestSelectProcesses(t *testing.T) {
 // The runtime gets the jail and terminal settings from the spec, not from the
 // image's labels.
 func TestRuntimeSpec(t *testing.T) {
-	w := &specWriter{dir: t.TempDir(), jailFirst: true, networks: &fakeNetworks{}}
+	w := &specWriter{dir: t.TempDir(), networks: &fakeNetworks{}}
 	img, err := (&fakeImages{labels: map[string]string{"satl.jail.allow.mount": "true"}}).Get("app:1")
 	if err != nil {
 		t.Fatal(err)

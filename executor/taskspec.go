@@ -3,6 +3,7 @@
 package executor
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -124,10 +125,7 @@ func taskHostConfig(t *api.Task, spec *api.ContainerSpec) *container.HostConfig 
 	for _, u := range spec.Ulimits {
 		h.Ulimits = append(h.Ulimits, &container.Ulimit{Name: u.Name, Soft: u.Soft, Hard: u.Hard})
 	}
-	if l := t.LogDriver; l != nil {
-		h.LogConfig = container.LogConfig{Type: l.Name, Config: l.Options}
-	}
-	if l := t.Spec.LogDriver; l != nil {
+	if l := cmp.Or(t.Spec.LogDriver, t.LogDriver); l != nil {
 		h.LogConfig = container.LogConfig{Type: l.Name, Config: l.Options}
 	}
 	setTaskLimits(&h.Resources, t)

@@ -172,7 +172,7 @@ func (s *volumeSnapshots) runHook(ctx context.Context, c *Container, v volume.Vo
 	}
 	limited, cancel := context.WithTimeoutCause(ctx, limit, fmt.Errorf("not finished after %v (see label %s)", limit, volume.LabelTimeout))
 	defer cancel()
-	if _, err = runInside(limited, s.runtime, c.runtimeID(), shellCommand(command)); err == nil || ctx.Err() != nil {
+	if _, err = runInside(limited, s.runtime, c.runtimeID(), []string{"/bin/sh", "-c", command}); err == nil || ctx.Err() != nil {
 		return ctx.Err()
 	}
 	return cerrdefs.ErrFailedPrecondition.WithMessage(fmt.Sprintf("the command of label %s failed in container %s: %v", label, c.record().Name, err))
