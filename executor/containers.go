@@ -16,6 +16,7 @@ import (
 	dockerevents "github.com/docker/docker/api/types/events"
 	"github.com/moby/sys/signal"
 
+	"satld/executor/internal/mounts"
 	"satld/internal/fault"
 	"satld/internal/keylock"
 	"satld/internal/loop"
@@ -102,7 +103,7 @@ func (a *containerAPI) Create(ctx context.Context, req CreateRequest) (string, [
 	if err != nil {
 		return "", nil, err
 	}
-	if rec.Mounts, err = resolveMounts(rec.Config, rec.HostConfig, a.mountsOf); err != nil {
+	if rec.Mounts, err = mounts.Resolve(rec.Config, rec.HostConfig, a.mountsOf); err != nil {
 		return "", nil, err
 	}
 	c := newContainer(rec)

@@ -17,6 +17,7 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 	"github.com/moby/swarmkit/v2/template"
 
+	"satld/executor/internal/mounts"
 	"satld/image"
 	"satld/internal/condition"
 	"satld/internal/fault"
@@ -113,7 +114,7 @@ func (c *controller) prepare(ctx context.Context) error {
 	if _, err := rec.inheritHealthcheck(img); err != nil {
 		return err
 	}
-	if rec.Mounts, err = resolveMounts(rec.Config, rec.HostConfig, nil); err != nil {
+	if rec.Mounts, err = mounts.Resolve(rec.Config, rec.HostConfig, nil); err != nil {
 		return err
 	}
 	ctr := newContainer(rec)

@@ -24,7 +24,7 @@
 // container is created, started, removed or signalled.
 //
 // Mounts are resolved, and volumes created and filled, when a container is created
-// (mountspec.go). A volume belongs to the containers whose records name it, running or not.
+// (package mounts). A volume belongs to the containers whose records name it, running or not.
 // Secrets and configs arrive with their tasks, stay in memory, and are shown on a tmpfs. Each
 // daemon has a new API socket, which must reach running containers too (apisocket.go). Commands
 // that run around a snapshot are recorded, so that the next daemon can run the second one

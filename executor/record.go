@@ -16,6 +16,7 @@ import (
 
 	"github.com/docker/docker/api/types/container"
 
+	"satld/executor/internal/mounts"
 	"satld/healthcheck"
 	"satld/internal/atomicfile"
 	"satld/internal/unreadable"
@@ -252,7 +253,7 @@ func readRecord(path, id string) (r Record, err error) {
 		r.Phase, r.Reason = flags.phase()
 	}
 	if r.Mounts == nil && r.HostConfig != nil {
-		r.Mounts = recordedMounts(r.HostConfig)
+		r.Mounts = mounts.Recorded(r.HostConfig)
 	}
 	if r.Version < 2 {
 		var networks separateNetworks

@@ -5,14 +5,22 @@ package executor
 import (
 	"net/netip"
 
+	"github.com/docker/docker/api/types/mount"
 	"github.com/moby/swarmkit/v2/api"
 
+	"satld/executor/internal/mounts"
 	"satld/swarmspec"
 	"satld/traffic"
 	"satld/traffic/redirect"
 )
 
-// This file keeps names of releases 9a80fcb and 3095a71.
+// This file keeps the released names of what was renamed, or has moved to other packages.
+
+// MountPoint is a mount of a container, as its creation resolved it.
+type MountPoint = mounts.MountPoint
+
+// CheckMount returns an error for an invalid mount. It does not look at the host.
+func CheckMount(m mount.Mount) error { return mounts.CheckMount(m) }
 
 // Node is the former name of Executor.
 //

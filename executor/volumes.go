@@ -7,11 +7,11 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"maps"
 	"os"
 	"path/filepath"
 	"slices"
 	"strconv"
+	"strings"
 
 	cerrdefs "github.com/containerd/errdefs"
 	dockerevents "github.com/docker/docker/api/types/events"
@@ -20,6 +20,7 @@ import (
 
 	"satld/internal/events"
 	"satld/internal/fault"
+	"satld/jail"
 	"satld/volume"
 )
 
@@ -113,13 +114,13 @@ func (v *containerVolumes) createVolumes(ctx context.Context, rec Record, image 
 			}
 			continue
 		}
-		vol, isNew, err := v.store.Create(ctx, m.volumeSpec(), rec.ID)
+		vol, isNew, err := v.store.Create(ctx, m.VolumeSpec(), rec.ID)
 		if err != nil {
 			return nil, created, err
 		}
 		if isNew {
 			created = append(created, m.Name)
-		} else if settings := volume.Settings(m.volumeSpec().Labels); rec.TaskID != "" && len(settings) > 0 {
+		} else if settings := volume.Settings(m.VolumeSpec().Labels); rec.TaskID != "" && len(settings) > 0 {
 			// An update of the service may have changed them.
 			if _, err := v.store.UpdateLabels(ctx, m.Name, nil, settings); err != nil {
 				return nil, created, err
@@ -185,21 +186,6 @@ func (r *imageRoot) discard(ctx context.Context) error {
 		return nil
 	}
 	return r.images.Release(ctx, r.container.ID)
-}
-
-// volumeSpec describes the volume of a mount, which may not exist yet.
-func (m MountPoint) volumeSpec() volume.Spec {
-	spec := volume.Spec{Name: m.Name, Labels: map[string]string{}}
-	if o := m.Spec.VolumeOptions; o != nil {
-		maps.Copy(spec.Labels, o.Labels)
-		if d := o.DriverConfig; d != nil {
-			spec.Driver, spec.Options = d.Name, d.Options
-		}
-	}
-	if m.Anonymous {
-		spec.Labels[volume.AnonymousLabel] = ""
-	}
-	return spec
 }
 
 // fill copies what the image has at the target of a mount to the volume, if that is empty.
@@ -343,4 +329,21 @@ func (v *containerVolumes) adopt(rec Record) {
 
 func (v *containerVolumes) publish(action dockerevents.Action, name string, attributes map[string]string) {
 	v.events.Publish(events.Volume(action, name, attributes))
+}
+
+// jailMounts returns the container's mounts for the runtime, parents first.
+func (r Record) jailMounts() []jail.Mount {
+	var out []jail.Mount
+	for _, m := range r.Mounts {
+		out = append(out, m.JailMount())
+	}
+	for target, options := range r.HostConfig.Tmpfs {
+		m := jail.Mount{Type: "tmpfs", Source: "tmpfs", Target: target}
+		if options != "" {
+			m.Options = strings.Split(options, ",")
+		}
+		out = append(out, m)
+	}
+	slices.SortStableFunc(out, func(a, b jail.Mount) int { return strings.Count(a.Target, "/") - strings.Count(b.Target, "/") })
+	return out
 }

@@ -274,20 +274,6 @@ func TestTaskWithMissingSource(t *testing.T) {
 	})
 }
 
-func TestMountModes(t *testing.T) {
-	for _, tc := range []struct {
-		options *mount.BindOptions
-		want    string
-	}{
-		{nil, "rprivate"}, {&mount.BindOptions{Propagation: mount.PropagationRShared}, "rshared"}, {&mount.BindOptions{NonRecursive: true}, "rprivate bind"},
-	} {
-		m := newMountPoint(mount.Mount{Type: mount.TypeBind, Source: "/a", Target: "/b", BindOptions: tc.options}).jailMount()
-		if got := strings.Join(m.Options, " "); got != tc.want {
-			t.Errorf("%+v: options %q, want %q", tc.options, got, tc.want)
-		}
-	}
-}
-
 // The record of an older daemon has no list of mounts: they are those of the request.
 func TestMountsOfOlderRecord(t *testing.T) {
 	dir := t.TempDir()

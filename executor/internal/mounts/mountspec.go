@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: BSD-2-Clause
 
-package executor
+package mounts
 
 import (
 	"errors"
@@ -22,10 +22,10 @@ import (
 
 // The errors in this file have Docker's texts.
 
-// resolveMounts returns the mounts of a new container. Those that the request names replace
+// Resolve returns the mounts of a new container. Those that the request names replace
 // those of other containers (--volumes-from), and both replace the volumes of the image. of
 // returns the mounts of a container.
-func resolveMounts(c *container.Config, h *container.HostConfig, of func(ref string) ([]MountPoint, error)) ([]MountPoint, error) {
+func Resolve(c *container.Config, h *container.HostConfig, of func(ref string) ([]MountPoint, error)) ([]MountPoint, error) {
 	var out []MountPoint
 	set := func(m MountPoint) {
 		out = append(slices.DeleteFunc(out, func(o MountPoint) bool { return o.Destination == m.Destination }), m)
@@ -203,9 +203,9 @@ func checkMode(mode string) error {
 	return nil
 }
 
-// recordedMounts returns the mounts of a container whose record does not list them, because an
+// Recorded returns the mounts of a container whose record does not list them, because an
 // older daemon has created it. It had no volumes.
-func recordedMounts(h *container.HostConfig) (out []MountPoint) {
+func Recorded(h *container.HostConfig) (out []MountPoint) {
 	for _, b := range h.Binds {
 		if m, err := parseBind(b, ""); err == nil {
 			out = append(out, m)

@@ -1,11 +1,10 @@
 // SPDX-License-Identifier: BSD-2-Clause
 
-package executor
+package mounts
 
 import (
 	"fmt"
 	"path/filepath"
-	"slices"
 	"strings"
 	"testing"
 
@@ -93,7 +92,7 @@ func TestResolveMounts(t *testing.T) {
 		for _, v := range tc.volumes {
 			c.Volumes[v] = struct{}{}
 		}
-		got, err := resolveMounts(c, &tc.host, from)
+		got, err := Resolve(c, &tc.host, from)
 		text := shown(got)
 		if err != nil {
 			text = err.Error()
@@ -104,22 +103,5 @@ func TestResolveMounts(t *testing.T) {
 		if text != tc.want {
 			t.Errorf("%s: got  %s\nwant %s", tc.name, text, tc.want)
 		}
-	}
-}
-
-// A mount comes before those inside it.
-func TestMountsInOrder(t *testing.T) {
-	h := &container.HostConfig{
-		Binds: []string{"/x:/data/sub"},
-		Mounts: []mount.Mount{
-			{Type: mount.TypeTmpfs, Target: "/data", TmpfsOptions: &mount.TmpfsOptions{SizeBytes: 1 << 20, Mode: 0o1700, Options: [][]string{{"exec"}}}},
-		},
-		Tmpfs: map[string]string{"/data/sub/run": "size=1m,exec"},
-	}
-	r := Record{HostConfig: h, Mounts: recordedMounts(h)}
-	got := r.jailMounts()
-	if len(got) != 3 || got[0].Target != "/data" || !slices.Equal(got[0].Options, []string{"size=1048576", "mode=1700", "exec"}) ||
-		got[1].Target != "/data/sub" || !slices.Equal(got[2].Options, []string{"size=1m", "exec"}) {
-		t.Errorf("mounts = %+v", got)
 	}
 }

@@ -1,9 +1,10 @@
 // SPDX-License-Identifier: BSD-2-Clause
 
-package executor
+// Package mounts resolves and checks the mounts that a container asks for, with Docker's rules.
+package mounts
 
 import (
-	"slices"
+	"maps"
 	"strconv"
 	"strings"
 
@@ -11,6 +12,7 @@ import (
 	"github.com/docker/docker/api/types/mount"
 
 	"satld/jail"
+	"satld/volume"
 )
 
 // MountPoint is a mount of a container, as the container's creation resolved it: anonymous
@@ -27,8 +29,8 @@ type MountPoint struct {
 	Unfilled bool
 }
 
-// jailMount returns the mount for the runtime.
-func (m MountPoint) jailMount() jail.Mount {
+// JailMount returns the mount for the runtime.
+func (m MountPoint) JailMount() jail.Mount {
 	out := jail.Mount{Type: "bind", Source: m.Source, Target: m.Destination, ReadOnly: !m.RW}
 	if m.Type == mount.TypeTmpfs {
 		out.Type, out.Source, out.Options = "tmpfs", "tmpfs", tmpfsOptions(m.Spec.TmpfsOptions)
@@ -63,19 +65,17 @@ func tmpfsOptions(t *mount.TmpfsOptions) (options []string) {
 	return options
 }
 
-// jailMounts returns the container's mounts for the runtime, parents first.
-func (r Record) jailMounts() []jail.Mount {
-	var out []jail.Mount
-	for _, m := range r.Mounts {
-		out = append(out, m.jailMount())
-	}
-	for target, options := range r.HostConfig.Tmpfs {
-		m := jail.Mount{Type: "tmpfs", Source: "tmpfs", Target: target}
-		if options != "" {
-			m.Options = strings.Split(options, ",")
+// VolumeSpec describes the volume of a mount, which may not exist yet.
+func (m MountPoint) VolumeSpec() volume.Spec {
+	spec := volume.Spec{Name: m.Name, Labels: map[string]string{}}
+	if o := m.Spec.VolumeOptions; o != nil {
+		maps.Copy(spec.Labels, o.Labels)
+		if d := o.DriverConfig; d != nil {
+			spec.Driver, spec.Options = d.Name, d.Options
 		}
-		out = append(out, m)
 	}
-	slices.SortStableFunc(out, func(a, b jail.Mount) int { return strings.Count(a.Target, "/") - strings.Count(b.Target, "/") })
-	return out
+	if m.Anonymous {
+		spec.Labels[volume.AnonymousLabel] = ""
+	}
+	return spec
 }
