@@ -15,6 +15,7 @@ import (
 	cerrdefs "github.com/containerd/errdefs"
 	"github.com/docker/docker/api/types/container"
 
+	"satld/executor/internal/record"
 	"satld/internal/loop"
 	"satld/internal/unreadable"
 	"satld/jail"
@@ -38,7 +39,7 @@ type adoption struct {
 
 // run takes over every container that has a record, and removes all others.
 func (a *adoption) run(ctx context.Context) error {
-	records, strays, damaged, err := loadRecords(a.records.dir)
+	records, strays, damaged, err := record.LoadAll(a.records.dir)
 	if err != nil {
 		return err
 	}
@@ -51,9 +52,9 @@ func (a *adoption) run(ctx context.Context) error {
 	keep, runs := make(map[string]bool, len(records)), make(map[string]bool, len(records))
 	names := make(map[string]string, len(records)) // container IDs by the name of the first run
 	for _, r := range records {
-		keep[r.ID], runs[r.runtimeID()] = true, true
+		keep[r.ID], runs[r.RuntimeID()] = true, true
 		names[cmp.Or(r.Jail, r.ID)] = r.ID
-		if r.unreadable != nil && r.ImageID == "" { // nothing is known of it
+		if r.Unreadable != nil && r.ImageID == "" { // nothing is known of it
 			r.Mounts = a.volumes.mountsOfAll()
 		}
 		a.registry.add(newContainer(r))
@@ -73,7 +74,7 @@ func (a *adoption) run(ctx context.Context) error {
 		case runs[id] || slices.Contains(strays, id):
 		case !known:
 			a.purgeStray(ctx, id)
-		case c.record().earlierRun() == id: // adopt removes it
+		case c.record().EarlierRun() == id: // adopt removes it
 		default: // an even earlier run; it shares the root of the container, which stays
 			a.bg.Go(func() { a.remover.deleteEarlierRun(c, id) })
 		}
@@ -92,7 +93,7 @@ func (a *adoption) run(ctx context.Context) error {
 // they are. adopt handles damaged and unreadable state.
 func (a *adoption) checkReadable(ctx context.Context, records []Record) error {
 	for _, r := range records {
-		if _, _, err := a.running(ctx, r.runtimeID()); errors.As(err, new(syscall.Errno)) && !unreadable.Is(err) {
+		if _, _, err := a.running(ctx, r.RuntimeID()); errors.As(err, new(syscall.Errno)) && !unreadable.Is(err) {
 			return fmt.Errorf("take over container %s: %w", r.Name, err)
 		}
 	}
@@ -104,11 +105,11 @@ func (a *adoption) checkReadable(ctx context.Context, records []Record) error {
 func (a *adoption) adopt(ctx context.Context, c *Container) {
 	rec := c.record()
 	a.reports.resume(rec)
-	if earlier := rec.earlierRun(); earlier != "" {
+	if earlier := rec.EarlierRun(); earlier != "" {
 		a.bg.Go(func() { a.remover.deleteEarlierRun(c, earlier) })
 	}
 	if !rec.State.Live() && rec.State != Created {
-		c.change((*Record).releasePorts) // the earlier daemon may have ended before it did that
+		c.change((*Record).ReleasePorts) // the earlier daemon may have ended before it did that
 	}
 	switch rec.State {
 	case Removing, Dead:
@@ -117,7 +118,7 @@ func (a *adoption) adopt(ctx context.Context, c *Container) {
 		a.adoptCreated(ctx, c)
 	case Exited, Restarting:
 		loop.CloseOnce(c.done)
-		c.change((*Record).planStartWithDaemon)
+		c.change((*Record).PlanStartWithDaemon)
 		if c.record().State == Restarting {
 			a.bg.Go(func() { a.supervisor.restartWhenDue(c) })
 			return
@@ -132,16 +133,16 @@ func (a *adoption) adopt(ctx context.Context, c *Container) {
 // may have ended after it started the container and before it recorded that.
 func (a *adoption) adoptCreated(ctx context.Context, c *Container) {
 	rec := c.record()
-	pid, running, err := a.running(ctx, rec.runtimeID())
+	pid, running, err := a.running(ctx, rec.RuntimeID())
 	var at time.Time
 	if running && err == nil {
-		at, err = a.runtime.Start(ctx, rec.runtimeID()) // returns when it was started
+		at, err = a.runtime.Start(ctx, rec.RuntimeID()) // returns when it was started
 	}
 	if err != nil {
 		a.log.with(rec).Error("cannot take over created container: cleaning up", "err", err)
 	}
 	if !running || err != nil {
-		c.change((*Record).releasePorts)
+		c.change((*Record).ReleasePorts)
 		a.bg.Go(func() { a.cleanUp(c) }) // a start may have been interrupted
 		return
 	}
@@ -153,29 +154,29 @@ func (a *adoption) adoptRunning(ctx context.Context, c *Container) {
 	rec := c.record()
 	log := a.log.with(rec)
 	c.change(func(r *Record) { r.Frozen = false })
-	pid, running, err := a.running(ctx, rec.runtimeID())
+	pid, running, err := a.running(ctx, rec.RuntimeID())
 	if err != nil {
 		log.Error("cannot take over container: ending it", "err", err)
 		c.setError(fmt.Sprintf("cannot take over container: %v", err))
 		if unreadable.Is(err) {
-			c.change(func(r *Record) { r.unreadable = err })
+			c.change(func(r *Record) { r.Unreadable = err })
 		}
-		a.bg.Go(func() { a.supervisor.handleExit(c, rec.runtimeID(), unknownExit) })
+		a.bg.Go(func() { a.supervisor.handleExit(c, rec.RuntimeID(), unknownExit) })
 		return
 	}
 	if !running {
 		log.Info("container ended while the daemon was down")
 		a.bg.Go(func() {
-			a.supervisor.supervise(c, rec.runtimeID())
+			a.supervisor.supervise(c, rec.RuntimeID())
 			if rec.ManuallyStopped { // its end has planned no restart
-				c.change((*Record).planStartWithDaemon)
+				c.change((*Record).PlanStartWithDaemon)
 				a.supervisor.restartWhenDue(c)
 			}
 		})
 		return
 	}
 	if rec.State != Paused || rec.Frozen { // the earlier daemon may have ended in a pause before it recorded that
-		if err := a.runtime.Resume(ctx, rec.runtimeID()); err != nil {
+		if err := a.runtime.Resume(ctx, rec.RuntimeID()); err != nil {
 			log.Error("cannot resume container after an interrupted pause, commit or snapshot", "err", err)
 		} else {
 			c.change(func(r *Record) { r.State = Running })
@@ -191,9 +192,9 @@ func (a *adoption) resume(ctx context.Context, c *Container, pid int, at time.Ti
 	if err := a.supervisor.specs.dns.open(ctx, c.record(), pid, ""); err != nil {
 		a.log.with(c.record()).Warn("adopted container has no DNS; retrying", "err", err)
 	}
-	if rec := c.record(); len(a.networks.Attachments(rec.runtimeID())) > 0 {
+	if rec := c.record(); len(a.networks.Attachments(rec.RuntimeID())) > 0 {
 		// Older daemons have not recorded whose the addresses are.
-		if _, err := a.networks.Lease(ctx, rec.runtimeID(), rec.places()); err != nil {
+		if _, err := a.networks.Lease(ctx, rec.RuntimeID(), rec.Places()); err != nil {
 			a.log.with(rec).Warn("cannot keep the addresses of an adopted container after its end", "err", err)
 		}
 	}
@@ -208,7 +209,7 @@ func (a *adoption) resume(ctx context.Context, c *Container, pid int, at time.Ti
 func (a *adoption) cleanUp(c *Container) {
 	a.supervisor.resumeDelivery(c)
 	if rec := c.record(); !rec.Discarded {
-		a.remover.cleanUp(c, rec.runtimeID())
+		a.remover.cleanUp(c, rec.RuntimeID())
 		return
 	}
 	a.supervisor.resumeDiscard(c)
@@ -231,9 +232,9 @@ func (a *adoption) purgeStray(ctx context.Context, id string) {
 	if err == nil {
 		return
 	}
-	a.log.Warn("cannot remove stray container; retrying", "container", shortID(id), "err", err)
+	a.log.Warn("cannot remove stray container; retrying", "container", record.ShortID(id), "err", err)
 	a.registry.add(newContainer(Record{
-		ID: id, Name: shortID(id), Created: time.Now(), State: Dead,
+		ID: id, Name: record.ShortID(id), Created: time.Now(), State: Dead,
 		Config: &container.Config{}, HostConfig: &container.HostConfig{},
 	}))
 }

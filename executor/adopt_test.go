@@ -16,6 +16,7 @@ import (
 
 	"github.com/moby/swarmkit/v2/api"
 
+	"satld/executor/internal/record"
 	"satld/healthcheck"
 )
 
@@ -88,7 +89,7 @@ func TestContainerWithoutRecordIsKept(t *testing.T) {
 		}
 		b.close()
 		id := taskContainerID(task.ID)
-		for _, path := range []string{recordFile(filepath.Join(b.dir, "executor"), id), oldRecord(filepath.Join(b.dir, "executor"), id)} {
+		for _, path := range []string{record.File(filepath.Join(b.dir, "executor"), id), record.OldFile(filepath.Join(b.dir, "executor"), id)} {
 			if err := os.WriteFile(path, nil, 0o600); err != nil {
 				t.Fatal(err)
 			}
@@ -195,7 +196,7 @@ func TestDiscardedContainerIsRemovedOnce(t *testing.T) {
 					}
 					b.close()
 					rec.Discarded = true
-					if err := saveRecord(filepath.Join(b.dir, "executor"), rec); err != nil {
+					if err := record.Save(filepath.Join(b.dir, "executor"), rec); err != nil {
 						t.Fatal(err)
 					}
 					before := len(b.j.all())

@@ -120,7 +120,7 @@ func (a *apiSocket) renew(containers []*Container, log logger) {
 		if !rec.State.Live() || pid == 0 {
 			continue
 		}
-		for _, m := range rec.jailMounts() {
+		for _, m := range jailMounts(rec) {
 			if !a.isSource(m) {
 				continue
 			}

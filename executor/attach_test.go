@@ -105,7 +105,7 @@ func TestContainerInAnOverlay(t *testing.T) {
 		}
 		o := network.Owner{ContainerID: id, Container: "one"}
 		want := []network.Place{{NetworkID: network.DefaultID, Owner: o}, {NetworkID: "overlay1", Addr: netip.MustParseAddr("10.89.16.10"), Owner: o}}
-		if got := b.nets.places[b.record(id).runtimeID()]; !slices.Equal(got, want) {
+		if got := b.nets.places[b.record(id).RuntimeID()]; !slices.Equal(got, want) {
 			t.Errorf("attached with %v, want %v", got, want)
 		}
 		if n := b.nets.overlays["overlay1"]; n.Gateway != netip.MustParseAddr("10.89.16.2") || n.VNI != 4098 {
@@ -119,7 +119,7 @@ func TestContainerInAnOverlay(t *testing.T) {
 		if err := b.node.Start(t.Context(), id); err != nil {
 			t.Fatalf("a second start: %v", err)
 		}
-		if got := b.nets.places[b.record(id).runtimeID()]; !slices.Equal(got, want) {
+		if got := b.nets.places[b.record(id).RuntimeID()]; !slices.Equal(got, want) {
 			t.Errorf("attached with %v, want %v", got, want)
 		}
 		// The cluster is unreachable; later it reports that the address is still taken.

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"satld/executor/internal/record"
 	"satld/executor/internal/stop"
 	"satld/healthcheck"
 	"satld/internal/condition"
@@ -27,16 +28,16 @@ type backends struct {
 // condition returns what this node knows about a container. An operator's withdrawal of this node
 // affects its tasks, but not the containers of `run`.
 func (b *backends) condition(r Record) condition.Condition {
-	return r.condition(b.operator.unready.Load() && r.TaskID != "")
+	return r.Condition(b.operator.unready.Load() && r.TaskID != "")
 }
 
-// stage returns what becomes of connections to the addresses of a task that is ending. It
+// stageOf returns what becomes of connections to the addresses of a task that is ending. It
 // follows from the record, so the next daemon publishes the same.
-func (r Record) stage() traffic.Stage {
+func stageOf(r Record) traffic.Stage {
 	if r.TaskID == "" {
 		return ""
 	}
-	return map[condition.Stage]traffic.Stage{condition.Draining: traffic.Draining, condition.HandedOver: traffic.HandedOver}[r.condition(false).Stop]
+	return map[condition.Stage]traffic.Stage{condition.Draining: traffic.Draining, condition.HandedOver: traffic.HandedOver}[r.Condition(false).Stop]
 }
 
 // notServing returns why a container gets no traffic, or "" if it does. For a starting
@@ -65,26 +66,26 @@ func (b *backends) backend(r Record) traffic.Backend {
 		ContainerID: r.ID, Name: r.Name,
 		TaskID: r.TaskID, ServiceID: r.ServiceID, ServiceName: r.ServiceName, Slot: r.Slot, NodeID: r.NodeID,
 		NotReadyNames: r.NotReadyNames, FailOpen: r.FailOpen,
-		Serving: gets == condition.Serves || gets == condition.Standby, Unhealthy: gets == condition.Fallback, Stage: r.stage(),
+		Serving: gets == condition.Serves || gets == condition.Standby, Unhealthy: gets == condition.Fallback, Stage: stageOf(r),
 		// Names may list a starting container, but not while it is paused.
-		Process: r.State.Live() && (r.State != Paused || r.Frozen || r.Phase != phaseStarting),
+		Process: r.State.Live() && (r.State != Paused || r.Frozen || r.Phase != record.PhaseStarting),
 	}
 	r.Canary.Mark(&out)
 	if r.Config != nil {
 		if r.TaskID != "" {
-			out.Detection = r.probing().Detection()
+			out.Detection = r.Probing().Detection()
 		}
 		out.App = traffic.AppOf(r.Config.Labels)
 	}
 	if r.HostConfig != nil {
 		out.Search = r.HostConfig.DNSSearch
 	}
-	attachments := b.networks.Attachments(r.runtimeID())
+	attachments := b.networks.Attachments(r.RuntimeID())
 	for _, a := range attachments {
-		e, _ := r.endpoint(a.NetworkID)
-		out.Endpoints = append(out.Endpoints, traffic.Endpoint{NetworkID: a.NetworkID, Addr: a.Addr.Addr(), Addr6: a.Addr6.Addr(), Aliases: r.aliasesIn(e), Nameless: e.Ingress, Priority: e.Priority})
+		e, _ := r.Endpoint(a.NetworkID)
+		out.Endpoints = append(out.Endpoints, traffic.Endpoint{NetworkID: a.NetworkID, Addr: a.Addr.Addr(), Addr6: a.Addr6.Addr(), Aliases: r.AliasesIn(e), Nameless: e.Ingress, Priority: e.Priority})
 	}
-	if out.Links = r.links(); !b.onlyInternal(attachments) {
+	if out.Links = r.Links(); !b.onlyInternal(attachments) {
 		out.Ports = slices.Clone(r.Ports)
 	}
 	return out
@@ -132,7 +133,7 @@ func (b *backends) update(ctx context.Context, c *Container) {
 	}
 	begun := time.Now()
 	gets, log := b.condition(rec).Traffic(), b.log.with(rec)
-	excluded := gets == condition.Excluded && (rec.Phase != phaseStarting || rec.Killed) // or else only its names change
+	excluded := gets == condition.Excluded && (rec.Phase != record.PhaseStarting || rec.Killed) // or else only its names change
 	now := added
 	var err error
 	if !excluded || before == unpublished {
@@ -176,7 +177,7 @@ func (b *backends) awaitConfirmed(ctx context.Context, c *Container) error {
 }
 
 func (b *backends) setStage(r Record) {
-	if stage := r.stage(); stage != "" {
+	if stage := stageOf(r); stage != "" {
 		b.table.SetStage(r.ID, stage)
 	}
 }
@@ -190,7 +191,7 @@ func (b *backends) publishStage(c *Container) {
 
 // knownToPeers reports whether other nodes may send packets to a container's own address.
 func (b *backends) knownToPeers(rec Record) bool {
-	return rec.TaskID != "" && rec.Phase.passed() && slices.ContainsFunc(b.networks.Attachments(rec.runtimeID()), func(a network.Attachment) bool {
+	return rec.TaskID != "" && rec.Phase.Passed() && slices.ContainsFunc(b.networks.Attachments(rec.RuntimeID()), func(a network.Attachment) bool {
 		n, _ := b.networks.Get(a.NetworkID)
 		return n.VNI != 0
 	})

@@ -11,6 +11,7 @@ import (
 
 	"github.com/docker/docker/api/types/container"
 
+	"satld/executor/internal/record"
 	"satld/healthcheck"
 	"satld/traffic"
 	"satld/traffic/redirect"
@@ -21,7 +22,7 @@ import (
 func servingRecord(change func(*Record)) Record {
 	r := Record{
 		ID: "c1", Name: "web.1", TaskID: "t1", ServiceID: "s1", ServiceName: "web", Slot: 3,
-		NotReadyNames: true, FailOpen: true, State: Running, Phase: phaseServing,
+		NotReadyNames: true, FailOpen: true, State: Running, Phase: record.PhaseServing,
 		Config: &container.Config{}, HostConfig: &container.HostConfig{}, Endpoints: []Endpoint{{NetworkID: "net", Aliases: []string{"www"}, Ingress: true}},
 		Ports: []redirect.Port{{HostIP: netip.MustParseAddr("10.0.0.1"), Published: 8080, Target: 80, Proto: "tcp"}},
 	}
@@ -70,17 +71,17 @@ func TestTrafficStatus(t *testing.T) {
 		why               string
 	}{
 		{"running", nil, nil, true, false, ""},
-		{"starting, without a probe", func(r *Record) { r.Phase = phaseStarting }, nil, false, false, "starting"},
-		{"starting, with one", func(r *Record) { r.Phase = phaseStarting }, begun, false, false, "starting (health: 1/3 probes failed)"},
-		{"unrouted", func(r *Record) { r.Phase, r.Reason = phaseUnhealthy, "unhealthy: x" }, nil, false, true, "withdrawn: unhealthy: x"},
-		{"replaceable", func(r *Record) { r.Phase, r.Reason = phaseReplaceable, "unhealthy: y" }, nil, false, true, "withdrawn: unhealthy: y; waiting to be replaced"},
+		{"starting, without a probe", func(r *Record) { r.Phase = record.PhaseStarting }, nil, false, false, "starting"},
+		{"starting, with one", func(r *Record) { r.Phase = record.PhaseStarting }, begun, false, false, "starting (health: 1/3 probes failed)"},
+		{"unrouted", func(r *Record) { r.Phase, r.Reason = record.PhaseUnhealthy, "unhealthy: x" }, nil, false, true, "withdrawn: unhealthy: x"},
+		{"replaceable", func(r *Record) { r.Phase, r.Reason = record.PhaseReplaceable, "unhealthy: y" }, nil, false, true, "withdrawn: unhealthy: y; waiting to be replaced"},
 		{"not ready", func(r *Record) { r.Unready = true }, nil, false, false, "withdrawn: not ready (task set so by an operator)"},
-		{"not ready and unhealthy", func(r *Record) { r.Unready, r.Phase, r.Reason = true, phaseUnhealthy, "unhealthy: x" }, nil, false, false, "withdrawn: unhealthy: x"},
+		{"not ready and unhealthy", func(r *Record) { r.Unready, r.Phase, r.Reason = true, record.PhaseUnhealthy, "unhealthy: x" }, nil, false, false, "withdrawn: unhealthy: x"},
 		{"killed", func(r *Record) { r.Killed = true }, nil, false, false, "stopping"},
-		{"stopping", func(r *Record) { r.Phase = phaseStopping }, nil, false, false, "stopping"},
-		{"stopping for its health", func(r *Record) { r.Phase, r.Reason = phaseStopping, "unhealthy: y" }, nil, false, false, "stopping: unhealthy: y"},
+		{"stopping", func(r *Record) { r.Phase = record.PhaseStopping }, nil, false, false, "stopping"},
+		{"stopping for its health", func(r *Record) { r.Phase, r.Reason = record.PhaseStopping, "unhealthy: y" }, nil, false, false, "stopping: unhealthy: y"},
 		{"paused", func(r *Record) { r.State = Paused }, nil, false, false, "withdrawn: paused"},
-		{"paused and unhealthy", func(r *Record) { r.State, r.Phase, r.Reason = Paused, phaseUnhealthy, "unhealthy: x" }, nil, false, false, "withdrawn: paused"},
+		{"paused and unhealthy", func(r *Record) { r.State, r.Phase, r.Reason = Paused, record.PhaseUnhealthy, "unhealthy: x" }, nil, false, false, "withdrawn: paused"},
 		{"ended", func(r *Record) { r.State = Exited }, nil, false, false, Exited.String()},
 	} {
 		r := servingRecord(c.change)
@@ -92,7 +93,7 @@ func TestTrafficStatus(t *testing.T) {
 			t.Errorf("%s: reason %q, want %q", c.name, why, c.why)
 		}
 	}
-	if m := b.node.taskExecutor.backends.backend(servingRecord(func(r *Record) { r.State, r.Phase = Paused, phaseStarting })); m.Process {
+	if m := b.node.taskExecutor.backends.backend(servingRecord(func(r *Record) { r.State, r.Phase = Paused, record.PhaseStarting })); m.Process {
 		t.Error("DNS may list a starting task that is paused")
 	}
 	b.node.operator.unready.Store(true)
@@ -119,18 +120,18 @@ func TestPublish(t *testing.T) {
 	}{
 		{"serves", nil, unpublished, []string{in}, added},
 		{"serves again", nil, withdrawn, []string{in}, added},
-		{"starting", func(r *Record) { r.Phase = phaseStarting }, unpublished, []string{out}, added},
-		{"does not pass", func(r *Record) { r.Phase, r.Reason = phaseUnhealthy, "unhealthy: x" }, added, []string{out}, added},
-		{"waits to be replaced", func(r *Record) { r.Phase, r.Reason = phaseReplaceable, "unhealthy: x" }, added, []string{out}, added},
+		{"starting", func(r *Record) { r.Phase = record.PhaseStarting }, unpublished, []string{out}, added},
+		{"does not pass", func(r *Record) { r.Phase, r.Reason = record.PhaseUnhealthy, "unhealthy: x" }, added, []string{out}, added},
+		{"waits to be replaced", func(r *Record) { r.Phase, r.Reason = record.PhaseReplaceable, "unhealthy: x" }, added, []string{out}, added},
 		{"not ready", func(r *Record) { r.Unready = true }, added, []string{gone}, withdrawn},
-		{"not ready and unhealthy", func(r *Record) { r.Unready, r.Phase, r.Reason = true, phaseUnhealthy, "unhealthy: x" }, added, []string{gone}, withdrawn},
+		{"not ready and unhealthy", func(r *Record) { r.Unready, r.Phase, r.Reason = true, record.PhaseUnhealthy, "unhealthy: x" }, added, []string{gone}, withdrawn},
 		{"not ready since before the restart", func(r *Record) { r.Unready = true }, unpublished, []string{out, gone}, withdrawn},
-		{"not ready, starting", func(r *Record) { r.Phase, r.Unready = phaseStarting, true }, added, []string{out}, added},
+		{"not ready, starting", func(r *Record) { r.Phase, r.Unready = record.PhaseStarting, true }, added, []string{out}, added},
 		{"paused", func(r *Record) { r.State = Paused }, added, []string{gone}, withdrawn},
-		{"stops", func(r *Record) { r.Phase = phaseStopping }, added, []string{"stage draining", gone}, withdrawn},
-		{"stops before it served", func(r *Record) { r.Phase = phaseAborting }, added, []string{gone}, withdrawn},
+		{"stops", func(r *Record) { r.Phase = record.PhaseStopping }, added, []string{"stage draining", gone}, withdrawn},
+		{"stops before it served", func(r *Record) { r.Phase = record.PhaseAborting }, added, []string{gone}, withdrawn},
 		{"killed", func(r *Record) { r.Killed = true }, added, []string{"stage handed-over", gone}, withdrawn},
-		{"killed before it served", func(r *Record) { r.Killed, r.Phase = true, phaseStarting }, added, []string{gone}, withdrawn},
+		{"killed before it served", func(r *Record) { r.Killed, r.Phase = true, record.PhaseStarting }, added, []string{gone}, withdrawn},
 		{"has ended", nil, removed, nil, removed},
 	} {
 		ctr := newContainer(servingRecord(c.change))
@@ -156,7 +157,7 @@ func (o openTraffic) FailOpen() []string { return o.services }
 func TestFailsOpen(t *testing.T) {
 	b := newBench(t)
 	defer b.close()
-	unhealthy := func(r *Record) { r.Phase, r.Reason = phaseUnhealthy, "unhealthy: x" }
+	unhealthy := func(r *Record) { r.Phase, r.Reason = record.PhaseUnhealthy, "unhealthy: x" }
 	for _, c := range []struct {
 		name   string
 		change func(*Record)

@@ -10,6 +10,7 @@ import (
 	cerrdefs "github.com/containerd/errdefs"
 	dockerevents "github.com/docker/docker/api/types/events"
 
+	"satld/executor/internal/record"
 	"satld/internal/fault"
 	"satld/network"
 )
@@ -32,22 +33,22 @@ func (a *containerAPI) Connect(ctx context.Context, ref string, e Endpoint) erro
 	}
 	defer c.release()
 	rec := c.record()
-	if err := rec.checkConnect(e, a.networkName(e.NetworkID)); err != nil {
+	if err := checkConnect(rec, e, a.networkName(e.NetworkID)); err != nil {
 		return err
 	}
 	err = a.records.update(c, func(r *Record) { r.Endpoints = append(slices.Clip(r.Endpoints), e) })
 	if err == nil && rec.State.Live() {
 		err = a.rewire(ctx, c, func(r Record) error {
-			_, _, err := a.networks.Attach(ctx, r.runtimeID(), r.places())
+			_, _, err := a.networks.Attach(ctx, r.RuntimeID(), r.Places())
 			return err
 		})
 	}
 	if err != nil {
 		undo := context.WithoutCancel(ctx)
 		if rec.State.Live() {
-			_ = a.networks.Leave(undo, rec.runtimeID(), e.NetworkID)
+			_ = a.networks.Leave(undo, rec.RuntimeID(), e.NetworkID)
 		}
-		_ = a.records.update(c, func(r *Record) { r.leave(e.NetworkID) })
+		_ = a.records.update(c, func(r *Record) { r.Leave(e.NetworkID) })
 		a.networkSetup.detach(c.record(), e)
 		return err
 	}
@@ -56,9 +57,9 @@ func (a *containerAPI) Connect(ctx context.Context, ref string, e Endpoint) erro
 }
 
 // checkConnect returns an error if the container cannot be connected to a network.
-func (r Record) checkConnect(e Endpoint, name string) error {
-	_, has := r.endpoint(e.NetworkID)
-	_, none := r.endpoint(network.NoneID)
+func checkConnect(r Record, e Endpoint, name string) error {
+	_, has := r.Endpoint(e.NetworkID)
+	_, none := r.Endpoint(network.NoneID)
 	switch {
 	case r.State == Removing || r.State == Dead:
 		return fault.Conflict("container %s is marked for removal and cannot be connected or disconnected to the network", r.ID)
@@ -82,18 +83,18 @@ func (a *containerAPI) Disconnect(ctx context.Context, ref, networkID string) er
 	}
 	defer c.release()
 	rec := c.record()
-	e, has := rec.endpoint(networkID)
+	e, has := rec.Endpoint(networkID)
 	switch {
 	case !has:
 		return fmt.Errorf("container %s is not connected to network %s", c.id, a.networkName(networkID))
 	case rec.TaskID != "":
 		return fault.Conflict("container %s belongs to service %s: remove the network from the service", rec.Name, rec.ServiceName)
 	}
-	if err := a.records.update(c, func(r *Record) { r.leave(networkID) }); err != nil {
+	if err := a.records.update(c, func(r *Record) { r.Leave(networkID) }); err != nil {
 		return err
 	}
 	if rec.State.Live() {
-		err := a.rewire(ctx, c, func(r Record) error { return a.networks.Leave(ctx, r.runtimeID(), networkID) })
+		err := a.rewire(ctx, c, func(r Record) error { return a.networks.Leave(ctx, r.RuntimeID(), networkID) })
 		if err != nil {
 			_ = a.records.update(c, func(r *Record) { r.Endpoints = rec.Endpoints })
 			return err
@@ -104,11 +105,6 @@ func (a *containerAPI) Disconnect(ctx context.Context, ref, networkID string) er
 	return nil
 }
 
-// leave removes the container's endpoint in a network.
-func (r *Record) leave(networkID string) {
-	r.Endpoints = slices.DeleteFunc(slices.Clone(r.Endpoints), func(e Endpoint) bool { return e.NetworkID == networkID })
-}
-
 // rewire changes the interfaces of a running container, and then its files, names and
 // published ports.
 func (a *containerAPI) rewire(ctx context.Context, c *Container, change func(Record) error) error {
@@ -116,7 +112,7 @@ func (a *containerAPI) rewire(ctx context.Context, c *Container, change func(Rec
 	if err != nil {
 		return err
 	}
-	before := a.networks.Attachments(rec.runtimeID())
+	before := a.networks.Attachments(rec.RuntimeID())
 	if err := change(rec); err != nil {
 		return err
 	}
@@ -134,7 +130,7 @@ func (a *containerAPI) Unlink(ref, alias string) error {
 		return err
 	}
 	isLink := func(link string) bool {
-		_, is := SplitLink(link)
+		_, is := record.SplitLink(link)
 		return is == alias
 	}
 	if !slices.ContainsFunc(c.record().HostConfig.Links, isLink) {

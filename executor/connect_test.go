@@ -3,12 +3,8 @@
 package executor
 
 import (
-	"encoding/json"
 	"errors"
 	"net/netip"
-	"os"
-	"path/filepath"
-	"reflect"
 	"slices"
 	"strings"
 	"testing"
@@ -57,7 +53,7 @@ func TestConnect(t *testing.T) {
 	}
 	o := network.Owner{ContainerID: id, Container: "one"}
 	want := []network.Place{{NetworkID: network.DefaultID, Owner: o}, {NetworkID: "a", Owner: o}, {NetworkID: "b", Addr: netip.MustParseAddr("10.0.0.9"), Owner: o}}
-	if got := b.nets.places[b.record(id).runtimeID()]; !slices.Equal(got, want) {
+	if got := b.nets.places[b.record(id).RuntimeID()]; !slices.Equal(got, want) {
 		t.Errorf("attached with %v, want %v", got, want)
 	}
 	b.nets.attachErr = errors.New("no more veth")
@@ -81,7 +77,7 @@ func TestConnectShared(t *testing.T) {
 		{Host: true, HostConfig: &container.HostConfig{}},
 		{HostConfig: &container.HostConfig{NetworkMode: "container:x"}},
 	} {
-		if err := r.checkConnect(Endpoint{NetworkID: "a"}, "a"); !cerrdefs.IsInvalidArgument(err) {
+		if err := checkConnect(r, Endpoint{NetworkID: "a"}, "a"); !cerrdefs.IsInvalidArgument(err) {
 			t.Errorf("%+v: %v", r, err)
 		}
 	}
@@ -123,7 +119,7 @@ func TestHostNames(t *testing.T) {
 		{"a.ex.org", "", "a.ex.org a"}, {"a", "ex.org", "a.ex.org a"}, {"a", "", "a"}, {"", "", "0123456789ab"},
 	} {
 		r := Record{ID: "0123456789abcdef", Config: &container.Config{Hostname: c.host, Domainname: c.domain}}
-		if got := r.hostNames(); got != c.want {
+		if got := hostNames(r); got != c.want {
 			t.Errorf("%+v: %q", c, got)
 		}
 	}
@@ -147,31 +143,5 @@ func TestLinkVariables(t *testing.T) {
 		"DB_PORT_90_TCP=tcp://172.17.0.2:90 DB_PORT_90_TCP_ADDR=172.17.0.2 DB_PORT_90_TCP_PORT=90 DB_PORT_90_TCP_PROTO=tcp DB_NAME=/lk/db DB_ENV_FOO=bar"
 	if got != want {
 		t.Errorf("got  %s\nwant %s", got, want)
-	}
-}
-
-// Records of version 1 have the networks in separate fields.
-func TestOldNetworks(t *testing.T) {
-	dir, id := t.TempDir(), "c1"
-	old, err := json.Marshal(map[string]any{
-		"Version": 1, "ID": id, "NetworkIDs": []string{"a", "in"}, "Aliases": map[string][]string{"a": {"www"}},
-		"Addrs": map[string]string{"a": "10.89.0.3", "in": "10.89.16.3"}, "IngressID": "in",
-	})
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := os.MkdirAll(filepath.Join(dir, id), 0o700); err != nil {
-		t.Fatal(err)
-	}
-	if err := os.WriteFile(recordFile(dir, id), old, 0o600); err != nil {
-		t.Fatal(err)
-	}
-	r, damage, err := loadRecord(dir, id)
-	want := []Endpoint{
-		{NetworkID: "a", Aliases: []string{"www"}, Addr: netip.MustParseAddr("10.89.0.3")},
-		{NetworkID: "in", Addr: netip.MustParseAddr("10.89.16.3"), Ingress: true},
-	}
-	if err != nil || damage != nil || !reflect.DeepEqual(r.Endpoints, want) {
-		t.Errorf("got %+v, %v, %v; want %+v", r.Endpoints, damage, err, want)
 	}
 }

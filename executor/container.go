@@ -9,6 +9,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"satld/executor/internal/record"
 	"satld/executor/internal/stop"
 	"satld/healthcheck"
 	"satld/internal/loop"
@@ -68,7 +69,7 @@ type Container struct {
 type runExit struct{ code int }
 
 func newContainer(rec Record) *Container {
-	rec.resolved = new(rec.probing())
+	rec.FixProbing()
 	c := &Container{
 		id: rec.ID, rec: rec,
 		op:     make(chan struct{}, 1),
@@ -117,7 +118,7 @@ func (c *Container) record() Record {
 }
 
 // runtimeID returns the runtime's name for the current or last run.
-func (c *Container) runtimeID() string { return c.record().runtimeID() }
+func (c *Container) runtimeID() string { return c.record().RuntimeID() }
 
 // run returns the channels of the current run.
 func (c *Container) run() (ready, done chan struct{}) {
@@ -148,7 +149,7 @@ func (c *Container) advance(to State, change func(*Record)) error {
 	defer c.mu.Unlock()
 	state, err := c.rec.State.Advance(to)
 	if err != nil {
-		return fmt.Errorf("container %s: %w", shortID(c.id), err)
+		return fmt.Errorf("container %s: %w", record.ShortID(c.id), err)
 	}
 	c.rec.State = state
 	if change != nil {
@@ -162,7 +163,7 @@ func (c *Container) advance(to State, change func(*Record)) error {
 func (c *Container) enter(next phase, reason string) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if !c.rec.enter(next, reason) {
+	if !c.rec.Enter(next, reason) {
 		return false
 	}
 	c.changed.Notify()
@@ -186,10 +187,10 @@ func (c *Container) addVerdict(t healthcheck.Transition) {
 	loop.Nudge(c.wake)
 }
 
-// aliases returns the other names that the API finds a task's container by.
-func (r Record) aliases() []string {
+// aliasesOf returns the other names that the API finds a task's container by.
+func aliasesOf(r Record) []string {
 	if r.TaskID == "" {
 		return nil
 	}
-	return slices.DeleteFunc([]string{r.slotName()}, func(s string) bool { return s == r.Name })
+	return slices.DeleteFunc([]string{r.SlotName()}, func(s string) bool { return s == r.Name })
 }

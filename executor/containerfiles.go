@@ -184,7 +184,7 @@ func (f *containerFiles) open(ctx context.Context, c *Container, root string) (f
 // fileMounts returns the mounts of a container. Those of a running one exist; for others, the
 // tmpfs mounts are missing, because they are empty.
 func fileMounts(rec Record) (out []fstree.FileMount) {
-	for _, m := range rec.jailMounts() {
+	for _, m := range jailMounts(rec) {
 		mount := fstree.FileMount{Target: m.Target, ReadOnly: m.ReadOnly}
 		if !rec.State.Live() {
 			if m.Type != "bind" {
@@ -245,7 +245,7 @@ func (f *containerFiles) unmount(c *Container) {
 		return
 	}
 	err := f.bg.bounded(killTimeout, func(ctx context.Context) error {
-		return f.remover.ifStopped(ctx, c, rec.runtimeID(), func() error {
+		return f.remover.ifStopped(ctx, c, rec.RuntimeID(), func() error {
 			f.mu.Lock()
 			again := f.uses[c.id] > 0
 			f.mu.Unlock()

@@ -21,6 +21,7 @@ import (
 	"satld/internal/keylock"
 	"satld/internal/loop"
 	"satld/jail"
+	"satld/network"
 )
 
 // containerAPI implements the operations on containers that clients ask for. It finds a
@@ -93,13 +94,13 @@ func (a *containerAPI) Create(ctx context.Context, req CreateRequest) (string, [
 	if err != nil {
 		return "", nil, err
 	}
-	if err := rec.fillFrom(img); err != nil {
+	if err := fillFrom(&rec, img); err != nil {
 		return "", nil, err
 	}
-	if err := rec.checkConfig(); err != nil {
+	if err := checkConfig(rec); err != nil {
 		return "", nil, err
 	}
-	warnings, err := rec.setHealthcheck(img)
+	warnings, err := setHealthcheck(&rec, img)
 	if err != nil {
 		return "", nil, err
 	}
@@ -123,7 +124,7 @@ func (a *containerAPI) Create(ctx context.Context, req CreateRequest) (string, [
 }
 
 // checkConfig returns an error for options that a start would refuse.
-func (r Record) checkConfig() error {
+func checkConfig(r Record) error {
 	if s := r.Config.StopSignal; s != "" {
 		if _, err := signal.ParseSignal(s); err != nil {
 			return fault.Invalid("stop signal: %v", err)
@@ -132,7 +133,7 @@ func (r Record) checkConfig() error {
 	if _, err := requestedPorts(r.Config, r.HostConfig); err != nil {
 		return err
 	}
-	return r.checkLog()
+	return checkLog(r)
 }
 
 // mountsOf returns the mounts of a container for --volumes-from.
@@ -167,7 +168,7 @@ func (a *containerAPI) Start(ctx context.Context, ref string) error {
 	if rec.State == Running || rec.State == Restarting {
 		return cerrdefs.ErrNotModified.WithMessage("container " + rec.Name + " is already started")
 	}
-	if err := rec.checkStartable(); err != nil {
+	if err := checkStartable(rec); err != nil {
 		return err
 	}
 	err = a.supervisor.start(ctx, c, nil)
@@ -182,9 +183,9 @@ func (a *containerAPI) Start(ctx context.Context, ref string) error {
 
 // checkStartable returns an error for the container of a task: it starts only once, and its
 // service replaces it. It also does if the start could not be recorded.
-func (r Record) checkStartable() error {
-	if r.unreadable != nil {
-		return r.unreadable
+func checkStartable(r Record) error {
+	if r.Unreadable != nil {
+		return r.Unreadable
 	}
 	if r.TaskID == "" {
 		return nil
@@ -203,7 +204,7 @@ func (a *containerAPI) Stop(ctx context.Context, ref string, grace *int, sig str
 	if !rec.State.Up() {
 		return cerrdefs.ErrNotModified.WithMessage("container " + rec.Name + " is already stopped")
 	}
-	o := rec.plannedStop()
+	o := plannedStop(rec)
 	o.Follow = false // the caller waits, and has chosen the time limit
 	if grace != nil {
 		o.Grace = time.Duration(*grace) * time.Second
@@ -223,7 +224,7 @@ func (a *containerAPI) Restart(ctx context.Context, ref string, grace *int, sig 
 	if err != nil {
 		return err
 	}
-	if err := c.record().checkStartable(); err != nil {
+	if err := checkStartable(c.record()); err != nil {
 		return err
 	}
 	c.restarting.Store(true)
@@ -257,8 +258,8 @@ func (a *containerAPI) Kill(ctx context.Context, ref, sig string) error {
 	if waiting, err := a.supervisor.cancelRestart(ctx, c, number == syscall.SIGKILL); waiting || err != nil {
 		return err
 	}
-	if rec.mayEnd(number) {
-		a.records.updateAsync(c, func(r *Record) { r.noteSignal(number, time.Now()) })
+	if rec.MayEnd(number) {
+		a.records.updateAsync(c, func(r *Record) { r.NoteSignal(number, time.Now()) })
 	}
 	if number == syscall.SIGKILL {
 		// The process is about to end: send it no new connections.
@@ -384,4 +385,15 @@ func (a *containerAPI) Size(ctx context.Context, ref string) (rw, root int64, er
 		return rw, rw, nil // the image was removed by force
 	}
 	return rw, rw + img.Size, nil
+}
+
+// defaultEndpoints returns the endpoints of a new container that names none.
+func defaultEndpoints(mode container.NetworkMode) []Endpoint {
+	switch {
+	case mode.IsHost(), mode.IsContainer():
+		return nil
+	case mode.IsNone():
+		return []Endpoint{{NetworkID: network.NoneID}}
+	}
+	return []Endpoint{{NetworkID: network.DefaultID}}
 }

@@ -13,6 +13,7 @@ import (
 	cerrdefs "github.com/containerd/errdefs"
 	"github.com/docker/docker/api/types/container"
 
+	"satld/executor/internal/record"
 	"satld/jail"
 )
 
@@ -179,7 +180,7 @@ func TestRemoveOnFullDisk(t *testing.T) {
 				if full.Load() {
 					return syscall.ENOSPC
 				}
-				return saveRecord(dir, r)
+				return record.Save(dir, r)
 			}
 		})
 		defer b.close()

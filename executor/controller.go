@@ -18,6 +18,7 @@ import (
 	"github.com/moby/swarmkit/v2/template"
 
 	"satld/executor/internal/mounts"
+	"satld/executor/internal/record"
 	"satld/image"
 	"satld/internal/condition"
 	"satld/internal/fault"
@@ -108,10 +109,10 @@ func (c *controller) prepare(ctx context.Context) error {
 		}
 		return err
 	}
-	if err := rec.fillFrom(img); err != nil {
+	if err := fillFrom(&rec, img); err != nil {
 		return err
 	}
-	if _, err := rec.inheritHealthcheck(img); err != nil {
+	if _, err := rec.InheritHealthcheck(img); err != nil {
 		return err
 	}
 	if rec.Mounts, err = mounts.Resolve(rec.Config, rec.HostConfig, nil); err != nil {
@@ -168,8 +169,8 @@ func (c *controller) Start(ctx context.Context) error {
 	}
 	switch rec := ctr.record(); {
 	case rec.State == Removing || rec.State == Dead:
-		return fault.Conflict("container %s is being removed", shortID(c.id))
-	case rec.State == Created && !rec.Phase.stops():
+		return fault.Conflict("container %s is being removed", record.ShortID(c.id))
+	case rec.State == Created && !rec.Phase.Stops():
 		if err := c.awaitFormerWriters(ctx, rec); err != nil {
 			return err
 		}
@@ -220,10 +221,10 @@ func (c *controller) await(ctx context.Context, ctr *Container, untilReady bool)
 		case <-ready:
 			return c.executor.backends.awaitConfirmed(ctx, ctr)
 		case <-done:
-			if rec = ctr.record(); c.task().JobIteration != nil && !rec.failed() {
+			if rec = ctr.record(); c.task().JobIteration != nil && !rec.Failed() {
 				return nil // it may have completed before the machine was shut down, and must not run twice
 			}
-			return rec.endError() // if Start returns nil, Wait follows
+			return rec.EndError() // if Start returns nil, Wait follows
 		case <-stuck:
 			return abandonedError(ctr)
 		case <-ctr.gone:
@@ -296,5 +297,5 @@ func (c *controller) PortStatus(context.Context) (*api.PortStatus, error) {
 }
 
 func (c *controller) removedError() error {
-	return fmt.Errorf("container %s of the task was removed", shortID(c.id))
+	return fmt.Errorf("container %s of the task was removed", record.ShortID(c.id))
 }

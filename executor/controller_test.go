@@ -16,6 +16,7 @@ import (
 	"github.com/moby/swarmkit/v2/agent/exec"
 	"github.com/moby/swarmkit/v2/api"
 
+	"satld/executor/internal/record"
 	"satld/healthcheck"
 )
 
@@ -104,7 +105,7 @@ func TestStopWaitsForTheWithdrawal(t *testing.T) {
 		if err := c.Shutdown(t.Context()); err != nil {
 			t.Fatal(err)
 		}
-		if took := time.Since(begun); took != 1500*time.Millisecond+PublishedDrain || b.j.at("withdraw") > b.j.at("kill 15") {
+		if took := time.Since(begun); took != 1500*time.Millisecond+record.PublishedDrain || b.j.at("withdraw") > b.j.at("kill 15") {
 			t.Errorf("stopped after %v: %q", took, b.j.all())
 		}
 	})
@@ -123,8 +124,8 @@ func TestStopWithBrokenPacketFilter(t *testing.T) {
 		if err := c.Shutdown(t.Context()); err != nil {
 			t.Fatal(err)
 		}
-		if took := time.Since(begun); took != withdrawTimeout+healthcheck.PoolWait+PublishedDrain {
-			t.Errorf("stopped after %v, want %v", took, withdrawTimeout+healthcheck.PoolWait+PublishedDrain)
+		if took := time.Since(begun); took != withdrawTimeout+healthcheck.PoolWait+record.PublishedDrain {
+			t.Errorf("stopped after %v, want %v", took, withdrawTimeout+healthcheck.PoolWait+record.PublishedDrain)
 		}
 	})
 }
@@ -141,8 +142,8 @@ func TestStopWithSlowPacketFilter(t *testing.T) {
 		if err := c.Shutdown(t.Context()); err != nil {
 			t.Fatal(err)
 		}
-		if took := time.Since(begun); took != slow+PublishedDrain {
-			t.Errorf("stopped after %v, want %v: %q", took, slow+PublishedDrain, b.j.all())
+		if took := time.Since(begun); took != slow+record.PublishedDrain {
+			t.Errorf("stopped after %v, want %v: %q", took, slow+record.PublishedDrain, b.j.all())
 		}
 	})
 }
@@ -378,7 +379,7 @@ func TestStopIsFinishedByTheNextDaemon(t *testing.T) {
 		begun := time.Now()
 		dies, die := context.WithCancel(t.Context())
 		go func() { _ = c.Shutdown(dies) }()
-		time.Sleep(PublishedDrain + 500*time.Millisecond) // the signal was sent
+		time.Sleep(record.PublishedDrain + 500*time.Millisecond) // the signal was sent
 		die()
 		b.close()
 		time.Sleep(500 * time.Millisecond)
@@ -387,7 +388,7 @@ func TestStopIsFinishedByTheNextDaemon(t *testing.T) {
 		if err := controllerOf(t, b, task).Wait(t.Context()); err == nil || !strings.Contains(err.Error(), "137") {
 			t.Errorf("Wait returned %v, want the exit of a killed task", err)
 		}
-		if took := time.Since(begun); took != PublishedDrain+2*time.Second {
+		if took := time.Since(begun); took != record.PublishedDrain+2*time.Second {
 			t.Errorf("ended %v after the stop began, want drain and grace of 2s", took)
 		}
 	})

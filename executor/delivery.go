@@ -19,16 +19,16 @@ const (
 )
 
 // networkedTask reports whether the container is a task with a network of its own.
-func (r Record) networkedTask() bool { return r.TaskID != "" && !r.Host }
+func networkedTask(r Record) bool { return r.TaskID != "" && !r.Host }
 
 // deliveryTime returns how long the network of a task that ended at the given time may still
 // deliver what the task has sent: the rest of its grace period.
-func (r Record) deliveryTime(ended time.Time) time.Duration {
-	if !r.networkedTask() {
+func deliveryTime(r Record, ended time.Time) time.Duration {
+	if !networkedTask(r) {
 		return 0
 	}
-	grace := r.grace()
-	if r.Phase.stops() {
+	grace := r.Grace()
+	if r.Phase.Stops() {
 		grace = r.StopGrace
 	}
 	if grace < 0 {
@@ -45,15 +45,15 @@ func (r Record) deliveryTime(ended time.Time) time.Duration {
 // until that is delivered. Further calls for a run do nothing.
 func (s *supervisor) endTraffic(c *Container, ended time.Time) {
 	rec := c.record()
-	limit := rec.deliveryTime(ended)
-	handOver := rec.networkedTask() && rec.Boot == s.boot
+	limit := deliveryTime(rec, ended)
+	handOver := networkedTask(rec) && rec.Boot == s.boot
 	// A jail is about to be removed, and cannot be looked into then.
 	sending := func(ctx context.Context) bool { return limit > 0 && (s.jailFirst || s.sending(ctx, rec)) }
 	if !s.backends.end(context.WithoutCancel(s.bg.ctx), c, handOver, sending) {
 		return
 	}
 	if !s.jailFirst { // a dying jail keeps its interfaces anyway
-		s.remover.delivering.Store(rec.runtimeID(), true)
+		s.remover.delivering.Store(rec.RuntimeID(), true)
 	}
 	delivered := make(chan struct{})
 	c.mu.Lock()
@@ -65,7 +65,7 @@ func (s *supervisor) endTraffic(c *Container, ended time.Time) {
 // resumeDelivery continues the delivery of a task that ended under an earlier daemon.
 func (s *supervisor) resumeDelivery(c *Container) {
 	rec := c.record()
-	if rec.State == Exited && rec.deliveryTime(rec.Finished) > 0 && len(s.networks.Attachments(rec.runtimeID())) > 0 {
+	if rec.State == Exited && deliveryTime(rec, rec.Finished) > 0 && len(s.networks.Attachments(rec.RuntimeID())) > 0 {
 		s.endTraffic(c, rec.Finished)
 	}
 }
@@ -74,7 +74,7 @@ func (s *supervisor) resumeDelivery(c *Container) {
 // task's connections, and removes the interfaces that were kept for them.
 func (s *supervisor) deliver(c *Container, limit time.Duration) {
 	rec, by := c.record(), time.Now().Add(limit)
-	id, log := rec.runtimeID(), s.log.with(rec)
+	id, log := rec.RuntimeID(), s.log.with(rec)
 	for poll, sending := deliveryPollMin, true; sending; poll = loop.Double(poll, deliveryPollMin, deliveryPollMax) {
 		if !loop.Sleep(s.bg.ctx, min(poll, time.Until(by))) {
 			return
@@ -102,10 +102,10 @@ func (s *supervisor) deliver(c *Container, limit time.Duration) {
 func (s *supervisor) sending(ctx context.Context, rec Record) (sending bool) {
 	err := withTimeout(ctx, sampleTimeout, func(ctx context.Context) (err error) {
 		if s.jailFirst {
-			sending, err = s.remover.jails.JailRemains(ctx, rec.runtimeID())
+			sending, err = s.remover.jails.JailRemains(ctx, rec.RuntimeID())
 			return err
 		}
-		sample, err := s.probes.sampler.Sockets(ctx, rec.runtimeID())
+		sample, err := s.probes.sampler.Sockets(ctx, rec.RuntimeID())
 		sending = sample.Sending()
 		return err
 	})

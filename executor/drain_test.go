@@ -13,7 +13,6 @@ import (
 	"time"
 
 	gogotypes "github.com/gogo/protobuf/types"
-
 	"github.com/moby/swarmkit/v2/agent/exec"
 
 	"satld/executor/internal/stop"
@@ -340,7 +339,7 @@ func TestProbesAreNoClients(t *testing.T) {
 			s.Conns = append(s.Conns, sockets.Conn{Remote: thisNode, Inbound: true, Closed: true, Idle: idle})
 		}
 		// Without a drain time, the third action looks at the sockets.
-		state, now := stop.State{Target: stop.Target{Networks: new(fakeNetworks).Attachments(""), Ignored: rec.ignoredConns()}}, time.Now()
+		state, now := stop.State{Target: stop.Target{Networks: new(fakeNetworks).Attachments(""), Ignored: ignoredConns(rec)}}, time.Now()
 		for _, e := range []stop.Event{stop.Order{Planned: true, Follow: true}, stop.Done{}, stop.Done{}, stop.Sample{Sample: s, Served: true}} {
 			state, _ = stop.Step(state, e, now)
 		}

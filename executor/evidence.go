@@ -47,7 +47,7 @@ func (rep *reporter) evidence(c *Container, rec Record) healthcheck.Evidence {
 	if e.Failing() {
 		e.Listening = rep.listening(c, rec)
 	}
-	e.Compute = rec.compute()
+	e.Compute = computeOf(rec)
 	e.Console = rep.console(rec)
 	return e
 }
@@ -61,7 +61,7 @@ func (rep *reporter) listening(c *Container, rec Record) []healthcheck.Listener 
 		return known.ports
 	}
 	err := rep.bg.bounded(consoleTimeout, func(ctx context.Context) error {
-		s, err := rep.probes.sampler.Sockets(ctx, rec.runtimeID())
+		s, err := rep.probes.sampler.Sockets(ctx, rec.RuntimeID())
 		if err != nil {
 			return err
 		}

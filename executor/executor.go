@@ -13,6 +13,7 @@ import (
 
 	"github.com/moby/swarmkit/v2/agent/exec"
 
+	"satld/executor/internal/record"
 	"satld/healthcheck"
 	"satld/image"
 	"satld/internal/events"
@@ -137,7 +138,7 @@ func Open(ctx context.Context, cfg Config) (*Executor, error) {
 func newExecutor(cfg Config) (*Executor, *adoption) {
 	cfg.Logger = cmp.Or(cfg.Logger, slog.Default())
 	if cfg.write == nil {
-		cfg.write = saveRecord
+		cfg.write = record.Save
 	}
 	dir, log, containerEvents := filepath.Join(cfg.StateDir, "executor"), logger{cfg.Logger}, eventLog{cfg.Events}
 	bg, containers := newBackground(), newRegistry()
@@ -184,8 +185,8 @@ func newExecutor(cfg Config) (*Executor, *adoption) {
 // Warnings names the records of containers that cannot be read.
 func (e *Executor) Warnings() (warnings []string) {
 	for _, c := range e.taskExecutor.registry.all() {
-		if rec := c.record(); rec.unreadable != nil {
-			warnings = append(warnings, unreadable.Warning(rec.unreadable, "container "+rec.Name+" cannot be started or changed"))
+		if rec := c.record(); rec.Unreadable != nil {
+			warnings = append(warnings, unreadable.Warning(rec.Unreadable, "container "+rec.Name+" cannot be started or changed"))
 		}
 	}
 	slices.Sort(warnings)

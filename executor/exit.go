@@ -39,7 +39,7 @@ func (s *supervisor) handleExit(c *Container, id string, exit jail.Exit) {
 	if err != nil {
 		log.Warn("cannot delete ended container; retrying", "err", err)
 	}
-	if len(rec.required()) > 0 && exit.Code != 0 && !rec.Phase.stops() && !rebooted {
+	if len(rec.Required()) > 0 && exit.Code != 0 && !rec.Phase.Stops() && !rebooted {
 		s.awaitOutage(s.bg.ctx, c)
 	}
 	alone := !rebooted && c.restartable() && s.leader != nil && s.askLeader(s.bg.ctx, "", false).err != nil
@@ -53,7 +53,7 @@ func (s *supervisor) handleExit(c *Container, id string, exit jail.Exit) {
 	if exit.OOMKilled {
 		s.events.publish(rec, dockerevents.ActionOOM)
 	}
-	if !rec.Phase.stops() && !rebooted && c.record().Outage.Service == "" && (exit.Code != 0 || !rec.Phase.passed() || rec.failure() != "") {
+	if !rec.Phase.Stops() && !rebooted && c.record().Outage.Service == "" && (exit.Code != 0 || !rec.Phase.Passed() || rec.Failure() != "") {
 		s.reports.reportFailure(c, "")
 	}
 	// Clients inspect the container on this event, so it follows the change of state. It is
@@ -84,10 +84,10 @@ func (c *Container) end(exit jail.Exit, rebooted, alone bool) error {
 	r := &c.rec
 	c.exit.code = exit.Code
 	r.Finished, r.ExitCode, r.OOMKilled = exit.At, exit.Code, exit.OOMKilled
-	r.releasePorts()
-	r.ManuallyStopped = r.ManuallyStopped || !rebooted && r.TaskID == "" && r.endedBySignal()
+	r.ReleasePorts()
+	r.ManuallyStopped = r.ManuallyStopped || !rebooted && r.TaskID == "" && r.EndedBySignal()
 	to := Exited
-	if r.planRestart(exit.At.Sub(r.Started), rebooted, time.Now()) || alone && r.planAlone(time.Now()) {
+	if r.PlanRestart(exit.At.Sub(r.Started), rebooted, time.Now()) || alone && r.PlanAlone(time.Now()) {
 		to = Restarting
 	}
 	state, err := r.State.Advance(to)

@@ -34,9 +34,9 @@ func (w *specWriter) writeFiles(r Record) ([]jail.Mount, error) {
 		return nil, err
 	}
 	files := []struct{ name, text string }{
-		{"resolv.conf", w.dns.resolvConf(r, hostResolver, w.networks.Attachments(r.runtimeID()))},
+		{"resolv.conf", w.dns.resolvConf(r, hostResolver, w.networks.Attachments(r.RuntimeID()))},
 		{"hosts", hosts},
-		{"hostname", r.hostname() + "\n"},
+		{"hostname", r.Hostname() + "\n"},
 	}
 	for _, f := range files {
 		path := filepath.Join(w.dir, r.ID, f.name)
@@ -65,9 +65,9 @@ func (w *specWriter) fileMounts(r Record, of string) (mounts []jail.Mount) {
 // updateFiles changes the hosts file and resolv.conf of a running container whose networks
 // were as in before. It keeps what the container itself has written there.
 func (w *specWriter) updateFiles(r Record, before []network.Attachment) error {
-	now := w.networks.Attachments(r.runtimeID())
+	now := w.networks.Attachments(r.RuntimeID())
 	for name, update := range map[string]func(text string) string{
-		"hosts":       func(text string) string { return replaceLines(text, r.hostsLines(before), r.hostsLines(now)) },
+		"hosts":       func(text string) string { return replaceLines(text, hostsLines(r, before), hostsLines(r, now)) },
 		"resolv.conf": func(text string) string { return w.dns.updateResolvConf(text, r, before, now) },
 	} {
 		path := filepath.Join(w.dir, r.ID, name)
@@ -130,7 +130,7 @@ func (w *specWriter) hosts(r Record) (string, error) {
 	if b.Len() == 0 {
 		b.WriteString("127.0.0.1\tlocalhost\n::1\tlocalhost ip6-localhost ip6-loopback\n")
 	}
-	for _, line := range r.hostsLines(w.networks.Attachments(r.runtimeID())) {
+	for _, line := range hostsLines(r, w.networks.Attachments(r.RuntimeID())) {
 		b.WriteString(line + "\n")
 	}
 	return b.String(), nil
@@ -141,7 +141,7 @@ const HostGateway = "host-gateway"
 
 // hostsLines returns the lines of /etc/hosts that are the container's own: extra hosts, and its
 // names for each of its addresses.
-func (r Record) hostsLines(at []network.Attachment) (lines []string) {
+func hostsLines(r Record, at []network.Attachment) (lines []string) {
 	for _, h := range r.HostConfig.ExtraHosts {
 		name, ip, ok := strings.Cut(h, ":")
 		if !ok {
@@ -159,17 +159,17 @@ func (r Record) hostsLines(at []network.Attachment) (lines []string) {
 		lines = append(lines, strings.Trim(ip, "[]")+"\t"+name)
 	}
 	for _, a := range at {
-		lines = append(lines, a.Addr.Addr().String()+"\t"+r.hostNames())
+		lines = append(lines, a.Addr.Addr().String()+"\t"+hostNames(r))
 		if a.Addr6.IsValid() {
-			lines = append(lines, a.Addr6.Addr().String()+"\t"+r.hostNames())
+			lines = append(lines, a.Addr6.Addr().String()+"\t"+hostNames(r))
 		}
 	}
 	return lines
 }
 
 // hostNames returns the container's full name and, if that has a domain, its short one.
-func (r Record) hostNames() string {
-	full := r.hostname()
+func hostNames(r Record) string {
+	full := r.Hostname()
 	if domain := r.Config.Domainname; domain != "" {
 		full += "." + domain
 	}

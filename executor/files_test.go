@@ -36,13 +36,13 @@ func TestNamesInTheHostsNetwork(t *testing.T) {
 	for given, want := range map[string]string{"": "vm", "own": "own"} {
 		r.Config.Hostname = given
 		w.setHostname(&r)
-		if got := r.hostname(); got != want || r.shownConfig().Hostname != want {
-			t.Errorf("with hostname %q the container is called %s, shown as %s", given, got, r.shownConfig().Hostname)
+		if got := r.Hostname(); got != want || shownConfig(r).Hostname != want {
+			t.Errorf("with hostname %q the container is called %s, shown as %s", given, got, shownConfig(r).Hostname)
 		}
 	}
 	r.Config.Hostname, r.Host = "", false
-	if w.setHostname(&r); r.hostname() != "0123456789ab" {
-		t.Errorf("a container with its own network is called %s", r.hostname())
+	if w.setHostname(&r); r.Hostname() != "0123456789ab" {
+		t.Errorf("a container with its own network is called %s", r.Hostname())
 	}
 }
 

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 
+	"satld/executor/internal/record"
 	"satld/internal/loop"
 )
 
@@ -18,7 +19,7 @@ func (c *controller) awaitFormerWriters(ctx context.Context, r Record) error {
 		if writer == nil {
 			break
 		}
-		c.waitFor(&wait{text: fmt.Sprintf("waiting for container %s of an earlier task to stop, which uses volume %s", shortID(writer.id), volume)})
+		c.waitFor(&wait{text: fmt.Sprintf("waiting for container %s of an earlier task to stop, which uses volume %s", record.ShortID(writer.id), volume)})
 		_, done := writer.run()
 		loop.Wait(ctx, done, -1)
 	}
@@ -28,7 +29,7 @@ func (c *controller) awaitFormerWriters(ctx context.Context, r Record) error {
 // formerWriter returns the container that uses a volume of a task, if that is a predecessor that the leader cannot
 // know: one of a removed service with the same name, or from before this node left its cluster and joined again.
 func (reg *registry) formerWriter(r Record) (writer *Container, volume string) {
-	volumes := r.volumes()
+	volumes := r.Volumes()
 	if len(volumes) == 0 {
 		return nil, ""
 	}
@@ -39,7 +40,7 @@ func (reg *registry) formerWriter(r Record) (writer *Container, volume string) {
 			continue
 		}
 		for _, own := range volumes {
-			if slices.ContainsFunc(o.volumes(), func(m MountPoint) bool { return m.Name == own.Name }) {
+			if slices.ContainsFunc(o.Volumes(), func(m MountPoint) bool { return m.Name == own.Name }) {
 				return c, own.Name
 			}
 		}

@@ -11,6 +11,7 @@ import (
 	cerrdefs "github.com/containerd/errdefs"
 	"github.com/moby/swarmkit/v2/agent/exec"
 
+	"satld/executor/internal/record"
 	"satld/swarmspec"
 )
 
@@ -20,7 +21,7 @@ const numericTask = "task76"
 func TestHostNamesAreNotNumbers(t *testing.T) {
 	for i := range 10000 {
 		for _, id := range []string{newContainerID(), taskContainerID("task" + strconv.Itoa(i))} {
-			if len(id) != 64 || strings.Trim(shortID(id), "0123456789") == "" {
+			if len(id) != 64 || strings.Trim(record.ShortID(id), "0123456789") == "" {
 				t.Fatalf("ID %s", id)
 			}
 		}

@@ -18,7 +18,7 @@ import (
 // fillFrom fills in what the container's configuration does not set from the image: command,
 // environment, working directory, user, stop signal, volumes and labels. It ignores the image's
 // HEALTHCHECK, which has rules of its own: see inheritHealthcheck.
-func (r *Record) fillFrom(img image.Image) error {
+func fillFrom(r *Record, img image.Image) error {
 	r.ImageID, r.OS = img.ID, img.Config.OS
 	c, from := r.Config, img.Config.Config
 	if len(c.Entrypoint) == 0 {

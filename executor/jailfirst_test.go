@@ -16,6 +16,8 @@ import (
 	"github.com/docker/docker/api/types/container"
 	"github.com/moby/swarmkit/v2/agent/exec"
 	"github.com/moby/swarmkit/v2/api"
+
+	"satld/executor/internal/record"
 )
 
 // jails sets the bench up with jails as containers, and records every step.
@@ -169,7 +171,7 @@ func TestRemovalDoesNotWaitForADyingJail(t *testing.T) {
 			if b.j.at("release") < 0 || b.j.at("detach "+id) < 0 {
 				t.Errorf("restarted %t: the root or interfaces were not removed: %q", restarted, b.j.all())
 			}
-			if records, strays, _, err := loadRecords(filepath.Join(b.dir, "executor")); err != nil || len(records)+len(strays) != 0 {
+			if records, strays, _, err := record.LoadAll(filepath.Join(b.dir, "executor")); err != nil || len(records)+len(strays) != 0 {
 				t.Errorf("restarted %t: records %v, strays %v, %v", restarted, records, strays, err)
 			}
 		})

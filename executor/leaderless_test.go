@@ -48,7 +48,7 @@ func TestUnhealthyWithoutLeader(t *testing.T) {
 				time.Sleep(2 * time.Second)
 				b.leader.set(true, nil)
 				time.Sleep(2 * permissionInterval)
-				if r := b.record(id); b.traffic.serving(id) != tc.recovers || r.State.Live() != tc.recovers || r.failed() == tc.recovers {
+				if r := b.record(id); b.traffic.serving(id) != tc.recovers || r.State.Live() != tc.recovers || r.Failed() == tc.recovers {
 					t.Errorf("serving %t, state %v, reason %q", b.traffic.serving(id), r.State, r.Reason)
 				}
 			})

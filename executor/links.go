@@ -11,6 +11,7 @@ import (
 
 	"github.com/docker/go-connections/nat"
 
+	"satld/executor/internal/record"
 	"satld/internal/fault"
 	"satld/network"
 )
@@ -20,7 +21,7 @@ import (
 func (m *networkSetup) linkEnv(r Record) ([]string, error) {
 	var env []string
 	for _, link := range r.HostConfig.Links {
-		name, alias := SplitLink(link)
+		name, alias := record.SplitLink(link)
 		c, err := m.registry.find(name)
 		if err != nil {
 			return nil, fmt.Errorf("link to %s: %w", name, err)
@@ -29,15 +30,15 @@ func (m *networkSetup) linkEnv(r Record) ([]string, error) {
 		if !to.State.Live() {
 			return nil, fault.Conflict("Cannot link to a non running container: /%s AS /%s/%s", to.Name, r.Name, alias)
 		}
-		if _, here := r.endpoint(network.DefaultID); !here {
+		if _, here := r.Endpoint(network.DefaultID); !here {
 			continue // as in Docker: in other networks a link is only a name
 		}
-		for _, a := range m.networks.Attachments(to.runtimeID()) {
+		for _, a := range m.networks.Attachments(to.RuntimeID()) {
 			if a.NetworkID == network.DefaultID {
 				env = append(env, linkVariables("/"+r.Name+"/"+alias, alias, a.Addr.Addr().String(), to)...)
 			}
 		}
-		if _, there := to.endpoint(network.DefaultID); !there {
+		if _, there := to.Endpoint(network.DefaultID); !there {
 			return nil, fault.Conflict("Cannot link to /%s, as it does not belong to the default network", to.Name)
 		}
 	}

@@ -8,6 +8,7 @@ import (
 
 	dockerevents "github.com/docker/docker/api/types/events"
 
+	"satld/executor/internal/record"
 	"satld/internal/events"
 )
 
@@ -19,7 +20,7 @@ type logger struct{ *slog.Logger }
 func (l logger) with(r Record) *slog.Logger {
 	log := l.Logger
 	if r.ID != "" {
-		log = log.With("container", shortID(r.ID), "name", r.Name)
+		log = log.With("container", record.ShortID(r.ID), "name", r.Name)
 	}
 	if r.TaskID != "" {
 		log = log.With("task_id", r.TaskID)
@@ -49,6 +50,3 @@ func (e eventLog) network(action dockerevents.Action, networks Networks, network
 		ID: networkID, Attributes: map[string]string{"container": containerID, "name": name, "type": driver},
 	}})
 }
-
-// shortID returns the first 12 characters of an ID, as Docker shows it.
-func shortID(id string) string { return id[:min(len(id), 12)] }

@@ -9,6 +9,8 @@ import (
 
 	"github.com/docker/docker/api/types/container"
 	"github.com/docker/docker/daemon/logger/templates"
+
+	"satld/executor/internal/record"
 )
 
 // logInfo is what the template of log option tag can use: the fields and methods of Docker's
@@ -26,10 +28,10 @@ type logInfo struct {
 	DaemonName          string
 }
 
-func (i logInfo) ID() string          { return shortID(i.ContainerID) }
+func (i logInfo) ID() string          { return record.ShortID(i.ContainerID) }
 func (i logInfo) FullID() string      { return i.ContainerID }
 func (i logInfo) Name() string        { return strings.TrimPrefix(i.ContainerName, "/") }
-func (i logInfo) ImageID() string     { return shortID(i.ContainerImageID) }
+func (i logInfo) ImageID() string     { return record.ShortID(i.ContainerImageID) }
 func (i logInfo) ImageFullID() string { return i.ContainerImageID }
 func (i logInfo) ImageName() string   { return i.ContainerImageName }
 func (i logInfo) Command() string {
@@ -37,7 +39,7 @@ func (i logInfo) Command() string {
 }
 
 // logTag returns the value of log option tag. Log driver syslog has a default.
-func (r Record) logTag() (string, error) {
+func logTag(r Record) (string, error) {
 	l := r.HostConfig.LogConfig
 	text := l.Config["tag"]
 	if text == "" && l.Type == "syslog" {
@@ -79,7 +81,7 @@ func (s Snapshot) LogAttributes() map[string]string {
 	selectAttributes(shown, s.HostConfig.LogConfig, "env", env)
 	if s.HostConfig.LogConfig.Config["tag"] != "" {
 		r := Record{ID: s.ID, Name: s.Name, Image: s.Image, ImageID: s.ImageID, Args: s.Args, Config: s.Config, HostConfig: s.HostConfig}
-		if tag, err := r.logTag(); err == nil && tag != "" {
+		if tag, err := logTag(r); err == nil && tag != "" {
 			shown["tag"] = tag
 		}
 	}

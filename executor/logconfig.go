@@ -147,7 +147,7 @@ func (s *logSettings) readRotation(l container.LogConfig) (err error) {
 }
 
 // checkLog checks the log driver of a container that is about to be created on this node.
-func (r Record) checkLog() error {
+func checkLog(r Record) error {
 	s, err := readLogConfig(r.HostConfig.LogConfig)
 	if err != nil {
 		return err
@@ -157,7 +157,7 @@ func (r Record) checkLog() error {
 			return fault.Invalid("%v", err)
 		}
 	}
-	if _, err := r.logTag(); err != nil {
+	if _, err := logTag(r); err != nil {
 		return fault.Invalid("failed to initialize logging driver: %v", err)
 	}
 	return nil

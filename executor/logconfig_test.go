@@ -74,7 +74,7 @@ func TestSyslogDestination(t *testing.T) {
 			t.Fatal(err)
 		}
 		c.want.Hostname = "here"
-		if got, err := r.syslog(s, "here"); err != nil || *got != c.want {
+		if got, err := syslogOf(r, s, "here"); err != nil || *got != c.want {
 			t.Errorf("%+v: %+v, %v, want %+v", c.config, got, err, c.want)
 		}
 	}

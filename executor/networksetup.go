@@ -109,7 +109,7 @@ func (m *networkSetup) attach(ctx context.Context, c *Container) (Record, error)
 // it prefers that of the last container with its name, whose release may still be under way.
 func (m *networkSetup) requestAddress(ctx context.Context, rec Record, e Endpoint) (netip.Addr, error) {
 	if !e.Wanted.IsValid() {
-		kept := m.keeper.Kept(e.NetworkID, rec.owner())
+		kept := m.keeper.Kept(e.NetworkID, rec.Owner())
 		for range keptAttempts {
 			if !kept.IsValid() {
 				break

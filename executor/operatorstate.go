@@ -12,6 +12,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"satld/executor/internal/record"
 	"satld/internal/atomicfile"
 )
 
@@ -41,7 +42,7 @@ func (o *operatorState) save() error {
 	if err := os.MkdirAll(filepath.Dir(o.path), 0o700); err != nil {
 		return err
 	}
-	return atomicfile.Write(o.path, data, fileMode)
+	return atomicfile.Write(o.path, data, record.FileMode)
 }
 
 // load reads what an earlier daemon saved.

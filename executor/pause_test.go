@@ -11,6 +11,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"satld/executor/internal/record"
 )
 
 // A frozen process accepts connections but never answers. It gets none until it
@@ -124,7 +126,7 @@ func TestKillDuringPause(t *testing.T) {
 							if killed() {
 								return nil
 							}
-							return saveRecord(dir, r)
+							return record.Save(dir, r)
 						}
 					})
 					running(t, b, nil, nil)
@@ -163,7 +165,7 @@ func TestPauseThatCannotBeSaved(t *testing.T) {
 				if full {
 					return syscall.ENOSPC
 				}
-				return saveRecord(dir, r)
+				return record.Save(dir, r)
 			}
 		})
 		defer b.close()

@@ -5,43 +5,13 @@ package executor
 import (
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
-)
 
-// TestPhases covers every pair of phases.
-func TestPhases(t *testing.T) {
-	all := []phase{phaseStarting, phaseServing, phaseUnhealthy, phaseReplaceable, phaseStopping, phaseAborting}
-	if len(all) != len(phaseNames) {
-		t.Fatalf("%d phases, %d names", len(all), len(phaseNames))
-	}
-	for from, may := range map[phase]string{ // one column per phase, in order
-		phaseStarting:    ".y...y",
-		phaseServing:     "..yyy.",
-		phaseUnhealthy:   ".y.yy.",
-		phaseReplaceable: ".yy.y.",
-		phaseStopping:    "......",
-		phaseAborting:    "......",
-	} {
-		for i, to := range all {
-			r := Record{Phase: from, Reason: "before"}
-			ok, want := r.enter(to, "after"), may[i] == 'y'
-			if ok != want || ok && (r.Phase != to || r.Reason != "after") || !ok && (r.Phase != from || r.Reason != "before") {
-				t.Errorf("%s to %s: %t, want %t; now %s, %s", from, to, ok, want, r.Phase, r.Reason)
-			}
-		}
-		var read phase
-		if text, err := from.MarshalText(); err != nil || read.UnmarshalText(text) != nil || read != from || string(text) != from.String() {
-			t.Errorf("%s is recorded as %s and read as %s, %v", from, text, read, err)
-		}
-	}
-	if err := new(phase).UnmarshalText([]byte("x")); err == nil {
-		t.Error("an unknown phase was accepted")
-	}
-}
+	"satld/executor/internal/record"
+)
 
 // testdata/records holds records of a running task from a daemon that used
 // flags instead of the phase. The task continues as before.
@@ -53,14 +23,14 @@ func TestRecordsOfAnOlderDaemon(t *testing.T) {
 		serving bool
 		ends    bool
 	}{
-		"starting":                {phaseStarting, "", false, false},
-		"serving":                 {phaseServing, "", true, false},
-		"being-killed":            {phaseServing, "", true, false}, // the kill had failed, as the task is still running
-		"unhealthy":               {phaseUnhealthy, strings.ReplaceAll(failed, "3/3", "2/2"), false, false},
-		"replaceable":             {phaseReplaceable, failed, false, true}, // no leader to ask
-		"stopping":                {phaseStopping, "", false, true},
-		"stopping-for-its-health": {phaseStopping, failed, false, true},
-		"aborting":                {phaseAborting, "", false, true},
+		"starting":                {record.PhaseStarting, "", false, false},
+		"serving":                 {record.PhaseServing, "", true, false},
+		"being-killed":            {record.PhaseServing, "", true, false}, // the kill had failed, as the task is still running
+		"unhealthy":               {record.PhaseUnhealthy, strings.ReplaceAll(failed, "3/3", "2/2"), false, false},
+		"replaceable":             {record.PhaseReplaceable, failed, false, true}, // no leader to ask
+		"stopping":                {record.PhaseStopping, "", false, true},
+		"stopping-for-its-health": {record.PhaseStopping, failed, false, true},
+		"aborting":                {record.PhaseAborting, "", false, true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			data, err := os.ReadFile(filepath.Join("testdata", "records", name+".json"))
@@ -73,10 +43,10 @@ func TestRecordsOfAnOlderDaemon(t *testing.T) {
 				id := taskContainerID("task1")
 				b.close()
 				dir := filepath.Join(b.dir, "executor")
-				if err := os.WriteFile(recordFile(dir, id), data, fileMode); err != nil {
+				if err := os.WriteFile(record.File(dir, id), data, record.FileMode); err != nil {
 					t.Fatal(err)
 				}
-				r, damage, err := loadRecord(dir, id)
+				r, damage, err := record.Load(dir, id)
 				if err != nil || damage != nil || r.Phase != want.phase || r.Reason != want.reason || r.TaskID != "task1" || r.State != Running {
 					t.Errorf("read as %s, %q, %v, %v", r.Phase, r.Reason, damage, err)
 				}
@@ -91,17 +61,5 @@ func TestRecordsOfAnOlderDaemon(t *testing.T) {
 				}
 			})
 		})
-	}
-}
-
-// The diagram of a task's life has exactly the changes of phase that the code allows.
-func TestDiagramMatchesPhases(t *testing.T) {
-	page := read(t, "../docs/architecture.md")
-	for from, fromName := range phaseNames {
-		for to, toName := range phaseNames {
-			if drawn := strings.Contains(page, " "+fromName+" --> "+toName+":"); drawn != slices.Contains(nextPhases[from], phase(to)) {
-				t.Errorf("from %s to %s: drawn: %t", fromName, toName, drawn)
-			}
-		}
 	}
 }

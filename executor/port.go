@@ -192,23 +192,6 @@ func allocatePorts(requested []portRequest, taken []redirect.Port, check func(re
 	return out, nil
 }
 
-// reservedPorts returns the published ports that no other container may use now. A container
-// of `run` has ports only while it runs or starts. A task keeps them from its preparation to
-// its end.
-func (r Record) reservedPorts() []redirect.Port {
-	if r.TaskID != "" && !r.State.Live() && (r.State != Created || r.Phase.stops()) {
-		return nil
-	}
-	return r.Ports
-}
-
-// releasePorts frees the ports of a container of `run`.
-func (r *Record) releasePorts() {
-	if r.TaskID == "" {
-		r.Ports = nil
-	}
-}
-
 // hostAddr returns where a port is published, as in 0.0.0.0:80.
 func hostAddr(p redirect.Port, published uint16) string {
 	return netip.AddrPortFrom(p.Key().HostIP, published).String()

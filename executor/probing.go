@@ -28,42 +28,6 @@ type probes struct {
 	log       logger
 }
 
-// probing returns how the container is probed: its healthcheck and labels, completed by defaults.
-func (r Record) probing() healthcheck.Policy {
-	switch {
-	case r.resolved != nil:
-		return *r.resolved
-	case r.Config == nil:
-		return healthcheck.Policy{}
-	}
-	p, _ := r.probe() // invalid settings were refused at its creation
-	return p
-}
-
-// settings returns the settings of the container's first or only probe. ok is false if it has none.
-func (r Record) settings() (s healthcheck.Settings, ok bool) {
-	p := r.probing()
-	return p.Settings, p.Probed
-}
-
-func (r Record) probe() (healthcheck.Policy, error) {
-	return healthcheck.Resolve(r.probeSpec())
-}
-
-func (r Record) probeSpec() healthcheck.Spec {
-	return healthcheck.Spec{Healthcheck: r.Config.Healthcheck, Labels: r.Config.Labels, TargetPort: r.ProbePort, Container: r.TaskID == ""}
-}
-
-// inheritHealthcheck completes the healthcheck from the image, if the container inherits, and checks the result.
-func (r *Record) inheritHealthcheck(img image.Image) (healthcheck.Policy, error) {
-	spec, err := r.probeSpec().WithImage(img.Config.Config.Healthcheck)
-	if err != nil {
-		return healthcheck.Policy{}, err
-	}
-	r.Config.Healthcheck = spec.Healthcheck
-	return r.probe()
-}
-
 // readyID returns the monitor's ID for a readiness probe beside the container's liveness probe.
 func (c *Container) readyID() string { return c.id + "/ready" }
 
@@ -102,9 +66,9 @@ func (p *probes) resume(c *Container) {
 func (c *Container) countFailing(failing bool) {
 	c.change(func(r *Record) {
 		if failing {
-			r.failingProbes++
+			r.FailingProbes++
 		} else {
-			r.failingProbes--
+			r.FailingProbes--
 		}
 	})
 }
@@ -112,12 +76,12 @@ func (c *Container) countFailing(failing bool) {
 // target returns what a probe needs to reach a container: the container's own address, not a
 // published port, and its own root.
 func (p *probes) target(r Record, pid int) probe.Target {
-	t := probe.Target{Runner: p.runtime, ContainerID: r.runtimeID(), Root: p.hostRoot(r, pid)}
+	t := probe.Target{Runner: p.runtime, ContainerID: r.RuntimeID(), Root: p.hostRoot(r, pid)}
 	if r.Host {
 		t.Addr, t.Addr6, t.Shared = netip.AddrFrom4([4]byte{127, 0, 0, 1}), netip.IPv6Loopback(), true
 		return t
 	}
-	for _, at := range p.networks.Attachments(r.runtimeID()) { // the first address of each family
+	for _, at := range p.networks.Attachments(r.RuntimeID()) { // the first address of each family
 		t.Addr, t.Addr6 = cmp.Or(t.Addr, at.Addr.Addr()), cmp.Or(t.Addr6, at.Addr6.Addr())
 	}
 	return t
@@ -160,14 +124,14 @@ func (p *probes) health(c *Container) *healthcheck.Health {
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if _, probed := c.rec.settings(); !probed {
+	if _, probed := c.rec.Settings(); !probed {
 		return nil
 	}
 	h := healthcheck.Health{Log: []healthcheck.Result{}}
 	switch {
 	case c.health != nil:
 		h = *c.health
-	case c.rec.failure() != "": // found by an earlier daemon
+	case c.rec.Failure() != "": // found by an earlier daemon
 		h.Status = healthcheck.Unhealthy
 	case !c.rec.State.Live() && c.rec.State != Restarting:
 		return nil
@@ -187,7 +151,7 @@ func (p *probes) readiness(c *Container) *healthcheck.Health {
 
 // setHealthcheck completes the healthcheck of a container of `run` from its image, and checks it. It
 // returns warnings. Rules: docs/health.md, "Containers of docker run".
-func (r *Record) setHealthcheck(img image.Image) (warnings []string, err error) {
+func setHealthcheck(r *Record, img image.Image) (warnings []string, err error) {
 	ports, err := requestedPorts(r.Config, r.HostConfig)
 	if err != nil {
 		return nil, err
@@ -195,11 +159,11 @@ func (r *Record) setHealthcheck(img image.Image) (warnings []string, err error) 
 	if len(ports) > 0 {
 		r.ProbePort = ports[0].Target
 	}
-	p, err := r.inheritHealthcheck(img)
+	p, err := r.InheritHealthcheck(img)
 	if err != nil {
 		return nil, err
 	}
-	if policy := r.policy(); p.Probed && p.Settings.Action == healthcheck.Replace && policy.IsNone() {
+	if policy := r.Policy(); p.Probed && p.Settings.Action == healthcheck.Replace && policy.IsNone() {
 		return nil, fault.Invalid("label satl.health.action=replace needs a restart policy, such as --restart always, which starts the container again")
 	}
 	return p.Warnings, nil

@@ -241,7 +241,7 @@ func TestPortOfAProbe(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if s, ok := r.settings(); !ok || s.Port != 80 || s.Kind != healthcheck.HTTP {
+	if s, ok := r.Settings(); !ok || s.Port != 80 || s.Kind != healthcheck.HTTP {
 		t.Errorf("settings %+v, %t; want HTTP on port 80", s, ok)
 	}
 	task.Endpoint = nil
@@ -261,10 +261,10 @@ func TestImageLabelsAreNotSettings(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := r.fillFrom(img); err != nil {
+	if err := fillFrom(&r, img); err != nil {
 		t.Fatal(err)
 	}
-	if s, ok := r.settings(); !ok || s.Action != healthcheck.Replace || r.Config.Labels["maintainer"] != "me" {
+	if s, ok := r.Settings(); !ok || s.Action != healthcheck.Replace || r.Config.Labels["maintainer"] != "me" {
 		t.Errorf("settings %+v, labels %v", s, r.Config.Labels)
 	}
 }

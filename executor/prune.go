@@ -7,6 +7,8 @@ import (
 	"log/slog"
 
 	"github.com/docker/docker/api/types/container"
+
+	"satld/executor/internal/record"
 )
 
 // Prunable is the part of an Executor that Prune needs.
@@ -27,7 +29,7 @@ func Prune(ctx context.Context, from Prunable, log *slog.Logger, selected func(S
 		}
 		size, _, sizeErr := from.Size(toTheEnd, c.ID)
 		if err := from.Remove(toTheEnd, c.ID, false, false); err != nil {
-			log.Warn("cannot prune container", "container", shortID(c.ID), "err", err)
+			log.Warn("cannot prune container", "container", record.ShortID(c.ID), "err", err)
 			continue
 		}
 		if sizeErr == nil && size > 0 {

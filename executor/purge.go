@@ -16,6 +16,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"satld/executor/internal/record"
 	"satld/internal/loop"
 	"satld/jail"
 )
@@ -54,7 +55,7 @@ func Purge(ctx context.Context, stateDir string, rt jail.Runtime, images Images,
 	errs := []error{listErr}
 	for id, err := range failures {
 		keep[id] = true
-		errs = append(errs, fmt.Errorf("container %s: %w", shortID(id), err))
+		errs = append(errs, fmt.Errorf("container %s: %w", record.ShortID(id), err))
 	}
 	slices.SortFunc(errs[1:], func(a, b error) int { return strings.Compare(a.Error(), b.Error()) })
 	if listErr == nil { // otherwise a root may have a container that was not listed
@@ -66,12 +67,12 @@ func Purge(ctx context.Context, stateDir string, rt jail.Runtime, images Images,
 // purgeable returns the last run of each container that still exists in part, by container ID.
 // An earlier run that still exists has its own entry.
 func (r *remover) purgeable(ctx context.Context) (map[string]string, error) {
-	records, strays, _, err := loadRecords(r.records.dir)
+	records, strays, _, err := record.LoadAll(r.records.dir)
 	known, listErr := r.runtime.List(ctx)
 	runs, recorded := make(map[string]string), make(map[string]bool)
 	for _, r := range records {
-		runs[r.ID] = r.runtimeID()
-		recorded[r.runtimeID()] = true
+		runs[r.ID] = r.RuntimeID()
+		recorded[r.RuntimeID()] = true
 	}
 	for _, id := range append(strays, known...) {
 		if !recorded[id] {

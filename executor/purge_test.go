@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"github.com/docker/docker/api/types/container"
+
+	"satld/executor/internal/record"
 )
 
 // A container that cannot be removed, because its jail is dying or something is mounted in its root,
@@ -65,7 +67,7 @@ func TestPurgeContinuesAfterError(t *testing.T) {
 				}
 				c.hold(b, ids[0])
 				left, err := purge()
-				if err == nil || !strings.Contains(err.Error(), shortID(ids[0])+": ") || !strings.Contains(err.Error(), c.says) || strings.Contains(err.Error(), shortID(ids[1])) {
+				if err == nil || !strings.Contains(err.Error(), record.ShortID(ids[0])+": ") || !strings.Contains(err.Error(), c.says) || strings.Contains(err.Error(), record.ShortID(ids[1])) {
 					t.Errorf("unexpected error %v", err)
 				}
 				if len(left) != 1 || left[0] != ids[0] {
@@ -92,7 +94,7 @@ func TestPurgeKeepsUnknownRoots(t *testing.T) {
 		b := newBench(t)
 		id := created(t, b, nil)
 		b.close()
-		record := recordFile(filepath.Join(b.dir, "executor"), id)
+		record := record.File(filepath.Join(b.dir, "executor"), id)
 		if err := os.WriteFile(record, []byte(`{"Version":99}`), 0o600); err != nil {
 			t.Fatal(err)
 		}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/moby/swarmkit/v2/api"
 
+	"satld/executor/internal/record"
 	"satld/healthcheck"
 	"satld/swarmspec"
 )
@@ -18,7 +19,7 @@ func withReadyLabel(task *api.Task, ready string) *api.Task {
 	task = task.Copy()
 	task.Annotations.Labels = map[string]string{}
 	if ready != "" {
-		task.Annotations.Labels[labelReady] = ready
+		task.Annotations.Labels[record.LabelReady] = ready
 	}
 	return task
 }
@@ -95,7 +96,7 @@ func TestTaskUnreadyFromTheStart(t *testing.T) {
 func nodeWithReadyLabel(ready string) *api.Node {
 	n := &api.Node{ID: "node1"}
 	if ready != "" {
-		n.Spec.Annotations.Labels = map[string]string{labelReady: ready}
+		n.Spec.Annotations.Labels = map[string]string{record.LabelReady: ready}
 	}
 	return n
 }

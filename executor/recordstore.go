@@ -50,8 +50,8 @@ func (s *recordStore) save(c *Container) error {
 		return nil
 	}
 	rec := c.record()
-	if rec.unreadable != nil {
-		return rec.unreadable
+	if rec.Unreadable != nil {
+		return rec.Unreadable
 	}
 	return s.write(s.dir, rec)
 }

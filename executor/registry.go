@@ -86,7 +86,7 @@ func (reg *registry) reservePorts(c *Container) error {
 	var taken []redirect.Port
 	for _, other := range reg.containers {
 		if other != c {
-			taken = append(taken, other.record().reservedPorts()...)
+			taken = append(taken, other.record().ReservedPorts()...)
 		}
 	}
 	ports, err := allocatePorts(wanted, taken, checkHostPort)
@@ -114,7 +114,7 @@ func (reg *registry) find(ref string) (*Container, error) {
 		switch {
 		case rec.Name == ref:
 			return c, nil
-		case rec.TaskID != "" && rec.slotName() == ref:
+		case rec.TaskID != "" && rec.SlotName() == ref:
 			bySlot = append(bySlot, c)
 		case rec.TaskID != "" && rec.ServiceName == ref && rec.State.Live():
 			byService = append(byService, c)
@@ -141,7 +141,7 @@ func (reg *registry) find(ref string) (*Container, error) {
 func severalTasks(service string, tasks []*Container) error {
 	var names []string
 	for _, c := range tasks {
-		names = append(names, c.record().slotName())
+		names = append(names, c.record().SlotName())
 	}
 	slices.Sort(names)
 	if len(names) > 3 {

@@ -9,6 +9,7 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 
 	"satld/executor/internal/mounts"
+	"satld/executor/internal/record"
 	"satld/swarmspec"
 	"satld/traffic"
 	"satld/traffic/redirect"
@@ -16,8 +17,36 @@ import (
 
 // This file keeps the released names of what was renamed, or has moved to other packages.
 
-// MountPoint is a mount of a container, as its creation resolved it.
-type MountPoint = mounts.MountPoint
+type (
+	// Record is what the state directory says about a container.
+	Record = record.Record
+	// State is the state of a container, as Docker clients see it.
+	State = record.State
+	// Endpoint is a container's membership in a network.
+	Endpoint = record.Endpoint
+	// MountPoint is a mount of a container, as its creation resolved it.
+	MountPoint = mounts.MountPoint
+
+	phase   = record.Phase
+	verdict = record.Verdict
+)
+
+// Constants of package record.
+const (
+	Created    = record.Created
+	Running    = record.Running
+	Paused     = record.Paused
+	Exited     = record.Exited
+	Removing   = record.Removing
+	Dead       = record.Dead
+	Restarting = record.Restarting
+
+	DefaultGrace   = record.DefaultGrace
+	PublishedDrain = record.PublishedDrain
+)
+
+// SplitLink splits a link CONTAINER:ALIAS. Without an alias it is the container's name.
+func SplitLink(link string) (name, alias string) { return record.SplitLink(link) }
 
 // CheckMount returns an error for an invalid mount. It does not look at the host.
 func CheckMount(m mount.Mount) error { return mounts.CheckMount(m) }

@@ -14,6 +14,7 @@ import (
 
 	dockerevents "github.com/docker/docker/api/types/events"
 
+	"satld/executor/internal/record"
 	"satld/internal/fault"
 	"satld/internal/fstree"
 	"satld/internal/loop"
@@ -58,7 +59,7 @@ func (r *remover) cleanUp(c *Container, id string) {
 		})
 	})
 	rec := c.record()
-	if rec.State == Exited && rec.runtimeID() == id && (rec.Discarded || rec.HostConfig != nil && rec.HostConfig.AutoRemove && !c.restarting.Load()) {
+	if rec.State == Exited && rec.RuntimeID() == id && (rec.Discarded || rec.HostConfig != nil && rec.HostConfig.AutoRemove && !c.restarting.Load()) {
 		if err := r.remove(r.bg.ctx, c); err != nil {
 			log.Warn("automatic removal failed; retrying", "err", err)
 		}
@@ -81,7 +82,7 @@ func (r *remover) ifStopped(ctx context.Context, c *Container, id string, do fun
 		return err
 	}
 	defer c.release()
-	if rec := c.record(); rec.State.Live() || rec.State == Removing || rec.State == Dead || rec.runtimeID() != id {
+	if rec := c.record(); rec.State.Live() || rec.State == Removing || rec.State == Dead || rec.RuntimeID() != id {
 		return nil
 	}
 	return do()
@@ -150,11 +151,11 @@ func (r *remover) remove(ctx context.Context, c *Container) error {
 		return fault.Conflict("%v", err)
 	}
 	rec := c.record()
-	if left, err := r.endLastRun(ctx, rec.runtimeID()); err != nil {
+	if left, err := r.endLastRun(ctx, rec.RuntimeID()); err != nil {
 		return r.removalFailed(c, err)
 	} else if left {
 		r.bg.Go(func() { r.eraseAfterJail(c) })
-	} else if err := r.erase(ctx, c, rec.runtimeID()); err != nil {
+	} else if err := r.erase(ctx, c, rec.RuntimeID()); err != nil {
 		return r.removalFailed(c, err)
 	}
 	r.registry.remove(c)
@@ -204,8 +205,8 @@ func (r *remover) retryRemoval(c *Container) {
 func (r *remover) eraseAfterJail(c *Container) {
 	rec := c.record()
 	log := r.log.with(rec)
-	r.awaitJailGone(log, rec.runtimeID())
-	r.bg.retry(log, "remove files of container", func(ctx context.Context) error { return r.erase(ctx, c, rec.runtimeID()) })
+	r.awaitJailGone(log, rec.RuntimeID())
+	r.bg.retry(log, "remove files of container", func(ctx context.Context) error { return r.erase(ctx, c, rec.RuntimeID()) })
 }
 
 // erase removes all that is left of a container. If clients still read its output, that is removed
@@ -274,7 +275,7 @@ func removeDir(dir, id string) error {
 		return err
 	}
 	// The previous record goes first. If it were left alone, the next daemon would load it.
-	if err := os.Remove(oldRecord(dir, id)); err != nil && !errors.Is(err, os.ErrNotExist) {
+	if err := os.Remove(record.OldFile(dir, id)); err != nil && !errors.Is(err, os.ErrNotExist) {
 		return err
 	}
 	for _, e := range entries { // not RemoveAll, which would also delete what is mounted here

@@ -20,19 +20,7 @@ func (s *supervisor) needsPermission(r Record) bool { return r.TaskID != "" && s
 
 // takesTurns reports whether the label satl.health.replace-parallelism limits the task's replacement. It does
 // not apply to a task that has never passed its probe, which serves no clients.
-func (r Record) takesTurns() bool { return r.ReplaceLimited && r.Phase.passed() }
-
-// replaceable reports whether the task waits for permission to be replaced.
-func (r Record) replaceable() bool {
-	return r.Phase == phaseReplaceable || r.Phase == phaseStarting && r.Reason != ""
-}
-
-// markReplaceable makes the task wait for permission. One that has never passed keeps its phase.
-func (r *Record) markReplaceable(reason string) {
-	if r.enter(phaseReplaceable, reason) || r.Phase == phaseStarting {
-		r.Reason = reason
-	}
-}
+func takesTurns(r Record) bool { return r.ReplaceLimited && r.Phase.Passed() }
 
 // answer is the leader's answer to a request for a replacement.
 type answer struct {
@@ -44,7 +32,7 @@ type answer struct {
 // just refused. Meanwhile the task is withdrawn, and still probed.
 func (r *run) requestReplacement(rec Record) {
 	switch {
-	case !rec.replaceable():
+	case !rec.Replaceable():
 		r.leaderless = time.Time{}
 	case !r.needsPermission(rec):
 		r.stopUnhealthy("task unhealthy: withdrawn, stopping")
@@ -54,7 +42,7 @@ func (r *run) requestReplacement(rec Record) {
 	default:
 		answers := make(chan answer, 1)
 		r.answer = answers
-		r.bg.Go(func() { answers <- r.askLeader(r.ctx, rec.TaskID, rec.takesTurns()) })
+		r.bg.Go(func() { answers <- r.askLeader(r.ctx, rec.TaskID, takesTurns(rec)) })
 	}
 }
 
@@ -76,7 +64,7 @@ func (r *run) answered(a answer) {
 	r.answer, r.askAgain = nil, time.After(permissionInterval)
 	rec := r.c.record()
 	switch {
-	case !rec.replaceable(), r.ctx.Err() != nil:
+	case !rec.Replaceable(), r.ctx.Err() != nil:
 	case a.allowed:
 		r.stopUnhealthy("leader permits replacement")
 	case a.err == nil:
@@ -84,7 +72,7 @@ func (r *run) answered(a answer) {
 	case r.leaderless.IsZero():
 		r.leaderless = time.Now()
 		r.log.with(rec).Warn("cannot ask the leader for permission to replace task; retrying", "err", a.err)
-	case time.Since(r.leaderless) >= lastingFailure && !rec.takesTurns() && r.c.restartable() && rec.planAlone(time.Now()):
+	case time.Since(r.leaderless) >= lastingFailure && !takesTurns(rec) && r.c.restartable() && rec.PlanAlone(time.Now()):
 		r.stopUnhealthy("task still unhealthy without a leader: restarting it")
 	}
 }
@@ -94,5 +82,5 @@ func (r *run) stopUnhealthy(message string) {
 	rec := r.c.record()
 	r.log.with(rec).Warn(message, "reason", rec.Reason)
 	r.unreported.Store(true)
-	r.step(rec.plannedStop())
+	r.step(plannedStop(rec))
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/moby/swarmkit/v2/agent/exec"
 	"github.com/moby/swarmkit/v2/api"
 
+	"satld/executor/internal/record"
 	"satld/healthcheck"
 	"satld/internal/condition"
 	"satld/internal/loop"
@@ -37,7 +38,7 @@ func failingSwitch(b *bench) *atomic.Bool {
 
 // failedForHealth reports whether an error is that of a task that was stopped for its health.
 func failedForHealth(err error) bool {
-	return errors.As(err, new(exitError)) && strings.HasPrefix(err.Error(), "unhealthy")
+	return errors.As(err, new(exec.ExitCoder)) && strings.HasPrefix(err.Error(), "unhealthy")
 }
 
 // lastReported has the last result of reportedStatus for each controller.
@@ -122,7 +123,7 @@ func TestRecoveryBeforePermission(t *testing.T) {
 			if text := reportedStatus(t, c); text != "" || !b.traffic.serving(id) {
 				t.Fatalf("after a pass: status %q, serving %t", text, b.traffic.serving(id))
 			}
-			if r := b.record(id); r.Phase != phaseServing || r.Reason != "" {
+			if r := b.record(id); r.Phase != record.PhaseServing || r.Reason != "" {
 				t.Errorf("wrong record %+v", r)
 			}
 			time.Sleep(time.Second + time.Millisecond)

@@ -16,6 +16,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"satld/executor/internal/record"
 	"satld/healthcheck"
 	"satld/internal/atomicfile"
 	"satld/internal/loop"
@@ -62,7 +63,7 @@ type reporter struct {
 // that has passed its probe and is in no rollout has not failed a deploy.
 func (rep *reporter) reportFailure(c *Container, step string) {
 	rec := c.record()
-	if rep.leader == nil || rec.TaskID == "" || rec.Phase.passed() && !rec.InRollout {
+	if rep.leader == nil || rec.TaskID == "" || rec.Phase.Passed() && !rec.InRollout {
 		return
 	}
 	data, ok := rep.encode(rec, rep.collect(c, rec, step))
@@ -83,10 +84,10 @@ func (rep *reporter) reportFailure(c *Container, step string) {
 func (rep *reporter) collect(c *Container, rec Record, step string) Report {
 	e := rep.evidence(c, rec)
 	r := Report{State: "failed", Step: step, Detail: healthcheck.Detail(e), Gate: &e}
-	switch _, probed := rec.settings(); {
+	switch _, probed := rec.Settings(); {
 	case step != "":
 		r.Detail = "The task could not be started: see the error of the task."
-	case !rec.State.Live() && (rec.Phase.passed() || !probed):
+	case !rec.State.Live() && (rec.Phase.Passed() || !probed):
 		r.Step = stepApply
 		r.Detail = fmt.Sprintf("The process ended with exit code %d during its rollout: see its console.", rec.ExitCode)
 	default:
@@ -119,8 +120,8 @@ func (rep *reporter) encode(rec Record, r Report) (data []byte, ok bool) {
 	return data, true
 }
 
-// compute returns the state of the task when it failed.
-func (r Record) compute() *healthcheck.Compute {
+// computeOf returns the state of the task when it failed.
+func computeOf(r Record) *healthcheck.Compute {
 	c := &healthcheck.Compute{State: r.State.String(), OOMKilled: r.OOMKilled, Restarts: r.Restarts}
 	if r.State == Exited {
 		c.ExitCode = new(r.ExitCode)
@@ -136,7 +137,7 @@ func (rep *reporter) console(r Record) *healthcheck.Console {
 	whole, afterStderr := true, 0
 	err := rep.bg.bounded(consoleTimeout, func(ctx context.Context) error {
 		q := jail.LogQuery{Log: r.ID, Stdout: true, Stderr: true, Tail: healthcheck.MaxConsoleLines + 1}
-		return rep.runtime.Logs(ctx, r.runtimeID(), q, func(l jail.LogLine) error {
+		return rep.runtime.Logs(ctx, r.RuntimeID(), q, func(l jail.LogLine) error {
 			if !whole {
 				lines[len(lines)-1] += string(l.Line)
 			} else {
@@ -175,7 +176,7 @@ func (rep *reporter) write(c *Container, data []byte) error {
 	if c.erased {
 		return nil
 	}
-	return atomicfile.Write(rep.file(c.id), data, fileMode)
+	return atomicfile.Write(rep.file(c.id), data, record.FileMode)
 }
 
 // deliver sends a report to the leader until the leader has stored or refused it, or

@@ -87,7 +87,7 @@ func TestReportOfATaskThatExited(t *testing.T) {
 
 // Only some failures count as failures of a deployment.
 func TestReportedFailures(t *testing.T) {
-	rollout, proven := map[string]string{labelRollout: "now"}, map[string]string{labelRollout: "now", labelProven: "now"}
+	rollout, proven := map[string]string{"satl.rollout": "now"}, map[string]string{"satl.rollout": "now", "satl.rollout.proven": "now"}
 	for name, tc := range map[string]struct {
 		labels map[string]string // labels of the task
 		probe  *api.HealthConfig

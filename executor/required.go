@@ -26,14 +26,6 @@ const (
 // Outage is a required service that excuses the failures of a task.
 type Outage = condition.Outage
 
-// required returns the services that a task requires, as its labels name them.
-func (r Record) required() []string {
-	if r.TaskID == "" || r.Config == nil {
-		return nil
-	}
-	return swarmspec.ServiceList(r.Requires, r.Config.Labels[healthcheck.LabelRequires])
-}
-
 // requirements returns what the container's probe must know of the services that it requires.
 func (c *Container) requirements() healthcheck.Requirements {
 	c.mu.Lock()
@@ -51,7 +43,7 @@ type requiredView struct {
 }
 
 func viewRequired(table table, r Record) (v requiredView) {
-	for _, name := range r.required() {
+	for _, name := range r.Required() {
 		name = swarmspec.InStack(r.Stack, name, table.HasService)
 		switch a := table.Availability(name, ""); {
 		case a.Serves():
@@ -91,7 +83,7 @@ func (s *supervisor) checkRequired(c *Container, live healthcheck.Settings) requ
 		lag = localLag
 	}
 	switch {
-	case len(rec.required()) == 0: // the label was removed
+	case len(rec.Required()) == 0: // the label was removed
 		outage, q = Outage{}, healthcheck.Requirements{}
 	case v.unknown:
 		q.Patience = math.MaxInt64
@@ -124,12 +116,4 @@ func (s *supervisor) awaitOutage(ctx context.Context, c *Container) {
 			return
 		}
 	}
-}
-
-// excusedExit returns the outage during which a task has ended by itself.
-func (r Record) excusedExit() Outage {
-	if r.Phase.stops() {
-		return Outage{}
-	}
-	return r.Outage
 }

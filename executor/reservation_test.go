@@ -16,6 +16,7 @@ import (
 	"github.com/docker/docker/api/types/container"
 	"github.com/docker/go-connections/nat"
 
+	"satld/executor/internal/record"
 	"satld/test/testutil"
 	"satld/traffic/redirect"
 )
@@ -125,7 +126,7 @@ func TestPublishedPortIsFreeAfterAFailedStart(t *testing.T) {
 		b.close()
 		cut := b.record(first)
 		cut.Ports = []redirect.Port{{Proto: "tcp", Published: mustPort(t, port), Target: 80}}
-		if err := saveRecord(b.dir+"/executor", cut); err != nil {
+		if err := record.Save(b.dir+"/executor", cut); err != nil {
 			t.Fatal(err)
 		}
 		b.open()

@@ -31,7 +31,7 @@ func (d containerDNS) open(ctx context.Context, r Record, pid int, netns string)
 	if !d.serves(r) {
 		return nil
 	}
-	c := resolver.Container{ID: r.runtimeID(), Pid: pid, NetNS: netns, Upstreams: r.ownResolvers()}
+	c := resolver.Container{ID: r.RuntimeID(), Pid: pid, NetNS: netns, Upstreams: ownResolvers(r)}
 	if err := d.resolver.Open(ctx, c); err != nil {
 		return fmt.Errorf("container %s: %w", r.Name, err)
 	}
@@ -39,7 +39,7 @@ func (d containerDNS) open(ctx context.Context, r Record, pid int, netns string)
 }
 
 func (d containerDNS) serves(r Record) bool {
-	_, none := r.endpoint(network.NoneID)
+	_, none := r.Endpoint(network.NoneID)
 	return d.resolver != nil && !r.Host && !none && r.HostConfig != nil && !r.HostConfig.NetworkMode.IsContainer()
 }
 
@@ -51,7 +51,7 @@ func (d containerDNS) close(id string) {
 }
 
 // ownResolvers returns the DNS servers of the spec.
-func (r Record) ownResolvers() (servers []netip.Addr) {
+func ownResolvers(r Record) (servers []netip.Addr) {
 	for _, s := range r.HostConfig.DNS {
 		if a, err := netip.ParseAddr(s); err == nil { // the API admits no others, and C libraries skip them
 			servers = append(servers, a.Unmap())
@@ -66,7 +66,7 @@ func (d containerDNS) asksNode(r Record, at []network.Attachment) bool {
 	if len(r.HostConfig.DNS) == 0 {
 		return !r.Host
 	}
-	return d.serves(r) && !(d.jails && slices.ContainsFunc(r.ownResolvers(), netip.Addr.IsLoopback)) &&
+	return d.serves(r) && !(d.jails && slices.ContainsFunc(ownResolvers(r), netip.Addr.IsLoopback)) &&
 		slices.ContainsFunc(at, func(a network.Attachment) bool { return a.NetworkID != network.DefaultID })
 }
 

@@ -119,7 +119,7 @@ func (a *containerAPI) UpdateResources(ctx context.Context, ref string, change c
 		return fault.Conflict("Cannot update container %s: %v", c.id, err)
 	}
 	if l := limits(host.Resources); rec.State.Live() && !reflect.DeepEqual(l, limits(rec.HostConfig.Resources)) {
-		if err := a.runtime.Update(ctx, rec.runtimeID(), l); err != nil {
+		if err := a.runtime.Update(ctx, rec.RuntimeID(), l); err != nil {
 			return err
 		}
 	}
@@ -139,7 +139,7 @@ func (a *containerAPI) Stats(ctx context.Context, ref string) (container.StatsRe
 		return container.StatsResponse{}, err
 	}
 	rec := c.record()
-	s, err := a.runtime.Usage(ctx, rec.runtimeID())
+	s, err := a.runtime.Usage(ctx, rec.RuntimeID())
 	if err != nil {
 		return s, err
 	}

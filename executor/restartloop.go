@@ -7,14 +7,14 @@ import (
 	"errors"
 	"time"
 
+	"github.com/docker/docker/api/types/container"
 	dockerevents "github.com/docker/docker/api/types/events"
 
+	"satld/executor/internal/record"
 	"satld/executor/internal/stop"
 	"satld/internal/fault"
 	"satld/internal/loop"
 	"satld/jail"
-
-	"github.com/docker/docker/api/types/container"
 )
 
 const (
@@ -34,7 +34,7 @@ func (s *supervisor) restartWhenDue(c *Container) {
 		if rec.State != Restarting || rec.TaskID != "" && !s.awaitTurn(c) {
 			return
 		}
-		if rest := remaining(rec.RestartAt, maxRestartDelay); rest > 0 {
+		if rest := remaining(rec.RestartAt, record.MaxRestartDelay); rest > 0 {
 			loop.Wait(s.bg.ctx, changed, rest)
 			continue
 		}
@@ -83,9 +83,9 @@ func (s *supervisor) restart(ctx context.Context, c *Container) error {
 	c.change(func(r *Record) {
 		if errors.As(err, new(*jail.StartError)) {
 			r.Alone.Own = r.Alone.Next
-			again = r.planRestart(0, false, time.Now()) || r.planAlone(time.Now())
+			again = r.PlanRestart(0, false, time.Now()) || r.PlanAlone(time.Now())
 		} else {
-			r.delayRestart(time.Now())
+			r.DelayRestart(time.Now())
 		}
 	})
 	if !again {
@@ -99,7 +99,7 @@ func (s *supervisor) restart(ctx context.Context, c *Container) error {
 func (s *supervisor) awaitNeeded(r Record) {
 	ctx, cancel := context.WithTimeout(s.bg.ctx, neededTimeout)
 	defer cancel()
-	for _, ref := range r.needs() {
+	for _, ref := range r.Needs() {
 		needed, err := s.registry.find(ref)
 		for err == nil && needed.id != r.ID && ctx.Err() == nil {
 			comes, changed := needed.willRestart()

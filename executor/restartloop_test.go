@@ -34,7 +34,7 @@ func startWithPolicy(t *testing.T, b *bench, policy container.RestartPolicyMode,
 // exit ends the container's current run.
 func (p policyBench) exit(code int) {
 	p.t.Helper()
-	p.rt.end(p.record(p.id).runtimeID(), code)
+	p.rt.end(p.record(p.id).RuntimeID(), code)
 	synctest.Wait()
 }
 
@@ -336,4 +336,8 @@ func TestNeededContainersStartFirst(t *testing.T) {
 			}
 		})
 	}
+}
+
+func withPolicy(name container.RestartPolicyMode, limit int) *container.HostConfig {
+	return &container.HostConfig{RestartPolicy: container.RestartPolicy{Name: name, MaximumRetryCount: limit}}
 }

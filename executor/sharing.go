@@ -44,7 +44,7 @@ func (reg *registry) sharer(ref, what string, shares func(*container.HostConfig)
 	case !shares(rec.HostConfig):
 		return "", fault.Invalid("failed to join %s namespace: container %s: non-shareable IPC (hint: use IpcMode:shareable for the donor container)", what, ref)
 	}
-	return rec.runtimeID(), nil
+	return rec.RuntimeID(), nil
 }
 
 // networkOwner returns the running container whose network another one shares (`--network
@@ -74,7 +74,7 @@ func (m *networkSetup) share(c *Container) error {
 	of := owner.record()
 	return m.records.update(c, func(r *Record) {
 		config := *r.Config
-		config.Hostname, config.Domainname = of.hostname(), of.Config.Domainname
+		config.Hostname, config.Domainname = of.Hostname(), of.Config.Domainname
 		r.Config = &config
 	})
 }

@@ -10,7 +10,6 @@ import (
 	"satld/healthcheck"
 	"satld/internal/condition"
 	"satld/network"
-
 	"satld/swarmspec"
 	"satld/traffic/redirect"
 )
@@ -95,17 +94,17 @@ func (a *containerAPI) snapshot(c *Container) Snapshot {
 	c.mu.Unlock()
 	health := a.probes.health(c)
 	s := Snapshot{
-		unreadable: r.unreadable != nil,
-		ID:         r.ID, Name: r.Name, Aliases: r.aliases(), Image: r.Image, ImageID: r.ImageID, Created: r.Created,
+		unreadable: r.Unreadable != nil,
+		ID:         r.ID, Name: r.Name, Aliases: aliasesOf(r), Image: r.Image, ImageID: r.ImageID, Created: r.Created,
 		State: r.State, Started: r.Started, Finished: r.Finished, ExitCode: r.ExitCode, OOMKilled: r.OOMKilled,
 		Error: r.Error, Pid: pid, RestartCount: r.Restarts + int(r.Alone.Own.Count), Condition: a.backends.condition(r),
 		TaskID: r.TaskID, ServiceID: r.ServiceID, ServiceName: r.ServiceName, NodeID: r.NodeID, Slot: r.Slot,
-		Config: r.shownConfig(), HostConfig: r.HostConfig, Ports: r.Ports, Args: r.Args,
-		Endpoints: r.Endpoints, Networks: a.networks.Attachments(r.runtimeID()), HostNetwork: r.Host,
+		Config: shownConfig(r), HostConfig: r.HostConfig, Ports: r.Ports, Args: r.Args,
+		Endpoints: r.Endpoints, Networks: a.networks.Attachments(r.RuntimeID()), HostNetwork: r.Host,
 	}
 	s.LogPath = s.jsonLogPath(a.jsonLogDir)
 	s.OnlyInternal = a.backends.onlyInternal(s.Networks)
-	if s.Stopping = r.Phase.stops(); r.State.Live() {
+	if s.Stopping = r.Phase.Stops(); r.State.Live() {
 		s.Root = a.probes.hostRoot(r, pid)
 	}
 	for _, m := range r.Mounts {
@@ -113,7 +112,7 @@ func (a *containerAPI) snapshot(c *Container) Snapshot {
 	}
 	s.Health = health
 	s.Readiness, s.Outage = a.probes.readiness(c), r.Outage
-	policy := r.probing()
+	policy := r.Probing()
 	if policy.Probed {
 		s.Settings = &policy.Settings
 	}
@@ -127,7 +126,7 @@ func (a *containerAPI) snapshot(c *Container) Snapshot {
 	}
 	s.Standby = r.Canary == swarmspec.CanaryStandby
 	s.Serving = s.NotServing == ""
-	if err := r.endError(); err != nil {
+	if err := r.EndError(); err != nil {
 		s.ended = err.Error()
 	}
 	s.FailOpen = a.backends.failsOpen(r)
@@ -136,10 +135,10 @@ func (a *containerAPI) snapshot(c *Container) Snapshot {
 
 // shownConfig returns the configuration with the defaults in effect for the host name and a task's
 // probe.
-func (r Record) shownConfig() *container.Config {
+func shownConfig(r Record) *container.Config {
 	config := *r.Config
-	config.Hostname = r.hostname()
-	if s, probed := r.settings(); probed && r.TaskID != "" {
+	config.Hostname = r.Hostname()
+	if s, probed := r.Settings(); probed && r.TaskID != "" {
 		config.Healthcheck = s.Shown(r.Config.Healthcheck)
 	}
 	return &config

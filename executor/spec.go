@@ -3,13 +3,8 @@
 package executor
 
 import (
-	"cmp"
 	"slices"
 	"strings"
-	"syscall"
-	"time"
-
-	"github.com/moby/sys/signal"
 
 	"satld/jail"
 )
@@ -29,9 +24,9 @@ type specWriter struct {
 func (w *specWriter) runtimeSpec(r Record, root, netns string) (jail.Spec, error) {
 	c, h := r.Config, r.HostConfig
 	s := jail.Spec{
-		ID: r.runtimeID(), Log: r.ID, TaskID: r.TaskID, Rootfs: root, ReadOnly: h.ReadonlyRootfs,
+		ID: r.RuntimeID(), Log: r.ID, TaskID: r.TaskID, Rootfs: root, ReadOnly: h.ReadonlyRootfs,
 		Args: r.Args, Env: setVariables(c.Env), Cwd: c.WorkingDir, User: c.User, Groups: h.GroupAdd,
-		TTY: c.Tty, Size: jail.TermSize{Rows: uint16(h.ConsoleSize[0]), Columns: uint16(h.ConsoleSize[1])}, OpenStdin: c.OpenStdin, StdinOnce: c.StdinOnce, Hostname: r.hostname(), Domainname: c.Domainname,
+		TTY: c.Tty, Size: jail.TermSize{Rows: uint16(h.ConsoleSize[0]), Columns: uint16(h.ConsoleSize[1])}, OpenStdin: c.OpenStdin, StdinOnce: c.StdinOnce, Hostname: r.Hostname(), Domainname: c.Domainname,
 		NetNS: netns, HostNetwork: r.Host, JoinedNetwork: h.NetworkMode.IsContainer(),
 		CapAdd: h.CapAdd, CapDrop: h.CapDrop, Privileged: h.Privileged,
 		NoNewPrivileges: noNewPrivileges(h.SecurityOpt), Seccomp: seccompProfile(h.SecurityOpt), Sysctls: h.Sysctls,
@@ -54,7 +49,7 @@ func (w *specWriter) runtimeSpec(r Record, root, netns string) (jail.Spec, error
 		return s, err
 	}
 	s.Env = append(links, s.Env...)
-	for _, a := range w.networks.Attachments(r.runtimeID()) {
+	for _, a := range w.networks.Attachments(r.RuntimeID()) {
 		s.Address = a.Addr.Addr()
 		break
 	}
@@ -63,14 +58,14 @@ func (w *specWriter) runtimeSpec(r Record, root, netns string) (jail.Spec, error
 		return s, err
 	}
 	s.LogMaxSize, s.LogMaxFiles, s.LogCompress = settings.maxSize, settings.maxFiles, settings.compress
-	if s.Syslog, err = r.syslog(settings, w.hostname); err != nil {
+	if s.Syslog, err = syslogOf(r, settings, w.hostname); err != nil {
 		return s, err
 	}
 	files, err := w.writeFiles(r)
 	if err != nil {
 		return s, err
 	}
-	s.Mounts = append(files, r.jailMounts()...)
+	s.Mounts = append(files, jailMounts(r)...)
 	return w.socket.share(s)
 }
 
@@ -88,27 +83,6 @@ func jailParams(labels map[string]string) map[string]string {
 
 func hasEnv(env []string, name string) bool {
 	return slices.ContainsFunc(env, func(kv string) bool { return strings.HasPrefix(kv, name+"=") })
-}
-
-// hostname returns the container's host name, by default its short ID.
-func (r Record) hostname() string { return cmp.Or(r.Config.Hostname, shortID(r.ID)) }
-
-// grace returns the container's grace period: the time between stop signal and SIGKILL.
-func (r Record) grace() time.Duration {
-	if r.Config.StopTimeout != nil {
-		return time.Duration(*r.Config.StopTimeout) * time.Second
-	}
-	return DefaultGrace
-}
-
-// stopSignal returns the container's stop signal.
-func (r Record) stopSignal() syscall.Signal {
-	if r.Config.StopSignal != "" {
-		if s, err := signal.ParseSignal(r.Config.StopSignal); err == nil {
-			return s
-		}
-	}
-	return syscall.SIGTERM
 }
 
 // SecurityOption splits an entry of HostConfig.SecurityOpt: NAME=VALUE, NAME:VALUE from older
@@ -136,3 +110,6 @@ func seccompProfile(options []string) (profile string) {
 	}
 	return profile
 }
+
+// labelJail begins the container labels that set parameters of the jail.
+const labelJail = "satl.jail."

@@ -16,8 +16,8 @@ import (
 	"github.com/docker/go-connections/nat"
 	"github.com/moby/swarmkit/v2/api"
 
+	"satld/executor/internal/record"
 	"satld/jail"
-
 	"satld/traffic/redirect"
 )
 
@@ -100,10 +100,10 @@ func TestTaskRecord(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if rec.Name != "web.1.task1" || rec.slotName() != "web.1" || len(rec.Endpoints) != 1 || rec.Endpoints[0].NetworkID != "n1" || !slices.Equal(rec.Endpoints[0].Aliases, []string{"front"}) {
+	if rec.Name != "web.1.task1" || rec.SlotName() != "web.1" || len(rec.Endpoints) != 1 || rec.Endpoints[0].NetworkID != "n1" || !slices.Equal(rec.Endpoints[0].Aliases, []string{"front"}) {
 		t.Errorf("wrong names or networks: %+v", rec)
 	}
-	if rec.grace().Seconds() != 2 || rec.Config.Labels["com.docker.swarm.task.id"] != "task1" || rec.Ports[0].Published != 8080 {
+	if rec.Grace().Seconds() != 2 || rec.Config.Labels["com.docker.swarm.task.id"] != "task1" || rec.Ports[0].Published != 8080 {
 		t.Errorf("wrong settings: %+v", rec)
 	}
 	if s, err := readLogConfig(rec.HostConfig.LogConfig); err != nil || s.maxSize != 1000*1000 {
@@ -137,10 +137,10 @@ func TestRuntimeSpec(t *testing.T) {
 	}
 	img.Config.OS = "linux"
 	r := Record{ID: "a1", Config: &container.Config{Labels: map[string]string{"satl.jail.allow.mlock": "true", "other": "1"}}, HostConfig: &container.HostConfig{}}
-	if err := r.fillFrom(img); err != nil {
+	if err := fillFrom(&r, img); err != nil {
 		t.Fatal(err)
 	}
-	if err := saveRecord(w.dir, r); err != nil {
+	if err := record.Save(w.dir, r); err != nil {
 		t.Fatal(err)
 	}
 	r.HostConfig.ConsoleSize = [2]uint{31, 101}

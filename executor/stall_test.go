@@ -15,6 +15,7 @@ import (
 	"github.com/moby/swarmkit/v2/agent/exec"
 	"github.com/moby/swarmkit/v2/api"
 
+	"satld/executor/internal/record"
 	"satld/test/testutil"
 )
 
@@ -29,7 +30,7 @@ func newStallable(t *testing.T, with ...func(*bench)) *stallable {
 	s.bench = newBench(t, append(with, func(b *bench) {
 		b.write = func(dir string, r Record) error {
 			s.disk.Pass()
-			return saveRecord(dir, r)
+			return record.Save(dir, r)
 		}
 	})...)
 	return s
@@ -38,7 +39,7 @@ func newStallable(t *testing.T, with ...func(*bench)) *stallable {
 // onDisk returns the container's record as the next daemon would find it.
 func (s *stallable) onDisk(t *testing.T) Record {
 	t.Helper()
-	records, _, _, err := loadRecords(filepath.Join(s.dir, "executor"))
+	records, _, _, err := record.LoadAll(filepath.Join(s.dir, "executor"))
 	if err != nil || len(records) != 1 {
 		t.Fatalf("records on disk: %+v, %v; want one", records, err)
 	}
@@ -74,7 +75,7 @@ func TestVerdictOnAStalledDisk(t *testing.T) {
 		if s.j.at("kill 15") >= 0 {
 			t.Error("the task was stopped before the reason was recorded")
 		}
-		if r := s.onDisk(t); r.State != Running || r.Phase != phaseServing {
+		if r := s.onDisk(t); r.State != Running || r.Phase != record.PhaseServing {
 			t.Errorf("the record was written although the disk hangs: %+v", r)
 		}
 		goOn()
@@ -82,7 +83,7 @@ func TestVerdictOnAStalledDisk(t *testing.T) {
 			t.Errorf("Wait returned unexpected error %v", err)
 		}
 		synctest.Wait()
-		if r := s.onDisk(t); r.State != Exited || r.failure() == "" || r.ExitCode != 0 {
+		if r := s.onDisk(t); r.State != Exited || r.Failure() == "" || r.ExitCode != 0 {
 			t.Errorf("wrong record on disk: %+v", r)
 		}
 	})
@@ -92,7 +93,7 @@ func TestVerdictOnAStalledDisk(t *testing.T) {
 func TestTrafficOnAStalledDisk(t *testing.T) {
 	unready := func(task *api.Task) *api.Task {
 		task = task.Copy()
-		task.Annotations.Labels = map[string]string{labelReady: "false"}
+		task.Annotations.Labels = map[string]string{record.LabelReady: "false"}
 		return task
 	}
 	for _, tc := range []struct {

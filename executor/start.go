@@ -12,6 +12,7 @@ import (
 
 	dockerevents "github.com/docker/docker/api/types/events"
 
+	"satld/executor/internal/record"
 	"satld/healthcheck"
 	"satld/internal/fault"
 	"satld/internal/loop"
@@ -55,9 +56,9 @@ func (s *supervisor) start(ctx context.Context, c *Container, files []jail.File)
 	case Paused:
 		return fault.Conflict("cannot start a paused container, try unpause instead")
 	case Removing, Dead:
-		return fault.Conflict("container %s is being removed", shortID(c.id))
+		return fault.Conflict("container %s is being removed", record.ShortID(c.id))
 	}
-	c.change((*Record).resetRestarts)
+	c.change((*Record).ResetRestarts)
 	return s.startAcquired(ctx, c, files)
 }
 
@@ -118,7 +119,7 @@ func (s *supervisor) tryStart(ctx context.Context, c *Container, files []jail.Fi
 	if err := s.backends.announce(ctx, rec); err != nil {
 		return err
 	}
-	started, err := s.runtime.Start(ctx, rec.runtimeID())
+	started, err := s.runtime.Start(ctx, rec.RuntimeID())
 	if err != nil {
 		return err
 	}
@@ -147,11 +148,11 @@ func (s *supervisor) prepareNetworks(ctx context.Context, c *Container) (netns s
 	case rec.Host, rec.HostConfig.NetworkMode.IsContainer():
 	case s.jailFirst:
 		// The container's /etc/hosts needs the addresses before the jail is attached.
-		if _, err := s.networks.Lease(ctx, rec.runtimeID(), rec.places()); err != nil {
+		if _, err := s.networks.Lease(ctx, rec.RuntimeID(), rec.Places()); err != nil {
 			return "", fmt.Errorf("lease addresses for container %s: %w", rec.Name, err)
 		}
 	default:
-		if netns, _, err = s.networks.Attach(ctx, rec.runtimeID(), rec.places()); err != nil {
+		if netns, _, err = s.networks.Attach(ctx, rec.RuntimeID(), rec.Places()); err != nil {
 			return "", fmt.Errorf("attach container %s to its networks: %w", rec.Name, err)
 		}
 	}
@@ -161,10 +162,10 @@ func (s *supervisor) prepareNetworks(ctx context.Context, c *Container) (netns s
 // newRun resets the fields that belong to one run, and names the new run.
 func (s *supervisor) newRun(c *Container) error {
 	c.mu.Lock()
-	before := c.rec.runtimeID()
+	before := c.rec.RuntimeID()
 	if c.rec.State == Exited || c.rec.State == Restarting {
 		c.newRun()
-		c.rec.endRun()
+		c.rec.EndRun()
 	}
 	if s.jailFirst {
 		c.rec.Run++
@@ -179,7 +180,7 @@ func (s *supervisor) newRun(c *Container) error {
 	if err := s.records.save(c); err != nil {
 		return err
 	}
-	if before != rec.runtimeID() {
+	if before != rec.RuntimeID() {
 		s.bg.Go(func() { s.remover.deleteEarlierRun(c, before) })
 	}
 	return nil
@@ -208,7 +209,7 @@ func (s *supervisor) createInRuntime(ctx context.Context, rec Record, root, netn
 		return 0, err
 	}
 	if s.jailFirst && !rec.Host {
-		if _, _, err := s.networks.Attach(ctx, rec.runtimeID(), rec.places()); err != nil {
+		if _, _, err := s.networks.Attach(ctx, rec.RuntimeID(), rec.Places()); err != nil {
 			return 0, fmt.Errorf("attach jail of container %s to its networks: %w", rec.Name, err)
 		}
 	}
@@ -236,7 +237,7 @@ func (s *supervisor) startFailed(c *Container, cause error) error {
 	c.mu.Unlock()
 	return s.records.update(c, func(r *Record) {
 		r.Error, r.ExitCode = cause.Error(), startExitCode(cause)
-		r.releasePorts()
+		r.ReleasePorts()
 	})
 }
 
@@ -252,13 +253,13 @@ func startExitCode(err error) int {
 // started records that the main process runs, and begins to supervise it. adopted means that
 // an earlier daemon started it.
 func (s *supervisor) started(ctx context.Context, c *Container, pid int, at time.Time, adopted bool) error {
-	policy := c.record().probing()
+	policy := c.record().Probing()
 	if err := s.recordStart(c, pid, at, adopted, policy); err != nil {
 		return err
 	}
 	c.mu.Lock()
 	loop.CloseOnce(c.began)
-	if c.rec.Phase.passed() {
+	if c.rec.Phase.Passed() {
 		loop.CloseOnce(c.ready)
 	}
 	rec := c.rec
@@ -280,16 +281,16 @@ func (s *supervisor) started(ctx context.Context, c *Container, pid int, at time
 	}
 	s.backends.update(publishCtx, c)
 	cancel()
-	if rec.Phase.stops() {
+	if rec.Phase.Stops() {
 		log.Info("continuing interrupted stop")
 		c.mu.Lock()
-		c.orders = append(c.orders, rec.recordedStop())
+		c.orders = append(c.orders, recordedStop(rec))
 		c.mu.Unlock()
 		loop.Nudge(c.wake)
 	} else if policy.Probed {
 		s.probes.start(c, policy, pid, adopted)
 	}
-	s.bg.Go(func() { s.supervise(c, rec.runtimeID()) })
+	s.bg.Go(func() { s.supervise(c, rec.RuntimeID()) })
 	return nil
 }
 
@@ -313,9 +314,9 @@ func (s *supervisor) recordStart(c *Container, pid int, at time.Time, adopted bo
 			r.Alone.Own = r.Alone.Next
 		}
 		if policy.GatesRunning {
-			r.initVerdicts(policy)
+			r.InitVerdicts(policy)
 		} else {
-			r.enter(phaseServing, "")
+			r.Enter(record.PhaseServing, "")
 		}
 	})
 	if adopted { // the record may be wrong, but the container runs

@@ -11,6 +11,7 @@ import (
 	cerrdefs "github.com/containerd/errdefs"
 	"github.com/moby/sys/signal"
 
+	"satld/executor/internal/record"
 	"satld/executor/internal/stop"
 	"satld/internal/condition"
 	"satld/internal/fault"
@@ -23,32 +24,32 @@ var killNow = stop.Order{Signal: syscall.SIGKILL}
 // plannedStop returns the container's own stop signal and grace period, and the drain time of
 // its service. A container that was never in traffic, or is replaced for its health, has no
 // connections to drain.
-func (r Record) plannedStop() stop.Order {
-	o := stop.Order{Signal: r.stopSignal(), Grace: r.grace()}
-	if r.TaskID != "" && r.Phase.passed() && r.failure() == "" {
+func plannedStop(r Record) stop.Order {
+	o := stop.Order{Signal: r.OwnStopSignal(), Grace: r.Grace()}
+	if r.TaskID != "" && r.Phase.Passed() && r.Failure() == "" {
 		o.Planned, o.Drain, o.Follow = true, r.Drain, r.DrainFollows
 	}
 	return o
 }
 
 // recordedStop returns the order of a stop that an earlier daemon has begun.
-func (r Record) recordedStop() stop.Order {
-	o := r.plannedStop()
+func recordedStop(r Record) stop.Order {
+	o := plannedStop(r)
 	o.Signal, o.Grace = cmp.Or(syscall.Signal(r.StopSignal), o.Signal), r.StopGrace
 	o.Planned = o.Planned && o.Signal != syscall.SIGKILL
 	return o
 }
 
 // recordStop records a stop for the next daemon, and the reason if that is the container's health.
-func (r *Record) recordStop(s stop.State) {
-	if !r.enter(phaseStopping, r.failure()) {
-		r.enter(phaseAborting, r.failure())
+func recordStop(r *Record, s stop.State) {
+	if !r.Enter(record.PhaseStopping, r.Failure()) {
+		r.Enter(record.PhaseAborting, r.Failure())
 	}
 	r.StopSignal, r.StopGrace = int(s.Signal), s.Grace
 	r.DrainBy, r.InUse, r.HandedOver, r.CommandAt, r.StopBy = s.DrainBy, s.InUse, s.HandedOver, s.CommandAt, s.StopBy
 }
 
-func (r Record) stopProgress() stop.Progress {
+func stopProgress(r Record) stop.Progress {
 	return stop.Progress{DrainBy: r.DrainBy, InUse: r.InUse, HandedOver: r.HandedOver, CommandAt: r.CommandAt, StopBy: r.StopBy}
 }
 
@@ -99,7 +100,7 @@ func (s *supervisor) halt(ctx context.Context, c *Container, kill bool) error {
 		return s.stop(ctx, c, killNow)
 	}
 	rec := c.record()
-	o := rec.plannedStop()
+	o := plannedStop(rec)
 	o.Announce = s.backends.condition(rec).Traffic() == condition.Serves
 	return s.stop(ctx, c, o)
 }
@@ -114,7 +115,7 @@ func (s *supervisor) preventStart(ctx context.Context, c *Container) (created bo
 	if c.record().State != Created {
 		return false, nil
 	}
-	s.records.updateAsync(c, func(r *Record) { r.enter(phaseAborting, "") }) // the disk may be full
+	s.records.updateAsync(c, func(r *Record) { r.Enter(record.PhaseAborting, "") }) // the disk may be full
 	return true, nil
 }
 

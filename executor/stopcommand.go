@@ -68,7 +68,7 @@ func (r *run) runStopCommand(limit time.Duration) {
 	rec, begun := r.c.record(), time.Now()
 	argv, _ := StopCommand(rec.Config) // stopTarget has checked it
 	r.resumePaused(ctx, rec)
-	code, err := runInside(ctx, r.runtime, rec.runtimeID(), argv)
+	code, err := runInside(ctx, r.runtime, rec.RuntimeID(), argv)
 	log := r.log.with(rec).With("took", time.Since(begun).String())
 	attributes := []string{"exitCode", strconv.Itoa(code)}
 	killed := (code < 0 || code == 128+int(syscall.SIGKILL)) && !errors.Is(ctx.Err(), context.DeadlineExceeded)

@@ -25,12 +25,12 @@ const sampleTimeout = 5 * time.Second
 func (r *run) step(e stop.Event) {
 	rec, before := r.c.record(), r.stop
 	if before.Stage == stop.Running {
-		before.Target, before.Progress = r.stopTarget(rec), rec.stopProgress()
+		before.Target, before.Progress = r.stopTarget(rec), stopProgress(rec)
 	}
 	s, a := stop.Step(before, e, time.Now())
 	r.stop = s
-	if s.Stage > stop.Announcing && (!rec.Phase.stops() || s.Order != before.Order || s.Progress != before.Progress) {
-		r.records.updateAsync(r.c, func(rec *Record) { rec.recordStop(s) })
+	if s.Stage > stop.Announcing && (!rec.Phase.Stops() || s.Order != before.Order || s.Progress != before.Progress) {
+		r.records.updateAsync(r.c, func(rec *Record) { recordStop(rec, s) })
 	}
 	log := r.log.with(rec)
 	if s.InUse && before.Stage == stop.Draining && s.Stage != stop.Draining {
@@ -98,7 +98,7 @@ func (r *run) perform(ctx context.Context, a stop.Action, s stop.State) stop.Eve
 		if s.Stage == stop.Exiting && s.Signal != syscall.SIGKILL {
 			log.Info("grace period over: killing container", "grace", s.Grace.String())
 		}
-		if err := r.runtime.Kill(ctx, rec.runtimeID(), int(syscall.SIGKILL)); err != nil && ctx.Err() == nil && s.Stage == stop.Killing {
+		if err := r.runtime.Kill(ctx, rec.RuntimeID(), int(syscall.SIGKILL)); err != nil && ctx.Err() == nil && s.Stage == stop.Killing {
 			log.Warn("cannot kill container", "err", err)
 		}
 	case stop.GiveUp:
@@ -121,9 +121,9 @@ func (r *run) stopTarget(rec Record) stop.Target {
 		r.log.with(rec).Warn("stop command skipped", "err", err)
 	}
 	return stop.Target{
-		Command: argv != nil, Overlay: r.backends.knownToPeers(rec), PF: r.jailFirst && rec.TaskID != "", Ignored: rec.ignoredConns(),
-		Networks: slices.DeleteFunc(r.networks.Attachments(rec.runtimeID()), func(a network.Attachment) bool {
-			e, _ := rec.endpoint(a.NetworkID)
+		Command: argv != nil, Overlay: r.backends.knownToPeers(rec), PF: r.jailFirst && rec.TaskID != "", Ignored: ignoredConns(rec),
+		Networks: slices.DeleteFunc(r.networks.Attachments(rec.RuntimeID()), func(a network.Attachment) bool {
+			e, _ := rec.Endpoint(a.NetworkID)
 			return e.Ingress
 		}),
 	}
@@ -131,11 +131,11 @@ func (r *run) stopTarget(rec Record) stop.Target {
 
 // ignoredConns returns stop.Target.Ignored for a task. Its probes come from this node, and so may
 // the clients of its published ports, which have been sent elsewhere.
-func (r Record) ignoredConns() (n int) {
+func ignoredConns(r Record) (n int) {
 	if len(r.Ports) > 0 {
 		return math.MaxInt
 	}
-	for _, s := range r.probing().All() {
+	for _, s := range r.Probing().All() {
 		if s.Kind.Connects() {
 			n += int(stop.QuietTime/max(s.Interval, time.Millisecond)) + 1
 		}
@@ -150,7 +150,7 @@ func (r *run) look(ctx context.Context, rec Record) stop.Sample {
 	}
 	limited, cancel := context.WithTimeout(ctx, sampleTimeout)
 	defer cancel()
-	s, err := r.probes.sampler.Sockets(limited, rec.runtimeID())
+	s, err := r.probes.sampler.Sockets(limited, rec.RuntimeID())
 	if err != nil {
 		if ctx.Err() == nil {
 			r.log.with(rec).Warn("cannot look for clients of task; not waiting for them", "err", err)
@@ -166,7 +166,7 @@ func (r *run) signal(rec Record, s stop.State) {
 	log := r.log.with(rec)
 	r.c.signalled.Store(true)
 	r.events.publish(rec, dockerevents.ActionKill, "signal", fmt.Sprint(int(s.Signal)))
-	if err := r.runtime.Kill(r.bg.ctx, rec.runtimeID(), int(s.Signal)); err != nil {
+	if err := r.runtime.Kill(r.bg.ctx, rec.RuntimeID(), int(s.Signal)); err != nil {
 		log.Warn("cannot send stop signal", "signal", s.Signal.String(), "err", err)
 	}
 	r.resumePaused(r.bg.ctx, rec)
@@ -178,7 +178,7 @@ func (s *supervisor) resumePaused(ctx context.Context, rec Record) {
 	if rec.State != Paused {
 		return
 	}
-	if err := s.runtime.Resume(ctx, rec.runtimeID()); err != nil {
+	if err := s.runtime.Resume(ctx, rec.RuntimeID()); err != nil {
 		s.log.with(rec).Warn("cannot resume paused container to stop it", "err", err)
 	}
 }

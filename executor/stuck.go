@@ -6,11 +6,12 @@ import (
 	"context"
 	"fmt"
 
+	"satld/executor/internal/record"
 	"satld/internal/loop"
 )
 
 func errStuck(c *Container) error {
-	return fmt.Errorf("container %s still running %s after SIGKILL", shortID(c.id), killTimeout)
+	return fmt.Errorf("container %s still running %s after SIGKILL", record.ShortID(c.id), killTimeout)
 }
 
 // abandon gives up on a stop. It fails a task that SIGKILL has not ended, for example because it waits for a dead file
@@ -25,13 +26,13 @@ func (s *supervisor) abandon(c *Container) {
 		return
 	}
 	s.bg.Go(func() {
-		s.bg.retry(s.log.with(rec), "end abandoned task", func(ctx context.Context) error { return s.runtime.Delete(ctx, rec.runtimeID()) })
+		s.bg.retry(s.log.with(rec), "end abandoned task", func(ctx context.Context) error { return s.runtime.Delete(ctx, rec.RuntimeID()) })
 	})
 }
 
 // abandonedError returns why an abandoned task has failed.
 func abandonedError(c *Container) error {
-	if reason := c.record().failure(); reason != "" {
+	if reason := c.record().Failure(); reason != "" {
 		return fmt.Errorf("%s; %w", reason, errStuck(c))
 	}
 	return errStuck(c)

@@ -41,11 +41,11 @@ func (s *supervisor) supervise(c *Container, id string) {
 	var exit jail.Exit
 	var err error
 	ended, gone := loop.Go(func() { exit, err = s.runtime.Wait(s.bg.ctx, id) }), s.processGone(ctx, id)
-	live, _ := c.record().settings()
+	live, _ := c.record().Settings()
 	for {
 		var recheck <-chan time.Time
 		rec, changed := c.watch() // a label can add required services
-		if len(rec.required()) > 0 || rec.Outage.Service != "" || c.requirements().Patience > 0 {
+		if len(rec.Required()) > 0 || rec.Outage.Service != "" || c.requirements().Patience > 0 {
 			s.checkRequired(c, live)
 			recheck = time.After(requiredInterval)
 		}

@@ -69,12 +69,12 @@ func syslogAddress(s string) (network, address string, err error) {
 	return "", "", fmt.Errorf("unsupported scheme: '%s'", u.Scheme)
 }
 
-// syslog returns where the output of the container is sent, or nil.
-func (r Record) syslog(s logSettings, hostname string) (*syslog.Destination, error) {
+// syslogOf returns where the output of the container is sent, or nil.
+func syslogOf(r Record, s logSettings, hostname string) (*syslog.Destination, error) {
 	if s.syslog == nil {
 		return nil, nil
 	}
-	tag, err := r.logTag()
+	tag, err := logTag(r)
 	if err != nil {
 		return nil, fault.Invalid("failed to initialize logging driver: %v", err)
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/containerd/platforms"
 	"github.com/moby/swarmkit/v2/api"
 
+	"satld/executor/internal/record"
 	"satld/image"
 	"satld/internal/platform"
 	"satld/jail"
@@ -130,9 +131,9 @@ func (e *taskExecutor) SetNetworkBootstrapKeys([]*api.EncryptionKey) error { ret
 func (e *taskExecutor) updateLabels(c *Container, t *api.Task) bool {
 	c.mu.Lock()
 	before := c.rec
-	err := c.rec.setServiceLabels(t.ServiceAnnotations.Labels)
-	c.rec.setTaskLabels(t.Annotations.Labels)
-	c.rec.Alone.assign(t)
+	err := c.rec.SetServiceLabels(t.ServiceAnnotations.Labels)
+	c.rec.SetTaskLabels(t.Annotations.Labels)
+	c.rec.Alone.Assign(t)
 	same := reflect.DeepEqual(before, c.rec)
 	if !same {
 		c.changed.Notify()
@@ -169,7 +170,7 @@ func (e *taskExecutor) Sweep(assigned func(taskID string) bool) {
 // whether an operator has withdrawn its tasks from traffic.
 func (e *taskExecutor) Configure(ctx context.Context, node *api.Node) error {
 	e.networkSetup.configure(ctx, node)
-	unready := node.Spec.Annotations.Labels[labelReady] == "false"
+	unready := node.Spec.Annotations.Labels[record.LabelReady] == "false"
 	if e.operator.unready.Swap(unready) == unready {
 		return nil
 	}

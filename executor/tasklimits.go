@@ -34,14 +34,14 @@ func setTaskLimits(r *container.Resources, t *api.Task) {
 // them keeps the old ones and says so in its status. The leader then replaces it in a rollout.
 func (e *taskExecutor) updateLimits(ctx context.Context, c *Container, t *api.Task) {
 	rec := c.record()
-	if !rec.State.Live() && rec.State != Created || rec.Phase.stops() {
+	if !rec.State.Live() && rec.State != Created || rec.Phase.Stops() {
 		return
 	}
 	host := *rec.HostConfig // snapshots refer to the old one
 	setTaskLimits(&host.Resources, t)
 	if reflect.DeepEqual(host.Resources, rec.HostConfig.Resources) {
-		if rec.limitsRefused != "" {
-			c.change(func(r *Record) { r.limitsRefused = "" })
+		if rec.LimitsRefused != "" {
+			c.change(func(r *Record) { r.LimitsRefused = "" })
 		}
 		return
 	}
@@ -51,18 +51,18 @@ func (e *taskExecutor) updateLimits(ctx context.Context, c *Container, t *api.Ta
 	}
 	err := e.checkUsage(ctx, rec, host.Resources)
 	if err == nil {
-		err = e.runtime.Update(ctx, rec.runtimeID(), changedLimits(rec.HostConfig.Resources, host.Resources))
+		err = e.runtime.Update(ctx, rec.RuntimeID(), changedLimits(rec.HostConfig.Resources, host.Resources))
 	}
 	log := e.log.with(rec)
 	if err != nil {
 		if ctx.Err() == nil { // otherwise the next daemon tries again
 			log.Warn("cannot change the limits of a running task", "err", err)
-			c.change(func(r *Record) { r.limitsRefused = condition.TextLimitsRefused + err.Error() })
+			c.change(func(r *Record) { r.LimitsRefused = condition.TextLimitsRefused + err.Error() })
 		}
 		return
 	}
 	log.Info("limits of task changed", "memory_bytes", host.Memory, "cpus", fmt.Sprint(float64(host.NanoCPUs)/1e9))
-	if err := e.records.update(c, func(r *Record) { r.HostConfig, r.limitsRefused = &host, "" }); err != nil {
+	if err := e.records.update(c, func(r *Record) { r.HostConfig, r.LimitsRefused = &host, "" }); err != nil {
 		log.Warn("cannot save container record", "err", err)
 	}
 }
@@ -79,7 +79,7 @@ func (e *taskExecutor) checkUsage(ctx context.Context, rec Record, to container.
 	if !lessMemory && !fewerPids {
 		return nil
 	}
-	s, err := e.runtime.Usage(ctx, rec.runtimeID())
+	s, err := e.runtime.Usage(ctx, rec.RuntimeID())
 	if cerrdefs.IsNotImplemented(err) { // such a system enforces no limits either
 		return nil
 	}

@@ -25,13 +25,13 @@ func TestTaskGetsTheOptionsOfRun(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if r.grace() >= 0 || r.HostConfig.PidsLimit != nil || len(r.Ports) > 0 {
-		t.Errorf("grace %v, limit of processes %v, ports %v; want none of them", r.grace(), r.HostConfig.PidsLimit, r.Ports)
+	if r.Grace() >= 0 || r.HostConfig.PidsLimit != nil || len(r.Ports) > 0 {
+		t.Errorf("grace %v, limit of processes %v, ports %v; want none of them", r.Grace(), r.HostConfig.PidsLimit, r.Ports)
 	}
 	if got, want := r.HostConfig.SecurityOpt, []string{"label=disable", "apparmor=unconfined"}; !slices.Equal(got, want) {
 		t.Errorf("security options %q, want %q", got, want)
 	}
-	if got, want := r.hostsLines(nil), []string{"127.0.0.1\tdb"}; !slices.Equal(got, want) {
+	if got, want := hostsLines(r, nil), []string{"127.0.0.1\tdb"}; !slices.Equal(got, want) {
 		t.Errorf("hosts %q, want %q", got, want)
 	}
 }

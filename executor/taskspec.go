@@ -8,7 +8,6 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"strconv"
 	"strings"
 	"time"
 
@@ -30,14 +29,6 @@ import (
 // nameJailsByTask lets jexec(8) and jls(8) find a task by its ID.
 var nameJailsByTask = platform.OS == "freebsd"
 
-// slotName returns a task's name without its ID: web.1, or web.<node id> for a global service.
-func (r Record) slotName() string {
-	if r.Slot != 0 {
-		return r.ServiceName + "." + strconv.FormatUint(r.Slot, 10)
-	}
-	return r.ServiceName + "." + r.NodeID
-}
-
 // taskRecord returns the record of a task's new container, or an error if this node does not
 // support its spec. spec is the task's container spec with its templates expanded.
 func taskRecord(t *api.Task, spec *api.ContainerSpec) (Record, error) {
@@ -52,10 +43,10 @@ func taskRecord(t *api.Task, spec *api.ContainerSpec) (Record, error) {
 	if nameJailsByTask {
 		r.Jail = t.ID
 	}
-	if err := r.setServiceLabels(t.ServiceAnnotations.Labels); err != nil {
+	if err := r.SetServiceLabels(t.ServiceAnnotations.Labels); err != nil {
 		return Record{}, err
 	}
-	r.setNetworks(t)
+	setNetworks(&r, t)
 	if r.Host {
 		r.Ports = nil // it listens on the host itself
 	}
@@ -81,9 +72,9 @@ func taskRecord(t *api.Task, spec *api.ContainerSpec) (Record, error) {
 		r.Config.StopTimeout = StopTimeout(swarmspec.Duration(spec.StopGracePeriod))
 	}
 	r.HostConfig = taskHostConfig(t, spec)
-	r.setTaskLabels(t.Annotations.Labels)
-	r.Alone.assign(t)
-	_, err := r.probe() // with invalid settings the task would run unprobed
+	r.SetTaskLabels(t.Annotations.Labels)
+	r.Alone.Assign(t)
+	_, err := r.Probe() // with invalid settings the task would run unprobed
 	return r, err
 }
 
@@ -187,7 +178,7 @@ func exposedPorts(ports []redirect.Port) nat.PortSet {
 
 // setNetworks applies the networks of a task. A task that publishes ports is also in the
 // ingress network. A task without networks of its own is in the default network.
-func (r *Record) setNetworks(t *api.Task) {
+func setNetworks(r *Record, t *api.Task) {
 	own := false
 	for _, a := range t.Networks {
 		if a.Network == nil {

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/moby/swarmkit/v2/api"
+	"github.com/moby/swarmkit/v2/protobuf/ptypes"
 
 	"satld/healthcheck"
 	"satld/internal/condition"
@@ -29,10 +30,10 @@ func (c *controller) Condition(state api.TaskState) (cond condition.Condition, t
 		}
 		switch {
 		case state == api.TaskStateRunning:
-			text = rec.statusErr(cond)
+			text = rec.StatusErr(cond)
 		case state == api.TaskStateStarting && rec.State.Live() && !cond.Passed():
-			if long := healthcheck.LongStart(c.task(), rec.probing()); long != "" && time.Since(rec.Started) >= longStartAfter {
-				cond.StartLimit, text = rec.probing().StartTimeout, long
+			if long := healthcheck.LongStart(c.task(), rec.Probing()); long != "" && time.Since(rec.Started) >= longStartAfter {
+				cond.StartLimit, text = rec.Probing().StartTimeout, long
 			}
 			text = cmp.Or(cond.Explain(""), text)
 		}
@@ -52,4 +53,21 @@ func (c *controller) waitFor(w *wait) {
 	if ctr, ok := c.executor.registry.byID(c.id); ok {
 		ctr.changed.Notify()
 	}
+}
+
+// TaskStatus returns the status that this node would give the task, once it has started.
+func (s Snapshot) TaskStatus() api.TaskStatus {
+	status := api.TaskStatus{State: api.TaskStateRunning, Err: s.NotServing}
+	switch c := s.Condition; {
+	case c.Stop >= condition.Ended:
+		status.State, status.Err, status.Timestamp = api.TaskStateFailed, s.ended, ptypes.MustTimestampProto(s.Finished)
+		status.RuntimeStatus = &api.TaskStatus_Container{Container: &api.ContainerStatus{ContainerID: s.ID, ExitCode: int32(s.ExitCode)}}
+		if s.ended == "" {
+			status.State = api.TaskStateCompleted
+		}
+	case !c.Passed():
+		status.State, status.Err = api.TaskStateStarting, ""
+	}
+	s.Condition.Put(&status)
+	return status
 }

@@ -26,6 +26,4 @@ const (
 	pipeSkew = time.Second
 	// closeTimeout is how long a stopping daemon waits for unfinished work.
 	closeTimeout = 2 * killTimeout
-	// DefaultGrace is Docker's default time between stop signal and SIGKILL.
-	DefaultGrace = 10 * time.Second
 )

@@ -12,6 +12,8 @@ import (
 	"syscall"
 	"testing"
 	"testing/synctest"
+
+	"satld/executor/internal/record"
 )
 
 // makeUnreadable replaces files with links to themselves, which not even root can read, until repair is called.
@@ -39,7 +41,7 @@ func TestUnreadableRecordOfTask(t *testing.T) {
 		startedTask(t, b, task)
 		b.close()
 		id := taskContainerID(task.ID)
-		path := recordFile(filepath.Join(b.dir, "executor"), id)
+		path := record.File(filepath.Join(b.dir, "executor"), id)
 		makeUnreadable(t, path)
 		b.open()
 		defer b.close()
@@ -66,11 +68,11 @@ func TestUnreadableRecords(t *testing.T) {
 		name := mustGet(t, b, id).Name
 		b.close()
 		dir := filepath.Join(b.dir, "executor")
-		repair := makeUnreadable(t, recordFile(dir, id), oldRecord(dir, id))
+		repair := makeUnreadable(t, record.File(dir, id), record.OldFile(dir, id))
 		before := len(b.j.all())
 		b.open()
 		synctest.Wait()
-		if err := b.node.Start(t.Context(), id); err == nil || !strings.Contains(err.Error(), recordFile(dir, id)) {
+		if err := b.node.Start(t.Context(), id); err == nil || !strings.Contains(err.Error(), record.File(dir, id)) {
 			t.Errorf("start: %v", err)
 		}
 		if report := Prune(t.Context(), b.node, slog.Default(), func(Snapshot) bool { return true }); len(report.ContainersDeleted) > 0 {

@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/docker/docker/api/types/container"
+
+	"satld/executor/internal/record"
 )
 
 // The policy decides about a stopped container also if the daemon was killed before it had saved the end.
@@ -19,7 +21,7 @@ func TestRestartPolicyAfterUnsavedEnd(t *testing.T) {
 					if r.State == Exited {
 						return nil
 					}
-					return saveRecord(dir, r)
+					return record.Save(dir, r)
 				}
 			})
 			id := created(t, b, &container.HostConfig{RestartPolicy: container.RestartPolicy{Name: policy}})

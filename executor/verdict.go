@@ -8,6 +8,7 @@ import (
 
 	dockerevents "github.com/docker/docker/api/types/events"
 
+	"satld/executor/internal/record"
 	"satld/healthcheck"
 	"satld/internal/loop"
 )
@@ -16,7 +17,7 @@ import (
 // decisive one of each probe. A container serves while all its probes admit it.
 func (s *supervisor) handleVerdicts(c *Container, all []healthcheck.Transition) {
 	rec := c.record()
-	if rec.Phase.stops() {
+	if rec.Phase.Stops() {
 		return
 	}
 	var first, second []healthcheck.Transition
@@ -31,19 +32,19 @@ func (s *supervisor) handleVerdicts(c *Container, all []healthcheck.Transition) 
 			s.events.publish(rec, dockerevents.Action(action+t.To.String()))
 		}
 	}
-	replaceable := rec.replaceable()
+	replaceable := rec.Replaceable()
 	if len(second) > 0 {
-		rec.Ready.apply(second[len(second)-1])
+		rec.Ready.Apply(second[len(second)-1])
 	}
 	var t healthcheck.Transition
 	if len(first) > 0 {
 		t = s.decisive(rec, first)
-		rec.Live.apply(t)
+		rec.Live.Apply(t)
 		replaceable = replaceable && t.To != healthcheck.Healthy && t.Health.Passes == 0 && !t.Health.Excused
 	}
 	c.change(func(r *Record) {
 		r.Live, r.Ready = rec.Live, rec.Ready
-		if r.Phase == phaseStarting && !replaceable {
+		if r.Phase == record.PhaseStarting && !replaceable {
 			r.Reason = "" // even if it has yet to pass its readiness probe
 		}
 	})
@@ -58,34 +59,6 @@ func (s *supervisor) handleVerdicts(c *Container, all []healthcheck.Transition) 
 		s.records.saveAsync(c)
 	default:
 		s.handlePass(c)
-	}
-}
-
-// verdict is what one probe says about the traffic of a container. The zero value admits it.
-type verdict struct {
-	Pending bool   `json:",omitempty"` // the probe has yet to pass
-	Reason  string `json:",omitempty"` // why it has withdrawn the container
-}
-
-// apply updates the verdict. The first reason stays, because a new one would begin a rollout's deadline again.
-func (v *verdict) apply(t healthcheck.Transition) {
-	v.Pending = v.Pending && !t.Health.EverHealthy
-	if t.Health.Withdrawn {
-		v.Reason = cmp.Or(v.Reason, t.Reason())
-	} else {
-		v.Reason = ""
-	}
-}
-
-// initVerdicts sets the verdicts of a run that begins, or that an earlier release has recorded without them.
-func (r *Record) initVerdicts(p healthcheck.Policy) {
-	gates := p.Settings.GatesRunning()
-	switch {
-	case r.Live != verdict{} || r.Ready != verdict{}:
-	case r.Phase == phaseStarting:
-		r.Live.Pending, r.Ready.Pending = gates, p.Ready != nil
-	case gates:
-		r.Live.Reason = r.Reason
 	}
 }
 
@@ -105,7 +78,7 @@ func (s *supervisor) decisive(r Record, all []healthcheck.Transition) healthchec
 // handlePass puts a container into traffic after a passed probe.
 func (s *supervisor) handlePass(c *Container) {
 	before := c.record()
-	if !c.enter(phaseServing, "") {
+	if !c.enter(record.PhaseServing, "") {
 		return
 	}
 	s.records.saveAsync(c)
@@ -123,7 +96,7 @@ func (s *supervisor) handlePass(c *Container) {
 func (s *supervisor) withdrawUnhealthy(c *Container, reason string) {
 	var entered bool
 	s.records.updateAsync(c, func(r *Record) {
-		if entered = r.enter(phaseUnhealthy, reason); r.Phase == phaseUnhealthy {
+		if entered = r.Enter(record.PhaseUnhealthy, reason); r.Phase == record.PhaseUnhealthy {
 			r.Reason = reason // one probe may have taken over from the other
 		}
 	})
@@ -137,7 +110,7 @@ func (s *supervisor) withdrawUnhealthy(c *Container, reason string) {
 // replaceUnhealthy withdraws an unhealthy container from traffic until it is stopped: see run.requestReplacement.
 // A task is then FAILED, and the restart policy of its service decides what follows.
 func (s *supervisor) replaceUnhealthy(c *Container, reason string) {
-	s.records.updateAsync(c, func(r *Record) { r.markReplaceable(reason) })
+	s.records.updateAsync(c, func(r *Record) { r.MarkReplaceable(reason) })
 	if rec := c.record(); s.needsPermission(rec) {
 		s.backends.update(s.bg.ctx, c)
 		s.log.with(rec).Warn("task unhealthy: withdrawn, waiting to be replaced", "reason", reason)

@@ -12,6 +12,7 @@ import (
 
 	"github.com/docker/docker/api/types/container"
 
+	"satld/executor/internal/record"
 	"satld/healthcheck"
 )
 
@@ -52,7 +53,7 @@ func TestDecisiveChange(t *testing.T) {
 	pass := healthcheck.Transition{To: healthcheck.Healthy}
 	withdrawn := healthcheck.Transition{To: healthcheck.Unhealthy, Health: healthcheck.Health{Withdrawn: true}}
 	unrecoverable := healthcheck.Transition{To: healthcheck.Unhealthy, Health: healthcheck.Health{Withdrawn: true, ReplaceReason: "unhealthy"}}
-	waits, never, atOnce := Record{TaskID: "t", Phase: phaseServing}, Record{TaskID: "t"}, Record{Phase: phaseServing}
+	waits, never, atOnce := Record{TaskID: "t", Phase: record.PhaseServing}, Record{TaskID: "t"}, Record{Phase: record.PhaseServing}
 	s := &supervisor{leader: &fakeLeader{}}
 	for i, c := range []struct {
 		r    Record
@@ -179,7 +180,7 @@ func TestHealthWithoutAMonitor(t *testing.T) {
 	} {
 		r := probed
 		if r.State = c.state; c.unhealthy != "" {
-			r.Phase, r.Reason = phaseReplaceable, c.unhealthy
+			r.Phase, r.Reason = record.PhaseReplaceable, c.unhealthy
 		}
 		if c.unprobed {
 			r.Config = &container.Config{}

@@ -54,16 +54,6 @@ type containerVolumes struct {
 	log     logger
 }
 
-// volumes returns the container's mounts of volumes.
-func (r Record) volumes() (list []MountPoint) {
-	for _, m := range r.Mounts {
-		if m.Type == mount.TypeVolume {
-			list = append(list, m)
-		}
-	}
-	return list
-}
-
 // mountsOfAll returns a mount of every volume, for a container that may have any of them.
 func (v *containerVolumes) mountsOfAll() (mounts []MountPoint) {
 	for _, vol := range v.lister.List() {
@@ -151,7 +141,7 @@ func (v *containerVolumes) undo(ctx context.Context, id string, created []string
 
 // forget releases the volumes of a container that cannot be created.
 func (v *containerVolumes) forget(rec Record) {
-	for _, m := range rec.volumes() {
+	for _, m := range rec.Volumes() {
 		v.store.Release(m.Name, rec.ID)
 	}
 }
@@ -288,7 +278,7 @@ func createSource(path string) error {
 
 // unmount unmounts the volumes of a container that has ended.
 func (v *containerVolumes) unmount(ctx context.Context, rec Record) (err error) {
-	for _, m := range rec.volumes() {
+	for _, m := range rec.Volumes() {
 		was, unmountErr := v.store.Unmount(ctx, m.Name, rec.ID)
 		if was {
 			v.publish(dockerevents.ActionUnmount, m.Name, map[string]string{"driver": volume.Driver, "container": rec.ID})
@@ -304,7 +294,7 @@ func (v *containerVolumes) release(ctx context.Context, rec Record) error {
 	if err := v.unmount(ctx, rec); err != nil {
 		return err
 	}
-	for _, m := range rec.volumes() {
+	for _, m := range rec.Volumes() {
 		v.store.Release(m.Name, rec.ID)
 		if !m.Anonymous || !rec.RemoveVolumes && !rec.HostConfig.AutoRemove && rec.TaskID == "" {
 			continue
@@ -320,7 +310,7 @@ func (v *containerVolumes) release(ctx context.Context, rec Record) error {
 // adopt keeps the volumes of a container that an earlier daemon created. If the container has ended,
 // its volumes may have moved to another node; only a start needs them.
 func (v *containerVolumes) adopt(rec Record) {
-	for _, m := range rec.volumes() {
+	for _, m := range rec.Volumes() {
 		if err := v.store.Hold(m.Name, rec.ID, rec.State.Live()); err != nil && rec.State.Live() {
 			v.log.with(rec).Error("volume of the container is not available", "volume", m.Name, "err", err)
 		}
@@ -332,7 +322,7 @@ func (v *containerVolumes) publish(action dockerevents.Action, name string, attr
 }
 
 // jailMounts returns the container's mounts for the runtime, parents first.
-func (r Record) jailMounts() []jail.Mount {
+func jailMounts(r Record) []jail.Mount {
 	var out []jail.Mount
 	for _, m := range r.Mounts {
 		out = append(out, m.JailMount())

@@ -18,9 +18,9 @@ import (
 	"time"
 
 	"github.com/docker/docker/api/types/container"
-	"github.com/docker/docker/api/types/mount"
 	"github.com/moby/swarmkit/v2/api"
 
+	"satld/executor/internal/record"
 	"satld/internal/events"
 	"satld/volume"
 )
@@ -120,7 +120,7 @@ func TestFailedCreationLeavesNoVolume(t *testing.T) {
 				if full.Load() && !r.Mounts[0].Unfilled {
 					return syscall.ENOSPC
 				}
-				return saveRecord(dir, r)
+				return record.Save(dir, r)
 			}
 		})
 		defer b.close()
@@ -155,7 +155,7 @@ func TestStartCreatesMissingVolumes(t *testing.T) {
 		b.close()
 		name := rec.Mounts[0].Name
 		rec.Mounts[0].Unfilled = true
-		if err := saveRecord(filepath.Join(b.dir, "executor"), rec); err != nil {
+		if err := record.Save(filepath.Join(b.dir, "executor"), rec); err != nil {
 			t.Fatal(err)
 		}
 		b.events = new(events.Log)
@@ -272,23 +272,4 @@ func TestTaskWithMissingSource(t *testing.T) {
 			t.Error("a container was created")
 		}
 	})
-}
-
-// The record of an older daemon has no list of mounts: they are those of the request.
-func TestMountsOfOlderRecord(t *testing.T) {
-	dir := t.TempDir()
-	host := &container.HostConfig{
-		Binds:  []string{"/missing:/a:ro"},
-		Mounts: []mount.Mount{{Type: mount.TypeBind, Source: "/missing", Target: "/b"}, {Type: mount.TypeTmpfs, Target: "/c"}},
-	}
-	if err := saveRecord(dir, Record{ID: "old", Config: &container.Config{}, HostConfig: host}); err != nil {
-		t.Fatal(err)
-	}
-	r, damage, err := loadRecord(dir, "old")
-	if err != nil || damage != nil {
-		t.Fatal(err, damage)
-	}
-	if got, want := shown(r.Mounts), "bind /missing /a ro ro, bind /missing /b rw, tmpfs  /c rw"; got != want {
-		t.Errorf("mounts %s, want %s", got, want)
-	}
 }

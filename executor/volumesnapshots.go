@@ -210,7 +210,7 @@ func (s *volumeSnapshots) writers(name string) []*Container {
 	return slices.SortedFunc(func(yield func(*Container) bool) {
 		for _, c := range s.registry.all() {
 			rec := c.record()
-			writes := slices.ContainsFunc(rec.volumes(), func(m MountPoint) bool { return m.Name == name && m.RW })
+			writes := slices.ContainsFunc(rec.Volumes(), func(m MountPoint) bool { return m.Name == name && m.RW })
 			if writes && (rec.State == Running || rec.Frozen) && !yield(c) {
 				return
 			}

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: BSD-2-Clause
 
-package executor
+package record
 
 import (
 	"time"
@@ -10,11 +10,8 @@ import (
 	"satld/swarmspec"
 )
 
-// labelJail begins the container labels that set parameters of the jail.
-const labelJail = "satl.jail."
-
-// labelReady is set on a task or a node by operators: "false" withdraws it from traffic.
-const labelReady = "satl.ready"
+// LabelReady is set on a task or a node by operators: "false" withdraws it from traffic.
+const LabelReady = "satl.ready"
 
 // Labels that the orchestrator writes on tasks (package orchestrator, labels.go).
 const (
@@ -22,9 +19,9 @@ const (
 	labelProven  = "satl.rollout.proven" // the rollout has watched it for long enough
 )
 
-// setTaskLabels applies the labels of the container's task.
-func (r *Record) setTaskLabels(labels map[string]string) {
-	r.Unready = labels[labelReady] == "false"
+// SetTaskLabels applies the labels of the container's task.
+func (r *Record) SetTaskLabels(labels map[string]string) {
+	r.Unready = labels[LabelReady] == "false"
 	r.Canary = swarmspec.CanaryTraffic(labels[swarmspec.LabelCanary])
 	r.InRollout = labels[labelRollout] != "" && labels[labelProven] == ""
 	r.Restarts = int(restart.TallyOf(labels).Count)
@@ -36,8 +33,8 @@ func (r *Record) setTaskLabels(labels map[string]string) {
 // connection.
 const PublishedDrain = 500 * time.Millisecond
 
-// setServiceLabels applies the labels of the container's service.
-func (r *Record) setServiceLabels(labels map[string]string) error {
+// SetServiceLabels applies the labels of the container's service.
+func (r *Record) SetServiceLabels(labels map[string]string) error {
 	drain, fixed, err := healthcheck.Drain(labels)
 	if err != nil {
 		return err

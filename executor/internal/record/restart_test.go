@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: BSD-2-Clause
 
-package executor
+package record
 
 import (
 	"slices"
@@ -9,6 +9,13 @@ import (
 
 	"github.com/docker/docker/api/types/container"
 )
+
+func TestNeededContainers(t *testing.T) {
+	r := Record{HostConfig: &container.HostConfig{NetworkMode: "container:vpn", PidMode: "container:app", IpcMode: "host", Links: []string{"/db:database", "cache"}}}
+	if got := r.Needs(); !slices.Equal(got, []string{"vpn", "app", "db", "cache"}) {
+		t.Errorf("needs %q", got)
+	}
+}
 
 func withPolicy(name container.RestartPolicyMode, limit int) *container.HostConfig {
 	return &container.HostConfig{RestartPolicy: container.RestartPolicy{Name: name, MaximumRetryCount: limit}}
@@ -32,7 +39,7 @@ func TestRestartPolicies(t *testing.T) {
 		{"on-failure", 0, Record{}, false, false},
 		{"on-failure", 0, Record{ExitCode: 3, Restarts: 1000}, true, true},
 		{"on-failure", 0, Record{ExitCode: 137, ManuallyStopped: true}, false, false},
-		{"on-failure", 0, Record{Phase: phaseStopping, Reason: "unhealthy"}, true, true},
+		{"on-failure", 0, Record{Phase: PhaseStopping, Reason: "unhealthy"}, true, true},
 		{"on-failure", 2, Record{ExitCode: 3, Restarts: 1}, true, true},
 		{"on-failure", 2, Record{ExitCode: 3, Restarts: 2}, false, false},
 	} {
@@ -41,17 +48,17 @@ func TestRestartPolicies(t *testing.T) {
 		if got := r.startsWithDaemon(); got != c.withStart {
 			t.Errorf("%s:%d %+v: starts with the daemon: %t", c.policy, c.limit, c.run, got)
 		}
-		if got := r.planRestart(time.Second, false, now); got != c.again || got && (r.Restarts != c.run.Restarts+1 || r.RestartAt.Sub(now) != 100*time.Millisecond) {
+		if got := r.PlanRestart(time.Second, false, now); got != c.again || got && (r.Restarts != c.run.Restarts+1 || r.RestartAt.Sub(now) != 100*time.Millisecond) {
 			t.Errorf("%s:%d %+v: restarts: %t, %d at %v", c.policy, c.limit, c.run, got, r.Restarts, r.RestartAt.Sub(now))
 		}
 		r = c.run
 		r.HostConfig = withPolicy(c.policy, c.limit)
-		want := c.policy != "" && c.policy != "no" && !c.run.ManuallyStopped && (c.policy != "on-failure" || r.failed()) // it may have done its work
-		if got := r.planRestart(time.Second, true, now); got != want || got && (r.Restarts != c.run.Restarts || !r.RestartAt.Equal(now)) {
+		want := c.policy != "" && c.policy != "no" && !c.run.ManuallyStopped && (c.policy != "on-failure" || r.Failed()) // it may have done its work
+		if got := r.PlanRestart(time.Second, true, now); got != want || got && (r.Restarts != c.run.Restarts || !r.RestartAt.Equal(now)) {
 			t.Errorf("%s:%d %+v: restarts after a restart of the machine: %t, %+v", c.policy, c.limit, c.run, got, r)
 		}
 		r.TaskID, r.State, r.Started = "task", Exited, now
-		if r.planRestart(0, false, now) || r.startsWithDaemon() {
+		if r.PlanRestart(0, false, now) || r.startsWithDaemon() {
 			t.Error("a task was restarted")
 		}
 	}
@@ -66,17 +73,10 @@ func TestRestartDelay(t *testing.T) {
 	r := Record{HostConfig: withPolicy("always", 0)}
 	var got []time.Duration
 	for _, ran := range []time.Duration{0, 0, 9 * time.Second, 0, 0, 0, 0, 0, 0, 0, 0, 0, 10 * time.Second, 0} {
-		r.planRestart(ran, false, time.Now())
+		r.PlanRestart(ran, false, time.Now())
 		got = append(got, r.RestartDelay/time.Millisecond)
 	}
 	if want := []time.Duration{100, 200, 400, 800, 1600, 3200, 6400, 12800, 25600, 51200, 60000, 60000, 100, 200}; !slices.Equal(got, want) {
 		t.Errorf("delays %v ms, want %v", got, want)
-	}
-}
-
-func TestNeededContainers(t *testing.T) {
-	r := Record{HostConfig: &container.HostConfig{NetworkMode: "container:vpn", PidMode: "container:app", IpcMode: "host", Links: []string{"/db:database", "cache"}}}
-	if got := r.needs(); !slices.Equal(got, []string{"vpn", "app", "db", "cache"}) {
-		t.Errorf("needs %q", got)
 	}
 }

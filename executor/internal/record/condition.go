@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: BSD-2-Clause
 
-package executor
+package record
 
 import (
 	"cmp"
@@ -8,27 +8,24 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/moby/swarmkit/v2/api"
-	"github.com/moby/swarmkit/v2/protobuf/ptypes"
-
 	"satld/internal/condition"
 	"satld/internal/reason"
 	"satld/swarmspec"
 )
 
-// condition returns what the record says about the container. nodeUnready means that an operator has withdrawn its node.
-func (r Record) condition(nodeUnready bool) condition.Condition {
-	c := condition.Condition{Outage: r.Outage, Streak: r.Canary != swarmspec.NoCanary && r.failingProbes > 0, Restarts: r.Alone.Own}
+// Condition returns what the record says about the container. nodeUnready means that an operator has withdrawn its node.
+func (r Record) Condition(nodeUnready bool) condition.Condition {
+	c := condition.Condition{Outage: r.Outage, Streak: r.Canary != swarmspec.NoCanary && r.FailingProbes > 0, Restarts: r.Alone.Own}
 	switch {
-	case !r.Phase.passed() && r.Ready.Pending && !r.Live.Pending:
+	case !r.Phase.Passed() && r.Ready.Pending && !r.Live.Pending:
 		c.Readiness = condition.Pending
-	case !r.Phase.passed():
+	case !r.Phase.Passed():
 		c.Health = condition.Pending
-	case r.failure() != "":
+	case r.Failure() != "":
 		c.Health = condition.Replaceable
-	case r.Phase == phaseUnhealthy && r.Live.Reason == "" && r.Ready.Reason != "":
+	case r.Phase == PhaseUnhealthy && r.Live.Reason == "" && r.Ready.Reason != "":
 		c.Readiness = condition.Failing
-	case r.Phase == phaseUnhealthy:
+	case r.Phase == PhaseUnhealthy:
 		c.Health = condition.Failing
 	}
 	hold := func(h condition.Hold, applies bool) {
@@ -45,11 +42,11 @@ func (r Record) condition(nodeUnready bool) condition.Condition {
 		c.Stop, c.Cause, c.Outage = condition.Restarting, r.cause(), r.excusedExit()
 	case r.State != Created && !r.State.Live():
 		c.Stop, c.Cause, c.Outage = condition.Ended, r.cause(), r.excusedExit()
-	case r.Killed, r.Phase.stops() && (r.HandedOver || r.failure() != ""):
+	case r.Killed, r.Phase.Stops() && (r.HandedOver || r.Failure() != ""):
 		c.Stop = condition.HandedOver
-	case r.Phase.stops():
+	case r.Phase.Stops():
 		c.Stop = condition.Draining
-	case r.limitsRefused != "":
+	case r.LimitsRefused != "":
 		c.Cause = condition.LimitsRefused
 	}
 	return c
@@ -58,8 +55,8 @@ func (r Record) condition(nodeUnready bool) condition.Condition {
 // cause returns why the last run has failed.
 func (r Record) cause() condition.Cause {
 	switch {
-	case reason.MemoryRefused.In(r.failure()):
-	case r.failure() != "":
+	case reason.MemoryRefused.In(r.Failure()):
+	case r.Failure() != "":
 		return condition.Unhealthy
 	case r.Error == condition.TextMachineRestarted:
 		return condition.MachineRestarted
@@ -71,15 +68,15 @@ func (r Record) cause() condition.Cause {
 	return condition.NoCause
 }
 
-// endError returns why an ended task has failed, worded as in Docker, or nil. It leaves out the exit code if the
+// EndError returns why an ended task has failed, worded as in Docker, or nil. It leaves out the exit code if the
 // task was told to stop, because it was unhealthy or the machine was shut down.
-func (r Record) endError() error {
-	c, text := r.condition(false), fmt.Sprintf("%s%d)", condition.TextExited, r.ExitCode)
+func (r Record) EndError() error {
+	c, text := r.Condition(false), fmt.Sprintf("%s%d)", condition.TextExited, r.ExitCode)
 	switch {
 	case c.Cause == condition.Unhealthy:
-		text = condition.TextUnhealthy + strings.TrimPrefix(r.failure(), condition.TextUnhealthy)
-	case r.failure() != "":
-		text = r.failure()
+		text = condition.TextUnhealthy + strings.TrimPrefix(r.Failure(), condition.TextUnhealthy)
+	case r.Failure() != "":
+		text = r.Failure()
 	case c.Cause == condition.MachineRestarted:
 		text = condition.TextMachineRestarted
 	case c.Cause == condition.OutOfMemory:
@@ -103,11 +100,11 @@ func (e exitError) Error() string { return e.text }
 // ExitCode implements SwarmKit's exec.ExitCoder.
 func (e exitError) ExitCode() int { return e.code }
 
-// statusErr returns the Status.Err of a RUNNING task. Leaders of earlier releases take it for withdrawn by the first word.
-func (r Record) statusErr(c condition.Condition) (text string) {
+// StatusErr returns the Status.Err of a RUNNING task. Leaders of earlier releases take it for withdrawn by the first word.
+func (r Record) StatusErr(c condition.Condition) (text string) {
 	switch {
 	case c.Stop == condition.Restarting:
-		text = fmt.Sprint("restarting without a leader: ", cmp.Or(r.endError(), errors.New("it has exited")))
+		text = fmt.Sprint("restarting without a leader: ", cmp.Or(r.EndError(), errors.New("it has exited")))
 	case c.Stop != condition.Live && r.Reason != "":
 		text = r.Reason + "; stopping"
 	default:
@@ -116,25 +113,16 @@ func (r Record) statusErr(c condition.Condition) (text string) {
 	if text != "" {
 		text = condition.TextWithdrawn + strings.TrimPrefix(text, condition.TextWithdrawn)
 	}
-	if text = cmp.Or(text, r.limitsRefused); c.Streak {
+	if text = cmp.Or(text, r.LimitsRefused); c.Streak {
 		text = strings.TrimPrefix(text+"; "+condition.TextStreak, "; ")
 	}
 	return text
 }
 
-// TaskStatus returns the status that this node would give the task, once it has started.
-func (s Snapshot) TaskStatus() api.TaskStatus {
-	status := api.TaskStatus{State: api.TaskStateRunning, Err: s.NotServing}
-	switch c := s.Condition; {
-	case c.Stop >= condition.Ended:
-		status.State, status.Err, status.Timestamp = api.TaskStateFailed, s.ended, ptypes.MustTimestampProto(s.Finished)
-		status.RuntimeStatus = &api.TaskStatus_Container{Container: &api.ContainerStatus{ContainerID: s.ID, ExitCode: int32(s.ExitCode)}}
-		if s.ended == "" {
-			status.State = api.TaskStateCompleted
-		}
-	case !c.Passed():
-		status.State, status.Err = api.TaskStateStarting, ""
+// excusedExit returns the outage during which a task has ended by itself.
+func (r Record) excusedExit() condition.Outage {
+	if r.Phase.Stops() {
+		return condition.Outage{}
 	}
-	s.Condition.Put(&status)
-	return status
+	return r.Outage
 }

@@ -1,13 +1,11 @@
 // SPDX-License-Identifier: BSD-2-Clause
 
-package executor
+package record
 
 import (
 	"net/netip"
 	"slices"
 	"strings"
-
-	"github.com/docker/docker/api/types/container"
 
 	"satld/network"
 )
@@ -37,38 +35,38 @@ func (e Endpoint) place() network.Place {
 	return network.Place{NetworkID: e.NetworkID, Addr: addr, Addr6: e.Wanted6, MAC: e.MAC, LinkLocal: strings.Join(e.LinkLocal, " "), Priority: e.Priority}
 }
 
-// places returns the networks that the container joins, and its addresses there.
-func (r Record) places() []network.Place {
+// Places returns the networks that the container joins, and its addresses there.
+func (r Record) Places() []network.Place {
 	places := make([]network.Place, 0, len(r.Endpoints))
 	for _, e := range r.Endpoints {
 		if e.NetworkID != network.NoneID {
 			place := e.place()
-			place.Owner = r.owner()
+			place.Owner = r.Owner()
 			places = append(places, place)
 		}
 	}
 	return places
 }
 
-// owner returns for whom the container's addresses are kept after its end.
-func (r Record) owner() network.Owner {
+// Owner returns for whom the container's addresses are kept after its end.
+func (r Record) Owner() network.Owner {
 	if r.TaskID != "" {
 		return network.Owner{ServiceID: r.ServiceID, Slot: network.SlotOf(r.Slot, r.NodeID)}
 	}
 	return network.Owner{ContainerID: r.ID, Container: r.Name}
 }
 
-// endpoint returns the container's endpoint in a network, or a zero one.
-func (r Record) endpoint(networkID string) (e Endpoint, ok bool) {
+// Endpoint returns the container's endpoint in a network, or a zero one.
+func (r Record) Endpoint(networkID string) (e Endpoint, ok bool) {
 	if i := slices.IndexFunc(r.Endpoints, func(e Endpoint) bool { return e.NetworkID == networkID }); i >= 0 {
 		return r.Endpoints[i], true
 	}
 	return Endpoint{}, false
 }
 
-// aliasesIn returns the additional names of the container in a network. A host name that the
+// AliasesIn returns the additional names of the container in a network. A host name that the
 // user gave to a container of `run` is one of them, as in Docker.
-func (r Record) aliasesIn(e Endpoint) []string {
+func (r Record) AliasesIn(e Endpoint) []string {
 	if r.TaskID != "" || e.NetworkID == network.DefaultID || r.Config.Hostname == "" {
 		return e.Aliases
 	}
@@ -84,8 +82,8 @@ func SplitLink(link string) (name, alias string) {
 	return name, alias[strings.LastIndexByte(alias, '/')+1:]
 }
 
-// links returns the names of other containers by the aliases that only this one can resolve.
-func (r Record) links() map[string]string {
+// Links returns the names of other containers by the aliases that only this one can resolve.
+func (r Record) Links() map[string]string {
 	all := slices.Clone(r.HostConfig.Links)
 	for _, e := range r.Endpoints {
 		all = append(all, e.Links...)
@@ -101,29 +99,7 @@ func (r Record) links() map[string]string {
 	return out
 }
 
-// separateNetworks are the fields that older records have instead of Endpoints.
-type separateNetworks struct {
-	NetworkIDs []string
-	Aliases    map[string][]string
-	Addrs      map[string]netip.Addr
-	IngressID  string
-}
-
-func (s separateNetworks) endpoints() []Endpoint {
-	var out []Endpoint
-	for _, id := range s.NetworkIDs {
-		out = append(out, Endpoint{NetworkID: id, Aliases: s.Aliases[id], Addr: s.Addrs[id], Ingress: id == s.IngressID})
-	}
-	return out
-}
-
-// defaultEndpoints returns the endpoints of a new container that names none.
-func defaultEndpoints(mode container.NetworkMode) []Endpoint {
-	switch {
-	case mode.IsHost(), mode.IsContainer():
-		return nil
-	case mode.IsNone():
-		return []Endpoint{{NetworkID: network.NoneID}}
-	}
-	return []Endpoint{{NetworkID: network.DefaultID}}
+// Leave removes the container's endpoint in a network.
+func (r *Record) Leave(networkID string) {
+	r.Endpoints = slices.DeleteFunc(slices.Clone(r.Endpoints), func(e Endpoint) bool { return e.NetworkID == networkID })
 }

@@ -1,0 +1,86 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+package record
+
+import (
+	"cmp"
+
+	"satld/healthcheck"
+	"satld/image"
+	"satld/swarmspec"
+)
+
+// Probing returns how the container is probed: its healthcheck and labels, completed by defaults.
+func (r Record) Probing() healthcheck.Policy {
+	switch {
+	case r.resolved != nil:
+		return *r.resolved
+	case r.Config == nil:
+		return healthcheck.Policy{}
+	}
+	p, _ := r.Probe() // invalid settings were refused at its creation
+	return p
+}
+
+// FixProbing makes probing return what it returns now, without resolving it again.
+func (r *Record) FixProbing() { r.resolved = new(r.Probing()) }
+
+// Settings returns the settings of the container's first or only probe. ok is false if it has none.
+func (r Record) Settings() (s healthcheck.Settings, ok bool) {
+	p := r.Probing()
+	return p.Settings, p.Probed
+}
+
+func (r Record) Probe() (healthcheck.Policy, error) {
+	return healthcheck.Resolve(r.probeSpec())
+}
+
+func (r Record) probeSpec() healthcheck.Spec {
+	return healthcheck.Spec{Healthcheck: r.Config.Healthcheck, Labels: r.Config.Labels, TargetPort: r.ProbePort, Container: r.TaskID == ""}
+}
+
+// InheritHealthcheck completes the healthcheck from the image, if the container inherits, and checks the result.
+func (r *Record) InheritHealthcheck(img image.Image) (healthcheck.Policy, error) {
+	spec, err := r.probeSpec().WithImage(img.Config.Config.Healthcheck)
+	if err != nil {
+		return healthcheck.Policy{}, err
+	}
+	r.Config.Healthcheck = spec.Healthcheck
+	return r.Probe()
+}
+
+// Required returns the services that a task requires, as its labels name them.
+func (r Record) Required() []string {
+	if r.TaskID == "" || r.Config == nil {
+		return nil
+	}
+	return swarmspec.ServiceList(r.Requires, r.Config.Labels[healthcheck.LabelRequires])
+}
+
+// Verdict is what one probe says about the traffic of a container. The zero value admits it.
+type Verdict struct {
+	Pending bool   `json:",omitempty"` // the probe has yet to pass
+	Reason  string `json:",omitempty"` // why it has withdrawn the container
+}
+
+// Apply updates the verdict. The first reason stays, because a new one would begin a rollout's deadline again.
+func (v *Verdict) Apply(t healthcheck.Transition) {
+	v.Pending = v.Pending && !t.Health.EverHealthy
+	if t.Health.Withdrawn {
+		v.Reason = cmp.Or(v.Reason, t.Reason())
+	} else {
+		v.Reason = ""
+	}
+}
+
+// InitVerdicts sets the verdicts of a run that begins, or that an earlier release has recorded without them.
+func (r *Record) InitVerdicts(p healthcheck.Policy) {
+	gates := p.Settings.GatesRunning()
+	switch {
+	case r.Live != Verdict{} || r.Ready != Verdict{}:
+	case r.Phase == PhaseStarting:
+		r.Live.Pending, r.Ready.Pending = gates, p.Ready != nil
+	case gates:
+		r.Live.Reason = r.Reason
+	}
+}
