@@ -18,23 +18,12 @@ import (
 	"satld/executor/internal/record"
 	"satld/internal/loop"
 	"satld/internal/unreadable"
-	"satld/jail"
 )
 
 // adoption takes over the containers of an earlier daemon.
 type adoption struct {
-	runtime    jail.Runtime
-	images     Images
-	networks   Networks
-	registry   *registry
-	records    *recordStore
-	reports    *reporter
-	supervisor *supervisor
-	remover    *remover
-	volumes    *containerVolumes
-	snapshots  *volumeSnapshots
-	bg         *background
-	log        logger
+	*supervisor
+	snapshots *volumeSnapshots
 }
 
 // run takes over every container that has a record, and removes all others.

@@ -28,23 +28,9 @@ import (
 // container by ID, name, alias, or unique prefix of the ID. Its errors have the types of
 // containerd/errdefs.
 type containerAPI struct {
-	runtime      jail.Runtime
-	images       Images
-	networks     Networks
-	networkSetup *networkSetup
-	registry     *registry
-	records      *recordStore
-	backends     *backends
-	probes       *probes
-	specs        *specWriter
-	supervisor   *supervisor
-	remover      *remover
-	volumes      *containerVolumes
-	files        *containerFiles
-	bg           *background
-	events       eventLog
-	log          logger
-	jsonLogDir   string
+	*supervisor
+	files      *containerFiles
+	jsonLogDir string
 
 	pausing keylock.Locks // by ID; held while a container is frozen, or must not be
 }

@@ -417,7 +417,7 @@ func TestInterruptedStartIsCleanedUp(t *testing.T) {
 // The description must not change between calls: the agent would open a new
 // session and write to the store.
 func TestDescriptionIsTheSameEachTime(t *testing.T) {
-	e := &taskExecutor{runtime: &fakeRuntime{}}
+	e := &taskExecutor{supervisor: &supervisor{runtime: &fakeRuntime{}}}
 	first, err := e.Describe(t.Context())
 	if err != nil {
 		t.Fatal(err)

@@ -164,22 +164,13 @@ func newExecutor(cfg Config) (*Executor, *adoption) {
 		images: cfg.Images, jailFirst: cfg.JailFirst, registry: containers, remover: remover,
 		volumes: volumes, bg: bg, events: containerEvents, log: log, uses: map[string]int{},
 	}
-	clients := &containerAPI{
-		runtime: cfg.Runtime, images: cfg.Images, networks: cfg.Networks, networkSetup: networkSetup,
-		registry: containers, records: records, backends: backends, probes: probes, specs: specs, supervisor: supervisor, remover: remover, files: files,
-		volumes: volumes, bg: bg, events: containerEvents, log: log, jsonLogDir: cfg.JSONLogDir,
-	}
+	clients := &containerAPI{supervisor: supervisor, files: files, jsonLogDir: cfg.JSONLogDir}
 	snapshots := &volumeSnapshots{store: cfg.Volumes, runtime: cfg.Runtime, registry: containers, records: records, containers: clients, bg: bg, log: log}
 	tasks := &taskExecutor{
-		hostname: cfg.Hostname, version: cfg.Version, labels: cfg.Labels, runtime: cfg.Runtime, source: newImageSource(cfg.Images, cfg.Leader, bg, log),
-		registry: containers, records: records, operator: operator, backends: backends, reports: reports, specs: specs,
-		networkSetup: networkSetup, supervisor: supervisor, volumes: volumes, containers: clients, dependencies: newDependencies(),
-		filterProblem: cfg.FilterProblem, bg: bg, events: containerEvents, log: log,
+		supervisor: supervisor, hostname: cfg.Hostname, version: cfg.Version, labels: cfg.Labels, filterProblem: cfg.FilterProblem,
+		source: newImageSource(cfg.Images, cfg.Leader, bg, log), operator: operator, containers: clients, dependencies: newDependencies(),
 	}
-	return &Executor{taskExecutor: tasks, containerAPI: clients, containerFiles: files, volumeSnapshots: snapshots, bg: bg}, &adoption{
-		runtime: cfg.Runtime, images: cfg.Images, networks: cfg.Networks, registry: containers, records: records, reports: reports,
-		supervisor: supervisor, remover: remover, volumes: volumes, snapshots: snapshots, bg: bg, log: log,
-	}
+	return &Executor{taskExecutor: tasks, containerAPI: clients, containerFiles: files, volumeSnapshots: snapshots, bg: bg}, &adoption{supervisor: supervisor, snapshots: snapshots}
 }
 
 // Warnings names the records of containers that cannot be read.

@@ -200,7 +200,7 @@ func TestMovedTag(t *testing.T) {
 func TestLongPull(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		images := &slowRegistry{local: pulled, send: 30*time.Minute + time.Second}
-		e := &taskExecutor{source: testSource(images, nil), registry: newRegistry()}
+		e := &taskExecutor{source: testSource(images, nil), supervisor: &supervisor{registry: newRegistry()}}
 		spec := &api.ContainerSpec{Image: "shop:1"}
 		c := &controller{executor: e}
 		c.latest.Store(&api.Task{ServiceID: "a"})

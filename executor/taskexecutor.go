@@ -18,33 +18,21 @@ import (
 	"satld/executor/internal/record"
 	"satld/image"
 	"satld/internal/platform"
-	"satld/jail"
 )
 
 // taskExecutor runs the tasks that the cluster assigns to this node. It implements SwarmKit's
 // exec.Executor.
 type taskExecutor struct {
+	*supervisor
 	hostname      string
 	version       string
 	labels        map[string]string
-	runtime       jail.Runtime
 	runsLinux     atomic.Bool   // see platforms
 	filterProblem func() string // see Config.FilterProblem
 	source        *imageSource
-	registry      *registry
-	records       *recordStore
 	operator      *operatorState
-	backends      *backends
-	reports       *reporter
-	specs         *specWriter
-	networkSetup  *networkSetup
-	supervisor    *supervisor
-	volumes       *containerVolumes
 	containers    *containerAPI
 	dependencies  *dependencies
-	bg            *background
-	events        eventLog
-	log           logger
 }
 
 // Describe describes this node to the cluster. It implements exec.Executor.

@@ -187,7 +187,7 @@ func TestHealthWithoutAMonitor(t *testing.T) {
 		}
 		ctr := newContainer(r)
 		ctr.health = c.known
-		h, got := b.node.probes.health(ctr), ""
+		h, got := b.node.containerAPI.probes.health(ctr), ""
 		if h != nil {
 			got = h.Status.String()
 		}
