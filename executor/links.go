@@ -48,10 +48,8 @@ func (m *networkSetup) linkEnv(r Record) ([]string, error) {
 // linkVariables returns the variables for one link, as Docker names them.
 func linkVariables(name, alias, addr string, to Record) []string {
 	prefix := strings.ToUpper(strings.ReplaceAll(alias, "-", "_"))
-	ports := maps.Clone(to.Config.ExposedPorts)
-	if ports == nil {
-		ports = nat.PortSet{}
-	}
+	ports := nat.PortSet{}
+	maps.Copy(ports, to.Config.ExposedPorts)
 	for p := range to.HostConfig.PortBindings {
 		ports[p] = struct{}{}
 	}

@@ -100,10 +100,8 @@ type portRequest struct {
 
 // requestedPorts returns the port bindings that `run` asks for.
 func requestedPorts(cfg *container.Config, host *container.HostConfig) ([]portRequest, error) {
-	requested := maps.Clone(host.PortBindings)
-	if requested == nil {
-		requested = nat.PortMap{}
-	}
+	requested := nat.PortMap{}
+	maps.Copy(requested, host.PortBindings)
 	if host.PublishAllPorts {
 		for port := range cfg.ExposedPorts {
 			if _, ok := requested[port]; !ok {

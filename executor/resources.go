@@ -123,8 +123,7 @@ func (a *containerAPI) UpdateResources(ctx context.Context, ref string, change c
 			return err
 		}
 	}
-	c.change(func(r *Record) { r.HostConfig = &host })
-	if err := a.records.save(c); err != nil {
+	if err := a.records.update(c, func(r *Record) { r.HostConfig = &host }); err != nil {
 		return err
 	}
 	a.events.publish(c.record(), dockerevents.ActionUpdate)

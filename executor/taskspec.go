@@ -50,10 +50,8 @@ func taskRecord(t *api.Task, spec *api.ContainerSpec) (Record, error) {
 	if r.Host {
 		r.Ports = nil // it listens on the host itself
 	}
-	labels := maps.Clone(spec.Labels)
-	if labels == nil {
-		labels = make(map[string]string)
-	}
+	labels := make(map[string]string)
+	maps.Copy(labels, spec.Labels)
 	maps.Copy(labels, map[string]string{
 		"com.docker.swarm.node.id":      t.NodeID,
 		"com.docker.swarm.service.id":   t.ServiceID,

@@ -3,6 +3,7 @@
 package record
 
 import (
+	"cmp"
 	"net/netip"
 	"slices"
 	"strings"
@@ -26,23 +27,15 @@ type Endpoint struct {
 	Ingress    bool              `json:",omitempty"` // for published traffic from other nodes; names do not resolve in it
 }
 
-// place returns what package network needs for the endpoint's interface.
-func (e Endpoint) place() network.Place {
-	addr := e.Addr
-	if !addr.IsValid() {
-		addr = e.Wanted
-	}
-	return network.Place{NetworkID: e.NetworkID, Addr: addr, Addr6: e.Wanted6, MAC: e.MAC, LinkLocal: strings.Join(e.LinkLocal, " "), Priority: e.Priority}
-}
-
 // Places returns the networks that the container joins, and its addresses there.
 func (r Record) Places() []network.Place {
 	places := make([]network.Place, 0, len(r.Endpoints))
 	for _, e := range r.Endpoints {
 		if e.NetworkID != network.NoneID {
-			place := e.place()
-			place.Owner = r.Owner()
-			places = append(places, place)
+			places = append(places, network.Place{
+				NetworkID: e.NetworkID, Addr: cmp.Or(e.Addr, e.Wanted), Addr6: e.Wanted6, MAC: e.MAC,
+				LinkLocal: strings.Join(e.LinkLocal, " "), Priority: e.Priority, Owner: r.Owner(),
+			})
 		}
 	}
 	return places
