@@ -90,11 +90,11 @@ func (c *controller) prepare(ctx context.Context) error {
 	if _, ok := c.executor.registry.byID(c.id); ok {
 		return exec.ErrTaskPrepared
 	}
-	spec, err := template.ExpandContainerSpec(c.executor.description(), c.task())
+	expanded, err := template.ExpandContainerSpec(c.executor.description(), c.task())
 	if err != nil {
 		return fmt.Errorf("expand templates of the container spec: %w", err)
 	}
-	rec, err := taskRecord(c.task(), spec)
+	rec, err := taskRecord(c.task(), expanded)
 	if err != nil {
 		return err
 	}
@@ -102,7 +102,7 @@ func (c *controller) prepare(ctx context.Context) error {
 	if err := c.executor.networkSetup.ensure(ctx, c.task().Networks); err != nil {
 		return err
 	}
-	img, err := c.awaitImage(ctx, spec)
+	img, err := c.awaitImage(ctx, expanded)
 	if err != nil {
 		if ctx.Err() == nil {
 			c.executor.reports.reportUnprepared(c.task().ID, StepImage, "The image of the task is not available: see the error of the task.")

@@ -9,6 +9,7 @@ import (
 
 	"github.com/docker/docker/api/types/container"
 
+	"satld/jail"
 	"satld/jail/syslog"
 )
 
@@ -69,13 +70,10 @@ func TestSyslogDestination(t *testing.T) {
 		{logConfig("syslog", "syslog-address=unixgram:///run/x", "syslog-facility=5"), syslog.Destination{Network: "unixgram", Address: "/run/x", Facility: 5, Tag: "0123456789ab"}},
 	} {
 		r := Record{ID: "0123456789abcdef", Name: "web", Image: "app:1", Config: &container.Config{}, HostConfig: &container.HostConfig{LogConfig: c.config}}
-		s, err := readLogConfig(c.config)
-		if err != nil {
-			t.Fatal(err)
-		}
+		var s jail.Spec
 		c.want.Hostname = "here"
-		if got, err := syslogOf(r, s, "here"); err != nil || *got != c.want {
-			t.Errorf("%+v: %+v, %v, want %+v", c.config, got, err, c.want)
+		if err := setLog(&s, r, "here"); err != nil || *s.Syslog != c.want {
+			t.Errorf("%+v: %+v, %v, want %+v", c.config, s.Syslog, err, c.want)
 		}
 	}
 }
@@ -84,7 +82,7 @@ func TestLogAttributes(t *testing.T) {
 	s := Snapshot{
 		ID: "0123456789abcdef", Name: "lg", Image: "bb:1",
 		Config:     &container.Config{Labels: map[string]string{"a": "b", "c": "d e", "x": "y"}, Env: []string{"X=y", "Z=1", "EMPTY"}},
-		HostConfig: &container.HostConfig{LogConfig: logConfig("json-file", "labels=a,c", "env-regex=^X", "tag={{.Name}}/{{.ImageName}}/{{.ID}}")},
+		HostConfig: &container.HostConfig{LogConfig: container.LogConfig{Type: "json-file", Config: map[string]string{"labels": "a,c", "env-regex": "^X", "tag": "{{.Name}}/{{.ImageName}}/{{.ID}}"}}},
 	}
 	if got, want := fmt.Sprint(s.LogAttributes()), "map[X:y a:b c:d e tag:lg/bb:1/0123456789ab]"; got != want {
 		t.Errorf("%q, want %q", got, want)

@@ -22,28 +22,8 @@ type specWriter struct {
 // runtimeSpec returns the container's spec for the runtime. It also writes the files that
 // every container gets, such as /etc/hosts.
 func (w *specWriter) runtimeSpec(r Record, root, netns string) (jail.Spec, error) {
-	c, h := r.Config, r.HostConfig
-	s := jail.Spec{
-		ID: r.RuntimeID(), Log: r.ID, TaskID: r.TaskID, Rootfs: root, ReadOnly: h.ReadonlyRootfs,
-		Args: r.Args, Env: setVariables(c.Env), Cwd: c.WorkingDir, User: c.User, Groups: h.GroupAdd,
-		TTY: c.Tty, Size: jail.TermSize{Rows: uint16(h.ConsoleSize[0]), Columns: uint16(h.ConsoleSize[1])}, OpenStdin: c.OpenStdin, StdinOnce: c.StdinOnce, Hostname: r.Hostname(), Domainname: c.Domainname,
-		NetNS: netns, HostNetwork: r.Host, JoinedNetwork: h.NetworkMode.IsContainer(),
-		CapAdd: h.CapAdd, CapDrop: h.CapDrop, Privileged: h.Privileged,
-		NoNewPrivileges: noNewPrivileges(h.SecurityOpt), Seccomp: seccompProfile(h.SecurityOpt), Sysctls: h.Sysctls,
-		Init: h.Init != nil && *h.Init, Limits: limits(h.Resources), Devices: devices(h.Resources), DeviceRules: h.DeviceCgroupRules,
-		CgroupParent: h.CgroupParent, MaskedPaths: h.MaskedPaths, ReadonlyPaths: h.ReadonlyPaths,
-		ShmSize: h.ShmSize, OOMScoreAdj: h.OomScoreAdj, Annotations: h.Annotations,
-		OS: r.OS, JailParams: jailParams(c.Labels), GetsResolver: w.dns.serves(r),
-	}
-	for _, u := range h.Ulimits {
-		s.Ulimits = append(s.Ulimits, jail.Ulimit{Name: u.Name, Soft: uint64(u.Soft), Hard: uint64(u.Hard)})
-	}
-	if !hasEnv(s.Env, "HOSTNAME") {
-		s.Env = append(s.Env, "HOSTNAME="+s.Hostname)
-	}
-	if c.Tty && !hasEnv(s.Env, "TERM") {
-		s.Env = append(s.Env, "TERM=xterm")
-	}
+	s := jailSpec(r, root, netns)
+	s.GetsResolver = w.dns.serves(r)
 	links, err := w.networkSetup.linkEnv(r)
 	if err != nil {
 		return s, err
@@ -53,12 +33,7 @@ func (w *specWriter) runtimeSpec(r Record, root, netns string) (jail.Spec, error
 		s.Address = a.Addr.Addr()
 		break
 	}
-	settings, err := readLogConfig(h.LogConfig)
-	if err != nil {
-		return s, err
-	}
-	s.LogMaxSize, s.LogMaxFiles, s.LogCompress = settings.maxSize, settings.maxFiles, settings.compress
-	if s.Syslog, err = syslogOf(r, settings, w.hostname); err != nil {
+	if err := setLog(&s, r, w.hostname); err != nil {
 		return s, err
 	}
 	files, err := w.writeFiles(r)
@@ -113,3 +88,30 @@ func seccompProfile(options []string) (profile string) {
 
 // labelJail begins the container labels that set parameters of the jail.
 const labelJail = "satl.jail."
+
+// jailSpec returns the part of a spec for the runtime that follows from the record alone, without log and mounts.
+func jailSpec(r Record, root, netns string) jail.Spec {
+	c, h := r.Config, r.HostConfig
+	s := jail.Spec{
+		ID: r.RuntimeID(), Log: r.ID, TaskID: r.TaskID, Rootfs: root, ReadOnly: h.ReadonlyRootfs,
+		Args: r.Args, Env: setVariables(c.Env), Cwd: c.WorkingDir, User: c.User, Groups: h.GroupAdd,
+		TTY: c.Tty, Size: jail.TermSize{Rows: uint16(h.ConsoleSize[0]), Columns: uint16(h.ConsoleSize[1])}, OpenStdin: c.OpenStdin, StdinOnce: c.StdinOnce, Hostname: r.Hostname(), Domainname: c.Domainname,
+		NetNS: netns, HostNetwork: r.Host, JoinedNetwork: h.NetworkMode.IsContainer(),
+		CapAdd: h.CapAdd, CapDrop: h.CapDrop, Privileged: h.Privileged,
+		NoNewPrivileges: noNewPrivileges(h.SecurityOpt), Seccomp: seccompProfile(h.SecurityOpt), Sysctls: h.Sysctls,
+		Init: h.Init != nil && *h.Init, Limits: limits(h.Resources), Devices: devices(h.Resources), DeviceRules: h.DeviceCgroupRules,
+		CgroupParent: h.CgroupParent, MaskedPaths: h.MaskedPaths, ReadonlyPaths: h.ReadonlyPaths,
+		ShmSize: h.ShmSize, OOMScoreAdj: h.OomScoreAdj, Annotations: h.Annotations,
+		OS: r.OS, JailParams: jailParams(c.Labels),
+	}
+	for _, u := range h.Ulimits {
+		s.Ulimits = append(s.Ulimits, jail.Ulimit{Name: u.Name, Soft: uint64(u.Soft), Hard: uint64(u.Hard)})
+	}
+	if !hasEnv(s.Env, "HOSTNAME") {
+		s.Env = append(s.Env, "HOSTNAME="+s.Hostname)
+	}
+	if c.Tty && !hasEnv(s.Env, "TERM") {
+		s.Env = append(s.Env, "TERM=xterm")
+	}
+	return s
+}

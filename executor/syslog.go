@@ -14,6 +14,7 @@ import (
 
 	"satld/internal/fault"
 	"satld/internal/reason"
+	"satld/jail"
 	"satld/jail/syslog"
 )
 
@@ -69,15 +70,19 @@ func syslogAddress(s string) (network, address string, err error) {
 	return "", "", fmt.Errorf("unsupported scheme: '%s'", u.Scheme)
 }
 
-// syslogOf returns where the output of the container is sent, or nil.
-func syslogOf(r Record, s logSettings, hostname string) (*syslog.Destination, error) {
-	if s.syslog == nil {
-		return nil, nil
-	}
-	tag, err := logTag(r)
+// setLog gives a spec for the runtime the settings of the container's log driver. hostname is the node's.
+func setLog(s *jail.Spec, r Record, hostname string) error {
+	l, err := readLogConfig(r.HostConfig.LogConfig)
 	if err != nil {
-		return nil, fault.Invalid("failed to initialize logging driver: %v", err)
+		return err
 	}
-	s.syslog.Tag, s.syslog.Hostname = tag, hostname
-	return s.syslog, nil
+	s.LogMaxSize, s.LogMaxFiles, s.LogCompress, s.Syslog = l.maxSize, l.maxFiles, l.compress, l.syslog
+	if s.Syslog == nil {
+		return nil
+	}
+	s.Syslog.Hostname = hostname
+	if s.Syslog.Tag, err = logTag(r); err != nil {
+		return fault.Invalid("failed to initialize logging driver: %v", err)
+	}
+	return nil
 }
