@@ -13,6 +13,7 @@ import (
 	"sync"
 	"syscall"
 
+	"satld/executor/internal/spec"
 	"satld/jail"
 )
 
@@ -120,7 +121,7 @@ func (a *apiSocket) renew(containers []*Container, log logger) {
 		if !rec.State.Live() || pid == 0 {
 			continue
 		}
-		for _, m := range jailMounts(rec) {
+		for _, m := range spec.Mounts(rec) {
 			if !a.isSource(m) {
 				continue
 			}

@@ -16,6 +16,7 @@ import (
 	dockerevents "github.com/docker/docker/api/types/events"
 	v1 "github.com/google/go-containerregistry/pkg/v1"
 
+	"satld/executor/internal/spec"
 	"satld/image"
 	"satld/internal/loop"
 )
@@ -45,7 +46,7 @@ func (a *containerAPI) Commit(ctx context.Context, ref string, req CommitRequest
 		return "", err
 	}
 	if img, err := a.images.Get(rec.ImageID); err == nil {
-		if !hasEnv(img.Config.Config.Env, "PATH") { // mergeEnv adds it to each container
+		if !spec.HasEnv(img.Config.Config.Env, "PATH") { // mergeEnv adds it to each container
 			own.Env = slices.DeleteFunc(own.Env, func(kv string) bool { return kv == "PATH="+DefaultPath })
 		}
 		own = mergeConfig(own, img.Config.Config) // for what a container does not take over
@@ -174,7 +175,7 @@ func mergeHealthcheck(h, from *v1.HealthConfig) *v1.HealthConfig {
 func missingEnv(env, from []string) []string {
 	env = slices.Clone(env)
 	for _, kv := range from {
-		if name, _, _ := strings.Cut(kv, "="); !hasEnv(env, name) {
+		if name, _, _ := strings.Cut(kv, "="); !spec.HasEnv(env, name) {
 			env = append(env, kv)
 		}
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/docker/docker/api/types/container"
 	"github.com/docker/go-connections/nat"
 
+	"satld/executor/internal/spec"
 	"satld/network"
 )
 
@@ -138,7 +139,7 @@ func TestLinkVariables(t *testing.T) {
 		Config:     &container.Config{Env: []string{"PATH=/bin", "FOO=bar"}, ExposedPorts: nat.PortSet{"90/tcp": {}}},
 		HostConfig: &container.HostConfig{PortBindings: nat.PortMap{"80/tcp": nil}},
 	}
-	got := strings.Join(linkVariables("/lk/db", "db", "172.17.0.2", to), " ")
+	got := strings.Join(spec.LinkVariables("/lk/db", "db", "172.17.0.2", to), " ")
 	want := "DB_PORT=tcp://172.17.0.2:80 DB_PORT_80_TCP=tcp://172.17.0.2:80 DB_PORT_80_TCP_ADDR=172.17.0.2 DB_PORT_80_TCP_PORT=80 DB_PORT_80_TCP_PROTO=tcp " +
 		"DB_PORT_90_TCP=tcp://172.17.0.2:90 DB_PORT_90_TCP_ADDR=172.17.0.2 DB_PORT_90_TCP_PORT=90 DB_PORT_90_TCP_PROTO=tcp DB_NAME=/lk/db DB_ENV_FOO=bar"
 	if got != want {

@@ -15,6 +15,7 @@ import (
 	dockerevents "github.com/docker/docker/api/types/events"
 	"github.com/moby/sys/user"
 
+	"satld/executor/internal/spec"
 	"satld/internal/fault"
 	"satld/internal/fstree"
 )
@@ -184,7 +185,7 @@ func (f *containerFiles) open(ctx context.Context, c *Container, root string) (f
 // fileMounts returns the mounts of a container. Those of a running one exist; for others, the
 // tmpfs mounts are missing, because they are empty.
 func fileMounts(rec Record) (out []fstree.FileMount) {
-	for _, m := range jailMounts(rec) {
+	for _, m := range spec.Mounts(rec) {
 		mount := fstree.FileMount{Target: m.Target, ReadOnly: m.ReadOnly}
 		if !rec.State.Live() {
 			if m.Type != "bind" {

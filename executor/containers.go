@@ -17,6 +17,7 @@ import (
 	"github.com/moby/sys/signal"
 
 	"satld/executor/internal/mounts"
+	"satld/executor/internal/spec"
 	"satld/internal/fault"
 	"satld/internal/keylock"
 	"satld/internal/loop"
@@ -72,7 +73,7 @@ func (a *containerAPI) Create(ctx context.Context, req CreateRequest) (string, [
 		return "", nil, fault.Invalid("Invalid container name (%s), only [a-zA-Z0-9][a-zA-Z0-9_.-] are allowed", rec.Name)
 	}
 	a.specs.setHostname(&rec)
-	limitSwap(&rec.HostConfig.Resources)
+	spec.LimitSwap(&rec.HostConfig.Resources)
 	if len(rec.Endpoints) == 0 {
 		rec.Endpoints = defaultEndpoints(req.HostConfig.NetworkMode)
 	}
@@ -80,13 +81,13 @@ func (a *containerAPI) Create(ctx context.Context, req CreateRequest) (string, [
 	if err != nil {
 		return "", nil, err
 	}
-	if err := fillFrom(&rec, img); err != nil {
+	if err := spec.FillFrom(&rec, img); err != nil {
 		return "", nil, err
 	}
 	if err := checkConfig(rec); err != nil {
 		return "", nil, err
 	}
-	warnings, err := setHealthcheck(&rec, img)
+	warnings, err := spec.SetHealthcheck(&rec, img)
 	if err != nil {
 		return "", nil, err
 	}
@@ -116,10 +117,10 @@ func checkConfig(r Record) error {
 			return fault.Invalid("stop signal: %v", err)
 		}
 	}
-	if _, err := requestedPorts(r.Config, r.HostConfig); err != nil {
+	if _, err := spec.RequestedPorts(r.Config, r.HostConfig); err != nil {
 		return err
 	}
-	return checkLog(r)
+	return spec.CheckLog(r)
 }
 
 // mountsOf returns the mounts of a container for --volumes-from.

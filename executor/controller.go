@@ -19,6 +19,7 @@ import (
 
 	"satld/executor/internal/mounts"
 	"satld/executor/internal/record"
+	"satld/executor/internal/spec"
 	"satld/image"
 	"satld/internal/condition"
 	"satld/internal/fault"
@@ -94,9 +95,12 @@ func (c *controller) prepare(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("expand templates of the container spec: %w", err)
 	}
-	rec, err := taskRecord(c.task(), expanded)
+	rec, err := spec.TaskRecord(c.task(), expanded)
 	if err != nil {
 		return err
+	}
+	if nameJailsByTask {
+		rec.Jail = rec.TaskID
 	}
 	c.executor.specs.setHostname(&rec)
 	if err := c.executor.networkSetup.ensure(ctx, c.task().Networks); err != nil {
@@ -109,7 +113,7 @@ func (c *controller) prepare(ctx context.Context) error {
 		}
 		return err
 	}
-	if err := fillFrom(&rec, img); err != nil {
+	if err := spec.FillFrom(&rec, img); err != nil {
 		return err
 	}
 	if _, err := rec.InheritHealthcheck(img); err != nil {
@@ -299,3 +303,6 @@ func (c *controller) PortStatus(context.Context) (*api.PortStatus, error) {
 func (c *controller) removedError() error {
 	return fmt.Errorf("container %s of the task was removed", record.ShortID(c.id))
 }
+
+// nameJailsByTask lets jexec(8) and jls(8) find a task by its ID.
+var nameJailsByTask = platform.OS == "freebsd"

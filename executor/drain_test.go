@@ -15,6 +15,7 @@ import (
 	gogotypes "github.com/gogo/protobuf/types"
 	"github.com/moby/swarmkit/v2/agent/exec"
 
+	"satld/executor/internal/spec"
 	"satld/executor/internal/stop"
 	"satld/healthcheck"
 	"satld/internal/sockets"
@@ -327,9 +328,9 @@ func TestNextDaemonFollowsClients(t *testing.T) {
 func TestProbesAreNoClients(t *testing.T) {
 	task := webTask(everySecond(1))
 	task.Endpoint = nil
-	spec := task.Spec.GetContainer()
-	spec.Healthcheck.Test, spec.Labels = nil, map[string]string{"satl.health.tcp": "80"}
-	rec, err := taskRecord(task, spec)
+	given := task.Spec.GetContainer()
+	given.Healthcheck.Test, given.Labels = nil, map[string]string{"satl.health.tcp": "80"}
+	rec, err := spec.TaskRecord(task, given)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/moby/swarmkit/v2/agent/exec"
 
 	"satld/executor/internal/record"
+	"satld/executor/internal/spec"
 	"satld/swarmspec"
 )
 
@@ -38,7 +39,7 @@ func TestTaskKeepsNumericID(t *testing.T) {
 		if old == taskContainerID(task.ID) {
 			t.Fatalf("ID %s has a letter", old)
 		}
-		rec, err := taskRecord(task, task.Spec.GetContainer())
+		rec, err := spec.TaskRecord(task, task.Spec.GetContainer())
 		if err != nil {
 			t.Fatal(err)
 		}

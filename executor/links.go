@@ -3,15 +3,10 @@
 package executor
 
 import (
-	"cmp"
 	"fmt"
-	"maps"
-	"slices"
-	"strings"
-
-	"github.com/docker/go-connections/nat"
 
 	"satld/executor/internal/record"
+	"satld/executor/internal/spec"
 	"satld/internal/fault"
 	"satld/network"
 )
@@ -35,7 +30,7 @@ func (m *networkSetup) linkEnv(r Record) ([]string, error) {
 		}
 		for _, a := range m.networks.Attachments(to.RuntimeID()) {
 			if a.NetworkID == network.DefaultID {
-				env = append(env, linkVariables("/"+r.Name+"/"+alias, alias, a.Addr.Addr().String(), to)...)
+				env = append(env, spec.LinkVariables("/"+r.Name+"/"+alias, alias, a.Addr.Addr().String(), to)...)
 			}
 		}
 		if _, there := to.Endpoint(network.DefaultID); !there {
@@ -43,30 +38,4 @@ func (m *networkSetup) linkEnv(r Record) ([]string, error) {
 		}
 	}
 	return env, nil
-}
-
-// linkVariables returns the variables for one link, as Docker names them.
-func linkVariables(name, alias, addr string, to Record) []string {
-	prefix := strings.ToUpper(strings.ReplaceAll(alias, "-", "_"))
-	ports := nat.PortSet{}
-	maps.Copy(ports, to.Config.ExposedPorts)
-	for p := range to.HostConfig.PortBindings {
-		ports[p] = struct{}{}
-	}
-	sorted := slices.SortedFunc(maps.Keys(ports), func(a, b nat.Port) int { return cmp.Or(a.Int()-b.Int(), strings.Compare(b.Proto(), a.Proto())) })
-	var env []string
-	if len(sorted) > 0 {
-		env = append(env, fmt.Sprintf("%s_PORT=%s://%s:%s", prefix, sorted[0].Proto(), addr, sorted[0].Port()))
-	}
-	for _, p := range sorted {
-		of := fmt.Sprintf("%s_PORT_%s_%s", prefix, p.Port(), strings.ToUpper(p.Proto()))
-		env = append(env, fmt.Sprintf("%s=%s://%s:%s", of, p.Proto(), addr, p.Port()), of+"_ADDR="+addr, of+"_PORT="+p.Port(), of+"_PROTO="+p.Proto())
-	}
-	env = append(env, prefix+"_NAME="+name)
-	for _, kv := range to.Config.Env {
-		if key, _, ok := strings.Cut(kv, "="); ok && key != "HOME" && key != "PATH" {
-			env = append(env, prefix+"_ENV_"+kv)
-		}
-	}
-	return env
 }

@@ -12,8 +12,6 @@ import (
 
 	"satld/healthcheck"
 	"satld/healthcheck/probe"
-	"satld/image"
-	"satld/internal/fault"
 	"satld/jail"
 )
 
@@ -147,24 +145,4 @@ func (p *probes) readiness(c *Container) *healthcheck.Health {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.readiness
-}
-
-// setHealthcheck completes the healthcheck of a container of `run` from its image, and checks it. It
-// returns warnings. Rules: docs/health.md, "Containers of docker run".
-func setHealthcheck(r *Record, img image.Image) (warnings []string, err error) {
-	ports, err := requestedPorts(r.Config, r.HostConfig)
-	if err != nil {
-		return nil, err
-	}
-	if len(ports) > 0 {
-		r.ProbePort = ports[0].Target
-	}
-	p, err := r.InheritHealthcheck(img)
-	if err != nil {
-		return nil, err
-	}
-	if policy := r.Policy(); p.Probed && p.Settings.Action == healthcheck.Replace && policy.IsNone() {
-		return nil, fault.Invalid("label satl.health.action=replace needs a restart policy, such as --restart always, which starts the container again")
-	}
-	return p.Warnings, nil
 }

@@ -19,6 +19,7 @@ import (
 	"github.com/moby/swarmkit/v2/agent/exec"
 	"github.com/moby/swarmkit/v2/api"
 
+	"satld/executor/internal/spec"
 	"satld/healthcheck"
 )
 
@@ -237,7 +238,7 @@ func TestHTTPAndTCPProbes(t *testing.T) {
 // A probe that names no port uses the first target port.
 func TestPortOfAProbe(t *testing.T) {
 	task := labelled(nil, map[string]string{"satl.health.http": "/"})
-	r, err := taskRecord(task, task.Spec.GetContainer())
+	r, err := spec.TaskRecord(task, task.Spec.GetContainer())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -245,7 +246,7 @@ func TestPortOfAProbe(t *testing.T) {
 		t.Errorf("settings %+v, %t; want HTTP on port 80", s, ok)
 	}
 	task.Endpoint = nil
-	if _, err := taskRecord(task, task.Spec.GetContainer()); err == nil {
+	if _, err := spec.TaskRecord(task, task.Spec.GetContainer()); err == nil {
 		t.Error("a probe without a port was accepted")
 	}
 }
@@ -257,11 +258,11 @@ func TestImageLabelsAreNotSettings(t *testing.T) {
 		t.Fatal(err)
 	}
 	task := webTask(everySecond(3))
-	r, err := taskRecord(task, task.Spec.GetContainer())
+	r, err := spec.TaskRecord(task, task.Spec.GetContainer())
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := fillFrom(&r, img); err != nil {
+	if err := spec.FillFrom(&r, img); err != nil {
 		t.Fatal(err)
 	}
 	if s, ok := r.Settings(); !ok || s.Action != healthcheck.Replace || r.Config.Labels["maintainer"] != "me" {

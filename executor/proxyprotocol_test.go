@@ -8,6 +8,7 @@ import (
 
 	"github.com/moby/swarmkit/v2/api"
 
+	"satld/executor/internal/spec"
 	"satld/swarmspec"
 	"satld/traffic/redirect"
 )
@@ -25,7 +26,7 @@ func TestProxyProtocolLabel(t *testing.T) {
 	withHeader[0].ProxyProtocol = true
 	for value, want := range map[string][]redirect.Port{"": plain, "v2": withHeader} {
 		task.ServiceAnnotations.Labels = map[string]string{swarmspec.LabelProxyProtocol: value}
-		r, err := taskRecord(task, task.Spec.GetContainer())
+		r, err := spec.TaskRecord(task, task.Spec.GetContainer())
 		if err != nil || !slices.Equal(r.Ports, want) {
 			t.Errorf("%q: ports %v, %v", value, r.Ports, err)
 		}

@@ -3,18 +3,27 @@
 package executor
 
 import (
+	"context"
 	"crypto/rand"
 	"encoding/hex"
+	"errors"
 	"fmt"
+	"io"
 	"maps"
+	"net"
+	"runtime"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
+	"syscall"
 
 	cerrdefs "github.com/containerd/errdefs"
 	"github.com/docker/docker/pkg/namesgenerator"
 
+	"satld/executor/internal/spec"
 	"satld/internal/fault"
+	"satld/internal/platform"
 	"satld/swarmspec"
 	"satld/traffic/redirect"
 )
@@ -79,7 +88,7 @@ func (reg *registry) reservePorts(c *Container) error {
 	if rec.TaskID != "" {
 		return nil
 	}
-	wanted, err := requestedPorts(rec.Config, rec.HostConfig)
+	wanted, err := spec.RequestedPorts(rec.Config, rec.HostConfig)
 	if err != nil {
 		return err
 	}
@@ -89,7 +98,7 @@ func (reg *registry) reservePorts(c *Container) error {
 			taken = append(taken, other.record().ReservedPorts()...)
 		}
 	}
-	ports, err := allocatePorts(wanted, taken, checkHostPort)
+	ports, err := spec.AllocatePorts(wanted, taken, checkHostPort)
 	if err != nil {
 		// Docker's wording, which clients look for.
 		return fmt.Errorf("driver failed programming external connectivity on endpoint %s: %w", rec.Name, err)
@@ -204,4 +213,57 @@ func (reg *registry) idOfTask(taskID string) string {
 		return c.id
 	}
 	return swarmspec.ContainerID(taskID)
+}
+
+// CheckHostPort returns an error if a process of this host listens on the port, or the host
+// does not have the address (EADDRNOTAVAIL). It tries to listen there itself. An empty host
+// means all addresses, including IPv6. It returns nil if it cannot test the port (no
+// permission, sctp).
+func CheckHostPort(proto, host string, port uint32) error {
+	network := proto
+	if strings.Contains(host, ":") {
+		network += "6"
+	} else if host != "" {
+		network += "4"
+	}
+	addr := net.JoinHostPort(host, strconv.FormatUint(uint64(port), 10))
+	var l io.Closer
+	var err error
+	switch proto {
+	case "tcp":
+		l, err = net.Listen(network, addr)
+	case "udp":
+		var lc net.ListenConfig
+		if port == 53 && runtime.GOOS == "freebsd" {
+			lc.Control = reuseAddr // our DNS on the gateways does not count
+		}
+		l, err = lc.ListenPacket(context.Background(), network, addr)
+	default:
+		return nil
+	}
+	if err == nil {
+		return l.Close()
+	}
+	if errors.Is(err, syscall.EADDRINUSE) || errors.Is(err, syscall.EADDRNOTAVAIL) {
+		return err
+	}
+	return nil
+}
+
+// reuseAddr lets a socket on FreeBSD bind all addresses beside those that have bound single ones.
+func reuseAddr(_, _ string, c syscall.RawConn) (err error) {
+	closed := c.Control(func(fd uintptr) { err = syscall.SetsockoptInt(int(fd), syscall.SOL_SOCKET, syscall.SO_REUSEADDR, 1) })
+	return errors.Join(closed, err)
+}
+
+// checkHostPort is CheckHostPort for all addresses on which a container is to publish a port.
+func checkHostPort(p redirect.Port) error {
+	var errs []error
+	for _, k := range p.Keys() {
+		if k.IPv6() && !p.HostIP.IsValid() && !platform.IPv6() {
+			continue
+		}
+		errs = append(errs, CheckHostPort(k.Proto, k.HostIP.String(), uint32(k.Published)))
+	}
+	return errors.Join(errs...)
 }

@@ -5,105 +5,20 @@ package executor
 import (
 	"cmp"
 	"context"
-	"path"
+	"fmt"
 	"reflect"
 
-	"github.com/docker/docker/api/types/blkiodev"
+	cerrdefs "github.com/containerd/errdefs"
 	"github.com/docker/docker/api/types/container"
 	dockerevents "github.com/docker/docker/api/types/events"
+	"github.com/docker/go-units"
+	"github.com/moby/swarmkit/v2/api"
 
+	"satld/executor/internal/spec"
+	"satld/internal/condition"
 	"satld/internal/fault"
 	"satld/internal/platform"
-	"satld/jail"
 )
-
-// limits translates the limits of a container for the runtime.
-func limits(r container.Resources) jail.Limits {
-	l := jail.Limits{
-		MemoryBytes: r.Memory, MemoryReservation: r.MemoryReservation, MemorySwap: r.MemorySwap,
-		OOMKillDisable: r.OomKillDisable != nil && *r.OomKillDisable,
-		NanoCPUs:       r.NanoCPUs, CPUShares: uint64(max(0, r.CPUShares)), CPUPeriod: uint64(max(0, r.CPUPeriod)), CPUQuota: r.CPUQuota,
-		RealtimePeriod: uint64(max(0, r.CPURealtimePeriod)), RealtimeRuntime: r.CPURealtimeRuntime,
-		CPUs: r.CpusetCpus, MemoryNodes: r.CpusetMems,
-		BlockIO: jail.BlockIO{
-			Weight:    r.BlkioWeight,
-			ReadBytes: deviceRates(r.BlkioDeviceReadBps), WriteBytes: deviceRates(r.BlkioDeviceWriteBps),
-			ReadOps: deviceRates(r.BlkioDeviceReadIOps), WriteOps: deviceRates(r.BlkioDeviceWriteIOps),
-		},
-	}
-	if s := r.MemorySwappiness; s != nil && *s >= 0 { // clients send -1 for the default
-		l.Swappiness = new(uint64(*s))
-	}
-	for _, w := range r.BlkioWeightDevice {
-		l.BlockIO.DeviceWeights = append(l.BlockIO.DeviceWeights, jail.DeviceRate{Path: w.Path, Rate: uint64(w.Weight)})
-	}
-	if p := r.PidsLimit; p != nil && *p > 0 {
-		l.Pids = *p
-	} else if p != nil {
-		l.Pids = -1 // removes an earlier limit
-	}
-	return l
-}
-
-func deviceRates(list []*blkiodev.ThrottleDevice) (out []jail.DeviceRate) {
-	for _, d := range list {
-		out = append(out, jail.DeviceRate{Path: d.Path, Rate: d.Rate})
-	}
-	return out
-}
-
-func devices(r container.Resources) (out []jail.Device) {
-	for _, d := range r.Devices {
-		out = append(out, jail.Device{Host: path.Clean(d.PathOnHost), Inside: d.PathInContainer, Access: d.CgroupPermissions})
-	}
-	return out
-}
-
-// limitSwap sets Docker's default if there is a limit of memory but none of swap space: as much
-// swap as memory.
-func limitSwap(r *container.Resources) {
-	if platform.OS == "linux" && r.Memory > 0 && r.MemorySwap == 0 {
-		r.MemorySwap = 2 * r.Memory
-	}
-}
-
-// updatedResources returns the limits of a container after a change. Zero values in change keep
-// what there is. The texts of errors are Docker's.
-func updatedResources(r, change container.Resources) (container.Resources, error) {
-	switch {
-	case change.NanoCPUs > 0 && r.CPUPeriod > 0:
-		return r, fault.Invalid("Conflicting options: Nano CPUs cannot be updated as CPU Period has already been set")
-	case change.NanoCPUs > 0 && r.CPUQuota > 0:
-		return r, fault.Invalid("Conflicting options: Nano CPUs cannot be updated as CPU Quota has already been set")
-	case change.CPUPeriod > 0 && r.NanoCPUs > 0:
-		return r, fault.Invalid("Conflicting options: CPU Period cannot be updated as NanoCPUs has already been set")
-	case change.CPUQuota > 0 && r.NanoCPUs > 0:
-		return r, fault.Invalid("Conflicting options: CPU Quota cannot be updated as NanoCPUs has already been set")
-	case change.MemorySwap == 0 && r.MemorySwap > 0 && change.Memory > r.MemorySwap:
-		return r, fault.Invalid("Memory limit should be smaller than already set memoryswap limit, update the memoryswap at the same time")
-	}
-	r.BlkioWeight = cmp.Or(change.BlkioWeight, r.BlkioWeight)
-	r.CPUShares = cmp.Or(change.CPUShares, r.CPUShares)
-	r.NanoCPUs = cmp.Or(change.NanoCPUs, r.NanoCPUs)
-	r.CPUPeriod = cmp.Or(change.CPUPeriod, r.CPUPeriod)
-	r.CPUQuota = cmp.Or(change.CPUQuota, r.CPUQuota)
-	r.CPURealtimePeriod = cmp.Or(change.CPURealtimePeriod, r.CPURealtimePeriod)
-	r.CPURealtimeRuntime = cmp.Or(change.CPURealtimeRuntime, r.CPURealtimeRuntime)
-	r.CpusetCpus = cmp.Or(change.CpusetCpus, r.CpusetCpus)
-	r.CpusetMems = cmp.Or(change.CpusetMems, r.CpusetMems)
-	r.Memory = cmp.Or(change.Memory, r.Memory)
-	r.MemorySwap = cmp.Or(change.MemorySwap, r.MemorySwap)
-	r.MemoryReservation = cmp.Or(change.MemoryReservation, r.MemoryReservation)
-	r.PidsLimit = cmp.Or(change.PidsLimit, r.PidsLimit)
-	limitSwap(&r)
-	if r.MemorySwap > 0 && r.Memory == 0 {
-		return r, fault.Invalid("You should always set the Memory limit when using Memoryswap limit, see usage")
-	}
-	if r.MemoryReservation > r.Memory && r.Memory > 0 {
-		return r, fault.Invalid("Minimum memory limit can not be less than memory reservation limit, see usage")
-	}
-	return r, nil
-}
 
 // UpdateResources changes the limits of a container, at once if it is running. Zero values keep
 // what there is.
@@ -115,10 +30,10 @@ func (a *containerAPI) UpdateResources(ctx context.Context, ref string, change c
 	defer c.release()
 	rec := c.record()
 	host := *rec.HostConfig // snapshots refer to the old one
-	if host.Resources, err = updatedResources(host.Resources, change); err != nil {
+	if host.Resources, err = spec.UpdatedResources(host.Resources, change); err != nil {
 		return fault.Conflict("Cannot update container %s: %v", c.id, err)
 	}
-	if l := limits(host.Resources); rec.State.Live() && !reflect.DeepEqual(l, limits(rec.HostConfig.Resources)) {
+	if l := spec.Limits(host.Resources); rec.State.Live() && !reflect.DeepEqual(l, spec.Limits(rec.HostConfig.Resources)) {
 		if err := a.runtime.Update(ctx, rec.RuntimeID(), l); err != nil {
 			return err
 		}
@@ -152,4 +67,73 @@ func (a *containerAPI) Stats(ctx context.Context, ref string) (container.StatsRe
 		s.Networks = nil // the counters of the host
 	}
 	return s, nil
+}
+
+// updateLimits applies the limits of a task's spec, which may change while the task runs. A task that cannot get
+// them keeps the old ones and says so in its status. The leader then replaces it in a rollout.
+func (e *taskExecutor) updateLimits(ctx context.Context, c *Container, t *api.Task) {
+	rec := c.record()
+	if !rec.State.Live() && rec.State != Created || rec.Phase.Stops() {
+		return
+	}
+	host := *rec.HostConfig // snapshots refer to the old one
+	spec.SetTaskLimits(&host.Resources, t)
+	if reflect.DeepEqual(host.Resources, rec.HostConfig.Resources) {
+		if rec.LimitsRefused != "" {
+			c.change(func(r *Record) { r.LimitsRefused = "" })
+		}
+		return
+	}
+	if rec.State == Created { // it starts with them
+		e.records.updateAsync(c, func(r *Record) { r.HostConfig = &host })
+		return
+	}
+	err := e.checkUsage(ctx, rec, host.Resources)
+	if err == nil {
+		err = e.runtime.Update(ctx, rec.RuntimeID(), spec.ChangedLimits(rec.HostConfig.Resources, host.Resources))
+	}
+	log := e.log.with(rec)
+	if err != nil {
+		if ctx.Err() == nil { // otherwise the next daemon tries again
+			log.Warn("cannot change the limits of a running task", "err", err)
+			c.change(func(r *Record) { r.LimitsRefused = condition.TextLimitsRefused + err.Error() })
+		}
+		return
+	}
+	log.Info("limits of task changed", "memory_bytes", host.Memory, "cpus", fmt.Sprint(float64(host.NanoCPUs)/1e9))
+	if err := e.records.update(c, func(r *Record) { r.HostConfig, r.LimitsRefused = &host, "" }); err != nil {
+		log.Warn("cannot save container record", "err", err)
+	}
+}
+
+// maxUsagePercent is how much of a lower limit a running task may use. All tasks of a service get a limit at
+// the same time, so each needs room to grow.
+const maxUsagePercent = 80
+
+// checkUsage returns an error if a task uses too much for a lower limit. cgroup v2 and rctl would kill it.
+func (e *taskExecutor) checkUsage(ctx context.Context, rec Record, to container.Resources) error {
+	old, next := spec.Limits(rec.HostConfig.Resources), spec.Limits(to)
+	lower := func(from, to int64) bool { return to > 0 && (from <= 0 || to < from) }
+	lessMemory, fewerPids := lower(old.MemoryBytes, next.MemoryBytes), lower(old.Pids, next.Pids)
+	if !lessMemory && !fewerPids {
+		return nil
+	}
+	s, err := e.runtime.Usage(ctx, rec.RuntimeID())
+	if cerrdefs.IsNotImplemented(err) { // such a system enforces no limits either
+		return nil
+	}
+	if err != nil {
+		return fmt.Errorf("measure the task's usage: %w", err)
+	}
+	exceeds := func(used uint64, limit int64) bool { return float64(used) > float64(limit)*maxUsagePercent/100 }
+	// As in `docker stats`, cached files that are not in use do not count. The first name is that of cgroup v1.
+	m := s.MemoryStats
+	memory := m.Usage - min(m.Usage, cmp.Or(m.Stats["total_inactive_file"], m.Stats["inactive_file"]))
+	switch {
+	case lessMemory && exceeds(memory, next.MemoryBytes):
+		return fmt.Errorf("the task uses %s of memory, over %d%% of %s", units.BytesSize(float64(memory)), maxUsagePercent, units.BytesSize(float64(next.MemoryBytes)))
+	case fewerPids && exceeds(s.PidsStats.Current, next.Pids):
+		return fmt.Errorf("the task has %d processes, over %d%% of %d", s.PidsStats.Current, maxUsagePercent, next.Pids)
+	}
+	return nil
 }

@@ -3,12 +3,20 @@
 package executor
 
 import (
+	"cmp"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
 	"time"
 
 	"github.com/docker/docker/api/types/container"
 
+	"satld/executor/internal/spec"
 	"satld/healthcheck"
 	"satld/internal/condition"
+	"satld/jail/logfile"
 	"satld/network"
 	"satld/swarmspec"
 	"satld/traffic/redirect"
@@ -142,4 +150,61 @@ func shownConfig(r Record) *container.Config {
 		config.Healthcheck = s.Shown(r.Config.Healthcheck)
 	}
 	return &config
+}
+
+// jsonLogPath returns the file in dir with a container's output in the format of Docker's json-file, or "" if it
+// has none. The name is Docker's, because log shippers take the ID from it.
+func (s Snapshot) jsonLogPath(dir string) string {
+	if dir == "" || s.Started.IsZero() || s.HostConfig == nil || cmp.Or(s.HostConfig.LogConfig.Type, "json-file") != "json-file" {
+		return ""
+	}
+	return filepath.Join(dir, s.ID, s.ID+"-json.log")
+}
+
+// LogRotation returns the size in bytes at which a file of the container's log is full, and how many are kept.
+func (s Snapshot) LogRotation() (maxSize int64, maxFiles int, err error) {
+	l, err := spec.ReadLogConfig(s.HostConfig.LogConfig)
+	return cmp.Or(l.MaxSize, logfile.DefaultMaxSize), cmp.Or(l.MaxFiles, logfile.DefaultMaxFiles), err
+}
+
+// LogAttributes returns what `logs --details` shows before each line: the tag, and the labels and
+// environment variables that the log options select.
+func (s Snapshot) LogAttributes() map[string]string {
+	shown := make(map[string]string)
+	if s.HostConfig == nil || s.Config == nil || s.HostConfig.LogConfig.Type == "local" {
+		return shown
+	}
+	env := make(map[string]string)
+	for _, kv := range s.Config.Env {
+		if name, value, set := strings.Cut(kv, "="); set {
+			env[name] = value
+		}
+	}
+	selectAttributes(shown, s.HostConfig.LogConfig, "labels", s.Config.Labels)
+	selectAttributes(shown, s.HostConfig.LogConfig, "env", env)
+	if s.HostConfig.LogConfig.Config["tag"] != "" {
+		r := Record{ID: s.ID, Name: s.Name, Image: s.Image, ImageID: s.ImageID, Args: s.Args, Config: s.Config, HostConfig: s.HostConfig}
+		if tag, err := spec.LogTag(r); err == nil && tag != "" {
+			shown["tag"] = tag
+		}
+	}
+	return shown
+}
+
+// selectAttributes copies what the options NAME and NAME-regex select.
+func selectAttributes(to map[string]string, l container.LogConfig, option string, from map[string]string) {
+	names := strings.Split(l.Config[option], ",")
+	pattern := l.Config[option+"-regex"]
+	re, err := regexp.Compile(pattern)
+	for name, value := range from {
+		if slices.Contains(names, name) || pattern != "" && err == nil && re.MatchString(name) {
+			to[name] = value
+		}
+	}
+}
+
+// LogReadable reports whether `logs` works with the log driver of a container.
+func LogReadable(l container.LogConfig) bool {
+	disabled, _ := strconv.ParseBool(l.Config["cache-disabled"])
+	return l.Type != "none" && (l.Type != "syslog" || !disabled)
 }

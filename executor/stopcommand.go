@@ -48,15 +48,6 @@ func StopCommand(c *container.Config) (argv []string, err error) {
 	return argv, nil
 }
 
-// StopTimeout returns a task's grace period as its container has it: in seconds, or -1 if it never ends.
-func StopTimeout(grace time.Duration) *int {
-	seconds := -1
-	if grace >= 0 {
-		seconds = int(grace.Round(time.Second) / time.Second)
-	}
-	return &seconds
-}
-
 // runStopCommand runs the stop command for at most limit, and reports its outcome.
 func (r *run) runStopCommand(limit time.Duration) {
 	defer close(r.commandEnded)

@@ -178,3 +178,7 @@ func (e *taskExecutor) Configure(ctx context.Context, node *api.Node) error {
 	}
 	return nil
 }
+
+// LogDrivers are the log drivers that satld has. They all keep the output in files of its own; see
+// docs/docker-differences.md.
+func LogDrivers() []string { return []string{"json-file", "local", "none", "syslog"} }

@@ -4,16 +4,13 @@ package executor
 
 import (
 	"context"
-	"errors"
 	"fmt"
-	"path"
-	"strconv"
 	"time"
 
-	"github.com/moby/swarmkit/v2/agent/exec"
 	"github.com/moby/swarmkit/v2/api"
 	"github.com/moby/swarmkit/v2/template"
 
+	"satld/executor/internal/spec"
 	storelimits "satld/internal/limits"
 	"satld/jail"
 )
@@ -21,34 +18,6 @@ import (
 // dependencyTimeout is how long a task waits for a missing secret or config after a manager
 // has sent the full set. After that, the secret or config is considered removed.
 const dependencyTimeout = 5 * time.Second
-
-// secretsDir contains the secrets without an absolute path, as in Docker.
-const secretsDir = "/run/secrets"
-
-// SecretPath returns the path of a secret in a container. name is the file name in the reference.
-func SecretPath(name string) string { return absolute(secretsDir, name) }
-
-// ConfigPath returns the path of a config in a container, as SecretPath does.
-func ConfigPath(name string) string { return absolute("/", name) }
-
-func absolute(dir, name string) string {
-	if path.IsAbs(name) {
-		return path.Clean(name)
-	}
-	return path.Join(dir, name)
-}
-
-// FileOwner parses the owner or group of a secret's or config's file: a number, or "" for 0.
-func FileOwner(id string) (int, error) {
-	if id == "" {
-		return 0, nil
-	}
-	n, err := strconv.ParseUint(id, 10, 31)
-	if err != nil {
-		return 0, fmt.Errorf("%q is not a numeric user or group ID", id)
-	}
-	return int(n), nil
-}
 
 // startWithFiles starts the task's container with its secrets and configs. Tasks with large
 // templates take turns, so that their output does not add up.
@@ -79,8 +48,8 @@ func (c *controller) startWithFiles(ctx context.Context, ctr *Container) error {
 
 // files returns the task's secrets and configs with their contents.
 func (c *controller) files(ctx context.Context) (files []jail.File, err error) {
-	err = c.awaitFiles(ctx, func(spec *api.ContainerSpec, given *taskDependencies) (err error) {
-		files, err = taskFiles(spec, template.NewTemplatedDependencyGetter(given, c.task(), c.executor.description()))
+	err = c.awaitFiles(ctx, func(s *api.ContainerSpec, given *taskDependencies) (err error) {
+		files, err = spec.TaskFiles(s, template.NewTemplatedDependencyGetter(given, c.task(), c.executor.description()))
 		return err
 	})
 	return files, err
@@ -119,49 +88,6 @@ func (c *controller) awaitFiles(ctx context.Context, use func(*api.ContainerSpec
 			return ctx.Err()
 		}
 	}
-}
-
-// taskFiles returns the files of a task, with their templates expanded. given must hold all
-// its secrets and configs.
-func taskFiles(spec *api.ContainerSpec, given exec.DependencyGetter) (files []jail.File, err error) {
-	for _, r := range spec.Secrets {
-		var f jail.File
-		s, err := given.Secrets().Get(r.SecretID)
-		if err == nil {
-			f, err = taskFile(SecretPath, r.GetFile(), s.Spec.Data)
-		}
-		if err != nil {
-			return nil, fmt.Errorf("secret %s: %w", r.SecretName, err)
-		}
-		files = append(files, f)
-	}
-	for _, r := range spec.Configs {
-		var f jail.File
-		s, err := given.Configs().Get(r.ConfigID)
-		if err == nil {
-			f, err = taskFile(ConfigPath, r.GetFile(), s.Spec.Data)
-		}
-		if err != nil {
-			return nil, fmt.Errorf("config %s: %w", r.ConfigName, err)
-		}
-		files = append(files, f)
-	}
-	return files, nil
-}
-
-func taskFile(place func(name string) string, f *api.FileTarget, data []byte) (jail.File, error) {
-	if f == nil {
-		return jail.File{}, errors.New("only files are supported as its target")
-	}
-	uid, err := FileOwner(f.UID)
-	if err != nil {
-		return jail.File{}, err
-	}
-	gid, err := FileOwner(f.GID)
-	if err != nil {
-		return jail.File{}, err
-	}
-	return jail.File{Target: place(f.Name), Data: data, Mode: f.Mode.Perm(), UID: uid, GID: gid}, nil
 }
 
 // firstMissing returns the first secret or config that a task lacks, or "".

@@ -10,18 +10,20 @@ import (
 	gogotypes "github.com/gogo/protobuf/types"
 	"github.com/moby/swarmkit/v2/api"
 	"github.com/moby/swarmkit/v2/manager/scheduler"
+
+	"satld/executor/internal/spec"
 )
 
 func TestTaskGetsTheOptionsOfRun(t *testing.T) {
 	task := hostTask(nil)
 	task.Endpoint = &api.Endpoint{Ports: []*api.PortConfig{{TargetPort: 80, PublishedPort: 8080, PublishMode: api.PublishModeHost}}}
-	spec := task.Spec.GetContainer()
-	spec.StopGracePeriod, spec.PidsLimit, spec.Hosts = gogotypes.DurationProto(-time.Millisecond), -2, []string{"host-gateway db"}
-	spec.Privileges = &api.Privileges{
+	given := task.Spec.GetContainer()
+	given.StopGracePeriod, given.PidsLimit, given.Hosts = gogotypes.DurationProto(-time.Millisecond), -2, []string{"host-gateway db"}
+	given.Privileges = &api.Privileges{
 		SELinuxContext: &api.Privileges_SELinuxContext{Disable: true},
 		Apparmor:       &api.Privileges_AppArmorOpts{Mode: api.Privileges_AppArmorOpts_DISABLED},
 	}
-	r, err := taskRecord(task, spec)
+	r, err := spec.TaskRecord(task, given)
 	if err != nil {
 		t.Fatal(err)
 	}

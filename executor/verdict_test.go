@@ -13,6 +13,7 @@ import (
 	"github.com/docker/docker/api/types/container"
 
 	"satld/executor/internal/record"
+	"satld/executor/internal/spec"
 	"satld/healthcheck"
 )
 
@@ -158,7 +159,7 @@ func TestHealthWithoutAMonitor(t *testing.T) {
 	b := newBench(t)
 	defer b.close()
 	task := webTask(everySecond(3))
-	probed, err := taskRecord(task, task.Spec.GetContainer())
+	probed, err := spec.TaskRecord(task, task.Spec.GetContainer())
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -11,7 +11,6 @@ import (
 	"path/filepath"
 	"slices"
 	"strconv"
-	"strings"
 
 	cerrdefs "github.com/containerd/errdefs"
 	dockerevents "github.com/docker/docker/api/types/events"
@@ -20,7 +19,6 @@ import (
 
 	"satld/internal/events"
 	"satld/internal/fault"
-	"satld/jail"
 	"satld/volume"
 )
 
@@ -319,21 +317,4 @@ func (v *containerVolumes) adopt(rec Record) {
 
 func (v *containerVolumes) publish(action dockerevents.Action, name string, attributes map[string]string) {
 	v.events.Publish(events.Volume(action, name, attributes))
-}
-
-// jailMounts returns the container's mounts for the runtime, parents first.
-func jailMounts(r Record) []jail.Mount {
-	var out []jail.Mount
-	for _, m := range r.Mounts {
-		out = append(out, m.JailMount())
-	}
-	for target, options := range r.HostConfig.Tmpfs {
-		m := jail.Mount{Type: "tmpfs", Source: "tmpfs", Target: target}
-		if options != "" {
-			m.Options = strings.Split(options, ",")
-		}
-		out = append(out, m)
-	}
-	slices.SortStableFunc(out, func(a, b jail.Mount) int { return strings.Count(a.Target, "/") - strings.Count(b.Target, "/") })
-	return out
 }

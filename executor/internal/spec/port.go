@@ -1,19 +1,14 @@
 // SPDX-License-Identifier: BSD-2-Clause
 
-package executor
+package spec
 
 import (
 	"cmp"
-	"context"
 	"errors"
 	"fmt"
-	"io"
 	"maps"
-	"net"
 	"net/netip"
-	"runtime"
 	"slices"
-	"strconv"
 	"strings"
 	"syscall"
 
@@ -23,51 +18,9 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 
 	"satld/internal/fault"
-	"satld/internal/platform"
 	"satld/swarmspec"
 	"satld/traffic/redirect"
 )
-
-// CheckHostPort returns an error if a process of this host listens on the port, or the host
-// does not have the address (EADDRNOTAVAIL). It tries to listen there itself. An empty host
-// means all addresses, including IPv6. It returns nil if it cannot test the port (no
-// permission, sctp).
-func CheckHostPort(proto, host string, port uint32) error {
-	network := proto
-	if strings.Contains(host, ":") {
-		network += "6"
-	} else if host != "" {
-		network += "4"
-	}
-	addr := net.JoinHostPort(host, strconv.FormatUint(uint64(port), 10))
-	var l io.Closer
-	var err error
-	switch proto {
-	case "tcp":
-		l, err = net.Listen(network, addr)
-	case "udp":
-		var lc net.ListenConfig
-		if port == 53 && runtime.GOOS == "freebsd" {
-			lc.Control = reuseAddr // our DNS on the gateways does not count
-		}
-		l, err = lc.ListenPacket(context.Background(), network, addr)
-	default:
-		return nil
-	}
-	if err == nil {
-		return l.Close()
-	}
-	if errors.Is(err, syscall.EADDRINUSE) || errors.Is(err, syscall.EADDRNOTAVAIL) {
-		return err
-	}
-	return nil
-}
-
-// reuseAddr lets a socket on FreeBSD bind all addresses beside those that have bound single ones.
-func reuseAddr(_, _ string, c syscall.RawConn) (err error) {
-	closed := c.Control(func(fd uintptr) { err = syscall.SetsockoptInt(int(fd), syscall.SOL_SOCKET, syscall.SO_REUSEADDR, 1) })
-	return errors.Join(closed, err)
-}
 
 // taskPorts returns the published ports that the cluster has allocated to a task.
 func taskPorts(t *api.Task) []redirect.Port {
@@ -98,8 +51,8 @@ type portRequest struct {
 	last uint16 // of a range that starts with Published, from which one port is taken; or 0
 }
 
-// requestedPorts returns the port bindings that `run` asks for.
-func requestedPorts(cfg *container.Config, host *container.HostConfig) ([]portRequest, error) {
+// RequestedPorts returns the port bindings that `run` asks for.
+func RequestedPorts(cfg *container.Config, host *container.HostConfig) ([]portRequest, error) {
 	requested := nat.PortMap{}
 	maps.Copy(requested, host.PortBindings)
 	if host.PublishAllPorts {
@@ -147,22 +100,10 @@ func hostIP(text string) (netip.Addr, error) {
 	return ip.Unmap(), err
 }
 
-// checkHostPort is CheckHostPort for all addresses on which a container is to publish a port.
-func checkHostPort(p redirect.Port) error {
-	var errs []error
-	for _, k := range p.Keys() {
-		if k.IPv6() && !p.HostIP.IsValid() && !platform.IPv6() {
-			continue
-		}
-		errs = append(errs, CheckHostPort(k.Proto, k.HostIP.String(), uint32(k.Published)))
-	}
-	return errors.Join(errs...)
-}
-
-// allocatePorts returns the requested bindings, with a free port picked for each that names
+// AllocatePorts returns the requested bindings, with a free port picked for each that names
 // none or a range. taken holds the bindings of other containers. check returns an error if the host
 // itself uses a port, as CheckHostPort does.
-func allocatePorts(requested []portRequest, taken []redirect.Port, check func(redirect.Port) error) ([]redirect.Port, error) {
+func AllocatePorts(requested []portRequest, taken []redirect.Port, check func(redirect.Port) error) ([]redirect.Port, error) {
 	var out []redirect.Port
 	for _, r := range requested {
 		p, taken := r.Port, append(slices.Clip(taken), out...)

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: BSD-2-Clause
 
-package executor
+package spec
 
 import (
 	"cmp"
@@ -11,14 +11,16 @@ import (
 
 	"github.com/docker/docker/api/types/strslice"
 
+	"satld/executor/internal/record"
+	"satld/healthcheck"
 	"satld/image"
 	"satld/internal/fault"
 )
 
-// fillFrom fills in what the container's configuration does not set from the image: command,
+// FillFrom fills in what the container's configuration does not set from the image: command,
 // environment, working directory, user, stop signal, volumes and labels. It ignores the image's
 // HEALTHCHECK, which has rules of its own: see inheritHealthcheck.
-func fillFrom(r *Record, img image.Image) error {
+func FillFrom(r *record.Record, img image.Image) error {
 	r.ImageID, r.OS = img.ID, img.Config.OS
 	c, from := r.Config, img.Config.Config
 	if len(c.Entrypoint) == 0 {
@@ -80,7 +82,7 @@ func mergeEnv(base, over []string) []string {
 			out = append(out, kv)
 		}
 	}
-	if !hasEnv(out, "PATH") {
+	if !HasEnv(out, "PATH") {
 		out = append([]string{"PATH=" + DefaultPath}, out...)
 	}
 	return out
@@ -89,4 +91,24 @@ func mergeEnv(base, over []string) []string {
 // setVariables returns the variables of env that have a value, which may be empty.
 func setVariables(env []string) []string {
 	return slices.DeleteFunc(slices.Clone(env), func(kv string) bool { return !strings.Contains(kv, "=") })
+}
+
+// SetHealthcheck completes the healthcheck of a container of `run` from its image, and checks it. It
+// returns warnings. Rules: docs/health.md, "Containers of docker run".
+func SetHealthcheck(r *record.Record, img image.Image) (warnings []string, err error) {
+	ports, err := RequestedPorts(r.Config, r.HostConfig)
+	if err != nil {
+		return nil, err
+	}
+	if len(ports) > 0 {
+		r.ProbePort = ports[0].Target
+	}
+	p, err := r.InheritHealthcheck(img)
+	if err != nil {
+		return nil, err
+	}
+	if policy := r.Policy(); p.Probed && p.Settings.Action == healthcheck.Replace && policy.IsNone() {
+		return nil, fault.Invalid("label satl.health.action=replace needs a restart policy, such as --restart always, which starts the container again")
+	}
+	return p.Warnings, nil
 }

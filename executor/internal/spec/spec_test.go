@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: BSD-2-Clause
 
-package executor
+package spec
 
 import (
 	"slices"
@@ -10,6 +10,7 @@ import (
 	"github.com/docker/docker/api/types/mount"
 
 	"satld/executor/internal/mounts"
+	"satld/executor/internal/record"
 )
 
 // A mount comes before those inside it.
@@ -21,8 +22,8 @@ func TestMountsInOrder(t *testing.T) {
 		},
 		Tmpfs: map[string]string{"/data/sub/run": "size=1m,exec"},
 	}
-	r := Record{HostConfig: h, Mounts: mounts.Recorded(h)}
-	got := jailMounts(r)
+	r := record.Record{HostConfig: h, Mounts: mounts.Recorded(h)}
+	got := Mounts(r)
 	if len(got) != 3 || got[0].Target != "/data" || !slices.Equal(got[0].Options, []string{"size=1048576", "mode=1700", "exec"}) ||
 		got[1].Target != "/data/sub" || !slices.Equal(got[2].Options, []string{"size=1m", "exec"}) {
 		t.Errorf("mounts = %+v", got)

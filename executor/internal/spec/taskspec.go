@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: BSD-2-Clause
 
-package executor
+package spec
 
 import (
 	"cmp"
@@ -8,6 +8,8 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"path"
+	"strconv"
 	"strings"
 	"time"
 
@@ -15,36 +17,32 @@ import (
 	"github.com/docker/docker/api/types/mount"
 	"github.com/docker/docker/api/types/strslice"
 	"github.com/docker/go-connections/nat"
+	"github.com/moby/swarmkit/v2/agent/exec"
 	"github.com/moby/swarmkit/v2/api"
 	"github.com/moby/swarmkit/v2/api/naming"
 
+	"satld/executor/internal/record"
 	"satld/healthcheck"
-	"satld/internal/platform"
+	"satld/jail"
 	"satld/jail/seccomp"
 	"satld/network"
 	"satld/swarmspec"
 	"satld/traffic/redirect"
 )
 
-// nameJailsByTask lets jexec(8) and jls(8) find a task by its ID.
-var nameJailsByTask = platform.OS == "freebsd"
-
-// taskRecord returns the record of a task's new container, or an error if this node does not
+// TaskRecord returns the record of a task's new container, or an error if this node does not
 // support its spec. spec is the task's container spec with its templates expanded.
-func taskRecord(t *api.Task, spec *api.ContainerSpec) (Record, error) {
+func TaskRecord(t *api.Task, spec *api.ContainerSpec) (record.Record, error) {
 	if err := checkSupported(spec); err != nil {
-		return Record{}, err
+		return record.Record{}, err
 	}
-	r := Record{
+	r := record.Record{
 		ID: swarmspec.ContainerID(t.ID), Name: naming.Task(t), Image: spec.Image, Created: time.Now(),
 		TaskID: t.ID, ServiceID: t.ServiceID, ServiceName: t.ServiceAnnotations.Name, NodeID: t.NodeID, Slot: t.Slot,
 		Ports: taskPorts(t), ProbePort: healthcheck.SpecOf(t).TargetPort,
 	}
-	if nameJailsByTask {
-		r.Jail = t.ID
-	}
 	if err := r.SetServiceLabels(t.ServiceAnnotations.Labels); err != nil {
-		return Record{}, err
+		return record.Record{}, err
 	}
 	setNetworks(&r, t)
 	if r.Host {
@@ -117,7 +115,7 @@ func taskHostConfig(t *api.Task, spec *api.ContainerSpec) *container.HostConfig 
 	if l := cmp.Or(t.Spec.LogDriver, t.LogDriver); l != nil {
 		h.LogConfig = container.LogConfig{Type: l.Name, Config: l.Options}
 	}
-	setTaskLimits(&h.Resources, t)
+	SetTaskLimits(&h.Resources, t)
 	for _, m := range spec.Mounts {
 		h.Mounts = append(h.Mounts, taskMount(m))
 	}
@@ -176,7 +174,7 @@ func exposedPorts(ports []redirect.Port) nat.PortSet {
 
 // setNetworks applies the networks of a task. A task that publishes ports is also in the
 // ingress network. A task without networks of its own is in the default network.
-func setNetworks(r *Record, t *api.Task) {
+func setNetworks(r *record.Record, t *api.Task) {
 	own := false
 	for _, a := range t.Networks {
 		if a.Network == nil {
@@ -187,7 +185,7 @@ func setNetworks(r *Record, t *api.Task) {
 			continue
 		}
 		own = own || !a.Network.Spec.Ingress
-		e := Endpoint{NetworkID: a.Network.ID, Aliases: a.Aliases, Ingress: a.Network.Spec.Ingress}
+		e := record.Endpoint{NetworkID: a.Network.ID, Aliases: a.Aliases, Ingress: a.Network.Spec.Ingress}
 		if p, ok := swarmspec.AttachmentAddr(a); ok && swarmspec.IsOverlay(a.Network) {
 			e.Addr = p.Addr()
 		}
@@ -196,7 +194,7 @@ func setNetworks(r *Record, t *api.Task) {
 	if r.Host {
 		r.Endpoints = nil
 	} else if !own {
-		r.Endpoints = append([]Endpoint{{NetworkID: network.DefaultID}}, r.Endpoints...)
+		r.Endpoints = append([]record.Endpoint{{NetworkID: network.DefaultID}}, r.Endpoints...)
 	}
 }
 
@@ -234,4 +232,84 @@ func MountConsistency(m api.Mount) mount.Consistency {
 		return ""
 	}
 	return mount.Consistency(strings.ToLower(m.Consistency.String()))
+}
+
+// StopTimeout returns a task's grace period as its container has it: in seconds, or -1 if it never ends.
+func StopTimeout(grace time.Duration) *int {
+	seconds := -1
+	if grace >= 0 {
+		seconds = int(grace.Round(time.Second) / time.Second)
+	}
+	return &seconds
+}
+
+// secretsDir contains the secrets without an absolute path, as in Docker.
+const secretsDir = "/run/secrets"
+
+// SecretPath returns the path of a secret in a container. name is the file name in the reference.
+func SecretPath(name string) string { return absolute(secretsDir, name) }
+
+// ConfigPath returns the path of a config in a container, as SecretPath does.
+func ConfigPath(name string) string { return absolute("/", name) }
+
+func absolute(dir, name string) string {
+	if path.IsAbs(name) {
+		return path.Clean(name)
+	}
+	return path.Join(dir, name)
+}
+
+// FileOwner parses the owner or group of a secret's or config's file: a number, or "" for 0.
+func FileOwner(id string) (int, error) {
+	if id == "" {
+		return 0, nil
+	}
+	n, err := strconv.ParseUint(id, 10, 31)
+	if err != nil {
+		return 0, fmt.Errorf("%q is not a numeric user or group ID", id)
+	}
+	return int(n), nil
+}
+
+// TaskFiles returns the files of a task, with their templates expanded. given must hold all
+// its secrets and configs.
+func TaskFiles(spec *api.ContainerSpec, given exec.DependencyGetter) (files []jail.File, err error) {
+	for _, r := range spec.Secrets {
+		var f jail.File
+		s, err := given.Secrets().Get(r.SecretID)
+		if err == nil {
+			f, err = taskFile(SecretPath, r.GetFile(), s.Spec.Data)
+		}
+		if err != nil {
+			return nil, fmt.Errorf("secret %s: %w", r.SecretName, err)
+		}
+		files = append(files, f)
+	}
+	for _, r := range spec.Configs {
+		var f jail.File
+		s, err := given.Configs().Get(r.ConfigID)
+		if err == nil {
+			f, err = taskFile(ConfigPath, r.GetFile(), s.Spec.Data)
+		}
+		if err != nil {
+			return nil, fmt.Errorf("config %s: %w", r.ConfigName, err)
+		}
+		files = append(files, f)
+	}
+	return files, nil
+}
+
+func taskFile(place func(name string) string, f *api.FileTarget, data []byte) (jail.File, error) {
+	if f == nil {
+		return jail.File{}, errors.New("only files are supported as its target")
+	}
+	uid, err := FileOwner(f.UID)
+	if err != nil {
+		return jail.File{}, err
+	}
+	gid, err := FileOwner(f.GID)
+	if err != nil {
+		return jail.File{}, err
+	}
+	return jail.File{Target: place(f.Name), Data: data, Mode: f.Mode.Perm(), UID: uid, GID: gid}, nil
 }
