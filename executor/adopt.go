@@ -16,6 +16,7 @@ import (
 	"github.com/docker/docker/api/types/container"
 
 	"satld/executor/internal/record"
+	"satld/executor/internal/spec"
 	"satld/internal/loop"
 	"satld/internal/unreadable"
 )
@@ -57,7 +58,7 @@ func (a *adoption) run(ctx context.Context) error {
 		return err
 	}
 	for _, id := range existing {
-		first, _, _ := strings.Cut(id, "-") // see Record.runtimeID
+		first, _, _ := strings.Cut(id, "-") // see Record.RuntimeID
 		c, known := a.registry.byID(names[first])
 		switch {
 		case runs[id] || slices.Contains(strays, id):
@@ -178,7 +179,7 @@ func (a *adoption) adoptRunning(ctx context.Context, c *Container) {
 
 // resume supervises a running container again.
 func (a *adoption) resume(ctx context.Context, c *Container, pid int, at time.Time) {
-	if err := a.supervisor.specs.dns.open(ctx, c.record(), pid, ""); err != nil {
+	if err := a.supervisor.specs.dns.Open(ctx, c.record(), pid, ""); err != nil {
 		a.log.with(c.record()).Warn("adopted container has no DNS; retrying", "err", err)
 	}
 	if rec := c.record(); len(a.networks.Attachments(rec.RuntimeID())) > 0 {
@@ -226,4 +227,21 @@ func (a *adoption) purgeStray(ctx context.Context, id string) {
 		ID: id, Name: record.ShortID(id), Created: time.Now(), State: Dead,
 		Config: &container.Config{}, HostConfig: &container.HostConfig{},
 	}))
+}
+
+// renewSockets gives the running containers of an earlier daemon the socket of this one.
+func (a *adoption) renewSockets() {
+	for _, c := range a.registry.all() {
+		c.mu.Lock()
+		rec, pid := c.rec, c.pid
+		c.mu.Unlock()
+		if !rec.State.Live() || pid == 0 {
+			continue
+		}
+		for _, m := range spec.Mounts(rec) {
+			if err := a.specs.socket.Renew(pid, rec.Root, m); err != nil {
+				a.log.with(rec).Error("container lost the API socket until it restarts", "path", m.Target, "err", err)
+			}
+		}
+	}
 }

@@ -57,7 +57,7 @@ func TestBackend(t *testing.T) {
 	}
 }
 
-// TestTrafficStatus covers Record.condition: which containers get traffic,
+// TestTrafficStatus covers Record.Condition: which containers get traffic,
 // which may get it when the service fails open, and the reasons.
 func TestTrafficStatus(t *testing.T) {
 	b := newBench(t)

@@ -46,7 +46,7 @@ func (a *containerAPI) Commit(ctx context.Context, ref string, req CommitRequest
 		return "", err
 	}
 	if img, err := a.images.Get(rec.ImageID); err == nil {
-		if !spec.HasEnv(img.Config.Config.Env, "PATH") { // mergeEnv adds it to each container
+		if !spec.HasEnv(img.Config.Config.Env, "PATH") { // spec.FillFrom adds it to each container
 			own.Env = slices.DeleteFunc(own.Env, func(kv string) bool { return kv == "PATH="+DefaultPath })
 		}
 		own = mergeConfig(own, img.Config.Config) // for what a container does not take over

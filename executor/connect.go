@@ -10,6 +10,7 @@ import (
 	cerrdefs "github.com/containerd/errdefs"
 	dockerevents "github.com/docker/docker/api/types/events"
 
+	"satld/executor/internal/files"
 	"satld/executor/internal/record"
 	"satld/internal/fault"
 	"satld/network"
@@ -116,7 +117,7 @@ func (a *containerAPI) rewire(ctx context.Context, c *Container, change func(Rec
 	if err := change(rec); err != nil {
 		return err
 	}
-	if err := a.specs.updateFiles(rec, before); err != nil {
+	if err := files.Update(a.specs.dir, a.specs.dns, rec, before, a.networks.Attachments(rec.RuntimeID())); err != nil {
 		return err
 	}
 	a.backends.update(context.WithoutCancel(ctx), c)

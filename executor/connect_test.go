@@ -115,24 +115,6 @@ func TestSharedNetwork(t *testing.T) {
 	}
 }
 
-func TestHostNames(t *testing.T) {
-	for _, c := range []struct{ host, domain, want string }{ // case clients-6
-		{"a.ex.org", "", "a.ex.org a"}, {"a", "ex.org", "a.ex.org a"}, {"a", "", "a"}, {"", "", "0123456789ab"},
-	} {
-		r := Record{ID: "0123456789abcdef", Config: &container.Config{Hostname: c.host, Domainname: c.domain}}
-		if got := hostNames(r); got != c.want {
-			t.Errorf("%+v: %q", c, got)
-		}
-	}
-}
-
-func TestReplaceLines(t *testing.T) {
-	text := "1.1.1.1\town\n10.0.0.2\ta\n10.0.0.3\ta\n2.2.2.2\tadded"
-	if got, want := replaceLines(text, []string{"10.0.0.2\ta", "10.0.0.3\ta"}, []string{"10.0.0.3\ta", "10.0.0.4\ta"}), "1.1.1.1\town\n10.0.0.3\ta\n2.2.2.2\tadded\n10.0.0.4\ta\n"; got != want {
-		t.Errorf("got %q, want %q", got, want)
-	}
-}
-
 // The variables are those of Docker 20.10 for `--link lt:db`.
 func TestLinkVariables(t *testing.T) {
 	to := Record{

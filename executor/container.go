@@ -159,7 +159,7 @@ func (c *Container) advance(to State, change func(*Record)) error {
 	return nil
 }
 
-// enter moves the run to another phase: see Record.enter.
+// enter moves the run to another phase: see Record.Enter.
 func (c *Container) enter(next phase, reason string) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -15,6 +15,7 @@ import (
 	dockerevents "github.com/docker/docker/api/types/events"
 	"github.com/moby/sys/user"
 
+	"satld/executor/internal/files"
 	"satld/executor/internal/spec"
 	"satld/internal/fault"
 	"satld/internal/fstree"
@@ -157,7 +158,7 @@ func (f *containerFiles) use(ctx context.Context, ref, path string, do func(*Con
 
 // open returns the files of a container whose root is mounted at root. It mounts the volumes of
 // one that is not running. The caller calls release when it has closed the files.
-func (f *containerFiles) open(ctx context.Context, c *Container, root string) (files *fstree.Files, release func(), err error) {
+func (f *containerFiles) open(ctx context.Context, c *Container, root string) (opened *fstree.Files, release func(), err error) {
 	c.mu.Lock()
 	rec, pid := c.rec, c.pid
 	c.mu.Unlock()
@@ -169,17 +170,17 @@ func (f *containerFiles) open(ctx context.Context, c *Container, root string) (f
 	}
 	var dir *os.File
 	if rec.State.Live() && !f.jailFirst {
-		dir, err = openMountNamespace(pid, root)
+		dir, err = files.OpenMountNamespace(pid, root)
 	} else {
 		dir, err = os.Open(root)
 	}
 	if err == nil {
-		files, err = fstree.OpenFiles(dir, rec.HostConfig.ReadonlyRootfs, fileMounts(rec))
+		opened, err = fstree.OpenFiles(dir, rec.HostConfig.ReadonlyRootfs, fileMounts(rec))
 	}
 	if err != nil {
 		release()
 	}
-	return files, release, err
+	return opened, release, err
 }
 
 // fileMounts returns the mounts of a container. Those of a running one exist; for others, the

@@ -13,6 +13,7 @@ import (
 
 	"github.com/moby/swarmkit/v2/agent/exec"
 
+	"satld/executor/internal/files"
 	"satld/executor/internal/record"
 	"satld/healthcheck"
 	"satld/image"
@@ -84,7 +85,7 @@ type Config struct {
 	Events   *events.Log
 	Logger   *slog.Logger
 
-	write func(dir string, r Record) error // saveRecord by default; tests replace it
+	write func(dir string, r Record) error // record.Save by default; tests replace it
 }
 
 // Networks is the part of package network that this package uses.
@@ -130,7 +131,7 @@ func Open(ctx context.Context, cfg Config) (*Executor, error) {
 		e.bg.stop()
 		return nil, fmt.Errorf("take over containers: %w", err)
 	}
-	e.taskExecutor.specs.socket.renew(adoption.registry.all(), adoption.log)
+	adoption.renewSockets()
 	return e, nil
 }
 
@@ -149,8 +150,8 @@ func newExecutor(cfg Config) (*Executor, *adoption) {
 	reports := &reporter{dir: dir, runtime: cfg.Runtime, leader: cfg.Leader, probes: probes, bg: bg, log: log}
 	networkSetup := &networkSetup{networks: cfg.Networks, keeper: optional[addressKeeper](cfg.Networks), leader: cfg.Leader, registry: containers, records: records, bg: bg, log: log}
 	volumes := &containerVolumes{store: cfg.Volumes, lister: optional[volumeLister](cfg.Volumes), images: cfg.Images, leader: cfg.Leader, records: records, events: containerEvents, log: log}
-	dns := containerDNS{resolver: cfg.Resolver, jails: cfg.JailFirst}
-	specs := &specWriter{dir: dir, hostname: cfg.Hostname, networks: cfg.Networks, networkSetup: networkSetup, dns: dns, socket: apiSocket{path: cfg.APISocket, jails: cfg.JailFirst}}
+	dns := files.DNS{Resolver: cfg.Resolver, Jails: cfg.JailFirst}
+	specs := &specWriter{dir: dir, hostname: cfg.Hostname, networks: cfg.Networks, networkSetup: networkSetup, dns: dns, socket: files.APISocket{Path: cfg.APISocket, Jails: cfg.JailFirst}}
 	remover := &remover{
 		runtime: cfg.Runtime, jails: optional[jailRuntime](cfg.Runtime), images: cfg.Images, networks: cfg.Networks, dns: dns, jailFirst: cfg.JailFirst,
 		registry: containers, records: records, networkSetup: networkSetup, volumes: volumes, bg: bg, events: containerEvents, log: log,
@@ -160,17 +161,17 @@ func newExecutor(cfg Config) (*Executor, *adoption) {
 		registry: containers, records: records, backends: backends, probes: probes, reports: reports, specs: specs, networkSetup: networkSetup, remover: remover,
 		volumes: volumes, restarts: make(chan struct{}, restartsAtATime), bg: bg, events: containerEvents, log: log,
 	}
-	files := &containerFiles{
+	contents := &containerFiles{
 		images: cfg.Images, jailFirst: cfg.JailFirst, registry: containers, remover: remover,
 		volumes: volumes, bg: bg, events: containerEvents, log: log, uses: map[string]int{},
 	}
-	clients := &containerAPI{supervisor: supervisor, files: files, jsonLogDir: cfg.JSONLogDir}
+	clients := &containerAPI{supervisor: supervisor, files: contents, jsonLogDir: cfg.JSONLogDir}
 	snapshots := &volumeSnapshots{store: cfg.Volumes, runtime: cfg.Runtime, registry: containers, records: records, containers: clients, bg: bg, log: log}
 	tasks := &taskExecutor{
 		supervisor: supervisor, hostname: cfg.Hostname, version: cfg.Version, labels: cfg.Labels, filterProblem: cfg.FilterProblem,
 		source: newImageSource(cfg.Images, cfg.Leader, bg, log), operator: operator, containers: clients, dependencies: newDependencies(),
 	}
-	return &Executor{taskExecutor: tasks, containerAPI: clients, containerFiles: files, volumeSnapshots: snapshots, bg: bg}, &adoption{supervisor: supervisor, snapshots: snapshots}
+	return &Executor{taskExecutor: tasks, containerAPI: clients, containerFiles: contents, volumeSnapshots: snapshots, bg: bg}, &adoption{supervisor: supervisor, snapshots: snapshots}
 }
 
 // Warnings names the records of containers that cannot be read.

@@ -33,7 +33,7 @@ func (s *supervisor) handleExit(c *Container, id string, exit jail.Exit) {
 		c.setError(condition.TextMachineRestarted)
 	}
 	s.probes.stop(c)
-	s.remover.dns.close(id)
+	s.remover.dns.Close(id)
 	s.endTraffic(c, exit.At)
 	err := s.bg.abandonAfter(killTimeout, func(ctx context.Context) error { return s.runtime.Delete(ctx, id) })
 	if err != nil {

@@ -9,13 +9,9 @@ import (
 
 	"github.com/docker/docker/api/types/container"
 
-	"satld/network"
+	"satld/executor/internal/files"
 	"satld/test/testutil"
 )
-
-type noAttachments struct{ Networks }
-
-func (noAttachments) Attachments(string) []network.Attachment { return nil }
 
 // A container can set flags on its /etc/resolv.conf, which is a file in its directory.
 func TestFlagsOfResolvConf(t *testing.T) {
@@ -28,8 +24,7 @@ func TestFlagsOfResolvConf(t *testing.T) {
 		t.Fatal(err)
 	}
 	testutil.SetFileFlag(t, testutil.FileFlags()[0], path)
-	w := &specWriter{dir: dir, networks: noAttachments{}}
-	if _, err := w.writeFiles(Record{ID: "id", Config: &container.Config{}, HostConfig: &container.HostConfig{}}); err != nil { // for the next run
+	if err := files.Write(dir, files.DNS{}, Record{ID: "id", Config: &container.Config{}, HostConfig: &container.HostConfig{}}, nil); err != nil { // for the next run
 		t.Fatal(err)
 	}
 	testutil.SetFileFlag(t, testutil.FileFlags()[0], path)

@@ -11,7 +11,7 @@ import (
 // recordStore keeps the records of containers on disk.
 type recordStore struct {
 	dir   string
-	write func(dir string, r Record) error // saveRecord, except in tests
+	write func(dir string, r Record) error // record.Save, except in tests
 	bg    *background
 	log   logger
 }

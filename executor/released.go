@@ -10,6 +10,7 @@ import (
 	"github.com/docker/docker/api/types/mount"
 	"github.com/moby/swarmkit/v2/api"
 
+	"satld/executor/internal/files"
 	"satld/executor/internal/mounts"
 	"satld/executor/internal/record"
 	"satld/executor/internal/spec"
@@ -29,12 +30,14 @@ type (
 	Endpoint = record.Endpoint
 	// MountPoint is a mount of a container, as its creation resolved it.
 	MountPoint = mounts.MountPoint
+	// Resolver serves DNS inside containers. *resolver.Resolver implements it.
+	Resolver = files.Resolver
 
 	phase   = record.Phase
 	verdict = record.Verdict
 )
 
-// Constants of package record.
+// Constants of the packages record, spec and files.
 const (
 	Created    = record.Created
 	Running    = record.Running
@@ -46,10 +49,9 @@ const (
 
 	DefaultGrace   = record.DefaultGrace
 	PublishedDrain = record.PublishedDrain
+	DefaultPath    = spec.DefaultPath
+	HostGateway    = files.HostGateway
 )
-
-// DefaultPath is the PATH of a container if neither image nor spec sets it.
-const DefaultPath = spec.DefaultPath
 
 // SplitLink splits a link CONTAINER:ALIAS. Without an alias it is the container's name.
 func SplitLink(link string) (name, alias string) { return record.SplitLink(link) }
@@ -83,6 +85,9 @@ func CheckLogConfig(l container.LogConfig) error {
 	_, err := spec.ReadLogConfig(l)
 	return err
 }
+
+// PurgeAPISocket removes what a stopped daemon has created beside its socket for jails.
+func PurgeAPISocket(socket string) error { return files.PurgeAPISocket(socket) }
 
 // Node is the former name of Executor.
 //

@@ -14,6 +14,7 @@ import (
 
 	dockerevents "github.com/docker/docker/api/types/events"
 
+	"satld/executor/internal/files"
 	"satld/executor/internal/record"
 	"satld/internal/fault"
 	"satld/internal/fstree"
@@ -27,7 +28,7 @@ type remover struct {
 	jails        jailRuntime
 	images       Images
 	networks     Networks
-	dns          containerDNS
+	dns          files.DNS
 	jailFirst    bool
 	registry     *registry
 	records      *recordStore
@@ -69,7 +70,7 @@ func (r *remover) cleanUp(c *Container, id string) {
 // deleteJail removes a jail, however long it takes to die, and then its interfaces, which
 // return to the host when the jail is gone.
 func (r *remover) deleteJail(log *slog.Logger, id string) {
-	r.dns.close(id)
+	r.dns.Close(id)
 	r.bg.retry(log, "remove jail", func(ctx context.Context) error { return r.runtime.Delete(ctx, id) })
 	r.awaitJailGone(log, id)
 	r.bg.retry(log, "remove interfaces of the jail", func(ctx context.Context) error { return r.networks.Detach(ctx, id) })
@@ -90,7 +91,7 @@ func (r *remover) ifStopped(ctx context.Context, c *Container, id string, do fun
 
 // deleteRun removes the processes of a run, and then the interfaces that they used.
 func (r *remover) deleteRun(ctx context.Context, id string) error {
-	r.dns.close(id)
+	r.dns.Close(id)
 	if err := r.runtime.Delete(ctx, id); err != nil {
 		return err
 	}
@@ -169,7 +170,7 @@ func (r *remover) remove(ctx context.Context, c *Container) error {
 
 // endLastRun removes the processes of a run, and reports whether its jail is still dying.
 func (r *remover) endLastRun(ctx context.Context, id string) (bool, error) {
-	r.dns.close(id)
+	r.dns.Close(id)
 	if err := r.runtime.Delete(ctx, id); err != nil {
 		return false, err
 	}

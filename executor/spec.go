@@ -3,6 +3,7 @@
 package executor
 
 import (
+	"satld/executor/internal/files"
 	"satld/executor/internal/spec"
 	"satld/jail"
 )
@@ -13,31 +14,45 @@ type specWriter struct {
 	hostname     string // of this node
 	networks     Networks
 	networkSetup *networkSetup
-	socket       apiSocket
-	dns          containerDNS
+	socket       files.APISocket
+	dns          files.DNS
 }
 
 // runtimeSpec returns the container's spec for the runtime. It also writes the files that
 // every container gets, such as /etc/hosts.
 func (w *specWriter) runtimeSpec(r Record, root, netns string) (jail.Spec, error) {
 	s := spec.Jail(r, root, netns)
-	s.GetsResolver = w.dns.serves(r)
+	s.GetsResolver = w.dns.Serves(r)
 	links, err := w.networkSetup.linkEnv(r)
 	if err != nil {
 		return s, err
 	}
 	s.Env = append(links, s.Env...)
-	for _, a := range w.networks.Attachments(r.RuntimeID()) {
-		s.Address = a.Addr.Addr()
-		break
+	at := w.networks.Attachments(r.RuntimeID())
+	if len(at) > 0 {
+		s.Address = at[0].Addr.Addr()
 	}
 	if err := spec.SetLog(&s, r, w.hostname); err != nil {
 		return s, err
 	}
-	files, err := w.writeFiles(r)
+	owner, err := w.networkSetup.networkOwner(r)
+	of := r.ID
+	if owner != nil { // its files change when it is connected to other networks
+		of = owner.id
+	} else if err == nil {
+		err = files.Write(w.dir, w.dns, r, at)
+	}
 	if err != nil {
 		return s, err
 	}
-	s.Mounts = append(files, spec.Mounts(r)...)
-	return w.socket.share(s)
+	s.Mounts = append(files.Mounts(w.dir, r, of), spec.Mounts(r)...)
+	return w.socket.Share(s)
+}
+
+// setHostname gives a container in the host's network or UTS namespace the host's name, as Docker
+// does, unless it has one of its own.
+func (w *specWriter) setHostname(r *Record) {
+	if (r.Host || r.HostConfig.UTSMode.IsHost()) && r.Config.Hostname == "" {
+		r.Config.Hostname = w.hostname
+	}
 }

@@ -89,3 +89,20 @@ func TestParseSignal(t *testing.T) {
 		}
 	}
 }
+
+// As in Docker, a container in the host's network uses the host's name, unless it has its own.
+func TestHostnameInTheHostsNetwork(t *testing.T) {
+	w := &specWriter{hostname: "vm"}
+	r := Record{ID: "0123456789abcdef", Host: true, Config: &container.Config{}, HostConfig: &container.HostConfig{}}
+	for given, want := range map[string]string{"": "vm", "own": "own"} {
+		r.Config.Hostname = given
+		w.setHostname(&r)
+		if got := r.Hostname(); got != want || shownConfig(r).Hostname != want {
+			t.Errorf("with hostname %q the container is called %s, shown as %s", given, got, shownConfig(r).Hostname)
+		}
+	}
+	r.Config.Hostname, r.Host = "", false
+	if w.setHostname(&r); r.Hostname() != "0123456789ab" {
+		t.Errorf("a container with its own network is called %s", r.Hostname())
+	}
+}

@@ -213,7 +213,7 @@ func (s *supervisor) createInRuntime(ctx context.Context, rec Record, root, netn
 			return 0, fmt.Errorf("attach jail of container %s to its networks: %w", rec.Name, err)
 		}
 	}
-	return pid, s.specs.dns.open(ctx, rec, pid, netns)
+	return pid, s.specs.dns.Open(ctx, rec, pid, netns)
 }
 
 // undoStart undoes a failed start. What cannot be undone at once is retried in the background.

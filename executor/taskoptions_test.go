@@ -33,8 +33,8 @@ func TestTaskGetsTheOptionsOfRun(t *testing.T) {
 	if got, want := r.HostConfig.SecurityOpt, []string{"label=disable", "apparmor=unconfined"}; !slices.Equal(got, want) {
 		t.Errorf("security options %q, want %q", got, want)
 	}
-	if got, want := hostsLines(r, nil), []string{"127.0.0.1\tdb"}; !slices.Equal(got, want) {
-		t.Errorf("hosts %q, want %q", got, want)
+	if got, want := r.HostConfig.ExtraHosts, []string{"db:host-gateway"}; !r.Host || !slices.Equal(got, want) {
+		t.Errorf("hosts %q, want %q in the host's network", got, want)
 	}
 }
 

@@ -54,7 +54,7 @@ func Save(dir string, r Record) error {
 
 // LoadAll reads all records. strays are directories without one, left by an interrupted
 // creation or removal. damaged describes lost and damaged records; the daemon starts in spite
-// of them: see loadRecord.
+// of them: see Load.
 func LoadAll(dir string) (records []Record, strays []string, damaged, err error) {
 	entries, err := os.ReadDir(dir)
 	if errors.Is(err, fs.ErrNotExist) {

@@ -8,7 +8,7 @@ import (
 )
 
 // Phase is the progress of one run of a container. With the State and what operators have set,
-// it decides whether the container gets traffic: see Record.condition.
+// it decides whether the container gets traffic: see Record.Condition.
 type Phase int
 
 // The phases of a run. An ended run keeps its last phase.

@@ -22,7 +22,7 @@ func (r Record) Probing() healthcheck.Policy {
 	return p
 }
 
-// FixProbing makes probing return what it returns now, without resolving it again.
+// FixProbing makes Probing return what it returns now, without resolving it again.
 func (r *Record) FixProbing() { r.resolved = new(r.Probing()) }
 
 // Settings returns the settings of the container's first or only probe. ok is false if it has none.
@@ -31,6 +31,7 @@ func (r Record) Settings() (s healthcheck.Settings, ok bool) {
 	return p.Settings, p.Probed
 }
 
+// Probe resolves the healthcheck and labels again, and returns an error if they are invalid.
 func (r Record) Probe() (healthcheck.Policy, error) {
 	return healthcheck.Resolve(r.probeSpec())
 }

@@ -66,12 +66,12 @@ type Record struct {
 	Error     string
 	Restarts  int // by the restart policy since a client started it; of a task, the failures before it
 
-	// These are of the restart policy of a container of `run`: see planRestart.
+	// These are of the restart policy of a container of `run`: see PlanRestart.
 	ManuallyStopped bool          // by a client
 	RestartDelay    time.Duration // before the last restart
 	RestartAt       time.Time     // when the next one is due, in the state Restarting
 
-	// A client has sent this signal in this run: see endedBySignal.
+	// A client has sent this signal in this run: see EndedBySignal.
 	Signal   syscall.Signal `json:",omitzero"`
 	SignalAt time.Time      `json:",omitzero"`
 
@@ -109,7 +109,7 @@ type Record struct {
 	LimitsRefused string `json:"-"` // why the task keeps other limits than its spec has
 	Unreadable    error  `json:"-"` // why its file, or that of its process, cannot be read; the record is then not saved
 
-	resolved *healthcheck.Policy // what probing returns, which is fixed once the container exists
+	resolved *healthcheck.Policy // what Probing returns, which is fixed once the container exists
 }
 
 // RuntimeID returns the name of the container's run in the runtime and the networks. That is

@@ -25,7 +25,7 @@ func (r Record) MayEnd(sig syscall.Signal) bool {
 	return r.asksToStop(sig) || sig == syscall.SIGINT || sig == syscall.SIGQUIT
 }
 
-// NoteSignal records a signal for which mayEnd is true. A weaker one does not replace a request to stop.
+// NoteSignal records a signal for which MayEnd is true. A weaker one does not replace a request to stop.
 func (r *Record) NoteSignal(sig syscall.Signal, now time.Time) {
 	if r.asksToStop(sig) || !r.asksToStop(r.Signal) {
 		r.Signal, r.SignalAt = sig, now

@@ -19,7 +19,7 @@ import (
 
 // FillFrom fills in what the container's configuration does not set from the image: command,
 // environment, working directory, user, stop signal, volumes and labels. It ignores the image's
-// HEALTHCHECK, which has rules of its own: see inheritHealthcheck.
+// HEALTHCHECK, which has rules of its own: see InheritHealthcheck.
 func FillFrom(r *record.Record, img image.Image) error {
 	r.ImageID, r.OS = img.ID, img.Config.OS
 	c, from := r.Config, img.Config.Config

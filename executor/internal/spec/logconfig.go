@@ -50,6 +50,7 @@ type logSettings struct {
 	syslog   *syslog.Destination // without Tag and Hostname; nil for other drivers
 }
 
+// ReadLogConfig returns what the options of a log driver mean, or Docker's error for them.
 func ReadLogConfig(l container.LogConfig) (s logSettings, err error) {
 	switch l.Type {
 	case "":
@@ -168,18 +169,12 @@ type logInfo struct {
 	DaemonName          string
 }
 
-func (i logInfo) ID() string { return record.ShortID(i.ContainerID) }
-
-func (i logInfo) FullID() string { return i.ContainerID }
-
-func (i logInfo) Name() string { return strings.TrimPrefix(i.ContainerName, "/") }
-
-func (i logInfo) ImageID() string { return record.ShortID(i.ContainerImageID) }
-
+func (i logInfo) ID() string          { return record.ShortID(i.ContainerID) }
+func (i logInfo) FullID() string      { return i.ContainerID }
+func (i logInfo) Name() string        { return strings.TrimPrefix(i.ContainerName, "/") }
+func (i logInfo) ImageID() string     { return record.ShortID(i.ContainerImageID) }
 func (i logInfo) ImageFullID() string { return i.ContainerImageID }
-
-func (i logInfo) ImageName() string { return i.ContainerImageName }
-
+func (i logInfo) ImageName() string   { return i.ContainerImageName }
 func (i logInfo) Command() string {
 	return strings.Join(append([]string{i.ContainerEntrypoint}, i.ContainerArgs...), " ")
 }

@@ -48,7 +48,7 @@ func Jail(r record.Record, root, netns string) jail.Spec {
 const labelJail = "satl.jail."
 
 // jailParams returns the jail parameters among a container's labels:
-// satl.jail.allow.mlock=true sets allow.mlock. Images cannot set any: see fillFrom.
+// satl.jail.allow.mlock=true sets allow.mlock. Images cannot set any: see FillFrom.
 func jailParams(labels map[string]string) map[string]string {
 	params := make(map[string]string)
 	for label, value := range labels {
@@ -59,6 +59,7 @@ func jailParams(labels map[string]string) map[string]string {
 	return params
 }
 
+// HasEnv reports whether env sets a variable.
 func HasEnv(env []string, name string) bool {
 	return slices.ContainsFunc(env, func(kv string) bool { return strings.HasPrefix(kv, name+"=") })
 }

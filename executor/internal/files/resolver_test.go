@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: BSD-2-Clause
 
-package executor
+package files
 
 import (
 	"net/netip"
@@ -9,13 +9,14 @@ import (
 
 	"github.com/docker/docker/api/types/container"
 
+	"satld/executor/internal/record"
 	"satld/network"
 	"satld/traffic/resolver"
 )
 
 func TestResolvConf(t *testing.T) {
 	const host = "# text\nnameserver 127.0.0.53\ndomain old\nsearch corp lab\noptions edns0 ndots:5\n"
-	d := containerDNS{resolver: new(resolver.Resolver)}
+	d := DNS{Resolver: new(resolver.Resolver)}
 	for _, c := range []struct {
 		hostNetwork, byDefault, jail bool
 		dns, search, options         string
@@ -32,11 +33,11 @@ func TestResolvConf(t *testing.T) {
 		{hostNetwork: true, search: "a", want: "# text\nnameserver 127.0.0.53\nsearch a\noptions edns0 ndots:5\n"},
 		{hostNetwork: true, dns: "::1", options: "rotate", want: "nameserver ::1\nsearch corp lab\noptions rotate\n"},
 	} {
-		r := Record{Host: c.hostNetwork, HostConfig: &container.HostConfig{
+		r := record.Record{Host: c.hostNetwork, HostConfig: &container.HostConfig{
 			DNS: strings.Fields(c.dns), DNSSearch: strings.Fields(c.search), DNSOptions: strings.Fields(c.options),
 		}}
 		at := []network.Attachment{{NetworkID: "user"}}
-		if d.jails = c.jail; c.byDefault {
+		if d.Jails = c.jail; c.byDefault {
 			at[0].NetworkID = network.DefaultID
 		}
 		if got := d.resolvConf(r, []byte(host), at); got != c.want {
@@ -47,7 +48,7 @@ func TestResolvConf(t *testing.T) {
 
 // A gateway that an earlier release has written is gone with its network.
 func TestUpdateResolvConf(t *testing.T) {
-	d, r := containerDNS{resolver: new(resolver.Resolver)}, Record{HostConfig: new(container.HostConfig)}
+	d, r := DNS{Resolver: new(resolver.Resolver)}, record.Record{HostConfig: new(container.HostConfig)}
 	before := []network.Attachment{{Gateway: netip.MustParseAddr("10.0.0.1")}, {Gateway: netip.MustParseAddr("10.0.1.1")}}
 	for text, want := range map[string]string{
 		"nameserver 10.0.0.1\nsearch a\n":   "search a\nnameserver 127.0.0.11\n",

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: BSD-2-Clause
 
-package executor
+package files
 
 import (
 	"context"
@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 
+	"satld/executor/internal/record"
 	"satld/internal/resolvconf"
 	"satld/network"
 	"satld/traffic/resolver"
@@ -20,38 +21,39 @@ type Resolver interface {
 	Close(id string)
 }
 
-// containerDNS connects containers to this node's DNS server.
-type containerDNS struct {
-	resolver Resolver // may be nil
-	jails    bool
+// DNS connects containers to this node's DNS server.
+type DNS struct {
+	Resolver Resolver // may be nil
+	Jails    bool
 }
 
-// open serves DNS in a container that has a network stack of its own. netns may be "".
-func (d containerDNS) open(ctx context.Context, r Record, pid int, netns string) error {
-	if !d.serves(r) {
+// Open serves DNS in a container that has a network stack of its own. netns may be "".
+func (d DNS) Open(ctx context.Context, r record.Record, pid int, netns string) error {
+	if !d.Serves(r) {
 		return nil
 	}
 	c := resolver.Container{ID: r.RuntimeID(), Pid: pid, NetNS: netns, Upstreams: ownResolvers(r)}
-	if err := d.resolver.Open(ctx, c); err != nil {
+	if err := d.Resolver.Open(ctx, c); err != nil {
 		return fmt.Errorf("container %s: %w", r.Name, err)
 	}
 	return nil
 }
 
-func (d containerDNS) serves(r Record) bool {
+// Serves reports whether the container has a DNS server on its own loopback.
+func (d DNS) Serves(r record.Record) bool {
 	_, none := r.Endpoint(network.NoneID)
-	return d.resolver != nil && !r.Host && !none && r.HostConfig != nil && !r.HostConfig.NetworkMode.IsContainer()
+	return d.Resolver != nil && !r.Host && !none && r.HostConfig != nil && !r.HostConfig.NetworkMode.IsContainer()
 }
 
-// close ends DNS in a run. A jail cannot die before that.
-func (d containerDNS) close(id string) {
-	if d.resolver != nil {
-		d.resolver.Close(id)
+// Close ends DNS in a run. A jail cannot die before that.
+func (d DNS) Close(id string) {
+	if d.Resolver != nil {
+		d.Resolver.Close(id)
 	}
 }
 
 // ownResolvers returns the DNS servers of the spec.
-func ownResolvers(r Record) (servers []netip.Addr) {
+func ownResolvers(r record.Record) (servers []netip.Addr) {
 	for _, s := range r.HostConfig.DNS {
 		if a, err := netip.ParseAddr(s); err == nil { // the API admits no others, and C libraries skip them
 			servers = append(servers, a.Unmap())
@@ -62,17 +64,17 @@ func ownResolvers(r Record) (servers []netip.Addr) {
 
 // asksNode reports whether a container's queries go to this node's server. With servers of its
 // own they do so only in a user's network, as in Docker. The node cannot reach a jail's loopback.
-func (d containerDNS) asksNode(r Record, at []network.Attachment) bool {
+func (d DNS) asksNode(r record.Record, at []network.Attachment) bool {
 	if len(r.HostConfig.DNS) == 0 {
 		return !r.Host
 	}
-	return d.serves(r) && !(d.jails && slices.ContainsFunc(ownResolvers(r), netip.Addr.IsLoopback)) &&
+	return d.Serves(r) && !(d.Jails && slices.ContainsFunc(ownResolvers(r), netip.Addr.IsLoopback)) &&
 		slices.ContainsFunc(at, func(a network.Attachment) bool { return a.NetworkID != network.DefaultID })
 }
 
 // resolvConf returns the container's resolv.conf, given the host's. Search domains and options are
 // those of the spec, or else the host's.
-func (d containerDNS) resolvConf(r Record, hostFile []byte, at []network.Attachment) string {
+func (d DNS) resolvConf(r record.Record, hostFile []byte, at []network.Attachment) string {
 	h, host := r.HostConfig, resolvconf.Parse(hostFile)
 	search, options := h.DNSSearch, h.DNSOptions
 	if len(search) == 0 {
@@ -109,11 +111,11 @@ func setResolver(text, keyword string, values []string) string {
 }
 
 // nameservers returns the lines of resolv.conf with DNS servers.
-func (d containerDNS) nameservers(r Record, at []network.Attachment) []string {
+func (d DNS) nameservers(r record.Record, at []network.Attachment) []string {
 	switch {
 	case !d.asksNode(r, at):
 		return nameserverLines(r.HostConfig.DNS...)
-	case d.serves(r):
+	case d.Serves(r):
 		return nameserverLines(resolver.Addr.String())
 	case len(at) > 0: // one is enough: it answers for all networks of the container
 		return nameserverLines(at[0].Gateway.String())
@@ -123,9 +125,9 @@ func (d containerDNS) nameservers(r Record, at []network.Attachment) []string {
 
 // updateResolvConf returns the resolv.conf of a container whose networks have changed. Earlier
 // releases have written the servers of the spec there, or else a gateway.
-func (d containerDNS) updateResolvConf(text string, r Record, before, now []network.Attachment) string {
+func (d DNS) updateResolvConf(text string, r record.Record, before, now []network.Attachment) string {
 	old := d.nameservers(r, before)
-	if earlier := (containerDNS{}).nameservers(r, before); len(earlier) > 0 && slices.Contains(strings.Split(text, "\n"), earlier[0]) {
+	if earlier := (DNS{}).nameservers(r, before); len(earlier) > 0 && slices.Contains(strings.Split(text, "\n"), earlier[0]) {
 		old = earlier
 	}
 	return replaceLines(text, old, d.nameservers(r, now))

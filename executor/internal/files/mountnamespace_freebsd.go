@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: BSD-2-Clause
 
-package executor
+package files
 
 import (
 	"errors"
@@ -9,8 +9,8 @@ import (
 	"satld/jail"
 )
 
-// openMountNamespace is not needed here: a jail's mounts are visible on the host.
-func openMountNamespace(int, string) (*os.File, error) { return nil, errors.ErrUnsupported }
+// OpenMountNamespace is not needed here: a jail's mounts are visible on the host.
+func OpenMountNamespace(int, string) (*os.File, error) { return nil, errors.ErrUnsupported }
 
 // remountSocket is not needed here: jails mount no sockets.
 func remountSocket(int, string, jail.Mount) error { return errors.ErrUnsupported }

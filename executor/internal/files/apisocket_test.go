@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: BSD-2-Clause
 
-package executor
+package files
 
 import (
 	"net"
@@ -21,7 +21,7 @@ func TestShareSocketWithJail(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	socket := &apiSocket{path: "satl.sock", jails: true}
+	socket := &APISocket{Path: "satl.sock", Jails: true}
 	shared := filepath.Join("satl.sock.d", sharedSocketName)
 	must(os.Symlink("satl.sock", "docker.sock"))
 	other := jail.Mount{Type: "bind", Source: ".", Target: "/data"}
@@ -31,24 +31,24 @@ func TestShareSocketWithJail(t *testing.T) {
 		Symlinks: []jail.Symlink{{Path: "/run/docker.sock", To: "/.satl/api.sock"}},
 	}
 	for daemon := range 2 {
-		l, err := net.Listen("unix", socket.path)
+		l, err := net.Listen("unix", socket.Path)
 		must(err)
-		got, err := socket.share(spec)
+		got, err := socket.Share(spec)
 		must(err)
-		must(PurgeAPISocket(socket.path)) // keeps what a running daemon uses
-		if !reflect.DeepEqual(got, want) || !sameFile(shared, socket.path) {
-			t.Errorf("daemon %d: linked %v, mounts %+v, links %+v", daemon, sameFile(shared, socket.path), got.Mounts, got.Symlinks)
+		must(PurgeAPISocket(socket.Path)) // keeps what a running daemon uses
+		if !reflect.DeepEqual(got, want) || !sameFile(shared, socket.Path) {
+			t.Errorf("daemon %d: linked %v, mounts %+v, links %+v", daemon, sameFile(shared, socket.Path), got.Mounts, got.Symlinks)
 		}
 		must(l.Close())
 	}
-	must(PurgeAPISocket(socket.path))
+	must(PurgeAPISocket(socket.Path))
 
 	// This fails if the directory is left. A link must not make jails mount another directory.
 	must(os.Symlink(".", "satl.sock.d"))
-	l, err := net.Listen("unix", socket.path)
+	l, err := net.Listen("unix", socket.Path)
 	must(err)
 	defer l.Close()
-	if _, err := socket.share(spec); err == nil || !strings.Contains(err.Error(), "satl.sock.d is not a directory") {
+	if _, err := socket.Share(spec); err == nil || !strings.Contains(err.Error(), "satl.sock.d is not a directory") {
 		t.Errorf("with a link in place of the directory: %v", err)
 	}
 }

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: BSD-2-Clause
 
-package executor
+package files
 
 import (
 	"errors"
@@ -58,9 +58,9 @@ func inMountNamespace(pid int, root string, do func() error) error {
 
 var errEnded = fault.Conflict("the container has just ended")
 
-// openMountNamespace opens the root directory of a container, as it is in the mount namespace of
+// OpenMountNamespace opens the root directory of a container, as it is in the mount namespace of
 // its process pid. That is not /proc/PID/root if the process has changed its root.
-func openMountNamespace(pid int, root string) (dir *os.File, err error) {
+func OpenMountNamespace(pid int, root string) (dir *os.File, err error) {
 	err = inMountNamespace(pid, root, func() (err error) {
 		dir, err = os.Open("/")
 		return err

@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: BSD-2-Clause
 
-package executor
+// Package files has what satld writes for a container or shares with it: hosts, hostname, resolv.conf with the
+// DNS server behind it, and the API socket.
+package files
 
 import (
 	"fmt"
@@ -9,68 +11,60 @@ import (
 	"slices"
 	"strings"
 
+	"satld/executor/internal/record"
 	"satld/internal/fstree"
 	"satld/internal/resolvconf"
 	"satld/jail"
 	"satld/network"
 )
 
-// writeFiles writes the container's resolv.conf, hosts and hostname, and returns the mounts
-// for them.
-func (w *specWriter) writeFiles(r Record) ([]jail.Mount, error) {
-	owner, err := w.networkSetup.networkOwner(r)
-	if err != nil {
-		return nil, err
-	}
-	if owner != nil { // its files change when it is connected to other networks
-		return w.fileMounts(r, owner.id), nil
-	}
+// Write writes the container's resolv.conf, hosts and hostname in its directory under dir.
+func Write(dir string, dns DNS, r record.Record, at []network.Attachment) error {
 	hostResolver, err := os.ReadFile(resolvconf.Path)
 	if err != nil && !os.IsNotExist(err) {
-		return nil, fmt.Errorf("read resolv.conf of the host: %w", err)
+		return fmt.Errorf("read resolv.conf of the host: %w", err)
 	}
-	hosts, err := w.hosts(r)
+	hosts, err := hostsFile(r, at)
 	if err != nil {
-		return nil, err
+		return err
 	}
 	files := []struct{ name, text string }{
-		{"resolv.conf", w.dns.resolvConf(r, hostResolver, w.networks.Attachments(r.RuntimeID()))},
+		{"resolv.conf", dns.resolvConf(r, hostResolver, at)},
 		{"hosts", hosts},
 		{"hostname", r.Hostname() + "\n"},
 	}
 	for _, f := range files {
-		path := filepath.Join(w.dir, r.ID, f.name)
+		path := filepath.Join(dir, r.ID, f.name)
 		err := fstree.ClearFlags(path) // of the last run
 		if err == nil {
 			err = os.WriteFile(path, []byte(f.text), 0o644)
 		}
 		if err != nil {
-			return nil, fmt.Errorf("write %s of container %s: %w", f.name, r.Name, err)
+			return fmt.Errorf("write %s of container %s: %w", f.name, r.Name, err)
 		}
 	}
-	return w.fileMounts(r, r.ID), nil
+	return nil
 }
 
-// fileMounts returns the mounts of the files that were written for a container.
-func (w *specWriter) fileMounts(r Record, of string) (mounts []jail.Mount) {
+// Mounts returns the mounts of the files that were written for a container.
+func Mounts(dir string, r record.Record, of string) (mounts []jail.Mount) {
 	for _, name := range []string{"resolv.conf", "hosts", "hostname"} {
 		mounts = append(mounts, jail.Mount{
-			Type: "bind", Source: filepath.Join(w.dir, of, name), Target: "/etc/" + name, Options: []string{"rprivate"},
+			Type: "bind", Source: filepath.Join(dir, of, name), Target: "/etc/" + name, Options: []string{"rprivate"},
 			ReadOnly: r.HostConfig.ReadonlyRootfs, // as in Docker
 		})
 	}
 	return mounts
 }
 
-// updateFiles changes the hosts file and resolv.conf of a running container whose networks
+// Update changes the hosts file and resolv.conf of a running container whose networks
 // were as in before. It keeps what the container itself has written there.
-func (w *specWriter) updateFiles(r Record, before []network.Attachment) error {
-	now := w.networks.Attachments(r.RuntimeID())
+func Update(dir string, dns DNS, r record.Record, before, now []network.Attachment) error {
 	for name, update := range map[string]func(text string) string{
 		"hosts":       func(text string) string { return replaceLines(text, hostsLines(r, before), hostsLines(r, now)) },
-		"resolv.conf": func(text string) string { return w.dns.updateResolvConf(text, r, before, now) },
+		"resolv.conf": func(text string) string { return dns.updateResolvConf(text, r, before, now) },
 	} {
-		path := filepath.Join(w.dir, r.ID, name)
+		path := filepath.Join(dir, r.ID, name)
 		text, err := os.ReadFile(path)
 		if err != nil {
 			return fmt.Errorf("update %s of container %s: %w", name, r.Name, err)
@@ -105,17 +99,9 @@ func replaceLines(text string, old, now []string) string {
 	return b.String()
 }
 
-// setHostname gives a container in the host's network or UTS namespace the host's name, as Docker
-// does, unless it has one of its own.
-func (w *specWriter) setHostname(r *Record) {
-	if (r.Host || r.HostConfig.UTSMode.IsHost()) && r.Config.Hostname == "" {
-		r.Config.Hostname = w.hostname
-	}
-}
-
-// hosts returns the container's /etc/hosts. In the host's network it begins with the host's
+// hostsFile returns the container's /etc/hosts. In the host's network it begins with the host's
 // file.
-func (w *specWriter) hosts(r Record) (string, error) {
+func hostsFile(r record.Record, at []network.Attachment) (string, error) {
 	var b strings.Builder
 	if r.Host {
 		data, err := os.ReadFile("/etc/hosts")
@@ -130,7 +116,7 @@ func (w *specWriter) hosts(r Record) (string, error) {
 	if b.Len() == 0 {
 		b.WriteString("127.0.0.1\tlocalhost\n::1\tlocalhost ip6-localhost ip6-loopback\n")
 	}
-	for _, line := range hostsLines(r, w.networks.Attachments(r.RuntimeID())) {
+	for _, line := range hostsLines(r, at) {
 		b.WriteString(line + "\n")
 	}
 	return b.String(), nil
@@ -141,7 +127,7 @@ const HostGateway = "host-gateway"
 
 // hostsLines returns the lines of /etc/hosts that are the container's own: extra hosts, and its
 // names for each of its addresses.
-func hostsLines(r Record, at []network.Attachment) (lines []string) {
+func hostsLines(r record.Record, at []network.Attachment) (lines []string) {
 	for _, h := range r.HostConfig.ExtraHosts {
 		name, ip, ok := strings.Cut(h, ":")
 		if !ok {
@@ -168,7 +154,7 @@ func hostsLines(r Record, at []network.Attachment) (lines []string) {
 }
 
 // hostNames returns the container's full name and, if that has a domain, its short one.
-func hostNames(r Record) string {
+func hostNames(r record.Record) string {
 	full := r.Hostname()
 	if domain := r.Config.Domainname; domain != "" {
 		full += "." + domain

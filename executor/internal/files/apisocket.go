@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: BSD-2-Clause
 
-package executor
+package files
 
 import (
 	"errors"
@@ -13,7 +13,6 @@ import (
 	"sync"
 	"syscall"
 
-	"satld/executor/internal/spec"
 	"satld/jail"
 )
 
@@ -24,15 +23,15 @@ const (
 	sharedSocketName = "api.sock"
 )
 
-// apiSocket gives containers that mount the API socket the one of the running daemon. Each daemon
+// APISocket gives containers that mount the API socket the one of the running daemon. Each daemon
 // creates a new socket, and a mount of the earlier one leads nowhere.
 //
 // On Linux, the daemon replaces these mounts when it starts. FreeBSD cannot mount a socket: a jail
 // mounts a directory that holds only a hard link to it, and gets a symbolic link at the requested
 // path. In both cases the container sees the socket's own inode, with its owner and mode.
-type apiSocket struct {
-	path  string
-	jails bool
+type APISocket struct {
+	Path  string
+	Jails bool
 
 	mu sync.Mutex // held while the hard link changes
 }
@@ -41,8 +40,8 @@ type apiSocket struct {
 func sharedSocketDir(socket string) string { return socket + ".d" }
 
 // isSource reports whether m mounts the socket, under whatever name.
-func (a *apiSocket) isSource(m jail.Mount) bool {
-	return m.Type == "bind" && sameFile(m.Source, a.path)
+func (a *APISocket) isSource(m jail.Mount) bool {
+	return m.Type == "bind" && sameFile(m.Source, a.Path)
 }
 
 func sameFile(a, b string) bool {
@@ -51,9 +50,9 @@ func sameFile(a, b string) bool {
 	return err1 == nil && err2 == nil && os.SameFile(one, other)
 }
 
-// share returns the spec of a jail with links in place of its mounts of the socket.
-func (a *apiSocket) share(s jail.Spec) (jail.Spec, error) {
-	if !a.jails {
+// Share returns the spec of a jail with links in place of its mounts of the socket.
+func (a *APISocket) Share(s jail.Spec) (jail.Spec, error) {
+	if !a.Jails {
 		return s, nil
 	}
 	var others []jail.Mount
@@ -68,18 +67,18 @@ func (a *apiSocket) share(s jail.Spec) (jail.Spec, error) {
 		return s, nil
 	}
 	// The mount is read-only, so that one jail cannot replace the socket of the others.
-	s.Mounts = append(others, jail.Mount{Type: "bind", Source: sharedSocketDir(a.path), Target: jailSocketDir, ReadOnly: true})
+	s.Mounts = append(others, jail.Mount{Type: "bind", Source: sharedSocketDir(a.Path), Target: jailSocketDir, ReadOnly: true})
 	if err := a.link(); err != nil {
-		return s, fmt.Errorf("share socket %s with a jail: %w", a.path, err)
+		return s, fmt.Errorf("share socket %s with a jail: %w", a.Path, err)
 	}
 	return s, nil
 }
 
 // link creates the directory for jails if it is missing, and links the socket into it.
-func (a *apiSocket) link() error {
+func (a *APISocket) link() error {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	dir := sharedSocketDir(a.path)
+	dir := sharedSocketDir(a.Path)
 	if err := os.Mkdir(dir, 0o755); err != nil && !errors.Is(err, fs.ErrExist) {
 		return err
 	}
@@ -90,13 +89,13 @@ func (a *apiSocket) link() error {
 		return err
 	}
 	name := filepath.Join(dir, sharedSocketName)
-	if sameFile(name, a.path) {
+	if sameFile(name, a.Path) {
 		return nil
 	}
 	if err := os.Remove(name); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
-	return os.Link(a.path, name)
+	return os.Link(a.Path, name)
 }
 
 // checkOwnDir returns an error unless dir is a directory of the daemon's user. Beside a socket in
@@ -112,30 +111,16 @@ func checkOwnDir(dir string) error {
 	return nil
 }
 
-// renew gives the running containers of an earlier daemon the socket of this one.
-func (a *apiSocket) renew(containers []*Container, log logger) {
-	for _, c := range containers {
-		c.mu.Lock()
-		rec, pid := c.rec, c.pid
-		c.mu.Unlock()
-		if !rec.State.Live() || pid == 0 {
-			continue
-		}
-		for _, m := range spec.Mounts(rec) {
-			if !a.isSource(m) {
-				continue
-			}
-			var err error
-			if a.jails {
-				err = a.link()
-			} else {
-				err = remountSocket(pid, rec.Root, m)
-			}
-			if err != nil {
-				log.with(rec).Error("container lost the API socket until it restarts", "path", m.Target, "err", err)
-			}
-		}
+// Renew gives a container of an earlier daemon the socket of this one, if m mounts it. pid is the
+// container's process, and root its root on the host.
+func (a *APISocket) Renew(pid int, root string, m jail.Mount) error {
+	switch {
+	case !a.isSource(m):
+		return nil
+	case a.Jails:
+		return a.link()
 	}
+	return remountSocket(pid, root, m)
 }
 
 // PurgeAPISocket removes what a stopped daemon has created beside its socket for jails.
