@@ -3,6 +3,7 @@
 package orchestrator
 
 import (
+	"strconv"
 	"time"
 
 	"github.com/moby/swarmkit/v2/api"
@@ -135,6 +136,9 @@ func (r restartPlanner) restart(sl *slot, t *api.Task) Change {
 		setLabel(old, LabelEnd, end)
 	case counts && used.Exhausted(p, at):
 		setLabel(old, LabelExhausted, describeBudget(p))
+		if v := r.Service.SpecVersion; !r.outdated[t.ID] && v != nil && !sameVersion(SpecVersion(t), v) { // its node has spent the new spec's budget
+			setLabel(old, labelSpecVersion, strconv.FormatUint(v.Index, 10))
+		}
 		old.Status.Err = markExhausted(old)
 		change.Reason = exhaustedReason
 	default:

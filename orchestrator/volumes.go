@@ -26,7 +26,7 @@ const (
 	// another node. It has the reason. That costs nothing of the restart budget.
 	LabelVolumeLost = "satl.volume.lost"
 
-	// labelSpecVersion has the SpecVersion of a task after bindToNode or takeBudget.
+	// labelSpecVersion has the SpecVersion of a task after bindToNode, takeBudget or restart.
 	labelSpecVersion = "satl.spec.version"
 )
 
