@@ -44,7 +44,7 @@ type leaderClient struct {
 func (l leaderClient) MayReplace(ctx context.Context, taskID string) (bool, error) {
 	var may bool
 	if err := l.calls().AskLeader(ctx, rpc.CallMayReplace, taskID, &may); err != nil {
-		return false, fmt.Errorf("ask the leader whether task %s may be replaced: %w", taskID, err)
+		return false, fmt.Errorf("ask the leader whether a task may be replaced: %w", err)
 	}
 	return may, nil
 }

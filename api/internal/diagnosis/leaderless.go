@@ -32,7 +32,8 @@ func (x Examiner) refresh(inputs []Input) {
 				current.Status = api.TaskStatus{State: t.Status.State, Err: condition.TextWithdrawn + "its node reports that it does not serve"}
 				condition.Condition{Stop: condition.Draining}.Put(&current.Status)
 			}
-			if current.Status.State != t.Status.State || condition.Of(&current).Traffic() != condition.Of(t).Traffic() {
+			now, was := condition.Of(&current), condition.Of(t)
+			if current.Status.State != t.Status.State || now.Traffic() != was.Traffic() || now.Restarts.Count != was.Restarts.Count {
 				current.Status.Timestamp = cmp.Or(current.Status.Timestamp, ptypes.MustTimestampProto(in.Now))
 				in.Tasks[i] = &current
 			}
