@@ -47,7 +47,7 @@ func TestRestartWithoutLeader(t *testing.T) {
 		c := m.inspect(id)
 		return c.RestartCount == 1 && c.State.Health.Status == container.Healthy && len(pool) == 1 && slices.Equal(m.pool(), pool)
 	})
-	jailtest.Must(t, m.SwarmUnlock(ctx, swarm.UnlockRequest{UnlockKey: key.UnlockKey}))
+	jailtest.Must(t, m.SwarmUnlock(ctx, swarm.UnlockRequest(key)))
 	m.await("the leader", func() bool { _, err := m.ServiceList(ctx, swarm.ServiceListOptions{}); return err == nil })
 	if all, running := m.tasks("web"); all != 1 || !slices.Equal(running, []string{id}) {
 		t.Errorf("%d tasks, of which %v run; want only %s", all, running, id)
