@@ -194,7 +194,8 @@ func (o *Orchestrator) confirm(ctx context.Context, changes []Change) bool {
 	if i < 0 {
 		return true
 	}
-	return o.Liveness.Confirm(ctx, changes[i].reliesOn.NodeID)
+	t := changes[i].reliesOn
+	return o.Liveness.Confirm(ctx, t.NodeID) && o.Liveness.Vouched(ctx, t.ID)
 }
 
 // settle plans and writes until nothing is left to do for a service. It returns

@@ -207,6 +207,8 @@ type lostNodes struct{ sync.Map }
 
 func (*lostNodes) Suspected(string) bool { return false }
 
+func (*lostNodes) Unreported(string) bool { return false }
+
 func (l *lostNodes) Disowned(taskID string) bool {
 	_, lost := l.Load(taskID)
 	return lost

@@ -28,6 +28,8 @@ type Nodes interface {
 	Suspected(nodeID string) bool
 	// Disowned reports whether a task does not serve, according to the last report of its node.
 	Disowned(taskID string) bool
+	// Unreported reports whether a task's node has yet to send a report with it.
+	Unreported(taskID string) bool
 	// Ping calls a node's daemon. It returns nil for a node that is Down or gone, of which there is nothing to find out.
 	Ping(ctx context.Context, nodeID string) error
 }
@@ -80,6 +82,17 @@ func (c *Checker) Confirm(ctx context.Context, nodeID string) bool {
 	}
 	delete(c.calls, nodeID)
 	return true
+}
+
+// Vouched waits briefly for the first report of a task, and reports whether its node has not disowned it. A leader
+// that has just started has no reports, and the node may have rebooted meanwhile.
+func (c *Checker) Vouched(ctx context.Context, taskID string) bool {
+	for begun := time.Now(); c != nil && c.nodes.Unreported(taskID) && time.Since(begun) < patience; {
+		if !loop.Sleep(ctx, patience/50) {
+			return false
+		}
+	}
+	return !c.Disowned(taskID)
 }
 
 // call returns the call to a node that is under way or was just answered, or else starts one.

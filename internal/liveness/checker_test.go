@@ -18,6 +18,8 @@ type fakeNode struct {
 
 func (n fakeNode) Suspected(string) bool { return n.suspected }
 
+func (fakeNode) Unreported(string) bool { return false }
+
 func (fakeNode) Disowned(string) bool { return false }
 
 func (n fakeNode) Ping(ctx context.Context, _ string) error {
@@ -47,4 +49,30 @@ func TestTimeUntilConfirmed(t *testing.T) {
 			})
 		})
 	}
+}
+
+// reportingNode sends its first report at a given time.
+type reportingNode struct {
+	Nodes
+	at    time.Time
+	ended bool
+}
+
+func (n reportingNode) Unreported(string) bool { return time.Now().Before(n.at) }
+
+func (n reportingNode) Disowned(id string) bool { return n.ended && !n.Unreported(id) }
+
+func TestVouchedAwaitsTheFirstReport(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		for _, c := range []struct {
+			after       time.Duration
+			ended, want bool
+		}{{0, false, true}, {patience / 2, false, true}, {patience / 2, true, false}, {time.Hour, false, true}} {
+			begun := time.Now()
+			got := NewChecker(reportingNode{at: begun.Add(c.after), ended: c.ended}).Vouched(t.Context(), "task")
+			if took := time.Since(begun); got != c.want || took != min(c.after, patience) {
+				t.Errorf("%+v: got %v after %v", c, got, took)
+			}
+		}
+	})
 }

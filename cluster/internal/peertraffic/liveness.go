@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"satld/cluster/peers"
+	"satld/internal/loop"
 )
 
 // Suspected implements liveness.Nodes.
@@ -18,9 +19,18 @@ func (t *Exchange) Disowned(taskID string) bool {
 	return v == peers.Ended || v == peers.Fails
 }
 
+// Unreported implements liveness.Nodes.
+func (t *Exchange) Unreported(taskID string) bool { return t.Observer.Verdict(taskID) == peers.Unknown }
+
 // Ping implements liveness.Nodes.
 func (t *Exchange) Ping(ctx context.Context, nodeID string) error {
-	page, _ := t.Applied.Get()
+	page, changed := t.Applied.Get()
+	for page.Nodes == nil && nodeID != t.Self { // this daemon has just started, and would take every node for gone
+		if !loop.Wait(ctx, changed, -1) {
+			return ctx.Err()
+		}
+		page, changed = t.Applied.Get()
+	}
 	i := slices.IndexFunc(page.Nodes, func(p peers.Peer) bool { return p.ID == nodeID && !p.Down })
 	if i < 0 || nodeID == t.Self {
 		return nil
