@@ -80,12 +80,12 @@ type Spec struct {
 type TermSize struct{ Rows, Columns uint16 }
 
 // DefaultTermSize replaces an unknown size. With 0x0, programs draw nothing or fail.
-var DefaultTermSize = TermSize{Rows: 24, Columns: 80}
+var DefaultTermSize = &TermSize{Rows: 24, Columns: 80}
 
 // SizeOrDefault returns s, or DefaultTermSize if s is unknown.
 func SizeOrDefault(s TermSize) TermSize {
 	if s.Rows == 0 || s.Columns == 0 {
-		return DefaultTermSize
+		return *DefaultTermSize
 	}
 	return s
 }
