@@ -211,7 +211,7 @@ func (c *controller) Wait(ctx context.Context) error {
 	return c.await(ctx, ctr, false)
 }
 
-// await waits until the task has ended for good or, with untilReady, is in traffic.
+// await waits until the task has ended and will not restart. If untilReady is set, it also returns when the task serves.
 func (c *controller) await(ctx context.Context, ctr *Container, untilReady bool) error {
 	for {
 		ctr.mu.Lock()

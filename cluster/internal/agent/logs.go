@@ -48,7 +48,7 @@ func (a *Agent) publish(ctx context.Context, broker api.LogBrokerClient, m *api.
 	if err != nil {
 		return err
 	}
-	var sending keylock.Locks // a stream allows one sender at a time
+	var sending keylock.Locks // a stream allows one sender at a time; a sync.Mutex would stall synctest
 	publisher := exec.LogPublisherFunc(func(_ context.Context, line api.LogMessage) error {
 		defer sending.Lock(m.ID)()
 		return stream.Send(&api.PublishLogsMessage{SubscriptionID: m.ID, Messages: []api.LogMessage{line}})
