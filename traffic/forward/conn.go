@@ -120,16 +120,15 @@ func (f *Forwarder) serve(c *conn, p *pool) {
 // tries each once, in turn. An endpoint that leaves the pool meanwhile gets no
 // connection.
 func (f *Forwarder) connect(c *conn, p *pool) bool {
-	f.mu.Lock()
-	attempts := len(p.endpoints)
-	f.mu.Unlock()
-	for range max(attempts, 1) {
+	var tried []*endpoint
+	for {
 		f.mu.Lock()
-		e := p.next()
+		e := p.next(tried)
 		f.mu.Unlock()
 		if e == nil {
 			return false
 		}
+		tried = append(tried, e)
 		ctx, cancel := context.WithTimeout(e.ctx, dialTimeout)
 		server, err := new(net.Dialer).DialContext(ctx, "tcp", e.addr.String())
 		cancel()
@@ -157,7 +156,6 @@ func (f *Forwarder) connect(c *conn, p *pool) bool {
 		_ = server.(*net.TCPConn).SetLinger(0)
 		server.Close()
 	}
-	return false
 }
 
 var buffers = sync.Pool{New: func() any { return new([16 << 10]byte) }}

@@ -500,3 +500,22 @@ func TestConnectionsFollowApply(t *testing.T) {
 		}
 	})
 }
+
+// Concurrent connections move the pool's turn, and must not make each other skip an endpoint.
+func TestEachConnectionTriesEachEndpoint(t *testing.T) {
+	f, port := start(t), testutil.FreePort(t)
+	p := at(port, serve(t, 2))
+	p.Endpoints = append(p.Endpoints, netip.MustParseAddrPort("127.0.0.9:1"))
+	must(t, f.Apply(t.Context(), pools(p)))
+	for range 30 {
+		var wg sync.WaitGroup
+		for range 6 {
+			wg.Go(func() {
+				if name, err := ask(t, loopback, port); name != "2" {
+					t.Errorf("%q, %v", name, err)
+				}
+			})
+		}
+		wg.Wait()
+	}
+}

@@ -143,19 +143,8 @@ func TestUDP(t *testing.T) {
 		must(t, f.Apply(t.Context(), pools(redirect.Pool{Port: p, Endpoints: endpoints})))
 	}
 	publish(a, b)
-	client, err := net.Dial("udp6", netip.AddrPortFrom(loopback6, port).String()) // takes answers from there only
-	must(t, err)
-	defer client.Close()
-	must(t, client.SetDeadline(time.Now().Add(patience)))
-	say := func() string {
-		t.Helper()
-		_, err := client.Write([]byte("?"))
-		must(t, err)
-		buffer := make([]byte, 100)
-		n, err := client.Read(buffer)
-		must(t, err)
-		return string(buffer[:n])
-	}
+	client := dialUDP(t, port) // takes answers from there only
+	say := func() string { return query(t, client) }
 	first := say()
 	for range 3 {
 		if got := say(); got != first {
@@ -177,4 +166,40 @@ func TestUDP(t *testing.T) {
 			t.Errorf("without endpoints: %v", err)
 		}
 	}
+}
+
+// A resolver sends each query from a new port. It is always answered, and a session in use stays.
+func TestIdlestSessionYields(t *testing.T) {
+	requireIPv6(t)
+	f, port := start(t, func(c *Config) { c.Addrs, c.IPv4Redirected = nil, true }), testutil.FreePort(t)
+	p := redirect.Port{Proto: "udp", HostIP: netip.IPv6Unspecified(), Published: port}
+	must(t, f.Apply(t.Context(), pools(redirect.Pool{Port: p, Endpoints: []netip.AddrPort{echo(t, "a"), echo(t, "b"), echo(t, "c")}})))
+	steady := dialUDP(t, port)
+	first := query(t, steady)
+	for i := range maxSessions + 100 {
+		query(t, dialUDP(t, port))
+		if got := query(t, steady); got != first {
+			t.Fatalf("after %d other clients: %q, want %q", i+1, got, first)
+		}
+	}
+}
+
+func dialUDP(t *testing.T, port uint16) net.Conn {
+	t.Helper()
+	c, err := net.Dial("udp6", netip.AddrPortFrom(loopback6, port).String())
+	must(t, err)
+	t.Cleanup(func() { c.Close() })
+	return c
+}
+
+// query sends a datagram and returns the answer.
+func query(t *testing.T, c net.Conn) string {
+	t.Helper()
+	must(t, c.SetDeadline(time.Now().Add(patience)))
+	_, err := c.Write([]byte("?"))
+	must(t, err)
+	buffer := make([]byte, 100)
+	n, err := c.Read(buffer)
+	must(t, err)
+	return string(buffer[:n])
 }

@@ -68,12 +68,14 @@ func has(sorted []netip.AddrPort, a netip.AddrPort) bool {
 	return found
 }
 
-// next returns the endpoints in turn, nil if there are none.
-func (p *pool) next() *endpoint {
-	if len(p.endpoints) == 0 {
-		return nil
+// next returns the endpoints in turn, except those that were tried. It returns nil if none is left.
+func (p *pool) next(tried []*endpoint) *endpoint {
+	for range p.endpoints {
+		e := p.endpoints[p.turn%len(p.endpoints)]
+		p.turn = (p.turn + 1) % len(p.endpoints)
+		if !slices.Contains(tried, e) {
+			return e
+		}
 	}
-	e := p.endpoints[p.turn%len(p.endpoints)]
-	p.turn = (p.turn + 1) % len(p.endpoints)
-	return e
+	return nil
 }

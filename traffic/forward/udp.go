@@ -5,8 +5,10 @@ package forward
 import (
 	"context"
 	"errors"
+	"math"
 	"net"
 	"net/netip"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/net/ipv6"
@@ -15,7 +17,8 @@ import (
 // idleUDP is how long a session without datagrams lasts, as in the packet filter of Linux.
 const idleUDP = 2 * time.Minute
 
-// maxSessions limits the memory that a flood of datagrams with false addresses can use.
+// maxSessions limits the memory that a flood of datagrams with false addresses can use. Beyond it, the
+// session of a port that has been idle longest ends.
 const maxSessions = 1024
 
 // maxDatagram is the size of the largest UDP payload.
@@ -28,7 +31,8 @@ type relay struct {
 	pool *pool
 	conn *ipv6.PacketConn
 
-	sessions map[peers]*session // guarded by the Forwarder's lock
+	sessions  map[peers]*session // guarded by the Forwarder's lock
+	datagrams atomic.Uint64
 }
 
 // peers are the ends of a session: the client, and the address of the host that it uses.
@@ -41,6 +45,13 @@ type peers struct {
 type session struct {
 	server   *net.UDPConn
 	endpoint *endpoint
+	used     atomic.Uint64 // relay.datagrams at its last datagram
+}
+
+// touch records a datagram of a session, in either direction.
+func (r *relay) touch(s *session) {
+	s.used.Store(r.datagrams.Add(1))
+	_ = s.server.SetReadDeadline(time.Now().Add(idleUDP)) // fails only if it is closed
 }
 
 func newRelay(f *Forwarder, at netip.AddrPort, p *pool) (*relay, error) {
@@ -79,14 +90,14 @@ func (r *relay) run() {
 		}
 		host, _ := netip.AddrFromSlice(info.Dst)
 		if s := r.session(peers{client.AddrPort(), host}); s != nil {
-			_ = s.server.SetReadDeadline(time.Now().Add(idleUDP)) // fails only if it is closed
-			_, _ = s.server.Write(buffer[:n])                     // datagrams may get lost
+			r.touch(s)
+			_, _ = s.server.Write(buffer[:n]) // datagrams may get lost
 		}
 	}
 }
 
 // session returns the session of a client. It creates one if there is none, or if the endpoint
-// has left the pool. It returns nil if the pool is empty or there are too many sessions.
+// has left the pool. It returns nil if it has no endpoint to offer.
 func (r *relay) session(of peers) *session {
 	r.f.mu.Lock()
 	defer r.f.mu.Unlock()
@@ -96,9 +107,13 @@ func (r *relay) session(of peers) *session {
 	if s := r.sessions[of]; s != nil && s.endpoint.ctx.Err() == nil {
 		return s
 	}
-	e := r.pool.next()
-	if e == nil || len(r.sessions) >= maxSessions {
+	delete(r.sessions, of)
+	e := r.pool.next(nil)
+	if e == nil {
 		return nil
+	}
+	if len(r.sessions) >= maxSessions {
+		r.evict()
 	}
 	server, err := net.DialUDP("udp", nil, net.UDPAddrFromAddrPort(e.addr))
 	if err != nil {
@@ -109,6 +124,19 @@ func (r *relay) session(of peers) *session {
 	r.sessions[of] = s
 	r.f.wg.Go(func() { r.answer(of, s) })
 	return s
+}
+
+// evict ends the session that has been idle longest; the caller holds the Forwarder's lock.
+func (r *relay) evict() {
+	var idlest peers
+	least := uint64(math.MaxUint64)
+	for of, s := range r.sessions {
+		if used := s.used.Load(); used < least {
+			idlest, least = of, used
+		}
+	}
+	r.sessions[idlest].server.Close()
+	delete(r.sessions, idlest)
 }
 
 // answer sends the endpoint's datagrams to the client until the session is idle, the endpoint
@@ -131,7 +159,7 @@ func (r *relay) answer(to peers, s *session) {
 		if err != nil {
 			return
 		}
-		_ = s.server.SetReadDeadline(time.Now().Add(idleUDP)) // fails only if it is closed
-		_, _ = r.conn.WriteTo(buffer[:n], source, client)     // datagrams may get lost
+		r.touch(s)
+		_, _ = r.conn.WriteTo(buffer[:n], source, client) // datagrams may get lost
 	}
 }
