@@ -51,6 +51,15 @@ func mark(kind int, generation uint32) []byte {
 // Create is the flags of a request that adds something: a rule goes to the end of its chain.
 const Create = unix.NLM_F_CREATE | unix.NLM_F_APPEND
 
+// Owned (NFT_TABLE_F_OWNER, Linux 5.13) ties a table to the socket that created it. Other programs cannot
+// change it, `nft flush ruleset` leaves it alone, and it is deleted when the socket is closed.
+const Owned = 2
+
+// OwnedName returns the name for a table that is Owned. It ends with a space, which nft(8) prints but does not read.
+// So a saved `nft list ruleset` still loads: it creates another table, which ends with that process of nft(8).
+// With the same name, the kernel would refuse the whole file.
+func OwnedName(name string) string { return name + " " }
+
 // Request returns a message of a kind such as NFT_MSG_NEWRULE, for a family such as NFPROTO_IPV4.
 func Request(family uint8, kind, flags int, attributes ...*nl.RtAttr) *nl.NetlinkRequest {
 	r := nl.NewNetlinkRequest(unix.NFNL_SUBSYS_NFTABLES<<8|kind, flags)

@@ -13,12 +13,7 @@ import (
 	"satld/internal/nfbatch"
 )
 
-const (
-	tableName = "satl-dns"
-	// tableOwned (NFT_TABLE_F_OWNER) ties a table to the socket that created it. `nft flush
-	// ruleset` leaves it alone, and it is deleted when the socket is closed.
-	tableOwned = 2
-)
+const tableName = "satl-dns"
 
 // direction describes how queries or answers are rewritten. Queries are rewritten after all other
 // rules and answers before them, so that firewalls and conntrack see only port 53.

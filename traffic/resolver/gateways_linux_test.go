@@ -54,6 +54,9 @@ func TestGateways(t *testing.T) {
 		t.Cleanup(func() { stop(); nettest.Must(t, <-done) })
 		nettest.Must(t, other.Close())
 		nettest.Must(t, exec.Command("nft", "flush", "ruleset").Run())
+		if out, err := exec.Command("sh", "-c", "nft list ruleset | nft -f -").CombinedOutput(); err != nil {
+			t.Errorf("a saved ruleset does not load: %v: %.500s", err, out)
+		}
 		for _, network := range []string{"udp", "tcp"} {
 			client := dns.Client{Net: network}
 			for begun := time.Now(); ; time.Sleep(10 * time.Millisecond) {

@@ -17,6 +17,7 @@ import (
 	"github.com/vishvananda/netns"
 	"golang.org/x/sys/unix"
 
+	"satld/internal/nfbatch"
 	"satld/traffic/dns"
 )
 
@@ -54,7 +55,7 @@ func openInside(_ context.Context, c Container, _ []string) (sockets, error) {
 	if err != nil {
 		return nil, err
 	}
-	rules, err := divert(tableName, tableOwned, []netip.Addr{Addr})
+	rules, err := divert(tableName, nfbatch.Owned, []netip.Addr{Addr})
 	if err != nil { // before Linux 5.13
 		rules, err = divert(tableName, 0, []netip.Addr{Addr})
 	}
@@ -68,7 +69,7 @@ func openInside(_ context.Context, c Container, _ []string) (sockets, error) {
 // divertGateways returns a socket that diverts the DNS of gateways while it is open. Each table has
 // its own name, so that it exists before the last one is deleted.
 func divertGateways(addrs []netip.Addr) (sockets, error) {
-	return divert(tableName+"-"+rand.Text()[:8], tableOwned, addrs)
+	return divert(nfbatch.OwnedName(tableName+"-"+rand.Text()[:8]), nfbatch.Owned, addrs)
 }
 
 // canDivert reports whether the kernel supports divertGateways.
