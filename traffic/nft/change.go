@@ -19,6 +19,16 @@ func (c change) size() int {
 	return len(c.gone.chains) + len(c.gone.elements) + len(c.added.chains) + len(c.added.elements)
 }
 
+// difference is what an Apply changes.
+type difference struct {
+	changes  []change
+	networks bool // the fixed rules differ as well
+}
+
+func (d difference) empty() bool {
+	return !d.networks && !slices.ContainsFunc(d.changes, func(c change) bool { return c.size() > 0 })
+}
+
 // changes returns what turns the chains of pools and the elements for the old rules into those for now,
 // for each family. Both are normalised.
 func changes(old, now redirect.Rules, families []family) (out []change) {

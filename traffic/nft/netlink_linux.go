@@ -51,12 +51,17 @@ func (f family) number() uint8 {
 
 // commit makes the changes in one transaction, if the ruleset is of that generation.
 func (k *kernel) commit(table string, generation uint32, changes []change) error {
-	if err := k.open(); err != nil {
-		return err
-	}
 	var requests []*nl.NetlinkRequest
 	for _, c := range changes {
 		requests = append(requests, c.requests(table)...)
+	}
+	return k.send(generation, requests)
+}
+
+// send is commit for any requests. The generation 0 stands for any.
+func (k *kernel) send(generation uint32, requests []*nl.NetlinkRequest) error {
+	if err := k.open(); err != nil {
+		return err
 	}
 	err := nfbatch.Commit(k.socket.Socket.GetFd(), generation, requests)
 	if errors.Is(err, unix.ERESTART) {

@@ -22,9 +22,10 @@ func (r *Redirector) Cut(context.Context, []redirect.Flow) error {
 // Watch is implemented on Linux only.
 func (r *Redirector) Watch(context.Context, func()) error { return errors.ErrUnsupported }
 
-// kernel and conntrack are implemented on Linux only.
+// kernel, standby and conntrack are implemented on Linux only.
 type (
 	kernel    struct{}
+	standby   struct{}
 	conntrack struct{}
 )
 
@@ -33,3 +34,5 @@ func (*kernel) chains(family, string) ([]string, error) { return nil, errors.Err
 func (*kernel) commit(string, uint32, []change) error   { return errors.ErrUnsupported }
 func (*kernel) close()                                  {}
 func (*conntrack) close()                               {}
+func (*standby) close()                                 {}
+func (*Redirector) updateStandby(difference)            {}

@@ -10,7 +10,8 @@
 // Each write is one transaction, so that the rules are in force at all times. It has only the chains and
 // elements that differ (change.go), and goes over netlink; or through nft(8) if networks have changed (script.go).
 // nft(8) writes the whole tables at first, after a failure, and when another program has changed any
-// nftables rules since the last write or audit.
+// nftables rules since the last write or audit. A copy of the tables that other programs cannot
+// delete serves while a firewall's reload has flushed them (standby_linux.go).
 //
 // Connections are cut through netlink. Those over IPv6 to ::1, and those to endpoints without an
 // IPv6 address, are left to package forward.
@@ -79,7 +80,8 @@ type Redirector struct {
 	written *redirect.Rules // by the last Apply, normalised; nil before the first one
 	known   uint32          // the generation in which the tables are known to hold written; 0: none
 	audited bool            // known rests on an Audit, which does not see every kind of change
-	routed6 bool            // an Apply had an IPv6 subnet; stays set for the connections that it leaves
+	standby standby
+	routed6 bool // an Apply had an IPv6 subnet; stays set for the connections that it leaves
 
 	conntrack conntrack
 }
@@ -115,27 +117,32 @@ func (r *Redirector) Apply(ctx context.Context, rules redirect.Rules) error {
 	rules = rules.Normalise()
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if !r.update(ctx, rules) {
+	var d difference
+	if r.written != nil {
+		d = difference{changes(*r.written, rules, r.families), !sameFixedRules(r.written.Subnets, rules.Subnets)}
+	}
+	if !r.update(ctx, rules, d) {
 		if err := r.replace(ctx, rules); err != nil {
 			return fmt.Errorf("write nft table %s: %w", r.table, err)
 		}
 	}
+	r.updateStandby(d)
 	r.written = &rules
 	r.routed6 = r.routed6 || slices.ContainsFunc(rules.Subnets, func(s redirect.Subnet) bool { return s.Prefix.Addr().Is6() })
 	return nil
 }
 
 // update writes the difference to the last rules, and reports whether the tables hold rules then.
-func (r *Redirector) update(ctx context.Context, rules redirect.Rules) bool {
+func (r *Redirector) update(ctx context.Context, rules redirect.Rules, d difference) bool {
 	if r.known == 0 {
 		return false
 	}
 	var err error
-	switch list := changes(*r.written, rules, r.families); {
-	case !sameFixedRules(r.written.Subnets, rules.Subnets):
-		err = r.updateNetworks(ctx, rules.Subnets, list)
-	case slices.ContainsFunc(list, func(c change) bool { return c.size() > 0 }):
-		err = r.kernel.commit(r.table, r.known, list)
+	switch {
+	case d.networks:
+		err = r.updateNetworks(ctx, rules.Subnets, d.changes)
+	case !d.empty():
+		err = r.kernel.commit(r.table, r.known, d.changes)
 	default:
 		// The periodic write of the same rules repairs what an Audit has missed.
 		return !r.audited && r.generation() == r.known
@@ -259,6 +266,7 @@ func (r *Redirector) Clear(ctx context.Context) error {
 	}
 	r.written, r.known = nil, 0
 	r.kernel.close()
+	r.standby.close()
 	r.conntrack.close()
 	return nil
 }

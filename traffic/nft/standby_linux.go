@@ -1,0 +1,146 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+package nft
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/vishvananda/netlink/nl"
+	"golang.org/x/sys/unix"
+
+	"satld/internal/nfbatch"
+)
+
+// standby is a copy of the tables that belongs to a socket. `nft flush ruleset` leaves it alone, so it
+// serves until the tables are written again. The kernel deletes it when the socket is closed.
+//
+// The tables themselves have no owner. They would need the flag persist to outlive the daemon, and then
+// neither nft(8) nor an earlier release could write them.
+type standby struct {
+	owner       kernel
+	current     bool // it holds the rules of the last Apply
+	unsupported bool // before Linux 5.13
+}
+
+func (s *standby) close() {
+	s.owner.close()
+	s.current = false
+}
+
+func (r *Redirector) standbyName() string { return nfbatch.OwnedName(r.table + "_standby") }
+
+// updateStandby follows a write of the tables. If that fails, it deletes the standby, whose old rules would
+// still take connections.
+func (r *Redirector) updateStandby(d difference) {
+	s := &r.standby
+	if s.unsupported {
+		return
+	}
+	if s.current && !d.networks {
+		if d.empty() || r.counted(s.owner.commit(r.standbyName(), 0, d.changes)) == nil {
+			return
+		}
+	}
+	s.current = false
+	err := errOutdated
+	for attempt := 0; attempt < 3 && errors.Is(err, errOutdated); attempt++ {
+		err = r.copyTables()
+	}
+	switch {
+	case err == nil:
+		return
+	case errors.Is(err, unix.EINVAL), errors.Is(err, unix.EOPNOTSUPP):
+		s.unsupported = true
+		r.log.Info("this kernel cannot protect rules from nft flush ruleset", "table", r.table, "err", err)
+	default:
+		r.log.Warn("rules are not protected from nft flush ruleset until their next write", "table", r.table, "err", err)
+	}
+	s.close()
+}
+
+// counted records a transaction of ours, unless it has failed.
+func (r *Redirector) counted(err error) error {
+	if err == nil && r.known != 0 {
+		r.known++
+	}
+	return err
+}
+
+// copyTables replaces the standby by what the kernel has in the tables. So only nft(8) has to encode the fixed rules.
+func (r *Redirector) copyTables() error {
+	generation, err := r.kernel.generation()
+	if err != nil {
+		return err
+	}
+	var requests []*nl.NetlinkRequest
+	for _, f := range r.families {
+		more, err := r.kernel.copyRequests(f, r.table, r.standbyName())
+		switch {
+		case errors.Is(err, unix.ENOENT):
+			return nil // flushed just now: the old copy serves until Watch has caused the next write
+		case err != nil && r.generation() != generation:
+			return errOutdated
+		case err != nil:
+			return fmt.Errorf("read table %s %s: %w", f, r.table, err)
+		}
+		requests = append(requests, more...)
+	}
+	verified := generation == r.known // otherwise another program may have changed the tables since our write
+	err = r.counted(r.standby.owner.send(generation, requests))
+	r.standby.current = err == nil && verified
+	return err
+}
+
+// copyRequests returns the messages that replace an owned table by the chains and sets of ours in another one.
+func (k *kernel) copyRequests(f family, from, to string) (out []*nl.NetlinkRequest, err error) {
+	// The table's name has the same number in all these messages.
+	const table = unix.NFTA_TABLE_NAME
+	write := func(kind, flags int, attributes ...*nl.RtAttr) {
+		out = append(out, nfbatch.Request(f.number(), kind, flags, append(attributes, nfbatch.Text(table, to))...))
+	}
+	read := func(kind, flags int, attributes ...*nl.RtAttr) (objects []map[uint16][]byte) {
+		if err == nil {
+			objects, err = k.ask(nfbatch.Request(f.number(), kind, flags, append(attributes, nfbatch.Text(table, from))...))
+		}
+		return slices.DeleteFunc(objects, func(o map[uint16][]byte) bool { return unix.ByteSliceToString(o[table]) != from })
+	}
+	owned := nfbatch.Number(unix.NFTA_TABLE_FLAGS, nfbatch.Owned)
+	write(unix.NFT_MSG_NEWTABLE, unix.NLM_F_CREATE, owned) // so that there is one to delete
+	write(unix.NFT_MSG_DELTABLE, 0)
+	write(unix.NFT_MSG_NEWTABLE, unix.NLM_F_CREATE, owned)
+	for _, c := range read(unix.NFT_MSG_GETCHAIN, unix.NLM_F_DUMP) {
+		if name := unix.ByteSliceToString(c[unix.NFTA_CHAIN_NAME]); ourChain.MatchString(name) || isFixed(name) {
+			write(unix.NFT_MSG_NEWCHAIN, nfbatch.Create, pick(c, unix.NFTA_CHAIN_NAME, unix.NFTA_CHAIN_HOOK, unix.NFTA_CHAIN_POLICY, unix.NFTA_CHAIN_TYPE)...)
+		}
+	}
+	for i, set := range sets {
+		name := nfbatch.Text(unix.NFTA_SET_NAME, set.name)
+		for _, s := range read(unix.NFT_MSG_GETSET, 0, name) {
+			write(unix.NFT_MSG_NEWSET, nfbatch.Create, append(pick(s, unix.NFTA_SET_NAME, unix.NFTA_SET_FLAGS, unix.NFTA_SET_KEY_TYPE, unix.NFTA_SET_KEY_LEN,
+				unix.NFTA_SET_DATA_TYPE, unix.NFTA_SET_DATA_LEN, unix.NFTA_SET_USERDATA), nfbatch.Number(unix.NFTA_SET_ID, uint32(i)))...)
+		}
+		for _, list := range read(unix.NFT_MSG_GETSETELEM, unix.NLM_F_DUMP, name) {
+			write(unix.NFT_MSG_NEWSETELEM, nfbatch.Create, pick(list, unix.NFTA_SET_ELEM_LIST_SET, unix.NFTA_SET_ELEM_LIST_ELEMENTS)...)
+		}
+	}
+	for _, rule := range read(unix.NFT_MSG_GETRULE, unix.NLM_F_DUMP) {
+		write(unix.NFT_MSG_NEWRULE, nfbatch.Create, pick(rule, unix.NFTA_RULE_CHAIN, unix.NFTA_RULE_EXPRESSIONS, unix.NFTA_RULE_USERDATA)...)
+	}
+	return out, err
+}
+
+func isFixed(chain string) bool {
+	return slices.Contains(fixedChains, chain) || slices.ContainsFunc(baseChains, func(c baseChain) bool { return c.name == chain })
+}
+
+// pick returns those of the attributes that an object has.
+func pick(object map[uint16][]byte, attributes ...uint16) (out []*nl.RtAttr) {
+	for _, a := range attributes {
+		if value, ok := object[a]; ok {
+			out = append(out, nl.NewRtAttr(int(a), value))
+		}
+	}
+	return out
+}
