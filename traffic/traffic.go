@@ -109,8 +109,8 @@ type Redirector interface {
 	Clear(ctx context.Context) error
 }
 
-// Resumer is implemented by a Redirector that serves some ports itself, so that nothing
-// serves them while no daemon runs.
+// Resumer is implemented by a Redirector that serves some ports outside the packet filter, where
+// the last daemon may have left nothing that serves them.
 type Resumer interface {
 	// Resume serves these ports before the first Apply, which waits for reports of other
 	// nodes. The rules have the endpoints of this node only.

@@ -15,6 +15,7 @@ import (
 	"satld/executor"
 	"satld/network"
 	"satld/traffic"
+	"satld/traffic/forward"
 	"satld/traffic/resolver"
 	"satld/volume"
 )
@@ -57,6 +58,7 @@ func cleanup(ctx context.Context, cfg Config) (err error) {
 	}
 	defer func() { err = errors.Join(err, h.close()) }()
 	for _, remove := range []func(context.Context) error{
+		func(ctx context.Context) error { return forward.Release(ctx, h.runtime) },
 		func(ctx context.Context) error { return resolver.Release(ctx, h.runtime) },
 		func(ctx context.Context) error {
 			return executor.Purge(ctx, cfg.StateDir, h.runtime, h.images, h.networks)

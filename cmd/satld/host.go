@@ -14,6 +14,7 @@ import (
 	"satld/network"
 	"satld/pf"
 	"satld/traffic"
+	"satld/traffic/forward"
 )
 
 // host holds what satld manages on this machine: the container runtime, images,
@@ -31,7 +32,7 @@ type host struct {
 type redirectorFunc func(context.Context, Config, *network.Manager, *slog.Logger) (traffic.Redirector, error)
 
 // openHost locks the state directory and opens the parts in the order of their
-// dependencies. It changes nothing that runs.
+// dependencies. It changes nothing that runs, except to close forwarded ports that --redirect no longer serves.
 func openHost(ctx context.Context, cfg Config, log *slog.Logger, openRedirector redirectorFunc) (_ *host, err error) {
 	h := new(host)
 	defer func() {
@@ -60,6 +61,11 @@ func openHost(ctx context.Context, cfg Config, log *slog.Logger, openRedirector 
 	}
 	if h.runtime, err = jail.Open(ctx, jail.Config{StateDir: cfg.StateDir, RuntimePath: cfg.Runtime, Logger: log}); err != nil {
 		return nil, err
+	}
+	if r, ok := h.redirect.(*withForwarder); ok {
+		r.forwarder.UseShims(h.runtime)
+	} else if err := forward.Release(ctx, h.runtime); err != nil {
+		log.Warn("ports of a daemon with another --redirect may still be open", "err", err)
 	}
 	return h, nil
 }

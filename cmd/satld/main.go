@@ -26,6 +26,7 @@ import (
 	"satld/internal/release"
 	"satld/jail/shim"
 	"satld/network/wireguard"
+	"satld/traffic/forward"
 	"satld/traffic/resolver"
 )
 
@@ -81,7 +82,7 @@ func run(args []string, stdout, stderr io.Writer) int {
 	case "shim": // started by the daemon, not by users
 		ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM)
 		defer stop()
-		return exitStatus(shim.MainWith(ctx, args[1:], new(resolver.Standby)), stderr)
+		return exitStatus(shim.MainWithPorts(ctx, args[1:], new(resolver.Standby), new(forward.Guest)), stderr)
 	case jailDNSCommand: // started by the daemon, not by users
 		return exitStatus(resolver.JailMain(args[1:]), stderr)
 	case wireGuardCommand: // started by the daemon, not by users

@@ -51,12 +51,14 @@ func (r *withForwarder) Apply(ctx context.Context, rules redirect.Rules) error {
 
 // Resume implements traffic.Resumer.
 func (r *withForwarder) Resume(ctx context.Context, rules redirect.Rules) error {
-	return r.forwarder.Apply(ctx, rules)
+	return r.forwarder.Resume(ctx, rules)
 }
 
-// Cut ends the given flows in both.
+// Cut ends the given flows in both. Neither waits for the other.
 func (r *withForwarder) Cut(ctx context.Context, flows []redirect.Flow) error {
-	return errors.Join(r.forwarder.Cut(ctx, flows), r.Redirector.Cut(ctx, flows))
+	forwarded := make(chan error, 1)
+	go func() { forwarded <- r.forwarder.Cut(ctx, flows) }()
+	return errors.Join(r.Redirector.Cut(ctx, flows), <-forwarded)
 }
 
 // proxiedPorts returns the IPv4 ports with the PROXY protocol that other hosts can connect to.

@@ -37,6 +37,12 @@ func Main(ctx context.Context, args []string) error { return MainWith(ctx, args,
 
 // MainWith is Main for a shim with a guest.
 func MainWith(ctx context.Context, args []string, guest Guest) error {
+	return MainWithPorts(ctx, args, guest, nil)
+}
+
+// MainWithPorts is MainWith for a shim with a second guest, which forwards published ports. While that one
+// is busy, the shim stays when a daemon asks it to end, but not when ctx ends.
+func MainWithPorts(ctx context.Context, args []string, guest, ports Guest) error {
 	fs := flag.NewFlagSet("shim", flag.ContinueOnError)
 	dir := fs.String("state-dir", "", "state directory of the containers")
 	generation := fs.String(strings.TrimPrefix(GenerationFlag, "--"), "", "name that distinguishes this shim from others in the state directory")
@@ -53,11 +59,10 @@ func MainWith(ctx context.Context, args []string, guest Guest) error {
 	}
 	slog.SetDefault(slog.New(slog.NewTextHandler(os.Stderr, nil))) // the daemon redirects stderr to Dir.ShimLog
 	debug.SetGCPercent(25)
-	debug.SetMemoryLimit(24 << 20)
 	// Catch these signals instead of ignoring them: containers would inherit SIG_IGN.
 	signal.Notify(make(chan os.Signal, 1), syscall.SIGHUP, syscall.SIGINT, syscall.SIGQUIT, syscall.SIGPIPE, syscall.SIGTERM)
 	ready := reporter()
-	if err := run(ctx, Dir(*dir), Generation(*generation), guest, func() { ready("ok") }); err != nil {
+	if err := run(ctx, Dir(*dir), Generation(*generation), guest, ports, func() { ready("ok") }); err != nil {
 		ready(err.Error())
 		return err
 	}
@@ -80,7 +85,7 @@ func reporter() func(text string) {
 }
 
 // run runs the shim. It calls ready when it listens, and returns when it has ended.
-func run(ctx context.Context, dir Dir, g Generation, guest Guest, ready func()) error {
+func run(ctx context.Context, dir Dir, g Generation, guest, ports Guest, ready func()) error {
 	lock, err := os.OpenFile(dirFile(dir, g.lockName()), os.O_RDWR|os.O_CREATE, 0o600)
 	if err != nil {
 		return fmt.Errorf("shim: %w", err)
@@ -93,7 +98,7 @@ func run(ctx context.Context, dir Dir, g Generation, guest Guest, ready func()) 
 		return fmt.Errorf("shim: become the parent of orphans: %w", err)
 	}
 	s := newServer(dir, g)
-	s.guest = guest
+	s.guest, s.ports = guest, ports
 	children := make(chan os.Signal, 16)
 	signal.Notify(children, syscall.SIGCHLD)
 	go s.reaper.run(children)

@@ -34,6 +34,7 @@ const (
 	opRecord      = "record"  // restore missing and damaged records
 	opAdopt       = "adopt"   // take over the containers of other shims that have ended
 	opGuest       = "guest"   // pass the connection on to the shim's Guest
+	opPorts       = "ports"   // pass the connection on to the Guest that forwards published ports
 	opQuit        = "quit"    // end the shim, if it holds no container
 )
 

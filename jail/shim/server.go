@@ -23,6 +23,7 @@ type server struct {
 	dir        Dir
 	generation Generation
 	guest      Guest // may be nil
+	ports      Guest // may be nil
 	reaper     *reaper
 	done       chan struct{} // closed when the shim should end
 	adopting   sync.Mutex    // held by adoptAll
@@ -117,7 +118,9 @@ func (s *server) serveConn(cn *net.UnixConn) {
 	case opFollow:
 		s.follow(cn, req.ID, req.Reads)
 	case opGuest:
-		s.serveGuest(cn)
+		serveGuest(cn, s.guest)
+	case opPorts:
+		serveGuest(cn, s.ports)
 	case opStdin:
 		s.stdin(cn, io.MultiReader(bytes.NewReader(rest), cn), req.ID)
 	default:
@@ -173,7 +176,7 @@ func (s *server) handle(req request) (resp response, err error) {
 	case opAdopt:
 		s.adoptAll()
 	case opQuit:
-		resp.Busy = !s.quit()
+		resp.Busy = s.ports != nil && s.ports.Busy() || !s.quit()
 	default:
 		err = errorf(KindUnsupported, "the shim does not support the operation %q", req.Op)
 	}

@@ -25,10 +25,16 @@ const warnFullEvery = time.Minute
 
 // conn is a connection of a client and, once there is one, that to an endpoint.
 type conn struct {
-	client   *net.TCPConn
-	key      redirect.Key
-	endpoint netip.AddrPort // zero until it is connected
-	server   *net.TCPConn
+	target // its Endpoint is zero until it is connected
+	client *net.TCPConn
+	server *net.TCPConn
+	turns  *rotation
+}
+
+// target is an endpoint of a published port.
+type target struct {
+	Key      redirect.Key
+	Endpoint netip.AddrPort
 }
 
 // reset closes both halves at once and drops unsent data.
@@ -42,37 +48,37 @@ func (c *conn) reset() {
 }
 
 // accept serves connections until the listener is closed.
-func (f *Forwarder) accept(l *net.TCPListener, p *pool) {
+func (s *server) accept(l net.Listener, turns *rotation) {
 	pause := time.Duration(0)
 	for {
-		client, err := l.AcceptTCP()
+		client, err := l.Accept()
 		switch {
 		case errors.Is(err, net.ErrClosed):
 			return
 		case err != nil: // out of file descriptors or memory
 			pause = loop.Double(pause, 10*time.Millisecond, time.Second)
-			f.log.Warn("cannot accept connection to published port", "addr", l.Addr().String(), "err", err)
+			s.log.Warn("cannot accept connection to published port", "addr", l.Addr().String(), "err", err)
 			time.Sleep(pause)
 			continue
 		}
 		pause = 0
-		c := &conn{client: client, key: p.key}
-		if f.add(c) {
-			f.wg.Go(func() { f.serve(c, p) })
+		c := &conn{client: client.(*net.TCPConn), turns: turns}
+		if s.add(c) {
+			s.spawn(func() { s.forward(c) })
 		}
 	}
 }
 
 // hasRoom reports whether a port may have another connection. The last eighth of the limit is kept for ports that have
 // less than that, so that the clients of one service cannot lock out those of all others. The caller holds mu.
-func (f *Forwarder) hasRoom(port redirect.Key) bool {
-	free, kept := f.cfg.Limit-len(f.conns), f.cfg.Limit/8
+func (s *server) hasRoom(port redirect.Key) bool {
+	free, kept := s.limit-len(s.conns), s.limit/8
 	if free > kept {
 		return true
 	}
 	own := 0
-	for c := range f.conns {
-		if c.key.Published == port.Published {
+	for c := range s.conns {
+		if c.Key.Published == port.Published {
 			own++
 		}
 	}
@@ -80,38 +86,38 @@ func (f *Forwarder) hasRoom(port redirect.Key) bool {
 }
 
 // add registers a connection, or resets it and returns false if there are too many.
-func (f *Forwarder) add(c *conn) bool {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	if f.closed || !f.hasRoom(c.key) {
-		if now := time.Now(); !f.closed && now.Sub(f.warnedFull) > warnFullEvery {
-			f.warnedFull = now
-			f.log.Warn("too many forwarded connections to published ports; refusing more", "limit", f.cfg.Limit)
+func (s *server) add(c *conn) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	c.Key = c.turns.pool.Key()
+	if !s.hasRoom(c.Key) {
+		if now := time.Now(); now.Sub(s.warnedFull) > warnFullEvery {
+			s.warnedFull = now
+			s.full()
 		}
 		c.reset()
 		return false
 	}
-	f.conns[c] = true
+	s.conns[c] = true
 	return true
 }
 
-// serve connects a client to an endpoint and copies data both ways.
-func (f *Forwarder) serve(c *conn, p *pool) {
+// forward connects a client to an endpoint and copies data both ways.
+func (s *server) forward(c *conn) {
 	defer func() {
-		f.mu.Lock()
-		delete(f.conns, c)
-		f.mu.Unlock()
+		s.mu.Lock()
+		delete(s.conns, c)
+		s.mu.Unlock()
 	}()
-	if !f.connect(c, p) {
-		f.mu.Lock()
+	if !s.connect(c) {
+		s.mu.Lock()
 		c.reset()
-		f.mu.Unlock()
+		s.mu.Unlock()
 		return
 	}
-	var both sync.WaitGroup
-	both.Go(func() { c.copy(c.server, c.client) })
-	both.Go(func() { c.copy(c.client, c.server) })
-	both.Wait()
+	sent := loop.Go(func() { c.copy(c.server, c.client) })
+	c.copy(c.client, c.server)
+	<-sent
 	c.client.Close()
 	c.server.Close()
 }
@@ -119,12 +125,12 @@ func (f *Forwarder) serve(c *conn, p *pool) {
 // connect connects to an endpoint of the pool and reports whether one answered. It
 // tries each once, in turn. An endpoint that leaves the pool meanwhile gets no
 // connection.
-func (f *Forwarder) connect(c *conn, p *pool) bool {
+func (s *server) connect(c *conn) bool {
 	var tried []*endpoint
 	for {
-		f.mu.Lock()
-		e := p.next(tried)
-		f.mu.Unlock()
+		s.mu.Lock()
+		e := c.turns.next(tried)
+		s.mu.Unlock()
 		if e == nil {
 			return false
 		}
@@ -133,23 +139,23 @@ func (f *Forwarder) connect(c *conn, p *pool) bool {
 		server, err := new(net.Dialer).DialContext(ctx, "tcp", e.addr.String())
 		cancel()
 		if err != nil {
-			f.log.Debug("endpoint does not answer", "addr", e.addr.String(), "err", err)
+			s.log.Debug("endpoint does not answer", "addr", e.addr.String(), "err", err)
 			continue
 		}
 		if e.header {
 			// To a new connection this does not block.
 			if _, err = proxyproto.HeaderProxyFromAddrs(2, c.client.RemoteAddr(), c.client.LocalAddr()).WriteTo(server); err != nil {
-				f.log.Debug("endpoint does not accept a PROXY protocol header", "addr", e.addr.String(), "err", err)
+				s.log.Debug("endpoint does not accept a PROXY protocol header", "addr", e.addr.String(), "err", err)
 				server.Close()
 				continue
 			}
 		}
-		f.mu.Lock()
-		inPool := e.ctx.Err() == nil && !f.closed
+		s.mu.Lock()
+		inPool := e.ctx.Err() == nil
 		if inPool {
-			c.server, c.endpoint = server.(*net.TCPConn), e.addr
+			c.server, c.Endpoint = server.(*net.TCPConn), e.addr
 		}
-		f.mu.Unlock()
+		s.mu.Unlock()
 		if inPool {
 			return true
 		}

@@ -13,14 +13,20 @@
 // gets no new connections and keeps the ones it has until its process ends (Cut). A
 // port without endpoints is not listened on, so that connections are refused.
 //
-// Without a header, containers see the bridge's address as that of the client. Unlike redirected
-// connections, forwarded ones end when the daemon stops.
+// Without a header, containers see the bridge's address as that of the client.
+//
+// The daemon's Forwarder binds the sockets, and passes them with their pools to a Guest in the shim,
+// which accepts and forwards the connections. So these outlive the daemon, and the next daemon fetches the
+// sockets back. After an upgrade it passes them on to the new shim, and the old one keeps its connections.
+// While no shim responds, the Forwarder accepts connections on the same sockets itself.
 package forward
 
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"log/slog"
+	"net"
 	"net/netip"
 	"slices"
 	"sync"
@@ -36,7 +42,7 @@ import (
 const DefaultLimit = 4096
 
 // defaultLimit returns DefaultLimit, or less if connections would use more than half of the
-// files that the daemon may open.
+// files that the process may open.
 func defaultLimit() int {
 	var files syscall.Rlimit
 	if syscall.Getrlimit(syscall.RLIMIT_NOFILE, &files) != nil {
@@ -49,6 +55,10 @@ func defaultLimit() int {
 // available.
 const retryEvery = 5 * time.Second
 
+// checkEvery is how often Run checks that the shim responds. Meanwhile new connections wait in the
+// queues of the sockets.
+const checkEvery = time.Second
+
 // Config of a Forwarder.
 type Config struct {
 	// Addrs returns the addresses of the host to serve besides the loopback ones; optional.
@@ -58,46 +68,53 @@ type Config struct {
 	// host, except to ports with ProxyProtocol.
 	IPv4Redirected bool
 	NoIPv6         bool         // the host has no IPv6
-	Limit          int          // concurrent connections; 0: see DefaultLimit
+	Limit          int          // concurrent connections, except in a shim; 0: see DefaultLimit
 	Logger         *slog.Logger // nil: slog.Default
 }
 
 // Forwarder forwards connections to published ports.
 type Forwarder struct {
-	cfg Config
-	log *slog.Logger
-	wg  sync.WaitGroup // listeners and connections
+	cfg   Config
+	log   *slog.Logger
+	shims Shims // may be nil
+	local *server
 
-	mu         sync.Mutex // guards what follows
-	pools      map[redirect.Key]*pool
-	subnets    []redirect.Subnet // of the last Apply
-	applies    uint64            // how many there were
-	addrs      []netip.Addr      // by Config.Addrs; nil before its first success
-	listeners  map[place]*listener
-	failures   map[place]error // why there is no listener
-	conns      map[*conn]bool
-	warnedFull time.Time // when a warning about too many connections was last logged
-	closed     bool
+	mu          sync.Mutex // guards what follows
+	pools       map[redirect.Key]*pool
+	subnets     []redirect.Subnet // of the last Apply
+	applies     uint64            // how many there were
+	addrs       []netip.Addr      // by Config.Addrs; nil before its first success
+	sockets     map[place]socket
+	failures    map[place]error // why there is no socket
+	shim        *net.UnixConn   // to the guest that accepts connections; nil while local does
+	shimFailing bool            // the last attach did not reach all shims
+	closed      bool
 }
 
 // New returns a Forwarder. It does not listen before the first Apply.
 func New(cfg Config) *Forwarder {
-	cfg.Limit = cmp.Or(cfg.Limit, defaultLimit())
 	f := &Forwarder{
-		cfg: cfg, log: cfg.Logger, pools: map[redirect.Key]*pool{}, listeners: map[place]*listener{},
-		failures: map[place]error{}, conns: map[*conn]bool{},
+		cfg: cfg, log: cmp.Or(cfg.Logger, slog.Default()), pools: map[redirect.Key]*pool{}, sockets: map[place]socket{}, failures: map[place]error{},
 	}
-	f.log = cmp.Or(f.log, slog.Default())
+	limit := cmp.Or(cfg.Limit, defaultLimit())
+	f.local = newServer(limit, f.log, func() { f.warnFull(limit) })
 	return f
+}
+
+func (f *Forwarder) warnFull(limit int) {
+	f.log.Warn("too many forwarded connections to published ports; refusing more", "limit", limit)
 }
 
 // Apply makes the Forwarder serve exactly the pools of rules. A port that another
 // program uses is no error: it is logged, listed by Warnings and retried by Run.
 func (f *Forwarder) Apply(ctx context.Context, rules redirect.Rules) error {
 	f.mu.Lock()
-	first := f.addrs == nil
+	first, noAddrs := f.applies == 0, f.addrs == nil
 	f.mu.Unlock()
 	if first {
+		f.attach(ctx)
+	}
+	if first || noAddrs {
 		f.updateAddrs(ctx)
 	}
 	f.mu.Lock()
@@ -126,7 +143,6 @@ func (f *Forwarder) Apply(ctx context.Context, rules redirect.Rules) error {
 	}
 	for k, p := range f.pools {
 		if p.wanted != f.applies {
-			p.set(redirect.Pool{}, false)
 			delete(f.pools, k)
 			changed[k.Published] = true
 		}
@@ -134,7 +150,7 @@ func (f *Forwarder) Apply(ctx context.Context, rules redirect.Rules) error {
 	for at := range f.failures {
 		changed[at.Port()] = true
 	}
-	f.listen(func(port uint16) bool { return first || changed[port] })
+	f.listen(func(port uint16) bool { return first || noAddrs || changed[port] })
 	return nil
 }
 
@@ -167,48 +183,66 @@ func (f *Forwarder) Warnings() (out []string) {
 	return out
 }
 
-// Cut resets the connections that flows select with All, those to endpoints whose
-// process has ended. All others are established TCP and stay.
-func (f *Forwarder) Cut(_ context.Context, flows []redirect.Flow) error {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	for c := range f.conns {
-		ended := func(flow redirect.Flow) bool {
-			return flow.All && c.key == flow.Key && c.endpoint == flow.Endpoint
+// Cut resets the connections that flows select with All, in this process and in all shims. All
+// others are established TCP and stay.
+func (f *Forwarder) Cut(ctx context.Context, flows []redirect.Flow) error {
+	var targets []target
+	for _, flow := range flows {
+		if flow.All && flow.Endpoint.IsValid() {
+			targets = append(targets, target{flow.Key, flow.Endpoint})
 		}
-		if slices.ContainsFunc(flows, ended) {
-			c.reset()
-		}
+	}
+	if len(targets) == 0 {
+		return nil
+	}
+	if f.local.cut(targets); f.shims == nil {
+		return nil
+	}
+	if err := callAll(ctx, f.shims, message{kind: kindCut, Targets: targets}); err != nil {
+		return fmt.Errorf("reset forwarded connections in the shim: %w", err)
 	}
 	return nil
 }
 
-// Run retries ports that could not be listened on and follows changes of the host's
-// addresses, until ctx is done. Then it closes all listeners and connections and
-// returns nil.
+// Run retries ports that could not be listened on, follows changes of the host's addresses and
+// watches the shim, until ctx is done. Then it closes all listeners and connections that are
+// not the shim's, and returns nil.
 func (f *Forwarder) Run(ctx context.Context) error {
-	for loop.Sleep(ctx, retryEvery) {
-		f.retry(ctx)
+	for retried := time.Now(); loop.Sleep(ctx, checkEvery); {
+		f.check(ctx)
+		if time.Since(retried) >= retryEvery {
+			f.retry(ctx)
+			retried = time.Now()
+		}
 	}
 	f.mu.Lock()
+	defer f.mu.Unlock()
 	f.closed = true
-	for _, l := range f.listeners {
-		l.Close()
+	for _, s := range f.sockets {
+		s.close()
 	}
-	for _, p := range f.pools {
-		p.set(redirect.Pool{}, false)
+	clear(f.sockets)
+	if f.shim != nil {
+		f.shim.Close()
+		f.shim = nil
 	}
-	for c := range f.conns {
-		c.reset()
+	f.local.clear()
+	return nil
+}
+
+// check replaces a shim that has failed.
+func (f *Forwarder) check(ctx context.Context) {
+	f.mu.Lock()
+	if len(f.sockets) > 0 {
+		f.tell()
 	}
 	f.mu.Unlock()
-	f.wg.Wait()
-	return nil
+	f.attach(ctx)
 }
 
 func (f *Forwarder) retry(ctx context.Context) {
 	f.updateAddrs(ctx)
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.listen(func(uint16) bool { return true })
+	f.listen(allPorts)
 }

@@ -30,9 +30,9 @@ const patience = 20 * time.Second
 // own stands for another address of the host than 127.0.0.1.
 var own = netip.MustParseAddr("127.0.0.77")
 
-// server sends its name on each connection and then echoes what it receives. It keeps a list
+// backend sends its name on each connection and then echoes what it receives. It keeps a list
 // of its connections.
-type server struct {
+type backend struct {
 	net.Listener
 	at   netip.AddrPort
 	mu   sync.Mutex
@@ -40,11 +40,11 @@ type server struct {
 	end  []net.Conn
 }
 
-func serve(t testing.TB, last byte) *server {
+func serve(t testing.TB, last byte) *backend {
 	t.Helper()
 	l, err := net.Listen("tcp4", fmt.Sprintf("127.0.0.%d:0", last))
 	must(t, err)
-	s := &server{Listener: l, at: l.Addr().(*net.TCPAddr).AddrPort()}
+	s := &backend{Listener: l, at: l.Addr().(*net.TCPAddr).AddrPort()}
 	var wg sync.WaitGroup
 	wg.Go(func() {
 		for {
@@ -105,8 +105,8 @@ func start(t testing.TB, change ...func(*Config)) *Forwarder {
 		case <-time.After(patience):
 			t.Fatal("does not stop")
 		}
-		if len(f.conns) > 0 {
-			t.Errorf("%d connections left", len(f.conns))
+		if len(f.local.conns) > 0 {
+			t.Errorf("%d connections left", len(f.local.conns))
 		}
 	})
 	return f
@@ -114,7 +114,7 @@ func start(t testing.TB, change ...func(*Config)) *Forwarder {
 
 func pools(p ...redirect.Pool) redirect.Rules { return redirect.Rules{Pools: p} }
 
-func at(port uint16, endpoints ...*server) redirect.Pool {
+func at(port uint16, endpoints ...*backend) redirect.Pool {
 	p := redirect.Pool{Port: redirect.Port{Proto: "tcp", Published: port}}
 	for _, m := range endpoints {
 		p.Endpoints = append(p.Endpoints, m.at)
@@ -467,12 +467,12 @@ func TestStop(t *testing.T) {
 // its endpoints, or is refused if there are none.
 func TestConnectionsFollowApply(t *testing.T) {
 	f, port := start(t), testutil.FreePort(t)
-	servers := []*server{serve(t, 2), serve(t, 3), serve(t, 4)}
+	servers := []*backend{serve(t, 2), serve(t, 3), serve(t, 4)}
 	rapid.Check(t, func(rt *rapid.T) {
 		for range rapid.IntRange(1, 5).Draw(rt, "steps") {
 			in := rapid.SliceOfNDistinct(rapid.IntRange(0, 2), 0, 3, rapid.ID[int]).Draw(rt, "endpoints")
 			published := rapid.Bool().Draw(rt, "published")
-			var endpoints []*server
+			var endpoints []*backend
 			var names []string
 			for _, i := range in {
 				endpoints, names = append(endpoints, servers[i]), append(names, fmt.Sprint(i+2))

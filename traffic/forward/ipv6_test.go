@@ -23,7 +23,7 @@ func requireIPv6(t *testing.T) {
 }
 
 // at6 is at on every IPv6 address of the host.
-func at6(port uint16, endpoints ...*server) redirect.Pool {
+func at6(port uint16, endpoints ...*backend) redirect.Pool {
 	p := at(port, endpoints...)
 	p.HostIP = netip.IPv6Unspecified()
 	return p

@@ -5,12 +5,15 @@ package forward
 import (
 	"errors"
 	"fmt"
-	"io"
 	"maps"
 	"net"
 	"net/netip"
 	"slices"
 	"syscall"
+
+	"golang.org/x/sys/unix"
+
+	"satld/traffic/redirect"
 )
 
 var (
@@ -24,10 +27,16 @@ type place struct {
 	netip.AddrPort
 }
 
-type listener struct {
-	io.Closer // called with the Forwarder's lock
-	pool      *pool
+// socket is a bound socket, and the pool for what arrives there. It is no os.File, which would wake
+// the daemon for each connection.
+type socket struct {
+	fd   int
+	pool redirect.Pool
 }
+
+func (s socket) close() { unix.Close(s.fd) }
+
+func allPorts(uint16) bool { return true }
 
 // places returns where to listen on some ports, and for which pool. On an address, a port that is published
 // there has precedence over one that is published on every address.
@@ -44,7 +53,7 @@ func (f *Forwarder) places(ports func(uint16) bool) map[place]*pool {
 		}
 	}
 	// Last, because an empty pool for one address hides the pool for every address.
-	maps.DeleteFunc(out, func(_ place, p *pool) bool { return len(p.endpoints) == 0 })
+	maps.DeleteFunc(out, func(_ place, p *pool) bool { return len(p.given.Endpoints) == 0 })
 	return out
 }
 
@@ -67,48 +76,66 @@ func (f *Forwarder) addrsOf(p *pool) (out []netip.Addr) {
 	return out
 }
 
-// listen opens and closes the listeners on some ports as the pools require; the caller holds the lock.
+// listen opens, updates and closes the sockets on some ports as the pools require; the caller holds the lock.
+// Before the first Apply, it keeps those of the last daemon.
 func (f *Forwarder) listen(ports func(uint16) bool) {
-	if f.closed {
+	if f.closed || f.applies == 0 {
 		return
 	}
 	wanted := f.places(ports)
-	for at, l := range f.listeners {
-		if ports(at.Port()) && wanted[at] != l.pool {
-			l.Close()
-			delete(f.listeners, at)
+	var stops, serves []message
+	for at, s := range f.sockets {
+		if ports(at.Port()) && wanted[at] == nil {
+			s.close()
+			delete(f.sockets, at)
+			stops = append(stops, message{kind: kindStop, Proto: at.proto, Addr: at.AddrPort})
 		}
+	}
+	if len(stops) > 0 {
+		f.tell(stops...) // first, because a socket on every address excludes one on a single address
 	}
 	maps.DeleteFunc(f.failures, func(at place, _ error) bool { return ports(at.Port()) && wanted[at] == nil })
 	for at, p := range wanted {
-		if f.listeners[at] != nil {
-			continue
-		}
-		l, err := f.open(at, p)
-		if err != nil {
-			if f.failures[at] == nil || f.failures[at].Error() != err.Error() {
-				f.log.Warn(warning(at, err))
+		s, bound := f.sockets[at]
+		if !bound {
+			var err error
+			if s.fd, err = bind(at); err != nil {
+				f.fail(at, err)
+				continue
 			}
-			f.failures[at] = err
-			continue
 		}
 		if f.failures[at] != nil {
 			f.log.Info("serving published port on this address again", "addr", at.String())
 			delete(f.failures, at)
 		}
-		f.listeners[at] = &listener{Closer: l, pool: p}
+		if !s.pool.Equal(p.given) {
+			s.pool = p.given
+			f.sockets[at] = s
+			serves = append(serves, serveMessage(at, s))
+		}
+	}
+	if len(serves) > 0 {
+		f.tell(serves...)
 	}
 }
 
-// open begins to serve a pool at a place.
-func (f *Forwarder) open(at place, p *pool) (io.Closer, error) {
+// fail records why a place is not served; the caller holds the lock.
+func (f *Forwarder) fail(at place, err error) {
+	if f.failures[at] == nil || f.failures[at].Error() != err.Error() {
+		f.log.Warn(warning(at, err))
+	}
+	f.failures[at] = err
+}
+
+// bind returns the descriptor of a new socket for a place.
+func bind(at place) (int, error) {
 	if at.proto == "udp" {
-		r, err := newRelay(f, at.AddrPort, p)
+		c, err := net.ListenUDP("udp6", net.UDPAddrFromAddrPort(at.AddrPort))
 		if err != nil {
-			return nil, err
+			return 0, err
 		}
-		f.wg.Go(r.run)
-		return r, nil
+		defer c.Close()
+		return descriptor(c)
 	}
 	network := "tcp4"
 	if at.Addr().Is6() {
@@ -116,10 +143,20 @@ func (f *Forwarder) open(at place, p *pool) (io.Closer, error) {
 	}
 	l, err := net.ListenTCP(network, net.TCPAddrFromAddrPort(at.AddrPort))
 	if err != nil {
-		return nil, err
+		return 0, err
 	}
-	f.wg.Go(func() { f.accept(l, p) })
-	return l, nil
+	defer l.Close()
+	return descriptor(l)
+}
+
+// descriptor returns a copy of a socket's descriptor.
+func descriptor(c syscall.Conn) (fd int, err error) {
+	raw, err := c.SyscallConn()
+	if err != nil {
+		return 0, err
+	}
+	controlErr := raw.Control(func(own uintptr) { fd, err = unix.FcntlInt(own, unix.F_DUPFD_CLOEXEC, 0) })
+	return fd, errors.Join(controlErr, err)
 }
 
 // warning explains why a published port is not served.

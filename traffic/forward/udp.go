@@ -27,11 +27,11 @@ const maxDatagram = 65507
 // relay forwards the datagrams that arrive at a published port. Those of one client go to one
 // endpoint, until that leaves the pool.
 type relay struct {
-	f    *Forwarder
-	pool *pool
-	conn *ipv6.PacketConn
+	owner *server
+	turns *rotation
+	conn  *ipv6.PacketConn
 
-	sessions  map[peers]*session // guarded by the Forwarder's lock
+	sessions  map[peers]*session // guarded by the server's lock
 	datagrams atomic.Uint64
 }
 
@@ -54,12 +54,8 @@ func (r *relay) touch(s *session) {
 	_ = s.server.SetReadDeadline(time.Now().Add(idleUDP)) // fails only if it is closed
 }
 
-func newRelay(f *Forwarder, at netip.AddrPort, p *pool) (*relay, error) {
-	conn, err := net.ListenUDP("udp6", net.UDPAddrFromAddrPort(at))
-	if err != nil {
-		return nil, err
-	}
-	r := &relay{f: f, pool: p, conn: ipv6.NewPacketConn(conn), sessions: make(map[peers]*session)}
+func newRelay(owner *server, conn net.PacketConn, turns *rotation) (*relay, error) {
+	r := &relay{owner: owner, turns: turns, conn: ipv6.NewPacketConn(conn), sessions: make(map[peers]*session)}
 	// Answers must come from the address that the client has used.
 	if err := r.conn.SetControlMessage(ipv6.FlagDst, true); err != nil {
 		return nil, errors.Join(err, conn.Close())
@@ -67,12 +63,12 @@ func newRelay(f *Forwarder, at netip.AddrPort, p *pool) (*relay, error) {
 	return r, nil
 }
 
-// Close ends the relay and its sessions; the caller holds the Forwarder's lock.
+// Close ends the relay and its sessions; the caller holds the server's lock.
 func (r *relay) Close() error {
 	for _, s := range r.sessions {
 		s.server.Close()
 	}
-	r.pool = nil
+	r.turns = nil
 	return r.conn.Close()
 }
 
@@ -99,16 +95,16 @@ func (r *relay) run() {
 // session returns the session of a client. It creates one if there is none, or if the endpoint
 // has left the pool. It returns nil if it has no endpoint to offer.
 func (r *relay) session(of peers) *session {
-	r.f.mu.Lock()
-	defer r.f.mu.Unlock()
-	if r.pool == nil { // closed
+	r.owner.mu.Lock()
+	defer r.owner.mu.Unlock()
+	if r.turns == nil { // closed
 		return nil
 	}
 	if s := r.sessions[of]; s != nil && s.endpoint.ctx.Err() == nil {
 		return s
 	}
 	delete(r.sessions, of)
-	e := r.pool.next(nil)
+	e := r.turns.next(nil)
 	if e == nil {
 		return nil
 	}
@@ -117,16 +113,16 @@ func (r *relay) session(of peers) *session {
 	}
 	server, err := net.DialUDP("udp", nil, net.UDPAddrFromAddrPort(e.addr))
 	if err != nil {
-		r.f.log.Debug("cannot reach endpoint", "addr", e.addr.String(), "err", err)
+		r.owner.log.Debug("cannot reach endpoint", "addr", e.addr.String(), "err", err)
 		return nil
 	}
 	s := &session{server: server, endpoint: e}
 	r.sessions[of] = s
-	r.f.wg.Go(func() { r.answer(of, s) })
+	r.owner.spawn(func() { r.answer(of, s) })
 	return s
 }
 
-// evict ends the session that has been idle longest; the caller holds the Forwarder's lock.
+// evict ends the session that has been idle longest; the caller holds the server's lock.
 func (r *relay) evict() {
 	var idlest peers
 	least := uint64(math.MaxUint64)
@@ -146,8 +142,8 @@ func (r *relay) answer(to peers, s *session) {
 	defer func() {
 		stop()
 		s.server.Close()
-		r.f.mu.Lock()
-		defer r.f.mu.Unlock()
+		r.owner.mu.Lock()
+		defer r.owner.mu.Unlock()
 		if r.sessions[to] == s {
 			delete(r.sessions, to)
 		}

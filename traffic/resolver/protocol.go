@@ -4,24 +4,18 @@ package resolver
 
 import (
 	"bytes"
-	"encoding/binary"
 	"encoding/gob"
-	"errors"
-	"fmt"
-	"io"
 	"net"
 	"net/netip"
 	"strings"
 	"time"
 
-	"golang.org/x/sys/unix"
-
+	"satld/internal/fdmsg"
 	"satld/traffic"
 	"satld/traffic/dns"
 )
 
-// kind is the first byte of a message between a daemon and a standby, which may be of different
-// releases. The length of the body follows in four bytes.
+// kind is the kind of a message between a daemon and a standby, which may be of different releases.
 type kind byte
 
 const (
@@ -75,62 +69,19 @@ func decode[T state | changes](body []byte) (v T, err error) {
 	return v, err
 }
 
-const (
-	headerSize = 5
-	maxBody    = 256 << 20
-	maxSockets = 8 // in one message
-	// peerTimeout is how long the other process may take for one message.
-	peerTimeout = 5 * time.Second
-)
+// peerTimeout is how long the other process may take for one message.
+const peerTimeout = 5 * time.Second
 
 // send sends a message. The caller keeps its sockets.
 func send(c *net.UnixConn, m message) error {
 	if err := c.SetWriteDeadline(time.Now().Add(peerTimeout)); err != nil {
 		return err
 	}
-	var rights []byte
-	if len(m.sockets) > 0 {
-		rights = unix.UnixRights(m.sockets...)
-	}
-	header := binary.BigEndian.AppendUint32([]byte{byte(m.kind)}, uint32(len(m.body)))
-	n, _, err := c.WriteMsgUnix(header, rights, nil)
-	if rest := append(header[max(n, 0):], m.body...); err == nil && len(rest) > 0 {
-		_, err = c.Write(rest)
-	}
-	return err
+	return fdmsg.Send(c, fdmsg.Message{Kind: byte(m.kind), Body: m.body, FDs: m.sockets})
 }
 
-// receive returns the next message, or io.EOF after the last. It never reads ahead, because that
-// would lose the sockets of the following one.
-func receive(c *net.UnixConn) (m message, err error) {
-	defer func() {
-		if err != nil {
-			m.sockets.close()
-		}
-	}()
-	header, control := make([]byte, headerSize), make([]byte, unix.CmsgSpace(4*maxSockets))
-	n, controlSize, flags, _, err := c.ReadMsgUnix(header, control)
-	if err != nil {
-		return m, err
-	}
-	parts, err := unix.ParseSocketControlMessage(control[:controlSize])
-	if err == nil && len(parts) > 0 {
-		m.sockets, err = unix.ParseUnixRights(&parts[0])
-	}
-	if err != nil {
-		return m, err
-	}
-	if flags&unix.MSG_CTRUNC != 0 {
-		return m, errors.New("sockets were lost on the way: too many open files")
-	}
-	if _, err := io.ReadFull(c, header[n:]); err != nil {
-		return m, err
-	}
-	size := binary.BigEndian.Uint32(header[1:])
-	if size > maxBody {
-		return m, fmt.Errorf("message of %d bytes is too long", size)
-	}
-	m.kind, m.body = kind(header[0]), make([]byte, size)
-	_, err = io.ReadFull(c, m.body)
-	return m, err
+// receive returns the next message, or io.EOF after the last.
+func receive(c *net.UnixConn) (message, error) {
+	m, err := fdmsg.Receive(c)
+	return message{kind(m.Kind), m.Body, m.FDs}, err
 }

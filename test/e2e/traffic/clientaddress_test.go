@@ -3,6 +3,11 @@
 package traffic
 
 import (
+	"bufio"
+	"io"
+	"net/http"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
@@ -10,11 +15,13 @@ import (
 	"time"
 
 	"satld/test/e2e/internal/harness"
+	"satld/test/nettest"
+	"satld/test/testutil"
 )
 
 // The label satl.publish.proxy_protocol can be added to a running service and removed from it
-// without a lost request. After satld was killed, the port works again and the task is the
-// same. TestTrafficAcrossNodes checks the header on several nodes.
+// without a lost request. Nor do a crash and an upgrade of satld lose one, or end an open
+// connection. TestTrafficAcrossNodes checks the header on several nodes.
 func TestProxyProtocol(t *testing.T) {
 	harness.Parallel(t)
 	s := harness.NewSite(t, 1)
@@ -40,6 +47,11 @@ func TestProxyProtocol(t *testing.T) {
 			}
 		}
 	})
+	defer func() {
+		close(stop)
+		client.Wait()
+		t.Logf("%d requests", requests)
+	}()
 	for _, args := range [][]string{
 		{"--label-rm", "satl.publish.proxy_protocol", "--args", "/app -addr :80 -proxied :82"},
 		{"--label-add", "satl.publish.proxy_protocol=v2", "--args", "/app -addr :81 -proxied :80"},
@@ -51,22 +63,44 @@ func TestProxyProtocol(t *testing.T) {
 			return strings.Contains(got, " "+clientAddr+" ")
 		})
 	}
-	close(stop)
-	client.Wait()
-	t.Logf("%d requests", requests)
 
 	task := d.Running("web")[0].ID
+	held, err := harness.DialIn(t.Context(), s.ClientNS(), "tcp", addr)
+	nettest.Must(t, err)
+	defer held.Close()
+	answers := bufio.NewReader(held)
+	served := func(when string) {
+		t.Helper()
+		if _, err := s.Fetch(addr); err != nil {
+			t.Errorf("%s: a new connection: %v", when, err)
+		}
+		nettest.Must(t, held.SetDeadline(time.Now().Add(testutil.Scaled(10*time.Second))))
+		_, err := io.WriteString(held, "HEAD / HTTP/1.1\r\nHost: web\r\n\r\n")
+		nettest.Must(t, err)
+		answer, err := http.ReadResponse(answers, &http.Request{Method: http.MethodHead})
+		if err != nil {
+			t.Fatalf("%s: the open connection: %v", when, err)
+		}
+		answer.Body.Close()
+	}
+	served("at first")
 	d.Kill()
-	if _, err := s.Fetch(addr); err == nil {
-		t.Error("the port is served without satld")
-	}
-	begun := time.Now()
+	served("after SIGKILL")
 	d.Start()
-	harness.Eventually(t, 10*time.Second, "the port is served again", func() bool { _, err := s.Fetch(addr); return err == nil })
-	t.Logf("served %v after the start of satld", time.Since(begun))
+	served("after the restart")
+	d.Term()
+	served("after SIGTERM")
+	d.Programs = filepath.Join(d.Dir, "programs")
+	nettest.Must(t, os.MkdirAll(d.Programs, 0o755))
+	harness.Install(t, harness.Bin, d.Programs)
+	d.Start()
+	served("after the upgrade")
 	if now := d.Running("web"); len(now) != 1 || now[0].ID != task {
-		t.Errorf("after the restart: %+v, want task %s", now, task)
+		t.Errorf("after the restarts: %+v, want task %s", now, task)
 	}
+	held.Close()
+	d.Docker("service", "update", "-q", "--force", "web")
+	harness.Eventually(t, 30*time.Second, "the earlier shim ends", func() bool { return len(harness.ProcessesOf("shim\x00--state-dir\x00"+d.State)) == 1 })
 }
 
 // Whatever networks a container is in, it sees the address of a remote client, and answers
