@@ -5,7 +5,6 @@ package network
 import (
 	"cmp"
 	"log/slog"
-	"maps"
 	"net/netip"
 	"slices"
 	"strconv"
@@ -63,28 +62,6 @@ func (c Claim) needed(now time.Time) time.Time {
 		return c.Since
 	}
 	return time.Time{}
-}
-
-// Spare returns the addresses of ended containers in a network, in the order in which others may get
-// them: first those that no client has used for their service, then the least recently used ones.
-func (c Claims) Spare(networkID string, now time.Time) []netip.Addr {
-	spare := slices.DeleteFunc(slices.Collect(maps.Keys(c)), func(a netip.Addr) bool {
-		return c[a].NetworkID != networkID || !c[a].Ended
-	})
-	slices.SortFunc(spare, func(a, b netip.Addr) int {
-		return cmp.Or(c[a].needed(now).Compare(c[b].needed(now)), c[a].Since.Compare(c[b].Since), a.Compare(b))
-	})
-	return spare
-}
-
-// Reclaim returns which of the spare addresses, in the order of Spare, a container of a service gets. A task
-// takes one of its own service before one that another service's clients may use, whose requests it would get.
-func (c Claims) Reclaim(spare []netip.Addr, serviceID string, now time.Time) netip.Addr {
-	own := slices.IndexFunc(spare, func(a netip.Addr) bool { return c[a].ServiceID == serviceID })
-	if own < 0 || c[spare[0]].needed(now).IsZero() {
-		return spare[0]
-	}
-	return spare[own]
 }
 
 // Misleads reports whether clients may still use the address for another service than the given one.

@@ -58,9 +58,13 @@ func (s *state) holder(addr netip.Addr) (containerID string, a Attachment, held 
 	return "", a, false
 }
 
-// pickUnclaimed is like pick, but prefers addresses without a claim. If there are none, it
-// returns a spare one.
+// pickUnclaimed is like pick, but returns a surplus address of the owner's service, or else one without a
+// claim, or else a spare one.
 func (s *state) pickUnclaimed(n networkRecord, o Owner, taken map[netip.Addr]bool, now time.Time) (netip.Addr, time.Duration, error) {
+	spare := s.claims().Spare(n.ID, now)
+	if addr := s.Claims.Surplus(spare, n.Subnet, o.ServiceID, now); addr.IsValid() {
+		return addr, 0, nil
+	}
 	avoid := maps.Clone(taken)
 	for a := range s.Claims {
 		avoid[a] = true
@@ -69,7 +73,7 @@ func (s *state) pickUnclaimed(n networkRecord, o Owner, taken map[netip.Addr]boo
 	if err == nil {
 		return addr, wait, nil
 	}
-	if spare := s.claims().Spare(n.ID, now); len(spare) > 0 {
+	if len(spare) > 0 {
 		delete(avoid, s.Claims.Reclaim(spare, o.ServiceID, now))
 	}
 	return pick(n.Network, n.Cursor, avoid, s.Released, now)

@@ -119,7 +119,7 @@ func TestReclaim(t *testing.T) {
 		"used":              {since: now.Add(-time.Hour), used: now.Add(-time.Hour), want: ours},
 		"use not known yet": {since: now.Add(-time.Second), want: ours},
 	} {
-		claims := Claims{theirs: {Owner: Owner{ServiceID: "web"}, Since: c.since, Used: c.used}, ours: {Owner: Owner{ServiceID: "db"}}}
+		claims := Claims{theirs: {Owner: Owner{ServiceID: "web"}, Since: c.since, Used: c.used}, ours: {Owner: Owner{ServiceID: "db"}, Used: now}}
 		if got := claims.Reclaim([]netip.Addr{theirs, ours}, "db", now); got != c.want {
 			t.Errorf("%s: got %s, want %s", name, got, c.want)
 		}

@@ -62,7 +62,7 @@ func newAddressPool(n *api.Network, subnet netip.Prefix, nodes []*api.Node, task
 	return a
 }
 
-// respect makes the pool reclaim the addresses that services have claimed only when no other is free.
+// respect makes the pool give the addresses that a service has claimed to others only when no other is free.
 func (a *addressPool) respect(networkID string, claims network.Claims, now time.Time) {
 	a.claims, a.spare, a.now = claims, claims.Spare(networkID, now), now
 }
@@ -90,6 +90,11 @@ func (a *addressPool) free(addr netip.Addr) bool {
 // allocate returns a free address, for a task of a service or with "" for another use. Three are
 // reserved: the network's own, the first (shown as the gateway) and the broadcast address.
 func (a *addressPool) allocate(serviceID string) (netip.Prefix, bool) {
+	a.spare = slices.DeleteFunc(a.spare, func(addr netip.Addr) bool { return a.used[addr] })
+	if addr := a.claims.Surplus(a.spare, a.subnet, serviceID, a.now); addr.IsValid() {
+		a.used[addr] = true
+		return netip.PrefixFrom(addr, a.subnet.Bits()), true
+	}
 	first := a.subnet.Addr().Next().Next()
 	start := first
 	if a.last.IsValid() && a.subnet.Contains(a.last.Next().Next()) {
@@ -114,7 +119,7 @@ func (a *addressPool) allocate(serviceID string) (netip.Prefix, bool) {
 			}
 		}
 	}
-	if a.spare = slices.DeleteFunc(a.spare, func(addr netip.Addr) bool { return a.used[addr] }); len(a.spare) == 0 {
+	if len(a.spare) == 0 {
 		return netip.Prefix{}, false
 	}
 	addr := a.claims.Reclaim(a.spare, serviceID, a.now)

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"log/slog"
 	"net/netip"
+	"slices"
 	"testing"
 	"time"
 
@@ -137,6 +138,35 @@ func TestClaimServices(t *testing.T) {
 		got := claimServices([]*api.Service{{ID: "s", Spec: c.spec}}, nil, []*api.Cluster{cluster})["s"]
 		if got.VIP != c.vip || got.Named != c.named || got.Distinct != c.distinct {
 			t.Errorf("%v with the default %q: %+v", &c.spec, c.cluster, got)
+		}
+	}
+}
+
+// A client has learned an address of web, and is quiet. Another service with 8 replicas is updated 40 times.
+func TestBusyServiceReusesItsOwnAddresses(t *testing.T) {
+	n, subnet := overlay("back", "10.1.1.0/24"), netip.MustParsePrefix("10.1.1.0/24")
+	for pause, most := range map[time.Duration]int{time.Second: 256, time.Hour: 48} {
+		now, learned := time.Unix(1e9, 0), netip.MustParseAddr("10.1.1.2")
+		claims := network.Claims{learned: {NetworkID: n.ID, Owner: network.Owner{ServiceID: "web"}, Ended: true, Since: now.Add(-time.Hour)}}
+		var old []netip.Addr
+		for range 40 {
+			now = now.Add(pause)
+			pool := newAddressPool(n, subnet, nil, nil)
+			pool.respect(n.ID, claims, now)
+			for range 8 {
+				got, ok := pool.allocate("busy")
+				if !ok || got.Addr() == learned || slices.Contains(old, got.Addr()) {
+					t.Fatalf("updates every %v: got %s, %t", pause, got, ok)
+				}
+				old = append(old, got.Addr())
+			}
+			for i, a := range old {
+				claims[a] = network.Claim{NetworkID: n.ID, Owner: network.Owner{ServiceID: "busy"}, Ended: i < len(old)-8, Since: now}
+			}
+			old = old[len(old)-8:]
+		}
+		if len(claims) > most {
+			t.Errorf("updates every %v: %d addresses are claimed", pause, len(claims))
 		}
 	}
 }
