@@ -67,7 +67,8 @@ func routes(cfg Config) (clients, forwarded http.Handler) {
 
 	r := httpx.NewRouter(gate, cfg.Version, log)
 	for _, h := range []interface{ Routes(httpx.Router) }{
-		sys, ct, i, b, v, svc, mon, lg,
+		&system.Machine{Ports: cfg.Ports, Shutdown: cfg.Shutdown},
+		svc, sys, ct, i, b, v, mon, lg, // sys takes the OPTIONS requests of all later ones
 		&networks.Handler{Networks: cfg.NetworkOps, Joiner: joiner, Containers: cfg.Containers, Admit: checker},
 		&nodes.Handler{Cluster: c, Volumes: cfg.VolumeCatalog},
 		&secrets.Handler{Cluster: c},

@@ -29,7 +29,9 @@ import (
 	"satld/cluster/volumeops"
 	"satld/healthcheck"
 	"satld/internal/events"
+	"satld/internal/porthealth"
 	"satld/internal/registries"
+	"satld/internal/shutdown"
 )
 
 const (
@@ -59,6 +61,10 @@ type Config struct {
 	VolumeCatalog *volumeops.Catalog
 
 	Apps Apps // nil: application health is not available on this daemon
+	// Ports judges published ports for load balancers, and Shutdown prepares this node for the shutdown of its machine.
+	// Each may be nil.
+	Ports    *porthealth.Checker
+	Shutdown func(ctx context.Context, r shutdown.Request) error
 
 	// PeerHealth asks another node for its LocalHealth of a service. If it is
 	// nil, the health of tasks on other nodes is unknown.

@@ -68,12 +68,15 @@ func (t *taskAgent) run(ctx context.Context) {
 			t.updateRoot(root)
 		},
 	}
+	shutdown := t.cfg.shutdown
 	for ended := loop.Go(func() { a.Run(ctx) }); ; loop.Nudge(changed) {
 		select {
 		case <-ended:
 			return
 		case <-tls:
 		case <-t.cfg.Redescribe:
+		case <-shutdown:
+			shutdown = nil
 		}
 	}
 }
@@ -134,6 +137,9 @@ func (t *taskAgent) describe(ctx context.Context) (*api.NodeDescription, error) 
 	delete(labels, swarmspec.DataPathLabel)
 	if t.dataPath != "" {
 		labels[swarmspec.DataPathLabel] = t.dataPath
+	}
+	if loop.Closed(t.cfg.shutdown) {
+		labels[swarmspec.ShutdownLabel] = "true"
 	}
 	d.Engine.Labels = labels
 	return d, nil

@@ -40,8 +40,9 @@ type Node struct {
 	changing sync.Mutex // held during a join, init, leave or unlock
 	unlock   [][]byte   // unlock keys that may be those of the next membership
 
-	current atomic.Pointer[membership] // never nil after Open
-	closed  sync.Once
+	current   atomic.Pointer[membership] // never nil after Open
+	closed    sync.Once
+	announced sync.Once // the shutdown
 }
 
 // change modifies the state directory while no membership is open.
@@ -58,6 +59,7 @@ func Open(ctx context.Context, cfg Config) (*Node, error) {
 	}
 	cfg.reports = peers.NewReportSequence(swarmid.NewID())
 	cfg.reports.Overlay = cfg.Overlay
+	cfg.shutdown = make(chan struct{})
 	if cfg.NodeHealth == (peers.Settings{}) {
 		cfg.NodeHealth = peers.DefaultSettings()
 	}

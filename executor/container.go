@@ -9,6 +9,8 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/moby/swarmkit/v2/api"
+
 	"satld/executor/internal/record"
 	"satld/executor/internal/stop"
 	"satld/healthcheck"
@@ -45,6 +47,7 @@ type Container struct {
 	written   chan struct{} // closed when that write is done; nil while there is none
 
 	files     func(context.Context) ([]jail.File, error) // a task's secrets and configs; nil until it is assigned to this daemon
+	task      func() *api.Task                           // its latest version; nil like files
 	delivered <-chan struct{}                            // closed when the network of the last run has delivered its data; may be nil
 
 	readers     int           // clients that read the output

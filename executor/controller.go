@@ -71,11 +71,11 @@ func (e *taskExecutor) Controller(t *api.Task) (exec.Controller, error) {
 	return c, nil
 }
 
-// own lets a container find its task's secrets and configs for a restart.
+// own lets a container find its task, and the secrets and configs for a restart.
 func (c *controller) own(ctr *Container) {
 	ctr.mu.Lock()
 	defer ctr.mu.Unlock()
-	ctr.files = c.files
+	ctr.files, ctr.task = c.files, c.task
 }
 
 func (c *controller) log() *slog.Logger { return c.executor.log.With("task_id", c.task().ID) }
@@ -181,6 +181,9 @@ func (c *controller) Start(ctx context.Context) error {
 			return err
 		}
 		if err := c.startWithFiles(ctx, ctr); err != nil {
+			if errors.Is(err, errShuttingDown) {
+				<-ctx.Done() // the leader replaces the task, or the next daemon starts it
+			}
 			if ctx.Err() == nil {
 				c.log().Warn("cannot start task", "err", err)
 				c.executor.reports.reportFailure(ctr, stepApply)
@@ -227,7 +230,7 @@ func (c *controller) await(ctx context.Context, ctr *Container, untilReady bool)
 		case <-ready:
 			return c.executor.backends.awaitConfirmed(ctx, ctr)
 		case <-done:
-			if rec = ctr.record(); c.task().JobIteration != nil && !rec.Failed() {
+			if rec = ctr.record(); c.task().JobIteration != nil && !rec.Failed() && !rec.StoppedForShutdown() {
 				return nil // it may have completed before the machine was shut down, and must not run twice
 			}
 			return rec.EndError() // if Start returns nil, Wait follows

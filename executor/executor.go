@@ -110,6 +110,7 @@ type Executor struct {
 	*containerAPI
 	*containerFiles
 	*volumeSnapshots
+	*shutdown
 	bg *background
 }
 
@@ -171,7 +172,7 @@ func newExecutor(cfg Config) (*Executor, *adoption) {
 		supervisor: supervisor, hostname: cfg.Hostname, version: cfg.Version, labels: cfg.Labels, filterProblem: cfg.FilterProblem,
 		source: newImageSource(cfg.Images, cfg.Leader, bg, log), operator: operator, containers: clients, dependencies: newDependencies(),
 	}
-	return &Executor{taskExecutor: tasks, containerAPI: clients, containerFiles: contents, volumeSnapshots: snapshots, bg: bg}, &adoption{supervisor: supervisor, snapshots: snapshots}
+	return &Executor{taskExecutor: tasks, containerAPI: clients, containerFiles: contents, volumeSnapshots: snapshots, shutdown: &shutdown{supervisor: supervisor}, bg: bg}, &adoption{supervisor: supervisor, snapshots: snapshots}
 }
 
 // Warnings names the records of containers that cannot be read.

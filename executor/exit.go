@@ -26,9 +26,9 @@ func (s *supervisor) handleExit(c *Container, id string, exit jail.Exit) {
 	}
 	rec := c.record()
 	log := s.log.with(rec)
-	// A shutdown ends the daemon first, and then sends SIGTERM to the container. Whatever the exit
-	// code is, the container would still run.
-	rebooted := rec.Boot != "" && s.boot != "" && rec.Boot != s.boot
+	// Whatever the exit code is, the container would still run without the shutdown, in which
+	// satld or the init system has stopped it.
+	rebooted := rec.Boot != "" && s.boot != "" && rec.Boot != s.boot || rec.StoppedForShutdown()
 	if rebooted {
 		c.setError(condition.TextMachineRestarted)
 	}

@@ -22,6 +22,9 @@ type operatorState struct {
 	path    string
 	saving  sync.Mutex  // held while the file is written
 	unready atomic.Bool // the tasks of this node are withdrawn from traffic
+	drained atomic.Bool
+
+	shuttingDown atomic.Bool // not saved, so that the next daemon is active
 }
 
 func newOperatorState(dir string) *operatorState {
@@ -29,13 +32,13 @@ func newOperatorState(dir string) *operatorState {
 }
 
 // savedOperatorState is the content of the file.
-type savedOperatorState struct{ Unready bool }
+type savedOperatorState struct{ Unready, Drained bool }
 
 // save writes the current state.
 func (o *operatorState) save() error {
 	o.saving.Lock()
 	defer o.saving.Unlock()
-	data, err := json.Marshal(savedOperatorState{Unready: o.unready.Load()})
+	data, err := json.Marshal(savedOperatorState{Unready: o.unready.Load(), Drained: o.drained.Load()})
 	if err != nil {
 		return err
 	}
@@ -59,5 +62,6 @@ func (o *operatorState) load() error {
 		return fmt.Errorf("read %s: %w", o.path, err)
 	}
 	o.unready.Store(saved.Unready)
+	o.drained.Store(saved.Drained)
 	return nil
 }

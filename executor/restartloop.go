@@ -27,9 +27,9 @@ const (
 )
 
 // restartWhenDue starts a container again when its restart is due. It retries a failed start, and
-// ends when the container runs or is not to be restarted any more.
+// ends when the container runs or is not to be restarted any more. During a shutdown it leaves that to the next daemon.
 func (s *supervisor) restartWhenDue(c *Container) {
-	for s.bg.ctx.Err() == nil {
+	for s.bg.ctx.Err() == nil && !s.shuttingDown() {
 		rec, changed := c.watch()
 		if rec.State != Restarting || rec.TaskID != "" && !s.awaitTurn(c) {
 			return
@@ -60,7 +60,7 @@ func (s *supervisor) restart(ctx context.Context, c *Container) error {
 		return err
 	}
 	defer c.release()
-	if rec := c.record(); rec.State != Restarting {
+	if rec := c.record(); rec.State != Restarting || s.shuttingDown() {
 		return nil
 	} else if rec.ManuallyStopped {
 		return s.endRestarts(c)

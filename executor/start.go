@@ -58,6 +58,9 @@ func (s *supervisor) start(ctx context.Context, c *Container, files []jail.File)
 	case Removing, Dead:
 		return fault.Conflict("container %s is being removed", record.ShortID(c.id))
 	}
+	if s.shuttingDown() {
+		return errShuttingDown
+	}
 	c.change((*Record).ResetRestarts)
 	return s.startAcquired(ctx, c, files)
 }

@@ -155,19 +155,23 @@ func (e *taskExecutor) Sweep(assigned func(taskID string) bool) {
 }
 
 // Configure applies this node's object from the store: the overlay networks that it is in, and
-// whether an operator has withdrawn its tasks from traffic.
+// whether an operator has drained it or withdrawn its tasks from traffic.
 func (e *taskExecutor) Configure(ctx context.Context, node *api.Node) error {
 	e.networkSetup.configure(ctx, node)
 	unready := node.Spec.Annotations.Labels[record.LabelReady] == "false"
-	if e.operator.unready.Swap(unready) == unready {
+	drained := node.Spec.Availability == api.NodeAvailabilityDrain
+	wasUnready, wasDrained := e.operator.unready.Swap(unready), e.operator.drained.Swap(drained)
+	if unready != wasUnready || drained != wasDrained {
+		e.bg.Go(func() { // traffic does not wait for the disk
+			if err := e.operator.save(); err != nil {
+				e.log.Warn("cannot save readiness of this node", "err", err)
+			}
+		})
+	}
+	if unready == wasUnready {
 		return nil
 	}
 	e.log.Info("operator changed readiness of this node", "ready", !unready)
-	e.bg.Go(func() { // traffic does not wait for the disk
-		if err := e.operator.save(); err != nil {
-			e.log.Warn("cannot save readiness of this node", "err", err)
-		}
-	})
 	for _, c := range e.registry.all() {
 		if rec := c.record(); rec.State.Live() && rec.TaskID != "" {
 			e.bg.Go(func() {

@@ -44,7 +44,7 @@
 // A running task on a drained node gets a stand-in: a task of the same spec and slot on another
 // node, which restarts and rollouts do not see. It becomes the successor when it serves, or when
 // the old task ends, loses its node or reaches the deadline. Traffic ignores a node's
-// availability: a task serves until it is stopped.
+// availability: a task serves until it is stopped. A node that shuts down counts as drained (shutdown.go).
 //
 // Three words are used throughout. A task is live if it should run, whether or
 // not it does, and is not absent. It is outdated if it runs an older spec of its service. A new task

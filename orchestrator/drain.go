@@ -37,7 +37,11 @@ func (d drainPlanner) plan() (changes []Change, next time.Time) {
 		return changes, time.Time{}
 	}
 	changes, retry := d.begin()
-	return changes, earliest(next, earliest(proof, retry))
+	if len(changes) > 0 {
+		return changes, time.Time{}
+	}
+	changes, unplaced := d.markStaying()
+	return changes, earliest(earliest(next, unplaced), earliest(proof, retry))
 }
 
 // config returns the update configuration. It also applies after a rollback.
@@ -90,6 +94,10 @@ func (d drainPlanner) advance() (changes []Change, next time.Time) {
 				changes = append(changes, d.fail(old, t))
 			case ended(t): // it has done its work
 				changes = append(changes, d.takeOver(sl, old))
+			case d.shutsDown(old):
+				if sound(t) {
+					changes = append(changes, d.takeOver(sl, old))
+				}
 			case !d.overlaps(old):
 				// Without a free host port there is nothing to wait for.
 				if room > 0 && (t.Status.State == api.TaskStateReady || pendingFor(t, reason.HostPortInUse)) {
@@ -162,7 +170,10 @@ func (d drainPlanner) begin() (changes []Change, next time.Time) {
 	slices.SortStableFunc(waiting, func(a, b *api.Task) int {
 		return cmp.Or(labelTime(a, labelStandInFailed).Compare(labelTime(b, labelStandInFailed)), cmp.Compare(fitness(a), fitness(b)))
 	})
-	for _, old := range waiting[:min(len(waiting), max(room, 0), maxFilled)] {
+	for _, old := range waiting {
+		if len(changes) == maxFilled || len(changes) >= room && !d.shutsDown(old) {
+			continue
+		}
 		t := d.again(old, slotKey{number: old.Slot})
 		if d.overlaps(old) {
 			t.DesiredState = api.TaskStateRunning

@@ -78,7 +78,7 @@ func (v View) drainEnd(t *api.Task, now time.Time) time.Time {
 // lingers reports whether a task keeps running for now although its node is drained. One that
 // can move waits for its stand-in. The others stop last, because those that move may need them.
 func (s *snapshot) lingers(t *api.Task) bool {
-	return s.mayLinger(t) && (s.Vacating[t.NodeID] || canMove(s.Service, t, s.Nodes))
+	return s.mayLinger(t) && (s.shutsDown(t) || s.Vacating[t.NodeID] || canMove(s.Service, t, s.Nodes))
 }
 
 // mayLinger reports whether a task runs on a draining node, and has not reached the deadline.
@@ -134,7 +134,7 @@ func markDraining(t *api.Task, now time.Time) Change {
 // unmarkDraining returns the change that makes a task forget a drain that was called off.
 func unmarkDraining(t *api.Task) Change {
 	t = t.Copy()
-	for _, key := range []string{labelDraining, labelStandInFailed, labelStandInError} {
+	for _, key := range []string{labelDraining, labelStandInFailed, labelStandInError, swarmspec.LabelStays} {
 		delete(t.Annotations.Labels, key)
 	}
 	return Change{Reason: "node is no longer draining", Update: []*api.Task{t}}

@@ -16,7 +16,7 @@ const (
 	// LabelAfter is the service label with the names of services, separated by commas, that
 	// must be healthy before its first tasks start. In a stack, names of its own services
 	// need no prefix.
-	LabelAfter = "satl.start.after"
+	LabelAfter = swarmspec.LabelAfter
 	// LabelAwaits is set on a task that waits for other services, and has their names.
 	LabelAwaits = "satl.start.awaits"
 )

@@ -12,6 +12,7 @@ import (
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
 	"satld/internal/storepeek"
+	"satld/swarmspec"
 )
 
 // View is what the store holds about one service. Its objects share memory with
@@ -45,8 +46,11 @@ func (v View) drains() bool {
 
 // asSeenBy returns a node as the leader sees it. The leader's own node is never
 // down: its agent runs in the same process, so missing heartbeats mean that the
-// machine stood still. The agent registers again within a second.
+// machine stood still. The agent registers again within a second. A node that shuts down is drained.
 func asSeenBy(n *api.Node, leader string) *api.Node {
+	if swarmspec.ShutsDown(n) {
+		n = asDrained(n)
+	}
 	if n.ID != leader || !isDown(n) {
 		return n
 	}
@@ -92,7 +96,7 @@ func viewOf(tx store.ReadTx, serviceID, leader string) View {
 			if other == nil {
 				return nil, nil
 			}
-			return other, slices.Collect(storepeek.EachTaskOf(tx, other.ID))
+			return other, lasting(slices.Collect(storepeek.EachTaskOf(tx, other.ID)), func(id string) *api.Node { return storepeek.Node(tx, id) })
 		})
 	}
 	return v
@@ -134,7 +138,7 @@ func allViews(tx store.ReadTx, leader string) map[string]View {
 		}
 		v.Awaits = awaits(s, func(name string) (*api.Service, []*api.Task) {
 			other := views[ids[name]]
-			return other.Service, other.Tasks
+			return other.Service, lasting(other.Tasks, func(id string) *api.Node { return byID[id] })
 		})
 		views[s.ID] = v
 	}

@@ -28,7 +28,10 @@ type Options struct {
 	// Declared returns the applications that services of the cluster belong to, and
 	// whether they opt in. It may be nil.
 	Declared func() map[string]Declared
-	Logger   *slog.Logger // nil is slog.Default()
+	// OutOfService returns why load balancers should send this node no clients, or "". No application is healthy
+	// then. It is called for each request, and may be nil.
+	OutOfService func() string
+	Logger       *slog.Logger // nil is slog.Default()
 }
 
 // Cache holds a verdict on each application of this node. Run updates it; readers
@@ -112,9 +115,19 @@ func (c *Cache) Get(name string) Verdict {
 		return notChecked(name, age(found))
 	}
 	if v, ok := found.all[name]; ok {
-		return v
+		return c.onThisNode(v)
 	}
-	return Judge(name, Undeclared, nil, found.at)
+	return c.onThisNode(Judge(name, Undeclared, nil, found.at))
+}
+
+// onThisNode makes a verdict unhealthy while the node is out of service.
+func (c *Cache) onThisNode(v Verdict) Verdict {
+	if c.OutOfService != nil {
+		if why := c.OutOfService(); why != "" {
+			v.Healthy, v.Rule = false, why
+		}
+	}
+	return v
 }
 
 // All returns the verdicts on all known applications, sorted by name.
@@ -129,7 +142,7 @@ func (c *Cache) All() []Verdict {
 			all = append(all, notChecked(name, age(found)))
 			continue
 		}
-		all = append(all, found.all[name])
+		all = append(all, c.onThisNode(found.all[name]))
 	}
 	return all
 }

@@ -12,14 +12,16 @@ import (
 	"time"
 )
 
-// Handler serves GET /satl/v1/apps/{name}/health: a verdict as JSON, with status 200
+// Handler serves GET, HEAD and OPTIONS /satl/v1/apps/{name}/health: a verdict as JSON, with status 200
 // for a healthy application and 503 for an unhealthy one. It only reads the cache, so
 // it can be exposed to untrusted clients.
 func (c *Cache) Handler() http.Handler {
 	mux := http.NewServeMux()
-	mux.HandleFunc("GET /satl/v1/apps/{name}/health", func(w http.ResponseWriter, r *http.Request) {
-		c.Get(r.PathValue("name")).Answer(w)
-	})
+	for _, method := range []string{http.MethodGet, http.MethodOptions} {
+		mux.HandleFunc(method+" /satl/v1/apps/{name}/health", func(w http.ResponseWriter, r *http.Request) {
+			c.Get(r.PathValue("name")).Answer(w)
+		})
+	}
 	return mux
 }
 

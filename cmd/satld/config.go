@@ -26,6 +26,7 @@ import (
 	"satld/internal/limits"
 	"satld/internal/platform"
 	"satld/internal/registries"
+	"satld/internal/shutdown"
 	"satld/internal/zfs"
 	"satld/network"
 	"satld/network/wireguard"
@@ -64,6 +65,9 @@ type Config struct {
 
 	WorkloadLimit byteSize `toml:"workload_limit"`
 
+	ShutdownTimeout duration `toml:"shutdown_timeout"`
+	ShutdownNotice  duration `toml:"shutdown_notice"`
+
 	CertValidity duration `toml:"cert_validity"`
 	// The keys of encrypted networks are replaced at this age. For KeySettle at least, the old ones remain valid.
 	KeyRotation duration   `toml:"key_rotation"`
@@ -95,6 +99,9 @@ func defaults(goos string) Config {
 		KeyRotation:  duration(wireguard.DefaultRotation.Every),
 		KeySettle:    duration(wireguard.DefaultRotation.Settle),
 		NodeHealth:   defaultNodeHealth(),
+
+		ShutdownTimeout: duration(shutdown.DefaultTimeout),
+		ShutdownNotice:  duration(shutdown.DefaultNotice),
 
 		WorkloadLimit: limits.DefaultWorkload,
 		RegistryCerts: filepath.Join(filepath.Dir(defaultConfigFile(goos)), "certs.d"),
@@ -146,7 +153,9 @@ func (c *Config) register(f *pflag.FlagSet) {
 	f.StringVar(&c.MetricsAddr, "metrics-addr", c.MetricsAddr, "serve Prometheus metrics and Go profiles on `host:port` (default: off)")
 	f.StringVar(&c.DashboardAddr, "dashboard-addr", c.DashboardAddr, "serve the read-only dashboard on `host:port` (default: off)")
 	f.StringVar(&c.DashboardPasswordFile, passwordFlag, c.DashboardPasswordFile, "`path` of a file with the dashboard's password; containers' logs are shown only with one (default: none)")
-	f.StringVar(&c.AppsAddr, "apps-addr", c.AppsAddr, "serve the health of applications to load balancers on `host:port` (default: off)")
+	f.StringVar(&c.AppsAddr, "apps-addr", c.AppsAddr, "serve the health of applications and published ports to load balancers on `host:port` (default: off)")
+	f.Var(&c.ShutdownTimeout, timeoutFlag, "`time` in which the node stops all containers when its machine shuts down")
+	f.Var(&c.ShutdownNotice, noticeFlag, "`time` that load balancers get to notice a shutdown before anything stops; at most half of --shutdown-timeout")
 	f.StringVar(&c.ZFSRoot, "zfs-root", c.ZFSRoot, "ZFS `dataset` for images, container roots and volumes, or off for plain copies (FreeBSD; default: the dataset mounted at --state-dir)")
 	f.StringSliceVar(&c.RegistryMirrors, "registry-mirrors", c.RegistryMirrors, "`URLs` of mirrors to ask before Docker Hub, separated by commas")
 	f.StringSliceVar(&c.InsecureRegistries, "insecure-registries", c.InsecureRegistries, "`registries` that may use plain HTTP or an unverified certificate, as host[:port] or CIDR, separated by commas")
@@ -207,7 +216,7 @@ var (
 // check returns an error that names the flag of the first invalid value.
 func (c Config) check() error {
 	_, registryErr := c.registries()
-	return cmp.Or(c.checkHost(), c.checkPools(), c.checkNetworks(), c.checkAddresses(), c.checkDashboard(), c.checkCluster(), c.checkLog(), c.NodeHealth.check(), registryErr)
+	return cmp.Or(c.checkHost(), c.checkPools(), c.checkNetworks(), c.checkAddresses(), c.checkDashboard(), c.checkCluster(), c.checkLog(), c.checkShutdown(), c.NodeHealth.check(), registryErr)
 }
 
 // invalid returns the error for an invalid value of a flag.

@@ -129,12 +129,14 @@ func fits(value any, field reflect.Type) (ok bool, want string) {
 type configFile struct {
 	path string
 	keys map[string]string // by flag, unless the command line overrides it
+
+	overridden func(flag string) bool // reports whether the command line has a flag
 }
 
 var flagOfKey = strings.NewReplacer("_", "-", ".", "-")
 
 func newConfigFile(path string, keys []string, overridden func(flag string) bool) *configFile {
-	f := &configFile{path, make(map[string]string)}
+	f := &configFile{path, make(map[string]string), overridden}
 	for _, key := range keys {
 		if flag := flagOfKey.Replace(cmp.Or(satlNames[key], key)); !overridden(flag) {
 			f.keys[flag] = key

@@ -38,7 +38,9 @@ import (
 	"satld/internal/events"
 	"satld/internal/filterlimits"
 	"satld/internal/platform"
+	"satld/internal/porthealth"
 	"satld/internal/release"
+	"satld/internal/shutdown"
 	"satld/network/wireguard"
 	"satld/swarmspec"
 	"satld/traffic"
@@ -59,6 +61,7 @@ type daemon struct {
 	begun    time.Time
 	hostname string
 	self     string // path of this program
+	systemd  notifySocket
 
 	dashboardPassword string
 
@@ -83,8 +86,10 @@ type daemon struct {
 	cluster atomic.Pointer[cluster.Node]
 	api     atomic.Pointer[served]
 
-	apps   *apps.Cache
-	checks *recentFindings
+	apps     *apps.Cache
+	ports    *porthealth.Checker
+	shutdown *shutdown.Node
+	checks   *recentFindings
 }
 
 // served holds the API and the parts below it, which need the cluster.
@@ -100,7 +105,7 @@ type served struct {
 // SIGHUP until its context ends.
 func runDaemon(ctx context.Context, cfg Config, log *slog.Logger, reload func(context.Context) error) (err error) {
 	slog.SetDefault(log)
-	begun, ready := time.Now(), takeNotifySocket()
+	begun, systemd := time.Now(), takeNotifySocket()
 	if err := checkAddresses(ctx, cfg); err != nil {
 		return err
 	}
@@ -132,7 +137,7 @@ func runDaemon(ctx context.Context, cfg Config, log *slog.Logger, reload func(co
 	}
 	defer func() { err = errors.Join(err, socket.Close()) }()
 
-	d := &daemon{cfg: cfg, log: log, begun: begun, hostname: hostname, self: self, host: host, socket: socket, events: new(events.Log), dashboardPassword: password}
+	d := &daemon{cfg: cfg, log: log, begun: begun, hostname: hostname, self: self, systemd: systemd, host: host, socket: socket, events: new(events.Log), dashboardPassword: password}
 	d.checks = &recentFindings{check: d.findings, log: log}
 	d.openTraffic(ctx)
 	if err := d.openExecutor(ctx); err != nil {
@@ -149,7 +154,7 @@ func runDaemon(ctx context.Context, cfg Config, log *slog.Logger, reload func(co
 	defer func() { err = errors.Join(err, d.builder.Close()) }()
 	d.openAPI()
 
-	if err := d.run(ctx, reload, ready); err != nil {
+	if err := d.run(ctx, reload); err != nil {
 		log.Error("satld failed, tasks keep running", "err", err)
 		return err
 	}
@@ -281,14 +286,17 @@ func (d *daemon) openCluster(ctx context.Context) error {
 	return nil
 }
 
-// openAPI creates the API server, the parts below it, and the verdicts on applications.
+// openAPI creates the API server, the parts below it, and the verdicts on applications and ports.
 func (d *daemon) openAPI() {
 	c := d.cluster.Load()
 	d.apps = apps.New(apps.Options{
-		List:     apps.FromNode(d.exec.List),
-		Declared: func() map[string]apps.Declared { return api.DeclaredApps(c.Store()) },
-		Logger:   d.log,
+		List:         apps.FromNode(d.exec.List),
+		Declared:     func() map[string]apps.Declared { return api.DeclaredApps(c.Store()) },
+		OutOfService: d.exec.OutOfService,
+		Logger:       d.log,
 	})
+	d.ports = &porthealth.Checker{OutOfService: d.exec.OutOfService, Endpoints: d.portEndpoints}
+	d.shutdown = &shutdown.Node{Containers: d.exec, Cluster: c, Connections: d.openConnections, Log: d.log}
 	s := &served{
 		networks: networkops.New(c, d.networks, d.exec, d.cfg.NetworkName, d.log), copier: imagecopy.New(c, d.log), nodeAPI: http.NewServeMux(),
 	}
@@ -296,7 +304,7 @@ func (d *daemon) openAPI() {
 	s.Server = api.New(api.Config{
 		NetworkOps: s.networks, VolumeOps: &volumeops.Operator{Cluster: c, CopyImage: s.copier.Copy}, VolumeCatalog: volumes,
 		Apps: d.apps, Cluster: c, Containers: d.exec, Images: d.host.images, Networks: d.networks, Volumes: d.volumes, Events: d.events,
-		Builder: d.builder, Registries: d.host.registries,
+		Builder: d.builder, Registries: d.host.registries, Ports: d.ports, Shutdown: d.shutDown,
 		TrafficStatus: func() string { return d.host.trafficStatus(d.traffic) }, Warnings: d.warnings, FilterProblem: d.host.filterProblem,
 		SecurityOptions: d.host.runtime.SecurityOptions(), Observed: c.Verdict, Evidence: d.exec.Evidence,
 		Version: version, Commit: cmp.Or(commit, release.Commit()), Root: d.cfg.StateDir, NodeName: d.hostname,
@@ -315,7 +323,7 @@ func (d *daemon) openAPI() {
 
 // run runs all parts until ctx ends or one of them fails. It stops them in two steps:
 // first the API and the cluster (upper), then probes, traffic, DNS and networks (lower).
-func (d *daemon) run(ctx context.Context, reload, ready func(context.Context) error) error {
+func (d *daemon) run(ctx context.Context, reload func(context.Context) error) error {
 	lowerParent, stopLower := context.WithCancel(context.WithoutCancel(ctx))
 	defer stopLower()
 	lower, lowerCtx := errgroup.WithContext(lowerParent)
@@ -361,14 +369,14 @@ func (d *daemon) run(ctx context.Context, reload, ready func(context.Context) er
 		upper.Go(func() error { return serveHTTP(upperCtx, "metrics-addr", d.cfg.MetricsAddr, metricsHandler(d.metrics)) })
 	}
 	if d.cfg.AppsAddr != "" {
-		upper.Go(func() error { return serveApps(upperCtx, d.cfg.AppsAddr, d.apps) })
+		upper.Go(func() error { return serveApps(upperCtx, d.cfg.AppsAddr, d.apps, d.ports) })
 	}
 	if d.cfg.DashboardAddr != "" {
 		upper.Go(func() error { return d.serveDashboard(upperCtx) })
 	}
 
 	d.logStarted()
-	if err := ready(ctx); err != nil {
+	if err := d.systemd.ready(ctx); err != nil {
 		d.log.Warn("cannot tell systemd that satld has started", "err", err)
 	}
 	debug.FreeOSMemory() // what only the start needed

@@ -14,6 +14,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"satld/api/apps"
+	"satld/internal/porthealth"
 )
 
 // checkAddresses returns an error if satld cannot listen on an address of cfg. It runs
@@ -61,13 +62,16 @@ func serveHTTP(ctx context.Context, flag, addr string, h http.Handler) error {
 	return nil
 }
 
-// serveApps serves the health of applications to load balancers until ctx ends.
-func serveApps(ctx context.Context, addr string, cache *apps.Cache) error {
+// serveApps serves the health of applications and ports to load balancers until ctx ends.
+func serveApps(ctx context.Context, addr string, cache *apps.Cache, ports *porthealth.Checker) error {
 	l, err := listen(ctx, "apps-addr", addr)
 	if err != nil {
 		return err
 	}
-	return apps.Serve(ctx, l, cache.Handler())
+	mux := http.NewServeMux()
+	mux.Handle("/satl/v1/apps/", cache.Handler())
+	ports.Mount(mux)
+	return apps.Serve(ctx, l, mux)
 }
 
 // metricsHandler serves Prometheus metrics on /metrics and Go profiles below

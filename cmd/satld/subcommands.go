@@ -53,6 +53,22 @@ with 1.
 			return ping(cfg.Socket)
 		},
 	},
+	"shutdown": {
+		usage: "shutdown [flags]",
+		help: `Prepares the node for the shutdown of its machine, and returns when that is done. The
+running daemon tells load balancers, hands over leadership, has its tasks replaced, and
+stops all containers, clients first. It then starts nothing until it is restarted. The
+systemd unit and the rc.d script run this when the machine shuts down. The exit status
+is 1 if a container still runs after --shutdown-timeout.
+`,
+		run: func(args []string, _, _ io.Writer) error {
+			cfg, err := load(platform.OS, args)
+			if err != nil {
+				return err
+			}
+			return requestShutdown(cfg)
+		},
+	},
 	"cleanup": {
 		usage: "cleanup [flags]",
 		help: `Removes what a stopped daemon has left on this machine: all containers with their
@@ -102,6 +118,7 @@ Commands:
   doctor         Check this host, and print the commands that fix it
   validate       Check the flags and the configuration file
   ping           Check that the daemon answers
+  shutdown       Stop all containers in order, before the machine shuts down
   restore FILE   Restore the cluster from a backup, while the daemon is stopped
   cleanup        Remove containers, interfaces and packet filter rules, while the daemon
                  is stopped

@@ -17,18 +17,18 @@ func TestNotifySocket(t *testing.T) {
 	}
 	defer systemd.Close()
 	t.Setenv("NOTIFY_SOCKET", path)
-	ready := takeNotifySocket()
+	socket := takeNotifySocket()
 	if os.Getenv("NOTIFY_SOCKET") != "" {
 		t.Error("runc would inherit the socket")
 	}
-	if err := ready(t.Context()); err != nil {
+	if err := socket.ready(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 	got := make([]byte, 64)
 	if n, _, err := systemd.ReadFrom(got); string(got[:n]) != "READY=1" {
 		t.Errorf("systemd got %q, %v", got[:n], err)
 	}
-	if err := takeNotifySocket()(t.Context()); err != nil {
+	if err := takeNotifySocket().ready(t.Context()); err != nil {
 		t.Errorf("without systemd: %v", err)
 	}
 }

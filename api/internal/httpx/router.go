@@ -69,6 +69,13 @@ func (rt Router) Get(path string, h HandlerFunc) { rt.handle(http.MethodGet, pat
 // Head is like Get.
 func (rt Router) Head(path string, h HandlerFunc) { rt.handle(http.MethodHead, path, h) }
 
+// Check registers a route for load balancers, which may send GET, HEAD or OPTIONS. It must come before Options.
+func (rt Router) Check(path string, h HandlerFunc) {
+	for _, method := range []string{http.MethodGet, http.MethodHead, http.MethodOptions} {
+		rt.handle(method, path, h)
+	}
+}
+
 // Post registers a route that waits for a leader.
 func (rt Router) Post(path string, h HandlerFunc) { rt.handle(http.MethodPost, path, h) }
 

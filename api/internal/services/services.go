@@ -85,8 +85,7 @@ func (h *Handler) Routes(r httpx.Router) {
 	local := r.WhileLoading() // verdicts come from this node alone
 	local.Get("/satl/v1/apps", h.listApps)
 	local.Get("/satl/v1/apps/{name}", h.inspectApp)
-	local.Get("/satl/v1/apps/{name}/health", h.appHealth)
-	local.Head("/satl/v1/apps/{name}/health", h.appHealth)
+	local.Check("/satl/v1/apps/{name}/health", h.appHealth)
 }
 
 // renderService renders a service.

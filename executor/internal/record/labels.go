@@ -50,6 +50,7 @@ func (r *Record) SetServiceLabels(labels map[string]string) error {
 	r.NotReadyNames = labels[healthcheck.LabelNotReady] == "true"
 	r.ReplaceLimited = labels[healthcheck.LabelReplaceParallelism] != ""
 	r.Requires, r.Stack = labels[healthcheck.LabelRequires], labels[swarmspec.LabelStack]
+	r.After = labels[swarmspec.LabelAfter]
 	r.Ports = swarmspec.SetProxyProtocol(r.Ports, labels)
 	return nil
 }

@@ -52,6 +52,7 @@ type Record struct {
 	DrainFollows   bool          `json:",omitempty"` // there is no such label: the drain also lasts while clients use the task
 	ReplaceLimited bool          `json:"InTurn"`     // service label satl.health.replace-parallelism: the leader must permit its replacement
 	Requires       string        `json:",omitempty"` // service label satl.health.requires
+	After          string        `json:",omitempty"` // service label satl.start.after
 	Stack          string        `json:",omitempty"` // in which the names of required services are looked up first
 	Host           bool          // uses the host's own network stack
 
@@ -140,6 +141,11 @@ func (r *Record) EndRun() {
 	r.OOMKilled, r.SnapshotOf, r.CommandAt = false, nil, time.Time{}
 	r.Live, r.Ready, r.Outage = Verdict{}, Verdict{}, condition.Outage{}
 	r.Signal, r.SignalAt = 0, time.Time{}
+}
+
+// StoppedForShutdown reports whether satld stops the run, or has stopped it, because the machine shuts down.
+func (r Record) StoppedForShutdown() bool {
+	return r.Phase.Stops() && r.Error == condition.TextMachineRestarted
 }
 
 // ShortID returns the first 12 characters of an ID, as Docker shows it.

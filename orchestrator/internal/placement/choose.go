@@ -64,7 +64,7 @@ type chooser struct {
 func newChooser(tx store.ReadTx, u *usage) *chooser {
 	c := &chooser{tx: tx, usage: u}
 	for _, f := range []scheduler.Filter{
-		new(scheduler.ReadyFilter), new(scheduler.ResourceFilter), new(scheduler.PluginFilter), new(scheduler.ConstraintFilter),
+		new(readyFilter), new(scheduler.ResourceFilter), new(scheduler.PluginFilter), new(scheduler.ConstraintFilter),
 		new(scheduler.PlatformFilter), &portFilter{used: u.ports}, new(scheduler.MaxReplicasFilter),
 	} {
 		c.filters.AddFilter(f)
@@ -156,6 +156,13 @@ func labelOf(n *api.Node, descriptor string) string {
 		return swarmspec.EngineLabel(n, descriptor[len(constraint.EngineLabelPrefix):])
 	}
 	return ""
+}
+
+// readyFilter also refuses nodes that shut down.
+type readyFilter struct{ scheduler.ReadyFilter }
+
+func (f *readyFilter) Check(n *scheduler.NodeInfo) bool {
+	return f.ReadyFilter.Check(n) && !swarmspec.ShutsDown(n.Node)
 }
 
 // portFilter replaces the check of SwarmKit's filter, which reads a private field of NodeInfo.

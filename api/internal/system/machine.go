@@ -1,0 +1,70 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+package system
+
+import (
+	"context"
+	"net/http"
+	"time"
+
+	"satld/api/internal/httpx"
+	"satld/internal/fault"
+	"satld/internal/porthealth"
+	"satld/internal/shutdown"
+)
+
+// Machine serves what concerns this node's machine: the health of its ports, and its shutdown. Neither needs the cluster.
+type Machine struct {
+	Ports    *porthealth.Checker                                     // may be nil
+	Shutdown func(ctx context.Context, asked shutdown.Request) error // may be nil
+}
+
+// Routes registers the routes.
+func (h *Machine) Routes(r httpx.Router) {
+	r = r.WhileLoading()
+	r.Check("/satl/v1/ports/{port:.+}/health", h.portHealth)
+	r.Post("/satl/v1/shutdown", h.shutDown)
+}
+
+func (h *Machine) portHealth(w http.ResponseWriter, r *http.Request) error {
+	if h.Ports == nil {
+		return fault.NotSupported("the health of ports is not available on this daemon")
+	}
+	p, err := porthealth.ParsePort(httpx.PathVar(r, "port"))
+	if err != nil {
+		return err
+	}
+	h.Ports.Check(p).Answer(w)
+	return nil
+}
+
+func (h *Machine) shutDown(w http.ResponseWriter, r *http.Request) (err error) {
+	if h.Shutdown == nil {
+		return fault.NotSupported("a shutdown is not available on this daemon")
+	}
+	var asked shutdown.Request
+	if asked.Timeout, err = queryDuration(r, "timeout", shutdown.MinTimeout); err != nil {
+		return err
+	}
+	if asked.Notice, err = queryDuration(r, "notice", 0); err != nil {
+		return err
+	}
+	if err := h.Shutdown(r.Context(), asked); err != nil {
+		return err
+	}
+	w.WriteHeader(http.StatusNoContent)
+	return nil
+}
+
+// queryDuration returns nil if the query lacks the parameter.
+func queryDuration(r *http.Request, name string, least time.Duration) (*time.Duration, error) {
+	if !r.URL.Query().Has(name) {
+		return nil, nil
+	}
+	text := r.URL.Query().Get(name)
+	d, err := time.ParseDuration(text)
+	if err != nil || d < least {
+		return nil, fault.Invalid("invalid %s %q: must be a duration of %v or more", name, text, least)
+	}
+	return &d, nil
+}

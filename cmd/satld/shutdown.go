@@ -1,0 +1,128 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+package main
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/http"
+	"net/netip"
+	"net/url"
+	"time"
+
+	"github.com/docker/docker/api/types"
+
+	"satld/internal/porthealth"
+	"satld/internal/shutdown"
+	"satld/pf"
+	"satld/traffic/redirect"
+)
+
+// Flags of the shutdown.
+const (
+	timeoutFlag = "shutdown-timeout"
+	noticeFlag  = "shutdown-notice"
+)
+
+func (c Config) checkShutdown() error {
+	switch {
+	case time.Duration(c.ShutdownTimeout) < shutdown.MinTimeout:
+		return invalid(timeoutFlag, c.ShutdownTimeout.String(), fmt.Sprintf("must be %v or more", shutdown.MinTimeout))
+	case c.ShutdownNotice < 0:
+		return invalid(noticeFlag, c.ShutdownNotice.String(), "must be 0s or more")
+	}
+	return nil
+}
+
+// requestShutdown is `satld shutdown`. Flags on its command line override the daemon's.
+func requestShutdown(cfg Config) error {
+	if err := ping(cfg.Socket); err != nil { // the request itself has no time limit
+		return err
+	}
+	query := url.Values{}
+	if cfg.file.overridden(timeoutFlag) {
+		query.Set("timeout", cfg.ShutdownTimeout.String())
+	}
+	if cfg.file.overridden(noticeFlag) {
+		query.Set("notice", cfg.ShutdownNotice.String())
+	}
+	resp, err := socketClient(cfg.Socket, 0).Post("http://satld/satl/v1/shutdown?"+query.Encode(), "", nil)
+	if err != nil {
+		return fmt.Errorf("shut down the node: %w", err)
+	}
+	defer resp.Body.Close()
+	switch resp.StatusCode {
+	case http.StatusNoContent:
+		return nil
+	case http.StatusNotFound:
+		return fmt.Errorf("the daemon on %s is of an earlier release, which cannot shut down: restart it", cfg.Socket)
+	}
+	var failure types.ErrorResponse
+	if err := json.NewDecoder(resp.Body).Decode(&failure); err != nil {
+		return fmt.Errorf("the daemon on %s answers %s: %w", cfg.Socket, resp.Status, err)
+	}
+	return fmt.Errorf("shut down the node: %s", failure.Message)
+}
+
+// shutDown serves `satld shutdown`.
+func (d *daemon) shutDown(ctx context.Context, r shutdown.Request) error {
+	limits := shutdown.Limits{Timeout: time.Duration(d.cfg.ShutdownTimeout)}
+	if d.cfg.AppsAddr != "" || d.ports.Asked() { // otherwise no load balancer can see the 503
+		limits.Notice = time.Duration(d.cfg.ShutdownNotice)
+	}
+	if r.Timeout != nil {
+		limits.Timeout = *r.Timeout
+	}
+	if r.Notice != nil {
+		limits.Notice = *r.Notice
+	}
+	if err := d.systemd.extend(ctx, limits.Timeout+10*time.Second); err != nil {
+		d.log.Warn("cannot ask systemd for time to shut down", "err", err)
+	}
+	return d.shutdown.Run(ctx, limits)
+}
+
+// pools returns those that the packet filter was last given.
+func (d *daemon) pools() []redirect.Pool {
+	if r, ok := d.host.redirect.(*withForwarder); ok {
+		if pools := r.pools.Load(); pools != nil {
+			return *pools
+		}
+	}
+	return nil
+}
+
+// portEndpoints implements porthealth.Checker.Endpoints.
+func (d *daemon) portEndpoints(p porthealth.Port) (endpoints []netip.AddrPort, current bool) {
+	current = d.traffic.Written() && d.host.filterProblem() == ""
+	for _, pool := range d.pools() {
+		if pool.Published == p.Number && pool.Proto == p.Proto && len(pool.Endpoints) > 0 { // IPv4 comes first
+			return pool.Endpoints, current
+		}
+	}
+	return nil, current
+}
+
+// connectionCounter is a packet filter that tracks connections.
+type connectionCounter interface {
+	Established(ctx context.Context, counts func(redirect.Connection) bool) (int, error)
+}
+
+// openConnections counts the TCP connections through published ports.
+func (d *daemon) openConnections(ctx context.Context) (int, error) {
+	pools := d.pools()
+	if len(pools) == 0 {
+		return 0, nil
+	}
+	filter, ok := d.host.redirect.(*withForwarder).Redirector.(connectionCounter)
+	if !ok {
+		return 0, errors.ErrUnsupported
+	}
+	local, err := pf.HostAddrs()
+	if err != nil {
+		return 0, fmt.Errorf("list addresses of the host: %w", err)
+	}
+	return filter.Established(ctx, func(c redirect.Connection) bool { return c.Through(pools, local) })
+}

@@ -1,0 +1,78 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+package orchestrator
+
+import (
+	"slices"
+	"time"
+
+	"github.com/moby/swarmkit/v2/api"
+
+	"satld/internal/loop"
+	"satld/swarmspec"
+)
+
+// asDrained returns a node that shuts down as a drained one. It stops its tasks itself, in its own order and time, so the
+// drain only starts stand-ins, all at once, and stops the tasks whose stand-ins serve.
+func asDrained(n *api.Node) *api.Node {
+	n = n.Copy()
+	n.Spec.Availability = api.NodeAvailabilityDrain
+	if n.Spec.Annotations.Labels == nil {
+		n.Spec.Annotations.Labels = map[string]string{}
+	}
+	n.Spec.Annotations.Labels[LabelDrainDeadline] = "24h"
+	return n
+}
+
+// shutsDown reports whether a task's node has announced its shutdown.
+func (v View) shutsDown(t *api.Task) bool { return swarmspec.ShutsDown(v.Nodes[t.NodeID]) }
+
+// markStaying tells nodes that shut down which of their tasks need not wait for a stand-in. next is when one may have
+// waited for a node for too long.
+func (d drainPlanner) markStaying() (changes []Change, next time.Time) {
+	for _, sl := range d.slots {
+		for _, t := range sl.live() {
+			if !d.shutsDown(t) || !d.lingers(t) || label(t, swarmspec.LabelStays) != "" {
+				continue
+			}
+			if d.wantsStandIn(sl, t) && d.overlaps(t) && label(t, labelStandInFailed) == "" {
+				at := d.unplacedAt(sl.standInFor(t))
+				if at.IsZero() {
+					continue
+				}
+				if at.After(d.now) {
+					next = earliest(next, at)
+					continue
+				}
+			}
+			t = t.Copy()
+			setLabel(t, swarmspec.LabelStays, "true")
+			changes = append(changes, Change{Reason: "task stays on a node that shuts down", Update: []*api.Task{t}})
+		}
+	}
+	return changes, next
+}
+
+// placementTime is how long the scheduler gets to find a node for a stand-in, after the nodes have last changed.
+const placementTime = time.Second
+
+// unplacedAt returns when it is certain that a stand-in, which may be nil, finds no node. It is zero if it has one, or
+// if nodes have yet to find a new leader.
+func (d drainPlanner) unplacedAt(standIn *api.Task) time.Time {
+	if standIn == nil || standIn.Status.State >= api.TaskStateAssigned {
+		return time.Time{}
+	}
+	at := createdAt(standIn)
+	for _, n := range d.Nodes {
+		if n.Status.State == api.NodeStatus_UNKNOWN {
+			return time.Time{}
+		}
+		at = loop.Later(at, swarmspec.Time(n.Meta.UpdatedAt))
+	}
+	return at.Add(placementTime)
+}
+
+// lasting returns tasks without those that are about to end with their machine, so that no service starts after them.
+func lasting(tasks []*api.Task, node func(id string) *api.Node) []*api.Task {
+	return slices.DeleteFunc(slices.Clone(tasks), func(t *api.Task) bool { return occupies(t) && swarmspec.ShutsDown(node(t.NodeID)) })
+}

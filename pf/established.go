@@ -1,0 +1,24 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+package pf
+
+import (
+	"context"
+	"fmt"
+
+	"satld/traffic/redirect"
+)
+
+// Established counts the open TCP connections for which counts is true.
+func (r *Redirector) Established(ctx context.Context, counts func(redirect.Connection) bool) (n int, err error) {
+	out, err := r.pfctl(ctx, call{args: []string{"-ss", "-vv"}})
+	if err != nil {
+		return 0, fmt.Errorf("list pf states: %w", err)
+	}
+	for _, s := range parseStates(out) {
+		if s.in && s.Proto == "tcp" && !s.HalfOpen && !s.Closed && counts(s.Connection) {
+			n++
+		}
+	}
+	return n, nil
+}
