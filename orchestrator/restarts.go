@@ -178,7 +178,9 @@ func (r restartPlanner) used(t *api.Task) restart.Tally {
 func (r restartPlanner) addSuccessor(change *Change, sl *slot, old *api.Task, used restart.Tally, due time.Time) *api.Task {
 	t := sl.standInFor(old)
 	if t != nil && !r.standInFailed(t) {
-		t = promote(t)
+		if t = promote(t); t.Status.State < api.TaskStateAssigned {
+			t = r.hold(t)
+		}
 		change.Update = append(change.Update, t)
 	} else {
 		t = r.hold(r.again(old, sl.key))

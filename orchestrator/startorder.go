@@ -84,7 +84,7 @@ func (s *snapshot) hold(t *api.Task) *api.Task {
 
 // heldBy returns the services that a service without a running task waits for.
 func heldBy(v View) []string {
-	if slices.ContainsFunc(v.Tasks, func(t *api.Task) bool { return t.Status.State == api.TaskStateRunning }) {
+	if slices.ContainsFunc(v.Tasks, func(t *api.Task) bool { return t.Status.State == api.TaskStateRunning && !v.shutsDown(t) }) {
 		return nil
 	}
 	return v.Awaits
