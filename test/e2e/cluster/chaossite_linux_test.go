@@ -177,6 +177,19 @@ func (c *chaosSite) harm(step schedule.Step) {
 	case schedule.PowerOff:
 		c.powerOff(i)
 		repair = func() { c.rec.EndTasks(step.Node); c.Cut(i, false); d.Start() } // one may have been starting
+	case schedule.Reboot:
+		c.faults.Go(func() {
+			d.Shutdown()
+			defer c.rec.Begin(schedule.Step{Op: schedule.PowerOff, Node: step.Node})()
+			end()
+			d.Term()
+			c.powerOff(i)
+			time.Sleep(step.For)
+			c.Cut(i, false)
+			d.Start()
+			c.rec.Note("end of " + step.String())
+		})
+		return
 	default:
 		c.T.Fatalf("cannot play %v", step)
 	}

@@ -67,7 +67,8 @@ type Request struct {
 	Err     error
 }
 
-// Fault is a fault of a task, a node, or the link between Node and Peer.
+// Fault is a fault of a task, a node, or the link between Node and Peer. That of a Reboot lasts only for the
+// shutdown, and excuses no request. A PowerOff follows.
 type Fault struct {
 	Span
 	Op         schedule.Op
@@ -83,10 +84,12 @@ func (f *Fault) separates(a, b schedule.Node) bool {
 }
 
 // silences reports whether the fault takes a node's daemon away.
-func (f *Fault) silences(n schedule.Node) bool { return f.Op >= schedule.Freeze && f.Node == n }
+func (f *Fault) silences(n schedule.Node) bool {
+	return f.Op >= schedule.Freeze && f.disturbs() && f.Node == n
+}
 
 // disturbs reports whether the fault can delay news between nodes.
-func (f *Fault) disturbs() bool { return f.Op >= schedule.Unplug }
+func (f *Fault) disturbs() bool { return f.Op >= schedule.Unplug && f.Op != schedule.Reboot }
 
 // during reports whether a selected fault was in effect at some time between from and to.
 func (h *History) during(from, to Time, selects func(*Fault) bool) bool {

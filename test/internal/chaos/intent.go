@@ -10,6 +10,7 @@ import (
 
 	"github.com/docker/docker/api/types/swarm"
 
+	"satld/internal/shutdown"
 	"satld/test/internal/operator"
 	"satld/test/internal/schedule"
 )
@@ -79,7 +80,7 @@ func (h *History) released(t *Task, by Time) bool {
 	moves := func(f *Fault) bool {
 		return f.Op == schedule.MoveVolume && t.Revision.Has(schedule.Volume) && t.Slot == 1
 	}
-	return h.during(t.Started, by, moves) || h.wanted(t.Started, by, func(in *Intent) bool {
+	return h.during(t.Started, by, moves) || h.leavesAlone(t, by) || h.wanted(t.Started, by, func(in *Intent) bool {
 		s, exists := in.Services[t.ServiceID]
 		spec, node, earlier := s.Spec, in.nodeOf(t), h.specs(t.ServiceID, in.From)
 		if !exists {
@@ -93,6 +94,23 @@ func (h *History) released(t *Task, by Time) bool {
 			return allAtOnce && !s.Held && !s.Paused && c.Template() != spec.Template() || !node.satisfies(c) ||
 				node.Drained && (noStandIn || node.Since+node.Deadline <= min(by, in.To))
 		})
+	})
+}
+
+// leavesAlone reports whether a task's node has begun to shut down by then, and no successor can serve first.
+func (h *History) leavesAlone(t *Task, by Time) bool {
+	return h.during(t.Started, by, func(reboot *Fault) bool {
+		if reboot.Op != schedule.Reboot || reboot.Node != t.Node {
+			return false
+		}
+		return by >= reboot.From+shutdown.DefaultTimeout/3 ||
+			h.during(reboot.From-catchUp, by, func(f *Fault) bool { return f != reboot }) ||
+			h.wanted(reboot.From, by, func(in *Intent) bool {
+				return slices.ContainsFunc(h.specs(t.ServiceID, in.From), func(c schedule.Service) bool {
+					bound := c.Has(schedule.Global) || c.Has(schedule.Volume) || c.Has(schedule.HostPort)
+					return bound || !c.FitsAll(in.replicas(c), in.nodesFor(c)-1) || c.Has(schedule.StopFirst) && in.replicas(c) == 1
+				})
+			})
 	})
 }
 

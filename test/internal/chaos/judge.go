@@ -111,6 +111,9 @@ func (h *History) irreplaceable(t *Task) bool {
 	if i < 0 || t.Signalled == never || h.lastRequest(t) < h.Faults[i].From+2*propagation+h.Slack {
 		return false // it may have had its order before
 	}
+	if h.during(t.Signalled, t.Signalled, func(f *Fault) bool { return f.Op == schedule.Reboot && f.Node == t.Node }) {
+		return false
+	}
 	if t.Signalled-h.Faults[i].From >= 30*time.Second {
 		return false // its node restarts it
 	}

@@ -95,9 +95,9 @@ func (r *Recorder) active(selects func(*Fault) bool) (found bool) {
 	return found
 }
 
-// Away reports whether a node's daemon is frozen or has ended.
+// Away reports whether a node's daemon is frozen, shuts down or has ended.
 func (r *Recorder) Away(n schedule.Node) bool {
-	return r.active(func(f *Fault) bool { return f.silences(n) })
+	return r.active(func(f *Fault) bool { return f.silences(n) || f.Op == schedule.Reboot && f.Node == n })
 }
 
 // Suffers reports whether a node has a fault of a kind.

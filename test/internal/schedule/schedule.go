@@ -85,8 +85,9 @@ const (
 	Stop      // SIGTERM
 	Kill      // SIGKILL
 	PowerOff
-	Leave // a worker leaves the cluster. After For, the operator removes the node and joins it again
-	Lose  // the same for a machine that is lost with its disk, unless the managers would lose their majority
+	Reboot // satld shutdown, SIGTERM, and then PowerOff for the step's time
+	Leave  // a worker leaves the cluster. After For, the operator removes the node and joins it again
+	Lose   // the same for a machine that is lost with its disk, unless the managers would lose their majority
 )
 
 var opNames = []string{
@@ -96,7 +97,7 @@ var opNames = []string{
 	Drain: "drain", Pause: "pause", Activate: "activate", Label: "label", Unlabel: "unlabel", Unready: "unready", Ready: "ready",
 	MakeManager: "make-manager", MakeWorker: "make-worker",
 	Crash: "crash", Fail: "fail", Hang: "hang", Busy: "busy", SlowPulls: "slow-pulls",
-	Unplug: "unplug", Cut: "cut", Freeze: "freeze", Stop: "stop", Kill: "kill", PowerOff: "power-off", Leave: "leave", Lose: "lose",
+	Unplug: "unplug", Cut: "cut", Freeze: "freeze", Stop: "stop", Kill: "kill", PowerOff: "power-off", Reboot: "reboot", Leave: "leave", Lose: "lose",
 }
 
 func (o Op) String() string { return opNames[o] }

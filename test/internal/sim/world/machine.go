@@ -22,6 +22,7 @@ type machine struct {
 	off     bool
 	outside bool // it has left the cluster, or is a new machine that has not joined
 	boots   int
+	leaving time.Time // when its shutdown began; zero unless one is under way
 
 	processes  map[string]*process // by container ID
 	images     map[string]bool

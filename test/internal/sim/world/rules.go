@@ -83,6 +83,7 @@ func (p *process) checkWriters() {
 // checkStop judges the first signal to a process.
 func (s *service) checkStop(p *process) {
 	s.w.readSpecs()
+	s.checkShutdown(p)
 	if s.release(); p.released || len(p.knownTo) == 0 {
 		return
 	}

@@ -141,7 +141,7 @@ func (s *service) mayStop(p *process) bool {
 	}
 	allAtOnce := spec.AllAtOnce(s.replicas() - s.vacancies())
 	switch {
-	case s.removing, p.m.outside, !spec.Has(schedule.Global) && !spec.Has(schedule.Replicas), p.slot == 1 && within(patience, s.moved):
+	case s.removing, p.m.outside, s.leavesAlone(p), !spec.Has(schedule.Global) && !spec.Has(schedule.Replicas), p.slot == 1 && within(patience, s.moved):
 		return true
 	case allAtOnce && !s.held && !s.paused && (p.outdated || p.revision != spec.Revision()):
 		return true

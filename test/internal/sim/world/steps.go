@@ -194,11 +194,13 @@ func (w *world) harmMachine(m *machine, step schedule.Step) {
 		if peer := w.machineOf(schedule.Step{Node: step.Peer}); peer != nil {
 			w.lasts(step, w.net.Cut(m.addr, peer.addr))
 		}
-	case !m.awake():
+	case !m.awake(), !m.leaving.IsZero():
 		w.logf("  its daemon is away already")
 	case step.Op == schedule.Freeze:
 		thaw := m.daemon.freeze()
 		w.lasts(step, func() { w.locked(thaw) })
+	case step.Op == schedule.Reboot:
+		w.reboot(m, step)
 	case step.Op >= schedule.Leave:
 		w.replace(m, step)
 	default:
