@@ -226,7 +226,7 @@ func TestOneShimOnly(t *testing.T) {
 	h.heldContainers() // the first shim still answers
 }
 
-// TestTerminated checks that SIGTERM ends a shim only if it holds no container.
+// TestTerminated checks that SIGTERM ends a shim only when its containers have ended.
 func TestTerminated(t *testing.T) {
 	t.Parallel()
 	h := newHost(t)
@@ -246,6 +246,7 @@ func TestTerminated(t *testing.T) {
 	if e := h.waitExit("c"); e.Code != 4 {
 		t.Errorf("unexpected exit %+v", e)
 	}
+	eventually(t, "the end of the shim", func() bool { return !h.dir.Runs("") })
 }
 
 // TestAwaitCreate covers a create that was requested by an earlier daemon and is

@@ -108,14 +108,8 @@ func run(ctx context.Context, dir Dir, g Generation, guest, ports Guest, ready f
 		return fmt.Errorf("shim: listen in %s: %w", dir, err)
 	}
 	ready()
-	debug.FreeOSMemory()                    // what only the start needed
-	stop := context.AfterFunc(ctx, func() { // SIGTERM
-		if s.quit() {
-			close(s.done)
-		} else {
-			slog.Warn("cannot end: there are containers")
-		}
-	})
+	debug.FreeOSMemory()                        // what only the start needed
+	stop := context.AfterFunc(ctx, s.terminate) // SIGTERM
 	defer stop()
 	s.serve(l)
 	os.Remove(dirFile(dir, g.socketName()))
