@@ -260,3 +260,25 @@ func TestFromNode(t *testing.T) {
 		}
 	}
 }
+
+// A node that is out of service says so at once, without waiting for the next pass.
+func TestOutOfService(t *testing.T) {
+	why := ""
+	c := New(Options{
+		List:         func(context.Context) []Container { return nil },
+		Declared:     func() map[string]Declared { return map[string]Declared{"shop": OptedOut} },
+		OutOfService: func() string { return why },
+	})
+	c.refresh(t.Context(), time.Now())
+	for state, want := range map[string]int{"": http.StatusOK, "the node is drained": http.StatusServiceUnavailable} {
+		why = state
+		for _, method := range []string{http.MethodGet, http.MethodHead, http.MethodOptions} {
+			if code, _, body := ask(t, c.Handler(), method, "/satl/v1/apps/shop/health"); code != want || !strings.Contains(body, why) {
+				t.Errorf("%s, %q: got %d %s", method, why, code, body)
+			}
+		}
+		if all := c.All(); all[0].Healthy != (why == "") {
+			t.Errorf("%q: the list has %+v", why, all)
+		}
+	}
+}
