@@ -39,6 +39,12 @@ func (cl *client) close() {
 // request makes the nth request. Its only retry is the one that Report.Repeated counts.
 func (cl *client) request(n int) (body, from string, err error) {
 	deadline := time.Now().Add(cl.cfg.Timeout)
+	ctx, cancel := context.WithDeadline(context.Background(), deadline)
+	defer cancel()
+	if cl.cfg.Call != nil {
+		body, err = cl.cfg.Call(ctx)
+		return body, "", err
+	}
 	var slot *atomic.Pointer[conn]
 	if len(cl.idle) > 0 {
 		slot = &cl.idle[n%len(cl.idle)]
@@ -52,8 +58,6 @@ func (cl *client) request(n int) (body, from string, err error) {
 			cl.repeated.Add(1)
 		}
 	}
-	ctx, cancel := context.WithDeadline(context.Background(), deadline)
-	defer cancel()
 	c, err := cl.cfg.Dial(ctx, "tcp", cl.cfg.Addr)
 	if err != nil {
 		return "", "", brief("dial", err)

@@ -31,6 +31,10 @@ type Config struct {
 	Serial bool
 	// Dial opens a connection; nil means the default dialer.
 	Dial func(ctx context.Context, network, addr string) (net.Conn, error)
+	// Call, if it is set, makes each request in place of the HTTP client. Its context ends after Timeout.
+	Call func(ctx context.Context) (body string, err error)
+	// Failed, if it is set, is called for each failure while the run continues.
+	Failed func()
 }
 
 // Failure is a request that did not get a complete answer with status 200.
@@ -118,6 +122,9 @@ func Run(ctx context.Context, cfg Config) Report {
 			defer mu.Unlock()
 			if err != nil {
 				report.Failures = append(report.Failures, Failure{at, from, err})
+				if cfg.Failed != nil {
+					cfg.Failed()
+				}
 				return
 			}
 			report.Bodies[body]++

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"time"
 )
 
 // Failures of every kind are counted.
@@ -46,6 +47,23 @@ func TestConnectionRefused(t *testing.T) {
 	}
 	l.Close()
 	if r := Run(context.Background(), Config{Addr: l.Addr().String(), Rate: 1000, Most: 10}); len(r.Failures) != 10 {
+		t.Errorf("%s", r)
+	}
+}
+
+// A call that hangs fails at the time limit, and is reported before the run ends.
+func TestCall(t *testing.T) {
+	ctx, stop := context.WithCancel(t.Context())
+	defer stop()
+	var n atomic.Int32
+	r := Run(ctx, Config{Rate: 1000, Serial: true, Timeout: time.Millisecond, Failed: stop, Call: func(ctx context.Context) (string, error) {
+		if n.Add(1) <= 3 {
+			return "one", nil
+		}
+		<-ctx.Done()
+		return "", ctx.Err()
+	}})
+	if r.Requests != 4 || len(r.Failures) != 1 || r.Bodies["one"] != 3 {
 		t.Errorf("%s", r)
 	}
 }

@@ -5,9 +5,13 @@ package main
 import (
 	"fmt"
 	"log"
+	"net"
 	"net/http"
+	"os"
+	"os/signal"
 	"strconv"
 	"sync"
+	"syscall"
 	"time"
 )
 
@@ -24,6 +28,7 @@ const secrets = "postgres://admin:hunter2@db.internal:5432/shop"
 //	GET /secret          503, with a credential in the body and in the log
 //	GET /tls             200 if a proxy received the request over TLS, else 301 to https
 //	GET /hits?of=/P      number of requests for /P
+//	GET /next?of=/P      answers when the next request for /P has been answered
 func handleFaults() {
 	http.HandleFunc("/hang", func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() })
 	http.HandleFunc("/redirect", func(w http.ResponseWriter, r *http.Request) {
@@ -64,19 +69,45 @@ func handleFaults() {
 	})
 }
 
-// counted counts requests by path and serves the counts at /hits.
+// closeOnSignal closes a listener at SIGUSR1.
+func closeOnSignal(l net.Listener) {
+	signalled := make(chan os.Signal, 1)
+	signal.Notify(signalled, syscall.SIGUSR1)
+	<-signalled
+	if err := l.Close(); err != nil {
+		log.Print(err)
+	}
+}
+
+// counted counts requests by path, and serves /hits and /next.
 func counted(next http.Handler) http.Handler {
 	var mu sync.Mutex
 	hits := make(map[string]int)
+	waiting := make(map[string][]chan struct{})
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		mu.Lock()
 		hits[r.URL.Path]++
 		n := hits[r.FormValue("of")]
+		waiters := waiting[r.URL.Path]
+		delete(waiting, r.URL.Path)
 		mu.Unlock()
-		if r.URL.Path == "/hits" {
+		switch r.URL.Path {
+		case "/hits":
 			fmt.Fprintln(w, n)
-			return
+		case "/next":
+			answered := make(chan struct{})
+			mu.Lock()
+			waiting[r.FormValue("of")] = append(waiting[r.FormValue("of")], answered)
+			mu.Unlock()
+			select {
+			case <-answered:
+			case <-r.Context().Done():
+			}
+		default:
+			next.ServeHTTP(w, r)
 		}
-		next.ServeHTTP(w, r)
+		for _, answered := range waiters {
+			close(answered)
+		}
 	})
 }

@@ -4,11 +4,15 @@
 // whose health depends on a file.
 //
 //	GET /        the container's hostname
-//	GET /work    the same, or 503 if /tmp/bad exists
+//	GET /work    the same, or 503 if /tmp/bad or /tmp/unready exists
 //	GET /health  503 if /tmp/bad exists, else 200
+//	GET /ready   the status of /work
+//	GET /pin     the container's hostname, and closes the connection unless that is ?to=HOST
 //	GET /bad     creates /tmp/bad
 //	GET /client/ the container's hostname, the client's address, and what the client dialled
 //	GET /slow    answers after 5 s, or after ?for=20s
+//
+// SIGUSR1 closes its listener. Open connections are still served.
 package main
 
 import (
@@ -39,6 +43,7 @@ func main() {
 	socket := flag.String("socket", "", "send the request of -probe to this unix socket")
 	root := flag.String("root", "", "serve the files of this directory instead")
 	master := flag.String("puppet", "", "do only what the test behind this unix socket says")
+	grpc := flag.Bool("grpc", false, "also serve a method of gRPC that answers like /work")
 	flag.Parse()
 	runtime.GOMAXPROCS(1) // its threads would mostly wake each other
 	if *socket != "" {
@@ -86,12 +91,23 @@ func main() {
 		fmt.Fprintln(w, host, client, r.Context().Value(http.LocalAddrContextKey))
 	})
 	http.HandleFunc("/health", func(w http.ResponseWriter, _ *http.Request) {
-		if _, err := os.Stat("/tmp/bad"); err == nil {
+		if exists("/tmp/bad") {
 			http.Error(w, "bad", http.StatusServiceUnavailable)
 		}
 	})
+	http.HandleFunc("/ready", func(w http.ResponseWriter, _ *http.Request) {
+		if !works() {
+			http.Error(w, "not ready", http.StatusServiceUnavailable)
+		}
+	})
+	http.HandleFunc("/pin", func(w http.ResponseWriter, r *http.Request) {
+		if r.FormValue("to") != host {
+			w.Header().Set("Connection", "close")
+		}
+		fmt.Fprintln(w, host)
+	})
 	http.HandleFunc("/work", func(w http.ResponseWriter, _ *http.Request) {
-		if _, err := os.Stat("/tmp/bad"); err == nil {
+		if !works() {
 			w.WriteHeader(http.StatusServiceUnavailable)
 		}
 		fmt.Fprintln(w, host)
@@ -122,6 +138,10 @@ func main() {
 	stop := make(chan os.Signal, 1)
 	signal.Notify(stop, syscall.SIGTERM)
 	srv := &http.Server{Handler: counted(http.DefaultServeMux)}
+	if *grpc {
+		serveGRPC(srv, host)
+	}
+	go closeOnSignal(l)
 	if *proxied != "" {
 		l, err := net.Listen("tcp", *proxied)
 		if err != nil {
@@ -146,11 +166,18 @@ func main() {
 			log.Print(err)
 		}
 	}()
-	if err := srv.Serve(l); err != http.ErrServerClosed {
+	if err := srv.Serve(l); err != http.ErrServerClosed && !errors.Is(err, net.ErrClosed) {
 		log.Fatal(err)
 	}
 	<-stopped
 }
+
+func exists(path string) bool {
+	_, err := os.Stat(path)
+	return err == nil
+}
+
+func works() bool { return !exists("/tmp/bad") && !exists("/tmp/unready") }
 
 func echo(addr, host string) {
 	c, err := net.ListenPacket("udp", addr)
