@@ -216,17 +216,8 @@ func (c *chaosSite) rewire() {
 	}
 }
 
-// powerOff takes a node's link, processes and packet filter rules. Its interfaces, mounts and boot ID stay.
 func (c *chaosSite) powerOff(i int) {
-	d := c.Nodes[i]
-	c.Cut(i, true)
-	d.Kill()
-	for _, pid := range harness.ProcessesOf(d.Dir + "/") {
-		if err := syscall.Kill(pid, syscall.SIGKILL); !errors.Is(err, syscall.ESRCH) {
-			nettest.Must(c.T, err)
-		}
-	}
+	c.PowerOff(i)
 	c.rec.EndTasks(schedule.Node(i + 1))
-	c.IP("netns", "exec", c.NodeNS(i), "nft", "flush", "ruleset")
 	c.rewire()
 }

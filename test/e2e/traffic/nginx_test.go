@@ -5,6 +5,7 @@ package traffic
 import (
 	"errors"
 	"os"
+	"syscall"
 	"testing"
 	"time"
 
@@ -58,7 +59,9 @@ func TestBehindNginx(t *testing.T) {
 		if r := f.Clients[0].Run(t.Context(), loadgen.Config{Path: slow.Path, Rate: load.Rate, Most: 1, Timeout: load.Timeout}); len(r.Failures) > 0 {
 			t.Errorf("before the crash: %s", r)
 		}
-		crashTask(f)
+		crashed := awaitTasks(f, harness.WebReplicas)[0]
+		locate(f, crashed).signal(syscall.SIGKILL)
+		awaitSuccessors(f, crashed)
 	}) {
 		if len(r.Failures) > 0 {
 			t.Errorf("crash, %s: %s", f.Clients[i], r)

@@ -7,7 +7,10 @@ import (
 	"debug/elf"
 	"fmt"
 	"net/netip"
+	"os"
+	"os/exec"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -15,31 +18,52 @@ import (
 
 	"satld/test/e2e/internal/harness"
 	"satld/test/loadgen"
+	"satld/test/nettest"
 )
 
-// newFrontedSite creates web on a cluster of managers. Its tasks need a second to listen, have an
-// HTTP probe, shut down gracefully and are updated start-first. flags are more options of the service.
+// webPort is the published port of a FrontedSite's service.
+const webPort = 8080
+
+// newFrontedSite creates web on a cluster of managers. flags are more options of the service.
 func newFrontedSite(s *harness.Site, flags ...string) *harness.FrontedSite {
 	s.T.Helper()
-	for i := 1; i < len(s.Nodes); i++ {
-		s.Join(i, "manager")
-	}
-	harness.Eventually(s.T, time.Minute, "all nodes are ready", func() bool { return s.Reachable() == len(s.Nodes) })
-	d := s.Nodes[0]
-	d.Docker("network", "create", "-d", "overlay", "--attachable", "front")
-	args := []string{"service", "create", "-q", "-d", "--no-resolve-image", "--name", "web", "--replicas", strconv.Itoa(harness.WebReplicas), "--network", "front", "-p", "8080:80",
-		"--container-label", "satl.health.http=/health", "--update-order", "start-first", "--rollback-order", "start-first"}
-	d.Docker(slices.Concat(args, flags, []string{"app:1", "/app", "-delay", "1s"})...)
-	f := &harness.FrontedSite{Site: s}
+	formCluster(s)
+	f := &harness.FrontedSite{Site: s, Service: "web"}
+	createService(f, flags...)
 	awaitTasks(f, harness.WebReplicas)
 	return f
 }
 
-// awaitTasks waits until web has n running tasks and none that is starting or stopping.
+// formCluster makes all nodes managers of one cluster with the network front.
+func formCluster(s *harness.Site) {
+	s.T.Helper()
+	for i := 1; i < len(s.Nodes); i++ {
+		s.Join(i, "manager")
+	}
+	awaitNodes(s)
+	s.Nodes[0].Docker("network", "create", "-d", "overlay", "--attachable", "front")
+}
+
+// createService creates the service. Its tasks need a second to listen, have an HTTP probe, shut down
+// gracefully and are updated start-first.
+func createService(f *harness.FrontedSite, flags ...string) {
+	f.T.Helper()
+	createTasks(f, append([]string{fmt.Sprintf("-p=%d:80", webPort+f.PortOffset), "--container-label", "satl.health.http=/health",
+		"--update-order", "start-first", "--rollback-order", "start-first"}, flags...)...)
+}
+
+// createTasks is createService without a probe or a published port.
+func createTasks(f *harness.FrontedSite, flags ...string) {
+	f.T.Helper()
+	args := []string{"service", "create", "-q", "-d", "--no-resolve-image", "--name", f.Service, "--replicas", strconv.Itoa(harness.WebReplicas), "--network", "front"}
+	f.Nodes[0].Docker(slices.Concat(args, flags, []string{"app:1", "/app", "-delay", "1s", "-grpc"})...)
+}
+
+// awaitTasks waits until the service has n running tasks and none that is starting or stopping.
 func awaitTasks(f *harness.FrontedSite, n int) (running []harness.Task) {
 	f.T.Helper()
-	harness.Eventually(f.T, 3*time.Minute, fmt.Sprintf("web has %d tasks", n), func() bool {
-		all, err := f.Nodes[0].TryTasks("web") // fails during an election
+	harness.Eventually(f.T, 3*time.Minute, fmt.Sprintf("%s has %d tasks", f.Service, n), func() bool {
+		all, err := f.Nodes[0].TryTasks(f.Service) // fails during an election
 		running = slices.DeleteFunc(slices.Clone(all), harness.NotRunning)
 		return err == nil && len(running) == n && !slices.ContainsFunc(all, func(t harness.Task) bool { return t.Status.State == "running" && harness.NotRunning(t) })
 	})
@@ -49,35 +73,47 @@ func awaitTasks(f *harness.FrontedSite, n int) (running []harness.Task) {
 // addClients adds a client with new and one with keep-alive connections, and waits until both are served.
 func addClients(f *harness.FrontedSite, route, ns, newAddr, keepAliveAddr string) {
 	f.T.Helper()
-	for _, c := range []harness.WebClient{{Route: route, NS: ns, Addr: newAddr}, {Route: route, KeepAlive: true, NS: ns, Addr: keepAliveAddr}} {
-		harness.Eventually(f.T, time.Minute, c.String()+" is served", func() bool {
-			return len(c.Run(context.Background(), loadgen.Config{Rate: 1, Most: 1, Timeout: 3 * time.Second}).Failures) == 0
-		})
-		f.Clients = append(f.Clients, c)
-	}
+	addClient(f, harness.WebClient{Route: route, NS: ns, Addr: newAddr})
+	addClient(f, harness.WebClient{Route: route, KeepAlive: true, NS: ns, Addr: keepAliveAddr})
+}
+
+func addClient(f *harness.FrontedSite, c harness.WebClient) {
+	f.T.Helper()
+	harness.Eventually(f.T, time.Minute, c.String()+" is served", func() bool { return len(askOnce(c, "").Failures) == 0 })
+	f.Clients = append(f.Clients, c)
+}
+
+// askOnce sends one request. An empty path is the client's default.
+func askOnce(c harness.WebClient, path string) loadgen.Report {
+	return c.Run(context.Background(), loadgen.Config{Path: path, Rate: 1, Most: 1, Timeout: 3 * time.Second})
+}
+
+// publishedAddr returns the address of a port of the service or its proxies on the first node.
+func publishedAddr(f *harness.FrontedSite, port int) string {
+	return fmt.Sprintf("%s:%d", f.Addr(0), port+f.PortOffset)
 }
 
 // addPortClients adds clients of ports that the first node publishes.
 func addPortClients(f *harness.FrontedSite, route string, newPort, keepAlivePort int) {
 	f.T.Helper()
-	addClients(f, route, f.ClientNS(), fmt.Sprintf("%s:%d", f.Addr(0), newPort), fmt.Sprintf("%s:%d", f.Addr(0), keepAlivePort))
+	addClients(f, route, f.ClientNS(), publishedAddr(f, newPort), publishedAddr(f, keepAlivePort))
 }
 
-// addVirtualIPClients adds clients in a container that dial the virtual IP of web.
+// addVirtualIPClients adds clients in a container that dial the virtual IP of the service.
 func addVirtualIPClients(f *harness.FrontedSite, route string) {
 	f.T.Helper()
-	d, ns := f.Nodes[0], f.Prefix+"v"
+	d, ns := f.Nodes[0], f.Prefix+"v"+f.Service
 	c, _ := d.FindContainer(d.Docker("run", "-d", "--network", "front", "app:1"))
 	f.IP("netns", "attach", ns, strconv.Itoa(c.State.Pid))
 	f.T.Cleanup(func() { f.IP("netns", "del", ns) })
-	for _, vip := range d.Service("web").Endpoint.VirtualIPs {
+	for _, vip := range d.Service(f.Service).Endpoint.VirtualIPs {
 		if prefix, err := netip.ParsePrefix(vip.Addr); err == nil && vip.NetworkID == c.NetworkSettings.Networks["front"].NetworkID {
 			addr := netip.AddrPortFrom(prefix.Addr(), 80).String()
 			addClients(f, route, ns, addr, addr)
 			return
 		}
 	}
-	f.T.Fatalf("web has no virtual IP in the network front: %+v", d.Service("web").Endpoint)
+	f.T.Fatalf("%s has no virtual IP in the network front: %+v", f.Service, d.Service(f.Service).Endpoint)
 }
 
 // bindFile returns the option that mounts a file of the host read-only.
@@ -90,12 +126,33 @@ func bindFile(f *harness.FrontedSite, source, target string) string {
 	return "--mount=type=bind,readonly,src=" + source + ",dst=" + target
 }
 
-// startProxy creates a service on the first node.
-func startProxy(f *harness.FrontedSite, name string, args ...string) {
+// bindProgram returns the options that mount a program of the host, with its loader and its libraries.
+func bindProgram(f *harness.FrontedSite, program, target string) []string {
 	f.T.Helper()
-	d := f.Nodes[0]
+	args := []string{bindFile(f, program, target)}
+	file, err := elf.Open(program)
+	nettest.Must(f.T, err)
+	defer file.Close()
+	if section := file.Section(".interp"); section != nil {
+		data, err := section.Data()
+		nettest.Must(f.T, err)
+		loader := strings.TrimRight(string(data), "\x00")
+		args = append(args, bindFile(f, loader, loader))
+		libraries, err := exec.Command(loader, "--list", program).Output()
+		nettest.Must(f.T, err)
+		for _, found := range regexp.MustCompile(`\t([^/ ]+) => (/\S+)`).FindAllStringSubmatch(string(libraries), -1) {
+			args = append(args, bindFile(f, found[2], "/lib/"+found[1]))
+		}
+	}
+	return args
+}
+
+// startProxy creates a service on the first node that publishes its ports from 81 on as first to last.
+func startProxy(f *harness.FrontedSite, kind string, first, last int, args ...string) {
+	f.T.Helper()
+	d, name := f.Nodes[0], kind+"-"+f.Service
 	d.Docker(slices.Concat([]string{"service", "create", "-q", "-d", "--no-resolve-image", "--name", name, "--network", "front",
-		"--constraint", "node.id==" + harness.Node(f.T, d)}, args)...)
+		"--constraint", "node.id==" + harness.Node(f.T, d), fmt.Sprintf("-p=%d-%d:81-%d", first+f.PortOffset, last+f.PortOffset, 81+last-first)}, args)...)
 	f.T.Cleanup(func() {
 		if f.T.Failed() {
 			out, stderr, err := d.Try("logs", "--tail", "30", name)
@@ -112,17 +169,21 @@ const (
 	nginxResolverPort
 	traefikPort
 	traefikKeepAlivePort
+	caddyPort
 )
 
 // startNginx starts nginx from the archive of nginxImage.
 func startNginx(f *harness.FrontedSite, archive string) {
 	f.T.Helper()
 	f.Nodes[0].Docker("load", "-q", "-i", archive)
-	startProxy(f, "nginx", fmt.Sprintf("-p=%d-%d:81-83", nginxOncePort, nginxResolverPort),
-		bindFile(f, "testdata/proxies/nginx.conf", "/etc/nginx/nginx.conf"), "nginx:e2e")
+	text, err := os.ReadFile("testdata/proxies/nginx.conf")
+	nettest.Must(f.T, err)
+	conf := filepath.Join(f.Nodes[0].Dir, f.Service+".conf")
+	harness.WriteFile(f.T, conf, strings.ReplaceAll(string(text), "web", f.Service))
+	startProxy(f, "nginx", nginxOncePort, nginxResolverPort, bindFile(f, conf, "/etc/nginx/nginx.conf"), "nginx:e2e")
 }
 
-// traefikLabels are the options of web that Traefik needs: one entry point closes its connections
+// traefikLabels are the options of a service that Traefik needs: one entry point closes its connections
 // to the tasks, and the other keeps them.
 var traefikLabels = []string{
 	"--label=traefik.enable=true", "--label=traefik.swarm.network=front",
@@ -133,28 +194,13 @@ var traefikLabels = []string{
 	"--label=traefik.http.routers.kept.service=kept", "--label=traefik.http.services.kept.loadbalancer.server.port=80",
 }
 
-// startTraefik runs the host's program, with its swarm provider on the mounted API socket. The
-// program must need no shared libraries.
+// startTraefik runs the host's program, with its swarm provider on the mounted API socket. It sees only the site's service.
 func startTraefik(f *harness.FrontedSite, program string) {
 	f.T.Helper()
-	args := []string{
-		fmt.Sprintf("-p=%d-%d:81-82", traefikPort, traefikKeepAlivePort), bindFile(f, program, "/traefik"),
+	f.Nodes[0].Docker("service", "update", "-d", "-q", "--label-add", "proxy="+f.Service, f.Service)
+	startProxy(f, "traefik", traefikPort, traefikKeepAlivePort, append(bindProgram(f, program, "/traefik"),
 		bindFile(f, "testdata/proxies/traefik.yaml", "/etc/transports.yaml"), bindFile(f, f.Nodes[0].Sock, "/var/run/docker.sock"),
-	}
-	file, err := elf.Open(program)
-	if err != nil {
-		f.T.Fatal(err)
-	}
-	defer file.Close()
-	if section := file.Section(".interp"); section != nil {
-		data, err := section.Data()
-		if err != nil {
-			f.T.Fatal(err)
-		}
-		loader := strings.TrimRight(string(data), "\x00")
-		args = append(args, bindFile(f, loader, loader))
-	}
-	startProxy(f, "traefik", append(args, "app:1", "/traefik", "--global.checknewversion=false", "--providers.swarm.exposedbydefault=false",
+		"app:1", "/traefik", "--global.checknewversion=false", "--providers.swarm.constraints=Label(`proxy`,`"+f.Service+"`)",
 		"--providers.file.filename=/etc/transports.yaml", "--entrypoints.closing.address=:81", "--entrypoints.kept.address=:82")...)
 }
 
@@ -172,20 +218,11 @@ func reachesAll(f *harness.FrontedSite, tasks []harness.Task) bool {
 	return true
 }
 
-// replaceTasks runs a docker command that updates web or rolls it back, and waits until no
-// earlier task runs.
-func replaceTasks(f *harness.FrontedSite, args ...string) []harness.Task {
-	f.T.Helper()
-	old := awaitTasks(f, harness.WebReplicas)
-	f.Nodes[0].Docker(args...)
-	return awaitSuccessors(f, old...)
-}
-
-// awaitSuccessors waits until other tasks of web run in place of the given ones.
+// awaitSuccessors waits until other tasks of the service run in place of the given ones.
 func awaitSuccessors(f *harness.FrontedSite, old ...harness.Task) (now []harness.Task) {
 	f.T.Helper()
-	harness.Eventually(f.T, 5*time.Minute, "the tasks of web are replaced", func() bool {
-		all, err := f.Nodes[0].TryTasks("web")
+	harness.Eventually(f.T, 5*time.Minute, "the tasks of "+f.Service+" are replaced", func() bool {
+		all, err := f.Nodes[0].TryTasks(f.Service)
 		return err == nil && !slices.ContainsFunc(all, func(t harness.Task) bool {
 			return !harness.NotRunning(t) && slices.ContainsFunc(old, func(o harness.Task) bool { return o.ID == t.ID })
 		})
@@ -193,8 +230,15 @@ func awaitSuccessors(f *harness.FrontedSite, old ...harness.Task) (now []harness
 	return awaitTasks(f, harness.WebReplicas)
 }
 
-// update replaces the tasks of web by a change of their environment.
+// update replaces the tasks of the service by a change of their environment.
 func update(f *harness.FrontedSite) []harness.Task {
 	f.T.Helper()
-	return replaceTasks(f, "service", "update", "-d", "-q", "--env-add", "VERSION="+harness.Stamp(time.Now()), "web")
+	old := awaitTasks(f, harness.WebReplicas)
+	beginUpdate(f)
+	return awaitSuccessors(f, old...)
+}
+
+func beginUpdate(f *harness.FrontedSite) {
+	f.T.Helper()
+	f.Nodes[0].Docker("service", "update", "-d", "-q", "--env-add", "VERSION="+harness.Stamp(time.Now()), f.Service)
 }

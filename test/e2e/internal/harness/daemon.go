@@ -139,6 +139,14 @@ var onStartThread = func() chan<- func() {
 	return todo
 }()
 
+// StartTied starts a command that is killed if the tests are killed or time out.
+func StartTied(cmd *exec.Cmd) error {
+	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGKILL}
+	started := make(chan error)
+	onStartThread <- func() { started <- cmd.Start() }
+	return <-started
+}
+
 // InNamespace returns the arguments that run a command in the daemon's network. `ip netns exec` would
 // also create a mount namespace, and a restarted daemon would not see the mounts of its containers.
 func (d *Daemon) InNamespace(argv ...string) []string {
@@ -158,10 +166,7 @@ func (d *Daemon) Start() {
 	d.Cmd = exec.Command(argv[0], argv[1:]...)
 	d.Cmd.Stdout, d.Cmd.Stderr = d.Log, d.Log
 	d.Cmd.Env = append(os.Environ(), d.Env...)
-	d.Cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGKILL}
-	begin := make(chan error)
-	onStartThread <- func() { begin <- d.Cmd.Start() }
-	if err := <-begin; err != nil {
+	if err := StartTied(d.Cmd); err != nil {
 		d.T.Fatal(err)
 	}
 	d.exited = make(chan error, 1)

@@ -7,22 +7,29 @@ import (
 	"context"
 	"net"
 	"sync"
+	"time"
 
 	"satld/test/loadgen"
 )
 
-// FrontedSite is a site with the service web in the network front. The proxies and clients in
+// FrontedSite is a service in the network front of a site. The proxies and clients in
 // front of it are on the first node.
 type FrontedSite struct {
 	*Site
-	Clients []WebClient
+	Service    string
+	PortOffset int // is added to its published ports and those of its proxies, if the site has several services
+	Clients    []WebClient
 }
 
-// WebClient is one way to send requests to web.
+// WebClient is one way to send requests to the service.
 type WebClient struct {
 	Route     string
 	KeepAlive bool
 	NS, Addr  string // where it runs, and what it dials
+
+	Call func(context.Context) (host string, err error) // see loadgen.Config
+	// Pin is for a client whose requests all take one connection. It moves that to the task with a host name.
+	Pin func(host string)
 }
 
 func (c WebClient) String() string {
@@ -32,12 +39,12 @@ func (c WebClient) String() string {
 	return c.Route + ", new"
 }
 
-// WebReplicas is the number of tasks of web.
+// WebReplicas is the number of tasks of the service.
 const WebReplicas = 3
 
 // Run sends the client's requests.
 func (c WebClient) Run(ctx context.Context, cfg loadgen.Config) loadgen.Report {
-	cfg.Addr, cfg.Path = c.Addr, cmp.Or(cfg.Path, "/work")
+	cfg.Addr, cfg.Path, cfg.Call = c.Addr, cmp.Or(cfg.Path, "/work"), c.Call
 	cfg.Dial = func(ctx context.Context, network, addr string) (net.Conn, error) {
 		return DialIn(ctx, c.NS, network, addr)
 	}
@@ -55,7 +62,10 @@ func (f *FrontedSite) UnderLoad(cfg loadgen.Config, do func()) []loadgen.Report 
 	defer wg.Wait()
 	defer stop()
 	for i, c := range f.Clients {
-		wg.Go(func() { reports[i] = c.Run(ctx, cfg) })
+		wg.Go(func() {
+			time.Sleep(time.Duration(i) * time.Second / time.Duration(cfg.Rate*len(f.Clients))) // or all requests would come in bursts
+			reports[i] = c.Run(ctx, cfg)
+		})
 	}
 	do()
 	return reports

@@ -3,8 +3,10 @@
 package harness
 
 import (
+	"errors"
 	"os/exec"
 	"slices"
+	"syscall"
 )
 
 // Shutdown runs `satld shutdown`, which must succeed.
@@ -14,4 +16,17 @@ func (d *Daemon) Shutdown(flags ...string) {
 	if out, err := exec.Command(argv[0], argv[1:]...).CombinedOutput(); err != nil {
 		d.T.Errorf("satld shutdown: %v: %s", err, out)
 	}
+}
+
+// PowerOff takes a node's link, processes and packet filter rules. Its interfaces, mounts and boot ID stay.
+func (s *Site) PowerOff(i int) {
+	s.T.Helper()
+	s.Cut(i, true)
+	s.Nodes[i].Kill()
+	for _, pid := range ProcessesOf(s.Nodes[i].Dir + "/") {
+		if err := syscall.Kill(pid, syscall.SIGKILL); err != nil && !errors.Is(err, syscall.ESRCH) {
+			s.T.Fatal(err)
+		}
+	}
+	s.IP("netns", "exec", s.NodeNS(i), "nft", "flush", "ruleset")
 }
