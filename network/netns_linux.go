@@ -134,3 +134,11 @@ var _ sampler = (*netlinkLinks)(nil)
 func (l *netlinkLinks) sockets(_ context.Context, containerID string) (sockets.Sample, error) {
 	return sockets.OfNamespace(l.netns(containerID))
 }
+
+func (l *netlinkLinks) drop(_ context.Context, containerID string, conns []sockets.Conn) error {
+	return sockets.DropInNamespace(l.netns(containerID), conns)
+}
+
+func (l *netlinkLinks) ports(containerID string) (sockets.Ports, error) {
+	return sockets.PortsOfNamespace(l.netns(containerID))
+}

@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"net/netip"
 	"os"
+	"runtime"
 	"unsafe"
 
 	"golang.org/x/sys/unix"
@@ -64,6 +65,35 @@ func AllowChildren(name string, n uint32) (int, error) {
 		return 0, fmt.Errorf("set children.max of jail %s: %w", name, err)
 	}
 	return int(jid), nil
+}
+
+// EnterJail moves this process into a jail, whose processes cannot trace it.
+func EnterJail(jid int) error {
+	runtime.LockOSThread() // other threads see the new jail slightly later
+	if err := forbidTracing(); err != nil {
+		return fmt.Errorf("forbid tracing: %w", err)
+	}
+	if _, _, errno := unix.Syscall(unix.SYS_JAIL_ATTACH, uintptr(jid), 0, 0); errno != 0 { //nolint:gosec // it is positive
+		return fmt.Errorf("attach to jail %d: %w", jid, errno)
+	}
+	return nil
+}
+
+// forbidTracing keeps the jail's processes from controlling this one. procctl(2) refuses that while a process is traced,
+// so it first ends a trace that it has inherited from `ktrace -i`.
+func forbidTracing() error {
+	const (
+		ktropClear, ktrfacMask = 1, 0x00ffffff // sys/ktrace.h
+		procTraceCtl           = 7             // sys/procctl.h
+	)
+	pid, disable := uintptr(os.Getpid()), int32(2)
+	if _, _, errno := unix.Syscall6(unix.SYS_KTRACE, 0, ktropClear, ktrfacMask, pid, 0, 0); errno != 0 && errno != unix.ENOSYS {
+		return os.NewSyscallError("ktrace", errno)
+	}
+	if _, _, errno := unix.Syscall6(unix.SYS_PROCCTL, 0, pid, procTraceCtl, uintptr(unsafe.Pointer(&disable)), 0, 0); errno != 0 { //nolint:gosec // the kernel only reads it
+		return os.NewSyscallError("procctl", errno)
+	}
+	return nil
 }
 
 // EnterNewJail moves this process into a new child of its jail, which has a single IPv4 address.

@@ -4,6 +4,7 @@ package bsdsys
 
 import (
 	"context"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"os"
@@ -33,9 +34,13 @@ func (kernel) Text(_ context.Context, oid string) (string, error) {
 
 // SetNumber sets a sysctl of the type int, for the jail of the calling thread.
 func SetNumber(oid string, value int32) error {
+	return setSysctl(oid, binary.NativeEndian.AppendUint32(nil, uint32(value))) //nolint:gosec // keeps its bits
+}
+
+func setSysctl(oid string, value []byte) error {
 	const sysctlByName = 570 // __sysctlbyname(name, length, old, oldlen, new, newlen)
 	//nolint:gosec // the kernel only reads them
-	_, _, errno := unix.Syscall6(sysctlByName, uintptr(unsafe.Pointer(&cString(oid)[0])), uintptr(len(oid)), 0, 0, uintptr(unsafe.Pointer(&value)), unsafe.Sizeof(value))
+	_, _, errno := unix.Syscall6(sysctlByName, uintptr(unsafe.Pointer(&cString(oid)[0])), uintptr(len(oid)), 0, 0, uintptr(unsafe.Pointer(&value[0])), uintptr(len(value)))
 	if errno != 0 {
 		return os.NewSyscallError("sysctl "+oid, errno)
 	}

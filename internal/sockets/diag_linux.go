@@ -27,17 +27,17 @@ const (
 
 // OfNamespace samples the network namespace at path.
 func OfNamespace(path string) (s Sample, err error) {
-	done := make(chan error, 1)
-	go func() {
-		done <- inNamespace(path, func() (err error) {
-			s, err = ofThread()
-			return err
-		})
-	}()
-	if err := <-done; err != nil {
+	if err := visit(path, func() (err error) { s, err = ofThread(); return err }); err != nil {
 		return Sample{}, fmt.Errorf("read sockets of network namespace %s: %w", path, err)
 	}
 	return s, nil
+}
+
+// visit calls f in a network namespace, on another thread.
+func visit(path string, f func() error) error {
+	done := make(chan error, 1)
+	go func() { done <- inNamespace(path, f) }()
+	return <-done
 }
 
 // inNamespace calls f in a network namespace. If the thread cannot return from there, it stays
@@ -105,7 +105,7 @@ func socketOf(d *netlink.Socket) socket {
 		addr, _ := netip.AddrFromSlice(ip)
 		return netip.AddrPortFrom(addr.Unmap(), port)
 	}
-	return socket{local: at(d.ID.Source, d.ID.SourcePort), Conn: Conn{Remote: at(d.ID.Destination, d.ID.DestinationPort)}}
+	return socket{Conn{Local: at(d.ID.Source, d.ID.SourcePort), Remote: at(d.ID.Destination, d.ID.DestinationPort), cookie: d.ID.Cookie}}
 }
 
 // tcpSocket translates a TCP socket. info is nil before its handshake has ended, and once it is closed.
@@ -121,9 +121,12 @@ func tcpSocket(d *netlink.Socket, info *netlink.TCPInfo) socket {
 	// The handshake counts as the last data sent, so the times tie for a request that follows it at once.
 	first := info.Data_segs_in > 0 && info.Data_segs_out == 0
 	s.Unanswered = d.State == netlink.TCP_ESTABLISHED && (first || info.Last_data_recv < info.Last_data_sent)
+	// They also tie for a request that follows an answer at once. The client then has nothing left to acknowledge later.
+	s.Tied = d.State == netlink.TCP_ESTABLISHED && info.Data_segs_in > 1 && info.Last_data_recv == info.Last_data_sent && info.Last_ack_recv == info.Last_data_recv
+	s.Asked = time.Duration(info.Last_data_recv) * time.Millisecond
 	switch d.State {
 	case netlink.TCP_ESTABLISHED, netlink.TCP_CLOSE_WAIT:
-		s.Unsent = int(d.WQueue)
+		s.Unsent, s.Unread = int(d.WQueue), int(d.RQueue)
 	case netlink.TCP_FIN_WAIT1, netlink.TCP_CLOSING, netlink.TCP_LAST_ACK:
 		s.Unsent = max(0, int(d.WQueue)-1) // the FIN counts as a byte
 	}

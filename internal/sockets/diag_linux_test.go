@@ -88,6 +88,21 @@ func TestOfNamespace(t *testing.T) {
 		return slices.ContainsFunc(s.Conns, func(c Conn) bool { return c.Unanswered })
 	})
 
+	next, err := listener.Accept()
+	nettest.Must(t, err)
+	defer next.Close()
+	for _, ends := range [][2]net.Conn{{nil, next}, {next, hasty}, {hasty, next}} { // the request, its answer, and another at once
+		if ends[0] != nil {
+			_, err = ends[0].Write([]byte("?"))
+			nettest.Must(t, err)
+		}
+		_, err = ends[1].Read(make([]byte, 1))
+		nettest.Must(t, err)
+	}
+	await("a request right after an answer", func(s Sample) bool {
+		return slices.ContainsFunc(s.Conns, func(c Conn) bool { return c.Unanswered || c.Tied })
+	})
+
 	server.ServeUDP(t, "10.9.0.2:40000", "hello") // a port like those of clients
 	_, err = (*nettest.NS)(nil).Ask("udp", "10.9.0.2:40000")
 	nettest.Must(t, err)

@@ -24,6 +24,7 @@ type netstatOutput struct {
 			Protocol      string // tcp4, tcp46, udp6, ...
 			Local, Remote netstatAddr
 			Unsent        int     `json:"send-bytes-waiting"`
+			Unread        int     `json:"receive-bytes-waiting"`
 			Closing       string  `json:"msl2-timer"` // runs in TIME_WAIT and FIN_WAIT_2; if overdue, no number: 0.-1
 			Idle          float64 `json:"inactivity-timer,string"`
 		}
@@ -64,7 +65,8 @@ func OfJail(ctx context.Context, run command.Runner, jail string) (Sample, error
 	}
 	var tcp, udp []socket
 	for _, s := range got.Statistics.Socket {
-		one := socket{local: s.Local.parse(), Conn: Conn{
+		one := socket{Conn{
+			Local: s.Local.parse(), Unread: s.Unread, Asked: -1,
 			Remote: s.Remote.parse(), Closed: strings.Trim(s.Closing, " 0.") != "", Unsent: s.Unsent, Idle: time.Duration(s.Idle * float64(time.Second)),
 		}}
 		if strings.HasPrefix(s.Protocol, "tcp") {

@@ -21,7 +21,7 @@ func netstatLine(protocol, local, remote string, unsent int, msl2, inactivity st
 		address, port, _ := strings.Cut(s, " ")
 		return fmt.Sprintf(`{"address":%q,"port":%q}`, address, port)
 	}
-	return fmt.Sprintf(`{"protocol":%q,"send-bytes-waiting":%d,"local":%s,"remote":%s,"msl2-timer":%q,"inactivity-timer":%q}`,
+	return fmt.Sprintf(`{"protocol":%q,"receive-bytes-waiting":5,"send-bytes-waiting":%d,"local":%s,"remote":%s,"msl2-timer":%q,"inactivity-timer":%q}`,
 		protocol, unsent, end(local), end(remote), msl2, inactivity)
 }
 
@@ -50,11 +50,12 @@ func TestOfJail(t *testing.T) {
 		}
 		return "", errors.New("Jail not found")
 	}
+	at := netip.MustParseAddrPort
 	want := Sample{Accepted: 4, Datagrams: 7, Listeners: []netip.AddrPort{netip.AddrPortFrom(netip.Addr{}, 80)}, Conns: []Conn{
-		{Remote: netip.MustParseAddrPort("10.0.0.3:47292"), Inbound: true, Unsent: 48980, Idle: 1500 * time.Millisecond},
-		{Remote: netip.MustParseAddrPort("[fd00::3]:16298"), Inbound: true, Closed: true, Idle: time.Second},
-		{Remote: netip.MustParseAddrPort("[fd00::3]:16299"), Inbound: true, Closed: true, Idle: time.Second},
-		{Remote: netip.MustParseAddrPort("10.0.0.4:5432"), Idle: 90250 * time.Millisecond},
+		{Local: at("10.0.0.2:80"), Remote: at("10.0.0.3:47292"), Asked: -1, Unread: 5, Inbound: true, Unsent: 48980, Idle: 1500 * time.Millisecond},
+		{Local: at("[fd00::2]:80"), Remote: at("[fd00::3]:16298"), Asked: -1, Unread: 5, Inbound: true, Closed: true, Idle: time.Second},
+		{Local: at("[fd00::2]:80"), Remote: at("[fd00::3]:16299"), Asked: -1, Unread: 5, Inbound: true, Closed: true, Idle: time.Second},
+		{Local: at("10.0.0.2:20000"), Remote: at("10.0.0.4:5432"), Asked: -1, Unread: 5, Idle: 90250 * time.Millisecond},
 	}}
 	if got, err := OfJail(t.Context(), run, "web"); err != nil || !reflect.DeepEqual(got, want) {
 		t.Errorf("got %+v, %v\nwant %+v", got, err, want)

@@ -28,13 +28,20 @@ type Sample struct {
 
 // Conn is a TCP connection.
 type Conn struct {
-	Remote  netip.AddrPort
-	Inbound bool          // a listener of the stack has accepted it
-	Closed  bool          // it only waits for late packets
-	Unsent  int           // bytes that the other end has not acknowledged
-	Idle    time.Duration // since data passed or it was closed; on FreeBSD since any packet arrived
+	Local, Remote netip.AddrPort
+	Inbound       bool          // a listener of the stack has accepted it
+	Closed        bool          // it only waits for late packets
+	Unsent        int           // bytes that the other end has not acknowledged
+	Unread        int           // bytes that the container has not read
+	Idle          time.Duration // since data passed or it was closed; on FreeBSD since any packet arrived
 	// Unanswered means that the last data came from the other end. FreeBSD does not tell.
 	Unanswered bool
+	// Tied means that it may have: both ends sent their last data in the same tick of the kernel's clock.
+	Tied bool
+	// Asked is the time since the other end sent data, or negative if the system does not tell.
+	Asked time.Duration
+
+	cookie [2]uint32 // tells it from other sockets with its addresses, on Linux
 }
 
 // Sending reports whether the stack has data that it has not delivered yet.
@@ -42,14 +49,24 @@ func (s Sample) Sending() bool {
 	return slices.ContainsFunc(s.Conns, func(c Conn) bool { return c.Unsent > 0 })
 }
 
-// socket is a socket as both systems list it. One that is not connected has the remote port 0.
-type socket struct {
-	Conn
-	local netip.AddrPort
+// Ports tells on which TCP ports a container listens for other stacks. It is cheap enough to be asked
+// every second, and starts no process.
+type Ports interface {
+	// Listening returns the ports, in no order. If all those in expected are among them, it may leave out others.
+	Listening(expected []uint16) ([]uint16, error)
+	Close() error
 }
 
+// hasAll reports whether something is expected, and ports has all of it.
+func hasAll(ports, expected []uint16) bool {
+	return len(expected) > 0 && !slices.ContainsFunc(expected, func(p uint16) bool { return !slices.Contains(ports, p) })
+}
+
+// socket is a socket as both systems list it. One that is not connected has the remote port 0.
+type socket struct{ Conn }
+
 // serves reports whether the socket is open to any peer in other stacks.
-func (s socket) serves() bool { return s.Remote.Port() == 0 && !s.local.Addr().IsLoopback() }
+func (s socket) serves() bool { return s.Remote.Port() == 0 && !s.Local.Addr().IsLoopback() }
 
 // connections returns the connections to other stacks among TCP sockets, and whether any socket
 // listens for more.
@@ -57,12 +74,12 @@ func connections(tcp []socket) (conns []Conn, listens bool) {
 	listeners := make(map[uint16]bool)
 	for _, s := range tcp {
 		if s.serves() {
-			listeners[s.local.Port()] = true
+			listeners[s.Local.Port()] = true
 		}
 	}
 	for _, s := range tcp {
-		if peer := s.Remote.Addr(); s.Remote.Port() != 0 && !peer.IsLoopback() && peer != s.local.Addr() {
-			s.Inbound = listeners[s.local.Port()]
+		if peer := s.Remote.Addr(); s.Remote.Port() != 0 && !peer.IsLoopback() && peer != s.Local.Addr() {
+			s.Inbound = listeners[s.Local.Port()]
 			conns = append(conns, s.Conn)
 		}
 	}
@@ -72,8 +89,8 @@ func connections(tcp []socket) (conns []Conn, listens bool) {
 // listeners returns the addresses of the TCP sockets that listen, by port.
 func listeners(tcp []socket) (all []netip.AddrPort) {
 	for _, s := range tcp {
-		if s.Remote.Port() == 0 && s.local.Port() != 0 {
-			all = append(all, s.local)
+		if s.Remote.Port() == 0 && s.Local.Port() != 0 {
+			all = append(all, s.Local)
 		}
 	}
 	slices.SortFunc(all, func(a, b netip.AddrPort) int { return cmp.Or(cmp.Compare(a.Port(), b.Port()), a.Compare(b)) })
@@ -84,6 +101,6 @@ func listeners(tcp []socket) (all []netip.AddrPort) {
 // their sockets either, but the system gives them ports from firstEphemeral on.
 func hasServer(udp []socket, firstEphemeral uint16) bool {
 	return slices.ContainsFunc(udp, func(s socket) bool {
-		return s.serves() && s.local.Port() != 0 && s.local.Port() < firstEphemeral
+		return s.serves() && s.Local.Port() != 0 && s.Local.Port() < firstEphemeral
 	})
 }

@@ -12,10 +12,8 @@ import (
 	"net/netip"
 	"os"
 	"os/exec"
-	"runtime"
 	"strconv"
 	"time"
-	"unsafe"
 
 	"golang.org/x/sys/unix"
 
@@ -87,12 +85,8 @@ func JailMain(args []string) error {
 	if err != nil {
 		return err
 	}
-	runtime.LockOSThread() // other threads see the new jail slightly later
-	if err := forbidTracing(); err != nil {
-		return fmt.Errorf("forbid tracing: %w", err)
-	}
-	if _, _, errno := unix.Syscall(unix.SYS_JAIL_ATTACH, uintptr(jid), 0, 0); errno != 0 {
-		return fmt.Errorf("attach to jail %d: %w", jid, errno)
+	if err := bsdsys.EnterJail(jid); err != nil {
+		return err
 	}
 	if err := bsdsys.SetNumber(bsdsys.SegmentLifetime, bsdsys.JailSegmentLifetime); err != nil {
 		return err
@@ -108,21 +102,4 @@ func JailMain(args []string) error {
 		return err
 	}
 	return send(parent, message{kind: kindSockets, sockets: s})
-}
-
-// forbidTracing keeps the jail's processes from controlling this one. procctl(2) refuses that while a process is traced,
-// so it first ends a trace that it has inherited from `ktrace -i`.
-func forbidTracing() error {
-	const (
-		ktropClear, ktrfacMask = 1, 0x00ffffff // sys/ktrace.h
-		procTraceCtl           = 7             // sys/procctl.h
-	)
-	pid, disable := uintptr(os.Getpid()), int32(2)
-	if _, _, errno := unix.Syscall6(unix.SYS_KTRACE, 0, ktropClear, ktrfacMask, pid, 0, 0); errno != 0 && errno != unix.ENOSYS {
-		return os.NewSyscallError("ktrace", errno)
-	}
-	if _, _, errno := unix.Syscall6(unix.SYS_PROCCTL, 0, pid, procTraceCtl, uintptr(unsafe.Pointer(&disable)), 0, 0); errno != 0 { //nolint:gosec // the kernel only reads it
-		return os.NewSyscallError("procctl", errno)
-	}
-	return nil
 }

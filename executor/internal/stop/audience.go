@@ -52,7 +52,7 @@ func (a *audience) observe(s sockets.Sample, now time.Time) {
 func (a *audience) leavesAt(quiet time.Duration) time.Time {
 	at := a.used.Add(quiet)
 	for _, c := range a.last.Conns {
-		if c.Inbound && c.Unanswered {
+		if c.Inbound && (c.Unanswered || c.Tied) {
 			at = loop.Later(at, a.sampled.Add(answerTime-c.Idle))
 		}
 	}
