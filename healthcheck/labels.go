@@ -377,6 +377,10 @@ func not(value string) string {
 const (
 	// LabelFailOpen sends traffic to all running tasks while none is healthy: "true".
 	LabelFailOpen = "satl.traffic.fail-open"
+	// LabelEject moves traffic away from a failing task before its verdict: "true". The same label of the cluster is the default.
+	LabelEject = "satl.traffic.eject"
+	// LabelKeepConnections leaves a withdrawn task its open connections and its address: "true".
+	LabelKeepConnections = "satl.traffic.keep-connections"
 	// LabelNotReady makes names resolve to tasks that do not serve, too: "true".
 	LabelNotReady = "satl.dns.not-ready"
 	// LabelReplaceParallelism limits how many unhealthy tasks are replaced at a time.
@@ -385,5 +389,5 @@ const (
 
 // LiveLabels returns the service labels whose changes apply to running tasks.
 func LiveLabels() []string {
-	return []string{LabelDrain, LabelFailOpen, LabelNotReady, LabelReplaceParallelism, LabelRequires}
+	return []string{LabelDrain, LabelEject, LabelFailOpen, LabelKeepConnections, LabelNotReady, LabelReplaceParallelism, LabelRequires}
 }

@@ -9,11 +9,13 @@ import (
 	"net"
 	"net/netip"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
 	"golang.org/x/sync/errgroup"
 
+	"satld/internal/sockets"
 	"satld/traffic/redirect"
 )
 
@@ -35,6 +37,8 @@ type pfState struct {
 	in                  bool // inbound
 	client              netip.AddrPort
 	via                 netip.AddrPort // outbound: the client as the endpoint sees it
+	next                uint32         // inbound, established TCP: the sequence number that the client expects
+	open                bool           // next is known
 	stateID
 }
 
@@ -58,6 +62,11 @@ func parseStates(text string) (out []pfState) {
 			continue
 		}
 		if line[0] == ' ' || line[0] == '\t' {
+			if len(out) > 0 && strings.HasPrefix(f[0], "[") { // the windows of both ends, in the order of their states
+				s := &out[len(out)-1]
+				next, err := strconv.ParseUint(f[0][1:], 10, 32)
+				s.next, s.open = uint32(next), err == nil && s.in && !s.HalfOpen && !s.Closed
+			}
 			for i := 0; len(out) > 0 && out[len(out)-1].id == "" && i+3 < len(f); i++ {
 				if f[i] == "id:" && f[i+2] == "creatorid:" {
 					out[len(out)-1].stateID = stateID{f[i+1], f[i+3]}
@@ -141,6 +150,17 @@ func statesToKill(states []pfState, flows []redirect.Flow, h redirect.HostView) 
 	return ids
 }
 
+// resets returns the segments that end the open connections to tasks on lost machines. Clients that only wait for an
+// answer would not notice otherwise. While its state exists, pf translates such a segment, and no rule blocks it.
+func resets(states []pfState, flows []redirect.Flow, h redirect.HostView) (segments []sockets.Segment) {
+	for _, s := range states {
+		if s.open && slices.ContainsFunc(flows, func(f redirect.Flow) bool { return f.Lost.IsValid() && f.Selects(s.Connection, h) }) {
+			segments = append(segments, sockets.Reset(s.Answers, s.client, s.next))
+		}
+	}
+	return segments
+}
+
 // Limits of killByPfctl in one Cut. pfctl(8) kills one state per call. The next Cut
 // continues with the remaining states.
 const (
@@ -166,7 +186,11 @@ func (r *Redirector) Cut(ctx context.Context, flows []redirect.Flow) error {
 	if err != nil {
 		return fmt.Errorf("list pf states: %w", err)
 	}
-	ids := statesToKill(parseStates(out), flows, h)
+	states := parseStates(out)
+	if err := sockets.Send(resets(states, flows, h)); err != nil {
+		r.log.Warn("cannot tell all clients that their connections are cut", "err", err)
+	}
+	ids := statesToKill(states, flows, h)
 	if len(ids) == 0 {
 		return nil
 	}

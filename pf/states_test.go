@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"satld/internal/sockets"
 	"satld/traffic/redirect"
 )
 
@@ -22,6 +23,23 @@ func idsOf(states []stateID) string {
 		ids = append(ids, s.id)
 	}
 	return strings.Join(ids, " ")
+}
+
+func TestResets(t *testing.T) {
+	states := parseStates(`all tcp 10.89.0.2:80 (192.0.2.1:8080) <- 192.0.2.9:4445       ESTABLISHED:ESTABLISHED
+   [4000000000 + 65728] wscale 6  [17 + 65728] wscale 6
+   id: 01 creatorid: 8
+all tcp 10.89.0.1:5000 (192.0.2.9:4445) -> 10.89.0.2:80       ESTABLISHED:ESTABLISHED
+   [17 + 65728] wscale 6  [4000000000 + 65728] wscale 6
+   id: 02 creatorid: 8
+all tcp 10.89.0.3:80 (192.0.2.1:8080) <- 192.0.2.9:4446       ESTABLISHED:ESTABLISHED
+   [5 + 65728] wscale 6  [6 + 65728] wscale 6
+   id: 03 creatorid: 8
+`)
+	got := resets(states, []redirect.Flow{{Lost: netip.MustParseAddr("10.89.0.2")}}, redirect.HostView{})
+	if want := sockets.Reset(ports("10.89.0.2:80")[0], ports("192.0.2.9:4445")[0], 4000000000); len(got) != 1 || got[0] != want {
+		t.Errorf("got %+v, want %+v", got, want)
+	}
 }
 
 // The listing is from FreeBSD 14.

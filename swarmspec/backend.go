@@ -65,7 +65,8 @@ func RemoteBackend(t *api.Task) (b traffic.Backend, ok bool) {
 		ContainerID: ContainerID(t.ID), Name: naming.Task(t), TaskID: t.ID,
 		ServiceID: t.ServiceID, ServiceName: t.ServiceAnnotations.Name, Slot: t.Slot,
 		NotReadyNames: labels[healthcheck.LabelNotReady] == "true", FailOpen: labels[healthcheck.LabelFailOpen] == "true",
-		Serving: t.Status.State == api.TaskStateRunning && t.DesiredState <= api.TaskStateRunning, Process: live,
+		KeepConnections: labels[healthcheck.LabelKeepConnections] == "true",
+		Serving:         t.Status.State == api.TaskStateRunning && t.DesiredState <= api.TaskStateRunning, Process: live,
 	}
 	CanaryOf(t).Mark(&b)
 	if t.Slot == 0 { // every node gets this, so it has only what is needed

@@ -79,7 +79,9 @@ func endedFlows(b Backend) (flows []redirect.Flow) {
 func refresh(flows []redirect.Flow, rules redirect.Rules) []redirect.Flow {
 	var out []redirect.Flow
 	if slices.ContainsFunc(flows, func(f redirect.Flow) bool { return f.Virtual != nil }) {
-		out = append(out, redirect.Flow{Virtual: redirect.NewVirtualFlow(rules.Virtual)})
+		v := redirect.NewVirtualFlow(rules.Virtual)
+		v.Partial = !slices.ContainsFunc(flows, func(f redirect.Flow) bool { return f.Virtual != nil && !f.Virtual.Partial })
+		out = append(out, redirect.Flow{Virtual: v})
 	}
 	type identity struct {
 		redirect.Key
@@ -96,7 +98,10 @@ func refresh(flows []redirect.Flow, rules redirect.Rules) []redirect.Flow {
 		}
 	}
 	for _, f := range flows {
-		if f.Virtual != nil {
+		if f.Lost.IsValid() && !rules.Serves(f.Lost) {
+			out = append(out, f)
+		}
+		if f.Virtual != nil || f.Lost.IsValid() {
 			continue
 		}
 		endpoints := redirect.Rules{Pools: pools[f.Published]}.Endpoints(f.Key)
@@ -127,6 +132,12 @@ func addsEndpoint(old, now redirect.Rules) bool {
 func outdates(old, now redirect.Rules) bool {
 	old, now = redirect.Differing(old, now)
 	return now.Virtual.Outdates(old.Virtual)
+}
+
+// takes reports whether now has a taken address that old lacks.
+func takes(old, now redirect.Rules) bool {
+	_, now = redirect.Differing(old, now)
+	return len(now.Virtual.Taken) > 0
 }
 
 // revives is redirect.Virtual.Revives for what has changed.

@@ -44,13 +44,16 @@ type catalogue struct {
 	networks  tally[string]          // endpoints
 	reachable tally[string]          // backends of each group that serve within reach
 	fallbacks index[string, *record] // by group
+	failing   tally[string]          // backends of each group that are Failing or Ejected
 	serving   int
+	ejected   int // of this node
 }
 
 func newCatalogue() catalogue {
 	return catalogue{
 		byService: index[string, *record]{}, byName: index[string, *record]{}, byAlias: map[string]index[string, *record]{},
 		byAddr: index[netip.Addr, *record]{}, networks: tally[string]{}, reachable: tally[string]{}, fallbacks: index[string, *record]{},
+		failing: tally[string]{},
 	}
 }
 
@@ -86,6 +89,12 @@ func (c *catalogue) edit(r *record, sign int) {
 	}
 	if r.reachable() {
 		c.reachable.edit(r.group(), sign)
+	}
+	if r.Ejected && !r.Remote {
+		c.ejected += sign
+	}
+	if r.Failing || r.Ejected {
+		c.failing.edit(r.group(), sign)
 	}
 	if r.fallback() {
 		c.fallbacks.edit(r.group(), r, sign)

@@ -75,6 +75,7 @@ type reconciler struct {
 	table      *Table
 	planner    *planner
 	cuts       cutter
+	losses     losses
 	written    *redirect.Rules // what the filter was last given; nil before the first time
 	attempted  uint64          // the generation that the last attempt was for
 	backoff    time.Duration   // 0 unless the last write failed, which leaves the filter unknown
@@ -87,7 +88,7 @@ type reconciler struct {
 }
 
 func newReconciler(t *Table) *reconciler {
-	return &reconciler{table: t, planner: newPlanner(t.cfg.WatchDraining), cuts: cutter{table: t}}
+	return &reconciler{table: t, planner: newPlanner(t.cfg.WatchDraining), cuts: cutter{table: t}, losses: losses{}}
 }
 
 func (r *reconciler) run(ctx context.Context) {
@@ -113,7 +114,7 @@ func (r *reconciler) run(ctx context.Context) {
 			r.cuts.finish(ctx, err)
 		}
 		r.reconcile(ctx, time.Now())
-		timer.Reset(time.Until(r.next()))
+		timer.Reset(time.Until(r.losses.next(r.next())))
 	}
 }
 
@@ -152,13 +153,20 @@ func (r *reconciler) reconcile(ctx context.Context, now time.Time) {
 	for _, b := range in.ended {
 		r.cuts.pending = append(r.cuts.pending, endedFlows(b)...)
 	}
-	if t.cfg.Subnets != nil {
+	if flows, addrs := r.losses.update(in.changes, now); len(addrs) > 0 {
+		t.log.Warn("resetting connections to tasks on a lost machine", "addrs", len(addrs))
+		if r.cuts.pending = append(r.cuts.pending, flows...); t.cfg.Lost != nil {
+			t.cfg.Lost(addrs)
+		}
+	}
+	if in.now = now; t.cfg.Subnets != nil {
 		in.subnets = t.cfg.Subnets()
 	}
 	in.claims = t.currentClaims(!now.Before(r.auditAt) || !slices.Equal(in.subnets, r.planner.subnets))
 	rules := r.planner.update(in)
 	r.logFailOpen(current.open)
 	t.metrics.show(rules, current.serving)
+	t.metrics.ejected.Set(float64(current.ejected))
 
 	if r.backoff > 0 && now.Before(r.retryAt) && gen == r.attempted {
 		return // nothing changed, and the retry is not due
@@ -205,8 +213,12 @@ func (r *reconciler) write(ctx context.Context, rules redirect.Rules, all bool, 
 		return false
 	}
 	r.cuts.pending = append(r.cuts.pending, staleFlows(r.written, rules)...)
-	if v := rules.Virtual; len(v.Taken)+len(v.Shared) > 0 && (r.written == nil || outdates(*r.written, rules) || !now.Before(r.sampleAt)) {
+	switch v := rules.Virtual; {
+	case len(v.Taken)+len(v.Shared) == 0:
+	case r.written == nil || takes(*r.written, rules) || !now.Before(r.sampleAt):
 		r.cuts.pending, r.sampleAt = append(r.cuts.pending, redirect.Flow{Virtual: new(redirect.VirtualFlow)}), now.Add(sampleEvery)
+	case outdates(*r.written, rules):
+		r.cuts.pending = append(r.cuts.pending, redirect.Flow{Virtual: &redirect.VirtualFlow{Partial: true}})
 	}
 	if r.written = &rules; all {
 		r.reassertAt = now.Add(reassertEvery)

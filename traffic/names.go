@@ -209,7 +209,7 @@ func (r *record) listed(kind match, open map[string]bool) bool {
 	case kind == byContainer:
 		return r.Process
 	case kind == byCanary || kind == byCanaryAlias:
-		return r.Process && (r.Serving || r.Fit)
+		return r.serves() || r.Process && r.Fit
 	case r.Standby:
 		return false
 	}

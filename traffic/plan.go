@@ -17,7 +17,7 @@ import (
 )
 
 // serves reports whether the backend gets new connections.
-func (b Backend) serves() bool { return b.Serving && b.Process }
+func (b Backend) serves() bool { return b.Serving && b.Process && !b.Ejected }
 
 // reachable reports whether the backend serves, and is not on another node without an address here.
 func (b Backend) reachable() bool { return b.serves() && (!b.Remote || len(b.Endpoints) > 0) }

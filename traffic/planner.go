@@ -6,6 +6,7 @@ import (
 	"maps"
 	"net/netip"
 	"slices"
+	"time"
 
 	"satld/network"
 	"satld/traffic/redirect"
@@ -20,6 +21,7 @@ type inputs struct {
 	ended   []Backend
 	subnets []redirect.Subnet
 	claims  *claimView
+	now     time.Time
 }
 
 // planner has the rules that Plan and virtualView.plan give for all backends. After a change it calls
@@ -35,8 +37,9 @@ type planner struct {
 
 	subnets []redirect.Subnet
 	*claimView
-	claimed index[string, netip.Addr] // by service
-	removed map[netip.Addr]bool       // see virtualView
+	claimed  index[string, netip.Addr] // by service
+	removed  map[netip.Addr]bool       // see virtualView
+	diverted map[string]diversion      // likewise
 
 	virtual map[string]redirect.Virtual // the part of each service
 	rules   redirect.Rules
@@ -51,6 +54,7 @@ func newPlanner(watch bool) *planner {
 		watch: watch, claimView: new(claimView),
 		byGroup: index[string, *record]{}, byAddr: index[netip.Addr, *record]{}, publishers: map[redirect.Key]tally[string]{},
 		local: map[*Backend]bool{}, claimed: index[string, netip.Addr]{}, removed: map[netip.Addr]bool{}, virtual: map[string]redirect.Virtual{},
+		diverted: map[string]diversion{},
 	}
 }
 
@@ -60,6 +64,7 @@ func (p *planner) update(in inputs) redirect.Rules {
 	p.setClaims(in.claims)
 	p.setBackends(in.changes, in.subnets)
 	p.setRemoved(in.ended)
+	p.setDiverted(in.now)
 	p.planPools()
 	p.planVirtual()
 	return p.rules
@@ -203,6 +208,23 @@ func (p *planner) setRemoved(ended []Backend) {
 	})
 }
 
+// setDiverted remembers the tasks of the touched groups whose addresses are diverted, until watchReturned after that.
+func (p *planner) setDiverted(now time.Time) {
+	for id, d := range p.diverted {
+		if !now.Before(d.until) {
+			delete(p.diverted, id)
+			p.groups[d.service] = true
+		}
+	}
+	for g := range p.groups {
+		for _, a := range p.virtual[g].Diverted {
+			for _, r := range p.byAddr[a] {
+				p.diverted[r.ContainerID] = diversion{g, now.Add(watchReturned)}
+			}
+		}
+	}
+}
+
 // involved returns the backends of some groups, and all others that have one of their addresses or
 // of the given ones.
 func (p *planner) involved(groups map[string]bool, addrs []netip.Addr) []Backend {
@@ -267,11 +289,12 @@ func poolAt(sorted []redirect.Pool, k redirect.Key) []redirect.Pool {
 // planVirtual computes the virtual addresses of the touched groups.
 func (p *planner) planVirtual() {
 	var pools difference[redirect.VirtualPool]
-	var taken, shared, watched difference[netip.Addr]
+	var taken, shared, diverted, watched difference[netip.Addr]
 	edit := func(sign int, v redirect.Virtual) {
 		pools.edit(sign, v.Pools...)
 		taken.edit(sign, v.Taken...)
 		shared.edit(sign, v.Shared...)
+		diverted.edit(sign, v.Diverted...)
 		watched.edit(sign, v.Watched...)
 	}
 	for g := range p.groups {
@@ -288,6 +311,7 @@ func (p *planner) planVirtual() {
 	v := &p.rules.Virtual
 	v.Pools = pools.apply(v.Pools, redirect.VirtualPool.Compare)
 	v.Taken, v.Shared, v.Watched = applyAddrs(taken, v.Taken), applyAddrs(shared, v.Shared), applyAddrs(watched, v.Watched)
+	v.Diverted = applyAddrs(diverted, v.Diverted)
 	v.ServerPorts = serverPorts(p.involved(nil, v.Shared), v.Shared)
 	v.Local = localClients(v.Shared, p.subnets, maps.Keys(p.local))
 }
@@ -304,7 +328,7 @@ func (p *planner) virtualOf(service string) redirect.Virtual {
 	}
 	v := virtualView{
 		backends: p.involved(map[string]bool{service: true}, addrs),
-		subnets:  p.subnets, claims: claims, services: p.services, removed: p.removed, watch: p.watch,
+		subnets:  p.subnets, claims: claims, services: p.services, removed: p.removed, watch: p.watch, diverted: p.diverted,
 	}.plan()
 	v.Local, v.ServerPorts = nil, nil
 	return v

@@ -86,7 +86,8 @@ var anyBackend = rapid.Custom(func(t *rapid.T) Backend {
 	b := Backend{
 		ContainerID: anyID.Draw(t, "id"), ServiceID: anyService.Draw(t, "service"), Slot: rapid.Uint64Range(0, 2).Draw(t, "slot"),
 		Serving: flag("serving"), Unhealthy: flag("unhealthy"), FailOpen: flag("fail open"), Process: flag("process") || flag("likely a process"), Canary: flag("canary"),
-		Stage: rapid.SampledFrom([]Stage{"", Draining, HandedOver, Ended}).Draw(t, "stage"),
+		Failing: flag("failing"),
+		Stage:   rapid.SampledFrom([]Stage{"", Draining, HandedOver, Ended}).Draw(t, "stage"),
 	}
 	b.Name, b.ServiceName = "Box-"+b.ContainerID, strings.ToUpper(b.ServiceID)
 	for range rapid.IntRange(0, 2).Draw(t, "endpoints") {
@@ -170,7 +171,7 @@ func TestPlannerAgreesWithPlan(t *testing.T) {
 			earlier, text := s.filter.rules, fmt.Sprint(s.filter.rules)
 			s.step()
 			want := Plan(backends, s.subnets)
-			want.Virtual = virtualView{backends, s.subnets, s.addrs.claims, s.addrs.services, removed, s.cfg.WatchDraining}.plan()
+			want.Virtual = virtualView{backends, s.subnets, s.addrs.claims, s.addrs.services, removed, s.cfg.WatchDraining, s.loop.planner.diverted}.plan()
 			if !s.filter.rules.Equal(want) || !slices.Equal(s.addrs.taken, want.Virtual.Taken) {
 				t.Fatalf("got %+v\nand %v are taken, want %+v", s.filter.rules, s.addrs.taken, want)
 			}

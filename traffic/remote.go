@@ -73,7 +73,7 @@ func (t *Table) setRemote(next map[string]*Backend, backends []Backend) {
 // equal reports whether two backends of other nodes are the same to the traffic system.
 func equal(a, b Backend) bool {
 	ae, be, ap, bp := a.Endpoints, b.Endpoints, a.Ports, b.Ports
-	a.Endpoints, b.Endpoints, a.Ports, b.Ports, b.Remote = nil, nil, nil, nil, a.Remote
+	a.Endpoints, b.Endpoints, a.Ports, b.Ports, b.Remote, b.Ejected = nil, nil, nil, nil, a.Remote, a.Ejected
 	return reflect.DeepEqual(a, b) && slices.Equal(ap, bp) && slices.EqualFunc(ae, be, func(x, y Endpoint) bool {
 		return x.NetworkID == y.NetworkID && x.Addr == y.Addr && x.Addr6 == y.Addr6 && x.Nameless == y.Nameless && x.Priority == y.Priority && slices.Equal(x.Aliases, y.Aliases)
 	})

@@ -39,12 +39,12 @@ func (t *Table) SetStage(containerID string, stage Stage) {
 	}
 }
 
-// SetListeners records where a stopping backend of this node listens, so that those ports are handed over.
+// SetListeners records where a stopping or withdrawn backend of this node listens, so that those ports are handed over.
 func (t *Table) SetListeners(containerID string, listeners []netip.AddrPort) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	old := t.local[containerID]
-	if old == nil {
+	if old == nil || old.Serving && !old.Failing && old.Stage == "" {
 		return
 	}
 	r := *old

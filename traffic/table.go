@@ -38,7 +38,10 @@ type Config struct {
 	// WatchDraining is set if the packet filter needs redirect.Virtual.Watched.
 	WatchDraining bool
 	// Peers waits until the other nodes have acted on the current state of this node's backends; optional.
-	Peers      func(ctx context.Context) error
+	Peers func(ctx context.Context) error
+	// Lost resets the connections that this node's containers have with addresses on a lost machine, which
+	// the packet filter does not track; optional. It must not block.
+	Lost       func(addrs []netip.Addr)
 	Logger     *slog.Logger          // nil: slog.Default
 	Registerer prometheus.Registerer // nil: metrics are not registered
 
@@ -146,8 +149,12 @@ func (t *Table) Put(ctx context.Context, b Backend) error {
 	t.mu.Lock()
 	old := t.local[b.ContainerID]
 	if old != nil && !b.Serving {
-		b.Stage, b.Listens = cmp.Or(b.Stage, old.Stage), old.Listens
+		b.Stage = cmp.Or(b.Stage, old.Stage)
 	}
+	if old != nil && (!b.Serving || b.Failing) {
+		b.Listens = old.Listens
+	}
+	b.Ejected = old != nil && old.Ejected // until set decides again
 	r := &record{Backend: b, withdrawn: old != nil && old.withdrawn && !b.Serving}
 	if moved := t.remote[b.ContainerID]; old == nil && moved != nil {
 		t.ended = append(t.ended, moved.Backend)
@@ -156,7 +163,7 @@ func (t *Table) Put(ctx context.Context, b Backend) error {
 		t.moved()
 	}
 	t.set(t.local, b.ContainerID, r)
-	served, serves := old != nil && old.serves(), r.serves()
+	served, serves := old != nil && old.serves(), t.local[b.ContainerID].serves()
 	gen, wait := t.changed(), serves && t.filtered(b) && !t.settling
 	reclaimed := old == nil && t.taken(b)
 	if served && !serves {
@@ -187,7 +194,7 @@ func (t *Table) Withdraw(ctx context.Context, containerID string) error {
 		return nil
 	}
 	b, served := r.Backend, r.serves()
-	b.Serving, b.Unhealthy, b.Fit = false, false, false
+	b.Serving, b.Unhealthy, b.Fit, b.Failing = false, false, false, false
 	t.set(t.local, containerID, &record{Backend: b, withdrawn: true})
 	gen := t.changed()
 	loop.Nudge(t.withdrawal)
@@ -256,6 +263,14 @@ func (t *Table) shown(id string) *record { return cmp.Or(t.local[id], t.remote[i
 // set puts a record into t.local or t.remote, or deletes it if r is nil. The caller holds the lock,
 // and then begins the next generation.
 func (t *Table) set(records map[string]*record, id string, r *record) {
+	if of := cmp.Or(r, records[id]); of != nil {
+		t.replace(records, id, r)
+		t.eject(of)
+	}
+}
+
+// replace is set without the effect on the service's other tasks.
+func (t *Table) replace(records map[string]*record, id string, r *record) {
 	old := t.shown(id)
 	if records[id] = r; r == nil {
 		delete(records, id)
@@ -283,6 +298,7 @@ func (t *Table) set(records map[string]*record, id string, r *record) {
 type status struct {
 	gen     uint64
 	serving int               // backends
+	ejected int               // see catalogue
 	open    map[string]string // see catalogue.open
 }
 
@@ -293,7 +309,7 @@ func (t *Table) takeChanges() (status, inputs) {
 	in := inputs{changes: t.changes, ended: t.ended}
 	t.changes, t.ended = make(map[string]change), nil
 	t.services()
-	return status{t.gen, t.catalogue.serving, t.catalogue.open()}, in
+	return status{t.gen, t.catalogue.serving, t.catalogue.ejected, t.catalogue.open()}, in
 }
 
 // awaitChange returns when there is a change after generation gen, or ctx is done.

@@ -16,7 +16,8 @@
 // Addresses that services have claimed (network.Claim) are redirected as well: virtual.go decides
 // from the claims and the backends which ones, and package network then draws their packets to
 // the host. A task that is told to stop keeps serving while other nodes may not know its
-// successor yet: see Table.AnnounceStop.
+// successor yet: see Table.AnnounceStop. eject.go withdraws tasks before their verdict, and lost.go resets the
+// connections to a lost machine.
 //
 // Tasks see the addresses of their clients. A task's default route leads through the network in
 // which it gets redirected connections, so its answers return through its own node. Only
@@ -58,6 +59,8 @@ type Backend struct {
 	Search        []string          `json:"-"`          // its own search domains, if it does not have the host's
 	NotReadyNames bool              `json:",omitzero"`  // service label satl.dns.not-ready=true: tasks.<service> lists it while it starts
 	FailOpen      bool              `json:",omitzero"`  // service label satl.traffic.fail-open=true
+	// KeepConnections is the service label satl.traffic.keep-connections=true: its address leads to it while it is withdrawn.
+	KeepConnections bool `json:",omitzero"`
 	// Detection is the longest time until its probes withdraw it if it hangs. Of a task on another node, it
 	// is known only if its service is required by another.
 	Detection time.Duration `json:",omitempty"`
@@ -87,6 +90,11 @@ type Backend struct {
 	// LastResort is set for a task that gets traffic although its node does not answer, because no other
 	// task can. It does not count toward the Availability of its service.
 	LastResort bool `json:"-"`
+	// Failing is set while a task fails the checks for ejection, according to its node. Ejected is set by the
+	// Table for those of such tasks that it gives no connections, although they are Serving: see eject.go.
+	Failing, Ejected bool `json:"-"`
+	// Lost is set for a task whose machine does not answer, while other tasks have its traffic.
+	Lost bool `json:"-"`
 
 	Remote bool `json:"-"` // on another node; set by Table.SetRemote
 }

@@ -30,16 +30,31 @@ type virtualView struct {
 	subnets  []redirect.Subnet
 	claims   network.Claims
 	services map[string]network.Service
-	removed  map[netip.Addr]bool // addresses of backends that were removed before their claims ended
-	watch    bool                // see Config.WatchDraining
+	removed  map[netip.Addr]bool  // addresses of backends that were removed before their claims ended
+	watch    bool                 // see Config.WatchDraining
+	diverted map[string]diversion // by container ID: the tasks whose addresses were recently redirected
 }
+
+// watchReturned is how long the host forwards the packets of a task that has returned. The connections that were redirected
+// to other tasks break without that. Proxies close idle ones sooner.
+const watchReturned = 2 * time.Minute
+
+// diversion is what remains of a time in which the addresses of a living task led to others.
+type diversion struct {
+	service string
+	until   time.Time
+}
+
+// broken reports whether a task's clients should be moved to other tasks.
+func (b Backend) broken() bool { return (b.Unhealthy || b.Ejected) && b.Process && !b.KeepConnections }
 
 // plan decides where the addresses that services have claimed lead:
 //
 //   - A virtual IP leads to the serving tasks of its service in that network.
 //   - So does the address of an ended task, unless the tasks are distinct. Then it refuses connections.
 //   - So does that of a task that is handed over, if it has a task to lead to.
-//   - Both lead only to the task's successor while that serves. A proxy avoids an address for a while
+//   - So does that of a task that is withdrawn for its health, until it returns: a proxy may never resolve its name again.
+//   - These lead only to the task's successor while that serves. A proxy avoids an address for a while
 //     after a failed request, so one crash must not fail the requests to all of its addresses.
 func (v virtualView) plan() (out redirect.Virtual) {
 	holders, serving := v.tasks()
@@ -63,17 +78,25 @@ func (v virtualView) plan() (out redirect.Virtual) {
 			}
 			key := poolKey{service: c.ServiceID, prefix: v.subnets[i].Prefix}
 			endpoints := serving[key]
+			diverted := held && v.diverted[holder.ContainerID].service != ""
 			switch {
 			case held && holder.Stage == Ended, !held && (c.VIP || c.Ended || v.removed[addr]):
 				out.Taken = append(out.Taken, a)
 				if !c.VIP && !replaceable {
 					continue
 				}
-			case !held || holder.Stage == "" || !replaceable || holder.ServiceID != c.ServiceID || slices.Contains(endpoints, a):
+			case !held || !replaceable || holder.ServiceID != c.ServiceID:
 				continue
-			case holder.Stage == HandedOver && len(endpoints) > 0:
+			case len(endpoints) == 0 || slices.Contains(endpoints, a):
+				if diverted || v.watch && holder.Stage != "" && len(endpoints) == 0 {
+					out.Watched = append(out.Watched, a)
+				}
+				continue
+			case holder.Stage == HandedOver:
 				out.Shared = append(out.Shared, a)
-			case v.watch:
+			case holder.broken(), diverted && !holder.KeepConnections:
+				out.Shared, out.Diverted = append(out.Shared, a), append(out.Diverted, a)
+			case diverted, v.watch && holder.Stage != "":
 				out.Watched = append(out.Watched, a)
 				continue
 			default:
@@ -86,7 +109,7 @@ func (v virtualView) plan() (out redirect.Virtual) {
 			}
 		}
 	}
-	lists := [][]netip.Addr{out.Taken, out.Shared, out.Watched}
+	lists := [][]netip.Addr{out.Taken, out.Shared, out.Diverted, out.Watched}
 	for _, p := range pools {
 		out.Pools, lists = append(out.Pools, *p), append(lists, p.Addrs, p.Endpoints)
 	}

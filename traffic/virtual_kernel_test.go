@@ -5,7 +5,9 @@
 package traffic
 
 import (
+	"bufio"
 	"fmt"
+	"net"
 	"net/netip"
 	"slices"
 	"strings"
@@ -128,6 +130,28 @@ func testVirtual(t *testing.T, table *Table, m *network.Manager, ipv6 bool, star
 			}
 		}
 	}
+	// A task that is unhealthy for a while gives its address to the other one, except for probes.
+	expect("healthy", client, addrsOf(next), "3")
+	next.Unhealthy = true
+	must(t, table.Put(t.Context(), next.Backend))
+	expect("unhealthy", client, addrsOf(next), "2")
+	expect("unhealthy, as a client", next, addrsOf(client), "5")
+	for _, a := range addrsOf(next) {
+		probe, err := net.DialTimeout("tcp", netip.AddrPortFrom(a, 80).String(), time.Minute)
+		must(t, err)
+		if hello, err := bufio.NewReader(probe).ReadString('\n'); hello != "3\n" {
+			t.Errorf("a probe of the unhealthy task at %s is answered by %q, %v", a, hello, err)
+		}
+		must(t, probe.Close())
+		_, say, err := client.talk("tcp", netip.AddrPortFrom(a, 80).String())
+		must(t, err)
+		open = append(open, say)
+	}
+	next.Unhealthy = false
+	serve(next)
+	expect("healthy again", client, addrsOf(next), "3")
+	continues("healthy again")
+
 	must(t, table.Withdraw(t.Context(), old.ContainerID))
 	table.SetStage(old.ContainerID, Draining)
 	expect("withdrawn", client, vip, "3")

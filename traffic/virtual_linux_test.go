@@ -4,11 +4,13 @@ package traffic
 
 import (
 	"bufio"
+	"context"
 	"errors"
 	"fmt"
 	"io"
 	"net"
 	"os"
+	"os/exec"
 	"strings"
 	"testing"
 	"time"
@@ -34,6 +36,10 @@ func TestVirtualAddresses(t *testing.T) {
 				must(t, errors.Join(err, os.WriteFile(path, []byte(filtered), 0o644)))
 				t.Cleanup(func() { must(t, os.WriteFile(path, was, 0o644)) })
 			}
+			// As firewalld does.
+			const strict = "table inet strict { chain forward { type filter hook forward priority 0; ct state invalid drop; }; }"
+			must(t, exec.CommandContext(t.Context(), "nft", strict).Run())
+			t.Cleanup(func() { must(t, exec.CommandContext(context.Background(), "nft", "delete table inet strict").Run()) })
 			testVirtual(t, n.Table, n.net, platform.IPv6(), func(i byte, at network.Place) box { return n.box(t, i, at) })
 		})
 	}

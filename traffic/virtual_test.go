@@ -19,17 +19,24 @@ func TestPlanVirtual(t *testing.T) {
 		return func(b *Backend) { b.Slot, b.NodeID = slot, node }
 	}
 	for _, c := range []struct {
-		name                     string
-		backends                 []Backend // the claim is on the address of task 2
-		claim                    network.Claim
-		distinct, removed, watch bool
-		want                     string
+		name                               string
+		backends                           []Backend // the claim is on the address of task 2
+		claim                              network.Claim
+		distinct, removed, watch, returned bool
+		want                               string
 	}{
 		{name: "virtual IP", backends: []Backend{task(3, serving), task(4), task(5, serving, service("db"))}, claim: network.Claim{Owner: web, VIP: true}, want: "taken -> [3]"},
 		{name: "virtual IP of distinct tasks", backends: []Backend{task(3, serving)}, claim: network.Claim{Owner: web, VIP: true}, distinct: true, want: "taken -> [3]"},
 		{name: "fails open", backends: []Backend{task(3, unhealthy, failOpen)}, claim: network.Claim{Owner: web, VIP: true}, want: "taken -> [3]"},
 		{name: "not started yet", backends: []Backend{task(3, serving)}, claim: network.Claim{Owner: web}},
-		{name: "withdrawn", backends: []Backend{task(2, unhealthy), task(3, serving)}, claim: network.Claim{Owner: web}, watch: true},
+		{name: "withdrawn by an operator", backends: []Backend{task(2), task(3, serving)}, claim: network.Claim{Owner: web}, watch: true},
+		{name: "unhealthy", backends: []Backend{task(2, unhealthy), task(3, serving)}, claim: network.Claim{Owner: web}, want: "shared diverted -> [3]"},
+		{name: "ejected", backends: []Backend{task(2, serving, func(b *Backend) { b.Ejected = true }), task(3, serving)}, claim: network.Claim{Owner: web}, want: "shared diverted -> [3]"},
+		{name: "the last is unhealthy", backends: []Backend{task(2, unhealthy)}, claim: network.Claim{Owner: web}, watch: true},
+		{name: "unhealthy, and keeps connections", backends: []Backend{task(2, unhealthy, func(b *Backend) { b.KeepConnections = true }), task(3, serving)}, claim: network.Claim{Owner: web}},
+		{name: "unhealthy and distinct", backends: []Backend{task(2, unhealthy), task(3, serving)}, claim: network.Claim{Owner: web}, distinct: true},
+		{name: "has returned", backends: []Backend{task(2, serving), task(3, serving)}, claim: network.Claim{Owner: web}, returned: true, want: "watched"},
+		{name: "was unhealthy, and drains", backends: []Backend{task(2, stage(Draining)), task(3, serving)}, claim: network.Claim{Owner: web}, returned: true, want: "shared diverted -> [3]"},
 		{name: "draining", backends: []Backend{task(2, stage(Draining)), task(3, serving)}, claim: network.Claim{Owner: web}},
 		{name: "draining with pf", backends: []Backend{task(2, stage(Draining)), task(3, serving)}, claim: network.Claim{Owner: web}, watch: true, want: "watched"},
 		{name: "handed over", backends: []Backend{task(2, stage(HandedOver)), task(3, serving)}, claim: network.Claim{Owner: web}, want: "shared -> [3]"},
@@ -49,8 +56,12 @@ func TestPlanVirtual(t *testing.T) {
 		{name: "reclaimed before the claim is gone", backends: []Backend{task(2, service("db")), task(3, serving)}, claim: network.Claim{Owner: web, Ended: true}},
 		{name: "of a plain container", claim: network.Claim{Owner: network.Owner{ContainerID: "c"}, Ended: true}},
 	} {
+		diverted := map[string]diversion{}
+		if c.returned {
+			diverted[task(2).ContainerID] = diversion{service: "s-web"}
+		}
 		v := virtualView{
-			backends: c.backends, subnets: []redirect.Subnet{{Bridge: "br", Prefix: netip.PrefixFrom(addr(2), 24).Masked()}},
+			diverted: diverted, backends: c.backends, subnets: []redirect.Subnet{{Bridge: "br", Prefix: netip.PrefixFrom(addr(2), 24).Masked()}},
 			claims: network.Claims{addr(2): c.claim}, services: map[string]network.Service{"s-web": {Distinct: c.distinct}},
 			removed: map[netip.Addr]bool{addr(2): c.removed}, watch: c.watch,
 		}.plan()
@@ -59,6 +70,9 @@ func TestPlanVirtual(t *testing.T) {
 			if len(addrs) > 0 {
 				got += kind
 			}
+		}
+		if len(v.Diverted) > 0 {
+			got += " diverted"
 		}
 		for _, p := range v.Pools {
 			var tasks []byte

@@ -37,6 +37,9 @@ func avoidSilence(backends []traffic.Backend, verdicts map[string]Verdict, avoid
 		divert(backends, verdicts, worse, own)
 	}
 	keepLastResorts(backends, silent, nil, own)
+	for i, b := range backends {
+		backends[i].Lost = suspected[b.TaskID] && b.Stage == traffic.HandedOver && !b.Serving
+	}
 }
 
 // divert moves the traffic of tasks on silent or suspected nodes to other tasks of their services,

@@ -93,7 +93,7 @@ func (o Observation) accept(r Report, newer bool) Observation {
 	switch {
 	case r.Boot != o.report.Boot:
 		o.previousBoot = o.report.Boot
-	case r.Seq == o.report.Seq && r.Stages != nil && len(r.Listens) >= len(o.report.Listens):
+	case r.Seq == o.report.Seq && r.Stages != nil && len(r.Listens) >= len(o.report.Listens) && len(r.Failing) >= len(o.report.Failing):
 		o.report = r // the first copy may have come through an older manager
 		return o
 	case r.Seq <= o.report.Seq:
@@ -224,6 +224,7 @@ func judge(s Settings, p Peer, o Observation, t Task) (b traffic.Backend, v Verd
 	}
 	switch state {
 	case Serving, Standby:
+		b.Failing = o.report.Failing[b.TaskID]
 		return b, Passes
 	case Unhealthy:
 		b.Serving, b.Unhealthy = false, b.Serving // a task that should stop is no fallback

@@ -41,6 +41,8 @@ type Report struct {
 	Stages map[string]traffic.Stage
 	// Listens has traffic.Backend.Listens of such tasks.
 	Listens map[string][]uint16 `json:",omitempty"`
+	// Failing has the tasks with traffic.Backend.Failing. To earlier releases they just serve.
+	Failing map[string]bool `json:",omitempty"`
 	// Containers are by ID. Managers forward them in Peer.Containers instead.
 	Containers map[string]Container
 }
@@ -71,6 +73,12 @@ func reportOn(backends []traffic.Backend) Report {
 		r.Tasks[b.TaskID] = stateOf(b)
 		if b.Stage != "" {
 			r.Stages[b.TaskID] = b.Stage
+		}
+		if b.Failing {
+			if r.Failing == nil {
+				r.Failing = make(map[string]bool)
+			}
+			r.Failing[b.TaskID] = true
 		}
 		if len(b.Listens) > 0 {
 			if r.Listens == nil {
@@ -156,7 +164,8 @@ func (s *ReportSequence) Recent(own func() ([]traffic.Backend, <-chan struct{}))
 func (r Report) sameFor(other Report, matters func(taskID string) bool) bool {
 	for _, tasks := range []map[string]State{r.Tasks, other.Tasks} {
 		for id := range tasks {
-			if (r.Tasks[id] != other.Tasks[id] || r.Stages[id] != other.Stages[id] || !slices.Equal(r.Listens[id], other.Listens[id])) && matters(id) {
+			if (r.Tasks[id] != other.Tasks[id] || r.Stages[id] != other.Stages[id] || r.Failing[id] != other.Failing[id] ||
+				!slices.Equal(r.Listens[id], other.Listens[id])) && matters(id) {
 				return false
 			}
 		}

@@ -257,7 +257,7 @@ func (v *verdicts) update(own func() []traffic.Backend, settled func(*observed))
 // sameJudgement compares two results for one observedTask, in the fields that Judge and divert set.
 func sameJudgement(a, b traffic.Backend) bool {
 	return a.TaskID == b.TaskID && a.Serving == b.Serving && a.Unhealthy == b.Unhealthy && a.Fit == b.Fit && a.Process == b.Process && a.Stage == b.Stage &&
-		a.LastResort == b.LastResort && slices.Equal(a.Listens, b.Listens)
+		a.LastResort == b.LastResort && a.Failing == b.Failing && a.Lost == b.Lost && slices.Equal(a.Listens, b.Listens)
 }
 
 // settle brings a node's observation in line with the directory.

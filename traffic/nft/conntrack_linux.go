@@ -4,6 +4,7 @@ package nft
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/binary"
 	"errors"
 	"net/netip"
@@ -11,6 +12,7 @@ import (
 	"github.com/vishvananda/netlink/nl"
 	"golang.org/x/sys/unix"
 
+	"satld/internal/sockets"
 	"satld/traffic/redirect"
 )
 
@@ -22,25 +24,28 @@ const (
 
 var protocols = map[uint8]string{unix.IPPROTO_TCP: "tcp", unix.IPPROTO_UDP: "udp", unix.IPPROTO_SCTP: "sctp"}
 
-// deleteEntries deletes the conntrack entries of a family that are selected. It reads all that the host has, so
-// it decodes them in place: package netlink takes longer for that than the kernel takes to send them.
+// deleteEntries deletes the conntrack entries of a family that are selected. It may read all that the host has, so
+// it decodes them in place: package netlink takes longer for that than the kernel takes to send them. It returns
+// the segments that make the clients of established connections notice.
 //
 // If the table has changed so that the dump may have missed entries, the error is nl.ErrDumpInterrupted.
-func (k *kernel) deleteEntries(f family, selects func(c redirect.Connection, state uint8) bool) error {
+func (k *kernel) deleteEntries(f family, in scope, selects func(c redirect.Connection, state uint8) bool) (notices []sockets.Segment, _ error) {
 	if err := k.open(); err != nil {
-		return err
+		return nil, err
 	}
 	var selected [][]byte
-	dumpErr := k.conntrackRequest(f, nl.IPCTNL_MSG_CT_GET, unix.NLM_F_DUMP).ExecuteIter(unix.NETLINK_NETFILTER, 0, func(message []byte) bool {
+	dumpErr := in.restrict(k.conntrackRequest(f, nl.IPCTNL_MSG_CT_GET, unix.NLM_F_DUMP)).ExecuteIter(unix.NETLINK_NETFILTER, 0, func(message []byte) bool {
 		entry := attributeList(message[nl.SizeofNfgenmsg:])
 		if c, state, ok := entry.connection(f); ok && selects(c, state) {
-			selected = append(selected, bytes.Clone(entry))
+			if selected = append(selected, bytes.Clone(entry)); state == established {
+				notices = append(notices, sockets.Challenge(c.Dialled, entry.client(f)))
+			}
 		}
 		return true
 	})
 	if dumpErr != nil && !errors.Is(dumpErr, nl.ErrDumpInterrupted) {
 		k.close() // the dump may be unfinished
-		return dumpErr
+		return nil, dumpErr
 	}
 	var failure error
 	for _, entry := range selected {
@@ -50,10 +55,7 @@ func (k *kernel) deleteEntries(f family, selects func(c redirect.Connection, sta
 			failure = err
 		}
 	}
-	if failure != nil {
-		return failure
-	}
-	return dumpErr
+	return notices, cmp.Or(failure, dumpErr)
 }
 
 func (k *kernel) conntrackRequest(f family, kind, flags int) *nl.NetlinkRequest {
@@ -98,6 +100,14 @@ func (a attributeList) connection(f family) (c redirect.Connection, state uint8,
 	}
 	c.HalfOpen = state == synSent
 	return c, state, c.Proto != "" && c.Dialled.IsValid() && c.Answers.IsValid()
+}
+
+// client returns where the connection of a conntrack entry comes from.
+func (a attributeList) client(f family) netip.AddrPort {
+	if f == ipv6 {
+		return a.get(nl.CTA_TUPLE_ORIG).end(nl.CTA_IP_V6_SRC, nl.CTA_PROTO_SRC_PORT)
+	}
+	return a.get(nl.CTA_TUPLE_ORIG).end(nl.CTA_IP_V4_SRC, nl.CTA_PROTO_SRC_PORT)
 }
 
 // end returns an address and a port of a tuple. It is invalid if the tuple lacks one of them.

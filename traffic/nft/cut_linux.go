@@ -12,6 +12,7 @@ import (
 
 	"github.com/vishvananda/netlink"
 
+	"satld/internal/sockets"
 	"satld/traffic/redirect"
 )
 
@@ -28,7 +29,7 @@ func (c *conntrack) close() {
 }
 
 // Cut deletes the conntrack entries that the flows select. The next packet of such a
-// connection meets the current rules.
+// connection meets the current rules. A TCP client that only waits is made to send one, and so gets a reset.
 func (r *Redirector) Cut(ctx context.Context, flows []redirect.Flow) error {
 	if len(flows) == 0 {
 		return nil
@@ -38,18 +39,22 @@ func (r *Redirector) Cut(ctx context.Context, flows []redirect.Flow) error {
 	r.mu.Unlock()
 	// For each family the kernel walks its whole table.
 	families := slices.DeleteFunc(slices.Clone(r.families), func(f family) bool { return f == ipv6 && !routed6 })
-	if err := r.conntrack.cut(ctx, flows, subnets, families); err != nil {
+	notices, err := r.conntrack.cut(ctx, flows, subnets, families)
+	if err := sockets.Send(notices); err != nil {
+		r.log.Warn("cannot tell all clients that their connections are cut", "err", err)
+	}
+	if err != nil {
 		return fmt.Errorf("cut connections: %w", err)
 	}
 	return nil
 }
 
-func (c *conntrack) cut(ctx context.Context, flows []redirect.Flow, subnets []redirect.Subnet, families []family) error {
+func (c *conntrack) cut(ctx context.Context, flows []redirect.Flow, subnets []redirect.Subnet, families []family) (notices []sockets.Segment, _ error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	addrs, err := netlink.AddrList(nil, netlink.FAMILY_ALL)
 	if err != nil {
-		return fmt.Errorf("list addresses of the host: %w", err)
+		return nil, fmt.Errorf("list addresses of the host: %w", err)
 	}
 	local := make(map[netip.Addr]bool)
 	for _, a := range addrs {
@@ -66,15 +71,20 @@ func (c *conntrack) cut(ctx context.Context, flows []redirect.Flow, subnets []re
 	}
 	var errs []error
 	for _, f := range families {
-		errs = append(errs, c.deleteAll(ctx, f, selects))
+		for _, in := range scopesOf(flows, f) {
+			more, err := c.deleteAll(ctx, f, in, selects)
+			notices, errs = append(notices, more...), append(errs, err)
+		}
 	}
-	return errors.Join(errs...)
+	return notices, errors.Join(errs...)
 }
 
 // deleteAll repeats deleteEntries until its dump is complete.
-func (c *conntrack) deleteAll(ctx context.Context, f family, selects func(redirect.Connection, uint8) bool) (err error) {
+func (c *conntrack) deleteAll(ctx context.Context, f family, in scope, selects func(redirect.Connection, uint8) bool) (notices []sockets.Segment, err error) {
 	for attempt := 0; ; attempt++ {
-		err = c.kernel.deleteEntries(f, selects)
+		var more []sockets.Segment
+		more, err = c.kernel.deleteEntries(f, in, selects)
+		notices = append(notices, more...)
 		if !errors.Is(err, netlink.ErrDumpInterrupted) || attempt == 4 || ctx.Err() != nil {
 			break
 		}
@@ -83,7 +93,7 @@ func (c *conntrack) deleteAll(ctx context.Context, f family, selects func(redire
 		err = fmt.Errorf("%w: %w", context.DeadlineExceeded, err) // not a failure: the next call continues
 	}
 	if err != nil {
-		return fmt.Errorf("delete conntrack entries: %w", err)
+		return notices, fmt.Errorf("delete conntrack entries: %w", err)
 	}
-	return nil
+	return notices, nil
 }

@@ -176,6 +176,29 @@ func TestTCPDrains(t *testing.T) {
 	}
 }
 
+// A client that only waits for its answer learns that the task's machine is lost.
+func TestWaitingClientIsReset(t *testing.T) {
+	l := newLab(t)
+	l.a.Handle(t, "0.0.0.0:81", func(c net.Conn) { _, _ = io.Copy(c, c) })
+	p := redirect.Pool{Port: redirect.Port{Proto: "tcp", Published: 18081}, Endpoints: []netip.AddrPort{netip.AddrPortFrom(l.addrA, 81)}}
+	l.apply(t, p)
+	clients := map[string]net.Conn{}
+	for name, ns := range map[string]*nettest.NS{"remote": l.remote, "host": nil, "task": l.other} {
+		c, err := ns.Dial("tcp4", "192.0.2.1:18081")
+		nettest.Must(t, err)
+		defer c.Close()
+		nettest.Must(t, errors.Join(c.(*net.TCPConn).SetKeepAlive(false), c.SetDeadline(time.Now().Add(patience))))
+		clients[name] = c
+	}
+	l.apply(t, l.pool("tcp", l.addrB))
+	nettest.Must(t, l.r.Cut(t.Context(), []redirect.Flow{{Lost: l.addrA}}))
+	for name, c := range clients {
+		if _, err := c.Read(make([]byte, 1)); !errors.Is(err, syscall.ECONNRESET) {
+			t.Errorf("%s: %v, want a reset", name, err)
+		}
+	}
+}
+
 // A connection without an answer yet moves to an endpoint that is in the pool.
 func TestHalfOpen(t *testing.T) {
 	l := newLab(t)
@@ -278,14 +301,47 @@ func track(t testing.TB, count int) {
 	for i := range count {
 		nettest.Must(t, netlink.ConntrackCreate(netlink.ConntrackTable, unix.AF_INET, &netlink.ConntrackFlow{
 			FamilyType: unix.AF_INET,
-			Forward:    netlink.IPTuple{SrcIP: net.IPv4(198, 51, 100, 1), DstIP: net.IPv4(192, 0, 2, 1), SrcPort: uint16(20000 + i), DstPort: 9, Protocol: unix.IPPROTO_UDP},
-			Reverse:    netlink.IPTuple{SrcIP: net.IPv4(192, 0, 2, 1), DstIP: net.IPv4(198, 51, 100, 1), SrcPort: 9, DstPort: uint16(20000 + i), Protocol: unix.IPPROTO_UDP},
+			Forward:    netlink.IPTuple{SrcIP: net.IPv4(198, 51, 100, byte(1+i/40000)), DstIP: net.IPv4(192, 0, 2, 1), SrcPort: uint16(20000 + i%40000), DstPort: 9, Protocol: unix.IPPROTO_UDP},
+			Reverse:    netlink.IPTuple{SrcIP: net.IPv4(192, 0, 2, 1), DstIP: net.IPv4(198, 51, 100, byte(1+i/40000)), SrcPort: 9, DstPort: uint16(20000 + i%40000), Protocol: unix.IPPROTO_UDP},
 			TimeOut:    600,
 		}))
 	}
 }
 
-var unrelatedFlows = []redirect.Flow{{Key: redirect.Key{Proto: "udp", Published: 18081}, Keep: ports("10.88.0.3:80")}}
+// unrelatedFlows make Cut read the whole table.
+var unrelatedFlows = []redirect.Flow{{Lost: netip.MustParseAddr("10.88.0.3")}}
+
+// withdrawal has the flows for a task with a published port and a virtual IP that has turned unhealthy.
+func withdrawal() []redirect.Flow {
+	v := redirect.NewVirtualFlow(redirect.Virtual{Shared: []netip.Addr{netip.MustParseAddr("10.88.0.2")}})
+	v.Partial = true
+	return []redirect.Flow{{Virtual: v}, {Key: redirect.Key{Proto: "tcp", Published: 18081}}}
+}
+
+func TestWithdrawalReadsNoOtherConnections(t *testing.T) {
+	l := newLab(t)
+	l.apply(t, l.pool("udp", l.addrA))
+	track(t, 100)
+	count := func(scopes []scope) (read int) {
+		for _, in := range scopes {
+			_, err := l.r.conntrack.kernel.deleteEntries(ipv4, in, func(c redirect.Connection, _ uint8) bool {
+				if c.Dialled.Port() == 9 {
+					read++
+				}
+				return false
+			})
+			nettest.Must(t, err)
+		}
+		return read
+	}
+	if count([]scope{{proto: unix.IPPROTO_UDP, set: redirected}}) > 0 {
+		t.Skip("SKIPPED: the kernel cannot select connections by their status")
+	}
+	flows := append(withdrawal(), redirect.Flow{Key: redirect.Key{Proto: "udp", Published: 18081}})
+	if some, all := count(scopesOf(flows, ipv4)), count(scopesOf(unrelatedFlows, ipv4)); some != 0 || all != 100 {
+		t.Errorf("a withdrawal reads %d of %d other connections", some, all)
+	}
+}
 
 func TestCutAllocatesNothingForOtherConnections(t *testing.T) {
 	l := newLab(t)
@@ -301,12 +357,16 @@ func TestCutAllocatesNothingForOtherConnections(t *testing.T) {
 	}
 }
 
-// BenchmarkCut cuts the connections of one endpoint among ten thousand entries.
+// BenchmarkCut cuts the connections of one endpoint among a hundred thousand entries.
 func BenchmarkCut(b *testing.B) {
 	l := newLab(b)
 	l.apply(b, l.pool("udp", l.addrA))
-	track(b, 10000)
-	for b.Loop() {
-		nettest.Must(b, l.r.Cut(b.Context(), unrelatedFlows))
+	track(b, 100_000)
+	for name, flows := range map[string][]redirect.Flow{"withdrawn": withdrawal(), "ended": unrelatedFlows} {
+		b.Run(name, func(b *testing.B) {
+			for b.Loop() {
+				nettest.Must(b, l.r.Cut(b.Context(), flows))
+			}
+		})
 	}
 }

@@ -20,7 +20,7 @@ func (r *Redirector) Established(ctx context.Context, counts func(redirect.Conne
 	r.conntrack.mu.Lock()
 	defer r.conntrack.mu.Unlock()
 	for _, f := range r.families {
-		err := r.conntrack.kernel.deleteEntries(f, func(c redirect.Connection, state uint8) bool {
+		_, err := r.conntrack.kernel.deleteEntries(f, scope{}, func(c redirect.Connection, state uint8) bool {
 			if state == established && counts(c) {
 				n++
 			}

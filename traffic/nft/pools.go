@@ -37,9 +37,11 @@ var (
 	// claimed has the addresses that are Taken or Shared, with the bridge from which they can be reached.
 	claimed = &set{name: "claimed_addrs", key: "ifname . ADDR"}
 	// These have the lists of redirect.Virtual.
-	takenAddrs   = &set{name: "taken_addrs", key: "ADDR"}
-	sharedAddrs  = &set{name: "shared_addrs", key: "ADDR"}
-	overlayAddrs = &set{name: "local_overlay_addrs", key: "ADDR"}
+	takenAddrs    = &set{name: "taken_addrs", key: "ADDR"}
+	sharedAddrs   = &set{name: "shared_addrs", key: "ADDR"}
+	divertedAddrs = &set{name: "diverted_addrs", key: "ADDR"}
+	watchedAddrs  = &set{name: "watched_addrs", key: "ADDR"}
+	overlayAddrs  = &set{name: "local_overlay_addrs", key: "ADDR"}
 	// takenSubnets has the first address of each subnet in which one is Taken.
 	takenSubnets = &set{name: "taken_subnets", key: "ADDR"}
 
@@ -49,7 +51,7 @@ var (
 
 	sets = []*set{
 		portPools, hostPortPools, portGuards, hostPortGuards, serverPorts, virtualPools, successors, claimed,
-		takenAddrs, sharedAddrs, overlayAddrs, takenSubnets, remoteBridges, localEndpoints,
+		takenAddrs, sharedAddrs, divertedAddrs, watchedAddrs, overlayAddrs, takenSubnets, remoteBridges, localEndpoints,
 	}
 )
 
@@ -157,7 +159,10 @@ func contentsOf(r redirect.Rules) contents {
 	for _, p := range r.Virtual.Pools {
 		c.addVirtual(p)
 	}
-	for s, addrs := range map[*set][]netip.Addr{takenAddrs: r.Virtual.Taken, sharedAddrs: r.Virtual.Shared, overlayAddrs: r.Virtual.Local, localEndpoints: r.Local} {
+	for s, addrs := range map[*set][]netip.Addr{
+		takenAddrs: r.Virtual.Taken, sharedAddrs: r.Virtual.Shared, divertedAddrs: r.Virtual.Diverted, watchedAddrs: r.Virtual.Watched,
+		overlayAddrs: r.Virtual.Local, localEndpoints: r.Local,
+	} {
 		for _, a := range addrs {
 			c.add(element{set: s, addr: a})
 		}

@@ -58,6 +58,7 @@ var baseChains = []baseChain{
 	{"postrouting", "nat", "postrouting", 100},
 	{"input", "filter", "input", 0},
 	{"forward", "filter", "forward", 0},
+	{"one_way", "filter", "forward", -10}, // before other firewalls
 }
 
 // Chains that others jump to.
@@ -129,7 +130,12 @@ func (p *planner) virtual() {
 	p.add("prerouting", `%s daddr @%s %[1]s daddr @%[3]s %[1]s saddr != @%[3]s accept`, p.family, sharedAddrs.name, overlayAddrs.name)
 	// One rule for all networks: at each transaction, the kernel checks each path to each pool.
 	p.add("prerouting", `iifname . %s daddr @%s jump %s`, p.family, claimed.name, virtualChain)
-	p.add("output", `jump %s`, virtualChain)
+	p.add("output", `%s daddr != @%s jump %s`, p.family, divertedAddrs.name, virtualChain)
+	// A task answers its neighbours directly, so conntrack sees only one half of what the host forwards to it.
+	// It finds those packets invalid, and many firewalls would drop them.
+	for _, forwarded := range []*set{sharedAddrs, watchedAddrs} {
+		p.add("one_way", `ct state invalid %s daddr @%s notrack`, p.family, forwarded.name)
+	}
 	p.add(virtualChain, `%s daddr vmap @%s`, p.family, virtualPools.name)
 	p.add(virtualChain, `%s daddr @%s accept`, p.family, takenAddrs.name) // not to a published port
 	// Conntrack may first see a connection to a shared address in its middle.

@@ -16,6 +16,7 @@ func Differing(a, b Rules) (onlyA, onlyB Rules) {
 	a.Local, b.Local = differingAddrs(a.Local, b.Local)
 	v.Taken, w.Taken = differingAddrs(v.Taken, w.Taken)
 	v.Shared, w.Shared = differingAddrs(v.Shared, w.Shared)
+	v.Diverted, w.Diverted = differingAddrs(v.Diverted, w.Diverted)
 	v.Watched, w.Watched = differingAddrs(v.Watched, w.Watched)
 	v.Local, w.Local = differingAddrs(v.Local, w.Local)
 	return a, b

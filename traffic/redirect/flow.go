@@ -22,6 +22,8 @@ type Flow struct {
 	Joined []netip.AddrPort
 	// Virtual selects connections to virtual addresses instead. The other fields are zero then.
 	Virtual *VirtualFlow
+	// Lost selects all connections that lead to this address, of a task on a lost machine. The other fields are zero then.
+	Lost netip.Addr
 }
 
 // Connection is a connection that the packet filter tracks.
@@ -53,6 +55,9 @@ func (h HostView) InSubnets(a netip.Addr) bool {
 func (f Flow) Selects(c Connection, h HostView) bool {
 	if f.Virtual != nil {
 		return f.Virtual.selects(c)
+	}
+	if f.Lost.IsValid() {
+		return c.Answers.Addr() == f.Lost
 	}
 	if c.Proto != f.Proto || c.Dialled.Port() != f.Published {
 		return false

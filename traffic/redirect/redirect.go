@@ -269,6 +269,13 @@ func (r Rules) SpecificFirst() []Pool {
 	return append(specific, others...)
 }
 
+// Serves reports whether any pool has an endpoint at the address.
+func (r Rules) Serves(a netip.Addr) bool {
+	return slices.ContainsFunc(r.Virtual.Pools, func(p VirtualPool) bool { return has(p.Endpoints, a) }) || slices.ContainsFunc(r.Pools, func(p Pool) bool {
+		return slices.ContainsFunc(p.Endpoints, func(e netip.AddrPort) bool { return e.Addr() == a })
+	})
+}
+
 // Endpoints returns the endpoints of all pools with the protocol, address family and published
 // port of the key, whatever their host address.
 func (r Rules) Endpoints(k Key) (out []netip.AddrPort) {

@@ -49,10 +49,14 @@ type Virtual struct {
 	Pools []VirtualPool
 	// Taken are those that no container has. They refuse the connections that no pool gets.
 	Taken []netip.Addr
-	// Shared are those of stopping tasks, which keep only their open connections.
+	// Shared are those of stopping or withdrawn tasks, which keep only their open connections.
 	Shared []netip.Addr
-	// Watched will be Shared soon. Until then the host forwards all their packets, so that pf
-	// knows the open connections: its rules cannot tell their packets from those of new ones.
+	// Diverted is the part of Shared whose tasks may return. The host's own connections still reach them,
+	// because probes must.
+	Diverted []netip.Addr
+	// Watched lead to their tasks, but the host forwards all their packets. Some were Diverted, and the connections
+	// that were redirected then still need the host. Others will be Shared soon, and pf must learn their open
+	// connections: its rules cannot tell those packets from the ones of new connections.
 	Watched []netip.Addr
 	// Local are those of this node's containers, in the overlay networks in which one of them is Shared.
 	// Only their connections to it are redirected here: other nodes redirect those of their containers.
@@ -67,7 +71,7 @@ const FirstClientPort = 10000
 
 // Equal reports whether both are the same.
 func (v Virtual) Equal(o Virtual) bool {
-	return Same(v.Taken, o.Taken) && Same(v.Shared, o.Shared) && Same(v.Watched, o.Watched) && Same(v.Local, o.Local) &&
+	return Same(v.Taken, o.Taken) && Same(v.Shared, o.Shared) && Same(v.Diverted, o.Diverted) && Same(v.Watched, o.Watched) && Same(v.Local, o.Local) &&
 		slices.Equal(v.ServerPorts, o.ServerPorts) && slices.EqualFunc(v.Pools, o.Pools, VirtualPool.Equal)
 }
 
@@ -77,7 +81,7 @@ func (v Virtual) family(ipv6 bool) Virtual {
 		return slices.DeleteFunc(slices.Clone(addrs), func(a netip.Addr) bool { return a.Is6() != ipv6 })
 	}
 	pools := slices.DeleteFunc(slices.Clone(v.Pools), func(p VirtualPool) bool { return p.Prefix.Addr().Is6() != ipv6 })
-	return Virtual{Pools: pools, Taken: of(v.Taken), Shared: of(v.Shared), Watched: of(v.Watched), Local: of(v.Local), ServerPorts: v.ServerPorts}
+	return Virtual{Pools: pools, Taken: of(v.Taken), Shared: of(v.Shared), Diverted: of(v.Diverted), Watched: of(v.Watched), Local: of(v.Local), ServerPorts: v.ServerPorts}
 }
 
 // Outdates reports whether connections that were made under the old rules may have to be cut.
@@ -111,6 +115,10 @@ func has(sorted []netip.Addr, a netip.Addr) bool {
 // VirtualFlow selects the connections to virtual addresses that no longer lead where the rules
 // say. As it sees all connections, it also learns which addresses are in use.
 type VirtualFlow struct {
+	// Partial means that no address was taken since the last flow, and that Used may be incomplete. Then
+	// only UDP and half-open connections need a look.
+	Partial bool
+
 	rules     Virtual
 	endpoints map[netip.Addr][]netip.Addr // by virtual address
 
@@ -133,6 +141,8 @@ func (f *VirtualFlow) selects(c Connection) bool {
 	dialled, answers := c.Dialled.Addr(), c.Answers.Addr()
 	taken := has(f.rules.Taken, dialled)
 	switch {
+	case has(f.rules.Watched, dialled): // it may have been redirected while the address was Diverted
+		return dialled != answers && (c.Proto == "udp" || has(f.rules.Taken, answers))
 	case !taken && !has(f.rules.Shared, dialled):
 		return false
 	case dialled == answers: // made to the container that had the address
@@ -145,6 +155,9 @@ func (f *VirtualFlow) selects(c Connection) bool {
 	}
 	return !has(f.endpoints[dialled], answers) && (c.Proto == "udp" || c.HalfOpen || has(f.rules.Taken, answers))
 }
+
+// Shared returns Virtual.Shared of its rules.
+func (f *VirtualFlow) Shared() []netip.Addr { return f.rules.Shared }
 
 // Used returns the addresses through which connections were redirected, of those seen so far.
 func (f *VirtualFlow) Used() []netip.Addr {

@@ -1,0 +1,113 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+package traffic
+
+import (
+	"net/netip"
+	"slices"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"satld/network"
+	"satld/traffic/redirect"
+)
+
+func failing(b *Backend) { b.Serving, b.Failing = true, true }
+
+// The limit holds for the tasks of all nodes together, in pools and in names.
+func TestEjection(t *testing.T) {
+	f := new(fakeFilter)
+	bubble(t, f, func(t *testing.T, tab *Table) {
+		for _, step := range []struct {
+			name   string
+			own    Backend
+			others []Backend
+			want   []byte
+		}{
+			{"the only one", task(2, failing), nil, []byte{2}},
+			{"one of two", task(2, failing), []Backend{task(3, serving)}, []byte{3}},
+			{"both", task(2, failing), []Backend{task(3, failing)}, []byte{2, 3}},
+			{"on another node", task(2, serving), []Backend{task(3, failing)}, []byte{2}},
+			{"two of three", task(2, failing), []Backend{task(3, failing), task(4, serving)}, []byte{3, 4}},
+			{"two of four", task(2, failing), []Backend{task(3, failing), task(4, serving), task(5, serving)}, []byte{4, 5}},
+			{"the others are withdrawn", task(2, failing), []Backend{task(3, unhealthy), task(4, unhealthy)}, []byte{2}},
+			{"beside another service", task(2, failing), []Backend{task(3, serving, service("web2"), func(b *Backend) { b.Ports = nil })}, []byte{2}},
+			{"all pass", task(2, serving), []Backend{task(3, serving)}, []byte{2, 3}},
+		} {
+			tab.SetRemote(step.others)
+			if err := tab.Put(t.Context(), step.own); err != nil {
+				t.Fatal(err)
+			}
+			synctest.Wait()
+			var want, pool []netip.Addr
+			for _, n := range step.want {
+				want = append(want, addr(n))
+			}
+			f.with(func() {
+				for _, e := range f.rules.Endpoints(step.own.Ports[0].Key()) {
+					pool = append(pool, e.Addr())
+				}
+			})
+			named, _ := tab.Lookup(netip.Addr{}, "web")
+			standby, _ := tab.Snapshot().Table().Lookup(netip.Addr{}, "web")
+			if !slices.Equal(pool, want) || !slices.Equal(named, want) || !slices.Equal(standby, want) || tab.Ejected(step.own.ContainerID) == slices.Contains(want, addr(2)) {
+				t.Errorf("%s: pool %v, name %v, in a snapshot %v; want %v", step.name, pool, named, standby, want)
+			}
+		}
+	})
+}
+
+func TestReturnedAddressIsWatchedForAWhile(t *testing.T) {
+	f := new(fakeFilter)
+	bubble(t, f, func(t *testing.T, tab *Table) {
+		tab.SetRemote([]Backend{task(2, unhealthy), task(3, serving)})
+		time.Sleep(10 * watchReturned)
+		tab.SetRemote([]Backend{task(2, serving), task(3, serving)})
+		for _, want := range []int{1, 0} {
+			time.Sleep(watchReturned * 3 / 4)
+			f.with(func() {
+				if v := f.rules.Virtual; len(v.Watched) != want || len(v.Shared) > 0 {
+					t.Errorf("%+v, want %d watched addresses", v, want)
+				}
+			})
+		}
+	}, func(c *Config) {
+		c.Subnets = func() []redirect.Subnet {
+			return []redirect.Subnet{{Bridge: "br", Prefix: netip.PrefixFrom(addr(0), 24)}}
+		}
+		c.Addresses = &fakeAddresses{claims: network.Claims{addr(2): {Owner: network.Owner{ServiceID: "s-web"}}}, services: map[string]network.Service{"s-web": {}}}
+	})
+}
+
+func TestConnectionsToLostMachine(t *testing.T) {
+	f, told := new(fakeFilter), make(chan []netip.Addr, 9)
+	lost := func(b *Backend) { b.Lost, b.Stage = true, HandedOver }
+	cuts := func() (n int) {
+		synctest.Wait()
+		f.with(func() {
+			for _, flow := range f.cuts {
+				if flow.Lost == addr(2) {
+					n++
+				}
+			}
+		})
+		return n
+	}
+	bubble(t, f, func(t *testing.T, tab *Table) {
+		play := func(b Backend, d time.Duration) {
+			tab.SetRemote([]Backend{b, task(3, serving)})
+			time.Sleep(d)
+		}
+		play(task(2, lost), lostAfter-time.Millisecond)
+		if play(task(2, serving), time.Minute); cuts()+len(told) > 0 {
+			t.Fatal("connections are reset after a short interruption")
+		}
+		if play(task(2, lost), lostAfter); cuts() != 1 || len(told) != 1 || !slices.Equal(<-told, []netip.Addr{addr(2)}) {
+			t.Fatalf("%d cuts after the loss", cuts())
+		}
+		if play(task(2, serving), time.Minute); cuts() != 1 {
+			t.Error("the cut is repeated after the machine's return")
+		}
+	}, func(c *Config) { c.Lost = func(addrs []netip.Addr) { told <- addrs } })
+}

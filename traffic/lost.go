@@ -1,0 +1,61 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+package traffic
+
+import (
+	"net/netip"
+	"time"
+
+	"satld/traffic/redirect"
+)
+
+// lostAfter is how long a task must stay Lost until its connections are reset. They survive a shorter
+// interruption of the network. With the time to notice a lost machine, it is less than 5 s.
+const lostAfter = 2 * time.Second
+
+// losses has the tasks whose connections are about to be reset, by container ID.
+type losses map[string]loss
+
+type loss struct {
+	*record
+	due time.Time
+}
+
+// update takes the changes of backends, and returns the flows and the addresses of the tasks that are due.
+func (l losses) update(changes map[string]change, now time.Time) (flows []redirect.Flow, addrs []netip.Addr) {
+	for id, c := range changes {
+		switch {
+		case c.now == nil || c.now.Stage == Ended: // it has not come back
+		case !c.now.Lost:
+			delete(l, id)
+		case c.old == nil || !c.old.Lost:
+			l[id] = loss{c.now, now.Add(lostAfter)}
+		}
+	}
+	for id, task := range l {
+		if now.Before(task.due) {
+			continue
+		}
+		delete(l, id)
+		flows = append(flows, endedFlows(task.Backend)...)
+		for _, e := range task.Endpoints {
+			if addrs = append(addrs, e.Addr); e.Addr6.IsValid() {
+				addrs = append(addrs, e.Addr6)
+			}
+		}
+	}
+	for _, a := range addrs {
+		flows = append(flows, redirect.Flow{Lost: a})
+	}
+	return flows, addrs
+}
+
+// next returns when the first task is due, or limit if that is earlier.
+func (l losses) next(limit time.Time) time.Time {
+	for _, task := range l {
+		if task.due.Before(limit) {
+			limit = task.due
+		}
+	}
+	return limit
+}
