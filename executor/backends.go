@@ -48,6 +48,8 @@ func (b *backends) notServing(r Record, h *healthcheck.Health, s healthcheck.Set
 		return r.State.String()
 	case c.Traffic() == condition.Starting && h != nil:
 		return c.Explain(h.Progress(s.Retries))
+	case c.Traffic() == condition.Serves && r.Failing != "" && b.table.Ejected(r.ID):
+		return "ejected: " + r.Failing
 	default:
 		return c.Why(r.Reason)
 	}
@@ -65,7 +67,7 @@ func (b *backends) backend(r Record) traffic.Backend {
 	out := traffic.Backend{
 		ContainerID: r.ID, Name: r.Name,
 		TaskID: r.TaskID, ServiceID: r.ServiceID, ServiceName: r.ServiceName, Slot: r.Slot, NodeID: r.NodeID,
-		NotReadyNames: r.NotReadyNames, FailOpen: r.FailOpen,
+		NotReadyNames: r.NotReadyNames, FailOpen: r.FailOpen, KeepConnections: r.KeepConnections, Failing: r.Failing != "" && gets == condition.Serves,
 		Serving: gets == condition.Serves || gets == condition.Standby, Unhealthy: gets == condition.Fallback, Stage: stageOf(r),
 		// Names may list a starting container, but not while it is paused.
 		Process: r.State.Live() && (r.State != Paused || r.Frozen || r.Phase != record.PhaseStarting),

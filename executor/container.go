@@ -65,6 +65,7 @@ type Container struct {
 	readiness *healthcheck.Health      // the same, of a readiness probe beside the liveness probe
 	required  healthcheck.Requirements
 
+	probing   sync.Map  // has the addresses from which its probes are connected, as netip.AddrPort
 	listeners listeners // the last sample, taken while its probe failed
 }
 

@@ -36,6 +36,24 @@ func (f *fakeNetworks) Sockets(context.Context, string) (sockets.Sample, error) 
 	return f.sockets()
 }
 
+func (f *fakeNetworks) Drop(_ context.Context, _ string, conns []sockets.Conn) error {
+	for _, c := range conns {
+		f.j.add("drop %s", c.Remote)
+	}
+	return nil
+}
+
+func (f *fakeNetworks) Ports(string) (sockets.Ports, error) { return f, nil }
+func (f *fakeNetworks) Close() error                        { return nil }
+
+func (f *fakeNetworks) Listening([]uint16) (ports []uint16, err error) {
+	s, err := f.Sockets(context.Background(), "")
+	for _, l := range s.Listeners {
+		ports = append(ports, l.Port())
+	}
+	return ports, err
+}
+
 // Get finds every network except for overlays that were not joined.
 func (f *fakeNetworks) Get(id string) (network.Network, bool) {
 	f.mu.Lock()

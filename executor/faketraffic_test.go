@@ -88,6 +88,24 @@ func (*fakeTraffic) AnnounceStop(context.Context, string) error { return nil }
 func (*fakeTraffic) SetListeners(string, []netip.AddrPort)      {}
 func (*fakeTraffic) FailOpen() []string                         { return nil }
 
+// Ejected ejects every task that fails.
+func (f *fakeTraffic) Ejected(id string) bool {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.backends[id].Failing
+}
+
+func (f *fakeTraffic) HasAddr(serviceID string, addr netip.Addr) bool {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	for _, b := range f.backends {
+		if b.ServiceID == serviceID && len(b.Endpoints) > 0 && b.Endpoints[0].Addr == addr {
+			return true
+		}
+	}
+	return false
+}
+
 func (f *fakeTraffic) Served(serviceID string) bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()

@@ -4,8 +4,11 @@ package executor
 
 import (
 	"context"
+	"errors"
 	"net/netip"
 
+	"satld/healthcheck"
+	"satld/healthcheck/probe"
 	"satld/internal/sockets"
 	"satld/network"
 	"satld/traffic"
@@ -23,12 +26,20 @@ type (
 		SetStage(containerID string, stage traffic.Stage)
 		SetListeners(containerID string, listeners []netip.AddrPort)
 		Served(serviceID string) bool
+		Ejected(containerID string) bool
+		HasAddr(serviceID string, addr netip.Addr) bool
 		FailOpen() []string
 		Availability(service, except string) traffic.Availability
 		HasService(name string) bool
 	}
 	sampler interface {
 		Sockets(ctx context.Context, containerID string) (sockets.Sample, error)
+		Drop(ctx context.Context, containerID string, conns []sockets.Conn) error
+		Ports(containerID string) (sockets.Ports, error)
+	}
+	// probeMaker is a Prober with probes of its own, as in a simulation.
+	probeMaker interface {
+		NewProbe(s healthcheck.Settings, t probe.Target) probe.Probe
 	}
 	addressKeeper interface {
 		Kept(networkID string, o network.Owner) netip.Addr
@@ -65,10 +76,18 @@ func (absent) AnnounceStop(context.Context, string) error              { return 
 func (absent) SetStage(string, traffic.Stage)                          {}
 func (absent) SetListeners(string, []netip.AddrPort)                   {}
 func (absent) Served(string) bool                                      { return false }
+func (absent) Ejected(string) bool                                     { return false }
+func (absent) HasAddr(string, netip.Addr) bool                         { return false }
+func (absent) Drop(context.Context, string, []sockets.Conn) error      { return nil }
+func (absent) Ports(string) (sockets.Ports, error)                     { return nil, errors.ErrUnsupported }
 func (absent) FailOpen() []string                                      { return nil }
 func (absent) Availability(_, _ string) traffic.Availability           { return traffic.Availability{Local: 1} }
 func (absent) HasService(string) bool                                  { return false }
 func (absent) Sockets(context.Context, string) (sockets.Sample, error) { return sockets.Sample{}, nil }
-func (absent) Kept(string, network.Owner) netip.Addr                   { return netip.Addr{} }
-func (absent) JailRemains(context.Context, string) (bool, error)       { return false, nil }
-func (absent) List() []volume.Volume                                   { return nil }
+func (absent) NewProbe(s healthcheck.Settings, t probe.Target) probe.Probe {
+	return healthcheck.NewProbe(s, t)
+}
+
+func (absent) Kept(string, network.Owner) netip.Addr             { return netip.Addr{} }
+func (absent) JailRemains(context.Context, string) (bool, error) { return false, nil }
+func (absent) List() []volume.Volume                             { return nil }

@@ -18,6 +18,7 @@ import (
 // probes starts and stops the probing of containers, and returns their health.
 type probes struct {
 	prober    Prober
+	maker     probeMaker
 	runtime   jail.Runtime
 	networks  Networks
 	sampler   sampler
@@ -36,7 +37,7 @@ func (p *probes) start(c *Container, policy healthcheck.Policy, pid int, adopted
 		p.prober.Watch(healthcheck.Watch{
 			ID: id, TaskID: rec.TaskID, Service: rec.ServiceID, Started: rec.Started,
 			Adopted: adopted, Proved: adopted && !v.Pending && s.GatesRunning(), Withdrawn: adopted && v.Reason != "",
-			Settings: s, Probe: healthcheck.NewProbe(s, p.target(rec, pid)), Changed: c.addVerdict, Failing: c.countFailing, Required: required,
+			Settings: s, Probe: p.maker.NewProbe(s, p.target(c, rec, pid)), Changed: c.addVerdict, Failing: c.countFailing, Required: required,
 		})
 	}
 	watch(c.id, policy.Settings, rec.Live, c.requirements)
@@ -73,8 +74,8 @@ func (c *Container) countFailing(failing bool) {
 
 // target returns what a probe needs to reach a container: the container's own address, not a
 // published port, and its own root.
-func (p *probes) target(r Record, pid int) probe.Target {
-	t := probe.Target{Runner: p.runtime, ContainerID: r.RuntimeID(), Root: p.hostRoot(r, pid)}
+func (p *probes) target(c *Container, r Record, pid int) probe.Target {
+	t := probe.Target{Runner: p.runtime, ContainerID: r.RuntimeID(), Root: p.hostRoot(r, pid), Opened: c.noteProbe}
 	if r.Host {
 		t.Addr, t.Addr6, t.Shared = netip.AddrFrom4([4]byte{127, 0, 0, 1}), netip.IPv6Loopback(), true
 		return t

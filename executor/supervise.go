@@ -42,6 +42,7 @@ func (s *supervisor) supervise(c *Container, id string) {
 	var err error
 	ended, gone := loop.Go(func() { exit, err = s.runtime.Wait(s.bg.ctx, id) }), s.processGone(ctx, id)
 	live, _ := c.record().Settings()
+	var lookout, mover context.CancelFunc
 	for {
 		var recheck <-chan time.Time
 		rec, changed := c.watch() // a label can add required services
@@ -49,6 +50,8 @@ func (s *supervisor) supervise(c *Container, id string) {
 			s.checkRequired(c, live)
 			recheck = time.After(requiredInterval)
 		}
+		r.runWhile(mayEject(rec), &lookout, r.watchForFailure)
+		r.runWhile(losesClients(rec), &mover, r.moveClients)
 		r.requestReplacement(rec)
 		select {
 		case <-changed:
@@ -84,6 +87,19 @@ func (s *supervisor) supervise(c *Container, id string) {
 			s.handleExit(c, id, exit)
 			return
 		}
+	}
+}
+
+// runWhile starts or cancels f, so that it runs beside this goroutine while it is wanted. stop is nil while it does not.
+func (r *run) runWhile(wanted bool, stop *context.CancelFunc, f func(context.Context)) {
+	switch {
+	case wanted && *stop == nil:
+		ctx, cancel := context.WithCancel(r.ctx)
+		*stop = cancel
+		r.bg.Go(func() { f(ctx) })
+	case !wanted && *stop != nil:
+		(*stop)()
+		*stop = nil
 	}
 }
 

@@ -16,8 +16,18 @@ import (
 // copy of them counts. It leaves starting tasks for later, because an update interrupts their start.
 type relabelPlanner struct{ *snapshot }
 
+// withDefaults returns the labels of a service, with the cluster's default for one that it lacks.
+func (s *snapshot) withDefaults(labels map[string]string) map[string]string {
+	if s.Cluster == nil || labels[healthcheck.LabelEject] != "" || s.Cluster.Spec.Annotations.Labels[healthcheck.LabelEject] != "true" {
+		return labels
+	}
+	all := map[string]string{healthcheck.LabelEject: "true"}
+	maps.Copy(all, labels)
+	return all
+}
+
 func (r relabelPlanner) plan() (changes []Change, next time.Time) {
-	want, liveLabels := r.Service.Spec.Annotations.Labels, append(healthcheck.LiveLabels(), LabelMaxDelay, LabelResetAfter)
+	want, liveLabels := r.withDefaults(r.Service.Spec.Annotations.Labels), append(healthcheck.LiveLabels(), LabelMaxDelay, LabelResetAfter)
 	for _, sl := range r.slots {
 		for _, t := range sl.live() {
 			stale := func(key string) bool { return t.ServiceAnnotations.Labels[key] != want[key] }

@@ -212,7 +212,7 @@ func (s *snapshot) newTask(key slotKey, wait bool) *api.Task {
 
 func (s *snapshot) taskOf(service *api.Service, key slotKey, wait bool) *api.Task {
 	t := swarm.NewTask(s.Cluster, service, key.number, key.node)
-	t.Status.Timestamp = timestamp(s.now)
+	t.Status.Timestamp, t.ServiceAnnotations.Labels = timestamp(s.now), s.withDefaults(t.ServiceAnnotations.Labels)
 	if wait {
 		t.DesiredState = api.TaskStateReady
 	}

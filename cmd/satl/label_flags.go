@@ -55,6 +55,8 @@ var labelFlags = withReadyFlags([]labelFlag{
 	{name: "stop-command", label: "satl.stop.command", value: "command", usage: "Run a shell line, or a JSON array, in a task before its stop signal, within the grace period"},
 	{name: "drain", label: "satl.traffic.drain", service: true, value: "duration", usage: "Fixed time between withdrawal from traffic and the stop signal, instead of waiting for clients to leave"},
 	{name: "dns-vip", label: labelNameVIP, service: true, usage: "Resolve the name of the service to its virtual IP instead of its tasks"},
+	{name: "eject", label: labelEject, service: true, usage: "Move traffic away from a failing task within seconds, before its probe's verdict"},
+	{name: "keep-connections", label: "satl.traffic.keep-connections", service: true, usage: "Leave a withdrawn task its open connections"},
 	{name: "fail-open", label: "satl.traffic.fail-open", service: true, usage: "Send traffic to all running tasks while none is healthy"},
 	{name: "publish-proxy-protocol", label: "satl.publish.proxy_protocol", service: true, value: "version", usage: "Begin connections to published TCP ports with a PROXY protocol header (v2) that names the client"},
 	{name: "update-canaries", label: "satl.update.canaries", service: true, value: "number|all", usage: "Begin an update with this many new tasks beside the old ones, and hold until they are promoted"},

@@ -31,7 +31,7 @@ func addSatLCommands(root *cobra.Command, docker *command.DockerCli) {
 	addUnlockKey(find(root, "swarm unlock"), docker)
 	find(root, "swarm update").Args = autolockValue
 	awaitStackRemoval(find(root, "stack rm"), docker)
-	addNameVIP(find(root, "swarm update"), docker)
+	addClusterDefaults(find(root, "swarm update"), docker)
 }
 
 // addImagesCommands gives `satl images` SatL's subcommands, which are those of `satl image`. Any other argument

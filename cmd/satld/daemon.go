@@ -185,6 +185,7 @@ func (d *daemon) openTraffic(ctx context.Context) {
 		Subnets: func() []redirect.Subnet { return subnets(d.host.networks) },
 		Network: func(id string) traffic.Network { return namedNetwork(d.host.networks, id) },
 		Known:   services.Named,
+		Lost:    func(addrs []netip.Addr) { d.exec.ResetConnections(addrs) },
 		Peers: func(ctx context.Context) error {
 			if c := d.cluster.Load(); c != nil {
 				return c.ConfirmTraffic(ctx)

@@ -26,6 +26,8 @@ type Target struct {
 	// Dial opens a connection. nil connects directly, and ignores proxies in
 	// the environment.
 	Dial func(ctx context.Context, network, address string) (net.Conn, error)
+	// Opened is told where each connection comes from, and closed is called after its end; optional.
+	Opened func(from net.Addr) (closed func())
 
 	oneWrite bool // see dial
 }
@@ -83,7 +85,12 @@ func (t Target) open(ctx context.Context, port uint16, deadline time.Time) (link
 		_ = conn.Close()
 		return link{}, err
 	}
+	closed := func() {}
+	if t.Opened != nil {
+		closed = t.Opened(conn.LocalAddr())
+	}
 	return link{Conn: conn, addr: addr, deadline: deadline, finish: func() {
+		defer closed()
 		stop()
 		if tcp, ok := conn.(interface{ SetLinger(sec int) error }); ok {
 			_ = tcp.SetLinger(0) // fails only if the peer has reset it

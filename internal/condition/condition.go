@@ -96,7 +96,8 @@ const (
 	Excluded                // none
 )
 
-// Traffic decides which connections a task gets. No other code decides this.
+// Traffic decides which connections a task gets. Only package traffic adds to this, with what depends on the other
+// tasks of its service: whether it fails open, and which of those that serve it ejects (traffic/eject.go).
 func (c Condition) Traffic() Traffic {
 	switch failing := c.Unhealthy(); {
 	case c.Stop != Live, c.Holds&Paused != 0:

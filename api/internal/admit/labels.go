@@ -47,6 +47,8 @@ var serviceLabels = map[string]func(value string) string{
 	healthcheck.LabelNotReady:           checkBoolean,
 	allocator.LabelNameVIP:              checkBoolean,
 	healthcheck.LabelFailOpen:           checkBoolean,
+	healthcheck.LabelEject:              checkBoolean,
+	healthcheck.LabelKeepConnections:    checkBoolean,
 	healthcheck.LabelDrain:              checkDrain,
 	healthcheck.LabelReplaceParallelism: checkParallelism,
 	healthcheck.LabelRequires:           checkedTogether,

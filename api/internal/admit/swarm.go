@@ -14,6 +14,7 @@ import (
 	"satld/cluster"
 	"satld/cluster/allocator"
 	"satld/cluster/swarmops"
+	"satld/healthcheck"
 	"satld/internal/fault"
 	"satld/internal/limits"
 )
@@ -96,8 +97,10 @@ func Availability(a swarm.NodeAvailability) (api.NodeSpec_Availability, error) {
 // means that the client did not change the setting.
 func Swarm(spec, current *swarm.Spec) error {
 	spec.Name = cmp.Or(spec.Name, current.Name)
-	if value, set := spec.Labels[allocator.LabelNameVIP]; set && checkBoolean(value) != "" {
-		return fault.Invalid("label %s %s", allocator.LabelNameVIP, checkBoolean(value))
+	for _, label := range []string{allocator.LabelNameVIP, healthcheck.LabelEject} {
+		if value, set := spec.Labels[label]; set && checkBoolean(value) != "" {
+			return fault.Invalid("label %s %s", label, checkBoolean(value))
+		}
 	}
 	switch {
 	case spec.Name != current.Name:

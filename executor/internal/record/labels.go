@@ -47,10 +47,19 @@ func (r *Record) SetServiceLabels(labels map[string]string) error {
 	}
 	r.Drain, r.DrainFollows = drain, !fixed
 	r.FailOpen = labels[healthcheck.LabelFailOpen] == "true"
+	r.Eject, r.KeepConnections = labels[healthcheck.LabelEject] == "true", labels[healthcheck.LabelKeepConnections] == "true"
+	r.SetFailing(r.Failing)
 	r.NotReadyNames = labels[healthcheck.LabelNotReady] == "true"
 	r.ReplaceLimited = labels[healthcheck.LabelReplaceParallelism] != ""
 	r.Requires, r.Stack = labels[healthcheck.LabelRequires], labels[swarmspec.LabelStack]
 	r.After = labels[swarmspec.LabelAfter]
 	r.Ports = swarmspec.SetProxyProtocol(r.Ports, labels)
 	return nil
+}
+
+// SetFailing records why the checks for ejection fail, or "". It records nothing while ejection is off.
+func (r *Record) SetFailing(why string) {
+	if r.Failing = ""; r.Eject {
+		r.Failing = why
+	}
 }

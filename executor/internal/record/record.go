@@ -56,6 +56,9 @@ type Record struct {
 	Stack          string        `json:",omitempty"` // in which the names of required services are looked up first
 	Host           bool          // uses the host's own network stack
 
+	Eject           bool `json:",omitempty"` // service label satl.traffic.eject
+	KeepConnections bool `json:",omitempty"` // service label satl.traffic.keep-connections
+
 	State     State
 	Frozen    bool   // paused by a commit or snapshot, not by a client: the next daemon resumes it
 	Run       int    // number of this run; 0 if runs need no names of their own
@@ -88,7 +91,8 @@ type Record struct {
 
 	// Live is the verdict of its first or only probe, and Ready that of a readiness probe beside it.
 	Live, Ready Verdict          `json:",omitzero"`
-	Outage      condition.Outage `json:",omitzero"` // that excuses its failures; an ended run keeps its last one
+	Outage      condition.Outage `json:",omitzero"`  // that excuses its failures; an ended run keeps its last one
+	Failing     string           `json:",omitempty"` // why it should be ejected before a verdict: see SetFailing
 
 	Alone alone `json:",omitzero"` // how its node restarts a task while there is no leader
 
@@ -139,7 +143,7 @@ func (r *Record) EndRun() {
 	r.StopSignal, r.StopGrace, r.DrainBy, r.StopBy = 0, 0, time.Time{}, time.Time{}
 	r.InUse, r.HandedOver, r.FailingProbes = false, false, 0
 	r.OOMKilled, r.SnapshotOf, r.CommandAt = false, nil, time.Time{}
-	r.Live, r.Ready, r.Outage = Verdict{}, Verdict{}, condition.Outage{}
+	r.Live, r.Ready, r.Outage, r.Failing = Verdict{}, Verdict{}, condition.Outage{}, ""
 	r.Signal, r.SignalAt = 0, time.Time{}
 }
 

@@ -101,6 +101,11 @@ func (f fakeNetworks) Sockets(_ context.Context, id string) (s sockets.Sample, e
 	return s, err
 }
 
+func (fakeNetworks) Drop(context.Context, string, []sockets.Conn) error { return nil }
+
+// Ports is not needed, because all tasks have an HTTP probe.
+func (fakeNetworks) Ports(string) (sockets.Ports, error) { return nil, errors.ErrUnsupported }
+
 func (f fakeNetworks) subnets() (all []redirect.Subnet) {
 	for _, n := range f.List() {
 		all = append(all, redirect.Subnet{Bridge: n.Bridge, Prefix: n.Subnet, BridgeAddr: n.Gateway, Tunnel: n.VNI != 0})

@@ -145,9 +145,8 @@ type prober struct {
 	d *daemon
 }
 
-func (p prober) Watch(w healthcheck.Watch) {
-	w.Probe = fakeProbe{w.Probe.(*probe.HTTP).Target.ContainerID, w.Settings.Path, w.Settings.Port, p.d.m}
-	p.Monitor.Watch(w)
+func (p prober) NewProbe(s healthcheck.Settings, t probe.Target) probe.Probe {
+	return fakeProbe{t.ContainerID, s.Path, s.Port, p.d.m}
 }
 
 type fakeProbe struct {

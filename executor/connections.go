@@ -1,0 +1,122 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+package executor
+
+import (
+	"context"
+	"net"
+	"net/netip"
+	"slices"
+	"time"
+
+	"satld/executor/internal/outlier"
+	"satld/executor/internal/stop"
+	"satld/internal/loop"
+	"satld/internal/sockets"
+	"satld/network"
+	"satld/traffic/redirect"
+)
+
+// losesClients reports whether a task's open connections may have to be closed. The sockets of one in the host's
+// network cannot be told from others.
+func losesClients(r Record) bool {
+	return r.TaskID != "" && !r.Host && !r.KeepConnections && (r.Failing != "" || r.Condition(false).Unhealthy())
+}
+
+// moveClients closes the connections of a task whenever it is withdrawn or ejected while another one serves, until ctx
+// ends. They are closed in the task's own network stack, which all of them reach, through whichever node or address.
+func (r *run) moveClients(ctx context.Context) {
+	for ok := true; ok; ok = loop.Sleep(ctx, 2*outlier.SampleEvery) {
+		if !r.replaced() {
+			continue
+		}
+		if err := r.closeConnections(ctx); err != nil && ctx.Err() == nil {
+			r.log.with(r.c.record()).Warn("cannot close connections of withdrawn task", "err", err)
+		}
+		for r.replaced() { // clients that still connect want this very task
+			if !loop.Sleep(ctx, time.Second) {
+				return
+			}
+		}
+	}
+}
+
+// replaced reports whether other tasks have the traffic of this one, because of its health.
+func (r *run) replaced() bool {
+	rec, table := r.c.record(), r.backends.table
+	return (rec.Condition(false).Unhealthy() || table.Ejected(rec.ID)) && table.Served(rec.ServiceID) && table.Availability(rec.ServiceName, rec.ID).Serves()
+}
+
+// closeConnections closes each connection when outlier.Closer says so, until its limit or until the task is needed again.
+func (r *run) closeConnections(ctx context.Context) error {
+	rec, table := r.c.record(), r.backends.table
+	closer, closed := outlier.Closer{Since: time.Now(), Limit: stop.DrainLimit}, 0
+	if !rec.DrainFollows {
+		closer.Limit = rec.Drain
+	}
+	defer func() {
+		if closed > 0 {
+			r.log.with(rec).Info("closed connections of withdrawn task", "count", closed)
+		}
+	}()
+	for {
+		sample, err := r.probes.sampler.Sockets(ctx, rec.RuntimeID())
+		if err != nil || !r.replaced() {
+			return err
+		}
+		table.SetListeners(rec.ID, sample.Listeners)
+		clients := slices.DeleteFunc(sample.Conns, func(c sockets.Conn) bool { return !r.isClient(rec, c) })
+		due, last := closer.Due(clients, time.Now())
+		if closed += len(due); len(due) > 0 {
+			err = r.probes.sampler.Drop(ctx, rec.RuntimeID(), due)
+		}
+		wait := outlier.SampleEvery
+		if len(clients) == 0 {
+			wait *= 8 // on FreeBSD a sample starts processes
+		}
+		if err != nil || last || !loop.Sleep(ctx, min(wait, time.Until(closer.Since.Add(closer.Limit)))) {
+			return err
+		}
+	}
+}
+
+// isClient reports whether a connection could as well lead to another task. That of a probe or of a task of the same service
+// could not.
+func (r *run) isClient(rec Record, c sockets.Conn) bool {
+	published := slices.ContainsFunc(rec.Ports, func(p redirect.Port) bool { return p.Proto == "tcp" && p.Target == c.Local.Port() })
+	_, probe := r.c.probing.Load(c.Remote)
+	return (c.Inbound || published) && !c.Closed && !probe && !r.backends.table.HasAddr(rec.ServiceID, c.Remote.Addr())
+}
+
+// noteProbe implements probe.Target.Opened.
+func (c *Container) noteProbe(from net.Addr) (closed func()) {
+	tcp, _ := from.(*net.TCPAddr)
+	end := netip.AddrPortFrom(tcp.AddrPort().Addr().Unmap(), tcp.AddrPort().Port())
+	c.probing.Store(end, true)
+	return func() { c.probing.Delete(end) }
+}
+
+// ResetConnections implements traffic.Config.Lost.
+func (e *Executor) ResetConnections(to []netip.Addr) {
+	s := e.taskExecutor.supervisor
+	e.bg.Go(func() {
+		for _, c := range s.registry.all() {
+			rec := c.record()
+			neighbour := func(a network.Attachment) bool { return slices.ContainsFunc(to, a.Addr.Contains) }
+			if !rec.State.Live() || !slices.ContainsFunc(s.networks.Attachments(rec.RuntimeID()), neighbour) {
+				continue
+			}
+			err := withTimeout(e.bg.ctx, sampleTimeout, func(ctx context.Context) error {
+				sample, err := s.probes.sampler.Sockets(ctx, rec.RuntimeID())
+				lost := slices.DeleteFunc(sample.Conns, func(c sockets.Conn) bool { return c.Closed || !slices.Contains(to, c.Remote.Addr()) })
+				if len(lost) == 0 {
+					return err
+				}
+				return s.probes.sampler.Drop(ctx, rec.RuntimeID(), lost)
+			})
+			if err != nil && e.bg.ctx.Err() == nil {
+				s.log.with(rec).Warn("cannot reset connections to a lost machine", "err", err)
+			}
+		}
+	})
+}

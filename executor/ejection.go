@@ -1,0 +1,139 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+package executor
+
+import (
+	"context"
+	"fmt"
+	"math/rand/v2"
+	"time"
+
+	dockerevents "github.com/docker/docker/api/types/events"
+
+	"satld/executor/internal/outlier"
+	"satld/healthcheck"
+	"satld/healthcheck/probe"
+	"satld/internal/loop"
+	"satld/internal/sockets"
+)
+
+// mayEject reports whether a task is checked for ejection.
+func mayEject(r Record) bool { return r.Eject && r.Phase.Passed() && !r.Phase.Stops() }
+
+// lookout checks a task more often than its probes do. Its results count toward no verdict.
+type lookout struct {
+	*run
+	others []string // the monitor's IDs of the probes that it does not repeat
+
+	// It repeats a probe that opens a connection, the readiness probe if it can.
+	probe   probe.Probe
+	id      string
+	timeout time.Duration
+
+	// Without such a probe it reads the listening sockets, if it can.
+	sockets sockets.Ports
+	ports   outlier.Ports
+}
+
+func (r *run) newLookout(rec Record) *lookout {
+	l := &lookout{run: r}
+	all, ids := rec.Probing().All(), []string{r.c.id, r.c.readyID()}
+	for i := len(all) - 1; i >= 0; i-- {
+		switch s := all[i]; {
+		case s.Action == healthcheck.None:
+		case s.Kind.Connects() && l.probe == nil:
+			l.probe, l.id, l.timeout = r.probes.maker.NewProbe(s, r.probes.target(r.c, rec, 0)), ids[i], s.Timeout
+		default:
+			l.others = append(l.others, ids[i])
+		}
+	}
+	if l.probe != nil || rec.Host {
+		return l
+	}
+	for _, p := range rec.Ports {
+		if p.Proto == "tcp" {
+			l.ports.Published = append(l.ports.Published, p.Target)
+		}
+	}
+	if ports, err := r.probes.sampler.Ports(rec.RuntimeID()); err != nil {
+		r.log.with(rec).Warn("cannot watch the listening sockets of task: only its probe can eject it", "err", err)
+	} else {
+		l.sockets = ports
+	}
+	return l
+}
+
+// watchForFailure keeps Record.Failing up to date until ctx ends. Package traffic decides which of such tasks are ejected.
+func (r *run) watchForFailure(ctx context.Context) {
+	rec := r.c.record()
+	l, state, ejected := r.newLookout(rec), outlier.State{Failing: rec.Failing}, false
+	if l.sockets != nil {
+		defer l.sockets.Close()
+	}
+	wait := rand.N(outlier.Every) //nolint:gosec // only spreads load
+	// The checks of all tasks begin at multiples of outlier.Confirm, because waking up costs more than a check.
+	for due := time.Now().Add(wait); loop.Sleep(ctx, time.Until(due)); {
+		begun := time.Now()
+		check, valid := l.check(ctx)
+		before := state.Failing
+		if wait = outlier.Every; valid {
+			state, wait = state.Step(check, time.Now())
+		}
+		due = begun.Add(wait - begun.Sub(begun.Truncate(outlier.Confirm)))
+		if state.Failing != before {
+			r.records.updateAsync(r.c, func(rec *Record) { rec.SetFailing(state.Failing) })
+			r.backends.update(r.ctx, r.c)
+		}
+		if r.backends.table.Ejected(rec.ID) != ejected {
+			ejected = !ejected
+			r.announceEjection(ejected, state.Failing)
+		}
+	}
+}
+
+func (r *run) announceEjection(ejected bool, why string) {
+	switch rec := r.c.record(); {
+	case ejected:
+		r.log.with(rec).Warn("task ejected from traffic", "reason", why)
+		r.events.publish(rec, dockerevents.Action("traffic_status: ejected"), "reason", why)
+	case !rec.Condition(false).Unhealthy() && !rec.Phase.Stops():
+		r.log.with(rec).Info("task no longer ejected")
+		r.events.publish(rec, dockerevents.Action("traffic_status: returned"))
+	}
+}
+
+// check checks the task once. valid is false if that says nothing about it.
+func (l *lookout) check(ctx context.Context) (c outlier.Check, valid bool) {
+	if l.c.record().State == Paused {
+		return c, false
+	}
+	var passed time.Time
+	for _, id := range l.others {
+		switch h, _ := l.probes.prober.Get(id); {
+		case h.FailingStreak > 0:
+			return outlier.Check{Failure: "its last probe failed"}, true
+		case len(h.Log) > 0:
+			passed = h.Log[len(h.Log)-1].Start
+		}
+	}
+	switch {
+	case l.probe != nil:
+		h, _ := l.probes.prober.Get(l.id)
+		timeout := outlier.Timeout(l.timeout, h.Log)
+		result := l.probe.Attempt(ctx, timeout)
+		if c.Took = result.End.Sub(result.Start); !result.Passed() {
+			c.Failure = "a check failed (" + result.Outcome + ")"
+		}
+		return c, ctx.Err() == nil && c.Took < timeout+outlier.Every // or else this process was held up
+	case l.sockets != nil:
+		listening, err := l.sockets.Listening(l.ports.Expected)
+		if err != nil {
+			l.log.with(l.c.record()).Debug("cannot list ports of task", "err", err) // it may have just ended
+			return c, false
+		}
+		if port := l.ports.Missing(listening, passed, time.Now()); port != 0 {
+			c.Failure = fmt.Sprintf("it no longer listens on port %d", port)
+		}
+	}
+	return c, true
+}

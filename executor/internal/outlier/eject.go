@@ -1,0 +1,72 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+// Package outlier decides how traffic leaves a broken task that keeps running: when it is failing before its verdict
+// (State, Ports), and when its open connections are closed (Closer). It does no I/O, and reads no clock.
+package outlier
+
+import (
+	"time"
+
+	"satld/healthcheck"
+)
+
+const (
+	// Every is the time between two checks. With Confirm, a task that refuses or answers errors is out within 1 s.
+	Every = 800 * time.Millisecond
+	// Confirm is the time after which a failed check is repeated, so that one error ejects nothing.
+	Confirm = 100 * time.Millisecond
+	// patience is how long a check waits for an answer. A frozen task is out within 3 s.
+	patience = 2 * time.Second
+
+	// An ejection lasts holdStep for each earlier one, at most maxHold. One is forgotten for each forgetAfter in traffic.
+	holdStep    = 5 * time.Second
+	maxHold     = 5 * time.Minute
+	forgetAfter = time.Minute
+)
+
+// Timeout returns that of a check with a probe whose last results are log. A probe that is usually slow
+// gets more time, but never more than its own.
+func Timeout(own time.Duration, log []healthcheck.Result) time.Duration {
+	limit := patience
+	for _, r := range log {
+		if r.Passed() {
+			limit = max(limit, 2*r.End.Sub(r.Start))
+		}
+	}
+	return min(limit, own)
+}
+
+// Check is the result of one check.
+type Check struct {
+	Failure string        // "" if it has passed
+	Took    time.Duration // a failure that took long needs no confirmation
+}
+
+// State is what the checks of a task have shown.
+type State struct {
+	Failing string // why it should be ejected, or ""
+
+	doubted bool      // the last check was the first to fail
+	earlier int       // ejections that are not forgotten
+	since   time.Time // when Failing was last set or cleared
+}
+
+// Step returns the state after a check, and the time from the start of that one to the next.
+func (s State) Step(c Check, now time.Time) (_ State, next time.Duration) {
+	doubted := s.doubted
+	s.doubted = false
+	switch {
+	case c.Failure == "" && s.Failing != "" && now.Sub(s.since) >= min(time.Duration(s.earlier)*holdStep, maxHold):
+		s.Failing, s.since, s.earlier = "", now, s.earlier+1
+	case c.Failure == "", s.Failing != "":
+	case !doubted && c.Took < Every/2:
+		s.doubted = true
+		return s, Confirm
+	default:
+		s.Failing, s.since, s.earlier = c.Failure, now, max(0, s.earlier-int(now.Sub(s.since)/forgetAfter))
+	}
+	if c.Failure == "" {
+		return s, max(Every, 4*c.Took) // a slow probe may be expensive for the task
+	}
+	return s, Every
+}
