@@ -18,6 +18,8 @@ import (
 
 	"satld/cluster/internal/agent"
 	"satld/cluster/internal/keys"
+	"satld/cluster/internal/peertraffic"
+	"satld/internal/datapath"
 	"satld/internal/loop"
 	"satld/internal/portaddr"
 	"satld/swarmspec"
@@ -37,6 +39,7 @@ type taskAgent struct {
 	leaderUp   <-chan struct{} // see readiness; nil on a worker
 	loaded     <-chan struct{} // likewise
 	cert       *certRenewer
+	paths      *peertraffic.PathChecker
 	registered atomic.Bool // a manager has answered
 	log        *slog.Logger
 }
@@ -75,6 +78,7 @@ func (t *taskAgent) run(ctx context.Context) {
 			return
 		case <-tls:
 		case <-t.cfg.Redescribe:
+		case <-t.paths.Reported:
 		case <-shutdown:
 			shutdown = nil
 		}
@@ -141,6 +145,9 @@ func (t *taskAgent) describe(ctx context.Context) (*api.NodeDescription, error) 
 	if loop.Closed(t.cfg.shutdown) {
 		labels[swarmspec.ShutdownLabel] = "true"
 	}
+	if problems := t.paths.Problems(); problems != nil {
+		labels[datapath.Label], err = datapath.Encode(problems)
+	}
 	d.Engine.Labels = labels
-	return d, nil
+	return d, err
 }

@@ -57,6 +57,8 @@ type Config struct {
 	// Reach is called with the overlay addresses on each other node, and the keys of all nodes, when they
 	// change.
 	Reach func(peers.Reach)
+	// Tunnels sends the probes that check the data paths to other nodes. It may be nil.
+	Tunnels Tunnels
 	// KeyRotation says when the keys of encrypted networks are replaced; zero selects
 	// wireguard.DefaultRotation. The leader's setting counts.
 	KeyRotation wireguard.Rotation
@@ -88,6 +90,8 @@ type (
 	Sockets = rpc.Sockets
 	// Traffic is this node's table of backends.
 	Traffic = peertraffic.Table
+	// Tunnels are this node's ends of overlay networks.
+	Tunnels = peertraffic.Tunnels
 	// VolumeHold keeps tasks from using a volume.
 	VolumeHold = volumestate.Hold
 	// VolumeLocation says that a node has a volume.

@@ -172,13 +172,13 @@ func (m *membership) connect(joined bool) (err error) {
 	m.traffic = peertraffic.New(peertraffic.Config{
 		Self: self, Host: cmp.Or(m.record.get().DataPath, hostOf(m.advertise)), Table: cfg.Traffic, Reports: cfg.reports, Settings: cfg.NodeHealth, Reach: cfg.Reach,
 		Conns: m.conns, Sockets: cfg.Sockets, Remotes: m.broker.Remotes(), Managers: m.managers.otherAddrs, Store: m.store, Manager: m.raft != nil, Log: log,
-		File:  dirsOf(cfg.StateDir).routes,
+		File: dirsOf(cfg.StateDir).routes, Tunnels: cfg.Tunnels,
 		Stale: func() bool { leader, _ := m.raft.Leader(); return leader == "" || m.quorum.Behind() },
 	})
 	m.ready = &readiness{self: self, raft: m.raft, calls: m.calls, applied: applied, loaded: make(chan struct{})}
 	m.local = &localManager{broker: m.broker, log: log}
 	m.cert = &certRenewer{TLSRenewer: ca.NewTLSRenewer(m.id.Sec, m.broker, m.id.Paths.RootCA), id: m.id, local: m.local, log: log}
-	m.agent = &taskAgent{cfg: cfg, addr: m.advertise, dataPath: m.record.get().DataPath, id: m.id, broker: m.broker, cert: m.cert, log: log}
+	m.agent = &taskAgent{cfg: cfg, addr: m.advertise, dataPath: m.record.get().DataPath, id: m.id, broker: m.broker, cert: m.cert, paths: m.traffic.Paths, log: log}
 	m.volumes = volumestate.NewReporter(cfg.Volumes, m.calls, cfg.reports.Boot(), log)
 	m.volumeLeader = &volumestate.Leader{Store: m.store, Raft: m.raft, Nudge: m.nudgeVolumes}
 	m.registerCalls()

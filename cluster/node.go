@@ -268,6 +268,9 @@ func (n *Node) Verdict(taskID string) peers.Verdict {
 	return n.current.Load().traffic.Observer.Verdict(taskID)
 }
 
+// PathWarnings describes the broken data paths between this node and others.
+func (n *Node) PathWarnings() []string { return n.current.Load().traffic.Paths.Warnings() }
+
 // AskHealth asks another node for the health of its tasks of a service, which is
 // not in the store. out receives what Config.Health returns there. Only a manager
 // may ask. The error is ErrNotFound if the node's address is unknown.

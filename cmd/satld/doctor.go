@@ -39,15 +39,18 @@ func doctor(args []string, stdout, _ io.Writer) error {
 	})...))
 }
 
-// checkStart makes the checks that a running daemon has passed.
+// checkStart makes the checks that a running daemon has passed, and asks it for what only it knows.
 func (c Config) checkStart(ctx context.Context) []finding.Finding {
 	if err := c.checkMachine(ctx); err != nil {
 		return []finding.Finding{configTopic.Failure(c.file.attribute(err).Error(), "")}
 	}
 	ports := portsTopic.OK("satld answers on " + c.Socket)
-	if err := ping(c.Socket); errors.Is(err, fs.ErrPermission) {
+	var paths []finding.Finding
+	if err := ping(c.Socket); err == nil {
+		paths = checkPaths(c.Socket)
+	} else if errors.Is(err, fs.ErrPermission) {
 		ports = portsTopic.Unchecked(errNeedsRoot)
-	} else if err != nil {
+	} else {
 		ports = portsTopic.OK("satld does not run, and its ports are free")
 		if err := checkAddresses(ctx, c); errors.Is(err, fs.ErrPermission) {
 			ports = portsTopic.Unchecked(errNeedsRoot)
@@ -55,7 +58,7 @@ func (c Config) checkStart(ctx context.Context) []finding.Finding {
 			ports = portsTopic.Failure(err.Error(), "")
 		}
 	}
-	return []finding.Finding{ports, configTopic.OK("valid")}
+	return append([]finding.Finding{ports, configTopic.OK("valid")}, paths...)
 }
 
 func printFindings(w io.Writer, findings []finding.Finding) error {

@@ -77,6 +77,7 @@ func (x Examiner) Status(ctx context.Context, serviceIDs ...string) (satl.Status
 			s.Problems = append(s.Problems, fmt.Sprintf("published ports and virtual IPs fail on node %s: %s", n.Name, fault.Line(problem)))
 		}
 	}
+	s.Problems = append(s.Problems, pathProblems(nodes)...)
 	for i, in := range inputs {
 		s.Services[i] = Of(in)
 	}

@@ -53,6 +53,7 @@ type Config struct {
 	Reports  *peers.ReportSequence
 	Settings peers.Settings
 	Reach    func(peers.Reach) // gets the overlay addresses on other nodes; may be nil
+	Tunnels  Tunnels           // nil: data paths are not checked
 	Conns    Conns
 	Sockets  rpc.Sockets // nil: those of this machine
 	Remotes  remotes.Remotes
@@ -70,6 +71,7 @@ type Exchange struct {
 	Config
 	Observer  *peers.Observer
 	Confirmer *peers.Confirmer
+	Paths     *PathChecker
 	// Applied has only the nodes of the directory that the table holds, without their reports. It is also
 	// set when others become unreachable.
 	Applied peers.LatestPage
@@ -93,6 +95,7 @@ func New(cfg Config) *Exchange {
 	t.held.init()
 	t.Observer = &peers.Observer{Settings: cfg.Settings, Self: cfg.Self, Log: cfg.Log, Ask: t.poll, OnUpdate: t.apply}
 	t.Confirmer, t.detector = t.newConfirmer(), t.newDetector()
+	t.Paths = &PathChecker{exchange: t, Reported: make(chan struct{}, 1)}
 	if cfg.Manager {
 		t.directory = &peers.Directory{Boot: cfg.Reports.Boot()}
 	} else {
@@ -120,6 +123,9 @@ func (t *Exchange) Run(ctx context.Context, loaded <-chan struct{}) error {
 	g.Go(func() error { return reporter.Run(ctx) })
 	if t.Observer.Settings.Enabled {
 		g.Go(func() error { return t.detector.Run(ctx) })
+	}
+	if t.Observer.Settings.Enabled && t.Tunnels != nil {
+		g.Go(func() error { return t.Paths.run(ctx) })
 	}
 	if t.Reach != nil {
 		g.Go(func() error { return t.publishReach(ctx) })
