@@ -7,6 +7,7 @@
 // which each worker reads with a Follower. Each node's Observer also polls the nodes
 // that have tasks in the directory, and so notices the ones that it cannot
 // reach. Judge decides by both. A Detector notices a lost machine before the polls do.
+// Traffic also avoids the tasks behind a broken data path (Losses).
 // Verdicts are not shared with other nodes. Silence never empties a pool, and a node that the leader
 // marks down keeps its traffic while it answers polls.
 //

@@ -24,6 +24,8 @@ type Observer struct {
 	Own func() ([]traffic.Backend, <-chan struct{})
 	// Suspects is Detector.Suspects; optional.
 	Suspects func() (map[string]bool, <-chan struct{})
+	// Losses returns the broken data paths, and a channel that is closed when they change; optional.
+	Losses func() (Losses, <-chan struct{})
 	// Absent has the IDs of the nodes that the last daemon could not reach. Traffic avoids them until they answer.
 	Absent map[string]bool
 	// Ask asks a peer for its report. p.Forwarded is its last answer, which it need not send again.
@@ -121,7 +123,7 @@ func (o *Observer) Run(ctx context.Context) error {
 	if changes == nil {
 		changes, onUpdate = o.wholeViews()
 	}
-	var ownChanged, suspectsChanged <-chan struct{} // nil until they are read
+	var ownChanged, suspectsChanged, lossesChanged <-chan struct{} // nil until they are read
 	own := func() (backends []traffic.Backend) {
 		if o.Own != nil {
 			var changed <-chan struct{}
@@ -142,6 +144,11 @@ func (o *Observer) Run(ctx context.Context) error {
 			suspects, suspectsChanged = o.Suspects()
 			v.setSuspects(suspects)
 		}
+		if lossesChanged == nil && o.Losses != nil {
+			var losses Losses
+			losses, lossesChanged = o.Losses()
+			v.setLosses(losses)
+		}
 		u := v.update(own, func(n *observed) { p.schedule(ctx, n, v.watches(n)) })
 		u.Items = change
 		onUpdate(u)
@@ -159,6 +166,8 @@ func (o *Observer) Run(ctx context.Context) error {
 			v.touchDivertible()
 		case <-suspectsChanged:
 			suspectsChanged = nil
+		case <-lossesChanged:
+			lossesChanged = nil
 		case n := <-p.due:
 			p.enqueue(n)
 		case nodes := <-o.doubts:

@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"satld/internal/datapath"
 	"satld/traffic"
 )
 
@@ -64,8 +65,9 @@ type verdicts struct {
 	nodes      map[string]*observed
 	tasks      map[string]*observedTask // by ID
 	ofService  groups[string, *observedTask]
-	divertible groups[string, *observedTask] // by service ID: those on silent or suspected nodes
+	divertible groups[string, *observedTask] // by service ID: those on silent or suspected nodes, or behind a broken path
 	suspects   map[string]bool
+	losses     Losses
 	absent     map[string]bool // see Observer.Absent
 	begun      bool            // there has been an Update
 
@@ -86,7 +88,7 @@ type verdicts struct {
 func (v *verdicts) init(s Settings, self string, watchAll bool) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	v.begun, v.suspects = false, nil
+	v.begun, v.suspects, v.losses = false, nil, nil
 	v.settings, v.self, v.watchAll = s, self, watchAll
 	v.nodes, v.tasks, v.taskWith = map[string]*observed{}, map[string]*observedTask{}, map[string]*observedTask{}
 	v.ofService, v.divertible, v.nodesWith = groups[string, *observedTask]{}, groups[string, *observedTask]{}, groups[string, string]{}
@@ -230,11 +232,15 @@ func (v *verdicts) update(own func() []traffic.Backend, settled func(*observed))
 		if backends[i], final[t.Backend.TaskID] = t.judged, t.verdict; v.avoided(v.nodes[t.NodeID]) {
 			avoided[t.Backend.TaskID], suspected[t.Backend.TaskID] = true, v.suspects[t.NodeID]
 		}
+		if loss := v.losses.of(t.Task); loss != datapath.None {
+			avoided[t.Backend.TaskID], suspected[t.Backend.TaskID] = true, v.suspects[t.NodeID] || loss == datapath.All
+		}
 	}
 	if len(v.touchedServices) > 0 {
 		avoidSilence(backends, final, avoided, suspected, silent, own())
 	}
 	for i, t := range tasks {
+		final[t.Backend.TaskID] = v.reason(t, final[t.Backend.TaskID])
 		if !sameJudgement(t.result, backends[i]) {
 			t.result, v.touchedIDs[t.Backend.ContainerID] = backends[i], true
 		}
@@ -314,7 +320,7 @@ func (v *verdicts) judge(n *observed, changed []*observedTask) []*observedTask {
 	}
 	for _, t := range n.tasks {
 		b, verdict := Judge(v.settings, p, n.seen, t.Task)
-		divertible := verdict.unanswered() || v.avoided(n)
+		divertible := verdict.unanswered() || v.avoided(n) || v.losses.of(t.Task) != datapath.None
 		if verdict == t.verdict && sameJudgement(b, t.judged) && !divertible && !v.divertible[b.ServiceID][t] {
 			continue
 		}

@@ -275,7 +275,7 @@ func (d *daemon) openCluster(ctx context.Context) error {
 		},
 		StateDir: d.cfg.StateDir, ListenAddr: d.cfg.ListenAddr, AdvertiseAddr: d.cfg.AdvertiseAddr,
 		Hostname: d.hostname, Executor: d.exec, Redescribe: d.host.filterProblemChanged(), Logger: d.log, ForceNewCluster: d.cfg.ForceNewCluster,
-		Traffic: d.traffic, Reach: d.reach, KeyRotation: d.cfg.keyRotation(), NodeHealth: d.cfg.NodeHealth.settings(),
+		Traffic: d.traffic, Reach: d.reach, Tunnels: d.host.networks, KeyRotation: d.cfg.keyRotation(), NodeHealth: d.cfg.NodeHealth.settings(),
 		Overlay:     func(id string) bool { return namedNetwork(d.host.networks, id).Overlay },
 		OverlayPool: d.host.networks.Pools().Overlay, CertValidity: d.cfg.certValidity(),
 	})

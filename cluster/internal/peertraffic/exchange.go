@@ -125,6 +125,7 @@ func (t *Exchange) Run(ctx context.Context, loaded <-chan struct{}) error {
 		g.Go(func() error { return t.detector.Run(ctx) })
 	}
 	if t.Observer.Settings.Enabled && t.Tunnels != nil {
+		t.Observer.Losses = t.Paths.Losses
 		g.Go(func() error { return t.Paths.run(ctx) })
 	}
 	if t.Reach != nil {
