@@ -33,6 +33,9 @@ type Config struct {
 	Dial func(ctx context.Context, network, addr string) (net.Conn, error)
 	// Call, if it is set, makes each request in place of the HTTP client. Its context ends after Timeout.
 	Call func(ctx context.Context) (body string, err error)
+	// Prepare, if it is set, is called before the run. get sends a request that is not counted, over the first of the
+	// connections that stay open. An error counts as a failure.
+	Prepare func(get func(path string) (body string, err error)) error
 	// Failed, if it is set, is called for each failure while the run continues.
 	Failed func()
 }
@@ -94,8 +97,17 @@ func Run(ctx context.Context, cfg Config) Report {
 		report = Report{Bodies: map[string]int{}}
 		times  []time.Duration
 	)
-	client := newClient(cfg)
-	defer client.close()
+	cl := newClient(cfg)
+	defer cl.close()
+	if cfg.Prepare != nil {
+		err := cfg.Prepare(func(path string) (string, error) {
+			body, _, err := (&client{cfg: Config{Addr: cfg.Addr, Path: path, Timeout: cfg.Timeout, Dial: cfg.Dial}, idle: cl.idle}).request(0)
+			return body, err
+		})
+		if err != nil {
+			report.Failures = append(report.Failures, Failure{At: time.Now(), Err: err})
+		}
+	}
 	gap := time.Second / time.Duration(cfg.Rate)
 	begun := time.Now()
 	timer := time.NewTimer(0)
@@ -116,7 +128,7 @@ func Run(ctx context.Context, cfg Config) Report {
 		}
 		wg.Go(func() {
 			at := time.Now()
-			body, from, err := client.request(n)
+			body, from, err := cl.request(n)
 			took := time.Since(at)
 			mu.Lock()
 			defer mu.Unlock()
@@ -135,7 +147,7 @@ func Run(ctx context.Context, cfg Config) Report {
 		}
 	}
 	wg.Wait()
-	report.Took, report.Repeated = time.Since(begun), int(client.repeated.Load())
+	report.Took, report.Repeated = time.Since(begun), int(cl.repeated.Load())
 	if slices.Sort(times); len(times) > 0 {
 		report.P50, report.P99 = times[len(times)/2], times[len(times)*99/100]
 	}

@@ -68,6 +68,20 @@ func TestCall(t *testing.T) {
 	}
 }
 
+// The run continues on the connection that Prepare has opened.
+func TestPrepare(t *testing.T) {
+	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { fmt.Fprintln(w, r.RemoteAddr) }))
+	defer s.Close()
+	var from string
+	r := Run(t.Context(), Config{Addr: s.Listener.Addr().String(), Rate: 1000, Most: 3, KeepAlive: 1, Serial: true, Prepare: func(get func(string) (string, error)) (err error) {
+		from, err = get("/")
+		return err
+	}})
+	if r.Requests != 3 || r.Bodies[from] != 3 {
+		t.Errorf("%s; answers: %v, want all from %s", r, r.Bodies, from)
+	}
+}
+
 func TestContextEndsRun(t *testing.T) {
 	ctx, cancel := context.WithCancel(context.Background())
 	cancel()

@@ -152,10 +152,8 @@ func measure(services []*harness.FrontedSite, e event) []outcome {
 			t.Errorf("before %s, not all clients reach all tasks of %s", e.name, f.Service)
 			outcomes[i].unsettled = true
 		}
-		for _, c := range f.Clients {
-			if c.Pin != nil {
-				c.Pin(harness.TaskHostname(targets[i].victim.Task))
-			}
+		for j := range f.Clients {
+			f.Clients[j].PinTo = harness.TaskHostname(targets[i].victim.Task)
 		}
 	}
 	reports := underLoad(services, availabilityRate, func(isQuiet func() bool) {

@@ -11,7 +11,6 @@ import (
 	"path/filepath"
 	"slices"
 	"syscall"
-	"time"
 
 	"github.com/sirupsen/logrus"
 	"google.golang.org/grpc"
@@ -85,11 +84,7 @@ func addCaddyClient(f *harness.FrontedSite, route string) {
 	f.T.Helper()
 	startProxy(f, "caddy", caddyPort, caddyPort, append(bindProgram(f, required(f.Site, "caddy", *caddyProgram), "/caddy"),
 		"app:1", "/caddy", "reverse-proxy", "--from", ":81", "--to", f.Service+":80")...)
-	c := harness.WebClient{Route: route, KeepAlive: true, NS: f.ClientNS(), Addr: publishedAddr(f, caddyPort)}
-	c.Pin = func(host string) {
-		harness.Eventually(f.T, time.Minute, "Caddy is connected to "+host, func() bool { return askOnce(c, "/pin?to="+host).Bodies[host] > 0 })
-	}
-	addClient(f, c)
+	addClient(f, harness.WebClient{Route: route, KeepAlive: true, NS: f.ClientNS(), Addr: publishedAddr(f, caddyPort)})
 }
 
 // addGRPCClient adds a client of the published port with the defaults of grpc-go, which has one connection.
@@ -99,12 +94,11 @@ func addGRPCClient(f *harness.FrontedSite, route string) {
 	dial := func(ctx context.Context, addr string) (net.Conn, error) {
 		return harness.DialIn(ctx, f.ClientNS(), "tcp", addr)
 	}
-	connect := func() *grpc.ClientConn {
-		conn, err := grpc.NewClient("passthrough:///"+publishedAddr(f, webPort), grpc.WithTransportCredentials(insecure.NewCredentials()), grpc.WithContextDialer(dial))
-		nettest.Must(f.T, err)
-		return conn
+	connect := func() (*grpc.ClientConn, error) {
+		return grpc.NewClient("passthrough:///"+publishedAddr(f, webPort), grpc.WithTransportCredentials(insecure.NewCredentials()), grpc.WithContextDialer(dial))
 	}
-	conn := connect()
+	conn, err := connect()
+	nettest.Must(f.T, err)
 	f.T.Cleanup(func() { nettest.Must(f.T, conn.Close()) })
 	c := harness.WebClient{Route: route, KeepAlive: true, Call: func(ctx context.Context) (string, error) {
 		answer, err := testapi.NewTestServiceClient(conn).UnaryCall(ctx, &testapi.SimpleRequest{})
@@ -113,12 +107,11 @@ func addGRPCClient(f *harness.FrontedSite, route string) {
 		}
 		return answer.GetHostname(), nil
 	}}
-	c.Pin = func(host string) {
-		harness.Eventually(f.T, time.Minute, "gRPC is connected to "+host, func() bool {
-			nettest.Must(f.T, conn.Close())
-			conn = connect()
-			return askOnce(c, "").Bodies[host] > 0
-		})
+	c.Redial = func() (err error) {
+		if err = conn.Close(); err == nil {
+			conn, err = connect()
+		}
+		return err
 	}
 	addClient(f, c)
 }

@@ -5,6 +5,8 @@ package harness
 import (
 	"cmp"
 	"context"
+	"errors"
+	"fmt"
 	"net"
 	"sync"
 	"time"
@@ -27,9 +29,10 @@ type WebClient struct {
 	KeepAlive bool
 	NS, Addr  string // where it runs, and what it dials
 
-	Call func(context.Context) (host string, err error) // see loadgen.Config
-	// Pin is for a client whose requests all take one connection. It moves that to the task with a host name.
-	Pin func(host string)
+	Call   func(context.Context) (host string, err error) // see loadgen.Config
+	Redial func() error                                   // replaces the connection of Call
+	// PinTo is the host name of a task. If it is set, a run with keep-alive begins with a connection to that task.
+	PinTo string
 }
 
 func (c WebClient) String() string {
@@ -50,8 +53,30 @@ func (c WebClient) Run(ctx context.Context, cfg loadgen.Config) loadgen.Report {
 	}
 	if c.KeepAlive {
 		cfg.KeepAlive = 2 * WebReplicas // so that every task has some
+		if c.PinTo != "" {
+			cfg.Prepare = func(get func(string) (string, error)) error { return c.pin(ctx, get) }
+		}
 	}
 	return loadgen.Run(ctx, cfg)
+}
+
+// pin replaces a connection until it leads to the task PinTo. The other tasks close theirs after /pin, also those of a proxy.
+func (c WebClient) pin(ctx context.Context, get func(path string) (string, error)) (err error) {
+	if c.Call != nil {
+		get = func(string) (string, error) {
+			if err := c.Redial(); err != nil {
+				return "", err
+			}
+			return c.Call(ctx)
+		}
+	}
+	var host string
+	for range 100 {
+		if host, err = get("/pin?to=" + c.PinTo); host == c.PinTo {
+			return nil
+		}
+	}
+	return errors.Join(fmt.Errorf("no connection leads to %s", c.PinTo), err)
 }
 
 // UnderLoad calls do while all clients send requests, and returns their reports.
