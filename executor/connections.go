@@ -14,6 +14,7 @@ import (
 	"satld/internal/loop"
 	"satld/internal/sockets"
 	"satld/network"
+	"satld/traffic"
 	"satld/traffic/redirect"
 )
 
@@ -26,25 +27,28 @@ func losesClients(r Record) bool {
 // moveClients closes the connections of a task whenever it is withdrawn or ejected while another one serves, until ctx
 // ends. They are closed in the task's own network stack, which all of them reach, through whichever node or address.
 func (r *run) moveClients(ctx context.Context) {
+	var alone time.Time // when it was last withdrawn, and no other task served
+	done := false       // clients that still connect want this very task
 	for ok := true; ok; ok = loop.Sleep(ctx, 2*outlier.SampleEvery) {
-		if !r.replaced() {
-			continue
-		}
-		if err := r.closeConnections(ctx); err != nil && ctx.Err() == nil {
-			r.log.with(r.c.record()).Warn("cannot close connections of withdrawn task", "err", err)
-		}
-		for r.replaced() { // clients that still connect want this very task
-			if !loop.Sleep(ctx, time.Second) {
-				return
+		switch withdrawn, replaced := r.standing(); {
+		case !replaced:
+			if done = false; withdrawn {
+				alone = time.Now()
 			}
+		case !done && time.Since(alone) >= traffic.RecoveryGrace:
+			if err := r.closeConnections(ctx); err != nil && ctx.Err() == nil {
+				r.log.with(r.c.record()).Warn("cannot close connections of withdrawn task", "err", err)
+			}
+			_, done = r.standing()
 		}
 	}
 }
 
-// replaced reports whether other tasks have the traffic of this one, because of its health.
-func (r *run) replaced() bool {
+// standing reports whether the task is out of traffic for its health, and whether other tasks then have its share.
+func (r *run) standing() (withdrawn, replaced bool) {
 	rec, table := r.c.record(), r.backends.table
-	return (rec.Condition(false).Unhealthy() || table.Ejected(rec.ID)) && table.Served(rec.ServiceID) && table.Availability(rec.ServiceName, rec.ID).Serves()
+	withdrawn = rec.Condition(false).Unhealthy() || table.Ejected(rec.ID)
+	return withdrawn, withdrawn && table.Served(rec.ServiceID) && table.Availability(rec.ServiceName, rec.ID).Serves()
 }
 
 // closeConnections closes each connection when outlier.Closer says so, until its limit or until the task is needed again.
@@ -61,7 +65,7 @@ func (r *run) closeConnections(ctx context.Context) error {
 	}()
 	for {
 		sample, err := r.probes.sampler.Sockets(ctx, rec.RuntimeID())
-		if err != nil || !r.replaced() {
+		if _, replaced := r.standing(); err != nil || !replaced {
 			return err
 		}
 		table.SetListeners(rec.ID, sample.Listeners)

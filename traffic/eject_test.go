@@ -58,17 +58,27 @@ func TestEjection(t *testing.T) {
 	})
 }
 
-func TestReturnedAddressIsWatchedForAWhile(t *testing.T) {
+func TestDiversionOverTime(t *testing.T) {
 	f := new(fakeFilter)
 	bubble(t, f, func(t *testing.T, tab *Table) {
-		tab.SetRemote([]Backend{task(2, unhealthy), task(3, serving)})
-		time.Sleep(10 * watchReturned)
-		tab.SetRemote([]Backend{task(2, serving), task(3, serving)})
-		for _, want := range []int{1, 0} {
-			time.Sleep(watchReturned * 3 / 4)
+		for _, step := range []struct {
+			name              string
+			own, other        func(*Backend)
+			after             time.Duration
+			diverted, watched int
+		}{
+			{"both fail", unhealthy, unhealthy, time.Minute, 0, 0},
+			{"the other has just recovered", unhealthy, serving, RecoveryGrace - time.Second, 0, 0},
+			{"it does not follow", unhealthy, serving, 10 * watchReturned, 1, 0},
+			{"it has returned", serving, serving, watchReturned - time.Second, 0, 1},
+			{"long ago", serving, serving, time.Minute, 0, 0},
+			{"it fails alone", unhealthy, serving, time.Millisecond, 1, 0},
+		} {
+			tab.SetRemote([]Backend{task(2, step.own), task(3, step.other)})
+			time.Sleep(step.after)
 			f.with(func() {
-				if v := f.rules.Virtual; len(v.Watched) != want || len(v.Shared) > 0 {
-					t.Errorf("%+v, want %d watched addresses", v, want)
+				if v := f.rules.Virtual; len(v.Diverted) != step.diverted || len(v.Watched) != step.watched {
+					t.Errorf("%s: %+v", step.name, v)
 				}
 			})
 		}

@@ -40,6 +40,7 @@ type planner struct {
 	claimed  index[string, netip.Addr] // by service
 	removed  map[netip.Addr]bool       // see virtualView
 	diverted map[string]diversion      // likewise
+	outages  map[string]time.Time      // likewise
 
 	virtual map[string]redirect.Virtual // the part of each service
 	rules   redirect.Rules
@@ -54,7 +55,7 @@ func newPlanner(watch bool) *planner {
 		watch: watch, claimView: new(claimView),
 		byGroup: index[string, *record]{}, byAddr: index[netip.Addr, *record]{}, publishers: map[redirect.Key]tally[string]{},
 		local: map[*Backend]bool{}, claimed: index[string, netip.Addr]{}, removed: map[netip.Addr]bool{}, virtual: map[string]redirect.Virtual{},
-		diverted: map[string]diversion{},
+		diverted: map[string]diversion{}, outages: map[string]time.Time{},
 	}
 }
 
@@ -64,6 +65,7 @@ func (p *planner) update(in inputs) redirect.Rules {
 	p.setClaims(in.claims)
 	p.setBackends(in.changes, in.subnets)
 	p.setRemoved(in.ended)
+	p.setOutages(in.now)
 	p.setDiverted(in.now)
 	p.planPools()
 	p.planVirtual()
@@ -208,6 +210,26 @@ func (p *planner) setRemoved(ended []Backend) {
 	})
 }
 
+// setOutages follows the services that have only broken tasks, until RecoveryGrace after that.
+func (p *planner) setOutages(now time.Time) {
+	for g, end := range p.outages {
+		if !end.IsZero() && !now.Before(end) {
+			delete(p.outages, g)
+			p.groups[g] = true
+		}
+	}
+	for g := range p.groups {
+		switch end, known := p.outages[g]; {
+		case !slices.ContainsFunc(p.byGroup[g], (*record).broken):
+			delete(p.outages, g)
+		case !slices.ContainsFunc(p.byGroup[g], (*record).reachable):
+			p.outages[g] = time.Time{}
+		case known && end.IsZero():
+			p.outages[g] = now.Add(RecoveryGrace)
+		}
+	}
+}
+
 // setDiverted remembers the tasks of the touched groups whose addresses are diverted, until watchReturned after that.
 func (p *planner) setDiverted(now time.Time) {
 	for id, d := range p.diverted {
@@ -328,7 +350,7 @@ func (p *planner) virtualOf(service string) redirect.Virtual {
 	}
 	v := virtualView{
 		backends: p.involved(map[string]bool{service: true}, addrs),
-		subnets:  p.subnets, claims: claims, services: p.services, removed: p.removed, watch: p.watch, diverted: p.diverted,
+		subnets:  p.subnets, claims: claims, services: p.services, removed: p.removed, watch: p.watch, diverted: p.diverted, outages: p.outages,
 	}.plan()
 	v.Local, v.ServerPorts = nil, nil
 	return v

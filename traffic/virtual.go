@@ -33,11 +33,16 @@ type virtualView struct {
 	removed  map[netip.Addr]bool  // addresses of backends that were removed before their claims ended
 	watch    bool                 // see Config.WatchDraining
 	diverted map[string]diversion // by container ID: the tasks whose addresses were recently redirected
+	outages  map[string]time.Time // by service: when its RecoveryGrace ends; zero while no task serves
 }
 
 // watchReturned is how long the host forwards the packets of a task that has returned. The connections that were redirected
 // to other tasks break without that. Proxies close idle ones sooner.
 const watchReturned = 2 * time.Minute
+
+// RecoveryGrace is how long withdrawn tasks keep their clients once another task serves after an outage of
+// their whole service. They have probably recovered too, and only await their next probes.
+const RecoveryGrace = 10 * time.Second
 
 // diversion is what remains of a time in which the addresses of a living task led to others.
 type diversion struct {
@@ -94,7 +99,7 @@ func (v virtualView) plan() (out redirect.Virtual) {
 				continue
 			case holder.Stage == HandedOver:
 				out.Shared = append(out.Shared, a)
-			case holder.broken(), diverted && !holder.KeepConnections:
+			case holder.broken() && v.outages[c.ServiceID].IsZero(), diverted && !holder.KeepConnections:
 				out.Shared, out.Diverted = append(out.Shared, a), append(out.Diverted, a)
 			case diverted, v.watch && holder.Stage != "":
 				out.Watched = append(out.Watched, a)
