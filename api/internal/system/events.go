@@ -96,10 +96,9 @@ func EventMatches(args filters.Args, m dockerevents.Message) bool {
 		eventAction(args, m) && eventImage(args, m) && args.MatchKVList("label", m.Actor.Attributes)
 }
 
-// eventAction matches the action. The values health_status, exec_create and
-// exec_start also match actions with details after a colon.
+// eventAction matches the action. Some values also match actions with details after a colon.
 func eventAction(args filters.Args, m dockerevents.Message) bool {
-	for _, prefix := range []string{"health_status", "exec_create", "exec_start"} {
+	for _, prefix := range []string{"health_status", "readiness_status", "traffic_status", "exec_create", "exec_start"} {
 		if slices.Contains(args.Get("event"), prefix) {
 			return args.FuzzyMatch("event", string(m.Action))
 		}
