@@ -97,6 +97,8 @@ func serviceLabels(s schedule.Service) map[string]string {
 	set(schedule.ReplaceParallelism, "satl.health.replace-parallelism", strconv.Itoa(s[schedule.ReplaceParallelism]))
 	set(schedule.DrainTime, "satl.traffic.drain", fmt.Sprint(s[schedule.DrainTime], "s"))
 	set(schedule.FailOpen, "satl.traffic.fail-open", "true")
+	set(schedule.Eject, "satl.traffic.eject", "true")
+	set(schedule.KeepConnections, "satl.traffic.keep-connections", "true")
 	set(schedule.Rebalance, "satl.rebalance", "true")
 	set(schedule.MaxDelay, "satl.restart.max-delay", fmt.Sprint(s[schedule.MaxDelay], "s"))
 	return labels

@@ -44,6 +44,8 @@ const (
 	ReplaceParallelism
 	DrainTime // seconds
 	FailOpen
+	Eject
+	KeepConnections
 	Rebalance
 	MaxDelay // seconds up to which the restart delay doubles
 	Note     // a label without a meaning
@@ -88,7 +90,7 @@ var fieldNames = []string{
 	On: "on", PerNode: "per-node", Memory: "memory", Global: "global", Replicas: "replicas", StopFirst: "stop-first",
 	Parallelism: "parallelism", OnFailure: "on-failure", Canaries: "canaries", Standby: "standby", PromoteAfter: "promote-after",
 	RequiresDB: "requires-db", AfterDB: "after-db", ReplaceParallelism: "replace-parallelism", DrainTime: "drain-time",
-	FailOpen: "fail-open", Rebalance: "rebalance", Note: "note",
+	FailOpen: "fail-open", Eject: "eject", KeepConnections: "keep-connections", Rebalance: "rebalance", Note: "note",
 }
 
 var valueNames = [fields][]string{

@@ -32,6 +32,7 @@ type Rule string
 // The rules. CONTRIBUTING.md has their exceptions.
 const (
 	Request       Rule = "request"       // no request fails while a healthy task exists
+	Connection    Rule = "connection"    // an open one leaves a broken task, and no other
 	LastTask      Rule = "last-task"     // satld does not stop the last serving task
 	Irreplaceable Rule = "irreplaceable" // nor an unhealthy one while there is no leader
 	Converges     Rule = "converges"     // after the faults a service is as desired, or says why not

@@ -66,7 +66,7 @@ func (d *daemon) open(ctx context.Context) (err error) {
 	dir, name, log, events, networks := d.m.dir, d.m.name.String(), d.logger(), new(events.Log), fakeNetworks{d}
 	d.monitor = healthcheck.NewMonitor(healthcheck.Options{Logger: log})
 	d.table = traffic.New(traffic.Config{
-		Redirector: fakeFilter{d}, Logger: log, SettleRemote: 5 * time.Second, Subnets: networks.subnets, Network: networks.named,
+		Redirector: fakeFilter{d}, Logger: log, SettleRemote: 5 * time.Second, Subnets: networks.subnets, Network: networks.named, Lost: d.lose,
 		Peers: func(ctx context.Context) error {
 			if !loop.Closed(d.opened) {
 				return nil

@@ -97,11 +97,19 @@ func (f fakeNetworks) Sweep(_ context.Context, keep map[string]bool) error {
 
 // Sockets lets a drain see the requests of the simulated clients.
 func (f fakeNetworks) Sockets(_ context.Context, id string) (s sockets.Sample, err error) {
-	err = fakeRuntime{d: f.d}.with(id, func(p *process) { s.Accepted = p.requests })
+	err = fakeRuntime{d: f.d}.with(id, func(p *process) { s.Accepted, s.Conns = p.requests, p.connections() })
 	return s, err
 }
 
-func (fakeNetworks) Drop(context.Context, string, []sockets.Conn) error { return nil }
+func (f fakeNetworks) Drop(_ context.Context, id string, conns []sockets.Conn) error {
+	return fakeRuntime{d: f.d}.with(id, func(p *process) {
+		for m := range p.clients {
+			if slices.ContainsFunc(conns, func(c sockets.Conn) bool { return c.Remote.Addr() == m.addr }) {
+				p.reset(m, p.m)
+			}
+		}
+	})
+}
 
 // Ports is not needed, because all tasks have an HTTP probe.
 func (fakeNetworks) Ports(string) (sockets.Ports, error) { return nil, errors.ErrUnsupported }

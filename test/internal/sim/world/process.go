@@ -27,6 +27,8 @@ type process struct {
 	done               chan struct{}
 	deleted            bool
 	requests           uint64
+	alone              time.Time              // when its own machine last had no other task in its pool
+	clients            map[*machine]time.Time // that keep a connection to it, and since when that should have ended
 
 	failing, hanging, busy  time.Time // until then
 	harmed                  time.Time // when it last stopped answering

@@ -88,6 +88,8 @@ func (w *world) check() {
 		for _, m := range w.machines {
 			if !m.off && !m.outside && !s.removed {
 				s.request(m)
+				s.keepConnection(m)
+				s.checkEjection(m)
 			}
 		}
 	}

@@ -1,0 +1,128 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+package world
+
+import (
+	"net/netip"
+	"slices"
+	"time"
+
+	"satld/internal/sockets"
+	"satld/test/internal/schedule"
+	"satld/test/internal/sim"
+	"satld/traffic"
+)
+
+const (
+	closing  = 4 * time.Second // of an idle connection, from its task's withdrawal
+	ejection = 4 * time.Second // of a task that hangs, from then until all nodes know
+)
+
+// keepConnection plays a client of a machine that keeps an idle connection to one task, and judges whether that ends in time.
+func (s *service) keepConnection(m *machine) {
+	pool := slices.DeleteFunc(m.pool(s.name), func(p *process) bool { return p == nil || !p.answers() || !m.reaches(p.m) })
+	for _, p := range s.running() {
+		if p.m == m && (s.spec.Has(schedule.FailOpen) || !slices.ContainsFunc(m.pool(s.name), func(o *process) bool { return o != p })) {
+			p.alone = time.Now()
+		}
+	}
+	i := slices.IndexFunc(s.processes, func(p *process) bool { _, connected := p.clients[m]; return connected })
+	if i < 0 {
+		if len(pool) > 0 {
+			p := pool[int(m.name)%len(pool)]
+			if p.clients == nil {
+				p.clients = map[*machine]time.Time{}
+			}
+			p.clients[m] = time.Time{}
+		}
+		return
+	}
+	p := s.processes[i]
+	if !p.running() && m.reaches(p.m) {
+		delete(p.clients, m)
+		return
+	}
+	why, others := "", slices.ContainsFunc(pool, func(o *process) bool { return o != p })
+	switch {
+	case !others || slices.Contains(m.pool(s.name), p):
+	case p.m.isolated() && m.awake() && !m.isolated() && p.m.unpluggedAlone(m) && p.knownTo[m].After(p.m.together[m]):
+		why = "its machine is lost"
+	case p.m.awake() && m == p.m && within(0, p.recovers()) && !within(traffic.RecoveryGrace, p.alone) && p.ordered.IsZero() && !p.unready() && p.m.leaving.IsZero() &&
+		!slices.ContainsFunc(s.specs, func(c schedule.Service) bool { return c.Has(schedule.KeepConnections) }):
+		why = "it is withdrawn"
+	}
+	switch since := p.clients[m]; {
+	case why == "":
+		p.clients[m] = time.Time{}
+	case since.IsZero():
+		p.clients[m] = time.Now()
+	case !within(closing, since):
+		s.w.broken(sim.Connection, "the connection through %v to %v is still open, although %s", m.name, p, why)
+	}
+}
+
+// unpluggedAlone reports whether the machine is the only one that another has not reached for a while.
+func (m *machine) unpluggedAlone(from *machine) bool {
+	return !within(reconnection, from.asleep) && !slices.ContainsFunc(m.w.machines, func(o *machine) bool {
+		return o != m && (within(reconnection, from.apart[o]) || within(reconnection, o.asleep))
+	})
+}
+
+// connections returns the sockets of the process. They are too idle to prolong a drain.
+func (p *process) connections() (conns []sockets.Conn) {
+	for m := range p.clients {
+		conns = append(conns, sockets.Conn{Remote: netip.AddrPortFrom(m.addr, 1), Inbound: true, Idle: time.Hour, Asked: time.Hour})
+	}
+	return conns
+}
+
+// reset ends the connection through a machine, and judges that decision of a node.
+func (p *process) reset(through, by *machine) {
+	if _, connected := p.clients[through]; !connected {
+		return
+	}
+	delete(p.clients, through)
+	p.m.w.logf("    %v resets the connection through %v to %v", by.name, through.name, p)
+	s := p.service
+	routed := func(o *process) bool {
+		return o != p && (slices.Contains(by.pool(s.name), o) || within(suspicion, o.knownTo[by]))
+	}
+	if !slices.ContainsFunc(s.processes, routed) && !s.removing && !s.removed {
+		s.w.broken(sim.Connection, "%v resets a connection to %v, which is the last task", by.name, p)
+	}
+	if by == p.m && p.answers() && within(recovery/2, p.alone) && p.withdrawn.Add(time.Second).Before(p.alone) && !s.spec.Has(schedule.FailOpen) {
+		s.w.broken(sim.Connection, "%v resets a connection to %v, which recovers with the rest of its service", by.name, p)
+	}
+	if p.recovers().IsZero() && p.running() && !within(reconnection, by.apart[p.m]) {
+		s.w.broken(sim.Connection, "%v resets a connection to %v, which has never failed", by.name, p)
+	}
+}
+
+// lose resets the connections through the machine to the tasks that its daemon has lost.
+func (d *daemon) lose(addrs []netip.Addr) {
+	d.m.w.locked(func() {
+		for _, a := range addrs {
+			if p := d.m.processAt(a); p != nil && !d.dead {
+				p.reset(d.m, d.m)
+			}
+		}
+	})
+}
+
+// checkEjection judges whether the only failing task of a service has left a machine's pool before its verdict.
+func (s *service) checkEjection(m *machine) {
+	pool := m.pool(s.name)
+	if len(pool) < 2 || within(reconnection, s.changed) || slices.ContainsFunc(s.specs, func(c schedule.Service) bool { return !c.Has(schedule.Eject) }) {
+		return
+	}
+	informed := func(p *process) bool {
+		return p != nil && m.inTouch(p.m, reconnection) && !within(reconnection, m.unled) && !within(reconnection, p.m.unled)
+	}
+	for _, p := range pool {
+		troubled := func(o *process) bool { return o != p && (!informed(o) || !o.answers() || !o.recovers().IsZero()) }
+		if informed(p) && p.listening() && within(0, p.recovers()) && !within(ejection, p.harmed) && !slices.ContainsFunc(pool, troubled) &&
+			!slices.ContainsFunc(s.running(), func(o *process) bool { return o != p && !o.recovers().IsZero() }) {
+			s.w.broken(sim.Request, "%v routes to %v, which should be ejected", m.name, p)
+		}
+	}
+}
