@@ -66,6 +66,15 @@ func TestHostRemoteBackend(t *testing.T) {
 
 	own.Serving = true
 	must(t, n.Put(t.Context(), own))
+	if jailtest.MayLoadPF() {
+		jailtest.BlockByDefault(t, uplink, taskPool, jailtest.PassTasks)
+	}
+	remote.Serving, remote.Stage, remote.Lost = false, HandedOver, true
+	n.SetRemote([]Backend{remote})
+	await(t, time.Minute, "a client that only waits learns of the lost machine", func() bool {
+		_, err := tcp.Say("")
+		return err != nil && strings.Contains(err.Error(), "reset")
+	})
 	n.SetRemote(nil)
 	heard("2")
 	var got string

@@ -248,7 +248,7 @@ func (j *Jail) Ask(t testing.TB, addr string) (string, error) {
 	return k.Hello, err
 }
 
-// Say sends a line or a datagram and returns the answer.
+// Say sends a line or a datagram and returns the answer. Without a text, it only listens.
 func (k *Talk) Say(text string) (string, error) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -268,7 +268,7 @@ func (k *Talk) readAnswer() (string, error) {
 }
 
 func talk(network, addr string) error {
-	c, err := net.DialTimeout(network, addr, 3*time.Second)
+	c, err := (&net.Dialer{Timeout: 3 * time.Second, KeepAlive: -1}).Dial(network, addr)
 	if err != nil {
 		fmt.Println("error:", err)
 		return nil
@@ -301,6 +301,10 @@ func talk(network, addr string) error {
 		hear()
 	}
 	for lines := bufio.NewScanner(os.Stdin); lines.Scan(); {
+		if lines.Text() == "" {
+			hear()
+			continue
+		}
 		if _, err := fmt.Fprintln(c, lines.Text()); err != nil {
 			fmt.Println("error:", err)
 			continue

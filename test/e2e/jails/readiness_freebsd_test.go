@@ -6,6 +6,8 @@ package jails
 
 import (
 	"fmt"
+	"io"
+	"net"
 	"os"
 	"path/filepath"
 	"slices"
@@ -44,6 +46,29 @@ func (m *mission) readiness() {
 		if all, running := m.tasks("web"); all != 1 || !slices.Equal(running, []string{id}) || m.inspect(id).State.Health.Status != container.Healthy {
 			m.t.Fatalf("ready %t: %d tasks, of which %v run; want only %s, and healthy", ready, all, running, id)
 		}
+	}
+}
+
+// A client that keeps its connection leaves a task that is ejected for its first failed probe.
+func TestEjection(t *testing.T) {
+	m := &mission{daemon: newDaemon(t, asChild)}
+	spec := webSpec(missionPort)
+	spec.Labels, spec.TaskTemplate.ContainerSpec.Healthcheck.Retries = map[string]string{"satl.traffic.eject": "true"}, 1000
+	m.create(spec)
+	m.await("both tasks in the pool", func() bool { return len(m.pool()) == 2 })
+	broken := m.pool()[0]
+	conn, err := net.Dial("tcp", broken+":80")
+	jailtest.Must(t, err)
+	defer conn.Close()
+	m.await("the connection to be closed", func() bool {
+		_, err := io.WriteString(conn, "GET /bad HTTP/1.1\r\nHost: web\r\n\r\n")
+		if err == nil {
+			_, err = conn.Read(make([]byte, 4096))
+		}
+		return err != nil
+	})
+	if pool := m.pool(); len(pool) != 1 || pool[0] == broken {
+		t.Errorf("the pool has %v, although %s fails", pool, broken)
 	}
 }
 
