@@ -34,6 +34,8 @@ func TestDocsListTheLabels(t *testing.T) {
 		"services": {
 			{healthcheck.LabelDrain, "5s", "a fixed time from withdrawal to the [stop](health.md#stopping), at most " + maxDrain.String() + "; unset: until clients have left"},
 			{healthcheck.LabelFailOpen, "true", "while no task is healthy, all that run [get traffic](health.md#who-gets-traffic)"},
+			{healthcheck.LabelEject, "true", "a failing task [leaves traffic](broken-tasks.md#ejection) before its verdict; unset: the same label of the cluster"},
+			{healthcheck.LabelKeepConnections, "true", "a withdrawn task keeps its [open connections and its address](broken-tasks.md#open-connections)"},
 			{healthcheck.LabelReplaceParallelism, "1", "how many unhealthy tasks are [replaced](health.md#replacement) at a time; unset: all"},
 			{healthcheck.LabelRequires, "db,cache", "failures [do not count](health.md#required-services) while one of these services is down; also a container label"},
 			{orchestrator.LabelMaxDelay, "5m", "the restart delay [doubles](health.md#replacement) with each failure in a row, up to this; at most " + maxBackoff.String()},
