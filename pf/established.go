@@ -10,15 +10,19 @@ import (
 )
 
 // Established counts the open TCP connections for which counts is true.
-func (r *Redirector) Established(ctx context.Context, counts func(redirect.Connection) bool) (n int, err error) {
+func (r *Redirector) Established(ctx context.Context, counts func(redirect.Connection) bool) (int, error) {
 	out, err := r.pfctl(ctx, call{args: []string{"-ss", "-vv"}})
 	if err != nil {
 		return 0, fmt.Errorf("list pf states: %w", err)
 	}
-	for _, s := range parseStates(out) {
+	return established(parseStates(out), counts), nil
+}
+
+func established(states []pfState, counts func(redirect.Connection) bool) (n int) {
+	for _, s := range states {
 		if s.in && s.Proto == "tcp" && !s.HalfOpen && !s.Closed && counts(s.Connection) {
 			n++
 		}
 	}
-	return n, nil
+	return n
 }
