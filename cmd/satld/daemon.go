@@ -158,7 +158,11 @@ func runDaemon(ctx context.Context, cfg Config, log *slog.Logger, reload func(co
 		log.Error("satld failed, tasks keep running", "err", err)
 		return err
 	}
-	log.Info("satld stopped, tasks keep running")
+	if d.shutdown.Begun() {
+		log.Info("satld stopped")
+	} else {
+		log.Info("satld stopped, tasks keep running")
+	}
 	return nil
 }
 

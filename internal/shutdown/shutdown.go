@@ -11,6 +11,7 @@ import (
 	"fmt"
 	"log/slog"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"satld/internal/loop"
@@ -64,20 +65,25 @@ type Node struct {
 	Connections func(ctx context.Context) (int, error)
 	Log         *slog.Logger
 
-	once sync.Once
-	done <-chan struct{}
-	err  error
+	begun atomic.Bool
+	once  sync.Once
+	done  <-chan struct{}
+	err   error
 }
 
 // Run performs the shutdown, or waits for the one that has begun. That continues if ctx ends. The error names the
 // containers that still run.
 func (n *Node) Run(ctx context.Context, l Limits) error {
+	n.begun.Store(true)
 	n.once.Do(func() { n.done = loop.Go(func() { n.err = n.run(context.WithoutCancel(ctx), l) }) })
 	if !loop.Wait(ctx, n.done, -1) {
 		return fmt.Errorf("wait for the shutdown: %w", ctx.Err())
 	}
 	return n.err
 }
+
+// Begun reports whether Run has been called.
+func (n *Node) Begun() bool { return n.begun.Load() }
 
 func (n *Node) run(ctx context.Context, l Limits) error {
 	begun, notice := time.Now(), min(l.Notice, l.Timeout/2)
