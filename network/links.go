@@ -6,8 +6,9 @@ import (
 	"context"
 	"net/netip"
 
-	"satld/internal/finding"
 	"time"
+
+	"satld/internal/finding"
 )
 
 // links changes the host's interfaces, on Linux or
@@ -78,7 +79,7 @@ type wire struct {
 type ownedLink struct {
 	Name string
 	// Kind is "c" for a container's link or namespace, "n" for a network's
-	// interface, "x" and its number for a tunnel on FreeBSD, or "" for an
+	// interface, "x" and its number for a tunnel on FreeBSD, relayKind, or "" for an
 	// unfinished interface.
 	Kind string
 	ID   string // of the container or the network

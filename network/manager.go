@@ -65,6 +65,7 @@ type Manager struct {
 	*containers // Lease, Attach, Attachments, Detach, Sweep
 	*tunnels    // SetPeers, SetEncryptedPeers
 	*takeover   // Take
+	*relays     // Relay
 
 	mark    mark
 	links   links
@@ -123,6 +124,7 @@ func Open(ctx context.Context, cfg Config) (*Manager, error) {
 	m.resizer = &resizer{bridges: m.bridges, containers: m.containers, unfinished: make(map[string]bool)}
 	m.tunnels = &tunnels{bridges: m.bridges, resizer: m.resizer, links: m.links}
 	m.takeover = newTakeover(m.containers, cfg.Logger)
+	m.relays = &relays{links: m.links, file: m.file}
 	if cfg.Teardown {
 		err = m.links.prepare(ctx)
 	} else {
@@ -175,7 +177,7 @@ func (m *Manager) Pools() Pools { return m.pools }
 // Repair also removes what Sweep could not, and adapts the MTU of this node's networks to the uplink.
 func (m *Manager) Repair(ctx context.Context) (done []Repaired, err error) {
 	defer func() {
-		err = errors.Join(err, m.sweepStrays(ctx), m.resizer.followUplink(ctx), m.takeover.repair(ctx))
+		err = errors.Join(err, m.sweepStrays(ctx), m.resizer.followUplink(ctx), m.takeover.repair(ctx), m.relays.repair(ctx))
 	}()
 	wires := make(map[string][]wire)
 	s := m.file.get()
@@ -244,7 +246,7 @@ func (m *Manager) Close() error {
 // Destroy removes all interfaces, namespaces and leases of this state
 // directory.
 func (m *Manager) Destroy(ctx context.Context) error {
-	err := errors.Join(m.Sweep(ctx, nil), m.bridges.destroy(ctx), m.Underlay().Remove(ctx))
+	err := errors.Join(m.Relay(ctx, nil, nil), m.Sweep(ctx, nil), m.bridges.destroy(ctx), m.Underlay().Remove(ctx))
 	if err == nil {
 		err = m.file.clear()
 	}

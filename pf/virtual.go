@@ -69,10 +69,16 @@ func redirectVirtual(translation *strings.Builder, v redirect.Virtual, host host
 	}
 	for _, p := range v.Pools {
 		t := virtualTables(p)
-		if p.Prefix.Addr().Is6() { // neighbour discovery
-			fmt.Fprintf(translation, "no rdr on %s inet6 proto ipv6-icmp from %s to <%s>\n", p.Bridge, p.Prefix, t[1].name)
+		from := []string{p.Bridge}
+		if slices.ContainsFunc(v.Relayed, func(a netip.Addr) bool { return slices.Contains(p.Addrs, a) }) {
+			from = entrances(p.Bridge) // the relay's interface is in the group of the ports
 		}
-		fmt.Fprintf(translation, "rdr pass on %s %s from %s to <%s> tag %s -> <%s> round-robin\n", p.Bridge, family(p.Prefix.Addr()), p.Prefix, t[1].name, tag, t[0].name)
+		for _, on := range from {
+			if p.Prefix.Addr().Is6() { // neighbour discovery
+				fmt.Fprintf(translation, "no rdr on %s inet6 proto ipv6-icmp from %s to <%s>\n", on, p.Prefix, t[1].name)
+			}
+			fmt.Fprintf(translation, "rdr pass on %s %s from %s to <%s> tag %s -> <%s> round-robin\n", on, family(p.Prefix.Addr()), p.Prefix, t[1].name, tag, t[0].name)
+		}
 	}
 }
 

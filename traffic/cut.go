@@ -58,7 +58,7 @@ func (c *cutter) start(ctx context.Context, rules redirect.Rules, now time.Time)
 	run.virtual = len(flows) > 0 && flows[0].Virtual != nil
 	go func() {
 		err := c.table.cfg.Redirector.Cut(ctx, flows)
-		if run.virtual {
+		if run.virtual && c.table.cfg.Addresses != nil {
 			c.table.cfg.Addresses.Used(flows[0].Virtual.Used())
 		}
 		run.done <- err

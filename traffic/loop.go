@@ -4,6 +4,7 @@ package traffic
 
 import (
 	"context"
+	"net/netip"
 	"slices"
 	"time"
 
@@ -76,6 +77,7 @@ type reconciler struct {
 	planner    *planner
 	cuts       cutter
 	losses     losses
+	relayed    []netip.Addr    // what Addresses was last told to relay
 	written    *redirect.Rules // what the filter was last given; nil before the first time
 	attempted  uint64          // the generation that the last attempt was for
 	backoff    time.Duration   // 0 unless the last write failed, which leaves the filter unknown

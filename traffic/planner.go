@@ -69,6 +69,7 @@ func (p *planner) update(in inputs) redirect.Rules {
 	p.setDiverted(in.now)
 	p.planPools()
 	p.planVirtual()
+	p.planRelayed()
 	return p.rules
 }
 
@@ -351,6 +352,7 @@ func (p *planner) virtualOf(service string) redirect.Virtual {
 	v := virtualView{
 		backends: p.involved(map[string]bool{service: true}, addrs),
 		subnets:  p.subnets, claims: claims, services: p.services, removed: p.removed, watch: p.watch, diverted: p.diverted, outages: p.outages,
+		relays: p.relays,
 	}.plan()
 	v.Local, v.ServerPorts = nil, nil
 	return v

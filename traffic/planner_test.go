@@ -171,7 +171,7 @@ func TestPlannerAgreesWithPlan(t *testing.T) {
 			earlier, text := s.filter.rules, fmt.Sprint(s.filter.rules)
 			s.step()
 			want := Plan(backends, s.subnets)
-			want.Virtual = virtualView{backends, s.subnets, s.addrs.claims, s.addrs.services, removed, s.cfg.WatchDraining, s.loop.planner.diverted, s.loop.planner.outages}.plan()
+			want.Virtual = virtualView{backends, s.subnets, s.addrs.claims, s.addrs.services, removed, s.cfg.WatchDraining, s.loop.planner.diverted, s.loop.planner.outages, nil}.plan()
 			if !s.filter.rules.Equal(want) || !slices.Equal(s.addrs.taken, want.Virtual.Taken) {
 				t.Fatalf("got %+v\nand %v are taken, want %+v", s.filter.rules, s.addrs.taken, want)
 			}

@@ -80,14 +80,15 @@ type Table struct {
 
 	mu           sync.Mutex // guards what follows
 	local        map[string]*record
-	remote       map[string]*record // of other nodes; local has precedence
-	localChanged loop.Signal        // when a local backend changes
-	gen          uint64             // generation: the number of changes so far
-	moves        uint64             // see Moves
-	ended        []Backend          // removed since Run last looked
-	changes      map[string]change  // since Run last looked, by container ID
-	virtual      []netip.Addr       // the taken addresses that the packet filter may hold; sorted, and replaced at a change
-	claims       func() *claimView  // see forgetClaims
+	remote       map[string]*record   // of other nodes; local has precedence
+	localChanged loop.Signal          // when a local backend changes
+	gen          uint64               // generation: the number of changes so far
+	moves        uint64               // see Moves
+	ended        []Backend            // removed since Run last looked
+	changes      map[string]change    // since Run last looked, by container ID
+	virtual      []netip.Addr         // the taken addresses that the packet filter may hold; sorted, and replaced at a change
+	claims       func() *claimView    // see forgetClaims
+	relays       map[netip.Addr]Relay // replaced at a change
 	settling     bool
 	catalogue    catalogue
 	availability serviceIndex

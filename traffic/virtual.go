@@ -34,6 +34,7 @@ type virtualView struct {
 	watch    bool                 // see Config.WatchDraining
 	diverted map[string]diversion // by container ID: the tasks whose addresses were recently redirected
 	outages  map[string]time.Time // by service: when its RecoveryGrace ends; zero while no task serves
+	relays   map[netip.Addr]Relay
 }
 
 // watchReturned is how long the host forwards the packets of a task that has returned. The connections that were redirected
@@ -75,7 +76,7 @@ func (v virtualView) plan() (out redirect.Virtual) {
 			continue
 		}
 		holder, held := holders[addr]
-		replaceable := replaceable(v.services, c.ServiceID)
+		replaceable := replaceable(v.services, c.ServiceID) || v.relays[addr].Published
 		for _, a := range []netip.Addr{addr, c.Addr6} {
 			i := slices.IndexFunc(v.subnets, func(s redirect.Subnet) bool { return s.Prefix.Contains(a) })
 			if i < 0 {
@@ -227,6 +228,7 @@ func (r *reconciler) apply(ctx context.Context, rules redirect.Rules, all bool) 
 			return err
 		}
 	}
+	r.relay(ctx, v)
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.virtual = v.Taken
@@ -277,14 +279,16 @@ type claimView struct {
 	claims   network.Claims
 	services map[string]network.Service
 	vips     map[string]netip.Addr // those that names resolve to, by vipKey
+	relays   map[netip.Addr]Relay
 }
 
 // forgetClaims makes currentClaims ask Config.Addresses again; the caller holds the lock. That copies all
 // claims, so a verdict does without it.
 func (t *Table) forgetClaims() {
+	relays := t.relays
 	t.claims = sync.OnceValue(func() *claimView {
 		if t.cfg.Addresses == nil {
-			return &claimView{vips: t.vips}
+			return (&claimView{vips: t.vips}).addRelays(relays)
 		}
 		v := &claimView{vips: make(map[string]netip.Addr)}
 		v.claims, v.services = t.cfg.Addresses.Claims()
@@ -293,7 +297,7 @@ func (t *Table) forgetClaims() {
 				v.vips[vipKey(c.ServiceID, c.NetworkID)] = a
 			}
 		}
-		return v
+		return v.addRelays(relays)
 	})
 }
 

@@ -61,6 +61,9 @@ type Virtual struct {
 	// Local are those of this node's containers, in the overlay networks in which one of them is Shared.
 	// Only their connections to it are redirected here: other nodes redirect those of their containers.
 	Local []netip.Addr
+	// Relayed are those that also get packets from other nodes, which have no daemon to redirect them. They are
+	// Taken, Shared or Watched, and not in Local.
+	Relayed []netip.Addr
 	// ServerPorts are those from FirstClientPort on at which a Shared address gets connections. To pf, packets for
 	// the others are answers to the stopping task.
 	ServerPorts []uint16
@@ -72,7 +75,7 @@ const FirstClientPort = 10000
 // Equal reports whether both are the same.
 func (v Virtual) Equal(o Virtual) bool {
 	return Same(v.Taken, o.Taken) && Same(v.Shared, o.Shared) && Same(v.Diverted, o.Diverted) && Same(v.Watched, o.Watched) && Same(v.Local, o.Local) &&
-		slices.Equal(v.ServerPorts, o.ServerPorts) && slices.EqualFunc(v.Pools, o.Pools, VirtualPool.Equal)
+		Same(v.Relayed, o.Relayed) && slices.Equal(v.ServerPorts, o.ServerPorts) && slices.EqualFunc(v.Pools, o.Pools, VirtualPool.Equal)
 }
 
 // family returns the part for IPv6, or that for IPv4.
@@ -81,7 +84,7 @@ func (v Virtual) family(ipv6 bool) Virtual {
 		return slices.DeleteFunc(slices.Clone(addrs), func(a netip.Addr) bool { return a.Is6() != ipv6 })
 	}
 	pools := slices.DeleteFunc(slices.Clone(v.Pools), func(p VirtualPool) bool { return p.Prefix.Addr().Is6() != ipv6 })
-	return Virtual{Pools: pools, Taken: of(v.Taken), Shared: of(v.Shared), Diverted: of(v.Diverted), Watched: of(v.Watched), Local: of(v.Local), ServerPorts: v.ServerPorts}
+	return Virtual{Pools: pools, Taken: of(v.Taken), Shared: of(v.Shared), Diverted: of(v.Diverted), Watched: of(v.Watched), Local: of(v.Local), Relayed: of(v.Relayed), ServerPorts: v.ServerPorts}
 }
 
 // Outdates reports whether connections that were made under the old rules may have to be cut.

@@ -83,6 +83,7 @@ type Exchange struct {
 	loan      atomic.Pointer[pending] // the changes of another manager's directory, while that is used
 	unsaved   pending                 // for File
 	held      held
+	absences  absences
 	page      encodedPage
 }
 
@@ -93,6 +94,7 @@ func New(cfg Config) *Exchange {
 	}
 	t := &Exchange{Config: cfg}
 	t.held.init()
+	t.absences.init()
 	t.Observer = &peers.Observer{Settings: cfg.Settings, Self: cfg.Self, Log: cfg.Log, Ask: t.poll, OnUpdate: t.apply}
 	t.Confirmer, t.detector = t.newConfirmer(), t.newDetector()
 	t.Paths = &PathChecker{exchange: t, Reported: make(chan struct{}, 1)}
@@ -113,7 +115,9 @@ func (t *Exchange) Run(ctx context.Context, loaded <-chan struct{}) error {
 	}
 	t.Observer.Own, t.Observer.Suspects = t.Table.LocalBackends, t.detector.Suspects
 	t.Reports.SetNeeded(t.needed)
+	t.restoreRelays()
 	g, ctx := errgroup.WithContext(ctx)
+	g.Go(func() error { t.followAbsences(ctx); return nil })
 	reporter := &peers.Reporter{
 		Sequence: t.Reports, Own: t.Table.LocalBackends, Log: t.Log, Managers: t.Managers, Wake: t.held.ownChanged,
 		Send: func(ctx context.Context, addr string, r peers.Report) error {
@@ -300,6 +304,9 @@ func (t *Exchange) newConfirmer() *peers.Confirmer {
 				return t.receipt(ctx, r)
 			}
 			err = t.Conns.CallNode(ctx, p.ID, p.Addr, rpc.CallConfirm, r, &receipt)
+			if status.Code(err) == codes.Unavailable {
+				t.setAbsent(map[string]bool{p.ID: true}) // before the stop goes on
+			}
 			if code := status.Code(err); code == codes.Unimplemented || code == codes.Unavailable {
 				t.Log.Debug("node cannot confirm a report", "node_id", p.ID, "err", err)
 				err = fmt.Errorf("%w: %w", peers.ErrCannotConfirm, err)

@@ -12,7 +12,8 @@ import (
 	"satld/internal/portaddr"
 )
 
-// The forwarder serves a port on the loopback, and pf one on another address. Neither answers elsewhere.
+// The forwarder serves a port on the loopback, and pf one on another address. Neither answers elsewhere,
+// and neither needs the daemon.
 func TestPortsOnOneAddress(t *testing.T) {
 	d := newDaemon(t, asChild)
 	client := newClient(t)
@@ -31,5 +32,13 @@ func TestPortsOnOneAddress(t *testing.T) {
 	}
 	if inside("18102") {
 		t.Errorf("the port for %s answers on 127.0.0.1", hostEnd.Addr())
+	}
+	d.kill()
+	if !inside("18101") || !outside("18102") {
+		t.Error("a port does not answer without satld")
+	}
+	d.run()
+	if !inside("18101") || !outside("18102") {
+		t.Error("a port does not answer after the restart")
 	}
 }

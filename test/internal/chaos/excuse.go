@@ -18,6 +18,7 @@ const (
 	polling      = 12 * time.Second // of other nodes: two intervals and a timeout
 	detection    = 24 * time.Second // of a failing task: (retries + 1) x (interval + timeout)
 	recovery     = 9 * time.Second  // of a task that passes again: a timeout, an interval, and propagation
+	unnoticed    = time.Minute      // of a node without its daemon, by another that stops no healthy task
 	reconnection = 20 * time.Second // of nodes to each other, with their back-off
 )
 
@@ -62,7 +63,7 @@ func (h *History) excuse(r *Request) (Excuse, error) {
 // blame returns the excuse if a request may have gone to a task that could not answer.
 func (h *History) blame(t *Task, r *Request, blind bool) Excuse {
 	if t.closed() <= r.To && h.during(r.From-catchUp-h.Slack, r.To, func(f *Fault) bool {
-		return f.silences(r.Node) && f.From <= t.closed()
+		return f.silences(r.Node) && f.From <= t.closed() && !h.relayed(t, r, f)
 	}) {
 		return stale
 	}
@@ -86,6 +87,21 @@ func (h *History) blame(t *Task, r *Request, blind bool) Excuse {
 		return undetected
 	}
 	return ""
+}
+
+// relayed reports whether the node of a task that closed during the absence of the request's daemon had to lead
+// the request on. See "A node without satld" in docs/cluster.md.
+func (h *History) relayed(t *Task, r *Request, absence *Fault) bool {
+	since := absence.From - reconnection
+	sudden := t.Crashed || h.during(since, r.To, func(f *Fault) bool { return f.Task == t })
+	if sudden && r.From <= max(absence.From+unnoticed, t.closed()+propagation)+h.Slack {
+		return false
+	}
+	otherPort := slices.ContainsFunc(h.Tasks, func(o *Task) bool {
+		return o.Service == t.Service && o.passed() <= r.To && o.closed() >= r.From && (o.ServiceID != t.ServiceID || o.Revision[schedule.Port] != t.Revision[schedule.Port])
+	})
+	return t.Node != r.Node && r.To < absence.To && !otherPort &&
+		!h.during(since, r.To, func(f *Fault) bool { return f != absence && f.Op >= schedule.Unplug })
 }
 
 // noticed returns by when an event must be known. The limit begins again when a daemon of the nodes returns.

@@ -79,6 +79,7 @@ func TestJudge(t *testing.T) {
 		{"routes lost in a restart", func(s *story) { s.fault(schedule.Stop, 1, nil); s.refuse(125 * sec) }, "", sim.Request},
 		{"silence empties the pool", func(s *story) { s.fault(schedule.Freeze, 2, nil); s.refuse(80 * sec) }, "", sim.Request},
 		{"frozen routes", func(s *story) { s.fault(schedule.Freeze, 1, nil); crashed(90 * sec)(s) }, stale, ""},
+		{"stopped task is not relayed", func(s *story) { s.fault(schedule.Stop, 1, nil); s.stop(s.task(3, 0), 70*sec); s.refuse(90 * sec) }, "", sim.Request},
 		{"routes stay frozen", func(s *story) { s.fault(schedule.Freeze, 1, nil); crashed(125 * sec)(s) }, "", sim.Request},
 		{"failing task", failing(70 * sec), undetected, ""},
 		{"failing task stays", failing(90 * sec), "", sim.Request},

@@ -27,7 +27,7 @@ func (f fakeFilter) Apply(_ context.Context, rules redirect.Rules) error {
 	}
 	return f.d.act(func(m *machine) error {
 		before := m.pools
-		m.pools = pools
+		m.pools, m.relays = pools, relaysOf(rules.Virtual)
 		for _, name := range schedule.Services {
 			if port := operator.Port(name); !slices.Equal(before[port], pools[port]) {
 				m.w.logf("    %v routes %s to %v", m.name, name, m.pool(name))

@@ -31,12 +31,13 @@ type machine struct {
 	leases     map[string][]network.Attachment // by container ID
 	lastLease  netip.Addr
 	pools      map[uint16][]netip.AddrPort // of the packet filter, by published port
+	relays     map[netip.Addr][]netip.Addr // likewise, see relaysOf
 
 	spec nodeSpec
 
 	// When each of these was last the case.
-	asleep, led, unled, unready, left time.Time
-	apart, together                   map[*machine]time.Time
+	asleep, woken, led, unled, unready, left time.Time
+	apart, together                          map[*machine]time.Time
 
 	unledSince time.Time // the start of the last such period
 
@@ -76,6 +77,8 @@ func (m *machine) observe() {
 	now := time.Now()
 	if !m.awake() {
 		m.asleep = now
+	} else {
+		m.woken = now
 	}
 	if !m.awake() || !m.reachesLeader() {
 		if !within(reconnection, m.unled) {
@@ -125,7 +128,7 @@ func (m *machine) unplug() (repair func()) {
 
 // losePower drops everything but the disk.
 func (m *machine) losePower() {
-	m.off, m.pools = true, nil
+	m.off, m.pools, m.relays = true, nil, nil
 	m.boots++
 	for _, p := range m.processes {
 		p.end(-1, "loses power")

@@ -141,6 +141,9 @@ func (p *process) observe() {
 
 // request judges what the clients of a machine get. They try each endpoint of its pool.
 func (s *service) request(m *machine) {
+	if !m.awake() {
+		s.requestRelayed(m)
+	}
 	pool := m.pool(s.name)
 	for i, p := range pool {
 		switch {
