@@ -162,7 +162,7 @@ func (c *chaosSite) harm(step schedule.Step) {
 	d, end, repair := c.Nodes[i], c.rec.Begin(step), func() {}
 	switch step.Op {
 	case schedule.SlowPulls: // the registry asks the recorder
-	case schedule.Unplug, schedule.Cut:
+	case schedule.Unplug, schedule.Cut, schedule.CutData:
 		c.rewire()
 		repair = func() { end(); c.rewire() }
 	case schedule.Freeze:
@@ -206,13 +206,15 @@ func (c *chaosSite) rewire() {
 	c.wiring.Lock()
 	defer c.wiring.Unlock()
 	for i := range c.Nodes {
-		var from []int
+		var rules []string
 		for j := range c.Nodes {
-			if c.rec.Cut(schedule.Node(i+1), schedule.Node(j+1)) {
-				from = append(from, j)
+			if a, b := schedule.Node(i+1), schedule.Node(j+1); c.rec.Cut(a, b) {
+				rules = append(rules, "ip saddr "+c.Addr(j)+" drop")
+			} else if c.rec.CutData(a, b) {
+				rules = append(rules, "ip saddr "+c.Addr(j)+" udp dport 4789 drop")
 			}
 		}
-		dropPacketsFrom(c.Site, i, from...)
+		setDropRules(c.Site, i, rules...)
 	}
 }
 

@@ -16,6 +16,8 @@ const (
 	suspicion    = 2 * time.Second  // of a lost machine
 	catchUp      = 3 * time.Second  // of a daemon that returns: its wait for current routes, and one poll
 	polling      = 12 * time.Second // of other nodes: two intervals and a timeout
+	pathCheck    = 15 * time.Second // of a broken data path
+	pathReturn   = 8 * time.Second  // of a repaired one
 	detection    = 24 * time.Second // of a failing task: (retries + 1) x (interval + timeout)
 	recovery     = 9 * time.Second  // of a task that passes again: a timeout, an interval, and propagation
 	unnoticed    = time.Minute      // of a node without its daemon, by another that stops no healthy task
@@ -78,6 +80,9 @@ func (h *History) blame(t *Task, r *Request, blind bool) Excuse {
 		if f.Task == t {
 			return r.Task == t && f.To >= r.From && pending(f.From, detection, r.Node, t.Node)
 		}
+		if f.Op == schedule.CutData {
+			return f.separates(r.Node, t.Node) && t.closed() >= f.From && (blind || h.pathUnknown(f, t, r))
+		}
 		limit := suspicion
 		if f.Op == schedule.Cut { // only polls are sure to find a partition between two nodes
 			limit = polling
@@ -102,6 +107,16 @@ func (h *History) relayed(t *Task, r *Request, absence *Fault) bool {
 	})
 	return t.Node != r.Node && r.To < absence.To && !otherPort &&
 		!h.during(since, r.To, func(f *Fault) bool { return f != absence && f.Op >= schedule.Unplug })
+}
+
+// pathUnknown reports whether a request may have gone to a task behind a cut data path. A node checks the path only
+// while the task serves and both daemons answer, and moves only the traffic that tasks of the same version can take.
+func (h *History) pathUnknown(cut *Fault, t *Task, r *Request) bool {
+	since := r.From - pathCheck - h.Slack
+	return cut.To >= r.From && (max(cut.From, t.passed()) >= since ||
+		h.during(since-reconnection, r.To, func(f *Fault) bool { return f.disturbs() || f.Task == t }) ||
+		h.wanted(since, r.To, func(in *Intent) bool { return in.From >= since }) ||
+		slices.ContainsFunc(h.Tasks, func(o *Task) bool { return o.Service == t.Service && o.Revision != t.Revision && o.closed() >= r.From }))
 }
 
 // noticed returns by when an event must be known. The limit begins again when a daemon of the nodes returns.
@@ -129,6 +144,8 @@ func (h *History) fit(t *Task, r *Request) bool {
 			return false
 		case f.Task == t: // the verdict can come after the fault's end
 			since = max(since, h.noticed(f.To, recovery, t.Node, r.Node))
+		case f.Op == schedule.CutData && f.separates(r.Node, t.Node):
+			since = max(since, f.To+pathReturn+h.Slack)
 		case f.separates(r.Node, t.Node):
 			since = max(since, f.To+suspicion+h.Slack)
 		}

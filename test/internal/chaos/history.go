@@ -77,10 +77,10 @@ type Fault struct {
 }
 
 func (f *Fault) separates(a, b schedule.Node) bool {
-	if f.Op == schedule.Cut {
+	if f.Op == schedule.Cut || f.Op == schedule.CutData && f.Peer != 0 {
 		return a != b && (f.Node == a && f.Peer == b || f.Node == b && f.Peer == a)
 	}
-	return (f.Op == schedule.PowerOff || f.Op == schedule.Unplug && a != b) && (f.Node == a || f.Node == b)
+	return (f.Op == schedule.PowerOff || (f.Op == schedule.Unplug || f.Op == schedule.CutData) && a != b) && (f.Node == a || f.Node == b)
 }
 
 // silences reports whether the fault takes a node's daemon away.
@@ -89,7 +89,9 @@ func (f *Fault) silences(n schedule.Node) bool {
 }
 
 // disturbs reports whether the fault can delay news between nodes.
-func (f *Fault) disturbs() bool { return f.Op >= schedule.Unplug && f.Op != schedule.Reboot }
+func (f *Fault) disturbs() bool {
+	return f.Op >= schedule.Unplug && f.Op != schedule.Reboot && f.Op != schedule.CutData
+}
 
 // during reports whether a selected fault was in effect at some time between from and to.
 func (h *History) during(from, to Time, selects func(*Fault) bool) bool {

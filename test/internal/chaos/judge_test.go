@@ -56,6 +56,9 @@ func TestJudge(t *testing.T) {
 	lost := func(at Time) func(*story) {
 		return func(s *story) { s.reach(s.task(3, 0), 60*sec, nil); s.fault(schedule.Unplug, 3, nil); s.refuse(at) }
 	}
+	cutData := func(at Time) func(*story) {
+		return func(s *story) { s.reach(s.task(3, 0), 60*sec, nil); s.fault(schedule.CutData, 3, nil); s.refuse(at) }
+	}
 	stopped := func(spec schedule.Service) func(*story) {
 		return func(s *story) { s.want(50*sec, spec); s.stop(s.a, 60*sec); s.refuse(61 * sec) }
 	}
@@ -90,6 +93,8 @@ func TestJudge(t *testing.T) {
 		{"crashed task stays", crashed(63 * sec), "", sim.Request},
 		{"lost machine", lost(61 * sec), undetected, ""},
 		{"lost machine stays", lost(65 * sec), "", sim.Request},
+		{"cut data path", cutData(74 * sec), undetected, ""},
+		{"cut data path stays", cutData(76 * sec), "", sim.Request},
 		{"stop before a loss is known", func(s *story) { lost(70 * sec)(s); s.stop(s.a, 62*sec) }, noTask, ""},
 		{"stop after a loss is known", func(s *story) { lost(70 * sec)(s); s.stop(s.a, 68*sec) }, "", sim.Request},
 		{"last task stopped", stopped(schedule.Service{schedule.Replicas: 1}), "", sim.Request},

@@ -107,7 +107,12 @@ func (r *Recorder) Suffers(n schedule.Node, op schedule.Op) bool {
 
 // Cut reports whether the link between two nodes is cut.
 func (r *Recorder) Cut(a, b schedule.Node) bool {
-	return r.active(func(f *Fault) bool { return f.Op != schedule.PowerOff && f.separates(a, b) })
+	return r.active(func(f *Fault) bool { return f.Op != schedule.PowerOff && f.Op != schedule.CutData && f.separates(a, b) })
+}
+
+// CutData reports whether only the data path between two nodes is cut.
+func (r *Recorder) CutData(a, b schedule.Node) bool {
+	return r.active(func(f *Fault) bool { return f.Op == schedule.CutData && f.separates(a, b) })
 }
 
 // Faulty reports whether any fault is in effect.

@@ -13,7 +13,7 @@ import (
 var weights = []int{
 	Settle: 4, Update: 14, Scale: 10, Rollback: 2, Promote: 3, Remove: 1, MoveVolume: 2, RollBackVolume: 2, Withdraw: 2, DropHistory: 1,
 	Drain: 5, Pause: 1, Unlabel: 2, Unready: 1, MakeManager: 1, MakeWorker: 1,
-	Crash: 3, Fail: 4, Hang: 2, Busy: 2, SlowPulls: 3, Unplug: 4, Cut: 3, Freeze: 2, Stop: 3, Kill: 3, PowerOff: 4, Reboot: 4, Leave: 1, Lose: 2,
+	Crash: 3, Fail: 4, Hang: 2, Busy: 2, SlowPulls: 3, Unplug: 4, Cut: 3, CutData: 3, Freeze: 2, Stop: 3, Kill: 3, PowerOff: 4, Reboot: 4, Leave: 1, Lose: 2,
 }
 
 // opposites are the commands that undo others.
@@ -58,7 +58,7 @@ func Generate(seed uint64) Schedule {
 	}
 	ops := []Op{Update, Update, Update, Scale, Scale, Settle}
 	for op, weight := range weights {
-		if g.oneIn(2) && (!alone || !slices.Contains([]Op{MoveVolume, MakeManager, MakeWorker, Unplug, Cut, Leave, Lose}, Op(op))) {
+		if g.oneIn(2) && (!alone || !slices.Contains([]Op{MoveVolume, MakeManager, MakeWorker, Unplug, Cut, CutData, Leave, Lose}, Op(op))) {
 			ops = append(ops, slices.Repeat([]Op{Op(op)}, weight)...)
 		}
 	}
@@ -205,6 +205,10 @@ func (g *generator) step(op Op) (s Step, ok bool) {
 	case Cut:
 		s.Peer = g.node()
 		return s, s.Peer != s.Node
+	case CutData:
+		if peer := g.node(); peer != s.Node && g.oneIn(2) {
+			s.Peer = peer
+		}
 	}
 	return s, true
 }

@@ -81,6 +81,7 @@ const (
 	SlowPulls // pulls on the node do not finish
 	Unplug    // cuts the node from all others
 	Cut       // cuts Node from Peer
+	CutData   // cuts only their overlay networks; without Peer, those between Node and all others
 	Freeze    // SIGSTOP for the daemon
 	Stop      // SIGTERM
 	Kill      // SIGKILL
@@ -97,7 +98,7 @@ var opNames = []string{
 	Drain: "drain", Pause: "pause", Activate: "activate", Label: "label", Unlabel: "unlabel", Unready: "unready", Ready: "ready",
 	MakeManager: "make-manager", MakeWorker: "make-worker",
 	Crash: "crash", Fail: "fail", Hang: "hang", Busy: "busy", SlowPulls: "slow-pulls",
-	Unplug: "unplug", Cut: "cut", Freeze: "freeze", Stop: "stop", Kill: "kill", PowerOff: "power-off", Reboot: "reboot", Leave: "leave", Lose: "lose",
+	Unplug: "unplug", Cut: "cut", CutData: "cut-data", Freeze: "freeze", Stop: "stop", Kill: "kill", PowerOff: "power-off", Reboot: "reboot", Leave: "leave", Lose: "lose",
 }
 
 func (o Op) String() string { return opNames[o] }

@@ -20,7 +20,7 @@ const (
 
 // keepConnection plays a client of a machine that keeps an idle connection to one task, and judges whether that ends in time.
 func (s *service) keepConnection(m *machine) {
-	pool := slices.DeleteFunc(m.pool(s.name), func(p *process) bool { return p == nil || !p.answers() || !m.reaches(p.m) })
+	pool := slices.DeleteFunc(m.pool(s.name), func(p *process) bool { return p == nil || !p.answers() || !m.carries(p.m) })
 	for _, p := range s.running() {
 		if p.m == m && (s.spec.Has(schedule.FailOpen) || !slices.ContainsFunc(m.pool(s.name), func(o *process) bool { return o != p })) {
 			p.alone = time.Now()
@@ -93,7 +93,7 @@ func (p *process) reset(through, by *machine) {
 	if by == p.m && p.answers() && within(recovery/2, p.alone) && p.withdrawn.Add(time.Second).Before(p.alone) && !s.spec.Has(schedule.FailOpen) {
 		s.w.broken(sim.Connection, "%v resets a connection to %v, which recovers with the rest of its service", by.name, p)
 	}
-	if p.recovers().IsZero() && p.running() && !within(reconnection, by.apart[p.m]) {
+	if p.recovers().IsZero() && p.running() && !within(reconnection, by.separated(p.m)) {
 		s.w.broken(sim.Connection, "%v resets a connection to %v, which has never failed", by.name, p)
 	}
 }

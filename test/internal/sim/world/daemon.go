@@ -87,7 +87,7 @@ func (d *daemon) open(ctx context.Context) (err error) {
 	d.table.Settled()
 	d.node, err = cluster.Open(ctx, cluster.Config{
 		StateDir: dir, Hostname: name, ListenAddr: netip.AddrPortFrom(d.m.addr, 2377).String(), Sockets: d.sockets,
-		Executor: d.exec, Volumes: d.volumes, Traffic: d.table, Logger: log,
+		Executor: d.exec, Volumes: d.volumes, Traffic: d.table, Tunnels: networks, Logger: log,
 		Health:  func(serviceID string) any { return d.api.LocalHealth(serviceID) },
 		NodeAPI: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { d.api.NodeAPI().ServeHTTP(w, r) }),
 		Overlay: func(id string) bool { return networks.named(id).Overlay },

@@ -158,7 +158,7 @@ func (s *service) request(m *machine) {
 			s.w.broken(sim.Unpromoted, "%v routes to %v before its promotion", m.name, p)
 		}
 		p.checkPort(m.pools[operator.Port(s.name)][i].Port())
-		if p.knownTo[m] = time.Now(); m.reaches(p.m) {
+		if p.knownTo[m] = time.Now(); m.carries(p.m) {
 			p.requests++
 		}
 	}
@@ -178,6 +178,7 @@ func (s *service) request(m *machine) {
 		}
 	}
 	for _, p := range pool {
+		m.checkPath(p, good)
 		if why := overdue(p, m); why != "" && !m.stale(p) {
 			s.w.broken(sim.Request, "%v routes to %v, which %s, although %v is healthy", m.name, p, why, good)
 		}
@@ -199,7 +200,7 @@ func (m *machine) stale(p *process) bool {
 
 // available reports whether a machine could send requests to a process, and could know that.
 func (s *service) available(p *process, m *machine) bool {
-	if !s.eligible(p) || !m.awake() || within(reconnection, m.apart[p.m]) {
+	if !s.eligible(p) || !m.awake() || within(reconnection, m.separated(p.m)) {
 		return false
 	}
 	// Other nodes follow an order to stop before the task's own does.

@@ -190,6 +190,8 @@ func (w *world) harmMachine(m *machine, step schedule.Step) {
 		w.lasts(step, func() {})
 	case step.Op == schedule.Unplug:
 		w.lasts(step, m.unplug())
+	case step.Op == schedule.CutData:
+		w.cutData(m, step)
 	case step.Op == schedule.Cut:
 		if peer := w.machineOf(schedule.Step{Node: step.Peer}); peer != nil {
 			w.lasts(step, w.net.Cut(m.addr, peer.addr))

@@ -34,6 +34,7 @@ type world struct {
 	Config
 	begun    time.Time
 	net      *memnet.Network
+	paths    paths
 	machines []*machine
 	faults   sync.WaitGroup // that have not ended
 	result   chan sim.Result
@@ -52,7 +53,7 @@ func Play(s schedule.Schedule, cfg Config) sim.Result {
 	if s.Seed%4 == 3 { // only some, because each jump of the clock costs CPU time
 		latency = 10 * time.Millisecond
 	}
-	w := &world{Config: cfg, begun: time.Now(), net: memnet.New(s.Seed, latency), result: make(chan sim.Result, 1)}
+	w := &world{Config: cfg, begun: time.Now(), net: memnet.New(s.Seed, latency), paths: newPaths(), result: make(chan sim.Result, 1)}
 	for i := range s.Managers + s.Workers {
 		w.machines = append(w.machines, newMachine(w, schedule.Node(i+1)))
 	}
@@ -83,6 +84,7 @@ func (w *world) check() {
 	for _, m := range w.machines {
 		m.observe()
 	}
+	w.observePaths()
 	for _, s := range w.services {
 		s.release()
 		for _, m := range w.machines {
