@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -25,7 +26,7 @@ const (
 	// rounds is the number of faults on each side of the comparison. They run at the same time, each with its own service.
 	rounds = 8
 	// comparisonRate is the number of requests that each of those services gets in a second.
-	comparisonRate = 30
+	comparisonRate = 20
 	// countingTime is how long probes are counted. It is a multiple of the intervals of satld and HAProxy.
 	countingTime = 10 * time.Second
 )
@@ -69,8 +70,10 @@ func compareWithHAProxy(t *testing.T, what string, fault func(process), target f
 		addClient(f, harness.WebClient{Route: f.Service, NS: s.ClientNS(), Addr: publishedAddr(f, webPort)})
 		harness.Eventually(t, time.Minute, "all tasks of "+f.Service+" serve", func() bool { return reachesAll(f, awaitTasks(f, harness.WebReplicas)) })
 	}
+	countProbes(t, all)
 
 	reports := underLoad(services, comparisonRate, func(isQuiet func() bool) {
+		time.Sleep(quiet) // in which no request may fail
 		var faults sync.WaitGroup
 		for i := range all {
 			faults.Go(func() { all[i].play(fault, (float64(i%rounds)+0.5)/rounds) })
@@ -88,26 +91,37 @@ func compareWithHAProxy(t *testing.T, what string, fault func(process), target f
 	}
 	var sides [2]side
 	for i, r := range all {
-		sides[i/rounds].add(r, reports[i][0])
+		report := reports[i][0]
+		sides[i/rounds].add(r, report)
+		t.Logf("%s: %s", services[i].Service, report)
+		if slices.ContainsFunc(report.Failures, func(f loadgen.Failure) bool { return f.At.Before(r.hit.Add(-*availabilityLimit)) }) {
+			t.Errorf("the comparison is void: requests to %s failed before its fault", services[i].Service)
+		}
 	}
 	fmt.Fprint(os.Stderr, comparisonTable(what, sides[0], sides[1], target))
 }
 
-// play counts the victim's probes, and begins a fault that share of their period after one of them.
-func (r *round) play(fault func(process), phase float64) {
-	probes := func() int {
+// countProbes sets the probe rates, as the victims count them.
+func countProbes(t *testing.T, all []round) {
+	probes := func(r round) int {
 		n, err := strconv.Atoi(r.victim.get("/hits?of=/health"))
-		if err != nil {
-			r.victim.site.T.Errorf("count probes: %v", err)
-		}
+		nettest.Must(t, err)
 		return n
 	}
-	before := probes()
-	time.Sleep(countingTime)
-	if r.probeRate = float64(probes()-before) / countingTime.Seconds(); r.probeRate <= 0 {
-		r.victim.site.T.Errorf("task %s is not probed", r.victim.ID)
-		return
+	before := make([]int, len(all))
+	for i, r := range all {
+		before[i] = probes(r)
 	}
+	time.Sleep(countingTime)
+	for i, r := range all {
+		if all[i].probeRate = float64(probes(r)-before[i]) / countingTime.Seconds(); all[i].probeRate == 0 {
+			t.Fatalf("task %s is not probed", r.victim.ID)
+		}
+	}
+}
+
+// play begins a fault after a probe, later by a share of the time between two probes.
+func (r *round) play(fault func(process), phase float64) {
 	r.victim.get("/next?of=/health")
 	time.Sleep(time.Duration(phase / r.probeRate * float64(time.Second)))
 	r.hit = time.Now()
