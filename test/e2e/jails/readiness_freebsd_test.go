@@ -54,6 +54,7 @@ func TestEjection(t *testing.T) {
 	m := &mission{daemon: newDaemon(t, asChild)}
 	spec := webSpec(missionPort)
 	spec.Labels, spec.TaskTemplate.ContainerSpec.Healthcheck.Retries = map[string]string{"satl.traffic.eject": "true"}, 1000
+	spec.TaskTemplate.ContainerSpec.Mounts = []mount.Mount{{Type: mount.TypeTmpfs, Target: "/tmp"}}
 	m.create(spec)
 	m.await("both tasks in the pool", func() bool { return len(m.pool()) == 2 })
 	broken := m.pool()[0]
