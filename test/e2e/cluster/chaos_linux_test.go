@@ -111,6 +111,13 @@ func playChaos(t *testing.T, s schedule.Schedule, count func(chaos.Counts)) {
 	}()
 	for _, service := range schedule.Services {
 		if slices.ContainsFunc(s.Steps, func(step schedule.Step) bool { return step.Service == service }) {
+			for i := range p.Nodes {
+				clients.Go(func() {
+					for loop.Sleep(ctx, time.Second) {
+						p.hold(ctx, service, i)
+					}
+				})
+			}
 			clients.Go(func() {
 				for i := 0; loop.Sleep(ctx, chaos.Tick/time.Duration(len(p.Nodes))); i++ {
 					clients.Go(func() { p.request(service, i%len(p.Nodes)) })

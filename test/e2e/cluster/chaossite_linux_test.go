@@ -3,7 +3,9 @@
 package cluster
 
 import (
+	"bufio"
 	"bytes"
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -149,6 +151,36 @@ func (c *chaosSite) request(service string, i int) {
 			err = errors.Unwrap(err)
 		}
 		return err
+	})
+}
+
+// hold sends a request, and keeps its connection until that ends or ctx is done.
+func (c *chaosSite) hold(ctx context.Context, service string, i int) {
+	limited, cancel := context.WithTimeout(ctx, time.Second)
+	defer cancel()
+	conn, err := harness.DialIn(limited, c.ClientNS(), "tcp", fmt.Sprintf("%s:%d", c.Addr(i), operator.Port(service)))
+	if err != nil {
+		return // request has the same failure
+	}
+	defer conn.Close()
+	answers := bufio.NewReader(conn)
+	c.rec.Hold(service, schedule.Node(i+1), func(path string) error {
+		_, err := fmt.Fprintf(conn, "GET %s HTTP/1.1\r\nHost: held\r\n\r\n", path)
+		if err = errors.Join(err, conn.SetDeadline(time.Now().Add(5*time.Second))); err != nil {
+			return err
+		}
+		response, err := http.ReadResponse(answers, nil)
+		if err != nil {
+			return err
+		}
+		if response.StatusCode != http.StatusOK {
+			err = errors.New(response.Status)
+		}
+		return errors.Join(err, response.Body.Close(), conn.SetDeadline(time.Time{}))
+	}, func() bool {
+		defer context.AfterFunc(ctx, func() { conn.Close() })()
+		_, _ = answers.ReadByte() // nothing arrives but the end
+		return ctx.Err() == nil
 	})
 }
 

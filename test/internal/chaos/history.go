@@ -27,6 +27,7 @@ func (s Span) overlaps(from, to Time) bool { return s.From <= to && from <= s.To
 type History struct {
 	Tasks    []*Task
 	Requests []*Request
+	Held     []*Held
 	Faults   []*Fault
 	Intents  []*Intent
 	Slack    time.Duration // added to each limit, because all nodes share one machine

@@ -71,6 +71,11 @@ func Judge(h *History) (counts Counts, broken []Violation) {
 			counts.Excused[e]++
 		}
 	}
+	for _, c := range h.Held {
+		if at, why := h.misheld(c); why != "" {
+			broken = append(broken, Violation{at, sim.Connection, fmt.Sprintf("the connection through %v to %v %s", c.Node, c.Task, why)})
+		}
+	}
 	for i, t := range h.Tasks {
 		earlier := filter(h.Tasks[:i], func(o *Task) bool {
 			return o.ServiceID == t.ServiceID && o.Slot == t.Slot && (t.Slot != 0 || o.Node == t.Node)

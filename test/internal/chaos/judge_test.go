@@ -70,6 +70,20 @@ func TestJudge(t *testing.T) {
 			}
 		}
 	}
+	held := func(op schedule.Op, until Time) func(*story) {
+		return func(s *story) {
+			b := s.task(3, 0)
+			s.reach(b, 60*sec, nil)
+			for at := range Time(120) {
+				s.reach(s.a, (at+5)*sec, nil)
+			}
+			if s.Held = []*Held{{Span{10 * sec, until}, 1, b}}; op == schedule.Busy {
+				s.fault(op, 0, b)
+			} else {
+				s.fault(op, 3, nil)
+			}
+		}
+	}
 	for _, c := range []struct {
 		name   string
 		tell   func(*story)
@@ -104,6 +118,11 @@ func TestJudge(t *testing.T) {
 		{"traffic before a pass", func(s *story) { s.reach(s.a, 0, nil) }, "", sim.Unproven},
 		{"standby", func(s *story) { s.want(0, schedule.Service{schedule.Canaries: 1, schedule.Standby: 1}); s.task(3, 0) }, "", sim.Unpromoted},
 		{"two writers", func(s *story) { s.want(0, schedule.Service{schedule.Volume: 1}); s.task(3, sec) }, "", sim.OneWriter},
+		{"a connection leaves a failing task", held(schedule.Busy, 75*sec), "", ""},
+		{"it stays", held(schedule.Busy, never), "", sim.Connection},
+		{"it is reset before the fault", held(schedule.Busy, 30*sec), "", sim.Connection},
+		{"it leaves a lost machine", held(schedule.PowerOff, 64*sec), "", ""},
+		{"it leaves that late", held(schedule.PowerOff, 66*sec), "", sim.Connection},
 		{"last attempt", crashes(2), "", ""},
 		{"one attempt more", crashes(3), "", sim.Budget},
 		{"unhealthy", func(s *story) { s.fault(schedule.Fail, 0, s.a); s.stop(s.a, 70*sec) }, "", ""},

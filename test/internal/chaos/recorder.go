@@ -57,7 +57,7 @@ func (r *Recorder) Break(rule sim.Rule, err error) {
 }
 
 // Request records the request that get sends.
-func (r *Recorder) Request(service string, n schedule.Node, get func(path string) error) {
+func (r *Recorder) Request(service string, n schedule.Node, get func(path string) error) *Request {
 	req, path := &Request{Service: service, Node: n}, ""
 	r.locked(func(h *History, now Time) {
 		req.Span, path = Span{now, never}, fmt.Sprintf(requestPath, len(h.Requests))
@@ -65,6 +65,7 @@ func (r *Recorder) Request(service string, n schedule.Node, get func(path string
 	})
 	err := get(path)
 	r.locked(func(_ *History, now Time) { req.To, req.Err = now, err })
+	return req
 }
 
 // Intend records the leader's objects, and the commands that may have taken effect since the last call.
