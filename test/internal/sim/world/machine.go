@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"satld/internal/loop"
 	"satld/network"
 	"satld/test/internal/schedule"
 )
@@ -33,6 +34,8 @@ type machine struct {
 	pools      map[uint16][]netip.AddrPort // of the packet filter, by published port
 	relays     map[netip.Addr][]netip.Addr // likewise, see relaysOf
 
+	saved map[*process]time.Time // when they were last in its pools before a boot, which its saved routes outlast
+
 	spec nodeSpec
 
 	// When each of these was last the case.
@@ -53,7 +56,7 @@ func newMachine(w *world, name schedule.Node) *machine {
 	return &machine{
 		w: w, name: name, addr: netip.AddrFrom4([4]byte{192, 0, 2, byte(name)}), dir: filepath.Join(w.Dir, name.String()),
 		processes: map[string]*process{}, images: map[string]bool{}, networks: map[string]network.Network{own.ID: own},
-		leases: map[string][]network.Attachment{}, lastLease: own.Gateway, together: map[*machine]time.Time{}, apart: map[*machine]time.Time{},
+		leases: map[string][]network.Attachment{}, lastLease: own.Gateway, saved: map[*process]time.Time{}, together: map[*machine]time.Time{}, apart: map[*machine]time.Time{},
 	}
 }
 
@@ -136,6 +139,7 @@ func (m *machine) losePower() {
 	}
 	for _, s := range m.w.services {
 		for _, p := range s.processes {
+			m.saved[p] = loop.Later(m.saved[p], p.knownTo[m])
 			delete(p.knownTo, m)
 		}
 	}

@@ -193,7 +193,7 @@ func (m *machine) stale(p *process) bool {
 	}
 	return within(reconnection, m.unled) && slices.ContainsFunc(m.w.services, func(s *service) bool {
 		return slices.ContainsFunc(s.processes, func(o *process) bool {
-			return o != p && o.knownTo[m].After(m.unledSince.Add(-propagation)) && slices.ContainsFunc(o.addrs, func(a netip.Addr) bool { return m.processAt(a) == p })
+			return o != p && loop.Later(o.knownTo[m], m.saved[o]).After(m.unledSince.Add(-propagation)) && slices.ContainsFunc(o.addrs, func(a netip.Addr) bool { return m.processAt(a) == p })
 		})
 	})
 }
