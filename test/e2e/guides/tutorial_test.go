@@ -157,7 +157,8 @@ func TestDatabaseTutorial(t *testing.T) {
 	shows(t, operations.Run("Check"), "Default Address Pool: 10.88.128.0/17", "Base: 10.88.0.0/17", "Leader", "shop_web", "shop_data")
 	operations.Run("Backup", "/root/", "", "/backup/", "")
 	losesNoRequest(s, "8000", func() { shows(t, operations.Run("Drain a node", "NODE", nodeID), "is drained") })
-	done(operations, "Restore", "Recover from a lost majority of managers", "Replace a manager", "Uninstall") // operations_test.go has the steps
+	// operations_test.go and reboot_linux_test.go have these steps.
+	done(operations, "Restore", "Recover from a lost majority of managers", "Replace a manager", "Uninstall", "Reboot", "One address for several nodes")
 
 	harness.Eventually(t, 5*time.Minute, "a scheduled snapshot is taken after a checkpoint", func() bool {
 		_, list := d.Call("GET", "/satl/v1/volumes/shop_data/snapshots", nil)
