@@ -25,7 +25,7 @@ type loss struct {
 func (l losses) update(changes map[string]change, now time.Time) (flows []redirect.Flow, addrs []netip.Addr) {
 	for id, c := range changes {
 		switch {
-		case c.now == nil || c.now.Stage == Ended: // it has not come back
+		case c.now == nil || c.now.Stage == Ended && !c.now.Lost: // it has not come back
 		case !c.now.Lost:
 			delete(l, id)
 		case c.old == nil || !c.old.Lost:

@@ -240,6 +240,7 @@ func (v *verdicts) update(own func() []traffic.Backend, settled func(*observed))
 		avoidSilence(backends, final, avoided, suspected, silent, own())
 	}
 	for i, t := range tasks {
+		backends[i].Lost = backends[i].Lost || v.lostAndDown(t, backends[i])
 		final[t.Backend.TaskID] = v.reason(t, final[t.Backend.TaskID])
 		if !sameJudgement(t.result, backends[i]) {
 			t.result, v.touchedIDs[t.Backend.ContainerID] = backends[i], true
@@ -258,6 +259,12 @@ func (v *verdicts) update(own func() []traffic.Backend, settled func(*observed))
 	v.untouch()
 	v.begun = true
 	return u
+}
+
+// lostAndDown reports whether a task has lost its traffic on a node that is down, and whose machine had stopped answering. The
+// Detector no longer watches such a node. If only its daemon is gone, open connections still work.
+func (v *verdicts) lostAndDown(t *observedTask, b traffic.Backend) bool {
+	return t.verdict == NodeDown && !b.LastResort && v.suspected(v.nodes[t.NodeID])
 }
 
 // sameJudgement compares two results for one observedTask, in the fields that Judge and divert set.

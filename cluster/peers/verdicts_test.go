@@ -129,6 +129,7 @@ func judgeAll(v *verdicts, directory Items, own []traffic.Backend) (map[string]t
 	}
 	avoidSilence(backends, verdicts, suspected, suspected, silent, own)
 	for _, b := range backends {
+		b.Lost = b.Lost || v.lostAndDown(v.tasks[b.TaskID], b)
 		table[b.ContainerID] = b
 	}
 	return table, verdicts

@@ -87,7 +87,8 @@ func (p *process) reset(through, by *machine) {
 	routed := func(o *process) bool {
 		return o != p && (slices.Contains(by.pool(s.name), o) || within(suspicion, o.knownTo[by]))
 	}
-	if !slices.ContainsFunc(s.processes, routed) && !s.removing && !s.removed {
+	wanted := by == p.m || p.ordered.IsZero() && p.signalled.IsZero() && p.recovers().IsZero() && !p.unready()
+	if wanted && !slices.ContainsFunc(s.processes, routed) && !s.removing && !s.removed {
 		s.w.broken(sim.Connection, "%v resets a connection to %v, which is the last task", by.name, p)
 	}
 	if by == p.m && p.answers() && within(recovery/2, p.alone) && p.withdrawn.Add(time.Second).Before(p.alone) && !s.spec.Has(schedule.FailOpen) {
