@@ -102,9 +102,11 @@ func (p *process) reset(through, by *machine) {
 // lose resets the connections through the machine to the tasks that its daemon has lost.
 func (d *daemon) lose(addrs []netip.Addr) {
 	d.m.w.locked(func() {
-		for _, a := range addrs {
-			if p := d.m.processAt(a); p != nil && !d.dead {
-				p.reset(d.m, d.m)
+		for _, s := range d.m.w.services {
+			for _, p := range s.processes { // a restarted task has several
+				if !d.dead && slices.ContainsFunc(p.addrs, func(a netip.Addr) bool { return slices.Contains(addrs, a) }) {
+					p.reset(d.m, d.m)
+				}
 			}
 		}
 	})
