@@ -31,7 +31,7 @@ var (
 
 const (
 	// availabilityRate is the number of requests that each client sends in a second.
-	availabilityRate = 15
+	availabilityRate = 10
 	// leadIn is the time in which clients open their connections before an event.
 	leadIn = time.Second
 	// quiet is how long no request must have failed before a measurement ends.

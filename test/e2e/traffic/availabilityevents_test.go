@@ -5,6 +5,7 @@ package traffic
 import (
 	"context"
 	"fmt"
+	"net/url"
 	"os"
 	"os/exec"
 	"slices"
@@ -167,10 +168,12 @@ func ensureUpdated(services []*harness.FrontedSite) {
 func scaleTo(n int) func([]*target) {
 	return each(func(t *target) { t.Nodes[0].Docker("service", "scale", "-d", t.Service+"="+strconv.Itoa(n)) }, func(t *target) {
 		awaitTasks(t.FrontedSite, n)
-		harness.Eventually(t.T, time.Minute, "the surplus containers have ended", func() bool {
+		awaitUnderLoad(t.FrontedSite, time.Minute, "the surplus containers have ended", func() bool {
 			running := 0
 			for _, d := range t.Nodes {
-				running += len(strings.Fields(d.Docker("ps", "-q", "--filter", "name=^/?"+t.Service+`\.`)))
+				var containers []struct{}
+				d.MustCall("GET", "/containers/json?filters="+url.QueryEscape(`{"label":["com.docker.swarm.service.name=`+t.Service+`"]}`), nil, &containers)
+				running += len(containers)
 			}
 			return running == n
 		})
@@ -196,7 +199,7 @@ func activateNode(targets []*target) {
 func loseNode(s *harness.Site, targets []*target) {
 	s.Cut(targets[0].victim.node, true)
 	for _, t := range targets {
-		harness.Eventually(s.T, 3*time.Minute, "the tasks of the lost node are replaced", func() bool {
+		awaitUnderLoad(t.FrontedSite, 3*time.Minute, "the tasks of the lost node are replaced", func() bool {
 			all, err := s.Nodes[0].TryTasks(t.Service) // the lost ones may still be shown as running
 			return err == nil && len(slices.DeleteFunc(all, func(x harness.Task) bool { return harness.NotRunning(x) || x.NodeID == t.victim.NodeID })) == harness.WebReplicas
 		})

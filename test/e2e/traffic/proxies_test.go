@@ -59,10 +59,22 @@ func createTasks(f *harness.FrontedSite, flags ...string) {
 	f.Nodes[0].Docker(slices.Concat(args, flags, []string{"app:1", "/app", "-delay", "1s", "-grpc"})...)
 }
 
+// awaitUnderLoad is harness.Eventually with fewer checks, which would take CPU time from the clients.
+func awaitUnderLoad(f *harness.FrontedSite, within time.Duration, what string, ok func() bool) {
+	f.T.Helper()
+	harness.Eventually(f.T, within, what, func() bool {
+		if ok() {
+			return true
+		}
+		time.Sleep(50 * time.Millisecond) // Eventually pauses four times as long
+		return false
+	})
+}
+
 // awaitTasks waits until the service has n running tasks and none that is starting or stopping.
 func awaitTasks(f *harness.FrontedSite, n int) (running []harness.Task) {
 	f.T.Helper()
-	harness.Eventually(f.T, 3*time.Minute, fmt.Sprintf("%s has %d tasks", f.Service, n), func() bool {
+	awaitUnderLoad(f, 3*time.Minute, fmt.Sprintf("%s has %d tasks", f.Service, n), func() bool {
 		all, err := f.Nodes[0].TryTasks(f.Service) // fails during an election
 		running = slices.DeleteFunc(slices.Clone(all), harness.NotRunning)
 		return err == nil && len(running) == n && !slices.ContainsFunc(all, func(t harness.Task) bool { return t.Status.State == "running" && harness.NotRunning(t) })
@@ -221,7 +233,7 @@ func reachesAll(f *harness.FrontedSite, tasks []harness.Task) bool {
 // awaitSuccessors waits until other tasks of the service run in place of the given ones.
 func awaitSuccessors(f *harness.FrontedSite, old ...harness.Task) (now []harness.Task) {
 	f.T.Helper()
-	harness.Eventually(f.T, 5*time.Minute, "the tasks of "+f.Service+" are replaced", func() bool {
+	awaitUnderLoad(f, 5*time.Minute, "the tasks of "+f.Service+" are replaced", func() bool {
 		all, err := f.Nodes[0].TryTasks(f.Service)
 		return err == nil && !slices.ContainsFunc(all, func(t harness.Task) bool {
 			return !harness.NotRunning(t) && slices.ContainsFunc(old, func(o harness.Task) bool { return o.ID == t.ID })
