@@ -4,8 +4,10 @@ package allocator
 
 import (
 	"cmp"
+	"encoding/binary"
 	"errors"
 	"fmt"
+	"hash/crc32"
 	"net/netip"
 	"slices"
 	"time"
@@ -130,6 +132,15 @@ func (a *addressPool) allocate(serviceID string) (netip.Prefix, bool) {
 	return netip.PrefixFrom(addr, a.subnet.Bits()), true
 }
 
+// scatter makes the next search begin at a place that depends on a task's ID. The ingress network has no claims, so a
+// search in order would soon reuse the address of a removed task, to which a node without its daemon still sends.
+func (a *addressPool) scatter(taskID string) {
+	addr := a.subnet.Masked().Addr().As4()
+	offset := crc32.ChecksumIEEE([]byte(taskID)) >> a.subnet.Bits()
+	binary.BigEndian.PutUint32(addr[:], binary.BigEndian.Uint32(addr[:])+max(offset, 1))
+	a.last = netip.AddrFrom4(addr)
+}
+
 // overlayPlan holds the networks and nodes to write. Afterwards every overlay network has its
 // subnet, and every node an address in each.
 type overlayPlan struct {
@@ -228,6 +239,9 @@ func takeAddresses(t *api.Task, pools map[string]*addressPool) (full string) {
 		}
 		if p, has := swarmspec.AttachmentAddr(at); has && pool.subnet.Contains(p.Addr()) {
 			continue
+		}
+		if at.Network.Spec.Ingress {
+			pool.scatter(t.ID)
 		}
 		addr, ok := pool.allocate(t.ServiceID)
 		if !ok {
