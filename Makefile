@@ -79,7 +79,7 @@ lint:
 
 # All kinds of tests that CONTRIBUTING.md describes. Those that lack root or a tool are skipped and listed.
 test:
-	@$(SETUP) --if-possible $$(grep -qsx ID=debian /etc/os-release && echo chromium:chromium haproxy:haproxy keepalived:keepalived)
+	@$(SETUP) --if-possible $$(grep -qsx ID=debian /etc/os-release && echo chromium:chromium)
 	@if $(FREEBSD); then scripts/freebsd-test; else scripts/test; fi
 
 # Without the end-to-end tests, and those that testutil.Slow skips: they start
