@@ -15,7 +15,6 @@ import (
 
 	"satld/test/e2e/internal/harness"
 	"satld/test/loadgen"
-	"satld/test/nettest"
 )
 
 var (
@@ -71,7 +70,7 @@ func TestAvailability(t *testing.T) {
 	t.Run("nodes", func(t *testing.T) {
 		for i, size := range sizes {
 			nodes, err := strconv.Atoi(size)
-			nettest.Must(t, err)
+			must(t, err)
 			events := slices.DeleteFunc(slices.Clone(availabilityMatrix), func(e event) bool { return !slices.Contains(names, e.name) || nodes < e.minNodes })
 			if len(events) > 0 {
 				t.Run(size, func(t *testing.T) {

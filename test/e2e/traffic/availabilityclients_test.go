@@ -19,7 +19,6 @@ import (
 	"google.golang.org/grpc/status"
 
 	"satld/test/e2e/internal/harness"
-	"satld/test/nettest"
 	"satld/test/testutil"
 )
 
@@ -41,7 +40,7 @@ func addRoutes(services []*harness.FrontedSite, routes []string) {
 		awaitTasks(f, harness.WebReplicas)
 		if slices.Contains(routes, "nginx-once") || slices.Contains(routes, "nginx-resolver") {
 			archive, err := harness.NginxImage()
-			nettest.Must(f.T, err)
+			must(f.T, err)
 			startNginx(f, archive)
 		}
 		for _, route := range routes {
@@ -98,8 +97,8 @@ func addGRPCClient(f *harness.FrontedSite, route string) {
 		return grpc.NewClient("passthrough:///"+publishedAddr(f, webPort), grpc.WithTransportCredentials(insecure.NewCredentials()), grpc.WithContextDialer(dial))
 	}
 	conn, err := connect()
-	nettest.Must(f.T, err)
-	f.T.Cleanup(func() { nettest.Must(f.T, conn.Close()) })
+	must(f.T, err)
+	f.T.Cleanup(func() { must(f.T, conn.Close()) })
 	c := harness.WebClient{Route: route, KeepAlive: true, Call: func(ctx context.Context) (string, error) {
 		answer, err := testapi.NewTestServiceClient(conn).UnaryCall(ctx, &testapi.SimpleRequest{})
 		if err != nil {
@@ -124,7 +123,7 @@ func startHAProxy(s *harness.Site, ns, config string) {
 	output := new(testutil.Buffer)
 	cmd := exec.Command("nsenter", "--net="+harness.NetnsDir+ns, "--", required(s, "haproxy", *haproxyProgram), "-db", "-f", file)
 	cmd.Stdout, cmd.Stderr = output, output
-	nettest.Must(s.T, harness.StartTied(cmd))
+	must(s.T, harness.StartTied(cmd))
 	s.T.Cleanup(func() {
 		if err := errors.Join(cmd.Process.Signal(syscall.SIGUSR1), cmd.Wait()); err != nil {
 			s.T.Errorf("stop HAProxy: %v", err)

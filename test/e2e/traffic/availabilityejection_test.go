@@ -16,7 +16,6 @@ import (
 
 	"satld/test/e2e/internal/harness"
 	"satld/test/loadgen"
-	"satld/test/nettest"
 )
 
 // haproxyDefaults has the mode and the timeouts of Debian's configuration.
@@ -105,7 +104,7 @@ func compareWithHAProxy(t *testing.T, what string, fault func(process), target f
 func countProbes(t *testing.T, all []round) {
 	probes := func(r round) int {
 		n, err := strconv.Atoi(r.victim.get("/hits?of=/health"))
-		nettest.Must(t, err)
+		must(t, err)
 		return n
 	}
 	before := make([]int, len(all))
@@ -184,11 +183,11 @@ func usageOf(d *harness.Daemon) (u usage) {
 			continue
 		}
 		stat, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
-		nettest.Must(d.T, err)
+		must(d.T, err)
 		_, rest, _ := strings.Cut(string(stat), ") ")
 		field := func(i int) int {
 			n, err := strconv.Atoi(strings.Fields(rest)[i])
-			nettest.Must(d.T, err)
+			must(d.T, err)
 			return n
 		}
 		u.cpu += time.Duration(field(utime)+field(stime)) * tick

@@ -16,7 +16,6 @@ import (
 
 	"satld/test/e2e/internal/harness"
 	"satld/test/loadgen"
-	"satld/test/nettest"
 )
 
 // event is something that happens to the services of a site while clients send requests.
@@ -292,7 +291,7 @@ func (p process) answer503()                { harness.Touch(p.site.T, p.tmp(), "
 func (p process) closeListener()            { p.signal(syscall.SIGUSR1) }
 func (p process) freeze()                   { p.signal(syscall.SIGSTOP) }
 func (p process) makeUnready()              { harness.Touch(p.site.T, p.tmp(), "unready") }
-func (p process) makeReady()                { nettest.Must(p.site.T, os.Remove(p.tmp()+"unready")) }
+func (p process) makeReady()                { must(p.site.T, os.Remove(p.tmp()+"unready")) }
 
 // get returns the answer to a request from the task's node. It may be called from any goroutine.
 func (p process) get(path string) (body string) {

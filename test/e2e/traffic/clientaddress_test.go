@@ -15,7 +15,6 @@ import (
 	"time"
 
 	"satld/test/e2e/internal/harness"
-	"satld/test/nettest"
 	"satld/test/testutil"
 )
 
@@ -66,7 +65,7 @@ func TestProxyProtocol(t *testing.T) {
 
 	task := d.Running("web")[0].ID
 	held, err := harness.DialIn(t.Context(), s.ClientNS(), "tcp", addr)
-	nettest.Must(t, err)
+	must(t, err)
 	defer held.Close()
 	answers := bufio.NewReader(held)
 	served := func(when string) {
@@ -74,9 +73,9 @@ func TestProxyProtocol(t *testing.T) {
 		if _, err := s.Fetch(addr); err != nil {
 			t.Errorf("%s: a new connection: %v", when, err)
 		}
-		nettest.Must(t, held.SetDeadline(time.Now().Add(testutil.Scaled(10*time.Second))))
+		must(t, held.SetDeadline(time.Now().Add(testutil.Scaled(10*time.Second))))
 		_, err := io.WriteString(held, "HEAD / HTTP/1.1\r\nHost: web\r\n\r\n")
-		nettest.Must(t, err)
+		must(t, err)
 		answer, err := http.ReadResponse(answers, &http.Request{Method: http.MethodHead})
 		if err != nil {
 			t.Fatalf("%s: the open connection: %v", when, err)
@@ -91,7 +90,7 @@ func TestProxyProtocol(t *testing.T) {
 	d.Term()
 	served("after SIGTERM")
 	d.Programs = filepath.Join(d.Dir, "programs")
-	nettest.Must(t, os.MkdirAll(d.Programs, 0o755))
+	must(t, os.MkdirAll(d.Programs, 0o755))
 	harness.Install(t, harness.Bin, d.Programs)
 	d.Start()
 	served("after the upgrade")

@@ -14,11 +14,11 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"testing"
 	"time"
 
 	"satld/test/e2e/internal/harness"
 	"satld/test/loadgen"
-	"satld/test/nettest"
 )
 
 // webPort is the published port of a FrontedSite's service.
@@ -143,15 +143,15 @@ func bindProgram(f *harness.FrontedSite, program, target string) []string {
 	f.T.Helper()
 	args := []string{bindFile(f, program, target)}
 	file, err := elf.Open(program)
-	nettest.Must(f.T, err)
+	must(f.T, err)
 	defer file.Close()
 	if section := file.Section(".interp"); section != nil {
 		data, err := section.Data()
-		nettest.Must(f.T, err)
+		must(f.T, err)
 		loader := strings.TrimRight(string(data), "\x00")
 		args = append(args, bindFile(f, loader, loader))
 		libraries, err := exec.Command(loader, "--list", program).Output()
-		nettest.Must(f.T, err)
+		must(f.T, err)
 		for _, found := range regexp.MustCompile(`\t([^/ ]+) => (/\S+)`).FindAllStringSubmatch(string(libraries), -1) {
 			args = append(args, bindFile(f, found[2], "/lib/"+found[1]))
 		}
@@ -189,7 +189,7 @@ func startNginx(f *harness.FrontedSite, archive string) {
 	f.T.Helper()
 	f.Nodes[0].Docker("load", "-q", "-i", archive)
 	text, err := os.ReadFile("testdata/proxies/nginx.conf")
-	nettest.Must(f.T, err)
+	must(f.T, err)
 	conf := filepath.Join(f.Nodes[0].Dir, f.Service+".conf")
 	harness.WriteFile(f.T, conf, strings.ReplaceAll(string(text), "web", f.Service))
 	startProxy(f, "nginx", nginxOncePort, nginxResolverPort, bindFile(f, conf, "/etc/nginx/nginx.conf"), "nginx:e2e")
@@ -253,4 +253,11 @@ func update(f *harness.FrontedSite) []harness.Task {
 func beginUpdate(f *harness.FrontedSite) {
 	f.T.Helper()
 	f.Nodes[0].Docker("service", "update", "-d", "-q", "--env-add", "VERSION="+harness.Stamp(time.Now()), f.Service)
+}
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
 }
