@@ -52,6 +52,9 @@ func (c *cutter) start(ctx context.Context, rules redirect.Rules, now time.Time)
 		return
 	}
 	flows := refresh(slices.Concat(c.pending, c.again), rules)
+	for i := range flows {
+		flows[i].Again = len(c.pending) == 0
+	}
 	ctx, cancel := context.WithCancel(ctx)
 	run := &runningCut{cancel: cancel, done: make(chan error, 1), rules: rules, pending: c.pending, again: c.again}
 	c.running, c.pending, c.again = run, nil, nil

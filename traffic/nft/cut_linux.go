@@ -18,8 +18,9 @@ import (
 
 // conntrack holds the socket of Cut.
 type conntrack struct {
-	mu     sync.Mutex
-	kernel kernel
+	mu        sync.Mutex
+	kernel    kernel
+	datagrams bool // see scopesOf
 }
 
 func (c *conntrack) close() {
@@ -63,7 +64,12 @@ func (c *conntrack) cut(ctx context.Context, flows []redirect.Flow, subnets []re
 		}
 	}
 	host := redirect.HostView{Local: func(a netip.Addr) bool { return a.IsLoopback() || local[a] }, Subnets: subnets}
+	datagrams := c.datagrams
+	if slices.ContainsFunc(flows, func(f redirect.Flow) bool { return f.Virtual != nil }) {
+		c.datagrams = false
+	}
 	selects := func(conn redirect.Connection, state uint8) bool {
+		c.datagrams = c.datagrams || conn.Proto == "udp" && conn.Dialled != conn.Answers
 		// A connection in TIME_WAIT is closed, and a new one from the same port meets the current rules. Deleting the
 		// entry could end that new connection: the kernel often gives it the memory of the old entry, and so its ID.
 		// A flow still learns from it which addresses are in use.
@@ -71,7 +77,7 @@ func (c *conntrack) cut(ctx context.Context, flows []redirect.Flow, subnets []re
 	}
 	var errs []error
 	for _, f := range families {
-		for _, in := range scopesOf(flows, f) {
+		for _, in := range scopesOf(flows, f, datagrams) {
 			more, err := c.deleteAll(ctx, f, in, selects)
 			notices, errs = append(notices, more...), append(errs, err)
 		}

@@ -338,8 +338,13 @@ func TestWithdrawalReadsNoOtherConnections(t *testing.T) {
 		t.Skip("SKIPPED: the kernel cannot select connections by their status")
 	}
 	flows := append(withdrawal(), redirect.Flow{Key: redirect.Key{Proto: "udp", Published: 18081}})
-	if some, all := count(scopesOf(flows, ipv4)), count(scopesOf(unrelatedFlows, ipv4)); some != 0 || all != 100 {
+	if some, all := count(scopesOf(flows, ipv4, true)), count(scopesOf(unrelatedFlows, ipv4, true)); some != 0 || all != 100 {
 		t.Errorf("a withdrawal reads %d of %d other connections", some, all)
+	}
+	again := withdrawal()
+	again[0].Again, again[1].Again = true, true
+	if with, without := scopesOf(again, ipv4, true), scopesOf(again, ipv4, false); len(with) != 1 || len(without) != 0 {
+		t.Errorf("its second cut walks %v with redirected UDP, and %v without", with, without)
 	}
 }
 

@@ -33,8 +33,9 @@ const (
 // maxScopes is the number of scopes above which one dump of everything is faster: the kernel walks its table for each.
 const maxScopes = 8
 
-// scopesOf returns parts of a family's table that have all the connections which the flows select.
-func scopesOf(flows []redirect.Flow, f family) (scopes []scope) {
+// scopesOf returns parts of a family's table that have all the connections which the flows select. datagrams
+// says whether the last cut has seen any redirected UDP. A repeated cut looks for nothing else: TCP gives up by itself.
+func scopesOf(flows []redirect.Flow, f family, datagrams bool) (scopes []scope) {
 	add := func(s scope) {
 		if !slices.Contains(scopes, s) {
 			scopes = append(scopes, s)
@@ -45,6 +46,10 @@ func scopesOf(flows []redirect.Flow, f family) (scopes []scope) {
 		switch v := flow.Virtual; {
 		case flow.All, flow.Lost.IsValid(), v != nil && !v.Partial, len(scopes) > maxScopes:
 			return []scope{{}}
+		case flow.Again && flow.Proto != "udp":
+			if v != nil && datagrams {
+				add(scope{proto: unix.IPPROTO_UDP, set: redirected})
+			}
 		case v != nil:
 			add(halfOpen)
 			add(scope{proto: unix.IPPROTO_UDP, set: redirected})

@@ -24,6 +24,8 @@ type Flow struct {
 	Virtual *VirtualFlow
 	// Lost selects all connections that lead to this address, of a task on a lost machine. The other fields are zero then.
 	Lost netip.Addr
+	// Again is set if the same connections were cut before. It then only matters for one that began during that change of the rules.
+	Again bool
 }
 
 // Connection is a connection that the packet filter tracks.
