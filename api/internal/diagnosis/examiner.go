@@ -73,6 +73,8 @@ func (x Examiner) Status(ctx context.Context, serviceIDs ...string) (satl.Status
 	for _, n := range s.Nodes {
 		if n.State == swarm.NodeStateDown {
 			s.Problems = append(s.Problems, fmt.Sprintf("node %s is down, for %v", n.Name, max(now.Sub(n.DownSince), 0).Round(time.Second)))
+		} else if swarmspec.ShutsDown(nodes[n.ID]) {
+			s.Problems = append(s.Problems, fmt.Sprintf("node %s is shutting down, and takes no tasks: if its machine stays up, restart satld there", n.Name))
 		} else if problem := x.filterProblem(nodes[n.ID]); problem != "" {
 			s.Problems = append(s.Problems, fmt.Sprintf("published ports and virtual IPs fail on node %s: %s", n.Name, fault.Line(problem)))
 		}

@@ -77,6 +77,9 @@ func TestRebootsBehindLoadBalancers(t *testing.T) {
 			t.Errorf("after its shutdown, node %d leads or runs containers: %q", i, left)
 		}
 		awaitPort(i, false)
+		if out, code := d.Satl("status"); code != 1 || !strings.Contains(out, "is shutting down") {
+			t.Errorf("satl status exits with %d, and does not name the shutdown:\n%s", code, out)
+		}
 		harness.Eventually(t, time.Minute, "another node has the shared address", func() bool {
 			own, err := exec.Command("ip", "-n", s.NodeNS(i), "addr").Output()
 			nettest.Must(t, err)
