@@ -84,8 +84,9 @@ func (r *run) watchForFailure(ctx context.Context) {
 			r.records.updateAsync(r.c, func(rec *Record) { rec.SetFailing(state.Failing) })
 			r.backends.update(r.ctx, r.c)
 		}
-		if r.backends.table.Ejected(rec.ID) != ejected {
-			ejected = !ejected
+		// An ejection that a verdict has followed lasts until the task serves.
+		if now := r.backends.table.Ejected(rec.ID) || ejected && r.c.record().Condition(false).Unhealthy(); now != ejected {
+			ejected = now
 			r.announceEjection(ejected, state.Failing)
 		}
 	}
@@ -96,7 +97,7 @@ func (r *run) announceEjection(ejected bool, why string) {
 	case ejected:
 		r.log.with(rec).Warn("task ejected from traffic", "reason", why)
 		r.events.publish(rec, dockerevents.Action("traffic_status: ejected"), "reason", why)
-	case !rec.Condition(false).Unhealthy() && !rec.Phase.Stops():
+	case !rec.Phase.Stops():
 		r.log.with(rec).Info("task no longer ejected")
 		r.events.publish(rec, dockerevents.Action("traffic_status: returned"))
 	}

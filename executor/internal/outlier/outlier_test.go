@@ -92,7 +92,7 @@ func TestPorts(t *testing.T) {
 		{"published, but never used", []uint16{80, 443}, []uint16{80}, []uint16{80}, 0, 0},
 		{"none published", nil, []uint16{80, 90}, []uint16{90}, 80, 0},
 		{"temporary", nil, []uint16{80, 40000}, []uint16{80}, 0, 0},
-		{"the only one, with a high number", nil, []uint16{50051}, nil, 50051, 0},
+		{"the only one, with a high number", nil, []uint16{50051}, nil, 50051, 50051},
 	} {
 		p, earlier, later := Ports{Published: c.published}, start.Add(-time.Second), start.Add(time.Second)
 		p.Missing(c.before, earlier, start)

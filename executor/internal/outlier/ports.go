@@ -21,7 +21,7 @@ type Ports struct {
 }
 
 // Missing returns an expected port that is not among those that the task listens on, or 0. passed is
-// when its last probe began, if that has passed. It then needs no unpublished port that was closed before.
+// when its last probe began, if that has passed. It then needs no unpublished port that was closed before, except its last.
 func (p *Ports) Missing(listening []uint16, passed, now time.Time) uint16 {
 	for _, port := range listening {
 		lasting := port < firstTemporary || len(listening) == 1 && len(p.Expected) == 0
@@ -31,7 +31,9 @@ func (p *Ports) Missing(listening []uint16, passed, now time.Time) uint16 {
 	}
 	gone := func(port uint16) bool { return !slices.Contains(listening, port) }
 	if len(p.Published) == 0 && !p.closed.IsZero() && passed.After(p.closed) {
-		p.Expected = slices.DeleteFunc(p.Expected, gone)
+		if rest := slices.DeleteFunc(slices.Clone(p.Expected), gone); len(rest) > 0 {
+			p.Expected = rest
+		}
 	}
 	i := slices.IndexFunc(p.Expected, gone)
 	if i < 0 {
