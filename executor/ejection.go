@@ -17,6 +17,9 @@ import (
 	"satld/internal/sockets"
 )
 
+// checkBatch is the time between the moments at which regular checks begin: waking up costs more than a check.
+const checkBatch = outlier.Every / 2
+
 // mayEject reports whether a task is checked for ejection.
 func mayEject(r Record) bool { return r.Eject && r.Phase.Passed() && !r.Phase.Stops() }
 
@@ -71,7 +74,6 @@ func (r *run) watchForFailure(ctx context.Context) {
 		defer l.sockets.Close()
 	}
 	wait := rand.N(outlier.Every) //nolint:gosec // only spreads load
-	// The checks of all tasks begin at multiples of outlier.Confirm, because waking up costs more than a check.
 	for due := time.Now().Add(wait); loop.Sleep(ctx, time.Until(due)); {
 		begun := time.Now()
 		check, valid := l.check(ctx)
@@ -79,7 +81,9 @@ func (r *run) watchForFailure(ctx context.Context) {
 		if wait = outlier.Every; valid {
 			state, wait = state.Step(check, time.Now())
 		}
-		due = begun.Add(wait - begun.Sub(begun.Truncate(outlier.Confirm)))
+		if due = begun.Add(wait); wait >= outlier.Every {
+			due = due.Add(-due.Sub(due.Truncate(checkBatch))) // Truncate alone would drop the monotonic clock
+		}
 		if state.Failing != before {
 			r.records.updateAsync(r.c, func(rec *Record) { rec.SetFailing(state.Failing) })
 			r.backends.update(r.ctx, r.c)
