@@ -41,7 +41,8 @@ type Conn struct {
 	// Asked is the time since the other end sent data, or negative if the system does not tell.
 	Asked time.Duration
 
-	cookie [2]uint32 // tells it from other sockets with its addresses, on Linux
+	// cookie tells it from other sockets with its addresses.
+	cookie [2]uint32 //nolint:unused // only Linux has one
 }
 
 // Sending reports whether the stack has data that it has not delivered yet.
