@@ -11,6 +11,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"satld/traffic/redirect"
 )
 
 // Cases pool-1, pool-2 and pool-9.
@@ -38,6 +40,13 @@ func TestCutsAfterTheWrite(t *testing.T) {
 		}
 		if len(f.cuts) != 4 { // two ports in two address families
 			t.Errorf("%+v", f.cuts)
+		}
+		// Connections that are aborted during the drain must not outlast the stop signal.
+		f.with(func() { f.cuts = nil })
+		tab.SetStage("container000002", HandedOver)
+		synctest.Wait()
+		if !slices.ContainsFunc(f.cuts, func(c redirect.Flow) bool { return c.Proto == "tcp" && !c.All && !c.Again }) {
+			t.Errorf("before the signal: %+v", f.cuts)
 		}
 		// When its process ends, all its connections are cut, and a failure of that is
 		// retried.

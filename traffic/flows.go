@@ -27,8 +27,9 @@ func staleFlows(old *redirect.Rules, now redirect.Rules) []redirect.Flow {
 		endpoints, existed := before[p.Key()]
 		changed[p.Key()] = !existed || !slices.Equal(endpoints, p.Endpoints)
 		if old != nil && p.Proto != "udp" {
-			// Only an endpoint that leaves can have connections to cut, and each Cut walks all that the host has.
-			changed[p.Key()] = len(missing(endpoints, p.Endpoints)) > 0
+			// Each Cut walks all connections of the host. Only an endpoint that leaves can have some to
+			// cut, and an empty pool, which has aborted those of the host's own clients.
+			changed[p.Key()] = len(missing(endpoints, p.Endpoints)) > 0 || existed && len(endpoints) == 0 && len(p.Endpoints) > 0
 		}
 	}
 	var flows []redirect.Flow
@@ -55,6 +56,22 @@ func missing(list, other []netip.AddrPort) (out []netip.AddrPort) {
 		}
 	}
 	return out
+}
+
+// handedOverFlows selects the connections through the ports of backends that are about to get their stop signal. Those
+// that were aborted during the drain would lead new connections to a closed port.
+func handedOverFlows(changes map[string]change) (flows []redirect.Flow) {
+	for _, c := range changes {
+		if c.old == nil || c.now == nil || c.old.Stage == HandedOver || c.now.Stage != HandedOver || !c.now.Process {
+			continue
+		}
+		for k := range c.now.published() {
+			if k.Proto == "tcp" {
+				flows = append(flows, redirect.Flow{Key: k})
+			}
+		}
+	}
+	return flows
 }
 
 // endedFlows selects all connections to a backend whose process has ended.

@@ -156,6 +156,7 @@ func (r *reconciler) reconcile(ctx context.Context, now time.Time) {
 	for _, b := range in.ended {
 		r.cuts.pending = append(r.cuts.pending, endedFlows(b)...)
 	}
+	r.cuts.pending = append(r.cuts.pending, handedOverFlows(in.changes)...)
 	if flows, addrs := r.losses.update(in.changes, now); len(addrs) > 0 {
 		t.log.Warn("resetting connections to tasks on a lost machine", "addrs", len(addrs))
 		if r.cuts.pending = append(r.cuts.pending, flows...); t.cfg.Lost != nil {

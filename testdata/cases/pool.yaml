@@ -10,11 +10,14 @@
       - {proto: udp, ended: a, to: a, cut: true}
 - id: pool-2
   fault: Deleting tracking entries breaks downloads from a task that is being drained.
-  expect: Established TCP connections live until the task's process ends; half-open ones are cut at once.
+  expect: Established TCP connections live until the task's process ends; half-open and aborted ones are cut at once.
   tables:
     cut:
       - {proto: tcp, pool: [b], to: a, cut: false}
       - {proto: tcp, pool: [b], to: a, half-open: true, cut: true}
+      - {proto: tcp, pool: [b], to: a, aborted: true, cut: true}
+      - {proto: tcp, pool: [b], to: host, aborted: true, cut: true}
+      - {proto: tcp, pool: [b], to: b, aborted: true, cut: false}
       - {proto: tcp, ended: a, to: a, cut: true}
 - id: pool-3
   fault: Changes applied one by one drift away from what should be there.

@@ -21,7 +21,12 @@ const (
 	synSent     = 1 // TCP_CONNTRACK_SYN_SENT
 	established = 3 // TCP_CONNTRACK_ESTABLISHED
 	timeWait    = 7 // TCP_CONNTRACK_TIME_WAIT
+	closed      = 8 // TCP_CONNTRACK_CLOSE, after a reset
 )
+
+// sentFIN is IP_CT_TCP_FLAG_CLOSE_INIT. It lets a SYN from the same port begin a new connection, which meets the
+// current rules. Without it, the SYN goes where the reset connection went, for up to 10 s.
+const sentFIN = 4
 
 var protocols = map[uint8]string{unix.IPPROTO_TCP: "tcp", unix.IPPROTO_UDP: "udp", unix.IPPROTO_SCTP: "sctp"}
 
@@ -49,7 +54,7 @@ func (k *kernel) eachEntry(f family, in scope, visit func(entry attributeList, c
 // deleteEntries deletes those entries of eachEntry that are selected. It returns the segments that make the clients
 // of established connections notice.
 func (k *kernel) deleteEntries(f family, in scope, selects func(c redirect.Connection, state uint8) bool) (notices []sockets.Segment, _ error) {
-	var selected [][]byte
+	var selected []attributeList
 	dumpErr := k.eachEntry(f, in, func(entry attributeList, c redirect.Connection, state uint8) {
 		if !selects(c, state) {
 			return
@@ -64,7 +69,14 @@ func (k *kernel) deleteEntries(f family, in scope, selects func(c redirect.Conne
 	var failure error
 	for _, entry := range selected {
 		req := k.conntrackRequest(f, nl.IPCTNL_MSG_CT_DELETE, unix.NLM_F_ACK)
-		req.AddRawData(entry) // its ID tells it from a later connection between the same ports
+		// A later connection from the same port often gets the entry's memory, and so its ID. But it leads
+		// to another endpoint, so the reply's direction tells them apart.
+		req.AddData(nl.NewRtAttr(unix.NLA_F_NESTED|nl.CTA_TUPLE_REPLY, entry.get(nl.CTA_TUPLE_REPLY)))
+		for _, kind := range []uint16{nl.CTA_ZONE, nl.CTA_ID} {
+			if value := entry.get(kind); value != nil {
+				req.AddData(nl.NewRtAttr(int(kind), value))
+			}
+		}
 		if _, err := req.Execute(unix.NETLINK_NETFILTER, 0); err != nil && !errors.Is(err, unix.ENOENT) {
 			failure = err
 		}
@@ -97,6 +109,14 @@ func (a attributeList) get(kind uint16) attributeList {
 	return nil
 }
 
+// first returns the first byte of a value, or 0.
+func (a attributeList) first() uint8 {
+	if len(a) == 0 {
+		return 0
+	}
+	return a[0]
+}
+
 // connection decodes a conntrack entry. state is that of TCP, or 0. ok is false for other protocols than ours.
 func (a attributeList) connection(f family) (c redirect.Connection, state uint8, ok bool) {
 	source, destination := uint16(nl.CTA_IP_V4_SRC), uint16(nl.CTA_IP_V4_DST)
@@ -104,15 +124,13 @@ func (a attributeList) connection(f family) (c redirect.Connection, state uint8,
 		source, destination = nl.CTA_IP_V6_SRC, nl.CTA_IP_V6_DST
 	}
 	original := a.get(nl.CTA_TUPLE_ORIG)
-	if number := original.get(nl.CTA_TUPLE_PROTO).get(nl.CTA_PROTO_NUM); len(number) == 1 {
-		c.Proto = protocols[number[0]]
-	}
+	c.Proto = protocols[original.get(nl.CTA_TUPLE_PROTO).get(nl.CTA_PROTO_NUM).first()]
 	c.Dialled = original.end(destination, nl.CTA_PROTO_DST_PORT)
 	c.Answers = a.get(nl.CTA_TUPLE_REPLY).end(source, nl.CTA_PROTO_SRC_PORT)
-	if value := a.get(nl.CTA_PROTOINFO).get(nl.CTA_PROTOINFO_TCP).get(nl.CTA_PROTOINFO_TCP_STATE); len(value) == 1 {
-		state = value[0]
-	}
-	c.HalfOpen = state == synSent
+	tcp := a.get(nl.CTA_PROTOINFO).get(nl.CTA_PROTOINFO_TCP)
+	state = tcp.get(nl.CTA_PROTOINFO_TCP_STATE).first()
+	flags := tcp.get(nl.CTA_PROTOINFO_TCP_FLAGS_ORIGINAL).first() | tcp.get(nl.CTA_PROTOINFO_TCP_FLAGS_REPLY).first()
+	c.HalfOpen, c.Aborted = state == synSent, state == closed && flags&sentFIN == 0
 	return c, state, c.Proto != "" && c.Dialled.IsValid() && c.Answers.IsValid()
 }
 

@@ -70,9 +70,7 @@ func (c *conntrack) cut(ctx context.Context, flows []redirect.Flow, subnets []re
 	}
 	selects := func(conn redirect.Connection, state uint8) bool {
 		c.datagrams = c.datagrams || conn.Proto == "udp" && conn.Dialled != conn.Answers
-		// A connection in TIME_WAIT is closed, and a new one from the same port meets the current rules. Deleting the
-		// entry could end that new connection: the kernel often gives it the memory of the old entry, and so its ID.
-		// A flow still learns from it which addresses are in use.
+		// An entry in TIME_WAIT captures no new connection. A flow still learns from it which addresses are in use.
 		return slices.ContainsFunc(flows, func(flow redirect.Flow) bool { return flow.Selects(conn, host) }) && state != timeWait
 	}
 	var errs []error

@@ -8,6 +8,7 @@ import (
 	"io"
 	"net"
 	"net/netip"
+	"slices"
 	"strings"
 	"sync"
 	"syscall"
@@ -248,6 +249,68 @@ func TestHalfOpen(t *testing.T) {
 	}
 }
 
+// The kernel sends a SYN where the last connection from its port went, if the server has reset that.
+func TestAbortedConnectionCapturesNothing(t *testing.T) {
+	l := newLab(t)
+	l.a.Handle(t, "0.0.0.0:81", func(c net.Conn) { _ = c.(*net.TCPConn).SetLinger(0) })
+	l.b.Serve(t, "0.0.0.0:81", "b")
+	vip := netip.MustParseAddr("10.88.0.100")
+	serve := func(task netip.Addr) redirect.Rules {
+		rules := l.rules(redirect.Pool{Port: redirect.Port{Proto: "tcp", Published: 18081}, Endpoints: []netip.AddrPort{netip.AddrPortFrom(task, 81)}})
+		rules.Virtual.Taken = []netip.Addr{vip}
+		if task != l.addrA {
+			rules.Virtual.Shared = []netip.Addr{l.addrA}
+		}
+		rules.Virtual.Pools = []redirect.VirtualPool{{
+			Service: "web", Bridge: l.subnet.Bridge, Prefix: l.subnet.Prefix, Addrs: append(slices.Clone(rules.Virtual.Shared), vip), Endpoints: []netip.Addr{task},
+		}}
+		nettest.Must(t, l.r.Apply(t.Context(), rules))
+		return rules
+	}
+	addrs := []string{"192.0.2.1:18081", "10.88.0.100:81", "10.88.0.2:81"}
+	ask := func(i int) (string, error) {
+		dialer := net.Dialer{LocalAddr: &net.TCPAddr{Port: 19000 + i}, Timeout: patience}
+		c, err := dialer.Dial("tcp4", addrs[i])
+		if err != nil {
+			return "", err
+		}
+		defer c.Close()
+		nettest.Must(t, c.(*net.TCPConn).SetLinger(0)) // frees the port at once
+		return nettest.Exchange(c)
+	}
+	serve(l.addrA)
+	for i, addr := range addrs {
+		if _, err := ask(i); !errors.Is(err, syscall.ECONNRESET) {
+			t.Fatalf("%s: %v, want a reset", addr, err)
+		}
+	}
+	rules := serve(l.addrB)
+	virtual := redirect.NewVirtualFlow(rules.Virtual)
+	virtual.Partial = true
+	nettest.Must(t, l.r.Cut(t.Context(), []redirect.Flow{{Virtual: virtual}, {Key: redirect.Key{Proto: "tcp", Published: 18081}, Keep: rules.Pools[0].Endpoints}}))
+	for i, addr := range addrs {
+		if got, err := ask(i); got != "b" {
+			t.Errorf("%s, from the same port: %q, %v", addr, got, err)
+		}
+	}
+}
+
+// Unlike those of other clients, a connection that the host refuses to itself leaves an entry.
+func TestRefusalCapturesNothing(t *testing.T) {
+	l := newLab(t)
+	dialer := net.Dialer{LocalAddr: &net.TCPAddr{Port: 19010}, Timeout: patience}
+	l.apply(t, l.pool("tcp"))
+	if _, err := dialer.Dial("tcp4", "192.0.2.1:18081"); !errors.Is(err, syscall.ECONNREFUSED) {
+		t.Fatalf("an empty pool: %v", err)
+	}
+	p := l.pool("tcp", l.addrA)
+	l.apply(t, p)
+	nettest.Must(t, l.r.Cut(t.Context(), []redirect.Flow{{Key: redirect.Key{Proto: "tcp", Published: 18081}, Keep: p.Endpoints}}))
+	c, err := dialer.Dial("tcp4", "192.0.2.1:18081")
+	nettest.Must(t, err)
+	nettest.Must(t, errors.Join(c.(*net.TCPConn).SetLinger(0), c.Close()))
+}
+
 // A client may reuse a port for a connection to another endpoint, while the old connections
 // from that port are cut. The new connection must survive.
 func TestCutSparesReusedPorts(t *testing.T) {
@@ -256,6 +319,10 @@ func TestCutSparesReusedPorts(t *testing.T) {
 		time.Sleep(200 * time.Millisecond) // longer than the cut takes
 		_, _ = c.Write([]byte("b"))
 	})
+	l.a.Handle(t, "0.0.0.0:81", func(c net.Conn) {
+		_, _ = c.Write([]byte("a"))
+		_, _ = io.Copy(io.Discard, c)
+	})
 	ask := func(port int) (string, error) {
 		dialer := net.Dialer{LocalAddr: &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1), Port: port}, Timeout: patience}
 		c, err := dialer.Dial("tcp4", "127.0.0.1:18081")
@@ -263,12 +330,13 @@ func TestCutSparesReusedPorts(t *testing.T) {
 			return "", err
 		}
 		defer c.Close()
-		nettest.Must(t, c.SetDeadline(time.Now().Add(patience)))
-		text, err := io.ReadAll(c) // the endpoint closes first
+		nettest.Must(t, errors.Join(c.SetDeadline(time.Now().Add(patience)), c.(*net.TCPConn).SetLinger(0))) // aborted connections are cut
+		text := make([]byte, 1)
+		_, err = c.Read(text)
 		return string(text), err
 	}
 	const first, ports = 20000, 2000
-	a, b := netip.AddrPortFrom(l.addrA, 80), netip.AddrPortFrom(l.addrB, 81)
+	a, b := netip.AddrPortFrom(l.addrA, 81), netip.AddrPortFrom(l.addrB, 81)
 	pool := redirect.Pool{Port: redirect.Port{Proto: "tcp", Published: 18081}, Endpoints: []netip.AddrPort{a}}
 	l.apply(t, pool)
 	for port := first; port < first+ports; port++ {

@@ -15,15 +15,14 @@ import (
 // scope is a part of the conntrack table that the kernel selects, which is much faster than reading all of it. The zero
 // value is the whole table. Kernels before 5.15 ignore some of the fields, and send more.
 type scope struct {
-	proto      uint8
-	port       uint16     // that the client has dialled
-	addr       netip.Addr // likewise. Only IPv4, because some kernels compare IPv6 addresses wrongly
-	set, unset uint32     // bits of the status
+	proto uint8
+	port  uint16     // that the client has dialled
+	addr  netip.Addr // likewise. Only IPv4, because some kernels compare IPv6 addresses wrongly
+	set   uint32     // bits of the status
 }
 
 // From linux/netfilter/nf_conntrack_common.h and nfnetlink_conntrack.h, and net/netfilter/nf_internals.h.
 const (
-	seenReply  = 1 << 1 // IPS_SEEN_REPLY
 	redirected = 1 << 5 // IPS_DST_NAT
 
 	attrFilter, attrStatusMask, attrFilterOriginal = 25, 26, 1
@@ -41,7 +40,6 @@ func scopesOf(flows []redirect.Flow, f family, datagrams bool) (scopes []scope) 
 			scopes = append(scopes, s)
 		}
 	}
-	halfOpen := scope{proto: unix.IPPROTO_TCP, set: redirected, unset: seenReply}
 	for _, flow := range flows {
 		switch v := flow.Virtual; {
 		case flow.All, flow.Lost.IsValid(), v != nil && !v.Partial, len(scopes) > maxScopes:
@@ -51,20 +49,18 @@ func scopesOf(flows []redirect.Flow, f family, datagrams bool) (scopes []scope) 
 				add(scope{proto: unix.IPPROTO_UDP, set: redirected})
 			}
 		case v != nil:
-			add(halfOpen)
+			add(scope{proto: unix.IPPROTO_TCP, set: redirected}) // the kernel cannot select half-open and aborted ones
 			add(scope{proto: unix.IPPROTO_UDP, set: redirected})
 			for _, a := range v.Shared() {
 				if a.Is4() && f == ipv4 {
-					add(scope{proto: unix.IPPROTO_UDP, addr: a})
+					add(scope{addr: a})
 				} else if a.Is6() && f == ipv6 {
-					add(scope{proto: unix.IPPROTO_UDP})
+					return []scope{{}}
 				}
 			}
 		case flow.IPv6() != (f == ipv6):
-		case flow.Proto == "udp":
-			add(scope{proto: unix.IPPROTO_UDP, port: flow.Published})
 		default:
-			add(halfOpen)
+			add(scope{proto: protocolNumbers[flow.Proto], port: flow.Published})
 		}
 	}
 	if len(scopes) > maxScopes {
@@ -75,15 +71,18 @@ func scopesOf(flows []redirect.Flow, f family, datagrams bool) (scopes []scope) 
 
 // restrict makes a dump send only the scope.
 func (s scope) restrict(dump *nl.NetlinkRequest) *nl.NetlinkRequest {
-	if s.proto == 0 {
+	if s == (scope{}) {
 		return dump
 	}
-	tuple, by := nl.NewRtAttr(unix.NLA_F_NESTED|nl.CTA_TUPLE_ORIG, nil), uint32(byProtocol)
-	proto := tuple.AddRtAttr(unix.NLA_F_NESTED|nl.CTA_TUPLE_PROTO, nil)
-	proto.AddRtAttr(nl.CTA_PROTO_NUM, []byte{s.proto})
-	if s.port != 0 {
-		proto.AddRtAttr(nl.CTA_PROTO_DST_PORT, nl.BEUint16Attr(s.port))
-		by |= byDestinationPort
+	tuple, by := nl.NewRtAttr(unix.NLA_F_NESTED|nl.CTA_TUPLE_ORIG, nil), uint32(0)
+	if s.proto != 0 {
+		proto := tuple.AddRtAttr(unix.NLA_F_NESTED|nl.CTA_TUPLE_PROTO, nil)
+		proto.AddRtAttr(nl.CTA_PROTO_NUM, []byte{s.proto})
+		by |= byProtocol
+		if s.port != 0 {
+			proto.AddRtAttr(nl.CTA_PROTO_DST_PORT, nl.BEUint16Attr(s.port))
+			by |= byDestinationPort
+		}
 	}
 	if s.addr.IsValid() {
 		tuple.AddRtAttr(unix.NLA_F_NESTED|nl.CTA_TUPLE_IP, nil).AddRtAttr(nl.CTA_IP_V4_DST, s.addr.AsSlice())
@@ -93,9 +92,9 @@ func (s scope) restrict(dump *nl.NetlinkRequest) *nl.NetlinkRequest {
 	filter.AddRtAttr(attrFilterOriginal, nl.Uint32Attr(by))
 	dump.AddData(tuple)
 	dump.AddData(filter)
-	if mask := s.set | s.unset; mask != 0 {
+	if s.set != 0 {
 		dump.AddData(nl.NewRtAttr(nl.CTA_STATUS, nl.BEUint32Attr(s.set)))
-		dump.AddData(nl.NewRtAttr(attrStatusMask, nl.BEUint32Attr(mask)))
+		dump.AddData(nl.NewRtAttr(attrStatusMask, nl.BEUint32Attr(s.set)))
 	}
 	return dump
 }

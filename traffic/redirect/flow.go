@@ -35,6 +35,7 @@ type Connection struct {
 	Answers  netip.AddrPort // the other end: an endpoint, or Dialled itself if nothing redirected it
 	HalfOpen bool           // TCP: no answer yet
 	Closed   bool           // TCP: the client has closed it, and its state would capture the next one from that port
+	Aborted  bool           // TCP: a reset has ended it, and its state would capture the next one from that port
 }
 
 // HostView is what Selects needs to know about the host, to tell connections through
@@ -70,7 +71,7 @@ func (f Flow) Selects(c Connection, h HostView) bool {
 	if f.AnyHost() && !h.Local(c.Dialled.Addr()) || !f.AnyHost() && c.Dialled.Addr() != f.HostIP {
 		return false
 	}
-	if !f.All && f.Proto != "udp" && !c.HalfOpen {
+	if !f.All && f.Proto != "udp" && !c.HalfOpen && !c.Aborted {
 		return false
 	}
 	switch {
@@ -78,8 +79,8 @@ func (f Flow) Selects(c Connection, h HostView) bool {
 		return c.Answers == f.Endpoint
 	case slices.Contains(f.Keep, c.Answers):
 		return false
-	case c.Answers == c.Dialled: // not redirected: only UDP state outlives a new rule
-		return f.Proto == "udp"
+	case c.Answers == c.Dialled: // not redirected: only these states outlive a new rule
+		return f.Proto == "udp" || c.Aborted
 	}
 	return h.InSubnets(c.Answers.Addr())
 }

@@ -27,6 +27,7 @@ type cutRow struct {
 	// made before the port was published, and not redirected.
 	To       string `yaml:"to"`
 	HalfOpen bool   `yaml:"half-open"` // the endpoint has not answered yet
+	Aborted  bool   `yaml:"aborted"`   // a reset has ended it
 	Port     uint16 `yaml:"port"`      // the connection's, if it is not 53
 	Cut      bool   `yaml:"cut"`
 }
@@ -41,7 +42,7 @@ func TestCut(t *testing.T) {
 		for _, name := range row.Pool {
 			flow.Keep = append(flow.Keep, ends[name])
 		}
-		conn := Connection{Proto: row.Proto, Dialled: host, Answers: ends[row.To], HalfOpen: row.HalfOpen}
+		conn := Connection{Proto: row.Proto, Dialled: host, Answers: ends[row.To], HalfOpen: row.HalfOpen, Aborted: row.Aborted}
 		if row.Port != 0 {
 			conn.Dialled = netip.AddrPortFrom(host.Addr(), row.Port)
 			conn.Answers = conn.Dialled

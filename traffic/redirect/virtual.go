@@ -119,7 +119,7 @@ func has(sorted []netip.Addr, a netip.Addr) bool {
 // say. As it sees all connections, it also learns which addresses are in use.
 type VirtualFlow struct {
 	// Partial means that no address was taken since the last flow, and that Used may be incomplete. Then
-	// only UDP and half-open connections need a look.
+	// only UDP, half-open and aborted connections need a look.
 	Partial bool
 
 	rules     Virtual
@@ -149,14 +149,14 @@ func (f *VirtualFlow) selects(c Connection) bool {
 	case !taken && !has(f.rules.Shared, dialled):
 		return false
 	case dialled == answers: // made to the container that had the address
-		return taken || c.Proto == "udp" || c.Closed
+		return taken || c.Proto == "udp" || c.Closed || c.Aborted
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if i, known := slices.BinarySearchFunc(f.used, dialled, netip.Addr.Compare); !known {
 		f.used = slices.Insert(f.used, i, dialled)
 	}
-	return !has(f.endpoints[dialled], answers) && (c.Proto == "udp" || c.HalfOpen || has(f.rules.Taken, answers))
+	return !has(f.endpoints[dialled], answers) && (c.Proto == "udp" || c.HalfOpen || c.Aborted || has(f.rules.Taken, answers))
 }
 
 // Shared returns Virtual.Shared of its rules.
