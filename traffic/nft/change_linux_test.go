@@ -132,7 +132,7 @@ func TestChangesAddUp(t *testing.T) {
 	}
 }
 
-// A difference is not written into a table that may not be what it was made for.
+// The whole table is written if it is not what a difference was made for, but not for the rules of other programs.
 func TestWholeTableFollowsDoubt(t *testing.T) {
 	l := newLab(t)
 	calls := countCalls(l.r)
@@ -146,8 +146,16 @@ func TestWholeTableFollowsDoubt(t *testing.T) {
 	}
 	apply("at first", l.addrA, "a", 1)
 	apply("a change", l.addrB, "b", 0)
+	nft(t, "table ip foreign {\n}\ndelete table ip foreign\n")
+	apply("after another program's own change", l.addrA, "a", 0)
+	nft(t, "delete table ip "+l.r.table+"\n")
+	apply("after it has deleted ours", l.addrB, "b", 1)
 	nft(t, "flush chain ip "+l.r.table+" prerouting\n")
-	apply("after another program", l.addrA, "a", 1)
+	l.apply(t, l.pool("tcp", l.addrA, l.addrB))
+	if same, err := l.r.Audit(t.Context()); same || err != nil {
+		t.Errorf("a change hides that of another program from the audit: %t, %v", same, err)
+	}
+	apply("after the audit", l.addrA, "a", 1)
 	apply("a change", l.addrB, "b", 0)
 
 	l.foreign.Internal = true

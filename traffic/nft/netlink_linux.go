@@ -56,15 +56,12 @@ func requestsOf(table string, changes []change) (requests []*nl.NetlinkRequest) 
 	return requests
 }
 
-// commit makes the changes in one transaction, if the ruleset is of that generation.
-func (k *kernel) commit(table string, generation uint32, changes []change) error {
+// commit makes the changes in one transaction.
+func (k *kernel) commit(table string, changes []change) error {
 	if err := k.open(); err != nil {
 		return err
 	}
-	err := nfbatch.Commit(k.socket.Socket.GetFd(), generation, requestsOf(table, changes))
-	if errors.Is(err, unix.ERESTART) {
-		return errOutdated
-	}
+	err := nfbatch.Commit(k.socket.Socket.GetFd(), 0, requestsOf(table, changes))
 	if err != nil {
 		k.close() // with its further answers
 	}

@@ -31,7 +31,7 @@ type (
 
 func (*kernel) generation() (uint32, error)             { return 0, errors.ErrUnsupported }
 func (*kernel) chains(family, string) ([]string, error) { return nil, errors.ErrUnsupported }
-func (*kernel) commit(string, uint32, []change) error   { return errors.ErrUnsupported }
+func (*kernel) commit(string, []change) error           { return errors.ErrUnsupported }
 func (*kernel) close()                                  {}
 func (*conntrack) close()                               {}
 func (*standby) close()                                 {}

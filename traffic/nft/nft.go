@@ -9,8 +9,8 @@
 //
 // Each write is one transaction, so that the rules are in force at all times. It has only the chains and
 // elements that differ (change.go), and goes over netlink; or through nft(8) if networks have changed (script.go).
-// nft(8) writes the whole tables at first, after a failure, and when another program has changed any
-// nftables rules since the last write or audit. A copy of the tables that other programs cannot
+// nft(8) writes the whole tables at first, after a failure, and when an audit finds them changed. After another
+// program's transaction, it also does so for a change of networks or a periodic write. A copy of the tables that other programs cannot
 // delete serves while a firewall's reload has flushed them (standby_linux.go).
 //
 // Connections are cut through netlink. Those over IPv6 to ::1, and those to endpoints without an
@@ -86,7 +86,7 @@ type Redirector struct {
 	mu      sync.Mutex      // serialises calls of nft(8) and guards what follows
 	kernel  kernel          // for all but Watch and Cut
 	written *redirect.Rules // by the last Apply, normalised; nil before the first one
-	known   uint32          // the generation in which the tables are known to hold written; 0: none
+	known   uint32          // the ruleset's generation unless another program has changed it; 0: write the whole tables
 	audited bool            // known rests on an Audit, which does not see every kind of change
 	standby standby
 	routed6 bool // an Apply had an IPv6 subnet; stays set for the connections that it leaves
@@ -151,7 +151,8 @@ func (r *Redirector) update(ctx context.Context, rules redirect.Rules, d differe
 	case d.networks:
 		err = r.updateNetworks(ctx, rules.Subnets, d.changes)
 	case !d.empty():
-		err = r.kernel.commit(r.table, r.known, d.changes)
+		// Docker or fail2ban must not slow a withdrawal down. The next Audit sees what they have done.
+		err = r.kernel.commit(r.table, d.changes)
 	default:
 		// The periodic write of the same rules repairs what an Audit has missed.
 		return !r.audited && r.generation() == r.known
@@ -159,7 +160,7 @@ func (r *Redirector) update(ctx context.Context, rules redirect.Rules, d differe
 	switch {
 	case err == nil:
 		r.known++
-	case errors.Is(err, errOutdated):
+	case errors.Is(err, errOutdated) || r.generation() != r.known:
 		r.log.Debug("another program has changed nftables rules; writing the whole table", "table", r.table)
 	case ctx.Err() == nil:
 		r.log.Warn("cannot change nft table; writing all of it", "table", r.table, "err", err)
@@ -204,7 +205,7 @@ func (r *Redirector) replace(ctx context.Context, rules redirect.Rules) error {
 		r.log.Warn("nft table has chains of another kind; recreating it", "table", r.table, "err", err)
 		_, err = r.nft(ctx, r.removal()+text, "-f", "-")
 	}
-	if err == nil && before != 0 && r.generation() == before+1 { // ours was the only transaction
+	if err == nil && before != 0 {
 		r.known = before + 1
 	}
 	return err
@@ -252,14 +253,17 @@ func (r *Redirector) Audit(ctx context.Context) (same bool, err error) {
 	}
 	for _, f := range r.families {
 		listing, err := r.nft(ctx, "", "--json", "--numeric-protocol", "list", "table", string(f), r.table)
-		if errors.Is(err, errNoTable) {
-			return false, nil
+		if err == nil {
+			same, err = holds([]byte(listing), plan(*r.written, r.egress, f))
+		} else if errors.Is(err, errNoTable) {
+			same, err = false, nil
 		}
 		if err != nil {
 			return false, fmt.Errorf("list nft table %s: %w", r.table, err)
 		}
-		if same, err = holds([]byte(listing), plan(*r.written, r.egress, f)); !same {
-			return false, err
+		if !same {
+			r.known = 0
+			return false, nil
 		}
 	}
 	r.known, r.audited = gen, true
