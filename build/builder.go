@@ -7,7 +7,6 @@ import (
 	"context"
 	"log/slog"
 	"net"
-	"net/http"
 	"sync"
 	"time"
 
@@ -114,16 +113,6 @@ func (b *Builder) ServeGRPC(conn net.Conn) {
 	if err != nil { // Ready has said why, or satld stops
 		conn.Close()
 	}
-}
-
-// ServeSession serves POST /session: the client offers its files, secrets and credentials on the
-// hijacked connection.
-func (b *Builder) ServeSession(w http.ResponseWriter, r *http.Request) error {
-	e, err := b.get()
-	if err != nil {
-		return err
-	}
-	return e.sessions.HandleHTTPRequest(r.Context(), w, r)
 }
 
 // Close cancels all builds, waits until their containers are removed, and closes the cache.

@@ -68,7 +68,7 @@ func (h *Handler) Routes(r httpx.Router) {
 		if r.Header.Get("Upgrade") == "" {
 			return fault.Invalid("the request does not ask for another protocol")
 		}
-		return h.Builder.ServeSession(httpx.Hijackable{ResponseWriter: w}, r)
+		return h.Builder.ServeSession(w, r)
 	})
 	local.Post("/grpc", h.grpc)
 }

@@ -240,7 +240,7 @@ func withSocket(conn net.Conn, use func(fd uintptr)) error {
 	return raw.Control(use)
 }
 
-// Hijackable is a response with the method that package websocket and BuildKit need.
+// Hijackable is a response with the method that package websocket needs.
 type Hijackable struct{ http.ResponseWriter }
 
 // Hijack implements http.Hijacker.
