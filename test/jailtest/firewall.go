@@ -18,6 +18,8 @@ tasks = %q
 set skip on lo0
 nat-anchor "satl/*"
 rdr-anchor "satl/*"
+no nat tagged satl
+no rdr tagged satl
 anchor "satl/*"
 block all
 pass in proto tcp to port ssh no state
