@@ -75,7 +75,7 @@ func (c *conntrack) cut(ctx context.Context, flows []redirect.Flow, subnets []re
 	}
 	var errs []error
 	for _, f := range families {
-		for _, in := range scopesOf(flows, f, datagrams) {
+		for _, in := range fewestWalks(scopesOf(flows, f, datagrams)) {
 			more, err := c.deleteAll(ctx, f, in, selects)
 			notices, errs = append(notices, more...), append(errs, err)
 		}

@@ -251,7 +251,13 @@ func TestHalfOpen(t *testing.T) {
 
 // The kernel sends a SYN where the last connection from its port went, if the server has reset that.
 func TestAbortedConnectionCapturesNothing(t *testing.T) {
+	t.Run("in one walk", func(t *testing.T) { testAbortedConnections(t, 0) })
+	t.Run("in scopes", func(t *testing.T) { testAbortedConnections(t, smallTable) })
+}
+
+func testAbortedConnections(t *testing.T, others int) {
 	l := newLab(t)
+	track(t, others)
 	l.a.Handle(t, "0.0.0.0:81", func(c net.Conn) { _ = c.(*net.TCPConn).SetLinger(0) })
 	l.b.Serve(t, "0.0.0.0:81", "b")
 	vip := netip.MustParseAddr("10.88.0.100")
@@ -413,6 +419,21 @@ func TestWithdrawalReadsNoOtherConnections(t *testing.T) {
 	again[0].Again, again[1].Again = true, true
 	if with, without := scopesOf(again, ipv4, true), scopesOf(again, ipv4, false); len(with) != 1 || len(without) != 0 {
 		t.Errorf("its second cut walks %v with redirected UDP, and %v without", with, without)
+	}
+}
+
+func TestSmallTableIsWalkedOnce(t *testing.T) {
+	l := newLab(t)
+	l.apply(t, l.pool("udp", l.addrA))
+	scopes := scopesOf(withdrawal(), ipv4, true)
+	track(t, 1)
+	if got := fewestWalks(scopes); !slices.Equal(got, []scope{{}}) {
+		t.Errorf("a small table: %v", got)
+	}
+	nettest.Forget(t)
+	track(t, smallTable)
+	if got := fewestWalks(scopes); len(got) < 2 || !slices.Equal(got, scopes) {
+		t.Errorf("a large table: %v, want %v", got, scopes)
 	}
 }
 

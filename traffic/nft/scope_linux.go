@@ -4,7 +4,10 @@ package nft
 
 import (
 	"net/netip"
+	"os"
 	"slices"
+	"strconv"
+	"strings"
 
 	"github.com/vishvananda/netlink/nl"
 	"golang.org/x/sys/unix"
@@ -31,6 +34,23 @@ const (
 
 // maxScopes is the number of scopes above which one dump of everything is faster: the kernel walks its table for each.
 const maxScopes = 8
+
+// smallTable is the number of entries that the kernel sends in the time of one more walk, however few it finds.
+const smallTable = 2000
+
+// fewestWalks returns scopes that cover the given ones at the least cost for the table's size.
+func fewestWalks(scopes []scope) []scope {
+	text, _ := os.ReadFile("/proc/sys/net/netfilter/nf_conntrack_count")
+	switch entries, err := strconv.Atoi(strings.TrimSpace(string(text))); {
+	case err != nil: // the size is unknown
+		return scopes
+	case entries == 0:
+		return nil
+	case entries < smallTable && len(scopes) > 1:
+		return []scope{{}}
+	}
+	return scopes
+}
 
 // scopesOf returns parts of a family's table that have all the connections which the flows select. datagrams
 // says whether the last cut has seen any redirected UDP. A repeated cut looks for nothing else: TCP gives up by itself.
