@@ -41,7 +41,7 @@ func planHistory(views map[string]View, room int64) (changes []Change) {
 			history := historyOf(sl, v.Service)
 			needed := len(sl.tasks) - len(history)
 			for i, t := range history {
-				if needed+i < limit {
+				if needed+i < limit || ofCurrentRun(t, v.Service) { // its failed attempts are counted
 					kept = append(kept, t)
 				} else {
 					drop(t)
@@ -58,11 +58,11 @@ func planHistory(views map[string]View, room int64) (changes []Change) {
 	return changes
 }
 
-// tasksPerSlot returns how many tasks a slot keeps. As in Docker, MaxAttempts overrides the cluster's limit, and jobs have none.
+// tasksPerSlot returns how many tasks a slot keeps. As in Docker, a service's MaxAttempts overrides the cluster's limit.
+// Docker has no limit for jobs, but each run keeps a container and its image, which would fill the disk.
 func tasksPerSlot(v View) int {
 	switch restart := v.Service.Spec.Task.Restart; {
-	case !managed(v.Service):
-	case restart != nil && restart.MaxAttempts > 0:
+	case managed(v.Service) && restart != nil && restart.MaxAttempts > 0:
 		return int(min(restart.MaxAttempts, math.MaxInt32-1)) + 1
 	case v.Cluster != nil && v.Cluster.Spec.Orchestration.TaskHistoryRetentionLimit >= 0:
 		return int(min(v.Cluster.Spec.Orchestration.TaskHistoryRetentionLimit, math.MaxInt32))
@@ -97,5 +97,9 @@ func retired(t *api.Task, s *api.Service) bool {
 	if t.DesiredState >= api.TaskStateShutdown {
 		return inert(t)
 	}
-	return ended(t) && t.JobIteration != nil && s.JobStatus != nil && *t.JobIteration != s.JobStatus.JobIteration
+	return ended(t) && t.JobIteration != nil && s.JobStatus != nil && !ofCurrentRun(t, s)
+}
+
+func ofCurrentRun(t *api.Task, s *api.Service) bool {
+	return t.JobIteration != nil && s.JobStatus != nil && *t.JobIteration == s.JobStatus.JobIteration
 }

@@ -81,6 +81,32 @@ func TestHistoryOfASlot(t *testing.T) {
 	}
 }
 
+func TestHistoryOfAJob(t *testing.T) {
+	const current = 4
+	v := View{Cluster: &api.Cluster{}, Service: &api.Service{
+		JobStatus: &api.JobStatus{JobIteration: api.Version{Index: current}},
+		Spec: api.ServiceSpec{
+			Mode: &api.ServiceSpec_ReplicatedJob{ReplicatedJob: &api.ReplicatedJob{TotalCompletions: 1}},
+			Task: api.TaskSpec{Restart: &api.RestartPolicy{MaxAttempts: 9}},
+		},
+	}}
+	add := func(id string, run uint64, state, desired api.TaskState) {
+		v.Tasks = append(v.Tasks, &api.Task{ID: id, NodeID: "n", Status: api.TaskStatus{State: state}, DesiredState: desired,
+			JobIteration: &api.Version{Index: run}, Meta: api.Meta{CreatedAt: timestamp(time.Unix(int64(len(v.Tasks)), 0))}})
+	}
+	for run := range uint64(current - 1) {
+		add(fmt.Sprint("run", run+1), run+1, api.TaskStateCompleted, api.TaskStateCompleted)
+	}
+	add("failed-attempt", current, api.TaskStateFailed, api.TaskStateShutdown)
+	add("next-attempt", current, api.TaskStateRunning, api.TaskStateCompleted)
+	for limit, want := range map[int64]string{-1: "[]", 5: "[]", 4: "[run1]", 0: "[run3 run2 run1]"} {
+		v.Cluster.Spec.Orchestration.TaskHistoryRetentionLimit = limit
+		if got := deletedBy(planHistory(map[string]View{"job": v}, limits.History().Bytes)); got != want {
+			t.Errorf("limit %d: it deletes %s, want %s", limit, got, want)
+		}
+	}
+}
+
 func TestAttachmentsOfLostNodesAreDeleted(t *testing.T) {
 	orphaned := api.TaskStatus{State: api.TaskStateOrphaned}
 	tasks := []*api.Task{{ID: "lost", Status: orphaned}, {ID: "attached"}, {ID: "history", ServiceID: "web", Status: orphaned}}
