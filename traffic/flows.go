@@ -18,18 +18,18 @@ func staleFlows(old *redirect.Rules, now redirect.Rules) []redirect.Flow {
 		was, is = redirect.Differing(*old, now)
 	}
 	before := make(map[redirect.Key][]netip.AddrPort)
-	changed := make(map[redirect.Key]bool)
+	changed, filled := make(map[redirect.Key]bool), make(map[redirect.Key]bool)
 	for _, p := range was.Pools {
 		before[p.Key()] = p.Endpoints
 		changed[p.Key()] = true
 	}
 	for _, p := range is.Pools {
 		endpoints, existed := before[p.Key()]
+		filled[p.Key()] = p.Proto == "tcp" && existed && len(endpoints) == 0 && len(p.Endpoints) > 0
 		changed[p.Key()] = !existed || !slices.Equal(endpoints, p.Endpoints)
 		if old != nil && p.Proto != "udp" {
-			// Each Cut walks all connections of the host. Only an endpoint that leaves can have some to
-			// cut, and an empty pool, which has aborted those of the host's own clients.
-			changed[p.Key()] = len(missing(endpoints, p.Endpoints)) > 0 || existed && len(endpoints) == 0 && len(p.Endpoints) > 0
+			// Only these can have connections to cut, and each Cut walks all that the host has.
+			changed[p.Key()] = len(missing(endpoints, p.Endpoints)) > 0 || filled[p.Key()]
 		}
 	}
 	var flows []redirect.Flow
@@ -37,7 +37,7 @@ func staleFlows(old *redirect.Rules, now redirect.Rules) []redirect.Flow {
 		if !changed[k] {
 			continue
 		}
-		flow := redirect.Flow{Key: k}
+		flow := redirect.Flow{Key: k, Filled: filled[k]}
 		if old != nil && k.Proto == "udp" {
 			flow.Joined = missing(now.Endpoints(k), before[k])
 		}
@@ -129,7 +129,7 @@ func refresh(flows []redirect.Flow, rules redirect.Rules) []redirect.Flow {
 		}
 		id := identity{f.Key, f.Endpoint, f.All}
 		if i, duplicate := position[id]; duplicate {
-			out[i].Joined = slices.Concat(out[i].Joined, f.Joined)
+			out[i].Joined, out[i].Filled = slices.Concat(out[i].Joined, f.Joined), out[i].Filled || f.Filled
 		} else {
 			position[id] = len(out)
 			out = append(out, f)

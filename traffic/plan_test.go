@@ -291,7 +291,7 @@ func TestStaleFlows(t *testing.T) {
 		{nil, rules(tcp(a)), tcpFlow(a)},
 		{ptr(rules(tcp(a))), rules(tcp(a, b)), nil}, // no connection of TCP can be stale
 		{ptr(rules(tcp(a))), rules(tcp(b)), tcpFlow(b)},
-		{ptr(rules(tcp())), rules(tcp(a)), tcpFlow(a)}, // the refused ones
+		{ptr(rules(tcp())), rules(tcp(a)), []redirect.Flow{{Key: tcp().Key(), Keep: []netip.AddrPort{a}, Filled: true}}},
 		{ptr(rules(tcp(a))), none, tcpFlow()},
 	} {
 		if got := refresh(staleFlows(c.old, c.now), c.now); !reflect.DeepEqual(got, c.want) && len(got)+len(c.want) > 0 {

@@ -311,7 +311,7 @@ func TestRefusalCapturesNothing(t *testing.T) {
 	}
 	p := l.pool("tcp", l.addrA)
 	l.apply(t, p)
-	nettest.Must(t, l.r.Cut(t.Context(), []redirect.Flow{{Key: redirect.Key{Proto: "tcp", Published: 18081}, Keep: p.Endpoints}}))
+	nettest.Must(t, l.r.Cut(t.Context(), []redirect.Flow{{Key: redirect.Key{Proto: "tcp", Published: 18081}, Keep: p.Endpoints, Filled: true}}))
 	c, err := dialer.Dial("tcp4", "192.0.2.1:18081")
 	nettest.Must(t, err)
 	nettest.Must(t, errors.Join(c.(*net.TCPConn).SetLinger(0), c.Close()))

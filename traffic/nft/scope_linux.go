@@ -69,8 +69,7 @@ func scopesOf(flows []redirect.Flow, f family, datagrams bool) (scopes []scope) 
 				add(scope{proto: unix.IPPROTO_UDP, set: redirected})
 			}
 		case v != nil:
-			add(scope{proto: unix.IPPROTO_TCP, set: redirected}) // the kernel cannot select half-open and aborted ones
-			add(scope{proto: unix.IPPROTO_UDP, set: redirected})
+			add(scope{set: redirected})
 			for _, a := range v.Shared() {
 				if a.Is4() && f == ipv4 {
 					add(scope{addr: a})
@@ -79,8 +78,10 @@ func scopesOf(flows []redirect.Flow, f family, datagrams bool) (scopes []scope) 
 				}
 			}
 		case flow.IPv6() != (f == ipv6):
-		default:
+		case flow.Proto == "udp", flow.Filled:
 			add(scope{proto: protocolNumbers[flow.Proto], port: flow.Published})
+		default:
+			add(scope{set: redirected}) // the kernel cannot select half-open and aborted connections
 		}
 	}
 	if len(scopes) > maxScopes {
@@ -91,7 +92,11 @@ func scopesOf(flows []redirect.Flow, f family, datagrams bool) (scopes []scope) 
 
 // restrict makes a dump send only the scope.
 func (s scope) restrict(dump *nl.NetlinkRequest) *nl.NetlinkRequest {
-	if s == (scope{}) {
+	if s.set != 0 {
+		dump.AddData(nl.NewRtAttr(nl.CTA_STATUS, nl.BEUint32Attr(s.set)))
+		dump.AddData(nl.NewRtAttr(attrStatusMask, nl.BEUint32Attr(s.set)))
+	}
+	if s.proto == 0 && !s.addr.IsValid() {
 		return dump
 	}
 	tuple, by := nl.NewRtAttr(unix.NLA_F_NESTED|nl.CTA_TUPLE_ORIG, nil), uint32(0)
@@ -112,9 +117,5 @@ func (s scope) restrict(dump *nl.NetlinkRequest) *nl.NetlinkRequest {
 	filter.AddRtAttr(attrFilterOriginal, nl.Uint32Attr(by))
 	dump.AddData(tuple)
 	dump.AddData(filter)
-	if s.set != 0 {
-		dump.AddData(nl.NewRtAttr(nl.CTA_STATUS, nl.BEUint32Attr(s.set)))
-		dump.AddData(nl.NewRtAttr(attrStatusMask, nl.BEUint32Attr(s.set)))
-	}
 	return dump
 }

@@ -20,6 +20,8 @@ type Flow struct {
 	// Joined has the endpoints that have just entered a UDP pool. A reply that one of them sent
 	// after an earlier cut was tracked as a flow from inside, which can capture later replies.
 	Joined []netip.AddrPort
+	// Filled is set if a TCP pool was empty. The connections that it has refused can capture new ones.
+	Filled bool
 	// Virtual selects connections to virtual addresses instead. The other fields are zero then.
 	Virtual *VirtualFlow
 	// Lost selects all connections that lead to this address, of a task on a lost machine. The other fields are zero then.
