@@ -171,7 +171,7 @@ func newExecutor(cfg Config) (*Executor, *adoption) {
 	snapshots := &volumeSnapshots{store: cfg.Volumes, runtime: cfg.Runtime, registry: containers, records: records, containers: clients, bg: bg, log: log}
 	tasks := &taskExecutor{
 		supervisor: supervisor, hostname: cfg.Hostname, version: cfg.Version, labels: cfg.Labels, filterProblem: cfg.FilterProblem, space: reports.space,
-		source: newImageSource(cfg.Images, cfg.Leader, bg, log), operator: operator, containers: clients, dependencies: newDependencies(),
+		volumeList: volumes.lister, source: newImageSource(cfg.Images, cfg.Leader, bg, log), operator: operator, containers: clients, dependencies: newDependencies(),
 	}
 	return &Executor{taskExecutor: tasks, containerAPI: clients, containerFiles: contents, volumeSnapshots: snapshots, shutdown: &shutdown{supervisor: supervisor}, bg: bg}, &adoption{supervisor: supervisor, snapshots: snapshots}
 }

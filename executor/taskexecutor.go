@@ -19,6 +19,8 @@ import (
 	"satld/image"
 	"satld/internal/diskspace"
 	"satld/internal/platform"
+	"satld/internal/volumeapi"
+	"satld/volume"
 )
 
 // taskExecutor runs the tasks that the cluster assigns to this node. It implements SwarmKit's
@@ -31,6 +33,7 @@ type taskExecutor struct {
 	runsLinux     atomic.Bool   // see platforms
 	filterProblem func() string // see Config.FilterProblem
 	space         spaceMeter
+	volumeList    volumeLister
 	source        *imageSource
 	operator      *operatorState
 	containers    *containerAPI
@@ -48,6 +51,9 @@ func (e *taskExecutor) Describe(ctx context.Context) (*api.NodeDescription, erro
 			d.Engine.Labels[diskspace.Label] = short
 		}
 	}
+	if failing := e.failingSnapshots(); failing != "" {
+		d.Engine.Labels[volumeapi.FailingLabel] = failing
+	}
 	if platform.OS == "freebsd" {
 		d.Engine.Labels[platform.NodeLabel] = e.platforms(ctx)
 		if e.filterProblem != nil {
@@ -57,6 +63,20 @@ func (e *taskExecutor) Describe(ctx context.Context) (*api.NodeDescription, erro
 		}
 	}
 	return d, nil
+}
+
+// failingSnapshots returns the value of volumeapi.FailingLabel.
+func (e *taskExecutor) failingSnapshots() string {
+	if e.volumeList == nil {
+		return ""
+	}
+	var names []string
+	for _, v := range e.volumeList.List() {
+		if v.ScheduleError != nil && v.Labels[volume.LabelSchedule] != "" && len(names) < volumeapi.MaxFailing {
+			names = append(names, v.Name)
+		}
+	}
+	return strings.Join(names, ",")
 }
 
 // platforms lists the platforms that a FreeBSD node runs now, as platform.NodeLabel. While the

@@ -16,6 +16,7 @@ import (
 	cerrdefs "github.com/containerd/errdefs"
 	"github.com/docker/docker/api/types/container"
 
+	"satld/internal/volumeapi"
 	"satld/volume"
 )
 
@@ -37,6 +38,23 @@ func dbVolume(t *testing.T, b *bench) {
 	}}, "")
 	if err != nil {
 		t.Fatal(err)
+	}
+}
+
+func TestFailingScheduleIsDescribed(t *testing.T) {
+	store, err := volume.Open(volume.Config{StateDir: t.TempDir()})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if _, _, err := store.Create(t.Context(), volume.Spec{Name: "db", Labels: map[string]string{volume.LabelSchedule: "hourly:1"}}, ""); err != nil {
+		t.Fatal(err)
+	}
+	e := &taskExecutor{supervisor: &supervisor{runtime: &fakeRuntime{}}, volumeList: store}
+	for want, failure := range map[string]error{"db": errors.New("no space"), "": nil} {
+		store.SetScheduleError("db", failure)
+		if d, err := e.Describe(t.Context()); err != nil || d.Engine.Labels[volumeapi.FailingLabel] != want {
+			t.Errorf("after %v: %v, %v", failure, d, err)
+		}
 	}
 }
 

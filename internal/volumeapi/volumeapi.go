@@ -10,6 +10,13 @@ import (
 	"satld/internal/diskspace"
 )
 
+// FailingLabel is the engine label in which a node names, with commas, up to MaxFailing volumes whose last scheduled
+// snapshot has failed.
+const (
+	FailingLabel = "satl.snapshots.failing"
+	MaxFailing   = 10
+)
+
 // Volume is an element of the response of GET /satl/v1/volumes: a volume on one node.
 type Volume struct {
 	Name       string

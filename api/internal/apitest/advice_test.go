@@ -27,6 +27,7 @@ import (
 	"satld/internal/condition"
 	"satld/internal/diskspace"
 	"satld/internal/program"
+	"satld/internal/volumeapi"
 	"satld/swarmspec"
 	"satld/test/testutil"
 )
@@ -165,12 +166,13 @@ func TestDisksInStatus(t *testing.T) {
 	f.addNode(t, "worker", "worker", api.NodeStatus_READY, nil)
 	f.cluster.update(t, func(tx store.Tx) error {
 		n := store.GetNode(tx, "worker")
-		n.Description.Engine = &api.EngineDescription{Labels: map[string]string{diskspace.Label: "data=full,=low"}}
+		n.Description.Engine = &api.EngineDescription{Labels: map[string]string{diskspace.Label: "data=full,=low", volumeapi.FailingLabel: "db,files"}}
 		return store.UpdateNode(tx, n)
 	})
 	s := into[satl.Status](t, f.must(t, 200, "GET", "/satl/v1/status", ""))
 	if len(s.Problems) != 1 || !strings.HasPrefix(s.Problems[0], "volume data on node worker is full.") ||
-		len(s.Warnings) != 1 || !strings.HasPrefix(s.Warnings[0], "the state directory on node worker is almost full.") {
+		len(s.Warnings) != 2 || !strings.HasPrefix(s.Warnings[0], "the state directory on node worker is almost full.") ||
+		!strings.HasPrefix(s.Warnings[1], "the last scheduled snapshot of db, files on node worker failed.") {
 		t.Errorf("problems %q, warnings %q", s.Problems, s.Warnings)
 	}
 }

@@ -16,6 +16,7 @@ import (
 	"satld/internal/condition"
 	"satld/internal/diskspace"
 	"satld/internal/fault"
+	"satld/internal/volumeapi"
 	"satld/swarmspec"
 )
 
@@ -118,6 +119,16 @@ func (x Examiner) addDisks(s *satl.Status, nodes map[string]*api.Node) {
 			} else {
 				s.Problems, s.Nodes[i].Problem = append(s.Problems, line), cmp.Or(s.Nodes[i].Problem, line)
 			}
+		}
+	}
+}
+
+// addFailingSnapshots warns of the volumes whose last scheduled snapshot has failed.
+func addFailingSnapshots(s *satl.Status, nodes map[string]*api.Node) {
+	for _, n := range s.Nodes {
+		if names := swarmspec.EngineLabel(nodes[n.ID], volumeapi.FailingLabel); names != "" && n.DownSince.IsZero() {
+			s.Warnings = append(s.Warnings, fault.Line(fmt.Sprintf("the last scheduled snapshot of %s on node %s failed. `satl volume ls` has the reason.",
+				strings.ReplaceAll(names, ",", ", "), n.Name)))
 		}
 	}
 }
