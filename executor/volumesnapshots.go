@@ -192,11 +192,7 @@ func (s *volumeSnapshots) freezer(name string) volume.Freeze {
 			r, err := s.containers.freeze(ctx, c)
 			if err != nil {
 				resume()
-				err = fmt.Errorf("pause container %s: %w", c.record().Name, err)
-				if cerrdefs.IsNotImplemented(err) {
-					err = fmt.Errorf("%w. Stop it first, or keep volumes on ZFS, which needs no pause", err)
-				}
-				return nil, err
+				return nil, fmt.Errorf("pause container %s: %w", c.record().Name, err)
 			}
 			paused = append(paused, r)
 		}

@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 
-	"satld/internal/fault"
 	"satld/jail/internal/oci"
 )
 
@@ -20,10 +19,6 @@ const freezeTries = 5
 func (m *Manager) Pause(ctx context.Context, id string) error {
 	if err := oci.CheckID(id); err != nil {
 		return err
-	}
-	argv := m.driver.Pause(id)
-	if argv == nil {
-		return fault.NotSupported("pausing containers is not supported: FreeBSD cannot freeze a jail")
 	}
 	unlock, err := m.lock(ctx, id)
 	if err != nil {
@@ -39,7 +34,7 @@ func (m *Manager) Pause(ctx context.Context, id string) error {
 		return fmt.Errorf("pause container %s: %w", id, err)
 	}
 	for try := 1; ; try++ {
-		if err = oci.RunOrDie(ctx, argv); err == nil {
+		if err = m.freeze(ctx, id); err == nil {
 			return nil
 		}
 		err = errors.Join(err, m.host.Thaw(id))
@@ -47,6 +42,13 @@ func (m *Manager) Pause(ctx context.Context, id string) error {
 			return fmt.Errorf("pause container %s: %w", id, err)
 		}
 	}
+}
+
+func (m *Manager) freeze(ctx context.Context, id string) error {
+	if host, ok := m.host.(oci.Freezer); ok {
+		return host.Freeze(ctx, id)
+	}
+	return oci.RunOrDie(ctx, m.driver.Pause(id))
 }
 
 // Resume implements Runtime. It does not use runc, which refuses to resume a container whose

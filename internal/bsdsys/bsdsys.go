@@ -41,6 +41,8 @@ type System interface {
 	RemoveJail(ctx context.Context, name string) error
 	// Processes returns the sorted pids of a jail, without zombies.
 	Processes(ctx context.Context, jid int) ([]int, error)
+	// Unstopped is Processes without those that a signal has stopped.
+	Unstopped(ctx context.Context, jid int) ([]int, error)
 	// CPUTime returns that of a jail's processes, and of the children that they have reaped.
 	CPUTime(ctx context.Context, jail string) (time.Duration, error)
 	// Accounts returns what rctl(4) has counted for a jail, each as NAME=NUMBER.

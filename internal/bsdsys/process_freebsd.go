@@ -31,11 +31,17 @@ type Process struct {
 	_        [492]byte
 }
 
+// States of a process.
+const (
+	stopped = 4 // SSTOP
+	zombie  = 5 // SZOMB
+)
+
 // Started changes whenever the clock is set, because the kernel adds the current boot time.
 func (p *Process) Started() time.Time { return time.Unix(p.started.Unix()) }
 
 // Zombie reports whether the process has ended.
-func (p *Process) Zombie() bool { return p.state == 5 } // SZOMB
+func (p *Process) Zombie() bool { return p.state == zombie }
 
 // Command returns the base name of what was executed last.
 func (p *Process) Command() string { return unix.ByteSliceToString(p.command[:]) }
@@ -68,10 +74,16 @@ func decodeProcesses(raw []byte, err error) (all []*Process, _ error) {
 	return all, err
 }
 
-func (kernel) Processes(_ context.Context, jid int) (pids []int, err error) {
+func (kernel) Processes(_ context.Context, jid int) ([]int, error) { return pidsOf(jid, zombie) }
+
+func (kernel) Unstopped(_ context.Context, jid int) ([]int, error) {
+	return pidsOf(jid, zombie, stopped)
+}
+
+func pidsOf(jid int, except ...uint8) (pids []int, err error) {
 	all, err := processesOf(jid)
 	for _, p := range all {
-		if !p.Zombie() {
+		if !slices.Contains(except, p.state) {
 			pids = append(pids, int(p.pid))
 		}
 	}

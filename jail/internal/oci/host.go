@@ -58,6 +58,12 @@ type Host interface {
 	Close()
 }
 
+// Freezer is a Host that pauses containers itself, because its runtime cannot.
+type Freezer interface {
+	// Freeze returns when all processes of the container are stopped. After a failure, some may be.
+	Freeze(ctx context.Context, id string) error
+}
+
 // DyingJail is a removed jail that the kernel still keeps, because of an open
 // connection, a process or another reference. It keeps its root in use.
 type DyingJail struct {

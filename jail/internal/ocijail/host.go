@@ -341,9 +341,7 @@ func (h *freebsdHost) Pids(ctx context.Context, id string) ([]int, error) {
 	return bsdsys.Host.Processes(ctx, jid)
 }
 
-func (h *freebsdHost) Frozen(string) bool { return false } // FreeBSD cannot freeze a jail
-func (h *freebsdHost) Thaw(string) error  { return nil }
-func (h *freebsdHost) Close()             {}
+func (h *freebsdHost) Close() {}
 
 // RunsLinux returns an error unless the Linuxulator can run Linux programs: its module
 // is loaded (linux(4), called linux64elf on amd64) and it emulates a kernel version.

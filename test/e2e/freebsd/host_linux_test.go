@@ -139,7 +139,7 @@ func (r *testHost) copyAndCommit(id string) {
 	if got := r.docker("diff", id); !strings.Contains(got, "A /tmp/new") || strings.Contains(got, "/etc") {
 		r.t.Errorf("changes: %s", got)
 	}
-	r.docker("commit", "--pause=false", id, "made:1")
+	r.docker("commit", id, "made:1")
 	if got := r.docker("image", "inspect", "-f", "{{len .RootFS.Layers}}", "made:1"); got != "2" {
 		r.t.Errorf("the image has %s layers", got)
 	}

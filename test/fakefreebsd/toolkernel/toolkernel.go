@@ -62,7 +62,12 @@ func (k kernel) RemoveJail(ctx context.Context, name string) error {
 	return err
 }
 
-func (k kernel) Processes(ctx context.Context, jid int) (pids []int, err error) {
+func (k kernel) Processes(ctx context.Context, jid int) ([]int, error) { return k.pids(ctx, jid, "Z") }
+
+func (k kernel) Unstopped(ctx context.Context, jid int) ([]int, error) { return k.pids(ctx, jid, "ZT") }
+
+// pids leaves out the processes whose state is one of the letters in except.
+func (k kernel) pids(ctx context.Context, jid int, except string) (pids []int, err error) {
 	out, err := k.run(ctx, "ps", "-ax", "-o", "jid=", "-o", "pid=", "-o", "stat=")
 	for line := range strings.Lines(out) {
 		var in, pid int
@@ -70,7 +75,7 @@ func (k kernel) Processes(ctx context.Context, jid int) (pids []int, err error) 
 		if _, err := fmt.Sscan(line, &in, &pid, &state); err != nil {
 			return nil, fmt.Errorf("ps printed %q: %w", line, err)
 		}
-		if in == jid && state[0] != 'Z' {
+		if in == jid && !strings.Contains(except, state[:1]) {
 			pids = append(pids, pid)
 		}
 	}
