@@ -10,8 +10,8 @@
 // Each write is one transaction, so that the rules are in force at all times. It has only the chains and
 // elements that differ (change.go), and goes over netlink; or through nft(8) if networks have changed (script.go).
 // nft(8) writes the whole tables at first, after a failure, and when an audit finds them changed. After another
-// program's transaction, it also does so for a change of networks or a periodic write. A copy of the tables that other programs cannot
-// delete serves while a firewall's reload has flushed them (standby_linux.go).
+// program's transaction, it also does so for a change of networks or a periodic write. A copy of the tables
+// that other programs cannot delete serves while a firewall's reload has flushed them (standby_linux.go).
 //
 // Connections are cut through netlink. Those over IPv6 to ::1, and those to endpoints without an
 // IPv6 address, are left to package forward.

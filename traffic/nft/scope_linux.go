@@ -40,9 +40,9 @@ const smallTable = 2000
 
 // fewestWalks returns scopes that cover the given ones at the least cost for the table's size.
 func fewestWalks(scopes []scope) []scope {
-	text, _ := os.ReadFile("/proc/sys/net/netfilter/nf_conntrack_count")
+	text, readErr := os.ReadFile("/proc/sys/net/netfilter/nf_conntrack_count")
 	switch entries, err := strconv.Atoi(strings.TrimSpace(string(text))); {
-	case err != nil: // the size is unknown
+	case readErr != nil, err != nil: // the size is unknown
 		return scopes
 	case entries == 0:
 		return nil
