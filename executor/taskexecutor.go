@@ -20,7 +20,6 @@ import (
 	"satld/internal/diskspace"
 	"satld/internal/platform"
 	"satld/internal/volumeapi"
-	"satld/volume"
 )
 
 // taskExecutor runs the tasks that the cluster assigns to this node. It implements SwarmKit's
@@ -72,7 +71,7 @@ func (e *taskExecutor) failingSnapshots() string {
 	}
 	var names []string
 	for _, v := range e.volumeList.List() {
-		if v.ScheduleError != nil && v.Labels[volume.LabelSchedule] != "" && len(names) < volumeapi.MaxFailing {
+		if v.ScheduleError != nil && len(names) < volumeapi.MaxFailing {
 			names = append(names, v.Name)
 		}
 	}
