@@ -8,13 +8,11 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
-	"time"
 
 	"github.com/containerd/errdefs"
 
 	"satld/internal/bsdsys"
 	"satld/jail/internal/ocijail"
-	"satld/test/testutil"
 )
 
 // A jail that keeps forking writes nothing while it is paused, and the next daemon can resume it.
@@ -27,15 +25,7 @@ func TestJailPause(t *testing.T) {
 		text, _ := os.ReadFile(filepath.Join(s.Rootfs, "work"))
 		return len(text)
 	}
-	writesMoreThan := func(size int) {
-		t.Helper()
-		for begun := time.Now(); written() <= size; testutil.Pause(time.Now()) {
-			if testutil.Expired(begun, patience) {
-				t.Fatal("the jail does not run")
-			}
-		}
-	}
-	writesMoreThan(0)
+	eventually(t, "the first write", func() bool { return written() > 0 })
 	if err := n.Pause(t.Context(), s.ID); err != nil {
 		t.Fatal(err)
 	}
@@ -58,7 +48,7 @@ func TestJailPause(t *testing.T) {
 	if err := n.Resume(t.Context(), s.ID); err != nil {
 		t.Fatal(err)
 	}
-	writesMoreThan(before)
+	eventually(t, "a write after the pause", func() bool { return written() > before })
 	if err := n.Pause(t.Context(), s.ID); err != nil { // the cleanup must delete a paused jail
 		t.Fatal(err)
 	}

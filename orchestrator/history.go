@@ -100,6 +100,7 @@ func retired(t *api.Task, s *api.Service) bool {
 	return ended(t) && t.JobIteration != nil && s.JobStatus != nil && !ofCurrentRun(t, s)
 }
 
+// ofCurrentRun reports whether a task belongs to the latest run of a job.
 func ofCurrentRun(t *api.Task, s *api.Service) bool {
 	return t.JobIteration != nil && s.JobStatus != nil && *t.JobIteration == s.JobStatus.JobIteration
 }

@@ -32,7 +32,7 @@ type jobRun struct {
 func runOf(job *api.Service, tasks []*api.Task) jobRun {
 	run := jobRun{job: job}
 	current := slices.DeleteFunc(slices.Clone(tasks), func(t *api.Task) bool {
-		return t.JobIteration == nil || *t.JobIteration != job.JobStatus.JobIteration
+		return !ofCurrentRun(t, job)
 	})
 	var completed, open uint64
 	for _, sl := range slotsOf(View{Service: job, Tasks: current}) {

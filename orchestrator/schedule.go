@@ -89,7 +89,7 @@ func planSchedule(v View, now time.Time) (changes []Change, next time.Time) {
 func runsUntil(v View, now time.Time) (until time.Time) {
 	for _, t := range v.Tasks {
 		switch {
-		case t.JobIteration == nil || t.JobIteration.Index != v.Service.JobStatus.JobIteration.Index:
+		case !ofCurrentRun(t, v.Service):
 		case !ended(t) && t.DesiredState <= api.TaskStateCompleted:
 			return now.Add(jobPause)
 		case since(t).Add(jobPause).After(now):
