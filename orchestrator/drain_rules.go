@@ -139,29 +139,3 @@ func unmarkDraining(t *api.Task) Change {
 	}
 	return Change{Reason: "node is no longer draining", Update: []*api.Task{t}}
 }
-
-// drainJob lets the tasks of a job that have started on a draining node finish until the
-// deadline, and stops the others. SwarmKit creates their successors when it sees the service change.
-func drainJob(v View, now time.Time) (changes []Change, next time.Time) {
-	var stopped []*api.Task
-	for _, t := range v.Tasks {
-		begin := labelTime(t, labelDraining)
-		switch {
-		case !occupies(t) || t.DesiredState > api.TaskStateCompleted:
-		case !draining(v.Nodes[t.NodeID]):
-			if !begin.IsZero() {
-				changes = append(changes, unmarkDraining(t))
-			}
-		case t.Status.State < api.TaskStateStarting || !v.drainEnd(t, now).After(now):
-			stopped = append(stopped, stop(t, now))
-		case begin.IsZero() || begin.After(now): // the latter if the clock was set back
-			changes = append(changes, markDraining(t, now))
-		default:
-			next = earliest(next, v.drainEnd(t, now))
-		}
-	}
-	if len(stopped) > 0 {
-		changes = append(changes, Change{Reason: "job's node is drained", Update: stopped, Service: v.Service.Copy()})
-	}
-	return changes, next
-}

@@ -125,19 +125,3 @@ func volumeBusy(t, stopping *api.Task) bool {
 
 // afterOthers is the time at which a task starts that waits without a limit.
 var afterOthers = time.Date(9000, 1, 1, 0, 0, 0, 0, time.UTC)
-
-// planJob stops the tasks of a job that must be replaced for their volumes or constraints. SwarmKit creates
-// their successors when it sees the service change.
-func planJob(v View, now time.Time) []Change {
-	change := Change{Reason: "job must leave its node"}
-	for _, t := range v.Tasks {
-		if !ended(t) && t.DesiredState <= api.TaskStateCompleted && (label(t, LabelVolumeLost) != "" || v.misplaced(t)) {
-			change.Update = append(change.Update, stop(t, now))
-		}
-	}
-	if len(change.Update) == 0 {
-		return nil
-	}
-	change.Service = v.Service.Copy()
-	return []Change{change}
-}
