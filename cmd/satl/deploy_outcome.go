@@ -17,6 +17,10 @@ import (
 // defaultMonitor is the monitor time of a service without one.
 const defaultMonitor = 5 * time.Second
 
+// portWait is how long a deploy lets a task run before it must listen on a published port. The status reports a
+// closed port much earlier, but without a probe nothing tells a wrong port from a slow start.
+const portWait = 10 * time.Minute
+
 // labelSchedule is the service label of a cron job.
 const labelSchedule = "satl.schedule"
 
@@ -118,15 +122,23 @@ func (s sight) judge() outcome {
 	case d == nil || d.Problem == nil:
 	case d.State.Broken() && restart == swarm.RestartPolicyConditionAny && s.keepsCompleting():
 		return outcome{result: broken, text: "it does not keep running"}
-	case d.Problem.Kind == satl.PortClosed && d.Serving < d.Desired && n == desired && d.State.Broken():
-		return outcome{result: broken, text: d.Problem.Cause, raw: true}
 	case d.Problem.Kind == satl.PortClosed && d.Serving < d.Desired:
+		mayStillOpen := n < desired || s.startedWithin(portWait, running)
+		if d.State.Broken() && !mayStillOpen {
+			return outcome{result: broken, text: d.Problem.Cause, raw: true}
+		}
+		progress.text += ", waiting for a published port to open"
 		return progress
 	}
 	if progress.steady = n == desired && !s.toEnd && s.serves(); progress.steady && s.proven(running) {
 		return outcome{result: serving, text: count(n, desired), steady: true}
 	}
 	return progress
+}
+
+// startedWithin reports whether any of the running tasks has run for less than d.
+func (s sight) startedWithin(d time.Duration, running []swarm.Task) bool {
+	return slices.ContainsFunc(running, func(t swarm.Task) bool { return s.now.Sub(t.Status.Timestamp) < d })
 }
 
 // keepsCompleting reports whether the tasks of a slot have exited with code 0 several times during the deploy, as a

@@ -35,6 +35,7 @@ func TestOutcomes(t *testing.T) {
 		}
 	}
 	young := func(s *sight) { s.tasks = tasks(now.Add(-time.Second), "running", "running") }
+	slow := func(s *sight) { s.tasks = tasks(now.Add(-75*time.Second), "running", "running") }
 	have := func(states ...swarm.TaskState) func(*sight) {
 		return func(s *sight) { s.tasks = tasks(earlier, states...) }
 	}
@@ -75,6 +76,7 @@ func TestOutcomes(t *testing.T) {
 		"between crashes":                  {edits{problem(satl.Exits)}, pending},
 		"an operator has withdrawn a task": {edits{problem(satl.Withdrawn)}, serving},
 		"its port is not open yet":         {edits{refusing(satl.Updating)}, pending},
+		"its port opens late":              {edits{slow, refusing(satl.Down)}, pending},
 		"its port stays closed":            {edits{refusing(satl.Down)}, broken},
 		"one of its ports is closed":       {edits{refusing(satl.Degraded), func(s *sight) { s.diagnosis.Serving = 2 }}, serving},
 		"a migration is restarted":         {edits{migrates, problem(satl.Exits)}, broken},
