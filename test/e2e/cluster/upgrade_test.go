@@ -37,7 +37,9 @@ func TestUpgrade(t *testing.T) {
 	for _, release := range strings.Fields(*releases) {
 		t.Run(filepath.Base(release), func(t *testing.T) {
 			t.Run("socket", func(t *testing.T) { testUpgradeWithSocket(t, release) })
-			t.Run("addresses", func(t *testing.T) { testAddressesWithRelease(t, release) })
+			if slices.Contains([]string{"9a80fcb", "3095a71", "c985597"}, filepath.Base(release)) { // later ones know addresses
+				t.Run("addresses", func(t *testing.T) { testAddressesWithRelease(t, release) })
+			}
 			t.Run("path", func(t *testing.T) { testDataPathWithRelease(t, release) })
 			t.Run("node", func(t *testing.T) { testUpgrade(t, release) })
 			t.Run("cluster", func(t *testing.T) { testUpgrade(t, release, "manager", "manager", "worker") })
