@@ -68,8 +68,7 @@ func (b *blob) Read(p []byte) (int, error) {
 			return b.verifier.Write(p[:n])
 		}
 		b.hangUp()
-		var answer *transport.Error
-		if b.ctx.Err() != nil || errors.As(err, &answer) && !answer.Temporary() {
+		if b.ctx.Err() != nil || final(err) {
 			return 0, err
 		}
 		if try == blobTries { // not %w: callers would take an EOF for the end of the blob
@@ -81,6 +80,16 @@ func (b *blob) Read(p []byte) (int, error) {
 			return 0, b.ctx.Err()
 		}
 	}
+}
+
+// final reports whether a failed request would fail again.
+func final(err error) bool {
+	var answer *transport.Error
+	if errors.As(err, &answer) {
+		// The library calls a rate limit temporary, but rateLimited has done the retries that can help.
+		return !answer.Temporary() || answer.StatusCode == http.StatusTooManyRequests
+	}
+	return errors.Is(err, errReferral)
 }
 
 func (b *blob) hangUp() {

@@ -90,8 +90,9 @@ var loopback = []Insecure{{network: netip.MustParsePrefix("::1/128")}, {network:
 
 // Client connects to registries. It is safe for concurrent use.
 type Client struct {
-	cfg  Config
-	dial func(ctx context.Context, network, addr string) (net.Conn, error)
+	cfg     Config
+	dial    func(ctx context.Context, network, addr string) (net.Conn, error)
+	resolve func(ctx context.Context, network, host string) ([]netip.Addr, error)
 
 	mu         sync.Mutex
 	transports map[trust]*http.Transport
@@ -101,7 +102,7 @@ type Client struct {
 // New returns a client.
 func New(cfg Config) *Client {
 	return &Client{
-		cfg: cfg, dial: (&net.Dialer{Timeout: dialTimeout, KeepAlive: 30 * time.Second}).DialContext,
+		cfg: cfg, dial: (&net.Dialer{Timeout: dialTimeout, KeepAlive: 30 * time.Second}).DialContext, resolve: net.DefaultResolver.LookupNetIP,
 		transports: make(map[trust]*http.Transport), limited: make(map[quota]time.Time),
 	}
 }
@@ -109,23 +110,16 @@ func New(cfg Config) *Client {
 // Insecure reports whether a registry, given as HOST[:PORT], may be used without verified TLS. A name
 // is looked up only for the networks of the configuration, and all its addresses must be in them.
 func (c *Client) Insecure(ctx context.Context, host string) bool {
-	hostname := (&url.URL{Host: host}).Hostname()
-	if hostname == "localhost" || slices.ContainsFunc(c.cfg.Insecure, func(i Insecure) bool { return strings.EqualFold(i.host, host) }) {
+	named := slices.ContainsFunc(c.cfg.Insecure, func(i Insecure) bool { return strings.EqualFold(i.host, host) })
+	if named || literal(host).IsLoopback() {
 		return true
-	}
-	outside := func(list []Insecure) func(netip.Addr) bool {
-		return func(a netip.Addr) bool {
-			return !slices.ContainsFunc(list, func(i Insecure) bool { return i.network.Contains(a.Unmap()) })
-		}
-	}
-	if addr, err := netip.ParseAddr(hostname); err == nil {
-		return !outside(slices.Concat(loopback, c.cfg.Insecure))(addr)
 	}
 	if !slices.ContainsFunc(c.cfg.Insecure, func(i Insecure) bool { return i.network.IsValid() }) {
 		return false
 	}
-	addrs, err := net.DefaultResolver.LookupNetIP(ctx, "ip", hostname) // if it fails, so does the connection
-	return err == nil && !slices.ContainsFunc(addrs, outside(c.cfg.Insecure))
+	return c.isAt(ctx, host, func(a netip.Addr) bool {
+		return slices.ContainsFunc(c.cfg.Insecure, func(i Insecure) bool { return i.network.Contains(a) })
+	})
 }
 
 func (c *Client) plainMirror(host string) bool {
@@ -150,7 +144,6 @@ func (c *Client) referenceAt(ctx context.Context, host string, named reference.N
 	if err != nil {
 		return nil, fault.Invalid("invalid reference %q: %v", reference.FamiliarString(named), err)
 	}
-	// name.ParseReference would refuse repositories of one letter.
 	repo := registry.Repo(reference.Path(named))
 	switch n := named.(type) {
 	case reference.Digested:
@@ -164,7 +157,7 @@ func (c *Client) referenceAt(ctx context.Context, host string, named reference.N
 // Options makes the library use this client for the registry of ref.
 func (c *Client) Options(ctx context.Context, ref name.Reference, login credentials.Registry) []remote.Option {
 	return []remote.Option{
-		remote.WithContext(ctx), remote.WithTransport(c.Transport(ref.Context().RegistryStr(), login)), remote.WithUserAgent(userAgent), remote.WithAuth(authenticator(login)),
+		remote.WithContext(ctx), remote.WithTransport(c.libraryTransport(ref.Context().RegistryStr(), login)), remote.WithUserAgent(userAgent), remote.WithAuth(authenticator(login)),
 	}
 }
 

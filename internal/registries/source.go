@@ -57,7 +57,7 @@ func (c *Client) Read(ctx context.Context, named reference.Named, login credenti
 
 // authenticate returns a transport that adds the registry's token to requests, and renews it.
 func (c *Client) authenticate(ctx context.Context, registry name.Registry, login credentials.Registry, scopes ...string) (http.RoundTripper, error) {
-	t := transport.NewRetry(c.Transport(registry.RegistryStr(), login), transport.WithRetryPredicate(transient), transport.WithRetryStatusCodes(
+	t := transport.NewRetry(c.libraryTransport(registry.RegistryStr(), login), transport.WithRetryPredicate(transient), transport.WithRetryStatusCodes(
 		http.StatusRequestTimeout, http.StatusInternalServerError, http.StatusBadGateway, http.StatusServiceUnavailable, http.StatusGatewayTimeout))
 	return transport.NewWithContext(ctx, registry, authenticator(login), transport.NewUserAgent(t, userAgent), scopes)
 }

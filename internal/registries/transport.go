@@ -33,14 +33,22 @@ func (c *Client) Transport(registry string, login credentials.Registry) http.Rou
 	return &rateLimited{client: c, registry: registry, user: login.Username}
 }
 
+// libraryTransport is Transport for go-containerregistry.
+func (c *Client) libraryTransport(registry string, login credentials.Registry) http.RoundTripper {
+	return aliasing{registry, c.Transport(registry, login)}
+}
+
 // send sends one request. It refuses plain HTTP except to insecure registries, whatever a registry redirects
-// to or names as its token server. (The library would also use it for private addresses and names under .local.)
+// to or names as its token server. (The library would also use it for private addresses.)
 func (c *Client) send(registry string, req *http.Request) (*http.Response, error) {
 	host := req.URL.Host
 	insecure := c.Insecure(req.Context(), host)
 	allowsHTTP := insecure || c.plainMirror(host)
 	if req.URL.Scheme != "https" && !allowsHTTP {
 		return nil, fmt.Errorf("refusing plain HTTP to %s: it is not in satld's insecure_registries", host)
+	}
+	if err := c.checkReferral(req.Context(), registry, host); err != nil {
+		return nil, err
 	}
 	base, err := c.connections(registry, host, insecure)
 	if err != nil {
