@@ -32,6 +32,26 @@ var (
 const reasons = `emerg|missing|invalid|denied|refused|unknown|unrecognized|unexpected|not (?:found|set|specified|permitted|exist)|no such|no space|` +
 	`quota exceeded|already in use|read-only file|out of memory|too many|incompatible|wrong owner`
 
+// consoleLines is how many lines of a task's log a problem has.
+const consoleLines = 10
+
+// excerpt returns the end of a log. If a stack trace has pushed the last words out of that, it begins with
+// their line and the first frames instead, followed by a line for the gap.
+func excerpt(lines []string, words string) []string {
+	const head = consoleLines / 2
+	start := max(0, len(lines)-consoleLines)
+	for i, line := range slices.Backward(lines) {
+		if words == "" || message(line) != words {
+			continue
+		}
+		if i >= start {
+			break
+		}
+		return slices.Concat(lines[i:i+head], []string{"[...]"}, lines[start+head+1:])
+	}
+	return lines[start:]
+}
+
 // stderrLast returns a console's lines, with the last one of stderr after those that may have overtaken it.
 func stderrLast(c *healthcheck.Console) []string {
 	i := len(c.Lines) - 1 - c.AfterStderr

@@ -22,9 +22,6 @@ import (
 	"satld/orchestrator"
 )
 
-// consoleLines is how many of a task's last lines a problem has.
-const consoleLines = 10
-
 // about completes a problem with the task that has it.
 func (in Input) about(t *api.Task, p *satl.Problem) *satl.Problem {
 	in.resolveRequired(p)
@@ -34,13 +31,13 @@ func (in Input) about(t *api.Task, p *satl.Problem) *satl.Problem {
 
 func withConsole(p *satl.Problem, e healthcheck.Evidence) *satl.Problem {
 	if c := e.Console; c != nil && p.Job == "" && p.Kind != satl.ProbePort && p.Kind != satl.ProbeCommand { // these are no faults of the application
-		p.Console = c.Lines[max(0, len(c.Lines)-consoleLines):]
 		switch probed := p.Kind == satl.ProbeFails || p.Kind == satl.NotReady; {
 		case p.Kind == satl.Exits, probed && e.Phase == probe.PhaseConnect: // without a port, its last line may say what it waits for
 			p.LastWords = lastWords(stderrLast(c))
 		case probed && e.Failing():
 			p.LastWords = complaintIn(stderrLast(c))
 		}
+		p.Console = excerpt(c.Lines, p.LastWords)
 	}
 	if p.Evidence == nil {
 		p.Evidence = []string{}
