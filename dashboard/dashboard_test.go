@@ -20,6 +20,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/docker/docker/api/types/container"
 	"github.com/docker/docker/api/types/swarm"
 
 	"satld/api/satl"
@@ -279,6 +280,25 @@ func TestPagesMaskTheEnvironment(t *testing.T) {
 			}
 		}
 		d.answers["/tasks"] = errors.New("busy")
+	}
+}
+
+func TestPagesMaskCommandsGivenAsOneWord(t *testing.T) {
+	for _, line := range []string{"mysqladmin ping -pXYZZY", `mysql -p"XYZZY"`, "login XYZZY", "PGPASSWORD=XYZZY psql -c select"} {
+		for _, c := range []swarm.ContainerSpec{
+			{Command: []string{line}},
+			{Command: []string{"/entrypoint"}, Args: []string{line}},
+			{Healthcheck: &container.HealthConfig{Test: []string{"CMD", line}}},
+			{Labels: map[string]string{"satl.stop.command": fmt.Sprintf("[%q]", line)}},
+		} {
+			d := quoting(fmt.Sprintf("%s is one word: exec: %q: stat %[2]s: no such file", strings.Fields(line)[0], line), "")
+			d.answers["/tasks"] = []swarm.Task{{Spec: swarm.TaskSpec{ContainerSpec: &c}}}
+			for _, path := range pages {
+				if page := d.page(t, path, "", http.StatusOK); strings.Contains(page, "XYZZY") || !strings.Contains(page, "no such file") {
+					t.Errorf("%+v: %s has the password, or lacks the error", c, path)
+				}
+			}
+		}
 	}
 }
 

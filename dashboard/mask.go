@@ -4,8 +4,10 @@ package dashboard
 
 import (
 	"context"
+	"encoding/json"
 	"fmt"
 	"net/url"
+	"strconv"
 	"strings"
 	"time"
 
@@ -63,7 +65,7 @@ func (d *dashboard) maskOf(ctx context.Context, s satl.Diagnosis) mask {
 	})
 }
 
-// addSpec adds the environment of a spec, which may be nil, and the headers of its probe.
+// addSpec adds the environment of a spec, which may be nil, the headers of its probe, and what errors quote of its commands.
 func (m mask) addSpec(c *swarm.ContainerSpec) {
 	if c == nil {
 		return
@@ -80,6 +82,38 @@ func (m mask) addSpec(c *swarm.ContainerSpec) {
 		if (strings.HasPrefix(name, "satl.health.") || strings.HasPrefix(name, "satl.ready.")) && strings.Contains(name, ".header.") {
 			m.add(value)
 		}
+		var argv []string
+		if strings.HasPrefix(name, "satl.") && json.Unmarshal([]byte(value), &argv) == nil {
+			m.addProgram(argv)
+		}
+	}
+	m.addProgram(c.Command)
+	m.addProgram(c.Args)
+	if h := c.Healthcheck; h != nil && len(h.Test) > 0 && h.Test[0] == "CMD" {
+		m.addProgram(h.Test[1:])
+	}
+}
+
+// addProgram adds the arguments and variables that a command has in the place of its program's name. The error of
+// the failed exec quotes that name.
+func (m mask) addProgram(argv []string) {
+	if len(argv) == 0 {
+		return
+	}
+	name := strings.TrimSpace(argv[0])
+	end := strings.IndexAny(name, "= \t\n")
+	if end < 0 {
+		return
+	}
+	rest := strings.TrimSpace(name[end+1:])
+	if len(rest) < shortestValue {
+		rest = name
+	}
+	quoted := strconv.Quote(rest) // as runc prints it
+	m.add(rest)
+	m.add(quoted[1 : len(quoted)-1])
+	if name[end] == '=' { // a diagnosis takes the first word for the program
+		m.add(strings.Fields(name)[0])
 	}
 }
 
