@@ -63,7 +63,7 @@ func TestImagesSubcommands(t *testing.T) {
 	for line, want := range map[string]string{
 		"images": "app ", "images app": "app ", "images -q app": "1\n", "images ls": "app ", "images ls -q": "1\n", "image ls": "app ",
 		"images inspect app": `"Id": "sha256:1"`, "images rm -f app": "Untagged: app:1", "images prune -af": "reclaimed space: 7B",
-		"images --help": "satl images [OPTIONS] [REPOSITORY[:TAG]]",
+		"images --help": "satl images [OPTIONS] [REPOSITORY[:TAG]]", "images ls --help": "-q, --quiet  ",
 	} {
 		expect(t, d, 0, []string{want}, nil, strings.Fields(line)...)
 	}

@@ -62,6 +62,9 @@ func rebrandHelp(c *cobra.Command) {
 	}
 	c.Flags().VisitAll(func(f *pflag.Flag) {
 		f.Usage = rebrandCommandLines(helpReplacer.Replace(f.Usage))
+		if f.Value.Type() == "bool" { // without the method IsBoolFlag, pflag's help adds no "[=true|false]"
+			f.Value = struct{ pflag.Value }{f.Value}
+		}
 	})
 }
 

@@ -62,6 +62,10 @@ func guardValues(file mapping) error {
 	for _, pattern := range commandKeys {
 		each(file, pattern, func(service mapping, key, path string) {
 			line, _ := service[key].(string)
+			if plain := withoutControlEscapes(line); plain != line {
+				logrus.Warnf(`%s: outside single quotes, \n and \t lose their backslash: double it, or write the command as a list`, path)
+				service[key] = plain
+			}
 			words, err := uncutWords(line, path)
 			if errs = append(errs, err); words != nil {
 				service[key] = words
@@ -69,6 +73,29 @@ func guardValues(file mapping) error {
 		})
 	}
 	return errors.Join(errs...)
+}
+
+// withoutControlEscapes turns \n and \t outside single quotes into letters, as `stack deploy` and Docker Compose 2 do.
+// compose-go would make control characters of them, depending on the version of go-shellwords.
+func withoutControlEscapes(line string) string {
+	var out strings.Builder
+	var single, double bool
+	for i := 0; i < len(line); i++ {
+		escapes := line[i] == '\\' && !single
+		switch {
+		case escapes && i+1 < len(line):
+			i++
+			if line[i] != 'n' && line[i] != 't' {
+				out.WriteByte('\\')
+			}
+		case line[i] == '\'' && !double:
+			single = !single
+		case line[i] == '"' && !single:
+			double = !double
+		}
+		out.WriteByte(line[i])
+	}
+	return out.String()
 }
 
 // shellOperator matches a word that was probably meant for a shell.
