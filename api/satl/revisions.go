@@ -18,6 +18,9 @@ type Revision struct {
 	Changes   []string // since the revision before it; without the values of variables and labels
 	SecretIDs []string `json:",omitempty"`
 	ConfigIDs []string `json:",omitempty"`
+
+	// LocalImage means that Image was built or loaded on a node, and comes from no registry.
+	LocalImage bool `json:",omitempty"`
 }
 
 // Outcome is how far the rollout of a revision has come.

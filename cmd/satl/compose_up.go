@@ -26,8 +26,12 @@ func newComposeUp(docker command.Cli, project inProject) *cobra.Command {
 	wait := cmd.Flags().Bool("wait", false, "Wait even with --detach")
 	prune := cmd.Flags().Bool("remove-orphans", false, "Remove services that the file no longer has")
 	cmd.Flags().Bool("with-registry-auth", false, "Send your logins to registries along with the services, for nodes to pull with")
+	resolve := cmd.Flags().String("resolve-image", string(deploy.ResolveAlways), "When to ask registries for the digests of images: always, changed or never")
 	flags := addDeployFlags(cmd)
 	cmd.RunE = project(func(cmd *cobra.Command, source *compose.Source, args []string) error {
+		if err := deploy.Resolve(*resolve).Check(); err != nil {
+			return err
+		}
 		ctx := cmd.Context()
 		p, err := source.Load(ctx, args)
 		if err != nil {
@@ -38,7 +42,7 @@ func newComposeUp(docker command.Cli, project inProject) *cobra.Command {
 		}
 		d := deployment{
 			docker: docker, flags: flags, stages: p.Stages(), wait: *wait || !*detach || flags.hasTimeout(),
-			stack: deploy.Stack{Name: p.Name, File: p.Stack, Resolve: deploy.ResolveAlways},
+			stack: deploy.Stack{Name: p.Name, File: p.Stack, Resolve: deploy.Resolve(*resolve)},
 		}
 		if goOn, err := d.ensureCluster(ctx); !goOn {
 			return err

@@ -63,6 +63,14 @@ type deployment struct {
 	wait, quiet bool
 }
 
+func newDeployDaemon(docker command.Cli) deploy.Daemon {
+	daemon := deploy.Daemon{APIClient: docker.Client(), Out: docker.Out(), Err: docker.Err()}
+	daemon.Call = func(ctx context.Context, method, path string, in, out any) error {
+		return call(ctx, docker, method, path, in, out)
+	}
+	return daemon
+}
+
 // ensureCluster makes an inactive node a cluster. A dry run ends there.
 func (d deployment) ensureCluster(ctx context.Context) (goOn bool, _ error) {
 	if s := d.docker.ServerInfo().SwarmStatus; s == nil || s.NodeState != swarm.LocalNodeStateInactive {
@@ -87,14 +95,10 @@ func (d deployment) run(ctx context.Context) (err error) {
 		defer cancel()
 	}
 	defer func() { err = cmp.Or(context.Cause(ctx), err) }() // a deploy that a signal has ended is no success
-	daemon := deploy.Daemon{APIClient: d.docker.Client(), Out: d.docker.Out(), Err: d.docker.Err()}
-	daemon.Call = func(ctx context.Context, method, path string, in, out any) error {
-		return call(ctx, d.docker, method, path, in, out)
-	}
+	daemon := newDeployDaemon(d.docker)
+	d.stack.Login, d.stack.DryRun = savedLogin(d.docker), d.flags.dryRun
 	if isSet(d.flags.cmd, "with-registry-auth") {
-		d.stack.Auth = func(image string) (string, error) {
-			return command.RetrieveAuthTokenFromImage(d.docker.ConfigFile(), image)
-		}
+		d.stack.Auth = d.stack.Login
 	}
 	plan, err := deploy.NewPlan(ctx, daemon, d.stack)
 	if err != nil {

@@ -57,6 +57,13 @@ func (l *loginFlags) apply(docker *command.DockerCli, images ...string) error {
 	return nil
 }
 
+// savedLogin returns a function that finds the user's encoded credentials for an image's registry.
+func savedLogin(docker command.Cli) func(image string) (string, error) {
+	return func(image string) (string, error) {
+		return command.RetrieveAuthTokenFromImage(docker.ConfigFile(), image)
+	}
+}
+
 // SatL's own places for images and for its build cache. Its scripts may name them.
 var stores = map[string]string{"store": "/var/db/satl/images", "cache-dir": "/var/db/satl/build-cache"}
 

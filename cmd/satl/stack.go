@@ -25,8 +25,8 @@ func replaceStackDeploy(root *cobra.Command, docker command.Cli) {
 			return inner(cmd, args)
 		}
 		stack := deploy.Stack{Name: args[0], Resolve: deploy.Resolve(cmd.Flag("resolve-image").Value.String())}
-		if r := stack.Resolve; r != deploy.ResolveAlways && r != deploy.ResolveChanged && r != deploy.ResolveNever {
-			return fmt.Errorf("invalid option %s for flag --resolve-image: must be always, changed or never", r)
+		if err := stack.Resolve.Check(); err != nil {
+			return err
 		}
 		detach, chosen := isSet(cmd, "detach"), cmd.Flags().Changed("detach")
 		if detach && chosen && flags.hasTimeout() {

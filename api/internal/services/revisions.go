@@ -51,6 +51,7 @@ func (h *Handler) renderRevisions(s *api.Service, history revision.History) (out
 			Running: running[r.Number], Image: objects.ImageOf(r.Spec.Task), Changes: append([]string{}, r.Changes...),
 		}
 		if c := r.Spec.Task.GetContainer(); c != nil {
+			shown.LocalImage = c.PullOptions != nil && c.PullOptions.RegistryAuth == swarmspec.FromCluster
 			for _, s := range c.Secrets {
 				shown.SecretIDs = append(shown.SecretIDs, s.SecretID)
 			}

@@ -24,6 +24,15 @@ const (
 	ResolveNever   Resolve = "never"
 )
 
+// Check returns an error unless r is one of the values above.
+func (r Resolve) Check() error {
+	switch r {
+	case ResolveAlways, ResolveChanged, ResolveNever:
+		return nil
+	}
+	return fmt.Errorf("invalid option %s for flag --resolve-image: must be always, changed or never", r)
+}
+
 // lookup is a registry's answer about an image.
 type lookup struct {
 	registry.DistributionInspect

@@ -59,6 +59,10 @@ type Stack struct {
 	Complete         func(*swarm.ServiceSpec)           // adds what File cannot express
 	Auth             func(image string) (string, error) // returns the encoded credentials for an image's registry
 	Remove           func(service string) bool          // reports whether to remove a service that File lacks
+
+	// Login is like Auth, but these credentials only find and fetch an image, and are not stored.
+	Login  func(image string) (string, error)
+	DryRun bool // planning pulls no image
 }
 
 // Plan is a checked stack, compared with the cluster.
@@ -78,7 +82,7 @@ func Filter(stack string) filters.Args {
 	return filters.NewArgs(filters.Arg("label", convert.LabelNamespace+"="+stack))
 }
 
-// NewPlan has the daemon check a stack, and finds what must change. It writes nothing.
+// NewPlan has the daemon check a stack, and finds what must change. It may pull images, but writes nothing else.
 func NewPlan(ctx context.Context, d Daemon, stack Stack) (*Plan, error) {
 	p, namespace := &Plan{daemon: d, name: stack.Name}, convert.NewNamespace(stack.Name)
 	secrets, configs, err := declaredFiles(d, stack)
