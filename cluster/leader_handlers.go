@@ -22,6 +22,7 @@ import (
 	"satld/cluster/internal/keys"
 	"satld/cluster/internal/rpc"
 	"satld/cluster/internal/volumestate"
+	"satld/internal/jobrun"
 	"satld/internal/storepeek"
 	"satld/orchestrator"
 	"satld/raft"
@@ -195,7 +196,8 @@ func needsImage(s *store.MemoryStore, nodeID, ref string) (needs bool) {
 	s.View(func(tx store.ReadTx) {
 		for t := range storepeek.EachTaskOn(tx, nodeID) {
 			c := t.Spec.GetContainer()
-			needs = needs || c != nil && c.Image == ref && t.DesiredState <= api.TaskStateRunning
+			wanted := t.DesiredState <= api.TaskStateRunning || jobrun.Active(t)
+			needs = needs || c != nil && c.Image == ref && wanted
 		}
 	})
 	return needs

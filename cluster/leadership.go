@@ -13,7 +13,6 @@ import (
 
 	"github.com/containerd/errdefs"
 	gogotypes "github.com/gogo/protobuf/types"
-	"github.com/moby/swarmkit/v2/manager/orchestrator/jobs"
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
 	"satld/cluster/allocator"
@@ -141,8 +140,6 @@ func (l *leadership) start(ctx context.Context) *components {
 	orch := orchestrator.New(l.store, l.id.NodeID(), l.log)
 	orch.Allocate, orch.Liveness = alloc.Ahead, liveness.NewChecker(l.nodes)
 	run("orchestrator", orch.Run)
-	job := jobs.NewOrchestrator(l.store)
-	c.add(func() { job.Run(ctx) }, job.Stop)
 	return c
 }
 

@@ -182,7 +182,7 @@ func testFollowVolumes(t *testing.T, a *storageNode, nodes map[string]*storageNo
 		return x
 	}
 	from := runs("").NodeID
-	if mode == "service" { // SwarmKit does not move jobs from drained nodes
+	if mode == "service" { // a job may finish on a drained node
 		setAvailability(t, a.running, from, api.NodeAvailabilityDrain)
 		awaitWaiting(t, a.running, s.ID, "which is drained: activate it, or run `satl volume move "+volumeName+" NODE`")
 		setAvailability(t, a.running, from, api.NodeAvailabilityActive)

@@ -91,7 +91,7 @@ func (n *news) concerned(s *store.MemoryStore) map[string]bool {
 			}
 		}
 		for service := range storepeek.EachService(tx) {
-			if isGlobal(service) || service.Spec.GetGlobalJob() != nil {
+			if perNode(service) {
 				n.services[service.ID] = true
 			}
 		}

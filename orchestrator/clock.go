@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"satld/internal/jobrun"
 	"satld/internal/restart"
 
 	"github.com/moby/swarmkit/v2/api"
@@ -58,7 +59,7 @@ func (d *stepDetector) observe(wall time.Time, elapsed time.Duration) time.Time 
 // ahead reports whether any relevant timestamp of a task lies in the future.
 func ahead(t *api.Task, now time.Time) bool {
 	stamps := append(labelTimes(t), createdAt(t), since(t), labelTime(t, LabelStopped), labelTime(t, LabelGranted),
-		labelTime(t, labelDraining), labelTime(t, labelStandInFailed))
+		labelTime(t, labelDraining), labelTime(t, labelStandInFailed), labelTime(t, jobrun.LabelBegan))
 	return slices.ContainsFunc(stamps, now.Before)
 }
 
@@ -72,7 +73,7 @@ func atMostNow(t *api.Task, now time.Time, nth int) *api.Task {
 	if since(t).After(now) {
 		out.Status.AppliedAt = timestamp(now) // used unless the node's own timestamp is older
 	}
-	for _, key := range []string{LabelStopped, LabelGranted, labelDraining, labelStandInFailed} {
+	for _, key := range []string{LabelStopped, LabelGranted, labelDraining, labelStandInFailed, jobrun.LabelBegan} {
 		if labelTime(t, key).After(now) {
 			setLabel(out, key, formatTime(now))
 		}

@@ -2,9 +2,7 @@
 
 // Package orchestrator keeps replicated and global services in line with their
 // specs: it restarts failed tasks, performs rolling updates and rollbacks, and
-// maintains the number of replicas. It also starts the runs of jobs that have a
-// schedule, and deletes ended tasks. The tasks of jobs, the choice of nodes and dispatching are left to
-// SwarmKit.
+// maintains the number of replicas. It also runs jobs (jobPlanner), and deletes ended tasks.
 //
 // Plan decides everything. It is a pure function of the time and of what the
 // store holds about one service, and returns the changes to make, or the time
@@ -13,7 +11,7 @@
 // where the last one stopped. What SwarmKit's objects have no field for is kept
 // in labels on the tasks (see labels.go).
 //
-// Plan puts the tasks into slots (type snapshot) and asks the planners in this
+// For a service that is no job, Plan puts the tasks into slots (type snapshot) and asks the planners in this
 // order. The first that has anything to do decides alone:
 //
 //   - clockPlanner moves timestamps that lie in the future back to now.

@@ -408,7 +408,7 @@ func TestDrainJob(t *testing.T) {
 		t.Fatalf("before the deadline: %+v, next look at %v", changes, next)
 	}
 	changes, _ = Plan(v, next)
-	if len(changes) != 1 || changes[0].Update[0].DesiredState != api.TaskStateShutdown || changes[0].Service == nil {
+	if len(changes) != 1 || changes[0].Update[0].DesiredState != api.TaskStateShutdown || len(changes[0].Create) != 1 {
 		t.Fatalf("at the deadline: %+v", changes)
 	}
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/moby/swarmkit/v2/api"
 
+	"satld/internal/jobrun"
 	"satld/internal/limits"
 )
 
@@ -41,7 +42,7 @@ func planHistory(views map[string]View, room int64) (changes []Change) {
 			history := historyOf(sl, v.Service)
 			needed := len(sl.tasks) - len(history)
 			for i, t := range history {
-				if needed+i < limit || ofCurrentRun(t, v.Service) { // its failed attempts are counted
+				if needed+i < limit {
 					kept = append(kept, t)
 				} else {
 					drop(t)
@@ -77,7 +78,11 @@ func historyOf(sl *slot, s *api.Service) (history []*api.Task) {
 			history = append(history, t)
 		}
 	}
-	if job := s.Spec.GetReplicatedJob(); len(history) == 0 || job != nil && sl.key.number >= job.TotalCompletions {
+	if len(history) == 0 {
+		return nil
+	}
+	job := s.Spec.GetReplicatedJob()
+	if surplus := job != nil && sl.key.number >= job.TotalCompletions; surplus && !jobrun.Current(s, sl.last()) {
 		return history
 	}
 	needed := []*api.Task{
@@ -85,6 +90,9 @@ func historyOf(sl *slot, s *api.Service) (history []*api.Task) {
 		firstOf(sl.tasks, func(t *api.Task) bool { return !isCanary(t) }),                                              // that of the version beside a canary
 		firstOf(sl.tasks, func(t *api.Task) bool { return unproven(t) && sameVersion(SpecVersion(t), s.SpecVersion) }), // a rollout's outcome
 		firstOf(sl.tasks, func(t *api.Task) bool { return t.NodeID != "" }),                                            // the node with the volumes
+	}
+	if !managed(s) { // the last result says whether the job is failing
+		needed = append(needed, firstOf(sl.tasks, func(t *api.Task) bool { return ended(t) && !jobrun.Waits(t) }))
 	}
 	return slices.DeleteFunc(history, func(t *api.Task) bool { return slices.Contains(needed, t) })
 }
@@ -97,10 +105,5 @@ func retired(t *api.Task, s *api.Service) bool {
 	if t.DesiredState >= api.TaskStateShutdown {
 		return inert(t)
 	}
-	return ended(t) && t.JobIteration != nil && s.JobStatus != nil && !ofCurrentRun(t, s)
-}
-
-// ofCurrentRun reports whether a task belongs to the latest run of a job.
-func ofCurrentRun(t *api.Task, s *api.Service) bool {
-	return t.JobIteration != nil && s.JobStatus != nil && *t.JobIteration == s.JobStatus.JobIteration
+	return ended(t) && !jobrun.Current(s, t)
 }

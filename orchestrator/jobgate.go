@@ -26,7 +26,7 @@ const (
 )
 
 // jobGate says which job of LabelAfter keeps an update from starting tasks. It is zero if none does.
-// Rules: docs/reference/scheduling.md.
+// Rules: docs/reference/jobs.md.
 type jobGate struct {
 	message string    // for the status of the update
 	pauses  bool      // waiting does not help
@@ -96,7 +96,10 @@ func (s *snapshot) jobGate() (gate jobGate) {
 
 // retried reports whether a job that has paused a rollout was deployed again. The rollout began at start.
 func (r jobRun) retried(start time.Time) bool {
-	return r.job != nil && r.written().After(start) && (r.failure == nil || r.complete && r.written().After(since(r.failure)))
+	if r.job == nil || r.givenUpAfter(start) {
+		return false
+	}
+	return r.written().After(start) && !r.failed()
 }
 
 // nextToReplace returns an old task of a slot that the update has not reached, or nil. begun reports
@@ -137,10 +140,13 @@ func (s *snapshot) gateOf(name string, run jobRun, old *api.Task, begun bool) jo
 		}
 		return jobGate{}
 	}
+	if run.givenUpAfter(start) {
+		return pauseFor(name, "it was rolled back before it had completed")
+	}
 	recent := run.written().After(start.Add(-deployTime))
 	switch until := waited.Add(writeGap); {
 	case begun || run.written().After(start):
-	case leftBehind(run.job, s.Service, old) && (!recent || run.written().Before(since(old))):
+	case leftBehind(run.job, s.Service, old.ServiceAnnotations) && (!recent || run.written().Before(since(old))):
 		return expect("it still has the image of the previous deploy")
 	case until.After(s.now):
 		return waitFor(name, "the same deploy may update it", until)
@@ -156,10 +162,10 @@ func (s *snapshot) gateOf(name string, run jobRun, old *api.Task, begun bool) jo
 	return jobGate{}
 }
 
-// leftBehind reports whether a deploy has changed the image of a service, and a job of the same stack still has that of the old task.
-func leftBehind(job, service *api.Service, old *api.Task) bool {
+// leftBehind reports whether a deploy has changed the image of a service, and a job of the same stack still has that of its old labels.
+func leftBehind(job, service *api.Service, old api.Annotations) bool {
 	own, other := service.Spec.Annotations.Labels, job.Spec.Annotations.Labels
-	before := old.ServiceAnnotations.Labels[revision.LabelStackImage]
+	before := old.Labels[revision.LabelStackImage]
 	return before != "" && before != own[revision.LabelStackImage] && before == other[revision.LabelStackImage] && own[swarmspec.LabelStack] == other[swarmspec.LabelStack]
 }
 

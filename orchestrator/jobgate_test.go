@@ -11,6 +11,7 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
+	"satld/internal/revision"
 	"satld/swarmspec"
 )
 
@@ -108,7 +109,7 @@ func TestRepeatedJobResumesRollout(t *testing.T) {
 		s.change(inStack("bad"))
 		s.awaitPause("non-zero exit (3)")
 		s.migrations.Load().broken.Clear()
-		s.newLeader() // it tries the job once more, but the deploy has been told that it failed
+		s.newLeader()
 		time.Sleep(time.Minute)
 		s.onlyHas("v1")
 		s.writeJob("bad")
@@ -183,5 +184,16 @@ func TestFirstTasksNameTheirFailedJob(t *testing.T) {
 		s.change(inStack("v2"))
 		s.writeJob("v2")
 		s.awaitServing("v2", 2)
+	})
+}
+
+func TestRollbackOfJobDoesNotResumeRollout(t *testing.T) {
+	simulateStack(t, 2, runsOnce, nil, func(s *sim) {
+		s.writeJob("bad")
+		s.change(inStack("bad"))
+		s.awaitPause("non-zero exit (3)")
+		s.changeJob("job", revision.Restore, inStack("v1"))
+		time.Sleep(5 * time.Minute)
+		s.onlyHas("v1")
 	})
 }

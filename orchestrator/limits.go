@@ -9,6 +9,7 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 
 	"satld/healthcheck"
+	"satld/internal/jobrun"
 	"satld/swarmspec"
 )
 
@@ -28,7 +29,7 @@ func RunWait(job *api.Service) time.Duration {
 	if d, err := time.ParseDuration(job.Spec.Annotations.Labels[LabelOverdue]); err == nil && d > 0 {
 		return min(d, longestWait)
 	}
-	return defaultOverdue
+	return min(max(defaultOverdue, jobrun.Timeout(job)), longestWait)
 }
 
 // StartWait returns how long a task may be STARTING. One that is never replaced gets the time of its retries.

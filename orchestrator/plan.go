@@ -42,15 +42,7 @@ func Plan(v View, now time.Time) (changes []Change, next time.Time) {
 		return planOrphans(v), time.Time{}
 	}
 	if !managed(v.Service) {
-		if changes := planJob(v, now); len(changes) > 0 {
-			return changes, time.Time{}
-		}
-		changes, deadline := drainJob(v, now)
-		if len(changes) > 0 {
-			return changes, time.Time{}
-		}
-		changes, next = planSchedule(v, now)
-		return changes, earliest(next, deadline)
+		return newJobPlanner(v, now).plan()
 	}
 	s := newSnapshot(v, now)
 	for _, plan := range []func() ([]Change, time.Time){
@@ -145,7 +137,7 @@ func (c Change) holds(tx store.ReadTx, v View) error {
 	}
 	for _, t := range c.Create {
 		var there iter.Seq[*api.Task]
-		if t.Slot == 0 {
+		if perNode(v.Service) {
 			there = storepeek.EachTaskOn(tx, t.NodeID)
 		} else {
 			there = slices.Values(storepeek.TasksIn(tx, t.ServiceID, t.Slot))

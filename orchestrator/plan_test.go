@@ -244,12 +244,11 @@ func TestSince(t *testing.T) {
 	}
 }
 
-// TestJobsAreLeftAlone checks that jobs are left to SwarmKit.
-func TestJobsAreLeftAlone(t *testing.T) {
+func TestJobHasNoReplicas(t *testing.T) {
 	v := View{Service: serviceOf(3)}
-	v.Service.Spec.Mode = &api.ServiceSpec_ReplicatedJob{ReplicatedJob: &api.ReplicatedJob{TotalCompletions: 3}}
-	if changes, next := Plan(v, epoch); len(changes) > 0 || !next.IsZero() {
-		t.Errorf("planned %+v, next pass at %v; want nothing", changes, next)
+	v.Service.Spec.Mode = &api.ServiceSpec_ReplicatedJob{ReplicatedJob: &api.ReplicatedJob{TotalCompletions: 3, MaxConcurrent: 2}}
+	if changes, _ := Plan(v, epoch); len(changes) != 2 {
+		t.Errorf("planned %+v, want two tasks", changes)
 	}
 	if b := BudgetOf(v.Service, v.Tasks, epoch); b != nil {
 		t.Errorf("unexpected budget %+v", b)

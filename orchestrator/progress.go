@@ -9,6 +9,8 @@ import (
 	"strings"
 
 	"github.com/moby/swarmkit/v2/api"
+
+	"satld/internal/jobrun"
 )
 
 // progress is how far a rollout has come in one slot.
@@ -132,7 +134,7 @@ func explained(t *api.Task) bool { return ended(t) || label(t, LabelReason) != "
 // the last probe, and its exit code, unless that is 0.
 func describe(t *api.Task) string {
 	text := strings.TrimSpace(t.Status.Err)
-	if reason := label(t, LabelReason); reason != "" {
+	if reason := cmp.Or(label(t, LabelReason), jobrun.Interruption(t)); reason != "" {
 		text = reason
 	}
 	text = cmp.Or(text, t.Status.Message)

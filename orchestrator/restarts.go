@@ -9,6 +9,7 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 
 	"satld/internal/condition"
+	"satld/internal/jobrun"
 	"satld/internal/liveness"
 	"satld/internal/loop"
 	"satld/internal/restart"
@@ -243,7 +244,7 @@ func (r restartPlanner) mayHaveSuccessor(sl *slot, t *api.Task) bool {
 // misplacedReason is Docker's text.
 const misplacedReason = "assigned node no longer meets constraints"
 
-// nodeError returns why a task has given up its slot because of its node, or "".
+// nodeError returns why a task has given up its slot for a cause outside its program, or "".
 func nodeError(t *api.Task) string {
 	switch {
 	case liveness.Absent(t):
@@ -253,5 +254,5 @@ func nodeError(t *api.Task) string {
 	case label(t, labelEvicted) != "":
 		return evictedReason
 	}
-	return ""
+	return jobrun.Interruption(t)
 }

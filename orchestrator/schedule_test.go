@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/moby/swarmkit/v2/api"
-	"github.com/moby/swarmkit/v2/manager/orchestrator/jobs"
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
 	"satld/swarmspec"
@@ -37,8 +36,8 @@ func TestSchedule(t *testing.T) {
 		{"no leader at the time, skip", at(1), at(9), done(at(1)), "skip", false, at(27)},
 		{"skip, but in time", at(1), at(3.01), done(at(1)), "skip", true, time.Time{}},
 		{"missed several", at(1), at(100), done(at(1)), "", true, time.Time{}},
-		{"still running", at(1), at(3), running, "", false, at(3).Add(jobPause)},
-		{"ended just now", at(1), at(3), done(at(3).Add(-time.Second)), "", false, at(3).Add(jobPause - time.Second)},
+		{"still running", at(1), at(3), running, "", false, time.Time{}},
+		{"ended just now", at(1), at(3), done(at(3).Add(-time.Second)), "", true, time.Time{}},
 		{"clock was set back", at(50), at(2), done(at(1)), "", false, at(3)},
 	} {
 		t.Run(c.name, func(t *testing.T) {
@@ -85,12 +84,9 @@ func TestParseSchedule(t *testing.T) {
 	}
 }
 
-// TestScheduledJob runs a job every hour, with the part of SwarmKit that creates its tasks.
+// TestScheduledJob runs a job every hour.
 func TestScheduledJob(t *testing.T) {
 	simulate(t, 1, func(s *sim) {
-		job := jobs.NewOrchestrator(s.store)
-		s.parts.Go(func() { job.Run(t.Context()) })
-		defer job.Stop()
 		s.setScript(func(*api.Task) script { return script{lives: 10 * time.Minute, complete: true} })
 		s.update(func(tx store.Tx) error {
 			spec := simSpec(1, func(spec *api.ServiceSpec) {

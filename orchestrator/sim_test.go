@@ -97,7 +97,7 @@ func simulate(t *testing.T, nodes int, run func(s *sim)) {
 			s.stopOrchestrator()
 			cancel()
 			s.parts.Wait()
-			time.Sleep(time.Minute) // let writes of unknown outcome and the restart delays of jobs finish
+			time.Sleep(time.Minute) // let writes of unknown outcome finish
 			p.checkUnmodified(t)
 			s.store.Close()
 		}()
@@ -142,7 +142,6 @@ func (s *sim) startOrchestrator() {
 	ctx, cancel := context.WithCancel(context.Background())
 	var parts sync.WaitGroup
 	parts.Go(func() { RunScheduler(ctx, s.store) })
-	parts.Go(func() { s.runJobs(ctx) })
 	o := New(s.store, "", s.simLogger())
 	o.Liveness = liveness.NewChecker(&s.lost)
 	o.period = cmp.Or(s.period, o.period)

@@ -3,13 +3,11 @@
 package orchestrator
 
 import (
-	"context"
 	"math/rand/v2"
 	"sync"
 	"time"
 
 	"github.com/moby/swarmkit/v2/api"
-	"github.com/moby/swarmkit/v2/manager/orchestrator/jobs"
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
 	"satld/internal/revision"
@@ -26,18 +24,7 @@ type migrations struct {
 
 // withJob lets the simulation run jobs. Their tasks take 10 s.
 func (s *sim) withJob(restart api.RestartPolicy) {
-	s.stopOrchestrator()
 	s.migrations.Store(&migrations{restart: restart})
-	s.startOrchestrator()
-}
-
-// runJobs runs SwarmKit's orchestrator of jobs, if the simulation has one.
-func (s *sim) runJobs(ctx context.Context) {
-	if s.migrations.Load() != nil {
-		o := jobs.NewOrchestrator(s.store)
-		context.AfterFunc(ctx, o.Stop)
-		o.Run(ctx)
-	}
 }
 
 func (m *migrations) script(t *api.Task) script {
@@ -67,13 +54,18 @@ func (s *sim) writeJob(image string) {
 				inStack(image)(spec)
 			})})
 		}
-		spec := job.Spec.Copy()
-		if inStack(image)(spec); !keepsRun(tx, job, spec) {
-			job.Spec, job.SpecVersion = *spec, job.Meta.Version.Copy()
-			job.JobStatus.JobIteration.Index++
-		}
-		return store.UpdateService(tx, job)
+		return updateJob(tx, job, api.UpdateServiceRequest_NONE, inStack(image))
 	})
+}
+
+// updateJob changes a copy of a stored job as the control API does.
+func updateJob(tx store.Tx, job *api.Service, kind api.UpdateServiceRequest_Rollback, change func(*api.ServiceSpec)) error {
+	job.PreviousSpec, job.PreviousSpecVersion = job.Spec.Copy(), job.SpecVersion
+	change(&job.Spec)
+	job.SpecVersion, job.UpdateStatus = job.Meta.Version.Copy(), nil
+	job.JobStatus.JobIteration.Index++
+	job.JobStatus.LastExecution = timestamp(time.Now())
+	return StoreUpdate(tx, job, kind, time.Now())
 }
 
 // deploy updates the image of the service, and that of the job if there is one, in any order.

@@ -38,7 +38,7 @@ type slot struct {
 // slotsOf returns the slots that have tasks, by key.
 func slotsOf(v View) (slots []*slot) {
 	byKey := map[slotKey]*slot{}
-	global := isGlobal(v.Service) || v.Service.Spec.GetGlobalJob() != nil
+	global := perNode(v.Service)
 	for _, t := range v.Tasks {
 		key := slotKey{number: t.Slot}
 		if global {

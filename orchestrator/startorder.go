@@ -10,6 +10,7 @@ import (
 	swarm "github.com/moby/swarmkit/v2/manager/orchestrator"
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
+	"satld/internal/jobrun"
 	"satld/swarmspec"
 )
 
@@ -35,11 +36,8 @@ func InStack(labels map[string]string, name string, exists func(string) bool) st
 }
 
 // healthy reports whether others may start after a service: a task of it serves, or all its
-// tasks have completed. A job must have completed.
+// tasks have completed.
 func healthy(service *api.Service, tasks []*api.Task) bool {
-	if service.JobStatus != nil {
-		return runOf(service, tasks).complete
-	}
 	if slices.ContainsFunc(tasks, serving) {
 		return true
 	}
@@ -58,21 +56,27 @@ func healthy(service *api.Service, tasks []*api.Task) bool {
 
 // awaits returns the services that a service must wait for, and View.jobs. find returns a service by name and
 // its tasks, or nil.
-func awaits(service *api.Service, find func(name string) (*api.Service, []*api.Task)) (names []string, jobs map[string]jobRun) {
+func awaits(service *api.Service, node func(id string) *api.Node, find func(name string) (*api.Service, []*api.Task)) (names []string, jobs map[string]jobRun) {
 	labels := service.Spec.Annotations.Labels
 	for _, name := range After(labels) {
 		other, tasks := find(InStack(labels, name, func(n string) bool { s, _ := find(n); return s != nil }))
-		if other == nil || !healthy(other, tasks) {
-			names = append(names, name)
-		}
 		if jobs == nil {
 			jobs = map[string]jobRun{}
 		}
+		ready := false
 		switch {
 		case other == nil:
 			jobs[name] = jobRun{}
 		case other.JobStatus != nil:
 			jobs[name] = runOf(other, tasks)
+			ready = jobs[name].complete && !jobs[name].givenUpFor(service)
+		case managed(service):
+			ready = healthy(other, lasting(tasks, node))
+		default:
+			ready = healthy(other, outlasting(other, lasting(tasks, node), node))
+		}
+		if !ready {
+			names = append(names, name)
 		}
 	}
 	return names, jobs
@@ -88,8 +92,14 @@ func (s *snapshot) hold(t *api.Task) *api.Task {
 	return t
 }
 
-// heldBy returns the services that a service without a running task waits for.
+// heldBy returns the services that a service without a running task waits for. A job waits before each attempt.
 func heldBy(v View) []string {
+	if len(v.Awaits) > 0 && !managed(v.Service) {
+		if slices.ContainsFunc(v.Tasks, jobrun.Waits) {
+			return v.Awaits
+		}
+		return nil
+	}
 	runs := func(t *api.Task) bool {
 		return t.Status.State == api.TaskStateRunning && t.DesiredState != api.TaskStateRemove && !v.shutsDown(t)
 	}

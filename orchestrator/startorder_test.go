@@ -77,7 +77,9 @@ func TestHealthy(t *testing.T) {
 		{"job runs", job, []*api.Task{completed, working}, false},
 		{"job runs again", again, []*api.Task{completed, other}, false},
 	} {
-		if got := healthy(c.service, c.tasks); got != c.want {
+		waiting := &api.Service{Spec: simSpec(1, labels(LabelAfter, "other"))}
+		awaited, _ := awaits(waiting, simNode, func(string) (*api.Service, []*api.Task) { return c.service, c.tasks })
+		if got := len(awaited) == 0; got != c.want {
 			t.Errorf("%s: %v", c.name, got)
 		}
 	}

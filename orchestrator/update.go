@@ -25,18 +25,14 @@ func StoreUpdate(tx store.Tx, updated *api.Service, kind api.UpdateServiceReques
 	if v.Service == nil || v.Service.Meta.Version != updated.Meta.Version {
 		return store.ErrSequenceConflict
 	}
-	if kind == api.UpdateServiceRequest_NONE && keepsRun(tx, v.Service, &updated.Spec) {
-		// Only the credentials and the time of the write change. That time tells waiting rollouts that the deploy has reached the job.
-		job := v.Service.Copy()
-		job.Spec = updated.Spec
-		*updated = *job
-		return store.UpdateService(tx, updated)
-	}
 	if kind == revision.Restore {
 		updated.UpdateStatus = &api.UpdateStatus{State: api.UpdateStatus_ROLLBACK_STARTED, Message: "manually requested rollback", StartedAt: timestamp(now)}
 	}
 	u := update{snapshot: newSnapshot(v, now), next: updated, back: kind != api.UpdateServiceRequest_NONE}
 	u.history = u.revisions()
+	if !managed(updated) {
+		return u.storeJob(tx, kind)
+	}
 	if kind != api.UpdateServiceRequest_PREVIOUS && u.needless() {
 		if *updated = *v.Service.Copy(); !u.rollout.back {
 			return nil
@@ -59,7 +55,7 @@ func StoreUpdate(tx store.Tx, updated *api.Service, kind api.UpdateServiceReques
 func Replaces(tx store.ReadTx, s *api.Service, spec *api.ServiceSpec) bool {
 	v := viewOf(tx, s.ID, "")
 	if !managed(s) {
-		return !keepsRun(tx, s, spec)
+		return startsRun(v, spec, false)
 	}
 	return slices.ContainsFunc(v.Tasks, func(t *api.Task) bool {
 		if toldToStop(t) {
@@ -78,13 +74,13 @@ type update struct {
 }
 
 // needless reports whether a stack's deploy repeats the spec, and there is nothing to try again. An unchanged spec is Docker's
-// way to resume a paused update, to run a job again, and to give failing tasks a new budget. Outside stacks,
+// way to resume a paused update, and to give failing tasks a new budget. Outside stacks,
 // clients expect a new version from each update.
 func (u update) needless() bool {
-	if u.Service.Spec.Annotations.Labels[swarmspec.LabelStack] == "" {
+	if !stacked(u.Service) {
 		return false
 	}
-	if !managed(u.Service) || u.rollout.paused || u.rollout.active && u.rollout.back || !reflect.DeepEqual(u.Service.Spec, u.next.Spec) {
+	if u.rollout.paused || u.rollout.active && u.rollout.back || !reflect.DeepEqual(u.Service.Spec, u.next.Spec) {
 		return false
 	}
 	return !slices.ContainsFunc(u.slots, func(sl *slot) bool {

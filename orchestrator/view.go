@@ -86,7 +86,7 @@ func viewOf(tx store.ReadTx, serviceID, leader string) View {
 		}
 	}
 	drains := v.drains()
-	if v.Service != nil && (isGlobal(v.Service) || v.Balance != nil || drains) {
+	if v.Service != nil && (perNode(v.Service) || v.Balance != nil || drains) {
 		for n := range storepeek.EachNode(tx) {
 			v.Nodes[n.ID] = asSeenBy(n, leader)
 		}
@@ -96,12 +96,12 @@ func viewOf(tx store.ReadTx, serviceID, leader string) View {
 	}
 	v.Free = roomFor(tx, v)
 	if v.Service != nil {
-		v.Awaits, v.jobs = awaits(v.Service, func(name string) (*api.Service, []*api.Task) {
+		v.Awaits, v.jobs = awaits(v.Service, func(id string) *api.Node { return storepeek.Node(tx, id) }, func(name string) (*api.Service, []*api.Task) {
 			other := storepeek.ServiceNamed(tx, name)
 			if other == nil {
 				return nil, nil
 			}
-			return other, lasting(slices.Collect(storepeek.EachTaskOf(tx, other.ID)), func(id string) *api.Node { return storepeek.Node(tx, id) })
+			return other, slices.Collect(storepeek.EachTaskOf(tx, other.ID))
 		})
 	}
 	return v
@@ -141,9 +141,9 @@ func allViews(tx store.ReadTx, leader string) map[string]View {
 		if rebalances(s) {
 			v.Balance = balance()
 		}
-		v.Awaits, v.jobs = awaits(s, func(name string) (*api.Service, []*api.Task) {
+		v.Awaits, v.jobs = awaits(s, func(id string) *api.Node { return byID[id] }, func(name string) (*api.Service, []*api.Task) {
 			other := views[ids[name]]
-			return other.Service, lasting(other.Tasks, func(id string) *api.Node { return byID[id] })
+			return other.Service, other.Tasks
 		})
 		views[s.ID] = v
 	}
@@ -152,6 +152,8 @@ func allViews(tx store.ReadTx, leader string) map[string]View {
 
 func isGlobal(s *api.Service) bool { return swarm.IsGlobalService(s) }
 
-// managed reports whether this package looks after a service. Jobs are
-// SwarmKit's.
+// perNode reports whether the slots of a service or job are its nodes.
+func perNode(s *api.Service) bool { return isGlobal(s) || swarm.IsGlobalJob(s) }
+
+// managed reports whether a service has replicas and rollouts, as opposed to the runs of a job.
 func managed(s *api.Service) bool { return isGlobal(s) || swarm.IsReplicatedService(s) }

@@ -16,6 +16,7 @@ import (
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
 	"satld/internal/fault"
+	"satld/internal/jobrun"
 	"satld/internal/liveness"
 	"satld/internal/reason"
 	"satld/internal/storepeek"
@@ -154,12 +155,12 @@ func mustNotHaveGivenUp(ctx context.Context, c Reader, serviceIDs []string, task
 			return err
 		}
 		if t := failedJob(resp.Service, tasks); t != nil {
-			return fault.Conflict("service %s has failed and is not restarted: task %s: %s", resp.Service.Spec.Annotations.Name, naming.Task(t), t.Status.Err)
+			return fault.Conflict("service %s has failed and is not restarted: task %s: %s", resp.Service.Spec.Annotations.Name, naming.Task(t), orchestrator.ErrorOf(t))
 		}
 		var t *api.Task
 		c.Store().View(func(tx store.ReadTx) { t = orchestrator.FailedFirstJob(tx, resp.Service) })
 		if t != nil {
-			return fault.Conflict("service %s cannot start, because job %s has failed: task %s: %s", resp.Service.Spec.Annotations.Name, t.ServiceAnnotations.Name, t.ID, t.Status.Err)
+			return fault.Conflict("service %s cannot start, because job %s has failed: task %s: %s", resp.Service.Spec.Annotations.Name, t.ServiceAnnotations.Name, t.ID, orchestrator.ErrorOf(t))
 		}
 	}
 	return nil
@@ -167,27 +168,15 @@ func mustNotHaveGivenUp(ctx context.Context, c Reader, serviceIDs []string, task
 
 // failedJob returns a failed task of a job that has given up: it has not completed, and no task is
 // running or will be restarted. It returns nil for any other service.
-func failedJob(svc *api.Service, tasks []*api.Task) (failed *api.Task) {
-	job, global := svc.Spec.GetReplicatedJob(), svc.Spec.GetGlobalJob()
-	if job == nil && global == nil {
+func failedJob(svc *api.Service, tasks []*api.Task) *api.Task {
+	if svc.Spec.GetReplicatedJob() == nil && svc.Spec.GetGlobalJob() == nil {
 		return nil
 	}
-	completed := uint64(0)
-	for _, t := range tasks {
-		switch {
-		case t.ServiceID != svc.ID:
-		case t.Status.State == api.TaskStateCompleted:
-			completed++
-		case t.DesiredState <= api.TaskStateCompleted:
-			return nil // it runs, or the orchestrator has yet to decide about its restart
-		case t.Status.State == api.TaskStateFailed || t.Status.State == api.TaskStateRejected:
-			failed = t
-		}
+	own := slices.DeleteFunc(slices.Clone(tasks), func(t *api.Task) bool { return t.ServiceID != svc.ID })
+	if run := jobrun.Of(svc, own); run.Over() {
+		return run.Failure()
 	}
-	if job != nil && completed >= job.TotalCompletions {
-		return nil
-	}
-	return failed
+	return nil
 }
 
 // FindLiveTask finds a task by ID, name, unique prefix of its ID, or slot (web.1).

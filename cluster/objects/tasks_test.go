@@ -20,6 +20,11 @@ func TestFailedJob(t *testing.T) {
 	runs := task(api.TaskStateRunning, api.TaskStateCompleted)
 	undecided := task(api.TaskStateFailed, api.TaskStateCompleted)
 	failed := task(api.TaskStateFailed, api.TaskStateShutdown)
+	elsewhere := func(t *api.Task) *api.Task {
+		t = t.Copy()
+		t.Slot, t.NodeID = 1, "other"
+		return t
+	}
 	for _, c := range []struct {
 		name  string
 		svc   *api.Service
@@ -27,12 +32,12 @@ func TestFailedJob(t *testing.T) {
 		want  bool
 	}{
 		{"nothing yet", replicated, nil, false},
-		{"one failed, one runs", replicated, []*api.Task{failed, runs}, false},
-		{"a restart to decide", replicated, []*api.Task{failed, undecided}, false},
-		{"one completed, one failed", replicated, []*api.Task{done, failed}, true},
-		{"completed after a failure", replicated, []*api.Task{failed, done, done}, false},
-		{"completed on one node, failed on another", global, []*api.Task{done, failed}, true},
-		{"completed on all nodes", global, []*api.Task{done, done}, false},
+		{"one failed, one runs", replicated, []*api.Task{failed, elsewhere(runs)}, false},
+		{"a restart to decide", replicated, []*api.Task{failed, elsewhere(undecided)}, false},
+		{"one completed, one failed", replicated, []*api.Task{done, elsewhere(failed)}, true},
+		{"completed after a failure", replicated, []*api.Task{failed, done, elsewhere(done)}, false},
+		{"completed on one node, failed on another", global, []*api.Task{done, elsewhere(failed)}, true},
+		{"completed on all nodes", global, []*api.Task{done, elsewhere(done)}, false},
 		{"no job", &api.Service{ID: "s"}, []*api.Task{failed}, false},
 		{"tasks of another service", &api.Service{ID: "x", Spec: replicated.Spec}, []*api.Task{failed}, false},
 	} {

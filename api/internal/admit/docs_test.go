@@ -11,6 +11,7 @@ import (
 	"satld/cluster/allocator"
 	"satld/executor"
 	"satld/healthcheck"
+	"satld/internal/jobrun"
 	"satld/internal/platform"
 	"satld/internal/portaddr"
 	"satld/orchestrator"
@@ -47,9 +48,10 @@ func TestDocsListTheLabels(t *testing.T) {
 			{swarmspec.LabelCanaries, "1", "how many [canaries](canaries.md) an update starts beside the old tasks before it holds, or `all`; unset: none"},
 			{swarmspec.LabelCanaryTraffic, "none", "canaries get [no traffic](canaries.md#blue-green) until they are promoted; unset: `share`"},
 			{swarmspec.LabelPromoteAfter, "10m", "[promotes](canaries.md#automatic-promotion) canaries that have passed every probe for this time; unset: an operator does"},
-			{orchestrator.LabelAfter, "db,cache", "[starts after](scheduling.md#start-order) these services are healthy; updates wait for the [jobs](scheduling.md#migrations) among them"},
-			{orchestrator.LabelSchedule, "0 3 * * *", "runs a job [on a schedule](scheduling.md#cron-jobs)"},
+			{orchestrator.LabelAfter, "db,cache", "[starts after](scheduling.md#start-order) these services are healthy; updates wait for the [jobs](jobs.md#migrations) among them"},
+			{orchestrator.LabelSchedule, "0 3 * * *", "runs a job [on a schedule](jobs.md#cron-jobs)"},
 			{orchestrator.LabelMissed, "skip", "leaves out scheduled runs that could not begin within a minute; unset: `run`"},
+			{jobrun.LabelTimeout, "30m", "[stops a run](jobs.md#what-ends-a-run) of a job after this time; unset: no limit"},
 			{orchestrator.LabelOverdue, "6h", "a job that runs for longer is [a problem](health/status.md#deadlines), but is not stopped; unset: `1h`"},
 			{orchestrator.LabelRebalance, "true", "[moves tasks](scheduling.md#moving-tasks-back-to-a-node) to nodes that have fewer"},
 		},

@@ -21,6 +21,7 @@ import (
 	"satld/executor"
 	"satld/healthcheck"
 	"satld/internal/fault"
+	"satld/internal/jobrun"
 	"satld/internal/platform"
 	"satld/internal/portaddr"
 	"satld/jail"
@@ -38,7 +39,7 @@ const jailPrefix = "satl.jail."
 
 // ownPrefixes are the prefixes of satld's labels. Unknown labels with such a prefix
 // are refused.
-var ownPrefixes = []string{healthcheck.LabelPrefix, healthcheck.ReadyPrefix, apps.LabelPrefix, "satl.traffic.", "satl.publish.", "satl.dns.", "satl.schedule", "satl.start.", "satl.stop.", "satl.rebalance", "satl.update.", orchestrator.LabelOverdue, orchestrator.LabelMaxDelay, orchestrator.LabelResetAfter, platform.ImageLabel, jailPrefix}
+var ownPrefixes = []string{healthcheck.LabelPrefix, healthcheck.ReadyPrefix, apps.LabelPrefix, "satl.traffic.", "satl.publish.", "satl.dns.", "satl.schedule", "satl.start.", "satl.stop.", "satl.rebalance", "satl.update.", orchestrator.LabelOverdue, jobrun.LabelTimeout, orchestrator.LabelMaxDelay, orchestrator.LabelResetAfter, platform.ImageLabel, jailPrefix}
 
 // serviceLabels maps each label of services to a function that returns what is wrong
 // with its value ("must be ..."), or "". Packages healthcheck and jail check the labels
@@ -56,7 +57,8 @@ var serviceLabels = map[string]func(value string) string{
 	portaddr.Label:                      checkedTogether,
 	orchestrator.LabelSchedule:          checkSchedule,
 	orchestrator.LabelMissed:            checkMissed,
-	orchestrator.LabelOverdue:           checkOverdue,
+	orchestrator.LabelOverdue:           checkTimeLimit,
+	jobrun.LabelTimeout:                 checkTimeLimit,
 	orchestrator.LabelAfter:             checkAfter,
 	orchestrator.LabelRebalance:         checkBoolean,
 	swarmspec.LabelCanaries:             checkedTogether,
@@ -209,7 +211,7 @@ func checkMissed(value string) string {
 	return fmt.Sprintf("must be run or skip, not %q", value)
 }
 
-func checkOverdue(value string) string {
+func checkTimeLimit(value string) string {
 	if d, err := time.ParseDuration(value); err == nil && d > 0 {
 		return ""
 	}
@@ -228,18 +230,14 @@ func checkAfter(value string) string {
 // admitScheduling refuses labels that have no effect on a service of this mode.
 func admitScheduling(spec *swarm.ServiceSpec) error {
 	job := spec.Mode.ReplicatedJob != nil || spec.Mode.GlobalJob != nil
-	for name, why := range map[string]string{
-		orchestrator.LabelSchedule:  "requires mode replicated-job or global-job",
-		orchestrator.LabelMissed:    "requires mode replicated-job or global-job",
-		orchestrator.LabelOverdue:   "requires mode replicated-job or global-job",
-		orchestrator.LabelAfter:     "is not supported for jobs",
-		orchestrator.LabelRebalance: "requires mode replicated",
-	} {
-		_, set := spec.Labels[name]
-		forJobs := name == orchestrator.LabelSchedule || name == orchestrator.LabelMissed || name == orchestrator.LabelOverdue
-		if set && (job != forJobs || name == orchestrator.LabelRebalance && spec.Mode.Global != nil) {
-			return fault.Invalid("label %s %s", name, why)
+	for _, name := range []string{jobrun.LabelSchedule, jobrun.LabelMissed, jobrun.LabelTimeout, orchestrator.LabelOverdue} {
+		if _, set := spec.Labels[name]; set && !job {
+			return fault.Invalid("label %s requires mode replicated-job or global-job", name)
 		}
+	}
+	replicated := !job && spec.Mode.Global == nil
+	if _, set := spec.Labels[orchestrator.LabelRebalance]; set && !replicated {
+		return fault.Invalid("label %s requires mode replicated", orchestrator.LabelRebalance)
 	}
 	if name := volumeOf(spec); name != "" && spec.Labels[orchestrator.LabelRebalance] == "true" {
 		return fault.Invalid("label %s cannot be used with volume %s, because tasks stay with their data: remove the label, or give the volume the label %s=%s",

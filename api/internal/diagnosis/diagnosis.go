@@ -95,6 +95,10 @@ func Of(in Input) satl.Diagnosis {
 		d.LastFailure = in.lastFailure()
 	}
 
+	if in.failedRun() != nil {
+		lasting = 0 // that the next attempt runs proves nothing
+	}
+
 	all := slices.Concat(slots, canaries)
 	lacking := in.lacksTasks(all, completed)
 	troubles := in.troubles(slots, canaries, d, lacking)
@@ -155,6 +159,8 @@ func (in Input) troubles(slots, canaries []slot, d satl.Diagnosis, lacking bool)
 			add(t.ofCanary(d.Name))
 		}
 	}
+	add(in.failingJob())
+	add(in.missedRuns())
 	switch job, why := orchestrator.AwaitedJob(in.Service.UpdateStatus); {
 	case job != "" && d.Rollout.Paused():
 		add(troubleWith(in.pausedByJob(job, why, d)))
@@ -206,6 +212,10 @@ func (in Input) troubleOf(s slot, rollsOut bool) trouble {
 	}
 	switch {
 	case s.completed:
+	case interrupted(t):
+		return of(s.failingSince, in.interruption)
+	case in.Silent[t.ID] && t.JobIteration != nil:
+		return in.runningJob(t)
 	case in.Silent[t.ID]:
 		return of(cmp.Or(downSince(in.Nodes[t.NodeID]), in.Now), in.nodeLost) // it is not known when it last answered
 	case running && c.Unhealthy(), t.Status.State == api.TaskStateStarting && c.Excused() && !unaffected:
@@ -220,7 +230,9 @@ func (in Input) troubleOf(s slot, rollsOut bool) trouble {
 	case !s.failingSince.IsZero() && (!awaits || in.Now.Before(orchestrator.StartedAt(t))): // else the wait keeps it down
 		return trouble{explain: func() *satl.Problem { return in.slotFailure(s) }, since: s.failingSince}
 	case awaits:
-		return of(created(t), in.waiting)
+		wait := of(created(t), in.waiting)
+		wait.tentative = t.JobIteration != nil && in.Now.Sub(created(t)) < stepLimit // as in any deploy with a migration
+		return wait
 	case running && ignoresVerdict(t) && in.Evidence[t.ID].Failing() && in.Evidence[t.ID].Unhealthy:
 		return of(status, in.probeProblem)
 	default:
@@ -240,6 +252,9 @@ func Suspects(in Input) (tasks []*api.Task) {
 		if t.Status.State == api.TaskStateStarting || t.Status.State == api.TaskStateRunning && (condition.Of(t).Unhealthy() || ignoresVerdict(t)) {
 			tasks = append(tasks, t)
 		}
+	}
+	if t := in.failedRun(); t != nil && !slices.Contains(tasks, t) {
+		tasks = append(tasks, t)
 	}
 	tasks = tasks[:min(len(tasks), most)]
 	if last := in.lastFailed(); last != nil && in.wantsLastFailure() && !slices.Contains(tasks, last) {
@@ -328,6 +343,8 @@ func (in Input) summary(d satl.Diagnosis, completed uint64) string {
 		return fmt.Sprintf("job: %d running, %d completed", d.Desired, completed)
 	case completed > 0 && d.Desired == 0:
 		return "completed"
+	case d.Job && d.Rollout != nil:
+		return d.Rollout.Message
 	case d.Desired == 0:
 		return "no task is desired"
 	case d.Rollout != nil && reason.RolledBack.In(d.Rollout.Message) && d.LastFailure != nil:

@@ -144,6 +144,8 @@ func (in Input) failure(t *api.Task) *satl.Problem {
 		code = int(c.ExitCode)
 	}
 	switch c, record := condition.Of(t), in.lastRecord(t); {
+	case interrupted(t):
+		return in.about(t, in.interruption(t))
 	case overdue(t) != "":
 		return in.missedDeadline(t)
 	case e.Defect != nil:

@@ -12,6 +12,7 @@ import (
 
 	"satld/cluster/objects"
 	"satld/internal/condition"
+	"satld/internal/jobrun"
 	"satld/internal/liveness"
 	"satld/internal/loop"
 	"satld/orchestrator"
@@ -32,8 +33,8 @@ type slot struct {
 // slotsOf returns the slots that have or should have one of the tasks, in order. It changes the slice.
 func (in Input) slotsOf(tasks []*api.Task) (all []slot) {
 	tasks = slices.DeleteFunc(tasks, func(t *api.Task) bool {
-		job := in.Service.JobStatus
-		return t.DesiredState == api.TaskStateRemove || job != nil && (t.JobIteration == nil || *t.JobIteration != job.JobIteration)
+		abandoned := in.Service.JobStatus != nil && jobrun.Abandoned(in.Service) && !jobrun.Active(t)
+		return t.DesiredState == api.TaskStateRemove || !jobrun.Current(in.Service, t) || abandoned
 	})
 	slices.SortFunc(tasks, func(a, b *api.Task) int {
 		return cmp.Or(cmp.Compare(a.Slot, b.Slot), cmp.Compare(in.slotKey(a.Slot, a.NodeID), in.slotKey(b.Slot, b.NodeID)), created(b).Compare(created(a)), cmp.Compare(a.ID, b.ID))
@@ -90,9 +91,12 @@ func (in Input) slotOf(tasks []*api.Task) (s slot, ok bool) {
 		return s, true
 	case failed(s.task):
 		s.failed = s.task
-	case i+1 < len(tasks) && failed(tasks[i+1]) && (!began.IsZero() || s.task.JobIteration != nil): // SwarmKit restarts jobs
+	case i+1 < len(tasks) && failed(tasks[i+1]) && (!began.IsZero() || s.task.JobIteration != nil):
 		s.failed = tasks[i+1]
 		began = cmp.Or(began, orchestrator.FailingSince(s.failed))
+	}
+	if s.failed != nil && interrupted(s.failed) {
+		began = cmp.Or(began, failedAt(s.failed))
 	}
 	if state := s.task.Status.State; state < api.TaskStateRunning || s.failed == s.task || state == api.TaskStateRunning && s.loops(began, in.Now) {
 		s.failingSince = began
@@ -122,6 +126,9 @@ func (in Input) givenUp(t *api.Task) bool {
 	if n := in.Nodes[t.NodeID]; t.Slot == 0 && t.JobIteration == nil && !available(n) {
 		return false
 	}
+	if interrupted(t) {
+		return true
+	}
 	_, exhausted := orchestrator.Exhausted(t)
 	return orchestrator.EndedByItself(t) && (exhausted || t.Annotations.Labels[orchestrator.LabelEnd] != "" || t.JobIteration != nil)
 }
@@ -131,7 +138,9 @@ func completed(t *api.Task) bool {
 	return t.Status.State == api.TaskStateCompleted && (t.JobIteration != nil || !orchestrator.RestartsCompleted(t))
 }
 
-func failed(t *api.Task) bool { return orchestrator.EndedByItself(t) && !completed(t) }
+func failed(t *api.Task) bool {
+	return orchestrator.EndedByItself(t) && !completed(t) || interrupted(t)
+}
 
 // rejected reports whether a task has failed before its start, as for a missing image. A successor that starts is past that.
 func rejected(t *api.Task) bool { return t.Status.State == api.TaskStateRejected }

@@ -16,6 +16,7 @@ import (
 	"satld/healthcheck"
 	"satld/internal/condition"
 	"satld/internal/fault"
+	"satld/internal/jobrun"
 	"satld/internal/loop"
 	"satld/orchestrator"
 	"satld/swarmspec"
@@ -48,6 +49,9 @@ func (in Input) waitOf(s slot) trouble {
 		return in.closedPorts(t)
 	case t.DesiredState == api.TaskStateReady && state == api.TaskStateReady && s.serving > 0:
 		return trouble{} // it waits for its turn, which is the rollout's matter
+	}
+	if earlier := in.earlierRun(t); earlier != nil {
+		return in.behindEarlierRun(t, earlier)
 	}
 	return in.stuck(s)
 }
@@ -117,21 +121,6 @@ func declaredStart(t *api.Task) time.Duration {
 	return max(s.StartPeriod, s.StartLimit, ready, healthcheck.ReportedStart(t))
 }
 
-// runningJob returns the trouble of a job's task that does not end.
-func (in Input) runningJob(t *api.Task) trouble {
-	limit := orchestrator.RunWait(in.Service)
-	if in.Now.Sub(entered(t)) < limit {
-		return trouble{}
-	}
-	return trouble{since: entered(t).Add(limit), explain: func() *satl.Problem {
-		return in.about(t, &satl.Problem{
-			Kind: satl.Overdue, Cause: fmt.Sprintf("the job has not completed within %v", limit),
-			Advice: fmt.Sprintf("See what it waits for with `satl service logs %s`. If it needs this long, give it a longer time in the label %s.",
-				in.Service.Spec.Annotations.Name, orchestrator.LabelOverdue),
-		})
-	}}
-}
-
 // stuck returns the trouble of a slot that does not get past a step which needs no time, or past the stop of a task.
 func (in Input) stuck(s slot) trouble {
 	t, begun := s.task, loop.Later(s.changed, orchestrator.StartedAt(s.task))
@@ -176,6 +165,9 @@ func (in Input) stopping(t *api.Task) *api.Task {
 
 // lacksTasks reports whether the service has fewer slots than it should. completed is how many of them are.
 func (in Input) lacksTasks(slots []slot, completed uint64) bool {
+	if in.Service.JobStatus != nil && jobrun.Closed(in.Service) {
+		return false
+	}
 	switch mode := in.Service.Spec.Mode.(type) {
 	case *api.ServiceSpec_Replicated:
 		return uint64(len(slots)) < mode.Replicated.Replicas

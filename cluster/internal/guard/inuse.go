@@ -11,6 +11,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"satld/internal/jobrun"
 	"satld/internal/storepeek"
 	"satld/orchestrator"
 )
@@ -52,7 +53,8 @@ func checkUnused(tx store.ReadTx, id, what string, code codes.Code) error {
 	for s := range storepeek.EachService(tx) {
 		needed := false
 		for t := range storepeek.EachTaskOf(tx, s.ID) {
-			needed = needed || t.DesiredState <= api.TaskStateRunning && uses(&t.Spec)
+			wanted := t.DesiredState <= api.TaskStateRunning || jobrun.Active(t)
+			needed = needed || wanted && uses(&t.Spec)
 		}
 		if fallback := orchestrator.Fallback(tx, s); needed || fallback != nil && uses(&fallback.Task) {
 			return status.Errorf(code, "%s is in use by service %s, until its update has completed", what, s.Spec.Annotations.Name)

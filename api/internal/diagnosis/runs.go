@@ -1,0 +1,119 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+package diagnosis
+
+import (
+	"cmp"
+	"fmt"
+	"time"
+
+	"github.com/moby/swarmkit/v2/api"
+
+	"satld/api/satl"
+	"satld/internal/fault"
+	"satld/internal/jobrun"
+	"satld/orchestrator"
+)
+
+// interrupted reports whether something other than its program has ended the task of a job.
+func interrupted(t *api.Task) bool { return jobrun.Interruption(t) != "" }
+
+// interruption returns the problem of such a task.
+func (in Input) interruption(t *api.Task) *satl.Problem {
+	p := &satl.Problem{
+		Kind: satl.NodeLost, Cause: fault.Line(jobrun.Interruption(t)),
+		Advice: fmt.Sprintf("See how far it got with `satl service logs %s`. To repeat it, run `satl service update --force %[1]s`.", in.Service.Spec.Annotations.Name),
+	}
+	if jobrun.TimedOut(t) {
+		p.Kind = satl.Overdue
+		p.Advice += " If it needs more time, raise the label " + jobrun.LabelTimeout + "."
+	}
+	return p
+}
+
+// failedRun returns the last failed task of a scheduled job that has completed no run since, or nil.
+func (in Input) failedRun() *api.Task {
+	if !jobrun.Scheduled(&in.Service.Spec) {
+		return nil
+	}
+	return jobrun.Unrecovered(in.Service, in.Tasks)
+}
+
+// failingJob returns the trouble of a job with a failedRun.
+func (in Input) failingJob() trouble {
+	t := in.failedRun()
+	if t == nil {
+		return trouble{}
+	}
+	return trouble{since: cmp.Or(orchestrator.FailingSince(t), failedAt(t)), explain: func() *satl.Problem {
+		p := in.failure(t)
+		p.Evidence = append(p.Evidence, "no run has completed since")
+		return p
+	}}
+}
+
+// missedRuns returns the trouble of a scheduled job whose run takes so long that a later one is lost.
+func (in Input) missedRuns() trouble {
+	since := jobrun.MissedSince(in.Service, in.Now)
+	longRunsAllowed := in.Service.Spec.Annotations.Labels[orchestrator.LabelOverdue] != ""
+	if since.IsZero() || longRunsAllowed {
+		return trouble{}
+	}
+	if jobrun.Of(in.Service, in.Tasks).Over() { // the next one is about to begin, or there was no leader
+		return trouble{}
+	}
+	return troubleWith(&satl.Problem{
+		Kind: satl.Overdue, Cause: "scheduled runs are missed, because the last one has not ended", At: since,
+		Evidence: []string{"its schedule is " + fault.Line(in.Service.Spec.Annotations.Labels[jobrun.LabelSchedule])},
+		Advice: fmt.Sprintf("See what it waits for with `satl service logs %s`. The label %s stops such runs, and %s allows them more time.",
+			in.Service.Spec.Annotations.Name, jobrun.LabelTimeout, orchestrator.LabelOverdue),
+	})
+}
+
+// runningJob returns the trouble of a job's task that does not end.
+func (in Input) runningJob(t *api.Task) trouble {
+	name, limit := in.Service.Spec.Annotations.Name, orchestrator.RunWait(in.Service)
+	var p *satl.Problem
+	var since time.Time
+	switch {
+	case in.Silent[t.ID]:
+		p, since = in.nodeLost(t), cmp.Or(downSince(in.Nodes[t.NodeID]), in.Now)
+		p.Advice = fmt.Sprintf("The run may be continuing there, so it is not repeated. If the machine is off, run `satl service update --force %s`.", name)
+	case in.Now.Sub(entered(t)) >= limit:
+		since = entered(t).Add(limit)
+		p = &satl.Problem{
+			Kind: satl.Overdue, Cause: fmt.Sprintf("the job has not completed within %v", limit),
+			Advice: fmt.Sprintf("See what it waits for with `satl service logs %s`. If it needs this long, give it a longer time in the label %s.",
+				name, orchestrator.LabelOverdue),
+		}
+	default:
+		return trouble{}
+	}
+	return trouble{since: since, explain: func() *satl.Problem { return in.about(t, p) }}
+}
+
+// earlierRun returns a task of an earlier run that a job's task waits for, or nil.
+func (in Input) earlierRun(t *api.Task) *api.Task {
+	if t.JobIteration == nil {
+		return nil
+	}
+	for _, o := range in.Tasks {
+		if jobrun.Active(o) && !jobrun.Current(in.Service, o) {
+			return o
+		}
+	}
+	return nil
+}
+
+// behindEarlierRun returns the trouble of such a task. It is certain only if the earlier run is in trouble.
+func (in Input) behindEarlierRun(t, earlier *api.Task) trouble {
+	if stuck := in.runningJob(earlier); stuck.explain != nil {
+		return stuck
+	}
+	wait := troubleWith(in.about(t, &satl.Problem{
+		Kind: satl.Waiting, Cause: "waits until the previous run has ended",
+		Advice: fmt.Sprintf("To stop that run, use `satl service update --force %s`.", in.Service.Spec.Annotations.Name),
+	}))
+	wait.tentative = true
+	return wait
+}
