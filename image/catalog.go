@@ -12,6 +12,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"time"
 
 	"satld/internal/atomicfile"
 	"satld/internal/fault"
@@ -69,11 +70,13 @@ func (c *catalog) lookUp(ref string) (id, name string, err error) {
 func (c *catalog) get(ref string) (Image, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	id, _, err := c.lookUp(ref)
+	id, name, err := c.lookUp(ref)
 	if err != nil {
 		return Image{}, err
 	}
-	return c.image(id), nil
+	img := c.image(id)
+	img.Tagged = c.index.Tagged[name]
+	return img, nil
 }
 
 // find returns the config of an image, and the digests that registries gave it.
@@ -201,7 +204,8 @@ func (c *catalog) tag(ref, target string) error {
 		if err != nil {
 			return x, err
 		}
-		return x.add(id, []string{name.String()}, nil), nil
+		tags := []string{name.String()}
+		return x.add(id, tags, nil).stamp(tags, time.Now()), nil
 	})
 }
 
@@ -217,7 +221,7 @@ func (c *catalog) add(images []namedImage) error {
 	if err == nil {
 		err = c.update(func(x index) (index, error) {
 			for _, img := range images {
-				x = x.add(img.id, img.tags, img.digests).withParent(img.id, img.parent)
+				x = x.add(img.id, img.tags, img.digests).withParent(img.id, img.parent).stamp(img.tags, time.Now())
 			}
 			return x, nil
 		})

@@ -17,8 +17,9 @@ type Image struct {
 	RepoTags    []string // "nginx:1"
 	RepoDigests []string // "registry.example.com/nginx@sha256:<hex>"
 	Created     time.Time
-	Size        int64   // bytes of its unpacked layers
-	LayerSizes  []int64 // bytes of each layer, lowest first
+	Tagged      time.Time // when the tag by which it was found was last set; zero if unknown
+	Size        int64     // bytes of its unpacked layers
+	LayerSizes  []int64   // bytes of each layer, lowest first
 	Config      v1.ConfigFile
 }
 

@@ -9,6 +9,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/distribution/reference"
 
@@ -20,20 +21,22 @@ import (
 // image exist or disappear. Names are in full form
 // ("docker.io/library/nginx:1").
 type index struct {
-	Images  map[string]bool   // by ID, "sha256:<hex>" of the config
-	Tags    map[string]string // name:tag to ID
-	Digests map[string]string // name@digest to ID
-	Parents map[string]string // by ID: the image of the container that it was made from
+	Images  map[string]bool      // by ID, "sha256:<hex>" of the config
+	Tags    map[string]string    // name:tag to ID
+	Digests map[string]string    // name@digest to ID
+	Parents map[string]string    // by ID: the image of the container that it was made from
+	Tagged  map[string]time.Time // by name:tag: when it was last set; nil or incomplete after earlier releases
 }
 
 // indexFormat is the index on disk. Version increases when older programs could
 // not read it.
 type indexFormat struct {
-	Version int               `json:"version"`
-	Images  []string          `json:"images"`
-	Tags    map[string]string `json:"tags"`
-	Digests map[string]string `json:"digests"`
-	Parents map[string]string `json:"parents,omitempty"`
+	Version int                  `json:"version"`
+	Images  []string             `json:"images"`
+	Tags    map[string]string    `json:"tags"`
+	Digests map[string]string    `json:"digests"`
+	Parents map[string]string    `json:"parents,omitempty"`
+	Tagged  map[string]time.Time `json:"tagged,omitempty"`
 }
 
 const indexVersion = 1
@@ -43,7 +46,7 @@ func newIndex() index {
 }
 
 func (x index) clone() index {
-	return index{Images: maps.Clone(x.Images), Tags: maps.Clone(x.Tags), Digests: maps.Clone(x.Digests), Parents: maps.Clone(x.Parents)}
+	return index{Images: maps.Clone(x.Images), Tags: maps.Clone(x.Tags), Digests: maps.Clone(x.Digests), Parents: maps.Clone(x.Parents), Tagged: maps.Clone(x.Tagged)}
 }
 
 func (x index) encode() ([]byte, error) {
@@ -53,6 +56,7 @@ func (x index) encode() ([]byte, error) {
 		Tags:    x.Tags,
 		Digests: x.Digests,
 		Parents: x.Parents,
+		Tagged:  x.Tagged,
 	}, "", "\t")
 }
 
@@ -70,6 +74,7 @@ func decodeIndex(data []byte) (index, error) {
 		return index{}, fmt.Errorf("unknown version %d (this program supports %d)", f.Version, indexVersion)
 	}
 	x := newIndex()
+	x.Tagged = f.Tagged
 	for _, id := range f.Images {
 		if !isID(id) { // part of a file name
 			return index{}, &damageError{fmt.Errorf("%q is not an image ID", id)}
@@ -125,6 +130,21 @@ func (x index) add(id string, tags, digests []string) index {
 		next.Digests[d] = id
 	}
 	return next
+}
+
+// stamp records when tags were set, and forgets the times of those that are gone.
+func (x index) stamp(tags []string, now time.Time) index {
+	times := map[string]time.Time{}
+	for name, at := range x.Tagged {
+		if x.Tags[name] != "" {
+			times[name] = at
+		}
+	}
+	for _, name := range tags {
+		times[name] = now.UTC()
+	}
+	x.Tagged = times
+	return x
 }
 
 // drop removes an image and all its names.

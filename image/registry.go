@@ -20,6 +20,7 @@ import (
 	"github.com/google/go-containerregistry/pkg/v1/remote/transport"
 
 	"satld/internal/fault"
+	"satld/internal/reason"
 	"satld/internal/registries"
 )
 
@@ -106,7 +107,9 @@ func answerError(named reference.Named, answer *transport.Error) error {
 		return errUnauthenticated("%s: %s", full, said)
 	case answer.StatusCode == http.StatusNotFound:
 		return fault.NotFound("manifest for %s not found: manifest unknown: %s", full, said)
-	case answer.StatusCode >= 500 || answer.StatusCode == http.StatusTooManyRequests:
+	case answer.StatusCode == http.StatusTooManyRequests:
+		return fault.Unavailable("%s%s: %s", reason.RateLimited, full, said)
+	case answer.StatusCode >= 500:
 		return fault.AsUnavailable(fmt.Errorf("%s: %s", full, said))
 	}
 	return fmt.Errorf("%s: %w", full, answer)

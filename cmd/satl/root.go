@@ -81,6 +81,7 @@ func newRoot(docker *command.DockerCli) (root *cobra.Command, options *cliflags.
 	addWaitTimeout(root, docker)
 	addRollbackTarget(root, docker)
 	leaveOrderUnset(root, docker)
+	pinServiceImages(root, docker)
 	addLabelFlags(root, docker)
 	addVolumeFlags(root)
 	confineCopy(root, docker)

@@ -23,6 +23,7 @@ const (
 	NoAddressLeft                  // a NEW task waits for an address; the name of the network follows
 	JobAwaited                     // an update waits for a job; its name, ": " and why follow
 	JobFailed                      // an update is paused because of a job; the same follows
+	RateLimited                    // a registry has answered with status 429
 
 	// Of SwarmKit.
 
@@ -56,6 +57,7 @@ var table = [...]struct {
 	NoAddressLeft:    {"no address is left in network ", strings.HasPrefix},
 	JobAwaited:       {"update waits for job ", strings.HasPrefix},
 	JobFailed:        {"update paused due to job ", strings.HasPrefix},
+	RateLimited:      {"too many requests: ", strings.Contains},
 
 	ConstraintsUnmet:      {"constraints", strings.Contains},
 	HostPortInUse:         {"host-mode port already in use", strings.Contains},

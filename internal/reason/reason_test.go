@@ -39,6 +39,7 @@ func TestMessages(t *testing.T) {
 		"step: " + context.Canceled.Error():                                                                          {Canceled},
 		escapes.Error():                                                                                              {PathEscapes},
 		"no address is left in network ingress":                                                                      {NoAddressLeft},
+		"Error response from daemon: too many requests: web:1: toomanyrequests":                                      {RateLimited},
 		"update waits for job migrate: its run has not completed":                                                    {JobAwaited},
 		"update paused due to job migrate: it does not exist":                                                        {JobFailed},
 		noPort.Error(): {MissingPort},

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"satld/internal/loop"
+	"satld/internal/reason"
 )
 
 const (
@@ -38,7 +39,7 @@ func (t *rateLimited) RoundTrip(req *http.Request) (*http.Response, error) {
 	for try := 1; ; try++ {
 		wait := t.client.remaining(q)
 		if wait > maxRateWait {
-			return nil, fmt.Errorf("too many requests: %s has asked to wait for another %s", q.host, wait.Round(time.Second))
+			return nil, fmt.Errorf("%s%s has asked to wait for another %s", reason.RateLimited, q.host, wait.Round(time.Second))
 		}
 		if wait > 0 && !loop.Sleep(req.Context(), wait) {
 			return nil, req.Context().Err()

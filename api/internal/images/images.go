@@ -57,6 +57,7 @@ type Backend interface {
 type Handler struct {
 	Images     Backend
 	Containers interface{ List() []executor.Snapshot }
+	Logins     Logins
 	Remover    *imageops.Remover
 	Events     *events.Log
 	Log        *slog.Logger

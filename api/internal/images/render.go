@@ -212,6 +212,7 @@ func imageJSON(img image.Image, driver, version string) (*imageDocument, error) 
 		DockerVersion: img.Config.DockerVersion, Author: img.Config.Author, //nolint:staticcheck // older images have it
 		Architecture: img.Config.Architecture, Variant: img.Config.Variant, Os: img.Config.OS, OsVersion: img.Config.OSVersion,
 		Size:        img.Size,
+		Metadata:    imagetypes.Metadata{LastTagTime: img.Tagged},
 		GraphDriver: storage.DriverData{Name: driver},
 		RootFS:      imagetypes.RootFS{Type: cmp.Or(img.Config.RootFS.Type, "layers")},
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/distribution/reference"
 	dockerevents "github.com/docker/docker/api/types/events"
 	"github.com/docker/docker/api/types/registry"
+	v1 "github.com/google/go-containerregistry/pkg/v1"
 	"github.com/opencontainers/go-digest"
 	ocispec "github.com/opencontainers/image-spec/specs-go/v1"
 
@@ -20,6 +21,7 @@ import (
 	"satld/api/internal/httpx"
 	"satld/image"
 	"satld/internal/fault"
+	"satld/internal/reason"
 )
 
 // create pulls an image (fromImage) or imports one (fromSrc).
@@ -265,7 +267,7 @@ func (h *Handler) distribution(w http.ResponseWriter, r *http.Request) error {
 	if !ok {
 		return fault.Invalid("unknown image reference format: %s", name)
 	}
-	desc, platforms, err := h.Images.Digest(r.Context(), reference.FamiliarString(reference.TagNameOnly(named)), httpx.RequestAuth(r))
+	desc, platforms, err := h.lookUp(r.Context(), named, httpx.RequestAuth(r))
 	if err != nil {
 		return err
 	}
@@ -278,4 +280,18 @@ func (h *Handler) distribution(w http.ResponseWriter, r *http.Request) error {
 			OSFeatures: p.OSFeatures, Variant: p.Variant})
 	}
 	return httpx.WriteJSON(w, http.StatusOK, &out)
+}
+
+// lookUp asks a registry about an image. If that refuses a client without a login, it uses the one that services
+// have for the repository: their updates keep it, so nodes will pull with it too.
+func (h *Handler) lookUp(ctx context.Context, named reference.Named, auth image.Auth) (v1.Descriptor, []v1.Platform, error) {
+	ref := reference.FamiliarString(reference.TagNameOnly(named))
+	desc, platforms, err := h.Images.Digest(ctx, ref, auth)
+	refused := errdefs.IsUnauthorized(err) || errdefs.IsNotFound(err) || reason.RateLimited.Caused(err)
+	if refused && auth == (image.Auth{}) {
+		if stored, ok := h.Logins.For(ctx, named); ok {
+			return h.Images.Digest(ctx, ref, stored)
+		}
+	}
+	return desc, platforms, err
 }

@@ -5,12 +5,14 @@ package deploy
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
+	"maps"
+	"slices"
 	"strings"
 	"sync"
 
 	"github.com/distribution/reference"
-	"github.com/docker/docker/api/types/registry"
 	"github.com/docker/docker/api/types/swarm"
 )
 
@@ -33,105 +35,102 @@ func (r Resolve) Check() error {
 	return fmt.Errorf("invalid option %s for flag --resolve-image: must be always, changed or never", r)
 }
 
-// lookup is a registry's answer about an image.
-type lookup struct {
-	registry.DistributionInspect
-	err    error
-	warned bool
-}
-
 // pinImages gives each service the digest of its image. It asks once for each image, so that a migration
 // and its application get the same one even if the tag moves meanwhile.
-func (p *Plan) pinImages(ctx context.Context, stack Stack) (err error) {
-	lookups := map[string]*lookup{}
-	asks := func(s *Service) bool {
-		return stack.Resolve == ResolveAlways || stack.Resolve == ResolveChanged && !s.hasSameImage()
-	}
-	var wg sync.WaitGroup
-	defer wg.Wait()
+func (p *Plan) pinImages(ctx context.Context, stack Stack) error {
+	users := map[string][]*Service{}
 	for _, s := range p.Services {
-		c := s.declared.TaskTemplate.ContainerSpec
-		if named, err := reference.ParseNormalizedNamed(c.Image); err == nil { // else it is an ID
-			c.Image = reference.FamiliarString(reference.TagNameOnly(named))
+		if name, ok := withTag(s.declared.TaskTemplate.ContainerSpec.Image); ok {
+			users[name] = append(users[name], s)
 		}
+	}
+	var searches []*search
+	for _, name := range slices.Sorted(maps.Keys(users)) {
+		q := &search{daemon: p.daemon, name: name, resolve: stack.Resolve, login: stack.Login}
 		if stack.Auth != nil {
-			if s.auth, err = stack.Auth(c.Image); err != nil {
-				return fmt.Errorf("get the credentials for image %s: %w", c.Image, err)
+			var err error
+			if q.auth, err = stack.Auth(name); err != nil {
+				return fmt.Errorf("get the credentials for image %s: %w", name, err)
 			}
 		}
-		if asks(s) && lookups[c.Image] == nil {
-			l := &lookup{}
-			lookups[c.Image] = l
-			wg.Go(func() { l.DistributionInspect, l.err = p.daemon.DistributionInspect(ctx, c.Image, s.auth) })
+		for _, s := range users[name] {
+			s.auth = q.auth
+			q.uses = append(q.uses, &use{task: &s.declared.TaskTemplate, before: s.Before})
 		}
+		searches = append(searches, q)
+	}
+
+	errs := make([]error, len(searches))
+	var wg sync.WaitGroup
+	for i, q := range searches {
+		wg.Go(func() { errs[i] = q.gather(ctx) })
 	}
 	wg.Wait()
-	for _, s := range p.Services {
-		switch l := lookups[s.image()]; {
-		case !asks(s):
-			s.keepImage()
-		case l.err == nil:
-			s.pin(l.DistributionInspect)
-		default:
-			p.doWithout(ctx, s, l)
+	if err := cmp.Or(ctx.Err(), errors.Join(errs...)); err != nil {
+		return err
+	}
+	for _, q := range searches {
+		if err := q.apply(); err != nil {
+			return err
+		}
+		if !stack.DryRun {
+			q.fetch(ctx)
 		}
 	}
 	return ctx.Err()
 }
 
-// doWithout handles a service whose image could not be looked up.
-func (p *Plan) doWithout(ctx context.Context, s *Service, l *lookup) {
-	image, outcome := s.image(), "each node resolves it by itself"
-	if s.hasSameImage() && len(platforms(s.Before.Spec)) > 0 { // only a registry's answer sets them
-		s.keepImage() // an outage of the registry must not replace tasks
-		outcome = "deployed services keep their digest"
-	} else if local, err := p.daemon.ImageInspect(ctx, image); err == nil && len(local.RepoDigests) == 0 {
-		return // it was built or loaded here, and the daemon pins it
-	}
-	if !l.warned && ctx.Err() == nil {
-		l.warned = true
-		if s.auth == "" {
-			outcome += " (a private registry needs --with-registry-auth)"
-		}
-		p.daemon.warn("cannot look up image %s, so %s: %v", image, outcome, l.err)
-	}
+// ImageChange is the image that a command gives to a single service.
+type ImageChange struct {
+	Task    *swarm.TaskSpec
+	Before  *swarm.Service // nil for a new service
+	Resolve Resolve
+	Auth    string                             // the credentials that are stored with the service, or ""
+	Login   func(image string) (string, error) // see Stack
 }
 
-func (s *Service) image() string { return s.declared.TaskTemplate.ContainerSpec.Image }
-
-// hasSameImage reports whether the deployed service has the declared image, pinned or not.
-func (s *Service) hasSameImage() bool {
-	return s.Before != nil && strings.HasPrefix(s.Before.Spec.TaskTemplate.ContainerSpec.Image+"@", s.image()+"@")
-}
-
-// keepImage keeps what an earlier deploy has found out about the same image.
-func (s *Service) keepImage() {
-	if s.hasSameImage() {
-		s.setImage(s.Before.Spec.TaskTemplate.ContainerSpec.Image, platforms(s.Before.Spec))
+// PinImage gives a service the digest of its image, as a deploy does. But because the user has asked for that
+// image, it also fails if an outage of the registry would leave the service as it is.
+func (d Daemon) PinImage(ctx context.Context, c ImageChange) error {
+	name, ok := withTag(c.Task.ContainerSpec.Image)
+	if !ok {
+		return nil
 	}
-}
-
-func (s *Service) pin(found registry.DistributionInspect) {
-	image := s.image()
-	if !strings.Contains(image, "@") {
-		image += "@" + found.Descriptor.Digest.String()
+	if c.Resolve == ResolveNever && imageOf(c.Before) != name {
+		return nil // the user wants no digest, and the changed spec makes each node check the tag
 	}
-	var list []swarm.Platform
-	for _, p := range found.Platforms {
-		if strings.EqualFold(p.Architecture, "arm") { // nodes report names such as armv7l, which would not match
-			p.Architecture = ""
-		}
-		list = append(list, swarm.Platform{Architecture: p.Architecture, OS: p.OS})
+	q := &search{daemon: d, name: name, resolve: c.Resolve, auth: c.Auth, login: c.Login, strict: true, uses: []*use{{task: c.Task, before: c.Before}}}
+	if err := q.gather(ctx); err != nil {
+		return err
 	}
-	s.setImage(image, list)
+	if err := q.apply(); err != nil {
+		return err
+	}
+	q.fetch(ctx)
+	return ctx.Err()
 }
 
-func (s *Service) setImage(image string, list []swarm.Platform) {
-	t := &s.declared.TaskTemplate
-	t.Placement = cmp.Or(t.Placement, &swarm.Placement{})
-	t.ContainerSpec.Image, t.Placement.Platforms = image, list
+// withTag returns the name of an image as services have it. ok is false for an ID, and for an invalid name,
+// which the daemon reports.
+func withTag(image string) (name string, ok bool) {
+	ref, err := reference.ParseAnyReference(image)
+	named, isName := ref.(reference.Named)
+	if err != nil || !isName {
+		return "", false
+	}
+	return reference.FamiliarString(reference.TagNameOnly(named)), true
 }
 
-func platforms(spec swarm.ServiceSpec) []swarm.Platform {
-	return cmp.Or(spec.TaskTemplate.Placement, &swarm.Placement{}).Platforms
+// imageOf returns the image of a service, which may be nil.
+func imageOf(s *swarm.Service) string {
+	if s == nil {
+		return ""
+	}
+	return s.Spec.TaskTemplate.ContainerSpec.Image
+}
+
+// digestOf returns the digest in a reference, or "".
+func digestOf(ref string) string {
+	_, digest, _ := strings.Cut(ref, "@")
+	return digest
 }

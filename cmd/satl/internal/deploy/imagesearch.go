@@ -1,0 +1,273 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+package deploy
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/containerd/errdefs"
+	"github.com/docker/docker/api/types/container"
+	"github.com/docker/docker/api/types/filters"
+	"github.com/docker/docker/api/types/image"
+	"github.com/docker/docker/api/types/registry"
+	"github.com/docker/docker/api/types/swarm"
+	"github.com/docker/docker/pkg/jsonmessage"
+
+	"satld/internal/credentials"
+)
+
+// search finds the candidates for the name of an image, and gives each service that uses the name one of them.
+type search struct {
+	daemon  Daemon
+	name    string
+	uses    []*use
+	resolve Resolve
+	auth    string
+	login   func(image string) (string, error) // may be nil
+	strict  bool                               // see candidates
+
+	node     *nodeImage
+	registry *pin
+	failure  error
+	warning  string
+	pullAuth string // the user's login, if the registry needs it and the nodes do not get it
+}
+
+// use is a service that names the image.
+type use struct {
+	task     *swarm.TaskSpec
+	before   *swarm.Service // may be nil
+	deployed *deployedImage
+	asks     bool // it wants the registry's answer
+}
+
+// gather finds the candidates. It prints nothing, so searches can run concurrently.
+func (q *search) gather(ctx context.Context) (err error) {
+	if q.node, err = q.onNode(ctx); err != nil {
+		return fmt.Errorf("inspect image %s: %w", q.name, err)
+	}
+	var shared *deployedImage
+	for _, u := range q.uses {
+		sameName := strings.HasPrefix(imageOf(u.before)+"@", q.name+"@")
+		u.asks = q.resolve == ResolveAlways || q.resolve == ResolveChanged && !sameName
+		if !sameName {
+			continue
+		}
+		if u.deployed, err = q.deployedIn(ctx, u.before); err != nil {
+			return fmt.Errorf("find the deployed image of service %s: %w", u.before.Spec.Name, err)
+		}
+		shared = u.deployed
+	}
+	for _, u := range q.uses {
+		u.deployed = cmp.Or(u.deployed, shared) // a new service joins the others
+	}
+	if slices.ContainsFunc(q.uses, func(u *use) bool { return u.asks }) {
+		q.askRegistry(ctx)
+	}
+	return nil
+}
+
+// onNode returns the image that has the tag on the daemon's node, or nil.
+func (q *search) onNode(ctx context.Context) (*nodeImage, error) {
+	if digestOf(q.name) != "" {
+		return nil, nil
+	}
+	img, err := q.inspect(ctx, q.name)
+	if img.ID == "" {
+		return nil, err
+	}
+	n := &nodeImage{pin: pin{ref: q.name + "@" + img.ID}, id: img.ID, own: true, tagged: img.Metadata.LastTagTime}
+	n.created, _ = time.Parse(time.RFC3339Nano, img.Created) // images need not have a date
+	repository := q.name[:strings.LastIndex(q.name, ":")]
+	for _, ref := range img.RepoDigests {
+		// A copy from another node has its ID as a digest.
+		if digest, ok := strings.CutPrefix(ref, repository+"@"); ok && digest != img.ID {
+			n.ref, n.own = q.name+"@"+digest, false
+		}
+	}
+	return n, nil
+}
+
+// inspect returns an image of the daemon's node. A missing one has no ID.
+func (q *search) inspect(ctx context.Context, ref string) (image.InspectResponse, error) {
+	img, err := q.daemon.ImageInspect(ctx, ref)
+	if errdefs.IsNotFound(err) {
+		return img, nil
+	}
+	return img, err
+}
+
+func (q *search) deployedIn(ctx context.Context, s *swarm.Service) (d *deployedImage, err error) {
+	placement := cmp.Or(s.Spec.TaskTemplate.Placement, &swarm.Placement{})
+	d = &deployedImage{pin: pin{imageOf(s), placement.Platforms}, since: s.UpdatedAt}
+	if d.id, err = q.deployedID(ctx, s); err != nil {
+		return nil, err
+	}
+	d.own = d.id != "" && d.id == digestOf(d.ref)
+	revisions, err := q.daemon.Revisions(ctx, s.ID)
+	hasNone := errdefs.IsNotImplemented(err) || errdefs.IsNotFound(err) // the daemon is older, or the service is gone
+	if err != nil && !hasNone {
+		return nil, err
+	}
+	for _, r := range revisions {
+		if r.Image == d.ref {
+			d.since, d.own = cmp.Or(r.CreatedAt, d.since), d.own || r.LocalImage
+			break
+		}
+		d.earlier = append(d.earlier, r.Image)
+	}
+	return d, nil
+}
+
+// deployedID returns the ID of a service's image, or "" if the daemon's node does not know it.
+func (q *search) deployedID(ctx context.Context, s *swarm.Service) (string, error) {
+	if digestOf(imageOf(s)) != "" {
+		img, err := q.inspect(ctx, imageOf(s))
+		return img.ID, err
+	}
+	if q.node == nil {
+		return "", nil
+	}
+	ofService := filters.NewArgs(filters.Arg("label", "com.docker.swarm.service.id="+s.ID))
+	running, err := q.daemon.ContainerList(ctx, container.ListOptions{Filters: ofService, All: s.JobStatus != nil})
+	if len(running) == 0 {
+		return "", err
+	}
+	return running[len(running)-1].ImageID, nil // the oldest: a task that has restarted since has the tag's new image
+}
+
+// askRegistry looks the name up as the nodes could, and if that is refused, with the user's login.
+func (q *search) askRegistry(ctx context.Context) {
+	q.registry, q.failure = q.lookUp(ctx, q.auth)
+	onlyOwn := q.registry == nil && q.failure == nil
+	if !onlyOwn && !refused(q.failure) {
+		return
+	}
+	auth, err := q.otherLogin()
+	if err != nil {
+		q.warning = fmt.Sprintf("cannot get your login for image %s: %v", q.name, err)
+	}
+	if auth == "" {
+		return
+	}
+	found, err := q.lookUp(ctx, auth)
+	switch {
+	case !onlyOwn:
+		q.registry, q.failure, q.pullAuth = found, err, auth
+	case found != nil: // nothing tells which is newer, and logging in must not replace a build
+		q.warning = fmt.Sprintf("image %s is the one that was built or loaded on this node: for the one in its registry, pull it first", q.name)
+	}
+}
+
+// otherLogin returns the user's login, or "" if there is none or the first look-up has used it.
+func (q *search) otherLogin() (string, error) {
+	if q.auth != "" || q.login == nil {
+		return "", nil
+	}
+	auth, err := q.login(q.name)
+	if err != nil {
+		return "", err
+	}
+	login, err := registry.DecodeAuthConfig(auth)
+	if err != nil || credentials.FromDocker(*login) == (credentials.Registry{}) {
+		return "", err
+	}
+	return auth, nil
+}
+
+// lookUp returns the registry's image, or nil if the node's own image takes its place.
+func (q *search) lookUp(ctx context.Context, auth string) (*pin, error) {
+	answer, err := q.daemon.DistributionInspect(ctx, q.name, auth)
+	if err != nil {
+		return nil, err
+	}
+	found := &pin{ref: q.name}
+	if digestOf(q.name) == "" {
+		found.ref += "@" + answer.Descriptor.Digest.String()
+	}
+	for _, p := range answer.Platforms {
+		if strings.EqualFold(p.Architecture, "arm") { // nodes report names such as armv7l, which would not match
+			p.Architecture = ""
+		}
+		found.platforms = append(found.platforms, swarm.Platform{Architecture: p.Architecture, OS: p.OS})
+	}
+	if q.node == nil || digestOf(found.ref) != q.node.id {
+		return found, nil
+	}
+	// The daemon answers with the node's own image, whatever has kept the registry from answering.
+	q.node.platforms = found.platforms
+	if slices.ContainsFunc(q.uses, q.needsRegistry) {
+		return nil, errdefs.ErrNotFound.WithMessage("its registry did not send it, and this node's build is from before the deployed image")
+	}
+	return nil, nil
+}
+
+// needsRegistry reports whether a service has moved on from the node's own image to that of a registry.
+func (q *search) needsRegistry(u *use) bool {
+	if u.deployed == nil || u.deployed.own {
+		return false
+	}
+	return u.deployed.id != q.node.id && !q.candidatesOf(u).nodeIsNewer()
+}
+
+func (q *search) candidatesOf(u *use) candidates {
+	c := candidates{name: q.name, node: q.node, deployed: u.deployed, strict: q.strict}
+	if u.asks {
+		c.registry, c.failure = q.registry, q.failure
+	}
+	return c
+}
+
+// apply writes the chosen images into the specs, and prints each warning once.
+func (q *search) apply() error {
+	if q.warning != "" {
+		q.daemon.warn("%s", q.warning)
+	}
+	warned := map[string]bool{}
+	for _, u := range q.uses {
+		chosen, warning, err := q.candidatesOf(u).choose()
+		if err != nil {
+			return err
+		}
+		if warning != "" && !warned[warning] {
+			warned[warning] = true
+			q.daemon.warn("%s", warning)
+		}
+		u.task.ContainerSpec.Image = chosen.ref
+		if len(chosen.platforms) > 0 {
+			u.task.Placement = cmp.Or(u.task.Placement, &swarm.Placement{})
+			u.task.Placement.Platforms = chosen.platforms
+		}
+	}
+	return nil
+}
+
+// fetch pulls an image that only the user's login can get. The other nodes copy it from the daemon's node. A failure is
+// only a warning, because the nodes that run the tasks may have the image.
+func (q *search) fetch(ctx context.Context) {
+	if q.pullAuth == "" || q.registry == nil {
+		return
+	}
+	if err := q.pull(ctx); err != nil && ctx.Err() == nil {
+		q.daemon.warn("cannot pull image %s for the nodes, which need --with-registry-auth to pull it themselves: %v", q.name, err)
+	}
+}
+
+func (q *search) pull(ctx context.Context) error {
+	if img, err := q.inspect(ctx, q.registry.ref); err != nil || img.ID != "" {
+		return err
+	}
+	fmt.Fprintf(q.daemon.Err, "Pulling image %s with your login\n", q.name)
+	progress, err := q.daemon.ImagePull(ctx, q.registry.ref, image.PullOptions{RegistryAuth: q.pullAuth})
+	if err != nil {
+		return err
+	}
+	defer progress.Close()
+	return jsonmessage.DisplayJSONMessagesStream(progress, io.Discard, 0, false, nil)
+}
