@@ -179,7 +179,8 @@ func (m *membership) connect(joined bool) (err error) {
 	m.local = &localManager{broker: m.broker, log: log}
 	m.cert = &certRenewer{TLSRenewer: ca.NewTLSRenewer(m.id.Sec, m.broker, m.id.Paths.RootCA), id: m.id, local: m.local, log: log}
 	m.agent = &taskAgent{cfg: cfg, addr: m.advertise, dataPath: m.record.get().DataPath, id: m.id, broker: m.broker, cert: m.cert, paths: m.traffic.Paths, log: log}
-	m.volumes = volumestate.NewReporter(cfg.Volumes, m.calls, cfg.reports.Boot(), log)
+	binds, _ := cfg.Executor.(volumestate.Binds) // optional, because Executor is released
+	m.volumes = volumestate.NewReporter(cfg.Volumes, binds, m.calls, cfg.reports.Boot(), log)
 	m.volumeLeader = &volumestate.Leader{Store: m.store, Raft: m.raft, Nudge: m.nudgeVolumes}
 	m.registerCalls()
 	m.http = rpc.NewHTTP(self, m.conns, m.addrOfNode, cfg.NodeAPI, log)

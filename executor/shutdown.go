@@ -13,9 +13,11 @@ import (
 
 	"github.com/moby/swarmkit/v2/api"
 
+	"satld/executor/internal/mounts"
 	"satld/executor/internal/stop"
 	"satld/internal/condition"
 	"satld/internal/fault"
+	"satld/internal/hostdir"
 	"satld/internal/loop"
 	"satld/swarmspec"
 )
@@ -103,6 +105,7 @@ func (d *shutdown) StopAll(ctx context.Context, by time.Time) error {
 			d.stopped, members = append(d.stopped, c), append(members, d.member(rec))
 		}
 	}
+	d.findServers(ctx, members, time.Until(by)/10)
 	errs := make([]error, len(members))
 	for waves := stop.Waves(members); len(waves) > 0; waves = waves[1:] {
 		limit := stop.Share(members, waves, time.Until(by))
@@ -133,7 +136,7 @@ func (d *shutdown) member(r Record) stop.Member {
 	project := "compose " + labels[labelComposeProject] + " "
 	m := stop.Member{
 		Names: []string{"container " + r.ID, "service " + strings.ToLower(r.ServiceName), project + labels[labelComposeService]},
-		Data:  len(r.Volumes()) > 0, Grace: r.Grace(),
+		Grace: r.Grace(),
 	}
 	for _, ref := range r.Needs() {
 		if needed, err := s.registry.find(ref); err == nil {
@@ -148,6 +151,55 @@ func (d *shutdown) member(r Record) stop.Member {
 		m.Needs = append(m.Needs, project+name)
 	}
 	return m
+}
+
+// findServers marks the members that have data, and notes their ports. It takes no longer than limit.
+func (d *shutdown) findServers(ctx context.Context, members []stop.Member, limit time.Duration) {
+	ctx, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
+	var finding sync.WaitGroup
+	for i := range members {
+		finding.Go(func() {
+			m, rec := &members[i], d.stopped[i].record()
+			if m.Data = keepsData(ctx, rec); m.Data {
+				d.notePorts(ctx, rec, m)
+			}
+		})
+	}
+	finding.Wait()
+}
+
+// keepsData reports whether a container has a volume or a writable directory. Unlike swarmspec.HasData it needs no
+// leader, and counts data on a file server: a database stops after its clients wherever its files are.
+func keepsData(ctx context.Context, r Record) bool {
+	if len(r.Volumes()) > 0 {
+		return true
+	}
+	sources := mounts.WritableSources(r.Mounts)
+	found := new(hostdir.Inspector).Inspect(ctx, sources)
+	return slices.ContainsFunc(sources, func(source string) bool { return found[source].Kind != hostdir.File })
+}
+
+// notePorts notes on which ports a container listens, and to which it is connected.
+func (d *shutdown) notePorts(ctx context.Context, r Record, m *stop.Member) {
+	if len(r.Endpoints) == 0 {
+		return // its sockets cannot be told from others
+	}
+	sample, err := d.supervisor.probes.sampler.Sockets(ctx, r.RuntimeID())
+	if err != nil {
+		d.supervisor.log.with(r).Warn("cannot read connections for the order of stops", "err", err)
+		return
+	}
+	for _, l := range sample.Listeners {
+		if !l.Addr().IsLoopback() {
+			m.Listens = append(m.Listens, l.Port())
+		}
+	}
+	for _, c := range sample.Conns {
+		if !c.Inbound && c.Remote.Addr().IsPrivate() {
+			m.Dials = append(m.Dials, c.Remote.Port())
+		}
+	}
 }
 
 // stopWithin stops a container as usual, and hurries if that would take longer than limit. Its end counts as one by

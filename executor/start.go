@@ -110,6 +110,9 @@ func (s *supervisor) tryStart(ctx context.Context, c *Container, files []jail.Fi
 	if err := s.volumes.provide(ctx, c, root); err != nil {
 		return err
 	}
+	if err := s.volumes.provideSources(ctx, c); err != nil {
+		return err
+	}
 	rec, created, err := s.volumes.mount(ctx, c.record())
 	if err != nil {
 		return err

@@ -228,7 +228,7 @@ func (v *containerVolumes) mount(ctx context.Context, rec Record) (_ Record, cre
 	for i := range rec.Mounts {
 		m := &rec.Mounts[i]
 		switch {
-		case m.Type == mount.TypeBind && m.CreateSource:
+		case m.CreateSource && rec.TaskID == "": // for tasks, see provideSources
 			if err := createSource(m.Source); err != nil {
 				created()
 				return rec, nil, err

@@ -43,10 +43,9 @@ type balance struct {
 	moving bool           // a task is being moved
 }
 
-// rebalances reports whether a service's tasks may move to other nodes. Those with volumes stay
-// with their data.
+// rebalances reports whether a service's tasks may move to other nodes.
 func rebalances(s *api.Service) bool {
-	return s != nil && s.Spec.GetReplicated() != nil && s.Spec.Annotations.Labels[LabelRebalance] == "true" && len(VolumeMounts(&s.Spec.Task)) == 0
+	return s != nil && s.Spec.GetReplicated() != nil && s.Spec.Annotations.Labels[LabelRebalance] == "true"
 }
 
 func balanceOf(tasks iter.Seq[*api.Task]) *balance {
@@ -104,7 +103,7 @@ func (b balancePlanner) finish(sl *slot, t *api.Task) (change Change, next time.
 		}
 		delete(change.Update[0].Annotations.Labels, LabelMoves)
 		return change, time.Time{}
-	case ended(t) || b.nodeLost(t) || !deadline.IsZero() && !deadline.After(b.now):
+	case ended(t), b.nodeLost(t), waitsForVolume(t), !deadline.IsZero() && !deadline.After(b.now):
 		change = Change{Reason: "task could not be moved", Update: []*api.Task{stop(t, b.now)}}
 		delete(change.Update[0].Annotations.Labels, LabelMoves)
 		for _, o := range others {
@@ -141,6 +140,9 @@ func (b balancePlanner) begin() (changes []Change, next time.Time) {
 			return nil, time.Time{}
 		}
 		t := live[0]
+		if swarmspec.HasData(t) || label(t, LabelVolumeNode) != "" {
+			return nil, time.Time{} // its mounts decide where it runs
+		}
 		if failed := labelTime(t, LabelMoveFailed); !failed.IsZero() && failed.Add(moveRetry).After(b.now) && !failed.After(b.now) {
 			return nil, failed.Add(moveRetry)
 		}

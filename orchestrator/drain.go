@@ -76,7 +76,12 @@ func (d drainPlanner) wantsStandIn(sl *slot, t *api.Task) bool {
 
 // overlaps reports whether a task and its stand-in may run at the same time.
 func (d drainPlanner) overlaps(t *api.Task) bool {
-	return !swarmspec.HasNamedVolume(t) && !hasHostPort(t) && (d.replicas() > 1 || d.config().startFirst)
+	return !exclusive(t) && (d.replicas() > 1 || d.config().startFirst)
+}
+
+// exclusive reports whether a task has something that a stand-in must not use at the same time.
+func exclusive(t *api.Task) bool {
+	return swarmspec.HasData(t) || swarmspec.HasNamedVolume(t) || hasHostPort(t)
 }
 
 // advance lets stand-ins take over, and removes those that failed or are not needed any more.

@@ -92,7 +92,7 @@ func (s *snapshot) mayLinger(t *api.Task) bool {
 // canMove reports whether another node could run a task. That node may be unavailable at the
 // moment, since an operator can change that before the deadline.
 func canMove(service *api.Service, t *api.Task, nodes map[string]*api.Node) bool {
-	if service.Spec.GetReplicated() == nil || len(VolumeMounts(&t.Spec)) > 0 {
+	if service.Spec.GetReplicated() == nil || swarmspec.HasData(t) {
 		return false
 	}
 	for id, n := range nodes {

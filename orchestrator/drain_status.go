@@ -13,6 +13,7 @@ import (
 
 	"satld/internal/loop"
 	"satld/internal/storepeek"
+	"satld/swarmspec"
 )
 
 // DrainStep is how far a task has come in leaving a draining node.
@@ -100,6 +101,8 @@ func drainStep(v View, t *api.Task) (step DrainStep, detail string) {
 		return DrainStaying, "a global service stops last"
 	case len(VolumeMounts(&t.Spec)) > 0:
 		return DrainStaying, "its volume is on this node, so it stops last"
+	case swarmspec.HasData(t):
+		return DrainStaying, "its directory is on this node, so it stops last"
 	case !canMove(v.Service, t, v.Nodes):
 		return DrainStaying, "no other node can run it, so it stops last"
 	}

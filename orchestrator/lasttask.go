@@ -148,7 +148,7 @@ func (s *snapshot) mayGoLast(t *api.Task) bool {
 		return true
 	case drained && s.replicas() == 1 && !(drainPlanner{s}).overlaps(t):
 		return true
-	case drained && s.lingers(t) && !hasHostPort(t) && !swarmspec.HasNamedVolume(t):
+	case drained && s.lingers(t) && !exclusive(t):
 		return false // its stand-in starts first
 	}
 	mainstays, _ := s.mainstays()

@@ -5,6 +5,7 @@ package orchestrator
 import (
 	"cmp"
 	"fmt"
+	"path"
 	"slices"
 	"strconv"
 	"time"
@@ -14,9 +15,10 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 )
 
-// Labels that the allocator sets on tasks with volumes.
+// Labels that the allocator sets on tasks with data.
 const (
-	// LabelVolume names the volume that decides where a task runs, or that it waits for.
+	// LabelVolume names the volume that decides where a task runs, or that it waits for. For a bind
+	// mount it has the path of the directory.
 	LabelVolume = "satl.volume"
 	// LabelVolumeNode is the ID of the node that has the volume. A constraint binds the task to it.
 	LabelVolumeNode = "satl.volume.node"
@@ -33,8 +35,21 @@ const (
 // VolumeMounts returns the mounts of a task that need data on its node.
 func VolumeMounts(spec *api.TaskSpec) []api.Mount { return swarmspec.VolumeMounts(spec) }
 
+// DataName returns a value of LabelVolume for messages: "volume data" or "directory /srv/data".
+func DataName(name string) string {
+	if path.IsAbs(name) {
+		return "directory " + name
+	}
+	return "volume " + name
+}
+
 // BindToVolume makes a new task run on the node that has its volume.
 func BindToVolume(t *api.Task, name, nodeID, host string) {
+	if target := label(t, labelMovedTo); target != "" { // the data overrules the rebalancing
+		p := t.Spec.Placement.Copy()
+		p.Constraints = slices.DeleteFunc(p.Constraints, func(c string) bool { return c == nodeConstraint(target) })
+		t.Spec.Placement = p
+	}
 	bindToNode(t, nodeID)
 	setLabel(t, LabelVolume, name)
 	setLabel(t, LabelVolumeNode, nodeID)
@@ -94,7 +109,7 @@ func waitsForVolume(t *api.Task) bool {
 	return t.Status.State == api.TaskStateNew && t.Status.Err != "" && label(t, LabelVolume) != ""
 }
 
-// VolumeWait returns the volume that keeps a task from getting a node, and why. Both are "" if
+// VolumeWait returns the volume or directory that keeps a task from getting a node, and why. Both are "" if
 // none does.
 func VolumeWait(t *api.Task) (name, reason string) {
 	name = label(t, LabelVolume)
@@ -102,8 +117,11 @@ func VolumeWait(t *api.Task) (name, reason string) {
 	case waitsForVolume(t):
 		return name, t.Status.Err
 	case t.Status.State == api.TaskStatePending && t.Status.Err != "" && label(t, LabelVolumeNode) != "":
-		return name, fmt.Sprintf("volume %s is on node %s, which cannot take the task: %s; "+
-			"make room there, or run `satl volume move %s NODE`", name, label(t, LabelVolumeHost), t.Status.Err, name)
+		reason = fmt.Sprintf("%s is on node %s, which cannot take the task: %s; make room there", DataName(name), label(t, LabelVolumeHost), t.Status.Err)
+		if !path.IsAbs(name) {
+			reason += fmt.Sprintf(", or run `satl volume move %s NODE`", name)
+		}
+		return name, reason
 	}
 	return "", ""
 }
@@ -117,10 +135,10 @@ func ErrorOf(t *api.Task) string {
 	return cmp.Or(nodeError(t), platformWait(t), t.Status.Err, drainError(t))
 }
 
-// volumeBusy reports whether a task that is stopping may still use the volumes of its successor t.
+// volumeBusy reports whether a task that is stopping may still use the data of its successor t.
 // The successor then waits without a limit: two tasks could destroy the data.
 func volumeBusy(t, stopping *api.Task) bool {
-	return (t.NodeID == "" || t.NodeID == stopping.NodeID) && len(VolumeMounts(&t.Spec)) > 0
+	return (t.NodeID == "" || t.NodeID == stopping.NodeID) && swarmspec.HasData(t)
 }
 
 // afterOthers is the time at which a task starts that waits without a limit.

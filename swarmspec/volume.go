@@ -42,4 +42,4 @@ func HasNamedVolume(t *api.Task) bool {
 }
 
 // SharesVolume reports whether a task has named volumes, and its successor can mount them on another node.
-func SharesVolume(t *api.Task) bool { return HasNamedVolume(t) && len(VolumeMounts(&t.Spec)) == 0 }
+func SharesVolume(t *api.Task) bool { return HasNamedVolume(t) && !HasData(t) }

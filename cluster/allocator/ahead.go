@@ -14,7 +14,7 @@ import (
 )
 
 // Ahead allocates those of a service's tasks that are about to be created, and need no port, network or
-// volume. They compete for nothing, so they need no pass, and no write of their own.
+// data. They compete for nothing, so they need no pass, and no write of their own.
 func (a *Allocator) Ahead(s *api.Service, tasks []*api.Task) {
 	if len(specPorts(s)) > 0 || len(s.Spec.Networks) > 0 {
 		return
@@ -26,7 +26,7 @@ func (a *Allocator) Ahead(s *api.Service, tasks []*api.Task) {
 	})
 	now := time.Now()
 	for _, t := range tasks {
-		if len(t.Spec.Networks) > 0 || hasVolumes(t) || t.Endpoint != nil && t.Endpoint.Spec != nil && len(t.Endpoint.Spec.Ports) > 0 {
+		if len(t.Spec.Networks) > 0 || mayHaveData(t) || t.Endpoint != nil && t.Endpoint.Spec != nil && len(t.Endpoint.Spec.Ports) > 0 {
 			continue
 		}
 		*t = *orchestrator.PlaceImage(t, freebsd)

@@ -11,6 +11,7 @@
 //   - claims.go: virtual IPs, and addresses that stay with a service after their task. Nodes get
 //     them with the directory, redirect them, and report which ones clients still use.
 //   - volumes.go: the node that has a task's volumes.
+//   - binds.go: the node that has the data of its bind mounts, which directories.go and firstuse.go find.
 //
 // A pass reads only what a change concerns (view.go). A task that needs none of this is created as
 // PENDING (ahead.go).
@@ -66,7 +67,7 @@ func New(s *store.MemoryStore, pool netip.Prefix, log *slog.Logger) *Allocator {
 // less often if that takes long, until ctx is done.
 func (a *Allocator) Run(ctx context.Context) error {
 	isNew := []api.TaskCheckFunc{func(_, t *api.Task) bool { return t.Status.State == api.TaskStateNew }}
-	freesVolumes := []api.TaskCheckFunc{func(_, t *api.Task) bool { return t.Status.State > api.TaskStateRunning && hasVolumes(t) }}
+	freesVolumes := []api.TaskCheckFunc{func(_, t *api.Task) bool { return t.Status.State > api.TaskStateRunning && mayHaveData(t) }}
 	places := []api.ResourceCheckFunc{func(_, r *api.Resource) bool { return r.Kind != ClaimKind && r.Kind != revision.Kind }}
 	watch := storewatch.Collect(a.store.WatchQueue(), (*scope).note,
 		api.EventCreateService{}, api.EventUpdateService{}, api.EventDeleteService{},
@@ -166,6 +167,10 @@ func planAllocation(v allocView, now time.Time) allocPlan {
 				if placed := orchestrator.PlaceImage(t, freebsd); placed != t { // the first FreeBSD node has joined
 					plan.tasks = append(plan.tasks, placed)
 				}
+			} else if t.Status.State == api.TaskStateRunning { // an earlier update would interrupt its start
+				if labelled := placer.dirs.labelled(t); labelled != t {
+					plan.tasks = append(plan.tasks, labelled)
+				}
 			}
 			continue
 		}
@@ -179,6 +184,9 @@ func planAllocation(v allocView, now time.Time) allocPlan {
 				t.Status.Err = reason
 				plan.tasks = append(plan.tasks, t)
 			}
+			continue
+		}
+		if placer.dirs.undecided(t) {
 			continue
 		}
 		at := placer.place(t)
@@ -212,9 +220,10 @@ func planAllocation(v allocView, now time.Time) allocPlan {
 		}
 		if at.nodeID != "" && t.NodeID == "" {
 			orchestrator.BindToVolume(t, at.volume, at.nodeID, placer.host(at.nodeID))
-			placer.update(t)
 		}
+		t = placer.dirs.labelled(t)
 		t.Status = allocated(now)
+		placer.update(t)
 		plan.tasks = append(plan.tasks, t)
 	}
 	plan.claims = planClaims(v, plan, claims, now)

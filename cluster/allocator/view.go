@@ -35,6 +35,7 @@ func (s *scope) note(event events.Event) {
 	case api.EventUpdateService:
 		s.addService(e.Service)
 		s.addService(e.OldService)
+		s.placements = s.placements || serviceHasBinds(e.Service) // for swarmspec.LabelBindPlacement
 	case api.EventDeleteService:
 		s.addService(e.Service)
 	case api.EventCreateNode, api.EventCreateNetwork, api.EventDeleteNetwork:
@@ -93,11 +94,14 @@ func readAllocView(tx store.ReadTx, pool netip.Prefix, in scope) (v allocView, e
 	v.readNetworks(tx, in)
 	var volumesErr, claimsErr error
 	placements := in.full || in.placements
-	if placements || slices.ContainsFunc(v.tasks, hasVolumes) {
+	if placements || slices.ContainsFunc(v.tasks, mayHaveData) {
 		v.volumes, volumesErr = volumestate.Read(tx)
 	}
 	if placements {
 		v.readPlaced(tx)
+	}
+	if placements || slices.ContainsFunc(v.tasks, hasBinds) {
+		v.readBindUsers(tx)
 	}
 	v.readVolumeUsers(tx)
 	if in.full || len(v.tasks)+len(v.networks) > 0 {
@@ -184,6 +188,15 @@ func (v *allocView) readVolumeUsers(tx store.ReadTx) {
 	}
 }
 
+// readBindUsers adds the tasks with bind mounts, since those of different services can share a directory.
+func (v *allocView) readBindUsers(tx store.ReadTx) {
+	for _, s := range v.services {
+		if serviceHasBinds(s) {
+			v.tasks = slices.AppendSeq(v.tasks, storepeek.EachTaskOf(tx, s.ID))
+		}
+	}
+}
+
 // readAddressHolders reads v.bystanders, for which the store has no index.
 func (v *allocView) readAddressHolders(tx store.ReadTx) {
 	known := make(map[*api.Task]bool, len(v.tasks))
@@ -199,3 +212,11 @@ func (v *allocView) readAddressHolders(tx store.ReadTx) {
 }
 
 func hasVolumes(t *api.Task) bool { return len(orchestrator.VolumeMounts(&t.Spec)) > 0 }
+
+func hasBinds(t *api.Task) bool { return len(swarmspec.BindMounts(&t.Spec)) > 0 }
+
+func mayHaveData(t *api.Task) bool { return hasVolumes(t) || hasBinds(t) }
+
+func serviceHasBinds(s *api.Service) bool {
+	return slices.ContainsFunc(swarmspec.Serving(s), func(spec *api.ServiceSpec) bool { return len(swarmspec.BindMounts(&spec.Task)) > 0 })
+}

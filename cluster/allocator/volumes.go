@@ -5,6 +5,7 @@ package allocator
 import (
 	"cmp"
 	"fmt"
+	"path"
 	"slices"
 	"strings"
 
@@ -20,10 +21,11 @@ import (
 	"satld/orchestrator"
 )
 
-// volumePlacer decides which node a task must run on because of its volumes. It reads nothing but
-// its fields.
+// volumePlacer decides which node a task must run on because of its volumes and bind mounts. It reads
+// nothing but its fields.
 type volumePlacer struct {
 	volumes volumestate.State
+	dirs    *directories
 	nodes   map[string]*api.Node
 	named   map[string]int              // how many nodes have a name
 	tasks   map[serviceSlot][]*api.Task // newest first
@@ -39,7 +41,7 @@ type serviceVolume struct{ service, volume, node string }
 
 // placement is where a task can run. The zero value is anywhere.
 type placement struct {
-	volume string // the volume that decides
+	volume string // the volume that decides, or the path of such a directory
 	nodeID string // the node that has it
 	wait   string // why the task cannot run there now
 }
@@ -55,8 +57,9 @@ func newVolumePlacer(v allocView) *volumePlacer {
 			p.named[n.Description.Hostname]++
 		}
 	}
+	p.dirs = newDirectories(v, p.nodes)
 	for _, t := range v.tasks {
-		if hasVolumes(t) {
+		if mayHaveData(t) {
 			p.tasks[slotOf(t)] = append(p.tasks[slotOf(t)], t)
 			p.take(t)
 		}
@@ -84,14 +87,28 @@ func (p *volumePlacer) take(t *api.Task) {
 
 // update replaces a task by its new version, so that the next one takes it into account.
 func (p *volumePlacer) update(t *api.Task) {
-	list := p.tasks[slotOf(t)]
-	list[slices.IndexFunc(list, func(o *api.Task) bool { return o.ID == t.ID })] = t
+	if !mayHaveData(t) {
+		return
+	}
+	for _, list := range [][]*api.Task{p.tasks[slotOf(t)], p.dirs.tasks} {
+		if i := slices.IndexFunc(list, func(o *api.Task) bool { return o.ID == t.ID }); i >= 0 {
+			list[i] = t
+		}
+	}
 	p.take(t)
 }
 
 // place returns where a task can run. A task that has a node stays there, as those of global
 // services do, but may have to wait.
 func (p *volumePlacer) place(t *api.Task) placement {
+	at := p.placeByVolumes(t)
+	if at.wait != "" || t.Status.State >= api.TaskStateAssigned {
+		return at
+	}
+	return p.placeByBinds(t, at)
+}
+
+func (p *volumePlacer) placeByVolumes(t *api.Task) placement {
 	names := volumestate.NamesOf(t, p.nodes[t.NodeID])
 	if t.NodeID != "" {
 		var at placement
@@ -194,22 +211,27 @@ func (p *volumePlacer) choose(t *api.Task, candidates []volumestate.Location) (n
 	return free[max(usable, 0)].NodeID
 }
 
-// unusable returns why a node that has the volume cannot run the task, and what to do, or "".
+// unusable returns why a node that has a volume or directory cannot run the task, and what to do, or "".
 func (p *volumePlacer) unusable(t *api.Task, name, nodeID string) string {
 	n, host := p.nodes[nodeID], p.host(nodeID)
-	on := fmt.Sprintf("volume %s is on node %s, which ", name, host)
-	move := fmt.Sprintf("or run `satl volume move %s NODE`", name)
+	on := fmt.Sprintf("%s is on node %s, which ", orchestrator.DataName(name), host)
+	move := fmt.Sprintf(", or run `satl volume move %s NODE`", name)
+	restore := fmt.Sprintf("import a backup with `satl volume import --node NODE %s FILE`, "+
+		"then run `docker node rm --force %s`: the task begins with the backup, or else with an empty volume", name, host)
+	if path.IsAbs(name) {
+		move = ". " + orLeave
+		restore = fmt.Sprintf("restore the directory on another node, then run `docker node rm --force %s`. %s", host, orLeave)
+	}
 	switch {
 	case n.Status.State == api.NodeStatus_DOWN:
-		return on + fmt.Sprintf("is down: start it. If it is lost, import a backup with `satl volume import --node NODE %s FILE`, "+
-			"then run `docker node rm --force %s`: the task begins with the backup, or else with an empty volume", name, host)
+		return on + "is down: start it. If it is lost, " + restore
 	case n.Spec.Availability == api.NodeAvailabilityDrain:
-		return on + "is drained: activate it, " + move
+		return on + "is drained: activate it" + move
 	case n.Spec.Availability == api.NodeAvailabilityPause:
-		return on + "is paused: activate it, " + move
+		return on + "is paused: activate it" + move
 	}
 	if !orchestrator.Allows(orchestrator.SpecOf(t).Placement, n) {
-		return on + "the service's placement constraints exclude: change them, " + move
+		return on + "the service's placement constraints exclude: change them" + move
 	}
 	return ""
 }
@@ -220,7 +242,7 @@ func (p *volumePlacer) stopping(t *api.Task, at placement) string {
 	for _, o := range p.tasks[slotOf(t)] {
 		if o.ID != t.ID && o.NodeID == at.nodeID && t.DesiredState >= api.TaskStateRunning &&
 			(o.DesiredState > api.TaskStateCompleted || liveness.Absent(o)) && o.Status.State >= api.TaskStateAssigned && o.Status.State <= api.TaskStateRunning {
-			return fmt.Sprintf("volume %s is still used on node %s by the previous task, which is stopping", at.volume, p.host(at.nodeID))
+			return fmt.Sprintf("%s is still used on node %s by the previous task, which is stopping", orchestrator.DataName(at.volume), p.host(at.nodeID))
 		}
 	}
 	return ""
@@ -230,7 +252,7 @@ func (p *volumePlacer) stopping(t *api.Task, at placement) string {
 func (p *volumePlacer) lost(t *api.Task) string {
 	holds := func(h volumestate.StoredHold) bool { return h.On(t.NodeID) }
 	if t.Status.State < api.TaskStatePending || t.Status.State > api.TaskStateRunning || t.DesiredState > api.TaskStateCompleted ||
-		t.Annotations.Labels[orchestrator.LabelVolumeLost] != "" || t.NodeID != "" && !slices.ContainsFunc(p.volumes.Holds, holds) || !hasVolumes(t) {
+		t.Annotations.Labels[orchestrator.LabelVolumeLost] != "" || t.NodeID != "" && !slices.ContainsFunc(p.volumes.Holds, holds) || !mayHaveData(t) {
 		return ""
 	}
 	at := p.place(t)
@@ -238,7 +260,7 @@ func (p *volumePlacer) lost(t *api.Task) string {
 	case at.wait != "":
 		return at.wait
 	case t.NodeID == "" && at.nodeID != t.Annotations.Labels[orchestrator.LabelVolumeNode]:
-		return "the task's volume is on another node now, or was removed"
+		return "the task's data is on another node now, or was removed"
 	}
 	return ""
 }

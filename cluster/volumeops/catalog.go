@@ -12,8 +12,10 @@ import (
 
 	"github.com/containerd/errdefs"
 	volumetypes "github.com/docker/docker/api/types/volume"
+	"github.com/moby/swarmkit/v2/manager/state/store"
 
 	"satld/cluster"
+	"satld/cluster/internal/volumestate"
 	"satld/cluster/nodeapi"
 	"satld/cluster/objects"
 	"satld/executor"
@@ -128,7 +130,7 @@ func (c *Catalog) HostOf(id string) string {
 	return id
 }
 
-// CheckRemoval returns an error if services would lose volumes with a node.
+// CheckRemoval returns an error if services would lose volumes or directories with a node.
 func (c *Catalog) CheckRemoval(nodeID string) error {
 	var lost []string
 	for _, l := range c.Cluster.VolumeLocations() {
@@ -137,11 +139,27 @@ func (c *Catalog) CheckRemoval(nodeID string) error {
 		}
 	}
 	if len(lost) == 0 {
-		return nil
+		return c.checkDirectories(nodeID)
 	}
 	slices.Sort(lost)
 	return fault.Conflict("node %s has volumes of services: %s: start it and run `satl volume move`, or import backups on another node. "+
 		"Use --force to give them up: without a backup, the services start with empty volumes", nodeID, strings.Join(lost, ", "))
+}
+
+// checkDirectories returns an error if services would lose the data in their bind mounts with a node.
+func (c *Catalog) checkDirectories(nodeID string) (err error) {
+	var uses []volumestate.LocatedUse
+	c.Cluster.Store().View(func(tx store.ReadTx) { uses, err = volumestate.LostWith(tx, nodeID) })
+	if err != nil || len(uses) == 0 {
+		return err
+	}
+	var lost []string
+	for _, u := range uses {
+		lost = append(lost, fmt.Sprintf("%s (%s)", u.Path, u.Service))
+	}
+	slices.Sort(lost)
+	return fault.Conflict("node %s has directories of services: %s: restore them on another node, and then use --force. "+
+		"Without a copy, the services start with empty directories", nodeID, strings.Join(slices.Compact(lost), ", "))
 }
 
 // Remove deletes a volume of this node that no container has and no task needs. The end of ctx does

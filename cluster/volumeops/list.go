@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"path"
 	"slices"
 	"strings"
 	"sync"
@@ -179,7 +180,7 @@ func (c *Catalog) ask(ctx context.Context, nodeID, host string) (volumes []volum
 // addWaiter adds a task to the volume that it waits for, if it waits for one.
 func addWaiter(volumes []volumeapi.Volume, t *api.Task) []volumeapi.Volume {
 	name, reason := orchestrator.VolumeWait(t)
-	if name == "" {
+	if name == "" || path.IsAbs(name) { // a directory is no volume
 		return volumes
 	}
 	waiter := volumeapi.VolumeWaiter{TaskID: t.ID, Name: t.ServiceAnnotations.Name + "." + objects.SlotKey(t), Reason: reason}

@@ -18,6 +18,7 @@ import (
 	"satld/cluster"
 	"satld/cluster/nodeapi"
 	"satld/internal/volumeapi"
+	"satld/orchestrator"
 	"satld/swarmspec"
 )
 
@@ -127,6 +128,10 @@ func (o *Operator) together(ctx context.Context, c *copier, name string) (names 
 		for _, t := range findReplicas(o.Cluster.Store(), users) {
 			if slices.ContainsFunc(tasks, func(known *api.Task) bool { return known.ID == t.ID }) {
 				continue
+			}
+			if dir := t.Annotations.Labels[swarmspec.LabelDirectory]; dir != "" {
+				return nil, nil, errdefs.ErrConflict.WithMessage(fmt.Sprintf("task %s also has data in directory %s, which does not move with the volume: "+
+					"copy it, and give the service the label %s=any", orchestrator.Name(t), dir, swarmspec.LabelBindPlacement))
 			}
 			tasks = append(tasks, t)
 			for _, other := range o.Cluster.VolumesOf(t) {

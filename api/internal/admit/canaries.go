@@ -76,8 +76,8 @@ func canaryWarnings(spec *swarm.ServiceSpec, onHost bool) (warnings []string) {
 	if p := spec.TaskTemplate.Placement; p != nil && p.MaxReplicas > 0 {
 		warn("canaries count toward the limit of %d replicas per node: without room they stay pending", p.MaxReplicas)
 	}
-	if name := volumeOf(spec); name != "" {
-		warn("an update runs two tasks with volume %s at the same time, which damages most databases", name)
+	if name := dataOf(spec); name != "" {
+		warn("an update runs two tasks with %s at the same time, which damages most databases", name)
 	}
 	return warnings
 }

@@ -167,7 +167,7 @@ func singleReplicaWarnings(spec *swarm.ServiceSpec, profile healthcheck.Profile)
 	case profile != healthcheck.Automatic && profile != healthcheck.Manual && profile != healthcheck.Gate:
 	case m.Global != nil, m.ReplicatedJob != nil, m.GlobalJob != nil, m.Replicated != nil && m.Replicated.Replicas != nil && *m.Replicated.Replicas != 1:
 	case spec.UpdateConfig != nil && spec.UpdateConfig.Order != "":
-	case volumeOf(spec) != "", hostPort(spec) != 0, canariesOf(spec.Labels).Count > 0:
+	case dataOf(spec) != "", hostPort(spec) != 0, canariesOf(spec.Labels).Count > 0:
 	default:
 		return []string{fmt.Sprintf("service %s has one replica and no update order: an update stops its task first, so a bad version takes it offline; "+
 			"use --update-order start-first, or order: start-first under deploy.update_config", spec.Name)}
@@ -177,11 +177,11 @@ func singleReplicaWarnings(spec *swarm.ServiceSpec, profile healthcheck.Profile)
 
 // sharedVolumeWarning warns if order start-first runs two tasks with the same data.
 func sharedVolumeWarning(spec *swarm.ServiceSpec) string {
-	name := volumeOf(spec)
+	name := dataOf(spec)
 	if name == "" || spec.Mode.ReplicatedJob != nil || spec.Mode.GlobalJob != nil || !startsFirst(spec.UpdateConfig) && !startsFirst(spec.RollbackConfig) {
 		return ""
 	}
-	return fmt.Sprintf("service %s: with order start-first, an update runs two tasks with volume %s at the same time, which damages most databases: "+
+	return fmt.Sprintf("service %s: with order start-first, an update runs two tasks with %s at the same time, which damages most databases: "+
 		"use stop-first", spec.Name, name)
 }
 

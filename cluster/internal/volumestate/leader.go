@@ -4,6 +4,9 @@
 // store keeps them, also while the node is down. A new volume is reported before its first task
 // starts, so a successor finds it however soon that task fails.
 //
+// The same reports describe the sources of bind mounts (survey.go). The leader records which replica
+// has written to which directory (uses.go).
+//
 // While a volume is moved or rolled back, the leader holds it: its tasks are replaced at no cost to
 // their budget, and their successors wait. One write ends the hold and decides where the volume is.
 // The hold stays in the store until both nodes have finished the move. A new leader ends the holds
@@ -17,6 +20,7 @@ import (
 	"fmt"
 	"slices"
 	"sync"
+	"time"
 
 	"github.com/containerd/errdefs"
 	"github.com/moby/swarmkit/v2/manager/state/store"
@@ -115,6 +119,9 @@ func (l *Leader) Receive(ctx context.Context, caller string, in Report) (Answer,
 			return Answer{}, err
 		}
 	}
+	if in.Survey != nil && !in.Survey.valid() {
+		return Answer{}, errdefs.ErrInvalidArgument.WithMessage("the report of bind mounts is too large")
+	}
 	// This comes first: a move that ends in the meantime is then in the store.
 	unknown := slices.DeleteFunc(slices.Clone(in.Moves), l.begun)
 	var out Answer
@@ -143,7 +150,9 @@ func (l *Leader) Receive(ctx context.Context, caller string, in Report) (Answer,
 				out.Moved = append(out.Moved, hold.ID)
 			}
 		}
-		return errors.Join(err, storeReport(tx, caller, in, arrived))
+		var surveyErr error
+		out.Sources, surveyErr = storeSurvey(tx, caller, in, time.Now())
+		return errors.Join(err, surveyErr, storeReport(tx, caller, in, arrived))
 	})
 	if err != nil {
 		return Answer{}, fmt.Errorf("store the volumes of node %s: %w", caller, err)

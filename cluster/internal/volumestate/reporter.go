@@ -13,6 +13,7 @@ import (
 	"satld/cluster/internal/rpc"
 	"satld/internal/keylock"
 	"satld/internal/loop"
+	"satld/internal/platform"
 	"satld/volume"
 )
 
@@ -47,6 +48,7 @@ type Report struct {
 	Volumes  []Reported
 	Moves    []string `json:",omitempty"` // moves that the node has not finished
 	Finished []string `json:",omitempty"` // moves that it has finished since the last report
+	Survey   *Survey  `json:",omitempty"`
 }
 
 // Reported is a volume in a report.
@@ -55,10 +57,11 @@ type Reported struct {
 	Anywhere bool `json:",omitempty"`
 }
 
-// Answer is the answer to a Report: moves that the node has to finish.
+// Answer is the answer to a Report: moves that the node has to finish, and paths for its next Survey.
 type Answer struct {
 	Moved    []string `json:",omitempty"`
 	NotMoved []string `json:",omitempty"`
+	Sources  []string `json:",omitempty"`
 }
 
 // Reporter tells the leader which volumes this node has, and finishes moves that the leader has
@@ -73,6 +76,7 @@ type Reporter struct {
 	number    uint64
 	known     []Reported // by the leader; nil: unknown
 	truncated bool
+	sources   surveyor
 
 	wake      chan struct{}
 	mu        sync.Mutex
@@ -81,11 +85,12 @@ type Reporter struct {
 	finished  []string
 }
 
-// NewReporter returns a reporter for a run of the daemon. volumes may be nil.
-func NewReporter(volumes Volumes, calls *rpc.Router, run string, log *slog.Logger) *Reporter {
+// NewReporter returns a reporter for a run of the daemon. volumes and binds may be nil.
+func NewReporter(volumes Volumes, binds Binds, calls *rpc.Router, run string, log *slog.Logger) *Reporter {
 	return &Reporter{
 		volumes: volumes, calls: calls, run: run, log: log, wake: make(chan struct{}, 1),
 		decided: make(map[string]bool), finishing: make(map[string]bool),
+		sources: surveyor{binds: binds, boot: platform.BootID(), log: log},
 	}
 }
 
@@ -130,7 +135,7 @@ func (r *Reporter) Report(ctx context.Context, always bool) error {
 	return err
 }
 
-// send is Report without waking Run. Each answer repeats the unfinished moves, so Run must not wake itself.
+// send is Report without waking Run for moves. Each answer repeats the unfinished ones, so Run must not wake itself.
 func (r *Reporter) send(ctx context.Context, always bool) error {
 	if r.volumes == nil {
 		return nil
@@ -145,8 +150,9 @@ func (r *Reporter) send(ctx context.Context, always bool) error {
 	r.mu.Lock()
 	finished := slices.Clone(r.finished)
 	r.mu.Unlock()
-	in := Report{Run: r.run, Number: r.number, Volumes: r.list(), Finished: finished}
-	if !always && r.known != nil && slices.Equal(in.Volumes, r.known) {
+	in := Report{Run: r.run, Number: r.number, Volumes: r.list(), Finished: finished, Survey: r.sources.survey(ctx)}
+	unchanged := slices.Equal(in.Volumes, r.known) && slices.EqualFunc(in.Survey.Sources, r.sources.known, Source.equal)
+	if !always && r.known != nil && unchanged {
 		return nil
 	}
 	r.number++
@@ -158,7 +164,11 @@ func (r *Reporter) send(ctx context.Context, always bool) error {
 		r.known = nil
 		return fmt.Errorf("tell the leader about the volumes of this node: %w", err)
 	}
-	r.known = in.Volumes
+	r.known, r.sources.known = in.Volumes, in.Survey.Sources
+	if !slices.Equal(out.Sources, r.sources.asked) {
+		r.sources.asked = out.Sources
+		loop.Nudge(r.wake)
+	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.finished = slices.DeleteFunc(r.finished, func(id string) bool { return slices.Contains(finished, id) })

@@ -55,6 +55,8 @@ type Location struct {
 type State struct {
 	Locations map[string][]Location // by volume
 	Holds     []StoredHold          // oldest first
+
+	Directories map[string]Directories // by node ID
 }
 
 // Held returns why tasks must not use a volume on a node now, or "".
@@ -92,7 +94,9 @@ func Read(tx store.ReadTx) (s State, err error) {
 	for _, h := range holds {
 		s.Add(h)
 	}
-	return s, errors.Join(err, holdsErr)
+	var directoriesErr error
+	s.Directories, directoriesErr = readDirectories(tx)
+	return s, errors.Join(err, holdsErr, directoriesErr)
 }
 
 // readHolds returns the holds in the store, oldest first, without removed nodes.
@@ -104,7 +108,7 @@ func readHolds(tx store.ReadTx) (holds []StoredHold, err error) {
 	return holds, err
 }
 
-// ForgetNodes removes what the store has about the volumes of nodes that were removed.
+// ForgetNodes removes what the store has about the volumes and directories of nodes that were removed.
 func ForgetNodes(s *store.MemoryStore) error {
 	return s.Update(func(tx store.Tx) error {
 		reports, err := store.FindResources(tx, store.ByKind(volumesKind))
@@ -114,7 +118,7 @@ func ForgetNodes(s *store.MemoryStore) error {
 			}
 		}
 		holds, holdsErr := readHolds(tx)
-		err = errors.Join(err, holdsErr)
+		err = errors.Join(err, holdsErr, forgetDirectories(tx))
 		for _, h := range holds {
 			if h.decided() && len(h.Unfinished) == 0 {
 				err = errors.Join(err, store.DeleteResource(tx, h.ID))

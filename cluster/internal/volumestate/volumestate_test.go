@@ -63,7 +63,7 @@ func TestReportedVolumes(t *testing.T) {
 		{Name: "data"},
 		{Name: "export", Options: map[string]string{"type": "nfs", "device": ":/export", "o": "addr=10.0.0.1"}},
 	}
-	r := NewReporter(f, nil, "run", slog.New(slog.DiscardHandler))
+	r := NewReporter(f, nil, nil, "run", slog.New(slog.DiscardHandler))
 	if got := r.list(); !slices.Equal(got, []Reported{{"cache", true}, {"data", false}}) {
 		t.Errorf("reported %+v", got)
 	}

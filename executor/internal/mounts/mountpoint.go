@@ -5,12 +5,14 @@ package mounts
 
 import (
 	"maps"
+	"path"
 	"strconv"
 	"strings"
 
 	"github.com/docker/docker/api/types/container"
 	"github.com/docker/docker/api/types/mount"
 
+	"satld/internal/hostdir"
 	"satld/jail"
 	"satld/volume"
 )
@@ -27,6 +29,19 @@ type MountPoint struct {
 	// Unfilled means that the volume may not exist yet, or still has to be filled from the
 	// image. The container is not started before that is done.
 	Unfilled bool
+}
+
+// MayBindData reports whether it is a bind mount whose source may have an application's data.
+func (m MountPoint) MayBindData() bool { return m.Type == mount.TypeBind && !hostdir.System(m.Source) }
+
+// WritableSources returns the paths of the host in which a container with these mounts may keep data.
+func WritableSources(all []MountPoint) (sources []string) {
+	for _, m := range all {
+		if m.RW && m.MayBindData() {
+			sources = append(sources, path.Clean(m.Source))
+		}
+	}
+	return sources
 }
 
 // JailMount returns the mount for the runtime.

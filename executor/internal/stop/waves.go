@@ -11,13 +11,16 @@ import (
 type Member struct {
 	Names []string      // by which others can depend on it
 	Needs []string      // the names that it depends on
-	Data  bool          // it mounts a volume
+	Data  bool          // it mounts a volume, or a directory for writing
 	Grace time.Duration // negative: no end
+
+	// These TCP ports tell which members with data are clients of others. Addresses cannot, because they are translated.
+	Listens, Dials []uint16
 }
 
 // Waves returns the indexes of members in the order of their stops. Those of a wave stop together.
 // A member stops after all that need it. Most applications declare nothing, so where that leaves a choice,
-// members with data stop after those without.
+// members with data stop after those without, and among them servers after their clients.
 func Waves(members []Member) (waves [][]int) {
 	left := make([]int, len(members))
 	for i := range left {
@@ -34,10 +37,18 @@ func Waves(members []Member) (waves [][]int) {
 			return slices.ContainsFunc(members[i].Names, func(name string) bool { return needed[name] })
 		})
 		wave = without(wave, func(i int) bool { return members[i].Data })
+		wave = without(wave, func(i int) bool {
+			return slices.ContainsFunc(wave, func(client int) bool { return client != i && members[i].serves(members[client]) })
+		})
 		left = slices.DeleteFunc(left, func(i int) bool { _, in := slices.BinarySearch(wave, i); return in })
 		waves = append(waves, wave)
 	}
 	return waves
+}
+
+// serves reports whether a client has a connection to a port on which m listens.
+func (m Member) serves(client Member) bool {
+	return slices.ContainsFunc(client.Dials, func(port uint16) bool { return slices.Contains(m.Listens, port) })
 }
 
 // without returns a copy of all without those that wait, unless all of them do.

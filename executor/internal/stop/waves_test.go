@@ -22,6 +22,7 @@ func TestWaves(t *testing.T) {
 		"chain":                 {[]Member{member("db", false), member("proxy", false, "web"), member("web", false, "db")}, [][]int{{1}, {2}, {0}}},
 		"replicas":              {[]Member{member("web", false, "db"), member("db", false), member("web", false, "db")}, [][]int{{0, 2}, {1}}},
 		"data last":             {[]Member{member("db", true), member("web", false)}, [][]int{{1}, {0}}},
+		"client with data":      {[]Member{{Data: true, Listens: []uint16{5432}}, {Data: true, Dials: []uint16{5432}}}, [][]int{{1}, {0}}},
 		"declared before data":  {[]Member{member("cache", false), member("web", true, "cache")}, [][]int{{1}, {0}}},
 		"on another node":       {[]Member{member("web", false, "db"), member("other", false)}, [][]int{{0, 1}}},
 		"its own service":       {[]Member{member("web", false, "web"), member("other", false)}, [][]int{{0, 1}}},

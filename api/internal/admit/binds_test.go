@@ -1,0 +1,26 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+package admit
+
+import (
+	"testing"
+
+	"github.com/docker/docker/api/types/mount"
+	"github.com/docker/docker/api/types/swarm"
+
+	"satld/healthcheck"
+)
+
+func TestUpdateOrderWithBindMounts(t *testing.T) {
+	for source, data := range map[string]bool{"/srv/db": true, "/etc/nginx.conf": false, "/etc/localtime": false, "/var/run/docker.sock": false} {
+		spec := new(swarm.ServiceSpec)
+		spec.TaskTemplate.ContainerSpec = &swarm.ContainerSpec{Mounts: []mount.Mount{{Type: mount.TypeBind, Source: source, Target: source}}}
+		if advice := singleReplicaWarnings(spec, healthcheck.Automatic); (advice == nil) != data {
+			t.Errorf("%s without an order: %q", source, advice)
+		}
+		spec.UpdateConfig = &swarm.UpdateConfig{Order: swarm.UpdateOrderStartFirst}
+		if warning := sharedVolumeWarning(spec); (warning != "") != data {
+			t.Errorf("%s with start-first: %q", source, warning)
+		}
+	}
+}

@@ -1,0 +1,139 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+package allocator
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"github.com/moby/swarmkit/v2/api"
+
+	"satld/cluster/internal/volumestate"
+	"satld/internal/hostdir"
+	"satld/internal/mounttable"
+	"satld/orchestrator"
+	"satld/swarmspec"
+	"satld/volume"
+)
+
+// orLeave ends the advice for a task that waits for a directory.
+const orLeave = "If the service can do without this data, or other nodes have it too, give it the label " +
+	swarmspec.LabelBindPlacement + "=" + volume.PlaceAnywhere
+
+// placeByBinds narrows the placement that a task has by its volumes to a node with the data of its bind mounts.
+func (p *volumePlacer) placeByBinds(t *api.Task, at placement) placement {
+	if t.NodeID != "" { // its service is global
+		return cmp.Or(p.vanished(t, t.NodeID), at)
+	}
+	var nodes []string // that have all data so far; nil means all
+	if at.nodeID != "" {
+		nodes = []string{at.nodeID}
+	}
+	for _, n := range p.dirs.needsOf(t) {
+		if len(n.nodes) == 0 {
+			dir := n.uses[0].Path
+			return placement{volume: dir, wait: fmt.Sprintf("directory %s is on a file server, which no node has mounted: mount it. %s", dir, orLeave)}
+		}
+		dir := n.pathOn(n.nodes[0])
+		both := filter(n.nodes, func(id string) bool { return nodes == nil || slices.Contains(nodes, id) })
+		switch {
+		case n.tie == onlyCopy && (len(both) == 0 || p.unusable(t, dir, both[0]) != ""):
+			// Nothing says that this is data, so it is no reason to wait.
+		case len(both) > 0:
+			nodes, at.volume = both, cmp.Or(at.volume, dir)
+		case n.tie == othersData && n.kindOn(nodes[0]) == hostdir.Filled:
+			// The node with the task's other data has a copy.
+		default:
+			return placement{volume: dir, wait: fmt.Sprintf("%s is on node %s, but directory %s is on node %s: move one to the other. %s",
+				orchestrator.DataName(at.volume), p.host(nodes[0]), dir, p.host(n.nodes[0]), orLeave)}
+		}
+	}
+	if nodes == nil {
+		return at
+	}
+	at.nodeID = p.best(t, nodes)
+	if at.wait = p.unusable(t, at.volume, at.nodeID); at.wait != "" {
+		return at
+	}
+	return cmp.Or(p.vanished(t, at.nodeID), at)
+}
+
+// best returns one of several nodes that have a task's data: if possible one that can run it, then the one
+// that it was given before, and then the one with the fewest tasks of its service.
+func (p *volumePlacer) best(t *api.Task, nodes []string) string {
+	usable := filter(nodes, func(id string) bool { return p.unusable(t, "", id) == "" && !swarmspec.ShutsDown(p.nodes[id]) })
+	if len(usable) > 0 {
+		nodes = usable
+	}
+	if slices.Contains(nodes, volumeNode(t)) {
+		return volumeNode(t)
+	}
+	load := make(map[string]int)
+	for _, o := range p.dirs.tasks {
+		if o.ServiceID == t.ServiceID && o.DesiredState <= api.TaskStateRunning {
+			load[volumeNode(o)]++
+		}
+	}
+	return slices.MinFunc(nodes, func(a, b string) int { return cmp.Compare(load[a], load[b]) })
+}
+
+// vanished returns a placement that waits if a directory with the task's data is missing on a node, or else zero.
+func (p *volumePlacer) vanished(t *api.Task, nodeID string) placement {
+	for _, b := range p.dirs.bindsOf(t) {
+		for _, u := range b.relied(nodeID) {
+			if p.volumes.Directories[nodeID].Paths[u.Path].Kind == hostdir.Missing {
+				return placement{u.Path, nodeID, fmt.Sprintf("directory %s with the data of service %s is missing on node %s: "+
+					"mount its disk or restore it. To start without the data, create the directory", u.Path, u.Service, p.host(nodeID))}
+			}
+		}
+	}
+	return placement{}
+}
+
+// undecided reports whether a new task has to let another one get its node first.
+func (d *directories) undecided(t *api.Task) bool {
+	return slices.ContainsFunc(d.bindsOf(t), bind.undecided)
+}
+
+// labelled returns a task with the labels that tell the orchestrator and its node about its directories. It is
+// a copy if they have changed.
+func (d *directories) labelled(t *api.Task) *api.Task {
+	if !hasBinds(t) {
+		return t
+	}
+	for key, value := range map[string]string{
+		swarmspec.LabelDirectory: d.holding(t),
+		swarmspec.LabelInUse:     swarmspec.FormatInUse(d.inUse(t)),
+	} {
+		if t.Annotations.Labels[key] == value {
+			continue
+		}
+		if t = withLabel(t, key, value); value == "" {
+			delete(t.Annotations.Labels, key)
+		}
+	}
+	return t
+}
+
+// holding returns a directory that keeps a task on its node, or "".
+func (d *directories) holding(t *api.Task) string {
+	for _, n := range d.needsOf(t) {
+		if n.tie <= othersData && slices.Equal(n.nodes, []string{volumeNode(t)}) {
+			return n.pathOn(n.nodes[0])
+		}
+	}
+	return ""
+}
+
+// inUse returns the sources that a task's node must not create. The node's last report may be older than their loss.
+func (d *directories) inUse(t *api.Task) (sources []string) {
+	for _, b := range filter(d.bindsOf(t), bind.creates) {
+		uses := b.relied(volumeNode(t))
+		i := slices.IndexFunc(uses, func(u volumestate.LocatedUse) bool { return mounttable.IsBelow(b.pathOn(u.NodeID), u.Path) })
+		if i >= 0 {
+			sources = append(sources, b.pathOn(uses[i].NodeID))
+		}
+	}
+	return sources
+}

@@ -1,0 +1,81 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+package executor
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path"
+
+	"github.com/moby/swarmkit/v2/api"
+
+	"satld/executor/internal/mounts"
+	"satld/internal/hostdir"
+	"satld/swarmspec"
+)
+
+// BindSources returns the sources of tasks' bind mounts that may have data, each with the IDs of the tasks that
+// can have written to it. The cluster keeps their successors on this node.
+func (e *taskExecutor) BindSources() map[string][]string {
+	sources := make(map[string][]string)
+	for _, c := range e.registry.all() {
+		rec, t := c.record(), c.assignment()
+		if rec.TaskID == "" {
+			continue
+		}
+		starts := t != nil && (t.DesiredState == api.TaskStateRunning || t.DesiredState == api.TaskStateCompleted)
+		mayHaveRun := starts || !rec.Started.IsZero()
+		for _, m := range rec.Mounts {
+			if !m.MayBindData() {
+				continue
+			}
+			source := path.Clean(m.Source)
+			writers := sources[source]
+			if m.RW && mayHaveRun {
+				writers = append(writers, rec.TaskID)
+			}
+			sources[source] = writers
+		}
+	}
+	return sources
+}
+
+// provideSources creates the missing sources of a task that is about to start, unless they had data. The leader
+// learns of them before the task can write.
+func (v *containerVolumes) provideSources(ctx context.Context, c *Container) error {
+	rec := c.record()
+	if rec.TaskID == "" {
+		return nil
+	}
+	for _, m := range rec.Mounts {
+		if !m.CreateSource {
+			continue
+		}
+		if _, err := os.Stat(m.Source); errors.Is(err, fs.ErrNotExist) && hadData(c, m) {
+			return fmt.Errorf("directory %s with the task's data is missing: mount its disk or restore it. "+
+				"To start without the data, create the directory", m.Source)
+		}
+		if err := createSource(m.Source); err != nil {
+			return err
+		}
+	}
+	firstWrite := rec.Started.IsZero() && len(mounts.WritableSources(rec.Mounts)) > 0
+	if firstWrite && v.leader != nil {
+		if err := v.leader.ReportVolumes(ctx); err != nil {
+			v.log.with(rec).Warn("cannot report bind mounts; will retry", "err", err)
+		}
+	}
+	return nil
+}
+
+// hadData reports whether a task or another one has kept data in the source of a mount.
+func hadData(c *Container, m MountPoint) bool {
+	if t := c.assignment(); t != nil {
+		return swarmspec.InUse(t, m.Source)
+	}
+	// The node restarts the task without a manager, so the source existed before.
+	return m.MayBindData() && !hostdir.Temporary(path.Clean(m.Source))
+}

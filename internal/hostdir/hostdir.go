@@ -1,0 +1,143 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+// Package hostdir finds out what the source of a bind mount is. A spec does not say whether a path is
+// a database's directory, a configuration file or a mount of a file server: only the node can tell.
+package hostdir
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"path"
+	"slices"
+	"sync"
+	"syscall"
+	"time"
+
+	"satld/internal/mounttable"
+)
+
+// Kind is what a path leads to. Its values are stored, and sent between nodes.
+type Kind int
+
+// The kinds of paths.
+const (
+	Unknown Kind = iota // its file system has not answered
+	Missing
+	File   // or a socket or a device
+	Empty  // a directory of this machine without entries
+	Filled // a directory of this machine with entries
+	Remote // a directory on a file server
+)
+
+// Local reports whether the path is a directory of this machine.
+func (k Kind) Local() bool { return k == Empty || k == Filled }
+
+// Directory reports whether the path is a directory.
+func (k Kind) Directory() bool { return k.Local() || k == Remote }
+
+// Info describes a path.
+type Info struct {
+	Kind  Kind
+	Inode string `json:",omitempty"` // identifies a local directory until the machine restarts
+}
+
+// System reports whether a path belongs to the operating system, so that it is no application's data.
+func System(source string) bool {
+	source = path.Clean(source)
+	if below(source, "/dev/shm", "/run/media") {
+		return false
+	}
+	return source == "/" || below(source, "/dev", "/proc", "/sys", "/run", "/var/run", "/lib/modules",
+		"/etc/localtime", "/etc/timezone", "/etc/hosts", "/etc/ssl/certs", "/usr/share/zoneinfo")
+}
+
+// Temporary reports whether a restart of the machine may remove a clean path.
+func Temporary(source string) bool { return below(source, "/tmp", "/dev/shm") }
+
+func below(source string, dirs ...string) bool {
+	return slices.ContainsFunc(dirs, func(dir string) bool { return mounttable.IsBelow(dir, source) })
+}
+
+// inspectTimeout limits the wait for file systems. That of a lost file server never answers.
+const inspectTimeout = 2 * time.Second
+
+// Inspector inspects paths. Its zero value is ready for use.
+type Inspector struct {
+	busy sync.Map // paths whose last inspection has not returned
+}
+
+// Inspect describes paths. Those that fail or take too long are Unknown.
+func (in *Inspector) Inspect(ctx context.Context, paths []string) map[string]Info {
+	return in.each(ctx, paths, inspect)
+}
+
+func (in *Inspector) each(ctx context.Context, paths []string, inspect func(string) Info) map[string]Info {
+	ctx, cancel := context.WithTimeout(ctx, inspectTimeout)
+	defer cancel()
+	type result struct {
+		path string
+		info Info
+	}
+	results, begun := make(chan result, len(paths)), 0
+	for _, p := range paths {
+		if _, hangs := in.busy.LoadOrStore(p, true); hangs {
+			continue
+		}
+		begun++
+		go func() {
+			info := inspect(p)
+			in.busy.Delete(p)
+			results <- result{p, info}
+		}()
+	}
+	found := make(map[string]Info, begun)
+	for range begun {
+		select {
+		case r := <-results:
+			found[r.path] = r.info
+		case <-ctx.Done():
+			return found
+		}
+	}
+	return found
+}
+
+func inspect(source string) Info {
+	var st syscall.Stat_t
+	err := syscall.Stat(source, &st)
+	switch {
+	case errors.Is(err, fs.ErrNotExist), errors.Is(err, syscall.ENOTDIR):
+		return Info{Kind: Missing}
+	case err != nil:
+		return Info{Kind: Unknown}
+	case st.Mode&syscall.S_IFMT != syscall.S_IFDIR:
+		return Info{Kind: File}
+	}
+	remote, err := onFileServer(source)
+	if err != nil {
+		return Info{Kind: Unknown}
+	}
+	if remote {
+		return Info{Kind: Remote}
+	}
+	info := Info{Kind: Filled, Inode: fmt.Sprintf("%d:%d", st.Dev, st.Ino)}
+	if isEmpty(source) {
+		info.Kind = Empty
+	}
+	return info
+}
+
+// isEmpty reports whether a directory is known to have no entries.
+func isEmpty(dir string) bool {
+	f, err := os.OpenFile(dir, os.O_RDONLY|syscall.O_DIRECTORY, 0)
+	if err != nil {
+		return false
+	}
+	defer f.Close()
+	_, err = f.Readdirnames(1)
+	return errors.Is(err, io.EOF)
+}

@@ -1,0 +1,69 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+package swarmspec
+
+import (
+	"encoding/json"
+	"path"
+	"slices"
+	"strings"
+
+	"github.com/moby/swarmkit/v2/api"
+
+	"satld/internal/hostdir"
+	"satld/volume"
+)
+
+// LabelBindPlacement is the service label that lets tasks leave the directories that they mount. Its only
+// value is volume.PlaceAnywhere.
+const LabelBindPlacement = "satl.bind.placement"
+
+// Labels that the allocator sets on tasks with bind mounts.
+const (
+	// LabelDirectory names a directory with data that keeps the task on its node.
+	LabelDirectory = "satl.bind.data"
+	// LabelInUse lists the sources that services keep data in, as a JSON array. The node must not create them.
+	LabelInUse = "satl.bind.in-use"
+)
+
+// HasData reports whether a task has data on its node: in a volume, or in a directory that it or another
+// service writes to.
+func HasData(t *api.Task) bool {
+	return t.Annotations.Labels[LabelDirectory] != "" || len(VolumeMounts(&t.Spec)) > 0
+}
+
+// BindMounts returns the bind mounts of a task that may have data. Only a node knows whether they do.
+func BindMounts(spec *api.TaskSpec) (out []api.Mount) {
+	c := spec.GetContainer()
+	if c == nil {
+		return nil
+	}
+	for _, m := range c.Mounts {
+		endsWithTask := strings.Contains(m.Source, ".Task.ID") || strings.Contains(m.Source, ".Task.Name")
+		if m.Type == api.MountTypeBind && !hostdir.System(m.Source) && !endsWithTask {
+			out = append(out, m)
+		}
+	}
+	return out
+}
+
+// LeavesDirectories reports whether a service with these labels may run without the data in its bind mounts.
+func LeavesDirectories(labels map[string]string) bool {
+	return labels[LabelBindPlacement] == volume.PlaceAnywhere
+}
+
+// InUse reports whether a task's LabelInUse lists a source.
+func InUse(t *api.Task, source string) bool {
+	var sources []string
+	err := json.Unmarshal([]byte(t.Annotations.Labels[LabelInUse]), &sources)
+	return err == nil && slices.Contains(sources, path.Clean(source))
+}
+
+// FormatInUse returns the value of LabelInUse, which is "" without sources.
+func FormatInUse(sources []string) string {
+	if len(sources) == 0 {
+		return ""
+	}
+	text, _ := json.Marshal(sources) // strings cannot fail
+	return string(text)
+}
