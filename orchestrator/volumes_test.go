@@ -8,6 +8,9 @@ import (
 	"time"
 
 	"github.com/moby/swarmkit/v2/api"
+	"github.com/moby/swarmkit/v2/manager/state/store"
+
+	"satld/swarmspec"
 )
 
 // TestHoldDuringUpdate moves the volume of a service that is being updated. The update waits, however
@@ -106,4 +109,31 @@ func TestScaleWhileBound(t *testing.T) {
 	if got := ErrorOf(x); !strings.HasPrefix(got, "volume data is on node vm1, which cannot take the task: no suitable node (insufficient") {
 		t.Errorf("error %q", got)
 	}
+}
+
+// Tasks with data in a directory are not rebalanced, and get no stand-in when their node is drained.
+func TestDirectoryHoldsTasks(t *testing.T) {
+	simulate(t, 2, func(s *sim) {
+		s.down("n2")
+		s.create(movable(2))
+		s.awaitServing("v1", 2)
+		for _, x := range s.serving() {
+			err := s.store.Update(func(tx store.Tx) error {
+				x := store.GetTask(tx, x.ID)
+				setLabel(x, swarmspec.LabelDirectory, "/srv/data")
+				return store.UpdateTask(tx, x)
+			})
+			if err != nil {
+				t.Fatal(err)
+			}
+		}
+		s.up("n2")
+		time.Sleep(10 * nodeSettles)
+		if got := s.perNode("n1", "n2"); got != "n1:2 n2:0 " {
+			t.Errorf("the tasks have moved: %s", got)
+		}
+		if canMove(&api.Service{Spec: movable(2)}, s.serving()[0], map[string]*api.Node{"n2": {ID: "n2"}}) {
+			t.Error("a drain would move the task")
+		}
+	})
 }

@@ -53,6 +53,7 @@ func TestDocsListTheLabels(t *testing.T) {
 			{orchestrator.LabelMissed, "skip", "leaves out scheduled runs that could not begin within a minute; unset: `run`"},
 			{jobrun.LabelTimeout, "30m", "[stops a run](jobs.md#what-ends-a-run) of a job after this time; unset: no limit"},
 			{orchestrator.LabelOverdue, "6h", "a job that runs for longer is [a problem](health/status.md#deadlines), but is not stopped; unset: `1h`"},
+			{swarmspec.LabelBindPlacement, "any", "lets tasks leave the node that has their [bind-mounted directories](volumes.md#bind-mounts)"},
 			{orchestrator.LabelRebalance, "true", "[moves tasks](scheduling.md#moving-tasks-back-to-a-node) to nodes that have fewer"},
 		},
 		"nodes": {

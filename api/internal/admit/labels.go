@@ -39,7 +39,7 @@ const jailPrefix = "satl.jail."
 
 // ownPrefixes are the prefixes of satld's labels. Unknown labels with such a prefix
 // are refused.
-var ownPrefixes = []string{healthcheck.LabelPrefix, healthcheck.ReadyPrefix, apps.LabelPrefix, "satl.traffic.", "satl.publish.", "satl.dns.", "satl.schedule", "satl.start.", "satl.stop.", "satl.rebalance", "satl.update.", orchestrator.LabelOverdue, jobrun.LabelTimeout, orchestrator.LabelMaxDelay, orchestrator.LabelResetAfter, platform.ImageLabel, jailPrefix}
+var ownPrefixes = []string{healthcheck.LabelPrefix, healthcheck.ReadyPrefix, apps.LabelPrefix, "satl.traffic.", "satl.publish.", "satl.dns.", "satl.bind.", "satl.schedule", "satl.start.", "satl.stop.", "satl.rebalance", "satl.update.", orchestrator.LabelOverdue, jobrun.LabelTimeout, orchestrator.LabelMaxDelay, orchestrator.LabelResetAfter, platform.ImageLabel, jailPrefix}
 
 // serviceLabels maps each label of services to a function that returns what is wrong
 // with its value ("must be ..."), or "". Packages healthcheck and jail check the labels
@@ -61,6 +61,7 @@ var serviceLabels = map[string]func(value string) string{
 	jobrun.LabelTimeout:                 checkTimeLimit,
 	orchestrator.LabelAfter:             checkAfter,
 	orchestrator.LabelRebalance:         checkBoolean,
+	swarmspec.LabelBindPlacement:        checkBindPlacement,
 	swarmspec.LabelCanaries:             checkedTogether,
 	swarmspec.LabelCanaryTraffic:        checkedTogether,
 	swarmspec.LabelPromoteAfter:         checkedTogether,

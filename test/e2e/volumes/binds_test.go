@@ -125,6 +125,7 @@ func TestBindMountsOfLostNode(t *testing.T) {
 	awaitTaskOn(d, "web", manager)
 	awaitTaskOn(d, "uploads", manager)
 	awaitTaskError(d, "cache", "satl.bind.placement=any")
+	d.Refused("must be any", "service", "update", "-d", "--label-add", "satl.bind.placement=all", "cache")
 	d.Docker("service", "update", "-d", "--label-add", "satl.bind.placement=any", "cache")
 	awaitTaskOn(d, "cache", manager)
 	awaitTaskError(d, "db", "which is down")
