@@ -10,8 +10,9 @@ services:
     ports: ["80:80", "443:443"]
     configs: [{source: Caddyfile, target: /etc/caddy/Caddyfile}]
     volumes: ["certificates:/data"]
-    labels: {satl.health.http: /, satl.health.http.port: "8080"}
+    labels: {satl.health.http: /, satl.health.http.port: "8080", satl.ready.http: /live, satl.ready.http.port: "8080"}
     deploy:
+      labels: {satl.start.after: web, satl.traffic.fail-open: "true"}
       update_config: &safe {order: start-first, failure_action: rollback, monitor: 20s}
       rollback_config: &back {order: start-first, monitor: 20s}
 

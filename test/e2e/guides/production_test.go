@@ -51,7 +51,7 @@ func notesAt(t *testing.T, caFile string) func(context.Context) (string, error) 
 }
 
 // TestProductionSite runs docs/guides/production-site.md with Caddy, gunicorn and PostgreSQL. Updates lose no
-// request and keep the certificate, and a dump brings deleted rows back.
+// request and keep the certificate, even one with a wrong upstream, and a dump brings deleted rows back.
 func TestProductionSite(t *testing.T) {
 	harness.Parallel(t)
 	d := harness.NewDaemon(t)
@@ -72,7 +72,7 @@ func TestProductionSite(t *testing.T) {
 	// A busy machine exceeds the timeouts. A scheduled snapshot may pause the database, which then refuses an exec.
 	page.Shell(fmt.Sprintf(`sed -i -e 's,%s,%s,' -e 's/monitor: 20s/monitor: 1s/' -e 's/start_period: 10s/start_period: 10m, start_interval: 500ms/' \
 			-e 's/timeout: 3s/timeout: 30s/' -e 's/^ *satl.ready.http: .*/&\n      satl.ready.timeout: 30s/' \
-			-e 's/^ *labels: {satl.health.http: .*/&\n    healthcheck: {timeout: 30s}/' -e '/satl.volume.snapshots: /d' compose.yaml
+			-e 's/^\( *labels: {satl.health.http: .*\)}/\1, satl.ready.timeout: 30s, satl.ready.start-limit: 1s}\n    healthcheck: {timeout: 30s}/' -e '/satl.volume.snapshots: /d' compose.yaml
 		sed -i 's/connect_timeout=2/connect_timeout=30/' app/notes.py`, backups[0], backups[1]))
 	page.Run("Deploy", backups...)
 
@@ -88,6 +88,12 @@ func TestProductionSite(t *testing.T) {
 		load <- loadgen.Run(ctx, loadgen.Config{Call: notes, Rate: 10, Serial: true, Timeout: testutil.Scaled(30 * time.Second)})
 	}()
 	page.Run("Release a new version")
+	// The rollout waits a minute and the timeouts of the liveness probe for the new proxy.
+	shows(t, page.Shell(`sed -i.good s/web:8000/web:8001/ Caddyfile
+		sed -i.good 's/{timeout: 30s}/{timeout: 5s}/' compose.yaml
+		deploy || echo "exit code $?"
+		mv Caddyfile.good Caddyfile
+		mv compose.yaml.good compose.yaml`), "rolled back", "502", "exit code 1")
 	harness.Eventually(t, 2*time.Minute, "the old tasks have ended", func() bool {
 		return len(strings.Fields(d.Docker("ps", "-q"))) == 4
 	})
