@@ -68,11 +68,13 @@ func New(s *store.MemoryStore, pool netip.Prefix, log *slog.Logger) *Allocator {
 func (a *Allocator) Run(ctx context.Context) error {
 	isNew := []api.TaskCheckFunc{func(_, t *api.Task) bool { return t.Status.State == api.TaskStateNew }}
 	freesVolumes := []api.TaskCheckFunc{func(_, t *api.Task) bool { return t.Status.State > api.TaskStateRunning && mayHaveData(t) }}
+	mayGetData := []api.TaskCheckFunc{func(_, t *api.Task) bool { return awaitsDataLabel(t) }}
 	places := []api.ResourceCheckFunc{func(_, r *api.Resource) bool { return r.Kind != ClaimKind && r.Kind != revision.Kind }}
 	watch := storewatch.Collect(a.store.WatchQueue(), (*scope).note,
 		api.EventCreateService{}, api.EventUpdateService{}, api.EventDeleteService{},
 		api.EventCreateNode{}, api.EventUpdateNode{}, api.EventCreateNetwork{}, api.EventDeleteNetwork{},
 		api.EventCreateTask{Checks: isNew}, api.EventUpdateTask{Checks: isNew}, api.EventUpdateTask{Checks: freesVolumes},
+		api.EventUpdateTask{Checks: mayGetData},
 		api.EventCreateResource{Checks: places}, api.EventUpdateResource{Checks: places}, api.EventDeleteResource{Checks: places},
 	)
 	defer watch.Cancel()

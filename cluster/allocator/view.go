@@ -38,6 +38,11 @@ func (s *scope) note(event events.Event) {
 		s.placements = s.placements || serviceHasBinds(e.Service) // for swarmspec.LabelBindPlacement
 	case api.EventDeleteService:
 		s.addService(e.Service)
+	case api.EventUpdateTask:
+		advanced := e.OldTask == nil || e.OldTask.Status.State != e.Task.Status.State
+		if advanced && awaitsDataLabel(e.Task) {
+			s.placements = true
+		}
 	case api.EventCreateNode, api.EventCreateNetwork, api.EventDeleteNetwork:
 		s.full = true // each node has an address in each overlay network
 	case api.EventUpdateNode, api.EventCreateResource, api.EventUpdateResource, api.EventDeleteResource:
@@ -216,6 +221,14 @@ func hasVolumes(t *api.Task) bool { return len(orchestrator.VolumeMounts(&t.Spec
 func hasBinds(t *api.Task) bool { return len(swarmspec.BindMounts(&t.Spec)) > 0 }
 
 func mayHaveData(t *api.Task) bool { return hasVolumes(t) || hasBinds(t) }
+
+// awaitsDataLabel reports whether a task runs, and may be the first to write to a directory.
+func awaitsDataLabel(t *api.Task) bool {
+	if t.Status.State != api.TaskStateRunning || t.Annotations.Labels[swarmspec.LabelDirectory] != "" {
+		return false
+	}
+	return hasBinds(t)
+}
 
 func serviceHasBinds(s *api.Service) bool {
 	return slices.ContainsFunc(swarmspec.Serving(s), func(spec *api.ServiceSpec) bool { return len(swarmspec.BindMounts(&spec.Task)) > 0 })

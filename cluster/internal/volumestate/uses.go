@@ -63,6 +63,7 @@ func storeSurvey(tx store.Tx, nodeID string, in Report, now time.Time) (ask []st
 	d.Uses = slices.Clone(old.Uses)
 	d.addUses(tx, writers, now)
 	d.pruneUses(tx, writers)
+	d.assumeFilled()
 	ask = pathsToSurvey(tx, d.Uses)
 	d.keepFindings(old, ask)
 	unchanged := maps.Equal(d.Paths, old.Paths) && slices.Equal(d.Uses, old.Uses)
@@ -70,6 +71,17 @@ func storeSurvey(tx store.Tx, nodeID string, in Report, now time.Time) (ask []st
 		return ask, nil
 	}
 	return ask, records.Put(tx, directoriesKind, directoriesID(nodeID), d)
+}
+
+// assumeFilled counts the local directories that tasks write to as filled, so that the files of a spool
+// cause no writes to the store.
+func (d *Directories) assumeFilled() {
+	for _, u := range d.Uses {
+		if info := d.Paths[u.Path]; info.Kind == hostdir.Empty && !u.Remote {
+			info.Kind = hostdir.Filled
+			d.Paths[u.Path] = info
+		}
+	}
 }
 
 // keepFindings keeps what was known of the paths that a survey lacks, as the first one of a daemon does.

@@ -3,6 +3,7 @@
 package volumestate
 
 import (
+	"reflect"
 	"slices"
 	"strings"
 	"testing"
@@ -49,18 +50,17 @@ func (b *usesBench) report(node string, kind hostdir.Kind, writers ...string) An
 	return out
 }
 
-// expect checks which nodes have the data, and returns the uses.
-func (b *usesBench) expect(nodes ...string) (uses []LocatedUse) {
+// expect checks which nodes have the data, and returns the state.
+func (b *usesBench) expect(nodes ...string) (state State) {
 	b.t.Helper()
-	b.update(func(tx store.Tx) error {
-		state, err := Read(tx)
-		uses = state.Uses()
+	b.update(func(tx store.Tx) (err error) {
+		state, err = Read(tx)
 		return err
 	})
-	if !slices.EqualFunc(uses, nodes, func(u LocatedUse, node string) bool { return u.NodeID == node }) {
+	if uses := state.Uses(); !slices.EqualFunc(uses, nodes, func(u LocatedUse, node string) bool { return u.NodeID == node }) {
 		b.t.Fatalf("the uses are %+v, want them on %v", uses, nodes)
 	}
-	return uses
+	return state
 }
 
 func TestUseOutlastsItsService(t *testing.T) {
@@ -70,9 +70,9 @@ func TestUseOutlastsItsService(t *testing.T) {
 	b.expect()
 	b.report("n1", hostdir.Empty, "serves")
 	first := b.expect("n1")
-	b.report("n1", hostdir.Empty, "serves")
-	if !slices.Equal(b.expect("n1"), first) {
-		t.Error("a repeated report changes the use")
+	b.report("n1", hostdir.Filled, "serves")
+	if !reflect.DeepEqual(b.expect("n1"), first) {
+		t.Error("the task's files change the store")
 	}
 	b.report("n1", hostdir.Missing)
 	b.update(func(tx store.Tx) error { return store.DeleteService(tx, "db") })

@@ -99,6 +99,10 @@ func TestTaskStaysWithItsDirectory(t *testing.T) {
 	}
 	d.Docker("node", "update", "--availability", "active", home)
 	expectRows("abccc")
+
+	d.Docker("service", "create", "-d", "--name", "nightly", "--mode", "replicated-job", "--restart-condition", "none",
+		"--mount", "type=bind,dst=/data,src="+dir+"/{{.Node.ID}}/data", "app:1", "sh", "-c", "echo j >>/data/rows")
+	expectRows("abcccj")
 }
 
 func TestBindMountsOfLostNode(t *testing.T) {
