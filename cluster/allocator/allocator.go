@@ -188,7 +188,7 @@ func planAllocation(v allocView, now time.Time) allocPlan {
 			}
 			continue
 		}
-		if placer.dirs.undecided(t) {
+		if placer.dirs.undecided(t, now) {
 			continue
 		}
 		at := placer.place(t)

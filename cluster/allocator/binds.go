@@ -6,6 +6,7 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/moby/swarmkit/v2/api"
 
@@ -91,9 +92,11 @@ func (p *volumePlacer) vanished(t *api.Task, nodeID string) placement {
 	return placement{}
 }
 
-// undecided reports whether a new task has to let another one get its node first.
-func (d *directories) undecided(t *api.Task) bool {
-	return slices.ContainsFunc(d.bindsOf(t), bind.undecided)
+// undecided reports whether a new task has to wait a moment, until it is known where its directories are.
+func (d *directories) undecided(t *api.Task, now time.Time) bool {
+	return slices.ContainsFunc(d.bindsOf(t), func(b bind) bool {
+		return !slices.ContainsFunc(b.uses, b.sees) && (b.awaitsSurvey(now) || b.awaitsPartner())
+	})
 }
 
 // labelled returns a task with the labels that tell the orchestrator and its node about its directories. It is

@@ -24,10 +24,11 @@ type bindSite struct {
 	allocView
 	db    *api.Service
 	clock int64
+	now   time.Time
 }
 
 func newBindSite() *bindSite {
-	s := new(bindSite)
+	s := &bindSite{now: time.Now()}
 	s.volumes.Directories = map[string]volumestate.Directories{}
 	for _, id := range []string{"n1", "n2", "n3"} {
 		s.nodes = append(s.nodes, &api.Node{ID: id, Status: api.NodeStatus{State: api.NodeStatus_READY}, Description: &api.NodeDescription{Hostname: id}})
@@ -90,7 +91,7 @@ func (s *bindSite) wrote(service *api.Service, node string) {
 
 // after returns a task as a pass leaves it.
 func (s *bindSite) after(t *api.Task) *api.Task {
-	for _, changed := range planAllocation(s.allocView, time.Now()).tasks {
+	for _, changed := range planAllocation(s.allocView, s.now).tasks {
 		if changed.ID == t.ID {
 			return changed
 		}
@@ -219,15 +220,29 @@ func TestDirectoryOnFileServer(t *testing.T) {
 
 func TestSourceWithoutWriter(t *testing.T) {
 	for want, kinds := range map[string][]hostdir.Kind{
-		"anywhere":   {file, file, file},
-		"runs on n2": {missing, file, missing},
-		"runs on n3": {missing, empty, filled}, // a restored backup
+		"anywhere":    {file, file, file},
+		"runs on n2":  {missing, file, missing},
+		"stays on n3": {missing, empty, filled}, // a restored backup
 	} {
 		s := newBindSite()
 		s.found(kinds...)
 		s.running(s.db, "n2")
 		s.expect(t, s.task(s.db, 1), want)
 	}
+}
+
+func TestFirstDeployFindsExistingData(t *testing.T) {
+	s := newBindSite()
+	s.db.Meta.UpdatedAt = gogotypes.TimestampNow()
+	task := s.task(s.db, 1)
+	s.now = swarmspec.Time(s.db.Meta.UpdatedAt)
+	s.found(missing)
+	s.expect(t, task, "later")
+	s.now = s.now.Add(2 * surveyTime)
+	s.expect(t, task, "anywhere") // nodes of earlier releases never answer
+	s.found(missing, filled)
+	s.nodes[2].Status.State = api.NodeStatus_DOWN
+	s.expect(t, task, "stays on n2")
 }
 
 // Two services of a first deploy must not each create the directory.

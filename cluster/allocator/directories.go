@@ -99,7 +99,7 @@ func (b bind) need() (need, bool) {
 	}
 	if len(uses) == 0 {
 		if id := b.onlyNode(); id != "" {
-			return need{bind: b, tie: onlyCopy, nodes: []string{id}}, true
+			return b.needForCopy(id), true
 		}
 		uses = b.expectedUses()
 	}
@@ -123,6 +123,16 @@ func (b bind) needFor(tie tie, uses ...volumestate.LocatedUse) (need, bool) {
 	}
 	everywhere := len(n.nodes) > 1 && len(n.nodes) == len(b.nodeIDs)
 	return n, !everywhere
+}
+
+// needForCopy returns the need for a source that only one node has.
+func (b bind) needForCopy(nodeID string) need {
+	n := need{bind: b, tie: onlyCopy, nodes: []string{nodeID}}
+	emptyElsewhere := b.creates() && b.kindOn(nodeID) == hostdir.Filled
+	if emptyElsewhere && orchestrator.Allows(orchestrator.SpecOf(b.task).Placement, b.nodes[nodeID]) {
+		n.tie = othersData
+	}
+	return n
 }
 
 // shared reports whether the user provides the directory of a use on several nodes.
@@ -225,7 +235,7 @@ func (b bind) onlyNode() string {
 	if len(have) == 0 && !b.creates() {
 		have, lack = b.nodesWith(hostdir.Empty), b.nodesWith(hostdir.Missing)
 	}
-	allKnown := len(lack) > 0 && len(lack) == len(b.nodeIDs)-1
+	allKnown := len(lack) > 0 && b.allReported() && len(b.nodesWith(hostdir.Remote)) == 0
 	getsItsOwn := b.task.Slot > 1 && b.spreads()
 	if len(have) != 1 || !allKnown || getsItsOwn {
 		return ""

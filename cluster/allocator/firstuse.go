@@ -5,11 +5,14 @@ package allocator
 import (
 	"iter"
 	"slices"
+	"strings"
+	"time"
 
 	"github.com/moby/swarmkit/v2/api"
 
 	"satld/cluster/internal/volumestate"
 	"satld/internal/hostdir"
+	"satld/swarmspec"
 )
 
 // Until a node has reported the use of a directory, the tasks in the store are the only evidence of it.
@@ -90,12 +93,29 @@ func (b bind) expectedUses() (uses []volumestate.LocatedUse) {
 	return uses
 }
 
-// undecided reports whether a partner is about to settle where a new directory is. Tasks that were scheduled
-// at the same time would each get their own.
-func (b bind) undecided() bool {
-	if slices.ContainsFunc(b.uses, b.sees) {
+// surveyTime is how long nodes get to describe a new source. They report every 5 seconds.
+const surveyTime = 7 * time.Second
+
+// awaitsSurvey reports whether a node may yet find data in a source that is new to the cluster.
+func (b bind) awaitsSurvey(now time.Time) bool {
+	s := b.services[b.task.ServiceID]
+	hasChoice := b.task.NodeID == "" && len(b.nodeIDs) > 1
+	if s == nil || !hasChoice || now.Sub(swarmspec.Time(s.Meta.UpdatedAt)).Abs() > surveyTime {
 		return false
 	}
+	mayStartEmpty := !b.mount.ReadOnly || b.creates()
+	surveyed := !strings.Contains(b.mount.Source, "{{")
+	return mayStartEmpty && surveyed && b.mayBeLocal() && !b.allReported()
+}
+
+// allReported reports whether each node that is not down has described the source.
+func (b bind) allReported() bool {
+	return !slices.ContainsFunc(b.nodesWith(hostdir.Unknown), func(id string) bool { return b.nodes[id].Status.State != api.NodeStatus_DOWN })
+}
+
+// awaitsPartner reports whether a partner is about to settle where a new directory is. Tasks that were scheduled
+// at the same time would each get their own.
+func (b bind) awaitsPartner() bool {
 	for other := range b.partners() {
 		o := other.task
 		if o.DesiredState > api.TaskStateCompleted {
