@@ -19,6 +19,7 @@ import (
 	"satld/cluster/internal/keys"
 	"satld/cluster/internal/rpc"
 	"satld/internal/loop"
+	"satld/internal/stacks"
 	"satld/network/wireguard"
 )
 
@@ -85,6 +86,13 @@ func (l leaderClient) SetTaskReady(ctx context.Context, taskID string, ready boo
 // Promote continues the update of a service whose canaries await that.
 func (l leaderClient) Promote(ctx context.Context, serviceID string) error {
 	return l.calls().AskLeader(ctx, rpc.CallPromote, serviceID, nil)
+}
+
+// DeployStack writes services of a stack in one transaction, on a manager. With a leader of an earlier
+// release, the code is Unimplemented.
+func (l leaderClient) DeployStack(ctx context.Context, step stacks.Step) (result stacks.Result, err error) {
+	err = l.calls().AskLeader(ctx, rpc.CallDeployStack, step, &result)
+	return result, err
 }
 
 // CreateNetwork creates a network and updates it to what was stored. If it has no ID, it gets

@@ -23,6 +23,7 @@ import (
 	"satld/cluster/internal/rpc"
 	"satld/cluster/internal/volumestate"
 	"satld/internal/jobrun"
+	"satld/internal/stacks"
 	"satld/internal/storepeek"
 	"satld/orchestrator"
 	"satld/raft"
@@ -203,17 +204,26 @@ func needsImage(s *store.MemoryStore, nodeID, ref string) (needs bool) {
 	return needs
 }
 
-// ServiceImages returns the images that the current, previous and stable specs of all services name.
+// ServiceImages returns the images that the current, previous and stable specs of all services name, and
+// those that the rollback of a stack returns to.
 func ServiceImages(s *store.MemoryStore) (refs []string, err error) {
+	var specs []*api.ServiceSpec
 	s.View(func(tx store.ReadTx) {
 		for svc := range storepeek.EachService(tx) {
-			for _, spec := range []*api.ServiceSpec{&svc.Spec, svc.PreviousSpec, orchestrator.Fallback(tx, svc)} {
-				if spec != nil && spec.Task.GetContainer() != nil && !slices.Contains(refs, spec.Task.GetContainer().Image) {
-					refs = append(refs, spec.Task.GetContainer().Image)
-				}
-			}
+			specs = append(specs, &svc.Spec, svc.PreviousSpec, orchestrator.Fallback(tx, svc))
+		}
+		for _, f := range stacks.Fallbacks(tx, orchestrator.Revisions) {
+			specs = append(specs, &f.Spec)
 		}
 	})
+	for _, spec := range specs {
+		if spec == nil {
+			continue
+		}
+		if c := spec.Task.GetContainer(); c != nil && !slices.Contains(refs, c.Image) {
+			refs = append(refs, c.Image)
+		}
+	}
 	return refs, nil
 }
 

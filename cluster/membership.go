@@ -206,6 +206,7 @@ func (m *membership) connectManager(access *rpc.Access, applied rpc.AppliedIndex
 		services: guard.Register(m.servers, access, m.quorum, m.keeper.InUse, m.log),
 		up:       make(chan struct{}),
 	}
+	m.calls.Handlers[rpc.CallDeployStack] = m.leadership.services.DeployStack
 	m.ready.leaderUp, m.agent.leaderUp = m.leadership.up, m.leadership.up
 	m.agent.loaded = m.ready.loaded
 	m.joiner = &raftJoiner{

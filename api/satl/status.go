@@ -9,14 +9,15 @@ import (
 )
 
 // Status is the response of GET /satl/v1/status. Each parameter "service" selects a service by name
-// or ID; without one it has all.
+// or ID, or else the services of a stack; without one it has all.
 type Status struct {
 	At       time.Time // the daemon's clock
 	Node     string    // the one that answered
 	Problems []string  // of the cluster itself, such as having no leader
 	Warnings []string  `json:",omitempty"` // of what will become such a problem, such as a disk that is almost full
 	Nodes    []NodeStatus
-	Services []Diagnosis // by State, the worst first, then by name
+	Services []Diagnosis   // by State, the worst first, then by name
+	Stacks   []StackStatus `json:",omitempty"` // all, or the selected ones. One that is half released is also among the Problems
 
 	// Leaderless is set while there is no leader, to when this node last heard from one. Nodes, specs and
 	// rollouts are as of then.

@@ -19,7 +19,9 @@ import (
 	"satld/cluster/allocator"
 	"satld/cluster/objects"
 	"satld/executor"
+	"satld/internal/stacks"
 	"satld/network"
+	"satld/orchestrator"
 	"satld/swarmspec"
 )
 
@@ -45,6 +47,15 @@ func (c *Catalog) Usage() Use {
 		}
 		for _, id := range ids {
 			use.services[id] = append(use.services[id], svc)
+		}
+	}
+	var fallbacks []stacks.Fallback
+	c.cluster.Store().View(func(tx store.ReadTx) { fallbacks = stacks.Fallbacks(tx, orchestrator.Revisions) })
+	for _, f := range fallbacks {
+		for _, id := range attachedNetworks(&f.Spec) {
+			if f.Needed {
+				use.services[id] = append(use.services[id], f.Service)
+			}
 		}
 	}
 	for _, ct := range c.containers.List() {

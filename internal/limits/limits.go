@@ -54,6 +54,9 @@ const ServiceTasks = 10_000
 // ServiceRevisions is how many revisions a service keeps.
 const ServiceRevisions = 10
 
+// StackReleases is how many releases a stack keeps.
+const StackReleases = 10
+
 // These limits bound what a node's clients read at a time.
 const (
 	// LogReaders bounds the open logs of containers. Each takes up to about 200 KiB.

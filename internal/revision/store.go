@@ -24,7 +24,8 @@ import (
 const Kind = "satl.revision"
 
 const (
-	idPrefix = "revision."
+	idPrefix        = "revision."
+	kindDescription = "specs of services"
 	// labelNeeded marks the current and the stable revision, which stay whatever room they take.
 	labelNeeded = "satl.revision.needed"
 	// maxSweep is how many revisions of other services one transaction deletes.
@@ -82,18 +83,23 @@ func split(id string) (serviceID string, number uint64) {
 
 // Save writes what has changed in the history of a service, and deletes the revisions beyond the limits.
 func (h History) Save(tx store.Tx, serviceID string) error {
-	if err := records.RegisterKind(tx, Kind, "specs of services"); err != nil {
+	if err := records.RegisterKind(tx, Kind, kindDescription); err != nil {
 		return err
 	}
 	needed := func(i int) bool { return &h[i] == h.Current() || &h[i] == h.Stable() }
 	excess, grown := len(h)-limits.ServiceRevisions, false
+	pins := allPins(tx)
 	for i, r := range h {
-		id := fmt.Sprint(idPrefix, serviceID, ".", r.Number)
+		id := resourceID(serviceID, r.Number)
 		old := store.GetResource(tx, id)
+		expired := excess > 0 && !needed(i)
+		if expired {
+			excess--
+		}
 		var err error
 		switch {
-		case excess > 0 && !needed(i):
-			if excess--; old != nil {
+		case expired && pins[id] == "":
+			if old != nil {
 				err = store.DeleteResource(tx, id)
 			}
 		case old == nil || !r.saved || isNeeded(old) != needed(i):
@@ -107,7 +113,8 @@ func (h History) Save(tx store.Tx, serviceID string) error {
 	if !grown {
 		return nil
 	}
-	return sweep(tx)
+	_, err := sweep(tx, pins)
+	return err
 }
 
 func isNeeded(r *api.Resource) bool { return r.Annotations.Labels[labelNeeded] != "" }
@@ -133,16 +140,28 @@ func put(tx store.Tx, id string, old *api.Resource, r Revision, needed bool) err
 	return store.UpdateResource(tx, resource)
 }
 
-// Sweep deletes the revisions of services that are gone.
-func Sweep(s *store.MemoryStore) error { return s.Update(sweep) }
+// Sweep deletes the revisions of services that are gone, unless they are pinned.
+func Sweep(s *store.MemoryStore) (err error) {
+	for more := true; more && err == nil; {
+		err = s.Update(func(tx store.Tx) (err error) {
+			more, err = sweep(tx, allPins(tx))
+			return err
+		})
+	}
+	return err
+}
 
-// sweep also deletes the oldest revisions for which there is no room.
-func sweep(tx store.Tx) error {
+// sweep also deletes the oldest revisions for which there is no room. more reports whether it has left some for later.
+func sweep(tx store.Tx, pins Pins) (more bool, _ error) {
 	var drop, optional []*api.Resource
 	for r := range storepeek.EachResource(tx, idPrefix) {
-		if serviceID, _ := split(r.ID); storepeek.Service(tx, serviceID) == nil {
+		serviceID, _ := split(r.ID)
+		gone := storepeek.Service(tx, serviceID) == nil
+		switch {
+		case pins[r.ID] == pinNeeded:
+		case gone && pins[r.ID] == "":
 			drop = append(drop, r)
-		} else if !isNeeded(r) {
+		case gone || !isNeeded(r):
 			optional = append(optional, r)
 		}
 	}
@@ -155,8 +174,8 @@ func sweep(tx store.Tx) error {
 	}
 	for _, r := range drop[:min(len(drop), maxSweep)] {
 		if err := store.DeleteResource(tx, r.ID); err != nil {
-			return err
+			return false, err
 		}
 	}
-	return nil
+	return len(drop) > maxSweep, nil
 }

@@ -14,6 +14,7 @@ import (
 	"unicode"
 
 	"github.com/docker/docker/api/types/container"
+	"github.com/docker/docker/api/types/swarm"
 	"github.com/moby/sys/signal"
 
 	"satld/cluster/networkops"
@@ -36,6 +37,8 @@ type Checker struct {
 	NodeName string
 	Runtime  string                               // the OCI runtime, by name or path
 	PortBusy func(proto string, port uint32) bool // see PortInUse
+
+	planned []swarm.ServiceSpec // see Together
 }
 
 // checkOptions refuses invalid values of the options that both containers and services have, so

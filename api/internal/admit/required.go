@@ -41,6 +41,7 @@ func (k *Checker) dependents(planned ...swarm.ServiceSpec) dependents {
 		}
 		all[strings.ToLower(d.name)] = d
 	}
+	planned = slices.Concat(k.planned, planned)
 	for i := range planned {
 		all[strings.ToLower(planned[i].Name)] = dependentOf(&planned[i])
 	}

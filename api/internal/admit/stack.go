@@ -52,6 +52,13 @@ func inStack(spec *swarm.ServiceSpec, err error) error {
 	return fmt.Errorf("%s: %w", place, err)
 }
 
+// Together returns a checker for services that are stored at once, and so can refer to each other.
+func (k *Checker) Together(specs []swarm.ServiceSpec) *Checker {
+	together := *k
+	together.planned = specs
+	return &together
+}
+
 // Stack returns an error if the networks and services of a stack could not all be created.
 // It stores nothing.
 func (k *Checker) Stack(stack satl.Stack) error {
@@ -65,10 +72,7 @@ func (k *Checker) Stack(stack satl.Stack) error {
 			return fmt.Errorf("networks.%s: %w", strings.TrimPrefix(n.Name, n.Labels[stackLabel]+"_"), err)
 		}
 	}
-	ports, others := k.publishedByOthers(stack.Services), k.serviceLabelsByName()
-	for _, spec := range stack.Services {
-		others[spec.Name] = spec.Labels
-	}
+	ports, others := k.publishedByOthers(stack.Services), k.Together(stack.Services).serviceLabelsByName()
 	dependents := k.dependents(stack.Services...)
 	var specs []*api.ServiceSpec
 	for i := range stack.Services {
@@ -193,11 +197,14 @@ func findCycle(start string, refersTo func(name string) []string) []string {
 	return find(start, []string{start})
 }
 
-// serviceLabelsByName returns the labels of all services in the store.
+// serviceLabelsByName returns the labels of all services, stored or planned.
 func (k *Checker) serviceLabelsByName() map[string]map[string]string {
 	labels := make(map[string]map[string]string)
 	for _, s := range objects.Services(k.Cluster) {
 		labels[s.Spec.Annotations.Name] = s.Spec.Annotations.Labels
+	}
+	for _, spec := range k.planned {
+		labels[spec.Name] = spec.Labels
 	}
 	return labels
 }

@@ -21,6 +21,7 @@ import (
 	"satld/healthcheck"
 	"satld/internal/condition"
 	"satld/internal/fault"
+	"satld/internal/stacks"
 )
 
 // member is a Cluster that knows when it last heard from a leader: see cluster.Node.Heard.
@@ -83,7 +84,7 @@ func (x Examiner) Local(ctx context.Context, host string, evidence func(context.
 }
 
 func (in Input) named(name string) bool {
-	return name == in.Service.ID || name == in.Service.Spec.Annotations.Name
+	return name != "" && slices.Contains([]string{in.Service.ID, in.Service.Spec.Annotations.Name, stacks.Of(&in.Service.Spec)}, name)
 }
 
 // localInputs returns a service for each one that has containers on a node, with these as all its replicas. Those

@@ -7,6 +7,7 @@ import (
 	"context"
 	"net/http"
 	"slices"
+	"sync"
 
 	dockernet "github.com/docker/docker/api/types/network"
 
@@ -60,7 +61,7 @@ func (h *Handler) list(w http.ResponseWriter, r *http.Request) error {
 			return fault.Invalid("invalid filter: 'type'='%s'", t)
 		}
 	}
-	usage := h.Networks.Usage()
+	usage := sync.OnceValue(h.Networks.Usage) // it reads the releases of all stacks
 	list := []dockernet.Summary{}
 	for _, n := range h.Networks.All() {
 		kind := "custom"
@@ -74,7 +75,7 @@ func (h *Handler) list(w http.ResponseWriter, r *http.Request) error {
 			args.Contains("label") && !args.MatchKVList("label", n.Labels),
 			args.Contains("scope") && !args.ExactMatch("scope", n.Scope),
 			len(types) > 0 && !slices.Contains(types, kind),
-			args.Contains("dangling") && dangling != usage.Dangling(n):
+			args.Contains("dangling") && dangling != usage().Dangling(n):
 			continue
 		}
 		list = append(list, n.Inspect)

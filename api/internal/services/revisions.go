@@ -52,16 +52,22 @@ func (h *Handler) renderRevisions(s *api.Service, history revision.History) (out
 		}
 		if c := r.Spec.Task.GetContainer(); c != nil {
 			shown.LocalImage = c.PullOptions != nil && c.PullOptions.RegistryAuth == swarmspec.FromCluster
-			for _, s := range c.Secrets {
-				shown.SecretIDs = append(shown.SecretIDs, s.SecretID)
-			}
-			for _, c := range c.Configs {
-				shown.ConfigIDs = append(shown.ConfigIDs, c.ConfigID)
-			}
+			shown.SecretIDs, shown.ConfigIDs = fileIDs(r.Spec)
 		}
 		out = append(out, shown)
 	}
 	return out
+}
+
+// fileIDs returns the IDs of the secrets and configs of a spec that has a container.
+func fileIDs(spec *api.ServiceSpec) (secrets, configs []string) {
+	for _, s := range spec.Task.GetContainer().Secrets {
+		secrets = append(secrets, s.SecretID)
+	}
+	for _, c := range spec.Task.GetContainer().Configs {
+		configs = append(configs, c.ConfigID)
+	}
+	return secrets, configs
 }
 
 // preview says what an update would change.

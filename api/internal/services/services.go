@@ -86,6 +86,9 @@ func (h *Handler) Routes(r httpx.Router) {
 	managers.Instead(h.Examiner.Stranded, asking.Serve(h.localStatus)).Get("/satl/v1/status", asking.Serve(h.status))
 	r.Post("/satl/v1/health/explain", h.healthExplain)
 	r.Post("/satl/v1/stacks/check", h.checkStack)
+	managers.Get("/satl/v1/stacks/{name}/releases", r.Reading.Serve(h.releases))
+	managers.Post("/satl/v1/stacks/{name}/deploy", h.deployStack)
+	managers.Post("/satl/v1/stacks/{name}/rollback", h.rollBackStack)
 
 	local := r.WhileLoading() // verdicts come from this node alone
 	local.Get("/satl/v1/apps", h.listApps)

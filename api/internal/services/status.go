@@ -8,18 +8,32 @@ import (
 	"slices"
 
 	"github.com/docker/docker/api/types/swarm"
+	"github.com/moby/swarmkit/v2/api"
+	"github.com/moby/swarmkit/v2/manager/state/store"
 
 	"satld/api/internal/diagnosis"
 	"satld/api/internal/httpx"
 	"satld/api/satl"
 	"satld/cluster/objects"
 	"satld/internal/fault"
+	"satld/internal/stacks"
 )
 
-// status returns the diagnoses of the services that the request names, or of all.
+// status returns the diagnoses of the services and stacks that the request names, or of all.
 func (h *Handler) status(w http.ResponseWriter, r *http.Request) error {
-	var ids []string
+	var ids, selected []string
 	for _, name := range r.URL.Query()["service"] {
+		var members []*api.Service
+		if objects.Service(h.Cluster, name) == nil && h.serviceNamed(name) == nil { // a stack comes before the prefix of an ID
+			h.Cluster.Store().View(func(tx store.ReadTx) { members = stacks.Services(tx, name) })
+		}
+		for _, svc := range members {
+			ids = append(ids, svc.ID)
+		}
+		if len(members) > 0 {
+			selected = append(selected, name)
+			continue
+		}
 		svc, err := objects.FindService(r.Context(), h.Cluster, name)
 		if err != nil {
 			return err
@@ -30,6 +44,7 @@ func (h *Handler) status(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
+	h.addStacks(&status, func(name string) bool { return len(ids) == 0 || slices.Contains(selected, name) })
 	if len(ids) == 0 { // a script that checks its own service must not fail for a webhook
 		status.Problems = append(status.Problems, h.Undelivered(r.Context())...)
 	}

@@ -18,11 +18,10 @@ import (
 	"google.golang.org/grpc/status"
 
 	"satld/cluster/allocator"
-	"satld/cluster/internal/failures"
 	"satld/cluster/internal/rpc"
 	"satld/internal/limits"
 	"satld/internal/reason"
-	"satld/internal/revision"
+	"satld/internal/stacks"
 	"satld/raft"
 )
 
@@ -30,9 +29,10 @@ import (
 // SwarmKit's own raft.
 type control struct {
 	api.ControlServer
-	store  *store.MemoryStore
-	quorum *rpc.Quorum
-	log    *slog.Logger
+	limited limited // the same as ControlServer
+	store   *store.MemoryStore
+	quorum  *rpc.Quorum
+	log     *slog.Logger
 }
 
 var _ api.ControlServer = (*control)(nil)
@@ -42,12 +42,8 @@ func swarmKitControl(s *store.MemoryStore, sec *ca.SecurityConfig) api.ControlSe
 }
 
 func newControl(q *rpc.Quorum, sec *ca.SecurityConfig, log *slog.Logger) *control {
-	return &control{
-		ControlServer: limited{swarmKitControl(q.MemoryStore(), sec), q.MemoryStore(), newTurns()},
-		store:         q.MemoryStore(),
-		quorum:        q,
-		log:           log,
-	}
+	l := limited{swarmKitControl(q.MemoryStore(), sec), q.MemoryStore(), newTurns()}
+	return &control{ControlServer: l, limited: l, store: q.MemoryStore(), quorum: q, log: log}
 }
 
 // GetNode adds the manager's status to SwarmKit's answer.
@@ -172,11 +168,7 @@ func (c *control) RemoveService(ctx context.Context, r *api.RemoveServiceRequest
 	if err != nil {
 		return nil, err
 	}
-	// The service is gone even if these are not. The next report or update of any
-	// service removes them.
-	if err := errors.Join(failures.Drop(c.store, r.ServiceID), revision.Sweep(c.store)); err != nil {
-		c.log.Warn("cannot remove reports and revisions of removed service", "service_id", r.ServiceID, "err", err)
-	}
+	c.cleanUp(r.ServiceID)
 	return resp, nil
 }
 
@@ -217,6 +209,11 @@ func checked[Q, A any](ctx context.Context, l limited, in Q, write func(context.
 }
 
 func (l limited) CreateService(ctx context.Context, r *api.CreateServiceRequest) (*api.CreateServiceResponse, error) {
+	if r.Spec != nil && stacks.Of(r.Spec) != "" { // the release so far must not get the new service
+		if err := l.store.Update(func(tx store.Tx) error { return noteRelease(tx, r.Spec) }); err != nil {
+			return nil, err
+		}
+	}
 	if release, ok := l.turns.share(ctx, l.store, r.Spec); ok {
 		defer release()
 		return l.ControlServer.CreateService(ctx, r)

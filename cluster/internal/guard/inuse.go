@@ -12,6 +12,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"satld/internal/jobrun"
+	"satld/internal/stacks"
 	"satld/internal/storepeek"
 	"satld/orchestrator"
 )
@@ -42,7 +43,7 @@ func (l limited) RemoveNetwork(ctx context.Context, r *api.RemoveNetworkRequest)
 	})
 }
 
-// checkUnused returns an error with SwarmKit's code if an old task, or the spec that a failed rollout returns to, refers to an object.
+// checkUnused returns an error with SwarmKit's code if an old task, or the spec that a failed rollout or release returns to, refers to an object.
 func checkUnused(tx store.ReadTx, id, what string, code codes.Code) error {
 	uses := func(spec *api.TaskSpec) bool { return slices.Contains(referencesOf(spec), id) }
 	for s := range storepeek.EachService(tx) {
@@ -58,6 +59,11 @@ func checkUnused(tx store.ReadTx, id, what string, code codes.Code) error {
 		}
 		if fallback := orchestrator.Fallback(tx, s); needed || fallback != nil && uses(&fallback.Task) {
 			return status.Errorf(code, "%s is in use by service %s, until its update has completed", what, s.Spec.Annotations.Name)
+		}
+	}
+	for _, f := range stacks.Fallbacks(tx, orchestrator.Revisions) {
+		if f.Needed && uses(&f.Spec.Task) {
+			return status.Errorf(code, "%s is in use by service %s, until a release of stack %s has completed", what, f.Spec.Annotations.Name, stacks.Of(&f.Spec))
 		}
 	}
 	return nil

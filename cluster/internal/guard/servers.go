@@ -34,9 +34,10 @@ import (
 // Services are the leader's components that serve gRPC. They live as long as the membership,
 // and are started and stopped with each period of leadership.
 type Services struct {
-	Dispatcher *dispatch.Dispatcher
-	CA         *CAServer
-	Logs       *logbroker.LogBroker
+	Dispatcher  *dispatch.Dispatcher
+	CA          *CAServer
+	Logs        *logbroker.LogBroker
+	DeployStack rpc.Call
 }
 
 // Register adds SwarmKit's services, which managers serve. unlockKey returns the key that
@@ -44,8 +45,8 @@ type Services struct {
 func Register(s *rpc.Servers, a *rpc.Access, q *rpc.Quorum, unlockKey func() ca.KEKData, log *slog.Logger) Services {
 	authority := &CAServer{Server: ca.NewServer(a.Store, a.Sec), store: a.Store, unlockKey: unlockKey}
 	dispatcher := &dispatch.Dispatcher{Store: a.Store, Self: a.Sec.ClientTLSCreds.NodeID(), Managers: q.FollowManagers, Log: log}
-	l := Services{dispatcher, authority, logbroker.New(a.Store)}
 	ctl := newControl(q, a.Sec, log)
+	l := Services{dispatcher, authority, logbroker.New(a.Store), rpc.Handle(rpc.ManagerOnly, ctl.deployStack)}
 	agents, broker := dispatcherServer{dispatcher}, logServer{l.Logs, a.Store, newLogFlow()}
 	healthy := health.NewHealthServer()
 	healthy.SetServingStatus("Raft", api.HealthCheckResponse_SERVING)

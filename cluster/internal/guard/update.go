@@ -12,6 +12,7 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
+	"satld/internal/revision"
 	"satld/internal/storepeek"
 	"satld/orchestrator"
 )
@@ -29,31 +30,47 @@ func (c *control) UpdateService(ctx context.Context, r *api.UpdateServiceRequest
 // hook in its transaction, so it updates a copy of what it reads, and the result is written in one step.
 func (l limited) updateService(ctx context.Context, r *api.UpdateServiceRequest) (*api.UpdateServiceResponse, error) {
 	var snapshot *api.StoreSnapshot
-	l.store.View(func(tx store.ReadTx) { snapshot = referable(tx, r) })
-	scratch := store.NewMemoryStore(nil)
-	defer scratch.Close()
-	if err := scratch.Restore(snapshot); err != nil {
-		return nil, fmt.Errorf("copy the store: %w", err)
-	}
-	resp, err := swarmKitControl(scratch, nil).UpdateService(ctx, r)
+	l.store.View(func(tx store.ReadTx) { snapshot = referable(tx, storepeek.Service(tx, r.ServiceID), r.Spec) })
+	resp, err := rehearse(ctx, snapshot, api.ControlServer.UpdateService, r)
 	if err != nil {
 		return nil, err
 	}
-	if err := l.store.Update(func(tx store.Tx) error { return orchestrator.StoreUpdate(tx, resp.Service, r.Rollback, time.Now()) }); err != nil {
+	err = l.store.Update(func(tx store.Tx) error {
+		updated := resp.Service
+		write := func() error { return orchestrator.StoreUpdate(tx, updated, r.Rollback, time.Now()) }
+		if revision.Same(updated.PreviousSpec, &updated.Spec) {
+			return write()
+		}
+		return asRelease(tx, &updated.Spec, write)
+	})
+	if err != nil {
 		return nil, err
 	}
 	return resp, nil
 }
 
-// referable returns copies of the objects against which SwarmKit checks an update.
-func referable(tx store.ReadTx, r *api.UpdateServiceRequest) *api.StoreSnapshot {
+// rehearse calls a method of SwarmKit's control API on a temporary store.
+func rehearse[Q, A any](ctx context.Context, snapshot *api.StoreSnapshot, method func(api.ControlServer, context.Context, Q) (*A, error), in Q) (*A, error) {
+	scratch := store.NewMemoryStore(nil)
+	defer scratch.Close()
+	if err := scratch.Restore(snapshot); err != nil {
+		return nil, fmt.Errorf("copy the store: %w", err)
+	}
+	return method(swarmKitControl(scratch, nil), ctx, in)
+}
+
+// referable returns copies of the objects against which SwarmKit checks a spec. old is nil for a new service.
+func referable(tx store.ReadTx, old *api.Service, spec *api.ServiceSpec) *api.StoreSnapshot {
 	var s api.StoreSnapshot
-	old := store.GetService(tx, r.ServiceID)
-	if old == nil || r.Spec == nil {
+	if spec == nil {
 		return &s
 	}
-	s.Services = []*api.Service{old}
-	if !reflect.DeepEqual(r.Spec.Endpoint, old.Spec.Endpoint) {
+	if old == nil {
+		old = &api.Service{}
+	} else {
+		s.Services = []*api.Service{old.Copy()}
+	}
+	if !reflect.DeepEqual(spec.Endpoint, old.Spec.Endpoint) {
 		for other := range storepeek.EachService(tx) {
 			if other.ID != old.ID && (other.Endpoint != nil || other.Spec.Endpoint != nil) {
 				s.Services = append(s.Services, &api.Service{
@@ -63,7 +80,7 @@ func referable(tx store.ReadTx, r *api.UpdateServiceRequest) *api.StoreSnapshot 
 			}
 		}
 	}
-	uses := referencesOf(&r.Spec.Task)
+	uses := referencesOf(&spec.Task)
 	for n := range storepeek.EachNetwork(tx) {
 		if n.Spec.Ingress || slices.Contains(uses, n.ID) {
 			s.Networks = append(s.Networks, n.Copy())

@@ -69,6 +69,7 @@ const (
 	CallUseUnlockKey    = "use-unlock-key"
 	CallReportUsed      = "report-used"
 	CallPromote         = "promote"
+	CallDeployStack     = "deploy-stack"
 )
 
 // leaderCalls are the calls that the leader answers. Other managers forward them. The value
@@ -91,6 +92,7 @@ var leaderCalls = map[string]bool{
 	CallUseUnlockKey:    true,
 	CallReportUsed:      true,
 	CallPromote:         false,
+	CallDeployStack:     false,
 }
 
 func isLeaderCall(name string) bool {

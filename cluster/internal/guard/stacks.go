@@ -1,0 +1,209 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+package guard
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/moby/swarmkit/v2/api"
+	"github.com/moby/swarmkit/v2/manager/state/store"
+	"google.golang.org/grpc/status"
+
+	"satld/cluster/internal/failures"
+	"satld/internal/fault"
+	"satld/internal/jobrun"
+	"satld/internal/limits"
+	"satld/internal/revision"
+	"satld/internal/stacks"
+	"satld/internal/storepeek"
+	"satld/orchestrator"
+)
+
+// deployStack answers rpc.CallDeployStack.
+func (c *control) deployStack(ctx context.Context, _ string, step stacks.Step) (stacks.Result, error) {
+	result, removed, err := c.limited.deployStack(ctx, step)
+	if err != nil {
+		return stacks.Result{}, err
+	}
+	for _, id := range removed {
+		c.cleanUp(id)
+	}
+	return result, nil
+}
+
+// cleanUp deletes what a removed service has left. If that fails, the next removal of any service makes up for it.
+func (c *control) cleanUp(serviceID string) {
+	if err := errors.Join(failures.Drop(c.store, serviceID), c.store.Update(stacks.Sweep), revision.Sweep(c.store)); err != nil {
+		c.log.Warn("cannot remove reports and revisions of removed service", "service_id", serviceID, "err", err)
+	}
+}
+
+// deployStack writes all services of a step, or none. It also returns the IDs of those that it has removed.
+func (l limited) deployStack(ctx context.Context, step stacks.Step) (result stacks.Result, removed []string, err error) {
+	w := stackWriter{Step: step}
+	for _, encoded := range step.Specs {
+		spec := new(api.ServiceSpec)
+		if err := spec.Unmarshal(encoded); err != nil {
+			return result, nil, fault.Invalid("decode a service of stack %s: %v", step.Stack, err)
+		}
+		w.specs, w.names = append(w.specs, spec), append(w.names, spec.Annotations.Name)
+	}
+	release, err := l.turns.alone(ctx)
+	if err != nil {
+		return result, nil, err
+	}
+	defer release()
+	err = l.store.Update(func(tx store.Tx) error {
+		w.tx, w.now = tx, time.Now()
+		stack := stacks.Read(tx, orchestrator.Revisions, step.Stack, w.now)
+		if err := stack.Admit(step); err != nil {
+			return err
+		}
+		if err := stack.Save(tx); err != nil { // it pins the revisions that are about to be replaced
+			return err
+		}
+		if err := w.writeAll(ctx); err != nil {
+			return err
+		}
+		result = stack.Follow(step, w.names)
+		return stack.Save(tx)
+	})
+	return result, w.removed, err
+}
+
+// stackWriter writes the services of a step.
+type stackWriter struct {
+	stacks.Step
+	tx      store.Tx
+	now     time.Time
+	specs   []*api.ServiceSpec
+	names   []string // of specs
+	removed []string // IDs
+}
+
+func (w *stackWriter) writeAll(ctx context.Context) error {
+	for _, name := range slices.Concat(w.Remove, w.names) {
+		if old := storepeek.ServiceNamed(w.tx, name); old != nil && stacks.Of(&old.Spec) != w.Stack {
+			return fault.Conflict("service %s already exists, and is not part of stack %s", name, w.Stack)
+		}
+	}
+	for _, name := range w.Remove {
+		if old := storepeek.ServiceNamed(w.tx, name); old != nil {
+			if err := deleteFromStack(w.tx, old); err != nil {
+				return fmt.Errorf("remove service %s: %w", name, err)
+			}
+			w.removed = append(w.removed, old.ID)
+		}
+	}
+	if w.Returns != 0 {
+		w.keepReplicas()
+	}
+	if err := limits.CheckServices(w.tx, w.specs...); err != nil {
+		return err
+	}
+	for _, spec := range w.specs {
+		err := w.write(ctx, spec)
+		if refusal, ok := status.FromError(err); err != nil && ok {
+			// SwarmKit refuses a change of the mode as unimplemented, which would pass for an older leader.
+			err = fault.Invalid("%s", refusal.Message())
+		}
+		if err != nil {
+			return fmt.Errorf("service %s: %w", spec.Annotations.Name, err)
+		}
+	}
+	return nil
+}
+
+func (w *stackWriter) keepReplicas() {
+	for _, spec := range w.specs {
+		old := storepeek.ServiceNamed(w.tx, spec.Annotations.Name)
+		if old == nil {
+			continue
+		}
+		if from, to := old.Spec.GetReplicated(), spec.GetReplicated(); from != nil && to != nil {
+			to.Replicas = from.Replicas
+		}
+	}
+}
+
+// write creates or updates a service, after SwarmKit has done so in a copy of what it reads.
+func (w *stackWriter) write(ctx context.Context, spec *api.ServiceSpec) error {
+	old := storepeek.ServiceNamed(w.tx, spec.Annotations.Name)
+	snapshot := referable(w.tx, old, spec)
+	for _, other := range snapshot.Services {
+		// A port may move between the services of a step. The allocator hands it over.
+		if i := slices.Index(w.names, other.Spec.Annotations.Name); i >= 0 && w.specs[i] != spec {
+			other.Endpoint, other.Spec.Endpoint = nil, w.specs[i].Endpoint
+		}
+	}
+	if old == nil {
+		created, err := rehearse(ctx, snapshot, api.ControlServer.CreateService, &api.CreateServiceRequest{Spec: spec})
+		if err != nil {
+			return err
+		}
+		if w.Returns != 0 && created.Service.JobStatus != nil {
+			created.Service.UpdateStatus = jobrun.Kept(true, w.now) // a rollback runs no job
+		}
+		return store.CreateService(w.tx, created.Service)
+	}
+	r := &api.UpdateServiceRequest{ServiceID: old.ID, ServiceVersion: &old.Meta.Version, Spec: spec}
+	if w.Returns != 0 {
+		r.Rollback = revision.Restore
+	}
+	updated, err := rehearse(ctx, snapshot, api.ControlServer.UpdateService, r)
+	if err != nil {
+		return err
+	}
+	return orchestrator.StoreUpdate(w.tx, updated.Service, r.Rollback, w.now)
+}
+
+// deleteFromStack deletes a service, and keeps its spec for a rollback: one that was never updated has no stored revision.
+func deleteFromStack(tx store.Tx, s *api.Service) error {
+	if err := revision.Read(tx, s).Save(tx, s.ID); err != nil {
+		return err
+	}
+	return store.DeleteService(tx, s.ID)
+}
+
+// noteRelease stores the releases of the stack that a spec belongs to, if any.
+func noteRelease(tx store.Tx, spec *api.ServiceSpec) error {
+	name := stacks.Of(spec)
+	if name == "" {
+		return nil
+	}
+	return stacks.Read(tx, orchestrator.Revisions, name, time.Now()).Save(tx)
+}
+
+// asRelease performs a write of a single service, so that its stack has a release for the states before and after it.
+func asRelease(tx store.Tx, spec *api.ServiceSpec, write func() error) error {
+	if err := noteRelease(tx, spec); err != nil {
+		return err
+	}
+	if err := write(); err != nil {
+		return err
+	}
+	return noteRelease(tx, spec)
+}
+
+func (l limited) RemoveService(ctx context.Context, r *api.RemoveServiceRequest) (*api.RemoveServiceResponse, error) {
+	inStack := false
+	err := l.store.Update(func(tx store.Tx) error {
+		s := storepeek.Service(tx, r.ServiceID)
+		inStack = s != nil && stacks.Of(&s.Spec) != ""
+		if !inStack {
+			return nil
+		}
+		return asRelease(tx, &s.Spec, func() error { return deleteFromStack(tx, s) })
+	})
+	if err != nil {
+		return nil, err
+	}
+	if !inStack {
+		return l.ControlServer.RemoveService(ctx, r)
+	}
+	return &api.RemoveServiceResponse{}, nil
+}
