@@ -41,7 +41,7 @@ func newComposeUp(docker command.Cli, project inProject) *cobra.Command {
 			return fmt.Errorf("nothing was deployed: %w", err)
 		}
 		d := deployment{
-			docker: docker, flags: flags, stages: p.Stages(), wait: *wait || !*detach || flags.hasTimeout(),
+			docker: docker, flags: flags, stages: p.Stages(), wait: *wait || !*detach || flags.waits(),
 			stack: deploy.Stack{Name: p.Name, File: p.Stack, Resolve: deploy.Resolve(*resolve)},
 		}
 		if goOn, err := d.ensureCluster(ctx); !goOn {

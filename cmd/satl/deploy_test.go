@@ -124,7 +124,8 @@ func crashingShop() map[string]any {
 	problem := &satl.Problem{Kind: satl.Exits, Cause: "crashes with exit code 3", Console: []string{"no DATABASE_URL"}}
 	return map[string]any{
 		"GET /services": []swarm.Service{web}, "GET /networks": []string{}, "GET /secrets": []string{}, "GET /configs": []string{}, "GET /tasks": []string{},
-		"POST /satl/v1/stacks/check": nil, "POST /networks/create": struct{}{}, "POST /services/id/update": struct{}{},
+		"POST /satl/v1/stacks/check": nil, "POST /networks/create": struct{}{},
+		"POST /satl/v1/stacks/shop/deploy":  satl.StackDeployed{Deploy: "a", Release: 2, IDs: map[string]string{"shop_web": "id"}},
 		"POST /satl/v1/services/id/preview": satl.Preview{}, "GET /images/app:latest/json": struct{}{},
 		"GET /satl/v1/status": statusOf(0, satl.Diagnosis{ID: "id", Name: "shop_web", State: satl.Down, Problem: problem}),
 	}
@@ -166,6 +167,24 @@ func TestTimeoutNamesAPull(t *testing.T) {
 	d, _ := answering(t, answers)
 	expect(t, d, 1, []string{"timed out  0/1 tasks running: still getting image app:latest\n  try:  Check its registry.\n"}, []string{"has not succeeded"},
 		"stack", "deploy", "--wait-timeout", "1s", "shop")
+}
+
+func TestAtomicDeployRollsBackAfterItsTimeout(t *testing.T) {
+	inShop(t)
+	for outcome, want := range map[satl.Outcome]string{
+		satl.OutcomeCompleted:  "the stack was rolled back",
+		satl.OutcomeFailed:     "the stack is not rolled back: the rollback has not succeeded",
+		satl.OutcomeRollingOut: "the stack is not rolled back: the rollback has not completed within 1ms",
+	} {
+		answers := crashingShop()
+		answers["POST /satl/v1/stacks/shop/rollback"] = satl.StackRolledBack{StackDeployed: satl.StackDeployed{Release: 3}, Returns: 1}
+		answers["GET /satl/v1/stacks/shop/releases"] = []satl.Release{{Number: 3, Outcome: outcome}}
+		d, body := answering(t, answers)
+		expect(t, d, 1, nil, []string{want}, "stack", "deploy", "--atomic", "--wait-timeout", "1ms", "shop")
+		if sent := body("POST /satl/v1/stacks/shop/rollback"); !strings.Contains(sent, `"After":"a"`) {
+			t.Errorf("the rollback could undo another deploy: %s", sent)
+		}
+	}
 }
 
 func TestDeployThatAnotherUpdateReplacesFails(t *testing.T) {

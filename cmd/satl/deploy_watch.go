@@ -80,10 +80,12 @@ func (w *deployWatch) await(ctx context.Context, services []*watched) bool {
 		if w.show(out); news != "" {
 			out.interrupt(w.docker.Err(), news)
 		}
-		waiting := slices.ContainsFunc(services, isPending)
+		// An atomic deploy is lost with its first failure, and must not spread further.
+		lost := w.flags.atomic && slices.ContainsFunc(w.services, func(s *watched) bool { return s.result == broken })
+		waiting := !lost && slices.ContainsFunc(services, isPending)
 		switch {
 		case !waiting && all && err == nil:
-			return !slices.ContainsFunc(services, func(s *watched) bool { return !s.result.succeeded() })
+			return !lost && !slices.ContainsFunc(services, func(s *watched) bool { return !s.result.succeeded() })
 		case !w.deadline.IsZero() && time.Now().After(w.deadline) && (waiting || all), time.Since(answered) > outageLimit:
 			for _, s := range w.services {
 				if isPending(s) {
@@ -274,6 +276,8 @@ func (w *deployWatch) summarize(ctx context.Context) error {
 	switch names := strings.Join(bad, " "); {
 	case w.outage != nil:
 		return fmt.Errorf("the outcome of the deploy is unknown: %w", w.outage)
+	case late && w.flags.atomic:
+		return fmt.Errorf("the deploy has not succeeded within %s: %s", &w.flags.timeout, names)
 	case late:
 		return fmt.Errorf("the deploy has not succeeded within %s; it continues in the background, see: satl status %s", &w.flags.timeout, names)
 	case len(bad) > 0:

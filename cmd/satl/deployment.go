@@ -12,11 +12,13 @@ import (
 	"strings"
 	"time"
 
+	"github.com/containerd/errdefs"
 	"github.com/docker/cli/cli/command"
 	composetypes "github.com/docker/cli/cli/compose/types"
 	"github.com/docker/docker/api/types/swarm"
 	"github.com/spf13/cobra"
 
+	"satld/api/satl"
 	"satld/cmd/satl/compose"
 	"satld/cmd/satl/internal/deploy"
 )
@@ -25,6 +27,7 @@ import (
 type deployFlags struct {
 	cmd     *cobra.Command
 	dryRun  bool
+	atomic  bool
 	timeout timeLimit
 }
 
@@ -32,10 +35,17 @@ func addDeployFlags(cmd *cobra.Command) *deployFlags {
 	f := &deployFlags{cmd: cmd}
 	cmd.Flags().BoolVar(&f.dryRun, "dry-run", false, "Print what would change and which services would restart, and change nothing")
 	cmd.Flags().Var(&f.timeout, "wait-timeout", "Wait for the services, for at most this time (0s: no limit). The rollouts continue after that")
+	cmd.Flags().BoolVar(&f.atomic, "atomic", false, "Wait, and roll all services back if one fails or --wait-timeout (here "+atomicTimeout.String()+" by default) has passed")
 	return f
 }
 
 func (f *deployFlags) hasTimeout() bool { return f.cmd.Flags().Changed("wait-timeout") }
+
+// waits reports whether a flag implies waiting for the services.
+func (f *deployFlags) waits() bool { return f.atomic || f.hasTimeout() }
+
+// atomicTimeout is the default limit of --atomic. Without one, a new service that keeps crashing would never fail.
+const atomicTimeout = 10 * time.Minute
 
 // timeLimit is a flag for a duration. As in Docker Compose, a plain number means seconds.
 type timeLimit time.Duration
@@ -87,6 +97,10 @@ func (d deployment) ensureCluster(ctx context.Context) (goOn bool, _ error) {
 }
 
 func (d deployment) run(ctx context.Context) (err error) {
+	if d.flags.atomic && !d.flags.hasTimeout() {
+		d.flags.timeout = timeLimit(atomicTimeout)
+	}
+	undoing := ctx // a rollback has a time limit of its own
 	var deadline time.Time
 	if d.flags.timeout > 0 { // it ends only the wait, so that a short one leaves no half of a stack
 		deadline = time.Now().Add(time.Duration(d.flags.timeout))
@@ -96,6 +110,7 @@ func (d deployment) run(ctx context.Context) (err error) {
 	}
 	defer func() { err = cmp.Or(context.Cause(ctx), err) }() // a deploy that a signal has ended is no success
 	daemon := newDeployDaemon(d.docker)
+	d.stack.Atomic = d.flags.atomic
 	d.stack.Login, d.stack.DryRun = savedLogin(d.docker), d.flags.dryRun
 	if isSet(d.flags.cmd, "with-registry-auth") {
 		d.stack.Auth = d.stack.Login
@@ -112,9 +127,19 @@ func (d deployment) run(ctx context.Context) (err error) {
 		return err
 	}
 	complete, err := d.writeServices(ctx, plan, w)
-	if err != nil {
+	if err == nil {
+		err = d.finish(ctx, w, complete)
+	}
+	unknown := ctx.Err() != nil || w.outage != nil
+	if err == nil || unknown {
 		return err
 	}
+	ctx = undoing
+	return d.fail(ctx, w, err)
+}
+
+// finish waits for the written services if that is wanted, and reports their results.
+func (d deployment) finish(ctx context.Context, w *deployWatch, complete bool) error {
 	if complete && d.wait {
 		w.await(ctx, w.services)
 	}
@@ -122,12 +147,47 @@ func (d deployment) run(ctx context.Context) (err error) {
 		return ctx.Err()
 	}
 	if w.outage == nil {
-		plan.RemoveUnused(ctx)
+		w.plan.RemoveUnused(ctx)
 	}
 	if complete && !d.wait {
 		return nil
 	}
 	return w.summarize(ctx)
+}
+
+// fail records that the deploy has failed, and with --atomic rolls it back. It returns the cause with what came of that.
+func (d deployment) fail(ctx context.Context, w *deployWatch, cause error) error {
+	var failed []string
+	for _, s := range w.services {
+		ownFault, givenUp := s.result == broken && !s.whole, s.result == timedOut && d.flags.atomic
+		if ownFault || givenUp {
+			failed = append(failed, s.Name)
+		}
+	}
+	if len(failed) == 0 && !d.flags.atomic {
+		return cause
+	}
+	limited, cancel := context.WithTimeout(ctx, statusTimeout)
+	defer cancel()
+	deployed, err := w.plan.Conclude(limited, failed)
+	if !d.flags.atomic {
+		if err != nil && !errdefs.IsConflict(err) { // else the release is no longer this deploy's
+			return fmt.Errorf("%w\nthe release was not marked as failed: %w", cause, err)
+		}
+		return cause
+	}
+	if err != nil {
+		return fmt.Errorf("%w\nnothing was rolled back: %w", cause, err)
+	}
+	if deployed.Release == 0 {
+		return fmt.Errorf("%w\nnothing was rolled back: the stack has no current release from this deploy", cause)
+	}
+	fmt.Fprintln(d.docker.Out())
+	back := stackRollback{docker: d.docker, stack: d.stack.Name, timeout: d.flags.timeout}
+	if err := back.run(ctx, satl.RollbackStack{After: deployed.Deploy}); err != nil {
+		return fmt.Errorf("%w\nthe stack is not rolled back: %w", cause, err)
+	}
+	return fmt.Errorf("%w\nthe stack was rolled back", cause)
 }
 
 // writeServices writes the services stage by stage. complete is false if a stage's precondition has failed.
@@ -136,6 +196,9 @@ func (d deployment) writeServices(ctx context.Context, plan *deploy.Plan, w *dep
 		d.stages = []compose.Stage{{Services: d.stack.File.Services}}
 	}
 	short := func(s *watched) string { return strings.TrimPrefix(s.Name, d.stack.Name+"_") }
+	for _, s := range w.services {
+		s.OneOff = slices.ContainsFunc(d.stages, func(stage compose.Stage) bool { return slices.Contains(stage.After, short(s)) })
+	}
 	for _, stage := range d.stages {
 		var first []*watched
 		for _, s := range w.services {
@@ -146,14 +209,15 @@ func (d deployment) writeServices(ctx context.Context, plan *deploy.Plan, w *dep
 		if len(first) > 0 && !w.await(ctx, first) {
 			return false, nil
 		}
+		var step []*deploy.Service
 		for _, s := range w.services {
 			if slices.ContainsFunc(stage.Services, func(c composetypes.ServiceConfig) bool { return c.Name == short(s) }) {
-				s.written = time.Now()
-				if err := plan.Write(ctx, s.Service); err != nil {
-					return false, err
-				}
-				s.outcome = outcome{result: pending}
+				s.written, s.outcome = time.Now(), outcome{result: pending}
+				step = append(step, s.Service)
 			}
+		}
+		if err := plan.Write(ctx, step); err != nil {
+			return false, err
 		}
 	}
 	return true, nil

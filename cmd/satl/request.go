@@ -29,8 +29,8 @@ const maxResponse = 64 << 20
 
 // call sends a request to satld's own API, at /satl/v1 + path, with in as its JSON
 // body, and decodes the response into out. Both may be nil. An io.Reader is sent as an
-// archive. If the daemon returns an error, call returns its message, as an ErrNotFound for
-// status 404.
+// archive. If the daemon returns an error, call returns its message, with the class
+// of errdefs for the statuses 404, 409 and 501.
 func call(ctx context.Context, docker command.Cli, method, path string, in, out any) error {
 	return callAPI(ctx, docker, method, ownAPI+path, in, out)
 }
@@ -137,8 +137,13 @@ func responseError(status int, body []byte) error {
 		return errdefs.ErrNotImplemented.WithMessage("the daemon does not support this command: it is an older satld, or not satld")
 	}
 	message := "Error response from daemon: " + e.Message
-	if status == http.StatusNotFound {
+	switch status {
+	case http.StatusNotFound:
 		return errdefs.ErrNotFound.WithMessage(message)
+	case http.StatusConflict:
+		return errdefs.ErrConflict.WithMessage(message)
+	case http.StatusNotImplemented:
+		return errdefs.ErrNotImplemented.WithMessage(message)
 	}
 	return errors.New(message)
 }

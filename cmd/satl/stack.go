@@ -6,11 +6,13 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/docker/cli/cli"
 	"github.com/docker/cli/cli/command"
 	"github.com/docker/cli/cli/command/stack/loader"
 	"github.com/docker/cli/cli/command/stack/options"
 	"github.com/spf13/cobra"
 
+	"satld/cmd/satl/compose"
 	"satld/cmd/satl/internal/deploy"
 )
 
@@ -32,6 +34,9 @@ func replaceStackDeploy(root *cobra.Command, docker command.Cli) {
 		if detach && chosen && flags.hasTimeout() {
 			return errors.New("--wait-timeout cannot be combined with --detach")
 		}
+		if detach && chosen && flags.atomic {
+			return errors.New("--atomic cannot be combined with --detach")
+		}
 		var err error
 		//nolint:staticcheck // deprecated, but the only way to read the files as docker does
 		if stack.File, err = loader.LoadComposefile(docker, options.Deploy{Composefiles: files, Namespace: stack.Name}); err != nil {
@@ -40,7 +45,7 @@ func replaceStackDeploy(root *cobra.Command, docker command.Cli) {
 		if isSet(cmd, "prune") {
 			stack.Remove = func(string) bool { return true }
 		}
-		d := deployment{docker: docker, flags: flags, stack: stack, wait: !detach || flags.hasTimeout(), quiet: isSet(cmd, "quiet")}
+		d := deployment{docker: docker, flags: flags, stack: stack, wait: !detach || flags.waits(), quiet: isSet(cmd, "quiet")}
 		if !d.wait && !chosen && !flags.dryRun {
 			fmt.Fprintln(docker.Err(), "The services start in the background. To wait for them, use --wait-timeout or --detach=false.")
 		}
@@ -49,4 +54,21 @@ func replaceStackDeploy(root *cobra.Command, docker command.Cli) {
 		}
 		return d.run(cmd.Context())
 	}
+}
+
+// namingStack gives a command the name of a stack as its argument.
+func namingStack(root, cmd *cobra.Command) *cobra.Command {
+	cmd.Use += " STACK"
+	cmd.Args, cmd.ValidArgsFunction = cli.ExactArgs(1), find(root, "stack ps").ValidArgsFunction
+	return cmd
+}
+
+// forProject is like namingStack, but takes the name from the Compose project.
+func forProject(project inProject, cmd *cobra.Command) *cobra.Command {
+	run := cmd.RunE
+	cmd.Args = cli.NoArgs
+	cmd.RunE = project(func(cmd *cobra.Command, source *compose.Source, _ []string) error {
+		return run(cmd, []string{source.Name})
+	})
+	return cmd
 }

@@ -36,14 +36,16 @@ const (
 // newStatus returns `satl status`.
 func newStatus(docker command.Cli) *cobra.Command {
 	cmd := &cobra.Command{
-		Use:   "status [OPTIONS] [SERVICE...]",
+		Use:   "status [OPTIONS] [SERVICE|STACK...]",
 		Short: "Show what is broken, since when and why",
 		Long: "Show what is broken, since when and why.\n\n" +
 			"Without SERVICE it shows the cluster, problems first. With SERVICE it adds the\n" +
-			"evidence, the last log lines and the last failure.\n\n" +
+			"evidence, the last log lines and the last failure. With STACK it shows the\n" +
+			"stack's release and all of its services.\n\n" +
 			"Exit status:\n" +
 			"  0  nothing is broken; services may be updating\n" +
-			"  1  a service is down or degraded, or the cluster has a problem\n" +
+			"  1  a service is down or degraded, a stack is half released, or the cluster\n" +
+			"     has a problem\n" +
 			"  2  the status cannot be read",
 	}
 	watching := cmd.Flags().BoolP("watch", "w", false, "Refresh the output every second; JSON has one line for each refresh")

@@ -35,6 +35,9 @@ func statusPage(s screen, status satl.Status, selected bool) page {
 		head.add("warning  ", warning)
 	}
 	if selected {
+		for _, stack := range status.Stacks {
+			head.add("", strings.TrimSuffix(fmt.Sprintf("stack %s: release %d, %s: %s", stack.Name, stack.Release, stack.Outcome, stack.Reason), ": "))
+		}
 		for _, d := range status.Services {
 			head.blank()
 			head.addService(d, status.At)

@@ -30,7 +30,7 @@ import (
 	"satld/internal/reason"
 )
 
-// cluster is a daemon in memory, without configs. The ID of an object is its name. It keeps three revisions.
+// cluster is a daemon in memory, without configs and releases. The ID of an object is its name. It keeps three revisions.
 type cluster struct {
 	client.APIClient
 	networks  []network.Summary
@@ -193,6 +193,8 @@ func (c *cluster) call(_ context.Context, _, path string, in, out any) error {
 		return errdefs.ErrNotImplemented
 	}
 	switch out := out.(type) {
+	case *satl.StackDeployed, *[]satl.Release:
+		return errdefs.ErrNotImplemented
 	case *[]string:
 		m := in.(*satl.SecretMatch)
 		*out = slices.DeleteFunc(m.IDs, func(id string) bool { return !bytes.Equal(c.secrets[id].Data, m.Data) })
@@ -239,8 +241,8 @@ func (c *cluster) deploy(t *testing.T, text, secret string, resolve Resolve) (st
 	if err == nil {
 		err = p.Prepare(t.Context())
 	}
-	for i := 0; err == nil && i < len(p.Services); i++ {
-		err = p.Write(t.Context(), p.Services[i])
+	if err == nil {
+		err = p.Write(t.Context(), p.Services)
 	}
 	if err == nil {
 		p.RemoveUnused(t.Context())
@@ -428,5 +430,31 @@ func TestEmptyFileIsRefusedFirst(t *testing.T) {
 	c := newCluster()
 	if _, err := c.deploy(t, shop, "", ResolveAlways); err == nil || !strings.Contains(err.Error(), "secret shop_pw: its file is empty") || len(c.writes) > 0 {
 		t.Errorf("%v, wrote %q", err, c.writes)
+	}
+}
+
+func TestAtomicNeedsReleases(t *testing.T) {
+	c := newCluster()
+	p, _, err := c.plan(t, shop, "a", ResolveAlways)
+	if err != nil {
+		t.Fatal(err)
+	}
+	p.atomic = true
+	if err := p.Write(t.Context(), p.Services); !errdefs.IsNotImplemented(err) || len(c.writes) > 0 {
+		t.Errorf("got %v, and wrote %q", err, c.writes)
+	}
+}
+
+func TestSecretOfALaterDeployStays(t *testing.T) {
+	c := newCluster()
+	c.rollOut(t, "a")
+	earlier, _, errEarlier := c.plan(t, shop, "a", ResolveAlways)
+	later, _, errLater := c.plan(t, shop, "b", ResolveAlways)
+	if err := errors.Join(errEarlier, errLater, later.Prepare(t.Context())); err != nil {
+		t.Fatal(err)
+	}
+	earlier.RemoveUnused(t.Context())
+	if err := later.Write(t.Context(), later.Services); err != nil {
+		t.Error(err)
 	}
 }

@@ -37,9 +37,10 @@ type files struct {
 // file is a secret or config of a stack. The cluster's objects cannot change, so each content is stored as a
 // version of its own. Versions are numbered: a name or label that depends on the content would help to guess it.
 type file struct {
-	swarm.SecretSpec              // as declared
-	version          swarm.Secret // the one with this content; without an ID until it is created
-	assumed          bool         // the daemon could not compare the content
+	swarm.SecretSpec                // as declared
+	version          swarm.Secret   // the one with this content; without an ID until it is created
+	assumed          bool           // the daemon could not compare the content
+	earlier          []swarm.Secret // the versions that existed when the deploy was planned
 }
 
 func declaredFiles(d Daemon, stack Stack) (secrets, configs *files, _ error) {
@@ -120,6 +121,9 @@ func (fs *files) chooseVersion(ctx context.Context, f *file) error {
 	}
 	versions := slices.DeleteFunc(slices.Clone(similar), func(o swarm.Secret) bool { return declaredName(o) != f.Name })
 	slices.SortFunc(versions, func(a, b swarm.Secret) int { return cmp.Compare(number(b), number(a)) })
+	if f.version.Spec.Name == "" { // the first choice
+		f.earlier = versions
+	}
 	last := 0
 	if len(versions) > 0 {
 		last = number(versions[0])

@@ -15,7 +15,6 @@ import (
 	"net/http"
 	"slices"
 
-	"github.com/containerd/errdefs"
 	"github.com/docker/cli/cli/compose/convert"
 	composetypes "github.com/docker/cli/cli/compose/types"
 	"github.com/docker/docker/api/types/container"
@@ -63,6 +62,7 @@ type Stack struct {
 	// Login is like Auth, but these credentials only find and fetch an image, and are not stored.
 	Login  func(image string) (string, error)
 	DryRun bool // planning pulls no image
+	Atomic bool // refuse a daemon that cannot roll the stack back
 }
 
 // Plan is a checked stack, compared with the cluster.
@@ -75,6 +75,9 @@ type Plan struct {
 	networks []network.CreateRequest // those that are missing
 
 	secrets, configs *files
+
+	atomic bool
+	last   satl.StackDeployed // the result of the last step
 }
 
 // Filter selects the objects of a stack.
@@ -84,7 +87,7 @@ func Filter(stack string) filters.Args {
 
 // NewPlan has the daemon check a stack, and finds what must change. It may pull images, but writes nothing else.
 func NewPlan(ctx context.Context, d Daemon, stack Stack) (*Plan, error) {
-	p, namespace := &Plan{daemon: d, name: stack.Name}, convert.NewNamespace(stack.Name)
+	p, namespace := &Plan{daemon: d, name: stack.Name, atomic: stack.Atomic}, convert.NewNamespace(stack.Name)
 	secrets, configs, err := declaredFiles(d, stack)
 	if err != nil {
 		return nil, err
@@ -167,14 +170,8 @@ func (p *Plan) existingNetworks(ctx context.Context) (map[string]bool, error) {
 	return exists, err
 }
 
-// Prepare removes the orphans, and creates the networks, secrets and configs that the services need.
+// Prepare creates the networks, secrets and configs that the services need.
 func (p *Plan) Prepare(ctx context.Context) error {
-	for _, s := range p.orphans {
-		p.daemon.say("Removing service %s", s.Spec.Name)
-		if err := p.daemon.ServiceRemove(ctx, s.ID); err != nil && !errdefs.IsNotFound(err) {
-			return fmt.Errorf("remove service %s: %w", s.Spec.Name, err)
-		}
-	}
 	for _, n := range p.networks {
 		p.daemon.say("Creating network %s", n.Name)
 		if _, err := p.daemon.NetworkCreate(ctx, n.Name, n.CreateOptions); err != nil {

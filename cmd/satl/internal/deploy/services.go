@@ -9,13 +9,10 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/containerd/errdefs"
-	"github.com/docker/cli/cli/compose/convert"
 	"github.com/docker/docker/api/types/swarm"
 
 	"satld/api/satl"
 	"satld/internal/escape"
-	"satld/internal/reason"
 )
 
 // labelAfter is the service label for the start order.
@@ -27,10 +24,12 @@ type Service struct {
 	ID     string         // "" until it exists
 	After  []*Service     // those of the stack that it waits for
 	Before *swarm.Service // before this deploy; nil if it is new
+	OneOff bool           // a later step waits for its end
 
 	declared swarm.ServiceSpec // refers to secrets and configs by their declared names
 	auth     string
 	forced   bool // its tasks are replaced although the spec is the same
+	written  bool
 }
 
 func (p *Plan) planServices(ctx context.Context, specs []swarm.ServiceSpec, remove func(string) bool) error {
@@ -111,44 +110,19 @@ func (d Daemon) Revisions(ctx context.Context, id string) (revisions []satl.Revi
 	return revisions, err
 }
 
-// Write creates or updates a service. It also sends an unchanged one: the daemon then retries what has failed.
-func (p *Plan) Write(ctx context.Context, s *Service) error {
-	warnings, err := p.write(ctx, s)
-	for try := 1; try < attempts && (errdefs.IsConflict(err) || reason.SequenceConflict.Caused(err)); try++ {
-		now, _, inspectErr := p.daemon.ServiceInspectWithRaw(ctx, s.Name, swarm.ServiceInspectOptions{})
-		if inspectErr != nil || now.Spec.Labels[convert.LabelNamespace] != p.name || s.Before != nil && now.Version == s.Before.Version {
-			break // no other deploy has caused the conflict
-		}
-		s.ID, s.Before = now.ID, &now
-		warnings, err = p.write(ctx, s)
-	}
-	for _, warning := range warnings {
-		fmt.Fprintln(p.daemon.Err, escape.Line(warning))
-	}
-	if err != nil {
-		return fmt.Errorf("deploy service %s: %w", s.Name, err)
-	}
-	return nil
-}
-
-func (p *Plan) write(ctx context.Context, s *Service) (warnings []string, _ error) {
+// announce prints what writing a service will change, and decides whether its update must be forced.
+func (p *Plan) announce(ctx context.Context, s *Service) (err error) {
 	d := p.daemon
 	if s.Before == nil {
 		d.say("Creating service %s", s.Name)
-		created, err := d.ServiceCreate(ctx, p.spec(s), swarm.ServiceCreateOptions{EncodedRegistryAuth: s.auth})
-		s.ID = created.ID
-		return created.Warnings, err
+		return nil
 	}
 	d.say("Updating service %s (id: %s)", s.Name, s.ID)
-	s.forced = false
-	if preview, err := p.Preview(ctx, s); err == nil { // an older daemon has none, and the update reports any other error
+	if preview, previewErr := p.Preview(ctx, s); previewErr == nil { // an older daemon has none, and the update reports any other error
 		d.sayChanges(preview)
-		if s.forced, err = d.needsForce(ctx, s, preview); err != nil {
-			return nil, err
-		}
+		s.forced, err = d.needsForce(ctx, s, preview)
 	}
-	updated, err := d.ServiceUpdate(ctx, s.ID, s.Before.Version, p.spec(s), swarm.ServiceUpdateOptions{EncodedRegistryAuth: s.auth})
-	return updated.Warnings, err
+	return err
 }
 
 // needsForce reports whether a service that is never restarted has failed, and the update would leave it so. A
@@ -191,10 +165,13 @@ func (p *Plan) describeService(ctx context.Context, s *Service) error {
 	if err != nil {
 		return fmt.Errorf("read the status of service %s: %w", s.Name, err)
 	}
-	failed := now.Rollout.Paused() || now.State == satl.Down || now.Job && now.State.Broken()
+	job := s.Before.JobStatus != nil
+	failed := !job && (now.Rollout.Paused() || now.State == satl.Down)
 	switch changed := len(preview.Changes) > 0; {
-	case s.Before.JobStatus != nil && (changed || failed):
+	case job && preview.Restarts:
 		d.say("Would run job %s", s.Name)
+	case job && changed:
+		d.say("Would update job %s without running it", s.Name)
 	case !changed && failed:
 		d.say("Would retry service %s, which has failed", s.Name)
 	case changed && preview.Restarts:

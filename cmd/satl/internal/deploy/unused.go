@@ -36,7 +36,7 @@ func (p *Plan) RemoveUnused(ctx context.Context) {
 	}
 }
 
-// unusedVersions returns the stack's versions that neither its file nor a kept revision of any service names.
+// unusedVersions returns the stack's versions that neither its file, a kept release nor a kept revision of any service names.
 func (p *Plan) unusedVersions(ctx context.Context) (unused []version, _ error) {
 	for _, fs := range p.files() {
 		all, err := fs.list(ctx, Filter(p.name))
@@ -44,14 +44,26 @@ func (p *Plan) unusedVersions(ctx context.Context) (unused []version, _ error) {
 			return nil, err
 		}
 		for _, o := range all {
-			// As in Docker, a first version outlives its declaration.
-			if f := fs.named(declaredName(o)); f != nil && f.version.ID != o.ID || f == nil && number(o) > 1 {
+			if fs.replaced(o) {
 				unused = append(unused, version{o, fs.kind})
 			}
 		}
 	}
 	keep := func(ids []string) {
 		unused = slices.DeleteFunc(unused, func(v version) bool { return slices.Contains(ids, v.ID) })
+	}
+	if len(unused) == 0 {
+		return nil, nil
+	}
+	releases, err := p.daemon.Releases(ctx, p.name) // they also have the services that were removed
+	none := errdefs.IsNotFound(err) || errdefs.IsNotImplemented(err)
+	if err != nil && !none {
+		return nil, err
+	}
+	for _, r := range releases {
+		for _, s := range r.Services {
+			keep(append(s.SecretIDs, s.ConfigIDs...))
+		}
 	}
 	// The stack's own services come first: most deploys need not ask any other.
 	asked := map[string]bool{}
@@ -79,6 +91,16 @@ func (p *Plan) unusedVersions(ctx context.Context) (unused []version, _ error) {
 		}
 	}
 	return unused, nil
+}
+
+// replaced reports whether the stack's file no longer needs a version.
+func (fs *files) replaced(o swarm.Secret) bool {
+	f := fs.named(declaredName(o))
+	if f == nil {
+		return number(o) > 1 // as in Docker, a first version outlives its declaration
+	}
+	// A later version is from another deploy, which may not have written its services yet.
+	return o.ID != f.version.ID && slices.ContainsFunc(f.earlier, func(e swarm.Secret) bool { return e.ID == o.ID })
 }
 
 // fileIDs returns the IDs of the secrets and configs of a spec, which may be nil.

@@ -1,0 +1,155 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+package deploy
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"net/url"
+	"slices"
+
+	"github.com/containerd/errdefs"
+	"github.com/docker/cli/cli/compose/convert"
+	"github.com/docker/docker/api/types/swarm"
+
+	"satld/api/satl"
+	"satld/internal/escape"
+	"satld/internal/reason"
+)
+
+func stackPath(stack, rest string) string { return "/stacks/" + url.PathEscape(stack) + rest }
+
+// Releases returns the kept releases of a stack.
+func (d Daemon) Releases(ctx context.Context, stack string) (releases []satl.Release, err error) {
+	err = d.Call(ctx, http.MethodGet, stackPath(stack, "/releases"), nil, &releases)
+	return releases, err
+}
+
+// Write creates or updates services in one step, and removes the orphans in the first. It also sends
+// unchanged services: the daemon then retries what has failed.
+func (p *Plan) Write(ctx context.Context, services []*Service) error {
+	// Pulling images and earlier steps may have taken long.
+	deployed, err := p.daemon.ServiceList(ctx, swarm.ServiceListOptions{Filters: Filter(p.name)})
+	if err != nil {
+		return err
+	}
+	for _, s := range p.orphans {
+		p.daemon.say("Removing service %s", s.Spec.Name)
+	}
+	for _, s := range services {
+		s.ID, s.Before, s.written = "", nil, true
+		if i := slices.IndexFunc(deployed, func(d swarm.Service) bool { return d.Spec.Name == s.Name }); i >= 0 {
+			s.ID, s.Before = deployed[i].ID, &deployed[i]
+		}
+		if err := p.announce(ctx, s); err != nil {
+			return fmt.Errorf("deploy service %s: %w", s.Name, err)
+		}
+	}
+	err = p.writeTogether(ctx, services)
+	if errdefs.IsNotImplemented(err) {
+		if p.atomic {
+			return fmt.Errorf("no service was changed: --atomic needs satld 0.5.0 on all managers: %w", err)
+		}
+		err = p.writeEach(ctx, services)
+	}
+	p.orphans = nil
+	return err
+}
+
+func (p *Plan) writeTogether(ctx context.Context, services []*Service) error {
+	step := satl.DeployStack{Deploy: p.last.Deploy}
+	for _, s := range p.orphans {
+		step.Remove = append(step.Remove, s.Spec.Name)
+	}
+	for _, s := range services {
+		step.Services = append(step.Services, satl.DeployedService{Spec: p.spec(s), RegistryAuth: s.auth})
+	}
+	for _, s := range p.Services {
+		if !s.written {
+			step.Later = append(step.Later, s.Name)
+		} else if s.OneOff {
+			step.OneOff = append(step.OneOff, s.Name)
+		}
+	}
+	if err := p.send(ctx, step); err != nil {
+		return err
+	}
+	for _, s := range services {
+		s.ID = p.last.IDs[s.Name]
+	}
+	return nil
+}
+
+func (p *Plan) send(ctx context.Context, step satl.DeployStack) error {
+	var result satl.StackDeployed
+	if err := p.daemon.Call(ctx, http.MethodPost, stackPath(p.name, "/deploy"), &step, &result); err != nil {
+		return err
+	}
+	p.last = result
+	p.daemon.printWarnings(result.Warnings)
+	return nil
+}
+
+// Conclude tells the daemon which services have failed, and returns the deploy with its release, if it has one.
+// The error is errdefs.ErrConflict if another deploy has come since.
+func (p *Plan) Conclude(ctx context.Context, failed []string) (_ satl.StackDeployed, err error) {
+	if p.last.Deploy != "" { // else the daemon keeps no releases
+		err = p.send(ctx, satl.DeployStack{Deploy: p.last.Deploy, Failed: failed})
+	}
+	return p.last, err
+}
+
+func (d Daemon) printWarnings(warnings []string) {
+	for _, warning := range warnings {
+		fmt.Fprintln(d.Err, escape.Line(warning))
+	}
+}
+
+// writeEach writes a step through Docker's API, for satld before 0.5.0.
+func (p *Plan) writeEach(ctx context.Context, services []*Service) error {
+	for _, s := range p.orphans {
+		if err := p.daemon.ServiceRemove(ctx, s.ID); err != nil && !errdefs.IsNotFound(err) {
+			return fmt.Errorf("remove service %s: %w", s.Spec.Name, err)
+		}
+	}
+	for _, s := range services {
+		err := p.writeOne(ctx, s)
+		for try := 1; try < attempts && p.overtaken(ctx, s, err); try++ {
+			err = p.writeOne(ctx, s)
+		}
+		if err != nil {
+			return fmt.Errorf("deploy service %s: %w", s.Name, err)
+		}
+	}
+	return nil
+}
+
+// overtaken reports whether another deploy has caused the error of a write. It then renews the service's Before.
+func (p *Plan) overtaken(ctx context.Context, s *Service, writeErr error) bool {
+	if !errdefs.IsConflict(writeErr) && !reason.SequenceConflict.Caused(writeErr) {
+		return false
+	}
+	now, _, err := p.daemon.ServiceInspectWithRaw(ctx, s.Name, swarm.ServiceInspectOptions{})
+	if err != nil || now.Spec.Labels[convert.LabelNamespace] != p.name {
+		return false
+	}
+	if s.Before != nil && now.Version == s.Before.Version {
+		return false
+	}
+	s.ID, s.Before, s.forced = now.ID, &now, false // that deploy has retried it
+	return true
+}
+
+func (p *Plan) writeOne(ctx context.Context, s *Service) error {
+	d := p.daemon
+	if s.Before == nil {
+		created, err := d.ServiceCreate(ctx, p.spec(s), swarm.ServiceCreateOptions{EncodedRegistryAuth: s.auth})
+		s.ID = created.ID
+		d.printWarnings(created.Warnings)
+		return err
+	}
+	updated, err := d.ServiceUpdate(ctx, s.ID, s.Before.Version, p.spec(s), swarm.ServiceUpdateOptions{EncodedRegistryAuth: s.auth})
+	d.printWarnings(updated.Warnings)
+	return err
+}
