@@ -179,6 +179,9 @@ func (d deployment) fail(ctx context.Context, w *deployWatch, cause error) error
 	if err != nil {
 		return fmt.Errorf("%w\nnothing was rolled back: %w", cause, err)
 	}
+	if deployed.Deploy == "" {
+		return cause // it has failed at its first write
+	}
 	if deployed.Release == 0 {
 		return fmt.Errorf("%w\nnothing was rolled back: the stack has no current release from this deploy", cause)
 	}

@@ -13,8 +13,12 @@ import (
 	"satld/internal/revision"
 )
 
-// writeGap is how far apart the writes of `docker stack deploy` may be, and still make one release.
-const writeGap = 10 * time.Second
+// How far apart the writes of `docker stack deploy` may be, and still make one release.
+const (
+	writeGap = 10 * time.Second
+	// completedGap is shorter, because a rollback may need the release as it is. Some changes complete at once.
+	completedGap = 3 * time.Second
+)
 
 // Step is what a deploy or rollback writes in one transaction. Most need only one.
 type Step struct {
@@ -137,7 +141,11 @@ func (s *Stack) continues(changed []string, at time.Time) bool {
 	if slices.ContainsFunc(changed, func(name string) bool { return r.Services[name].Changed }) {
 		return false // a deploy writes each service once
 	}
-	return r.Deploy == "" && at.Sub(r.Written).Abs() < writeGap
+	gap := writeGap
+	if r.Outcome == revision.Completed {
+		gap = completedGap
+	}
+	return r.Deploy == "" && at.Sub(r.Written).Abs() < gap
 }
 
 // matches reports whether a service exists as the current release has it.

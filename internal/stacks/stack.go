@@ -78,11 +78,15 @@ func (s *Stack) Before(next *Release) *Release {
 // Target returns the release that a rollback returns to by default, or nil: the last earlier one that completed.
 // After a rollback it stays the same, so that repeating the command never brings back what it has undone.
 func (s *Stack) Target() *Release {
-	current := s.Current()
-	if current != nil && current.Returns != 0 {
-		return s.Numbered(current.Returns)
+	for _, r := range slices.Backward(s.Releases) {
+		if r != s.Current() && r.Outcome == revision.Completed {
+			return r
+		}
+		if r.Returns != 0 {
+			return s.Numbered(r.Returns)
+		}
 	}
-	return s.last(func(r *Release) bool { return r != current && r.Outcome == revision.Completed })
+	return nil
 }
 
 func (s *Stack) last(match func(*Release) bool) *Release {

@@ -46,3 +46,24 @@ func TestStartOrderCycle(t *testing.T) {
 	}
 	f.must(t, 201, "POST", "/services/create", spec("db", "other"))
 }
+
+func TestInvalidRequestsForReleases(t *testing.T) {
+	f := newFixture(t)
+	const web = `"Spec":{"Name":"shop_web","Labels":{"com.docker.stack.namespace":"shop"},"TaskTemplate":{"ContainerSpec":{"Image":"bb:1"}}}`
+	for _, c := range []struct {
+		path, body string
+		status     int
+		want       string
+	}{
+		{"blog/deploy", `{"Services":[{` + web + `}]}`, 400, "must have the label com.docker.stack.namespace=blog"},
+		{"shop/deploy", `{"Services":[{` + web + `}],"Remove":["SHOP_web"]}`, 400, "named twice"},
+		{"shop/deploy", `{"Services":[{` + web + `,"RegistryAuth":"?"}]}`, 400, "invalid RegistryAuth"},
+		{"shop/deploy", `{"Services":[{"Spec":{"Name":"a","Labels":{"com.docker.stack.namespace":"shop"}}}]}`, 400, "service a: "},
+		{"shop/rollback", `{"Release":-1}`, 400, "Release"},
+		{"shop/rollback", `{}`, 404, "stack shop not found"},
+	} {
+		if status, _, body := f.do(t, "POST", "/satl/v1/stacks/"+c.path, c.body); status != c.status || !strings.Contains(body, c.want) {
+			t.Errorf("%+v: status %d, %s", c, status, body)
+		}
+	}
+}

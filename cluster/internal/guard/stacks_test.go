@@ -217,6 +217,16 @@ func TestRepeatedRollbackStaysBack(t *testing.T) {
 	s.expect("cache:2 web:2", "4 completed")
 }
 
+func TestUnfinishedRollbackStillRejectsARelease(t *testing.T) {
+	s := newShop(t)
+	s.deploy(stacks.Step{}, "web:2 worker:2")
+	s.must(s.send(stacks.Step{Returns: 1}, specsOf("web:1 worker:1")))
+	s.expect("web:1 worker:1", "3 rolling out")
+	s.deploy(stacks.Step{}, "web:bad worker:3")
+	s.rollBack(0)
+	s.expect("web:1 worker:1", "5 completed")
+}
+
 func TestStepIsWrittenWholeOrNotAtAll(t *testing.T) {
 	s := newShop(t)
 	specs := specsOf("cache:2 web:2")
@@ -274,7 +284,7 @@ func TestSingleWritesMakeReleases(t *testing.T) {
 		s.updateEach(0, specsOf("web:2 worker:2")...)
 		s.expect("web:2 worker:2", "2 completed")
 		s.updateEach(0, specsOf("worker:3")...)
-		time.Sleep(time.Minute)
+		time.Sleep(5 * time.Second)
 		s.updateEach(0, specsOf("web:4")...)
 		s.expect("web:4 worker:3", "4 completed")
 		s.rollBack(2)

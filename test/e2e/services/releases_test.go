@@ -175,3 +175,30 @@ func TestReleasesOfAProject(t *testing.T) {
 	expectRuns(t, data, "1 2 3 4")
 	d.ExpectSatl(0, "stack shop: release 6, completed", "status shop")
 }
+
+// Neither later deploys nor pruning take the image, config and network of a service that a failed release has removed.
+func TestRollbackAfterPruning(t *testing.T) {
+	harness.Parallel(t)
+	d := harness.NewSite(t, 1).Nodes[0]
+	deploy := func(config, service string) string {
+		file := filepath.Join(d.Dir, "stack.yaml")
+		harness.WriteFile(t, filepath.Join(d.Dir, "config"), config)
+		harness.WriteFile(t, file, "configs: {c: {file: config}}\nnetworks: {own: {}}\nservices:\n  "+service)
+		return "stack deploy shop --prune --detach=false --resolve-image never -c " + file
+	}
+	const working = `old: {image: "app:2", environment: {V: "1"}, configs: [c], networks: [own], deploy: {update_config: {monitor: 100ms}}}`
+	d.ExpectSatl(0, "", deploy("one", working))
+	const broken = `new: {image: "app:1", command: [sh, -c, exit 3], configs: [c], deploy: {restart_policy: {condition: none}}}`
+	d.ExpectSatl(1, "Removing service shop_old", deploy("two", broken))
+	harness.Eventually(t, time.Minute, "the old container is gone", func() bool { return d.Docker("ps", "-aq", "-f", "name=shop_old") == "" })
+	d.ExpectSatl(1, "exit code 3", deploy("three", broken))
+	d.ExpectSatl(0, "", "system prune -af")
+	d.ExpectSatl(0, "back at release 1", "stack rollback shop")
+	expectVersion(d, "1", "shop_old")
+
+	// Release 2 is not the target, so only deploys spare its config.
+	d.ExpectSatl(0, "", deploy("one", working))
+	d.ExpectSatl(0, "", "config rm shop_c.v2")
+	d.ExpectSatl(1, "config not found: shop_c.v2", "stack rollback --to 2 shop")
+	d.ExpectSatl(0, "release 4, completed", "status shop")
+}
