@@ -27,7 +27,7 @@ var layers = [][]string{
 	{"api/wire", "apps", "dns", "events", "forward", "mesh", "nft", "platform", "redirect"}, // aliases under former paths
 	{"api"},
 	{
-		"api/internal/builds", "api/internal/containers", "api/internal/images", "api/internal/logs", "api/internal/networks", "api/internal/nodes",
+		"api/internal/builds", "api/internal/containers", "api/internal/images", "api/internal/logs", "api/internal/networks", "api/internal/nodes", "api/internal/oneoffs",
 		"api/internal/monitoring", "api/internal/notifications", "api/internal/secrets", "api/internal/services", "api/internal/swarm", "api/internal/system", "api/internal/trials", "api/internal/volumes",
 	},
 	{"api/history", "api/internal/admit", "api/internal/diagnosis", "api/internal/httpx", "api/internal/hostfacts", "api/internal/notify"},

@@ -19,6 +19,7 @@ import (
 	"satld/api/internal/nodes"
 	"satld/api/internal/notifications"
 	"satld/api/internal/notify"
+	"satld/api/internal/oneoffs"
 	"satld/api/internal/secrets"
 	"satld/api/internal/services"
 	"satld/api/internal/swarm"
@@ -66,6 +67,7 @@ func routes(cfg Config, notifier *notify.Notifier) (clients, forwarded http.Hand
 	}
 	mon := &monitoring.Handler{Cluster: c, Containers: cfg.Containers, Recorder: cfg.History, Deploys: cfg.Deploys, Examiner: examiner, Log: log}
 	try := &trials.Handler{Cluster: c, Gate: gate, Images: cfg.Images, Try: cfg.TryProbes}
+	once := &oneoffs.Handler{Cluster: c, Gate: gate, CopyImage: cfg.VolumeOps.CopyImage, Create: cfg.CreateOneOff, Grant: cfg.GrantAddress}
 	sys := &system.Handler{
 		Cluster: c, Containers: cfg.Containers, Images: cfg.Images, Registries: cfg.Registries, Events: events,
 		Usage:   system.Usage{Images: i.Usage, Containers: ct.Usage, Volumes: v.Usage, BuildCache: b.Usage},
@@ -78,7 +80,7 @@ func routes(cfg Config, notifier *notify.Notifier) (clients, forwarded http.Hand
 	r := httpx.NewRouter(gate, cfg.Version, log)
 	for _, h := range []interface{ Routes(httpx.Router) }{
 		&system.Machine{Ports: cfg.Ports, Shutdown: cfg.Shutdown},
-		svc, sys, ct, i, b, v, mon, lg, hooks, try, // sys takes the OPTIONS requests of all later ones
+		svc, sys, ct, i, b, v, mon, lg, hooks, try, once, // sys takes the OPTIONS requests of all later ones
 		&networks.Handler{Networks: cfg.NetworkOps, Joiner: joiner, Containers: cfg.Containers, Admit: checker},
 		&nodes.Handler{Cluster: c, Volumes: cfg.VolumeCatalog},
 		&secrets.Handler{Cluster: c},
@@ -94,6 +96,7 @@ func routes(cfg Config, notifier *notify.Notifier) (clients, forwarded http.Hand
 	mon.NodeRoutes(node)
 	hooks.NodeRoutes(node)
 	try.NodeRoutes(node)
+	once.NodeRoutes(node)
 	if cfg.Metrics == nil {
 		return r, node
 	}

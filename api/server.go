@@ -30,6 +30,7 @@ import (
 	"satld/cluster/volumeops"
 	"satld/healthcheck"
 	"satld/internal/events"
+	"satld/internal/oneoff"
 	"satld/internal/porthealth"
 	"satld/internal/registries"
 	"satld/internal/shutdown"
@@ -79,6 +80,10 @@ type Config struct {
 	Evidence func(ctx context.Context, taskIDs []string) map[string]healthcheck.Evidence
 	// TryProbes runs the probes of a spec once against a task of this node. It may be nil.
 	TryProbes func(ctx context.Context, taskID string, spec healthcheck.Spec) ([]healthcheck.Trial, error)
+	// CreateOneOff creates the container of a one-off command on this node, and GrantAddress gives that of any node
+	// an address in an overlay network. Both may be nil.
+	CreateOneOff func(ctx context.Context, o oneoff.Order) (oneoff.Container, error)
+	GrantAddress func(ctx context.Context, nodeID, networkID, containerID string) error
 
 	// History and Deploys have the last hour of services. The caller runs them; nil records nothing.
 	History *history.Recorder

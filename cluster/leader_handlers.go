@@ -51,6 +51,7 @@ func (h *leaderHandlers) register(calls map[string]rpc.Call) {
 	calls[rpc.CallMayReplace] = rpc.Handle(rpc.AnyNode, h.mayReplace)
 	calls[rpc.CallAttachContainer] = rpc.Handle(rpc.AnyNode, h.attachContainer)
 	calls[rpc.CallDetachContainer] = rpc.Perform(rpc.AnyNode, h.detachContainer)
+	calls[rpc.CallGrantAddress] = rpc.Perform(rpc.ManagerOnly, h.grantAddress)
 	calls[rpc.CallSetTaskReady] = rpc.Perform(rpc.ManagerOnly, h.setTaskReady)
 	calls[rpc.CallPromote] = rpc.Perform(rpc.ManagerOnly, h.promote)
 	calls[rpc.CallReportVolumes] = rpc.Handle(rpc.AnyNode, h.volumes.Receive)

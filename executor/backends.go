@@ -79,6 +79,9 @@ func (b *backends) backend(r Record) traffic.Backend {
 		}
 		out.App = traffic.AppOf(r.Config.Labels)
 	}
+	if r.OneOff {
+		out.App = r.Stack // it lacks the label, but resolves names as its service does
+	}
 	if r.HostConfig != nil {
 		out.Search = r.HostConfig.DNSSearch
 	}

@@ -94,20 +94,27 @@ func (a *containerAPI) Create(ctx context.Context, req CreateRequest) (string, [
 	if rec.Mounts, err = mounts.Resolve(rec.Config, rec.HostConfig, a.mountsOf); err != nil {
 		return "", nil, err
 	}
-	c := newContainer(rec)
+	if err := a.add(ctx, newContainer(rec)); err != nil {
+		return "", nil, err
+	}
+	return rec.ID, warnings, nil
+}
+
+// add records a new container that has no task, and creates its volumes.
+func (a *containerAPI) add(ctx context.Context, c *Container) error {
 	c.op <- struct{}{} // a start or removal waits until the container is recorded
 	defer c.release()
 	if err := a.registry.create(c); err != nil {
-		return "", nil, err
+		return err
 	}
 	if err := a.records.save(c); err != nil {
-		return "", nil, errors.Join(err, a.undoCreate(c))
+		return errors.Join(err, a.undoCreate(c))
 	}
 	if err := a.volumes.provide(ctx, c, ""); err != nil {
-		return "", nil, errors.Join(err, a.undoCreate(c))
+		return errors.Join(err, a.undoCreate(c))
 	}
 	a.events.publish(c.record(), dockerevents.ActionCreate)
-	return c.id, warnings, nil
+	return nil
 }
 
 // checkConfig returns an error for options that a start would refuse.
@@ -173,6 +180,9 @@ func (a *containerAPI) Start(ctx context.Context, ref string) error {
 func checkStartable(r Record) error {
 	if r.Unreadable != nil {
 		return r.Unreadable
+	}
+	if r.OneOff {
+		return fault.Conflict("container %s belongs to a one-off command, which runs only once", r.Name)
 	}
 	if r.TaskID == "" {
 		return nil

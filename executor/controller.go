@@ -110,7 +110,7 @@ func (c *controller) prepare(ctx context.Context) error {
 	if err := c.executor.networkSetup.ensure(ctx, c.task().Networks); err != nil {
 		return err
 	}
-	img, err := c.awaitImage(ctx, expanded)
+	img, err := c.awaitImage(ctx)
 	if err != nil {
 		if ctx.Err() == nil {
 			c.executor.reports.reportUnprepared(c.task().ID, StepImage, "The image of the task is not available: see the error of the task.")
@@ -142,14 +142,10 @@ func (c *controller) prepare(ctx context.Context) error {
 }
 
 // awaitImage waits for the task's image. The transfer continues between calls.
-func (c *controller) awaitImage(ctx context.Context, spec *api.ContainerSpec) (image.Image, error) {
+func (c *controller) awaitImage(ctx context.Context) (image.Image, error) {
 	c.mu.Lock()
 	if c.transfer == nil {
-		r := imageRequest{ref: spec.Image, platform: spec.Labels[platform.ImageLabel], version: fmt.Sprint(c.task().ServiceID, c.task().SpecVersion)}
-		if spec.PullOptions != nil {
-			r.auth = spec.PullOptions.RegistryAuth
-		}
-		c.transfer, c.leave = c.executor.source.join(r)
+		c.transfer, c.leave = c.executor.source.join(imageOfTask(c.task()))
 	}
 	t := c.transfer
 	c.mu.Unlock()
@@ -159,6 +155,15 @@ func (c *controller) awaitImage(ctx context.Context, spec *api.ContainerSpec) (i
 		c.waitFor(&wait{condition.GettingImage, condition.TextGettingImage + lasted.String(), lasted})
 	}
 	return t.wait(ctx)
+}
+
+func imageOfTask(t *api.Task) imageRequest {
+	spec := t.Spec.GetContainer()
+	r := imageRequest{ref: spec.Image, platform: spec.Labels[platform.ImageLabel], version: fmt.Sprint(t.ServiceID, t.SpecVersion)}
+	if spec.PullOptions != nil {
+		r.auth = spec.PullOptions.RegistryAuth
+	}
+	return r
 }
 
 func (c *controller) leaveTransfer() {

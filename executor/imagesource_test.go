@@ -201,10 +201,10 @@ func TestLongPull(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		images := &slowRegistry{local: pulled, send: 30*time.Minute + time.Second}
 		e := &taskExecutor{source: testSource(images, nil), supervisor: &supervisor{registry: newRegistry()}}
-		spec := &api.ContainerSpec{Image: "shop:1"}
+		spec := api.TaskSpec{Runtime: &api.TaskSpec_Container{Container: &api.ContainerSpec{Image: "shop:1"}}}
 		c := &controller{executor: e}
-		c.latest.Store(&api.Task{ServiceID: "a"})
-		pull := func(ctx context.Context) error { _, err := c.awaitImage(ctx, spec); return err }
+		c.latest.Store(&api.Task{ServiceID: "a", Spec: spec})
+		pull := func(ctx context.Context) error { _, err := c.awaitImage(ctx); return err }
 		if withTimeout(t.Context(), time.Millisecond, pull) == nil {
 			t.Fatal("the pull has ended at once")
 		}
@@ -221,7 +221,7 @@ func TestLongPull(t *testing.T) {
 			t.Errorf("got %v after %d pulls", err, images.pulls.Load())
 		}
 		c = &controller{executor: e}
-		c.latest.Store(&api.Task{ServiceID: "b"})
+		c.latest.Store(&api.Task{ServiceID: "b", Spec: spec})
 		if withTimeout(t.Context(), time.Minute, pull) == nil {
 			t.Fatal("the pull has ended too early")
 		}

@@ -81,7 +81,8 @@ func (v *containerVolumes) provide(ctx context.Context, c *Container, root strin
 		c.change(func(r *Record) { r.Mounts = rec.Mounts })
 		return errors.Join(err, v.undo(ctx, rec.ID, created), image.discard(ctx))
 	}
-	if rec.TaskID != "" && len(created) > 0 && v.leader != nil {
+	ofService := rec.TaskID != "" || rec.OneOff
+	if ofService && len(created) > 0 && v.leader != nil {
 		if err := v.leader.ReportVolumes(ctx); err != nil {
 			v.log.Warn("cannot report new volumes: if the task fails soon, its successor may run without them", "task_id", rec.TaskID, "err", err)
 		}

@@ -116,6 +116,9 @@ func (s *volumeSnapshots) begin(ctx context.Context, name string) (end func() er
 		return end, nil
 	}
 	for _, c := range s.writers(name) {
+		if c.record().OneOff {
+			continue // the commands address the service's server, which does not run here
+		}
 		begun = append(begun, c)
 		err := s.records.update(c, func(r *Record) { r.SnapshotOf = append(slices.Clone(r.SnapshotOf), name) })
 		if err == nil {

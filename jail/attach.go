@@ -75,8 +75,10 @@ func (o *output) copyStdin(ctx context.Context, id string, r io.Reader) error {
 		return err
 	}
 	go func() {
-		_, _ = io.Copy(w, r)
-		w.Close()
+		defer w.Close()
+		if _, err := io.Copy(w, r); err == nil {
+			shim.EndStdin(w)
+		}
 	}()
 	return nil
 }

@@ -153,7 +153,7 @@ func (m *Manager) runCreate(ctx context.Context, spec Spec) (pid int, err error)
 		Errors:  file(oci.ErrorFile),
 		Timeout: oci.RuntimeLimit,
 		Init: shim.Init{
-			Jail: m.JailName(spec.ID), TTY: spec.TTY, Stdin: spec.OpenStdin, StdinOnce: spec.StdinOnce, Transient: spec.BuildStep,
+			Jail: m.JailName(spec.ID), TTY: spec.TTY, Stdin: spec.OpenStdin, StdinOnce: spec.StdinOnce, StdinWhole: spec.StdinWhole, Transient: spec.BuildStep,
 			LogMaxSize: spec.LogMaxSize, LogMaxFiles: spec.LogMaxFiles, LogCompress: spec.LogCompress, Attached: spec.Attached,
 		},
 	}

@@ -34,6 +34,16 @@ func (a Attachment) matches(at *api.NetworkAttachment) bool {
 
 // AttachContainer gives a container of a node its address.
 func AttachContainer(s *store.MemoryStore, nodeID string, in Attachment) (addr netip.Addr, err error) {
+	return attachContainer(s, nodeID, in, false)
+}
+
+// GrantAddress is like AttachContainer for a manager, which may also use a network that is not attachable.
+func GrantAddress(s *store.MemoryStore, nodeID string, in Attachment) error {
+	_, err := attachContainer(s, nodeID, in, true)
+	return err
+}
+
+func attachContainer(s *store.MemoryStore, nodeID string, in Attachment, granted bool) (addr netip.Addr, err error) {
 	if in.Container == "" {
 		return addr, status.Error(codes.InvalidArgument, "the container's ID is missing")
 	}
@@ -47,8 +57,10 @@ func AttachContainer(s *store.MemoryStore, nodeID string, in Attachment) (addr n
 		}
 		name := network.Spec.Annotations.Name
 		subnet, _, ok := swarmspec.OverlayOf(network)
+		wasGranted := slices.ContainsFunc(node.Attachments, in.matches)
+		mayJoin := network.Spec.Attachable || granted || wasGranted
 		switch {
-		case network.Spec.Ingress || !network.Spec.Attachable:
+		case network.Spec.Ingress || !mayJoin:
 			return status.Errorf(codes.PermissionDenied, "network %s not manually attachable", name)
 		case !ok:
 			return status.Errorf(codes.FailedPrecondition, "network %s is not an overlay network, or not ready yet", name)

@@ -121,6 +121,25 @@ func (n Node) Ask(ctx context.Context, method, path string, query url.Values, in
 	return nil
 }
 
+// Upgrade posts a JSON body to a handler that takes over the connection, and returns that connection.
+func (n Node) Upgrade(ctx context.Context, path string, in any) (io.ReadWriteCloser, error) {
+	body, err := json.Marshal(in)
+	if err != nil {
+		return nil, err
+	}
+	header := http.Header{"Content-Type": {"application/json"}, "Connection": {"Upgrade"}, "Upgrade": {"tcp"}}
+	resp, err := n.send(ctx, http.MethodPost, path, nil, header, bytes.NewReader(body))
+	if err != nil {
+		return nil, err
+	}
+	conn, ok := resp.Body.(io.ReadWriteCloser)
+	if !ok {
+		resp.Body.Close()
+		return nil, fmt.Errorf("node %s did not upgrade the connection: %s", n.Host(), resp.Status)
+	}
+	return conn, nil
+}
+
 // Do sends a request. The errors of the node's handler keep their types.
 func (n Node) Do(ctx context.Context, method, path string, query url.Values, body io.Reader) (*http.Response, error) {
 	return n.send(ctx, method, path, query, http.Header{}, body)

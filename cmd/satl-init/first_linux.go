@@ -5,6 +5,7 @@ package main
 import (
 	"os"
 	"os/signal"
+	"strings"
 	"syscall"
 )
 
@@ -16,10 +17,14 @@ func firstProcess(argv []string) int {
 	path, err := lookPath(argv[0], os.Environ(), workingDir())
 	if err != nil {
 		os.Stderr.WriteString("satl-init: " + err.Error() + "\n")
+		if _, err := os.Stat(argv[0]); err == nil && strings.Contains(argv[0], "/") {
+			return 126 // it exists, but cannot be executed
+		}
 		return 127
 	}
+	// In this process's group, the command would get Ctrl-C twice: from the terminal, and forwarded.
 	pid, err := syscall.ForkExec(path, argv, &syscall.ProcAttr{
-		Env: os.Environ(), Files: []uintptr{0, 1, 2}, Sys: &syscall.SysProcAttr{Setsid: !terminal()},
+		Env: os.Environ(), Files: []uintptr{0, 1, 2}, Sys: &syscall.SysProcAttr{Setsid: !terminal(), Foreground: terminal()},
 	})
 	if err != nil {
 		os.Stderr.WriteString("satl-init: exec: \"" + argv[0] + "\": " + err.Error() + "\n")
@@ -31,12 +36,15 @@ func firstProcess(argv []string) int {
 		case syscall.SIGCHLD:
 			for {
 				var ws syscall.WaitStatus
-				got, err := syscall.Wait4(-1, &ws, syscall.WNOHANG, nil)
+				got, err := syscall.Wait4(-1, &ws, syscall.WNOHANG|syscall.WUNTRACED, nil)
 				if err != nil || got <= 0 {
 					break
 				}
 				if got != pid {
 					continue
+				}
+				if ws.StopSignal() == syscall.SIGTSTP { // no shell would resume it after Ctrl-Z
+					syscall.Kill(-pid, syscall.SIGCONT)
 				}
 				if ws.Signaled() {
 					return 128 + int(ws.Signal())

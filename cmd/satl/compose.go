@@ -83,6 +83,7 @@ func newCompose(root *cobra.Command, docker *command.DockerCli) *cobra.Command {
 	group.AddCommand(forProject(project, newStackVersions(docker)), forProject(project, newStackRollback(docker)))
 	down.Args, ps.Args, config.Args = cli.NoArgs, cli.NoArgs, cli.NoArgs
 	group.AddCommand(down, ps, config, newComposeUp(docker, project), newComposeExec(docker, project), newComposeLogs(docker, project, flags.Lookup("file")))
+	group.AddCommand(newComposeRun(docker, project))
 	return group
 }
 

@@ -96,6 +96,10 @@ func requestAPI(ctx context.Context, docker command.Cli, method, path string, in
 	if contentType != "" {
 		req.Header.Set("Content-Type", contentType)
 	}
+	if _, ok := in.(upgrading); ok {
+		req.Header.Set("Connection", "Upgrade")
+		req.Header.Set("Upgrade", "tcp")
+	}
 	resp, err := c.HTTPClient().Do(req)
 	if err != nil {
 		return nil, connectError(c.DaemonHost(), err)

@@ -168,3 +168,11 @@ func (c *Client) Stdin(ctx context.Context, id string) (io.WriteCloser, error) {
 	}
 	return cn, nil
 }
+
+// EndStdin tells the shim that a writer from Stdin has got the whole input, see Init.StdinWhole. It returns
+// when the shim has read all of it, or the container has ended.
+func EndStdin(w io.Writer) {
+	if cn, ok := w.(*conn); ok && cn.CloseWrite() == nil {
+		<-awaitClose(cn)
+	}
+}

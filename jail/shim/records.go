@@ -58,6 +58,7 @@ type Init struct {
 	TTY         bool       `json:",omitempty"`
 	Stdin       bool       `json:",omitempty"`
 	StdinOnce   bool       `json:",omitempty"`
+	StdinWhole  bool       `json:",omitempty"`
 	LogMaxSize  int64      `json:",omitempty"`
 	LogMaxFiles int        `json:",omitempty"`
 	LogCompress bool       `json:",omitempty"`

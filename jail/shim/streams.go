@@ -98,6 +98,12 @@ func (s *server) stdin(cn net.Conn, r io.Reader, id string) {
 	stop := context.AfterFunc(c.ended, func() { cn.Close() }) // this ends the copy
 	_, _ = io.Copy(w, r)
 	stop()
+	if c.init.StdinWhole {
+		// After the whole input the client closes only its sending side. Otherwise it has failed or was killed.
+		if _, err := cn.Write([]byte{'\n'}); err != nil {
+			return
+		}
+	}
 	if c.init.StdinOnce {
 		c.closeStdin()
 	}

@@ -59,6 +59,7 @@ const (
 	CallMayReplace      = "may-replace"
 	CallAttachContainer = "attach-container"
 	CallDetachContainer = "detach-container"
+	CallGrantAddress    = "grant-address"
 	CallSetTaskReady    = "task-ready"
 	CallReportVolumes   = "report-volumes"
 	CallAskVolumes      = "ask-volumes"
@@ -83,6 +84,7 @@ var leaderCalls = map[string]bool{
 	CallMayReplace:      true, // the permission is kept with the task
 	CallAttachContainer: true, // a container has one address in a network
 	CallDetachContainer: true,
+	CallGrantAddress:    true,
 	CallSetTaskReady:    false,
 	CallFetchImage:      false, // it may take long, and another copy would not be faster
 	CallReportVolumes:   true,  // reports are numbered

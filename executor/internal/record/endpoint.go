@@ -43,6 +43,9 @@ func (r Record) Places() []network.Place {
 
 // Owner returns for whom the container's addresses are kept after its end.
 func (r Record) Owner() network.Owner {
+	if r.OneOff {
+		return network.Owner{} // it has no successor
+	}
 	if r.TaskID != "" {
 		return network.Owner{ServiceID: r.ServiceID, Slot: network.SlotOf(r.Slot, r.NodeID)}
 	}

@@ -39,6 +39,7 @@ type Record struct {
 	ServiceName string
 	NodeID      string
 	Slot        uint64
+	OneOff      bool `json:",omitempty"` // it runs a command of `service run`, and has no task
 
 	Config         *container.Config
 	HostConfig     *container.HostConfig

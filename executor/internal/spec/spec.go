@@ -30,7 +30,7 @@ func Jail(r record.Record, root, netns string) jail.Spec {
 		Init: h.Init != nil && *h.Init, Limits: Limits(h.Resources), Devices: devices(h.Resources), DeviceRules: h.DeviceCgroupRules,
 		CgroupParent: h.CgroupParent, MaskedPaths: h.MaskedPaths, ReadonlyPaths: h.ReadonlyPaths,
 		ShmSize: h.ShmSize, OOMScoreAdj: h.OomScoreAdj, Annotations: h.Annotations,
-		OS: r.OS, JailParams: jailParams(c.Labels),
+		OS: r.OS, JailParams: jailParams(c.Labels), StdinWhole: r.OneOff,
 	}
 	for _, u := range h.Ulimits {
 		s.Ulimits = append(s.Ulimits, jail.Ulimit{Name: u.Name, Soft: uint64(u.Soft), Hard: uint64(u.Hard)})

@@ -26,6 +26,7 @@ type Spec struct {
 	Size       TermSize // initial size of the terminal; zero is DefaultTermSize
 	OpenStdin  bool     // keep a stdin for attach; otherwise /dev/null
 	StdinOnce  bool     // close stdin when the first attach with one ends
+	StdinWhole bool     // with StdinOnce: leave stdin open if that attach breaks off before the end of its input
 	Hostname   string
 	Domainname string
 	// NetNS is the path of the network namespace that the container joins on Linux. On

@@ -1,0 +1,136 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+package main
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+
+	"github.com/docker/cli/cli"
+	"github.com/docker/cli/cli/command"
+	"github.com/docker/cli/cli/command/service"
+	"github.com/docker/cli/opts"
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"satld/cmd/satl/compose"
+	"satld/internal/oneoff"
+)
+
+// runOptions are the flags of `satl service run` and `satl compose run`.
+type runOptions struct {
+	request                         oneoff.Request
+	env                             opts.ListOpts
+	entrypoint                      service.ShlexOpt
+	interactive, tty, noTTY, remove bool
+}
+
+// newServiceRun returns `satl service run`.
+func newServiceRun(docker command.Cli) *cobra.Command {
+	cmd, o := newRunCommand()
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		return runStatus(o.run(cmd, docker, args[0], args[1:]))
+	}
+	return cmd
+}
+
+// newComposeRun returns `satl compose run`.
+func newComposeRun(docker command.Cli, project inProject) *cobra.Command {
+	cmd, o := newRunCommand()
+	cmd.Flags().Bool("no-deps", false, "Has no effect: other services are never started")
+	cmd.RunE = project(func(cmd *cobra.Command, source *compose.Source, args []string) error {
+		services, err := selectServices(cmd.Context(), docker, source.Name, args[:1])
+		if err != nil {
+			return runStatus(oneoff.Exit{}, cmp.Or(context.Cause(cmd.Context()), err))
+		}
+		return runStatus(o.run(cmd, docker, services[0].ID, args[1:]))
+	})
+	return cmd
+}
+
+func newRunCommand() (*cobra.Command, *runOptions) {
+	cmd := &cobra.Command{
+		Use:   "run [OPTIONS] SERVICE [COMMAND] [ARG...]",
+		Short: "Run a command once with a deployed service's image, settings and data",
+		Args:  cli.RequiresMinArgs(1),
+	}
+	o, flags := &runOptions{env: opts.NewListOpts(opts.ValidateEnv)}, cmd.Flags()
+	flags.SetInterspersed(false)
+	flags.SetNormalizeFunc(func(_ *pflag.FlagSet, name string) pflag.NormalizedName {
+		if name == "no-TTY" { // Docker Compose's spelling
+			name = "no-tty"
+		}
+		return pflag.NormalizedName(name)
+	})
+	flags.Var(&o.entrypoint, "entrypoint", "Replace the entrypoint")
+	flags.VarP(&o.env, "env", "e", "Set a variable")
+	flags.Uint64Var(&o.request.Slot, "index", 0, "Slot of the replica whose data the command gets (default: the first)")
+	flags.BoolVarP(&o.interactive, "interactive", "i", true, "Pass standard input to the command")
+	flags.BoolVar(&o.request.NoInit, "no-init", false, "Make the command the container's first process")
+	flags.BoolVarP(&o.noTTY, "no-tty", "T", false, "Give the command no terminal")
+	flags.StringVar(&o.request.Node, "node", "", "Node to run on (default: one with the service's data or tasks)")
+	flags.BoolVar(&o.remove, "rm", true, "Has no effect: the container is always removed")
+	flags.BoolVarP(&o.tty, "tty", "t", true, "Give the command a terminal if satl runs in one")
+	flags.StringVarP(&o.request.User, "user", "u", "", "User of the command")
+	flags.StringVarP(&o.request.Dir, "workdir", "w", "", "Directory of the command")
+	return cmd, o
+}
+
+func (o *runOptions) run(cmd *cobra.Command, docker command.Cli, name string, args []string) (oneoff.Exit, error) {
+	if !o.remove {
+		return oneoff.Exit{}, errors.New("--rm=false is not supported: the container is always removed")
+	}
+	if len(args) > 0 && args[0] == "--" {
+		args = args[1:]
+	}
+	req := o.request
+	req.Command, req.Env, req.Entrypoint = args, o.env.GetSlice(), o.entrypoint.Value()
+	if cmd.Flags().Changed("entrypoint") && len(req.Entrypoint) == 0 {
+		req.Entrypoint = []string{""}
+	}
+	wantsTerminal := o.tty && !o.noTTY
+	hasTerminal := docker.In().IsTerminal() && docker.Out().IsTerminal()
+	if wantsTerminal && hasTerminal {
+		req.Terminal = new(terminalSize(docker))
+	}
+	conn, err := upgrade(cmd.Context(), docker, objectPath("services", name, "/run"), req)
+	if err != nil {
+		return oneoff.Exit{}, cmp.Or(context.Cause(cmd.Context()), err)
+	}
+	defer conn.Close()
+	return attachOneOff(cmd.Context(), docker, oneoff.NewClient(conn), o.interactive, req.Terminal)
+}
+
+// upgrading is the body of a request whose connection the daemon takes over.
+type upgrading struct{ oneoff.Request }
+
+// upgrade starts a one-off command, and returns its connection.
+func upgrade(ctx context.Context, docker command.Cli, path string, req oneoff.Request) (io.ReadWriteCloser, error) {
+	resp, err := request(ctx, docker, http.MethodPost, path, upgrading{req})
+	if err != nil {
+		return nil, err
+	}
+	conn, ok := resp.Body.(io.ReadWriteCloser)
+	if !ok {
+		resp.Body.Close()
+		return nil, fmt.Errorf("the connection to satld was not upgraded: %s", resp.Status)
+	}
+	return conn, nil
+}
+
+// runStatus returns the error that makes satl exit as a one-off command did.
+func runStatus(exit oneoff.Exit, err error) error {
+	switch {
+	case errors.As(err, new(signalError)):
+		return err
+	case err != nil:
+		return cli.StatusError{StatusCode: oneoff.CodeFailed, Status: err.Error()}
+	case exit.Code != 0:
+		return cli.StatusError{StatusCode: exit.Code, Status: exit.Error}
+	}
+	return nil
+}
