@@ -127,7 +127,7 @@ func (r restartPlanner) restart(sl *slot, t *api.Task) Change {
 	p, used, at := restart.PolicyOf(t), r.used(t), since(t)
 	end := endReason(p, t)
 	counts := !excused(t) || end != "" // a rollout must not go on from a slot that stays empty
-	failedInRollout := counts && r.recordOutcome(sl, old, end == "complete")
+	failedInRollout := counts && r.recordOutcome(sl, old, end == "complete" || ranOnce(t, p))
 	node := r.Nodes[sl.key.node]
 	paused := isGlobal(r.Service) && r.eligible(node) && !r.accepts(node) && !r.outdated[t.ID]
 	switch {
@@ -157,6 +157,12 @@ func (r restartPlanner) restart(sl *slot, t *api.Task) Change {
 		}
 	}
 	return change
+}
+
+// ranOnce reports whether a task that is never restarted has done its work. One with a port was meant to keep serving.
+func ranOnce(t *api.Task, p restart.Policy) bool {
+	publishes := t.Endpoint != nil && len(t.Endpoint.Ports) > 0
+	return p.Condition == api.RestartOnNone && t.Status.State == api.TaskStateCompleted && !publishes
 }
 
 // deferredTally returns the budget that the next task of an empty slot has used. That is none, unless the last

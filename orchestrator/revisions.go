@@ -3,6 +3,7 @@
 package orchestrator
 
 import (
+	"maps"
 	"slices"
 	"time"
 
@@ -28,7 +29,11 @@ func Fallback(tx store.ReadTx, s *api.Service) *api.ServiceSpec {
 	if s.PreviousSpec == nil || s.JobStatus != nil || storepeek.Service(tx, s.ID) == nil || revision.Settled(tx, s) {
 		return nil
 	}
-	spec, _ := fallback(s, Revisions(tx, s.ID))
+	history := Revisions(tx, s.ID)
+	if history.Stable() == nil && history.Current().Outcome == revision.NotRun {
+		return nil // no version has ever run
+	}
+	spec, _ := fallback(s, history)
 	return spec
 }
 
@@ -75,16 +80,35 @@ func (s *snapshot) outcome(recorded revision.Revision) (_ revision.Outcome, why 
 		return recorded.Outcome, recorded.Reason
 	case s.rollout.active, u == nil && newRolloutPlanner(s).mustBegin():
 		return revision.RollingOut, ""
-	case u != nil, len(s.slots) == 0, s.scaledToZero(), slices.ContainsFunc(s.Tasks, s.worked): // the last three have needed no rollout
+	case recorded.Number == 1 && slices.ContainsFunc(s.Tasks, s.worked), slices.ContainsFunc(s.Tasks, s.endured): // they have needed no rollout
+		return revision.Completed, ""
+	case s.wantsNoTask():
+		return revision.NotRun, ""
+	case u != nil && recorded.Outcome != revision.NotRun:
 		return revision.Completed, ""
 	}
 	return revision.RollingOut, ""
+}
+
+// wantsNoTask reports whether a service has 0 replicas, or is global and has no node that takes its spec.
+func (s *snapshot) wantsNoTask() bool {
+	if !isGlobal(s.Service) {
+		return s.scaledToZero()
+	}
+	return !slices.ContainsFunc(slices.Collect(maps.Values(s.Nodes)), s.accepts)
 }
 
 // worked reports whether a task of the service's spec serves, has completed, or has served for the monitoring window.
 func (s *snapshot) worked(t *api.Task) bool {
 	lasted := ended(t) && Served(t) && since(t).Sub(StartedAt(t)) >= s.rollout.config.window
 	return (serving(t) || lasted || t.Status.State == api.TaskStateCompleted) && !IsOutdated(t, s.Service, s.Nodes[t.NodeID])
+}
+
+// endured reports whether a task has worked, and is older than the monitoring window. One that keeps
+// crashing serves for a moment too.
+func (s *snapshot) endured(t *api.Task) bool {
+	young := !ended(t) && s.now.Sub(StartedAt(t)) < s.rollout.config.window
+	return !young && s.worked(t)
 }
 
 // RunningTasks counts the running tasks of a service by the number of their revision. That is the newest one whose

@@ -160,7 +160,7 @@ func TestFailedRevisionIsNoTarget(t *testing.T) {
 		s.newLeader()
 		s.rollback()
 		s.awaitStatus(api.UpdateStatus_ROLLBACK_COMPLETED)
-		s.awaitServing("v1", 2)
+		s.awaitServing("v1", 3)
 		s.expectRevisions("v1 completed, bad failed, bad2 failed, v1 completed", "none")
 		if why := s.revisions()[1].Reason; !strings.Contains(why, "non-zero exit") {
 			t.Errorf("reason %q", why)
@@ -289,4 +289,59 @@ func TestReturningNodeGetsTheServingVersionDuringAHold(t *testing.T) {
 			}, global, labels(swarmspec.LabelCanaries, "all", swarmspec.LabelCanaryTraffic, "none"))
 		})
 	}
+}
+
+func (s *sim) scaleTo(replicas uint64) {
+	s.change(func(spec *api.ServiceSpec) { spec.GetReplicated().Replicas = replicas })
+}
+
+func TestRollbackKeepsScalingSinceTheStableRevision(t *testing.T) {
+	for name, rollBack := range map[string]func(*sim){
+		"manual": func(s *sim) { s.rollback() },
+		"automatic": func(s *sim) {
+			s.change(func(spec *api.ServiceSpec) {
+				spec.Task.GetContainer().Image, spec.Update.FailureAction = "bad2", api.UpdateConfig_ROLLBACK
+			})
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withRevisions(t, api.UpdateConfig_PAUSE, func(s *sim) {
+				s.image("bad")
+				s.awaitStatus(api.UpdateStatus_PAUSED)
+				s.scaleTo(5)
+				s.awaitServing("v1", 5)
+				rollBack(s)
+				s.awaitStatus(api.UpdateStatus_ROLLBACK_COMPLETED)
+				if got := s.service().Spec.GetReplicated().Replicas; got != 5 {
+					s.t.Errorf("%d replicas after the rollback, want 5", got)
+				}
+			})
+		})
+	}
+}
+
+func TestRevisionWithoutTasksIsNotStable(t *testing.T) {
+	withRevisions(t, api.UpdateConfig_ROLLBACK, func(s *sim) {
+		s.scaleTo(0)
+		time.Sleep(time.Minute)
+		s.image("bad")
+		time.Sleep(time.Minute)
+		s.expectRevisions("v1 completed, bad not run", "v1")
+		s.scaleTo(3)
+		time.Sleep(1500 * time.Millisecond)
+		s.image("bad2")
+		s.awaitStatus(api.UpdateStatus_ROLLBACK_COMPLETED)
+		s.awaitServing("v1", 3)
+	})
+}
+
+func TestUpdateOfATaskThatRunsOnceCompletes(t *testing.T) {
+	simulate(t, 1, func(s *sim) {
+		s.setScript(func(*api.Task) script { return script{lives: time.Millisecond, complete: true} })
+		s.create(simSpec(2, func(spec *api.ServiceSpec) { spec.Task.Restart = runsOnce.Copy() }))
+		time.Sleep(time.Minute)
+		s.change(forceRun)
+		s.awaitStatus(api.UpdateStatus_COMPLETED)
+		s.expectRevisions("v1 completed, v1 completed", "v1")
+	})
 }

@@ -413,6 +413,8 @@ func (r rolloutPlanner) complete() Change {
 	outcome, why := revision.Completed, ""
 	if r.rollout.config.tooMany(failed, total) {
 		outcome, why = revision.Failed, u.Message
+	} else if len(r.progress) == 0 {
+		outcome = revision.NotRun
 	}
 	return Change{Reason: u.Message, Service: service, revisions: r.concluding(service, outcome, why)}
 }

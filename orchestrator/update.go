@@ -42,6 +42,7 @@ func StoreUpdate(tx store.Tx, updated *api.Service, kind api.UpdateServiceReques
 		u.noteFailure()
 		u.carryStatus()
 		u.carryPrevious(kind)
+		u.carryReplicas()
 		u.beginAtOnce()
 	}
 	if err := u.record().Save(tx, updated.ID); err != nil {
@@ -150,6 +151,27 @@ func (u update) carryPrevious(kind api.UpdateServiceRequest_Rollback) {
 		u.next.PreviousSpec, u.next.PreviousSpecVersion = old.PreviousSpec, old.PreviousSpecVersion
 	case rejected, current.Outcome == revision.RollingOut && wantsCanaries(&u.next.Spec) && u.history.Stable() != nil:
 		u.next.PreviousSpec, u.next.PreviousSpecVersion = fallback(old, u.history)
+	}
+}
+
+// carryReplicas keeps the return from a failed update from undoing more than that update. Scaling since
+// the stable revision was a decision of its own.
+func (u update) carryReplicas() {
+	old, stable := &u.Service.Spec, u.history.Stable()
+	if u.back || stable == u.history.Current() {
+		return
+	}
+	wanted := &u.next.Spec
+	if !revision.Same(old, wanted) {
+		wanted = old
+	} else if reflect.DeepEqual(old.Mode, wanted.Mode) {
+		return // a retry
+	}
+	if stable != nil {
+		stable.ScaleLike(wanted)
+	}
+	if previous := u.next.PreviousSpec; previous != nil && !revision.Same(previous, old) {
+		u.next.PreviousSpec = revision.ScaledLike(previous, wanted)
 	}
 }
 

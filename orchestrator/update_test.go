@@ -45,7 +45,7 @@ func TestScalingKeepsTheTargetOfARollback(t *testing.T) {
 		s.awaitServing("v2", 1)
 		s.change(scale(3))
 		s.awaitStatus(api.UpdateStatus_ROLLBACK_COMPLETED)
-		s.awaitServing("v1", 2)
+		s.awaitServing("v1", 3)
 	})
 }
 
