@@ -9,7 +9,7 @@ import (
 )
 
 // simulatedOnly has the steps that this package cannot judge.
-var simulatedOnly = []schedule.Op{schedule.Withdraw, schedule.Readmit, schedule.RollBackVolume, schedule.Leave, schedule.Lose}
+var simulatedOnly = []schedule.Op{schedule.Withdraw, schedule.Readmit, schedule.RollBackVolume, schedule.Leave, schedule.Lose, schedule.DeployJob, schedule.RollBackJob}
 
 // Playable returns a schedule without those steps, a separate order of rollbacks, migrations, wrong ports, and reservations for which services compete.
 func Playable(s schedule.Schedule) schedule.Schedule {

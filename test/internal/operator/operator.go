@@ -47,6 +47,10 @@ func (o *Operator) Do(ctx context.Context, s schedule.Step) error {
 		return o.deploy(ctx, "/services/create", s.Service, schedule.Default.With(s.Settings...))
 	case schedule.Update, schedule.Scale, schedule.Rollback:
 		return o.updateService(ctx, s)
+	case schedule.DeployJob:
+		return o.deployJob(ctx, s.Settings)
+	case schedule.RollBackJob:
+		return o.restore(ctx, JobName, 1)
 	case schedule.Promote:
 		return post("/satl/v1/services/"+s.Service+"/promote", nil)
 	case schedule.Remove:

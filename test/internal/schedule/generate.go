@@ -85,6 +85,7 @@ func Generate(seed uint64) Schedule {
 	}
 	g.add(g.later...)
 	g.sprinkle()
+	g.addJob()
 	return g.Schedule
 }
 

@@ -51,6 +51,11 @@ const (
 	MaxDelay // seconds up to which the restart delay doubles
 	Note     // a label without a meaning
 
+	// These are for the job.
+	Every    // minutes between its runs
+	Timeout  // seconds
+	AfterWeb // it waits for that service
+
 	fields
 )
 
@@ -100,6 +105,7 @@ var fieldNames = []string{
 	Parallelism: "parallelism", OnFailure: "on-failure", Canaries: "canaries", Standby: "standby", PromoteAfter: "promote-after",
 	RequiresDB: "requires-db", AfterDB: "after-db", ReplaceParallelism: "replace-parallelism", DrainTime: "drain-time",
 	FailOpen: "fail-open", Eject: "eject", KeepConnections: "keep-connections", Rebalance: "rebalance", Note: "note",
+	Every: "every", Timeout: "timeout", AfterWeb: "after-web",
 }
 
 var valueNames = [fields][]string{

@@ -44,6 +44,10 @@ const (
 	Expected      Rule = "expected"      // see schedule.Expect
 	Target        Rule = "target"        // a failed update returns to a version that has worked
 	Migrated      Rule = "migrated"      // no version starts before its migration has completed
+	JobDue        Rule = "job-due"       // a run starts when it is due or asked for, and only then
+	JobOnce       Rule = "job-once"      // only the restart policy adds an attempt, and few tasks stay behind
+	JobFinishes   Rule = "job-finishes"  // no deploy ends a run, or starts another beside it
+	JobWaits      Rule = "job-waits"     // for its services and its migration
 	AsSpecified   Rule = "as-specified"  // a task keeps the port, networks and files of its own version
 	Orderly       Rule = "orderly"       // a shutdown stops each task after its traffic and its clients
 	Notified      Rule = "notified"      // a lasting outage has one alarm and one recovery

@@ -64,6 +64,10 @@ func (r fakeRuntime) Create(_ context.Context, spec jail.Spec) (pid int, err err
 			m.processes[spec.ID], p.service = p, &service{w: m.w, name: "migration"}
 			return nil
 		}
+		if p.ofJob = env[operator.EnvJob] != ""; p.ofJob {
+			m.processes[spec.ID], p.service = p, &service{w: m.w, name: operator.JobName}
+			return nil
+		}
 		m.processes[spec.ID], p.service = p, m.w.service(env[operator.EnvService])
 		p.service.processes = append(p.service.processes, p)
 		p.specs = len(p.service.specs)

@@ -18,6 +18,7 @@ type process struct {
 	service  *service
 	taskID   string
 	migrates string           // the name of a service, if it is the task of a migration
+	ofJob    bool             // see job
 	slot     int              // 0 in a global service
 	revision schedule.Service // see schedule.Service.Revision
 	demands  string           // the resources and placement of its task, which are not part of revision
@@ -106,6 +107,10 @@ func (p *process) start() {
 		p.migrate()
 		return
 	}
+	if p.ofJob {
+		p.m.w.job.start(p)
+		return
+	}
 	p.checkMigrated()
 	p.service.checkStart(p)
 	if p.revision[schedule.App] == schedule.Crashing {
@@ -114,7 +119,10 @@ func (p *process) start() {
 }
 
 func (p *process) signal(kill bool) {
-	if p.migrates != "" {
+	if p.ofJob && p.running() {
+		p.m.w.job.checkStop(p)
+	}
+	if p.migrates != "" || p.ofJob {
 		p.end(143, "is stopped")
 	}
 	if p.running() && p.signalled.IsZero() {

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"satld/api/satl"
+	"satld/test/internal/operator"
 	"satld/test/internal/schedule"
 	"satld/test/internal/sim"
 )
@@ -56,6 +57,9 @@ func (w *world) unsettled() (why string) {
 	for _, d := range status.Services {
 		if d.State == satl.Updating && (d.Job || !d.Rollout.Active() || !d.Rollout.Held) {
 			return fmt.Sprintf("%s is still updating: %s", d.Name, d.Summary)
+		}
+		if d.Name == operator.JobName && w.job.late() && !d.State.Broken() {
+			return "the job is due, and does not run"
 		}
 		if d.Job {
 			continue

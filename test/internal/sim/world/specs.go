@@ -41,6 +41,8 @@ func (w *world) readSpecs() {
 			for stored := range storepeek.EachService(tx) {
 				if stored.JobStatus == nil {
 					w.service(stored.ID).read(stored)
+				} else if stored.Spec.Annotations.Name == operator.JobName {
+					w.job.read(tx, stored)
 				}
 			}
 			for _, s := range w.services {
@@ -116,7 +118,7 @@ func (s *service) checkTarget(stored *api.Service) {
 	case u == nil:
 		return
 	case u.State == api.UpdateStatus_COMPLETED:
-		s.proven = s.proven || u.Message == "update completed" && s.spec.Works()
+		s.proven = s.proven || u.Message == "update completed" && s.spec.Works() && s.replicas() > 0
 		return
 	case s.showsPause && stored.PreviousSpec != nil:
 		target = stored.PreviousSpec
@@ -124,10 +126,7 @@ func (s *service) checkTarget(stored *api.Service) {
 		return
 	}
 	spec, err := operator.Settings(target.Annotations.Labels, 0)
-	untried := func(c schedule.Service) bool { // it may have completed without a task
-		return c.Revision() == spec.Revision() && (c.Has(schedule.Global) || !c.Has(schedule.Replicas))
-	}
-	if err != nil || s.proven && !spec.Works() && !slices.ContainsFunc(s.specs, untried) {
+	if err != nil || s.proven && !spec.Works() {
 		s.w.broken(sim.Target, "%s returns to %v: %v", s.name, spec, err)
 	}
 }

@@ -109,6 +109,7 @@ func (w *world) command(step schedule.Step) {
 				managers = append(managers, m.daemon)
 			}
 		}
+		w.job.announce(step)
 		if s != nil && managers != nil {
 			exists, refused = true, s.announce(step)
 		}
@@ -125,7 +126,7 @@ func (w *world) command(step schedule.Step) {
 	}
 	if r, ok := errors.AsType[*operator.Refusal](err); ok && r.Status < http.StatusInternalServerError {
 		w.locked(refused)
-		if r.Status == http.StatusBadRequest && (step.Op == schedule.Create && !exists || step.Op == schedule.Update) {
+		if r.Status == http.StatusBadRequest && (step.Op == schedule.Create && !exists || step.Op == schedule.Update || step.Op == schedule.DeployJob) {
 			w.abort(err)
 		}
 	}
