@@ -254,6 +254,7 @@ func withLabel(t *api.Task, key, value string) *api.Task {
 // apply writes a plan. It skips tasks that have changed since the view was read: the next pass
 // decides again.
 func (a *Allocator) apply(v allocView, plan allocPlan) error {
+	planned := plannedAddresses(v, plan)
 	return a.store.Batch(func(batch *store.Batch) error {
 		for _, s := range v.services {
 			endpoint, ok := plan.endpoints[s.ID]
@@ -280,13 +281,16 @@ func (a *Allocator) apply(v allocView, plan allocPlan) error {
 		}
 		for _, n := range plan.nodes {
 			if err := batch.Update(func(tx store.Tx) error {
+				if err := planned.checkFree(tx); err != nil {
+					return err
+				}
 				// The node's status changes often. Only its attachments
 				// are decided here.
 				node := store.GetNode(tx, n.ID)
 				if node == nil {
 					return nil
 				}
-				node.Attachments = n.Attachments
+				node.Attachments = mergeAttachments(tx, n.Attachments, node.Attachments)
 				return store.UpdateNode(tx, node)
 			}); err != nil {
 				return err
@@ -294,10 +298,16 @@ func (a *Allocator) apply(v allocView, plan allocPlan) error {
 		}
 		for _, t := range plan.tasks {
 			if err := batch.Update(func(tx store.Tx) error {
+				if err := planned.checkFree(tx); err != nil {
+					return err
+				}
 				return ignoreConflict(store.UpdateTask(tx, t))
 			}); err != nil {
 				return err
 			}
+		}
+		if err := batch.Update(planned.checkFree); err != nil {
+			return err
 		}
 		return plan.claims.apply(batch)
 	})

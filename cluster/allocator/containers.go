@@ -123,3 +123,75 @@ func NodeWithContainerIn(tx store.ReadTx, networkID string) (nodeID string, err 
 	}
 	return "", err
 }
+
+func ofContainer(at *api.NetworkAttachment) bool { return at.Network != nil && len(at.Aliases) > 0 }
+
+// mergeAttachments returns a node's own attachments as planned, and those of its containers as stored, because
+// containers come and go during a pass.
+func mergeAttachments(tx store.ReadTx, planned, stored []*api.NetworkAttachment) []*api.NetworkAttachment {
+	merged := slices.DeleteFunc(slices.Clone(planned), ofContainer)
+	for _, at := range filter(stored, ofContainer) {
+		if store.GetNetwork(tx, at.Network.ID) != nil {
+			merged = append(merged, at)
+		}
+	}
+	return merged
+}
+
+// overlayAddr is an address in a network.
+type overlayAddr struct {
+	networkID string
+	addr      netip.Addr
+}
+
+// addressSet is a set of addresses in overlay networks.
+type addressSet map[overlayAddr]bool
+
+func addressesOf(attachments []*api.NetworkAttachment) (all []overlayAddr) {
+	for _, at := range attachments {
+		if p, ok := swarmspec.AttachmentAddr(at); ok && at.Network != nil {
+			all = append(all, overlayAddr{at.Network.ID, p.Addr()})
+		}
+	}
+	return all
+}
+
+// plannedAddresses returns the addresses that a plan writes, and that no container had in its view.
+func plannedAddresses(v allocView, plan allocPlan) addressSet {
+	var written []*api.NetworkAttachment
+	for _, n := range plan.nodes {
+		written = append(written, n.Attachments...)
+	}
+	for _, t := range plan.tasks {
+		written = append(written, t.Networks...)
+	}
+	planned := addressSet{}
+	for _, a := range addressesOf(written) {
+		planned[a] = true
+	}
+	for _, c := range plan.claims.put {
+		planned[overlayAddr{c.NetworkID, c.Addr}] = true
+	}
+	for _, n := range v.nodes {
+		for _, a := range addressesOf(filter(n.Attachments, ofContainer)) {
+			delete(planned, a)
+		}
+	}
+	return planned
+}
+
+// checkFree returns a conflict if a container has taken one of the addresses. That can also happen between
+// the writes of a long batch.
+func (s addressSet) checkFree(tx store.Tx) error {
+	if len(s) == 0 {
+		return nil
+	}
+	for n := range storepeek.EachNode(tx) {
+		for _, a := range addressesOf(filter(n.Attachments, ofContainer)) {
+			if s[a] {
+				return store.ErrSequenceConflict
+			}
+		}
+	}
+	return nil
+}

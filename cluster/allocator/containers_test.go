@@ -3,7 +3,10 @@
 package allocator
 
 import (
+	"errors"
+	"log/slog"
 	"net/netip"
+	"slices"
 	"testing"
 	"time"
 
@@ -97,5 +100,67 @@ func TestAttachContainer(t *testing.T) {
 	s.View(func(tx store.ReadTx) { user, _ = NodeWithContainerIn(tx, "back") })
 	if user != "" {
 		t.Errorf("still in use by %s", user)
+	}
+}
+
+// Containers get and free addresses while a pass plans.
+func TestAttachContainerDuringPass(t *testing.T) {
+	must := func(t *testing.T, err error) {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	for name, change := range map[string]func(store.Tx) error{
+		"new network": func(tx store.Tx) error { return store.CreateNetwork(tx, overlay("front", "")) },
+		"new node":    func(tx store.Tx) error { return store.CreateNode(tx, &api.Node{ID: "n2"}) },
+		"new task": func(tx store.Tx) error {
+			spec := api.TaskSpec{Networks: []*api.NetworkAttachmentConfig{{Target: "back"}}}
+			return store.CreateTask(tx, &api.Task{ID: "t1", Spec: spec, DesiredState: api.TaskStateRunning})
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := store.NewMemoryStore(nil)
+			defer s.Close()
+			a := New(s, defaultPool, slog.New(slog.DiscardHandler))
+			pass := func() { must(t, errors.Join(a.pass(scope{full: true}, time.Now()))) }
+			read := func() (v allocView) {
+				var err error
+				s.View(func(tx store.ReadTx) { v, err = readAllocView(tx, defaultPool, scope{full: true}) })
+				must(t, err)
+				return v
+			}
+			must(t, s.Update(func(tx store.Tx) error {
+				return errors.Join(store.CreateNetwork(tx, overlay("back", "")), store.CreateNode(tx, &api.Node{ID: "n1"}))
+			}))
+			pass()
+			removed, added := Attachment{Network: "back", Container: "removed"}, Attachment{Network: "back", Container: "added"}
+			must(t, GrantAddress(s, "n1", removed))
+			must(t, s.Update(change))
+
+			old := read()
+			must(t, GrantAddress(s, "n1", added))
+			must(t, DetachContainer(s, "n1", removed))
+			must(t, ignoreConflict(a.apply(old, planAllocation(old, time.Now()))))
+			pass()
+
+			var all []*api.NetworkAttachment
+			for _, n := range read().nodes {
+				all = append(all, n.Attachments...)
+			}
+			for _, task := range read().tasks {
+				all = append(all, task.Networks...)
+			}
+			if !slices.ContainsFunc(all, added.matches) || slices.ContainsFunc(all, removed.matches) {
+				t.Error("the pass has undone the containers' changes")
+			}
+			addrs := map[string]bool{}
+			for _, at := range all {
+				addrs[at.Addresses[0]] = true
+			}
+			if len(addrs) != 3 {
+				t.Errorf("addresses %v, want 3 different ones", addrs)
+			}
+		})
 	}
 }
