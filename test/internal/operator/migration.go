@@ -17,17 +17,24 @@ const EnvMigrates = "MIGRATES"
 
 const labelAfter = "satl.start.after"
 
-// migrate writes the job that migrates a service to a version, as the deploy of a stack does, and returns its name.
-func (o *Operator) migrate(ctx context.Context, service string, s schedule.Service) (name string, err error) {
-	name, s = service+"-migration", schedule.Service{schedule.Version: s[schedule.Version], schedule.Migration: s[schedule.Migration]}
-	spec := swarm.ServiceSpec{
-		Annotations: swarm.Annotations{Name: name, Labels: map[string]string{"com.docker.stack.namespace": service}},
+// MigrationName returns the name of the job that migrates a service.
+func MigrationName(service string) string { return service + "-migration" }
+
+func (o *Operator) migrationSpec(service string, s schedule.Service) swarm.ServiceSpec {
+	s = schedule.Service{schedule.Version: s[schedule.Version], schedule.Migration: s[schedule.Migration]}
+	return swarm.ServiceSpec{
+		Annotations: swarm.Annotations{Name: MigrationName(service), Labels: map[string]string{"com.docker.stack.namespace": service}},
 		Mode:        swarm.ServiceMode{ReplicatedJob: &swarm.ReplicatedJob{}},
 		TaskTemplate: swarm.TaskSpec{
-			ContainerSpec: &swarm.ContainerSpec{Image: o.Image(s), Env: []string{EnvMigrates + "=" + service, EnvRevision + "=" + s.String()}},
+			ContainerSpec: &swarm.ContainerSpec{Image: o.Image(s), Env: []string{EnvRevision + "=" + s.String(), EnvMigrates + "=" + service}},
 			RestartPolicy: &swarm.RestartPolicy{Condition: swarm.RestartPolicyConditionOnFailure, MaxAttempts: new(uint64(3))},
 		},
 	}
+}
+
+// migrate writes the job that migrates a service to a version, as `docker stack deploy` does, and returns its name.
+func (o *Operator) migrate(ctx context.Context, service string, s schedule.Service) (name string, err error) {
+	name, spec := MigrationName(service), o.migrationSpec(service, s)
 	var stored swarm.Service
 	switch err = o.call(ctx, http.MethodGet, "/services/"+name, nil, &stored); {
 	case notFound(err):

@@ -44,6 +44,9 @@ func (o *Operator) Do(ctx context.Context, s schedule.Step) error {
 	post := func(path string, in any) error { return o.call(ctx, http.MethodPost, path, in, nil) }
 	switch s.Op {
 	case schedule.Create:
+		if o.call(ctx, http.MethodGet, "/services/"+s.Service, nil, nil) == nil { // the deploy of a stack would update it
+			return &Refusal{http.StatusConflict, "the service exists"}
+		}
 		return o.deploy(ctx, "/services/create", s.Service, schedule.Default.With(s.Settings...))
 	case schedule.Update, schedule.Scale, schedule.Rollback:
 		return o.updateService(ctx, s)
@@ -123,6 +126,9 @@ func (o *Operator) dropHistory(ctx context.Context) error {
 }
 
 func (o *Operator) deploy(ctx context.Context, path, name string, s schedule.Service) error {
+	if s.Has(schedule.Stacked) {
+		return o.deployStack(ctx, name, s)
+	}
 	spec := o.spec(name, s)
 	if s.Has(schedule.Migration) {
 		job, err := o.migrate(ctx, name, s)
@@ -156,6 +162,9 @@ func (o *Operator) updateService(ctx context.Context, s schedule.Step) error {
 	case schedule.Scale:
 		*replicas = uint64(settings[schedule.Replicas])
 	case schedule.Rollback:
+		if settings.Has(schedule.Stacked) {
+			return o.rollBackStack(ctx, s.Service, s.Task)
+		}
 		if s.Task > 0 {
 			return o.restore(ctx, stored.ID, s.Task)
 		}

@@ -86,7 +86,19 @@ func Generate(seed uint64) Schedule {
 	g.add(g.later...)
 	g.sprinkle()
 	g.addJob()
+	if g.oneIn(3) {
+		g.stack()
+	}
 	return g.Schedule
+}
+
+// stack makes all services Stacked.
+func (g *generator) stack() {
+	for i, step := range g.Steps {
+		if step.Op == Create {
+			g.Steps[i].Settings = append(step.Settings, Setting{Stacked, 1})
+		}
+	}
 }
 
 // sprinkle gives a few versions a wrong port, and tries probes now and then, mostly just after a fault. It draws

@@ -50,6 +50,7 @@ const (
 	Rebalance
 	MaxDelay // seconds up to which the restart delay doubles
 	Note     // a label without a meaning
+	Stacked  // it forms a stack with its migration, which is deployed and rolled back as a whole
 
 	// These are for the job.
 	Every    // minutes between its runs
@@ -104,7 +105,7 @@ var fieldNames = []string{
 	On: "on", PerNode: "per-node", Memory: "memory", Global: "global", Replicas: "replicas", StopFirst: "stop-first",
 	Parallelism: "parallelism", OnFailure: "on-failure", Canaries: "canaries", Standby: "standby", PromoteAfter: "promote-after",
 	RequiresDB: "requires-db", AfterDB: "after-db", ReplaceParallelism: "replace-parallelism", DrainTime: "drain-time",
-	FailOpen: "fail-open", Eject: "eject", KeepConnections: "keep-connections", Rebalance: "rebalance", Note: "note",
+	FailOpen: "fail-open", Eject: "eject", KeepConnections: "keep-connections", Rebalance: "rebalance", Note: "note", Stacked: "stacked",
 	Every: "every", Timeout: "timeout", AfterWeb: "after-web",
 }
 

@@ -48,6 +48,7 @@ const (
 	JobOnce       Rule = "job-once"      // only the restart policy adds an attempt, and few tasks stay behind
 	JobFinishes   Rule = "job-finishes"  // no deploy ends a run, or starts another beside it
 	JobWaits      Rule = "job-waits"     // for its services and its migration
+	Released      Rule = "released"      // the services of a stack change together, and its rollback runs no job
 	AsSpecified   Rule = "as-specified"  // a task keeps the port, networks and files of its own version
 	Orderly       Rule = "orderly"       // a shutdown stops each task after its traffic and its clients
 	Notified      Rule = "notified"      // a lasting outage has one alarm and one recovery

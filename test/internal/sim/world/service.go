@@ -29,6 +29,8 @@ type service struct {
 	refusing          map[*machine]time.Time // since when, although a task could serve
 	doomed            bool                   // the operator has tried to remove it
 	outage            *outage                // nil unless its clients fail
+
+	migrationRun uint64 // the last run of its migration, if it is schedule.Stacked
 }
 
 func (w *world) service(id string) *service {

@@ -40,6 +40,7 @@ func (w *world) readSpecs() {
 			}
 			for stored := range storepeek.EachService(tx) {
 				if stored.JobStatus == nil {
+					w.service(stored.ID).checkRelease(tx, stored)
 					w.service(stored.ID).read(stored)
 				} else if stored.Spec.Annotations.Name == operator.JobName {
 					w.job.read(tx, stored)

@@ -1,0 +1,39 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+package world
+
+import (
+	"cmp"
+	"github.com/moby/swarmkit/v2/api"
+	"github.com/moby/swarmkit/v2/manager/state/store"
+
+	"satld/internal/reason"
+	"satld/internal/storepeek"
+	"satld/test/internal/operator"
+	"satld/test/internal/schedule"
+	"satld/test/internal/sim"
+)
+
+// checkRelease compares a stacked service with its migration when a command has changed its version. It must precede read.
+func (s *service) checkRelease(tx store.ReadTx, stored *api.Service) {
+	job := storepeek.ServiceNamed(tx, operator.MigrationName(stored.Spec.Annotations.Name))
+	if job == nil || stored.Meta.Version.Index < s.version {
+		return
+	}
+	ran := job.JobStatus.JobIteration.Index > s.migrationRun
+	s.migrationRun = max(s.migrationRun, job.JobStatus.JobIteration.Index)
+	spec, _ := operator.Settings(stored.Spec.Annotations.Labels, 0) // read reports the error
+	status := cmp.Or(stored.UpdateStatus, &api.UpdateStatus{})
+	commanded := spec[schedule.Version] != s.spec[schedule.Version] && !reason.RolledBack.In(status.Message)
+	migrates := spec.Has(schedule.Stacked) && spec.Has(schedule.Migration)
+	if !commanded || !migrates {
+		return
+	}
+	if ran && status.State >= api.UpdateStatus_ROLLBACK_STARTED {
+		s.w.broken(sim.Released, "the rollback of %s runs its migration", s.name)
+	}
+	migration, err := operator.JobSettings(job.Spec.Task.GetContainer().Env)
+	if err != nil || migration[schedule.Version] != spec[schedule.Version] {
+		s.w.broken(sim.Released, "%s has %v, and its migration %v: %v", s.name, spec, migration, err)
+	}
+}
