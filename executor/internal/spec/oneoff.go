@@ -23,7 +23,7 @@ const labelOneOff = "satl.run"
 // OneOffRecord returns the record of a one-off command's container. It has the settings of a task, but not its
 // identity, ports, aliases or probes. spec is as in TaskRecord.
 func OneOffRecord(t *api.Task, spec *api.ContainerSpec, req oneoff.Request) (record.Record, error) {
-	task, err := TaskRecord(t, spec)
+	task, err := translateTask(t, spec)
 	if err != nil {
 		return record.Record{}, err
 	}

@@ -33,6 +33,16 @@ import (
 // TaskRecord returns the record of a task's new container, or an error if this node does not
 // support its spec. spec is the task's container spec with its templates expanded.
 func TaskRecord(t *api.Task, spec *api.ContainerSpec) (record.Record, error) {
+	r, err := translateTask(t, spec)
+	if err != nil {
+		return r, err
+	}
+	_, err = r.Probe() // with invalid settings the task would run unprobed
+	return r, err
+}
+
+// translateTask is like TaskRecord, but does not check the probes, which may need the task's published ports.
+func translateTask(t *api.Task, spec *api.ContainerSpec) (record.Record, error) {
 	if err := checkSupported(spec); err != nil {
 		return record.Record{}, err
 	}
@@ -70,8 +80,7 @@ func TaskRecord(t *api.Task, spec *api.ContainerSpec) (record.Record, error) {
 	r.HostConfig = taskHostConfig(t, spec)
 	r.SetTaskLabels(t.Annotations.Labels)
 	r.Alone.Assign(t)
-	_, err := r.Probe() // with invalid settings the task would run unprobed
-	return r, err
+	return r, nil
 }
 
 // checkSupported returns an error for options that are not supported. They must not be ignored
