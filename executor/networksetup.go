@@ -31,8 +31,7 @@ const (
 	overlayPoll    = 20 * time.Millisecond
 )
 
-// detachTimeout bounds the request to free an address. A failed request is repeated the next
-// time the cluster sends this node's networks.
+// detachTimeout bounds the request to free an address. It is also the interval of releaseUnused.
 const detachTimeout = 10 * time.Second
 
 // How often, and at which interval, a container asks for the address of its predecessor.
@@ -123,20 +122,28 @@ func (m *networkSetup) requestAddress(ctx context.Context, rec Record, e Endpoin
 	return m.leader.AttachContainer(ctx, e.NetworkID, rec.ID, e.Wanted)
 }
 
-// releaseUnused frees the addresses of removed containers. The cluster may have been
-// unreachable when they were removed.
+// releaseUnused keeps freeing the addresses of removed containers, until the cluster sends other attachments. The
+// cluster may be unreachable when a container is removed, and a one-off command may end before it learns its address.
 func (m *networkSetup) releaseUnused(node *api.Node) {
-	if m.leader == nil {
+	ofContainers := slices.DeleteFunc(slices.Clone(node.Attachments), func(at *api.NetworkAttachment) bool {
+		return at.Network == nil || len(at.Aliases) == 0
+	})
+	if m.leader == nil || len(ofContainers) == 0 {
 		return
 	}
-	for _, at := range node.Attachments {
-		if at.Network == nil || len(at.Aliases) == 0 {
-			continue
-		}
-		if _, here := m.registry.byID(at.Aliases[0]); !here {
-			m.bg.Go(func() { m.release(at.Network.ID, at.Aliases[0]) })
-		}
-	}
+	m.bg.Go(func() {
+		loop.Until(m.bg.ctx, detachTimeout, func() bool {
+			for _, at := range ofContainers {
+				if outdated := m.attachments.Load() != &node.Attachments; outdated {
+					return true
+				}
+				if _, here := m.registry.byID(at.Aliases[0]); !here {
+					m.release(at.Network.ID, at.Aliases[0])
+				}
+			}
+			return false
+		})
+	})
 }
 
 // release frees the address of one container.
