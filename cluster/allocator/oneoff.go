@@ -101,7 +101,7 @@ func placeOneOff(v allocView, s *api.Service, self string, req oneoff.Request) (
 	case hasData && startsServer:
 		return nil, fault.Conflict("a second instance of service %s could corrupt its data: name a command to run", name)
 	}
-	if hasRun {
+	if hasRun && !createsSources(replica, home) {
 		createNoSources(t)
 	}
 
@@ -162,6 +162,14 @@ func oneOffTask(s *api.Service, replica *api.Task, slot uint64) *api.Task {
 		t.NodeID = replica.NodeID
 	}
 	return t
+}
+
+// createsSources reports whether a replica, which may be nil, is about to create its directories on a node.
+func createsSources(replica *api.Task, nodeID string) bool {
+	if replica == nil || replica.NodeID != nodeID {
+		return false
+	}
+	return replica.Status.State < api.TaskStateRunning && replica.Annotations.Labels[swarmspec.LabelInUse] == ""
 }
 
 // createNoSources makes a missing source of a bind mount an error, instead of an empty directory.
