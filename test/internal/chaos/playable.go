@@ -9,7 +9,7 @@ import (
 )
 
 // simulatedOnly has the steps that this package cannot judge.
-var simulatedOnly = []schedule.Op{schedule.Withdraw, schedule.Readmit, schedule.RollBackVolume, schedule.Leave, schedule.Lose, schedule.DeployJob, schedule.RollBackJob}
+var simulatedOnly = []schedule.Op{schedule.Withdraw, schedule.Readmit, schedule.RollBackVolume, schedule.Leave, schedule.Lose, schedule.Run, schedule.DeployJob, schedule.RollBackJob}
 
 // Playable returns a schedule without those steps, a separate order of rollbacks, migrations, stacks, wrong ports, and reservations for which services compete.
 func Playable(s schedule.Schedule) schedule.Schedule {
@@ -21,6 +21,9 @@ func Playable(s schedule.Schedule) schedule.Schedule {
 		})
 		if i := slices.Index(step.Settings, schedule.Setting{Field: schedule.App, Value: schedule.WrongPort}); i >= 0 {
 			step.Settings[i].Value = schedule.Good
+		}
+		if i := slices.Index(step.Settings, schedule.Setting{Field: schedule.Volume, Value: schedule.Directory}); i >= 0 {
+			step.Settings[i].Value = schedule.NamedVolume // the nodes have no disks of their own
 		}
 		if !slices.Contains(simulatedOnly, step.Op) {
 			s.Steps = append(s.Steps, step)

@@ -24,6 +24,7 @@ import (
 type Operator struct {
 	API   http.RoundTripper
 	Image func(schedule.Service) string
+	Disks string // has a directory for each node, by its name, for schedule.Directory
 }
 
 // Refusal is an error that the API has returned.

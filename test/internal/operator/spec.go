@@ -21,6 +21,7 @@ const (
 	EnvService  = "SERVICE"  // the ID
 	EnvSlot     = "SLOT"     // not a number in a global service
 	EnvRevision = "REVISION" // for schedule.ParseService
+	DataPath    = "/data"
 	LivePath    = "/live"
 	ReadyPath   = "/ready"
 	TrialPath   = "/trial" // of schedule.Try; it passes only if the task's own probes fail
@@ -135,8 +136,12 @@ func (o *Operator) template(name string, s schedule.Service) swarm.TaskSpec {
 	if s.Has(schedule.Unroute) {
 		c.Labels["satl.health.action"] = "unroute"
 	}
-	if s.Has(schedule.Volume) {
-		c.Mounts = []mount.Mount{{Type: mount.TypeVolume, Source: name + "-{{.Task.Slot}}", Target: "/data"}}
+	switch s[schedule.Volume] {
+	case schedule.Directory:
+		source := o.Disks + "/{{.Node.Hostname}}/srv/" + name + "-{{.Task.Slot}}"
+		c.Mounts = []mount.Mount{{Type: mount.TypeBind, Source: source, Target: DataPath, BindOptions: &mount.BindOptions{CreateMountpoint: true}}}
+	case schedule.NamedVolume:
+		c.Mounts = []mount.Mount{{Type: mount.TypeVolume, Source: name + "-{{.Task.Slot}}", Target: DataPath}}
 	}
 	placement := &swarm.Placement{MaxReplicas: uint64(s[schedule.PerNode])}
 	switch s[schedule.On] {

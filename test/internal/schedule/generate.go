@@ -89,6 +89,8 @@ func Generate(seed uint64) Schedule {
 	if g.oneIn(3) {
 		g.stack()
 	}
+	g.addDirectories()
+	g.addRuns()
 	return g.Schedule
 }
 
@@ -112,6 +114,32 @@ func (g *generator) sprinkle() {
 		}
 		if g.add(step); g.oneIn(40) || step.Op >= Crash && g.oneIn(5) {
 			g.add(Step{Op: Try, Service: pick(g, g.names...), Node: g.node()})
+		}
+	}
+}
+
+// addDirectories gives some schedules bind mounts in the place of their volumes, unless a step needs a volume.
+func (g *generator) addDirectories() {
+	needsVolume := func(s Step) bool { return s.Op == MoveVolume || s.Op == RollBackVolume }
+	if slices.ContainsFunc(g.Steps, needsVolume) || g.oneIn(3) {
+		return
+	}
+	for _, step := range g.Steps {
+		if i := slices.Index(step.Settings, Setting{Volume, NamedVolume}); i >= 0 {
+			step.Settings[i].Value = Directory
+		}
+	}
+}
+
+// addRuns runs a one-off command now and then.
+func (g *generator) addRuns() {
+	steps := g.Steps
+	g.Steps = nil
+	for _, step := range steps {
+		g.add(step)
+		if g.oneIn(12) {
+			manager := Node(1 + g.IntN(g.Managers))
+			g.add(Step{Op: Run, Service: pick(g, g.names...), Node: manager, For: g.seconds(0, 0, 0, 0.02, 3)})
 		}
 	}
 }
@@ -157,7 +185,7 @@ func (g *generator) create(name string) Step {
 	case 0:
 		settings = []Setting{{Global, 1}}
 	case 1:
-		settings = append(settings, Setting{Volume, 1}, Setting{StopFirst, 1})
+		settings = append(settings, Setting{Volume, NamedVolume}, Setting{StopFirst, 1})
 	case 4:
 		settings = append(settings, Setting{StopFirst, 1})
 	case 2, 3:

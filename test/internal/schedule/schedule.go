@@ -96,6 +96,7 @@ const (
 	Flush  // nft flush ruleset. No seed has it, and the simulation has no rules: see chaos.WithFlushes
 
 	Try // satl health try for Service, on Node, with a probe that contradicts the tasks' own
+	Run // satl service run for Service, sent to Node. With For, the client is killed after that time
 
 	// DeployJob deploys the stack of the one job, with Settings changed. Replicas are its completions, and
 	// without Attempts it is not retried. Only the simulation plays these two.
@@ -111,16 +112,16 @@ var opNames = []string{
 	MakeManager: "make-manager", MakeWorker: "make-worker",
 	Crash: "crash", Fail: "fail", Hang: "hang", Busy: "busy", SlowPulls: "slow-pulls",
 	Unplug: "unplug", Cut: "cut", CutData: "cut-data", Freeze: "freeze", Stop: "stop", Kill: "kill", PowerOff: "power-off", Reboot: "reboot", Leave: "leave", Lose: "lose",
-	Flush: "flush", Try: "try", DeployJob: "deploy-job", RollBackJob: "roll-back-job",
+	Flush: "flush", Try: "try", Run: "run", DeployJob: "deploy-job", RollBackJob: "roll-back-job",
 }
 
 func (o Op) String() string { return opNames[o] }
 
 // Command reports whether an operator performs the step, through the API.
-func (o Op) Command() bool { return Create <= o && o < Crash || o > Try }
+func (o Op) Command() bool { return Create <= o && o < Crash || o > Run }
 
 // OnTasks reports whether the step is a fault of tasks.
 func (o Op) OnTasks() bool { return Crash <= o && o <= Busy }
 
 // OnNode reports whether the step needs a node.
-func (o Op) OnNode() bool { return MoveVolume <= o && o <= Try && !o.OnTasks() }
+func (o Op) OnNode() bool { return MoveVolume <= o && o <= Run && !o.OnTasks() }

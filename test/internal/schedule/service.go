@@ -12,7 +12,7 @@ const (
 	App                    // how that behaves
 	Readiness              // it has a readiness probe too
 	Unroute                // unhealthy tasks are only withdrawn
-	Volume                 // each slot has one
+	Volume                 // each slot has one, or a directory in its place
 	Attempts               // MaxAttempts
 	Force                  // ForceUpdate
 	Port                   // added to the target port
@@ -68,6 +68,13 @@ const (
 	Crashing  // exits before it answers
 	Broken    // answers 503
 	Missing   // is in no registry
+)
+
+// The values of Volume.
+const (
+	NoVolume = iota
+	NamedVolume
+	Directory // a bind mount, whose source the node creates
 )
 
 // The values of Migration.

@@ -41,6 +41,7 @@ const (
 	Unproven      Rule = "unproven"      // nor does a task that has not passed
 	Budget        Rule = "budget"        // MaxAttempts is not exceeded
 	OneWriter     Rule = "one-writer"    // of a volume
+	KeepsData     Rule = "keeps-data"    // no task starts with an empty directory in the place of its data
 	Expected      Rule = "expected"      // see schedule.Expect
 	Target        Rule = "target"        // a failed update returns to a version that has worked
 	Migrated      Rule = "migrated"      // no version starts before its migration has completed
@@ -53,6 +54,7 @@ const (
 	Orderly       Rule = "orderly"       // a shutdown stops each task after its traffic and its clients
 	Notified      Rule = "notified"      // a lasting outage has one alarm and one recovery
 	Tried         Rule = "tried"         // satl health try answers in time and truly, and counts for nothing
+	OneOff        Rule = "one-off"       // satl service run starts its command once, beside the data, and leaves nothing behind
 	Runs          Rule = "runs"          // no daemon fails, panics or spins
 )
 

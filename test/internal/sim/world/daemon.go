@@ -102,6 +102,7 @@ func (d *daemon) open(ctx context.Context) (err error) {
 		Cluster: d.node, Containers: d.exec, Images: apiImages{own: fakeImages{d: d}}, Networks: networks, Volumes: d.volumes, Events: events,
 		Observed: d.node.Verdict, Evidence: d.exec.Evidence, TryProbes: d.exec.TryProbes, Root: dir, NodeName: name, Metrics: d.metrics, Logger: log,
 		PortBusy: func(string, uint32) bool { return false }, Webhooks: webhook{d},
+		CreateOneOff: d.exec.CreateOneOff, GrantAddress: d.node.GrantAddress,
 		PeerHealth: func(ctx context.Context, nodeID, serviceID string) (health []satl.TaskHealth, err error) {
 			err = d.node.AskHealth(ctx, nodeID, serviceID, &health)
 			return health, err
@@ -113,7 +114,7 @@ func (d *daemon) open(ctx context.Context) (err error) {
 
 func (d *daemon) run() {
 	stopLower := d.start(d.monitor.Run, d.table.Run, func(ctx context.Context) error { d.volumes.Resume(ctx); return nil })
-	stopUpper := d.start(d.node.Run, d.api.Run)
+	stopUpper := d.start(d.node.Run, d.api.Run, d.serveAPI)
 	d.stop = func() {
 		stopUpper()
 		d.exec.Close()
@@ -200,7 +201,9 @@ func (d *daemon) logger() *slog.Logger {
 	}}))
 }
 
-func (d *daemon) operator() *operator.Operator { return &operator.Operator{API: d, Image: imageOf} }
+func (d *daemon) operator() *operator.Operator {
+	return &operator.Operator{API: d, Image: imageOf, Disks: d.m.w.Dir}
+}
 
 // RoundTrip sends a request to the daemon's API.
 func (d *daemon) RoundTrip(r *http.Request) (*http.Response, error) {
@@ -211,4 +214,17 @@ func (d *daemon) RoundTrip(r *http.Request) (*http.Response, error) {
 	case <-r.Context().Done():
 		return nil, r.Context().Err()
 	}
+}
+
+func (m *machine) apiAddr() string { return netip.AddrPortFrom(m.addr, 2375).String() }
+
+// serveAPI serves the requests that take over their connection, which RoundTrip lacks.
+func (d *daemon) serveAPI(ctx context.Context) error {
+	l, err := d.sockets.Listen(d.m.apiAddr())
+	if err != nil {
+		return err
+	}
+	server := &http.Server{Handler: d.api, ReadHeaderTimeout: patience}
+	context.AfterFunc(ctx, func() { _ = server.Close() })
+	return server.Serve(l)
 }

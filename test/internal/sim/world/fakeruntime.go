@@ -4,6 +4,7 @@ package world
 
 import (
 	"context"
+	"io"
 	"strconv"
 	"strings"
 	"syscall"
@@ -45,7 +46,7 @@ func (r fakeRuntime) Create(_ context.Context, spec jail.Spec) (pid int, err err
 		name, value, _ := strings.Cut(variable, "=")
 		env[name] = value
 	}
-	p := &process{m: r.d.m, taskID: spec.TaskID, done: make(chan struct{}), knownTo: map[*machine]time.Time{}}
+	p := &process{m: r.d.m, taskID: spec.TaskID, data: dataSource(spec), done: make(chan struct{}), knownTo: map[*machine]time.Time{}}
 	if p.revision, err = schedule.ParseService(env[operator.EnvRevision]); err != nil {
 		return 0, err
 	}
@@ -62,6 +63,11 @@ func (r fakeRuntime) Create(_ context.Context, spec jail.Spec) (pid int, err err
 		}
 		if p.migrates = env[operator.EnvMigrates]; p.migrates != "" { // no rule about traffic concerns it
 			m.processes[spec.ID], p.service = p, &service{w: m.w, name: "migration"}
+			return nil
+		}
+		if p.oneOff = m.w.oneOffs[env[operator.EnvOneOff]]; p.oneOff != nil {
+			m.processes[spec.ID], p.service = p, &service{w: m.w, name: "command"}
+			p.checkSpec(spec)
 			return nil
 		}
 		if p.ofJob = env[operator.EnvJob] != ""; p.ofJob {
@@ -102,6 +108,10 @@ func (r fakeRuntime) Wait(ctx context.Context, id string) (jail.Exit, error) {
 func (r fakeRuntime) AwaitGone(ctx context.Context, id string) error {
 	_, err := r.Wait(ctx, id)
 	return err
+}
+
+func (r fakeRuntime) Attach(ctx context.Context, id string, _ jail.OutputFrom, _ io.Reader, _, _ io.Writer) error {
+	return r.AwaitGone(ctx, id)
 }
 
 func (r fakeRuntime) Running(_ context.Context, id string) (pid int, running bool, err error) {

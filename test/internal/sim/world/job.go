@@ -72,7 +72,7 @@ func (j *job) asksForRun(next schedule.Service) bool {
 	case next != j.spec, j.rolledBack, next.Has(schedule.Timeout):
 		return true
 	}
-	return slices.ContainsFunc(j.processes, func(p *process) bool { return p.exit.Code != 0 || j.lost(p) })
+	return slices.ContainsFunc(j.processes, func(p *process) bool { return p.exit.Code != 0 || p.givenUp() })
 }
 
 func (j *job) interval() time.Duration { return time.Duration(j.spec[schedule.Every]) * time.Minute }
@@ -168,16 +168,13 @@ func (j *job) checkAttempt(p *process, earlier []*process) {
 	}
 }
 
-// lost reports whether the machine of a process has left the cluster, so that its result may be unknown.
-func (j *job) lost(p *process) bool { return p.m.outside || p.m.left.After(p.started) }
-
 // mayStop reports whether the operator, a drain or the timeout may have ended the run of a process.
 func (j *job) mayStop(p *process) bool {
 	timeout := time.Duration(p.revision[schedule.Timeout]) * time.Second
 	if timeout > 0 && !within(timeout, j.runs[j.places[p.taskID].run]) {
 		return true
 	}
-	return j.forced > p.revision[schedule.Force] || j.lost(p) || slices.Contains(j.drained, p.m)
+	return j.forced > p.revision[schedule.Force] || p.givenUp() || slices.Contains(j.drained, p.m)
 }
 
 func (j *job) checkStop(p *process) {

@@ -19,10 +19,12 @@ type process struct {
 	taskID   string
 	migrates string           // the name of a service, if it is the task of a migration
 	ofJob    bool             // see job
+	oneOff   *oneOff          // nil if it belongs to a task
 	slot     int              // 0 in a global service
 	revision schedule.Service // see schedule.Service.Revision
 	demands  string           // the resources and placement of its task, which are not part of revision
 	addrs    []netip.Addr
+	data     string // the source of its mount at operator.DataPath
 
 	started, signalled time.Time
 	exit               jail.Exit
@@ -57,6 +59,9 @@ func (p *process) String() string {
 }
 
 func (p *process) running() bool { return !p.started.IsZero() && p.exit.At.IsZero() }
+
+// givenUp reports whether its machine has left the cluster, with its data and perhaps its result.
+func (p *process) givenUp() bool { return p.m.outside || p.m.left.After(p.started) }
 
 // unready reports whether the operator has withdrawn the task or its node.
 func (p *process) unready() bool { return p.heldBack || p.m.spec.unready }
@@ -111,6 +116,10 @@ func (p *process) start() {
 		p.m.w.job.start(p)
 		return
 	}
+	if p.oneOff != nil {
+		p.oneOff.start(p)
+		return
+	}
 	p.checkMigrated()
 	p.service.checkStart(p)
 	if p.revision[schedule.App] == schedule.Crashing {
@@ -122,7 +131,7 @@ func (p *process) signal(kill bool) {
 	if p.ofJob && p.running() {
 		p.m.w.job.checkStop(p)
 	}
-	if p.migrates != "" || p.ofJob {
+	if p.migrates != "" || p.ofJob || p.oneOff != nil {
 		p.end(143, "is stopped")
 	}
 	if p.running() && p.signalled.IsZero() {

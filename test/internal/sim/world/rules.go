@@ -49,6 +49,7 @@ func (p *process) checkPort(port, want uint16) {
 // checkStart judges the start of a process.
 func (s *service) checkStart(p *process) {
 	p.checkWriters()
+	p.checkData()
 	s.w.readSpecs()
 	crashes := 0
 	for _, o := range s.processes {

@@ -49,6 +49,9 @@ func (w *world) unsettled() (why string) {
 	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
+	if what := w.leftOfOneOffs(leader); what != "" {
+		return what
+	}
 	for _, s := range w.services {
 		if s.removed && len(s.running()) > 0 {
 			return fmt.Sprintf("%v outlive their service", s.running())

@@ -43,6 +43,8 @@ func (w *world) play(step schedule.Step) {
 		w.expectMessage(step)
 	case step.Op == schedule.Try:
 		w.locked(func() { w.try(m, step) })
+	case step.Op == schedule.Run:
+		w.locked(func() { w.runOnce(m, step) })
 	case step.Op.Command():
 		w.command(step)
 	case step.Op.OnTasks():

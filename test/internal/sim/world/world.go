@@ -43,6 +43,7 @@ type world struct {
 	services []*service     // also removed ones
 	migrated map[string]int // the newest version whose migration has completed, by the name of its service
 	job      job
+	oneOffs  map[string]*oneOff // by operator.EnvOneOff
 	failed   bool
 	step     int
 
@@ -57,6 +58,7 @@ func Play(s schedule.Schedule, cfg Config) sim.Result {
 		latency = 10 * time.Millisecond
 	}
 	w := &world{Config: cfg, begun: time.Now(), net: memnet.New(s.Seed, latency), paths: newPaths(), migrated: map[string]int{}, result: make(chan sim.Result, 1)}
+	w.oneOffs = map[string]*oneOff{}
 	w.job = job{w: w, places: map[string]place{}, runs: map[uint64]time.Time{}}
 	for i := range s.Managers + s.Workers {
 		w.machines = append(w.machines, newMachine(w, schedule.Node(i+1)))
@@ -97,6 +99,7 @@ func (w *world) check() {
 	w.observePaths()
 	w.checkAlarms()
 	w.job.check()
+	w.checkOneOffs()
 	for _, s := range w.services {
 		s.release()
 		s.observeClients()
