@@ -3,9 +3,9 @@
 package main
 
 import (
+	"errors"
 	"os"
 	"os/signal"
-	"strings"
 	"syscall"
 )
 
@@ -17,8 +17,8 @@ func firstProcess(argv []string) int {
 	path, err := lookPath(argv[0], os.Environ(), workingDir())
 	if err != nil {
 		os.Stderr.WriteString("satl-init: " + err.Error() + "\n")
-		if _, err := os.Stat(argv[0]); err == nil && strings.Contains(argv[0], "/") {
-			return 126 // it exists, but cannot be executed
+		if errors.Is(err, errDirectory) || errors.Is(err, errPermission) {
+			return 126
 		}
 		return 127
 	}

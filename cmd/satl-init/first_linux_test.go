@@ -35,7 +35,7 @@ func TestFirstProcessStatus(t *testing.T) {
 	if err := os.WriteFile(garbage, []byte("x"), 0o755); err != nil {
 		t.Fatal(err)
 	}
-	for program, want := range map[string]int{"no-such-program": 127, garbage: 126} {
+	for program, want := range map[string]int{"no-such-program": 127, "/no/such/program": 127, garbage: 126, "/": 126, "/etc/passwd": 126} {
 		cmd := first(program)
 		out, _ := cmd.CombinedOutput()
 		if code := cmd.ProcessState.ExitCode(); code != want || !strings.Contains(string(out), program) {

@@ -8,6 +8,21 @@ import (
 	"syscall"
 )
 
+// Why a file that exists cannot be executed.
+var (
+	errDirectory  = errors.New("is a directory")
+	errPermission = errors.New("permission denied")
+)
+
+// execError says why a program cannot be executed.
+type execError struct {
+	name  string
+	cause error
+}
+
+func (e execError) Error() string { return "exec: \"" + e.name + "\": " + e.cause.Error() }
+func (e execError) Unwrap() error { return e.cause }
+
 // lookPath finds a program like execvp(3), with the PATH of env. Its errors have runc's
 // text, because the daemon looks for it.
 func lookPath(name string, env []string, cwd string) (string, error) {
@@ -17,7 +32,7 @@ func lookPath(name string, env []string, cwd string) (string, error) {
 			path = strings.TrimSuffix(cwd, "/") + "/" + path
 		}
 		if err := executable(path); err != nil {
-			return "", errors.New("exec: \"" + name + "\": " + err.Error())
+			return "", execError{name, err}
 		}
 		return path, nil
 	}
@@ -39,7 +54,7 @@ func lookPath(name string, env []string, cwd string) (string, error) {
 			return path, nil
 		}
 	}
-	return "", errors.New("exec: \"" + name + "\": executable file not found in $PATH")
+	return "", execError{name, errors.New("executable file not found in $PATH")}
 }
 
 func executable(path string) error {
@@ -49,9 +64,9 @@ func executable(path string) error {
 	}
 	switch {
 	case st.Mode&syscall.S_IFMT == syscall.S_IFDIR:
-		return errors.New("is a directory")
+		return errDirectory
 	case st.Mode&0o111 == 0:
-		return errors.New("permission denied")
+		return errPermission
 	}
 	return nil
 }
