@@ -15,9 +15,9 @@ func (s sight) judgeJob() outcome {
 	}
 	var done, open uint64
 	var failure *swarm.Task
-	nodes := map[string]bool{}
+	run, nodes := s.awaitedRun(), map[string]bool{}
 	for _, t := range s.tasks {
-		if t.JobIteration == nil || *t.JobIteration != s.service.JobStatus.JobIteration {
+		if t.JobIteration == nil || t.JobIteration.Index != run {
 			continue
 		}
 		switch {
@@ -45,6 +45,21 @@ func (s sight) judgeJob() outcome {
 		return outcome{result: broken, text: failure.Status.Err, raw: true}
 	}
 	return outcome{result: pending, text: count(done, wanted) + " completed"}
+}
+
+// awaitedRun returns the number of the run that decides a job's deploy. For a new cron job that is its first:
+// if each run lasts until the next is due, the current one never has ended.
+func (s sight) awaitedRun() uint64 {
+	run := s.service.JobStatus.JobIteration.Index
+	if s.before != nil || s.service.Spec.Labels[labelSchedule] == "" {
+		return run
+	}
+	for _, t := range s.tasks {
+		if t.JobIteration != nil {
+			run = min(run, t.JobIteration.Index)
+		}
+	}
+	return run
 }
 
 // judgeKeptJob returns the outcome of a job that the deploy did not start, and whose last run is not its concern.

@@ -101,6 +101,7 @@ func TestOutcomes(t *testing.T) {
 		"job is retried":                   {edits{job(1), have("complete", "failed", "running")}, pending},
 		"job has given up":                 {edits{job(1), have("complete", "failed")}, broken},
 		"cron job started by the deploy":   {edits{job(1), cron, have("complete", "failed")}, broken},
+		"new cron job in its second run":   {edits{job(2), cron, have("complete", "complete")}, finished},
 		"cron job failed last night":       {edits{job(1), cron, have("complete", "failed"), unchanged}, scheduled},
 	} {
 		s := sight{now: now, waited: patience, tasks: tasks(earlier, "running", "running"), diagnosis: &satl.Diagnosis{State: satl.Healthy, Desired: 2}}
