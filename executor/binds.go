@@ -51,12 +51,14 @@ func (v *containerVolumes) provideSources(ctx context.Context, c *Container) err
 		return nil
 	}
 	for _, m := range rec.Mounts {
+		if unmounted(ctx, c, m) {
+			return fmt.Errorf("directory %s with the task's data is empty: %s", m.Source, hostdir.AdviceIfUnmounted)
+		}
 		if !m.CreateSource {
 			continue
 		}
 		if _, err := os.Stat(m.Source); errors.Is(err, fs.ErrNotExist) && hadData(c, m) {
-			return fmt.Errorf("directory %s with the task's data is missing: mount its disk or restore it. "+
-				"To start without the data, create the directory", m.Source)
+			return fmt.Errorf("directory %s with the task's data is missing: %s", m.Source, hostdir.AdviceIfMissing)
 		}
 		if err := createSource(m.Source); err != nil {
 			return err
@@ -69,6 +71,15 @@ func (v *containerVolumes) provideSources(ctx context.Context, c *Container) err
 		}
 	}
 	return nil
+}
+
+// unmounted reports whether the source of a mount is the bare mount point of a disk with data.
+func unmounted(ctx context.Context, c *Container, m MountPoint) bool {
+	t := c.assignment()
+	if t == nil || !swarmspec.OnDisk(t, m.Source) {
+		return false
+	}
+	return new(hostdir.Inspector).Inspect(ctx, []string{m.Source})[m.Source].Bare()
 }
 
 // hadData reports whether a task or another one has kept data in the source of a mount.

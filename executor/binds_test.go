@@ -29,12 +29,24 @@ func TestVanishedSourceIsNotCreated(t *testing.T) {
 		b, dir := newBench(t), t.TempDir()+"/data"
 		defer b.close()
 		task := bindingTask("db", dir)
-		task.Annotations.Labels = map[string]string{swarmspec.LabelInUse: swarmspec.FormatInUse([]string{dir})}
+		task.Annotations.Labels = map[string]string{swarmspec.LabelInUse: swarmspec.FormatSources([]string{dir})}
 		if err := prepared(t, b, task).Start(t.Context()); err == nil || !strings.Contains(err.Error(), "data is missing") {
 			t.Errorf("the start returns %v", err)
 		}
 		if _, err := os.Stat(dir); err == nil {
 			t.Error("the directory was created")
+		}
+	})
+}
+
+func TestBareMountPointIsRefused(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b, dir := newBench(t), t.TempDir()
+		defer b.close()
+		task := bindingTask("db", dir)
+		task.Annotations.Labels = map[string]string{swarmspec.LabelDisks: swarmspec.FormatSources([]string{dir})}
+		if err := prepared(t, b, task).Start(t.Context()); err == nil || !strings.Contains(err.Error(), "is not mounted") {
+			t.Errorf("the start returns %v", err)
 		}
 	})
 }

@@ -24,6 +24,8 @@ const (
 	LabelDirectory = "satl.bind.data"
 	// LabelInUse lists the sources that services keep data in, as a JSON array. The node must not create them.
 	LabelInUse = "satl.bind.in-use"
+	// LabelDisks lists the sources whose data is on a disk that is mounted there, in the same form.
+	LabelDisks = "satl.bind.disks"
 )
 
 // HasData reports whether a task has data on its node: in a volume, or in a directory that it or another
@@ -53,14 +55,19 @@ func LeavesDirectories(labels map[string]string) bool {
 }
 
 // InUse reports whether a task's LabelInUse lists a source.
-func InUse(t *api.Task, source string) bool {
+func InUse(t *api.Task, source string) bool { return lists(t.Annotations.Labels[LabelInUse], source) }
+
+// OnDisk reports whether a task's LabelDisks lists a source.
+func OnDisk(t *api.Task, source string) bool { return lists(t.Annotations.Labels[LabelDisks], source) }
+
+func lists(label, source string) bool {
 	var sources []string
-	err := json.Unmarshal([]byte(t.Annotations.Labels[LabelInUse]), &sources)
+	err := json.Unmarshal([]byte(label), &sources)
 	return err == nil && slices.Contains(sources, path.Clean(source))
 }
 
-// FormatInUse returns the value of LabelInUse, which is "" without sources.
-func FormatInUse(sources []string) string {
+// FormatSources returns a value of LabelInUse or LabelDisks, which is "" without sources.
+func FormatSources(sources []string) string {
 	if len(sources) == 0 {
 		return ""
 	}

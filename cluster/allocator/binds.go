@@ -83,10 +83,15 @@ func (p *volumePlacer) best(t *api.Task, nodes []string) string {
 func (p *volumePlacer) vanished(t *api.Task, nodeID string) placement {
 	for _, b := range p.dirs.bindsOf(t) {
 		for _, u := range b.relied(nodeID) {
-			if p.volumes.Directories[nodeID].Paths[u.Path].Kind == hostdir.Missing {
-				return placement{u.Path, nodeID, fmt.Sprintf("directory %s with the data of service %s is missing on node %s: "+
-					"mount its disk or restore it. To start without the data, create the directory", u.Path, u.Service, p.host(nodeID))}
+			if p.volumes.Directories[nodeID].Paths[u.Path].Kind != hostdir.Missing {
+				continue
 			}
+			advice := hostdir.AdviceIfMissing
+			if u.Disk {
+				advice = hostdir.AdviceIfUnmounted
+			}
+			wait := fmt.Sprintf("directory %s with the data of service %s is missing on node %s: %s", u.Path, u.Service, p.host(nodeID), advice)
+			return placement{u.Path, nodeID, wait}
 		}
 	}
 	return placement{}
@@ -107,7 +112,8 @@ func (d *directories) labelled(t *api.Task) *api.Task {
 	}
 	for key, value := range map[string]string{
 		swarmspec.LabelDirectory: d.holding(t),
-		swarmspec.LabelInUse:     swarmspec.FormatInUse(d.inUse(t)),
+		swarmspec.LabelInUse:     swarmspec.FormatSources(d.inUse(t)),
+		swarmspec.LabelDisks:     swarmspec.FormatSources(d.disks(t)),
 	} {
 		if t.Annotations.Labels[key] == value {
 			continue
@@ -136,6 +142,17 @@ func (d *directories) inUse(t *api.Task) (sources []string) {
 		i := slices.IndexFunc(uses, func(u volumestate.LocatedUse) bool { return mounttable.IsBelow(b.pathOn(u.NodeID), u.Path) })
 		if i >= 0 {
 			sources = append(sources, b.pathOn(uses[i].NodeID))
+		}
+	}
+	return sources
+}
+
+// disks returns the sources at which a task's node must have a disk mounted. After a reboot, it may not have reported them yet.
+func (d *directories) disks(t *api.Task) (sources []string) {
+	node := volumeNode(t)
+	for _, b := range d.bindsOf(t) {
+		if slices.ContainsFunc(b.relied(node), func(u volumestate.LocatedUse) bool { return u.Disk && u.Path == b.pathOn(node) }) {
+			sources = append(sources, b.pathOn(node))
 		}
 	}
 	return sources

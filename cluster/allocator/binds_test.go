@@ -270,6 +270,18 @@ func TestDirectoryOnEarlierRelease(t *testing.T) {
 	s.expect(t, s.task(s.db, 1), "anywhere")
 }
 
+func TestNodeIsToldOfDisks(t *testing.T) {
+	for _, disk := range []bool{false, true} {
+		s := newBindSite()
+		s.found(filled)
+		s.wrote(s.db, "n1")
+		s.volumes.Directories["n1"].Uses[0].Disk = disk
+		if got := swarmspec.OnDisk(s.after(s.task(s.db, 1)), dataDir); got != disk {
+			t.Errorf("the task's source is on a disk: %t, want %t", got, disk)
+		}
+	}
+}
+
 func TestSourceInUseIsNotCreated(t *testing.T) {
 	s := newBindSite()
 	s.found(filled)

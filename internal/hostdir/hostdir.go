@@ -43,7 +43,17 @@ func (k Kind) Directory() bool { return k.Local() || k == Remote }
 type Info struct {
 	Kind  Kind
 	Inode string `json:",omitempty"` // identifies a local directory until the machine restarts
+	Disk  bool   `json:",omitempty"` // the directory is the root of a local file system, such as a ZFS dataset
 }
+
+// Bare reports whether the path is what a disk leaves behind when it is not mounted.
+func (i Info) Bare() bool { return i.Kind == Empty && !i.Disk }
+
+// What an operator can do if a directory with data is not there.
+const (
+	AdviceIfMissing   = "mount its disk or restore it. To start without the data, create the directory"
+	AdviceIfUnmounted = "its disk or dataset is not mounted. Mount it, or restore the files. To start without the data, put any file into the directory"
+)
 
 // System reports whether a path belongs to the operating system, so that it is no application's data.
 func System(source string) bool {
@@ -124,7 +134,11 @@ func inspect(source string) Info {
 	if remote {
 		return Info{Kind: Remote}
 	}
-	info := Info{Kind: Filled, Inode: fmt.Sprintf("%d:%d", st.Dev, st.Ino)}
+	var parent syscall.Stat_t
+	if err := syscall.Stat(source+"/..", &parent); err != nil { // not cleaned, because source may be a link
+		return Info{Kind: Unknown}
+	}
+	info := Info{Kind: Filled, Inode: fmt.Sprintf("%d:%d", st.Dev, st.Ino), Disk: st.Dev != parent.Dev}
 	if isEmpty(source) {
 		info.Kind = Empty
 	}

@@ -39,6 +39,7 @@ type Use struct {
 	Replica
 	Path      string
 	Remote    bool   `json:",omitempty"` // the directory was on a file server
+	Disk      bool   `json:",omitempty"` // see hostdir.Info
 	Job       bool   `json:",omitempty"`
 	Stack     string `json:",omitempty"`
 	ServiceID string

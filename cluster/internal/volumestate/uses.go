@@ -61,6 +61,7 @@ func storeSurvey(tx store.Tx, nodeID string, in Report, now time.Time) (ask []st
 		}
 	}
 	d.Uses = slices.Clone(old.Uses)
+	d.markUnmounted()
 	d.addUses(tx, writers, now)
 	d.pruneUses(tx, writers)
 	d.assumeFilled()
@@ -71,6 +72,15 @@ func storeSurvey(tx store.Tx, nodeID string, in Report, now time.Time) (ask []st
 		return ask, nil
 	}
 	return ask, records.Put(tx, directoriesKind, directoriesID(nodeID), d)
+}
+
+// markUnmounted counts the bare mount point of a disk with data as missing.
+func (d *Directories) markUnmounted() {
+	for _, u := range d.Uses {
+		if u.Disk && d.Paths[u.Path].Bare() {
+			d.Paths[u.Path] = hostdir.Info{Kind: hostdir.Missing}
+		}
+	}
 }
 
 // assumeFilled counts the local directories that tasks write to as filled, so that the files of a spool
@@ -107,7 +117,7 @@ func (d *Directories) addUses(tx store.ReadTx, writers map[string][]string, now 
 		for _, m := range swarmspec.BindMounts(&t.Spec) {
 			u := UseOf(storepeek.Service(tx, t.ServiceID), t, m, node)
 			kind := d.Paths[u.Path].Kind
-			u.Remote, u.At = kind == hostdir.Remote, usedAt(t, now).UnixNano()
+			u.Remote, u.Disk, u.At = kind == hostdir.Remote, d.Paths[u.Path].Disk, usedAt(t, now).UnixNano()
 			if hostdir.Temporary(u.Path) {
 				u.Boot = d.Boot
 			}

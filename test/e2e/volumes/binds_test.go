@@ -5,6 +5,7 @@ package volumes
 import (
 	"fmt"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -103,6 +104,40 @@ func TestTaskStaysWithItsDirectory(t *testing.T) {
 	d.Docker("service", "create", "-d", "--name", "nightly", "--mode", "replicated-job", "--restart-condition", "none",
 		"--mount", "type=bind,dst=/data,src="+dir+"/{{.Node.ID}}/data", "app:1", "sh", "-c", "echo j >>/data/rows")
 	expectRows("abcccj")
+}
+
+// A disk that is not mounted leaves an empty directory, on which a database would start without its data.
+func TestTaskWaitsForItsDisk(t *testing.T) {
+	harness.Parallel(t)
+	d, dir := harness.Loaded(t), t.TempDir()
+	run := func(argv ...string) {
+		t.Helper()
+		if out, err := exec.Command(argv[0], argv[1:]...).CombinedOutput(); err != nil {
+			t.Fatalf("%v: %v: %s", argv, err, out)
+		}
+	}
+	awaitRow := func() {
+		t.Helper()
+		harness.Eventually(t, time.Minute, "db has written", func() bool { _, err := os.Stat(dir + "/rows"); return err == nil })
+	}
+	run("mount", "-t", "tmpfs", "disk", dir)
+	d.Docker("service", "create", "-d", "--name", "db", "--restart-delay", "100ms", "--stop-signal", "KILL",
+		"--mount", "type=bind,dst=/data,src="+dir, "app:1", "sh", "-c", "touch /data/rows; exec sleep 1000")
+	awaitRow()
+	d.Docker("service", "scale", "-d", "db=0")
+	harness.Eventually(t, time.Minute, "db has no task", func() bool { return len(d.Tasks("db")) == 0 })
+
+	run("umount", "-l", dir)
+	d.Docker("service", "scale", "-d", "db=1")
+	awaitTaskError(d, "db", "is missing on node")
+	d.ExpectSatl(1, "is not mounted", "status db")
+	if entries, err := os.ReadDir(dir); err != nil || len(entries) > 0 {
+		t.Fatalf("the mount point has %v, %v", entries, err)
+	}
+
+	run("mount", "-t", "tmpfs", "disk", dir)
+	defer run("umount", "-l", dir)
+	awaitRow()
 }
 
 func TestBindMountsOfLostNode(t *testing.T) {
