@@ -11,7 +11,6 @@ import (
 	"fmt"
 	"io"
 	"log"
-	"net"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -36,9 +35,6 @@ import (
 	"satld/test/nettest"
 )
 
-// chaosRegistry is in the client's namespace.
-const chaosRegistry = "10.77.0.100:5000"
-
 // chaosSite is the cluster of a schedule, with its registry and its faults.
 type chaosSite struct {
 	*harness.Site
@@ -53,10 +49,10 @@ func newChaosSite(t *testing.T, s schedule.Schedule) *chaosSite {
 	var err error
 	c.control, err = os.MkdirTemp(harness.Scratch, "") // t.TempDir can be too long for a socket
 	nettest.Must(t, err)
-	c.serve("unix", filepath.Join(c.control, "socket"), c.rec)
-	c.serve("tcp", chaosRegistry, c.registry(s.Managers+s.Workers))
+	c.Serve("unix", filepath.Join(c.control, "socket"), c.rec)
+	c.Serve("tcp", harness.SiteRegistry, c.registry(s.Managers+s.Workers))
 	for i := range s.Managers + s.Workers {
-		c.AddNode("--node-name", schedule.Node(i+1).String(), "--insecure-registries", chaosRegistry)
+		c.AddNode("--node-name", schedule.Node(i+1).String(), "--insecure-registries", harness.SiteRegistry)
 		if i >= s.Managers {
 			c.Join(i, "worker")
 		} else if i > 0 {
@@ -67,17 +63,6 @@ func newChaosSite(t *testing.T, s schedule.Schedule) *chaosSite {
 		return strings.Count(c.Nodes[0].Docker("node", "ls"), " Ready ") == len(c.Nodes)
 	})
 	return c
-}
-
-// serve runs a server in the client's namespace until the test ends.
-func (c *chaosSite) serve(network, addr string, h http.Handler) {
-	server := &httptest.Server{Config: &http.Server{Handler: h}}
-	nettest.Must(c.T, nettest.Open(c.T, harness.NetnsDir+c.ClientNS()).Do(func() (err error) {
-		server.Listener, err = net.Listen(network, addr)
-		return err
-	}))
-	server.Start()
-	c.T.Cleanup(func() { server.CloseClientConnections(); server.Close() })
 }
 
 // registry has the test image under every tag of app. It stalls for nodes with slow pulls.
@@ -110,9 +95,9 @@ func (c *chaosSite) operator(n schedule.Node) *operator.Operator {
 		API: puppetSpecs{harness.UnixClient(c.Nodes[n-1].Sock, 0).Transport, c.control},
 		Image: func(s schedule.Service) string {
 			if s[schedule.App] == schedule.Missing {
-				return fmt.Sprint(chaosRegistry, "/missing:v", s[schedule.Version])
+				return fmt.Sprint(harness.SiteRegistry, "/missing:v", s[schedule.Version])
 			}
-			return fmt.Sprint(chaosRegistry, "/app:v", s[schedule.Version])
+			return fmt.Sprint(harness.SiteRegistry, "/app:v", s[schedule.Version])
 		},
 	}
 }

@@ -15,11 +15,11 @@ import (
 // While the registry is down, a task moves to a node that gets its image from a worker.
 func TestImageFromWorker(t *testing.T) {
 	harness.Parallel(t)
-	s := &chaosSite{Site: harness.NewSite(t, 2, "--insecure-registries", chaosRegistry)}
+	s := &chaosSite{Site: harness.NewSite(t, 2, "--insecure-registries", harness.SiteRegistry)}
 	s.Join(1, "worker")
 	var down atomic.Bool
 	registry := s.registry(0)
-	s.serve("tcp", chaosRegistry, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	s.Serve("tcp", harness.SiteRegistry, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if down.Load() {
 			panic(http.ErrAbortHandler)
 		}
@@ -27,7 +27,7 @@ func TestImageFromWorker(t *testing.T) {
 	}))
 	manager := s.Nodes[0]
 	manager.Docker("service", "create", "-q", "--name", "shop", "--constraint", "node.role==worker", "--stop-grace-period", "1s",
-		"--update-monitor", "1ms", chaosRegistry+"/app:v")
+		"--update-monitor", "1ms", harness.SiteRegistry+"/app:v")
 	down.Store(true)
 	manager.Docker("service", "update", "-d", "-q", "--constraint-rm", "node.role==worker", "--constraint-add", "node.role==manager", "shop")
 	manager.AwaitUpdate(time.Minute, "shop", "completed")

@@ -21,11 +21,11 @@ import (
 // A deploy that exits with 0 has brought the new image of a reused tag to both nodes, however that image came.
 func TestReusedTag(t *testing.T) {
 	harness.Parallel(t)
-	s := &chaosSite{Site: harness.NewSite(t, 2, "--insecure-registries", chaosRegistry)}
+	s := harness.NewSite(t, 2, "--insecure-registries", harness.SiteRegistry)
 	s.Join(1, "worker")
 	var refusal atomic.Int32
 	content := registry.New(registry.Logger(log.New(io.Discard, "", 0)))
-	s.serve("tcp", chaosRegistry, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	s.Serve("tcp", harness.SiteRegistry, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		switch _, password, _ := r.BasicAuth(); {
 		case password != "secret":
 			w.Header().Set("WWW-Authenticate", `Basic realm="here"`)
@@ -37,7 +37,7 @@ func TestReusedTag(t *testing.T) {
 			content.ServeHTTP(w, r)
 		}
 	}))
-	const image, login = chaosRegistry + "/web:latest", "login -u me -p secret " + chaosRegistry
+	const image, login = harness.SiteRegistry + "/web:latest", "login -u me -p secret " + harness.SiteRegistry
 	manager, worker := s.Nodes[0], s.Nodes[1]
 	file := filepath.Join(t.TempDir(), "compose.yaml")
 	const text = `services: {web: {image: "` + image + `", stop_grace_period: 1s, deploy: {mode: global, update_config: {monitor: 1ms, parallelism: 2}}}}`
@@ -85,11 +85,11 @@ func TestReusedTag(t *testing.T) {
 	expect(up, 0, "with your login", "pushed")
 	expect(offline, 0, "unchanged", "pushed") // the manager's tag is outdated
 
-	manager.Docker("logout", chaosRegistry)
+	manager.Docker("logout", harness.SiteRegistry)
 	expect(up, 1, "unauthorized", "pushed") // so the login was not stored
 	manager.ExpectSatl(0, "", login)
 	expect(up+" --with-registry-auth", 0, "serving", "pushed")
-	manager.Docker("logout", chaosRegistry)
+	manager.Docker("logout", harness.SiteRegistry)
 	push("stored")
 	expect(update, 0, "", "stored")
 

@@ -145,8 +145,8 @@ func (p *Tutorial) Shell(commands string) string {
 var varying = regexp.MustCompile(strings.Join([]string{
 	`\b([0-9a-z]{25}|[0-9a-z]{12}|sha256:[0-9a-f]{64})\b`,                       // IDs and digests
 	`(\d+|[Ll]ess than a|[Aa]bout a) (second|minute)s?\b|\b[\d.m]*\d(ms|s|m)\b`, // ages and durations
-	`\b[\d.]+[kKMG]i?B\b`,                     // sizes
-	`127\.0\.0\.1:\d+|registry\.example\.com`, // the registry's address
+	`\b[\d.]+[kKMG]i?B\b`, // sizes
+	`(127\.0\.0\.1|10\.77\.0\.100):\d+|registry\.example\.com`, // the registry's address
 }, "|"))
 
 // missingLines returns the lines of shown that output does not have in that order. In shown, "..." stands
