@@ -384,7 +384,7 @@ func (r rolloutPlanner) startSlots() (changes []Change) {
 func (r rolloutPlanner) startSlot(p *progress) Change {
 	t := r.newTask(p.key, !r.rollout.config.startFirst || len(p.old) == 0)
 	setLabel(t, LabelRollout, r.rollout.id)
-	if label(p.last(), LabelAwaits) != "" {
+	if label(p.last(), LabelAwaits) != "" || endsByDesign(r.Service, r.Tasks) {
 		t = r.hold(t)
 	}
 	return Change{Reason: "slot is updated", Create: []*api.Task{t}, Unchanged: p.tasks}

@@ -58,7 +58,12 @@ func healthy(service *api.Service, tasks []*api.Task) bool {
 // its tasks, or nil.
 func awaits(service *api.Service, node func(id string) *api.Node, find func(name string) (*api.Service, []*api.Task)) (names []string, jobs map[string]jobRun) {
 	labels := service.Spec.Annotations.Labels
-	for _, name := range After(labels) {
+	after := After(labels)
+	if len(after) == 0 {
+		return nil, nil
+	}
+	_, own := find(service.Spec.Annotations.Name)
+	for _, name := range after {
 		other, tasks := find(InStack(labels, name, func(n string) bool { s, _ := find(n); return s != nil }))
 		if jobs == nil {
 			jobs = map[string]jobRun{}
@@ -70,16 +75,26 @@ func awaits(service *api.Service, node func(id string) *api.Node, find func(name
 		case other.JobStatus != nil:
 			jobs[name] = runOf(other, tasks)
 			ready = jobs[name].complete && !jobs[name].givenUpFor(service)
-		case managed(service):
-			ready = healthy(other, lasting(tasks, node))
-		default:
+		case !managed(service), endsByDesign(service, own):
 			ready = healthy(other, outlasting(other, lasting(tasks, node), node))
+		default:
+			ready = healthy(other, lasting(tasks, node))
 		}
 		if !ready {
 			names = append(names, name)
 		}
 	}
 	return names, jobs
+}
+
+// endsByDesign reports whether a service is used like a job, as the migrations of Compose projects are.
+func endsByDesign(service *api.Service, tasks []*api.Task) bool {
+	policy := service.Spec.Task.Restart
+	if policy == nil || policy.Condition == api.RestartOnAny {
+		return false
+	}
+	completed := func(t *api.Task) bool { return t.Status.State == api.TaskStateCompleted }
+	return policy.Condition == api.RestartOnNone || slices.ContainsFunc(tasks, completed)
 }
 
 // hold makes a new task wait for other services. Only the first tasks of a service do: while

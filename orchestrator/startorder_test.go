@@ -3,6 +3,7 @@
 package orchestrator
 
 import (
+	"slices"
 	"testing"
 	"time"
 
@@ -44,6 +45,44 @@ func TestStartOrder(t *testing.T) {
 		s.await(time.Minute, "the failed task restarts", func() bool { return len(s.serving()) == 2 })
 		s.checkViolations()
 	})
+}
+
+// A Compose project's migration is no job, but must not meet a database that the same deploy restarts either.
+func TestMigrationServiceWaitsForTheRestartOfItsDatabase(t *testing.T) {
+	for _, condition := range []api.RestartPolicy_RestartCondition{api.RestartOnNone, api.RestartOnFailure} {
+		simulate(t, 2, func(s *sim) {
+			s.setScript(func(t *api.Task) script {
+				if t.ServiceID == "db" {
+					return script{start: time.Minute}
+				}
+				return script{start: time.Second, lives: time.Second, complete: true}
+			})
+			db := simSpec(1, func(spec *api.ServiceSpec) { spec.Annotations.Name = "db" })
+			s.update(func(tx store.Tx) error {
+				return store.CreateService(tx, &api.Service{ID: "db", Spec: db, SpecVersion: &api.Version{}})
+			})
+			s.create(simSpec(1, func(spec *api.ServiceSpec) {
+				spec.Annotations.Labels, spec.Task.Restart = map[string]string{LabelAfter: "db"}, &api.RestartPolicy{Condition: condition}
+			}))
+			ran := func(image string) func() bool {
+				return func() bool {
+					return slices.ContainsFunc(s.tasks(), func(x *api.Task) bool { return imageOf(x) == image && x.Status.State == api.TaskStateCompleted })
+				}
+			}
+			s.await(5*time.Minute, "the first migration runs", ran("v1"))
+
+			s.update(func(tx store.Tx) error {
+				db := store.GetService(tx, "db")
+				db.PreviousSpec, db.PreviousSpecVersion, db.SpecVersion = db.Spec.Copy(), db.SpecVersion, db.Meta.Version.Copy()
+				db.Spec.Task.GetContainer().Image = "v2"
+				return StoreUpdate(tx, db, deploys, time.Now())
+			})
+			s.image("v2")
+			if took := s.await(5*time.Minute, "the second migration runs", ran("v2")); took < time.Minute {
+				t.Errorf("with the condition %s, it ran after %v, before the database was back\n%s", condition, took, s.dump())
+			}
+		})
+	}
 }
 
 func TestHealthy(t *testing.T) {
