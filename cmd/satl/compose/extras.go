@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"maps"
 	"os"
 	"strconv"
 	"strings"
@@ -109,13 +110,14 @@ func (p *Project) Client(api client.APIClient, deployed []swarm.Service) Client 
 			}
 		}
 	}
+	// A deployed source keeps its setting, so that what happens to this machine's copy restarts nothing.
+	settled := map[string]bool{}
 	for _, s := range deployed {
 		for _, m := range s.Spec.TaskTemplate.ContainerSpec.Mounts {
-			if m.BindOptions != nil && m.BindOptions.CreateMountpoint {
-				c.creates[m.Source] = true
-			}
+			settled[m.Source] = settled[m.Source] || m.BindOptions != nil && m.BindOptions.CreateMountpoint
 		}
 	}
+	maps.Copy(c.creates, settled)
 	return c
 }
 
