@@ -52,7 +52,7 @@ func (i Info) Bare() bool { return i.Kind == Empty && !i.Disk }
 // What an operator can do if a directory with data is not there.
 const (
 	AdviceIfMissing   = "mount its disk or restore it. To start without the data, create the directory"
-	AdviceIfUnmounted = "its disk or dataset is not mounted. Mount it, or restore the files. To start without the data, put any file into the directory"
+	AdviceIfUnmounted = "its disk or dataset is not mounted. Mount it, or restore the files. To start without the data, remove the service and create it again"
 )
 
 // System reports whether a path belongs to the operating system, so that it is no application's data.
