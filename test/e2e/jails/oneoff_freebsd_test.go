@@ -33,10 +33,11 @@ secrets:
 func newOneOffDaemon(t *testing.T) *daemon {
 	t.Helper()
 	d := newDaemon(t, asChild)
+	jailtest.Must(t, os.Mkdir(filepath.Join(d.dir, "data"), 0o755))
 	for name, data := range map[string]string{"stack.yml": oneOffStack, "password": "secret\n"} {
 		jailtest.Must(t, os.WriteFile(filepath.Join(d.dir, name), []byte(data), 0o600))
 	}
-	if out, code := d.satl("stack deploy --detach=false --resolve-image never -c " + filepath.Join(d.dir, "stack.yml") + " s"); code != 0 {
+	if out, code := d.satl("stack deploy --detach=false --wait-timeout 5m --resolve-image never -c " + filepath.Join(d.dir, "stack.yml") + " s"); code != 0 {
 		t.Fatal(out)
 	}
 	return d
