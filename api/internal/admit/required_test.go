@@ -23,6 +23,7 @@ func TestRequiredServices(t *testing.T) {
 	stored := func(name, stack, requires string) api.ServiceSpec {
 		return api.ServiceSpec{
 			Annotations: api.Annotations{Name: name, Labels: map[string]string{stackLabel: stack}},
+			Mode:        &api.ServiceSpec_Replicated{Replicated: &api.ReplicatedService{Replicas: 1}},
 			Task:        api.TaskSpec{Runtime: &api.TaskSpec_Container{Container: &api.ContainerSpec{Labels: map[string]string{healthcheck.LabelRequires: requires}}}},
 		}
 	}
