@@ -153,7 +153,7 @@ func (s *supervisor) prepareNetworks(ctx context.Context, c *Container) (netns s
 	case s.jailFirst:
 		// The container's /etc/hosts needs the addresses before the jail is attached.
 		if _, err := s.networks.Lease(ctx, rec.RuntimeID(), rec.Places()); err != nil {
-			return "", fmt.Errorf("lease addresses for container %s: %w", rec.Name, err)
+			return "", fmt.Errorf("attach container %s to its networks: %w", rec.Name, err)
 		}
 	default:
 		if netns, _, err = s.networks.Attach(ctx, rec.RuntimeID(), rec.Places()); err != nil {

@@ -63,7 +63,12 @@ func (c *containers) lease(ctx context.Context, containerID string, places []Pla
 	for _, p := range places {
 		if !slices.ContainsFunc(had, func(a Attachment) bool { return a.NetworkID == p.NetworkID }) {
 			joined = append(joined, p.NetworkID)
-			if err := c.vacate(ctx, c.file.get().kept(p.NetworkID, p.Owner), false); err != nil {
+			addr := c.file.get().kept(p.NetworkID, p.Owner)
+			if c.file.get().Networks[p.NetworkID].VNI != 0 {
+				// The cluster assigns the address of a removed container again, even if its jail is still dying.
+				addr = p.Addr
+			}
+			if err := c.vacate(ctx, addr, false); err != nil {
 				return nil, nil, false, err
 			}
 		}

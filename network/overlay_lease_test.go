@@ -40,3 +40,27 @@ func TestTaskWaitsForItsOverlayAddress(t *testing.T) {
 		}
 	})
 }
+
+// Consecutive one-off commands get the same address from the cluster.
+func TestOverlayAddressOfDyingJail(t *testing.T) {
+	f := newFakeLinks()
+	m := open(t, t.TempDir(), f)
+	if _, err := m.Ensure(t.Context(), overlayNetwork()); err != nil {
+		t.Fatal(err)
+	}
+	attach := func(id string) error {
+		place := Place{NetworkID: "over", Addr: netip.MustParseAddr("10.89.1.7"), Owner: Owner{ContainerID: id, Container: "run-" + id}}
+		_, _, err := m.Attach(t.Context(), id, []Place{place})
+		return err
+	}
+	if err := attach("first"); err != nil {
+		t.Fatal(err)
+	}
+	if err := attach("second"); !errdefs.IsConflict(err) {
+		t.Errorf("the address of a running container: %v", err)
+	}
+	f.dying = map[string]bool{"first": true}
+	if err := attach("second"); err != nil {
+		t.Errorf("the address of a dying jail: %v", err)
+	}
+}

@@ -101,3 +101,13 @@ func TestOneOffOfKilledClient(t *testing.T) {
 		t.Errorf("the command saw %q (%v), want only SIGTERM", events, err)
 	}
 }
+
+// An open connection keeps a command's jail dying. The next command gets the same address.
+func TestOneOffAfterDyingJail(t *testing.T) {
+	d := newOneOffDaemon(t)
+	for range 3 {
+		if out, err := d.oneOff("sh", "-c", "/testapp -probe 'http://web/slow?for=40s' & sleep 3").CombinedOutput(); err != nil {
+			t.Fatalf("%v: %s", err, out)
+		}
+	}
+}
