@@ -63,10 +63,10 @@ func TestCanaries(t *testing.T) {
 			t.Fatalf("satl service %s: exit %d, want %d and %q:\n%s", args, got, code, says, out)
 		}
 	}
-	untouched := func() {
+	untouched := func(replicas int) {
 		t.Helper()
 		d.AwaitUpdate(time.Minute, "web", "rollback_completed")
-		if now := awaitTasks(f, harness.WebReplicas); !containsTasks(now, old) {
+		if now := awaitTasks(f, replicas); !containsTasks(now, old) {
 			t.Fatalf("after the rollback %+v run, want %+v", now, old)
 		}
 	}
@@ -74,7 +74,7 @@ func TestCanaries(t *testing.T) {
 
 	losesNothing(f, "bad canary", old, func() {
 		satl(1, "rolled back", "update", "-q", "--args", "sh -c 'touch /tmp/bad; exec /app'", "--health-start-period", "0s", "web")
-		untouched()
+		untouched(harness.WebReplicas)
 	})
 
 	losesNothing(f, "hold, scale, rollback", nil, func() {
@@ -88,8 +88,10 @@ func TestCanaries(t *testing.T) {
 			return d.Docker("service", "ls", "--format", "{{.Replicas}}") == "4/4" && len(d.Running("web")) == 5
 		})
 		d.Docker("service", "rollback", "-q", "web")
-		untouched()
+		untouched(4) // the scaling was no part of the update
 		d.Refused("does not have a previous spec", "service", "rollback", "web")
+		d.Docker("service", "scale", "-d", fmt.Sprint("web=", harness.WebReplicas))
+		awaitTasks(f, harness.WebReplicas)
 	})
 
 	losesNothing(f, "automatic promotion", nil, func() {
