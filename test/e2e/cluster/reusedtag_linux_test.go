@@ -3,8 +3,6 @@
 package cluster
 
 import (
-	"io"
-	"log"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -13,9 +11,8 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"github.com/google/go-containerregistry/pkg/registry"
-
 	"satld/test/e2e/internal/harness"
+	"satld/test/testutil"
 )
 
 // A deploy that exits with 0 has brought the new image of a reused tag to both nodes, however that image came.
@@ -24,18 +21,14 @@ func TestReusedTag(t *testing.T) {
 	s := harness.NewSite(t, 2, "--insecure-registries", harness.SiteRegistry)
 	s.Join(1, "worker")
 	var refusal atomic.Int32
-	content := registry.New(registry.Logger(log.New(io.Discard, "", 0)))
+	content := testutil.PrivateRegistryHandler()
 	s.Serve("tcp", harness.SiteRegistry, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		switch _, password, _ := r.BasicAuth(); {
-		case password != "secret":
-			w.Header().Set("WWW-Authenticate", `Basic realm="here"`)
-			w.WriteHeader(http.StatusUnauthorized)
-		case refusal.Load() != 0:
+		if _, _, loggedIn := r.BasicAuth(); loggedIn && refusal.Load() != 0 {
 			w.Header().Set("Retry-After", "3600")
 			w.WriteHeader(int(refusal.Load()))
-		default:
-			content.ServeHTTP(w, r)
+			return
 		}
+		content.ServeHTTP(w, r)
 	}))
 	const image, login = harness.SiteRegistry + "/web:latest", "login -u me -p secret " + harness.SiteRegistry
 	manager, worker := s.Nodes[0], s.Nodes[1]
