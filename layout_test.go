@@ -346,3 +346,32 @@ func TestDocsNameRealTests(t *testing.T) {
 		}
 	}
 }
+
+// flagReaders are the packages that pass on a traffic.Backend. Its flags are for earlier releases.
+var flagReaders = []string{"traffic", "cluster/peers", "cluster/internal/peertraffic", "swarmspec"}
+
+func TestOneFileKnowsTheFlagsOfBackends(t *testing.T) {
+	flags := []string{"Serving", "Unhealthy", "Fit", "Process", "Stage", "LastResort", "Failing", "Ejected", "Lost"}
+	// The fields of the same names that reports, rules and configurations have.
+	others := []string{"c.Serving", "r.Failing", "other.Failing", "f.Lost", "t.cfg.Lost"}
+	product(t, func(path, pkg string, file *ast.File, fset *token.FileSet) {
+		if !slices.Contains(flagReaders, pkg) || path == "traffic/flags.go" {
+			return
+		}
+		called := make(map[ast.Expr]bool)
+		ast.Inspect(file, func(n ast.Node) bool {
+			if call, ok := n.(*ast.CallExpr); ok {
+				called[call.Fun] = true
+			}
+			field, ok := n.(*ast.SelectorExpr)
+			if !ok || called[field] || !slices.Contains(flags, field.Sel.Name) {
+				return true
+			}
+			ofPackage := slices.Contains([]string{"traffic", "condition", "peers"}, types.ExprString(field.X))
+			if name := types.ExprString(field); !ofPackage && !slices.Contains(others, name) {
+				t.Errorf("%s: %s: use Backend.Standing or a condition.Choice", fset.Position(field.Pos()), name)
+			}
+			return true
+		})
+	})
+}

@@ -29,6 +29,7 @@ import (
 	"satld/cluster/peers"
 	"satld/cluster/volumeops"
 	"satld/healthcheck"
+	"satld/internal/condition"
 	"satld/internal/events"
 	"satld/internal/oneoff"
 	"satld/internal/porthealth"
@@ -74,6 +75,8 @@ type Config struct {
 	// Observed returns what this node knows about a task of another node, or
 	// "". It may be nil.
 	Observed func(taskID string) peers.Verdict
+	// Choice is traffic.Table.Choice. It may be nil.
+	Choice func(containerID string) (c condition.Choice, known bool)
 
 	// Evidence returns what this node knows about why its tasks fail. If it is nil, diagnoses have only
 	// what the store knows.
@@ -159,6 +162,9 @@ func (cfg *Config) setDefaults() {
 			name = "localhost"
 		}
 		cfg.NodeName = name
+	}
+	if cfg.Choice == nil {
+		cfg.Choice = func(string) (condition.Choice, bool) { return condition.Choice{}, false }
 	}
 	if cfg.Observed == nil {
 		cfg.Observed = func(string) peers.Verdict { return "" }

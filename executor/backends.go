@@ -13,6 +13,7 @@ import (
 	"satld/healthcheck"
 	"satld/internal/condition"
 	"satld/network"
+	"satld/swarmspec"
 	"satld/traffic"
 )
 
@@ -31,48 +32,72 @@ func (b *backends) condition(r Record) condition.Condition {
 	return r.Condition(b.operator.unready.Load() && r.TaskID != "")
 }
 
-// stageOf returns what becomes of connections to the addresses of a task that is ending. It
-// follows from the record, so the next daemon publishes the same.
-func stageOf(r Record) traffic.Stage {
-	if r.TaskID == "" {
-		return ""
+// standing returns what the traffic system needs to know about a container. It follows from the record,
+// so the next daemon publishes the same.
+func (b *backends) standing(r Record) condition.Standing {
+	c := b.condition(r)
+	s := condition.Standing{Traffic: c.Traffic(), Stop: stageOf(r)}
+	pausedWhileStarting := r.State == Paused && !r.Frozen && r.Phase == record.PhaseStarting
+	if !r.State.Live() || pausedWhileStarting { // names may list a starting container
+		s.Traffic = condition.NoProcess
 	}
-	return map[condition.Stage]traffic.Stage{condition.Draining: traffic.Draining, condition.HandedOver: traffic.HandedOver}[r.Condition(false).Stop]
+	if s.Traffic == condition.Serves {
+		s.Checks, s.AppUnhealthy = r.Checks(), c.App.Avoided()
+	}
+	return s
+}
+
+// stageOf returns what becomes of connections to the addresses of a task that is ending.
+func stageOf(r Record) condition.Stage {
+	stage := r.Condition(false).Stop
+	if r.TaskID == "" || stage > condition.HandedOver { // end decides about one that has ended
+		return condition.Live
+	}
+	return stage
+}
+
+// choice returns what this node has decided about a container. A traffic system that does not tell
+// has no reason against it.
+func (b *backends) choice(r Record) condition.Choice {
+	if c, known := b.table.Choice(r.ID); known {
+		return c
+	}
+	return condition.Choice{}
 }
 
 // notServing returns why a container gets no traffic, or "" if it does. For a starting
 // container that is the progress of its probe; without a probe h is nil.
 func (b *backends) notServing(r Record, h *healthcheck.Health, s healthcheck.Settings) string {
-	switch c := b.condition(r); {
+	c, reason := b.condition(r), b.choice(r).Reason
+	switch {
 	case !r.State.Live():
 		return r.State.String()
 	case c.Traffic() == condition.Starting && h != nil:
 		return c.Explain(h.Progress(s.Retries))
-	case c.Traffic() == condition.Serves && r.Failing != "" && b.table.Ejected(r.ID):
-		return "ejected: " + r.Failing
-	default:
+	case c.Traffic() != condition.Serves:
 		return c.Why(r.Reason)
+	case reason == condition.ReasonEjected && r.Failing != "":
+		return reason.String() + ": " + r.Failing
+	case reason == condition.ReasonAppUnhealthy && c.App.Avoided():
+		return reason.String() + ": " + c.App.Unhealthy
 	}
+	return ""
 }
 
 // failsOpen reports whether an unhealthy container gets traffic because no task of its service
 // is healthy.
 func (b *backends) failsOpen(r Record) bool {
-	return r.FailOpen && b.condition(r).Traffic() == condition.Fallback && slices.Contains(b.table.FailOpen(), r.ServiceID)
+	return b.condition(r).Traffic() == condition.Fallback && b.choice(r).FailsOpen()
 }
 
 // backend returns the container as the traffic system sees it.
 func (b *backends) backend(r Record) traffic.Backend {
-	gets := b.condition(r).Traffic()
 	out := traffic.Backend{
 		ContainerID: r.ID, Name: r.Name,
 		TaskID: r.TaskID, ServiceID: r.ServiceID, ServiceName: r.ServiceName, Slot: r.Slot, NodeID: r.NodeID,
-		NotReadyNames: r.NotReadyNames, FailOpen: r.FailOpen, KeepConnections: r.KeepConnections, Failing: r.Failing != "" && gets == condition.Serves,
-		Serving: gets == condition.Serves || gets == condition.Standby, Unhealthy: gets == condition.Fallback, Stage: stageOf(r),
-		// Names may list a starting container, but not while it is paused.
-		Process: r.State.Live() && (r.State != Paused || r.Frozen || r.Phase != record.PhaseStarting),
-	}
-	r.Canary.Mark(&out)
+		NotReadyNames: r.NotReadyNames, FailOpen: r.FailOpen, KeepConnections: r.KeepConnections,
+		Canary: r.Canary != swarmspec.NoCanary, Standby: r.Canary == swarmspec.CanaryStandby,
+	}.With(b.standing(r))
 	if r.Config != nil {
 		if r.TaskID != "" {
 			out.Detection = r.Probing().Detection()
@@ -110,8 +135,8 @@ func (b *backends) onlyInternal(at []network.Attachment) bool {
 // names at once, before update, and must see those of its own networks only. Without ports, the
 // packet filter does not change.
 func (b *backends) announce(ctx context.Context, r Record) error {
-	backend := b.backend(r)
-	backend.Process, backend.Ports = true, nil
+	backend := b.backend(r).With(condition.Standing{Traffic: condition.Starting})
+	backend.Ports = nil
 	return b.traffic.Put(ctx, backend)
 }
 
@@ -182,8 +207,8 @@ func (b *backends) awaitConfirmed(ctx context.Context, c *Container) error {
 }
 
 func (b *backends) setStage(r Record) {
-	if stage := stageOf(r); stage != "" {
-		b.table.SetStage(r.ID, stage)
+	if stage := stageOf(r); stage != condition.Live {
+		b.table.SetStage(r.ID, traffic.StageOf(stage))
 	}
 }
 
@@ -218,8 +243,7 @@ func (b *backends) end(ctx context.Context, c *Container, handOver bool, sending
 	c.mu.Unlock()
 	var err error
 	if handOver {
-		ended := b.backend(rec)
-		ended.Serving, ended.Unhealthy, ended.Process, ended.Stage = false, false, false, traffic.HandedOver
+		ended := b.backend(rec).With(condition.Standing{Traffic: condition.NoProcess, Stop: condition.HandedOver})
 		err = b.traffic.Put(ctx, ended) // traffic does not wait for the answer of sending
 		if !rec.HandedOver && b.knownToPeers(rec) {
 			if err := withTimeout(ctx, stop.TakeoverLimit, b.table.Confirm); err != nil {

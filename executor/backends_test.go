@@ -144,14 +144,6 @@ func TestPublish(t *testing.T) {
 	}
 }
 
-// openTraffic is a traffic system in which some services fail open.
-type openTraffic struct {
-	*fakeTraffic
-	services []string
-}
-
-func (o openTraffic) FailOpen() []string { return o.services }
-
 // TestFailsOpen checks that, when a service fails open, traffic goes to its
 // unhealthy containers that allow it. During an update these need not be all.
 func TestFailsOpen(t *testing.T) {
@@ -161,18 +153,24 @@ func TestFailsOpen(t *testing.T) {
 	for _, c := range []struct {
 		name   string
 		change func(*Record)
-		open   []string
+		other  func(*Record)
 		want   bool
 	}{
-		{"its service does", unhealthy, []string{"s0", "s1"}, true},
-		{"another does", unhealthy, []string{"s0"}, false},
-		{"no service does", unhealthy, nil, false},
-		{"it is not for that", func(r *Record) { unhealthy(r); r.FailOpen = false }, []string{"s1"}, false},
-		{"it passes", nil, []string{"s1"}, false},
-		{"it is not ready either", func(r *Record) { unhealthy(r); r.Unready = true }, []string{"s1"}, false},
+		{"all are unhealthy", unhealthy, unhealthy, true},
+		{"another serves", unhealthy, nil, false},
+		{"it is not for that", func(r *Record) { unhealthy(r); r.FailOpen = false }, unhealthy, false},
+		{"it passes", nil, unhealthy, false},
+		{"it is not ready either", func(r *Record) { unhealthy(r); r.Unready = true }, unhealthy, false},
 	} {
-		b.node.taskExecutor.backends.table = openTraffic{b.traffic, c.open}
-		if got := b.node.taskExecutor.backends.failsOpen(servingRecord(c.change)); got != c.want {
+		table, backends := traffic.New(traffic.Config{}), b.node.taskExecutor.backends
+		own, other := servingRecord(c.change), servingRecord(c.other)
+		other.ID, backends.table = "c2", table
+		for _, r := range []Record{own, other} {
+			if err := table.Put(t.Context(), backends.backend(r)); err != nil {
+				t.Fatal(err)
+			}
+		}
+		if got := backends.failsOpen(own); got != c.want {
 			t.Errorf("%s: failsOpen = %t", c.name, got)
 		}
 	}

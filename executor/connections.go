@@ -46,9 +46,10 @@ func (r *run) moveClients(ctx context.Context) {
 
 // standing reports whether the task is out of traffic for its health, and whether other tasks then have its share.
 func (r *run) standing() (withdrawn, replaced bool) {
-	rec, table := r.c.record(), r.backends.table
-	withdrawn = rec.Condition(false).Unhealthy() || table.Ejected(rec.ID)
-	return withdrawn, withdrawn && table.Served(rec.ServiceID) && table.Availability(rec.ServiceName, rec.ID).Serves()
+	rec := r.c.record()
+	choice := r.backends.choice(rec)
+	withdrawn = choice.Broken() || rec.Condition(false).Unhealthy() // also while it is stopping or unready
+	return withdrawn, withdrawn && choice.Replaced
 }
 
 // closeConnections closes each connection when outlier.Closer says so, until its limit or until the task is needed again.

@@ -13,6 +13,7 @@ import (
 	"satld/executor/internal/outlier"
 	"satld/healthcheck"
 	"satld/healthcheck/probe"
+	"satld/internal/condition"
 	"satld/internal/loop"
 	"satld/internal/sockets"
 )
@@ -66,10 +67,10 @@ func (r *run) newLookout(rec Record) *lookout {
 	return l
 }
 
-// watchForFailure keeps Record.Failing up to date until ctx ends. Package traffic decides which of such tasks are ejected.
+// watchForFailure keeps Record.Failing up to date until ctx ends. condition.Pick decides which of such tasks are ejected.
 func (r *run) watchForFailure(ctx context.Context) {
 	rec := r.c.record()
-	l, state, ejected := r.newLookout(rec), outlier.State{Failing: rec.Failing}, false
+	l, state, ejected := r.newLookout(rec), outlier.State{Failing: rec.Failing, InPenalty: rec.InPenalty}, false
 	if l.sockets != nil {
 		defer l.sockets.Close()
 	}
@@ -77,19 +78,22 @@ func (r *run) watchForFailure(ctx context.Context) {
 	for due := time.Now().Add(wait); loop.Sleep(ctx, time.Until(due)); {
 		begun := time.Now()
 		check, valid := l.check(ctx)
-		before := state.Failing
+		before := state
 		if wait = outlier.Every; valid {
 			state, wait = state.Step(check, time.Now())
 		}
 		if due = begun.Add(wait); wait >= outlier.Every {
 			due = due.Add(-due.Sub(due.Truncate(checkBatch))) // Truncate alone would drop the monotonic clock
 		}
-		if state.Failing != before {
-			r.records.updateAsync(r.c, func(rec *Record) { rec.SetFailing(state.Failing) })
+		if state.Failing != before.Failing || state.InPenalty != before.InPenalty {
+			r.records.updateAsync(r.c, func(rec *Record) {
+				rec.SetFailing(state.Failing)
+				rec.InPenalty = state.InPenalty
+			})
 			r.backends.update(r.ctx, r.c)
 		}
 		// An ejection that a verdict has followed lasts until the task serves.
-		if now := r.backends.table.Ejected(rec.ID) || ejected && r.c.record().Condition(false).Unhealthy(); now != ejected {
+		if now := r.backends.choice(rec).Reason == condition.ReasonEjected || ejected && r.c.record().Condition(false).Unhealthy(); now != ejected {
 			ejected = now
 			r.announceEjection(ejected, state.Failing)
 		}

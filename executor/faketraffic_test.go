@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"satld/internal/condition"
 	"satld/internal/loop"
 	"satld/traffic"
 )
@@ -86,13 +87,23 @@ func (f *fakeTraffic) Confirm(ctx context.Context) error {
 
 func (*fakeTraffic) AnnounceStop(context.Context, string) error { return nil }
 func (*fakeTraffic) SetListeners(string, []netip.AddrPort)      {}
-func (*fakeTraffic) FailOpen() []string                         { return nil }
 
-// Ejected ejects every task that fails.
-func (f *fakeTraffic) Ejected(id string) bool {
+// Choice ejects every task that fails.
+func (f *fakeTraffic) Choice(id string) (condition.Choice, bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	return f.backends[id].Failing
+	b, known := f.backends[id]
+	c := condition.Choice{Standing: b.Standing()}
+	switch {
+	case b.Failing:
+		c.Reason = condition.ReasonEjected
+	case !b.Serving:
+		c.Reason = condition.ReasonWithdrawn
+	}
+	for _, other := range f.backends {
+		c.Replaced = c.Replaced || other.ContainerID != id && other.ServiceID == b.ServiceID && other.Serving && other.Process
+	}
+	return c, known
 }
 
 func (f *fakeTraffic) HasAddr(serviceID string, addr netip.Addr) bool {

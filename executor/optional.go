@@ -9,6 +9,7 @@ import (
 
 	"satld/healthcheck"
 	"satld/healthcheck/probe"
+	"satld/internal/condition"
 	"satld/internal/diskspace"
 	"satld/internal/sockets"
 	"satld/jail"
@@ -28,9 +29,8 @@ type (
 		SetStage(containerID string, stage traffic.Stage)
 		SetListeners(containerID string, listeners []netip.AddrPort)
 		Served(serviceID string) bool
-		Ejected(containerID string) bool
+		Choice(containerID string) (c condition.Choice, known bool)
 		HasAddr(serviceID string, addr netip.Addr) bool
-		FailOpen() []string
 		Availability(service, except string) traffic.Availability
 		HasService(name string) bool
 	}
@@ -99,11 +99,10 @@ func (absent) AnnounceStop(context.Context, string) error              { return 
 func (absent) SetStage(string, traffic.Stage)                          {}
 func (absent) SetListeners(string, []netip.AddrPort)                   {}
 func (absent) Served(string) bool                                      { return false }
-func (absent) Ejected(string) bool                                     { return false }
+func (absent) Choice(string) (condition.Choice, bool)                  { return condition.Choice{}, false }
 func (absent) HasAddr(string, netip.Addr) bool                         { return false }
 func (absent) Drop(context.Context, string, []sockets.Conn) error      { return nil }
 func (absent) Ports(string) (sockets.Ports, error)                     { return nil, errors.ErrUnsupported }
-func (absent) FailOpen() []string                                      { return nil }
 func (absent) Availability(_, _ string) traffic.Availability           { return traffic.Availability{Local: 1} }
 func (absent) HasService(string) bool                                  { return false }
 func (absent) Sockets(context.Context, string) (sockets.Sample, error) { return sockets.Sample{}, nil }

@@ -87,7 +87,7 @@ func TestEjectionWithCommandProbe(t *testing.T) {
 			time.Sleep(time.Until(at))
 			synctest.Wait()
 			s := b.node.List()[0]
-			if !strings.HasPrefix(s.NotServing, want) || b.traffic.Ejected(id) != (want != "") || s.Health.Status == healthcheck.Unhealthy {
+			if !strings.HasPrefix(s.NotServing, want) || b.traffic.backend(id).Failing != (want != "") || s.Health.Status == healthcheck.Unhealthy {
 				t.Fatalf("%q and %v, want %q without a verdict", s.NotServing, s.Health.Status, want)
 			}
 		}

@@ -38,6 +38,7 @@ type Snapshot struct {
 	Error        string // why it could not start, or how it ended
 	Pid          int
 	RestartCount int
+	FollowsApp   bool   // its traffic depends on the health of its application
 	Stopping     bool   // it was told to stop
 	Root         string // the path of its "/" on this host; "" while it is not running
 	LogPath      string // its output for log shippers: see Config.JSONLogDir
@@ -132,6 +133,7 @@ func (a *containerAPI) snapshot(c *Container) Snapshot {
 	} else {
 		s.NotServing = a.backends.notServing(r, health, policy.Settings)
 	}
+	s.FollowsApp = r.FollowsApp
 	s.Standby = r.Canary == swarmspec.CanaryStandby
 	s.Serving = s.NotServing == ""
 	if err := r.EndError(); err != nil {

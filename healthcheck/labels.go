@@ -375,6 +375,8 @@ const (
 	LabelFailOpen = "satl.traffic.fail-open"
 	// LabelEject moves traffic away from a failing task before its verdict: "true". The same label of the cluster is the default.
 	LabelEject = "satl.traffic.eject"
+	// LabelAppHealth keeps a service's traffic from the nodes on which its application is unhealthy: "true".
+	LabelAppHealth = "satl.traffic.app-health"
 	// LabelKeepConnections leaves a withdrawn task its open connections and its address: "true".
 	LabelKeepConnections = "satl.traffic.keep-connections"
 	// LabelNotReady makes names resolve to tasks that do not serve, too: "true".
@@ -385,5 +387,5 @@ const (
 
 // LiveLabels returns the service labels whose changes apply to running tasks.
 func LiveLabels() []string {
-	return []string{LabelDrain, LabelEject, LabelFailOpen, LabelKeepConnections, LabelNotReady, LabelReplaceParallelism, LabelRequires}
+	return []string{LabelAppHealth, LabelDrain, LabelEject, LabelFailOpen, LabelKeepConnections, LabelNotReady, LabelReplaceParallelism, LabelRequires}
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/moby/swarmkit/v2/api/naming"
 
 	"satld/healthcheck"
+	"satld/internal/condition"
 	"satld/internal/portaddr"
 	"satld/network"
 	"satld/traffic"
@@ -72,21 +73,19 @@ func attachmentsOf(spec *api.ServiceSpec) []*api.NetworkAttachmentConfig {
 	return spec.Networks // from older clients
 }
 
-// RemoteBackend returns a task of another node as the traffic system sees it. Serving means
-// that the task is RUNNING and should stay so. ok is false if nothing can be sent to the task.
+// RemoteBackend returns a task of another node as the traffic system sees it. It serves
+// if the task is RUNNING and should stay so. ok is false if nothing can be sent to the task.
 func RemoteBackend(t *api.Task) (b traffic.Backend, ok bool) {
 	labels := t.ServiceAnnotations.Labels
 	if _, _, err := healthcheck.Drain(labels); err != nil {
 		return b, false // it cannot be running
 	}
-	live := t.Status.State >= api.TaskStateStarting && t.Status.State <= api.TaskStateRunning
 	b = traffic.Backend{
 		ContainerID: ContainerID(t.ID), Name: naming.Task(t), TaskID: t.ID,
 		ServiceID: t.ServiceID, ServiceName: t.ServiceAnnotations.Name, Slot: t.Slot,
 		NotReadyNames: labels[healthcheck.LabelNotReady] == "true", FailOpen: labels[healthcheck.LabelFailOpen] == "true",
 		KeepConnections: labels[healthcheck.LabelKeepConnections] == "true",
-		Serving:         t.Status.State == api.TaskStateRunning && t.DesiredState <= api.TaskStateRunning, Process: live,
-	}
+	}.With(condition.Standing{Traffic: storedTraffic(t)})
 	CanaryOf(t).Mark(&b)
 	if t.Slot == 0 { // every node gets this, so it has only what is needed
 		b.NodeID = t.NodeID
@@ -117,6 +116,19 @@ func RemoteBackend(t *api.Task) (b traffic.Backend, ok bool) {
 	}
 	b.Ports = SetProxyProtocol(b.Ports, labels)
 	return b, len(b.Endpoints) > 0
+}
+
+// storedTraffic returns which connections a task gets if its node has nothing against it.
+func storedTraffic(t *api.Task) condition.Traffic {
+	switch {
+	case t.Status.State < api.TaskStateStarting, t.Status.State > api.TaskStateRunning:
+		return condition.NoProcess
+	case t.Status.State == api.TaskStateStarting:
+		return condition.Starting
+	case t.DesiredState > api.TaskStateRunning:
+		return condition.Excluded
+	}
+	return condition.Serves
 }
 
 // Ports returns a published port as the packet filter needs it: once for each of its addresses.

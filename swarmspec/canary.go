@@ -42,7 +42,7 @@ const (
 // Mark turns the backend of an ordinary task into that of a canary of this kind.
 func (c CanaryTraffic) Mark(b *traffic.Backend) {
 	if b.Canary = c != NoCanary; c == CanaryStandby {
-		b.Standby, b.Fit, b.Serving, b.Unhealthy = true, b.Serving, false, false
+		*b = b.AsStandby()
 	}
 }
 

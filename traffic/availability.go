@@ -33,7 +33,7 @@ func (t *Table) Availability(service, except string) Availability {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	a := t.services()[strings.ToLower(service)]
-	if r := t.local[except]; r != nil && r.serves() && service != "" && strings.EqualFold(r.ServiceName, service) {
+	if r := t.local[except]; r != nil && r.choice.Available() && service != "" && strings.EqualFold(r.ServiceName, service) {
 		a.Local--
 	}
 	a.Complete = t.availability.complete
@@ -58,7 +58,7 @@ func (t *Table) services() map[string]Availability {
 		old, records := x.byName[name], t.catalogue.byService[name]
 		var a Availability
 		for _, r := range records {
-			if !r.serves() || r.LastResort {
+			if !r.choice.Available() {
 				continue
 			}
 			if a.Detection = max(a.Detection, r.Detection); r.Remote {

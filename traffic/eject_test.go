@@ -9,11 +9,16 @@ import (
 	"testing/synctest"
 	"time"
 
+	"satld/internal/condition"
 	"satld/network"
 	"satld/traffic/redirect"
 )
 
 func failing(b *Backend) { b.Serving, b.Failing = true, true }
+
+func inPenalty(b *Backend) { *b = b.With(condition.Standing{Checks: condition.InPenalty}) }
+
+func appUnhealthy(b *Backend) { *b = b.With(condition.Standing{AppUnhealthy: true}) }
 
 // The limit holds for the tasks of all nodes together, in pools and in names.
 func TestEjection(t *testing.T) {
@@ -31,6 +36,9 @@ func TestEjection(t *testing.T) {
 			{"on another node", task(2, serving), []Backend{task(3, failing)}, []byte{2}},
 			{"two of three", task(2, failing), []Backend{task(3, failing), task(4, serving)}, []byte{3, 4}},
 			{"two of four", task(2, failing), []Backend{task(3, failing), task(4, serving), task(5, serving)}, []byte{4, 5}},
+			{"one is in its penalty time", task(2, inPenalty), []Backend{task(3, serving), task(4, serving)}, []byte{3, 4}},
+			{"and another breaks", task(2, inPenalty), []Backend{task(3, failing), task(4, serving)}, []byte{2, 4}},
+			{"beside an unhealthy application", task(2, serving), []Backend{task(3, appUnhealthy)}, []byte{2}},
 			{"the others are withdrawn", task(2, failing), []Backend{task(3, unhealthy), task(4, unhealthy)}, []byte{2}},
 			{"beside another service", task(2, failing), []Backend{task(3, serving, service("web2"), func(b *Backend) { b.Ports = nil })}, []byte{2}},
 			{"all pass", task(2, serving), []Backend{task(3, serving)}, []byte{2, 3}},

@@ -6,6 +6,7 @@ import (
 	"net/netip"
 	"slices"
 
+	"satld/internal/condition"
 	"satld/traffic/redirect"
 )
 
@@ -62,7 +63,11 @@ func missing(list, other []netip.AddrPort) (out []netip.AddrPort) {
 // that were aborted during the drain would lead new connections to a closed port.
 func handedOverFlows(changes map[string]change) (flows []redirect.Flow) {
 	for _, c := range changes {
-		if c.old == nil || c.now == nil || c.old.Stage == HandedOver || c.now.Stage != HandedOver || !c.now.Process {
+		if c.old == nil || c.now == nil {
+			continue
+		}
+		justHandedOver := c.old.choice.Address != condition.HandedOver && c.now.choice.Address == condition.HandedOver
+		if !justHandedOver || !c.now.choice.Alive() {
 			continue
 		}
 		for k := range c.now.published() {

@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"satld/internal/condition"
 )
 
 // index has the values with each key, in no order. A value may be there several times.
@@ -37,14 +39,14 @@ func (t tally[K]) edit(k K, sign int) {
 
 // catalogue finds the backends that a Table shows, for the questions that are answered without Run.
 type catalogue struct {
-	byService index[string, *record]            // by the name of their service, in lower case
+	byService index[string, *record] // by the name of their service, in lower case
+	byGroup   index[string, *record]
 	byName    index[string, *record]            // by the names of the container, in lower case
 	byAlias   map[string]index[string, *record] // by alias in lower case, and network: many stacks have a "db"
 	byAddr    index[netip.Addr, *record]
 	networks  tally[string]          // endpoints
-	reachable tally[string]          // backends of each group that serve within reach
-	fallbacks index[string, *record] // by group
-	failing   tally[string]          // backends of each group that are Failing or Ejected
+	served    tally[string]          // the healthy endpoints of each group
+	fallbacks index[string, *record] // the unhealthy ones
 	serving   int
 	ejected   int // of this node
 }
@@ -52,13 +54,14 @@ type catalogue struct {
 func newCatalogue() catalogue {
 	return catalogue{
 		byService: index[string, *record]{}, byName: index[string, *record]{}, byAlias: map[string]index[string, *record]{},
-		byAddr: index[netip.Addr, *record]{}, networks: tally[string]{}, reachable: tally[string]{}, fallbacks: index[string, *record]{},
-		failing: tally[string]{},
+		byAddr: index[netip.Addr, *record]{}, networks: tally[string]{}, served: tally[string]{}, fallbacks: index[string, *record]{},
+		byGroup: index[string, *record]{},
 	}
 }
 
 // edit adds a backend (sign 1) or removes it (sign -1).
 func (c *catalogue) edit(r *record, sign int) {
+	c.byGroup.edit(r.group(), r, sign)
 	c.byName.edit(strings.ToLower(r.Name), r, sign)
 	if len(r.ContainerID) >= shortID {
 		c.byName.edit(r.ContainerID[:shortID], r, sign)
@@ -84,19 +87,16 @@ func (c *catalogue) edit(r *record, sign int) {
 			}
 		}
 	}
-	if r.serves() {
+	if r.choice.Serves() || r.choice.Available() {
 		c.serving += sign
 	}
-	if r.reachable() {
-		c.reachable.edit(r.group(), sign)
+	if r.choice.Serves() {
+		c.served.edit(r.group(), sign)
 	}
-	if r.Ejected && !r.Remote {
+	if r.choice.Reason == condition.ReasonEjected && !r.Remote {
 		c.ejected += sign
 	}
-	if r.Failing || r.Ejected {
-		c.failing.edit(r.group(), sign)
-	}
-	if r.fallback() {
+	if r.choice.FailsOpen() {
 		c.fallbacks.edit(r.group(), r, sign)
 	}
 }
@@ -123,17 +123,11 @@ func (c *catalogue) named(s scope, name string) (found []*record) {
 	return found
 }
 
-func (c *catalogue) failsOpen(group string) bool {
-	return len(c.fallbacks[group]) > 0 && c.reachable[group] == 0
-}
-
 // open returns the groups that fail open, with the names of their services.
 func (c *catalogue) open() map[string]string {
 	open := make(map[string]string)
 	for group, records := range c.fallbacks {
-		if c.failsOpen(group) {
-			open[group] = records[0].ServiceName
-		}
+		open[group] = records[0].ServiceName
 	}
 	return open
 }

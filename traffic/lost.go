@@ -6,10 +6,11 @@ import (
 	"net/netip"
 	"time"
 
+	"satld/internal/condition"
 	"satld/traffic/redirect"
 )
 
-// lostAfter is how long a task must stay Lost until its connections are reset. They survive a shorter
+// lostAfter is how long a task must stay lost until its connections are reset. They survive a shorter
 // interruption of the network. With the time to notice a lost machine, it is less than 5 s.
 const lostAfter = 2 * time.Second
 
@@ -25,10 +26,10 @@ type loss struct {
 func (l losses) update(changes map[string]change, now time.Time) (flows []redirect.Flow, addrs []netip.Addr) {
 	for id, c := range changes {
 		switch {
-		case c.now == nil || c.now.Stage == Ended && !c.now.Lost: // it has not come back
-		case !c.now.Lost:
+		case c.now == nil || c.now.choice.Address == condition.Ended && !c.now.choice.Lost(): // it has not come back
+		case !c.now.choice.Lost():
 			delete(l, id)
-		case c.old == nil || !c.old.Lost:
+		case c.old == nil || !c.old.choice.Lost():
 			l[id] = loss{c.now, now.Add(lostAfter)}
 		}
 	}

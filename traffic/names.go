@@ -10,6 +10,7 @@ import (
 	"strconv"
 	"strings"
 
+	"satld/internal/condition"
 	"satld/internal/loop"
 )
 
@@ -24,7 +25,7 @@ const shortID = 12
 
 // Lookup implements dns.Names. These names exist:
 //
-//	SERVICE, an alias         the backends that serve, or that the service falls back on; or its virtual IP
+//	SERVICE, an alias         the service's endpoints, or its virtual IP
 //	tasks.SERVICE or .ALIAS   the same backends; with NotReadyNames also those that are starting
 //	canary.SERVICE or .ALIAS  its canaries that serve or are fit to; the name exists only while it has any
 //	CONTAINER, SERVICE.SLOT,
@@ -62,7 +63,7 @@ func (t *Table) Await(ctx context.Context, asker netip.Addr, name string) (settl
 // Search implements dns.Searcher.
 func (t *Table) Search(asker netip.Addr) []string {
 	for _, r := range t.at(asker) {
-		if !r.Remote && r.Process && r.has(asker) { // only local ones ask, and have a search list
+		if !r.Remote && r.choice.Alive() && r.has(asker) { // only local ones ask, and have a search list
 			return r.Search
 		}
 	}
@@ -76,22 +77,32 @@ func (t *Table) at(addr netip.Addr) []*record {
 	return slices.Clone(t.catalogue.byAddr[addr])
 }
 
-// named returns the backends that a name may refer to, and which of their groups fail open at that moment.
-func (t *Table) named(s scope, name string) (records []*record, open map[string]bool) {
+// ServiceAt returns the name of the service whose task has the address, or "". used is also true for a virtual
+// address, and for that of a container without a service.
+func (t *Table) ServiceAt(addr netip.Addr) (name string, used bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	records, open = t.catalogue.named(s, name), make(map[string]bool)
-	for _, r := range records {
-		if r.fallback() {
-			open[r.group()] = t.catalogue.failsOpen(r.group())
-		}
+	if records := t.catalogue.byAddr[addr]; len(records) > 0 {
+		return records[0].ServiceName, true
 	}
-	return records, open
+	return "", slices.Contains(t.virtual, addr)
+}
+
+// HasAddr reports whether a task of the service with that ID has the address.
+func (t *Table) HasAddr(serviceID string, addr netip.Addr) bool {
+	return slices.ContainsFunc(t.at(addr), func(r *record) bool { return r.ServiceID == serviceID })
+}
+
+// named returns the backends that a name may refer to.
+func (t *Table) named(s scope, name string) []*record {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.catalogue.named(s, name)
 }
 
 // lookup resolves a name in the networks of a scope.
 func (t *Table) lookup(s scope, name string) (addrs []netip.Addr, known bool) {
-	records, open := t.named(s, name)
+	records := t.named(s, name)
 	best := unknown
 	vips := make(map[[2]string]netip.Addr) // by service and network
 	vipOf := func(r *record, e Endpoint, kind match) netip.Addr {
@@ -124,7 +135,7 @@ func (t *Table) lookup(s scope, name string) (addrs []netip.Addr, known bool) {
 			}
 			if vip := vipOf(r, e, kind); vip.IsValid() {
 				addrs = append(addrs, vip)
-			} else if r.listed(kind, open) {
+			} else if r.listed(kind) {
 				if addrs = append(addrs, e.Addr); e.Addr6.IsValid() {
 					addrs = append(addrs, e.Addr6)
 				}
@@ -137,7 +148,7 @@ func (t *Table) lookup(s scope, name string) (addrs []netip.Addr, known bool) {
 	if t.cfg.Known != nil && best.compare(precedence{kind: byAlias}) > 0 {
 		// A service keeps its names while it has no tasks.
 		for _, b := range t.cfg.Known(strings.TrimPrefix(name, tasksPrefix)) {
-			consider(&record{Backend: b})
+			consider(&record{b, absent})
 		}
 	}
 	slices.SortFunc(addrs, netip.Addr.Compare)
@@ -202,19 +213,21 @@ func (r *record) match(e Endpoint, name string) match {
 	return noMatch
 }
 
-// listed reports whether an answer has the backend's address. open has the
-// groups that fail open.
-func (r *record) listed(kind match, open map[string]bool) bool {
+// listed reports whether an answer has the backend's address.
+func (r *record) listed(kind match) bool {
+	c := r.choice
 	switch {
 	case kind == byContainer:
-		return r.Process
+		return c.Alive()
 	case kind == byCanary || kind == byCanaryAlias:
-		return r.serves() || r.Process && r.Fit
+		return c.Serves() || c.Reason == condition.ReasonStandby
 	case r.Standby:
 		return false
+	case c.Reason == condition.ReasonStarting:
+		listsTasks := kind == byTasks || kind == byTasksAlias
+		return listsTasks && r.NotReadyNames
 	}
-	return r.serves() || r.fallback() && open[r.group()] ||
-		(kind == byTasks || kind == byTasksAlias) && r.NotReadyNames && r.starting()
+	return c.Picked()
 }
 
 func (r *record) has(addr netip.Addr) bool {
@@ -226,7 +239,7 @@ func (t *Table) Reverse(asker, addr netip.Addr) (name string, known bool) {
 	s := t.withNetworks(t.scopeOf(asker))
 	for _, r := range t.at(addr) {
 		for _, e := range r.Endpoints {
-			if e.Addr != addr && e.Addr6 != addr || !r.Process {
+			if e.Addr != addr && e.Addr6 != addr || !r.choice.Alive() {
 				continue
 			}
 			i := slices.IndexFunc(s.networks, func(n Network) bool { return n.ID == e.NetworkID })

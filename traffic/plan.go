@@ -6,7 +6,6 @@ import (
 	"cmp"
 	"fmt"
 	"iter"
-	"maps"
 	"net/netip"
 	"slices"
 	"sort"
@@ -16,12 +15,6 @@ import (
 	"satld/traffic/redirect"
 )
 
-// serves reports whether the backend gets new connections.
-func (b Backend) serves() bool { return b.Serving && b.Process && !b.Ejected }
-
-// reachable reports whether the backend serves, and is not on another node without an address here.
-func (b Backend) reachable() bool { return b.serves() && (!b.Remote || len(b.Endpoints) > 0) }
-
 // group identifies the backends that share pools: the tasks of one service, or a
 // single container.
 func (b Backend) group() string {
@@ -30,10 +23,6 @@ func (b Backend) group() string {
 	}
 	return "container " + b.ContainerID
 }
-
-// fallback reports whether a service that fails open may send connections to the
-// backend.
-func (b Backend) fallback() bool { return b.FailOpen && b.Unhealthy && b.Process && !b.Serving }
 
 // Check returns an error if the packet filter cannot express the backend's ports or
 // addresses.
@@ -91,8 +80,7 @@ func (b Backend) published() iter.Seq2[redirect.Key, redirect.Port] {
 // Plan computes the rules that the packet filter should hold:
 //
 //   - There is a pool for each port that any backend publishes, and for each address family.
-//   - It holds the endpoints of the backends that serve. If a service has none and
-//     fails open, it holds those that are withdrawn for their health alone.
+//   - It holds the backends that condition.Pick chooses. Plan itself ejects none, and leaves out those that are Ejected.
 //   - A pool belongs to one service. Two services may publish the same port for a
 //     moment, while one replaces the other. Then the one with endpoints gets the
 //     port, or the one with the smaller ID.
@@ -101,7 +89,9 @@ func (b Backend) published() iter.Seq2[redirect.Key, redirect.Port] {
 //   - The backends of this node see the client's address, those of other nodes do not.
 func Plan(backends []Backend, subnets []redirect.Subnet) redirect.Rules {
 	var here, there []netip.Addr
-	for _, b := range backends {
+	given := make([]Backend, len(backends))
+	for i, b := range backends {
+		given[i] = b.ejectedAsGiven()
 		if b.Remote {
 			there = append(there, b.redirectedTo(subnets)...)
 		} else {
@@ -111,16 +101,15 @@ func Plan(backends []Backend, subnets []redirect.Subnet) redirect.Rules {
 	slices.SortFunc(here, netip.Addr.Compare)
 	slices.SortFunc(there, netip.Addr.Compare)
 	rules := placed(here, there, subnets)
-	rules.Pools = planPools(slices.Clone(backends), subnets)
+	rules.Pools = planPools(pickAll(given), subnets)
 	return rules
 }
 
 // planPools returns the pools of Plan. It reorders the backends.
-func planPools(backends []Backend, subnets []redirect.Subnet) []redirect.Pool {
-	slices.SortFunc(backends, func(a, b Backend) int {
-		return cmp.Or(compareBool(b.Process, a.Process), cmp.Compare(a.ContainerID, b.ContainerID))
+func planPools(backends []*record, subnets []redirect.Subnet) []redirect.Pool {
+	slices.SortFunc(backends, func(a, b *record) int {
+		return cmp.Or(compareBool(b.choice.Alive(), a.choice.Alive()), cmp.Compare(a.ContainerID, b.ContainerID))
 	})
-	open := failsOpen(backends)
 	owner := make(map[netip.Addr]string)
 	claims := make(map[redirect.Key]map[string]claim)
 	for _, b := range backends {
@@ -131,7 +120,7 @@ func planPools(backends []Backend, subnets []redirect.Subnet) []redirect.Pool {
 		if _, owned := owner[addr]; !owned {
 			owner[addr] = b.ContainerID
 		}
-		inPool := owner[addr] == b.ContainerID && (b.serves() || open[b.group()] && b.fallback())
+		inPool := owner[addr] == b.ContainerID && b.choice.Picked()
 		for k, p := range b.published() {
 			if claims[k] == nil {
 				claims[k] = make(map[string]claim)
@@ -226,21 +215,6 @@ func mostCommon(ports []uint16) (most uint16) {
 		}
 	}
 	return most
-}
-
-// failsOpen returns the groups that fail open: no backend serves, and there is at
-// least one to fall back on.
-func failsOpen(backends []Backend) map[string]bool {
-	serving, open := make(map[string]bool), make(map[string]bool)
-	for _, b := range backends {
-		g := b.group()
-		serving[g] = serving[g] || b.reachable()
-		if b.fallback() {
-			open[g] = true
-		}
-	}
-	maps.DeleteFunc(open, func(g string, _ bool) bool { return serving[g] })
-	return open
 }
 
 // compareBool orders false before true.

@@ -184,7 +184,7 @@ func TestPlanProperties(t *testing.T) {
 		}
 		groupServes := map[string]bool{}
 		for _, b := range backends {
-			groupServes[b.group()] = groupServes[b.group()] || b.serves()
+			groupServes[b.group()] = groupServes[b.group()] || b.Serving && b.Process
 		}
 		byAddr := map[netip.Addr]string{}
 		for _, p := range rules.Pools {
@@ -228,7 +228,7 @@ func TestPlanProperties(t *testing.T) {
 				}
 			}
 			for _, q := range b.Ports {
-				if !alone || !b.serves() {
+				if !alone || !b.Serving || !b.Process {
 					continue
 				}
 				for _, k := range q.Keys() {

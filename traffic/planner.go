@@ -223,7 +223,7 @@ func (p *planner) setOutages(now time.Time) {
 		switch end, known := p.outages[g]; {
 		case !slices.ContainsFunc(p.byGroup[g], (*record).broken):
 			delete(p.outages, g)
-		case !slices.ContainsFunc(p.byGroup[g], (*record).reachable):
+		case !slices.ContainsFunc(p.byGroup[g], func(r *record) bool { return r.choice.Serves() }):
 			p.outages[g] = time.Time{}
 		case known && end.IsZero():
 			p.outages[g] = now.Add(RecoveryGrace)
@@ -250,7 +250,7 @@ func (p *planner) setDiverted(now time.Time) {
 
 // involved returns the backends of some groups, and all others that have one of their addresses or
 // of the given ones.
-func (p *planner) involved(groups map[string]bool, addrs []netip.Addr) []Backend {
+func (p *planner) involved(groups map[string]bool, addrs []netip.Addr) []*record {
 	var records []*record
 	others := make(map[*record]bool)
 	at := func(a netip.Addr) {
@@ -271,7 +271,7 @@ func (p *planner) involved(groups map[string]bool, addrs []netip.Addr) []Backend
 	for _, a := range addrs {
 		at(a)
 	}
-	return sorted(slices.AppendSeq(records, maps.Keys(others)))
+	return sortRecords(slices.AppendSeq(records, maps.Keys(others)))
 }
 
 // planPools computes the pools of the ports that the touched groups publish or have published.

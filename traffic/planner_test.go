@@ -15,6 +15,7 @@ import (
 
 	"pgregory.net/rapid"
 
+	"satld/internal/condition"
 	"satld/network"
 	"satld/traffic/redirect"
 )
@@ -89,6 +90,11 @@ var anyBackend = rapid.Custom(func(t *rapid.T) Backend {
 		Failing: flag("failing"),
 		Stage:   rapid.SampledFrom([]Stage{"", Draining, HandedOver, Ended}).Draw(t, "stage"),
 	}
+	s := b.Standing()
+	s.AppUnhealthy = flag("application")
+	s.Reach.Daemon = rapid.SampledFrom([]condition.Daemon{0, 0, condition.DaemonSilent, condition.DaemonDown}).Draw(t, "daemon")
+	s.Reach.Machine = rapid.SampledFrom([]condition.Machine{0, 0, condition.MachineUnconfirmed, condition.MachineLost}).Draw(t, "machine")
+	b = b.With(s)
 	b.Name, b.ServiceName = "Box-"+b.ContainerID, strings.ToUpper(b.ServiceID)
 	for range rapid.IntRange(0, 2).Draw(t, "endpoints") {
 		net := anyNetwork.Draw(t, "network")
@@ -148,6 +154,21 @@ var someSubnets = []redirect.Subnet{
 	{Bridge: "c", Prefix: netip.MustParsePrefix("10.0.0.0/16")},
 }
 
+// standings returns the backends of all nodes, without the choices.
+func (s *steppedTable) standings() []Backend {
+	return sorted(s.records(), func(r *record) Backend { return r.Backend })
+}
+
+func failingOpen(records []*record) []string {
+	open := make(map[string]bool)
+	for _, r := range records {
+		if r.choice.FailsOpen() {
+			open[r.group()] = true
+		}
+	}
+	return slices.Sorted(maps.Keys(open))
+}
+
 // After any changes, the packet filter has what a computation from scratch gives.
 func TestPlannerAgreesWithPlan(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
@@ -171,7 +192,8 @@ func TestPlannerAgreesWithPlan(t *testing.T) {
 			earlier, text := s.filter.rules, fmt.Sprint(s.filter.rules)
 			s.step()
 			want := Plan(backends, s.subnets)
-			want.Virtual = virtualView{backends, s.subnets, s.addrs.claims, s.addrs.services, removed, s.cfg.WatchDraining, s.loop.planner.diverted, s.loop.planner.outages, nil}.plan()
+			want.Pools = planPools(pickAll(s.standings()), s.subnets)
+			want.Virtual = virtualView{pickAll(s.standings()), s.subnets, s.addrs.claims, s.addrs.services, removed, s.cfg.WatchDraining, s.loop.planner.diverted, s.loop.planner.outages, nil}.plan()
 			if !s.filter.rules.Equal(want) || !slices.Equal(s.addrs.taken, want.Virtual.Taken) {
 				t.Fatalf("got %+v\nand %v are taken, want %+v", s.filter.rules, s.addrs.taken, want)
 			}
@@ -191,13 +213,13 @@ func TestCatalogueAgreesWithScan(t *testing.T) {
 		s := newSteppedTable(false)
 		for range 30 {
 			s.change(t)
-			if got, want := s.FailOpen(), slices.Sorted(maps.Keys(failsOpen(s.Backends()))); !slices.Equal(got, want) {
+			if got, want := s.FailOpen(), failingOpen(pickAll(s.standings())); !slices.Equal(got, want) {
 				t.Fatalf("%v fail open, want %v", got, want)
 			}
 			name := rapid.SampledFrom([]string{"a", "b", "db", "tasks.a", "tasks.db", "canary.b", "canary.db", "a.1", "box-c1", "c7-with-a-lo"}).Draw(t, "name")
 			asker, _ := addrsIn(anyNetwork.Draw(t, "network"), anyHost.Draw(t, "host"))
 			in := s.scopeOf(asker)
-			found, _ := s.named(in, name)
+			found := s.named(in, name)
 			serving, served := 0, false
 			for _, r := range s.records() {
 				for _, e := range r.Endpoints {
@@ -208,9 +230,10 @@ func TestCatalogueAgreesWithScan(t *testing.T) {
 				if r.has(asker) != slices.Contains(s.at(asker), r) {
 					t.Fatalf("%s is misplaced at %s", r.ContainerID, asker)
 				}
-				if r.ServiceID == "a" && r.serves() {
-					serving, served = serving+1, served || r.reachable()
+				if r.ServiceID == "a" && r.choice.Available() {
+					serving++
 				}
+				served = served || r.ServiceID == "a" && r.choice.Serves()
 			}
 			if a := s.Availability("a", ""); a.Local+a.Remote != serving || s.Served("a") != served {
 				t.Fatalf("%+v and served: %t, want %d and %t", a, s.Served("a"), serving, served)
@@ -311,7 +334,7 @@ func TestWorkDoesNotGrow(t *testing.T) {
 	if large.addrs.reads != reads {
 		t.Error("all claims are read, though none can have changed")
 	}
-	if found, _ := large.named(large.scopeOf(b.Endpoints[0].Addr), "db"); len(found) != 3 {
+	if found := large.named(large.scopeOf(b.Endpoints[0].Addr), "db"); len(found) != 3 {
 		t.Errorf("a query looks at %d backends", len(found))
 	}
 }

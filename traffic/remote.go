@@ -49,31 +49,44 @@ func (t *Table) setRemote(next map[string]*Backend, backends []Backend) {
 	}
 	changed := false
 	for id, b := range next {
-		old, shown := t.remote[id], t.local[id] == nil
-		switch {
-		case b == nil && old == nil, b != nil && old != nil && equal(old.Backend, *b):
-			continue
-		case b == nil:
-			if t.set(t.remote, id, nil); shown {
-				t.ended = append(t.ended, old.Backend)
-			}
-		default:
-			r := &record{Backend: *b, withdrawn: old != nil && (old.withdrawn || old.Serving) && !b.Serving}
-			r.Remote = true
-			t.set(t.remote, id, r)
+		if t.setOneRemote(id, b) && t.local[id] == nil {
+			changed = true
 		}
-		changed = changed || shown
 	}
 	if changed {
+		t.repick()
 		t.gen++
 		t.Nudge()
 	}
 }
 
+// setOneRemote puts a backend of another node, or removes it if b is nil, and reports whether that made a difference.
+func (t *Table) setOneRemote(id string, b *Backend) bool {
+	old := t.remote[id]
+	if b == nil && old == nil {
+		return false
+	}
+	if b == nil {
+		t.replace(t.remote, id, nil)
+		if t.local[id] == nil {
+			t.ended = append(t.ended, old.Backend)
+		}
+		return true
+	}
+	next := *b
+	next.Remote = true
+	next = next.With(standingAfter(old, next.Standing()))
+	if old != nil && equal(old.Backend, next) {
+		return false
+	}
+	t.put(t.remote, next, next.Standing())
+	return true
+}
+
 // equal reports whether two backends of other nodes are the same to the traffic system.
 func equal(a, b Backend) bool {
 	ae, be, ap, bp := a.Endpoints, b.Endpoints, a.Ports, b.Ports
-	a.Endpoints, b.Endpoints, a.Ports, b.Ports, b.Remote, b.Ejected = nil, nil, nil, nil, a.Remote, a.Ejected
+	a.Endpoints, b.Endpoints, a.Ports, b.Ports = nil, nil, nil, nil
 	return reflect.DeepEqual(a, b) && slices.Equal(ap, bp) && slices.EqualFunc(ae, be, func(x, y Endpoint) bool {
 		return x.NetworkID == y.NetworkID && x.Addr == y.Addr && x.Addr6 == y.Addr6 && x.Nameless == y.Nameless && x.Priority == y.Priority && slices.Equal(x.Aliases, y.Aliases)
 	})

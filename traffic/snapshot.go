@@ -7,13 +7,14 @@ import (
 	"net/netip"
 	"slices"
 
+	"satld/internal/condition"
 	"satld/internal/loop"
 )
 
 // Snapshot holds all that names depend on, so that another process can resolve them.
 type Snapshot struct {
 	Backends  []Backend
-	Withdrawn map[string]bool       // by container ID
+	Withdrawn map[string]bool       // by container ID: those that get no traffic, and are not starting
 	Networks  map[string]Network    // by ID
 	Services  map[string][]Backend  // results of Config.Known by name; Table.Snapshot leaves them to its caller
 	VIPs      map[string]netip.Addr // those that names resolve to, by vipKey
@@ -62,10 +63,9 @@ func (t *Table) SnapshotSince(gen uint64) (s Snapshot, gone []string, ok bool) {
 func (t *Table) snapshotOf(records []*record) Snapshot {
 	s := Snapshot{Withdrawn: make(map[string]bool), Networks: make(map[string]Network), VIPs: maps.Clone(t.currentClaims(false).vips)}
 	for _, r := range records {
-		b := r.Backend
-		b.Ports = nil
+		b := r.frozen()
 		s.Backends = append(s.Backends, b)
-		if r.withdrawn {
+		if r.choice.Traffic.Passed() && !r.choice.Picked() {
 			s.Withdrawn[b.ContainerID] = true
 		}
 	}
@@ -147,8 +147,13 @@ func (s Snapshot) Table() *Table {
 		if b.Remote {
 			records = t.remote
 		}
-		t.set(records, b.ContainerID, &record{Backend: b, withdrawn: s.Withdrawn[b.ContainerID]})
+		standing := b.Standing()
+		if s.Withdrawn[b.ContainerID] && standing.Traffic == condition.Starting {
+			standing.Traffic = condition.Excluded
+		}
+		t.put(records, b, standing)
 	}
+	t.repick()
 	t.gen++
 	return t
 }

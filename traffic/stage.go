@@ -9,6 +9,7 @@ import (
 	"net/netip"
 	"slices"
 
+	"satld/internal/condition"
 	"satld/traffic/redirect"
 )
 
@@ -31,12 +32,20 @@ const (
 func (t *Table) SetStage(containerID string, stage Stage) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if old := t.local[containerID]; old != nil && old.Stage != stage {
-		r := *old
-		r.Stage = stage
-		t.set(t.local, containerID, &r)
-		t.changed()
+	old := t.local[containerID]
+	if old == nil || old.choice.Stop == stage.Stop() {
+		return
 	}
+	s := old.choice.Standing
+	s.Stop = stage.Stop()
+	t.put(t.local, old.Backend, s)
+	t.repick()
+	t.changed()
+}
+
+// mayLoseClients reports whether connections to a task's addresses may be led to other tasks.
+func mayLoseClients(s condition.Standing) bool {
+	return s.Traffic != condition.Serves || s.Checks != condition.ChecksPass
 }
 
 // SetListeners records where a stopping or withdrawn backend of this node listens, so that those ports are handed over.
@@ -44,7 +53,10 @@ func (t *Table) SetListeners(containerID string, listeners []netip.AddrPort) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	old := t.local[containerID]
-	if old == nil || old.Serving && !old.Failing && old.Stage == "" {
+	if old == nil {
+		return
+	}
+	if old.choice.Stop == condition.Live && !mayLoseClients(old.choice.Standing) {
 		return
 	}
 	r := *old
@@ -54,7 +66,8 @@ func (t *Table) SetListeners(containerID string, listeners []netip.AddrPort) {
 		}
 	}
 	if len(r.Listens) > len(old.Listens) {
-		t.set(t.local, containerID, &r)
+		t.replace(t.local, containerID, &r)
+		t.repick()
 		t.changed()
 	}
 }
@@ -63,7 +76,7 @@ func (t *Table) SetListeners(containerID string, listeners []netip.AddrPort) {
 const maxListens = 64
 
 // serverPorts returns redirect.Virtual.ServerPorts for the backends that have the shared addresses.
-func serverPorts(backends []Backend, shared []netip.Addr) (ports []uint16) {
+func serverPorts(backends []*record, shared []netip.Addr) (ports []uint16) {
 	for _, b := range backends {
 		if !slices.ContainsFunc(b.Endpoints, func(e Endpoint) bool { return has(shared, e.Addr) }) {
 			continue

@@ -16,6 +16,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"satld/internal/condition"
 	"satld/internal/loop"
 	"satld/traffic/redirect"
 )
@@ -86,6 +87,7 @@ type Table struct {
 	moves        uint64               // see Moves
 	ended        []Backend            // removed since Run last looked
 	changes      map[string]change    // since Run last looked, by container ID
+	unpicked     map[string]bool      // the groups that await repick
 	virtual      []netip.Addr         // the taken addresses that the packet filter may hold; sorted, and replaced at a change
 	claims       func() *claimView    // see forgetClaims
 	relays       map[netip.Addr]Relay // replaced at a change
@@ -94,15 +96,6 @@ type Table struct {
 	availability serviceIndex
 	journal      journal
 }
-
-// record is a backend as a Table keeps it. It never changes.
-type record struct {
-	Backend
-	withdrawn bool // by Withdraw; until a Put with Serving
-}
-
-// starting reports whether the backend has not served yet and may still do so.
-func (r *record) starting() bool { return r.Process && !r.Serving && !r.Unhealthy && !r.withdrawn }
 
 // New returns an empty Table. It accepts changes at once; Run brings them to the
 // packet filter.
@@ -117,6 +110,7 @@ func New(cfg Config) *Table {
 		nudge: make(chan struct{}, 1), settled: make(chan struct{}), settling: true,
 		remoteKnown: make(chan struct{}), namesComplete: make(chan struct{}), withdrawal: make(chan struct{}, 1),
 		local: make(map[string]*record), remote: make(map[string]*record), changes: make(map[string]change), catalogue: newCatalogue(),
+		unpicked:     make(map[string]bool),
 		availability: serviceIndex{byName: make(map[string]Availability), stale: make(map[string]bool)},
 	}
 	t.forgetClaims()
@@ -149,22 +143,23 @@ func (t *Table) Put(ctx context.Context, b Backend) error {
 	b.Endpoints, b.Ports = slices.Clone(b.Endpoints), slices.Clone(b.Ports)
 	t.mu.Lock()
 	old := t.local[b.ContainerID]
-	if old != nil && !b.Serving {
-		b.Stage = cmp.Or(b.Stage, old.Stage)
+	s := b.Standing()
+	returns := old != nil && old.choice.Traffic != condition.Serves && s.Traffic == condition.Serves
+	if old != nil && !returns {
+		s.Stop = cmp.Or(s.Stop, old.choice.Stop)
 	}
-	if old != nil && (!b.Serving || b.Failing) {
+	if old != nil && mayLoseClients(s) {
 		b.Listens = old.Listens
 	}
-	b.Ejected = old != nil && old.Ejected // until set decides again
-	r := &record{Backend: b, withdrawn: old != nil && old.withdrawn && !b.Serving}
 	if moved := t.remote[b.ContainerID]; old == nil && moved != nil {
 		t.ended = append(t.ended, moved.Backend)
 	}
 	if old == nil || !slices.EqualFunc(old.Endpoints, b.Endpoints, func(x, y Endpoint) bool { return x.Addr == y.Addr && x.Addr6 == y.Addr6 }) {
 		t.moved()
 	}
-	t.set(t.local, b.ContainerID, r)
-	served, serves := old != nil && old.serves(), t.local[b.ContainerID].serves()
+	t.put(t.local, b, s)
+	t.repick()
+	served, serves := old != nil && old.choice.Serves(), t.local[b.ContainerID].choice.Serves()
 	gen, wait := t.changed(), serves && t.filtered(b) && !t.settling
 	reclaimed := old == nil && t.taken(b)
 	if served && !serves {
@@ -194,9 +189,12 @@ func (t *Table) Withdraw(ctx context.Context, containerID string) error {
 		t.mu.Unlock()
 		return nil
 	}
-	b, served := r.Backend, r.serves()
-	b.Serving, b.Unhealthy, b.Fit, b.Failing = false, false, false, false
-	t.set(t.local, containerID, &record{Backend: b, withdrawn: true})
+	b, served, s := r.Backend, r.choice.Serves(), r.choice.Withheld()
+	if s.Traffic == condition.Starting {
+		s.Traffic = condition.Excluded
+	}
+	t.put(t.local, b, s)
+	t.repick()
 	gen := t.changed()
 	loop.Nudge(t.withdrawal)
 	t.mu.Unlock()
@@ -221,13 +219,14 @@ func (t *Table) Remove(ctx context.Context, containerID string) error {
 		t.mu.Unlock()
 		return nil
 	}
-	t.set(t.local, containerID, nil)
+	t.replace(t.local, containerID, nil)
+	t.repick()
 	t.moved()
 	t.ended = append(t.ended, r.Backend)
 	gen := t.changed()
 	loop.Nudge(t.withdrawal)
 	t.mu.Unlock()
-	if len(r.Ports) == 0 && (!r.serves() || !t.filtered(r.Backend)) {
+	if len(r.Ports) == 0 && (!r.choice.Serves() || !t.filtered(r.Backend)) {
 		return nil
 	}
 	if err := t.progress.wait(ctx, gen); err != nil {
@@ -261,16 +260,8 @@ func (t *Table) moved() {
 // shown returns the backend of a container that counts, or nil; the caller holds the lock.
 func (t *Table) shown(id string) *record { return cmp.Or(t.local[id], t.remote[id]) }
 
-// set puts a record into t.local or t.remote, or deletes it if r is nil. The caller holds the lock,
-// and then begins the next generation.
-func (t *Table) set(records map[string]*record, id string, r *record) {
-	if of := cmp.Or(r, records[id]); of != nil {
-		t.replace(records, id, r)
-		t.eject(of)
-	}
-}
-
-// replace is set without the effect on the service's other tasks.
+// replace puts a record into t.local or t.remote, or deletes it if r is nil. The caller holds the lock,
+// and then calls repick.
 func (t *Table) replace(records map[string]*record, id string, r *record) {
 	old := t.shown(id)
 	if records[id] = r; r == nil {
@@ -283,6 +274,7 @@ func (t *Table) replace(records map[string]*record, id string, r *record) {
 	edit := func(r *record, sign int) {
 		if r != nil {
 			t.catalogue.edit(r, sign)
+			t.unpicked[r.group()] = true
 			t.availability.stale[strings.ToLower(r.ServiceName)] = true
 		}
 	}
@@ -343,12 +335,17 @@ func (t *Table) records() []*record {
 	return all
 }
 
-// sorted sorts records by container ID, and returns their backends.
-func sorted(records []*record) []Backend {
+// sortRecords sorts records by container ID.
+func sortRecords(records []*record) []*record {
 	slices.SortFunc(records, func(a, b *record) int { return strings.Compare(a.ContainerID, b.ContainerID) })
+	return records
+}
+
+// sorted sorts records by container ID, and returns their backends in some form.
+func sorted(records []*record, form func(*record) Backend) []Backend {
 	out := slices.Grow([]Backend(nil), len(records))
-	for _, r := range records {
-		out = append(out, r.Backend)
+	for _, r := range sortRecords(records) {
+		out = append(out, form(r))
 	}
 	return out
 }
@@ -358,14 +355,14 @@ func sorted(records []*record) []Backend {
 func (t *Table) LocalBackends() ([]Backend, <-chan struct{}) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	return sorted(slices.Collect(maps.Values(t.local))), t.localChanged.Next()
+	return sorted(slices.Collect(maps.Values(t.local)), (*record).reported), t.localChanged.Next()
 }
 
 // Backends returns the backends of all nodes, sorted by container ID.
-func (t *Table) Backends() []Backend { return sorted(t.records()) }
+func (t *Table) Backends() []Backend { return sorted(t.records(), (*record).decided) }
 
 // Pools returns the pools as they should be now.
-func (t *Table) Pools() []redirect.Pool { return Plan(t.Backends(), nil).Pools }
+func (t *Table) Pools() []redirect.Pool { return planPools(t.records(), nil) }
 
 // FailOpen returns the IDs of the services that fail open now, sorted.
 func (t *Table) FailOpen() []string {
@@ -378,7 +375,7 @@ func (t *Table) FailOpen() []string {
 func (t *Table) Served(serviceID string) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	return t.catalogue.reachable[serviceID] > 0
+	return t.catalogue.served[serviceID] > 0
 }
 
 // Health returns nil while the packet filter is up to date, and otherwise an error

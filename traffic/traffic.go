@@ -3,8 +3,9 @@
 // Package traffic decides which containers get connections, through published
 // ports and through names.
 //
-// A Table holds the backends of this node and of others. DNS answers come directly
-// from it, so that a change takes effect at once. Table.Run brings the packet filter
+// A Table holds the backends of this node and of others, and at each change has condition.Pick decide which tasks
+// of that service are its endpoints. Nothing else here decides that. DNS answers come directly
+// from the Table, so that a change takes effect at once. Table.Run brings the packet filter
 // up to date: at each change it computes the pools (Plan) of the services that this touches,
 // and passes the whole set to the Redirector. It retries failures, audits the filter every 5 s, and writes it again once a
 // minute.
@@ -16,8 +17,7 @@
 // Addresses that services have claimed (network.Claim) are redirected as well: virtual.go decides
 // from the claims and the backends which ones, and package network then draws their packets to
 // the host. A task that is told to stop keeps serving while other nodes may not know its
-// successor yet: see Table.AnnounceStop. eject.go withdraws tasks before their verdict, and lost.go resets the
-// connections to a lost machine.
+// successor yet: see Table.AnnounceStop. lost.go resets the connections to a lost machine.
 //
 // Tasks see the addresses of their clients. A task's default route leads through the network in
 // which it gets redirected connections, so its answers return through its own node. Only
@@ -65,6 +65,9 @@ type Backend struct {
 	// is known only if its service is required by another.
 	Detection time.Duration `json:",omitempty"`
 
+	// The flags from Serving to Lost are the backend's state as earlier releases know it: see flags.go.
+	// Standing and With read and write it as one value.
+
 	// Serving is set while the container is RUNNING, should stay so and is not
 	// withdrawn. It has no effect without Process.
 	Serving bool `json:",omitzero"`
@@ -91,12 +94,14 @@ type Backend struct {
 	// task can. It does not count toward the Availability of its service.
 	LastResort bool `json:"-"`
 	// Failing is set while a task fails the checks for ejection, according to its node. Ejected is set by the
-	// Table for those of such tasks that it gives no connections, although they are Serving: see eject.go.
+	// Table for those of such tasks that it gives no connections, although they are Serving.
 	Failing, Ejected bool `json:"-"`
 	// Lost is set for a task whose machine does not answer, while other tasks have its traffic.
 	Lost bool `json:"-"`
 
 	Remote bool `json:"-"` // on another node; set by Table.SetRemote
+
+	detail detail
 }
 
 // Redirector applies rules to the packet filter: nft on Linux, pf on FreeBSD.

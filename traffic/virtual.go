@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"satld/internal/condition"
 	"satld/network"
 	"satld/traffic/redirect"
 )
@@ -26,7 +27,7 @@ type Addresses interface {
 
 // virtualView is what the virtual addresses of a node depend on.
 type virtualView struct {
-	backends []Backend
+	backends []*record
 	subnets  []redirect.Subnet
 	claims   network.Claims
 	services map[string]network.Service
@@ -52,7 +53,7 @@ type diversion struct {
 }
 
 // broken reports whether a task's clients should be moved to other tasks.
-func (b Backend) broken() bool { return (b.Unhealthy || b.Ejected) && b.Process && !b.KeepConnections }
+func (r *record) broken() bool { return r.choice.Broken() && !r.KeepConnections }
 
 // plan decides where the addresses that services have claimed lead:
 //
@@ -86,7 +87,7 @@ func (v virtualView) plan() (out redirect.Virtual) {
 			endpoints := serving[key]
 			diverted := held && v.diverted[holder.ContainerID].service != ""
 			switch {
-			case held && holder.Stage == Ended, !held && (c.VIP || c.Ended || v.removed[addr]):
+			case held && holder.choice.Address == condition.Ended, !held && (c.VIP || c.Ended || v.removed[addr]):
 				out.Taken = append(out.Taken, a)
 				if !c.VIP && !replaceable {
 					continue
@@ -94,15 +95,15 @@ func (v virtualView) plan() (out redirect.Virtual) {
 			case !held || !replaceable || holder.ServiceID != c.ServiceID:
 				continue
 			case len(endpoints) == 0 || slices.Contains(endpoints, a):
-				if diverted || v.watch && holder.Stage != "" && len(endpoints) == 0 {
+				if diverted || v.watch && holder.choice.Address != condition.Live && len(endpoints) == 0 {
 					out.Watched = append(out.Watched, a)
 				}
 				continue
-			case holder.Stage == HandedOver:
+			case holder.choice.Address == condition.HandedOver:
 				out.Shared = append(out.Shared, a)
 			case holder.broken() && v.outages[c.ServiceID].IsZero(), diverted && !holder.KeepConnections:
 				out.Shared, out.Diverted = append(out.Shared, a), append(out.Diverted, a)
-			case diverted, v.watch && holder.Stage != "":
+			case diverted, v.watch && holder.choice.Address != condition.Live:
 				out.Watched = append(out.Watched, a)
 				continue
 			default:
@@ -125,8 +126,8 @@ func (v virtualView) plan() (out redirect.Virtual) {
 	slices.SortFunc(out.Pools, redirect.VirtualPool.Compare)
 	out.ServerPorts = serverPorts(v.backends, out.Shared)
 	out.Local = localClients(out.Shared, v.subnets, func(yield func(*Backend) bool) {
-		for i, b := range v.backends {
-			if !b.Remote && !yield(&v.backends[i]) {
+		for _, r := range v.backends {
+			if !r.Remote && !yield(&r.Backend) {
 				return
 			}
 		}
@@ -178,22 +179,21 @@ type poolKey struct {
 
 // tasks returns the backend that has each IPv4 address, and the endpoints of each pool. A slot whose
 // task does not serve has an empty pool, so that a withdrawal changes only tables in pf, and no rules.
-func (v virtualView) tasks() (holders map[netip.Addr]*Backend, serving map[poolKey][]netip.Addr) {
-	holders, serving = make(map[netip.Addr]*Backend), make(map[poolKey][]netip.Addr)
-	for i, b := range v.backends {
+func (v virtualView) tasks() (holders map[netip.Addr]*record, serving map[poolKey][]netip.Addr) {
+	holders, serving = make(map[netip.Addr]*record), make(map[poolKey][]netip.Addr)
+	for _, b := range v.backends {
 		for _, e := range b.Endpoints {
-			if other := holders[e.Addr]; other == nil || other.Stage == Ended || b.Process && !other.Process {
-				holders[e.Addr] = &v.backends[i]
+			if b.displaces(holders[e.Addr]) {
+				holders[e.Addr] = b
 			}
 		}
 	}
-	open := failsOpen(v.backends)
-	for i, b := range v.backends {
-		serves, slot := b.serves() || open[b.group()] && b.fallback(), network.SlotOf(b.Slot, b.NodeID)
+	for _, b := range v.backends {
+		serves, slot := b.choice.Picked(), network.SlotOf(b.Slot, b.NodeID)
 		for _, e := range b.Endpoints {
 			for _, s := range v.subnets {
 				for _, a := range []netip.Addr{e.Addr, e.Addr6} {
-					if b.ServiceID == "" || !s.Prefix.Contains(a) || holders[e.Addr] != &v.backends[i] {
+					if b.ServiceID == "" || !s.Prefix.Contains(a) || holders[e.Addr] != b {
 						continue
 					}
 					for _, key := range slices.Compact([]poolKey{{b.ServiceID, slot, s.Prefix}, {b.ServiceID, "", s.Prefix}}) {
@@ -208,6 +208,14 @@ func (v virtualView) tasks() (holders map[netip.Addr]*Backend, serving map[poolK
 		}
 	}
 	return holders, serving
+}
+
+// displaces reports whether a backend gets an address that another one, which may be nil, has too.
+func (r *record) displaces(other *record) bool {
+	if other == nil || other.choice.Address == condition.Ended {
+		return true
+	}
+	return r.choice.Alive() && !other.choice.Alive()
 }
 
 // apply writes the rules, and then draws the packets for their virtual addresses to the host. Unless

@@ -31,7 +31,7 @@ func TestPlanVirtual(t *testing.T) {
 		{name: "not started yet", backends: []Backend{task(3, serving)}, claim: network.Claim{Owner: web}},
 		{name: "withdrawn by an operator", backends: []Backend{task(2), task(3, serving)}, claim: network.Claim{Owner: web}, watch: true},
 		{name: "unhealthy", backends: []Backend{task(2, unhealthy), task(3, serving)}, claim: network.Claim{Owner: web}, want: "shared diverted -> [3]"},
-		{name: "ejected", backends: []Backend{task(2, serving, func(b *Backend) { b.Ejected = true }), task(3, serving)}, claim: network.Claim{Owner: web}, want: "shared diverted -> [3]"},
+		{name: "ejected", backends: []Backend{task(2, failing), task(3, serving)}, claim: network.Claim{Owner: web}, want: "shared diverted -> [3]"},
 		{name: "the last is unhealthy", backends: []Backend{task(2, unhealthy)}, claim: network.Claim{Owner: web}, watch: true},
 		{name: "unhealthy, and keeps connections", backends: []Backend{task(2, unhealthy, func(b *Backend) { b.KeepConnections = true }), task(3, serving)}, claim: network.Claim{Owner: web}},
 		{name: "unhealthy and distinct", backends: []Backend{task(2, unhealthy), task(3, serving)}, claim: network.Claim{Owner: web}, distinct: true},
@@ -61,7 +61,7 @@ func TestPlanVirtual(t *testing.T) {
 			diverted[task(2).ContainerID] = diversion{service: "s-web"}
 		}
 		v := virtualView{
-			diverted: diverted, backends: c.backends, subnets: []redirect.Subnet{{Bridge: "br", Prefix: netip.PrefixFrom(addr(2), 24).Masked()}},
+			diverted: diverted, backends: pickAll(c.backends), subnets: []redirect.Subnet{{Bridge: "br", Prefix: netip.PrefixFrom(addr(2), 24).Masked()}},
 			claims: network.Claims{addr(2): c.claim}, services: map[string]network.Service{"s-web": {Distinct: c.distinct}},
 			removed: map[netip.Addr]bool{addr(2): c.removed}, watch: c.watch,
 		}.plan()
@@ -102,7 +102,7 @@ func TestPlanLocalClients(t *testing.T) {
 		{"in a network of this node", task(2, handedOver), false, nil},
 	} {
 		got := virtualView{
-			backends: []Backend{task(4, service("db")), task(3, serving, remote), c.holder},
+			backends: pickAll([]Backend{task(4, service("db")), task(3, serving, remote), c.holder}),
 			subnets:  []redirect.Subnet{{Bridge: "br", Prefix: netip.PrefixFrom(addr(2), 24).Masked(), Tunnel: c.overlay}},
 			claims:   network.Claims{addr(2): {Owner: network.Owner{ServiceID: "s-web"}}}, services: map[string]network.Service{"s-web": {}},
 		}.plan().Local

@@ -10,6 +10,8 @@ import (
 	"slices"
 	"sync/atomic"
 	"time"
+
+	"satld/internal/condition"
 )
 
 const (
@@ -31,14 +33,17 @@ type Options struct {
 	// OutOfService returns why load balancers should send this node no clients, or "". No application is healthy
 	// then. It is called for each request, and may be nil.
 	OutOfService func() string
-	Logger       *slog.Logger // nil is slog.Default()
+	// OnPass gets what each pass means for the tasks of this node, by container ID. It may be nil.
+	OnPass func(map[string]condition.App)
+	Logger *slog.Logger // nil is slog.Default()
 }
 
 // Cache holds a verdict on each application of this node. Run updates it; readers
 // never wait.
 type Cache struct {
 	Options
-	now atomic.Pointer[verdicts]
+	now        atomic.Pointer[verdicts]
+	wasHealthy map[string]bool // see effects; only Run uses it
 }
 
 // verdicts is the result of one pass.
@@ -85,6 +90,11 @@ func (c *Cache) refresh(ctx context.Context, now time.Time) {
 		next.all[name] = Judge(name, d, containers, now)
 	}
 	c.logChanges(c.now.Swap(next), next)
+	if c.OnPass != nil {
+		var byID map[string]condition.App
+		byID, c.wasHealthy = effects(containers, next, c.wasHealthy)
+		c.OnPass(byID)
+	}
 }
 
 // logChanges logs changed verdicts of applications that opted in.

@@ -51,6 +51,9 @@ func names(labels map[string]string) (all []string) {
 	return all
 }
 
+// Belongs reports whether the labels of a container make it part of an application.
+func Belongs(labels map[string]string) bool { return len(names(labels)) > 0 }
+
 // OptsIn reports whether the labels of a container or a service opt in to health
 // verdicts.
 func OptsIn(labels map[string]string) bool {

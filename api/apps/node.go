@@ -10,6 +10,7 @@ import (
 	"satld/executor"
 	"satld/healthcheck"
 	"satld/healthcheck/probe"
+	"satld/internal/condition"
 )
 
 // FromNode returns a function for Options.List. It converts the containers that list
@@ -34,8 +35,8 @@ const fileTimeout = 100 * time.Millisecond
 // containerOf converts a snapshot to a Container, and reads its status file if it has one.
 func containerOf(ctx context.Context, s executor.Snapshot) Container {
 	c := Container{
-		Created: s.Created, Running: s.State.Live(), Ended: s.Finished,
-		Probed: s.Settings != nil, Stopping: s.TaskID != "" && s.Stopping,
+		ID: s.ID, Created: s.Created, Started: s.Started, Running: s.State.Live(), Ended: s.Finished,
+		Probed: s.Settings != nil, Stopping: s.TaskID != "" && s.Stopping, FollowsApp: s.FollowsApp,
 	}
 	if s.Config != nil {
 		c.Labels = s.Config.Labels
@@ -45,7 +46,8 @@ func containerOf(ctx context.Context, s executor.Snapshot) Container {
 		if s.Readiness != nil && c.Health != healthcheck.Unhealthy && s.Readiness.Status != healthcheck.Healthy {
 			c.Health = s.Readiness.Status
 		}
-		if c.Health == healthcheck.Starting && s.Serving {
+		onlyAvoided := s.Condition.App.Avoided() && s.Condition.Traffic() == condition.Serves
+		if c.Health == healthcheck.Starting && (s.Serving || onlyAvoided) {
 			// It passed its probe under an earlier daemon, and still gets traffic. A load
 			// balancer must not drop this node because satld was restarted.
 			c.Health = healthcheck.Healthy

@@ -12,8 +12,10 @@ import (
 
 // Container holds the facts about a container of this node that a verdict depends on.
 type Container struct {
+	ID      string
 	Labels  map[string]string
 	Created time.Time
+	Started time.Time
 	Running bool
 	Ended   time.Time // zero before its end
 
@@ -21,8 +23,9 @@ type Container struct {
 	Health healthcheck.Status
 
 	// Set only for tasks of services.
-	Slot     string // service and slot
-	Stopping bool   // it is being stopped
+	Slot       string // service and slot
+	Stopping   bool   // it is being stopped
+	FollowsApp bool   // its traffic depends on the verdict, which opts the application in
 
 	// FileProblem is what is wrong with the status file of a running container with
 	// LabelFile, or "".
@@ -100,7 +103,7 @@ func gated(declared Declared, members, counts []Container) bool {
 		counts = members
 	}
 	return declared == OptedIn || declared == Undeclared && len(members) == 0 ||
-		slices.ContainsFunc(counts, func(c Container) bool { return OptsIn(c.Labels) })
+		slices.ContainsFunc(counts, func(c Container) bool { return c.FollowsApp || OptsIn(c.Labels) })
 }
 
 // byFile returns the rule for an application with a status file, or "" without one.

@@ -114,6 +114,7 @@ const (
 	PortClosed    ProblemKind = "published-port" // the task does not listen where a published port leads
 	PortTaken     ProblemKind = "port-taken"     // a process of a host gets the clients of a published port
 	OpenFiles     ProblemKind = "open-files"     // a process of the task has used up its limit
+	AppUnhealthy  ProblemKind = "application"    // the status file that the task keeps for its application is not healthy
 	Pulling       ProblemKind = "pull"           // the task still gets its image
 	Overdue       ProblemKind = "overdue"        // another wait has passed its deadline
 )

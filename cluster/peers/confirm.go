@@ -27,7 +27,7 @@ type Receipt struct {
 func (s Items) Receipt(r Report) Receipt {
 	var receipt Receipt
 	for id, stage := range r.Stages {
-		if e := s[Key{KindEntry, id}].Entry; e != nil && e.Backend.Serving && stage != "" {
+		if e := s[Key{KindEntry, id}].Entry; e != nil && e.ShouldServe() && stage != "" {
 			receipt.Wanted = append(receipt.Wanted, id)
 		}
 	}

@@ -6,6 +6,7 @@ import (
 	"maps"
 	"slices"
 
+	"satld/internal/condition"
 	"satld/traffic"
 )
 
@@ -22,10 +23,11 @@ type Container struct {
 func containersOf(backends []traffic.Backend, overlay func(networkID string) bool) map[string]Container {
 	containers := make(map[string]Container)
 	for _, b := range backends {
-		if b.TaskID != "" || !b.Process || overlay == nil {
+		gets := b.Standing().Traffic
+		if b.TaskID != "" || gets == condition.NoProcess || overlay == nil {
 			continue
 		}
-		c := Container{Name: b.Name, App: b.App, Serving: b.Serving, Aliases: make(map[string][]string)}
+		c := Container{Name: b.Name, App: b.App, Serving: gets == condition.Serves, Aliases: make(map[string][]string)}
 		for _, e := range b.Endpoints {
 			if !e.Nameless && overlay(e.NetworkID) {
 				c.Aliases[e.NetworkID] = e.Aliases
@@ -48,7 +50,11 @@ func (r Report) Attached(stored map[string][]traffic.Endpoint) []traffic.Backend
 	backends := []traffic.Backend{}
 	for _, id := range slices.Sorted(maps.Keys(r.Containers)) {
 		c := r.Containers[id]
-		b := traffic.Backend{ContainerID: id, Name: c.Name, App: c.App, Serving: c.Serving, Process: true}
+		standing := condition.Standing{Traffic: condition.Starting} // or withdrawn
+		if c.Serving {
+			standing.Traffic = condition.Serves
+		}
+		b := traffic.Backend{ContainerID: id, Name: c.Name, App: c.App}.With(standing)
 		for _, e := range stored[id] {
 			if aliases, in := c.Aliases[e.NetworkID]; in {
 				e.Aliases = aliases

@@ -66,7 +66,7 @@ func TestKeepContainers(t *testing.T) {
 		var v verdicts
 		v.init(DefaultSettings(), "self", false)
 		v.apply(change)
-		if got := v.update(nil, func(*observed) {}).Changed; len(got) != c.want {
+		if got := v.update(func(*observed) {}).Changed; len(got) != c.want {
 			t.Errorf("%s: %+v", name, got)
 		}
 	}

@@ -17,7 +17,6 @@ import (
 
 	"satld/internal/loop"
 	"satld/traffic"
-	"satld/traffic/redirect"
 )
 
 // machine is what may be wrong with a node of a simulated cluster.
@@ -286,44 +285,6 @@ func TestWatchingScales(t *testing.T) {
 				}
 			})
 		})
-	}
-}
-
-func TestDivert(t *testing.T) {
-	backend := func(id string, state State, ports ...uint16) traffic.Backend {
-		b := task("", id, true).Backend
-		b.ServiceID, b.Serving, b.Unhealthy = "web", state == Serving, state == Unhealthy
-		for _, p := range ports {
-			b.Ports = append(b.Ports, redirect.Port{Proto: "tcp", Published: p, Target: 80})
-		}
-		return b
-	}
-	foreign, elsewhere := backend("other", Serving), backend("other", Serving)
-	foreign.ServiceID, elsewhere.Endpoints = "db", nil
-	for _, c := range []struct {
-		name        string
-		task, other traffic.Backend // the task "suspect" is suspected, and "silent" is silent
-		state       State
-		stage       traffic.Stage
-	}{
-		{"another task serves", backend("suspect", Serving, 80), backend("other", Serving, 80), Out, traffic.HandedOver},
-		{"no other serves", backend("suspect", Serving), backend("other", Unhealthy), Serving, ""},
-		{"the other is suspected too", backend("suspect", Serving), backend("suspect too", Serving), Serving, ""},
-		{"the other is of another service", backend("suspect", Serving), foreign, Serving, ""},
-		{"the other has another port", backend("suspect", Serving, 80), backend("other", Serving, 81), Serving, ""},
-		{"the other is not in the network", backend("suspect", Serving), elsewhere, Serving, ""},
-		{"failing open to another", backend("suspect", Unhealthy), backend("other", Unhealthy), Out, ""},
-		{"failing open to it alone", backend("suspect", Unhealthy), backend("other", Out), Unhealthy, ""},
-		{"silent, and another serves", backend("silent", Out), backend("other", Serving), Out, traffic.HandedOver},
-		{"silent, and no other serves", backend("silent", Out), backend("other", Out), Out, ""},
-	} {
-		for _, local := range []int{0, 1} {
-			all := []traffic.Backend{c.task, c.other}
-			divert(all[:2-local], map[string]Verdict{"silent": Silent}, map[string]bool{"suspect": true, "suspect too": true}, all[2-local:])
-			if stateOf(all[0]) != c.state || all[0].Stage != c.stage {
-				t.Errorf("%s: %s, stage %q", c.name, stateOf(all[0]), all[0].Stage)
-			}
-		}
 	}
 }
 

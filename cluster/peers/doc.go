@@ -1,22 +1,21 @@
 // SPDX-License-Identifier: BSD-2-Clause
 
-// Package peers decides which tasks on other nodes get traffic from this one.
+// Package peers finds out what this node can know about the tasks on other nodes: what their nodes say, and
+// whether it reaches them. condition.Pick decides from that which of them get traffic.
 //
 // Each node reports to the managers which of its tasks serve, as soon as that
 // changes. A manager's Editor joins these reports with its store in a Directory,
 // which each worker reads with a Follower. Each node's Observer also polls the nodes
 // that have tasks in the directory, and so notices the ones that it cannot
-// reach. Judge decides by both. A Detector notices a lost machine before the polls do.
-// Traffic also avoids the tasks behind a broken data path (Losses).
-// Verdicts are not shared with other nodes. Silence never empties a pool, and a node that the leader
-// marks down keeps its traffic while it answers polls.
+// reach. A Detector notices a lost machine before the polls do, and Losses has the broken data paths.
+// None of this is shared with other nodes. A node that the leader marks down keeps its traffic while it answers polls.
 //
 // All of these pass on only what has changed, as Items. A task that has no overlay address, and
 // that no other task requires, is not in the directory, and its changes reach no worker. Nodes of
 // earlier releases exchange the whole directory as a Page.
 //
 // The package does no I/O of its own: package peertraffic carries the calls, and
-// package traffic acts on the verdicts.
+// package traffic acts on the results.
 //
 // A report also has the stage of each task that is being stopped, which a Confirmer sends to every
 // reachable node. One that does not answer is polled even if it has no tasks. If the store has a task

@@ -69,7 +69,7 @@ func (e *Editor) Edit(change Items, reported map[string]Report) {
 		case old != nil:
 			touch(old.entry.NodeID)
 			stopping := *old.entry
-			stopping.Backend.Serving, stopping.Backend.Fit = false, false
+			stopping.Backend = stopping.Backend.Withheld()
 			old.entry, old.kept, change[k] = &stopping, true, Value{Entry: &stopping}
 		}
 	}

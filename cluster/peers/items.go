@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 
+	"satld/internal/condition"
 	"satld/network"
 	"satld/network/wireguard"
 	"satld/traffic"
@@ -100,6 +101,9 @@ type Entry struct {
 	Backend traffic.Backend `json:"Member"`
 	FreeBSD bool            `json:",omitempty"` // only in the entry of a node itself
 }
+
+// ShouldServe reports whether the store has the task as RUNNING, and wants it to get traffic.
+func (e *Entry) ShouldServe() bool { return e.Backend.Standing().Traffic == condition.Serves }
 
 // Key returns the key of the entry's item.
 func (e *Entry) Key() Key {

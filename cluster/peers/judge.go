@@ -6,6 +6,8 @@ import (
 	"maps"
 	"time"
 
+	"satld/internal/condition"
+	"satld/internal/datapath"
 	"satld/traffic"
 )
 
@@ -93,7 +95,7 @@ func (o Observation) accept(r Report, newer bool) Observation {
 	switch {
 	case r.Boot != o.report.Boot:
 		o.previousBoot = o.report.Boot
-	case r.Seq == o.report.Seq && r.Stages != nil && len(r.Listens) >= len(o.report.Listens) && len(r.Failing) >= len(o.report.Failing):
+	case r.Seq == o.report.Seq && r.asComplete(o.report):
 		o.report = r // the first copy may have come through an older manager
 		return o
 	case r.Seq <= o.report.Seq:
@@ -154,11 +156,11 @@ func (o Observation) dropRemoved(stored func(taskID string) bool) Observation {
 	return o
 }
 
-// Verdict is why a task on another node gets traffic from this one, or why not.
+// Verdict is what this node knows about a task on another node, in a word. It says nothing about the other
+// tasks of its service, so a task may get traffic in spite of it.
 type Verdict string
 
-// The verdicts. A task gets traffic with the first three, if it is RUNNING and
-// should remain so. With the last two it does if its service has no other task that can.
+// The verdicts.
 const (
 	Passes  Verdict = "healthy"
 	Unknown Verdict = "unknown"              // its node has not reported it yet
@@ -169,67 +171,77 @@ const (
 	Ended    Verdict = "ended" // its node no longer reports it
 	Silent   Verdict = "node does not answer"
 	NodeDown Verdict = "node is down"
+	NoPath   Verdict = "no data path to its node" // it serves, and its node answers
 )
-
-// unanswered reports whether the verdict is only about the silence of the task's node.
-func (v Verdict) unanswered() bool { return v == Silent || v == NodeDown }
-
-// Judge decides whether a task on another node gets traffic from this one, by the
-// last report of its node and by whether that node answers. It returns the task's
-// backend as package traffic should treat it.
-//
-// The store says whether a canary is promoted, and its node whether it is healthy. So the view that
-// ends an old task's traffic always has its successor in traffic.
-func Judge(s Settings, p Peer, o Observation, t Task) (b traffic.Backend, v Verdict) {
-	if !t.Backend.Standby {
-		return judge(s, p, o, t)
-	}
-	t.Backend.Serving = t.Backend.Fit
-	if b, v = judge(s, p, o, t); b.Serving {
-		v = Held
-	}
-	b.Fit, b.Serving, b.Unhealthy = b.Serving, false, false
-	return b, v
-}
 
 // lost reports whether neither the leader nor this node hears a peer.
 func lost(s Settings, p Peer, o Observation) bool { return p.Down && (!s.Enabled || !o.answers) }
 
-// lastKnown returns a task's backend by the last report of its node, as if that still answered.
-func lastKnown(s Settings, o Observation, t Task) traffic.Backend {
-	o.misses = 0
-	b, _ := Judge(s, Peer{}, o, t)
-	return b
-}
-
-func judge(s Settings, p Peer, o Observation, t Task) (b traffic.Backend, v Verdict) {
-	b = t.Backend
-	b.Unhealthy, b.Stage, b.Listens = false, o.report.Stages[b.TaskID], o.report.Listens[b.TaskID]
-	state, reported := o.report.Tasks[b.TaskID]
+// daemonOf returns whether a peer's daemon answers.
+func daemonOf(s Settings, p Peer, o Observation) condition.Daemon {
 	switch {
 	case lost(s, p, o):
-		b.Serving, b.Process, b.Stage = false, false, traffic.Ended
-		return b, NodeDown
-	case o.ended[b.TaskID]:
-		b.Serving, b.Process, b.Stage = false, false, traffic.Ended
-		return b, Ended
-	case !s.Enabled:
-		b.Serving = b.Serving && (b.Stage == "" || state == Serving)
-		return b, Ungated
-	case o.misses >= s.FailureThreshold:
-		b.Serving = false
-		return b, Silent
-	case !reported, o.overtaken[b.TaskID] && b.Stage == "":
-		return b, Unknown
+		return condition.DaemonDown
+	case s.Enabled && o.misses >= s.FailureThreshold:
+		return condition.DaemonSilent
 	}
-	switch state {
-	case Serving, Standby:
-		b.Failing = o.report.Failing[b.TaskID]
-		return b, Passes
-	case Unhealthy:
-		b.Serving, b.Unhealthy = false, b.Serving // a task that should stop is no fallback
-	default:
-		b.Serving = false
-	}
-	return b, Fails
+	return condition.DaemonAnswers
 }
+
+// judge returns a task's backend with all that this node knows about it.
+func judge(s Settings, o Observation, t Task, reach condition.Reach) (traffic.Backend, Verdict) {
+	standing, verdict := lastKnown(s, o, t)
+	standing.Reach = reach
+	b := t.Backend.With(standing)
+	b.Listens = o.report.Listens[b.TaskID]
+	switch {
+	case reach.Daemon == condition.DaemonDown:
+		return b, NodeDown
+	case verdict == Ended:
+		return b, Ended
+	case reach.Silent(), reach.Machine != condition.MachinePresent:
+		return b, Silent
+	case reach.Path != datapath.None && standing.Traffic == condition.Serves:
+		return b, NoPath
+	}
+	return b, verdict
+}
+
+// lastKnown returns a task's standing by the store and the last report of its node.
+//
+// The store says whether a task should serve and whether a canary is promoted, and its node whether it is healthy.
+// So the view that ends an old task's traffic always has its successor in traffic.
+func lastKnown(s Settings, o Observation, t Task) (condition.Standing, Verdict) {
+	id := t.Backend.TaskID
+	if o.ended[id] {
+		return endedTask, Ended
+	}
+	standing := condition.Standing{Traffic: t.Backend.Standing().Traffic, Stop: o.report.Stages[id].Stop()}
+	state, reported := o.report.Tasks[id]
+	stopping := standing.Stop != condition.Live
+	reportMayPredateStart := o.overtaken[id] && !stopping
+
+	verdict := Passes
+	switch {
+	case !s.Enabled && stopping && state != Serving:
+		return standing.Withheld(), Ungated
+	case !s.Enabled:
+		verdict = Ungated
+	case !reported, reportMayPredateStart:
+		verdict = Unknown
+	case state == Unhealthy && standing.Traffic == condition.Serves:
+		standing.Traffic = condition.Fallback
+		return standing, Fails
+	case state != Serving && state != Standby:
+		return standing.Withheld(), Fails // a task that should stop is no fallback, nor is a canary
+	default:
+		standing.Checks, standing.AppUnhealthy = o.report.checks(id), o.report.Remarks[id].AppUnhealthy
+	}
+	if standing.Traffic == condition.Standby {
+		verdict = Held
+	}
+	return standing, verdict
+}
+
+// endedTask is the standing of a task that is gone, with its connections.
+var endedTask = condition.Standing{Traffic: condition.NoProcess, Stop: condition.Ended}

@@ -8,9 +8,6 @@ import (
 	"satld/internal/datapath"
 )
 
-// NoPath is the verdict on a task that serves, but whose traffic goes to others because the data path to it is broken.
-const NoPath Verdict = "no data path to its node"
-
 // Losses says which packets do not reach other nodes, by the IDs of the node and the network. It is never modified.
 type Losses map[string]map[string]datapath.Loss
 
@@ -34,15 +31,4 @@ func (v *verdicts) setLosses(losses Losses) {
 		}
 	}
 	v.losses = losses
-}
-
-// reason returns the verdict on a task after divert, which calls each task Silent whose traffic it moves.
-func (v *verdicts) reason(t *observedTask, diverted Verdict) Verdict {
-	switch {
-	case diverted != Silent || v.avoided(v.nodes[t.NodeID]):
-		return diverted
-	case t.verdict == Passes || t.verdict == Unknown:
-		return NoPath
-	}
-	return t.verdict
 }

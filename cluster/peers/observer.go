@@ -20,8 +20,6 @@ type Observer struct {
 	// closed when it may have changed again. reported has the reports that nodes have sent or
 	// answered since then, by their IDs.
 	Changes func(reported map[string]Report) (change Items, changed <-chan struct{})
-	// Own returns this node's backends, and a channel that is closed when they change; optional.
-	Own func() ([]traffic.Backend, <-chan struct{})
 	// Suspects is Detector.Suspects; optional.
 	Suspects func() (map[string]bool, <-chan struct{})
 	// Losses returns the broken data paths, and a channel that is closed when they change; optional.
@@ -30,9 +28,15 @@ type Observer struct {
 	Absent map[string]bool
 	// Ask asks a peer for its report. p.Forwarded is its last answer, which it need not send again.
 	Ask func(ctx context.Context, p Peer) (Report, error)
-	// OnUpdate is called after each event, even if it changed nothing.
-	OnUpdate func(Update)
+	// OnJudged is called after each event, even if it changed nothing. Its backends are meant for a
+	// traffic.Table, which picks the endpoints.
+	OnJudged func(Update)
 	Log      *slog.Logger
+
+	// OnUpdate takes the place of OnJudged for a reader that needs the flags of traffic.Decide.
+	OnUpdate func(Update)
+	// Own returns this node's backends for that, and a channel that is closed when they change; optional.
+	Own func() ([]traffic.Backend, <-chan struct{})
 
 	// View returns the current view, and a channel that is closed when there may be a new one.
 	//
@@ -41,7 +45,7 @@ type Observer struct {
 	// OnChange is OnUpdate for an Observer with a View. It gets the backends of all tasks on
 	// other nodes, and the last report of each node.
 	//
-	// Deprecated: use OnUpdate.
+	// Deprecated: use OnJudged.
 	OnChange func(backends []traffic.Backend, reports map[string]Report)
 
 	once     sync.Once
@@ -53,7 +57,7 @@ type Observer struct {
 type receivedReport struct {
 	node    string
 	report  Report
-	applied chan struct{} // closed after the next OnUpdate
+	applied chan struct{} // closed after the next update
 }
 
 // init makes the channels that Run shares with other methods, whichever is called first.
@@ -61,7 +65,7 @@ func (o *Observer) init() {
 	o.once.Do(func() { o.received, o.doubts = make(chan receivedReport), make(chan []string) })
 }
 
-// Receive passes a report that a node sent to Run, and waits until OnUpdate has had the result.
+// Receive passes a report that a node sent to Run, and waits until it has passed on the result.
 func (o *Observer) Receive(ctx context.Context, node string, r Report) error {
 	o.init()
 	applied := make(chan struct{})
@@ -119,20 +123,15 @@ func (o *Observer) Run(ctx context.Context) error {
 			n.poll.stop()
 		}
 	}()
-	changes, onUpdate := o.Changes, o.OnUpdate
+	changes, onJudged := o.Changes, o.OnJudged
+	decider := newDecider(o)
 	if changes == nil {
-		changes, onUpdate = o.wholeViews()
+		changes, decider.onUpdate = o.wholeViews(decider)
 	}
-	var ownChanged, suspectsChanged, lossesChanged <-chan struct{} // nil until they are read
-	own := func() (backends []traffic.Backend) {
-		if o.Own != nil {
-			var changed <-chan struct{}
-			if backends, changed = o.Own(); ownChanged == nil { // else other services have yet to see a change
-				ownChanged = changed
-			}
-		}
-		return backends
+	if onJudged == nil {
+		onJudged = decider.update
 	}
+	var suspectsChanged, lossesChanged <-chan struct{} // nil until they are read
 	reported := make(map[string]Report)
 	var applied chan struct{}
 	for {
@@ -149,9 +148,9 @@ func (o *Observer) Run(ctx context.Context) error {
 			losses, lossesChanged = o.Losses()
 			v.setLosses(losses)
 		}
-		u := v.update(own, func(n *observed) { p.schedule(ctx, n, v.watches(n)) })
+		u := v.update(func(n *observed) { p.schedule(ctx, n, v.watches(n)) })
 		u.Items = change
-		onUpdate(u)
+		onJudged(u)
 		if applied != nil {
 			close(applied)
 			applied = nil
@@ -161,9 +160,7 @@ func (o *Observer) Run(ctx context.Context) error {
 		case <-ctx.Done():
 			return nil
 		case <-changed:
-		case <-ownChanged:
-			ownChanged = nil
-			v.touchDivertible()
+		case <-decider.ownChanged:
 		case <-suspectsChanged:
 			suspectsChanged = nil
 		case <-lossesChanged:

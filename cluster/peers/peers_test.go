@@ -23,7 +23,7 @@ var quiet = slog.New(slog.DiscardHandler)
 
 func task(node, id string, running bool) Task {
 	return Task{node, traffic.Backend{
-		ContainerID: id, TaskID: id, Serving: running, Process: running, FailOpen: true,
+		ContainerID: id, TaskID: id, ServiceID: "web", Serving: running, Process: running, FailOpen: true,
 		Endpoints: []traffic.Endpoint{{NetworkID: "n", Addr: netip.MustParseAddr("10.89.0.9")}},
 	}}
 }

@@ -6,11 +6,28 @@ import (
 	"context"
 	"log/slog"
 
+	"satld/internal/condition"
 	"satld/internal/loop"
 	"satld/traffic"
 )
 
-// This file keeps names of the releases 9a80fcb and 3095a71.
+// This file keeps names of earlier releases.
+
+// Judge returns a task on another node as it stands beside tasks that serve, by the last report of its
+// node and by whether that node answers. An Observer also knows of lost machines and broken data paths.
+func Judge(s Settings, p Peer, o Observation, t Task) (b traffic.Backend, v Verdict) {
+	b, v = judge(s, o, t, condition.Reach{Daemon: daemonOf(s, p, o)})
+	choice := condition.Choice{Standing: b.Standing(), Address: b.Standing().Stop}
+	switch v {
+	case NodeDown:
+		choice.Reason, choice.Address = condition.ReasonNodeDown, condition.Ended
+	case Silent:
+		choice.Reason = condition.ReasonNodeSilent
+	default:
+		return b, v
+	}
+	return b.Decided(choice), v
+}
 
 // Name is the former name of Boot.
 //
@@ -57,7 +74,7 @@ func (p Page) View(self string) View {
 }
 
 // wholeViews returns the Changes and OnUpdate that go with View and OnChange.
-func (o *Observer) wholeViews() (func(map[string]Report) (Items, <-chan struct{}), func(Update)) {
+func (o *Observer) wholeViews(d *decider) (func(map[string]Report) (Items, <-chan struct{}), func(Update)) {
 	have := make(Items)
 	var view View
 	changes := func(map[string]Report) (_ Items, changed <-chan struct{}) {
@@ -73,8 +90,8 @@ func (o *Observer) wholeViews() (func(map[string]Report) (Items, <-chan struct{}
 	return changes, func(Update) {
 		backends, reports := make([]traffic.Backend, 0, len(view.Tasks)), make(map[string]Report)
 		for _, t := range view.Tasks {
-			if judged := o.verdicts.tasks[t.Backend.TaskID]; judged != nil {
-				backends = append(backends, judged.result)
+			if b, judged := d.decided[t.Backend.ContainerID]; judged {
+				backends = append(backends, b)
 			}
 		}
 		for id, n := range o.verdicts.nodes {

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"sync"
 
+	"satld/internal/condition"
 	"satld/internal/loop"
 	"satld/traffic"
 )
@@ -41,53 +42,87 @@ type Report struct {
 	Stages map[string]traffic.Stage
 	// Listens has traffic.Backend.Listens of such tasks.
 	Listens map[string][]uint16 `json:",omitempty"`
-	// Failing has the tasks with traffic.Backend.Failing. To earlier releases they just serve.
+	// Failing has the tasks that fail the checks for ejection, or are in their penalty time. To earlier releases they just serve.
 	Failing map[string]bool `json:",omitempty"`
+	// Remarks has the serving tasks about which there is more to say. Earlier releases drop it.
+	Remarks map[string]Remark `json:",omitempty"`
 	// Containers are by ID. Managers forward them in Peer.Containers instead.
 	Containers map[string]Container
+}
+
+// Remark is the rest of a task's condition.Standing.
+type Remark struct {
+	InPenalty    bool `json:",omitempty"`
+	AppUnhealthy bool `json:",omitempty"`
+}
+
+// checks returns the result of a task's checks for ejection.
+func (r Report) checks(taskID string) condition.Checks {
+	switch {
+	case !r.Failing[taskID]:
+		return condition.ChecksPass
+	case r.Remarks[taskID].InPenalty:
+		return condition.InPenalty
+	}
+	return condition.ChecksFail
+}
+
+// asComplete reports whether a copy of a report has all that another one has. A manager of an earlier release
+// drops the fields that it does not know.
+func (r Report) asComplete(other Report) bool {
+	lacksSome := len(r.Listens) < len(other.Listens) || len(r.Failing) < len(other.Failing) || len(r.Remarks) < len(other.Remarks)
+	return r.Stages != nil && !lacksSome
 }
 
 // is reports whether two reports are the same one.
 func (r Report) is(other Report) bool { return r.Boot == other.Boot && r.Seq == other.Seq }
 
-// stateOf returns a backend's state.
-func stateOf(b traffic.Backend) State {
-	switch {
-	case b.Serving && b.Process:
+// stateOf returns what a report says for a kind of traffic.
+func stateOf(t condition.Traffic) State {
+	switch t {
+	case condition.Serves:
 		return Serving
-	case b.Unhealthy && b.Process:
+	case condition.Fallback:
 		return Unhealthy
-	case b.Fit && b.Process:
+	case condition.Standby:
 		return Standby
 	}
 	return Out
 }
 
-// reportOn returns the states and stages of a node's tasks.
+// reportOn returns the standings of a node's tasks.
 func reportOn(backends []traffic.Backend) Report {
 	r := Report{Tasks: make(map[string]State, len(backends)), Stages: make(map[string]traffic.Stage)}
 	for _, b := range backends {
 		if b.TaskID == "" {
 			continue
 		}
-		r.Tasks[b.TaskID] = stateOf(b)
-		if b.Stage != "" {
-			r.Stages[b.TaskID] = b.Stage
+		s := b.Standing()
+		r.Tasks[b.TaskID] = stateOf(s.Traffic)
+		if s.Stop != condition.Live {
+			r.Stages[b.TaskID] = traffic.StageOf(s.Stop)
 		}
-		if b.Failing {
-			if r.Failing == nil {
-				r.Failing = make(map[string]bool)
-			}
-			r.Failing[b.TaskID] = true
+		if s.Checks != condition.ChecksPass {
+			r.Failing = withEntry(r.Failing, b.TaskID, true)
 		}
 		if len(b.Listens) > 0 {
-			if r.Listens == nil {
-				r.Listens = make(map[string][]uint16)
-			}
-			r.Listens[b.TaskID] = b.Listens
+			r.Listens = withEntry(r.Listens, b.TaskID, b.Listens)
+		}
+		remark := Remark{InPenalty: s.Checks == condition.InPenalty, AppUnhealthy: s.AppUnhealthy}
+		if remark != (Remark{}) {
+			r.Remarks = withEntry(r.Remarks, b.TaskID, remark)
 		}
 	}
 	return r
+}
+
+// withEntry adds an entry to a map, which may be nil.
+func withEntry[V any](m map[string]V, taskID string, v V) map[string]V {
+	if m == nil {
+		m = make(map[string]V)
+	}
+	m[taskID] = v
+	return m
 }
 
 // ReportSequence makes and numbers the reports of one run of the daemon. The order
@@ -164,11 +199,17 @@ func (s *ReportSequence) Recent(own func() ([]traffic.Backend, <-chan struct{}))
 func (r Report) sameFor(other Report, matters func(taskID string) bool) bool {
 	for _, tasks := range []map[string]State{r.Tasks, other.Tasks} {
 		for id := range tasks {
-			if (r.Tasks[id] != other.Tasks[id] || r.Stages[id] != other.Stages[id] || r.Failing[id] != other.Failing[id] ||
-				!slices.Equal(r.Listens[id], other.Listens[id])) && matters(id) {
+			if !r.sameTask(other, id) && matters(id) {
 				return false
 			}
 		}
 	}
 	return reflect.DeepEqual(r.Containers, other.Containers)
+}
+
+// sameTask reports whether two reports say the same about a task.
+func (r Report) sameTask(other Report, id string) bool {
+	sameState := r.Tasks[id] == other.Tasks[id] && r.Stages[id] == other.Stages[id]
+	sameChecks := r.Failing[id] == other.Failing[id] && r.Remarks[id] == other.Remarks[id]
+	return sameState && sameChecks && slices.Equal(r.Listens[id], other.Listens[id])
 }

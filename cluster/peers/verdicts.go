@@ -9,14 +9,14 @@ import (
 	"sync"
 	"time"
 
-	"satld/internal/datapath"
+	"satld/internal/condition"
 	"satld/traffic"
 )
 
 // Update is what an Observer has to say after an event.
 type Update struct {
 	Items Items // the change of the directory
-	// Changed has the backends on other nodes that have changed: tasks as Judge returns them, and
+	// Changed has the backends on other nodes that have changed: tasks with their standing, and
 	// containers without a task. Gone has the container IDs of those that are gone.
 	Changed []traffic.Backend
 	Gone    []string
@@ -51,9 +51,8 @@ type observed struct {
 type observedTask struct {
 	Task
 	ran     bool            // it has served according to the store
-	judged  traffic.Backend // by Judge, before divert
-	verdict Verdict         // likewise
-	result  traffic.Backend // the last one in an Update
+	judged  traffic.Backend // the last one in an Update
+	verdict Verdict
 }
 
 // verdicts holds the other nodes and their tasks, and judges those again that an event has touched.
@@ -62,23 +61,20 @@ type verdicts struct {
 	self     string
 	watchAll bool // observe nodes without tasks too
 
-	nodes      map[string]*observed
-	tasks      map[string]*observedTask // by ID
-	ofService  groups[string, *observedTask]
-	divertible groups[string, *observedTask] // by service ID: those on silent or suspected nodes, or behind a broken path
-	suspects   map[string]bool
-	losses     Losses
-	absent     map[string]bool // see Observer.Absent
-	begun      bool            // there has been an Update
+	nodes    map[string]*observed
+	tasks    map[string]*observedTask // by ID
+	suspects map[string]bool
+	losses   Losses
+	absent   map[string]bool // see Observer.Absent
+	begun    bool            // there has been an Update
 
 	// By container ID. If several have the same ID, the task counts.
 	taskWith  map[string]*observedTask
 	nodesWith groups[string, string]
 
 	// What the next Update has to look at.
-	touchedNodes    map[string]*observed
-	touchedServices set[string]
-	touchedIDs      set[string] // of containers
+	touchedNodes map[string]*observed
+	touchedIDs   set[string] // of containers
 
 	mu       sync.Mutex
 	final    map[string]Verdict // by task ID
@@ -91,14 +87,14 @@ func (v *verdicts) init(s Settings, self string, watchAll bool) {
 	v.begun, v.suspects, v.losses = false, nil, nil
 	v.settings, v.self, v.watchAll = s, self, watchAll
 	v.nodes, v.tasks, v.taskWith = map[string]*observed{}, map[string]*observedTask{}, map[string]*observedTask{}
-	v.ofService, v.divertible, v.nodesWith = groups[string, *observedTask]{}, groups[string, *observedTask]{}, groups[string, string]{}
+	v.nodesWith = groups[string, string]{}
 	v.final, v.contacts = map[string]Verdict{}, map[string]contact{}
 	v.untouch()
 }
 
 // untouch makes new maps, because one that was once large is slow to iterate.
 func (v *verdicts) untouch() {
-	v.touchedNodes, v.touchedServices, v.touchedIDs = map[string]*observed{}, set[string]{}, set[string]{}
+	v.touchedNodes, v.touchedIDs = map[string]*observed{}, set[string]{}
 }
 
 // touch returns a node, whose tasks the next update judges.
@@ -143,15 +139,16 @@ func (v *verdicts) setSuspects(suspects map[string]bool) {
 // suspected reports whether a node's machine is, or has just been, away.
 func (v *verdicts) suspected(n *observed) bool { return v.suspects[n.id] || n.seen.returned }
 
-// avoided reports whether other tasks take a node's traffic if they can. By the time that an unheard
-// node is silent, the Detector has looked at its machine.
-func (v *verdicts) avoided(n *observed) bool { return v.suspected(n) || n.seen.unheard && !v.silent(n) }
-
-// touchDivertible makes the next update divert all tasks again, because this node's own have changed.
-func (v *verdicts) touchDivertible() {
-	for service := range v.divertible {
-		v.touchedServices[service] = true
+// machine returns whether a node's machine answers. By the time that an unheard node is silent, the
+// Detector has looked at it.
+func (v *verdicts) machine(n *observed) condition.Machine {
+	switch {
+	case v.suspects[n.id]:
+		return condition.MachineLost
+	case n.seen.returned, n.seen.unheard && !v.silent(n):
+		return condition.MachineUnconfirmed
 	}
+	return condition.MachinePresent
 }
 
 // apply takes a change of the directory.
@@ -181,9 +178,6 @@ func (v *verdicts) setTask(id string, e *Entry) {
 		delete(v.tasks, id)
 		delete(v.touch(t.NodeID).tasks, id)
 		delete(v.taskWith, t.Backend.ContainerID)
-		v.ofService.remove(t.Backend.ServiceID, t)
-		v.touchService(t)
-		v.divertible.remove(t.Backend.ServiceID, t)
 		v.touchedIDs[t.Backend.ContainerID] = true
 	}
 	if e == nil || e.NodeID == v.self || e.Backend.TaskID == "" {
@@ -195,60 +189,24 @@ func (v *verdicts) setTask(id string, e *Entry) {
 		n.tasks = make(map[string]*observedTask)
 	}
 	v.tasks[id], n.tasks[id], v.taskWith[t.Backend.ContainerID] = t, t, t
-	v.ofService.add(t.Backend.ServiceID, t)
 }
 
-// touchService makes the next update look at all tasks of a task's service, if they depend on each other.
-func (v *verdicts) touchService(t *observedTask) {
-	if v.divertible[t.Backend.ServiceID] != nil {
-		v.touchedServices[t.Backend.ServiceID] = true
-	}
-}
-
-// update judges what was touched, and calls settled for each of these nodes. own is called only if a
-// task may have to be diverted.
-func (v *verdicts) update(own func() []traffic.Backend, settled func(*observed)) (u Update) {
-	if len(v.touchedNodes)+len(v.touchedServices) == 0 {
+// update judges what was touched, and calls settled for each of these nodes.
+func (v *verdicts) update(settled func(*observed)) (u Update) {
+	if len(v.touchedNodes) == 0 {
 		v.begun = true
 		return u
 	}
-	var tasks []*observedTask
+	final := make(map[string]Verdict)
 	for _, n := range v.touchedNodes {
 		v.settle(n)
 		v.setContainers(n)
-		tasks = v.judge(n, tasks)
+		v.judgeTasks(n, final)
 		settled(n)
-	}
-	tasks = slices.DeleteFunc(tasks, func(t *observedTask) bool { return v.touchedServices[t.Backend.ServiceID] })
-	for service := range v.touchedServices {
-		tasks = slices.AppendSeq(tasks, maps.Keys(v.ofService[service]))
-	}
-	backends, final, suspected := make([]traffic.Backend, len(tasks)), make(map[string]Verdict, len(tasks)), make(map[string]bool)
-	avoided, silent := make(map[string]bool), make(map[string]traffic.Backend)
-	for i, t := range tasks {
-		if n := v.nodes[t.NodeID]; t.verdict.unanswered() && n.peer != nil {
-			silent[t.Backend.TaskID] = lastKnown(v.settings, n.seen, t.Task)
-		}
-		if backends[i], final[t.Backend.TaskID] = t.judged, t.verdict; v.avoided(v.nodes[t.NodeID]) {
-			avoided[t.Backend.TaskID], suspected[t.Backend.TaskID] = true, v.suspects[t.NodeID]
-		}
-		if loss := v.losses.of(t.Task); loss != datapath.None {
-			avoided[t.Backend.TaskID], suspected[t.Backend.TaskID] = true, v.suspects[t.NodeID] || loss == datapath.All
-		}
-	}
-	if len(v.touchedServices) > 0 {
-		avoidSilence(backends, final, avoided, suspected, silent, own())
-	}
-	for i, t := range tasks {
-		backends[i].Lost = backends[i].Lost || v.lostAndDown(t, backends[i])
-		final[t.Backend.TaskID] = v.reason(t, final[t.Backend.TaskID])
-		if !sameJudgement(t.result, backends[i]) {
-			t.result, v.touchedIDs[t.Backend.ContainerID] = backends[i], true
-		}
 	}
 	for id := range v.touchedIDs {
 		if t := v.taskWith[id]; t != nil {
-			u.Changed = append(u.Changed, t.result)
+			u.Changed = append(u.Changed, t.judged)
 		} else if nodes := v.nodesWith[id]; nodes != nil {
 			u.Changed = append(u.Changed, v.nodes[slices.Max(slices.Collect(maps.Keys(nodes)))].containers[id])
 		} else {
@@ -259,18 +217,6 @@ func (v *verdicts) update(own func() []traffic.Backend, settled func(*observed))
 	v.untouch()
 	v.begun = true
 	return u
-}
-
-// lostAndDown reports whether a task has lost its traffic on a node that is down, and whose machine does not answer.
-// If only its daemon is gone, open connections still work.
-func (v *verdicts) lostAndDown(t *observedTask, b traffic.Backend) bool {
-	return t.verdict == NodeDown && !b.LastResort && v.suspects[t.NodeID]
-}
-
-// sameJudgement compares two results for one observedTask, in the fields that Judge and divert set.
-func sameJudgement(a, b traffic.Backend) bool {
-	return a.TaskID == b.TaskID && a.Serving == b.Serving && a.Unhealthy == b.Unhealthy && a.Fit == b.Fit && a.Process == b.Process && a.Stage == b.Stage &&
-		a.LastResort == b.LastResort && a.Failing == b.Failing && a.Lost == b.Lost && slices.Equal(a.Listens, b.Listens)
 }
 
 // settle brings a node's observation in line with the directory.
@@ -288,7 +234,7 @@ func (v *verdicts) settle(n *observed) {
 		n.seen.unheard = v.begun || v.absent[n.id] // until the answer to its first poll
 	}
 	for id, t := range n.tasks {
-		if !t.ran && (t.Backend.Serving || t.Backend.Fit) {
+		if !t.ran && t.Backend.Standing().Traffic.Wanted() {
 			if t.ran = true; watched && v.begun {
 				n.seen = n.seen.started(id)
 			}
@@ -319,27 +265,31 @@ func (v *verdicts) setContainers(n *observed) {
 	}
 }
 
-// judge judges the tasks of a node, and appends those to changed whose result may have changed.
-func (v *verdicts) judge(n *observed, changed []*observedTask) []*observedTask {
-	p := Peer{Down: true}
-	if n.peer != nil {
-		p = *n.peer
-	}
-	for _, t := range n.tasks {
-		b, verdict := Judge(v.settings, p, n.seen, t.Task)
-		divertible := verdict.unanswered() || v.avoided(n) || v.losses.of(t.Task) != datapath.None
-		if verdict == t.verdict && sameJudgement(b, t.judged) && !divertible && !v.divertible[b.ServiceID][t] {
-			continue
+// judgeTasks judges the tasks of a node, and adds the verdicts that have changed to a map.
+func (v *verdicts) judgeTasks(n *observed, changed map[string]Verdict) {
+	for id, t := range n.tasks {
+		b, verdict := v.judgeTask(n, t.Task)
+		first := t.verdict == ""
+		same := b.Standing() == t.judged.Standing() && slices.Equal(b.Listens, t.judged.Listens)
+		if first || !same {
+			t.judged, v.touchedIDs[b.ContainerID] = b, true
 		}
-		t.judged, t.verdict, changed = b, verdict, append(changed, t)
-		if divertible {
-			v.divertible.add(b.ServiceID, t)
-		}
-		if v.touchService(t); !divertible {
-			v.divertible.remove(b.ServiceID, t)
+		if verdict != t.verdict {
+			t.verdict, changed[id] = verdict, verdict
 		}
 	}
-	return changed
+}
+
+func (v *verdicts) judgeTask(n *observed, t Task) (traffic.Backend, Verdict) {
+	reach := condition.Reach{Daemon: condition.DaemonDown, Machine: v.machine(n), Path: v.losses.of(t)}
+	if n.peer == nil {
+		// Its node has left the cluster, so it is no last resort either.
+		gone := endedTask
+		gone.Reach = reach
+		return t.Backend.With(gone), NodeDown
+	}
+	reach.Daemon = daemonOf(v.settings, *n.peer, n.seen)
+	return judge(v.settings, n.seen, t, reach)
 }
 
 // publish makes the results known to other goroutines, and drops the nodes that are gone. It

@@ -11,10 +11,12 @@ import (
 
 	"pgregory.net/rapid"
 
+	"satld/internal/condition"
+	"satld/internal/datapath"
 	"satld/traffic"
 )
 
-// After any events, the updates add up to what Judge and divert say about all tasks.
+// After any events, the updates add up to a judgement of all tasks from scratch.
 func TestUpdatesAgreeWithJudgingAll(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		pick := func(from ...string) string { return rapid.SampledFrom(from).Draw(t, "choice") }
@@ -49,13 +51,12 @@ func TestUpdatesAgreeWithJudgingAll(t *testing.T) {
 		v := &o.verdicts
 		v.init(o.Settings, "self", false)
 		directory, table := make(Items), make(map[string]traffic.Backend)
-		var own []traffic.Backend
 		set := func(k Key, value Value) {
 			directory.Set(k, value)
 			v.apply(Items{k: value})
 		}
 		for range 60 {
-			switch id := node(); pick("node", "node", "no node", "task", "task", "no task", "report", "answer", "miss", "miss", "suspect", "own") {
+			switch id := node(); pick("node", "node", "no node", "task", "task", "no task", "report", "answer", "miss", "miss", "suspect", "path") {
 			case "node":
 				p := &Peer{ID: id, Down: pick("", "", "", "down") != "", Forwarded: report(id)}
 				if flip() {
@@ -84,21 +85,20 @@ func TestUpdatesAgreeWithJudgingAll(t *testing.T) {
 				suspects := map[string]bool{id: true, node(): true}
 				delete(suspects, node())
 				v.setSuspects(suspects)
-			case "own":
-				own = []traffic.Backend{backend("own")}
-				v.touchDivertible()
+			case "path":
+				v.setLosses(Losses{id: {"n": rapid.SampledFrom([]datapath.Loss{datapath.None, datapath.Large, datapath.All}).Draw(t, "loss")}})
 			}
 			if flip() {
 				continue // several events in one update
 			}
-			u := v.update(func() []traffic.Backend { return own }, func(*observed) {})
+			u := v.update(func(*observed) {})
 			for _, id := range u.Gone {
 				delete(table, id)
 			}
 			for _, b := range u.Changed {
 				table[b.ContainerID] = b
 			}
-			if want, verdicts := judgeAll(v, directory, own); !reflect.DeepEqual(table, want) || !maps.Equal(v.final, verdicts) {
+			if want, verdicts := judgeAll(v, directory); !reflect.DeepEqual(table, want) || !maps.Equal(v.final, verdicts) {
 				t.Fatalf("got  %+v, %v\nwant %+v, %v", table, v.final, want, verdicts)
 			}
 		}
@@ -106,33 +106,36 @@ func TestUpdatesAgreeWithJudgingAll(t *testing.T) {
 }
 
 // judgeAll returns the backends of other nodes and the verdicts, from scratch.
-func judgeAll(v *verdicts, directory Items, own []traffic.Backend) (map[string]traffic.Backend, map[string]Verdict) {
+func judgeAll(v *verdicts, directory Items) (map[string]traffic.Backend, map[string]Verdict) {
 	page := directory.Page()
-	table, verdicts, suspected := make(map[string]traffic.Backend), make(map[string]Verdict), make(map[string]bool)
+	table, verdicts := make(map[string]traffic.Backend), make(map[string]Verdict)
 	for _, n := range slices.DeleteFunc(page.Nodes, func(p Peer) bool { return v.lost(v.nodes[p.ID]) }) {
 		for _, b := range n.Containers {
 			table[b.ContainerID] = b
 		}
 	}
-	var backends []traffic.Backend
-	silent := make(map[string]traffic.Backend)
 	for _, e := range page.Entries {
-		p := Peer{Down: true}
-		if n := directory[Key{KindNode, e.NodeID}].Node; n != nil {
-			p = *n
-		}
-		b, verdict := Judge(v.settings, p, v.nodes[e.NodeID].seen, Task{e.NodeID, e.Backend})
-		if verdict.unanswered() && p.ID != "" {
-			silent[b.TaskID] = lastKnown(v.settings, v.nodes[p.ID].seen, Task{e.NodeID, e.Backend})
-		}
-		backends, verdicts[b.TaskID], suspected[b.TaskID] = append(backends, b), verdict, v.suspects[e.NodeID]
-	}
-	avoidSilence(backends, verdicts, suspected, suspected, silent, own)
-	for _, b := range backends {
-		b.Lost = b.Lost || v.lostAndDown(v.tasks[b.TaskID], b)
-		table[b.ContainerID] = b
+		table[e.Backend.ContainerID], verdicts[e.Backend.TaskID] = v.judgeTask(v.nodes[e.NodeID], Task{e.NodeID, e.Backend})
 	}
 	return table, verdicts
+}
+
+// All that a node knows about the traffic of its serving task reaches the others.
+func TestReportsCarryTheStanding(t *testing.T) {
+	stored := task("a", "t", true)
+	sequence, seen := NewReportSequence("boot"), Observation{}
+	for _, want := range []condition.Standing{
+		{}, {Checks: condition.ChecksFail}, {Checks: condition.InPenalty}, {AppUnhealthy: true}, {Stop: condition.Draining},
+		{Traffic: condition.Fallback}, {Traffic: condition.Excluded, Stop: condition.HandedOver},
+	} {
+		report, _ := sequence.Current(func() ([]traffic.Backend, <-chan struct{}) { return []traffic.Backend{stored.Backend.With(want)}, nil })
+		throughOldManager := report
+		throughOldManager.Remarks = nil
+		seen = seen.receiveForwarded(throughOldManager).Receive(report).receiveForwarded(throughOldManager)
+		if got, _ := lastKnown(DefaultSettings(), seen, stored); got != want {
+			t.Errorf("got %+v, want %+v", got, want)
+		}
+	}
 }
 
 // Workers learn of a report only if it matters to them, even if it undoes one that the manager has missed.

@@ -298,6 +298,7 @@ func (d *daemon) openAPI() {
 		List:         apps.FromNode(d.exec.List),
 		Declared:     func() map[string]apps.Declared { return api.DeclaredApps(c.Store()) },
 		OutOfService: d.exec.OutOfService,
+		OnPass:       d.exec.SetAppHealth,
 		Logger:       d.log,
 	})
 	d.ports = &porthealth.Checker{OutOfService: d.exec.OutOfService, Endpoints: d.portEndpoints}
@@ -311,7 +312,7 @@ func (d *daemon) openAPI() {
 		Apps: d.apps, Cluster: c, Containers: d.exec, Images: d.host.images, Networks: d.networks, Volumes: d.volumes, Events: d.events,
 		Builder: d.builder, Registries: d.host.registries, Ports: d.ports, Shutdown: d.shutDown,
 		TrafficStatus: func() string { return d.host.trafficStatus(d.traffic) }, Warnings: d.warnings, FilterProblem: d.host.filterProblem,
-		SecurityOptions: d.host.runtime.SecurityOptions(), Observed: c.Verdict, Evidence: d.exec.Evidence, TryProbes: d.exec.TryProbes,
+		SecurityOptions: d.host.runtime.SecurityOptions(), Observed: c.Verdict, Choice: d.traffic.Choice, Evidence: d.exec.Evidence, TryProbes: d.exec.TryProbes,
 		CreateOneOff: d.exec.CreateOneOff, GrantAddress: c.GrantAddress,
 		Version: version, EngineVersion: d.cfg.EngineVersion, Commit: cmp.Or(commit, release.Commit()), Root: d.cfg.StateDir, NodeName: d.hostname,
 		NetworkName: d.cfg.NetworkName, NetworkPool: d.host.networks.Pools().Network, Runtime: d.cfg.Runtime, Redirect: d.cfg.Redirect,

@@ -1,8 +1,10 @@
 // SPDX-License-Identifier: BSD-2-Clause
 
 // Package condition has the one value that says whether a task serves, and why not. The task's node
-// derives it from the container's record. Its pools and its reports to other nodes follow from Traffic,
-// and the managers find it in the task's status (Of). Text is only for people.
+// derives it from the container's record, and the managers find it in the task's status (Of). Text is only for people.
+//
+// pick.go has every rule that keeps traffic from a task. Each node applies them with Pick to its own tasks and
+// to those that others report.
 package condition
 
 import (
@@ -30,6 +32,7 @@ type Condition struct {
 	Restarts   restart.Tally `json:",omitzero"` // by its node, while there was no leader
 	Ports      *Ports        `json:",omitzero"` // nil unless published ones are closed
 	FileLimit  uint64        `json:",omitzero"` // of open files, while a process of it has no more
+	App        App           `json:",omitzero"`
 
 	// These only give notes in the service's status.
 	Redirect int  `json:",omitzero"` // the HTTP status of a redirect on which a probe passes
@@ -85,40 +88,20 @@ const (
 	LimitsRefused          // it runs, and keeps its old limits
 )
 
+// App is what the health of a task's application on its node means for the task. The texts name rules, and
+// quote nothing that the application has written.
+type App struct {
+	FileProblem string `json:",omitempty"` // what is wrong with the application's status file, if this task keeps it
+	Unhealthy   string `json:",omitempty"` // why the application is, if the task's service follows its health
+}
+
+// Avoided reports whether tasks on other nodes should get the task's traffic.
+func (a App) Avoided() bool { return a.Unhealthy != "" }
+
 // Outage is a required service that excuses the failures of a task.
 type Outage struct {
 	Service string // "" if there is none
 	Over    bool   `json:",omitempty"` // it has served again for less than healthcheck.RequiredGrace
-}
-
-// Traffic is which connections a task gets.
-type Traffic int
-
-// The kinds of traffic.
-const (
-	Serves   Traffic = iota // new connections
-	Fallback                // new connections if its service fails open, and has no task that serves
-	Standby                 // only those to the canaries' own name
-	Starting                // none, but names may list it
-	Excluded                // none
-)
-
-// Traffic decides which connections a task gets. Only package traffic adds to this, with what depends on the other
-// tasks of its service: whether it fails open, and which of those that serve it ejects (traffic/eject.go).
-func (c Condition) Traffic() Traffic {
-	switch failing := c.Unhealthy(); {
-	case c.Stop != Live, c.Holds&Paused != 0:
-		return Excluded
-	case !c.Passed():
-		return Starting
-	case c.Holds&(TaskUnready|NodeUnready) != 0, c.Holds&Canary != 0 && failing:
-		return Excluded
-	case failing:
-		return Fallback
-	case c.Holds&Canary != 0:
-		return Standby
-	}
-	return Serves
 }
 
 // Passed reports whether the task has passed all its probes once, so that it could get traffic.

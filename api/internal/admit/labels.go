@@ -49,6 +49,7 @@ var serviceLabels = map[string]func(value string) string{
 	allocator.LabelNameVIP:              checkBoolean,
 	healthcheck.LabelFailOpen:           checkBoolean,
 	healthcheck.LabelEject:              checkBoolean,
+	healthcheck.LabelAppHealth:          checkBoolean,
 	healthcheck.LabelKeepConnections:    checkBoolean,
 	healthcheck.LabelDrain:              checkDrain,
 	healthcheck.LabelReplaceParallelism: checkParallelism,
@@ -123,6 +124,9 @@ func admitServiceLabels(spec *swarm.ServiceSpec) error {
 	}
 	if e := spec.EndpointSpec; e != nil && e.Mode == swarm.ResolutionModeDNSRR && spec.Labels[allocator.LabelNameVIP] == "true" {
 		return fault.Invalid("label %s needs endpoint mode vip: in mode dnsrr a service has no virtual IP", allocator.LabelNameVIP)
+	}
+	if spec.Labels[healthcheck.LabelAppHealth] == "true" && !apps.Belongs(spec.TaskTemplate.ContainerSpec.Labels) {
+		return fault.Invalid("label %s needs an application: deploy the service in a stack or a Compose project", healthcheck.LabelAppHealth)
 	}
 	for _, name := range ownLabels(spec.TaskTemplate.ContainerSpec.Labels) {
 		if strings.HasPrefix(name, apps.LabelPrefix) {

@@ -19,6 +19,8 @@ import (
 	"satld/cluster/peers"
 	"satld/executor"
 	"satld/healthcheck"
+	"satld/internal/condition"
+	"satld/swarmspec"
 )
 
 const probedWeb = `{"Name":"web","TaskTemplate":{"ContainerSpec":{"Image":"bb:1","Labels":{"satl.health.replace-after":"6"},
@@ -31,7 +33,12 @@ func TestServiceHealth(t *testing.T) {
 	var asked []string
 	var peer func() ([]satl.TaskHealth, error)
 	observed := map[string]peers.Verdict{}
+	choices := map[string]condition.Choice{}
 	f := newFixture(t, func(c *engine.Config) {
+		c.Choice = func(containerID string) (condition.Choice, bool) {
+			choice, known := choices[containerID]
+			return choice, known
+		}
 		c.Observed = func(taskID string) peers.Verdict { return observed[taskID] }
 		c.PeerHealth = func(_ context.Context, node, service string) ([]satl.TaskHealth, error) {
 			asked = append(asked, node+"/"+service)
@@ -127,7 +134,18 @@ func TestServiceHealth(t *testing.T) {
 	if got := get(); got.Tasks[2].Why != "node does not answer" || got.Tasks[2].Serving || got.Serving != 1 {
 		t.Errorf("silent: %+v", got)
 	}
+	choices[swarmspec.ContainerID(id(3))] = condition.Choice{}
+	if got := get().Tasks[2]; got.Why != "node does not answer; gets traffic as a last resort" {
+		t.Errorf("last resort: %+v", got)
+	}
 	observed[id(3)] = peers.Unknown
+	for _, reason := range []condition.Reason{condition.ReasonNoPath, condition.ReasonEjected, condition.ReasonAppUnhealthy} {
+		choices[swarmspec.ContainerID(id(3))] = condition.Choice{Reason: reason}
+		if got := get(); got.Tasks[2].Why != reason.String() || got.Serving != 1 {
+			t.Errorf("%s: %+v", reason, got)
+		}
+	}
+	clear(choices)
 
 	// If a node does not answer, the table shows what the store knows.
 	peer = func() ([]satl.TaskHealth, error) { return nil, errors.New("no route") }

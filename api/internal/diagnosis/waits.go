@@ -45,6 +45,8 @@ func (in Input) waitOf(s slot) trouble {
 		return in.runningJob(t)
 	case state == api.TaskStateRunning && condition.Of(t).FileLimit > 0:
 		return troubleWith(in.about(t, in.outOfFiles(condition.Of(t).FileLimit)))
+	case state == api.TaskStateRunning && condition.Of(t).App.FileProblem != "":
+		return troubleWith(in.about(t, unhealthyApp(t)))
 	case state == api.TaskStateRunning:
 		return in.closedPorts(t)
 	case t.DesiredState == api.TaskStateReady && state == api.TaskStateReady && s.serving > 0:

@@ -47,6 +47,12 @@ func (h *Handler) health(w http.ResponseWriter, r *http.Request) error {
 	table := storedTable(view, now)
 	applyReports(&table, h.askNodes(r.Context(), view), h.Observed)
 	for i := range table.Tasks {
+		if c, known := h.Choice(swarmspec.ContainerID(table.Tasks[i].ID)); known {
+			applyChoice(&table.Tasks[i], c)
+		}
+	}
+	table.Serving = countServing(table)
+	for i := range table.Tasks {
 		t := &table.Tasks[i]
 		t.Flapping = objects.Flapping(view, t.Slot, t.NodeID, t.Dips, now).Warning(now)
 	}
@@ -170,7 +176,6 @@ func applyReports(h *satl.Health, known []satl.TaskHealth, observed func(taskID 
 	for _, k := range known {
 		byID[k.ID] = k
 	}
-	var replicas, canaries uint64 // that serve
 	for i := range h.Tasks {
 		t := &h.Tasks[i]
 		k, ok := byID[t.ID]
@@ -198,13 +203,33 @@ func applyReports(h *satl.Health, known []satl.TaskHealth, observed func(taskID 
 				t.Since = k.Since
 			}
 		}
+	}
+}
+
+// applyChoice adds to a row what this node has decided about the task, which the task's own node need not know.
+func applyChoice(t *satl.TaskHealth, c condition.Choice) {
+	dependsOnOthers := c.Reason == condition.ReasonEjected || c.Reason == condition.ReasonAppUnhealthy
+	switch {
+	case c.Picked() && t.Why == string(peers.Silent):
+		t.Why += "; gets traffic as a last resort"
+	case !t.Serving:
+		// Its own node knows more about why.
+	case c.Reason.OutOfReach(), dependsOnOthers:
+		t.Serving, t.FailOpen, t.Why = false, false, c.Reason.String()
+	}
+}
+
+// countServing returns how many tasks serve. Canaries count only in the place of missing replicas.
+func countServing(h satl.Health) uint64 {
+	var replicas, canaries uint64
+	for _, t := range h.Tasks {
 		if t.Serving && t.Canary {
 			canaries++
 		} else if t.Serving {
 			replicas++
 		}
 	}
-	h.Serving = max(replicas, min(replicas+canaries, h.Desired))
+	return max(replicas, min(replicas+canaries, h.Desired))
 }
 
 // hasProcess reports whether a task in a state has a process, or will soon.

@@ -28,6 +28,7 @@ import (
 	"satld/cluster/peers"
 	"satld/executor"
 	"satld/healthcheck"
+	"satld/internal/condition"
 	"satld/internal/fault"
 )
 
@@ -51,6 +52,7 @@ type Handler struct {
 	Apps       Apps                                                                           // nil: not available
 	AskPeer    func(ctx context.Context, nodeID, serviceID string) ([]satl.TaskHealth, error) // may be nil
 	Observed   func(taskID string) peers.Verdict
+	Choice     func(containerID string) (c condition.Choice, known bool)
 	Examiner   diagnosis.Examiner
 	Evidence   func(ctx context.Context, taskIDs []string) map[string]healthcheck.Evidence // of this node's tasks; may be nil
 	Log        *slog.Logger

@@ -21,6 +21,7 @@ import (
 	"satld/cluster/internal/rpc"
 	"satld/cluster/peers"
 	"satld/internal/atomicfile"
+	"satld/internal/condition"
 	"satld/internal/loop"
 	"satld/traffic"
 )
@@ -91,9 +92,11 @@ func (a *absences) note(own []traffic.Backend, overlay func(networkID string) bo
 		}
 	}
 	for _, b := range own {
+		s := b.Standing()
+		serving := s.Traffic == condition.Serves && s.Stop == condition.Live
 		for _, e := range b.Endpoints {
 			if b.ServiceID != "" && overlay != nil && overlay(e.NetworkID) {
-				a.recent[e.Addr] = recentRelay{owedRelay{Relay: traffic.RelayOf(b, e), ContainerID: b.ContainerID}, now, b.Serving && b.Stage == ""}
+				a.recent[e.Addr] = recentRelay{owedRelay{Relay: traffic.RelayOf(b, e), ContainerID: b.ContainerID}, now, serving}
 			}
 		}
 	}

@@ -68,7 +68,7 @@ func (r *relaying) run(tasks ...byte) {
 	defer r.mu.Unlock()
 	r.own = nil
 	for _, i := range tasks {
-		r.own = append(r.own, traffic.Backend{ContainerID: string(rune('a' + i)), ServiceID: "web", Serving: true, Endpoints: []traffic.Endpoint{
+		r.own = append(r.own, traffic.Backend{ContainerID: string(rune('a' + i)), ServiceID: "web", Serving: true, Process: true, Endpoints: []traffic.Endpoint{
 			{NetworkID: "bridge", Addr: netip.AddrFrom4([4]byte{10, 88, 0, 100 + i})}, {NetworkID: "overlay", Addr: overlayAddr(i)},
 		}})
 	}

@@ -25,6 +25,7 @@ import (
 
 	"satld/cluster/internal/rpc"
 	"satld/cluster/peers"
+	"satld/internal/condition"
 	"satld/internal/loop"
 	"satld/traffic"
 )
@@ -37,6 +38,13 @@ type Table interface {
 	// SetRemote replaces the backends on other nodes.
 	SetRemote(backends []traffic.Backend)
 }
+
+// picker is implemented by a Table that picks the endpoints itself, as the daemon's does.
+type picker interface {
+	Choice(containerID string) (condition.Choice, bool)
+}
+
+var _ picker = (*traffic.Table)(nil)
 
 // Conns are the connections to other nodes. *rpc.Conns implements it.
 type Conns interface {
@@ -95,7 +103,7 @@ func New(cfg Config) *Exchange {
 	t := &Exchange{Config: cfg}
 	t.held.init()
 	t.absences.init()
-	t.Observer = &peers.Observer{Settings: cfg.Settings, Self: cfg.Self, Log: cfg.Log, Ask: t.poll, OnUpdate: t.apply}
+	t.Observer = &peers.Observer{Settings: cfg.Settings, Self: cfg.Self, Log: cfg.Log, Ask: t.poll}
 	t.Confirmer, t.detector = t.newConfirmer(), t.newDetector()
 	t.Paths = &PathChecker{exchange: t, Reported: make(chan struct{}, 1)}
 	if cfg.Manager {
@@ -113,7 +121,12 @@ func (t *Exchange) Run(ctx context.Context, loaded <-chan struct{}) error {
 		<-ctx.Done()
 		return nil
 	}
-	t.Observer.Own, t.Observer.Suspects = t.Table.LocalBackends, t.detector.Suspects
+	t.Observer.Suspects = t.detector.Suspects
+	if _, picks := t.Table.(picker); picks {
+		t.Observer.OnJudged = t.apply
+	} else {
+		t.Observer.OnUpdate, t.Observer.Own = t.apply, t.Table.LocalBackends
+	}
 	t.Reports.SetNeeded(t.needed)
 	t.restoreRelays()
 	g, ctx := errgroup.WithContext(ctx)

@@ -166,7 +166,7 @@ func (c *PathChecker) kinds() func(networkID string) (datapath.Kind, bool) {
 func (t *Exchange) servingEntries() (entries []*peers.Entry) {
 	t.held.mu.Lock()
 	for _, v := range t.held.items[peers.KindEntry] {
-		if v.Entry.Backend.Serving {
+		if v.Entry.ShouldServe() {
 			entries = append(entries, v.Entry)
 		}
 	}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"satld/cluster/peers"
+	"satld/internal/condition"
 	"satld/internal/loop"
 )
 
@@ -36,10 +37,15 @@ func (t *Exchange) awaitsSuccessor() bool {
 	defer t.held.mu.Unlock()
 	entries := t.held.items[peers.KindEntry]
 	for _, b := range own {
-		if !b.Serving || b.Stage == "" {
+		s := b.Standing()
+		if s.Traffic != condition.Serves || s.Stop == condition.Live {
 			continue
 		}
-		if e := entries[peers.Key{Kind: peers.KindEntry, ID: b.TaskID}].Entry; e != nil && e.Backend.Serving || silence && t.outOfReach(entries, b.ServiceID) {
+		e := entries[peers.Key{Kind: peers.KindEntry, ID: b.TaskID}].Entry
+		if e != nil && e.ShouldServe() {
+			return true
+		}
+		if silence && t.outOfReach(entries, b.ServiceID) {
 			return true
 		}
 	}
@@ -49,7 +55,7 @@ func (t *Exchange) awaitsSuccessor() bool {
 // outOfReach reports whether a service has tasks that should serve, and all their nodes are unreachable.
 func (t *Exchange) outOfReach(entries peers.Items, serviceID string) (all bool) {
 	for _, v := range entries {
-		if e := v.Entry; e != nil && e.Backend.ServiceID == serviceID && e.Backend.Serving {
+		if e := v.Entry; e != nil && e.Backend.ServiceID == serviceID && e.ShouldServe() {
 			if all = t.Observer.Unreachable(e.NodeID); !all {
 				break
 			}

@@ -134,7 +134,7 @@ func (v *clusterView) setTask(id string, t *api.Task) {
 	}
 	// What an operator has withdrawn gets no traffic, whatever its node reports.
 	if !swarmspec.Ready(t.Annotations) {
-		b.Serving, b.Fit = false, false
+		b = b.Withheld()
 	}
 	put(v.tasks, t.NodeID, id, b)
 	v.nodeOf[id] = t.NodeID
@@ -146,7 +146,7 @@ func (v *clusterView) setEntry(nodeID, taskID string, b traffic.Backend) {
 	var value peers.Value
 	if node := v.nodes[nodeID]; node.host != "" {
 		if node.withdrawn {
-			b.Serving, b.Fit = false, false
+			b = b.Withheld()
 		}
 		value.Entry = &peers.Entry{NodeID: nodeID, Host: node.host, Backend: b}
 	}

@@ -44,7 +44,8 @@ type Check struct {
 
 // State is what the checks of a task have shown.
 type State struct {
-	Failing string // why it should be ejected, or ""
+	Failing   string // why it should be ejected, or ""
+	InPenalty bool   // it passes again, and stays Failing only for its earlier ejections
 
 	doubted bool      // the last check was the first to fail
 	earlier int       // ejections that are not forgotten
@@ -65,6 +66,7 @@ func (s State) Step(c Check, now time.Time) (_ State, next time.Duration) {
 	default:
 		s.Failing, s.since, s.earlier = c.Failure, now, max(0, s.earlier-int(now.Sub(s.since)/forgetAfter))
 	}
+	s.InPenalty = c.Failure == "" && s.Failing != ""
 	if c.Failure == "" {
 		return s, max(Every, 4*c.Took) // a slow probe may be expensive for the task
 	}

@@ -67,6 +67,22 @@ func TestFlappingTaskReturnsLater(t *testing.T) {
 	}
 }
 
+func TestPenaltyIsToldFromFailure(t *testing.T) {
+	k := &task{now: start}
+	k.until(Check{Failure: "503"})
+	k.until(Check{})
+	k.until(Check{Failure: "503"})
+	for i, c := range []Check{{Failure: "503"}, {}, {Failure: "503"}, {}} {
+		k.State, _ = k.Step(c, k.now)
+		if k.Failing == "" || k.InPenalty != (c.Failure == "") {
+			t.Errorf("check %d: %+v", i, k.State)
+		}
+	}
+	if k.until(Check{}); k.InPenalty {
+		t.Error("the penalty outlasts the ejection")
+	}
+}
+
 func TestTimeout(t *testing.T) {
 	slow := healthcheck.Result{Start: start, End: start.Add(3 * time.Second)}
 	failed := slow

@@ -51,6 +51,7 @@ func (r Record) Condition(nodeUnready bool) condition.Condition {
 	}
 	if c.Stop == condition.Live {
 		c.Ports, c.Redirect, c.OOMKill, c.FileLimit = r.Closed, r.Redirect, r.OOMKills > 0, r.FileLimit
+		c.App = r.App
 	}
 	return c
 }

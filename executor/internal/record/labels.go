@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"satld/healthcheck"
+	"satld/internal/condition"
 	"satld/internal/restart"
 	"satld/swarmspec"
 )
@@ -53,6 +54,7 @@ func (r *Record) SetServiceLabels(labels map[string]string) error {
 	r.FailOpen = labels[healthcheck.LabelFailOpen] == "true"
 	r.Eject, r.KeepConnections = labels[healthcheck.LabelEject] == "true", labels[healthcheck.LabelKeepConnections] == "true"
 	r.SetFailing(r.Failing)
+	r.FollowsApp = labels[healthcheck.LabelAppHealth] == "true"
 	r.NotReadyNames = labels[healthcheck.LabelNotReady] == "true"
 	r.ReplaceLimited = labels[healthcheck.LabelReplaceParallelism] != ""
 	r.Requires, r.Stack = labels[healthcheck.LabelRequires], labels[swarmspec.LabelStack]
@@ -66,4 +68,15 @@ func (r *Record) SetFailing(why string) {
 	if r.Failing = ""; r.Eject {
 		r.Failing = why
 	}
+}
+
+// Checks returns the result of the checks for ejection.
+func (r Record) Checks() condition.Checks {
+	switch {
+	case r.Failing == "":
+		return condition.ChecksPass
+	case r.InPenalty:
+		return condition.InPenalty
+	}
+	return condition.ChecksFail
 }

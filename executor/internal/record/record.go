@@ -61,6 +61,7 @@ type Record struct {
 
 	Eject           bool `json:",omitempty"` // service label satl.traffic.eject
 	KeepConnections bool `json:",omitempty"` // service label satl.traffic.keep-connections
+	FollowsApp      bool `json:",omitempty"` // service label satl.traffic.app-health
 
 	State     State
 	Frozen    bool   // paused by a commit or snapshot, not by a client: the next daemon resumes it
@@ -96,6 +97,8 @@ type Record struct {
 	Live, Ready Verdict          `json:",omitzero"`
 	Outage      condition.Outage `json:",omitzero"`  // that excuses its failures; an ended run keeps its last one
 	Failing     string           `json:",omitempty"` // why it should be ejected before a verdict: see SetFailing
+	InPenalty   bool             `json:",omitempty"` // it passes the checks again, and is only Failing until its penalty time ends
+	App         condition.App    `json:",omitzero"`
 	Closed      *condition.Ports `json:",omitempty"` // its published ports that accept no clients
 
 	// These explain what is wrong with a run.
@@ -155,6 +158,7 @@ func (r *Record) EndRun() {
 	r.InUse, r.HandedOver, r.FailingProbes = false, false, 0
 	r.OOMKilled, r.SnapshotOf, r.CommandAt = false, nil, time.Time{}
 	r.Live, r.Ready, r.Outage, r.Failing = Verdict{}, Verdict{}, condition.Outage{}, ""
+	r.InPenalty, r.App = false, condition.App{}
 	r.Signal, r.SignalAt, r.Closed = 0, time.Time{}, nil
 	r.Redirect, r.OOMKills, r.FileLimit, r.Defect, r.Space = 0, 0, 0, nil, nil
 }

@@ -1,0 +1,74 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+package condition
+
+// Choice is what Pick has decided about a task.
+type Choice struct {
+	Standing
+	Reason Reason // why it gets no new connections of its service; Picked if it does
+	// Address is what becomes of connections to the task's own addresses. It is ahead of Stop if the
+	// task is out of reach.
+	Address Stage
+	// Replaced is set if the task is left out, and a task within reach serves in its place.
+	Replaced bool
+}
+
+// Picked reports whether the task is an endpoint of its service.
+func (c Choice) Picked() bool { return c.Reason == Picked }
+
+// Serves reports whether the task is an endpoint, and passes its probes.
+func (c Choice) Serves() bool { return c.Picked() && c.Traffic == Serves }
+
+// FailsOpen reports whether the task is an endpoint although it is unhealthy.
+func (c Choice) FailsOpen() bool { return c.Picked() && c.Traffic == Fallback }
+
+// LastResort reports whether the task is an endpoint although its node does not answer.
+func (c Choice) LastResort() bool { return c.Picked() && c.Reach.Silent() }
+
+// Available reports whether the task is known to serve, for this node or for others.
+func (c Choice) Available() bool {
+	if c.Reach.Silent() {
+		return false
+	}
+	return c.Serves() || c.Reason == ReasonNoAddress
+}
+
+// Alive reports whether the task's own names resolve.
+func (c Choice) Alive() bool { return c.Traffic != NoProcess && c.Reason != ReasonNodeDown }
+
+// Broken reports whether the task runs but fails, so that its clients are better off with another one.
+func (c Choice) Broken() bool {
+	return c.Reason == ReasonUnhealthy || c.Reason == ReasonEjected || c.FailsOpen()
+}
+
+// Lost reports whether the open connections to the task are to be reset: no packet reaches it, and
+// this node has given it up. If only its daemon is gone, they still work.
+func (c Choice) Lost() bool {
+	if c.Picked() || c.Reach.distance() < unreachable {
+		return false
+	}
+	return c.Address == HandedOver || c.Reach.Daemon == DaemonDown
+}
+
+var reasonTexts = [...]string{
+	Picked:             "picked",
+	ReasonNotRunning:   "not running",
+	ReasonStopping:     "stopping",
+	ReasonWithdrawn:    "withdrawn",
+	ReasonStarting:     "starting",
+	ReasonStandby:      "canary without traffic",
+	ReasonUnhealthy:    "unhealthy",
+	ReasonNoAddress:    "in no overlay network",
+	ReasonNodeDown:     "node is down",
+	ReasonNodeSilent:   "node does not answer",
+	ReasonNoPath:       "no data path to its node",
+	ReasonAppUnhealthy: "application is unhealthy on its node",
+	ReasonEjected:      "ejected",
+}
+
+func (r Reason) String() string { return reasonTexts[r] }
+
+// OutOfReach reports whether the reason is about the way to a task, which its own node cannot know.
+func (r Reason) OutOfReach() bool {
+	return r == ReasonNodeDown || r == ReasonNodeSilent || r == ReasonNoPath
+}

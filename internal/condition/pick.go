@@ -1,0 +1,273 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+package condition
+
+import (
+	"cmp"
+	"slices"
+
+	"satld/internal/datapath"
+)
+
+// Reason is why a task gets no new connections of its service from a node.
+type Reason int8
+
+// The reasons, in the order of the rules that give them.
+const (
+	Picked Reason = iota // none: it is an endpoint
+
+	ReasonNotRunning // its process has not started, or has ended
+	ReasonStopping   // it drains, or has handed its address over
+	ReasonWithdrawn  // it is paused, an operator has set it or its node unready, or it is a standby canary that fails
+	ReasonStarting   // it has yet to pass its probes
+	ReasonStandby    // it is a canary that gets no traffic until it is promoted
+	ReasonUnhealthy  // a probe has withdrawn it, and its service does not fail open, or need not
+	ReasonNoAddress  // it serves on another node, where this one cannot send packets
+
+	ReasonNodeDown     // neither the leader nor this node hears its daemon
+	ReasonNodeSilent   // its daemon misses polls, or its machine is or was away
+	ReasonNoPath       // its node answers, but packets get lost in the overlay network
+	ReasonAppUnhealthy // its application is unhealthy on its node
+
+	ReasonEjected // it fails the frequent checks, or is in its penalty time
+)
+
+// Pick decides which tasks of one service are its endpoints on this node, and returns a choice for each task.
+// Published ports, names, virtual IPs and the closing of connections all follow from the result.
+//
+// Only the first rule can leave a service without endpoints.
+func Pick(tasks []Candidate) []Choice {
+	choices := make([]Choice, len(tasks))
+	for i, t := range tasks {
+		choices[i] = Choice{Standing: t.Standing, Reason: t.ownReason(), Address: t.Stop}
+	}
+	keepBest(tasks, choices)
+	eject(tasks, choices)
+	moveClients(choices)
+	return choices
+}
+
+// Traffic returns which connections the condition allows. The task's node reports the result to the others.
+func (c Condition) Traffic() Traffic {
+	unready := c.Holds&(TaskUnready|NodeUnready) != 0
+	canary := c.Holds&Canary != 0
+	switch {
+	case c.Stop != Live, c.Holds&Paused != 0:
+		return Excluded
+	case !c.Passed():
+		return Starting
+	case unready:
+		return Excluded // an order, so its service does not fail open to it
+	case canary && c.Unhealthy():
+		return Excluded // nor to a version that was not promoted
+	case canary:
+		return Standby
+	case c.Unhealthy():
+		return Fallback
+	}
+	return Serves
+}
+
+// ownReason returns what rules a task out whatever becomes of the others, or Picked.
+func (t Candidate) ownReason() Reason {
+	switch {
+	case t.Traffic == NoProcess:
+		return ReasonNotRunning
+	case t.Traffic == Excluded && t.Stop != Live:
+		return ReasonStopping
+	case t.Traffic == Excluded:
+		return ReasonWithdrawn
+	case t.Traffic == Starting:
+		return ReasonStarting
+	case t.Traffic == Standby:
+		return ReasonStandby
+	case t.Traffic == Fallback && !t.FailOpen:
+		return ReasonUnhealthy
+	case t.Traffic == Fallback && t.Reach.NoAddress:
+		return ReasonUnhealthy
+	case t.Reach.NoAddress:
+		return ReasonNoAddress
+	}
+	return Picked
+}
+
+// distance orders tasks by how likely a packet is to reach them.
+type distance int
+
+const (
+	near              distance = iota
+	silent                     // only its daemon is gone
+	doubtful                   // its machine may have restarted, or large packets get lost
+	doubtfulSilent             // and its daemon does not answer
+	unreachable                // its machine or the path to it is lost
+	unreachableSilent          // and has been for several polls
+)
+
+func (r Reach) distance() distance {
+	withDaemon, withoutDaemon := near, silent
+	switch {
+	case r.Machine == MachineLost || r.Path == datapath.All:
+		withDaemon, withoutDaemon = unreachable, unreachableSilent
+	case r.Machine == MachineUnconfirmed || r.Path != datapath.None:
+		withDaemon, withoutDaemon = doubtful, doubtfulSilent
+	}
+	if r.Silent() {
+		return withoutDaemon
+	}
+	return withDaemon
+}
+
+// reason returns why a task that is not near is avoided.
+func (r Reach) reason() Reason {
+	switch {
+	case r.Daemon == DaemonDown:
+		return ReasonNodeDown
+	case r.Silent() || r.Machine != MachinePresent:
+		return ReasonNodeSilent
+	}
+	return ReasonNoPath
+}
+
+// fitness orders tasks by how likely they are to answer a request that reaches them.
+type fitness int
+
+const (
+	healthy fitness = iota
+	inUnhealthyApp
+	unhealthy
+)
+
+func (s Standing) fitness() fitness {
+	switch {
+	case s.Traffic == Fallback:
+		return unhealthy
+	case s.AppUnhealthy:
+		return inUnhealthyApp
+	}
+	return healthy
+}
+
+// compare orders the better task first. Fitness counts more than distance, except that a task that is
+// probably gone is worse than any other.
+func compare(a, b Standing) int {
+	da, db := a.Reach.distance(), b.Reach.distance()
+	aGone, bGone := da >= doubtfulSilent, db >= doubtfulSilent
+	switch {
+	case aGone && !bGone:
+		return 1
+	case bGone && !aGone:
+		return -1
+	}
+	return cmp.Or(cmp.Compare(a.fitness(), b.fitness()), cmp.Compare(da, db))
+}
+
+// keepBest leaves out the tasks that are worse than others. So a service fails open only if it has no healthy
+// task, and a task on a silent node is its last resort.
+func keepBest(tasks []Candidate, choices []Choice) {
+	left := picked(choices)
+	if len(left) == 0 {
+		return
+	}
+	order := func(i, j int) int { return compare(tasks[i].Standing, tasks[j].Standing) }
+	slices.SortFunc(left, order)
+	if order(left[0], left[len(left)-1]) == 0 {
+		return // all are equal, as usual
+	}
+	best := tasks[left[0]]
+	keeper := make(map[Pool]int) // the best task that stays in each pool
+	for _, i := range left {
+		t := tasks[i]
+		pools := t.Member.Pools()
+		bestOfPool := slices.ContainsFunc(pools, func(p Pool) bool {
+			k, kept := keeper[p]
+			return !kept || order(k, i) == 0
+		})
+		if reason := t.reasonBeside(best, bestOfPool); reason != Picked {
+			choices[i].Reason = reason
+			continue
+		}
+		for _, p := range pools {
+			if _, kept := keeper[p]; !kept {
+				keeper[p] = i
+			}
+		}
+	}
+}
+
+// reasonBeside returns why a task gives way to the best one of its service, or Picked. bestOfPool means
+// that it has a port or a network that no better task has.
+func (t Candidate) reasonBeside(best Candidate, bestOfPool bool) Reason {
+	lessFit := t.fitness() > best.fitness()
+	switch {
+	case compare(t.Standing, best.Standing) == 0:
+		return Picked
+	case lessFit && t.fitness() == unhealthy:
+		return ReasonUnhealthy
+	case t.Reach.Silent():
+		return t.Reach.reason()
+	case bestOfPool:
+		return Picked // a mere suspicion, or its application's health, empties no pool
+	case lessFit:
+		return ReasonAppUnhealthy
+	}
+	return t.Reach.reason()
+}
+
+// eject leaves out the tasks whose checks are worse than those of others, the worst first. It keeps at least
+// half of the tasks, and all if they fail alike, because the rest would only get more load.
+func eject(tasks []Candidate, choices []Choice) {
+	checked := slices.DeleteFunc(picked(choices), func(i int) bool { return !choices[i].Available() })
+	limit, best := len(checked)/2, ChecksFail
+	for _, i := range checked {
+		best = min(best, tasks[i].Checks)
+	}
+	worse := slices.DeleteFunc(checked, func(i int) bool { return tasks[i].Checks == best })
+	slices.SortFunc(worse, func(i, j int) int {
+		return cmp.Or(cmp.Compare(tasks[j].Checks, tasks[i].Checks), cmp.Compare(tasks[i].ID, tasks[j].ID))
+	})
+	for _, i := range worse[:min(len(worse), limit)] {
+		choices[i].Reason = ReasonEjected
+	}
+}
+
+// moveClients decides what becomes of the addresses and open connections of the tasks that are left out.
+func moveClients(choices []Choice) {
+	served, replaced, nearest := false, false, unreachableSilent
+	for _, c := range choices {
+		if c.Picked() {
+			served, nearest = true, min(nearest, c.Reach.distance())
+		}
+		if c.Serves() && c.Reach.distance() == near {
+			replaced = true
+		}
+	}
+	for i := range choices {
+		c := &choices[i]
+		if c.Picked() {
+			continue
+		}
+		c.Replaced = replaced
+		avoided := c.Reach.Silent() || c.Reach.distance() > nearest
+		if !avoided {
+			continue
+		}
+		c.Reason = c.Reach.reason() // what else is known of it may be old
+		switch {
+		case c.Reach.Daemon == DaemonDown:
+			c.Address = Ended
+		case served && c.Address != Ended:
+			c.Address = HandedOver
+		}
+	}
+}
+
+// picked returns the indexes of the tasks that no rule has left out so far.
+func picked(choices []Choice) []int {
+	indexes := make([]int, 0, len(choices))
+	for i, c := range choices {
+		if c.Picked() {
+			indexes = append(indexes, i)
+		}
+	}
+	return indexes
+}

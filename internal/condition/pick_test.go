@@ -1,0 +1,187 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+package condition
+
+import (
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+	"testing"
+
+	"pgregory.net/rapid"
+
+	"satld/internal/datapath"
+)
+
+type pools []Pool
+
+func (p pools) Pools() []Pool { return p }
+
+// traits are the words in which the tests describe a task. Without any, it serves.
+var traits = map[string]func(*Candidate){
+	"ended":       func(c *Candidate) { c.Traffic, c.Stop = NoProcess, Ended },
+	"draining":    func(c *Candidate) { c.Traffic, c.Stop = Excluded, Draining },
+	"announced":   func(c *Candidate) { c.Stop = Draining },
+	"unready":     func(c *Candidate) { c.Traffic = Excluded },
+	"starting":    func(c *Candidate) { c.Traffic = Starting },
+	"standby":     func(c *Candidate) { c.Traffic = Standby },
+	"unhealthy":   func(c *Candidate) { c.Traffic = Fallback },
+	"open":        func(c *Candidate) { c.FailOpen = true },
+	"failing":     func(c *Candidate) { c.Checks = ChecksFail },
+	"penalty":     func(c *Candidate) { c.Checks = InPenalty },
+	"app":         func(c *Candidate) { c.AppUnhealthy = true },
+	"silent":      func(c *Candidate) { c.Reach.Daemon = DaemonSilent },
+	"down":        func(c *Candidate) { c.Reach.Daemon = DaemonDown },
+	"returned":    func(c *Candidate) { c.Reach.Machine = MachineUnconfirmed },
+	"lost":        func(c *Candidate) { c.Reach.Machine = MachineLost },
+	"small-mtu":   func(c *Candidate) { c.Reach.Path = datapath.Large },
+	"no-path":     func(c *Candidate) { c.Reach.Path = datapath.All },
+	"no-address":  func(c *Candidate) { c.Reach.NoAddress = true },
+	"own-network": func(c *Candidate) { c.Member = pools{{NetworkID: "all"}, {NetworkID: "other"}} },
+}
+
+func candidates(descriptions []string) []Candidate {
+	tasks := make([]Candidate, len(descriptions))
+	for i, words := range descriptions {
+		tasks[i] = Candidate{ID: fmt.Sprint(i), Member: pools{{NetworkID: "all"}}}
+		for word := range strings.FieldsSeq(words) {
+			traits[word](&tasks[i])
+		}
+	}
+	return tasks
+}
+
+func TestPick(t *testing.T) {
+	const in = Picked
+	for _, c := range []struct {
+		name, tasks string
+		want        []Reason
+	}{
+		{"own condition", "ended, draining, unready, starting, standby, unhealthy, no-address", []Reason{
+			ReasonNotRunning, ReasonStopping, ReasonWithdrawn, ReasonStarting, ReasonStandby, ReasonUnhealthy, ReasonNoAddress,
+		}},
+		{"a stop is only announced", "announced, ", []Reason{in, in}},
+
+		{"fails open", "unhealthy open, unhealthy open, unready open, starting open", []Reason{in, in, ReasonWithdrawn, ReasonStarting}},
+		{"need not fail open", "unhealthy open own-network, ", []Reason{ReasonUnhealthy, in}},
+		{"fails open beside a task without an address", "unhealthy open, no-address", []Reason{in, ReasonNoAddress}},
+		{"a healthy task without a daemon beats failing open", "unhealthy open, silent", []Reason{ReasonUnhealthy, in}},
+		{"failing open beats a lost machine", "unhealthy open, lost", []Reason{in, ReasonNodeSilent}},
+		{"fails open within reach", "unhealthy open, unhealthy open lost", []Reason{in, ReasonNodeSilent}},
+		{"fails open to a lost machine", "unready, unhealthy open lost", []Reason{ReasonWithdrawn, in}},
+
+		{"out of reach", "silent, down, returned, lost, small-mtu, no-path, ", []Reason{
+			ReasonNodeSilent, ReasonNodeDown, ReasonNodeSilent, ReasonNodeSilent, ReasonNoPath, ReasonNoPath, in,
+		}},
+		{"last resorts", "silent, down, unhealthy", []Reason{in, in, ReasonUnhealthy}},
+		{"a machine that was never away", "silent, returned", []Reason{in, ReasonNodeSilent}},
+		{"a machine that is back", "returned silent, lost", []Reason{in, ReasonNodeSilent}},
+		{"small packets pass", "small-mtu, no-path", []Reason{in, ReasonNoPath}},
+		{"all are lost", "lost, lost", []Reason{in, in}},
+		{"a suspicion empties no pool", "lost own-network, lost own-network, ", []Reason{in, in, in}},
+		{"silence does", "lost silent own-network, ", []Reason{ReasonNodeSilent, in}},
+		{"a pool is not left to a task that is out", "lost own-network, silent own-network, ", []Reason{in, ReasonNodeSilent, in}},
+
+		{"unhealthy application", "app, ", []Reason{ReasonAppUnhealthy, in}},
+		{"unhealthy on all nodes", "app, app, unhealthy open, unready", []Reason{in, in, ReasonUnhealthy, ReasonWithdrawn}},
+		{"the other node is lost", "app, lost", []Reason{in, ReasonNodeSilent}},
+
+		{"the only one fails", "failing", []Reason{in}},
+		{"one of two", "failing, ", []Reason{ReasonEjected, in}},
+		{"all fail", "failing, failing", []Reason{in, in}},
+		{"at most half", "failing, failing, ", []Reason{ReasonEjected, in, in}},
+		{"a broken task goes before one in its penalty time", "penalty, failing, ", []Reason{in, ReasonEjected, in}},
+		{"also if they are the only two", "penalty, failing", []Reason{in, ReasonEjected}},
+		{"the penalty holds", "penalty, ", []Reason{ReasonEjected, in}},
+		{"all are in their penalty time", "penalty, penalty", []Reason{in, in}},
+		{"no ejection in favour of a lost machine", "failing, lost", []Reason{in, ReasonNodeSilent}},
+		{"the last report of a silent node ejects nothing", "failing silent, silent", []Reason{in, in}},
+	} {
+		var got []Reason
+		for _, choice := range Pick(candidates(strings.Split(c.tasks, ","))) {
+			got = append(got, choice.Reason)
+		}
+		if !slices.Equal(got, c.want) {
+			t.Errorf("%s: got %q, want %q", c.name, got, c.want)
+		}
+	}
+}
+
+// What becomes of the clients of the first task.
+func TestPickMovesClients(t *testing.T) {
+	for _, c := range []struct {
+		tasks          string
+		address        Stage
+		replaced, lost bool
+	}{
+		{"unhealthy, ", Live, true, false},
+		{"unhealthy, silent", Live, false, false},
+		{"unhealthy, lost", Live, false, false},
+		{"unhealthy open, unhealthy open", Live, false, false},
+		{"app, ", Live, true, false},
+		{"silent, ", HandedOver, true, false},
+		{"silent unready, unready", Live, false, false},
+		{"small-mtu, ", HandedOver, true, false},
+		{"lost, ", HandedOver, true, true},
+		{"no-path, silent", HandedOver, false, true},
+		{"lost standby, ", HandedOver, true, true},
+		{"lost ended, ", Ended, true, false},
+		{"lost, unhealthy", Live, false, false},
+		{"down, ", Ended, true, false},
+		{"down lost, ", Ended, true, true},
+		{"down lost", Live, false, false},
+	} {
+		got := Pick(candidates(strings.Split(c.tasks, ",")))[0]
+		if got.Address != c.address || got.Replaced != c.replaced || got.Lost() != c.lost {
+			t.Errorf("%s: address %d, replaced %t, lost %t", c.tasks, got.Address, got.Replaced, got.Lost())
+		}
+	}
+}
+
+func TestPickProperties(t *testing.T) {
+	var words []string
+	for word := range traits {
+		words = append(words, word)
+	}
+	slices.Sort(words)
+	description := rapid.Map(rapid.SliceOfN(rapid.SampledFrom(words), 0, 3), func(w []string) string { return strings.Join(w, " ") })
+	rapid.Check(t, func(t *rapid.T) {
+		tasks := candidates(rapid.SliceOfN(description, 1, 6).Draw(t, "tasks"))
+		choices := Pick(tasks)
+		possible := slices.ContainsFunc(tasks, func(c Candidate) bool { return c.ownReason() == Picked })
+		if slices.ContainsFunc(choices, Choice.Picked) != possible {
+			t.Fatalf("a task could serve: %t, but got %+v", possible, choices)
+		}
+		for i, c := range choices {
+			if c.Picked() && tasks[i].ownReason() != Picked {
+				t.Fatalf("task %d is picked although it is %s", i, tasks[i].ownReason())
+			}
+			if tasks[i].Standing == (Standing{}) && !c.Picked() {
+				t.Fatalf("nothing is wrong with task %d, but it is left out: %s", i, c.Reason)
+			}
+		}
+		shuffled := rapid.Permutation(tasks).Draw(t, "order")
+		for i, c := range Pick(shuffled) {
+			if first := choices[slices.IndexFunc(tasks, func(o Candidate) bool { return o.ID == shuffled[i].ID })]; c != first {
+				t.Fatalf("the order matters: %+v and %+v", first, c)
+			}
+		}
+	})
+}
+
+func TestDocsListTheReasons(t *testing.T) {
+	for _, name := range []string{"../../docs/architecture.md", "../../docs/reference/health/traffic.md"} {
+		page, err := os.ReadFile(name)
+		if err != nil {
+			t.Fatal(err)
+		}
+		rest := string(page)
+		for r := Picked + 1; int(r) < len(reasonTexts); r++ {
+			var found bool
+			if _, rest, found = strings.Cut(rest, "`"+r.String()+"`"); !found {
+				t.Fatalf("%s lacks the reason %q, or has it out of order", name, r)
+			}
+		}
+	}
+}
