@@ -131,13 +131,7 @@ func (t *Exchange) Run(ctx context.Context, loaded <-chan struct{}) error {
 	t.restoreRelays()
 	g, ctx := errgroup.WithContext(ctx)
 	g.Go(func() error { t.followAbsences(ctx); return nil })
-	reporter := &peers.Reporter{
-		Sequence: t.Reports, Own: t.Table.LocalBackends, Log: t.Log, Managers: t.Managers, Wake: t.held.ownChanged,
-		Send: func(ctx context.Context, addr string, r peers.Report) error {
-			return t.Conns.CallManager(ctx, addr, rpc.CallSendServing, r, nil)
-		},
-	}
-	g.Go(func() error { return reporter.Run(ctx) })
+	g.Go(func() error { return t.newReporter().Run(ctx) })
 	if t.Observer.Settings.Enabled {
 		g.Go(func() error { return t.detector.Run(ctx) })
 	}
@@ -177,11 +171,6 @@ func (t *Exchange) Run(ctx context.Context, loaded <-chan struct{}) error {
 		return t.Observer.Run(ctx)
 	})
 	return g.Wait()
-}
-
-// needed reports whether other nodes may need to know about a task of this one.
-func (t *Exchange) needed(taskID string) bool {
-	return t.held.has(taskID) || t.follower != nil && !t.follower.Current() || t.follower == nil && t.Stale()
 }
 
 // Register adds the calls that the exchange answers.

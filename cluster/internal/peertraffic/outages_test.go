@@ -68,6 +68,22 @@ func TestSilenceIsNotDeath(t *testing.T) {
 	})
 }
 
+func TestVerdictsNeedNoManager(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s, m := simulate(t, "a", "w")
+		a, w := s.start("a", nil, "m"), s.start("w", nil, "m")
+		task := s.addTask(a, "web", true)
+		m.hangs.Store(true)
+		w.expect("the manager is gone", task)
+		for _, serving := range []bool{false, true} {
+			a.setServing(task, serving)
+			if synctest.Wait(); w.serves(task) != serving {
+				t.Errorf("the other worker does not know at once that serving is %t", serving)
+			}
+		}
+	})
+}
+
 // The order to stop a task reaches a node that was cut off before its directory and its polls have caught up.
 func TestReturningNodeAwaitsSuccessor(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

@@ -1,0 +1,66 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+package peertraffic
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"satld/cluster/internal/rpc"
+	"satld/cluster/peers"
+)
+
+func (t *Exchange) newReporter() *peers.Reporter {
+	return &peers.Reporter{
+		Sequence: t.Reports, Own: t.Table.LocalBackends, Log: t.Log, Managers: t.Managers, Wake: t.held.ownChanged,
+		Send: func(ctx context.Context, addr string, r peers.Report) error {
+			return t.Conns.CallManager(ctx, addr, rpc.CallSendServing, r, nil)
+		},
+		Peers: t.peersWithoutManager, SendPeer: t.sendToPeer,
+	}
+}
+
+// needed reports whether other nodes may need to know about a task of this one.
+func (t *Exchange) needed(taskID string) bool {
+	return t.held.has(taskID) || t.follower != nil && !t.follower.Current() || t.follower == nil && t.Stale()
+}
+
+// peersWithoutManager implements peers.Reporter.Peers.
+func (t *Exchange) peersWithoutManager() (ids []string) {
+	if t.follower == nil || t.follower.Current() {
+		return nil
+	}
+	for taskID := range t.ownReport().Tasks {
+		if t.held.has(taskID) {
+			return t.reachableNodes()
+		}
+	}
+	return nil // no other node sends traffic here
+}
+
+func (t *Exchange) ownReport() peers.Report {
+	r, _ := t.Reports.Recent(t.Table.LocalBackends)
+	return r
+}
+
+// reachableNodes returns the IDs of the other nodes that answer.
+func (t *Exchange) reachableNodes() (ids []string) {
+	page, _ := t.Applied.Get()
+	for _, p := range page.Nodes {
+		if p.ID != t.Self && !t.Observer.Unreachable(p.ID) {
+			ids = append(ids, p.ID)
+		}
+	}
+	return ids
+}
+
+// sendToPeer implements peers.Reporter.SendPeer, with the call that workers of earlier releases accept too.
+func (t *Exchange) sendToPeer(ctx context.Context, nodeID string, r peers.Report) error {
+	page, _ := t.Applied.Get()
+	i := slices.IndexFunc(page.Nodes, func(p peers.Peer) bool { return p.ID == nodeID })
+	if i < 0 {
+		return fmt.Errorf("node %s has left the cluster", nodeID)
+	}
+	return t.Conns.CallNode(ctx, nodeID, page.Nodes[i].Addr, rpc.CallConfirm, r, new(peers.Receipt))
+}
