@@ -3,13 +3,14 @@
 package orchestrator
 
 import (
+	"cmp"
 	"slices"
-	"strconv"
 	"time"
 
 	"github.com/moby/swarmkit/v2/api"
 
-	"satld/internal/liveness"
+	"satld/internal/restart"
+	"satld/internal/taskstate"
 	"satld/swarmspec"
 )
 
@@ -35,39 +36,61 @@ func (a absencePlanner) plan() (changes []Change, next time.Time) {
 
 func (a absencePlanner) decide(sl *slot, t *api.Task) (changes []Change, next time.Time) {
 	node, live := a.Nodes[t.NodeID], sl.live()
+	giveUp := func() ([]Change, time.Time) {
+		return []Change{{Reason: "absent task is replaced", Update: []*api.Task{stop(t, a.now)}, Unchanged: live}}, time.Time{}
+	}
+	if a.cannotReturn(sl, t) {
+		return giveUp()
+	}
+	if isDown(node) {
+		return nil, time.Time{} // it may still serve
+	}
+	// Its node is back.
 	successors := slices.DeleteFunc(slices.Clone(live), func(o *api.Task) bool { return !a.alike(o, t) })
 	started := best(successors) >= fitStarting
-	switch {
-	case node == nil, ended(t), label(t, LabelVolumeLost) != "":
-	case slices.ContainsFunc(live, func(o *api.Task) bool { return a.succeeds(o, t) }):
-	case a.lostVolume(sl, t):
-	case isDown(node):
-		return nil, time.Time{}
-	case started && fitness(t) < best(successors):
-	default:
-		// If the machine has restarted, the task is dead, and the successor's start must not be wasted.
-		if wait := swarmspec.Time(node.Meta.UpdatedAt).Add(reportTime).Sub(a.now); started && wait > 0 && wait <= reportTime {
-			return nil, a.now.Add(wait)
-		}
-		return a.reinstate(sl, t, successors), time.Time{}
+	if started && fitness(t) < best(successors) {
+		return giveUp()
 	}
-	return []Change{{Reason: "absent task is replaced", Update: []*api.Task{stop(t, a.now)}, Unchanged: live}}, time.Time{}
+	wait := swarmspec.Time(node.Meta.UpdatedAt).Add(reportTime).Sub(a.now)
+	reportIsDue := wait > 0 && wait <= reportTime
+	if started && reportIsDue {
+		// If the machine has restarted, the task is dead, and the successor's start must not be wasted.
+		return nil, a.now.Add(wait)
+	}
+	return a.reinstate(sl, t, successors), time.Time{}
+}
+
+// cannotReturn reports whether an absent task has lost its slot, whatever becomes of its node.
+func (a absencePlanner) cannotReturn(sl *slot, t *api.Task) bool {
+	gone := a.Nodes[t.NodeID] == nil || ended(t)
+	if gone || a.volumeLost(t) {
+		return true
+	}
+	replaced := slices.ContainsFunc(sl.live(), func(o *api.Task) bool { return a.succeeds(o, t) })
+	return replaced || volumeTakenOver(sl, t)
 }
 
 // alike reports whether two tasks play the same part in their slot.
 func (a absencePlanner) alike(o, t *api.Task) bool {
-	return isCanary(o) == isCanary(t) && IsOutdated(o, a.Service, a.Nodes[o.NodeID]) == a.outdated[t.ID]
+	return a.isCanary(o) == a.isCanary(t) && a.isOutdated(o) == a.outdated[t.ID]
 }
 
 // succeeds reports whether a live task does the work of an absent one.
 func (a absencePlanner) succeeds(o, t *api.Task) bool {
-	return sound(o) && a.reaches(o) && (!isCanary(o) || isCanary(t)) && (!a.outdated[o.ID] || a.outdated[t.ID])
+	if !a.sound(o) || !a.reaches(o) {
+		return false
+	}
+	onlyCanary := a.isCanary(o) && !a.isCanary(t)
+	olderSpec := a.outdated[o.ID] && !a.outdated[t.ID]
+	return !onlyCanary && !olderSpec
 }
 
-// lostVolume reports whether a later task may have written to a volume that an absent one has open.
-func (s *snapshot) lostVolume(sl *slot, t *api.Task) bool {
+// volumeTakenOver reports whether a later task may have written to a volume that an absent one has open.
+func volumeTakenOver(sl *slot, t *api.Task) bool {
 	return swarmspec.SharesVolume(t) && slices.ContainsFunc(sl.tasks, func(o *api.Task) bool {
-		return newestFirst(o, t) < 0 && o.NodeID != t.NodeID && o.DesiredState >= api.TaskStateRunning && o.Status.State >= api.TaskStateAssigned
+		laterElsewhere := newestFirst(o, t) < 0 && o.NodeID != t.NodeID
+		mayHaveRun := o.DesiredState >= api.TaskStateRunning && o.Status.State >= api.TaskStateAssigned
+		return laterElsewhere && mayHaveRun
 	})
 }
 
@@ -75,14 +98,14 @@ func (s *snapshot) lostVolume(sl *slot, t *api.Task) bool {
 // a slot has its restart budget, and counts their failures.
 func (a absencePlanner) reinstate(sl *slot, t *api.Task, successors []*api.Task) []Change {
 	const reason = "task's node is back"
-	back := t.Copy()
-	delete(back.Annotations.Labels, liveness.LabelAbsent)
+	back := taskstate.With(t, func(state *taskstate.State) { state.Absent = false })
 	changes := []Change{{Reason: reason, Update: []*api.Task{back}}}
 	for _, o := range sl.tasks {
+		stoppedLater := toldToStop(o) && newestFirst(o, t) < 0
 		switch {
 		case slices.Contains(successors, o):
 			changes[0].Update = append(changes[0].Update, remove(o, a.now))
-		case o.DesiredState > api.TaskStateRunning && newestFirst(o, t) < 0 && a.alike(o, t):
+		case stoppedLater && a.alike(o, t):
 			changes = append(changes, Change{Reason: reason, Update: []*api.Task{remove(o, a.now)}})
 		default:
 			continue
@@ -94,26 +117,38 @@ func (a absencePlanner) reinstate(sl *slot, t *api.Task, successors []*api.Task)
 
 // takeBudget gives a task what its successor has used of the budget, which may be that of a later spec version.
 func (a absencePlanner) takeBudget(t, successor *api.Task) {
-	version := SpecVersion(successor)
-	if !a.outdated[t.ID] && sameVersion(version, a.Service.SpecVersion) && !sameVersion(version, SpecVersion(t)) {
-		setLabel(t, labelSpecVersion, strconv.FormatUint(version.Index, 10))
-		for _, key := range []string{LabelCount, labelInRow, LabelTimes} {
-			delete(t.Annotations.Labels, key)
-		}
+	version := a.specVersionOf(successor)
+	bothCurrent := !a.outdated[t.ID] && sameVersion(version, a.Service.SpecVersion)
+	if bothCurrent && !sameVersion(version, a.specVersionOf(t)) {
+		// A new spec starts with a full budget.
+		taskstate.Update(t, func(state *taskstate.State) {
+			state.Origin.SpecVersion = version
+			state.Restart.Used = restart.Tally{}
+		})
 	}
-	if used := tallyOf(successor); used.Count > tallyOf(t).Count && sameVersion(version, SpecVersion(t)) {
-		writeTally(used, t)
+	used := a.tallyOf(successor)
+	if used.Count > a.tallyOf(t).Count && sameVersion(version, a.specVersionOf(t)) {
+		taskstate.Update(t, func(state *taskstate.State) { state.Restart.Used = overlay(state.Restart.Used, used) })
 	}
+}
+
+// overlay returns a later tally, with the back-off and the times of an earlier one where it has none.
+func overlay(earlier, later restart.Tally) restart.Tally {
+	later.InRow = cmp.Or(later.InRow, earlier.InRow)
+	if len(later.Times) == 0 {
+		later.Times = earlier.Times
+	}
+	return later
 }
 
 // vacate returns a copy of a task that gives up its slot. It is told to stop, unless its node is only silent.
 func (s *snapshot) vacate(t *api.Task) *api.Task {
-	if !isDown(s.Nodes[t.NodeID]) || !occupies(t) || t.DesiredState != api.TaskStateRunning || label(t, LabelVolumeLost) != "" {
-		return stop(t, s.now)
+	mayRun := occupies(t) && t.DesiredState == api.TaskStateRunning
+	onlySilent := isDown(s.Nodes[t.NodeID]) && !s.volumeLost(t)
+	if mayRun && onlySilent {
+		return taskstate.With(t, func(state *taskstate.State) { state.Absent = true })
 	}
-	t = t.Copy()
-	setLabel(t, liveness.LabelAbsent, "true")
-	return t
+	return stop(t, s.now)
 }
 
 func isDown(n *api.Node) bool { return n != nil && n.Status.State == api.NodeStatus_DOWN }

@@ -11,23 +11,13 @@ import (
 
 	"github.com/moby/swarmkit/v2/api"
 
+	"satld/internal/taskstate"
 	"satld/orchestrator/internal/placement"
 	"satld/swarmspec"
 )
 
-const (
-	// LabelRebalance is the service label that lets tasks move to nodes with fewer tasks:
-	// "true".
-	LabelRebalance = "satl.rebalance"
-	// LabelMoves is set on a task that is to take over from another one in its slot, and has
-	// the ID of that task.
-	LabelMoves = "satl.rebalance.moves"
-	// LabelMoveFailed is the time at which moving a task failed.
-	LabelMoveFailed = "satl.rebalance.failed"
-	// labelMovedTo is the ID of the node that a task was moved to. A constraint binds the task
-	// to it, but not its successors.
-	labelMovedTo = "satl.rebalance.node"
-)
+// LabelRebalance is the service label that lets tasks move to nodes with fewer tasks: "true".
+const LabelRebalance = "satl.rebalance"
 
 const (
 	// nodeSettles is how long a node must be unchanged before tasks move there: one that
@@ -51,19 +41,21 @@ func rebalances(s *api.Service) bool {
 func balanceOf(tasks iter.Seq[*api.Task]) *balance {
 	b := &balance{load: map[string]int{}}
 	for t := range tasks {
-		restarts := label(t, LabelFailing) != "" && t.Status.State < api.TaskStateRunning // each time on another node
-		if t.DesiredState > api.TaskStateRunning || ended(t) || restarts {
+		if toldToStop(t) || ended(t) {
 			continue
 		}
+		state := taskstate.Of(t)
+		failing := !state.Restart.FailingSince.IsZero()
+		if failing && t.Status.State < api.TaskStateRunning {
+			continue // each of its restarts is on another node
+		}
 		b.load[t.NodeID]++
-		if moves(t) {
+		if state.Rebalance.Replaces != "" {
 			b.moving = true
 		}
 	}
 	return b
 }
-
-func moves(t *api.Task) bool { return label(t, LabelMoves) != "" }
 
 // balancePlanner moves tasks to nodes that have fewer, such as one that has returned. The new
 // task serves before the old one is stopped. One task moves at a time in the whole cluster.
@@ -73,7 +65,7 @@ func (b balancePlanner) plan() (changes []Change, next time.Time) {
 	moving := false
 	for _, sl := range b.slots {
 		for _, t := range sl.live() {
-			if !moves(t) {
+			if !b.moves(t) {
 				continue
 			}
 			moving = true
@@ -84,8 +76,12 @@ func (b balancePlanner) plan() (changes []Change, next time.Time) {
 			next = earliest(next, at)
 		}
 	}
-	if moving || b.Balance == nil || b.Balance.moving || b.rollout.active || b.rollout.paused || len(b.surplus) > 0 {
+	if moving || b.Balance == nil {
 		return changes, next
+	}
+	changing := b.rollout.Unfinished() || len(b.surplus) > 0
+	if changing || b.Balance.moving {
+		return nil, time.Time{}
 	}
 	return b.begin()
 }
@@ -94,37 +90,41 @@ func (b balancePlanner) plan() (changes []Change, next time.Time) {
 // or it is removed if it does not start. next is the time of the next look.
 func (b balancePlanner) finish(sl *slot, t *api.Task) (change Change, next time.Time) {
 	others := slices.DeleteFunc(slices.Clone(sl.live()), func(o *api.Task) bool { return o.ID == t.ID })
-	deadline, _ := sl.startDeadline(t, b.now)
-	switch {
-	case b.outdated[t.ID] || b.rollout.active || b.rollout.paused: // the rollout replaces the others
-		change = Change{Reason: "update ends the move", Update: []*api.Task{t.Copy()}, Unchanged: others}
+	if b.outdated[t.ID] || b.rollout.Unfinished() {
+		// The rollout replaces the others.
+		updated := endMove(t)
 		if len(others) > 0 {
-			change.Update[0] = stop(t, b.now)
+			updated = stop(updated, b.now)
 		}
-		delete(change.Update[0].Annotations.Labels, LabelMoves)
-		return change, time.Time{}
-	case ended(t), b.nodeLost(t), waitsForVolume(t), !deadline.IsZero() && !deadline.After(b.now):
-		change = Change{Reason: "task could not be moved", Update: []*api.Task{stop(t, b.now)}}
-		delete(change.Update[0].Annotations.Labels, LabelMoves)
+		return Change{Reason: "update ends the move", Update: []*api.Task{updated}, Unchanged: others}, time.Time{}
+	}
+	deadline, _ := sl.startDeadline(t, b.now)
+	lost := ended(t) || b.nodeLost(t)
+	stuck := b.waitsForVolume(t) || reached(deadline, b.now)
+	if lost || stuck {
+		change = Change{Reason: "task could not be moved", Update: []*api.Task{stop(endMove(t), b.now)}}
 		for _, o := range others {
-			o = o.Copy()
-			setLabel(o, LabelMoveFailed, formatTime(b.now))
-			change.Update = append(change.Update, o)
+			change.Update = append(change.Update, taskstate.With(o, func(state *taskstate.State) { state.Rebalance.FailedAt = b.now }))
 		}
 		return change, time.Time{}
-	case !serving(t):
+	}
+	if !serving(t) {
 		return Change{}, deadline
 	}
-	if at := since(t).Add(b.rollout.config.window); at.After(b.now) && slices.ContainsFunc(others, serving) {
-		return Change{}, at
+	proof := since(t).Add(b.rollout.config.window)
+	if proof.After(b.now) && slices.ContainsFunc(others, serving) {
+		return Change{}, proof
 	}
-	t = t.Copy()
-	delete(t.Annotations.Labels, LabelMoves)
-	change = Change{Reason: "task has moved", Update: []*api.Task{t}}
+	change = Change{Reason: "task has moved", Update: []*api.Task{endMove(t)}}
 	for _, o := range others {
 		change.Update = append(change.Update, stop(o, b.now))
 	}
 	return change, time.Time{}
+}
+
+// endMove returns a copy of a moving task that is an ordinary task of its slot.
+func endMove(t *api.Task) *api.Task {
+	return taskstate.With(t, func(state *taskstate.State) { state.Rebalance.Replaces = "" })
 }
 
 // begin starts a move if the service is calm and a node has fewer tasks than another.
@@ -135,33 +135,24 @@ func (b balancePlanner) begin() (changes []Change, next time.Time) {
 		return nil, time.Time{}
 	}
 	for _, sl := range b.slots {
-		live := sl.live()
-		if len(live) != 1 || !serving(live[0]) || len(sl.stopping) > 0 || b.lingers(live[0]) {
+		t := b.calmTask(sl)
+		if t == nil {
 			return nil, time.Time{}
 		}
-		t := live[0]
-		if swarmspec.HasData(t) || label(t, LabelVolumeNode) != "" {
+		state := b.stateOf(t)
+		if swarmspec.HasData(t) || state.Volume.NodeID != "" {
 			return nil, time.Time{} // its mounts decide where it runs
 		}
-		if failed := labelTime(t, LabelMoveFailed); !failed.IsZero() && failed.Add(moveRetry).After(b.now) && !failed.After(b.now) {
+		failed := state.Rebalance.FailedAt
+		if reached(failed, b.now) && failed.Add(moveRetry).After(b.now) {
 			return nil, failed.Add(moveRetry)
 		}
-		if own[t.NodeID]++; own[t.NodeID] == 1 {
+		if own[t.NodeID] == 0 {
 			candidates = append(candidates, t)
 		}
+		own[t.NodeID]++
 	}
-	var targets []string
-	for _, id := range slices.Sorted(maps.Keys(b.Nodes)) {
-		n := b.Nodes[id]
-		if !b.eligible(n) || !placement.Serves(n) || !canRun(&b.Service.Spec.Task, n) || n.Spec.Availability != api.NodeAvailabilityActive || n.Status.State != api.NodeStatus_READY {
-			continue
-		}
-		if at := swarmspec.Time(n.Meta.UpdatedAt).Add(nodeSettles); at.After(b.now) {
-			next = earliest(next, at)
-			continue
-		}
-		targets = append(targets, id)
-	}
+	targets, next := b.targets()
 	if len(targets) == 0 || len(candidates) == 0 {
 		return nil, next
 	}
@@ -174,6 +165,39 @@ func (b balancePlanner) begin() (changes []Change, next time.Time) {
 		return nil, next
 	}
 	return []Change{b.move(t, to)}, time.Time{}
+}
+
+// calmTask returns the only task of a slot if it serves and stays on its node, or else nil.
+func (b balancePlanner) calmTask(sl *slot) *api.Task {
+	live := sl.live()
+	if len(live) != 1 || len(sl.stopping) > 0 {
+		return nil
+	}
+	if !serving(live[0]) || b.lingers(live[0]) {
+		return nil
+	}
+	return live[0]
+}
+
+// targets returns the IDs of the nodes that tasks may move to. next is when another node will have settled.
+func (b balancePlanner) targets() (ids []string, next time.Time) {
+	for _, id := range slices.Sorted(maps.Keys(b.Nodes)) {
+		n := b.Nodes[id]
+		available := n.Spec.Availability == api.NodeAvailabilityActive && n.Status.State == api.NodeStatus_READY
+		if !available || !placement.Serves(n) {
+			continue
+		}
+		if !b.eligible(n) || !canRun(&b.Service.Spec.Task, n) {
+			continue
+		}
+		settled := swarmspec.Time(n.Meta.UpdatedAt).Add(nodeSettles)
+		if settled.After(b.now) {
+			next = earliest(next, settled)
+			continue
+		}
+		ids = append(ids, id)
+	}
+	return ids, next
 }
 
 // strands reports whether a move leaves more nodes without a task that they reach. own counts the tasks by node.
@@ -195,7 +219,6 @@ func improves(own, all int) bool { return own >= 2 || own == 1 && all >= 2 }
 func (b balancePlanner) move(t *api.Task, to string) Change {
 	next := b.newTask(slotKey{number: t.Slot}, false)
 	bindToNode(next, to)
-	setLabel(next, labelMovedTo, to)
-	setLabel(next, LabelMoves, t.ID)
+	taskstate.Update(next, func(state *taskstate.State) { state.Rebalance = taskstate.Rebalance{Replaces: t.ID, NodeID: to} })
 	return Change{Reason: "task moves to another node", Create: []*api.Task{next}, Unchanged: []*api.Task{t}}
 }

@@ -4,7 +4,6 @@ package orchestrator
 
 import (
 	"fmt"
-	"strconv"
 	"strings"
 	"time"
 
@@ -13,38 +12,33 @@ import (
 	"satld/internal/condition"
 	"satld/internal/reason"
 	"satld/internal/restart"
+	"satld/internal/taskstate"
 )
 
 // DefaultDelay is the restart delay of a spec that sets none.
 const DefaultDelay = restart.DefaultDelay
 
-// endReason returns the value of LabelEnd for a task that ended, or "" if the
-// policy allows a successor. It does not look at the budget.
-func endReason(p restart.Policy, t *api.Task) string {
+// endOf returns why a policy gives a task that ended no successor, or NoEnd if it
+// allows one. It does not look at the budget.
+func endOf(p restart.Policy, t *api.Task) taskstate.End {
 	switch {
 	case p.Allows(t.Status.State == api.TaskStateCompleted):
-		return ""
+		return taskstate.NoEnd
 	case p.Condition == api.RestartOnNone:
-		return "none"
+		return taskstate.NeverRestarted
 	}
-	return "complete"
+	return taskstate.Completed
 }
 
 // tallyOf returns what is used of a task's budget: by its predecessors, and by its node without a leader.
-func tallyOf(t *api.Task) restart.Tally {
-	return restart.TallyOf(t.Annotations.Labels).And(condition.Of(t).Restarts)
+func (states taskStates) tallyOf(t *api.Task) restart.Tally {
+	return states.stateOf(t).Restart.Used.And(condition.Of(t).Restarts)
 }
 
-func writeTally(t restart.Tally, to *api.Task) {
-	if t.Count > 0 {
-		setLabel(to, LabelCount, strconv.FormatUint(t.Count, 10))
-	}
-	if t.InRow > 0 {
-		setLabel(to, labelInRow, strconv.FormatUint(t.InRow, 10))
-	}
-	if len(t.Times) > 0 {
-		setLabel(to, LabelTimes, formatTimes(t.Times))
-	}
+// exhaust records on a stopped task, and on the change that has it, that its slot's budget is exhausted.
+func exhaust(change *Change, stopped *api.Task, p restart.Policy) {
+	taskstate.Update(stopped, func(state *taskstate.State) { state.Restart.ExhaustedBudget = describeBudget(p) })
+	change.Reason, change.exhaustsBudget = "restart budget exhausted", true
 }
 
 // describeBudget describes a used-up budget: "3 attempts in 1m".
@@ -71,21 +65,17 @@ func shortDuration(d time.Duration) string {
 	return s
 }
 
-// exhaustedReason is the reason of the change that leaves a slot empty because
-// its budget is exhausted.
-const exhaustedReason = "restart budget exhausted"
-
-// markExhausted returns a task's error with the note that its slot's budget is exhausted.
-func markExhausted(t *api.Task) string {
-	note := fmt.Sprintf("%v%s)", reason.BudgetExhausted, label(t, LabelExhausted))
+// errorWithBudget returns a task's error with the note that a budget is exhausted.
+func errorWithBudget(t *api.Task, budget string) string {
+	note := fmt.Sprintf("%v%s)", reason.BudgetExhausted, budget)
 	return strings.TrimSpace(strings.TrimSpace(strings.TrimSuffix(t.Status.Err, note)) + " " + note)
 }
 
 // Exhausted reports whether a task is the last of a slot whose restart budget
 // is exhausted, and how the budget was spent: "3 attempts in 1m".
 func Exhausted(t *api.Task) (spent string, ok bool) {
-	spent, ok = t.Annotations.Labels[LabelExhausted]
-	return spent, ok
+	state := taskstate.Of(t)
+	return state.Restart.ExhaustedBudget, state.Restart.Exhausted()
 }
 
 // SlotBudget is the state of one slot's restart budget.
@@ -108,17 +98,19 @@ func BudgetOf(service *api.Service, tasks []*api.Task, now time.Time) []SlotBudg
 		return nil
 	}
 	var out []SlotBudget
-	for _, sl := range slotsOf(View{Service: service, Tasks: tasks}) {
+	for _, sl := range slotsOf(View{Service: service, Tasks: tasks}, decodeStates(tasks)) {
 		last := sl.last()
 		if last == nil {
 			continue
 		}
-		p, t := restart.PolicyOf(last), tallyOf(last)
+		state := sl.stateOf(last)
+		p, t := restart.PolicyOf(last), sl.tallyOf(last)
 		b := SlotBudget{
 			Slot: sl.key.number, NodeID: sl.key.node, TaskID: last.ID,
 			Used: t.Used(p, now), Total: t.Count, Max: p.Max, Window: p.Window,
 		}
-		if b.Reason, b.Exhausted = Exhausted(last); b.Exhausted {
+		if state.Restart.Exhausted() {
+			b.Reason, b.Exhausted = state.Restart.ExhaustedBudget, true
 			b.Used = max(b.Used, b.Max) // an exhausted budget does not recover with time
 		}
 		out = append(out, b)

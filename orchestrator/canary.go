@@ -3,7 +3,6 @@
 package orchestrator
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 	"time"
@@ -12,12 +11,10 @@ import (
 
 	"satld/internal/condition"
 	"satld/internal/loop"
-	"satld/internal/reason"
+	"satld/internal/rolloutstate"
+	"satld/internal/taskstate"
 	"satld/swarmspec"
 )
-
-// labelPromoted is set on a canary that was healthy when it was promoted. It needs no monitoring window.
-const labelPromoted = "satl.rollout.promoted"
 
 // canaryPhase is the first part of an update with canaries. It lasts while no ordinary task runs the
 // service's spec, so promoting one canary ends it. Only while there are no tasks does the update's status decide.
@@ -26,83 +23,110 @@ type canaryPhase struct {
 	holds bool // old tasks stay, and new tasks of the service's spec are canaries
 }
 
-func isCanary(t *api.Task) bool { return swarmspec.CanaryOf(t) != swarmspec.NoCanary }
-
 // sound reports whether a task serves, or would if it were not a canary.
-func sound(t *api.Task) bool {
-	return serving(t) || t.Status.State == api.TaskStateRunning && isCanary(t) && condition.Of(t).Traffic() == condition.Standby
+func (states taskStates) sound(t *api.Task) bool {
+	if serving(t) {
+		return true
+	}
+	runningCanary := t.Status.State == api.TaskStateRunning && states.isCanary(t)
+	return runningCanary && condition.Of(t).Traffic() == condition.Standby
 }
 
 func (s *snapshot) canaryPhase() canaryPhase {
 	config, _ := swarmspec.CanariesOf(s.Service.Spec.Annotations.Labels) // the API refuses invalid labels
-	if config.Count == 0 || s.rollout.back || s.Service.UpdateStatus != nil && !s.rollout.active && !s.rollout.paused {
+	if config.Count == 0 || s.rollout.IsRollback() {
 		return canaryPhase{}
 	}
-	phase := canaryPhase{Canaries: config}
+	if s.rollout.Phase != rolloutstate.NotBegun && !s.rollout.Unfinished() {
+		return canaryPhase{} // the update has completed
+	}
+	hasCanary := false
 	for _, sl := range s.slots {
 		if s.rollout.id != "" && attempted(sl, s.rollout.id) {
 			return canaryPhase{} // promoted, even if that task has ended
 		}
 		for _, t := range sl.live() {
-			switch old := s.outdated[t.ID]; {
-			case !old && !isCanary(t):
-				return canaryPhase{}
-			case !old:
-				phase.holds = true
+			if s.outdated[t.ID] {
+				continue
 			}
+			if !s.isCanary(t) {
+				return canaryPhase{} // an ordinary task runs the spec
+			}
+			hasCanary = true
 		}
 	}
-	phase.holds = phase.holds || s.findModel() != nil
-	return phase
+	return canaryPhase{Canaries: config, holds: hasCanary || s.findModel() != nil}
 }
 
-// canaryPlanner keeps the labels of canaries true to the phase, and stops those of an update that
+// kind returns what the canaries of the phase are marked as.
+func (c canaryPhase) kind() taskstate.Canary { return taskstate.Canary(c.Traffic) }
+
+// canaryPlanner keeps the state of canaries true to the phase, and stops those of an update that
 // was rolled back or superseded. rolloutPlanner starts and watches them.
 type canaryPlanner struct{ *snapshot }
 
 func (c canaryPlanner) plan() (changes []Change, next time.Time) {
-	if !slices.ContainsFunc(c.Tasks, isCanary) {
+	if !slices.ContainsFunc(c.Tasks, c.isCanary) {
 		return nil, time.Time{}
 	}
 	for _, sl := range c.slots {
 		for _, t := range slices.Concat(sl.live(), sl.standIns, sl.absent) {
-			switch {
-			case !isCanary(t):
-			case IsOutdated(t, c.Service, c.Nodes[t.NodeID]):
-				// drainPlanner removes a stand-in. A canary stays while it is all that the service has.
-				if !standsIn(t) && (!serving(t) || c.served()) {
-					changes = append(changes, Change{Reason: "canary is discarded", Update: []*api.Task{stop(t, c.now)}})
-				}
-			case !c.canaries.holds:
-				changes = append(changes, Change{Reason: "canary is promoted", Update: []*api.Task{c.promoted(t)}})
-			case swarmspec.CanaryOf(t) != c.canaries.Traffic:
-				t = t.Copy()
-				setLabel(t, swarmspec.LabelCanary, string(c.canaries.Traffic))
-				changes = append(changes, Change{Reason: "traffic of canaries changed", Update: []*api.Task{t}})
+			if c.isCanary(t) {
+				changes = append(changes, c.planCanary(t)...)
 			}
 		}
 	}
 	return changes, time.Time{}
 }
 
+func (c canaryPlanner) planCanary(t *api.Task) []Change {
+	if c.isOutdated(t) {
+		return c.discard(t)
+	}
+	if !c.canaries.holds {
+		return []Change{{Reason: "canary is promoted", Update: []*api.Task{c.promoted(t)}}}
+	}
+	if c.stateOf(t).Rollout.Canary == c.canaries.kind() {
+		return nil
+	}
+	changed := taskstate.With(t, func(state *taskstate.State) { state.Rollout.Canary = c.canaries.kind() })
+	return []Change{{Reason: "traffic of canaries changed", Update: []*api.Task{changed}}}
+}
+
+// discard stops an outdated canary.
+func (c canaryPlanner) discard(t *api.Task) []Change {
+	if c.standsIn(t) {
+		return nil // drainPlanner removes it
+	}
+	if serving(t) && !c.served() {
+		return nil // it is all that the service has
+	}
+	return []Change{{Reason: "canary is discarded", Update: []*api.Task{stop(t, c.now)}}}
+}
+
 // served reports whether any task serves that is not an outdated canary.
 func (c canaryPlanner) served() bool {
 	return slices.ContainsFunc(c.Tasks, func(t *api.Task) bool {
-		return t.DesiredState == api.TaskStateRunning && serving(t) && c.reaches(t) && (!isCanary(t) || !c.outdated[t.ID])
+		if t.DesiredState != api.TaskStateRunning || !serving(t) {
+			return false
+		}
+		outdatedCanary := c.isCanary(t) && c.outdated[t.ID]
+		return c.reaches(t) && !outdatedCanary
 	})
 }
 
 // promoted returns a copy of a canary that is an ordinary task of the rollout.
 func (s *snapshot) promoted(t *api.Task) *api.Task {
-	out := t.Copy()
-	delete(out.Annotations.Labels, swarmspec.LabelCanary)
-	if id := rolloutOf(s.Service).id; id != "" {
-		setLabel(out, LabelRollout, id)
-	}
-	if sound(t) {
-		setLabel(out, labelPromoted, formatTime(s.now))
-	}
-	return out
+	id := s.rollout.IDFor(s.Service.SpecVersion) // not that of the canary phase
+	return taskstate.With(t, func(state *taskstate.State) {
+		state.Rollout.Canary = taskstate.NoCanary
+		if id != "" {
+			state.Rollout.ID = id
+		}
+		if s.sound(t) {
+			state.Rollout.PromotedAt = s.now
+		}
+	})
 }
 
 // wantedCanaries returns how many slots should have a canary.
@@ -121,7 +145,8 @@ func (r rolloutPlanner) placeCanaries() (changes []Change) {
 			continue
 		}
 		missing--
-		if p.new != nil && len(p.old) > 0 && label(p.new, LabelRollout) != r.rollout.id {
+		besideOld := p.new != nil && len(p.old) > 0
+		if besideOld && r.stateOf(p.new).Rollout.ID != r.rollout.id {
 			earlier = append(earlier, p)
 		}
 	}
@@ -137,7 +162,8 @@ func (r rolloutPlanner) placeCanaries() (changes []Change) {
 // soundCanaries returns the canaries that are healthy now.
 func (r rolloutPlanner) soundCanaries() (tasks []*api.Task) {
 	for _, p := range r.progress {
-		if p.new != nil && p.new.DesiredState == api.TaskStateRunning && sound(p.new) {
+		running := p.new != nil && p.new.DesiredState == api.TaskStateRunning
+		if running && r.sound(p.new) {
 			tasks = append(tasks, p.new)
 		}
 	}
@@ -167,7 +193,8 @@ func (r rolloutPlanner) healthySince() (at time.Time) {
 // promoteAt returns when the canaries are promoted if they stay healthy, or zero if that is not in sight.
 func (r rolloutPlanner) promoteAt() time.Time {
 	at := r.healthySince()
-	if at.IsZero() || r.canaries.PromoteAfter == 0 || !r.rollout.active {
+	automatic := r.canaries.PromoteAfter > 0 && r.rollout.Active()
+	if at.IsZero() || !automatic {
 		return time.Time{}
 	}
 	return at.Add(max(r.canaries.PromoteAfter, r.rollout.config.window))
@@ -175,39 +202,43 @@ func (r rolloutPlanner) promoteAt() time.Time {
 
 // watchCanaries promotes the canaries when their time has come. Until then it keeps the update's status current.
 func (r rolloutPlanner) watchCanaries() (changes []Change, next time.Time) {
-	tasks := r.soundCanaries()
-	if next = r.promoteAt(); !next.IsZero() && !next.After(r.now) {
-		return []Change{r.promotion(tasks)}, time.Time{}
+	next = r.promoteAt()
+	if reached(next, r.now) {
+		return []Change{r.promotion(r.soundCanaries())}, time.Time{}
 	}
-	proven, wanted := len(slices.DeleteFunc(tasks, unproven)), r.wantedCanaries()
-	state, message := api.UpdateStatus_UPDATING, fmt.Sprintf("%v%d of %d healthy", reason.CanariesStarting, proven, wanted)
-	switch name := r.Service.Spec.Annotations.Name; {
-	case proven < cmp.Or(wanted, 1) && !r.scaledToZero():
-	case r.canaries.PromoteAfter > 0 && !r.scaledToZero():
-		message = fmt.Sprintf("%vthe update continues when they have been healthy for %s", reason.CanariesWatched, shortDuration(r.canaries.PromoteAfter))
-	default:
-		// Clients return when an update pauses, and a leader that knows no canaries leaves it alone.
-		state = api.UpdateStatus_PAUSED
-		message = fmt.Sprintf("%vcontinue with 'satl service promote %s', or undo with 'satl service rollback %[2]s'", reason.CanariesHeld, name)
+	state := r.canaryProgress()
+	if state.ShownBy(r.Service.UpdateStatus) {
+		return nil, next
 	}
-	if u := r.Service.UpdateStatus; u.State != state || u.Message != message {
-		return []Change{r.announce(state, message)}, time.Time{}
+	return []Change{r.announce(state)}, time.Time{}
+}
+
+// canaryProgress returns the state that the rollout should have while its canaries are not promoted.
+func (r rolloutPlanner) canaryProgress() rolloutstate.State {
+	advice := fmt.Sprintf("continue with 'satl service promote %s', or undo with 'satl service rollback %[1]s'", r.Service.Spec.Annotations.Name)
+	if r.scaledToZero() {
+		// There is no canary to wait for.
+		return r.rollout.Enter(rolloutstate.AwaitingPromotion, advice)
 	}
-	return nil, next
+	proven, wanted := len(slices.DeleteFunc(r.soundCanaries(), r.unproven)), r.wantedCanaries()
+	if proven < max(wanted, 1) {
+		return r.rollout.Enter(rolloutstate.StartingCanaries, fmt.Sprintf("%d of %d healthy", proven, wanted))
+	}
+	if r.canaries.PromoteAfter > 0 {
+		return r.rollout.Enter(rolloutstate.WatchingCanaries, "the update continues when they have been healthy for "+shortDuration(r.canaries.PromoteAfter))
+	}
+	return r.rollout.Enter(rolloutstate.AwaitingPromotion, advice)
 }
 
 // promotion ends the canary phase by promoting the first of some canaries. canaryPlanner promotes
 // the others, which may be too many for one write.
 func (r rolloutPlanner) promotion(canaries []*api.Task) Change {
-	change := r.announce(api.UpdateStatus_UPDATING, inProgress)
+	change := r.announce(r.rollout.Enter(rolloutstate.Updating, ""))
 	change.Reason, change.Update, change.Unchanged = "canaries are promoted", []*api.Task{r.promoted(canaries[0])}, canaries[1:]
 	return change
 }
 
-// canariesBegin is the first message of the canary phase.
-var canariesBegin = reason.CanariesStarting.String() + "starting"
-
-// announcesCanaries reports whether the status of an update is one of the canary phase.
-func announcesCanaries(u *api.UpdateStatus) bool {
-	return reason.CanariesStarting.In(u.Message) || reason.CanariesWatched.In(u.Message) || reason.CanariesHeld.In(u.Message)
+// beginCanaries returns the first state of a rollout's canary phase.
+func beginCanaries(state rolloutstate.State) rolloutstate.State {
+	return state.Enter(rolloutstate.StartingCanaries, "starting")
 }

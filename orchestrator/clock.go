@@ -6,10 +6,10 @@ import (
 	"slices"
 	"time"
 
-	"satld/internal/jobrun"
-	"satld/internal/restart"
-
 	"github.com/moby/swarmkit/v2/api"
+
+	"satld/internal/restart"
+	"satld/internal/taskstate"
 )
 
 // clockPlanner moves timestamps that lie in the future back to now. They were
@@ -23,7 +23,7 @@ func (c clockPlanner) plan() (changes []Change, next time.Time) {
 	for _, sl := range c.slots {
 		var back []*api.Task
 		for i, t := range slices.Concat(sl.standIns, sl.tasks, sl.gone) {
-			if ahead(t, c.now) { // checked first, because copying every task in every pass is expensive
+			if c.ahead(t) { // checked first, because copying every task in every pass is expensive
 				back = append(back, atMostNow(t, c.now, i))
 			}
 		}
@@ -56,36 +56,45 @@ func (d *stepDetector) observe(wall time.Time, elapsed time.Duration) time.Time 
 	return d.last
 }
 
+// limitStarts returns the times in a task's state from which time limits count.
+func limitStarts(state *taskstate.State) [5]*time.Time {
+	return [...]*time.Time{&state.Stop.OrderedAt, &state.Stop.GrantedAt, &state.Drain.Since, &state.Drain.StandInFailedAt, &state.Job.RunBeganAt}
+}
+
 // ahead reports whether any relevant timestamp of a task lies in the future.
-func ahead(t *api.Task, now time.Time) bool {
-	stamps := append(labelTimes(t), createdAt(t), since(t), labelTime(t, LabelStopped), labelTime(t, LabelGranted),
-		labelTime(t, labelDraining), labelTime(t, labelStandInFailed), labelTime(t, jobrun.LabelBegan))
-	return slices.ContainsFunc(stamps, now.Before)
+func (c clockPlanner) ahead(t *api.Task) bool {
+	if createdAt(t).After(c.now) || since(t).After(c.now) {
+		return true
+	}
+	state := c.stateOf(t)
+	for _, at := range limitStarts(state) {
+		if at.After(c.now) {
+			return true
+		}
+	}
+	return slices.ContainsFunc(state.Restart.Used.Times, c.now.Before)
 }
 
 // atMostNow returns a copy of a task, the nth newest of its slot, whose
 // timestamps do not lie in the future.
 func atMostNow(t *api.Task, now time.Time, nth int) *api.Task {
-	out := t.Copy()
+	out := taskstate.With(t, func(state *taskstate.State) {
+		for _, at := range limitStarts(state) {
+			if at.After(now) {
+				*at = now
+			}
+		}
+		for i, at := range state.Restart.Used.Times {
+			if at.After(now) {
+				state.Restart.Used.Times[i] = now
+			}
+		}
+	})
 	if createdAt(t).After(now) {
 		out.Meta.CreatedAt = timestamp(now.Add(-time.Duration(nth)))
 	}
 	if since(t).After(now) {
 		out.Status.AppliedAt = timestamp(now) // used unless the node's own timestamp is older
-	}
-	for _, key := range []string{LabelStopped, LabelGranted, labelDraining, labelStandInFailed, jobrun.LabelBegan} {
-		if labelTime(t, key).After(now) {
-			setLabel(out, key, formatTime(now))
-		}
-	}
-	times := labelTimes(t)
-	if slices.ContainsFunc(times, now.Before) {
-		for i, at := range times {
-			if at.After(now) {
-				times[i] = now
-			}
-		}
-		setLabel(out, LabelTimes, formatTimes(times))
 	}
 	return out
 }
@@ -93,13 +102,17 @@ func atMostNow(t *api.Task, now time.Time, nth int) *api.Task {
 // dueAt returns when a waiting task should start; zero means at once. It ignores
 // a time that is further away than any restart delay: that was written before
 // the clock was set back, or by a leader whose clock was ahead.
-func dueAt(t *api.Task, now time.Time) time.Time {
-	at := labelTime(t, LabelDue)
-	if p := restart.PolicyOf(t); at.Add(-clockSkew).After(now.Add(max(p.Delay, p.Backoff.Max))) {
+func (states taskStates) dueAt(t *api.Task, now time.Time) time.Time {
+	due, policy := states.stateOf(t).Restart.DueAt, restart.PolicyOf(t)
+	latest := now.Add(max(policy.Delay, policy.Backoff.Max))
+	if due.Add(-clockSkew).After(latest) {
 		return time.Time{}
 	}
-	return at
+	return due
 }
+
+// reached reports whether a time has come. Zero stands for no time at all.
+func reached(at, now time.Time) bool { return !at.IsZero() && !at.After(now) }
 
 // earliest returns the earlier of two times. Zero stands for no time at all.
 func earliest(a, b time.Time) time.Time {

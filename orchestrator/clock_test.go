@@ -123,7 +123,7 @@ func TestTimesInTheFuture(t *testing.T) {
 		x.Spec = service.Spec.Task
 		x.Status.AppliedAt = x.Meta.CreatedAt
 		setLabel(x, LabelExhausted, "3 attempts")
-		x.Status.Err = markExhausted(x)
+		x.Status.Err = errorWithBudget(x, "3 attempts")
 		setLabel(x, LabelGranted, formatTime(epoch.Add(time.Hour)))
 		setLabel(x, LabelStopped, formatTime(epoch.Add(time.Hour)))
 		setLabel(x, LabelTimes, formatTimes([]time.Time{epoch.Add(-time.Second), epoch.Add(time.Hour)}))

@@ -10,12 +10,11 @@ import (
 
 	"satld/internal/loop"
 	"satld/internal/reason"
+	"satld/internal/taskstate"
 	"satld/orchestrator/internal/placement"
 )
 
 const (
-	// labelEvicted is set on a task that was stopped because another one needs its room.
-	labelEvicted  = "satl.evicted"
 	evictedReason = "another task of the service needs its room on the node"
 	// headStart is how long a rollout creates no task after an eviction. A new task could take the room before it is enough for the waiting one.
 	headStart = 2 * placement.Period
@@ -30,30 +29,34 @@ func (c crowdingPlanner) plan() (changes []Change, next time.Time) {
 	switch {
 	case c.model != nil:
 		tasks = c.displacingOld()
-	case c.rollout.active:
+	case c.rollout.Active():
 		tasks = c.blockingRollout()
 	default:
 		return nil, time.Time{}
 	}
 	for _, t := range tasks {
-		t = stop(t, c.now)
-		setLabel(t, labelEvicted, "true")
-		changes = append(changes, Change{Reason: evictedReason, Update: []*api.Task{t}})
+		evicted := stop(t, c.now)
+		taskstate.Update(evicted, func(state *taskstate.State) { state.Stop.Evicted = true })
+		changes = append(changes, Change{Reason: evictedReason, Update: []*api.Task{evicted}})
 	}
 	return changes, c.headStartEnd()
 }
 
 // headStartEnd returns until when a rollout creates no task, or zero if it may.
 func (s *snapshot) headStartEnd() (end time.Time) {
+	recent := func(at time.Time) bool { return s.now.Sub(at).Abs() < headStart }
 	for _, t := range s.Tasks {
+		own := &s.stateOf(t).Stop
+		if !own.Evicted {
+			continue
+		}
 		switch {
-		case label(t, labelEvicted) == "":
 		case stopping(t, s.Nodes[t.NodeID]):
 			return s.now.Add(headStart)
-		case ended(t) && s.now.Sub(since(t)).Abs() < headStart:
+		case ended(t) && recent(since(t)):
 			end = loop.Later(end, since(t).Add(headStart))
-		case s.now.Sub(labelTime(t, LabelStopped)).Abs() < headStart: // it has no node that could report its end
-			end = loop.Later(end, labelTime(t, LabelStopped).Add(headStart))
+		case recent(own.OrderedAt): // it has no node that could report its end
+			end = loop.Later(end, own.OrderedAt.Add(headStart))
 		}
 	}
 	return end
@@ -63,19 +66,31 @@ func (s *snapshot) headStartEnd() (end time.Time) {
 // have not failed give way only if the service has nothing else. Otherwise a service that lacks room could never be updated.
 func (c crowdingPlanner) displacingOld() (tasks []*api.Task) {
 	var waiting *api.Task
-	failed, hasOthers := c.rollout.paused, false
+	failed, hasOthers := c.rollout.Paused(), false
 	for _, t := range c.Tasks {
-		switch isNew := isCanary(t) || unproven(t); {
-		case !isLive(t) || ended(t) || standsIn(t):
-		case serving(t) || !isNew && occupies(t):
+		over := !isLive(t) || ended(t)
+		if over || c.standsIn(t) {
+			continue
+		}
+		isNew := c.isCanary(t) || c.unproven(t)
+		switch {
+		case serving(t):
 			hasOthers = true
 		case isNew:
-			tasks, failed = append(tasks, t), failed || label(t, LabelFailed) != ""
+			tasks = append(tasks, t)
+			failed = failed || c.stateOf(t).Rollout.Failed()
+		case occupies(t):
+			hasOthers = true
 		case c.outdated[t.ID] && t.Status.State == api.TaskStatePending:
 			waiting = t
 		}
 	}
-	if waiting == nil || hasOthers && !failed || !slices.ContainsFunc(tasks, func(t *api.Task) bool { return c.obstructs(t, waiting) && !c.spared(t) }) {
+	mustGiveWay := failed || !hasOthers
+	if waiting == nil || !mustGiveWay {
+		return nil
+	}
+	inTheWay := func(t *api.Task) bool { return c.obstructs(t, waiting) && !c.spared(t) }
+	if !slices.ContainsFunc(tasks, inTheWay) {
 		return nil
 	}
 	return tasks
@@ -85,9 +100,17 @@ func (c crowdingPlanner) displacingOld() (tasks []*api.Task) {
 func (c crowdingPlanner) blockingRollout() (tasks []*api.Task) {
 	r := newRolloutPlanner(c.snapshot)
 	for _, p := range r.progress {
-		if r.stalled(p) && p.new.DesiredState < api.TaskStateRunning && slices.ContainsFunc(r.progress, func(o *progress) bool {
-			return o.new != nil && len(o.old) == 0 && len(o.stopping) == 0 && c.obstructs(p.new, o.new)
-		}) {
+		if !r.stalled(p) || p.new.DesiredState >= api.TaskStateRunning {
+			continue
+		}
+		blocks := func(other *progress) bool {
+			vacated := len(other.old) == 0 && len(other.stopping) == 0
+			if other.new == nil || !vacated {
+				return false
+			}
+			return c.obstructs(p.new, other.new)
+		}
+		if slices.ContainsFunc(r.progress, blocks) {
 			tasks = append(tasks, p.new)
 		}
 	}
@@ -97,11 +120,15 @@ func (c crowdingPlanner) blockingRollout() (tasks []*api.Task) {
 // obstructs reports whether a task holds something on its node that another one waits for.
 func (s *snapshot) obstructs(t, waiting *api.Task) bool {
 	n := s.Nodes[t.NodeID]
-	if n == nil || !occupies(t) || !Allows(waiting.Spec.Placement, n) || waiting.NodeID != "" && waiting.NodeID != n.ID {
+	if n == nil || !occupies(t) {
 		return false
 	}
-	return pendingFor(waiting, reason.MaxReplicasPerNode) || pendingFor(waiting, reason.HostPortInUse) && sharesHostPort(t, waiting) ||
-		pendingFor(waiting, reason.InsufficientResources) && s.fitsInstead(waiting, t)
+	boundElsewhere := waiting.NodeID != "" && waiting.NodeID != n.ID
+	if boundElsewhere || !Allows(waiting.Spec.Placement, n) {
+		return false
+	}
+	lacksPort := pendingFor(waiting, reason.HostPortInUse) && sharesHostPort(t, waiting)
+	return lacksPort || s.lacksRoomOf(waiting, t)
 }
 
 func sharesHostPort(a, b *api.Task) bool {

@@ -24,7 +24,7 @@ func rolloutView(state api.UpdateStatus_UpdateState, tasks ...*api.Task) View {
 	service.UpdateStatus = &api.UpdateStatus{State: state, StartedAt: timestamp(epoch)}
 	withOlderSpec(tasks[0])
 	for _, t := range tasks[1:] {
-		setLabel(t, LabelRollout, rolloutOf(service).id)
+		setLabel(t, LabelRollout, string(rolloutOf(service).id))
 	}
 	return View{Service: service, Tasks: tasks, Nodes: upNodes("n1", "n2")}
 }

@@ -22,7 +22,7 @@ func (sl *slot) stopsUntil(t *api.Task) (until time.Time) {
 		if volumeBusy(t, o) {
 			return afterOthers
 		}
-		told := labelTime(o, LabelStopped)
+		told := sl.stateOf(o).Stop.OrderedAt
 		if told.IsZero() {
 			told = createdAt(t)
 		}
@@ -52,17 +52,20 @@ const (
 // limit that applies. It returns zero for a task that waits for others, runs, is
 // excused, or was withdrawn by an operator. See docs/reference/health/rollouts.md for the limits.
 func (sl *slot) startDeadline(t *api.Task, now time.Time) (at time.Time, limit time.Duration) {
-	if sl.stopsUntil(t).After(now) || waitsForVolume(t) || excused(t) {
+	waitsForOthers := sl.stopsUntil(t).After(now) || sl.waitsForVolume(t)
+	if waitsForOthers || excused(t) {
 		return time.Time{}, 0
 	}
-	begin := loop.Later(createdAt(t), dueAt(t, now))
+	begin := loop.Later(createdAt(t), sl.dueAt(t, now))
 	for _, o := range slices.Concat(sl.tasks, sl.gone) {
+		told := sl.stateOf(o).Stop.OrderedAt
+		stopped := !told.IsZero() && ended(o)
 		// A task that ended before it was told to stop delays nothing.
-		if told := labelTime(o, LabelStopped); !told.IsZero() && ended(o) && since(o).After(told) {
+		if stopped && since(o).After(told) {
 			begin = loop.Later(begin, since(o))
 		}
 	}
-	if label(t, LabelVolume) != "" { // it may have waited for its volume before
+	if sl.stateOf(t).Volume.Name != "" { // it may have waited for its volume before
 		begin = loop.Later(begin, since(t))
 	}
 	switch {

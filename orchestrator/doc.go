@@ -2,36 +2,60 @@
 
 // Package orchestrator keeps replicated and global services in line with their
 // specs: it restarts failed tasks, performs rolling updates and rollbacks, and
-// maintains the number of replicas. It also runs jobs (jobPlanner), and deletes ended tasks.
+// maintains the number of replicas. It also runs jobs, and deletes ended tasks.
 //
 // Plan decides everything. It is a pure function of the time and of what the
 // store holds about one service, and returns the changes to make, or the time
 // of the next look. Orchestrator applies the changes and plans again until
-// nothing is left to do. All state is in the store, so a new leader continues
-// where the last one stopped. What SwarmKit's objects have no field for is kept
-// in labels on the tasks (see labels.go).
-//
-// For a service that is no job, Plan puts the tasks into slots (type snapshot) and asks the planners in this
-// order. The first that has anything to do decides alone:
-//
-//   - clockPlanner moves timestamps that lie in the future back to now.
-//   - absencePlanner stops the tasks of Down nodes once successors serve, or gives them their slots back.
-//   - canaryPlanner promotes canaries when their phase has ended, and stops outdated ones.
-//   - relabelPlanner and resizePlanner change labels and limits of running tasks in place.
-//   - restartPlanner gives each task that ended or lost its node one successor,
-//     unless the restart budget is exhausted, and starts successors when due.
-//   - crowdingPlanner stops new tasks that have the room which others need more.
-//   - rolloutPlanner replaces tasks of older specs, some slots at a time. When
-//     too many new tasks fail, it pauses the rollout or rolls it back. In the
-//     canary phase it starts some new tasks, and stops no old one. It starts none while a job holds it back (jobGate).
-//   - drainPlanner moves tasks away from draining nodes, some at a time.
-//   - replicaPlanner fills missing slots and removes surplus ones.
-//   - balancePlanner moves tasks to nodes that have fewer, if the service wants that.
-//
-// The changes of every planner pass spareLast, which keeps them from stopping the last serving task.
+// nothing is left to do.
 //
 // A Change is written in full, and only if the service and the tasks that it is based on have not
 // changed. After a write of unknown outcome, the store is read again.
+//
+// # State
+//
+// All state is in the store, so a new leader continues where the last one stopped. Plan decodes it into a
+// snapshot: a [taskstate.State] for each task, and a [rolloutstate.State] for the service. Planners read and change
+// the fields of these. Only those two packages know how they are stored, in labels and in the message of the update's status.
+//
+// # Planners of a service
+//
+// Plan puts the tasks into slots and asks the planners in this order. The first that has anything to do
+// decides alone. Names such as Restart and Drain are fields of [taskstate.State]. Each stop or removal also sets Stop.OrderedAt.
+//
+//  1. clockPlanner moves timestamps of tasks that lie in the future back to now. It changes nothing else.
+//  2. absencePlanner stops a task of a Down node once a successor serves. If the node is back first, it
+//     clears Absent, removes the successors, and gives the task their Restart.Used and their Origin.SpecVersion.
+//  3. canaryPlanner stops outdated canaries, and changes the Rollout of the others: their traffic, and their promotion.
+//  4. relabelPlanner changes the service labels of running tasks in place.
+//  5. resizePlanner changes the limits and reservations of running tasks in place, and their Resize.
+//  6. restartPlanner stops each task that has ended or lost its node, or marks it as Absent. It creates one successor or
+//     promotes the stand-in, within the restart budget, and starts successors when they are due. It changes Restart,
+//     Awaits and Stop.Misplaced. In Rollout it records whether a task that has ended was proven or has failed.
+//  7. crowdingPlanner stops new tasks that have the room which others need more, and sets Stop.Evicted.
+//  8. rolloutPlanner creates tasks of the new spec and stops outdated ones, some slots at a time, and changes their Rollout.
+//     It is the only one that changes the service: the rollout's state, the outcome of its revision, the target of a
+//     rollback and, when it rolls back, the spec. It creates no task while a job holds it back (jobGate), and
+//     stops no old task in the canary phase.
+//  9. drainPlanner creates and removes stand-ins for tasks on draining nodes, and changes Drain. When a stand-in
+//     may take over, it replaces the old task as restartPlanner does.
+//  10. replicaPlanner creates tasks in empty slots, and removes those of surplus slots. For a global service it
+//     stops the tasks of nodes that are not eligible, and deletes those of removed nodes.
+//  11. balancePlanner creates a task on a node that has fewer, if the service wants that. It then stops the old
+//     task or the new one, and changes Rebalance.
+//
+// The changes of every planner pass spareLast, which keeps them from stopping the last serving task.
+//
+// # Planners of a job
+//
+// For a job, jobPlanner takes these steps instead, by the same rule:
+//
+//  1. clockPlanner, as above.
+//  2. planTasks starts, stops, replaces and retries the tasks that exist. It changes Job, Restart, Awaits and Drain.
+//  3. planSlots creates the first task of further slots.
+//  4. planSchedule begins the next run when it is due. It is the only one that changes the service.
+//
+// # Rollouts and drains
 //
 // With start-first, the old task is stopped once the new one is proven. With stop-first, the new
 // task is prepared, the old one stopped, and the new one started, so an image that cannot be pulled
@@ -44,9 +68,10 @@
 // the old task ends, loses its node or reaches the deadline. Traffic ignores a node's
 // availability: a task serves until it is stopped. A node that shuts down counts as drained (shutdown.go).
 //
-// Three words are used throughout. A task is live if it should run, whether or
-// not it does, and is not absent. It is outdated if it runs an older spec of its service. A new task
-// is proven once it has served for the rollout's monitoring window.
+// # Terms
+//
+// A task is live if it should run, whether or not it does, and is not absent. It is outdated if it runs an
+// older spec of its service. A new task is proven once it has served for the rollout's monitoring window.
 //
 // The rules are in docs/reference/health/rollouts.md, docs/reference/health/replacement.md and docs/reference/canaries.md.
 package orchestrator

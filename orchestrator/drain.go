@@ -4,7 +4,6 @@ package orchestrator
 
 import (
 	"cmp"
-	"fmt"
 	"math"
 	"slices"
 	"time"
@@ -15,6 +14,7 @@ import (
 	"satld/internal/loop"
 	"satld/internal/reason"
 	"satld/internal/restart"
+	"satld/internal/taskstate"
 	"satld/swarmspec"
 )
 
@@ -55,8 +55,9 @@ func (d drainPlanner) config() rolloutConfig {
 func (d drainPlanner) mark() (changes []Change, next time.Time) {
 	for _, sl := range d.slots {
 		for _, t := range sl.live() {
-			marked := label(t, labelDraining) != ""
-			switch lingers := d.mayLinger(t); {
+			marked := !d.stateOf(t).Drain.Since.IsZero()
+			lingers := d.mayLinger(t)
+			switch {
 			case lingers && marked:
 				next = earliest(next, d.drainEnd(t, d.now))
 			case lingers:
@@ -71,7 +72,10 @@ func (d drainPlanner) mark() (changes []Change, next time.Time) {
 
 // wantsStandIn reports whether the drain has to move a task.
 func (d drainPlanner) wantsStandIn(sl *slot, t *api.Task) bool {
-	return d.lingers(t) && !d.surplus[sl.key] && canMove(d.Service, t, d.Nodes) && restartPlanner(d).mayHaveSuccessor(sl, t)
+	if !d.lingers(t) || d.surplus[sl.key] {
+		return false
+	}
+	return canMove(d.Service, t, d.Nodes) && restartPlanner(d).mayHaveSuccessor(sl, t)
 }
 
 // overlaps reports whether a task and its stand-in may run at the same time.
@@ -92,29 +96,32 @@ func (d drainPlanner) advance() (changes []Change, next time.Time) {
 	for _, sl := range d.slots {
 		for _, t := range sl.standIns {
 			old := sl.replacedBy(t)
+			lostNode := !ended(t) && d.nodeLost(t)
 			switch {
-			case old == nil || !d.wantsStandIn(sl, old) || d.overlaps(old) != (t.DesiredState == api.TaskStateRunning):
+			case !d.needsStandIn(sl, old, t):
 				changes = append(changes, Change{Reason: "stand-in is not needed", Update: []*api.Task{remove(t, d.now)}})
-			case d.shutsDown(old) && !ended(t) && d.nodeLost(t): // a failure would end the node's wait, although another one may serve in time
+			case lostNode && d.shutsDown(old): // a failure would end the node's wait, although another one may serve in time
 				changes = append(changes, Change{Reason: "stand-in has lost its node", Update: []*api.Task{remove(t, d.now)}})
 			case d.standInFailed(t):
 				changes = append(changes, d.fail(old, t))
 			case ended(t): // it has done its work
 				changes = append(changes, d.takeOver(sl, old))
 			case d.shutsDown(old):
-				if sound(t) {
+				if d.sound(t) {
 					changes = append(changes, d.takeOver(sl, old))
 				}
 			case !d.overlaps(old):
 				// Without a free host port there is nothing to wait for.
-				if room > 0 && (t.Status.State == api.TaskStateReady || pendingFor(t, reason.HostPortInUse)) {
+				prepared := t.Status.State == api.TaskStateReady || pendingFor(t, reason.HostPortInUse)
+				if prepared && room > 0 {
 					room--
 					changes = append(changes, d.takeOver(sl, old))
 				}
-			case sound(t):
+			case d.sound(t):
 				window := min(config.window, drainLimit(d.Nodes[old.NodeID])/windowShare)
-				if at := loop.Later(since(t), d.Stepped).Add(window); at.After(d.now) {
-					next = earliest(next, at)
+				proof := loop.Later(since(t), d.Stepped).Add(window)
+				if proof.After(d.now) {
+					next = earliest(next, proof)
 				} else {
 					changes = append(changes, d.takeOver(sl, old))
 				}
@@ -122,6 +129,15 @@ func (d drainPlanner) advance() (changes []Change, next time.Time) {
 		}
 	}
 	return changes, next
+}
+
+// needsStandIn reports whether a task, which may be nil, still needs a stand-in like the one that it has.
+func (d drainPlanner) needsStandIn(sl *slot, old, standIn *api.Task) bool {
+	if old == nil || !d.wantsStandIn(sl, old) {
+		return false
+	}
+	startsAtOnce := standIn.DesiredState == api.TaskStateRunning
+	return startsAtOnce == d.overlaps(old)
 }
 
 // slotsDown counts the slots that should have a running task and have none.
@@ -143,49 +159,55 @@ func (d drainPlanner) takeOver(sl *slot, old *api.Task) Change {
 
 // fail removes a stand-in that failed. The old task keeps the reason.
 func (d drainPlanner) fail(old, t *api.Task) Change {
-	reason := "its node became unavailable"
+	why := "its node became unavailable"
 	if ended(t) {
 		unnumbered := *t
 		unnumbered.Slot = 0
-		reason = describe(&unnumbered)
+		why = describe(&unnumbered)
 	}
-	old = old.Copy()
-	setLabel(old, labelStandInFailed, formatTime(d.now))
-	setLabel(old, labelStandInError, reason)
-	return Change{Reason: "stand-in failed: " + reason, Update: []*api.Task{old, remove(t, d.now)}}
+	old = taskstate.With(old, func(state *taskstate.State) { state.Drain.StandInFailedAt, state.Drain.StandInError = d.now, why })
+	return Change{Reason: "stand-in failed: " + why, Update: []*api.Task{old, remove(t, d.now)}}
 }
 
 // begin creates stand-ins for as many further tasks as the parallelism allows, first for those
 // that get no traffic. next is when a move that failed may be retried.
 func (d drainPlanner) begin() (changes []Change, next time.Time) {
+	lastFailure := func(t *api.Task) time.Time { return d.stateOf(t).Drain.StandInFailedAt }
 	room := d.config().parallelism
 	var waiting []*api.Task
 	for _, sl := range d.slots {
 		room -= len(sl.standIns)
+		if len(sl.standIns) > 0 {
+			continue // one at a time in a slot
+		}
 		for _, t := range sl.live() {
-			if len(sl.standIns) > 0 || !d.wantsStandIn(sl, t) || d.replacedAnyway(sl, t) {
+			if !d.wantsStandIn(sl, t) || d.replacedAnyway(sl, t) {
 				continue
 			}
-			if retry := labelTime(t, labelStandInFailed).Add(max(restart.PolicyOf(t).Delay, DefaultDelay)); retry.After(d.now) {
+			retry := lastFailure(t).Add(max(restart.PolicyOf(t).Delay, DefaultDelay))
+			if retry.After(d.now) {
 				next = earliest(next, retry)
 				continue
 			}
 			waiting = append(waiting, t)
-			break // one at a time in a slot
+			break
 		}
 	}
 	slices.SortStableFunc(waiting, func(a, b *api.Task) int {
-		return cmp.Or(labelTime(a, labelStandInFailed).Compare(labelTime(b, labelStandInFailed)), cmp.Compare(fitness(a), fitness(b)))
+		return cmp.Or(lastFailure(a).Compare(lastFailure(b)), cmp.Compare(fitness(a), fitness(b)))
 	})
 	for _, old := range waiting {
-		if len(changes) == maxFilled || len(changes) >= room && !d.shutsDown(old) {
-			continue
+		if len(changes) == maxFilled {
+			break
+		}
+		if len(changes) >= room && !d.shutsDown(old) {
+			continue // only a shutdown cannot wait for its turn
 		}
 		t := d.again(old, slotKey{number: old.Slot})
 		if d.overlaps(old) {
 			t.DesiredState = api.TaskStateRunning
 		}
-		setLabel(t, labelStandIn, old.ID)
+		taskstate.Update(t, func(state *taskstate.State) { state.Drain.StandsInFor = old.ID })
 		changes = append(changes, Change{Reason: "task leaves a draining node", Create: []*api.Task{t}, Unchanged: []*api.Task{old}})
 	}
 	return changes, next
@@ -193,38 +215,44 @@ func (d drainPlanner) begin() (changes []Change, next time.Time) {
 
 // replacedAnyway reports whether a rollout or a move for balance is replacing a task right now.
 func (d drainPlanner) replacedAnyway(sl *slot, t *api.Task) bool {
-	return slices.ContainsFunc(sl.live(), moves) || d.rollout.active && !d.canaries.holds && d.outdated[t.ID] && progressOf(sl, d.snapshot).inFlight()
+	if slices.ContainsFunc(sl.live(), d.moves) {
+		return true
+	}
+	replacesOldTasks := d.rollout.Active() && !d.canaries.holds
+	if !replacesOldTasks || !d.outdated[t.ID] {
+		return false
+	}
+	return progressOf(sl, d.snapshot).inFlight()
 }
-
-func standsIn(t *api.Task) bool { return label(t, labelStandIn) != "" }
 
 // standInFailed reports whether a stand-in cannot take over. One that was meant to run once, and
 // has completed, can.
 func (s *snapshot) standInFailed(t *api.Task) bool {
 	if ended(t) {
-		return t.Status.State != api.TaskStateCompleted || endReason(restart.PolicyOf(t), t) == ""
+		return t.Status.State != api.TaskStateCompleted || endOf(restart.PolicyOf(t), t) == taskstate.NoEnd
 	}
 	return s.nodeLost(t)
 }
 
 // promote returns a copy of a stand-in that is an ordinary task of its slot.
 func promote(t *api.Task) *api.Task {
-	t = t.Copy()
-	delete(t.Annotations.Labels, labelStandIn)
-	if t.Status.State < api.TaskStateRunning {
-		setLabel(t, labelRelocated, "true")
-	}
-	return t
+	return taskstate.With(t, func(state *taskstate.State) {
+		state.Drain.StandsInFor = ""
+		if t.Status.State < api.TaskStateRunning {
+			state.Drain.Relocated = true
+		}
+	})
 }
 
 // standInFor returns the stand-in of a task, or nil.
 func (sl *slot) standInFor(t *api.Task) *api.Task {
-	return firstOf(sl.standIns, func(o *api.Task) bool { return label(o, labelStandIn) == t.ID })
+	return firstOf(sl.standIns, func(o *api.Task) bool { return sl.stateOf(o).Drain.StandsInFor == t.ID })
 }
 
 // replacedBy returns the task that a stand-in is to take over from, or nil.
 func (sl *slot) replacedBy(standIn *api.Task) *api.Task {
-	return firstOf(sl.tasks, func(t *api.Task) bool { return t.ID == label(standIn, labelStandIn) })
+	id := sl.stateOf(standIn).Drain.StandsInFor
+	return firstOf(sl.tasks, func(t *api.Task) bool { return t.ID == id })
 }
 
 // relocating reports whether a drain has stopped the slot's task, and its successor is still
@@ -232,18 +260,18 @@ func (sl *slot) replacedBy(standIn *api.Task) *api.Task {
 func (sl *slot) relocating(now time.Time) bool {
 	live := sl.live()
 	return best(live) < fitRunning && slices.ContainsFunc(live, func(t *api.Task) bool {
-		if label(t, labelRelocated) == "" {
+		if !sl.stateOf(t).Drain.Relocated {
 			return false
 		}
 		deadline, _ := sl.startDeadline(t, now)
-		return deadline.IsZero() || deadline.After(now)
+		return !reached(deadline, now)
 	})
 }
 
 // drainError returns why a running task has not left its draining node yet, if a stand-in failed.
-func drainError(t *api.Task) string {
-	if reason := label(t, labelStandInError); reason != "" && t.DesiredState == api.TaskStateRunning {
-		return fmt.Sprintf("a successor on another node failed: %s", reason)
+func drainError(t *api.Task, state *taskstate.State) string {
+	if state.Drain.StandInError == "" || t.DesiredState != api.TaskStateRunning {
+		return ""
 	}
-	return ""
+	return "a successor on another node failed: " + state.Drain.StandInError
 }

@@ -12,6 +12,7 @@ import (
 
 	"satld/internal/loop"
 	"satld/internal/storepeek"
+	"satld/internal/taskstate"
 	"satld/swarmspec"
 )
 
@@ -21,21 +22,6 @@ const LabelDrainDeadline = "satl.drain.deadline"
 
 // DefaultDrainDeadline applies to nodes without LabelDrainDeadline.
 const DefaultDrainDeadline = 5 * time.Minute
-
-// Labels of tasks in a drain.
-const (
-	// labelDraining is the time at which a running task's node was found to be drained.
-	labelDraining = "satl.drain.since"
-	// labelStandIn is set on a task that is to take over from one on a draining node, and has
-	// the ID of that task.
-	labelStandIn = "satl.drain.replaces"
-	// labelStandInFailed is the time at which a task's last stand-in failed.
-	labelStandInFailed = "satl.drain.failed"
-	// labelStandInError is the reason of that failure.
-	labelStandInError = "satl.drain.error"
-	// labelRelocated is set on a stand-in that took over before it ran.
-	labelRelocated = "satl.drain.relocated"
-)
 
 // DrainDeadline returns the deadline of a node with these labels. For an invalid label it
 // returns the default and an error.
@@ -68,7 +54,7 @@ func occupies(t *api.Task) bool {
 
 // drainEnd returns when a task on a draining node must stop at the latest.
 func (v View) drainEnd(t *api.Task, now time.Time) time.Time {
-	begin := labelTime(t, labelDraining)
+	begin := taskstate.Of(t).Drain.Since
 	if begin.IsZero() {
 		begin = now
 	}
@@ -78,15 +64,20 @@ func (v View) drainEnd(t *api.Task, now time.Time) time.Time {
 // lingers reports whether a task keeps running for now although its node is drained. One that
 // can move waits for its stand-in. The others stop last, because those that move may need them.
 func (s *snapshot) lingers(t *api.Task) bool {
-	return s.mayLinger(t) && (s.shutsDown(t) || s.Vacating[t.NodeID] || canMove(s.Service, t, s.Nodes))
+	if !s.mayLinger(t) {
+		return false
+	}
+	nodeIsBusy := s.shutsDown(t) || s.Vacating[t.NodeID]
+	return nodeIsBusy || canMove(s.Service, t, s.Nodes)
 }
 
 // mayLinger reports whether a task runs on a draining node, and has not reached the deadline.
 func (s *snapshot) mayLinger(t *api.Task) bool {
-	if !draining(s.Nodes[t.NodeID]) || t.Status.State != api.TaskStateRunning || t.DesiredState != api.TaskStateRunning || standsIn(t) || moves(t) {
+	running := t.Status.State == api.TaskStateRunning && t.DesiredState == api.TaskStateRunning
+	if !running || !draining(s.Nodes[t.NodeID]) {
 		return false
 	}
-	return s.drainEnd(t, s.now).After(s.now)
+	return !s.replacesAnother(t) && s.drainEnd(t, s.now).After(s.now)
 }
 
 // canMove reports whether another node could run a task. That node may be unavailable at the
@@ -126,16 +117,15 @@ func hasHostPort(t *api.Task) bool { return swarmspec.Publishes(t.Endpoint, api.
 
 // markDraining returns the change that begins the deadline of a task.
 func markDraining(t *api.Task, now time.Time) Change {
-	t = t.Copy()
-	setLabel(t, labelDraining, formatTime(now))
+	t = taskstate.With(t, func(state *taskstate.State) { state.Drain.Since = now })
 	return Change{Reason: "node is draining", Update: []*api.Task{t}}
 }
 
 // unmarkDraining returns the change that makes a task forget a drain that was called off.
 func unmarkDraining(t *api.Task) Change {
-	t = t.Copy()
-	for _, key := range []string{labelDraining, labelStandInFailed, labelStandInError, swarmspec.LabelStays} {
-		delete(t.Annotations.Labels, key)
-	}
+	t = taskstate.With(t, func(state *taskstate.State) {
+		// Only its part as a stand-in in an earlier drain remains.
+		state.Drain = taskstate.Drain{StandsInFor: state.Drain.StandsInFor, Relocated: state.Drain.Relocated}
+	})
 	return Change{Reason: "node is no longer draining", Update: []*api.Task{t}}
 }

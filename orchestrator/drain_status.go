@@ -13,6 +13,7 @@ import (
 
 	"satld/internal/loop"
 	"satld/internal/storepeek"
+	"satld/internal/taskstate"
 	"satld/swarmspec"
 )
 
@@ -81,7 +82,7 @@ func (d *Drain) add(v View, nodeID string, now time.Time) {
 	if v.Service == nil || v.Service.Spec.GetReplicated() == nil {
 		return
 	}
-	for _, sl := range slotsOf(v) {
+	for _, sl := range slotsOf(v, decodeStates(v.Tasks)) {
 		live := sl.live()
 		if len(live) == 0 || best(live) >= fitRunning {
 			continue
@@ -111,7 +112,8 @@ func drainStep(v View, t *api.Task) (step DrainStep, detail string) {
 			return DrainMoving, successorText(v, o)
 		}
 	}
-	return DrainWaiting, drainError(t)
+	state := taskstate.Of(t)
+	return DrainWaiting, drainError(t, &state)
 }
 
 // successorText describes the task that follows one of a draining node.

@@ -10,6 +10,7 @@ import (
 	"satld/internal/condition"
 	"satld/internal/loop"
 	"satld/internal/restart"
+	"satld/internal/taskstate"
 )
 
 // StableAfter is how long a task must run after failures for its slot to have recovered.
@@ -32,14 +33,20 @@ func Served(t *api.Task) bool {
 // FailingSince returns when the series of failures began that a task ends or follows. It returns the
 // zero time for a task that has not failed and replaces none that has.
 func FailingSince(t *api.Task) time.Time {
-	began := labelTime(t, LabelFailing)
-	switch {
-	case !EndedByItself(t):
+	began := taskstate.Of(t).Restart.FailingSince
+	if !EndedByItself(t) {
 		return began
-	case Served(t) && (began.IsZero() || since(t).Sub(StartedAt(t)) >= StableAfter):
-		return since(t)
-	case began.IsZero():
+	}
+	if began.IsZero() {
+		// It is the first to fail.
+		if Served(t) {
+			return since(t)
+		}
 		return createdAt(t)
+	}
+	hadRecovered := Served(t) && since(t).Sub(StartedAt(t)) >= StableAfter
+	if hadRecovered {
+		return since(t)
 	}
 	return began
 }
@@ -48,4 +55,4 @@ func FailingSince(t *api.Task) time.Time {
 func RestartsCompleted(t *api.Task) bool { return restart.PolicyOf(t).Condition == api.RestartOnAny }
 
 // StartedAt returns when a task was due to start. Unlike Since, it stays when the daemon of its node restarts.
-func StartedAt(t *api.Task) time.Time { return loop.Later(createdAt(t), labelTime(t, LabelDue)) }
+func StartedAt(t *api.Task) time.Time { return loop.Later(createdAt(t), taskstate.Of(t).Restart.DueAt) }

@@ -38,7 +38,7 @@ func planHistory(views map[string]View, room int64) (changes []Change) {
 			continue
 		}
 		limit := tasksPerSlot(v)
-		for _, sl := range slotsOf(v) {
+		for _, sl := range slotsOf(v, decodeStates(v.Tasks)) {
 			history := historyOf(sl, v.Service)
 			needed := len(sl.tasks) - len(history)
 			for i, t := range history {
@@ -82,14 +82,15 @@ func historyOf(sl *slot, s *api.Service) (history []*api.Task) {
 		return nil
 	}
 	job := s.Spec.GetReplicatedJob()
-	if surplus := job != nil && sl.key.number >= job.TotalCompletions; surplus && !jobrun.Current(s, sl.last()) {
+	surplus := job != nil && sl.key.number >= job.TotalCompletions
+	if surplus && !jobrun.Current(s, sl.last()) {
 		return history
 	}
 	needed := []*api.Task{
 		sl.last(), // has the restart budget
-		firstOf(sl.tasks, func(t *api.Task) bool { return !isCanary(t) }),                                              // that of the version beside a canary
-		firstOf(sl.tasks, func(t *api.Task) bool { return unproven(t) && sameVersion(SpecVersion(t), s.SpecVersion) }), // a rollout's outcome
-		firstOf(sl.tasks, func(t *api.Task) bool { return t.NodeID != "" }),                                            // the node with the volumes
+		firstOf(sl.tasks, func(t *api.Task) bool { return !sl.isCanary(t) }),                                                   // that of the version beside a canary
+		firstOf(sl.tasks, func(t *api.Task) bool { return sl.unproven(t) && sameVersion(sl.specVersionOf(t), s.SpecVersion) }), // a rollout's outcome
+		firstOf(sl.tasks, func(t *api.Task) bool { return t.NodeID != "" }),                                                    // the node with the volumes
 	}
 	if !managed(s) { // the last result says whether the job is failing
 		needed = append(needed, firstOf(sl.tasks, func(t *api.Task) bool { return ended(t) && !jobrun.Waits(t) }))

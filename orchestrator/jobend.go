@@ -12,6 +12,7 @@ import (
 	"satld/internal/jobrun"
 	"satld/internal/loop"
 	"satld/internal/restart"
+	"satld/internal/taskstate"
 )
 
 // resultWait is how long a new leader waits for the results of runs before it enforces their timeouts.
@@ -20,14 +21,14 @@ const resultWait = 15 * time.Second
 // planRunning decides about a job's task that was told to start. It waits for one whose node is down: the
 // task may well be running, and a second one would repeat its work.
 func (j jobPlanner) planRunning(t *api.Task) (changes []Change, next time.Time) {
-	deadline := j.deadline(cmp.Or(labelTime(t, jobrun.LabelBegan), createdAt(t)))
+	deadline := j.deadline(cmp.Or(j.stateOf(t).Job.RunBeganAt, createdAt(t)))
 	switch {
 	case j.overruled(t):
 		return []Change{{Reason: "job is run again", Update: []*api.Task{remove(t, j.now)}}}, time.Time{}
-	case j.reached(deadline):
+	case reached(deadline, j.now):
 		return j.timeOut(t), time.Time{}
-	case label(t, LabelVolumeLost) != "":
-		return j.fail(t, label(t, LabelVolumeLost)), time.Time{}
+	case j.volumeLost(t):
+		return j.fail(t, j.stateOf(t).Volume.LostReason), time.Time{}
 	}
 	changes, next = j.planDrain(t)
 	return changes, earliest(next, deadline)
@@ -41,12 +42,12 @@ func (j jobPlanner) overruled(t *api.Task) bool {
 	if stacked(j.Service) {
 		return j.Service.Spec.Task.ForceUpdate > t.Spec.ForceUpdate
 	}
-	return !sameVersion(SpecVersion(t), j.Service.SpecVersion)
+	return !sameVersion(j.specVersionOf(t), j.Service.SpecVersion)
 }
 
 // planDrain lets a task on a draining node finish until the drain's deadline.
 func (j jobPlanner) planDrain(t *api.Task) (changes []Change, next time.Time) {
-	marked := label(t, labelDraining) != ""
+	marked := !j.stateOf(t).Drain.Since.IsZero()
 	if !draining(j.Nodes[t.NodeID]) {
 		if marked {
 			return []Change{unmarkDraining(t)}, time.Time{}
@@ -55,7 +56,7 @@ func (j jobPlanner) planDrain(t *api.Task) (changes []Change, next time.Time) {
 	}
 	end := j.drainEnd(t, j.now)
 	switch {
-	case j.reached(end):
+	case reached(end, j.now):
 		return j.fail(t, "it was stopped at the deadline of its node's drain"), time.Time{}
 	case !marked:
 		return []Change{markDraining(t, j.now)}, time.Time{}
@@ -74,15 +75,13 @@ func (j jobPlanner) deadline(began time.Time) time.Time {
 	return loop.Later(loop.Later(began, j.Stepped).Add(limit), informed)
 }
 
-func (j jobPlanner) reached(deadline time.Time) bool {
-	return !deadline.IsZero() && !deadline.After(j.now)
-}
-
 // timeOut stops an attempt without a retry.
 func (j jobPlanner) timeOut(t *api.Task) []Change {
 	t = stop(t, j.now)
-	setLabel(t, jobrun.LabelInterrupted, "the run has exceeded its timeout of "+shortDuration(jobrun.Timeout(j.Service)))
-	setLabel(t, jobrun.LabelTimedOut, "true")
+	taskstate.Update(t, func(state *taskstate.State) {
+		state.Job.Interruption = "the run has exceeded its timeout of " + shortDuration(jobrun.Timeout(j.Service))
+		state.Job.TimedOut = true
+	})
 	return []Change{{Reason: "job has timed out", Update: []*api.Task{t}}}
 }
 
@@ -104,33 +103,30 @@ func endedByNode(t *api.Task) string {
 func (j jobPlanner) fail(t *api.Task, interruption string) []Change {
 	old, key := stop(t, j.now), jobrun.KeyOf(j.Service, t)
 	if interruption != "" {
-		setLabel(old, jobrun.LabelInterrupted, interruption)
+		taskstate.Update(old, func(state *taskstate.State) { state.Job.Interruption = interruption })
 	}
 	change := Change{Reason: "job's attempt has failed", Update: []*api.Task{old}}
 	wanted := jobrun.Current(j.Service, t) && !jobrun.Closed(j.Service)
 	if !wanted || !j.usable(key) {
 		return []Change{change}
 	}
-	policy, used := restart.PolicyOf(t), tallyOf(t)
+	policy, used := restart.PolicyOf(t), j.tallyOf(t)
 	used.Count = max(used.Count, j.run.Slots[key].Retries)
-	counts := interruption == "" // as in a service, only its own failures spend the budget
-	switch {
-	case !policy.Allows(false):
-		setLabel(old, LabelEnd, endReason(policy, t))
-	case counts && used.Exhausted(policy, j.now):
-		setLabel(old, LabelExhausted, describeBudget(policy))
-		change.Reason = exhaustedReason
-	default:
-		if counts {
-			used = used.Plus(policy, j.now)
-		}
-		retry := j.newAttempt(key)
-		writeTally(used, retry)
-		setLabel(retry, LabelDue, formatTime(j.now.Add(policy.Delay)))
-		if began := FailingSince(t); !began.IsZero() {
-			setLabel(retry, LabelFailing, formatTime(began))
-		}
-		change.Create = []*api.Task{retry}
+	if !policy.Allows(false) {
+		taskstate.Update(old, func(state *taskstate.State) { state.Restart.End = endOf(policy, t) })
+		return []Change{change}
 	}
+	if interruption == "" { // as in a service, only its own failures spend the budget
+		if used.Exhausted(policy, j.now) {
+			exhaust(&change, old, policy)
+			return []Change{change}
+		}
+		used = used.Plus(policy, j.now)
+	}
+	retry := j.newAttempt(key)
+	taskstate.Update(retry, func(state *taskstate.State) {
+		state.Restart = taskstate.Restart{Used: used, DueAt: j.now.Add(policy.Delay), FailingSince: FailingSince(t)}
+	})
+	change.Create = []*api.Task{retry}
 	return []Change{change}
 }

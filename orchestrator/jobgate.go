@@ -5,14 +5,13 @@ package orchestrator
 import (
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/moby/swarmkit/v2/api"
 
 	"satld/internal/loop"
-	"satld/internal/reason"
 	"satld/internal/revision"
+	"satld/internal/rolloutstate"
 	"satld/swarmspec"
 )
 
@@ -28,67 +27,64 @@ const (
 // jobGate says which job of LabelAfter keeps an update from starting tasks. It is zero if none does.
 // Rules: docs/reference/jobs.md.
 type jobGate struct {
-	message string    // for the status of the update
-	pauses  bool      // waiting does not help
-	until   time.Time // when the wait for the deploy ends; may be zero
+	job    string    // as LabelAfter names it
+	why    string    // for the status of the update
+	pauses bool      // waiting does not help
+	until  time.Time // when the wait for the deploy ends; may be zero
 }
 
-func (g jobGate) closed() bool { return g.message != "" }
+func (g jobGate) closed() bool { return g.job != "" }
 
 func waitFor(job, why string, until time.Time) jobGate {
-	return jobGate{message: fmt.Sprintf("%v%s: %s", reason.JobAwaited, job, why), until: until}
+	return jobGate{job: job, why: why, until: until}
 }
 
-func pauseFor(job, why string) jobGate {
-	return jobGate{message: fmt.Sprintf("%v%s: %s", reason.JobFailed, job, why), pauses: true}
-}
+func pauseFor(job, why string) jobGate { return jobGate{job: job, why: why, pauses: true} }
 
 // AwaitedJob returns the job that an update waits for or is paused by, as LabelAfter names it, and why.
 // Both are "" if there is none. u may be nil.
 func AwaitedJob(u *api.UpdateStatus) (name, why string) {
-	for _, r := range []reason.Reason{reason.JobAwaited, reason.JobFailed} {
-		if u != nil && r.In(u.Message) {
-			name, why, _ = strings.Cut(strings.TrimPrefix(u.Message, r.String()), ": ")
-		}
+	state := rolloutstate.Of(u)
+	if !state.HeldByJob() {
+		return "", ""
 	}
-	return name, why
+	return state.Job, state.Detail
 }
 
 // awaitsJob reports whether a job decides how the service's update goes on.
 func (v View) awaitsJob() bool {
-	if v.Service == nil {
-		return false
-	}
-	name, _ := AwaitedJob(v.Service.UpdateStatus)
-	return name != ""
+	return v.Service != nil && rolloutstate.Of(v.Service.UpdateStatus).HeldByJob()
 }
 
 // jobGate returns the gate of the service's update. A rollback waits for no job.
 func (s *snapshot) jobGate() (gate jobGate) {
-	u := s.Service.UpdateStatus
-	if len(s.jobs) == 0 || s.rollout.back {
+	if len(s.jobs) == 0 || s.rollout.IsRollback() {
 		return jobGate{}
 	}
-	if s.rollout.paused {
-		name, _ := AwaitedJob(u)
-		if run, ok := s.jobs[name]; ok && !run.retried(swarmspec.Time(u.StartedAt)) {
-			return jobGate{message: u.Message, pauses: true}
+	if s.rollout.Paused() {
+		// A job that has paused the update does so until it is deployed again.
+		run, isJob := s.jobs[s.rollout.Job]
+		if isJob && !run.retried(s.rollout.StartedAt) {
+			return pauseFor(s.rollout.Job, s.rollout.Detail)
 		}
 		return jobGate{}
 	}
 	old, begun := s.nextToReplace()
-	if old == nil || begun && s.canaries.holds {
+	canariesRun := begun && s.canaries.holds
+	if old == nil || canariesRun {
 		return jobGate{}
 	}
 	for _, name := range After(s.Service.Spec.Annotations.Labels) {
-		run, ok := s.jobs[name]
-		if !ok || s.neverStarted(name) { // its tasks wait instead
+		run, isJob := s.jobs[name]
+		if !isJob || s.neverStarted(name) { // its tasks wait instead
 			continue
 		}
-		if g := s.gateOf(name, run, old, begun); g.pauses {
-			return g
-		} else if !gate.closed() {
-			gate = g
+		own := s.gateOf(name, run, old, begun)
+		if own.pauses {
+			return own
+		}
+		if !gate.closed() {
+			gate = own
 		}
 	}
 	return gate
@@ -110,10 +106,15 @@ func (s *snapshot) nextToReplace() (old *api.Task, begun bool) {
 			continue
 		}
 		p := progressOf(sl, s)
-		if begun = begun || p.new != nil; old == nil && p.notStarted() {
-			if old = sl.last(); len(p.old) > 0 {
-				old = p.old[len(p.old)-1]
-			}
+		if p.new != nil {
+			begun = true
+		}
+		if old != nil || !p.notStarted() {
+			continue
+		}
+		old = sl.last()
+		if len(p.old) > 0 {
+			old = p.old[len(p.old)-1]
 		}
 	}
 	return old, begun
@@ -121,21 +122,22 @@ func (s *snapshot) nextToReplace() (old *api.Task, begun bool) {
 
 // gateOf returns how one job affects an update that has yet to replace old.
 func (s *snapshot) gateOf(name string, run jobRun, old *api.Task, begun bool) jobGate {
-	u, start := s.Service.UpdateStatus, s.now
-	if u != nil && s.rollout.active {
-		start = swarmspec.Time(u.StartedAt)
+	start := s.now
+	if s.rollout.Active() {
+		start = s.rollout.StartedAt
 	}
 	waited := loop.Later(start, loop.Later(s.Stepped, s.elected)) // no deploy could write without a leader
 	expect := func(why string) jobGate {
-		if until := waited.Add(deployTime); until.After(s.now) {
+		until := waited.Add(deployTime)
+		if until.After(s.now) {
 			return waitFor(name, why, until)
 		}
 		return pauseFor(name, why)
 	}
-	labels := s.Service.Spec.Annotations.Labels
 	if run.job == nil {
-		added := labels[swarmspec.LabelStack] != "" && !slices.Contains(After(old.ServiceAnnotations.Labels), name)
-		if awaited, _ := AwaitedJob(u); awaited == name || added && !begun {
+		addedByDeploy := stacked(s.Service) && !slices.Contains(After(old.ServiceAnnotations.Labels), name)
+		mayBeCreated := addedByDeploy && !begun
+		if mayBeCreated || s.rollout.Job == name {
 			return expect("it does not exist")
 		}
 		return jobGate{}
@@ -144,53 +146,69 @@ func (s *snapshot) gateOf(name string, run jobRun, old *api.Task, begun bool) jo
 		return pauseFor(name, "it was rolled back before it had completed")
 	}
 	recent := run.written().After(start.Add(-deployTime))
-	switch until := waited.Add(writeGap); {
-	case begun || run.written().After(start):
-	case leftBehind(run.job, s.Service, old.ServiceAnnotations) && (!recent || run.written().Before(since(old))):
-		return expect("it still has the image of the previous deploy")
-	case until.After(s.now):
-		return waitFor(name, "the same deploy may update it", until)
+	if !begun && !run.written().After(start) {
+		// The deploy that has updated the service may not have reached the job yet.
+		ofEarlierDeploy := !recent || run.written().Before(since(old))
+		if ofEarlierDeploy && leftBehind(run.job, s.Service, old.ServiceAnnotations) {
+			return expect("it still has the image of the previous deploy")
+		}
+		until := waited.Add(writeGap)
+		if until.After(s.now) {
+			return waitFor(name, "the same deploy may update it", until)
+		}
 	}
-	switch {
-	case run.complete:
-	case !run.failed():
+	if run.complete {
+		return jobGate{}
+	}
+	if !run.failed() {
 		return waitFor(name, "its run has not completed", time.Time{})
-	case recent || !sameImage(&old.Spec, &s.Service.Spec.Task):
-		// An earlier deploy's failure only holds back new code, so that the old version can be maintained.
-		return pauseFor(name, fmt.Sprintf("task %s has failed: %s", run.failure.ID, describe(run.failure)))
 	}
-	return jobGate{}
+	if !recent && sameImage(&old.Spec, &s.Service.Spec.Task) {
+		// An earlier deploy's failure only holds back new code, so that the old version can be maintained.
+		return jobGate{}
+	}
+	return pauseFor(name, fmt.Sprintf("task %s has failed: %s", run.failure.ID, describe(run.failure)))
 }
 
 // leftBehind reports whether a deploy has changed the image of a service, and a job of the same stack still has that of its old labels.
 func leftBehind(job, service *api.Service, old api.Annotations) bool {
 	own, other := service.Spec.Annotations.Labels, job.Spec.Annotations.Labels
+	if own[swarmspec.LabelStack] != other[swarmspec.LabelStack] {
+		return false
+	}
 	before := old.Labels[revision.LabelStackImage]
-	return before != "" && before != own[revision.LabelStackImage] && before == other[revision.LabelStackImage] && own[swarmspec.LabelStack] == other[swarmspec.LabelStack]
+	imageChanged := before != "" && before != own[revision.LabelStackImage]
+	return imageChanged && before == other[revision.LabelStackImage]
 }
 
-// heedJobs keeps the status of an update true to its gate. It returns no change if it is.
-func (r rolloutPlanner) heedJobs() []Change {
-	state, message := api.UpdateStatus_UPDATING, r.gate.message
-	switch {
-	case r.gate.pauses:
-		state = api.UpdateStatus_PAUSED
-	case r.gate.closed():
-	case !r.awaitsJob():
-		return nil
-	case r.canaries.holds:
-		message = canariesBegin
-	default:
-		message = inProgress
+// announceGate keeps the state of an update true to its gate. It returns no change if it is.
+func (r rolloutPlanner) announceGate() []Change {
+	if !r.gate.closed() {
+		return r.announceOpenGate()
 	}
-	if r.Service.UpdateStatus.Message == message {
-		return nil
-	}
-	change := r.announce(state, message)
+	state := r.rollout.Enter(rolloutstate.AwaitingJob, r.gate.why)
+	state.Job = r.gate.job
 	if r.gate.pauses {
-		change.Service.PreviousSpec, change.Service.PreviousSpecVersion = fallback(r.Service, r.revisions())
+		state.Phase = rolloutstate.PausedByJob
 	}
-	return []Change{change}
+	if state.ShownBy(r.Service.UpdateStatus) {
+		return nil
+	}
+	if r.gate.pauses {
+		return []Change{storeRollout(r.withFallback(), state)}
+	}
+	return []Change{r.announce(state)}
+}
+
+// announceOpenGate resumes an update that a job has held back.
+func (r rolloutPlanner) announceOpenGate() []Change {
+	if !r.rollout.HeldByJob() {
+		return nil
+	}
+	if r.canaries.holds {
+		return []Change{r.announce(beginCanaries(r.rollout.State))}
+	}
+	return []Change{r.announce(r.rollout.Enter(rolloutstate.Updating, ""))}
 }
 
 func sameImage(a, b *api.TaskSpec) bool {

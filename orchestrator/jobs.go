@@ -11,6 +11,7 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 
 	"satld/internal/jobrun"
+	"satld/internal/taskstate"
 )
 
 // jobPlanner plans replicated and global jobs. A task is first prepared, and then told to start in a write of its
@@ -27,10 +28,11 @@ type jobPlanner struct {
 }
 
 func newJobPlanner(v View, now time.Time) jobPlanner {
-	j := jobPlanner{snapshot: &snapshot{View: v, now: now, slots: slotsOf(v)}, run: jobrun.Of(v.Service, v.Tasks)}
+	states := decodeStates(v.Tasks)
+	j := jobPlanner{snapshot: &snapshot{View: v, taskStates: states, now: now, slots: slotsOf(v, states)}, run: jobrun.Of(v.Service, v.Tasks)}
 	j.deployEnd = sync.OnceValue(j.deployWait)
 	for _, t := range j.run.Tasks {
-		j.began = earliest(j.began, labelTime(t, jobrun.LabelBegan))
+		j.began = earliest(j.began, j.stateOf(t).Job.RunBeganAt)
 	}
 	for _, t := range v.Tasks {
 		if j.leaves(t) {
@@ -125,8 +127,6 @@ func (j jobPlanner) usable(key jobrun.Key) bool { return !j.global() || j.accept
 func (j jobPlanner) newAttempt(key jobrun.Key) *api.Task {
 	t := j.taskOf(j.Service, slotKey{number: key.Number, node: key.Node}, true)
 	t.JobIteration = &api.Version{Index: jobrun.Number(j.Service)}
-	if !j.began.IsZero() {
-		setLabel(t, jobrun.LabelBegan, formatTime(j.began))
-	}
+	taskstate.Update(t, func(state *taskstate.State) { state.Job.RunBeganAt = j.began })
 	return t
 }

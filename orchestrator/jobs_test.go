@@ -274,7 +274,7 @@ func TestJobWaitsForTheRestartOfItsDatabase(t *testing.T) {
 	completions(1, 1)(&job.Spec)
 	for image, waits := range map[string]int{"v1": 0, "v2": 1} {
 		db.Spec.Task.GetContainer().Image = image
-		if names, _ := awaits(job, simNode, func(string) (*api.Service, []*api.Task) { return db, []*api.Task{old} }); len(names) != waits {
+		if names, _ := awaits(job, nil, simNode, func(string) (*api.Service, []*api.Task) { return db, []*api.Task{old} }); len(names) != waits {
 			t.Errorf("with the database's spec at %s, the job waits for %v", image, names)
 		}
 	}

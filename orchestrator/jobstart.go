@@ -5,7 +5,6 @@ package orchestrator
 import (
 	"cmp"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/moby/swarmkit/v2/api"
@@ -13,7 +12,10 @@ import (
 
 	"satld/internal/jobrun"
 	"satld/internal/loop"
+	"satld/internal/restart"
 	"satld/internal/revision"
+	"satld/internal/rolloutstate"
+	"satld/internal/taskstate"
 	"satld/swarmspec"
 )
 
@@ -25,14 +27,19 @@ func (j jobPlanner) planWaiting(t *api.Task) (changes []Change, next time.Time) 
 		return []Change{{Reason: "job's task is not needed", Update: []*api.Task{remove(t, j.now)}}}, time.Time{}
 	case jobrun.Closed(j.Service): // the task stays, to show which image was given up
 		return []Change{{Reason: "job was rolled back", Update: []*api.Task{stop(t, j.now)}}}, time.Time{}
-	case j.reached(deadline):
+	case reached(deadline, j.now):
 		return j.timeOut(t), time.Time{}
 	case j.unfit(t):
 		successor := j.newAttempt(key)
-		inherit(t, successor, LabelCount, LabelTimes, LabelDue, LabelFailing)
+		own := j.stateOf(t).Restart
+		taskstate.Update(successor, func(state *taskstate.State) {
+			state.Restart.Used = restart.Tally{Count: own.Used.Count, Times: own.Used.Times} // jobs have no back-off
+			state.Restart.DueAt, state.Restart.FailingSince = own.DueAt, own.FailingSince
+		})
 		return []Change{{Reason: "job's task is replaced before its start", Update: []*api.Task{remove(t, j.now)}, Create: []*api.Task{successor}}}, time.Time{}
 	}
-	if due := dueAt(t, j.now); due.After(j.now) {
+	due := j.dueAt(t, j.now)
+	if due.After(j.now) {
 		return nil, earliest(due, deadline)
 	}
 	if ended(t) { // it could not be prepared
@@ -53,7 +60,7 @@ func (j jobPlanner) unfit(t *api.Task) bool {
 	case t.NodeID != "" && swarm.InvalidNode(node):
 		return true
 	}
-	return label(t, LabelVolumeLost) != "" || j.misplaced(t)
+	return j.volumeLost(t) || j.misplaced(t)
 }
 
 // start tells a prepared task to start, unless it must wait for other services or tasks.
@@ -61,25 +68,20 @@ func (j jobPlanner) start(t *api.Task) (changes []Change, next time.Time) {
 	if t.Status.State != api.TaskStateReady || j.Nodes[t.NodeID].Status.State != api.NodeStatus_READY {
 		return nil, time.Time{}
 	}
-	awaited := strings.Join(j.Awaits, ", ")
-	if awaited != label(t, LabelAwaits) {
-		t = t.Copy()
-		delete(t.Annotations.Labels, LabelAwaits)
-		if awaited != "" {
-			setLabel(t, LabelAwaits, awaited)
-		}
+	if !slices.Equal(j.stateOf(t).Awaits, j.Awaits) {
+		t = taskstate.With(t, func(state *taskstate.State) { state.Awaits = j.Awaits })
 		return []Change{{Reason: "job waits for other services", Update: []*api.Task{t}}}, time.Time{}
 	}
 	overlaps := func(o *api.Task) bool { return !j.global() || o.NodeID == t.NodeID }
-	if awaited != "" || slices.ContainsFunc(j.leaving, overlaps) {
+	if len(j.Awaits) > 0 || slices.ContainsFunc(j.leaving, overlaps) {
 		return nil, time.Time{}
 	}
-	if until := j.deployEnd(); until.After(j.now) {
+	until := j.deployEnd()
+	if until.After(j.now) {
 		return nil, until
 	}
-	t = t.Copy()
+	t = taskstate.With(t, func(state *taskstate.State) { state.Job.RunBeganAt = cmp.Or(j.began, j.now) })
 	t.DesiredState = api.TaskStateCompleted
-	setLabel(t, jobrun.LabelBegan, formatTime(cmp.Or(j.began, j.now)))
 	return []Change{{Reason: "job's task starts", Update: []*api.Task{t}}}, time.Time{}
 }
 
@@ -113,13 +115,14 @@ func stacked(s *api.Service) bool { return s.Spec.Annotations.Labels[swarmspec.L
 // connect to a database that the same deploy is about to restart.
 func outlasting(service *api.Service, tasks []*api.Task, node func(id string) *api.Node) []*api.Task {
 	r := rolloutOf(service)
-	updates := service.UpdateStatus == nil || r.active
+	updates := r.Phase == rolloutstate.NotBegun || r.Active()
 	stopsFirst := !r.config.startFirst && !wantsCanaries(&service.Spec)
+	interrupts := updates && stopsFirst
 	return slices.DeleteFunc(slices.Clone(tasks), func(t *api.Task) bool {
 		if ended(t) {
 			return false
 		}
-		replaced := updates && stopsFirst && IsOutdated(t, service, node(t.NodeID))
+		replaced := interrupts && IsOutdated(t, service, node(t.NodeID))
 		return toldToStop(t) || replaced
 	})
 }

@@ -23,20 +23,35 @@ const (
 )
 
 func (s *snapshot) standing(t *api.Task) standing {
-	n := s.Nodes[t.NodeID]
-	switch {
-	case n == nil || t.DesiredState != api.TaskStateRunning || s.heldBack(t):
+	if s.Nodes[t.NodeID] == nil || t.DesiredState != api.TaskStateRunning {
 		return idle
-	case t.Status.State < api.TaskStateRunning && occupies(t) && (s.unreported(t) || liveness.Absent(t)) && !standsIn(t) && !moves(t):
-		return silent
-	case !serving(t):
+	}
+	if s.heldBack(t) {
 		return idle
-	case !s.reaches(t) || liveness.Absent(t):
+	}
+	if s.mayServeUnseen(t) {
 		return silent
-	case isCanary(t) || unproven(t) && !s.needsNoProof(t):
+	}
+	if !serving(t) {
+		return idle
+	}
+	if !s.reaches(t) || liveness.Absent(t) {
+		return silent
+	}
+	awaitsProof := s.unproven(t) && !s.needsNoProof(t)
+	if awaitsProof || s.isCanary(t) {
 		return onTrial
 	}
 	return dependable
+}
+
+// mayServeUnseen reports whether a starting task may have begun to serve since its node last reported.
+func (s *snapshot) mayServeUnseen(t *api.Task) bool {
+	starting := t.Status.State < api.TaskStateRunning && occupies(t)
+	if !starting || s.replacesAnother(t) {
+		return false
+	}
+	return s.unreported(t) || liveness.Absent(t)
 }
 
 // heldBack reports whether an operator has withdrawn a task or its node.
@@ -56,11 +71,15 @@ func (s *snapshot) unreported(t *api.Task) bool {
 // needsNoProof reports whether a new task is as good as an old one, because the rollout is about to stop
 // all old ones at once. A service that is scaled down to that point keeps the new task, and so keeps serving.
 func (s *snapshot) needsNoProof(t *api.Task) bool {
-	c := s.rollout.config
-	if !s.rollout.active || c.startFirst || isGlobal(s.Service) || s.outdated[t.ID] || label(t, LabelFailed) != "" {
+	config := s.rollout.config
+	stopsFirst := s.rollout.Active() && !config.startFirst
+	if !stopsFirst || isGlobal(s.Service) {
 		return false
 	}
-	return c.parallelism == 0 || int(min(s.replicas(), math.MaxInt32)) <= c.parallelism
+	if s.outdated[t.ID] || s.stateOf(t).Rollout.Failed() {
+		return false
+	}
+	return config.parallelism == 0 || int(min(s.replicas(), math.MaxInt32)) <= config.parallelism
 }
 
 // reaches reports whether the leader has no doubt that a task is there.
@@ -68,10 +87,11 @@ func (s *snapshot) reaches(t *api.Task) bool {
 	return !isDown(s.Nodes[t.NodeID]) && (s.unreachable == nil || !s.unreachable(t))
 }
 
-// findMainstays returns the serving tasks of the highest standing.
-func (s *snapshot) findMainstays() (tasks []*api.Task, top standing) {
+// findServingTasks returns the serving tasks of the highest standing.
+func (s *snapshot) findServingTasks() (tasks []*api.Task, top standing) {
 	for _, t := range s.Tasks {
-		switch st := s.standing(t); {
+		st := s.standing(t)
+		switch {
 		case st > top:
 			tasks, top = append(tasks[:0], t), st
 		case st == top && st > idle:
@@ -87,9 +107,9 @@ func (s *snapshot) spareLast(changes []Change) (allowed []Change) {
 	if !slices.ContainsFunc(changes, func(c Change) bool { return slices.ContainsFunc(c.Update, toldToStop) }) {
 		return changes
 	}
-	mainstays, top := s.mainstays()
-	left := make(map[string]*api.Task, len(mainstays))
-	for _, t := range mainstays {
+	servingTasks, top := s.servingTasks()
+	left := make(map[string]*api.Task, len(servingTasks))
+	for _, t := range servingTasks {
 		left[t.ID] = t
 	}
 	var relying []int // indexes in allowed
@@ -100,14 +120,16 @@ func (s *snapshot) spareLast(changes []Change) (allowed []Change) {
 				taken = append(taken, left[t.ID])
 			}
 		}
-		switch heir := firstOf(c.Update, func(t *api.Task) bool { return s.standing(t) >= top }); {
+		successor := firstOf(c.Update, func(t *api.Task) bool { return s.standing(t) >= top })
+		switch {
 		case len(taken) == 0:
 		case top == silent: // any of them may be the one that still serves
-			if !s.mayGoLast(taken[0]) && (heir == nil || s.standing(heir) == silent) {
+			relieved := successor != nil && s.standing(successor) > silent
+			if !s.mayGoLast(taken[0]) && !relieved {
 				continue
 			}
-		case heir != nil:
-			c.reliesOn = heir
+		case successor != nil:
+			c.reliesOn = successor
 		case len(taken) < len(left):
 			relying = append(relying, len(allowed))
 		case !s.mayGoLast(taken[0]):
@@ -118,7 +140,7 @@ func (s *snapshot) spareLast(changes []Change) (allowed []Change) {
 		}
 		allowed = append(allowed, c)
 	}
-	if stays := firstOf(mainstays, func(t *api.Task) bool { return left[t.ID] != nil }); stays != nil {
+	if stays := firstOf(servingTasks, func(t *api.Task) bool { return left[t.ID] != nil }); stays != nil {
 		for _, i := range relying {
 			allowed[i].reliesOn, allowed[i].Unchanged = stays, append(slices.Clip(allowed[i].Unchanged), stays)
 		}
@@ -130,36 +152,61 @@ func toldToStop(t *api.Task) bool { return t.DesiredState > api.TaskStateRunning
 
 // spared reports whether spareLast would drop a change that only stops t.
 func (s *snapshot) spared(t *api.Task) bool {
-	mainstays, top := s.mainstays()
-	return (len(mainstays) == 1 || top == silent) && s.standing(t) == top && !s.mayGoLast(t)
+	servingTasks, top := s.servingTasks()
+	noneToSpare := len(servingTasks) == 1 || top == silent
+	if !noneToSpare || s.standing(t) != top {
+		return false
+	}
+	return !s.mayGoLast(t)
 }
 
 // mayGoLast reports whether the user has asked for a task's stop even if no other task serves then.
 func (s *snapshot) mayGoLast(t *api.Task) bool {
-	drained := draining(s.Nodes[t.NodeID])
-	switch {
-	case s.scaledToZero(), label(t, LabelVolumeLost) != "":
+	if s.scaledToZero() || s.volumeLost(t) {
 		return true
-	case liveness.Absent(t):
-		return swarmspec.SharesVolume(t)
-	case drained && !s.drainEnd(t, s.now).After(s.now):
-		return true
-	case s.outdated[t.ID] && s.replacesAllAtOnce(t):
-		return true
-	case drained && s.replicas() == 1 && !(drainPlanner{s}).overlaps(t):
-		return true
-	case drained && s.lingers(t) && !exclusive(t):
-		return false // its stand-in starts first
 	}
-	mainstays, _ := s.mainstays()
-	return (drained || s.misplaced(t) || isGlobal(s.Service) && !Allows(s.Service.Spec.Task.Placement, s.Nodes[t.NodeID])) &&
-		len(mainstays) == 1 && !s.expectsRelief(t)
+	if liveness.Absent(t) {
+		return swarmspec.SharesVolume(t)
+	}
+	drained := draining(s.Nodes[t.NodeID])
+	if drained && !s.drainEnd(t, s.now).After(s.now) {
+		return true // the drain has reached its deadline
+	}
+	if s.outdated[t.ID] && s.replacesAllAtOnce(t) {
+		return true
+	}
+	if drained {
+		if s.replicas() == 1 && !(drainPlanner{s}).overlaps(t) {
+			return true // its stand-in can only start after it
+		}
+		if s.lingers(t) && !exclusive(t) {
+			return false // its stand-in starts first
+		}
+	}
+	servingTasks, _ := s.servingTasks()
+	mustLeave := drained || s.breaksConstraints(t)
+	if !mustLeave || len(servingTasks) != 1 {
+		return false
+	}
+	return !s.expectsRelief(t)
+}
+
+// breaksConstraints reports whether the constraints require a task to leave its node.
+func (s *snapshot) breaksConstraints(t *api.Task) bool {
+	if s.misplaced(t) {
+		return true
+	}
+	return isGlobal(s.Service) && !Allows(s.Service.Spec.Task.Placement, s.Nodes[t.NodeID])
 }
 
 // replacesAllAtOnce reports whether a rollout is meant to stop all old tasks before it starts new ones.
 func (s *snapshot) replacesAllAtOnce(old *api.Task) bool {
-	c := s.rollout.config
-	if !s.rollout.active || s.canaries.holds || c.startFirst && !hasHostPort(old) || len(s.surplus) > 0 {
+	config := s.rollout.config
+	if !s.rollout.Active() || s.canaries.holds {
+		return false
+	}
+	overlaps := config.startFirst && !hasHostPort(old)
+	if overlaps || len(s.surplus) > 0 {
 		return false
 	}
 	replicas := 0
@@ -173,7 +220,7 @@ func (s *snapshot) replacesAllAtOnce(old *api.Task) bool {
 			replicas++
 		}
 	}
-	return c.parallelism == 0 || c.parallelism >= replicas
+	return config.parallelism == 0 || config.parallelism >= replicas
 }
 
 // expectsRelief reports whether another replica may come to serve while a task stays on a node that it must leave.
@@ -186,8 +233,14 @@ func (s *snapshot) expectsRelief(t *api.Task) bool {
 		}
 	}
 	return slices.ContainsFunc(s.Tasks, func(o *api.Task) bool {
+		if !isLive(o) || s.isCanary(o) {
+			return false
+		}
 		stuck := o.Status.State < api.TaskStateAssigned && o.Status.Err != ""
-		beside := o.Slot != t.Slot || o.DesiredState == api.TaskStateRunning
-		return isLive(o) && beside && !stuck && !isCanary(o) && !draining(s.Nodes[o.NodeID]) && !s.misplaced(o)
+		waitsForStop := o.Slot == t.Slot && o.DesiredState != api.TaskStateRunning
+		if stuck || waitsForStop {
+			return false
+		}
+		return !draining(s.Nodes[o.NodeID]) && !s.misplaced(o)
 	})
 }

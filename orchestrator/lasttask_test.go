@@ -103,7 +103,7 @@ func TestFailingUpdateThatContinuesKeepsOneTask(t *testing.T) {
 	withTwo(t, func(spec *api.ServiceSpec) { spec.Update.FailureAction = api.UpdateConfig_CONTINUE }, func(s *sim, _, _ *api.Task) {
 		s.setScript(byImage(map[string]func(*api.Task) script{"v2": failsAfter(time.Second)}))
 		s.image("v2")
-		if time.Sleep(2 * time.Minute); s.images("v1") != 1 || s.service().UpdateStatus.Message != sparesLast {
+		if time.Sleep(2 * time.Minute); s.images("v1") != 1 || s.service().UpdateStatus.Message != "update in progress: the last serving task stays until another one serves" {
 			s.t.Fatal(s.dump())
 		}
 		s.image("v3")

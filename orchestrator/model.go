@@ -8,23 +8,21 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 
 	"satld/internal/revision"
+	"satld/internal/rolloutstate"
 )
 
 // findModel returns a task of the version that served before the present update: the newest old task or,
 // if none is left, one made from the stable revision. It returns nil if there is no such version.
-func (s *snapshot) findModel() (model *api.Task) {
-	for _, t := range s.Tasks {
-		if toldToStop(t) || !s.outdated[t.ID] || isCanary(t) {
-			continue
-		}
-		// An unproven task may be left from an earlier update that has failed too.
-		if model == nil || unproven(model) && !unproven(t) || unproven(model) == unproven(t) && newestFirst(t, model) < 0 {
-			model = t
-		}
+func (s *snapshot) findModel() *api.Task {
+	if old := s.bestOldTask(); old != nil {
+		return old
 	}
-	u := s.Service.UpdateStatus
-	if model != nil || u == nil || s.Service.PreviousSpec == nil || !s.rollout.paused && !announcesCanaries(u) && !s.gate.closed() {
-		return model
+	if s.rollout.Phase == rolloutstate.NotBegun || s.Service.PreviousSpec == nil {
+		return nil
+	}
+	heldBack := s.rollout.InCanaryPhase() || s.gate.closed()
+	if !heldBack && !s.rollout.Paused() {
+		return nil // the rollout fills empty slots itself
 	}
 	spec, version := fallback(s.Service, revision.Read(s.tx, s.Service))
 	if spec == nil {
@@ -32,12 +30,36 @@ func (s *snapshot) findModel() (model *api.Task) {
 	}
 	previous := shallow(s.Service)
 	previous.Spec, previous.SpecVersion = *spec, version
-	if model = s.taskOf(previous, slotKey{}, true); !IsOutdated(model, s.Service, nil) {
+	model := s.taskOf(previous, slotKey{}, true)
+	if !IsOutdated(model, s.Service, nil) {
 		return nil
 	}
 	model.Endpoint.Ports = formerPorts(previous)
 	s.outdated[model.ID] = true
 	return model
+}
+
+// bestOldTask returns the outdated task that is the best model, or nil.
+func (s *snapshot) bestOldTask() (model *api.Task) {
+	for _, t := range s.Tasks {
+		old := s.outdated[t.ID] && !toldToStop(t)
+		if !old || s.isCanary(t) {
+			continue
+		}
+		if model == nil || s.betterModel(t, model) {
+			model = t
+		}
+	}
+	return model
+}
+
+// betterModel reports whether t is a better model than another task.
+func (s *snapshot) betterModel(t, other *api.Task) bool {
+	if s.unproven(t) != s.unproven(other) {
+		// An unproven task may be left from an earlier update that has failed too.
+		return s.unproven(other)
+	}
+	return newestFirst(t, other) < 0
 }
 
 // formerPorts returns the ports of a service's spec with their numbers. It returns nil if an automatic one
@@ -67,10 +89,13 @@ func (s *snapshot) modelFits(key slotKey) bool {
 
 // lacksOld reports whether a slot needs a task of the old version, whatever has become of its canary.
 func (s *snapshot) lacksOld(sl *slot) bool {
-	ordinary := func(t *api.Task) bool { return !isCanary(t) }
-	if !s.canaries.holds || !s.modelFits(sl.key) || slices.ContainsFunc(sl.live(), ordinary) {
+	if !s.canaries.holds || !s.modelFits(sl.key) {
+		return false
+	}
+	ordinary := func(t *api.Task) bool { return !s.isCanary(t) }
+	if slices.ContainsFunc(sl.live(), ordinary) {
 		return false
 	}
 	last := firstOf(sl.tasks, ordinary)
-	return last != nil && !isFinal(last)
+	return last != nil && !s.isFinal(last)
 }

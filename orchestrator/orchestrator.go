@@ -272,7 +272,7 @@ func (o *Orchestrator) logChange(v View, c Change) {
 	}
 	for _, t := range c.Update {
 		args = append(args, "task_id", t.ID)
-		if c.Reason == exhaustedReason {
+		if c.exhaustsBudget {
 			level = slog.LevelWarn
 			args = append(args, "err", t.Status.Err)
 		}

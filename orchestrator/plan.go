@@ -29,6 +29,8 @@ type Change struct {
 
 	// reliesOn is the task that keeps serving when the change stops others. Its node must answer first.
 	reliesOn *api.Task
+	// exhaustsBudget is set if the change leaves a slot empty, because its restart budget is exhausted.
+	exhaustsBudget bool
 	// revisions are saved with Service, unless they are nil.
 	revisions revision.History
 }

@@ -72,7 +72,7 @@ func drawView(t *rapid.T) View {
 		previous.Task.GetContainer().Image = "v0"
 		v.Service.PreviousSpec, v.Service.PreviousSpecVersion = previous, &api.Version{Index: 3}
 	}
-	id := newSnapshot(v, epoch).rollout.id
+	id := string(newSnapshot(v, epoch).rollout.id)
 	states := []api.TaskState{
 		api.TaskStateNew, api.TaskStatePending, api.TaskStateAssigned, api.TaskStatePreparing, api.TaskStateReady, api.TaskStateStarting,
 		api.TaskStateRunning, api.TaskStateRunning, api.TaskStateCompleted, api.TaskStateShutdown, api.TaskStateFailed, api.TaskStateRejected, api.TaskStateOrphaned,

@@ -13,11 +13,8 @@ import (
 
 	"satld/internal/platform"
 	"satld/internal/reason"
+	"satld/internal/taskstate"
 )
-
-// labelPlatforms is set on a task that may run on other platforms than its spec says. It keeps
-// those of the spec: "linux/amd64 linux/arm64".
-const labelPlatforms = "satl.placement.platforms"
 
 // notOnly begins a constraint that excludes FreeBSD nodes that run only FreeBSD's programs.
 const notOnly = "engine.labels." + platform.NodeLabel + "!="
@@ -34,36 +31,43 @@ var freebsdRunsOn = []string{"amd64", "arm64"}
 // without linux(4).
 func PlaceImage(t *api.Task, freebsd bool) *api.Task {
 	p := cmp.Or(t.Spec.Placement.Copy(), &api.Placement{})
-	before := formatPlatforms(p.Platforms)
-	asked, placed := t.Annotations.Labels[labelPlatforms]
-	if !placed {
-		asked = before
-	} else if slices.ContainsFunc(p.Constraints, isOwn) {
-		return t
+	before := p.Platforms
+	changedBefore := taskstate.Of(t).Origin.PlatformsChanged
+	if changedBefore && slices.ContainsFunc(p.Constraints, isOwn) {
+		return t // it has FreeBSD's platforms already
 	}
 	p.Platforms = imagePlatforms(&t.Spec)
 	if freebsd {
-		for _, on := range p.Platforms {
-			same := &api.Platform{OS: "freebsd", Architecture: architecture(on)}
-			if on.OS == "linux" && slices.Contains(freebsdRunsOn, same.Architecture) && !includes(p.Platforms, same) {
-				p.Platforms = append(p.Platforms, same)
-				p.Constraints = append(p.Constraints, notOnly+formatPlatforms([]*api.Platform{same}))
-			}
-		}
+		allowFreeBSD(p)
 	}
-	if formatPlatforms(p.Platforms) == before {
+	if taskstate.FormatPlatforms(p.Platforms) == taskstate.FormatPlatforms(before) {
 		return t
 	}
-	t = t.Copy()
+	t = taskstate.With(t, func(state *taskstate.State) {
+		if !changedBefore {
+			state.Origin.PlatformsChanged, state.Origin.Platforms = true, before
+		}
+	})
 	t.Spec.Placement = p
-	setLabel(t, labelPlatforms, asked)
 	return t
+}
+
+// allowFreeBSD adds to a placement the platforms and constraints with which FreeBSD nodes run its programs for Linux.
+func allowFreeBSD(p *api.Placement) {
+	for _, on := range p.Platforms {
+		same := &api.Platform{OS: "freebsd", Architecture: architecture(on)}
+		emulated := on.OS == "linux" && slices.Contains(freebsdRunsOn, same.Architecture)
+		if emulated && !includes(p.Platforms, same) {
+			p.Platforms = append(p.Platforms, same)
+			p.Constraints = append(p.Constraints, notOnly+same.OS+"/"+same.Architecture)
+		}
+	}
 }
 
 // imagePlatforms returns the platforms that a task's image is for. None means any.
 func imagePlatforms(spec *api.TaskSpec) []*api.Platform {
 	if c := spec.GetContainer(); c != nil && c.Labels[platform.ImageLabel] != "" {
-		return parsePlatforms(c.Labels[platform.ImageLabel])
+		return taskstate.ParsePlatforms(c.Labels[platform.ImageLabel])
 	}
 	if spec.Placement == nil {
 		return nil
@@ -93,27 +97,11 @@ func architecture(p *api.Platform) string {
 	return cmp.Or(map[string]string{"x86_64": "amd64", "aarch64": "arm64"}[p.Architecture], p.Architecture)
 }
 
-func formatPlatforms(all []*api.Platform) string {
-	var names []string
-	for _, p := range all {
-		names = append(names, p.OS+"/"+p.Architecture)
-	}
-	return strings.Join(names, " ")
-}
-
-func parsePlatforms(text string) (all []*api.Platform) {
-	for name := range strings.FieldsSeq(text) {
-		os, arch, _ := strings.Cut(name, "/")
-		all = append(all, &api.Platform{OS: os, Architecture: arch})
-	}
-	return all
-}
-
 // platformWait explains why a task for Linux does not get a FreeBSD node, or returns "".
 func platformWait(t *api.Task) string {
 	if !pendingFor(t, reason.ConstraintsUnmet) || t.Spec.Placement == nil || !slices.ContainsFunc(t.Spec.Placement.Constraints, isOwn) {
 		return ""
 	}
 	return fmt.Sprintf("%s; the image is for %s, and FreeBSD nodes run it only with linux(4) loaded: run `service linux start` there",
-		t.Status.Err, formatPlatforms(imagePlatforms(SpecOf(t))))
+		t.Status.Err, taskstate.FormatPlatforms(imagePlatforms(SpecOf(t))))
 }

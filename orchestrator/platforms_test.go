@@ -10,6 +10,7 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 
 	"satld/internal/platform"
+	"satld/internal/taskstate"
 )
 
 func nodeOn(os, arch, label string) *api.Node {
@@ -50,7 +51,7 @@ func TestPlaceImage(t *testing.T) {
 	} {
 		service := &api.Service{ID: "web", Spec: simSpec(1, func(*api.ServiceSpec) {}), SpecVersion: &api.Version{Index: 1}}
 		service.Spec.Task.GetContainer().Labels = map[string]string{platform.ImageLabel: c.label}
-		service.Spec.Task.Placement = &api.Placement{Constraints: []string{"node.role!=manager"}, Platforms: parsePlatforms(c.image)}
+		service.Spec.Task.Placement = &api.Placement{Constraints: []string{"node.role!=manager"}, Platforms: taskstate.ParsePlatforms(c.image)}
 		before := service.Copy()
 		task := PlaceImage(&api.Task{ID: "x", ServiceID: "web", Spec: service.Spec.Task, SpecVersion: &api.Version{Index: 1}}, true)
 
@@ -78,7 +79,7 @@ func TestPlaceImage(t *testing.T) {
 
 // TestLinuxClusterUnchanged: without FreeBSD nodes tasks keep their specs.
 func TestLinuxClusterUnchanged(t *testing.T) {
-	task := &api.Task{Spec: api.TaskSpec{Placement: &api.Placement{Platforms: parsePlatforms("linux/amd64")}}}
+	task := &api.Task{Spec: api.TaskSpec{Placement: &api.Placement{Platforms: taskstate.ParsePlatforms("linux/amd64")}}}
 	if PlaceImage(task, false) != task {
 		t.Error("the task changed")
 	}
@@ -87,9 +88,9 @@ func TestLinuxClusterUnchanged(t *testing.T) {
 // TestFirstFreeBSDNode lets a task wait whose platform was chosen before there were FreeBSD nodes.
 func TestFirstFreeBSDNode(t *testing.T) {
 	spec := api.TaskSpec{Runtime: &api.TaskSpec_Container{Container: &api.ContainerSpec{Labels: map[string]string{platform.ImageLabel: "linux/amd64"}}},
-		Placement: &api.Placement{Platforms: parsePlatforms("linux/amd64 linux/arm64")}}
+		Placement: &api.Placement{Platforms: taskstate.ParsePlatforms("linux/amd64 linux/arm64")}}
 	task := PlaceImage(PlaceImage(&api.Task{Spec: spec}, false), true)
-	if got := formatPlatforms(task.Spec.Placement.Platforms); got != "linux/amd64 freebsd/amd64" || PlaceImage(task, true) != task {
+	if got := taskstate.FormatPlatforms(task.Spec.Placement.Platforms); got != "linux/amd64 freebsd/amd64" || PlaceImage(task, true) != task {
 		t.Errorf("the task runs on %s", got)
 	}
 	if got := SpecOf(task); !reflect.DeepEqual(got, &spec) {
@@ -99,7 +100,7 @@ func TestFirstFreeBSDNode(t *testing.T) {
 
 // TestNoLinuxulator checks what users read when no FreeBSD node has loaded linux(4).
 func TestNoLinuxulator(t *testing.T) {
-	task := PlaceImage(&api.Task{Spec: api.TaskSpec{Placement: &api.Placement{Platforms: parsePlatforms("linux/amd64")}}}, true)
+	task := PlaceImage(&api.Task{Spec: api.TaskSpec{Placement: &api.Placement{Platforms: taskstate.ParsePlatforms("linux/amd64")}}}, true)
 	task.Status = api.TaskStatus{State: api.TaskStatePending, Err: "no suitable node (scheduling constraints not satisfied on 1 node)"}
 	if got := ErrorOf(task); !strings.Contains(got, "the image is for linux/amd64") || !strings.Contains(got, "service linux start") {
 		t.Errorf("error %q", got)

@@ -11,6 +11,8 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 
 	"satld/internal/jobrun"
+	"satld/internal/rolloutstate"
+	"satld/internal/taskstate"
 )
 
 // progress is how far a rollout has come in one slot.
@@ -31,30 +33,50 @@ func progressOf(sl *slot, s *snapshot) *progress {
 		p.new, p.duplicates = current[0], current[1:]
 	}
 	p.old, p.outdated = old, len(old) > 0 || s.outdated[sl.last().ID]
-	if id := s.rollout.id; id != "" {
-		p.attempted, p.failure = attempted(sl, id), failure(sl, id)
-		if p.new == nil && s.concluded(sl) {
-			p.attempted = true
-		} else if p.new == nil && p.outdated && (p.failure == nil || len(old) == 0) {
-			p.attempted = false // the new task was stopped because of its node, so the slot needs another
-		}
+	if s.rollout.id == "" {
+		return p // no rollout has begun
+	}
+	p.attempted, p.failure = attempted(sl, s.rollout.id), failure(sl, s.rollout.id)
+	if p.new != nil {
+		return p
+	}
+	if s.concluded(sl) {
+		p.attempted = true
+		return p
+	}
+	failedBesideOld := p.failure != nil && len(old) > 0
+	if p.outdated && !failedBesideOld {
+		// The new task was stopped because of its node, so the slot needs another.
+		p.attempted = false
 	}
 	return p
 }
 
 // notStarted reports whether the rollout still has to create a task in the slot.
-func (p *progress) notStarted() bool { return p.new == nil && !p.attempted && p.outdated }
+func (p *progress) notStarted() bool {
+	begun := p.new != nil || p.attempted
+	return p.outdated && !begun
+}
+
+// awaitsProof reports whether the slot has a new task that is unproven, or has yet to replace an old one.
+func (p *progress) awaitsProof() bool {
+	if p.new == nil {
+		return false
+	}
+	return len(p.old) > 0 || p.unproven(p.new)
+}
 
 // inFlight reports whether the slot has a new task that is neither proven nor
 // failed.
-func (p *progress) inFlight() bool {
-	return p.new != nil && p.failure == nil && (len(p.old) > 0 || unproven(p.new))
-}
+func (p *progress) inFlight() bool { return p.failure == nil && p.awaitsProof() }
 
 // waits reports whether the new task waits for its volume. That can take days, so other slots are
 // updated meanwhile.
 func (p *progress) waits() bool {
-	return p.new != nil && waitsForVolume(p.new) && best(p.old) < fitRunning
+	if p.new == nil {
+		return false
+	}
+	return p.waitsForVolume(p.new) && best(p.old) < fitRunning
 }
 
 func (p *progress) unfinished() bool { return p.notStarted() || p.inFlight() }
@@ -64,16 +86,18 @@ func (p *progress) unfinished() bool { return p.notStarted() || p.inFlight() }
 // failed in this rollout no longer counts.
 func (p *progress) disrupted() bool {
 	switch {
-	case p.failure != nil || best(p.old) >= fitRunning || p.waits():
+	case p.failure != nil || p.waits():
+		return false
+	case best(p.old) >= fitRunning:
 		return false
 	case p.new != nil:
-		return unproven(p.new)
+		return p.unproven(p.new)
 	case !p.notStarted():
 		return false
 	case len(p.old) == 0:
-		return unproven(p.last())
+		return p.unproven(p.last())
 	}
-	return slices.ContainsFunc(p.old, unproven)
+	return slices.ContainsFunc(p.old, p.unproven)
 }
 
 // best returns the highest fitness of some tasks, or -1 if there are none.
@@ -85,42 +109,42 @@ func best(tasks []*api.Task) int {
 	return f
 }
 
-// unproven reports whether a task comes from a rollout and is not proven yet.
-func unproven(t *api.Task) bool {
-	return label(t, LabelRollout) != "" && label(t, LabelProven) == ""
-}
-
 // attempted reports whether a rollout created a task in a slot.
-func attempted(sl *slot, id string) bool {
-	return slices.ContainsFunc(sl.tasks, func(t *api.Task) bool { return label(t, LabelRollout) == id })
+func attempted(sl *slot, id rolloutstate.ID) bool {
+	return slices.ContainsFunc(sl.tasks, func(t *api.Task) bool { return sl.stateOf(t).Rollout.ID == id })
 }
 
-// concluded reports whether the restart policy gave the new task of a slot no successor. That task may be
-// from an earlier rollout of the same spec, unless a rollback has returned to this spec.
+// concluded reports whether the restart policy gave the new task of a slot no successor.
 func (s *snapshot) concluded(sl *slot) bool {
-	id := s.rollout.id
-	return slices.ContainsFunc(sl.tasks, func(t *api.Task) bool {
-		return isFinal(t) && (label(t, LabelRollout) == id || label(t, LabelFailed) == id ||
-			!s.rollout.back && sameVersion(SpecVersion(t), s.Service.SpecVersion))
-	})
+	return slices.ContainsFunc(sl.tasks, func(t *api.Task) bool { return s.isFinal(t) && s.belongsToRollout(t) })
 }
 
-// isFinal reports whether the restart policy gave a task no successor.
-func isFinal(t *api.Task) bool { return label(t, LabelEnd) != "" || label(t, LabelExhausted) != "" }
+// belongsToRollout reports whether a task's outcome is that of the present rollout.
+func (s *snapshot) belongsToRollout(t *api.Task) bool {
+	own := &s.stateOf(t).Rollout
+	if own.ID == s.rollout.id || own.FailedIn == s.rollout.id {
+		return true
+	}
+	// It may be from an earlier rollout of the same spec, unless a rollback has returned to this spec.
+	return !s.rollout.IsRollback() && sameVersion(s.specVersionOf(t), s.Service.SpecVersion)
+}
 
 // failure returns a task of the slot that failed in a rollout, or nil if none
 // did or a later one was proven. It prefers a task that says why. Successors of a
-// failed task inherit LabelFailed, so one of them is returned once the failed
+// failed task inherit its failure, so one of them is returned once the failed
 // task itself is deleted.
-func failure(sl *slot, id string) (found *api.Task) {
+func failure(sl *slot, id rolloutstate.ID) (found *api.Task) {
 	live := sl.live()
 	dead := slices.DeleteFunc(slices.Clone(sl.tasks), func(t *api.Task) bool { return slices.Contains(live, t) })
 	for _, t := range append(live, dead...) { // newest first
-		switch {
-		case label(t, LabelFailed) != id:
-		case label(t, LabelProven) != "":
-			return nil
-		case found == nil || !explained(found):
+		own := &sl.stateOf(t).Rollout
+		if own.FailedIn != id {
+			continue
+		}
+		if own.Proven() {
+			return nil // the slot has recovered
+		}
+		if found == nil || !sl.explained(found) {
 			found = t
 		}
 	}
@@ -128,21 +152,30 @@ func failure(sl *slot, id string) (found *api.Task) {
 }
 
 // explained reports whether a failed task says why it failed.
-func explained(t *api.Task) bool { return ended(t) || label(t, LabelReason) != "" }
+func (states taskStates) explained(t *api.Task) bool {
+	return ended(t) || states.stateOf(t).Rollout.FailureReason != ""
+}
 
 // describe returns why a task failed: its error, which includes the output of
 // the last probe, and its exit code, unless that is 0.
 func describe(t *api.Task) string {
-	text := strings.TrimSpace(t.Status.Err)
-	if reason := cmp.Or(label(t, LabelReason), jobrun.Interruption(t)); reason != "" {
-		text = reason
-	}
-	text = cmp.Or(text, t.Status.Message)
-	if c := t.Status.GetContainer(); c != nil && ended(t) && c.ExitCode != 0 && !strings.Contains(text, fmt.Sprintf("exit (%d)", c.ExitCode)) {
-		text += fmt.Sprintf(" (exit code %d)", c.ExitCode)
+	text := cmp.Or(taskstate.Of(t).Rollout.FailureReason, jobrun.Interruption(t), strings.TrimSpace(t.Status.Err), t.Status.Message)
+	code := exitCode(t)
+	namesCode := strings.Contains(text, fmt.Sprintf("exit (%d)", code))
+	if code != 0 && !namesCode {
+		text += fmt.Sprintf(" (exit code %d)", code)
 	}
 	if t.Slot != 0 {
 		return fmt.Sprintf("slot %d: %s", t.Slot, text)
 	}
 	return text
+}
+
+// exitCode returns the exit code of a task, or 0 if it has none.
+func exitCode(t *api.Task) int32 {
+	container := t.Status.GetContainer()
+	if container == nil || !ended(t) {
+		return 0
+	}
+	return container.ExitCode
 }

@@ -10,6 +10,7 @@ import (
 
 	"satld/internal/condition"
 	"satld/internal/fault"
+	"satld/internal/rolloutstate"
 	"satld/swarmspec"
 )
 
@@ -69,14 +70,18 @@ func Promote(tx store.Tx, serviceID string, now time.Time) error {
 		return fault.Conflict("service %s cannot be promoted: it has no canaries while it is scaled to 0", name)
 	}
 	for _, p := range r.progress {
-		if p.new != nil && (!sound(p.new) || condition.Of(p.new).Streak) {
+		if p.new == nil {
+			continue
+		}
+		if !r.sound(p.new) || condition.Of(p.new).Streak {
 			return fault.Conflict("service %s cannot be promoted: a canary is not healthy: %s", name, describe(p.new))
 		}
 	}
-	if healthy, wanted := len(r.soundCanaries()), r.wantedCanaries(); healthy < max(wanted, 1) {
+	healthy, wanted := len(r.soundCanaries()), r.wantedCanaries()
+	if healthy < max(wanted, 1) {
 		return fault.Conflict("service %s cannot be promoted: %d of %d canaries are healthy", name, healthy, wanted)
 	}
-	if v.Service.UpdateStatus == nil { // updated a moment ago
+	if r.rollout.Phase == rolloutstate.NotBegun { // updated a moment ago
 		v.Service = r.begin().Service
 		r = newRolloutPlanner(newSnapshot(v, now))
 	}

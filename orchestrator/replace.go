@@ -10,6 +10,8 @@ import (
 
 	"github.com/moby/swarmkit/v2/api"
 	"github.com/moby/swarmkit/v2/manager/state/store"
+
+	"satld/internal/taskstate"
 )
 
 // MayReplace reports whether an unhealthy task may be stopped and replaced now,
@@ -28,9 +30,13 @@ func MayReplace(v View, taskID string, now time.Time) (may, grant bool) {
 		return true, false
 	}
 	busy := 0
-	for _, sl := range slotsOf(v) {
+	for _, sl := range slotsOf(v, decodeStates(v.Tasks)) {
 		for _, t := range sl.tasks {
-			if t.ID == taskID && (t.DesiredState > api.TaskStateRunning || ended(t) || granted(t, now)) {
+			if t.ID != taskID {
+				continue
+			}
+			leaving := toldToStop(t) || ended(t)
+			if leaving || sl.granted(t, now) {
 				return true, false // already being replaced
 			}
 		}
@@ -44,36 +50,41 @@ func MayReplace(v View, taskID string, now time.Time) (may, grant bool) {
 // granted reports whether a task has a grant that has not expired. A grant
 // expires after the time that a stop takes, because a task that passes its probe
 // again before its node hears of the grant keeps running.
-func granted(t *api.Task, now time.Time) bool {
-	at := labelTime(t, LabelGranted)
+func (sl *slot) granted(t *api.Task, now time.Time) bool {
+	at := sl.stateOf(t).Stop.GrantedAt
 	return !at.IsZero() && at.Add(unhealthyStopBound(t)).After(now)
 }
 
 // underReplacement reports whether a task of the slot was granted its
 // replacement, and neither it nor its successor serves yet.
 func (sl *slot) underReplacement(now time.Time) bool {
-	var next *api.Task // the newest live task
+	var successor *api.Task // the newest task that should run
 	for _, t := range sl.tasks {
-		switch {
-		case label(t, LabelGranted) == "":
-			if next == nil && t.DesiredState <= api.TaskStateRunning {
-				next = t
-			}
-			if t.Status.State == api.TaskStateRunning && isLive(t) {
-				return false // running again
-			}
-			continue
-		case !ended(t) && t.DesiredState <= api.TaskStateRunning:
-			return granted(t, now)
-		case next == nil:
-			// Nothing follows it yet, or never will.
-			_, exhausted := Exhausted(t)
-			return !exhausted && label(t, LabelEnd) == "" && sl.last() == t
+		if !sl.stateOf(t).Stop.GrantedAt.IsZero() {
+			return sl.stillReplacing(t, successor, now)
 		}
-		deadline, _ := sl.startDeadline(next, now)
-		return deadline.IsZero() || deadline.After(now)
+		if t.Status.State == api.TaskStateRunning && isLive(t) {
+			return false // running again
+		}
+		if successor == nil && !toldToStop(t) {
+			successor = t
+		}
 	}
 	return false
+}
+
+// stillReplacing reports whether the replacement that a task was granted goes on. successor may be nil.
+func (sl *slot) stillReplacing(t, successor *api.Task, now time.Time) bool {
+	if !ended(t) && !toldToStop(t) {
+		// Its node has not stopped it yet.
+		return sl.granted(t, now)
+	}
+	if successor == nil {
+		// Nothing follows it yet, or ever will.
+		return !sl.isFinal(t) && sl.last() == t
+	}
+	deadline, _ := sl.startDeadline(successor, now)
+	return !reached(deadline, now)
 }
 
 // MayReplace calls the function MayReplace for a task in the store, and records
@@ -84,7 +95,8 @@ func (o *Orchestrator) MayReplace(ctx context.Context, taskID string) (bool, err
 		return false, err
 	}
 	decide := func(tx store.ReadTx) (t *api.Task, may, grant bool) {
-		if t = store.GetTask(tx, taskID); t == nil {
+		t = store.GetTask(tx, taskID)
+		if t == nil {
 			return nil, true, false // already removed
 		}
 		may, grant = MayReplace(viewOf(tx, t.ServiceID, o.leader), taskID, time.Now())
@@ -97,10 +109,11 @@ func (o *Orchestrator) MayReplace(ctx context.Context, taskID string) (bool, err
 	}
 	err := o.store.Update(func(tx store.Tx) error {
 		var t *api.Task
-		if t, may, grant = decide(tx); !grant {
+		t, may, grant = decide(tx)
+		if !grant {
 			return nil
 		}
-		setLabel(t, LabelGranted, formatTime(time.Now()))
+		taskstate.Update(t, func(state *taskstate.State) { state.Stop.GrantedAt = time.Now() })
 		return store.UpdateTask(tx, t)
 	})
 	if err != nil {

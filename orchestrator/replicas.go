@@ -10,6 +10,7 @@ import (
 
 	"github.com/moby/swarmkit/v2/api"
 
+	"satld/internal/taskstate"
 	"satld/orchestrator/internal/placement"
 )
 
@@ -70,7 +71,9 @@ func (r replicaPlanner) planGlobal() (changes []Change) {
 		if !r.accepts(r.Nodes[id]) {
 			continue
 		}
-		if sl := byNode[id]; sl == nil || !r.occupied(sl) || r.lacksOld(sl) {
+		sl := byNode[id]
+		empty := sl == nil || !r.occupied(sl)
+		if empty || r.lacksOld(sl) {
 			changes = append(changes, r.fill(sl, slotKey{node: id}))
 		}
 	}
@@ -83,20 +86,29 @@ func (r replicaPlanner) fill(sl *slot, key slotKey) Change {
 	if sl == nil {
 		sl = &slot{key: key}
 	}
-	var t *api.Task
-	if r.modelFits(key) { // the new spec has failed, or is not promoted yet
-		t = r.again(r.model, key)
-	} else {
-		t = r.newTask(key, true)
-		writeTally(restartPlanner(r).deferredTally(sl), t)
-		if last := sl.last(); r.rollout.active && last != nil && unproven(last) {
-			setLabel(t, LabelRollout, r.rollout.id)
-		}
-	}
+	t := r.taskFor(sl)
 	if len(sl.stopping) == 0 {
 		t.DesiredState = api.TaskStateRunning
 	}
 	return Change{Reason: "slot is empty", Create: []*api.Task{r.hold(t)}, Unchanged: sl.tasks}
+}
+
+// taskFor returns a waiting task for an empty slot.
+func (r replicaPlanner) taskFor(sl *slot) *api.Task {
+	if r.modelFits(sl.key) {
+		// The new spec has failed, or is not promoted yet.
+		return r.again(r.model, sl.key)
+	}
+	t := r.newTask(sl.key, true)
+	used := restartPlanner(r).deferredTally(sl)
+	leftUnproven := sl.last() != nil && r.unproven(sl.last())
+	taskstate.Update(t, func(state *taskstate.State) {
+		state.Restart.Used = used
+		if leftUnproven && r.rollout.Active() {
+			state.Rollout.ID = r.rollout.id
+		}
+	})
+	return t
 }
 
 // empty removes all tasks of a slot, each in a change of its own.
@@ -129,7 +141,8 @@ func (s *snapshot) candidateOf(sl *slot) *candidate {
 		if f > fit {
 			fit, c.best = f, t
 		}
-		if label(t, LabelDue) != "" && t.Status.State < api.TaskStateStarting {
+		isRestart := !s.stateOf(t).Restart.DueAt.IsZero()
+		if isRestart && t.Status.State < api.TaskStateStarting {
 			fit = max(fit-1, 0) // restarts after a failure
 		}
 	}

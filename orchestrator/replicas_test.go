@@ -275,14 +275,14 @@ func TestTaskCreatedDuringRollout(t *testing.T) {
 		x := taskAt(1, "n1", api.TaskStateShutdown, time.Hour)
 		x.DesiredState = api.TaskStateShutdown
 		for _, l := range c.labels {
-			setLabel(x, l, "before")
+			setLabel(x, l, formatTime(epoch.Add(-time.Hour))) // also the ID of an earlier rollout
 		}
 		v := View{Service: serviceOf(1), Tasks: []*api.Task{x}, Nodes: upNodes("n1")}
 		v.Service.UpdateStatus = &api.UpdateStatus{State: c.state, StartedAt: timestamp(epoch)}
 		changes := planReplicas(v)
 		want := ""
 		if c.want {
-			want = rolloutOf(v.Service).id
+			want = string(rolloutOf(v.Service).id)
 		}
 		if len(changes) != 1 || label(changes[0].Create[0], LabelRollout) != want {
 			t.Errorf("%s: planned %+v", c.name, changes)

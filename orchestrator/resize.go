@@ -4,7 +4,6 @@ package orchestrator
 
 import (
 	"cmp"
-	"fmt"
 	"maps"
 	"time"
 
@@ -13,6 +12,7 @@ import (
 
 	"satld/internal/condition"
 	"satld/internal/storepeek"
+	"satld/internal/taskstate"
 )
 
 // resizePlanner gives running tasks new limits and reservations, so that a spec that changes nothing
@@ -27,19 +27,23 @@ func (r resizePlanner) plan() (changes []Change, next time.Time) {
 			if t.Status.State != api.TaskStateRunning {
 				continue
 			}
-			if restored := restoreLimits(t); restored != nil {
+			if restored := r.restoreLimits(t); restored != nil {
 				changes = append(changes, Change{Reason: t.Status.Err, Update: []*api.Task{restored}})
 				continue
 			}
-			if !r.outdated[t.ID] || label(t, LabelRefusedLimits) == wanted.String() {
+			refused := r.stateOf(t).Resize.Refused
+			triedBefore := refused != nil && *refused == wanted
+			if !r.outdated[t.ID] || triedBefore {
 				continue
 			}
 			resized := resized(t, &r.Service.Spec.Task)
-			if IsOutdated(resized, r.Service, r.Nodes[t.NodeID]) || !free.take(t.NodeID, growth(t, resized)) {
+			stillOutdated := differsFromService(resized, r.stateOf(t), r.Service, r.Nodes[t.NodeID])
+			if stillOutdated || !free.take(t.NodeID, growth(t, resized)) {
 				continue
 			}
-			if previous := limitsOf(&t.Spec); previous != wanted {
-				setLabel(resized, LabelPreviousLimits, previous.String())
+			previous := limitsOf(&t.Spec)
+			if previous != wanted {
+				taskstate.Update(resized, func(state *taskstate.State) { state.Resize.Previous = &previous })
 			}
 			changes = append(changes, Change{Reason: "limits changed", Update: []*api.Task{resized}})
 		}
@@ -50,48 +54,42 @@ func (r resizePlanner) plan() (changes []Change, next time.Time) {
 // resized returns a copy of a task with the limits and reservations of a spec.
 func resized(t *api.Task, spec *api.TaskSpec) *api.Task {
 	t = t.Copy()
-	limitsOf(spec).applyTo(&t.Spec)
+	setLimits(&t.Spec, limitsOf(spec))
 	t.Spec.Resources = spec.Resources.Copy()
 	return t
 }
 
 // restoreLimits returns the task with its previous limits if its node has refused the new ones, or else nil.
 // The task is then outdated, and if it ends before the rollout reaches it, its successor gets limits that work.
-func restoreLimits(t *api.Task) *api.Task {
+func (r resizePlanner) restoreLimits(t *api.Task) *api.Task {
+	previous := r.stateOf(t).Resize.Previous
+	if previous == nil {
+		return nil // they were never changed, or are restored already
+	}
 	if condition.Of(t).Cause != condition.LimitsRefused {
 		return nil
 	}
-	var previous taskLimits
-	if _, err := fmt.Sscan(label(t, LabelPreviousLimits), &previous.bytes, &previous.nanoCPUs, &previous.pids); err != nil {
-		return nil // they are restored already
-	}
-	t = t.Copy()
-	delete(t.Annotations.Labels, LabelPreviousLimits)
-	setLabel(t, LabelRefusedLimits, limitsOf(&t.Spec).String())
-	previous.applyTo(&t.Spec)
-	return t
+	refused := limitsOf(&t.Spec)
+	restored := taskstate.With(t, func(state *taskstate.State) { state.Resize = taskstate.Resize{Refused: &refused} })
+	setLimits(&restored.Spec, *previous)
+	return restored
 }
 
-// taskLimits are the limits that can change in place. Zero is no limit.
-type taskLimits struct{ bytes, nanoCPUs, pids int64 }
-
-func (l taskLimits) String() string { return fmt.Sprint(l.bytes, l.nanoCPUs, l.pids) }
-
-func limitsOf(spec *api.TaskSpec) (l taskLimits) {
+func limitsOf(spec *api.TaskSpec) (l taskstate.Limits) {
 	if r := spec.Resources; r != nil && r.Limits != nil {
-		l.bytes, l.nanoCPUs = r.Limits.MemoryBytes, r.Limits.NanoCPUs
+		l.MemoryBytes, l.NanoCPUs = r.Limits.MemoryBytes, r.Limits.NanoCPUs
 	}
 	if c := spec.GetContainer(); c != nil {
-		l.pids = c.PidsLimit
+		l.Pids = c.PidsLimit
 	}
 	return l
 }
 
-func (l taskLimits) applyTo(spec *api.TaskSpec) {
+func setLimits(spec *api.TaskSpec, l taskstate.Limits) {
 	spec.Resources = cmp.Or(spec.Resources, &api.ResourceRequirements{})
-	spec.Resources.Limits = &api.Resources{MemoryBytes: l.bytes, NanoCPUs: l.nanoCPUs}
+	spec.Resources.Limits = &api.Resources{MemoryBytes: l.MemoryBytes, NanoCPUs: l.NanoCPUs}
 	if c := spec.GetContainer(); c != nil {
-		c.PidsLimit = l.pids
+		c.PidsLimit = l.Pids
 	}
 }
 

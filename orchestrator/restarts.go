@@ -3,7 +3,7 @@
 package orchestrator
 
 import (
-	"strconv"
+	"cmp"
 	"time"
 
 	"github.com/moby/swarmkit/v2/api"
@@ -13,6 +13,8 @@ import (
 	"satld/internal/liveness"
 	"satld/internal/loop"
 	"satld/internal/restart"
+	"satld/internal/rolloutstate"
+	"satld/internal/taskstate"
 	"satld/swarmspec"
 )
 
@@ -25,52 +27,81 @@ func (r restartPlanner) plan() (changes []Change, next time.Time) {
 		if r.surplus[sl.key] {
 			continue // about to be removed
 		}
-		settled := true
-		for _, t := range sl.live() {
-			switch {
-			case moves(t): // balancePlanner's
-			case failedBeforeDue(t, r.now):
-				next = earliest(next, dueAt(t, r.now))
-				settled = false
-			case ended(t) || r.nodeLost(t):
-				changes = append(changes, r.replace(sl, t))
-				settled = false
-			case t.DesiredState < api.TaskStateRunning && settled:
-				at := waitsUntil(sl, t, r.now)
-				switch {
-				case at.After(r.now):
-					next = earliest(next, at)
-				case label(t, LabelAwaits) != "" && len(r.held) > 0: // see View.dependsOnOthers
-				case !r.blocked(sl, t):
-					changes = append(changes, start(sl, t))
-					settled = false // one start at a time in a slot
-				}
-			}
-		}
-		// A node that repeats its report overwrites the note about the budget.
-		if last := sl.last(); last != nil && ended(last) && last.DesiredState > api.TaskStateRunning {
-			if _, ok := Exhausted(last); ok && last.Status.Err != markExhausted(last) {
-				last = last.Copy()
-				last.Status.Err = markExhausted(last)
-				changes = append(changes, Change{Reason: "restore note about the restart budget", Update: []*api.Task{last}})
-			}
-		}
+		decided, at := r.planSlot(sl)
+		changes, next = append(changes, decided...), earliest(next, at)
+		changes = append(changes, r.restoreBudgetNote(sl)...)
 	}
 	return changes, next
+}
+
+func (r restartPlanner) planSlot(sl *slot) (changes []Change, next time.Time) {
+	mayStart := true
+	for _, t := range sl.live() {
+		if r.moves(t) {
+			continue // balancePlanner decides about it
+		}
+		if r.failedBeforeDue(t) {
+			next = earliest(next, r.dueAt(t, r.now))
+			mayStart = false
+			continue
+		}
+		if ended(t) || r.nodeLost(t) {
+			changes = append(changes, r.replace(sl, t))
+			mayStart = false
+			continue
+		}
+		if !mayStart || t.DesiredState == api.TaskStateRunning {
+			continue
+		}
+		at := waitsUntil(sl, t, r.now)
+		if at.After(r.now) {
+			next = earliest(next, at)
+			continue
+		}
+		awaitsServices := len(r.stateOf(t).Awaits) > 0 && len(r.held) > 0 // see View.dependsOnOthers
+		if awaitsServices || r.blocked(sl, t) {
+			continue
+		}
+		changes = append(changes, start(sl, t))
+		mayStart = false // one start at a time in a slot
+	}
+	return changes, next
+}
+
+// restoreBudgetNote puts the note about an exhausted budget back into the error of a slot's last task. A node
+// that repeats its report overwrites it.
+func (r restartPlanner) restoreBudgetNote(sl *slot) []Change {
+	last := sl.last()
+	if last == nil {
+		return nil
+	}
+	own := &r.stateOf(last).Restart
+	stopped := ended(last) && toldToStop(last)
+	if !stopped || !own.Exhausted() {
+		return nil
+	}
+	noted := errorWithBudget(last, own.ExhaustedBudget)
+	if last.Status.Err == noted {
+		return nil
+	}
+	last = last.Copy()
+	last.Status.Err = noted
+	return []Change{{Reason: "restore note about the restart budget", Update: []*api.Task{last}}}
 }
 
 // failedBeforeDue reports whether a task failed while it was being prepared,
 // before it was due to start. It is then replaced at the due time: otherwise a
 // service whose image cannot be pulled would restart without any delay.
-func failedBeforeDue(t *api.Task, now time.Time) bool {
-	return t.DesiredState < api.TaskStateRunning && endedByItself(t) && dueAt(t, now).After(now)
+func (r restartPlanner) failedBeforeDue(t *api.Task) bool {
+	endedWaiting := t.DesiredState < api.TaskStateRunning && endedByItself(t)
+	return endedWaiting && r.dueAt(t, r.now).After(r.now)
 }
 
 // waitsUntil returns the earliest time at which a task in desired state READY
 // may start: after its restart delay, and after the others in its slot that are
 // stopping.
 func waitsUntil(sl *slot, t *api.Task, now time.Time) time.Time {
-	return loop.Later(dueAt(t, now), sl.stopsUntil(t))
+	return loop.Later(sl.dueAt(t, now), sl.stopsUntil(t))
 }
 
 // blocked reports whether another live task keeps a waiting one from starting.
@@ -79,11 +110,13 @@ func (r restartPlanner) blocked(sl *slot, t *api.Task) bool {
 		return false
 	}
 	for _, o := range sl.live() {
-		switch {
-		case o.ID == t.ID || moves(o):
-		case o.DesiredState == api.TaskStateRunning:
+		if o.ID == t.ID || r.moves(o) {
+			continue
+		}
+		if o.DesiredState == api.TaskStateRunning {
 			return true
-		case r.outdated[o.ID] && !r.outdated[t.ID]:
+		}
+		if r.outdated[o.ID] && !r.outdated[t.ID] {
 			return true // the rollout stops it first
 		}
 	}
@@ -92,9 +125,8 @@ func (r restartPlanner) blocked(sl *slot, t *api.Task) bool {
 
 // start starts a task that waits in desired state READY.
 func start(sl *slot, t *api.Task) Change {
-	t = t.Copy()
+	t = taskstate.With(t, func(state *taskstate.State) { state.Awaits = nil })
 	t.DesiredState = api.TaskStateRunning
-	delete(t.Annotations.Labels, LabelAwaits)
 	return Change{Reason: "restart is due", Update: []*api.Task{t}, Unchanged: sl.others(t)}
 }
 
@@ -105,14 +137,13 @@ func (r restartPlanner) replace(sl *slot, t *api.Task) Change {
 		return r.restart(sl, t)
 	}
 	old := r.vacate(t)
-	reason := "task's node is lost"
-	if lost := label(t, LabelVolumeLost); lost != "" {
-		reason = lost
+	change := Change{Reason: "task's node is lost", Update: []*api.Task{old}}
+	if r.volumeLost(t) {
+		change.Reason = r.stateOf(t).Volume.LostReason
 	} else if r.misplaced(t) {
-		reason = misplacedReason
-		setLabel(old, labelMisplaced, "true")
+		change.Reason = misplacedReason
+		taskstate.Update(old, func(state *taskstate.State) { state.Stop.Misplaced = true })
 	}
-	change := Change{Reason: reason, Update: []*api.Task{old}}
 	if r.mayHaveSuccessor(sl, t) {
 		r.addSuccessor(&change, sl, old, r.used(t), r.now)
 	}
@@ -124,52 +155,82 @@ func (r restartPlanner) replace(sl *slot, t *api.Task) Change {
 func (r restartPlanner) restart(sl *slot, t *api.Task) Change {
 	old := stop(t, r.now)
 	change := Change{Reason: "task ended", Update: []*api.Task{old}}
-	p, used, at := restart.PolicyOf(t), r.used(t), since(t)
-	end := endReason(p, t)
-	counts := !excused(t) || end != "" // a rollout must not go on from a slot that stays empty
-	failedInRollout := counts && r.recordOutcome(sl, old, end == "complete" || ranOnce(t, p))
-	node := r.Nodes[sl.key.node]
-	paused := isGlobal(r.Service) && r.eligible(node) && !r.accepts(node) && !r.outdated[t.ID]
-	switch {
-	case failedInRollout && newRolloutPlanner(r.snapshot).rollsBack(sl.key):
-		// The rollback replaces the task.
-	case !paused && !r.mayHaveSuccessor(sl, t):
-		// The slot stays empty for now.
-	case end != "":
-		setLabel(old, LabelEnd, end)
-	case counts && used.Exhausted(p, at):
-		setLabel(old, LabelExhausted, describeBudget(p))
-		if v := r.Service.SpecVersion; !r.outdated[t.ID] && v != nil && !sameVersion(SpecVersion(t), v) { // its node has spent the new spec's budget
-			setLabel(old, labelSpecVersion, strconv.FormatUint(v.Index, 10))
+	policy, used, endedAt := restart.PolicyOf(t), r.used(t), since(t)
+	end := endOf(policy, t)
+	counts := !excused(t) || end != taskstate.NoEnd // a rollout must not go on from a slot that stays empty
+	if counts {
+		failed := r.recordOutcome(sl, old, didItsWork(t, policy))
+		if failed && newRolloutPlanner(r.snapshot).rollsBack(sl.key) {
+			return change // the rollback replaces the task
 		}
-		old.Status.Err = markExhausted(old)
-		change.Reason = exhaustedReason
-	case paused:
-		// The successor follows when the node is active: see deferredTally.
-	default:
-		delay := p.Delay
-		if counts {
-			delay, used = p.DelayAfter(t.ID, used.InRow), used.Plus(p, at)
-		}
-		next := r.addSuccessor(&change, sl, old, used, loop.Later(at, dueAt(t, r.now)).Add(delay))
-		if began := FailingSince(t); EndedByItself(t) && !began.IsZero() {
-			setLabel(next, LabelFailing, formatTime(began))
-		}
+	}
+	deferred := r.nodeIsPaused(sl) && !r.outdated[t.ID]
+	if !deferred && !r.mayHaveSuccessor(sl, t) {
+		return change // the slot stays empty for now
+	}
+	if end != taskstate.NoEnd {
+		taskstate.Update(old, func(state *taskstate.State) { state.Restart.End = end })
+		return change
+	}
+	if counts && used.Exhausted(policy, endedAt) {
+		exhaust(&change, old, policy)
+		r.chargeCurrentSpec(old)
+		old.Status.Err = errorWithBudget(old, describeBudget(policy))
+		return change
+	}
+	if deferred {
+		return change // the successor follows when the node is active: see deferredTally
+	}
+	delay := policy.Delay
+	if counts {
+		delay, used = policy.DelayAfter(t.ID, used.InRow), used.Plus(policy, endedAt)
+	}
+	successor := r.addSuccessor(&change, sl, old, used, loop.Later(endedAt, r.dueAt(t, r.now)).Add(delay))
+	if EndedByItself(t) {
+		taskstate.Update(successor, func(state *taskstate.State) { state.Restart.FailingSince = FailingSince(t) })
 	}
 	return change
 }
 
-// ranOnce reports whether a task that is never restarted has done its work. One with a port was meant to keep serving.
-func ranOnce(t *api.Task, p restart.Policy) bool {
+// nodeIsPaused reports whether a slot of a global service is on a node that keeps its task, but takes no new one.
+func (r restartPlanner) nodeIsPaused(sl *slot) bool {
+	if !isGlobal(r.Service) {
+		return false
+	}
+	node := r.Nodes[sl.key.node]
+	return r.eligible(node) && !r.accepts(node)
+}
+
+// chargeCurrentSpec gives an exhausted task the service's spec version if it matches that spec. Its node
+// has then spent the budget of that version, which must not start with a full one.
+func (r restartPlanner) chargeCurrentSpec(t *api.Task) {
+	current := r.Service.SpecVersion
+	if current == nil || r.outdated[t.ID] {
+		return
+	}
+	if !sameVersion(r.specVersionOf(t), current) {
+		taskstate.Update(t, func(state *taskstate.State) { state.Origin.SpecVersion = current })
+	}
+}
+
+// didItsWork reports whether a task has completed, and was meant to run once.
+func didItsWork(t *api.Task, p restart.Policy) bool {
+	if t.Status.State != api.TaskStateCompleted || p.Allows(true) {
+		return false
+	}
+	// One that is never restarted and has a port was meant to keep serving.
 	publishes := t.Endpoint != nil && len(t.Endpoint.Ports) > 0
-	return p.Condition == api.RestartOnNone && t.Status.State == api.TaskStateCompleted && !publishes
+	return p.Condition != api.RestartOnNone || !publishes
 }
 
 // deferredTally returns the budget that the next task of an empty slot has used. That is none, unless the last
 // one ended by itself while its node took no new task of a global service.
 func (r restartPlanner) deferredTally(sl *slot) restart.Tally {
 	t := sl.last()
-	if t == nil || !isGlobal(r.Service) || !EndedByItself(t) || !sameVersion(SpecVersion(t), r.Service.SpecVersion) {
+	if t == nil || !isGlobal(r.Service) {
+		return restart.Tally{}
+	}
+	if !EndedByItself(t) || !sameVersion(r.specVersionOf(t), r.Service.SpecVersion) {
 		return restart.Tally{}
 	}
 	if excused(t) {
@@ -181,13 +242,13 @@ func (r restartPlanner) deferredTally(sl *slot) restart.Tally {
 // used returns what counts against the budget of a task's successor. A new spec
 // starts with a full budget, less the restarts of a node without a leader since then.
 func (r restartPlanner) used(t *api.Task) restart.Tally {
-	if !r.outdated[t.ID] && !sameVersion(SpecVersion(t), r.Service.SpecVersion) {
+	if !r.outdated[t.ID] && !sameVersion(r.specVersionOf(t), r.Service.SpecVersion) {
 		if own := condition.Of(t).Restarts; own.Last.After(swarmspec.Time(r.Service.Meta.UpdatedAt)) {
 			return own
 		}
 		return restart.Tally{}
 	}
-	used, until := tallyOf(t), r.now
+	used, until := r.tallyOf(t), r.now
 	if ended(t) {
 		until = since(t)
 	}
@@ -202,7 +263,8 @@ func (r restartPlanner) used(t *api.Task) restart.Tally {
 func (r restartPlanner) addSuccessor(change *Change, sl *slot, old *api.Task, used restart.Tally, due time.Time) *api.Task {
 	t := sl.standInFor(old)
 	if t != nil && !r.standInFailed(t) {
-		if t = promote(t); t.Status.State < api.TaskStateAssigned {
+		t = promote(t)
+		if t.Status.State < api.TaskStateAssigned {
 			t = r.hold(t)
 		}
 		change.Update = append(change.Update, t)
@@ -210,31 +272,36 @@ func (r restartPlanner) addSuccessor(change *Change, sl *slot, old *api.Task, us
 		t = r.hold(r.again(old, sl.key))
 		change.Create = append(change.Create, t)
 	}
-	writeTally(used, t)
-	inherit(old, t, LabelRollout, LabelProven, LabelFailed)
-	setLabel(t, LabelDue, formatTime(due))
+	inherited := r.stateOf(old).Rollout
+	taskstate.Update(t, func(state *taskstate.State) {
+		state.Restart.Used, state.Restart.DueAt = used, due
+		// A stand-in that was a canary may be part of a rollout by itself.
+		own := &state.Rollout
+		own.ID = cmp.Or(inherited.ID, own.ID)
+		own.ProvenAt = cmp.Or(inherited.ProvenAt, own.ProvenAt)
+		own.FailedIn = cmp.Or(inherited.FailedIn, own.FailedIn)
+	})
 	return t
 }
 
-// recordOutcome labels a task that ended by itself as proven or failed, if a
+// recordOutcome marks a task that ended by itself as proven or failed, if a
 // rollout still watches its slot, and reports whether it failed. A task that was
 // meant to run once is proven when it completes.
 func (r restartPlanner) recordOutcome(sl *slot, t *api.Task, completed bool) (failed bool) {
-	if r.outdated[t.ID] {
+	_, old := r.bySpec(sl)
+	watched := r.unproven(t) || len(old) > 0
+	if !watched || r.outdated[t.ID] {
 		return false
 	}
-	if _, old := r.bySpec(sl); !unproven(t) && len(old) == 0 {
+	if completed {
+		taskstate.Update(t, func(state *taskstate.State) { state.Rollout.ProvenAt = r.now })
 		return false
 	}
-	switch {
-	case completed:
-		setLabel(t, LabelProven, formatTime(r.now))
-	case r.rollout.active:
-		setLabel(t, LabelFailed, r.rollout.id)
-		delete(t.Annotations.Labels, LabelProven)
-		return true
+	if !r.rollout.Active() {
+		return false
 	}
-	return false
+	taskstate.Update(t, func(state *taskstate.State) { state.Rollout.Fail(r.rollout.id) })
+	return true
 }
 
 // mayHaveSuccessor reports whether a slot may get another task of the same spec
@@ -243,21 +310,21 @@ func (r restartPlanner) mayHaveSuccessor(sl *slot, t *api.Task) bool {
 	if isGlobal(r.Service) && !r.accepts(r.Nodes[sl.key.node]) {
 		return false
 	}
-	// A rollback replaces such a task anyway, when it reaches the slot.
-	return !(r.rollout.active && r.rollout.back && r.outdated[t.ID])
+	// A rollback replaces an outdated task anyway, when it reaches the slot.
+	return r.rollout.Phase != rolloutstate.RollingBack || !r.outdated[t.ID]
 }
 
 // misplacedReason is Docker's text.
 const misplacedReason = "assigned node no longer meets constraints"
 
 // nodeError returns why a task has given up its slot for a cause outside its program, or "".
-func nodeError(t *api.Task) string {
+func nodeError(t *api.Task, state *taskstate.State) string {
 	switch {
 	case liveness.Absent(t):
 		return "its node is down"
-	case toldToStop(t) && label(t, labelMisplaced) != "":
+	case toldToStop(t) && state.Stop.Misplaced:
 		return misplacedReason
-	case label(t, labelEvicted) != "":
+	case state.Stop.Evicted:
 		return evictedReason
 	}
 	return jobrun.Interruption(t)

@@ -11,6 +11,7 @@ import (
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
 	"satld/internal/revision"
+	"satld/internal/rolloutstate"
 	"satld/internal/storepeek"
 )
 
@@ -26,7 +27,10 @@ func Revisions(tx store.ReadTx, serviceID string) revision.History {
 // Fallback returns the spec that a service returns to if its rollout fails, or nil if it has completed. Old tasks
 // restart with that spec too, so what it refers to must stay.
 func Fallback(tx store.ReadTx, s *api.Service) *api.ServiceSpec {
-	if s.PreviousSpec == nil || s.JobStatus != nil || storepeek.Service(tx, s.ID) == nil || revision.Settled(tx, s) {
+	if s.PreviousSpec == nil || s.JobStatus != nil {
+		return nil // it has no rollout to return from
+	}
+	if storepeek.Service(tx, s.ID) == nil || revision.Settled(tx, s) {
 		return nil
 	}
 	history := Revisions(tx, s.ID)
@@ -71,20 +75,25 @@ func (s *snapshot) outcome(recorded revision.Revision) (_ revision.Outcome, why 
 	if s.Service.JobStatus != nil {
 		return jobOutcome(s.View)
 	}
-	switch u := s.Service.UpdateStatus; {
-	case s.rollout.paused:
-		return revision.Failed, u.Message
+	begun := s.rollout.Phase != rolloutstate.NotBegun
+	switch {
+	case s.rollout.Paused():
+		return revision.Failed, s.Service.UpdateStatus.Message
 	case s.canaries.holds:
 		return revision.Holding, ""
 	case recorded.Outcome == revision.Failed: // its rollout went on after too many failures
 		return recorded.Outcome, recorded.Reason
-	case s.rollout.active, u == nil && newRolloutPlanner(s).mustBegin():
+	case s.rollout.Active():
 		return revision.RollingOut, ""
-	case recorded.Number == 1 && slices.ContainsFunc(s.Tasks, s.worked), slices.ContainsFunc(s.Tasks, s.endured): // they have needed no rollout
+	case !begun && newRolloutPlanner(s).mustBegin():
+		return revision.RollingOut, ""
+	case recorded.Number == 1 && slices.ContainsFunc(s.Tasks, s.worked): // a new service needs no rollout
+		return revision.Completed, ""
+	case slices.ContainsFunc(s.Tasks, s.endured): // its tasks have needed none
 		return revision.Completed, ""
 	case s.wantsNoTask():
 		return revision.NotRun, ""
-	case u != nil && recorded.Outcome != revision.NotRun:
+	case begun && recorded.Outcome != revision.NotRun:
 		return revision.Completed, ""
 	}
 	return revision.RollingOut, ""
@@ -100,8 +109,14 @@ func (s *snapshot) wantsNoTask() bool {
 
 // worked reports whether a task of the service's spec serves, has completed, or has served for the monitoring window.
 func (s *snapshot) worked(t *api.Task) bool {
-	lasted := ended(t) && Served(t) && since(t).Sub(StartedAt(t)) >= s.rollout.config.window
-	return (serving(t) || lasted || t.Status.State == api.TaskStateCompleted) && !IsOutdated(t, s.Service, s.Nodes[t.NodeID])
+	if serving(t) || t.Status.State == api.TaskStateCompleted {
+		return !s.isOutdated(t)
+	}
+	if !ended(t) || !Served(t) {
+		return false
+	}
+	lasted := since(t).Sub(StartedAt(t)) >= s.rollout.config.window
+	return lasted && !s.isOutdated(t)
 }
 
 // endured reports whether a task has worked, and is older than the monitoring window. One that keeps

@@ -4,24 +4,20 @@ package orchestrator
 
 import (
 	"cmp"
-	"fmt"
 	"time"
 
 	"github.com/moby/swarmkit/v2/api"
 	"github.com/moby/swarmkit/v2/api/defaults"
 
-	"satld/internal/reason"
 	"satld/internal/restart"
-	"satld/swarmspec"
+	"satld/internal/rolloutstate"
 )
 
-// rollout is the state of a service's change from one spec to another.
+// rollout is a service's change from one spec to another.
 type rollout struct {
+	rolloutstate.State
 	config rolloutConfig
-	id     string // identifies it on tasks; see LabelRollout
-	active bool   // under way
-	paused bool   // waits for the next update
-	back   bool   // a rollback
+	id     rolloutstate.ID // identifies it on tasks
 }
 
 // rolloutConfig is an update or rollback configuration with defaults applied.
@@ -34,33 +30,12 @@ type rolloutConfig struct {
 }
 
 func rolloutOf(s *api.Service) rollout {
-	r := rollout{}
-	if u := s.UpdateStatus; u != nil {
-		if u.StartedAt != nil {
-			r.id = formatTime(swarmspec.Time(u.StartedAt))
-			if s.SpecVersion != nil {
-				r.id = fmt.Sprintf("%s/%d", r.id, s.SpecVersion.Index)
-			}
-		}
-		switch u.State {
-		case api.UpdateStatus_UPDATING:
-			r.active = true
-		case api.UpdateStatus_PAUSED:
-			r.active = reason.CanariesHeld.In(u.Message) // canaries are still watched
-			r.paused = !r.active
-		case api.UpdateStatus_ROLLBACK_STARTED:
-			r.active, r.back = true, true
-		case api.UpdateStatus_ROLLBACK_PAUSED:
-			r.paused, r.back = true, true
-		case api.UpdateStatus_ROLLBACK_COMPLETED:
-			r.back = true
-		}
+	state := rolloutstate.Of(s.UpdateStatus)
+	config := configOf(s.Spec.Update, defaults.Service.Update)
+	if state.IsRollback() {
+		config = configOf(s.Spec.Rollback, defaults.Service.Rollback)
 	}
-	r.config = configOf(s.Spec.Update, defaults.Service.Update)
-	if r.back {
-		r.config = configOf(s.Spec.Rollback, defaults.Service.Rollback)
-	}
-	return r
+	return rollout{State: state, config: config, id: state.IDFor(s.SpecVersion)}
 }
 
 // configOf applies the defaults in unset to a configuration, which may be nil.

@@ -18,7 +18,7 @@ func TestRoom(t *testing.T) {
 	id := func() string {
 		s := serviceOf(3)
 		s.UpdateStatus = &api.UpdateStatus{State: api.UpdateStatus_UPDATING, StartedAt: timestamp(epoch)}
-		return rolloutOf(s).id
+		return string(rolloutOf(s).id)
 	}()
 	// Labels are given as pairs of key and value.
 	labelled := func(x *api.Task, labels []string) *api.Task {
@@ -60,13 +60,13 @@ func TestRoom(t *testing.T) {
 		{"it had proved itself", 2, []*api.Task{next(1, starting, LabelProven, formatTime(epoch))}, []uint64{2, 3}},
 		{"an earlier rollout took it down", 2, []*api.Task{old(1, starting, LabelRollout, before)}, []uint64{2}},
 		{"the same, and its task has ended", 2, []*api.Task{old(1, ended, LabelRollout, before)}, []uint64{2}},
-		{"it had proved itself in the earlier rollout", 2, []*api.Task{old(1, starting, LabelRollout, before, LabelProven, "x")}, []uint64{2, 3}},
-		{"the same, and its task has ended", 2, []*api.Task{old(1, ended, LabelRollout, before, LabelProven, "x")}, []uint64{2, 3}},
+		{"it had proved itself in the earlier rollout", 2, []*api.Task{old(1, starting, LabelRollout, before, LabelProven, formatTime(epoch))}, []uint64{2, 3}},
+		{"the same, and its task has ended", 2, []*api.Task{old(1, ended, LabelRollout, before, LabelProven, formatTime(epoch))}, []uint64{2, 3}},
 		{"its old task is not serving for another reason", 2, []*api.Task{old(1, starting)}, []uint64{2, 3}},
 		// It would take up room forever: nothing is rolled out there.
 		{"it has this spec and is not replaced any more", 1, []*api.Task{labelled(next(1, ended), []string{LabelRollout, before, LabelEnd, "none"})}, []uint64{2}},
 		{"a task that is being monitored takes no room", 2, []*api.Task{next(1, run), old(1, run)}, []uint64{1, 2, 3}},
-		{"nor does one that proved itself earlier", 2, []*api.Task{next(1, ready, LabelProven, "x"), old(1, run)}, []uint64{1, 2, 3}},
+		{"nor does one that proved itself earlier", 2, []*api.Task{next(1, ready, LabelProven, formatTime(epoch)), old(1, run)}, []uint64{1, 2, 3}},
 	} {
 		service := serviceOf(3)
 		service.Spec.Update.Parallelism = c.parallelism

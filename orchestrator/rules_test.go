@@ -12,6 +12,7 @@ import (
 
 	"satld/healthcheck"
 	"satld/internal/restart"
+	"satld/internal/taskstate"
 )
 
 // stoppingTask returns a task that was ordered to stop some time ago and has not ended.
@@ -88,6 +89,7 @@ func TestDeadlineRunsFromTheStop(t *testing.T) {
 	}
 	// A predecessor that ended by itself does not extend the deadline.
 	setLabel(before, LabelStopped, formatTime(epoch.Add(-10*time.Second)))
+	s = newSnapshot(s.View, epoch)
 	if at, _ := s.slots[0].startDeadline(next, epoch); at.Sub(epoch) != PrepareLimit-2*time.Minute {
 		t.Errorf("the deadline is %v from now, after a task that was not waited for", at.Sub(epoch))
 	}
@@ -133,7 +135,7 @@ func TestEarly(t *testing.T) {
 		nodes["down"].Status.State = api.NodeStatus_DOWN
 		s := newSnapshot(View{Service: serviceOf(1), Tasks: []*api.Task{x}, Nodes: nodes}, epoch)
 		changes, next := restartPlanner{s}.plan()
-		if got := failedBeforeDue(x, epoch); got != c.want || got && (len(changes) > 0 || !next.Equal(epoch.Add(10*time.Second))) {
+		if got := (restartPlanner{s}).failedBeforeDue(x); got != c.want || got && (len(changes) > 0 || !next.Equal(epoch.Add(10*time.Second))) {
 			t.Errorf("%s: early is %t, planned %+v, next pass at %v", name, got, changes, next)
 		}
 	}
@@ -287,7 +289,7 @@ func TestTallyIsInherited(t *testing.T) {
 	used := restart.Tally{}
 	for i, ago := range []time.Duration{90 * time.Second, 50 * time.Second, 10 * time.Second} {
 		x := taskAt(1, "n1", api.TaskStateFailed, 0)
-		writeTally(used.Plus(p, epoch.Add(-ago)), x)
+		taskstate.Update(x, func(state *taskstate.State) { state.Restart.Used = used.Plus(p, epoch.Add(-ago)) })
 		if used = tallyOf(x); used.Count != uint64(i+1) {
 			t.Errorf("the count is %d after %d failures", used.Count, i+1)
 		}
@@ -307,7 +309,7 @@ func TestEmptiedSlotOfARolloutIsFilled(t *testing.T) {
 	next, old := stop(taskAt(1, "n1", api.TaskStateShutdown, time.Hour), epoch), stop(taskAt(1, "n1", api.TaskStateShutdown, time.Minute), epoch)
 	old.ID += "-old"
 	withOlderSpec(old)
-	setLabel(next, LabelRollout, rolloutOf(service).id)
+	setLabel(next, LabelRollout, string(rolloutOf(service).id))
 	if changes, _ := Plan(View{Service: service, Tasks: []*api.Task{next, old}, Nodes: upNodes("n1")}, epoch); len(changes) != 1 || len(changes[0].Create) != 1 {
 		t.Errorf("planned %+v", changes)
 	}

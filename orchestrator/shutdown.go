@@ -9,6 +9,7 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 
 	"satld/internal/loop"
+	"satld/internal/taskstate"
 	"satld/swarmspec"
 )
 
@@ -32,25 +33,30 @@ func (v View) shutsDown(t *api.Task) bool { return swarmspec.ShutsDown(v.Nodes[t
 func (d drainPlanner) markStaying() (changes []Change, next time.Time) {
 	for _, sl := range d.slots {
 		for _, t := range sl.live() {
-			if !d.shutsDown(t) || !d.lingers(t) || label(t, swarmspec.LabelStays) != "" {
+			waits := d.shutsDown(t) && d.lingers(t)
+			if !waits || d.stateOf(t).Drain.Stays {
 				continue
 			}
-			if d.wantsStandIn(sl, t) && d.overlaps(t) && label(t, labelStandInFailed) == "" {
-				at := d.unplacedAt(sl.standInFor(t))
-				if at.IsZero() {
-					continue
-				}
-				if at.After(d.now) {
-					next = earliest(next, at)
+			if d.expectsStandIn(sl, t) {
+				unplaced := d.unplacedAt(sl.standInFor(t))
+				if !reached(unplaced, d.now) {
+					next = earliest(next, unplaced)
 					continue
 				}
 			}
-			t = t.Copy()
-			setLabel(t, swarmspec.LabelStays, "true")
-			changes = append(changes, Change{Reason: "task stays on a node that shuts down", Update: []*api.Task{t}})
+			staying := taskstate.With(t, func(state *taskstate.State) { state.Drain.Stays = true })
+			changes = append(changes, Change{Reason: "task stays on a node that shuts down", Update: []*api.Task{staying}})
 		}
 	}
 	return changes, next
+}
+
+// expectsStandIn reports whether a stand-in may serve before a task stops, and none has failed at that.
+func (d drainPlanner) expectsStandIn(sl *slot, t *api.Task) bool {
+	if !d.stateOf(t).Drain.StandInFailedAt.IsZero() {
+		return false
+	}
+	return d.wantsStandIn(sl, t) && d.overlaps(t)
 }
 
 // placementTime is how long the scheduler gets to find a node for a stand-in, after the nodes have last changed.

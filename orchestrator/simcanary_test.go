@@ -63,8 +63,8 @@ func (w *watcher) releases(s *snapshot, after map[string]*api.Task) {
 		switch {
 		case release != releaseOf(&s.Service.Spec.Task):
 			w.violation("task %s of the discarded spec %s is no canary", t.ID, release)
-		case config.Count == 0 || s.rollout.back || !older && was == nil:
-		case was == nil || config.PromoteAfter == 0 || !sound(was) || s.now.Sub(swarmspec.Time(was.Status.Timestamp)) < config.PromoteAfter:
+		case config.Count == 0 || s.rollout.IsRollback() || !older && was == nil:
+		case was == nil || config.PromoteAfter == 0 || !s.sound(was) || s.now.Sub(swarmspec.Time(was.Status.Timestamp)) < config.PromoteAfter:
 			w.violation("task %s of %s is no canary, and nothing has promoted it", t.ID, release)
 		}
 	}

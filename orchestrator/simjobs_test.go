@@ -98,7 +98,7 @@ func (w *watcher) migrated(s *snapshot, after map[string]*api.Task) {
 	for _, t := range w.before {
 		started = started || t.DesiredState == api.TaskStateRunning
 	}
-	if image := s.Service.Spec.Task.GetContainer().Image; s.rollout.back || !started {
+	if image := s.Service.Spec.Task.GetContainer().Image; s.rollout.IsRollback() || !started {
 		m.allowed.Store(image, true)
 	}
 	for _, t := range after {

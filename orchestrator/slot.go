@@ -26,17 +26,19 @@ func (k slotKey) compare(o slotKey) int {
 // slot is the place of one replica. It holds one task at a time, or two while a
 // start-first rollout replaces one.
 type slot struct {
-	key      slotKey
-	tasks    []*api.Task // newest first, without those marked for removal and standIns
-	standIns []*api.Task // those that are to take over from tasks on draining nodes
-	absent   []*api.Task // those of tasks whose nodes went Down; see absencePlanner
-	gone     []*api.Task // marked for removal
-	stopping []*api.Task // those of all that were told to stop and may still run
-	stepped  time.Time   // View.Stepped
+	taskStates // of the whole service
+	key        slotKey
+	tasks      []*api.Task // newest first, without those marked for removal and standIns
+	liveTasks  []*api.Task // see live
+	standIns   []*api.Task // those that are to take over from tasks on draining nodes
+	absent     []*api.Task // those of tasks whose nodes went Down; see absencePlanner
+	gone       []*api.Task // marked for removal
+	stopping   []*api.Task // those of all that were told to stop and may still run
+	stepped    time.Time   // View.Stepped
 }
 
 // slotsOf returns the slots that have tasks, by key.
-func slotsOf(v View) (slots []*slot) {
+func slotsOf(v View, states taskStates) (slots []*slot) {
 	byKey := map[slotKey]*slot{}
 	global := perNode(v.Service)
 	for _, t := range v.Tasks {
@@ -46,14 +48,14 @@ func slotsOf(v View) (slots []*slot) {
 		}
 		sl := byKey[key]
 		if sl == nil {
-			sl = &slot{key: key, stepped: v.Stepped}
+			sl = &slot{taskStates: states, key: key, stepped: v.Stepped}
 			byKey[key] = sl
 			slots = append(slots, sl)
 		}
 		switch {
 		case t.DesiredState >= api.TaskStateRemove:
 			sl.gone = append(sl.gone, t)
-		case standsIn(t):
+		case states.standsIn(t):
 			sl.standIns = append(sl.standIns, t)
 		default:
 			sl.tasks = append(sl.tasks, t)
@@ -68,21 +70,21 @@ func slotsOf(v View) (slots []*slot) {
 	slices.SortFunc(slots, func(a, b *slot) int { return a.key.compare(b.key) })
 	for _, sl := range slots {
 		slices.SortFunc(sl.tasks, newestFirst)
+		sl.liveTasks = findLive(sl.tasks)
 	}
 	return slots
 }
 
 // live returns the tasks that should run, whether or not they do. The result must not be modified.
-func (sl *slot) live() (out []*api.Task) {
-	if len(sl.tasks) > 0 && !slices.ContainsFunc(sl.tasks[1:], isLive) && isLive(sl.tasks[0]) {
-		return sl.tasks[:1:1] // the usual case, for which each planner would allocate
-	}
-	for _, t := range sl.tasks {
+func (sl *slot) live() []*api.Task { return sl.liveTasks }
+
+func findLive(tasks []*api.Task) (live []*api.Task) {
+	for _, t := range tasks {
 		if isLive(t) {
-			out = append(out, t)
+			live = append(live, t)
 		}
 	}
-	return out
+	return slices.Clip(live) // so that callers may append
 }
 
 func isLive(t *api.Task) bool { return t.DesiredState <= api.TaskStateRunning && !liveness.Absent(t) }

@@ -13,13 +13,14 @@ import (
 	"github.com/moby/swarmkit/v2/manager/constraint"
 	swarm "github.com/moby/swarmkit/v2/manager/orchestrator"
 
-	"satld/swarmspec"
+	"satld/internal/taskstate"
 )
 
 // snapshot is a service at a point in time: its view, and what follows from it.
 // It never changes. Planners embed it.
 type snapshot struct {
 	View
+	taskStates
 	now      time.Time
 	slots    []*slot // those that have tasks, sorted by key
 	rollout  rollout
@@ -32,41 +33,67 @@ type snapshot struct {
 	// progress returns that of the slots that rollouts work on. It is computed once, when
 	// first needed.
 	progress func() []*progress
-	// mainstays is findMainstays, computed in the same way.
-	mainstays func() ([]*api.Task, standing)
+	// servingTasks is findServingTasks, computed in the same way.
+	servingTasks func() ([]*api.Task, standing)
 }
 
 func newSnapshot(v View, now time.Time) *snapshot {
-	s := &snapshot{View: v, now: now, slots: slotsOf(v), rollout: rolloutOf(v.Service), outdated: map[string]bool{}, held: heldBy(v)}
-	for _, sl := range s.slots {
-		for i, t := range sl.tasks {
-			if (i == 0 || t.DesiredState <= api.TaskStateRunning) && IsOutdated(t, v.Service, v.Nodes[t.NodeID]) {
-				s.outdated[t.ID] = true
-			}
-		}
-	}
-	if s.rollout.back && slices.ContainsFunc(v.Tasks, s.predatesSpec) {
+	states := decodeStates(v.Tasks)
+	s := &snapshot{View: v, taskStates: states, now: now, slots: slotsOf(v, states), rollout: rolloutOf(v.Service), held: heldBy(v)}
+	s.outdated = s.findOutdated()
+	if s.rollout.IsRollback() && slices.ContainsFunc(v.Tasks, s.predatesSpec) {
 		// The rollback returns to an update that was superseded before it could prove itself.
 		s.rollout.config.startFirst = s.rollout.config.startFirst || configOf(v.Service.Spec.Update, defaults.Service.Update).startFirst
 	}
-	if s.canaries = s.canaryPhase(); s.canaries.holds {
+	s.canaries = s.canaryPhase()
+	if s.canaries.holds {
 		// The phase is a rollout of its own, so that what fails in it does not count after the promotion.
-		s.rollout.id += "/canary"
+		s.rollout.id = s.rollout.id.CanaryPhase()
 		s.rollout.config.startFirst = true
 	}
-	if s.gate = s.jobGate(); s.gate.closed() || s.canaries.holds || s.rollout.paused && !s.rollout.back {
+	s.gate = s.jobGate()
+	updatePaused := s.rollout.Paused() && !s.rollout.IsRollback()
+	if s.updateIsHeld() || updatePaused {
 		s.model = s.findModel()
 	}
 	s.surplus = s.surplusSlots()
-	s.mainstays = sync.OnceValues(s.findMainstays)
+	s.servingTasks = sync.OnceValues(s.findServingTasks)
 	s.progress = sync.OnceValue(s.rolloutProgress)
 	return s
 }
 
+// updateIsHeld reports whether old tasks stay until a promotion, or until a job has completed.
+func (s *snapshot) updateIsHeld() bool { return s.canaries.holds || s.gate.closed() }
+
+// findOutdated returns snapshot.outdated.
+func (s *snapshot) findOutdated() map[string]bool {
+	outdated := map[string]bool{}
+	for _, sl := range s.slots {
+		for _, t := range sl.tasks {
+			matters := t == sl.last() || !toldToStop(t)
+			if matters && s.isOutdated(t) {
+				outdated[t.ID] = true
+			}
+		}
+	}
+	return outdated
+}
+
+// isOutdated is IsOutdated for any task of the service.
+func (s *snapshot) isOutdated(t *api.Task) bool {
+	return differsFromService(t, s.stateOf(t), s.Service, s.Nodes[t.NodeID])
+}
+
 // predatesSpec reports whether a task is outdated, and from an earlier version than the service's spec.
 func (s *snapshot) predatesSpec(t *api.Task) bool {
-	own, wanted := SpecVersion(t), s.Service.SpecVersion
-	return !toldToStop(t) && s.outdated[t.ID] && own != nil && wanted != nil && own.Index < wanted.Index
+	if toldToStop(t) || !s.outdated[t.ID] {
+		return false
+	}
+	own, wanted := s.specVersionOf(t), s.Service.SpecVersion
+	if own == nil || wanted == nil {
+		return false
+	}
+	return own.Index < wanted.Index
 }
 
 func (s *snapshot) rolloutProgress() (all []*progress) {
@@ -78,37 +105,6 @@ func (s *snapshot) rolloutProgress() (all []*progress) {
 	return all
 }
 
-// IsOutdated reports whether a task must be replaced to match its service's
-// spec. A new number of replicas or new update settings do not require that, nor
-// does a new placement that the task's node satisfies. Of the service's labels, only
-// LabelProxyProtocol does.
-func IsOutdated(t *api.Task, service *api.Service, node *api.Node) bool {
-	if service.Spec.Task.Placement == nil && t.Spec.Placement != nil {
-		// SwarmKit's comparison fails if the placement was removed.
-		with := *service
-		with.Spec.Task.Placement = &api.Placement{}
-		service = &with
-	}
-	unbound := *t
-	unbound.Spec, unbound.SpecVersion = *SpecOf(t), SpecVersion(t)
-	if service.Spec.Annotations.Labels[LabelProxyProtocol] != t.ServiceAnnotations.Labels[LabelProxyProtocol] {
-		return true // a program that expects the header cannot do without, and the reverse
-	}
-	if resourcesDiffer(t, &service.Spec.Task) {
-		return true // a change in place keeps the task's version, which a rollback returns to
-	}
-	if !sameVersion(unbound.SpecVersion, service.SpecVersion) && differAtAGlance(&unbound.Spec, &service.Spec.Task) {
-		return true // SwarmKit would copy and compare the whole spec to find that out
-	}
-	return swarm.IsTaskDirty(service, &unbound, node)
-}
-
-// differAtAGlance reports whether two specs differ in one of a few fields that are cheap to compare.
-func differAtAGlance(a, b *api.TaskSpec) bool {
-	x, y := a.GetContainer(), b.GetContainer()
-	return a.ForceUpdate != b.ForceUpdate || x != nil && y != nil && (x.Image != y.Image || len(x.Labels) != len(y.Labels))
-}
-
 // bySpec returns the live tasks of a slot that run the current spec, best first,
 // and those that run older ones. It omits a task that is to take over from another one on a
 // different node, unless a rollout is under way, which ends the move.
@@ -117,7 +113,7 @@ func (s *snapshot) bySpec(sl *slot) (current, old []*api.Task) {
 		switch {
 		case s.outdated[t.ID]:
 			old = append(old, t)
-		case !moves(t) || s.rollout.active:
+		case !s.moves(t) || s.rollout.Active():
 			current = append(current, t)
 		}
 	}
@@ -144,21 +140,26 @@ func (s *snapshot) occupied(sl *slot) bool {
 	if last == nil {
 		return false
 	}
-	if len(sl.live()) > 0 || label(last, LabelEnd) != "" {
+	own := &s.stateOf(last).Restart
+	if len(sl.live()) > 0 || own.End != taskstate.NoEnd {
 		return true
 	}
-	_, exhausted := Exhausted(last)
 	if s.outdated[last.ID] {
-		return exhausted || !s.rollout.paused && !s.canaries.holds && !s.gate.closed()
+		rolloutFillsIt := !s.rollout.Paused() && !s.updateIsHeld()
+		return own.Exhausted() || rolloutFillsIt
 	}
 	// A new spec starts with a full budget (case budget-2).
-	return exhausted && sameVersion(SpecVersion(last), s.Service.SpecVersion)
+	return own.Exhausted() && sameVersion(s.specVersionOf(last), s.Service.SpecVersion)
 }
 
 // nodeLost reports whether a task must leave its node now: the node is gone or down, it is drained
 // and the task may not linger, or the task's volume or constraints require it.
 func (s *snapshot) nodeLost(t *api.Task) bool {
-	return label(t, LabelVolumeLost) != "" || t.NodeID != "" && swarm.InvalidNode(s.Nodes[t.NodeID]) && !s.lingers(t) || s.misplaced(t)
+	if s.volumeLost(t) || s.misplaced(t) {
+		return true
+	}
+	unavailable := t.NodeID != "" && swarm.InvalidNode(s.Nodes[t.NodeID])
+	return unavailable && !s.lingers(t)
 }
 
 // misplaced reports whether an active node has ceased to meet the constraints of a task that it runs. New
@@ -173,7 +174,14 @@ func (v View) misplaced(t *api.Task) bool {
 
 // eligible reports whether a global service should run on a node.
 func (s *snapshot) eligible(n *api.Node) bool {
-	return !swarm.InvalidNode(n) && (Allows(s.Service.Spec.Task.Placement, n) || (s.canaries.holds || s.gate.closed()) && s.modelFits(slotKey{node: n.ID}))
+	if swarm.InvalidNode(n) {
+		return false
+	}
+	if Allows(s.Service.Spec.Task.Placement, n) {
+		return true
+	}
+	// The old version keeps its nodes for now.
+	return s.updateIsHeld() && s.modelFits(slotKey{node: n.ID})
 }
 
 // Allows reports whether the constraints of a placement, which may be nil, allow a node.
@@ -206,7 +214,7 @@ func (s *snapshot) inScope(sl *slot) bool {
 func (s *snapshot) newTask(key slotKey, wait bool) *api.Task {
 	t := s.taskOf(s.Service, key, wait)
 	if s.canaries.holds {
-		setLabel(t, swarmspec.LabelCanary, string(s.canaries.Traffic))
+		taskstate.Update(t, func(state *taskstate.State) { state.Rollout.Canary = s.canaries.kind() })
 	}
 	return t
 }
@@ -229,11 +237,11 @@ func (s *snapshot) again(old *api.Task, key slotKey) *api.Task {
 	service := s.Service.Copy()
 	service.Spec.Annotations = *old.ServiceAnnotations.Copy()
 	service.Spec.Task = *SpecOf(old).Copy()
-	service.SpecVersion = SpecVersion(old).Copy()
+	service.SpecVersion = s.specVersionOf(old).Copy()
 	t := s.taskOf(service, key, true)
 	if old.Endpoint != nil {
 		t.Endpoint = old.Endpoint.Copy()
 	}
-	inherit(old, t, swarmspec.LabelCanary)
+	taskstate.Update(t, func(state *taskstate.State) { state.Rollout.Canary = s.stateOf(old).Rollout.Canary })
 	return t
 }

@@ -4,24 +4,22 @@ package orchestrator
 
 import (
 	"slices"
-	"strings"
 
 	"github.com/moby/swarmkit/v2/api"
 	swarm "github.com/moby/swarmkit/v2/manager/orchestrator"
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
 	"satld/internal/jobrun"
+	"satld/internal/restart"
+	"satld/internal/rolloutstate"
+	"satld/internal/taskstate"
 	"satld/swarmspec"
 )
 
-const (
-	// LabelAfter is the service label with the names of services, separated by commas, that
-	// must be healthy before its first tasks start. In a stack, names of its own services
-	// need no prefix. Updates wait for the jobs among them: see jobGate.
-	LabelAfter = swarmspec.LabelAfter
-	// LabelAwaits is set on a task that waits for other services, and has their names.
-	LabelAwaits = "satl.start.awaits"
-)
+// LabelAfter is the service label with the names of services, separated by commas, that
+// must be healthy before its first tasks start. In a stack, names of its own services
+// need no prefix. Updates wait for the jobs among them: see jobGate.
+const LabelAfter = swarmspec.LabelAfter
 
 // After returns the names of the services that must be healthy before a service with these
 // labels starts. Each may be that of a service in the same stack.
@@ -54,15 +52,14 @@ func healthy(service *api.Service, tasks []*api.Task) bool {
 	return completed > 0 && completed >= wanted
 }
 
-// awaits returns the services that a service must wait for, and View.jobs. find returns a service by name and
-// its tasks, or nil.
-func awaits(service *api.Service, node func(id string) *api.Node, find func(name string) (*api.Service, []*api.Task)) (names []string, jobs map[string]jobRun) {
+// awaits returns the services that a service must wait for, and View.jobs. own are its tasks. find returns
+// a service by name and its tasks, or nil.
+func awaits(service *api.Service, own []*api.Task, node func(id string) *api.Node, find func(name string) (*api.Service, []*api.Task)) (names []string, jobs map[string]jobRun) {
 	labels := service.Spec.Annotations.Labels
 	after := After(labels)
 	if len(after) == 0 {
 		return nil, nil
 	}
-	_, own := find(service.Spec.Annotations.Name)
 	for _, name := range after {
 		other, tasks := find(InStack(labels, name, func(n string) bool { s, _ := find(n); return s != nil }))
 		if jobs == nil {
@@ -87,14 +84,14 @@ func awaits(service *api.Service, node func(id string) *api.Node, find func(name
 	return names, jobs
 }
 
-// endsByDesign reports whether a service is used like a job, as the migrations of Compose projects are.
+// endsByDesign reports whether a service is used like a job, as the migrations of Compose projects are. It
+// is a forecast for the next task, so it also holds before the first has run, and while one runs.
 func endsByDesign(service *api.Service, tasks []*api.Task) bool {
-	policy := service.Spec.Task.Restart
-	if policy == nil || policy.Condition == api.RestartOnAny {
+	if restart.Always(&service.Spec.Task) {
 		return false
 	}
 	completed := func(t *api.Task) bool { return t.Status.State == api.TaskStateCompleted }
-	return policy.Condition == api.RestartOnNone || slices.ContainsFunc(tasks, completed)
+	return service.Spec.Task.Restart.Condition == api.RestartOnNone || slices.ContainsFunc(tasks, completed)
 }
 
 // hold makes a new task wait for other services. Only the first tasks of a service do: while
@@ -102,7 +99,7 @@ func endsByDesign(service *api.Service, tasks []*api.Task) bool {
 func (s *snapshot) hold(t *api.Task) *api.Task {
 	if len(s.held) > 0 {
 		t.DesiredState = api.TaskStateReady
-		setLabel(t, LabelAwaits, strings.Join(s.held, ", "))
+		taskstate.Update(t, func(state *taskstate.State) { state.Awaits = s.held })
 	}
 	return t
 }
@@ -127,11 +124,16 @@ func heldBy(v View) []string {
 
 // neverStarted reports whether all tasks of the service have waited for another service from the beginning.
 func (v View) neverStarted(after string) bool {
-	if u := v.Service.UpdateStatus; len(v.Tasks) == 0 && u != nil && u.State == api.UpdateStatus_PAUSED {
-		return false // it was scaled to 0, and gets tasks of the version that has served
+	if len(v.Tasks) == 0 {
+		// If its update has stopped, it was scaled to 0, and gets tasks of the version that has served.
+		switch rolloutstate.Of(v.Service.UpdateStatus).Phase {
+		case rolloutstate.Paused, rolloutstate.PausedByJob, rolloutstate.AwaitingPromotion:
+			return false
+		}
+		return true
 	}
 	return !slices.ContainsFunc(v.Tasks, func(t *api.Task) bool {
-		return t.DesiredState < api.TaskStateRemove && !slices.Contains(swarmspec.ServiceList(label(t, LabelAwaits)), after)
+		return t.DesiredState < api.TaskStateRemove && !slices.Contains(taskstate.Of(t).Awaits, after)
 	})
 }
 

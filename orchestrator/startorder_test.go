@@ -117,7 +117,7 @@ func TestHealthy(t *testing.T) {
 		{"job runs again", again, []*api.Task{completed, other}, false},
 	} {
 		waiting := &api.Service{Spec: simSpec(1, labels(LabelAfter, "other"))}
-		awaited, _ := awaits(waiting, simNode, func(string) (*api.Service, []*api.Task) { return c.service, c.tasks })
+		awaited, _ := awaits(waiting, nil, simNode, func(string) (*api.Service, []*api.Task) { return c.service, c.tasks })
 		if got := len(awaited) == 0; got != c.want {
 			t.Errorf("%s: %v", c.name, got)
 		}

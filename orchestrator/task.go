@@ -15,6 +15,7 @@ import (
 	"satld/healthcheck"
 	"satld/internal/condition"
 	"satld/internal/restart"
+	"satld/internal/taskstate"
 	"satld/swarmspec"
 )
 
@@ -137,20 +138,19 @@ func Name(t *api.Task) string {
 
 // stop returns a copy of a task that is told to stop.
 func stop(t *api.Task, now time.Time) *api.Task {
-	t = t.Copy()
+	t = taskstate.With(t, func(state *taskstate.State) { state.Stop.OrderedAt = now })
 	t.DesiredState = api.TaskStateShutdown
-	setLabel(t, LabelStopped, formatTime(now))
 	return t
 }
 
 // remove returns a copy of a task that is to be deleted once it has ended.
 func remove(t *api.Task, now time.Time) *api.Task {
-	live := t.DesiredState <= api.TaskStateRunning
-	t = t.Copy()
-	t.DesiredState = api.TaskStateRemove
-	if live {
-		setLabel(t, LabelStopped, formatTime(now))
+	if toldToStop(t) {
+		t = t.Copy() // it keeps the time of the first order
+	} else {
+		t = stop(t, now)
 	}
+	t.DesiredState = api.TaskStateRemove
 	return t
 }
 

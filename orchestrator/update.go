@@ -3,7 +3,6 @@
 package orchestrator
 
 import (
-	"cmp"
 	"maps"
 	"reflect"
 	"slices"
@@ -14,6 +13,8 @@ import (
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
 	"satld/internal/revision"
+	"satld/internal/rolloutstate"
+	"satld/internal/taskstate"
 	"satld/swarmspec"
 )
 
@@ -26,7 +27,7 @@ func StoreUpdate(tx store.Tx, updated *api.Service, kind api.UpdateServiceReques
 		return store.ErrSequenceConflict
 	}
 	if kind == revision.Restore {
-		updated.UpdateStatus = &api.UpdateStatus{State: api.UpdateStatus_ROLLBACK_STARTED, Message: "manually requested rollback", StartedAt: timestamp(now)}
+		updated.UpdateStatus = rolloutstate.State{Phase: rolloutstate.RollingBack, Trigger: rolloutstate.Requested, StartedAt: now}.Status()
 	}
 	u := update{snapshot: newSnapshot(v, now), next: updated, back: kind != api.UpdateServiceRequest_NONE}
 	u.history = u.revisions()
@@ -34,7 +35,8 @@ func StoreUpdate(tx store.Tx, updated *api.Service, kind api.UpdateServiceReques
 		return u.storeJob(tx, kind)
 	}
 	if kind != api.UpdateServiceRequest_PREVIOUS && u.needless() {
-		if *updated = *v.Service.Copy(); !u.rollout.back {
+		*updated = *v.Service.Copy()
+		if !u.rollout.IsRollback() {
 			return nil
 		}
 		updated.UpdateStatus = nil // clients would take the rollback for the outcome of their update
@@ -78,25 +80,40 @@ type update struct {
 // way to resume a paused update, and to give failing tasks a new budget. Outside stacks,
 // clients expect a new version from each update.
 func (u update) needless() bool {
-	if !stacked(u.Service) {
+	if !stacked(u.Service) || !reflect.DeepEqual(u.Service.Spec, u.next.Spec) {
 		return false
 	}
-	if u.rollout.paused || u.rollout.active && u.rollout.back || !reflect.DeepEqual(u.Service.Spec, u.next.Spec) {
+	if u.rollout.Paused() || u.rollout.Phase == rolloutstate.RollingBack {
 		return false
 	}
-	return !slices.ContainsFunc(u.slots, func(sl *slot) bool {
-		t := sl.last()
-		if t == nil || u.outdated[t.ID] || t.Status.State == api.TaskStateCompleted && label(t, LabelEnd) != "" {
-			return false
-		}
-		return isFinal(t) || !u.rollout.active && !serving(t) && !FailingSince(t).IsZero()
-	})
+	return !slices.ContainsFunc(u.slots, u.needsRetry)
+}
+
+// needsRetry reports whether a slot has given up on the service's spec, or keeps failing with it.
+func (u update) needsRetry(sl *slot) bool {
+	t := sl.last()
+	if t == nil || u.outdated[t.ID] {
+		return false
+	}
+	own := &u.stateOf(t).Restart
+	if t.Status.State == api.TaskStateCompleted && own.End != taskstate.NoEnd {
+		return false // it was meant to run once
+	}
+	if own.Final() {
+		return true
+	}
+	failing := !serving(t) && !FailingSince(t).IsZero()
+	return failing && !u.rollout.Active()
 }
 
 // continues reports whether the update leaves the tasks of an unfinished rollout as they are.
 func (u update) continues() bool {
-	unfinished := u.rollout.active || u.rollout.paused || u.Service.UpdateStatus == nil && len(u.outdated) > 0
-	return !u.back && managed(u.Service) && unfinished && sameTasks(u.Service, &u.next.Spec)
+	if u.back || !managed(u.Service) {
+		return false
+	}
+	aboutToBegin := u.rollout.Phase == rolloutstate.NotBegun && len(u.outdated) > 0
+	unfinished := u.rollout.Unfinished() || aboutToBegin
+	return unfinished && sameTasks(u.Service, &u.next.Spec)
 }
 
 // noteFailure marks the current revision as failed if the update abandons a rollout that has shown no sign of working.
@@ -105,20 +122,33 @@ func (u update) noteFailure() {
 	if current.Outcome != revision.RollingOut || u.continues() {
 		return
 	}
-	failed := firstOf(u.Tasks, func(t *api.Task) bool { // also before a retry
-		return label(t, LabelFailed) != "" && explained(t) && !IsOutdated(t, u.Service, u.Nodes[t.NodeID])
-	})
-	status := cmp.Or(u.Service.UpdateStatus, &api.UpdateStatus{})
-	begun := swarmspec.Time(status.StartedAt)
-	switch job, why := AwaitedJob(status); {
-	case failed != nil:
-		current.Outcome, current.Reason = revision.Failed, describe(failed)
-	case !u.rollout.active, slices.ContainsFunc(u.Tasks, u.worked):
-	case job != "":
-		current.Outcome, current.Reason = revision.Failed, "it was replaced while it waited for job "+job+": "+why
-	case u.now.Sub(begun) > abandonedAfter:
-		current.Outcome, current.Reason = revision.Failed, "it was replaced after "+shortDuration(u.now.Sub(begun).Round(time.Second))+", before any of its tasks had served"
+	if why, failed := u.abandonedFailure(); failed {
+		current.Outcome, current.Reason = revision.Failed, why
 	}
+}
+
+// abandonedFailure reports whether the rollout that the update abandons counts as failed, and why.
+func (u update) abandonedFailure() (why string, failed bool) {
+	if t := firstOf(u.Tasks, u.failedWithSpec); t != nil {
+		return describe(t), true
+	}
+	if !u.rollout.Active() || slices.ContainsFunc(u.Tasks, u.worked) {
+		return "", false
+	}
+	if u.rollout.HeldByJob() {
+		return "it was replaced while it waited for job " + u.rollout.Job + ": " + u.rollout.Detail, true
+	}
+	age := u.now.Sub(u.rollout.StartedAt)
+	if age <= abandonedAfter {
+		return "", false
+	}
+	return "it was replaced after " + shortDuration(age.Round(time.Second)) + ", before any of its tasks had served", true
+}
+
+// failedWithSpec reports whether a task of the service's spec has failed in any rollout, also in one before a retry.
+func (u update) failedWithSpec(t *api.Task) bool {
+	failed := u.stateOf(t).Rollout.Failed() && u.explained(t)
+	return failed && !u.isOutdated(t)
 }
 
 // abandonedAfter is how long a rollout may go without a serving task, and still be merely superseded by the next update.
@@ -126,11 +156,14 @@ const abandonedAfter = 5 * time.Second
 
 // carryStatus lets a hold last until its promotion, and keeps scaling from resuming a failed update.
 func (u update) carryStatus() {
-	switch {
-	case u.continues() && besideRollout(u.Service, &u.next.Spec) && (u.rollout.back || u.rollout.paused):
+	hasFailed := u.rollout.IsRollback() || u.rollout.Paused()
+	leavesRollout := u.continues() && besideRollout(u.Service, &u.next.Spec)
+	if hasFailed && leavesRollout {
 		u.next.UpdateStatus = u.Service.UpdateStatus
-	case u.canaries.holds && !u.back:
-		u.next.UpdateStatus = &api.UpdateStatus{State: api.UpdateStatus_UPDATING, Message: canariesBegin, StartedAt: timestamp(u.now)}
+		return
+	}
+	if u.canaries.holds && !u.back {
+		u.next.UpdateStatus = beginCanaries(rolloutstate.State{StartedAt: u.now}).Status()
 	}
 }
 
@@ -138,18 +171,29 @@ func (u update) carryStatus() {
 func (u update) carryPrevious(kind api.UpdateServiceRequest_Rollback) {
 	old, current := u.Service, u.history.Current()
 	rejected := current.Outcome == revision.Failed || current.Outcome == revision.Holding
-	repeated := revision.Same(&old.Spec, &u.next.Spec) && reflect.DeepEqual(old.Spec.Mode, u.next.Spec.Mode)
-	switch {
-	case rejected && u.back:
+	toPrevious := kind == api.UpdateServiceRequest_PREVIOUS
+	if rejected && u.back {
 		spec, version := fallback(old, u.history)
-		if spec == nil || kind == api.UpdateServiceRequest_PREVIOUS || revision.Same(spec, &u.next.Spec) { // as after an automatic rollback
+		returnsToFallback := spec != nil && revision.Same(spec, &u.next.Spec)
+		noTarget := spec == nil || toPrevious
+		if noTarget || returnsToFallback { // as after an automatic rollback
 			spec, version = nil, nil
 		}
 		u.next.PreviousSpec, u.next.PreviousSpecVersion = spec, version
-	case kind == api.UpdateServiceRequest_PREVIOUS:
-	case repeated, u.continues() && !u.rollout.back:
+		return
+	}
+	if toPrevious {
+		return // SwarmKit's result is right
+	}
+	repeated := revision.Same(&old.Spec, &u.next.Spec) && reflect.DeepEqual(old.Spec.Mode, u.next.Spec.Mode)
+	continuesUpdate := u.continues() && !u.rollout.IsRollback()
+	if repeated || continuesUpdate {
 		u.next.PreviousSpec, u.next.PreviousSpecVersion = old.PreviousSpec, old.PreviousSpecVersion
-	case rejected, current.Outcome == revision.RollingOut && wantsCanaries(&u.next.Spec) && u.history.Stable() != nil:
+		return
+	}
+	supersededByCanaries := current.Outcome == revision.RollingOut && wantsCanaries(&u.next.Spec)
+	canariesNeedStable := supersededByCanaries && u.history.Stable() != nil
+	if rejected || canariesNeedStable {
 		u.next.PreviousSpec, u.next.PreviousSpecVersion = fallback(old, u.history)
 	}
 }
@@ -179,13 +223,20 @@ func (u update) carryReplicas() {
 // old virtual IPs (swarmspec.Serving), so it must not wait for the orchestrator's next look.
 func (u update) beginAtOnce() {
 	previous, spec := u.next.PreviousSpec, &u.next.Spec
-	if u.next.UpdateStatus != nil || previous == nil || !managed(u.next) ||
-		reflect.DeepEqual(previous.Task.Networks, spec.Task.Networks) && reflect.DeepEqual(previous.Endpoint, spec.Endpoint) {
+	if u.next.UpdateStatus != nil {
+		return // it has begun
+	}
+	if previous == nil || !managed(u.next) {
+		return
+	}
+	sameAddresses := reflect.DeepEqual(previous.Task.Networks, spec.Task.Networks) && reflect.DeepEqual(previous.Endpoint, spec.Endpoint)
+	if sameAddresses {
 		return
 	}
 	after := u.View
 	after.Service = u.next
-	if r := newRolloutPlanner(newSnapshot(after, u.now)); r.mustBegin() {
+	r := newRolloutPlanner(newSnapshot(after, u.now))
+	if r.mustBegin() {
 		u.next.UpdateStatus = r.begin().Service.UpdateStatus
 	}
 }
@@ -194,11 +245,17 @@ func (u update) beginAtOnce() {
 func (u update) record() revision.History {
 	before := *u.history.Current()
 	h := u.history.Follow(u.next, u.now)
-	switch current := h.Current(); {
-	case current.Outcome == revision.Completed:
-	case !managed(u.Service), u.rollout.paused: // it may yet work, and until then its tasks or its status tell
+	current := h.Current()
+	if current.Outcome == revision.Completed {
+		return h
+	}
+	if !managed(u.Service) || u.rollout.Paused() {
+		// It may yet work, and until then its tasks or its status tell.
 		current.Outcome, current.Reason = revision.RollingOut, ""
-	case !u.back && sameTasks(u.Service, &u.next.Spec): // no rollout will tell
+		return h
+	}
+	if !u.back && sameTasks(u.Service, &u.next.Spec) {
+		// No rollout will tell.
 		current.Outcome, current.Reason = before.Outcome, before.Reason
 	}
 	return h

@@ -12,6 +12,7 @@ import (
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
 	"satld/internal/storepeek"
+	"satld/internal/taskstate"
 	"satld/swarmspec"
 )
 
@@ -73,8 +74,7 @@ func bareView(tx store.ReadTx, serviceID string) View {
 func viewOf(tx store.ReadTx, serviceID, leader string) View {
 	v := bareView(tx, serviceID)
 	v.Nodes = map[string]*api.Node{}
-	starts := func(t *api.Task) bool { return isLive(t) && !standsIn(t) && !serving(t) }
-	if rebalances(v.Service) && !slices.ContainsFunc(v.Tasks, starts) { // or else no move begins
+	if rebalances(v.Service) && !slices.ContainsFunc(v.Tasks, yetToServe) { // or else no move begins
 		v.Balance = balanceOf(storepeek.EachTask(tx))
 	}
 	for _, t := range v.Tasks {
@@ -86,7 +86,9 @@ func viewOf(tx store.ReadTx, serviceID, leader string) View {
 		}
 	}
 	drains := v.drains()
-	if v.Service != nil && (perNode(v.Service) || v.Balance != nil || drains) {
+	tasksMayMove := v.Balance != nil || drains
+	needsAllNodes := tasksMayMove || perNode(v.Service)
+	if v.Service != nil && needsAllNodes {
 		for n := range storepeek.EachNode(tx) {
 			v.Nodes[n.ID] = asSeenBy(n, leader)
 		}
@@ -96,7 +98,7 @@ func viewOf(tx store.ReadTx, serviceID, leader string) View {
 	}
 	v.Free = roomFor(tx, v)
 	if v.Service != nil {
-		v.Awaits, v.jobs = awaits(v.Service, func(id string) *api.Node { return storepeek.Node(tx, id) }, func(name string) (*api.Service, []*api.Task) {
+		v.Awaits, v.jobs = awaits(v.Service, v.Tasks, func(id string) *api.Node { return storepeek.Node(tx, id) }, func(name string) (*api.Service, []*api.Task) {
 			other := storepeek.ServiceNamed(tx, name)
 			if other == nil {
 				return nil, nil
@@ -105,6 +107,14 @@ func viewOf(tx store.ReadTx, serviceID, leader string) View {
 		})
 	}
 	return v
+}
+
+// yetToServe reports whether a task of a slot should serve, and does not.
+func yetToServe(t *api.Task) bool {
+	if !isLive(t) || serving(t) {
+		return false
+	}
+	return taskstate.Of(t).Drain.StandsInFor == ""
 }
 
 // allViews reads all services by ID. Tasks whose service is gone are under its
@@ -141,7 +151,7 @@ func allViews(tx store.ReadTx, leader string) map[string]View {
 		if rebalances(s) {
 			v.Balance = balance()
 		}
-		v.Awaits, v.jobs = awaits(s, func(id string) *api.Node { return byID[id] }, func(name string) (*api.Service, []*api.Task) {
+		v.Awaits, v.jobs = awaits(s, v.Tasks, func(id string) *api.Node { return byID[id] }, func(name string) (*api.Service, []*api.Task) {
 			other := views[ids[name]]
 			return other.Service, other.Tasks
 		})

@@ -4,21 +4,26 @@ package orchestrator
 
 import (
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/moby/swarmkit/v2/api"
+
+	"satld/internal/taskstate"
 )
 
 // DelayText describes what delays a task that has not started, such as "restart
 // delay, starts in 4s". It returns "" if no delay applies.
 func DelayText(t *api.Task, now time.Time) string {
-	left := labelTime(t, LabelDue).Sub(now)
-	switch {
-	case t.DesiredState >= api.TaskStateRunning:
+	if t.DesiredState >= api.TaskStateRunning {
 		return ""
-	case left <= 0 && label(t, LabelAwaits) != "":
-		return "waits until healthy: " + label(t, LabelAwaits)
-	case left <= 0:
+	}
+	state := taskstate.Of(t)
+	left := state.Restart.DueAt.Sub(now)
+	if left <= 0 {
+		if len(state.Awaits) > 0 {
+			return "waits until healthy: " + strings.Join(state.Awaits, ", ")
+		}
 		return ""
 	}
 	then := "starts"
@@ -26,8 +31,8 @@ func DelayText(t *api.Task, now time.Time) string {
 		then = "next try"
 	}
 	what := "restart delay"
-	if n := labelNumber(t, labelInRow); n > 1 {
-		what = fmt.Sprintf("back-off after %d failures in a row", n)
+	if state.Restart.Used.InRow > 1 {
+		what = fmt.Sprintf("back-off after %d failures in a row", state.Restart.Used.InRow)
 	}
 	return fmt.Sprintf("%s, %s in %v", what, then, (left + time.Second - 1).Truncate(time.Second))
 }

@@ -190,7 +190,7 @@ func (w *watcher) stops(s *snapshot, sl *slot) {
 		if at, ok := w.unfit[t.NodeID]; ok && s.now.Sub(at) < time.Second {
 			continue // decided while the node was ineligible
 		}
-		if isCanary(t) || moves(old) && s.rollout.active {
+		if isCanary(t) || moves(old) && s.rollout.Active() {
 			continue // discarded, or its move was called off
 		}
 		if unproven(t) && IsOutdated(t, s.Service, s.Nodes[t.NodeID]) && slices.ContainsFunc(sl.live(), func(o *api.Task) bool {
@@ -212,7 +212,7 @@ func (w *watcher) stops(s *snapshot, sl *slot) {
 			prepared = prepared || o.Status.State >= api.TaskStateReady && !ended(o) || strings.HasPrefix(o.Status.Err, "no suitable node")
 		}
 		switch {
-		case s.rollout.paused:
+		case s.rollout.Paused():
 			w.violation("task %s was stopped by a rollout that is paused", t.ID)
 		case s.rollout.config.startFirst && !proof:
 			w.violation("task %s of slot %v was stopped before another proved itself", t.ID, sl.key)
@@ -228,7 +228,7 @@ func (w *watcher) stops(s *snapshot, sl *slot) {
 
 // rollback checks that a rollback does not touch slots that were not updated.
 func (w *watcher) rollback(s *snapshot, after map[string]*api.Task, fresh map[slotKey][]*api.Task) {
-	back := s.rollout.back && s.rollout.active
+	back := s.rollout.IsRollback() && s.rollout.Active()
 	if !back {
 		w.kept = nil
 		return

@@ -10,6 +10,7 @@ import (
 
 	"github.com/moby/swarmkit/v2/api"
 
+	"satld/internal/taskstate"
 	"satld/traffic"
 )
 
@@ -24,7 +25,7 @@ const (
 )
 
 // LabelCanary is set on a task until it is promoted, and has its CanaryTraffic.
-const LabelCanary = "satl.rollout.canary"
+const LabelCanary = taskstate.LabelCanary
 
 // CanariesLabel is an engine label of the nodes whose release knows canaries.
 const CanariesLabel = "satl.canaries"

@@ -2,16 +2,10 @@
 
 package jobrun
 
-import "github.com/moby/swarmkit/v2/api"
+import (
+	"github.com/moby/swarmkit/v2/api"
 
-// Labels that the orchestrator sets on the tasks of jobs.
-const (
-	// LabelBegan is the time at which the first task of the run was told to start.
-	LabelBegan = "satl.job.began"
-	// LabelInterrupted says why an attempt was cut short by something other than its program.
-	LabelInterrupted = "satl.job.interrupted"
-	// LabelTimedOut is set beside LabelInterrupted if the job's timeout was the cause.
-	LabelTimedOut = "satl.job.timed-out"
+	"satld/internal/taskstate"
 )
 
 func numberOf(t *api.Task) uint64 {
@@ -52,10 +46,10 @@ func Interruption(t *api.Task) string {
 	if t.Status.State == api.TaskStateCompleted {
 		return ""
 	}
-	return t.Annotations.Labels[LabelInterrupted]
+	return taskstate.Of(t).Job.Interruption
 }
 
 // TimedOut reports whether the job's timeout has ended an attempt.
 func TimedOut(t *api.Task) bool {
-	return Interruption(t) != "" && t.Annotations.Labels[LabelTimedOut] != ""
+	return Interruption(t) != "" && taskstate.Of(t).Job.TimedOut
 }

@@ -4,6 +4,8 @@
 // leader's notes on a task, or in the error of a library that has no type for it. Writers take the text
 // from here, and no other code searches a message. What a node knows about a task is in package condition.
 //
+// Those in the status of an update are read through package rolloutstate.
+//
 // The texts never change: stores on disk hold them, and nodes of older releases send them.
 package reason
 

@@ -63,7 +63,7 @@ type Tally struct {
 	Last  time.Time   `json:",omitzero"` // of the last failure; labels do not have it
 }
 
-// The labels of a task that hold its Tally. Package orchestrator describes them.
+// The labels of a task that hold its Tally. Package taskstate writes them.
 const (
 	LabelCount = "satl.restart.count"
 	LabelTimes = "satl.restart.times"
@@ -145,4 +145,9 @@ func Duration(d *gogotypes.Duration, unset time.Duration) time.Duration {
 		return unset
 	}
 	return out
+}
+
+// Always reports whether the tasks of a spec are restarted even after exit code 0, which is the default.
+func Always(spec *api.TaskSpec) bool {
+	return spec.Restart == nil || spec.Restart.Condition == api.RestartOnAny
 }

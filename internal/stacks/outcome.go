@@ -12,6 +12,7 @@ import (
 	"satld/internal/jobrun"
 	"satld/internal/loop"
 	"satld/internal/records"
+	"satld/internal/restart"
 	"satld/internal/revision"
 	"satld/internal/storepeek"
 )
@@ -133,9 +134,7 @@ func (s *Stack) novelties() []string {
 
 // ranOnce reports whether a service that is no job has ended like one: its last task has exited with 0, and is not restarted.
 func (s *Stack) ranOnce(svc service) bool {
-	policy := svc.Spec.Task.Restart
-	restarts := policy == nil || policy.Condition == api.RestartOnAny
-	if restarts || isJob(&svc.Spec) {
+	if restart.Always(&svc.Spec.Task) || isJob(&svc.Spec) {
 		return false
 	}
 	tasks := storepeek.TasksOf(s.tx, svc.ID)

@@ -12,6 +12,7 @@ import (
 	"satld/healthcheck"
 	"satld/internal/jobrun"
 	"satld/internal/reason"
+	"satld/internal/taskstate"
 	"satld/orchestrator"
 )
 
@@ -89,7 +90,7 @@ func TestScheduledRuns(t *testing.T) {
 			attempt(w, 1, api.TaskStateRunning, 130)
 		}, satl.Healthy, "1 running"},
 		"has timed out": {func(w *world) {
-			attempt(w, 1, api.TaskStateShutdown, 30).Annotations.Labels[jobrun.LabelInterrupted] = "its timeout"
+			attempt(w, 1, api.TaskStateShutdown, 30).Annotations.Labels[taskstate.LabelInterrupted] = "its timeout"
 		}, satl.Down, "its timeout"},
 		"is a migration that was rolled back": {func(w *world) {
 			attempt(w, 1, api.TaskStateFailed, 900)
