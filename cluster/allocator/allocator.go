@@ -37,6 +37,7 @@ import (
 	"satld/internal/reason"
 	"satld/internal/revision"
 	"satld/internal/storewatch"
+	"satld/internal/taskstate"
 	"satld/orchestrator"
 	"satld/raft"
 )
@@ -164,7 +165,7 @@ func planAllocation(v allocView, now time.Time) allocPlan {
 	for _, t := range v.tasks {
 		if t.Status.State != api.TaskStateNew {
 			if reason := placer.lost(t); reason != "" {
-				plan.tasks = append(plan.tasks, withLabel(t, orchestrator.LabelVolumeLost, reason))
+				plan.tasks = append(plan.tasks, taskstate.With(t, func(state *taskstate.State) { state.Volume.LostReason = reason }))
 			} else if t.Status.State == api.TaskStatePending {
 				if placed := orchestrator.PlaceImage(t, freebsd); placed != t { // the first FreeBSD node has joined
 					plan.tasks = append(plan.tasks, placed)
@@ -194,7 +195,7 @@ func planAllocation(v allocView, now time.Time) allocPlan {
 		at := placer.place(t)
 		if at.wait = cmp.Or(at.wait, placer.stopping(t, at)); at.wait != "" {
 			if t.Status.Err != at.wait {
-				t = withLabel(t, orchestrator.LabelVolume, at.volume)
+				t = taskstate.With(t, func(state *taskstate.State) { state.Volume.Name = at.volume })
 				t.Status.Err = at.wait
 				plan.tasks = append(plan.tasks, t)
 			}

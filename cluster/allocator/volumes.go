@@ -18,6 +18,7 @@ import (
 	"satld/internal/liveness"
 	"satld/internal/records"
 	"satld/internal/storepeek"
+	"satld/internal/taskstate"
 	"satld/orchestrator"
 )
 
@@ -74,7 +75,10 @@ func slotOf(t *api.Task) serviceSlot { return serviceSlot{t.ServiceID, t.Slot} }
 
 // volumeNode returns the node that a task has, or will get because of its volumes, or "".
 func volumeNode(t *api.Task) string {
-	return cmp.Or(t.NodeID, t.Annotations.Labels[orchestrator.LabelVolumeNode])
+	if t.NodeID != "" {
+		return t.NodeID
+	}
+	return taskstate.Of(t).Volume.NodeID
 }
 
 func (p *volumePlacer) take(t *api.Task) {
@@ -251,15 +255,22 @@ func (p *volumePlacer) stopping(t *api.Task, at placement) string {
 // lost returns why a task that has a node, or waits for the scheduler, must be replaced, or "".
 func (p *volumePlacer) lost(t *api.Task) string {
 	holds := func(h volumestate.StoredHold) bool { return h.On(t.NodeID) }
-	if t.Status.State < api.TaskStatePending || t.Status.State > api.TaskStateRunning || t.DesiredState > api.TaskStateCompleted ||
-		t.Annotations.Labels[orchestrator.LabelVolumeLost] != "" || t.NodeID != "" && !slices.ContainsFunc(p.volumes.Holds, holds) || !mayHaveData(t) {
+	allocated := t.Status.State >= api.TaskStatePending && t.Status.State <= api.TaskStateRunning
+	if !allocated || t.DesiredState > api.TaskStateCompleted {
+		return ""
+	}
+	if t.NodeID != "" && !slices.ContainsFunc(p.volumes.Holds, holds) {
+		return "" // no volume is held on its node
+	}
+	own := taskstate.Of(t).Volume
+	if own.Lost() || !mayHaveData(t) {
 		return ""
 	}
 	at := p.place(t)
 	switch {
 	case at.wait != "":
 		return at.wait
-	case t.NodeID == "" && at.nodeID != t.Annotations.Labels[orchestrator.LabelVolumeNode]:
+	case t.NodeID == "" && at.nodeID != own.NodeID:
 		return "the task's data is on another node now, or was removed"
 	}
 	return ""

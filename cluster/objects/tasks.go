@@ -18,7 +18,7 @@ import (
 	"satld/internal/fault"
 	"satld/internal/jobrun"
 	"satld/internal/liveness"
-	"satld/internal/reason"
+	"satld/internal/rolloutstate"
 	"satld/internal/storepeek"
 	"satld/orchestrator"
 	"satld/swarmspec"
@@ -137,9 +137,9 @@ func mustNotBeRolledBack(ctx context.Context, c Control, serviceIDs []string) er
 		if err != nil {
 			return err
 		}
-		u := resp.Service.UpdateStatus
-		if u != nil && u.State == api.UpdateStatus_ROLLBACK_COMPLETED && reason.RolledBack.In(u.Message) {
-			return fault.Conflict("service %s: %s", resp.Service.Spec.Annotations.Name, u.Message)
+		rollout := rolloutstate.Of(resp.Service.UpdateStatus)
+		if rollout.Phase == rolloutstate.RolledBack && rollout.Trigger == rolloutstate.Automatic {
+			return fault.Conflict("service %s: %s", resp.Service.Spec.Annotations.Name, rollout.Message())
 		}
 	}
 	return nil

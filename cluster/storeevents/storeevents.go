@@ -22,6 +22,7 @@ import (
 	"satld/internal/events"
 	"satld/internal/loop"
 	"satld/internal/storewatch"
+	"satld/internal/taskstate"
 	"satld/orchestrator"
 )
 
@@ -234,7 +235,7 @@ type WarnedAt map[string]time.Time
 // WarnOfFlapping logs a warning and publishes an event if t replaces a failed task and
 // its slot has almost used up its restart budget, or restarts endlessly.
 func (w *Watcher) WarnOfFlapping(t *api.Task, warned WarnedAt, now time.Time) {
-	if t.Annotations.Labels[orchestrator.LabelCount] == "" {
+	if taskstate.Of(t).Restart.Used.Count == 0 {
 		return
 	}
 	view, err := objects.ViewService(w.Cluster, t.ServiceID)

@@ -22,6 +22,7 @@ import (
 	"satld/cluster"
 	"satld/cluster/objects"
 	"satld/internal/diskspace"
+	"satld/internal/taskstate"
 	"satld/internal/volumeapi"
 	"satld/orchestrator"
 	"satld/volume"
@@ -184,11 +185,12 @@ func addWaiter(volumes []volumeapi.Volume, t *api.Task) []volumeapi.Volume {
 		return volumes
 	}
 	waiter := volumeapi.VolumeWaiter{TaskID: t.ID, Name: t.ServiceAnnotations.Name + "." + objects.SlotKey(t), Reason: reason}
-	nodeID := t.Annotations.Labels[orchestrator.LabelVolumeNode]
+	own := taskstate.Of(t).Volume
+	nodeID := own.NodeID
 	i := slices.IndexFunc(volumes, func(v volumeapi.Volume) bool { return v.Name == name && (nodeID == "" || v.NodeID == nodeID) })
 	if i < 0 {
 		i = len(volumes)
-		volumes = append(volumes, volumeapi.Volume{Name: name, NodeID: nodeID, Node: t.Annotations.Labels[orchestrator.LabelVolumeHost], Size: -1, Problem: reason})
+		volumes = append(volumes, volumeapi.Volume{Name: name, NodeID: nodeID, Node: own.Hostname, Size: -1, Problem: reason})
 	}
 	volumes[i].Waiting = append(volumes[i].Waiting, waiter)
 	return volumes

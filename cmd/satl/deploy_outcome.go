@@ -11,7 +11,7 @@ import (
 	"github.com/docker/docker/api/types/swarm"
 
 	"satld/api/satl"
-	"satld/internal/reason"
+	"satld/internal/rolloutstate"
 )
 
 // defaultMonitor is the monitor time of a service without one.
@@ -73,6 +73,14 @@ func updateOf(s *swarm.Service) swarm.UpdateStatus {
 	return *s.UpdateStatus
 }
 
+// phaseOf returns the phase of a service's rollout.
+func phaseOf(s *swarm.Service) rolloutstate.Phase {
+	if s.UpdateStatus == nil {
+		return rolloutstate.NotBegun
+	}
+	return rolloutstate.Parse(string(s.UpdateStatus.State), s.UpdateStatus.Message).Phase
+}
+
 func rollsBack(u swarm.UpdateStatus) bool {
 	return u.State == swarm.UpdateStateRollbackStarted || u.State == swarm.UpdateStateRollbackPaused || u.State == swarm.UpdateStateRollbackCompleted
 }
@@ -101,7 +109,7 @@ func (s sight) judge() outcome {
 		return outcome{result: finished, text: count(desired, desired)}
 	case u.State == swarm.UpdateStateRollbackPaused:
 		return outcome{result: broken, text: "rollback paused"}
-	case u.State == swarm.UpdateStatePaused && !reason.CanariesHeld.In(u.Message):
+	case u.State == swarm.UpdateStatePaused && phaseOf(&s.service) != rolloutstate.AwaitingPromotion:
 		return outcome{result: broken, text: "update paused"}
 	case u.State == swarm.UpdateStatePaused && (s.diagnosis == nil || s.diagnosis.Canaries == nil || s.diagnosis.Canaries.Healthy >= s.diagnosis.Canaries.Wanted):
 		return outcome{result: holding, text: u.Message}

@@ -154,7 +154,7 @@ func TestOnlyARetriedJobKeepsFailing(t *testing.T) {
 		job.seen.service.JobStatus = &swarm.JobStatus{}
 		job.seen.service.Spec.TaskTemplate.RestartPolicy = &swarm.RestartPolicy{Condition: restart}
 		web := &watched{Service: &deploy.Service{After: []*deploy.Service{job.Service}}, outcome: outcome{result: broken}}
-		web.seen.service.UpdateStatus = &swarm.UpdateStatus{Message: reason.JobFailed.String() + "migrate: why"}
+		web.seen.service.UpdateStatus = &swarm.UpdateStatus{State: swarm.UpdateStatePaused, Message: reason.JobFailed.String() + "migrate: why"}
 		if (&deployWatch{services: []*watched{job, web}}).failBlocked(web); job.result != want {
 			t.Errorf("with the condition %s, the job is %s", restart, job.result)
 		}

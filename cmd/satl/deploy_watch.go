@@ -18,7 +18,7 @@ import (
 	"satld/api/satl"
 	"satld/cmd/satl/internal/deploy"
 	"satld/internal/loop"
-	"satld/internal/reason"
+	"satld/internal/rolloutstate"
 )
 
 // outageLimit is how long a deploy waits for a daemon that does not answer. That covers a restart or an election.
@@ -216,7 +216,7 @@ func (w *deployWatch) failBlocked(s *watched) {
 		switch dead := job || other.seen.diagnosis != nil && other.seen.diagnosis.Serving == 0; {
 		case isPending(s) && other.result == broken && dead && d != nil && d.Problem != nil && d.Problem.Kind == satl.Waiting && d.Serving == 0:
 			s.outcome = outcome{result: broken, text: "it waits for " + other.Name, whole: true}
-		case isPending(other) && job && retried && other.problem != nil && s.result == broken && reason.JobFailed.In(updateOf(&s.seen.service).Message):
+		case isPending(other) && job && retried && other.problem != nil && s.result == broken && phaseOf(&s.seen.service) == rolloutstate.PausedByJob:
 			other.outcome = outcome{result: broken, text: "it keeps failing"}
 		}
 	}

@@ -13,7 +13,7 @@ import (
 	"github.com/docker/docker/api/types/swarm"
 	"github.com/spf13/cobra"
 
-	"satld/internal/reason"
+	"satld/internal/rolloutstate"
 )
 
 // newPromote returns `satl service promote`. addWaitTimeout makes it wait.
@@ -58,10 +58,9 @@ func promote(ctx context.Context, docker command.Cli, name string) error {
 // prints how to go on.
 func (w waiter) reportHold(ctx context.Context, name string) bool {
 	service, _, err := w.client.ServiceInspectWithRaw(ctx, name, swarm.ServiceInspectOptions{})
-	u := service.UpdateStatus
-	if err != nil || u == nil || u.State != swarm.UpdateStatePaused || !reason.CanariesHeld.In(u.Message) {
+	if err != nil || phaseOf(&service) != rolloutstate.AwaitingPromotion {
 		return false
 	}
-	fmt.Fprintf(w.Err(), "service %s: %s\n", service.Spec.Name, printable(u.Message))
+	fmt.Fprintf(w.Err(), "service %s: %s\n", service.Spec.Name, printable(service.UpdateStatus.Message))
 	return true
 }

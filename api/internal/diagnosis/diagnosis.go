@@ -24,7 +24,8 @@ import (
 	"satld/internal/condition"
 	"satld/internal/fault"
 	"satld/internal/loop"
-	"satld/internal/reason"
+	"satld/internal/rolloutstate"
+	"satld/internal/taskstate"
 	"satld/orchestrator"
 	"satld/swarmspec"
 )
@@ -161,11 +162,12 @@ func (in Input) troubles(slots, canaries []slot, d satl.Diagnosis, lacking bool)
 	}
 	add(in.failingJob())
 	add(in.missedRuns())
-	switch job, why := orchestrator.AwaitedJob(in.Service.UpdateStatus); {
-	case job != "" && d.Rollout.Paused():
-		add(troubleWith(in.pausedByJob(job, why, d)))
-	case job != "":
-		add(in.waitForJob(job, d))
+	rollout := rolloutstate.Of(in.Service.UpdateStatus)
+	switch {
+	case rollout.Phase == rolloutstate.PausedByJob:
+		add(troubleWith(in.pausedByJob(rollout.Job, rollout.Detail, d)))
+	case rollout.Phase == rolloutstate.AwaitingJob:
+		add(in.waitForJob(rollout.Job, d))
 	case slices.ContainsFunc(all, func(t trouble) bool { return !t.tentative }):
 	case d.Rollout.Paused():
 		add(troubleWith(in.paused(d)))
@@ -204,7 +206,7 @@ func (in Input) paused(d satl.Diagnosis) *satl.Problem {
 func (in Input) troubleOf(s slot, rollsOut bool) trouble {
 	t, c := s.task, condition.Of(s.task)
 	status, running := entered(t), t.Status.State == api.TaskStateRunning
-	awaits := t.DesiredState < api.TaskStateRunning && t.Annotations.Labels[orchestrator.LabelAwaits] != ""
+	awaits := t.DesiredState < api.TaskStateRunning && len(taskstate.Of(t).Awaits) > 0
 	// A task that starts just after the service that it requires, as in a first deploy, has missed nothing.
 	unaffected := c.Outage.Over && in.Now.Sub(orchestrator.StartedAt(t)) < healthcheck.RequiredGrace
 	of := func(since time.Time, problem func(*api.Task) *satl.Problem) trouble {
@@ -271,8 +273,9 @@ func ignoresVerdict(t *api.Task) bool {
 
 // wantsLastFailure reports whether the last failure is worth a request to its node.
 func (in Input) wantsLastFailure() bool {
-	u := in.Service.UpdateStatus
-	return in.Selected || u != nil && u.State != api.UpdateStatus_UPDATING && u.State != api.UpdateStatus_COMPLETED && !reason.CanariesHeld.In(u.Message)
+	rollout := rolloutstate.Of(in.Service.UpdateStatus)
+	updateFailed := rollout.Paused() || rollout.IsRollback()
+	return in.Selected || updateFailed
 }
 
 func (in Input) rollout() *satl.Rollout {
@@ -280,9 +283,10 @@ func (in Input) rollout() *satl.Rollout {
 	if u == nil {
 		return nil
 	}
+	state := rolloutstate.Of(u)
 	r := &satl.Rollout{
 		State: swarm.UpdateState(objects.Lower(u.State)), Message: fault.Line(u.Message),
-		Started: swarmspec.Time(u.StartedAt), Completed: swarmspec.Time(u.CompletedAt), Held: reason.CanariesHeld.In(u.Message),
+		Started: state.StartedAt, Completed: state.CompletedAt, Held: state.Phase == rolloutstate.AwaitingPromotion,
 	}
 	for _, t := range in.Tasks {
 		if in.serves(t) && (!r.Completed.IsZero() || !in.outdated(t)) {
@@ -322,7 +326,8 @@ func (in Input) healthySince(slots []slot) (since time.Time) {
 
 func (in Input) summary(d satl.Diagnosis, completed uint64) string {
 	progress := "starting"
-	if job, _ := orchestrator.AwaitedJob(in.Service.UpdateStatus); job != "" {
+	rollout := rolloutstate.Of(in.Service.UpdateStatus)
+	if rollout.HeldByJob() {
 		progress = d.Rollout.Message
 	} else if d.Canaries != nil {
 		progress = canaryProgress(d, in.Now)
@@ -347,7 +352,7 @@ func (in Input) summary(d satl.Diagnosis, completed uint64) string {
 		return d.Rollout.Message
 	case d.Desired == 0:
 		return "no task is desired"
-	case d.Rollout != nil && reason.RolledBack.In(d.Rollout.Message) && d.LastFailure != nil:
+	case rollout.Trigger == rolloutstate.Automatic && d.LastFailure != nil:
 		return "the last update was rolled back: " + d.LastFailure.Cause
 	}
 	return "all tasks serve"

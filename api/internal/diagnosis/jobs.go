@@ -13,7 +13,9 @@ import (
 	"satld/cluster/objects"
 	"satld/internal/fault"
 	"satld/internal/loop"
+	"satld/internal/rolloutstate"
 	"satld/internal/storepeek"
+	"satld/internal/taskstate"
 	"satld/orchestrator"
 	"satld/swarmspec"
 )
@@ -24,13 +26,12 @@ func (in Input) awaitedJobs(tx store.ReadTx) map[string]*Input {
 	if labels[orchestrator.LabelAfter] == "" {
 		return nil
 	}
-	awaited, _ := orchestrator.AwaitedJob(in.Service.UpdateStatus)
-	lists := []string{awaited}
+	awaited := []string{rolloutstate.Of(in.Service.UpdateStatus).Job}
 	for _, t := range in.Tasks {
-		lists = append(lists, t.Annotations.Labels[orchestrator.LabelAwaits])
+		awaited = append(awaited, taskstate.Of(t).Awaits...)
 	}
 	jobs := map[string]*Input{}
-	for _, name := range swarmspec.ServiceList(lists...) {
+	for _, name := range swarmspec.ServiceList(awaited...) {
 		job := storepeek.ServiceNamed(tx, orchestrator.InStack(labels, name, func(n string) bool { return storepeek.ServiceNamed(tx, n) != nil }))
 		if job != nil && job.JobStatus != nil {
 			view := objects.ServiceView{Service: job, Tasks: storepeek.TasksOf(tx, job.ID), Nodes: in.Nodes}

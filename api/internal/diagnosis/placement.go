@@ -18,6 +18,7 @@ import (
 	"satld/cluster/objects"
 	"satld/internal/fault"
 	"satld/internal/reason"
+	"satld/internal/taskstate"
 	"satld/orchestrator"
 	"satld/swarmspec"
 )
@@ -31,7 +32,7 @@ func (in Input) placementProblem(t *api.Task) *satl.Problem {
 	}
 	p := &satl.Problem{Kind: satl.Placement, Cause: status, Advice: "See which nodes are ready and active with `satl node ls`."}
 	switch {
-	case t.Status.State == api.TaskStateNew && path.IsAbs(t.Annotations.Labels[orchestrator.LabelVolume]):
+	case t.Status.State == api.TaskStateNew && path.IsAbs(taskstate.Of(t).Volume.Name):
 		p.Advice = "The task waits for its data, and starts by itself once that is available."
 	case reason.InsufficientResources.In(t.Status.Err):
 		p.Cause, p.Evidence = "no node has room for what it reserves", []string{status}
@@ -104,14 +105,15 @@ func (in Input) unmetConstraints(spec *api.TaskSpec) *satl.Problem {
 }
 
 func (in Input) waiting(t *api.Task) *satl.Problem {
-	for _, name := range swarmspec.ServiceList(t.Annotations.Labels[orchestrator.LabelAwaits]) {
+	awaited := taskstate.Of(t).Awaits
+	for _, name := range awaited {
 		if p := in.jobFailure(name); p != nil {
 			p.Kind, p.Cause = satl.Waiting, "waits until complete: "+p.Cause
 			return p
 		}
 	}
 	return &satl.Problem{
-		Kind: satl.Waiting, Cause: "waits until healthy: " + fault.Line(t.Annotations.Labels[orchestrator.LabelAwaits]),
+		Kind: satl.Waiting, Cause: "waits until healthy: " + fault.Line(strings.Join(awaited, ", ")),
 		Advice: "It starts once a task of each of them serves (label " + orchestrator.LabelAfter + "). See their status.",
 	}
 }

@@ -15,6 +15,7 @@ import (
 	"satld/internal/jobrun"
 	"satld/internal/liveness"
 	"satld/internal/loop"
+	"satld/internal/taskstate"
 	"satld/orchestrator"
 	"satld/swarmspec"
 )
@@ -129,8 +130,9 @@ func (in Input) givenUp(t *api.Task) bool {
 	if interrupted(t) {
 		return true
 	}
-	_, exhausted := orchestrator.Exhausted(t)
-	return orchestrator.EndedByItself(t) && (exhausted || t.Annotations.Labels[orchestrator.LabelEnd] != "" || t.JobIteration != nil)
+	state := taskstate.Of(t)
+	noSuccessor := state.Restart.Final() || t.JobIteration != nil
+	return noSuccessor && orchestrator.EndedByItself(t)
 }
 
 // completed reports whether a task was meant to end, and has done so with exit code 0.
@@ -150,7 +152,7 @@ func overdue(t *api.Task) string {
 	if failed(t) {
 		return ""
 	}
-	return t.Annotations.Labels[orchestrator.LabelReason]
+	return taskstate.Of(t).Rollout.FailureReason
 }
 
 // failedAt returns about when a task has failed or was overdue. The status of one that has not ended is from before.

@@ -12,7 +12,7 @@ import (
 	"github.com/docker/docker/api/types/swarm"
 
 	"satld/api/satl"
-	"satld/internal/reason"
+	"satld/internal/rolloutstate"
 )
 
 // rollbackLingers is how long a completed rollback stays a finding. It may begin and end between two passes.
@@ -89,7 +89,7 @@ func (v view) addService(d satl.Diagnosis, now time.Time) {
 	v.unsure[subject] = d.State == satl.Updating && (d.Serving < d.Desired || d.Rollout.Active() && !d.Rollout.Held)
 	if r := d.Rollout; r.Paused() {
 		v.add(explain(subject, r.Started, r.Message, cmp.Or(d.Problem, d.LastFailure)), satl.FindingRollout, "the rollout of "+d.Name+" has failed, and is paused")
-	} else if r != nil && reason.RolledBack.In(r.Message) && (r.Active() || now.Sub(r.Completed) < rollbackLingers) {
+	} else if rolledBackLately(r, now) {
 		v.add(explain(subject, r.Started, r.Message, d.LastFailure), satl.FindingRollout, "the rollout of "+d.Name+" has failed, and is rolled back")
 	}
 	if !d.State.Broken() {
@@ -149,4 +149,12 @@ func (v view) ended(r ref) satl.Finding {
 		f.Title = name + " has recovered"
 	}
 	return f
+}
+
+// rolledBackLately reports whether a rollout, which may be nil, is an automatic rollback that runs or has just ended.
+func rolledBackLately(r *satl.Rollout, now time.Time) bool {
+	if r == nil || rolloutstate.Parse(string(r.State), r.Message).Trigger != rolloutstate.Automatic {
+		return false
+	}
+	return r.Active() || now.Sub(r.Completed) < rollbackLingers
 }
