@@ -11,6 +11,7 @@ import (
 
 	"satld/internal/jobrun"
 	"satld/internal/restart"
+	"satld/internal/revision"
 	"satld/internal/rolloutstate"
 	"satld/internal/taskstate"
 	"satld/swarmspec"
@@ -125,10 +126,10 @@ func heldBy(v View) []string {
 // neverStarted reports whether all tasks of the service have waited for another service from the beginning.
 func (v View) neverStarted(after string) bool {
 	if len(v.Tasks) == 0 {
-		// If its update has stopped, it was scaled to 0, and gets tasks of the version that has served.
+		// If its update has stopped, it was scaled to 0, and gets tasks of the version that has served, if any has.
 		switch rolloutstate.Of(v.Service.UpdateStatus).Phase {
 		case rolloutstate.Paused, rolloutstate.PausedByJob, rolloutstate.AwaitingPromotion:
-			return false
+			return revision.Read(v.tx, v.Service).Stable() == nil
 		}
 		return true
 	}
