@@ -14,10 +14,13 @@ import (
 	"satld/test/internal/schedule"
 )
 
+// NetworkName returns that of a service's overlay network.
+func NetworkName(s schedule.Service) string { return fmt.Sprint("net", s[schedule.Network]) }
+
 // attach adds the network, secret and config that a service's settings name to its template.
 func (o *Operator) attach(ctx context.Context, t *swarm.TaskSpec, s schedule.Service) error {
 	if s.Has(schedule.Network) {
-		name := fmt.Sprint("net", s[schedule.Network])
+		name := NetworkName(s)
 		id, err := o.ensure(ctx, "/networks/", name, network.CreateRequest{Name: name, CreateOptions: network.CreateOptions{Driver: "overlay"}})
 		if err != nil {
 			return err

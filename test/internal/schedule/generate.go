@@ -87,18 +87,21 @@ func Generate(seed uint64) Schedule {
 	g.sprinkle()
 	g.addJob()
 	if g.oneIn(3) {
-		g.stack()
+		g.createAllWith(Setting{Stacked, 1})
 	}
 	g.addDirectories()
 	g.addRuns()
+	if g.oneIn(2) {
+		g.createAllWith(Setting{LongRequests, 1})
+	}
 	return g.Schedule
 }
 
-// stack makes all services Stacked.
-func (g *generator) stack() {
+// createAllWith gives all services a setting.
+func (g *generator) createAllWith(c Setting) {
 	for i, step := range g.Steps {
 		if step.Op == Create {
-			g.Steps[i].Settings = append(step.Settings, Setting{Stacked, 1})
+			g.Steps[i].Settings = append(step.Settings, c)
 		}
 	}
 }

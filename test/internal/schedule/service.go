@@ -48,9 +48,10 @@ const (
 	Eject
 	KeepConnections
 	Rebalance
-	MaxDelay // seconds up to which the restart delay doubles
-	Note     // a label without a meaning
-	Stacked  // it forms a stack with its migration, which is deployed and rolled back as a whole
+	MaxDelay     // seconds up to which the restart delay doubles
+	Note         // a label without a meaning
+	LongRequests // some requests of its clients take many seconds
+	Stacked      // it forms a stack with its migration, which is deployed and rolled back as a whole
 
 	// These are for the job.
 	Every    // minutes between its runs
@@ -113,7 +114,7 @@ var fieldNames = []string{
 	Parallelism: "parallelism", OnFailure: "on-failure", Canaries: "canaries", Standby: "standby", PromoteAfter: "promote-after",
 	RequiresDB: "requires-db", AfterDB: "after-db", ReplaceParallelism: "replace-parallelism", DrainTime: "drain-time",
 	FailOpen: "fail-open", Eject: "eject", KeepConnections: "keep-connections", Rebalance: "rebalance", Note: "note", Stacked: "stacked",
-	Every: "every", Timeout: "timeout", AfterWeb: "after-web",
+	LongRequests: "long-requests", Every: "every", Timeout: "timeout", AfterWeb: "after-web",
 }
 
 var valueNames = [fields][]string{

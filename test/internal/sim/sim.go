@@ -23,6 +23,7 @@ import (
 	"syscall"
 	"time"
 
+	"satld/test/internal/promise"
 	"satld/test/internal/schedule"
 )
 
@@ -34,6 +35,8 @@ const (
 	Request       Rule = "request"       // no request fails while a healthy task exists
 	Connection    Rule = "connection"    // an open one leaves a broken task, and no other
 	LastTask      Rule = "last-task"     // satld does not stop the last serving task
+	Drained       Rule = "drained"       // nor a healthy one that is in use
+	Graceful      Rule = "graceful"      // nor does it kill one with open requests before its grace period is over
 	Irreplaceable Rule = "irreplaceable" // nor an unhealthy one while there is no leader
 	Converges     Rule = "converges"     // after the faults a service is as desired, or says why not
 	Told          Rule = "told"          // the status and an alert say when clients fail
@@ -60,10 +63,11 @@ const (
 
 // Result is the outcome of a schedule.
 type Result struct {
-	Broken Rule // "" if all held
-	Detail string
-	Steps  int // how many were played
-	Trace  string
+	Broken   Rule // "" if all held
+	Detail   string
+	Steps    int // how many were played
+	Trace    string
+	Requests promise.Tally
 }
 
 func (r Result) String() string { return fmt.Sprintf("%s: %s", r.Broken, r.Detail) }

@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"satld/test/internal/promise"
 	"satld/test/internal/schedule"
 	"satld/test/testutil"
 )
@@ -26,7 +27,8 @@ var (
 	program = flag.String("player", "", "a player that is built already, for example from another commit")
 )
 
-var fixedSeeds = []uint64{1, 2, 4, 5, 6, 8, 9, 10}
+// The last three have tasks that fail, crash or are lost while others are healthy, for the ceilings.
+var fixedSeeds = []uint64{1, 2, 4, 5, 6, 8, 9, 10, 660027, 660130, 660148}
 
 func TestCluster(t *testing.T) {
 	if testing.Short() {
@@ -44,11 +46,13 @@ func TestCluster(t *testing.T) {
 		t.Fatalf("no scripts in %s: %v", *scripts, err)
 	}
 	for _, file := range files {
-		t.Run("script="+strings.TrimSuffix(filepath.Base(file), ".steps"), func(t *testing.T) { play(t, p, read(t, file), false) })
+		t.Run("script="+strings.TrimSuffix(filepath.Base(file), ".steps"), func(t *testing.T) { play(t, p, read(t, file), false, func(promise.Tally) {}) })
 	}
 	t.Run("failure", func(t *testing.T) { testFailure(t, p) })
+	var sum seedTally
+	t.Cleanup(func() { sum.report(t) })
 	for _, seed := range selectedSeeds() {
-		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) { play(t, p, schedule.Generate(seed), *shrink) })
+		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) { play(t, p, schedule.Generate(seed), *shrink, sum.add) })
 	}
 }
 
@@ -91,9 +95,10 @@ func read(t *testing.T, file string) schedule.Schedule {
 	return s
 }
 
-func play(t *testing.T, p Player, s schedule.Schedule, shrink bool) {
+func play(t *testing.T, p Player, s schedule.Schedule, shrink bool, count func(promise.Tally)) {
 	t.Parallel()
 	r, err := p.Play(t.Context(), s)
+	count(r.Requests)
 	if err == nil && shrink && r.Broken != "" && r.Broken != Runs {
 		s, r, err = p.Shrink(t.Context(), s, r)
 	}
@@ -103,6 +108,6 @@ func play(t *testing.T, p Player, s schedule.Schedule, shrink bool) {
 	case r.Broken != "":
 		t.Errorf("%v\n\nAs a file in testdata, these steps are a test:\n\n%v\n%s", r, s, r.Trace)
 	case *trace:
-		t.Logf("\n%v\n%s", s, r.Trace)
+		t.Logf("\n%v\n%s\n%v", s, r.Trace, r.Requests)
 	}
 }

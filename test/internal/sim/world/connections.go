@@ -15,7 +15,7 @@ import (
 
 const (
 	closing  = 4 * time.Second // of an idle connection, from its task's withdrawal
-	ejection = 4 * time.Second // of a task that hangs, from then until all nodes know
+	idlePort = 1               // its client's
 )
 
 // keepConnection plays a client of a machine that keeps an idle connection to one task, and judges whether that ends in time.
@@ -25,7 +25,7 @@ func (s *service) keepConnection(m *machine) {
 		if p.m == m && m.reachesLeader() {
 			p.toldUnready = p.unready()
 		}
-		if p.m == m && (s.spec.Has(schedule.FailOpen) || !slices.ContainsFunc(m.pool(s.name), func(o *process) bool { return o != p })) {
+		if p.m == m && !s.coveredOnItsNode(p) {
 			p.alone = time.Now()
 		}
 	}
@@ -64,6 +64,15 @@ func (s *service) keepConnection(m *machine) {
 	}
 }
 
+// coveredOnItsNode reports whether the node of a process surely knows another task that serves. A task that fails
+// open does not serve, and neither does a last resort.
+func (s *service) coveredOnItsNode(p *process) bool {
+	if s.spec.Has(schedule.FailOpen) {
+		return false
+	}
+	return slices.ContainsFunc(p.m.pool(s.name), func(o *process) bool { return o != nil && o != p && p.m.carries(o.m) && o.m.awake() })
+}
+
 // unpluggedAlone reports whether the machine is the only one that another has not reached for a while.
 func (m *machine) unpluggedAlone(from *machine) bool {
 	return !within(reconnection, from.asleep) && !slices.ContainsFunc(m.w.machines, func(o *machine) bool {
@@ -74,7 +83,7 @@ func (m *machine) unpluggedAlone(from *machine) bool {
 // connections returns the sockets of the process. They are too idle to prolong a drain.
 func (p *process) connections() (conns []sockets.Conn) {
 	for m := range p.clients {
-		conns = append(conns, sockets.Conn{Remote: netip.AddrPortFrom(m.addr, 1), Inbound: true, Idle: time.Hour, Asked: time.Hour})
+		conns = append(conns, sockets.Conn{Remote: netip.AddrPortFrom(m.addr, idlePort), Inbound: true, Idle: time.Hour, Asked: time.Hour})
 	}
 	return conns
 }
@@ -86,6 +95,9 @@ func (p *process) reset(through, by *machine) {
 	}
 	delete(p.clients, through)
 	p.m.w.logf("    %v resets the connection through %v to %v", by.name, through.name, p)
+	if within(2*tick, by.asleep) {
+		return // it may have decided that before it was frozen
+	}
 	s := p.service
 	routed := func(o *process) bool {
 		return o != p && (slices.Contains(by.pool(s.name), o) || within(suspicion, o.knownTo[by]))
@@ -97,7 +109,7 @@ func (p *process) reset(through, by *machine) {
 	if by == p.m && p.answers() && within(recovery/2, p.alone) && p.withdrawn.Add(time.Second).Before(p.alone) && !s.spec.Has(schedule.FailOpen) {
 		s.w.broken(sim.Connection, "%v resets a connection to %v, which recovers with the rest of its service", by.name, p)
 	}
-	if p.recovers().IsZero() && p.running() && !within(reconnection, by.separated(p.m)) {
+	if p.recovers().IsZero() && p.running() && !within(reconnection, by.separated[p.m]) {
 		s.w.broken(sim.Connection, "%v resets a connection to %v, which has never failed", by.name, p)
 	}
 }
@@ -113,22 +125,4 @@ func (d *daemon) lose(addrs []netip.Addr) {
 			}
 		}
 	})
-}
-
-// checkEjection judges whether the only failing task of a service has left a machine's pool before its verdict.
-func (s *service) checkEjection(m *machine) {
-	pool := m.pool(s.name)
-	if len(pool) < 2 || within(reconnection, s.changed) || slices.ContainsFunc(s.specs, func(c schedule.Service) bool { return !c.Has(schedule.Eject) }) {
-		return
-	}
-	informed := func(p *process) bool {
-		return p != nil && m.inTouch(p.m, reconnection) && !within(reconnection, m.unled) && !within(reconnection, p.m.unled)
-	}
-	for _, p := range pool {
-		troubled := func(o *process) bool { return o != p && (!informed(o) || !o.answers() || !o.recovers().IsZero()) }
-		if informed(p) && p.listening() && within(0, p.recovers()) && !within(ejection, p.harmed) && !slices.ContainsFunc(pool, troubled) &&
-			!slices.ContainsFunc(s.running(), func(o *process) bool { return o != p && !o.recovers().IsZero() }) {
-			s.w.broken(sim.Request, "%v routes to %v, which should be ejected", m.name, p)
-		}
-	}
 }

@@ -69,7 +69,7 @@ func (d *daemon) open(ctx context.Context) (err error) {
 	dir, name, log, events, networks := d.m.dir, d.m.name.String(), d.logger(), new(events.Log), fakeNetworks{d}
 	d.monitor = healthcheck.NewMonitor(healthcheck.Options{Logger: log})
 	d.table = traffic.New(traffic.Config{
-		Redirector: fakeFilter{d}, Logger: log, SettleRemote: 5 * time.Second, Subnets: networks.subnets, Network: networks.named, Lost: d.lose,
+		Redirector: fakeFilter{d}, Addresses: fakeClaims{d}, Logger: log, SettleRemote: 5 * time.Second, Subnets: networks.subnets, Network: networks.named, Lost: d.lose,
 		Peers: func(ctx context.Context) error {
 			if !loop.Closed(d.opened) {
 				return nil
@@ -90,7 +90,7 @@ func (d *daemon) open(ctx context.Context) (err error) {
 	d.table.Settled()
 	d.node, err = cluster.Open(ctx, cluster.Config{
 		StateDir: dir, Hostname: name, ListenAddr: netip.AddrPortFrom(d.m.addr, 2377).String(), Sockets: d.sockets,
-		Executor: d.exec, Volumes: d.volumes, Traffic: d.table, Tunnels: networks, Logger: log,
+		Executor: d.exec, Volumes: d.volumes, Traffic: d.table, Reach: fakeClaims{d}.update, Tunnels: networks, Logger: log,
 		Health:  func(serviceID string) any { return d.api.LocalHealth(serviceID) },
 		NodeAPI: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { d.api.NodeAPI().ServeHTTP(w, r) }),
 		Overlay: func(id string) bool { return networks.named(id).Overlay },

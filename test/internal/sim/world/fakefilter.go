@@ -15,7 +15,7 @@ import (
 	"satld/traffic/redirect"
 )
 
-// fakeFilter is the packet filter of a machine, for published ports over IPv4.
+// fakeFilter is the packet filter of a machine, for published ports and virtual addresses over IPv4.
 type fakeFilter struct{ d *daemon }
 
 func (f fakeFilter) Apply(_ context.Context, rules redirect.Rules) error {
@@ -27,7 +27,7 @@ func (f fakeFilter) Apply(_ context.Context, rules redirect.Rules) error {
 	}
 	return f.d.act(func(m *machine) error {
 		before := m.pools
-		m.pools, m.relays = pools, relaysOf(rules.Virtual)
+		m.pools, m.relays, m.virtual = pools, relaysOf(rules.Virtual), rules.Virtual
 		for _, name := range schedule.Services {
 			if port := operator.Port(name); !slices.Equal(before[port], pools[port]) {
 				m.w.logf("    %v routes %s to %v", m.name, name, m.pool(name))
@@ -40,6 +40,9 @@ func (f fakeFilter) Apply(_ context.Context, rules redirect.Rules) error {
 			}
 			if routed && p.entered.IsZero() {
 				p.entered = time.Now()
+			}
+			if routed && !p.routed {
+				p.returned = time.Now()
 			}
 			p.routed = routed
 		}
@@ -58,6 +61,19 @@ func (m *machine) pool(name string) (pool []*process) {
 		pool = append(pool, m.processAt(e.Addr()))
 	}
 	return pool
+}
+
+// redirect returns the addresses to which the machine leads its containers' connections to an address. None means that it refuses them.
+func (m *machine) redirect(addr netip.Addr) []netip.Addr {
+	for _, p := range m.virtual.Pools { // that of a slot comes first
+		if slices.Contains(p.Addrs, addr) && len(p.Endpoints) > 0 {
+			return p.Endpoints
+		}
+	}
+	if slices.Contains(m.virtual.Taken, addr) {
+		return nil
+	}
+	return []netip.Addr{addr}
 }
 
 // processAt returns the process that was last started with an address.

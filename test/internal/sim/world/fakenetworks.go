@@ -15,6 +15,7 @@ import (
 	"satld/internal/sockets"
 	"satld/network"
 	"satld/test/internal/operator"
+	"satld/test/internal/promise"
 	"satld/traffic"
 	"satld/traffic/redirect"
 )
@@ -98,14 +99,20 @@ func (f fakeNetworks) Sweep(_ context.Context, keep map[string]bool) error {
 
 // Sockets lets a drain see the requests of the simulated clients.
 func (f fakeNetworks) Sockets(_ context.Context, id string) (s sockets.Sample, err error) {
-	err = fakeRuntime{d: f.d}.with(id, func(p *process) { s.Accepted, s.Conns = p.requests, p.connections() })
+	err = fakeRuntime{d: f.d}.with(id, func(p *process) {
+		s.Accepted, s.Conns = p.accepted, append(p.connections(), p.requestSockets()...)
+	})
 	return s, err
 }
 
 func (f fakeNetworks) Drop(_ context.Context, id string, conns []sockets.Conn) error {
 	return fakeRuntime{d: f.d}.with(id, func(p *process) {
+		selected := func(from netip.AddrPort) bool {
+			return slices.ContainsFunc(conns, func(c sockets.Conn) bool { return c.Remote == from })
+		}
+		p.drop(promise.LongRequest, func(r request) bool { return selected(r.from) })
 		for m := range p.clients {
-			if slices.ContainsFunc(conns, func(c sockets.Conn) bool { return c.Remote.Addr() == m.addr }) {
+			if selected(netip.AddrPortFrom(m.addr, idlePort)) {
 				p.reset(m, p.m)
 			}
 		}

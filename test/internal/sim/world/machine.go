@@ -10,7 +10,9 @@ import (
 
 	"satld/internal/loop"
 	"satld/network"
+	"satld/test/internal/promise"
 	"satld/test/internal/schedule"
+	"satld/traffic/redirect"
 )
 
 // machine is what outlives a daemon.
@@ -33,6 +35,9 @@ type machine struct {
 	lastLease  netip.Addr
 	pools      map[uint16][]netip.AddrPort // of the packet filter, by published port
 	relays     map[netip.Addr][]netip.Addr // likewise, see relaysOf
+	virtual    redirect.Virtual            // likewise
+	claims     claims
+	waiting    int // how many tasks it has that hold their reservations, and may not start yet
 
 	saved map[*process]time.Time // when they were last in its pools before a boot, which its saved routes outlast
 
@@ -40,6 +45,9 @@ type machine struct {
 
 	// When each of these was last the case.
 	asleep, woken, led, unled, unready, left, unmanaged time.Time
+	informed                                            time.Time              // it did not lack a manager
+	alone, linked                                       time.Time              // it reached no other machine, or some
+	separated, carried                                  map[*machine]time.Time // by the link or the data path, or by neither
 	apart, together                                     map[*machine]time.Time
 
 	unledSince time.Time // the start of the last such period
@@ -57,6 +65,7 @@ func newMachine(w *world, name schedule.Node) *machine {
 		w: w, name: name, addr: netip.AddrFrom4([4]byte{192, 0, 2, byte(name)}), dir: filepath.Join(w.Dir, name.String()),
 		processes: map[string]*process{}, images: map[string]bool{}, networks: map[string]network.Network{own.ID: own},
 		leases: map[string][]network.Attachment{}, lastLease: own.Gateway, saved: map[*process]time.Time{}, together: map[*machine]time.Time{}, apart: map[*machine]time.Time{},
+		separated: map[*machine]time.Time{}, carried: map[*machine]time.Time{},
 	}
 }
 
@@ -73,7 +82,17 @@ func (m *machine) reachesLeader() bool {
 func (m *machine) isolated() bool { return count(m.w.machines, m.reaches) == 1 }
 
 // changesManager reports whether the machine is a worker that may still wait for a manager that is gone.
-func (m *machine) changesManager() bool { return !m.manages() && within(reconnection, m.lostManager) }
+func (m *machine) changesManager() bool {
+	return !m.manages() && pending(promise.ManagerSwitch, m.lostManager)
+}
+
+// lacksManager reports whether the machine has no manager with a leader, or has not had the time to connect to one.
+func (m *machine) lacksManager() bool { return pending(promise.Repair, m.unled) || m.changesManager() }
+
+// lacksManagerSince reports whether news of a time may not have passed between the machine and a manager yet.
+func (m *machine) lacksManagerSince(t time.Time) bool {
+	return m.lacksManager() && m.informed.Before(t.Add(promise.AtOnce.Allowed()))
+}
 
 // observe records the machine's condition.
 func (m *machine) observe() {
@@ -100,10 +119,23 @@ func (m *machine) observe() {
 		m.lostManager = now
 	}
 	m.managers = managers
+	if !m.lacksManager() {
+		m.informed = now
+	}
+	if m.isolated() {
+		m.alone = now
+	} else {
+		m.linked = now
+	}
 	for _, p := range m.processes {
 		p.observe()
 	}
 	for _, o := range m.w.machines {
+		if m.carries(o) {
+			m.carried[o] = now
+		} else {
+			m.separated[o] = now
+		}
 		if !m.reaches(o) {
 			m.apart[o] = now
 			continue
@@ -134,9 +166,10 @@ func (m *machine) unplug() (repair func()) {
 
 // losePower drops everything but the disk.
 func (m *machine) losePower() {
-	m.off, m.pools, m.relays = true, nil, nil
+	m.off, m.pools, m.relays, m.virtual = true, nil, nil, redirect.Virtual{}
 	m.boots++
 	for _, p := range m.processes {
+		p.dropAll(promise.LostMachine)
 		p.end(-1, "loses power")
 		p.routed = false
 	}

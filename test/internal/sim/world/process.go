@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"satld/jail"
+	"satld/test/internal/promise"
 	"satld/test/internal/schedule"
 )
 
@@ -30,7 +31,9 @@ type process struct {
 	exit               jail.Exit
 	done               chan struct{}
 	deleted            bool
-	requests           uint64
+	accepted           uint64                 // how many requests
+	requests           []request              // see inFlight
+	workers            [workers]time.Time     // until when each is busy
 	alone              time.Time              // when its own machine last had no other task in its pool
 	clients            map[*machine]time.Time // that keep a connection to it, and since when that should have ended
 
@@ -41,6 +44,7 @@ type process struct {
 
 	routed      bool                   // it is in the pool of its own machine
 	entered     time.Time              // when it first was
+	returned    time.Time              // when it last entered that
 	withdrawn   time.Time              // when it last left that
 	toldUnready bool                   // as far as its node knows
 	knownTo     map[*machine]time.Time // when it was last in their pools
@@ -48,6 +52,7 @@ type process struct {
 	trusted     time.Time              // until when the leader may count it as serving
 	troubled    time.Time              // when a fault last affected it
 	heldBack    bool                   // by satl unready for the task
+	lastUnready time.Time              // when the operator last wanted it out of traffic
 	wasUnready  time.Time              // when its node could last take it for unready
 	specs       int                    // the length of service.specs when it was created
 	outdated    bool                   // the service's task spec has changed since its creation
@@ -99,10 +104,23 @@ func (p *process) answers() bool { return p.listening() && !within(0, p.recovers
 // refuses reports whether its published port leads elsewhere. That moves no traffic, so only the rules about the status ask.
 func (p *process) refuses() bool { return p.revision[schedule.App] == schedule.WrongPort }
 
+// recovering reports whether a fault of the process has ended too recently for its daemon to know.
+func (p *process) recovering() bool {
+	if p.recovers().IsZero() {
+		return false
+	}
+	return pending(promise.Return(p.revision), p.recovers(), p.m.asleep)
+}
+
 // healthy reports whether the process answers, and its daemon has had the time to find that out.
-func (p *process) healthy() bool {
-	ill := !p.recovers().IsZero() && (within(recovery, p.recovers()) || within(recovery, p.m.asleep))
-	return p.answers() && p.passed() && !ill
+func (p *process) healthy() bool { return p.answers() && p.passed() && !p.recovering() }
+
+// symptom returns how the process has failed since it was last harmed.
+func (p *process) symptom() promise.Symptom {
+	if p.hanging.After(p.harmed) {
+		return promise.Hangs
+	}
+	return promise.Errors
 }
 
 func (p *process) start() {
@@ -137,13 +155,17 @@ func (p *process) signal(kill bool) {
 	if p.running() && p.signalled.IsZero() {
 		p.m.w.logf("  %v gets its stop signal", p)
 		p.service.checkStop(p)
+		p.checkDrained()
 		p.observe()
 		p.signalled = time.Now()
 	}
 	if kill {
+		p.checkKill()
 		p.end(137, "is killed")
-	} else if p.revision[schedule.App] != schedule.Slow {
-		p.endAfter(100*time.Millisecond, 0, "exits")
+		return
+	}
+	if left := p.closeListener(); p.revision[schedule.App] != schedule.Slow {
+		p.endAfter(left+100*time.Millisecond, 0, "exits")
 	}
 }
 

@@ -28,8 +28,8 @@ func relaysOf(v redirect.Virtual) map[netip.Addr][]netip.Addr {
 	return relays
 }
 
-// requestRelayed judges what the clients of a machine without a daemon get from the tasks that have stopped since.
-func (s *service) requestRelayed(m *machine) {
+// checkRelays judges what the clients of a machine without a daemon get from the tasks that have stopped since.
+func (s *service) checkRelays(m *machine) {
 	before := m.woken.Add(-reconnection)
 	for _, e := range m.pools[operator.Port(s.name)] {
 		p := m.processAt(e.Addr())

@@ -21,7 +21,6 @@ const (
 	propagation  = time.Second             // of a verdict to other nodes
 	suspicion    = 2500 * time.Millisecond // of a lost machine
 	orderDelay   = time.Second             // from the order to stop until the task leaves its own node's pool
-	detection    = 24 * time.Second        // of a failing task: (retries + 1) x (interval + timeout)
 	recovery     = 10 * time.Second        // of a task that passes again: a probe that hangs, and an interval
 	lasting      = 25 * time.Second        // of a failure without a leader, until the node may restart the task
 	reconnection = 20 * time.Second        // of nodes to each other, with their back-off
@@ -29,7 +28,7 @@ const (
 
 // checkSpec judges the container that a process gets.
 func (p *process) checkSpec(spec jail.Spec) {
-	name := fmt.Sprint("net", p.revision[schedule.Network])
+	name := operator.NetworkName(p.revision)
 	if p.revision.Has(schedule.Network) && !slices.ContainsFunc(p.m.leases[spec.ID], func(a network.Attachment) bool { return p.m.networks[a.NetworkID].Name == name }) {
 		p.m.w.broken(sim.AsSpecified, "%v is not in %s", p, name)
 	}
@@ -129,6 +128,10 @@ func (p *process) observe() {
 	if p.routed && p.running() && (!p.m.isolated() || p.m.leads()) {
 		p.trusted = now.Add(suspicion)
 	}
+	if p.unready() {
+		p.lastUnready = now
+	}
+	p.dropCutOff()
 	if p.heldBack || within(reconnection, p.wasUnready) && p.m.unled.Equal(now) {
 		p.wasUnready = now
 	}
@@ -140,10 +143,10 @@ func (p *process) observe() {
 	}
 }
 
-// request judges what the clients of a machine get. They try each endpoint of its pool.
-func (s *service) request(m *machine) {
+// checkPool judges which tasks a machine has behind a published port.
+func (s *service) checkPool(m *machine) {
 	if !m.awake() {
-		s.requestRelayed(m)
+		s.checkRelays(m)
 	}
 	pool := m.pool(s.name)
 	for i, p := range pool {
@@ -159,30 +162,7 @@ func (s *service) request(m *machine) {
 			s.w.broken(sim.Unpromoted, "%v routes to %v before its promotion", m.name, p)
 		}
 		p.checkPort(m.pools[operator.Port(s.name)][i].Port(), operator.TargetPort(p.revision))
-		if p.knownTo[m] = time.Now(); m.carries(p.m) {
-			p.requests++
-		}
-	}
-	i := slices.IndexFunc(s.processes, func(p *process) bool { return s.available(p, m) })
-	if i < 0 || len(pool) > 0 {
-		delete(s.refusing, m)
-	}
-	if i < 0 {
-		return
-	}
-	good := s.processes[i]
-	if len(pool) == 0 {
-		if s.refusing[m].IsZero() {
-			s.refusing[m] = time.Now()
-		} else if !within(tick, s.refusing[m]) {
-			s.w.broken(sim.Request, "%v refuses requests, although %v is healthy", m.name, good)
-		}
-	}
-	for _, p := range pool {
-		m.checkPath(p, good)
-		if why := overdue(p, m); why != "" && !m.stale(p) {
-			s.w.broken(sim.Request, "%v routes to %v, which %s, although %v is healthy", m.name, p, why, good)
-		}
+		p.knownTo[m] = time.Now()
 	}
 }
 
@@ -197,51 +177,4 @@ func (m *machine) stale(p *process) bool {
 			return o != p && loop.Later(o.knownTo[m], m.saved[o]).After(m.unledSince.Add(-propagation)) && slices.ContainsFunc(o.addrs, func(a netip.Addr) bool { return m.processAt(a) == p })
 		})
 	})
-}
-
-// available reports whether a machine could send requests to a process, and could know that.
-func (s *service) available(p *process, m *machine) bool {
-	if !s.eligible(p) || !m.awake() || within(reconnection, m.separated(p.m)) {
-		return false
-	}
-	// Other nodes follow an order to stop before the task's own does.
-	if !p.routed && s.seemedCovered(p, p.withdrawn) || !slices.Contains(m.pool(s.name), p) && within(orderDelay+2*tick, p.knownTo[m]) && s.seemedCovered(p, p.knownTo[m]) {
-		return false
-	}
-	// A node without a leader cannot learn of a successor, and a rollout cannot wait for it without end.
-	if m != p.m && !p.ordered.IsZero() && within(reconnection, m.unled) && slices.ContainsFunc(s.processes, func(o *process) bool { return o != p && o.routed && o.answers() }) {
-		return false
-	}
-	if !p.ordered.IsZero() && s.seemedCovered(p, p.ordered) {
-		return false
-	}
-	// News of a task travels through the managers of both nodes.
-	if m != p.m && p.knownTo[m].IsZero() && (m.changesManager() || p.m.changesManager()) {
-		return false
-	}
-	justDropped := within(propagation, p.knownTo[m]) && !within(reconnection, p.recovers())
-	informed := m.inTouch(p.m, reconnection) && (m == p.m || !within(reconnection, m.unled) && !within(reconnection, p.m.unled))
-	return justDropped || informed
-}
-
-// overdue says why a process should have left the pool of a machine by now, or returns "".
-func overdue(p *process, m *machine) string {
-	switch {
-	case !m.reaches(p.m):
-		if !within(detection, m.together[p.m]) && !within(detection, m.asleep) {
-			return "it cannot reach"
-		}
-	case p.answers(), !m.inTouch(p.m, reconnection):
-	case !p.signalled.IsZero():
-		if !within(detection, p.recovers()) || !within(detection, p.signalled) {
-			return "was stopped"
-		}
-	case !p.running():
-		if direct := !within(reconnection, m.unled) && !within(reconnection, p.m.unled); !within(detection, p.exit.At) || direct && !within(propagation, p.exit.At) {
-			return "has ended"
-		}
-	case !within(detection, p.harmed) && !p.service.spec.Has(schedule.FailOpen):
-		return "fails its probes"
-	}
-	return ""
 }

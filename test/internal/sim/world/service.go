@@ -26,9 +26,10 @@ type service struct {
 	removing, removed bool
 	moved             time.Time // when a move or rollback of its volume last began
 	processes         []*process
-	refusing          map[*machine]time.Time // since when, although a task could serve
-	doomed            bool                   // the operator has tried to remove it
-	outage            *outage                // nil unless its clients fail
+	clients           []*client
+	ejectsSince       time.Time // when an update last turned ejection on
+	doomed            bool      // the operator has tried to remove it
+	outage            *outage   // nil unless its clients fail
 
 	migrationRun uint64 // the last run of its migration, if it is schedule.Stacked
 }
@@ -37,7 +38,7 @@ func (w *world) service(id string) *service {
 	if i := slices.IndexFunc(w.services, func(s *service) bool { return s.id == id }); i >= 0 {
 		return w.services[i]
 	}
-	s := &service{w: w, id: id, refusing: map[*machine]time.Time{}}
+	s := &service{w: w, id: id}
 	w.services = append(w.services, s)
 	return s
 }
@@ -83,6 +84,9 @@ func (s *service) change(spec schedule.Service) {
 	if spec.Revision() != s.spec.Revision() {
 		known := slices.ContainsFunc(s.specs, func(old schedule.Service) bool { return old.Revision() == spec.Revision() })
 		s.held = !known && slices.ContainsFunc(s.processes, func(p *process) bool { return p.routed && p.healthy() && !p.released })
+	}
+	if len(s.specs) > 0 && spec[schedule.Eject] > s.spec[schedule.Eject] {
+		s.ejectsSince = time.Now()
 	}
 	s.held = s.held && spec.Has(schedule.Canaries) && !spec.Has(schedule.PromoteAfter)
 	s.spec, s.specs, s.changed = spec, append(s.specs, spec), time.Now()

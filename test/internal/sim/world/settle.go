@@ -163,7 +163,7 @@ func (s *service) lacksRoom(spec schedule.Service) bool {
 			// A successor holds the room during its restart delay. Only volumes and crash loops make a service compete with itself.
 			return !p.exit.At.IsZero() && (!within(patience, p.exit.At) || p.service == s && !spec.Has(schedule.Volume) && spec.Works())
 		})
-		return m.takes(spec) && spec.Fits(count(there, func(p *process) bool { return p.service == s }), len(there))
+		return m.takes(spec) && spec.Fits(count(there, func(p *process) bool { return p.service == s }), len(there)+m.waiting)
 	})
 	bound := spec.Has(schedule.Volume) || spec.Has(schedule.Global)
 	return open == 0 || !spec.FitsAll(s.replicas(), s.w.nodesFor(spec)) || bound && open < len(s.w.machines)

@@ -46,6 +46,7 @@ func (w *world) readSpecs() {
 					w.job.read(tx, stored)
 				}
 			}
+			w.countWaiting(tx)
 			for _, s := range w.services {
 				s.removed = s.removing && storepeek.Service(tx, s.id) == nil
 				for _, p := range s.processes {
@@ -53,6 +54,21 @@ func (w *world) readSpecs() {
 				}
 			}
 		})
+	}
+}
+
+// countWaiting counts the tasks that have a node, and no container while they wait for another service or a job.
+func (w *world) countWaiting(tx store.ReadTx) {
+	waiting := map[string]int{}
+	for _, s := range w.services {
+		for t := range storepeek.EachTaskOf(tx, s.id) {
+			if t.DesiredState == api.TaskStateReady && t.NodeID != "" {
+				waiting[hostname(storepeek.Node(tx, t.NodeID))]++
+			}
+		}
+	}
+	for _, m := range w.machines {
+		m.waiting = waiting[m.name.String()]
 	}
 }
 

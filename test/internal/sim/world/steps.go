@@ -12,6 +12,7 @@ import (
 
 	"satld/internal/loop"
 	"satld/test/internal/operator"
+	"satld/test/internal/promise"
 	"satld/test/internal/schedule"
 	"satld/test/internal/sim"
 )
@@ -168,12 +169,14 @@ func (w *world) lasts(step schedule.Step, end func()) {
 
 func (w *world) harmTasks(step schedule.Step) {
 	until := time.Now().Add(step.For)
-	for _, p := range w.tasksOf(step) {
+	tasks := w.tasksOf(step)
+	for _, p := range tasks {
 		if p.answers() {
 			p.harmed = time.Now()
 		}
 		switch step.Op {
 		case schedule.Crash:
+			p.dropAll(promise.Crash)
 			p.end(1, "crashes")
 			continue
 		case schedule.Fail:
@@ -184,6 +187,9 @@ func (w *world) harmTasks(step schedule.Step) {
 			p.busy = loop.Later(p.busy, until)
 		}
 		w.logf("  %v stops answering", p)
+	}
+	for _, p := range tasks {
+		p.dropAll(promise.Failing)
 	}
 	if step.For > 0 {
 		w.lasts(step, func() {})

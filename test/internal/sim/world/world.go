@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"satld/test/internal/memnet"
+	"satld/test/internal/promise"
 	"satld/test/internal/schedule"
 	"satld/test/internal/sim"
 )
@@ -34,7 +35,7 @@ type world struct {
 	Config
 	begun    time.Time
 	net      *memnet.Network
-	paths    paths
+	paths    *memnet.Network // the data paths; packets pass only if the link does too
 	machines []*machine
 	faults   sync.WaitGroup // that have not ended
 	result   chan sim.Result
@@ -46,6 +47,7 @@ type world struct {
 	oneOffs  map[string]*oneOff // by operator.EnvOneOff
 	failed   bool
 	step     int
+	tally    promise.Tally
 
 	rolesChanged time.Time
 	receiver     receiver
@@ -57,7 +59,7 @@ func Play(s schedule.Schedule, cfg Config) sim.Result {
 	if s.Seed%4 == 3 { // only some, because each jump of the clock costs CPU time
 		latency = 10 * time.Millisecond
 	}
-	w := &world{Config: cfg, begun: time.Now(), net: memnet.New(s.Seed, latency), paths: newPaths(), migrated: map[string]int{}, result: make(chan sim.Result, 1)}
+	w := &world{Config: cfg, begun: time.Now(), net: memnet.New(s.Seed, latency), paths: memnet.New(0, 0), migrated: map[string]int{}, result: make(chan sim.Result, 1)}
 	w.oneOffs = map[string]*oneOff{}
 	w.job = job{w: w, places: map[string]place{}, runs: map[uint64]time.Time{}}
 	for i := range s.Managers + s.Workers {
@@ -79,14 +81,19 @@ func Play(s schedule.Schedule, cfg Config) sim.Result {
 		}
 		w.settle()
 		w.settleMessages()
-		w.result <- sim.Result{}
+		w.locked(func() {
+			if !w.failed {
+				w.result <- sim.Result{Requests: w.tally}
+			}
+		})
 	}()
 	return <-w.result
 }
 
 func (w *world) watch() {
 	for range time.Tick(tick) {
-		w.locked(w.check)
+		w.resolveNames()
+		w.locked(func() { w.check(); w.sendRequests() })
 	}
 }
 
@@ -96,7 +103,6 @@ func (w *world) check() {
 	for _, m := range w.machines {
 		m.observe()
 	}
-	w.observePaths()
 	w.checkAlarms()
 	w.job.check()
 	w.checkOneOffs()
@@ -105,10 +111,18 @@ func (w *world) check() {
 		s.observeClients()
 		for _, m := range w.machines {
 			if !m.off && !m.outside && !s.removed {
-				s.request(m)
+				s.checkPool(m)
 				s.keepConnection(m)
-				s.checkEjection(m)
 			}
+		}
+	}
+}
+
+func (w *world) sendRequests() {
+	for _, s := range w.services {
+		s.placeClients()
+		for _, c := range s.clients {
+			c.ask()
 		}
 	}
 }
@@ -125,7 +139,7 @@ func (w *world) logf(format string, args ...any) {
 
 // broken ends the simulation; the caller holds the lock.
 func (w *world) broken(rule sim.Rule, format string, args ...any) {
-	if r := (sim.Result{Broken: rule, Detail: fmt.Sprintf(format, args...), Steps: w.step}); !w.failed {
+	if r := (sim.Result{Broken: rule, Detail: fmt.Sprintf(format, args...), Steps: w.step, Requests: w.tally}); !w.failed {
 		w.failed = true
 		w.logf("BROKEN %v", r)
 		w.logTasks()

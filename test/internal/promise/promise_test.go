@@ -1,0 +1,71 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+package promise
+
+import (
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+	"testing"
+
+	"satld/test/internal/schedule"
+)
+
+func read(t *testing.T, page string) string {
+	text, err := os.ReadFile("../../../" + page)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return strings.Join(strings.Fields(string(text)), " ")
+}
+
+func TestManualHasThePromises(t *testing.T) {
+	for _, c := range []struct {
+		limit          Limit
+		page, sentence string
+	}{
+		{MachineLoss, "cluster.md", "Within %v s, the other nodes send new connections to other tasks"},
+		{LinkLoss, "cluster.md", "Within %v s, each node stops sending new connections"},
+		{PathLoss, "cluster.md", "Within %v s, each node stops sending new connections"},
+		{Repair, "cluster.md", "Traffic returns within %v seconds of a repair"},
+		{Reset, "health/broken-tasks.md", "reset the connections to its tasks within %v seconds"},
+		{ManagerSwitch, "known-issues.md", "can take %v seconds to switch"},
+		{NameTTL, "dns.md", "a TTL of at most %v s"},
+		{Ejection(Errors), "health/broken-tasks.md", "%v s if it refuses connections or answers with errors"},
+		{Ejection(Hangs), "health/broken-tasks.md", "%v s if it hangs"},
+		{Withdrawal(schedule.Default, Errors), "health/healthchecks.md", "(both unset) | 2 | %v s"},
+		{Withdrawal(schedule.Default, Hangs), "health/broken-tasks.md", "that takes 5 to %v seconds"},
+	} {
+		if want := fmt.Sprintf(c.sentence, c.limit.Promised.Seconds()); !strings.Contains(read(t, "docs/reference/"+c.page), want) {
+			t.Errorf("%s does not say %q", c.page, want)
+		}
+	}
+}
+
+func TestExcusesAreDocumented(t *testing.T) {
+	page := read(t, "CONTRIBUTING.md")
+	for e := None + 1; e < excuses; e++ {
+		if e.String() == "" || !strings.Contains(page, e.String()) {
+			t.Errorf("CONTRIBUTING.md lacks excuse %d, %q", e, e)
+		}
+	}
+}
+
+func TestTally(t *testing.T) {
+	sum := Tally{Sent: 100, Failed: Counts{Crash: 1, NoHealthyTask: 20}}
+	sum.Add(Tally{Sent: 100, Failed: Counts{Crash: 2, LostMachine: 5}})
+	want := `requests                                           200  100.000 %
+failed while a healthy task was reachable            8    4.000 %
+  task crashed                                       3    1.500 %
+  machine lost                                       5    2.500 %
+failed otherwise                                    20   10.000 %
+  no healthy task                                   20   10.000 %
+`
+	if got := sum.String(); got != want {
+		t.Errorf("got\n%swant\n%s", got, want)
+	}
+	if got := sum.Above(Counts{Crash: 3, LostMachine: 4}); !slices.Equal(got, []Excuse{LostMachine}) {
+		t.Errorf("above their ceilings: %v, want only %v", got, LostMachine)
+	}
+}
