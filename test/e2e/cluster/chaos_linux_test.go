@@ -24,6 +24,7 @@ import (
 	"satld/test/e2e/internal/harness"
 	"satld/test/internal/chaos"
 	"satld/test/internal/operator"
+	"satld/test/internal/promise"
 	"satld/test/internal/schedule"
 	"satld/test/internal/sim"
 	"satld/test/nettest"
@@ -48,17 +49,17 @@ func TestChaos(t *testing.T) {
 	var (
 		players sync.WaitGroup
 		mu      sync.Mutex
-		total   = chaos.Counts{Excused: map[chaos.Excuse]int{}}
+		total   promise.Tally
 		slots   = make(chan struct{}, *chaosClusters)
 	)
-	defer func() { players.Wait(); t.Log("in all:", total) }()
+	defer func() { players.Wait(); t.Logf("in all:\n%v", total) }()
 	// start returns when there is room for the next schedule.
 	slots <- struct{}{}
 	start := func(name string, s schedule.Schedule) {
 		players.Go(func() {
 			defer func() { <-slots }()
 			t.Run(name, func(t *testing.T) {
-				playChaos(t, s, func(c chaos.Counts) { mu.Lock(); defer mu.Unlock(); total.Add(c) })
+				playChaos(t, s, func(c promise.Tally) { mu.Lock(); defer mu.Unlock(); total.Add(c) })
 			})
 		})
 		slots <- struct{}{}
@@ -89,7 +90,7 @@ type chaosPlayer struct {
 	slack    time.Duration
 }
 
-func playChaos(t *testing.T, s schedule.Schedule, count func(chaos.Counts)) {
+func playChaos(t *testing.T, s schedule.Schedule, count func(promise.Tally)) {
 	p := &chaosPlayer{chaosSite: newChaosSite(t, s)}
 	ctx, stop := context.WithCancel(t.Context())
 	var clients sync.WaitGroup
@@ -97,9 +98,9 @@ func playChaos(t *testing.T, s schedule.Schedule, count func(chaos.Counts)) {
 		stop()
 		clients.Wait()
 		p.faults.Wait()
-		counts, broken, timeline := p.rec.Finish(p.slack)
-		count(counts)
-		t.Logf("%v (slack %v)", counts, p.slack.Round(time.Millisecond))
+		tally, broken, timeline := p.rec.Finish(p.slack)
+		count(tally)
+		t.Logf("with a slack of %v:\n%v", p.slack.Round(time.Millisecond), tally)
 		if len(broken) > 0 {
 			t.Errorf("%d violations, the first at %.2f s: %v", len(broken), broken[0].At.Seconds(), broken[0])
 		}

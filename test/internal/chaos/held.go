@@ -6,13 +6,12 @@ import (
 	"slices"
 	"time"
 
+	"satld/test/internal/promise"
 	"satld/test/internal/schedule"
 )
 
-const (
-	closing   = detection + 12*time.Second // of an idle connection to a failing task, if it first gets time to recover
-	resetting = 5 * time.Second            // of one to a lost machine
-)
+// closing is how long an idle connection may outlast the withdrawal of its task.
+const closing = 3 * time.Second
 
 // Held is a connection to a node's published port that stays idle after its first request.
 type Held struct {
@@ -53,9 +52,9 @@ func (h *History) misheld(c *Held) (at Time, why string) {
 		case f.Task == t && !h.wanted(c.From, f.To, func(in *Intent) bool {
 			return in.Services[t.ServiceID].Spec.Has(schedule.KeepConnections) || in.From > f.From-reconnection || in.nodeOf(t).Unready || in.nodeOf(t).Drained
 		}) && h.answered(t, c.Node, f.From-time.Second, f.From):
-			due = f.From + closing + h.Slack
+			due = f.From + h.withdrawal(t, f.From, f.To).With(closing+h.Slack)
 		case (f.Op == schedule.PowerOff || f.Op == schedule.Unplug) && f.Node == t.Node && f.Node != c.Node && h.answered(t, c.Node, f.From-time.Second, f.From):
-			due = f.From + resetting + h.Slack
+			due = f.From + h.allowed(promise.Reset)
 		default:
 			continue
 		}
@@ -64,7 +63,7 @@ func (h *History) misheld(c *Held) (at Time, why string) {
 			return due, "is still open"
 		}
 	}
-	if c.To+time.Second+h.Slack < t.closed() && !h.during(c.To-detection-reconnection, c.To, func(f *Fault) bool { return f.Task == t || f.Op >= schedule.Unplug }) && c.To != never {
+	if c.To+time.Second+h.Slack < t.closed() && !h.during(c.To-h.allowed(promise.Withdrawal(t.Revision, promise.Hangs))-reconnection, c.To, func(f *Fault) bool { return f.Task == t || f.Op >= schedule.Unplug }) && c.To != never {
 		return c.To, "is reset without a fault"
 	}
 	return 0, ""

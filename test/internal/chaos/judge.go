@@ -4,10 +4,10 @@ package chaos
 
 import (
 	"fmt"
-	"maps"
 	"slices"
 	"time"
 
+	"satld/test/internal/promise"
 	"satld/test/internal/schedule"
 	"satld/test/internal/sim"
 )
@@ -21,33 +21,9 @@ type Violation struct {
 
 func (v Violation) String() string { return fmt.Sprintf("%s: %s", v.Rule, v.Detail) }
 
-// Counts are numbers of requests.
-type Counts struct {
-	Sent, Failed int
-	Excused      map[Excuse]int
-}
-
-// Add adds other counts.
-func (c *Counts) Add(o Counts) {
-	c.Sent += o.Sent
-	c.Failed += o.Failed
-	for e, n := range o.Excused {
-		c.Excused[e] += n
-	}
-}
-
-func (c Counts) String() string {
-	excused, reasons := 0, ""
-	for _, e := range slices.Sorted(maps.Keys(c.Excused)) {
-		excused += c.Excused[e]
-		reasons += fmt.Sprintf("; %s: %d", e, c.Excused[e])
-	}
-	return fmt.Sprintf("%d requests sent, %d failed, %d excused%s", c.Sent, c.Failed, excused, reasons)
-}
-
 // Judge applies the rules to a history whose requests have all ended.
-func Judge(h *History) (counts Counts, broken []Violation) {
-	counts = Counts{Sent: len(h.Requests), Excused: map[Excuse]int{}}
+func Judge(h *History) (tally promise.Tally, broken []Violation) {
+	tally.Sent = len(h.Requests)
 	for _, r := range h.Requests {
 		report := func(rule sim.Rule, what string) {
 			broken = append(broken, Violation{r.From, rule, fmt.Sprintf("%s at %v: %s", r.Service, r.Node, what)})
@@ -64,11 +40,10 @@ func Judge(h *History) (counts Counts, broken []Violation) {
 		if r.Err == nil {
 			continue
 		}
-		counts.Failed++
-		if e, err := h.excuse(r); err != nil {
+		excuse, err := h.excuse(r)
+		tally.Failed[excuse]++
+		if err != nil {
 			report(sim.Request, err.Error())
-		} else {
-			counts.Excused[e]++
 		}
 	}
 	for _, c := range h.Held {
@@ -90,7 +65,7 @@ func Judge(h *History) (counts Counts, broken []Violation) {
 			broken = append(broken, Violation{t.Signalled, sim.Irreplaceable, t.String() + " is stopped without a leader"})
 		}
 	}
-	return counts, broken
+	return tally, broken
 }
 
 // stale reports whether a node knows the address of a task from an earlier run, and was out of touch at its restart.

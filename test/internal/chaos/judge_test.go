@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"satld/test/internal/promise"
 	"satld/test/internal/schedule"
 	"satld/test/internal/sim"
 )
@@ -52,6 +53,15 @@ func TestJudge(t *testing.T) {
 	failing := func(at Time) func(*story) {
 		return func(s *story) { s.fault(schedule.Fail, 0, s.task(3, 0)); s.reach(s.Tasks[1], at, syscall.EIO) }
 	}
+	failOpen := schedule.Setting{Field: schedule.FailOpen, Value: 1}
+	ejecting := func(at Time) func(*story) {
+		return func(s *story) {
+			s.Intents[1].Services[""] = Service{Spec: schedule.Default.With(schedule.Setting{Field: schedule.Eject, Value: 1})}
+			s.reach(s.a, 59*sec, nil)
+			s.reach(s.a, at+sec, nil)
+			failing(at)(s)
+		}
+	}
 	crashed := func(at Time) func(*story) { return func(s *story) { crash(s.task(3, 0), 60*sec); s.refuse(at) } }
 	lost := func(at Time) func(*story) {
 		return func(s *story) { s.reach(s.task(3, 0), 60*sec, nil); s.fault(schedule.Unplug, 3, nil); s.refuse(at) }
@@ -87,50 +97,57 @@ func TestJudge(t *testing.T) {
 	for _, c := range []struct {
 		name   string
 		tell   func(*story)
-		excuse Excuse
+		excuse promise.Excuse
 		broken sim.Rule
 	}{
-		{"refused without a fault", func(s *story) { s.refuse(60 * sec) }, "", sim.Request},
-		{"refused before the first pass", func(s *story) { s.refuse(0) }, noTask, ""},
-		{"node without power", func(s *story) { s.fault(schedule.PowerOff, 1, nil); s.refuse(70 * sec) }, nodeOff, ""},
-		{"routes lost in a restart", func(s *story) { s.fault(schedule.Stop, 1, nil); s.refuse(125 * sec) }, "", sim.Request},
-		{"silence empties the pool", func(s *story) { s.fault(schedule.Freeze, 2, nil); s.refuse(80 * sec) }, "", sim.Request},
-		{"frozen routes", func(s *story) { s.fault(schedule.Freeze, 1, nil); crashed(90 * sec)(s) }, stale, ""},
-		{"stopped task is not relayed", func(s *story) { s.fault(schedule.Stop, 1, nil); s.stop(s.task(3, 0), 70*sec); s.refuse(90 * sec) }, "", sim.Request},
-		{"routes stay frozen", func(s *story) { s.fault(schedule.Freeze, 1, nil); crashed(125 * sec)(s) }, "", sim.Request},
-		{"failing task", failing(70 * sec), undetected, ""},
-		{"failing task stays", failing(90 * sec), "", sim.Request},
-		{"a 503 explains no refusal", func(s *story) { s.fault(schedule.Fail, 0, s.task(3, 0)); s.refuse(70 * sec) }, "", sim.Request},
-		{"only task fails", func(s *story) { s.fault(schedule.Fail, 0, s.a); s.refuse(125 * sec) }, noTask, ""},
-		{"only task does not return", func(s *story) { s.fault(schedule.Fail, 0, s.a); s.refuse(135 * sec) }, "", sim.Request},
-		{"crashed task", crashed(61 * sec), undetected, ""},
-		{"crashed task stays", crashed(63 * sec), "", sim.Request},
-		{"lost machine", lost(61 * sec), undetected, ""},
-		{"lost machine stays", lost(65 * sec), "", sim.Request},
-		{"cut data path", cutData(74 * sec), undetected, ""},
-		{"cut data path stays", cutData(76 * sec), "", sim.Request},
-		{"stop before a loss is known", func(s *story) { lost(70 * sec)(s); s.stop(s.a, 62*sec) }, noTask, ""},
-		{"stop after a loss is known", func(s *story) { lost(70 * sec)(s); s.stop(s.a, 68*sec) }, "", sim.Request},
-		{"last task stopped", stopped(schedule.Service{schedule.Replicas: 1}), "", sim.Request},
-		{"stop-first", stopped(schedule.Service{schedule.Replicas: 1, schedule.StopFirst: 1}), noTask, ""},
-		{"scaled to 0", stopped(schedule.Service{}), noTask, ""},
-		{"gap before the successor", func(s *story) { s.task(3, 59*sec); s.stop(s.a, 60*sec); s.refuse(60 * sec) }, "", sim.Request},
-		{"traffic before a pass", func(s *story) { s.reach(s.a, 0, nil) }, "", sim.Unproven},
-		{"standby", func(s *story) { s.want(0, schedule.Service{schedule.Canaries: 1, schedule.Standby: 1}); s.task(3, 0) }, "", sim.Unpromoted},
-		{"two writers", func(s *story) { s.want(0, schedule.Service{schedule.Volume: 1}); s.task(3, sec) }, "", sim.OneWriter},
-		{"a connection leaves a failing task", held(schedule.Busy, 75*sec), "", ""},
-		{"it stays", held(schedule.Busy, never), "", sim.Connection},
-		{"it is reset before the fault", held(schedule.Busy, 30*sec), "", sim.Connection},
-		{"it leaves a lost machine", held(schedule.PowerOff, 64*sec), "", ""},
-		{"it leaves that late", held(schedule.PowerOff, 66*sec), "", sim.Connection},
-		{"last attempt", crashes(2), "", ""},
-		{"one attempt more", crashes(3), "", sim.Budget},
-		{"unhealthy", func(s *story) { s.fault(schedule.Fail, 0, s.a); s.stop(s.a, 70*sec) }, "", ""},
+		{"refused without a fault", func(s *story) { s.refuse(60 * sec) }, promise.None, sim.Request},
+		{"refused before the first pass", func(s *story) { s.refuse(0) }, promise.NoHealthyTask, ""},
+		{"node without power", func(s *story) { s.fault(schedule.PowerOff, 1, nil); s.refuse(70 * sec) }, promise.NodeOff, ""},
+		{"routes lost in a restart", func(s *story) { s.fault(schedule.Stop, 1, nil); s.refuse(125 * sec) }, promise.None, sim.Request},
+		{"silence empties the pool", func(s *story) { s.fault(schedule.Freeze, 2, nil); s.refuse(80 * sec) }, promise.None, sim.Request},
+		{"frozen routes", func(s *story) { s.fault(schedule.Freeze, 1, nil); crashed(90 * sec)(s) }, promise.NoDaemon, ""},
+		{"stopped task is not relayed", func(s *story) { s.fault(schedule.Stop, 1, nil); s.stop(s.task(3, 0), 70*sec); s.refuse(90 * sec) }, promise.None, sim.Request},
+		{"routes stay frozen", func(s *story) { s.fault(schedule.Freeze, 1, nil); crashed(125 * sec)(s) }, promise.None, sim.Request},
+		{"failing task", failing(70 * sec), promise.Failing, ""},
+		{"failing task stays", failing(72 * sec), promise.None, sim.Request},
+		{"failing task stays on a busy machine", func(s *story) { s.Slack = time.Minute; failing(81 * sec)(s) }, promise.None, sim.Request},
+		{"failing task stays with fail-open", func(s *story) { s.want(0, schedule.Default.With(failOpen)); failing(72 * sec)(s) }, promise.None, sim.Request},
+		{"task before its ejection", ejecting(61 * sec), promise.NotEjected, ""},
+		{"task is not ejected", ejecting(63 * sec), promise.None, sim.Request},
+		{"failing task stays while another node is away", func(s *story) { s.fault(schedule.Kill, 4, nil); failing(72 * sec)(s) }, promise.None, sim.Request},
+		{"task fails on a silent node", func(s *story) { s.fault(schedule.Kill, 3, nil); failing(72 * sec)(s) }, promise.SilentNode, ""},
+		{"silent node keeps its traffic", func(s *story) { s.fault(schedule.Kill, 3, nil); failing(80 * sec)(s) }, promise.None, sim.Request},
+		{"a 503 explains no refusal", func(s *story) { s.fault(schedule.Fail, 0, s.task(3, 0)); s.refuse(70 * sec) }, promise.None, sim.Request},
+		{"only task fails", func(s *story) { s.fault(schedule.Fail, 0, s.a); s.refuse(125 * sec) }, promise.Recovering, ""},
+		{"only task does not return", func(s *story) { s.fault(schedule.Fail, 0, s.a); s.refuse(135 * sec) }, promise.None, sim.Request},
+		{"crashed task", crashed(61 * sec), promise.Crash, ""},
+		{"crashed task stays", crashed(63 * sec), promise.None, sim.Request},
+		{"lost machine", lost(61 * sec), promise.LostMachine, ""},
+		{"lost machine stays", lost(63 * sec), promise.None, sim.Request},
+		{"cut data path", cutData(74 * sec), promise.BrokenPath, ""},
+		{"cut data path stays", cutData(76 * sec), promise.None, sim.Request},
+		{"stop before a loss is known", func(s *story) { lost(70 * sec)(s); s.stop(s.a, 62*sec) }, promise.NoHealthyTask, ""},
+		{"stop after a loss is known", func(s *story) { lost(70 * sec)(s); s.stop(s.a, 68*sec) }, promise.None, sim.Request},
+		{"last task stopped", stopped(schedule.Service{schedule.Replicas: 1}), promise.None, sim.Request},
+		{"stop-first", stopped(schedule.Service{schedule.Replicas: 1, schedule.StopFirst: 1}), promise.NoHealthyTask, ""},
+		{"scaled to 0", stopped(schedule.Service{}), promise.NoHealthyTask, ""},
+		{"gap before the successor", func(s *story) { s.task(3, 59*sec); s.stop(s.a, 60*sec); s.refuse(60 * sec) }, promise.None, sim.Request},
+		{"traffic before a pass", func(s *story) { s.reach(s.a, 0, nil) }, promise.None, sim.Unproven},
+		{"standby", func(s *story) { s.want(0, schedule.Service{schedule.Canaries: 1, schedule.Standby: 1}); s.task(3, 0) }, promise.None, sim.Unpromoted},
+		{"two writers", func(s *story) { s.want(0, schedule.Service{schedule.Volume: 1}); s.task(3, sec) }, promise.None, sim.OneWriter},
+		{"a connection leaves a failing task", held(schedule.Busy, 72*sec), promise.None, ""},
+		{"it stays", held(schedule.Busy, never), promise.None, sim.Connection},
+		{"it is reset before the fault", held(schedule.Busy, 30*sec), promise.None, sim.Connection},
+		{"it leaves a lost machine", held(schedule.PowerOff, 64*sec), promise.None, ""},
+		{"it leaves that late", held(schedule.PowerOff, 66*sec), promise.None, sim.Connection},
+		{"last attempt", crashes(2), promise.None, ""},
+		{"one attempt more", crashes(3), promise.None, sim.Budget},
+		{"unhealthy", func(s *story) { s.fault(schedule.Fail, 0, s.a); s.stop(s.a, 70*sec) }, promise.None, ""},
 		{"unhealthy without a leader", func(s *story) {
 			s.fault(schedule.Kill, 1, nil)
 			s.fault(schedule.Fail, 0, s.a)
 			s.stop(s.a, 70*sec)
-		}, "", sim.Irreplaceable},
+		}, promise.None, sim.Irreplaceable},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			s := &story{History: History{Intents: []*Intent{{Span: Span{From: -sec}}}}}
@@ -138,13 +155,13 @@ func TestJudge(t *testing.T) {
 			s.a = s.task(2, 0)
 			c.tell(s)
 			slices.SortStableFunc(s.Requests, func(a, b *Request) int { return cmp.Compare(a.From, b.From) })
-			counts, broken := Judge(&s.History)
+			tally, broken := Judge(&s.History)
 			var got sim.Rule
 			for _, v := range broken {
 				got += v.Rule
 			}
-			if got != c.broken || c.excuse != "" && counts.Excused[c.excuse] != 1 {
-				t.Errorf("got %v and %v, want the excuse %q and the broken rule %q", counts, broken, c.excuse, c.broken)
+			if got != c.broken || c.excuse != promise.None && tally.Failed[c.excuse] != 1 {
+				t.Errorf("got %v and %v, want the excuse %q and the broken rule %q", tally, broken, c.excuse, c.broken)
 			}
 		})
 	}

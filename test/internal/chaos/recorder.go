@@ -13,6 +13,7 @@ import (
 	"github.com/docker/docker/api/types/swarm"
 
 	"satld/api/satl"
+	"satld/test/internal/promise"
 	"satld/test/internal/schedule"
 	"satld/test/internal/sim"
 )
@@ -144,13 +145,13 @@ func (r *Recorder) Settled(status satl.Status) (err error) {
 }
 
 // Finish judges the history, and returns the violations in the order of time.
-func (r *Recorder) Finish(slack time.Duration) (counts Counts, broken []Violation, lines string) {
+func (r *Recorder) Finish(slack time.Duration) (tally promise.Tally, broken []Violation, lines string) {
 	r.locked(func(h *History, _ Time) {
 		h.Slack = slack
-		counts, broken = Judge(h)
+		tally, broken = Judge(h)
 		broken = append(broken, r.broken...)
 		slices.SortStableFunc(broken, func(a, b Violation) int { return cmp.Compare(a.At, b.At) })
 		lines = timeline(h, r.notes, broken)
 	})
-	return counts, broken, lines
+	return tally, broken, lines
 }
