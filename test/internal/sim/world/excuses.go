@@ -165,14 +165,14 @@ func (c *client) excuseOmission(p *process, t target) promise.Excuse {
 	switch {
 	case p.recovering():
 		return promise.Recovering
-	case c.s.mayHaveLeft(p, m):
-		return promise.Stopping
 	case pending(promise.AtOnce, p.returned, p.lastUnready):
 		return promise.NewTask
 	case pending(promise.Repair, m.separated[p.m]):
 		return promise.Reconnecting
 	case c.lacksNewsOf(p):
 		return promise.NoManager
+	case c.mayHaveLeft(p):
+		return promise.Stopping
 	case !p.m.awake() && !c.hasLastResort(p, t):
 		return promise.SilentNode
 	case p.m.awake() && pending(promise.Repair, p.m.asleep) && !c.hasLastResort(p, t):
@@ -206,25 +206,37 @@ func (c *client) lacksNewsOf(p *process) bool {
 	return m.lacksManager() || p.m.lacksManager()
 }
 
-// mayHaveLeft reports whether a process was rightly told to stop, although the other tasks have failed since.
-func (s *service) mayHaveLeft(p *process, m *machine) bool {
+// mayHaveLeft reports whether a process was rightly told to stop, although the client has no other task now.
+func (c *client) mayHaveLeft(p *process) bool {
+	s, m := c.s, c.m
 	if p.ordered.IsZero() && p.m.leaving.IsZero() {
 		return false
+	}
+	if slices.ContainsFunc(s.processes, func(o *process) bool { return o != p && c.missesSuccessor(o) }) {
+		return true
 	}
 	if !p.routed && s.seemedCovered(p, p.withdrawn) {
 		return true
 	}
 	// Other nodes follow an order to stop before the task's own does.
-	if within(orderDelay+2*tick, p.knownTo[m]) && !slices.Contains(m.pool(s.name), p) && s.seemedCovered(p, p.knownTo[m]) {
+	justDropped := within(orderDelay+2*tick, p.knownTo[m]) && !slices.Contains(m.pool(s.name), p)
+	if justDropped && s.seemedCovered(p, p.knownTo[m]) {
 		return true
 	}
-	if p.ordered.IsZero() {
-		return false // its machine shuts down, and has not withdrawn it yet
+	return !p.ordered.IsZero() && s.seemedCovered(p, p.ordered)
+}
+
+// missesSuccessor reports whether a process serves, so that others may stop, but not for this client.
+func (c *client) missesSuccessor(p *process) bool {
+	if !p.routed || !p.answers() || !c.m.reaches(p.m) {
+		return false
+	}
+	if !c.m.carries(p.m) {
+		return true // "A broken path moves no task", and keeps none either.
+	}
+	if !c.servedBy(p) {
+		return true // its version has another network or port
 	}
 	// A node without a manager cannot learn of a successor, and a rollout cannot wait for it without end.
-	succeeded := slices.ContainsFunc(s.processes, func(o *process) bool { return o != p && o.routed && o.answers() })
-	if m != p.m && m.lacksManager() && succeeded {
-		return true
-	}
-	return s.seemedCovered(p, p.ordered)
+	return p.knownTo[c.m].IsZero() && c.m.lacksManager()
 }
