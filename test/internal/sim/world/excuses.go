@@ -123,7 +123,7 @@ func (c *client) excuseBrokenLink(p *process) promise.Excuse {
 		}
 		return promise.None
 	}
-	if pending(promise.LinkLoss, c.m.together[p.m], c.m.asleep, p.entered) {
+	if pending(promise.LinkLoss, c.m.together[p.m], c.m.asleep, p.entered, p.learnedBy[c.m]) {
 		return promise.BrokenLink
 	}
 	return promise.None
@@ -131,7 +131,7 @@ func (c *client) excuseBrokenLink(p *process) promise.Excuse {
 
 // excuseBrokenPath allows for a limit of the manual: "satld tests a path only while a task is serving at its other end".
 func (c *client) excuseBrokenPath(p *process) promise.Excuse {
-	if pending(promise.PathLoss, c.m.carried[p.m], c.m.apart[p.m], c.m.asleep, p.m.asleep, p.returned) {
+	if pending(promise.PathLoss, c.m.carried[p.m], c.m.apart[p.m], c.m.asleep, p.m.asleep, p.returned, p.learnedBy[c.m]) {
 		return promise.BrokenPath
 	}
 	return promise.None

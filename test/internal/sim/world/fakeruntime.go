@@ -46,7 +46,10 @@ func (r fakeRuntime) Create(_ context.Context, spec jail.Spec) (pid int, err err
 		name, value, _ := strings.Cut(variable, "=")
 		env[name] = value
 	}
-	p := &process{m: r.d.m, taskID: spec.TaskID, data: dataSource(spec), done: make(chan struct{}), knownTo: map[*machine]time.Time{}}
+	p := &process{
+		m: r.d.m, taskID: spec.TaskID, data: dataSource(spec), done: make(chan struct{}),
+		learnedBy: map[*machine]time.Time{}, knownTo: map[*machine]time.Time{},
+	}
 	if p.revision, err = schedule.ParseService(env[operator.EnvRevision]); err != nil {
 		return 0, err
 	}

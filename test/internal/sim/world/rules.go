@@ -162,6 +162,9 @@ func (s *service) checkPool(m *machine) {
 			s.w.broken(sim.Unpromoted, "%v routes to %v before its promotion", m.name, p)
 		}
 		p.checkPort(m.pools[operator.Port(s.name)][i].Port(), operator.TargetPort(p.revision))
+		if p.knownTo[m].IsZero() {
+			p.learnedBy[m] = time.Now()
+		}
 		p.knownTo[m] = time.Now()
 	}
 }
