@@ -45,7 +45,7 @@ func (o *Operator) Do(ctx context.Context, s schedule.Step) error {
 	post := func(path string, in any) error { return o.call(ctx, http.MethodPost, path, in, nil) }
 	switch s.Op {
 	case schedule.Create:
-		if o.call(ctx, http.MethodGet, "/services/"+s.Service, nil, nil) == nil { // the deploy of a stack would update it
+		if _, err := o.named(ctx, s.Service); err == nil { // the deploy of a stack would update it
 			return &Refusal{http.StatusConflict, "the service exists"}
 		}
 		return o.deploy(ctx, "/services/create", s.Service, schedule.Default.With(s.Settings...))
@@ -144,9 +144,20 @@ func (o *Operator) deploy(ctx context.Context, path, name string, s schedule.Ser
 	return o.call(ctx, http.MethodPost, path, spec, nil)
 }
 
+// named returns the service with a name. The API also takes "db" for the start of another service's ID.
+func (o *Operator) named(ctx context.Context, name string) (stored swarm.Service, err error) {
+	if err := o.call(ctx, http.MethodGet, "/services/"+name, nil, &stored); err != nil {
+		return stored, err
+	}
+	if stored.Spec.Name != name {
+		return stored, &Refusal{http.StatusNotFound, "no service has that name"}
+	}
+	return stored, nil
+}
+
 func (o *Operator) updateService(ctx context.Context, s schedule.Step) error {
-	var stored swarm.Service
-	if err := o.call(ctx, http.MethodGet, "/services/"+s.Service, nil, &stored); err != nil {
+	stored, err := o.named(ctx, s.Service)
+	if err != nil {
 		return err
 	}
 	replicas := new(uint64)
