@@ -41,7 +41,9 @@ func (n *Notifier) Run(ctx context.Context) error {
 		ended := n.Cluster.Ended()
 		member, cancel := context.WithCancel(ctx)
 		waiting := loop.Go(func() { loop.Wait(member, ended, -1); cancel() })
-		if n.Cluster.Manager() && !n.Cluster.Locked() && n.Cluster.Loaded(member) == nil {
+		// A node that has joined as a manager is one only when it has caught up.
+		manages := loop.Until(member, period, func() bool { return n.Cluster.Manager() && !n.Cluster.Locked() })
+		if manages && n.Cluster.Loaded(member) == nil {
 			var loops sync.WaitGroup
 			loops.Go(func() { n.repeat(member, n.newSender().pass) })
 			loops.Go(func() { n.repeat(member, (&beater{Notifier: n}).pass) })
