@@ -375,7 +375,7 @@ const (
 	LabelFailOpen = "satl.traffic.fail-open"
 	// LabelEject moves traffic away from a failing task before its verdict: "true". The same label of the cluster is the default.
 	LabelEject = "satl.traffic.eject"
-	// LabelAppHealth keeps a service's traffic from the nodes on which its application is unhealthy: "true".
+	// LabelAppHealth keeps a service's published ports from the nodes on which its application is unhealthy: "true".
 	LabelAppHealth = "satl.traffic.app-health"
 	// LabelKeepConnections leaves a withdrawn task its open connections and its address: "true".
 	LabelKeepConnections = "satl.traffic.keep-connections"

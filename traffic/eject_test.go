@@ -38,7 +38,6 @@ func TestEjection(t *testing.T) {
 			{"two of four", task(2, failing), []Backend{task(3, failing), task(4, serving), task(5, serving)}, []byte{4, 5}},
 			{"one is in its penalty time", task(2, inPenalty), []Backend{task(3, serving), task(4, serving)}, []byte{3, 4}},
 			{"and another breaks", task(2, inPenalty), []Backend{task(3, failing), task(4, serving)}, []byte{2, 4}},
-			{"beside an unhealthy application", task(2, serving), []Backend{task(3, appUnhealthy)}, []byte{2}},
 			{"the others are withdrawn", task(2, failing), []Backend{task(3, unhealthy), task(4, unhealthy)}, []byte{2}},
 			{"beside another service", task(2, failing), []Backend{task(3, serving, service("web2"), func(b *Backend) { b.Ports = nil })}, []byte{2}},
 			{"all pass", task(2, serving), []Backend{task(3, serving)}, []byte{2, 3}},
@@ -64,6 +63,21 @@ func TestEjection(t *testing.T) {
 			}
 		}
 	})
+}
+
+func TestOnlyPortsAvoidAnUnhealthyApplication(t *testing.T) {
+	tab := New(Config{})
+	tab.SetRemote([]Backend{task(2, serving), task(3, appUnhealthy)})
+	for _, pool := range tab.Pools() {
+		if len(pool.Endpoints) != 1 || pool.Endpoints[0].Addr() != addr(2) {
+			t.Errorf("pool %s has %v", pool.Key(), pool.Endpoints)
+		}
+	}
+	for _, names := range []*Table{tab, tab.Snapshot().Table()} {
+		if named, _ := names.Lookup(netip.Addr{}, "web"); len(named) != 2 {
+			t.Errorf("the name leads to %v", named)
+		}
+	}
 }
 
 func TestDiversionOverTime(t *testing.T) {

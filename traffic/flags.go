@@ -78,12 +78,13 @@ func (b Backend) AsStandby() Backend {
 }
 
 // Decided returns the backend with a choice in its flags, for readers that do not call condition.Pick.
+// These cannot express that only the published ports avoid it.
 func (b Backend) Decided(c condition.Choice) Backend {
 	s := condition.Standing{Traffic: c.Traffic, Stop: c.Address, Checks: c.Checks}
 	switch {
 	case !c.Alive():
 		s.Traffic, s.Checks = condition.NoProcess, condition.ChecksPass
-	case c.Reason.OutOfReach(), c.Reason == condition.ReasonAppUnhealthy:
+	case c.Reason.OutOfReach():
 		s = s.Withheld()
 	}
 	b = b.With(s)

@@ -227,7 +227,7 @@ func (r *record) listed(kind match) bool {
 		listsTasks := kind == byTasks || kind == byTasksAlias
 		return listsTasks && r.NotReadyNames
 	}
-	return c.Picked()
+	return c.Named()
 }
 
 func (r *record) has(addr netip.Addr) bool {

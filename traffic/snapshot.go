@@ -65,7 +65,7 @@ func (t *Table) snapshotOf(records []*record) Snapshot {
 	for _, r := range records {
 		b := r.frozen()
 		s.Backends = append(s.Backends, b)
-		if r.choice.Traffic.Passed() && !r.choice.Picked() {
+		if r.choice.Traffic.Passed() && !r.choice.Named() {
 			s.Withdrawn[b.ContainerID] = true
 		}
 	}

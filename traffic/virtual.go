@@ -189,7 +189,7 @@ func (v virtualView) tasks() (holders map[netip.Addr]*record, serving map[poolKe
 		}
 	}
 	for _, b := range v.backends {
-		serves, slot := b.choice.Picked(), network.SlotOf(b.Slot, b.NodeID)
+		serves, slot := b.choice.Named(), network.SlotOf(b.Slot, b.NodeID)
 		for _, e := range b.Endpoints {
 			for _, s := range v.subnets {
 				for _, a := range []netip.Addr{e.Addr, e.Addr6} {

@@ -76,7 +76,7 @@ func (d *decider) forget(id string, services set[string]) {
 func (d *decider) remember(b traffic.Backend, services set[string]) {
 	d.judged[b.ContainerID] = b
 	d.all.add(b.ServiceID, b.ContainerID)
-	if s := b.Standing(); s.AppUnhealthy || s.Reach != (condition.Reach{}) {
+	if b.Standing().Reach != (condition.Reach{}) {
 		d.contested.add(b.ServiceID, b.ContainerID)
 	}
 	if d.contested[b.ServiceID] != nil {

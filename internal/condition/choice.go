@@ -13,11 +13,14 @@ type Choice struct {
 	Replaced bool
 }
 
-// Picked reports whether the task is an endpoint of its service.
+// Picked reports whether the task is an endpoint of its service, also behind its published ports.
 func (c Choice) Picked() bool { return c.Reason == Picked }
 
-// Serves reports whether the task is an endpoint, and passes its probes.
-func (c Choice) Serves() bool { return c.Picked() && c.Traffic == Serves }
+// Named reports whether the names and virtual IPs of its service lead to the task.
+func (c Choice) Named() bool { return c.Picked() || c.Reason == ReasonAppUnhealthy }
+
+// Serves reports whether the task is named, and passes its probes.
+func (c Choice) Serves() bool { return c.Named() && c.Traffic == Serves }
 
 // FailsOpen reports whether the task is an endpoint although it is unhealthy.
 func (c Choice) FailsOpen() bool { return c.Picked() && c.Traffic == Fallback }
@@ -44,7 +47,7 @@ func (c Choice) Broken() bool {
 // Lost reports whether the open connections to the task are to be reset: no packet reaches it, and
 // this node has given it up. If only its daemon is gone, they still work.
 func (c Choice) Lost() bool {
-	if c.Picked() || c.Reach.distance() < unreachable {
+	if c.Named() || c.Reach.distance() < unreachable {
 		return false
 	}
 	return c.Address == HandedOver || c.Reach.Daemon == DaemonDown
@@ -62,8 +65,8 @@ var reasonTexts = [...]string{
 	ReasonNodeDown:     "node is down",
 	ReasonNodeSilent:   "node does not answer",
 	ReasonNoPath:       "no data path to its node",
-	ReasonAppUnhealthy: "application is unhealthy on its node",
 	ReasonEjected:      "ejected",
+	ReasonAppUnhealthy: "application is unhealthy on its node",
 }
 
 func (r Reason) String() string { return reasonTexts[r] }

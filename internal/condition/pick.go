@@ -24,12 +24,12 @@ const (
 	ReasonUnhealthy  // a probe has withdrawn it, and its service does not fail open, or need not
 	ReasonNoAddress  // it serves on another node, where this one cannot send packets
 
-	ReasonNodeDown     // neither the leader nor this node hears its daemon
-	ReasonNodeSilent   // its daemon misses polls, or its machine is or was away
-	ReasonNoPath       // its node answers, but packets get lost in the overlay network
-	ReasonAppUnhealthy // its application is unhealthy on its node
+	ReasonNodeDown   // neither the leader nor this node hears its daemon
+	ReasonNodeSilent // its daemon misses polls, or its machine is or was away
+	ReasonNoPath     // its node answers, but packets get lost in the overlay network
 
-	ReasonEjected // it fails the frequent checks, or is in its penalty time
+	ReasonEjected      // it fails the frequent checks, or is in its penalty time
+	ReasonAppUnhealthy // its application is unhealthy on its node; this affects only published ports
 )
 
 // Pick decides which tasks of one service are its endpoints on this node, and returns a choice for each task.
@@ -43,6 +43,7 @@ func Pick(tasks []Candidate) []Choice {
 	}
 	keepBest(tasks, choices)
 	eject(tasks, choices)
+	avoidUnhealthyApps(tasks, choices)
 	moveClients(choices)
 	return choices
 }
@@ -128,26 +129,7 @@ func (r Reach) reason() Reason {
 	return ReasonNoPath
 }
 
-// fitness orders tasks by how likely they are to answer a request that reaches them.
-type fitness int
-
-const (
-	healthy fitness = iota
-	inUnhealthyApp
-	unhealthy
-)
-
-func (s Standing) fitness() fitness {
-	switch {
-	case s.Traffic == Fallback:
-		return unhealthy
-	case s.AppUnhealthy:
-		return inUnhealthyApp
-	}
-	return healthy
-}
-
-// compare orders the better task first. Fitness counts more than distance, except that a task that is
+// compare orders the better task first. A healthy one is better than a near one, except that a task that is
 // probably gone is worse than any other.
 func compare(a, b Standing) int {
 	da, db := a.Reach.distance(), b.Reach.distance()
@@ -157,8 +139,12 @@ func compare(a, b Standing) int {
 		return 1
 	case bGone && !aGone:
 		return -1
+	case a.Traffic == Fallback && b.Traffic == Serves:
+		return 1
+	case b.Traffic == Fallback && a.Traffic == Serves:
+		return -1
 	}
-	return cmp.Or(cmp.Compare(a.fitness(), b.fitness()), cmp.Compare(da, db))
+	return cmp.Compare(da, db)
 }
 
 // keepBest leaves out the tasks that are worse than others. So a service fails open only if it has no healthy
@@ -197,18 +183,15 @@ func keepBest(tasks []Candidate, choices []Choice) {
 // reasonBeside returns why a task gives way to the best one of its service, or Picked. bestOfPool means
 // that it has a port or a network that no better task has.
 func (t Candidate) reasonBeside(best Candidate, bestOfPool bool) Reason {
-	lessFit := t.fitness() > best.fitness()
 	switch {
 	case compare(t.Standing, best.Standing) == 0:
 		return Picked
-	case lessFit && t.fitness() == unhealthy:
+	case t.Traffic == Fallback && best.Traffic == Serves:
 		return ReasonUnhealthy
 	case t.Reach.Silent():
 		return t.Reach.reason()
 	case bestOfPool:
-		return Picked // a mere suspicion, or its application's health, empties no pool
-	case lessFit:
-		return ReasonAppUnhealthy
+		return Picked // a mere suspicion empties no pool
 	}
 	return t.Reach.reason()
 }
@@ -230,6 +213,31 @@ func eject(tasks []Candidate, choices []Choice) {
 	}
 }
 
+// avoidUnhealthyApps takes the tasks whose application is unhealthy on their node out of the published ports, if
+// each of these has a task against which nothing is known. Names stay, because the application may need them to recover.
+func avoidUnhealthyApps(tasks []Candidate, choices []Choice) {
+	if !slices.ContainsFunc(tasks, func(t Candidate) bool { return t.AppUnhealthy }) {
+		return
+	}
+	left := picked(choices)
+	covered := make(map[Pool]bool)
+	for _, i := range left {
+		if tasks[i].Standing != (Standing{}) {
+			continue
+		}
+		for _, p := range tasks[i].Member.Pools() {
+			covered[p] = true
+		}
+	}
+	for _, i := range left {
+		ports := slices.DeleteFunc(slices.Clone(tasks[i].Member.Pools()), func(p Pool) bool { return p.NetworkID != "" })
+		needed := len(ports) == 0 || slices.ContainsFunc(ports, func(p Pool) bool { return !covered[p] })
+		if tasks[i].AppUnhealthy && !needed {
+			choices[i].Reason = ReasonAppUnhealthy
+		}
+	}
+}
+
 // moveClients decides what becomes of the addresses and open connections of the tasks that are left out.
 func moveClients(choices []Choice) {
 	served, replaced, nearest := false, false, unreachableSilent
@@ -243,7 +251,7 @@ func moveClients(choices []Choice) {
 	}
 	for i := range choices {
 		c := &choices[i]
-		if c.Picked() {
+		if c.Named() {
 			continue
 		}
 		c.Replaced = replaced

@@ -38,13 +38,14 @@ var traits = map[string]func(*Candidate){
 	"small-mtu":   func(c *Candidate) { c.Reach.Path = datapath.Large },
 	"no-path":     func(c *Candidate) { c.Reach.Path = datapath.All },
 	"no-address":  func(c *Candidate) { c.Reach.NoAddress = true },
-	"own-network": func(c *Candidate) { c.Member = pools{{NetworkID: "all"}, {NetworkID: "other"}} },
+	"own-network": func(c *Candidate) { c.Member = pools{{NetworkID: "all"}, {Proto: "tcp"}, {NetworkID: "other"}} },
+	"own-port":    func(c *Candidate) { c.Member = pools{{NetworkID: "all"}, {Proto: "tcp"}, {Proto: "udp"}} },
 }
 
 func candidates(descriptions []string) []Candidate {
 	tasks := make([]Candidate, len(descriptions))
 	for i, words := range descriptions {
-		tasks[i] = Candidate{ID: fmt.Sprint(i), Member: pools{{NetworkID: "all"}}}
+		tasks[i] = Candidate{ID: fmt.Sprint(i), Member: pools{{NetworkID: "all"}, {Proto: "tcp"}}}
 		for word := range strings.FieldsSeq(words) {
 			traits[word](&tasks[i])
 		}
@@ -85,6 +86,11 @@ func TestPick(t *testing.T) {
 
 		{"unhealthy application", "app, ", []Reason{ReasonAppUnhealthy, in}},
 		{"unhealthy on all nodes", "app, app, unhealthy open, unready", []Reason{in, in, ReasonUnhealthy, ReasonWithdrawn}},
+		{"the other node has no daemon", "app, silent", []Reason{in, ReasonNodeSilent}},
+		{"the other task fails", "app, failing", []Reason{in, ReasonEjected}},
+		{"the other task is about to stop", "app, announced", []Reason{in, in}},
+		{"it has a port of its own", "app own-port, ", []Reason{in, in}},
+		{"or a network of its node", "app own-network, ", []Reason{ReasonAppUnhealthy, in}},
 		{"the other node is lost", "app, lost", []Reason{in, ReasonNodeSilent}},
 
 		{"the only one fails", "failing", []Reason{in}},
@@ -119,7 +125,7 @@ func TestPickMovesClients(t *testing.T) {
 		{"unhealthy, silent", Live, false, false},
 		{"unhealthy, lost", Live, false, false},
 		{"unhealthy open, unhealthy open", Live, false, false},
-		{"app, ", Live, true, false},
+		{"app, ", Live, false, false},
 		{"silent, ", HandedOver, true, false},
 		{"silent unready, unready", Live, false, false},
 		{"small-mtu, ", HandedOver, true, false},

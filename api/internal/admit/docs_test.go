@@ -35,7 +35,7 @@ func TestDocsListTheLabels(t *testing.T) {
 		"services": {
 			{healthcheck.LabelDrain, "5s", "a fixed time from withdrawal to the [stop](health/stopping.md), at most " + maxDrain.String() + "; unset: until clients have left"},
 			{healthcheck.LabelFailOpen, "true", "while no task is healthy, all that run [get traffic](health/traffic.md)"},
-			{healthcheck.LabelAppHealth, "true", "traffic [avoids the nodes](health/applications.md#keep-traffic-from-an-unhealthy-node) on which the service's application is unhealthy"},
+			{healthcheck.LabelAppHealth, "true", "published ports [avoid the nodes](health/applications.md#keep-traffic-from-an-unhealthy-node) on which the service's application is unhealthy"},
 			{healthcheck.LabelEject, "true", "a failing task [leaves traffic](health/broken-tasks.md#ejection) before its verdict; unset: the same label of the cluster"},
 			{healthcheck.LabelKeepConnections, "true", "a withdrawn task keeps its [open connections and its address](health/broken-tasks.md#open-connections)"},
 			{healthcheck.LabelReplaceParallelism, "1", "how many unhealthy tasks are [replaced](health/replacement.md) at a time; unset: all"},

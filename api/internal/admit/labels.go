@@ -125,8 +125,8 @@ func admitServiceLabels(spec *swarm.ServiceSpec) error {
 	if e := spec.EndpointSpec; e != nil && e.Mode == swarm.ResolutionModeDNSRR && spec.Labels[allocator.LabelNameVIP] == "true" {
 		return fault.Invalid("label %s needs endpoint mode vip: in mode dnsrr a service has no virtual IP", allocator.LabelNameVIP)
 	}
-	if spec.Labels[healthcheck.LabelAppHealth] == "true" && !apps.Belongs(spec.TaskTemplate.ContainerSpec.Labels) {
-		return fault.Invalid("label %s needs an application: deploy the service in a stack or a Compose project", healthcheck.LabelAppHealth)
+	if err := admitAppHealth(spec); err != nil {
+		return err
 	}
 	for _, name := range ownLabels(spec.TaskTemplate.ContainerSpec.Labels) {
 		if strings.HasPrefix(name, apps.LabelPrefix) {
@@ -147,6 +147,21 @@ func admitServiceLabels(spec *swarm.ServiceSpec) error {
 		return fault.Invalid("label %s must be an operating system and an architecture, such as linux/amd64, not %q", platform.ImageLabel, p)
 	}
 	return admitJail(spec.TaskTemplate.ContainerSpec.Labels, platform.OS)
+}
+
+// admitAppHealth refuses healthcheck.LabelAppHealth where it would have no effect.
+func admitAppHealth(spec *swarm.ServiceSpec) error {
+	if spec.Labels[healthcheck.LabelAppHealth] != "true" {
+		return nil
+	}
+	if !apps.Belongs(spec.TaskTemplate.ContainerSpec.Labels) {
+		return fault.Invalid("label %s needs an application: deploy the service in a stack or a Compose project", healthcheck.LabelAppHealth)
+	}
+	inHostMode := func(p swarm.PortConfig) bool { return p.PublishMode == swarm.PortConfigPublishModeHost }
+	if e := spec.EndpointSpec; e == nil || len(e.Ports) == 0 || slices.ContainsFunc(e.Ports, inHostMode) {
+		return fault.Invalid("label %s needs a published port, and none in host mode", healthcheck.LabelAppHealth)
+	}
+	return nil
 }
 
 // errUnknownLabel refuses a label, and names the one that it resembles.

@@ -151,6 +151,7 @@ func TestAdmitRefuses(t *testing.T) {
 		{inService(`"Labels":{"satl.dns.not-ready":"yes"}`), 400, "must be true or false"},
 		{inService(`"Labels":{"satl.dns.vip":"true"},"EndpointSpec":{"Mode":"dnsrr"}`), 400, "needs endpoint mode vip"},
 		{inService(`"Labels":{"satl.dns.nonsense":"1"}`), 400, "unknown label"},
+		{inService(`"Labels":{"satl.traffic.app-health":"true"}`), 400, "label satl.traffic.app-health needs an application"},
 		{inService(`"Labels":{"satl.app.health":"yes"}`), 400, `label satl.app.health must be true or false, not "yes"`},
 		{inService(`"Labels":{"satl.app.nonsense":"1"}`), 400, "label satl.app.nonsense is unknown"},
 		{inContainer(`"Labels":{"satl.app.health.file":"health"}`), 400, "label satl.app.health.file must start with /"},

@@ -82,5 +82,5 @@ func TestTrafficFollowsTheApplication(t *testing.T) {
 	await("both tasks answer again", answer(web...))
 	await("the status is green", prints(0, "", "status"))
 
-	manager.Refused("needs an application", "service", "create", "-d", "--label", "satl.traffic.app-health=true", "app:1")
+	manager.Refused("needs a published port", "service", "update", "-d", "--label-add", "satl.traffic.app-health=true", "shop_batch0")
 }

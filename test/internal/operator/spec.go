@@ -107,6 +107,9 @@ func serviceLabels(s schedule.Service) map[string]string {
 	set(schedule.ReplaceParallelism, "satl.health.replace-parallelism", strconv.Itoa(s[schedule.ReplaceParallelism]))
 	set(schedule.DrainTime, "satl.traffic.drain", fmt.Sprint(s[schedule.DrainTime], "s"))
 	set(schedule.FailOpen, "satl.traffic.fail-open", "true")
+	if !s.Has(schedule.HostPort) {
+		set(schedule.AppHealth, "satl.traffic.app-health", "true")
+	}
 	set(schedule.Eject, "satl.traffic.eject", "true")
 	set(schedule.KeepConnections, "satl.traffic.keep-connections", "true")
 	set(schedule.Rebalance, "satl.rebalance", "true")
@@ -120,6 +123,9 @@ func (o *Operator) template(name string, s schedule.Service) swarm.TaskSpec {
 		Env:         []string{EnvService + "={{.Service.ID}}", EnvSlot + "={{.Task.Slot}}", EnvRevision + "=" + s.Revision().String()},
 		Labels:      map[string]string{"satl.health.http": LivePath},
 		Healthcheck: &container.HealthConfig{Interval: seconds(s[schedule.Interval])},
+	}
+	if s.Has(schedule.AppHealth) {
+		c.Labels["com.docker.compose.project"] = name
 	}
 	if s.Has(schedule.Grace) {
 		c.StopGracePeriod = new(seconds(s[schedule.Grace]))

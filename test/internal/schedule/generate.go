@@ -94,6 +94,9 @@ func Generate(seed uint64) Schedule {
 	if g.oneIn(2) {
 		g.createAllWith(Setting{LongRequests, 1})
 	}
+	if g.oneIn(5) {
+		g.createAllWith(Setting{AppHealth, 1})
+	}
 	return g.Schedule
 }
 

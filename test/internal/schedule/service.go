@@ -51,6 +51,7 @@ const (
 	MaxDelay     // seconds up to which the restart delay doubles
 	Note         // a label without a meaning
 	LongRequests // some requests of its clients take many seconds
+	AppHealth    // it is an application of its own, whose health its traffic follows
 	Stacked      // it forms a stack with its migration, which is deployed and rolled back as a whole
 
 	// These are for the job.
@@ -114,7 +115,7 @@ var fieldNames = []string{
 	Parallelism: "parallelism", OnFailure: "on-failure", Canaries: "canaries", Standby: "standby", PromoteAfter: "promote-after",
 	RequiresDB: "requires-db", AfterDB: "after-db", ReplaceParallelism: "replace-parallelism", DrainTime: "drain-time",
 	FailOpen: "fail-open", Eject: "eject", KeepConnections: "keep-connections", Rebalance: "rebalance", Note: "note", Stacked: "stacked",
-	LongRequests: "long-requests", Every: "every", Timeout: "timeout", AfterWeb: "after-web",
+	AppHealth: "app-health", LongRequests: "long-requests", Every: "every", Timeout: "timeout", AfterWeb: "after-web",
 }
 
 var valueNames = [fields][]string{

@@ -18,6 +18,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"satld/api"
+	"satld/api/apps"
 	"satld/api/satl"
 	"satld/cluster"
 	"satld/executor"
@@ -100,7 +101,7 @@ func (d *daemon) open(ctx context.Context) (err error) {
 	}
 	d.api = api.New(api.Config{
 		Cluster: d.node, Containers: d.exec, Images: apiImages{own: fakeImages{d: d}}, Networks: networks, Volumes: d.volumes, Events: events,
-		Observed: d.node.Verdict, Evidence: d.exec.Evidence, TryProbes: d.exec.TryProbes, Root: dir, NodeName: name, Metrics: d.metrics, Logger: log,
+		Observed: d.node.Verdict, Choice: d.table.Choice, Evidence: d.exec.Evidence, TryProbes: d.exec.TryProbes, Root: dir, NodeName: name, Metrics: d.metrics, Logger: log,
 		PortBusy: func(string, uint32) bool { return false }, Webhooks: webhook{d},
 		CreateOneOff: d.exec.CreateOneOff, GrantAddress: d.node.GrantAddress,
 		PeerHealth: func(ctx context.Context, nodeID, serviceID string) (health []satl.TaskHealth, err error) {
@@ -114,7 +115,8 @@ func (d *daemon) open(ctx context.Context) (err error) {
 
 func (d *daemon) run() {
 	stopLower := d.start(d.monitor.Run, d.table.Run, func(ctx context.Context) error { d.volumes.Resume(ctx); return nil })
-	stopUpper := d.start(d.node.Run, d.api.Run, d.serveAPI)
+	applications := apps.New(apps.Options{List: apps.FromNode(d.exec.List), OnPass: d.exec.SetAppHealth, Logger: d.logger()})
+	stopUpper := d.start(d.node.Run, d.api.Run, d.serveAPI, applications.Run)
 	d.stop = func() {
 		stopUpper()
 		d.exec.Close()
