@@ -109,6 +109,9 @@ func (v view) addService(d satl.Diagnosis, now time.Time) {
 	for _, name := range d.Needs {
 		v.causes[subject] = append(v.causes[subject], ref{satl.Subject{Type: satl.SubjectService, Name: name}, satl.FindingDown})
 	}
+	if d.Job {
+		return // its problem may be a past loss of its node
+	}
 	if p := d.Problem; p != nil && p.Kind == satl.NodeLost && p.Node != "" { // the leader marks the node Down only later
 		node := satl.Finding{Subject: satl.Subject{Type: satl.SubjectNode, Name: p.Node}, Cause: p.Cause, Advice: p.Advice}
 		v.add(node, satl.FindingDown, "node "+p.Node+" is down")

@@ -109,6 +109,12 @@ func TestPlan(t *testing.T) {
 			spells: []spell{broken(0, 300, "db", satl.Down)},
 			want:   "60 alarm: db is down; 355 recovery: db has recovered",
 		},
+		"a job that a reboot has interrupted": {
+			spells: []spell{service(0, ever, "job", func(d *satl.Diagnosis) {
+				d.Job, d.State, d.Problem = true, satl.Down, &satl.Problem{Kind: satl.NodeLost, Node: "n2", Cause: "the machine restarted"}
+			})},
+			want: "60 alarm: job is down",
+		},
 		"frequent blips add up": {
 			spells: []spell{broken(0, 40, "db", satl.Down), broken(60, 100, "db", satl.Down), broken(120, 160, "db", satl.Down)},
 			want:   "85 alarm: db is down; 215 recovery: db has recovered",
