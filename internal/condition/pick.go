@@ -35,7 +35,7 @@ const (
 // Pick decides which tasks of one service are its endpoints on this node, and returns a choice for each task.
 // Published ports, names, virtual IPs and the closing of connections all follow from the result.
 //
-// Only the first rule can leave a service without endpoints.
+// Only ownReason can leave a service without endpoints: the later rules compare tasks, and keep the best.
 func Pick(tasks []Candidate) []Choice {
 	choices := make([]Choice, len(tasks))
 	for i, t := range tasks {
