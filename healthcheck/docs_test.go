@@ -198,7 +198,7 @@ func TestDocsExamples(t *testing.T) {
 	}
 	want := []string{
 		"exec docker 10s 2s", "web: http automatic 10s 5s", "http manual 15s 15s", "web: http gate 10s 2s",
-		"web: exec docker 10s 3s", "worker: none", "batch: none", "worker: file docker 10s 30s",
+		"web: exec docker 10s 3s", "worker: none", "batch: none", "worker: file docker 10s 30s", "web: http docker 30s 30s",
 	}
 	if !slices.Equal(got, want) {
 		t.Errorf("the examples ask for\n%q, want\n%q", got, want)
