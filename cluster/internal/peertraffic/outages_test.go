@@ -73,6 +73,7 @@ func TestVerdictsNeedNoManager(t *testing.T) {
 		s, m := simulate(t, "a", "w")
 		a, w := s.start("a", nil, "m"), s.start("w", nil, "m")
 		task := s.addTask(a, "web", true)
+		w.expect("the task runs", task)
 		m.hangs.Store(true)
 		w.expect("the manager is gone", task)
 		for _, serving := range []bool{false, true} {
