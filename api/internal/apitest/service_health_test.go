@@ -135,6 +135,10 @@ func TestServiceHealth(t *testing.T) {
 		t.Errorf("silent: %+v", got)
 	}
 	choices[swarmspec.ContainerID(id(3))] = condition.Choice{}
+	if got := get(); !got.Tasks[2].Serving || got.Serving != 2 {
+		t.Errorf("picked in spite of a suspicion: %+v", got)
+	}
+	choices[swarmspec.ContainerID(id(3))] = condition.Choice{Standing: condition.Standing{Reach: condition.Reach{Daemon: condition.DaemonSilent}}}
 	if got := get().Tasks[2]; got.Why != "node does not answer; gets traffic as a last resort" {
 		t.Errorf("last resort: %+v", got)
 	}

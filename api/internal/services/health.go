@@ -209,9 +209,12 @@ func applyReports(h *satl.Health, known []satl.TaskHealth, observed func(taskID 
 // applyChoice adds to a row what this node has decided about the task, which the task's own node need not know.
 func applyChoice(t *satl.TaskHealth, c condition.Choice) {
 	dependsOnOthers := c.Reason == condition.ReasonEjected || c.Reason == condition.ReasonAppUnhealthy
+	unanswered := t.Why == string(peers.Silent)
 	switch {
-	case c.Picked() && t.Why == string(peers.Silent):
+	case unanswered && c.LastResort():
 		t.Why += "; gets traffic as a last resort"
+	case unanswered && c.Serves():
+		t.Serving, t.Why = true, "" // its machine is only suspected, and no other task can take its traffic
 	case !t.Serving:
 		// Its own node knows more about why.
 	case c.Reason.OutOfReach(), dependsOnOthers:
