@@ -38,9 +38,14 @@ func (r *Recorder) Hold(service string, n schedule.Node, get func(path string) e
 // misheld says what is wrong with the end of a connection, or returns "".
 func (h *History) misheld(c *Held) (at Time, why string) {
 	t := c.Task
-	others := func(from, to Time) bool { // answer through the node all the time
+	others := func(from, to Time) bool { // of its service answer through the node all the time
 		for s := from; s < to; s += time.Second {
-			if !slices.ContainsFunc(h.Tasks, func(o *Task) bool { return o != t && h.answered(o, c.Node, s, s+time.Second+h.Slack) }) {
+			answers := func(o *Task) bool {
+				sibling := o != t && o.Service == t.Service
+				serves := o.passed() <= s // a request that was sent earlier may reach it with a retransmission
+				return sibling && serves && h.answered(o, c.Node, s, s+time.Second+h.Slack)
+			}
+			if !slices.ContainsFunc(h.Tasks, answers) {
 				return false
 			}
 		}

@@ -140,6 +140,14 @@ func TestJudge(t *testing.T) {
 		{"it is reset before the fault", held(schedule.Busy, 30*sec), promise.None, sim.Connection},
 		{"it leaves a lost machine", held(schedule.PowerOff, 64*sec), promise.None, ""},
 		{"it leaves that late", held(schedule.PowerOff, 66*sec), promise.None, sim.Connection},
+		{"it stays if only another service answers", func(s *story) {
+			held(schedule.PowerOff, never)(s)
+			for _, r := range s.Requests {
+				if r.Task == s.Held[0].Task {
+					r.Service, r.Task.Service = "other", "other"
+				}
+			}
+		}, promise.None, ""},
 		{"last attempt", crashes(2), promise.None, ""},
 		{"one attempt more", crashes(3), promise.None, sim.Budget},
 		{"unhealthy", func(s *story) { s.fault(schedule.Fail, 0, s.a); s.stop(s.a, 70*sec) }, promise.None, ""},
