@@ -56,19 +56,38 @@ func stageOf(r Record) condition.Stage {
 	return stage
 }
 
-// choice returns what this node has decided about a container. A traffic system that does not tell
-// has no reason against it.
+// choice returns what this node has decided about a container. There is no reason against one that
+// is not published.
 func (b *backends) choice(r Record) condition.Choice {
-	if c, known := b.table.Choice(r.ID); known {
+	table, ok := b.traffic.(chooser)
+	if !ok {
+		return b.inferChoice(r)
+	}
+	if c, known := table.Choice(r.ID); known {
 		return c
 	}
 	return condition.Choice{}
 }
 
+// inferChoice returns the part of a choice that concerns a task's health, for a traffic system that is no chooser.
+func (b *backends) inferChoice(r Record) condition.Choice {
+	table := optional[ejector](b.traffic)
+	c := condition.Choice{Standing: b.standing(r)}
+	failsOpen := r.FailOpen && slices.Contains(table.FailOpen(), r.ServiceID)
+	switch {
+	case c.Traffic == condition.Fallback && !failsOpen:
+		c.Reason = condition.ReasonUnhealthy
+	case table.Ejected(r.ID):
+		c.Reason = condition.ReasonEjected
+	}
+	c.Replaced = !c.Serves() && b.table.Served(r.ServiceID) && b.table.Availability(r.ServiceName, r.ID).Serves()
+	return c
+}
+
 // notServing returns why a container gets no traffic, or "" if it does. For a starting
 // container that is the progress of its probe; without a probe h is nil.
 func (b *backends) notServing(r Record, h *healthcheck.Health, s healthcheck.Settings) string {
-	c, reason := b.condition(r), b.choice(r).Reason
+	c := b.condition(r)
 	switch {
 	case !r.State.Live():
 		return r.State.String()
@@ -76,10 +95,10 @@ func (b *backends) notServing(r Record, h *healthcheck.Health, s healthcheck.Set
 		return c.Explain(h.Progress(s.Retries))
 	case c.Traffic() != condition.Serves:
 		return c.Why(r.Reason)
-	case reason == condition.ReasonEjected && r.Failing != "":
-		return reason.String() + ": " + r.Failing
-	case reason == condition.ReasonAppUnhealthy && c.App.Avoided():
-		return reason.String() + ": " + c.App.Unhealthy
+	case r.Failing != "" && b.choice(r).Reason == condition.ReasonEjected:
+		return condition.ReasonEjected.String() + ": " + r.Failing
+	case c.App.Avoided() && b.choice(r).Reason == condition.ReasonAppUnhealthy:
+		return condition.ReasonAppUnhealthy.String() + ": " + c.App.Unhealthy
 	}
 	return ""
 }

@@ -13,6 +13,7 @@ import (
 
 	"satld/executor/internal/record"
 	"satld/healthcheck"
+	"satld/internal/condition"
 	"satld/traffic"
 	"satld/traffic/redirect"
 )
@@ -54,6 +55,46 @@ func TestBackend(t *testing.T) {
 	}
 	if got := b.node.taskExecutor.backends.backend(r); !reflect.DeepEqual(got, want) {
 		t.Errorf("got  %+v\nwant %+v", got, want)
+	}
+}
+
+// releasedTraffic has the methods that 0.4.0 asked of a traffic system.
+type releasedTraffic struct {
+	traffic.Traffic
+	table
+	ejector
+}
+
+func TestTrafficWithoutChoices(t *testing.T) {
+	b := newBench(t)
+	defer b.close()
+	unhealthy := func(r *Record) { r.Phase = record.PhaseUnhealthy }
+	failing := func(r *Record) { r.Failing = "503" }
+	for _, c := range []struct {
+		name          string
+		task, sibling func(*Record)
+		reason        condition.Reason
+		replaced      bool
+	}{
+		{"serves", nil, nil, condition.Picked, false},
+		{"ejected", failing, nil, condition.ReasonEjected, true},
+		{"unhealthy", unhealthy, nil, condition.ReasonUnhealthy, true},
+		{"fails open", unhealthy, unhealthy, condition.Picked, false},
+	} {
+		whole := traffic.New(traffic.Config{})
+		backends := *b.node.taskExecutor.backends
+		backends.traffic = releasedTraffic{whole, whole, whole}
+		backends.table = optional[table](backends.traffic)
+		task, sibling := servingRecord(c.task), servingRecord(c.sibling)
+		sibling.ID, sibling.TaskID = "c2", "t2"
+		for _, r := range []Record{task, sibling} {
+			if err := whole.Put(t.Context(), backends.backend(r)); err != nil {
+				t.Fatal(err)
+			}
+		}
+		if got := backends.choice(task); got.Reason != c.reason || got.Replaced != c.replaced {
+			t.Errorf("%s: choice %+v, want reason %q and replaced %v", c.name, got, c.reason, c.replaced)
+		}
 	}
 }
 

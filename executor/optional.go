@@ -29,10 +29,17 @@ type (
 		SetStage(containerID string, stage traffic.Stage)
 		SetListeners(containerID string, listeners []netip.AddrPort)
 		Served(serviceID string) bool
-		Choice(containerID string) (c condition.Choice, known bool)
 		HasAddr(serviceID string, addr netip.Addr) bool
 		Availability(service, except string) traffic.Availability
 		HasService(name string) bool
+	}
+	chooser interface {
+		Choice(containerID string) (c condition.Choice, known bool)
+	}
+	// ejector stands in for chooser in a traffic system of another module, which cannot name a Choice.
+	ejector interface {
+		Ejected(containerID string) bool
+		FailOpen() []string
 	}
 	sampler interface {
 		Sockets(ctx context.Context, containerID string) (sockets.Sample, error)
@@ -72,6 +79,8 @@ type (
 
 var (
 	_ table         = (*traffic.Table)(nil)
+	_ chooser       = (*traffic.Table)(nil)
+	_ ejector       = (*traffic.Table)(nil)
 	_ sampler       = (*network.Manager)(nil)
 	_ serverLister  = (*network.Manager)(nil)
 	_ addressKeeper = (*network.Manager)(nil)
@@ -99,7 +108,8 @@ func (absent) AnnounceStop(context.Context, string) error              { return 
 func (absent) SetStage(string, traffic.Stage)                          {}
 func (absent) SetListeners(string, []netip.AddrPort)                   {}
 func (absent) Served(string) bool                                      { return false }
-func (absent) Choice(string) (condition.Choice, bool)                  { return condition.Choice{}, false }
+func (absent) Ejected(string) bool                                     { return false }
+func (absent) FailOpen() []string                                      { return nil }
 func (absent) HasAddr(string, netip.Addr) bool                         { return false }
 func (absent) Drop(context.Context, string, []sockets.Conn) error      { return nil }
 func (absent) Ports(string) (sockets.Ports, error)                     { return nil, errors.ErrUnsupported }
