@@ -177,12 +177,15 @@ const (
 // lost reports whether neither the leader nor this node hears a peer.
 func lost(s Settings, p Peer, o Observation) bool { return p.Down && (!s.Enabled || !o.answers) }
 
+// silent reports whether a peer has missed too many polls.
+func silent(s Settings, o Observation) bool { return s.Enabled && o.misses >= s.FailureThreshold }
+
 // daemonOf returns whether a peer's daemon answers.
 func daemonOf(s Settings, p Peer, o Observation) condition.Daemon {
 	switch {
 	case lost(s, p, o):
 		return condition.DaemonDown
-	case s.Enabled && o.misses >= s.FailureThreshold:
+	case silent(s, o):
 		return condition.DaemonSilent
 	}
 	return condition.DaemonAnswers

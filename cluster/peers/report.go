@@ -45,13 +45,13 @@ type Report struct {
 	// Failing has the tasks that fail the checks for ejection, or are in their penalty time. To earlier releases they just serve.
 	Failing map[string]bool `json:",omitempty"`
 	// Remarks has the serving tasks about which there is more to say. Earlier releases drop it.
-	Remarks map[string]Remark `json:",omitempty"`
+	Remarks map[string]remark `json:",omitempty"`
 	// Containers are by ID. Managers forward them in Peer.Containers instead.
 	Containers map[string]Container
 }
 
-// Remark is the rest of a task's condition.Standing.
-type Remark struct {
+// remark is the rest of a task's condition.Standing.
+type remark struct {
 	InPenalty    bool `json:",omitempty"`
 	AppUnhealthy bool `json:",omitempty"`
 }
@@ -108,9 +108,9 @@ func reportOn(backends []traffic.Backend) Report {
 		if len(b.Listens) > 0 {
 			r.Listens = withEntry(r.Listens, b.TaskID, b.Listens)
 		}
-		remark := Remark{InPenalty: s.Checks == condition.InPenalty, AppUnhealthy: s.AppUnhealthy}
-		if remark != (Remark{}) {
-			r.Remarks = withEntry(r.Remarks, b.TaskID, remark)
+		more := remark{InPenalty: s.Checks == condition.InPenalty, AppUnhealthy: s.AppUnhealthy}
+		if more != (remark{}) {
+			r.Remarks = withEntry(r.Remarks, b.TaskID, more)
 		}
 	}
 	return r

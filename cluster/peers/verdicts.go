@@ -118,9 +118,7 @@ func (v *verdicts) watches(n *observed) bool {
 
 func (v *verdicts) lost(n *observed) bool { return n.peer != nil && lost(v.settings, *n.peer, n.seen) }
 
-func (v *verdicts) silent(n *observed) bool {
-	return v.settings.Enabled && n.seen.misses >= v.settings.FailureThreshold
-}
+func (v *verdicts) silent(n *observed) bool { return silent(v.settings, n.seen) }
 
 // setSuspects replaces the suspected nodes.
 func (v *verdicts) setSuspects(suspects map[string]bool) {

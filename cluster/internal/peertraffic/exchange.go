@@ -219,7 +219,7 @@ func (t *Exchange) report(_ context.Context, _ string, known reportVersion) (pol
 	if t.Table == nil {
 		return polled{}, status.Error(codes.Unimplemented, "this node has no traffic")
 	}
-	r, _ := t.Reports.Recent(t.Table.LocalBackends)
+	r := t.ownReport()
 	if known == (reportVersion{r.Boot, r.Seq}) {
 		return polled{Same: true}, nil
 	}
@@ -295,12 +295,7 @@ func (t *Exchange) newConfirmer() *peers.Confirmer {
 			r, _ := t.Reports.Current(t.Table.LocalBackends)
 			return r
 		},
-		Nodes: func() ([]peers.Peer, <-chan struct{}) {
-			page, changed := t.Applied.Get()
-			return slices.DeleteFunc(slices.Clone(page.Nodes), func(p peers.Peer) bool {
-				return p.ID != t.Self && t.Observer.Unreachable(p.ID)
-			}), changed
-		},
+		Nodes: t.reachableNodes,
 		Send: func(ctx context.Context, p peers.Peer, r peers.Report) (receipt peers.Receipt, err error) {
 			if p.ID == t.Self {
 				return t.receipt(ctx, r)

@@ -33,7 +33,7 @@ func (t *Exchange) peersWithoutManager() (ids []string) {
 	}
 	for taskID := range t.ownReport().Tasks {
 		if t.held.has(taskID) {
-			return t.reachableNodes()
+			return t.reachablePeers()
 		}
 	}
 	return nil // no other node sends traffic here
@@ -44,11 +44,19 @@ func (t *Exchange) ownReport() peers.Report {
 	return r
 }
 
-// reachableNodes returns the IDs of the other nodes that answer.
-func (t *Exchange) reachableNodes() (ids []string) {
-	page, _ := t.Applied.Get()
-	for _, p := range page.Nodes {
-		if p.ID != t.Self && !t.Observer.Unreachable(p.ID) {
+// reachableNodes returns this node and those that answer, and a channel that is closed when they change.
+func (t *Exchange) reachableNodes() ([]peers.Peer, <-chan struct{}) {
+	page, changed := t.Applied.Get()
+	return slices.DeleteFunc(slices.Clone(page.Nodes), func(p peers.Peer) bool {
+		return p.ID != t.Self && t.Observer.Unreachable(p.ID)
+	}), changed
+}
+
+// reachablePeers returns the IDs of the other nodes that answer.
+func (t *Exchange) reachablePeers() (ids []string) {
+	nodes, _ := t.reachableNodes()
+	for _, p := range nodes {
+		if p.ID != t.Self {
 			ids = append(ids, p.ID)
 		}
 	}
