@@ -45,10 +45,11 @@ func (h *Handler) health(w http.ResponseWriter, r *http.Request) error {
 	}
 	now := time.Now()
 	table := storedTable(view, now)
-	applyReports(&table, h.askNodes(r.Context(), view), h.Observed)
+	unanswered := applyReports(&table, h.askNodes(r.Context(), view), h.Observed)
 	for i := range table.Tasks {
-		if c, known := h.Choice(swarmspec.ContainerID(table.Tasks[i].ID)); known {
-			applyChoice(&table.Tasks[i], c)
+		t := &table.Tasks[i]
+		if c, known := h.Choice(swarmspec.ContainerID(t.ID)); known {
+			applyChoice(t, c, unanswered[t.ID])
 		}
 	}
 	table.Serving = countServing(table)
@@ -170,8 +171,10 @@ func storedTable(view objects.ServiceView, now time.Time) satl.Health {
 }
 
 // applyReports updates the table with the reports of the tasks' nodes. This node's own
-// observations about tasks of other nodes take precedence.
-func applyReports(h *satl.Health, known []satl.TaskHealth, observed func(taskID string) peers.Verdict) {
+// observations about tasks of other nodes take precedence. It returns the tasks against which
+// there is nothing but their node's silence.
+func applyReports(h *satl.Health, known []satl.TaskHealth, observed func(taskID string) peers.Verdict) (unanswered map[string]bool) {
+	unanswered = make(map[string]bool)
 	byID := make(map[string]satl.TaskHealth, len(known))
 	for _, k := range known {
 		byID[k.ID] = k
@@ -187,6 +190,7 @@ func applyReports(h *satl.Health, known []satl.TaskHealth, observed func(taskID 
 			}
 		case verdict == peers.Silent && t.Why == "":
 			t.Serving, t.Why = false, string(verdict)
+			unanswered[t.ID] = true
 		case ok && hasProcess(t.State):
 			if t.DesiredState != objects.Lower(api.TaskStateReady) { // otherwise the store knows why it waits
 				t.Standby = k.Standby || t.Standby && k.Why == t.Why // earlier releases do not report it
@@ -204,12 +208,12 @@ func applyReports(h *satl.Health, known []satl.TaskHealth, observed func(taskID 
 			}
 		}
 	}
+	return unanswered
 }
 
 // applyChoice adds to a row what this node has decided about the task, which the task's own node need not know.
-func applyChoice(t *satl.TaskHealth, c condition.Choice) {
+func applyChoice(t *satl.TaskHealth, c condition.Choice, unanswered bool) {
 	dependsOnOthers := c.Reason == condition.ReasonEjected || c.Reason == condition.ReasonAppUnhealthy
-	unanswered := t.Why == string(peers.Silent)
 	switch {
 	case unanswered && c.LastResort():
 		t.Why += "; gets traffic as a last resort"
