@@ -164,11 +164,13 @@ func keepBest(tasks []Candidate, choices []Choice) {
 	for _, i := range left {
 		t := tasks[i]
 		pools := t.Member.Pools()
-		bestOfPool := slices.ContainsFunc(pools, func(p Pool) bool {
-			k, kept := keeper[p]
-			return !kept || order(k, i) == 0
-		})
-		if reason := t.reasonBeside(best, bestOfPool); reason != Picked {
+		covered := 0
+		for _, p := range pools {
+			if k, kept := keeper[p]; kept && order(k, i) < 0 {
+				covered++
+			}
+		}
+		if reason := t.reasonBeside(best, covered, len(pools)); reason != Picked {
 			choices[i].Reason = reason
 			continue
 		}
@@ -180,9 +182,9 @@ func keepBest(tasks []Candidate, choices []Choice) {
 	}
 }
 
-// reasonBeside returns why a task gives way to the best one of its service, or Picked. bestOfPool means
-// that it has a port or a network that no better task has.
-func (t Candidate) reasonBeside(best Candidate, bestOfPool bool) Reason {
+// reasonBeside returns why a task gives way to the best one of its service, or Picked. covered is
+// how many of its pools have a better task.
+func (t Candidate) reasonBeside(best Candidate, covered, pools int) Reason {
 	switch {
 	case compare(t.Standing, best.Standing) == 0:
 		return Picked
@@ -190,8 +192,10 @@ func (t Candidate) reasonBeside(best Candidate, bestOfPool bool) Reason {
 		return ReasonUnhealthy
 	case t.Reach.Silent():
 		return t.Reach.reason()
-	case bestOfPool:
-		return Picked // a mere suspicion empties no pool
+	case covered > 0 && t.Reach.distance() == unreachable:
+		return t.Reach.reason() // it would lose requests in those pools, and answer none in the others
+	case covered < pools:
+		return Picked // a mere doubt empties no pool
 	}
 	return t.Reach.reason()
 }
@@ -200,7 +204,8 @@ func (t Candidate) reasonBeside(best Candidate, bestOfPool bool) Reason {
 // half of the tasks, and all if they fail alike, because the rest would only get more load.
 func eject(tasks []Candidate, choices []Choice) {
 	checked := slices.DeleteFunc(picked(choices), func(i int) bool { return !choices[i].Available() })
-	limit, best := len(checked)/2, ChecksFail
+	left, least := len(checked), (len(checked)+1)/2
+	best := ChecksFail
 	for _, i := range checked {
 		best = min(best, tasks[i].Checks)
 	}
@@ -208,9 +213,27 @@ func eject(tasks []Candidate, choices []Choice) {
 	slices.SortFunc(worse, func(i, j int) int {
 		return cmp.Or(cmp.Compare(tasks[j].Checks, tasks[i].Checks), cmp.Compare(tasks[i].ID, tasks[j].ID))
 	})
-	for _, i := range worse[:min(len(worse), limit)] {
+	replicas := countReplicas(tasks)
+	for _, i := range worse {
+		left--
+		if left < least {
+			return
+		}
+		if tasks[i].Checks == InPenalty && 2*left < replicas {
+			return // it passes, and is needed in the place of those that are out for other reasons
+		}
 		choices[i].Reason = ReasonEjected
 	}
+}
+
+// countReplicas returns how many tasks would share this node's traffic if all were well.
+func countReplicas(tasks []Candidate) (n int) {
+	for _, t := range tasks {
+		if t.Traffic != NoProcess && t.Traffic != Standby && !t.Reach.NoAddress {
+			n++
+		}
+	}
+	return n
 }
 
 // avoidUnhealthyApps takes the tasks whose application is unhealthy on their node out of the published ports, if

@@ -39,6 +39,7 @@ var traits = map[string]func(*Candidate){
 	"no-path":     func(c *Candidate) { c.Reach.Path = datapath.All },
 	"no-address":  func(c *Candidate) { c.Reach.NoAddress = true },
 	"own-network": func(c *Candidate) { c.Member = pools{{NetworkID: "all"}, {Proto: "tcp"}, {NetworkID: "other"}} },
+	"apart":       func(c *Candidate) { c.Member = pools{{NetworkID: "other"}} },
 	"own-port":    func(c *Candidate) { c.Member = pools{{NetworkID: "all"}, {Proto: "tcp"}, {Proto: "udp"}} },
 }
 
@@ -80,9 +81,11 @@ func TestPick(t *testing.T) {
 		{"a machine that is back", "returned silent, lost", []Reason{in, ReasonNodeSilent}},
 		{"small packets pass", "small-mtu, no-path", []Reason{in, ReasonNoPath}},
 		{"all are lost", "lost, lost", []Reason{in, in}},
-		{"a suspicion empties no pool", "lost own-network, lost own-network, ", []Reason{in, in, in}},
-		{"silence does", "lost silent own-network, ", []Reason{ReasonNodeSilent, in}},
-		{"a pool is not left to a task that is out", "lost own-network, silent own-network, ", []Reason{in, ReasonNodeSilent, in}},
+		{"a lost task spoils no shared pool", "lost own-network, no-path own-port, ", []Reason{ReasonNodeSilent, ReasonNoPath, in}},
+		{"it stays if it shares none", "lost apart, lost apart, ", []Reason{in, in, in}},
+		{"a doubt empties no pool", "returned own-network, small-mtu own-network, ", []Reason{in, in, in}},
+		{"silence does", "lost silent apart, ", []Reason{ReasonNodeSilent, in}},
+		{"a pool is not left to a task that is out", "returned own-network, silent own-network, ", []Reason{in, ReasonNodeSilent, in}},
 
 		{"unhealthy application", "app, ", []Reason{ReasonAppUnhealthy, in}},
 		{"unhealthy on all nodes", "app, app, unhealthy open, unready", []Reason{in, in, ReasonUnhealthy, ReasonWithdrawn}},
@@ -99,6 +102,10 @@ func TestPick(t *testing.T) {
 		{"at most half", "failing, failing, ", []Reason{ReasonEjected, in, in}},
 		{"a broken task goes before one in its penalty time", "penalty, failing, ", []Reason{in, ReasonEjected, in}},
 		{"also if they are the only two", "penalty, failing", []Reason{in, ReasonEjected}},
+		{"and after the verdict on the broken one", "penalty, unhealthy, ", []Reason{in, ReasonUnhealthy, in}},
+		{"and while its successor starts", "penalty, ended, starting, ", []Reason{in, ReasonNotRunning, ReasonStarting, in}},
+		{"a broken task is no help then", "failing, unhealthy, ", []Reason{ReasonEjected, ReasonUnhealthy, in}},
+		{"half of the tasks are enough", "penalty, unhealthy, , ", []Reason{ReasonEjected, ReasonUnhealthy, in, in}},
 		{"the penalty holds", "penalty, ", []Reason{ReasonEjected, in}},
 		{"all are in their penalty time", "penalty, penalty", []Reason{in, in}},
 		{"no ejection in favour of a lost machine", "failing, lost", []Reason{in, ReasonNodeSilent}},
