@@ -5,6 +5,7 @@ package apps
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"satld/healthcheck"
@@ -153,6 +154,7 @@ func byProbes(members []Container) (rule string) {
 // one task for each slot.
 func current(members []Container, now time.Time) (out []Container) {
 	slots := make(map[string]Container)
+	hasPredecessor := make(map[string]bool) // on this node, by slot
 	var order []string
 	for _, c := range members {
 		switch best, seen := slots[c.Slot]; {
@@ -164,14 +166,57 @@ func current(members []Container, now time.Time) (out []Container) {
 		case !seen:
 			order = append(order, c.Slot)
 			slots[c.Slot] = c
-		case c.serves() != best.serves() && c.serves(), c.serves() == best.serves() && c.Created.After(best.Created):
-			slots[c.Slot] = c
+		default:
+			hasPredecessor[c.Slot] = true
+			if c.outranks(best) {
+				slots[c.Slot] = c
+			}
 		}
 	}
 	for _, slot := range order {
-		out = append(out, slots[slot])
+		if c := slots[slot]; hasPredecessor[slot] || !c.joins(members, now) {
+			out = append(out, c)
+		}
 	}
 	return out
+}
+
+// outranks reports whether a task stands for its slot rather than another one.
+func (c Container) outranks(other Container) bool {
+	if c.serves() != other.serves() {
+		return c.serves()
+	}
+	return c.Created.After(other.Created)
+}
+
+// joins reports whether a task is starting beside an earlier one of its service that serves. That
+// happens when an update or a drain moves its slot here, and takes nothing from this node.
+func (c Container) joins(members []Container, now time.Time) bool {
+	if !c.starting(now) {
+		return false
+	}
+	return slices.ContainsFunc(members, func(o Container) bool {
+		earlier := !o.Started.IsZero() && o.Started.Before(c.Created)
+		stays := o.serves() && !o.Stopping
+		return o.service() == c.service() && earlier && stays
+	})
+}
+
+// service returns the part of Slot that names a task's service.
+func (c Container) service() string {
+	service, _, _ := strings.Cut(c.Slot, "/")
+	return service
+}
+
+// starting reports whether a container has yet to run, to pass its probe or to write its status file.
+func (c Container) starting(now time.Time) bool {
+	if !c.Running {
+		return c.Ended.IsZero()
+	}
+	if c.Probed && c.Health != healthcheck.Healthy {
+		return c.Health == healthcheck.Starting
+	}
+	return c.FileProblem != "" && now.Sub(c.Started) < firstWrite
 }
 
 // serves reports whether a task runs and passes its probe and status file, if any.

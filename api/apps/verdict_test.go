@@ -127,6 +127,38 @@ func TestJudge(t *testing.T) {
 	}
 }
 
+func TestTaskThatJoinsItsService(t *testing.T) {
+	shop, file := compose("shop"), compose("shop", LabelFile, "/run/health")
+	task := func(slot string, age time.Duration, h healthcheck.Status) Container {
+		return Container{Labels: shop, Slot: slot, Created: now.Add(-age), Started: now.Add(-age), Running: true, Probed: true, Health: h}
+	}
+	writer := func(slot string, age time.Duration, problem string) Container {
+		c := task(slot, age, healthcheck.Healthy)
+		c.Labels, c.FileProblem = file, problem
+		return c
+	}
+	old, starting := task("web/1", time.Hour, healthcheck.Healthy), task("web/2", 0, healthcheck.Starting)
+	crashed := Container{Labels: shop, Slot: "web/2", Probed: true, Ended: now}
+	for _, c := range []struct {
+		name string
+		all  []Container
+		rule string
+	}{
+		{"it is created", []Container{old, {Labels: shop, Slot: "web/2", Probed: true, Created: now}}, ruleHealthy},
+		{"it starts", []Container{old, starting}, ruleHealthy},
+		{"it fails", []Container{old, task("web/2", 0, healthcheck.Unhealthy)}, ruleUnhealthy},
+		{"it follows a crash", []Container{old, crashed, starting}, ruleStarting},
+		{"another service starts", []Container{old, task("db/1", 0, healthcheck.Starting)}, ruleStarting},
+		{"both are new", []Container{task("web/1", 0, healthcheck.Healthy), starting}, ruleStarting},
+		{"its file is not written yet", []Container{writer("web/1", time.Hour, ""), writer("web/2", 0, "x")}, ruleFile},
+		{"its file is overdue", []Container{writer("web/1", time.Hour, ""), writer("web/2", firstWrite, "x")}, "status file: x"},
+	} {
+		if got := Judge("shop", Undeclared, c.all, now); got.Rule != c.rule {
+			t.Errorf("%s: rule %q, want %q", c.name, got.Rule, c.rule)
+		}
+	}
+}
+
 // TestJudgeProperties checks invariants for random sets of containers.
 func TestJudgeProperties(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
