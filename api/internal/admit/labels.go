@@ -277,13 +277,28 @@ const (
 var knownLabels = slices.Concat(healthcheck.Labels(), healthcheck.ReadyLabels(), slices.Sorted(maps.Keys(serviceLabels)),
 	[]string{apps.LabelHealth, apps.LabelFile, platform.ImageLabel, executor.LabelStopCommand, jailPrefix})
 
-// serviceLabelWarnings warns about misspelled labels of a service and of its containers.
+// serviceLabelWarnings warns about misspelled or misplaced labels of a service and of its containers.
 func serviceLabelWarnings(spec *swarm.ServiceSpec) []string {
 	warnings := slices.Concat(labelWarnings(spec.Labels, misspelled), labelWarnings(spec.TaskTemplate.ContainerSpec.Labels, misspelled))
+	if why := unreadStatusFile(spec); why != "" {
+		warnings = append(warnings, fmt.Sprintf("the file of label %s is not read: %s", apps.LabelFile, why))
+	}
 	for i, w := range warnings {
 		warnings[i] = fmt.Sprintf("service %s: %s", spec.Name, w)
 	}
 	return warnings
+}
+
+// unreadStatusFile returns why the status file that a service names has no effect, or "".
+func unreadStatusFile(spec *swarm.ServiceSpec) string {
+	labels := spec.TaskTemplate.ContainerSpec.Labels
+	switch {
+	case labels[apps.LabelFile] == "" && spec.Labels[apps.LabelFile] != "":
+		return "make it a container label (in a Compose file, under labels and not under deploy)"
+	case labels[apps.LabelFile] != "" && !apps.Belongs(labels):
+		return "deploy the service in a stack or a Compose project"
+	}
+	return ""
 }
 
 // mayBeOwn matches the names that are worth a comparison with all known labels, which takes long.

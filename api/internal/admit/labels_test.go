@@ -8,6 +8,8 @@ import (
 
 	"github.com/docker/docker/api/types/container"
 	"github.com/docker/docker/api/types/swarm"
+
+	"satld/api/apps"
 )
 
 func TestRefusedLabelsGetSuggestions(t *testing.T) {
@@ -83,6 +85,25 @@ func TestAdmitRebalance(t *testing.T) {
 		_, err := Spec(specOf(t, `{"Name":"db","Labels":{"satl.rebalance":"true"},"TaskTemplate":{"ContainerSpec":{"Image":"bb:1","Mounts":[`+c.mount+`]}}}`))
 		if (err == nil) != (c.refused == "") || err != nil && !strings.Contains(err.Error(), c.refused) {
 			t.Errorf("%s: %v", c.mount, err)
+		}
+	}
+}
+
+func TestWarningOfUnreadStatusFile(t *testing.T) {
+	file := map[string]string{apps.LabelFile: "/run/health"}
+	for _, c := range []struct {
+		service, container map[string]string
+		want               string
+	}{
+		{file, map[string]string{apps.LabelStack: "shop"}, "make it a container label"},
+		{nil, file, "in a stack"},
+		{file, map[string]string{apps.LabelStack: "shop", apps.LabelFile: "/run/health"}, ""},
+	} {
+		var spec swarm.ServiceSpec
+		spec.Labels, spec.TaskTemplate.ContainerSpec = c.service, &swarm.ContainerSpec{Labels: c.container}
+		got := strings.Join(serviceLabelWarnings(&spec), "\n")
+		if !strings.Contains(got, c.want) || (got == "") != (c.want == "") {
+			t.Errorf("%v and %v: warnings %q, want %q", c.service, c.container, got, c.want)
 		}
 	}
 }

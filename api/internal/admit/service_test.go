@@ -199,7 +199,7 @@ func TestAdmitAccepts(t *testing.T) {
 		inService(`"Labels":{"satl.traffic.drain":"5s","satl.traffic.fail-open":"true","satl.health.replace-parallelism":"2"}`),
 		inService(`"Labels":{"satl.traffic.drain":"0"}`),
 		inService(`"Labels":{"satl.app.health":"true"}`),
-		inContainer(`"Labels":{"satl.app.health.file":"/run/health","satl.app.health":"true"}`),
+		inContainer(`"Labels":{"satl.app.health.file":"/run/health","satl.app.health":"true","com.docker.stack.namespace":"shop"}`),
 		inService(`"Labels":{"satl.traffic.drain":"1h"}`),
 	} {
 		if platform.OS == "freebsd" && strings.Contains(text, `"Mode":"custom"`) {
