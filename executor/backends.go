@@ -59,7 +59,7 @@ func stageOf(r Record) condition.Stage {
 // choice returns what this node has decided about a container. There is no reason against one that
 // is not published.
 func (b *backends) choice(r Record) condition.Choice {
-	table, ok := b.traffic.(chooser)
+	table, ok := b.table.(chooser)
 	if !ok {
 		return b.inferChoice(r)
 	}
@@ -71,7 +71,7 @@ func (b *backends) choice(r Record) condition.Choice {
 
 // inferChoice returns the part of a choice that concerns a task's health, for a traffic system that is no chooser.
 func (b *backends) inferChoice(r Record) condition.Choice {
-	table := optional[ejector](b.traffic)
+	table := optional[ejector](b.table)
 	c := condition.Choice{Standing: b.standing(r)}
 	failsOpen := r.FailOpen && slices.Contains(table.FailOpen(), r.ServiceID)
 	switch {
@@ -96,6 +96,9 @@ func (b *backends) notServing(r Record, h *healthcheck.Health, s healthcheck.Set
 	case c.Traffic() != condition.Serves:
 		return c.Why(r.Reason)
 	case r.Failing != "" && b.choice(r).Reason == condition.ReasonEjected:
+		if r.InPenalty {
+			return condition.ReasonEjected.String() + ": it passes, but waits after repeated failures: " + r.Failing
+		}
 		return condition.ReasonEjected.String() + ": " + r.Failing
 	case c.App.Avoided() && b.choice(r).Reason == condition.ReasonAppUnhealthy:
 		return condition.ReasonAppUnhealthy.String() + ": " + c.App.Unhealthy

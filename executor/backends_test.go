@@ -68,18 +68,21 @@ type releasedTraffic struct {
 func TestTrafficWithoutChoices(t *testing.T) {
 	b := newBench(t)
 	defer b.close()
-	unhealthy := func(r *Record) { r.Phase = record.PhaseUnhealthy }
+	unhealthy := func(r *Record) { r.Phase, r.Reason = record.PhaseUnhealthy, "unhealthy" }
+	inPenalty := func(r *Record) { r.Failing, r.InPenalty = "503", true }
 	failing := func(r *Record) { r.Failing = "503" }
 	for _, c := range []struct {
 		name          string
 		task, sibling func(*Record)
 		reason        condition.Reason
 		replaced      bool
+		why           string
 	}{
-		{"serves", nil, nil, condition.Picked, false},
-		{"ejected", failing, nil, condition.ReasonEjected, true},
-		{"unhealthy", unhealthy, nil, condition.ReasonUnhealthy, true},
-		{"fails open", unhealthy, unhealthy, condition.Picked, false},
+		{"serves", nil, nil, condition.Picked, false, ""},
+		{"ejected", failing, nil, condition.ReasonEjected, true, "ejected: 503"},
+		{"in its penalty time", inPenalty, nil, condition.ReasonEjected, true, "ejected: it passes, but waits after repeated failures: 503"},
+		{"unhealthy", unhealthy, nil, condition.ReasonUnhealthy, true, "withdrawn: unhealthy"},
+		{"fails open", unhealthy, unhealthy, condition.Picked, false, "withdrawn: unhealthy"},
 	} {
 		whole := traffic.New(traffic.Config{})
 		backends := *b.node.taskExecutor.backends
@@ -91,6 +94,9 @@ func TestTrafficWithoutChoices(t *testing.T) {
 			if err := whole.Put(t.Context(), backends.backend(r)); err != nil {
 				t.Fatal(err)
 			}
+		}
+		if why := backends.notServing(task, nil, healthcheck.Settings{}); why != c.why {
+			t.Errorf("%s: reason %q, want %q", c.name, why, c.why)
 		}
 		if got := backends.choice(task); got.Reason != c.reason || got.Replaced != c.replaced {
 			t.Errorf("%s: choice %+v, want reason %q and replaced %v", c.name, got, c.reason, c.replaced)

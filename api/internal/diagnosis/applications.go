@@ -4,6 +4,9 @@ package diagnosis
 
 import (
 	"fmt"
+	"maps"
+	"slices"
+	"strings"
 
 	"github.com/moby/swarmkit/v2/api"
 
@@ -15,22 +18,38 @@ import (
 
 // unhealthyApp returns the problem of a task whose status file makes its application unhealthy.
 func unhealthyApp(t *api.Task) *satl.Problem {
+	advice := "See the task's logs."
+	if !condition.Of(t).App.Avoided() {
+		advice += " Traffic avoids its node only for services with the label " + healthcheck.LabelAppHealth + "=true."
+	}
 	return &satl.Problem{
 		Kind:   satl.AppUnhealthy,
 		Cause:  fault.Line("the application's status file is not healthy: " + condition.Of(t).App.FileProblem),
-		Advice: "See the task's logs. Traffic avoids its node only for services with the label " + healthcheck.LabelAppHealth + "=true.",
+		Advice: advice,
 	}
 }
 
-// appNotes returns a note if traffic avoids a task because its application is unhealthy.
-func (in Input) appNotes(slots []slot) []satl.Note {
-	for _, s := range slots {
-		app := condition.Of(s.task).App
-		if !app.Avoided() {
+// appNotes returns a note if the service follows its application's health, and that is unhealthy beside a serving task.
+func (in Input) appNotes() []satl.Note {
+	rules := make(map[string]string) // by host
+	servesElsewhere := false
+	for _, t := range in.Tasks {
+		if !in.serves(t) {
 			continue
 		}
-		text := fmt.Sprintf("traffic prefers other nodes to %s, where the application is unhealthy: %s", in.Host(s.task.NodeID), app.Unhealthy)
-		return []satl.Note{{Kind: satl.NodeAvoided, Text: fault.Line(text), Advice: "Run `satl apps` on that node."}}
+		if app := condition.Of(t).App; app.Avoided() {
+			rules[in.Host(t.NodeID)] = app.Unhealthy
+		} else {
+			servesElsewhere = true
+		}
 	}
-	return nil
+	if len(rules) == 0 {
+		return nil
+	}
+	hosts := slices.Sorted(maps.Keys(rules))
+	text := "the application is unhealthy on every node with a serving task, so all of these get traffic"
+	if servesElsewhere {
+		text = fmt.Sprintf("traffic prefers other nodes to %s, where the application is unhealthy", strings.Join(hosts, ", "))
+	}
+	return []satl.Note{{Kind: satl.NodeAvoided, Text: fault.Line(text + ": " + rules[hosts[0]]), Advice: fault.Line("Run `satl apps` on " + hosts[0] + ".")}}
 }

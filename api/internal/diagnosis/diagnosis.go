@@ -127,7 +127,7 @@ func Of(in Input) satl.Diagnosis {
 	if d.Job {
 		d.Serving, d.Stable, d.Desired = 0, 0, 0
 	}
-	d.Notes = slices.Concat(in.portNotes(all), in.appNotes(all), in.notes(d))
+	d.Notes = slices.Concat(in.portNotes(all), in.appNotes(), in.notes(d))
 	return d
 }
 

@@ -27,7 +27,7 @@ func (x Examiner) refresh(inputs []Input) {
 			}
 			current := *t
 			if c, ok := own[t.ID]; ok {
-				current.Status = c.TaskStatus()
+				current.Status = ownStatus(t, c)
 			} else if v := x.Observed(t.ID); condition.Serving(t) && (v == peers.Fails || v == peers.Ended || t.NodeID == x.Cluster.NodeID()) {
 				current.Status = api.TaskStatus{State: t.Status.State, Err: condition.TextWithdrawn + "its node reports that it does not serve"}
 				condition.Condition{Stop: condition.Draining}.Put(&current.Status)
@@ -39,4 +39,13 @@ func (x Examiner) refresh(inputs []Input) {
 			}
 		}
 	}
+}
+
+// ownStatus returns the status that this node would report for one of its tasks.
+func ownStatus(t *api.Task, c executor.Snapshot) api.TaskStatus {
+	status := c.TaskStatus()
+	if t.DesiredState >= api.TaskStateShutdown && status.State > api.TaskStateRunning {
+		status.State, status.Err = api.TaskStateShutdown, "" // it was told to stop, so its end is no failure
+	}
+	return status
 }

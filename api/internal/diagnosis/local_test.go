@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/docker/docker/api/types/container"
+	"github.com/moby/swarmkit/v2/api"
 
 	"satld/executor"
 	"satld/internal/condition"
@@ -38,5 +39,17 @@ func TestOwnTasksWithoutAStore(t *testing.T) {
 	}
 	if want := map[string]string{"web": "degraded 1/2", "db": "down 0/1", "cache": "healthy 1/1", "backup": "healthy 0/0"}; !maps.Equal(got, want) {
 		t.Errorf("got %v, want %v", got, want)
+	}
+}
+
+func TestPlannedStopWithoutALeaderIsNoFailure(t *testing.T) {
+	ended := executor.Snapshot{State: executor.Exited, Condition: condition.Condition{Stop: condition.Ended}, Finished: ago(1)}
+	for desired, want := range map[api.TaskState]bool{api.TaskStateRunning: true, api.TaskStateShutdown: false} {
+		task := newWorld().task(api.TaskStateRunning, 900, 800)
+		task.DesiredState = desired
+		task.Status = ownStatus(task, ended)
+		if failed(task) != want {
+			t.Errorf("desired %v: failed is %v, want %v", desired, !want, want)
+		}
 	}
 }
