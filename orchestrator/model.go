@@ -14,7 +14,7 @@ import (
 // findModel returns a task of the version that served before the present update: the newest old task or,
 // if none is left, one made from the stable revision. It returns nil if there is no such version.
 func (s *snapshot) findModel() *api.Task {
-	if old := s.bestOldTask(); old != nil {
+	if old := s.bestOldTask(func(t *api.Task) bool { return !toldToStop(t) }); old != nil {
 		return old
 	}
 	if s.rollout.Phase == rolloutstate.NotBegun || s.Service.PreviousSpec == nil {
@@ -24,7 +24,14 @@ func (s *snapshot) findModel() *api.Task {
 	if !heldBack && !s.rollout.Paused() {
 		return nil // the rollout fills empty slots itself
 	}
-	spec, version := fallback(s.Service, revision.Read(s.tx, s.Service))
+	history := revision.Read(s.tx, s.Service)
+	if s.gate.closed() && history.Stable() == nil {
+		// The previous spec may never have had its migration. That of a task that was allowed to start has.
+		if stopped := s.bestOldTask(func(t *api.Task) bool { return len(s.stateOf(t).Awaits) == 0 }); stopped != nil {
+			return stopped
+		}
+	}
+	spec, version := fallback(s.Service, history)
 	if spec == nil {
 		return nil
 	}
@@ -39,10 +46,10 @@ func (s *snapshot) findModel() *api.Task {
 	return model
 }
 
-// bestOldTask returns the outdated task that is the best model, or nil.
-func (s *snapshot) bestOldTask() (model *api.Task) {
+// bestOldTask returns the best model among the outdated tasks that fit, or nil.
+func (s *snapshot) bestOldTask(fits func(*api.Task) bool) (model *api.Task) {
 	for _, t := range s.Tasks {
-		old := s.outdated[t.ID] && !toldToStop(t)
+		old := s.outdated[t.ID] && fits(t)
 		if !old || s.isCanary(t) {
 			continue
 		}
