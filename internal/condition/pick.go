@@ -104,6 +104,8 @@ const (
 	unreachableSilent          // and has been for several polls
 )
 
+func (d distance) probablyGone() bool { return d >= doubtfulSilent }
+
 func (r Reach) distance() distance {
 	withDaemon, withoutDaemon := near, silent
 	switch {
@@ -133,7 +135,7 @@ func (r Reach) reason() Reason {
 // probably gone is worse than any other.
 func compare(a, b Standing) int {
 	da, db := a.Reach.distance(), b.Reach.distance()
-	aGone, bGone := da >= doubtfulSilent, db >= doubtfulSilent
+	aGone, bGone := da.probablyGone(), db.probablyGone()
 	switch {
 	case aGone && !bGone:
 		return 1
@@ -190,12 +192,10 @@ func (t Candidate) reasonBeside(best Candidate, covered, pools int) Reason {
 		return Picked
 	case t.Traffic == Fallback && best.Traffic == Serves:
 		return ReasonUnhealthy
-	case t.Reach.Silent():
-		return t.Reach.reason()
-	case covered > 0 && t.Reach.distance() == unreachable:
+	case covered > 0 && t.Reach.distance().probablyGone():
 		return t.Reach.reason() // it would lose requests in those pools, and answer none in the others
 	case covered < pools:
-		return Picked // a mere doubt empties no pool
+		return Picked // neither silence nor doubt empties a pool
 	}
 	return t.Reach.reason()
 }

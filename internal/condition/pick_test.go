@@ -84,8 +84,8 @@ func TestPick(t *testing.T) {
 		{"a lost task spoils no shared pool", "lost own-network, no-path own-port, ", []Reason{ReasonNodeSilent, ReasonNoPath, in}},
 		{"it stays if it shares none", "lost apart, lost apart, ", []Reason{in, in, in}},
 		{"a doubt empties no pool", "returned own-network, small-mtu own-network, ", []Reason{in, in, in}},
-		{"silence does", "lost silent apart, ", []Reason{ReasonNodeSilent, in}},
-		{"a pool is not left to a task that is out", "returned own-network, silent own-network, ", []Reason{in, ReasonNodeSilent, in}},
+		{"nor does silence", "silent own-network, down own-port, ", []Reason{in, in, in}},
+		{"a pool is not left to a task that is out", "lost silent apart, lost own-network, ", []Reason{in, ReasonNodeSilent, in}},
 
 		{"unhealthy application", "app, ", []Reason{ReasonAppUnhealthy, in}},
 		{"unhealthy on all nodes", "app, app, unhealthy open, unready", []Reason{in, in, ReasonUnhealthy, ReasonWithdrawn}},
