@@ -40,6 +40,7 @@ type client struct {
 	known   []netip.Addr    // the virtual IP, or the last answer for the name
 	expires time.Time       // of that answer
 	current []netip.Addr    // what the name resolves to now
+	outage  time.Time       // when that last had no serving task
 
 	sent      int
 	logged    promise.Excuse         // the last one in the trace; None while all targets answer
@@ -128,6 +129,13 @@ func (w *world) resolveNames() {
 // learn records what the name resolves to. The client keeps an answer with addresses for its whole TTL.
 func (c *client) learn(addrs []netip.Addr) {
 	c.current = addrs
+	serves := func(a netip.Addr) bool {
+		p := c.m.processAt(a)
+		return p != nil && p.answers() && !p.recovering()
+	}
+	if !slices.ContainsFunc(addrs, serves) {
+		c.outage = time.Now()
+	}
 	if len(c.known) == 0 || time.Now().After(c.expires) {
 		c.known, c.expires = addrs, time.Now().Add(promise.NameTTL.Promised)
 	}

@@ -9,6 +9,7 @@ import (
 	"satld/internal/loop"
 	"satld/test/internal/promise"
 	"satld/test/internal/schedule"
+	"satld/traffic"
 )
 
 // pending reports whether satld still has time to react to the last of some events.
@@ -65,10 +66,22 @@ func (c *client) excuseTarget(t target) promise.Excuse {
 	if t.cached && !c.s.redirects(p) {
 		return promise.CachedName
 	}
+	if t.cached && c.awaitsRecovery(p) {
+		return promise.CachedName
+	}
 	if pending(promise.Repair, c.m.asleep) {
 		return promise.Reconnecting
 	}
 	return promise.None
+}
+
+// awaitsRecovery reports whether a process, which may be nil, keeps its address because an outage of
+// its whole service has just ended. See docs/reference/health/broken-tasks.md.
+func (c *client) awaitsRecovery(p *process) bool {
+	if p == nil || !p.listening() {
+		return false
+	}
+	return c.m.carries(p.m) && within(traffic.RecoveryGrace, c.outage)
 }
 
 // redirects reports whether the address of a process, or of an ended one, must lead to other tasks.
