@@ -33,6 +33,7 @@ type oneOff struct {
 	step    schedule.Step
 	m       *machine // that was asked
 	begun   time.Time
+	lacked  bool     // its image or a node when it began; the next step may change that before the answer
 	process *process // nil until it starts
 }
 
@@ -43,7 +44,7 @@ func (w *world) runOnce(m *machine, step schedule.Step) {
 		return
 	}
 	id, o := strconv.Itoa(w.step), &oneOff{step: step, m: m, begun: time.Now()}
-	w.oneOffs[id] = o
+	w.oneOffs[id], o.lacked = o, o.mayLack()
 	dial := func(ctx context.Context, _, _ string) (net.Conn, error) {
 		return w.net.Process(m.addr).Dial(ctx, m.apiAddr())
 	}
@@ -98,13 +99,18 @@ func (o *oneOff) checkAnswer(exit oneoff.Exit, err error) {
 	}
 }
 
-// mayRefuse reports whether the command can lack its service, its image or a node.
+// mayRefuse reports whether a refusal can be right.
 func (o *oneOff) mayRefuse(r *operator.Refusal) bool {
 	if r.Status >= http.StatusInternalServerError {
 		return false
 	}
+	return r.Status == http.StatusNotFound || o.lacked || o.mayLack()
+}
+
+// mayLack reports whether the command can now lack its service, its image or a node.
+func (o *oneOff) mayLack() bool {
 	s := o.m.w.serviceNamed(o.step.Service)
-	if s == nil || r.Status == http.StatusNotFound || within(patience, s.moved) {
+	if s == nil || within(patience, s.moved) {
 		return true
 	}
 	return slices.ContainsFunc(s.specs, func(spec schedule.Service) bool {
