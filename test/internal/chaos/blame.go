@@ -135,7 +135,7 @@ func (h *History) relayed(t *Task, r *Request, absence *Fault) bool {
 }
 
 // pathUnknown reports whether a request may have gone to a task behind a cut data path. A node checks the path only
-// while the task serves and both daemons answer, and moves only the traffic that tasks with the same network and port can take.
+// while the task serves and both daemons answer.
 func (h *History) pathUnknown(cut *Fault, t *Task, r *Request) bool {
 	if cut.To < r.From {
 		return false
@@ -151,13 +151,7 @@ func (h *History) pathUnknown(cut *Fault, t *Task, r *Request) bool {
 	if h.during(since, r.To, unchecked) || h.during(since-promise.Return(t.Revision).Allowed(), r.To, failed) {
 		return true
 	}
-	if h.wanted(since, r.To, func(in *Intent) bool { return in.From >= since }) {
-		return true // it may have been promoted or readmitted
-	}
-	return slices.ContainsFunc(h.Tasks, func(o *Task) bool {
-		differs := o.Revision[schedule.Network] != t.Revision[schedule.Network] || o.Revision[schedule.Port] != t.Revision[schedule.Port]
-		return o.Service == t.Service && differs && o.closed() >= r.From
-	})
+	return h.wanted(since, r.To, func(in *Intent) bool { return in.From >= since }) // it may have been promoted or readmitted
 }
 
 // noticed returns by when an event must be known. The limit begins again when a daemon of the nodes returns.

@@ -138,11 +138,12 @@ func (h *History) mayHaveLeft(t *Task, r *Request, tasks []*Task) bool {
 	}
 	left := h.lastRequest(t)
 	decided := min(left, r.From) - propagation
+	led := h.lastLed(left)
 	for _, f := range slices.Backward(h.Faults) {
 		if f.Task == t && f.From <= r.To && left <= h.noticed(f.To, promise.Return(t.Revision), t.Node) {
 			return true // it was unhealthy
 		}
-		if f.disturbs() && (f.Node == t.Node || f.Peer == t.Node) && f.overlaps(left-reconnection, left) {
+		if f.disturbs() && (f.Node == t.Node || f.Peer == t.Node) && f.overlaps(led-reconnection, left) {
 			decided = min(decided, f.From) // the order may have been under way since then
 		}
 	}
@@ -154,6 +155,16 @@ func (h *History) mayHaveLeft(t *Task, r *Request, tasks []*Task) bool {
 		}
 		return last > left+Window && last < r.From || h.troubled(o, r, decided)
 	})
+}
+
+// lastLed returns the given time or, if the managers have only just regained their quorum, when they lost it.
+func (h *History) lastLed(at Time) Time {
+	for _, f := range slices.Backward(h.Faults) {
+		if f.disturbs() && f.overlaps(at-reconnection, at) && !h.hasQuorum(f.From, f.From) {
+			at = f.From
+		}
+	}
+	return at
 }
 
 // troubled reports whether a fault or the operator has kept a task from a request's node since a time.

@@ -103,12 +103,17 @@ func (h *History) irreplaceable(t *Task) bool {
 	if t.Signalled-h.Faults[i].From >= 30*time.Second {
 		return false // its node restarts it
 	}
-	return !h.wanted(t.Signalled, t.Signalled, func(in *Intent) bool {
+	return !h.hasQuorum(h.Faults[i].From, t.Signalled)
+}
+
+// hasQuorum reports whether most managers have run at some time between from and to.
+func (h *History) hasQuorum(from, to Time) bool {
+	return h.wanted(to, to, func(in *Intent) bool {
 		lead := 0 // of the managers that run over those that do not
 		for n := schedule.Node(1); int(n) <= len(in.Nodes); n++ {
 			switch {
 			case in.Nodes[n.String()].Worker:
-			case h.during(t.Signalled, t.Signalled, func(f *Fault) bool { return f.silences(n) && f.From <= h.Faults[i].From }):
+			case h.during(to, to, func(f *Fault) bool { return f.silences(n) && f.From <= from }):
 				lead--
 			default:
 				lead++

@@ -72,6 +72,15 @@ func TestJudge(t *testing.T) {
 	stopped := func(spec schedule.Service) func(*story) {
 		return func(s *story) { s.want(50*sec, spec); s.stop(s.a, 60*sec); s.refuse(61 * sec) }
 	}
+	lateOrder := func(at Time) func(*story) {
+		return func(s *story) {
+			s.fault(schedule.Unplug, 2, nil)
+			crash(s.task(3, 80*sec), 115*sec)
+			s.Faults = append(s.Faults, &Fault{Span: Span{110 * sec, 200 * sec}, Op: schedule.Kill, Node: 1})
+			s.stop(s.a, at)
+			s.refuse(at + sec)
+		}
+	}
 	crashes := func(n Time) func(*story) {
 		return func(s *story) {
 			s.want(0, schedule.Service{schedule.Attempts: 1})
@@ -128,6 +137,8 @@ func TestJudge(t *testing.T) {
 		{"cut data path stays", cutData(76 * sec), promise.None, sim.Request},
 		{"stop before a loss is known", func(s *story) { lost(70 * sec)(s); s.stop(s.a, 62*sec) }, promise.NoHealthyTask, ""},
 		{"stop after a loss is known", func(s *story) { lost(70 * sec)(s); s.stop(s.a, 68*sec) }, promise.None, sim.Request},
+		{"an order waits for the manager's return", lateOrder(210 * sec), promise.NoHealthyTask, ""},
+		{"stop long after the manager's return", lateOrder(230 * sec), promise.None, sim.Request},
 		{"last task stopped", stopped(schedule.Service{schedule.Replicas: 1}), promise.None, sim.Request},
 		{"stop-first", stopped(schedule.Service{schedule.Replicas: 1, schedule.StopFirst: 1}), promise.NoHealthyTask, ""},
 		{"scaled to 0", stopped(schedule.Service{}), promise.NoHealthyTask, ""},
