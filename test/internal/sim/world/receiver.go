@@ -49,6 +49,18 @@ func (in *incident) missesLeader() bool {
 	return slices.ContainsFunc(in.findings, func(f satl.Finding) bool { return f.Kind == satl.FindingLeader })
 }
 
+// explains reports whether an open incident names a service or one that it needs, also through others that are down.
+func (r *receiver) explains(d satl.Diagnosis, all []satl.Diagnosis) bool {
+	named := func(name string) bool { return r.knows(satl.SubjectService, name) }
+	if named(d.Name) || slices.ContainsFunc(d.Needs, named) {
+		return true
+	}
+	others := slices.DeleteFunc(slices.Clone(all), func(o satl.Diagnosis) bool { return o.Name == d.Name })
+	return slices.ContainsFunc(others, func(o satl.Diagnosis) bool {
+		return o.State == satl.Down && slices.Contains(d.Needs, o.Name) && r.explains(o, others)
+	})
+}
+
 // knows reports whether an open incident names a service or node.
 func (r *receiver) knows(t satl.SubjectType, name string) bool {
 	return slices.ContainsFunc(r.open, func(in *incident) bool {
@@ -199,8 +211,7 @@ func (w *world) settleMessages() {
 	wrong := func(d satl.Diagnosis) bool { return d.State != satl.Healthy || d.Rollout.Paused() }
 	w.awaitReceiver(lastRecovery, refresh, func() string {
 		for _, d := range status.Services {
-			explained := slices.ContainsFunc(d.Needs, func(name string) bool { return r.knows(satl.SubjectService, name) })
-			if d.State.Broken() && !explained && !r.knows(satl.SubjectService, d.Name) {
+			if d.State.Broken() && !r.explains(d, status.Services) {
 				return fmt.Sprintf("%s is %s, and no message says so", d.Name, d.State)
 			}
 		}
