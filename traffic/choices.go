@@ -6,6 +6,7 @@ import (
 	"net/netip"
 
 	"satld/internal/condition"
+	"satld/traffic/redirect"
 )
 
 // record is a backend with what condition.Pick has decided about it. It never changes.
@@ -21,13 +22,19 @@ var absent = condition.Choice{Standing: condition.Standing{Traffic: condition.No
 func (r *record) Pools() []condition.Pool {
 	pools := make([]condition.Pool, 0, len(r.Endpoints)+len(r.Ports))
 	for _, e := range r.Endpoints {
-		pools = append(pools, condition.Pool{NetworkID: e.NetworkID})
+		pools = append(pools, e.pool())
 	}
 	for _, p := range r.Ports {
-		k := p.Key()
-		pools = append(pools, condition.Pool{Proto: k.Proto, Port: netip.AddrPortFrom(k.HostIP, k.Published)})
+		pools = append(pools, poolOfPort(p))
 	}
 	return pools
+}
+
+func (e Endpoint) pool() condition.Pool { return condition.Pool{NetworkID: e.NetworkID} }
+
+func poolOfPort(p redirect.Port) condition.Pool {
+	k := p.Key()
+	return condition.Pool{Proto: k.Proto, Port: netip.AddrPortFrom(k.HostIP, k.Published)}
 }
 
 // pick returns the choices for the records of one group.
@@ -82,7 +89,7 @@ func (t *Table) repick() {
 		group := t.catalogue.byGroup[name]
 		var changed []*record
 		for i, c := range pick(group) {
-			if c != group[i].choice {
+			if !c.Equal(group[i].choice) {
 				changed = append(changed, &record{group[i].Backend, c})
 			}
 		}

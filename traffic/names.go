@@ -135,7 +135,7 @@ func (t *Table) lookup(s scope, name string) (addrs []netip.Addr, known bool) {
 			}
 			if vip := vipOf(r, e, kind); vip.IsValid() {
 				addrs = append(addrs, vip)
-			} else if r.listed(kind) {
+			} else if r.listed(e, kind) {
 				if addrs = append(addrs, e.Addr); e.Addr6.IsValid() {
 					addrs = append(addrs, e.Addr6)
 				}
@@ -214,7 +214,7 @@ func (r *record) match(e Endpoint, name string) match {
 }
 
 // listed reports whether an answer has the backend's address.
-func (r *record) listed(kind match) bool {
+func (r *record) listed(e Endpoint, kind match) bool {
 	c := r.choice
 	switch {
 	case kind == byContainer:
@@ -227,7 +227,7 @@ func (r *record) listed(kind match) bool {
 		listsTasks := kind == byTasks || kind == byTasksAlias
 		return listsTasks && r.NotReadyNames
 	}
-	return c.Named()
+	return c.In(e.pool())
 }
 
 func (r *record) has(addr netip.Addr) bool {

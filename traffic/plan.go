@@ -120,7 +120,6 @@ func planPools(backends []*record, subnets []redirect.Subnet) []redirect.Pool {
 		if _, owned := owner[addr]; !owned {
 			owner[addr] = b.ContainerID
 		}
-		inPool := owner[addr] == b.ContainerID && b.choice.Picked()
 		for k, p := range b.published() {
 			if claims[k] == nil {
 				claims[k] = make(map[string]claim)
@@ -132,7 +131,7 @@ func planPools(backends []*record, subnets []redirect.Subnet) []redirect.Pool {
 			if k.IPv6() {
 				at = netip.AddrPortFrom(b.addr6(subnets), p.Target)
 			}
-			if inPool {
+			if owner[addr] == b.ContainerID && b.choice.In(poolOfPort(p)) {
 				c.endpoints = append(c.endpoints, at)
 				if !p.ProxyProtocol {
 					c.plain = append(c.plain, at)

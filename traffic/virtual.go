@@ -189,7 +189,7 @@ func (v virtualView) tasks() (holders map[netip.Addr]*record, serving map[poolKe
 		}
 	}
 	for _, b := range v.backends {
-		serves, slot := b.choice.Named(), network.SlotOf(b.Slot, b.NodeID)
+		slot := network.SlotOf(b.Slot, b.NodeID)
 		for _, e := range b.Endpoints {
 			for _, s := range v.subnets {
 				for _, a := range []netip.Addr{e.Addr, e.Addr6} {
@@ -198,7 +198,7 @@ func (v virtualView) tasks() (holders map[netip.Addr]*record, serving map[poolKe
 					}
 					for _, key := range slices.Compact([]poolKey{{b.ServiceID, slot, s.Prefix}, {b.ServiceID, "", s.Prefix}}) {
 						pool := serving[key]
-						if serves {
+						if b.choice.In(e.pool()) {
 							pool = append(pool, a)
 						}
 						serving[key] = pool

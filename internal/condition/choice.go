@@ -2,6 +2,8 @@
 
 package condition
 
+import "slices"
+
 // Choice is what Pick has decided about a task.
 type Choice struct {
 	Standing
@@ -11,9 +13,30 @@ type Choice struct {
 	Address Stage
 	// Replaced is set if the task is left out, and a task within reach serves in its place.
 	Replaced bool
+	// Yields has the pools in which an endpoint gives way to better tasks. Only tasks of different versions
+	// differ in their pools, so it is usually nil.
+	Yields []Pool
 }
 
-// Picked reports whether the task is an endpoint of its service, also behind its published ports.
+// Equal reports whether two choices are the same.
+func (c Choice) Equal(o Choice) bool {
+	sameClients := c.Address == o.Address && c.Replaced == o.Replaced
+	samePools := c.Reason == o.Reason && slices.Equal(c.Yields, o.Yields)
+	return c.Standing == o.Standing && samePools && sameClients
+}
+
+// In reports whether one of the task's pools leads to it.
+func (c Choice) In(p Pool) bool {
+	if slices.Contains(c.Yields, p) {
+		return false
+	}
+	if p.NetworkID != "" {
+		return c.Named()
+	}
+	return c.Picked()
+}
+
+// Picked reports whether the task is an endpoint of its service, also behind the published ports that it does not yield.
 func (c Choice) Picked() bool { return c.Reason == Picked }
 
 // Named reports whether the names and virtual IPs of its service lead to the task.

@@ -166,16 +166,17 @@ func keepBest(tasks []Candidate, choices []Choice) {
 	for _, i := range left {
 		t := tasks[i]
 		pools := t.Member.Pools()
-		covered := 0
+		var covered []Pool
 		for _, p := range pools {
 			if k, kept := keeper[p]; kept && order(k, i) < 0 {
-				covered++
+				covered = append(covered, p)
 			}
 		}
-		if reason := t.reasonBeside(best, covered, len(pools)); reason != Picked {
+		if reason := t.reasonBeside(best, len(covered), len(pools)); reason != Picked {
 			choices[i].Reason = reason
 			continue
 		}
+		choices[i].Yields = covered
 		for _, p := range pools {
 			if _, kept := keeper[p]; !kept {
 				keeper[p] = i
@@ -193,7 +194,7 @@ func (t Candidate) reasonBeside(best Candidate, covered, pools int) Reason {
 	case t.Traffic == Fallback && best.Traffic == Serves:
 		return ReasonUnhealthy
 	case covered > 0 && t.Reach.distance().probablyGone():
-		return t.Reach.reason() // it would lose requests in those pools, and answer none in the others
+		return t.Reach.reason() // its clients must move, and it would answer none in its other pools
 	case covered < pools:
 		return Picked // neither silence nor doubt empties a pool
 	}
@@ -203,7 +204,7 @@ func (t Candidate) reasonBeside(best Candidate, covered, pools int) Reason {
 // eject leaves out the tasks whose checks are worse than those of others, the worst first. It keeps at least
 // half of the tasks, and all if they fail alike, because the rest would only get more load.
 func eject(tasks []Candidate, choices []Choice) {
-	checked := slices.DeleteFunc(picked(choices), func(i int) bool { return !choices[i].Available() })
+	checked := slices.DeleteFunc(picked(choices), func(i int) bool { return !choices[i].Available() || choices[i].Yields != nil })
 	left, least := len(checked), (len(checked)+1)/2
 	best := ChecksFail
 	for _, i := range checked {

@@ -109,6 +109,7 @@ func TestPick(t *testing.T) {
 		{"the penalty holds", "penalty, ", []Reason{ReasonEjected, in}},
 		{"all are in their penalty time", "penalty, penalty", []Reason{in, in}},
 		{"no ejection in favour of a lost machine", "failing, lost", []Reason{in, ReasonNodeSilent}},
+		{"nor of a task that has left its pools to this one", "failing, returned own-network", []Reason{in, in}},
 		{"the last report of a silent node ejects nothing", "failing silent, silent", []Reason{in, in}},
 	} {
 		var got []Reason
@@ -117,6 +118,23 @@ func TestPick(t *testing.T) {
 		}
 		if !slices.Equal(got, c.want) {
 			t.Errorf("%s: got %q, want %q", c.name, got, c.want)
+		}
+	}
+}
+
+func TestTaskStaysOnlyWhereItIsNeeded(t *testing.T) {
+	for words, want := range map[string][]Pool{
+		"silent own-network":  {{NetworkID: "other"}},
+		"small-mtu own-port":  {{Proto: "udp"}},
+		"own-port":            {{NetworkID: "all"}, {Proto: "tcp"}, {Proto: "udp"}},
+		"app":                 {{NetworkID: "all"}},
+		"no-path own-network": nil,
+	} {
+		tasks := candidates([]string{words, ""})
+		choice := Pick(tasks)[0]
+		got := slices.DeleteFunc(tasks[0].Member.Pools(), func(p Pool) bool { return !choice.In(p) })
+		if !slices.Equal(got, want) {
+			t.Errorf("%s: in %v, want %v", words, got, want)
 		}
 	}
 }
@@ -176,7 +194,7 @@ func TestPickProperties(t *testing.T) {
 		}
 		shuffled := rapid.Permutation(tasks).Draw(t, "order")
 		for i, c := range Pick(shuffled) {
-			if first := choices[slices.IndexFunc(tasks, func(o Candidate) bool { return o.ID == shuffled[i].ID })]; c != first {
+			if first := choices[slices.IndexFunc(tasks, func(o Candidate) bool { return o.ID == shuffled[i].ID })]; !c.Equal(first) {
 				t.Fatalf("the order matters: %+v and %+v", first, c)
 			}
 		}
