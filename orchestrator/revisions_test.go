@@ -127,6 +127,10 @@ func TestOldNetworksServeExactlyDuringTheRollout(t *testing.T) {
 		}
 		moved := serving(func(spec *api.ServiceSpec) { spec.Task.Networks = []*api.NetworkAttachmentConfig{{Target: "new"}} })
 		scaled := serving(scale(3))
+		superseded := serving(func(spec *api.ServiceSpec) { spec.Task.ForceUpdate++ })
+		if old := s.service().PreviousSpec.Task.Networks; superseded != 2 || len(old) > 0 {
+			t.Errorf("after a second update, %d specs serve and the previous one is in %v, want 2 and the default network", superseded, old)
+		}
 		s.awaitStatus(api.UpdateStatus_COMPLETED)
 		renewed := serving(func(spec *api.ServiceSpec) {
 			spec.Task.GetContainer().PullOptions = &api.ContainerSpec_PullOptions{RegistryAuth: "new"}

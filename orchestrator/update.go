@@ -191,11 +191,31 @@ func (u update) carryPrevious(kind api.UpdateServiceRequest_Rollback) {
 		u.next.PreviousSpec, u.next.PreviousSpecVersion = old.PreviousSpec, old.PreviousSpecVersion
 		return
 	}
-	supersededByCanaries := current.Outcome == revision.RollingOut && wantsCanaries(&u.next.Spec)
-	canariesNeedStable := supersededByCanaries && u.history.Stable() != nil
-	if rejected || canariesNeedStable {
+	if rejected || u.needsStable() {
 		u.next.PreviousSpec, u.next.PreviousSpecVersion = fallback(old, u.history)
 	}
+}
+
+// needsStable reports whether the update supersedes a rollout, and the stable revision must stay the previous spec: for
+// canaries, or because its tasks still serve at virtual IPs that neither later spec has (swarmspec.Serving).
+func (u update) needsStable() bool {
+	stable := u.history.Stable()
+	if stable == nil || u.history.Current().Outcome != revision.RollingOut {
+		return false
+	}
+	if wantsCanaries(&u.next.Spec) {
+		return true
+	}
+	return !sameVirtualIPs(stable.Spec, &u.Service.Spec) && !sameVirtualIPs(stable.Spec, &u.next.Spec)
+}
+
+// sameVirtualIPs reports whether two specs have the same networks and mode of resolution.
+func sameVirtualIPs(a, b *api.ServiceSpec) bool {
+	hasVIP := func(s *api.ServiceSpec) bool {
+		return s.Endpoint == nil || s.Endpoint.Mode == api.ResolutionModeVirtualIP
+	}
+	sameNetwork := func(x, y *api.NetworkAttachmentConfig) bool { return x.Target == y.Target }
+	return hasVIP(a) == hasVIP(b) && slices.EqualFunc(a.Task.Networks, b.Task.Networks, sameNetwork)
 }
 
 // carryReplicas keeps the return from a failed update from undoing more than that update. Scaling since
