@@ -147,6 +147,9 @@ func (c *client) excuseBrokenPath(p *process) promise.Excuse {
 	if pending(promise.PathLoss, c.m.carried[p.m], c.m.apart[p.m], c.m.asleep, p.m.asleep, p.returned, p.learnedBy[c.m]) {
 		return promise.BrokenPath
 	}
+	if pending(promise.PathLoss, c.m.roleChanged, p.m.roleChanged) {
+		return promise.BrokenPath // the tests begin again
+	}
 	return promise.None
 }
 

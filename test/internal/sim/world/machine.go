@@ -52,6 +52,9 @@ type machine struct {
 
 	unledSince time.Time // the start of the last such period
 
+	wasManager  bool // when its daemon last ran
+	roleChanged time.Time
+
 	managers    int       // how many it reaches
 	lostManager time.Time // when that number last fell
 }
@@ -104,6 +107,9 @@ func (m *machine) observe() {
 	}
 	if !m.manages() {
 		m.unmanaged = now
+	}
+	if m.awake() && m.manages() != m.wasManager {
+		m.wasManager, m.roleChanged = m.manages(), now
 	}
 	if !m.awake() || !m.reachesLeader() {
 		if !within(reconnection, m.unled) {
