@@ -109,6 +109,7 @@ func (o *oneOff) mayRefuse(r *operator.Refusal) bool {
 
 // mayLack reports whether the command can now lack its service, its image or a node.
 func (o *oneOff) mayLack() bool {
+	o.m.w.readSpecs()
 	s := o.m.w.serviceNamed(o.step.Service)
 	if s == nil || within(patience, s.moved) {
 		return true
