@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math/bits"
 	"net"
 	"net/netip"
 	"slices"
@@ -152,13 +153,17 @@ func statesToKill(states []pfState, flows []redirect.Flow, h redirect.HostView) 
 
 // resets returns the segments that end the open connections to tasks on lost machines. Clients that only wait for an
 // answer would not notice otherwise. While its state exists, pf translates such a segment, and no rule blocks it.
-func resets(states []pfState, flows []redirect.Flow, h redirect.HostView) (segments []sockets.Segment) {
+//
+// FreeBSD 14.2's pfctl prints sequence numbers with their bytes swapped, so there is a list for each reading. pf drops
+// the segments of the wrong one.
+func resets(states []pfState, flows []redirect.Flow, h redirect.HostView) (printed, swapped []sockets.Segment) {
 	for _, s := range states {
 		if s.open && slices.ContainsFunc(flows, func(f redirect.Flow) bool { return f.Lost.IsValid() && f.Selects(s.Connection, h) }) {
-			segments = append(segments, sockets.Reset(s.Answers, s.client, s.next))
+			printed = append(printed, sockets.Reset(s.Answers, s.client, s.next))
+			swapped = append(swapped, sockets.Reset(s.Answers, s.client, bits.ReverseBytes32(s.next)))
 		}
 	}
-	return segments
+	return printed, swapped
 }
 
 // Limits of killByPfctl in one Cut. pfctl(8) kills one state per call. The next Cut
@@ -187,8 +192,10 @@ func (r *Redirector) Cut(ctx context.Context, flows []redirect.Flow) error {
 		return fmt.Errorf("list pf states: %w", err)
 	}
 	states := parseStates(out)
-	if err := sockets.Send(resets(states, flows, h)); err != nil {
-		r.log.Warn("cannot tell all clients that their connections are cut", "err", err)
+	printed, swapped := resets(states, flows, h)
+	printedErr, swappedErr := sockets.Send(printed), sockets.Send(swapped)
+	if printedErr != nil && swappedErr != nil {
+		r.log.Warn("cannot tell all clients that their connections are cut", "err", errors.Join(printedErr, swappedErr))
 	}
 	ids := statesToKill(states, flows, h)
 	if len(ids) == 0 {

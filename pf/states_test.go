@@ -36,9 +36,12 @@ all tcp 10.89.0.3:80 (192.0.2.1:8080) <- 192.0.2.9:4446       ESTABLISHED:ESTABL
    [5 + 65728] wscale 6  [6 + 65728] wscale 6
    id: 03 creatorid: 8
 `)
-	got := resets(states, []redirect.Flow{{Lost: netip.MustParseAddr("10.89.0.2")}}, redirect.HostView{})
+	got, swapped := resets(states, []redirect.Flow{{Lost: netip.MustParseAddr("10.89.0.2")}}, redirect.HostView{})
 	if want := sockets.Reset(ports("10.89.0.2:80")[0], ports("192.0.2.9:4445")[0], 4000000000); len(got) != 1 || got[0] != want {
 		t.Errorf("got %+v, want %+v", got, want)
+	}
+	if want := sockets.Reset(ports("10.89.0.2:80")[0], ports("192.0.2.9:4445")[0], 0x00286bee); len(swapped) != 1 || swapped[0] != want {
+		t.Errorf("with swapped bytes: got %+v, want %+v", swapped, want)
 	}
 }
 
