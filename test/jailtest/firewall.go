@@ -5,10 +5,14 @@
 package jailtest
 
 import (
+	"context"
 	"fmt"
 	"os"
 	"path/filepath"
 	"testing"
+	"time"
+
+	"satld/internal/loop"
 )
 
 // firewall is the pf.conf of docs/reference/freebsd.md, except that ssh passes on all interfaces. The session
@@ -42,7 +46,14 @@ func BlockByDefault(t testing.TB, uplink, subnet, rules string) {
 		t.Skip("SKIPPED: replaces pf's rules; allow that with scripts/freebsd-test -D")
 	}
 	load := func(path string) {
-		_, err := Run("pfctl", "-f", path)
+		// pf refuses a load with "Device busy" while satld loads an anchor.
+		ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
+		defer cancel()
+		var err error
+		loop.Until(ctx, 100*time.Millisecond, func() bool {
+			_, err = Run("pfctl", "-f", path)
+			return err == nil
+		})
 		Must(t, err)
 	}
 	path := filepath.Join(t.TempDir(), "pf.conf")
