@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"hash/fnv"
+	"slices"
 	"sync"
 	"time"
 
@@ -133,8 +134,15 @@ func (n *Proposer) answered(id hraft.ServerID) {
 
 // unreachableSet is the set of members that do not answer the leader.
 type unreachableSet struct {
-	mu  sync.Mutex
-	ids map[hraft.ServerID]bool
+	mu    sync.Mutex
+	ids   map[hraft.ServerID]bool
+	heard map[hraft.ServerID]time.Time // when each member last answered
+}
+
+func (s *unreachableSet) answeredSince(id hraft.ServerID, since time.Time) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.heard[id].After(since)
 }
 
 func (s *unreachableSet) has(id hraft.ServerID) bool {
@@ -147,6 +155,10 @@ func (s *unreachableSet) has(id hraft.ServerID) bool {
 func (s *unreachableSet) answered(id hraft.ServerID) (was bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	if s.heard == nil {
+		s.heard = make(map[hraft.ServerID]time.Time)
+	}
+	s.heard[id] = time.Now()
 	was = s.ids[id]
 	delete(s.ids, id)
 	return was
@@ -167,6 +179,7 @@ func (s *unreachableSet) observe(data any) {
 	case hraft.PeerObservation:
 		if o.Removed {
 			delete(s.ids, o.Peer.ID)
+			delete(s.heard, o.Peer.ID)
 		}
 	case hraft.LeaderObservation:
 		clear(s.ids)
@@ -188,9 +201,35 @@ func (n *Proposer) AddMember(ctx context.Context, id, addr string) error {
 }
 
 // RemoveMember removes a server from the members, if it is one. The error is ErrNotLeader if
-// this node does not lead. A leader that removes itself stops leading.
+// this node does not lead. A leader that removes itself stops leading. Nothing is removed unless
+// a majority of the remaining members answers.
 func (n *Proposer) RemoveMember(ctx context.Context, id string) error {
+	if !n.awaitMajorityWithout(ctx, id) {
+		return fmt.Errorf("remove manager %s: no majority of the other managers answers", id)
+	}
 	return n.awaitChange("remove", id, n.raft.RemoveServer(hraft.ServerID(id), 0, timeLeft(ctx)))
+}
+
+// awaitMajorityWithout waits for new heartbeats from a majority of the other members, and returns false if they do not come.
+// A member counts as reachable for seconds after its loss, and a removal that costs the quorum cannot be undone.
+func (n *Proposer) awaitMajorityWithout(ctx context.Context, id string) bool {
+	if _, observed := n.transport.(hraft.WithPreVote); !observed {
+		return true // see newOutageTransport
+	}
+	ctx, cancel := context.WithTimeout(ctx, timeLeft(ctx))
+	defer cancel()
+	begun := time.Now()
+	return loop.Until(ctx, 10*time.Millisecond, func() bool {
+		members := n.Members()
+		isMember := slices.ContainsFunc(members, func(m Server) bool { return m.ID == id })
+		if !isMember || len(members) == 1 || n.raft.State() != hraft.Leader {
+			return true // raft has its own answer
+		}
+		for i, m := range members {
+			members[i].Unreachable = m.ID != n.cfg.ID && !n.unreachable.answeredSince(hraft.ServerID(m.ID), begun)
+		}
+		return CanLeave(members, id)
+	})
 }
 
 // StepDown transfers the leadership to another voter that is up to date.
