@@ -90,6 +90,7 @@ func (t *trial) check() {
 		probed = append(probed, s.processes[i])
 		w.logf("  %v: %s has %q", t.step, task.Name, task.Probes[0].Output)
 	}
+	w.readSpecs() // for an order to stop that has only just been given
 	for _, p := range s.running() {
 		if manages && t.reaches(p) && !slices.Contains(probed, p) {
 			w.broken(sim.Tried, "%v leaves out %v", t.step, p)
