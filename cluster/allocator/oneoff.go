@@ -101,19 +101,20 @@ func placeOneOff(v allocView, s *api.Service, self string, req oneoff.Request) (
 	case hasData && startsServer:
 		return nil, fault.Conflict("a second instance of service %s could corrupt its data: name a command to run", name)
 	}
-	if hasRun && !createsSources(replica, home) {
-		createNoSources(t)
-	}
 
 	candidates := append([]string{preferred, self}, slices.Sorted(maps.Keys(p.nodes))...)
 	if only := cmp.Or(home, req.Node); only != "" {
 		candidates = []string{only}
 	}
 	for _, id := range candidates {
-		if refusal(t, p.nodes[id]) == "" {
-			t.NodeID = id
-			return t, nil
+		if refusal(t, p.nodes[id]) != "" {
+			continue
 		}
+		t.NodeID = id
+		if hasRun && !createsSources(replica, id) {
+			createNoSources(t)
+		}
+		return t, nil
 	}
 	first := candidates[0]
 	return nil, fault.Conflict("no node can run a command of service %s: node %s %s", name, p.host(first), refusal(t, p.nodes[first]))
