@@ -73,7 +73,8 @@ func (d *shutdown) AwaitReported(ctx context.Context) {
 // awaitLeader waits while any of the containers waits, and there is a leader.
 func (d *shutdown) awaitLeader(ctx context.Context, containers []*Container, waits func(*Container) bool) {
 	s := d.supervisor
-	for led := time.Now(); s.leader != nil && time.Since(led) < electionTime && slices.ContainsFunc(containers, waits); {
+	const limit = permissionInterval + electionTime // the leader may be lost just before the next question
+	for led := time.Now(); s.leader != nil && time.Since(led) < limit && slices.ContainsFunc(containers, waits); {
 		if time.Since(led) >= permissionInterval && s.askLeader(ctx, "", false).err == nil {
 			led = time.Now()
 		}
