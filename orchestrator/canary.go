@@ -216,7 +216,8 @@ func (r rolloutPlanner) watchCanaries() (changes []Change, next time.Time) {
 // canaryProgress returns the state that the rollout should have while its canaries are not promoted.
 func (r rolloutPlanner) canaryProgress() rolloutstate.State {
 	advice := fmt.Sprintf("continue with 'satl service promote %s', or undo with 'satl service rollback %[1]s'", r.Service.Spec.Annotations.Name)
-	if r.scaledToZero() {
+	hasNoNode := r.wantsNoTask() && r.wantedCanaries() == 0
+	if r.scaledToZero() || hasNoNode {
 		// There is no canary to wait for.
 		return r.rollout.Enter(rolloutstate.AwaitingPromotion, advice)
 	}
