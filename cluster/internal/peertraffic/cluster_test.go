@@ -127,7 +127,7 @@ func (n *simulatedNode) setServing(taskID string, serving bool) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.own = slices.DeleteFunc(slices.Clone(n.own), func(b traffic.Backend) bool { return b.TaskID == taskID })
-	n.own = append(n.own, traffic.Backend{TaskID: taskID, ServiceID: "web", Serving: serving, Process: true})
+	n.own = append(n.own, traffic.Backend{TaskID: taskID, ServiceID: "web", Serving: serving, Process: true, Endpoints: []traffic.Endpoint{{NetworkID: "n"}}})
 	n.changed.Notify()
 }
 
