@@ -128,6 +128,10 @@ func (s *service) explains(d satl.Diagnosis) bool {
 	if !d.State.Broken() {
 		return false
 	}
+	keptByPause := func(p *process) bool { return p.refuses() && p.revision != s.spec.Revision() }
+	if d.Problem.Kind == satl.RolloutPaused && slices.ContainsFunc(s.running(), keptByPause) {
+		return true // the rollout would replace it
+	}
 	specs := []schedule.Service{s.spec}
 	if d.Rollout.Paused() || d.Rollout.Active() || slices.ContainsFunc(s.running(), (*process).unready) { // some slots keep earlier specs
 		specs = s.specs
