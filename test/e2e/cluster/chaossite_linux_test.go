@@ -118,7 +118,8 @@ func (p puppetSpecs) RoundTrip(r *http.Request) (*http.Response, error) {
 	}
 	if c := spec.TaskTemplate.ContainerSpec; c.Command == nil {
 		c.Command, c.Env = []string{"/app", "-puppet", "/ctl/socket"}, append(c.Env, chaos.EnvPlace)
-		c.Mounts = append(c.Mounts, mount.Mount{Type: mount.TypeBind, Source: p.control, Target: "/ctl"})
+		// A writable directory would count as data, and keep every task on its node.
+		c.Mounts = append(c.Mounts, mount.Mount{Type: mount.TypeBind, Source: p.control, Target: "/ctl", ReadOnly: true})
 	}
 	body, err := json.Marshal(spec)
 	if err != nil {

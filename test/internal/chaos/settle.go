@@ -117,7 +117,8 @@ func (h *History) explains(d satl.Diagnosis, running []*Task, now Time) bool {
 		fails := !spec.Works() || spec.Has(schedule.Attempts) && len(failures) > spec[schedule.Attempts]
 		switch d.Problem.Kind {
 		case satl.Constraint, satl.Placement:
-			return in.lacksRoom(spec, running)
+			// Tasks that keep crashing count toward their node's limit also between their runs.
+			return in.lacksRoom(spec, running) || !spec.Works() && spec.Has(schedule.PerNode)
 		case satl.Waiting, satl.RequiredDown:
 			db, err := h.pool("db", 1, now)
 			return err != nil || len(db) == 0
