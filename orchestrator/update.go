@@ -206,16 +206,7 @@ func (u update) needsStable() bool {
 	if wantsCanaries(&u.next.Spec) {
 		return true
 	}
-	return !sameVirtualIPs(stable.Spec, &u.Service.Spec) && !sameVirtualIPs(stable.Spec, &u.next.Spec)
-}
-
-// sameVirtualIPs reports whether two specs have the same networks and mode of resolution.
-func sameVirtualIPs(a, b *api.ServiceSpec) bool {
-	hasVIP := func(s *api.ServiceSpec) bool {
-		return s.Endpoint == nil || s.Endpoint.Mode == api.ResolutionModeVirtualIP
-	}
-	sameNetwork := func(x, y *api.NetworkAttachmentConfig) bool { return x.Target == y.Target }
-	return hasVIP(a) == hasVIP(b) && slices.EqualFunc(a.Task.Networks, b.Task.Networks, sameNetwork)
+	return !swarmspec.SameVirtualIPs(stable.Spec, &u.Service.Spec) && !swarmspec.SameVirtualIPs(stable.Spec, &u.next.Spec)
 }
 
 // carryReplicas keeps the return from a failed update from undoing more than that update. Scaling since

@@ -59,6 +59,17 @@ func Serving(s *api.Service) []*api.ServiceSpec {
 	return []*api.ServiceSpec{&s.Spec, s.PreviousSpec}
 }
 
+// HasVirtualIP reports whether a spec asks for a virtual IP in each of its networks.
+func HasVirtualIP(spec *api.ServiceSpec) bool {
+	return spec.Endpoint == nil || spec.Endpoint.Mode == api.ResolutionModeVirtualIP
+}
+
+// SameVirtualIPs reports whether two specs have the same networks and mode of resolution.
+func SameVirtualIPs(a, b *api.ServiceSpec) bool {
+	sameNetwork := func(x, y *api.NetworkAttachmentConfig) bool { return x.Target == y.Target }
+	return HasVirtualIP(a) == HasVirtualIP(b) && slices.EqualFunc(attachmentsOf(a), attachmentsOf(b), sameNetwork)
+}
+
 // HasName reports whether a service has a name or an alias, in any case.
 func HasName(spec *api.ServiceSpec, name string) bool {
 	return strings.EqualFold(spec.Annotations.Name, name) || slices.ContainsFunc(attachmentsOf(spec), func(a *api.NetworkAttachmentConfig) bool {

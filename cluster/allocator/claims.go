@@ -39,9 +39,7 @@ func claimServices(services []*api.Service, networks []*api.Network, clusters []
 	out := make(map[string]network.Service, len(services))
 	for _, s := range services {
 		labels := s.Spec.Annotations.Labels
-		vip := slices.ContainsFunc(swarmspec.Serving(s), func(spec *api.ServiceSpec) bool {
-			return spec.Endpoint == nil || spec.Endpoint.Mode == api.ResolutionModeVirtualIP
-		})
+		vip := slices.ContainsFunc(swarmspec.Serving(s), swarmspec.HasVirtualIP)
 		service := network.Service{
 			VIP: vip, Named: vip && cmp.Or(labels[LabelNameVIP], named) == "true",
 			Distinct: !vip || labels[healthcheck.LabelNotReady] == "true" || hasOwnData(s.Spec.Task.GetContainer()),

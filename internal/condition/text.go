@@ -55,6 +55,15 @@ func (c Condition) Why(failure string) string {
 	return ""
 }
 
+// Overruled returns the operator's order that keeps traffic from an unhealthy task, or "". Why names the failure
+// instead, although neither a recovery nor failing open would bring the task traffic.
+func (c Condition) Overruled() string {
+	if !c.Unhealthy() || c.Stop != Live {
+		return ""
+	}
+	return Condition{Holds: c.Holds &^ Canary}.Why("")
+}
+
 // Explain adds the outage, if there is one, to a text, which may be empty.
 func (c Condition) Explain(text string) string {
 	if !c.Excused() {

@@ -31,6 +31,9 @@ func unhealthyApp(t *api.Task) *satl.Problem {
 
 // appNotes returns a note if the service follows its application's health, and that is unhealthy beside a serving task.
 func (in Input) appNotes() []satl.Note {
+	if !slices.ContainsFunc(in.Tasks, func(t *api.Task) bool { return condition.Of(t).App.Avoided() }) {
+		return nil
+	}
 	rules := make(map[string]string) // by host
 	servesElsewhere := false
 	for _, t := range in.Tasks {

@@ -3,6 +3,7 @@
 package services
 
 import (
+	"cmp"
 	"context"
 	"net/http"
 	"strings"
@@ -77,12 +78,8 @@ func LocalHealth(containers []executor.Snapshot, serviceID string) []satl.TaskHe
 
 func localHealth(c executor.Snapshot) satl.TaskHealth {
 	t := satl.TaskHealth{
-		ID: c.TaskID, Serving: c.Serving || c.FailOpen, FailOpen: c.FailOpen, Why: c.NotServing, Since: c.Started,
+		ID: c.TaskID, Serving: c.Serving || c.FailOpen, FailOpen: c.FailOpen, Why: cmp.Or(c.Condition.Overruled(), c.NotServing), Since: c.Started,
 		Standby: c.Condition.Traffic() == condition.Standby, Verdict: verdictNone, Log: []satl.Result{},
-	}
-	unready := condition.Condition{Holds: c.Condition.Holds & (condition.TaskUnready | condition.NodeUnready)}
-	if unready.Holds != 0 && c.Condition.Unhealthy() && c.Condition.Stop == condition.Live {
-		t.Why = unready.Why("") // neither its recovery nor failing open would bring it traffic
 	}
 	setProbe(&t, c.Settings, c.Health)
 	if c.Readiness != nil {

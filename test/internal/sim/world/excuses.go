@@ -144,11 +144,9 @@ func (c *client) excuseBrokenLink(p *process) promise.Excuse {
 
 // excuseBrokenPath allows for a limit of the manual: "satld tests a path only while a task is serving at its other end".
 func (c *client) excuseBrokenPath(p *process) promise.Excuse {
-	if pending(promise.PathLoss, c.m.carried[p.m], c.m.apart[p.m], c.m.asleep, p.m.asleep, p.returned, p.learnedBy[c.m]) {
+	testsBegan := loop.Later(c.m.roleChanged, p.m.roleChanged)
+	if pending(promise.PathLoss, c.m.carried[p.m], c.m.apart[p.m], c.m.asleep, p.m.asleep, p.returned, p.learnedBy[c.m], testsBegan) {
 		return promise.BrokenPath
-	}
-	if pending(promise.PathLoss, c.m.roleChanged, p.m.roleChanged) {
-		return promise.BrokenPath // the tests begin again
 	}
 	return promise.None
 }
