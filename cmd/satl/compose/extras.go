@@ -92,8 +92,9 @@ func parseTmpfs(service, text string) (m mount.Mount, err error) {
 // Client adds a project's extras to specs.
 type Client struct {
 	client.APIClient
-	project *Project
-	creates map[string]bool // sources of bind mounts that nodes create
+	project  *Project
+	creates  map[string]bool                 // sources of bind mounts that nodes create
+	deployed map[string]*swarm.ContainerSpec // by the name of the service
 }
 
 // Client returns the client for a deployment. deployed are the project's services before it.
@@ -101,7 +102,7 @@ type Client struct {
 // Nodes do not create the source of a bind mount that existed here before the first deployment: on another node, an
 // empty directory would stand in for its data.
 func (p *Project) Client(api client.APIClient, deployed []swarm.Service) Client {
-	c := Client{api, p, map[string]bool{}}
+	c := Client{api, p, map[string]bool{}, map[string]*swarm.ContainerSpec{}}
 	for _, s := range p.model.Services {
 		for _, v := range s.Volumes {
 			if v.Type == types.VolumeTypeBind {
@@ -113,6 +114,7 @@ func (p *Project) Client(api client.APIClient, deployed []swarm.Service) Client 
 	// A deployed source keeps its setting, so that what happens to this machine's copy restarts nothing.
 	settled := map[string]bool{}
 	for _, s := range deployed {
+		c.deployed[s.Spec.Name] = s.Spec.TaskTemplate.ContainerSpec
 		for _, m := range s.Spec.TaskTemplate.ContainerSpec.Mounts {
 			settled[m.Source] = settled[m.Source] || m.BindOptions != nil && m.BindOptions.CreateMountpoint
 		}
@@ -125,6 +127,7 @@ func (p *Project) Client(api client.APIClient, deployed []swarm.Service) Client 
 func (c Client) Complete(spec *swarm.ServiceSpec) {
 	s, container := c.project.model.Services[strings.TrimPrefix(spec.Name, c.project.Name+"_")], spec.TaskTemplate.ContainerSpec
 	container.Groups = s.GroupAdd
+	allowStart(spec, c.deployed[spec.Name])
 	if len(s.DNSOpts) > 0 {
 		container.DNSConfig = cmp.Or(container.DNSConfig, &swarm.DNSConfig{})
 		container.DNSConfig.Options = s.DNSOpts

@@ -1,0 +1,33 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+package compose
+
+import (
+	"testing"
+	"time"
+
+	"github.com/docker/docker/api/types/container"
+	"github.com/docker/docker/api/types/swarm"
+)
+
+func TestAllowStart(t *testing.T) {
+	probed := func(interval, start time.Duration) *swarm.ContainerSpec {
+		return &swarm.ContainerSpec{Healthcheck: &container.HealthConfig{Test: []string{"CMD", "true"}, Interval: interval, StartPeriod: start}}
+	}
+	for name, c := range map[string]struct {
+		file, deployed *swarm.ContainerSpec
+		want           time.Duration
+	}{
+		"a long interval":     {probed(time.Minute, 0), nil, 3 * time.Minute},
+		"the default":         {probed(0, 0), nil, 90 * time.Second},
+		"a short interval":    {probed(time.Second, 0), nil, 0},
+		"its own period":      {probed(time.Minute, time.Second), nil, time.Second},
+		"deployed with it":    {probed(time.Minute, 0), probed(time.Minute, 3*time.Minute), 3 * time.Minute},
+		"deployed without it": {probed(time.Minute, 0), probed(time.Minute, 0), 0},
+	} {
+		allowStart(&swarm.ServiceSpec{TaskTemplate: swarm.TaskSpec{ContainerSpec: c.file}}, c.deployed)
+		if got := c.file.Healthcheck.StartPeriod; got != c.want {
+			t.Errorf("%s: start period %v, want %v", name, got, c.want)
+		}
+	}
+}
