@@ -44,6 +44,9 @@ func (b *backends) standing(r Record) condition.Standing {
 	if s.Traffic == condition.Serves {
 		s.Checks, s.AppUnhealthy = r.Checks(), c.App.Avoided()
 	}
+	if r.Preset && s.Traffic <= condition.Fallback {
+		s.Load = r.Load
+	}
 	return s
 }
 

@@ -9,8 +9,10 @@ import (
 	"slices"
 	"time"
 
+	"satld/executor/internal/load"
 	"satld/executor/internal/outlier"
 	"satld/executor/internal/stop"
+	"satld/internal/condition"
 	"satld/internal/loop"
 	"satld/internal/sockets"
 	"satld/network"
@@ -21,20 +23,26 @@ import (
 // losesClients reports whether a task's open connections may have to be closed. The sockets of one in the host's
 // network cannot be told from others.
 func losesClients(r Record) bool {
-	return r.TaskID != "" && !r.Host && !r.KeepConnections && (r.Failing != "" || r.Condition(false).Unhealthy())
+	if r.TaskID == "" || r.Host || r.KeepConnections {
+		return false
+	}
+	return r.Failing != "" && r.KeepsFailing || r.Condition(false).Unhealthy()
 }
 
 // moveClients closes the connections of a task whenever it is withdrawn or ejected while another one serves, until ctx
 // ends. They are closed in the task's own network stack, which all of them reach, through whichever node or address.
 func (r *run) moveClients(ctx context.Context) {
-	var alone time.Time // when it was last withdrawn, and no other task served
-	done := false       // clients that still connect want this very task
+	var alone time.Time  // when it was last withdrawn, and no other task served
+	needed := time.Now() // when no other task last had its share
+	done := false        // clients that still connect want this very task
 	for ok := true; ok; ok = loop.Sleep(ctx, 2*outlier.SampleEvery) {
 		switch withdrawn, replaced := r.standing(); {
 		case !replaced:
-			if done = false; withdrawn {
+			if done, needed = false, time.Now(); withdrawn {
 				alone = time.Now()
 			}
+		case r.c.record().Load == condition.Busy && time.Since(needed) < load.Patience:
+			// Its clients would overload the others, and never return.
 		case !done && time.Since(alone) >= traffic.RecoveryGrace:
 			if err := r.closeConnections(ctx); err != nil && ctx.Err() == nil {
 				r.log.with(r.c.record()).Warn("cannot close connections of withdrawn task", "err", err)
@@ -70,7 +78,8 @@ func (r *run) closeConnections(ctx context.Context) error {
 			return err
 		}
 		table.SetListeners(rec.ID, sample.Listeners)
-		clients := slices.DeleteFunc(sample.Conns, func(c sockets.Conn) bool { return !r.isClient(rec, c) })
+		clients := slices.DeleteFunc(sample.Conns, func(c sockets.Conn) bool { return !r.isClient(r.c, rec, c) })
+		closer.Busy = r.c.record().Load == condition.Busy
 		due, last := closer.Due(clients, time.Now())
 		if closed += len(due); len(due) > 0 {
 			err = r.probes.sampler.Drop(ctx, rec.RuntimeID(), due)
@@ -79,7 +88,10 @@ func (r *run) closeConnections(ctx context.Context) error {
 		if len(clients) == 0 {
 			wait *= 8 // on FreeBSD a sample starts processes
 		}
-		if err != nil || last || !loop.Sleep(ctx, min(wait, time.Until(closer.Since.Add(closer.Limit)))) {
+		if !closer.Busy {
+			wait = min(wait, time.Until(closer.Since.Add(closer.Limit)))
+		}
+		if err != nil || last || !loop.Sleep(ctx, wait) {
 			return err
 		}
 	}
@@ -87,10 +99,10 @@ func (r *run) closeConnections(ctx context.Context) error {
 
 // isClient reports whether a connection could as well lead to another task. That of a probe or of a task of the same service
 // could not.
-func (r *run) isClient(rec Record, c sockets.Conn) bool {
+func (s *supervisor) isClient(ctr *Container, rec Record, c sockets.Conn) bool {
 	published := slices.ContainsFunc(rec.Ports, func(p redirect.Port) bool { return p.Proto == "tcp" && p.Target == c.Local.Port() })
-	_, probe := r.c.probing.Load(c.Remote)
-	return (c.Inbound || published) && !c.Closed && !probe && !r.backends.table.HasAddr(rec.ServiceID, c.Remote.Addr())
+	_, probe := ctr.probing.Load(c.Remote)
+	return (c.Inbound || published) && !c.Closed && !probe && !s.backends.table.HasAddr(rec.ServiceID, c.Remote.Addr())
 }
 
 // noteProbe implements probe.Target.Opened.
@@ -98,6 +110,7 @@ func (c *Container) noteProbe(from net.Addr) (closed func()) {
 	tcp, _ := from.(*net.TCPAddr)
 	end := netip.AddrPortFrom(tcp.AddrPort().Addr().Unmap(), tcp.AddrPort().Port())
 	c.probing.Store(end, true)
+	c.probesOpened.Add(1)
 	return func() { c.probing.Delete(end) }
 }
 

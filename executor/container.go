@@ -66,11 +66,14 @@ type Container struct {
 	readiness *healthcheck.Health      // the same, of a readiness probe beside the liveness probe
 	required  healthcheck.Requirements
 
-	probing   sync.Map    // has the addresses from which its probes are connected, as netip.AddrPort
-	listeners listeners   // the last sample, taken while its probe failed
-	stall     stallSample // the last one, taken while its probe timed out
-	inspected inspection  // of its probe's command
-	oomEvent  time.Time   // when the last event of a killed process was published
+	probing sync.Map // has the addresses from which its probes are connected, as netip.AddrPort
+
+	probesOpened atomic.Int64              // how many connections
+	load         atomic.Pointer[loadWatch] // of its run, if that is probed
+	listeners    listeners                 // the last sample, taken while its probe failed
+	stall        stallSample               // the last one, taken while its probe timed out
+	inspected    inspection                // of its probe's command
+	oomEvent     time.Time                 // when the last event of a killed process was published
 }
 
 // runExit is how a run ended. Clients that wait for that may read it after the next run has begun.

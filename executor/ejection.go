@@ -10,6 +10,7 @@ import (
 
 	dockerevents "github.com/docker/docker/api/types/events"
 
+	"satld/executor/internal/load"
 	"satld/executor/internal/outlier"
 	"satld/healthcheck"
 	"satld/healthcheck/probe"
@@ -70,7 +71,7 @@ func (r *run) newLookout(rec Record) *lookout {
 // watchForFailure keeps Record.Failing up to date until ctx ends. condition.Pick decides which of such tasks are ejected.
 func (r *run) watchForFailure(ctx context.Context) {
 	rec := r.c.record()
-	l, state, ejected := r.newLookout(rec), outlier.State{Failing: rec.Failing, InPenalty: rec.InPenalty}, false
+	l, state, ejected := r.newLookout(rec), outlier.State{Failing: rec.Failing, InPenalty: rec.InPenalty, Lasting: rec.KeepsFailing}, false
 	if l.sockets != nil {
 		defer l.sockets.Close()
 	}
@@ -78,6 +79,7 @@ func (r *run) watchForFailure(ctx context.Context) {
 	for due := time.Now().Add(wait); loop.Sleep(ctx, time.Until(due)); {
 		begun := time.Now()
 		check, valid := l.check(ctx)
+		check.Overloaded = r.backends.standing(r.c.record()).Load.Overloaded()
 		before := state
 		if wait = outlier.Every; valid {
 			state, wait = state.Step(check, time.Now())
@@ -85,10 +87,10 @@ func (r *run) watchForFailure(ctx context.Context) {
 		if due = begun.Add(wait); wait >= outlier.Every {
 			due = due.Add(-due.Sub(due.Truncate(checkBatch))) // Truncate alone would drop the monotonic clock
 		}
-		if state.Failing != before.Failing || state.InPenalty != before.InPenalty {
+		if state.Failing != before.Failing || state.InPenalty != before.InPenalty || state.Lasting != before.Lasting {
 			r.records.updateAsync(r.c, func(rec *Record) {
 				rec.SetFailing(state.Failing)
-				rec.InPenalty = state.InPenalty
+				rec.InPenalty, rec.KeepsFailing = state.InPenalty, state.Lasting
 			})
 			r.backends.update(r.ctx, r.c)
 		}
@@ -118,21 +120,25 @@ func (l *lookout) check(ctx context.Context) (c outlier.Check, valid bool) {
 	}
 	var passed time.Time
 	for _, id := range l.others {
-		switch h, _ := l.probes.prober.Get(id); {
-		case h.FailingStreak > 0:
-			return outlier.Check{Failure: "its last probe failed"}, true
-		case len(h.Log) > 0:
-			passed = h.Log[len(h.Log)-1].Start
+		h, _ := l.probes.prober.Get(id)
+		if len(h.Log) == 0 {
+			continue
 		}
+		last := h.Log[len(h.Log)-1]
+		if h.FailingStreak > 0 || last.Busy {
+			return failedCheck("its last probe failed", last), true
+		}
+		passed = last.Start
 	}
 	switch {
 	case l.probe != nil:
 		h, _ := l.probes.prober.Get(l.id)
 		timeout := outlier.Timeout(l.timeout, h.Log)
-		result := l.probe.Attempt(ctx, timeout)
-		if c.Took = result.End.Sub(result.Start); !result.Passed() {
-			c.Failure = "a check failed (" + result.Outcome + ")"
+		result := l.repeatProbe(ctx, timeout)
+		if !result.Passed() {
+			c = failedCheck("a check failed ("+result.Outcome+")", result)
 		}
+		c.Took = result.End.Sub(result.Start)
 		return c, ctx.Err() == nil && c.Took < timeout+outlier.Every // or else this process was held up
 	case l.sockets != nil:
 		listening, err := l.sockets.Listening(l.ports.Expected)
@@ -142,7 +148,24 @@ func (l *lookout) check(ctx context.Context) (c outlier.Check, valid bool) {
 		}
 		if port := l.ports.Missing(listening, passed, time.Now()); port != 0 {
 			c.Failure = fmt.Sprintf("it no longer listens on port %d", port)
+			c.Began, c.Ended = time.Now(), time.Now()
 		}
 	}
 	return c, true
+}
+
+// repeatProbe makes one attempt. With the preset, the task's load follows from its result as from that of the probe itself.
+func (l *lookout) repeatProbe(ctx context.Context, timeout time.Duration) probe.Result {
+	attempt := func() probe.Result { return l.probe.Attempt(ctx, timeout) }
+	watch := l.c.load.Load()
+	if watch == nil || !l.c.record().Preset {
+		return attempt()
+	}
+	result, examine := watch.observe(l.id, timeout, attempt)
+	examine(ctx)
+	return result
+}
+
+func failedCheck(why string, r probe.Result) outlier.Check {
+	return outlier.Check{Failure: why, Began: r.Start, Ended: r.End, Silent: load.SymptomOf(r) == load.TimedOut}
 }

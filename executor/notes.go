@@ -23,9 +23,10 @@ const fileLooks = 3
 // watchTasks records what is wrong with containers that run on, until the daemon stops.
 func (s *supervisor) watchTasks(counter oomCounter, files fileCounter) {
 	var short map[*Container]bool // of open files, at the last look
+	var grown map[*Container]growth
 	for look := 1; loop.Sleep(s.bg.ctx, noteInterval); look++ {
-		wasShort := short
-		short = make(map[*Container]bool)
+		wasShort, hadGrown := short, grown
+		short, grown = make(map[*Container]bool), make(map[*Container]growth)
 		var ids []string
 		running := make(map[string]*Container)
 		for _, c := range s.registry.all() {
@@ -36,6 +37,7 @@ func (s *supervisor) watchTasks(counter oomCounter, files fileCounter) {
 			if rec.TaskID != "" {
 				s.noteRedirect(c)
 				s.reports.noteStall(c)
+				grown[c] = s.notePinned(c, hadGrown[c])
 				if look%fileLooks == 0 || wasShort[c] || rec.FileLimit > 0 {
 					short[c] = s.noteFileLimit(c, files.FileLimitReached(s.bg.ctx, rec.RuntimeID()), wasShort[c])
 				}

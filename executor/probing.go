@@ -31,13 +31,15 @@ type probes struct {
 func (c *Container) readyID() string { return c.id + "/ready" }
 
 // start begins to probe a container's run.
-func (p *probes) start(c *Container, policy healthcheck.Policy, pid int, adopted bool) {
+func (p *probes) start(c *Container, policy healthcheck.Policy, pid int, adopted bool, load *loadWatch) {
 	rec := c.record()
+	c.load.Store(load)
 	watch := func(id string, s healthcheck.Settings, v verdict, required func() healthcheck.Requirements) {
 		p.prober.Watch(healthcheck.Watch{
 			ID: id, TaskID: rec.TaskID, Service: rec.ServiceID, Started: rec.Started,
 			Adopted: adopted, Proved: adopted && !v.Pending && s.GatesRunning(), Withdrawn: adopted && v.Reason != "",
 			Settings: s, Probe: p.maker.NewProbe(s, p.target(c, rec, pid)), Changed: c.addVerdict, Failing: c.countFailing, Required: required,
+			Around: load.around(id, s),
 		})
 	}
 	watch(c.id, policy.Settings, rec.Live, c.requirements)

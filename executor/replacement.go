@@ -5,6 +5,8 @@ package executor
 import (
 	"context"
 	"time"
+
+	"satld/internal/condition"
 )
 
 const (
@@ -18,9 +20,23 @@ const (
 // stop. Every task must: only a leader can replace it, and only an answer shows that there is one.
 func (s *supervisor) needsPermission(r Record) bool { return r.TaskID != "" && s.leader != nil }
 
-// takesTurns reports whether the label satl.health.replace-parallelism limits the task's replacement. It does
+// takesTurns reports whether the leader decides when the task is replaced. That does
 // not apply to a task that has never passed its probe, which serves no clients.
-func takesTurns(r Record) bool { return r.ReplaceLimited && r.Phase.Passed() }
+func takesTurns(r Record) bool {
+	limited := r.ReplaceLimited || r.Preset || r.FailOpen
+	return limited && r.Phase.Passed()
+}
+
+// mayRestartAlone reports whether the node may restart an unhealthy task without a leader.
+func (r *run) mayRestartAlone(rec Record) bool {
+	if rec.ReplaceLimited && rec.Phase.Passed() {
+		return false // only the leader knows whose turn it is
+	}
+	if r.backends.failsOpen(rec) && rec.Load != condition.Stalled {
+		return false // it has clients, and every node would do the same
+	}
+	return r.c.restartable() && rec.PlanAlone(time.Now())
+}
 
 // answer is the leader's answer to a request for a replacement.
 type answer struct {
@@ -72,7 +88,7 @@ func (r *run) answered(a answer) {
 	case r.leaderless.IsZero():
 		r.leaderless = time.Now()
 		r.log.with(rec).Warn("cannot ask the leader for permission to replace task; retrying", "err", a.err)
-	case time.Since(r.leaderless) >= lastingFailure && !takesTurns(rec) && r.c.restartable() && rec.PlanAlone(time.Now()):
+	case time.Since(r.leaderless) >= lastingFailure && r.mayRestartAlone(rec):
 		r.stopUnhealthy("task still unhealthy without a leader: restarting it")
 	}
 }

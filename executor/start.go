@@ -295,7 +295,7 @@ func (s *supervisor) started(ctx context.Context, c *Container, pid int, at time
 		c.mu.Unlock()
 		loop.Nudge(c.wake)
 	} else if policy.Probed {
-		s.probes.start(c, policy, pid, adopted)
+		s.probes.start(c, policy, pid, adopted, &loadWatch{supervisor: s, c: c})
 	}
 	s.bg.Go(func() { s.supervise(c, rec.RuntimeID()) })
 	return nil

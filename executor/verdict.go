@@ -40,7 +40,10 @@ func (s *supervisor) handleVerdicts(c *Container, all []healthcheck.Transition) 
 	if len(first) > 0 {
 		t = s.decisive(rec, first)
 		rec.Live.Apply(t)
-		replaceable = replaceable && t.To != healthcheck.Healthy && t.Health.Passes == 0 && !t.Health.Excused
+		passes := t.To == healthcheck.Healthy || t.Health.Passes > 0
+		if passes || t.Health.Excused || t.Last.Busy {
+			replaceable = false
+		}
 	}
 	c.change(func(r *Record) {
 		r.Live, r.Ready = rec.Live, rec.Ready

@@ -35,6 +35,8 @@ func Fold(h Health, s Settings, started time.Time, r Result) Health {
 		// It is replaced, whatever its probes say now.
 	case r.Passed():
 		h.countPass(s)
+	case r.Busy && !h.starting():
+		h.endStreak()
 	case h.starting() && h.Excused:
 		h.FailingStreak, h.FailingSince, h.StartBound = 0, time.Time{}, time.Time{}
 	case h.starting() && r.Start.Sub(loop.Later(started, excusedUntil)) < s.StartPeriod:
@@ -69,6 +71,12 @@ func (h *Health) countPass(s Settings) {
 	h.ReplaceReason, h.FailingSince, h.StartBound = "", time.Time{}, time.Time{}
 }
 
+// endStreak forgets the failures of a container that has turned out to be busy. Only a pass ends its withdrawal.
+func (h *Health) endStreak() {
+	h.FailingStreak, h.counted = 0, 0
+	h.ReplaceReason, h.FailingSince = "", time.Time{}
+}
+
 // countFailure adds a failure to the streak and applies the thresholds. Toward a replacement, only the
 // failures since the last excuse count.
 func (h *Health) countFailure(s Settings, r Result) {
@@ -92,7 +100,11 @@ func (h *Health) countFailure(s Settings, r Result) {
 	if !h.Required.ExcusedUntil.IsZero() {
 		failures = h.counted
 	}
-	if failures >= s.replaceAfter() && s.Action == Replace && h.ReplaceReason == "" && !h.Required.patient(h.countedSince, r.End) {
+	patient := h.Required.patient(h.countedSince, r.End) || r.End.Sub(h.countedSince) < r.Patience
+	if patient || s.Action != Replace {
+		return
+	}
+	if failures >= s.replaceAfter() && h.ReplaceReason == "" {
 		h.ReplaceReason = fmt.Sprintf("%v: %d/%d probes failed, %s", Unhealthy, failures, s.replaceAfter(), lastProbe(r))
 	}
 }

@@ -14,6 +14,9 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 )
 
+// inheritAuto is a value of LabelInherit.
+const inheritAuto = "auto"
+
 // Inherit returns a healthcheck, which may be nil, with the image's values where neither it nor a
 // label has any. With another probe from a label it inherits nothing, and no timings that the
 // profile has its own for.
@@ -64,7 +67,12 @@ func (spec Spec) WithImage(image *v1.HealthConfig) (Spec, error) {
 	if err != nil || !l.inherit && !spec.Container {
 		return spec, err
 	}
-	if l.inherit && l.profile != Off && !hasTest(spec.Healthcheck) && !runs(image) {
+	noCommand := !hasTest(spec.Healthcheck) && !runs(image)
+	if l.optional && noCommand {
+		spec.Healthcheck = &container.HealthConfig{Test: []string{"NONE"}}
+		return spec, nil
+	}
+	if l.inherit && l.profile != Off && noCommand {
 		return spec, fieldError(LabelInherit, "is true, but the image has no HEALTHCHECK with a command: add one, or remove the label")
 	}
 	spec.Healthcheck = Inherit(spec.Healthcheck, image, spec.Labels)
@@ -75,7 +83,9 @@ func (spec Spec) WithImage(image *v1.HealthConfig) (Spec, error) {
 }
 
 // Inherits reports whether the spec asks for the HEALTHCHECK of its image by LabelInherit.
-func (spec Spec) Inherits() bool { return spec.Labels[LabelInherit] == "true" }
+func (spec Spec) Inherits() bool {
+	return spec.Labels[LabelInherit] == "true" || spec.Labels[LabelInherit] == inheritAuto
+}
 
 // hasTest reports whether a healthcheck, which may be nil, says what to run, or to run nothing.
 func hasTest(hc *container.HealthConfig) bool {
@@ -83,11 +93,11 @@ func hasTest(hc *container.HealthConfig) bool {
 }
 
 // tightened returns the healthcheck of a task that inherits, with the defaults of published
-// services if it is one. They cannot be in the stored spec, where they would hide the image's values.
+// services if it is one, or inherits automatically. They cannot be in the stored spec, where they would hide the image's values.
 func (spec Spec) tightened(l labelled) *container.HealthConfig {
 	hc := copyOf(spec.Healthcheck)
-	if spec.TargetPort != 0 && (l.profile == Docker || l.profile == Gate) {
-		tighten(hc, hc.Retries != 0 || l.unroute != nil)
+	if wanted := spec.TargetPort != 0 || l.optional; wanted && (l.profile == Docker || l.profile == Gate) {
+		tighten(hc, l.profile, hc.Retries != 0 || l.unroute != nil)
 	}
 	return hc
 }

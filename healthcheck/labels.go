@@ -15,6 +15,7 @@ import (
 	"golang.org/x/net/http/httpguts"
 
 	"satld/healthcheck/probe"
+	"satld/internal/preset"
 )
 
 // Container labels for what Docker's Healthcheck has no field for. They are
@@ -44,7 +45,8 @@ const (
 	labelProfile     = LabelPrefix + "profile"
 	labelAction      = LabelPrefix + "action"
 
-	// LabelInherit lets a service use the HEALTHCHECK of its image: "true".
+	// LabelInherit lets a service use the HEALTHCHECK of its image: "true". With "auto" it does so only if the image has
+	// one, and the service has no other probe.
 	LabelInherit = LabelPrefix + "inherit"
 )
 
@@ -111,6 +113,7 @@ type labelled struct {
 	tls     probe.TLS
 
 	inherit      bool
+	optional     bool // it inherits only if there is something to inherit
 	imagePending bool // the command and the timings are those of an image that is not known
 
 	first       *time.Duration
@@ -148,6 +151,9 @@ func parseLabels(labels map[string]string) (labelled, error) {
 		if err := l.checkOption(name, given[name]); err != nil {
 			return labelled{}, err
 		}
+	}
+	if l.optional && l.kindLabel != "" {
+		l.inherit, l.optional = false, false
 	}
 	if l.inherit && l.kindLabel != "" {
 		return labelled{}, fieldError(LabelInherit, "contradicts %s: a task has one probe", l.kindLabel)
@@ -219,6 +225,10 @@ var setters = map[string]func(l *labelled, label, value string) (problem string)
 		return serverNameProblem(value)
 	},
 	LabelInherit: func(l *labelled, _, value string) (problem string) {
+		if value == inheritAuto {
+			l.inherit, l.optional = true, true
+			return ""
+		}
 		l.inherit, problem = parseBool(value)
 		return problem
 	},
@@ -387,5 +397,5 @@ const (
 
 // LiveLabels returns the service labels whose changes apply to running tasks.
 func LiveLabels() []string {
-	return []string{LabelAppHealth, LabelDrain, LabelEject, LabelFailOpen, LabelKeepConnections, LabelNotReady, LabelReplaceParallelism, LabelRequires}
+	return []string{LabelAppHealth, LabelDrain, LabelEject, LabelFailOpen, LabelKeepConnections, LabelNotReady, LabelReplaceParallelism, LabelRequires, preset.Label}
 }

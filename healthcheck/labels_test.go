@@ -290,7 +290,7 @@ func TestTightenSpec(t *testing.T) {
 	}{
 		{nil, "http=/x", &container.HealthConfig{Interval: 5 * sec, Timeout: 3 * sec, Retries: 2}, "interval=5s timeout=3s retries=2"},
 		{&container.HealthConfig{Interval: 10 * sec}, "http=/x unroute-after=4", &container.HealthConfig{Interval: 10 * sec, Timeout: 10 * sec}, "timeout=10s"},
-		{nil, "tcp=1 profile=gate", &container.HealthConfig{Interval: 5 * sec, Timeout: 3 * sec, Retries: 2}, "interval=5s timeout=3s retries=2"},
+		{nil, "tcp=1 profile=gate", &container.HealthConfig{Interval: 5 * sec, Timeout: 10 * sec, Retries: 2}, "interval=5s timeout=10s retries=2"},
 		{&container.HealthConfig{Test: []string{"CMD", "x"}}, "", &container.HealthConfig{Test: []string{"CMD", "x"}, Interval: 5 * sec, Timeout: 3 * sec, Retries: 2}, "interval=5s timeout=3s retries=2"},
 		// These thresholds are valid with the defaults of a published service, but
 		// not with Docker's three retries.

@@ -32,17 +32,20 @@ func TightenSpec(hc *container.HealthConfig, labels map[string]string) (tightene
 	if err != nil || validate(tight) != nil || argv == nil && l.kindLabel == "" {
 		return hc, ""
 	}
-	return tight, tighten(tight, tight.Retries != 0 || l.unroute != nil)
+	return tight, tighten(tight, l.profile, tight.Retries != 0 || l.unroute != nil)
 }
 
 // tighten fills in the fields that are unset. retriesSet reports whether the
 // retries are set elsewhere.
-func tighten(hc *container.HealthConfig, retriesSet bool) (applied string) {
+func tighten(hc *container.HealthConfig, profile Profile, retriesSet bool) (applied string) {
 	var names []string
 	if hc.Timeout == 0 {
 		hc.Timeout = PublishedTimeout
 		if hc.Interval != 0 {
 			hc.Timeout = min(DefaultTimeout, hc.Interval)
+		}
+		if profile == Gate { // what has passed the gate must not fail for its speed afterwards
+			hc.Timeout = max(hc.Timeout, GateTimeout)
 		}
 		names = append(names, fmt.Sprintf("timeout=%v", hc.Timeout))
 	}

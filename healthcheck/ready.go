@@ -121,7 +121,7 @@ func resolveReadiness(spec Spec) (Policy, error) {
 	if first == "" {
 		return Policy{}, nil
 	}
-	tighten(hc, hc.Retries != 0 || labels[labelUnroute] != "")
+	tighten(hc, Docker, hc.Retries != 0 || labels[labelUnroute] != "")
 	p, err := resolveProbe(Spec{Healthcheck: hc, Labels: labels, TargetPort: spec.TargetPort, Container: spec.Container})
 	if wrong := new(FieldError); errors.As(err, &wrong) {
 		if wrong.Field == labelAction { // not the user's: the labels name no probe

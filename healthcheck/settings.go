@@ -119,6 +119,8 @@ func (spec Spec) resolve() (s Settings, ok bool, warnings []string, err error) {
 		return Settings{}, false, nil, fieldError("Test", "is NONE, which contradicts %s", l.kindLabel)
 	case l.imagePending:
 		hc, warnings = spec.tightened(l), nil
+	case l.optional && argv == nil:
+		return Settings{}, false, warnings, nil
 	case l.inherit && argv == nil:
 		return Settings{}, false, nil, fieldError("Test", "is %+q, which contradicts %s", hc.Test[0], LabelInherit)
 	case named:

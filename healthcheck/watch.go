@@ -34,6 +34,8 @@ type Watch struct {
 	Failing func(failing bool)
 	// Required is called before each result is judged, and must not block. It may be nil.
 	Required func() Requirements
+	// Around makes each attempt by calling attempt, and may add to its result. It may block, and may be nil.
+	Around func(ctx context.Context, timeout time.Duration, attempt func() Result) Result
 }
 
 // watched is a container that is watched. If Watch is called again for the same
@@ -99,6 +101,17 @@ func (c *watched) delay() time.Duration {
 
 // nextAttempt returns what the next attempt calls. That calls started when the probe runs.
 func (c *watched) nextAttempt() func(ctx context.Context, timeout time.Duration, started func()) Result {
+	do := c.bareAttempt()
+	if c.Around == nil {
+		return do
+	}
+	return func(ctx context.Context, timeout time.Duration, started func()) Result {
+		return c.Around(ctx, timeout, func() Result { return do(ctx, timeout, started) })
+	}
+}
+
+// bareAttempt is nextAttempt without Watch.Around.
+func (c *watched) bareAttempt() func(ctx context.Context, timeout time.Duration, started func()) Result {
 	do := c.Probe.Attempt
 	if gated, ok := c.Probe.(probe.Gated); ok && c.health.inGate(c.Settings) {
 		if do = gated.AttemptGate; c.health.controlDue {

@@ -12,12 +12,13 @@ type detail struct {
 	withdrawn    bool // as opposed to starting
 	inPenalty    bool
 	appUnhealthy bool
+	load         condition.Load
 	reach        condition.Reach
 }
 
 // Standing returns what is known about the backend.
 func (b Backend) Standing() condition.Standing {
-	s := condition.Standing{Stop: b.Stage.Stop(), AppUnhealthy: b.detail.appUnhealthy, Reach: b.detail.reach}
+	s := condition.Standing{Stop: b.Stage.Stop(), AppUnhealthy: b.detail.appUnhealthy, Load: b.detail.load, Reach: b.detail.reach}
 	switch {
 	case !b.Process:
 		s.Traffic = condition.NoProcess
@@ -63,7 +64,7 @@ func (b Backend) With(s condition.Standing) Backend {
 	s.Reach.NoAddress = false // it follows from the endpoints
 	b.detail = detail{
 		withdrawn: s.Traffic == condition.Excluded && s.Stop == condition.Live,
-		inPenalty: s.Checks == condition.InPenalty, appUnhealthy: s.AppUnhealthy, reach: s.Reach,
+		inPenalty: s.Checks == condition.InPenalty, appUnhealthy: s.AppUnhealthy, load: s.Load, reach: s.Reach,
 	}
 	return b
 }
@@ -86,6 +87,8 @@ func (b Backend) Decided(c condition.Choice) Backend {
 		s.Traffic, s.Checks = condition.NoProcess, condition.ChecksPass
 	case c.Reason.OutOfReach():
 		s = s.Withheld()
+	case c.Named() && c.Load != condition.Calm:
+		s.Traffic, s.Checks = condition.Serves, condition.ChecksPass // the flags cannot say why it stays
 	}
 	b = b.With(s)
 	b.Ejected, b.LastResort, b.Lost = c.Reason == condition.ReasonEjected, c.LastResort(), c.Lost()

@@ -96,7 +96,7 @@ func (c *catalogue) edit(r *record, sign int) {
 	if r.choice.Reason == condition.ReasonEjected && !r.Remote {
 		c.ejected += sign
 	}
-	if r.choice.FailsOpen() {
+	if r.choice.FailsOpen() && !r.choice.Load.Overloaded() {
 		c.fallbacks.edit(r.group(), r, sign)
 	}
 }

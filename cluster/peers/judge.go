@@ -233,12 +233,13 @@ func lastKnown(s Settings, o Observation, t Task) (condition.Standing, Verdict) 
 	case !reported, reportMayPredateStart:
 		verdict = Unknown
 	case state == Unhealthy && standing.Traffic == condition.Serves:
-		standing.Traffic = condition.Fallback
+		standing.Traffic, standing.Load = condition.Fallback, o.report.Remarks[id].Load
 		return standing, Fails
 	case state != Serving && state != Standby:
 		return standing.Withheld(), Fails // a task that should stop is no fallback, nor is a canary
 	default:
-		standing.Checks, standing.AppUnhealthy = o.report.checks(id), o.report.Remarks[id].AppUnhealthy
+		more := o.report.Remarks[id]
+		standing.Checks, standing.AppUnhealthy, standing.Load = o.report.checks(id), more.AppUnhealthy, more.Load
 	}
 	if standing.Traffic == condition.Standby {
 		verdict = Held

@@ -44,7 +44,7 @@ type Report struct {
 	Listens map[string][]uint16 `json:",omitempty"`
 	// Failing has the tasks that fail the checks for ejection, or are in their penalty time. To earlier releases they just serve.
 	Failing map[string]bool `json:",omitempty"`
-	// Remarks has the serving tasks about which there is more to say. Earlier releases drop it.
+	// Remarks has the tasks about which there is more to say. Earlier releases drop it.
 	Remarks map[string]remark `json:",omitempty"`
 	// Containers are by ID. Managers forward them in Peer.Containers instead.
 	Containers map[string]Container
@@ -52,8 +52,9 @@ type Report struct {
 
 // remark is the rest of a task's condition.Standing.
 type remark struct {
-	InPenalty    bool `json:",omitempty"`
-	AppUnhealthy bool `json:",omitempty"`
+	InPenalty    bool           `json:",omitempty"`
+	AppUnhealthy bool           `json:",omitempty"`
+	Load         condition.Load `json:",omitempty"`
 }
 
 // checks returns the result of a task's checks for ejection.
@@ -108,7 +109,7 @@ func reportOn(backends []traffic.Backend) Report {
 		if len(b.Listens) > 0 {
 			r.Listens = withEntry(r.Listens, b.TaskID, b.Listens)
 		}
-		more := remark{InPenalty: s.Checks == condition.InPenalty, AppUnhealthy: s.AppUnhealthy}
+		more := remark{InPenalty: s.Checks == condition.InPenalty, AppUnhealthy: s.AppUnhealthy, Load: s.Load}
 		if more != (remark{}) {
 			r.Remarks = withEntry(r.Remarks, b.TaskID, more)
 		}

@@ -23,6 +23,10 @@ type Result struct {
 	Answer  *Answer // the response that did not pass, if there was one
 	By      Answerer
 	Control bool // of a gate's control probe, which says nothing about health
+
+	// The task's node adds these to a failure, from what it knows of the task's load.
+	Busy     bool          `json:"-"` // the task answers its clients, so the failure does not count
+	Patience time.Duration `json:"-"` // how long the task must have failed until this result replaces it
 }
 
 // Passed reports whether the probe succeeded.

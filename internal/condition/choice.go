@@ -64,7 +64,10 @@ func (c Choice) Alive() bool { return c.Traffic != NoProcess && c.Reason != Reas
 
 // Broken reports whether the task runs but fails, so that its clients are better off with another one.
 func (c Choice) Broken() bool {
-	return c.Reason == ReasonUnhealthy || c.Reason == ReasonEjected || c.FailsOpen()
+	if c.FailsOpen() {
+		return !c.Load.Overloaded()
+	}
+	return c.Reason == ReasonUnhealthy || c.Reason == ReasonEjected
 }
 
 // Lost reports whether the open connections to the task are to be reset: no packet reaches it, and

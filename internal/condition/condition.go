@@ -33,10 +33,14 @@ type Condition struct {
 	Ports      *Ports        `json:",omitzero"` // nil unless published ones are closed
 	FileLimit  uint64        `json:",omitzero"` // of open files, while a process of it has no more
 	App        App           `json:",omitzero"`
+	Overload   Overload      `json:",omitzero"` // an ended task keeps it if it was stopped for its health
+	Stalled    bool          `json:",omitzero"` // it is unhealthy, its probes time out, and it answers no client
 
 	// These only give notes in the service's status.
 	Redirect int  `json:",omitzero"` // the HTTP status of a redirect on which a probe passes
 	OOMKill  bool `json:",omitzero"` // the kernel has killed one of its processes for memory
+	Unprobed bool `json:",omitzero"` // it would inherit a HEALTHCHECK, but its image has none
+	Pinned   bool `json:",omitzero"` // since its service has grown, its clients have kept their connections and opened no other
 }
 
 // Verdict is what a probe says about a task's traffic.
@@ -86,6 +90,16 @@ const (
 	Evicted                // by the constraint enforcer of an earlier release
 	GettingImage           // it is PREPARING, and still receives its image
 	LimitsRefused          // it runs, and keeps its old limits
+)
+
+// Overload is how a task's probe has failed lately, although the task was answering its clients.
+type Overload int
+
+// The overloads.
+const (
+	NoOverload Overload = iota
+	ProbeTimesOut
+	ProbeCannotRun
 )
 
 // App is what the health of a task's application on its node means for the task. The texts name rules, and

@@ -38,14 +38,62 @@ const (
 // Only ownReason can leave a service without endpoints: the later rules compare tasks, and keep the best.
 func Pick(tasks []Candidate) []Choice {
 	choices := make([]Choice, len(tasks))
-	for i, t := range tasks {
+	judged := excuseOverload(tasks)
+	for i, t := range judged {
 		choices[i] = Choice{Standing: t.Standing, Reason: t.ownReason(), Address: t.Stop}
 	}
-	keepBest(tasks, choices)
-	eject(tasks, choices)
-	avoidUnhealthyApps(tasks, choices)
+	keepBest(judged, choices)
+	eject(judged, choices)
+	avoidUnhealthyApps(judged, choices)
+	for i, t := range tasks {
+		choices[i].Standing = t.Standing
+	}
 	moveClients(choices)
 	return choices
+}
+
+// excuseOverload returns the tasks as the other rules see them: the overloaded ones that the service needs count as healthy.
+// It needs half of its tasks, and all if none has capacity to spare. Envoy calls that its panic threshold.
+func excuseOverload(tasks []Candidate) []Candidate {
+	if !slices.ContainsFunc(tasks, func(t Candidate) bool { return t.Load.Overloaded() }) {
+		return tasks
+	}
+	var running, passing, calm, shedding int
+	var reserve []int
+	for i, t := range tasks {
+		inReach := !t.Reach.NoAddress && !t.Reach.distance().probablyGone()
+		if !inReach || t.Traffic > Fallback {
+			continue
+		}
+		running++
+		if t.Load == Shedding {
+			shedding++
+		}
+		switch {
+		case t.Traffic == Serves && t.Checks == ChecksPass:
+			passing++
+			if !t.Load.Overloaded() {
+				calm++
+			}
+		case t.Load.Overloaded(), t.Checks == InPenalty:
+			reserve = append(reserve, i)
+		}
+	}
+	slices.SortFunc(reserve, func(i, j int) int {
+		a, b := tasks[i], tasks[j]
+		return cmp.Or(cmp.Compare(a.Traffic, b.Traffic), cmp.Compare(a.Checks, b.Checks), cmp.Compare(b.Load, a.Load), cmp.Compare(a.ID, b.ID))
+	})
+	judged := slices.Clone(tasks)
+	for _, i := range reserve {
+		// A task that answers 503 while the others only queue is probably broken.
+		shedsAlone := tasks[i].Load == Shedding && 2*shedding <= running
+		if 2*passing >= running && (calm > 0 || shedsAlone) {
+			continue
+		}
+		judged[i].Traffic, judged[i].Checks = Serves, ChecksPass
+		passing++
+	}
+	return judged
 }
 
 // Traffic returns which connections the condition allows. The task's node reports the result to the others.
@@ -82,7 +130,7 @@ func (t Candidate) ownReason() Reason {
 		return ReasonStarting
 	case t.Traffic == Standby:
 		return ReasonStandby
-	case t.Traffic == Fallback && !t.FailOpen:
+	case t.Traffic == Fallback && !t.FailOpen && t.Load != Stalled: // a stalled task may only have long requests
 		return ReasonUnhealthy
 	case t.Traffic == Fallback && t.Reach.NoAddress:
 		return ReasonUnhealthy

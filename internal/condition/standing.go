@@ -32,6 +32,7 @@ type Standing struct {
 	Traffic Traffic
 	Stop    Stage // a task may still serve while it announces its stop
 	Checks  Checks
+	Load    Load // always Calm without the preset
 	// AppUnhealthy is set if its service follows the health of its application, and that is unhealthy on its node.
 	AppUnhealthy bool
 	Reach        Reach
@@ -59,7 +60,7 @@ func (t Traffic) Wanted() bool { return t == Serves || t == Standby }
 // Withheld returns the standing of a task that must not serve, whatever its probes say.
 func (s Standing) Withheld() Standing {
 	if s.Traffic.Passed() {
-		s.Traffic, s.Checks = Excluded, ChecksPass
+		s.Traffic, s.Checks, s.Load = Excluded, ChecksPass, Calm
 	}
 	return s
 }
@@ -73,6 +74,20 @@ const (
 	InPenalty                // they pass again, but it has failed too often to return at once
 	ChecksFail
 )
+
+// Load is how far load explains the failures of a task's probes. Nodes exchange the numbers.
+type Load int8
+
+// The loads.
+const (
+	Calm     Load = iota // it passes, or fails for another reason
+	Stalled              // probes time out, and it answers no client
+	Shedding             // it has answered a probe with 429 or 503 lately
+	Busy                 // lately a probe has been slow, or has timed out or could not run while it answered clients
+)
+
+// Overloaded reports whether the task still works, but does not keep up.
+func (l Load) Overloaded() bool { return l == Shedding || l == Busy }
 
 // Reach is how well a node reaches a task. The zero value is that of its own tasks.
 type Reach struct {

@@ -9,7 +9,6 @@ import (
 	"net/netip"
 	"os"
 	"runtime"
-	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -88,7 +87,7 @@ func ofThread() (s Sample, err error) {
 	s.Listeners = listeners(tcp)
 	var listens bool
 	if s.Conns, listens = connections(tcp); listens {
-		if s.Accepted, err = counter("Tcp:", "PassiveOpens"); err != nil {
+		if err := s.countTCP(); err != nil {
 			return s, err
 		}
 	}
@@ -128,6 +127,8 @@ func tcpSocket(d *netlink.Socket, info *netlink.TCPInfo) Conn {
 	// If a query follows an answer at once, only the delayed acknowledgement of the query shows that it came last.
 	acknowledged := info.Last_data_sent == info.Last_data_recv && info.Last_ack_recv < info.Last_data_recv && info.Last_data_recv-info.Last_ack_recv <= longestAckDelay
 	s.Awaiting = d.State == netlink.TCP_ESTABLISHED && info.Data_segs_out > 0 && (info.Data_segs_in == 0 || info.Last_data_sent < info.Last_data_recv || acknowledged)
+	s.Sent, s.Received = int64(info.Bytes_sent-info.Bytes_retrans), int64(info.Bytes_received)
+	s.Segments = int64(info.Data_segs_out)
 	s.Asked = time.Duration(info.Last_data_recv) * time.Millisecond
 	switch d.State {
 	case netlink.TCP_ESTABLISHED, netlink.TCP_CLOSE_WAIT:
@@ -138,34 +139,56 @@ func tcpSocket(d *netlink.Socket, info *netlink.TCPInfo) Conn {
 	return s
 }
 
-// counter returns a counter of the calling thread's namespace. The file has two lines for each
+// countTCP reads the TCP counters of the calling thread's namespace.
+func (s *Sample) countTCP() error {
+	tcp, err := counters("snmp", "Tcp:")
+	if err != nil {
+		return err
+	}
+	extended, err := counters("netstat", "TcpExt:")
+	if err != nil {
+		return err
+	}
+	s.Accepted, s.Opened = uint64(tcp["PassiveOpens"]), tcp["ActiveOpens"]
+	// The kernel counts a FIN as data. Each connection that has ended without a reset has sent one.
+	fins := tcp["PassiveOpens"] + tcp["ActiveOpens"] - tcp["CurrEstab"] - tcp["EstabResets"] - tcp["AttemptFails"]
+	s.Segments = extended["TCPOrigDataSent"] - fins
+	return nil
+}
+
+// counters returns a protocol's counters in the calling thread's namespace, by name. The file has two lines for each
 // protocol: names, then values.
-func counter(protocol, name string) (uint64, error) {
-	const path = "/proc/thread-self/net/snmp"
+func counters(file, protocol string) (map[string]int64, error) {
+	path := "/proc/thread-self/net/" + file
 	data, err := os.ReadFile(path)
 	if err != nil {
-		return 0, err
+		return nil, err
 	}
-	column := -1
+	var rows [][]string
 	for line := range strings.Lines(string(data)) {
-		fields := strings.Fields(line)
-		switch {
-		case len(fields) == 0 || fields[0] != protocol:
-		case column < 0:
-			column = slices.Index(fields, name)
-		case column < len(fields):
-			return strconv.ParseUint(fields[column], 10, 64)
+		if rest, ok := strings.CutPrefix(line, protocol); ok {
+			rows = append(rows, strings.Fields(rest))
 		}
 	}
-	return 0, fmt.Errorf("%s has no counter %s %s", path, protocol, name)
+	if len(rows) != 2 || len(rows[0]) != len(rows[1]) {
+		return nil, fmt.Errorf("%s has no counters %s", path, protocol)
+	}
+	values := make(map[string]int64, len(rows[0]))
+	for i, name := range rows[0] {
+		if values[name], err = strconv.ParseInt(rows[1][i], 10, 64); err != nil && !errors.Is(err, strconv.ErrRange) { // a gauge can be just below 0
+			return nil, fmt.Errorf("read counter %s of %s: %w", name, path, err)
+		}
+	}
+	return values, nil
 }
 
 // datagrams returns how many UDP datagrams the calling thread's namespace has received.
 func datagrams() (uint64, error) {
-	v4, err := counter("Udp:", "InDatagrams")
+	udp, err := counters("snmp", "Udp:")
 	if err != nil {
 		return 0, err
 	}
+	v4 := uint64(udp["InDatagrams"])
 	data, err := os.ReadFile("/proc/thread-self/net/snmp6")
 	if errors.Is(err, os.ErrNotExist) { // the kernel has no IPv6
 		return v4, nil

@@ -51,7 +51,7 @@ func TestOfJail(t *testing.T) {
 		return "", errors.New("Jail not found")
 	}
 	at := netip.MustParseAddrPort
-	want := Sample{Accepted: 4, Datagrams: 7, Listeners: []netip.AddrPort{netip.AddrPortFrom(netip.Addr{}, 80)}, Conns: []Conn{
+	want := Sample{Accepted: 4, Opened: 1, Datagrams: 7, Listeners: []netip.AddrPort{netip.AddrPortFrom(netip.Addr{}, 80)}, Conns: []Conn{
 		{Local: at("10.0.0.2:80"), Remote: at("10.0.0.3:47292"), Asked: -1, Unread: 5, Inbound: true, Unsent: 48980, Idle: 1500 * time.Millisecond},
 		{Local: at("[fd00::2]:80"), Remote: at("[fd00::3]:16298"), Asked: -1, Unread: 5, Inbound: true, Closed: true, Idle: time.Second},
 		{Local: at("[fd00::2]:80"), Remote: at("[fd00::3]:16299"), Asked: -1, Unread: 5, Inbound: true, Closed: true, Idle: time.Second},

@@ -20,6 +20,7 @@ const (
 type Closer struct {
 	Since time.Time     // when it was withdrawn
 	Limit time.Duration // from then until all are closed
+	Busy  bool          // the task still works off its requests, so these may wait without a limit
 
 	seen map[[2]netip.AddrPort]history // at the last sample
 }
@@ -33,12 +34,13 @@ type history struct {
 
 // Due takes the connections of clients in a sample, and returns those to close now. last is set once the limit is reached.
 func (c *Closer) Due(conns []sockets.Conn, now time.Time) (due []sockets.Conn, last bool) {
-	last = now.Sub(c.Since) >= c.Limit
+	last = now.Sub(c.Since) >= c.Limit && !c.Busy
 	seen := make(map[[2]netip.AddrPort]history, len(conns))
 	for _, conn := range conns {
 		ends := [2]netip.AddrPort{conn.Local, conn.Remote}
 		h, known := c.seen[ends]
-		if conn.Unread == 0 || conn.Unread < h.Unread || h.Unread == 0 {
+		reads := conn.Unread == 0 || conn.Unread < h.Unread || h.Unread == 0
+		if reads || c.Busy {
 			h.unread = now
 		}
 		if known && conn.Idle < h.Idle+SampleEvery/2 {

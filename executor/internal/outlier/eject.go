@@ -18,6 +18,10 @@ const (
 	// patience is how long a check waits for an answer. A frozen task is out within 3 s.
 	patience = 2 * time.Second
 
+	// A task loses its open connections once it has answered with errors, or not at all, for this long.
+	errorsLast   = 2 * time.Second
+	silenceLasts = 5 * time.Second
+
 	// An ejection lasts holdStep for each earlier one, at most maxHold. One is forgotten for each forgetAfter in traffic.
 	holdStep    = 5 * time.Second
 	maxHold     = 5 * time.Minute
@@ -40,13 +44,19 @@ func Timeout(own time.Duration, log []healthcheck.Result) time.Duration {
 type Check struct {
 	Failure string        // "" if it has passed
 	Took    time.Duration // a failure that took long needs no confirmation
+	// Began and Ended are when the failure was observed. That is earlier than the check if it only repeats a probe's result.
+	Began, Ended time.Time
+	Silent       bool // the failure is a timeout
+	Overloaded   bool // load explains the task's recent failures, so they cost no penalty
 }
 
 // State is what the checks of a task have shown.
 type State struct {
 	Failing   string // why it should be ejected, or ""
 	InPenalty bool   // it passes again, and stays Failing only for its earlier ejections
+	Lasting   bool   // the failure is more than a hiccup
 
+	began   time.Time // when the first of the checks began that have failed in a row
 	doubted bool      // the last check was the first to fail
 	earlier int       // ejections that are not forgotten
 	since   time.Time // when Failing was last set or cleared
@@ -56,7 +66,10 @@ type State struct {
 func (s State) Step(c Check, now time.Time) (_ State, next time.Duration) {
 	doubted := s.doubted
 	s.doubted = false
+	s.timeFailure(c)
 	switch {
+	case c.Failure == "" && c.Overloaded:
+		s.Failing = ""
 	case c.Failure == "" && s.Failing != "" && now.Sub(s.since) >= min(time.Duration(s.earlier)*holdStep, maxHold):
 		s.Failing, s.since, s.earlier = "", now, s.earlier+1
 	case c.Failure == "", s.Failing != "":
@@ -70,5 +83,24 @@ func (s State) Step(c Check, now time.Time) (_ State, next time.Duration) {
 	if c.Failure == "" {
 		return s, max(Every, 4*c.Took) // a slow probe may be expensive for the task
 	}
+	if left := errorsLast - c.Began.Sub(s.began); !s.Lasting && left > 0 {
+		return s, min(Every, max(left, Confirm))
+	}
 	return s, Every
+}
+
+// timeFailure brings Lasting up to date.
+func (s *State) timeFailure(c Check) {
+	if c.Failure == "" {
+		s.began, s.Lasting = time.Time{}, false
+		return
+	}
+	if s.began.IsZero() {
+		s.began = c.Began
+	}
+	limit := errorsLast
+	if c.Silent {
+		limit = silenceLasts
+	}
+	s.Lasting = s.Lasting || c.Ended.Sub(s.began) >= limit
 }

@@ -51,7 +51,11 @@ func (r Record) Condition(nodeUnready bool) condition.Condition {
 	}
 	if c.Stop == condition.Live {
 		c.Ports, c.Redirect, c.OOMKill, c.FileLimit = r.Closed, r.Redirect, r.OOMKills > 0, r.FileLimit
-		c.App = r.App
+		c.App, c.Unprobed, c.Pinned = r.App, r.inheritsNothing(), r.Pinned
+		c.Stalled = c.Unhealthy() && r.Load == condition.Stalled
+	}
+	if c.Stop == condition.Live || c.Health == condition.Replaceable {
+		c.Overload = r.Overload
 	}
 	return c
 }

@@ -7,6 +7,7 @@ import (
 
 	"satld/healthcheck"
 	"satld/internal/condition"
+	"satld/internal/preset"
 	"satld/internal/restart"
 	"satld/swarmspec"
 )
@@ -55,6 +56,7 @@ func (r *Record) SetServiceLabels(labels map[string]string) error {
 	r.Eject, r.KeepConnections = labels[healthcheck.LabelEject] == "true", labels[healthcheck.LabelKeepConnections] == "true"
 	r.SetFailing(r.Failing)
 	r.FollowsApp = labels[healthcheck.LabelAppHealth] == "true"
+	r.Preset = preset.In(labels)
 	r.NotReadyNames = labels[healthcheck.LabelNotReady] == "true"
 	r.ReplaceLimited = labels[healthcheck.LabelReplaceParallelism] != ""
 	r.Requires, r.Stack = labels[healthcheck.LabelRequires], labels[swarmspec.LabelStack]

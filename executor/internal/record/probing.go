@@ -50,6 +50,11 @@ func (r *Record) InheritHealthcheck(img image.Image) (healthcheck.Policy, error)
 	return r.Probe()
 }
 
+// inheritsNothing reports whether the container would use its image's HEALTHCHECK, but has no probe.
+func (r Record) inheritsNothing() bool {
+	return r.Config != nil && r.probeSpec().Inherits() && !r.Probing().Probed
+}
+
 // Required returns the services that a task requires, as its labels name them.
 func (r Record) Required() []string {
 	if r.TaskID == "" || r.Config == nil {

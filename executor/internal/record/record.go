@@ -62,6 +62,7 @@ type Record struct {
 	Eject           bool `json:",omitempty"` // service label satl.traffic.eject
 	KeepConnections bool `json:",omitempty"` // service label satl.traffic.keep-connections
 	FollowsApp      bool `json:",omitempty"` // service label satl.traffic.app-health
+	Preset          bool `json:",omitempty"` // service label satl.preset
 
 	State     State
 	Frozen    bool   // paused by a commit or snapshot, not by a client: the next daemon resumes it
@@ -94,12 +95,14 @@ type Record struct {
 	Canary swarmspec.CanaryTraffic `json:",omitempty"` // until its task is promoted
 
 	// Live is the verdict of its first or only probe, and Ready that of a readiness probe beside it.
-	Live, Ready Verdict          `json:",omitzero"`
-	Outage      condition.Outage `json:",omitzero"`  // that excuses its failures; an ended run keeps its last one
-	Failing     string           `json:",omitempty"` // why it should be ejected before a verdict: see SetFailing
-	InPenalty   bool             `json:",omitempty"` // it passes the checks again, and is only Failing until its penalty time ends
-	App         condition.App    `json:",omitzero"`
-	Closed      *condition.Ports `json:",omitempty"` // its published ports that accept no clients
+	Live, Ready Verdict            `json:",omitzero"`
+	Outage      condition.Outage   `json:",omitzero"`  // that excuses its failures; an ended run keeps its last one
+	Failing     string             `json:",omitempty"` // why it should be ejected before a verdict: see SetFailing
+	InPenalty   bool               `json:",omitempty"` // it passes the checks again, and is only Failing until its penalty time ends
+	Load        condition.Load     `json:",omitempty"` // without the preset, only Calm or Stalled
+	Overload    condition.Overload `json:",omitempty"`
+	App         condition.App      `json:",omitzero"`
+	Closed      *condition.Ports   `json:",omitempty"` // its published ports that accept no clients
 
 	// These explain what is wrong with a run.
 	Redirect  int              `json:",omitempty"` // see condition.Condition
@@ -125,6 +128,8 @@ type Record struct {
 
 	// These are not saved.
 	FailingProbes int    `json:"-"` // how many of its probes have a streak of failures, also below their thresholds
+	KeepsFailing  bool   `json:"-"` // it has failed the checks for ejection for long enough to lose its open connections
+	Pinned        bool   `json:"-"` // see condition.Condition
 	LimitsRefused string `json:"-"` // why the task keeps other limits than its spec has
 	Unreadable    error  `json:"-"` // why its file, or that of its process, cannot be read; the record is then not saved
 
@@ -159,6 +164,7 @@ func (r *Record) EndRun() {
 	r.OOMKilled, r.SnapshotOf, r.CommandAt = false, nil, time.Time{}
 	r.Live, r.Ready, r.Outage, r.Failing = Verdict{}, Verdict{}, condition.Outage{}, ""
 	r.InPenalty, r.App = false, condition.App{}
+	r.KeepsFailing, r.Pinned, r.Load, r.Overload = false, false, condition.Calm, condition.NoOverload
 	r.Signal, r.SignalAt, r.Closed = 0, time.Time{}, nil
 	r.Redirect, r.OOMKills, r.FileLimit, r.Defect, r.Space = 0, 0, 0, nil, nil
 }

@@ -1,0 +1,25 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+package load
+
+import (
+	"slices"
+
+	"satld/internal/sockets"
+)
+
+// Pinned reports whether, between two readings, a task's clients have used the connections that they had, and opened
+// no other. A task that was added meanwhile then gets none of their requests.
+func Pinned(before, after Reading) bool {
+	own := after.Probes - before.Probes + after.Opened - before.Opened
+	if int64(after.Accepted-before.Accepted) > own {
+		return false
+	}
+	had := make(map[ends]bool)
+	for _, c := range before.Conns {
+		had[ends{c.Local, c.Remote}] = true
+	}
+	return slices.ContainsFunc(after.Conns, func(c sockets.Conn) bool {
+		return had[ends{c.Local, c.Remote}] && after.IsClient(c) && c.Idle < Memory
+	})
+}

@@ -1,0 +1,71 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+// Package load tells a busy task from a broken one. SymptomOf says whether load can explain a probe's failure, a Meter
+// whether the task answers its clients meanwhile, and a Gauge what follows from both. It does no I/O, and reads no clock.
+//
+// Rules: docs/reference/health/overload.md.
+package load
+
+import (
+	"regexp"
+
+	"satld/healthcheck/probe"
+)
+
+// Symptom is what the result of a probe says about load.
+type Symptom int
+
+// The symptoms.
+const (
+	Passed     Symptom = iota
+	Broken             // load does not explain the failure
+	TimedOut           // the probe may have waited behind requests
+	NotRun             // the task may lack the processes or memory for it
+	TurnedAway         // with 429 or 503
+)
+
+// NeedsEvidence reports whether only the task's sockets can tell if it still works.
+func (s Symptom) NeedsEvidence() bool { return s == TimedOut || s == NotRun }
+
+// Exit codes of commands.
+const (
+	curlTimedOut = 28
+	timeLimit    = 124 // of timeout(1)
+	killed       = 137 // SIGKILL, as for memory
+)
+
+// Commands often end in "|| exit 1", so that only their output tells why they have failed.
+var (
+	saysTimedOut   = regexp.MustCompile(`(?i)timed out`)
+	saysNotRun     = regexp.MustCompile(`(?i)can(not|'t) fork|fork: (retry|resource)`)
+	saysTurnedAway = regexp.MustCompile(`(?i)(error:?|HTTP/[\d.]+) (429|503)\b`)
+)
+
+// SymptomOf classifies a result.
+func SymptomOf(r probe.Result) Symptom {
+	switch {
+	case r.Passed():
+		return Passed
+	case r.Outcome == "timed_out", r.Phase == probe.PhaseRun, r.Outcome == probe.StatusStale:
+		return TimedOut
+	case r.Phase == probe.PhaseSetup, r.Phase == probe.PhaseStart:
+		return NotRun
+	case r.Outcome == "429", r.Outcome == "503":
+		return TurnedAway
+	case r.Phase == probe.PhaseExit:
+		return symptomOfExit(r.ExitCode, r.Output)
+	}
+	return Broken
+}
+
+func symptomOfExit(code int, output string) Symptom {
+	switch {
+	case code == curlTimedOut, code == timeLimit, saysTimedOut.MatchString(output):
+		return TimedOut
+	case code == killed, saysNotRun.MatchString(output):
+		return NotRun
+	case saysTurnedAway.MatchString(output):
+		return TurnedAway
+	}
+	return Broken
+}
