@@ -39,9 +39,10 @@
 //     stops no old task in the canary phase.
 //  9. drainPlanner creates and removes stand-ins for tasks on draining nodes, and changes Drain. When a stand-in
 //     may take over, it replaces the old task as restartPlanner does.
-//  10. replicaPlanner creates tasks in empty slots, and removes those of surplus slots. For a global service it
+//  10. reliefPlanner creates stand-ins for the unhealthy tasks of a service with the preset.
+//  11. replicaPlanner creates tasks in empty slots, and removes those of surplus slots. For a global service it
 //     stops the tasks of nodes that are not eligible, and deletes those of removed nodes.
-//  11. balancePlanner creates a task on a node that has fewer, if the service wants that. It then stops the old
+//  12. balancePlanner creates a task on a node that has fewer, if the service wants that. It then stops the old
 //     task or the new one, and changes Rebalance.
 //
 // The changes of every planner pass spareLast, which keeps them from stopping the last serving task.

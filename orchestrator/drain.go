@@ -98,6 +98,7 @@ func (d drainPlanner) advance() (changes []Change, next time.Time) {
 			old := sl.replacedBy(t)
 			lostNode := !ended(t) && d.nodeLost(t)
 			switch {
+			case reliefPlanner(d).awaitsRelief(sl, old): // it takes over when the old task ends
 			case !d.needsStandIn(sl, old, t):
 				changes = append(changes, Change{Reason: "stand-in is not needed", Update: []*api.Task{remove(t, d.now)}})
 			case lostNode && d.shutsDown(old): // a failure would end the node's wait, although another one may serve in time

@@ -236,9 +236,8 @@ func (s *snapshot) expectsRelief(t *api.Task) bool {
 		if !isLive(o) || s.isCanary(o) {
 			return false
 		}
-		stuck := o.Status.State < api.TaskStateAssigned && o.Status.Err != ""
 		waitsForStop := o.Slot == t.Slot && o.DesiredState != api.TaskStateRunning
-		if stuck || waitsForStop {
+		if findsNoNode(o) || waitsForStop {
 			return false
 		}
 		return !draining(s.Nodes[o.NodeID]) && !s.misplaced(o)

@@ -57,6 +57,7 @@ func Plan(v View, now time.Time) (changes []Change, next time.Time) {
 		crowdingPlanner{s}.plan,
 		func() ([]Change, time.Time) { return newRolloutPlanner(s).plan() }, // examines all slots, so not before its turn
 		drainPlanner{s}.plan,
+		reliefPlanner{s}.plan,
 		replicaPlanner{s}.plan,
 		balancePlanner{s}.plan,
 	} {

@@ -10,18 +10,28 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 
 	"satld/healthcheck"
+	"satld/internal/preset"
 )
 
 // relabelPlanner keeps healthcheck.LiveLabels and those of the back-off up to date in running tasks, whose
 // copy of them counts. It leaves starting tasks for later, because an update interrupts their start.
 type relabelPlanner struct{ *snapshot }
 
-// withDefaults returns the labels of a service, with the cluster's default for one that it lacks.
+// withDefaults returns the labels of a service, with the cluster's defaults for those that it lacks.
 func (s *snapshot) withDefaults(labels map[string]string) map[string]string {
-	if s.Cluster == nil || labels[healthcheck.LabelEject] != "" || s.Cluster.Spec.Annotations.Labels[healthcheck.LabelEject] != "true" {
+	if s.Cluster == nil {
 		return labels
 	}
-	all := map[string]string{healthcheck.LabelEject: "true"}
+	cluster, all := s.Cluster.Spec.Annotations.Labels, map[string]string{}
+	if preset.In(cluster) && labels[preset.Label] == "" {
+		all[preset.Label] = preset.Production
+	}
+	if eject := cluster[healthcheck.LabelEject]; eject == "true" || eject == "" && preset.In(all) {
+		all[healthcheck.LabelEject] = "true"
+	}
+	if len(all) == 0 {
+		return labels
+	}
 	maps.Copy(all, labels)
 	return all
 }

@@ -23,6 +23,13 @@ func ParseSchedule(text string) (cron.Schedule, error) { return jobrun.ParseSche
 
 // planSchedule starts the next run of a job when it is due, and the last one has ended.
 func (j jobPlanner) planSchedule() (changes []Change, next time.Time) {
+	if jobrun.SkipsFirstRun(j.Service) {
+		// The status ends the wait of clients.
+		service := j.Service.Copy()
+		service.UpdateStatus = jobrun.Kept(true, j.now)
+		service.UpdateStatus.Message = "waiting for its first scheduled run"
+		return []Change{{Reason: "job waits for its schedule", Service: service}}, time.Time{}
+	}
 	due := jobrun.Due(j.Service, j.now)
 	if due.IsZero() || due.After(j.now) {
 		return nil, due

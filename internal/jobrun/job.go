@@ -7,6 +7,8 @@ import (
 
 	"github.com/moby/swarmkit/v2/api"
 	"github.com/moby/swarmkit/v2/protobuf/ptypes"
+
+	"satld/internal/preset"
 )
 
 // LabelTimeout is the label of a job with the time after which a run is stopped, and has failed.
@@ -45,7 +47,18 @@ func IsKept(job *api.Service) bool {
 }
 
 // Closed reports whether the current run of a job gets no further task.
-func Closed(job *api.Service) bool { return IsKept(job) && job.UpdateStatus.CompletedAt != nil }
+func Closed(job *api.Service) bool {
+	if IsKept(job) {
+		return job.UpdateStatus.CompletedAt != nil
+	}
+	return SkipsFirstRun(job)
+}
+
+// SkipsFirstRun reports whether a job is as it was created, and the preset keeps it from running before its schedule says so.
+func SkipsFirstRun(job *api.Service) bool {
+	asCreated := Number(job) == 0 && !IsKept(job)
+	return asCreated && Scheduled(&job.Spec) && preset.In(job.Spec.Annotations.Labels)
+}
 
 // Abandoned reports whether the result of a job's current run no longer matters, as after the rollback of a migration.
 func Abandoned(job *api.Service) bool { return Closed(job) && !Scheduled(&job.Spec) }

@@ -1,0 +1,87 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+package orchestrator
+
+import (
+	"time"
+
+	"github.com/moby/swarmkit/v2/api"
+	"github.com/moby/swarmkit/v2/api/defaults"
+
+	"satld/internal/condition"
+	"satld/internal/preset"
+	"satld/internal/restart"
+	"satld/internal/taskstate"
+)
+
+// reliefPlanner starts the successors of unhealthy tasks before these are stopped, if the service has the preset. Each is a
+// stand-in, as in a drain. MayReplace permits the stop once it serves, and drainPlanner removes it if the old task recovers.
+type reliefPlanner struct{ *snapshot }
+
+func (r reliefPlanner) plan() (changes []Change, next time.Time) {
+	if !r.hasPreset() {
+		return nil, time.Time{}
+	}
+	for _, sl := range r.slots {
+		old := firstOf(sl.live(), func(t *api.Task) bool { return r.awaitsRelief(sl, t) })
+		if old == nil || len(sl.standIns) > 0 || condition.Of(old).Stop != condition.Live {
+			continue
+		}
+		due := since(old).Add(restart.PolicyOf(old).DelayAfter(old.ID, r.used(old).InRow))
+		if due.After(r.now) {
+			next = earliest(next, due)
+			continue
+		}
+		if !r.hasTurn() {
+			return nil, earliest(next, r.now.Add(DefaultDelay)) // turns also end by deadlines
+		}
+		t := r.again(old, sl.key)
+		t.DesiredState = api.TaskStateRunning
+		taskstate.Update(t, func(state *taskstate.State) { state.Drain.StandsInFor = old.ID })
+		return []Change{{Reason: "task is unhealthy", Create: []*api.Task{t}, Unchanged: []*api.Task{old}}}, time.Time{}
+	}
+	return nil, next
+}
+
+func (r reliefPlanner) used(t *api.Task) restart.Tally { return restartPlanner(r).used(t) }
+
+// hasPreset reports whether the service has the preset, by its own label or the cluster's.
+func (s *snapshot) hasPreset() bool {
+	return preset.In(s.withDefaults(s.Service.Spec.Annotations.Labels))
+}
+
+// awaitsRelief reports whether a task, which may be nil, is to be replaced for its health once its stand-in serves.
+func (r reliefPlanner) awaitsRelief(sl *slot, t *api.Task) bool {
+	return t != nil && condition.Of(t).Health == condition.Replaceable && r.startsSuccessorFirst(sl, t)
+}
+
+// startsSuccessorFirst reports whether a task gets a stand-in if it is unhealthy.
+func (r reliefPlanner) startsSuccessorFirst(sl *slot, t *api.Task) bool {
+	mayOverlap := configOf(r.Service.Spec.Update, defaults.Service.Update).startFirst && !exclusive(t)
+	if !mayOverlap || !r.hasPreset() {
+		return false
+	}
+	if t.Status.State != api.TaskStateRunning || !isLive(t) {
+		return false
+	}
+	leavesAnyway := len(sl.live()) > 1 || r.surplus[sl.key] || draining(r.Nodes[t.NodeID])
+	if leavesAnyway {
+		return false
+	}
+	if r.unproven(t) || r.isCanary(t) {
+		return false // its end tells the rollout that it has failed
+	}
+	policy := restart.PolicyOf(t)
+	if !policy.Allows(false) || r.used(t).Exhausted(policy, r.now) {
+		return false
+	}
+	return restartPlanner(r).mayHaveSuccessor(sl, t)
+}
+
+// relieved reports whether an unhealthy task has no reason to wait for its stand-in any longer.
+func (r reliefPlanner) relieved(sl *slot, standIn *api.Task) bool {
+	// One that fails or gets no node may need what the old task holds: a lock, or its room.
+	deadline, _ := sl.startDeadline(standIn, r.now)
+	gaveUp := r.standInFailed(standIn) || findsNoNode(standIn) || reached(deadline, r.now)
+	return standIn.Status.State == api.TaskStateRunning || gaveUp
+}
