@@ -21,5 +21,6 @@ const (
 	OOMKill         NoteKind = "oom-kill"         // a task runs on after the kernel has killed one of its processes for memory
 	PortUnused      NoteKind = "port-unused"      // nothing listens where one of several published ports leads
 	PortShared      NoteKind = "port-shared"      // a process of a host has a published port too
+	ClientsPinned   NoteKind = "clients-pinned"   // they keep their connections, so tasks that were added get no requests
 	NodeAvoided     NoteKind = "node-avoided"     // its application is unhealthy on a node, and its traffic follows that
 )

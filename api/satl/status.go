@@ -115,6 +115,7 @@ const (
 	PortTaken     ProblemKind = "port-taken"     // a process of a host gets the clients of a published port
 	OpenFiles     ProblemKind = "open-files"     // a process of the task has used up its limit
 	AppUnhealthy  ProblemKind = "application"    // the status file that the task keeps for its application is not healthy
+	Overloaded    ProblemKind = "overloaded"     // the task fails its probe, although it answers clients
 	Pulling       ProblemKind = "pull"           // the task still gets its image
 	Overdue       ProblemKind = "overdue"        // another wait has passed its deadline
 )

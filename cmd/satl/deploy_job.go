@@ -66,7 +66,7 @@ func (s sight) awaitedRun() uint64 {
 func (s sight) judgeKeptJob() (_ outcome, ok bool) {
 	schedule, update := s.service.Spec.Labels[labelSchedule], updateOf(&s.service)
 	switch {
-	case s.before == nil:
+	case s.before == nil && update.CompletedAt == nil: // else the preset has skipped its first run
 		return outcome{}, false
 	case schedule != "":
 		return outcome{result: scheduled, text: schedule}, !s.toEnd

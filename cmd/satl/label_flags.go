@@ -12,6 +12,8 @@ import (
 	"github.com/docker/docker/api/types/swarm"
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
+
+	"satld/internal/preset"
 )
 
 // labelFlag is a flag that sets one of satld's labels. The daemon reads only the labels,
@@ -27,9 +29,12 @@ type labelFlag struct {
 const (
 	labelHTTP    = "satl.health.http"
 	labelInherit = "satl.health.inherit"
+
+	presetUsage = "Use the recommended settings for all that is left unset, and never replace a task for being busy"
 )
 
 var labelFlags = withReadyFlags([]labelFlag{
+	{name: "preset", label: preset.Label, service: true, value: "production|none", usage: presetUsage},
 	{name: "health-http", label: labelHTTP, kind: true, value: "path", usage: "Probe by HTTP: GET this path, such as /health"},
 	{name: "health-port", label: labelHTTP + ".port", value: "port", usage: "Container port for --health-http or --health-https (default: target of the first published port)"},
 	{name: "health-pass", label: labelHTTP + ".pass", value: "codes", usage: "HTTP status codes that pass, such as 200-399"},

@@ -3,11 +3,11 @@
 package main
 
 import (
-	"strconv"
-
 	"github.com/docker/cli/cli/command"
 	"github.com/docker/docker/api/types/swarm"
 	"github.com/spf13/cobra"
+
+	"satld/internal/preset"
 )
 
 const (
@@ -17,12 +17,17 @@ const (
 
 // addClusterDefaults lets swarm update set the cluster's defaults for labels of services.
 func addClusterDefaults(update *cobra.Command, docker command.Cli) {
-	addClusterLabel(update, docker, "dns-vip", labelNameVIP, "Resolve the names of services to their virtual IPs")
-	addClusterLabel(update, docker, "eject", labelEject, "Eject the failing tasks of services before their verdict")
+	const unless = ", unless their own label says otherwise"
+	update.Flags().Bool("dns-vip", false, "Resolve the names of services to their virtual IPs"+unless)
+	update.Flags().Bool("eject", false, "Eject the failing tasks of services before their verdict"+unless)
+	update.Flags().Var(&labelValue{typ: "production|none"}, "preset", "Give services the recommended settings"+unless)
+	setClusterLabel(update, docker, "dns-vip", labelNameVIP)
+	setClusterLabel(update, docker, "eject", labelEject)
+	setClusterLabel(update, docker, "preset", preset.Label)
 }
 
-func addClusterLabel(update *cobra.Command, docker command.Cli, flag, label, usage string) {
-	value := update.Flags().Bool(flag, false, usage+", unless their own label says otherwise")
+// setClusterLabel makes a flag set a label of the cluster.
+func setClusterLabel(update *cobra.Command, docker command.Cli, flag, label string) {
 	runBefore(update, func(cmd *cobra.Command, _ []string) error {
 		if !cmd.Flags().Changed(flag) {
 			return nil
@@ -34,7 +39,7 @@ func addClusterLabel(update *cobra.Command, docker command.Cli, flag, label, usa
 		if current.Spec.Labels == nil {
 			current.Spec.Labels = make(map[string]string)
 		}
-		current.Spec.Labels[label] = strconv.FormatBool(*value)
+		current.Spec.Labels[label] = cmd.Flags().Lookup(flag).Value.String()
 		return docker.Client().SwarmUpdate(cmd.Context(), current.Version, current.Spec, swarm.UpdateFlags{})
 	})
 }

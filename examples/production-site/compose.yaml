@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: BSD-2-Clause
-# The stack of the guide "A production site".
+# The stack of the guide "A production site". Deploy it with --preset production.
 
 x-image: &app notes:1
 
@@ -12,9 +12,8 @@ services:
     volumes: ["certificates:/data"]
     labels: {satl.health.http: /, satl.health.http.port: "8080", satl.ready.http: /live, satl.ready.http.port: "8080"}
     deploy:
-      labels: {satl.start.after: web, satl.traffic.fail-open: "true"}
-      update_config: &safe {order: start-first, failure_action: rollback, monitor: 20s}
-      rollback_config: &back {order: start-first, monitor: 20s}
+      labels: {satl.start.after: web}
+      update_config: {order: start-first} # Caddy can share its volume
 
   web:
     image: *app
@@ -24,16 +23,11 @@ services:
       satl.health.http: /live
       satl.health.http.port: "8000"
       satl.ready.http: /ready
-    healthcheck: {interval: 5s, timeout: 3s, retries: 2, start_period: 10s}
     deploy:
       replicas: 2
       labels:
         satl.start.after: migrate
         satl.health.requires: db
-        satl.dns.vip: "true"
-        satl.traffic.eject: "true"
-      update_config: *safe
-      rollback_config: *back
 
   migrate:
     image: *app
@@ -48,7 +42,7 @@ services:
     environment: {POSTGRES_DB: site, POSTGRES_PASSWORD_FILE: /run/secrets/db_password}
     secrets: [db_password]
     volumes: ["data:/var/lib/postgresql/data"]
-    healthcheck: {test: pg_isready -U postgres -h 127.0.0.1, interval: 2s, start_period: 10m}
+    healthcheck: {test: pg_isready -U postgres -h 127.0.0.1}
     stop_grace_period: 1m
 
   backup:

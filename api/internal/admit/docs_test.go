@@ -14,6 +14,7 @@ import (
 	"satld/internal/jobrun"
 	"satld/internal/platform"
 	"satld/internal/portaddr"
+	"satld/internal/preset"
 	"satld/orchestrator"
 	"satld/swarmspec"
 	"satld/test/testutil"
@@ -33,12 +34,14 @@ func TestDocsListTheLabels(t *testing.T) {
 			{jailPrefix + "PARAM", "true", "sets a [parameter of the jail](freebsd.md#limits-and-jail-parameters); refused on Linux"},
 		},
 		"services": {
+			{preset.Label, preset.Production, "gives the [recommended settings](health/preset.md), or with `none` does not; unset: the same label of the cluster"},
+			{labelFilled, "eject,dns-vip", "satld sets it, to list what the preset has filled in"},
 			{healthcheck.LabelDrain, "5s", "a fixed time from withdrawal to the [stop](health/stopping.md), at most " + maxDrain.String() + "; unset: until clients have left"},
 			{healthcheck.LabelFailOpen, "true", "while no task is healthy, all that run [get traffic](health/traffic.md)"},
 			{healthcheck.LabelAppHealth, "true", "published ports [avoid the nodes](health/applications.md#keep-traffic-from-an-unhealthy-node) on which the service's application is unhealthy"},
 			{healthcheck.LabelEject, "true", "a failing task [leaves traffic](health/broken-tasks.md#ejection) before its verdict; unset: the same label of the cluster"},
 			{healthcheck.LabelKeepConnections, "true", "a withdrawn task keeps its [open connections and its address](health/broken-tasks.md#open-connections)"},
-			{healthcheck.LabelReplaceParallelism, "1", "how many unhealthy tasks are [replaced](health/replacement.md) at a time; unset: all"},
+			{healthcheck.LabelReplaceParallelism, "1", "how many unhealthy tasks are [replaced](health/replacement.md) at a time; unset: all, or few with the preset or fail-open"},
 			{healthcheck.LabelRequires, "db,cache", "failures [do not count](health/required-services.md) while one of these services is down; also a container label"},
 			{orchestrator.LabelMaxDelay, "5m", "the restart delay [doubles](health/replacement.md) with each failure in a row, up to this; at most " + maxBackoff.String()},
 			{orchestrator.LabelResetAfter, "2m", "how long a task must run for that to begin again; unset: " + orchestrator.DefaultResetAfter.String()},

@@ -24,6 +24,7 @@ import (
 	"satld/internal/jobrun"
 	"satld/internal/platform"
 	"satld/internal/portaddr"
+	"satld/internal/preset"
 	"satld/jail"
 	"satld/orchestrator"
 	"satld/swarmspec"
@@ -39,12 +40,14 @@ const jailPrefix = "satl.jail."
 
 // ownPrefixes are the prefixes of satld's labels. Unknown labels with such a prefix
 // are refused.
-var ownPrefixes = []string{healthcheck.LabelPrefix, healthcheck.ReadyPrefix, apps.LabelPrefix, "satl.traffic.", "satl.publish.", "satl.dns.", "satl.bind.", "satl.schedule", "satl.start.", "satl.stop.", "satl.rebalance", "satl.update.", orchestrator.LabelOverdue, jobrun.LabelTimeout, orchestrator.LabelMaxDelay, orchestrator.LabelResetAfter, platform.ImageLabel, jailPrefix}
+var ownPrefixes = []string{healthcheck.LabelPrefix, healthcheck.ReadyPrefix, apps.LabelPrefix, "satl.traffic.", "satl.publish.", "satl.dns.", "satl.bind.", "satl.schedule", "satl.start.", "satl.stop.", "satl.rebalance", "satl.update.", orchestrator.LabelOverdue, jobrun.LabelTimeout, orchestrator.LabelMaxDelay, orchestrator.LabelResetAfter, platform.ImageLabel, jailPrefix, preset.Label}
 
 // serviceLabels maps each label of services to a function that returns what is wrong
 // with its value ("must be ..."), or "". Packages healthcheck and jail check the labels
 // of containers.
 var serviceLabels = map[string]func(value string) string{
+	preset.Label:                        checkPreset,
+	labelFilled:                         checkedTogether,
 	healthcheck.LabelNotReady:           checkBoolean,
 	allocator.LabelNameVIP:              checkBoolean,
 	healthcheck.LabelFailOpen:           checkBoolean,
@@ -249,7 +252,7 @@ func checkAfter(value string) string {
 
 // admitScheduling refuses labels that have no effect on a service of this mode.
 func admitScheduling(spec *swarm.ServiceSpec) error {
-	job := spec.Mode.ReplicatedJob != nil || spec.Mode.GlobalJob != nil
+	job := isJob(spec)
 	for _, name := range []string{jobrun.LabelSchedule, jobrun.LabelMissed, jobrun.LabelTimeout, orchestrator.LabelOverdue} {
 		if _, set := spec.Labels[name]; set && !job {
 			return fault.Invalid("label %s requires mode replicated-job or global-job", name)

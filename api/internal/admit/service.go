@@ -27,10 +27,12 @@ import (
 // Service checks a spec, fills in defaults, resolves its networks, and converts it for
 // the store. current is the service to update, nil at creation.
 func (k *Checker) Service(ctx context.Context, spec *swarm.ServiceSpec, current *api.Service) (*api.ServiceSpec, Result, error) {
+	overruled := k.ApplyPreset(spec, current)
 	admitted, err := SpecWith(spec, k.Images)
 	if err != nil {
 		return nil, Result{}, err
 	}
+	admitted.Warnings = append(admitted.Warnings, overruled...)
 	if spec.Labels[orchestrator.LabelAfter] != "" {
 		if err := admitStartOrder(spec, k.serviceLabelsByName()); err != nil {
 			return nil, Result{}, inStack(spec, err)
@@ -68,7 +70,8 @@ func (k *Checker) Service(ctx context.Context, spec *swarm.ServiceSpec, current 
 }
 
 // Preview returns a spec as Service would convert it, and changes nothing. Networks that do not exist yet keep their names.
-func (k *Checker) Preview(spec *swarm.ServiceSpec) (*api.ServiceSpec, error) {
+func (k *Checker) Preview(spec *swarm.ServiceSpec, current *api.Service) (*api.ServiceSpec, error) {
+	k.ApplyPreset(spec, current)
 	if _, err := SpecWith(spec, k.Images); err != nil {
 		return nil, err
 	}

@@ -77,6 +77,7 @@ func (k *Checker) Stack(stack satl.Stack) error {
 	var specs []*api.ServiceSpec
 	for i := range stack.Services {
 		spec := &stack.Services[i]
+		k.ApplyPreset(spec, nil)
 		if _, err := Spec(spec); err != nil {
 			return err
 		}

@@ -17,6 +17,7 @@ import (
 	"satld/healthcheck"
 	"satld/internal/fault"
 	"satld/internal/limits"
+	"satld/internal/preset"
 )
 
 // Defaults that the Docker CLI sends. They mean that the user has chosen nothing.
@@ -101,6 +102,9 @@ func Swarm(spec, current *swarm.Spec) error {
 		if value, set := spec.Labels[label]; set && checkBoolean(value) != "" {
 			return fault.Invalid("label %s %s", label, checkBoolean(value))
 		}
+	}
+	if value, set := spec.Labels[preset.Label]; set && checkPreset(value) != "" {
+		return fault.Invalid("label %s %s", preset.Label, checkPreset(value))
 	}
 	switch {
 	case spec.Name != current.Name:

@@ -30,8 +30,13 @@ func specWarnings(spec *swarm.ServiceSpec, probe healthcheck.Policy) []string {
 		}
 	}
 	if probe.Probed {
-		note(monitorWarning(spec.Name, "update", spec.UpdateConfig, probe.Settings))
-		note(monitorWarning(spec.Name, "rollback", spec.RollbackConfig, probe.Settings))
+		if !filledIn(spec.Labels, filledMonitor) {
+			note(monitorWarning(spec.Name, "update", spec.UpdateConfig, probe.Settings))
+		}
+		if !filledIn(spec.Labels, filledRollbackMonitor) {
+			note(monitorWarning(spec.Name, "rollback", spec.RollbackConfig, probe.Settings))
+		}
+		note(startWarning(spec, probe.Settings))
 		note(graceWarning(spec))
 		note(returnWarning(spec, probe.Settings))
 	}
@@ -42,6 +47,21 @@ func specWarnings(spec *swarm.ServiceSpec, probe healthcheck.Policy) []string {
 	note(driverOptsWarning(spec))
 	note(proxyProtocolWarning(spec, probe))
 	return warnings
+}
+
+// startWarning warns if a long interval is the only time to start that a healthcheck gives. Docker waits that
+// long between the first probes too, but satld does not.
+func startWarning(spec *swarm.ServiceSpec, probe healthcheck.Settings) string {
+	hc := spec.TaskTemplate.ContainerSpec.Healthcheck
+	if hc == nil || hc.Interval <= healthcheck.DefaultInterval || hc.StartInterval != 0 {
+		return ""
+	}
+	hasTime := max(probe.StartPeriod, probe.StartLimit, probe.First) > 0 || probe.ReplaceAfter > 0
+	if hasTime || probe.Profile != healthcheck.Docker || probe.Action != healthcheck.Replace {
+		return ""
+	}
+	return fmt.Sprintf("service %s: a task is replaced unless it passes within %v of its start, although Docker would allow %v: "+
+		"use --health-start-period %[3]v, or --preset production", spec.Name, time.Duration(probe.Retries)*probe.StartInterval, healthcheck.Sustained(probe))
 }
 
 // resourceWarning warns if a service reserves generic resources. Nodes offer none, so that the

@@ -28,11 +28,13 @@ func (in Input) notes(d satl.Diagnosis) (notes []satl.Note) {
 		}
 	}
 	var killed, redirected *api.Task
+	var unprobed, pinned bool
 	for _, t := range in.Tasks {
 		if t.Status.State != api.TaskStateRunning {
 			continue
 		}
 		c := condition.Of(t)
+		unprobed, pinned = unprobed || c.Unprobed, pinned || c.Pinned
 		if c.OOMKill && (killed == nil || t.ID < killed.ID) {
 			killed = t
 		}
@@ -42,6 +44,10 @@ func (in Input) notes(d satl.Diagnosis) (notes []satl.Note) {
 	}
 	if killed != nil {
 		add(satl.OOMKill, fmt.Sprintf("the kernel has killed a process of task %s for memory, and the task runs on", in.taskName(killed.Slot, killed.NodeID)), oomAdvice)
+	}
+	if pinned {
+		add(satl.ClientsPinned, "clients keep their connections to the older tasks, so the new tasks get none of their requests",
+			"Limit the age of connections in the client's pool or in the server: keepalive_time in nginx, MaxConnectionAge in gRPC.")
 	}
 	for _, warning := range in.IgnoredLabels {
 		add(satl.IgnoredLabel, fault.Line(warning), "Correct or remove the label.")
@@ -56,7 +62,8 @@ func (in Input) notes(d satl.Diagnosis) (notes []satl.Note) {
 		add(satl.Redirect, fmt.Sprintf("its probe passes on a redirect (HTTP %d), and does not check the page behind it", condition.Of(redirected).Redirect),
 			"Probe a path that answers by itself. If the redirect is what should pass, name its status in --health-pass or --ready-pass.")
 	}
-	if spec := healthcheck.SpecOf(&api.Task{Spec: in.Service.Spec.Task, Endpoint: in.Service.Endpoint}); !d.Job && d.Desired > 0 && lacksProbe(spec) {
+	unprobed = unprobed || lacksProbe(healthcheck.SpecOf(&api.Task{Spec: in.Service.Spec.Task, Endpoint: in.Service.Endpoint}))
+	if !d.Job && d.Desired > 0 && unprobed {
 		add(satl.NoProbe, "no probe: a task counts as healthy as long as it runs", in.addProbe())
 	}
 	return notes

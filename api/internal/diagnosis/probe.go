@@ -17,6 +17,7 @@ import (
 	"satld/api/satl"
 	"satld/healthcheck"
 	"satld/healthcheck/probe"
+	"satld/internal/condition"
 	"satld/internal/fault"
 	"satld/internal/program"
 	"satld/orchestrator"
@@ -40,6 +41,8 @@ func settingsFor(t *api.Task, e healthcheck.Evidence) healthcheck.Settings {
 // probeProblem returns why the probes of a task fail.
 func (in Input) probeProblem(t *api.Task) *satl.Problem {
 	switch e := in.evidence(t); {
+	case condition.Of(t).Overload != condition.NoOverload:
+		return in.overloaded(t)
 	case hasCrashed(e): // its probe has only noticed that
 		return in.ended(&t.Spec, *e.Compute.ExitCode, e)
 	case e.Failing():

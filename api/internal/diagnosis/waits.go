@@ -47,6 +47,8 @@ func (in Input) waitOf(s slot) trouble {
 		return troubleWith(in.about(t, in.outOfFiles(condition.Of(t).FileLimit)))
 	case state == api.TaskStateRunning && condition.Of(t).App.FileProblem != "":
 		return troubleWith(in.about(t, unhealthyApp(t)))
+	case state == api.TaskStateRunning && condition.Of(t).Overload != condition.NoOverload:
+		return trouble{explain: func() *satl.Problem { return in.about(t, in.overloaded(t)) }, since: entered(t)}
 	case state == api.TaskStateRunning:
 		return in.closedPorts(t)
 	case t.DesiredState == api.TaskStateReady && state == api.TaskStateReady && s.serving > 0:

@@ -29,6 +29,7 @@ func (h *Handler) healthExplain(w http.ResponseWriter, r *http.Request) error {
 		return err
 	}
 	spec.Name = cmp.Or(spec.Name, "unnamed")
+	h.Admit.ApplyPreset(&spec, nil)
 	e, err := h.explain(&spec)
 	if err != nil {
 		return err

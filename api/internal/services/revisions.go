@@ -80,7 +80,7 @@ func (h *Handler) preview(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	admitted, err := h.Admit.Preview(&spec)
+	admitted, err := h.Admit.Preview(&spec, current)
 	if err != nil {
 		return err
 	}

@@ -70,9 +70,9 @@ func TestProductionSite(t *testing.T) {
 	page.Dir = filepath.Join(page.Dir, "site")
 	backups := []string{"/var/backups/site", filepath.Join(d.Dir, "backups")}
 	// A busy machine exceeds the timeouts. A scheduled snapshot may pause the database, which then refuses an exec.
-	page.Shell(fmt.Sprintf(`sed -i -e 's,%s,%s,' -e 's/monitor: 20s/monitor: 1s/' -e 's/start_period: 10s/start_period: 10m, start_interval: 500ms/' \
-			-e 's/timeout: 3s/timeout: 30s/' -e 's/^ *satl.ready.http: .*/&\n      satl.ready.timeout: 30s/' \
-			-e 's/^\( *labels: {satl.health.http: .*\)}/\1, satl.ready.timeout: 30s, satl.ready.start-limit: 1s}\n    healthcheck: {timeout: 30s}/' -e '/satl.volume.snapshots: /d' compose.yaml
+	page.Shell(fmt.Sprintf(`sed -i -e 's,%s,%s,' -e 's/order: start-first/&, monitor: 1s/' -e 's/^ *replicas: 2/&\n      update_config: {monitor: 1s}/' \
+			-e 's/^ *satl.ready.http: .*/&\n      satl.ready.timeout: 30s\n    healthcheck: {timeout: 30s, start_interval: 500ms}/' -e 's/-h 127.0.0.1/&, timeout: 30s/' \
+			-e 's/^\( *labels: {satl.health.http: .*\)}/\1, satl.ready.timeout: 30s, satl.ready.start-limit: 1s}\n    healthcheck: {timeout: 30s, start_period: 1s}/' -e '/satl.volume.snapshots: /d' compose.yaml
 		sed -i 's/connect_timeout=2/connect_timeout=30/' app/notes.py`, backups[0], backups[1]))
 	page.Run("Deploy", backups...)
 
@@ -90,7 +90,7 @@ func TestProductionSite(t *testing.T) {
 	page.Run("Release a new version")
 	// The rollout waits a minute and the timeouts of the liveness probe for the new proxy.
 	shows(t, page.Shell(`sed -i.good s/web:8000/web:8001/ Caddyfile
-		sed -i.good 's/{timeout: 30s}/{timeout: 5s}/' compose.yaml
+		sed -i.good 's/timeout: 30s, start_period/timeout: 5s, start_period/' compose.yaml
 		deploy || echo "exit code $?"
 		mv Caddyfile.good Caddyfile
 		mv compose.yaml.good compose.yaml`), "rolled back", "502", "exit code 1")

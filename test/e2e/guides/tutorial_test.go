@@ -56,7 +56,7 @@ func losesNoRequest(s *harness.Site, port string, do func()) {
 
 // These replacements shorten a guide's monitor periods.
 var (
-	quickService = []string{" --update-monitor 20s", "", "create", "create --health-start-interval 500ms --update-monitor 1s --rollback-monitor 1s"}
+	quickService = []string{"create", "create --health-start-interval 500ms --update-monitor 1s --rollback-monitor 1s"}
 	quickStack   = []string{"20s", "1s"}
 )
 
@@ -70,6 +70,7 @@ func TestGuides(t *testing.T) {
 
 	page := harness.ReadTutorial(d, "guides/install.md")
 	page.Run("Check")
+	page.Run("Use the recommended settings")
 
 	page = harness.ReadTutorial(d, "guides/first-service.md")
 	shows(t, page.Run("Start", quickService...), served)

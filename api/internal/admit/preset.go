@@ -1,0 +1,178 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+package admit
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/docker/docker/api/types/swarm"
+	"github.com/moby/swarmkit/v2/api"
+	"github.com/moby/swarmkit/v2/manager/state/store"
+
+	"satld/cluster/objects"
+	"satld/healthcheck"
+	"satld/internal/preset"
+	"satld/internal/storepeek"
+)
+
+// labelFilled lists the settings that the preset has written into a spec. Clients send them back with an update, which
+// may rule them out: start-first must not outlast the addition of a volume.
+const labelFilled = preset.Label + ".filled"
+
+func checkPreset(value string) string {
+	if value == preset.Production || value == preset.None {
+		return ""
+	}
+	return fmt.Sprintf("must be %s or %s, not %q", preset.Production, preset.None, value)
+}
+
+// filledIn reports whether the preset has written a setting into the spec with these labels.
+func filledIn(labels map[string]string, name string) bool {
+	return slices.Contains(strings.Split(labels[labelFilled], ","), name)
+}
+
+// presetTarget is a spec, with what else decides about its defaults.
+type presetTarget struct {
+	*swarm.ServiceSpec
+	current *api.Service      // nil at creation
+	cluster map[string]string // its labels
+	onHost  bool              // its tasks are in the host's network
+}
+
+// ApplyPreset writes the defaults of the service's or the cluster's preset into a spec, and removes those
+// that no longer apply. current is the service to update, nil at creation.
+func (k *Checker) ApplyPreset(spec *swarm.ServiceSpec, current *api.Service) (warnings []string) {
+	t := presetTarget{ServiceSpec: spec, current: current, cluster: k.clusterLabels()}
+	if t.wanted() {
+		t.onHost = slices.ContainsFunc(taskNetworks(spec), func(at swarm.NetworkAttachmentConfig) bool {
+			n, err := k.Networks.Find(at.Target, "") // resolveNetworks reports an error
+			return err == nil && n.IsHost()
+		})
+	}
+	return t.apply()
+}
+
+func (k *Checker) clusterLabels() (labels map[string]string) {
+	if s := k.Cluster.Store(); s != nil {
+		s.View(func(tx store.ReadTx) {
+			if c := storepeek.Cluster(tx); c != nil {
+				labels = c.Spec.Annotations.Labels
+			}
+		})
+	}
+	return labels
+}
+
+func (t presetTarget) wanted() bool {
+	return cmp.Or(t.Labels[preset.Label], t.cluster[preset.Label]) == preset.Production
+}
+
+// hadPreset reports whether the stored spec has all defaults of the preset.
+func (t presetTarget) hadPreset() bool {
+	return t.current != nil && preset.In(t.current.Spec.Annotations.Labels)
+}
+
+func (t presetTarget) apply() (warnings []string) {
+	c := t.TaskTemplate.ContainerSpec
+	if c == nil {
+		return nil // admitRuntime refuses it
+	}
+	t.Labels = maps.Clone(t.Labels) // the other specs of a deploy see these
+	t.removeFilled()
+	if !t.wanted() {
+		return nil
+	}
+	complete := t.mayReplaceTasks()
+	if complete {
+		putLabel(&t.Labels, preset.Label, preset.Production)
+	}
+	if isJob(t.ServiceSpec) {
+		return nil
+	}
+	var filled []string
+	for _, d := range presetDefaults {
+		if d.ofTasks && !complete {
+			continue
+		}
+		if d.applies(t) && d.fill(t.ServiceSpec) {
+			filled = append(filled, d.name)
+		}
+	}
+	if len(filled) > 0 {
+		putLabel(&t.Labels, labelFilled, strings.Join(filled, ","))
+	}
+	if complete {
+		c.Healthcheck, _ = healthcheck.TightenSpec(c.Healthcheck, c.Labels)
+	}
+	if complete && !t.hadPreset() {
+		return t.overruled()
+	}
+	return nil
+}
+
+// removeFilled leaves the spec with only the user's own settings.
+func (t presetTarget) removeFilled() {
+	if t.Labels[labelFilled] == "" {
+		return
+	}
+	for _, d := range presetDefaults {
+		if filledIn(t.Labels, d.name) {
+			d.remove(t.ServiceSpec)
+		}
+	}
+	delete(t.Labels, labelFilled)
+	if u := t.UpdateConfig; u != nil && *u == (swarm.UpdateConfig{Parallelism: 1}) {
+		t.UpdateConfig = nil
+	}
+	if r := t.RollbackConfig; r != nil && *r == (swarm.UpdateConfig{Parallelism: 1, FailureAction: swarm.UpdateFailureActionPause}) {
+		t.RollbackConfig = nil
+	}
+}
+
+// mayReplaceTasks reports whether the preset may change the tasks' template. The cluster's preset restarts nothing,
+// so it waits for an update that replaces the tasks anyway.
+func (t presetTarget) mayReplaceTasks() bool {
+	if t.current == nil || preset.In(t.Labels) || t.hadPreset() {
+		return true
+	}
+	if t.TaskTemplate.ForceUpdate != t.current.Spec.Task.ForceUpdate {
+		return true
+	}
+	name, digest, _ := strings.Cut(t.TaskTemplate.ContainerSpec.Image, "@")
+	oldName, oldDigest, _ := strings.Cut(objects.ImageOf(t.current.Spec.Task), "@")
+	if digest != "" && oldDigest != "" {
+		return digest != oldDigest
+	}
+	return strings.TrimSuffix(name, ":latest") != strings.TrimSuffix(oldName, ":latest")
+}
+
+// overruled warns of Docker's defaults in the spec. Clients fill these in, so the user may not have chosen them.
+func (t presetTarget) overruled() []string {
+	var flags []string
+	if t.mayOverlap() && !startsFirst(t.UpdateConfig) {
+		flags = append(flags, "--update-order start-first")
+	}
+	if t.UpdateConfig.FailureAction == swarm.UpdateFailureActionPause {
+		flags = append(flags, "--update-failure-action rollback")
+	}
+	if len(flags) == 0 {
+		return nil
+	}
+	return []string{fmt.Sprintf("service %s keeps its own settings for updates: the preset would use %s", t.Name, strings.Join(flags, " "))}
+}
+
+func isJob(spec *swarm.ServiceSpec) bool {
+	return spec.Mode.ReplicatedJob != nil || spec.Mode.GlobalJob != nil
+}
+
+// putLabel sets a label in a map, which may be nil.
+func putLabel(labels *map[string]string, name, value string) {
+	if *labels == nil {
+		*labels = make(map[string]string)
+	}
+	(*labels)[name] = value
+}

@@ -1,0 +1,201 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+package admit
+
+import (
+	"slices"
+	"time"
+
+	"github.com/docker/docker/api/types/mount"
+	"github.com/docker/docker/api/types/swarm"
+
+	"satld/cluster/allocator"
+	"satld/healthcheck"
+	"satld/internal/hostdir"
+	"satld/orchestrator"
+	"satld/swarmspec"
+)
+
+const (
+	labelStartLimit   = healthcheck.LabelPrefix + "start-limit"
+	labelReplaceAfter = healthcheck.LabelPrefix + "replace-after"
+
+	// presetMonitor is enough for two failed probes of a published service.
+	presetMonitor = 15 * time.Second
+
+	filledMonitor         = "update-monitor"
+	filledRollbackMonitor = "rollback-monitor"
+	filledPatience        = "health-replace-after"
+)
+
+// presetDefault is a setting that the preset fills in. Stored specs have the names, so these never change.
+type presetDefault struct {
+	name    string
+	applies func(presetTarget) bool
+	setting
+}
+
+// presetDefaults is the table of docs/reference/health/preset.md.
+var presetDefaults = []presetDefault{
+	{"eject", clusterAllows(healthcheck.LabelEject), serviceLabel(healthcheck.LabelEject, "true")},
+	{"dns-vip", presetTarget.wantsVirtualIP, serviceLabel(allocator.LabelNameVIP, "true")},
+	{"restart-max-delay", always, serviceLabel(orchestrator.LabelMaxDelay, "1m")},
+	{"update-order", presetTarget.mayOverlap, field(func(s *swarm.ServiceSpec) *string { return &rollout(&s.UpdateConfig).Order }, swarm.UpdateOrderStartFirst)},
+	{"update-failure-action", always, field(func(s *swarm.ServiceSpec) *string { return &rollout(&s.UpdateConfig).FailureAction }, swarm.UpdateFailureActionRollback)},
+	{filledMonitor, always, field(func(s *swarm.ServiceSpec) *time.Duration { return &rollout(&s.UpdateConfig).Monitor }, presetMonitor)},
+	{"rollback-order", presetTarget.updatesStartFirst, field(func(s *swarm.ServiceSpec) *string { return &rollout(&s.RollbackConfig).Order }, swarm.UpdateOrderStartFirst)},
+	{filledRollbackMonitor, presetTarget.updatesStartFirst, field(func(s *swarm.ServiceSpec) *time.Duration { return &rollout(&s.RollbackConfig).Monitor }, presetMonitor)},
+	{"health-inherit", presetTarget.lacksProbe, probeLabel(healthcheck.LabelInherit, "auto")},
+	{"health-start-limit-data", presetTarget.recoversData, probeLabel(labelStartLimit, "15m")},
+	{"health-start-limit", presetTarget.replacesByCount, probeLabel(labelStartLimit, "5m")},
+	{"ready-start-limit", presetTarget.hasOnlyReadiness, probeLabel(healthcheck.ReadyPrefix+"start-limit", "5m")},
+	{filledPatience, presetTarget.isSoleWithData, probeLabel(labelReplaceAfter, "5m")},
+}
+
+// setting is one value in a spec.
+type setting struct {
+	fill    func(*swarm.ServiceSpec) bool // sets it, unless it is set or would contradict others
+	remove  func(*swarm.ServiceSpec)      // unsets it, unless it has another value
+	ofTasks bool                          // a change replaces them
+}
+
+func field[T comparable](of func(*swarm.ServiceSpec) *T, value T) setting {
+	var unset T
+	return setting{
+		fill: func(s *swarm.ServiceSpec) bool {
+			if *of(s) != unset {
+				return false
+			}
+			*of(s) = value
+			return true
+		},
+		remove: func(s *swarm.ServiceSpec) {
+			if *of(s) == value {
+				*of(s) = unset
+			}
+		},
+	}
+}
+
+// rollout returns the settings of updates or rollbacks, and creates Docker's if there are none.
+func rollout(c **swarm.UpdateConfig) *swarm.UpdateConfig {
+	if *c == nil {
+		*c = &swarm.UpdateConfig{Parallelism: 1}
+	}
+	return *c
+}
+
+func serviceLabel(name, value string) setting {
+	valid := func(s *swarm.ServiceSpec) bool { return name != orchestrator.LabelMaxDelay || admitBackoff(s) == nil }
+	return label(func(s *swarm.ServiceSpec) *map[string]string { return &s.Labels }, name, value, valid)
+}
+
+func probeLabel(name, value string) setting {
+	valid := func(s *swarm.ServiceSpec) bool {
+		_, err := EffectiveProbe(s)
+		return err == nil
+	}
+	l := label(func(s *swarm.ServiceSpec) *map[string]string { return &s.TaskTemplate.ContainerSpec.Labels }, name, value, valid)
+	l.ofTasks = true
+	return l
+}
+
+func label(of func(*swarm.ServiceSpec) *map[string]string, name, value string, valid func(*swarm.ServiceSpec) bool) setting {
+	remove := func(s *swarm.ServiceSpec) {
+		if (*of(s))[name] == value {
+			delete(*of(s), name)
+		}
+	}
+	fill := func(s *swarm.ServiceSpec) bool {
+		if _, set := (*of(s))[name]; set {
+			return false
+		}
+		putLabel(of(s), name, value)
+		if !valid(s) {
+			remove(s)
+			return false
+		}
+		return true
+	}
+	return setting{fill: fill, remove: remove}
+}
+
+func always(presetTarget) bool { return true }
+
+func clusterAllows(label string) func(presetTarget) bool {
+	return func(t presetTarget) bool { return t.cluster[label] != "false" }
+}
+
+func (t presetTarget) wantsVirtualIP() bool {
+	if t.onHost || t.EndpointSpec != nil && t.EndpointSpec.Mode == swarm.ResolutionModeDNSRR {
+		return false
+	}
+	return clusterAllows(allocator.LabelNameVIP)(t)
+}
+
+// writes reports whether tasks can write to something that outlasts them. In doubt they can: a file may be a database.
+func (t presetTarget) writes() bool {
+	return slices.ContainsFunc(t.TaskTemplate.ContainerSpec.Mounts, func(m mount.Mount) bool {
+		if m.ReadOnly || m.Source == "" {
+			return false
+		}
+		if m.Type == mount.TypeBind {
+			return !hostdir.System(m.Source) && !swarmspec.LeavesDirectories(t.Labels)
+		}
+		return true
+	})
+}
+
+// mayOverlap reports whether a task and its successor can run side by side.
+func (t presetTarget) mayOverlap() bool {
+	if p := t.TaskTemplate.Placement; p != nil && p.MaxReplicas > 0 {
+		return false // there may be no room for one more
+	}
+	return !t.writes() && !t.onHost && hostPort(t.ServiceSpec) == 0
+}
+
+func (t presetTarget) updatesStartFirst() bool { return startsFirst(t.UpdateConfig) }
+
+// lacksProbe reports whether the spec says nothing about a probe, not even that it wants none.
+func (t presetTarget) lacksProbe() bool {
+	c := t.TaskTemplate.ContainerSpec
+	if c.Healthcheck != nil && len(c.Healthcheck.Test) > 0 || c.Labels[healthcheck.LabelPrefix+"profile"] != "" {
+		return false
+	}
+	p, err := EffectiveProbe(t.ServiceSpec)
+	return err == nil && !p.Probed
+}
+
+// replacesByCount reports whether a few failures of the probe replace a task. The other profiles are patient by themselves.
+func (t presetTarget) replacesByCount() bool {
+	p, _ := EffectiveProbe(t.ServiceSpec) // admitHealth reports an error
+	byCount := p.Settings.Profile == healthcheck.Docker || p.Settings.Profile == healthcheck.Gate
+	return p.ReplaceAfter > 0 && byCount
+}
+
+func (t presetTarget) hasOnlyReadiness() bool {
+	p, _ := EffectiveProbe(t.ServiceSpec) // admitHealth reports an error
+	return p.Settings.Readiness
+}
+
+// recoversData reports whether a start may include the recovery from a crash. No database is updated start-first.
+func (t presetTarget) recoversData() bool {
+	return t.writes() && !t.updatesStartFirst() && t.replacesByCount()
+}
+
+func (t presetTarget) isSoleWithData() bool {
+	if !t.recoversData() || t.Mode.Global != nil {
+		return false
+	}
+	if t.hadPreset() && t.keepsMounts() { // scaling must not replace tasks
+		return filledIn(t.current.Spec.Annotations.Labels, filledPatience)
+	}
+	r := t.Mode.Replicated
+	return r == nil || r.Replicas == nil || *r.Replicas <= 1
+}
+
+// keepsMounts reports whether an update is neither forced, nor adds or removes a mount.
+func (t presetTarget) keepsMounts() bool {
+	old := t.current.Spec.Task
+	return old.ForceUpdate == t.TaskTemplate.ForceUpdate && len(old.GetContainer().Mounts) == len(t.TaskTemplate.ContainerSpec.Mounts)
+}
