@@ -20,6 +20,7 @@ type Config struct {
 	Addr    string        // host:port, dialled for each request
 	Path    string        // "" is /
 	Rate    int           // requests a second
+	Every   time.Duration // the time between two requests, in the place of Rate
 	Timeout time.Duration // of one request, from dialling to the last byte; 0 is 10 s
 	// Most is the number of requests after which the run ends; 0 means that
 	// only the context ends it.
@@ -108,7 +109,10 @@ func Run(ctx context.Context, cfg Config) Report {
 			report.Failures = append(report.Failures, Failure{At: time.Now(), Err: err})
 		}
 	}
-	gap := time.Second / time.Duration(cfg.Rate)
+	gap := cfg.Every
+	if gap == 0 {
+		gap = time.Second / time.Duration(cfg.Rate)
+	}
 	begun := time.Now()
 	timer := time.NewTimer(0)
 	defer timer.Stop()

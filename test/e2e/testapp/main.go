@@ -77,6 +77,12 @@ func main() {
 		log.Fatal(puppet(*master, host))
 	}
 	time.Sleep(*delay)
+	if *workerCount > 0 {
+		if err := serveWithWorkers(*addr, host); err != nil {
+			log.Fatal(err)
+		}
+		return
+	}
 	if *root != "" {
 		server := http.Server{Addr: *addr, Handler: http.FileServer(http.Dir(*root)), ReadHeaderTimeout: time.Minute}
 		log.Fatal(server.ListenAndServe())

@@ -9,7 +9,7 @@ import (
 )
 
 // simulatedOnly has the steps that this package cannot judge.
-var simulatedOnly = []schedule.Op{schedule.Withdraw, schedule.Readmit, schedule.RollBackVolume, schedule.Leave, schedule.Lose, schedule.Run, schedule.DeployJob, schedule.RollBackJob}
+var simulatedOnly = []schedule.Op{schedule.Spike, schedule.Withdraw, schedule.Readmit, schedule.RollBackVolume, schedule.Leave, schedule.Lose, schedule.Run, schedule.DeployJob, schedule.RollBackJob}
 
 // Playable returns a schedule without those steps, a separate order of rollbacks, migrations, stacks, long requests, applications, wrong ports, and reservations for which services compete.
 func Playable(s schedule.Schedule) schedule.Schedule {
@@ -17,7 +17,7 @@ func Playable(s schedule.Schedule) schedule.Schedule {
 	s.Steps = nil
 	for _, step := range steps {
 		step.Settings = slices.DeleteFunc(slices.Clone(step.Settings), func(c schedule.Setting) bool {
-			return slices.Contains([]schedule.Field{schedule.RollBackStopFirst, schedule.Migration, schedule.Stacked, schedule.LongRequests, schedule.AppHealth}, c.Field) || c == schedule.Setting{Field: schedule.Reserve, Value: schedule.Much}
+			return slices.Contains([]schedule.Field{schedule.RollBackStopFirst, schedule.Migration, schedule.Stacked, schedule.LongRequests, schedule.AppHealth, schedule.Preset}, c.Field) || c == schedule.Setting{Field: schedule.Reserve, Value: schedule.Much}
 		})
 		if i := slices.Index(step.Settings, schedule.Setting{Field: schedule.App, Value: schedule.WrongPort}); i >= 0 {
 			step.Settings[i].Value = schedule.Good

@@ -102,6 +102,11 @@ func serviceLabels(s schedule.Service) map[string]string {
 		set(schedule.Standby, "satl.update.canary-traffic", "none")
 		set(schedule.PromoteAfter, "satl.update.promote-after", fmt.Sprint(s[schedule.PromoteAfter], "s"))
 	}
+	// The other fields overrule the preset, so that they mean the same with it.
+	set(schedule.Preset, "satl.preset", "production")
+	set(schedule.Preset, "satl.traffic.eject", "false")
+	set(schedule.Preset, "satl.dns.vip", "false")
+	set(schedule.Preset, "satl.restart.max-delay", "5s")
 	set(schedule.RequiresDB, "satl.health.requires", "db")
 	set(schedule.AfterDB, labelAfter, "db")
 	set(schedule.ReplaceParallelism, "satl.health.replace-parallelism", strconv.Itoa(s[schedule.ReplaceParallelism]))
@@ -141,6 +146,8 @@ func (o *Operator) template(name string, s schedule.Service) swarm.TaskSpec {
 	}
 	if s.Has(schedule.Unroute) {
 		c.Labels["satl.health.action"] = "unroute"
+	} else if s.Has(schedule.Preset) {
+		c.Labels["satl.health.start-limit"] = "10s"
 	}
 	switch s[schedule.Volume] {
 	case schedule.Directory:

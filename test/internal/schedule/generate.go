@@ -97,7 +97,23 @@ func Generate(seed uint64) Schedule {
 	if g.oneIn(5) {
 		g.createAllWith(Setting{AppHealth, 1})
 	}
+	if g.oneIn(5) {
+		g.createAllWith(Setting{Preset, 1})
+		g.addSpikes()
+	}
 	return g.Schedule
+}
+
+// addSpikes overloads a service now and then.
+func (g *generator) addSpikes() {
+	steps := g.Steps
+	g.Steps = nil
+	for _, step := range steps {
+		g.add(step)
+		if step.Op == Wait && g.oneIn(6) {
+			g.add(Step{Op: Spike, Service: pick(g, g.names...), For: g.seconds(13, 70, 70)})
+		}
+	}
 }
 
 // createAllWith gives all services a setting.

@@ -102,6 +102,9 @@ const (
 	// without Attempts it is not retried. Only the simulation plays these two.
 	DeployJob
 	RollBackJob
+
+	// Spike gives Service so many more clients that probes time out in its tasks' queues. Only the simulation plays it.
+	Spike
 )
 
 var opNames = []string{
@@ -112,13 +115,13 @@ var opNames = []string{
 	MakeManager: "make-manager", MakeWorker: "make-worker",
 	Crash: "crash", Fail: "fail", Hang: "hang", Busy: "busy", SlowPulls: "slow-pulls",
 	Unplug: "unplug", Cut: "cut", CutData: "cut-data", Freeze: "freeze", Stop: "stop", Kill: "kill", PowerOff: "power-off", Reboot: "reboot", Leave: "leave", Lose: "lose",
-	Flush: "flush", Try: "try", Run: "run", DeployJob: "deploy-job", RollBackJob: "roll-back-job",
+	Flush: "flush", Try: "try", Run: "run", DeployJob: "deploy-job", RollBackJob: "roll-back-job", Spike: "spike",
 }
 
 func (o Op) String() string { return opNames[o] }
 
 // Command reports whether an operator performs the step, through the API.
-func (o Op) Command() bool { return Create <= o && o < Crash || o > Run }
+func (o Op) Command() bool { return Create <= o && o < Crash || o == DeployJob || o == RollBackJob }
 
 // OnTasks reports whether the step is a fault of tasks.
 func (o Op) OnTasks() bool { return Crash <= o && o <= Busy }

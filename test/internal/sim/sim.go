@@ -38,6 +38,7 @@ const (
 	Drained       Rule = "drained"       // nor a healthy one that is in use
 	Graceful      Rule = "graceful"      // nor does it kill one with open requests before its grace period is over
 	Irreplaceable Rule = "irreplaceable" // nor an unhealthy one while there is no leader
+	JustBusy      Rule = "just-busy"     // nor, with the preset, one that only has too many clients
 	Converges     Rule = "converges"     // after the faults a service is as desired, or says why not
 	Told          Rule = "told"          // the status and an alert say when clients fail
 	Unpromoted    Rule = "unpromoted"    // a standby gets no traffic

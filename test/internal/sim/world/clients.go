@@ -42,9 +42,10 @@ type client struct {
 	current []netip.Addr    // what the name resolves to now
 	outage  time.Time       // when that last had no serving task
 
-	sent      int
-	logged    promise.Excuse         // the last one in the trace; None while all targets answer
-	ejectable map[*process]time.Time // since when each of its targets should be ejected
+	sent         int
+	logged       promise.Excuse         // the last one in the trace; None while all targets answer
+	ejectable    map[*process]time.Time // since when each of its targets should be ejected
+	shortOfTasks time.Time              // see watchOverload
 }
 
 func (c *client) String() string {
@@ -188,6 +189,7 @@ func (c *client) ask() {
 	}
 	targets := c.targets()
 	c.watchEjection(targets)
+	c.watchOverload()
 	c.sent++
 	c.s.w.tally.Sent++
 	failing := false

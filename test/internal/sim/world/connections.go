@@ -15,6 +15,7 @@ import (
 
 const (
 	closing  = 4 * time.Second // of an idle connection, from its task's withdrawal
+	silence  = 3 * time.Second // that a task which is ejected for a timeout has left until then
 	idlePort = 1               // its client's
 )
 
@@ -59,6 +60,7 @@ func (s *service) keepConnection(m *machine) {
 		p.clients[m] = time.Time{}
 	case since.IsZero():
 		p.clients[m] = time.Now()
+	case within(0, p.hanging) && within(closing+silence, since):
 	case !within(closing, since):
 		s.w.broken(sim.Connection, "the connection through %v to %v is still open, although %s", m.name, p, why)
 	}
@@ -109,7 +111,7 @@ func (p *process) reset(through, by *machine) {
 	if by == p.m && p.answers() && within(recovery/2, p.alone) && p.withdrawn.Add(time.Second).Before(p.alone) && !s.spec.Has(schedule.FailOpen) {
 		s.w.broken(sim.Connection, "%v resets a connection to %v, which recovers with the rest of its service", by.name, p)
 	}
-	if p.recovers().IsZero() && p.running() && !within(reconnection, by.separated[p.m]) {
+	if p.recovers().IsZero() && p.crowded.IsZero() && p.running() && !within(reconnection, by.separated[p.m]) {
 		s.w.broken(sim.Connection, "%v resets a connection to %v, which has never failed", by.name, p)
 	}
 }

@@ -100,7 +100,7 @@ func (f fakeNetworks) Sweep(_ context.Context, keep map[string]bool) error {
 // Sockets lets a drain see the requests of the simulated clients.
 func (f fakeNetworks) Sockets(_ context.Context, id string) (s sockets.Sample, err error) {
 	err = fakeRuntime{d: f.d}.with(id, func(p *process) {
-		s.Accepted, s.Conns = p.accepted, append(p.connections(), p.requestSockets()...)
+		s.Accepted, s.Conns = p.accepted, slices.Concat(p.connections(), p.requestSockets(), p.crowdSockets())
 	})
 	return s, err
 }

@@ -185,8 +185,8 @@ func (f fakeProbe) Attempt(ctx context.Context, timeout time.Duration) probe.Res
 		p := f.m.processes[f.id]
 		p.checkPort(f.port, operator.ListenPort(p.revision))
 		switch live := f.path == operator.LivePath; {
-		case within(0, p.hanging):
-			r, takes = probe.Result{ExitCode: -1, Outcome: "timeout", Output: "no answer", By: probe.Nothing}, timeout
+		case within(0, p.hanging), p.swamped():
+			r, takes = probe.Result{ExitCode: -1, Outcome: "timed_out", Output: "no answer", By: probe.Nothing}, timeout
 		case p.answers(), live && p.revision.Has(schedule.Readiness) && p.listening() && !within(0, p.failing):
 			r = probe.Result{Outcome: "200", By: probe.Application}
 			p.passedLive, p.passedReady = p.passedLive || live, p.passedReady || !live

@@ -37,6 +37,9 @@ type process struct {
 	alone              time.Time              // when its own machine last had no other task in its pool
 	clients            map[*machine]time.Time // that keep a connection to it, and since when that should have ended
 
+	crowded      time.Time // when it last got requests of a spike
+	crowdAnswers int64
+
 	failing, hanging, busy  time.Time // until then
 	harmed                  time.Time // when it last stopped answering
 	passedLive, passedReady bool
@@ -157,6 +160,7 @@ func (p *process) signal(kill bool) {
 		p.m.w.logf("  %v gets its stop signal", p)
 		p.service.checkStop(p)
 		p.checkDrained()
+		p.checkJustBusy()
 		p.observe()
 		p.signalled = time.Now()
 	}

@@ -132,6 +132,7 @@ func (p *process) observe() {
 		p.lastUnready = now
 	}
 	p.dropCutOff()
+	p.serveCrowd()
 	if p.heldBack || within(reconnection, p.wasUnready) && p.m.unled.Equal(now) {
 		p.wasUnready = now
 	}

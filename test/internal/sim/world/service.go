@@ -27,6 +27,7 @@ type service struct {
 	moved             time.Time // when a move or rollback of its volume last began
 	processes         []*process
 	clients           []*client
+	spikeEnds         time.Time
 	ejectsSince       time.Time // when an update last turned ejection on
 	doomed            bool      // the operator has tried to remove it
 	outage            *outage   // nil unless its clients fail

@@ -1,0 +1,132 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+package traffic
+
+import (
+	"context"
+	"flag"
+	"fmt"
+	"os"
+	"os/exec"
+	"regexp"
+	"slices"
+	"strconv"
+	"testing"
+	"text/tabwriter"
+	"time"
+
+	"satld/test/e2e/internal/harness"
+	"satld/test/loadgen"
+)
+
+var (
+	datapath        = flag.Bool("datapath", false, "also run the tests TestDataPath*, which write their figures to stderr")
+	datapathUpdates = flag.Int("datapath-updates", 10, "the number of updates in TestDataPathUpdates")
+	wrkProgram      = flag.String("wrk", "", "path of wrk for TestDataPathRates")
+)
+
+const (
+	rateRounds = 5
+	rateTime   = "2s"
+	updateRate = 2000 // new connections a second
+)
+
+const quietNginx = `daemon off; pid /tmp/pid; events { worker_connections 4096; }
+http { access_log off; keepalive_requests 1000000; server { listen 80 backlog=4096; return 200 "ok"; } }`
+
+// nginxSite returns a cluster with two tasks of nginx.
+func nginxSite(t *testing.T, nodes int, flags ...string) *harness.FrontedSite {
+	if !*datapath {
+		t.Skip("needs -datapath")
+	}
+	f := &harness.FrontedSite{Site: harness.NewSite(t, nodes), Service: "web"}
+	formCluster(f.Site)
+	image, err := harness.NginxImage()
+	must(t, err)
+	for _, d := range f.Nodes {
+		d.Docker("load", "-i", image)
+	}
+	f.Nodes[0].CreateFromText("config", "nginx.conf", quietNginx)
+	args := []string{
+		"service", "create", "-q", "-d", "--no-resolve-image", "--name=web", "--replicas=2", fmt.Sprintf("-p=%d:80", webPort),
+		"--config=nginx.conf", harness.ProbePath, "--health-start-period=1m", "--health-start-interval=500ms",
+	}
+	f.Nodes[0].Docker(slices.Concat(args, flags, []string{"nginx:e2e", "nginx", "-e", "stderr", "-c", "/nginx.conf"})...)
+	return f
+}
+
+// TestDataPathRates drives nginx at full rate through a published port, the forwarder and HAProxy, in turns.
+func TestDataPathRates(t *testing.T) {
+	f := nginxSite(t, 1, "--network=front")
+	f.In(f.NodeNS(0), "addr", "add", nodeAddr6+"/64", "dev", "eth0", "nodad")
+	f.In(f.ClientNS(), "addr", "add", clientAddr6+"/64", "dev", "eth0", "nodad")
+	paths := []struct{ name, addr string }{
+		{"HAProxy", publishedAddr(f, webPort+1)},
+		{"published port", publishedAddr(f, webPort)},
+		{"HAProxy, IPv6", fmt.Sprintf("[%s]:%d", nodeAddr6, webPort+1)},
+		{"forwarder, IPv6", fmt.Sprintf("[%s]:%d", nodeAddr6, webPort)},
+	}
+	config := fmt.Sprintf("%slisten web\n mode tcp\n bind %s\n bind %s\n", haproxyDefaults, paths[0].addr, paths[2].addr)
+	for _, task := range awaitTasks(f, 2) {
+		config += fmt.Sprintf(" server %s %s\n", task.ID, locate(f, task).addr)
+	}
+	startHAProxy(f.Site, f.NodeNS(0), config)
+	for _, p := range paths {
+		harness.Eventually(t, time.Minute, p.name+" serves", func() bool { _, err := f.Fetch(p.addr); return err == nil })
+	}
+	table := tabwriter.NewWriter(os.Stderr, 0, 0, 2, ' ', 0)
+	fmt.Fprintf(table, "connections\tpath\trequests a second: median of %d (range)\tof HAProxy's\n", rateRounds)
+	for _, connection := range []string{"keep-alive", "close"} {
+		rates := make([][]float64, len(paths))
+		for range rateRounds {
+			for i, p := range paths {
+				rates[i] = append(rates[i], fullRate(f.Site, p.addr, connection))
+			}
+		}
+		for i, p := range paths {
+			slices.Sort(rates[i])
+			median, peer := rates[i][rateRounds/2], rates[i-i%2][rateRounds/2]
+			fmt.Fprintf(table, "%s\t%s\t%.0f (%.0f to %.0f)\t%.2f\n", connection, p.name, median, rates[i][0], rates[i][rateRounds-1], median/peer)
+		}
+	}
+	must(t, table.Flush())
+}
+
+var (
+	wrkRate   = regexp.MustCompile(`Requests/sec: *([\d.]+)`)
+	wrkErrors = regexp.MustCompile(`Socket errors|Non-2xx`)
+)
+
+// fullRate returns how many requests a second wrk gets answered over 50 connections.
+func fullRate(s *harness.Site, addr, connection string) float64 {
+	out, err := exec.Command("nsenter", "--net="+harness.NetnsDir+s.ClientNS(), "--", required(s, "wrk", *wrkProgram),
+		"-t1", "-c50", "-d"+rateTime, "-H", "Connection: "+connection, "http://"+addr+"/").CombinedOutput()
+	found := wrkRate.FindSubmatch(out)
+	if err != nil || found == nil || wrkErrors.Match(out) {
+		s.T.Fatalf("wrk: %v\n%s", err, out)
+	}
+	rate, err := strconv.ParseFloat(string(found[1]), 64)
+	must(s.T, err)
+	return rate
+}
+
+// TestDataPathUpdates updates a service on two nodes, while a client opens connections so fast that it reuses its ports.
+func TestDataPathUpdates(t *testing.T) {
+	f := nginxSite(t, 2, "--update-order=start-first", "--update-monitor=2s")
+	awaitTasks(f, 2)
+	ctx, stop := context.WithCancel(t.Context())
+	reports := make(chan loadgen.Report, 1)
+	client := harness.WebClient{NS: f.ClientNS(), Addr: publishedAddr(f, webPort)}
+	go func() { reports <- client.Run(ctx, loadgen.Config{Rate: updateRate, Timeout: 5 * time.Second}) }()
+	for range *datapathUpdates {
+		f.Nodes[0].Docker("service", "update", "-q", "-d", "--no-resolve-image", "--force", "web")
+		f.Nodes[0].AwaitUpdate(5*time.Minute, "web", "completed")
+		awaitTasks(f, 2)
+	}
+	stop()
+	report := <-reports
+	fmt.Fprintf(os.Stderr, "\n%d start-first updates on two nodes, at %d new connections a second: %s\n", *datapathUpdates, updateRate, report)
+	for _, failure := range report.Failures[:min(len(report.Failures), 20)] {
+		t.Errorf("%s from %s: %v", failure.At.UTC().Format("15:04:05.000"), failure.From, failure.Err)
+	}
+}
