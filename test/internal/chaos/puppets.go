@@ -95,7 +95,7 @@ func (r *Recorder) direct(p puppet, w http.ResponseWriter, req *http.Request) er
 	defer r.locked(func(_ *History, now Time) { p.Ended = min(p.Ended, now) })
 	startup := time.After(time.Second)
 	if p.Revision[schedule.App] == schedule.Slow {
-		startup = time.After(8 * time.Second)
+		startup = time.After(6 * time.Second) // between the two probes that it has, at each interval of a schedule
 	}
 	for {
 		if err := http.NewResponseController(w).Flush(); err != nil {
