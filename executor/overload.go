@@ -9,6 +9,7 @@ import (
 
 	"satld/executor/internal/load"
 	"satld/healthcheck"
+	"satld/healthcheck/probe"
 	"satld/internal/condition"
 	"satld/internal/loop"
 	"satld/internal/sockets"
@@ -48,19 +49,31 @@ func (w *loadWatch) around(id string, s healthcheck.Settings) func(context.Conte
 		if ctx.Err() != nil {
 			return result
 		}
+		if s.ReplaceAfter == 0 && !result.Passed() {
+			result.Patience = w.patience(rec, id, result)
+		}
 		if !rec.Preset && symptom.NeedsEvidence() {
 			w.bg.Go(func() { w.showOverload(symptom, examine(w.bg.ctx)) }) // only for the status, so the verdict does not wait
 			return result
 		}
 		result.Busy = examine(ctx)
 		w.showOverload(symptom, result.Busy)
-		if rec.Preset && s.ReplaceAfter == 0 {
-			w.mu.Lock()
-			defer w.mu.Unlock()
-			result.Patience = w.gauge.Patience(id, result)
-		}
 		return result
 	}
+}
+
+// patience returns the probe.Result.Patience of a failure.
+func (w *loadWatch) patience(rec Record, id string, failure healthcheck.Result) (d time.Duration) {
+	willFailOpen := rec.FailOpen && !w.backends.table.Availability(rec.ServiceName, rec.ID).Serves()
+	if willFailOpen && failure.Phase != probe.PhaseConnect {
+		d = load.Patience // it may still serve, and nothing else does
+	}
+	if !rec.Preset {
+		return d
+	}
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return max(d, w.gauge.Patience(id, failure))
 }
 
 // observe makes an attempt. examine records what its result says about the task's load, and reports whether the task is just busy.

@@ -39,6 +39,10 @@ func main() {
 	}
 	report := loadgen.Run(ctx, cfg)
 	fmt.Println(report)
+	const shown = 10
+	for _, f := range report.Failures[:min(len(report.Failures), shown)] {
+		fmt.Println(f.At.UTC().Format("15:04:05.000"), f.From, f.Err)
+	}
 	if len(report.Failures) > 0 || report.Requests == 0 {
 		os.Exit(1)
 	}

@@ -9,9 +9,11 @@ import (
 	"github.com/docker/docker/api/types/swarm"
 	"github.com/docker/docker/client"
 	"github.com/spf13/cobra"
+
+	"satld/internal/preset"
 )
 
-// leaveOrderUnset keeps `service create` from filling in the default order and failure action beside other flags for updates. The
+// leaveOrderUnset keeps `service create` from filling in Docker's defaults beside other flags for updates. The
 // daemon would take them for the user's choice, and neither warn where they are risky nor apply the preset.
 func leaveOrderUnset(root *cobra.Command, docker *command.DockerCli) {
 	runBefore(find(root, "service create"), func(cmd *cobra.Command, _ []string) error {
@@ -26,14 +28,27 @@ type withoutOrder struct {
 
 // ServiceCreate implements client.ServiceAPIClient.
 func (c withoutOrder) ServiceCreate(ctx context.Context, spec swarm.ServiceSpec, o swarm.ServiceCreateOptions) (swarm.ServiceCreateResponse, error) {
-	if spec.UpdateConfig != nil && !c.given("update-order") {
-		spec.UpdateConfig.Order = ""
-	}
-	if spec.UpdateConfig != nil && !c.given("update-failure-action") {
-		spec.UpdateConfig.FailureAction = ""
-	}
-	if spec.RollbackConfig != nil && !c.given("rollback-order") {
-		spec.RollbackConfig.Order = ""
+	for kind, config := range map[string]*swarm.UpdateConfig{"update": spec.UpdateConfig, "rollback": spec.RollbackConfig} {
+		if config == nil {
+			continue
+		}
+		if !c.given(kind + "-order") {
+			config.Order = ""
+		}
+		if !c.given(kind + "-failure-action") {
+			config.FailureAction = ""
+		}
+		if !c.given(kind+"-monitor") && c.hasPreset(ctx, spec) { // or else inspect would show none
+			config.Monitor = 0
+		}
 	}
 	return c.APIClient.ServiceCreate(ctx, spec, o)
+}
+
+func (c withoutOrder) hasPreset(ctx context.Context, spec swarm.ServiceSpec) bool {
+	if spec.Labels[preset.Label] != "" {
+		return preset.In(spec.Labels)
+	}
+	cluster, err := c.SwarmInspect(ctx) // there may be none yet, and the creation reports any other error
+	return err == nil && preset.In(cluster.Spec.Labels)
 }

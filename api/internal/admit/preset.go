@@ -82,6 +82,7 @@ func (t presetTarget) apply() (warnings []string) {
 		return nil // admitRuntime refuses it
 	}
 	t.Labels = maps.Clone(t.Labels) // the other specs of a deploy see these
+	overlapped := startsFirst(t.UpdateConfig)
 	t.removeFilled()
 	if !t.wanted() {
 		return nil
@@ -107,6 +108,10 @@ func (t presetTarget) apply() (warnings []string) {
 	}
 	if complete {
 		c.Healthcheck, _ = healthcheck.TightenSpec(c.Healthcheck, c.Labels)
+	}
+	if overlapped && !startsFirst(t.UpdateConfig) {
+		return []string{fmt.Sprintf("service %s: the preset changes its order to stop-first, because two of its tasks may now conflict: "+
+			"if they do not, set --update-order start-first again", t.Name)}
 	}
 	if complete && !t.hadPreset() {
 		return t.overruled()

@@ -105,6 +105,14 @@ func TestPresetFollowsUpdates(t *testing.T) {
 	}
 }
 
+func TestPresetSaysWhenItDropsStartFirst(t *testing.T) {
+	service, shown := storeWithPreset(t, presetSpec(t, presetProbe, ""), nil, production)
+	warnings := presetTarget{ServiceSpec: shown, current: service, onHost: true}.apply()
+	if len(warnings) != 1 || !strings.Contains(warnings[0], "changes its order to stop-first") {
+		t.Errorf("warnings %q", warnings)
+	}
+}
+
 func TestPresetOfClusterRestartsNothing(t *testing.T) {
 	old, shown := storeWithPreset(t, presetSpec(t, presetProbe, ""), nil, nil)
 	service, shown := storeWithPreset(t, shown, old, production)

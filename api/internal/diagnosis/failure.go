@@ -198,8 +198,17 @@ func outOfMemory(spec *api.TaskSpec) *satl.Problem {
 	if r := spec.Resources; r != nil && r.Limits != nil && r.Limits.MemoryBytes > 0 {
 		p.Cause += ": killed at its limit of " + units.BytesSize(float64(r.Limits.MemoryBytes))
 		p.Advice = "Raise the limit (--limit-memory), or reduce what the application uses."
+		if runsCommandProbe(spec) {
+			p.Evidence = append(p.Evidence, "its probe is a command, whose memory counts toward that limit")
+			p.Advice = "Raise the limit (--limit-memory), or reduce what the application or its probe uses. An HTTP or TCP probe needs no memory in the task."
+		}
 	}
 	return p
+}
+
+func runsCommandProbe(spec *api.TaskSpec) bool {
+	p, _ := healthcheck.Resolve(healthcheck.SpecOf(&api.Task{Spec: *spec})) // only an HTTP probe needs the endpoint
+	return slices.ContainsFunc(p.All(), func(s healthcheck.Settings) bool { return s.Argv != nil })
 }
 
 // hasCrashed reports whether a task's node knows that its process has ended by itself.

@@ -22,7 +22,7 @@ func TestSymptomOf(t *testing.T) {
 	for want, results := range map[Symptom][]probe.Result{
 		Passed:     {{}, {Outcome: "503"}},
 		Broken:     {outcome("refused"), outcome("500"), exit(1, "503 rows are wrong"), exit(7, "curl: (7) Failed to connect")},
-		TimedOut:   {outcome("timed_out"), outcome(probe.StatusStale), {ExitCode: -1, Phase: probe.PhaseRun}, exit(28, ""), exit(1, "wget: download timed out")},
+		TimedOut:   {outcome("timed_out"), outcome(probe.StatusStale), {ExitCode: -1, Phase: probe.PhaseRun}, exit(28, ""), exit(143, ""), exit(1, "Terminated\n"), exit(1, "wget: download timed out")},
 		NotRun:     {{ExitCode: -1, Phase: probe.PhaseStart}, exit(137, ""), exit(2, "sh: can't fork: Resource temporarily unavailable")},
 		TurnedAway: {outcome("429"), outcome("503"), exit(22, "The requested URL returned error: 503"), exit(1, "error: HTTP/1.1 429 Too Many Requests")},
 	} {

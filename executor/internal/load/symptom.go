@@ -32,11 +32,12 @@ const (
 	curlTimedOut = 28
 	timeLimit    = 124 // of timeout(1)
 	killed       = 137 // SIGKILL, as for memory
+	terminated   = 143 // SIGTERM, as from BusyBox's timeout
 )
 
 // Commands often end in "|| exit 1", so that only their output tells why they have failed.
 var (
-	saysTimedOut   = regexp.MustCompile(`(?i)timed out`)
+	saysTimedOut   = regexp.MustCompile(`(?im)timed out|^Terminated$`)
 	saysNotRun     = regexp.MustCompile(`(?i)can(not|'t) fork|fork: (retry|resource)`)
 	saysTurnedAway = regexp.MustCompile(`(?i)(error:?|HTTP/[\d.]+) (429|503)\b`)
 )
@@ -60,7 +61,7 @@ func SymptomOf(r probe.Result) Symptom {
 
 func symptomOfExit(code int, output string) Symptom {
 	switch {
-	case code == curlTimedOut, code == timeLimit, saysTimedOut.MatchString(output):
+	case code == curlTimedOut, code == timeLimit, code == terminated, saysTimedOut.MatchString(output):
 		return TimedOut
 	case code == killed, saysNotRun.MatchString(output):
 		return NotRun

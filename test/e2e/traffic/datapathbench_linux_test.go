@@ -3,7 +3,7 @@
 package traffic
 
 import (
-	"context"
+	"bytes"
 	"flag"
 	"fmt"
 	"os"
@@ -16,12 +16,12 @@ import (
 	"time"
 
 	"satld/test/e2e/internal/harness"
-	"satld/test/loadgen"
 )
 
 var (
 	datapath        = flag.Bool("datapath", false, "also run the tests TestDataPath*, which write their figures to stderr")
 	datapathUpdates = flag.Int("datapath-updates", 10, "the number of updates in TestDataPathUpdates")
+	loadProgram     = flag.String("load", "", "path of bench/load for TestDataPathUpdates")
 	wrkProgram      = flag.String("wrk", "", "path of wrk for TestDataPathRates")
 )
 
@@ -114,19 +114,22 @@ func fullRate(s *harness.Site, addr, connection string) float64 {
 func TestDataPathUpdates(t *testing.T) {
 	f := nginxSite(t, 2, "--update-order=start-first", "--update-monitor=2s")
 	awaitTasks(f, 2)
-	ctx, stop := context.WithCancel(t.Context())
-	reports := make(chan loadgen.Report, 1)
-	client := harness.WebClient{NS: f.ClientNS(), Addr: publishedAddr(f, webPort)}
-	go func() { reports <- client.Run(ctx, loadgen.Config{Rate: updateRate, Timeout: 5 * time.Second}) }()
+	// A port comes round again within a task's drain.
+	f.IP("netns", "exec", f.ClientNS(), "sh", "-ec", "cd /proc/sys/net/ipv4; echo 40000 52000 >ip_local_port_range; echo 1 >tcp_tw_reuse")
+	// Entering the client's namespace for each connection would be too slow, so the load has its own process.
+	var report bytes.Buffer
+	load := exec.Command("nsenter", "--net="+harness.NetnsDir+f.ClientNS(), "--", required(f.Site, "load", *loadProgram),
+		"-addr", publishedAddr(f, webPort), "-rate", strconv.Itoa(updateRate), "-timeout", "5s")
+	load.Stdout, load.Stderr = &report, &report
+	must(t, harness.StartTied(load))
 	for range *datapathUpdates {
 		f.Nodes[0].Docker("service", "update", "-q", "-d", "--no-resolve-image", "--force", "web")
 		f.Nodes[0].AwaitUpdate(5*time.Minute, "web", "completed")
 		awaitTasks(f, 2)
 	}
-	stop()
-	report := <-reports
-	fmt.Fprintf(os.Stderr, "\n%d start-first updates on two nodes, at %d new connections a second: %s\n", *datapathUpdates, updateRate, report)
-	for _, failure := range report.Failures[:min(len(report.Failures), 20)] {
-		t.Errorf("%s from %s: %v", failure.At.UTC().Format("15:04:05.000"), failure.From, failure.Err)
+	must(t, load.Process.Signal(os.Interrupt))
+	if err := load.Wait(); err != nil {
+		t.Errorf("requests have failed: %v", err)
 	}
+	fmt.Fprintf(os.Stderr, "\n%d start-first updates on two nodes, at %d new connections a second: %s", *datapathUpdates, updateRate, &report)
 }

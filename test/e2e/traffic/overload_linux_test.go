@@ -142,3 +142,15 @@ func TestStatusNotesClientsThatMissNewTasks(t *testing.T) {
 		t.Errorf("the connection was not left alone: %s", r)
 	}
 }
+
+func TestSoleTaskThatFailsOpenIsNotReplacedAtOnce(t *testing.T) {
+	harness.Parallel(t)
+	d := harness.Loaded(t)
+	id := createWorkers(d, 1, []string{"--label=satl.traffic.fail-open=true", "--health-cmd=test ! -e /tmp/bad", "--health-timeout=1m"})[1]
+	broken := time.Now()
+	d.Docker("exec", id, "touch", "/tmp/bad")
+	d.AwaitTask(3*time.Minute, "web", "is replaced in the end", harness.Failed)
+	if died, _ := harness.EventOf(d.Events(broken, ""), id, "die"); died.Sub(broken) < 25*time.Second {
+		t.Errorf("it was stopped after %v", died.Sub(broken))
+	}
+}

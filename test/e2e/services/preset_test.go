@@ -1,0 +1,39 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+package services
+
+import (
+	"path/filepath"
+	"testing"
+	"time"
+
+	"satld/test/e2e/internal/harness"
+)
+
+func TestPresetFlags(t *testing.T) {
+	harness.Parallel(t)
+	d := harness.Loaded(t)
+	d.ExpectSatl(0, "", "service create -d --no-resolve-image --name old app:1")
+	before := d.ContainersBySlot("old", 1)[1]
+	d.ExpectSatl(1, "must be production or none", "swarm update --preset prod")
+
+	file := filepath.Join(t.TempDir(), "compose.yaml")
+	harness.WriteFile(t, file, "services: {dump: {image: 'app:1', deploy: {mode: replicated-job, labels: {satl.schedule: '@every 24h'}}}}")
+	d.ExpectSatl(0, "scheduled", "stack deploy --preset production --resolve-image never --wait-timeout 2m -c "+file+" site")
+
+	d.ExpectSatl(0, "", "swarm update --preset production")
+	d.ExpectSatl(0, "", "service create -d --no-resolve-image --name new --update-parallelism 2 app:1")
+	if u := d.Service("new").Spec.UpdateConfig; u.Order != "start-first" || u.FailureAction != "rollback" || u.Monitor != 15*time.Second {
+		t.Errorf("beside another flag for updates: %+v", u)
+	}
+	d.ContainersBySlot("new", 1)
+	d.ExpectSatl(0, "no probe", "status new")
+
+	d.ExpectSatl(0, "", "service scale -d old=2")
+	if after := d.ContainersBySlot("old", 2)[1]; after != before || d.Service("old").UpdateStatus != nil {
+		t.Error("the cluster's preset replaces a task")
+	}
+	if tasks := d.Tasks("site_dump"); len(tasks) > 0 {
+		t.Errorf("the job has run at its creation: %+v", tasks)
+	}
+}
