@@ -5,10 +5,8 @@ package forward
 import (
 	"context"
 	"errors"
-	"io"
 	"net"
 	"net/netip"
-	"sync"
 	"time"
 
 	"github.com/pires/go-proxyproto"
@@ -164,15 +162,10 @@ func (s *server) connect(c *conn) bool {
 	}
 }
 
-var buffers = sync.Pool{New: func() any { return new([16 << 10]byte) }}
-
 // copy copies one direction. When it ends, the other one goes on; a failure ends
 // both.
 func (c *conn) copy(to, from *net.TCPConn) {
-	buffer := buffers.Get().(*[16 << 10]byte)
-	defer buffers.Put(buffer)
-	// Hide all methods but Read and Write, so that io.CopyBuffer uses the buffer.
-	_, err := io.CopyBuffer(struct{ io.Writer }{to}, struct{ io.Reader }{from}, buffer[:])
+	err := copyStream(to, from)
 	if err == nil {
 		err = to.CloseWrite()
 	}
