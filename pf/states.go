@@ -16,6 +16,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"satld/internal/handshake"
 	"satld/internal/sockets"
 	"satld/traffic/redirect"
 )
@@ -187,11 +188,32 @@ func (r *Redirector) Cut(ctx context.Context, flows []redirect.Flow) error {
 		return fmt.Errorf("cut connections: list addresses of the host: %w", err)
 	}
 	h := redirect.HostView{Subnets: subnets, Local: func(a netip.Addr) bool { return slices.Contains(addrs, a) }}
-	out, err := r.pfctl(ctx, call{args: []string{"-ss", "-vv"}})
-	if err != nil {
-		return fmt.Errorf("list pf states: %w", err)
+	return handshake.Spare(ctx, func(spare bool) (bool, error) {
+		out, err := r.pfctl(ctx, call{args: []string{"-ss", "-vv"}})
+		if err != nil {
+			return false, fmt.Errorf("list pf states: %w", err)
+		}
+		states := parseStates(out)
+		spared := spare && spareHalfOpen(states, flows, h)
+		return spared, r.cutStates(ctx, states, flows, h)
+	})
+}
+
+// spareHalfOpen makes half-open states look established, and reports whether that saves any of them.
+func spareHalfOpen(states []pfState, flows []redirect.Flow, h redirect.HostView) (spared bool) {
+	for i := range states {
+		s := &states[i]
+		selected := func(f redirect.Flow) bool { return f.Selects(s.Connection, h) }
+		if s.HalfOpen && slices.ContainsFunc(flows, selected) {
+			s.HalfOpen = false
+			spared = spared || !slices.ContainsFunc(flows, selected)
+		}
 	}
-	states := parseStates(out)
+	return spared
+}
+
+// cutStates kills those of the states that the flows select.
+func (r *Redirector) cutStates(ctx context.Context, states []pfState, flows []redirect.Flow, h redirect.HostView) error {
 	printed, swapped := resets(states, flows, h)
 	printedErr, swappedErr := sockets.Send(printed), sockets.Send(swapped)
 	if printedErr != nil && swappedErr != nil {

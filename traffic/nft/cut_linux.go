@@ -12,6 +12,7 @@ import (
 
 	"github.com/vishvananda/netlink"
 
+	"satld/internal/handshake"
 	"satld/internal/sockets"
 	"satld/traffic/redirect"
 )
@@ -40,22 +41,25 @@ func (r *Redirector) Cut(ctx context.Context, flows []redirect.Flow) error {
 	r.mu.Unlock()
 	// For each family the kernel walks its whole table.
 	families := slices.DeleteFunc(slices.Clone(r.families), func(f family) bool { return f == ipv6 && !routed6 })
-	notices, err := r.conntrack.cut(ctx, flows, subnets, families)
-	if err := sockets.Send(notices); err != nil {
-		r.log.Warn("cannot tell all clients that their connections are cut", "err", err)
-	}
-	if err != nil {
-		return fmt.Errorf("cut connections: %w", err)
-	}
-	return nil
+	return handshake.Spare(ctx, func(spare bool) (bool, error) {
+		notices, spared, err := r.conntrack.cut(ctx, flows, subnets, families, spare)
+		if err := sockets.Send(notices); err != nil {
+			r.log.Warn("cannot tell all clients that their connections are cut", "err", err)
+		}
+		if err != nil {
+			return false, fmt.Errorf("cut connections: %w", err)
+		}
+		return spared, nil
+	})
 }
 
-func (c *conntrack) cut(ctx context.Context, flows []redirect.Flow, subnets []redirect.Subnet, families []family) (notices []sockets.Segment, _ error) {
+// cut makes one pass. For spare and spared, see handshake.Spare.
+func (c *conntrack) cut(ctx context.Context, flows []redirect.Flow, subnets []redirect.Subnet, families []family, spare bool) (notices []sockets.Segment, spared bool, _ error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	addrs, err := netlink.AddrList(nil, netlink.FAMILY_ALL)
 	if err != nil {
-		return nil, fmt.Errorf("list addresses of the host: %w", err)
+		return nil, false, fmt.Errorf("list addresses of the host: %w", err)
 	}
 	local := make(map[netip.Addr]bool)
 	for _, a := range addrs {
@@ -70,8 +74,13 @@ func (c *conntrack) cut(ctx context.Context, flows []redirect.Flow, subnets []re
 	}
 	selects := func(conn redirect.Connection, state uint8) bool {
 		c.datagrams = c.datagrams || conn.Proto == "udp" && conn.Dialled != conn.Answers
+		selected := func(flow redirect.Flow) bool { return flow.Selects(conn, host) }
+		if spare && conn.HalfOpen && slices.ContainsFunc(flows, selected) {
+			conn.HalfOpen = false
+			spared = spared || !slices.ContainsFunc(flows, selected)
+		}
 		// An entry in TIME_WAIT captures no new connection. A flow still learns from it which addresses are in use.
-		return slices.ContainsFunc(flows, func(flow redirect.Flow) bool { return flow.Selects(conn, host) }) && state != timeWait
+		return slices.ContainsFunc(flows, selected) && state != timeWait
 	}
 	var errs []error
 	for _, f := range families {
@@ -80,7 +89,7 @@ func (c *conntrack) cut(ctx context.Context, flows []redirect.Flow, subnets []re
 			notices, errs = append(notices, more...), append(errs, err)
 		}
 	}
-	return notices, errors.Join(errs...)
+	return notices, spared, errors.Join(errs...)
 }
 
 // deleteAll repeats deleteEntries until its dump is complete.

@@ -3,6 +3,7 @@
 package nft
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -243,7 +244,13 @@ func TestHalfOpen(t *testing.T) {
 	}
 	p := l.pool("tcp", l.addrB)
 	l.apply(t, p)
-	nettest.Must(t, l.r.Cut(t.Context(), []redirect.Flow{{Key: redirect.Key{Proto: "tcp", Published: 18081}, Keep: p.Endpoints}}))
+	flows := []redirect.Flow{{Key: redirect.Key{Proto: "tcp", Published: 18081}, Keep: p.Endpoints}}
+	hurried, cancel := context.WithCancel(t.Context())
+	cancel()
+	if err := l.r.Cut(hurried, flows); !errors.Is(err, context.Canceled) || !synSeen() {
+		t.Errorf("the connection was cut before its answer could arrive: %v", err)
+	}
+	nettest.Must(t, l.r.Cut(t.Context(), flows))
 	if text := <-got; text != "b" {
 		t.Errorf("%q", text)
 	}

@@ -4,6 +4,7 @@ package traffic
 
 import (
 	"bytes"
+	"context"
 	"flag"
 	"fmt"
 	"os"
@@ -15,6 +16,7 @@ import (
 	"text/tabwriter"
 	"time"
 
+	"satld/internal/loop"
 	"satld/test/e2e/internal/harness"
 )
 
@@ -116,6 +118,7 @@ func TestDataPathUpdates(t *testing.T) {
 	awaitTasks(f, 2)
 	// A port comes round again within a task's drain.
 	f.IP("netns", "exec", f.ClientNS(), "sh", "-ec", "cd /proc/sys/net/ipv4; echo 40000 52000 >ip_local_port_range; echo 1 >tcp_tw_reuse")
+	defer delayPackets(f.Site, 1)()
 	// Entering the client's namespace for each connection would be too slow, so the load has its own process.
 	var report bytes.Buffer
 	load := exec.Command("nsenter", "--net="+harness.NetnsDir+f.ClientNS(), "--", required(f.Site, "load", *loadProgram),
@@ -132,4 +135,25 @@ func TestDataPathUpdates(t *testing.T) {
 		t.Errorf("requests have failed: %v", err)
 	}
 	fmt.Fprintf(os.Stderr, "\n%d start-first updates on two nodes, at %d new connections a second: %s", *datapathUpdates, updateRate, &report)
+}
+
+// delayPackets throttles a node's link in short bursts, so that handshakes are under way at any moment. Not every kernel has netem.
+func delayPackets(s *harness.Site, node int) (stop func()) {
+	ctx, cancel := context.WithCancel(s.T.Context())
+	throttle := func(rate string, lasts time.Duration) bool {
+		out, err := exec.Command("tc", "-n", s.NodeNS(node), "qdisc", "replace", "dev", "eth0", "root", "tbf", "rate", rate, "burst", "3k", "limit", "10m").CombinedOutput()
+		if err != nil {
+			s.T.Errorf("tc: %v: %s", err, out)
+		}
+		return err == nil && loop.Sleep(ctx, lasts)
+	}
+	ended := loop.Go(func() {
+		for goOn := true; goOn; {
+			goOn = throttle("1mbit", 60*time.Millisecond) && throttle("1gbit", 10*time.Millisecond)
+		}
+	})
+	return func() {
+		cancel()
+		<-ended
+	}
 }
