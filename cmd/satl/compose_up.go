@@ -17,6 +17,7 @@ import (
 
 	"satld/cmd/satl/compose"
 	"satld/cmd/satl/internal/deploy"
+	"satld/internal/preset"
 )
 
 // newComposeUp returns `satl compose up`.
@@ -58,6 +59,9 @@ func newComposeUp(docker command.Cli, project inProject) *cobra.Command {
 		if err != nil {
 			return cmp.Or(context.Cause(ctx), err)
 		}
+		if flags.preset.text == "" && clusterHasPreset(ctx, docker.Client()) {
+			addPresetToNew(p, deployed)
+		}
 		p.AdaptTo(daemon.OSType)
 		d.stack.Complete = p.Client(docker.Client(), deployed).Complete
 		d.stack.Secrets, d.stack.Configs = p.Content()
@@ -67,6 +71,15 @@ func newComposeUp(docker command.Cli, project inProject) *cobra.Command {
 		return d.run(ctx)
 	})
 	return cmd
+}
+
+// addPresetToNew labels the services that will get the cluster's preset, so that they get its time to start and not Docker's.
+func addPresetToNew(p *compose.Project, deployed []swarm.Service) {
+	for i, s := range p.Stack.Services {
+		if !slices.ContainsFunc(deployed, func(d swarm.Service) bool { return d.Spec.Name == p.Name+"_"+s.Name }) {
+			addPreset(&p.Stack.Services[i], preset.Production)
+		}
+	}
 }
 
 func stackServices(ctx context.Context, docker command.Cli, stack string) ([]swarm.Service, error) {

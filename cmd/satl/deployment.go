@@ -7,7 +7,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
 	"strconv"
 	"strings"
@@ -22,7 +21,6 @@ import (
 	"satld/api/satl"
 	"satld/cmd/satl/compose"
 	"satld/cmd/satl/internal/deploy"
-	"satld/internal/preset"
 )
 
 // deployFlags are the flags that `stack deploy` and `compose up` share.
@@ -41,18 +39,6 @@ func addDeployFlags(cmd *cobra.Command) *deployFlags {
 	cmd.Flags().Var(&f.timeout, "wait-timeout", "Wait for the services, for at most this time (0s: no limit). The rollouts continue after that")
 	cmd.Flags().BoolVar(&f.atomic, "atomic", false, "Wait, and roll all services back if one fails or --wait-timeout (here "+atomicTimeout.String()+" by default) has passed")
 	return f
-}
-
-// addPreset gives the preset of the flag to the services that do not name their own.
-func (f *deployFlags) addPreset(file *composetypes.Config) {
-	if f.preset.text == "" {
-		return
-	}
-	for i := range file.Services {
-		labels := composetypes.Labels{preset.Label: f.preset.text}
-		maps.Copy(labels, file.Services[i].Deploy.Labels)
-		file.Services[i].Deploy.Labels = labels
-	}
 }
 
 func (f *deployFlags) hasTimeout() bool { return f.cmd.Flags().Changed("wait-timeout") }
@@ -127,7 +113,9 @@ func (d deployment) run(ctx context.Context) (err error) {
 	defer func() { err = cmp.Or(context.Cause(ctx), err) }() // a deploy that a signal has ended is no success
 	daemon := newDeployDaemon(d.docker)
 	d.stack.Atomic = d.flags.atomic
-	d.flags.addPreset(d.stack.File)
+	for i := range d.stack.File.Services {
+		addPreset(&d.stack.File.Services[i], d.flags.preset.text)
+	}
 	d.stack.Login, d.stack.DryRun = savedLogin(d.docker), d.flags.dryRun
 	if isSet(d.flags.cmd, "with-registry-auth") {
 		d.stack.Auth = d.stack.Login

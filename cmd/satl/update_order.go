@@ -49,6 +49,5 @@ func (c withoutOrder) hasPreset(ctx context.Context, spec swarm.ServiceSpec) boo
 	if spec.Labels[preset.Label] != "" {
 		return preset.In(spec.Labels)
 	}
-	cluster, err := c.SwarmInspect(ctx) // there may be none yet, and the creation reports any other error
-	return err == nil && preset.In(cluster.Spec.Labels)
+	return clusterHasPreset(ctx, c)
 }

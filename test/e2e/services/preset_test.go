@@ -29,6 +29,14 @@ func TestPresetFlags(t *testing.T) {
 	d.ContainersBySlot("new", 1)
 	d.ExpectSatl(0, "no probe", "status new")
 
+	d.ExpectSatl(0, "once", "service run new echo once")
+
+	harness.WriteFile(t, file, "services: {slow: {image: 'app:1', healthcheck: {test: 'true', interval: 10s}}}")
+	d.ExpectSatl(0, "", "compose -p shop -f "+file+" up -d --resolve-image never")
+	if c := d.Service("shop_slow").Spec.TaskTemplate.ContainerSpec; c.Labels["satl.health.start-limit"] != "5m" {
+		t.Errorf("a service of a project has the labels %v and %+v", c.Labels, c.Healthcheck)
+	}
+
 	d.ExpectSatl(0, "", "service scale -d old=2")
 	if after := d.ContainersBySlot("old", 2)[1]; after != before || d.Service("old").UpdateStatus != nil {
 		t.Error("the cluster's preset replaces a task")
