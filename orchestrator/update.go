@@ -158,7 +158,8 @@ const abandonedAfter = 5 * time.Second
 func (u update) carryStatus() {
 	hasFailed := u.rollout.IsRollback() || u.rollout.Paused()
 	leavesRollout := u.continues() && besideRollout(u.Service, &u.next.Spec)
-	if hasFailed && leavesRollout {
+	awaitsJob := u.rollout.HeldByJob() // a new start would make the job look like that of an earlier deploy
+	if leavesRollout && (hasFailed || awaitsJob) {
 		u.next.UpdateStatus = u.Service.UpdateStatus
 		return
 	}
