@@ -137,12 +137,17 @@ func (r rolloutPlanner) complete() Change {
 	if r.rollout.config.tooMany(failed, total) {
 		// It went on only because its failure action is to continue.
 		service, outcome, why = r.withFallback(), revision.Failed, state.Message()
-	} else if len(r.progress) == 0 {
-		outcome = revision.NotRun
+	} else if len(r.progress) == 0 || !slices.ContainsFunc(r.Tasks, r.provesSpec) {
+		outcome = revision.NotRun // scaling may have removed the tasks that the rollout was watching
 	}
 	change := storeRollout(service, state)
 	change.revisions = r.concluding(service, outcome, why)
 	return change
+}
+
+// provesSpec reports whether a task shows that the service's spec can work.
+func (r rolloutPlanner) provesSpec(t *api.Task) bool {
+	return r.worked(t) || r.stateOf(t).Rollout.Proven() && !r.isOutdated(t)
 }
 
 // completedState returns the state of the rollout once it has finished, with a number of failed slots.
