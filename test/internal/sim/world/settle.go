@@ -132,6 +132,9 @@ func (s *service) explains(d satl.Diagnosis) bool {
 	if d.Problem.Kind == satl.RolloutPaused && slices.ContainsFunc(s.running(), keptByPause) {
 		return true // the rollout would replace it
 	}
+	if d.Problem.Job != "" && s.w.nodesFor(schedule.Default) == 0 {
+		return true // no node takes its migration
+	}
 	specs := []schedule.Service{s.spec}
 	if d.Rollout.Paused() || d.Rollout.Active() || slices.ContainsFunc(s.running(), (*process).unready) { // some slots keep earlier specs
 		specs = s.specs
