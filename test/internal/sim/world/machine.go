@@ -56,7 +56,7 @@ type machine struct {
 	roleChanged time.Time
 
 	managers    int       // how many it reaches
-	lostManager time.Time // when that number last fell
+	lostManager time.Time // when that number last fell, or the search for a manager could begin
 }
 
 func newMachine(w *world, name schedule.Node) *machine {
@@ -121,7 +121,9 @@ func (m *machine) observe() {
 		m.unready = now
 	}
 	managers := count(m.w.machines, func(o *machine) bool { return o.manages() && m.reaches(o) && o.reachesLeader() })
-	if managers < m.managers {
+	unreached := slices.ContainsFunc(m.w.machines, func(o *machine) bool { return o.wasManager && !m.reaches(o) })
+	leaderReturns := m.managers == 0 && managers > 0
+	if managers < m.managers || leaderReturns && unreached {
 		m.lostManager = now
 	}
 	m.managers = managers
