@@ -50,7 +50,7 @@ type process struct {
 	returned    time.Time              // when it last entered that
 	withdrawn   time.Time              // when it last left that
 	toldUnready bool                   // as far as its node knows
-	learnedBy   map[*machine]time.Time // when it first was in their pools, since their boots
+	learnedBy   map[*machine]time.Time // when it first was in their pools, since their boots or reconnections
 	knownTo     map[*machine]time.Time // when it was last in their pools
 	ordered     time.Time              // when a leader told it to stop
 	trusted     time.Time              // until when the leader may count it as serving

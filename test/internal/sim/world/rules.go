@@ -163,7 +163,8 @@ func (s *service) checkPool(m *machine) {
 			s.w.broken(sim.Unpromoted, "%v routes to %v before its promotion", m.name, p)
 		}
 		p.checkPort(m.pools[operator.Port(s.name)][i].Port(), operator.TargetPort(p.revision))
-		if p.knownTo[m].IsZero() {
+		reconnected := m.reaches(p.m) && p.knownTo[m].Before(m.apart[p.m])
+		if p.knownTo[m].IsZero() || reconnected {
 			p.learnedBy[m] = time.Now()
 		}
 		p.knownTo[m] = time.Now()
