@@ -28,6 +28,9 @@ func (r rolloutPlanner) advance() (changes []Change, next time.Time) {
 			continue
 		}
 		proof, serves := r.provenAt(p.new)
+		if serves && len(p.old) > 0 && !r.reaches(p.new) {
+			serves = false // its status may be from before a power cut
+		}
 		proven := serves && !proof.After(r.now)
 		if serves && !proven {
 			next = earliest(next, proof)

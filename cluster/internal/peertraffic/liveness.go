@@ -6,8 +6,13 @@ import (
 	"context"
 	"slices"
 
+	"github.com/moby/swarmkit/v2/api"
+	"github.com/moby/swarmkit/v2/manager/state/store"
+
 	"satld/cluster/peers"
 	"satld/internal/loop"
+	"satld/internal/storepeek"
+	"satld/swarmspec"
 )
 
 // Suspected implements liveness.Nodes.
@@ -16,13 +21,30 @@ func (t *Exchange) Suspected(nodeID string) bool { return t.Observer.Unreachable
 // Disowned implements liveness.Nodes.
 func (t *Exchange) Disowned(taskID string) bool {
 	v := t.Observer.Verdict(taskID)
-	return v == peers.Ended || v == peers.Fails
+	return v == peers.Ended || v == peers.Fails || v == "" && t.lacksOwn(taskID)
 }
 
 // Unreported implements liveness.Nodes. A node that was not watched counts as silent until its first report.
 func (t *Exchange) Unreported(taskID string) bool {
 	v := t.Observer.Verdict(taskID)
 	return v == peers.Unknown || v == peers.Silent
+}
+
+// lacksOwn reports whether the store says that a task runs on this node, which does not have it. After a
+// power cut, this node can lead before its own agent has reported that.
+func (t *Exchange) lacksOwn(taskID string) bool {
+	table, ok := t.Table.(picker)
+	if !ok {
+		return false
+	}
+	for _, id := range []string{swarmspec.ContainerID(taskID), swarmspec.TaskHash(taskID)} { // the latter from earlier releases
+		if _, known := table.Choice(id); known {
+			return false
+		}
+	}
+	var task *api.Task
+	t.Store.View(func(tx store.ReadTx) { task = storepeek.Task(tx, taskID) })
+	return task != nil && task.NodeID == t.Self && task.Status.State == api.TaskStateRunning
 }
 
 // Ping implements liveness.Nodes.
