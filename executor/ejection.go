@@ -119,6 +119,7 @@ func (l *lookout) check(ctx context.Context) (c outlier.Check, valid bool) {
 		return c, false
 	}
 	var passed time.Time
+	var earlier outlier.Check
 	for _, id := range l.others {
 		h, _ := l.probes.prober.Get(id)
 		if len(h.Log) == 0 {
@@ -126,10 +127,21 @@ func (l *lookout) check(ctx context.Context) (c outlier.Check, valid bool) {
 		}
 		last := h.Log[len(h.Log)-1]
 		if h.FailingStreak > 0 || last.Busy {
-			return failedCheck("its last probe failed", last), true
+			earlier = failedCheck("its last probe failed", last)
+		} else {
+			passed = last.Start
 		}
-		passed = last.Start
 	}
+	c, valid = l.checkNow(ctx, passed)
+	failsNow := valid && c.Failure != "" // only that shows how long the failure lasts
+	if earlier.Failure != "" && !failsNow {
+		return earlier, true
+	}
+	return c, valid
+}
+
+// checkNow repeats the probe, or looks at the ports. passed is when another probe last began that has passed.
+func (l *lookout) checkNow(ctx context.Context, passed time.Time) (c outlier.Check, valid bool) {
 	switch {
 	case l.probe != nil:
 		h, _ := l.probes.prober.Get(l.id)
