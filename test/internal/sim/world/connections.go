@@ -61,6 +61,7 @@ func (s *service) keepConnection(m *machine) {
 	case since.IsZero():
 		p.clients[m] = time.Now()
 	case within(0, p.hanging) && within(closing+silence, since):
+	case within(0, p.hanging) && !p.crowded.IsZero() && within(overloadMemory+closing+silence, since): // it still counts as busy
 	case !within(closing, since):
 		s.w.broken(sim.Connection, "the connection through %v to %v is still open, although %s", m.name, p, why)
 	}
@@ -72,7 +73,13 @@ func (s *service) coveredOnItsNode(p *process) bool {
 	if s.spec.Has(schedule.FailOpen) {
 		return false
 	}
-	return slices.ContainsFunc(p.m.pool(s.name), func(o *process) bool { return o != nil && o != p && p.m.carries(o.m) && o.m.awake() })
+	return slices.ContainsFunc(p.m.pool(s.name), func(o *process) bool {
+		if o == nil || o == p {
+			return false
+		}
+		lastResort := s.spec.Has(schedule.Preset) && !o.healthy()
+		return p.m.carries(o.m) && o.m.awake() && !lastResort
+	})
 }
 
 // unpluggedAlone reports whether the machine is the only one that another has not reached for a while.
@@ -108,7 +115,8 @@ func (p *process) reset(through, by *machine) {
 	if wanted && !slices.ContainsFunc(s.processes, routed) && !s.removing && !s.removed {
 		s.w.broken(sim.Connection, "%v resets a connection to %v, which is the last task", by.name, p)
 	}
-	if by == p.m && p.answers() && within(recovery/2, p.alone) && p.withdrawn.Add(time.Second).Before(p.alone) && !s.spec.Has(schedule.FailOpen) {
+	keepsUnhealthy := s.spec.Has(schedule.FailOpen) || s.spec.Has(schedule.Preset)
+	if by == p.m && p.answers() && within(recovery/2, p.alone) && p.withdrawn.Add(time.Second).Before(p.alone) && !keepsUnhealthy {
 		s.w.broken(sim.Connection, "%v resets a connection to %v, which recovers with the rest of its service", by.name, p)
 	}
 	if p.recovers().IsZero() && p.crowded.IsZero() && p.running() && !within(reconnection, by.separated[p.m]) {
