@@ -6,12 +6,15 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+	"slices"
 	"testing"
 	"time"
 
 	"github.com/moby/buildkit/client"
 	"github.com/opencontainers/go-digest"
 	"github.com/tonistiigi/fsutil"
+
+	"satld/test/testutil"
 )
 
 // A file with the size and time of an earlier one is transferred, unless the client says that the directory is the same.
@@ -47,8 +50,26 @@ func TestContextsOfSameName(t *testing.T) {
 	}
 	for key, want := range map[string]string{"app:0123456789abcdef": "two", digest.FromString("/src/app").Encoded(): "one"} {
 		build(key, "one")
+		awaitCacheUnused(t, c)
 		if got := build(key, "two"); got != want {
 			t.Errorf("key %s: the second build has %q, want %q", key, got, want)
 		}
 	}
+}
+
+// awaitCacheUnused waits until ended builds have released their cache. Only then can the next one reuse a context.
+func awaitCacheUnused(t *testing.T, c *client.Client) {
+	t.Helper()
+	for begun := time.Now(); !testutil.Expired(begun, time.Minute); {
+		looked := time.Now()
+		records, err := c.DiskUsage(t.Context())
+		if err != nil {
+			t.Fatal(err)
+		}
+		if !slices.ContainsFunc(records, func(r *client.UsageInfo) bool { return r.InUse }) {
+			return
+		}
+		testutil.Pause(looked)
+	}
+	t.Fatal("the cache stays in use")
 }
