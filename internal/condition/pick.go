@@ -75,7 +75,7 @@ func excuseOverload(tasks []Candidate) []Candidate {
 			if !t.Load.Overloaded() {
 				calm++
 			}
-		case t.Load.Overloaded(), t.Checks == InPenalty:
+		case t.Load.Overloaded(), t.Traffic == Serves && t.Checks == InPenalty:
 			reserve = append(reserve, i)
 		}
 	}

@@ -106,6 +106,8 @@ func TestPick(t *testing.T) {
 		{"only one answers 503", "failing shedding, failing busy, failing busy", []Reason{ReasonEjected, in, in}},
 		{"the calm one is lost", "unhealthy shedding, lost", []Reason{in, ReasonNodeSilent}},
 		{"overload ends a penalty", "penalty, busy, busy", []Reason{in, in, in}},
+		{"but excuses no verdict beside it", "penalty unhealthy, busy, busy", []Reason{ReasonUnhealthy, in, in}},
+		{"the only task is overloaded", "unhealthy busy", []Reason{in}},
 		{"a deadlock among busy tasks", "failing stalled, failing busy, failing busy", []Reason{ReasonEjected, in, in}},
 		{"broken tasks do not help", "unhealthy, unhealthy stalled, unready busy, failing busy", []Reason{ReasonUnhealthy, ReasonUnhealthy, ReasonWithdrawn, in}},
 		{"a stalled task is a last resort", "unhealthy stalled, unhealthy", []Reason{in, ReasonUnhealthy}},
@@ -194,12 +196,19 @@ func TestPickProperties(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		tasks := candidates(rapid.SliceOfN(description, 1, 6).Draw(t, "tasks"))
 		choices := Pick(tasks)
-		possible := slices.ContainsFunc(tasks, func(c Candidate) bool { return c.ownReason() == Picked })
+		judged := excuseOverload(tasks)
+		for i, task := range tasks {
+			excusable := task.Traffic <= Fallback && task.Load.Overloaded() || task.Traffic == Serves && task.Checks == InPenalty
+			if judged[i].Standing != task.Standing && !excusable {
+				t.Fatalf("task %d is excused: %+v", i, task.Standing)
+			}
+		}
+		possible := slices.ContainsFunc(judged, func(c Candidate) bool { return c.ownReason() == Picked })
 		if slices.ContainsFunc(choices, Choice.Picked) != possible {
 			t.Fatalf("a task could serve: %t, but got %+v", possible, choices)
 		}
 		for i, c := range choices {
-			if c.Picked() && tasks[i].ownReason() != Picked {
+			if c.Picked() && judged[i].ownReason() != Picked {
 				t.Fatalf("task %d is picked although it is %s", i, tasks[i].ownReason())
 			}
 			if tasks[i].Standing == (Standing{}) && !c.Picked() {

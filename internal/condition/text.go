@@ -55,7 +55,7 @@ func (c Condition) Why(failure string) string {
 	return ""
 }
 
-// Overruled returns the operator's order that keeps traffic from an unhealthy task, or "". Why names the failure
+// Overruled returns the operator's order or pause that keeps traffic from an unhealthy task, or "". Why names the failure
 // instead, although neither a recovery nor failing open would bring the task traffic.
 func (c Condition) Overruled() string {
 	if !c.Unhealthy() || c.Stop != Live {
