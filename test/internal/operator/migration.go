@@ -39,8 +39,16 @@ func (o *Operator) migrate(ctx context.Context, service string, s schedule.Servi
 	switch err = o.call(ctx, http.MethodGet, "/services/"+name, nil, &stored); {
 	case notFound(err):
 		err = o.call(ctx, http.MethodPost, "/services/create", spec, nil)
+	case err == nil && service == JobName && migratesBeyond(stored, s):
+		// The job's settings may come from a manager that lags. A user's file would not go back to them.
 	case err == nil:
 		err = o.call(ctx, http.MethodPost, fmt.Sprintf("/services/%s/update?version=%d", stored.ID, stored.Version.Index), spec, nil)
 	}
 	return name, err
+}
+
+// migratesBeyond reports whether a migration is for a later version than that of s.
+func migratesBeyond(migration swarm.Service, s schedule.Service) bool {
+	own, err := JobSettings(migration.Spec.TaskTemplate.ContainerSpec.Env)
+	return err == nil && own[schedule.Version] > s[schedule.Version]
 }
