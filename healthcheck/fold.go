@@ -67,11 +67,11 @@ func (h *Health) countPass(s Settings) {
 	} else {
 		h.Status, h.Withdrawn, h.Passes = Healthy, false, 0
 	}
-	h.FailingStreak, h.counted, h.EverHealthy = 0, 0, true
-	h.ReplaceReason, h.FailingSince, h.StartBound = "", time.Time{}, time.Time{}
+	h.EverHealthy, h.StartBound = true, time.Time{}
+	h.endStreak()
 }
 
-// endStreak forgets the failures of a container that has turned out to be busy. Only a pass ends its withdrawal.
+// endStreak forgets the failures of a container that has passed, or has turned out to be busy. Only a pass ends its withdrawal.
 func (h *Health) endStreak() {
 	h.FailingStreak, h.counted = 0, 0
 	h.ReplaceReason, h.FailingSince = "", time.Time{}

@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/moby/swarmkit/v2/api"
-	"github.com/moby/swarmkit/v2/api/defaults"
 
 	"satld/internal/condition"
 	"satld/internal/preset"
@@ -57,7 +56,7 @@ func (r reliefPlanner) awaitsRelief(sl *slot, t *api.Task) bool {
 
 // startsSuccessorFirst reports whether a task gets a stand-in if it is unhealthy.
 func (r reliefPlanner) startsSuccessorFirst(sl *slot, t *api.Task) bool {
-	mayOverlap := configOf(r.Service.Spec.Update, defaults.Service.Update).startFirst && !exclusive(t)
+	mayOverlap := drainPlanner(r).config().startFirst && !exclusive(t)
 	if !mayOverlap || !r.hasPreset() {
 		return false
 	}
