@@ -35,6 +35,7 @@ import (
 type controller struct {
 	executor *taskExecutor
 	id       string
+	lost     bool // the task had a container, but a power cut has taken its record: see record.Save
 
 	latest   atomic.Pointer[api.Task] // see Update
 	applying chan struct{}            // holds a token during apply
@@ -69,6 +70,8 @@ func (e *taskExecutor) Controller(t *api.Task) (exec.Controller, error) {
 		c.own(ctr)
 		relabelled := e.updateLabels(ctr, t)
 		e.bg.Go(func() { c.apply(e.bg.ctx, ctr, relabelled) })
+	} else {
+		c.lost = api.TaskStateReady <= t.Status.State && t.Status.State <= api.TaskStateRunning
 	}
 	return c, nil
 }
@@ -315,6 +318,9 @@ func (c *controller) PortStatus(context.Context) (*api.PortStatus, error) {
 }
 
 func (c *controller) removedError() error {
+	if c.lost {
+		return fmt.Errorf("container %s of the task was removed, or lost when %s", record.ShortID(c.id), condition.TextMachineRestarted)
+	}
 	return fmt.Errorf("container %s of the task was removed", record.ShortID(c.id))
 }
 
@@ -329,6 +335,9 @@ const longStartAfter = 5 * time.Second
 // when they may have changed.
 func (c *controller) Condition(state api.TaskState) (cond condition.Condition, text string, changed <-chan struct{}) {
 	changed, cond.Health = c.progressed.Next(), condition.Pending
+	if c.lost {
+		cond.Cause = condition.MachineRestarted
+	}
 	if ctr, ok := c.executor.registry.byID(c.id); ok {
 		var rec Record
 		rec, changed = ctr.watch()

@@ -18,6 +18,7 @@ import (
 
 	"satld/executor/internal/record"
 	"satld/healthcheck"
+	"satld/internal/condition"
 )
 
 func controllerOf(t *testing.T, b *bench, task *api.Task) exec.Controller {
@@ -428,4 +429,21 @@ func TestDescriptionIsTheSameEachTime(t *testing.T) {
 			t.Fatalf("the description was %v, then %v, %v", first, again, err)
 		}
 	}
+}
+
+// A power cut can take the record of a new container. That is no failure of its task.
+func TestRecordLostInPowerCut(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := newBench(t)
+		defer b.close()
+		for state, want := range map[api.TaskState]bool{api.TaskStatePreparing: false, api.TaskStateStarting: true} {
+			task := webTask(everySecond(10))
+			task.Status.State = state
+			c := controllerOf(t, b, task).(*controller)
+			err := c.Start(t.Context())
+			if cond, _, _ := c.Condition(api.TaskStateFailed); err == nil || (cond.Cause == condition.MachineRestarted) != want {
+				t.Errorf("%v: %+v, %v", state, cond, err)
+			}
+		}
+	})
 }

@@ -86,7 +86,15 @@ func (sl *slot) startDeadline(t *api.Task, now time.Time) (at time.Time, limit t
 	default:
 		return time.Time{}, 0
 	}
-	return loop.Later(begin, sl.stepped).Add(limit), limit
+	// After a power cut, the status is from before it. The node reports anew or goes down within StartLimit.
+	informed := afterElection(sl.elected, StartLimit, now)
+	return loop.Later(loop.Later(begin, sl.stepped).Add(limit), informed), limit
+}
+
+// afterElection returns when a leader has led for d. Sub uses the monotonic clock, so that a clock which was set
+// back does not prolong the wait.
+func afterElection(elected time.Time, d time.Duration, now time.Time) time.Time {
+	return now.Add(d - now.Sub(elected))
 }
 
 // startLimit returns how long a task may be STARTING: the longest time until

@@ -70,8 +70,7 @@ func (j jobPlanner) deadline(began time.Time) time.Time {
 	if limit == 0 || began.IsZero() {
 		return time.Time{}
 	}
-	// Sub uses the monotonic clock, so that a clock which was set back does not prolong the wait.
-	informed := j.now.Add(resultWait - j.now.Sub(j.elected))
+	informed := afterElection(j.elected, resultWait, j.now)
 	return loop.Later(loop.Later(began, j.Stepped).Add(limit), informed)
 }
 

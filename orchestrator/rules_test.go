@@ -95,6 +95,15 @@ func TestDeadlineRunsFromTheStop(t *testing.T) {
 	}
 }
 
+// A new leader does not judge a start by a status from before a power cut.
+func TestDeadlineAfterElection(t *testing.T) {
+	task := taskAt(1, "n1", api.TaskStateStarting, time.Hour)
+	s := newSnapshot(View{Service: serviceOf(1), Tasks: []*api.Task{task}, Nodes: upNodes("n1"), elected: epoch.Add(-time.Second)}, epoch)
+	if at, _ := s.slots[0].startDeadline(task, epoch); at.Sub(epoch) != StartLimit-time.Second {
+		t.Errorf("the deadline is %v from now", at.Sub(epoch))
+	}
+}
+
 // A pull may take longer than PrepareLimit while its node reports that it goes on.
 func TestDeadlineFollowsThePull(t *testing.T) {
 	task := taskAt(1, "n1", api.TaskStatePreparing, time.Hour)

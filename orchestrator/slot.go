@@ -35,6 +35,7 @@ type slot struct {
 	gone       []*api.Task // marked for removal
 	stopping   []*api.Task // those of all that were told to stop and may still run
 	stepped    time.Time   // View.Stepped
+	elected    time.Time   // View.elected
 }
 
 // slotsOf returns the slots that have tasks, by key.
@@ -48,7 +49,7 @@ func slotsOf(v View, states taskStates) (slots []*slot) {
 		}
 		sl := byKey[key]
 		if sl == nil {
-			sl = &slot{taskStates: states, key: key, stepped: v.Stepped}
+			sl = &slot{taskStates: states, key: key, stepped: v.Stepped, elected: v.elected}
 			byKey[key] = sl
 			slots = append(slots, sl)
 		}
