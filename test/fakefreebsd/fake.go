@@ -146,6 +146,13 @@ func (f *Fake) Pool(name string) {
 	f.Change(func(w *world.World) { w.Datasets = append(w.Datasets, &world.Dataset{Name: name}) })
 }
 
+// BootFromZFS creates the pool zroot, with the root file system in a boot environment.
+func (f *Fake) BootFromZFS() {
+	f.t.Helper()
+	f.Pool("zroot")
+	f.Knobs(func(k *world.Knobs) { k.RootDataset = "zroot/ROOT/default" })
+}
+
 // Datasets returns the names of all file systems and snapshots.
 func (f *Fake) Datasets() (names []string) {
 	f.t.Helper()

@@ -65,7 +65,12 @@ func init() {
 		{"zfs receive -u ...", zfsReceive},
 		{"zfs list -H -p -o COLUMNS NAME", zfsList},
 		{"zfs list -H -p -t filesystem -o COLUMNS NAME", zfsList},
-		{"zfs list -H -p -t filesystem,snapshot -o COLUMNS -r NAME", zfsListAll},
+		{"zfs list -H -p -t TYPES -o COLUMNS -r NAME", zfsListAll},
+		{"zfs get -H -o source mountpoint NAME", zfsMountpointSource},
+		{"zfs holds -H SNAPSHOT", zfsHolds},
+		{"zfs bookmark SNAPSHOT BOOKMARK", zfsBookmark},
+		{"zfs rename NAME NEW", zfsRename},
+		{"zfs send -p SNAPSHOT", zfsSend},
 
 		{"ifconfig -a", ifconfigAll},
 		{"ifconfig IF", ifconfigShow},

@@ -178,7 +178,11 @@ func (c *call) mountPointOf(path string) (best string) {
 }
 
 func mountTable(c *call) error {
-	c.printf("/dev/gpt/rootfs\t\t/\t\t\tufs\trw\t\t1 1\n")
+	if root := c.w.Knobs.RootDataset; root != "" {
+		c.printf("%s/\t\t\tzfs\trw\t\t0 0\n", column(root))
+	} else {
+		c.printf("/dev/gpt/rootfs\t\t/\t\t\tufs\trw\t\t1 1\n")
+	}
 	for _, m := range c.w.Mounts {
 		gap := " "
 		if len(m.Options) < 8 {

@@ -7,13 +7,13 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
-	"io/fs"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"golang.org/x/sys/unix"
 
@@ -124,7 +124,7 @@ func (c *call) makeDataset(d, from *world.Dataset) error {
 			return err
 		}
 	}
-	d.GUID = cmp.Or(d.GUID, rand.Text())
+	d.GUID, d.Created = cmp.Or(d.GUID, rand.Text()), time.Now()
 	c.w.Datasets = append(c.w.Datasets, d)
 	return nil
 }
@@ -310,9 +310,9 @@ func (c *call) eachSnapshot(names string, do func(*world.Dataset) error) error {
 	return nil
 }
 
-// below reports whether a dataset is a snapshot or a child of another one.
+// below reports whether a dataset is a snapshot, a bookmark or a child of another one.
 func below(name, of string) bool {
-	return strings.HasPrefix(name, of+"/") || strings.HasPrefix(name, of+"@")
+	return strings.HasPrefix(name, of+"/") || strings.HasPrefix(name, of+"@") || strings.HasPrefix(name, of+"#")
 }
 
 // zfsDestroySnapshot destroys a snapshot, or marks it for that if it has
@@ -349,80 +349,27 @@ func (c *call) destroy(d *world.Dataset) error {
 	return nil
 }
 
-func zfsList(c *call) error {
-	d, err := c.dataset(c.arg["NAME"])
+func zfsBookmark(c *call) error {
+	s, err := c.dataset(c.arg["SNAPSHOT"])
 	if err != nil {
 		return err
 	}
-	return c.listDataset(d)
+	bookmark := &world.Dataset{Name: c.arg["BOOKMARK"]}
+	err = c.makeDataset(bookmark, nil)
+	bookmark.Created = s.Created
+	return err
 }
 
-func zfsListAll(c *call) error {
-	if err := zfsList(c); err != nil {
+// zfsRename renames a file system without clones.
+func zfsRename(c *call) error {
+	old := c.arg["NAME"]
+	if _, err := c.dataset(old); err != nil {
 		return err
 	}
 	for _, d := range c.w.Datasets {
-		if below(d.Name, c.arg["NAME"]) {
-			if err := c.listDataset(d); err != nil {
-				return err
-			}
+		if d.Name == old || below(d.Name, old) {
+			d.Name = c.arg["NEW"] + strings.TrimPrefix(d.Name, old)
 		}
 	}
 	return nil
-}
-
-func (c *call) listDataset(d *world.Dataset) error {
-	var row []string
-	for column := range strings.SplitSeq(c.arg["COLUMNS"], ",") {
-		value := ""
-		switch column {
-		case "name":
-			value = d.Name
-		case "origin":
-			value = d.Origin
-		case "mounted":
-			if !strings.Contains(d.Name, "@") {
-				value = map[bool]string{true: "yes", false: "no"}[d.Mounted != ""]
-			}
-		case "used", "referenced":
-			value = strconv.FormatInt(size(c.files(d)), 10)
-		default:
-			native, ok := nativeProperties[column]
-			if !ok && !strings.Contains(column, ":") {
-				return fmt.Errorf("bad property list: invalid property '%s'", column)
-			}
-			value = cmp.Or(c.property(d.Name, column), native)
-		}
-		if value == "" {
-			value = "-"
-		}
-		row = append(row, value)
-	}
-	c.printf("%s\n", strings.Join(row, "\t"))
-	return nil
-}
-
-// property returns a property of a dataset or of the next one above that has it.
-func (c *call) property(name, property string) string {
-	if property == "refquota" { // is not inherited
-		return c.w.Dataset(name).Props[property]
-	}
-	for name, _, _ = strings.Cut(name, "@"); name != "."; name = filepath.Dir(name) {
-		if d := c.w.Dataset(name); d != nil && d.Props[property] != "" {
-			return d.Props[property]
-		}
-	}
-	return ""
-}
-
-func size(dir string) (n int64) {
-	_ = filepath.WalkDir(dir, func(_ string, e fs.DirEntry, err error) error {
-		if err == nil && e.Type().IsRegular() {
-			if info, err := e.Info(); err == nil {
-				n += info.Size()
-			}
-		}
-		return nil
-	})
-	return n
 }

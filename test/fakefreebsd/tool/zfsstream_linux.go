@@ -4,6 +4,7 @@ package main
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/binary"
 	"encoding/json"
 	"errors"
@@ -21,9 +22,9 @@ import (
 )
 
 // nativeProperties are the properties that satld sets, with their defaults as `zfs list -p` prints
-// them. Only refquota has an effect.
+// them. Only refquota and mountpoint have an effect.
 var nativeProperties = map[string]string{
-	"refquota": "0", "atime": "on", "compression": "on", "copies": "1", "logbias": "latency", "primarycache": "all", "recordsize": "131072", "sync": "standard",
+	"mountpoint": "none", "refquota": "0", "atime": "on", "compression": "on", "copies": "1", "logbias": "latency", "primarycache": "all", "recordsize": "131072", "sync": "standard",
 }
 
 func zfsSet(c *call) error {
@@ -47,6 +48,11 @@ func zfsSet(c *call) error {
 			value = "0"
 		}
 		d.Props[key] = value
+		if key == "mountpoint" && d.Mounted != "" {
+			if err := errors.Join(c.unmountDataset(d), c.mountDataset(d)); err != nil {
+				return err
+			}
+		}
 	}
 	size := d.Props["refquota"]
 	if size == "" {
@@ -71,7 +77,10 @@ func zfsRollback(c *call) error {
 		return err
 	}
 	of, _, _ := strings.Cut(s.Name, "@")
-	for last := c.newestSnapshot(of); last != s; last = c.newestSnapshot(of) {
+	for _, last := range slices.Backward(slices.Clone(c.w.Datasets)) {
+		if !below(last.Name, of) || strings.HasPrefix(last.Name, of+"/") || !last.Created.After(s.Created) {
+			continue
+		}
 		if c.Args[1] != "-r" {
 			return cannot("rollback to", s.Name, "more recent snapshots or bookmarks exist\nuse '-r' to force deletion of the following snapshots and bookmarks:\n"+last.Name)
 		}
@@ -95,6 +104,7 @@ var streamStart = binary.LittleEndian.AppendUint64(binary.LittleEndian.AppendUin
 // the names of all files.
 type stream struct {
 	GUID, Base string
+	Mountpoint string // with -p
 	Names      []string
 	Tar        []byte
 }
@@ -105,6 +115,9 @@ func zfsSend(c *call) error {
 		return err
 	}
 	out, base := stream{GUID: s.GUID}, ""
+	if c.Args[1] == "-p" {
+		out.Mountpoint = c.property(s.Name, "mountpoint")
+	}
 	if name := c.arg["BASE"]; name != "" {
 		of, _, _ := strings.Cut(s.Name, "@")
 		b, err := c.dataset(of + name)
@@ -170,7 +183,8 @@ func zfsReceive(c *call) error {
 	case d != nil && !force: // reading a mounted file system is enough to modify it
 		return fmt.Errorf("cannot receive incremental stream: destination %s has been modified\nsince most recent snapshot", name)
 	case d == nil:
-		d = &world.Dataset{Name: name, Props: props}
+		d = &world.Dataset{Name: name, Props: props, Received: in.Mountpoint != ""}
+		props["mountpoint"] = cmp.Or(props["mountpoint"], in.Mountpoint)
 		if err := c.makeDataset(d, nil); err != nil {
 			return err
 		}

@@ -43,6 +43,8 @@ type World struct {
 
 // Knobs are settings in which hosts differ, and delays.
 type Knobs struct {
+	// RootDataset is mounted at /; "" is UFS.
+	RootDataset string
 	// Dying is how long a removed jail stays dying; negative means until Bury.
 	Dying time.Duration
 	// PidFileLate is the delay between the end of `ocijail create` and the PID
@@ -113,7 +115,9 @@ type Dataset struct {
 	Deferred bool     // a snapshot that is destroyed with its last clone
 	Holds    []string // tags of a snapshot
 	Number   int      // unique
-	GUID     string   // of a snapshot and of its copies on other hosts
+	Created  time.Time
+	Received bool   // its mount point came with a stream
+	GUID     string // of a snapshot and of its copies on other hosts
 }
 
 // Fault makes calls of a tool misbehave.
