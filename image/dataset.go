@@ -4,6 +4,7 @@ package image
 
 import (
 	"context"
+	"crypto/rand"
 	"strings"
 
 	"satld/internal/command"
@@ -51,6 +52,19 @@ func (d datasets) create(ctx context.Context, name, origin, point string) error 
 // destroy defers the destruction of layers that others have cloned.
 func (d datasets) destroy(ctx context.Context, name string) error {
 	return d.Destroy(ctx, name, strings.HasPrefix(name, d.layer("")))
+}
+
+// vacate frees the name of an incomplete layer. If a backup tool holds the dataset, it gets a name that
+// no image needs, and a later sweep destroys it.
+func (d datasets) vacate(ctx context.Context, name string) error {
+	if err := d.destroy(ctx, name); !zfs.IsHeld(err) {
+		return err
+	}
+	if err := d.Unmount(ctx, name); err != nil {
+		return err
+	}
+	_, err := d.Call(ctx, "rename", name, d.layer("held-"+rand.Text()))
+	return err
 }
 
 func (d datasets) snapshot(ctx context.Context, name string) error {

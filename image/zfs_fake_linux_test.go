@@ -71,3 +71,51 @@ func TestZFSOnFakeHost(t *testing.T) {
 	}
 	checkTidy(t, s)
 }
+
+// Holds of a backup tool keep no image from running again, whether its layers were pruned or left incomplete.
+func TestZFSHeldLayers(t *testing.T) {
+	needRoot(t)
+	host := fakefreebsd.Install(t)
+	host.Use(t)
+	host.Pool("zroot")
+	zfs := func(args ...string) {
+		t.Helper()
+		if _, err := host.Run("zfs", args...); err != nil {
+			t.Fatal(err)
+		}
+	}
+	zfs("create", "zroot/satl")
+	s := open(t, Config{ZFSRoot: "zroot/satl", tools: command.Run})
+	archive := twoLayers(t)
+	run := func() {
+		t.Helper()
+		checkRoot(t, mount(t, s, load(t, s, archive).ID, "c"))
+		if err := s.Release(t.Context(), "c"); err != nil {
+			t.Fatal(err)
+		}
+	}
+	prune := func() {
+		t.Helper()
+		if _, _, err := s.Remove(t.Context(), "web:1", false); err != nil {
+			t.Fatal(err)
+		}
+	}
+	run()
+	final := host.Datasets()[len(host.Datasets())-1]
+	held := strings.TrimSuffix(final, finalSnapshot) + "backup"
+	zfs("snapshot", held)
+	zfs("hold", "zrepl", held)
+	prune()
+	run()
+	zfs("destroy", final)
+	run()
+	for _, name := range host.Datasets() {
+		if strings.HasSuffix(name, "@backup") {
+			zfs("release", "zrepl", name)
+		}
+	}
+	prune()
+	if left := host.Datasets(); !slices.Equal(left, []string{"zroot", "zroot/satl", "zroot/satl/layers", "zroot/satl/containers"}) {
+		t.Errorf("datasets left: %q", left)
+	}
+}

@@ -96,8 +96,10 @@ func (p *zfsPool) command(argv []string) (string, error) {
 		return p.table()
 	case argv[0] == "umount":
 		return "", unix.Unmount(argv[len(argv)-1], unix.MNT_DETACH)
+	case what == "zfs list" && slices.Contains(argv, "snapshot,bookmark"):
+		return p.history(names[1]), nil
 	case what == "zfs list":
-		return p.list(names[1], slices.Contains(argv, "-r"), slices.Contains(argv, "filesystem,snapshot"))
+		return p.list(names[1], slices.Contains(argv, "-r"), slices.Contains(argv, "filesystem,volume,snapshot"))
 	case what == "zfs create":
 		return "", p.make(names[1], "", options)
 	case what == "zfs clone":
@@ -245,6 +247,13 @@ func (p *zfsPool) list(name string, deep, withSnapshots bool) (string, error) {
 		}
 	}
 	return out.String(), nil
+}
+
+func (p *zfsPool) history(name string) (list string) {
+	for _, snapshot := range p.snapshots(name) {
+		list += snapshot + "\t1\t1\t0\t" + strings.Join(p.clones(snapshot), ",") + "\n"
+	}
+	return list
 }
 
 // data returns the directory with the files of a dataset or snapshot.

@@ -84,6 +84,13 @@ func (z *zfsRoots) mounted(dir string) bool { return z.atOpen[filepath.Base(dir)
 func (z *zfsRoots) mount(ctx context.Context, dir string, layers []tree) error {
 	root := z.sets.container(filepath.Base(dir))
 	point := filepath.Join(dir, rootName)
+	if exists(point) {
+		if mounts, err := mounttable.MountedBelow(point); err != nil || slices.Contains(mounts, point) {
+			return err
+		}
+	} else if z.cloneExisting(ctx, root, point, layers) {
+		return z.sets.Mount(ctx, root, point)
+	}
 	found, ok, err := z.sets.One(ctx, root)
 	if err != nil {
 		return err
@@ -97,6 +104,21 @@ func (z *zfsRoots) mount(ctx context.Context, dir string, layers []tree) error {
 		return nil
 	}
 	return z.sets.Mount(ctx, root, point)
+}
+
+// cloneExisting is the short way for a new container of an image that has run before. If it fails, the long
+// one finds out why.
+func (z *zfsRoots) cloneExisting(ctx context.Context, root, point string, layers []tree) (ok bool) {
+	if len(layers) == 0 {
+		return false
+	}
+	chain := chainID(layers)
+	unlock, err := z.chains.LockContext(ctx, chain)
+	if err != nil {
+		return false
+	}
+	defer unlock()
+	return z.sets.create(ctx, root, z.sets.layer(chain)+"@"+finalSnapshot, point) == nil
 }
 
 func (z *zfsRoots) clone(ctx context.Context, root, point string, layers []tree) error {
@@ -137,7 +159,7 @@ func (z *zfsRoots) ensure(ctx context.Context, name, snapshot, chain string, lay
 		return err
 	}
 	if len(found) > 0 { // incomplete
-		if err := z.sets.destroy(ctx, name); err != nil {
+		if err := z.sets.vacate(ctx, name); err != nil {
 			return err
 		}
 	}

@@ -54,7 +54,7 @@ func (s *Store) Clone(ctx context.Context, name, snapshot string, to Spec, freez
 		if err != nil {
 			return err
 		}
-		return errors.Join(store.clone(ctx, s.data(name), snap.Name, path), s.dropSnapshot(context.WithoutCancel(ctx), name, e, snap))
+		return errors.Join(store.clone(ctx, s.data(name), snap.Name, path), s.dropSnapshot(context.WithoutCancel(ctx), name, e, snap.Name))
 	})
 }
 
@@ -191,8 +191,8 @@ func (s *Store) exportSnapshot(ctx context.Context, name, snapshot string, w io.
 			return err
 		}
 		snapshot = snap.Name
-	} else if _, ok := s.findSnapshot(e, snapshot); !ok {
-		return noSnapshot(name, snapshot)
+	} else if _, err := s.lookUp(ctx, name, e, snapshot); err != nil {
+		return err
 	}
 	dir, release, err := s.openSnapshot(ctx, name, e, snapshot)
 	if err != nil {
@@ -204,8 +204,8 @@ func (s *Store) exportSnapshot(ctx context.Context, name, snapshot string, w io.
 	unlock = s.history.Lock(name)
 	s.read(e, snapshot, -1)
 	err = errors.Join(err, release())
-	if snap, ok := s.findSnapshot(e, snapshot); ok && temporary(snapshot) {
-		err = errors.Join(err, s.dropSnapshot(context.WithoutCancel(ctx), name, e, snap))
+	if _, ok := s.findSnapshot(e, snapshot); ok && temporary(snapshot) {
+		err = errors.Join(err, s.dropSnapshot(context.WithoutCancel(ctx), name, e, snapshot))
 	}
 	return err
 }

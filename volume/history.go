@@ -102,7 +102,7 @@ func (s *Store) settle(ctx context.Context, name string, e *entry, changed Snaps
 		}
 		if other == changed.Name {
 			list = append(list, changed)
-		} else if e.lost || temporary(other) { // Resume deletes temporary ones
+		} else if e.lost && checkSnapshotName(other) == nil || temporary(other) { // Resume deletes temporary ones
 			list = append(list, Snapshot{Name: other, Created: e.Created})
 		}
 	}
@@ -168,8 +168,8 @@ func noSnapshot(volume, name string) error {
 
 // checkSnapshot returns an error if a snapshot does not exist or has lost its data.
 func (s *Store) checkSnapshot(ctx context.Context, name string, e *entry, snapshot string) error {
-	if _, ok := s.findSnapshot(e, snapshot); !ok {
-		return noSnapshot(name, snapshot)
+	if _, err := s.lookUp(ctx, name, e, snapshot); err != nil {
+		return err
 	}
 	_, release, err := s.openSnapshot(ctx, name, e, snapshot)
 	if err != nil {
@@ -207,7 +207,7 @@ func (s *Store) resumeSnapshots(ctx context.Context, name string) error {
 	defer unlock()
 	for _, snap := range slices.Clone(e.Snapshots) {
 		if temporary(snap.Name) && !s.exported(e, snap.Name) {
-			err = errors.Join(err, s.dropSnapshot(ctx, name, e, snap))
+			err = errors.Join(err, s.dropSnapshot(ctx, name, e, snap.Name))
 		}
 	}
 	return err

@@ -3,6 +3,7 @@
 package volume
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"log/slog"
@@ -13,6 +14,7 @@ import (
 
 	"satld/internal/events"
 	"satld/internal/loop"
+	"satld/internal/zfs"
 )
 
 // Scheduler takes the snapshots that the labels of volumes ask for, and removes old ones. It leaves
@@ -93,6 +95,11 @@ func (s *Scheduler) Run(ctx context.Context) error {
 		}
 		select {
 		case r := <-ended:
+			if errors.Is(r.err, errRemovalHeld) {
+				s.Volumes.SetScheduleError(r.volume, nil)
+				attempts[r.volume] = attempt{until: time.Now().Add(firstRetry)}
+				break
+			}
 			s.Volumes.SetScheduleError(r.volume, r.err)
 			if r.err == nil {
 				delete(attempts, r.volume)
@@ -122,6 +129,9 @@ func (s *Scheduler) plan(v Volume, now time.Time) (Plan, error) {
 	return schedule.Plan(v.Created, existing, now), nil
 }
 
+// errRemovalHeld is no failure: the snapshot goes when the backup tool has released it.
+var errRemovalHeld = errors.New("an old snapshot is held")
+
 // follow carries out a plan. It removes nothing if the new snapshot fails.
 func (s *Scheduler) follow(ctx context.Context, name string, plan Plan) error {
 	if plan.Take.Name != "" {
@@ -129,11 +139,15 @@ func (s *Scheduler) follow(ctx context.Context, name string, plan Plan) error {
 			return err
 		}
 	}
-	var err error
+	var failed, held error
 	for _, snapshot := range plan.Remove {
-		err = errors.Join(err, s.Volumes.RemoveSnapshot(ctx, name, snapshot))
+		if err := s.Volumes.RemoveSnapshot(ctx, name, snapshot); zfs.IsHeld(err) {
+			held = errRemovalHeld
+		} else {
+			failed = errors.Join(failed, err)
+		}
 	}
-	return err
+	return cmp.Or(failed, held)
 }
 
 func (s *Scheduler) failed(name string, delay time.Duration, err error) {

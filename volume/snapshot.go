@@ -15,6 +15,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"satld/internal/fault"
+	"satld/internal/zfs"
 )
 
 // Snapshot is the state of a volume's data at an earlier moment.
@@ -42,17 +43,21 @@ func checkSnapshotName(name string) error {
 	return nil
 }
 
-// Snapshots returns the snapshots of a volume, oldest first.
+// Snapshots returns the snapshots that satld has taken of a volume, oldest first.
 func (s *Store) Snapshots(name string) ([]Snapshot, error) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	e := s.volumes[name]
+	e := s.get(name)
 	if e == nil {
 		return nil, s.noVolume(name)
 	}
+	return s.recorded(e), nil
+}
+
+func (s *Store) recorded(e *entry) []Snapshot {
+	s.mu.Lock()
+	defer s.mu.Unlock()
 	list := slices.DeleteFunc(slices.Clone(e.Snapshots), func(snap Snapshot) bool { return temporary(snap.Name) })
 	slices.SortStableFunc(list, func(a, b Snapshot) int { return a.Created.Compare(b.Created) })
-	return list, nil
+	return list
 }
 
 // Snapshot takes a snapshot of a volume, which containers may be using. An empty snap.Name is a
@@ -122,22 +127,26 @@ func (s *Store) RemoveSnapshot(ctx context.Context, name, snapshot string) error
 		return err
 	}
 	defer unlock()
-	snap, ok := s.findSnapshot(e, snapshot)
-	if !ok {
-		return noSnapshot(name, snapshot)
+	if _, err := s.lookUp(ctx, name, e, snapshot); err != nil {
+		return err
 	}
-	if err := s.dropSnapshot(ctx, name, e, snap); err != nil {
+	if err := s.dropSnapshot(ctx, name, e, snapshot); err != nil {
 		return fmt.Errorf("remove snapshot %s of volume %s: %w", snapshot, name, err)
 	}
 	return nil
 }
 
-func (s *Store) dropSnapshot(ctx context.Context, name string, e *entry, snap Snapshot) error {
-	if s.exported(e, snap.Name) {
+func (s *Store) dropSnapshot(ctx context.Context, name string, e *entry, snapshot string) error {
+	if s.exported(e, snapshot) {
 		return fault.Conflict("it is being exported")
 	}
-	err := s.whileUsed(ctx, name, e, func() error { return s.storage(e).removeSnapshot(ctx, s.data(name), snap.Name) })
-	return errors.Join(err, s.settle(context.WithoutCancel(ctx), name, e, snap))
+	recorded, _ := s.findSnapshot(e, snapshot) // a foreign one stays out of the record
+	err := s.whileUsed(ctx, name, e, func() error { return s.storage(e).removeSnapshot(ctx, s.data(name), snapshot) })
+	if zfs.IsHeld(err) && temporary(snapshot) { // the copy or move that has needed it goes on
+		s.log.Warn("temporary snapshot stays until satld restarts", "volume", name, "err", err)
+		err = nil
+	}
+	return errors.Join(err, s.settle(context.WithoutCancel(ctx), name, e, recorded))
 }
 
 // startSpace is how much of the disk must be free, so that containers can start.
@@ -201,20 +210,18 @@ func (s *Store) rollback(ctx context.Context, name string, e *entry, snapshot st
 	if err := s.checkSnapshot(ctx, name, e, snapshot); err != nil {
 		return err
 	}
-	snap, _ := s.findSnapshot(e, snapshot)
-	all, err := s.Snapshots(name)
-	if err != nil {
-		return err
-	}
+	snap, _ := s.findSnapshot(e, snapshot) // a foreign one stays out of the record
 	var newer []string
-	for _, other := range slices.Backward(all) {
+	for _, other := range slices.Backward(s.recorded(e)) {
 		if other.Name == snapshot {
 			break
 		}
 		newer = append(newer, other.Name)
 	}
-	if e.Storage == kindZFS && len(newer) > 0 && !force { // before anything is stopped for the rollback
-		return unavailable("newer snapshots would be deleted, because ZFS cannot keep them: %s (to delete them, use --force)", strings.Join(newer, ", "))
+	if e.Storage == kindZFS { // before anything is stopped for the rollback
+		if _, _, err := s.zfs.planRollback(ctx, s.data(name), snapshot, force); err != nil {
+			return err
+		}
 	}
 	if err := s.checkStopped(e); err != nil {
 		return err

@@ -70,6 +70,7 @@ type entry struct {
 	properties properties      // parsed from its options; both change with all locks held
 	damaged    error           // its record cannot be read; its data is kept, and not used
 	users      map[string]bool // containers that have it, by ID; true while it is mounted for them
+	configured bool            // it is a dataset that this daemon has created, which keeps its properties
 
 	unscheduled error // why the last scheduled snapshot failed
 	space       gauge
@@ -164,6 +165,7 @@ func (s *Store) load(name string) {
 // Resume finishes the removals and changes of snapshots that an earlier daemon has begun. That can
 // take long for large volumes. Until then their names are in use.
 func (s *Store) Resume(ctx context.Context) {
+	s.mountDatasets(ctx)
 	s.mu.Lock()
 	var begun, changed []string
 	for name, e := range s.volumes {
@@ -386,7 +388,9 @@ func (s *Store) create(ctx context.Context, spec Spec, kind string, p properties
 		}
 		return nil, errors.Join(err, undoErr)
 	}
-	return newEntry(r, p, nil), nil
+	e := newEntry(r, p, nil)
+	e.configured = kind == kindZFS
+	return e, nil
 }
 
 // usable returns an error if containers cannot use a volume.

@@ -139,6 +139,11 @@ func (s *Sender) pass(ctx context.Context, received int, out *partWriter) error 
 		return err
 	}
 	path := s.store.data(s.volume)
+	if e.Storage == kindZFS { // its path may be empty, or show a backup
+		if err := s.store.exclusively(ctx, s.volume, func() error { return s.store.zfs.mount(ctx, path) }); err != nil {
+			return err
+		}
+	}
 	if err := cmp.Or(s.store.storage(e).check(ctx, path), checkNothingMounted(path)); err != nil { // otherwise nothing would arrive
 		return err
 	}
@@ -206,7 +211,7 @@ func (s *Sender) snapshot(ctx context.Context, e *entry, name string) (older []S
 	}
 	for _, snap := range slices.Clone(e.Snapshots) {
 		if strings.HasPrefix(snap.Name, passPrefix) && snap.Name != s.confirmed.snapshot {
-			if err := s.store.dropSnapshot(ctx, s.volume, e, snap); err != nil {
+			if err := s.store.dropSnapshot(ctx, s.volume, e, snap.Name); err != nil {
 				return nil, err
 			}
 		}

@@ -57,7 +57,7 @@ func (s *Store) Mount(ctx context.Context, name, user string) (path string, err 
 	}
 	store := s.storage(e)
 	err = store.mount(ctx, s.data(name))
-	if err == nil {
+	if err == nil && !e.configured {
 		err = store.configure(ctx, s.data(name), e.properties)
 	}
 	if err == nil {

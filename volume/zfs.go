@@ -12,7 +12,6 @@ import (
 	"path/filepath"
 	"slices"
 	"strconv"
-	"strings"
 	"syscall"
 
 	"github.com/containerd/errdefs"
@@ -78,12 +77,10 @@ func (d datasets) claim(ctx context.Context, path string) (name string, exists b
 	if longest := zfs.MaxName - snapshotRoom; len(name) > longest {
 		return "", false, fault.Invalid("volume name is too long: the name of its dataset, %s, can have at most %d characters", name, longest)
 	}
-	if _, exists, err = d.One(ctx, name); err != nil {
+	if exists, err = d.PrepareFor(ctx, name); err != nil {
 		return "", false, err
 	}
-	if !exists {
-		err = d.Prepare(ctx)
-	} else if _, statErr := os.Lstat(path); errors.Is(statErr, fs.ErrNotExist) {
+	if _, statErr := os.Lstat(path); exists && errors.Is(statErr, fs.ErrNotExist) {
 		err = fault.Conflict("dataset %s exists and may have the data of a lost volume: rename or destroy it", name)
 	}
 	if err == nil {
@@ -155,50 +152,6 @@ func (d datasets) configure(ctx context.Context, path string, p properties) erro
 	return err
 }
 
-func (d datasets) mount(ctx context.Context, path string) error {
-	found, err := d.find(ctx, path)
-	if err != nil {
-		return err
-	}
-	if !found.Mounted {
-		if err := d.Mount(ctx, found.Name, path); err != nil {
-			return err
-		}
-	}
-	return checkVisible(found.Name, path)
-}
-
-func (d datasets) check(ctx context.Context, path string) error {
-	found, err := d.find(ctx, path)
-	if err != nil || !found.Mounted {
-		return err
-	}
-	return checkVisible(found.Name, path)
-}
-
-// checkVisible returns an error if a mounted dataset is not at path: the system may have mounted it
-// before the file system that path is on, or elsewhere. A container must not start with an empty
-// directory in its place.
-func checkVisible(dataset, path string) error {
-	if seen, err := isMountPoint(path); err != nil || seen {
-		return err
-	}
-	return unavailable("dataset %s is not visible at %s: run zfs unmount %s and zfs set mountpoint=%s %s", dataset, path, dataset, path, dataset)
-}
-
-// isMountPoint reports whether a directory is on another file system than its parent.
-func isMountPoint(path string) (bool, error) {
-	inside, err := os.Stat(path)
-	if err != nil {
-		return false, err
-	}
-	outside, err := os.Stat(filepath.Dir(path))
-	if err != nil {
-		return false, err
-	}
-	return inside.Sys().(*syscall.Stat_t).Dev != outside.Sys().(*syscall.Stat_t).Dev, nil
-}
-
 func (datasets) unmount(context.Context, string) error { return nil }
 
 func (d datasets) destroy(ctx context.Context, path string) error {
@@ -212,7 +165,13 @@ func (d datasets) destroy(ctx context.Context, path string) error {
 	if err := d.CheckRootExists(ctx); err != nil { // then the dataset may exist
 		return unavailable("%v", err)
 	}
+	if err := d.uncover(ctx, path); err != nil { // zfs(8) unmounts whatever is on top
+		return err
+	}
 	if err := d.Destroy(ctx, name, false); err != nil {
+		return err
+	}
+	if err := d.uncover(ctx, path); err != nil { // a backup may have been below it
 		return err
 	}
 	err = os.Remove(path)
@@ -249,103 +208,19 @@ func (s *Store) kindOfData(path string) string {
 
 // usage returns what the present data takes, without the snapshots.
 func (d datasets) usage(ctx context.Context, path string) (int64, error) {
-	name, err := d.name(path)
+	name, shown, err := d.shown(ctx, path)
 	if err != nil {
 		return 0, err
+	}
+	if shown == name { // the same figure, without a process
+		u, err := statSpace(path)
+		if err != nil || u.Size > 0 {
+			return u.Size - u.Free, err
+		}
 	}
 	values, err := d.Get(ctx, name, "referenced")
 	if err != nil {
 		return 0, err
 	}
 	return strconv.ParseInt(values[0], 10, 64)
-}
-
-// snapshot succeeds if the snapshot exists.
-func (d datasets) snapshot(ctx context.Context, path, name string, _ Freeze) error {
-	found, err := d.find(ctx, path)
-	if err != nil {
-		return err
-	}
-	if full := found.Name + "@" + name; len(full) > zfs.MaxName {
-		return fault.Invalid("snapshot name %s is too long: %s can have at most %d characters", name, full, zfs.MaxName)
-	}
-	_, err = d.Call(ctx, "snapshot", found.Name+"@"+name)
-	if errors.Is(err, zfs.ErrExists) {
-		return nil
-	}
-	return err
-}
-
-func (d datasets) snapshots(ctx context.Context, path string) ([]string, error) {
-	found, err := d.find(ctx, path)
-	if err != nil {
-		return nil, err
-	}
-	return d.snapshotsOf(ctx, found.Name)
-}
-
-// snapshotsOf returns the names of a dataset's snapshots, the oldest first.
-func (d datasets) snapshotsOf(ctx context.Context, name string) (list []string, err error) {
-	all, err := d.Below(ctx, name)
-	for _, s := range all {
-		if snapshot, ok := strings.CutPrefix(s.Name, name+"@"); ok {
-			list = append(list, snapshot)
-		}
-	}
-	return list, err
-}
-
-func (d datasets) removeSnapshot(ctx context.Context, path, name string) error {
-	dataset, err := d.name(path)
-	if err != nil {
-		return err
-	}
-	return d.destroySnapshots(ctx, dataset, name)
-}
-
-// destroySnapshots ignores snapshots that do not exist.
-func (d datasets) destroySnapshots(ctx context.Context, name string, snapshots ...string) error {
-	_, err := d.Call(ctx, "destroy", name+"@"+strings.Join(snapshots, ","))
-	if errors.Is(err, zfs.ErrNoSnapshots) || errors.Is(err, zfs.ErrMissing) {
-		return nil
-	}
-	return zfs.Busy(name+"@"+strings.Join(snapshots, ","), err)
-}
-
-// rollback lists the newer snapshots itself, because an administrator may have taken some. The names of
-// satld's own begin with a dot.
-func (d datasets) rollback(ctx context.Context, path, name string, _ []string, force bool) error {
-	found, err := d.find(ctx, path)
-	if err != nil {
-		return err
-	}
-	list, err := d.snapshotsOf(ctx, found.Name)
-	if err != nil {
-		return err
-	}
-	at := slices.Index(list, name)
-	if at < 0 {
-		return fault.NotFound("dataset %s has no snapshot %s", found.Name, name)
-	}
-	args := []string{"rollback", found.Name + "@" + name}
-	if newer := list[at+1:]; len(newer) > 0 {
-		args = slices.Insert(args, 1, "-r")
-		newer = slices.DeleteFunc(newer, func(s string) bool { return strings.HasPrefix(s, ".") })
-		if len(newer) > 0 && !force {
-			slices.Reverse(newer)
-			return unavailable("newer snapshots would be deleted, because ZFS cannot keep them: %s (to delete them, use --force)", strings.Join(newer, ", "))
-		}
-	}
-	_, err = d.Call(ctx, args...)
-	return zfs.Busy(found.Name, err)
-}
-
-// open uses the hidden directory in which ZFS shows snapshots.
-func (d datasets) open(ctx context.Context, path, name string) (string, func() error, error) {
-	if err := d.mount(ctx, path); err != nil {
-		return "", nil, err
-	}
-	dir := filepath.Join(path, ".zfs", "snapshot", name)
-	_, err := os.Stat(dir)
-	return dir, func() error { return nil }, err
 }

@@ -86,6 +86,7 @@ func TestZFSUnavailable(t *testing.T) {
 	try(t, held.Close(), mount("other"))
 
 	var all []*world.Dataset
+	tool(t, "zfs", "unmount", "zroot/satl/volumes/other")
 	host.Change(func(w *world.World) { all, w.Datasets = w.Datasets, nil })
 	s = openAgain(t, dir, root)
 	refused("a missing pool", "zpool import zroot", mount("other"))

@@ -22,6 +22,7 @@ import (
 	"satld/cluster"
 	"satld/cluster/objects"
 	"satld/internal/diskspace"
+	"satld/internal/snapshotlist"
 	"satld/internal/taskstate"
 	"satld/internal/volumeapi"
 	"satld/orchestrator"
@@ -252,6 +253,7 @@ func (c *Catalog) measure(ctx context.Context) []volumeapi.Volume {
 			results <- result{volume: i, bytes: bytes, space: space}
 		}()
 	}
+	c.countAllSnapshots(ctx, out)
 	for range volumes {
 		select {
 		case r := <-results:
@@ -269,6 +271,29 @@ func (c *Catalog) measure(ctx context.Context) []volumeapi.Volume {
 	return out
 }
 
+// countAllSnapshots corrects the numbers of snapshots by what other programs have done.
+func (c *Catalog) countAllSnapshots(ctx context.Context, volumes []volumeapi.Volume) {
+	var names []string
+	for _, v := range volumes {
+		names = append(names, v.Name)
+	}
+	all, err := snapshotlist.Of(ctx, c.Volumes, names...)
+	if err != nil {
+		c.Log.Warn("counting only the snapshots that satld has taken", "err", err)
+		return
+	}
+	for i, name := range names {
+		countSnapshots(&volumes[i], all[name])
+	}
+}
+
+func countSnapshots(v *volumeapi.Volume, snapshots []volume.Snapshot) {
+	v.Snapshots, v.Last = len(snapshots), nil
+	if len(snapshots) > 0 {
+		v.Last = &snapshots[len(snapshots)-1].Created
+	}
+}
+
 // Describe returns a volume without its size.
 func (c *Catalog) Describe(v volume.Volume) volumeapi.Volume {
 	out := volumeapi.Volume{
@@ -280,8 +305,8 @@ func (c *Catalog) Describe(v volume.Volume) volumeapi.Volume {
 	if v.ScheduleError != nil {
 		out.Warnings = append(out.Warnings, "the last scheduled snapshot failed: "+v.ScheduleError.Error())
 	}
-	if snapshots, err := c.Volumes.Snapshots(v.Name); err == nil && len(snapshots) > 0 { // it may have been removed
-		out.Snapshots, out.Last = len(snapshots), &snapshots[len(snapshots)-1].Created
+	if snapshots, err := c.Volumes.Snapshots(v.Name); err == nil { // it may have been removed
+		countSnapshots(&out, snapshots)
 	}
 	return out
 }

@@ -3,6 +3,7 @@
 package volumeops
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"time"
@@ -71,7 +72,26 @@ func (o *Operator) rollBack(ctx context.Context, name, nodeID string, to volumea
 		ID: id, Volume: name, NodeID: nodeID, Reason: fmt.Sprintf("volume %s is being rolled back to snapshot %s", name, to.Snapshot),
 	})
 	if err == nil {
+		err = awaitEnded(ctx, on, name)
+	}
+	if err == nil {
 		err = whenFree(ctx, on, name, false, rollBack)
 	}
 	return tasks, stopped, err
+}
+
+// awaitEnded waits until no container of a volume runs. Each attempt at a rollback would query the storage.
+func awaitEnded(ctx context.Context, on node, name string) error {
+	return poll(ctx, func() error {
+		users, err := on.users(ctx, name)
+		if err := cmp.Or(err, checkContainers(users, false)); err != nil {
+			return err
+		}
+		for _, u := range users {
+			if u.Running {
+				return errdefs.ErrConflict.WithMessage("volume is in use by task " + u.Name)
+			}
+		}
+		return nil
+	})
 }

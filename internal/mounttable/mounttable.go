@@ -40,6 +40,16 @@ func Below(mounts []Mount, dir string) []string {
 	return points
 }
 
+// Holding returns the mount whose files appear at path, a clean absolute one, or zero. mounts has the oldest first.
+func Holding(mounts []Mount, path string) Mount {
+	for _, m := range slices.Backward(mounts) {
+		if IsBelow(m.On, path) {
+			return m
+		}
+	}
+	return Mount{}
+}
+
 // IsBelow reports whether point is dir or below it. Both must be clean and absolute.
 func IsBelow(dir, point string) bool {
 	return point == dir || strings.HasPrefix(point, strings.TrimSuffix(dir, "/")+"/")

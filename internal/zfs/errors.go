@@ -47,3 +47,12 @@ func Busy(what string, err error) error {
 	}
 	return err
 }
+
+// Held is Busy for snapshots and unmounted datasets, which only other users of ZFS can keep. No check can
+// foresee all of them: a plain `zfs send` places no hold.
+func Held(what string, err error) error {
+	if !errors.As(Busy(what, err), new(*mounttable.BusyError)) {
+		return err
+	}
+	return &HeldError{what, err.Error()}
+}

@@ -1,13 +1,15 @@
 // SPDX-License-Identifier: BSD-2-Clause
 
-// Package zfs runs zfs(8) on the datasets of satld, and on no others.
+// Package zfs runs zfs(8). It changes only the datasets of satld, which backup tools may snapshot, hold and copy at any time.
 package zfs
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"os"
+	"path"
 	"regexp"
 	"slices"
 	"strconv"
@@ -116,7 +118,7 @@ func (d Datasets) Stream(ctx context.Context, c command.Command, args ...string)
 // Below lists name and everything below it, with all snapshots, the oldest ones first. The list
 // is empty if name does not exist.
 func (d Datasets) Below(ctx context.Context, name string) ([]Dataset, error) {
-	return d.list(ctx, "-t", "filesystem,snapshot", "-o", listColumns, "-r", name)
+	return d.list(ctx, "-t", "filesystem,volume,snapshot", "-o", listColumns, "-r", name)
 }
 
 // One looks up a file system.
@@ -169,16 +171,38 @@ func (d Datasets) Prepare(ctx context.Context) error {
 		if ok {
 			continue
 		}
-		if err := d.CheckRootExists(ctx); err != nil {
-			return err
-		}
-		// Images hold programs, so exec must be on whatever the parent dataset says.
-		if _, err := d.Call(ctx, "create", "-o", "canmount=off", "-o", "mountpoint=none", "-o", "exec=on", "-o", "setuid=on",
-			"-o", stateProperty+"="+d.State, name); err != nil {
+		if err := d.createPart(ctx, name); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// PrepareFor creates the part that a dataset belongs below, and reports whether that dataset exists.
+func (d Datasets) PrepareFor(ctx context.Context, name string) (exists bool, err error) {
+	if err := cmp.Or(CheckRoot(d.Root), d.Check(name)); err != nil {
+		return false, err
+	}
+	all, err := d.list(ctx, "-t", "filesystem", "-o", listColumns, "-r", path.Dir(name))
+	switch {
+	case err != nil:
+		return false, err
+	case len(all) == 0:
+		return false, d.createPart(ctx, path.Dir(name))
+	case all[0].State != d.State:
+		return false, errForeign(all[0], d.State)
+	}
+	return slices.ContainsFunc(all, func(found Dataset) bool { return found.Name == name }), nil
+}
+
+func (d Datasets) createPart(ctx context.Context, name string) error {
+	// Images hold programs, so exec must be on whatever the parent dataset says.
+	_, err := d.Call(ctx, "create", "-o", "canmount=off", "-o", "mountpoint=none", "-o", "exec=on", "-o", "setuid=on",
+		"-o", stateProperty+"="+d.State, name)
+	if err == nil || errors.Is(err, ErrExists) { // two volumes may be the first
+		return nil
+	}
+	return cmp.Or(d.CheckRootExists(ctx), err)
 }
 
 // CheckRootExists returns an errdefs.ErrNotFound if the root does not exist, as when its pool is
@@ -229,51 +253,4 @@ func (d Datasets) Mount(ctx context.Context, name, point string) error {
 	}
 	_, err := d.Call(ctx, "mount", name)
 	return err
-}
-
-// Destroy deletes one of satld's datasets with its snapshots, if it exists. It refuses datasets
-// that are not marked as satld's or have foreign datasets below them. With deferred, a snapshot
-// that is cloned or held by others stays until they release it, and so does the dataset
-// (BusyError).
-func (d Datasets) Destroy(ctx context.Context, name string, deferred bool) error {
-	if err := d.Check(name); err != nil {
-		return err
-	}
-	all, err := d.Below(ctx, name)
-	if err != nil {
-		return err
-	}
-	var snapshots []string
-	for _, found := range all {
-		snapshot, ok := strings.CutPrefix(found.Name, name+"@")
-		switch {
-		case found.Snapshot() == "" && found.State != d.State:
-			return errForeign(found, d.State)
-		case ok:
-			snapshots = append(snapshots, snapshot)
-		case found.Name != name:
-			return errdefs.ErrFailedPrecondition.WithMessage(fmt.Sprintf(
-				"refusing to destroy dataset %s: %s below it does not belong to satld", name, found.Name))
-		}
-	}
-	if len(all) == 0 {
-		return nil
-	}
-	if all[0].Mounted { // otherwise zfs(8) deletes the snapshots, and then finds that it is in use
-		if _, err := d.Call(ctx, "unmount", name); err != nil {
-			return Busy(name, err)
-		}
-	}
-	args := []string{"destroy", name}
-	if len(snapshots) > 0 && deferred {
-		if _, err := d.Call(ctx, "destroy", "-d", name+"@"+strings.Join(snapshots, ",")); err != nil {
-			return Busy(name, err)
-		}
-	} else if len(snapshots) > 0 { // such as a backup's; they go with their dataset
-		args = slices.Insert(args, 1, "-r")
-	}
-	if _, err := d.Call(ctx, args...); err != nil && !errors.Is(err, ErrMissing) {
-		return Busy(name, err)
-	}
-	return nil
 }

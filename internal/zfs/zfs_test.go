@@ -110,6 +110,9 @@ func FuzzList(f *testing.F) {
 			return d.Name == name && d.State != "/state" || d.Name != name && !strings.HasPrefix(d.Name, name+"@")
 		})
 		sets := Datasets{Root: "tank/satl", Parts: []string{"layers"}, State: "/state", Run: func(_ context.Context, c command.Command) (string, error) {
+			if slices.Contains(c.Argv, "snapshot,bookmark") {
+				return "", nil
+			}
 			if c.Argv[1] == "list" {
 				return text, nil
 			}

@@ -17,6 +17,7 @@ import (
 	"satld/api/satl"
 	"satld/internal/fault"
 	"satld/internal/limits"
+	"satld/internal/snapshotlist"
 	"satld/volume"
 )
 
@@ -25,7 +26,7 @@ func renderSnapshot(s volume.Snapshot) satl.VolumeSnapshot {
 }
 
 func (h *Handler) snapshots(w http.ResponseWriter, r *http.Request) error {
-	list, err := h.Volumes.Snapshots(httpx.PathVar(r, "name"))
+	list, err := h.snapshotsOf(r.Context(), httpx.PathVar(r, "name"))
 	if err != nil {
 		return err
 	}
@@ -34,6 +35,14 @@ func (h *Handler) snapshots(w http.ResponseWriter, r *http.Request) error {
 		out = append(out, renderSnapshot(s))
 	}
 	return httpx.WriteJSON(w, http.StatusOK, out)
+}
+
+func (h *Handler) snapshotsOf(ctx context.Context, name string) ([]volume.Snapshot, error) {
+	if _, err := h.Volumes.Get(name); err != nil {
+		return nil, err
+	}
+	all, err := snapshotlist.Of(ctx, h.Volumes, name)
+	return all[name], err
 }
 
 func (h *Handler) snapshot(w http.ResponseWriter, r *http.Request) error {

@@ -142,7 +142,7 @@ func (h *Handler) inspect(w http.ResponseWriter, r *http.Request) error {
 		return h.Catalog.Elsewhere(httpx.PathVar(r, "name"), err)
 	}
 	out := renderVolume(v)
-	if snapshots, err := h.Volumes.Snapshots(v.Name); err == nil && len(snapshots) > 0 { // it may have been removed
+	if snapshots, err := h.snapshotsOf(r.Context(), v.Name); err == nil && len(snapshots) > 0 { // Check reports missing data
 		out.Status = map[string]any{"Snapshots": len(snapshots), "LastSnapshot": snapshots[len(snapshots)-1].Created.UTC().Format(time.RFC3339)}
 	}
 	if err := cmp.Or(v.Problem, h.Volumes.Check(r.Context(), v.Name)); err != nil {
