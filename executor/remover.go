@@ -19,6 +19,7 @@ import (
 	"satld/internal/fault"
 	"satld/internal/fstree"
 	"satld/internal/loop"
+	"satld/internal/zfs"
 	"satld/jail"
 )
 
@@ -38,6 +39,7 @@ type remover struct {
 	events       eventLog
 	log          logger
 
+	held       heldFiles
 	delivering sync.Map // the IDs of ended runs whose interfaces supervisor.deliver removes
 }
 
@@ -47,6 +49,7 @@ type remover struct {
 func (r *remover) cleanUp(c *Container, id string) {
 	log := r.log.with(c.record())
 	if r.jailFirst {
+		r.freeVolumes(log, c, id)
 		// This needs no lock on the container: the next run has another jail and other
 		// interfaces, and does not wait for these.
 		r.deleteJail(log, id)
@@ -64,6 +67,20 @@ func (r *remover) cleanUp(c *Container, id string) {
 		if err := r.remove(r.bg.ctx, c); err != nil {
 			log.Warn("automatic removal failed; retrying", "err", err)
 		}
+	}
+}
+
+// freeVolumes unmounts the volumes of a run as soon as its processes have ended. Its jail may be dying for much longer.
+func (r *remover) freeVolumes(log *slog.Logger, c *Container, id string) {
+	if len(c.record().Volumes()) == 0 {
+		return
+	}
+	r.bg.retry(log, "remove jail", func(ctx context.Context) error { return r.runtime.Delete(ctx, id) })
+	err := r.bg.bounded(killTimeout, func(ctx context.Context) error {
+		return r.ifStopped(ctx, c, id, func() error { return r.volumes.unmount(ctx, c.record()) })
+	})
+	if err != nil {
+		log.Warn("cannot unmount volumes; retrying when the jail is gone", "err", err)
 	}
 }
 
@@ -138,8 +155,8 @@ func (r *remover) awaitJailGone(log *slog.Logger, id string) {
 	}
 }
 
-// remove removes an ended container. If its jail is still dying, the files are removed later,
-// in the background.
+// remove removes an ended container. If its jail is still dying or a backup tool holds its root, the files are
+// removed later, in the background. Its volumes wait for neither.
 func (r *remover) remove(ctx context.Context, c *Container) error {
 	if err := c.acquire(ctx); err != nil {
 		return err
@@ -152,12 +169,18 @@ func (r *remover) remove(ctx context.Context, c *Container) error {
 		return fault.Conflict("%v", err)
 	}
 	rec := c.record()
-	if left, err := r.endLastRun(ctx, rec.RuntimeID()); err != nil {
+	dying, err := r.endLastRun(ctx, rec.RuntimeID())
+	if err == nil {
+		err = r.volumes.release(ctx, rec)
+	}
+	if err == nil && !dying {
+		err = r.erase(ctx, c, rec.RuntimeID())
+	}
+	if err != nil && !zfs.IsHeld(err) {
 		return r.removalFailed(c, err)
-	} else if left {
-		r.bg.Go(func() { r.eraseAfterJail(c) })
-	} else if err := r.erase(ctx, c, rec.RuntimeID()); err != nil {
-		return r.removalFailed(c, err)
+	}
+	if dying || err != nil {
+		r.bg.Go(func() { r.eraseLater(c) })
 	}
 	r.registry.remove(c)
 	c.mu.Lock()
@@ -195,13 +218,28 @@ func (r *remover) retryRemoval(c *Container) {
 	r.bg.retry(r.log.with(c.record()), "remove container", func(ctx context.Context) error { return r.remove(ctx, c) })
 }
 
-// eraseAfterJail removes the rest of a removed container when its jail is gone. It keeps the
+// eraseLater removes the rest of a removed container when its jail and all holds are gone. It keeps the
 // record until then, so that the next daemon can continue.
-func (r *remover) eraseAfterJail(c *Container) {
+func (r *remover) eraseLater(c *Container) {
 	rec := c.record()
 	log := r.log.with(rec)
 	r.awaitJailGone(log, rec.RuntimeID())
-	r.bg.retry(log, "remove files of container", func(ctx context.Context) error { return r.erase(ctx, c, rec.RuntimeID()) })
+	defer r.held.set(c.id, nil)
+	for range loop.Attempts(r.bg.ctx, holdPollMin, holdPollMax) {
+		var held *zfs.HeldError
+		r.bg.retry(log, "remove files of container", func(ctx context.Context) error {
+			if err := r.erase(ctx, c, rec.RuntimeID()); !errors.As(err, &held) {
+				return err
+			}
+			return nil
+		})
+		if held == nil {
+			return
+		}
+		if r.held.set(c.id, held) {
+			log.Info("files of removed container stay until they are released", "err", held)
+		}
+	}
 }
 
 // erase removes all that is left of a container. If clients still read its output, that is removed
@@ -210,7 +248,7 @@ func (r *remover) erase(ctx context.Context, c *Container, run string) error {
 	if err := r.deleteResources(ctx, c.id, run); err != nil {
 		return err
 	}
-	if err := r.volumes.release(ctx, c.record()); err != nil {
+	if err := r.volumes.removeAnonymous(ctx, c.record()); err != nil {
 		return err
 	}
 	done, reading := c.beingRead()

@@ -94,7 +94,11 @@ func (s *supervisor) halt(ctx context.Context, c *Container, kill bool) error {
 	if _, err := s.cancelRestart(ctx, c, true); err != nil {
 		return err
 	}
-	if created, err := s.preventStart(ctx, c); created || err != nil {
+	created, err := s.preventStart(ctx, c)
+	if created && len(c.record().Volumes()) > 0 { // filling them has mounted its root
+		s.bg.Go(func() { s.remover.cleanUp(c, c.runtimeID()) })
+	}
+	if created || err != nil {
 		return err
 	}
 	if kill {

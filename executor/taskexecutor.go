@@ -55,6 +55,9 @@ func (e *taskExecutor) Describe(ctx context.Context) (*api.NodeDescription, erro
 	}
 	if platform.OS == "freebsd" {
 		d.Engine.Labels[platform.NodeLabel] = e.platforms(ctx)
+		if held := e.remover.held.describe(); held != "" {
+			d.Engine.Labels[volumeapi.HeldLabel] = held
+		}
 		if e.filterProblem != nil {
 			if problem := e.filterProblem(); problem != "" {
 				d.Engine.Labels[platform.FilterLabel] = problem

@@ -19,6 +19,7 @@ import (
 
 	"satld/internal/events"
 	"satld/internal/fault"
+	"satld/internal/zfs"
 	"satld/volume"
 )
 
@@ -71,7 +72,7 @@ func (v *containerVolumes) provide(ctx context.Context, c *Container, root strin
 	image := &imageRoot{images: v.images, container: rec, path: root}
 	mounts, created, err := v.createVolumes(ctx, rec, image)
 	ctx = context.WithoutCancel(ctx)
-	if err == nil {
+	if err == nil && rec.TaskID == "" { // a task is about to start
 		err = image.unmount(ctx)
 	}
 	if err == nil && mounts != nil {
@@ -138,7 +139,7 @@ func (v *containerVolumes) undo(ctx context.Context, id string, created []string
 	return err
 }
 
-// forget releases the volumes of a container that cannot be created.
+// forget releases the volumes of a container that has none mounted.
 func (v *containerVolumes) forget(rec Record) {
 	for _, m := range rec.Volumes() {
 		v.store.Release(m.Name, rec.ID)
@@ -287,23 +288,30 @@ func (v *containerVolumes) unmount(ctx context.Context, rec Record) (err error) 
 	return err
 }
 
-// release releases the volumes of a removed container. Its anonymous volumes are removed with
-// it if that was requested, with `run --rm`, and for tasks.
+// release releases the volumes of a removed container.
 func (v *containerVolumes) release(ctx context.Context, rec Record) error {
 	if err := v.unmount(ctx, rec); err != nil {
 		return err
 	}
+	v.forget(rec)
+	return nil
+}
+
+// removeAnonymous removes the anonymous volumes of a removed container if that was requested, with `run --rm`, and
+// for tasks. It fails only for those that a backup tool holds.
+func (v *containerVolumes) removeAnonymous(ctx context.Context, rec Record) (held error) {
 	for _, m := range rec.Volumes() {
-		v.store.Release(m.Name, rec.ID)
 		if !m.Anonymous || !rec.RemoveVolumes && !rec.HostConfig.AutoRemove && rec.TaskID == "" {
 			continue
 		}
 		err := v.store.Remove(ctx, m.Name)
-		if err != nil && !cerrdefs.IsConflict(err) && !cerrdefs.IsNotFound(err) { // other containers may use it
+		if zfs.IsHeld(err) {
+			held = err
+		} else if err != nil && !cerrdefs.IsConflict(err) && !cerrdefs.IsNotFound(err) { // other containers may use it
 			v.log.with(rec).Warn("cannot remove anonymous volume", "volume", m.Name, "err", err)
 		}
 	}
-	return nil
+	return held
 }
 
 // adopt keeps the volumes of a container that an earlier daemon created. If the container has ended,

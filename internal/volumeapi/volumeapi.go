@@ -17,6 +17,9 @@ const (
 	MaxFailing   = 10
 )
 
+// HeldLabel is the engine label in which a node says what keeps it from destroying the datasets of removed containers.
+const HeldLabel = "satl.zfs.held"
+
 // Volume is an element of the response of GET /satl/v1/volumes: a volume on one node.
 type Volume struct {
 	Name       string

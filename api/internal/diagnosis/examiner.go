@@ -91,6 +91,7 @@ func (x Examiner) Status(ctx context.Context, serviceIDs ...string) (satl.Status
 	s.Problems = append(s.Problems, pathProblems(nodes)...)
 	x.addDisks(&s, nodes)
 	addFailingSnapshots(&s, nodes)
+	addHeldDatasets(&s, nodes)
 	for i, in := range inputs {
 		s.Services[i] = Of(in)
 	}
