@@ -42,7 +42,8 @@ type checkup struct {
 
 // findings returns the results of all checks of the host, for the start, `docker info` and `satld doctor`.
 func (c Config) findings(ctx context.Context, u checkup) []finding.Finding {
-	return slices.Concat(c.remarks(), u.runtime, u.networks.Findings, c.checkFilter(ctx, u), filterlimits.Check(ctx), []finding.Finding{checkDisk(c.StateDir)})
+	return slices.Concat(c.remarks(), u.runtime, u.networks.Findings, c.checkFilter(ctx, u), filterlimits.Check(ctx),
+		c.checkDataset(ctx), []finding.Finding{checkDisk(c.StateDir)})
 }
 
 // findings checks the host of a running daemon. Each tool has a time limit of its own.

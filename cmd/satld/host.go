@@ -40,6 +40,9 @@ func openHost(ctx context.Context, cfg Config, log *slog.Logger, openRedirector 
 			err = errors.Join(err, h.close())
 		}
 	}()
+	if err = cfg.mountState(ctx, log); err != nil {
+		return nil, err
+	}
 	if h.unlock, err = openState(ctx, cfg.StateDir, log); err != nil {
 		return nil, err
 	}

@@ -38,6 +38,9 @@ func restore(args []string, out, errOut io.Writer) error {
 		return err
 	}
 	defer f.Close()
+	if err := cfg.mountState(context.Background(), log); err != nil {
+		return err
+	}
 	unlock, err := openState(context.Background(), cfg.StateDir, log)
 	if err != nil {
 		return err

@@ -24,7 +24,7 @@ var subcommands = map[string]subcommand{
 		usage: "doctor [flags]",
 		help: `Checks this host, and prints the command that fixes each finding: the runtime and its
 version, cgroups or racct, address conflicts, forwarding, checksum offload, nftables or
-pf, other firewalls, and disk space. The daemon logs the same findings when it starts,
+pf, other firewalls, ZFS, and disk space. The daemon logs the same findings when it starts,
 and 'satl info' shows them. It changes nothing, and works whether or not the daemon
 runs. Some checks need root. The exit status is 1 if there is a failure or a warning,
 or if a check could not run.
@@ -64,6 +64,15 @@ data and logs, network interfaces, and packet filter rules. Images and the clust
 store stay in the state directory.
 `,
 		run: withConfig(func(cfg Config) error { return cleanup(context.Background(), cfg) }),
+	},
+	"dataset": {
+		usage: "dataset [flags]",
+		help: `Moves the state directory to a ZFS dataset of its own, outside the boot environment
+(FreeBSD). First run 'satld shutdown', and stop the daemon. The original stays beside
+it, with the suffix .moved. If the command is interrupted, run it again, or just start
+the daemon. A new installation gets its dataset without this command.
+`,
+		run: giveDataset,
 	},
 	"restore": {
 		usage: "restore FILE [flags]",
@@ -113,6 +122,7 @@ Commands:
   ping           Check that the daemon answers
   shutdown       Stop all containers in order, before the machine shuts down
   restore FILE   Restore the cluster from a backup, while the daemon is stopped
+  dataset        Move the state directory to its own ZFS dataset, while the daemon is stopped
   cleanup        Remove containers, interfaces and packet filter rules, while the daemon
                  is stopped
   version        Print the version
