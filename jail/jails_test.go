@@ -136,7 +136,7 @@ func TestJailCreateRefuses(t *testing.T) {
 		{func(s *Spec) { s.Args, s.TTY = []string{"nosuch"}, true }, `'nosuch' not found`, startFailed(127)},
 		{func(s *Spec) { s.Mounts = []Mount{{Type: "bind", Source: "/nowhere/at/all", Target: "/x"}} }, "mounting ", startFailed(128)},
 		{func(s *Spec) { s.OS = "linux" }, "Linuxulator is not loaded", errdefs.IsNotImplemented},
-		{func(s *Spec) { s.JailParams = map[string]string{"vnet": "new"} }, "satl.jail.vnet", errdefs.IsInvalidArgument},
+		{func(s *Spec) { s.JailParams = map[string]string{"vnet": "disable"} }, "satl.jail.vnet", errdefs.IsInvalidArgument},
 	} {
 		s := n.spec("true")
 		c.change(&s)

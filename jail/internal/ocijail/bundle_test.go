@@ -109,6 +109,26 @@ func TestJailAnnotations(t *testing.T) {
 	}
 }
 
+func TestVNETMustAgreeWithTheNetwork(t *testing.T) {
+	for _, c := range []struct {
+		value          string
+		host, accepted bool
+	}{{"new", false, true}, {"inherit", true, true}, {"new", true, false}, {"inherit", false, false}} {
+		for _, spec := range []oci.Spec{
+			{HostNetwork: c.host, Annotations: map[string]string{vnetAnnotation: c.value}},
+			{HostNetwork: c.host, JailParams: map[string]string{"vnet": c.value}},
+		} {
+			config, err := (ocijail{}).Config(spec, oci.Identity{})
+			if c.accepted != (err == nil) {
+				t.Errorf("%+v: %v", c, err)
+			}
+			if err == nil && c.host == (config.Annotations[vnetAnnotation] == "new") {
+				t.Errorf("%+v: annotations %v", c, config.Annotations)
+			}
+		}
+	}
+}
+
 func TestJailParams(t *testing.T) {
 	for _, c := range []struct {
 		param, value, why string // why is in the error; "" is none
@@ -117,7 +137,7 @@ func TestJailParams(t *testing.T) {
 		{"allow.raw_sockets", "true", ""}, {"allow.raw_sockets", "false", "every jail"}, {"allow.chflags", "0", "every jail"},
 		{"allow.mount.zfs", "1", ""}, {"allow.mount.ext2fs", "true", "no such"}, {"allow.", "true", "no such"},
 		{"sysvsem", "inherit", ""}, {"sysvsem", "true", "new, inherit"},
-		{"vnet", "inherit", "no such"}, {"ip4.addr", "1.2.3.4", "no such"}, {"path", "/", "no such"}, {"", "", "no such"},
+		{"vnet", "new", ""}, {"vnet", "disable", "new or inherit"}, {"ip4.addr", "1.2.3.4", "no such"}, {"path", "/", "no such"}, {"", "", "no such"},
 	} {
 		err := CheckParams(map[string]string{c.param: c.value})
 		if c.why == "" {

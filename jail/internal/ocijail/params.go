@@ -54,7 +54,21 @@ func jailParams(s oci.Spec) (map[string]string, error) {
 		params[param] = value
 	}
 	maps.Copy(params, s.JailParams)
+	if err := checkVNET(params["vnet"], s.HostNetwork); err != nil {
+		return nil, err
+	}
 	return params, nil
+}
+
+// checkVNET returns an error if the parameter vnet contradicts the container's network, which decides it.
+func checkVNET(value string, hostNetwork bool) error {
+	if value == "new" && hostNetwork {
+		return fault.Invalid("jail parameter vnet=new contradicts the network host: remove it, or choose another network")
+	}
+	if value == "inherit" && !hostNetwork {
+		return fault.Invalid("jail parameter vnet=inherit needs the host's network: remove it, or add --network host")
+	}
+	return nil
 }
 
 // kernelIPC returns the parameters of the kinds of System V IPC that a new jail can have. In a jail it returns none: that
@@ -110,8 +124,12 @@ func paramAnnotations(params map[string]string) (map[string]string, error) {
 				return nil, bad("must be new, inherit or disable")
 			}
 			out[paramAnnotation+param] = value
+		case param == "vnet": // Config sets it, see checkVNET
+			if value != "new" && value != "inherit" {
+				return nil, bad("must be new or inherit")
+			}
 		default:
-			return nil, bad("no such jail parameter; supported are sysvmsg, sysvsem, sysvshm (new, inherit, disable) and allow." +
+			return nil, bad("no such jail parameter; supported are vnet (new, inherit), sysvmsg, sysvsem, sysvshm (new, inherit, disable) and allow." +
 				strings.Join(allowParams, ", allow.") + " (true, false)")
 		}
 	}

@@ -20,13 +20,30 @@ type ocijailVersion [2]int
 
 // The first versions of ocijail that know what satld asks for. Older ones ignore it without an error.
 var (
-	withVNET   = ocijailVersion{0, 3} // and read-only roots
-	withParams = ocijailVersion{0, 6} // allow.*, sysv* and ip4.addr
+	withVNET  = ocijailVersion{0, 3} // and read-only roots
+	withAllow = ocijailVersion{0, 5} // allow.* and ip4.addr
+	withIPC   = ocijailVersion{0, 6} // sysv*
 )
+
+// beforeAllow is the version of all builds between 0.4.0 and 0.5.0. Only the last of them has allow.*.
+const beforeAllow = "0.5.0-dev"
+
+// firstWith returns the first version that sets a jail parameter.
+func firstWith(param string) ocijailVersion {
+	switch {
+	case strings.HasPrefix(param, "sysv"):
+		return withIPC
+	case strings.HasPrefix(param, "allow."):
+		return withAllow
+	}
+	return withVNET
+}
 
 const upgradeOcijail = "pkg upgrade ocijail"
 
 func (v ocijailVersion) String() string { return fmt.Sprintf("%d.%d", v[0], v[1]) }
+
+func (v ocijailVersion) before(other ocijailVersion) bool { return slices.Compare(v[:], other[:]) < 0 }
 
 // ocijailRelease knows what the installed ocijail supports. An old one is no reason not to start,
 // because the daemon must adopt the running containers.
@@ -39,6 +56,7 @@ type ocijailRelease struct {
 // foundVersion is the result of `ocijail --version`.
 type foundVersion struct {
 	version ocijailVersion
+	early   bool // it is beforeAllow
 	err     error
 }
 
@@ -56,7 +74,7 @@ func (r *ocijailRelease) read(ctx context.Context) {
 			err = fmt.Errorf("%s --version printed %q", r.path, strings.TrimSpace(string(out)))
 		}
 	}
-	r.found.Store(&foundVersion{v, err})
+	r.found.Store(&foundVersion{version: v, early: strings.Contains(string(out), " "+beforeAllow), err: err})
 }
 
 // lacks returns why ocijail does not count as the version want or a later one, or "".
@@ -64,21 +82,28 @@ func (r *ocijailRelease) lacks(want ocijailVersion) string {
 	switch found := r.found.Load(); {
 	case found.err != nil:
 		return fmt.Sprintf("ocijail %s or later, and its version is unknown: %v", want, found.err)
-	case slices.Compare(found.version[:], want[:]) < 0:
+	case found.version.before(want):
 		return fmt.Sprintf("ocijail %s or later, and %s is version %s", want, r.path, found.version)
+	case found.early && want == withAllow:
+		return fmt.Sprintf("ocijail %s or later, and %s is version %s, which precedes that release", want, r.path, beforeAllow)
 	}
 	return ""
 }
 
 // supports returns an error if ocijail would ignore a part of spec.
 func (r *ocijailRelease) supports(ctx context.Context, spec oci.Spec) error {
-	what, want := "containers need", withVNET
-	if params, err := jailParams(spec); err != nil {
+	params, err := jailParams(spec)
+	if err != nil {
 		return err
-	} else if len(params) > 0 {
-		what, want = "the label "+oci.ParamLabel+slices.Min(slices.Collect(maps.Keys(params)))+" needs", withParams
-	} else if spec.HostNetwork && spec.Address.IsValid() {
-		what, want = "an address in the host's network needs", withParams
+	}
+	what, want := "containers need", withVNET
+	if spec.HostNetwork && spec.Address.IsValid() {
+		what, want = "an address in the host's network needs", withAllow
+	}
+	for _, param := range slices.Sorted(maps.Keys(params)) {
+		if first := firstWith(param); want.before(first) {
+			what, want = "the label "+oci.ParamLabel+param+" needs", first
+		}
 	}
 	if r.lacks(want) == "" {
 		return nil
@@ -94,8 +119,12 @@ func (r *ocijailRelease) finding() finding.Finding {
 	if why := r.lacks(withVNET); why != "" {
 		return oci.RuntimeTopic.Failure("containers need "+why, upgradeOcijail)
 	}
-	if why := r.lacks(withParams); why != "" {
-		return oci.RuntimeTopic.Warning("jail parameters (labels "+oci.ParamLabel+"*) need "+why, upgradeOcijail)
+	if why := r.lacks(withIPC); why != "" {
+		text := "a jail's own System V IPC, which PostgreSQL uses, needs " + why
+		if r.lacks(withAllow) != "" {
+			text += fmt.Sprintf("; the labels %sallow.* need the release %s", oci.ParamLabel, withAllow)
+		}
+		return oci.RuntimeTopic.Warning(text, upgradeOcijail)
 	}
 	return oci.RuntimeTopic.OK(fmt.Sprintf("%s: ocijail version %s", r.path, r.found.Load().version))
 }

@@ -4,6 +4,7 @@ package ocijail
 
 import (
 	"context"
+	"net/netip"
 	"strings"
 	"testing"
 
@@ -42,5 +43,27 @@ func TestOcijailVersions(t *testing.T) {
 		}
 		printed = "ocijail version 0.6.0\n" // an upgrade needs no restart
 		check(labelled, true)
+	}
+}
+
+func TestEachParameterHasItsVersion(t *testing.T) {
+	versions := []string{"0.2.0", "0.4.0", "0.5.0-dev", "0.5.0", "0.5.1", "0.6.0-dev"}
+	for _, c := range []struct {
+		first string
+		spec  oci.Spec
+	}{
+		{"0.4.0", oci.Spec{JailParams: map[string]string{"vnet": "new"}}},
+		{"0.5.0", oci.Spec{JailParams: map[string]string{"allow.mlock": "true"}}},
+		{"0.5.0", oci.Spec{HostNetwork: true, Address: netip.MustParseAddr("192.0.2.1")}},
+		{"0.6.0-dev", oci.Spec{JailParams: map[string]string{"allow.mlock": "true", "sysvshm": "new", "vnet": "new"}}},
+	} {
+		accepted := false
+		for _, version := range versions {
+			accepted = accepted || version == c.first
+			prints := func(context.Context, ...string) ([]byte, error) { return []byte("ocijail version " + version), nil }
+			if err := newOcijailRelease(t.Context(), "ocijail", prints).supports(t.Context(), c.spec); accepted != (err == nil) {
+				t.Errorf("%s with %v, which needs %s: %v", version, c.spec.JailParams, c.first, err)
+			}
+		}
 	}
 }
