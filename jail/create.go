@@ -110,12 +110,12 @@ func (m *Manager) create(ctx context.Context, spec Spec, logEnd logfile.Position
 	if err != nil {
 		return 0, err
 	}
+	if err := m.host.Prepare(ctx, spec, config); err != nil {
+		return 0, err
+	}
 	b, err := json.Marshal(config)
 	if err != nil {
 		return 0, fmt.Errorf("encode bundle of container %s: %w", spec.ID, err)
-	}
-	if err := m.host.Prepare(ctx, spec); err != nil {
-		return 0, err
 	}
 	if err := m.memory.prepare(ctx, spec); err != nil {
 		return 0, err

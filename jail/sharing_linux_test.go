@@ -61,7 +61,7 @@ func TestSharedNamespaces(t *testing.T) {
 	// A crash between prepare and the creation leaves nothing behind.
 	stray := n.spec("true")
 	stray.ShareIPC, stray.CgroupParent = true, "/x"
-	if err := n.host.Prepare(t.Context(), stray); err != nil {
+	if err := n.host.Prepare(t.Context(), stray, nil); err != nil {
 		t.Fatal(err)
 	}
 	n.restart()

@@ -8,6 +8,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -176,7 +177,7 @@ func (f *Fake) Jails() (live, dying []string) {
 	return live, dying
 }
 
-// Leftovers returns the jails, mounts, interfaces, anchors and limits that a
+// Leftovers returns the jails, mounts, interfaces, anchors, limits and rulesets that a
 // cleaned-up host must not have.
 func (f *Fake) Leftovers() (left []string) {
 	f.t.Helper()
@@ -201,5 +202,10 @@ func (f *Fake) Leftovers() (left []string) {
 	}
 	add("anchor", w.PF.AnchorNames()...)
 	add("limit", w.Rctl...)
+	for set := range w.Rulesets {
+		if set != jailRuleset {
+			add("devfs ruleset", strconv.Itoa(set))
+		}
+	}
 	return left
 }

@@ -27,7 +27,7 @@ type Fake struct {
 
 // tools are the programs in Bin.
 var tools = []string{
-	"ocijail", "jls", "jail", "ps", "ifconfig", "route", "netstat", "arp", "ndp", "pfctl", "zfs", "mount", "umount", "sysctl", "kldstat", "rctl", "cpuset", "pkg",
+	"ocijail", "jls", "jail", "ps", "ifconfig", "route", "netstat", "arp", "ndp", "pfctl", "zfs", "mount", "umount", "sysctl", "kldstat", "rctl", "cpuset", "devfs", "pkg",
 }
 
 // MainRuleset is the pf.conf of a new host.
@@ -88,6 +88,9 @@ func Install(t testing.TB) *Fake {
 			"kern.racct.enable": "0", "net.inet.ip.forwarding": "0", "net.pf.filter_local": "0", "kern.boot_id": "6f1d0f6e-2f6e-11f0-8f0a-589cfc000001",
 			"net.inet6.ip6.forwarding": "0",
 		},
+		Rulesets: map[int]map[int]string{
+			jailRuleset: {100: "include 1", 200: "include 2", 300: "include 3", 400: "path fuse unhide", 500: "path zfs unhide"},
+		},
 		Knobs: world.Knobs{Release: 15},
 	}
 	if err := w.PF.Load("", MainRuleset); err != nil {
@@ -98,6 +101,9 @@ func Install(t testing.TB) *Fake {
 	}
 	return f
 }
+
+// jailRuleset is the ruleset of devfs that a host has for jails.
+const jailRuleset = 4
 
 // toolDir returns the directory of the program that fakes all tools.
 var toolDir = sync.OnceValues(func() (string, error) { return testutil.Build("satld/test/fakefreebsd/tool") })

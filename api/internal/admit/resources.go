@@ -208,7 +208,7 @@ func checkDevices(r *container.Resources) error {
 func unsupportedDevices(out *reasons, h *container.HostConfig) {
 	out.refuse(len(h.DeviceRequests) > 0, "GPUs and other devices by driver (--gpus): pass the device nodes with --device")
 	if platform.OS != "linux" {
-		out.refuse(len(h.Devices) > 0 || len(h.DeviceCgroupRules) > 0, "devices")
+		out.refuse(len(h.DeviceCgroupRules) > 0, "cgroup rules for devices (--device-cgroup-rule): name the devices with --device")
 		out.refuse(h.MaskedPaths != nil || h.ReadonlyPaths != nil, "custom masked and read-only paths")
 	}
 }

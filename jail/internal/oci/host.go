@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/docker/docker/api/types/container"
+	specs "github.com/opencontainers/runtime-spec/specs-go"
 
 	"satld/internal/finding"
 )
@@ -23,8 +24,8 @@ type Host interface {
 	// unmounts dir if those mounts are enough. Otherwise CleanUp does that.
 	SealMemory(ctx context.Context, dir string) error
 	// Prepare is called before a container is created. It returns an error for options that
-	// the system does not support, and records what CleanUp needs.
-	Prepare(ctx context.Context, spec Spec) error
+	// the system does not support, and records what CleanUp needs. It may complete config, the bundle.
+	Prepare(ctx context.Context, spec Spec, config *specs.Spec) error
 	// Creating is called before the runtime's create command, and done after it, even after a
 	// failure.
 	Creating() (done func())

@@ -63,11 +63,11 @@ func checkJailSupports(spec oci.Spec) error {
 		"privileged containers": spec.Privileged, "no-new-privileges": spec.NoNewPrivileges,
 		"seccomp profiles": spec.Seccomp != "" && spec.Seccomp != seccomp.Unconfined, "ulimits": len(spec.Ulimits) > 0,
 		"sysctls": len(spec.Sysctls) > 0, "an init process": spec.Init,
-		"devices": len(spec.Devices)+len(spec.DeviceRules) > 0, "a parent cgroup": spec.CgroupParent != "",
+		"cgroup rules for devices": len(spec.DeviceRules) > 0, "a parent cgroup": spec.CgroupParent != "",
 		"sharing namespaces":                spec.Sharing != oci.Sharing{},
 		"custom masked and read-only paths": spec.MaskedPaths != nil || spec.ReadonlyPaths != nil,
 	}
-	if err := cmp.Or(refuseInJails(asked), checkJailLimits(spec.Limits)); err != nil {
+	if err := cmp.Or(refuseInJails(asked), checkJailLimits(spec.Limits), checkDevices(spec)); err != nil {
 		return err
 	}
 	switch spec.OS {
@@ -80,11 +80,11 @@ func checkJailSupports(spec oci.Spec) error {
 	}
 }
 
-// jailMounts returns the standard mounts. Ruleset 4 of devfs is the one for jails.
+// jailMounts returns the standard mounts. Prepare replaces the ruleset of a jail with devices.
 func jailMounts(spec oci.Spec) []specs.Mount {
 	if spec.OS != "linux" {
 		return []specs.Mount{
-			{Destination: "/dev", Type: "devfs", Source: "devfs", Options: []string{"ruleset=4"}},
+			{Destination: "/dev", Type: "devfs", Source: "devfs", Options: []string{standardRuleset.mountOption()}},
 			{Destination: "/dev/fd", Type: "fdescfs", Source: "fdescfs"},
 		}
 	}
@@ -94,7 +94,7 @@ func jailMounts(spec oci.Spec) []specs.Mount {
 	return []specs.Mount{
 		{Destination: "/proc", Type: "linprocfs", Source: "linprocfs", Options: []string{"nosuid", "noexec"}},
 		{Destination: "/sys", Type: "linsysfs", Source: "linsysfs", Options: []string{"nosuid", "noexec"}},
-		{Destination: "/dev", Type: "devfs", Source: "devfs", Options: []string{"ruleset=4", "rule=path shm unhide"}},
+		{Destination: "/dev", Type: "devfs", Source: "devfs", Options: []string{standardRuleset.mountOption(), "rule=path shm unhide"}},
 		{Destination: "/dev/fd", Type: "fdescfs", Source: "fdescfs", Options: []string{"linrdlnk"}},
 		{Destination: "/dev/shm", Type: "tmpfs", Source: "tmpfs", Options: []string{
 			"nosuid", "noexec", "mode=1777", "size=" + strconv.FormatInt(oci.ShmSize(spec), 10),

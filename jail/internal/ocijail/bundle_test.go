@@ -76,7 +76,7 @@ func TestJailsRefuseWhatTheyCannotDo(t *testing.T) {
 		"ulimits": func(s *oci.Spec) { s.Ulimits = []oci.Ulimit{{Name: "nofile", Soft: 1, Hard: 2}} }, "sysctls": func(s *oci.Spec) { s.Sysctls = map[string]string{"a": "b"} },
 		"seccomp": func(s *oci.Spec) { s.Seccomp = "builtin" },
 		"swap":    func(s *oci.Spec) { s.MemorySwap = 1 }, "CPU shares": func(s *oci.Spec) { s.CPUShares = 2 },
-		"block I/O": func(s *oci.Spec) { s.BlockIO.Weight = 10 }, "devices": func(s *oci.Spec) { s.Devices = []oci.Device{{Host: "/dev/x"}} },
+		"block I/O": func(s *oci.Spec) { s.BlockIO.Weight = 10 }, "device rules": func(s *oci.Spec) { s.DeviceRules = []string{"c 1:3 r"} },
 		"host's processes": func(s *oci.Spec) { s.PID.Host = true }, "masked paths": func(s *oci.Spec) { s.MaskedPaths = []string{} },
 		"init": func(s *oci.Spec) { s.Init = true }, "windows": func(s *oci.Spec) { s.OS = "windows" },
 		"a share of memory": func(s *oci.Spec) {

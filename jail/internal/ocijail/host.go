@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"github.com/containerd/errdefs"
+	specs "github.com/opencontainers/runtime-spec/specs-go"
 
 	"satld/internal/bsdsys"
 	"satld/internal/fault"
@@ -59,6 +60,7 @@ func New(ctx context.Context, dir oci.StateDir, memoryDir, path string, self []s
 		jailSweeper: &jailSweeper{
 			records: records, states: states, memory: memory, tool: runTool, log: log, soon: make(chan struct{}, 1),
 			warnedDying: make(map[string]bool), warned: make(map[string]time.Time),
+			rulesets: &jailRulesets{dir: filepath.Join(string(dir.Dir), "rulesets"), tool: runTool},
 		},
 		dir: dir, roots: filepath.Join(real, "containers"), limits: HasLimits(ctx),
 		release: newOcijailRelease(ctx, path, runTool),
@@ -76,7 +78,7 @@ func (h *freebsdHost) SecurityOptions() []string { return nil }
 
 // Prepare implements oci.Host. It returns an error if any jail has the name, even a dying one,
 // because commands that take a name could find the old jail.
-func (h *freebsdHost) Prepare(ctx context.Context, spec oci.Spec) error {
+func (h *freebsdHost) Prepare(ctx context.Context, spec oci.Spec, config *specs.Spec) error {
 	if err := h.release.supports(ctx, spec); err != nil {
 		return err
 	}
@@ -113,7 +115,10 @@ func (h *freebsdHost) Prepare(ctx context.Context, spec oci.Spec) error {
 		return fmt.Errorf("resolve the root of container %s: %w", spec.ID, err)
 	}
 	limits := h.limits && len(limitRules(spec.ID, spec.Limits)) > 0
-	return h.records.write(spec.ID, jailRecord{Rootfs: rootfs, Limits: limits})
+	if err := h.records.write(spec.ID, jailRecord{Rootfs: rootfs, Limits: limits}); err != nil {
+		return err
+	}
+	return h.rulesets.grant(ctx, spec, config)
 }
 
 // makeDir creates a directory in a container's root if it is missing, readable by all users.
@@ -150,6 +155,9 @@ func (h *freebsdHost) Created(ctx context.Context, spec oci.Spec) error {
 		return err
 	}
 	if err := h.createSymlinks(spec); err != nil {
+		return err
+	}
+	if err := h.createTunnels(ctx, spec); err != nil {
 		return err
 	}
 	if spec.HostNetwork || spec.GetsResolver {

@@ -60,7 +60,7 @@ func (h *freebsdHost) tryReconcile(ctx context.Context) error {
 	for _, name := range abandoned(records, hasContainer) {
 		h.records.markDeleted(name, records[name], h.log) // the sweeper removes it
 	}
-	errs = append(errs, h.unmountOrphans(ctx, records), h.memory.reconcile(ctx, records))
+	errs = append(errs, h.unmountOrphans(ctx, records), h.memory.reconcile(ctx, records), h.rulesets.reconcile(ctx, records))
 	return errors.Join(errs...)
 }
 

@@ -32,6 +32,8 @@ type jailSweeper struct {
 	log     *slog.Logger
 	soon    chan struct{} // a nudge makes Work sweep within sweepInterval
 
+	rulesets *jailRulesets
+
 	mu          sync.Mutex           // held during a sweep; guards:
 	warnedDying map[string]bool      // by jail: whether it was logged as still dying
 	warned      map[string]time.Time // by jail: when a failure was last logged
@@ -129,7 +131,7 @@ func (s *jailSweeper) Sweep(ctx context.Context, name string) (dying bool, err e
 	stateErr := s.states.delete(ctx, name)
 	if found {
 		s.warnStillDying(rec, j)
-		return true, errors.Join(stateErr, s.memory.unmount(ctx, name))
+		return true, errors.Join(stateErr, s.memory.unmount(ctx, name), s.rulesets.remove(ctx, name))
 	}
 	if err := s.unmount(ctx, name, rec); err != nil {
 		return false, err
@@ -148,6 +150,9 @@ func (s *jailSweeper) Sweep(ctx context.Context, name string) (dying bool, err e
 		if err := s.tool.removeLimits(ctx, name); err != nil {
 			return false, err
 		}
+	}
+	if err := s.rulesets.remove(ctx, name); err != nil {
+		return false, err
 	}
 	return false, s.records.remove(name)
 }

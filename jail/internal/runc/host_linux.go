@@ -15,6 +15,7 @@ import (
 	"syscall"
 	"time"
 
+	specs "github.com/opencontainers/runtime-spec/specs-go"
 	"golang.org/x/sys/unix"
 
 	"satld/internal/finding"
@@ -245,7 +246,7 @@ func RemoveParents(parent string) {
 
 // Prepare implements oci.Host. It mounts the /dev/shm of a container that shares it, and records
 // where its cgroup is.
-func (h linuxHost) Prepare(_ context.Context, spec oci.Spec) error {
+func (h linuxHost) Prepare(_ context.Context, spec oci.Spec, _ *specs.Spec) error {
 	go func() { // while the runtime starts
 		if err := cgroup.PrepareMove(); err != nil {
 			h.log.Debug("cannot prepare the move of a container to its cgroups", "err", err)

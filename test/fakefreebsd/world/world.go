@@ -32,6 +32,7 @@ type World struct {
 	PF       PF
 	Sysctls  map[string]string
 	Rctl     []string
+	Rulesets map[int]map[int]string // of devfs: the rules by their numbers
 	Knobs    Knobs
 	Faults   []*Fault
 	// Wrongs lists operations that would make a real host panic or corrupt its
@@ -68,6 +69,7 @@ type Jail struct {
 	Dying    bool
 	GoneAt   time.Time // when a dying jail is gone; zero: not before Bury
 	NetNS    string    // bind mount that keeps its namespace
+	Tunnels  []string  // names of its tun and tap devices, which are not simulated
 }
 
 // Link is an interface.
