@@ -51,7 +51,7 @@ func newRoot(docker *command.DockerCli) (root *cobra.Command, options *cliflags.
 	root.SetVersionTemplate("satl version {{.Version}}\n")
 	root.Annotations = nil // links to docker's documentation
 	setGlobalFlags(root)
-	commands.AddCommands(root, docker)
+	commands.AddCommands(root, unixDevices{docker})
 	reconnect := addHostFlag(root, docker, options)
 	root.PersistentPreRunE = func(cmd *cobra.Command, _ []string) error {
 		if err := reconnect(); err != nil {
