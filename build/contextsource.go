@@ -34,6 +34,12 @@ func newContextSource(cm cache.Accessor) (source.Source, error) {
 
 // Resolve implements source.Source.
 func (s contextSource) Resolve(ctx context.Context, id source.Identifier, sessions *session.Manager, v solver.Vertex) (source.SourceInstance, error) {
+	// The frontend asks for build files and ignore files with DiffNone.
+	if dir, ok := id.(*local.LocalIdentifier); ok && dir.Differ == fsutil.DiffNone {
+		more := *dir
+		more.FollowPaths = withFallbacks(dir.FollowPaths)
+		id = &more
+	}
 	if dir, ok := id.(*local.LocalIdentifier); ok && !namesDirectory(ctx, sessions, dir.SessionID) {
 		whole := *dir
 		whole.Differ = fsutil.DiffNone

@@ -118,7 +118,7 @@ func (e *engine) newController(ctx context.Context, dir, id string) (*control.Co
 		return nil, err
 	}
 	// A line "# syntax=docker/dockerfile:1" asks for gateway.v0, which would download and run a frontend.
-	builtin := dockerfiles{forwarder.NewGatewayForwarder(workers.Infos(), guardReads(hideIgnored(satlfile.Frontend(e.reports.frontend(dockerfile.Build)))))}
+	builtin := dockerfiles{forwarder.NewGatewayForwarder(workers.Infos(), guardReads(hideIgnored(readFallbacks(satlfile.Frontend(e.reports.frontend(dockerfile.Build))))))}
 	return control.NewController(control.Opt{
 		SessionManager: e.sessions, WorkerController: workers, CacheStore: s.results, HistoryDB: s.history,
 		Frontends:    map[string]frontend.Frontend{"dockerfile.v0": builtin, "gateway.v0": builtin},

@@ -16,45 +16,94 @@ import (
 	gateway "github.com/moby/buildkit/frontend/gateway/client"
 	"github.com/moby/patternmatcher"
 	"github.com/moby/patternmatcher/ignorefile"
+
+	"satld/internal/textfile"
 )
 
 // classicContext is the option of the frontend that marks a context from a client without BuildKit.
 const classicContext = "satl.classic-context"
 
 // hideIgnored returns a frontend that applies .dockerignore to the Dockerfile and to .dockerignore itself. Clients
-// without BuildKit leave out all other ignored files, but must send these two.
+// without BuildKit leave out all other ignored files, but must send these two. They do not know .containerignore,
+// so the frontend applies all of that.
 func hideIgnored(build gateway.BuildFunc) gateway.BuildFunc {
 	return func(ctx context.Context, c gateway.Client) (*gateway.Result, error) {
 		opts := c.BuildOpts().Opts
 		if _, ok := opts[classicContext]; !ok {
 			return build(ctx, c)
 		}
-		sent, patterns, err := readContext(ctx, c)
+		sent, files, err := readContext(ctx, c)
 		if err != nil {
 			return nil, fmt.Errorf("reading context: %w", err)
 		}
-		var remove *llb.FileAction
-		for _, name := range []string{cmp.Or(opts["filename"], dockerui.DefaultDockerfileName), dockerui.DefaultDockerignoreName} {
-			ignored, err := patternmatcher.MatchesOrParentMatches(name, patterns)
-			if err != nil {
-				return nil, fmt.Errorf("invalid .dockerignore: %w", err)
-			}
-			if ignored {
-				remove = remove.Rm(name, llb.WithAllowNotFound(true))
-			}
+		kept, err := applyDockerignore(ctx, sent, files, cmp.Or(opts["filename"], dockerui.DefaultDockerfileName))
+		if errors.Is(err, fs.ErrNotExist) {
+			kept, err = applyContainerignore(ctx, sent, files)
 		}
-		if remove == nil {
+		if err != nil {
+			return nil, err
+		}
+		if kept == sent {
 			return build(ctx, c)
 		}
 		return build(ctx, inputsClient{c, map[string]llb.State{
 			dockerui.DefaultLocalNameDockerfile: *sent,
-			dockerui.DefaultLocalNameContext:    sent.File(remove, dockerui.WithInternalName("apply .dockerignore")),
+			dockerui.DefaultLocalNameContext:    *kept,
 		}})
 	}
 }
 
-// readContext returns the files of a build's context, and the patterns of its .dockerignore.
-func readContext(ctx context.Context, c gateway.Client) (files *llb.State, patterns []string, err error) {
+// applyDockerignore returns the context without the ignored files that the client had to send.
+// The error is fs.ErrNotExist if there is no .dockerignore.
+func applyDockerignore(ctx context.Context, sent *llb.State, files gateway.Reference, buildFile string) (*llb.State, error) {
+	text, err := dockerui.ReadFile(ctx, files, dockerui.DefaultDockerignoreName)
+	if err != nil {
+		return nil, fmt.Errorf("reading context: %w", err)
+	}
+	patterns, err := ignorefile.ReadAll(bytes.NewReader(text))
+	if err != nil {
+		return nil, fmt.Errorf("invalid .dockerignore: %w", err)
+	}
+	var remove *llb.FileAction
+	for _, name := range []string{buildFile, dockerui.DefaultDockerignoreName} {
+		ignored, err := patternmatcher.MatchesOrParentMatches(name, patterns)
+		if err != nil {
+			return nil, fmt.Errorf("invalid .dockerignore: %w", err)
+		}
+		if ignored {
+			remove = remove.Rm(name, llb.WithAllowNotFound(true))
+		}
+	}
+	if remove == nil {
+		return sent, nil
+	}
+	kept := sent.File(remove, dockerui.WithInternalName("apply .dockerignore"))
+	return &kept, nil
+}
+
+// applyContainerignore returns the context without the files that its .containerignore names, if it has one.
+func applyContainerignore(ctx context.Context, sent *llb.State, files gateway.Reference) (*llb.State, error) {
+	text, err := dockerui.ReadFile(ctx, files, containerignore)
+	if errors.Is(err, fs.ErrNotExist) {
+		return sent, nil
+	}
+	if err != nil {
+		return nil, fmt.Errorf("reading context: %w", err)
+	}
+	if text, err = textfile.Unwrap(text); err != nil {
+		return nil, fmt.Errorf("invalid %s: %w", containerignore, err)
+	}
+	patterns, err := ignorefile.ReadAll(bytes.NewReader(text))
+	if err != nil {
+		return nil, fmt.Errorf("invalid %s: %w", containerignore, err)
+	}
+	rest := llb.Copy(*sent, "/", "/", &llb.CopyInfo{CopyDirContentsOnly: true, ExcludePatterns: patterns})
+	kept := llb.Scratch().File(rest, dockerui.WithInternalName("apply "+containerignore))
+	return &kept, nil
+}
+
+// readContext returns the files of a build's context, for its steps and for reading.
+func readContext(ctx context.Context, c gateway.Client) (files *llb.State, ref gateway.Reference, err error) {
 	ui, err := dockerui.NewClient(c)
 	if err != nil {
 		return nil, nil, err
@@ -70,12 +119,7 @@ func readContext(ctx context.Context, c gateway.Client) (files *llb.State, patte
 	if err != nil {
 		return nil, nil, err
 	}
-	text, err := dockerui.ReadFile(ctx, res.Ref, dockerui.DefaultDockerignoreName)
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return nil, nil, err
-	}
-	patterns, err = ignorefile.ReadAll(bytes.NewReader(text))
-	return files, patterns, err
+	return files, res.Ref, nil
 }
 
 // inputsClient gives a frontend other files than those at the context's URL.

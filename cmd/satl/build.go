@@ -53,7 +53,7 @@ func extendBuild(root *cobra.Command, docker *command.DockerCli) {
 		f.BoolVar(&b.push, "push", false, "Push the image to its registry after the build")
 		b.login.add(f)
 		addStoreFlags(f)
-		f.Lookup("file").Usage = `Name of the build file (default: "PATH/Satlfile" if it exists, or "PATH/Dockerfile")`
+		f.Lookup("file").Usage = `Name of the build file (default: the first of Satlfile, Dockerfile and Containerfile in PATH)`
 		for _, name := range []string{"compress", "rm", "force-rm", "disable-content-trust"} {
 			f.Lookup(name).Hidden = true // without effect
 		}

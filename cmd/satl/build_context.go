@@ -78,10 +78,11 @@ func (c *buildContext) useDir(path string, stdin io.Reader) error {
 		}
 	}
 	if c.file == "" {
-		c.file = filepath.Join(path, "Satlfile")
-		if _, err := os.Stat(c.file); errors.Is(err, os.ErrNotExist) {
-			c.file = filepath.Join(path, "Dockerfile")
+		file, err := findBuildFile(path)
+		if err != nil {
+			return err
 		}
+		c.file = file
 	}
 	if _, err := os.Stat(c.file); err != nil {
 		return fmt.Errorf("cannot read build file: %w", err)
@@ -102,4 +103,15 @@ func (c *buildContext) useDir(path string, stdin io.Reader) error {
 	c.dirs = map[string]fsutil.FS{"context": files, "dockerfile": beside}
 	c.file = filepath.Base(c.file)
 	return nil
+}
+
+// findBuildFile returns the default build file of a directory.
+func findBuildFile(dir string) (string, error) {
+	for _, name := range []string{"Satlfile", "Dockerfile", "dockerfile", "Containerfile"} {
+		file := filepath.Join(dir, name)
+		if _, err := os.Stat(file); !errors.Is(err, os.ErrNotExist) { // useDir reports other errors
+			return file, nil
+		}
+	}
+	return "", fmt.Errorf("cannot read build file: %s has no Satlfile, Dockerfile or Containerfile: name one with -f", dir)
 }
