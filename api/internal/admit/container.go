@@ -63,6 +63,7 @@ func (k *Checker) Container(ctx context.Context, in container.CreateRequest, pla
 		warnings = append(warnings, fmt.Sprintf("The requested image's platform (%s) does not match the detected host platform (%s) and no specific platform was requested",
 			platforms.Format(img.Platform()), platforms.Format(image.Platforms()[0])))
 	}
+	warnings = append(warnings, missingParamWarnings(config.Image, img.Config.Config.Labels, config.Labels, host.Annotations)...)
 	if host.PublishAllPorts {
 		exposeImagePorts(config, img)
 	}

@@ -12,17 +12,17 @@ import (
 	"satld/internal/fault"
 )
 
-// imageHealthcheck returns the HEALTHCHECK of a service's image, or nil. known is false if images,
+// imageConfig returns the configuration of a service's image. known is false if images,
 // which may be nil, cannot tell: other nodes may have the image all the same.
-func imageHealthcheck(spec *swarm.ServiceSpec, images Images) (hc *v1.HealthConfig, known bool) {
+func imageConfig(spec *swarm.ServiceSpec, images Images) (config v1.Config, known bool) {
 	if images == nil {
-		return nil, false
+		return config, false
 	}
 	img, err := images.Get(spec.TaskTemplate.ContainerSpec.Image)
 	if err != nil {
-		return nil, false
+		return config, false
 	}
-	return img.Config.Config.Healthcheck, true
+	return img.Config.Config, true
 }
 
 // withImage returns the probe of a service that inherits the HEALTHCHECK of an image. What is wrong with the

@@ -146,16 +146,17 @@ func admitHealth(spec *swarm.ServiceSpec, images Images) (Result, error) {
 	if err != nil {
 		return Result{}, err
 	}
-	image, known := imageHealthcheck(spec, images)
+	image, known := imageConfig(spec, images)
 	if inherits := probeSpec(spec).Inherits(); inherits && known {
-		probe = withImage(spec, image, probe)
+		probe = withImage(spec, image.Healthcheck, probe)
 	} else {
 		a.Assumed = inherits
 	}
 	a.Probe, a.Warnings = probe, probe.Warnings
 	if a.Published != "" && !probe.Probed {
-		a.Warnings = append(a.Warnings, healthcheck.NoProbeWarning(spec.Name, a.Published)+probeSpec(spec).InheritHint(image))
+		a.Warnings = append(a.Warnings, healthcheck.NoProbeWarning(spec.Name, a.Published)+probeHint(spec, image))
 	}
+	a.Warnings = append(a.Warnings, missingParamWarnings(c.Image, image.Labels, c.Labels, nil)...)
 	a.Warnings = append(a.Warnings, specWarnings(spec, probe)...)
 	return a, nil
 }
