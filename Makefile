@@ -25,10 +25,10 @@ VERSION ?= $$(sed -n 's/^const Version = "\(.*\)"/\1/p' internal/release/release
 COMMIT  ?= $$(git rev-parse --short HEAD 2>/dev/null)
 BIN     ?= bin
 # Build static programs. With -trimpath, clones in different directories share the build
-# cache.
+# cache. Without -buildvcs=false, Go fails in a clone that another user owns, as after su.
 export CGO_ENABLED=0
 GIVEN_GOFLAGS := $(GOFLAGS)
-export GOFLAGS=-trimpath $(GIVEN_GOFLAGS)
+export GOFLAGS=-trimpath -buildvcs=false $(GIVEN_GOFLAGS)
 LDFLAGS  = -s -w -X main.version=$(VERSION) -X main.commit=$(COMMIT)
 ABS_BIN  = $$(mkdir -p $(BIN) && cd $(BIN) && pwd)
 FREEBSD  = [ "$$(uname)" = FreeBSD ]
