@@ -203,10 +203,11 @@ func (r *Redirector) Cut(ctx context.Context, flows []redirect.Flow) error {
 func spareHalfOpen(states []pfState, flows []redirect.Flow, h redirect.HostView) (spared bool) {
 	for i := range states {
 		s := &states[i]
-		selected := func(f redirect.Flow) bool { return f.Selects(s.Connection, h) }
-		if s.HalfOpen && slices.ContainsFunc(flows, selected) {
-			s.HalfOpen = false
-			spared = spared || !slices.ContainsFunc(flows, selected)
+		selected := func() bool {
+			return slices.ContainsFunc(flows, func(f redirect.Flow) bool { return f.Selects(s.Connection, h) })
+		}
+		if handshake.Spares(&s.HalfOpen, selected) {
+			spared = true
 		}
 	}
 	return spared

@@ -26,3 +26,13 @@ func Spare(ctx context.Context, cut func(spare bool) (spared bool, err error)) e
 	_, err := cut(false)
 	return err
 }
+
+// Spares reports whether a connection is selected for a cut only because it is half-open. It clears halfOpen, which
+// selected must read, so that the connection counts as established for the rest of the pass.
+func Spares(halfOpen *bool, selected func() bool) bool {
+	if !*halfOpen || !selected() {
+		return false
+	}
+	*halfOpen = false
+	return !selected()
+}

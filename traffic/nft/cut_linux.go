@@ -74,13 +74,14 @@ func (c *conntrack) cut(ctx context.Context, flows []redirect.Flow, subnets []re
 	}
 	selects := func(conn redirect.Connection, state uint8) bool {
 		c.datagrams = c.datagrams || conn.Proto == "udp" && conn.Dialled != conn.Answers
-		selected := func(flow redirect.Flow) bool { return flow.Selects(conn, host) }
-		if spare && conn.HalfOpen && slices.ContainsFunc(flows, selected) {
-			conn.HalfOpen = false
-			spared = spared || !slices.ContainsFunc(flows, selected)
+		selected := func() bool {
+			return slices.ContainsFunc(flows, func(f redirect.Flow) bool { return f.Selects(conn, host) })
+		}
+		if spare && handshake.Spares(&conn.HalfOpen, selected) {
+			spared = true
 		}
 		// An entry in TIME_WAIT captures no new connection. A flow still learns from it which addresses are in use.
-		return slices.ContainsFunc(flows, selected) && state != timeWait
+		return selected() && state != timeWait
 	}
 	var errs []error
 	for _, f := range families {
