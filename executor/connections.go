@@ -20,6 +20,13 @@ import (
 	"satld/traffic/redirect"
 )
 
+const (
+	// resampleAfter is the pause after a sample of sockets has failed.
+	resampleAfter = 2 * time.Second
+	// resetAttempts is small, because a lost machine may return, and new connections to it must stay.
+	resetAttempts = 3
+)
+
 // losesClients reports whether a task's open connections may have to be closed. The sockets of one in the host's
 // network cannot be told from others.
 func losesClients(r Record) bool {
@@ -74,7 +81,12 @@ func (r *run) closeConnections(ctx context.Context) error {
 	}()
 	for {
 		sample, err := r.probes.sampler.Sockets(ctx, rec.RuntimeID())
-		if _, replaced := r.standing(); err != nil || !replaced {
+		_, replaced := r.standing()
+		if replaced && sockets.Transient(err) && loop.Sleep(ctx, resampleAfter) {
+			r.log.with(rec).Warn("cannot list connections of withdrawn task; retrying", "err", err)
+			continue
+		}
+		if err != nil || !replaced {
 			return err
 		}
 		table.SetListeners(rec.ID, sample.Listeners)
@@ -118,23 +130,38 @@ func (c *Container) noteProbe(from net.Addr) (closed func()) {
 func (e *Executor) ResetConnections(to []netip.Addr) {
 	s := e.taskExecutor.supervisor
 	e.bg.Go(func() {
-		for _, c := range s.registry.all() {
-			rec := c.record()
-			neighbour := func(a network.Attachment) bool { return slices.ContainsFunc(to, a.Addr.Contains) }
-			if !rec.State.Live() || !slices.ContainsFunc(s.networks.Attachments(rec.RuntimeID()), neighbour) {
-				continue
-			}
-			err := withTimeout(e.bg.ctx, sampleTimeout, func(ctx context.Context) error {
-				sample, err := s.probes.sampler.Sockets(ctx, rec.RuntimeID())
-				lost := slices.DeleteFunc(sample.Conns, func(c sockets.Conn) bool { return c.Closed || !slices.Contains(to, c.Remote.Addr()) })
-				if len(lost) == 0 {
-					return err
-				}
-				return s.probes.sampler.Drop(ctx, rec.RuntimeID(), lost)
-			})
-			if err != nil && e.bg.ctx.Err() == nil {
-				s.log.with(rec).Warn("cannot reset connections to a lost machine", "err", err)
+		left := s.registry.all()
+		for range resetAttempts {
+			left = s.resetConnections(left, to)
+			if len(left) == 0 || !loop.Sleep(e.bg.ctx, resampleAfter) {
+				return
 			}
 		}
 	})
+}
+
+// resetConnections resets the connections of containers to some addresses. It returns the containers that are worth a retry.
+func (s *supervisor) resetConnections(of []*Container, to []netip.Addr) (failed []*Container) {
+	for _, c := range of {
+		rec := c.record()
+		neighbour := func(a network.Attachment) bool { return slices.ContainsFunc(to, a.Addr.Contains) }
+		if !rec.State.Live() || !slices.ContainsFunc(s.networks.Attachments(rec.RuntimeID()), neighbour) {
+			continue
+		}
+		err := withTimeout(s.bg.ctx, sampleTimeout, func(ctx context.Context) error {
+			sample, err := s.probes.sampler.Sockets(ctx, rec.RuntimeID())
+			lost := slices.DeleteFunc(sample.Conns, func(c sockets.Conn) bool { return c.Closed || !slices.Contains(to, c.Remote.Addr()) })
+			if len(lost) == 0 {
+				return err
+			}
+			return s.probes.sampler.Drop(ctx, rec.RuntimeID(), lost)
+		})
+		if err != nil && s.bg.ctx.Err() == nil {
+			s.log.with(rec).Warn("cannot reset connections to a lost machine", "err", err)
+		}
+		if sockets.Transient(err) {
+			failed = append(failed, c)
+		}
+	}
+	return failed
 }

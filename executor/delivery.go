@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"satld/internal/loop"
+	"satld/internal/sockets"
 )
 
 const (
@@ -109,8 +110,11 @@ func (s *supervisor) sending(ctx context.Context, rec Record) (sending bool) {
 		sending = sample.Sending()
 		return err
 	})
-	if err != nil && ctx.Err() == nil {
-		s.log.with(rec).Warn("cannot check whether ended task has data to deliver; not waiting for it", "err", err)
+	if err == nil {
+		return sending
 	}
-	return sending && err == nil
+	if ctx.Err() == nil {
+		s.log.with(rec).Warn("cannot check whether ended task has data to deliver", "err", err)
+	}
+	return sockets.Transient(err)
 }

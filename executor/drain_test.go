@@ -271,7 +271,7 @@ func TestDrainDoesNotFollow(t *testing.T) {
 	for name, change := range map[string]func(*bench){
 		"no other task serves": func(b *bench) { b.traffic.backends["other"] = traffic.Backend{ServiceID: "service1", Process: true} },
 		"sockets are unknown": func(b *bench) {
-			b.nets.sockets = func() (sockets.Sample, error) { return sockets.Sample{}, errors.New("no netstat") }
+			b.nets.sockets = func() (sockets.Sample, error) { return sockets.Sample{}, errors.ErrUnsupported }
 		},
 		"network of the host": func(b *bench) {
 			c, _ := b.node.taskExecutor.registry.byID(taskContainerID("task1"))

@@ -107,6 +107,8 @@ func (w *loadWatch) read(ctx context.Context, add func(load.Reading)) bool {
 	defer w.reading.Unlock()
 	if r, ok := w.readSockets(ctx, w.c); ok {
 		add(r)
+	} else if ctx.Err() == nil {
+		w.meter.Miss(time.Now())
 	}
 	return w.meter.Answering(time.Now())
 }

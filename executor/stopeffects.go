@@ -15,6 +15,7 @@ import (
 
 	"satld/executor/internal/stop"
 	"satld/internal/loop"
+	"satld/internal/sockets"
 	"satld/network"
 )
 
@@ -151,10 +152,14 @@ func (r *run) look(ctx context.Context, rec Record) stop.Sample {
 	limited, cancel := context.WithTimeout(ctx, sampleTimeout)
 	defer cancel()
 	s, err := r.probes.sampler.Sockets(limited, rec.RuntimeID())
-	if err != nil {
-		if ctx.Err() == nil {
-			r.log.with(rec).Warn("cannot look for clients of task; not waiting for them", "err", err)
-		}
+	switch {
+	case err != nil && ctx.Err() != nil: // the stop has moved on
+		return stop.Sample{}
+	case sockets.Transient(err):
+		r.log.with(rec).Warn("cannot look for clients of task; assuming that it has some", "err", err)
+		return stop.Sample{Missed: true, Served: r.backends.table.Served(rec.ServiceID)}
+	case err != nil:
+		r.log.with(rec).Warn("cannot look for clients of task; not waiting for them", "err", err)
 		return stop.Sample{}
 	}
 	r.backends.table.SetListeners(rec.ID, s.Listeners)

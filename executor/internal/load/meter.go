@@ -12,6 +12,8 @@ import (
 const (
 	// Memory is how long an answer, or a sign of overload, still counts. Requests may take that long.
 	Memory = 10 * time.Second
+	// missLimit is how long the last reading stands in for those that fail.
+	missLimit = time.Minute
 	// smallestAnswer is more than a ping of WebSocket or HTTP/2 takes, also with TLS.
 	smallestAnswer = 64
 	// fastestHeartbeat tells heartbeats from the small answers of a busy cache.
@@ -33,6 +35,7 @@ type Meter struct {
 	last     Reading
 	conns    map[ends]tracked // the open ones of last
 	answered time.Time        // when a reading last showed an answer
+	assumed  time.Time        // when a failed reading last counted as one
 }
 
 type ends struct{ local, remote netip.AddrPort }
@@ -44,7 +47,9 @@ type tracked struct {
 }
 
 // Answering reports whether the task has answered a client lately.
-func (m *Meter) Answering(now time.Time) bool { return now.Sub(m.answered) < Memory }
+func (m *Meter) Answering(now time.Time) bool {
+	return now.Sub(m.answered) < Memory || now.Sub(m.assumed) < Memory
+}
 
 // Begin takes the first reading of an attempt. It does not compare that with an old one.
 func (m *Meter) Begin(r Reading) {
@@ -52,6 +57,13 @@ func (m *Meter) Begin(r Reading) {
 		m.last = Reading{}
 	}
 	m.Add(r)
+}
+
+// Miss notes a reading that has failed. Overload causes that too, so a task that was answering still counts as answering.
+func (m *Meter) Miss(now time.Time) {
+	if now.Sub(m.last.At) < missLimit && m.last.At.Sub(m.answered) < Memory {
+		m.assumed = now
+	}
 }
 
 // Add takes a reading, and compares it with the last.

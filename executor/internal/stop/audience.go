@@ -48,6 +48,9 @@ func (a *audience) observe(s sockets.Sample, now time.Time) {
 	}
 }
 
+// miss notes a sample that has failed. It might have shown new clients.
+func (a *audience) miss(now time.Time) { a.arrived, a.used = now, now }
+
 // leavesAt returns when the clients have left, if they stay away for quiet.
 func (a *audience) leavesAt(quiet time.Duration) time.Time {
 	at := a.used.Add(quiet)

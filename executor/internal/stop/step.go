@@ -52,6 +52,7 @@ type State struct {
 	confirming bool          // the other nodes were asked about the withdrawal
 	confirmed  time.Duration // used of ConfirmLimit
 	clients    audience
+	looked     bool           // a Look has ended
 	served     bool           // another task of its service serves
 	signalled  syscall.Signal // the last one
 }
@@ -62,10 +63,11 @@ type Event interface{ event() }
 // Done means that an action has ended or run out of time.
 type Done struct{}
 
-// Sample is the outcome of Look. If the sockets are unknown it is empty, as if there were no clients.
+// Sample is the outcome of Look. If the sockets can never be known it is empty, as if there were no clients.
 type Sample struct {
 	sockets.Sample
 	Served bool // another task of its service serves
+	Missed bool // the sockets could not be read this time
 }
 
 func (Order) event()  {}
@@ -104,8 +106,12 @@ func Step(s State, e Event, now time.Time) (State, Action) {
 	case Order:
 		a = s.order(e, now)
 	case Sample:
-		s.clients.observe(e.Sample, now)
-		s.served = e.Served
+		if e.Missed {
+			s.clients.miss(now)
+		} else {
+			s.clients.observe(e.Sample, now)
+		}
+		s.looked, s.served = true, e.Served
 		a = s.advance(now)
 	case Done:
 		a = s.advance(now)
@@ -198,7 +204,7 @@ func (s *State) withdrawn(now time.Time) Action {
 	switch {
 	case !s.StopBy.IsZero(), !s.CommandAt.IsZero(): // an earlier daemon has got further
 		return s.save(now)
-	case !s.Planned && s.PF && s.clients.sampled.IsZero():
+	case !s.Planned && s.PF && !s.looked:
 		return Action{Do: Look} // for its ports
 	case !s.Planned && s.Overlay:
 		return s.enter(HandingOver, now, Action{Do: Confirm, Until: now.Add(TakeoverLimit)})
