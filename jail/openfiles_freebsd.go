@@ -2,7 +2,16 @@
 
 package jail
 
-import "context"
+import "satld/internal/bsdsys"
 
-// FileLimitReached returns 0: satld does not count the open files of jails.
-func (*Manager) FileLimitReached(context.Context, string) uint64 { return 0 }
+// reachedLimit returns the limit of open files that a process has reached, or 0.
+func reachedLimit(pid int) uint64 {
+	open, limit, err := bsdsys.OpenFiles(pid)
+	if err != nil {
+		return 0 // it has just ended, or is executing another program
+	}
+	if limit <= sandboxFiles || open+spareFiles < limit {
+		return 0
+	}
+	return limit
+}

@@ -3,7 +3,6 @@
 package jail
 
 import (
-	"context"
 	"fmt"
 	"os"
 	"slices"
@@ -12,24 +11,10 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// spareFiles is how many descriptors a process may have left and still count as out of them. A request needs a few.
-const spareFiles = 3
-
-// FileLimitReached returns the limit of open files that a process of a container has reached, or 0.
-func (m *Manager) FileLimitReached(ctx context.Context, id string) uint64 {
-	pids, _ := m.Pids(ctx, id) // none if it has ended
-	for _, pid := range pids {
-		if limit := reachedLimit(pid); limit > 0 {
-			return limit
-		}
-	}
-	return 0
-}
-
 // reachedLimit counts the descriptors of a process only if it has one of the highest: the kernel assigns the lowest free number.
 func reachedLimit(pid int) uint64 {
 	var limit unix.Rlimit
-	if unix.Prlimit(pid, unix.RLIMIT_NOFILE, nil, &limit) != nil || limit.Cur <= 4*spareFiles { // a sandbox may allow itself none
+	if unix.Prlimit(pid, unix.RLIMIT_NOFILE, nil, &limit) != nil || limit.Cur <= sandboxFiles {
 		return 0
 	}
 	dir := fmt.Sprintf("/proc/%d/fd", pid)

@@ -16,6 +16,7 @@ import (
 	"satld/healthcheck/probe"
 	"satld/internal/condition"
 	"satld/internal/diskspace"
+	"satld/internal/platform"
 	"satld/internal/program"
 )
 
@@ -84,6 +85,14 @@ func TestCauses(t *testing.T) {
 		"no more files": {
 			func(w *world) { condition.Condition{FileLimit: 64}.Put(&w.task(api.TaskStateRunning, 3, 0).Status) },
 			"a process has used up its limit of 64 open files", "`satl service update --ulimit-add nofile=256 web`", "",
+		},
+		"no more files in a jail": {
+			func(w *world) {
+				task := w.task(api.TaskStateRunning, 3, 0)
+				condition.Condition{FileLimit: 64}.Put(&task.Status)
+				w.Nodes[task.NodeID].Description.Engine = &api.EngineDescription{Labels: map[string]string{platform.NodeLabel: "freebsd/amd64"}}
+			},
+			"a process has used up its limit of 64 open files", "kern.maxfiles", "ulimit",
 		},
 		"timeout, no phase":    {stopped(failedIn("", "timed_out"), same), "its probe fails: timed out", "", ""},
 		"the node is to blame": {stopped(failedIn(probe.PhaseSetup, "failed"), same), "its node cannot run its probe", "", "start period"},

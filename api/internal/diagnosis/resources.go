@@ -16,6 +16,7 @@ import (
 	"satld/internal/condition"
 	"satld/internal/diskspace"
 	"satld/internal/fault"
+	"satld/internal/platform"
 	"satld/internal/volumeapi"
 	"satld/swarmspec"
 )
@@ -56,10 +57,15 @@ func withResources(p *satl.Problem, e healthcheck.Evidence) *satl.Problem {
 }
 
 // outOfFiles returns the problem of a task that cannot open another file or connection.
-func (in Input) outOfFiles(limit uint64) *satl.Problem {
+func (in Input) outOfFiles(t *api.Task) *satl.Problem {
+	limit := condition.Of(t).FileLimit
+	how := in.update("--ulimit-add", fmt.Sprint("nofile=", 4*limit)) + "." + in.inFile("ulimits")
+	if swarmspec.EngineLabel(in.Nodes[t.NodeID], platform.NodeLabel) != "" { // FreeBSD, whose jails refuse ulimits
+		how = "in the application if it sets its own, or else with kern.maxfiles in the node's /boot/loader.conf and a reboot."
+	}
 	return &satl.Problem{
 		Kind: satl.OpenFiles, Cause: fmt.Sprintf("a process has used up its limit of %d open files", limit),
-		Advice: "Unless the application leaks files or connections, raise the limit: " + in.update("--ulimit-add", fmt.Sprint("nofile=", 4*limit)) + "." + in.inFile("ulimits"),
+		Advice: "Unless the application leaks files or connections, raise the limit: " + how,
 	}
 }
 

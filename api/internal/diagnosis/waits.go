@@ -44,7 +44,7 @@ func (in Input) waitOf(s slot) trouble {
 	case state == api.TaskStateRunning && t.JobIteration != nil:
 		return in.runningJob(t)
 	case state == api.TaskStateRunning && condition.Of(t).FileLimit > 0:
-		return troubleWith(in.about(t, in.outOfFiles(condition.Of(t).FileLimit)))
+		return troubleWith(in.about(t, in.outOfFiles(t)))
 	case state == api.TaskStateRunning && condition.Of(t).App.FileProblem != "":
 		return troubleWith(in.about(t, unhealthyApp(t)))
 	case state == api.TaskStateRunning && condition.Of(t).Overload != condition.NoOverload:
