@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strings"
 
+	"satld/internal/firewall"
 	"satld/internal/loop"
 	"satld/traffic/redirect"
 )
@@ -48,7 +49,7 @@ func (r *Redirector) Audit(ctx context.Context) (same bool, err error) {
 	return true, nil
 }
 
-// Problem returns why pf ignored the anchors at the last audit, with the remedy, or "". It never waits.
+// Problem returns why pf ignored the anchors or blocked published ports at the last audit, with the remedy, or "". It never waits.
 func (r *Redirector) Problem() string {
 	if p := r.problem.Load(); p != nil {
 		return *p
@@ -63,6 +64,7 @@ func (r *Redirector) ProblemChanged() <-chan struct{} { return r.news }
 type mainCheck struct {
 	done             bool
 	version, problem string
+	rules            firewall.PF
 }
 
 // auditMainRules renews Problem, and logs its changes.
@@ -72,13 +74,18 @@ func (r *Redirector) auditMainRules(ctx context.Context) error {
 		return fmt.Errorf("list pf rules: %w", err)
 	}
 	if !r.main.done || r.main.version != version || r.main.problem == blockedProbes {
-		problem, err := r.findProblem(ctx)
+		rules, problem, err := r.findProblem(ctx)
 		if err != nil {
 			return err
 		}
-		r.main = mainCheck{done: true, version: version, problem: problem}
+		r.main = mainCheck{done: true, version: version, problem: problem, rules: firewall.ParsePF(rules)}
 	}
 	problem := r.main.problem
+	if problem == "" {
+		if problem, err = r.blockedPorts(ctx); err != nil { // the pools change while the ruleset stays
+			return err
+		}
+	}
 	if status, err := r.kernel.FilterStatus(ctx); err != nil {
 		return fmt.Errorf("read the status of pf: %w", err)
 	} else if !status.Enabled {
@@ -97,20 +104,20 @@ func (r *Redirector) auditMainRules(ctx context.Context) error {
 	return nil
 }
 
-// findProblem returns what is wrong with the main ruleset, or "".
-func (r *Redirector) findProblem(ctx context.Context) (string, error) {
+// findProblem returns the filter rules of the main ruleset, and what is wrong with it, or "".
+func (r *Redirector) findProblem(ctx context.Context) (rules, problem string, _ error) {
 	rules, err := r.mainRules(ctx)
 	if errors.As(err, new(missingLinesError)) {
-		return err.Error(), nil
+		return rules, err.Error(), nil
 	}
 	i := slices.IndexFunc(r.subnets, func(s redirect.Subnet) bool { return s.Prefix.Addr().Is4() && !s.Internal })
 	if err != nil || i < 0 {
-		return "", err
+		return rules, "", err
 	}
 	if blocked, err := r.blocksProbes(ctx, rules, r.subnets[i].Prefix); !blocked {
-		return "", err
+		return rules, "", err
 	}
-	return blockedProbes, nil
+	return rules, blockedProbes, nil
 }
 
 // holds reports whether the anchors have the rules and tables that were written.

@@ -103,7 +103,7 @@ func (h *host) trafficStatus(table *traffic.Table) string {
 	return strings.Join(problems, "; ")
 }
 
-// filterProblem returns why pf ignores satld's rules, or "". The tables of nftables need nothing from the operator.
+// filterProblem returns why pf ignores satld's rules or blocks published ports, or "". The tables of nftables need nothing from the operator.
 func (h *host) filterProblem() string {
 	if filter := h.pf(); filter != nil {
 		return filter.Problem()

@@ -15,6 +15,7 @@ import (
 	"github.com/docker/docker/api/types"
 
 	"satld/internal/porthealth"
+	"satld/internal/reason"
 	"satld/internal/shutdown"
 	"satld/pf"
 	"satld/traffic/redirect"
@@ -96,7 +97,9 @@ func (d *daemon) pools() []redirect.Pool {
 
 // portEndpoints implements porthealth.Checker.Endpoints.
 func (d *daemon) portEndpoints(p porthealth.Port) (endpoints []netip.AddrPort, current bool) {
-	current = d.traffic.Written() && d.host.filterProblem() == ""
+	problem := d.host.filterProblem()
+	effective := problem == "" || reason.PortsBlocked.In(problem) // one blocked port must not cost the node all its clients
+	current = d.traffic.Written() && effective
 	for _, pool := range d.pools() {
 		if pool.Published == p.Number && pool.Proto == p.Proto && len(pool.Endpoints) > 0 { // IPv4 comes first
 			return pool.Endpoints, current

@@ -7,6 +7,8 @@
 // them. It sends no packet and changes nothing. A rule with a condition that it does not know, such
 // as a mark, counts as not matching. A connection that some rule accepts for some hosts or ports
 // counts as passing, because the operator has restricted it on purpose.
+//
+// PF follows packets through the rules of FreeBSD's pf.conf.
 package firewall
 
 import (

@@ -26,6 +26,9 @@ const (
 	both family = "inet"
 )
 
+// protoNumbers has the protocols as tools print them without /etc/protocols.
+var protoNumbers = map[string]string{"tcp": "6", "udp": "17", "sctp": "132"}
+
 // packet is the first packet of a connection. An invalid address and port 0 stand for any.
 type packet struct {
 	hook       hook
@@ -90,8 +93,7 @@ func (c condition) test(p packet) answer {
 	case toTypeField:
 		equals = named(map[hook]string{input: "local", forward: "unicast"}[p.hook])
 	case protoField:
-		number := map[string]string{"tcp": "6", "udp": "17"}[p.proto] // as printed without /etc/protocols
-		equals = func(v string) bool { return v == p.proto || v == number }
+		equals = func(v string) bool { return v == p.proto || v == protoNumbers[p.proto] }
 	case portField:
 		equals = spans(p.port)
 	case stateField:

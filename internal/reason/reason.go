@@ -26,6 +26,7 @@ const (
 	JobAwaited                     // an update waits for a job; its name, ": " and why follow
 	JobFailed                      // an update is paused because of a job; the same follows
 	RateLimited                    // a registry has answered with status 429
+	PortsBlocked                   // pf.conf blocks some published ports of a node; which, and the remedy, follow
 
 	// Of SwarmKit.
 
@@ -60,6 +61,7 @@ var table = [...]struct {
 	JobAwaited:       {"update waits for job ", strings.HasPrefix},
 	JobFailed:        {"update paused due to job ", strings.HasPrefix},
 	RateLimited:      {"too many requests: ", strings.Contains},
+	PortsBlocked:     {"pf drops connections to ", strings.HasPrefix},
 
 	ConstraintsUnmet:      {"constraints", strings.Contains},
 	HostPortInUse:         {"host-mode port already in use", strings.Contains},

@@ -42,7 +42,8 @@ func TestMessages(t *testing.T) {
 		"Error response from daemon: too many requests: web:1: toomanyrequests":                                      {RateLimited},
 		"update waits for job migrate: its run has not completed":                                                    {JobAwaited},
 		"update paused due to job migrate: it does not exist":                                                        {JobFailed},
-		noPort.Error(): {MissingPort},
+		"pf drops connections to 8080/tcp":                                                                           {PortsBlocked},
+		noPort.Error():                                                                                               {MissingPort},
 	} {
 		for r := range Reason(len(table)) {
 			gives := slices.Contains(want, r)

@@ -80,6 +80,15 @@ func TestStatusOfOwnPacketFilter(t *testing.T) {
 	f.hasProblem(t, self, "published ports and virtual IPs fail on node "+self+": pf is disabled")
 }
 
+func TestStatusOfBlockedPort(t *testing.T) {
+	const problem = "pf drops connections to 8080/tcp"
+	f := newFixture(t, func(c *engine.Config) { c.FilterProblem = func() string { return problem } })
+	f.cluster.follows = fakeNodeID
+	f.addNode(t, "worker", "w1", api.NodeStatus_READY, nil)
+	self := into[satl.Status](t, f.must(t, 200, "GET", "/satl/v1/status", "")).Node
+	f.hasProblem(t, self, "published ports fail on node "+self+": "+problem)
+}
+
 // hasProblem checks that the cluster's only problem is that of a node, or for "" that it has none.
 func (f *fixture) hasProblem(t *testing.T, node, want string) {
 	t.Helper()

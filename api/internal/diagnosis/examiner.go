@@ -27,6 +27,7 @@ import (
 	"satld/internal/diskspace"
 	"satld/internal/fault"
 	"satld/internal/platform"
+	"satld/internal/reason"
 	"satld/internal/storepeek"
 	"satld/swarmspec"
 )
@@ -81,7 +82,9 @@ func (x Examiner) Status(ctx context.Context, serviceIDs ...string) (satl.Status
 			s.Problems = append(s.Problems, fmt.Sprintf("node %s is down, for %v", n.Name, max(now.Sub(n.DownSince), 0).Round(time.Second)))
 		} else if swarmspec.ShutsDown(nodes[n.ID]) {
 			s.Problems = append(s.Problems, fmt.Sprintf("node %s is shutting down, and takes no tasks: if its machine stays up, restart satld there", n.Name))
-		} else if problem := x.filterProblem(nodes[n.ID]); problem != "" {
+		} else if problem := x.filterProblem(nodes[n.ID]); reason.PortsBlocked.In(problem) {
+			s.Problems = append(s.Problems, fmt.Sprintf("published ports fail on node %s: %s", n.Name, fault.Line(problem)))
+		} else if problem != "" {
 			s.Problems = append(s.Problems, fmt.Sprintf("published ports and virtual IPs fail on node %s: %s", n.Name, fault.Line(problem)))
 		}
 		if len(s.Problems) > before {

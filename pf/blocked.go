@@ -1,0 +1,136 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+package pf
+
+import (
+	"context"
+	"fmt"
+	"net/netip"
+	"slices"
+	"strings"
+
+	"satld/internal/firewall"
+	"satld/internal/reason"
+	"satld/network"
+	"satld/traffic/redirect"
+)
+
+// namedPorts is how many blocked ports a problem names.
+const namedPorts = 5
+
+// usualRanges are those that the pf.conf of docs/reference/freebsd.md has for tasks.
+var usualRanges = []netip.Prefix{netip.MustParsePrefix("10.88.0.0/16"), network.FirstOverlays}
+
+// blockedPorts returns which published ports the main ruleset blocks, with the remedy, or "". Probes do not notice
+// that, because our anchor passes them. It reads the rules: a trial packet could not tell a closed port
+// from one that is open to some hosts.
+func (r *Redirector) blockedPorts(ctx context.Context) (string, error) {
+	addrs, err := r.cfg.Addrs()
+	if err != nil {
+		return "", fmt.Errorf("list addresses of the host: %w", err)
+	}
+	paths := newClientPaths(*r.written, addrs)
+	var ports []string
+	var first firewall.PFBlock
+	for _, p := range poolsOf(r.written.rules) {
+		if p.Key().IPv6() && p.Key().AnyHost() {
+			continue // ports are published over IPv6 unasked, and many hosts close all of it
+		}
+		block, found, err := r.blocker(ctx, paths.packets(p))
+		if err != nil {
+			return "", err
+		}
+		if !found {
+			continue
+		}
+		if ports == nil {
+			first = block
+		}
+		ports = append(ports, p.Key().String())
+	}
+	if ports == nil {
+		return "", nil
+	}
+	return describeBlock(ports, first), nil
+}
+
+// blocker returns a rule that drops one of the packets.
+func (r *Redirector) blocker(ctx context.Context, packets []firewall.PFPacket) (_ firewall.PFBlock, found bool, _ error) {
+	for _, p := range packets {
+		block, found := r.main.rules.Blocker(p)
+		if !found {
+			continue
+		}
+		skipped, err := r.kernel.Skips(ctx, p.Interface)
+		if err != nil {
+			return block, false, fmt.Errorf("list interfaces that pf skips: %w", err)
+		}
+		if !skipped {
+			return block, true, nil
+		}
+	}
+	return firewall.PFBlock{}, false, nil
+}
+
+func describeBlock(ports []string, block firewall.PFBlock) string {
+	names := strings.Join(ports[:min(len(ports), namedPorts)], ", ")
+	if len(ports) > namedPorts {
+		names += fmt.Sprintf(" and %d more", len(ports)-namedPorts)
+	}
+	remedy := `add "pass out quick tagged satl" right after the line anchor "satl/*"`
+	if block.Early {
+		remedy = `move the line anchor "satl/*" before that rule`
+	}
+	return fmt.Sprintf(`%s%s with the rule "%s": in /etc/pf.conf, %s, and reload it`, reason.PortsBlocked, names, block.Rule, remedy)
+}
+
+// clientPaths knows where the clients of published ports meet the filter rules.
+type clientPaths struct {
+	contents
+	public []netip.Addr   // the host's addresses outside our networks
+	tasks  []netip.Prefix // see firewall.PFPacket
+}
+
+func newClientPaths(c contents, hostAddrs []netip.Addr) clientPaths {
+	paths := clientPaths{contents: c, public: slices.DeleteFunc(slices.Clone(hostAddrs), redirect.HostView{Subnets: c.rules.Subnets}.InSubnets)}
+	for _, s := range c.rules.Subnets {
+		paths.tasks = append(paths.tasks, s.Prefix)
+	}
+	for _, usual := range usualRanges {
+		if !slices.ContainsFunc(paths.public, usual.Contains) {
+			paths.tasks = append(paths.tasks, usual)
+		}
+	}
+	return paths
+}
+
+// packets returns the packets that must all pass for a pool to serve other hosts.
+func (c clientPaths) packets(p pool) (all []firewall.PFPacket) {
+	if p.forwarded() {
+		return c.arriving(p)
+	}
+	// "rdr pass" skips the rules only on the way in.
+	for _, e := range p.Endpoints {
+		for _, s := range c.rules.Subnets {
+			if s.Internal || !s.Prefix.Contains(e.Addr()) || e.Port() != p.target {
+				continue
+			}
+			packet := firewall.PFPacket{Tag: tag, Interface: s.Bridge, Groups: []string{"all", "bridge", c.host.group}, Proto: p.Proto, Tasks: c.tasks, To: e}
+			if s.Remote && !slices.Contains(c.rules.Local, e.Addr()) {
+				packet.From = s.Gateway() // see natText
+			}
+			all = append(all, packet)
+		}
+	}
+	return all
+}
+
+// arriving returns the packet for a port that the host serves itself. It returns none if clients have several ways to
+// the host, of which the operator may close some on purpose.
+func (c clientPaths) arriving(p pool) []firewall.PFPacket {
+	addrs := slices.DeleteFunc(slices.Clone(c.public), func(a netip.Addr) bool { return a.Is6() != p.Key().IPv6() })
+	if len(addrs) != 1 || len(c.host.uplinks) != 1 {
+		return nil
+	}
+	return []firewall.PFPacket{{Interface: c.host.uplinks[0], Proto: p.Proto, Tasks: c.tasks, To: netip.AddrPortFrom(addrs[0], p.Published)}}
+}
