@@ -29,7 +29,9 @@ const secrets = "postgres://admin:hunter2@db.internal:5432/shop"
 //	GET /tls             200 if a proxy received the request over TLS, else 301 to https
 //	GET /hits?of=/P      number of requests for /P
 //	GET /next?of=/P      answers when the next request for /P has been answered
+//	GET /leak            lowers the limit of open files to 64, and uses it up
 func handleFaults() {
+	http.HandleFunc("/leak", leakFiles)
 	http.HandleFunc("/hang", func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() })
 	http.HandleFunc("/redirect", func(w http.ResponseWriter, r *http.Request) {
 		http.Redirect(w, r, r.FormValue("to"), http.StatusFound)
@@ -110,4 +112,12 @@ func counted(next http.Handler) http.Handler {
 			close(answered)
 		}
 	})
+}
+
+func leakFiles(w http.ResponseWriter, _ *http.Request) {
+	err := syscall.Setrlimit(syscall.RLIMIT_NOFILE, &syscall.Rlimit{Cur: 64, Max: 64})
+	for err == nil {
+		_, err = syscall.Dup(1)
+	}
+	fmt.Fprintln(w, err)
 }

@@ -39,6 +39,7 @@ func main() {
 	proxied := flag.String("proxied", "", "also listen on this address, for connections that begin with a PROXY protocol header")
 	udp := flag.String("udp", "", "also answer UDP packets on this address with the host name")
 	probe := flag.String("probe", "", "GET this URL and exit with 0 if its status is 200")
+	flag.DurationVar(&http.DefaultClient.Timeout, "timeout", 0, "time limit of -probe")
 	lookup := flag.String("lookup", "", "print the addresses of this name and exit")
 	socket := flag.String("socket", "", "send the request of -probe to this unix socket")
 	root := flag.String("root", "", "serve the files of this directory instead")
