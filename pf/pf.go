@@ -39,6 +39,9 @@ const (
 	maxTimeout = 24 * time.Second
 )
 
+// startAttempts lets the timeout grow to maxTimeout before New fails on a busy host.
+const startAttempts = 4
+
 // Config of a Redirector.
 type Config struct {
 	// Suffix distinguishes the anchors of several daemons on a host: with one, they are
@@ -103,7 +106,12 @@ func New(ctx context.Context, cfg Config) (*Redirector, error) {
 	if cfg.Suffix != "" {
 		r.anchors.nat, r.anchors.rdr = r.anchors.nat+"_"+cfg.Suffix, r.anchors.rdr+"_"+cfg.Suffix
 	}
-	_, err := r.mainRules(ctx)
+	var err error
+	for range startAttempts {
+		if _, err = r.mainRules(ctx); !errors.Is(err, context.DeadlineExceeded) {
+			break
+		}
+	}
 	if cfg.CheckOnly && errors.As(err, new(missingLinesError)) {
 		err = nil // reported by Check
 	}

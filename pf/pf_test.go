@@ -186,6 +186,15 @@ func TestOnlyOurAnchorsAreWritten(t *testing.T) {
 	}
 }
 
+func TestNewOutlastsATimeout(t *testing.T) {
+	m := newMemory()
+	m.fail = func(string) error {
+		m.fail = nil
+		return context.DeadlineExceeded
+	}
+	open(t, m)
+}
+
 func TestNewNeedsAnchorLines(t *testing.T) {
 	m := newMemory()
 	m.nat, m.rules = "nat-anchor \"satl/*\" all\n", "block all\n"
