@@ -33,6 +33,7 @@ func TestBlockedPort(t *testing.T) {
 	for blocked, rulesets := range map[bool][]string{
 		true: {
 			closedHost,
+			closedHost + "pass out proto tcp from any port = ssh to any no state",
 			closedHost + "pass proto tcp from any to any port = 8080 flags S/SA keep state", // the rules see the target port
 			closedHost + "pass out proto udp all keep state",
 			closedHost + "pass out all flags S/SA keep state ! tagged satl",
@@ -45,6 +46,7 @@ func TestBlockedPort(t *testing.T) {
 		},
 		false: {
 			ourAnchor,
+			closedHost + "pass out proto tcp from any port > 1023 to any flags S/SA keep state",
 			closedHost + "pass out all flags S/SA keep state tagged satl",
 			closedHost + "pass out all flags S/SA keep state",
 			closedHost + "pass on satl01234567g all flags S/SA keep state",

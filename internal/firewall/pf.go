@@ -68,6 +68,8 @@ func (r pfRule) test(p PFPacket) answer {
 		return no
 	case r.proto != "" && r.proto != p.Proto && r.proto != protoNumbers[p.Proto]:
 		return no
+	case r.fromPorts.privileged(): // the rule is for the answers of a server
+		return no
 	case r.ports != nil && (r.ports.first <= port && port <= r.ports.last) == r.ports.negated:
 		return no
 	}

@@ -20,7 +20,7 @@ type pfRule struct {
 	quick, tags              bool
 	direction, family, proto string
 	on, from, to, tagged     operand
-	ports                    *portRange
+	ports, fromPorts         *portRange
 	uncertain                bool // it has further conditions or options
 }
 
@@ -35,6 +35,9 @@ type portRange struct {
 	first, last int
 	negated     bool
 }
+
+// privileged reports whether the range is known, and has only ports that ordinary clients do not connect from.
+func (r *portRange) privileged() bool { return r != nil && !r.negated && r.last < 1024 }
 
 // ParsePF parses the output of `pfctl -s rules`. It skips the contents of inline anchors.
 func ParsePF(listing string) (rules PF) {
@@ -77,6 +80,9 @@ func parsePFRule(line string) pfRule {
 			r.on = w.operand()
 		case "from":
 			r.from = w.operand()
+			if w.skip("port") {
+				r.fromPorts, r.uncertain = w.ports(r.proto), true
+			}
 		case "to":
 			r.to = w.operand()
 			if w.skip("port") {
