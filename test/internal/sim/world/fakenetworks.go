@@ -99,7 +99,12 @@ func (f fakeNetworks) Sweep(_ context.Context, keep map[string]bool) error {
 
 // Sockets lets a drain see the requests of the simulated clients.
 func (f fakeNetworks) Sockets(_ context.Context, id string) (s sockets.Sample, err error) {
-	err = fakeRuntime{d: f.d}.with(id, func(p *process) {
+	f.d.m.w.locked(func() { // also for a frozen daemon, because a probe may wait for it: see fakeProbe.Attempt
+		p := f.d.m.processes[id]
+		if p == nil || f.d.dead {
+			err = errdefs.ErrNotFound.WithMessage("No such container: " + id)
+			return
+		}
 		s.Accepted, s.Conns = p.accepted, slices.Concat(p.connections(), p.requestSockets(), p.crowdSockets())
 	})
 	return s, err
