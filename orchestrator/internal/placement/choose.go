@@ -14,6 +14,7 @@ import (
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
 	"satld/internal/platform"
+	"satld/internal/reason"
 	"satld/internal/storepeek"
 	"satld/swarmspec"
 )
@@ -23,7 +24,9 @@ const manyFailures = 5
 
 // Serves reports whether the tasks of a node can get traffic.
 func Serves(n *api.Node) bool {
-	return swarmspec.Ready(n.Spec.Annotations) && swarmspec.EngineLabel(n, platform.FilterLabel) == ""
+	problem := swarmspec.EngineLabel(n, platform.FilterLabel)
+	filterWorks := problem == "" || reason.PortsBlocked.In(problem) // the operator may have closed those on purpose
+	return swarmspec.Ready(n.Spec.Annotations) && filterWorks
 }
 
 // candidate is a node as a place for the tasks of one service.

@@ -205,6 +205,9 @@ func TestBeyondSwarmKit(t *testing.T) {
 		"nodes without traffic come last": func(c *cluster) {
 			c.changeNode("a", func(n *api.Node) { n.Spec.Annotations.Labels[swarmspec.ReadyLabel] = "false" })
 			c.changeNode("d", func(n *api.Node) { n.Description.Engine.Labels[platform.FilterLabel] = "pf is disabled" })
+			c.changeNode("b", func(n *api.Node) {
+				n.Description.Engine.Labels[platform.FilterLabel] = "pf drops connections to 80/tcp"
+			})
 			c.add(4, reserves(2), spread("node.labels.zone"))
 			c.expect("bbcc")
 			c.add(2, reserves(2))
