@@ -108,6 +108,7 @@ func TestZFSRollbackRefusedBeforeStop(t *testing.T) {
 	tool(t, "zfs", "snapshot", dataset+"@auto1")
 	wantRefusal(t, rollBack(false), "auto1 (to delete them, use --force)")
 	tool(t, "zfs", "hold", "zrepl", dataset+"@auto1")
+	wantRefusal(t, rollBack(false), "zfs release")
 	wantRefusal(t, rollBack(true), `@auto1 is in use: it has the hold "zrepl"`)
 	tool(t, "zfs", "release", "zrepl", dataset+"@auto1")
 	tool(t, "zfs", "clone", "-o", "mountpoint=none", dataset+"@auto1", root+"/copy")

@@ -94,10 +94,13 @@ func (d datasets) planRollback(ctx context.Context, path, name string, force boo
 		return target, nil, fault.NotFound("dataset %s has no snapshot %s", dataset, name)
 	}
 	newer = history.After(target)
+	if err := d.CheckDestroyable(ctx, newer); err != nil { // first, because --force would not help
+		return target, nil, err
+	}
 	if lost := describeLoss(newer); lost != "" && !force {
 		return target, nil, unavailable("newer snapshots would be deleted, because ZFS cannot keep them: %s (to delete them, use --force)", lost)
 	}
-	return target, newer, d.CheckDestroyable(ctx, newer)
+	return target, newer, nil
 }
 
 // describeLoss names the points that users would miss, newest first.

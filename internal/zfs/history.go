@@ -137,7 +137,7 @@ func (d Datasets) checkHolds(ctx context.Context, points History) error {
 			return err
 		}
 		if fields := strings.Split(out, "\t"); len(fields) > 1 { // otherwise it was just released
-			return &HeldError{p.String(), fmt.Sprintf("it has the hold %q", fields[1])}
+			return &HeldError{p.String(), fmt.Sprintf("it has the hold %q (wait for the backup, or use zfs release)", fields[1])}
 		}
 	}
 	return nil

@@ -144,7 +144,7 @@ func addHeldDatasets(s *satl.Status, nodes map[string]*api.Node) {
 	for _, n := range s.Nodes {
 		if held := swarmspec.EngineLabel(nodes[n.ID], volumeapi.HeldLabel); held != "" && n.DownSince.IsZero() {
 			s.Warnings = append(s.Warnings, fault.Line(fmt.Sprintf("node %s cannot delete the files of a removed container yet: %s. "+
-				"Release it, and leave containers out of your backups.", n.Name, held)))
+				"Leave containers out of your backups.", n.Name, held)))
 		}
 	}
 }
