@@ -73,6 +73,8 @@ func (c Config) checkDataset(ctx context.Context) []finding.Finding {
 		return []finding.Finding{datasetTopic.Unchecked(err)}
 	case dir.Dataset() == "":
 		return nil
+	case dir.HasOwnDataset() && dir.Moved():
+		return []finding.Finding{datasetTopic.Note(fmt.Sprintf("%s has moved to %s: when your services work, delete the original, %s", c.StateDir, dir.Dataset(), dir.Original()), "")}
 	case !dir.InBootEnvironment():
 		return []finding.Finding{datasetTopic.OK(fmt.Sprintf("%s is on %s, outside the boot environment", c.StateDir, dir.Dataset()))}
 	}

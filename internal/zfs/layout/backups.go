@@ -44,7 +44,7 @@ func (d Dir) Uncover(ctx context.Context) error {
 	if err := d.checkUnused(ctx, cover, own); err != nil {
 		return err
 	}
-	d.log.Warn("unmounting a backup that hides the state directory; set canmount=noauto on it", "dataset", cover)
+	d.log.Warn("unmounting a backup that hides the state directory; set canmount=noauto on it and on the copies of volumes", "dataset", cover)
 	for _, m := range slices.Backward(mounts[top:]) {
 		if _, err := d.sets.Call(ctx, "unmount", m.From); err != nil {
 			return err

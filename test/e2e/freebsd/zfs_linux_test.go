@@ -163,10 +163,12 @@ func TestMoveOutOfBootEnvironment(t *testing.T) {
 	if got := r.docker("exec", id, "cat", "/data/file"); got != "kept" {
 		t.Errorf("the volume has %q", got)
 	}
-	if out, _ := r.subcommand("doctor"); !strings.Contains(out, "is on zroot/satl, outside the boot environment") { // it may find other things
-		t.Errorf("doctor:\n%s", out)
+	for _, want := range []string{"delete the original", "is on zroot/satl, outside the boot environment"} {
+		if out, _ := r.subcommand("doctor"); !strings.Contains(out, want) { // it may find other things
+			t.Errorf("want %q from doctor:\n%s", want, out)
+		}
+		nettest.Must(t, os.RemoveAll(r.state+".moved"))
 	}
 	r.end(syscall.SIGTERM)
-	nettest.Must(t, os.RemoveAll(r.state+".moved"))
 	r.destroyPool()
 }
