@@ -22,7 +22,6 @@ import (
 	"satld/cluster"
 	"satld/cluster/objects"
 	"satld/internal/diskspace"
-	"satld/internal/snapshotlist"
 	"satld/internal/taskstate"
 	"satld/internal/volumeapi"
 	"satld/orchestrator"
@@ -269,29 +268,6 @@ func (c *Catalog) measure(ctx context.Context) []volumeapi.Volume {
 		}
 	}
 	return out
-}
-
-// countAllSnapshots corrects the numbers of snapshots by what other programs have done.
-func (c *Catalog) countAllSnapshots(ctx context.Context, volumes []volumeapi.Volume) {
-	var names []string
-	for _, v := range volumes {
-		names = append(names, v.Name)
-	}
-	all, err := snapshotlist.Of(ctx, c.Volumes, names...)
-	if err != nil {
-		c.Log.Warn("counting only the snapshots that satld has taken", "err", err)
-		return
-	}
-	for i, name := range names {
-		countSnapshots(&volumes[i], all[name])
-	}
-}
-
-func countSnapshots(v *volumeapi.Volume, snapshots []volume.Snapshot) {
-	v.Snapshots, v.Last = len(snapshots), nil
-	if len(snapshots) > 0 {
-		v.Last = &snapshots[len(snapshots)-1].Created
-	}
 }
 
 // Describe returns a volume without its size.

@@ -17,7 +17,6 @@ import (
 	"satld/api/satl"
 	"satld/internal/fault"
 	"satld/internal/limits"
-	"satld/internal/snapshotlist"
 	"satld/volume"
 )
 
@@ -41,7 +40,7 @@ func (h *Handler) snapshotsOf(ctx context.Context, name string) ([]volume.Snapsh
 	if _, err := h.Volumes.Get(name); err != nil {
 		return nil, err
 	}
-	all, err := snapshotlist.Of(ctx, h.Volumes, name)
+	all, err := h.Catalog.Snapshots(ctx, name)
 	return all[name], err
 }
 
