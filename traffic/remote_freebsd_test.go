@@ -91,7 +91,9 @@ func TestHostRemoteBackend(t *testing.T) {
 		states, err := jailtest.Run("pfctl", "-ss")
 		must(t, err)
 		for line := range strings.Lines(states) {
-			if strings.Contains(line, "10.68.1.3:") && strings.Contains(line, "(") {
+			// In earlier tests, a client has had that address.
+			toBackend := strings.Contains(line, "10.68.1.3:80 ") || strings.Contains(line, "10.68.1.3:53 ")
+			if toBackend && strings.Contains(line, "(") {
 				lines = append(lines, line)
 			}
 		}
