@@ -62,12 +62,21 @@ func (r *remover) cleanUp(c *Container, id string) {
 			return errors.Join(r.images.Unmount(ctx, c.id), r.volumes.unmount(ctx, c.record()))
 		})
 	})
-	rec := c.record()
-	if rec.State == Exited && rec.RuntimeID() == id && (rec.Discarded || rec.HostConfig != nil && rec.HostConfig.AutoRemove && !c.restarting.Load()) {
+	if c.endsWith(id) {
 		if err := r.remove(r.bg.ctx, c); err != nil {
 			log.Warn("automatic removal failed; retrying", "err", err)
 		}
 	}
+}
+
+// endsWith reports whether a run has ended, and the container is to be removed with it.
+func (c *Container) endsWith(run string) bool {
+	rec := c.record()
+	if rec.State != Exited || rec.RuntimeID() != run {
+		return false
+	}
+	autoRemove := rec.HostConfig != nil && rec.HostConfig.AutoRemove
+	return rec.Discarded || autoRemove && !c.restarting.Load()
 }
 
 // freeVolumes unmounts the volumes of a run as soon as its processes have ended. Its jail may be dying for much longer.
@@ -77,7 +86,12 @@ func (r *remover) freeVolumes(log *slog.Logger, c *Container, id string) {
 	}
 	r.bg.retry(log, "remove jail", func(ctx context.Context) error { return r.runtime.Delete(ctx, id) })
 	err := r.bg.bounded(killTimeout, func(ctx context.Context) error {
-		return r.ifStopped(ctx, c, id, func() error { return r.volumes.unmount(ctx, c.record()) })
+		return r.ifStopped(ctx, c, id, func() error {
+			if c.endsWith(id) {
+				return r.volumes.release(ctx, c.record())
+			}
+			return r.volumes.unmount(ctx, c.record())
+		})
 	})
 	if err != nil {
 		log.Warn("cannot unmount volumes; retrying when the jail is gone", "err", err)

@@ -70,8 +70,9 @@ func TestVolumeOfDyingJail(t *testing.T) {
 		t.Fatalf("rollback: %v\n%s", err, progress)
 	}
 	r.awaitReplaced(task, 1)
+	r.docker("kill", r.docker("run", "--detach", "--rm", mountDB, task.Spec.ContainerSpec.Image))
 	r.removeWebAndVolume()
-	if _, dying := r.Jails(); len(dying) != 2 {
+	if _, dying := r.Jails(); len(dying) != 3 {
 		t.Errorf("dying jails: %q", dying)
 	}
 }
