@@ -89,6 +89,9 @@ func (d Dir) Provide(ctx context.Context) error {
 	}
 	switch t.point {
 	case "":
+		if d.Moved() { // an empty dataset would pass for the copy
+			return fmt.Errorf("%s was moved, but dataset %s does not exist: restore it, or rename %s back", d.path, t.name, d.Original())
+		}
 		if err := d.create(ctx, t.name, d.path); err != nil {
 			return fmt.Errorf("%w: %w", ErrNotCreated, err)
 		}

@@ -172,3 +172,11 @@ func TestUncover(t *testing.T) {
 	nettest.Must(t, h.find().Uncover(t.Context()))
 	h.wantDataset("zroot/satl")
 }
+
+func TestProvideAfterLossOfCopy(t *testing.T) {
+	h := newHost(t)
+	h.sh(`mkdir "$0.moved"`)
+	if err := h.find().Provide(t.Context()); err == nil || !strings.Contains(err.Error(), "was moved") || h.find().HasOwnDataset() {
+		t.Errorf("got %v, and the directory is on %s", err, h.find().Dataset())
+	}
+}
