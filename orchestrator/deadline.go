@@ -86,7 +86,7 @@ func (sl *slot) startDeadline(t *api.Task, now time.Time) (at time.Time, limit t
 	default:
 		return time.Time{}, 0
 	}
-	// After a power cut, the status is from before it. The node reports anew or goes down within StartLimit.
+	// After a power cut, the stored status is stale. The node reports again or goes down within StartLimit.
 	informed := afterElection(sl.elected, StartLimit, now)
 	return loop.Later(loop.Later(begin, sl.stepped).Add(limit), informed), limit
 }

@@ -191,7 +191,7 @@ func (s *Store) exportSnapshot(ctx context.Context, name, snapshot string, w io.
 			return err
 		}
 		snapshot = snap.Name
-	} else if _, err := s.lookUp(ctx, name, e, snapshot); err != nil {
+	} else if err := s.checkExists(ctx, name, e, snapshot); err != nil {
 		return err
 	}
 	dir, release, err := s.openSnapshot(ctx, name, e, snapshot)

@@ -64,14 +64,14 @@ func withRecords(history zfs.History, recorded []Snapshot) (list []Snapshot) {
 	return list
 }
 
-// lookUp returns the record of a snapshot, which is zero for a foreign one, or an error if there is no such snapshot.
-func (s *Store) lookUp(ctx context.Context, name string, e *entry, snapshot string) (Snapshot, error) {
-	if snap, ok := s.findSnapshot(e, snapshot); ok {
-		return snap, nil
+// checkExists returns an error unless a volume has the snapshot, which may be a foreign one.
+func (s *Store) checkExists(ctx context.Context, name string, e *entry, snapshot string) error {
+	if _, ok := s.findSnapshot(e, snapshot); ok {
+		return nil
 	}
 	all, err := s.AllSnapshots(ctx, name)
 	if err == nil && !slices.ContainsFunc(all[name], func(snap Snapshot) bool { return snap.Name == snapshot }) {
 		err = noSnapshot(name, snapshot)
 	}
-	return Snapshot{}, err
+	return err
 }

@@ -168,7 +168,7 @@ func noSnapshot(volume, name string) error {
 
 // checkSnapshot returns an error if a snapshot does not exist or has lost its data.
 func (s *Store) checkSnapshot(ctx context.Context, name string, e *entry, snapshot string) error {
-	if _, err := s.lookUp(ctx, name, e, snapshot); err != nil {
+	if err := s.checkExists(ctx, name, e, snapshot); err != nil {
 		return err
 	}
 	_, release, err := s.openSnapshot(ctx, name, e, snapshot)

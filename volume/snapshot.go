@@ -127,7 +127,7 @@ func (s *Store) RemoveSnapshot(ctx context.Context, name, snapshot string) error
 		return err
 	}
 	defer unlock()
-	if _, err := s.lookUp(ctx, name, e, snapshot); err != nil {
+	if err := s.checkExists(ctx, name, e, snapshot); err != nil {
 		return err
 	}
 	if err := s.dropSnapshot(ctx, name, e, snapshot); err != nil {

@@ -31,7 +31,7 @@ func (c Config) findStateDir(ctx context.Context, log *slog.Logger) (layout.Dir,
 }
 
 // mountState puts the right dataset at the state directory, before anything reads it. Only the default directory gets a
-// new one unasked: whoever names another may expect to delete it like any directory.
+// new one automatically, because scripts may delete a custom directory with rm.
 func (c Config) mountState(ctx context.Context, log *slog.Logger) error {
 	if platform.OS != "freebsd" {
 		return nil

@@ -15,7 +15,7 @@ import (
 	"satld/internal/mounttable"
 )
 
-// Point is a snapshot or a bookmark, whoever has made it.
+// Point is a snapshot or a bookmark, made by satld or another program.
 type Point struct {
 	Dataset  string
 	Name     string // after the @ or #

@@ -20,7 +20,7 @@ import (
 )
 
 // A move copies the directory to a dataset that is mounted beside it, renames the original, and mounts the dataset
-// in its place. Before the rename the original counts, and another move copies it anew. After it the copy is
+// in its place. Before the rename the original counts, and another move copies it again. After it the copy is
 // complete, and Provide finishes the move. Nothing deletes the original.
 
 // staging is where the dataset is mounted while it is filled.
