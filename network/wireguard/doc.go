@@ -8,9 +8,9 @@
 // inner addresses, and distributes the public keys.
 //
 // A set of keys, one of each node, is a generation. To replace the keys, the leader announces the
-// next generation (Cluster.Plan). Each node creates a second interface with a new key. As soon as two
-// nodes have shaken hands with their new keys, each sends its packets to the other on the new
-// interfaces. Both keep receiving on the old ones, so no packet is lost. When all nodes reach each
+// next generation (Cluster.Plan). Each node creates a second interface with a new key. When two nodes
+// have shaken hands with their new keys, the caller switches to the new interface and reports that, and
+// the other follows. Both keep receiving on the old ones, so no packet is lost. When all nodes reach each
 // other with the new keys, the leader makes that generation the current one, and the nodes delete
 // the old interfaces with their keys.
 //

@@ -81,6 +81,11 @@ func (c Cluster) planFor(self string, have map[int64]Interface, now time.Time) p
 			if met.Handshake.IsZero() || g == c.Ring.Next && !linked {
 				continue
 			}
+			// Until the caller has seen the handshake, it may call again, which ends the session. See peerChanges.
+			agreed := p.inner.Less(n.Inner) || n.Links.reaches(self, g)
+			if g == c.Ring.Next && !agreed {
+				continue
+			}
 			p.routes[n.Inner] = g
 			if g == c.Ring.Next {
 				p.links.Nodes = append(p.links.Nodes, n.ID)

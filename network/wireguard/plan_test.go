@@ -67,6 +67,7 @@ func TestPlanForNode(t *testing.T) {
 		return i
 	}
 	a, c := testNode(0, 1, 2), testNode(2, 1, 2)
+	a.Links = Links{Generation: 2, Nodes: []string{"b"}}
 	for name, test := range map[string]struct {
 		ring  Ring
 		have  []Interface
@@ -79,6 +80,7 @@ func TestPlanForNode(t *testing.T) {
 		"old handshake":       {ring: Ring{Current: 1}, have: []Interface{met(1, time.Hour, "a")}, nodes: []Node{a, c}, want: map[string]int64{"a": 1}},
 		"next keys with one":  {ring: Ring{1, 2}, have: []Interface{met(1, 0, "a", "c"), met(2, 0, "c")}, nodes: []Node{a, c}, want: map[string]int64{"a": 1, "c": 2}, links: []string{"c"}},
 		"next keys with both": {ring: Ring{1, 2}, have: []Interface{met(1, 0, "a", "c"), met(2, 0, "a", "c")}, nodes: []Node{a, c}, want: map[string]int64{"a": 2, "c": 2}, links: []string{"a", "c"}},
+		"a may call again":    {ring: Ring{1, 2}, have: []Interface{met(1, 0, "a"), met(2, 0, "a")}, nodes: []Node{testNode(0, 1, 2)}, want: map[string]int64{"a": 1}},
 		"next keys lost":      {ring: Ring{1, 2}, have: []Interface{met(1, 0, "a"), met(2, time.Hour, "a")}, nodes: []Node{a}, want: map[string]int64{"a": 1}},
 		"a removed node":      {ring: Ring{Current: 1}, have: []Interface{met(1, 0, "a", "c")}, nodes: []Node{c}, want: map[string]int64{"c": 1}},
 		"no key yet":          {ring: Ring{Current: 1}, have: []Interface{met(1, 0, "a")}, nodes: []Node{testNode(0)}, want: map[string]int64{}},
