@@ -252,7 +252,10 @@ func (c *Catalog) measure(ctx context.Context) []volumeapi.Volume {
 			results <- result{volume: i, bytes: bytes, space: space}
 		}()
 	}
-	c.countAllSnapshots(ctx, out)
+	// Both write to out, but different fields.
+	var counted sync.WaitGroup
+	counted.Go(func() { c.countAllSnapshots(ctx, out) })
+	defer counted.Wait()
 	for range volumes {
 		select {
 		case r := <-results:

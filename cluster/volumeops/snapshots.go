@@ -37,8 +37,8 @@ func (c *Catalog) Snapshots(ctx context.Context, names ...string) (map[string][]
 // countAllSnapshots corrects the numbers of snapshots by what other programs have done.
 func (c *Catalog) countAllSnapshots(ctx context.Context, volumes []volumeapi.Volume) {
 	var names []string
-	for _, v := range volumes {
-		names = append(names, v.Name)
+	for i := range volumes {
+		names = append(names, volumes[i].Name)
 	}
 	all, err := c.Snapshots(ctx, names...)
 	if err != nil {
