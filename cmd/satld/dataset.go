@@ -131,6 +131,11 @@ func (c Config) moveState(ctx context.Context, log *slog.Logger) error {
 	if err != nil {
 		return err
 	}
+	if empty && !dir.Moved() {
+		if err := checkStateNotLost(ctx, c.StateDir, log); err != nil {
+			return err
+		}
+	}
 	if empty {
 		return dir.Provide(ctx)
 	}
