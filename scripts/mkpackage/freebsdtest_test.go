@@ -62,7 +62,7 @@ func TestFreeBSDTestReport(t *testing.T) {
 			t.Errorf("%q is not reported", want)
 		}
 	}
-	if !strings.Contains(log, "args test -tags freebsdhost -p 1 -count=1 -timeout 30m -v ./image") || t.Failed() {
+	if !strings.Contains(log, "args test -tags freebsdhost -p 1 -count=1 -timeout 60m -v ./image") || t.Failed() {
 		t.Errorf("report:\n%s\nlog:\n%s", report, log)
 	}
 }
