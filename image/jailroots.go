@@ -8,6 +8,7 @@ import (
 
 	"satld/internal/bsdsys"
 	"satld/internal/command"
+	"satld/internal/mounttable"
 )
 
 // ZFSOff is the value of Config.ZFSRoot that selects plain copies on any file
@@ -43,19 +44,7 @@ func newJailRoots(c Config, tmp string, run command.Runner) (rootMaker, error) {
 // datasetAt returns the dataset that is mounted at dir, or "".
 func datasetAt(ctx context.Context, dir string) (name string, err error) {
 	mounts, err := bsdsys.Host.Mounts(ctx)
-	if err != nil {
-		return "", err
-	}
-	for _, m := range mounts {
-		if m.On != dir {
-			continue
-		}
-		name = "" // this mount covers earlier ones
-		if m.Type == "zfs" {
-			name = m.From
-		}
-	}
-	return name, nil
+	return mounttable.DatasetAt(mounts, dir), err
 }
 
 // ZFSRoot returns the dataset below which containers have their roots, or "" if they are not on

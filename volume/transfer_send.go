@@ -9,7 +9,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"io/fs"
 	"slices"
 	"strconv"
 	"strings"
@@ -246,7 +245,7 @@ func (s *Sender) write(ctx context.Context, e *entry, out *partWriter) error {
 	h.Steps = append(h.Steps, s.last.snapshot)
 	if h.Base == 0 {
 		var err error
-		if h.Space, err = spaceOf(ctx, s.store.data(s.volume)); err != nil {
+		if h.Space, err = fstree.Space(ctx, s.store.data(s.volume)); err != nil {
 			return err
 		}
 	}
@@ -305,18 +304,6 @@ func (s *Sender) step(ctx context.Context, e *entry, frozen bool, name, base str
 func liveTree(path string, frozen bool) (mirror.Tree, error) {
 	settled, err := settledTime(path, frozen)
 	return mirror.Tree{Path: path, Settled: settled, Flush: flushFile}, err
-}
-
-// spaceOf returns how many bytes a tree takes on the disk. Containers may change it meanwhile.
-func spaceOf(ctx context.Context, path string) (size int64, err error) {
-	err = fstree.Walk(ctx, path, func(e *fstree.Entry) error {
-		size += e.Space()
-		return nil
-	})
-	if errors.Is(err, fs.ErrNotExist) {
-		err = nil
-	}
-	return size, err
 }
 
 // checkNothingMounted returns an errdefs.ErrFailedPrecondition if other file systems are mounted in the

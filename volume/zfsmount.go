@@ -67,10 +67,7 @@ func (d datasets) shown(ctx context.Context, path string) (own, shown string, er
 		return "", "", err
 	}
 	mounts, err := bsdsys.Host.Mounts(ctx)
-	if m := mounttable.Holding(mounts, path); m.On == path && m.Type == "zfs" {
-		shown = m.From
-	}
-	return own, shown, err
+	return own, mounttable.DatasetAt(mounts, path), err
 }
 
 // uncover unmounts the backups that are mounted in the place of a volume. See zfs.Datasets.Received.

@@ -40,11 +40,9 @@ func (d datasets) snapshots(ctx context.Context, path string) ([]string, error) 
 
 // snapshotsOf returns the names of a dataset's snapshots, the oldest first.
 func (d datasets) snapshotsOf(ctx context.Context, name string) (list []string, err error) {
-	all, err := d.Below(ctx, name)
-	for _, s := range all {
-		if snapshot, ok := strings.CutPrefix(s.Name, name+"@"); ok {
-			list = append(list, snapshot)
-		}
+	history, err := d.History(ctx, name)
+	for _, s := range history.Snapshots() {
+		list = append(list, s.Name)
 	}
 	return list, err
 }

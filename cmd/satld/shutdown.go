@@ -97,9 +97,7 @@ func (d *daemon) pools() []redirect.Pool {
 
 // portEndpoints implements porthealth.Checker.Endpoints.
 func (d *daemon) portEndpoints(p porthealth.Port) (endpoints []netip.AddrPort, current bool) {
-	problem := d.host.filterProblem()
-	effective := problem == "" || reason.PortsBlocked.In(problem) // one blocked port must not cost the node all its clients
-	current = d.traffic.Written() && effective
+	current = d.traffic.Written() && reason.FilterWorks(d.host.filterProblem())
 	for _, pool := range d.pools() {
 		if pool.Published == p.Number && pool.Proto == p.Proto && len(pool.Endpoints) > 0 { // IPv4 comes first
 			return pool.Endpoints, current

@@ -170,3 +170,15 @@ func (d *LastDir) Leave() {
 		d.File = nil
 	}
 }
+
+// Space returns how many bytes a tree takes on the disk. Containers may change it meanwhile.
+func Space(ctx context.Context, path string) (size int64, err error) {
+	err = Walk(ctx, path, func(e *Entry) error {
+		size += e.Space()
+		return nil
+	})
+	if errors.Is(err, fs.ErrNotExist) {
+		err = nil
+	}
+	return size, err
+}

@@ -77,3 +77,11 @@ func (e *BusyError) Unwrap() []error {
 	}
 	return []error{errdefs.ErrFailedPrecondition, e.Err}
 }
+
+// DatasetAt returns the ZFS dataset whose root appears at path, or "". See Holding.
+func DatasetAt(mounts []Mount, path string) string {
+	if m := Holding(mounts, path); m.On == path && m.Type == "zfs" {
+		return m.From
+	}
+	return ""
+}

@@ -85,3 +85,7 @@ func (r Reason) In(message string) bool { return table[r].match(message, table[r
 
 // Caused reports whether err is not nil and its message gives this reason.
 func (r Reason) Caused(err error) bool { return err != nil && r.In(err.Error()) }
+
+// FilterWorks reports whether a node with this problem of its packet filter, or none, can serve. A blocked port must
+// not cost it all its clients, and the operator may have closed that port on purpose.
+func FilterWorks(problem string) bool { return problem == "" || PortsBlocked.In(problem) }

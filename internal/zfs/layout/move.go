@@ -111,8 +111,8 @@ func (d Dir) mount(ctx context.Context, name, point string) error {
 }
 
 func (d Dir) copy(ctx context.Context, dataset string) error {
-	var size int64
-	if err := fstree.Walk(ctx, d.path, func(e *fstree.Entry) error { size += e.Space(); return nil }); err != nil {
+	size, err := fstree.Space(ctx, d.path)
+	if err != nil {
 		return err
 	}
 	free, err := d.available(ctx, dataset)

@@ -25,8 +25,7 @@ const manyFailures = 5
 // Serves reports whether the tasks of a node can get traffic.
 func Serves(n *api.Node) bool {
 	problem := swarmspec.EngineLabel(n, platform.FilterLabel)
-	filterWorks := problem == "" || reason.PortsBlocked.In(problem) // the operator may have closed those on purpose
-	return swarmspec.Ready(n.Spec.Annotations) && filterWorks
+	return swarmspec.Ready(n.Spec.Annotations) && reason.FilterWorks(problem)
 }
 
 // candidate is a node as a place for the tasks of one service.
