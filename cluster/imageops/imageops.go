@@ -130,8 +130,8 @@ func (o *Remover) neededImages(ctx context.Context) (map[string]bool, error) {
 	return needed, err
 }
 
-// askLeader returns the images of services on a worker. Its images are copies, unless it was a manager or their
-// source is gone, so it can still free its disk while the leader does not answer.
+// askLeader returns the images of services on a worker. If the leader does not answer, it returns all
+// that no registry has provided, because this node may have their last copy.
 func (o *Remover) askLeader(ctx context.Context) []string {
 	leader, ok := o.Cluster.(leaderImages)
 	if !ok {
@@ -139,8 +139,11 @@ func (o *Remover) askLeader(ctx context.Context) []string {
 	}
 	ctx, cancel := context.WithTimeout(ctx, o.Gate.LeaderTimeout)
 	defer cancel()
-	var digests []string
+	var digests, unpublished []string
 	for _, img := range o.Images.List() {
+		if len(img.RepoDigests) == 0 {
+			unpublished = append(unpublished, img.ID)
+		}
 		digests = append(digests, img.ID)
 		for _, ref := range img.RepoDigests {
 			_, digest, _ := strings.Cut(ref, "@")
@@ -149,7 +152,8 @@ func (o *Remover) askLeader(ctx context.Context) []string {
 	}
 	refs, err := leader.AskServiceImages(ctx, digests)
 	if err != nil {
-		o.Log.Warn("removing images without knowing those of services", "err", err)
+		o.Log.Warn("cannot tell which images services need; keeping those that are in no registry", "err", err)
+		return unpublished
 	}
 	return refs
 }

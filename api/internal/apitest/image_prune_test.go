@@ -11,6 +11,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/docker/docker/api/types/network"
+
 	"satld/cluster"
 	"satld/image"
 )
@@ -77,5 +79,24 @@ func TestPruneKeepsImagesOfServices(t *testing.T) {
 	f.cluster.worker = true
 	check("worker", 200, "POST", prune, "12")
 	f.cluster.ready = down
-	check("worker without a leader", 200, "POST", prune, "")
+	all[0].RepoDigests = []string{"shop@" + id("9")}
+	check("worker without a leader", 200, "POST", prune, "234")
+}
+
+// `system prune` ends at its first error, and networks come before images.
+func TestNetworksDoNotEndSystemPrune(t *testing.T) {
+	down := func(context.Context) error { return errors.New("no leader") }
+	for name, change := range map[string]func(*fakeCluster){
+		"worker":                   func(c *fakeCluster) { c.worker = true },
+		"manager without a leader": func(c *fakeCluster) { c.ready = down },
+		"worker without a leader":  func(c *fakeCluster) { c.worker, c.ready = true, down },
+	} {
+		f := newFixture(t)
+		f.must(t, 201, "POST", "/networks/create", `{"Name":"unused"}`)
+		change(f.cluster)
+		if report := into[network.PruneReport](t, f.must(t, 200, "POST", "/networks/prune", "")); len(report.NetworksDeleted) > 0 {
+			t.Errorf("%s: removed %v", name, report.NetworksDeleted)
+		}
+		f.refused(t, 400, "invalid filter 'x'", "POST", `/networks/prune?filters={"x":["y"]}`, "")
+	}
 }

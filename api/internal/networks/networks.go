@@ -31,6 +31,7 @@ type Handler struct {
 	Joiner     networkops.Joiner
 	Containers Containers
 	Admit      *admit.Checker
+	Gate       httpx.Gate
 }
 
 // Routes registers the routes.
@@ -40,7 +41,7 @@ func (h *Handler) Routes(r httpx.Router) {
 	r.Get("/networks/", r.Reading.Serve(h.list))
 	r.Get("/networks/{id:.+}", r.Reading.Serve(h.inspect))
 	managers.Post("/networks/create", h.create)
-	managers.Post("/networks/prune", h.prune)
+	managers.Instead(h.readOnly, pruneNothing).Post("/networks/prune", h.prune)
 	r.Post("/networks/{id:.*}/connect", h.connect)
 	r.Post("/networks/{id:.*}/disconnect", h.disconnect)
 	managers.Delete("/networks/{id:.*}", h.remove)
@@ -126,8 +127,23 @@ func (h *Handler) remove(w http.ResponseWriter, r *http.Request) error {
 	return httpx.NoContent(w, h.Networks.Remove(r.Context(), httpx.PathVar(r, "id")))
 }
 
+var pruneFilters = []string{"label", "label!", "until"}
+
+// readOnly reports whether this node cannot change the cluster, which has all networks.
+func (h *Handler) readOnly(ctx context.Context) bool {
+	return h.Gate.MustManage(true) != nil || h.Gate.Ready(ctx) != nil
+}
+
+// pruneNothing reports that no network was removed. An error would end `system prune` before it frees any space.
+func pruneNothing(w http.ResponseWriter, r *http.Request) error {
+	if _, _, err := httpx.PruneFilters(r, pruneFilters...); err != nil {
+		return err
+	}
+	return httpx.WriteJSON(w, http.StatusOK, &dockernet.PruneReport{NetworksDeleted: []string{}})
+}
+
 func (h *Handler) prune(w http.ResponseWriter, r *http.Request) error {
-	args, until, err := httpx.PruneFilters(r, "label", "label!", "until")
+	args, until, err := httpx.PruneFilters(r, pruneFilters...)
 	if err != nil {
 		return err
 	}

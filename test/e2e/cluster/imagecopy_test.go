@@ -73,7 +73,7 @@ func TestImagesReachNodes(t *testing.T) {
 	create("imported", "imported:1", "--no-resolve-image")
 	await("committed", "committed")
 	await("imported", "committed")
-	worker.Docker("image", "prune", "-af")
+	worker.Docker("system", "prune", "-af")
 	create("loaded", "shop:1", "--no-resolve-image")
 	await("loaded", "second")
 
