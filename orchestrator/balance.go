@@ -184,7 +184,7 @@ func (b balancePlanner) targets() (ids []string, next time.Time) {
 	for _, id := range slices.Sorted(maps.Keys(b.Nodes)) {
 		n := b.Nodes[id]
 		available := n.Spec.Availability == api.NodeAvailabilityActive && n.Status.State == api.NodeStatus_READY
-		if !available || !placement.Serves(n) {
+		if !available || !placement.Sound(n) {
 			continue
 		}
 		if !b.eligible(n) || !canRun(&b.Service.Spec.Task, n) {

@@ -121,3 +121,13 @@ func Decode(label string) (disks []Disk) {
 	}
 	return disks
 }
+
+// StateLevel returns the level of the state directory in a value of Label.
+func StateLevel(label string) Level {
+	for _, d := range Decode(label) {
+		if d.Volume == "" {
+			return d.Level
+		}
+	}
+	return Enough
+}

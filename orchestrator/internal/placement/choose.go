@@ -13,6 +13,7 @@ import (
 	"github.com/moby/swarmkit/v2/manager/scheduler"
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
+	"satld/internal/diskspace"
 	"satld/internal/platform"
 	"satld/internal/reason"
 	"satld/internal/storepeek"
@@ -22,16 +23,32 @@ import (
 // manyFailures is the number of recent failures from which a node comes after fuller ones, as in Docker.
 const manyFailures = 5
 
-// Serves reports whether the tasks of a node can get traffic.
-func Serves(n *api.Node) bool {
-	problem := swarmspec.EngineLabel(n, platform.FilterLabel)
-	return swarmspec.Ready(n.Spec.Annotations) && reason.FilterWorks(problem)
+// handicap is what makes a node a poor place for any task. A greater one is worse.
+type handicap int
+
+const (
+	noHandicap handicap = iota
+	fullDisk            // a task may still start, if the node has its image
+	noTraffic
+)
+
+func handicapOf(n *api.Node) handicap {
+	if !swarmspec.Ready(n.Spec.Annotations) || !reason.FilterWorks(swarmspec.EngineLabel(n, platform.FilterLabel)) {
+		return noTraffic
+	}
+	if diskspace.StateLevel(swarmspec.EngineLabel(n, diskspace.Label)) == diskspace.Full {
+		return fullDisk
+	}
+	return noHandicap
 }
+
+// Sound reports whether new tasks can start on a node, and get traffic there.
+func Sound(n *api.Node) bool { return handicapOf(n) == noHandicap }
 
 // candidate is a node as a place for the tasks of one service.
 type candidate struct {
 	node            *api.Node
-	serves          bool
+	handicap        handicap
 	stranded        int    // nodes that would reach no task of the service, see chooser.strand
 	zones           []*int // for each spread preference, the service's tasks on nodes with the same labels
 	failures        int
@@ -40,13 +57,8 @@ type candidate struct {
 
 // compare puts the better place first.
 func (a *candidate) compare(b *candidate) int {
-	if a.serves != b.serves {
-		if a.serves {
-			return -1
-		}
-		return 1
-	}
 	return cmp.Or(
+		cmp.Compare(a.handicap, b.handicap),
 		cmp.Compare(a.stranded, b.stranded),
 		slices.CompareFunc(a.zones, b.zones, func(x, y *int) int { return *x - *y }),
 		max(a.failures, manyFailures-1)-max(b.failures, manyFailures-1),
@@ -144,7 +156,7 @@ func (c *chooser) list(t *api.Task) {
 	for _, n := range nodes {
 		l := c.usage.loads[n.ID]
 		one := &candidate{
-			node: n, serves: Serves(n), failures: len(c.usage.failures[trialOf(t, n.ID)]), replicas: l.byService[t.ServiceID], tasks: l.tasks,
+			node: n, handicap: handicapOf(n), failures: len(c.usage.failures[trialOf(t, n.ID)]), replicas: l.byService[t.ServiceID], tasks: l.tasks,
 		}
 		for _, zone := range zonesOf(n, t.Spec.Placement) {
 			zones[zone] = cmp.Or(zones[zone], new(int))

@@ -16,6 +16,7 @@ import (
 	"github.com/moby/swarmkit/v2/manager/state/store"
 	"github.com/moby/swarmkit/v2/protobuf/ptypes"
 
+	"satld/internal/diskspace"
 	"satld/internal/platform"
 	"satld/internal/storepeek"
 	"satld/swarmspec"
@@ -212,6 +213,15 @@ func TestBeyondSwarmKit(t *testing.T) {
 			c.expect("bbcc")
 			c.add(2, reserves(2))
 			c.expect("abbccd")
+		},
+		"a full node comes after the others that get traffic": func(c *cluster) {
+			c.changeNode("a", func(n *api.Node) { n.Spec.Annotations.Labels[swarmspec.ReadyLabel] = "false" })
+			c.changeNode("b", func(n *api.Node) { n.Description.Engine.Labels[diskspace.Label] = "=full" })
+			c.changeNode("c", func(n *api.Node) { n.Description.Engine.Labels[diskspace.Label] = "data=full,=low" })
+			c.add(4, reserves(2))
+			c.expect("ccdd")
+			c.add(2, reserves(2))
+			c.expect("bbccdd")
 		},
 		"one failure breaks a tie": func(c *cluster) {
 			c.change(c.add(1, where("node.id==a")), failed)
