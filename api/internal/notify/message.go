@@ -121,7 +121,57 @@ func encode(m satl.Notification, as satl.WebhookType) (http.Header, []byte, erro
 // text returns a message for people, without its title, in at most limit bytes. Each line passes through quote.
 func text(m satl.Notification, quote func(string) string, limit int) string {
 	const more = "... and more: see satl status\n"
-	var all []string
+	foot := quote(fmt.Sprintf("%.100s, from %.64s at %s", line(m.Key), line(m.Sender), m.At.Format("2006-01-02 15:04:05 MST")))
+	room := limit - len(more) - len(foot)
+	m.Findings = slices.Clone(m.Findings)
+	body, whole := fit(textLines(m), quote, room)
+	if whole && m.Omitted == 0 {
+		return body + foot
+	}
+	for !whole && dropQuote(m.Findings) {
+		body, whole = fit(textLines(m), quote, room)
+	}
+	return body + more + foot
+}
+
+// fit returns the first lines that fit in room bytes, and whether those are all.
+func fit(all []string, quote func(string) string, room int) (_ string, whole bool) {
+	var out strings.Builder
+	for _, l := range all {
+		if l = quote(l) + "\n"; out.Len()+len(l) > room {
+			return out.String(), false
+		}
+		out.WriteString(l)
+	}
+	return out.String(), true
+}
+
+// dropQuote removes the least useful line of logs or evidence, if there is one. A finding's last log line
+// usually has the error, so it outlasts the evidence, and that of the first finding always stays.
+func dropQuote(findings []satl.Finding) bool {
+	for i := range slices.Backward(findings) {
+		if f := &findings[i]; len(f.Console) > 1 {
+			f.Console = f.Console[1:]
+			return true
+		}
+	}
+	for i := range slices.Backward(findings) {
+		if f := &findings[i]; len(f.Evidence) > 0 {
+			f.Evidence = f.Evidence[:len(f.Evidence)-1]
+			return true
+		}
+	}
+	for i := len(findings) - 1; i > 0; i-- {
+		if f := &findings[i]; len(f.Console) > 0 {
+			f.Console = nil
+			return true
+		}
+	}
+	return false
+}
+
+// textLines returns all that a message says about its findings. Causes and advice are not repeated.
+func textLines(m satl.Notification) (all []string) {
 	said := map[string]bool{"": true}
 	for i, f := range m.Findings {
 		head := f.Title
@@ -148,19 +198,5 @@ func text(m satl.Notification, quote func(string) string, limit int) string {
 			all, said[f.Advice] = append(all, "  try: "+f.Advice), true
 		}
 	}
-	foot := quote(fmt.Sprintf("%.100s, from %.64s at %s", line(m.Key), line(m.Sender), m.At.Format("2006-01-02 15:04:05 MST")))
-	var out strings.Builder
-	cut := m.Omitted > 0
-	for _, l := range all {
-		if l = quote(l) + "\n"; out.Len()+len(l)+len(more)+len(foot) <= limit {
-			out.WriteString(l)
-		} else {
-			cut = true
-			break
-		}
-	}
-	if cut {
-		out.WriteString(more)
-	}
-	return out.String() + foot
+	return all
 }

@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"mime"
+	"slices"
 	"strings"
 	"testing"
 	"unicode/utf8"
@@ -79,5 +80,28 @@ func TestLargeMessagesSayWhatIsLeftOut(t *testing.T) {
 	_, body, err := encode(m, satl.WebhookSlack)
 	if err != nil || len(m.Findings) != maxFindings || m.Omitted != 950 || !strings.HasSuffix(m.Title, ", and 999 more") || !strings.Contains(string(body), "... and more") {
 		t.Errorf("%q has %d findings, without %d: %s, %v", m.Title, len(m.Findings), m.Omitted, body, err)
+	}
+}
+
+func TestLongLogsLoseTheirOldestLines(t *testing.T) {
+	for _, services := range []int{1, 3} {
+		m := alarm(services, "check the password", true)
+		long := slices.Repeat([]string{strings.Repeat("x", maxLine)}, maxQuotes-2)
+		for i := range m.Findings {
+			m.Findings[i].Evidence = long
+			m.Findings[i].Console = slices.Concat([]string{"oldest"}, long, []string{"FATAL " + long[0][:400]})
+		}
+		checkFormats(t, m)
+		for _, as := range []satl.WebhookType{satl.WebhookSlack, satl.WebhookNtfy} {
+			_, body, err := encode(m, as)
+			for part, want := range map[string]int{"oldest": 0, "FATAL": services, "try: check the password": 1, "... and more": 1} {
+				if got := strings.Count(string(body), part); err != nil || got != want {
+					t.Errorf("%s gets %q %d times, want %d: %s, %v", as, part, got, want, body, err)
+				}
+			}
+		}
+		if len(m.Findings[0].Console) != maxQuotes {
+			t.Error("the stored message has lost lines")
+		}
 	}
 }
