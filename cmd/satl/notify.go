@@ -65,7 +65,7 @@ func newNotifyHeartbeat(docker command.Cli) *cobra.Command {
 			"A monitor such as Uptime Kuma then notices when the whole cluster is silent.",
 	}
 	receiver := receiverFlags(cmd, docker)
-	cmd.Flags().DurationVar(&beat.Interval, "interval", time.Minute, "Time between calls")
+	cmd.Flags().DurationVar(&beat.Interval, "interval", time.Minute, "Longest time between calls")
 	cmd.RunE = func(cmd *cobra.Command, args []string) (err error) {
 		if beat.Interval == 0 {
 			return errors.New("--interval must be between 1s and 24h")

@@ -92,10 +92,22 @@ func (n *Notifier) call(ctx context.Context, to satl.Receiver, method string, he
 	}
 	defer resp.Body.Close()
 	if resp.StatusCode/100 == 2 {
-		return nil
+		return checkAccepted(resp.Body)
 	}
 	seconds, _ := strconv.ParseUint(resp.Header.Get("Retry-After"), 10, 16) // without a number, the back-off applies
 	return refusal{resp.StatusCode, time.Duration(seconds) * time.Second}
+}
+
+// checkAccepted looks for the refusals that healthchecks.io sends with status 200.
+func checkAccepted(body io.Reader) error {
+	text, _ := io.ReadAll(io.LimitReader(body, 32)) // if the body breaks off, the status counts
+	switch strings.TrimSpace(string(text)) {
+	case "OK (not found)":
+		return errors.New("the receiver knows no check with this URL")
+	case "OK (rate limited)":
+		return errors.New("the receiver ignores calls that come so often")
+	}
+	return nil
 }
 
 // whyUnanswered describes the failure of a request in its own words. Those of net/http have the URL, its

@@ -257,8 +257,8 @@ func TestRetriesEnd(t *testing.T) {
 func TestHeartbeat(t *testing.T) {
 	withRig(t, func(r *rig) {
 		r.apply(Change{Heartbeat: &satl.Heartbeat{Receiver: receiver}, RemoveWebhook: true})
-		if r.expect(10*time.Minute-time.Second, ""); r.beats.Swap(0) != 10 {
-			t.Error("want a call each minute")
+		if r.expect(10*time.Minute-time.Second, ""); r.beats.Swap(0) != 12 {
+			t.Error("want a call every 50 s")
 		}
 		r.status.Store(http.StatusNotFound)
 		r.expect(time.Minute, "the heartbeat has been failing")
@@ -329,6 +329,12 @@ func TestCallsOverTheNetwork(t *testing.T) {
 			if password != secret {
 				http.Error(w, r.URL.Path, http.StatusUnauthorized)
 			}
+		case "/known":
+			fmt.Fprint(w, "OK")
+		case "/unknown":
+			fmt.Fprint(w, "OK (not found)")
+		case "/often":
+			fmt.Fprintln(w, "OK (rate limited)")
 		case "/echo":
 			if conn, _, err := http.NewResponseController(w).Hijack(); err == nil {
 				fmt.Fprintln(conn, r.URL.Path)
@@ -348,6 +354,9 @@ func TestCallsOverTheNetwork(t *testing.T) {
 		{URL: private.URL + path, CA: ca}: "<nil>",
 		{URL: strings.Replace(plain.URL, "//", "//:"+secret+"@", 1) + path + "/locked"}: "<nil>",
 		{URL: plain.URL + path + "/locked"}:                                             "HTTP 401",
+		{URL: plain.URL + path + "/known"}:                                              "<nil>",
+		{URL: plain.URL + path + "/unknown"}:                                            "knows no check",
+		{URL: plain.URL + path + "/often"}:                                              "so often",
 		{URL: plain.URL + path + "/moved"}:                                              "redirects are not followed",
 		{URL: plain.URL + path + "/echo"}:                                               "no valid HTTP answer",
 		{URL: private.URL + path}:                                                       "unknown authority",

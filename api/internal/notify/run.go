@@ -121,7 +121,8 @@ func (b *beater) pass(ctx context.Context, s settings) time.Duration {
 		return min(h.Interval, period)
 	}
 	if now := time.Now(); *h != b.last || !now.Before(b.due) {
-		if b.last, b.due = *h, now.Add(h.Interval); b.beat(ctx, *h).Error != "" {
+		margin := min(h.Interval/6, callTimeout) // users give their monitor the same interval
+		if b.last, b.due = *h, now.Add(h.Interval-margin); b.beat(ctx, *h).Error != "" {
 			b.due = now.Add(min(h.Interval, 3*firstRetry))
 		}
 	}
