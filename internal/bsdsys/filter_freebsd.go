@@ -90,7 +90,9 @@ func (kernel) RulesVersion(_ context.Context, anchor string) (version string, er
 		} else if err != nil {
 			return "", err
 		}
-		version += fmt.Sprintln(r.ticket, r.rules)
+		if r.rules > 0 { // an anchor without rules vanishes with its last table, which old states can keep for minutes
+			version += fmt.Sprintln(action, r.ticket, r.rules)
+		}
 	}
 	return version, nil
 }

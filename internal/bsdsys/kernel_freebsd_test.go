@@ -185,7 +185,10 @@ func TestFilter(t *testing.T) {
 		if err := errors.Join(err, againErr); err != nil || versions[version] || again != version {
 			t.Errorf("after pfctl %s: version %q, then %q, %v", args, version, again, err)
 		}
-		versions[version] = true
+		if empty := args == "-n -f -" || args == "-F rules"; empty != (version == "") {
+			t.Errorf("after pfctl %s: version %q", args, version)
+		}
+		versions[version] = version != ""
 	}
 	table := func(k bsdsys.Kernel) ([]string, error) { return k.Table(ctx, anchor, "t") }
 	agreed(t, table)
