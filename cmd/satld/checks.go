@@ -21,6 +21,7 @@ import (
 	"satld/internal/filterlimits"
 	"satld/internal/finding"
 	"satld/internal/firewall"
+	"satld/internal/sockets"
 	"satld/network"
 	"satld/network/wireguard"
 	"satld/pf"
@@ -30,6 +31,7 @@ import (
 const (
 	configTopic finding.Topic = "configuration"
 	diskTopic   finding.Topic = "disk"
+	resetTopic  finding.Topic = "connections"
 )
 
 // checkup has the results that a daemon gets from its open parts, and `satld doctor` without them.
@@ -43,7 +45,7 @@ type checkup struct {
 // findings returns the results of all checks of the host, for the start, `docker info` and `satld doctor`.
 func (c Config) findings(ctx context.Context, u checkup) []finding.Finding {
 	return slices.Concat(c.remarks(), u.runtime, u.networks.Findings, c.checkFilter(ctx, u), filterlimits.Check(ctx),
-		c.checkDataset(ctx), []finding.Finding{checkDisk(c.StateDir)})
+		resetFindings(sockets.CheckDrop()), c.checkDataset(ctx), []finding.Finding{checkDisk(c.StateDir)})
 }
 
 // findings checks the host of a running daemon. Each tool has a time limit of its own.
@@ -75,6 +77,18 @@ func (c Config) remarks() (out []finding.Finding) {
 		out = append(out, configTopic.Note(n, ""))
 	}
 	return out
+}
+
+// resetFindings says what is lost if sockets.CheckDrop has returned err.
+func resetFindings(err error) []finding.Finding {
+	switch {
+	case err == nil:
+		return nil
+	case errors.Is(err, sockets.ErrCannotDrop): // only another kernel helps, so it is no warning
+		const loss = ": clients with open connections, such as proxies and gRPC clients, stay with an unhealthy task until it stops"
+		return []finding.Finding{resetTopic.Note(err.Error()+loss, "")}
+	}
+	return []finding.Finding{resetTopic.Unchecked(err)}
 }
 
 var errNeedsRoot = errors.New("needs root")

@@ -16,6 +16,7 @@ import (
 
 	"satld/internal/command"
 	"satld/internal/finding"
+	"satld/internal/sockets"
 	"satld/test/nettest"
 )
 
@@ -87,5 +88,13 @@ func TestCheckDisk(t *testing.T) {
 		if !strings.Contains(f.Text, want) || (f.Severity == finding.Warning) != strings.HasPrefix(f.Text, "only") {
 			t.Errorf("%s: %s: %s", options, f.Severity, f)
 		}
+	}
+}
+
+func TestDoctorOnKernelWithoutResets(t *testing.T) {
+	var out bytes.Buffer
+	err := printFindings(&out, resetFindings(sockets.ErrCannotDrop))
+	if err != nil || !regexp.MustCompile(`^note .*CONFIG_INET_DIAG_DESTROY.*stay with an unhealthy task`).Match(out.Bytes()) {
+		t.Errorf("%s, %v", &out, err)
 	}
 }

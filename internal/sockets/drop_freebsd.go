@@ -116,3 +116,6 @@ func (j *jailPorts) search(pids []int) (ports []uint16, _ error) {
 }
 
 func (*jailPorts) Close() error { return nil }
+
+// CheckDrop returns nil: every kernel can reset connections.
+func CheckDrop() error { return nil }

@@ -103,12 +103,30 @@ func DropInNamespace(path string, conns []Conn) error {
 		_, err := d.send(nl.SOCK_DESTROY, unix.NLM_F_ACK, r)
 		switch {
 		case errors.Is(err, unix.EOPNOTSUPP):
-			return fmt.Errorf("reset connections: the kernel lacks CONFIG_INET_DIAG_DESTROY: %w", err)
+			return fmt.Errorf("reset connections: %w: %w", ErrCannotDrop, err)
 		case err != nil && !errors.Is(err, unix.ENOENT) && !errors.Is(err, unix.ESTALE):
 			return fmt.Errorf("reset the connection with %s: %w", c.Remote, err)
 		}
 	}
 	return nil
+}
+
+// CheckDrop returns ErrCannotDrop if the kernel cannot reset connections.
+func CheckDrop() error {
+	s, err := nl.Subscribe(unix.NETLINK_SOCK_DIAG)
+	if err != nil {
+		return fmt.Errorf("open sock_diag: %w", err)
+	}
+	defer s.Close()
+	d := diag{&nl.SocketHandle{Socket: s}}
+	_, err = d.send(nl.SOCK_DESTROY, unix.NLM_F_ACK, request{family: unix.AF_INET}) // no socket has port 0
+	switch {
+	case errors.Is(err, unix.EOPNOTSUPP):
+		return ErrCannotDrop
+	case errors.Is(err, unix.ENOENT):
+		return nil
+	}
+	return err
 }
 
 // DropInJail is implemented on FreeBSD only.

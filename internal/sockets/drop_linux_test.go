@@ -58,7 +58,10 @@ func TestDropAndPorts(t *testing.T) {
 		nettest.Must(t, err)
 	}
 	err = DropInNamespace(path, sample.Conns)
-	if errors.Is(err, syscall.EOPNOTSUPP) {
+	if predicted := CheckDrop(); !errors.Is(err, predicted) {
+		t.Errorf("the check returns %v, but a reset %v", predicted, err)
+	}
+	if errors.Is(err, ErrCannotDrop) {
 		t.Skip("SKIPPED: the kernel cannot destroy sockets")
 	}
 	nettest.Must(t, err)

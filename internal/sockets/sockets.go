@@ -6,6 +6,7 @@ package sockets
 
 import (
 	"cmp"
+	"errors"
 	"net/netip"
 	"slices"
 	"time"
@@ -113,3 +114,6 @@ func hasServer(udp []Conn, firstEphemeral uint16) bool {
 		return s.serves() && s.Local.Port() != 0 && s.Local.Port() < firstEphemeral
 	})
 }
+
+// ErrCannotDrop means that a Linux kernel cannot reset connections.
+var ErrCannotDrop = errors.New("the kernel lacks CONFIG_INET_DIAG_DESTROY")
