@@ -18,7 +18,7 @@ import (
 )
 
 var (
-	availability        = flag.Bool("availability", false, "also run TestAvailability, which takes about 15 minutes and writes its tables to stderr")
+	availability        = flag.Bool("availability", false, "also run TestAvailability, which takes about 20 minutes and writes its tables to stderr")
 	availabilityNodes   = flag.String("availability-nodes", "", "sizes of the clusters of TestAvailability, separated by commas; empty means all")
 	availabilityClients = flag.String("availability-clients", "", "the same for its clients")
 	availabilityEvents  = flag.String("availability-events", "", "the same for its events")
@@ -67,21 +67,19 @@ func TestAvailability(t *testing.T) {
 	names = selected(t, *availabilityEvents, append(names, versusHAProxy, ejectionCost, trackedCost)...)
 	alone := func(name string) bool { return slices.Contains(sizes, "1") && slices.Contains(names, name) }
 
-	outcomes := make([][]outcome, len(sizes))
+	var all []outcome
 	t.Run("nodes", func(t *testing.T) {
-		for i, size := range sizes {
+		for _, size := range sizes {
 			nodes, err := strconv.Atoi(size)
 			must(t, err)
 			events := slices.DeleteFunc(slices.Clone(availabilityMatrix), func(e event) bool { return !slices.Contains(names, e.name) || nodes < e.minNodes })
 			if len(events) > 0 {
-				t.Run(size, func(t *testing.T) {
-					t.Parallel() // events mostly wait
-					runEvents(t, nodes, routes, events, &outcomes[i])
-				})
+				// One at a time: on a small machine, the events of one cluster starve the clients of the other.
+				t.Run(size, func(t *testing.T) { runEvents(t, nodes, routes, events, &all) })
 			}
 		}
 	})
-	if all := slices.Concat(outcomes...); len(all) > 0 {
+	if len(all) > 0 {
 		fmt.Fprint(os.Stderr, availabilityTables(all), plannedTotals(all))
 	} else if !alone(versusHAProxy) && !alone(ejectionCost) && !alone(trackedCost) {
 		t.Fatal("no event was measured")
