@@ -16,12 +16,14 @@ type Choice struct {
 	// Yields has the pools in which an endpoint gives way to better tasks. Only tasks of different versions
 	// differ in their pools, so it is usually nil.
 	Yields []Pool
+	// Keeps has the pools in which a task stays although it is left out, because they have no other.
+	Keeps []Pool
 }
 
 // Equal reports whether two choices are the same.
 func (c Choice) Equal(o Choice) bool {
 	sameClients := c.Address == o.Address && c.Replaced == o.Replaced
-	samePools := c.Reason == o.Reason && slices.Equal(c.Yields, o.Yields)
+	samePools := c.Reason == o.Reason && slices.Equal(c.Yields, o.Yields) && slices.Equal(c.Keeps, o.Keeps)
 	return c.Standing == o.Standing && samePools && sameClients
 }
 
@@ -29,6 +31,9 @@ func (c Choice) Equal(o Choice) bool {
 func (c Choice) In(p Pool) bool {
 	if slices.Contains(c.Yields, p) {
 		return false
+	}
+	if slices.Contains(c.Keeps, p) {
+		return true
 	}
 	if p.NetworkID != "" {
 		return c.Named()

@@ -49,6 +49,7 @@ func Pick(tasks []Candidate) []Choice {
 		choices[i].Standing = t.Standing
 	}
 	moveClients(choices)
+	fillEmptyPools(tasks, choices)
 	return choices
 }
 
@@ -338,6 +339,37 @@ func moveClients(choices []Choice) {
 		case served && c.Address != Ended:
 			c.Address = HandedOver
 		}
+	}
+}
+
+// fillEmptyPools keeps a task that is only overloaded or in its penalty time in the pools that have no endpoint.
+// That happens while an update changes the service's networks or ports.
+func fillEmptyPools(tasks []Candidate, choices []Choice) {
+	if !slices.ContainsFunc(choices, Choice.resting) {
+		return
+	}
+	served := make(map[Pool]bool)
+	for i, t := range tasks {
+		for _, p := range t.Member.Pools() {
+			served[p] = served[p] || choices[i].In(p)
+		}
+	}
+	for i, t := range tasks {
+		if choices[i].resting() {
+			choices[i].Keeps = slices.DeleteFunc(slices.Clone(t.Member.Pools()), func(p Pool) bool { return served[p] })
+		}
+	}
+}
+
+// resting reports whether a task is left out for its health, although it answers.
+func (c Choice) resting() bool {
+	switch c.Reason {
+	case ReasonEjected:
+		return c.Load.Overloaded() || c.Checks == InPenalty
+	case ReasonUnhealthy:
+		return c.Load.Overloaded() && !c.Reach.NoAddress
+	default:
+		return false
 	}
 }
 

@@ -145,6 +145,12 @@ func TestTaskStaysOnlyWhereItIsNeeded(t *testing.T) {
 		"own-port":            {{NetworkID: "all"}, {Proto: "tcp"}, {Proto: "udp"}},
 		"app":                 {{NetworkID: "all"}},
 		"no-path own-network": nil,
+
+		"penalty own-network":           {{NetworkID: "other"}},
+		"failing busy apart":            {{NetworkID: "other"}},
+		"unhealthy shedding own-port":   {{Proto: "udp"}},
+		"unhealthy shedding lost apart": nil,
+		"failing own-port":              nil,
 	} {
 		tasks := candidates([]string{words, ""})
 		choice := Pick(tasks)[0]
