@@ -24,7 +24,9 @@ func (s *service) checkRelease(tx store.ReadTx, stored *api.Service) {
 	s.migrationRun = max(s.migrationRun, job.JobStatus.JobIteration.Index)
 	spec, _ := operator.Settings(stored.Spec.Annotations.Labels, 0) // read reports the error
 	status := cmp.Or(stored.UpdateStatus, &api.UpdateStatus{})
-	commanded := spec[schedule.Version] != s.spec[schedule.Version] && !reason.RolledBack.In(status.Message)
+	// The message of a paused rollback no longer says who began it.
+	mayBeAutomatic := reason.RolledBack.In(status.Message) || status.State == api.UpdateStatus_ROLLBACK_PAUSED
+	commanded := spec[schedule.Version] != s.spec[schedule.Version] && !mayBeAutomatic
 	migrates := spec.Has(schedule.Stacked) && spec.Has(schedule.Migration)
 	if !commanded || !migrates {
 		return
