@@ -14,15 +14,50 @@ import (
 // background runs the goroutines of this package. They end with the daemon; containers keep
 // running.
 type background struct {
-	sync.WaitGroup
 	ctx  context.Context
 	stop context.CancelFunc
+
+	// Probes and clients may start work while Close waits, which a sync.WaitGroup does not allow.
+	mu      sync.Mutex
+	running int
+	idle    chan struct{} // closed while running is 0
 }
 
 func newBackground() *background {
-	b := new(background)
+	b := &background{idle: make(chan struct{})}
+	close(b.idle)
 	b.ctx, b.stop = context.WithCancel(context.Background())
 	return b
+}
+
+// Go runs f in a goroutine.
+func (b *background) Go(f func()) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if b.running == 0 {
+		b.idle = make(chan struct{})
+	}
+	b.running++
+	go func() {
+		defer b.done()
+		f()
+	}()
+}
+
+func (b *background) done() {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.running--
+	if b.running == 0 {
+		close(b.idle)
+	}
+}
+
+// finished returns a channel that is closed once no goroutine runs.
+func (b *background) finished() <-chan struct{} {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.idle
 }
 
 // retry runs f until it succeeds or the daemon stops. The delays grow to 30 s. what completes

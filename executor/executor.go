@@ -191,7 +191,7 @@ func (e *Executor) Warnings() (warnings []string) {
 // work, but not longer than closeTimeout, because a disk may hang.
 func (e *Executor) Close() {
 	e.bg.stop()
-	if !loop.Wait(context.Background(), loop.Go(e.bg.Wait), closeTimeout) {
+	if !loop.Wait(context.Background(), e.bg.finished(), closeTimeout) {
 		e.taskExecutor.log.Warn("stopping with unfinished work; the next daemon continues it", "waited", closeTimeout.String())
 	}
 }
