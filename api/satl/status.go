@@ -11,10 +11,11 @@ import (
 // Status is the response of GET /satl/v1/status. Each parameter "service" selects a service by name
 // or ID, or else the services of a stack; without one it has all.
 type Status struct {
-	At       time.Time // the daemon's clock
-	Node     string    // the one that answered
-	Problems []string  // of the cluster itself, such as having no leader
-	Warnings []string  `json:",omitempty"` // of what will become such a problem, such as a disk that is almost full
+	At       time.Time   // the daemon's clock
+	Node     string      // the one that answered
+	Problems []string    // of the cluster itself, such as having no leader
+	Warnings []string    `json:",omitempty"` // of what will become such a problem, such as a disk that is almost full
+	Faults   []NodeFault `json:",omitempty"` // those of Problems and Warnings that are about one node
 	Nodes    []NodeStatus
 	Services []Diagnosis   // by State, the worst first, then by name
 	Stacks   []StackStatus `json:",omitempty"` // all, or the selected ones. One that is half released is also among the Problems
@@ -38,6 +39,31 @@ type NodeStatus struct {
 	Tasks        int       // running tasks of the selected services
 	Problem      string    `json:",omitempty"` // the line of Status.Problems that is about this node alone
 }
+
+// NodeFault is a problem of one node, or a warning about it.
+type NodeFault struct {
+	Node    string // its hostname
+	Kind    FaultKind
+	Text    string // its line in Status.Problems or Status.Warnings
+	Warning bool   `json:",omitempty"`
+}
+
+// FaultKind classifies a NodeFault for programs.
+type FaultKind string
+
+// The kinds of faults.
+const (
+	FaultDown        FaultKind = "down"
+	FaultShutdown    FaultKind = "shutdown"
+	FaultFilter      FaultKind = "filter"      // its packet filter ignores the rules
+	FaultAddress     FaultKind = "address"     // it cannot be reached at its address
+	FaultClone       FaultKind = "clone"       // another machine has its identity
+	FaultCertificate FaultKind = "certificate" // its certificate has expired
+	FaultMemory      FaultKind = "memory"      // it was short of memory
+	FaultDisk        FaultKind = "disk"        // one is full, or almost full
+	FaultSnapshot    FaultKind = "snapshot"    // a scheduled one has failed
+	FaultHold        FaultKind = "hold"        // a hold of ZFS keeps it from freeing space
+)
 
 // State says how a service is doing.
 type State string

@@ -25,11 +25,7 @@ import (
 	"satld/executor"
 	"satld/healthcheck"
 	"satld/internal/diskspace"
-	"satld/internal/fault"
-	"satld/internal/platform"
-	"satld/internal/reason"
 	"satld/internal/storepeek"
-	"satld/swarmspec"
 )
 
 // EvidencePath is where a node answers a list of task IDs with their evidence, by ID.
@@ -76,25 +72,8 @@ func (x Examiner) Status(ctx context.Context, serviceIDs ...string) (satl.Status
 		s.Problems = append(s.Problems, fmt.Sprintf("the cluster has no leader: each node restarts its own tasks. This node knows the state of its own, "+
 			"and which others still serve; the rest is %v old", now.Sub(s.Leaderless).Round(time.Second)))
 	}
-	for i, n := range s.Nodes {
-		before := len(s.Problems)
-		if n.State == swarm.NodeStateDown {
-			s.Problems = append(s.Problems, fmt.Sprintf("node %s is down, for %v", n.Name, max(now.Sub(n.DownSince), 0).Round(time.Second)))
-		} else if swarmspec.ShutsDown(nodes[n.ID]) {
-			s.Problems = append(s.Problems, fmt.Sprintf("node %s is shutting down, and takes no tasks: if its machine stays up, restart satld there", n.Name))
-		} else if problem := x.filterProblem(nodes[n.ID]); reason.PortsBlocked.In(problem) {
-			s.Problems = append(s.Problems, fmt.Sprintf("published ports fail on node %s: %s", n.Name, fault.Line(problem)))
-		} else if problem != "" {
-			s.Problems = append(s.Problems, fmt.Sprintf("published ports and virtual IPs fail on node %s: %s", n.Name, fault.Line(problem)))
-		}
-		if len(s.Problems) > before {
-			s.Nodes[i].Problem = s.Problems[before]
-		}
-	}
+	x.addFaults(&s, nodes)
 	s.Problems = append(s.Problems, pathProblems(nodes)...)
-	x.addDisks(&s, nodes)
-	addFailingSnapshots(&s, nodes)
-	addHeldDatasets(&s, nodes)
 	for i, in := range inputs {
 		s.Services[i] = Of(in)
 	}
@@ -107,15 +86,6 @@ func (x Examiner) Status(ctx context.Context, serviceIDs ...string) (satl.Status
 
 func worstFirst(a, b satl.Diagnosis) int {
 	return cmp.Or(cmp.Compare(slices.Index(satl.States, a.State), slices.Index(satl.States, b.State)), cmp.Compare(a.Name, b.Name))
-}
-
-// filterProblem returns why a node's packet filter ignores its rules, or "".
-func (x Examiner) filterProblem(n *api.Node) string {
-	reported := swarmspec.EngineLabel(n, platform.FilterLabel)
-	if n.ID == x.Cluster.NodeID() && x.FilterProblem != nil {
-		return cmp.Or(x.FilterProblem(), reported)
-	}
-	return reported
 }
 
 // read returns what the store and this node know about services.

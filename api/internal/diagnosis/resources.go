@@ -17,7 +17,6 @@ import (
 	"satld/internal/diskspace"
 	"satld/internal/fault"
 	"satld/internal/platform"
-	"satld/internal/volumeapi"
 	"satld/swarmspec"
 )
 
@@ -102,49 +101,4 @@ func (in Input) withStall(p *satl.Problem, spec *api.TaskSpec, s condition.Stall
 		p.Advice = strings.Join(advice, " ") + " If that is not the reason: " + p.Advice
 	}
 	return p
-}
-
-// addDisks adds the disks that are short of space to a status: full ones as problems, and the others as warnings.
-func (x Examiner) addDisks(s *satl.Status, nodes map[string]*api.Node) {
-	for i, n := range s.Nodes {
-		disks := diskspace.Decode(swarmspec.EngineLabel(nodes[n.ID], diskspace.Label))
-		if n.ID == x.Cluster.NodeID() && x.Disks != nil { // a full disk cannot store the label
-			disks = x.Disks()
-		}
-		for _, d := range disks {
-			if d.Level == diskspace.Enough || !n.DownSince.IsZero() {
-				continue
-			}
-			advice := freeVolume
-			if d.Volume == "" {
-				advice = freeState
-			}
-			line := fault.Line(fmt.Sprintf("%s on node %s %s. %s", d.Name(), n.Name, d.State(), advice))
-			if d.Level == diskspace.Low {
-				s.Warnings = append(s.Warnings, line)
-			} else {
-				s.Problems, s.Nodes[i].Problem = append(s.Problems, line), cmp.Or(s.Nodes[i].Problem, line)
-			}
-		}
-	}
-}
-
-// addFailingSnapshots warns of the volumes whose last scheduled snapshot has failed.
-func addFailingSnapshots(s *satl.Status, nodes map[string]*api.Node) {
-	for _, n := range s.Nodes {
-		if names := swarmspec.EngineLabel(nodes[n.ID], volumeapi.FailingLabel); names != "" && n.DownSince.IsZero() {
-			s.Warnings = append(s.Warnings, fault.Line(fmt.Sprintf("the last scheduled snapshot of %s on node %s failed. `satl volume ls` has the reason.",
-				strings.ReplaceAll(names, ",", ", "), n.Name)))
-		}
-	}
-}
-
-// addHeldDatasets warns of the holds that keep nodes from freeing space.
-func addHeldDatasets(s *satl.Status, nodes map[string]*api.Node) {
-	for _, n := range s.Nodes {
-		if held := swarmspec.EngineLabel(nodes[n.ID], volumeapi.HeldLabel); held != "" && n.DownSince.IsZero() {
-			s.Warnings = append(s.Warnings, fault.Line(fmt.Sprintf("node %s cannot delete the files of a removed container yet: %s. "+
-				"Leave containers out of your backups.", n.Name, held)))
-		}
-	}
 }

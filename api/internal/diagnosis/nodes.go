@@ -1,0 +1,128 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+package diagnosis
+
+import (
+	"cmp"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/moby/swarmkit/v2/api"
+
+	"satld/api/satl"
+	"satld/cluster/objects"
+	"satld/internal/diskspace"
+	"satld/internal/fault"
+	"satld/internal/platform"
+	"satld/internal/reason"
+	"satld/internal/volumeapi"
+	"satld/swarmspec"
+)
+
+// nodeCheck returns faults of a node. It need not fill in their Node.
+type nodeCheck func(n *api.Node, now time.Time) []satl.NodeFault
+
+// nodeChecks returns the checks for a node. One that is down cannot take back what it has reported.
+func (x Examiner) nodeChecks(n *api.Node) []nodeCheck {
+	if n.Status.State == api.NodeStatus_DOWN {
+		return []nodeCheck{
+			nodeDown,
+		}
+	}
+	return []nodeCheck{
+		shuttingDown,
+		x.ignoredRules,
+		x.shortDisks,
+		failingSnapshots,
+		heldDatasets,
+	}
+}
+
+// addFaults adds the faults of its nodes to a status.
+func (x Examiner) addFaults(s *satl.Status, nodes map[string]*api.Node) {
+	for i, shown := range s.Nodes {
+		for _, check := range x.nodeChecks(nodes[shown.ID]) {
+			for _, f := range check(nodes[shown.ID], s.At) {
+				f.Node = shown.Name
+				s.Faults = append(s.Faults, f)
+				if f.Warning {
+					s.Warnings = append(s.Warnings, f.Text)
+					continue
+				}
+				s.Problems = append(s.Problems, f.Text)
+				s.Nodes[i].Problem = cmp.Or(s.Nodes[i].Problem, f.Text)
+			}
+		}
+	}
+}
+
+func nodeDown(n *api.Node, now time.Time) []satl.NodeFault {
+	text := fmt.Sprintf("node %s is down, for %v", objects.HostName(n), max(now.Sub(downSince(n)), 0).Round(time.Second))
+	return []satl.NodeFault{{Kind: satl.FaultDown, Text: text}}
+}
+
+func shuttingDown(n *api.Node, _ time.Time) []satl.NodeFault {
+	if !swarmspec.ShutsDown(n) {
+		return nil
+	}
+	text := fmt.Sprintf("node %s is shutting down, and takes no tasks: if its machine stays up, restart satld there", objects.HostName(n))
+	return []satl.NodeFault{{Kind: satl.FaultShutdown, Text: text}}
+}
+
+// ignoredRules says why a node's packet filter ignores its rules.
+func (x Examiner) ignoredRules(n *api.Node, _ time.Time) []satl.NodeFault {
+	problem := swarmspec.EngineLabel(n, platform.FilterLabel)
+	if n.ID == x.Cluster.NodeID() && x.FilterProblem != nil {
+		problem = cmp.Or(x.FilterProblem(), problem)
+	}
+	if problem == "" || swarmspec.ShutsDown(n) {
+		return nil
+	}
+	what := "published ports and virtual IPs"
+	if reason.PortsBlocked.In(problem) {
+		what = "published ports"
+	}
+	return []satl.NodeFault{{Kind: satl.FaultFilter, Text: fmt.Sprintf("%s fail on node %s: %s", what, objects.HostName(n), fault.Line(problem))}}
+}
+
+// shortDisks returns full disks as problems, and those that are almost full as warnings.
+func (x Examiner) shortDisks(n *api.Node, _ time.Time) (faults []satl.NodeFault) {
+	disks := diskspace.Decode(swarmspec.EngineLabel(n, diskspace.Label))
+	if n.ID == x.Cluster.NodeID() && x.Disks != nil { // a full disk cannot store the label
+		disks = x.Disks()
+	}
+	for _, d := range disks {
+		if d.Level == diskspace.Enough {
+			continue
+		}
+		advice := freeVolume
+		if d.Volume == "" {
+			advice = freeState
+		}
+		text := fault.Line(fmt.Sprintf("%s on node %s %s. %s", d.Name(), objects.HostName(n), d.State(), advice))
+		faults = append(faults, satl.NodeFault{Kind: satl.FaultDisk, Text: text, Warning: d.Level == diskspace.Low})
+	}
+	return faults
+}
+
+// failingSnapshots warns of the volumes whose last scheduled snapshot has failed.
+func failingSnapshots(n *api.Node, _ time.Time) []satl.NodeFault {
+	names := swarmspec.EngineLabel(n, volumeapi.FailingLabel)
+	if names == "" {
+		return nil
+	}
+	text := fmt.Sprintf("the last scheduled snapshot of %s on node %s failed. `satl volume ls` has the reason.",
+		strings.ReplaceAll(names, ",", ", "), objects.HostName(n))
+	return []satl.NodeFault{{Kind: satl.FaultSnapshot, Text: fault.Line(text), Warning: true}}
+}
+
+// heldDatasets warns of the holds that keep a node from freeing space.
+func heldDatasets(n *api.Node, _ time.Time) []satl.NodeFault {
+	held := swarmspec.EngineLabel(n, volumeapi.HeldLabel)
+	if held == "" {
+		return nil
+	}
+	text := fmt.Sprintf("node %s cannot delete the files of a removed container yet: %s. Leave containers out of your backups.", objects.HostName(n), held)
+	return []satl.NodeFault{{Kind: satl.FaultHold, Text: fault.Line(text), Warning: true}}
+}
