@@ -42,10 +42,15 @@ func (r request) Serialize() []byte {
 // diag is a socket for sock_diag(7) in a network namespace, which it keeps alive.
 type diag struct{ socket *nl.SocketHandle }
 
+// newDiag opens a diag in the namespace of this thread.
+func newDiag() (diag, error) {
+	s, err := nl.Subscribe(unix.NETLINK_SOCK_DIAG)
+	return diag{&nl.SocketHandle{Socket: s}}, err
+}
+
 func openDiag(path string) (d diag, err error) {
-	err = visit(path, func() error {
-		s, err := nl.Subscribe(unix.NETLINK_SOCK_DIAG)
-		d.socket = &nl.SocketHandle{Socket: s}
+	err = visit(path, func() (err error) {
+		d, err = newDiag()
 		return err
 	})
 	if err != nil {
@@ -94,17 +99,9 @@ func DropInNamespace(path string, conns []Conn) error {
 	if err != nil {
 		return err
 	}
-	defer d.socket.Close()
+	defer d.Close()
 	for _, c := range conns {
-		r := request{family: unix.AF_INET, Conn: c} // without its cookie, the kernel could take the listener for it
-		if c.Local.Addr().Is6() {
-			r.family = unix.AF_INET6
-		}
-		_, err := d.send(nl.SOCK_DESTROY, unix.NLM_F_ACK, r)
-		switch {
-		case errors.Is(err, unix.EOPNOTSUPP):
-			return fmt.Errorf("reset connections: %w: %w", ErrCannotDrop, err)
-		case err != nil && !errors.Is(err, unix.ENOENT) && !errors.Is(err, unix.ESTALE):
+		if err := d.drop(c); err != nil {
 			return fmt.Errorf("reset the connection with %s: %w", c.Remote, err)
 		}
 	}
@@ -113,17 +110,25 @@ func DropInNamespace(path string, conns []Conn) error {
 
 // CheckDrop returns ErrCannotDrop if the kernel cannot reset connections.
 func CheckDrop() error {
-	s, err := nl.Subscribe(unix.NETLINK_SOCK_DIAG)
+	d, err := newDiag()
 	if err != nil {
 		return fmt.Errorf("open sock_diag: %w", err)
 	}
-	defer s.Close()
-	d := diag{&nl.SocketHandle{Socket: s}}
-	_, err = d.send(nl.SOCK_DESTROY, unix.NLM_F_ACK, request{family: unix.AF_INET}) // no socket has port 0
+	defer d.Close()
+	return d.drop(Conn{}) // no socket has port 0
+}
+
+// drop resets a connection, unless it has ended.
+func (d diag) drop(c Conn) error {
+	r := request{family: unix.AF_INET, Conn: c} // without its cookie, the kernel could take the listener for it
+	if c.Local.Addr().Is6() {
+		r.family = unix.AF_INET6
+	}
+	_, err := d.send(nl.SOCK_DESTROY, unix.NLM_F_ACK, r)
 	switch {
 	case errors.Is(err, unix.EOPNOTSUPP):
-		return ErrCannotDrop
-	case errors.Is(err, unix.ENOENT):
+		return fmt.Errorf("%w: %w", ErrCannotDrop, err)
+	case errors.Is(err, unix.ENOENT), errors.Is(err, unix.ESTALE):
 		return nil
 	}
 	return err
