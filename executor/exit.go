@@ -32,6 +32,9 @@ func (s *supervisor) handleExit(c *Container, id string, exit jail.Exit) {
 	if rebooted {
 		c.setError(condition.TextMachineRestarted)
 	}
+	if exit.Kills.NodeShort && exit.Kills.Count > rec.OOMKills {
+		s.shortage.Record(exit.At)
+	}
 	s.probes.stop(c)
 	s.remover.dns.Close(id)
 	s.endTraffic(c, exit.At)
@@ -87,6 +90,7 @@ func (c *Container) end(exit jail.Exit, rebooted, alone bool) error {
 	r := &c.rec
 	c.exit.code = exit.Code
 	r.Finished, r.ExitCode, r.OOMKilled = exit.At, exit.Code, exit.OOMKilled
+	r.NodeShort = exit.Kills.NodeShort
 	r.ReleasePorts()
 	r.ManuallyStopped = r.ManuallyStopped || !rebooted && r.TaskID == "" && r.EndedBySignal()
 	to := Exited

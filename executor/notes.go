@@ -11,6 +11,7 @@ import (
 
 	"satld/healthcheck"
 	"satld/internal/loop"
+	"satld/internal/oom"
 	"satld/jail"
 )
 
@@ -42,14 +43,12 @@ func (s *supervisor) watchTasks(counter oomCounter, files fileCounter) {
 					short[c] = s.noteFileLimit(c, files.FileLimitReached(s.bg.ctx, rec.RuntimeID()), wasShort[c])
 				}
 			}
-			if !s.jailFirst || rec.HostConfig.Memory > 0 { // FreeBSD only tells of limits
-				ids, running[rec.RuntimeID()] = append(ids, rec.RuntimeID()), c
-			}
+			ids, running[rec.RuntimeID()] = append(ids, rec.RuntimeID()), c
 		}
 		if len(ids) == 0 {
 			continue
 		}
-		for id, kills := range counter.OOMKills(ids) {
+		for id, kills := range counter.MemoryKills(ids) {
 			s.noteOOMKills(running[id], kills)
 		}
 	}
@@ -65,19 +64,22 @@ func (s *supervisor) noteFileLimit(c *Container, limit uint64, before bool) bool
 }
 
 // noteOOMKills publishes an event if the number of a container's killed processes has grown.
-func (s *supervisor) noteOOMKills(c *Container, kills int) {
+func (s *supervisor) noteOOMKills(c *Container, kills oom.Kills) {
 	rec := c.record()
-	if kills == rec.OOMKills || !rec.State.Live() {
+	if kills.Count == rec.OOMKills || !rec.State.Live() {
 		return
 	}
-	s.records.updateAsync(c, func(r *Record) { r.OOMKills = kills })
-	if kills < rec.OOMKills {
+	s.records.updateAsync(c, func(r *Record) { r.OOMKills, r.NodeShort = kills.Count, kills.NodeShort })
+	if kills.Count < rec.OOMKills {
 		return
+	}
+	if kills.NodeShort {
+		s.shortage.Record(time.Now())
 	}
 	c.mu.Lock()
 	c.oomEvent = time.Now()
 	c.mu.Unlock()
-	s.log.with(rec).Warn("process of container killed for memory", "kills", kills)
+	s.log.with(rec).Warn("process of container killed for memory", "kills", kills.Count, "node_short", kills.NodeShort)
 	s.events.publish(rec, dockerevents.ActionOOM)
 }
 

@@ -94,6 +94,8 @@ func (o *oneOff) Wait(ctx context.Context, stdin io.Reader, stdout, stderr io.Wr
 		return failed("the command's container was stopped")
 	case rec.ExitCode < 0:
 		return failed("the command has ended, but its exit code is lost")
+	case rec.NodeShort && rec.ExitCode != 0:
+		return oneoff.Exit{Code: rec.ExitCode, Error: "the command was killed because its node was short of memory"}
 	case rec.OOMKilled && rec.ExitCode != 0:
 		return oneoff.Exit{Code: rec.ExitCode, Error: "the command ran out of memory; the service's limit also applies to it"}
 	default:

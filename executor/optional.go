@@ -11,6 +11,7 @@ import (
 	"satld/healthcheck/probe"
 	"satld/internal/condition"
 	"satld/internal/diskspace"
+	"satld/internal/oom"
 	"satld/internal/sockets"
 	"satld/jail"
 	"satld/network"
@@ -62,7 +63,7 @@ type (
 		JailRemains(ctx context.Context, id string) (bool, error)
 	}
 	oomCounter interface {
-		OOMKills(ids []string) map[string]int
+		MemoryKills(ids []string) map[string]oom.Kills
 	}
 	fileCounter interface {
 		FileLimitReached(ctx context.Context, id string) uint64
@@ -128,7 +129,7 @@ func (absent) Kept(string, network.Owner) netip.Addr             { return netip.
 func (absent) JailRemains(context.Context, string) (bool, error) { return false, nil }
 func (absent) FileLimitReached(context.Context, string) uint64   { return 0 }
 func (absent) ServiceAt(netip.Addr) (string, bool)               { return "", true }
-func (absent) OOMKills([]string) map[string]int                  { return nil }
+func (absent) MemoryKills([]string) map[string]oom.Kills         { return nil }
 func (absent) Measure(context.Context, string) diskspace.Disk    { return diskspace.Disk{} }
 func (absent) Disks() []diskspace.Disk                           { return nil }
 func (absent) List() []volume.Volume                             { return nil }

@@ -124,7 +124,7 @@ func (rep *reporter) encode(rec Record, r Report) (data []byte, ok bool) {
 
 // computeOf returns the state of the task when it failed.
 func computeOf(r Record) *healthcheck.Compute {
-	c := &healthcheck.Compute{State: r.State.String(), OOMKilled: r.OOMKilled, OOMKills: r.OOMKills, Restarts: r.Restarts}
+	c := &healthcheck.Compute{State: r.State.String(), OOMKilled: r.OOMKilled, OOMKills: r.OOMKills, NodeShort: r.NodeShort, Restarts: r.Restarts}
 	if r.State == Exited {
 		c.ExitCode = new(r.ExitCode)
 	}

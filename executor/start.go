@@ -16,6 +16,7 @@ import (
 	"satld/healthcheck"
 	"satld/internal/fault"
 	"satld/internal/loop"
+	"satld/internal/oom"
 	"satld/jail"
 )
 
@@ -37,6 +38,7 @@ type supervisor struct {
 	remover      *remover
 	restarts     chan struct{} // holds a token for each start by a restart policy
 	volumes      *containerVolumes
+	shortage     oom.Shortage
 	bg           *background
 	events       eventLog
 	log          logger

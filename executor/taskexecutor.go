@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 	"sync/atomic"
+	"time"
 
 	cerrdefs "github.com/containerd/errdefs"
 	"github.com/containerd/platforms"
@@ -18,6 +19,7 @@ import (
 	"satld/executor/internal/record"
 	"satld/image"
 	"satld/internal/diskspace"
+	"satld/internal/oom"
 	"satld/internal/platform"
 	"satld/internal/volumeapi"
 )
@@ -49,6 +51,9 @@ func (e *taskExecutor) Describe(ctx context.Context) (*api.NodeDescription, erro
 		if short := diskspace.Encode(e.space.Disks()); short != "" {
 			d.Engine.Labels[diskspace.Label] = short
 		}
+	}
+	if since := e.shortage.Describe(time.Now()); since != "" {
+		d.Engine.Labels[oom.Label] = since
 	}
 	if failing := e.failingSnapshots(); failing != "" {
 		d.Engine.Labels[volumeapi.FailingLabel] = failing

@@ -42,6 +42,8 @@ const notHealth = "The last probe passed: the task did not fail because of its h
 // cause returns the likely cause and a remedy.
 func (e Evidence) cause() string {
 	switch c := e.Compute; {
+	case c != nil && c.OOMKilled && c.NodeShort:
+		return "The task was killed because its node was short of memory: reduce what the tasks there use, or add memory."
 	case c != nil && c.OOMKilled:
 		return "The task ran out of memory and was killed: raise its memory limit, or reduce what it uses."
 	case c != nil && c.State == "exited" && c.ExitCode != nil:

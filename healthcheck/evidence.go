@@ -100,8 +100,9 @@ type Compute struct {
 	State       string `json:"state,omitempty"` // "running", "exited"
 	ExitCode    *int   `json:"exit_code,omitempty"`
 	OOMKilled   bool   `json:"oom_killed,omitempty"`
-	OOMKills    int    `json:"oom_kills,omitempty"` // its processes that were killed for memory while it ran on
-	Crashed     bool   `json:"crashed,omitempty"`   // it has ended without a signal from satld
+	OOMKills    int    `json:"oom_kills,omitempty"`  // its processes that were killed for memory while it ran on
+	NodeShort   bool   `json:"node_short,omitempty"` // the kills were for its node's memory, and not at its own limit
+	Crashed     bool   `json:"crashed,omitempty"`    // it has ended without a signal from satld
 	Restarts    int    `json:"restarts"`
 	Unavailable string `json:"unavailable,omitempty"` // why the other fields are not known
 }

@@ -3,6 +3,7 @@
 package jail
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -25,6 +26,7 @@ func (m *Manager) Create(ctx context.Context, spec Spec) (int, error) {
 	if err := checkSpec(spec); err != nil {
 		return 0, err
 	}
+	spec.CgroupParent = cmp.Or(spec.CgroupParent, m.cfg.CgroupParent)
 	if why, _ := m.shim.Unavailable(); why != nil {
 		return 0, fmt.Errorf("create container %s: %w", spec.ID, why)
 	}

@@ -30,6 +30,8 @@ type Config struct {
 	ShimTimeout time.Duration
 	InitPath    string // satl-init; "" looks beside Self and beside this program
 	Logger      *slog.Logger
+	// CgroupParent is the default of Spec.CgroupParent.
+	CgroupParent string
 
 	generation *shim.Generation // of the shim; nil is that of Self
 }
@@ -53,7 +55,7 @@ type Manager struct {
 	locks   keylock.Locks // held while a container is changed
 	log     *slog.Logger
 
-	oomTotal atomic.Int64 //nolint:unused // on Linux, the system's kills at the last call of OOMKills
+	oomTotal atomic.Int64 //nolint:unused // on Linux, the system's kills at the last call of MemoryKills
 
 	cancel context.CancelFunc // ends the background goroutines
 	done   sync.WaitGroup     // waits for them

@@ -2,27 +2,17 @@
 
 package jail
 
-import (
-	"strings"
+import "satld/internal/oom"
 
-	"golang.org/x/sys/unix"
-)
-
-// countOOMKills counts the messages of the rule with the action "log" that each memory limit has (rctl(8)).
-func (m *Manager) countOOMKills(ids []string) map[string]int {
-	messages, err := unix.Sysctl("kern.msgbuf")
-	if err != nil { // a message was added during the call, and the next one has it
+func (m *Manager) countOOMKills(ids []string) map[string]oom.Kills {
+	log, err := oom.ReadJailLog()
+	if err != nil {
+		m.log.Debug("cannot count kills for memory", "err", err)
 		return nil
 	}
-	byJail := make(map[string]int)
-	for _, rest := range strings.Split(messages, `rctl: rule "jail:`)[1:] {
-		if jail, rule, _ := strings.Cut(rest, ":"); strings.HasPrefix(rule, "memoryuse:log=") {
-			byJail[jail]++
-		}
-	}
-	kills := make(map[string]int)
+	kills := make(map[string]oom.Kills)
 	for _, id := range ids {
-		kills[id] = byJail[m.JailName(id)]
+		kills[id] = log.Kills(m.JailName(id))
 	}
 	return kills
 }

@@ -27,3 +27,12 @@ func (m *Manager) Lingers(ctx context.Context, id string) (bool, error) {
 func (m *Manager) AttachFromStart(ctx context.Context, id string, stdin io.Reader, stdout, stderr io.Writer) error {
 	return m.Attach(ctx, id, FromStart, stdin, stdout, stderr)
 }
+
+// OOMKills returns the counts of MemoryKills.
+func (m *Manager) OOMKills(ids []string) map[string]int {
+	counts := make(map[string]int)
+	for id, kills := range m.MemoryKills(ids) {
+		counts[id] = kills.Count
+	}
+	return counts
+}

@@ -15,6 +15,8 @@ import (
 	"time"
 
 	"github.com/docker/docker/api/types/container"
+
+	"satld/internal/oom"
 )
 
 // Exit is how a container's first process ended.
@@ -22,6 +24,7 @@ type Exit struct {
 	Code      int // 0-255; 128+signal if a signal killed it; -1 if the status is lost
 	At        time.Time
 	OOMKilled bool
+	Kills     oom.Kills // the details of OOMKilled, if they are known
 }
 
 // OutputFrom is a place in a container's output.

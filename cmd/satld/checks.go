@@ -45,7 +45,7 @@ type checkup struct {
 // findings returns the results of all checks of the host, for the start, `docker info` and `satld doctor`.
 func (c Config) findings(ctx context.Context, u checkup) []finding.Finding {
 	return slices.Concat(c.remarks(), u.runtime, u.networks.Findings, c.checkFilter(ctx, u), filterlimits.Check(ctx),
-		resetFindings(sockets.CheckDrop()), c.checkDataset(ctx), []finding.Finding{checkDisk(c.StateDir)})
+		resetFindings(sockets.CheckDrop()), c.checkDataset(ctx), []finding.Finding{protect(), checkDisk(c.StateDir)})
 }
 
 // findings checks the host of a running daemon. Each tool has a time limit of its own.
@@ -86,7 +86,7 @@ func resetFindings(err error) []finding.Finding {
 		return nil
 	case errors.Is(err, sockets.ErrCannotDrop): // only another kernel helps, so it is no warning
 		const loss = ": clients with open connections, such as proxies and gRPC clients, stay with an unhealthy task until it stops"
-		return []finding.Finding{resetTopic.Note(err.Error()+loss, "")}
+		return []finding.Finding{resetTopic.Note(sockets.ErrCannotDrop.Error()+loss, "")}
 	}
 	return []finding.Finding{resetTopic.Unchecked(err)}
 }

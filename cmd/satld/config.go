@@ -44,6 +44,7 @@ type Config struct {
 	AdvertiseAddr string `toml:"advertise_addr"`
 	EgressIf      string `toml:"egress_if"`
 	Runtime       string `toml:"runtime"`
+	CgroupParent  string `toml:"cgroup_parent"`
 	NetworkName   string `toml:"network_name"`
 	NetworkPool   string `toml:"network_pool"`
 	OverlayPool   string `toml:"overlay_pool"`
@@ -148,6 +149,7 @@ func (c *Config) register(f *pflag.FlagSet) {
 	f.Var(&c.KeySettle, "key-settle", "`time` for which old and new keys are valid together, at least")
 	f.Var(&c.WorkloadLimit, "workload-limit", "`size` of all services, tasks and networks that a manager accepts, about 5MiB for 1,000 tasks; give all managers the same")
 	f.StringVar(&c.Runtime, "runtime", c.Runtime, "name or `path` of the container runtime; on Linux, the default is crun if only that is installed")
+	f.StringVar(&c.CgroupParent, "cgroup-parent", c.CgroupParent, "`path` of the cgroup for new containers, whose limits apply to all of them together (Linux; default: /satl)")
 	f.StringVar(&c.NetworkName, "network-name", c.NetworkName, "`name` of the default network and its bridge, at most 15 characters; on FreeBSD, a 0 is added to a name that ends in no digit")
 	f.StringVar(&c.NetworkPool, "network-pool", c.NetworkPool, "address range (`CIDR`) of this node's networks (default: that of the last start; at first 10.88.0.0/16, or another if the host uses it)")
 	f.StringVar(&c.OverlayPool, "overlay-pool", c.OverlayPool, "address range (`CIDR`) of overlay networks; only used at the first start, which creates the cluster (default: 10.0.0.0/8, or another if the host uses 10.89.0.0/16)")
@@ -225,7 +227,7 @@ var (
 // check returns an error that names the flag of the first invalid value.
 func (c Config) check() error {
 	_, registryErr := c.registries()
-	return cmp.Or(c.checkHost(), c.checkPools(), c.checkNetworks(), c.checkAddresses(), c.checkDashboard(), c.checkCluster(), c.checkLog(), c.checkShutdown(), c.NodeHealth.check(), registryErr)
+	return cmp.Or(c.checkHost(), c.checkCgroupParent(), c.checkPools(), c.checkNetworks(), c.checkAddresses(), c.checkDashboard(), c.checkCluster(), c.checkLog(), c.checkShutdown(), c.NodeHealth.check(), registryErr)
 }
 
 // invalid returns the error for an invalid value of a flag.

@@ -62,7 +62,7 @@ func openHost(ctx context.Context, cfg Config, log *slog.Logger, openRedirector 
 	if h.redirect, err = openRedirector(ctx, cfg, h.networks, log); err != nil {
 		return nil, err
 	}
-	if h.runtime, err = jail.Open(ctx, jail.Config{StateDir: cfg.StateDir, RuntimePath: cfg.Runtime, Logger: log}); err != nil {
+	if h.runtime, err = jail.Open(ctx, jail.Config{StateDir: cfg.StateDir, RuntimePath: cfg.Runtime, CgroupParent: cfg.CgroupParent, Logger: log}); err != nil {
 		return nil, err
 	}
 	if r, ok := h.redirect.(*withForwarder); ok {

@@ -80,12 +80,15 @@ func run(args []string, stdout, stderr io.Writer) int {
 	}
 	switch name {
 	case "shim": // started by the daemon, not by users
+		protect()
 		ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM)
 		defer stop()
 		return exitStatus(shim.MainWithPorts(ctx, args[1:], new(resolver.Standby), new(forward.Guest)), stderr)
 	case jailDNSCommand: // started by the daemon, not by users
+		protect()
 		return exitStatus(resolver.JailMain(args[1:]), stderr)
 	case wireGuardCommand: // started by the daemon, not by users
+		protect()
 		debug.FreeOSMemory() // what only the start needed
 		return exitStatus(wireguard.Process(args[1:]), stderr)
 	case "version", "--version", "-v":
@@ -119,6 +122,7 @@ func runUntilSignal(args []string) error {
 	if err != nil {
 		return err
 	}
+	protect()
 	limits.SetWorkload(int64(cfg.WorkloadLimit))
 	hup := make(chan os.Signal, 1) // from here on SIGHUP does not end the daemon
 	signal.Notify(hup, syscall.SIGHUP)

@@ -52,10 +52,11 @@ func testSample(t *testing.T, goos string) {
 	if err := toml.Unmarshal([]byte(uncommented), &keys); err != nil {
 		t.Fatal(err)
 	}
+	foreignKey := map[string]string{"linux": "zfs_root", "freebsd": "cgroup_parent"}[goos]
 	config := reflect.TypeFor[Config]()
 	for i := range config.NumField() {
 		key := strings.Split(config.Field(i).Tag.Get("toml"), ",")[0]
-		if _, ok := keys[key]; !ok && key != "-" && (key != "zfs_root" || goos == "freebsd") {
+		if _, ok := keys[key]; !ok && key != "-" && key != foreignKey {
 			t.Errorf("key %s is not in the sample", key)
 		}
 	}

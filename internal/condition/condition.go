@@ -35,6 +35,7 @@ type Condition struct {
 	App        App           `json:",omitzero"`
 	Overload   Overload      `json:",omitzero"` // an ended task keeps it if it was stopped for its health
 	Stalled    bool          `json:",omitzero"` // it is unhealthy, its probes time out, and it answers no client
+	NodeShort  bool          `json:",omitzero"` // its processes were killed because its node was short of memory, and not at its own limit
 
 	// These only give notes in the service's status.
 	Redirect int  `json:",omitzero"` // the HTTP status of a redirect on which a probe passes

@@ -4,12 +4,14 @@ package shim
 
 import (
 	"fmt"
+	"log/slog"
 	"os"
 	"strconv"
 	"strings"
 	"syscall"
 	"time"
 
+	"satld/internal/oom"
 	"satld/jail/reap"
 )
 
@@ -28,6 +30,10 @@ func (s *server) command(argv []string, limit time.Duration, stdio [3]*os.File) 
 	pid, status, err := s.reaper.start(argv, files, &syscall.SysProcAttr{Setsid: commandSetsid, Pdeathsig: syscall.SIGKILL})
 	if err != nil {
 		return fmt.Errorf("run %s: %w", strings.Join(argv, " "), err)
+	}
+	// The bundles of earlier releases have no score, so their execs get that of the runtime.
+	if err := oom.Expose(pid); err != nil {
+		slog.Warn("cannot expose the runtime to the OOM killer", "err", err)
 	}
 	select {
 	case ws := <-status:

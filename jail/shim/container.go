@@ -64,7 +64,8 @@ func newContainer(id string, init Init, log *logfile.Writer) *container {
 
 // exit returns the Exit of a container that has just ended.
 func (c *container) exit(code int) Exit {
-	return Exit{Code: code, At: time.Now(), OOMKilled: c.oomKilled()}
+	kills := c.oomKills()
+	return Exit{Code: code, At: time.Now(), OOMKilled: kills.Count > 0, Kills: kills}
 }
 
 // copyOutput moves output from a pipe to the log until all writers have closed the pipe. While

@@ -3,12 +3,13 @@
 package shim
 
 import (
-	"strings"
+	"log/slog"
 	"syscall"
 
 	"golang.org/x/sys/unix"
 
 	"satld/internal/bsdsys"
+	"satld/internal/oom"
 	"satld/jail/reap"
 )
 
@@ -70,15 +71,13 @@ func commandLine(pid int) string { return Comm(pid) }
 
 func oomFile(int) string { return "" }
 
-// oomKilled reports whether the jail has exceeded its memory limit. Only the kernel's messages
-// tell, for a rule with the action "log" (rctl(8)). Each run has a jail with a new name.
-func (c *container) oomKilled() bool {
-	for range 5 { // the call fails if a message is added while it runs
-		if messages, err := unix.Sysctl("kern.msgbuf"); err == nil {
-			return strings.Contains(messages, `rctl: rule "jail:`+c.id+":memoryuse:log=")
-		}
+// oomKills returns the kills in the jail. Each run has a jail with a new name.
+func (c *container) oomKills() oom.Kills {
+	log, err := oom.ReadJailLog()
+	if err != nil {
+		slog.Warn("cannot count kills for memory", "container", c.id, "err", err)
 	}
-	return false
+	return log.Kills(c.id)
 }
 
 // killCommand kills a command of the runtime and all its descendants. If the command hangs, it

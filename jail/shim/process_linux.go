@@ -14,6 +14,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"satld/internal/oom"
 	"satld/internal/platform"
 	"satld/jail/cgroup"
 	"satld/jail/procstat"
@@ -186,6 +187,9 @@ func oomFile(pid int) string {
 	return cgroup.OOMFile(groups)
 }
 
-func (c *container) oomKilled() bool {
-	return c.init.OOMFile != "" && cgroup.OOMKills(c.init.OOMFile) > 0
+func (c *container) oomKills() oom.Kills {
+	if c.init.OOMFile == "" {
+		return oom.Kills{}
+	}
+	return cgroup.Kills(c.init.OOMFile)
 }

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"satld/internal/atomicfile"
+	"satld/internal/oom"
 	"satld/internal/unreadable"
 )
 
@@ -84,6 +85,7 @@ type Exit struct {
 	Code      int // 0-255, 128+signal if a signal killed it, -1 if unknown
 	At        time.Time
 	OOMKilled bool
+	Kills     oom.Kills `json:",omitzero"` // shims of earlier releases set only OOMKilled
 }
 
 // ErrDamaged means that a record exists but cannot be read, for example because its content

@@ -151,7 +151,7 @@ func (in Input) failure(t *api.Task) *satl.Problem {
 	case e.Defect != nil:
 		return in.about(t, defective(*e.Defect, status))
 	case c.Cause == condition.OutOfMemory && !survivedOOM(code, e), c.Cause != condition.OutOfMemory && e.Compute != nil && e.Compute.OOMKilled:
-		return in.about(t, outOfMemory(&t.Spec))
+		return in.about(t, killedForMemory(&t.Spec, c.NodeShort))
 	case c.Cause == condition.Unhealthy:
 		return in.about(t, excuse(c, in.probeProblem(t)))
 	case t.Status.State == api.TaskStateCompleted, c.Cause == condition.Exited, c.Cause == condition.OutOfMemory:
@@ -180,7 +180,7 @@ func (in Input) recorded(r Record, spec *api.TaskSpec) *satl.Problem {
 	case c != nil && c.ExitCode != nil:
 		p = in.ended(spec, *c.ExitCode, e)
 	case c != nil && c.OOMKilled:
-		p = outOfMemory(spec)
+		p = killedForMemory(spec, c.NodeShort)
 	case e.Failing():
 		p = in.probeFailure(&api.Task{Spec: *spec, Endpoint: in.Service.Endpoint, Status: api.TaskStatus{State: api.TaskStateFailed}}, e)
 	default:
@@ -222,7 +222,7 @@ func (in Input) ended(spec *api.TaskSpec, code int, e healthcheck.Evidence) *sat
 	case e.Defect != nil:
 		return defective(*e.Defect)
 	case e.Compute.OOMKilled && !survivedOOM(code, e):
-		return outOfMemory(spec)
+		return killedForMemory(spec, e.Compute.NodeShort)
 	}
 	return in.exits(code, e)
 }

@@ -34,6 +34,7 @@ func (x Examiner) nodeChecks(n *api.Node) []nodeCheck {
 		shuttingDown,
 		x.ignoredRules,
 		x.shortDisks,
+		shortOfMemory,
 		failingSnapshots,
 		heldDatasets,
 	}

@@ -43,7 +43,7 @@ func (in Input) notes(d satl.Diagnosis) (notes []satl.Note) {
 		}
 	}
 	if killed != nil {
-		add(satl.OOMKill, fmt.Sprintf("the kernel has killed a process of task %s for memory, and the task runs on", in.taskName(killed.Slot, killed.NodeID)), oomAdvice)
+		add(in.survivedKill(killed))
 	}
 	if pinned {
 		add(satl.ClientsPinned, "clients keep their connections to the older tasks, so the new tasks get none of their requests",

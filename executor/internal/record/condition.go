@@ -54,6 +54,7 @@ func (r Record) Condition(nodeUnready bool) condition.Condition {
 		c.App, c.Unprobed, c.Pinned = r.App, r.inheritsNothing(), r.Pinned
 		c.Stalled = c.Unhealthy() && r.Load == condition.Stalled
 	}
+	c.NodeShort = r.NodeShort
 	if c.Stop == condition.Live || c.Health == condition.Replaceable {
 		c.Overload = r.Overload
 	}
@@ -87,6 +88,8 @@ func (r Record) EndError() error {
 		text = r.Failure()
 	case c.Cause == condition.MachineRestarted:
 		text = condition.TextMachineRestarted
+	case c.Cause == condition.OutOfMemory && c.NodeShort:
+		text += ": " + condition.TextOutOfMemory + " on its node"
 	case c.Cause == condition.OutOfMemory:
 		text += ": " + condition.TextOutOfMemory
 	case r.ExitCode < 0:

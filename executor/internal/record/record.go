@@ -72,6 +72,7 @@ type Record struct {
 	Finished  time.Time
 	ExitCode  int
 	OOMKilled bool
+	NodeShort bool `json:",omitempty"` // see oom.Kills
 	Error     string
 	Restarts  int // by the restart policy since a client started it; of a task, the failures before it
 
@@ -161,7 +162,7 @@ func (r *Record) EndRun() {
 	r.Phase, r.Reason, r.Killed, r.Error = PhaseStarting, "", false, ""
 	r.StopSignal, r.StopGrace, r.DrainBy, r.StopBy = 0, 0, time.Time{}, time.Time{}
 	r.InUse, r.HandedOver, r.FailingProbes = false, false, 0
-	r.OOMKilled, r.SnapshotOf, r.CommandAt = false, nil, time.Time{}
+	r.OOMKilled, r.NodeShort, r.SnapshotOf, r.CommandAt = false, false, nil, time.Time{}
 	r.Live, r.Ready, r.Outage, r.Failing = Verdict{}, Verdict{}, condition.Outage{}, ""
 	r.InPenalty, r.App = false, condition.App{}
 	r.KeepsFailing, r.Pinned, r.Load, r.Overload = false, false, condition.Calm, condition.NoOverload

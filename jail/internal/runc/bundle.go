@@ -27,6 +27,7 @@ type hostFacts struct {
 	swapLimits  bool                // the kernel can limit swap space
 	noSeccomp   string              // why system calls cannot be filtered; "" if they can
 	readOnlyAll bool                // mounts can be made read-only with those below them
+	oomScore    int                 // see oom.TaskScore
 	// devicesAt returns the device at a path, or those in a directory. deviceNumber returns
 	// the numbers of the device at a path.
 	devicesAt    func(path string) ([]specs.LinuxDevice, error)
@@ -104,9 +105,8 @@ func (r runc) Config(spec oci.Spec, who oci.Identity) (*specs.Spec, error) {
 	if spec.HostUTS {
 		c.Hostname = ""
 	}
-	if spec.OOMScoreAdj != 0 {
-		c.Process.OOMScoreAdj = &spec.OOMScoreAdj
-	}
+	score := cmp.Or(spec.OOMScoreAdj, r.host.oomScore)
+	c.Process.OOMScoreAdj = &score // even 0, or it would inherit the shim's protection
 	if !spec.Privileged {
 		c.Linux.MaskedPaths, c.Linux.ReadonlyPaths = spec.MaskedPaths, spec.ReadonlyPaths
 		if spec.MaskedPaths == nil {

@@ -7,16 +7,17 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"log/slog"
 	"os"
 	"path/filepath"
 	"runtime"
-	"strconv"
 	"syscall"
 	"time"
 
 	"golang.org/x/sys/unix"
 
 	"satld/internal/loop"
+	"satld/internal/oom"
 	"satld/jail/cgroup"
 	"satld/jail/entry"
 	"satld/jail/internal/oci"
@@ -92,10 +93,18 @@ func (p *NSProber) start(t *target, req *entry.Request, groups []cgroup.Group, l
 	}
 	_ = unix.SetNonblock(pair[0], true)
 	h.control = os.NewFile(uintptr(pair[0]), "control")
-	if adj := t.process.OOMScoreAdj; adj != nil {
-		_ = os.WriteFile("/proc/"+strconv.Itoa(h.pid)+"/oom_score_adj", []byte(strconv.Itoa(*adj)), 0)
+	if err := h.expose(t.process.OOMScoreAdj); err != nil { // no reason to fail the probe
+		slog.Warn("cannot expose probe to the OOM killer", "container", t.id, "err", err)
 	}
 	return h, nil
+}
+
+// expose gives satl-init the container's score before it starts the command. Bundles of earlier releases may have none.
+func (h *helper) expose(score *int) error {
+	if score == nil {
+		return oom.Expose(h.pid)
+	}
+	return oom.SetScore(h.pid, *score)
 }
 
 // needs returns the capabilities that satl-init needs for a request, besides the command's.

@@ -17,6 +17,7 @@ import (
 
 	"satld/internal/command"
 	"satld/internal/finding"
+	"satld/internal/oom"
 	"satld/jail/cgroup"
 	"satld/jail/internal/oci"
 	"satld/jail/seccomp"
@@ -25,13 +26,17 @@ import (
 // New returns the system for Linux. path is that of runc, and initPath that of satl-init.
 func New(ctx context.Context, dir oci.StateDir, memoryDir, path, initPath string, log *slog.Logger) (oci.System, error) {
 	flavor, version := checkRunc(ctx, path)
+	oomScore, err := oom.TaskScore()
+	if err != nil {
+		return oci.System{}, err
+	}
 	d := runc{
 		path: path, flavor: flavor, root: dir.Runtime(), initPath: initPath, shared: filepath.Join(string(dir.Dir), "shm"),
 		host: hostFacts{
 			devicesAt: devicesAt, deviceNumber: deviceNumber, netSysctls: netSysctls(), swapLimits: cgroup.Supported().Swap,
 			capBounding: capBounding(), masked: maskedOfHost(), devices: devicesOfHost(),
 			seccomp: seccomp.Config, noSeccomp: lacksSeccomp(ctx, path),
-			readOnlyAll: canMountReadOnlyAll(),
+			readOnlyAll: canMountReadOnlyAll(), oomScore: oomScore,
 		},
 	}
 	p, err := newNSProber(dir, initPath)

@@ -11,8 +11,6 @@ import (
 	"io"
 	"net/http"
 	"net/url"
-	"os"
-	"path/filepath"
 	"strconv"
 	"strings"
 	"testing"
@@ -33,28 +31,9 @@ var allLimits = flag.Bool("all-limits", false, "fill a manager with each kind of
 // capped starts a daemon that the kernel kills if it takes more than 2 GiB.
 func capped(t *testing.T) *harness.Daemon {
 	t.Helper()
-	harness.RequireTools(t)
-	root, limit, swap := "/sys/fs/cgroup/memory", "memory.limit_in_bytes", "memory.swappiness"
-	if _, err := os.Stat(filepath.Join(root, limit)); err != nil { // cgroup v2
-		root, limit, swap = "/sys/fs/cgroup", "memory.max", "memory.swap.max"
-	}
-	dir, err := os.MkdirTemp(root, "satl-e2e-")
-	if err != nil {
-		t.Skipf("cannot create a cgroup: %v", err)
-	}
-	t.Cleanup(func() {
-		harness.Eventually(t, 10*time.Second, "the cgroup can be removed", func() bool { return os.Remove(dir) == nil })
-	})
-	if err := os.WriteFile(filepath.Join(dir, limit), []byte("2G"), 0); err != nil {
-		t.Skipf("cannot limit memory: %v", err)
-	}
-	if err := os.WriteFile(filepath.Join(dir, swap), []byte("0"), 0); err != nil {
-		t.Logf("swap is not limited: %v", err)
-	}
+	memory := harness.NewMemory(t, "2G")
 	d := harness.Loaded(t, "--log-level", "info")
-	d.Term()
-	d.Cgroup = dir
-	d.Start()
+	memory.Confine(d)
 	return d
 }
 

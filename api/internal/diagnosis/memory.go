@@ -1,0 +1,48 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+package diagnosis
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/moby/swarmkit/v2/api"
+
+	"satld/api/satl"
+	"satld/cluster/objects"
+	"satld/internal/condition"
+	"satld/internal/oom"
+	"satld/swarmspec"
+)
+
+const shortageAdvice = "Find the largest tasks with `satl stats` on the node, and limit them (--limit-memory), or give the node more memory."
+
+// shortOfMemory warns of a node whose kernel has lately killed processes for lack of memory.
+func shortOfMemory(n *api.Node, _ time.Time) []satl.NodeFault {
+	if swarmspec.EngineLabel(n, oom.Label) == "" {
+		return nil
+	}
+	text := fmt.Sprintf("node %s was short of memory, and the kernel has killed processes of containers. %s", objects.HostName(n), shortageAdvice)
+	return []satl.NodeFault{{Kind: satl.FaultMemory, Text: text, Warning: true}}
+}
+
+// killedForMemory returns the problem of a task that the kernel has killed, for its node's memory or at its own limit.
+func killedForMemory(spec *api.TaskSpec, nodeShort bool) *satl.Problem {
+	if !nodeShort {
+		return outOfMemory(spec)
+	}
+	return &satl.Problem{
+		Kind: satl.OutOfMemory, Cause: "out of memory: killed because its node was short of memory",
+		Evidence: []string{"the kernel killed it, although it had reached no limit of its own"}, Advice: shortageAdvice,
+	}
+}
+
+// survivedKill returns the note on a task that runs on after a kill for memory.
+func (in Input) survivedKill(t *api.Task) (kind satl.NoteKind, text, advice string) {
+	why, advice := "for memory", oomAdvice
+	if condition.Of(t).NodeShort {
+		why, advice = "because its node was short of memory", shortageAdvice
+	}
+	text = fmt.Sprintf("the kernel has killed a process of task %s %s, and the task runs on", in.taskName(t.Slot, t.NodeID), why)
+	return satl.OOMKill, text, advice
+}
