@@ -39,6 +39,7 @@ type Input struct {
 	Evidence map[string]healthcheck.Evidence // what nodes know about the tasks of Suspects, by ID
 	Records  []Record                        // of failed deploys, oldest first
 	Jobs     map[string]*Input               // those that the service waits for, by the names in its label
+	Coming   []string                        // the services and jobs that its tasks await, and that are on their way
 	Needs    []string                        // see satl.Diagnosis
 
 	Required      map[string]string // see requiredBy
@@ -221,7 +222,9 @@ func (in Input) troubleOf(s slot, rollsOut bool) trouble {
 	case in.Silent[t.ID]:
 		return of(cmp.Or(downSince(in.Nodes[t.NodeID]), in.Now), in.nodeLost) // it is not known when it last answered
 	case running && c.Unhealthy(), t.Status.State == api.TaskStateStarting && c.Excused() && !unaffected:
-		return of(status, func(t *api.Task) *satl.Problem { return excuse(c, suspectRequired(t, in.probeProblem(t))) })
+		failing := of(status, func(t *api.Task) *satl.Problem { return excuse(c, suspectRequired(t, in.probeProblem(t))) })
+		failing.tentative = in.followsOthers(s)
+		return failing
 	case running && (!Ready(t, in.Nodes[t.NodeID]) || c.Traffic() != condition.Serves && c.Traffic() != condition.Standby):
 		return of(status, in.withdrawn)
 	case t.Status.State <= api.TaskStatePending && orchestrator.ErrorOf(t) != "":
@@ -233,7 +236,7 @@ func (in Input) troubleOf(s slot, rollsOut bool) trouble {
 		return trouble{explain: func() *satl.Problem { return in.slotFailure(s) }, since: s.failingSince}
 	case awaits:
 		wait := of(created(t), in.waiting)
-		wait.tentative = t.JobIteration != nil && in.Now.Sub(created(t)) < stepLimit // as in any deploy with a migration
+		wait.tentative = in.followsOthers(s) || t.JobIteration != nil && in.Now.Sub(created(t)) < stepLimit // as in any deploy with a migration
 		return wait
 	case running && ignoresVerdict(t) && in.Evidence[t.ID].Failing() && in.Evidence[t.ID].Unhealthy:
 		return of(status, in.probeProblem)

@@ -91,7 +91,7 @@ func worstFirst(a, b satl.Diagnosis) int {
 // read returns what the store and this node know about services.
 func (x Examiner) read(ids []string, now time.Time) (inputs []Input, nodes map[string]*api.Node) {
 	nodes = make(map[string]*api.Node)
-	silent := make(map[string]bool)
+	silent, coming := make(map[string]bool), make(map[string]bool)
 	x.Cluster.Store().View(func(tx store.ReadTx) {
 		for _, n := range storepeek.Nodes(tx) {
 			nodes[n.ID] = n
@@ -109,6 +109,10 @@ func (x Examiner) read(ids []string, now time.Time) (inputs []Input, nodes map[s
 			view := objects.ServiceView{Service: svc, Tasks: storepeek.TasksOf(tx, svc.ID), Nodes: nodes}
 			in := Input{ServiceView: view, Now: now, Selected: len(ids) > 0, Silent: silent}
 			in.Jobs, in.Needs = in.awaitedJobs(tx), needs(tx, svc)
+			in.Coming = in.coming(tx, coming)
+			for _, job := range in.Jobs {
+				job.Coming = job.coming(tx, coming)
+			}
 			in.Required, in.IgnoredLabels = requiredBy(tx, svc), x.ignoredLabels(svc)
 			inputs = append(inputs, in)
 		}

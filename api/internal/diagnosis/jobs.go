@@ -51,10 +51,14 @@ func (in Input) jobFailure(name string) *satl.Problem {
 	if d.Problem == nil {
 		return nil
 	}
+	advice := fmt.Sprintf("See `satl status %s`.", d.Name)
+	if d.State.Broken() {
+		advice += fmt.Sprintf(" Correct the job and deploy again, or repeat it with `satl service update --force %s`.", d.Name)
+	}
 	return &satl.Problem{
 		Job: d.Name, Cause: "job " + d.Name + ": " + d.Problem.Cause, Evidence: d.Problem.Evidence,
 		Console: d.Problem.Console, LastWords: d.Problem.LastWords, At: d.Problem.At,
-		Advice: fmt.Sprintf("See `satl status %s`. Correct the job and deploy again, or repeat it with `satl service update --force %[1]s`.", d.Name),
+		Advice: advice,
 	}
 }
 

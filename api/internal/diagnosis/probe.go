@@ -279,6 +279,9 @@ func (f failingProbe) longerStart() string {
 	case f.StartLimit > 0:
 		setting, key, now = "start limit", healthcheck.LabelPrefix+"start-limit", f.StartLimit
 	}
+	if used := f.in.Now.Sub(entered(f.task)); f.task.Status.State == api.TaskStateStarting && used < now/2 && overdue(f.task) == "" {
+		return fmt.Sprintf(" It may only be slow: it has used %v of its %s of %v.", max(used, 0).Round(time.Second), setting, now)
+	}
 	longer := max(2*now, 2*time.Minute).Round(time.Minute)
 	if longer > time.Hour {
 		return ""

@@ -99,7 +99,7 @@ func (in Input) starting(t *api.Task) trouble {
 	} else if t.Status.Err != "" {
 		p.Evidence = []string{fault.Line(t.Status.Err)}
 	}
-	certain := late || p.Kind == satl.ProbeCommand
+	certain := late || p.Kind == satl.ProbeCommand || in.onlySpared(t, waited)
 	switch allowed := declaredStart(t); {
 	case late:
 		limit := fmt.Sprintf("still starting after its limit of %v", orchestrator.StartWait(t).Round(time.Second))
@@ -113,6 +113,23 @@ func (in Input) starting(t *api.Task) trouble {
 		certain = true
 	}
 	return trouble{since: created(t), tentative: !certain, explain: func() *satl.Problem { return in.about(t, p) }}
+}
+
+// onlySpared reports whether a starting task has used up its own time, although the services that it requires
+// serve. Its node keeps it for minutes, in case one of them hangs.
+func (in Input) onlySpared(t *api.Task, waited time.Duration) bool {
+	if len(swarmspec.RequiredBy(t)) == 0 || condition.Of(t).Excused() {
+		return false
+	}
+	e := in.Evidence[t.ID]
+	s := settingsFor(t, e)
+	switch {
+	case e.Readiness:
+		return false
+	case s.StartLimit > 0, s.Profile == healthcheck.Gate:
+		return waited >= healthcheck.WorstStart(s)
+	}
+	return e.Unhealthy
 }
 
 // declaredStart returns how long the spec or the image of a task says that its start may take, or 0.

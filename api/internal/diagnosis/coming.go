@@ -1,0 +1,65 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+package diagnosis
+
+import (
+	"slices"
+
+	"github.com/moby/swarmkit/v2/api"
+	"github.com/moby/swarmkit/v2/manager/state/store"
+
+	"satld/api/satl"
+	"satld/cluster/objects"
+	"satld/internal/condition"
+	"satld/internal/storepeek"
+	"satld/internal/taskstate"
+)
+
+// awaited returns the services and jobs without which a task cannot start, by the names in its labels.
+func awaited(t *api.Task) []string {
+	if t.DesiredState < api.TaskStateRunning {
+		return taskstate.Of(t).Awaits
+	}
+	if t.Status.State != api.TaskStateStarting {
+		return nil
+	}
+	if c := condition.Of(t); c.Excused() {
+		return []string{c.Outage.Service}
+	}
+	return nil
+}
+
+// coming returns Input.Coming. known has the answers so far, by the IDs of services.
+func (in Input) coming(tx store.ReadTx, known map[string]bool) (names []string) {
+	for _, t := range in.Tasks {
+		for _, name := range awaited(t) {
+			full, exists := fullName(tx, in.Service.Spec.Annotations.Labels, name)
+			if exists && !slices.Contains(names, name) && in.isComing(tx, storepeek.ServiceNamed(tx, full), known) {
+				names = append(names, name)
+			}
+		}
+	}
+	return names
+}
+
+// isComing reports whether another service starts, or a job runs, within its own deadlines, or has just done so.
+func (in Input) isComing(tx store.ReadTx, svc *api.Service, known map[string]bool) bool {
+	if is, ok := known[svc.ID]; ok {
+		return is
+	}
+	known[svc.ID] = false // for a cycle
+	other := Input{ServiceView: objects.ServiceView{Service: svc, Tasks: storepeek.TasksOf(tx, svc.ID), Nodes: in.Nodes}, Now: in.Now}
+	other.Coming = other.coming(tx, known)
+	d := Of(other)
+	runs := d.Job && slices.ContainsFunc(other.Tasks, func(t *api.Task) bool { return t.Status.State <= api.TaskStateRunning })
+	arrived := (d.Job || d.Serving > 0) && in.Now.Sub(d.Since) < stepLimit
+	known[svc.ID] = d.State == satl.Updating || d.State == satl.Healthy && (runs || arrived)
+	return known[svc.ID]
+}
+
+// followsOthers reports whether a slot has not failed, and waits only for what is coming, as in a first deploy.
+func (in Input) followsOthers(s slot) bool {
+	names := awaited(s.task)
+	missing := slices.ContainsFunc(names, func(name string) bool { return !slices.Contains(in.Coming, name) })
+	return len(names) > 0 && !missing && s.failingSince.IsZero()
+}
