@@ -63,7 +63,7 @@ func routes(cfg Config, notifier *notify.Notifier) (clients, forwarded http.Hand
 	svc := &services.Handler{
 		Cluster: c, Writer: objects.ServiceWriter{Cluster: c, Pin: cfg.Images.Pin}, Networks: joiner.Catalog, Admit: checker,
 		Containers: cfg.Containers, Apps: cfg.Apps, AskPeer: cfg.PeerHealth, Observed: cfg.Observed, Choice: cfg.Choice, Examiner: examiner, Evidence: cfg.Evidence, Log: log,
-		DeletedTask: lg.Sources.Deleted, Undelivered: notifier.Problems,
+		DeletedTask: lg.Sources.Deleted, Annotate: notifier.Annotate,
 	}
 	mon := &monitoring.Handler{Cluster: c, Containers: cfg.Containers, Recorder: cfg.History, Deploys: cfg.Deploys, Examiner: examiner, Log: log}
 	try := &trials.Handler{Cluster: c, Gate: gate, Images: cfg.Images, Try: cfg.TryProbes}

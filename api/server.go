@@ -32,6 +32,7 @@ import (
 	"satld/internal/condition"
 	"satld/internal/events"
 	"satld/internal/oneoff"
+	"satld/internal/platform"
 	"satld/internal/porthealth"
 	"satld/internal/registries"
 	"satld/internal/shutdown"
@@ -141,7 +142,7 @@ func New(cfg Config) *Server {
 	cfg.setDefaults()
 	cfg.makeParts()
 	s := &Server{cfg: cfg}
-	s.notifier = &notify.Notifier{Cluster: cfg.Cluster, NodeName: cfg.NodeName, StateDir: cfg.Root, Transport: cfg.Webhooks, Log: cfg.Logger}
+	s.notifier = &notify.Notifier{Cluster: cfg.Cluster, NodeName: cfg.NodeName, StateDir: cfg.Root, Boot: platform.BootID(), Transport: cfg.Webhooks, Log: cfg.Logger}
 	s.handler, s.forwarded = routes(cfg, s.notifier)
 	return s
 }

@@ -32,6 +32,7 @@ type overview struct {
 	Problems, Rollouts cards
 	Stacks             []stack
 	Nodes              []node
+	Incidents          incidents
 }
 
 func (overview) template() string { return "overview" }
@@ -97,6 +98,9 @@ func (d *dashboard) overview(ctx context.Context) (page, error) {
 	}
 	for _, n := range status.Nodes {
 		o.Nodes = append(o.Nodes, node{n, lookOf(n)})
+	}
+	if !status.Local {
+		o.Incidents = d.incidents(ctx)
 	}
 	return o, nil
 }

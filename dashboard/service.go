@@ -39,6 +39,7 @@ type service struct {
 	Revision    uint64 // the current one; 0 if it is not known
 	Versions    []version
 	VersionsErr error
+	Incidents   incidents
 }
 
 func (service) template() string { return "service" }
@@ -117,6 +118,7 @@ func (d *dashboard) service(ctx context.Context, name string) (page, error) {
 		return nil, err
 	}
 	p.VersionsErr = d.API(ctx, path+"/versions", &versions)
+	p.Incidents = d.incidents(ctx, s.Name)
 
 	q := d.quoterOf(ctx, s)
 	p.Service, p.Hour = q.diagnosis(s, now), hourOf(history, versions.Revisions, now)

@@ -22,5 +22,6 @@ const (
 	PortUnused      NoteKind = "port-unused"      // nothing listens where one of several published ports leads
 	PortShared      NoteKind = "port-shared"      // a process of a host has a published port too
 	ClientsPinned   NoteKind = "clients-pinned"   // they keep their connections, so tasks that were added get no requests
+	Crashes         NoteKind = "crashes"          // it crashes again and again, although it may serve now
 	NodeAvoided     NoteKind = "node-avoided"     // its application is unhealthy on a node, and its traffic follows that
 )

@@ -39,8 +39,21 @@ type Notifications struct {
 	Webhook    *Webhook   `json:",omitempty"`
 	Heartbeat  *Heartbeat `json:",omitempty"`
 	Deliveries Deliveries
-	Incidents  []string // the keys of those that await their recovery
+	Incidents  []string // the keys of the alarms that await their recovery
+	Mutes      []Mute   `json:",omitempty"`
 	Problems   []string // as in Status
+}
+
+// Mute holds alarms and updates back.
+type Mute struct {
+	Service string `json:",omitempty"` // "" is everything
+	Until   time.Time
+}
+
+// MuteRequest is the body of POST /satl/v1/notifications/mutes.
+type MuteRequest struct {
+	Services []string // or stacks, by name; none is everything
+	For      time.Duration
 }
 
 // Deliveries has the outcome of the last calls. It is the response of POST /satl/v1/notifications/test.
@@ -59,7 +72,7 @@ type Delivery struct {
 // NotificationEvent says what a Notification reports.
 type NotificationEvent string
 
-// An incident has one alarm, any number of updates, and one recovery.
+// An alarm is followed by any number of updates, and one recovery.
 const (
 	EventAlarm    NotificationEvent = "alarm"
 	EventUpdate   NotificationEvent = "update"
@@ -70,7 +83,7 @@ const (
 // Notification is a message to a webhook.
 type Notification struct {
 	ID       string // the same if the message is repeated
-	Key      string // the same in all messages of an incident
+	Key      string // the same in an alarm, its updates and its recovery
 	Event    NotificationEvent
 	At       time.Time
 	Cluster  string // its ID
@@ -106,6 +119,11 @@ const (
 	FindingRollout  FindingKind = "rollout"
 	FindingBudget   FindingKind = "budget"
 	FindingDegraded FindingKind = "degraded"
+	FindingCrashes  FindingKind = "crashes" // a service crashes again and again
+	FindingDisk     FindingKind = "disk"    // a disk is full, or almost full
+	FindingMemory   FindingKind = "memory"
+	FindingSnapshot FindingKind = "snapshot"
+	FindingDeploy   FindingKind = "deploy" // only of an Incident, and no problem
 )
 
 // FindingState says whether a Finding is news.
@@ -118,16 +136,17 @@ const (
 	FindingOpen  FindingState = "open" // it lasts, and is no news
 )
 
-// Finding is one problem of an incident. Its texts may quote users.
+// Finding is one problem in a Notification. Its texts may quote users.
 type Finding struct {
 	Subject
-	Kind    FindingKind
-	State   FindingState
-	Title   string      // "db is down"
-	Since   time.Time   `json:",omitzero"`
-	Problem ProblemKind `json:",omitempty"`
-	Cause   string      `json:",omitempty"` // once it has ended, the subject's current state
-	Advice  string      `json:",omitempty"`
+	Incident string `json:",omitempty"` // the ID of its Incident; a missing leader has none yet
+	Kind     FindingKind
+	State    FindingState
+	Title    string      // "db is down"
+	Since    time.Time   `json:",omitzero"`
+	Problem  ProblemKind `json:",omitempty"`
+	Cause    string      `json:",omitempty"` // once it has ended, the subject's current state
+	Advice   string      `json:",omitempty"`
 
 	// As in Problem, and only with Webhook.Logs.
 	Evidence []string `json:",omitempty"`

@@ -3,10 +3,12 @@
 package main
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
 	"net/http"
+	"net/url"
 	"os"
 	"strings"
 	"time"
@@ -27,6 +29,7 @@ func newNotify(docker command.Cli) *cobra.Command {
 		Use: "notify", Short: "Get a message when something breaks", Args: cli.NoArgs, RunE: command.ShowHelp(docker.Err()),
 	}
 	cmd.AddCommand(newNotifySet(docker), newNotifyHeartbeat(docker), newNotifyTest(docker), newNotifyShow(docker), newNotifyRemove(docker))
+	cmd.AddCommand(newNotifyMute(docker), newNotifyUnmute(docker))
 	return cmd
 }
 
@@ -36,7 +39,8 @@ func newNotifySet(docker command.Cli) *cobra.Command {
 		Use: "set [OPTIONS] [URL]", Short: "Set the webhook of the cluster", Args: cli.RequiresMaxArgs(1),
 		Long: "Set the webhook of the cluster, in place of any earlier one.\n\n" +
 			"It gets a message when a service or node is down or degraded, a rollout fails, a\n" +
-			"restart budget is exhausted or the leader is missing, and when that has ended.",
+			"service keeps crashing, a disk fills up or the leader is missing, and when that\n" +
+			"has ended.",
 	}
 	receiver := receiverFlags(cmd, docker)
 	cmd.Flags().StringVar((*string)(&hook.Type), "type", "", "Format of messages: json, slack or ntfy (default: slack for hooks.slack.com, ntfy for ntfy.sh, else json)")
@@ -157,7 +161,7 @@ func newNotifyTest(docker command.Cli) *cobra.Command {
 }
 
 func newNotifyShow(docker command.Cli) *cobra.Command {
-	cmd := &cobra.Command{Use: "show [OPTIONS]", Short: "Show the webhook, the heartbeat and the open incidents", Args: cli.NoArgs}
+	cmd := &cobra.Command{Use: "show [OPTIONS]", Short: "Show the webhook, the heartbeat, mutes and open alarms", Args: cli.NoArgs}
 	format := formatFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error { return showNotifications(cmd, docker, *format) }
 	return cmd
@@ -192,6 +196,9 @@ func showNotifications(cmd *cobra.Command, docker command.Cli, format string) er
 		beat = describe(h.Receiver, n.Deliveries.Heartbeat, "every "+brief(h.Interval))
 	}
 	printLine(docker.Out(), "webhook:   %s\nheartbeat: %s", hook, beat)
+	for _, m := range n.Mutes {
+		printLine(docker.Out(), "muted:     %s, until %s", cmp.Or(m.Service, "everything"), m.Until.Local().Format(time.DateTime+" MST"))
+	}
 	for _, key := range n.Incidents {
 		printLine(docker.Out(), "incident:  %s", key)
 	}
@@ -212,6 +219,36 @@ func newNotifyRemove(docker command.Cli) *cobra.Command {
 			return forEachName(docker.Out(), names, func(name string) error {
 				return call(cmd.Context(), docker, http.MethodDelete, notificationsPath+"/"+name, nil, nil)
 			})
+		},
+	}
+}
+
+func newNotifyMute(docker command.Cli) *cobra.Command {
+	return &cobra.Command{
+		Use: "mute DURATION [SERVICE|STACK...]", Short: "Send no alarms during maintenance", Args: cli.RequiresMinArgs(1),
+		Long: "Send no alarms about these services, or about anything, for a time such as 2h.\n\n" +
+			"Incidents are still recorded, and what is still broken afterwards gets its alarm.",
+		RunE: func(cmd *cobra.Command, args []string) error {
+			span, ok := parseSpan(args[0])
+			if !ok {
+				return fmt.Errorf("%q is no duration: begin with one such as 30m, 2h or 1d", args[0])
+			}
+			if err := call(cmd.Context(), docker, http.MethodPost, notificationsPath+"/mutes", satl.MuteRequest{Services: args[1:], For: span}, nil); err != nil {
+				return err
+			}
+			return showNotifications(cmd, docker, "")
+		},
+	}
+}
+
+func newNotifyUnmute(docker command.Cli) *cobra.Command {
+	return &cobra.Command{
+		Use: "unmute [SERVICE|STACK...]", Short: "End the mutes of these services, or all",
+		RunE: func(cmd *cobra.Command, services []string) error {
+			if err := call(cmd.Context(), docker, http.MethodDelete, notificationsPath+"/mutes?"+url.Values{"service": services}.Encode(), nil, nil); err != nil {
+				return err
+			}
+			return showNotifications(cmd, docker, "")
 		},
 	}
 }

@@ -12,6 +12,7 @@ func TestNotifyRefusesBadArguments(t *testing.T) {
 	const url = "https://receiver.test/s3cret"
 	d := startDaemon(t, nil)
 	for args, want := range map[string]string{
+		"mute web":                     "is no duration",
 		"set":                          "either a URL or --url-file",
 		"set --url-file " + url:        "not a URL",
 		"set --url-file " + os.DevNull: "the first line is empty",

@@ -72,7 +72,7 @@ func newRoot(docker *command.DockerCli) (root *cobra.Command, options *cliflags.
 	find(root, "system").AddCommand(newInfo(docker))
 	health := newHealth(docker)
 	health.SetUsageTemplate(usageWithArgs.Replace(root.UsageTemplate()))
-	root.AddCommand(health, newStatus(docker), newNotify(docker), newDashboard(docker), newApps(docker), newReady(docker), newUnready(docker))
+	root.AddCommand(health, newStatus(docker), newIncidents(docker), newNotify(docker), newDashboard(docker), newApps(docker), newReady(docker), newUnready(docker))
 	find(root, "service").AddCommand(newVersions(docker), newPromote(docker), newServiceRun(docker))
 	find(root, "stack").AddCommand(namingStack(root, newStackVersions(docker)), namingStack(root, newStackRollback(docker)))
 	find(root, "swarm").AddCommand(newBackup(docker))

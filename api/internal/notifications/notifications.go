@@ -1,24 +1,30 @@
 // SPDX-License-Identifier: BSD-2-Clause
 
-// Package notifications serves the settings of the webhook and the heartbeat.
+// Package notifications serves the incidents, and the settings of the webhook and the heartbeat.
 package notifications
 
 import (
+	"cmp"
 	"net/http"
+	"time"
 
 	"satld/api/internal/httpx"
 	"satld/api/internal/notify"
 	"satld/api/satl"
+	"satld/internal/fault"
 )
 
-// Handler serves /satl/v1/notifications.
+// Handler serves /satl/v1/incidents and /satl/v1/notifications.
 type Handler struct{ Notifier *notify.Notifier }
 
 // Routes registers the routes.
 func (h *Handler) Routes(r httpx.Router) {
 	const path = "/satl/v1/notifications"
 	r = r.ManagersOnly()
+	r.Get("/satl/v1/incidents", h.incidents)
 	r.Get(path, h.show)
+	r.Post(path+"/mutes", h.mute)
+	r.Delete(path+"/mutes", h.unmute)
 	r.Put(path+"/webhook", func(w http.ResponseWriter, r *http.Request) error {
 		c := notify.Change{Webhook: new(satl.Webhook)}
 		if err := httpx.DecodeJSON(w, r, c.Webhook); err != nil {
@@ -48,6 +54,41 @@ func (h *Handler) Routes(r httpx.Router) {
 	})
 }
 
+func (h *Handler) incidents(w http.ResponseWriter, r *http.Request) error {
+	since, err := parseSince(cmp.Or(r.URL.Query().Get("since"), "24h"))
+	if err != nil {
+		return err
+	}
+	list, err := h.Notifier.Incidents(r.Context(), since, r.URL.Query()["service"])
+	if err != nil {
+		return err
+	}
+	return httpx.WriteJSON(w, http.StatusOK, list)
+}
+
+func parseSince(text string) (time.Time, error) {
+	if ago, err := time.ParseDuration(text); err == nil && ago >= 0 {
+		return time.Now().Add(-ago), nil
+	}
+	at, err := time.Parse(time.RFC3339, text)
+	if err != nil {
+		return at, fault.Invalid("since is %q: want a duration such as 24h, or a time in RFC 3339", text)
+	}
+	return at, nil
+}
+
+func (h *Handler) mute(w http.ResponseWriter, r *http.Request) error {
+	var req satl.MuteRequest
+	if err := httpx.DecodeJSON(w, r, &req); err != nil {
+		return err
+	}
+	return noContent(w, h.Notifier.Mute(r.Context(), req))
+}
+
+func (h *Handler) unmute(w http.ResponseWriter, r *http.Request) error {
+	return noContent(w, h.Notifier.Unmute(r.Context(), r.URL.Query()["service"]))
+}
+
 func (h *Handler) show(w http.ResponseWriter, r *http.Request) error {
 	shown, err := h.Notifier.Show(r.Context())
 	if err != nil {
@@ -57,11 +98,15 @@ func (h *Handler) show(w http.ResponseWriter, r *http.Request) error {
 }
 
 func (h *Handler) apply(w http.ResponseWriter, r *http.Request, c notify.Change) error {
-	if err := h.Notifier.Apply(r.Context(), c); err != nil {
-		return err
+	return noContent(w, h.Notifier.Apply(r.Context(), c))
+}
+
+// noContent answers a request whose change has had the result err.
+func noContent(w http.ResponseWriter, err error) error {
+	if err == nil {
+		w.WriteHeader(http.StatusNoContent)
 	}
-	w.WriteHeader(http.StatusNoContent)
-	return nil
+	return err
 }
 
 // NodeRoutes registers the routes that this node serves to managers.

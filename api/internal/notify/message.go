@@ -10,18 +10,16 @@ import (
 	"slices"
 	"strings"
 	"time"
-	"unicode/utf8"
 
+	"satld/api/internal/incident"
 	"satld/api/satl"
-	"satld/internal/escape"
 )
 
 // The limits of a message. It is stored until it is delivered.
 const (
 	maxFindings = 50
-	maxQuoted   = 3   // findings with evidence and log lines
-	maxQuotes   = 10  // lines of each
-	maxLine     = 500 // bytes
+	maxQuoted   = 3  // findings with evidence and log lines
+	maxQuotes   = 10 // lines of each
 
 	// Discord's Slack-compatible webhooks take 2,000 characters, and ntfy makes an attachment of more than 4,096 bytes.
 	maxSlack = 2000
@@ -49,14 +47,14 @@ func finish(m *satl.Notification, logs bool) {
 			others[f.Subject] = true
 		}
 	}
-	if m.Title = line(first.Title); len(others) > 0 {
+	if m.Title = incident.Line(first.Title); len(others) > 0 {
 		m.Title += fmt.Sprintf(", and %d more", len(others))
 	}
 	m.Omitted = max(len(m.Findings)-maxFindings, 0)
 	m.Findings = m.Findings[:len(m.Findings)-m.Omitted]
 	for i := range m.Findings {
 		f := &m.Findings[i]
-		f.Title, f.Cause, f.Advice = line(f.Title), line(f.Cause), line(f.Advice)
+		f.Title, f.Cause, f.Advice = incident.Line(f.Title), incident.Line(f.Cause), incident.Line(f.Advice)
 		if !logs || i >= maxQuoted {
 			f.Evidence, f.Console = nil, nil
 		}
@@ -64,18 +62,9 @@ func finish(m *satl.Notification, logs bool) {
 	}
 }
 
-// line returns text as one short line without control characters.
-func line(text string) string {
-	text = escape.Line(strings.ToValidUTF8(text, string(utf8.RuneError)))
-	if len(text) <= maxLine {
-		return text
-	}
-	return strings.ToValidUTF8(text[:maxLine-len("...")], "") + "..."
-}
-
 func lines(texts []string) (out []string) {
 	for _, text := range texts {
-		out = append(out, line(text))
+		out = append(out, incident.Line(text))
 	}
 	return out
 }
@@ -121,7 +110,7 @@ func encode(m satl.Notification, as satl.WebhookType) (http.Header, []byte, erro
 // text returns a message for people, without its title, in at most limit bytes. Each line passes through quote.
 func text(m satl.Notification, quote func(string) string, limit int) string {
 	const more = "... and more: see satl status\n"
-	foot := quote(fmt.Sprintf("%.100s, from %.64s at %s", line(m.Key), line(m.Sender), m.At.Format("2006-01-02 15:04:05 MST")))
+	foot := quote(fmt.Sprintf("%.100s, from %.64s at %s", incident.Line(m.Key), incident.Line(m.Sender), m.At.Format("2006-01-02 15:04:05 MST")))
 	room := limit - len(more) - len(foot)
 	m.Findings = slices.Clone(m.Findings)
 	body, whole := fit(textLines(m), quote, room)

@@ -86,7 +86,7 @@ func TestLargeMessagesSayWhatIsLeftOut(t *testing.T) {
 func TestLongLogsLoseTheirOldestLines(t *testing.T) {
 	for _, services := range []int{1, 3} {
 		m := alarm(services, "check the password", true)
-		long := slices.Repeat([]string{strings.Repeat("x", maxLine)}, maxQuotes-2)
+		long := slices.Repeat([]string{strings.Repeat("x", 500)}, maxQuotes-2)
 		for i := range m.Findings {
 			m.Findings[i].Evidence = long
 			m.Findings[i].Console = slices.Concat([]string{"oldest"}, long, []string{"FATAL " + long[0][:400]})

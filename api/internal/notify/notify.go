@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: BSD-2-Clause
 
-// Package notify tells a webhook what the diagnosis finds, and calls a heartbeat URL. It has no rules about health.
+// Package notify has the leader record incidents, tells a webhook about them, and calls a heartbeat URL. It has no rules about health.
 //
-// A pass turns the status into a view (findings.go), and the planner turns views into messages (plan.go). A
+// A pass turns the lasting incidents into a view (view.go), and the planner turns views into messages (plan.go). A
 // message is written to a ledger before it is sent, so it is delivered at least once. The leader's ledger is in
 // the store. Without a leader nothing can be written there, so the manager that reports this has its own in a file.
 //
@@ -16,12 +16,14 @@ import (
 	"fmt"
 	"log/slog"
 	"net/http"
+	"slices"
 	"sync"
 	"time"
 
 	"github.com/moby/swarmkit/v2/api"
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
+	"satld/api/internal/incident"
 	"satld/api/satl"
 	"satld/cluster/access"
 	"satld/cluster/nodeapi"
@@ -60,8 +62,11 @@ type Notifier struct {
 	Status    func(ctx context.Context, serviceIDs ...string) (satl.Status, error)
 	NodeName  string
 	StateDir  string
+	Boot      string            // identifies this start of the machine
 	Transport http.RoundTripper // nil is the network
 	Log       *slog.Logger
+
+	incidents incident.Reader
 
 	mu    sync.Mutex
 	state State
@@ -71,6 +76,7 @@ type Notifier struct {
 // State is what a manager tells others about its notifications.
 type State struct {
 	NodeID     string
+	Records    bool     // its release knows incidents and mutes
 	Watching   bool     // it would report a missing leader
 	HasLeader  bool     // at the time of the request
 	Incidents  []string // about a missing leader
@@ -83,6 +89,7 @@ func (n *Notifier) State(ctx context.Context) State {
 	n.mu.Lock()
 	s := n.state
 	n.mu.Unlock()
+	s.Records = true
 	s.NodeID, s.HasLeader = n.Cluster.NodeID(), n.Cluster.Manager() && n.missingLeader(ctx) == nil
 	return s
 }
@@ -100,13 +107,10 @@ func (n *Notifier) missingLeader(ctx context.Context) error {
 
 func (n *Notifier) leads() bool { return n.Cluster.LeaderID() == n.Cluster.NodeID() }
 
-func (n *Notifier) clusterID() (id string) {
-	n.Cluster.Store().View(func(tx store.ReadTx) {
-		if c := storepeek.Cluster(tx); c != nil {
-			id = c.ID
-		}
-	})
-	return id
+// cluster returns the cluster's object, or an empty one.
+func (n *Notifier) cluster() (c *api.Cluster) {
+	n.Cluster.Store().View(func(tx store.ReadTx) { c = storepeek.Cluster(tx) })
+	return cmp.Or(c, new(api.Cluster))
 }
 
 func (n *Notifier) settings() (s settings, err error) {
@@ -119,8 +123,11 @@ func (n *Notifier) Apply(ctx context.Context, c Change) error {
 	if err := c.admit(); err != nil {
 		return err
 	}
-	if c.Webhook != nil || c.Heartbeat != nil { // any manager may come to lead
-		_, errs := n.askManagers(ctx)
+	if c.Webhook != nil || c.Heartbeat != nil || c.Mutes != nil { // any manager may come to lead
+		others, errs := n.askManagers(ctx)
+		if c.Mutes != nil && slices.ContainsFunc(others, func(s State) bool { return !s.Records }) {
+			return fault.Conflict("a manager runs an earlier release, which cannot mute notifications: upgrade all managers first")
+		}
 		for _, err := range errs {
 			if errors.As(err, new(earlierRelease)) {
 				return fault.Conflict("%v: upgrade all managers first", err)
@@ -161,7 +168,7 @@ func (n *Notifier) ApplyHere(c Change) error {
 
 // Test has the leader call each receiver once, since the leader makes the real calls.
 func (n *Notifier) Test(ctx context.Context) (d satl.Deliveries, err error) {
-	if s, err := n.settings(); err != nil || s == (settings{}) {
+	if s, err := n.settings(); err != nil || !s.hasReceiver() {
 		return d, cmp.Or(err, fault.NotFound("neither a webhook nor a heartbeat is set: see `satl notify set --help`"))
 	}
 	if n.leads() {
@@ -180,7 +187,7 @@ func (n *Notifier) TestHere(ctx context.Context) (d satl.Deliveries, err error) 
 		key := now.Format("test-20060102T150405.000Z")
 		calls.Go(func() {
 			d.Webhook = n.record(ctx, toWebhook, n.post(ctx, *s.Webhook, satl.Notification{
-				ID: key, Key: key, Event: satl.EventTest, At: now, Cluster: n.clusterID(), Sender: n.NodeName,
+				ID: key, Key: key, Event: satl.EventTest, At: now, Cluster: n.cluster().ID, Sender: n.NodeName,
 				Title: "notifications work", Findings: []satl.Finding{},
 			}))
 		})
@@ -196,7 +203,8 @@ func (n *Notifier) TestHere(ctx context.Context) (d satl.Deliveries, err error) 
 func (n *Notifier) Show(ctx context.Context) (satl.Notifications, error) {
 	shown := satl.Notifications{Incidents: []string{}, Problems: []string{}}
 	s, err := n.settings()
-	if err != nil || s == (settings{}) {
+	shown.Mutes = s.Mutes.active(time.Now())
+	if err != nil || !s.hasReceiver() {
 		return shown, err
 	}
 	states := []State{n.State(ctx)}

@@ -45,18 +45,18 @@ func answer(status int) *http.Response {
 
 // rig is the manager m1, and the receivers that it calls. Other managers run an earlier release.
 type rig struct {
-	Cluster // what is not used
-	t       *testing.T
-	n       *Notifier
-	stop    func()
-	store   *store.MemoryStore
-	dir     string
-	log     bytes.Buffer
-	peers   []api.Peer
+	Cluster   // what is not used
+	t         *testing.T
+	n         *Notifier
+	stop      func()
+	store     *store.MemoryStore
+	dir, boot string
+	log       bytes.Buffer
+	peers     []api.Peer
 
-	leader                         atomic.Value
-	down                           atomic.Bool
-	status, passes, beats, refused atomic.Int64 // a status of 0 never answers
+	leader                 atomic.Value
+	down                   atomic.Bool
+	status, beats, refused atomic.Int64 // a status of 0 never answers
 
 	mu       sync.Mutex
 	messages []satl.Notification
@@ -105,12 +105,14 @@ func (r *rig) receive(req *http.Request) (*http.Response, error) {
 func (r *rig) start() {
 	r.stop()
 	r.n = &Notifier{
-		Cluster: r, NodeName: "m1", StateDir: r.dir, Transport: roundTripper(r.receive), Log: slog.New(slog.NewTextHandler(&r.log, nil)),
+		Cluster: r, NodeName: "m1", StateDir: r.dir, Boot: "boot" + r.boot, Transport: roundTripper(r.receive), Log: slog.New(slog.NewTextHandler(&r.log, nil)),
 		Status: func(context.Context, ...string) (satl.Status, error) {
-			if r.passes.Add(1); r.down.Load() {
-				return statusAt(0, []spell{broken(0, 1, "db", satl.Down)}), nil
+			s := statusAt(0, nil)
+			if r.down.Load() {
+				s = statusAt(0, []spell{broken(0, 1, "db", satl.Down)})
 			}
-			return statusAt(0, nil), nil
+			s.At = time.Now()
+			return s, nil
 		},
 	}
 	ctx, cancel := context.WithCancel(context.Background())
@@ -186,22 +188,6 @@ func TestRecoveryAfterRestart(t *testing.T) {
 			})
 		})
 	}
-}
-
-func TestNoWorkWithoutAWebhook(t *testing.T) {
-	withRig(t, func(r *rig) {
-		r.down.Store(true)
-		r.expect(2*time.Minute, "", satl.EventAlarm)
-		r.apply(Change{RemoveWebhook: true})
-		synctest.Wait()
-		r.passes.Store(0)
-		r.expect(10*time.Minute, "")
-		r.store.View(func(tx store.ReadTx) {
-			if left, err := store.FindResources(tx, store.All); len(left) > 0 || err != nil || r.passes.Load() > 0 {
-				t.Errorf("%d passes, and the store has %v, %v", r.passes.Load(), left, err)
-			}
-		})
-	})
 }
 
 func TestOnlyChangesAreWritten(t *testing.T) {

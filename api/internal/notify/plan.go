@@ -15,26 +15,26 @@ import (
 )
 
 const (
-	// firstHold is the longest time for which a first incident must be over before its recovery.
+	// firstHold is the longest time for which a first thread must be over before its recovery.
 	firstHold = time.Minute
-	// relapse is how soon after its recovery an incident counts as flapping. Its hold then doubles, up to this time.
+	// relapse is how soon after its recovery a thread counts as flapping. Its hold then doubles, up to this time.
 	relapse = 30 * time.Minute
-	// gather is how long the end of a finding waits for the others of its incident. A client in a crash
+	// gather is how long the end of a finding waits for the others of its thread. A client in a crash
 	// loop takes a back-off and a minute longer than its database.
 	gather = 5 * time.Minute
 )
 
 // ledger is what must survive a sender: what the receiver was told, or is about to be.
 type ledger struct {
-	Open []incident `json:",omitempty"`
+	Open []thread `json:",omitempty"`
 	// Pending awaits its delivery, and no other message is planned meanwhile. So a receiver that returns
 	// gets messages in order, and about the present.
 	Pending *satl.Notification `json:",omitempty"`
 	Closed  []closed           `json:",omitempty"` // within relapse
 }
 
-// incident is the findings that share their messages.
-type incident struct {
+// thread is the findings that share an alarm, its updates and its recovery.
+type thread struct {
 	Key      string
 	Root     satl.Subject
 	Hold     time.Duration // how long a finding must be gone to have ended
@@ -45,6 +45,7 @@ type incident struct {
 type member struct {
 	ref
 	Told bool `json:",omitempty"` // false if it has joined without a message, because another member explains it
+	Said said `json:",omitzero"`
 }
 
 type closed struct {
@@ -58,6 +59,7 @@ type track struct {
 	satl.Finding               // as last found
 	lasted       time.Duration // in total: short breaks do not reset it, or a flapping service would get no alarm
 	first, seen  time.Time
+	changed      time.Time // since when it has not been what the receiver was told, or zero
 	present      bool
 }
 
@@ -67,6 +69,7 @@ type planner struct {
 	view
 	now      time.Time
 	after    time.Duration
+	mutes    mutes
 	tracks   map[ref]*track
 	lastNews time.Time // of a new finding
 }
@@ -89,6 +92,8 @@ func (p *planner) observe(l ledger, v view, after time.Duration, now time.Time) 
 		f, found := v.found[r]
 		_, open := members[r]
 		switch {
+		case !open && p.muted(r.Subject):
+			delete(p.tracks, r)
 		case found && t.present:
 			t.lasted += elapsed
 			fallthrough
@@ -102,9 +107,10 @@ func (p *planner) observe(l ledger, v view, after time.Duration, now time.Time) 
 		}
 		t.present = found
 	}
+	p.observeChanges(l)
 }
 
-// members returns the index in Open of each member's incident.
+// members returns the index in Open of each member's thread.
 func (l ledger) members() map[ref]int {
 	all := map[ref]int{}
 	for i, in := range l.Open {
@@ -129,13 +135,13 @@ func (p *planner) plan(l ledger) (next ledger, changed bool) {
 	}
 	l.Open, l.Closed = slices.Clone(l.Open), slices.Clone(l.Closed)
 	joined := p.joinExplained(&l)
-	if !p.raise(&l) {
+	if !p.raise(&l) && !p.revise(&l) {
 		p.resolve(&l)
 	}
 	return l, joined || l.Pending != nil
 }
 
-// news returns the findings that belong to no incident, likely causes first.
+// news returns the findings that belong to no thread, likely causes first.
 func (p *planner) news(members map[ref]int) (refs []ref) {
 	for r, t := range p.tracks {
 		if _, open := members[r]; !open && t.Kind != "" && (t.present || p.unsure[r.Subject] || r.Kind == satl.FindingRollout) {
@@ -148,7 +154,10 @@ func (p *planner) news(members map[ref]int) (refs []ref) {
 			needed[c.Subject]++
 		}
 	}
-	kinds := []satl.FindingKind{satl.FindingLeader, satl.FindingDown, satl.FindingRollout, satl.FindingBudget, satl.FindingDegraded}
+	kinds := []satl.FindingKind{
+		satl.FindingLeader, satl.FindingDown, satl.FindingRollout, satl.FindingBudget, satl.FindingCrashes,
+		satl.FindingDisk, satl.FindingMemory, satl.FindingDegraded, satl.FindingSnapshot,
+	}
 	types := []satl.SubjectType{satl.SubjectNode, satl.SubjectCluster, satl.SubjectService}
 	slices.SortFunc(refs, func(a, b ref) int {
 		return cmp.Or(
@@ -159,7 +168,7 @@ func (p *planner) news(members map[ref]int) (refs []ref) {
 	return refs
 }
 
-// joinExplained adds broken services to the incident of a node or service without which they cannot work.
+// joinExplained adds broken services to the thread of a node or service without which they cannot work.
 func (p *planner) joinExplained(l *ledger) (joined bool) {
 	members := l.members()
 	for _, r := range p.news(members) {
@@ -178,7 +187,7 @@ func (p *planner) joinExplained(l *ledger) (joined bool) {
 func (p *planner) raise(l *ledger) bool {
 	members, homes := l.members(), map[satl.Subject]int{}
 	for r, i := range members {
-		homes[r.Subject] = max(homes[r.Subject], i+1) // 0 stands for a new incident
+		homes[r.Subject] = max(homes[r.Subject], i+1) // 0 stands for a new thread
 	}
 	news := p.news(members)
 	due := slices.IndexFunc(news, func(r ref) bool {
@@ -201,22 +210,22 @@ func (p *planner) raise(l *ledger) bool {
 	return true
 }
 
-func (p *planner) open(l ledger, root satl.Subject) incident {
+func (p *planner) open(l ledger, root satl.Subject) thread {
 	hold := min(p.after, firstHold)
 	for _, c := range l.Closed {
 		if c.Root == root && p.now.Sub(c.At) < relapse {
 			hold = loop.Double(c.Hold, hold, relapse)
 		}
 	}
-	return incident{Key: strings.TrimSuffix(string(root.Type)+"-"+root.Name, "-") + p.now.UTC().Format("-20060102T150405Z"), Root: root, Hold: hold}
+	return thread{Key: strings.TrimSuffix(string(root.Type)+"-"+root.Name, "-") + p.now.UTC().Format("-20060102T150405Z"), Root: root, Hold: hold}
 }
 
-// resolve plans the recovery of an incident that is over, or an update about one of which only a part is.
+// resolve plans the recovery of a thread that is over, or an update about one of which only a part is.
 func (p *planner) resolve(l *ledger) {
 	for i := range l.Open {
 		in := &l.Open[i]
 		switch {
-		case !slices.ContainsFunc(in.Members, func(m member) bool { return p.gone(m) < in.Hold }):
+		case !slices.ContainsFunc(in.Members, func(m member) bool { return p.gone(m) < in.Hold || !p.tracks[m.ref].changed.IsZero() }):
 			l.Pending = p.tell(in, satl.EventRecovery, nil)
 			l.Closed = slices.DeleteFunc(l.Closed, func(c closed) bool { return c.Root == in.Root || p.now.Sub(c.At) >= relapse })
 			l.Closed = append(l.Closed, closed{in.Root, in.Hold, p.now})
@@ -229,9 +238,9 @@ func (p *planner) resolve(l *ledger) {
 	}
 }
 
-// unexplained reports whether a member that has joined without a message is due, and its cause has left the incident.
-func (p *planner) unexplained(in incident, m member) bool {
-	return !m.Told && p.due(m.ref) && !slices.ContainsFunc(in.Members, func(o member) bool { return slices.Contains(p.causes[m.Subject], o.ref) })
+// unexplained reports whether a member that has joined without a message is due, and its cause has left the thread.
+func (p *planner) unexplained(in thread, m member) bool {
+	return !m.Told && p.due(m.ref) && !p.muted(m.Subject) && !slices.ContainsFunc(in.Members, func(o member) bool { return slices.Contains(p.causes[m.Subject], o.ref) })
 }
 
 func (p *planner) due(r ref) bool { return p.tracks[r].present && p.tracks[r].lasted >= p.after }
@@ -239,8 +248,8 @@ func (p *planner) due(r ref) bool { return p.tracks[r].present && p.tracks[r].la
 // gone returns for how long a member has not been found.
 func (p *planner) gone(m member) time.Duration { return p.now.Sub(p.tracks[m.ref].seen) }
 
-// tell returns the next message of an incident. It adds news to the members, and drops those that have ended.
-func (p *planner) tell(in *incident, event satl.NotificationEvent, news []ref) *satl.Notification {
+// tell returns the next message of a thread. It adds news to the members, and drops those that have ended.
+func (p *planner) tell(in *thread, event satl.NotificationEvent, news []ref) *satl.Notification {
 	var fresh, ended, lasting []satl.Finding
 	var members []member
 	found := func(r ref, state satl.FindingState) satl.Finding {
@@ -250,17 +259,21 @@ func (p *planner) tell(in *incident, event satl.NotificationEvent, news []ref) *
 	}
 	for _, m := range in.Members {
 		switch {
+		case !p.tracks[m.ref].changed.IsZero():
+			fresh, members = append(fresh, found(m.ref, satl.FindingNew)), append(members, p.told(m))
 		case p.gone(m) >= in.Hold:
-			ended = append(ended, p.ended(m.ref))
+			f := p.ended(m.ref)
+			f.Incident = m.Said.Incident
+			ended = append(ended, f)
 			p.tracks[m.ref].Finding, p.tracks[m.ref].lasted = satl.Finding{}, 0 // it is no news
 		case p.tracks[m.ref].present:
-			lasting, members = append(lasting, found(m.ref, satl.FindingOpen)), append(members, member{m.ref, true})
+			lasting, members = append(lasting, found(m.ref, satl.FindingOpen)), append(members, p.told(m))
 		default:
 			members = append(members, m)
 		}
 	}
-	for _, r := range news {
-		fresh, members = append(fresh, found(r, satl.FindingNew)), append(members, member{r, true})
+	for i, r := range news {
+		fresh, members = slices.Insert(fresh, i, found(r, satl.FindingNew)), append(members, p.told(member{ref: r}))
 	}
 	in.Members = members
 	in.Messages++

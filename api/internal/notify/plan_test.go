@@ -13,6 +13,7 @@ import (
 	"github.com/docker/docker/api/types/swarm"
 	"pgregory.net/rapid"
 
+	"satld/api/internal/incident"
 	"satld/api/satl"
 )
 
@@ -47,16 +48,33 @@ func clients(from, to, step int, needs ...string) (all []spell) {
 
 func rollout(from, to int, state swarm.UpdateState, message string) spell {
 	return service(from, to, "web", func(d *satl.Diagnosis) {
-		d.Rollout = &satl.Rollout{State: state, Message: message, Completed: epoch.Add(time.Duration(from) * time.Second)}
+		d.Rollout = &satl.Rollout{State: state, Message: message, Started: epoch.Add(time.Duration(from) * time.Second), Completed: epoch.Add(time.Duration(from) * time.Second)}
 	})
 }
 
 func node(from, to int, state swarm.NodeState, problem string) spell {
 	return spell{from, to, "", func(s *satl.Status) {
 		if s.Nodes[0].State, s.Nodes[0].Problem = state, problem; problem != "" {
-			s.Problems = append(s.Problems, problem)
+			kind := satl.FaultFilter
+			if state == swarm.NodeStateDown {
+				kind = satl.FaultDown
+			}
+			s.Problems, s.Faults = append(s.Problems, problem), append(s.Faults, satl.NodeFault{Node: "n2", Kind: kind, Text: problem})
 		}
 	}}
+}
+
+func faulty(from, to int, kind satl.FaultKind, text string, warning bool) spell {
+	return spell{from, to, "", func(s *satl.Status) {
+		s.Faults = append(s.Faults, satl.NodeFault{Node: "n2", Kind: kind, Text: text, Warning: warning})
+	}}
+}
+
+// serves degrades web, which has ten replicas.
+func serves(from, to int, tasks uint64, cause string) spell {
+	return service(from, to, "web", func(d *satl.Diagnosis) {
+		d.State, d.Serving, d.Desired, d.Problem = satl.Degraded, tasks, 10, &satl.Problem{Cause: cause}
+	})
 }
 
 func statusAt(second int, spells []spell) satl.Status {
@@ -84,7 +102,11 @@ func play(t rapid.TB, until int, spells []spell, elections ...int) (messages []s
 			}
 		}
 		s := statusAt(second, spells)
-		p.observe(l, viewOf(s), time.Minute, s.At)
+		sightings := incident.Find(s)
+		for i, f := range sightings {
+			sightings[i].Incident = f.Since.String()
+		}
+		p.observe(l, viewOf(s, sightings), time.Minute, s.At)
 		if l, _ = p.plan(l); l.Pending != nil {
 			finish(l.Pending, false)
 			messages, l.Pending = append(messages, *l.Pending), nil
@@ -179,6 +201,34 @@ func TestPlan(t *testing.T) {
 			spells: []spell{broken(0, ever, "db", satl.Down), rollout(65, ever, swarm.UpdateStateRollbackCompleted, rolledBack)},
 			want:   "60 alarm: db is down; 120 alarm: the rollout of web has failed, and is rolled back; 150 recovery: the failed rollout of web is over",
 		},
+		"a new cause": {
+			spells: []spell{serves(0, 200, 9, "crashes with exit code 3"), serves(200, ever, 9, "out of memory")},
+			want:   "60 alarm: web is degraded (9/10); 260 update: web is degraded (9/10)",
+		},
+		"fewer and fewer tasks": {
+			spells: []spell{serves(0, 200, 9, "crashes"), serves(200, 400, 7, "crashes"), serves(400, ever, 1, "crashes")},
+			want:   "60 alarm: web is degraded (9/10); 460 update: web is degraded (1/10)",
+		},
+		"causes that take turns": {
+			spells: []spell{serves(0, ever, 9, "crashes"), serves(100, 130, 9, "hangs"), serves(200, 300, 9, "hangs"), serves(500, 600, 9, "hangs")},
+			want:   "60 alarm: web is degraded (9/10); 260 update: web is degraded (9/10)",
+		},
+		"a node's second fault": {
+			spells: []spell{faulty(0, ever, satl.FaultFilter, "ports fail", false), faulty(200, ever, satl.FaultClone, "it has a clone", false)},
+			want:   "60 alarm: node n2 is degraded; 260 update: node n2 is degraded",
+		},
+		"a disk that fills up": {
+			spells: []spell{
+				faulty(0, 200, satl.FaultDisk, "almost full (1.5GiB of 20GiB free)", true), faulty(200, 400, satl.FaultDisk, "almost full (900MiB of 20GiB free)", true),
+				faulty(400, 600, satl.FaultDisk, "full (0B of 20GiB free)", false),
+			},
+			want: "60 alarm: node n2 is short of disk space; 460 update: node n2 is degraded; 655 recovery: node n2 has enough disk space",
+		},
+		"another failed rollout": {
+			spells: []spell{rollout(10, 50, swarm.UpdateStateRollbackCompleted, rolledBack), rollout(50, ever, swarm.UpdateStateRollbackCompleted, rolledBack)},
+			want: "10 alarm: the rollout of web has failed, and is rolled back; 70 update: the rollout of web has failed, and is rolled back; " +
+				"135 recovery: the failed rollout of web is over",
+		},
 		"a rollback on request": {spells: []spell{rollout(10, ever, swarm.UpdateStateRollbackCompleted, "rollback completed")}},
 		"new leaders": {
 			spells: []spell{broken(0, 300, "db", satl.Down)}, elections: []int{30, 100, 200, 320},
@@ -243,4 +293,21 @@ func TestAlarmsAndRecoveriesPair(t *testing.T) {
 			t.Fatal("the outage of c9 has no message")
 		}
 	})
+}
+
+func TestUpdateHasTheNewCause(t *testing.T) {
+	got := play(t, 300, []spell{faulty(0, 100, satl.FaultFilter, "ports fail", false), faulty(100, 400, satl.FaultClone, "it has a clone", false)})
+	if len(got) != 2 || got[1].Findings[0].Cause != "it has a clone" || got[1].Findings[0].State != satl.FindingNew {
+		t.Errorf("got %+v", got)
+	}
+}
+
+func TestMuteCoversClients(t *testing.T) {
+	s := statusAt(0, []spell{broken(0, 1, "db", satl.Down), broken(0, 1, "web", satl.Down, "db"), broken(0, 1, "blog", satl.Down)})
+	p := planner{mutes: mutes{{Service: "db"}}}
+	p.observe(ledger{}, viewOf(s, incident.Find(s)), 0, s.At)
+	l, _ := p.plan(ledger{})
+	if finish(l.Pending, false); l.Pending.Title != "blog is down" {
+		t.Errorf("got %+v", l.Pending)
+	}
 }

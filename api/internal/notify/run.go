@@ -5,21 +5,13 @@ package notify
 import (
 	"cmp"
 	"context"
-	"encoding/json"
-	"errors"
-	"io/fs"
 	"net/http"
-	"os"
-	"path/filepath"
-	"slices"
 	"sync"
 	"time"
 
 	"github.com/moby/swarmkit/v2/api"
-	"github.com/moby/swarmkit/v2/manager/state/store"
 
 	"satld/api/satl"
-	"satld/internal/atomicfile"
 	"satld/internal/loop"
 	"satld/internal/storewatch"
 )
@@ -35,7 +27,7 @@ const (
 	ownFile = "notify.json"
 )
 
-// Run sends messages and heartbeats until ctx is done. While no receiver is set, it only waits.
+// Run records incidents, and sends messages and heartbeats, until ctx is done.
 func (n *Notifier) Run(ctx context.Context) error {
 	for ctx.Err() == nil {
 		ended := n.Cluster.Ended()
@@ -45,9 +37,11 @@ func (n *Notifier) Run(ctx context.Context) error {
 		manages := loop.Until(member, period, func() bool { return n.Cluster.Manager() && !n.Cluster.Locked() })
 		if manages && n.Cluster.Loaded(member) == nil {
 			var loops sync.WaitGroup
-			loops.Go(func() { n.repeat(member, n.newSender().pass) })
+			s := n.newSender()
+			loops.Go(func() { n.repeat(member, s.pass) })
 			loops.Go(func() { n.repeat(member, (&beater{Notifier: n}).pass) })
 			loops.Wait()
+			s.checkMark(s.mark.Close(time.Now()))
 		}
 		<-waiting
 		n.update(func(s *State) { *s = State{} })
@@ -131,181 +125,4 @@ func (b *beater) pass(ctx context.Context, s settings) time.Duration {
 
 func (n *Notifier) beat(ctx context.Context, h satl.Heartbeat) satl.Delivery {
 	return n.record(ctx, toHeartbeat, n.call(ctx, h.Receiver, http.MethodGet, nil, nil))
-}
-
-// sender plans and delivers the messages of one manager.
-type sender struct {
-	*Notifier
-	hook satl.Webhook
-
-	leading, watching desk // for the ledger in the store, and for own
-	own               ownLedger
-}
-
-// ownLedger is the content of ownFile.
-type ownLedger struct {
-	Cluster string
-	ledger
-}
-
-// desk is what a sender remembers beside a ledger.
-type desk struct {
-	planner
-	attempts
-}
-
-// attempts are those to deliver one message.
-type attempts struct {
-	id       string
-	done     bool // even if the ledger could not be written
-	refusals int
-	pause    time.Duration
-	next     time.Time
-}
-
-func (n *Notifier) newSender() *sender {
-	s := &sender{Notifier: n}
-	data, err := os.ReadFile(filepath.Join(n.StateDir, ownFile))
-	if err == nil {
-		err = json.Unmarshal(data, &s.own)
-	}
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		n.Log.Warn("cannot read the open incidents of this manager", "file", ownFile, "err", err)
-	}
-	if id := n.clusterID(); err != nil || s.own.Cluster != id {
-		s.own = ownLedger{Cluster: id}
-	}
-	return s
-}
-
-func (s *sender) pass(ctx context.Context, set settings) time.Duration {
-	if set.Webhook == nil {
-		if s.leading, s.watching = (desk{}), (desk{}); s.own.Open != nil || s.own.Pending != nil {
-			s.keep(ledger{})
-		}
-		s.update(func(state *State) { *state = State{Deliveries: satl.Deliveries{Heartbeat: state.Deliveries.Heartbeat}} })
-		return -1
-	}
-	if *set.Webhook != s.hook { // the change may be the remedy
-		s.hook, s.leading.next, s.watching.next = *set.Webhook, time.Time{}, time.Time{}
-	}
-	missing := s.missingLeader(ctx)
-	s.watchLeader(ctx, missing)
-	var took time.Duration
-	var stuck string
-	if missing != nil || !s.leads() {
-		s.leading.planner = planner{}
-		if s.own.Pending == nil { // the next leader's calls count
-			s.update(func(state *State) { state.Deliveries.Webhook = satl.Delivery{} })
-		}
-	} else if err := s.lead(ctx, &took); err != nil && ctx.Err() == nil && s.leads() {
-		s.Log.Warn("cannot plan notifications", "err", err)
-		stuck = err.Error()
-	}
-	s.update(func(state *State) { state.Stuck = stuck })
-	return max(min(s.hook.After/4, period), min(10*took, time.Minute))
-}
-
-// lead makes a pass over the status. took is the time that it needed to get it.
-func (s *sender) lead(ctx context.Context, took *time.Duration) error {
-	begun, db := time.Now(), s.Cluster.Store()
-	status, err := s.Status(ctx)
-	if *took = time.Since(begun); err != nil || !s.leads() {
-		return err
-	}
-	var l ledger
-	var version api.Version
-	read := func() error {
-		db.View(func(tx store.ReadTx) { l, version, err = get[ledger](tx, ledgerID) })
-		return err
-	}
-	if read() != nil {
-		return err
-	}
-	s.leading.observe(l, viewOf(status), s.hook.After, time.Now())
-	if next, changed := s.plan(&s.leading, l); changed {
-		if err := cmp.Or(replaceLedger(db, version, next), read()); err != nil {
-			return err
-		}
-	}
-	if !s.deliver(ctx, &s.leading.attempts, l.Pending) {
-		return nil
-	}
-	l.Pending = nil
-	return replaceLedger(db, version, l)
-}
-
-// watchLeader reports a missing leader, and the end of that.
-func (s *sender) watchLeader(ctx context.Context, missing error) {
-	s.watching.observe(s.own.ledger, leaderView(s.NodeName, missing), s.hook.After, time.Now())
-	if next, changed := s.plan(&s.watching, s.own.ledger); changed && (s.own.Open != nil || s.speaksForManagers(ctx)) {
-		s.keep(next)
-	}
-	s.update(func(state *State) { state.Watching, state.Incidents = true, s.own.keys() })
-	if s.deliver(ctx, &s.watching.attempts, s.own.Pending) {
-		s.own.Pending = nil
-		s.keep(s.own.ledger)
-	}
-}
-
-// speaksForManagers reports whether this manager is the one to report a missing leader: the first by ID of those
-// that reach each other, unless one of them has a leader or has reported already.
-func (s *sender) speaksForManagers(ctx context.Context) bool {
-	others, _ := s.askManagers(ctx) // some are expected to be lost
-	return !slices.ContainsFunc(others, func(o State) bool {
-		return o.HasLeader || len(o.Incidents) > 0 || o.Watching && o.NodeID < s.Cluster.NodeID()
-	})
-}
-
-// keep replaces this manager's own ledger. A full disk may be why there is no leader, so it stops no message.
-func (s *sender) keep(l ledger) {
-	s.own.ledger = l
-	data, err := json.Marshal(s.own)
-	if err == nil {
-		err = atomicfile.WriteDurably(filepath.Join(s.StateDir, ownFile), data, 0o600)
-	}
-	if err != nil {
-		s.Log.Warn("cannot save the open incidents of this manager", "file", ownFile, "err", err)
-	}
-}
-
-// plan is planner.plan, with a new message made ready for its delivery.
-func (s *sender) plan(d *desk, l ledger) (next ledger, changed bool) {
-	next, changed = d.plan(l)
-	if m := next.Pending; changed && m != nil {
-		m.Cluster, m.Sender = s.own.Cluster, s.NodeName
-		finish(m, s.hook.Logs)
-	}
-	return next, changed
-}
-
-// deliver makes an attempt to deliver m if one is due, and reports whether m is done with. m may be nil.
-func (s *sender) deliver(ctx context.Context, a *attempts, m *satl.Notification) bool {
-	if m == nil {
-		return false
-	}
-	if a.id != m.ID {
-		*a = attempts{id: m.ID}
-	}
-	if a.done || time.Now().Before(a.next) {
-		return a.done
-	}
-	err := s.post(ctx, s.hook, *m)
-	s.record(ctx, toWebhook, err)
-	refused, _ := errors.AsType[refusal](err)
-	if refused.ofContent() {
-		a.refusals++
-	}
-	switch {
-	case err == nil:
-		s.Log.Info("notification sent", "id", m.ID, "event", m.Event)
-	case ctx.Err() == nil && (a.refusals >= maxRefusals || time.Since(m.At) >= giveUpAfter):
-		s.Log.Error("notification dropped", "id", m.ID, "event", m.Event, "err", err)
-	default:
-		a.pause = loop.Double(a.pause, firstRetry, lastRetry)
-		a.next = time.Now().Add(max(a.pause, min(refused.retryAfter, lastRetry)))
-		return false
-	}
-	a.done = true
-	return true
 }

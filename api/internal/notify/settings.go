@@ -28,17 +28,21 @@ const (
 	maxCA  = 64 << 10
 )
 
-// settings are the receivers of a cluster. Each may be nil.
+// settings are the receivers of a cluster, each of which may be nil, and its mutes.
 type settings struct {
 	Webhook   *satl.Webhook   `json:",omitempty"`
 	Heartbeat *satl.Heartbeat `json:",omitempty"`
+	Mutes     mutes           `json:",omitempty"`
 }
 
-// Change sets or removes receivers.
+func (s settings) hasReceiver() bool { return s.Webhook != nil || s.Heartbeat != nil }
+
+// Change sets or removes receivers and mutes.
 type Change struct {
 	Webhook                        *satl.Webhook
 	Heartbeat                      *satl.Heartbeat
 	RemoveWebhook, RemoveHeartbeat bool
+	Mutes                          mutes `json:",omitempty"` // one without a time is removed
 }
 
 // of returns settings with the change made.
@@ -49,6 +53,7 @@ func (c Change) of(s settings) settings {
 	if c.Heartbeat != nil || c.RemoveHeartbeat {
 		s.Heartbeat = c.Heartbeat
 	}
+	s.Mutes = s.Mutes.with(c.Mutes).active(time.Now())
 	return s
 }
 

@@ -38,7 +38,7 @@ func drop(tx store.Tx, id string) error {
 	return store.DeleteResource(tx, id)
 }
 
-// write makes the change. A new webhook takes over the open incidents, and their recoveries.
+// write makes the change. A new webhook takes over the open alarms, and their recoveries.
 func (c Change) write(tx store.Tx) error {
 	s, _, _ := get[settings](tx, settingsID) // a change replaces settings that cannot be read
 	s = c.of(s)
@@ -47,7 +47,7 @@ func (c Change) write(tx store.Tx) error {
 			return err
 		}
 	}
-	if s == (settings{}) {
+	if s.equal(settings{}) {
 		return drop(tx, settingsID)
 	}
 	return records.Put(tx, kind, settingsID, s)

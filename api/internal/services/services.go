@@ -59,8 +59,8 @@ type Handler struct {
 
 	// DeletedTask returns a deleted task that clients may still ask for, see logs.Sources.
 	DeletedTask func(id string) (swarm.Task, bool)
-	// Undelivered returns the problems of notifications.
-	Undelivered func(context.Context) []string
+	// Annotate adds what incidents and notifications say to a status. whole says that it has all services.
+	Annotate func(ctx context.Context, s *satl.Status, whole bool)
 }
 
 // Routes registers the routes.

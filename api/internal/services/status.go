@@ -45,9 +45,7 @@ func (h *Handler) status(w http.ResponseWriter, r *http.Request) error {
 		return err
 	}
 	h.addStacks(&status, func(name string) bool { return len(ids) == 0 || slices.Contains(selected, name) })
-	if len(ids) == 0 { // a script that checks its own service must not fail for a webhook
-		status.Problems = append(status.Problems, h.Undelivered(r.Context())...)
-	}
+	h.Annotate(r.Context(), &status, len(ids) == 0)
 	return httpx.WriteJSON(w, http.StatusOK, &status)
 }
 

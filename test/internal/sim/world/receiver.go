@@ -21,13 +21,16 @@ const (
 	notifyAfter = 30 * time.Second
 	// notifyDelay is how much longer a message may take: the leader marks a node Down, and a delivery is retried.
 	notifyDelay = 90 * time.Second
-	// lastRecovery is how long the last recovery may take: an incident that flaps is held for up to 30 minutes.
-	lastRecovery = 37 * time.Minute
+	// lastRecovery is how long the last recovery may take: crashes count for 15 minutes, and an incident that flaps is held for up to 30.
+	lastRecovery = 52 * time.Minute
+	// maintenance is how long some plays are muted at their start.
+	maintenance = 2 * time.Minute
 )
 
 // receiver is the cluster's webhook. Every machine reaches it.
 type receiver struct {
 	unreliable bool // it fails for 20 s in each 2 minutes
+	mutedUntil time.Time
 	messages   []satl.Notification
 	read       int // how many of them steps have expected
 	open       []*incident
@@ -74,7 +77,14 @@ func (w *world) subscribe(s schedule.Schedule) error {
 		w.receiver = receiver{unreliable: s.Seed%3 == 2, leaderSince: time.Now(), planned: map[string]*daemon{}}
 	})
 	hook := satl.Webhook{Receiver: satl.Receiver{URL: "http://receiver.test/"}, After: notifyAfter}
-	return w.machines[s.Managers-1].daemon.operator().SetWebhook(context.Background(), hook)
+	operator := w.machines[s.Managers-1].daemon.operator()
+	if s.Seed%7 == 6 {
+		w.locked(func() { w.receiver.mutedUntil = time.Now().Add(maintenance) })
+		if err := operator.Mute(context.Background(), maintenance); err != nil {
+			return err
+		}
+	}
+	return operator.SetWebhook(context.Background(), hook)
 }
 
 // webhook is the way from a daemon to the receiver.
@@ -109,6 +119,9 @@ func (w *world) receive(from *daemon, m satl.Notification) {
 			w.broken(sim.Notified, "%s is repeated without a change of leader", m.ID)
 		}
 		return
+	}
+	if m.At.Before(r.mutedUntil) {
+		w.broken(sim.Notified, "%s is sent during a mute", m.ID)
 	}
 	r.planned[m.ID], r.messages = from, append(r.messages, m)
 	i := slices.IndexFunc(r.open, func(in *incident) bool { return in.key == m.Key })
@@ -164,7 +177,7 @@ func (w *world) checkAlarms() {
 		r.leader, r.leaderSince = leader, time.Now()
 	}
 	const limit = notifyAfter + notifyDelay
-	if within(limit, r.leaderSince) || r.planned == nil {
+	if within(limit, r.leaderSince) || within(limit, r.mutedUntil) || r.planned == nil {
 		return
 	}
 	for _, m := range w.machines {
@@ -202,9 +215,12 @@ func (w *world) expectMessage(step schedule.Step) {
 func (w *world) settleMessages() {
 	r := &w.receiver
 	var status satl.Status
+	var recorded []satl.Incident
 	refresh := func() {
 		w.insist(func(ctx context.Context, leader *daemon) (err error) {
-			status, err = leader.operator().Status(ctx)
+			if status, err = leader.operator().Status(ctx); err == nil {
+				recorded, err = leader.operator().Incidents(ctx)
+			}
 			return err
 		})
 	}
@@ -227,7 +243,7 @@ func (w *world) settleMessages() {
 		if r.read > 0 && r.read < len(r.messages) {
 			w.broken(sim.Notified, "no step expects %s %q", r.messages[r.read].Event, r.messages[r.read].Title)
 		}
-		return ""
+		return misrecorded(recorded, status, r.messages)
 	})
 }
 

@@ -1,0 +1,115 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+package incident
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/moby/swarmkit/v2/api"
+	"github.com/moby/swarmkit/v2/manager/state/store"
+
+	"satld/api/satl"
+	"satld/internal/condition"
+	"satld/internal/jobrun"
+	"satld/internal/loop"
+	"satld/internal/storepeek"
+	"satld/orchestrator"
+	"satld/swarmspec"
+)
+
+// repeated is how often a service must have crashed and recovered for an alarm.
+const repeated = 3
+
+// crashProblems are the problems that a crash has.
+var crashProblems = []satl.ProblemKind{satl.Exits, satl.OutOfMemory, satl.ProbeFails}
+
+// crashes are the failed tasks of one service. They come from the store, because a task may be replaced between two passes.
+type crashes struct {
+	tasks []*api.Task
+	why   *satl.Problem // of the last one; may be nil
+}
+
+// crashed reports whether a FAILED task is an attempt of a job, or has served and then failed by its own fault.
+func crashed(t *api.Task) bool {
+	if t.JobIteration != nil {
+		return jobrun.Failed(t)
+	}
+	return orchestrator.EndedByItself(t) && orchestrator.Served(t) && !condition.Of(t).Excused()
+}
+
+// newCrashes returns the crashes after a time that no incident has counted, by the names of their services.
+func (j *journal) newCrashes(tx store.ReadTx, after time.Time) map[string]crashes {
+	all := map[string]crashes{}
+	for t := range storepeek.EachTaskInState(tx, api.TaskStateFailed) {
+		unseen := swarmspec.Time(t.Status.AppliedAt).After(j.now) // by the status of this pass
+		if unseen || !orchestrator.Since(t).After(after) {
+			continue
+		}
+		name := t.ServiceAnnotations.Name
+		last := j.last(key{Service(name), topicHealth})
+		counted := last != nil && !swarmspec.Time(t.Status.Timestamp).After(last.Counted[t.NodeID])
+		if !counted && crashed(t) && storepeek.Service(tx, t.ServiceID) != nil {
+			all[name] = crashes{tasks: append(all[name].tasks, t)}
+		}
+	}
+	return all
+}
+
+// recordCrashes counts crashes in the incident of their service.
+func (j *journal) recordCrashes(d satl.Diagnosis, c crashes) {
+	if len(c.tasks) == 0 {
+		return
+	}
+	first := slices.MinFunc(c.tasks, func(a, b *api.Task) int { return orchestrator.Since(a).Compare(orchestrator.Since(b)) })
+	f := explain(Service(d.Name), orchestrator.Since(first), "", c.why)
+	f.Kind = satl.FindingDegraded
+	k := key{f.Subject, topicHealth}
+	last := j.last(k)
+	var e *entry
+	switch {
+	case last != nil && last.open():
+		e = j.edit(j.latest[k])
+	case last != nil && condition.Of(first).Cause == condition.Unhealthy && d.State == satl.Healthy && d.Since.Before(f.Since):
+		e = j.edit(j.latest[k]) // it was stopped after its successor had taken over
+	default:
+		e = j.ongoing(k, f)
+		if d.Desired == 1 && !d.Rollout.Active() {
+			f.Kind = satl.FindingDown
+			e.Down.start(e.Active.Since)
+		}
+	}
+	e.note(f)
+	e.Stack, e.Job = d.Stack, d.Job
+	if e.Counted == nil {
+		e.Counted = map[string]time.Time{}
+	}
+	for _, t := range c.tasks {
+		e.Crashes++
+		e.LastCrash = loop.Later(e.LastCrash, orchestrator.Since(t))
+		e.Counted[t.NodeID] = loop.Later(e.Counted[t.NodeID], swarmspec.Time(t.Status.Timestamp))
+	}
+	if !e.Job && min(e.Times, e.Crashes) >= repeated {
+		e.Kind = satl.FindingCrashes
+	}
+}
+
+// repeatedCrashes returns a finding for each service that has crashed again and again, and was not deployed since.
+func (j *journal) repeatedCrashes(services []satl.Diagnosis) (all sightings) {
+	for _, d := range services {
+		e := j.last(key{Service(d.Name), topicHealth})
+		if e == nil || e.Kind != satl.FindingCrashes || j.now.Sub(e.LastCrash) >= recurrence {
+			continue
+		}
+		if deploy := j.last(key{e.Subject, topicDeploy}); deploy != nil && deploy.Start.After(e.LastCrash) {
+			continue
+		}
+		f := satl.Finding{Subject: e.Subject, Incident: e.id(), Since: e.Start, Advice: "`satl status " + d.Name + "` has the last failure, with its log."}
+		if n := len(e.Causes); n > 0 {
+			f.Problem, f.Cause = e.Causes[n-1].Problem, e.Causes[n-1].Text
+		}
+		all.add(topicHealth, f, satl.FindingCrashes, fmt.Sprintf("%s keeps crashing (%d times)", d.Name, e.Crashes))
+	}
+	return all
+}

@@ -1,0 +1,193 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+package incident
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"satld/api/satl"
+	"satld/internal/escape"
+	"satld/internal/loop"
+	"satld/internal/revision"
+)
+
+// The limits of an entry.
+const (
+	maxCauses = 3
+	maxText   = 500 // bytes
+)
+
+// key is what successive incidents about one thing share.
+type key struct {
+	satl.Subject
+	Topic topic
+}
+
+// entry is an incident as it is stored. Nothing in it changes merely because time passes.
+type entry struct {
+	Number uint64
+	key
+	Stack  string `json:",omitempty"`
+	Job    bool   `json:",omitempty"`
+	Kind   satl.FindingKind
+	Causes []satl.Cause `json:",omitempty"`
+
+	Start        time.Time
+	End          time.Time `json:",omitzero"`
+	Times        int
+	Active, Down stopwatch `json:",omitzero"`
+
+	Crashes   int                  `json:",omitzero"`
+	LastCrash time.Time            `json:",omitzero"`
+	Counted   map[string]time.Time `json:",omitempty"` // the last crash on each node, by that node's clock
+
+	Deploy deployed `json:",omitzero"`
+}
+
+// deployed is the revision that a deploy has brought.
+type deployed struct {
+	ServiceID string
+	Number    uint64
+	Rollback  bool `json:",omitempty"`
+	Outcome   revision.Outcome
+}
+
+// stopwatch adds up periods of time.
+type stopwatch struct {
+	Since time.Time     `json:",omitzero"` // zero unless it runs
+	Total time.Duration `json:",omitzero"` // of the periods that have ended
+}
+
+func (w *stopwatch) start(at time.Time) { w.Since = cmp.Or(w.Since, at) }
+
+func (w *stopwatch) stop(at time.Time) { *w = stopwatch{Total: w.read(at)} }
+
+func (w *stopwatch) read(now time.Time) time.Duration {
+	if w.Since.IsZero() {
+		return w.Total
+	}
+	return w.Total + max(now.Sub(w.Since), 0)
+}
+
+func (e *entry) id() string { return strconv.FormatUint(e.Number, 10) }
+
+func (e *entry) open() bool { return e.End.IsZero() }
+
+func (e *entry) begin(at time.Time) {
+	e.Start, e.End = cmp.Or(e.Start, at), time.Time{}
+	e.Active.start(at)
+	e.Times++
+}
+
+func (e *entry) end(at time.Time) {
+	e.End = loop.Later(at, e.Active.Since)
+	e.Active.stop(e.End)
+	e.Down.stop(e.End)
+	if e.Deploy.runs() { // its service was removed
+		e.Deploy.Outcome = revision.Superseded
+	}
+}
+
+// severity lists the kinds that an incident other than a deploy can have, the mildest first.
+var severity = []satl.FindingKind{
+	satl.FindingDegraded, satl.FindingDown, satl.FindingCrashes, satl.FindingSnapshot, satl.FindingMemory, satl.FindingDisk, satl.FindingLeader,
+}
+
+// note takes in the kind and the cause of a finding.
+func (e *entry) note(f satl.Finding) {
+	if slices.Index(severity, f.Kind) > slices.Index(severity, e.Kind) {
+		e.Kind = f.Kind
+	}
+	if f.Cause != "" && len(e.Causes) < maxCauses && !e.hasCause(f.Cause) {
+		e.Causes = append(e.Causes, satl.Cause{Problem: f.Problem, Text: Line(f.Cause)})
+	}
+}
+
+func (e *entry) hasCause(text string) bool {
+	gist := Gist(Line(text))
+	return slices.ContainsFunc(e.Causes, func(c satl.Cause) bool { return Gist(c.Text) == gist })
+}
+
+// Line returns text as one short line without control characters.
+func Line(text string) string {
+	text = escape.Line(strings.ToValidUTF8(text, "\uFFFD"))
+	if len(text) <= maxText {
+		return text
+	}
+	return strings.ToValidUTF8(text[:maxText-len("...")], "") + "..."
+}
+
+// shown returns the entry as clients get it.
+func (e *entry) shown(now time.Time) satl.Incident {
+	return satl.Incident{
+		ID: e.id(), Subject: e.Subject, Stack: e.Stack, Kind: e.Kind, Title: e.title(now), Causes: e.Causes,
+		Start: e.Start, End: e.End, Times: e.Times, Duration: e.Active.read(now), Downtime: e.Down.read(now),
+		Crashes: e.Crashes, Revision: e.Deploy.Number,
+	}
+}
+
+// pastFaults says what has happened to a node or the cluster.
+var pastFaults = map[topic]string{
+	topicLeader:               "had no leader",
+	topicDown:                 "was down",
+	topic(satl.FaultFilter):   "could not publish ports",
+	topic(satl.FaultAddress):  "could not be reached",
+	topic(satl.FaultClone):    "had a clone",
+	topic(satl.FaultMemory):   "was short of memory",
+	topic(satl.FaultDisk):     "was short of disk space",
+	topic(satl.FaultSnapshot): "could not take a snapshot",
+}
+
+func (e *entry) title(now time.Time) string {
+	switch {
+	case e.Topic == topicDeploy:
+		return e.deployTitle()
+	case e.Type != satl.SubjectService:
+		return Name(e.Subject) + " " + cmp.Or(pastFaults[e.Topic], "was degraded") + times(e.Times)
+	case e.Job && e.Crashes > 0:
+		return "job " + e.Name + " failed" + times(e.Crashes)
+	case e.Job:
+		return "job " + e.Name + " did not complete" + times(e.Times)
+	}
+	title, down := e.Name+" was degraded"+times(e.Times), e.Down.read(now).Round(time.Second)
+	if e.Crashes > 0 {
+		title = e.Name + " crashed" + times(e.Crashes)
+	} else if e.Kind == satl.FindingDown && down == e.Active.read(now).Round(time.Second) {
+		return e.Name + " was down" + times(e.Times)
+	}
+	if down > 0 {
+		title += ", and was down for " + down.String()
+	}
+	return title
+}
+
+func (e *entry) deployTitle() string {
+	what := "deploy"
+	if e.Deploy.Rollback {
+		what = "rollback"
+	}
+	return fmt.Sprintf("%s of %s (revision %d, %s)", what, e.Name, e.Deploy.Number, e.Deploy.Outcome)
+}
+
+func times(n int) string {
+	if n < 2 {
+		return ""
+	}
+	return fmt.Sprintf(" %d times", n)
+}
+
+// Name returns a subject as it begins a sentence.
+func Name(s satl.Subject) string {
+	switch s.Type {
+	case satl.SubjectCluster:
+		return "the cluster"
+	case satl.SubjectNode:
+		return "node " + s.Name
+	}
+	return s.Name
+}

@@ -1,0 +1,86 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+package incident
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/moby/swarmkit/v2/manager/state/store"
+
+	"satld/api/satl"
+	"satld/internal/loop"
+	"satld/internal/storepeek"
+)
+
+// Recorder makes the passes of one leader.
+type Recorder struct {
+	Reader *Reader
+	Store  *store.MemoryStore
+	Status func(ctx context.Context, serviceIDs ...string) (satl.Status, error)
+
+	previous time.Time
+	healthy  map[string]time.Time // see observation
+	settled  map[string]uint64    // the versions of services whose deploys have all ended, by ID
+}
+
+// Record adds a status of all services to the incidents, and returns its findings. gap may be zero.
+func (r *Recorder) Record(ctx context.Context, s satl.Status, gap Gap) ([]Sighting, error) {
+	o := observation{Status: s, previous: r.previous, healthy: r.healthy}
+	settled := make(map[string]uint64, len(s.Services))
+	var j *journal
+	r.Store.View(func(tx store.ReadTx) {
+		j = r.Reader.journal(tx, s.At)
+		_, horizon := j.expired()
+		after := loop.Later(horizon, s.At.Add(-lookBack))
+		o.crashes = j.newCrashes(tx, after)
+		for _, d := range s.Services {
+			svc := storepeek.Service(tx, d.ID)
+			if svc == nil {
+				continue
+			}
+			var deploys []deploy
+			if version, known := r.settled[d.ID]; !known || version != svc.Meta.Version.Index {
+				deploys = j.newDeploys(tx, svc, d, after)
+			}
+			if !slices.ContainsFunc(deploys, deploy.runs) {
+				settled[d.ID] = svc.Meta.Version.Index
+			}
+			o.deploys = append(o.deploys, deploys...)
+		}
+	})
+	if err := r.explain(ctx, o.crashes); err != nil {
+		return nil, err
+	}
+	j.recordGap(gap)
+	found := j.advance(o)
+	if err := j.save(r.Store); err != nil {
+		return nil, fmt.Errorf("store incidents: %w", err)
+	}
+	r.previous, r.settled, r.healthy = s.At, settled, make(map[string]time.Time, len(s.Services))
+	for _, d := range s.Services {
+		r.healthy[d.ID] = o.healthy[d.ID]
+		if d.State == satl.Healthy {
+			r.healthy[d.ID] = s.At
+		}
+	}
+	return found, nil
+}
+
+// explain finds out why tasks have crashed.
+func (r *Recorder) explain(ctx context.Context, all map[string]crashes) error {
+	if len(all) == 0 {
+		return nil
+	}
+	var ids []string
+	for _, c := range all {
+		ids = append(ids, c.tasks[0].ServiceID)
+	}
+	s, err := r.Status(ctx, ids...)
+	for _, d := range s.Services {
+		all[d.Name] = crashes{all[d.Name].tasks, d.LastFailure}
+	}
+	return err
+}

@@ -1,0 +1,58 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+package notify
+
+import (
+	"context"
+	"errors"
+	"net/http"
+	"time"
+
+	"github.com/moby/swarmkit/v2/manager/state/store"
+
+	"satld/api/satl"
+)
+
+// Incidents returns what has happened since a time to the named services and stacks, or else to the whole cluster.
+func (n *Notifier) Incidents(ctx context.Context, since time.Time, names []string) (list satl.Incidents, err error) {
+	n.Cluster.Store().View(func(tx store.ReadTx) { list, err = n.incidents.List(tx, since, time.Now(), names...) })
+	if err != nil {
+		return list, err
+	}
+	if why := n.notRecording(ctx); why != "" {
+		list.Warnings = append(list.Warnings, "nothing is recorded now: "+why)
+	}
+	return list, nil
+}
+
+// notRecording returns why no incidents are recorded, or "".
+func (n *Notifier) notRecording(ctx context.Context) string {
+	own := n.State(ctx)
+	switch {
+	case !own.HasLeader:
+		return "the cluster has no leader"
+	case n.leads():
+		return own.Stuck
+	}
+	ctx, cancel := context.WithTimeout(ctx, askTimeout)
+	defer cancel()
+	var leader State
+	if err := n.askLeader(ctx, http.MethodGet, StatePath, nil, &leader); err != nil && !errors.As(err, new(earlierRelease)) {
+		return err.Error()
+	}
+	if !leader.Records {
+		return "the leader runs an earlier release"
+	}
+	return leader.Stuck
+}
+
+// Annotate adds repeated crashes and mutes to a status. whole says that it has all services.
+func (n *Notifier) Annotate(ctx context.Context, s *satl.Status, whole bool) {
+	n.Cluster.Store().View(func(tx store.ReadTx) { n.incidents.AddNotes(tx, s) })
+	if set, err := n.settings(); err == nil { // Problems has the error
+		s.Warnings = append(s.Warnings, set.Mutes.warnings(*s)...)
+	}
+	if whole { // a script that checks its own service must not fail for a webhook
+		s.Problems = append(s.Problems, n.Problems(ctx)...)
+	}
+}

@@ -1,0 +1,39 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+package satl
+
+import "time"
+
+// Incidents is the response of GET /satl/v1/incidents. The parameter "since" is a duration or a time in RFC 3339,
+// and 24h by default. Each parameter "service" selects a service or a stack by name, also a removed one.
+type Incidents struct {
+	At        time.Time  // the daemon's clock
+	Since     time.Time  // incidents that ended earlier are left out
+	Incidents []Incident // oldest first
+	Warnings  []string   `json:",omitempty"` // why some may be missing
+}
+
+// Incident is an outage, a crash, a failed run, a deploy or a fault of a node. One that soon recurs continues.
+// Its texts may quote users, but no output of tasks or probes.
+type Incident struct {
+	ID string
+	Subject
+	Stack  string      `json:",omitempty"`
+	Kind   FindingKind // the worst that it has had
+	Title  string      // "web crashed 6 times, and was down for 2m24s"
+	Causes []Cause     `json:",omitempty"` // the first few, in their order
+
+	Start    time.Time
+	End      time.Time     `json:",omitzero"` // zero while it lasts
+	Times    int           // how often it has begun
+	Duration time.Duration // without the breaks between these times
+	Downtime time.Duration `json:",omitzero"` // the part of Duration in which its service or node was down
+	Crashes  int           `json:",omitzero"` // tasks that failed after they had served, or attempts of a job
+	Revision uint64        `json:",omitzero"` // of a deploy
+}
+
+// Cause is why an Incident happened. The first one of a deploy says what has changed.
+type Cause struct {
+	Problem ProblemKind `json:",omitempty"`
+	Text    string
+}
