@@ -226,3 +226,12 @@ func TestFailsOpen(t *testing.T) {
 		t.Error("a container fails open with a traffic system that does not support it")
 	}
 }
+
+func TestLastTaskOfAPoolKeepsItsClients(t *testing.T) {
+	rec := Record{Endpoints: []Endpoint{{NetworkID: "bridge"}, {NetworkID: "overlay", Addr: netip.MustParseAddr("10.0.0.2")}}}
+	for pool, want := range map[condition.Pool]bool{{NetworkID: "bridge"}: false, {NetworkID: "overlay"}: true, {Proto: "tcp"}: true} {
+		if got := keepsClients(condition.Choice{Keeps: []condition.Pool{pool}}, rec); got != want {
+			t.Errorf("%+v: got %v", pool, got)
+		}
+	}
+}

@@ -64,7 +64,16 @@ func (r *run) standing() (withdrawn, replaced bool) {
 	rec := r.c.record()
 	choice := r.backends.choice(rec)
 	withdrawn = choice.Broken() || rec.Condition(false).Unhealthy() // also while it is stopping or unready
-	return withdrawn, withdrawn && choice.Replaced
+	return withdrawn, withdrawn && choice.Replaced && !keepsClients(choice, rec)
+}
+
+// keepsClients reports whether a task that is left out is the last one behind a published port or in an overlay
+// network. A bridge does not count, because tasks on other nodes are never in it.
+func keepsClients(choice condition.Choice, rec Record) bool {
+	return slices.ContainsFunc(choice.Keeps, func(p condition.Pool) bool {
+		overlay := func(e Endpoint) bool { return e.NetworkID == p.NetworkID && e.Addr.IsValid() }
+		return p.NetworkID == "" || slices.ContainsFunc(rec.Endpoints, overlay)
+	})
 }
 
 // closeConnections closes each connection when outlier.Closer says so, until its limit or until the task is needed again.
