@@ -252,10 +252,9 @@ func (c *Catalog) measure(ctx context.Context) []volumeapi.Volume {
 			results <- result{volume: i, bytes: bytes, space: space}
 		}()
 	}
-	// Both write to out, but different fields.
-	var counted sync.WaitGroup
-	counted.Go(func() { c.countAllSnapshots(ctx, out) })
-	defer counted.Wait()
+	snapshots := make(chan map[string][]volume.Snapshot, 1)
+	go func() { snapshots <- c.allSnapshots(ctx, volumes) }()
+	defer func() { countAllSnapshots(out, <-snapshots) }()
 	for range volumes {
 		select {
 		case r := <-results:

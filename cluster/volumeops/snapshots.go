@@ -34,19 +34,27 @@ func (c *Catalog) Snapshots(ctx context.Context, names ...string) (map[string][]
 	return all, nil
 }
 
-// countAllSnapshots corrects the numbers of snapshots by what other programs have done.
-func (c *Catalog) countAllSnapshots(ctx context.Context, volumes []volumeapi.Volume) {
+// allSnapshots returns the snapshots of volumes, also those of other programs, or nil if it cannot.
+func (c *Catalog) allSnapshots(ctx context.Context, volumes []volume.Volume) map[string][]volume.Snapshot {
 	var names []string
-	for i := range volumes {
-		names = append(names, volumes[i].Name)
+	for _, v := range volumes {
+		names = append(names, v.Name)
 	}
 	all, err := c.Snapshots(ctx, names...)
 	if err != nil {
 		c.Log.Warn("counting only the snapshots that satld has taken", "err", err)
+		return nil
+	}
+	return all
+}
+
+// countAllSnapshots corrects the numbers of snapshots by the result of allSnapshots.
+func countAllSnapshots(volumes []volumeapi.Volume, all map[string][]volume.Snapshot) {
+	if all == nil {
 		return
 	}
-	for i, name := range names {
-		countSnapshots(&volumes[i], all[name])
+	for i, v := range volumes {
+		countSnapshots(&volumes[i], all[v.Name])
 	}
 }
 
