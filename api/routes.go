@@ -81,7 +81,7 @@ func routes(cfg Config, notifier *notify.Notifier) (clients, forwarded http.Hand
 	for _, h := range []interface{ Routes(httpx.Router) }{
 		&system.Machine{Ports: cfg.Ports, Shutdown: cfg.Shutdown},
 		svc, sys, ct, i, b, v, mon, lg, hooks, try, once, // sys takes the OPTIONS requests of all later ones
-		&networks.Handler{Networks: cfg.NetworkOps, Joiner: joiner, Containers: cfg.Containers, Admit: checker, Gate: gate},
+		&networks.Handler{Networks: cfg.NetworkOps, Joiner: joiner, Containers: cfg.Containers, Admit: checker, Log: log},
 		&nodes.Handler{Cluster: c, Volumes: cfg.VolumeCatalog},
 		&secrets.Handler{Cluster: c},
 		&swarm.Handler{Cluster: c, Operator: swarmops.Operator{Cluster: c, Gate: gate, Admit: admit.Swarm}, Gate: gate},

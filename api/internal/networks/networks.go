@@ -5,6 +5,7 @@ package networks
 
 import (
 	"context"
+	"log/slog"
 	"net/http"
 	"slices"
 	"sync"
@@ -31,7 +32,7 @@ type Handler struct {
 	Joiner     networkops.Joiner
 	Containers Containers
 	Admit      *admit.Checker
-	Gate       httpx.Gate
+	Log        *slog.Logger
 }
 
 // Routes registers the routes.
@@ -131,7 +132,14 @@ var pruneFilters = []string{"label", "label!", "until"}
 
 // readOnly reports whether this node cannot change the cluster, which has all networks.
 func (h *Handler) readOnly(ctx context.Context) bool {
-	return h.Gate.MustManage(true) != nil || h.Gate.Ready(ctx) != nil
+	if h.Joiner.Gate.MustManage(true) != nil { // a worker
+		return true
+	}
+	err := h.Joiner.Gate.Ready(ctx)
+	if err != nil {
+		h.Log.Warn("pruning no networks", "err", err)
+	}
+	return err != nil
 }
 
 // pruneNothing reports that no network was removed. An error would end `system prune` before it frees any space.
