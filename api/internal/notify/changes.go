@@ -61,12 +61,23 @@ func (p *planner) differs(m member) bool {
 	return halved || !slices.Contains(m.Said.Causes, fingerprint(t.Finding))
 }
 
+// followsLostNode reports whether a service only lacks a place, now that a node of its thread counts as down.
+func (p *planner) followsLostNode(in thread, m member) bool {
+	problem := p.tracks[m.ref].Problem
+	if problem != satl.Placement && problem != satl.Constraint {
+		return false
+	}
+	return slices.ContainsFunc(in.Members, func(o member) bool {
+		return o.Type == satl.SubjectNode && o.Kind == satl.FindingDown && p.tracks[o.ref].present
+	})
+}
+
 // observeChanges notes since when the findings of open threads have differed from their messages.
 func (p *planner) observeChanges(l ledger) {
 	for _, in := range l.Open {
 		for _, m := range in.Members {
 			t := p.tracks[m.ref]
-			if p.differs(m) {
+			if p.differs(m) && !p.followsLostNode(in, m) {
 				t.changed = cmp.Or(t.changed, p.now)
 			} else {
 				t.changed = time.Time{}
