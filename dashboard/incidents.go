@@ -75,7 +75,7 @@ func (d *dashboard) incidents(ctx context.Context, services ...string) incidents
 
 func lookOfIncident(in satl.Incident) satl.State {
 	switch {
-	case in.Kind == satl.FindingDeploy:
+	case in.Kind == satl.FindingDeploy, in.Kind == satl.FindingAddress:
 		return satl.Updating
 	case in.Downtime > 0:
 		return satl.Down

@@ -123,7 +123,8 @@ const (
 	FindingDisk     FindingKind = "disk"    // a disk is full, or almost full
 	FindingMemory   FindingKind = "memory"
 	FindingSnapshot FindingKind = "snapshot"
-	FindingDeploy   FindingKind = "deploy" // only of an Incident, and no problem
+	FindingDeploy   FindingKind = "deploy"  // only of an Incident, and no problem
+	FindingAddress  FindingKind = "address" // likewise: a node has a new one
 )
 
 // FindingState says whether a Finding is news.

@@ -95,7 +95,7 @@ func (e *entry) end(at time.Time) {
 
 // severity lists the kinds that an incident other than a deploy can have, the mildest first.
 var severity = []satl.FindingKind{
-	satl.FindingDegraded, satl.FindingDown, satl.FindingCrashes, satl.FindingSnapshot, satl.FindingMemory, satl.FindingDisk, satl.FindingLeader,
+	satl.FindingDegraded, satl.FindingDown, satl.FindingCrashes, satl.FindingSnapshot, satl.FindingMemory, satl.FindingDisk, satl.FindingLeader, satl.FindingAddress,
 }
 
 // note takes in the kind and the cause of a finding.
@@ -134,6 +134,7 @@ func (e *entry) shown(now time.Time) satl.Incident {
 // pastFaults says what has happened to a node or the cluster.
 var pastFaults = map[topic]string{
 	topicLeader:               "had no leader",
+	topicMove:                 "got a new address",
 	topicDown:                 "was down",
 	topic(satl.FaultFilter):   "could not publish ports",
 	topic(satl.FaultAddress):  "could not be reached",

@@ -30,6 +30,8 @@ type journal struct {
 	entries []*entry       // in the order of their numbers. They are shared, so only edit may change one
 	latest  map[key]int    // indexes of entries
 	before  map[int]*entry // what edit has replaced; nil for a new entry
+
+	addresses map[string]string // of the nodes, by ID; nil unless they have changed
 }
 
 func newJournal(stored []*entry, now time.Time) *journal {

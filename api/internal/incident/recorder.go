@@ -33,6 +33,8 @@ func (r *Recorder) Record(ctx context.Context, s satl.Status, gap Gap) ([]Sighti
 	var j *journal
 	r.Store.View(func(tx store.ReadTx) {
 		j = r.Reader.journal(tx, s.At)
+		j.recordGap(gap)
+		j.recordMoves(tx)
 		_, horizon := j.expired()
 		after := loop.Later(horizon, s.At.Add(-lookBack))
 		o.crashes = j.newCrashes(tx, after)
@@ -54,7 +56,6 @@ func (r *Recorder) Record(ctx context.Context, s satl.Status, gap Gap) ([]Sighti
 	if err := r.explain(ctx, o.crashes); err != nil {
 		return nil, err
 	}
-	j.recordGap(gap)
 	found := j.advance(o)
 	if err := j.save(r.Store); err != nil {
 		return nil, fmt.Errorf("store incidents: %w", err)

@@ -21,6 +21,7 @@ import (
 	"satld/internal/records"
 	"satld/internal/revision"
 	"satld/internal/storepeek"
+	"satld/swarmspec"
 )
 
 const secret = "s3cret"
@@ -213,6 +214,21 @@ func TestFaultsOfANode(t *testing.T) {
 		r.pass(time.Minute)
 	}
 	r.expect("0s+5m0s node n2 was short of disk space: 9MiB free", "1m0s+3m0s node n2 was down: shuts down: its satld does not answer")
+}
+
+func TestNewAddress(t *testing.T) {
+	r := newRig(t)
+	at := func(name, addr string) *api.Node {
+		engine := &api.EngineDescription{Labels: map[string]string{swarmspec.AddrLabel: addr + ":2377"}}
+		return &api.Node{ID: name, Description: &api.NodeDescription{Hostname: name, Engine: engine}}
+	}
+	r.write(func(tx store.Tx) error { return store.CreateNode(tx, at("n1", "192.0.2.1")) })
+	r.write(func(tx store.Tx) error { return store.CreateNode(tx, at("n2", "192.0.2.2")) })
+	r.pass(time.Minute)
+	r.write(func(tx store.Tx) error { return store.UpdateNode(tx, at("n1", "192.0.2.9")) })
+	r.elect()
+	r.pass(time.Minute)
+	r.expect("1m0s+0s node n1 got a new address: from 192.0.2.1 to 192.0.2.9")
 }
 
 func TestFailedDeployIsOneIncident(t *testing.T) {

@@ -26,6 +26,7 @@ const (
 	topicHealth topic = "health"
 	topicDeploy topic = "deploy"
 	topicLeader topic = "leader"
+	topicMove   topic = "move"
 	topicDown         = topic(satl.FaultDown)
 )
 

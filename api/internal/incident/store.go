@@ -75,7 +75,7 @@ func decode(r *api.Resource) *entry {
 func (j *journal) save(s *store.MemoryStore) error {
 	changed := j.changed()
 	expired, _ := j.expired()
-	if len(changed)+len(expired) == 0 {
+	if len(changed)+len(expired) == 0 && j.addresses == nil {
 		return nil
 	}
 	return s.Batch(func(b *store.Batch) error {
@@ -89,7 +89,10 @@ func (j *journal) save(s *store.MemoryStore) error {
 				return err
 			}
 		}
-		return nil
+		if j.addresses == nil {
+			return nil
+		}
+		return b.Update(func(tx store.Tx) error { return records.Put(tx, kind, addressesID, j.addresses) })
 	})
 }
 
