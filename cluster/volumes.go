@@ -11,8 +11,10 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
+	"satld/cluster/allocator"
 	"satld/cluster/internal/rpc"
 	"satld/cluster/internal/volumestate"
+	"satld/internal/loop"
 )
 
 // nudgeTimeout limits the call that tells a node about the end of a move.
@@ -24,10 +26,20 @@ func (n *Node) NeededVolumes(ctx context.Context) (map[string]string, error) {
 	ctx, cancel := context.WithTimeout(ctx, volumestate.Timeout)
 	defer cancel()
 	var needed map[string]string
-	if err := n.current.Load().calls.AskLeader(ctx, rpc.CallGetNeeded, struct{}{}, &needed); err != nil {
+	err := n.current.Load().calls.AskLeader(ctx, rpc.CallGetNeeded, struct{}{}, &needed)
+	if err != nil && n.holdsWholeStore() { // with a full disk, it does not lead
+		return allocator.NeededVolumes(n.Store(), n.NodeID())
+	}
+	if err != nil {
 		return nil, fmt.Errorf("ask the leader which volumes tasks need: %w", err)
 	}
 	return needed, nil
+}
+
+// holdsWholeStore reports whether this node is the only manager, and has loaded its store.
+func (n *Node) holdsWholeStore() bool {
+	m := n.current.Load()
+	return m.raft != nil && len(m.raft.Members()) == 1 && loop.Closed(m.ready.loaded)
 }
 
 // VolumeLocations returns the named volumes of all nodes, including those that are down. Only a

@@ -182,7 +182,8 @@ func (c *Catalog) Prune(ctx context.Context, named bool, match func(volume.Volum
 	var needed map[string]string
 	if named {
 		if needed, err = c.Cluster.NeededVolumes(ctx); err != nil {
-			return report, err
+			c.Log.Warn("cannot tell which volumes tasks need; pruning only anonymous ones", "err", err)
+			named = false
 		}
 	}
 	report.VolumesDeleted = []string{}
@@ -216,10 +217,13 @@ func (c *Catalog) checkNeeded(ctx context.Context, v volume.Volume) error {
 		return nil // tasks lose nothing with it
 	}
 	needed, err := c.Cluster.NeededVolumes(ctx)
-	if err == nil && needed[v.Name] != "" {
-		err = fault.Conflict("remove %s: volume is needed by task %s, which waits or is about to start: remove or scale down its service first", v.Name, needed[v.Name])
+	if err != nil {
+		return fault.Unavailable("remove %s: cannot tell whether a task waits for the volume (--force removes it anyway): %v", v.Name, err)
 	}
-	return err
+	if needed[v.Name] != "" {
+		return fault.Conflict("remove %s: volume is needed by task %s, which waits or is about to start: remove or scale down its service first", v.Name, needed[v.Name])
+	}
+	return nil
 }
 
 // nameUsers adds the names of the containers that have a volume to the error of its removal, which has

@@ -183,7 +183,7 @@ func (h *Handler) list(w http.ResponseWriter, r *http.Request) error {
 	return httpx.WriteJSON(w, http.StatusOK, &out)
 }
 
-// remove deletes a volume. As in Docker, force only means that a missing one is no error.
+// remove deletes a volume. With force, a missing one is no error, as in Docker, and no leader needs to agree.
 func (h *Handler) remove(w http.ResponseWriter, r *http.Request) error {
 	name := httpx.PathVar(r, "name")
 	v, err := h.Volumes.Get(name)
@@ -193,7 +193,11 @@ func (h *Handler) remove(w http.ResponseWriter, r *http.Request) error {
 		}
 		return h.Catalog.Elsewhere(name, err)
 	}
-	return httpx.NoContent(w, h.Catalog.Remove(r.Context(), v))
+	err = h.Catalog.Remove(r.Context(), v)
+	if errdefs.IsUnavailable(err) && httpx.QueryBool(r, "force") && r.Context().Err() == nil {
+		err = h.Volumes.Remove(context.WithoutCancel(r.Context()), name)
+	}
+	return httpx.NoContent(w, err)
 }
 
 // prune deletes unused volumes: by default only anonymous ones.
