@@ -5,13 +5,11 @@ package volume
 import (
 	"context"
 	"maps"
-	"os"
 	"slices"
 	"time"
 
-	"golang.org/x/sys/unix"
-
 	"satld/internal/diskspace"
+	"satld/internal/diskspace/meter"
 	"satld/internal/loop"
 )
 
@@ -33,8 +31,9 @@ type gauge struct {
 
 // WatchSpace measures the state directory and the volumes that containers have, until ctx ends.
 func (s *Store) WatchSpace(ctx context.Context) {
+	state := meter.New(s.stateDir, s.log)
 	for wait := time.Duration(0); loop.Sleep(ctx, wait); wait = spaceInterval {
-		s.measure(ctx, &s.stateSpace, "", func(context.Context) (diskspace.Usage, error) { return statSpace(s.stateDir) })
+		s.measure(ctx, &s.stateSpace, "", state.Usage)
 		for _, v := range s.List() {
 			if len(v.Users) > 0 {
 				s.Measure(ctx, v.Name)
@@ -55,7 +54,7 @@ func (s *Store) Measure(ctx context.Context, name string) diskspace.Disk {
 	s.mu.Unlock()
 	if kind != kindDevice || mounted {
 		s.measure(ctx, &e.space, name, func(ctx context.Context) (diskspace.Usage, error) {
-			u, err := statSpace(s.data(name))
+			u, err := meter.Stat(s.data(name))
 			if err == nil && kind == kindBtrfs && limit > 0 { // statfs(2) ignores its quotas
 				var used int64
 				used, err = s.Usage(ctx, name)
@@ -116,20 +115,4 @@ func (s *Store) Disks() (disks []diskspace.Disk) {
 		}
 	}
 	return disks
-}
-
-// statSpace returns what the file system or the quota of dir leaves to users. A read-only one has no size.
-func statSpace(dir string) (diskspace.Usage, error) {
-	const readOnly = 1 // ST_RDONLY and MNT_RDONLY
-	var st unix.Statfs_t
-	if err := unix.Statfs(dir, &st); err != nil {
-		return diskspace.Usage{}, &os.PathError{Op: "statfs", Path: dir, Err: err}
-	}
-	if st.Flags&readOnly != 0 {
-		return diskspace.Usage{}, nil
-	}
-	//nolint:gosec,unconvert // the types differ between the systems
-	return diskspace.Usage{
-		Size: int64(st.Blocks) * int64(st.Bsize), Free: max(int64(st.Bavail), 0) * int64(st.Bsize), Inodes: int64(st.Files), FreeInodes: int64(st.Ffree),
-	}, nil
 }

@@ -18,6 +18,7 @@ import (
 	"github.com/docker/go-units"
 
 	"satld/internal/command"
+	"satld/internal/diskspace/meter"
 	"satld/internal/fault"
 	"satld/internal/zfs"
 )
@@ -213,7 +214,7 @@ func (d datasets) usage(ctx context.Context, path string) (int64, error) {
 		return 0, err
 	}
 	if shown == name { // the same figure, without a process
-		u, err := statSpace(path)
+		u, err := meter.Stat(path)
 		if err != nil || u.Size > 0 {
 			return u.Size - u.Free, err
 		}

@@ -7,6 +7,7 @@ package diskspace
 
 import (
 	"fmt"
+	"math"
 	"strings"
 
 	"github.com/docker/go-units"
@@ -36,14 +37,42 @@ type Disk struct {
 type Usage struct {
 	Size, Free         int64 // bytes
 	Inodes, FreeInodes int64 // 0 if their number has no limit
+	// Pooled reports whether the space is shared with other datasets, whose data Size leaves out.
+	Pooled bool
+}
+
+// lowBytes returns the free space below which a volume, or with "" the state directory, is almost full.
+func (u Usage) lowBytes(volume string) int64 {
+	low := min(u.Size/10, 10*units.GiB)
+	switch {
+	case volume != "":
+		return low
+	case u.Pooled:
+		return max(low, units.GiB)
+	}
+	return max(low, 8*units.MiB)
+}
+
+func (u Usage) lowInodes() int64 { return min(u.Inodes/10, 10_000) }
+
+// Headroom returns what the state directory has left, as a multiple of the threshold of Low.
+func (u Usage) Headroom() float64 {
+	headroom := math.Inf(1)
+	if u.Size > 0 {
+		headroom = float64(u.Free) / float64(u.lowBytes(""))
+	}
+	if low := u.lowInodes(); low > 0 {
+		headroom = min(headroom, float64(u.FreeInodes)/float64(low))
+	}
+	return headroom
 }
 
 // Next returns the disk after another measurement. Leaving a level takes half as much space again as entering it,
 // so that a disk at a threshold causes no stream of reports.
 func (d Disk) Next(u Usage) Disk {
-	low, full := min(u.Size/10, 10*units.GiB), min(max(u.Size/100, units.MiB), u.Size/20, 64*units.MiB)
-	if d.Volume == "" { // pulls need room, and on ZFS the size says little
-		low, full = max(low, units.GiB), max(full, 4*units.MiB)
+	low, full := u.lowBytes(d.Volume), min(max(u.Size/100, units.MiB), u.Size/20, 64*units.MiB)
+	if d.Volume == "" {
+		full = max(full, 4*units.MiB)
 	}
 	level := func(free, low, full int64) Level {
 		switch {
@@ -58,7 +87,7 @@ func (d Disk) Next(u Usage) Disk {
 	if u.Size > 0 {
 		next.Level = level(u.Free, low, full)
 	}
-	if files := level(u.FreeInodes, min(u.Inodes/10, 10_000), min(u.Inodes, 2)); next.Level.Below(files) {
+	if files := level(u.FreeInodes, u.lowInodes(), min(u.Inodes, 2)); next.Level.Below(files) {
 		next.Level, next.Inodes = files, true
 	}
 	return next

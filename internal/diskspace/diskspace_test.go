@@ -29,14 +29,29 @@ func TestLevels(t *testing.T) {
 			t.Errorf("%+v: %s, want %s", step.usage, d.State(), step.want)
 		}
 	}
-	if d := (Disk{}).Next(Usage{Size: 600 * mib, Free: 590 * mib}); d.Level != Low {
-		t.Errorf("a state directory without room for an image: %+v", d)
-	}
 }
 
 func TestLabel(t *testing.T) {
 	label := Encode([]Disk{{Level: Low, Free: 5}, {Volume: "a"}, {Volume: "b", Level: Full}})
 	if want := []Disk{{Volume: "b", Level: Full}, {Level: Low}}; label != "b=full,=low" || !slices.Equal(Decode(label+",c=later,d"), want) {
 		t.Errorf("%q is read as %v", label, Decode(label))
+	}
+}
+
+func TestStateDirectory(t *testing.T) {
+	for name, c := range map[string]struct {
+		usage    Usage
+		level    Level
+		headroom float64
+	}{
+		"small disk":         {Usage{Size: 300 * mib, Free: 60 * mib}, Enough, 2},
+		"small, almost full": {Usage{Size: 300 * mib, Free: 15 * mib}, Low, 0.5},
+		"large disk":         {Usage{Size: 1 << 40, Free: 30 << 30}, Enough, 3},
+		"rest of a pool":     {Usage{Size: 600 * mib, Free: 512 * mib, Pooled: true}, Low, 0.5},
+		"few inodes":         {Usage{Size: 300 * mib, Free: 200 * mib, Inodes: 1000, FreeInodes: 150}, Enough, 1.5},
+	} {
+		if level := (Disk{}).Next(c.usage).Level; level != c.level || c.usage.Headroom() != c.headroom {
+			t.Errorf("%s: level %q, headroom %v", name, level, c.usage.Headroom())
+		}
 	}
 }
