@@ -48,7 +48,7 @@ func routes(cfg Config, notifier *notify.Notifier) (clients, forwarded http.Hand
 
 	b := &builds.Handler{Builder: cfg.Builder, Joiner: joiner}
 	ct := &containers.Handler{Containers: cfg.Containers, Images: cfg.Images, Networks: joiner.Catalog, Admit: checker, Events: events, Log: log}
-	remover := &imageops.Remover{Images: cfg.Images, Containers: cfg.Containers, Cluster: c, Gate: gate, Events: events, Log: log}
+	remover := &imageops.Remover{Images: cfg.Images, Containers: cfg.Containers, Cluster: c, Gate: gate, Ledger: cfg.ImageUse, Events: events, Log: log}
 	i := &images.Handler{Images: cfg.Images, Containers: cfg.Containers, Logins: images.Logins{Cluster: c, Gate: gate}, Remover: remover, Events: events, Log: log}
 	v := &volumes.Handler{
 		Volumes: cfg.Volumes, Containers: cfg.Containers, Cluster: c, Catalog: cfg.VolumeCatalog, Operator: cfg.VolumeOps, Events: events, Log: log,

@@ -31,6 +31,7 @@ import (
 	"satld/healthcheck"
 	"satld/internal/condition"
 	"satld/internal/events"
+	"satld/internal/imageuse"
 	"satld/internal/oneoff"
 	"satld/internal/platform"
 	"satld/internal/porthealth"
@@ -92,6 +93,8 @@ type Config struct {
 	// History and Deploys have the last hour of services. The caller runs them; nil records nothing.
 	History *history.Recorder
 	Deploys *history.Deploys
+	// ImageUse tells a prune what services need while the cluster cannot be asked. The caller keeps it up to date.
+	ImageUse *imageuse.Ledger
 
 	// Webhooks carries the requests of notifications; nil is the network.
 	Webhooks http.RoundTripper
@@ -155,6 +158,7 @@ func (cfg *Config) setDefaults() {
 	cfg.Logger = cmp.Or(cfg.Logger, slog.Default())
 	cfg.Events = cmp.Or(cfg.Events, new(events.Log))
 	cfg.History = cmp.Or(cfg.History, new(history.Recorder))
+	cfg.ImageUse = cmp.Or(cfg.ImageUse, new(imageuse.Ledger))
 	cfg.Deploys = cmp.Or(cfg.Deploys, new(history.Deploys))
 	cfg.Registries = cmp.Or(cfg.Registries, registries.New(registries.Config{}))
 	if cfg.NodeName == "" {

@@ -46,6 +46,7 @@ func (w *worker) find(ctx context.Context, id *containerimage.ImageIdentifier, s
 		platform = platforms.Format(*id.Platform)
 	}
 	if id.ResolveMode != resolver.ResolveModeForcePull {
+		w.images.BuildRoots().ClaimBase(name)
 		img, err := w.images.Get(name)
 		if err == nil && img.Config.Architecture != "" { // images made by hand often have none
 			err = img.CheckPlatform(name, platform)

@@ -58,6 +58,7 @@ func (h *leaderHandlers) register(calls map[string]rpc.Call) {
 	calls[rpc.CallFetchImage] = rpc.Perform(rpc.AnyNode, h.fetchImage)
 	calls[rpc.CallGetNeeded] = rpc.Handle(rpc.AnyNode, h.neededVolumes)
 	calls[rpc.CallGetImages] = rpc.Handle(rpc.AnyNode, h.serviceImages)
+	calls[rpc.CallGetImageNeeds] = rpc.Handle(rpc.AnyNode, h.imageNeeds)
 	calls[rpc.CallReportKeys] = rpc.Perform(rpc.AnyNode, h.receiveKeys)
 	calls[rpc.CallReportUsed] = rpc.Perform(rpc.AnyNode, h.receiveUsed)
 	calls[rpc.CallUseUnlockKey] = rpc.Perform(rpc.ManagerOnly, h.useUnlockKey)

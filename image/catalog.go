@@ -38,7 +38,8 @@ type catalog struct {
 
 	unreadable *unreadableFiles
 
-	edit sync.Mutex // held while the index changes; locked before mu
+	edit    sync.Mutex // held while the index changes; locked before mu
+	unsaved bool       // a full disk has kept a removal out of the index file; guarded by edit
 
 	mu      sync.Mutex
 	index   index
@@ -187,8 +188,39 @@ func (c *catalog) update(f func(index) (index, error)) error {
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.index = next
+	c.index, c.unsaved = next, false
 	return nil
+}
+
+// shrink replaces the index with one that has fewer images or names. If even the reserve makes no room for that,
+// because a snapshot holds it or another program is faster, only the index in memory changes. Open drops
+// the images whose configs are gone. The caller holds edit, and later calls catchUp.
+func (c *catalog) shrink(next index) error {
+	replace := func(index) (index, error) { return next, nil }
+	err := c.update(replace)
+	if isFull(err) {
+		c.reserve.drop()
+		err = c.update(replace)
+	}
+	if !isFull(err) {
+		return err
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.index, c.unsaved = next, true
+	return nil
+}
+
+// catchUp writes what a full disk had no room for.
+func (c *catalog) catchUp() {
+	c.edit.Lock()
+	defer c.edit.Unlock()
+	if c.unsaved {
+		if err := c.update(func(x index) (index, error) { return x, nil }); err != nil {
+			c.log.Warn("cannot write the image index; removed tags may return after a restart", "err", err)
+		}
+	}
+	c.reserve.keep()
 }
 
 // tag adds the name target to the image ref.
@@ -214,6 +246,9 @@ func (c *catalog) tag(ref, target string) error {
 func (c *catalog) add(images []namedImage) error {
 	if err := c.layers.sync(); err != nil {
 		return err
+	}
+	for _, img := range images {
+		c.layers.observer.claim(img.id)
 	}
 	c.edit.Lock()
 	defer c.edit.Unlock()
@@ -281,21 +316,15 @@ func (c *catalog) remove(ref string, force bool, users func(imageID string) []us
 	if err := c.unreadable.get(c.path(indexName)); err != nil { // an image may only seem to have no name
 		return nil, nil, err
 	}
-	remove := func(x index) (next index, err error) {
-		id, _, err := x.find(ref)
-		if err != nil {
-			return x, err
-		}
-		next, untagged, deleted, err = x.remove(ref, force, users(id))
-		return next, err
-	}
-	err = c.update(remove)
-	if isFull(err) {
-		c.reserve.drop()
-		defer c.reserve.keep()
-		err = c.update(remove)
-	}
+	id, _, err := c.index.find(ref)
 	if err != nil {
+		return nil, nil, err
+	}
+	next, untagged, deleted, err := c.index.remove(ref, force, users(id))
+	if err != nil {
+		return nil, nil, err
+	}
+	if err := c.shrink(next); err != nil {
 		return nil, nil, err
 	}
 	for _, id := range deleted {
@@ -382,7 +411,7 @@ func (c *catalog) restoreImages() error {
 	if c.unreadable.get(c.path(indexName)) != nil {
 		c.index = whole
 	} else if len(whole.Images) < len(c.index.Images) {
-		if err := c.update(func(index) (index, error) { return whole, nil }); err != nil {
+		if err := c.shrink(whole); err != nil {
 			return err
 		}
 	}

@@ -97,5 +97,6 @@ func (s *Store) AddBuilt(raw []byte, names []string) (Image, error) {
 	if err := s.images.add([]namedImage{{config: cfg, tags: tags}}); err != nil {
 		return Image{}, fmt.Errorf("adding image: %w", err)
 	}
+	s.layers.observer.makeRoom(context.Background()) // for the next build
 	return s.Get(cfg.id)
 }

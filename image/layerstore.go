@@ -31,6 +31,7 @@ type layerStore struct {
 	log    *slog.Logger
 
 	unreadable *unreadableFiles
+	observer   observer
 
 	unpacking keylock.Locks  // by diff ID
 	deleting  sync.WaitGroup // counts calls of discard that are not done
@@ -144,7 +145,7 @@ func (s *layerStore) ensure(ctx context.Context, diffID string, open func(contex
 		return false, err
 	}
 	defer archive.Close()
-	dir, l, err := unpackLayer(ctx, s.tmp, diffID, s.format, archive)
+	dir, l, err := unpackLayer(ctx, s.tmp, diffID, s.format, s.observer.pace(ctx, archive))
 	if err != nil {
 		return false, err
 	}
@@ -153,7 +154,7 @@ func (s *layerStore) ensure(ctx context.Context, diffID string, open func(contex
 
 // unpack adds the layer in archive and returns its diff ID. The layer is held.
 func (s *layerStore) unpack(ctx context.Context, archive io.Reader) (diffID string, err error) {
-	dir, l, err := unpackLayer(ctx, s.tmp, "", s.format, archive)
+	dir, l, err := unpackLayer(ctx, s.tmp, "", s.format, s.observer.pace(ctx, archive))
 	if err != nil {
 		return "", err
 	}
@@ -242,7 +243,13 @@ func (s *layerStore) unlinkUnused() (dirs, gone []string) {
 		}
 		s.deleted++
 		away := filepath.Join(s.tmp, "gone-"+strconv.Itoa(s.deleted))
-		if err := os.Rename(s.path(id), away); err != nil {
+		err := os.Rename(s.path(id), away)
+		if isFull(err) {
+			// A new name needs space. No image has the layer, so Open deletes what a crash leaves of it.
+			delete(s.layers, id)
+			err = fstree.Remove(s.path(id))
+		}
+		if err != nil {
 			s.log.Warn("cannot delete an unused layer; the next start retries", "err", err)
 			continue
 		}

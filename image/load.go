@@ -26,7 +26,7 @@ func (s *Store) LoadPlatforms(ctx context.Context, archive io.Reader, chosen []s
 	if err != nil {
 		return nil, fault.Invalid("%v", err)
 	}
-	a, err := spool(ctx, s.tmp, archive)
+	a, err := spool(ctx, s.tmp, s.layers.observer.pace(ctx, archive))
 	if err != nil {
 		return nil, fmt.Errorf("loading images: %w", err)
 	}

@@ -19,6 +19,7 @@ import (
 // Pin returns ref with the ID of its image as the digest, if the image was built, loaded or imported and
 // is in no registry as far as this node knows. ref may have that digest already.
 func (s *Store) Pin(ref string) (pinned string, ok bool) {
+	s.claim(ref)
 	_, pinned, ok = s.pin(ref)
 	return pinned, ok
 }

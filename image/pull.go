@@ -60,6 +60,7 @@ type pull struct {
 func (p *pull) from(ctx context.Context, source registries.Source) (Image, error) {
 	s, named := p.store, p.named
 	begin := func() { p.tell("Pulling from "+reference.FamiliarName(named), identifier(named), 0, 0) }
+	s.claim(named.String())
 	old, oldErr := s.Get(named.String())
 	if oldErr == nil && matches(p.wanted[0], old.Platform()) {
 		// Some registries refuse HEAD. Other failures occur again below.

@@ -164,7 +164,7 @@ func (s *Store) restore(c Config) (err error) {
 	}
 	s.collect()
 	s.images.sweepManifests()
-	s.images.reserve.keep()
+	s.images.catchUp()
 	return nil
 }
 
@@ -193,7 +193,10 @@ func (s *Store) List() []Image { return s.images.list() }
 
 // Tag adds the name target to the image ref. If another image has that name, it
 // loses it.
-func (s *Store) Tag(ref, target string) error { return s.images.tag(ref, target) }
+func (s *Store) Tag(ref, target string) error {
+	s.claim(ref)
+	return s.images.tag(ref, target)
+}
 
 // Remove removes a name, and the image with its last name. It returns ErrConflict
 // while a container uses the image; force still removes the name. deleted has the
@@ -204,7 +207,9 @@ func (s *Store) Remove(_ context.Context, ref string, force bool) (untagged, del
 	if err != nil {
 		return nil, nil, err
 	}
-	return untagged, append(deleted, s.collect()...), nil
+	deleted = append(deleted, s.collect()...)
+	s.images.catchUp()
+	return untagged, deleted, nil
 }
 
 // LayersSize returns the size of all unpacked layers in bytes, including what is
@@ -221,7 +226,9 @@ func (s *Store) LayersSize() int64 {
 // root is mounted again with its changes, as after a reboot or at `docker start`.
 // Mount is idempotent.
 func (s *Store) Mount(ctx context.Context, imageID, containerID string) (root string, err error) {
-	return s.containers.mount(ctx, "sha256:"+hexOf(imageID), containerID)
+	imageID = "sha256:" + hexOf(imageID)
+	s.layers.observer.use(imageID)
+	return s.containers.mount(ctx, imageID, containerID)
 }
 
 // Unmount unmounts a container's root and keeps its changes. It is idempotent, and

@@ -7,18 +7,19 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
-	"strings"
+	"slices"
 	"sync"
 
+	"github.com/containerd/errdefs"
 	dockerevents "github.com/docker/docker/api/types/events"
 	imagetypes "github.com/docker/docker/api/types/image"
 
-	"satld/cluster"
 	"satld/cluster/access"
 	"satld/cluster/objects"
 	"satld/executor"
 	"satld/image"
 	"satld/internal/events"
+	"satld/internal/imageuse"
 )
 
 // Images has the images of this node.
@@ -40,21 +41,13 @@ type Remover struct {
 	Gate       access.Gate
 	Events     *events.Log
 	Log        *slog.Logger
+	Ledger     *imageuse.Ledger // with nil, each review begins without entries
 }
 
 // Remove removes img, or its tag name. Unless keepParents is set, its untagged parents that nothing needs go with it.
 func (o *Remover) Remove(ctx context.Context, img image.Image, name string, force, keepParents bool) ([]imagetypes.DeleteResponse, error) {
-	needed := sync.OnceValues(func() (map[string]bool, error) { return o.neededImages(ctx) })
-	return o.removeWithParents(ctx, img, name, force, func(parent string) bool {
-		if keepParents {
-			return true
-		}
-		ids, err := needed()
-		if err != nil {
-			o.Log.Warn("keeping parent image", "image", parent, "err", err)
-		}
-		return err != nil || ids[parent]
-	})
+	prunable := sync.OnceValue(func() map[string]bool { return o.prunable(ctx) })
+	return o.removeWithParents(ctx, img, name, force, func(parent string) bool { return keepParents || !prunable()[parent] })
 }
 
 // removeWithParents removes an image or one of its tags. With an image go the untagged ones
@@ -100,70 +93,9 @@ func (o *Remover) removeNamed(ctx context.Context, img image.Image, name string,
 	return removed, nil
 }
 
-// leaderImages is the part of cluster.Node with which a worker finds out which images the services name.
-type leaderImages interface {
-	AskServiceImages(ctx context.Context, digests []string) ([]string, error)
-}
-
-var _ leaderImages = (*cluster.Node)(nil)
-
-// neededImages returns the IDs of this node's images that a service needs to scale up or to roll back. An image
-// that was built or loaded may exist nowhere else.
-func (o *Remover) neededImages(ctx context.Context) (map[string]bool, error) {
-	var refs []string
-	var err error
-	switch node := o.Gate.Cluster; {
-	case !node.Active():
-	case node.Manager() || node.Locked():
-		if err = o.Gate.Loaded(ctx); err == nil {
-			refs, err = cluster.ServiceImages(o.Cluster.Store())
-		}
-	default:
-		refs = o.askLeader(ctx)
-	}
-	needed := make(map[string]bool)
-	for _, ref := range refs {
-		if img, err := o.Images.Get(ref); err == nil { // most images are on other nodes only
-			needed[img.ID] = true
-		}
-	}
-	return needed, err
-}
-
-// askLeader returns the images of services on a worker. If the leader does not answer, it returns all
-// that no registry has provided, because this node may have their last copy.
-func (o *Remover) askLeader(ctx context.Context) []string {
-	leader, ok := o.Cluster.(leaderImages)
-	if !ok {
-		return nil
-	}
-	ctx, cancel := context.WithTimeout(ctx, o.Gate.LeaderTimeout)
-	defer cancel()
-	var digests, unpublished []string
-	for _, img := range o.Images.List() {
-		if len(img.RepoDigests) == 0 {
-			unpublished = append(unpublished, img.ID)
-		}
-		digests = append(digests, img.ID)
-		for _, ref := range img.RepoDigests {
-			_, digest, _ := strings.Cut(ref, "@")
-			digests = append(digests, digest)
-		}
-	}
-	refs, err := leader.AskServiceImages(ctx, digests)
-	if err != nil {
-		o.Log.Warn("cannot tell which images services need; keeping those that are in no registry", "err", err)
-		return unpublished
-	}
-	return refs
-}
-
 // Prune removes the images that match and that no container or service needs.
 func (o *Remover) Prune(ctx context.Context, match func(image.Image) bool) (report imagetypes.PruneReport, err error) {
-	needed, err := o.neededImages(ctx)
-	if err != nil {
-		return report, fmt.Errorf("cannot tell which images services need, so none was pruned ('image rm' removes single ones): %w", err)
-	}
+	prunable := o.prunable(ctx)
 	before := o.Images.LayersSize()
 	inUse := Uses(o.Containers.List())
 	list := o.Images.List()
@@ -172,28 +104,14 @@ func (o *Remover) Prune(ctx context.Context, match func(image.Image) bool) (repo
 		if Untagged(img) && parents[img.ID] {
 			continue // removed with the last image that was made from it
 		}
-		if inUse[img.ID] > 0 || needed[img.ID] || !match(img) {
+		if inUse[img.ID] > 0 || !prunable[img.ID] || !match(img) {
 			continue
 		}
-		names := img.RepoTags
-		if len(names) == 0 {
-			names = []string{img.ID}
+		removed, err := o.removeWhole(ctx, img, func(id string) bool { return !prunable[id] })
+		if err != nil {
+			o.Log.Warn("cannot prune image", "image", img.ID, "err", err)
 		}
-		for _, name := range names {
-			if ctx.Err() != nil {
-				break
-			}
-			var removed []imagetypes.DeleteResponse
-			named, err := o.Images.Get(name) // the tag may have moved
-			if err == nil {
-				removed, err = o.removeWithParents(ctx, named, name, false, func(id string) bool { return needed[id] })
-			}
-			if err != nil {
-				o.Log.Warn("cannot prune image", "image", name, "err", err)
-				continue
-			}
-			report.ImagesDeleted = append(report.ImagesDeleted, removed...)
-		}
+		report.ImagesDeleted = append(report.ImagesDeleted, removed...)
 	}
 	if freed := before - o.Images.LayersSize(); freed > 0 {
 		report.SpaceReclaimed = uint64(freed)
@@ -201,6 +119,32 @@ func (o *Remover) Prune(ctx context.Context, match func(image.Image) bool) (repo
 	o.Events.Publish(dockerevents.Message{Type: dockerevents.ImageEventType, Action: dockerevents.ActionPrune,
 		Actor: dockerevents.Actor{Attributes: map[string]string{"reclaimed": fmt.Sprint(report.SpaceReclaimed)}}})
 	return report, nil
+}
+
+// removeWhole removes an image name by name, which needs no force. keep is that of removeWithParents.
+func (o *Remover) removeWhole(ctx context.Context, img image.Image, keep func(id string) bool) (removed []imagetypes.DeleteResponse, _ error) {
+	names := slices.Concat(img.RepoTags, img.RepoDigests)
+	if len(names) == 0 {
+		names = []string{img.ID}
+	}
+	for _, name := range names {
+		named, err := o.Images.Get(name)
+		if ctx.Err() != nil || errdefs.IsNotFound(err) { // a digest goes with its tag
+			continue
+		}
+		if err != nil {
+			return removed, err
+		}
+		if named.ID != img.ID { // the tag has moved
+			continue
+		}
+		more, err := o.removeWithParents(ctx, named, name, false, keep)
+		removed = append(removed, more...)
+		if err != nil {
+			return removed, err
+		}
+	}
+	return removed, nil
 }
 
 // Uses returns the number of containers by image ID.

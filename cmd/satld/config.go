@@ -58,6 +58,7 @@ type Config struct {
 	LogFormat     string `toml:"log_format"`
 	LogOutput     string `toml:"log_output"`
 	JSONLogs      bool   `toml:"json_logs"`
+	KeepImages    bool   `toml:"keep_images"`
 	StartInactive bool   `toml:"start_inactive"`
 	EngineVersion string `toml:"engine_version"`
 
@@ -168,6 +169,7 @@ func (c *Config) register(f *pflag.FlagSet) {
 	f.StringVar(&c.LogLevel, "log-level", c.LogLevel, "minimum `level` to log: debug, info, warn or error")
 	f.BoolVar(&c.ForceNewCluster, "force-new-cluster", false, "recover a cluster that has lost the majority of its managers: this node becomes its only manager")
 	f.StringVar(&c.LogFormat, "log-format", c.LogFormat, "log `format`: text or json")
+	f.BoolVar(&c.KeepImages, "keep-images", c.KeepImages, "do not delete unused images and build cache when disk space gets short")
 	f.BoolVar(&c.JSONLogs, "json-logs", c.JSONLogs, "also write the output of containers in Docker's format json-file, for log shippers, to json-logs in --state-dir")
 	f.BoolVar(&c.StartInactive, "start-inactive", c.StartInactive, "start outside a cluster, as dockerd does, unless the node has been through swarm init or join, or its own cluster is in use")
 	f.StringVar(&c.EngineVersion, "engine-version", c.EngineVersion, "`version` of the engine to report to Docker's clients, such as 28.5.2, for those that refuse a low one (default: satld's own)")

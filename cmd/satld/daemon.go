@@ -32,11 +32,13 @@ import (
 	"satld/cluster/peers"
 	"satld/cluster/storeevents"
 	"satld/cluster/volumeops"
+	"satld/cmd/satld/internal/reclaim"
 	"satld/executor"
 	"satld/healthcheck"
 	"satld/internal/command"
 	"satld/internal/events"
 	"satld/internal/filterlimits"
+	"satld/internal/imageuse"
 	"satld/internal/platform"
 	"satld/internal/porthealth"
 	"satld/internal/release"
@@ -81,6 +83,9 @@ type daemon struct {
 	volumes  *volume.Store
 	exec     *executor.Executor
 	builder  *build.Builder
+
+	imageUse  *imageuse.Ledger
+	collector *reclaim.Collector
 
 	// Nil until they are open. The parts above may need them before that.
 	cluster atomic.Pointer[cluster.Node]
@@ -152,6 +157,7 @@ func runDaemon(ctx context.Context, cfg Config, log *slog.Logger, reload func(co
 		Images: d.host.images, Registries: d.host.registries, Runtime: d.host.runtime, Networks: d.host.networks, Events: d.events, Logger: log,
 	})
 	defer func() { err = errors.Join(err, d.builder.Close()) }()
+	d.openCollector()
 	d.openAPI()
 
 	if err := d.run(ctx, reload); err != nil {
@@ -310,7 +316,7 @@ func (d *daemon) openAPI() {
 	s.Server = api.New(api.Config{
 		NetworkOps: s.networks, VolumeOps: &volumeops.Operator{Cluster: c, CopyImage: s.copier.Copy}, VolumeCatalog: volumes,
 		Apps: d.apps, Cluster: c, Containers: d.exec, Images: d.host.images, Networks: d.networks, Volumes: d.volumes, Events: d.events,
-		Builder: d.builder, Registries: d.host.registries, Ports: d.ports, Shutdown: d.shutDown,
+		Builder: d.builder, ImageUse: d.imageUse, Registries: d.host.registries, Ports: d.ports, Shutdown: d.shutDown,
 		TrafficStatus: func() string { return d.host.trafficStatus(d.traffic) }, Warnings: d.warnings, FilterProblem: d.host.filterProblem,
 		SecurityOptions: d.host.runtime.SecurityOptions(), Observed: c.Verdict, Choice: d.traffic.Choice, Evidence: d.exec.Evidence, TryProbes: d.exec.TryProbes,
 		CreateOneOff: d.exec.CreateOneOff, GrantAddress: c.GrantAddress,
@@ -364,6 +370,7 @@ func (d *daemon) run(ctx context.Context, reload func(context.Context) error) er
 		}
 	})
 	upper.Go(func() error { return reload(upperCtx) })
+	upper.Go(func() error { return d.collector.Run(upperCtx) })
 	upper.Go(func() error { return d.runJSONLogs(upperCtx) })
 	upper.Go(func() error { return d.cluster.Load().Run(upperCtx) })
 	upper.Go(func() error { return d.api.Load().networks.Run(upperCtx) })

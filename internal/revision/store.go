@@ -44,6 +44,14 @@ func Read(tx store.ReadTx, s *api.Service) History {
 	return read(tx, s, func(*api.Resource) bool { return true })
 }
 
+// Stored returns all recorded revisions, also the pinned ones of services that are gone.
+func Stored(tx store.ReadTx) (all []Revision) {
+	for r := range storepeek.EachResource(tx, idPrefix) {
+		all = append(all, decode(r))
+	}
+	return all
+}
+
 // Settled reports whether the spec of a service is recorded as completed. It decodes at most two revisions.
 func Settled(tx store.ReadTx, s *api.Service) bool {
 	return read(tx, s, isNeeded).Current().Outcome == Completed

@@ -15,17 +15,12 @@ import (
 
 	"satld/cluster"
 	"satld/image"
+	"satld/internal/imageuse"
 )
 
-func (c *fakeCluster) AskServiceImages(ctx context.Context, digests []string) ([]string, error) {
-	if err := c.Ready(ctx); err != nil {
-		return nil, err
-	}
+func (c *fakeCluster) AskImageNeeds(_ context.Context, names []string) (imageuse.Needs, error) {
 	refs, err := cluster.ServiceImages(c.store)
-	return slices.DeleteFunc(refs, func(ref string) bool {
-		_, digest, _ := strings.Cut(ref, "@")
-		return !slices.Contains(digests, digest)
-	}), err
+	return imageuse.Read(c.store, refs).Only(names), err
 }
 
 func TestPruneKeepsImagesOfServices(t *testing.T) {
@@ -34,7 +29,7 @@ func TestPruneKeepsImagesOfServices(t *testing.T) {
 	var list []image.Image
 	find := func(ref string) int {
 		return slices.IndexFunc(list, func(img image.Image) bool {
-			return strings.HasSuffix(ref, img.ID) || slices.Contains(img.RepoTags, ref)
+			return strings.HasSuffix(ref, img.ID) || slices.Contains(img.RepoTags, ref) || slices.Contains(img.RepoDigests, ref)
 		})
 	}
 	f := newFixture(t)
@@ -58,10 +53,10 @@ func TestPruneKeepsImagesOfServices(t *testing.T) {
 	f.must(t, 200, "POST", fmt.Sprintf("/services/web/update?version=%d", f.service(t, web).Version.Index), spec("web", "shop:1@"+id("2")))
 
 	prune := "/images/prune?filters=" + url.QueryEscape(`{"dangling":["false"]}`)
-	check := func(what string, status int, method, path, want string) {
+	check := func(what, method, path, want string) {
 		t.Helper()
 		list = slices.Clone(all)
-		f.must(t, status, method, path, "")
+		f.must(t, 200, method, path, "")
 		left := ""
 		for _, img := range list {
 			left += img.ID[len(img.ID)-1:]
@@ -71,16 +66,22 @@ func TestPruneKeepsImagesOfServices(t *testing.T) {
 		}
 	}
 	down := func(context.Context) error { return errors.New("no leader") }
-	check("manager", 200, "POST", prune, "123")
-	check("removal of a child", 200, "DELETE", "/images/"+id("4"), "123")
-	f.cluster.loaded = down
-	check("store not loaded", 503, "POST", prune, "1234")
-	check("removal, store not loaded", 200, "DELETE", "/images/"+id("4"), "123")
+	ready, loaded := f.cluster.ready, f.cluster.loaded
+	f.cluster.ready, f.cluster.loaded = down, down
+	check("nothing known", "POST", prune, "1234")
+	check("removal, nothing known", "DELETE", "/images/"+id("4"), "123")
+	f.cluster.loaded = loaded
+	check("manager without a leader", "POST", prune, "123")
+	f.cluster.ready = ready
+	check("removal of a child", "DELETE", "/images/"+id("4"), "123")
+	check("manager", "POST", prune, "123")
 	f.cluster.worker = true
-	check("worker", 200, "POST", prune, "12")
+	check("worker", "POST", prune, "123")
 	f.cluster.ready = down
-	all[0].RepoDigests = []string{"shop@" + id("9")}
-	check("worker without a leader", 200, "POST", prune, "234")
+	all[3].RepoDigests = []string{"shop@" + id("4")}
+	check("worker without a leader, copy from another node", "POST", prune, "1234")
+	all[0].RepoDigests, all[3].RepoDigests = []string{"shop@" + id("8")}, []string{"shop@" + id("9")}
+	check("worker without a leader, pulled images", "POST", prune, "123")
 }
 
 // `system prune` ends at its first error, and networks come before images.

@@ -64,7 +64,7 @@ type Handler struct {
 }
 
 // Routes registers the routes. Images are local to this node, so they work while the store is loading and
-// without a quorum. Only a prune needs the store.
+// without a quorum.
 func (h *Handler) Routes(r httpx.Router) {
 	local := r.WhileLoading()
 	local.Get("/images/json", h.list)

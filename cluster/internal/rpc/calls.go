@@ -66,6 +66,7 @@ const (
 	CallFetchImage      = "fetch-image"
 	CallGetNeeded       = "needed-volumes"
 	CallGetImages       = "service-images"
+	CallGetImageNeeds   = "image-needs"
 	CallReportKeys      = "report-keys"
 	CallUseUnlockKey    = "use-unlock-key"
 	CallReportUsed      = "report-used"
@@ -90,6 +91,7 @@ var leaderCalls = map[string]bool{
 	CallReportVolumes:   true,  // reports are numbered
 	CallGetNeeded:       true,
 	CallGetImages:       true,
+	CallGetImageNeeds:   true,
 	CallReportKeys:      true, // the same report changes nothing
 	CallUseUnlockKey:    true,
 	CallReportUsed:      true,

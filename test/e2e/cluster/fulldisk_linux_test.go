@@ -25,15 +25,7 @@ import (
 func TestFullDisk(t *testing.T) {
 	harness.Parallel(t)
 	harness.RequireTools(t)
-	disk := t.TempDir()
-	if err := unix.Mount("tmpfs", disk, "tmpfs", 0, "size=128m"); err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() {
-		if err := unix.Unmount(disk, unix.MNT_DETACH); err != nil {
-			t.Error(err)
-		}
-	})
+	disk := memoryDisk(t)
 	d := harness.Loaded(t, "--state-dir", filepath.Join(disk, "state"))
 	d.CreateChecked("web")
 	harness.Eventually(t, 30*time.Second, "the task runs", func() bool { return len(d.Running("web")) == 1 })
@@ -73,10 +65,10 @@ func checkLargeBuilds(t *testing.T, d *harness.Daemon, disk string) {
 	}
 }
 
-// fillDisk writes a file until the disk is full. free deletes it.
+// fillDisk writes a file until the disk is full, which can be repeated. free deletes it.
 func fillDisk(t *testing.T, disk string) (free func()) {
 	t.Helper()
-	f, err := os.Create(filepath.Join(disk, "ballast"))
+	f, err := os.OpenFile(filepath.Join(disk, "ballast"), os.O_CREATE|os.O_WRONLY|os.O_APPEND, 0o600)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -92,6 +84,21 @@ func fillDisk(t *testing.T, disk string) (free func()) {
 			t.Fatal(err)
 		}
 	}
+}
+
+// memoryDisk mounts a tmpfs of 128 MiB.
+func memoryDisk(t *testing.T) string {
+	t.Helper()
+	disk := t.TempDir()
+	if err := unix.Mount("tmpfs", disk, "tmpfs", 0, "size=128m"); err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() {
+		if err := unix.Unmount(disk, unix.MNT_DETACH); err != nil {
+			t.Error(err)
+		}
+	})
+	return disk
 }
 
 // btrfsDisk mounts a small btrfs, which never overwrites data in place: on a full disk, even a file

@@ -1,0 +1,33 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+package cluster
+
+import (
+	"context"
+	"fmt"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"satld/cluster/internal/rpc"
+	"satld/internal/imageuse"
+)
+
+// AskImageNeeds asks the leader how much the cluster needs the images with these IDs, digests and tags.
+func (l leaderClient) AskImageNeeds(ctx context.Context, names []string) (needs imageuse.Needs, err error) {
+	err = l.calls().AskLeader(ctx, rpc.CallGetImageNeeds, names, &needs)
+	if status.Code(err) == codes.Unimplemented && l.calls().Quorum == nil {
+		// The leader has an earlier release, and a worker has no store that would tell more.
+		refs, err := l.AskServiceImages(ctx, names)
+		return imageuse.Require(refs), err
+	}
+	if err != nil {
+		return needs, fmt.Errorf("ask the leader which images are needed: %w", err)
+	}
+	return needs, nil
+}
+
+func (h *leaderHandlers) imageNeeds(_ context.Context, _ string, names []string) (imageuse.Needs, error) {
+	required, err := ServiceImages(h.store)
+	return imageuse.Read(h.store, required).Only(names), err
+}

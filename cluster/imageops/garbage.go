@@ -1,0 +1,41 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+package imageops
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"time"
+
+	"satld/image"
+	"satld/internal/imageuse"
+)
+
+// Garbage returns the images that satld may delete by itself after a review, least recently used first. Those
+// of older revisions come last.
+func (o *Remover) Garbage(r imageuse.Review) []image.Image {
+	ledger, inUse := o.ledger(), Uses(o.Containers.List())
+	list := slices.DeleteFunc(o.Images.List(), func(img image.Image) bool {
+		return inUse[img.ID] > 0 || !ledger.Get(img.ID).Collectable(pullable(img), r, time.Now())
+	})
+	slices.SortFunc(list, func(a, b image.Image) int {
+		x, y := ledger.Get(a.ID), ledger.Get(b.ID)
+		return cmp.Or(cmp.Compare(x.Need, y.Need), x.Used.Compare(y.Used), a.Created.Compare(b.Created))
+	})
+	return list
+}
+
+// Collect deletes an image that Garbage has returned, unless it has been claimed or used since.
+func (o *Remover) Collect(ctx context.Context, r imageuse.Review, img image.Image) error {
+	ledger := o.ledger()
+	defer ledger.Lock(img.ID)()
+	entry := ledger.Get(img.ID)
+	if !entry.Collectable(pullable(img), r, time.Now()) || Uses(o.Containers.List())[img.ID] > 0 {
+		return nil
+	}
+	o.Log.Info("deleting unused image to free space", "image", img.ID, "names", slices.Concat(img.RepoTags, img.RepoDigests), "last_used", entry.Used)
+	// A tag may move to a new image at any time, so it goes by its ID. With several names, that takes force.
+	_, err := o.removeNamed(ctx, img, img.ID, true)
+	return err
+}
