@@ -5,6 +5,7 @@ package cluster
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"net"
 	"net/netip"
@@ -72,12 +73,17 @@ func givenAddr(ctx context.Context, given string) (string, error) {
 	return given, nil
 }
 
+var errNoAddress = errors.New("it has no address")
+
 // interfaceAddr replaces the name of a network interface, with or without a port, by its address.
 // ok is false if there is no such interface.
 func interfaceAddr(given string) (at string, ok bool, err error) {
 	name, port, err := net.SplitHostPort(given)
 	if err != nil {
 		name, port = given, ""
+	}
+	if name == "" || ipOf(name).IsValid() {
+		return given, false, nil
 	}
 	ifi, err := net.InterfaceByName(name)
 	if err != nil {
@@ -90,24 +96,11 @@ func interfaceAddr(given string) (at string, ok bool, err error) {
 	ip := firstGlobal(addrs)
 	switch {
 	case !ip.IsValid():
-		return "", true, fmt.Errorf("cannot advertise interface %s: it has no address", name)
+		return "", true, fmt.Errorf("cannot advertise interface %s: %w", name, errNoAddress)
 	case port == "":
 		return ip.String(), true, nil
 	}
 	return net.JoinHostPort(ip.String(), port), true, nil
-}
-
-// localAddr returns this machine's first global address, preferably IPv4. Without one it
-// returns the loopback address, which is enough for a cluster of one node.
-func localAddr() (netip.Addr, error) {
-	addrs, err := net.InterfaceAddrs()
-	if err != nil {
-		return netip.Addr{}, fmt.Errorf("find an address to advertise: %w", err)
-	}
-	if ip := firstGlobal(addrs); ip.IsValid() {
-		return ip, nil
-	}
-	return netip.MustParseAddr("127.0.0.1"), nil
 }
 
 // firstGlobal returns the first global address, preferably IPv4.
@@ -205,11 +198,13 @@ type resolvedAddresses struct {
 	listener  *nextListener // nil: the node listens there already
 	listen    string        // as given
 	given     string        // the address to advertise, as given
+	iface     string        // likewise, if that was the name of an interface
 	advertise string
 	dataPath  string
 }
 
-func (n *Node) resolve(ctx context.Context, a Addresses) (r resolvedAddresses, err error) {
+// resolve returns the addresses of this node in a cluster with the given other managers.
+func (n *Node) resolve(ctx context.Context, a Addresses, managers []managerRecord) (r resolvedAddresses, err error) {
 	defer func() {
 		if err != nil {
 			r.listener.drop()
@@ -225,6 +220,9 @@ func (n *Node) resolve(ctx context.Context, a Addresses) (r resolvedAddresses, e
 	if r.given, err = givenAddr(ctx, a.AdvertiseAddr); err != nil {
 		return r, err
 	}
+	if r.given != a.AdvertiseAddr {
+		r.iface = a.AdvertiseAddr
+	}
 	if r.given == "" && r.listen != "" {
 		r.given = hostOf(n.cfg.AdvertiseAddr) // its port is that of another listener
 	}
@@ -232,7 +230,7 @@ func (n *Node) resolve(ctx context.Context, a Addresses) (r resolvedAddresses, e
 	if r.listener != nil {
 		on = r.listener.Listener
 	}
-	if r.advertise, err = n.advertiseAddr(r.given, on); err != nil {
+	if r.advertise, _, err = n.cfg.chooseAddr(ctx, clusterRecord{Advertise: r.given, Managers: managers}, on.Addr()); err != nil {
 		return r, err
 	}
 	if r.dataPath, err = givenAddr(ctx, a.DataPathAddr); err != nil {
@@ -247,4 +245,5 @@ func (n *Node) resolve(ctx context.Context, a Addresses) (r resolvedAddresses, e
 // fill records the addresses.
 func (r resolvedAddresses) fill(record *clusterRecord) {
 	record.Listen, record.Advertise, record.DataPath = r.listen, r.given, r.dataPath
+	record.Interface, record.Address = r.iface, r.advertise
 }

@@ -9,6 +9,7 @@ import (
 	"log/slog"
 	"maps"
 	"path/filepath"
+	"strings"
 	"sync/atomic"
 	"time"
 
@@ -17,10 +18,12 @@ import (
 	"github.com/moby/swarmkit/v2/connectionbroker"
 
 	"satld/cluster/internal/agent"
+	"satld/cluster/internal/clones"
 	"satld/cluster/internal/keys"
 	"satld/cluster/internal/peertraffic"
 	"satld/internal/datapath"
 	"satld/internal/loop"
+	"satld/internal/nodeid"
 	"satld/internal/portaddr"
 	"satld/swarmspec"
 )
@@ -40,6 +43,8 @@ type taskAgent struct {
 	loaded     <-chan struct{} // likewise
 	cert       *certRenewer
 	paths      *peertraffic.PathChecker
+	managers   *knownManagers
+	clones     *clones.Guard
 	registered atomic.Bool // a manager has answered
 	running    atomic.Pointer[agent.Agent]
 	log        *slog.Logger
@@ -62,7 +67,7 @@ func (t *taskAgent) run(ctx context.Context) {
 	changed := make(chan struct{}, 1)
 	a := &agent.Agent{
 		Executor: t.cfg.Executor, Broker: t.broker, Credentials: t.id.Sec.ClientTLSCreds, Describe: t.describe, Redescribe: changed,
-		Dir: filepath.Join(t.cfg.StateDir, "assigned"), Log: t.log,
+		Dir: filepath.Join(t.cfg.StateDir, "assigned"), Log: t.log, Managers: t.managers.tell, Clones: t.clones,
 		Observe: func(node *api.Node, root []byte) {
 			if node != nil {
 				t.registered.Store(true)
@@ -81,6 +86,7 @@ func (t *taskAgent) run(ctx context.Context) {
 		case <-tls:
 		case <-t.cfg.Redescribe:
 		case <-t.paths.Reported:
+		case <-t.clones.Changed:
 		case <-shutdown:
 			shutdown = nil
 		}
@@ -147,6 +153,9 @@ func (t *taskAgent) describe(ctx context.Context) (*api.NodeDescription, error) 
 	}
 	if loop.Closed(t.cfg.shutdown) {
 		labels[swarmspec.ShutdownLabel] = "true"
+	}
+	if hosts := t.clones.Clones(); len(hosts) > 0 {
+		labels[nodeid.ClonesLabel] = strings.Join(hosts, ",")
 	}
 	if problems := t.paths.Problems(); problems != nil {
 		labels[datapath.Label], err = datapath.Encode(problems)

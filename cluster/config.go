@@ -28,8 +28,10 @@ type Config struct {
 	// port is that of ListenAddr, and if all is missing, so is the address. An address given at a join
 	// or init takes precedence.
 	AdvertiseAddr string
-	Hostname      string // for `node ls`; "" means the executor's
-	Executor      Executor
+	// OwnAddress reports whether an address is on one of satld's own interfaces. The node never chooses such an address. It may be nil.
+	OwnAddress func(netip.Addr) bool
+	Hostname   string // for `node ls`; "" means the executor's
+	Executor   Executor
 	// Redescribe gets a value when the Executor's description has changed. Otherwise the managers learn it
 	// within 20 s. It may be nil.
 	Redescribe <-chan struct{}
@@ -67,7 +69,7 @@ type Config struct {
 	ForceNewCluster bool
 	// StartInactive makes a node that starts inactive, unless its cluster was chosen by an operator or is in use.
 	StartInactive bool
-	// Sockets replaces those of this machine in a simulation. It may be nil.
+	// Sockets replaces those of this machine in a simulation, and also its addresses if it implements hostaddr.Routes. It may be nil.
 	Sockets Sockets
 
 	reports        *peers.ReportSequence // of this run of the daemon

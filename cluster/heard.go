@@ -7,7 +7,11 @@ import "time"
 // Heard returns when a leader last answered a heartbeat of this node, or else when the node began to ask, and whether
 // the next answer is overdue. The time is zero while the node does not ask.
 func (n *Node) Heard() (at time.Time, overdue bool) {
-	if t := n.current.Load().agent; t != nil {
+	m := n.current.Load()
+	if m.cloneOf != "" {
+		return time.Time{}, true
+	}
+	if t := m.agent; t != nil {
 		if a := t.running.Load(); a != nil {
 			return a.Heard()
 		}

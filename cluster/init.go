@@ -50,7 +50,7 @@ func (n *Node) Init(ctx context.Context, o InitOptions) error {
 			return err
 		}
 	}
-	at, err := n.resolve(ctx, o.Addresses)
+	at, err := n.resolve(ctx, o.Addresses, nil)
 	if err != nil {
 		return err
 	}

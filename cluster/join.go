@@ -4,6 +4,7 @@ package cluster
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -59,11 +60,16 @@ type JoinOptions struct {
 // Join makes this node a member of another cluster. Its own cluster, which must have no other
 // nodes and no services, is deleted. An error leaves everything as it was, and so does a crash
 // before the new cluster has issued a certificate.
+//
+// A member that has no leader, and is given the new address of one of its managers, only follows that manager.
 func (n *Node) Join(ctx context.Context, j JoinOptions) (err error) {
 	if !n.changing.TryLock() {
 		return errChanging
 	}
 	defer n.changing.Unlock()
+	if _, lost := n.Heard(); lost && n.current.Load().cloneOf == "" && n.current.Load().findManager(ctx, j.Managers) {
+		return nil
+	}
 	if err := n.current.Load().checkUnused(); err != nil {
 		return err
 	}
@@ -75,13 +81,7 @@ func (n *Node) Join(ctx context.Context, j JoinOptions) (err error) {
 	}
 	ctx, cancel := context.WithTimeout(withLogger(ctx, n.log), clusterTimeout)
 	defer cancel()
-	at, err := n.resolve(ctx, j.Addresses)
-	if err != nil {
-		return err
-	}
-	defer at.listener.drop()
 	record := clusterRecord{Chosen: true}
-	at.fill(&record)
 	var managers []api.Peer
 	for _, addr := range j.Managers {
 		if addr, err = withPort(addr); err != nil {
@@ -90,6 +90,12 @@ func (n *Node) Join(ctx context.Context, j JoinOptions) (err error) {
 		managers = append(managers, api.Peer{Addr: addr})
 		record.Managers = append(record.Managers, managerRecord{Addr: addr})
 	}
+	at, err := n.resolve(ctx, j.Addresses, record.Managers)
+	if err != nil {
+		return err
+	}
+	defer at.listener.drop()
+	at.fill(&record)
 	unlock, err := n.requestCertificate(ctx, j, managers, at.advertise)
 	if err != nil {
 		return err
@@ -105,7 +111,14 @@ func (n *Node) Join(ctx context.Context, j JoinOptions) (err error) {
 	if err != nil {
 		return err
 	}
-	return n.awaitAdmission(ctx)
+	if err := n.awaitAdmission(ctx); err != nil {
+		return err
+	}
+	// The operator may now remove this machine's earlier node, whose tasks must then find their volumes here.
+	if err := n.ReportVolumes(ctx); err != nil {
+		n.log.Warn("cannot report volumes after the join; retrying", "err", err)
+	}
+	return nil
 }
 
 // checkUnused returns an error unless this node's cluster may be deleted: an operator has not
@@ -174,23 +187,30 @@ func (n *Node) requestCertificate(ctx context.Context, j JoinOptions, managers [
 		return nil, joinError(ctx, "cannot get a certificate from the cluster", err)
 	}
 	defer func() { _ = cancel() }()
-	if sec.ClientTLSCreds.Role() != ca.ManagerRole {
-		return file.UnlockKey(), nil
-	}
-	// A manager that the others cannot reach would count for the majority but
-	// never answer.
-	c := rpc.NewConns(sec)
-	defer c.Close()
-	for _, p := range managers {
-		if err = c.CallManager(ctx, p.Addr, rpc.CallCheckAddr, addrCheck{Addr: advertise}, nil); err == nil {
-			return file.UnlockKey(), nil
-		}
-	}
-	return nil, err
+	return file.UnlockKey(), requestAddrCheck(ctx, sec, managers, advertise)
 }
 
-// addrCheck asks a manager whether it can reach an address.
-type addrCheck struct{ Addr string }
+// requestAddrCheck returns an error unless the cluster reaches this node. Otherwise its tasks would get no
+// traffic from other nodes, and a manager would count for the majority but never answer.
+func requestAddrCheck(ctx context.Context, sec *ca.SecurityConfig, managers []api.Peer, advertise string) (err error) {
+	c := rpc.NewConns(sec)
+	defer c.Close()
+	for range loop.Attempts(ctx, joinRetry, joinRetry) {
+		for _, p := range managers {
+			err = c.CallManager(ctx, p.Addr, rpc.CallCheckJoiner, addrCheck{advertise}, nil)
+			if status.Code(err) == codes.Unimplemented {
+				if sec.ClientTLSCreds.Role() != ca.ManagerRole {
+					return nil // earlier releases check only managers
+				}
+				err = c.CallManager(ctx, p.Addr, rpc.CallCheckAddr, addrCheck{advertise}, nil)
+			}
+			if status.Code(err) != codes.Unavailable {
+				return err
+			}
+		}
+	}
+	return cmp.Or(err, ctx.Err())
+}
 
 // joinError explains an error of SwarmKit during a join.
 func joinError(ctx context.Context, what string, err error) error {

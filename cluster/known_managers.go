@@ -5,7 +5,9 @@ package cluster
 import (
 	"context"
 	"log/slog"
+	"maps"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/moby/swarmkit/v2/api"
@@ -26,7 +28,11 @@ type knownManagers struct {
 	record    *recordFile
 	remotes   remotes.Remotes // the agent's list
 	quorum    *rpc.Quorum     // nil on a worker
+	conns     *rpc.Conns
 	log       *slog.Logger
+
+	mu   sync.Mutex // also held while the leader's list is applied to remotes
+	told []api.Peer // the leader's last list
 }
 
 // run records the managers until ctx is done. On a manager it also updates the agent's list of
@@ -36,10 +42,78 @@ func (k *knownManagers) run(ctx context.Context) error {
 		if err := k.record.setManagers(k.others()); err != nil {
 			k.log.Warn("cannot record managers", "err", err)
 		}
+		if k.quorum == nil {
+			k.tryAdvertised(ctx)
+		}
 		if !loop.Sleep(ctx, recordInterval) {
 			return nil
 		}
 	}
+}
+
+// tell takes the leader's list of managers. A worker keeps the addresses that have worked, until tryAdvertised finds
+// that the new ones work too.
+func (k *knownManagers) tell(managers []api.Peer) {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	k.told = managers
+	if k.quorum == nil {
+		managers = withKnownAddrs(managers, k.inUse())
+	}
+	k.updateRemotes(managers)
+	for _, p := range managers {
+		k.remotes.ObserveIfExists(p, remotes.DefaultObservationWeight)
+	}
+}
+
+func (k *knownManagers) inUse() []api.Peer { return slices.Collect(maps.Keys(k.remotes.Weights())) }
+
+// withKnownAddrs returns the leader's managers, each at its known address if it has one. The addresses
+// of the join, which have no ID, stay unless a manager advertises one of them.
+func withKnownAddrs(told, known []api.Peer) []api.Peer {
+	out := slices.Clone(told)
+	joined := slices.DeleteFunc(slices.Clone(known), func(p api.Peer) bool { return p.NodeID != "" })
+	for i, p := range told {
+		if j := slices.IndexFunc(known, func(o api.Peer) bool { return o.NodeID == p.NodeID }); j >= 0 {
+			out[i] = known[j]
+		}
+		if slices.Contains(joined, api.Peer{Addr: p.Addr}) {
+			joined = nil
+		}
+	}
+	return append(out, joined...)
+}
+
+// tryAdvertised makes a worker use each manager at its advertised address if it answers there, or else at that of the join.
+func (k *knownManagers) tryAdvertised(ctx context.Context) {
+	k.mu.Lock()
+	told, known := k.told, k.inUse()
+	k.mu.Unlock()
+	var joined []string
+	for _, p := range known {
+		if p.NodeID == "" {
+			joined = append(joined, p.Addr)
+		}
+	}
+	for _, p := range told {
+		if len(joined) == 0 && slices.Contains(known, p) {
+			continue
+		}
+		for _, addr := range append([]string{p.Addr}, joined...) {
+			if at := (api.Peer{NodeID: p.NodeID, Addr: addr}); answers(ctx, k.conns, at) {
+				k.move(at)
+				break
+			}
+		}
+	}
+}
+
+// move makes a worker use a manager at an address where it has just answered.
+func (k *knownManagers) move(to api.Peer) {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	managers := slices.DeleteFunc(k.inUse(), func(p api.Peer) bool { return p.NodeID == "" || p.NodeID == to.NodeID })
+	k.updateRemotes(append(managers, to))
 }
 
 // others returns the managers that this node knows, except itself.
@@ -65,14 +139,14 @@ func (k *knownManagers) others() []api.Peer {
 
 // updateRemotes makes the agent's list contain the current managers except this one.
 func (k *knownManagers) updateRemotes(current []api.Peer) {
-	for p := range k.remotes.Weights() {
-		if !slices.Contains(current, p) {
-			k.remotes.Remove(p)
-		}
-	}
 	for _, p := range current {
 		if _, known := k.remotes.Weights()[p]; !known && p.NodeID != k.self {
 			k.remotes.Observe(p, remotes.DefaultObservationWeight)
+		}
+	}
+	for p := range k.remotes.Weights() {
+		if !slices.Contains(current, p) {
+			k.remotes.Remove(p)
 		}
 	}
 }

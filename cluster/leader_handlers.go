@@ -18,6 +18,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"satld/cluster/allocator"
+	"satld/cluster/internal/clones"
 	"satld/cluster/internal/failures"
 	"satld/cluster/internal/keys"
 	"satld/cluster/internal/rpc"
@@ -39,6 +40,7 @@ type leaderHandlers struct {
 	volumes   *volumestate.Leader
 	copyImage func(ctx context.Context, nodeID, ref string) error // see Config.CopyImage
 	sockets   Sockets
+	nodes     nodeCaller
 	log       *slog.Logger
 }
 
@@ -73,6 +75,14 @@ func (h *leaderHandlers) joinRaft(ctx context.Context, caller string, in joinReq
 	}
 	if err := checkReachable(ctx, h.sockets, in.Addr); err != nil {
 		return 0, err
+	}
+	for _, member := range h.raft.Members() {
+		if member.ID != caller || member.Addr == in.Addr {
+			continue
+		}
+		if found, err := h.nodes.Identify(ctx, caller, member.Addr); err == nil && found.Addr != in.Addr {
+			return 0, clones.Refusal(member.Addr)
+		}
 	}
 	if in.Empty {
 		// It no longer knows what it voted for, so it must return as a new

@@ -18,11 +18,13 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 	"github.com/moby/swarmkit/v2/ca"
 	"github.com/moby/swarmkit/v2/connectionbroker"
+	swarmid "github.com/moby/swarmkit/v2/identity"
 	"github.com/moby/swarmkit/v2/manager/state/store"
 	"github.com/moby/swarmkit/v2/remotes"
 	"golang.org/x/sync/errgroup"
 	"google.golang.org/grpc"
 
+	"satld/cluster/internal/clones"
 	"satld/cluster/internal/guard"
 	"satld/cluster/internal/keys"
 	"satld/cluster/internal/peertraffic"
@@ -36,7 +38,7 @@ import (
 )
 
 // membership is this node's part in one cluster, in one role. It ends when the node leaves,
-// joins another cluster or changes its role. Node then opens the next one from the state
+// joins another cluster or changes its role or address. Node then opens the next one from the state
 // directory.
 //
 // It opens the parts of a node, connects them, and runs them. A worker has no raft, and an
@@ -53,6 +55,7 @@ type membership struct {
 	broker *connectionbroker.Broker // the agent's connections to managers
 	conns  *rpc.Conns
 	http   *rpc.HTTP
+	clones *clones.Guard
 
 	calls        *rpc.Router
 	servers      *rpc.Servers
@@ -75,16 +78,17 @@ type membership struct {
 
 	keeper *keys.Keeper
 
-	locked  bool // this manager needs the unlock key; see openLocked
+	locked  bool   // this manager needs the unlock key; see openLocked
+	cloneOf string // the address of the original, if this machine is a clone; see runClone
 	closing sync.Once
 	closed  chan struct{}
 }
 
 // openMembership opens the node that the state directory describes. With an empty directory,
 // it creates a cluster that consists of this node. unlock are the unlock keys to try on a locked
-// manager.
-func openMembership(ctx context.Context, cfg Config, log *slog.Logger, listener net.Listener, advertise string, unlock [][]byte) (_ *membership, err error) {
-	m := &membership{cfg: cfg, log: log, advertise: advertise, listener: listener, closed: make(chan struct{})}
+// manager. cloneOf is set if this machine is known to be a clone.
+func openMembership(ctx context.Context, cfg Config, log *slog.Logger, listener net.Listener, advertise, cloneOf string, unlock [][]byte) (_ *membership, err error) {
+	m := &membership{cfg: cfg, log: log, advertise: advertise, cloneOf: cloneOf, listener: listener, closed: make(chan struct{})}
 	defer func() {
 		if err != nil {
 			m.close()
@@ -108,7 +112,18 @@ func openMembership(ctx context.Context, cfg Config, log *slog.Logger, listener 
 	if err != nil {
 		return nil, err
 	}
-	m.conns = rpc.NewConns(m.id.Sec)
+	m.openConns()
+	if m.cloneOf == "" {
+		if m.cloneOf, err = m.findOriginal(ctx); err != nil {
+			return nil, err
+		}
+	}
+	if m.cloneOf != "" {
+		return m, m.openIsolated()
+	}
+	if _, err := m.lookAtAddress(ctx, false); err != nil {
+		return nil, err
+	}
 	m.broker = connectionbroker.New(remotes.NewRemotes(m.record.managers()...))
 	// Earlier releases keep their assignments there. After a downgrade they must not find outdated ones.
 	if err := os.RemoveAll(filepath.Join(cfg.StateDir, "worker")); err != nil {
@@ -134,6 +149,16 @@ func openMembership(ctx context.Context, cfg Config, log *slog.Logger, listener 
 		return nil, err
 	}
 	return m, m.connect(state.joined)
+}
+
+// openConns prepares the calls to other nodes.
+func (m *membership) openConns() {
+	m.conns = rpc.NewConns(m.id.Sec)
+	m.clones = clones.NewGuard(m.id.NodeID(), clones.Instance{Run: m.cfg.reports.Boot(), Addr: m.advertise}, m.conns)
+}
+
+func (m *membership) nodeCaller() nodeCaller {
+	return nodeCaller{self: m.id.NodeID(), instance: m.clones.Self(), conns: m.conns, store: m.store}
 }
 
 // openRaft opens a manager's store.
@@ -168,7 +193,7 @@ func (m *membership) connect(joined bool) (err error) {
 	applied := rpc.AppliedIndex{Raft: m.raft, Closed: m.closed}
 	access := &rpc.Access{Sec: m.id.Sec, Store: m.store, Advertise: m.advertise}
 	m.calls = &rpc.Router{Access: access, Conns: m.conns, Remotes: m.broker.Remotes(), Quorum: m.quorum, Handlers: make(map[string]rpc.Call)}
-	m.managers = &knownManagers{self: self, advertise: m.advertise, record: m.record, remotes: m.broker.Remotes(), quorum: m.quorum, log: log}
+	m.managers = &knownManagers{self: self, advertise: m.advertise, record: m.record, remotes: m.broker.Remotes(), quorum: m.quorum, conns: m.conns, log: log}
 	m.traffic = peertraffic.New(peertraffic.Config{
 		Self: self, Host: cmp.Or(m.record.get().DataPath, hostOf(m.advertise)), Table: cfg.Traffic, Reports: cfg.reports, Settings: cfg.NodeHealth, Reach: cfg.Reach,
 		Conns: m.conns, Sockets: cfg.Sockets, Remotes: m.broker.Remotes(), Managers: m.managers.otherAddrs, Store: m.store, Manager: m.raft != nil, Log: log,
@@ -178,9 +203,12 @@ func (m *membership) connect(joined bool) (err error) {
 	m.ready = &readiness{self: self, raft: m.raft, calls: m.calls, applied: applied, loaded: make(chan struct{})}
 	m.local = &localManager{broker: m.broker, log: log}
 	m.cert = &certRenewer{TLSRenewer: ca.NewTLSRenewer(m.id.Sec, m.broker, m.id.Paths.RootCA), id: m.id, local: m.local, log: log}
-	m.agent = &taskAgent{cfg: cfg, addr: m.advertise, dataPath: m.record.get().DataPath, id: m.id, broker: m.broker, cert: m.cert, paths: m.traffic.Paths, log: log}
+	m.agent = &taskAgent{
+		cfg: cfg, addr: m.advertise, dataPath: m.record.get().DataPath, id: m.id, broker: m.broker, cert: m.cert,
+		paths: m.traffic.Paths, managers: m.managers, clones: m.clones, log: log,
+	}
 	binds, _ := cfg.Executor.(volumestate.Binds) // optional, because Executor is released
-	m.volumes = volumestate.NewReporter(cfg.Volumes, binds, m.calls, cfg.reports.Boot(), log)
+	m.volumes = volumestate.NewReporter(cfg.Volumes, binds, m.calls, swarmid.NewID(), log)
 	m.volumeLeader = &volumestate.Leader{Store: m.store, Raft: m.raft, Nudge: m.nudgeVolumes}
 	m.registerCalls()
 	m.http = rpc.NewHTTP(self, m.conns, m.addrOfNode, cfg.NodeAPI, log)
@@ -203,7 +231,7 @@ func (m *membership) connectManager(access *rpc.Access, applied rpc.AppliedIndex
 		rotation: m.cfg.KeyRotation,
 		nodes:    m.traffic,
 		wanted:   m.record.get().Seed,
-		services: guard.Register(m.servers, access, m.quorum, m.keeper.InUse, m.log),
+		services: guard.Register(m.servers, access, m.quorum, m.nodeCaller(), m.keeper.InUse, m.log),
 		up:       make(chan struct{}),
 	}
 	m.calls.Handlers[rpc.CallDeployStack] = m.leadership.services.DeployStack
@@ -211,7 +239,7 @@ func (m *membership) connectManager(access *rpc.Access, applied rpc.AppliedIndex
 	m.agent.loaded = m.ready.loaded
 	m.joiner = &raftJoiner{
 		self: m.id.NodeID(), advertise: m.advertise, raft: m.raft, conns: m.conns, managers: m.managers,
-		calls: m.calls, applied: applied, cert: m.cert, log: m.log,
+		calls: m.calls, applied: applied, cert: m.cert, clones: m.clones, log: m.log,
 	}
 	m.joiner.caughtUp.Store(!m.raft.Empty() || !joined)
 	m.local.use(true)
@@ -222,10 +250,13 @@ func (m *membership) registerCalls() {
 	calls := m.calls.Handlers
 	leader := &leaderHandlers{
 		self: m.id.NodeID(), store: m.store, raft: m.raft, pool: m.cfg.OverlayPool, copyImage: m.cfg.CopyImage,
-		volumes: m.volumeLeader, sockets: m.cfg.Sockets, log: m.log,
+		volumes: m.volumeLeader, sockets: m.cfg.Sockets, nodes: m.nodeCaller(), log: m.log,
 	}
 	leader.register(calls)
 	m.traffic.Register(calls)
+	m.clones.Register(calls)
+	calls[rpc.CallAnnounce] = rpc.Perform(rpc.ManagerOnly, m.receiveAnnouncement)
+	calls[rpc.CallCheckJoiner] = rpc.Perform(rpc.AnyNode, m.checkJoiner)
 	calls[rpc.CallCheckAddr] = rpc.Perform(rpc.ManagerOnly, func(ctx context.Context, _ string, in addrCheck) error {
 		return checkReachable(ctx, m.cfg.Sockets, in.Addr)
 	})
@@ -248,13 +279,17 @@ func (m *membership) registerCalls() {
 }
 
 // run runs the membership until ctx is done or a part fails. Then it stops all
-// parts, in reverse order, and closes itself. Tasks keep running. The error is
-// errRoleChanged if the node has a new role.
+// parts, in reverse order, and closes itself. Tasks keep running. See reopens for the
+// errors that are no failures.
 func (m *membership) run(ctx context.Context) error {
 	defer m.close()
 	if m.locked {
 		m.log.Warn("this manager is locked: run `docker swarm unlock`; its containers keep running")
 		<-ctx.Done()
+		return nil
+	}
+	if m.cloneOf != "" {
+		m.runClone(ctx)
 		return nil
 	}
 	base := withLogger(context.WithoutCancel(ctx), m.log)
@@ -277,8 +312,11 @@ func (m *membership) run(ctx context.Context) error {
 		g.Go(func() error { return m.managers.run(ctx) })
 		g.Go(func() error { return m.traffic.Run(ctx, m.ready.loaded) })
 		g.Go(func() error { return m.volumes.Run(ctx) })
+		g.Go(func() error { return m.watchAddress(ctx) })
+		g.Go(func() error { return m.clones.Run(ctx) })
 		if m.raft != nil {
 			g.Go(func() error { return m.joiner.run(ctx) })
+			g.Go(func() error { m.announce(ctx); return nil })
 			g.Go(func() error { return m.tuneRaft(ctx) })
 			g.Go(func() error { return limits.PaceCollector(ctx) })
 			g.Go(func() error { return m.keeper.Run(ctx) })

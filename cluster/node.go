@@ -18,6 +18,7 @@ import (
 	swarmid "github.com/moby/swarmkit/v2/identity"
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
+	"satld/cluster/internal/clones"
 	"satld/cluster/internal/failures"
 	"satld/cluster/internal/rpc"
 	"satld/cluster/peers"
@@ -72,11 +73,6 @@ func Open(ctx context.Context, cfg Config) (*Node, error) {
 	if cfg.KeyRotation == (wireguard.Rotation{}) {
 		cfg.KeyRotation = wireguard.DefaultRotation
 	}
-	at, _, err := interfaceAddr(cfg.AdvertiseAddr)
-	if err != nil {
-		return nil, err
-	}
-	cfg.AdvertiseAddr = at
 	n := &Node{cfg: cfg, log: cmp.Or(cfg.Logger, slog.Default()), changes: make(chan change)}
 	n.leaderClient = leaderClient{calls: func() *rpc.Router { return n.current.Load().calls }}
 	if err := finishChange(cfg.StateDir); err != nil {
@@ -90,27 +86,34 @@ func Open(ctx context.Context, cfg Config) (*Node, error) {
 	if n.listener, err = rpc.Listen(cfg.Sockets, n.listen); err != nil {
 		return nil, fmt.Errorf("%w (--listen-addr)", err)
 	}
-	if err := n.open(ctx); err != nil {
+	if err := n.open(ctx, nil); err != nil {
 		n.listener.Close()
 		return nil, err
 	}
 	return n, nil
 }
 
-// open opens the next membership from the state directory.
-func (n *Node) open(ctx context.Context) error {
+// open opens the next membership from the state directory. ended is why the last one has ended by itself, if it has:
+// on a full disk, the directory does not say that.
+func (n *Node) open(ctx context.Context, ended error) error {
 	record, err := openRecord(n.cfg.StateDir)
 	if err != nil {
 		return err
 	}
-	advertise, err := n.advertiseAddr(record.get().Advertise, n.listener)
+	advertise, _, err := n.cfg.chooseAddr(ctx, record.get(), n.listener.Addr())
 	if err != nil {
 		return err
 	}
+	var changed addressChanged
+	if errors.As(ended, &changed) {
+		advertise = changed.to
+	}
+	var clone clones.Error
+	errors.As(ended, &clone)
 	if last := n.current.Load(); last != nil && !last.locked {
 		n.unlock = append(n.unlock, last.id.File.UnlockKey())
 	}
-	m, err := openMembership(withLogger(ctx, n.log), n.cfg, n.log, n.listener.Next(), advertise, n.unlock)
+	m, err := openMembership(withLogger(ctx, n.log), n.cfg, n.log, n.listener.Next(), advertise, clone.Original, n.unlock)
 	if err != nil {
 		return err
 	}
@@ -121,10 +124,9 @@ func (n *Node) open(ctx context.Context) error {
 	return nil
 }
 
-// advertiseAddr returns the address to advertise for a listener. given, if any, takes
-// precedence over the configuration.
-func (n *Node) advertiseAddr(given string, on *rpc.Listener) (string, error) {
-	return advertiseAddr(cmp.Or(given, n.cfg.AdvertiseAddr), on.Addr(), localAddr)
+// reopens reports whether a membership that has ended with err has a successor.
+func reopens(err error) bool {
+	return err == nil || errors.Is(err, errRoleChanged) || errors.As(err, new(addressChanged)) || errors.As(err, new(clones.Error))
 }
 
 // Run runs the node until ctx is done or a part fails. Then it stops all parts,
@@ -145,20 +147,21 @@ func (n *Node) Run(ctx context.Context) error {
 			err = <-ended
 		}
 		end()
-		if ctx.Err() != nil || err != nil && !errors.Is(err, errRoleChanged) {
+		if ctx.Err() != nil || !reopens(err) {
 			if requested != nil {
 				requested.done <- errors.Join(err, ctx.Err())
 			}
 			return err
 		}
 		if requested != nil {
+			err = nil // it is about the last cluster
 			if err := requested.apply(); err != nil {
 				n.log.Error("cannot change cluster", "err", err)
 				requested.done <- err
 				requested = nil
 			}
 		}
-		err = n.open(ctx)
+		err = n.open(ctx, err)
 		if requested != nil {
 			requested.done <- err
 		}
@@ -218,7 +221,7 @@ func (n *Node) LeaderID() string {
 }
 
 // Ended returns a channel that is closed when this node leaves its cluster, joins
-// another one or changes its role. Store and Control must then be called again.
+// another one or changes its role or address. Store and Control must then be called again.
 func (n *Node) Ended() <-chan struct{} { return n.current.Load().closed }
 
 // Loaded waits until this node's store contains everything that the cluster's store had when
@@ -336,7 +339,7 @@ func (n *Node) NodeClient(nodeID string) (*http.Client, error) {
 // state of this node's backends, or ctx is done. It needs no leader. See peers.Confirmer.
 func (n *Node) ConfirmTraffic(ctx context.Context) error {
 	m := n.current.Load()
-	if m.locked {
+	if m.locked || m.cloneOf != "" {
 		return nil // it knows no other node
 	}
 	return m.traffic.Confirm(ctx)

@@ -13,6 +13,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"satld/cluster/internal/clones"
 	"satld/cluster/internal/rpc"
 	"satld/internal/loop"
 	"satld/raft"
@@ -44,6 +45,7 @@ type raftJoiner struct {
 	calls     *rpc.Router
 	applied   rpc.AppliedIndex
 	cert      *certRenewer
+	clones    *clones.Guard
 	caughtUp  atomic.Bool // the store contains what the leader's did at the join
 	log       *slog.Logger
 }
@@ -68,7 +70,7 @@ func (j *raftJoiner) run(ctx context.Context) error {
 			j.log.Info("node is no longer a manager", "reason", status.Convert(err).Message())
 			j.cert.demote()
 			wait = joinTimeout // the new role ends this membership
-		case ctx.Err() == nil && !joined:
+		case ctx.Err() == nil && !joined && len(j.managers.others()) > 0: // the only manager is about to lead
 			j.log.Warn("cannot join raft; retrying", "address", j.advertise, "err", err)
 		}
 	}
@@ -104,6 +106,7 @@ func (j *raftJoiner) join(ctx context.Context, empty bool) (index uint64, err er
 	err = status.Error(codes.Unavailable, "no other manager is known")
 	for _, p := range j.managers.others() {
 		err = j.conns.CallManager(ctx, p.Addr, rpc.CallJoinRaft, joinRequest{Addr: j.advertise, Empty: empty}, &index)
+		j.clones.Observe(err)
 		switch status.Code(err) {
 		case codes.OK:
 			return index, nil
@@ -149,15 +152,4 @@ func (j *raftJoiner) leave(ctx context.Context) error {
 		}
 	}
 	return ctx.Err()
-}
-
-// checkReachable returns an error unless addr accepts connections.
-func checkReachable(ctx context.Context, sockets Sockets, addr string) error {
-	ctx, cancel := context.WithTimeout(ctx, reachTimeout)
-	defer cancel()
-	c, err := sockets.Dial(ctx, addr)
-	if err != nil {
-		return status.Errorf(codes.FailedPrecondition, "the other managers cannot reach this one at %s (%v): choose another address with --advertise-addr", addr, err)
-	}
-	return c.Close()
 }

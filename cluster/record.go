@@ -30,6 +30,12 @@ type recordFile struct {
 type clusterRecord struct {
 	// Advertise is the address to advertise that was given at the join or init, if any.
 	Advertise string `json:"advertise,omitempty"`
+	// Interface is set if Advertise was given as the name of an interface, whose address the node then follows.
+	Interface string `json:"interface,omitempty"`
+	// Address is the address that the node has advertised last.
+	Address string `json:"address,omitempty"`
+	// Peers are the hosts of some other nodes, on a manager.
+	Peers []string `json:"peers,omitempty"`
 	// Listen is the address to listen on that was given at the join or init, if any.
 	Listen string `json:"listen,omitempty"`
 	// DataPath is this node's address for the traffic of overlay networks, if it has one of its
@@ -49,6 +55,17 @@ type clusterRecord struct {
 	Restored bool `json:"restored,omitempty"`
 	// Managers are the other managers. There are none in a cluster of one node.
 	Managers []managerRecord `json:"managers,omitempty"`
+}
+
+// peerHosts returns the hosts that the node must reach: the other managers or, for the only one, its workers.
+func (r clusterRecord) peerHosts() (hosts []string) {
+	if len(r.Managers) == 0 {
+		return r.Peers
+	}
+	for _, m := range r.Managers {
+		hosts = append(hosts, hostOf(m.Addr))
+	}
+	return hosts
 }
 
 type managerRecord struct {
@@ -88,6 +105,11 @@ func (r *recordFile) get() clusterRecord {
 func (r *recordFile) set(next clusterRecord) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+	return r.write(next)
+}
+
+// write replaces the record. The caller holds the lock.
+func (r *recordFile) write(next clusterRecord) error {
 	if err := writeRecord(r.file, next); err != nil {
 		return err
 	}
@@ -119,11 +141,20 @@ func (r *recordFile) setManagers(peers []api.Peer) error {
 	}
 	next := r.data
 	next.Managers = list
-	if err := writeRecord(r.file, next); err != nil {
-		return err
+	return r.write(next)
+}
+
+// setAddress records the node's address and peers if they changed. A node on its own needs neither.
+func (r *recordFile) setAddress(addr string, peers []string) error {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	alone := len(r.data.peerHosts()) == 0
+	if slices.Equal(peers, r.data.Peers) && (alone || addr == r.data.Address) {
+		return nil
 	}
-	r.data = next
-	return nil
+	next := r.data
+	next.Address, next.Peers = addr, peers
+	return r.write(next)
 }
 
 // writeRecord returns when the record is on disk. finishChange uses it to decide which state

@@ -21,6 +21,7 @@ import (
 type stateDirs struct {
 	certificates, raft, record, routes     string
 	nextCertificates, nextRaft, nextRecord string
+	cloneOf                                string // exists on a clone, and has the address of its original
 }
 
 func dirsOf(stateDir string) stateDirs {
@@ -29,6 +30,7 @@ func dirsOf(stateDir string) stateDirs {
 		raft:             filepath.Join(stateDir, "raft"),
 		record:           recordPath(stateDir),
 		routes:           filepath.Join(stateDir, "routes.json"),
+		cloneOf:          filepath.Join(stateDir, "clone-of"),
 		nextCertificates: filepath.Join(stateDir, "certificates.next"),
 		nextRaft:         filepath.Join(stateDir, "raft.next"), // only of a restored cluster
 		nextRecord:       filepath.Join(stateDir, "cluster.next.json"),
@@ -48,6 +50,9 @@ func finishChange(stateDir string) error {
 	}
 	if err := os.RemoveAll(d.routes); err != nil {
 		return fmt.Errorf("remove the previous cluster's routes: %w", err)
+	}
+	if err := os.RemoveAll(d.cloneOf); err != nil {
+		return err
 	}
 	if next.Restored {
 		// Restore requires that there is no store, so none is removed here.

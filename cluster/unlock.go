@@ -95,15 +95,19 @@ func (n *Node) UsesUnlockKey() bool {
 	return k != nil && k.Current()
 }
 
-// openLocked opens a membership without its store and its keys. It knows no other node and accepts no
-// connection, so all calls fail at once.
+// openLocked opens a membership without its store and its keys.
 func (m *membership) openLocked() (err error) {
 	m.locked = true
-	m.listener.Close()
 	if m.id, err = keys.PlaceholderIdentity(dirsOf(m.cfg.StateDir).certificates); err != nil {
 		return err
 	}
-	m.conns = rpc.NewConns(m.id.Sec)
+	m.openConns()
+	return m.openIsolated()
+}
+
+// openIsolated opens a membership that knows no other node and accepts no connection, so all calls fail at once.
+func (m *membership) openIsolated() error {
+	m.listener.Close()
 	m.broker = connectionbroker.New(remotes.NewRemotes())
 	m.store = store.NewMemoryStore(nil)
 	if err := m.connect(true); err != nil {

@@ -80,7 +80,7 @@ var ErrNoDirectory = errors.New("this manager has no directory yet")
 // version of each item. So it serves readers that have nothing and those that miss one change in the
 // same way, and keeps no state for them.
 type Directory struct {
-	Boot string // unique to this run of the daemon
+	Boot string // unique to this directory
 
 	mu      sync.Mutex
 	items   Items // nil before the first Update

@@ -61,9 +61,9 @@ func (d *daemon) findings() []finding.Finding {
 	return d.cfg.findings(ctx, u)
 }
 
-// warnings returns those of `docker info`: about the host, its paths to other nodes, and records that cannot be read.
+// warnings returns those of `docker info`: about the host, its part in the cluster, and records that cannot be read.
 func (d *daemon) warnings() []string {
-	return slices.Concat(d.checks.warnings(), d.pathWarnings(), d.host.images.Warnings(), d.volumes.Warnings(), d.exec.Warnings())
+	return slices.Concat(d.checks.warnings(), d.clusterWarnings(), d.host.images.Warnings(), d.volumes.Warnings(), d.exec.Warnings())
 }
 
 // remarks returns what is unusual in a valid configuration.

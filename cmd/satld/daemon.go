@@ -283,7 +283,7 @@ func (d *daemon) openCluster(ctx context.Context) error {
 			}
 			return server.copier.Copy(ctx, nodeID, ref)
 		},
-		StateDir: d.cfg.StateDir, ListenAddr: d.cfg.ListenAddr, AdvertiseAddr: d.cfg.AdvertiseAddr,
+		StateDir: d.cfg.StateDir, ListenAddr: d.cfg.ListenAddr, AdvertiseAddr: d.cfg.AdvertiseAddr, OwnAddress: d.host.networks.Owns,
 		Hostname: d.hostname, Executor: d.exec, Redescribe: d.host.filterProblemChanged(), Logger: d.log, ForceNewCluster: d.cfg.ForceNewCluster, StartInactive: d.cfg.StartInactive,
 		Traffic: d.traffic, Reach: d.reach, Tunnels: d.host.networks, KeyRotation: d.cfg.keyRotation(), NodeHealth: d.cfg.NodeHealth.settings(),
 		Overlay:     func(id string) bool { return namedNetwork(d.host.networks, id).Overlay },

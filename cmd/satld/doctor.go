@@ -45,20 +45,21 @@ func (c Config) checkStart(ctx context.Context) []finding.Finding {
 		return []finding.Finding{configTopic.Failure(c.file.attribute(err).Error(), "")}
 	}
 	ports := portsTopic.OK("satld answers on " + c.Socket)
-	var paths []finding.Finding
+	var member []finding.Finding
 	if err := ping(c.Socket); err == nil {
-		paths = checkPaths(c.Socket)
+		member = checkCluster(c.Socket)
 	} else if errors.Is(err, fs.ErrPermission) {
 		ports = portsTopic.Unchecked(errNeedsRoot)
 	} else {
 		ports = portsTopic.OK("satld does not run, and its ports are free")
+		member = checkCertificate(c.StateDir)
 		if err := checkAddresses(ctx, c); errors.Is(err, fs.ErrPermission) {
 			ports = portsTopic.Unchecked(errNeedsRoot)
 		} else if err != nil {
 			ports = portsTopic.Failure(err.Error(), "")
 		}
 	}
-	return append([]finding.Finding{ports, configTopic.OK("valid")}, paths...)
+	return append([]finding.Finding{ports, configTopic.OK("valid")}, member...)
 }
 
 func printFindings(w io.Writer, findings []finding.Finding) error {

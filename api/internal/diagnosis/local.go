@@ -56,6 +56,9 @@ func (x Examiner) Local(ctx context.Context, host string, evidence func(context.
 	s := satl.Status{At: now, Node: host, Leaderless: x.heard(now), Local: true, Services: []satl.Diagnosis{}}
 	s.Problems = []string{fmt.Sprintf("this node has had no leader for at least %v: it restarts its own tasks, and knows only these. A manager has the rest",
 		now.Sub(s.Leaderless).Round(time.Second))}
+	if causes := x.ownProblems(); len(causes) > 0 {
+		s.Problems = causes
+	}
 	node := &api.Node{ID: id, Description: &api.NodeDescription{Hostname: host}, Status: api.NodeStatus{State: api.NodeStatus_READY}}
 	inputs := localInputs(x.Containers.List(), node, s.Leaderless, now)
 	for _, name := range names {

@@ -28,10 +28,13 @@ func (x Examiner) nodeChecks(n *api.Node) []nodeCheck {
 	if n.Status.State == api.NodeStatus_DOWN {
 		return []nodeCheck{
 			nodeDown,
+			expiredCertificate,
 		}
 	}
 	return []nodeCheck{
 		shuttingDown,
+		unreachable,
+		cloned,
 		x.ignoredRules,
 		x.shortDisks,
 		shortOfMemory,

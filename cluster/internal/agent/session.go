@@ -23,6 +23,7 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials"
 
+	"satld/cluster/internal/clones"
 	"satld/internal/loop"
 )
 
@@ -52,8 +53,11 @@ type Agent struct {
 	Redescribe <-chan struct{}
 	// Observe gets each version of this node's object, and the cluster's root certificate.
 	Observe func(node *api.Node, root []byte)
-	Dir     string // see Sweeper
-	Log     *slog.Logger
+	// Managers gets each list of managers. The Broker has to follow it.
+	Managers func([]api.Peer)
+	Clones   *clones.Guard
+	Dir      string // see Sweeper
+	Log      *slog.Logger
 
 	// These outlive sessions.
 	ctx       context.Context
@@ -61,6 +65,7 @@ type Agent struct {
 	sessionID string
 	node      api.Node
 	heard     atomic.Pointer[heartbeat]
+	interrupt atomic.Pointer[context.CancelFunc] // ends the session, and the pause after it
 
 	mu            sync.Mutex
 	tasks         map[string]*task
@@ -88,15 +93,27 @@ func (a *Agent) Heard() (at time.Time, overdue bool) {
 func (a *Agent) Run(ctx context.Context) {
 	a.ctx, a.tasks, a.unsent, a.subscriptions = ctx, map[string]*task{}, map[string]*api.TaskStatus{}, map[string]context.CancelFunc{}
 	a.heard.Store(&heartbeat{at: time.Now()})
-	for backoff := time.Duration(0); loop.Sleep(ctx, rand.N(backoff+1)); { //nolint:gosec // jitter
-		registered, err := a.session(ctx)
+	for backoff := time.Duration(0); ctx.Err() == nil; {
+		attempt, cancel := context.WithCancel(ctx)
+		a.interrupt.Store(&cancel)
+		registered, err := a.session(attempt)
+		a.Log.Debug("session with the leader ended", "err", err)
+		a.Clones.Observe(err)
 		if registered {
 			backoff = 0
 		}
 		backoff = loop.Double(backoff, firstRetry, lastRetry)
-		a.Log.Debug("session with the leader ended", "err", err)
+		loop.Sleep(attempt, rand.N(backoff+1)) //nolint:gosec // jitter
+		cancel()
 	}
 	loop.Wait(context.Background(), loop.Go(a.running.Wait), stopTimeout)
+}
+
+// Reconnect begins a new session at once.
+func (a *Agent) Reconnect() {
+	if cancel := a.interrupt.Load(); cancel != nil {
+		(*cancel)()
+	}
 }
 
 // session registers this node, or resumes its last session, and serves the leader until something fails.
@@ -116,7 +133,7 @@ func (a *Agent) session(ctx context.Context) (registered bool, err error) {
 	g, ctx := errgroup.WithContext(ctx)
 	leader, late := api.NewDispatcherClient(conn.ClientConn), time.AfterFunc(callTimeout, cancel)
 	defer late.Stop()
-	stream, err := leader.Session(ctx, &api.SessionRequest{Description: description, SessionID: a.sessionID})
+	stream, err := leader.Session(clones.WithRun(ctx, a.Clones.Self().Run), &api.SessionRequest{Description: description, SessionID: a.sessionID})
 	if err != nil {
 		return false, err
 	}
@@ -172,17 +189,13 @@ func (a *Agent) awaitChange(ctx context.Context, sent *api.NodeDescription) erro
 
 // observe takes the managers, this node's object and the root certificate from a message.
 func (a *Agent) observe(m *api.SessionMessage) {
-	remotes := a.Broker.Remotes()
-	gone := remotes.Weights()
+	var managers []api.Peer
 	for _, manager := range m.Managers {
 		if manager.Peer.Addr != "" {
-			remotes.Observe(*manager.Peer, int(manager.Weight))
-			delete(gone, *manager.Peer)
+			managers = append(managers, *manager.Peer)
 		}
 	}
-	for peer := range gone {
-		remotes.Remove(peer)
-	}
+	a.Managers(managers)
 	if m.Node != nil {
 		m.Node.Meta, m.Node.Status = api.Meta{}, api.NodeStatus{} // these change with each session
 	}

@@ -45,6 +45,7 @@ type Dispatcher struct {
 	Self  string // the ID of this node
 	// Managers returns all managers, and a channel that is closed when they may have changed.
 	Managers func() ([]api.Peer, <-chan struct{})
+	Nodes    Nodes
 	Log      *slog.Logger
 
 	term atomic.Pointer[term]
@@ -55,6 +56,8 @@ var _ api.DispatcherServer = (*Dispatcher)(nil)
 // term is the state of one period of leadership.
 type term struct {
 	*Dispatcher
+	ctx     context.Context
+	checks  sync.WaitGroup // see checkReach
 	ended   <-chan struct{}
 	writer  *writer
 	cluster loop.Signal // its spec or root certificate has changed
@@ -67,7 +70,7 @@ type term struct {
 
 // Start accepts calls until ctx is done. The channel is closed when all work has ended.
 func (d *Dispatcher) Start(ctx context.Context) <-chan struct{} {
-	t := &term{Dispatcher: d, ended: ctx.Done(), writer: newWriter(d.Store, d.Log), nodes: map[string]*node{}}
+	t := &term{Dispatcher: d, ctx: ctx, ended: ctx.Done(), writer: newWriter(d.Store, d.Log), nodes: map[string]*node{}}
 	changes, cancel := storewatch.Watch(d.Store.WatchQueue(), state.EventCommit{},
 		api.EventCreateTask{}, api.EventUpdateTask{}, api.EventDeleteTask{}, api.EventUpdateNode{}, api.EventUpdateCluster{})
 	t.expectNodes()
@@ -80,6 +83,7 @@ func (d *Dispatcher) Start(ctx context.Context) <-chan struct{} {
 		cancel()
 		d.term.CompareAndSwap(t, nil)
 		t.dropNodes()
+		t.checks.Wait()
 		<-written
 	})
 }

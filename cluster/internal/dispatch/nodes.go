@@ -11,6 +11,7 @@ import (
 	"github.com/moby/swarmkit/v2/manager/state/store"
 	"golang.org/x/time/rate"
 
+	"satld/cluster/internal/clones"
 	"satld/internal/storepeek"
 )
 
@@ -25,7 +26,7 @@ const (
 	beatJitter = 500 * time.Millisecond
 	// orphanAfter is how long a node is down before its tasks are given up.
 	orphanAfter = 24 * time.Hour
-	// Two machines with one identity would replace each other's session without pause.
+	// Two machines with one identity and an earlier release would replace each other's session without pause.
 	sessionInterval, sessionBurst = 2 * time.Second, 4
 )
 
@@ -36,6 +37,9 @@ type node struct {
 	sessions *rate.Limiter
 	timer    *time.Timer // marks it down, or orphans its tasks
 	hungUp   bool        // it has closed its session since its last heartbeat, so its silence is its own
+	lastBeat time.Time
+	instance clones.Instance // the daemon that has its session, or had the last one
+	reach    reach
 }
 
 // node returns the node with an ID, and adds it if necessary. The caller holds the lock.
@@ -84,7 +88,7 @@ func (t *term) expectNodes() {
 func (t *term) awaitBeat(n *node) time.Duration {
 	period := t.heartbeatPeriod() - beatJitter + rand.N(2*beatJitter) //nolint:gosec // not a secret
 	now := time.Now()
-	n.hungUp = false
+	n.hungUp, n.lastBeat = false, now
 	if n.id != t.Self {
 		if t.cutOff() {
 			t.reconnected = now
@@ -120,6 +124,7 @@ func (t *term) expire(n *node, d time.Duration, why string, wasCutOff func() boo
 // markDown ends a node's session. The caller holds the lock.
 func (t *term) markDown(n *node, why string) {
 	n.setSession(nil)
+	n.reach = reach{}
 	t.writer.setNode(n.id, api.NodeStatus{State: api.NodeStatus_DOWN, Message: why}, nil)
 	t.awaitReturn(n)
 }
@@ -162,5 +167,6 @@ func (d *Dispatcher) Heartbeat(ctx context.Context, r *api.HeartbeatRequest) (*a
 	if _, err := t.find(caller.NodeID, r.SessionID); err != nil {
 		return nil, err
 	}
+	t.checkReach(t.nodes[caller.NodeID])
 	return &api.HeartbeatResponse{Period: t.awaitBeat(t.nodes[caller.NodeID])}, nil
 }

@@ -14,8 +14,10 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"satld/cluster/internal/clones"
 	"satld/internal/loop"
 	"satld/internal/storepeek"
+	"satld/swarmspec"
 )
 
 // Agents start a new session after each of these. They tell them apart by their codes.
@@ -88,7 +90,7 @@ func (t *term) withSession(nodeID string, f func(*session)) {
 
 // register resumes the caller's session or starts one, and marks its node as ready. The channel
 // is closed after the first attempt to store that: agents are served on a full disk too.
-func (t *term) register(caller ca.RemoteNodeInfo, r *api.SessionRequest) (*session, <-chan struct{}, error) {
+func (t *term) register(ctx context.Context, caller ca.RemoteNodeInfo, r *api.SessionRequest) (*session, <-chan struct{}, error) {
 	var known bool
 	t.Store.View(func(tx store.ReadTx) { known = storepeek.Node(tx, caller.NodeID) != nil })
 	if !known {
@@ -98,20 +100,32 @@ func (t *term) register(caller ca.RemoteNodeInfo, r *api.SessionRequest) (*sessi
 		t.Log.Warn("node refused", "node_id", caller.NodeID, "err", err)
 		return nil, nil, err
 	}
+	addr := swarmspec.EngineLabel(&api.Node{Description: r.Description}, swarmspec.AddrLabel)
+	c, err := t.checkClaim(ctx, caller.NodeID, clones.Instance{Run: clones.RunOf(ctx), Addr: addr})
+	if err != nil {
+		return nil, nil, err
+	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if loop.Closed(t.ended) {
 		return nil, nil, errStopped
 	}
 	n := t.node(caller.NodeID)
+	if t.contested(n, c) {
+		return nil, nil, errContested
+	}
 	if n.session == nil || n.session.id != r.SessionID {
 		if !n.sessions.Allow() {
 			return nil, nil, status.Errorf(codes.Unavailable, "node %s starts sessions too often", n.id)
 		}
 		n.setSession(&session{id: identity.NewID(), nodeID: n.id, ended: make(chan struct{}), streams: map[*assignments]bool{}})
 	}
+	if n.instance.Addr != addr {
+		n.reach = reach{}
+	}
+	n.instance = c.by
 	t.awaitBeat(n)
-	ready := api.NodeStatus{State: api.NodeStatus_READY}
+	ready := n.reach.status()
 	if host, _, err := net.SplitHostPort(caller.RemoteAddr); err == nil {
 		ready.Addr = host
 	}
@@ -126,7 +140,7 @@ func (d *Dispatcher) Session(r *api.SessionRequest, stream api.Dispatcher_Sessio
 	if err != nil {
 		return err
 	}
-	s, attempted, err := t.register(caller, r)
+	s, attempted, err := t.register(ctx, caller, r)
 	if err != nil {
 		return err
 	}

@@ -42,9 +42,9 @@ type Services struct {
 
 // Register adds SwarmKit's services, which managers serve. unlockKey returns the key that
 // protects the files of a manager with a new certificate.
-func Register(s *rpc.Servers, a *rpc.Access, q *rpc.Quorum, unlockKey func() ca.KEKData, log *slog.Logger) Services {
+func Register(s *rpc.Servers, a *rpc.Access, q *rpc.Quorum, nodes dispatch.Nodes, unlockKey func() ca.KEKData, log *slog.Logger) Services {
 	authority := &CAServer{Server: ca.NewServer(a.Store, a.Sec), store: a.Store, unlockKey: unlockKey}
-	dispatcher := &dispatch.Dispatcher{Store: a.Store, Self: a.Sec.ClientTLSCreds.NodeID(), Managers: q.FollowManagers, Log: log}
+	dispatcher := &dispatch.Dispatcher{Store: a.Store, Self: a.Sec.ClientTLSCreds.NodeID(), Managers: q.FollowManagers, Nodes: nodes, Log: log}
 	ctl := newControl(q, a.Sec, log)
 	l := Services{dispatcher, authority, logbroker.New(a.Store), rpc.Handle(rpc.ManagerOnly, ctl.deployStack)}
 	agents, broker := dispatcherServer{dispatcher}, logServer{l.Logs, a.Store, newLogFlow()}

@@ -17,6 +17,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/moby/swarmkit/v2/identity"
 	"github.com/moby/swarmkit/v2/manager/state/store"
 	"github.com/moby/swarmkit/v2/remotes"
 	"golang.org/x/sync/errgroup"
@@ -107,7 +108,7 @@ func New(cfg Config) *Exchange {
 	t.Confirmer, t.detector = t.newConfirmer(), t.newDetector()
 	t.Paths = &PathChecker{exchange: t, Reported: make(chan struct{}, 1)}
 	if cfg.Manager {
-		t.directory = &peers.Directory{Boot: cfg.Reports.Boot()}
+		t.directory = &peers.Directory{Boot: identity.NewID()} // a cursor into the last membership's directory means nothing here
 	} else {
 		t.follower = t.newFollower()
 	}

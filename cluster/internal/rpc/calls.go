@@ -72,6 +72,10 @@ const (
 	CallReportUsed      = "report-used"
 	CallPromote         = "promote"
 	CallDeployStack     = "deploy-stack"
+	CallCheckJoiner     = "check-joiner"
+	CallAnnounce        = "announce"
+	CallIdentify        = "identify"
+	CallReportClone     = "report-clone"
 )
 
 // leaderCalls are the calls that the leader answers. Other managers forward them. The value
@@ -97,6 +101,7 @@ var leaderCalls = map[string]bool{
 	CallReportUsed:      true,
 	CallPromote:         false,
 	CallDeployStack:     false,
+	CallCheckJoiner:     false,
 }
 
 func isLeaderCall(name string) bool {

@@ -7,13 +7,16 @@ import (
 	"net"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/moby/swarmkit/v2/ca"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/backoff"
+	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/credentials"
 	"google.golang.org/grpc/keepalive"
+	"google.golang.org/grpc/status"
 
 	"satld/cluster/peers"
 )
@@ -45,6 +48,8 @@ type Conns struct {
 	// They are set before the first connection.
 	unary  []grpc.UnaryClientInterceptor
 	stream []grpc.StreamClientInterceptor
+
+	suspended atomic.Bool
 
 	mu sync.Mutex
 	// open holds connections by address (to), address/ID (toManager) and
@@ -94,6 +99,22 @@ func (c *Conns) CallNode(ctx context.Context, id, addr, name string, in, out any
 	return makeCall(ctx, conn, name, in, out)
 }
 
+// CallOnce is CallNode on a new connection, so the result says who has the address now. It also works during Suspend.
+func (c *Conns) CallOnce(ctx context.Context, id, addr, name string, in, out any) error {
+	conn, err := newGRPCClient(addr, nodeCreds{c.sec.ClientTLSCreds, id})
+	if err != nil {
+		return err
+	}
+	defer conn.Close()
+	return makeCall(ctx, conn, name, in, out)
+}
+
+// Suspend makes new calls fail, or allows them again.
+func (c *Conns) Suspend(suspend bool) { c.suspended.Store(suspend) }
+
+// Suspended reports whether new calls fail because of Suspend.
+func (c *Conns) Suspended() bool { return c.suspended.Load() }
+
 // nodeCreds are this node's current credentials for a server that must have the certificate of
 // a specific node.
 type nodeCreds struct {
@@ -112,6 +133,9 @@ func (n nodeCreds) ClientHandshake(ctx context.Context, _ string, raw net.Conn) 
 func (n nodeCreds) Clone() credentials.TransportCredentials { return n }
 
 func (c *Conns) dial(key, addr string, creds credentials.TransportCredentials) (*grpc.ClientConn, error) {
+	if c.Suspended() {
+		return nil, status.Error(codes.Unavailable, "this node has no address at the moment: try again")
+	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if conn := c.open[key]; conn != nil {
@@ -139,6 +163,16 @@ func newGRPCClient(addr string, creds credentials.TransportCredentials, options 
 		grpc.WithConnectParams(grpc.ConnectParams{Backoff: wait, MinConnectTimeout: peerAnswer}),
 		grpc.WithKeepaliveParams(keepalive.ClientParameters{Time: peerSilence, Timeout: peerAnswer}),
 		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(maxMessage)))...)
+}
+
+// CloseManager ends the calls of CallManager to an address, which would otherwise wait for their timeouts.
+func (c *Conns) CloseManager(addr string) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if conn := c.open[addr]; conn != nil {
+		conn.Close()
+		delete(c.open, addr)
+	}
 }
 
 // KeepManagers closes all connections to managers except those at addrs.

@@ -3,15 +3,19 @@
 package rpc
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"net"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	hraft "github.com/hashicorp/raft"
+	"github.com/moby/swarmkit/v2/api"
 	"google.golang.org/grpc"
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
@@ -38,15 +42,40 @@ type Streams struct {
 	ctx      context.Context
 	cancel   context.CancelFunc
 	wg       sync.WaitGroup
+
+	mu    sync.Mutex
+	moved map[api.Peer]string // see Redirect
 }
 
 var _ hraft.StreamLayer = (*Streams)(nil)
 
 // NewStreams returns the streams of the manager that advertises addr.
 func NewStreams(addr string, conns *Conns) *Streams {
-	s := &Streams{addr: addr, conns: conns, accepted: pipe.New()}
+	s := &Streams{addr: addr, conns: conns, accepted: pipe.New(), moved: map[api.Peer]string{}}
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 	return s
+}
+
+// Redirect makes raft reach a member at another address than its configuration has. Only a leader can
+// change that, and there may be none without this member.
+func (s *Streams) Redirect(member api.Peer, addr string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.moved[member] = addr
+}
+
+// KeepRedirects ends the redirects that the configuration has caught up with.
+func (s *Streams) KeepRedirects(members []api.Peer) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	maps.DeleteFunc(s.moved, func(p api.Peer, _ string) bool { return !slices.Contains(members, p) })
+}
+
+// AddrOf returns the address at which raft reaches a member.
+func (s *Streams) AddrOf(member api.Peer) string {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return cmp.Or(s.moved[member], member.Addr)
 }
 
 // Dial connects to the manager at addr. The timeout bounds connecting only.
@@ -63,7 +92,7 @@ func (s *Streams) Dial(addr hraft.ServerAddress, timeout time.Duration) (net.Con
 	if id == "" {
 		return nil, fmt.Errorf("no known manager has the address %s", addr)
 	}
-	conn, err := s.conns.toManager(id, string(addr))
+	conn, err := s.conns.toManager(id, s.AddrOf(api.Peer{NodeID: id, Addr: string(addr)}))
 	if err != nil {
 		return nil, err
 	}

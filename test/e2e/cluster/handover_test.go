@@ -26,7 +26,7 @@ func TestHandOverBeforeTheClientsNode(t *testing.T) {
 	for i, filter := range []string{"0", "1"} {
 		s.IP("netns", "exec", s.NodeNS(i), "sh", "-c", "echo "+filter+" >"+filterBridges)
 	}
-	late.Docker("swarm", "init", "--advertise-addr", s.Addr(0))
+	late.Docker("swarm", "init")
 	s.Join(1, "worker")
 	late.Docker("network", "create", "-d", "overlay", "--attachable", "back")
 	// The task ignores its stop signal, so it stays handed over.

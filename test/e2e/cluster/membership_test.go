@@ -16,7 +16,7 @@ func TestMembership(t *testing.T) {
 	harness.Parallel(t)
 	s := harness.NewSite(t, 3)
 	a, b, c := s.Nodes[0], s.Nodes[1], s.Nodes[2]
-	if out := a.Docker("swarm", "init", "--advertise-addr", s.Addr(0)); !strings.Contains(out, "swarm join --token SWMTKN-1-") || !strings.Contains(out, s.Addr(0)+":2377") {
+	if out := a.Docker("swarm", "init"); !strings.Contains(out, "swarm join --token SWMTKN-1-") || !strings.Contains(out, s.Addr(0)+":2377") {
 		t.Errorf("swarm init does not print the join command: %s", out)
 	}
 	b.Refused("invalid join token", "swarm", "join", "--token", "nonsense", s.Addr(0)+":2377")

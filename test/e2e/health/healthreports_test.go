@@ -23,7 +23,7 @@ func TestHealthAcrossNodes(t *testing.T) {
 	harness.Parallel(t)
 	s := harness.NewSite(t, 2)
 	a, b := s.Nodes[0], s.Nodes[1]
-	a.Docker("swarm", "init", "--advertise-addr", s.Addr(0))
+	a.Docker("swarm", "init")
 	s.Join(1, "worker")
 	worker := harness.Node(t, b)
 	a.CreateProbed("web", "http=/health http.port=80 replace-after=10m", "--mode", "global", "--health-retries", "2")

@@ -24,7 +24,7 @@ func TestDatabaseOutage(t *testing.T) {
 	harness.SkipWithoutPackages(t, err)
 	manager, dbNode, webNode := s.Nodes[0], s.Nodes[1], s.Nodes[2]
 	dbNode.Docker("load", "-q", "-i", archive)
-	manager.Docker("swarm", "init", "--advertise-addr", s.Addr(0))
+	manager.Docker("swarm", "init")
 	s.Join(1, "worker")
 	s.Join(2, "worker")
 	create := func(name string, on *harness.Daemon, args ...string) {

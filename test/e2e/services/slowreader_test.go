@@ -19,7 +19,7 @@ func TestStalledReaderOfServiceLogs(t *testing.T) {
 	const tasks, each = 4, 8_000_000
 	s := harness.NewSite(t, 2)
 	manager := s.Nodes[0]
-	manager.Docker("swarm", "init", "--advertise-addr", s.Addr(0))
+	manager.Docker("swarm", "init")
 	s.Join(1, "worker")
 	manager.Docker("service", "create", "-q", "--name", "chatty", "--mode", "replicated-job", "--replicas", "4", "--constraint", "node.role==worker",
 		"app:1", "sh", "-c", "yes $(head -c 3999 /dev/zero | tr '\\0' x) | head -c 8000000")

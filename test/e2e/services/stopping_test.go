@@ -60,7 +60,7 @@ func TestDeliveryAfterExit(t *testing.T) {
 	const size = 300_000
 	s := harness.NewSite(t, 2)
 	manager := s.Nodes[0]
-	manager.Docker("swarm", "init", "--advertise-addr", s.Addr(0))
+	manager.Docker("swarm", "init")
 	s.Join(1, "worker")
 	manager.Docker("network", "create", "-d", "overlay", "back")
 	manager.Docker("service", "create", "-q", "--name", "web", "-p", "8080:80", "--network", "back", "--constraint", "node.role==manager",

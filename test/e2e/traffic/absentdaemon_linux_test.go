@@ -42,7 +42,7 @@ func TestUpdatesBesideAbsentDaemon(t *testing.T) {
 	harness.Parallel(t)
 	s := harness.NewSite(t, 3)
 	m, w, absent := s.Nodes[0], s.Nodes[1], s.Nodes[2]
-	m.Docker("swarm", "init", "--advertise-addr", s.Addr(0))
+	m.Docker("swarm", "init")
 	s.Join(1, "worker")
 	s.Join(2, "worker")
 	// Each of the two nodes gets a task to relay for, one with br_netfilter and one without.

@@ -20,7 +20,7 @@ func TestTrafficAcrossNodes(t *testing.T) {
 	harness.Parallel(t)
 	s := harness.NewSite(t, 3)
 	a, b, c := s.Nodes[0], s.Nodes[1], s.Nodes[2]
-	a.Docker("swarm", "init", "--advertise-addr", s.Addr(0), "--data-path-port", "4242")
+	a.Docker("swarm", "init", "--data-path-port", "4242")
 	s.Join(1, "manager")
 	s.Join(2, "worker")
 	a.Docker("network", "create", "-d", "overlay", "--attachable", "back")

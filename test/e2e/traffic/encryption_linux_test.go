@@ -106,7 +106,7 @@ func TestEncryptedNetwork(t *testing.T) {
 	harness.Parallel(t)
 	s := harness.NewSite(t, 2, "--key-rotation", "5s", "--key-settle", "1s")
 	a, b := s.Nodes[0], s.Nodes[1]
-	a.Docker("swarm", "init", "--advertise-addr", s.Addr(0))
+	a.Docker("swarm", "init")
 	s.Join(1, "worker")
 	wire := startCapture(s, 1, "words-in-open", "words-in-secret")
 	ipv6 := fmt.Sprint("--ipv6=", platform.IPv6())

@@ -28,7 +28,7 @@ func TestOverlayThroughput(t *testing.T) {
 	}
 	s := harness.NewSite(t, 2)
 	a, b := s.Nodes[0], s.Nodes[1]
-	a.Docker("swarm", "init", "--advertise-addr", s.Addr(0))
+	a.Docker("swarm", "init")
 	s.Join(1, "worker")
 	for _, network := range []string{"unencrypted", "encrypted"} {
 		create := []string{"network", "create", "-d", "overlay", "--attachable"}

@@ -22,7 +22,7 @@ func TestLearnedAddressesLeadToTheService(t *testing.T) {
 	harness.Parallel(t)
 	s := harness.NewSite(t, 2)
 	a, b := s.Nodes[0], s.Nodes[1]
-	a.Docker("swarm", "init", "--advertise-addr", s.Addr(0))
+	a.Docker("swarm", "init")
 	s.Join(1, "worker")
 	a.Docker("network", "create", "-d", "overlay", "--attachable", "back")
 	a.Docker("service", "create", "-q", "--name", "web", "--network", "back", "--constraint", "node.role==worker", "--label", "satl.traffic.drain=500ms",

@@ -34,6 +34,8 @@ type Site struct {
 	Nodes  []*Daemon
 
 	Programs string // see Daemon.Programs; for the nodes that are added next
+
+	addrs sync.Map // those of SetAddr, by the index of the node
 }
 
 // NewSite starts n nodes, each as a separate cluster. Node i has the address
@@ -56,6 +58,15 @@ func NewSite(t *testing.T, n int, extra ...string) *Site {
 // AddNode starts another node.
 func (s *Site) AddNode(extra ...string) *Daemon {
 	s.T.Helper()
+	d := s.addMachine(extra...)
+	d.Start()
+	d.loadApp()
+	return d
+}
+
+// addMachine adds a node whose daemon has never run.
+func (s *Site) addMachine(extra ...string) *Daemon {
+	s.T.Helper()
 	i := len(s.Nodes)
 	s.plug(s.NodeNS(i), s.Addr(i))
 	d := &Daemon{T: s.T, N: int(daemons.Add(1)), Network: "satl0", Subnet: "10.88", Netns: s.NodeNS(i), Programs: s.Programs, Extra: append([]string{
@@ -69,8 +80,6 @@ func (s *Site) AddNode(extra ...string) *Daemon {
 		s.T.Fatal(err)
 	}
 	s.T.Cleanup(d.destroy)
-	d.Start()
-	d.loadApp()
 	s.Nodes = append(s.Nodes, d)
 	return d
 }
@@ -85,7 +94,12 @@ func (s *Site) ClientNS() string { return s.Prefix + "c" }
 func (s *Site) NodeNS(i int) string { return fmt.Sprintf("%sn%d", s.Prefix, i) }
 
 // Addr returns a node's address.
-func (s *Site) Addr(i int) string { return fmt.Sprintf("10.77.0.%d", i+1) }
+func (s *Site) Addr(i int) string {
+	if addr, changed := s.addrs.Load(i); changed {
+		return addr.(string)
+	}
+	return fmt.Sprintf("10.77.0.%d", i+1)
+}
 
 // plug creates a namespace with one interface on the common bridge.
 func (s *Site) plug(ns, addr string) {
@@ -95,6 +109,12 @@ func (s *Site) plug(ns, addr string) {
 	s.In(s.HubNS(), "link", "add", ns, "up", "master", "wire", "type", "veth", "peer", "name", "eth0", "netns", ns)
 	s.In(ns, "link", "set", "lo", "up")
 	s.In(ns, "link", "set", "eth0", "up")
+	s.lease(ns, addr)
+}
+
+// lease gives a namespace its address and routes.
+func (s *Site) lease(ns, addr string) {
+	s.T.Helper()
 	s.In(ns, "addr", "add", addr+"/24", "dev", "eth0")
 	s.In(ns, "route", "add", "default", "via", "10.77.0.254")
 	// A site has no internet. Without this, each question to a registry would wait for the timeouts of DNS.

@@ -1,0 +1,113 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+// Package hostaddr chooses the address of this machine that a node advertises.
+package hostaddr
+
+import (
+	"context"
+	"fmt"
+	"net"
+	"net/netip"
+	"slices"
+	"time"
+)
+
+// lookupTimeout bounds the resolution of a host's name.
+const lookupTimeout = 3 * time.Second
+
+// Routes knows the addresses and routes of a machine.
+type Routes interface {
+	// Addrs returns its addresses, in the order of its interfaces.
+	Addrs() ([]netip.Addr, error)
+	// Source returns the address from which it would reach a host. That is invalid if there is no route.
+	Source(ctx context.Context, host string) netip.Addr
+}
+
+// Kernel has the Routes of this machine.
+type Kernel struct{}
+
+// Addrs implements Routes.
+func (Kernel) Addrs() ([]netip.Addr, error) {
+	all, err := net.InterfaceAddrs()
+	if err != nil {
+		return nil, fmt.Errorf("list the addresses of this machine: %w", err)
+	}
+	var addrs []netip.Addr
+	for _, a := range all {
+		if p, err := netip.ParsePrefix(a.String()); err == nil {
+			addrs = append(addrs, p.Addr())
+		}
+	}
+	return addrs, nil
+}
+
+// Source implements Routes. Connecting a UDP socket looks up the route, and sends nothing.
+func (Kernel) Source(ctx context.Context, host string) netip.Addr {
+	dialer := net.Dialer{Timeout: lookupTimeout}
+	for _, network := range []string{"udp4", "udp6"} {
+		conn, err := dialer.DialContext(ctx, network, net.JoinHostPort(host, "9"))
+		if err != nil {
+			continue
+		}
+		source := conn.LocalAddr().(*net.UDPAddr).AddrPort().Addr()
+		conn.Close()
+		return source.Unmap()
+	}
+	return netip.Addr{}
+}
+
+// Machine chooses among the addresses of a machine.
+type Machine struct {
+	Routes
+	Own func(netip.Addr) bool // reports whether an address is on one of satld's interfaces; may be nil
+}
+
+// Has reports whether an address belongs to the machine.
+func (m Machine) Has(ctx context.Context, a netip.Addr) (bool, error) {
+	if a.IsLoopback() || m.Source(ctx, a.String()) == a {
+		return true, nil
+	}
+	addrs, err := m.Addrs()
+	return slices.Contains(addrs, a), err
+}
+
+// Choose returns the address from which the machine reaches its peers, or else its first one. It prefers IPv4,
+// which FreeBSD's tunnels need. While there is no route or no address, it returns last, because DHCP usually
+// brings that back. If last is invalid too, the loopback address is enough for a cluster of one node.
+func (m Machine) Choose(ctx context.Context, last netip.Addr, peers []string) (netip.Addr, error) {
+	var sources []netip.Addr
+	unrouted := false
+	for _, host := range peers {
+		source := m.Source(ctx, host)
+		if !m.usable(source) {
+			unrouted = unrouted || !source.IsLoopback()
+			continue
+		}
+		if source == last {
+			return last, nil
+		}
+		sources = append(sources, source)
+	}
+	if len(sources) == 0 && unrouted && m.usable(last) {
+		return last, nil
+	}
+	addrs, err := m.Addrs()
+	if err != nil {
+		return last, err
+	}
+	candidates := slices.DeleteFunc(append(sources, addrs...), func(a netip.Addr) bool { return !m.usable(a) })
+	if i := slices.IndexFunc(candidates, netip.Addr.Is4); i >= 0 {
+		return candidates[i], nil
+	}
+	if len(candidates) > 0 {
+		return candidates[0], nil
+	}
+	if m.usable(last) {
+		return last, nil
+	}
+	return netip.MustParseAddr("127.0.0.1"), nil
+}
+
+func (m Machine) usable(a netip.Addr) bool {
+	return a.IsGlobalUnicast() && (m.Own == nil || !m.Own(a))
+}

@@ -1,0 +1,229 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+package cluster
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"satld/test/e2e/internal/harness"
+)
+
+// webSite is a cluster with default addresses, whose nodes n0, n1, ... each run a task behind port 8080.
+type webSite struct {
+	*harness.Site
+	members int // the first nodes; the others are clones
+}
+
+// newWebSite starts a manager, and a further node for each role.
+func newWebSite(t *testing.T, roles []string) webSite {
+	t.Helper()
+	s := webSite{harness.NewSite(t, 1, "--node-name", "n0"), len(roles) + 1}
+	for i, role := range roles {
+		s.AddNode("--node-name", fmt.Sprint("n", i+1))
+		s.Join(i+1, role)
+	}
+	s.deploy()
+	return s
+}
+
+func (s webSite) deploy() {
+	s.T.Helper()
+	s.Nodes[0].CreateChecked("web", "--mode", "global", "-p", "8080:80")
+	s.awaitWhole()
+}
+
+// awaitWhole waits until all nodes are known at their addresses and reach all tasks, and the status is green.
+func (s webSite) awaitWhole() {
+	s.T.Helper()
+	begun := time.Now()
+	s.awaitAddresses()
+	for i := range s.members {
+		harness.Eventually(s.T, time.Minute, s.Addr(i)+" leads to all tasks", func() bool {
+			seen := map[string]bool{}
+			for range 2 * s.members {
+				body, err := s.Fetch(s.Addr(i) + ":8080")
+				if err != nil {
+					return false
+				}
+				seen[body] = true
+			}
+			return len(seen) == s.members
+		})
+	}
+	awaitStatus(s.Nodes[0], 0, "")
+	s.T.Logf("whole after %v", time.Since(begun).Round(time.Second))
+}
+
+func (s webSite) awaitAddresses() {
+	s.T.Helper()
+	const format = `{{.Status.State}} {{index .Description.Engine.Labels "satl.addr"}}{{with .ManagerStatus}} {{.Addr}}{{end}}`
+	for i := range s.members {
+		addr := " " + s.Addr(i) + ":2377"
+		harness.Eventually(s.T, time.Minute, fmt.Sprintf("n%d is ready at%s", i, addr), func() bool {
+			out, _, err := s.Nodes[0].Try("node", "inspect", "--format", format, fmt.Sprint("n", i))
+			return err == nil && strings.ReplaceAll(out, addr, "") == "ready\n"
+		})
+	}
+}
+
+// keepsTasks checks that no task is replaced during f.
+func (s webSite) keepsTasks(f func()) {
+	s.T.Helper()
+	containers := func() (ids []string) {
+		for _, d := range s.Nodes[:s.members] {
+			ids = append(ids, d.OnlyContainer("web").ID)
+		}
+		return ids
+	}
+	before := containers()
+	f()
+	if after := containers(); !slices.Equal(before, after) {
+		s.T.Errorf("the containers were %v, and are %v", before, after)
+	}
+}
+
+func awaitStatus(d *harness.Daemon, code int, want string) {
+	d.T.Helper()
+	var out string
+	defer func() {
+		if d.T.Failed() {
+			d.T.Log(out)
+		}
+	}()
+	harness.Eventually(d.T, time.Minute, fmt.Sprintf("satl status exits with %d and says %q", code, want), func() bool {
+		var got int
+		out, got = d.Satl("status")
+		return got == code && strings.Contains(strings.Join(strings.Fields(out), " "), want)
+	})
+}
+
+func TestAddressesChange(t *testing.T) {
+	harness.Parallel(t)
+	s := newWebSite(t, []string{"worker"})
+	manager, worker := s.Nodes[0], s.Nodes[1]
+	manager.Docker("network", "create", "-d", "overlay", "--opt", "encrypted", "secret")
+	manager.CreateChecked("vault", "--constraint", "node.role==worker", "-p", "8081:80", "--network", "secret")
+	manager.CreateChecked("client", "--constraint", "node.role==manager", "--network", "secret")
+	awaitWhole := func() {
+		t.Helper()
+		s.awaitWhole()
+		harness.Eventually(t, time.Minute, "the encrypted network works", func() bool {
+			_, err := s.Fetch(s.Addr(0) + ":8081")
+			return err == nil
+		})
+	}
+	awaitWhole()
+	s.keepsTasks(func() {
+		s.SetAddr(1, "10.77.0.52")
+		awaitWhole()
+		s.SetAddr(0, "10.77.0.51")
+		awaitWhole()
+
+		// The worker misses a change, which happens while the manager's daemon is stopped.
+		worker.Term()
+		manager.Term()
+		s.SetAddr(0, "10.77.0.61")
+		manager.Start()
+		worker.Start()
+		awaitWhole()
+	})
+
+	// If both change at once, the worker has to be told.
+	s.DropAddr(0)
+	s.SetAddr(1, "10.77.0.72")
+	s.SetAddr(0, "10.77.0.71")
+	awaitStatus(worker, 1, "no leader")
+	s.Join(1, "worker")
+	awaitWhole()
+}
+
+func TestAddressesOfManagersChange(t *testing.T) {
+	harness.Parallel(t)
+	s := newWebSite(t, []string{"manager", "manager"})
+	s.keepsTasks(func() {
+		s.SetAddr((s.Leader(-1)+1)%3, "10.77.0.51")
+		s.awaitWhole()
+		s.SetAddr(s.Leader(-1), "10.77.0.52")
+		s.awaitWhole()
+	})
+
+	// No majority is left at the addresses that raft has.
+	leader := s.Leader(-1)
+	s.SetAddr((leader+1)%3, "10.77.0.61")
+	s.SetAddr((leader+2)%3, "10.77.0.62")
+	s.awaitWhole()
+}
+
+func TestLateDHCP(t *testing.T) {
+	harness.Parallel(t)
+	s := newWebSite(t, []string{"worker"})
+	for _, addr := range []string{s.Addr(0), "10.77.0.51"} {
+		s.PowerOff(0)
+		s.PowerOff(1)
+		for i, d := range s.Nodes {
+			s.BootWithoutAddr(i)
+			if got := d.Docker("info", "--format", "{{.Swarm.NodeAddr}}"); got != s.Addr(i) {
+				t.Errorf("without an address, node %d advertises %s, want its last one", i, got)
+			}
+		}
+		awaitStatus(s.Nodes[1], 1, "does not have its address "+s.Addr(1))
+		s.SetAddr(0, addr)
+		s.SetAddr(1, s.Addr(1))
+		s.awaitWhole()
+	}
+}
+
+// The first address of both machines leads nowhere.
+func TestJoinWithTwoAddresses(t *testing.T) {
+	harness.Parallel(t)
+	s := webSite{harness.NewSite(t, 0), 2}
+	for i := range s.members {
+		d := s.AddNode("--node-name", fmt.Sprint("n", i))
+		advertises := func(addr string) bool { return d.Docker("info", "--format", "{{.Swarm.NodeAddr}}") == addr }
+		s.PowerOff(i)
+		s.BootWithoutAddr(i)
+		if !advertises("127.0.0.1") {
+			t.Errorf("node %d advertises an address before it has one", i)
+		}
+		first := fmt.Sprintf("10.76.%d.1", i)
+		s.In(s.NodeNS(i), "addr", "add", first+"/32", "dev", "lo")
+		s.SetAddr(i, s.Addr(i))
+		harness.Eventually(t, time.Minute, "the node takes its first address", func() bool { return advertises(first) })
+	}
+	manager, worker := s.Nodes[0], s.Nodes[1]
+
+	const firewall = "tcp dport 2377 drop"
+	setDropRules(s.Site, 1, firewall)
+	token := manager.Docker("swarm", "join-token", "-q", "worker")
+	worker.Refused("cannot reach this node at "+s.Addr(1)+":2377", "swarm", "join", "--token", token, s.Addr(0)+":2377")
+	if nodes := manager.ClusterNodes(); len(nodes) != 1 {
+		t.Errorf("the failed join has left a node: %v", nodes)
+	}
+	setDropRules(s.Site, 1)
+	s.Join(1, "worker")
+	s.awaitAddresses()
+	s.deploy()
+
+	setDropRules(s.Site, 1, firewall)
+	awaitStatus(manager, 1, "node n1 is ready, but cannot be reached at "+s.Addr(1)+":2377")
+	setDropRules(s.Site, 1)
+	s.awaitWhole()
+}
+
+func TestWorkerKeepsAddressThatWorks(t *testing.T) {
+	harness.Parallel(t)
+	s := newWebSite(t, []string{"worker"})
+	manager, worker := s.Nodes[0], s.Nodes[1]
+	manager.Term()
+	manager.Extra = append(manager.Extra, "--advertise-addr", "10.77.0.99")
+	manager.Start()
+	awaitStatus(manager, 1, "node n0 is ready, but cannot be reached at 10.77.0.99:2377")
+	worker.Term()
+	worker.Start()
+	manager.CreateChecked("late", "--constraint", "node.role==worker")
+	harness.Eventually(t, time.Minute, "the worker gets a new task", func() bool { return len(manager.Running("late")) == 1 })
+}
