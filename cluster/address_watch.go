@@ -91,8 +91,7 @@ type addressView struct {
 	gone   bool          // the machine does not have the advertised one
 }
 
-// lookAtAddress compares the advertised address with those of the machine. While it is gone, the node calls
-// no other: the next address may show that this machine is a clone, whose reports would do harm.
+// lookAtAddress compares the advertised address with those of the machine.
 func (m *membership) lookAtAddress(ctx context.Context, loaded bool) (addressView, error) {
 	v := addressView{record: m.record.get()}
 	v.record.Address = m.advertise
@@ -111,7 +110,7 @@ func (m *membership) lookAtAddress(ctx context.Context, loaded bool) (addressVie
 		return v, err
 	}
 	v.best = best
-	m.conns.Suspend(v.gone)
+	m.addressGone.Store(v.gone)
 	return v, nil
 }
 

@@ -79,10 +79,27 @@ func (m *membership) receiveAnnouncement(ctx context.Context, caller string, fro
 	if isAnswer(err) || last == from.Addr {
 		return nil
 	}
+	if m.ledByAnother(caller) {
+		return nil // that leader passes the address on, unless the caller is a cluster of its own, made from a backup
+	}
 	if !m.followManager(ctx, known[i], from.Addr) {
 		return status.Errorf(codes.FailedPrecondition, "cannot reach the manager at %s", from.Addr)
 	}
 	return nil
+}
+
+// ledByAnother reports whether this node has a leader that need not be the given manager.
+func (m *membership) ledByAnother(manager string) bool {
+	if m.raft != nil {
+		leader, _ := m.raft.Leader()
+		return leader != "" && leader != manager
+	}
+	a := m.agent.running.Load()
+	if a == nil || !slices.ContainsFunc(m.managers.others(), func(p api.Peer) bool { return p.NodeID != "" && p.NodeID != manager }) {
+		return false
+	}
+	_, overdue := a.Heard()
+	return !overdue
 }
 
 // followManager uses a known manager at a new address if it answers there, and reports whether it does.

@@ -8,11 +8,15 @@ import (
 	"fmt"
 	"os"
 	"strings"
+	"time"
 
 	"satld/cluster/internal/agent"
 	"satld/cluster/peers"
 	"satld/internal/atomicfile"
 )
+
+// admissionWait is how long a worker at a new address waits for the leader before it calls other nodes.
+const admissionWait = 10 * time.Second
 
 // findOriginal returns the address of the node that this machine is a clone of, or "". A copy of a cluster
 // of one node is no clone, because it meets no node that knows the original.
@@ -26,10 +30,25 @@ func (m *membership) findOriginal(ctx context.Context) (string, error) {
 		return "", nil
 	}
 	elsewhere, err := m.lacks(ctx, record.Address)
-	if err != nil || !elsewhere || !m.clones.IsCloneOf(ctx, record.Address) {
+	if err != nil || !elsewhere {
 		return "", err
 	}
-	return record.Address, nil
+	if m.clones.IsCloneOf(ctx, record.Address) {
+		return record.Address, nil
+	}
+	if record.Address != m.advertise {
+		m.moved = time.Now()
+	}
+	return "", nil
+}
+
+// mayBeClone reports whether this node should not call others yet, because the reports of a clone would take
+// its original's tasks out of traffic. A manager needs its calls to be admitted.
+func (m *membership) mayBeClone() bool {
+	if m.addressGone.Load() {
+		return true // its next address will tell
+	}
+	return time.Since(m.moved) < admissionWait && !m.id.Manager() && !m.agent.registered.Load()
 }
 
 // runClone removes the original's tasks and routes from this machine, and waits until ctx is done.

@@ -12,6 +12,7 @@ import (
 	"os"
 	"path/filepath"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/containerd/errdefs"
@@ -78,10 +79,12 @@ type membership struct {
 
 	keeper *keys.Keeper
 
-	locked  bool   // this manager needs the unlock key; see openLocked
-	cloneOf string // the address of the original, if this machine is a clone; see runClone
-	closing sync.Once
-	closed  chan struct{}
+	locked      bool        // this manager needs the unlock key; see openLocked
+	cloneOf     string      // the address of the original, if this machine is a clone; see runClone
+	addressGone atomic.Bool // the machine does not have the advertised address
+	moved       time.Time   // when this membership began, if the last one had another address
+	closing     sync.Once
+	closed      chan struct{}
 }
 
 // openMembership opens the node that the state directory describes. With an empty directory,
@@ -154,6 +157,7 @@ func openMembership(ctx context.Context, cfg Config, log *slog.Logger, listener 
 // openConns prepares the calls to other nodes.
 func (m *membership) openConns() {
 	m.conns = rpc.NewConns(m.id.Sec)
+	m.conns.Suspended = m.mayBeClone
 	m.clones = clones.NewGuard(m.id.NodeID(), clones.Instance{Run: m.cfg.reports.Boot(), Addr: m.advertise}, m.conns)
 }
 

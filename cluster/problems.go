@@ -20,7 +20,7 @@ func (n *Node) Problems() (lines []string) {
 	if m.cloneOf != "" {
 		return []string{fmt.Sprintf("this machine is a clone of the node at %s, and runs no tasks. %s", m.cloneOf, m.cloneAdvice())}
 	}
-	if m.conns.Suspended() && len(m.record.get().peerHosts()) > 0 {
+	if m.addressGone.Load() && len(m.record.get().peerHosts()) > 0 {
 		lines = append(lines, fmt.Sprintf("this machine does not have its address %s, and no other one leads to the cluster: check its network", hostOf(m.advertise)))
 	}
 	expired, err := CertificateProblem(n.cfg.StateDir, time.Now())

@@ -142,7 +142,7 @@ func (c *Config) register(f *pflag.FlagSet) {
 	f.StringVar(&c.SocketGroup, "socket-group", c.SocketGroup, "`group` that may use the socket, which makes its members root (default: root's own)")
 	f.StringVar(&c.StateDir, "state-dir", c.StateDir, "`directory` for images, containers and the cluster's store")
 	f.StringVar(&c.ListenAddr, "listen-addr", c.ListenAddr, "listen for other nodes on `host:port`")
-	f.StringVar(&c.AdvertiseAddr, "advertise-addr", c.AdvertiseAddr, "`address` or interface, and optionally a port, at which other nodes reach this one (default: from --listen-addr)")
+	f.StringVar(&c.AdvertiseAddr, "advertise-addr", c.AdvertiseAddr, "`address` or interface, and optionally a port, at which other nodes reach this one (default: that of --listen-addr, or the one that reaches the cluster)")
 	f.StringVar(&c.NodeName, "node-name", c.NodeName, "`name` of this node in the cluster (default: the host's)")
 	f.StringVar(&c.EgressIf, "egress-if", c.EgressIf, "`interface` through which containers reach other networks (default: any)")
 	f.Var(&c.CertValidity, "cert-validity", "`time` for which certificates of nodes are valid, such as 90d; only used at the first start, which creates the cluster")

@@ -7,7 +7,6 @@ import (
 	"net"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/moby/swarmkit/v2/ca"
@@ -49,7 +48,8 @@ type Conns struct {
 	unary  []grpc.UnaryClientInterceptor
 	stream []grpc.StreamClientInterceptor
 
-	suspended atomic.Bool
+	// Suspended reports whether new calls have to fail. It may be nil, and is set before the first connection.
+	Suspended func() bool
 
 	mu sync.Mutex
 	// open holds connections by address (to), address/ID (toManager) and
@@ -99,7 +99,7 @@ func (c *Conns) CallNode(ctx context.Context, id, addr, name string, in, out any
 	return makeCall(ctx, conn, name, in, out)
 }
 
-// CallOnce is CallNode on a new connection, so the result says who has the address now. It also works during Suspend.
+// CallOnce is CallNode on a new connection, so the result says who has the address now. It ignores Suspended.
 func (c *Conns) CallOnce(ctx context.Context, id, addr, name string, in, out any) error {
 	conn, err := newGRPCClient(addr, nodeCreds{c.sec.ClientTLSCreds, id})
 	if err != nil {
@@ -108,12 +108,6 @@ func (c *Conns) CallOnce(ctx context.Context, id, addr, name string, in, out any
 	defer conn.Close()
 	return makeCall(ctx, conn, name, in, out)
 }
-
-// Suspend makes new calls fail, or allows them again.
-func (c *Conns) Suspend(suspend bool) { c.suspended.Store(suspend) }
-
-// Suspended reports whether new calls fail because of Suspend.
-func (c *Conns) Suspended() bool { return c.suspended.Load() }
 
 // nodeCreds are this node's current credentials for a server that must have the certificate of
 // a specific node.
@@ -133,8 +127,8 @@ func (n nodeCreds) ClientHandshake(ctx context.Context, _ string, raw net.Conn) 
 func (n nodeCreds) Clone() credentials.TransportCredentials { return n }
 
 func (c *Conns) dial(key, addr string, creds credentials.TransportCredentials) (*grpc.ClientConn, error) {
-	if c.Suspended() {
-		return nil, status.Error(codes.Unavailable, "this node has no address at the moment: try again")
+	if c.Suspended != nil && c.Suspended() {
+		return nil, status.Error(codes.Unavailable, "the address of this node is changing: try again")
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -43,7 +43,7 @@ type Volumes interface {
 
 // Report is the body of rpc.CallReportVolumes.
 type Report struct {
-	Run      string // of the daemon
+	Run      string // of the reporter
 	Number   uint64 // of the report in that run
 	Volumes  []Reported
 	Moves    []string `json:",omitempty"` // moves that the node has not finished
@@ -69,7 +69,7 @@ type Answer struct {
 type Reporter struct {
 	volumes Volumes // may be nil
 	calls   *rpc.Router
-	run     string // identifies this run of the daemon
+	run     string // identifies this reporter, whose numbers begin at 0
 	log     *slog.Logger
 
 	reporting keylock.Locks // one report at a time
@@ -85,7 +85,7 @@ type Reporter struct {
 	finished  []string
 }
 
-// NewReporter returns a reporter for a run of the daemon. volumes and binds may be nil.
+// NewReporter returns a reporter with a unique name for its run. volumes and binds may be nil.
 func NewReporter(volumes Volumes, binds Binds, calls *rpc.Router, run string, log *slog.Logger) *Reporter {
 	return &Reporter{
 		volumes: volumes, calls: calls, run: run, log: log, wake: make(chan struct{}, 1),

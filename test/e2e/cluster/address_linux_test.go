@@ -4,12 +4,16 @@ package cluster
 
 import (
 	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"satld/test/e2e/internal/harness"
+	"satld/test/nettest"
 )
 
 // webSite is a cluster with default addresses, whose nodes n0, n1, ... each run a task behind port 8080.
@@ -226,4 +230,35 @@ func TestWorkerKeepsAddressThatWorks(t *testing.T) {
 	worker.Start()
 	manager.CreateChecked("late", "--constraint", "node.role==worker")
 	harness.Eventually(t, time.Minute, "the worker gets a new task", func() bool { return len(manager.Running("late")) == 1 })
+}
+
+func TestAdvertisedInterfaceIsFollowed(t *testing.T) {
+	harness.Parallel(t)
+	s := webSite{harness.NewSite(t, 1, "--node-name", "n0", "--advertise-addr", "eth0"), 2}
+	token := s.Nodes[0].Docker("swarm", "join-token", "-q", "worker")
+	s.AddNode("--node-name", "n1").Docker("swarm", "join", "--advertise-addr", "eth0", "--token", token, s.Addr(0))
+	s.deploy()
+	s.SetAddr(1, "10.77.0.52")
+	s.awaitWhole()
+	s.PowerOff(0)
+	s.BootWithoutAddr(0)
+	s.SetAddr(0, "10.77.0.51")
+	s.awaitWhole()
+}
+
+func TestWorkerFollowsRestoredManager(t *testing.T) {
+	harness.Parallel(t)
+	s := newWebSite(t, []string{"worker"})
+	manager, backup := s.Nodes[0], filepath.Join(t.TempDir(), "backup")
+	manager.ExpectSatl(0, "", "swarm backup "+backup)
+	manager.Term()
+	for _, name := range []string{"raft", "certificates", "cluster.json"} {
+		nettest.Must(t, os.RemoveAll(filepath.Join(manager.State, name)))
+	}
+	s.SetAddr(0, "10.77.0.51")
+	if out, err := exec.Command(manager.Program(), "restore", "--state-dir", manager.State, backup).CombinedOutput(); err != nil {
+		t.Fatalf("satld restore: %v: %s", err, out)
+	}
+	manager.Start()
+	s.awaitWhole()
 }
