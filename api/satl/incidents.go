@@ -27,7 +27,7 @@ type Incident struct {
 	End      time.Time     `json:",omitzero"` // zero while it lasts
 	Times    int           // how often it has begun
 	Duration time.Duration // without the breaks between these times
-	Downtime time.Duration `json:",omitzero"` // the part of Duration in which its service or node was down
+	Downtime time.Duration `json:",omitzero"` // the part of Duration in which no task served, or its node was down
 	Crashes  int           `json:",omitzero"` // tasks that failed after they had served, or attempts of a job
 	Revision uint64        `json:",omitzero"` // of a deploy
 }

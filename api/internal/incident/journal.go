@@ -117,16 +117,15 @@ func (j *journal) advance(o observation) []Sighting {
 		j.recordCrashes(d, o.crashes[d.Name])
 	}
 	found := Find(o.Status)
-	present, down := map[key]bool{}, map[key]bool{}
+	present := map[key]bool{}
 	for i, s := range found {
-		k := key{s.Subject, s.topic}
-		present[k], down[k] = true, down[k] || s.Kind == satl.FindingDown
+		present[key{s.Subject, s.topic}] = true
 		if e := j.recordSighting(s, services[s.Subject], o); e != nil {
 			found[i].Incident = e.id()
 		}
 	}
 	for k, i := range j.latest {
-		if !j.entries[i].open() || down[k] {
+		if !j.entries[i].open() {
 			continue
 		}
 		d := services[k.Subject]
@@ -155,7 +154,7 @@ func (j *journal) recordSighting(s Sighting, d *satl.Diagnosis, o observation) *
 	if d != nil {
 		e.Stack, e.Job = d.Stack, d.Job
 	}
-	if s.Kind != satl.FindingDown {
+	if s.Kind != satl.FindingDown || d != nil && d.Serving > 0 { // it may serve between its crashes
 		return e
 	}
 	if stored := j.before[j.latest[e.key]]; stored != nil && stored.open() { // it was not down at the last pass

@@ -170,6 +170,15 @@ func TestRepeatedCrashes(t *testing.T) {
 	r.expect("0s+12s web crashed 6 times, and was down for 12s: exit code 3")
 }
 
+func TestCrashLoopIsDownOnlyWhileNothingServes(t *testing.T) {
+	r := newRig(t)
+	for _, serving := range []uint64{0, 1, 0, 1} {
+		r.set(satl.Down, serving, exits)
+		r.pass(time.Minute)
+	}
+	r.expect("0s+4m0s web was degraded, and was down for 2m0s: exit code 3")
+}
+
 func TestFailuresThatAreNoCrashes(t *testing.T) {
 	r := newRig(t)
 	for _, c := range []condition.Condition{
