@@ -132,8 +132,8 @@ upgrade-test: setup
 # The end-to-end tests that kill leaders, with more kills than in make test, and those that
 # fill a manager to its limits. Results are in docs/reference/performance.md.
 soak: setup
-	$(WITH_TOOLS) $(GO) test -count=1 -timeout 60m -parallel 1 -v ./test/e2e/cluster -run '^(TestSoak|TestLostNode|TestHistory|TestSevenManagers|TestRebalance|TestLimitsFit)$$' \
-		-seven -rebalance -all-limits -election 5s -rate 40 -kills 30 -lost 5 -history-kills 20 -history-operations 20000
+	$(WITH_TOOLS) $(GO) test -count=1 -timeout 90m -parallel 1 -v ./test/e2e/cluster -run '^(TestYear|TestSoak|TestLostNode|TestHistory|TestSevenManagers|TestRebalance|TestLimitsFit)$$' \
+		-year 200 -seven -rebalance -all-limits -election 5s -rate 40 -kills 30 -lost 5 -history-kills 20 -history-operations 20000
 
 SEED   ?= $$(date +%s)0000
 SEEDS  ?= 200

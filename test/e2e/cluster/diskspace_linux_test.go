@@ -27,7 +27,7 @@ import (
 	"satld/test/nettest"
 )
 
-// smallSite is a manager and a worker, each with a small disk, and a registry. The service web has one replica.
+// smallSite is a manager and a worker, each with a small disk, and a registry.
 type smallSite struct {
 	*harness.Site
 	manager, worker *harness.Daemon
@@ -35,7 +35,7 @@ type smallSite struct {
 	upload          string // the registry's address for the test
 }
 
-func newSmallSite(t *testing.T, disk func(*testing.T) string, flags ...string) *smallSite {
+func newSmallCluster(t *testing.T, disk func(*testing.T) string, flags ...string) *smallSite {
 	harness.Parallel(t)
 	s := &smallSite{Site: harness.NewSite(t, 0), disks: map[*harness.Daemon]string{}}
 	images := registry.New(registry.Logger(log.New(io.Discard, "", 0)))
@@ -45,10 +45,17 @@ func newSmallSite(t *testing.T, disk func(*testing.T) string, flags ...string) *
 	for _, name := range []string{"manager", "worker"} {
 		dir := disk(t)
 		own := []string{"--node-name", name, "--state-dir", filepath.Join(dir, "state"), "--insecure-registries", harness.SiteRegistry}
-		s.disks[s.AddNode(append(own, flags...)...)] = dir
+		d := s.AddNode(append(own, flags...)...)
+		d.State, s.disks[d] = filepath.Join(dir, "state"), dir
 	}
 	s.manager, s.worker, s.upload = s.Nodes[0], s.Nodes[1], upload.Listener.Addr().String()
 	s.Join(1, "worker")
+	return s
+}
+
+// newSmallSite adds the service web, with one replica.
+func newSmallSite(t *testing.T, disk func(*testing.T) string, flags ...string) *smallSite {
+	s := newSmallCluster(t, disk, flags...)
 	s.manager.Docker("swarm", "update", "--task-history-limit", "0") // so that no ended task keeps an image
 	s.manager.Create("web", nil, harness.Label("satl.preset", "none"))
 	return s

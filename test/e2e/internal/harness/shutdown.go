@@ -23,7 +23,7 @@ func (s *Site) PowerOff(i int) {
 	s.T.Helper()
 	s.Cut(i, true)
 	s.Nodes[i].Kill()
-	for _, pid := range ProcessesOf(s.Nodes[i].Dir + "/") {
+	for _, pid := range slices.Concat(ProcessesOf(s.Nodes[i].Dir+"/"), ProcessesOf(s.Nodes[i].State+"/")) {
 		if err := syscall.Kill(pid, syscall.SIGKILL); err != nil && !errors.Is(err, syscall.ESRCH) {
 			s.T.Fatal(err)
 		}
