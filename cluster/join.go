@@ -67,10 +67,11 @@ func (n *Node) Join(ctx context.Context, j JoinOptions) (err error) {
 		return errChanging
 	}
 	defer n.changing.Unlock()
-	if _, lost := n.Heard(); lost && n.current.Load().cloneOf == "" && n.current.Load().findManager(ctx, j.Managers) {
+	m := n.current.Load()
+	if _, lost := n.Heard(); lost && m.cloneOf == "" && m.findManager(ctx, j.Managers) {
 		return nil
 	}
-	if err := n.current.Load().checkUnused(); err != nil {
+	if err := m.checkUnused(); err != nil {
 		return err
 	}
 	if len(j.Managers) == 0 {

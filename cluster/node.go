@@ -147,6 +147,9 @@ func (n *Node) Run(ctx context.Context) error {
 			err = <-ended
 		}
 		end()
+		if ctx.Err() != nil && reopens(err) {
+			err = nil // the next daemon finds the same change
+		}
 		if ctx.Err() != nil || !reopens(err) {
 			if requested != nil {
 				requested.done <- errors.Join(err, ctx.Err())
