@@ -9,7 +9,10 @@ import (
 )
 
 // simulatedOnly has the steps that this package cannot judge.
-var simulatedOnly = []schedule.Op{schedule.Spike, schedule.Withdraw, schedule.Readmit, schedule.RollBackVolume, schedule.Leave, schedule.Lose, schedule.Run, schedule.DeployJob, schedule.RollBackJob}
+var simulatedOnly = []schedule.Op{
+	schedule.FullDisk, schedule.Readdress, schedule.Spike, schedule.Withdraw, schedule.Readmit, schedule.RollBackVolume,
+	schedule.Leave, schedule.Lose, schedule.Run, schedule.DeployJob, schedule.RollBackJob,
+}
 
 // Playable returns a schedule without those steps, a separate order of rollbacks, migrations, stacks, long requests, applications, wrong ports, and reservations for which services compete.
 func Playable(s schedule.Schedule) schedule.Schedule {

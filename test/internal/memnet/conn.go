@@ -16,7 +16,7 @@ import (
 // conn is one end of a connection. Its buffer has no limit, so writes never block.
 type conn struct {
 	owner    *Process
-	port     uint16
+	addr     netip.AddrPort
 	peer     *conn
 	latency  time.Duration
 	changed  *sync.Cond
@@ -27,8 +27,8 @@ type conn struct {
 }
 
 // newConn returns an end without a peer; the caller holds the lock.
-func newConn(p *Process, port uint16, latency time.Duration) *conn {
-	c := &conn{owner: p, port: port, latency: latency, changed: sync.NewCond(&p.net.mu)}
+func newConn(p *Process, addr netip.AddrPort, latency time.Duration) *conn {
+	c := &conn{owner: p, addr: addr, latency: latency, changed: sync.NewCond(&p.net.mu)}
 	p.net.conns[c] = true
 	return c
 }
@@ -43,6 +43,7 @@ func (c *conn) Read(b []byte) (int, error) {
 		case !c.deadline.IsZero() && !now.Before(c.deadline):
 			return 0, os.ErrDeadlineExceeded
 		case own.frozen || other.frozen || !own.net.linked(own.host, other.host) || now.Before(c.due):
+		case !own.has(c.addr.Addr()) || !other.has(c.peer.addr.Addr()):
 		case other.ended:
 			return 0, syscall.ECONNRESET
 		case c.received.Len() > 0:
@@ -98,5 +99,5 @@ func (c *conn) SetWriteDeadline(time.Time) error { return nil }
 func (c *conn) RemoteAddr() net.Addr             { return c.peer.LocalAddr() }
 
 func (c *conn) LocalAddr() net.Addr {
-	return net.TCPAddrFromAddrPort(netip.AddrPortFrom(c.owner.host, c.port))
+	return net.TCPAddrFromAddrPort(c.addr)
 }

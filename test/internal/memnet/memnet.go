@@ -14,20 +14,21 @@ import (
 	"time"
 )
 
-// Network connects hosts.
+// Network connects hosts. A host is known by its first address, also after SetAddr.
 type Network struct {
 	mu        sync.Mutex // guards all processes and connections too
 	random    *rand.Rand
 	latency   time.Duration
 	cuts      map[[2]netip.Addr]int
-	listeners map[netip.AddrPort]*listener
+	listeners map[netip.AddrPort]*listener // by host and port
+	moved     map[netip.Addr]netip.Addr    // the addresses that SetAddr has given to hosts
 	conns     map[*conn]bool
 }
 
 // New returns a network whose connections have latencies of up to most, which follow from the seed.
 func New(seed uint64, most time.Duration) *Network {
 	return &Network{
-		random: rand.New(rand.NewPCG(seed, 0)), latency: most,
+		random: rand.New(rand.NewPCG(seed, 0)), latency: most, moved: map[netip.Addr]netip.Addr{},
 		cuts: map[[2]netip.Addr]int{}, listeners: map[netip.AddrPort]*listener{}, conns: map[*conn]bool{},
 	}
 }
@@ -76,7 +77,7 @@ func (p *Process) Freeze(frozen bool) { p.net.change(func() { p.frozen = frozen 
 // End closes the sockets of the process, and drops the data that it has not delivered.
 func (p *Process) End() { p.net.change(func() { p.ended, p.frozen = true, false }) }
 
-// Listen opens a port.
+// Listen opens a port, on all addresses of the host.
 func (p *Process) Listen(addr string) (net.Listener, error) {
 	at, err := netip.ParseAddrPort(addr)
 	if err != nil {
@@ -84,15 +85,16 @@ func (p *Process) Listen(addr string) (net.Listener, error) {
 	}
 	p.net.mu.Lock()
 	defer p.net.mu.Unlock()
-	if p.net.listeners[at].open() {
+	port := netip.AddrPortFrom(p.host, at.Port())
+	if p.net.listeners[port].open() {
 		return nil, syscall.EADDRINUSE
 	}
 	l := &listener{owner: p, addr: at, changed: sync.NewCond(&p.net.mu)}
-	p.net.listeners[at] = l
+	p.net.listeners[port] = l
 	return l, nil
 }
 
-// Dial connects to a port. Over a broken link it retries each second.
+// Dial connects to a port. Over a broken link, and while no host has the address, it retries each second.
 func (p *Process) Dial(ctx context.Context, addr string) (net.Conn, error) {
 	to, err := netip.ParseAddrPort(addr)
 	if err != nil {
@@ -104,22 +106,23 @@ func (p *Process) Dial(ctx context.Context, addr string) (net.Conn, error) {
 			return nil, ctx.Err()
 		case <-time.After(wait):
 		}
-		if p.net.Linked(p.host, to.Addr()) {
-			return p.connect(to)
+		if host, ok := p.route(to.Addr()); ok {
+			return p.connect(host, to)
 		}
 	}
 }
 
-func (p *Process) connect(to netip.AddrPort) (net.Conn, error) {
+func (p *Process) connect(host netip.Addr, to netip.AddrPort) (net.Conn, error) {
 	n := p.net
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	l := n.listeners[to]
+	l := n.listeners[netip.AddrPortFrom(host, to.Port())]
 	if p.ended || !l.open() {
 		return nil, &net.OpError{Op: "dial", Net: "tcp", Addr: net.TCPAddrFromAddrPort(to), Err: syscall.ECONNREFUSED}
 	}
 	latency := time.Duration(n.random.Float64() * float64(n.latency))
-	client, server := newConn(p, uint16(32768+n.random.IntN(28000)), latency), newConn(l.owner, to.Port(), latency)
+	from := netip.AddrPortFrom(p.source(to.Addr()), uint16(32768+n.random.IntN(28000)))
+	client, server := newConn(p, from, latency), newConn(l.owner, to, latency)
 	client.peer, server.peer = server, client
 	l.backlog = append(l.backlog, server)
 	l.changed.Broadcast()

@@ -22,6 +22,7 @@ const (
 	Recovering
 	NewTask
 	Reconnecting
+	Moving
 
 	// The manual lists these as limits.
 	NoDaemon
@@ -51,6 +52,7 @@ var excuseNames = [excuses]string{
 	Recovering:    "recovered task awaits its probe",
 	NewTask:       "task has just begun to serve",
 	Reconnecting:  "nodes reconnect",
+	Moving:        "a node changes its address",
 	NoDaemon:      "client on a node without satld",
 	NoManager:     "new task unknown without a manager",
 	Stopping:      "healthy task was told to stop",

@@ -36,6 +36,8 @@ var (
 	// Repair: "Traffic returns within 8 seconds of a repair." The manual says that of the data path. The
 	// judges also apply it to a link, and to a daemon or a leader that returns.
 	Repair = Limit{8 * time.Second, 2 * time.Second}
+	// NewAddress: "The other nodes use the new address within 30 seconds."
+	NewAddress = Limit{30 * time.Second, 5 * time.Second}
 	// Reset: "Open connections are reset within 5 s" of the loss of a machine.
 	Reset = Limit{Promised: 5 * time.Second}
 )
@@ -47,6 +49,8 @@ var (
 	AtOnce = Limit{Promised: time.Second}
 	// ManagerSwitch, in docs/reference/known-issues.md: "its workers can take 20 seconds to switch to another."
 	ManagerSwitch = Limit{Promised: 20 * time.Second}
+	// DiskReport, in docs/reference/health/status.md: "The managers learn of a full disk within 25 seconds."
+	DiskReport = Limit{Promised: 25 * time.Second}
 	// NameTTL, in docs/reference/dns.md: "with a TTL of at most 5 s".
 	NameTTL = Limit{Promised: 5 * time.Second}
 )

@@ -101,7 +101,25 @@ func Generate(seed uint64) Schedule {
 		g.createAllWith(Setting{Preset, 1})
 		g.addSpikes()
 	}
+	if g.oneIn(4) {
+		g.addFaults(FullDisk, 20, 70, 150)
+	}
+	if g.oneIn(4) {
+		g.addFaults(Readdress, 0.1, 4, 40)
+	}
 	return g.Schedule
+}
+
+// addFaults gives a node a fault now and then, for one of some times in seconds.
+func (g *generator) addFaults(op Op, lasting ...float64) {
+	steps := g.Steps
+	g.Steps = nil
+	for _, step := range steps {
+		g.add(step)
+		if step.Op == Wait && g.oneIn(6) {
+			g.add(Step{Op: op, Node: g.node(), For: g.seconds(lasting...)})
+		}
+	}
 }
 
 // addSpikes overloads a service now and then.

@@ -95,6 +95,10 @@ const (
 	Lose   // the same for a machine that is lost with its disk, unless the managers would lose their majority
 	Flush  // nft flush ruleset. No seed has it, and the simulation has no rules: see chaos.WithFlushes
 
+	// Only the simulation plays these two.
+	FullDisk  // the node has no space for images and new containers
+	Readdress // the machine has no address for the step's time, and then a new one
+
 	Try // satl health try for Service, on Node, with a probe that contradicts the tasks' own
 	Run // satl service run for Service, sent to Node. With For, the client is killed after that time
 
@@ -115,7 +119,7 @@ var opNames = []string{
 	MakeManager: "make-manager", MakeWorker: "make-worker",
 	Crash: "crash", Fail: "fail", Hang: "hang", Busy: "busy", SlowPulls: "slow-pulls",
 	Unplug: "unplug", Cut: "cut", CutData: "cut-data", Freeze: "freeze", Stop: "stop", Kill: "kill", PowerOff: "power-off", Reboot: "reboot", Leave: "leave", Lose: "lose",
-	Flush: "flush", Try: "try", Run: "run", DeployJob: "deploy-job", RollBackJob: "roll-back-job", Spike: "spike",
+	Flush: "flush", FullDisk: "full-disk", Readdress: "readdress", Try: "try", Run: "run", DeployJob: "deploy-job", RollBackJob: "roll-back-job", Spike: "spike",
 }
 
 func (o Op) String() string { return opNames[o] }

@@ -59,6 +59,8 @@ const (
 	Notified      Rule = "notified"      // a lasting outage has one alarm and one recovery
 	Tried         Rule = "tried"         // satl health try answers in time and truly, and counts for nothing
 	OneOff        Rule = "one-off"       // satl service run starts its command once, beside the data, and leaves nothing behind
+	HasRoom       Rule = "has-room"      // a new task avoids a full disk
+	Follows       Rule = "follows"       // all nodes learn a machine's new address
 	Runs          Rule = "runs"          // no daemon fails, panics or spins
 )
 

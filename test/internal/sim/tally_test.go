@@ -22,6 +22,7 @@ var ceilings = promise.Counts{
 	promise.Recovering:   40,
 	promise.NewTask:      20,
 	promise.Reconnecting: 70,
+	promise.Moving:       600,
 	promise.NoDaemon:     500,
 	promise.NoManager:    60,
 	promise.Stopping:     40,

@@ -219,6 +219,9 @@ func (c *client) fail(t target, chosen bool) {
 	if !chosen {
 		return
 	}
+	if w.move != nil && (excuse == promise.Reconnecting || excuse == promise.NoManager) {
+		excuse = promise.Moving
+	}
 	w.tally.Failed[excuse]++
 	if excuse.Avoidable() && excuse != c.logged {
 		w.logf("    %v %s: %v", c, c.describe(t), excuse)

@@ -9,7 +9,6 @@ import (
 	"log/slog"
 	"net/http"
 	"net/http/httptest"
-	"net/netip"
 	"os"
 	"strconv"
 	"sync"
@@ -83,14 +82,14 @@ func (d *daemon) open(ctx context.Context) (err error) {
 	}
 	d.exec, err = executor.Open(ctx, executor.Config{
 		StateDir: dir, Hostname: name, Boot: strconv.Itoa(d.m.boots), Runtime: fakeRuntime{d: d}, Images: fakeImages{d: d}, Networks: networks,
-		Volumes: d.volumes, Traffic: d.table, Prober: prober{d.monitor, d}, Leader: leader{d}, Events: events, Logger: log,
+		Volumes: measuredVolumes{d.volumes, d.m}, Traffic: d.table, Prober: prober{d.monitor, d}, Leader: leader{d}, Events: events, Logger: log,
 	})
 	if err != nil {
 		return err
 	}
 	d.table.Settled()
 	d.node, err = cluster.Open(ctx, cluster.Config{
-		StateDir: dir, Hostname: name, ListenAddr: netip.AddrPortFrom(d.m.addr, 2377).String(), Sockets: d.sockets,
+		StateDir: dir, Hostname: name, ListenAddr: "0.0.0.0:2377", Sockets: d.sockets,
 		Executor: d.exec, Volumes: d.volumes, Traffic: d.table, Reach: fakeClaims{d}.update, Tunnels: networks, Logger: log,
 		Health:  func(serviceID string) any { return d.api.LocalHealth(serviceID) },
 		NodeAPI: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { d.api.NodeAPI().ServeHTTP(w, r) }),
@@ -100,7 +99,7 @@ func (d *daemon) open(ctx context.Context) (err error) {
 		return err
 	}
 	d.api = api.New(api.Config{
-		Cluster: d.node, Containers: d.exec, Images: apiImages{own: fakeImages{d: d}}, Networks: networks, Volumes: d.volumes, Events: events,
+		Cluster: d.node, Containers: d.exec, Images: apiImages{own: fakeImages{d: d}}, Networks: networks, Volumes: measuredVolumes{d.volumes, d.m}, Events: events,
 		Observed: d.node.Verdict, Choice: d.table.Choice, Evidence: d.exec.Evidence, TryProbes: d.exec.TryProbes, Root: dir, NodeName: name, Metrics: d.metrics, Logger: log,
 		PortBusy: func(string, uint32) bool { return false }, Webhooks: webhook{d},
 		CreateOneOff: d.exec.CreateOneOff, GrantAddress: d.node.GrantAddress,
@@ -218,11 +217,12 @@ func (d *daemon) RoundTrip(r *http.Request) (*http.Response, error) {
 	}
 }
 
-func (m *machine) apiAddr() string { return netip.AddrPortFrom(m.addr, 2375).String() }
+// apiAddr stands for the socket of a daemon.
+const apiAddr = "127.0.0.1:2375"
 
 // serveAPI serves the requests that take over their connection, which RoundTrip lacks.
 func (d *daemon) serveAPI(ctx context.Context) error {
-	l, err := d.sockets.Listen(d.m.apiAddr())
+	l, err := d.sockets.Listen(apiAddr)
 	if err != nil {
 		return err
 	}

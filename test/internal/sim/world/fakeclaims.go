@@ -29,6 +29,11 @@ type fakeClaims struct{ d *daemon }
 
 // update implements cluster.Config.Reach. Like the real one, it does not wait.
 func (f fakeClaims) update(r peers.Reach) {
+	f.d.m.w.locked(func() {
+		if !f.d.dead && !r.SameEntries {
+			f.d.m.tunnels = slices.Clone(r.Entries)
+		}
+	})
 	if r.SameClaims || r.Claims.Services == nil {
 		return
 	}

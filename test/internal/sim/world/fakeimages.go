@@ -58,6 +58,9 @@ func (f fakeImages) Pull(ctx context.Context, ref, _ string, _ image.Auth, _ ima
 		if !loop.Sleep(ctx, pullTime) {
 			return image.Image{}, ctx.Err()
 		}
+		if err := f.d.m.write(); err != nil {
+			return image.Image{}, err
+		}
 		f.d.m.w.locked(func() {
 			if stalled = within(0, f.d.m.pullsStall); !stalled && !strings.HasPrefix(ref, missingImage) {
 				f.d.m.images[digest.FromString(ref).String()] = true
@@ -68,6 +71,9 @@ func (f fakeImages) Pull(ctx context.Context, ref, _ string, _ image.Auth, _ ima
 }
 
 func (f fakeImages) Mount(context.Context, string, string) (string, error) {
+	if err := f.d.m.write(); err != nil {
+		return "", err
+	}
 	root := filepath.Join(f.d.m.w.Dir, "root")
 	return root, os.MkdirAll(root, 0o700)
 }

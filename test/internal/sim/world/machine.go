@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"satld/cluster/peers"
 	"satld/internal/loop"
 	"satld/network"
 	"satld/test/internal/promise"
@@ -19,7 +20,7 @@ import (
 type machine struct {
 	w       *world
 	name    schedule.Node
-	addr    netip.Addr
+	addr    netip.Addr // its first one, see currentAddr
 	dir     string
 	daemon  *daemon // nil while none runs
 	off     bool
@@ -37,6 +38,8 @@ type machine struct {
 	relays     map[netip.Addr][]netip.Addr // likewise, see relaysOf
 	virtual    redirect.Virtual            // likewise
 	claims     claims
+	tunnels    []peers.Entry
+	disk       disk
 	waiting    int // how many tasks it has that hold their reservations, and may not start yet
 
 	saved map[*process]time.Time // when they were last in its pools before a boot, which its saved routes outlast
@@ -105,13 +108,13 @@ func (m *machine) observe() {
 	} else {
 		m.woken = now
 	}
-	if !m.manages() {
+	if !m.manages() || m.moving() { // it opens its store again
 		m.unmanaged = now
 	}
 	if m.awake() && m.manages() != m.wasManager {
 		m.wasManager, m.roleChanged = m.manages(), now
 	}
-	if !m.awake() || !m.reachesLeader() {
+	if !m.awake() || !m.reachesLeader() || m.seeksLeader() {
 		if !within(reconnection, m.unled) {
 			m.unledSince = now
 		}

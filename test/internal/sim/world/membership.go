@@ -39,7 +39,7 @@ func (m *machine) join(ctx context.Context, leader *daemon, manager bool) error 
 	if manager {
 		token = tokens.Manager
 	}
-	if err := m.daemon.operator().Join(ctx, leader.m.addr.String(), token); err != nil {
+	if err := m.daemon.operator().Join(ctx, leader.m.currentAddr().String(), token); err != nil {
 		return fmt.Errorf("join %v: %w", m.name, err)
 	}
 	return nil

@@ -46,7 +46,7 @@ func (w *world) runOnce(m *machine, step schedule.Step) {
 	id, o := strconv.Itoa(w.step), &oneOff{step: step, m: m, begun: time.Now()}
 	w.oneOffs[id], o.lacked = o, o.mayLack()
 	dial := func(ctx context.Context, _, _ string) (net.Conn, error) {
-		return w.net.Process(m.addr).Dial(ctx, m.apiAddr())
+		return w.net.Process(m.addr).Dial(ctx, apiAddr)
 	}
 	client := operator.Operator{API: &http.Transport{DialContext: dial}}
 	w.faults.Go(func() {
@@ -127,7 +127,7 @@ func (o *oneOff) disturbed() bool {
 	}
 	return slices.ContainsFunc(w.machines, func(m *machine) bool {
 		away := !m.awake() || !m.leaving.IsZero()
-		return away || within(period, m.unled) || !o.m.inTouch(m, period)
+		return away || within(period, m.disk.freed) || within(period, m.unled) || !o.m.inTouch(m, period)
 	})
 }
 

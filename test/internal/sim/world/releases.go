@@ -4,6 +4,7 @@ package world
 
 import (
 	"cmp"
+
 	"github.com/moby/swarmkit/v2/api"
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
@@ -24,9 +25,11 @@ func (s *service) checkRelease(tx store.ReadTx, stored *api.Service) {
 	s.migrationRun = max(s.migrationRun, job.JobStatus.JobIteration.Index)
 	spec, _ := operator.Settings(stored.Spec.Annotations.Labels, 0) // read reports the error
 	status := cmp.Or(stored.UpdateStatus, &api.UpdateStatus{})
-	// The message of a paused rollback no longer says who began it.
-	mayBeAutomatic := reason.RolledBack.In(status.Message) || status.State == api.UpdateStatus_ROLLBACK_PAUSED
-	commanded := spec[schedule.Version] != s.spec[schedule.Version] && !mayBeAutomatic
+	automatic := reason.RolledBack.In(status.Message)
+	if status.State == api.UpdateStatus_ROLLBACK_PAUSED { // its message no longer says who began it
+		automatic = !s.askedBack
+	}
+	commanded := spec[schedule.Version] != s.spec[schedule.Version] && !automatic
 	migrates := spec.Has(schedule.Stacked) && spec.Has(schedule.Migration)
 	if !commanded || !migrates {
 		return
@@ -37,5 +40,13 @@ func (s *service) checkRelease(tx store.ReadTx, stored *api.Service) {
 	migration, err := operator.JobSettings(job.Spec.Task.GetContainer().Env)
 	if err != nil || migration[schedule.Version] != spec[schedule.Version] {
 		s.w.broken(sim.Released, "%s has %v, and its migration %v: %v", s.name, spec, migration, err)
+	}
+}
+
+// answered judges what a command has written. A rollback that begins later is not the operator's.
+func (w *world) answered(step schedule.Step) {
+	w.readSpecs()
+	if s := w.serviceNamed(step.Service); s != nil {
+		s.askedBack = false
 	}
 }

@@ -32,6 +32,9 @@ type service struct {
 	doomed            bool      // the operator has tried to remove it
 	outage            *outage   // nil unless its clients fail
 
+	placed map[string]bool // the IDs of its tasks that have got a node
+
+	askedBack    bool   // the operator waits for the answer to a rollback
 	migrationRun uint64 // the last run of its migration, if it is schedule.Stacked
 }
 
@@ -39,7 +42,7 @@ func (w *world) service(id string) *service {
 	if i := slices.IndexFunc(w.services, func(s *service) bool { return s.id == id }); i >= 0 {
 		return w.services[i]
 	}
-	s := &service{w: w, id: id}
+	s := &service{w: w, id: id, placed: map[string]bool{}}
 	w.services = append(w.services, s)
 	return s
 }
@@ -65,8 +68,10 @@ func (s *service) announce(step schedule.Step) (refused func()) {
 	case schedule.Scale:
 		resumes := spec.With(step.Settings...) == spec // as any update with an unchanged spec does
 		s.paused = !resumes && (s.paused || s.showsPause)
-	case schedule.Update, schedule.Rollback:
+	case schedule.Update:
 		s.paused = false
+	case schedule.Rollback:
+		s.paused, s.askedBack = false, true
 	case schedule.Remove:
 		s.removing = true
 	case schedule.MoveVolume, schedule.RollBackVolume:

@@ -49,6 +49,9 @@ func (w *world) unsettled() (why string) {
 	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
+	if w.move != nil {
+		return w.move.m.name.String() + " is moving"
+	}
 	if what := w.leftOfOneOffs(leader); what != "" {
 		return what
 	}
@@ -158,7 +161,7 @@ func (s *service) explains(d satl.Diagnosis) bool {
 				return true
 			}
 		}
-		failures := count(s.processes, func(p *process) bool { return p.crashed() || !p.recovers().IsZero() })
+		failures := s.w.refusals() + count(s.processes, func(p *process) bool { return p.crashed() || !p.recovers().IsZero() })
 		return !spec.Works() || spec.Has(schedule.Attempts) && failures > spec[schedule.Attempts]
 	})
 }

@@ -48,6 +48,7 @@ func (w *world) readSpecs() {
 			}
 			w.countWaiting(tx)
 			for _, s := range w.services {
+				s.checkPlacement(tx)
 				s.removed = s.removing && storepeek.Service(tx, s.id) == nil
 				for _, p := range s.processes {
 					p.read(tx)

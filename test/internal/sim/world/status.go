@@ -77,8 +77,9 @@ func (w *world) watchStatus() {
 		asked := time.Now()
 		w.locked(func() {
 			failing := slices.ContainsFunc(w.services, func(s *service) bool { return s.outage != nil && !within(lookEvery, s.outage.begun) })
+			full := slices.ContainsFunc(w.machines, (*machine).knownFull)
 			for _, m := range w.machines {
-				if m.stranded() || failing && m.manages() {
+				if m.stranded() || full && m.leads() || failing && m.manages() {
 					daemons = append(daemons, m.daemon)
 				}
 			}
@@ -89,6 +90,7 @@ func (w *world) watchStatus() {
 		}
 		w.locked(func() {
 			for _, l := range looks {
+				w.checkDisksTold(l)
 				if l.m.stranded() && (l.err != nil || len(l.status.Problems) == 0 || within(stranding/2, l.status.Leaderless) || l.status.Leaderless.IsZero()) {
 					w.broken(sim.Told, "%v has no leader, and its status says %q, %v", l.m.name, l.status.Problems, l.err)
 				}

@@ -129,6 +129,7 @@ func (w *world) command(step schedule.Step) {
 	if err != nil {
 		w.logf("  %v", err)
 	}
+	w.locked(func() { w.answered(step) })
 	if r, ok := errors.AsType[*operator.Refusal](err); ok && r.Status < http.StatusInternalServerError {
 		w.locked(refused)
 		if r.Status == http.StatusBadRequest && (step.Op == schedule.Create && !exists || step.Op == schedule.Update || step.Op == schedule.DeployJob) {
@@ -204,6 +205,10 @@ func (w *world) harmMachine(m *machine, step schedule.Step) {
 	case step.Op == schedule.SlowPulls:
 		m.pullsStall = loop.Later(m.pullsStall, time.Now().Add(step.For))
 		w.lasts(step, func() {})
+	case step.Op == schedule.FullDisk:
+		w.fillDisk(m, step)
+	case step.Op == schedule.Readdress:
+		w.readdress(m, step)
 	case step.Op == schedule.Unplug:
 		w.lasts(step, m.unplug())
 	case step.Op == schedule.CutData:

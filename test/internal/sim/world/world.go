@@ -50,6 +50,7 @@ type world struct {
 	tally    promise.Tally
 
 	rolesChanged time.Time
+	move         *move // nil unless a machine changes its address
 	receiver     receiver
 }
 
@@ -103,6 +104,7 @@ func (w *world) check() {
 	for _, m := range w.machines {
 		m.observe()
 	}
+	w.observeMove()
 	w.checkAlarms()
 	w.job.check()
 	w.checkOneOffs()
