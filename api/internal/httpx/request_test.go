@@ -36,7 +36,7 @@ func TestStatusOf(t *testing.T) {
 		{status.Error(codes.InvalidArgument, "x"), 400}, {status.Error(codes.NotFound, "x"), 404},
 		{status.Error(codes.AlreadyExists, "x"), 409}, {status.Error(codes.FailedPrecondition, "x"), 400},
 		{status.Error(codes.Unknown, "x"), 500}, {status.Error(codes.Unavailable, "x"), 503},
-		{status.Error(codes.DeadlineExceeded, "x"), 503},
+		{status.Error(codes.DeadlineExceeded, "x"), 503}, {status.Error(codes.Canceled, "x"), 503},
 		{fmt.Errorf("wrapped: %w", status.Error(codes.NotFound, "x")), 404},
 		{&http.MaxBytesError{Limit: 1}, 413}, {fs.ErrPermission, 403}, {errors.New("x"), 500},
 		{context.DeadlineExceeded, 503},

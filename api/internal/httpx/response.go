@@ -105,6 +105,7 @@ var grpcStatuses = map[codes.Code]int{
 	codes.Unavailable:        http.StatusServiceUnavailable,
 	// Docker answers 500, but a lost quorum or leader is worth a retry.
 	codes.DeadlineExceeded: http.StatusServiceUnavailable,
+	codes.Canceled:         http.StatusServiceUnavailable, // this manager has changed its role or address
 }
 
 // Status returns the HTTP status for err. Every error response gets its status
