@@ -13,6 +13,7 @@ import (
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
 	"satld/cluster/internal/volumestate"
+	"satld/internal/diskspace"
 	"satld/internal/fault"
 	"satld/internal/oneoff"
 	"satld/internal/records"
@@ -106,7 +107,8 @@ func placeOneOff(v allocView, s *api.Service, self string, req oneoff.Request) (
 	if only := cmp.Or(home, req.Node); only != "" {
 		candidates = []string{only}
 	}
-	for _, id := range candidates {
+	roomy := filter(candidates, func(id string) bool { return !hasFullDisk(p.nodes[id]) })
+	for _, id := range slices.Concat(roomy, candidates) {
 		if refusal(t, p.nodes[id]) != "" {
 			continue
 		}
@@ -118,6 +120,10 @@ func placeOneOff(v allocView, s *api.Service, self string, req oneoff.Request) (
 	}
 	first := candidates[0]
 	return nil, fault.Conflict("no node can run a command of service %s: node %s %s", name, p.host(first), refusal(t, p.nodes[first]))
+}
+
+func hasFullDisk(n *api.Node) bool {
+	return diskspace.StateLevel(swarmspec.EngineLabel(n, diskspace.Label)) == diskspace.Full
 }
 
 // replicaFor returns the task that a one-off command runs beside, or nil. It prefers the requested node, then

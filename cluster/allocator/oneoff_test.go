@@ -10,6 +10,7 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 
 	"satld/cluster/internal/volumestate"
+	"satld/internal/diskspace"
 	"satld/internal/oneoff"
 )
 
@@ -17,16 +18,18 @@ func TestPlaceOneOff(t *testing.T) {
 	volume := []api.Mount{{Type: api.MountTypeVolume, Source: "data"}}
 	directory := []api.Mount{{Type: api.MountTypeBind, Source: "/srv/data", BindOptions: &api.Mount_BindOptions{CreateMountpoint: true}}}
 	for name, c := range map[string]struct {
-		mounts           []api.Mount
-		tasks, volumes   string // their nodes; the client talks to a
-		down, constraint string
-		global, crashed  bool
-		req              oneoff.Request
-		want             string
+		mounts                 []api.Mount
+		tasks, volumes         string // their nodes; the client talks to a
+		down, full, constraint string
+		global, crashed        bool
+		req                    oneoff.Request
+		want                   string
 	}{
 		"no replicas":              {want: "slot 1 on a"},
 		"beside the first replica": {tasks: "b c", want: "slot 1 on b"},
 		"its node is down":         {tasks: "b", down: "b", want: "slot 1 on a"},
+		"its disk is full":         {tasks: "b", full: "b", want: "slot 1 on a"},
+		"volume on a full disk":    {mounts: volume, tasks: "b", volumes: "b", full: "b", want: "slot 1 on b"},
 		"constraint":               {constraint: "node.id==c", want: "slot 1 on c"},
 		"no node":                  {constraint: "node.id==x", want: "placement constraints"},
 		"unknown slot":             {tasks: "b", req: oneoff.Request{Slot: 2}, want: "no replica 2"},
@@ -56,6 +59,9 @@ func TestPlaceOneOff(t *testing.T) {
 			n := &api.Node{ID: id, Status: api.NodeStatus{State: api.NodeStatus_READY}}
 			if id == c.down {
 				n.Status.State = api.NodeStatus_DOWN
+			}
+			if id == c.full {
+				n.Description = &api.NodeDescription{Engine: &api.EngineDescription{Labels: map[string]string{diskspace.Label: "=full"}}}
 			}
 			v.nodes = append(v.nodes, n)
 		}
