@@ -21,6 +21,7 @@ import (
 
 	"satld/build/satlfile"
 	"satld/internal/platform"
+	"satld/internal/priority"
 )
 
 // install performs a PKG instruction: the host's pkg(8) installs packages below root, since minimal images do
@@ -35,7 +36,8 @@ func install(ctx context.Context, root, dir string, packages satlfile.Packages, 
 	if abi == nil && p.Stderr != nil {
 		fmt.Fprintln(p.Stderr, "WARNING: the image has no C library, so packages are for this host's FreeBSD; set PKG_ABI to choose another")
 	}
-	cmd := exec.CommandContext(ctx, "pkg", pkgArgs(root, dir, abi, packages.Names)...)
+	argv := priority.Normal(append([]string{"pkg"}, pkgArgs(root, dir, abi, packages.Names)...))
+	cmd := exec.CommandContext(ctx, argv[0], argv[1:]...)
 	cmd.Env = append(os.Environ(), "LC_ALL=C", "ASSUME_ALWAYS_YES=yes")
 	cmd.Stdout, cmd.Stderr = writer(p.Stdout), writer(p.Stderr)
 	// pkg starts scripts and downloads, which must not outlive the root.

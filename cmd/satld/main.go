@@ -23,6 +23,7 @@ import (
 
 	"satld/internal/limits"
 	"satld/internal/platform"
+	"satld/internal/priority"
 	"satld/internal/release"
 	"satld/jail/shim"
 	"satld/network/wireguard"
@@ -133,6 +134,9 @@ func runUntilSignal(args []string) error {
 		return err
 	}
 	defer log.flush()
+	if err := priority.Raise(); err != nil {
+		log.Warn("cannot raise the priority of satld; busy tasks can delay it", "err", err)
+	}
 	err = runDaemon(ctx, cfg, log.Logger, func(ctx context.Context) error { return reloadOn(ctx, hup, cfg, read, log) })
 	if err != nil && cfg.LogOutput == outputSyslog && !isPipe(os.Stderr) {
 		log.Error("satld exited", "err", err) // a daemon's stderr is lost, unless it is a pipe to daemon(8)

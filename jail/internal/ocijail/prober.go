@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
+	"log/slog"
 	"os"
 	"strings"
 	"sync"
@@ -14,6 +15,7 @@ import (
 	"time"
 
 	"satld/internal/loop"
+	"satld/internal/priority"
 	"satld/jail/internal/oci"
 	"satld/jail/reap"
 	"satld/jail/shim"
@@ -139,17 +141,21 @@ func launch(argv []string, input []byte, out *os.File) (pid int, err error) {
 		return 0, fmt.Errorf("create input pipe of probe: %w", err)
 	}
 	defer in.Close()
-	go func() { // a large environment does not fit into the pipe
-		defer feed.Close()
-		feed.Write(input) //nolint:errcheck,gosec // it fails only if ocijail has ended, which attempt reports
-	}()
 	pid, err = reap.Start(argv, &syscall.ProcAttr{
 		Env: os.Environ(), Files: []uintptr{in.Fd(), out.Fd(), out.Fd()},
 		Sys: &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}, // a probe is useless without the daemon
 	})
 	if err != nil {
+		feed.Close()
 		return 0, fmt.Errorf("run %s: %w", strings.Join(argv, " "), err)
 	}
+	if err := priority.Reset(pid); err != nil { // while ocijail waits for its input
+		slog.Warn("cannot reset the priority of a probe", "err", err)
+	}
+	go func() { // a large environment does not fit into the pipe
+		defer feed.Close()
+		feed.Write(input) //nolint:errcheck,gosec // it fails only if ocijail has ended, which attempt reports
+	}()
 	return pid, nil
 }
 
