@@ -36,7 +36,7 @@ func install(ctx context.Context, root, dir string, packages satlfile.Packages, 
 	if abi == nil && p.Stderr != nil {
 		fmt.Fprintln(p.Stderr, "WARNING: the image has no C library, so packages are for this host's FreeBSD; set PKG_ABI to choose another")
 	}
-	argv := priority.Normal(append([]string{"pkg"}, pkgArgs(root, dir, abi, packages.Names)...))
+	argv := priority.Lowered(append([]string{"pkg"}, pkgArgs(root, dir, abi, packages.Names)...))
 	cmd := exec.CommandContext(ctx, argv[0], argv[1:]...)
 	cmd.Env = append(os.Environ(), "LC_ALL=C", "ASSUME_ALWAYS_YES=yes")
 	cmd.Stdout, cmd.Stderr = writer(p.Stdout), writer(p.Stderr)

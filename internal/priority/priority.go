@@ -2,6 +2,6 @@
 
 // Package priority keeps satld responsive while tasks use all CPUs, and keeps its priority from them.
 //
-// On FreeBSD, satld competes with each process of each jail, so it lowers its nice value. A real-time priority would let
+// On FreeBSD, satld competes with each process of each jail, so they get different nice values. A real-time priority would let
 // a pull or a build starve the tasks. Linux needs nothing: the containers share one cgroup, which counts as one competitor.
 package priority

@@ -10,7 +10,12 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-const highest = -20
+// Nice values. The scheduler (sched_ule(4)) adds them to a thread's score of recent CPU use, and always runs the lowest sum first.
+// A sum is at least 0, which idle workers have when a burst of requests wakes them. So satld can rank above them only if theirs is raised.
+const (
+	highest    = -20
+	belowSatld = 10
+)
 
 // Raise gives this process and its future children the highest ordinary priority, unless the operator has chosen another.
 func Raise() error {
@@ -20,22 +25,29 @@ func Raise() error {
 	return os.NewSyscallError("setpriority", unix.Setpriority(unix.PRIO_PROCESS, 0, highest))
 }
 
-// Reset takes the raised priority from a child, which must not have forked yet.
-func Reset(pid int) error {
-	err := unix.Setpriority(unix.PRIO_PROCESS, pid, max(ownNice(), 0))
+// Lower gives the priority of tasks to a child, which must not have forked yet.
+func Lower(pid int) error {
+	err := unix.Setpriority(unix.PRIO_PROCESS, pid, taskNice())
 	if errors.Is(err, unix.ESRCH) { // it has ended
 		return nil
 	}
 	return os.NewSyscallError("setpriority", err)
 }
 
-// Normal returns a command line that runs argv without the raised priority.
-func Normal(argv []string) []string {
-	nice := ownNice()
-	if nice >= 0 {
+// Lowered returns a command line that runs argv with the priority of tasks.
+func Lowered(argv []string) []string {
+	increment := taskNice() - ownNice()
+	if increment == 0 {
 		return argv
 	}
-	return append([]string{"/usr/bin/nice", "-n", strconv.Itoa(-nice)}, argv...)
+	return append([]string{"/usr/bin/nice", "-n", strconv.Itoa(increment)}, argv...)
+}
+
+func taskNice() int {
+	if own := ownNice(); own != highest { // the operator's choice
+		return max(own, 0)
+	}
+	return belowSatld
 }
 
 func ownNice() int {

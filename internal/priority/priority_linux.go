@@ -5,8 +5,8 @@ package priority
 // Raise does nothing on Linux.
 func Raise() error { return nil }
 
-// Reset does nothing on Linux.
-func Reset(int) error { return nil }
+// Lower does nothing on Linux.
+func Lower(int) error { return nil }
 
-// Normal returns argv on Linux.
-func Normal(argv []string) []string { return argv }
+// Lowered returns argv on Linux.
+func Lowered(argv []string) []string { return argv }

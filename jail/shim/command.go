@@ -28,7 +28,7 @@ func (s *server) command(argv []string, limit time.Duration, stdio [3]*os.File) 
 	// The command dies with the shim. Otherwise no shim would hold a container that it
 	// creates afterwards. The kernel sends the signal when the forking thread ends, but
 	// the shim's threads only end with the process.
-	pid, status, err := s.reaper.start(priority.Normal(argv), files, &syscall.SysProcAttr{Setsid: commandSetsid, Pdeathsig: syscall.SIGKILL})
+	pid, status, err := s.reaper.start(priority.Lowered(argv), files, &syscall.SysProcAttr{Setsid: commandSetsid, Pdeathsig: syscall.SIGKILL})
 	if err != nil {
 		return fmt.Errorf("run %s: %w", strings.Join(argv, " "), err)
 	}

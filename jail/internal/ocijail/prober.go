@@ -149,8 +149,8 @@ func launch(argv []string, input []byte, out *os.File) (pid int, err error) {
 		feed.Close()
 		return 0, fmt.Errorf("run %s: %w", strings.Join(argv, " "), err)
 	}
-	if err := priority.Reset(pid); err != nil { // while ocijail waits for its input
-		slog.Warn("cannot reset the priority of a probe", "err", err)
+	if err := priority.Lower(pid); err != nil { // while ocijail waits for its input
+		slog.Warn("cannot lower the priority of a probe", "err", err)
 	}
 	go func() { // a large environment does not fit into the pipe
 		defer feed.Close()
