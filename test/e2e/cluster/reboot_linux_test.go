@@ -28,11 +28,7 @@ const sharedAddr = "10.77.0.200"
 // keeps its address on the others (docs/guides/operations.md).
 func TestRebootsBehindLoadBalancers(t *testing.T) {
 	harness.Parallel(t)
-	for _, tool := range []string{"haproxy", "keepalived", "curl"} {
-		if _, err := exec.LookPath(tool); err != nil {
-			t.Skipf("SKIPPED: %v", err)
-		}
-	}
+	requireLoadBalancers(t)
 	s := harness.NewSite(t, 3, "--apps-addr", ":9100")
 	s.Join(1, "manager")
 	s.Join(2, "manager")
@@ -124,6 +120,52 @@ func TestRebootsBehindLoadBalancers(t *testing.T) {
 		}
 		manager.Docker("node", "update", c[1], node)
 		awaitPort(1, true)
+	}
+}
+
+// The examples keep serving while satld hangs on one node and is stopped on the other.
+func TestLoadBalancersFailOpen(t *testing.T) {
+	harness.Parallel(t)
+	requireLoadBalancers(t)
+	s := harness.NewSite(t, 2, "--apps-addr", ":9100")
+	s.Join(1, "worker")
+	s.Nodes[0].CreateChecked("web", "--mode", "global", "-p", "8080:80")
+	awaitLog := func(log *testutil.Buffer, text string) {
+		t.Helper()
+		harness.Eventually(t, time.Minute, "the log says: "+text, func() bool { return strings.Contains(log.String(), text) })
+	}
+	var keepalived []*testutil.Buffer
+	for i := range s.Nodes {
+		dir := t.TempDir()
+		keepalived = append(keepalived, runExample(t, s.NodeNS(i), "keepalived.conf", "keepalived", "-nlP", "-p", dir+"/pid", "-r", dir+"/vrrp", "-f"))
+		awaitLog(keepalived[i], "from 100 to 150")
+		awaitLog(keepalived[0], "Entering MASTER STATE")
+	}
+	haproxy := runExample(t, s.ClientNS(), "haproxy.cfg", "haproxy", "-f")
+	awaitLog(haproxy, "open_ports/n3 is DOWN") // there is no such machine
+
+	hung := s.Nodes[1].Cmd.Process.Pid
+	harness.Signal(t, hung, syscall.SIGSTOP)
+	defer harness.Signal(t, hung, syscall.SIGCONT)
+	awaitLog(keepalived[1], "from 150 to 100")
+	s.Nodes[0].Term()
+	awaitLog(keepalived[0], "from 150 to 100")
+	awaitLog(haproxy, "'nodes' has no server available")
+	for _, addr := range []string{"127.0.0.1:80", sharedAddr + ":8080"} {
+		for range 10 {
+			if _, err := s.Fetch(addr); err != nil {
+				t.Fatalf("request to %s: %v", addr, err)
+			}
+		}
+	}
+}
+
+func requireLoadBalancers(t *testing.T) {
+	t.Helper()
+	for _, tool := range []string{"haproxy", "keepalived", "curl"} {
+		if _, err := exec.LookPath(tool); err != nil {
+			t.Skipf("SKIPPED: %v", err)
+		}
 	}
 }
 
