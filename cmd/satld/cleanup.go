@@ -6,13 +6,16 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"log/slog"
 	"os"
+	"slices"
 	"strings"
 	"time"
 
 	"satld/executor"
+	"satld/internal/platform"
 	"satld/network"
 	"satld/traffic"
 	"satld/traffic/forward"
@@ -24,6 +27,19 @@ import (
 // containers, packet filter rules and interfaces.
 const cleanupTimeout = 2 * time.Minute
 
+// noGraceFlag is the only flag of `satld cleanup` that the daemon lacks.
+const noGraceFlag = "--no-grace"
+
+// cleanupCommand is `satld cleanup`.
+func cleanupCommand(args []string, _, _ io.Writer) error {
+	graceful := !slices.Contains(args, noGraceFlag)
+	cfg, err := load(platform.OS, slices.DeleteFunc(slices.Clone(args), func(arg string) bool { return arg == noGraceFlag }))
+	if err != nil {
+		return err
+	}
+	return cleanup(context.Background(), cfg, graceful)
+}
+
 // cleanup removes all containers of a stopped daemon, and everything that it created
 // outside its state directory: processes, mounts, interfaces, namespaces and rules. The
 // store, the images and the volumes stay, and cleanup says where the volumes are. If the
@@ -31,7 +47,7 @@ const cleanupTimeout = 2 * time.Minute
 //
 // If a step fails, cleanup continues with the next one. The error lists everything that
 // is left; cleanup can be run again to remove it.
-func cleanup(ctx context.Context, cfg Config) (err error) {
+func cleanup(ctx context.Context, cfg Config, graceful bool) (err error) {
 	if _, err := os.Stat(cfg.StateDir); errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
@@ -57,6 +73,11 @@ func cleanup(ctx context.Context, cfg Config) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, h.close()) }()
+	if graceful { // while names and ports still work
+		if err := executor.StopUnattended(ctx, cfg.StateDir, h.runtime, time.Duration(cfg.ShutdownTimeout), log); err != nil {
+			log.Warn("cannot stop all containers gracefully; killing the rest", "err", err)
+		}
+	}
 	for _, remove := range []func(context.Context) error{
 		func(ctx context.Context) error { return forward.Release(ctx, h.runtime) },
 		func(ctx context.Context) error { return resolver.Release(ctx, h.runtime) },

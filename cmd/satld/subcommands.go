@@ -3,7 +3,6 @@
 package main
 
 import (
-	"context"
 	"fmt"
 	"io"
 
@@ -24,10 +23,10 @@ var subcommands = map[string]subcommand{
 		usage: "doctor [flags]",
 		help: `Checks this host, and prints the command that fixes each finding: the runtime and its
 version, cgroups or racct, address conflicts, forwarding, checksum offload, nftables or
-pf, other firewalls, ZFS, and disk space. The daemon logs the same findings when it starts,
-and 'satl info' shows them. It changes nothing, and works whether or not the daemon
-runs. Some checks need root. The exit status is 1 if there is a failure or a warning,
-or if a check could not run.
+pf, other firewalls, ZFS, protection from the OOM killer, and disk space. The daemon logs
+the same findings when it starts, and 'satl info' shows them. It changes nothing, and
+works whether or not the daemon runs. Some checks need root. The exit status is 1 if there
+is a failure or a warning, or if a check could not run.
 `,
 		run: doctor,
 	},
@@ -61,9 +60,10 @@ is 1 if a container still runs after --shutdown-timeout.
 		usage: "cleanup [flags]",
 		help: `Removes what a stopped daemon has left on this machine: all containers with their
 data and logs, network interfaces, and packet filter rules. Images and the cluster's
-store stay in the state directory.
+store stay in the state directory. Running containers first get their stop signals and
+grace periods, within --shutdown-timeout. With --no-grace they are killed at once.
 `,
-		run: withConfig(func(cfg Config) error { return cleanup(context.Background(), cfg) }),
+		run: cleanupCommand,
 	},
 	"dataset": {
 		usage: "dataset [flags]",

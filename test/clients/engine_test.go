@@ -172,7 +172,7 @@ func (e *engine) commands() (run, cleanup []string) {
 	}
 	satld := filepath.Join(scratch, "bin/satld")
 	flags := []string{"--socket", e.sock, "--state-dir", in("state"), "--listen-addr", "127.0.0.1:2377", "--log-level", "debug"}
-	return append([]string{satld}, flags...), append([]string{satld, "cleanup"}, flags...)
+	return append([]string{satld}, flags...), append([]string{satld, "cleanup", "--no-grace"}, flags...)
 }
 
 // createNetwork creates the engine's network, with a registry and a resolver.

@@ -235,7 +235,7 @@ func (r *testHost) destroy() {
 	r.Dying(0)
 	r.Bury()
 	r.end(syscall.SIGTERM)
-	cmd := r.satld(append([]string{"cleanup"}, r.flags()...)...)
+	cmd := r.satld(append([]string{"cleanup", "--no-grace"}, r.flags()...)...)
 	var out []byte
 	err := r.ns.Do(func() (err error) { out, err = cmd.CombinedOutput(); return err })
 	if err != nil {

@@ -228,6 +228,9 @@ func (d *Daemon) destroy() {
 		d.T.Log(d.logTail())
 	}
 	argv := append(d.InNamespace(d.Program(), "cleanup"), d.Flags()...)
+	if d.Programs == "" { // earlier releases lack the flag
+		argv = append(argv, "--no-grace")
+	}
 	for start := time.Now(); ; {
 		out, err := exec.Command(argv[0], argv[1:]...).CombinedOutput()
 		if err == nil {
