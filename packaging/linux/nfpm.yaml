@@ -18,7 +18,8 @@ recommends: [procps, bash-completion]
 contents:
   - {src: stage/usr/bin/*, dst: /usr/bin/}
   - {src: stage/usr/sbin/*, dst: /usr/sbin/}
-  - {src: stage/usr/lib/systemd/system/*, dst: /usr/lib/systemd/system/}
+  - {src: stage/usr/lib/systemd/system/*.service, dst: /usr/lib/systemd/system/}
+  - {src: stage/usr/lib/systemd/system/wg-quick@.service.d/*, dst: /usr/lib/systemd/system/wg-quick@.service.d/}
   - {src: stage/usr/share, dst: /usr/share, type: tree}
   - {src: stage/etc/satl/satld.toml, dst: /etc/satl/satld.toml, type: config|noreplace}
 scripts:

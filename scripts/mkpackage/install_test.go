@@ -26,6 +26,14 @@ func TestInstallOnLinux(t *testing.T) {
 	if out, err := install("/opt/satl", "old"); err != nil {
 		t.Fatalf("%v: %s", err, out)
 	}
+	for file, want := range map[string]string{
+		"satld-shutdown.service":         "exec /opt/satl/sbin/satld shutdown",
+		"wg-quick@.service.d/satld.conf": "\nBefore=satld-shutdown.service\n",
+	} {
+		if !strings.Contains(read(t, root+"/opt/satl/lib/systemd/system/"+file), want) {
+			t.Errorf("%s lacks %q", file, want)
+		}
+	}
 	if unit := read(t, root+"/opt/satl/lib/systemd/system/satld.service"); !strings.Contains(unit, "\nExecStart=/opt/satl/sbin/satld\n") || strings.Contains(unit, "@") {
 		t.Errorf("the unit is:\n%s", unit)
 	}
