@@ -45,12 +45,6 @@ volumes:
 // TestCauses breaks jails in ways that their output does not explain. The status and the webhook name the causes.
 func TestCauses(t *testing.T) {
 	d := newDaemon(t, asChild)
-	succeed := func(line string) {
-		t.Helper()
-		if out, code := d.satl(line); code != 0 {
-			t.Fatalf("satl %s: %s", line, out)
-		}
-	}
 	var mu sync.Mutex
 	var messages []satl.Notification
 	receiver := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
@@ -86,7 +80,7 @@ func TestCauses(t *testing.T) {
 	} {
 		jailtest.Must(t, os.WriteFile(filepath.Join(d.dir, name), []byte(data), 0o755))
 	}
-	succeed("stack deploy --detach --resolve-image never -c " + filepath.Join(d.dir, "stack.yml") + " s")
+	d.succeed("stack deploy --detach --resolve-image never -c " + filepath.Join(d.dir, "stack.yml") + " s")
 	causes := []string{
 		"/mnt/crlf has Windows line endings (CRLF)",
 		"/mnt/foreign is built for another processor (s390x)",
@@ -105,11 +99,11 @@ func TestCauses(t *testing.T) {
 		return len(causes) == 0
 	})
 
-	succeed("notify set --after 2s " + receiver.URL)
+	d.succeed("notify set --after 2s " + receiver.URL)
 	alarm := find("an alarm with a cause", func(m satl.Notification) bool {
 		return m.Event == satl.EventAlarm && slices.ContainsFunc(m.Findings, func(f satl.Finding) bool { return strings.Contains(f.Cause, "CRLF") })
 	})
-	succeed("stack rm s")
+	d.succeed("stack rm s")
 	d.await("the volume to be removed", func() bool { _, code := d.satl("volume rm s_small"); return code == 0 })
 	find("the recovery", func(m satl.Notification) bool { return m.Event == satl.EventRecovery && m.Key == alarm.Key })
 }

@@ -91,6 +91,14 @@ func (d *daemon) satl(line string) (out string, code int) {
 	return string(printed), cmd.ProcessState.ExitCode()
 }
 
+// succeed is satl for a command that must succeed.
+func (d *daemon) succeed(line string) {
+	d.t.Helper()
+	if out, code := d.satl(line); code != 0 {
+		d.t.Fatalf("satl %s: %s", line, out)
+	}
+}
+
 // run starts satld and waits until it answers.
 func (d *daemon) run() {
 	d.t.Helper()
