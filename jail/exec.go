@@ -61,15 +61,14 @@ func (x *execs) Exec(ctx context.Context, id string, spec ExecSpec) (Process, er
 	if err != nil {
 		return nil, fmt.Errorf("exec in container %s: %w", id, err)
 	}
-	tmp, err := os.MkdirTemp(x.dir.Container(id), "exec-")
+	files, err := writeExecFiles(x.dir.Container(id), b)
+	if errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT) { // the command may be meant to free space
+		files, err = writeExecFiles(spareExecDir, b)
+	}
 	if err != nil {
 		return nil, fmt.Errorf("exec in container %s: %w", id, err)
 	}
-	defer os.RemoveAll(tmp)
-	files := execFiles(tmp)
-	if err := os.WriteFile(files.process(), b, 0o600); err != nil {
-		return nil, fmt.Errorf("exec in container %s: %w", id, err)
-	}
+	defer os.RemoveAll(string(files))
 	s, stderr, err := x.start(ctx, id, files, spec)
 	if err == nil {
 		return s, nil
@@ -111,6 +110,22 @@ func (x *execs) process(id string, spec ExecSpec) (*specs.Process, error) {
 
 // execFiles is the directory with the files that start one exec.
 type execFiles string
+
+// spareExecDir is usually not on the file system of the state directory.
+const spareExecDir = "/var/run"
+
+// writeExecFiles creates them in parent, for an OCI process in JSON.
+func writeExecFiles(parent string, process []byte) (execFiles, error) {
+	dir, err := os.MkdirTemp(parent, "exec-")
+	if err != nil {
+		return "", err
+	}
+	files := execFiles(dir)
+	if err := os.WriteFile(files.process(), process, 0o600); err != nil {
+		return "", errors.Join(err, os.RemoveAll(dir))
+	}
+	return files, nil
+}
 
 func (d execFiles) process() string { return filepath.Join(string(d), "process.json") }
 func (d execFiles) pid() string     { return filepath.Join(string(d), "pid") }

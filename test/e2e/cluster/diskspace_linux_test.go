@@ -247,3 +247,15 @@ func (s *smallSite) lock() {
 		return s.manager.Docker("info", "--format", "{{.Swarm.LocalNodeState}}") == "locked"
 	})
 }
+
+func TestExecFreesSpace(t *testing.T) {
+	s := newSmallCluster(t, memoryDisk)
+	s.worker.Docker("run", "-d", "--name", "db", "-v", "data:/data", "app:1")
+	s.worker.Docker("exec", "db", "cp", "/bin/busybox", "/data/junk")
+	harness.Eventually(t, time.Minute, "an exec works on the full disk", func() bool { // the daemon may free a few blocks meanwhile
+		fillDisk(t, s.disks[s.worker])
+		_, stderr, err := s.worker.Try("exec", "db", "rm", "-f", "/data/junk")
+		t.Log(stderr)
+		return err == nil
+	})
+}
