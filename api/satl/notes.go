@@ -23,5 +23,6 @@ const (
 	PortShared      NoteKind = "port-shared"      // a process of a host has a published port too
 	ClientsPinned   NoteKind = "clients-pinned"   // they keep their connections, so tasks that were added get no requests
 	Crashes         NoteKind = "crashes"          // it crashes again and again, although it may serve now
+	OtherCause      NoteKind = "other-cause"      // see Diagnosis.Also
 	NodeAvoided     NoteKind = "node-avoided"     // its application is unhealthy on a node, and its traffic follows that
 )

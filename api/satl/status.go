@@ -101,6 +101,8 @@ type Diagnosis struct {
 	// Problem is why tasks do not serve. A broken service has one. So has one that is updating while the
 	// probes of a new task fail, which may still be a slow start.
 	Problem *Problem `json:",omitempty"`
+	// Also is the problem of another task that fails for another cause. It is among the Notes too.
+	Also *Problem `json:",omitempty"`
 	// LastFailure is why the last task failed, however long ago. It is set only for selected services,
 	// and after a rollback.
 	LastFailure *Problem `json:",omitempty"`

@@ -117,6 +117,7 @@ func Of(in Input) satl.Diagnosis {
 	default:
 		d.State, d.Since = satl.Healthy, in.healthySince(slots)
 	}
+	d.Also = in.otherProblem(d.Problem, certain)
 	if d.Problem == nil && len(troubles) > 0 {
 		d.Problem = troubles[0].explain()
 	}
@@ -140,6 +141,22 @@ type trouble struct {
 }
 
 func bySince(a, b trouble) int { return a.since.Compare(b.since) }
+
+// otherProblem returns the problem of the newest or else the oldest trouble, if it is known to differ from the first, or nil.
+func (in Input) otherProblem(first *satl.Problem, certain []trouble) *satl.Problem {
+	if len(certain) < 2 {
+		return nil
+	}
+	for _, t := range []trouble{slices.MaxFunc(certain, bySince), slices.MinFunc(certain, bySince)} {
+		p := t.explain()
+		_, examined := in.Evidence[p.TaskID]
+		vague := !examined && p.Kind == satl.ProbeFails
+		if p.TaskID != "" && p.Cause != first.Cause && !vague {
+			return p
+		}
+	}
+	return nil
+}
 
 // troubleWith returns the trouble with a problem that has lasted since its time.
 func troubleWith(p *satl.Problem) trouble {

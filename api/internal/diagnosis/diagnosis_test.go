@@ -447,3 +447,20 @@ func TestRecordBeforeStatus(t *testing.T) {
 		t.Errorf("after the task is deleted: %+v", p)
 	}
 }
+
+func TestSecondCause(t *testing.T) {
+	for code, want := range map[int32]string{3: "", 4: "task web.2 has another problem: crashes with exit code 4"} {
+		w := newWorld()
+		w.Service.Spec.GetReplicated().Replicas = 2
+		w.failed(crashed, 3)
+		old, next := w.failed(crashed, code)
+		old.Slot, next.Slot, next.Annotations.Labels[orchestrator.LabelFailing] = 2, 2, ago(30).Format(time.RFC3339)
+		var got string
+		if d := Of(w.Input); d.Also != nil {
+			got = d.Notes[0].Text
+		}
+		if got != want {
+			t.Errorf("got %q, want %q", got, want)
+		}
+	}
+}

@@ -20,12 +20,15 @@ const (
 	oomAdvice = "Raise its memory limit (--limit-memory) or the node's memory, or reduce what it uses."
 )
 
-// notes returns the remarks about a service whose diagnosis is otherwise complete. They come from the store alone.
+// notes returns the remarks about a service whose diagnosis is otherwise complete. They cost no request to a node.
 func (in Input) notes(d satl.Diagnosis) (notes []satl.Note) {
 	add := func(kind satl.NoteKind, text, advice string) {
 		if d.Problem == nil || d.Problem.Cause != text {
 			notes = append(notes, satl.Note{Kind: kind, Text: text, Advice: advice})
 		}
+	}
+	if p := d.Also; p != nil {
+		add(satl.OtherCause, fmt.Sprintf("task %s has another problem: %s", p.Task, p.Cause), p.Advice)
 	}
 	var killed, redirected *api.Task
 	var unprobed, pinned bool

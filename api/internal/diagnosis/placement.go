@@ -112,6 +112,12 @@ func (in Input) waiting(t *api.Task) *satl.Problem {
 			return p
 		}
 	}
+	if !slices.ContainsFunc(awaited, func(name string) bool { return in.Jobs[name] == nil }) {
+		return &satl.Problem{
+			Kind: satl.Waiting, Cause: "waits until complete: " + fault.Line(strings.Join(awaited, ", ")),
+			Advice: "It starts once these jobs have completed (label " + orchestrator.LabelAfter + "). See their logs.",
+		}
+	}
 	return &satl.Problem{
 		Kind: satl.Waiting, Cause: "waits until healthy: " + fault.Line(strings.Join(awaited, ", ")),
 		Advice: "It starts once a task of each of them serves (label " + orchestrator.LabelAfter + "). See their status.",

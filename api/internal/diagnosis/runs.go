@@ -59,6 +59,9 @@ func (in Input) missedRuns() trouble {
 	if since.IsZero() || longRunsAllowed {
 		return trouble{}
 	}
+	if len(in.Coming) > 0 { // its first run waits for the rest of a deploy
+		return trouble{}
+	}
 	if jobrun.Of(in.Service, in.Tasks).Over() { // the next one is about to begin, or there was no leader
 		return trouble{}
 	}
