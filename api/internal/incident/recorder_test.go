@@ -238,6 +238,11 @@ func TestNewAddress(t *testing.T) {
 	r.elect()
 	r.pass(time.Minute)
 	r.expect("1m0s+0s node n1 got a new address: from 192.0.2.1 to 192.0.2.9")
+	for name, want := range map[string]int{"n1": 1, "n2": 0} {
+		if list, err := r.list(epoch, name); err != nil || len(list.Incidents) != want {
+			t.Errorf("%s: %+v, %v", name, list, err)
+		}
+	}
 }
 
 func TestFailedDeployIsOneIncident(t *testing.T) {

@@ -134,9 +134,15 @@ func (all *sightings) addService(d satl.Diagnosis, now time.Time) {
 	if !d.Job && d.Stable >= d.Desired && (r.Active() || r.Paused()) {
 		t = topicDeploy // only its new tasks fail
 	}
-	all.add(t, f, satl.FindingDegraded, d.Name+" is degraded"+serving)
-	if d.State == satl.Down {
-		all.add(t, f, satl.FindingDown, d.Name+" is down")
+	causes := []satl.Finding{f}
+	if d.Also != nil {
+		causes = append(causes, explain(subject, d.Since, "", d.Also))
+	}
+	for _, f := range causes {
+		all.add(t, f, satl.FindingDegraded, d.Name+" is degraded"+serving)
+		if d.State == satl.Down {
+			all.add(t, f, satl.FindingDown, d.Name+" is down")
+		}
 	}
 	if d.Exhausted {
 		all.add(t, f, satl.FindingBudget, d.Name+" has exhausted its restart budget")

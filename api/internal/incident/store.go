@@ -21,6 +21,7 @@ import (
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
 	"satld/api/satl"
+	"satld/cluster/objects"
 	"satld/internal/fault"
 	"satld/internal/records"
 	"satld/internal/stacks"
@@ -96,13 +97,13 @@ func (j *journal) save(s *store.MemoryStore) error {
 	})
 }
 
-// List returns the incidents that lasted at or after a time, of the named services and stacks or else all.
+// List returns the incidents that lasted at or after a time, of the named services, stacks and nodes or else all.
 func (r *Reader) List(tx store.ReadTx, since, now time.Time, names ...string) (satl.Incidents, error) {
 	j := r.journal(tx, now)
 	for _, name := range names {
 		recorded := slices.ContainsFunc(j.entries, func(e *entry) bool { return e.named(name) })
-		if name == "" || !recorded && storepeek.ServiceNamed(tx, name) == nil && len(stacks.Services(tx, name)) == 0 {
-			return satl.Incidents{}, fault.NotFound("no service or stack is named %q", name)
+		if name == "" || !recorded && !exists(tx, name) {
+			return satl.Incidents{}, fault.NotFound("no service, stack or node is named %q", name)
 		}
 	}
 	list := satl.Incidents{At: now, Since: since, Incidents: []satl.Incident{}}
@@ -120,7 +121,23 @@ func (r *Reader) List(tx store.ReadTx, since, now time.Time, names ...string) (s
 }
 
 func (e *entry) named(name string) bool {
-	return e.Type == satl.SubjectService && (strings.EqualFold(e.Name, name) || e.Stack == name)
+	return strings.EqualFold(e.Name, name) || e.Stack == name
+}
+
+func exists(tx store.ReadTx, name string) bool {
+	node := slices.ContainsFunc(storepeek.Nodes(tx), func(n *api.Node) bool { return objects.HostName(n) == name })
+	return node || storepeek.ServiceNamed(tx, name) != nil || len(stacks.Services(tx, name)) > 0
+}
+
+// Ends returns when incidents have ended, by ID.
+func (r *Reader) Ends(tx store.ReadTx) map[string]time.Time {
+	ends := map[string]time.Time{}
+	for _, e := range r.journal(tx, time.Time{}).entries {
+		if !e.open() {
+			ends[e.id()] = e.End
+		}
+	}
+	return ends
 }
 
 // AddNotes notes the repeated crashes of a status's services. Between two of them, a service is healthy.

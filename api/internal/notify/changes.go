@@ -6,6 +6,7 @@ import (
 	"cmp"
 	"hash/crc32"
 	"slices"
+	"strings"
 	"time"
 
 	"satld/api/internal/incident"
@@ -13,31 +14,35 @@ import (
 )
 
 // maxSaid is how many causes of a finding are remembered. Causes that take turns get one message each.
-const maxSaid = 8
+const maxSaid = 32
 
 // said is what the receiver was told about a finding.
 type said struct {
 	Incident string   `json:",omitempty"`
-	Causes   []uint32 // see fingerprint
+	Causes   []uint32 // see untold
 	Serving  uint64   `json:",omitzero"` // the fewest tasks
 }
 
-// fingerprint identifies the cause of a finding. Each rollout is news, whatever it fails for.
-func fingerprint(f satl.Finding) uint32 {
+// untold returns the checksums of those causes of a finding that are news. Each rollout is, whatever it fails for.
+func (s said) untold(f satl.Finding) (sums []uint32) {
+	causes := incident.Gist(f.Cause)
 	if f.Kind == satl.FindingRollout {
-		return crc32.ChecksumIEEE([]byte(f.Incident))
+		causes = f.Incident
 	}
-	return crc32.ChecksumIEEE([]byte(incident.Gist(f.Cause)))
+	for cause := range strings.SplitSeq(causes, causeSeparator) {
+		if sum := crc32.ChecksumIEEE([]byte(cause)); !slices.Contains(s.Causes, sum) {
+			sums = append(sums, sum)
+		}
+	}
+	return sums
 }
 
 // told returns a member whose finding a message now has.
 func (p *planner) told(m member) member {
 	t := p.tracks[m.ref]
 	t.changed = time.Time{}
-	if cause := fingerprint(t.Finding); !slices.Contains(m.Said.Causes, cause) {
-		kept := m.Said.Causes[max(len(m.Said.Causes)-maxSaid+1, 0):]
-		m.Said.Causes = append(slices.Clone(kept), cause)
-	}
+	causes := slices.Concat(m.Said.Causes, m.Said.untold(t.Finding))
+	m.Said.Causes = causes[max(len(causes)-maxSaid, 0):]
 	if serving := p.serving[m.Subject]; !m.Told || serving < m.Said.Serving {
 		m.Said.Serving = serving
 	}
@@ -58,7 +63,7 @@ func (p *planner) differs(m member) bool {
 		return false
 	}
 	halved := m.Kind == satl.FindingDegraded && m.Said.Serving > 0 && p.serving[m.Subject] <= m.Said.Serving/2
-	return halved || !slices.Contains(m.Said.Causes, fingerprint(t.Finding))
+	return halved || len(m.Said.untold(t.Finding)) > 0
 }
 
 // followsLostNode reports whether a service only lacks a place, now that a node of its thread counts as down.

@@ -13,7 +13,7 @@ import (
 	"satld/api/satl"
 )
 
-// Incidents returns what has happened since a time to the named services and stacks, or else to the whole cluster.
+// Incidents returns what has happened since a time to the named services, stacks and nodes, or else to the whole cluster.
 func (n *Notifier) Incidents(ctx context.Context, since time.Time, names []string) (list satl.Incidents, err error) {
 	n.Cluster.Store().View(func(tx store.ReadTx) { list, err = n.incidents.List(tx, since, time.Now(), names...) })
 	if err != nil {

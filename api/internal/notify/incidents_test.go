@@ -4,6 +4,8 @@ package notify
 
 import (
 	"fmt"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -97,5 +99,34 @@ func TestMute(t *testing.T) {
 			r.t.Fatal(err)
 		}
 		r.expect(2*time.Minute, "", satl.EventAlarm)
+	})
+}
+
+func TestRestartsDelayNoRecovery(t *testing.T) {
+	withRig(t, func(r *rig) {
+		r.down.Store(true)
+		r.expect(2*time.Minute, "", satl.EventAlarm)
+		r.down.Store(false)
+		r.expect(40*time.Second, "")
+		r.start()
+		r.expect(40*time.Second, "", satl.EventRecovery)
+	})
+}
+
+func TestAlarmIsSavedOnceTheDiskAllows(t *testing.T) {
+	withRig(t, func(r *rig) {
+		obstacle := filepath.Join(r.dir, ownFile)
+		if err := os.Mkdir(obstacle, 0o700); err != nil {
+			r.t.Fatal(err)
+		}
+		r.leader.Store("")
+		r.expect(2*time.Minute, "", satl.EventAlarm)
+		if err := os.Remove(obstacle); err != nil {
+			r.t.Fatal(err)
+		}
+		r.leader.Store("m1")
+		r.expect(2*period, "")
+		r.start()
+		r.expect(2*time.Minute, "", satl.EventRecovery)
 	})
 }

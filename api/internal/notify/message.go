@@ -32,14 +32,18 @@ func finish(m *satl.Notification, logs bool) {
 		satl.Subject
 		ended bool
 	}
-	down := map[told]bool{}
+	down, disks := map[told]bool{}, map[satl.Subject]string{}
 	for _, f := range m.Findings {
+		if f.Kind == satl.FindingDisk && f.State != satl.FindingOpen {
+			disks[f.Subject] = f.Cause
+		}
 		if f.Kind == satl.FindingDown {
 			down[told{f.Subject, f.State == satl.FindingEnded}] = true
 		}
 	}
 	m.Findings = slices.DeleteFunc(m.Findings, func(f satl.Finding) bool {
-		return f.Kind == satl.FindingDegraded && down[told{f.Subject, f.State == satl.FindingEnded}]
+		repeatsDisk := f.Cause != "" && f.Cause == disks[f.Subject]
+		return f.Kind == satl.FindingDegraded && (repeatsDisk || down[told{f.Subject, f.State == satl.FindingEnded}])
 	})
 	first, others := m.Findings[0], map[satl.Subject]bool{}
 	for _, f := range m.Findings {

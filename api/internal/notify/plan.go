@@ -64,7 +64,7 @@ type track struct {
 }
 
 // planner turns views into messages. It does no I/O and reads no clock. A new one continues with
-// the ledger of another, but measures all times from its own first view.
+// the ledger of another, but measures how long findings last from its own first view.
 type planner struct {
 	view
 	now      time.Time
@@ -72,6 +72,18 @@ type planner struct {
 	mutes    mutes
 	tracks   map[ref]*track
 	lastNews time.Time // of a new finding
+}
+
+// resume tells a new planner when incidents have ended, by ID, so that changes of leader delay no recovery.
+func (p *planner) resume(l ledger, ends map[string]time.Time) {
+	p.tracks = map[ref]*track{}
+	for _, in := range l.Open {
+		for _, m := range in.Members {
+			if end, ok := ends[m.Said.Incident]; ok {
+				p.tracks[m.ref] = &track{first: end, seen: end}
+			}
+		}
+	}
 }
 
 // observe takes in the view of a pass.
@@ -193,6 +205,9 @@ func (p *planner) raise(l *ledger) bool {
 	due := slices.IndexFunc(news, func(r ref) bool {
 		if r.Kind == satl.FindingRollout { // no waiting will undo it
 			return p.now.Sub(p.lastNews) >= p.after
+		}
+		if r.Kind == satl.FindingDisk { // once it is full, a manager can store no message
+			return p.tracks[r].present
 		}
 		return p.due(r)
 	})

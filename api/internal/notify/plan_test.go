@@ -205,6 +205,10 @@ func TestPlan(t *testing.T) {
 			spells: []spell{serves(0, 200, 9, "crashes with exit code 3"), serves(200, ever, 9, "out of memory")},
 			want:   "60 alarm: web is degraded (9/10); 260 update: web is degraded (9/10)",
 		},
+		"a second cause that comes and goes": {
+			spells: []spell{serves(0, ever, 9, "crashes"), service(200, 400, "web", func(d *satl.Diagnosis) { d.Also = &satl.Problem{Cause: "out of memory"} })},
+			want:   "60 alarm: web is degraded (9/10); 260 update: web is degraded (9/10)",
+		},
 		"fewer and fewer tasks": {
 			spells: []spell{serves(0, 200, 9, "crashes"), serves(200, 400, 7, "crashes"), serves(400, ever, 1, "crashes")},
 			want:   "60 alarm: web is degraded (9/10); 460 update: web is degraded (1/10)",
@@ -222,7 +226,7 @@ func TestPlan(t *testing.T) {
 				faulty(0, 200, satl.FaultDisk, "almost full (1.5GiB of 20GiB free)", true), faulty(200, 400, satl.FaultDisk, "almost full (900MiB of 20GiB free)", true),
 				faulty(400, 600, satl.FaultDisk, "full (0B of 20GiB free)", false),
 			},
-			want: "60 alarm: node n2 is short of disk space; 460 update: node n2 is degraded; 655 recovery: node n2 has enough disk space",
+			want: "0 alarm: node n2 is short of disk space; 460 update: node n2 is short of disk space; 655 recovery: node n2 has enough disk space",
 		},
 		"another failed rollout": {
 			spells: []spell{rollout(10, 50, swarm.UpdateStateRollbackCompleted, rolledBack), rollout(50, ever, swarm.UpdateStateRollbackCompleted, rolledBack)},

@@ -32,6 +32,7 @@ type sender struct {
 
 	leading, watching desk // for the ledger in the store, and for own
 	own               ownLedger
+	unsaved           bool // own is not in its file
 }
 
 // ownLedger is the content of ownFile.
@@ -168,6 +169,9 @@ func (s *sender) tell(ctx context.Context, v view) (err error) {
 	if read() != nil {
 		return err
 	}
+	if s.leading.tracks == nil {
+		db.View(func(tx store.ReadTx) { s.leading.resume(l, s.incidents.Ends(tx)) })
+	}
 	s.leading.observe(l, v, s.hook.After, time.Now())
 	if next, changed := s.plan(&s.leading, l); changed {
 		if err := cmp.Or(replaceLedger(db, version, next), read()); err != nil {
@@ -183,6 +187,9 @@ func (s *sender) tell(ctx context.Context, v view) (err error) {
 
 // watchLeader reports a missing leader, and the end of that.
 func (s *sender) watchLeader(ctx context.Context, missing error) {
+	if s.unsaved {
+		s.keep(s.own.ledger)
+	}
 	s.watching.observe(s.own.ledger, leaderView(s.NodeName, missing), s.hook.After, time.Now())
 	if next, changed := s.plan(&s.watching, s.own.ledger); changed && (s.own.Open != nil || s.speaksForManagers(ctx)) {
 		s.keep(next)
@@ -210,9 +217,10 @@ func (s *sender) keep(l ledger) {
 	if err == nil {
 		err = atomicfile.WriteDurably(filepath.Join(s.StateDir, ownFile), data, 0o600)
 	}
-	if err != nil {
-		s.Log.Warn("cannot save the open alarms of this manager", "file", ownFile, "err", err)
+	if err != nil && !s.unsaved {
+		s.Log.Warn("cannot save the open alarms of this manager; retrying", "file", ownFile, "err", err)
 	}
+	s.unsaved = err != nil
 }
 
 // plan is planner.plan, with a new message made ready for its delivery.

@@ -9,6 +9,9 @@ import (
 	"satld/api/satl"
 )
 
+// causeSeparator joins the causes of one finding.
+const causeSeparator = "; also: "
+
 // ref identifies a finding.
 type ref struct {
 	satl.Subject
@@ -31,11 +34,11 @@ func newView() view {
 	}
 }
 
-// add adds a finding. A node can have several of one kind, whose causes are then joined.
+// add adds a finding. A subject can have several of one kind, whose causes are then joined.
 func (v view) add(f satl.Finding) {
 	r := ref{f.Subject, f.Kind}
 	if first, ok := v.found[r]; ok {
-		first.Cause += "; " + f.Cause
+		first.Cause += causeSeparator + f.Cause
 		f = first
 	}
 	v.found[r] = f
@@ -47,7 +50,7 @@ func leaderView(host string, missing error) view {
 	if missing != nil {
 		v.add(satl.Finding{
 			Subject: subject, Kind: satl.FindingLeader, Title: "manager " + host + " finds no leader", Cause: missing.Error(),
-			Advice: "Check the managers and the network between them. Tasks keep running, but other problems get no message until there is a leader.",
+			Advice: "Check the managers, their disks and the network between them. Tasks keep running, but other problems get no message until there is a leader.",
 		})
 	}
 	return v

@@ -158,7 +158,9 @@ func (w *world) checkFlood(in *incident, m satl.Notification) {
 		}
 	}
 	waited := func(m satl.Notification) bool {
-		return m.Event == satl.EventAlarm && !slices.ContainsFunc(m.Findings, func(f satl.Finding) bool { return f.Kind == satl.FindingRollout || f.Kind == satl.FindingLeader })
+		return m.Event == satl.EventAlarm && !slices.ContainsFunc(m.Findings, func(f satl.Finding) bool {
+			return f.Kind == satl.FindingRollout || f.Kind == satl.FindingLeader || f.Kind == satl.FindingDisk
+		})
 	}
 	// An alarm takes along all that is broken, so what follows is new, or was well for a moment.
 	if n := count(r.messages, func(o satl.Notification) bool { return waited(o) && m.At.Sub(o.At) < notifyAfter }); n > 2 {
