@@ -5,7 +5,7 @@ package satl
 import "time"
 
 // Incidents is the response of GET /satl/v1/incidents. The parameter "since" is a duration or a time in RFC 3339,
-// and 24h by default. Each parameter "service" selects a service or a stack by name, also a removed one.
+// and 24h by default. Each parameter "service" selects a service, stack or node by name, also a removed one.
 type Incidents struct {
 	At        time.Time  // the daemon's clock
 	Since     time.Time  // incidents that ended earlier are left out

@@ -19,14 +19,14 @@ import (
 // newIncidents returns `satl incidents`.
 func newIncidents(docker command.Cli) *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "incidents [OPTIONS] [SERVICE|STACK...]", Short: "Show what has happened, when and why",
+		Use: "incidents [OPTIONS] [SERVICE|STACK|NODE...]", Short: "Show what has happened, when and why",
 		Long: "Show each outage, crash, failed run, deploy and fault of a node, with its start,\n" +
 			"duration and cause. The cluster keeps them for 90 days.",
 	}
-	since := cmd.Flags().String("since", "24h", `Begin so long ago (90m, 7d), or at a time (2030-01-02, "2030-01-02 18:00")`)
+	since := cmd.Flags().String("since", "24h", `Begin so long ago (90m, 7d), or at a time (18:00, "2030-01-02 18:00")`)
 	format := formatFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, services []string) error {
-		from, err := sinceParameter(*since, time.Local)
+		from, err := sinceParameter(*since, time.Now())
 		if err != nil {
 			return err
 		}
@@ -55,12 +55,18 @@ func parseSpan(text string) (_ time.Duration, ok bool) {
 }
 
 // sinceParameter returns --since as the API takes it. A duration stays one, because the clocks may differ.
-func sinceParameter(text string, zone *time.Location) (string, error) {
+func sinceParameter(text string, now time.Time) (string, error) {
 	if ago, ok := parseSpan(text); ok {
 		return ago.String(), nil
 	}
+	if at, err := time.ParseInLocation("2006-01-02 15:04", now.Format("2006-01-02 ")+text, now.Location()); err == nil {
+		if at.After(now) {
+			at = at.AddDate(0, 0, -1)
+		}
+		return at.Format(time.RFC3339), nil
+	}
 	for _, layout := range []string{time.RFC3339, "2006-01-02T15:04:05", "2006-01-02T15:04", time.DateOnly} {
-		if at, err := time.ParseInLocation(layout, strings.Replace(text, " ", "T", 1), zone); err == nil {
+		if at, err := time.ParseInLocation(layout, strings.Replace(text, " ", "T", 1), now.Location()); err == nil {
 			return at.Format(time.RFC3339), nil
 		}
 	}

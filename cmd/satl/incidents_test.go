@@ -13,10 +13,11 @@ var cet = time.FixedZone("CET", 3600)
 
 func TestSinceParameter(t *testing.T) {
 	for text, want := range map[string]string{
+		"8:30": "2030-01-03T08:30:00+01:00", "18:00": "2030-01-02T18:00:00+01:00",
 		"90m": "1h30m0s", "7d": "168h0m0s", "2030-01-02": "2030-01-02T00:00:00+01:00", "2030-01-02 18:00": "2030-01-02T18:00:00+01:00",
 		"2030-01-02T18:00:00Z": "2030-01-02T18:00:00Z", "": "", "-1h": "", "24": "", "999999d": "", "yesterday": "",
 	} {
-		if got, err := sinceParameter(text, cet); got != want || (err != nil) != (want == "") {
+		if got, err := sinceParameter(text, time.Date(2030, 1, 3, 9, 0, 0, 0, cet)); got != want || (err != nil) != (want == "") {
 			t.Errorf("%q: got %q, %v, want %q", text, got, err, want)
 		}
 	}

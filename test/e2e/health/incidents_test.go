@@ -52,7 +52,7 @@ func TestIncidents(t *testing.T) {
 			t.Errorf("want %q, and no other service, in\n%s", want, out)
 		}
 	}
-	d.ExpectSatl(1, `no service or stack is named "typo"`, "incidents typo")
+	d.ExpectSatl(1, `no service, stack or node is named "typo"`, "incidents typo")
 	if out, code := d.Satl("notify", "unmute", "web"); code != 0 || strings.Contains(out, "muted") {
 		t.Errorf("unmute: %d, %s", code, out)
 	}
