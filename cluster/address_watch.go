@@ -117,6 +117,8 @@ func (m *membership) lookAtAddress(ctx context.Context, loaded bool) (addressVie
 // watchAddress returns addressChanged when this node should advertise another address, or nil when ctx is done.
 func (m *membership) watchAddress(ctx context.Context) error {
 	lastRight, failing := time.Now(), false
+	var spare []netip.Addr
+	listed := false // only once, because it is slow with many interfaces
 	for pause := time.Duration(0); loop.Sleep(ctx, pause); {
 		begun := time.Now()
 		v, err := m.lookAtAddress(ctx, loop.Closed(m.ready.loaded))
@@ -125,9 +127,16 @@ func (m *membership) watchAddress(ctx context.Context) error {
 		leads := m.raft != nil && m.raft.Leads()
 		switch {
 		case err != nil, ctx.Err() != nil:
+		case v.best == m.advertise && v.gone:
+			lastRight = begun // its next address must not be recorded as a spare one
 		case v.best == m.advertise:
 			lastRight = begun
-			err = m.record.setAddress(m.advertise, v.record.Peers)
+			if !listed {
+				spare, err = m.cfg.machine().Others(ipOf(m.advertise))
+				listed = err == nil
+			}
+			err = errors.Join(err, m.record.setAddress(m.advertise, spare, v.record.Peers))
+		case v.gone && begun.Sub(lastRight) < sparePatience && m.mayLeadNowhere(ctx, v):
 		case v.gone, leads, begun.Sub(lastRight) >= followerPatience:
 			m.log.Info("address changed", "from", m.advertise, "to", v.best)
 			return addressChanged{v.best}

@@ -100,7 +100,7 @@ func (n *Node) open(ctx context.Context, ended error) error {
 	if err != nil {
 		return err
 	}
-	advertise, _, err := n.cfg.chooseAddr(ctx, record.get(), n.listener.Addr())
+	advertise, err := n.cfg.startAddr(ctx, record.get(), n.listener.Addr())
 	if err != nil {
 		return err
 	}

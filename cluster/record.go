@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"net/netip"
 	"os"
 	"path/filepath"
 	"slices"
@@ -34,6 +35,8 @@ type clusterRecord struct {
 	Interface string `json:"interface,omitempty"`
 	// Address is the address that the node has advertised last.
 	Address string `json:"address,omitempty"`
+	// Spare are the other addresses that the machine had at that time.
+	Spare []netip.Addr `json:"spare,omitempty"`
 	// Peers are the hosts of some other nodes, on a manager.
 	Peers []string `json:"peers,omitempty"`
 	// Listen is the address to listen on that was given at the join or init, if any.
@@ -144,16 +147,17 @@ func (r *recordFile) setManagers(peers []api.Peer) error {
 	return r.write(next)
 }
 
-// setAddress records the node's address and peers if they changed. A node on its own needs neither.
-func (r *recordFile) setAddress(addr string, peers []string) error {
+// setAddress records the node's addresses and peers if they changed. A node on its own needs neither.
+func (r *recordFile) setAddress(addr string, spare []netip.Addr, peers []string) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	alone := len(r.data.peerHosts()) == 0
-	if slices.Equal(peers, r.data.Peers) && (alone || addr == r.data.Address) {
+	same := addr == r.data.Address && slices.Equal(spare, r.data.Spare)
+	if slices.Equal(peers, r.data.Peers) && (alone || same) {
 		return nil
 	}
 	next := r.data
-	next.Address, next.Peers = addr, peers
+	next.Address, next.Spare, next.Peers = addr, spare, peers
 	return r.write(next)
 }
 

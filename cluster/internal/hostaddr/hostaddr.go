@@ -71,6 +71,12 @@ func (m Machine) Has(ctx context.Context, a netip.Addr) (bool, error) {
 	return slices.Contains(addrs, a), err
 }
 
+// Others returns the addresses that the machine could advertise in place of one.
+func (m Machine) Others(chosen netip.Addr) ([]netip.Addr, error) {
+	addrs, err := m.Addrs()
+	return slices.DeleteFunc(addrs, func(a netip.Addr) bool { return a == chosen || !m.usable(a) }), err
+}
+
 // Choose returns the address from which the machine reaches its peers, or else its first one. It prefers IPv4,
 // which FreeBSD's tunnels need. While there is no route or no address, it returns last, because DHCP usually
 // brings that back. If last is invalid too, the loopback address is enough for a cluster of one node.

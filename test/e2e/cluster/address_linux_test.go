@@ -181,6 +181,34 @@ func TestLateDHCP(t *testing.T) {
 	}
 }
 
+// While the cluster's interface has no address, the default route leads to another network.
+func TestLateDHCPWithTwoInterfaces(t *testing.T) {
+	harness.Parallel(t)
+	s := newWebSite(t, []string{"worker"})
+	worker, ns := s.Nodes[1], s.NodeNS(1)
+	const public, alias = "10.76.0.2", "10.77.0.52"
+	worker.Term()
+	s.In(ns, "link", "add", "public", "up", "type", "veth", "peer", "name", "nowhere")
+	s.In(ns, "link", "set", "nowhere", "up")
+	s.In(ns, "addr", "add", public+"/24", "dev", "public")
+	s.In(ns, "route", "add", "default", "via", "10.76.0.1", "metric", "100")
+	s.In(ns, "addr", "add", alias+"/24", "dev", "eth0")
+	worker.Start()
+	s.awaitWhole()
+
+	worker.Term()
+	s.BootWithoutAddr(1)
+	awaitStatus(worker, 1, "does not have its address "+s.Addr(1))
+	harness.Eventually(t, time.Minute, "the worker has missed its manager for a while", func() bool {
+		return strings.Contains(worker.FullLog(), "cannot read the directory of any manager")
+	})
+	s.SetAddr(1, alias) // a spare address too, but one that works
+	s.awaitWhole()
+	if strings.Contains(worker.FullLog(), public+":2377") {
+		t.Errorf("the worker has advertised %s, which leads to no node", public)
+	}
+}
+
 // The first address of both machines leads nowhere.
 func TestJoinWithTwoAddresses(t *testing.T) {
 	harness.Parallel(t)
