@@ -420,8 +420,11 @@ func TestManagersReturn(t *testing.T) {
 		})
 		create(t, back, replicas(fmt.Sprint("back", i), 1))
 	}
-	l = leader(t, nodes...)
-	if members := l.m().raft.Members(); len(members) != 3 {
-		t.Errorf("members %v", members)
-	}
+	// A manager without a log is removed and added again if the answer to its join is lost.
+	eventually(t, 20*time.Second, "all three are members", func() string {
+		if members := leader(t, nodes...).m().raft.Members(); len(members) != 3 {
+			return fmt.Sprint(members)
+		}
+		return ""
+	})
 }

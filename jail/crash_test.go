@@ -279,6 +279,7 @@ func TestBothKilled(t *testing.T) {
 	syscall.Kill(pid, syscall.SIGKILL)
 	n.open()
 	t.Cleanup(n.finish)
+	n.says(s.ID, "hi") // so it has set its trap
 	if err := n.Kill(context.Background(), s.ID, 15); err != nil {
 		t.Fatal(err)
 	}

@@ -79,7 +79,7 @@ func TestCommandsInAdvice(t *testing.T) {
 			}
 			for _, m := range flags.FindAllStringSubmatch(commands.ReplaceAllString(text, ""), -1) {
 				known := m[1] == "unix-socket" // of curl
-				for _, path := range []string{"service create", "service update", "node update", "network create"} {
+				for _, path := range []string{"service create", "service update", "node update", "network create", "swarm join"} {
 					known = known || find(root, path).Flags().Lookup(m[1]) != nil
 				}
 				if !known {

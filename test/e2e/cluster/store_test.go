@@ -41,6 +41,10 @@ func TestStore1(t *testing.T) {
 	if late := time.Since(c.State.Health.Log[0].End); late > testutil.Scaled(time.Second) && len(c.State.Health.Log) == 1 {
 		t.Errorf("the first result was visible only %v after the probe", late)
 	}
+	harness.Eventually(t, time.Minute, "the deploy is recorded", func() bool {
+		all := d.Incidents()
+		return len(all) > 0 && !all[0].End.IsZero()
+	})
 	db := filepath.Join(d.State, "raft", "log.db")
 	harness.Eventually(t, 20*time.Second, "the store is no longer written", func() bool {
 		before := harness.LastWrite(t, db)

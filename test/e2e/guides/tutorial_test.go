@@ -195,8 +195,9 @@ func TestDatabaseTutorial(t *testing.T) {
 	operations := harness.ReadTutorial(d, "guides/operations.md")
 	shows(t, operations.Run("Check"), "Default Address Pool: 10.88.128.0/17", "Base: 10.88.0.0/17", "Leader", "shop_web", "shop_data")
 	losesNoRequest(s, "8000", func() { shows(t, operations.Run("Drain a node", "NODE", nodeID), "is drained") })
-	// operations_test.go and reboot_linux_test.go have these steps.
-	done(operations, "Recover from a lost majority of managers", "Replace a manager", "Uninstall", "Reboot", "One address for several nodes")
+	// The tests in ../cluster have these steps.
+	done(operations, "Recover from a lost majority of managers", "Replace a manager", "Uninstall", "Reboot", "One address for several nodes",
+		"Change a node's address", "Bring back a node whose certificate has expired")
 
 	harness.Eventually(t, 5*time.Minute, "a scheduled snapshot is taken after a checkpoint", func() bool {
 		_, list := d.Call("GET", "/satl/v1/volumes/shop_data/snapshots", nil)
