@@ -25,6 +25,7 @@ import (
 	"satld/executor"
 	"satld/healthcheck"
 	"satld/internal/diskspace"
+	"satld/internal/fault"
 	"satld/internal/storepeek"
 )
 
@@ -71,6 +72,9 @@ func (x Examiner) Status(ctx context.Context, serviceIDs ...string) (satl.Status
 		s.Leaderless = x.heard(now)
 		s.Problems = append(s.Problems, fmt.Sprintf("the cluster has no leader: each node restarts its own tasks. This node knows the state of its own, "+
 			"and which others still serve; the rest is %v old", now.Sub(s.Leaderless).Round(time.Second)))
+	}
+	for _, problem := range x.ownProblems() {
+		s.Problems = append(s.Problems, fault.Line("on node "+s.Node)+": "+problem)
 	}
 	x.addFaults(&s, nodes)
 	s.Problems = append(s.Problems, pathProblems(nodes)...)

@@ -97,6 +97,8 @@ func (m *Mark) write() error {
 	return errors.Join(err, os.Chtimes(m.path, m.seen, m.seen))
 }
 
+var leaderKey = key{satl.Subject{Type: satl.SubjectCluster}, topicLeader}
+
 // recordGap adds a gap that ends now, unless it is zero.
 func (j *journal) recordGap(g Gap) {
 	if g == (Gap{}) {
@@ -106,7 +108,7 @@ func (j *journal) recordGap(g Gap) {
 	for _, e := range j.entries { // another manager has led until then
 		f.Since = loop.Later(f.Since, loop.Later(e.Start, e.End))
 	}
-	e := j.ongoing(key{satl.Subject{Type: satl.SubjectCluster}, topicLeader}, f)
+	e := j.ongoing(leaderKey, f)
 	e.note(f)
 	e.end(j.now)
 }

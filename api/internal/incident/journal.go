@@ -101,6 +101,7 @@ type observation struct {
 	previous time.Time            // of this leader's last pass, if any
 	healthy  map[string]time.Time // when this leader last saw each service so, by ID
 	crashes  map[string]crashes   // those that are not counted yet, by service
+	reboots  map[string]reboot
 	deploys  []deploy
 }
 
@@ -114,6 +115,7 @@ func (j *journal) advance(o observation) []Sighting {
 		j.recordDeploy(d)
 	}
 	for _, d := range o.Services {
+		j.recordReboot(d, o.reboots[d.ID])
 		j.recordCrashes(d, o.crashes[d.Name])
 	}
 	found := Find(o.Status)

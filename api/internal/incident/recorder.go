@@ -37,7 +37,7 @@ func (r *Recorder) Record(ctx context.Context, s satl.Status, gap Gap) ([]Sighti
 		j.recordMoves(tx)
 		_, horizon := j.expired()
 		after := loop.Later(horizon, s.At.Add(-lookBack))
-		o.crashes = j.newCrashes(tx, after)
+		o.crashes, o.reboots = j.newCrashes(tx, after), j.recentReboots(tx)
 		for _, d := range s.Services {
 			svc := storepeek.Service(tx, d.ID)
 			if svc == nil {

@@ -190,6 +190,26 @@ func TestFailuresThatAreNoCrashes(t *testing.T) {
 	r.expect()
 }
 
+func TestPowerCut(t *testing.T) {
+	r := newRig(t)
+	r.write(func(tx store.Tx) error {
+		return store.CreateNode(tx, &api.Node{ID: "n2", Description: &api.NodeDescription{Hostname: "n2"}})
+	})
+	r.status.At = epoch.Add(time.Hour)
+	if _, err := r.recorder.Record(t.Context(), r.status, Gap{epoch, "it was off"}); err != nil {
+		t.Fatal(err)
+	}
+	r.crash(condition.Condition{Cause: condition.MachineRestarted})
+	r.set(satl.Updating, 0, nil)
+	r.pass(20 * time.Second)
+	r.set(satl.Healthy, 1, nil)
+	r.pass(time.Hour)
+
+	r.crash(condition.Condition{Cause: condition.MachineRestarted}) // its successor serves already
+	r.pass(time.Minute)
+	r.expect("0s+1h0m0s the cluster had no leader: it was off", "0s+1h0m20s web was down: the machine of node n2 was off, or has restarted")
+}
+
 func TestFailedRuns(t *testing.T) {
 	r := newRig(t)
 	r.web.Job, r.web.Desired = true, 0

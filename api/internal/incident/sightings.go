@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"regexp"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/docker/docker/api/types/swarm"
@@ -18,6 +17,9 @@ import (
 
 // rollbackLingers is how long a completed rollback stays a finding. It may begin and end between two passes.
 const rollbackLingers = 30 * time.Second
+
+// maxClusterProblems is more than a message or an incident has room for.
+const maxClusterProblems = 10
 
 // topic tells apart the incidents that one subject can have at a time. The topics of a node are its satl.FaultKind.
 type topic string
@@ -71,8 +73,8 @@ func Find(s satl.Status) []Sighting {
 			all.addLostNode(name, s.At)
 		}
 	}
-	if len(others) > 0 {
-		f := satl.Finding{Subject: satl.Subject{Type: satl.SubjectCluster}, Cause: strings.Join(others, "; ")}
+	for _, problem := range others[:min(len(others), maxClusterProblems)] {
+		f := satl.Finding{Subject: satl.Subject{Type: satl.SubjectCluster}, Cause: problem}
 		all.add(topicHealth, f, satl.FindingDegraded, "the cluster is degraded")
 	}
 	return all

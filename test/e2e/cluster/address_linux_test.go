@@ -3,6 +3,7 @@
 package cluster
 
 import (
+	"encoding/json"
 	"fmt"
 	"os"
 	"os/exec"
@@ -70,6 +71,11 @@ func (s webSite) awaitAddresses() {
 		harness.Eventually(s.T, time.Minute, fmt.Sprintf("n%d is ready at%s", i, addr), func() bool {
 			out, _, err := s.Nodes[0].Try("node", "inspect", "--format", format, fmt.Sprint("n", i))
 			return err == nil && strings.ReplaceAll(out, addr, "") == "ready\n"
+		})
+		harness.Eventually(s.T, time.Minute, fmt.Sprintf("n%d has saved its address", i), func() bool {
+			var saved struct{ Address string }
+			data, err := os.ReadFile(filepath.Join(s.Nodes[i].State, "cluster.json"))
+			return err == nil && json.Unmarshal(data, &saved) == nil && saved.Address == s.Addr(i)+":2377"
 		})
 	}
 }
@@ -174,7 +180,9 @@ func TestLateDHCP(t *testing.T) {
 				t.Errorf("without an address, node %d advertises %s, want its last one", i, got)
 			}
 		}
-		awaitStatus(s.Nodes[1], 1, "does not have its address "+s.Addr(1))
+		for i, d := range s.Nodes {
+			awaitStatus(d, 1, "does not have its address "+s.Addr(i))
+		}
 		s.SetAddr(0, addr)
 		s.SetAddr(1, s.Addr(1))
 		s.awaitWhole()

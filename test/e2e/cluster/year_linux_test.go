@@ -72,6 +72,9 @@ func TestYear(t *testing.T) {
 			t.Errorf("want %q once, with its cause: %+v", f.incident, found)
 		}
 	}
+	if out, _ := y.manager.Satl("incidents"); strings.Count(out, "does not have its address "+y.Addr(0)) != 1 {
+		t.Error("want the late DHCP once")
+	}
 	if n := len(y.incidents("deploy of shop")); n != y.deploys+1 {
 		t.Errorf("%d deploys are recorded, want %d", n, y.deploys+1)
 	}
