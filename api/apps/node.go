@@ -56,6 +56,9 @@ func containerOf(ctx context.Context, s executor.Snapshot) Container {
 	if s.TaskID != "" {
 		c.Slot = fmt.Sprintf("%s/%d", s.ServiceID, s.Slot)
 	}
+	if s.State == executor.Created && s.Error != "" { // its start has failed
+		c.Ended = s.Created
+	}
 	if path := c.Labels[LabelFile]; path != "" && c.Running && len(names(c.Labels)) > 0 {
 		ctx, cancel := context.WithTimeout(ctx, fileTimeout)
 		defer cancel()
