@@ -23,7 +23,7 @@ const (
 func Protect() error {
 	// Only clearing ends the inheritance that `protect -i` has asked for.
 	for _, op := range []int32{pprotClear, pprotSet} {
-		_, _, errno := unix.Syscall6(unix.SYS_PROCCTL, pPid, uintptr(os.Getpid()), procSprotect, uintptr(unsafe.Pointer(&op)), 0, 0)
+		_, _, errno := unix.Syscall6(unix.SYS_PROCCTL, pPid, uintptr(os.Getpid()), procSprotect, uintptr(unsafe.Pointer(&op)), 0, 0) //nolint:gosec // the call takes a pointer
 		if errno != 0 {
 			return fmt.Errorf("procctl PROC_SPROTECT: %w", errno)
 		}
