@@ -152,9 +152,18 @@ func (s *sender) lead(ctx context.Context) (rest time.Duration, err error) {
 	}
 	s.checkMark(s.mark.See(begun))
 	if s.hook == (satl.Webhook{}) {
-		return rest, nil
+		return max(rest, restWithoutWebhook(status)), nil
 	}
 	return rest, s.tell(ctx, viewOf(status, sightings))
+}
+
+// restWithoutWebhook returns a pause that grows with the cluster, since no alarm waits for the next pass.
+func restWithoutWebhook(s satl.Status) (rest time.Duration) {
+	const perTask, longest = 3 * time.Millisecond, 30 * time.Second
+	for _, n := range s.Nodes {
+		rest += time.Duration(n.Tasks) * perTask
+	}
+	return min(rest, longest)
 }
 
 // tell plans and delivers the leader's next message.
