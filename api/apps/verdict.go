@@ -195,10 +195,11 @@ func (c Container) joins(members []Container, now time.Time) bool {
 	if !c.starting(now) {
 		return false
 	}
+	heldBack := !c.Running && now.Sub(c.Created) > endedRetention // as by a paused rollout, so its sibling may be younger
 	return slices.ContainsFunc(members, func(o Container) bool {
 		earlier := !o.Started.IsZero() && o.Started.Before(c.Created)
 		stays := o.serves() && !o.Stopping
-		return o.service() == c.service() && earlier && stays
+		return o.service() == c.service() && (earlier || heldBack) && stays
 	})
 }
 

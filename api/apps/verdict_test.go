@@ -144,6 +144,7 @@ func TestTaskThatJoinsItsService(t *testing.T) {
 		all  []Container
 		rule string
 	}{
+		{"it has been held back for long", []Container{old, {Labels: shop, Slot: "web/2", Probed: true, Created: old.Started.Add(-time.Hour)}}, ruleHealthy},
 		{"it is created", []Container{old, {Labels: shop, Slot: "web/2", Probed: true, Created: now}}, ruleHealthy},
 		{"it starts", []Container{old, starting}, ruleHealthy},
 		{"it fails", []Container{old, task("web/2", 0, healthcheck.Unhealthy)}, ruleUnhealthy},
