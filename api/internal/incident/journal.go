@@ -24,7 +24,7 @@ const (
 	lookBack = time.Hour
 )
 
-// journal is the incidents during one pass. It does no I/O, and reads no clock.
+// journal is the incidents during one pass. It reads no clock, and only save writes to the store.
 type journal struct {
 	now     time.Time
 	entries []*entry       // in the order of their numbers. They are shared, so only edit may change one

@@ -82,11 +82,11 @@ func (h *Handler) mute(w http.ResponseWriter, r *http.Request) error {
 	if err := httpx.DecodeJSON(w, r, &req); err != nil {
 		return err
 	}
-	return noContent(w, h.Notifier.Mute(r.Context(), req))
+	return httpx.NoContent(w, h.Notifier.Mute(r.Context(), req))
 }
 
 func (h *Handler) unmute(w http.ResponseWriter, r *http.Request) error {
-	return noContent(w, h.Notifier.Unmute(r.Context(), r.URL.Query()["service"]))
+	return httpx.NoContent(w, h.Notifier.Unmute(r.Context(), r.URL.Query()["service"]))
 }
 
 func (h *Handler) show(w http.ResponseWriter, r *http.Request) error {
@@ -98,15 +98,7 @@ func (h *Handler) show(w http.ResponseWriter, r *http.Request) error {
 }
 
 func (h *Handler) apply(w http.ResponseWriter, r *http.Request, c notify.Change) error {
-	return noContent(w, h.Notifier.Apply(r.Context(), c))
-}
-
-// noContent answers a request whose change has had the result err.
-func noContent(w http.ResponseWriter, err error) error {
-	if err == nil {
-		w.WriteHeader(http.StatusNoContent)
-	}
-	return err
+	return httpx.NoContent(w, h.Notifier.Apply(r.Context(), c))
 }
 
 // NodeRoutes registers the routes that this node serves to managers.

@@ -5,7 +5,6 @@ package notify
 import (
 	"context"
 	"errors"
-	"net/http"
 	"time"
 
 	"github.com/moby/swarmkit/v2/manager/state/store"
@@ -34,10 +33,8 @@ func (n *Notifier) notRecording(ctx context.Context) string {
 	case n.leads():
 		return own.Stuck
 	}
-	ctx, cancel := context.WithTimeout(ctx, askTimeout)
-	defer cancel()
-	var leader State
-	if err := n.askLeader(ctx, http.MethodGet, StatePath, nil, &leader); err != nil && !errors.As(err, new(earlierRelease)) {
+	leader, err := n.leaderState(ctx)
+	if err != nil && !errors.As(err, new(earlierRelease)) {
 		return err.Error()
 	}
 	if !leader.Records {

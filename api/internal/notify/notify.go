@@ -209,10 +209,8 @@ func (n *Notifier) Show(ctx context.Context) (satl.Notifications, error) {
 	}
 	states := []State{n.State(ctx)}
 	if states[0].HasLeader && !n.leads() {
-		asking, cancel := context.WithTimeout(ctx, askTimeout)
-		defer cancel()
-		var leader State
-		if err := n.askLeader(asking, http.MethodGet, StatePath, nil, &leader); errors.As(err, new(earlierRelease)) {
+		leader, err := n.leaderState(ctx)
+		if errors.As(err, new(earlierRelease)) {
 			shown.Problems = append(shown.Problems, err.Error()+", and leads: upgrade it")
 		} else if err != nil {
 			n.Log.Debug("cannot ask the leader about notifications", "err", err) // an election follows
@@ -288,6 +286,14 @@ func (n *Notifier) askLeader(ctx context.Context, method, path string, in, out a
 		return err
 	}
 	return ask(ctx, leader, method, path, in, out)
+}
+
+// leaderState returns the state of the leader, which is another manager.
+func (n *Notifier) leaderState(ctx context.Context) (s State, err error) {
+	ctx, cancel := context.WithTimeout(ctx, askTimeout)
+	defer cancel()
+	err = n.askLeader(ctx, http.MethodGet, StatePath, nil, &s)
+	return s, err
 }
 
 // askManagers returns the states of the other managers that answer.
