@@ -17,7 +17,6 @@ import (
 	"time"
 
 	"github.com/containerd/errdefs"
-	"golang.org/x/sys/unix"
 
 	"satld/internal/atomicfile"
 	"satld/internal/fault"
@@ -398,13 +397,11 @@ func (b *BuildRoots) Sweep(ctx context.Context, keep map[string]bool) error {
 	b.mu.Lock()
 	records := maps.Clone(b.records)
 	b.mu.Unlock()
-	copies, err := filepath.Glob(filepath.Join(os.TempDir(), "buildkit-mount*"))
-	errs := []error{err}
-	if len(copies) > 0 {
-		for id := range records {
-			errs = append(errs, unmountCopies(filepath.Join(b.path(id), rootName), copies))
-		}
+	var roots []string
+	for id := range records {
+		roots = append(roots, filepath.Join(b.path(id), rootName))
 	}
+	errs := []error{unmountCopies(ctx, roots)}
 	for id, r := range records {
 		if !keep[id] {
 			errs = append(errs, b.Remove(ctx, id))
@@ -415,24 +412,6 @@ func (b *BuildRoots) Sweep(ctx context.Context, keep map[string]bool) error {
 		}
 	}
 	return errors.Join(errs...)
-}
-
-// unmountCopies unmounts those of the places where BuildKit has mounted a root again to read it. If satld is
-// killed then, they remain.
-func unmountCopies(root string, places []string) error {
-	of, err := os.Stat(root)
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil
-	}
-	if err != nil {
-		return err
-	}
-	for _, p := range places {
-		if at, statErr := os.Stat(p); statErr == nil && os.SameFile(at, of) {
-			err = errors.Join(err, unix.Unmount(p, 0), os.Remove(p))
-		}
-	}
-	return err
 }
 
 // stacks returns the layers of each root, lowest first.

@@ -231,3 +231,25 @@ func TestHostCopies(t *testing.T) {
 	}
 	checkTidy(t, s)
 }
+
+// TestHostMountsOfAKilledBuild checks that a start unmounts roots that BuildKit has mounted a second time.
+func TestHostMountsOfAKilledBuild(t *testing.T) {
+	needRoot(t)
+	t.Setenv("TMPDIR", realDir(t))
+	b := open(t, Config{Copy: true}).BuildRoots()
+	if err := b.Create("a", nil); err != nil {
+		t.Fatal(err)
+	}
+	root, _, err := b.Mount(t.Context(), "a")
+	if err != nil {
+		t.Fatal(err)
+	}
+	again := filepath.Join(os.TempDir(), copyPrefix+"1")
+	mountOn(t, again, "-t", "nullfs", "-o", "ro", root)
+	b.set("a", buildRoot{Kind: b.records["a"].Kind}) // as the next daemon reads it
+	if err := b.Sweep(t.Context(), nil); err != nil {
+		t.Error(err)
+	}
+	checkMissing(t, again)
+	checkMissing(t, b.path("a"))
+}
