@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"satld/internal/atomicfile"
+	"satld/internal/diskspace"
 	"satld/internal/fault"
 	"satld/internal/fstree"
 	"satld/internal/unreadable"
@@ -198,11 +199,11 @@ func (c *catalog) update(f func(index) (index, error)) error {
 func (c *catalog) shrink(next index) error {
 	replace := func(index) (index, error) { return next, nil }
 	err := c.update(replace)
-	if isFull(err) {
+	if diskspace.IsFull(err) {
 		c.reserve.drop()
 		err = c.update(replace)
 	}
-	if !isFull(err) {
+	if !diskspace.IsFull(err) {
 		return err
 	}
 	c.mu.Lock()

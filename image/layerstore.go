@@ -16,6 +16,7 @@ import (
 	"strconv"
 	"sync"
 
+	"satld/internal/diskspace"
 	"satld/internal/fstree"
 	"satld/internal/keylock"
 	"satld/internal/unreadable"
@@ -244,7 +245,7 @@ func (s *layerStore) unlinkUnused() (dirs, gone []string) {
 		s.deleted++
 		away := filepath.Join(s.tmp, "gone-"+strconv.Itoa(s.deleted))
 		err := os.Rename(s.path(id), away)
-		if isFull(err) {
+		if diskspace.IsFull(err) {
 			// A new name needs space. No image has the layer, so Open deletes what a crash leaves of it.
 			delete(s.layers, id)
 			err = fstree.Remove(s.path(id))

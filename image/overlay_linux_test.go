@@ -19,6 +19,7 @@ import (
 	v1 "github.com/google/go-containerregistry/pkg/v1"
 	"golang.org/x/sys/unix"
 
+	"satld/internal/diskspace"
 	"satld/internal/mounttable"
 )
 
@@ -252,7 +253,7 @@ func TestFullDisk(t *testing.T) {
 	big := tarOf(t, file{Name: "a", Body: string(noise(1 << 20))}, file{Name: "b", Body: string(noise(4 << 20))})
 	full := func(what string, err error) {
 		t.Helper()
-		if !isFull(err) || !strings.Contains(err.Error(), "no space left on device") {
+		if !diskspace.IsFull(err) || !strings.Contains(err.Error(), "no space left on device") {
 			t.Errorf("%s: %v, want no space", what, err)
 		} else {
 			t.Logf("%s: %v", what, err)
@@ -282,7 +283,7 @@ func TestFullDisk(t *testing.T) {
 		t.Fatal(err)
 	}
 	filler := filepath.Join(disk, "filler")
-	if err := os.WriteFile(filler, noise(4<<20), 0o600); !isFull(err) {
+	if err := os.WriteFile(filler, noise(4<<20), 0o600); !diskspace.IsFull(err) {
 		t.Fatal(err)
 	}
 	before := s.List()
@@ -297,7 +298,7 @@ func TestFullDisk(t *testing.T) {
 	if err := s.Release(t.Context(), "before"); err != nil {
 		t.Error(err)
 	}
-	if err := os.WriteFile(filler, noise(4<<20), 0o600); !isFull(err) {
+	if err := os.WriteFile(filler, noise(4<<20), 0o600); !diskspace.IsFull(err) {
 		t.Fatal(err)
 	}
 	if _, _, err := s.Remove(t.Context(), "web:1", false); err != nil {

@@ -58,6 +58,3 @@ func (r reserve) drop() {
 		r.log.Warn("cannot release the reserved space", "err", err)
 	}
 }
-
-// isFull reports whether err means a full disk or an exhausted quota.
-func isFull(err error) bool { return errors.Is(err, unix.ENOSPC) || errors.Is(err, unix.EDQUOT) }

@@ -7,6 +7,8 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+
+	"satld/internal/diskspace"
 )
 
 // Hard links hold the space of the reserve and of the previous index here, as a ZFS snapshot would.
@@ -23,7 +25,7 @@ func TestRemoveWithoutReserve(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if err := os.WriteFile(filepath.Join(disk, "filler"), noise(4<<20), 0o600); !isFull(err) {
+	if err := os.WriteFile(filepath.Join(disk, "filler"), noise(4<<20), 0o600); !diskspace.IsFull(err) {
 		t.Fatal(err)
 	}
 	if _, _, err := s.Remove(t.Context(), "big:1", false); err != nil {

@@ -14,6 +14,7 @@ import (
 
 	specs "github.com/opencontainers/runtime-spec/specs-go"
 
+	"satld/internal/diskspace"
 	"satld/internal/fault"
 	"satld/jail/internal/oci"
 	"satld/jail/shim"
@@ -62,7 +63,7 @@ func (x *execs) Exec(ctx context.Context, id string, spec ExecSpec) (Process, er
 		return nil, fmt.Errorf("exec in container %s: %w", id, err)
 	}
 	files, err := writeExecFiles(x.dir.Container(id), b)
-	if errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT) { // the command may be meant to free space
+	if diskspace.IsFull(err) { // the command may be meant to free space
 		files, err = writeExecFiles(spareExecDir, b)
 	}
 	if err != nil {

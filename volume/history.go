@@ -12,6 +12,7 @@ import (
 	"github.com/containerd/errdefs"
 	dockerevents "github.com/docker/docker/api/types/events"
 
+	"satld/internal/diskspace"
 	"satld/internal/events"
 	"satld/internal/fault"
 )
@@ -107,7 +108,7 @@ func (s *Store) settle(ctx context.Context, name string, e *entry, changed Snaps
 		}
 	}
 	err = s.rewrite(name, e, func(r *record) { r.Snapshots, r.Pending = list, nil })
-	if isFull(err) { // the next change writes the record, or the next daemon compares again
+	if diskspace.IsFull(err) { // the next change writes the record, or the next daemon compares again
 		s.log.Warn("disk full: snapshots of volume not recorded yet", "volume", name, "err", err)
 		s.mu.Lock()
 		defer s.mu.Unlock()

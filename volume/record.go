@@ -13,8 +13,6 @@ import (
 	"strings"
 	"time"
 
-	"golang.org/x/sys/unix"
-
 	"satld/internal/atomicfile"
 )
 
@@ -89,9 +87,6 @@ func writeRecord(dir string, r record) error {
 	}
 	return atomicfile.WriteDurably(filepath.Join(dir, r.fileName()), data, 0o600)
 }
-
-// isFull reports whether err means a full disk or an exhausted quota.
-func isFull(err error) bool { return errors.Is(err, unix.ENOSPC) || errors.Is(err, unix.EDQUOT) }
 
 // findRecord returns the path of the record in dir, and the state that it stands for. The error is
 // fs.ErrNotExist if there is none.

@@ -11,6 +11,7 @@ import (
 	"github.com/containerd/errdefs"
 	dockerevents "github.com/docker/docker/api/types/events"
 
+	"satld/internal/diskspace"
 	"satld/internal/fault"
 )
 
@@ -66,7 +67,7 @@ func (s *Store) remove(ctx context.Context, name string, e *entry) error {
 		return err
 	}
 	err := s.setState(name, e, func(r *record) { r.removing = true })
-	if isFull(err) && e.Storage != kindDirectory {
+	if diskspace.IsFull(err) && e.Storage != kindDirectory {
 		// btrfs and ZFS may need space for a new name, but not for deleting the data, which is one step. If
 		// the daemon is killed before that, the next one keeps the volume, perhaps with fewer snapshots.
 		s.mu.Lock()

@@ -7,17 +7,17 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"log/slog"
 	"net/netip"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 
-	"github.com/docker/go-units"
-	"golang.org/x/sys/unix"
-
 	"satld/internal/bsdsys"
 	"satld/internal/command"
+	"satld/internal/diskspace"
+	"satld/internal/diskspace/meter"
 	"satld/internal/filterlimits"
 	"satld/internal/finding"
 	"satld/internal/firewall"
@@ -45,7 +45,7 @@ type checkup struct {
 // findings returns the results of all checks of the host, for the start, `docker info` and `satld doctor`.
 func (c Config) findings(ctx context.Context, u checkup) []finding.Finding {
 	return slices.Concat(c.remarks(), u.runtime, u.networks.Findings, c.checkFilter(ctx, u), filterlimits.Check(ctx),
-		resetFindings(sockets.CheckDrop()), c.checkDataset(ctx), []finding.Finding{protect(), checkDisk(c.StateDir)})
+		resetFindings(sockets.CheckDrop()), c.checkDataset(ctx), []finding.Finding{protect(), checkDisk(ctx, c.StateDir)})
 }
 
 // findings checks the host of a running daemon. Each tool has a time limit of its own.
@@ -141,30 +141,23 @@ func checkIPFW(ctx context.Context, bridges []string) finding.Finding {
 	return firewall.Topic.OK("ipfw is off")
 }
 
-// Below these, the pull of an ordinary image may fail.
-const (
-	minFreeBytes  = 1 << 30
-	minFreeInodes = 10_000
-)
-
-// checkDisk checks the free space on the file system that has, or will have, the directory.
-func checkDisk(dir string) finding.Finding {
-	var st unix.Statfs_t
-	err := unix.Statfs(dir, &st)
+// checkDisk checks the free space on the file system that has, or will have, the state directory.
+func checkDisk(ctx context.Context, dir string) finding.Finding {
+	usage, err := meter.New(dir, slog.Default()).Usage(ctx)
 	for at := dir; at != "/" && (errors.Is(err, fs.ErrNotExist) || errors.Is(err, fs.ErrPermission)); {
 		at = filepath.Dir(at)
-		err = unix.Statfs(at, &st)
+		usage, err = meter.Stat(at)
 	}
 	if err != nil {
-		return diskTopic.Unchecked(fmt.Errorf("%s: %w", dir, err))
+		return diskTopic.Unchecked(err)
 	}
-	const prune = "satl system prune --all"
-	free := max(float64(st.Bavail), 0) * float64(st.Bsize)
-	switch {
-	case free < minFreeBytes:
-		return diskTopic.Warning(fmt.Sprintf("only %s are free for %s: pulls, builds and logs may fail", units.BytesSize(free), dir), prune)
-	case st.Files > 0 && st.Ffree < minFreeInodes:
-		return diskTopic.Warning(fmt.Sprintf("only %d inodes are free for %s: pulls and builds may fail", st.Ffree, dir), prune)
+	if usage.Size == 0 {
+		return diskTopic.Unchecked(fmt.Errorf("the file system of %s is read-only, or has no size", dir))
 	}
-	return diskTopic.OK(fmt.Sprintf("%s are free for %s", units.BytesSize(free), dir))
+	disk := diskspace.Disk{}.Next(usage)
+	state := dir + " " + disk.State()
+	if disk.Level != diskspace.Enough {
+		return diskTopic.Warning(state+": pulls, builds and logs may fail", "satl system prune --all")
+	}
+	return diskTopic.OK(state)
 }

@@ -80,12 +80,17 @@ func TestDoctorStatus(t *testing.T) {
 
 func TestCheckDisk(t *testing.T) {
 	nettest.Require(t)
-	for options, want := range map[string]string{"size=100m": "only 100MiB are free", "size=2g,nr_inodes=100": "inodes are free", "size=2g,nr_inodes=0": "2GiB are free"} {
+	for options, want := range map[string]string{
+		"size=100m":           "has 100MiB of 100MiB free",
+		"size=6m":             "is almost full (6MiB of 6MiB free)",
+		"size=2g,nr_inodes=2": "is full (too many files)",
+		"size=2g,nr_inodes=0": "has 2GiB of 2GiB free",
+	} {
 		dir := t.TempDir()
 		nettest.Must(t, unix.Mount("tmpfs", dir, "tmpfs", 0, options))
-		f := checkDisk(filepath.Join(dir, "not", "yet"))
+		f := checkDisk(t.Context(), filepath.Join(dir, "not", "yet"))
 		nettest.Must(t, unix.Unmount(dir, 0))
-		if !strings.Contains(f.Text, want) || (f.Severity == finding.Warning) != strings.HasPrefix(f.Text, "only") {
+		if !strings.Contains(f.Text, want) || (f.Severity == finding.Warning) != strings.Contains(want, "full") {
 			t.Errorf("%s: %s: %s", options, f.Severity, f)
 		}
 	}

@@ -6,9 +6,12 @@
 package diskspace
 
 import (
+	"errors"
 	"fmt"
 	"math"
+	"slices"
 	"strings"
+	"syscall"
 
 	"github.com/docker/go-units"
 )
@@ -151,12 +154,8 @@ func Decode(label string) (disks []Disk) {
 	return disks
 }
 
-// StateLevel returns the level of the state directory in a value of Label.
-func StateLevel(label string) Level {
-	for _, d := range Decode(label) {
-		if d.Volume == "" {
-			return d.Level
-		}
-	}
-	return Enough
-}
+// StateIsFull reports whether a value of Label says that the state directory is full.
+func StateIsFull(label string) bool { return slices.Contains(Decode(label), Disk{Level: Full}) }
+
+// IsFull reports whether err means a full disk or an exhausted quota.
+func IsFull(err error) bool { return errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT) }

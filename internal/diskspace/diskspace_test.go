@@ -55,3 +55,11 @@ func TestStateDirectory(t *testing.T) {
 		}
 	}
 }
+
+func TestStateIsFull(t *testing.T) {
+	for label, want := range map[string]bool{"": false, "data=full,=low": false, "data=full,=full": true} {
+		if got := StateIsFull(label); got != want {
+			t.Errorf("%q: got %v", label, got)
+		}
+	}
+}

@@ -36,7 +36,7 @@ func handicapOf(n *api.Node) handicap {
 	if !swarmspec.Ready(n.Spec.Annotations) || !reason.FilterWorks(swarmspec.EngineLabel(n, platform.FilterLabel)) {
 		return noTraffic
 	}
-	if diskspace.StateLevel(swarmspec.EngineLabel(n, diskspace.Label)) == diskspace.Full {
+	if diskspace.StateIsFull(swarmspec.EngineLabel(n, diskspace.Label)) {
 		return fullDisk
 	}
 	return noHandicap
