@@ -3,6 +3,7 @@
 package incident
 
 import (
+	"log/slog"
 	"maps"
 	"net"
 
@@ -19,14 +20,17 @@ import (
 const addressesID = "incident-addresses"
 
 // recordMoves adds an incident for each node that has a new address. That of a cluster's only node does not matter.
-func (j *journal) recordMoves(tx store.ReadTx) {
+func (j *journal) recordMoves(tx store.ReadTx, log *slog.Logger) {
 	nodes := storepeek.Nodes(tx)
 	if len(nodes) < 2 {
 		return
 	}
 	var known map[string]string
-	if r := store.GetResource(tx, addressesID); r != nil && records.Decode(r, &known) != nil {
-		known = nil // the current ones replace it
+	if r := store.GetResource(tx, addressesID); r != nil {
+		if err := records.Decode(r, &known); err != nil {
+			log.Warn("cannot read the last addresses of the nodes; replacing them", "err", err)
+			known = nil
+		}
 	}
 	current := make(map[string]string, len(nodes))
 	for _, n := range nodes {

@@ -195,14 +195,19 @@ func (j *journal) changed() (all []*entry) {
 // expired returns the entries beyond the limits, and the time up to which some may have been deleted.
 func (j *journal) expired() (old []*entry, horizon time.Time) {
 	ended := slices.DeleteFunc(slices.Clone(j.entries), (*entry).open)
-	slices.SortStableFunc(ended, func(a, b *entry) int { return a.End.Compare(b.End) })
+	byEnd := func(a, b *entry) int { return a.End.Compare(b.End) }
+	if surplus := len(ended) - maxEnded; surplus > 0 { // only until the next save, so most passes sort nothing
+		slices.SortStableFunc(ended, byEnd)
+		old, ended = slices.Clone(ended[:surplus]), ended[surplus:]
+	}
 	horizon = j.now.Add(-maxAge)
-	n := max(len(ended)-maxEnded, 0)
-	if len(ended) >= maxEnded {
-		horizon = loop.Later(horizon, ended[n].End)
+	if len(ended) == maxEnded {
+		horizon = loop.Later(horizon, slices.MinFunc(ended, byEnd).End)
 	}
-	for n < len(ended) && ended[n].End.Before(horizon) {
-		n++
+	for _, e := range ended {
+		if e.End.Before(horizon) {
+			old = append(old, e)
+		}
 	}
-	return ended[:n], horizon
+	return old, horizon
 }

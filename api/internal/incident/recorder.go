@@ -5,6 +5,7 @@ package incident
 import (
 	"context"
 	"fmt"
+	"log/slog"
 	"slices"
 	"time"
 
@@ -20,6 +21,7 @@ type Recorder struct {
 	Reader *Reader
 	Store  *store.MemoryStore
 	Status func(ctx context.Context, serviceIDs ...string) (satl.Status, error)
+	Log    *slog.Logger
 
 	previous time.Time
 	healthy  map[string]time.Time // see observation
@@ -34,7 +36,7 @@ func (r *Recorder) Record(ctx context.Context, s satl.Status, gap Gap) ([]Sighti
 	r.Store.View(func(tx store.ReadTx) {
 		j = r.Reader.journal(tx, s.At)
 		j.recordGap(gap)
-		j.recordMoves(tx)
+		j.recordMoves(tx, r.Log)
 		_, horizon := j.expired()
 		after := loop.Later(horizon, s.At.Add(-lookBack))
 		o.crashes, o.reboots = j.newCrashes(tx, after), j.recentReboots(tx)

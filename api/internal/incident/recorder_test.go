@@ -5,6 +5,7 @@ package incident
 import (
 	"context"
 	"fmt"
+	"log/slog"
 	"slices"
 	"strings"
 	"testing"
@@ -65,7 +66,7 @@ func (r *rig) write(change func(store.Tx) error) {
 
 // elect brings a leader that knows only the store.
 func (r *rig) elect() {
-	r.recorder = &Recorder{Reader: new(Reader), Store: r.store, Status: func(context.Context, ...string) (satl.Status, error) { return r.status, nil }}
+	r.recorder = &Recorder{Reader: new(Reader), Store: r.store, Log: slog.Default(), Status: func(context.Context, ...string) (satl.Status, error) { return r.status, nil }}
 }
 
 func (r *rig) set(state satl.State, serving uint64, p *satl.Problem) {
@@ -326,5 +327,23 @@ func TestList(t *testing.T) {
 	}
 	if _, err := r.list(epoch, "typo"); !errdefs.IsNotFound(err) {
 		t.Errorf("an unknown name: %v", err)
+	}
+}
+
+func TestUnreadableAddresses(t *testing.T) {
+	r := newRig(t)
+	var log strings.Builder
+	r.recorder.Log = slog.New(slog.NewTextHandler(&log, nil))
+	for id, addr := range map[string]string{"n1": "192.0.2.1:2377", "n2": "192.0.2.2:2377"} {
+		engine := &api.EngineDescription{Labels: map[string]string{swarmspec.AddrLabel: addr}}
+		r.write(func(tx store.Tx) error {
+			return store.CreateNode(tx, &api.Node{ID: id, Description: &api.NodeDescription{Engine: engine}})
+		})
+	}
+	r.write(func(tx store.Tx) error { return records.Put(tx, kind, addressesID, "no map") })
+	r.pass(time.Minute)
+	r.expect()
+	if strings.Count(log.String(), "cannot read the last addresses") != 1 {
+		t.Errorf("want one warning, got %q", log.String())
 	}
 }
