@@ -68,6 +68,7 @@ func routes(cfg Config, notifier *notify.Notifier) (clients, forwarded http.Hand
 	mon := &monitoring.Handler{Cluster: c, Containers: cfg.Containers, Recorder: cfg.History, Deploys: cfg.Deploys, Examiner: examiner, Log: log}
 	try := &trials.Handler{Cluster: c, Gate: gate, Images: cfg.Images, Try: cfg.TryProbes}
 	once := &oneoffs.Handler{Cluster: c, Gate: gate, CopyImage: cfg.VolumeOps.CopyImage, Create: cfg.CreateOneOff, Grant: cfg.GrantAddress}
+	networkUsers := networks.Users{Cluster: c, Containers: cfg.Containers, Log: log}
 	sys := &system.Handler{
 		Cluster: c, Containers: cfg.Containers, Images: cfg.Images, Registries: cfg.Registries, Events: events,
 		Usage:   system.Usage{Images: i.Usage, Containers: ct.Usage, Volumes: v.Usage, BuildCache: b.Usage},
@@ -81,7 +82,7 @@ func routes(cfg Config, notifier *notify.Notifier) (clients, forwarded http.Hand
 	for _, h := range []interface{ Routes(httpx.Router) }{
 		&system.Machine{Ports: cfg.Ports, Shutdown: cfg.Shutdown},
 		svc, sys, ct, i, b, v, mon, lg, hooks, try, once, // sys takes the OPTIONS requests of all later ones
-		&networks.Handler{Networks: cfg.NetworkOps, Joiner: joiner, Containers: cfg.Containers, Admit: checker, Log: log},
+		&networks.Handler{Networks: cfg.NetworkOps, Joiner: joiner, Containers: cfg.Containers, Users: networkUsers, Admit: checker, Log: log},
 		&nodes.Handler{Cluster: c, Volumes: cfg.VolumeCatalog},
 		&secrets.Handler{Cluster: c},
 		&swarm.Handler{Cluster: c, Operator: swarmops.Operator{Cluster: c, Gate: gate, Admit: admit.Swarm}, Gate: gate},
@@ -97,6 +98,7 @@ func routes(cfg Config, notifier *notify.Notifier) (clients, forwarded http.Hand
 	hooks.NodeRoutes(node)
 	try.NodeRoutes(node)
 	once.NodeRoutes(node)
+	networkUsers.NodeRoutes(node)
 	if cfg.Metrics == nil {
 		return r, node
 	}

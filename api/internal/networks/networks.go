@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"net/http"
 	"slices"
+	"strings"
 	"sync"
 
 	dockernet "github.com/docker/docker/api/types/network"
@@ -31,6 +32,7 @@ type Handler struct {
 	Networks   *networkops.Operator
 	Joiner     networkops.Joiner
 	Containers Containers
+	Users      Users
 	Admit      *admit.Checker
 	Log        *slog.Logger
 }
@@ -125,7 +127,15 @@ func (h *Handler) create(w http.ResponseWriter, r *http.Request) error {
 }
 
 func (h *Handler) remove(w http.ResponseWriter, r *http.Request) error {
-	return httpx.NoContent(w, h.Networks.Remove(r.Context(), httpx.PathVar(r, "id")))
+	n, err := h.Networks.Find(httpx.PathVar(r, "id"), "")
+	if err != nil {
+		return err
+	}
+	usersOf := h.Users.elsewhere(r.Context())
+	if users := usersOf(n); len(users) > 0 {
+		return fault.Forbidden("error while removing network: network %s id %s has active endpoints (%s)", n.Name, n.ID, strings.Join(users, ", "))
+	}
+	return httpx.NoContent(w, h.Networks.Remove(r.Context(), n.ID))
 }
 
 var pruneFilters = []string{"label", "label!", "until"}
@@ -155,8 +165,10 @@ func (h *Handler) prune(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
+	usersOf := h.Users.elsewhere(r.Context())
 	removed := h.Networks.Prune(r.Context(), func(n *networkops.Network) bool {
-		return (until.IsZero() || !n.Created.After(until)) && httpx.MatchesPrune(args, n.Labels)
+		oldEnough := until.IsZero() || !n.Created.After(until)
+		return oldEnough && httpx.MatchesPrune(args, n.Labels) && len(usersOf(n)) == 0
 	})
 	return httpx.WriteJSON(w, http.StatusOK, &dockernet.PruneReport{NetworksDeleted: removed})
 }
