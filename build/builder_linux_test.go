@@ -194,3 +194,20 @@ func TestFullDisk(t *testing.T) {
 		t.Errorf("a build that fits: %v", err)
 	}
 }
+
+func TestEmptyRun(t *testing.T) {
+	images, b := openBuilder(t, t.TempDir(), Config{Networks: noNetworks{}})
+	defer closeBuilder(t, images, b)
+	build := func(dockerfile string) error {
+		_, err := b.Build(t.Context(), contextOf(t, dockerfile), Options{}, io.Discard)
+		return err
+	}
+	for _, dockerfile := range []string{"FROM scratch\nCOPY file /\nRUN []\n", "FROM scratch\nPKG nginx\nrun [ ]\n"} {
+		if err := build(dockerfile); err == nil || !strings.Contains(err.Error(), "RUN on line 3 has no command") {
+			t.Errorf("%q: %v", dockerfile, err)
+		}
+	}
+	if err := build("FROM scratch\nRUN []\nFROM scratch\nCOPY file /\n"); err != nil {
+		t.Errorf("in a stage that is skipped: %v", err)
+	}
+}

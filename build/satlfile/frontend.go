@@ -38,7 +38,7 @@ func Frontend(dockerfiles client.BuildFunc) client.BuildFunc {
 		for e, at := err, (*errdefs.SourceError)(nil); errors.As(e, &at); e = at.Unwrap() {
 			at.Source = &errdefs.Source{Info: t.info(at.Info), Ranges: t.ranges(at.Info, at.Ranges)}
 		}
-		return res, err
+		return res, t.locateEmptyRun(err)
 	}
 }
 
@@ -135,10 +135,10 @@ func (r reader) ReadFile(ctx context.Context, req client.ReadRequest) ([]byte, e
 	if err != nil {
 		return nil, withSource(err, &pb.SourceInfo{Filename: req.Filename, Data: text})
 	}
+	r.t.original, r.t.translated = text, d
 	if d == nil {
 		return text, nil
 	}
-	r.t.original, r.t.translated = text, d
 	return d.Text, nil
 }
 
