@@ -417,3 +417,11 @@ func TestReadPassword(t *testing.T) {
 		}
 	}
 }
+
+func TestUnknownAge(t *testing.T) {
+	lost := broken(satl.Problem{Kind: satl.NodeLost, Cause: "node n2 does not answer"})
+	lost.Since = now
+	d := newDaemon(lost)
+	reads(t, d.page(t, "/", "", http.StatusOK), "web down 0/2 serving")
+	reads(t, d.page(t, "/service?name=web", "", http.StatusOK), "web down node n2 does not answer")
+}

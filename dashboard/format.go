@@ -46,6 +46,9 @@ func spans(text string) []string {
 // moment is a time as seen from the daemon's clock, which may differ from that of the client and the browser.
 type moment struct{ at, now time.Time }
 
+// Known reports whether the moment is more than the time of the request, which stands for an unknown one.
+func (m moment) Known() bool { return !m.at.Equal(m.now) }
+
 // Age returns the time since then, in one or two units.
 func (m moment) Age() string {
 	switch s := int(max(m.now.Sub(m.at), 0).Seconds()); {

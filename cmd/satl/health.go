@@ -160,7 +160,7 @@ func printHealth(out io.Writer, s screen, h satl.Health, noTrunc bool, now time.
 	}
 	d, p := h.Diagnosis, page{screen: s} // an older daemon sends no diagnosis
 	if d.Problem != nil {
-		p.add("", fmt.Sprintf("%s for %s:", d.State, age(now.Sub(d.Since))))
+		p.add("", stateInSentence(d, now)+":")
 		p.addProblem(d.Problem)
 	} else if d.Canaries != nil {
 		p.add("", d.Summary)

@@ -201,7 +201,7 @@ func (p *page) addService(d satl.Diagnosis, now time.Time) {
 	if !d.Job {
 		serving += " serving"
 	}
-	p.add("", fmt.Sprintf("%s: %s for %s, %s", d.Name, d.State, age(now.Sub(d.Since)), serving))
+	p.add("", fmt.Sprintf("%s: %s, %s", d.Name, stateInSentence(d, now), serving))
 	if !d.State.Broken() {
 		p.add("  ", d.Summary)
 	}
@@ -274,7 +274,24 @@ func stateFor(d satl.Diagnosis, now time.Time) string {
 	if d.State.Broken() {
 		state = strings.ToUpper(state)
 	}
+	if ageUnknown(d, now) {
+		return state
+	}
 	return state + " " + age(now.Sub(d.Since))
+}
+
+// stateInSentence returns a state with its age, as in "down for 35s".
+func stateInSentence(d satl.Diagnosis, now time.Time) string {
+	if ageUnknown(d, now) {
+		return string(d.State)
+	}
+	return string(d.State) + " for " + age(now.Sub(d.Since))
+}
+
+// ageUnknown reports whether d.Since is only the time of the request, as it is until a silent node is Down.
+func ageUnknown(d satl.Diagnosis, now time.Time) bool {
+	nodeLost := d.Problem != nil && d.Problem.Kind == satl.NodeLost
+	return nodeLost && now.Sub(d.Since) < time.Second
 }
 
 func servingOf(d satl.Diagnosis) string {

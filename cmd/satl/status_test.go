@@ -195,3 +195,12 @@ func TestHeadlineWithoutALeader(t *testing.T) {
 		t.Errorf("on a worker: %s", got)
 	}
 }
+
+func TestAgeOfLostNode(t *testing.T) {
+	d := down("api", satl.Problem{Kind: satl.NodeLost})
+	for now, want := range map[time.Time][2]string{d.Since: {"DOWN", "down"}, daemonNow: {"DOWN 35s", "down for 35s"}} {
+		if got := [2]string{stateFor(d, now), stateInSentence(d, now)}; got != want {
+			t.Errorf("got %q, want %q", got, want)
+		}
+	}
+}
