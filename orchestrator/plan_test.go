@@ -326,3 +326,19 @@ func TestStopOfAnOlderSpec(t *testing.T) {
 		s.awaitServing("v2", 1)
 	})
 }
+
+func TestLastAttemptFailsAsItsNodeIsDrained(t *testing.T) {
+	spec := simSpec(0, global)
+	withRestarts(1, 0, 0)(&spec)
+	last := taskAt(0, "n1", api.TaskStateFailed, 0)
+	last.Spec, last.DesiredState = *spec.Task.Copy(), api.TaskStateShutdown
+	setLabel(last, LabelCount, "1")
+	v := View{Nodes: upNodes("n1"), Service: &api.Service{ID: "web", Spec: spec, SpecVersion: last.SpecVersion}, Tasks: []*api.Task{last}}
+	changes, _ := Plan(v, epoch)
+	for _, c := range changes {
+		v = v.with(c)
+	}
+	if _, exhausted := Exhausted(v.Tasks[0]); !exhausted || len(v.Tasks) != 1 {
+		t.Errorf("planned %+v, want only the end of the budget", changes)
+	}
+}

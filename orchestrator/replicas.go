@@ -10,6 +10,7 @@ import (
 
 	"github.com/moby/swarmkit/v2/api"
 
+	"satld/internal/restart"
 	"satld/internal/taskstate"
 	"satld/orchestrator/internal/placement"
 )
@@ -73,7 +74,12 @@ func (r replicaPlanner) planGlobal() (changes []Change) {
 		}
 		sl := byNode[id]
 		empty := sl == nil || !r.occupied(sl)
-		if empty || r.lacksOld(sl) {
+		if empty && sl != nil && restartPlanner(r).spentUnnoticed(sl) {
+			last := sl.last().Copy()
+			change := Change{Update: []*api.Task{last}}
+			exhaust(&change, last, restart.PolicyOf(last))
+			changes = append(changes, change)
+		} else if empty || r.lacksOld(sl) {
 			changes = append(changes, r.fill(sl, slotKey{node: id}))
 		}
 	}

@@ -223,14 +223,30 @@ func didItsWork(t *api.Task, p restart.Policy) bool {
 	return p.Condition != api.RestartOnNone || !publishes
 }
 
-// deferredTally returns the budget that the next task of an empty slot has used. That is none, unless the last
-// one ended by itself while its node took no new task of a global service.
-func (r restartPlanner) deferredTally(sl *slot) restart.Tally {
+// deferredEnd returns the last task of an empty slot, if it ended by itself while its node took no new task of a
+// global service. Otherwise it returns nil.
+func (r restartPlanner) deferredEnd(sl *slot) *api.Task {
 	t := sl.last()
 	if t == nil || !isGlobal(r.Service) {
-		return restart.Tally{}
+		return nil
 	}
 	if !EndedByItself(t) || !sameVersion(r.specVersionOf(t), r.Service.SpecVersion) {
+		return nil
+	}
+	return t
+}
+
+// spentUnnoticed reports whether an empty slot's last attempt has failed without a verdict on its budget, as when its
+// node was drained at that moment.
+func (r restartPlanner) spentUnnoticed(sl *slot) bool {
+	t := r.deferredEnd(sl)
+	return t != nil && !excused(t) && r.used(t).Exhausted(restart.PolicyOf(t), since(t))
+}
+
+// deferredTally returns the budget that the next task of an empty slot has used.
+func (r restartPlanner) deferredTally(sl *slot) restart.Tally {
+	t := r.deferredEnd(sl)
+	if t == nil {
 		return restart.Tally{}
 	}
 	if excused(t) {
