@@ -36,11 +36,13 @@ const shortID = 12
 // address there at the moment. If a name is ambiguous in a network, the asker's own
 // application has precedence, then a service before an alias and an alias before a
 // container. An asker that is no backend, such as the host, sees all networks at once.
+//
+// While a service has no endpoint, its name leads each of its tasks to itself, so that a probe can use the name.
 func (t *Table) Lookup(asker netip.Addr, name string) (addrs []netip.Addr, known bool) {
 	name = strings.ToLower(strings.TrimSuffix(name, "."))
 	name = t.linked(asker, name)
 	for name, in := range t.readings(asker, name) {
-		if addrs, known = t.lookup(in, name); known {
+		if addrs, known = t.lookup(asker, in, name); known {
 			return addrs, true
 		}
 	}
@@ -101,12 +103,13 @@ func (t *Table) named(s scope, name string) []*record {
 }
 
 // lookup resolves a name in the networks of a scope.
-func (t *Table) lookup(s scope, name string) (addrs []netip.Addr, known bool) {
+func (t *Table) lookup(asker netip.Addr, s scope, name string) (addrs []netip.Addr, known bool) {
 	records := t.named(s, name)
-	best := unknown
+	best, served := unknown, false
+	var own []netip.Addr                   // the asker's, if the name is that of its service
 	vips := make(map[[2]string]netip.Addr) // by service and network
 	vipOf := func(r *record, e Endpoint, kind match) netip.Addr {
-		if kind != byService && kind != byAlias {
+		if !kind.wholeService() {
 			return netip.Addr{}
 		}
 		at := [2]string{r.ServiceID, e.NetworkID}
@@ -131,14 +134,18 @@ func (t *Table) lookup(s scope, name string) (addrs []netip.Addr, known bool) {
 				continue
 			}
 			if order < 0 {
-				best, addrs = p, nil
+				best, served = p, false
+				addrs, own = nil, nil
+			}
+			listed := r.listed(e, kind)
+			served = served || listed
+			if kind.wholeService() && r.choice.Alive() && r.has(asker) {
+				own = e.appendAddrs(own)
 			}
 			if vip := vipOf(r, e, kind); vip.IsValid() {
 				addrs = append(addrs, vip)
-			} else if r.listed(e, kind) {
-				if addrs = append(addrs, e.Addr); e.Addr6.IsValid() {
-					addrs = append(addrs, e.Addr6)
-				}
+			} else if listed {
+				addrs = e.appendAddrs(addrs)
 			}
 		}
 	}
@@ -151,8 +158,18 @@ func (t *Table) lookup(s scope, name string) (addrs []netip.Addr, known bool) {
 			consider(&record{b, absent})
 		}
 	}
+	if !served && own != nil {
+		addrs = own
+	}
 	slices.SortFunc(addrs, netip.Addr.Compare)
 	return slices.Compact(addrs), best != unknown
+}
+
+func (e Endpoint) appendAddrs(addrs []netip.Addr) []netip.Addr {
+	if e.Addr6.IsValid() {
+		return append(addrs, e.Addr, e.Addr6)
+	}
+	return append(addrs, e.Addr)
 }
 
 // precedence orders the backends that a name can refer to. The smallest one counts.
@@ -182,6 +199,8 @@ const (
 	byCanary
 	byCanaryAlias
 )
+
+func (m match) wholeService() bool { return m == byService || m == byAlias }
 
 func (r *record) match(e Endpoint, name string) match {
 	service := strings.ToLower(r.ServiceName)

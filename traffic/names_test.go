@@ -263,3 +263,23 @@ func TestLinks(t *testing.T) {
 		}
 	}
 }
+
+func TestTaskReachesItselfWhileNoneServes(t *testing.T) {
+	tab := table(t, task(2, alias("www")), task(3, unhealthy), task(4, service("db")), task(5, service("db"), serving))
+	for _, c := range []struct {
+		asker netip.Addr
+		name  string
+		want  []netip.Addr
+	}{
+		{addr(2), "web", []netip.Addr{addr(2)}},
+		{addr(2), "www", []netip.Addr{addr(2)}},
+		{addr(3), "web", []netip.Addr{addr(3)}},
+		{addr(2), "tasks.web", nil},
+		{addr(4), "web", nil},
+		{addr(4), "db", []netip.Addr{addr(5)}},
+	} {
+		if got, known := tab.Lookup(c.asker, c.name); !known || !slices.Equal(got, c.want) {
+			t.Errorf("%s asks for %s: %v, want %v", c.asker, c.name, got, c.want)
+		}
+	}
+}

@@ -143,7 +143,7 @@ func TestLife(t *testing.T) {
 	must(t, n.Put(t.Context(), b))
 	must(t, n.Flush(t.Context())) // a Put that does not serve is not waited for
 	step("starting", 3, map[string]int{"refused": 6})
-	if got := lookup(t, n, 2, "web."); len(got) > 0 {
+	if got := lookup(t, n, 2, "web."); !slices.Equal(got, []string{"10.88.0.2"}) { // only the asker itself
 		t.Errorf("starting: DNS says %v", got)
 	}
 	if got := lookup(t, n, 2, "web.2."); !slices.Equal(got, []string{"10.88.0.2"}) {
