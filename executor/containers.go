@@ -16,7 +16,6 @@ import (
 	dockerevents "github.com/docker/docker/api/types/events"
 	"github.com/moby/sys/signal"
 
-	"satld/executor/internal/mounts"
 	"satld/executor/internal/spec"
 	"satld/internal/fault"
 	"satld/internal/keylock"
@@ -91,13 +90,13 @@ func (a *containerAPI) Create(ctx context.Context, req CreateRequest) (string, [
 	if err != nil {
 		return "", nil, err
 	}
-	if rec.Mounts, err = mounts.Resolve(rec.Config, rec.HostConfig, a.mountsOf); err != nil {
+	if err := a.specs.resolveMounts(&rec, a.mountsOf); err != nil {
 		return "", nil, err
 	}
 	if err := a.add(ctx, newContainer(rec)); err != nil {
 		return "", nil, err
 	}
-	return rec.ID, warnings, nil
+	return rec.ID, append(warnings, a.specs.socketWarnings(rec)...), nil
 }
 
 // add records a new container that has no task, and creates its volumes.

@@ -18,7 +18,6 @@ import (
 	"github.com/moby/swarmkit/v2/protobuf/ptypes"
 	"github.com/moby/swarmkit/v2/template"
 
-	"satld/executor/internal/mounts"
 	"satld/executor/internal/record"
 	"satld/executor/internal/spec"
 	"satld/healthcheck"
@@ -126,7 +125,7 @@ func (c *controller) prepare(ctx context.Context) error {
 	if _, err := rec.InheritHealthcheck(img); err != nil {
 		return err
 	}
-	if rec.Mounts, err = mounts.Resolve(rec.Config, rec.HostConfig, nil); err != nil {
+	if err := c.executor.specs.resolveMounts(&rec, nil); err != nil {
 		return err
 	}
 	ctr := newContainer(rec)

@@ -11,7 +11,6 @@ import (
 	cerrdefs "github.com/containerd/errdefs"
 	"github.com/moby/swarmkit/v2/template"
 
-	"satld/executor/internal/mounts"
 	"satld/executor/internal/spec"
 	"satld/internal/fault"
 	"satld/internal/loop"
@@ -45,7 +44,7 @@ func (e *taskExecutor) CreateOneOff(ctx context.Context, o oneoff.Order) (oneoff
 	if err := spec.FillFrom(&rec, img); err != nil {
 		return nil, err
 	}
-	if rec.Mounts, err = mounts.Resolve(rec.Config, rec.HostConfig, nil); err != nil {
+	if err := e.specs.resolveMounts(&rec, nil); err != nil {
 		return nil, err
 	}
 	if err := e.networkSetup.ensure(ctx, t.Networks); err != nil {
