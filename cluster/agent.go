@@ -25,6 +25,7 @@ import (
 	"satld/internal/loop"
 	"satld/internal/nodeid"
 	"satld/internal/portaddr"
+	"satld/internal/taskopts"
 	"satld/swarmspec"
 )
 
@@ -146,6 +147,7 @@ func (t *taskAgent) describe(ctx context.Context) (*api.NodeDescription, error) 
 	maps.Copy(labels, d.Engine.Labels)
 	labels[swarmspec.AddrLabel] = t.addr
 	labels[swarmspec.CanariesLabel] = "true"
+	labels[taskopts.Label] = "true"
 	labels[portaddr.EngineLabel] = "true"
 	delete(labels, swarmspec.DataPathLabel)
 	if t.dataPath != "" {

@@ -5,6 +5,7 @@ package healthcheck
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"time"
 
 	"satld/internal/condition"
@@ -14,8 +15,11 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 )
 
-// inheritAuto is a value of LabelInherit.
-const inheritAuto = "auto"
+// Values of LabelInherit.
+const (
+	inheritAuto   = "auto"
+	inheritDocker = "docker"
+)
 
 // Inherit returns a healthcheck, which may be nil, with the image's values where neither it nor a
 // label has any. With another probe from a label it inherits nothing, and no timings that the
@@ -84,7 +88,7 @@ func (spec Spec) WithImage(image *v1.HealthConfig) (Spec, error) {
 
 // Inherits reports whether the spec asks for the HEALTHCHECK of its image by LabelInherit.
 func (spec Spec) Inherits() bool {
-	return spec.Labels[LabelInherit] == "true" || spec.Labels[LabelInherit] == inheritAuto
+	return slices.Contains([]string{"true", inheritAuto, inheritDocker}, spec.Labels[LabelInherit])
 }
 
 // hasTest reports whether a healthcheck, which may be nil, says what to run, or to run nothing.
@@ -96,10 +100,19 @@ func hasTest(hc *container.HealthConfig) bool {
 // services if it is one, or inherits automatically. They cannot be in the stored spec, where they would hide the image's values.
 func (spec Spec) tightened(l labelled) *container.HealthConfig {
 	hc := copyOf(spec.Healthcheck)
-	if wanted := spec.TargetPort != 0 || l.optional; wanted && (l.profile == Docker || l.profile == Gate) {
+	if spec.Labels[LabelInherit] == inheritDocker && l.profile == Docker && l.startLimit == 0 {
+		hc.StartPeriod = cmp.Or(hc.StartPeriod, dockerStartTime(hc))
+	}
+	if wanted := spec.TargetPort != 0 || spec.Labels[LabelInherit] == inheritAuto; wanted && (l.profile == Docker || l.profile == Gate) {
 		tighten(hc, l.profile, hc.Retries != 0 || l.unroute != nil)
 	}
 	return hc
+}
+
+// dockerStartTime returns how long Docker lets a container start without a start period. satld probes a starting task
+// more often, so its retries would be used up sooner.
+func dockerStartTime(hc *container.HealthConfig) time.Duration {
+	return Sustained(Settings{Interval: cmp.Or(hc.Interval, DefaultInterval), Retries: cmp.Or(hc.Retries, DefaultRetries)})
 }
 
 // InheritHint returns what NoProbeWarning continues with if the image has a HEALTHCHECK, else "".

@@ -81,3 +81,20 @@ func TestLongStart(t *testing.T) {
 		}
 	}
 }
+
+func TestInheritAsDocker(t *testing.T) {
+	for image, want := range map[*v1.HealthConfig][2]time.Duration{
+		nil:                             {},
+		{Test: []string{"CMD", "true"}}: {30 * time.Second, 90 * time.Second},
+		{Test: []string{"CMD", "true"}, Interval: time.Minute, Retries: 5}: {time.Minute, 5 * time.Minute},
+		{Test: []string{"CMD", "true"}, StartPeriod: time.Hour}:            {30 * time.Second, time.Hour},
+	} {
+		spec, err := Spec{Labels: map[string]string{LabelInherit: "docker"}}.WithImage(image)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if p, err := Resolve(spec); err != nil || [2]time.Duration{p.Settings.Interval, p.Settings.StartPeriod} != want {
+			t.Errorf("image %v: %+v, %v; want the interval and start period %v", image, p, err, want)
+		}
+	}
+}

@@ -46,7 +46,7 @@ const (
 	labelAction      = LabelPrefix + "action"
 
 	// LabelInherit lets a service use the HEALTHCHECK of its image: "true". With "auto" it does so only if the image has
-	// one, and the service has no other probe.
+	// one, and the service has no other probe. "docker" is like "auto", but with Docker's default times.
 	LabelInherit = LabelPrefix + "inherit"
 )
 
@@ -225,7 +225,7 @@ var setters = map[string]func(l *labelled, label, value string) (problem string)
 		return serverNameProblem(value)
 	},
 	LabelInherit: func(l *labelled, _, value string) (problem string) {
-		if value == inheritAuto {
+		if value == inheritAuto || value == inheritDocker {
 			l.inherit, l.optional = true, true
 			return ""
 		}

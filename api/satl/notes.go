@@ -16,6 +16,7 @@ type NoteKind string
 const (
 	NoProbe         NoteKind = "no-probe"         // its tasks serve as soon as they run
 	IgnoredLabel    NoteKind = "label"            // it looks like a misspelled label of satld
+	IgnoredKeys     NoteKind = "keys"             // its Compose file has keys without effect
 	RequiredMissing NoteKind = "required-missing" // it requires a service that does not exist
 	Redirect        NoteKind = "redirect"         // its probe passes on one
 	OOMKill         NoteKind = "oom-kill"         // a task runs on after the kernel has killed one of its processes for memory

@@ -141,6 +141,9 @@ func (p *page) addNotesBriefly(services []satl.Diagnosis, level detail) {
 	names := map[string][]string{}
 	for _, d := range services {
 		for _, n := range d.Notes {
+			if n.Kind == satl.IgnoredKeys { // most projects have some, which would hide the other notes
+				continue
+			}
 			if names[n.Text] == nil {
 				texts = append(texts, n.Text)
 			}

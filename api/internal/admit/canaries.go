@@ -101,7 +101,7 @@ func (k *Checker) CanaryNodes(spec *api.ServiceSpec, current *api.Service) error
 
 // runsEarlierRelease reports whether a node knows neither canaries, nor readiness probes, required services or stop commands.
 func runsEarlierRelease(n *api.Node) bool {
-	return swarmspec.EngineLabel(n, swarmspec.AddrLabel) != "" && swarmspec.EngineLabel(n, swarmspec.CanariesLabel) == ""
+	return lacksEngineLabel(n, swarmspec.CanariesLabel)
 }
 
 // sameTasks reports whether two specs differ in no more than their tasks' registry credentials, their

@@ -122,11 +122,21 @@ func checkRun(c *container.Config, h *container.HostConfig) error {
 	if h.AutoRemove && !h.RestartPolicy.IsNone() {
 		return fault.Invalid("can't create 'AutoRemove' container with restart policy")
 	}
+	if err := cmp.Or(checkHostOptions(h), ConsoleSize(&h.ConsoleSize)); err != nil {
+		return err
+	}
+	for port := range c.ExposedPorts {
+		if err := checkPort(port); err != nil {
+			return err
+		}
+	}
+	return cmp.Or(checkNetworkMode(c, h), checkPortBindings(h.PortBindings))
+}
+
+// checkHostOptions refuses an invalid size of shared memory, device or seccomp profile.
+func checkHostOptions(h *container.HostConfig) error {
 	if h.ShmSize < 0 {
 		return fault.Invalid("SHM size can not be less than 0")
-	}
-	if err := ConsoleSize(&h.ConsoleSize); err != nil {
-		return err
 	}
 	if err := checkDevices(&h.Resources); err != nil {
 		return err
@@ -138,12 +148,7 @@ func checkRun(c *container.Config, h *container.HostConfig) error {
 			}
 		}
 	}
-	for port := range c.ExposedPorts {
-		if err := checkPort(port); err != nil {
-			return err
-		}
-	}
-	return cmp.Or(checkNetworkMode(c, h), checkPortBindings(h.PortBindings))
+	return nil
 }
 
 // reasons collects why options of a new container are refused.
@@ -169,7 +174,9 @@ func unsupportedOptions(c *container.Config, h *container.HostConfig) reasons {
 	for _, o := range h.SecurityOpt {
 		switch name, value := executor.SecurityOption(o); name {
 		case "no-new-privileges":
-			out.refuse(value != "" && value != "true" && value != "false", "security option "+o)
+			enables := value == "" || value == "true"
+			out.refuse(!enables && value != "false", "security option "+o)
+			out.refuse(enables && platform.OS == "freebsd", "no-new-privileges in jails")
 		case "seccomp":
 			out.refuse(platform.OS == "freebsd" && value != seccomp.Unconfined, noSeccomp)
 		case "apparmor": // no container has a profile
@@ -191,9 +198,8 @@ func ConsoleSize(size *[2]uint) error {
 	return nil
 }
 
-// checkNamespaces refuses invalid ways to share namespaces. Errors have Docker's texts. The
-// containers that are joined must exist.
-func (k *Checker) checkNamespaces(c *container.Config, host *container.HostConfig) error {
+// checkNamespaceModes refuses invalid ways to share namespaces. Errors have Docker's texts.
+func checkNamespaceModes(c *container.Config, host *container.HostConfig) error {
 	switch {
 	case !host.IpcMode.Valid():
 		return fault.Invalid("Invalid IPC mode: %s", host.IpcMode)
@@ -209,6 +215,14 @@ func (k *Checker) checkNamespaces(c *container.Config, host *container.HostConfi
 		return fault.Invalid("conflicting options: hostname and the UTS mode")
 	case host.UTSMode.IsHost() && c.Domainname != "":
 		return fault.Invalid("conflicting options: domainname and the UTS mode")
+	}
+	return nil
+}
+
+// checkNamespaces is like checkNamespaceModes, and the containers that are joined must exist.
+func (k *Checker) checkNamespaces(c *container.Config, host *container.HostConfig) error {
+	if err := checkNamespaceModes(c, host); err != nil {
+		return err
 	}
 	for _, name := range []string{host.PidMode.Container(), host.IpcMode.Container()} {
 		if name == "" {

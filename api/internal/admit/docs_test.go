@@ -15,6 +15,7 @@ import (
 	"satld/internal/platform"
 	"satld/internal/portaddr"
 	"satld/internal/preset"
+	"satld/internal/taskopts"
 	"satld/orchestrator"
 	"satld/swarmspec"
 	"satld/test/testutil"
@@ -31,6 +32,7 @@ func TestDocsListTheLabels(t *testing.T) {
 			{apps.LabelFile, "/run/health", "the same, with a status file in which the application reports its own health"},
 			{platform.ImageLabel, "linux/amd64", "the platform of a service's image; unset: the best one for each node"},
 			{executor.LabelStopCommand, "/app/deregister", "runs in the container [before its stop signal](health/stopping.md): a shell line, or a JSON array"},
+			{taskopts.Label, `{"shm_size":134217728}`, "the [options of `docker run`](compose-keys.md#options-of-the-container) that `satl compose` gives a service"},
 			{jailPrefix + "PARAM", "true", "sets a [parameter of the jail](freebsd.md#limits-and-jail-parameters); refused on Linux"},
 		},
 		"services": {
@@ -57,6 +59,7 @@ func TestDocsListTheLabels(t *testing.T) {
 			{orchestrator.LabelMissed, "skip", "leaves out scheduled runs that could not begin within a minute; unset: `run`"},
 			{jobrun.LabelTimeout, "30m", "[stops a run](jobs.md#what-ends-a-run) of a job after this time; unset: no limit"},
 			{orchestrator.LabelOverdue, "6h", "a job that runs for longer is [a problem](health/status.md#deadlines), but is not stopped; unset: `1h`"},
+			{taskopts.LabelIgnored, "mac_address", "a deploy sets it, to list the [keys without effect](compose-keys.md#keys-without-effect)"},
 			{swarmspec.LabelBindPlacement, "any", "lets tasks leave the node that has their [bind-mounted directories](volumes.md#bind-mounts)"},
 			{orchestrator.LabelRebalance, "true", "[moves tasks](scheduling.md#moving-tasks-back-to-a-node) to nodes that have fewer"},
 		},

@@ -25,6 +25,7 @@ import (
 	"satld/internal/platform"
 	"satld/internal/portaddr"
 	"satld/internal/preset"
+	"satld/internal/taskopts"
 	"satld/jail"
 	"satld/orchestrator"
 	"satld/swarmspec"
@@ -40,13 +41,14 @@ const jailPrefix = "satl.jail."
 
 // ownPrefixes are the prefixes of satld's labels. Unknown labels with such a prefix
 // are refused.
-var ownPrefixes = []string{healthcheck.LabelPrefix, healthcheck.ReadyPrefix, apps.LabelPrefix, "satl.traffic.", "satl.publish.", "satl.dns.", "satl.bind.", "satl.schedule", "satl.start.", "satl.stop.", "satl.rebalance", "satl.update.", orchestrator.LabelOverdue, jobrun.LabelTimeout, orchestrator.LabelMaxDelay, orchestrator.LabelResetAfter, platform.ImageLabel, jailPrefix, preset.Label}
+var ownPrefixes = []string{healthcheck.LabelPrefix, healthcheck.ReadyPrefix, apps.LabelPrefix, "satl.traffic.", "satl.publish.", "satl.dns.", "satl.bind.", "satl.schedule", "satl.start.", "satl.stop.", "satl.rebalance", "satl.update.", orchestrator.LabelOverdue, jobrun.LabelTimeout, orchestrator.LabelMaxDelay, orchestrator.LabelResetAfter, platform.ImageLabel, jailPrefix, preset.Label, taskopts.Label}
 
 // serviceLabels maps each label of services to a function that returns what is wrong
 // with its value ("must be ..."), or "". Packages healthcheck and jail check the labels
 // of containers.
 var serviceLabels = map[string]func(value string) string{
 	preset.Label:                        checkPreset,
+	taskopts.LabelIgnored:               checkedTogether,
 	labelFilled:                         checkedTogether,
 	healthcheck.LabelNotReady:           checkBoolean,
 	allocator.LabelNameVIP:              checkBoolean,
@@ -217,7 +219,13 @@ func ownLabels(labels map[string]string) []string {
 
 // isContainerLabel reports whether a label belongs on containers.
 func isContainerLabel(name string) bool {
-	return healthcheck.IsLabel(name) || healthcheck.IsReadyLabel(name) || name == platform.ImageLabel || name == executor.LabelStopCommand || strings.HasPrefix(name, jailPrefix) && name != jailPrefix
+	switch name {
+	case platform.ImageLabel, executor.LabelStopCommand, taskopts.Label:
+		return true
+	case jailPrefix:
+		return false
+	}
+	return healthcheck.IsLabel(name) || healthcheck.IsReadyLabel(name) || strings.HasPrefix(name, jailPrefix)
 }
 
 func checkSchedule(value string) string {
@@ -278,7 +286,7 @@ const (
 
 // knownLabels are the labels of services and containers. One that ends in a dot is a prefix.
 var knownLabels = slices.Concat(healthcheck.Labels(), healthcheck.ReadyLabels(), slices.Sorted(maps.Keys(serviceLabels)),
-	[]string{apps.LabelHealth, apps.LabelFile, platform.ImageLabel, executor.LabelStopCommand, jailPrefix})
+	[]string{apps.LabelHealth, apps.LabelFile, platform.ImageLabel, executor.LabelStopCommand, taskopts.Label, jailPrefix})
 
 // serviceLabelWarnings warns about misspelled or misplaced labels of a service and of its containers.
 func serviceLabelWarnings(spec *swarm.ServiceSpec) []string {
@@ -321,7 +329,7 @@ func IgnoredLabels(labels map[string]string) []string {
 // runLabelWarnings warns about labels of a container of `run` that are misspelled, or only work in a service.
 func runLabelWarnings(labels map[string]string) []string {
 	return labelWarnings(labels, func(name string) string {
-		if serviceLabels[name] != nil || name == platform.ImageLabel {
+		if serviceLabels[name] != nil || name == platform.ImageLabel || name == taskopts.Label {
 			return "it is only for services"
 		}
 		return misspelled(name)

@@ -12,6 +12,7 @@ import (
 	"satld/cluster/allocator"
 	"satld/healthcheck"
 	"satld/internal/hostdir"
+	"satld/internal/taskopts"
 	"satld/orchestrator"
 	"satld/swarmspec"
 )
@@ -150,6 +151,9 @@ func (t presetTarget) writes() bool {
 func (t presetTarget) mayOverlap() bool {
 	if p := t.TaskTemplate.Placement; p != nil && p.MaxReplicas > 0 {
 		return false // there may be no room for one more
+	}
+	if o, _ := taskopts.Of(t.TaskTemplate.ContainerSpec.Labels); len(o.Devices) > 0 { // admitOptions reports an error
+		return false // many devices take one user
 	}
 	return !t.writes() && !t.onHost && hostPort(t.ServiceSpec) == 0
 }

@@ -4,7 +4,6 @@ package admit
 
 import (
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 
@@ -12,7 +11,6 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 
 	"satld/cluster/objects"
-	"satld/executor"
 	"satld/healthcheck"
 	"satld/internal/fault"
 	"satld/swarmspec"
@@ -116,21 +114,4 @@ func returnWarning(spec *swarm.ServiceSpec, s healthcheck.Settings) string {
 	}
 	return fmt.Sprintf("service %s: label satl.health.return-after has no effect, because an unhealthy task is replaced at once: "+
 		"set satl.health.replace-after, or satl.health.action=unroute", spec.Name)
-}
-
-// releaseWarnings warns of nodes whose release ignores a readiness probe, required services or a stop command.
-func (k *Checker) releaseWarnings(spec *swarm.ServiceSpec) (warnings []string) {
-	names := slices.Concat(slices.Sorted(maps.Keys(spec.TaskTemplate.ContainerSpec.Labels)), slices.Sorted(maps.Keys(spec.Labels)))
-	i := slices.IndexFunc(names, func(name string) bool {
-		return name == healthcheck.LabelRequires || name == executor.LabelStopCommand || healthcheck.IsReadyLabel(name)
-	})
-	if i < 0 {
-		return nil
-	}
-	for _, n := range objects.Nodes(k.Cluster) {
-		if runsEarlierRelease(n) {
-			warnings = append(warnings, fmt.Sprintf("service %s: node %s runs a release of satld that does not know label %s: upgrade it", spec.Name, swarmspec.NodeName(n), names[i]))
-		}
-	}
-	return warnings
 }

@@ -66,6 +66,7 @@ func (k *Checker) Service(ctx context.Context, spec *swarm.ServiceSpec, current 
 	admitted.Warnings = append(admitted.Warnings, singleReplicaWarnings(spec, admitted.Probe.Settings.Profile)...)
 	admitted.Warnings = append(admitted.Warnings, canaryWarnings(spec, onHost)...)
 	admitted.Warnings = append(admitted.Warnings, k.encryptionWarnings(grpcSpec)...)
+	admitted.Warnings = append(admitted.Warnings, escape.Lines(HostAccessWarnings(current, grpcSpec))...)
 	return grpcSpec, admitted, nil
 }
 
@@ -109,7 +110,7 @@ type Result struct {
 // services into it, and sorts its secrets and configs.
 //
 // It refuses, and never ignores, unsupported options that isolate, restrict or change
-// a container.
+// a container. admitOptions has the exception.
 func Spec(spec *swarm.ServiceSpec) (Result, error) { return SpecWith(spec, nil) }
 
 // SpecWith is Spec, and also considers the HEALTHCHECK of the service's image if images has it.
@@ -127,8 +128,12 @@ func SpecWith(spec *swarm.ServiceSpec, images Images) (Result, error) {
 			return Result{}, inStack(spec, under(c.key, err))
 		}
 	}
+	dropped, err := admitOptions(spec)
+	if err != nil {
+		return Result{}, inStack(spec, err)
+	}
 	a, err := admitHealth(spec, images)
-	a.Warnings = escape.Lines(append(serviceLabelWarnings(spec), a.Warnings...))
+	a.Warnings = escape.Lines(slices.Concat(serviceLabelWarnings(spec), dropped, a.Warnings))
 	return a, inStack(spec, under("healthcheck", err))
 }
 

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 
 	"github.com/moby/swarmkit/v2/api"
 
@@ -13,6 +14,7 @@ import (
 	"satld/healthcheck"
 	"satld/internal/condition"
 	"satld/internal/fault"
+	"satld/internal/taskopts"
 )
 
 const (
@@ -54,6 +56,10 @@ func (in Input) notes(d satl.Diagnosis) (notes []satl.Note) {
 	}
 	for _, warning := range in.IgnoredLabels {
 		add(satl.IgnoredLabel, fault.Line(warning), "Correct or remove the label.")
+	}
+	if keys := taskopts.Ignored(in.Service.Spec.Annotations.Labels); len(keys) > 0 {
+		add(satl.IgnoredKeys, fault.Line("keys of its Compose file that have no effect: "+strings.Join(keys, ", ")),
+			"Check that the service works without them. Each deploy says why.")
 	}
 	for _, name := range slices.Sorted(maps.Keys(in.Required)) {
 		if in.Required[name] == "" {

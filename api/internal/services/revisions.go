@@ -12,6 +12,7 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
+	"satld/api/internal/admit"
 	"satld/api/internal/httpx"
 	"satld/api/satl"
 	"satld/cluster/objects"
@@ -98,7 +99,11 @@ func (h *Handler) preview(w http.ResponseWriter, r *http.Request) error {
 	}
 	var restarts bool
 	h.Cluster.Store().View(func(tx store.ReadTx) { restarts = orchestrator.Replaces(tx, current, next) })
-	return httpx.WriteJSON(w, http.StatusOK, satl.Preview{Changes: append([]string{}, revision.Changes(&current.Spec, next)...), Restarts: restarts})
+	return httpx.WriteJSON(w, http.StatusOK, satl.Preview{
+		Changes:  append([]string{}, revision.Changes(&current.Spec, next)...),
+		Restarts: restarts,
+		Warnings: admit.HostAccessWarnings(current, next),
+	})
 }
 
 // rollBack returns a service to one of its revisions. It keeps its number of replicas.

@@ -8,6 +8,8 @@ import (
 	"strings"
 
 	"github.com/sirupsen/logrus"
+
+	"satld/internal/taskopts"
 )
 
 // A service has no annotations, so those for the parameters of a jail become container labels.
@@ -34,9 +36,11 @@ func (p *Project) AdaptTo(system string) {
 	if system == "freebsd" {
 		return
 	}
-	for _, s := range p.Stack.Services {
+	for i := range p.Stack.Services {
+		s := &p.Stack.Services[i]
 		for _, param := range p.annotated[s.Name] {
 			delete(s.Labels, jailLabel+param)
+			s.Deploy.Labels = taskopts.AddIgnored(s.Deploy.Labels, "annotations")
 			logrus.Warnf("services.%s.annotations: %s%s has no effect on %s", s.Name, jailAnnotation, param, system)
 		}
 	}

@@ -9,6 +9,7 @@ import (
 	"io/fs"
 	"maps"
 	"os"
+	"path/filepath"
 	"strconv"
 	"strings"
 
@@ -17,7 +18,6 @@ import (
 	"github.com/docker/docker/api/types/swarm"
 	"github.com/docker/docker/client"
 	"github.com/docker/go-units"
-	"github.com/sirupsen/logrus"
 )
 
 // extras are settings that the API has, but docker's conversion of a stack file lacks.
@@ -31,7 +31,7 @@ func (p *Project) addExtras() error {
 	p.extras = extras{map[string][]mount.Mount{}, map[string]string{}, map[string]string{}}
 	for name, s := range p.model.Services {
 		for _, text := range s.Tmpfs {
-			m, err := parseTmpfs(name, text)
+			m, err := parseTmpfs(text)
 			if err != nil {
 				return fmt.Errorf("services.%s.tmpfs: %s: %w", name, text, err)
 			}
@@ -61,11 +61,16 @@ func (p *Project) addExtras() error {
 	return errors.Join(errs...)
 }
 
+// fitsMount reports whether a mount of a spec can express all options of an item of the key tmpfs.
+func fitsMount(text string) bool {
+	_, err := parseTmpfs(text)
+	return !errors.Is(err, errors.ErrUnsupported)
+}
+
 // parseTmpfs parses an item of the key tmpfs, such as /run:size=1m,exec.
-func parseTmpfs(service, text string) (m mount.Mount, err error) {
+func parseTmpfs(text string) (m mount.Mount, err error) {
 	target, options, _ := strings.Cut(text, ":")
 	m = mount.Mount{Type: mount.TypeTmpfs, Target: target, TmpfsOptions: &mount.TmpfsOptions{}}
-	owned := strings.Contains(options, "id=") // a mode without its uid or gid would lock the task out
 	for _, option := range list(options) {
 		switch key, value, _ := strings.Cut(option, "="); {
 		case key == "ro", key == "rw":
@@ -75,12 +80,12 @@ func parseTmpfs(service, text string) (m mount.Mount, err error) {
 			m.TmpfsOptions.Options = [][]string{{key}}
 		case key == "size" && !strings.HasSuffix(value, "%"):
 			m.TmpfsOptions.SizeBytes, err = units.RAMInBytes(value)
-		case key == "mode" && !owned:
+		case key == "mode":
 			var mode uint64
 			mode, err = strconv.ParseUint(value, 8, 12)
 			m.TmpfsOptions.Mode = fs.FileMode(mode)
 		default:
-			logrus.Warnf("services.%s.tmpfs: %s has no effect on a service", service, option)
+			err = errors.ErrUnsupported
 		}
 		if err != nil {
 			return m, err
@@ -105,7 +110,7 @@ func (p *Project) Client(api client.APIClient, deployed []swarm.Service) Client 
 	c := Client{api, p, map[string]bool{}, map[string]*swarm.ContainerSpec{}}
 	for _, s := range p.model.Services {
 		for _, v := range s.Volumes {
-			if v.Type == types.VolumeTypeBind {
+			if v.Type == types.VolumeTypeBind && filepath.Base(v.Source) != "docker.sock" { // its node explains a missing one
 				_, err := os.Stat(v.Source)
 				c.creates[v.Source] = errors.Is(err, fs.ErrNotExist)
 			}

@@ -12,33 +12,15 @@ import (
 	"strings"
 
 	"github.com/compose-spec/compose-go/v2/types"
-	stacktypes "github.com/docker/cli/cli/compose/types"
 	"github.com/google/shlex"
 	"github.com/mattn/go-shellwords"
 	"github.com/sirupsen/logrus"
+
+	"satld/internal/platform"
+	"satld/internal/taskopts"
 )
 
-// unusedKeys of a service only get a warning: docker's stacks ignore them too, or they do not change what a task does.
-var unusedKeys = slices.Concat(stacktypes.UnsupportedProperties, []string{
-	"annotations", "attach", "container_name", "cpu_shares", "develop", "mem_swappiness", "memswap_limit", "platform", "pull_policy",
-	"networks.*.ipv4_address", "networks.*.ipv6_address", "networks.*.priority", "volumes.*.volume.labels", "volumes.*.bind.recursive",
-})
-
 var commandKeys = []string{"services.*.command", "services.*.entrypoint"}
-
-// dropUnused removes unusedKeys and returns the warnings.
-func dropUnused(file mapping) (warnings []string) {
-	for _, key := range unusedKeys {
-		if key == "build" || key == "restart" { // asStackFile handles them
-			continue
-		}
-		each(file, "services.*."+key, func(parent mapping, key, path string) {
-			delete(parent, key)
-			warnings = append(warnings, path+" has no effect on a service")
-		})
-	}
-	return warnings
-}
 
 // guardValues handles values that compose-go would damage when it makes a model of a file.
 func guardValues(file mapping) error {
@@ -129,6 +111,7 @@ func (p *Project) asStackKeys(file mapping) {
 	} {
 		each(file, done, func(parent mapping, key, _ string) { delete(parent, key) })
 	}
+	p.dropAdapted(file)
 	dropExtensions(file)
 	each(file, "services.*.deploy.resources.*.cpus", func(parent mapping, key, _ string) { parent[key] = fmt.Sprint(parent[key]) })
 	for pattern, base := range map[string]int{"secrets.*.mode": 8, "configs.*.mode": 8, "volumes.*.tmpfs.size": 10} {
@@ -157,19 +140,36 @@ func (p *Project) asStackKeys(file mapping) {
 			}
 		})
 	}
-	for _, pattern := range commandKeys {
-		each(file, pattern, func(service mapping, key, path string) {
-			if words, _ := service[key].([]any); len(words) == 0 {
-				delete(service, key)
-				logrus.Warnf("%s is empty, which has no effect on a service", path)
-			}
-		})
-	}
+	each(file, "services.*.command", func(service mapping, key, _ string) {
+		if words, _ := service[key].([]any); len(words) == 0 { // as in Docker, the image's applies
+			delete(service, key)
+		}
+	})
 	for _, name := range p.model.ServiceNames() {
 		service := section(section(file, "services"), name)
 		service["ports"] = stackPorts(p.model.Services[name])
 		for other, on := range p.model.Services[name].DependsOn {
 			if on.Condition == types.ServiceConditionCompletedSuccessfully { // see Stages
+				delete(section(service, "depends_on"), other)
+			}
+		}
+	}
+}
+
+// dropAdapted removes the keys that adaptModel has expressed in another way, and those that choose images.
+func (p *Project) dropAdapted(file mapping) {
+	for name, s := range p.model.Services {
+		service := section(section(file, "services"), name)
+		for _, key := range append(taskopts.Keys(), "external_links", "build", "pull_policy", "pull_refresh_after") {
+			if key != "tmpfs" { // `compose config` shows the items that are mounts
+				delete(service, key)
+			}
+		}
+		if s.Labels[platform.ImageLabel] != "" {
+			delete(service, "platform")
+		}
+		for _, link := range s.Links { // compose-go has made a dependency of it
+			if other, _, _ := strings.Cut(link, ":"); s.DependsOn[other].Condition == types.ServiceConditionStarted {
 				delete(section(service, "depends_on"), other)
 			}
 		}

@@ -89,8 +89,10 @@ func (s *Source) loadModel(ctx context.Context, services []string) (_ *types.Pro
 // handled on the way.
 func (s *Source) translate(model *types.Project) (*Project, error) {
 	p := &Project{Name: s.Name, model: model}
+	if err := p.adaptModel(); err != nil {
+		return nil, err
+	}
 	p.prepareOrder()
-	p.labelAnnotations()
 	text, err := yaml.Marshal(model)
 	if err != nil {
 		return nil, err

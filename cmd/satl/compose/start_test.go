@@ -31,3 +31,22 @@ func TestAllowStart(t *testing.T) {
 		}
 	}
 }
+
+func TestAwaitedServiceInheritsItsProbe(t *testing.T) {
+	const file = `services:
+  db: {image: db}
+  migrate: {image: app, deploy: {mode: replicated-job}}
+  web: {image: app, depends_on: {db: {condition: service_healthy}, migrate: {condition: service_healthy}}}
+`
+	for _, selected := range [][]string{nil, {"db"}} {
+		p, _, err := load(t, Options{}, files{"compose.yaml": file}, selected...)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, s := range p.Stack.Services {
+			if inherits := s.Labels["satl.health.inherit"] != ""; inherits != (s.Name == "db") {
+				t.Errorf("up %s: %s inherits: %t", selected, s.Name, inherits)
+			}
+		}
+	}
+}

@@ -34,7 +34,7 @@ func OneOffRecord(t *api.Task, spec *api.ContainerSpec, req oneoff.Request) (rec
 		Discarded: true, // the next daemon has no connection to its client
 	}
 	for _, e := range task.Endpoints {
-		r.Endpoints = append(r.Endpoints, record.Endpoint{NetworkID: e.NetworkID})
+		r.Endpoints = append(r.Endpoints, record.Endpoint{NetworkID: e.NetworkID, Links: e.Links})
 	}
 	c, h := r.Config, r.HostConfig
 	// Other labels would make satld probe the container, and proxies such as Traefik route to it.

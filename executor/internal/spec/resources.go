@@ -12,6 +12,7 @@ import (
 
 	"satld/internal/fault"
 	"satld/internal/platform"
+	"satld/internal/taskopts"
 	"satld/jail"
 )
 
@@ -106,8 +107,12 @@ func UpdatedResources(r, change container.Resources) (container.Resources, error
 // SetTaskLimits sets the limits of a task's spec.
 func SetTaskLimits(r *container.Resources, t *api.Task) {
 	r.Memory, r.MemorySwap, r.NanoCPUs, r.PidsLimit = 0, 0, 0, nil
-	if c := t.Spec.GetContainer(); c != nil && c.PidsLimit > 0 {
-		r.PidsLimit = &c.PidsLimit
+	if c := t.Spec.GetContainer(); c != nil {
+		options, _ := taskopts.Of(c.Labels) // translateTask reports an error
+		r.MemorySwap = options.MemorySwap
+		if c.PidsLimit > 0 {
+			r.PidsLimit = &c.PidsLimit
+		}
 	}
 	if t.Spec.Resources != nil && t.Spec.Resources.Limits != nil {
 		r.Memory, r.NanoCPUs = t.Spec.Resources.Limits.MemoryBytes, t.Spec.Resources.Limits.NanoCPUs

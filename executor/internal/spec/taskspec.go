@@ -23,6 +23,7 @@ import (
 
 	"satld/executor/internal/record"
 	"satld/healthcheck"
+	"satld/internal/taskopts"
 	"satld/jail"
 	"satld/jail/seccomp"
 	"satld/network"
@@ -80,7 +81,22 @@ func translateTask(t *api.Task, spec *api.ContainerSpec) (record.Record, error) 
 	r.HostConfig = taskHostConfig(t, spec)
 	r.SetTaskLabels(t.Annotations.Labels)
 	r.Alone.Assign(t)
-	return r, nil
+	options, err := taskopts.Of(spec.Labels)
+	applyOptions(&r, options)
+	return r, err
+}
+
+// applyOptions gives the container of a task the options of `run` that its service carries in a label.
+func applyOptions(r *record.Record, o taskopts.Options) {
+	delete(r.Config.Labels, taskopts.Label) // inspect shows them in their own fields
+	o.Apply(r.Config, r.HostConfig)
+	if o.NetworkMode.IsNone() {
+		r.HostConfig.NetworkMode = o.NetworkMode
+		r.Host, r.Endpoints = false, []record.Endpoint{{NetworkID: network.NoneID}}
+	}
+	for i := range r.Endpoints {
+		r.Endpoints[i].Links = o.Links
+	}
 }
 
 // checkSupported returns an error for options that are not supported. They must not be ignored

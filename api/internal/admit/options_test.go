@@ -1,0 +1,68 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+package admit
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/moby/swarmkit/v2/api"
+
+	"satld/internal/platform"
+	"satld/internal/taskopts"
+)
+
+func TestOptions(t *testing.T) {
+	system := platform.OS
+	t.Cleanup(func() { platform.OS = system })
+	for _, c := range []struct{ system, options, kept, ignored, refused string }{
+		{system: "linux", options: `{"shm_size": 1, "privileged": true}`, kept: `{"privileged":true,"shm_size":1}`},
+		{system: "freebsd", options: `{"shm_size":1,"privileged":true,"cpu_shares":9}`, kept: `{"shm_size":1}`, ignored: "cpu_shares,privileged"},
+		{system: "linux", options: `{"security_opt":["apparmor=mine","no-new-privileges"]}`, kept: `{"security_opt":["no-new-privileges"]}`, ignored: "security_opt"},
+		{system: "freebsd", options: `{"security_opt":["no-new-privileges:true"]}`, ignored: "security_opt"},
+		{system: "linux", options: `{"pid":"container:db","network_mode":"service:vpn"}`, ignored: "network_mode,pid"},
+		{system: "linux", options: `{"shm_size":-1}`, refused: "services.web.shm_size: SHM size"},
+		{system: "linux", options: `{"ipc":"all"}`, refused: "services.web.ipc: Invalid IPC mode"},
+		{system: "linux", options: `{"memswap_limit":99999999}`, refused: "set the Memory limit"},
+		{system: "linux", options: `{"security_opt":["secomp=unconfined"]}`, refused: "invalid security option"},
+		{system: "linux", options: `{"devices":[{"PathOnHost":"/dev/x","CgroupPermissions":"all"}]}`, refused: "bad mode"},
+		{system: "linux", options: `{"uts":"host","domainname":"a"}`, refused: "conflicting options"},
+		{system: "linux", options: `{"shm":1}`, refused: `unknown field "shm"`},
+		{system: "linux", options: `{} {}`, refused: "text after"},
+	} {
+		platform.OS = c.system
+		spec := specOf(t, inContainer(fmt.Sprintf(`"Labels":{"satl.options":%q}`, c.options)))
+		spec.Labels = map[string]string{stackLabel: "shop"}
+		result, err := Spec(spec)
+		if err != nil || c.refused != "" {
+			if c.refused == "" || !strings.Contains(fmt.Sprint(err), c.refused) {
+				t.Errorf("%+v: error %v", c, err)
+			}
+			continue
+		}
+		kept, ignored := spec.TaskTemplate.ContainerSpec.Labels[taskopts.Label], spec.Labels[taskopts.LabelIgnored]
+		if kept != c.kept || ignored != c.ignored || len(result.Warnings) != len(taskopts.Ignored(spec.Labels)) {
+			t.Errorf("%+v: kept %s, ignored %q, warnings %q", c, kept, ignored, result.Warnings)
+		}
+	}
+}
+
+func TestHostAccessWarnings(t *testing.T) {
+	with := func(options string) *api.ServiceSpec {
+		spec, err := storedSpec(specOf(t, inContainer(fmt.Sprintf(`"Labels":{"satl.options":%q}`, options))))
+		if err != nil {
+			t.Fatal(err)
+		}
+		return spec
+	}
+	current := &api.Service{Spec: *with(`{"pid":"host"}`)}
+	for options, want := range map[string]string{
+		`{"pid":"host","shm_size":1,"security_opt":["no-new-privileges"]}`:       "[]",
+		`{"pid":"host","privileged":true,"security_opt":["seccomp:unconfined"]}`: "[service web gets more access to its host than before: privileged, security_opt seccomp unconfined]",
+	} {
+		if got := fmt.Sprint(HostAccessWarnings(current, with(options))); got != want {
+			t.Errorf("%s: %s, want %s", options, got, want)
+		}
+	}
+}

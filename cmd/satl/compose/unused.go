@@ -1,0 +1,49 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+package compose
+
+import (
+	"slices"
+	"strings"
+
+	stacktypes "github.com/docker/cli/cli/compose/types"
+
+	"satld/internal/taskopts"
+)
+
+// unusedKeys of a service only get a warning, if they are still in the file when it is loaded as a stack.
+var unusedKeys = slices.Concat(stacktypes.UnsupportedProperties, []string{
+	"annotations", "attach", "container_name", "cpu_shares", "develop", "mem_swappiness", "memswap_limit", "platform", "pull_policy",
+	"networks.*.ipv4_address", "networks.*.ipv6_address", "networks.*.priority", "networks.*.gw_priority", "networks.*.mac_address",
+	"volumes.*.volume.labels", "volumes.*.bind.recursive",
+})
+
+// dropUnused removes the keys without effect and returns the warnings.
+func dropUnused(file mapping) (warnings []string) {
+	each(file, "services.*", func(services mapping, name, at string) {
+		service, _ := services[name].(mapping)
+		for _, pattern := range unusedKeys {
+			if pattern == "build" || pattern == "restart" { // asStackFile handles them
+				continue
+			}
+			each(service, pattern, func(parent mapping, key, path string) {
+				delete(parent, key)
+				noteIgnored(service, path)
+				warnings = append(warnings, at+"."+path+" has no effect on a service")
+			})
+		}
+	})
+	for _, pattern := range []string{"gateway", "ip_range", "aux_addresses"} {
+		each(file, "networks.*.ipam.config.*."+pattern, func(parent mapping, key, path string) {
+			delete(parent, key)
+			warnings = append(warnings, path+" has no effect on a network that spans nodes")
+		})
+	}
+	return warnings
+}
+
+// noteIgnored keeps a key without effect visible in the status of its service. A warning that begins with the key will do.
+func noteIgnored(service mapping, warning string) {
+	key, _, _ := strings.Cut(warning, " ")
+	addToLabel(section(service, "deploy"), taskopts.LabelIgnored, key)
+}
