@@ -82,11 +82,13 @@ func measureTasks(ctx context.Context, name string, m manager, workers *fleet, w
 	loop.Sleep(ctx, settleTime)
 
 	f.name = name
+	log.Printf("%s: measuring the start of %d tasks", name, w.tasks())
 	if err := f.measureStart(ctx, m, workers, w); err != nil {
 		return f, err
 	}
 	log.Printf("%s: %d tasks run after %.1f s", name, f.running, f.took.Seconds())
 	if f.running >= w.tasks() {
+		log.Printf("%s: measuring the cluster at rest for %v", name, w.rest)
 		err = f.measureRest(ctx, m, w.rest)
 	}
 	f.failed = int(workers.failed.Load())

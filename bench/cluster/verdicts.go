@@ -54,12 +54,13 @@ func measureVerdicts(ctx context.Context, daemon *satld, w work, rounds int, pol
 	if err := all.connect(ctx, daemon, w); err != nil {
 		return err
 	}
-	log.Printf("all pools have all tasks after %.1f s", time.Since(begun).Seconds())
+	log.Printf("all pools have all tasks after %.1f s; measuring the workers at rest", time.Since(begun).Seconds())
 	loop.Sleep(ctx, settleTime)
 	if err := all.measureRest(ctx, w, poll); err != nil {
 		return err
 	}
 
+	log.Printf("measuring %d verdicts", rounds)
 	defer daemon.record(ctx, "verdicts")()
 	var took []time.Duration
 	cpu, err := all.cpuDuring(func() error {

@@ -42,6 +42,7 @@ func main() {
 	rounds := flag.Int("rounds", 11, "repetitions")
 	flag.Parse()
 	ctx := context.Background()
+	log.Printf("creating %d services", *services)
 	if err := create(ctx, *socket, *image, *services); err != nil {
 		log.Fatal(err)
 	}

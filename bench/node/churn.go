@@ -63,7 +63,9 @@ func measureChurn(ctx context.Context, t *target, profiles profile.Daemon, pid, 
 		if err := t.removePolling(ctx, name, wavePoll); err != nil {
 			return err
 		}
-		done.Add(waveTasks)
+		if n := done.Add(waveTasks); n%(20*waveTasks) == 0 {
+			log.Printf("starting and removing tasks (%d of %d)", n, tasks)
+		}
 		return nil
 	}
 	var levels []level

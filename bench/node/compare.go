@@ -5,6 +5,7 @@ package main
 import (
 	"context"
 	"fmt"
+	"log"
 	"time"
 
 	"github.com/docker/docker/api/types/container"
@@ -19,28 +20,38 @@ var sleeps = []string{"sleep", "10000"}
 func (t *target) measure(ctx context.Context, tasks, rounds int) (f figures, err error) {
 	settle()
 	f.Idle = t.group.memory()
-	for range rounds {
-		begun := time.Now()
-		if err := t.start(ctx, t.serviceOf("one", 1, nil, sleeps...), often); err != nil {
-			return f, err
-		}
-		f.Create = append(f.Create, time.Since(begun))
-		if err := t.remove(ctx, "one"); err != nil {
-			return f, err
-		}
+	steps := []struct {
+		what string
+		run  func() error
+	}{
+		{"the start of one task", func() error { return t.one(ctx, rounds, &f) }},
+		{fmt.Sprintf("the start and the memory of %d tasks", tasks), func() error { return t.many(ctx, tasks, &f) }},
+		{"the CPU time of exec probes", func() error { return t.probes(ctx, &f) }},
+		{"the time from a failure to FAILED", func() error { return t.failures(ctx, rounds, &f) }},
+		{"the daemon's cost with 20 probed tasks", func() error { return t.idle(ctx, &f) }},
+		{"an update of 10 replicas", func() error { return t.update(ctx, &f) }},
 	}
-	for _, step := range []func() error{
-		func() error { return t.many(ctx, tasks, &f) },
-		func() error { return t.probes(ctx, &f) },
-		func() error { return t.failures(ctx, rounds, &f) },
-		func() error { return t.idle(ctx, &f) },
-		func() error { return t.update(ctx, &f) },
-	} {
-		if err := step(); err != nil {
+	for i, step := range steps {
+		log.Printf("%s: measuring %s (%d of %d)", t.name, step.what, i+1, len(steps))
+		if err := step.run(); err != nil {
 			return f, err
 		}
 	}
 	return f, nil
+}
+
+func (t *target) one(ctx context.Context, rounds int, f *figures) error {
+	for range rounds {
+		begun := time.Now()
+		if err := t.start(ctx, t.serviceOf("one", 1, nil, sleeps...), often); err != nil {
+			return err
+		}
+		f.Create = append(f.Create, time.Since(begun))
+		if err := t.remove(ctx, "one"); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 func (t *target) many(ctx context.Context, tasks int, f *figures) error {

@@ -88,13 +88,14 @@ func measureGrowth(ctx context.Context, t *target, profiles profile.Daemon, subn
 	var all []costs
 	defer func() { printCosts(all) }()
 	for _, size := range []int{few, many} {
+		log.Printf("starting %d services", size)
 		begun := time.Now()
 		if err := each(ctx, g.running, size, atOnce, func(ctx context.Context, i int) error {
 			return t.start(ctx, g.webService(memberName(i), 1), time.Second/4)
 		}); err != nil {
 			return fmt.Errorf("start %d services: %w", size, err)
 		}
-		log.Printf("%d services run after %.1f s", size, time.Since(begun).Seconds())
+		log.Printf("%d services run after %.1f s; measuring operations beside them", size, time.Since(begun).Seconds())
 		g.running = max(g.running, size)
 		c, err := g.costs(ctx)
 		if err != nil {

@@ -6,6 +6,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"log"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -78,8 +79,9 @@ func (b *imageBench) run(ctx context.Context, rounds int) error {
 		}
 	}
 	// The daemons take turns, so that other work on the machine affects both.
-	for range rounds {
+	for i := range rounds {
 		for _, t := range b.targets {
+			log.Printf("%s: measuring builds, a push and a pull (%d of %d)", t.name, i+1, rounds)
 			for _, kind := range []string{"0", "1"} {
 				if err := b.build(ctx, t, kind); err != nil {
 					return fmt.Errorf("%s: %w", t.name, err)

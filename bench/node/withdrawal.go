@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"log"
 	"net"
 	"os"
 	"strings"
@@ -65,6 +66,7 @@ func (t *target) withdrawal(ctx context.Context, rounds int) error {
 	settle()
 	var all []round
 	for i := range rounds {
+		log.Printf("measuring a withdrawal (%d of %d)", i+1, rounds)
 		r, err := t.withdraw(ctx, fmt.Sprintf("web%d", i))
 		if err != nil {
 			return err

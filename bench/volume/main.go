@@ -44,6 +44,7 @@ func main() {
 	}
 	var bare, volume [2]float64  // writes, reads: sums of all rounds
 	for i := range *rounds * 2 { // in turns, in the order bare, volume, volume, bare, so that a slow moment affects both
+		log.Printf("measuring writes and reads (%d of %d)", i+1, *rounds*2)
 		figures, argv := &bare, []string{os.Args[0], "-io", *dir}
 		if i%4 == 1 || i%4 == 2 {
 			figures, argv = &volume, append(slices.Clone(flag.Args()), "/bench", "-io", "/data")

@@ -85,14 +85,17 @@ func TestAvailability(t *testing.T) {
 		t.Fatal("no event was measured")
 	}
 	if alone(versusHAProxy) {
+		measuring("broken tasks behind satld and behind HAProxy")
 		t.Run("503", func(t *testing.T) { compareWithHAProxy(t, "answers 503", process.answer503, 0.25) })
 		t.Run("frozen", func(t *testing.T) { compareWithHAProxy(t, "is frozen", process.freeze, 0.5) })
 	}
 	if alone(ejectionCost) {
+		measuring("the cost of ejection")
 		t.Run("HTTP", func(t *testing.T) { measureEjection(t, "an HTTP probe", "--container-label=satl.health.http=/health") })
 		t.Run("command", func(t *testing.T) { measureEjection(t, "a command probe", "--health-cmd=true") })
 	}
 	if alone(trackedCost) {
+		measuring("a withdrawal beside many tracked connections")
 		t.Run("tracked", measureTracked)
 	}
 }
@@ -124,7 +127,8 @@ func runEvents(t *testing.T, nodes int, routes []string, events []event, outcome
 	if slices.ContainsFunc(events, func(e event) bool { return e.clients == nil }) {
 		addRoutes(services, routes)
 	}
-	for _, e := range events {
+	for i, e := range events {
+		measuring("%s on a cluster of %d (%d of %d)", e.name, nodes, i+1, len(events))
 		for _, o := range measure(services, e) {
 			*outcomes = append(*outcomes, o)
 			fmt.Fprint(os.Stderr, o.summary())
@@ -206,4 +210,9 @@ func holdsWithin(limit time.Duration, ok func() bool) bool {
 		}
 	}
 	return true
+}
+
+// measuring tells the user of bench/run what is being measured. The test's log goes to a file.
+func measuring(format string, args ...any) {
+	fmt.Fprintln(os.Stderr, "bench: measuring", fmt.Sprintf(format, args...))
 }

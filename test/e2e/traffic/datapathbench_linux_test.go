@@ -80,7 +80,8 @@ func TestDataPathRates(t *testing.T) {
 	fmt.Fprintf(table, "connections\tpath\trequests a second: median of %d (range)\tof HAProxy's\n", rateRounds)
 	for _, connection := range []string{"keep-alive", "close"} {
 		rates := make([][]float64, len(paths))
-		for range rateRounds {
+		for round := range rateRounds {
+			measuring("the rates with Connection: %s (%d of %d)", connection, round+1, rateRounds)
 			for i, p := range paths {
 				rates[i] = append(rates[i], fullRate(f.Site, p.addr, connection))
 			}
@@ -125,7 +126,8 @@ func TestDataPathUpdates(t *testing.T) {
 		"-addr", publishedAddr(f, webPort), "-rate", strconv.Itoa(updateRate), "-timeout", "5s")
 	load.Stdout, load.Stderr = &report, &report
 	must(t, harness.StartTied(load))
-	for range *datapathUpdates {
+	for i := range *datapathUpdates {
+		measuring("an update under load (%d of %d)", i+1, *datapathUpdates)
 		f.Nodes[0].Docker("service", "update", "-q", "-d", "--no-resolve-image", "--force", "web")
 		f.Nodes[0].AwaitUpdate(5*time.Minute, "web", "completed")
 		awaitTasks(f, 2)

@@ -126,6 +126,7 @@ func TestOverload(t *testing.T) {
 	time.Sleep(15 * time.Second) // until the tasks without a probe are at full speed too
 	startHAProxy(s, s.ClientNS(), config)
 	time.Sleep(quiet)
+	measuring("these cases side by side: %s", strings.Join(names, ", "))
 	var all sync.WaitGroup
 	for _, r := range runs {
 		all.Go(r.play)
