@@ -4,5 +4,5 @@
 // programs could use in them, and with state directories and backups that they wrote.
 //
 // testdata has a directory for each release, which TestRecord writes from the release's sources and
-// programs, see CONTRIBUTING.md.
+// programs, see docs/internals/development.md.
 package compat

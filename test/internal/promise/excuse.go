@@ -2,7 +2,7 @@
 
 package promise
 
-// Excuse is why a request was allowed to fail. CONTRIBUTING.md has the conditions of each.
+// Excuse is why a request was allowed to fail. docs/internals/simulation.md has the conditions of each.
 type Excuse int
 
 // The excuses, in the order of the table.

@@ -44,10 +44,10 @@ func TestManualHasThePromises(t *testing.T) {
 }
 
 func TestExcusesAreDocumented(t *testing.T) {
-	page := read(t, "CONTRIBUTING.md")
+	page := read(t, "docs/internals/simulation.md")
 	for e := None + 1; e < excuses; e++ {
 		if e.String() == "" || !strings.Contains(page, e.String()) {
-			t.Errorf("CONTRIBUTING.md lacks excuse %d, %q", e, e)
+			t.Errorf("docs/internals/simulation.md lacks excuse %d, %q", e, e)
 		}
 	}
 }

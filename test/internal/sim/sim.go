@@ -30,7 +30,7 @@ import (
 // Rule is something that must hold in every schedule.
 type Rule string
 
-// The rules. CONTRIBUTING.md has their exceptions.
+// The rules. docs/internals/simulation.md has their exceptions.
 const (
 	Request       Rule = "request"       // no request fails while a healthy task exists
 	Connection    Rule = "connection"    // an open one leaves a broken task, and no other
