@@ -2,10 +2,12 @@
 # make build        the programs, in bin/
 # make setup        installs the runtime and other tools that are missing (Debian or FreeBSD, root)
 # make demo         builds satld and shows a service start, fail and recover
-# make test         all tests
+# make test         the unit tests and the main job end to end
+# make test-long    all other tests
 # make test-quick   the tests that need no root, in under 3 minutes
 # make upgrade-test upgrades a node and a cluster from each release, under load
 # make simulate     random operations and faults on SEEDS simulated clusters
+# make sweep        the simulations and the property tests with new seeds
 # make chaos        random operations and faults on real clusters, for CHAOS_TIME
 # make clients      Docker's clients on satld and, if it is installed, on dockerd
 # make test-race    the tests of PACKAGES with the race detector
@@ -35,8 +37,10 @@ FREEBSD  = [ "$$(uname)" = FreeBSD ]
 SETUP    = scripts/$$($(FREEBSD) && echo freebsd || echo debian)-setup
 # For tests that drive Docker's CLI.
 WITH_TOOLS = scripts/test-tools && PATH="$$PWD/bin/tools:$$PATH"
+# A change must not pass or fail by luck. make sweep tries other seeds.
+FIXED_SEED = RAPID_SEED=$${RAPID_SEED:-1}
 
-.PHONY: all build setup setup-race demo vet lint vulncheck test test-quick test-race test-race-e2e fuzz upgrade-test soak simulate chaos clients bench install package release clean
+.PHONY: all build setup setup-race demo vet lint vulncheck test test-long test-quick test-race test-race-e2e fuzz upgrade-test soak simulate sweep sweep-orchestrator sweep-properties chaos clients bench install package release clean
 
 all: build
 
@@ -86,21 +90,25 @@ vulncheck:
 	GOBIN="$$PWD/bin" $(GO) install golang.org/x/vuln/cmd/govulncheck@v1.10.0
 	scripts/vulncheck '$(VULNDB)' linux freebsd
 
-# All kinds of tests that CONTRIBUTING.md describes. Those that lack root or a tool are skipped and listed.
+# The two tiers of docs/internals/testing.md. Tests that lack root or a tool are skipped and listed.
 test:
-	@$(SETUP) --if-possible $$(grep -qsx ID=debian /etc/os-release && echo chromium:chromium)
+	@$(SETUP) --if-possible
 	@if $(FREEBSD); then scripts/freebsd-test; else scripts/test; fi
+
+test-long:
+	@$(SETUP) --if-possible $$(grep -qsx ID=debian /etc/os-release && echo chromium:chromium)
+	@if $(FREEBSD); then echo "On FreeBSD, make test runs all tests for this system"; else scripts/test -long; fi
 
 # Without the end-to-end tests, and those that testutil.Slow skips: they start
 # containers, or wait for elections and time limits.
 test-quick:
-	$(GO) test -short $$($(GO) list ./... | grep -v /test/e2e)
+	$(FIXED_SEED) $(GO) test -short $$($(GO) list ./... | grep -v /test/e2e)
 
 PACKAGES ?= $$($(GO) list ./... | grep -v /test/e2e)
 # The timers of a synctest bubble share one context of the race detector, which crashes if two threads
 # run them at once (golang/go#78156). It finds races with one thread too.
 test-race: setup-race
-	CGO_ENABLED=1 $(GO) test -race -cpu 1 -vet=off -count=1 -timeout 30m $(PACKAGES)
+	$(FIXED_SEED) CGO_ENABLED=1 $(GO) test -race -cpu 1 -vet=off -count=1 -timeout 30m $(PACKAGES)
 
 # The end-to-end tests with a daemon that is built with -race. Its reports go to bin/race/report.PID, and
 # do not stop it. They fail the target, except for accesses in KNOWN_RACES, which are inside BuildKit.
@@ -111,7 +119,7 @@ test-race-e2e: setup-race
 	$(GO) build -o $(RACE)/ ./cmd/satl ./cmd/satl-init ./test/e2e/testapp
 	CGO_ENABLED=1 $(GO) build -race -o $(RACE)/ ./cmd/satld
 	$(WITH_TOOLS) SATL_E2E_BIN=$(RACE) GORACE="log_path=$(RACE)/report exitcode=0 atexit_sleep_ms=0" \
-		$(GO) test -count=1 -timeout 90m -parallel 4 -run '$(RUN)' -skip '^TestLimits' $$(scripts/e2e-packages)
+		$(GO) test -count=1 -timeout 90m -parallel 4 -run '$(RUN)' -skip '^TestLimits' $$(dirname $$(grep -l 'harness\.Main' ./test/e2e/*/main_test.go))
 	find $(RACE) -name 'report.*' -exec awk -v RS='=+\n' \
 		'/DATA RACE/ && !/[Ww]rite at [^\n]*\n[^\n]*($(KNOWN_RACES))\(\)/ { print; found = 1 } END { exit found }' {} +
 
@@ -129,7 +137,7 @@ upgrade-test: setup
 	done && \
 	$(WITH_TOOLS) $(GO) test -count=1 -timeout 60m -v ./test/e2e/cluster -run '^TestUpgrade$$' -rate 40 -releases "$$dirs"
 
-# The end-to-end tests that kill leaders, with more kills than in make test, and those that
+# The end-to-end tests that kill leaders, with more kills than in make test-long, and those that
 # fill a manager to its limits. Results are in docs/reference/performance.md.
 soak: setup
 	$(WITH_TOOLS) $(GO) test -count=1 -timeout 90m -parallel 1 -v ./test/e2e/cluster -run '^(TestYear|TestSoak|TestLostNode|TestHistory|TestSevenManagers|TestRebalance|TestLimitsFit)$$' \
@@ -141,7 +149,17 @@ SHRINK ?= true
 simulate:
 	$(GO) test -count=1 -timeout 0 -v ./test/internal/sim -run '^TestCluster$$/^seed' -seed $(SEED) -seeds $(SEEDS) -shrink=$(SHRINK) -limit 3m
 
-# Schedules of operations and faults on real daemons; see CONTRIBUTING.md.
+sweep: sweep-properties sweep-orchestrator simulate
+
+# The packages with property tests, or with other tests that take a seed.
+sweep-properties: setup
+	RAPID_SEED=$(SEED) RAPID_CHECKS=$(SEEDS) scripts/test \
+		$$(dirname $$(grep -rlE --include '*_test.go' 'pgregory.net/rapid"|testutil\.Seed\(' .) | sort -u)
+
+sweep-orchestrator:
+	$(GO) test -count=1 -timeout 0 ./orchestrator -run '^TestRandomSchedules$$' -seed $(SEED) -schedules $(SEEDS)
+
+# Schedules of operations and faults on real daemons; see docs/internals/simulation.md.
 CHAOS_TIME     ?= 10m
 CHAOS_SEED     ?= 0
 CHAOS_CLUSTERS ?= 3

@@ -192,7 +192,7 @@ func FuzzPort(f *testing.F) {
 	for seed := range uint64(3) {
 		f.Add(seed)
 	}
-	f.Add(rand.Uint64())
+	f.Add(3 + testutil.Seed(f)) // the default seed is among those above
 	f.Fuzz(func(t *testing.T, seed uint64) {
 		a.run(t, seed)
 		a.check(t)

@@ -169,8 +169,7 @@ func TestCrashAnywhere(t *testing.T) {
 }
 
 func crashAnywhere(t *testing.T, c Config, pool string) {
-	seed := uint64(time.Now().UnixNano())
-	t.Logf("seed %d", seed)
+	seed := testutil.Seed(t)
 	random := rand.New(rand.NewPCG(seed, 0))
 	archive := saved(t, "web:1", v1.Config{}, baseLayer(t), topLayer(t))
 	state := t.TempDir()

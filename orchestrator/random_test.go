@@ -30,11 +30,8 @@ var (
 // its spec, with nothing left to plan.
 func TestRandomSchedules(t *testing.T) {
 	testutil.SkipUnderRace(t, "SwarmKit's scheduler writes to tasks that it shares with the store")
-	n := *schedules
-	if testing.Short() {
-		n = min(n, 30)
-	}
-	for seed := *firstSeed; seed < *firstSeed+uint64(n); seed++ {
+	testutil.Slow(t, "simulates hundreds of clusters")
+	for seed := *firstSeed; seed < *firstSeed+uint64(*schedules); seed++ {
 		ok := t.Run(fmt.Sprint("seed", seed), func(t *testing.T) {
 			simulate(t, 3, func(s *sim) {
 				if seed%4 == 0 {

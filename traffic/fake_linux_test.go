@@ -207,7 +207,7 @@ func TestFakeDrain(t *testing.T) {
 // step the table has exactly the endpoints of the backends that serve.
 func TestFakeNoDrift(t *testing.T) {
 	n := newFakeNode(t)
-	seed := uint64(time.Now().UnixNano())
+	seed := testutil.Seed(t)
 	random := rand.New(rand.NewPCG(seed, 1))
 	in := map[byte]bool{}
 	for i := range 60 {

@@ -5,10 +5,8 @@ package traffic
 import (
 	"context"
 	"errors"
-	"fmt"
 	"math/rand/v2"
 	"net/netip"
-	"os"
 	"slices"
 	"strings"
 	"sync"
@@ -19,6 +17,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	dto "github.com/prometheus/client_model/go"
 
+	"satld/test/testutil"
 	"satld/traffic/redirect"
 )
 
@@ -262,11 +261,7 @@ func TestRedirectOff(t *testing.T) {
 // Case pool-3: 32 replicas, 1000 random steps, and one write in 20 fails. After each confirmed
 // step the filter has exactly the endpoints of the backends that serve.
 func TestRandomLives(t *testing.T) {
-	seed := uint64(time.Now().UnixNano())
-	if s := os.Getenv("SATL_SEED"); s != "" {
-		fmt.Sscan(s, &seed)
-	}
-	t.Logf("SATL_SEED=%d repeats this", seed)
+	seed := testutil.Seed(t)
 	rnd, faults := rand.New(rand.NewPCG(seed, 1)), rand.New(rand.NewPCG(seed, 2))
 	f := &fakeFilter{takes: 10 * time.Millisecond}
 	f.applyErr = func(int) error { // in the loop's goroutine

@@ -39,7 +39,7 @@ jobs:
         if: failure()
         with:
           name: tests
-          path: bin/tests
+          path: bin/tests*
 
   upgrade:
     runs-on: ubuntu-latest

@@ -12,6 +12,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"satld/test/testutil"
 )
 
 func readAll(t *testing.T, dir string) string {
@@ -144,7 +146,7 @@ func TestRepair(t *testing.T) {
 // The lines do not depend on how the output was cut into pieces, and contain every byte (case
 // clients-7).
 func TestLinesOfAnyPieces(t *testing.T) {
-	seed := uint64(time.Now().UnixNano())
+	seed := testutil.Seed(t)
 	rnd := rand.New(rand.NewPCG(seed, 0))
 	text := "a\n\nlonger line\n" + strings.Repeat("x", MaxLine-1) + "\n" + strings.Repeat("y", MaxLine) + "\n" + strings.Repeat("z", 2*MaxLine+5) + "\nend"
 	want := fmt.Sprint([]string{"2 false", "1 false", "12 false", "16384 false", "16384 true", "1 false", "16384 true", "16384 true", "6 false", "3 true"})

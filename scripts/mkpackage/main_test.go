@@ -18,11 +18,14 @@ import (
 	"time"
 
 	"github.com/klauspost/compress/zstd"
+
+	"satld/test/testutil"
 )
 
 // build makes a package from this tree and dummy binaries.
 func build(t *testing.T) pkg {
 	t.Helper()
+	testutil.Slow(t, "collects the licenses of all modules")
 	binaries := t.TempDir()
 	for _, name := range []string{"satld", "satl"} {
 		if err := os.WriteFile(filepath.Join(binaries, name), []byte("program "+name), 0o755); err != nil {

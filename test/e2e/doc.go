@@ -4,7 +4,8 @@
 // runtime, network namespaces and packet filter, with the docker CLI as the
 // client.
 //
-// The tests are in a package for each subject, and share internal/harness.
+// The tests are in a package for each subject, and share internal/harness. Those that call
+// testutil.Core run in make test, and the others in make test-long.
 //
 // Every test starts its own daemon in a scratch directory and fails if a
 // process, mount, interface, namespace or nft table is left behind. All daemons

@@ -4,5 +4,5 @@
 // deadlines that allow for a busy machine (Scaled, Expired, Pause), disks that
 // stall (Gate, StallFile), logs that are read while they are written (Buffer,
 // LogExcerpt), searches for secrets on the disk (FindText), the programs under test
-// (Programs, Build), and tests that make test-quick leaves out (Slow).
+// (Programs, Build), the tier of a test (Core, Slow), and its seed (Seed).
 package testutil

@@ -26,8 +26,12 @@ func Privileged() bool {
 	return err == nil && caps&needed == needed && os.Geteuid() == 0
 }
 
-// Slow skips the test under -short, as make test-quick runs it. why says what
-// takes its time.
+// Core puts an end-to-end test into make test, instead of make test-long. It does nothing when it
+// runs: scripts/tiers finds the call in the source.
+func Core(testing.TB) {}
+
+// Slow moves a test from make test to make test-long, and skips it under -short, as
+// make test-quick runs it. why says what takes its time.
 func Slow(t testing.TB, why string) {
 	t.Helper()
 	if testing.Short() {

@@ -238,9 +238,7 @@ func TestFailedApplyIsNotWritten(t *testing.T) {
 }
 
 func TestBoundedTime(t *testing.T) {
-	if testing.Short() {
-		t.Skip("takes two seconds")
-	}
+	testutil.Slow(t, "takes two seconds")
 	dir := t.TempDir()
 	if err := os.WriteFile(filepath.Join(dir, "nft"), []byte("#!/bin/sh\nsleep 60 & wait\n"), 0o755); err != nil {
 		t.Fatal(err)

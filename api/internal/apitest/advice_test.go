@@ -34,9 +34,7 @@ import (
 
 // The commands of advice are pasted into a shell, and satld must accept what they ask for.
 func TestAdviceWorks(t *testing.T) {
-	if testing.Short() {
-		t.Skip("builds satl")
-	}
+	testutil.Slow(t, "builds satl")
 	bin, err := testutil.Build("satld/cmd/satl")
 	if err != nil {
 		t.Fatal(err)

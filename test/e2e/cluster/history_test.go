@@ -189,7 +189,7 @@ func (w *writers) call(ctx context.Context, manager int, method, path string, in
 // client reads a service through a random manager, writes based on what it read
 // through the same or another one, and repeats.
 func (w *writers) client(id int) {
-	random := rand.New(rand.NewPCG(uint64(id), uint64(w.start.UnixNano())))
+	random := rand.New(rand.NewPCG(uint64(id), 0))
 	for !w.stop.Load() {
 		key := fmt.Sprintf("key%d", random.IntN(historyKeys))
 		at := w.choose(random)

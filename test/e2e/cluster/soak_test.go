@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"satld/test/e2e/internal/harness"
+	"satld/test/testutil"
 )
 
 var (
@@ -191,6 +192,7 @@ func TestLostNode(t *testing.T) {
 // A service that keeps failing uses up its restart budget while leaders are
 // killed. No attempt is lost or counted twice.
 func TestBudgetSurvivesLeaderKills(t *testing.T) {
+	testutil.Core(t)
 	harness.Parallel(t)
 	const attempts = 6
 	s := harness.NewSite(t, 3)

@@ -11,6 +11,8 @@ import (
 	"testing"
 
 	"github.com/docker/docker/api/types/swarm"
+
+	"satld/test/testutil"
 )
 
 const webTable = "satl_p8080_tcp_80"
@@ -39,6 +41,7 @@ var ignoreTerm = []string{"/bin/sh", "-c", "trap : TERM; /app & while :; do wait
 // TestService follows a service from its creation through probes, withdrawal,
 // replacement, scaling and a restart of the daemon to its removal.
 func TestService(t *testing.T) {
+	testutil.Core(t)
 	t.Parallel()
 	r := startHost(t)
 	r.createWeb("--replicas", "2")

@@ -15,11 +15,13 @@ import (
 
 	"satld/api/satl"
 	"satld/test/e2e/internal/harness"
+	"satld/test/testutil"
 )
 
 // Health, failure records and withdrawal by an operator work across nodes: a
 // manager reports and controls tasks on a worker.
 func TestHealthAcrossNodes(t *testing.T) {
+	testutil.Core(t)
 	harness.Parallel(t)
 	s := harness.NewSite(t, 2)
 	a, b := s.Nodes[0], s.Nodes[1]

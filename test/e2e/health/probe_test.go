@@ -35,6 +35,7 @@ import (
 //	probe-12  TestProbes/paused; jails cannot be paused
 
 func TestProbes(t *testing.T) {
+	testutil.Core(t)
 	harness.Parallel(t)
 	shared := harness.Loaded(t)
 	for name, f := range map[string]func(*testing.T, *harness.Daemon){

@@ -20,7 +20,7 @@ func TestGiantProbeOutput(t *testing.T) {
 	harness.Parallel(t)
 	d := harness.Loaded(t)
 	d.Term()
-	d.Env = append(d.Env, "GOGC=100") // as in production; scripts/test raises it
+	d.Env = append(d.Env, "GOGC=100") // as in production; scripts/tiers can raise it
 	d.Start()
 	ctl := harness.ControlDir(t)
 	d.Create("web", harness.Shell("[ -e /ctl/flood ] || exit 0; yes 2>/dev/null | head -c 300000000; exit 1", harness.Timing(time.Second, 3*time.Minute, 1000)), harness.BindControl(ctl))

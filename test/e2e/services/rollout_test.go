@@ -15,6 +15,7 @@ import (
 
 	"satld/test/e2e/internal/harness"
 	"satld/test/loadgen"
+	"satld/test/testutil"
 )
 
 // createWeb creates a service whose server closes its listener at once on SIGTERM,
@@ -32,6 +33,7 @@ func createWeb(d *harness.Daemon, name string, i int, more ...string) string {
 // overloaded machine a server may not accept a connection within half a second
 // of its withdrawal, which is not the update's fault.
 func TestUpdateLosesNoRequest(t *testing.T) {
+	testutil.Core(t)
 	harness.Alone(t)
 	d := harness.Loaded(t)
 	const least, rate = 5_000, 200 // for each update

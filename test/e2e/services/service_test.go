@@ -14,11 +14,13 @@ import (
 	"time"
 
 	"satld/test/e2e/internal/harness"
+	"satld/test/testutil"
 )
 
 // A service passes its probe, is published, and survives the failure of a task:
 // the unhealthy task is withdrawn, fails and is replaced.
 func TestServiceLifecycle(t *testing.T) {
+	testutil.Core(t)
 	harness.Parallel(t)
 	d := harness.Loaded(t)
 	port := d.Port(0)
@@ -254,6 +256,7 @@ func TestClientCommands(t *testing.T) {
 
 // DNS resolves a service name to serving tasks only.
 func TestDNSFollowsHealth(t *testing.T) {
+	testutil.Core(t)
 	harness.Parallel(t)
 	d := harness.Loaded(t)
 	d.Docker("service", "create", "-q", "--name", "client", "app:1", "sleep", "1000")

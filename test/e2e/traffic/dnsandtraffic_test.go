@@ -143,6 +143,7 @@ func (a *poller) finish() []answer {
 // A task gets traffic only after its first pass and until it is unhealthy or
 // asked to stop. No request is lost on the way.
 func TestTrafficFollowsHealth(t *testing.T) {
+	testutil.Core(t)
 	harness.Parallel(t)
 	d := harness.Loaded(t)
 	start := time.Now()

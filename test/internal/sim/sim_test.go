@@ -31,9 +31,7 @@ var (
 var fixedSeeds = []uint64{1, 2, 4, 5, 6, 8, 9, 10, 660027, 660130, 660148}
 
 func TestCluster(t *testing.T) {
-	if testing.Short() {
-		t.Skip("builds the daemon with another clock")
-	}
+	testutil.Slow(t, "builds the daemon with another clock")
 	p := Player{Program: *program, Dir: testutil.MemDir(t), Limit: *limit, Logs: *logs}
 	if p.Program == "" {
 		p.Program = filepath.Join(t.TempDir(), "player")

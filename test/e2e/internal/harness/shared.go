@@ -80,7 +80,7 @@ func Parallel(t *testing.T) {
 }
 
 // Alone waits until the parallel tests of other packages have ended, and starts no more of
-// them until the test ends.
+// them until the test ends. scripts/tiers runs such tests apart, with the default settings of Go's runtime.
 func Alone(t *testing.T) {
 	t.Helper()
 	takeSlots(t, slots())

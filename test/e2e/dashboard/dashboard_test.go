@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: BSD-2-Clause
 
-package services
+package dashboard
 
 import (
 	"bufio"
@@ -81,7 +81,7 @@ func TestDashboardInChromium(t *testing.T) {
 	harness.Parallel(t)
 	ctx, stop, err := browser.Open(t.Context())
 	if err != nil {
-		t.Skipf("SKIPPED: %v (on Debian, make test installs it)", err)
+		t.Skipf("SKIPPED: %v (on Debian, make test-long installs it)", err)
 	}
 	defer stop()
 	b := tab{t, ctx}
