@@ -84,6 +84,7 @@ func newRoot(docker *command.DockerCli) (root *cobra.Command, options *cliflags.
 	leaveOrderUnset(root, docker)
 	pinServiceImages(root, docker)
 	addLabelFlags(root, docker)
+	groupServiceFlags(root, docker)
 	addVolumeFlags(root)
 	confineCopy(root, docker)
 	extendBuild(root, docker)
