@@ -21,8 +21,8 @@ const (
 	DrainUnknown  DrainState = "unknown"  // the node is down, and has not reported the end of its tasks
 )
 
-// DrainStep is how far a task has come in leaving its node: waiting, moving, staying, finishing,
-// stopping or vacant. docs/reference/api.md describes them.
+// DrainStep is how far a task has come in leaving its node: "waiting" for its turn, "moving", "staying" until
+// the others have left, "finishing" its job, "stopping", or "vacant" if it has ended without a running successor.
 type DrainStep string
 
 // NodeDrain is the response of GET and POST /nodes/NAME/drain.

@@ -23,7 +23,7 @@ type Receiver struct {
 // Webhook is the body of PUT /satl/v1/notifications/webhook.
 type Webhook struct {
 	Receiver
-	Type  WebhookType   // "" chooses by the URL's host
+	Type  WebhookType   // by default, the URL's host decides
 	After time.Duration // how long a problem lasts before its message; 0 is a minute
 	Logs  bool          // messages quote the logs of tasks and the output of probes
 }

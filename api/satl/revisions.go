@@ -23,7 +23,7 @@ type Revision struct {
 	LocalImage bool `json:",omitempty"`
 }
 
-// Outcome is how far the rollout of a revision has come.
+// Outcome is how far the rollout of a revision has come. It is "not run" while the service has no tasks.
 type Outcome string
 
 // The outcomes. Only the current revision can have the first two.

@@ -2,7 +2,7 @@
 
 // Package satl defines the types of satld's own API, /satl/v1, for the daemon and
 // its client. As in the Docker API, durations are nanoseconds and times are RFC
-// 3339. docs/reference/api.md lists the requests.
+// 3339. docs/reference/openapi.yaml is generated from these types and their comments.
 package satl
 
 import (
@@ -228,7 +228,7 @@ type Report struct {
 	NodeID string
 	Node   string
 	At     time.Time
-	Record json.RawMessage // docs/reference/api.md, "The record of a failed deploy"
+	Record json.RawMessage // the evidence from the task's node, a FailureRecord of the OpenAPI file
 }
 
 // App is the health of an application. GET /satl/v1/apps returns a list of them, GET

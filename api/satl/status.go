@@ -127,7 +127,7 @@ const (
 	ProbeFails    ProblemKind = "probe"         // for a reason other than the next two
 	ProbePort     ProblemKind = "probe-port"    // the task listens elsewhere
 	ProbeCommand  ProblemKind = "probe-command" // the image lacks it, or it cannot be executed
-	NotReady      ProblemKind = "readiness"     // like ProbeFails, for a readiness probe
+	NotReady      ProblemKind = "readiness"     // a readiness probe fails
 	RequiredDown  ProblemKind = "required"      // tasks fail during an outage of a service that they require
 	OutOfMemory   ProblemKind = "out-of-memory"
 	Exits         ProblemKind = "exit"
@@ -157,7 +157,7 @@ type Problem struct {
 	Console  []string `json:",omitempty"` // the last lines of the task's log
 	// LastWords is the line of the log that most likely says why the task has exited, or why its probe fails.
 	LastWords string    `json:",omitempty"`
-	Required  *Required `json:",omitempty"` // for RequiredDown
+	Required  *Required `json:",omitempty"` // for the kind "required"
 	// Job is the job that holds the service back. Console and LastWords are then those of its failed task.
 	Job string `json:",omitempty"`
 

@@ -14,7 +14,7 @@ const MaxTrialTasks = 20
 // TryProbes is the optional body of POST /services/{id}/health/try, which runs each probe once against the
 // running tasks of a service. The results count for nothing.
 type TryProbes struct {
-	// Spec has the probes to try, and is checked like that of an update. Nil selects the service's own.
+	// Spec has the probes to try, and is checked like that of an update. The default is the service's own.
 	Spec *swarm.ServiceSpec `json:",omitempty"`
 	// Tasks selects tasks by name ("web.1"), by ID or by a prefix of it. Empty selects all.
 	Tasks []string `json:",omitempty"`

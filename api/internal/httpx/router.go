@@ -46,6 +46,7 @@ type Router struct {
 	Reading Turns // of requests that copy much of the store
 
 	mux     *mux.Router
+	mounted *[]string
 	gate    Gate
 	version string // satld's own
 	log     *slog.Logger
@@ -59,7 +60,7 @@ type Router struct {
 
 // NewRouter returns a router without routes.
 func NewRouter(gate Gate, version string, log *slog.Logger) Router {
-	rt := Router{mux: mux.NewRouter(), gate: gate, version: version, log: log, Reading: make(Turns, LargeRequests)}
+	rt := Router{mux: mux.NewRouter(), mounted: new([]string), gate: gate, version: version, log: log, Reading: make(Turns, LargeRequests)}
 	notFound := http.HandlerFunc(rt.notFound)
 	rt.mux.NotFoundHandler, rt.mux.MethodNotAllowedHandler = notFound, notFound
 	return rt
@@ -120,7 +121,11 @@ func (rt Router) AlsoInactive() Router {
 
 func (rt Router) handle(method, path string, h HandlerFunc) {
 	rt.mux.Methods(method).Path(versionPrefix + strings.TrimPrefix(path, "/")).HandlerFunc(rt.wrap(h))
+	*rt.mounted = append(*rt.mounted, method+" "+path)
 }
+
+// Mounted returns the registered routes, such as "GET /nodes/{id}".
+func (rt Router) Mounted() []string { return *rt.mounted }
 
 // PathVar returns a variable of the route, or "" if the route has none of that name.
 func PathVar(r *http.Request, name string) string { return mux.Vars(r)[name] }

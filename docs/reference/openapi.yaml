@@ -1,0 +1,3303 @@
+# Generated from the Go types by: SATL_TEST_UPDATE=1 go test ./api
+openapi: 3.1.0
+info:
+  title: satld's own API
+  version: "1"
+  license: {name: BSD-2-Clause, identifier: BSD-2-Clause}
+  description: >-
+    satld serves these requests beside Docker's Engine API, on the same unix socket (/var/run/satl.sock).
+    Durations in bodies are in nanoseconds. Later releases may add fields, and values of enums.
+servers:
+  - url: http://satl/satl/v1
+security: [] # the permissions of the socket control access
+paths:
+  /apps:
+    get:
+      operationId: listApps
+      tags: [apps]
+      summary: List the applications, with their health
+      responses:
+        "200":
+          description: OK
+          content:
+            application/json:
+              schema:
+                type: array
+                items: {$ref: '#/components/schemas/App'}
+        default:
+          $ref: '#/components/responses/Error'
+  /apps/{app}:
+    get:
+      operationId: inspectApp
+      tags: [apps]
+      summary: Show the health of an application
+      parameters:
+        - name: app
+          in: path
+          required: true
+          description: The name of an application.
+          schema: {type: string}
+      responses:
+        "200":
+          description: OK
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/App'
+        default:
+          $ref: '#/components/responses/Error'
+  /apps/{app}/health:
+    get:
+      operationId: checkApp
+      tags: [apps]
+      summary: Answer 200 if an application is healthy, and otherwise 503
+      parameters:
+        - name: app
+          in: path
+          required: true
+          description: The name of an application.
+          schema: {type: string}
+      responses:
+        "200":
+          description: OK
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/App'
+        "503":
+          description: Service Unavailable
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/App'
+        default:
+          $ref: '#/components/responses/Error'
+    head:
+      operationId: checkAppHead
+      tags: [apps]
+      summary: Answer 200 if an application is healthy, and otherwise 503
+      parameters:
+        - name: app
+          in: path
+          required: true
+          description: The name of an application.
+          schema: {type: string}
+      responses:
+        "200":
+          description: OK
+        "503":
+          description: Service Unavailable
+        default:
+          description: An error
+    options:
+      operationId: checkAppOptions
+      tags: [apps]
+      summary: Answer 200 if an application is healthy, and otherwise 503
+      parameters:
+        - name: app
+          in: path
+          required: true
+          description: The name of an application.
+          schema: {type: string}
+      responses:
+        "200":
+          description: OK
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/App'
+        "503":
+          description: Service Unavailable
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/App'
+        default:
+          $ref: '#/components/responses/Error'
+  /health/explain:
+    post:
+      operationId: explainHealth
+      tags: [health]
+      summary: Show the effective healthcheck of a spec, and store nothing
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              $ref: '#/components/schemas/ServiceSpec'
+      responses:
+        "200":
+          description: OK
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/Explanation'
+        default:
+          $ref: '#/components/responses/Error'
+  /incidents:
+    get:
+      operationId: listIncidents
+      tags: [incidents]
+      summary: List the incidents
+      parameters:
+        - name: since
+          in: query
+          description: A duration, or a time in RFC 3339. The default is 24h.
+          schema: {type: string}
+        - name: service
+          in: query
+          description: Selects a service, stack or node by name.
+          schema: {type: array, items: {type: string}}
+      responses:
+        "200":
+          description: OK
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/Incidents'
+        default:
+          $ref: '#/components/responses/Error'
+  /nodes/{node}/drain:
+    get:
+      operationId: inspectDrain
+      tags: [nodes]
+      summary: Show the progress of a drain
+      parameters:
+        - name: node
+          in: path
+          required: true
+          description: A hostname, an ID or a unique prefix of an ID.
+          schema: {type: string}
+      responses:
+        "200":
+          description: OK
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/NodeDrain'
+        default:
+          $ref: '#/components/responses/Error'
+    post:
+      operationId: drainNode
+      tags: [nodes]
+      summary: Start a drain
+      parameters:
+        - name: node
+          in: path
+          required: true
+          description: A hostname, an ID or a unique prefix of an ID.
+          schema: {type: string}
+      requestBody:
+        required: false
+        content:
+          application/json:
+            schema:
+              $ref: '#/components/schemas/DrainNode'
+      responses:
+        "200":
+          description: OK
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/NodeDrain'
+        default:
+          $ref: '#/components/responses/Error'
+  /nodes/{node}/ready:
+    post:
+      operationId: setNodeReady
+      tags: [nodes]
+      summary: Let the tasks of a node return to traffic
+      parameters:
+        - name: node
+          in: path
+          required: true
+          description: A hostname, an ID or a unique prefix of an ID.
+          schema: {type: string}
+      responses:
+        "200":
+          description: OK
+        default:
+          $ref: '#/components/responses/Error'
+  /nodes/{node}/unready:
+    post:
+      operationId: setNodeUnready
+      tags: [nodes]
+      summary: Withdraw all tasks of a node from traffic
+      parameters:
+        - name: node
+          in: path
+          required: true
+          description: A hostname, an ID or a unique prefix of an ID.
+          schema: {type: string}
+      responses:
+        "200":
+          description: OK
+        default:
+          $ref: '#/components/responses/Error'
+  /notifications:
+    get:
+      operationId: inspectNotifications
+      tags: [notifications]
+      summary: Show the receivers, their last calls, the mutes and the open alarms
+      responses:
+        "200":
+          description: OK
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/Notifications'
+        default:
+          $ref: '#/components/responses/Error'
+  /notifications/heartbeat:
+    delete:
+      operationId: removeHeartbeat
+      tags: [notifications]
+      summary: Remove the heartbeat
+      responses:
+        "204":
+          description: No Content
+        default:
+          $ref: '#/components/responses/Error'
+    put:
+      operationId: setHeartbeat
+      tags: [notifications]
+      summary: Set the heartbeat
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              $ref: '#/components/schemas/Heartbeat'
+      responses:
+        "204":
+          description: No Content
+        default:
+          $ref: '#/components/responses/Error'
+  /notifications/mutes:
+    delete:
+      operationId: unmute
+      tags: [notifications]
+      summary: End mutes
+      parameters:
+        - name: service
+          in: query
+          description: Selects a service or stack. Without it, all mutes end.
+          schema: {type: array, items: {type: string}}
+      responses:
+        "204":
+          description: No Content
+        default:
+          $ref: '#/components/responses/Error'
+    post:
+      operationId: mute
+      tags: [notifications]
+      summary: Hold alarms back for a time
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              $ref: '#/components/schemas/MuteRequest'
+      responses:
+        "204":
+          description: No Content
+        default:
+          $ref: '#/components/responses/Error'
+  /notifications/test:
+    post:
+      operationId: testNotifications
+      tags: [notifications]
+      summary: Call both receivers once
+      description: The status is 200 even if a call fails.
+      responses:
+        "200":
+          description: OK
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/Deliveries'
+        default:
+          $ref: '#/components/responses/Error'
+  /notifications/webhook:
+    delete:
+      operationId: removeWebhook
+      tags: [notifications]
+      summary: Remove the webhook
+      responses:
+        "204":
+          description: No Content
+        default:
+          $ref: '#/components/responses/Error'
+    put:
+      operationId: setWebhook
+      tags: [notifications]
+      summary: Set the webhook
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              $ref: '#/components/schemas/Webhook'
+      responses:
+        "204":
+          description: No Content
+        default:
+          $ref: '#/components/responses/Error'
+  /ports/{port}/{protocol}/health:
+    get:
+      operationId: checkPort
+      tags: [ports]
+      summary: Answer 200 if this node serves a port, and otherwise 503
+      parameters:
+        - name: port
+          in: path
+          required: true
+          description: The number of a published port.
+          schema: {type: string}
+        - name: protocol
+          in: path
+          required: true
+          description: tcp, udp or sctp.
+          schema: {type: string}
+      responses:
+        "200":
+          description: OK
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/PortHealth'
+        "503":
+          description: Service Unavailable
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/PortHealth'
+        default:
+          $ref: '#/components/responses/Error'
+    head:
+      operationId: checkPortHead
+      tags: [ports]
+      summary: Answer 200 if this node serves a port, and otherwise 503
+      parameters:
+        - name: port
+          in: path
+          required: true
+          description: The number of a published port.
+          schema: {type: string}
+        - name: protocol
+          in: path
+          required: true
+          description: tcp, udp or sctp.
+          schema: {type: string}
+      responses:
+        "200":
+          description: OK
+        "503":
+          description: Service Unavailable
+        default:
+          description: An error
+    options:
+      operationId: checkPortOptions
+      tags: [ports]
+      summary: Answer 200 if this node serves a port, and otherwise 503
+      parameters:
+        - name: port
+          in: path
+          required: true
+          description: The number of a published port.
+          schema: {type: string}
+        - name: protocol
+          in: path
+          required: true
+          description: tcp, udp or sctp.
+          schema: {type: string}
+      responses:
+        "200":
+          description: OK
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/PortHealth'
+        "503":
+          description: Service Unavailable
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/PortHealth'
+        default:
+          $ref: '#/components/responses/Error'
+  /ports/{port}/health:
+    get:
+      operationId: checkTCPPort
+      tags: [ports]
+      summary: Answer 200 if this node serves a TCP port, and otherwise 503
+      parameters:
+        - name: port
+          in: path
+          required: true
+          description: The number of a published port.
+          schema: {type: string}
+      responses:
+        "200":
+          description: OK
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/PortHealth'
+        "503":
+          description: Service Unavailable
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/PortHealth'
+        default:
+          $ref: '#/components/responses/Error'
+    head:
+      operationId: checkTCPPortHead
+      tags: [ports]
+      summary: Answer 200 if this node serves a TCP port, and otherwise 503
+      parameters:
+        - name: port
+          in: path
+          required: true
+          description: The number of a published port.
+          schema: {type: string}
+      responses:
+        "200":
+          description: OK
+        "503":
+          description: Service Unavailable
+        default:
+          description: An error
+    options:
+      operationId: checkTCPPortOptions
+      tags: [ports]
+      summary: Answer 200 if this node serves a TCP port, and otherwise 503
+      parameters:
+        - name: port
+          in: path
+          required: true
+          description: The number of a published port.
+          schema: {type: string}
+      responses:
+        "200":
+          description: OK
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/PortHealth'
+        "503":
+          description: Service Unavailable
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/PortHealth'
+        default:
+          $ref: '#/components/responses/Error'
+  /secrets/match:
+    post:
+      operationId: matchSecrets
+      tags: [secrets]
+      summary: List those of some secrets that have a given content
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              $ref: '#/components/schemas/SecretMatch'
+      responses:
+        "200":
+          description: OK
+          content:
+            application/json:
+              schema:
+                type: array
+                items: {type: string}
+        default:
+          $ref: '#/components/responses/Error'
+  /services/{service}:
+    get:
+      operationId: inspectService
+      tags: [services]
+      summary: Show the effective healthcheck, the restart budget and the update
+      parameters:
+        - name: service
+          in: path
+          required: true
+          description: A name, an ID or a unique prefix of an ID.
+          schema: {type: string}
+      responses:
+        "200":
+          description: OK
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/Service'
+        default:
+          $ref: '#/components/responses/Error'
+  /services/{service}/health:
+    get:
+      operationId: serviceHealth
+      tags: [services]
+      summary: Show the health of each task
+      parameters:
+        - name: service
+          in: path
+          required: true
+          description: A name, an ID or a unique prefix of an ID.
+          schema: {type: string}
+      responses:
+        "200":
+          description: OK
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/Health'
+        default:
+          $ref: '#/components/responses/Error'
+  /services/{service}/health/try:
+    post:
+      operationId: tryProbes
+      tags: [services]
+      summary: Run the probes once
+      description: The status is 200 even if a probe fails.
+      parameters:
+        - name: service
+          in: path
+          required: true
+          description: A name, an ID or a unique prefix of an ID.
+          schema: {type: string}
+      requestBody:
+        required: false
+        content:
+          application/json:
+            schema:
+              $ref: '#/components/schemas/TryProbes'
+      responses:
+        "200":
+          description: OK
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/Trial'
+        default:
+          $ref: '#/components/responses/Error'
+  /services/{service}/history:
+    get:
+      operationId: serviceHistory
+      tags: [services]
+      summary: Show the last hour of probe results, CPU, memory and deploys
+      parameters:
+        - name: service
+          in: path
+          required: true
+          description: A name, an ID or a unique prefix of an ID.
+          schema: {type: string}
+      responses:
+        "200":
+          description: OK
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/History'
+        default:
+          $ref: '#/components/responses/Error'
+  /services/{service}/preview:
+    post:
+      operationId: previewUpdate
+      tags: [services]
+      summary: Show what an update would change, and store nothing
+      parameters:
+        - name: service
+          in: path
+          required: true
+          description: A name, an ID or a unique prefix of an ID.
+          schema: {type: string}
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              $ref: '#/components/schemas/ServiceSpec'
+      responses:
+        "200":
+          description: OK
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/Preview'
+        default:
+          $ref: '#/components/responses/Error'
+  /services/{service}/promote:
+    post:
+      operationId: promoteCanaries
+      tags: [services]
+      summary: Promote the canaries
+      description: The status is 409 if they cannot be promoted.
+      parameters:
+        - name: service
+          in: path
+          required: true
+          description: A name, an ID or a unique prefix of an ID.
+          schema: {type: string}
+      responses:
+        "200":
+          description: OK
+        default:
+          $ref: '#/components/responses/Error'
+  /services/{service}/revisions:
+    get:
+      operationId: listRevisions
+      tags: [services]
+      summary: List the revisions, oldest first
+      parameters:
+        - name: service
+          in: path
+          required: true
+          description: A name, an ID or a unique prefix of an ID.
+          schema: {type: string}
+      responses:
+        "200":
+          description: OK
+          content:
+            application/json:
+              schema:
+                type: array
+                items: {$ref: '#/components/schemas/Revision'}
+        default:
+          $ref: '#/components/responses/Error'
+  /services/{service}/rollback:
+    post:
+      operationId: rollBackService
+      tags: [services]
+      summary: Roll back to a revision
+      description: The status is 404 if satld no longer has the revision, and 409 if it is the current one.
+      parameters:
+        - name: service
+          in: path
+          required: true
+          description: A name, an ID or a unique prefix of an ID.
+          schema: {type: string}
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              $ref: '#/components/schemas/RollbackService'
+      responses:
+        "200":
+          description: OK
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/ServiceUpdateResponse'
+        default:
+          $ref: '#/components/responses/Error'
+  /services/{service}/run:
+    post:
+      operationId: runCommand
+      tags: [services]
+      summary: Run a one-off command
+      description: After status 101, both sides send the frames that docs/reference/api.md describes.
+      parameters:
+        - name: service
+          in: path
+          required: true
+          description: A name, an ID or a unique prefix of an ID.
+          schema: {type: string}
+        - name: Connection
+          in: header
+          required: true
+          description: Must be Upgrade.
+          schema: {type: string}
+        - name: Upgrade
+          in: header
+          required: true
+          description: Must be tcp.
+          schema: {type: string}
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              $ref: '#/components/schemas/RunCommand'
+      responses:
+        "101":
+          description: Switching Protocols
+        default:
+          $ref: '#/components/responses/Error'
+  /services/{service}/versions:
+    get:
+      operationId: listVersions
+      tags: [services]
+      summary: List the versions, and why rollouts failed
+      parameters:
+        - name: service
+          in: path
+          required: true
+          description: A name, an ID or a unique prefix of an ID.
+          schema: {type: string}
+      responses:
+        "200":
+          description: OK
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/Versions'
+        default:
+          $ref: '#/components/responses/Error'
+  /shutdown:
+    post:
+      operationId: shutDown
+      tags: [shutdown]
+      summary: Prepare this node for a reboot
+      description: The response comes once all containers have stopped.
+      parameters:
+        - name: timeout
+          in: query
+          description: The time limit, such as 75s. It must be 10s or more.
+          schema: {type: string}
+        - name: notice
+          in: query
+          description: The time that load balancers get to notice the shutdown, such as 8s.
+          schema: {type: string}
+      responses:
+        "204":
+          description: No Content
+        default:
+          $ref: '#/components/responses/Error'
+  /stacks/{stack}/deploy:
+    post:
+      operationId: deployStack
+      tags: [stacks]
+      summary: Create, update and remove services in one transaction
+      description: Each service needs the label com.docker.stack.namespace, with the stack's name.
+      parameters:
+        - name: stack
+          in: path
+          required: true
+          description: The name of a stack.
+          schema: {type: string}
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              $ref: '#/components/schemas/DeployStack'
+      responses:
+        "200":
+          description: OK
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/StackDeployed'
+        default:
+          $ref: '#/components/responses/Error'
+  /stacks/{stack}/releases:
+    get:
+      operationId: listReleases
+      tags: [stacks]
+      summary: List the releases, oldest first
+      parameters:
+        - name: stack
+          in: path
+          required: true
+          description: The name of a stack.
+          schema: {type: string}
+      responses:
+        "200":
+          description: OK
+          content:
+            application/json:
+              schema:
+                type: array
+                items: {$ref: '#/components/schemas/Release'}
+        default:
+          $ref: '#/components/responses/Error'
+  /stacks/{stack}/rollback:
+    post:
+      operationId: rollBackStack
+      tags: [stacks]
+      summary: Return all services to an earlier release
+      parameters:
+        - name: stack
+          in: path
+          required: true
+          description: The name of a stack.
+          schema: {type: string}
+      requestBody:
+        required: false
+        content:
+          application/json:
+            schema:
+              $ref: '#/components/schemas/RollbackStack'
+      responses:
+        "200":
+          description: OK
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/StackRolledBack'
+        default:
+          $ref: '#/components/responses/Error'
+  /stacks/check:
+    post:
+      operationId: checkStack
+      tags: [stacks]
+      summary: Check that networks and services can be created, and store nothing
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              $ref: '#/components/schemas/Stack'
+      responses:
+        "204":
+          description: No Content
+        default:
+          $ref: '#/components/responses/Error'
+  /status:
+    get:
+      operationId: status
+      tags: [status]
+      summary: Show which services are broken, since when and why
+      parameters:
+        - name: service
+          in: query
+          description: Selects a service, or the services of a stack.
+          schema: {type: array, items: {type: string}}
+      responses:
+        "200":
+          description: OK
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/Status'
+        default:
+          $ref: '#/components/responses/Error'
+  /swarm/backup:
+    get:
+      operationId: backUp
+      tags: [swarm]
+      summary: Back up the cluster
+      description: An unencrypted backup is a tar archive, and has the header Satl-Warning.
+      responses:
+        "200":
+          description: OK
+          content:
+            application/octet-stream: {}
+            application/x-tar: {}
+        default:
+          $ref: '#/components/responses/Error'
+    post:
+      operationId: backUpWithPassphrase
+      tags: [swarm]
+      summary: Back up the cluster with a passphrase
+      requestBody:
+        required: false
+        content:
+          application/json:
+            schema:
+              $ref: '#/components/schemas/BackupRequest'
+      responses:
+        "200":
+          description: OK
+          content:
+            application/octet-stream: {}
+            application/x-tar: {}
+        default:
+          $ref: '#/components/responses/Error'
+  /tasks/{task}/ready:
+    post:
+      operationId: setTaskReady
+      tags: [tasks]
+      summary: Let a task return to traffic
+      parameters:
+        - name: task
+          in: path
+          required: true
+          description: A name such as web.1, an ID or a unique prefix of an ID.
+          schema: {type: string}
+      responses:
+        "200":
+          description: OK
+        default:
+          $ref: '#/components/responses/Error'
+  /tasks/{task}/unready:
+    post:
+      operationId: setTaskUnready
+      tags: [tasks]
+      summary: Withdraw a task from traffic
+      parameters:
+        - name: task
+          in: path
+          required: true
+          description: A name such as web.1, an ID or a unique prefix of an ID.
+          schema: {type: string}
+      responses:
+        "200":
+          description: OK
+        default:
+          $ref: '#/components/responses/Error'
+  /volumes:
+    get:
+      operationId: listVolumes
+      tags: [volumes]
+      summary: List the volumes of all nodes, with their users
+      description: A worker knows only its own volumes.
+      responses:
+        "200":
+          description: OK
+          content:
+            application/json:
+              schema:
+                type: array
+                items: {$ref: '#/components/schemas/Volume'}
+        default:
+          $ref: '#/components/responses/Error'
+  /volumes/{volume}:
+    delete:
+      operationId: removeVolume
+      tags: [volumes]
+      summary: Remove a volume
+      parameters:
+        - name: volume
+          in: path
+          required: true
+          description: The name of a volume.
+          schema: {type: string}
+        - name: node
+          in: query
+          description: Selects a node, if several have a volume of that name.
+          schema: {type: string}
+        - name: force
+          in: query
+          description: If it is true, a missing volume is no error, and no leader needs to agree.
+          schema: {type: string}
+      responses:
+        "204":
+          description: No Content
+        default:
+          $ref: '#/components/responses/Error'
+    get:
+      operationId: inspectVolume
+      tags: [volumes]
+      summary: Show a volume in Docker's format
+      parameters:
+        - name: volume
+          in: path
+          required: true
+          description: The name of a volume.
+          schema: {type: string}
+        - name: node
+          in: query
+          description: Selects a node, if several have a volume of that name.
+          schema: {type: string}
+      responses:
+        "200":
+          description: OK
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/DockerVolume'
+        default:
+          $ref: '#/components/responses/Error'
+  /volumes/{volume}/clone:
+    post:
+      operationId: cloneVolume
+      tags: [volumes]
+      summary: Copy a volume or a snapshot to a new volume
+      parameters:
+        - name: volume
+          in: path
+          required: true
+          description: The name of a volume.
+          schema: {type: string}
+        - name: node
+          in: query
+          description: Selects a node, if several have a volume of that name.
+          schema: {type: string}
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              $ref: '#/components/schemas/CloneVolume'
+      responses:
+        "201":
+          description: Created
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/Volume'
+        default:
+          $ref: '#/components/responses/Error'
+  /volumes/{volume}/export:
+    get:
+      operationId: exportVolume
+      tags: [volumes]
+      summary: Return the files as a tar archive
+      parameters:
+        - name: volume
+          in: path
+          required: true
+          description: The name of a volume.
+          schema: {type: string}
+        - name: node
+          in: query
+          description: Selects a node, if several have a volume of that name.
+          schema: {type: string}
+        - name: snapshot
+          in: query
+          description: Selects a snapshot instead of the present data.
+          schema: {type: string}
+      responses:
+        "200":
+          description: OK
+          content:
+            application/x-tar: {}
+        default:
+          $ref: '#/components/responses/Error'
+  /volumes/{volume}/import:
+    post:
+      operationId: importVolume
+      tags: [volumes]
+      summary: Create a volume from a tar archive
+      parameters:
+        - name: volume
+          in: path
+          required: true
+          description: The name of a volume.
+          schema: {type: string}
+        - name: node
+          in: query
+          description: The node that gets the volume.
+          schema: {type: string}
+        - name: label
+          in: query
+          description: A label, as KEY=VALUE.
+          schema: {type: array, items: {type: string}}
+        - name: option
+          in: query
+          description: A driver option, as KEY=VALUE.
+          schema: {type: array, items: {type: string}}
+      requestBody:
+        required: true
+        content:
+          application/x-tar: {}
+      responses:
+        "201":
+          description: Created
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/Volume'
+        default:
+          $ref: '#/components/responses/Error'
+  /volumes/{volume}/move:
+    post:
+      operationId: moveVolume
+      tags: [volumes]
+      summary: Move a volume to another node
+      description: The response has a JSON object on each line. The last one has Done or Error. If you disconnect before the volume has moved, it stays where it was.
+      parameters:
+        - name: volume
+          in: path
+          required: true
+          description: The name of a volume.
+          schema: {type: string}
+        - name: node
+          in: query
+          description: Selects a node, if several have a volume of that name.
+          schema: {type: string}
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              $ref: '#/components/schemas/MoveVolume'
+      responses:
+        "200":
+          description: OK
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/VolumeProgress'
+              x-json-lines: true
+        default:
+          $ref: '#/components/responses/Error'
+  /volumes/{volume}/rollback:
+    post:
+      operationId: rollBackVolume
+      tags: [volumes]
+      summary: Return a volume to a snapshot
+      description: The response has a JSON object on each line. The last one has Done or Error.
+      parameters:
+        - name: volume
+          in: path
+          required: true
+          description: The name of a volume.
+          schema: {type: string}
+        - name: node
+          in: query
+          description: Selects a node, if several have a volume of that name.
+          schema: {type: string}
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              $ref: '#/components/schemas/RollbackVolume'
+      responses:
+        "200":
+          description: OK
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/VolumeProgress'
+              x-json-lines: true
+        default:
+          $ref: '#/components/responses/Error'
+  /volumes/{volume}/snapshots:
+    get:
+      operationId: listSnapshots
+      tags: [volumes]
+      summary: List the snapshots
+      parameters:
+        - name: volume
+          in: path
+          required: true
+          description: The name of a volume.
+          schema: {type: string}
+        - name: node
+          in: query
+          description: Selects a node, if several have a volume of that name.
+          schema: {type: string}
+      responses:
+        "200":
+          description: OK
+          content:
+            application/json:
+              schema:
+                type: array
+                items: {$ref: '#/components/schemas/VolumeSnapshot'}
+        default:
+          $ref: '#/components/responses/Error'
+    post:
+      operationId: takeSnapshot
+      tags: [volumes]
+      summary: Take a snapshot
+      parameters:
+        - name: volume
+          in: path
+          required: true
+          description: The name of a volume.
+          schema: {type: string}
+        - name: node
+          in: query
+          description: Selects a node, if several have a volume of that name.
+          schema: {type: string}
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              $ref: '#/components/schemas/SnapshotVolume'
+      responses:
+        "201":
+          description: Created
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/VolumeSnapshot'
+        default:
+          $ref: '#/components/responses/Error'
+  /volumes/{volume}/snapshots/{snapshot}:
+    delete:
+      operationId: removeSnapshot
+      tags: [volumes]
+      summary: Remove a snapshot
+      parameters:
+        - name: volume
+          in: path
+          required: true
+          description: The name of a volume.
+          schema: {type: string}
+        - name: snapshot
+          in: path
+          required: true
+          description: The name of a snapshot.
+          schema: {type: string}
+        - name: node
+          in: query
+          description: Selects a node, if several have a volume of that name.
+          schema: {type: string}
+      responses:
+        "204":
+          description: No Content
+        default:
+          $ref: '#/components/responses/Error'
+  /volumes/{volume}/update:
+    post:
+      operationId: updateVolume
+      tags: [volumes]
+      summary: Change labels and options
+      parameters:
+        - name: volume
+          in: path
+          required: true
+          description: The name of a volume.
+          schema: {type: string}
+        - name: node
+          in: query
+          description: Selects a node, if several have a volume of that name.
+          schema: {type: string}
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              $ref: '#/components/schemas/UpdateVolume'
+      responses:
+        "200":
+          description: OK
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/Volume'
+        default:
+          $ref: '#/components/responses/Error'
+components:
+  responses:
+    Error:
+      description: The request is invalid (400), its object does not exist (404) or is in the wrong state (409), satld has failed (500) or lacks the feature (501), or it needs a manager, a leader or another node (503).
+      content:
+        application/json:
+          schema:
+            $ref: '#/components/schemas/ErrorResponse'
+  schemas:
+    Answer:
+      type: object
+      description: 'Answer is a response that did not pass: an HTTP response, what a command printed, or what was wrong with TLS or gRPC.'
+      properties:
+        body:
+          type: string
+          description: 'only if the task itself answered: valid UTF-8, the first 512 bytes'
+        content_type:
+          type: string
+        exit_code:
+          type: integer
+          format: int64
+        outcome:
+          type: string
+          description: Outcome is set if neither a status nor an exit code says why it failed. Output then does.
+        output:
+          type: string
+          description: valid UTF-8, the first 512 bytes
+        status:
+          type: integer
+          format: int64
+        text:
+          type: string
+          description: the text of an HTML page in Body or Output (PageText), or the end of a longer output
+    Answerer:
+      type: string
+      description: Answerer is who answered a probe.
+      enum: [application, intermediary, nothing, unknown]
+    App:
+      type: object
+      description: App is the health of an application. GET /satl/v1/apps returns a list of them, GET /satl/v1/apps/{name} and /satl/v1/apps/{name}/health a single one.
+      required: [Name, Healthy, Rule, Gated, Checked]
+      properties:
+        Checked:
+          type: string
+          format: date-time
+          description: zero before the first pass
+        Gated:
+          type: boolean
+          description: its containers are judged, because it opted in; others are always healthy
+        Healthy:
+          type: boolean
+        Name:
+          type: string
+        Rule:
+          type: string
+          description: the rule that decided; it never quotes the application
+    Backoff:
+      type: object
+      description: Backoff is how the restart delay grows.
+      required: [Delay, Max, ResetAfter]
+      properties:
+        Delay:
+          $ref: '#/components/schemas/Duration'
+          description: after the first failure
+        Max:
+          $ref: '#/components/schemas/Duration'
+        ResetAfter:
+          $ref: '#/components/schemas/Duration'
+          description: how long a task must run for the delay to begin again
+    BackupRequest:
+      type: object
+      description: BackupRequest is the body of POST /satl/v1/swarm/backup, and optional.
+      properties:
+        Passphrase:
+          type: string
+          description: encrypts the backup; "" selects the cluster's unlock key, if it has one
+    Bounds:
+      type: object
+      description: Bounds holds detection times, computed from the settings. OutOfPool and Replaced are worst cases.
+      required: [Sustained, OutOfPool, OutOfPoolText, Replaced, ReplacedText, FirstPass, StartFailed, Drain, DrainBound]
+      properties:
+        Drain:
+          $ref: '#/components/schemas/Duration'
+          description: between withdrawal from traffic and a planned stop
+        DrainBound:
+          $ref: '#/components/schemas/Duration'
+          description: the longest drain; above Drain if it lasts while clients use the task
+        FirstPass:
+          $ref: '#/components/schemas/Duration'
+          description: until a task that is ready immediately gets traffic
+        OutOfPool:
+          $ref: '#/components/schemas/Duration'
+          description: until a task that stops responding is out of traffic
+        OutOfPoolText:
+          type: string
+          description: '"3 x (5 + 3) + 10 + 5 = 39 s"'
+        Replaced:
+          $ref: '#/components/schemas/Duration'
+          description: 'until that task has been stopped, to be replaced; 0: never'
+        ReplacedText:
+          type: string
+        StartFailed:
+          $ref: '#/components/schemas/Duration'
+          description: 'until a start that never passes has failed; 0: never'
+        Sustained:
+          $ref: '#/components/schemas/Duration'
+          description: how long a task must fail until it leaves traffic
+    Budget:
+      type: object
+      description: Budget is the restart budget of a service.
+      required: [Condition, MaxAttempts, Window, Delay, Exhausted, Text, Slots]
+      properties:
+        Condition:
+          type: string
+          description: '"any", "on-failure", "none"'
+        Delay:
+          $ref: '#/components/schemas/Duration'
+        Exhausted:
+          type: boolean
+        MaxAttempts:
+          type: integer
+          format: int64
+          description: '0: no limit'
+        Slots:
+          anyOf: [{type: array, items: {$ref: '#/components/schemas/SlotBudget'}}, {type: "null"}]
+        Text:
+          type: string
+          description: '"restart budget exhausted (3/3 in 1m0s): slot 2"'
+        Window:
+          $ref: '#/components/schemas/Duration'
+          description: '0: all attempts since the last change of the spec count'
+    Canaries:
+      type: object
+      description: Canaries is the state of the canaries of an update.
+      required: [Standby, Wanted, Healthy]
+      properties:
+        Healthy:
+          type: integer
+          format: int64
+        HealthySince:
+          type: string
+          format: date-time
+          description: since when all have passed every probe
+        PromoteAt:
+          type: string
+          format: date-time
+          description: when they are promoted automatically if they stay healthy
+        Standby:
+          type: boolean
+          description: they get no traffic until they are promoted
+        Wanted:
+          type: integer
+          format: int64
+    CanaryPolicy:
+      type: object
+      description: CanaryPolicy is how updates use canaries.
+      required: [Count, Standby, PromoteAfter]
+      properties:
+        Count:
+          type: integer
+          format: int64
+          description: '0: one in each slot'
+        PromoteAfter:
+          $ref: '#/components/schemas/Duration'
+          description: '0: they wait for an operator'
+        Standby:
+          type: boolean
+          description: they get no traffic until they are promoted
+    Cause:
+      type: object
+      description: Cause is why an Incident happened. The first one of a deploy says what has changed.
+      required: [Text]
+      properties:
+        Problem:
+          $ref: '#/components/schemas/ProblemKind'
+        Text:
+          type: string
+    CloneVolume:
+      type: object
+      description: CloneVolume is the request of POST /satl/v1/volumes/{name}/clone.
+      properties:
+        Name:
+          type: string
+          description: of the new volume
+        Snapshot:
+          type: string
+          description: '"" is the present data'
+    ClusterVolume:
+      type: object
+      description: As in Docker's Engine API.
+      additionalProperties: {}
+    Compute:
+      type: object
+      description: Compute is the state of a task and how often its slot was restarted, or why they are unavailable.
+      required: [restarts]
+      properties:
+        crashed:
+          type: boolean
+          description: it has ended without a signal from satld
+        exit_code:
+          type: integer
+          format: int64
+        node_short:
+          type: boolean
+          description: the kills were for its node's memory, and not at its own limit
+        oom_killed:
+          type: boolean
+        oom_kills:
+          type: integer
+          format: int64
+          description: its processes that were killed for memory while it ran on
+        restarts:
+          type: integer
+          format: int64
+        state:
+          type: string
+          description: '"running", "exited"'
+        unavailable:
+          type: string
+          description: why the other fields are not known
+    Console:
+      type: object
+      description: Console is the end of a task's output.
+      required: [lines, truncated]
+      properties:
+        after_stderr:
+          type: integer
+          format: int64
+          description: AfterStderr is how many lines of stdout arrived just after the last one of stderr. The streams are separate pipes, so they may have been written before it.
+        lines:
+          anyOf: [{type: array, items: {type: string}}, {type: "null"}]
+          description: oldest first; valid UTF-8
+        note:
+          type: string
+          description: why Lines is empty
+        truncated:
+          type: boolean
+    Defect:
+      type: object
+      description: Defect is why a program cannot be executed.
+      required: [kind, program]
+      properties:
+        detail:
+          type: string
+        kind:
+          $ref: '#/components/schemas/DefectKind'
+        program:
+          type: string
+    DefectKind:
+      type: string
+      description: |-
+        DefectKind classifies a Defect. The list says what the defect's detail is.
+
+        - `unsplit`: the program's name includes its arguments
+        - `not-executable`: the mode
+        - `no-interpreter`: its path
+        - `no-loader`: its path
+        - `no-library`: its name
+        - `other-processor`: which
+        - `other-system`: which
+      enum: [missing, unsplit, not-a-file, not-executable, crlf, byte-order-mark, no-interpreter, no-loader, no-library, other-processor, other-system, unknown-format]
+    Deliveries:
+      type: object
+      description: Deliveries has the outcome of the last calls. It is the response of POST /satl/v1/notifications/test.
+      properties:
+        Heartbeat:
+          $ref: '#/components/schemas/Delivery'
+        Webhook:
+          $ref: '#/components/schemas/Delivery'
+    Delivery:
+      type: object
+      description: Delivery is the outcome of a call to a receiver.
+      required: [At]
+      properties:
+        At:
+          type: string
+          format: date-time
+        Error:
+          type: string
+          description: it quotes no part of the URL
+        FailingSince:
+          type: string
+          format: date-time
+    Deploy:
+      type: object
+      description: Deploy is the start of a version of a service.
+      required: [At, Version, Image]
+      properties:
+        At:
+          type: string
+          format: date-time
+        Image:
+          type: string
+        Version:
+          type: integer
+          format: int64
+          description: as Version.Index of `service inspect`
+    DeployStack:
+      type: object
+      description: DeployStack is the body of POST /satl/v1/stacks/{name}/deploy, which writes all of its services or none, and responds with a StackDeployed. A deploy that waits for a migration sends one request for each step.
+      properties:
+        Deploy:
+          type: string
+          description: Deploy is "" in the first step, and then that of its response. The status is 409 if another deploy has come between.
+        Failed:
+          type: array
+          description: those of earlier steps that the client has given up on
+          items: {type: string}
+        Later:
+          type: array
+          description: those of the steps to come
+          items: {type: string}
+        OneOff:
+          type: array
+          description: those whose end a later step waits for
+          items: {type: string}
+        Remove:
+          type: array
+          description: names of services, like the rest
+          items: {type: string}
+        Services:
+          type: array
+          items: {$ref: '#/components/schemas/DeployedService'}
+    DeployedService:
+      type: object
+      description: DeployedService is a service to create or update.
+      properties:
+        RegistryAuth:
+          type: string
+          description: as in the header X-Registry-Auth
+        Spec:
+          $ref: '#/components/schemas/ServiceSpec'
+    Diagnosis:
+      type: object
+      description: Diagnosis says whether a service is broken, since when and why.
+      required: [ID, Name, Image, Version, State, Since, Serving, Stable, Desired, Summary, Restarts]
+      properties:
+        Also:
+          $ref: '#/components/schemas/Problem'
+          description: Also is the problem of another task that fails for another cause. It is among the Notes too.
+        Canaries:
+          $ref: '#/components/schemas/Canaries'
+          description: Canaries is set while an update waits for them. They count as Serving only up to Desired.
+        Desired:
+          type: integer
+          format: int64
+        Exhausted:
+          type: boolean
+          description: a slot gets no more tasks, because its budget is spent
+        ID:
+          type: string
+        Image:
+          type: string
+        Job:
+          type: boolean
+          description: it runs to completion; Serving, Stable and Desired are 0
+        LastFailure:
+          $ref: '#/components/schemas/Problem'
+          description: LastFailure is why the last task failed, however long ago. It is set only for selected services, and after a rollback.
+        Name:
+          type: string
+        Needs:
+          type: array
+          description: the services that it requires or starts after
+          items: {type: string}
+        Notes:
+          type: array
+          description: a healthy service can have them too
+          items: {$ref: '#/components/schemas/Note'}
+        Problem:
+          $ref: '#/components/schemas/Problem'
+          description: Problem is why tasks do not serve. A broken service has one. So has one that is updating while the probes of a new task fail, which may still be a slow start.
+        Restarts:
+          type: integer
+          format: int64
+          description: tasks that were replaced after a failure since the spec changed
+        RestartsLeft:
+          type: integer
+          format: int64
+          description: RestartsLeft is the smallest budget that any slot has left. It is absent without a limit.
+        Rollout:
+          $ref: '#/components/schemas/Rollout'
+          description: the last update, if there was one
+        Serving:
+          type: integer
+          format: int64
+          description: tasks that get traffic on their own merit, so not by failing open
+        Since:
+          type: string
+          format: date-time
+          description: when it entered State
+        Stable:
+          type: integer
+          format: int64
+          description: those of them that are not part of a crash loop
+        Stack:
+          type: string
+        State:
+          $ref: '#/components/schemas/State'
+        Summary:
+          type: string
+          description: 'one line: the cause of Problem, or else the progress'
+        Version:
+          type: integer
+          format: int64
+          description: as Version.Index of `service inspect`
+    Disk:
+      type: object
+      description: Disk is the space of a volume or of the state directory at one moment.
+      required: [free]
+      properties:
+        free:
+          type: integer
+          format: int64
+        inodes:
+          type: boolean
+          description: Inodes reports whether Level is due to the number of files.
+        level:
+          $ref: '#/components/schemas/SpaceLevel'
+        size:
+          type: integer
+          format: int64
+          description: in bytes; 0 if it is not known
+        volume:
+          type: string
+          description: '"" is the state directory'
+    DockerVolume:
+      type: object
+      description: As in Docker's Engine API.
+      required: [Driver, Labels, Mountpoint, Name, Options, Scope]
+      properties:
+        ClusterVolume:
+          $ref: '#/components/schemas/ClusterVolume'
+        CreatedAt:
+          type: string
+        Driver:
+          type: string
+        Labels:
+          anyOf: [{type: object, additionalProperties: {type: string}}, {type: "null"}]
+        Mountpoint:
+          type: string
+        Name:
+          type: string
+        Options:
+          anyOf: [{type: object, additionalProperties: {type: string}}, {type: "null"}]
+        Scope:
+          type: string
+        Status:
+          type: object
+          additionalProperties: {}
+        UsageData:
+          $ref: '#/components/schemas/UsageData'
+    DrainNode:
+      type: object
+      description: DrainNode is the body of POST /nodes/NAME/drain.
+      properties:
+        Deadline:
+          $ref: '#/components/schemas/Duration'
+          description: Deadline, if set, replaces the node's label satl.drain.deadline.
+    DrainState:
+      type: string
+      description: |-
+        DrainState is the state of a node's drain.
+
+        - `none`: the node is active or paused
+        - `draining`: tasks have yet to end
+        - `drained`: all tasks have ended
+        - `unknown`: the node is down, and has not reported the end of its tasks
+      enum: [none, draining, drained, unknown]
+    DrainStep:
+      type: string
+      description: 'DrainStep is how far a task has come in leaving its node: "waiting" for its turn, "moving", "staying" until the others have left, "finishing" its job, "stopping", or "vacant" if it has ended without a running successor.'
+      enum: [waiting, moving, staying, finishing, stopping, vacant]
+    DrainTask:
+      type: object
+      description: DrainTask is a task of a drained node.
+      required: [ID, Name, Step]
+      properties:
+        Detail:
+          type: string
+        ID:
+          type: string
+        Name:
+          type: string
+          description: '"web.1"'
+        Step:
+          $ref: '#/components/schemas/DrainStep'
+    Duration:
+      type: integer
+      format: int64
+      description: A duration in nanoseconds.
+    ErrorResponse:
+      type: object
+      description: As in Docker's Engine API.
+      required: [message]
+      properties:
+        message:
+          type: string
+    Evidence:
+      type: object
+      description: Evidence explains a failed deploy.
+      required: [probe_sequence, last, answered_by, compute, console, ended_early]
+      properties:
+        answered_by:
+          $ref: '#/components/schemas/Answerer'
+          description: AnsweredBy is who gave the last answer.
+        compute:
+          anyOf: [{$ref: '#/components/schemas/Compute'}, {type: "null"}]
+          description: Compute is the state of the task when it failed, or null.
+        console:
+          anyOf: [{$ref: '#/components/schemas/Console'}, {type: "null"}]
+          description: Console is the end of the task's output, or null.
+        defect:
+          $ref: '#/components/schemas/Defect'
+          description: Defect is why the task's command could not be executed, and ProbeDefect why that of its probe cannot.
+        ended_early:
+          type: boolean
+          description: EndedEarly reports whether the task's own client errors ended the gate early.
+        failure:
+          type: string
+          description: Failure is what the last probe says about its failure if it got no response to keep in Last.
+        last:
+          anyOf: [{$ref: '#/components/schemas/Answer'}, {type: "null"}]
+          description: Last is the last response that did not pass; null if there was none.
+        last_passed:
+          type: boolean
+          description: LastPassed reports whether the last probe passed.
+        listening:
+          type: array
+          description: Listening has the TCP ports that the task listened on while its probe failed, in order.
+          items: {$ref: '#/components/schemas/Listener'}
+        passes:
+          type: integer
+          format: int64
+          description: Passes is Health.Passes.
+        phase:
+          $ref: '#/components/schemas/Phase'
+          description: Phase is where the last probe failed. It is "" after a pass, and from an earlier release.
+        probe_defect:
+          $ref: '#/components/schemas/Defect'
+        probe_sequence:
+          anyOf: [{type: array, items: {$ref: '#/components/schemas/ProbeRun'}}, {type: "null"}]
+          description: ProbeSequence has the outcomes of the probes in order, up to 16 runs.
+        readiness:
+          type: boolean
+          description: Readiness reports whether the probes are those of readiness.
+        stall:
+          $ref: '#/components/schemas/Stall'
+          description: Stall is what may hold up the task if its last probe has timed out.
+        unhealthy:
+          type: boolean
+          description: Unhealthy reports whether that was the verdict.
+        volumes:
+          type: array
+          description: Volumes has the space of the volumes that the task may write to, when it failed.
+          items: {$ref: '#/components/schemas/Disk'}
+    Explanation:
+      type: object
+      description: Explanation describes the effects of a spec's probe. POST /satl/v1/health/explain returns it before the spec is deployed.
+      required: [Probe, Bounds, Table, Warnings]
+      properties:
+        Backoff:
+          $ref: '#/components/schemas/Backoff'
+          description: absent if the restart delay does not grow
+        Bounds:
+          anyOf: [{$ref: '#/components/schemas/Bounds'}, {type: "null"}]
+          description: null without a probe
+        Canaries:
+          $ref: '#/components/schemas/CanaryPolicy'
+          description: absent if updates use none
+        Probe:
+          anyOf: [{$ref: '#/components/schemas/Probe'}, {type: "null"}]
+          description: null without a probe
+        Readiness:
+          $ref: '#/components/schemas/Probe'
+          description: Readiness is a readiness probe beside Probe. One that stands alone is Probe.
+        ReadinessBounds:
+          $ref: '#/components/schemas/Bounds'
+        Requires:
+          type: array
+          description: services whose outage excuses failures
+          items: {type: string}
+        StopCommand:
+          type: array
+          description: runs before the stop signal
+          items: {type: string}
+        Table:
+          anyOf: [{type: array, items: {$ref: '#/components/schemas/Row'}}, {type: "null"}]
+          description: the spec, followed by alternative settings
+        Warnings:
+          anyOf: [{type: array, items: {type: string}}, {type: "null"}]
+          description: as returned by create and update
+    FailureRecord:
+      type: object
+      description: FailureRecord says why the deploy of a task failed.
+      required: [state, step, name, detail]
+      properties:
+        detail:
+          type: string
+          description: begins with the likely cause and a remedy; contains no address, credential or host
+        gate:
+          $ref: '#/components/schemas/Evidence'
+        name:
+          type: string
+          description: the step's name and "_failed"
+        state:
+          type: string
+          description: '"failed"'
+        step:
+          type: string
+          description: the step that failed
+    FaultKind:
+      type: string
+      description: |-
+        FaultKind classifies a NodeFault for programs.
+
+        - `filter`: its packet filter ignores the rules
+        - `address`: it cannot be reached at its address
+        - `clone`: another machine has its identity
+        - `certificate`: its certificate has expired
+        - `memory`: it was short of memory
+        - `disk`: one is full, or almost full
+        - `snapshot`: a scheduled one has failed
+        - `hold`: a hold of ZFS keeps it from freeing space
+      enum: [down, shutdown, filter, address, clone, certificate, memory, disk, snapshot, hold]
+    FindingKind:
+      type: string
+      description: |-
+        FindingKind says what is wrong with a Subject.
+
+        - `crashes`: a service crashes again and again
+        - `disk`: a disk is full, or almost full
+        - `deploy`: only of an Incident, and no problem
+        - `address`: likewise: a node has a new one
+      enum: [leader, down, rollout, budget, degraded, crashes, disk, memory, snapshot, deploy, address]
+    Health:
+      type: object
+      description: Health is the response of GET /satl/v1/services/{id}/health.
+      required: [ID, Name, Desired, Serving, FailOpen, FailingOpen, Probed, Budget, Tasks, Diagnosis]
+      properties:
+        Budget:
+          $ref: '#/components/schemas/Budget'
+        Desired:
+          type: integer
+          format: int64
+          description: tasks that should run
+        Diagnosis:
+          $ref: '#/components/schemas/Diagnosis'
+        FailOpen:
+          type: boolean
+          description: the service enables failing open
+        FailingOpen:
+          type: boolean
+          description: no task passes, so all running ones get traffic
+        ID:
+          type: string
+        Name:
+          type: string
+        Probed:
+          type: boolean
+        Serving:
+          type: integer
+          format: int64
+          description: tasks that get new connections
+        Tasks:
+          anyOf: [{type: array, items: {$ref: '#/components/schemas/TaskHealth'}}, {type: "null"}]
+    Heartbeat:
+      type: object
+      description: Heartbeat is the body of PUT /satl/v1/notifications/heartbeat.
+      properties:
+        CA:
+          type: string
+          description: PEM certificates to trust instead of the system's
+        Interval:
+          $ref: '#/components/schemas/Duration'
+          description: 0 is a minute
+        URL:
+          type: string
+          description: 'a secret: responses have only its scheme and host'
+    History:
+      type: object
+      description: 'History is the response of GET /satl/v1/services/{id}/history: the last hour of a service, summed over its tasks. Nodes keep it in memory, so it begins again when their daemon starts.'
+      required: [ID, Name, Step, Points, Deploys, Missing]
+      properties:
+        Deploys:
+          anyOf: [{type: array, items: {$ref: '#/components/schemas/Deploy'}}, {type: "null"}]
+          description: within the hour, oldest first
+        ID:
+          type: string
+        Missing:
+          anyOf: [{type: array, items: {type: string}}, {type: "null"}]
+          description: why nodes did not answer; their part is missing
+        Name:
+          type: string
+        Points:
+          anyOf: [{type: array, items: {$ref: '#/components/schemas/Point'}}, {type: "null"}]
+          description: one for each step of the hour, oldest first; the last is not complete yet
+        Step:
+          $ref: '#/components/schemas/Duration'
+          description: from one point to the next
+    Incident:
+      type: object
+      description: Incident is an outage, a crash, a failed run, a deploy or a fault of a node. One that soon recurs continues. Its texts may quote users, but no output of tasks or probes.
+      required: [ID, Type, Kind, Title, Start, Times, Duration]
+      properties:
+        Causes:
+          type: array
+          description: the first few, in their order
+          items: {$ref: '#/components/schemas/Cause'}
+        Crashes:
+          type: integer
+          format: int64
+          description: tasks that failed after they had served, or attempts of a job
+        Downtime:
+          $ref: '#/components/schemas/Duration'
+          description: the part of Duration in which no task served, or its node was down
+        Duration:
+          $ref: '#/components/schemas/Duration'
+          description: without the breaks between these times
+        End:
+          type: string
+          format: date-time
+          description: zero while it lasts
+        ID:
+          type: string
+        Kind:
+          $ref: '#/components/schemas/FindingKind'
+          description: the worst that it has had
+        Name:
+          type: string
+          description: for FindingLeader, the manager that misses it
+        Revision:
+          type: integer
+          format: int64
+          description: of a deploy
+        Stack:
+          type: string
+        Start:
+          type: string
+          format: date-time
+        Times:
+          type: integer
+          format: int64
+          description: how often it has begun
+        Title:
+          type: string
+          description: '"web crashed 6 times, and was down for 2m24s"'
+        Type:
+          $ref: '#/components/schemas/SubjectType'
+    Incidents:
+      type: object
+      description: Incidents is the response of GET /satl/v1/incidents. The parameter "since" is a duration or a time in RFC 3339, and 24h by default. Each parameter "service" selects a service, stack or node by name, also a removed one.
+      required: [At, Since, Incidents]
+      properties:
+        At:
+          type: string
+          format: date-time
+          description: the daemon's clock
+        Incidents:
+          anyOf: [{type: array, items: {$ref: '#/components/schemas/Incident'}}, {type: "null"}]
+          description: oldest first
+        Since:
+          type: string
+          format: date-time
+          description: incidents that ended earlier are left out
+        Warnings:
+          type: array
+          description: why some may be missing
+          items: {type: string}
+    Listener:
+      type: object
+      description: Listener is a TCP port that a task listens on.
+      required: [port]
+      properties:
+        ipv6_only:
+          type: boolean
+        loopback:
+          type: boolean
+          description: only the task itself can connect
+        port:
+          type: integer
+    MoveVolume:
+      type: object
+      description: MoveVolume is the request of POST /satl/v1/volumes/{name}/move.
+      properties:
+        Node:
+          type: string
+          description: name or ID
+    Mute:
+      type: object
+      description: Mute holds alarms and updates back.
+      required: [Until]
+      properties:
+        Service:
+          type: string
+          description: '"" is everything'
+        Until:
+          type: string
+          format: date-time
+    MuteRequest:
+      type: object
+      description: MuteRequest is the body of POST /satl/v1/notifications/mutes.
+      properties:
+        For:
+          $ref: '#/components/schemas/Duration'
+        Services:
+          anyOf: [{type: array, items: {type: string}}, {type: "null"}]
+          description: or stacks, by name; none is everything
+    NetworkCreateRequest:
+      type: object
+      description: As in Docker's Engine API.
+      additionalProperties: {}
+    NodeAvailability:
+      type: string
+      description: As in Docker's Engine API.
+      enum: [active, pause, drain]
+    NodeDrain:
+      type: object
+      description: NodeDrain is the response of GET and POST /nodes/NAME/drain.
+      required: [NodeID, Node, State, Left, Tasks, Vacant, KeepsQuorum]
+      properties:
+        KeepsQuorum:
+          type: boolean
+          description: KeepsQuorum is true if the cluster has no majority of managers without this node.
+        Left:
+          $ref: '#/components/schemas/Duration'
+          description: Left is the time until the last of Tasks is told to stop at the latest.
+        Node:
+          type: string
+          description: its host name
+        NodeID:
+          type: string
+        State:
+          $ref: '#/components/schemas/DrainState'
+        Tasks:
+          anyOf: [{type: array, items: {$ref: '#/components/schemas/DrainTask'}}, {type: "null"}]
+          description: those that have not ended
+        Vacant:
+          anyOf: [{type: array, items: {$ref: '#/components/schemas/DrainTask'}}, {type: "null"}]
+          description: those that have ended, and whose successors do not run
+    NodeFault:
+      type: object
+      description: NodeFault is a problem of one node, or a warning about it.
+      required: [Node, Kind, Text]
+      properties:
+        Kind:
+          $ref: '#/components/schemas/FaultKind'
+        Node:
+          type: string
+          description: its hostname
+        Text:
+          type: string
+          description: its line in Status.Problems or Status.Warnings
+        Warning:
+          type: boolean
+    NodeRole:
+      type: string
+      description: As in Docker's Engine API.
+      enum: [worker, manager]
+    NodeState:
+      type: string
+      description: As in Docker's Engine API.
+      enum: [unknown, down, ready, disconnected]
+    NodeStatus:
+      type: object
+      description: NodeStatus is the state of a node.
+      required: [ID, Name, Role, Leader, State, Availability, Tasks]
+      properties:
+        Availability:
+          $ref: '#/components/schemas/NodeAvailability'
+        DownSince:
+          type: string
+          format: date-time
+        ID:
+          type: string
+        Leader:
+          type: boolean
+        Name:
+          type: string
+        Problem:
+          type: string
+          description: the line of Status.Problems that is about this node alone
+        Role:
+          $ref: '#/components/schemas/NodeRole'
+        State:
+          $ref: '#/components/schemas/NodeState'
+        Tasks:
+          type: integer
+          format: int64
+          description: running tasks of the selected services
+    Note:
+      type: object
+      description: Note is a remark about a service that does not change its state.
+      required: [Kind, Text]
+      properties:
+        Advice:
+          type: string
+          description: what to try, in sentences
+        Kind:
+          $ref: '#/components/schemas/NoteKind'
+        Text:
+          type: string
+          description: one line, which may quote users and tasks
+    NoteKind:
+      type: string
+      description: |-
+        NoteKind classifies a Note for programs.
+
+        - `no-probe`: its tasks serve as soon as they run
+        - `label`: it looks like a misspelled label of satld
+        - `keys`: its Compose file has keys without effect
+        - `required-missing`: it requires a service that does not exist
+        - `redirect`: its probe passes on one
+        - `oom-kill`: a task runs on after the kernel has killed one of its processes for memory
+        - `port-unused`: nothing listens where one of several published ports leads
+        - `port-shared`: a process of a host has a published port too
+        - `clients-pinned`: they keep their connections, so tasks that were added get no requests
+        - `crashes`: it crashes again and again, although it may serve now
+        - `other-cause`: see Diagnosis.Also
+        - `node-avoided`: its application is unhealthy on a node, and its traffic follows that
+      enum: [no-probe, label, keys, required-missing, redirect, oom-kill, port-unused, port-shared, clients-pinned, crashes, other-cause, node-avoided]
+    Notifications:
+      type: object
+      description: Notifications is the response of GET /satl/v1/notifications.
+      required: [Deliveries, Incidents, Problems]
+      properties:
+        Deliveries:
+          $ref: '#/components/schemas/Deliveries'
+        Heartbeat:
+          $ref: '#/components/schemas/Heartbeat'
+        Incidents:
+          anyOf: [{type: array, items: {type: string}}, {type: "null"}]
+          description: the keys of the alarms that await their recovery
+        Mutes:
+          type: array
+          items: {$ref: '#/components/schemas/Mute'}
+        Problems:
+          anyOf: [{type: array, items: {type: string}}, {type: "null"}]
+          description: as in Status
+        Webhook:
+          $ref: '#/components/schemas/Webhook'
+    Outcome:
+      type: string
+      description: |-
+        Outcome is how far the rollout of a revision has come.
+
+        - `holding`: its canaries await their promotion
+        - `superseded`: another revision came before it had completed or failed
+      enum: [rolling out, holding, completed, failed, superseded, not run]
+    Phase:
+      type: string
+      description: |-
+        Phase is the step of an attempt that failed.
+
+        - `setup`: the node could not make the attempt, which says nothing about the task
+        - `connect`: no connection was opened
+        - `tls`: the handshake, or the verification of the certificate
+        - `request`: it could not be sent
+        - `response`: none arrived, or it is in another protocol
+        - `status`: the HTTP or gRPC status does not pass
+        - `body`: it is incomplete, or does not meet the condition
+        - `start`: the command could not be executed
+        - `run`: the command did not end in time
+        - `exit`: the command's exit code is not 0
+        - `file`: the status file does not pass
+      enum: [setup, connect, tls, request, response, status, body, start, run, exit, file]
+    Point:
+      type: object
+      description: Point is one step of a History.
+      required: [At, Passed, Failed, Latency, MaxLatency]
+      properties:
+        At:
+          type: string
+          format: date-time
+          description: when it begins
+        Failed:
+          type: integer
+          format: int64
+        Latency:
+          $ref: '#/components/schemas/Duration'
+          description: mean duration of these probes
+        MaxLatency:
+          $ref: '#/components/schemas/Duration'
+        Passed:
+          type: integer
+          format: int64
+          description: probes
+        Usage:
+          $ref: '#/components/schemas/Usage'
+          description: measured when the step begins; absent if no task was
+    PortHealth:
+      type: object
+      description: PortHealth says whether a port is served.
+      required: [Port, Healthy, Rule]
+      properties:
+        Healthy:
+          type: boolean
+        Port:
+          type: string
+        Rule:
+          type: string
+    Preview:
+      type: object
+      description: Preview is the response of POST /satl/v1/services/{id}/preview, whose body is a swarm.ServiceSpec. It says what an update to that spec would do.
+      required: [Changes, Restarts]
+      properties:
+        Changes:
+          anyOf: [{type: array, items: {type: string}}, {type: "null"}]
+          description: as those of a revision
+        Restarts:
+          type: boolean
+          description: tasks would be replaced
+        Warnings:
+          type: array
+          description: about more access to the host
+          items: {type: string}
+    Probe:
+      type: object
+      description: Probe holds the effective settings of a probe.
+      required: [Kind, Text, Profile, Action, Interval, Timeout, StartPeriod, StartInterval, First, StartLimit, UnrouteAfter, ReplaceAfter, StopGrace]
+      properties:
+        Action:
+          type: string
+          description: '"replace", "unroute", "none"'
+        First:
+          $ref: '#/components/schemas/Duration'
+          description: from the start of the main process to the first probe
+        Interval:
+          $ref: '#/components/schemas/Duration'
+        Kind:
+          type: string
+          description: '"exec", "http", "https", "grpc", "tcp", "file"'
+        Profile:
+          type: string
+          description: '"docker", "automatic", "manual", "gate"'
+        Readiness:
+          type: boolean
+          description: it only decides on traffic
+        ReplaceAfter:
+          type: integer
+          format: int64
+          description: 'consecutive failures until the task is replaced; 0: never'
+        ReturnAfter:
+          type: integer
+          format: int64
+          description: consecutive passes until a withdrawn task returns; 0 is 1
+        StartInterval:
+          $ref: '#/components/schemas/Duration'
+          description: interval until the first pass
+        StartLimit:
+          $ref: '#/components/schemas/Duration'
+          description: 'from the first probe to the latest first pass; 0: unlimited'
+        StartPeriod:
+          $ref: '#/components/schemas/Duration'
+        StopGrace:
+          $ref: '#/components/schemas/Duration'
+        Text:
+          type: string
+          description: '"GET /health on port 8080, 200-399 passes"'
+        Timeout:
+          $ref: '#/components/schemas/Duration'
+        UnrouteAfter:
+          type: integer
+          format: int64
+          description: consecutive failures until the task leaves traffic
+    ProbeRun:
+      type: object
+      description: ProbeRun is a number of probes in a row with the same outcome.
+      required: [result, count]
+      properties:
+        count:
+          type: integer
+          format: int64
+        result:
+          type: string
+          description: 'Result is a probe''s outcome: an HTTP status ("404"), what became of a connection ("refused", "timed_out", "reset", "closed", "unreachable", "blocked", "malformed", "failed", "connected"), an outcome of TLS, gRPC or a body as in package probe, the state of a status file, or a command''s exit code ("exit 1").'
+    ProbeTrial:
+      type: object
+      description: ProbeTrial is one attempt of one probe.
+      required: [Kind, Text, Readiness, Timeout, Passed, Duration, ExitCode, Output]
+      properties:
+        Duration:
+          $ref: '#/components/schemas/Duration'
+        ExitCode:
+          type: integer
+          format: int64
+          description: 0 for a pass, -1 if it could not run or timed out
+        Kind:
+          type: string
+          description: as in Probe
+        Outcome:
+          type: string
+          description: an HTTP status or a word such as "refused"; empty for a command
+        Output:
+          type: string
+          description: at most 4096 bytes
+        Passed:
+          type: boolean
+        Phase:
+          type: string
+          description: the step that failed, such as "connect"; see docs/reference/health/probes.md
+        Readiness:
+          type: boolean
+        Text:
+          type: string
+          description: what it does
+        Timeout:
+          $ref: '#/components/schemas/Duration'
+    Problem:
+      type: object
+      description: Problem says why a task does not serve, or has failed. All its texts may quote users and tasks.
+      required: [Kind, Cause, Advice, Evidence, At]
+      properties:
+        Advice:
+          type: string
+          description: what to try, in sentences
+        At:
+          type: string
+          format: date-time
+          description: when the task failed, or entered its state
+        Cause:
+          type: string
+          description: 'one line: "nothing listens on 8080; the task listens on 80"'
+        Console:
+          type: array
+          description: the last lines of the task's log
+          items: {type: string}
+        Evidence:
+          anyOf: [{type: array, items: {type: string}}, {type: "null"}]
+          description: observations, one line each; they quote the probe's output
+        Job:
+          type: string
+          description: Job is the job that holds the service back. Console and LastWords are then those of its failed task.
+        Kind:
+          $ref: '#/components/schemas/ProblemKind'
+        LastWords:
+          type: string
+          description: LastWords is the line of the log that most likely says why the task has exited, or why its probe fails.
+        Node:
+          type: string
+          description: hostname
+        Required:
+          $ref: '#/components/schemas/Required'
+          description: for the kind "required"
+        Task:
+          type: string
+          description: '"web.1"'
+        TaskID:
+          type: string
+    ProblemKind:
+      type: string
+      description: |-
+        ProblemKind classifies a Problem for programs.
+
+        - `probe`: for a reason other than the next two
+        - `probe-port`: the task listens elsewhere
+        - `probe-command`: the image lacks it, or it cannot be executed
+        - `readiness`: a readiness probe fails
+        - `required`: tasks fail during an outage of a service that they require
+        - `placement`: no node can take the task, for another reason
+        - `waiting`: for another service
+        - `withdrawn`: by an operator
+        - `published-port`: the task does not listen where a published port leads
+        - `port-taken`: a process of a host gets the clients of a published port
+        - `open-files`: a process of the task has used up its limit
+        - `application`: the status file that the task keeps for its application is not healthy
+        - `overloaded`: the task fails its probe, although it answers clients
+        - `pull`: the task still gets its image
+        - `overdue`: another wait has passed its deadline
+      enum: [probe, probe-port, probe-command, readiness, required, out-of-memory, exit, image, start, constraint, placement, waiting, node, withdrawn, rollout-paused, published-port, port-taken, open-files, application, overloaded, pull, overdue]
+    Release:
+      type: object
+      description: 'Release is one state of a stack: a revision of each of its services. GET /satl/v1/stacks/{name}/releases returns those that are kept, oldest first.'
+      required: [Number, Outcome, Current, Target, Services]
+      properties:
+        CreatedAt:
+          type: string
+          format: date-time
+        Current:
+          type: boolean
+        Number:
+          type: integer
+          format: int64
+          description: 1, 2, 3
+        Outcome:
+          $ref: '#/components/schemas/Outcome'
+        Reason:
+          type: string
+          description: why it failed
+        Removed:
+          type: array
+          description: the services that only the release before it has
+          items: {type: string}
+        Returns:
+          type: integer
+          format: int64
+          description: the release that this one is a rollback to
+        Services:
+          anyOf: [{type: array, items: {$ref: '#/components/schemas/ReleasedService'}}, {type: "null"}]
+        Target:
+          type: boolean
+          description: a rollback returns to it by default
+    ReleasedService:
+      type: object
+      description: ReleasedService is a service in a release.
+      required: [Name, Revision, Image]
+      properties:
+        Changes:
+          type: array
+          description: since the release before it
+          items: {type: string}
+        ConfigIDs:
+          type: array
+          items: {type: string}
+        Image:
+          type: string
+          description: '"" if the revision is no longer kept'
+        Name:
+          type: string
+        Revision:
+          type: integer
+          format: int64
+        SecretIDs:
+          type: array
+          items: {type: string}
+    Report:
+      type: object
+      description: Report says why a task failed during a rollout.
+      required: [TaskID, Slot, NodeID, Node, At, Record]
+      properties:
+        At:
+          type: string
+          format: date-time
+        Node:
+          type: string
+        NodeID:
+          type: string
+        Record:
+          $ref: '#/components/schemas/FailureRecord'
+          description: the evidence from the task's node, a FailureRecord of the OpenAPI file
+        Slot:
+          type: integer
+          format: int64
+        TaskID:
+          type: string
+    Required:
+      type: object
+      description: Required is a service that another one requires. A LastFailure has only its name.
+      required: [Name]
+      properties:
+        Name:
+          type: string
+        State:
+          $ref: '#/components/schemas/State'
+          description: '"" if it does not exist'
+        Summary:
+          type: string
+          description: of its own diagnosis
+    Result:
+      type: object
+      description: Result is the result of one probe.
+      required: [Start, End, ExitCode, Output]
+      properties:
+        End:
+          type: string
+          format: date-time
+        ExitCode:
+          type: integer
+          format: int64
+        Output:
+          type: string
+        Start:
+          type: string
+          format: date-time
+    Revision:
+      type: object
+      description: Revision is one spec of a service. Scaling and new registry credentials make none. GET /satl/v1/services/{id}/revisions returns those that are kept, oldest first.
+      required: [Number, Outcome, Current, Stable, Running, Image, Changes]
+      properties:
+        Changes:
+          anyOf: [{type: array, items: {type: string}}, {type: "null"}]
+          description: since the revision before it; without the values of variables and labels
+        ConfigIDs:
+          type: array
+          items: {type: string}
+        CreatedAt:
+          type: string
+          format: date-time
+          description: unknown for some specs that an earlier release has stored
+        Current:
+          type: boolean
+        Image:
+          type: string
+        LocalImage:
+          type: boolean
+          description: LocalImage means that Image was built or loaded on a node, and comes from no registry.
+        Number:
+          type: integer
+          format: int64
+          description: 1, 2, 3
+        Outcome:
+          $ref: '#/components/schemas/Outcome'
+        Reason:
+          type: string
+          description: why it failed
+        Running:
+          type: integer
+          format: int64
+          description: number of running tasks
+        SecretIDs:
+          type: array
+          items: {type: string}
+        Stable:
+          type: boolean
+          description: the last one that completed
+    RollbackService:
+      type: object
+      description: RollbackService is the body of POST /satl/v1/services/{id}/rollback, which responds with a swarm.ServiceUpdateResponse.
+      properties:
+        Revision:
+          type: integer
+          format: int64
+    RollbackStack:
+      type: object
+      description: RollbackStack is the body of POST /satl/v1/stacks/{name}/rollback, which responds with a StackRolledBack.
+      properties:
+        After:
+          type: string
+          description: After is the Deploy of an earlier response. If it is set, the status is 409 unless that was the last to write.
+        KeepAdded:
+          type: boolean
+          description: 'KeepAdded leaves the services that the release lacks to a second request: others may use them until they are back.'
+        Release:
+          type: integer
+          format: int64
+          description: 0 for the default
+    RollbackVolume:
+      type: object
+      description: RollbackVolume is the request of POST /satl/v1/volumes/{name}/rollback.
+      properties:
+        Force:
+          type: boolean
+          description: also if newer snapshots are lost
+        Snapshot:
+          type: string
+    Rollout:
+      type: object
+      description: Rollout is the state of an update.
+      required: [State, Message, Started, Updated]
+      properties:
+        Completed:
+          type: string
+          format: date-time
+        Held:
+          type: boolean
+          description: State is paused only because canaries await their promotion
+        Message:
+          type: string
+        Started:
+          type: string
+          format: date-time
+        State:
+          $ref: '#/components/schemas/UpdateState'
+        Updated:
+          type: integer
+          format: int64
+          description: tasks of the current spec that serve
+    Row:
+      type: object
+      description: Row compares a probe's settings with alternatives.
+      required: [Setting, Interval, Timeout, Retries, Sustained, OutOfPool, Text]
+      properties:
+        Interval:
+          $ref: '#/components/schemas/Duration'
+        OutOfPool:
+          $ref: '#/components/schemas/Duration'
+        Retries:
+          type: integer
+          format: int64
+        Setting:
+          type: string
+          description: 'the difference: "as it is", "retries 4", "interval 10s"'
+        Sustained:
+          $ref: '#/components/schemas/Duration'
+        Text:
+          type: string
+        Timeout:
+          $ref: '#/components/schemas/Duration'
+    RunCommand:
+      type: object
+      description: RunCommand is the body of POST /satl/v1/services/{id}/run.
+      properties:
+        Command:
+          anyOf: [{type: array, items: {type: string}}, {type: "null"}]
+        Dir:
+          type: string
+        Entrypoint:
+          anyOf: [{type: array, items: {type: string}}, {type: "null"}]
+          description: '[""] removes the entrypoint'
+        Env:
+          anyOf: [{type: array, items: {type: string}}, {type: "null"}]
+          description: added to the service's
+        NoInit:
+          type: boolean
+          description: the command is the container's first process
+        Node:
+          type: string
+          description: where it runs, by name or ID
+        Slot:
+          type: integer
+          format: int64
+          description: the replica whose data the command gets
+        Terminal:
+          anyOf: [{$ref: '#/components/schemas/TerminalSize'}, {type: "null"}]
+          description: 'null: the command gets no terminal'
+        User:
+          type: string
+    SecretMatch:
+      type: object
+      description: SecretMatch is the body of POST /satl/v1/secrets/match. The response lists those of the IDs whose secret has the data.
+      properties:
+        Data:
+          anyOf: [{type: string, contentEncoding: base64}, {type: "null"}]
+        IDs:
+          anyOf: [{type: array, items: {type: string}}, {type: "null"}]
+    Server:
+      type: object
+      description: Server is the other end of a task's connections.
+      required: [addr]
+      properties:
+        addr:
+          type: string
+        connecting:
+          type: boolean
+          description: Connecting means that it does not accept the connections. Otherwise it does not answer on them.
+        service:
+          type: string
+          description: whose task has the address
+        vacant:
+          type: boolean
+          description: Vacant means that the address is in a network of the task, and that no container has it.
+    Service:
+      type: object
+      description: 'Service is the response of GET /satl/v1/services/{id}: details that Docker''s API has no fields for.'
+      required: [ID, Name, Version, Explain, Budget, FailOpen]
+      properties:
+        Budget:
+          $ref: '#/components/schemas/Budget'
+        Explain:
+          $ref: '#/components/schemas/Explanation'
+        FailOpen:
+          type: boolean
+          description: service label satl.traffic.fail-open
+        ID:
+          type: string
+        Name:
+          type: string
+        Update:
+          $ref: '#/components/schemas/UpdateStatus'
+        Version:
+          type: integer
+          format: int64
+          description: as Version.Index of `service inspect`
+    ServiceSpec:
+      type: object
+      description: As in Docker's Engine API.
+      additionalProperties: {}
+    ServiceUpdateResponse:
+      type: object
+      description: As in Docker's Engine API.
+      required: [Warnings]
+      properties:
+        Warnings:
+          anyOf: [{type: array, items: {type: string}}, {type: "null"}]
+    SlotBudget:
+      type: object
+      description: SlotBudget is the restart budget of a slot, or for a global service of a node.
+      required: [Used, Exhausted]
+      properties:
+        Exhausted:
+          type: boolean
+        NodeID:
+          type: string
+        Slot:
+          type: integer
+          format: int64
+        Used:
+          type: integer
+          format: int64
+    SnapshotVolume:
+      type: object
+      description: SnapshotVolume is the request of POST /satl/v1/volumes/{name}/snapshots.
+      properties:
+        Name:
+          type: string
+          description: '"" is a name made of the time'
+    SpaceLevel:
+      type: string
+      description: SpaceLevel is how short of space a disk is.
+      enum: ["", low, full]
+    Stack:
+      type: object
+      description: 'Stack is the body of POST /satl/v1/stacks/check: what `stack deploy` is about to create. Services refer to the networks by name.'
+      properties:
+        Networks:
+          anyOf: [{type: array, items: {$ref: '#/components/schemas/NetworkCreateRequest'}}, {type: "null"}]
+        Services:
+          anyOf: [{type: array, items: {$ref: '#/components/schemas/ServiceSpec'}}, {type: "null"}]
+    StackDeployed:
+      type: object
+      description: StackDeployed is the result of a DeployStack.
+      required: [Deploy, Release, IDs]
+      properties:
+        Deploy:
+          type: string
+        IDs:
+          anyOf: [{type: object, additionalProperties: {type: string}}, {type: "null"}]
+          description: of the stack's services, by name
+        Release:
+          type: integer
+          format: int64
+          description: the one that the deploy has made or retries; 0 if there is none
+        Warnings:
+          type: array
+          items: {type: string}
+    StackRolledBack:
+      type: object
+      description: StackRolledBack is the result of a RollbackStack. The lists have names of services.
+      required: [Deploy, Release, IDs, Returns]
+      properties:
+        Deploy:
+          type: string
+        IDs:
+          anyOf: [{type: object, additionalProperties: {type: string}}, {type: "null"}]
+          description: of the stack's services, by name
+        Kept:
+          type: array
+          description: because of KeepAdded
+          items: {type: string}
+        Release:
+          type: integer
+          format: int64
+          description: the one that the deploy has made or retries; 0 if there is none
+        Removed:
+          type: array
+          items: {type: string}
+        Restored:
+          type: array
+          items: {type: string}
+        Returns:
+          type: integer
+          format: int64
+          description: the release that the stack returns to
+        Warnings:
+          type: array
+          items: {type: string}
+    StackStatus:
+      type: object
+      description: StackStatus is the state of a stack's current release.
+      required: [Name, Release, Outcome]
+      properties:
+        Ahead:
+          type: array
+          description: Ahead and Behind are set if the stack is half released, to the services that have the release and those that do not.
+          items: {type: string}
+        Behind:
+          type: array
+          items: {type: string}
+        Name:
+          type: string
+        Outcome:
+          $ref: '#/components/schemas/Outcome'
+        Reason:
+          type: string
+          description: why it failed
+        Release:
+          type: integer
+          format: int64
+    Stall:
+      type: object
+      description: Stall is what may hold up a task whose probe times out.
+      properties:
+        awaits:
+          $ref: '#/components/schemas/Server'
+          description: Awaits is the server that most of its connections wait for, or absent.
+        throttled:
+          type: integer
+          format: int64
+          description: Throttled is the share of its time, in percent, in which its CPU limit has stopped it. It is 0 unless that is most of it.
+    State:
+      type: string
+      description: |-
+        State says how a service is doing.
+
+        - `down`: it has a problem, and no task serves, except between its crashes
+        - `degraded`: it has a problem, and some tasks serve
+        - `updating`: tasks are being started or replaced, and none has failed or is overdue
+        - `healthy`: all tasks serve; also a service that is scaled to 0, and a job that runs or has completed
+      enum: [down, degraded, updating, healthy]
+    Status:
+      type: object
+      description: Status is the response of GET /satl/v1/status. Each parameter "service" selects a service by name or ID, or else the services of a stack; without one it has all.
+      required: [At, Node, Problems, Nodes, Services]
+      properties:
+        At:
+          type: string
+          format: date-time
+          description: the daemon's clock
+        Faults:
+          type: array
+          description: those of Problems and Warnings that are about one node
+          items: {$ref: '#/components/schemas/NodeFault'}
+        Leaderless:
+          type: string
+          format: date-time
+          description: Leaderless is set while there is no leader, to when this node last heard from one. Nodes, specs and rollouts are as of then.
+        Local:
+          type: boolean
+          description: Local means that there is no store either, as on a worker. Services then count only this node's tasks.
+        Node:
+          type: string
+          description: the one that answered
+        Nodes:
+          anyOf: [{type: array, items: {$ref: '#/components/schemas/NodeStatus'}}, {type: "null"}]
+        Problems:
+          anyOf: [{type: array, items: {type: string}}, {type: "null"}]
+          description: of the cluster itself, such as having no leader
+        Services:
+          anyOf: [{type: array, items: {$ref: '#/components/schemas/Diagnosis'}}, {type: "null"}]
+          description: by State, the worst first, then by name
+        Stacks:
+          type: array
+          description: all, or the selected ones. One that is half released is also among the Problems
+          items: {$ref: '#/components/schemas/StackStatus'}
+        Warnings:
+          type: array
+          description: of what will become such a problem, such as a disk that is almost full
+          items: {type: string}
+    SubjectType:
+      type: string
+      description: SubjectType is the type of a Subject.
+      enum: [cluster, node, service]
+    TaskHealth:
+      type: object
+      description: TaskHealth is the health of one task.
+      required: [ID, Name, NodeID, Node, State, DesiredState, Since, Error, Ready, Serving, FailOpen, Why, Verdict, FailingStreak, UnrouteAfter, ReplaceAfter, Flapping, NextProbe, Log]
+      properties:
+        Canary:
+          type: boolean
+          description: it is not promoted yet
+        DesiredState:
+          type: string
+        Dips:
+          type: array
+          description: start times of recent failure streaks that ended with a pass
+          items: {type: string, format: date-time}
+        Error:
+          type: string
+          description: why it ended
+        FailOpen:
+          type: boolean
+          description: serves only because no task of the service passes
+        FailingStreak:
+          type: integer
+          format: int64
+        Flapping:
+          type: string
+          description: warning before the restart budget is exhausted, or ""
+        ID:
+          type: string
+        Late:
+          $ref: '#/components/schemas/Duration'
+          description: Late is for how long a probe has been due without running, if that is a second or more.
+        Log:
+          anyOf: [{type: array, items: {$ref: '#/components/schemas/Result'}}, {type: "null"}]
+          description: the last results, oldest first
+        Name:
+          type: string
+          description: '"web.1"'
+        NextProbe:
+          anyOf: [{type: string, format: date-time}, {type: "null"}]
+          description: null during a probe, and without one
+        Node:
+          type: string
+          description: hostname
+        NodeID:
+          type: string
+        OfReadiness:
+          type: boolean
+          description: the fields from Verdict on are those of a readiness probe
+        Passes:
+          type: integer
+          format: int64
+          description: Passes is how many of the ReturnAfter passes in a row a withdrawn task has.
+        Readiness:
+          $ref: '#/components/schemas/TaskHealth'
+          description: Readiness has these fields for a readiness probe beside a liveness probe.
+        Ready:
+          type: boolean
+          description: not withdrawn by an operator
+        ReplaceAfter:
+          type: integer
+          format: int64
+        ReturnAfter:
+          type: integer
+          format: int64
+        Serving:
+          type: boolean
+          description: gets new connections
+        Since:
+          type: string
+          format: date-time
+          description: of State
+        Slot:
+          type: integer
+          format: int64
+        Standby:
+          type: boolean
+          description: it is a healthy canary that is to get no traffic
+        State:
+          type: string
+          description: '"running"'
+        UnrouteAfter:
+          type: integer
+          format: int64
+        Verdict:
+          type: string
+          description: Verdict is "starting", "healthy" or "unhealthy". It is "none" without a probe, "unknown" if the task's node did not report it, and "unknown (gating off)" if this node does not ask others (node_health.enabled = false).
+        Why:
+          type: string
+          description: why it does not serve, or would not without failing open
+    TaskTrial:
+      type: object
+      description: TaskTrial has the results of one task.
+      required: [ID, Name, NodeID, Node, Probes]
+      properties:
+        Error:
+          type: string
+          description: why it was not probed
+        ID:
+          type: string
+        Name:
+          type: string
+        Node:
+          type: string
+        NodeID:
+          type: string
+        Outdated:
+          type: boolean
+          description: it runs an earlier version of the service
+        Probes:
+          anyOf: [{type: array, items: {$ref: '#/components/schemas/ProbeTrial'}}, {type: "null"}]
+          description: liveness before readiness
+        Why:
+          type: string
+          description: why it gets no traffic; empty if it does
+    TerminalSize:
+      type: object
+      description: TerminalSize is the size of a terminal, in characters.
+      properties:
+        Columns:
+          type: integer
+        Rows:
+          type: integer
+    Trial:
+      type: object
+      description: Trial is the answer to TryProbes.
+      required: [ID, Name, Tasks, Omitted, Warnings]
+      properties:
+        ID:
+          type: string
+          description: of the service
+        Name:
+          type: string
+          description: of the service
+        Omitted:
+          type: integer
+          format: int64
+          description: running tasks beyond 20; those that get no traffic are probed first
+        Tasks:
+          anyOf: [{type: array, items: {$ref: '#/components/schemas/TaskTrial'}}, {type: "null"}]
+        Warnings:
+          anyOf: [{type: array, items: {type: string}}, {type: "null"}]
+          description: that an update to the spec would return
+    TryProbes:
+      type: object
+      description: TryProbes is the optional body of POST /services/{id}/health/try, which runs each probe once against the running tasks of a service. The results count for nothing.
+      properties:
+        Spec:
+          $ref: '#/components/schemas/ServiceSpec'
+          description: Spec has the probes to try, and is checked like that of an update. The default is the service's own.
+        Tasks:
+          type: array
+          description: Tasks selects tasks by name ("web.1"), by ID or by a prefix of it. Empty selects all.
+          items: {type: string}
+    UpdateState:
+      type: string
+      description: As in Docker's Engine API.
+      enum: [updating, paused, completed, rollback_started, rollback_paused, rollback_completed]
+    UpdateStatus:
+      type: object
+      description: As in Docker's Engine API.
+      properties:
+        CompletedAt:
+          type: string
+          format: date-time
+        Message:
+          type: string
+        StartedAt:
+          type: string
+          format: date-time
+        State:
+          $ref: '#/components/schemas/UpdateState'
+    UpdateVolume:
+      type: object
+      description: UpdateVolume is the request of POST /satl/v1/volumes/{name}/update.
+      properties:
+        AddLabels:
+          anyOf: [{type: object, additionalProperties: {type: string}}, {type: "null"}]
+        Options:
+          type: object
+          description: driver options to change, such as size
+          additionalProperties: {type: string}
+        RemoveLabels:
+          anyOf: [{type: array, items: {type: string}}, {type: "null"}]
+    Usage:
+      type: object
+      description: Usage is what the tasks of a service use together.
+      required: [CPU, Memory]
+      properties:
+        CPU:
+          type: number
+          format: double
+          description: cores, the mean since the step before
+        Memory:
+          type: integer
+          format: int64
+          description: bytes
+    UsageData:
+      type: object
+      description: As in Docker's Engine API.
+      required: [RefCount, Size]
+      properties:
+        RefCount:
+          type: integer
+          format: int64
+        Size:
+          type: integer
+          format: int64
+    Version:
+      type: object
+      description: 'Version is a version of a service''s spec: the current one, the previous one, or one that still has tasks or reports.'
+      required: [Version, Revision, Image, State, Failed, Running, Reports]
+      properties:
+        Failed:
+          type: boolean
+          description: tasks failed during its rollout
+        Image:
+          type: string
+        Reports:
+          anyOf: [{type: array, items: {$ref: '#/components/schemas/Report'}}, {type: "null"}]
+          description: in order of arrival
+        Revision:
+          type: integer
+          format: int64
+          description: to which it belongs; 0 if that is no longer kept
+        Running:
+          type: integer
+          format: int64
+          description: number of running tasks
+        State:
+          type: string
+          description: '"current", "previous", "earlier"'
+        Update:
+          $ref: '#/components/schemas/UpdateStatus'
+          description: only for the current version
+        Version:
+          type: integer
+          format: int64
+          description: as Version.Index in `service inspect`
+    Versions:
+      type: object
+      description: Versions is the response of GET /satl/v1/services/{id}/versions.
+      required: [ID, Name, Versions, Revisions]
+      properties:
+        ID:
+          type: string
+        Name:
+          type: string
+        Revisions:
+          anyOf: [{type: array, items: {$ref: '#/components/schemas/Revision'}}, {type: "null"}]
+          description: oldest first
+        Versions:
+          anyOf: [{type: array, items: {$ref: '#/components/schemas/Version'}}, {type: "null"}]
+          description: newest first
+    Volume:
+      type: object
+      description: 'Volume is an element of the response of GET /satl/v1/volumes: a volume on one node.'
+      required: [Name, NodeID, Node, Storage, Created, Labels, Options, Size, Users, Snapshots]
+      properties:
+        Created:
+          type: string
+          format: date-time
+        Labels:
+          anyOf: [{type: object, additionalProperties: {type: string}}, {type: "null"}]
+        Last:
+          type: string
+          format: date-time
+          description: when the newest snapshot was taken
+        Mountpoint:
+          type: string
+          description: where the data is on its node
+        Name:
+          type: string
+        Node:
+          type: string
+          description: the node's name
+        NodeID:
+          type: string
+        Options:
+          anyOf: [{type: object, additionalProperties: {type: string}}, {type: "null"}]
+        Problem:
+          type: string
+          description: why the volume cannot be used now, and what to do
+        Size:
+          type: integer
+          format: int64
+          description: bytes that the data takes; -1 is unknown
+        Snapshots:
+          type: integer
+          format: int64
+          description: how many there are
+        Space:
+          $ref: '#/components/schemas/SpaceLevel'
+          description: '"low" or "full" if it is short of space; Warnings then has the numbers'
+        Storage:
+          type: string
+          description: '"directory", "btrfs", "zfs" or "device"'
+        Users:
+          anyOf: [{type: array, items: {$ref: '#/components/schemas/VolumeUser'}}, {type: "null"}]
+          description: containers that have the volume, running or not
+        Waiting:
+          type: array
+          description: tasks that cannot start without the volume
+          items: {$ref: '#/components/schemas/VolumeWaiter'}
+        Warnings:
+          type: array
+          description: what needs attention though the volume can be used
+          items: {type: string}
+    VolumeProgress:
+      type: object
+      description: VolumeProgress is a line of the response to the requests for a move and a rollback, which end when the tasks run again.
+      properties:
+        Bytes:
+          type: integer
+          format: int64
+          description: copied so far
+        Done:
+          type: boolean
+        Down:
+          $ref: '#/components/schemas/Duration'
+          description: from the request to stop the tasks until all of them ran again
+        Error:
+          type: string
+        Status:
+          type: string
+          description: such as "copying"
+    VolumeSnapshot:
+      type: object
+      description: VolumeSnapshot is an element of the response of GET /satl/v1/volumes/{name}/snapshots, and the response to a request for a new one.
+      required: [Name, Created]
+      properties:
+        Created:
+          type: string
+          format: date-time
+        Name:
+          type: string
+        Schedule:
+          type: string
+          description: '"hourly", "daily" ...; "" if it was requested'
+    VolumeUser:
+      type: object
+      description: VolumeUser is a container that has a volume.
+      required: [ID, Name, Running]
+      properties:
+        ID:
+          type: string
+        Name:
+          type: string
+          description: such as "web.1" for a task
+        Running:
+          type: boolean
+        TaskID:
+          type: string
+    VolumeWaiter:
+      type: object
+      description: VolumeWaiter is a task that waits for a volume.
+      required: [TaskID, Name, Reason]
+      properties:
+        Name:
+          type: string
+          description: such as "db.1"
+        Reason:
+          type: string
+        TaskID:
+          type: string
+    Webhook:
+      type: object
+      description: Webhook is the body of PUT /satl/v1/notifications/webhook.
+      properties:
+        After:
+          $ref: '#/components/schemas/Duration'
+          description: how long a problem lasts before its message; 0 is a minute
+        CA:
+          type: string
+          description: PEM certificates to trust instead of the system's
+        Logs:
+          type: boolean
+          description: messages quote the logs of tasks and the output of probes
+        Type:
+          $ref: '#/components/schemas/WebhookType'
+          description: by default, the URL's host decides
+        URL:
+          type: string
+          description: 'a secret: responses have only its scheme and host'
+    WebhookType:
+      type: string
+      description: |-
+        WebhookType is the format of the requests to a webhook.
+
+        - `json`: a Notification
+        - `slack`: an incoming webhook of Slack, or of a compatible chat
+        - `ntfy`: a topic of ntfy
+      enum: [json, slack, ntfy]
