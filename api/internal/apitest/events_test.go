@@ -97,10 +97,13 @@ func TestEventStream(t *testing.T) {
 		}
 	}
 	for query, want := range map[string]string{
-		"since=1&until=1000":   "a b c",
-		"since=200&until=1000": "b c",
-		"since=150&until=250":  "b",
-		"until=1000":           "",
+		"since=1&until=1000":          "a b c",
+		"since=200&until=1000":        "b c",
+		"since=150&until=250":         "b",
+		"since=0&until=1000":          "a b c",
+		"since=0.000000000&until=250": "a b",
+		"until=250":                   "a b",
+		"until=0":                     "",
 		`since=1&until=1000&filters={"container":["b"]}`: "b",
 		`since=1&until=1000&filters={"event":["die"]}`:   "",
 	} {
@@ -134,7 +137,7 @@ func TestEventStream(t *testing.T) {
 		}
 	}
 	// With until in the future, the stream ends on its own.
-	if got := past("until=" + fmt.Sprint(time.Now().Add(time.Second).Unix())); got != "" {
+	if got := past("until=" + fmt.Sprint(time.Now().Add(time.Second).Unix())); !strings.HasPrefix(got, "a b c") {
 		t.Errorf("events: got %q", got)
 	}
 }

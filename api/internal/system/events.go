@@ -3,6 +3,7 @@
 package system
 
 import (
+	"cmp"
 	"encoding/json"
 	"net/http"
 	"slices"
@@ -25,16 +26,9 @@ var eventFilterNames = []string{"config", "container", "daemon", "event", "image
 // the client's disconnect.
 func (h *Handler) streamEvents(w http.ResponseWriter, r *http.Request) error {
 	now := time.Now()
-	since, err := httpx.QueryTime(r, "since", now)
+	since, until, err := eventPeriod(r, now)
 	if err != nil {
 		return err
-	}
-	until, err := httpx.QueryTime(r, "until", now)
-	if err != nil {
-		return err
-	}
-	if !until.IsZero() && until.Before(since) {
-		return fault.Invalid("`since` time (%s) cannot be after `until` time (%s)", r.URL.Query().Get("since"), r.URL.Query().Get("until"))
 	}
 	args, err := httpx.ParseFilters(r, eventFilterNames...)
 	if err != nil {
@@ -76,6 +70,29 @@ func (h *Handler) streamEvents(w http.ResponseWriter, r *http.Request) error {
 			return nil
 		}
 	}
+}
+
+// eventPeriod returns the period that a client asks for. Without since there are only new events, and without until
+// the stream does not end. As in Docker, until alone selects all past events, and 0 is a time like any other.
+func eventPeriod(r *http.Request, now time.Time) (since, until time.Time, err error) {
+	if since, err = httpx.QueryTime(r, "since", now); err != nil {
+		return since, until, err
+	}
+	if until, err = httpx.QueryTime(r, "until", now); err != nil {
+		return since, until, err
+	}
+	query, epoch := r.URL.Query(), time.Unix(0, 0)
+	hasSince, hasUntil := query.Get("since") != "", query.Get("until") != ""
+	if hasSince || hasUntil {
+		since = cmp.Or(since, epoch)
+	}
+	if hasUntil {
+		until = cmp.Or(until, epoch)
+	}
+	if hasUntil && until.Before(since) {
+		return since, until, fault.Invalid("`since` time (%s) cannot be after `until` time (%s)", query.Get("since"), query.Get("until"))
+	}
+	return since, until, nil
 }
 
 // EventMatches reports whether m passes all filters. A filter passes if one of its
