@@ -68,10 +68,13 @@ type Catalog struct {
 	containers Containers
 }
 
-// All returns all networks: first the predefined ones, then those in the store.
+// All returns all networks: first the predefined ones, then those in the store, or on a worker those that it has joined.
 func (c *Catalog) All() []*Network {
 	infos := []*Network{c.defaultNetwork(), c.builtin(HostID, "host", "host"), c.builtin(network.NoneID, "none", "null")}
 	all := objects.Networks(c.cluster)
+	if !c.cluster.Manager() {
+		all = c.joined()
+	}
 	slices.SortFunc(all, func(a, b *api.Network) int { return cmp.Compare(a.Spec.Annotations.Name, b.Spec.Annotations.Name) })
 	for _, n := range all {
 		if !IsPredefined(n) {

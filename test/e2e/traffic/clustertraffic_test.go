@@ -99,6 +99,10 @@ func TestTrafficAcrossNodes(t *testing.T) {
 	checkContainerNames(s, at)
 	c.Docker("run", "--rm", "--network", "back", "app:1", "/app", "-probe", "http://web/health")
 	a.Refused("in use", "network", "rm", "back")
+	if shown := c.Docker("network", "inspect", "back"); !strings.Contains(shown, `"`+at+"/") {
+		t.Errorf("the worker does not show its container in the network:\n%s", shown)
+	}
+	c.Docker("network", "disconnect", "back", "own")
 	c.Docker("rm", "-f", "own")
 
 	a.Docker("service", "rm", "web", "client")
