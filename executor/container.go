@@ -39,6 +39,7 @@ type Container struct {
 	gone  chan struct{} // closed when the container is removed
 
 	restarting atomic.Bool // a client restarts it, so that its end does not remove it
+	starting   atomic.Bool // a start is under way
 
 	attaching atomic.Int32  // clients that wait for the next run
 	signalled atomic.Bool   // this run has got its stop signal

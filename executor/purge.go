@@ -36,7 +36,7 @@ var errDying = errors.New("its jail is still dying and holds its root and interf
 // The error names it, and its record and root remain for the next Purge.
 // network.Manager.Destroy removes the interfaces of containers without a record.
 func Purge(ctx context.Context, stateDir string, rt jail.Runtime, images Images, networks Networks) error {
-	r := &remover{jails: optional[jailRuntime](rt), runtime: rt, images: images, networks: networks, records: &recordStore{dir: filepath.Join(stateDir, "executor")}, bg: &background{ctx: ctx}}
+	r := &remover{registry: newRegistry(), jails: optional[jailRuntime](rt), runtime: rt, images: images, networks: networks, records: &recordStore{dir: filepath.Join(stateDir, "executor")}, bg: &background{ctx: ctx}}
 	remaining, listErr := r.purgeable(ctx)
 	var failures map[string]error
 	progress := time.Now()

@@ -129,7 +129,7 @@ func (r *remover) deleteRun(ctx context.Context, id string) error {
 	if _, later := r.delivering.Load(id); later {
 		return nil
 	}
-	return r.networks.Detach(ctx, id)
+	return r.detach(ctx, id)
 }
 
 // deleteEarlierRun removes what is left of a run before the last one, except its output.

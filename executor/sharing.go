@@ -51,8 +51,7 @@ func (reg *registry) sharer(ref, what string, shares func(*container.HostConfig)
 }
 
 // networkOwner returns the running container whose network another one shares (`--network
-// container:ID`), or nil. The network lasts as long as that container runs: as in Docker, the
-// other one has no network after its end, until it is restarted itself.
+// container:ID`), or nil.
 func (m *networkSetup) networkOwner(r Record) (*Container, error) {
 	id := r.HostConfig.NetworkMode.ConnectedContainer()
 	if id == "" {

@@ -77,6 +77,8 @@ func (s *supervisor) startAcquired(ctx context.Context, c *Container, files []ja
 			err = errors.Join(err, s.undoStart(c, err))
 		}
 	}()
+	c.starting.Store(true)
+	defer c.starting.Store(false)
 	for try := 1; ; try++ {
 		if err = s.newRun(c); err != nil {
 			return err

@@ -9,7 +9,10 @@ import (
 	"net/netip"
 	"slices"
 	"strings"
+	"syscall"
+	"time"
 
+	"satld/internal/loop"
 	"satld/network"
 	"satld/traffic/dns"
 )
@@ -37,7 +40,11 @@ func containerKey(id string) string { return containerPrefix + id + " " }
 func (r *Resolver) Open(ctx context.Context, c Container) error {
 	err := r.add(ctx, key(fmt.Sprint(containerKey(c.ID), c.Pid)), &listener{
 		open: func(ctx context.Context) (sockets, error) {
-			return retryLate(func() (sockets, error) { return openInside(ctx, c, r.cfg.Self) })
+			open := func() (sockets, error) { return openInside(ctx, c, r.cfg.Self) }
+			if c.NetNS != "" {
+				return retryInUse(ctx, open)
+			}
+			return retryLate(open)
 		},
 		reopen: reopenContainer,
 		client: func() dns.Client { return clientOf(c, r.cfg.Networks) },
@@ -46,6 +53,24 @@ func (r *Resolver) Open(ctx context.Context, c Container) error {
 		return fmt.Errorf("serve DNS at %s: %w", Addr, err)
 	}
 	return nil
+}
+
+// How long, and at which interval, a new run waits for the port of the last one.
+const (
+	inUseWait = 10 * time.Second
+	inUsePoll = 20 * time.Millisecond
+)
+
+// retryInUse waits until the standby has closed the sockets of the last run, which may have had the same namespace.
+func retryInUse(ctx context.Context, open func() (sockets, error)) (sockets, error) {
+	ctx, cancel := context.WithTimeout(ctx, inUseWait)
+	defer cancel()
+	for {
+		s, err := open()
+		if !errors.Is(err, syscall.EADDRINUSE) || !loop.Sleep(ctx, inUsePoll) {
+			return s, err
+		}
+	}
 }
 
 var errTimeLimit = errors.New("not done within the time limit")

@@ -5,7 +5,10 @@ package resolver
 import (
 	"errors"
 	"io/fs"
+	"syscall"
 	"testing"
+	"testing/synctest"
+	"time"
 )
 
 func TestOnlyTimeLimitsAreRetried(t *testing.T) {
@@ -16,4 +19,21 @@ func TestOnlyTimeLimitsAreRetried(t *testing.T) {
 			t.Errorf("%v: %d calls, %v", results, calls, err)
 		}
 	}
+}
+
+func TestNewRunWaitsForThePortOfTheLast(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		for held, want := range map[time.Duration]error{time.Second: nil, time.Hour: syscall.EADDRINUSE} {
+			begun := time.Now()
+			_, err := retryInUse(t.Context(), func() (sockets, error) {
+				if time.Since(begun) < held {
+					return nil, syscall.EADDRINUSE
+				}
+				return nil, nil
+			})
+			if !errors.Is(err, want) {
+				t.Errorf("held for %v: %v, want %v", held, err, want)
+			}
+		}
+	})
 }

@@ -62,9 +62,17 @@ func TestContainerNetworks(t *testing.T) {
 	}
 	d.Refused("is not connected to network bridge", "network", "disconnect", "bridge", "cn-client")
 
-	// Another container can share the network, and has none when that ends.
+	// Another container can share the network, and keeps it when its owner is restarted.
 	d.Docker("run", "-d", "--name", "cn-shares", "--network", "container:cn-client", "app:1", "sleep", "1000")
 	inside("cn-shares", "ping", "-c", "1", "-W", "5", fixed)
+	d.Docker("stop", "-t", "0", "cn-client")
+	harness.Eventually(t, 20*time.Second, "the stopped container's interface is removed", func() bool {
+		return !strings.Contains(inside("cn-shares", "ip", "-4", "-o", "addr"), "eth")
+	})
+	for _, again := range [][]string{{"start", "cn-client"}, {"restart", "-t", "0", "cn-client"}} {
+		d.Docker(again...)
+		inside("cn-shares", "ping", "-c", "1", "-W", "5", "site")
+	}
 	d.Docker("rm", "-f", "cn-client")
 	d.Refused("No such container", "restart", "-t", "0", "cn-shares")
 
