@@ -33,6 +33,7 @@ func (c *Client) connections(registry, host string, insecure bool) (http.RoundTr
 	if err != nil {
 		return nil, fmt.Errorf("read the certificates for %s: %w", host, err)
 	}
+	c.dropStalePools()
 	key := trust{insecure, sha256.Sum256(fmt.Append(nil, files))}
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -45,7 +46,7 @@ func (c *Client) connections(registry, host string, insecure bool) (http.RoundTr
 	}
 	config.InsecureSkipVerify = key.insecure
 	c.transports[key] = &http.Transport{
-		Proxy: http.ProxyFromEnvironment, DialContext: c.dial, TLSClientConfig: config, TLSHandshakeTimeout: tlsTimeout, ForceAttemptHTTP2: true,
+		Proxy: http.ProxyFromEnvironment, DialContext: c.connect, TLSClientConfig: config, TLSHandshakeTimeout: tlsTimeout, ForceAttemptHTTP2: true,
 		MaxIdleConns: 32, MaxIdleConnsPerHost: 8, IdleConnTimeout: 30 * time.Second, ExpectContinueTimeout: time.Second,
 		// Without pings, the retry of a stalled download would use the same dead connection.
 		HTTP2: &http.HTTP2Config{SendPingTimeout: 30 * time.Second},

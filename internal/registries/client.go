@@ -90,12 +90,14 @@ var loopback = []Insecure{{network: netip.MustParsePrefix("::1/128")}, {network:
 
 // Client connects to registries. It is safe for concurrent use.
 type Client struct {
-	cfg     Config
-	dial    func(ctx context.Context, network, addr string) (net.Conn, error)
-	resolve func(ctx context.Context, network, host string) ([]netip.Addr, error)
+	cfg       Config
+	dial      func(ctx context.Context, network, addr string) (net.Conn, error)
+	resolve   func(ctx context.Context, network, host string) ([]netip.Addr, error)
+	hostAddrs func() ([]net.Addr, error)
 
 	mu         sync.Mutex
 	transports map[trust]*http.Transport
+	localAddrs []net.IP            // from which the transports have connected
 	limited    map[quota]time.Time // until when
 }
 
@@ -103,7 +105,7 @@ type Client struct {
 func New(cfg Config) *Client {
 	return &Client{
 		cfg: cfg, dial: (&net.Dialer{Timeout: dialTimeout, KeepAlive: 30 * time.Second}).DialContext, resolve: net.DefaultResolver.LookupNetIP,
-		transports: make(map[trust]*http.Transport), limited: make(map[quota]time.Time),
+		hostAddrs: net.InterfaceAddrs, transports: make(map[trust]*http.Transport), limited: make(map[quota]time.Time),
 	}
 }
 
