@@ -115,7 +115,7 @@ func (c *controller) prepare(ctx context.Context) error {
 	img, err := c.awaitImage(ctx)
 	if err != nil {
 		if ctx.Err() == nil {
-			c.executor.reports.reportUnprepared(c.task().ID, StepImage, "The image of the task is not available: see the error of the task.")
+			c.executor.reports.reportUnprepared(c.task().ID, StepImage, imageDetail(err))
 		}
 		return err
 	}

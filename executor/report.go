@@ -10,6 +10,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"strings"
 	"time"
 
 	cerrdefs "github.com/containerd/errdefs"
@@ -20,6 +21,7 @@ import (
 	"satld/healthcheck"
 	"satld/internal/atomicfile"
 	"satld/internal/loop"
+	"satld/internal/reason"
 	"satld/jail"
 )
 
@@ -108,6 +110,16 @@ func (rep *reporter) reportUnprepared(taskID, step, detail string) {
 	if data, ok := rep.encode(rec, Report{State: "failed", Step: step, Name: step + "_failed", Detail: detail}); ok {
 		rep.bg.Go(func() { rep.deliver(rec, data, nil) })
 	}
+}
+
+// imageDetail returns the detail of a failed pull. It has the reason, because a report outlasts its task, but not the
+// error, which names hosts.
+func imageDetail(err error) string {
+	detail := "The image of the task is not available: "
+	if why, known := reason.OfPull(err.Error()); known {
+		detail += strings.TrimSuffix(why.String(), ": ") + ": "
+	}
+	return detail + "see the error of the task."
 }
 
 // encode encodes a report, and logs it.

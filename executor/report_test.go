@@ -18,6 +18,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"satld/healthcheck"
+	"satld/internal/reason"
 	"satld/internal/restart"
 )
 
@@ -246,5 +247,13 @@ func TestRefusedReportIsNotRetried(t *testing.T) {
 				t.Errorf("%s: the refused report was sent again", name)
 			}
 		})
+	}
+}
+
+func TestReportKeepsReasonOfPull(t *testing.T) {
+	for _, why := range []reason.Reason{reason.RateLimited, reason.NoMatchingManifest} {
+		if detail := imageDetail(fmt.Errorf("registry.lan: %s", why)); !why.In(detail) || strings.Contains(detail, "registry.lan") {
+			t.Errorf("want %q and no host: %s", why, detail)
+		}
 	}
 }

@@ -16,17 +16,18 @@ type Reason int
 
 // The reasons that satld writes.
 const (
-	MemoryRefused    Reason = iota // a task of an earlier release failed because it could not get a lower memory limit
-	BudgetExhausted                // a task gets no successor; how the budget was spent and ")" follow
-	RolledBack                     // an update was rolled back automatically; why follows
-	CanariesStarting               // an update waits for its canaries to be healthy; how many are follows
-	CanariesWatched                // an update waits for the time of its automatic promotion
-	CanariesHeld                   // an update is paused until its canaries are promoted
-	NoAddressLeft                  // a NEW task waits for an address; the name of the network follows
-	JobAwaited                     // an update waits for a job; its name, ": " and why follow
-	JobFailed                      // an update is paused because of a job; the same follows
-	RateLimited                    // a registry has answered with status 429
-	PortsBlocked                   // pf.conf blocks some published ports of a node; which, and the remedy, follow
+	MemoryRefused      Reason = iota // a task of an earlier release failed because it could not get a lower memory limit
+	BudgetExhausted                  // a task gets no successor; how the budget was spent and ")" follow
+	RolledBack                       // an update was rolled back automatically; why follows
+	CanariesStarting                 // an update waits for its canaries to be healthy; how many are follows
+	CanariesWatched                  // an update waits for the time of its automatic promotion
+	CanariesHeld                     // an update is paused until its canaries are promoted
+	NoAddressLeft                    // a NEW task waits for an address; the name of the network follows
+	JobAwaited                       // an update waits for a job; its name, ": " and why follow
+	JobFailed                        // an update is paused because of a job; the same follows
+	RateLimited                      // a registry has answered with status 429
+	PortsBlocked                     // pf.conf blocks some published ports of a node; which, and the remedy, follow
+	NoMatchingManifest               // a manifest list has no image for a node
 
 	// Of SwarmKit.
 
@@ -44,6 +45,8 @@ const (
 	PathEscapes      // os.Root refused a path
 	MissingPort      // net.SplitHostPort found only a host
 	UAPIPortInUse    // wireguard-go answered wgctrl with Linux's EADDRINUSE
+	NoSpace          // a write failed with ENOSPC
+	BadCertificate   // crypto/tls does not trust a server
 )
 
 // table has the text of each reason, and where in a message it stands.
@@ -51,17 +54,18 @@ var table = [...]struct {
 	text  string
 	match func(message, text string) bool
 }{
-	MemoryRefused:    {"cannot lower the memory limit of the running task: ", strings.HasPrefix},
-	BudgetExhausted:  {"(restart budget exhausted: ", strings.Contains},
-	RolledBack:       {"update rolled back ", strings.HasPrefix},
-	CanariesStarting: {"waiting for canaries: ", strings.HasPrefix},
-	CanariesWatched:  {"watching canaries: ", strings.HasPrefix},
-	CanariesHeld:     {"canaries await promotion: ", strings.HasPrefix},
-	NoAddressLeft:    {"no address is left in network ", strings.HasPrefix},
-	JobAwaited:       {"update waits for job ", strings.HasPrefix},
-	JobFailed:        {"update paused due to job ", strings.HasPrefix},
-	RateLimited:      {"too many requests: ", strings.Contains},
-	PortsBlocked:     {"pf drops connections to ", strings.HasPrefix},
+	MemoryRefused:      {"cannot lower the memory limit of the running task: ", strings.HasPrefix},
+	BudgetExhausted:    {"(restart budget exhausted: ", strings.Contains},
+	RolledBack:         {"update rolled back ", strings.HasPrefix},
+	CanariesStarting:   {"waiting for canaries: ", strings.HasPrefix},
+	CanariesWatched:    {"watching canaries: ", strings.HasPrefix},
+	CanariesHeld:       {"canaries await promotion: ", strings.HasPrefix},
+	NoAddressLeft:      {"no address is left in network ", strings.HasPrefix},
+	JobAwaited:         {"update waits for job ", strings.HasPrefix},
+	JobFailed:          {"update paused due to job ", strings.HasPrefix},
+	RateLimited:        {"too many requests: ", strings.Contains},
+	PortsBlocked:       {"pf drops connections to ", strings.HasPrefix},
+	NoMatchingManifest: {"no matching manifest", strings.Contains},
 
 	ConstraintsUnmet:      {"constraints", strings.Contains},
 	HostPortInUse:         {"host-mode port already in use", strings.Contains},
@@ -75,6 +79,8 @@ var table = [...]struct {
 	PathEscapes:      {"path escapes from parent", strings.Contains},
 	MissingPort:      {"missing port", strings.Contains},
 	UAPIPortInUse:    {"errno=-98", strings.HasSuffix},
+	NoSpace:          {"no space left on device", strings.Contains},
+	BadCertificate:   {"failed to verify certificate", strings.Contains},
 }
 
 // String returns the text that a writer puts into its message.
@@ -85,6 +91,16 @@ func (r Reason) In(message string) bool { return table[r].match(message, table[r
 
 // Caused reports whether err is not nil and its message gives this reason.
 func (r Reason) Caused(err error) bool { return err != nil && r.In(err.Error()) }
+
+// OfPull returns why a pull has failed, if the message gives a reason other than the image's name, the login or the network.
+func OfPull(message string) (r Reason, known bool) {
+	for _, r := range []Reason{NoSpace, RateLimited, NoMatchingManifest, BadCertificate} {
+		if r.In(message) {
+			return r, true
+		}
+	}
+	return 0, false
+}
 
 // FilterWorks reports whether a node with this problem of its packet filter, or none, can serve. A blocked port must
 // not cost it all its clients, and the operator may have closed that port on purpose.

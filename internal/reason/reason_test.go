@@ -4,10 +4,12 @@ package reason
 
 import (
 	"context"
+	"crypto/tls"
 	"errors"
 	"net"
 	"os"
 	"slices"
+	"syscall"
 	"testing"
 )
 
@@ -43,7 +45,10 @@ func TestMessages(t *testing.T) {
 		"update waits for job migrate: its run has not completed":                                                    {JobAwaited},
 		"update paused due to job migrate: it does not exist":                                                        {JobFailed},
 		"pf drops connections to 8080/tcp":                                                                           {PortsBlocked},
-		noPort.Error():                                                                                               {MissingPort},
+		"no matching manifest for linux/amd64 in the manifest list entries of web:1":                                 {NoMatchingManifest},
+		syscall.ENOSPC.Error():                                                                                       {NoSpace},
+		new(tls.CertificateVerificationError).Error():                                                                {BadCertificate},
+		noPort.Error(): {MissingPort},
 	} {
 		for r := range Reason(len(table)) {
 			gives := slices.Contains(want, r)

@@ -5,7 +5,6 @@ package diagnosis
 import (
 	"fmt"
 	"slices"
-	"strings"
 	"syscall"
 
 	"github.com/docker/go-units"
@@ -157,7 +156,9 @@ func (in Input) failure(t *api.Task) *satl.Problem {
 	case t.Status.State == api.TaskStateCompleted, c.Cause == condition.Exited, c.Cause == condition.OutOfMemory:
 		return in.about(t, excuse(c, in.exits(code, e)))
 	case rejected(t) && record != nil && record.Step == executor.StepImage:
-		return in.about(t, imageMissing(objects.ImageOf(t.Spec), status))
+		p := imageMissing(objects.ImageOf(t.Spec), status)
+		p.Evidence = []string{status}
+		return in.about(t, p)
 	}
 	return in.about(t, &satl.Problem{
 		Kind: satl.StartFails, Cause: "cannot be started: " + status,
@@ -174,7 +175,7 @@ func (in Input) recorded(r Record, spec *api.TaskSpec) *satl.Problem {
 	var p *satl.Problem
 	switch c := e.Compute; {
 	case r.Step == executor.StepImage:
-		p = imageMissing(r.Image)
+		p = imageMissing(r.Image, r.Detail)
 	case e.Defect != nil:
 		p = defective(*e.Defect)
 	case c != nil && c.ExitCode != nil:
@@ -262,12 +263,4 @@ func (in Input) exits(code int, e healthcheck.Evidence) *satl.Problem {
 		}
 	}
 	return withResources(p, e)
-}
-
-func imageMissing(image string, evidence ...string) *satl.Problem {
-	name, _, _ := strings.Cut(image, "@")
-	return &satl.Problem{
-		Kind: satl.ImageMissing, Cause: "image " + name + " is not available", Evidence: evidence,
-		Advice: "Check its name and tag, and that the node reaches its registry. For a private image, log in and add --with-registry-auth.",
-	}
 }

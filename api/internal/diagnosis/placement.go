@@ -26,7 +26,7 @@ import (
 // placementProblem returns why a task has no node.
 func (in Input) placementProblem(t *api.Task) *satl.Problem {
 	status := fault.Line(orchestrator.ErrorOf(t))
-	if p := in.unmetConstraints(orchestrator.SpecOf(t)); p != nil {
+	if p := in.unmetPlacement(orchestrator.SpecOf(t)); p != nil {
 		p.Evidence = append(p.Evidence, status)
 		return p
 	}
@@ -53,10 +53,18 @@ func (in Input) placementProblem(t *api.Task) *satl.Problem {
 
 // noNode returns the problem of a spec that no node may run, or nil.
 func (in Input) noNode(spec *api.TaskSpec) *satl.Problem {
-	if p := in.unmetConstraints(spec); p != nil || slices.ContainsFunc(slices.Collect(maps.Values(in.Nodes)), available) {
+	if p := in.unmetPlacement(spec); p != nil || slices.ContainsFunc(slices.Collect(maps.Values(in.Nodes)), available) {
 		return p
 	}
 	return &satl.Problem{Kind: satl.Placement, Cause: "no node is ready and active", Evidence: []string{}, Advice: "See their states with `satl node ls`."}
+}
+
+// unmetPlacement returns the problem of a spec whose constraints or image exclude all available nodes, or nil.
+func (in Input) unmetPlacement(spec *api.TaskSpec) *satl.Problem {
+	if p := in.unmetConstraints(spec); p != nil {
+		return p
+	}
+	return in.unmetPlatform(spec)
 }
 
 // labelConstraint matches a constraint that a label of a node would meet.

@@ -1,0 +1,108 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+package diagnosis
+
+import (
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/containerd/platforms"
+	"github.com/moby/swarmkit/v2/api"
+	"github.com/moby/swarmkit/v2/manager/scheduler"
+	ocispec "github.com/opencontainers/image-spec/specs-go/v1"
+
+	"satld/api/satl"
+	"satld/cluster/objects"
+	"satld/internal/fault"
+	"satld/internal/reason"
+	"satld/orchestrator"
+)
+
+// pullFailures explains each result of reason.OfPull.
+var pullFailures = map[reason.Reason]struct{ cause, advice string }{
+	reason.RateLimited: {
+		"its registry limits the rate of pulls",
+		"Wait until the limit ends. For a higher one, log in and add --with-registry-auth. For Docker Hub, you can also set registry_mirrors.",
+	},
+	reason.NoMatchingManifest: {
+		"it is not built for the node's platform or CPU",
+		"Use an image that is built for this node, or add a constraint that selects other nodes.",
+	},
+	reason.NoSpace: {
+		"the node's disk is full",
+		"Free space on the node, for example with `satl image prune -a`.",
+	},
+	reason.BadCertificate: {
+		"the node does not trust its registry's certificate",
+		"Check the certificate's names and dates. If your own CA has signed it, add that CA to certs.d on each node.",
+	},
+}
+
+// imageMissing returns the problem of a task whose node has failed to get its image with this message.
+func imageMissing(image, message string) *satl.Problem {
+	name, _, _ := strings.Cut(image, "@")
+	p := &satl.Problem{
+		Kind: satl.ImageMissing, Cause: "image " + name + " is not available",
+		Advice: "Check its name and tag, and that the node reaches its registry. For a private image, log in and add --with-registry-auth.",
+	}
+	if why, known := reason.OfPull(message); known {
+		p.Cause += ": " + pullFailures[why].cause
+		p.Advice = pullFailures[why].advice
+	}
+	return p
+}
+
+// unmetPlatform returns the problem of a spec whose image runs on none of the available nodes that meet its constraints, or nil.
+func (in Input) unmetPlatform(spec *api.TaskSpec) *satl.Problem {
+	task := &api.Task{Spec: *spec}
+	scheduled := orchestrator.PlaceImage(task, true)
+	var others []*api.Platform // of the nodes that only the image excludes
+	var unavailable string     // a node that could run it
+	for _, id := range slices.Sorted(maps.Keys(in.Nodes)) {
+		n := in.Nodes[id]
+		described := n.Description != nil && n.Description.Platform != nil
+		if !described || !passesFilter(new(scheduler.ConstraintFilter), task, n) {
+			continue
+		}
+		runs := passesFilter(new(scheduler.PlatformFilter), scheduled, n)
+		switch {
+		case runs && available(n):
+			return nil
+		case runs:
+			unavailable = objects.HostName(n)
+		case available(n):
+			others = append(others, n.Description.Platform)
+		}
+	}
+	if len(others) == 0 {
+		return nil
+	}
+	name, _, _ := strings.Cut(objects.ImageOf(*spec), "@")
+	needed := platformNames(orchestrator.PlaceImage(task, false).Spec.Placement.Platforms)
+	p := &satl.Problem{
+		Kind: satl.Placement, Evidence: []string{},
+		Cause:  "image " + name + " is for " + needed + ", but the available nodes run " + platformNames(others),
+		Advice: "Use an image that is built for " + platformNames(others) + ", or add a node that can run this one.",
+	}
+	if unavailable != "" {
+		p.Advice = "Node " + unavailable + " can run it, but is down, drained or paused: see `satl node ls`."
+	}
+	return p
+}
+
+func passesFilter(f scheduler.Filter, t *api.Task, n *api.Node) bool {
+	return !f.SetTask(t) || f.Check(&scheduler.NodeInfo{Node: n})
+}
+
+// platformNames names platforms as registries do: "linux/amd64 or linux/arm64".
+func platformNames(all []*api.Platform) string {
+	var names []string
+	for _, p := range all {
+		if p.OS != "unknown" { // attestations have that
+			names = append(names, platforms.Format(platforms.Normalize(ocispec.Platform{OS: p.OS, Architecture: p.Architecture})))
+		}
+	}
+	slices.Sort(names)
+	return fault.Line(strings.Join(slices.Compact(names), " or "))
+}
