@@ -172,7 +172,7 @@ func hasTag(name string) bool {
 	return ok
 }
 
-// maxIndexDepth bounds the nesting of image lists.
+// maxIndexDepth bounds the nesting of image lists that have no media type.
 const maxIndexDepth = 4
 
 // ociImage follows a descriptor to the image for a preferred platform.
@@ -182,15 +182,15 @@ func (a *archiveFile) ociImage(desc v1.Descriptor, preferred []ocispec.Platform,
 		return described{}, err
 	}
 	if isIndex(desc.MediaType, data) {
-		index, err := parseManifest[v1.IndexManifest](data)
+		entries, err := manifestList{data, a.blob}.entries(preferred)
 		if err != nil {
 			return described{}, err
 		}
-		chosen, ok := choose(index.Manifests, preferred)
+		chosen, ok := choose(entries, preferred)
 		if !ok || depth == maxIndexDepth {
 			return described{}, fault.Invalid("invalid image archive: it has no image for %s", describe(preferred))
 		}
-		return a.ociImage(chosen, preferred, depth+1)
+		return a.ociImage(chosen.Descriptor, preferred, depth+1)
 	}
 	manifest, err := parseManifest[v1.Manifest](data)
 	if err != nil {

@@ -17,7 +17,7 @@ import (
 	"satld/internal/fault"
 )
 
-// Manifests lead from a registry's digest to an image's ID: the manifest list if there is one, and then the
+// Manifests lead from a registry's digest to an image's ID: the manifest lists if there are any, and then the
 // image's manifest, each as the registry sent it. With them a node can verify an image from any other node.
 type Manifests [][]byte
 

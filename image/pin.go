@@ -78,7 +78,7 @@ func (s *Store) Digest(ctx context.Context, ref string, auth Auth) (v1.Descripto
 		defer cancel()
 	}
 	err = s.registries.Read(asking, named, auth, s.log, func(source registries.Source) (err error) {
-		desc, platforms, err = platformsAt(asking, source, named)
+		desc, platforms, err = s.lookUp(asking, source, named)
 		return err
 	})
 	if err == nil {

@@ -10,6 +10,7 @@ import (
 	"github.com/containerd/platforms"
 	v1 "github.com/google/go-containerregistry/pkg/v1"
 	ocispec "github.com/opencontainers/image-spec/specs-go/v1"
+	"github.com/tonistiigi/go-archvariant"
 
 	"satld/internal/fault"
 	"satld/internal/platform"
@@ -56,23 +57,14 @@ func describe(all []ocispec.Platform) string {
 	return strings.Join(names, " or ")
 }
 
-// choose returns the manifest for the first of the platforms that has one, or else the first image that
-// names no platform.
-func choose(manifests []v1.Descriptor, wanted []ocispec.Platform) (v1.Descriptor, bool) {
-	for _, want := range wanted {
-		for _, m := range manifests {
-			if m.Platform != nil && matches(want, ocispec.Platform{OS: m.Platform.OS, Architecture: m.Platform.Architecture, Variant: m.Platform.Variant}) &&
-				(m.MediaType == "" || m.MediaType.IsImage() || m.MediaType.IsIndex()) {
-				return m, true
-			}
-		}
-	}
-	for _, m := range manifests {
-		if m.Platform == nil && m.MediaType.IsImage() {
-			return m, true
-		}
-	}
-	return v1.Descriptor{}, false
+// amd64Level returns the highest variant of amd64 that this CPU runs, "v1" to "v4". Tests replace it.
+var amd64Level = archvariant.AMD64Variant
+
+// satisfies is like matches, but without a wanted variant it excludes those that need a newer CPU.
+func satisfies(want, p ocispec.Platform) bool {
+	p = platforms.Normalize(p)
+	tooNew := p.Architecture == "amd64" && p.Variant > amd64Level()
+	return matches(want, p) && (want.Variant != "" || !tooNew)
 }
 
 // Platform returns the platform that an image is for.
@@ -84,7 +76,7 @@ func platformOf(c v1.ConfigFile) ocispec.Platform {
 
 // Native reports whether an image is for a platform that runs here. Others need an emulator.
 func (img Image) Native() bool {
-	return img.Config.Architecture == "" || slices.ContainsFunc(Platforms(), func(own ocispec.Platform) bool { return matches(own, img.Platform()) })
+	return img.Config.Architecture == "" || slices.ContainsFunc(Platforms(), func(own ocispec.Platform) bool { return satisfies(own, img.Platform()) })
 }
 
 // CheckPlatform returns an error if an image is not for the platform that a client names. With ""

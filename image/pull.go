@@ -3,7 +3,6 @@
 package image
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -18,6 +17,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"satld/internal/fault"
+	"satld/internal/reason"
 	"satld/internal/registries"
 )
 
@@ -62,11 +62,11 @@ func (p *pull) from(ctx context.Context, source registries.Source) (Image, error
 	begin := func() { p.tell("Pulling from "+reference.FamiliarName(named), identifier(named), 0, 0) }
 	s.claim(named.String())
 	old, oldErr := s.Get(named.String())
-	if oldErr == nil && matches(p.wanted[0], old.Platform()) {
+	if oldErr == nil && satisfies(p.wanted[0], old.Platform()) {
 		// Some registries refuse HEAD. Other failures occur again below.
-		if digest, err := source.Digest(ctx); err == nil && slices.Contains(old.RepoDigests, familiar(canonicalName(named, digest))) {
+		if head, err := source.Head(ctx); err == nil && slices.Contains(old.RepoDigests, familiar(canonicalName(named, head.Digest))) {
 			begin()
-			p.end(digest, false)
+			p.end(head.Digest, false)
 			return old, nil
 		}
 	}
@@ -75,7 +75,7 @@ func (p *pull) from(ctx context.Context, source registries.Source) (Image, error
 		return Image{}, err
 	}
 	begin()
-	chosen, err := platformImage(named, desc, p.wanted)
+	chosen, lists, err := p.platformImage(ctx, source, desc)
 	if err != nil {
 		return Image{}, err
 	}
@@ -102,7 +102,7 @@ func (p *pull) from(ctx context.Context, source registries.Source) (Image, error
 	if err := s.images.add([]namedImage{img}); err != nil {
 		return Image{}, err
 	}
-	s.noteManifests(img.digests[0], slices.CompactFunc(Manifests{desc.Manifest, manifest}, bytes.Equal))
+	s.noteManifests(img.digests[0], append(lists, manifest))
 	p.end(desc.Digest, old.ID != c.id)
 	return s.Get(c.id)
 }
@@ -117,28 +117,28 @@ func (p *pull) end(digest v1.Hash, newer bool) {
 }
 
 // platformImage returns the image that a registry described, or from a list the one for the first
-// of the wanted platforms that has one.
-func platformImage(named reference.Named, desc *remote.Descriptor, wanted []ocispec.Platform) (v1.Image, error) {
-	if !desc.MediaType.IsIndex() {
-		img, err := desc.Image()
+// of the wanted platforms that has one, with the lists that lead to it.
+func (p *pull) platformImage(ctx context.Context, source registries.Source, desc *remote.Descriptor) (img v1.Image, lists Manifests, err error) {
+	name := reference.FamiliarString(p.named)
+	if desc.MediaType.IsIndex() {
+		entries, err := listAt(ctx, source, desc.Manifest).entries(p.wanted)
 		if err != nil {
-			return nil, fault.AsInvalid(fmt.Errorf("pulling %s: %w", reference.FamiliarString(named), err))
+			return nil, nil, err
 		}
-		return img, nil
+		chosen, ok := choose(entries, p.wanted)
+		if !ok {
+			return nil, nil, fault.NotFound("%s for %s in the manifest list entries of %s: it is for %s",
+				reason.NoMatchingManifest, describe(p.wanted), name, offered(entries))
+		}
+		if desc, err = source.Child(chosen.Digest).Manifest(ctx); err != nil {
+			return nil, nil, err
+		}
+		lists = chosen.lists
 	}
-	list, err := manifestList(named, desc)
-	if err != nil {
-		return nil, err
+	if img, err = desc.Image(); err != nil {
+		return nil, nil, fault.AsInvalid(fmt.Errorf("pulling %s: %w", name, err))
 	}
-	chosen, ok := choose(list.Manifests, wanted)
-	if !ok {
-		return nil, fault.NotFound("no matching manifest for %s in the manifest list entries of %s", describe(wanted), reference.FamiliarString(named))
-	}
-	index, err := desc.ImageIndex()
-	if err != nil {
-		return nil, err
-	}
-	return index.Image(chosen.Digest)
+	return img, lists, nil
 }
 
 // fetchConfig fetches an image's config and the descriptors of its layers, lowest

@@ -4,7 +4,6 @@ package image
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -16,7 +15,6 @@ import (
 	"github.com/containerd/errdefs"
 	"github.com/distribution/reference"
 	v1 "github.com/google/go-containerregistry/pkg/v1"
-	"github.com/google/go-containerregistry/pkg/v1/remote"
 	"github.com/google/go-containerregistry/pkg/v1/remote/transport"
 
 	"satld/internal/fault"
@@ -24,42 +22,15 @@ import (
 	"satld/internal/registries"
 )
 
-// platformsAt returns the digest of a name, and the platforms that it has images for.
-func platformsAt(ctx context.Context, source registries.Source, named reference.Named) (v1.Descriptor, []v1.Platform, error) {
-	desc, err := source.Manifest(ctx)
-	if err != nil {
-		return v1.Descriptor{}, nil, err
-	}
-	if !desc.MediaType.IsIndex() {
-		img, err := desc.Image()
+// listAt returns a manifest list whose nested lists are in a registry.
+func listAt(ctx context.Context, source registries.Source, raw []byte) manifestList {
+	return manifestList{raw, func(digest v1.Hash) ([]byte, error) {
+		desc, err := source.Child(digest).Manifest(ctx)
 		if err != nil {
-			return v1.Descriptor{}, nil, err
+			return nil, err
 		}
-		c, err := img.ConfigFile()
-		if err != nil {
-			return v1.Descriptor{}, nil, err
-		}
-		return desc.Descriptor, []v1.Platform{{Architecture: c.Architecture, OS: c.OS, OSVersion: c.OSVersion, Variant: c.Variant}}, nil
-	}
-	list, err := manifestList(named, desc)
-	if err != nil {
-		return v1.Descriptor{}, nil, err
-	}
-	var platforms []v1.Platform
-	for _, m := range list.Manifests {
-		if m.Platform != nil {
-			platforms = append(platforms, *m.Platform)
-		}
-	}
-	return desc.Descriptor, platforms, nil
-}
-
-func manifestList(named reference.Named, desc *remote.Descriptor) (v1.IndexManifest, error) {
-	var list v1.IndexManifest
-	if err := json.Unmarshal(desc.Manifest, &list); err != nil {
-		return list, fault.Invalid("invalid manifest list of %s: %v", reference.FamiliarString(named), err)
-	}
-	return list, nil
+		return desc.Manifest, nil
+	}}
 }
 
 // registryError converts a registry's error, or the failure to reach it, to

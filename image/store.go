@@ -69,6 +69,7 @@ type Store struct {
 	builds     *BuildRoots
 	unreadable *unreadableFiles
 	tmp        string
+	lookedUp   platformCache
 }
 
 // fileMode is the mode of the store's own files.

@@ -397,7 +397,7 @@ func TestMirrors(t *testing.T) {
 	} {
 		asked := want[:1:1]
 		err := read(t, c, want[0], func(s Source) error {
-			_, err := s.Digest(t.Context())
+			_, err := s.Head(t.Context())
 			if asked = append(asked, s.ref.Name()); len(asked) == len(want) {
 				return nil
 			}

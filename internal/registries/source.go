@@ -67,18 +67,20 @@ func transient(err error) bool {
 	return errors.As(err, &e) && e.Temporary() || errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) || errors.Is(err, syscall.ECONNRESET)
 }
 
-// Digest returns the digest of the image's manifest. Unlike Manifest, it does not count as a pull on Docker Hub.
-func (s Source) Digest(ctx context.Context) (v1.Hash, error) {
-	desc, err := remote.Head(s.ref, remote.WithContext(ctx), remote.WithTransport(s.transport))
-	if err != nil {
-		return v1.Hash{}, err
-	}
-	return desc.Digest, nil
+// Head returns the digest, type and size of the image's manifest. Unlike Manifest, it does not count as a pull on Docker Hub.
+func (s Source) Head(ctx context.Context) (*v1.Descriptor, error) {
+	return remote.Head(s.ref, remote.WithContext(ctx), remote.WithTransport(s.transport))
 }
 
 // Manifest fetches the image's manifest. The result can fetch those below it, and the config.
 func (s Source) Manifest(ctx context.Context) (*remote.Descriptor, error) {
 	return remote.Get(s.ref, remote.WithContext(ctx), remote.WithTransport(s.transport))
+}
+
+// Child returns the source of a manifest that the image's manifest list names.
+func (s Source) Child(digest v1.Hash) Source {
+	s.ref = s.ref.Context().Digest(digest.String())
+	return s
 }
 
 // Login checks that a registry accepts a login. server is its host or URL; "" is Docker Hub.
