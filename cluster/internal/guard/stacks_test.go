@@ -19,6 +19,7 @@ import (
 
 	"satld/internal/limits"
 	"satld/internal/stacks"
+	"satld/internal/stopmark"
 	"satld/internal/storepeek"
 	"satld/orchestrator"
 	"satld/swarmspec"
@@ -313,5 +314,22 @@ func TestLastCompletedReleaseOutlastsFailures(t *testing.T) {
 	s.remove("worker")
 	if n := resources(); n != 0 {
 		t.Errorf("%d records have outlasted the stack", n)
+	}
+}
+
+func TestNoRollbackReturnsToAStop(t *testing.T) {
+	s := newShop(t)
+	web := specsOf("web:2")[0]
+	web.Task.Placement = &api.Placement{}
+	s.must(s.send(stacks.Step{}, []*api.ServiceSpec{web}))
+	s.settle()
+	web.Task.Placement.Constraints = stopmark.StopGlobal(nil)
+	s.updateEach(0, web)
+	s.expect("web:2 worker:1", "2 completed")
+	s.deploy(stacks.Step{}, "web:3")
+	s.rollBack(0)
+	s.expect("web:2 worker:1", "4 completed")
+	if got := s.service("web").Spec.Task.Placement.Constraints; len(got) > 0 {
+		t.Errorf("constraints: %s", got)
 	}
 }
