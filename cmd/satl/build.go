@@ -90,8 +90,12 @@ func (b *buildCommand) run(cmd *cobra.Command, args []string) error {
 		return err
 	}
 	defer from.close()
-	o.Remote, o.Dockerfile = from.remote, from.file
-	id, err := b.build(cmd.Context(), o, from)
+	secrets, err := buildflags.ParseSecret(b.secrets)
+	if err != nil {
+		return fmt.Errorf("--secret: %w", err)
+	}
+	s := buildSession{secrets: secrets, ssh: b.ssh, outputs: b.outputs, progress: b.progress, quiet: b.isSet("quiet")}
+	id, err := s.build(cmd.Context(), b.docker, o, from)
 	if err != nil {
 		return err
 	}
@@ -122,11 +126,21 @@ func (b *buildCommand) run(cmd *cobra.Command, args []string) error {
 	return nil
 }
 
+// buildSession is the client's side of one build.
+type buildSession struct {
+	secrets      session.Attachable
+	ssh, outputs []string
+	progress     string
+	quiet        bool
+}
+
 // build lets the daemon build, and returns the image's ID.
-func (b *buildCommand) build(ctx context.Context, o buildrequest.Options, from *buildContext) (id string, err error) {
+func (b buildSession) build(ctx context.Context, docker command.Cli, o buildrequest.Options, from *buildContext) (id string, err error) {
+	o.Remote, o.Dockerfile = from.remote, from.file
+	o.Args = docker.ConfigFile().ParseProxyConfig(docker.Client().DaemonHost(), o.Args)
 	solve := client.SolveOpt{
 		LocalMounts: from.dirs, SharedKey: from.key, AllowedEntitlements: o.Entitlements(),
-		Session: append(from.upload, authprovider.NewDockerAuthProvider(authprovider.DockerAuthProviderConfig{AuthConfigProvider: authprovider.LoadAuthConfig(b.docker.ConfigFile())})),
+		Session: append(from.upload, authprovider.NewDockerAuthProvider(authprovider.DockerAuthProviderConfig{AuthConfigProvider: authprovider.LoadAuthConfig(docker.ConfigFile())})),
 	}
 	if solve.FrontendAttrs, err = o.Attrs(); err != nil {
 		return "", err
@@ -139,32 +153,28 @@ func (b *buildCommand) build(ctx context.Context, o buildrequest.Options, from *
 		return "", err
 	}
 	solve.Session = append(solve.Session, attach...)
-	if _, err := b.docker.Client().Ping(ctx); err != nil { // with a better message than Connect
+	if _, err := docker.Client().Ping(ctx); err != nil { // with a better message than Connect
 		return "", err
 	}
-	c, err := buildrequest.Connect(ctx, b.docker.Client())
+	c, err := buildrequest.Connect(ctx, docker.Client())
 	if err != nil {
 		return "", err
 	}
 	defer c.Close()
 	mode := progressui.DisplayMode(b.progress)
-	if b.isSet("quiet") {
+	if b.quiet {
 		mode = progressui.QuietMode
 	}
 	var out io.Writer = os.Stderr // the display needs the terminal itself
-	if !b.docker.Err().IsTerminal() {
-		out = b.docker.Err()
+	if !docker.Err().IsTerminal() {
+		out = docker.Err()
 	}
 	return buildrequest.Solve(ctx, c, solve, out, mode)
 }
 
 // attachments returns the secrets and SSH keys that steps may use.
-func (b *buildCommand) attachments() (list []session.Attachable, err error) {
-	secrets, err := buildflags.ParseSecret(b.secrets)
-	if err != nil {
-		return nil, fmt.Errorf("--secret: %w", err)
-	}
-	list = append(list, secrets)
+func (b buildSession) attachments() (list []session.Attachable, err error) {
+	list = append(list, b.secrets)
 	agents, err := buildflags.ParseSSH(b.ssh)
 	if err == nil && len(agents) > 0 {
 		var agent session.Attachable
@@ -178,7 +188,7 @@ func (b *buildCommand) attachments() (list []session.Attachable, err error) {
 }
 
 // exports returns where the result goes.
-func (b *buildCommand) exports(names []string) ([]client.ExportEntry, error) {
+func (b buildSession) exports(names []string) ([]client.ExportEntry, error) {
 	if len(b.outputs) == 0 {
 		return buildrequest.Image(names), nil
 	}
@@ -198,11 +208,22 @@ func (b *buildCommand) exports(names []string) ([]client.ExportEntry, error) {
 	return entries, nil
 }
 
+// buildNetwork returns a network as the options of a build name it.
+func buildNetwork(name string) (string, error) {
+	switch name {
+	case "default", "bridge":
+		return "", nil
+	case "", "none", "host":
+		return name, nil
+	}
+	return "", fmt.Errorf("builds do not support the network %s: use default, host or none", name)
+}
+
 // options returns the values of docker's flags.
 func (b *buildCommand) options() (o buildrequest.Options, err error) {
 	o = buildrequest.Options{
 		Target: b.text("target"), Platform: b.text("platform"), Tags: b.list("tag"), NoCache: b.isSet("no-cache"), Pull: b.isSet("pull"),
-		Args:   b.docker.ConfigFile().ParseProxyConfig(b.docker.Client().DaemonHost(), opts.ConvertKVStringsToMapWithNil(b.list("build-arg"))),
+		Args:   opts.ConvertKVStringsToMapWithNil(b.list("build-arg")),
 		Labels: opts.ConvertKVStringsToMap(b.list("label")), ExtraHosts: b.list("add-host"),
 		ShmSize: b.flags.Lookup("shm-size").Value.(*opts.MemBytes).Value(), Ulimits: b.flags.Lookup("ulimit").Value.(*opts.UlimitOpt).GetList(),
 		CgroupParent: b.text("cgroup-parent"),
@@ -210,12 +231,8 @@ func (b *buildCommand) options() (o buildrequest.Options, err error) {
 	if b.pkgABI != "" {
 		o.Args["PKG_ABI"] = &b.pkgABI
 	}
-	switch o.Network = b.text("network"); o.Network {
-	case "default", "bridge":
-		o.Network = ""
-	case "", "none", "host":
-	default:
-		return o, fmt.Errorf("satl: builds do not support the network %s: use default, host or none", o.Network)
+	if o.Network, err = buildNetwork(b.text("network")); err != nil {
+		return o, fmt.Errorf("satl: %w", err)
 	}
 	l := &o.Limits
 	l.MemoryBytes, l.MemorySwap = b.flags.Lookup("memory").Value.(*opts.MemBytes).Value(), b.flags.Lookup("memory-swap").Value.(*opts.MemSwapBytes).Value()

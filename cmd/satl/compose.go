@@ -3,20 +3,11 @@
 package main
 
 import (
-	"bytes"
-	"cmp"
-	"errors"
-	"fmt"
-	"io"
-	"os"
-	"path/filepath"
 	"strings"
 
 	"github.com/docker/cli/cli"
 	"github.com/docker/cli/cli/command"
-	"github.com/docker/cli/cli/streams"
 	"github.com/spf13/cobra"
-	"github.com/spf13/pflag"
 	"go.yaml.in/yaml/v3"
 
 	"satld/cmd/satl/compose"
@@ -53,15 +44,6 @@ func newCompose(root *cobra.Command, docker *command.DockerCli) *cobra.Command {
 		}
 	}
 
-	down := &cobra.Command{Use: "down [OPTIONS]", Short: "Remove the services and networks of the project"}
-	down.Flags().BoolP("volumes", "v", false, "Refused: remove volumes with 'satl volume rm'")
-	down.Flags().Bool("remove-orphans", false, "Has no effect: services that the file no longer has are always removed")
-	down.RunE = project(func(cmd *cobra.Command, source *compose.Source, _ []string) error {
-		if cmd.Flags().Changed("volumes") {
-			return errors.New("compose down does not remove volumes: use 'satl volume rm'")
-		}
-		return runOther(cmd, find(root, "stack rm"), []string{source.Name}, "detach=false")
-	})
 	ps := &cobra.Command{Use: "ps [OPTIONS]", Short: "List the tasks of the project"}
 	ps.Flags().Bool("no-trunc", false, "Do not truncate output")
 	ps.Flags().BoolP("quiet", "q", false, "Only display task IDs")
@@ -76,61 +58,20 @@ func newCompose(root *cobra.Command, docker *command.DockerCli) *cobra.Command {
 		if err != nil || *quiet {
 			return err
 		}
-		out := yaml.NewEncoder(docker.Out())
-		out.SetIndent(2)
-		return out.Encode(p.Stack)
+		return printStack(docker, p)
 	})
 	group.AddCommand(forProject(project, newStackVersions(docker)), forProject(project, newStackRollback(docker)))
-	down.Args, ps.Args, config.Args = cli.NoArgs, cli.NoArgs, cli.NoArgs
-	group.AddCommand(down, ps, config, newComposeUp(docker, project), newComposeExec(docker, project), newComposeLogs(docker, project, flags.Lookup("file")))
-	group.AddCommand(newComposeRun(docker, project))
+	ps.Args, config.Args = cli.NoArgs, cli.NoArgs
+	group.AddCommand(ps, config, newComposeUp(docker, project), newComposeExec(docker, project), newComposeLogs(docker, project, flags.Lookup("file")))
+	group.AddCommand(newComposeRun(docker, project), newComposeDown(docker, project), newComposeBuild(docker, project), newComposePull(docker, project))
+	group.AddCommand(newComposeStop(docker, project), newComposeStart(docker, project), newComposeRestart(docker, project))
 	return group
 }
 
-// findStackFile makes `stack deploy` and `stack config` find their file and accept more keys, as in SatL.
-func findStackFile(root *cobra.Command, docker *command.DockerCli) {
-	for _, path := range []string{"stack deploy", "stack config"} {
-		find(root, path).PreRunE = func(cmd *cobra.Command, _ []string) error {
-			files := cmd.Flag("compose-file").Value.(pflag.SliceValue)
-			names := files.GetSlice()
-			if cmp.Or(names...) == "" {
-				name, err := compose.DefaultFile()
-				if name == "" { // docker reports a missing file
-					return err
-				}
-				names = []string{name}
-			}
-			texts, err := compose.StackFiles(names, docker.In())
-			if err != nil {
-				return err
-			}
-			// If the first file is standard input, docker resolves relative paths in the current directory.
-			docker.SetIn(streams.NewIn(io.NopCloser(bytes.NewReader(texts[0]))))
-			if len(texts) > 1 {
-				passOverrides(cmd, files, texts[1:])
-			}
-			return errors.Join(os.Chdir(filepath.Dir(names[0])), files.Replace([]string{"-"}))
-		}
-	}
-}
-
-// passOverrides gives a command further files of a stack, which exist while it runs.
-func passOverrides(cmd *cobra.Command, files pflag.SliceValue, texts [][]byte) {
-	run := cmd.RunE
-	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		dir, err := os.MkdirTemp("", "satl-stack")
-		if err != nil {
-			return err
-		}
-		for i, text := range texts {
-			name := filepath.Join(dir, fmt.Sprintf("override-%d.yaml", i+1))
-			err = errors.Join(err, os.WriteFile(name, text, 0o600), files.Append(name))
-		}
-		if err == nil {
-			err = run(cmd, args)
-		}
-		return cmp.Or(err, os.RemoveAll(dir))
-	}
+func printStack(docker command.Cli, p *compose.Project) error {
+	out := yaml.NewEncoder(docker.Out())
+	out.SetIndent(2)
+	return out.Encode(p.Stack)
 }
 
 // runOther runs a command of docker's with flags such as "detach=false".

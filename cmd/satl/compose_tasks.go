@@ -21,6 +21,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"satld/cmd/satl/compose"
+	"satld/cmd/satl/internal/deploy"
 )
 
 // newComposeLogs returns `satl compose logs`, which runs `service logs` for several services at once.
@@ -69,7 +70,7 @@ func selectServices(ctx context.Context, docker command.Cli, stack string, names
 		return all, err
 	}
 	for _, name := range names {
-		i := slices.IndexFunc(all, func(s swarm.Service) bool { return s.Spec.Name == stack+"_"+name })
+		i := slices.IndexFunc(all, func(s swarm.Service) bool { return deploy.Key(s.Spec) == name })
 		if i < 0 {
 			return nil, fmt.Errorf("project %s has no deployed service %s", stack, name)
 		}

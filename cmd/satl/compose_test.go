@@ -5,6 +5,7 @@ package main
 import (
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"satld/cmd/satl/compose"
@@ -54,7 +55,7 @@ func TestComposeKeysInStacks(t *testing.T) {
 		{`depends_on: {db: {condition: service_started}}`, 0, nil, []string{"services.web.depends_on has no effect"}},
 		{`depends_on: {db: {condition: service_healthy}}`, 1, nil, []string{"services.web.depends_on.db", "no such service"}},
 		{`depends_on: {db: {condition: service_healthy}}, deploy: {labels: [satl.start.after=dns]}}, db: {image: db`, 0, []string{"satl.start.after: dns,db"}, nil},
-		{`depends_on: {db: {condition: service_completed_successfully}}`, 1, nil, []string{"satl compose up"}},
+		{`depends_on: {db: {condition: service_completed_successfully}}}, db: {image: db`, 0, []string{"condition: none"}, []string{"read as by 'satl compose up'"}},
 		{`mem_limit: 1m, cpus: 0.5`, 0, []string{`memory: "1048576"`, `cpus: "0.5"`}, nil},
 		{`scale: 2, deploy: {replicas: 3}`, 1, nil, []string{"scale differs from deploy.replicas"}},
 		{`ports: ["80:80"], deploy: {endpoint_mode: dnsrr}`, 0, []string{"web:\n    image"}, nil},
@@ -107,4 +108,39 @@ func TestAddressesInSeveralStackFiles(t *testing.T) {
 	want := []string{"satl.traffic.port-addresses: 10.0.0.5:83:83/tcp,127.0.0.1:81:81/tcp\n", "a: b", "published: 82", "published: 84"}
 	d, _ := answering(t, nil)
 	expect(t, d, 0, want, nil, "stack", "config", "-c", "base.yaml", "-c", "prod.yaml")
+}
+
+func TestComposeCommandsWithoutACluster(t *testing.T) {
+	t.Chdir(t.TempDir())
+	const file = `services:
+  web: {build: ., deploy: {mode: global}}
+  own: {image: own, pull_policy: never}
+  either: {image: either, build: .}
+  twin: {image: either, build: {target: other}}
+  db: {image: db}`
+	if err := os.WriteFile("compose.yaml", []byte(file), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	d, _ := answering(t, map[string]any{"GET /services": []string{}})
+	for _, c := range []struct {
+		line   string
+		code   int
+		stderr []string
+	}{
+		{"pull web own", 0, nil},
+		{"pull either", 0, []string{"WARNING: cannot pull image either:latest"}},
+		{"pull --ignore-buildable either", 0, nil},
+		{"pull", 1, []string{"pull image db:latest"}},
+		{"pull --ignore-pull-failures", 0, []string{"WARNING: cannot pull image db:latest"}},
+		{"build", 1, []string{"builds image either:latest differently"}},
+		{"build web", 1, []string{"has no Satlfile, Dockerfile or Containerfile"}},
+		{"up own", 1, []string{"pull_policy forbids"}},
+		{"up --scale web=2", 1, []string{"it is global"}},
+		{"up --scale db=-1", 1, []string{"negative"}},
+		{"up --scale other=1", 1, []string{"cannot scale other"}},
+		{"start", 1, []string{"use 'satl compose up'"}},
+		{"stop db", 1, []string{"no deployed service db"}},
+	} {
+		expect(t, d, c.code, nil, c.stderr, strings.Fields("compose "+c.line)...)
+	}
 }

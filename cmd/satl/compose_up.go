@@ -9,7 +9,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/distribution/reference"
 	"github.com/docker/cli/cli/command"
 	composetypes "github.com/docker/cli/cli/compose/types"
 	"github.com/docker/docker/api/types/swarm"
@@ -27,50 +26,76 @@ func newComposeUp(docker command.Cli, project inProject) *cobra.Command {
 	wait := cmd.Flags().Bool("wait", false, "Wait even with --detach")
 	prune := cmd.Flags().Bool("remove-orphans", false, "Remove services that the file no longer has")
 	cmd.Flags().Bool("with-registry-auth", false, "Send your logins to registries along with the services, for nodes to pull with")
-	resolve := cmd.Flags().String("resolve-image", string(deploy.ResolveAlways), "When to ask registries for the digests of images: always, changed or never")
+	cmd.Flags().String("resolve-image", string(deploy.ResolveAlways), "When to ask registries for the digests of images: always, changed or never")
+	rebuild := cmd.Flags().Bool("build", false, "Build the images first, even if they exist")
+	scale := cmd.Flags().StringToInt("scale", nil, "Replicas instead of those in the file, as `SERVICE=N`")
+	cmd.Flag("scale").DefValue = ""
 	flags := addDeployFlags(cmd)
 	cmd.RunE = project(func(cmd *cobra.Command, source *compose.Source, args []string) error {
-		if err := deploy.Resolve(*resolve).Check(); err != nil {
+		if err := flags.resolve().Check(); err != nil {
 			return err
 		}
-		ctx := cmd.Context()
-		p, err := source.Load(ctx, args)
+		source.Scale = *scale
+		p, err := source.Load(cmd.Context(), args)
 		if err != nil {
 			return err
-		}
-		if err := checkProject(p); err != nil {
-			return fmt.Errorf("nothing was deployed: %w", err)
 		}
 		d := deployment{
-			docker: docker, flags: flags, stages: p.Stages(), wait: *wait || !*detach || flags.waits(),
-			stack: deploy.Stack{Name: p.Name, File: p.Stack, Resolve: deploy.Resolve(*resolve)},
+			docker: docker, flags: flags, wait: *wait || !*detach || flags.waits(),
+			prune: *prune, rebuild: *rebuild, otherName: source.NameWithoutEnvFile,
 		}
-		if goOn, err := d.ensureCluster(ctx); !goOn {
-			return err
-		}
-		deployed, err := stackServices(ctx, docker, p.Name)
-		if err == nil && len(deployed) == 0 {
-			err = warnOfOtherName(ctx, docker, source)
-		}
-		if err != nil {
-			return cmp.Or(context.Cause(ctx), err)
-		}
-		daemon, err := docker.Client().Ping(ctx)
-		if err != nil {
-			return cmp.Or(context.Cause(ctx), err)
-		}
-		if flags.preset.text == "" && clusterHasPreset(ctx, docker.Client()) {
-			addPresetToNew(p, deployed)
-		}
-		p.AdaptTo(daemon.OSType)
-		d.stack.Complete = p.Client(docker.Client(), deployed).Complete
-		d.stack.Secrets, d.stack.Configs = p.Content()
-		if *prune { // unlike docker's --prune, this keeps the services of inactive profiles
-			d.stack.Remove = func(service string) bool { return !p.Defines(service) }
-		}
-		return d.run(ctx)
+		return d.deployProject(cmd.Context(), p)
 	})
 	return cmd
+}
+
+// deployProject deploys a Compose project or a stack file.
+func (d deployment) deployProject(ctx context.Context, p *compose.Project) error {
+	if err := checkProject(p); err != nil {
+		return fmt.Errorf("nothing was deployed: %w", err)
+	}
+	d.stages = p.Stages()
+	d.stack = deploy.Stack{Name: p.Name, File: p.Stack, Resolve: d.flags.resolve(), Defines: p.Defines}
+	if d.prune { // the services of inactive profiles stay
+		d.stack.Remove = func(service string) bool { return !p.Defines(service) }
+	}
+	if goOn, err := d.ensureCluster(ctx); !goOn {
+		return err
+	}
+	if !p.IsStackFile {
+		var err error
+		if d.stack, err = d.composeStack(ctx, p); err != nil {
+			return cmp.Or(context.Cause(ctx), fmt.Errorf("nothing was deployed: %w", err))
+		}
+	}
+	return d.run(ctx)
+}
+
+// composeStack returns the stack with what only Compose projects have, and builds its images.
+func (d deployment) composeStack(ctx context.Context, p *compose.Project) (deploy.Stack, error) {
+	stack, api := d.stack, d.docker.Client()
+	deployed, err := stackServices(ctx, d.docker, p.Name)
+	if err == nil && len(deployed) == 0 {
+		err = warnOfOtherName(ctx, d.docker, p.Name, d.otherName)
+	}
+	if err != nil {
+		return stack, err
+	}
+	for i, s := range deployed { // the project knows no shortened names
+		deployed[i].Spec.Name = p.Name + "_" + deploy.Key(s.Spec)
+	}
+	daemon, err := api.Ping(ctx)
+	if err != nil {
+		return stack, err
+	}
+	if d.flags.preset.text == "" && clusterHasPreset(ctx, api) {
+		addPresetToNew(p, deployed)
+	}
+	p.AdaptTo(daemon.OSType)
+	stack.Complete = p.Client(api, deployed).Complete
+	stack.Secrets, stack.Configs = p.Content()
+	stack.Pull, err = d.provideImages(ctx, p, deployed)
+	return stack, err
 }
 
 // addPresetToNew labels the services that will get the cluster's preset, so that they get its time to start and not Docker's.
@@ -90,30 +115,23 @@ func stackServices(ctx context.Context, docker command.Cli, stack string) ([]swa
 func checkProject(p *compose.Project) error {
 	stages := p.Stages()
 	for _, s := range p.Stack.Services {
-		if s.Image == "" {
-			return fmt.Errorf("services.%s has no image: build one with 'satl build', and name it in the file", s.Name)
-		}
-		if _, err := reference.ParseAnyReference(s.Image); err != nil {
-			return fmt.Errorf("services.%s.image: %q: %w", s.Name, s.Image, err)
-		}
 		for _, stage := range stages {
 			if slices.Contains(stage.After, s.Name) && !canComplete(s.Deploy) {
 				return fmt.Errorf("services.%s: others wait until it has completed, so it cannot be global, always restart, or have a failure_action other than continue", s.Name)
 			}
 		}
 	}
-	return nil
+	return p.CheckImages()
 }
 
 // warnOfOtherName warns if a new project is deployed already, under the name that it has without env files.
-func warnOfOtherName(ctx context.Context, docker command.Cli, source *compose.Source) error {
-	other := source.NameWithoutEnvFile
-	if other == source.Name || other == "" {
+func warnOfOtherName(ctx context.Context, docker command.Cli, name, other string) error {
+	if other == name || other == "" {
 		return nil
 	}
 	services, err := stackServices(ctx, docker, other)
 	if len(services) > 0 {
-		fmt.Fprintf(docker.Err(), "WARNING: an env file names the project %s, which gets volumes of its own: to update the stack %s instead, use -p %[2]s\n", source.Name, other)
+		fmt.Fprintf(docker.Err(), "WARNING: an env file names the project %s, which gets volumes of its own: to update the stack %s instead, use -p %[2]s\n", name, other)
 	}
 	return err
 }

@@ -9,7 +9,6 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
-	"strings"
 	"time"
 
 	"github.com/containerd/errdefs"
@@ -43,6 +42,10 @@ func addDeployFlags(cmd *cobra.Command) *deployFlags {
 
 func (f *deployFlags) hasTimeout() bool { return f.cmd.Flags().Changed("wait-timeout") }
 
+func (f *deployFlags) resolve() deploy.Resolve {
+	return deploy.Resolve(f.cmd.Flag("resolve-image").Value.String())
+}
+
 // waits reports whether a flag implies waiting for the services.
 func (f *deployFlags) waits() bool { return f.atomic || f.hasTimeout() }
 
@@ -73,6 +76,9 @@ type deployment struct {
 	stack       deploy.Stack
 	stages      []compose.Stage // nil for one with all services
 	wait, quiet bool
+	prune       bool   // remove the services that the file no longer has
+	rebuild     bool   // also build the images that exist
+	otherName   string // see warnOfOtherName
 }
 
 func newDeployDaemon(docker command.Cli) deploy.Daemon {
@@ -131,7 +137,7 @@ func (d deployment) run(ctx context.Context) (err error) {
 	if err := plan.Prepare(ctx); err != nil {
 		return err
 	}
-	complete, err := d.writeServices(ctx, plan, w)
+	complete, err := d.writeServices(ctx, w, plan.Write)
 	if err == nil {
 		err = d.finish(ctx, w, complete)
 	}
@@ -199,18 +205,18 @@ func (d deployment) fail(ctx context.Context, w *deployWatch, cause error) error
 }
 
 // writeServices writes the services stage by stage. complete is false if a stage's precondition has failed.
-func (d deployment) writeServices(ctx context.Context, plan *deploy.Plan, w *deployWatch) (complete bool, _ error) {
-	if d.stages == nil {
-		d.stages = []compose.Stage{{Services: d.stack.File.Services}}
+func (d deployment) writeServices(ctx context.Context, w *deployWatch, write func(context.Context, []*deploy.Service) error) (complete bool, _ error) {
+	together := d.stages == nil
+	if together {
+		d.stages = make([]compose.Stage, 1)
 	}
-	short := func(s *watched) string { return strings.TrimPrefix(s.Name, d.stack.Name+"_") }
 	for _, s := range w.services {
-		s.OneOff = slices.ContainsFunc(d.stages, func(stage compose.Stage) bool { return slices.Contains(stage.After, short(s)) })
+		s.OneOff = slices.ContainsFunc(d.stages, func(stage compose.Stage) bool { return slices.Contains(stage.After, s.Key()) })
 	}
 	for _, stage := range d.stages {
 		var first []*watched
 		for _, s := range w.services {
-			if slices.Contains(stage.After, short(s)) {
+			if slices.Contains(stage.After, s.Key()) {
 				s.toEnd, first = true, append(first, s)
 			}
 		}
@@ -219,12 +225,12 @@ func (d deployment) writeServices(ctx context.Context, plan *deploy.Plan, w *dep
 		}
 		var step []*deploy.Service
 		for _, s := range w.services {
-			if slices.ContainsFunc(stage.Services, func(c composetypes.ServiceConfig) bool { return c.Name == short(s) }) {
+			if together || slices.ContainsFunc(stage.Services, func(c composetypes.ServiceConfig) bool { return c.Name == s.Key() }) {
 				s.written, s.outcome = time.Now(), outcome{result: pending}
 				step = append(step, s.Service)
 			}
 		}
-		if err := plan.Write(ctx, step); err != nil {
+		if err := write(ctx, step); err != nil {
 			return false, err
 		}
 	}

@@ -93,7 +93,7 @@ func newRoot(docker *command.DockerCli) (root *cobra.Command, options *cliflags.
 	addHealthDetails(root, docker)
 	escapeOutput(root, docker)
 	replaceStackDeploy(root, docker)
-	findStackFile(root, docker)
+	replaceStackConfig(root, docker)
 	rebrandHints(root, docker)
 	completeServices(root)
 	visit(root, func(c *cobra.Command) {

@@ -8,27 +8,23 @@ import (
 
 	"github.com/docker/cli/cli"
 	"github.com/docker/cli/cli/command"
-	"github.com/docker/cli/cli/command/stack/loader"
-	"github.com/docker/cli/cli/command/stack/options"
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"satld/cmd/satl/compose"
-	"satld/cmd/satl/internal/deploy"
 )
 
 // replaceStackDeploy gives `stack deploy` satl's own deployment. Docker's leaves half a stack behind if the daemon
 // refuses a part of it, writes services in random order, and refuses changed secrets and configs.
 func replaceStackDeploy(root *cobra.Command, docker command.Cli) {
 	c := find(root, "stack deploy")
-	inner, flags := c.RunE, addDeployFlags(c)
+	flags := addDeployFlags(c)
 	c.RunE = func(cmd *cobra.Command, args []string) error {
-		files, _ := cmd.Flags().GetStringSlice("compose-file")
-		if len(files) == 0 { // docker's own error
-			return inner(cmd, args)
-		}
-		stack := deploy.Stack{Name: args[0], Resolve: deploy.Resolve(cmd.Flag("resolve-image").Value.String())}
-		if err := stack.Resolve.Check(); err != nil {
+		if err := flags.resolve().Check(); err != nil {
 			return err
+		}
+		if args[0] == "" {
+			return errors.New("the name of the stack is empty")
 		}
 		detach, chosen := isSet(cmd, "detach"), cmd.Flags().Changed("detach")
 		if detach && chosen && flags.hasTimeout() {
@@ -37,23 +33,32 @@ func replaceStackDeploy(root *cobra.Command, docker command.Cli) {
 		if detach && chosen && flags.atomic {
 			return errors.New("--atomic cannot be combined with --detach")
 		}
-		var err error
-		//nolint:staticcheck // deprecated, but the only way to read the files as docker does
-		if stack.File, err = loader.LoadComposefile(docker, options.Deploy{Composefiles: files, Namespace: stack.Name}); err != nil {
+		p, err := compose.StackOptions{Name: args[0], Files: stackFileNames(cmd)}.Load(cmd.Context(), docker.In())
+		if err != nil {
 			return err
 		}
-		if isSet(cmd, "prune") {
-			stack.Remove = func(string) bool { return true }
-		}
-		d := deployment{docker: docker, flags: flags, stack: stack, wait: !detach || flags.waits(), quiet: isSet(cmd, "quiet")}
+		d := deployment{docker: docker, flags: flags, wait: !detach || flags.waits(), quiet: isSet(cmd, "quiet"), prune: isSet(cmd, "prune")}
 		if !d.wait && !chosen && !flags.dryRun {
 			fmt.Fprintln(docker.Err(), "The services start in the background. To wait for them, use --wait-timeout or --detach=false.")
 		}
-		if goOn, err := d.ensureCluster(cmd.Context()); !goOn {
+		return d.deployProject(cmd.Context(), p)
+	}
+}
+
+// replaceStackConfig makes `stack config` read files as `stack deploy` does.
+func replaceStackConfig(root *cobra.Command, docker command.Cli) {
+	find(root, "stack config").RunE = func(cmd *cobra.Command, _ []string) error {
+		o := compose.StackOptions{Files: stackFileNames(cmd), SkipInterpolation: isSet(cmd, "skip-interpolation")}
+		p, err := o.Load(cmd.Context(), docker.In())
+		if err != nil {
 			return err
 		}
-		return d.run(cmd.Context())
+		return printStack(docker, p)
 	}
+}
+
+func stackFileNames(cmd *cobra.Command) []string {
+	return cmd.Flag("compose-file").Value.(pflag.SliceValue).GetSlice()
 }
 
 // namingStack gives a command the name of a stack as its argument.

@@ -8,19 +8,28 @@ import (
 	"slices"
 	"time"
 
+	"github.com/containerd/errdefs"
 	"github.com/docker/cli/cli/command"
+	"github.com/docker/cli/cli/compose/convert"
+	"github.com/docker/docker/api/types/filters"
+	"github.com/docker/docker/api/types/network"
 	"github.com/docker/docker/api/types/swarm"
+	"github.com/docker/docker/client"
 	"github.com/spf13/cobra"
 
 	"satld/cmd/satl/internal/deploy"
 	"satld/internal/loop"
 )
 
-const removalPoll = 200 * time.Millisecond
+const (
+	removalPoll = 200 * time.Millisecond
+	// detachLimit is how long a node may take to detach an ended task from its networks.
+	detachLimit = 20 * time.Second
+)
 
 // awaitStackRemoval makes `stack rm --detach=false` wait until all tasks have ended. Docker's own
 // wait adds up the ended tasks of all its polls, so with earlier releases of satld it returns early or never.
-func awaitStackRemoval(rm *cobra.Command, docker command.Cli) {
+func awaitStackRemoval(rm *cobra.Command, docker *command.DockerCli) {
 	inner := rm.RunE
 	rm.RunE = func(cmd *cobra.Command, stacks []string) error {
 		detach := cmd.Flag("detach").Value
@@ -28,11 +37,17 @@ func awaitStackRemoval(rm *cobra.Command, docker command.Cli) {
 		if err := detach.Set("true"); err != nil {
 			return err
 		}
-		if err := inner(cmd, stacks); err != nil || !waits {
+		if !waits {
+			return inner(cmd, stacks)
+		}
+		if err := docker.Apply(command.WithAPIClient(bridgeWaiter{docker.Client(), docker})); err != nil {
+			return err
+		}
+		if err := inner(cmd, stacks); err != nil {
 			return err
 		}
 		for _, stack := range stacks {
-			if err := awaitTasksEnded(cmd.Context(), docker, stack); err != nil {
+			if err := awaitTasksEnded(cmd.Context(), docker, deploy.Filter(stack)); err != nil {
 				return fmt.Errorf("wait for the tasks of stack %s: %w", stack, err)
 			}
 		}
@@ -40,12 +55,51 @@ func awaitStackRemoval(rm *cobra.Command, docker command.Cli) {
 	}
 }
 
-func awaitTasksEnded(ctx context.Context, docker command.Cli, stack string) error {
-	ofStack := swarm.TaskListOptions{Filters: deploy.Filter(stack)}
+// bridgeWaiter removes a stack's bridge network after its tasks. Unlike an overlay network, it cannot go while they stop.
+type bridgeWaiter struct {
+	client.APIClient
+	docker command.Cli
+}
+
+// NetworkRemove implements client.NetworkAPIClient.
+func (c bridgeWaiter) NetworkRemove(ctx context.Context, id string) error {
+	n, err := c.NetworkInspect(ctx, id, network.InspectOptions{})
+	if err != nil {
+		return err
+	}
+	if n.Driver != network.NetworkBridge {
+		return c.APIClient.NetworkRemove(ctx, id)
+	}
+	if err := awaitTasksEnded(ctx, c.docker, deploy.Filter(n.Labels[convert.LabelNamespace])); err != nil {
+		return err
+	}
+	for start := time.Now(); ; {
+		err := c.APIClient.NetworkRemove(ctx, id)
+		inUse := errdefs.IsPermissionDenied(err) || errdefs.IsConflict(err)
+		if !inUse || time.Since(start) > detachLimit || !loop.Sleep(ctx, removalPoll) {
+			return err
+		}
+	}
+}
+
+// awaitTasksEnded waits until tasks have ended, except on nodes that are down.
+func awaitTasksEnded(ctx context.Context, docker command.Cli, which filters.Args) error {
 	for {
-		tasks, err := docker.Client().TaskList(ctx, ofStack)
+		tasks, err := docker.Client().TaskList(ctx, swarm.TaskListOptions{Filters: which})
 		if err != nil || !slices.ContainsFunc(tasks, mayRun) {
 			return err
+		}
+		nodes, err := docker.Client().NodeList(ctx, swarm.NodeListOptions{})
+		if err != nil {
+			return err
+		}
+		down := map[string]bool{}
+		for _, n := range nodes {
+			down[n.ID] = n.Status.State == swarm.NodeStateDown
+		}
+		if !slices.ContainsFunc(tasks, func(t swarm.Task) bool { return mayRun(t) && !down[t.NodeID] }) {
+			printLine(docker.Err(), "WARNING: tasks on a node that is down may run until it returns")
+			return nil
 		}
 		if !loop.Sleep(ctx, removalPoll) {
 			return ctx.Err()

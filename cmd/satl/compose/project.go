@@ -4,9 +4,7 @@ package compose
 
 import (
 	"context"
-	"errors"
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 
@@ -23,6 +21,8 @@ import (
 type Project struct {
 	Name  string
 	Stack *stacktypes.Config
+	// IsStackFile is set if `stack deploy` has read it as docker does. It then gets none of the defaults of Compose.
+	IsStackFile bool
 
 	model     *types.Project      // also has what a stack file cannot express
 	annotated map[string][]string // see labelAnnotations
@@ -31,12 +31,21 @@ type Project struct {
 
 // Load returns the services of the active profiles, or else the named ones and their dependencies.
 func (s *Source) Load(ctx context.Context, services []string) (*Project, error) {
+	p, err := s.load(ctx, services)
+	if err != nil {
+		return nil, err
+	}
+	return p, s.scaleStack(p.Stack)
+}
+
+func (s *Source) load(ctx context.Context, services []string) (*Project, error) {
 	files := s.details.ConfigFiles
 	if len(files) == 0 {
 		return nil, fmt.Errorf("no Compose file (%s) in this directory or its parents: use --file", strings.Join(cli.DefaultFileNames, ", "))
 	}
 	model, err := s.loadModel(ctx, services)
 	if err == nil {
+		s.scaleModel(model)
 		return s.translate(model)
 	}
 	// Some valid stack files are not valid for Compose, such as one with container_name and several replicas.
@@ -71,6 +80,7 @@ func (s *Source) loadModel(ctx context.Context, services []string) (_ *types.Pro
 		return nil, err
 	}
 	file["name"] = s.Name
+	leaveBuildFileOpen(file)
 	if file, err = loader.Normalize(file, s.details.Environment); err != nil {
 		return nil, err
 	}
@@ -97,8 +107,12 @@ func (s *Source) translate(model *types.Project) (*Project, error) {
 	if err != nil {
 		return nil, err
 	}
+	prepare := func(file mapping) {
+		p.takeImageKeys(file)
+		p.asStackKeys(file)
+	}
 	var warnings []string
-	if p.Stack, warnings, err = s.loadStack(text, p.asStackKeys); err != nil {
+	if p.Stack, warnings, err = s.loadStack(text, prepare); err != nil {
 		return nil, err
 	}
 	warn(warnings)
@@ -121,17 +135,16 @@ func (s *Source) loadStack(text []byte, prepare func(mapping)) (*stacktypes.Conf
 	if err != nil {
 		return nil, nil, err
 	}
-	stack, err := stackloader.Load(
-		stacktypes.ConfigDetails{WorkingDir: s.details.WorkingDir, ConfigFiles: []stacktypes.ConfigFile{{Config: file}}, Environment: env},
-		func(o *stackloader.Options) { o.SkipInterpolation = prepare != nil })
-	if forbidden := new(stackloader.ForbiddenPropertiesError); errors.As(err, &forbidden) {
-		err = fmt.Errorf("%s is not allowed", strings.Join(slices.Sorted(maps.Keys(forbidden.Properties)), ", "))
-	}
+	details := stacktypes.ConfigDetails{WorkingDir: s.details.WorkingDir, ConfigFiles: []stacktypes.ConfigFile{{Config: file}}, Environment: env}
+	stack, err := loadDetails(details, prepare != nil)
 	if err != nil {
 		return nil, nil, fmt.Errorf("the project cannot run as services: %w", err)
 	}
 	return stack, append(warnings, unused...), nil
 }
+
+// Model returns the project as compose-go has read it. It is empty for a stack file.
+func (p *Project) Model() *types.Project { return p.model }
 
 // Defines reports whether the files have a service, in any profile.
 func (p *Project) Defines(name string) bool {

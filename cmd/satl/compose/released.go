@@ -4,6 +4,7 @@ package compose
 
 import (
 	"context"
+	"io"
 	"slices"
 
 	"github.com/compose-spec/compose-go/v2/types"
@@ -59,4 +60,17 @@ func (p *Project) StartsAfter(name string) []string {
 		}
 	}
 	return names[1:]
+}
+
+// StackFile is StackFiles for one file.
+func StackFile(name string, stdin io.Reader) ([]byte, error) {
+	texts, err := StackFiles([]string{name}, stdin)
+	return slices.Concat(texts...), err
+}
+
+// StackFiles returns files, or stdin for "-", as docker's `stack deploy` accepts them.
+func StackFiles(names []string, stdin io.Reader) ([][]byte, error) {
+	texts, warnings, err := stackFiles(names, stdin)
+	warn(warnings)
+	return texts, err
 }

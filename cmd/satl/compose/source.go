@@ -36,6 +36,8 @@ type Source struct {
 	Name string
 	// NameWithoutEnvFile is the name that the project would have if no env file were read.
 	NameWithoutEnvFile string
+	// Scale overrides the replicas of services in Load.
+	Scale map[string]int
 
 	details  types.ConfigDetails
 	profiles []string
@@ -137,17 +139,22 @@ func (s *Source) setName(flag string) error {
 	return nil
 }
 
-// readFile returns the decoded text of a file, or of stdin for "-".
+// readFile returns the text of a Compose file, or of stdin for "-", as the loaders need it.
 func readFile(name string, stdin io.Reader) ([]byte, error) {
-	if name == "-" {
-		return decode(stdin, name)
+	from := stdin
+	if name != "-" {
+		f, err := os.Open(name)
+		if err != nil {
+			return nil, err
+		}
+		defer f.Close()
+		from = f
 	}
-	f, err := os.Open(name)
+	text, err := decode(from, name)
 	if err != nil {
 		return nil, err
 	}
-	defer f.Close()
-	return decode(f, name)
+	return quoteExtensionKeys(text)
 }
 
 func decode(r io.Reader, name string) ([]byte, error) {

@@ -19,58 +19,50 @@ import (
 // mapping is a part of a parsed Compose file.
 type mapping = map[string]any
 
-// StackFile returns a file, or stdin for "-", as docker's `stack deploy` accepts it. Variables are left to docker,
-// except in ports with an address.
-func StackFile(name string, stdin io.Reader) ([]byte, error) {
-	text, err := readFile(name, stdin)
-	if err != nil {
-		return nil, err
-	}
-	file, err := stackloader.ParseYAML(text)
-	if err != nil {
-		return nil, fmt.Errorf("%s: %w", name, err)
-	}
-	warnings, err := asStackFile(file, os.LookupEnv)
-	if err != nil {
-		return nil, fmt.Errorf("%s: %w", name, err)
-	}
-	warn(warnings)
-	return yaml.Marshal(file)
-}
-
-// StackFiles returns the files of a stack for docker's `stack deploy`. One file is a StackFile. In several,
-// only the addresses of ports are rewritten.
-func StackFiles(names []string, stdin io.Reader) (texts [][]byte, err error) {
-	if len(names) == 1 {
-		text, err := StackFile(names[0], stdin)
-		return [][]byte{text}, err
-	}
-	files, parts := make([]mapping, len(names)), map[string][]mapping{}
+// stackFiles returns files, or stdin for "-", as docker's loader accepts them. In several files, only the addresses
+// of ports are rewritten. Variables are left to docker, except in those ports.
+func stackFiles(names []string, stdin io.Reader) (texts [][]byte, warnings []string, err error) {
+	files := make([]mapping, len(names))
 	for i, name := range names {
 		text, err := readFile(name, stdin)
 		if err != nil {
-			return nil, err
+			return nil, nil, err
 		}
 		if files[i], err = stackloader.ParseYAML(text); err != nil {
-			return nil, fmt.Errorf("%s: %w", name, err)
+			return nil, nil, fmt.Errorf("%s: %w", name, err)
 		}
-		services := section(files[i], "services")
+	}
+	if len(files) == 1 {
+		warnings, err = asStackFile(files[0], os.LookupEnv)
+	} else {
+		err = mergeAddresses(files)
+	}
+	if err != nil {
+		return nil, nil, err
+	}
+	texts = make([][]byte, len(files))
+	for i, file := range files {
+		if texts[i], err = yaml.Marshal(file); err != nil {
+			return nil, nil, err
+		}
+	}
+	return texts, warnings, nil
+}
+
+func mergeAddresses(files []mapping) error {
+	parts := map[string][]mapping{}
+	for _, file := range files {
+		services := section(file, "services")
 		for service := range services {
 			parts[service] = append(parts[service], section(services, service))
 		}
 	}
 	for _, service := range slices.Sorted(maps.Keys(parts)) {
 		if err := addressesAsLabel(os.LookupEnv, parts[service]...); err != nil {
-			return nil, fmt.Errorf("services.%s.%w", service, err)
+			return fmt.Errorf("services.%s.%w", service, err)
 		}
 	}
-	texts = make([][]byte, len(files))
-	for i, file := range files {
-		if texts[i], err = yaml.Marshal(file); err != nil {
-			return nil, err
-		}
-	}
-	return texts, nil
+	return nil
 }
 
 // asStackFile replaces what Compose and SatL accept in a file, but docker's stacks do not. It returns warnings about
@@ -137,7 +129,7 @@ func dropBuild(service mapping) (warning string, err error) {
 		return "", nil
 	}
 	delete(service, "build")
-	return "build has no effect: build the image with 'satl build'", nil
+	return "build" + onlyInProjects, nil
 }
 
 // labelAfter is the service label for the start order.
@@ -157,7 +149,7 @@ func dependenciesAsOrder(service, services mapping) (warning string, err error) 
 		case on["condition"] == nil, on["condition"] == "service_started", on["required"] == false:
 			warning = noEffect
 		case on["condition"] != "service_healthy":
-			return "", fmt.Errorf("depends_on.%s: condition %v is not supported in a stack file: use 'satl compose up'", name, on["condition"])
+			return "", fmt.Errorf("depends_on.%s: condition %v is not supported in a stack file", name, on["condition"])
 		case services[name] == nil:
 			return "", fmt.Errorf("depends_on.%s: the file has no such service", name)
 		default:

@@ -22,10 +22,11 @@ type pin struct {
 // nodeImage is the image that has a tag on the daemon's node.
 type nodeImage struct {
 	pin
-	id      string
-	own     bool // it was built or loaded, and not pushed
-	created time.Time
-	tagged  time.Time // zero if an earlier release set the tag
+	id       string
+	platform swarm.Platform
+	own      bool // it was built or loaded, and not pushed
+	created  time.Time
+	tagged   time.Time // zero if an earlier release set the tag
 }
 
 // deployedImage is the image that a service has for the same tag.
@@ -44,8 +45,9 @@ type candidates struct {
 	node     *nodeImage
 	deployed *deployedImage
 
-	failure error // why the registry's is missing; nil if it was not asked
-	strict  bool  // an outage of the registry is no reason to keep the deployed one
+	failure   error // why the registry's is missing; nil if it was not asked
+	strict    bool  // an outage of the registry is no reason to keep the deployed one
+	hasPolicy bool  // the service has a PullPolicy, so nodes must not resolve the tag either
 }
 
 const withoutRegistry = "use --resolve-image never (--no-resolve-image for a single service)"
@@ -75,14 +77,17 @@ func (c candidates) fromRegistry() (pin, string, error) {
 }
 
 func (c candidates) fromNode() (pin, string, error) {
-	if c.node.own {
-		return c.node.pin, "", nil
-	}
 	chosen := c.node.pin
+	if c.node.own {
+		if c.hasPolicy { // no look-up has found its platform
+			chosen.platforms = []swarm.Platform{c.node.platform}
+		}
+		return chosen, "", nil
+	}
 	switch {
 	case c.deployed != nil:
 		chosen.platforms = c.deployed.platforms // the node knows only its own
-	case c.failure == nil:
+	case c.failure == nil && !c.hasPolicy:
 		chosen.ref = c.name // the user wants no digest, and none is needed to replace tasks
 	}
 	return chosen, c.unresolved("the one that this node has pulled is used"), nil

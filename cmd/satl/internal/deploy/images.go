@@ -55,7 +55,7 @@ func (p *Plan) pinImages(ctx context.Context, stack Stack) error {
 		}
 		for _, s := range users[name] {
 			s.auth = q.auth
-			q.uses = append(q.uses, &use{task: &s.declared.TaskTemplate, before: s.Before})
+			q.uses = append(q.uses, &use{task: &s.declared.TaskTemplate, before: s.Before, policy: stack.Pull[s.Key()]})
 		}
 		searches = append(searches, q)
 	}

@@ -43,6 +43,7 @@ type search struct {
 type use struct {
 	task     *swarm.TaskSpec
 	before   *swarm.Service // may be nil
+	policy   PullPolicy
 	deployed *deployedImage
 	asks     bool // it wants the registry's answer
 }
@@ -54,7 +55,7 @@ func (q *search) gather(ctx context.Context) (err error) {
 	}
 	var shared *deployedImage
 	for _, u := range q.uses {
-		sameName := strings.HasPrefix(imageOf(u.before)+"@", q.name+"@")
+		sameName := usesImage(u.before, q.name)
 		u.asks = q.resolve == ResolveAlways || q.resolve == ResolveChanged && !sameName
 		if !sameName {
 			continue
@@ -66,6 +67,7 @@ func (q *search) gather(ctx context.Context) (err error) {
 	}
 	for _, u := range q.uses {
 		u.deployed = cmp.Or(u.deployed, shared) // a new service joins the others
+		u.asks = u.asks && !u.policy.skipsRegistry(q.node, u.deployed, time.Now())
 	}
 	if slices.ContainsFunc(q.uses, func(u *use) bool { return u.asks }) {
 		q.askRegistry(ctx)
@@ -82,16 +84,21 @@ func (q *search) onNode(ctx context.Context) (*nodeImage, error) {
 	if img.ID == "" {
 		return nil, err
 	}
-	n := &nodeImage{pin: pin{ref: q.name + "@" + img.ID}, id: img.ID, own: true, tagged: img.Metadata.LastTagTime}
+	return asNodeImage(q.name, img), nil
+}
+
+func asNodeImage(name string, img image.InspectResponse) *nodeImage {
+	n := &nodeImage{pin: pin{ref: name + "@" + img.ID}, id: img.ID, own: true, tagged: img.Metadata.LastTagTime}
+	n.platform = placeable(img.Os, img.Architecture)
 	n.created, _ = time.Parse(time.RFC3339Nano, img.Created) // images need not have a date
-	repository := q.name[:strings.LastIndex(q.name, ":")]
+	repository := name[:strings.LastIndex(name, ":")]
 	for _, ref := range img.RepoDigests {
 		// A copy from another node has its ID as a digest.
 		if digest, ok := strings.CutPrefix(ref, repository+"@"); ok && digest != img.ID {
-			n.ref, n.own = q.name+"@"+digest, false
+			n.ref, n.own = name+"@"+digest, false
 		}
 	}
-	return n, nil
+	return n
 }
 
 // inspect returns an image of the daemon's node. A missing one has no ID.
@@ -192,10 +199,7 @@ func (q *search) lookUp(ctx context.Context, auth string) (*pin, error) {
 		found.ref += "@" + answer.Descriptor.Digest.String()
 	}
 	for _, p := range answer.Platforms {
-		if strings.EqualFold(p.Architecture, "arm") { // nodes report names such as armv7l, which would not match
-			p.Architecture = ""
-		}
-		found.platforms = append(found.platforms, swarm.Platform{Architecture: p.Architecture, OS: p.OS})
+		found.platforms = append(found.platforms, placeable(p.OS, p.Architecture))
 	}
 	if q.node == nil || digestOf(found.ref) != q.node.id {
 		return found, nil
@@ -208,6 +212,14 @@ func (q *search) lookUp(ctx context.Context, auth string) (*pin, error) {
 	return nil, nil
 }
 
+// placeable returns the platform of an image as the scheduler needs it.
+func placeable(system, architecture string) swarm.Platform {
+	if strings.EqualFold(architecture, "arm") { // nodes report names such as armv7l, which would not match
+		architecture = ""
+	}
+	return swarm.Platform{Architecture: architecture, OS: system}
+}
+
 // needsRegistry reports whether a service has moved on from the node's own image to that of a registry.
 func (q *search) needsRegistry(u *use) bool {
 	if u.deployed == nil || u.deployed.own {
@@ -217,7 +229,7 @@ func (q *search) needsRegistry(u *use) bool {
 }
 
 func (q *search) candidatesOf(u *use) candidates {
-	c := candidates{name: q.name, node: q.node, deployed: u.deployed, strict: q.strict}
+	c := candidates{name: q.name, node: q.node, deployed: u.deployed, strict: q.strict, hasPolicy: u.policy != PullPolicy{}}
 	if u.asks {
 		c.registry, c.failure = q.registry, q.failure
 	}
@@ -264,7 +276,7 @@ func (q *search) pull(ctx context.Context) error {
 		return err
 	}
 	fmt.Fprintf(q.daemon.Err, "Pulling image %s with your login\n", q.name)
-	progress, err := q.daemon.ImagePull(ctx, q.registry.ref, image.PullOptions{RegistryAuth: q.pullAuth})
+	progress, err := q.daemon.ImagePull(ctx, q.registry.ref, image.PullOptions{RegistryAuth: q.pullAuth, Platform: q.uses[0].task.ContainerSpec.Labels[LabelPlatform]})
 	if err != nil {
 		return err
 	}

@@ -58,6 +58,8 @@ type Stack struct {
 	Complete         func(*swarm.ServiceSpec)           // adds what File cannot express
 	Auth             func(image string) (string, error) // returns the encoded credentials for an image's registry
 	Remove           func(service string) bool          // reports whether to remove a service that File lacks
+	Defines          func(service string) bool          // reports whether the project has a service, even if File lacks it
+	Pull             map[string]PullPolicy              // by service
 
 	// Login is like Auth, but these credentials only find and fetch an image, and are not stored.
 	Login  func(image string) (string, error)
@@ -87,6 +89,7 @@ func Filter(stack string) filters.Args {
 
 // NewPlan has the daemon check a stack, and finds what must change. It may pull images, but writes nothing else.
 func NewPlan(ctx context.Context, d Daemon, stack Stack) (*Plan, error) {
+	stack = stack.withValidNames()
 	p, namespace := &Plan{daemon: d, name: stack.Name, atomic: stack.Atomic}, convert.NewNamespace(stack.Name)
 	secrets, configs, err := declaredFiles(d, stack)
 	if err != nil {
@@ -109,6 +112,7 @@ func NewPlan(ctx context.Context, d Daemon, stack Stack) (*Plan, error) {
 		if stack.Complete != nil {
 			stack.Complete(&spec)
 		}
+		stack.renameService(&spec, name)
 		checked.Services = append(checked.Services, spec)
 	}
 	if err := d.Call(ctx, http.MethodPost, "/stacks/check", &checked, nil); err != nil {

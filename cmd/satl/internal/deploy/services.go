@@ -37,18 +37,29 @@ func (p *Plan) planServices(ctx context.Context, specs []swarm.ServiceSpec, remo
 	if err != nil {
 		return err
 	}
+	var all []*Service
 	byName := map[string]*Service{}
 	for _, spec := range specs {
 		byName[spec.Name] = &Service{Name: spec.Name, declared: spec}
+		all = append(all, byName[spec.Name])
 	}
 	for _, old := range deployed {
 		if s := byName[old.Spec.Name]; s != nil {
 			s.ID, s.Before = old.ID, &old
-		} else if remove != nil && remove(strings.TrimPrefix(old.Spec.Name, p.name+"_")) {
+		} else if remove != nil && remove(Key(old.Spec)) {
 			p.orphans = append(p.orphans, old)
 		}
 	}
-	// A rollout waits for the run of a job only if that was written first.
+	p.Services = inStartOrder(p.name, all)
+	return nil
+}
+
+// inStartOrder sets the After of services, and sorts them by it. A rollout waits for the run of a job only if that was written first.
+func inStartOrder(stack string, services []*Service) (sorted []*Service) {
+	byName := map[string]*Service{}
+	for _, s := range services {
+		byName[s.Name] = s
+	}
 	placed := map[*Service]bool{}
 	var place func(*Service)
 	place = func(s *Service) {
@@ -58,7 +69,7 @@ func (p *Plan) planServices(ctx context.Context, specs []swarm.ServiceSpec, remo
 		placed[s] = true
 		for name := range strings.SplitSeq(s.declared.Labels[labelAfter], ",") {
 			name = strings.TrimSpace(name)
-			for _, other := range []*Service{byName[p.name+"_"+name], byName[name]} {
+			for _, other := range []*Service{byName[stack+"_"+name], byName[name]} {
 				if other != nil {
 					s.After = append(s.After, other)
 					place(other)
@@ -66,12 +77,12 @@ func (p *Plan) planServices(ctx context.Context, specs []swarm.ServiceSpec, remo
 				}
 			}
 		}
-		p.Services = append(p.Services, s)
+		sorted = append(sorted, s)
 	}
-	for _, spec := range specs {
-		place(byName[spec.Name])
+	for _, s := range services {
+		place(s)
 	}
-	return nil
+	return sorted
 }
 
 // spec returns the spec to send, with the versions of its secrets and configs.

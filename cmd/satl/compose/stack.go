@@ -1,0 +1,162 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+package compose
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/compose-spec/compose-go/v2/types"
+	"github.com/distribution/reference"
+	stackloader "github.com/docker/cli/cli/compose/loader"
+	stacktypes "github.com/docker/cli/cli/compose/types"
+	"github.com/sirupsen/logrus"
+)
+
+// StackOptions select the files of `stack deploy` or `stack config`.
+type StackOptions struct {
+	Name              string
+	Files             []string // default: DefaultFile
+	SkipInterpolation bool
+}
+
+// Load reads the files as docker's `stack deploy` does. If that refuses them, they are read as a Compose project.
+func (o StackOptions) Load(ctx context.Context, stdin io.Reader) (*Project, error) {
+	names, err := o.fileNames()
+	if err != nil {
+		return nil, err
+	}
+	var consumed bytes.Buffer
+	stack, warnings, refusal := o.asStack(names, io.TeeReader(stdin, &consumed))
+	if refusal == nil {
+		refusal = stack.CheckImages()
+	}
+	if refusal != nil && !o.SkipInterpolation {
+		project, err := o.asProject(ctx, io.MultiReader(&consumed, stdin))
+		if err == nil {
+			logrus.Warnf("the file is read as by 'satl compose up', with .env and all keys, because it is no stack file: %v", refusal)
+			return project, nil
+		}
+		if !strings.Contains(err.Error(), refusal.Error()) {
+			refusal = fmt.Errorf("as a stack file: %w\nas a Compose project: %w", refusal, err)
+		}
+	}
+	if stack == nil { // else only images are missing, which `stack config` does not need
+		return nil, refusal
+	}
+	warn(warnings)
+	return stack, nil
+}
+
+func (o StackOptions) fileNames() ([]string, error) {
+	if cmp.Or(o.Files...) != "" {
+		return o.Files, nil
+	}
+	name, err := DefaultFile()
+	if name == "" {
+		return nil, cmp.Or(err, errors.New("no Compose file in this directory or its parents: use --compose-file"))
+	}
+	return []string{name}, nil
+}
+
+func (o StackOptions) asProject(ctx context.Context, stdin io.Reader) (*Project, error) {
+	source, err := Options{Name: o.Name, Files: o.Files}.Find(stdin)
+	if err != nil {
+		return nil, err
+	}
+	return source.Load(ctx, nil)
+}
+
+func (o StackOptions) asStack(names []string, stdin io.Reader) (_ *Project, warnings []string, _ error) {
+	texts, warnings, err := stackFiles(names, stdin)
+	if err != nil {
+		return nil, nil, err
+	}
+	details := stacktypes.ConfigDetails{Environment: types.NewMapping(os.Environ())}
+	if details.WorkingDir, err = stackDir(names[0]); err != nil {
+		return nil, nil, err
+	}
+	for i, text := range texts {
+		file, err := stackloader.ParseYAML(text)
+		if err != nil {
+			return nil, nil, fmt.Errorf("%s: %w", names[i], err)
+		}
+		details.ConfigFiles = append(details.ConfigFiles, stacktypes.ConfigFile{Filename: names[i], Config: file})
+		warnings = append(warnings, droppedByStacks(file)...)
+	}
+	stack, err := loadDetails(details, o.SkipInterpolation)
+	if err != nil {
+		return nil, nil, err
+	}
+	return &Project{Name: o.Name, Stack: stack, IsStackFile: true, model: &types.Project{}}, warnings, nil
+}
+
+// loadDetails runs docker's loader of stack files.
+func loadDetails(details stacktypes.ConfigDetails, skipInterpolation bool) (*stacktypes.Config, error) {
+	stack, err := stackloader.Load(details, func(o *stackloader.Options) { o.SkipInterpolation = skipInterpolation })
+	if forbidden := new(stackloader.ForbiddenPropertiesError); errors.As(err, &forbidden) {
+		return nil, fmt.Errorf("%s is not allowed", strings.Join(slices.Sorted(maps.Keys(forbidden.Properties)), ", "))
+	}
+	return stack, err
+}
+
+// stackDir returns the directory for the relative paths of a stack file. Links are resolved, unless it is the
+// shell's current directory. Another spelling would change the bind mounts of deployed services.
+func stackDir(file string) (string, error) {
+	dir := filepath.Dir(file)
+	info, err := os.Stat(dir)
+	if err != nil {
+		return "", err
+	}
+	shell := os.Getenv("PWD")
+	if current, err := os.Stat(shell); err == nil && filepath.IsAbs(shell) && os.SameFile(info, current) {
+		return shell, nil
+	}
+	if !filepath.IsAbs(dir) {
+		current, err := os.Getwd()
+		if err != nil {
+			return "", err
+		}
+		dir = current + string(filepath.Separator) + dir // Join would apply .. before the links
+	}
+	return filepath.EvalSymlinks(dir)
+}
+
+const onlyInProjects = " has no effect in a stack file: 'satl compose up' applies it"
+
+// droppedByStacks returns a warning for each key that docker's stacks accept and ignore.
+func droppedByStacks(file mapping) (warnings []string) {
+	for _, key := range slices.Concat(stacktypes.UnsupportedProperties, []string{"container_name"}) {
+		if key == "restart" { // docker's conversion applies it all the same
+			continue
+		}
+		effect := onlyInProjects
+		if key != "build" && slices.Contains(unusedKeys, key) {
+			effect = " has no effect on a service"
+		}
+		each(file, "services.*."+key, func(_ mapping, _, path string) { warnings = append(warnings, path+effect) })
+	}
+	return warnings
+}
+
+// CheckImages returns an error unless each service has a valid name of an image.
+func (p *Project) CheckImages() error {
+	for _, s := range p.Stack.Services {
+		if s.Image == "" {
+			return fmt.Errorf("services.%s has no image", s.Name)
+		}
+		if _, err := reference.ParseAnyReference(s.Image); err != nil {
+			return fmt.Errorf("services.%s.image: %q: %w", s.Name, s.Image, err)
+		}
+	}
+	return nil
+}

@@ -1,0 +1,67 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+package deploy
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/docker/docker/api/types/swarm"
+
+	"satld/internal/reason"
+)
+
+// NewEdit returns a plan for deployed services, which Edit changes without their file.
+func NewEdit(d Daemon, stack string, services []swarm.Service) *Plan {
+	p := &Plan{daemon: d, name: stack, secrets: &files{}, configs: &files{}}
+	var all []*Service
+	for _, s := range services {
+		all = append(all, &Service{Name: s.Spec.Name, ID: s.ID, Before: &s, declared: s.Spec})
+	}
+	p.Services = inStartOrder(stack, all)
+	return p
+}
+
+// Edit changes the present spec of each service. It prints the verb, such as "Stopping", with their names.
+func (p *Plan) Edit(ctx context.Context, services []*Service, verb string, change func(*swarm.ServiceSpec)) error {
+	for _, s := range services {
+		p.daemon.say("%s service %s", verb, s.Name)
+		err := p.editOne(ctx, s, change)
+		for try := 1; try < attempts && reason.SequenceConflict.Caused(err); try++ {
+			err = p.editOne(ctx, s, change)
+		}
+		if err != nil {
+			return fmt.Errorf("update service %s: %w", s.Name, err)
+		}
+	}
+	return nil
+}
+
+func (p *Plan) editOne(ctx context.Context, s *Service, change func(*swarm.ServiceSpec)) error {
+	now, _, err := p.daemon.ServiceInspectWithRaw(ctx, s.ID, swarm.ServiceInspectOptions{})
+	if err != nil {
+		return err
+	}
+	s.Before, s.declared = &now, now.Spec
+	change(&s.declared)
+	s.forced = s.declared.TaskTemplate.ForceUpdate != now.Spec.TaskTemplate.ForceUpdate
+	_, err = p.daemon.ServiceUpdate(ctx, s.ID, now.Version, s.declared, swarm.ServiceUpdateOptions{}) // its deploy has shown the warnings
+	return err
+}
+
+// StopOrder returns the services in groups, each before those that its services start after.
+func (p *Plan) StopOrder() (groups [][]*Service) {
+	group := map[*Service]int{}
+	for _, s := range slices.Backward(p.Services) {
+		n := group[s]
+		if n == len(groups) {
+			groups = append(groups, nil)
+		}
+		groups[n] = append(groups[n], s)
+		for _, other := range s.After {
+			group[other] = max(group[other], n+1)
+		}
+	}
+	return groups
+}

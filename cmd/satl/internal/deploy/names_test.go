@@ -1,0 +1,53 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+package deploy
+
+import (
+	"os"
+	"regexp"
+	"strings"
+	"testing"
+)
+
+func TestServiceNames(t *testing.T) {
+	label := regexp.MustCompile(`^[a-z][\w-]{0,61}[a-z0-9]$`)
+	long, seen := strings.Repeat("x", 58), map[string]bool{}
+	for _, stack := range []string{"shop", long + "-a", long + "-b", long + long} {
+		for _, key := range []string{"web", "a.b", "a-b", long + "1", long + "2"} {
+			name := serviceName(stack, key)
+			if !label.MatchString(name) || seen[name] {
+				t.Errorf("%s of %s is named %s", key, stack, name)
+			}
+			seen[name] = true
+		}
+	}
+	for key, want := range map[string]string{long: "shop_" + long, "a.b": "shop_a-b-5bbf04d9"} {
+		if got := serviceName("shop", key); got != want {
+			t.Errorf("got %s, want %s", got, want)
+		}
+	}
+}
+
+func TestDeployWithLongNames(t *testing.T) {
+	long := strings.Repeat("x", 60)
+	text := strings.ReplaceAll(`
+services: {LONG: {image: app, secrets: [LONG], networks: [LONG]}}
+networks: {LONG: }
+secrets: {LONG: {file: `+os.DevNull+`}}`, "LONG", long)
+	c, name := newCluster(), substitute("shop", long)
+	for range 2 {
+		if out, err := c.deploy(t, text, "a", ResolveAlways); err != nil {
+			t.Fatal(err, out)
+		}
+	}
+	spec := c.service(name).Spec
+	if n := spec.TaskTemplate.Networks[0]; n.Target != name || n.Aliases[0] != long || c.networks[0].Name != name {
+		t.Errorf("network %+v of %+v", n, c.networks)
+	}
+	if s := spec.TaskTemplate.ContainerSpec.Secrets[0]; s.File.Name != long || string(c.secrets[s.SecretID].Data) != "a" {
+		t.Errorf("secret %+v", s)
+	}
+	if Key(spec) != long || c.versions[name] != 1 {
+		t.Errorf("key %s, version %d", Key(spec), c.versions[name])
+	}
+}

@@ -1,0 +1,107 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+package deploy
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"net/url"
+	"path"
+	"regexp"
+	"slices"
+	"time"
+
+	"github.com/containerd/errdefs"
+	"github.com/docker/cli/cli/compose/convert"
+	composetypes "github.com/docker/cli/cli/compose/types"
+	"github.com/docker/docker/api/types/mount"
+	"github.com/docker/docker/api/types/swarm"
+
+	"satld/api/satl"
+	"satld/internal/loop"
+)
+
+// Nodes remove the containers of ended tasks in the background, and these hold their volumes until then.
+const (
+	releaseLimit = 30 * time.Second
+	releasePoll  = 200 * time.Millisecond
+)
+
+// RemoveVolumes deletes the volumes that a removed stack has created and that its file declares, on all nodes.
+func (d Daemon) RemoveVolumes(ctx context.Context, stack string, declared map[string]composetypes.VolumeConfig) error {
+	var volumes []satl.Volume
+	if err := d.Call(ctx, http.MethodGet, "/volumes", nil, &volumes); err != nil {
+		return fmt.Errorf("list volumes: %w", err)
+	}
+	others, err := d.ServiceList(ctx, swarm.ServiceListOptions{})
+	if err != nil {
+		return err
+	}
+	var errs []error
+	for _, v := range volumes {
+		created, own := v.Labels[convert.LabelNamespace] == stack, declaresAsOwn(stack, declared, v.Name)
+		user := slices.IndexFunc(others, func(s swarm.Service) bool { return mountsVolume(s, v.Name) })
+		switch {
+		case !own && !created:
+		case !own:
+			d.say("Keeping volume %s on %s: it is external, or no longer in the file", v.Name, v.Node)
+		case v.Problem != "" && len(v.Labels) == 0: // its node does not answer
+			errs = append(errs, fmt.Errorf("remove volume %s on %s: %s", v.Name, v.Node, v.Problem))
+		case !created:
+			d.say("Keeping volume %s on %s: the project has not created it", v.Name, v.Node)
+		case user >= 0:
+			d.say("Keeping volume %s on %s: service %s uses it", v.Name, v.Node, others[user].Spec.Name)
+		default:
+			d.say("Removing volume %s on %s", v.Name, v.Node)
+			errs = append(errs, d.removeVolume(ctx, v))
+		}
+	}
+	return errors.Join(errs...)
+}
+
+func (d Daemon) removeVolume(ctx context.Context, v satl.Volume) error {
+	for start := time.Now(); ; {
+		err := d.Call(ctx, http.MethodDelete, "/volumes/"+url.PathEscape(v.Name)+"?node="+url.QueryEscape(v.NodeID), nil, nil)
+		if err == nil || errdefs.IsNotFound(err) {
+			return nil
+		}
+		mayBeReleased := errdefs.IsConflict(err) && time.Since(start) < releaseLimit
+		if !mayBeReleased || !loop.Sleep(ctx, releasePoll) {
+			return fmt.Errorf("remove volume %s on %s: %w", v.Name, v.Node, err)
+		}
+	}
+}
+
+// declaresAsOwn reports whether a file declares a volume, and nowhere as external.
+func declaresAsOwn(stack string, declared map[string]composetypes.VolumeConfig, name string) (own bool) {
+	for key, v := range declared {
+		if !canName(cmp.Or(v.Name, stack+"_"+key), name) {
+			continue
+		}
+		if v.External.External {
+			return false
+		}
+		own = true
+	}
+	return own
+}
+
+func mountsVolume(s swarm.Service, name string) bool {
+	return slices.ContainsFunc(s.Spec.TaskTemplate.ContainerSpec.Mounts, func(m mount.Mount) bool {
+		return m.Type == mount.TypeVolume && canName(serviceNameField.ReplaceAllLiteralString(m.Source, s.Spec.Name), name)
+	})
+}
+
+var (
+	templateField    = regexp.MustCompile(`{{.*?}}`)
+	serviceNameField = regexp.MustCompile(`{{\s*\.Service\.Name\s*}}`)
+)
+
+// canName reports whether a source such as data-{{.Task.Slot}} can stand for a volume.
+func canName(source, volume string) bool {
+	matches, err := path.Match(templateField.ReplaceAllString(source, "*"), volume)
+	return err == nil && matches // an invalid pattern is no name of a volume
+}

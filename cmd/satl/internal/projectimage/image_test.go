@@ -1,0 +1,83 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+package projectimage
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"satld/cmd/satl/compose"
+	"satld/cmd/satl/internal/deploy"
+)
+
+func imageWith(t *testing.T, keys string) Image {
+	t.Helper()
+	source, err := compose.Options{Name: "Shop", Dir: t.TempDir(), Files: []string{"-"}}.Find(strings.NewReader("services: {web: {" + keys + "}}"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	p, err := source.Load(t.Context(), nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	images, err := List(p, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return images[0]
+}
+
+func TestChoose(t *testing.T) {
+	places := []deploy.Presence{{}, {OnNode: true}, {OnNode: true, Built: true}, {Deployed: true}}
+	for keys, want := range map[string][]Action{
+		"image: app":                     {Resolve, Resolve, Resolve, Resolve},
+		"image: app, pull_policy: never": {Missing, Resolve, Resolve, Resolve},
+		"build: .":                       {Build, Resolve, UseBuilt, Build},
+		"build: ., image: app":           {PullOrBuild, Resolve, UseBuilt, Resolve},
+		"build: ., image: app, pull_policy: always": {PullOrBuild, Resolve, Resolve, Resolve},
+		"build: ., image: app, pull_policy: build":  {Build, Build, Build, Build},
+	} {
+		image := imageWith(t, keys)
+		for i, has := range places {
+			if got := image.Choose(has, false); got != want[i] {
+				t.Errorf("%s with %+v: action %d, want %d", keys, has, got, want[i])
+			}
+			if builds := image.Choose(has, true) == Build; builds != image.CanBuild() {
+				t.Errorf("%s with %+v and --build: builds: %v", keys, has, builds)
+			}
+		}
+	}
+}
+
+func TestPullPolicies(t *testing.T) {
+	for value, want := range map[string]deploy.PullPolicy{
+		"always": {}, "never": {Never: true}, "missing": deploy.PullMissing, "if_not_present": deploy.PullMissing,
+		"daily": {MaxAge: 24 * time.Hour}, "every_1d2h": {MaxAge: 26 * time.Hour}, "refresh, pull_refresh_after: 1h": {MaxAge: time.Hour},
+	} {
+		if got := imageWith(t, "image: app, pull_policy: "+value).Pull; got != want {
+			t.Errorf("%s: got %+v, want %+v", value, got, want)
+		}
+	}
+}
+
+func TestRecipe(t *testing.T) {
+	for keys, want := range map[string]string{
+		"":                                      "Context:/src File: ",
+		"tags: [b], target: t":                  "Target:t Platform: Tags:[shop-web:latest b]",
+		"dockerfile: a/B":                       "File:/src/a/B",
+		"dockerfile_inline: FROM a":             "File:- Inline:FROM a",
+		"ssh: [default]":                        "SSH:[default]",
+		"ulimits: {nofile: 9}":                  "nofile=9:9",
+		"labels: [a=b]":                         "Labels:map[a:b]",
+		"platforms: [linux/arm64]":              "Platform:linux/arm64",
+		"platforms: [linux/arm64, linux/amd64]": "builds for one platform",
+		"privileged: true, cache_to: [a]":       "services.web.build: satl cannot build with cache_to, privileged",
+	} {
+		r, err := imageWith(t, "build: {context: /src, "+keys+"}").Recipe()
+		if got := fmt.Sprintf("%+v %v", r, err); !strings.Contains(got, want) {
+			t.Errorf("%s: got %s, want %s", keys, got, want)
+		}
+	}
+}
