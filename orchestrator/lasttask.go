@@ -9,6 +9,7 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 
 	"satld/internal/liveness"
+	"satld/internal/stopmark"
 	"satld/swarmspec"
 )
 
@@ -162,7 +163,7 @@ func (s *snapshot) spared(t *api.Task) bool {
 
 // mayGoLast reports whether the user has asked for a task's stop even if no other task serves then.
 func (s *snapshot) mayGoLast(t *api.Task) bool {
-	if s.scaledToZero() || s.volumeLost(t) {
+	if s.scaledToZero() || s.stopped() || s.volumeLost(t) {
 		return true
 	}
 	if liveness.Absent(t) {
@@ -189,6 +190,12 @@ func (s *snapshot) mayGoLast(t *api.Task) bool {
 		return false
 	}
 	return !s.expectsRelief(t)
+}
+
+// stopped reports whether `satl compose stop` has stopped a global service. Other constraints that no node meets may be a mistake.
+func (s *snapshot) stopped() bool {
+	p := s.Service.Spec.Task.Placement
+	return isGlobal(s.Service) && p != nil && stopmark.In(nil, p.Constraints)
 }
 
 // breaksConstraints reports whether the constraints require a task to leave its node.

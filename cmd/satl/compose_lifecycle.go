@@ -5,6 +5,7 @@ package main
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -16,6 +17,7 @@ import (
 
 	"satld/cmd/satl/compose"
 	"satld/cmd/satl/internal/deploy"
+	"satld/internal/loop"
 	"satld/internal/stopmark"
 )
 
@@ -58,11 +60,30 @@ func stopServices(ctx context.Context, docker command.Cli, plan *deploy.Plan, se
 		if s.Before.JobStatus != nil { // a run that has begun finishes
 			continue
 		}
-		if err := awaitTasksEnded(ctx, docker, filters.NewArgs(filters.Arg("service", s.ID))); err != nil {
+		err := awaitToldToStop(ctx, docker, s.ID)
+		if err == nil {
+			err = awaitTasksEnded(ctx, docker, filters.NewArgs(filters.Arg("service", s.ID)))
+		}
+		if err != nil {
 			return fmt.Errorf("wait for the tasks of service %s: %w", s.Name, err)
 		}
 	}
 	return nil
+}
+
+// awaitToldToStop waits until the leader has acted on the stop of a service. Until then, a task may still start.
+func awaitToldToStop(ctx context.Context, docker command.Cli, serviceID string) error {
+	wanted := filters.NewArgs(filters.Arg("service", serviceID), filters.Arg("desired-state", string(swarm.TaskStateRunning)))
+	for start := time.Now(); time.Since(start) < outageLimit; {
+		tasks, err := docker.Client().TaskList(ctx, swarm.TaskListOptions{Filters: wanted})
+		if err != nil || len(tasks) == 0 {
+			return err
+		}
+		if !loop.Sleep(ctx, removalPoll) {
+			return ctx.Err()
+		}
+	}
+	return errors.New("the leader keeps a task running: the service was started again, or it is global and the leader needs an upgrade")
 }
 
 // newComposeStart returns `satl compose start`.

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: BSD-2-Clause
 
 // Package stopmark stops the services that have no replicas to scale to 0: global ones and cron jobs. The marks are
-// ordinary parts of a spec, so each release of satld obeys them, and the next deploy removes them.
+// ordinary parts of a spec, so the next deploy removes them.
 package stopmark
 
 import (
