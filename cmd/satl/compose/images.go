@@ -18,21 +18,17 @@ func leaveBuildFileOpen(file mapping) {
 	})
 }
 
-// takeImageKeys removes what the client reads from the model to get the images, and names those that are only built.
-func (p *Project) takeImageKeys(file mapping) {
+// adaptBuilds names the images that are only built, and removes the secrets that only builds use.
+func (p *Project) adaptBuilds(file mapping) {
 	for name, s := range p.model.Services {
-		service := section(section(file, "services"), name)
-		for _, key := range []string{"build", "pull_policy", "pull_refresh_after"} {
-			delete(service, key)
-		}
 		if s.Build == nil {
 			continue
 		}
 		if s.Image == "" {
-			service["image"] = strings.ToLower(p.Name+"-"+name) + ":latest"
+			section(section(file, "services"), name)["image"] = strings.ToLower(p.Name+"-"+name) + ":latest"
 		}
 		for _, secret := range s.Build.Secrets {
-			if !p.mountsSecret(secret.Source) { // it need not be in the cluster
+			if !p.mountsSecret(secret.Source) {
 				delete(section(file, "secrets"), secret.Source)
 			}
 		}

@@ -108,7 +108,7 @@ func (s *Source) translate(model *types.Project) (*Project, error) {
 		return nil, err
 	}
 	prepare := func(file mapping) {
-		p.takeImageKeys(file)
+		p.adaptBuilds(file)
 		p.asStackKeys(file)
 	}
 	var warnings []string

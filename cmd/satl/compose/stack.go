@@ -20,6 +20,8 @@ import (
 	stackloader "github.com/docker/cli/cli/compose/loader"
 	stacktypes "github.com/docker/cli/cli/compose/types"
 	"github.com/sirupsen/logrus"
+
+	"satld/internal/taskopts"
 )
 
 // StackOptions select the files of `stack deploy` or `stack config`.
@@ -85,17 +87,28 @@ func (o StackOptions) asStack(names []string, stdin io.Reader) (_ *Project, warn
 	if details.WorkingDir, err = stackDir(names[0]); err != nil {
 		return nil, nil, err
 	}
+	ignored := map[string][]string{}
 	for i, text := range texts {
 		file, err := stackloader.ParseYAML(text)
 		if err != nil {
 			return nil, nil, fmt.Errorf("%s: %w", names[i], err)
 		}
 		details.ConfigFiles = append(details.ConfigFiles, stacktypes.ConfigFile{Filename: names[i], Config: file})
-		warnings = append(warnings, droppedByStacks(file)...)
+		warnings = append(warnings, droppedByStacks(file, ignored)...)
 	}
 	stack, err := loadDetails(details, o.SkipInterpolation)
 	if err != nil {
 		return nil, nil, err
+	}
+	for i, s := range stack.Services {
+		if len(ignored[s.Name]) > 0 && showsIgnored(s.Deploy.Mode) {
+			labels := stacktypes.Labels{}
+			maps.Copy(labels, s.Deploy.Labels)
+			for _, key := range ignored[s.Name] {
+				taskopts.AddIgnored(labels, key)
+			}
+			stack.Services[i].Deploy.Labels = labels
+		}
 	}
 	return &Project{Name: o.Name, Stack: stack, IsStackFile: true, model: &types.Project{}}, warnings, nil
 }
@@ -133,20 +146,27 @@ func stackDir(file string) (string, error) {
 
 const onlyInProjects = " has no effect in a stack file: 'satl compose up' applies it"
 
-// droppedByStacks returns a warning for each key that docker's stacks accept and ignore.
-func droppedByStacks(file mapping) (warnings []string) {
-	for _, key := range slices.Concat(stacktypes.UnsupportedProperties, []string{"container_name"}) {
-		if key == "restart" { // docker's conversion applies it all the same
-			continue
+// droppedByStacks returns a warning for each key that docker's stacks accept and ignore, and adds it to those of its service.
+func droppedByStacks(file mapping, ignored map[string][]string) (warnings []string) {
+	inProjects := append(taskopts.Keys(), "build", "container_name", "external_links")
+	each(file, "services.*", func(services mapping, name, at string) {
+		service, _ := services[name].(mapping)
+		for _, key := range slices.Concat(stacktypes.UnsupportedProperties, []string{"container_name"}) {
+			if service[key] == nil || key == "restart" { // docker's conversion applies that one all the same
+				continue
+			}
+			effect := " has no effect on a service"
+			if slices.Contains(inProjects, key) {
+				effect = onlyInProjects
+			}
+			warnings, ignored[name] = append(warnings, at+"."+key+effect), append(ignored[name], key)
 		}
-		effect := onlyInProjects
-		if key != "build" && slices.Contains(unusedKeys, key) {
-			effect = " has no effect on a service"
-		}
-		each(file, "services.*."+key, func(_ mapping, _, path string) { warnings = append(warnings, path+effect) })
-	}
+	})
 	return warnings
 }
+
+// showsIgnored reports whether a service of a mode gets the label with its ignored keys. A new label would run a deployed job again.
+func showsIgnored(mode string) bool { return !strings.HasSuffix(mode, "-job") }
 
 // CheckImages returns an error unless each service has a valid name of an image.
 func (p *Project) CheckImages() error {

@@ -81,8 +81,12 @@ func asStackFile(file mapping, env template.Mapping) (warnings []string, err err
 			if err != nil {
 				return nil, fmt.Errorf("services.%s.%w", name, err)
 			}
-			if warning != "" {
-				warnings = append(warnings, "services."+name+"."+warning)
+			if warning == "" {
+				continue
+			}
+			warnings = append(warnings, "services."+name+"."+warning)
+			if mode, _ := section(service, "deploy")["mode"].(string); showsIgnored(mode) {
+				noteIgnored(service, warning)
 			}
 		}
 		if err := addressesAsLabel(env, service); err != nil {

@@ -20,6 +20,7 @@ import (
 	"github.com/docker/docker/pkg/jsonmessage"
 
 	"satld/internal/credentials"
+	"satld/internal/platform"
 )
 
 // search finds the candidates for the name of an image, and gives each service that uses the name one of them.
@@ -276,7 +277,7 @@ func (q *search) pull(ctx context.Context) error {
 		return err
 	}
 	fmt.Fprintf(q.daemon.Err, "Pulling image %s with your login\n", q.name)
-	progress, err := q.daemon.ImagePull(ctx, q.registry.ref, image.PullOptions{RegistryAuth: q.pullAuth, Platform: q.uses[0].task.ContainerSpec.Labels[LabelPlatform]})
+	progress, err := q.daemon.ImagePull(ctx, q.registry.ref, image.PullOptions{RegistryAuth: q.pullAuth, Platform: q.uses[0].task.ContainerSpec.Labels[platform.ImageLabel]})
 	if err != nil {
 		return err
 	}

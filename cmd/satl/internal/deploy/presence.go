@@ -11,9 +11,6 @@ import (
 	"github.com/docker/docker/api/types/swarm"
 )
 
-// LabelPlatform is the container label that selects the platform of a service's image.
-const LabelPlatform = "satl.platform"
-
 // Presence says where an image is, apart from its registry.
 type Presence struct {
 	OnNode   bool // the daemon's

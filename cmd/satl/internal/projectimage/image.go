@@ -14,6 +14,7 @@ import (
 
 	"satld/cmd/satl/compose"
 	"satld/cmd/satl/internal/deploy"
+	"satld/internal/platform"
 )
 
 // Image is the image of one service.
@@ -38,7 +39,7 @@ func List(p *compose.Project, services []string) (images []Image, _ error) {
 				return nil, fmt.Errorf("services.%s.pull_policy: %w", s.Name, err)
 			}
 			images = append(images, Image{
-				Service: s.Name, Name: deploy.FullName(s.Image), Platform: cmp.Or(s.Labels[deploy.LabelPlatform], config.Platform),
+				Service: s.Name, Name: deploy.FullName(s.Image), Platform: s.Labels[platform.ImageLabel],
 				Pull: policy, config: config, project: p.Model(),
 			})
 		}
