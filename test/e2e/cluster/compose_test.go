@@ -33,6 +33,16 @@ volumes: {data: {name: "data-{{.Task.Slot}}"}, state: , kept: {external: true}}
 secrets: {token: {environment: VERSION}}
 `
 
+const bridgedStack = `services:
+  old:
+    image: app:1
+    entrypoint: [sleep, "1000"]
+    stop_grace_period: 1s
+    networks: [old]
+    deploy: {mode: global, update_config: {monitor: 100ms}}
+networks: {old: {driver: bridge}}
+`
+
 func TestComposeCommands(t *testing.T) {
 	harness.Parallel(t)
 	s := harness.NewSite(t, 2)
@@ -75,6 +85,7 @@ func TestComposeCommands(t *testing.T) {
 	compose("stop", "Leaving service shop_migrate")
 	expect("containers after stop", manager.Docker("ps", "-q")+worker.Docker("ps", "-q"), "")
 	expect("the stopped schedule", schedule(), "0 0 30 2 *")
+	manager.ExpectSatl(0, "healthy", "status shop_agent")
 	compose("start", "Starting service shop_agent")
 	expect("the version after start", version(), "1 1 1")
 	expect("tasks after start", fmt.Sprint(len(manager.Running("shop_web")), len(manager.Running("shop_agent"))), "1 2")
@@ -93,10 +104,9 @@ func TestComposeCommands(t *testing.T) {
 	expect("the second build", version(), "2 2 2")
 	expect("agents and schedule after a deploy", fmt.Sprint(len(manager.Running("shop_agent")), " ", schedule()), "2 @every 24h")
 
-	// Earlier releases have created bridge networks for projects.
-	manager.Docker("network", "create", "--label", "com.docker.stack.namespace=shop", "shop_old")
-	manager.ExpectSatl(0, "", "service create --no-resolve-image --update-monitor 100ms --name shop_old --label com.docker.stack.namespace=shop "+
-		"--network shop_old --constraint node.role==manager --stop-grace-period 1s --entrypoint sleep app:1 1000")
+	// Stack files, and projects of earlier releases, can have bridge networks.
+	write("old.yaml", bridgedStack)
+	manager.ExpectSatl(0, "", "stack deploy --detach=false --resolve-image never -c "+dir+"/old.yaml shop")
 	compose("down -v", "Removing network shop_old")
 	expect("volumes after down", volumes(), "kept | kept")
 }
