@@ -18,6 +18,7 @@ import (
 	"satld/internal/fault"
 	"satld/internal/jobrun"
 	"satld/internal/loop"
+	"satld/internal/stopmark"
 	"satld/orchestrator"
 	"satld/swarmspec"
 )
@@ -194,6 +195,10 @@ func (in Input) lacksTasks(slots []slot, completed uint64) bool {
 		return uint64(len(slots)) < mode.Replicated.Replicas
 	case *api.ServiceSpec_ReplicatedJob:
 		return uint64(len(slots)) == completed && completed < mode.ReplicatedJob.TotalCompletions
+	case *api.ServiceSpec_Global:
+		if p := in.Service.Spec.Task.Placement; p != nil && stopmark.In(nil, p.Constraints) {
+			return false
+		}
 	}
 	return len(slots) == 0
 }
