@@ -187,9 +187,11 @@ func newComposePull(docker command.Cli, project inProject) *cobra.Command {
 		var failed []error
 		tried := map[[2]string]bool{}
 		for _, image := range images {
-			buildable := slices.ContainsFunc(images, func(i projectimage.Image) bool { return i.Name == image.Name && i.CanBuild() })
+			builder := slices.IndexFunc(images, func(i projectimage.Image) bool { return i.Name == image.Name && i.CanBuild() })
+			buildable := builder >= 0
+			onlyBuilt := buildable && (*skipBuildable || images[builder].Pull.Never)
 			variant := [2]string{image.Name, image.Platform}
-			if image.Pull.Never || tried[variant] || buildable && *skipBuildable {
+			if image.Pull.Never || onlyBuilt || tried[variant] {
 				continue
 			}
 			tried[variant] = true

@@ -69,7 +69,7 @@ func (t *timeLimit) Set(text string) error {
 func (t *timeLimit) String() string { return time.Duration(*t).String() }
 func (*timeLimit) Type() string     { return "duration" }
 
-// deployment is one run of `stack deploy` or `compose up`.
+// deployment is one run of `stack deploy`, or of `compose up`, `start` or `restart`.
 type deployment struct {
 	docker      command.Cli
 	flags       *deployFlags

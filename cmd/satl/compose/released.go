@@ -11,7 +11,7 @@ import (
 	"github.com/docker/docker/api/types/swarm"
 )
 
-// Releases have these methods for docker's `stack deploy`, which satl no longer runs.
+// Releases have these functions for docker's `stack deploy`, which satl no longer runs.
 
 // ServiceCreate implements client.ServiceAPIClient.
 func (c Client) ServiceCreate(ctx context.Context, spec swarm.ServiceSpec, o swarm.ServiceCreateOptions) (swarm.ServiceCreateResponse, error) {
