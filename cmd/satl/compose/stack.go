@@ -48,9 +48,11 @@ func (o StackOptions) Load(ctx context.Context, stdin io.Reader) (*Project, erro
 			logrus.Warnf("the file is read as by 'satl compose up', with .env and all keys, because it is no stack file: %v", refusal)
 			return project, nil
 		}
-		if !strings.Contains(err.Error(), refusal.Error()) {
+		lacksFile := errors.Is(refusal, os.ErrNotExist) && errors.Is(err, os.ErrNotExist)
+		if !lacksFile {
 			refusal = fmt.Errorf("as a stack file: %w\nas a Compose project: %w", refusal, err)
 		}
+		warnings = append(warnings, fmt.Sprint("the file is no Compose project: ", err))
 	}
 	if stack == nil { // else only images are missing, which `stack config` does not need
 		return nil, refusal
