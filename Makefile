@@ -15,7 +15,7 @@
 # make vet          gofmt and go vet for both platforms; builds the client for macOS and Windows
 # make lint         golangci-lint
 # make vulncheck    govulncheck for Linux and FreeBSD; it needs the vulnerability database
-# make bench        the measurements of docs/reference/performance.md
+# make bench        the measurements of docs/internals/measurements.md
 # make install      the programs, service, manual, licenses and completion, below DESTDIR and PREFIX
 # make package      the package for FreeBSD, in dist/, on any system
 # make release      the packages and clients for all TARGETS, with checksums, in dist/
@@ -138,7 +138,7 @@ upgrade-test: setup
 	$(WITH_TOOLS) $(GO) test -count=1 -timeout 60m -v ./test/e2e/cluster -run '^TestUpgrade$$' -rate 40 -releases "$$dirs"
 
 # The end-to-end tests that kill leaders, with more kills than in make test-long, and those that
-# fill a manager to its limits. Results are in docs/reference/performance.md.
+# fill a manager to its limits. Results are in docs/internals/measurements.md.
 soak: setup
 	$(WITH_TOOLS) $(GO) test -count=1 -timeout 90m -parallel 1 -v ./test/e2e/cluster -run '^(TestYear|TestSoak|TestLostNode|TestHistory|TestSevenManagers|TestRebalance|TestLimitsFit)$$' \
 		-year 200 -seven -rebalance -all-limits -election 5s -rate 40 -kills 30 -lost 5 -history-kills 20 -history-operations 20000

@@ -1,20 +1,15 @@
 # SPDX-License-Identifier: BSD-2-Clause
-# Dumps the database to /backups, and deletes dumps after two weeks.
+# Saves the site's volumes and this directory in DIRECTORY/site-TIME, and deletes such backups after two weeks.
 set -eu
 umask 077
-cd /backups
-PGPASSWORD=$(cat /run/secrets/db_password)
-export PGPASSWORD PGHOST=db PGUSER=postgres
+PATH=$PATH:/usr/local/bin # cron may leave it out
+backups=${1:?usage: sh backup.sh DIRECTORY}
 
-# A job cannot wait for other services. After two minutes, pg_dump reports the error.
-for _ in $(seq 120); do
-	pg_isready -q && break
-	sleep 1
+mkdir -p "$backups/partial"
+for volume in data certificates; do
+	satl volume export "site_$volume" -o "$backups/partial/$volume.tar"
 done
+tar -cf "$backups/partial/project.tar" -C "$(dirname "$0")" .
+mv "$backups/partial" "$backups/site-$(date -u +%Y%m%dT%H%M%SZ)"
 
-dump=site-$(date -u +%Y%m%dT%H%M%SZ).dump
-pg_dump --format=custom --file=partial site
-mv partial "$dump"
-ln -sf "$dump" latest
-find . -name 'site-*.dump' -mtime +13 -exec rm {} +
-echo "wrote $dump"
+find "$backups/" -mindepth 1 -maxdepth 1 -type d -name 'site-*Z' -mtime +13 -exec rm -r {} +

@@ -1,11 +1,12 @@
 # SPDX-License-Identifier: BSD-2-Clause
-# The stack of the guide "A production site". Deploy it with --preset production.
+# The stack of the guide "A production site". It needs the preset: satl swarm update --preset production
 
-x-image: &app notes:1
+name: site
 
 services:
   proxy:
     image: caddy:2
+    pull_policy: missing
     networks: [front]
     ports: ["80:80", "443:443"]
     configs: [{source: Caddyfile, target: /etc/caddy/Caddyfile}]
@@ -16,7 +17,7 @@ services:
       update_config: {order: start-first} # Caddy can share its volume
 
   web:
-    image: *app
+    build: app
     networks: [front, back]
     secrets: [app_password]
     labels:
@@ -30,7 +31,7 @@ services:
         satl.health.requires: db
 
   migrate:
-    image: *app
+    build: app
     networks: [back]
     command: python3 migrate.py
     secrets: [db_password, app_password]
@@ -38,25 +39,13 @@ services:
 
   db:
     image: postgres:17
+    pull_policy: missing
     networks: [back]
     environment: {POSTGRES_DB: site, POSTGRES_PASSWORD_FILE: /run/secrets/db_password}
     secrets: [db_password]
     volumes: ["data:/var/lib/postgresql/data"]
     healthcheck: {test: pg_isready -U postgres -h 127.0.0.1}
     stop_grace_period: 1m
-
-  backup:
-    image: postgres:17
-    networks: [back]
-    entrypoint: [sh, /backup.sh]
-    user: root
-    configs: [backup.sh]
-    secrets: [db_password]
-    volumes: ["/var/backups/site:/backups"]
-    deploy:
-      mode: replicated-job
-      labels: {satl.schedule: 0 3 * * *}
-      restart_policy: {condition: on-failure, delay: 1m, max_attempts: 3}
 
 networks:
   front:
@@ -75,4 +64,3 @@ secrets:
 
 configs:
   Caddyfile: {file: Caddyfile}
-  backup.sh: {file: backup.sh}

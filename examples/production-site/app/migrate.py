@@ -12,7 +12,7 @@ def secret(name):
 
 
 def connect():
-    """Waits up to two minutes for the database, because a job cannot wait for other services."""
+    """Waits up to two minutes for the database, which may still be starting."""
     deadline = time.monotonic() + 120
     while True:
         try:

@@ -17,14 +17,23 @@ import (
 	"satld/test/testutil"
 )
 
-// reportJob is a service beside those of the guide. Its second run lasts until the test ends it.
-const reportJob = `  report:
+// cronJobs are services beside those of the guide. Without the preset, they also run when they are created.
+// The second run of the report lasts until the test ends it.
+const cronJobs = `  billing:
+    image: ` + harness.SiteRegistry + `/shop:${TAG}
+    command: bill
+    secrets: [db_password]
+    deploy:
+      mode: replicated-job
+      labels: {satl.schedule: "@monthly", satl.start.after: migrate, satl.preset: none}
+      restart_policy: {condition: none}
+  report:
     image: ` + harness.SiteRegistry + `/shop:${TAG}
     command: report
     secrets: [db_password]
     deploy:
       mode: replicated-job
-      labels: {satl.schedule: "* * * * *", satl.start.after: migrate, satl.job.overdue-after: 1h}
+      labels: {satl.schedule: "* * * * *", satl.start.after: migrate, satl.job.overdue-after: 1h, satl.preset: none}
 `
 
 // TestMonthOfDeploys takes nginx, an application with a queue worker and jobs, and PostgreSQL through the deploys of a month
@@ -78,6 +87,7 @@ func newCIGuide(t *testing.T) *ciGuide {
 	d := s.Nodes[0]
 	d.Docker("load", "-q", "-i", postgres)
 	loadNginx(d)
+	usePreset(d)
 	for _, name := range []string{"nginx:1", "postgres:17"} { // no lookup leaves the site
 		d.Docker("tag", name, registry+"/"+name)
 	}
@@ -87,14 +97,19 @@ func newCIGuide(t *testing.T) *ciGuide {
 			t.Fatal(err)
 		}
 	}
+	const (
+		quickUpdates = "update_config: {monitor: 1s}"
+		patientProbe = "healthcheck: {start_interval: 200ms, timeout: 30s}"
+	)
 	g.replace = []string{
-		`"data:/var`, `"./disks/{{.Node.ID}}:/var`, "\nvolumes:\n  data:\n", "\n" + reportJob,
-		"@monthly", notDueToday(),
-		"monitor: 20s", "monitor: 1s", "timeout: 3s", "timeout: 30s", "interval: 5s", "start_period: 1m, start_interval: 200ms, interval: 5s",
+		`"data:/var`, `"./disks/{{.Node.ID}}:/var`, "\nvolumes:\n  data:\n", "\n" + strings.ReplaceAll(cronJobs, "@monthly", notDueToday()),
+		"replicas: 2", "replicas: 2\n      " + quickUpdates + "\n      rollback_config: {monitor: 1s}",
+		"command: serve", "command: serve\n    " + patientProbe,
+		"http: /up}", "http: /up}\n    " + patientProbe + "\n    deploy: {" + quickUpdates + "}",
+		"-h 127.0.0.1", "-h 127.0.0.1, interval: 2s, timeout: 30s",
 		"command: work", "command: work\n    stop_grace_period: 5m",
-		"deploy:\n      labels: {satl.start.after: migrate}", "deploy:\n      labels: {satl.start.after: migrate}\n      update_config: {monitor: 1s}",
-		"labels: {satl.health.tcp: \"80\"}", "labels: {satl.health.tcp: \"80\"}\n    healthcheck: {start_period: 1m, start_interval: 200ms, timeout: 30s}",
-		"$DB_PASSWORD", "pw", "$API_KEY", "old", "$NEW_API_KEY", "new", "$REGISTRY_TOKEN", "secret", "-u ci", "-u me",
+		"deploy:\n      labels: {satl.start.after: migrate}", "deploy:\n      labels: {satl.start.after: migrate}\n      " + quickUpdates,
+		"$DB_PASSWORD", "pw", "$API_KEY", "old", "$REGISTRY_TOKEN", "secret", "-u ci", "-u me",
 		`:$1"; }`, `:$1" && satl rmi "` + registry + `/shop:$1"; }`, // so that the nodes need the login
 		"registry.example.com", registry, "image: nginx", "image: " + registry + "/nginx", "image: postgres", "image: " + registry + "/postgres",
 	}
@@ -107,12 +122,12 @@ func notDueToday() string { return fmt.Sprintf("0 0 %d * *", time.Now().AddDate(
 func (g *ciGuide) playMonth() {
 	t := g.T
 	g.keeps(func() {
-		g.step("Deploy the same again")
+		shows(t, g.Shell("deploy 1"), "shop_migrate  completed  revision 1, 1/1 tasks, unchanged", "shop_billing  scheduled")
 		g.step("Change a config") // the dry run
 	}, "shop_web", "shop_proxy")
 	g.keeps(func() { g.step("Change a config") }, "shop_web")
 	harness.Eventually(t, 30*time.Second, "nginx has the new config", func() bool { return g.serves("1 old 1").Get("X-Frame-Options") == "DENY" })
-	g.keeps(func() { g.step("Rotate a secret") }, "shop_proxy")
+	g.keeps(func() { shows(t, g.Shell("printf new >api_key; deploy 1"), "Creating secret shop_api_key.v2") }, "shop_proxy")
 	g.serves("1 new 1")
 
 	g.writeApp(2, "migartions", shopServe)
@@ -127,12 +142,12 @@ func (g *ciGuide) playMonth() {
 	g.keeps(func() {
 		g.step("A version crashes")
 		g.d.ExpectSatl(1, "has reached shop_billing, shop_report, shop_worker, but not shop_web", "status shop")
-		g.step("A version crashes")                            // the retry
+		shows(t, g.Shell(`deploy 4 || echo "exit status $?"`), "rolled back: crashes with exit code 3", "exit status 1")
 		shows(t, g.Shell("deploy 3"), "shop_web      serving") // the status of the rollback is not this deploy's
 	}, "shop_web")
 	g.serves("3 new 1 3 4 3")
 
-	g.Run("Scale", g.replace...)
+	g.Shell("satl service scale shop_web=3; sed -i 's/replicas: 2/replicas: 3/' compose.yaml")
 	if n := len(g.d.Running("shop_web")); n != 3 {
 		t.Errorf("%d tasks after scaling, want 3", n)
 	}
@@ -144,7 +159,7 @@ func (g *ciGuide) playMonth() {
 	shows(t, g.Shell(`release 5
 		printf newest >api_key
 		mkfifo log
-		TAG=5 satl stack deploy --with-registry-auth --wait-timeout 10m -c compose.yaml shop >log &
+		TAG=5 satl compose up --with-registry-auth --wait-timeout 10m >log &
 		{ grep -m1 'Updating service shop_migrate'; kill $!; cat; } <log
 		wait $! || echo "exit status $?"
 		deploy 5 & deploy 5

@@ -51,7 +51,7 @@ func notesAt(t *testing.T, caFile string) func(context.Context) (string, error) 
 }
 
 // TestProductionSite runs docs/guides/production-site.md with Caddy, gunicorn and PostgreSQL. Updates lose no
-// request and keep the certificate, even one with a wrong upstream, and a dump brings deleted rows back.
+// request and keep the certificate, even one with a wrong upstream, and a backup brings deleted rows back.
 func TestProductionSite(t *testing.T) {
 	harness.Parallel(t)
 	d := harness.NewDaemon(t)
@@ -65,16 +65,17 @@ func TestProductionSite(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	usePreset(d)
 	page := harness.ReadTutorial(d, "guides/production-site.md")
 	page.Next("Copy the example", "/usr/local/share/doc/satld", repository)
 	page.Dir = filepath.Join(page.Dir, "site")
 	backups := []string{"/var/backups/site", filepath.Join(d.Dir, "backups")}
 	// A busy machine exceeds the timeouts. A scheduled snapshot may pause the database, which then refuses an exec.
-	page.Shell(fmt.Sprintf(`sed -i -e 's,%s,%s,' -e 's/order: start-first/&, monitor: 1s/' -e 's/^ *replicas: 2/&\n      update_config: {monitor: 1s}/' \
+	page.Shell(`sed -i -e 's/order: start-first/&, monitor: 1s/' -e 's/^ *replicas: 2/&\n      update_config: {monitor: 1s}/' \
 			-e 's/^ *satl.ready.http: .*/&\n      satl.ready.timeout: 30s\n    healthcheck: {timeout: 30s, start_interval: 500ms}/' -e 's/-h 127.0.0.1/&, timeout: 30s/' \
 			-e 's/^\( *labels: {satl.health.http: .*\)}/\1, satl.ready.timeout: 30s, satl.ready.start-limit: 1s}\n    healthcheck: {timeout: 30s, start_period: 1s}/' -e '/satl.volume.snapshots: /d' compose.yaml
-		sed -i 's/connect_timeout=2/connect_timeout=30/' app/notes.py`, backups[0], backups[1]))
-	page.Run("Deploy", backups...)
+		sed -i 's/connect_timeout=2/connect_timeout=30/' app/notes.py`)
+	page.Run("Deploy")
 
 	notes := notesAt(t, filepath.Join(page.Dir, "root.crt"))
 	before, err := notes(t.Context())
@@ -91,7 +92,7 @@ func TestProductionSite(t *testing.T) {
 	// The rollout waits a minute and the timeouts of the liveness probe for the new proxy.
 	shows(t, page.Shell(`sed -i.good s/web:8000/web:8001/ Caddyfile
 		sed -i.good 's/timeout: 30s, start_period/timeout: 5s, start_period/' compose.yaml
-		deploy || echo "exit code $?"
+		satl compose up || echo "exit code $?"
 		mv Caddyfile.good Caddyfile
 		mv compose.yaml.good compose.yaml`), "rolled back", "502", "exit code 1")
 	harness.Eventually(t, 2*time.Minute, "the old tasks have ended", func() bool {
@@ -105,8 +106,14 @@ func TestProductionSite(t *testing.T) {
 	}
 
 	page.Run("Back up", backups...)
+	shows(t, page.Shell("ls "+backups[1]+"/site-*"), "certificates.tar", "data.tar", "project.tar")
+	backup := harness.ReadTutorial(d, "guides/backup.md")
+	backup.Dir = page.Dir
+	backup.Run("Back up", backups...)
 	page.Shell("satl exec site_db.1 psql -U postgres -d site -c 'DELETE FROM notes'")
-	page.Run("Restore", backups...)
+	shows(t, backup.Run("Test a backup", backups...), "buy tea")
+	backup.Run("Restore", backups...)
+	done(backup)
 	harness.Eventually(t, time.Minute, "the site has its note again", func() bool {
 		after, err := notes(t.Context())
 		return err == nil && after == before
@@ -138,5 +145,6 @@ func TestProductionSite(t *testing.T) {
 	if messages.Load() == 0 || heartbeats.Load() == 0 {
 		t.Errorf("the receiver got %d messages and %d heartbeats", messages.Load(), heartbeats.Load())
 	}
-	done(page, "Copy the example") // the rest builds images from a whole Debian, which takes minutes
+	done(page)
+	shows(t, page.Shell("satl compose down -v"), "Removing volume site_data") // so a second restore works too
 }

@@ -5,6 +5,7 @@ package guides
 import (
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -54,11 +55,34 @@ func losesNoRequest(s *harness.Site, port string, do func()) {
 	}
 }
 
-// These replacements shorten a guide's monitor periods.
-var (
-	quickService = []string{"create", "create --health-start-interval 500ms --update-monitor 1s --rollback-monitor 1s"}
-	quickStack   = []string{"20s", "1s"}
-)
+// quickStack is a replacement that shortens the preset's monitor periods.
+var quickStack = []string{"{replicas: 2}", "{replicas: 2, update_config: {monitor: 1s}, rollback_config: {monitor: 1s}}"}
+
+// usePreset turns on the preset, which all guides assume.
+func usePreset(d *harness.Daemon) {
+	d.T.Helper()
+	harness.ReadTutorial(d, "guides/install.md").Run("Use the recommended settings")
+}
+
+var yamlBlock = regexp.MustCompile("(?s)```yaml\n(.*?)```")
+
+// firstYAML returns the first part of a Compose file that a guide shows.
+func firstYAML(t *testing.T, guide string) string {
+	t.Helper()
+	text, err := os.ReadFile(filepath.Clean("../../../docs/guides/" + guide))
+	block := yamlBlock.FindSubmatch(text)
+	if block == nil {
+		t.Fatalf("no YAML in %s: %v", guide, err)
+	}
+	return string(block[1])
+}
+
+// deployWith deploys the project in the page's directory, with an override.
+func deployWith(page *harness.Tutorial, override string) {
+	page.T.Helper()
+	harness.WriteFile(page.T, filepath.Join(page.Dir, "compose.override.yaml"), override)
+	page.Shell("satl compose up --resolve-image never")
+}
 
 // The first guides, and those for single tasks, work as they say.
 func TestGuides(t *testing.T) {
@@ -70,33 +94,32 @@ func TestGuides(t *testing.T) {
 
 	page := harness.ReadTutorial(d, "guides/install.md")
 	page.Run("Check")
-	page.Run("Use the recommended settings")
+	usePreset(d)
 
 	page = harness.ReadTutorial(d, "guides/first-service.md")
-	shows(t, page.Run("Start", quickService...), served)
+	shows(t, page.Run("Start", quickStack...), served)
 	page.Run("Look")
 	page.Run("Change")
-	if s := d.Service("hello"); len(s.Spec.TaskTemplate.ContainerSpec.Env) > 0 || len(d.Running("hello")) != 3 {
+	if s := d.Service("hello_web"); len(s.Spec.TaskTemplate.ContainerSpec.Env) > 0 || len(d.Running("hello_web")) != 3 {
 		t.Errorf("want three tasks without the variable: %+v", s)
 	}
 	page.Run("Remove")
 	done(page)
 
 	page = harness.ReadTutorial(d, "guides/health.md")
-	page.Run("Add a probe", quickService...)
+	page.Run("Add a probe", quickStack...)
 	shows(t, page.Run("Break a task", "/usr/share/nginx/html", "/srv/www"), served)
 	shows(t, page.Run("Deploy a broken version"), served)
-	page.Run("Choose a probe")
+	shows(t, page.Shell("satl health explain --name site -p 8081:80 --health-http / --health-retries 4 nginx:1"),
+		"GET / on port 80", "5 x (5 + 3) + 10 + 5 = 55 s")
 	done(page)
 
 	page = harness.ReadTutorial(d, "guides/reverse-proxy.md")
 	shows(t, page.Run("Deploy", quickStack...), served)
-	// Docker's progress prints its last lines only if it polls within the monitor period, which is now too short for that.
-	page.Sections["Update"][0].Output = "overall progress: ... out of 2 tasks\n"
 	losesNoRequest(s, "8082", func() { page.Run("Update") })
 	d.AwaitUpdate(time.Minute, "front_web", "completed")
 	page.Run("Remove")
-	done(page, "Traefik") // TestAvailability has it
+	done(page)
 
 	// nginx exits if a name does not resolve when it starts. A stack with nginx and its upstream
 	// converges all the same, and with a start order nginx starts only once.
@@ -112,33 +135,46 @@ func TestGuides(t *testing.T) {
 
 // taskGuides runs the guides that change an existing service. It prunes the daemon's images.
 func taskGuides(d *harness.Daemon) {
-	d.Docker("service", "create", "-q", "--name", "web", "--update-monitor", "1ms", "--no-resolve-image", "nginx:1")
 	page := harness.ReadTutorial(d, "guides/resources.md")
-	page.Run("Set limits")
+	harness.WriteFile(d.T, filepath.Join(page.Dir, "compose.yaml"),
+		"name: shop\nservices:\n  web: {image: 'nginx:1', deploy: {update_config: {monitor: 1ms, order: stop-first}}}\n")
+	deployWith(page, firstYAML(d.T, "resources.md"))
 	page.Run("See what tasks use")
 	done(page)
 
 	page = harness.ReadTutorial(d, "guides/secrets.md")
 	page.Run("Give a service a secret")
-	old := page.Shell("satl exec web.1 cat /run/secrets/api_key")
-	page.Run("Rotate a secret")
-	if page.Shell("satl exec web.1 cat /run/secrets/api_key") == old {
+	deployWith(page, firstYAML(d.T, "secrets.md"))
+	old := page.Shell("satl compose exec web cat /run/secrets/api_key")
+	page.Shell("echo new >api_key; satl compose up --resolve-image never")
+	if page.Shell("satl compose exec web cat /run/secrets/api_key") == old {
 		d.T.Error("the task still has the old secret")
 	}
 	done(page, "Rotate a database password") // TestProductionSite has it
 
 	page = harness.ReadTutorial(d, "guides/ports.md")
-	page.Run("Publish a port")
+	deployWith(page, firstYAML(d.T, "ports.md"))
 	done(page, "Open the firewall") // lines of pf.conf
 
-	page = harness.ReadTutorial(d, "guides/backup.md")
-	page.Run("Back up", "/root/", "")
-	done(page, "Restore") // TestBackupRestore restores a cluster
-
-	page = harness.ReadTutorial(d, "guides/disk-and-logs.md")
-	for _, title := range []string{"See what takes the space", "Free space", "Read logs", "Rotate logs"} {
+	page = harness.ReadTutorial(d, "guides/maintenance.md")
+	for _, title := range []string{"Restart", "Stop for a while", "Take one task out of traffic"} {
 		page.Run(title)
 	}
+	done(page)
+
+	for _, guide := range []string{"workers.md", "reverse-proxy.md"} { // the tests lack their images
+		harness.WriteFile(d.T, filepath.Join(page.Dir, "example.yaml"), firstYAML(d.T, guide))
+		shows(d.T, page.Shell("satl compose -f example.yaml up --dry-run --resolve-image never"), "Would create service")
+	}
+
+	page = harness.ReadTutorial(d, "reference/cluster.md")
+	page.Next("Back up and restore the managers", "/root/", "") // TestBackupRestore restores a cluster
+
+	page = harness.ReadTutorial(d, "guides/disk-and-logs.md")
+	for _, title := range []string{"See what takes the space", "Free space", "Read logs"} {
+		page.Run(title)
+	}
+	deployWith(page, firstYAML(d.T, "disk-and-logs.md"))
 	done(page, "Ship logs") // a path, not a command
 }
 
@@ -152,12 +188,12 @@ func TestDatabaseTutorial(t *testing.T) {
 	harness.SkipWithoutPackages(t, err)
 	d := s.Nodes[0]
 	d.Docker("load", "-q", "-i", archive)
-	loadNginx(d)
+	usePreset(d)
 	page := harness.ReadTutorial(d, "guides/database.md")
-	page.Run("Build the application")
-	// The load needs a port. The probe keeps the guide's timeout and retries, which a port would tighten.
-	published := []string{"stop_grace_period: 1m", "stop_grace_period: 1m\n    ports: [5432:5432]",
-		"start_period: 10m", "start_period: 10m, timeout: 30s, retries: 3"}
+	page.Run("Write the application")
+	// The load needs a port, and a busy machine exceeds the probe's timeout.
+	published := []string{"stop_grace_period: 1m", "stop_grace_period: 1m\n    ports: [5432:5432]\n    deploy: {update_config: {monitor: 1s}}",
+		"-h 127.0.0.1", "-h 127.0.0.1, interval: 2s, timeout: 30s, retries: 3"}
 	page.Run("Deploy", slices.Concat(quickStack, published)...)
 	password, err := os.ReadFile(filepath.Join(page.Dir, "password.txt"))
 	if err != nil {
@@ -172,7 +208,7 @@ func TestDatabaseTutorial(t *testing.T) {
 		d.Start()
 		load.check("the next daemon has started")
 	})
-	page.Run("Update", quickStack...)
+	page.Run("Update")
 	load.check("an update")
 
 	_, before := load.position()
@@ -191,6 +227,7 @@ func TestDatabaseTutorial(t *testing.T) {
 	page.Run("Join", "ssh://root@node2", "unix://"+s.Nodes[1].Sock, "node1", s.Addr(0))
 	nodeID := harness.Node(t, s.Nodes[1])
 	page.Run("Spread a service", "node2", s.Addr(1))
+	shows(t, s.Nodes[1].Docker("ps", "--format", "{{.Names}}"), "shop_web.")
 
 	operations := harness.ReadTutorial(d, "guides/operations.md")
 	shows(t, operations.Run("Check"), "Default Address Pool: 10.88.128.0/17", "Base: 10.88.0.0/17", "Leader", "shop_web", "shop_data")
