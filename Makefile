@@ -28,9 +28,10 @@ COMMIT  ?= $$(git rev-parse --short HEAD 2>/dev/null)
 BIN     ?= bin
 # Build static programs. With -trimpath, clones in different directories share the build
 # cache. Without -buildvcs=false, Go fails in a clone that another user owns, as after su.
+# The linker would drop the data for debuggers, so the compiler need not spend time on it.
 export CGO_ENABLED=0
 GIVEN_GOFLAGS := $(GOFLAGS)
-export GOFLAGS=-trimpath -buildvcs=false $(GIVEN_GOFLAGS)
+export GOFLAGS=-trimpath -buildvcs=false -gcflags=all=-dwarf=false $(GIVEN_GOFLAGS)
 LDFLAGS  = -s -w -X main.version=$(VERSION) -X main.commit=$(COMMIT)
 ABS_BIN  = $$(mkdir -p $(BIN) && cd $(BIN) && pwd)
 FREEBSD  = [ "$$(uname)" = FreeBSD ]
@@ -44,8 +45,9 @@ FIXED_SEED = RAPID_SEED=$${RAPID_SEED:-1}
 
 all: build
 
+# With fewer garbage collections, the compiler is faster.
 build:
-	$(GO) build -ldflags "$(LDFLAGS)" -o $(BIN)/ ./cmd/satld ./cmd/satl ./cmd/satl-init
+	GOGC=$${GOGC:-400} $(GO) build -ldflags "$(LDFLAGS)" -o $(BIN)/ ./cmd/satld ./cmd/satl ./cmd/satl-init
 
 setup:
 	@$(SETUP)
