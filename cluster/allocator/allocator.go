@@ -189,10 +189,10 @@ func planAllocation(v allocView, now time.Time) allocPlan {
 			}
 			continue
 		}
-		if placer.dirs.undecided(t, now) {
+		if placer.undecided(t, now) {
 			continue
 		}
-		at := placer.place(t)
+		at := placer.placeTask(t)
 		if at.wait = cmp.Or(at.wait, placer.stopping(t, at)); at.wait != "" {
 			if t.Status.Err != at.wait {
 				t = taskstate.With(t, func(state *taskstate.State) { state.Volume.Name = at.volume })

@@ -98,14 +98,19 @@ const surveyTime = 7 * time.Second
 
 // awaitsSurvey reports whether a node may yet find data in a source that is new to the cluster.
 func (b bind) awaitsSurvey(now time.Time) bool {
+	mayStartEmpty := !b.mount.ReadOnly || b.creates()
+	return mayStartEmpty && b.mayBeLocal() && b.beingSurveyed(now)
+}
+
+// beingSurveyed reports whether the source is new to the cluster, and some nodes have yet to describe it.
+func (b bind) beingSurveyed(now time.Time) bool {
 	s := b.services[b.task.ServiceID]
 	hasChoice := b.task.NodeID == "" && len(b.nodeIDs) > 1
 	if s == nil || !hasChoice || now.Sub(swarmspec.Time(s.Meta.UpdatedAt)).Abs() > surveyTime {
 		return false
 	}
-	mayStartEmpty := !b.mount.ReadOnly || b.creates()
 	surveyed := !strings.Contains(b.mount.Source, "{{")
-	return mayStartEmpty && surveyed && b.mayBeLocal() && !b.allReported()
+	return surveyed && !b.allReported()
 }
 
 // allReported reports whether each node that is not down has described the source.

@@ -105,6 +105,7 @@ func readAllocView(tx store.ReadTx, pool netip.Prefix, in scope) (v allocView, e
 	if placements {
 		v.readPlaced(tx)
 	}
+	v.readSharers(tx)
 	if placements || slices.ContainsFunc(v.tasks, hasBinds) {
 		v.readBindUsers(tx)
 	}
@@ -176,6 +177,21 @@ func (v *allocView) readPlaced(tx store.ReadTx) {
 	for n := range storepeek.EachNode(tx) {
 		if slices.ContainsFunc(v.volumes.Holds, func(h volumestate.StoredHold) bool { return h.On(n.ID) }) {
 			v.tasks = slices.AppendSeq(v.tasks, storepeek.EachTaskOn(tx, n.ID))
+		}
+	}
+}
+
+// readSharers adds the tasks with data of the stacks that have one without a node in v.tasks: see newData.
+func (v *allocView) readSharers(tx store.ReadTx) {
+	stacks := map[string]bool{}
+	for _, t := range v.tasks {
+		if t.NodeID == "" && stackOf(t) != "" && mayHaveData(t) {
+			stacks[stackOf(t)] = true
+		}
+	}
+	for _, s := range v.services {
+		if stacks[s.Spec.Annotations.Labels[swarmspec.LabelStack]] && mayHaveData(&api.Task{Spec: s.Spec.Task}) {
+			v.tasks = slices.AppendSeq(v.tasks, storepeek.EachTaskOf(tx, s.ID))
 		}
 	}
 }

@@ -266,7 +266,7 @@ func (p *volumePlacer) lost(t *api.Task) string {
 	if own.Lost() || !mayHaveData(t) {
 		return ""
 	}
-	at := p.place(t)
+	at := p.placeTask(t)
 	switch {
 	case at.wait != "":
 		return at.wait

@@ -181,11 +181,21 @@ func pathsToSurvey(tx store.ReadTx, uses []Use) (paths []string) {
 	for _, u := range uses {
 		add(u.Path)
 	}
+	var created []string
 	for s := range storepeek.EachService(tx) {
 		for _, m := range swarmspec.BindMounts(&s.Spec.Task) {
-			if !strings.Contains(m.Source, "{{") {
-				add(path.Clean(m.Source))
+			if strings.Contains(m.Source, "{{") {
+				continue
 			}
+			add(path.Clean(m.Source))
+			if m.BindOptions != nil && m.BindOptions.CreateMountpoint {
+				created = append(created, path.Clean(m.Source))
+			}
+		}
+	}
+	for _, source := range created { // its parents tell on which node it belongs
+		for dir := path.Dir(source); dir != path.Dir(dir); dir = path.Dir(dir) {
+			add(dir)
 		}
 	}
 	return paths

@@ -1,0 +1,173 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+package allocator
+
+import (
+	"path"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/moby/swarmkit/v2/api"
+
+	"satld/cluster/internal/volumestate"
+	"satld/internal/hostdir"
+	"satld/orchestrator"
+	"satld/swarmspec"
+)
+
+// newData chooses the node on which a task of a stack creates a volume or a directory. A Compose file is written for
+// one machine: services that share data must get the same copy, and `./data` belongs beside the file.
+type newData struct {
+	*volumePlacer
+	task *api.Task
+	name string // of the volume, or the path of the directory
+	// sharers has the task, and a model task of each service that shares data with it, also through others.
+	sharers []*api.Task
+	usable  []string // the nodes that can run the task
+	common  []string // those that can run all sharers
+}
+
+// placeTask is like place, but also chooses where new data goes.
+func (p *volumePlacer) placeTask(t *api.Task) placement {
+	at := p.place(t)
+	if at != (placement{}) {
+		return at
+	}
+	if d, ok := p.newDataOf(t); ok {
+		if nodes := d.preferred(); len(nodes) < len(d.usable) {
+			return placement{volume: d.name, nodeID: p.best(t, nodes)}
+		}
+	}
+	return at
+}
+
+// undecided reports whether a new task has to wait a moment, until it is known where its data is or belongs.
+func (p *volumePlacer) undecided(t *api.Task, now time.Time) bool {
+	if p.dirs.undecided(t, now) {
+		return true
+	}
+	d, ok := p.newDataOf(t)
+	return ok && (d.awaitsSurvey(now) || d.awaitsScheduler())
+}
+
+// newDataOf returns the choice for a task, if there is one to make. Further replicas have rules of their own.
+func (p *volumePlacer) newDataOf(t *api.Task) (d newData, ok bool) {
+	if t.NodeID != "" || t.Slot > 1 || stackOf(t) == "" {
+		return d, false
+	}
+	d = newData{volumePlacer: p, task: t, name: p.createdBy(t)}
+	if d.name == "" {
+		return d, false
+	}
+	d.usable = p.nodesFor(t, p.dirs.nodeIDs)
+	d.findSharers()
+	return d, len(d.usable) > 1
+}
+
+func stackOf(t *api.Task) string { return t.ServiceAnnotations.Labels[swarmspec.LabelStack] }
+
+// createdBy returns a volume or directory of a task that no node has yet, or "".
+func (p *volumePlacer) createdBy(t *api.Task) string {
+	for _, name := range volumestate.NamesOf(t, nil) {
+		if len(p.volumes.Locations[name]) == 0 {
+			return name
+		}
+	}
+	for _, b := range p.dirs.bindsOf(t) {
+		if b.creates() && len(b.nodesWith(hostdir.Missing, hostdir.Unknown)) == len(b.nodeIDs) {
+			return b.mount.Source
+		}
+	}
+	return ""
+}
+
+// nodesFor returns those of some nodes that can run a task.
+func (p *volumePlacer) nodesFor(t *api.Task, nodes []string) []string {
+	unbound := &api.Task{Spec: *orchestrator.SpecOf(t)}
+	return filter(nodes, func(id string) bool { return refusal(unbound, p.nodes[id]) == "" })
+}
+
+// findSharers sets sharers and common. Services that constraints keep apart each get their own data.
+func (d *newData) findSharers() {
+	var others []*api.Task
+	for _, s := range d.dirs.services {
+		model := &api.Task{ServiceID: s.ID, ServiceAnnotations: s.Spec.Annotations, Spec: s.Spec.Task, Slot: 1}
+		onEachNode := s.Spec.GetGlobal() != nil || s.Spec.GetGlobalJob() != nil
+		if s.ID != d.task.ServiceID && stackOf(model) == stackOf(d.task) && !onEachNode {
+			others = append(others, model)
+		}
+	}
+	slices.SortFunc(others, func(a, b *api.Task) int { return strings.Compare(a.ServiceID, b.ServiceID) })
+	d.sharers, d.common = []*api.Task{d.task}, d.usable
+	for i := 0; i < len(d.sharers); i++ {
+		for _, o := range others {
+			if slices.Contains(d.sharers, o) || !d.share(d.sharers[i], o) {
+				continue
+			}
+			if nodes := d.nodesFor(o, d.common); len(nodes) > 0 {
+				d.sharers, d.common = append(d.sharers, o), nodes
+			}
+		}
+	}
+}
+
+// share reports whether tasks of two services mount the same volume, or a directory that one of them writes to.
+func (p *volumePlacer) share(a, b *api.Task) bool {
+	names := volumestate.NamesOf(b, nil)
+	if slices.ContainsFunc(volumestate.NamesOf(a, nil), func(name string) bool { return slices.Contains(names, name) }) {
+		return true
+	}
+	binds := p.dirs.bindsOf(b)
+	return slices.ContainsFunc(p.dirs.bindsOf(a), func(own bind) bool { return own.mayBeLocal() && slices.ContainsFunc(binds, own.sharesWith) })
+}
+
+// preferred returns the best nodes for the data: where the sharers have their volumes, their tasks, or else their files.
+func (d newData) preferred() []string {
+	nodes := d.common
+	prefer := func(wanted func(id string) bool) {
+		if some := filter(nodes, wanted); len(some) > 0 {
+			nodes = some
+		}
+	}
+	for _, t := range d.sharers {
+		for _, name := range volumestate.NamesOf(t, nil) {
+			prefer(func(id string) bool {
+				return slices.ContainsFunc(d.locations(name), func(l volumestate.Location) bool { return l.NodeID == id })
+			})
+		}
+	}
+	for _, o := range d.allocated() {
+		prefer(func(id string) bool { return id == volumeNode(o) })
+	}
+	for _, t := range d.sharers {
+		for _, b := range d.dirs.bindsOf(t) {
+			for dir := path.Clean(b.mount.Source); dir != path.Dir(dir); dir = path.Dir(dir) {
+				prefer(func(id string) bool { return d.volumes.Directories[id].Paths[dir].Kind > hostdir.Missing })
+			}
+		}
+	}
+	return nodes
+}
+
+// allocated returns the first tasks of the other sharers that have passed the allocator, and have not ended.
+func (d newData) allocated() (tasks []*api.Task) {
+	for _, model := range d.sharers[1:] {
+		tasks = slices.Concat(tasks, d.tasks[serviceSlot{model.ServiceID, 0}], d.tasks[slotOf(model)]) // jobs begin with slot 0
+	}
+	return filter(tasks, func(o *api.Task) bool {
+		return o.Status.State > api.TaskStateNew && o.Status.State <= api.TaskStateRunning && o.DesiredState <= api.TaskStateCompleted
+	})
+}
+
+// awaitsScheduler reports whether a sharer's task is about to get its node.
+func (d newData) awaitsScheduler() bool {
+	return slices.ContainsFunc(d.allocated(), func(o *api.Task) bool { return volumeNode(o) == "" && o.Status.Err == "" })
+}
+
+// awaitsSurvey reports whether the nodes have yet to say which of them have the sharers' files.
+func (d newData) awaitsSurvey(now time.Time) bool {
+	return slices.ContainsFunc(d.sharers, func(t *api.Task) bool {
+		return slices.ContainsFunc(d.dirs.bindsOf(t), func(b bind) bool { return b.beingSurveyed(now) })
+	})
+}
