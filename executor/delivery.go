@@ -93,9 +93,6 @@ func (s *supervisor) deliver(c *Container, limit time.Duration) {
 		return
 	}
 	s.bg.retry(log, "remove interfaces of ended task", func(ctx context.Context) error { return s.networks.Detach(ctx, id) })
-	if s.networkSetup.attachments.Load() != nil { // the task may have kept a removed network
-		s.networkSetup.removeLeft(s.bg.ctx)
-	}
 }
 
 // sending reports whether an ended task may have data that is not delivered yet. A jail is dying

@@ -192,11 +192,22 @@ func networkOf(n *api.Network) (network.Network, error) {
 func (m *networkSetup) configure(ctx context.Context, node *api.Node) {
 	m.vxlanPort.Store(node.VXLANUDPPort)
 	m.attachments.Store(&node.Attachments)
-	m.removeLeft(ctx)
+	if m.removeLeft(ctx) {
+		m.bg.Go(func() { m.retryLeft(node) })
+	}
 	m.releaseUnused(node)
 	for _, at := range node.Attachments {
 		if _, err := m.join(ctx, at); err != nil {
 			m.log.Error("cannot create overlay network; retrying for each task in it", "network", at.Network.Spec.Annotations.Name, "err", err)
+		}
+	}
+}
+
+// retryLeft removes the networks that this node has left once their containers are gone, or until the cluster sends other attachments.
+func (m *networkSetup) retryLeft(node *api.Node) {
+	for range loop.Attempts(m.bg.ctx, time.Second, detachTimeout) {
+		if outdated := m.attachments.Load() != &node.Attachments; outdated || !m.removeLeft(m.bg.ctx) {
+			return
 		}
 	}
 }

@@ -71,4 +71,7 @@ func TestComposeKeys(t *testing.T) {
 	harness.WriteFile(t, file, strings.Replace(keysProject, "shm_size: 128mb", "volumes: ['./docker.sock:/var/run/docker.sock']", 1))
 	d.ExpectSatl(1, "satld's socket", compose+" up --wait-timeout 2m")
 	d.ExpectSatl(0, "", compose+" down")
+	harness.Eventually(t, time.Minute, "the worker removes the network", func() bool {
+		return !strings.Contains(s.Nodes[1].Docker("network", "ls"), "keys_back")
+	})
 }
