@@ -8,7 +8,6 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
-	"time"
 
 	"github.com/moby/swarmkit/v2/api"
 
@@ -40,6 +39,7 @@ type Container struct {
 
 	restarting atomic.Bool // a client restarts it, so that its end does not remove it
 	starting   atomic.Bool // a start is under way
+	oomEvents  sync.Mutex  // gives a kill for memory one event, before that of the exit
 
 	attaching atomic.Int32  // clients that wait for the next run
 	signalled atomic.Bool   // this run has got its stop signal
@@ -74,7 +74,6 @@ type Container struct {
 	listeners    listeners                 // the last sample, taken while its probe failed
 	stall        stallSample               // the last one, taken while its probe timed out
 	inspected    inspection                // of its probe's command
-	oomEvent     time.Time                 // when the last event of a killed process was published
 }
 
 // runExit is how a run ended. Clients that wait for that may read it after the next run has begun.

@@ -49,14 +49,18 @@ func (s *supervisor) handleExit(c *Container, id string, exit jail.Exit) {
 		s.awaitOutage(s.bg.ctx, c)
 	}
 	alone := !rebooted && c.restartable() && s.leader != nil && s.askLeader(s.bg.ctx, "", false).err != nil
-	if err = c.end(exit, rebooted, alone); err != nil {
+	c.oomEvents.Lock()
+	killed := unseenKill(c.record(), exit)
+	err = c.end(exit, rebooted, alone)
+	c.oomEvents.Unlock()
+	if err != nil {
 		log.Error("container ended in an unexpected state", "err", err)
 	}
 	s.records.saveAsync(c)
 	c.mu.Lock()
 	c.pid = 0
 	c.mu.Unlock()
-	if exit.OOMKilled && !c.oomPublished(exit) {
+	if killed {
 		s.events.publish(rec, dockerevents.ActionOOM)
 	}
 	if !rec.Phase.Stops() && !rebooted && c.record().Outage.Service == "" && (exit.Code != 0 || !rec.Phase.Passed() || rec.Failure() != "") {

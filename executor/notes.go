@@ -65,6 +65,8 @@ func (s *supervisor) noteFileLimit(c *Container, limit uint64, before bool) bool
 
 // noteOOMKills publishes an event if the number of a container's killed processes has grown.
 func (s *supervisor) noteOOMKills(c *Container, kills oom.Kills) {
+	c.oomEvents.Lock()
+	defer c.oomEvents.Unlock()
 	rec := c.record()
 	if kills.Count == rec.OOMKills || !rec.State.Live() {
 		return
@@ -76,18 +78,16 @@ func (s *supervisor) noteOOMKills(c *Container, kills oom.Kills) {
 	if kills.NodeShort {
 		s.shortage.Record(time.Now())
 	}
-	c.mu.Lock()
-	c.oomEvent = time.Now()
-	c.mu.Unlock()
 	s.log.with(rec).Warn("process of container killed for memory", "kills", kills.Count, "node_short", kills.NodeShort)
 	s.events.publish(rec, dockerevents.ActionOOM)
 }
 
-// oomPublished reports whether the kill that an exit tells of has had its event while the container ran.
-func (c *Container) oomPublished(exit jail.Exit) bool {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return c.rec.OOMKills > 0 && (exit.Code != 128+int(syscall.SIGKILL) || time.Since(c.oomEvent) < time.Second)
+// unseenKill reports whether an exit tells of a kill for memory beyond those that had their events while the container ran.
+func unseenKill(rec Record, exit jail.Exit) bool {
+	if exit.Kills.Count > 0 {
+		return exit.Kills.Count > rec.OOMKills
+	}
+	return exit.OOMKilled && (rec.OOMKills == 0 || exit.Code == 128+int(syscall.SIGKILL)) // its shim does not count them
 }
 
 // noteRedirect records whether any of the last results of a task's probes is a redirect that passes. The first
