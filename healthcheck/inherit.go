@@ -100,10 +100,13 @@ func hasTest(hc *container.HealthConfig) bool {
 // services if it is one, or inherits automatically. They cannot be in the stored spec, where they would hide the image's values.
 func (spec Spec) tightened(l labelled) *container.HealthConfig {
 	hc := copyOf(spec.Healthcheck)
-	if spec.Labels[LabelInherit] == inheritDocker && l.profile == Docker && l.startLimit == 0 {
-		hc.StartPeriod = cmp.Or(hc.StartPeriod, dockerStartTime(hc))
+	if spec.Labels[LabelInherit] == inheritDocker {
+		if l.profile == Docker && l.startLimit == 0 {
+			hc.StartPeriod = cmp.Or(hc.StartPeriod, dockerStartTime(hc))
+		}
+		return hc
 	}
-	if wanted := spec.TargetPort != 0 || spec.Labels[LabelInherit] == inheritAuto; wanted && (l.profile == Docker || l.profile == Gate) {
+	if wanted := spec.TargetPort != 0 || l.optional; wanted && (l.profile == Docker || l.profile == Gate) {
 		tighten(hc, l.profile, hc.Retries != 0 || l.unroute != nil)
 	}
 	return hc

@@ -89,7 +89,7 @@ func TestInheritAsDocker(t *testing.T) {
 		{Test: []string{"CMD", "true"}, Interval: time.Minute, Retries: 5}: {time.Minute, 5 * time.Minute},
 		{Test: []string{"CMD", "true"}, StartPeriod: time.Hour}:            {30 * time.Second, time.Hour},
 	} {
-		spec, err := Spec{Labels: map[string]string{LabelInherit: "docker"}}.WithImage(image)
+		spec, err := Spec{Labels: map[string]string{LabelInherit: "docker"}, TargetPort: 80}.WithImage(image)
 		if err != nil {
 			t.Fatal(err)
 		}

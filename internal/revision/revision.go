@@ -9,12 +9,15 @@ package revision
 
 import (
 	"fmt"
+	"maps"
 	"reflect"
 	"slices"
 	"time"
 
 	gogotypes "github.com/gogo/protobuf/types"
 	"github.com/moby/swarmkit/v2/api"
+
+	"satld/internal/taskopts"
 )
 
 // Outcome is how far the rollout of a revision has come. The texts are stored, and shown by the API.
@@ -157,9 +160,13 @@ func rollsBack(s *api.Service) bool {
 // Same reports whether two specs belong to one revision.
 func Same(a, b *api.ServiceSpec) bool { return reflect.DeepEqual(essence(a), essence(b)) }
 
-// essence returns a shallow copy of a spec without its replicas and registry credentials.
+// essence returns a shallow copy of a spec without its replicas, registry credentials and ignored keys.
 func essence(spec *api.ServiceSpec) api.ServiceSpec {
 	e := *spec
+	if e.Annotations.Labels[taskopts.LabelIgnored] != "" {
+		e.Annotations.Labels = maps.Clone(e.Annotations.Labels)
+		delete(e.Annotations.Labels, taskopts.LabelIgnored)
+	}
 	if e.GetReplicated() != nil {
 		e.Mode = nil
 	}

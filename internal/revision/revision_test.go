@@ -15,6 +15,7 @@ import (
 
 	"satld/internal/limits"
 	"satld/internal/storepeek"
+	"satld/internal/taskopts"
 )
 
 func spec(image string) *api.ServiceSpec {
@@ -191,5 +192,15 @@ func TestChanges(t *testing.T) {
 		if got := strings.Join(Changes(before, after), ", "); got != want {
 			t.Errorf("got %q, want %q", got, want)
 		}
+	}
+}
+
+// Otherwise the first deploy after an upgrade would run an unchanged job again.
+func TestIgnoredKeysMakeNoRevision(t *testing.T) {
+	before := &api.ServiceSpec{Annotations: api.Annotations{Labels: map[string]string{"a": "b"}}}
+	after := before.Copy()
+	taskopts.AddIgnored(after.Annotations.Labels, "depends_on")
+	if !Same(before, after) || len(after.Annotations.Labels) != 2 {
+		t.Errorf("%v is another revision, or was changed", after)
 	}
 }

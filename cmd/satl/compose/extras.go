@@ -133,6 +133,8 @@ func (c Client) Complete(spec *swarm.ServiceSpec) {
 	s, container := c.project.model.Services[strings.TrimPrefix(spec.Name, c.project.Name+"_")], spec.TaskTemplate.ContainerSpec
 	container.Groups = s.GroupAdd
 	allowStart(spec, c.deployed[spec.Name])
+	keepPresetTimes(spec, c.deployed[spec.Name])
+	warnOfProbeDefaults(s.Name, spec, c.deployed[spec.Name])
 	if len(s.DNSOpts) > 0 {
 		container.DNSConfig = cmp.Or(container.DNSConfig, &swarm.DNSConfig{})
 		container.DNSConfig.Options = s.DNSOpts

@@ -103,13 +103,9 @@ func (o StackOptions) asStack(names []string, stdin io.Reader) (_ *Project, warn
 		return nil, nil, err
 	}
 	for i, s := range stack.Services {
-		if len(ignored[s.Name]) > 0 && showsIgnored(s.Deploy.Mode) {
-			labels := stacktypes.Labels{}
-			maps.Copy(labels, s.Deploy.Labels)
-			for _, key := range ignored[s.Name] {
-				taskopts.AddIgnored(labels, key)
-			}
-			stack.Services[i].Deploy.Labels = labels
+		for _, key := range ignored[s.Name] {
+			deploy := &stack.Services[i].Deploy
+			deploy.Labels = taskopts.AddIgnored(deploy.Labels, key)
 		}
 	}
 	return &Project{Name: o.Name, Stack: stack, IsStackFile: true, model: &types.Project{}}, warnings, nil
@@ -166,9 +162,6 @@ func droppedByStacks(file mapping, ignored map[string][]string) (warnings []stri
 	})
 	return warnings
 }
-
-// showsIgnored reports whether a service of a mode gets the label with its ignored keys. A new label would run a deployed job again.
-func showsIgnored(mode string) bool { return !strings.HasSuffix(mode, "-job") }
 
 // CheckImages returns an error unless each service has a valid name of an image.
 func (p *Project) CheckImages() error {

@@ -27,7 +27,7 @@ func TestStackReader(t *testing.T) {
 		{"image: app, env_file: .env", `WHO: '"env"'`, "", true},
 		{"image: app, build: .", "image: app", "build" + onlyInProjects, true},
 		{"image: app, shm_size: 1g, depends_on: [db]", "ignored-keys: depends_on,shm_size", "shm_size" + onlyInProjects, true},
-		{"image: app, mac_address: a, deploy: {mode: global-job}", "global-job\n        image", "mac_address has no effect on a service", true},
+		{"image: app, mac_address: a, deploy: {mode: global-job}", "satl.ignored-keys: mac_address", "mac_address has no effect on a service", true},
 		{"image: app, x-docs: [{1: a, true: b}], networks: {default: }", "image: app", "", true},
 		{"image: app, user: '${WHO:-none}', pull_policy: never", "user: env", "read as by 'satl compose up'", false},
 		{"image: 'app:$WHO'", "image: app:env", "read as by", false},

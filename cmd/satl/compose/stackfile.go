@@ -85,9 +85,7 @@ func asStackFile(file mapping, env template.Mapping) (warnings []string, err err
 				continue
 			}
 			warnings = append(warnings, "services."+name+"."+warning)
-			if mode, _ := section(service, "deploy")["mode"].(string); showsIgnored(mode) {
-				noteIgnored(service, warning)
-			}
+			noteIgnored(service, warning)
 		}
 		if err := addressesAsLabel(env, service); err != nil {
 			return nil, fmt.Errorf("services.%s.%w", name, err)

@@ -10,6 +10,7 @@ import (
 
 	"github.com/compose-spec/compose-go/v2/types"
 	"github.com/docker/docker/api/types/swarm"
+	"github.com/sirupsen/logrus"
 
 	"satld/internal/preset"
 )
@@ -42,6 +43,33 @@ func allowStart(spec *swarm.ServiceSpec, deployed *swarm.ContainerSpec) {
 	hc.StartPeriod = interval * min(retries, math.MaxInt64/interval)
 }
 
+// warnOfProbeDefaults says once that the probe of a published service gets stricter defaults than in Docker Compose.
+func warnOfProbeDefaults(name string, spec *swarm.ServiceSpec, deployed *swarm.ContainerSpec) {
+	hc := spec.TaskTemplate.ContainerSpec.Healthcheck
+	published := spec.EndpointSpec != nil && len(spec.EndpointSpec.Ports) > 0
+	if !published || deployed != nil || preset.In(spec.Labels) {
+		return
+	}
+	if hc == nil || len(hc.Test) < 2 {
+		return
+	}
+	if hc.Interval == 0 || hc.Timeout == 0 || hc.Retries == 0 {
+		logrus.Warnf("services.%s.healthcheck: because it publishes a port, what it leaves unset of interval, timeout and retries "+
+			"is stricter than in Docker Compose: see 'satl health explain %s'", name, spec.Name)
+	}
+}
+
+const labelInherit = "satl.health.inherit"
+
+// keepPresetTimes gives an inherited probe the times of the preset instead of Docker's, if the service has these or is to get them.
+func keepPresetTimes(spec *swarm.ServiceSpec, deployed *swarm.ContainerSpec) {
+	labels := spec.TaskTemplate.ContainerSpec.Labels
+	hasThem := deployed != nil && deployed.Labels[labelInherit] == "auto" && spec.Labels[preset.Label] == ""
+	if labels[labelInherit] == "docker" && (hasThem || preset.In(spec.Labels)) {
+		labels[labelInherit] = "auto"
+	}
+}
+
 // inheritProbe gives a service the HEALTHCHECK of its image if the file relies on that: by a healthcheck without
 // a test, or because another service waits for this one to be healthy.
 func (p *Project) inheritProbe(s *types.ServiceConfig) {
@@ -53,7 +81,7 @@ func (p *Project) inheritProbe(s *types.ServiceConfig) {
 		return
 	}
 	if hc != nil || p.awaitsHealthOf(s) {
-		s.Labels["satl.health.inherit"] = "docker"
+		s.Labels[labelInherit] = "docker"
 	}
 }
 

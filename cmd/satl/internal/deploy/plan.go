@@ -121,6 +121,9 @@ func NewPlan(ctx context.Context, d Daemon, stack Stack) (*Plan, error) {
 	if err := p.planNetworks(ctx, checked.Networks, external); err != nil {
 		return nil, err
 	}
+	if err := p.warnOfSeparation(ctx, checked.Services); err != nil {
+		return nil, err
+	}
 	for _, f := range p.files() {
 		if err := f.choose(ctx); err != nil {
 			return nil, err
@@ -157,7 +160,8 @@ func (p *Plan) planNetworks(ctx context.Context, own []network.CreateRequest, ex
 			return fmt.Errorf("external network %s: %w", name, err)
 		}
 		if n.Scope != "swarm" {
-			return fmt.Errorf("external network %s has the scope %s, but a stack needs the scope swarm", name, n.Scope)
+			return fmt.Errorf("external network %s has the scope %s, but a stack needs the scope swarm: "+
+				"create it with 'satl network create -d overlay --attachable %[1]s'", name, n.Scope)
 		}
 	}
 	exists, err := p.existingNetworks(ctx)

@@ -16,6 +16,7 @@ import (
 	"satld/api/satl"
 	"satld/internal/escape"
 	"satld/internal/reason"
+	"satld/internal/taskopts"
 )
 
 func stackPath(stack, rest string) string { return "/stacks/" + url.PathEscape(stack) + rest }
@@ -114,6 +115,9 @@ func (p *Plan) writeEach(ctx context.Context, services []*Service) error {
 		}
 	}
 	for _, s := range services {
+		if s.declared.TaskTemplate.ContainerSpec.Labels[taskopts.Label] != "" {
+			p.daemon.warn("service %s: keys such as shm_size and devices have no effect before satld 0.5.0", s.Name)
+		}
 		err := p.writeOne(ctx, s)
 		for try := 1; try < attempts && p.overtaken(ctx, s, err); try++ {
 			err = p.writeOne(ctx, s)

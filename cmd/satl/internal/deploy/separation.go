@@ -1,0 +1,73 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+package deploy
+
+import (
+	"context"
+	"strings"
+
+	"github.com/docker/docker/api/types/mount"
+	"github.com/docker/docker/api/types/network"
+	"github.com/docker/docker/api/types/swarm"
+)
+
+// warnOfSeparation warns about what tasks share on one machine, but not on several.
+func (p *Plan) warnOfSeparation(ctx context.Context, specs []swarm.ServiceSpec) error {
+	existing, err := p.daemon.NetworkList(ctx, network.ListOptions{Filters: Filter(p.name)})
+	if err != nil {
+		return err
+	}
+	warnings := separated(existing, p.networks, specs)
+	if len(warnings) == 0 {
+		return nil
+	}
+	nodes, err := p.daemon.NodeList(ctx, swarm.NodeListOptions{})
+	if len(nodes) > 1 {
+		for _, w := range warnings {
+			p.daemon.warn("%s", w)
+		}
+	}
+	return err
+}
+
+func separated(existing []network.Summary, planned []network.CreateRequest, specs []swarm.ServiceSpec) (warnings []string) {
+	const bridge = " is a bridge, which connects only the tasks of one node: "
+	for _, n := range existing {
+		if n.Driver == network.NetworkBridge {
+			warnings = append(warnings, "network "+n.Name+bridge+"'satl compose down' and 'up' make it an overlay network")
+		}
+	}
+	for _, n := range planned {
+		if n.Driver == network.NetworkBridge {
+			warnings = append(warnings, "network "+n.Name+bridge+"remove its driver from the file")
+		}
+	}
+	for _, spec := range specs {
+		for _, m := range spec.TaskTemplate.ContainerSpec.Mounts {
+			if spreads(spec) && isPlainVolume(m) {
+				warnings = append(warnings, "the replicas of service "+spec.Name+" get a separate volume "+m.Source+
+					" on each node: to share one, constrain them to a node")
+			}
+		}
+	}
+	return warnings
+}
+
+// spreads reports whether a service has several replicas, and says nothing about their nodes.
+func spreads(spec swarm.ServiceSpec) bool {
+	if p := spec.TaskTemplate.Placement; p != nil && (len(p.Constraints) > 0 || p.MaxReplicas > 0) {
+		return false
+	}
+	r := spec.Mode.Replicated
+	return r != nil && r.Replicas != nil && *r.Replicas > 1
+}
+
+// isPlainVolume reports whether a mount is a named volume without a template, a file server or a placement.
+func isPlainVolume(m mount.Mount) bool {
+	if o := m.VolumeOptions; o != nil {
+		if o.Labels["satl.volume.placement"] != "" || o.DriverConfig != nil && o.DriverConfig.Options["device"] != "" {
+			return false
+		}
+	}
+	return m.Type == mount.TypeVolume && m.Source != "" && !strings.Contains(m.Source, "{{")
+}
