@@ -132,6 +132,7 @@ func (p *Project) Client(api client.APIClient, deployed []swarm.Service) Client 
 func (c Client) Complete(spec *swarm.ServiceSpec) {
 	s, container := c.project.model.Services[strings.TrimPrefix(spec.Name, c.project.Name+"_")], spec.TaskTemplate.ContainerSpec
 	container.Groups = s.GroupAdd
+	container.OomScoreAdj = s.OomScoreAdj
 	allowStart(spec, c.deployed[spec.Name])
 	keepPresetTimes(spec, c.deployed[spec.Name])
 	warnOfProbeDefaults(s.Name, spec, c.deployed[spec.Name])

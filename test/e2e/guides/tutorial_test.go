@@ -137,9 +137,12 @@ func TestGuides(t *testing.T) {
 func taskGuides(d *harness.Daemon) {
 	page := harness.ReadTutorial(d, "guides/resources.md")
 	harness.WriteFile(d.T, filepath.Join(page.Dir, "compose.yaml"),
-		"name: shop\nservices:\n  web: {image: 'nginx:1', deploy: {update_config: {monitor: 1ms, order: stop-first}}}\n")
+		"name: shop\nservices:\n  web: {image: 'nginx:1', oom_score_adj: 1000, deploy: {update_config: {monitor: 1ms, order: stop-first}}}\n")
 	deployWith(page, firstYAML(d.T, "resources.md"))
 	page.Run("See what tasks use")
+	if score := d.Service("shop_web").Spec.TaskTemplate.ContainerSpec.OomScoreAdj; score != 1000 {
+		d.T.Errorf("oom_score_adj is %d, want 1000", score)
+	}
 	done(page)
 
 	page = harness.ReadTutorial(d, "guides/secrets.md")
