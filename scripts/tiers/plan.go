@@ -14,12 +14,12 @@ type step struct {
 	whole    []string // packages to run completely, instead of the tests that stepOf assigns
 }
 
+// priority is normal if it is zero.
 type priority int
 
 const (
-	normal priority = iota
 	// lowBuild gives the compiler and the linker the time that the tests leave.
-	lowBuild
+	lowBuild priority = iota + 1
 	// low is only for tests in virtual time: others would starve.
 	low
 )

@@ -146,10 +146,10 @@ const onlyInProjects = " has no effect in a stack file: 'satl compose up' applie
 
 // droppedByStacks returns a warning for each key that docker's stacks accept and ignore, and adds it to those of its service.
 func droppedByStacks(file mapping, ignored map[string][]string) (warnings []string) {
-	inProjects := append(taskopts.Keys(), "build", "container_name", "external_links")
+	inProjects := append(taskopts.Keys(), "build", "container_name", "external_links", "oom_score_adj")
 	each(file, "services.*", func(services mapping, name, at string) {
 		service, _ := services[name].(mapping)
-		for _, key := range slices.Concat(stacktypes.UnsupportedProperties, []string{"container_name"}) {
+		for _, key := range slices.Concat(stacktypes.UnsupportedProperties, []string{"container_name", "oom_score_adj"}) {
 			if service[key] == nil || key == "restart" { // docker's conversion applies that one all the same
 				continue
 			}
