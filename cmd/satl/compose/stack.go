@@ -129,6 +129,7 @@ func stackDir(file string) (string, error) {
 		return "", err
 	}
 	shell := os.Getenv("PWD")
+	//nolint:gosec // the user's own directory
 	if current, err := os.Stat(shell); err == nil && filepath.IsAbs(shell) && os.SameFile(info, current) {
 		return shell, nil
 	}
