@@ -3,6 +3,7 @@
 package allocator
 
 import (
+	"iter"
 	"path"
 	"slices"
 	"strings"
@@ -31,6 +32,9 @@ type newData struct {
 // placeTask is like place, but also chooses where new data goes.
 func (p *volumePlacer) placeTask(t *api.Task) placement {
 	at := p.place(t)
+	if at == (placement{}) {
+		at = p.followCreator(t)
+	}
 	if at != (placement{}) {
 		return at
 	}
@@ -42,6 +46,37 @@ func (p *volumePlacer) placeTask(t *api.Task) placement {
 	return at
 }
 
+// followCreator places a task with that of another service, whose node may have created their volume without saying so
+// yet. If that node is down, the task waits.
+func (p *volumePlacer) followCreator(t *api.Task) placement {
+	for name, o := range p.creators(t) {
+		n := p.nodes[o.NodeID]
+		if n != nil && o.Status.State <= api.TaskStateRunning && orchestrator.Allows(orchestrator.SpecOf(t).Placement, n) {
+			return placement{name, n.ID, p.unusable(t, name, n.ID)}
+		}
+	}
+	return placement{}
+}
+
+// creators yields each volume of a task that no node has reported, with the stack's other first tasks that mount it.
+func (p *volumePlacer) creators(t *api.Task) iter.Seq2[string, *api.Task] {
+	return func(yield func(string, *api.Task) bool) {
+		if !choosesNode(t) || len(p.nodes) == 1 {
+			return
+		}
+		for _, name := range volumestate.NamesOf(t, nil) {
+			if len(p.volumes.Locations[name]) > 0 {
+				continue
+			}
+			for _, o := range p.firstTasks(p.othersInStack(t)) {
+				if slices.Contains(volumestate.NamesOf(o, nil), name) && !yield(name, o) {
+					return
+				}
+			}
+		}
+	}
+}
+
 // undecided reports whether a new task has to wait a moment, until it is known where its data is or belongs.
 func (p *volumePlacer) undecided(t *api.Task, now time.Time) bool {
 	if p.dirs.undecided(t, now) {
@@ -51,9 +86,9 @@ func (p *volumePlacer) undecided(t *api.Task, now time.Time) bool {
 	return ok && (d.awaitsSurvey(now) || d.awaitsScheduler())
 }
 
-// newDataOf returns the choice for a task, if there is one to make. Further replicas have rules of their own.
+// newDataOf returns the choice for a task, if there is one to make.
 func (p *volumePlacer) newDataOf(t *api.Task) (d newData, ok bool) {
-	if t.NodeID != "" || t.Slot > 1 || stackOf(t) == "" {
+	if !choosesNode(t) {
 		return d, false
 	}
 	d = newData{volumePlacer: p, task: t, name: p.createdBy(t)}
@@ -64,6 +99,9 @@ func (p *volumePlacer) newDataOf(t *api.Task) (d newData, ok bool) {
 	d.findSharers()
 	return d, len(d.usable) > 1
 }
+
+// choosesNode reports whether these rules apply to a task. Further replicas have rules of their own.
+func choosesNode(t *api.Task) bool { return t.NodeID == "" && t.Slot <= 1 && stackOf(t) != "" }
 
 func stackOf(t *api.Task) string { return t.ServiceAnnotations.Labels[swarmspec.LabelStack] }
 
@@ -88,17 +126,22 @@ func (p *volumePlacer) nodesFor(t *api.Task, nodes []string) []string {
 	return filter(nodes, func(id string) bool { return refusal(unbound, p.nodes[id]) == "" })
 }
 
-// findSharers sets sharers and common. Services that constraints keep apart each get their own data.
-func (d *newData) findSharers() {
-	var others []*api.Task
-	for _, s := range d.dirs.services {
+// othersInStack returns a model task of each other service in a task's stack, except for global ones.
+func (p *volumePlacer) othersInStack(t *api.Task) (others []*api.Task) {
+	for _, s := range p.dirs.services {
 		model := &api.Task{ServiceID: s.ID, ServiceAnnotations: s.Spec.Annotations, Spec: s.Spec.Task, Slot: 1}
 		onEachNode := s.Spec.GetGlobal() != nil || s.Spec.GetGlobalJob() != nil
-		if s.ID != d.task.ServiceID && stackOf(model) == stackOf(d.task) && !onEachNode {
+		if s.ID != t.ServiceID && stackOf(model) == stackOf(t) && !onEachNode {
 			others = append(others, model)
 		}
 	}
 	slices.SortFunc(others, func(a, b *api.Task) int { return strings.Compare(a.ServiceID, b.ServiceID) })
+	return others
+}
+
+// findSharers sets sharers and common. Services that constraints keep apart each get their own data.
+func (d *newData) findSharers() {
+	others := d.othersInStack(d.task)
 	d.sharers, d.common = []*api.Task{d.task}, d.usable
 	for i := 0; i < len(d.sharers); i++ {
 		for _, o := range others {
@@ -137,6 +180,9 @@ func (d newData) preferred() []string {
 			})
 		}
 	}
+	for _, o := range d.creators(d.task) { // a short job can end before its node reports the volume
+		prefer(func(id string) bool { return id == o.NodeID && mayHaveRun(o) })
+	}
 	for _, o := range d.allocated() {
 		prefer(func(id string) bool { return id == volumeNode(o) })
 	}
@@ -150,13 +196,18 @@ func (d newData) preferred() []string {
 	return nodes
 }
 
-// allocated returns the first tasks of the other sharers that have passed the allocator, and have not ended.
-func (d newData) allocated() (tasks []*api.Task) {
-	for _, model := range d.sharers[1:] {
-		tasks = slices.Concat(tasks, d.tasks[serviceSlot{model.ServiceID, 0}], d.tasks[slotOf(model)]) // jobs begin with slot 0
+// firstTasks returns the tasks in the first slots of the models' services that have passed the allocator.
+func (p *volumePlacer) firstTasks(models []*api.Task) (tasks []*api.Task) {
+	for _, model := range models {
+		tasks = slices.Concat(tasks, p.tasks[serviceSlot{model.ServiceID, 0}], p.tasks[slotOf(model)]) // jobs begin with slot 0
 	}
-	return filter(tasks, func(o *api.Task) bool {
-		return o.Status.State > api.TaskStateNew && o.Status.State <= api.TaskStateRunning && o.DesiredState <= api.TaskStateCompleted
+	return filter(tasks, func(o *api.Task) bool { return o.Status.State > api.TaskStateNew })
+}
+
+// allocated returns the first tasks of the other sharers that have not ended.
+func (d newData) allocated() []*api.Task {
+	return filter(d.firstTasks(d.sharers[1:]), func(o *api.Task) bool {
+		return o.Status.State <= api.TaskStateRunning && o.DesiredState <= api.TaskStateCompleted
 	})
 }
 

@@ -35,6 +35,14 @@ func TestServicesShareANewVolume(t *testing.T) {
 		"the other fits nowhere": {func(s *bindSite, _, cron *api.Service) {
 			s.task(cron, 1).Status = api.TaskStatus{State: api.TaskStatePending, Err: "no suitable node"}
 		}, "anywhere"},
+		"the other's node is down": {func(s *bindSite, _, cron *api.Service) {
+			s.running(cron, "n3").DesiredState = api.TaskStateShutdown
+			s.nodes[2].Status.State = api.NodeStatus_DOWN
+		}, "later"},
+		"the other has just completed": {func(s *bindSite, _, cron *api.Service) {
+			ran := &api.TaskStatus_Container{Container: &api.ContainerStatus{}}
+			s.running(cron, "n3").Status = api.TaskStatus{State: api.TaskStateCompleted, RuntimeStatus: ran}
+		}, "n3"},
 		"the other is constrained": {func(_ *bindSite, _, cron *api.Service) { constrain(cron, "node.id==n2") }, "n2"},
 		"constraints keep them apart": {func(s *bindSite, app, cron *api.Service) {
 			constrain(app, "node.id!=n2")
