@@ -11,7 +11,7 @@ import (
 // simulatedOnly has the steps that this package cannot judge.
 var simulatedOnly = []schedule.Op{
 	schedule.FullDisk, schedule.Readdress, schedule.Spike, schedule.Withdraw, schedule.Readmit, schedule.RollBackVolume,
-	schedule.Leave, schedule.Lose, schedule.Run, schedule.DeployJob, schedule.RollBackJob,
+	schedule.Leave, schedule.Lose, schedule.Run, schedule.DeployJob, schedule.RollBackJob, schedule.ComposeStop, schedule.ComposeStart,
 }
 
 // Playable returns a schedule without those steps, a separate order of rollbacks, migrations, stacks, long requests, applications, wrong ports, and reservations for which services compete.
@@ -27,6 +27,9 @@ func Playable(s schedule.Schedule) schedule.Schedule {
 		}
 		if i := slices.Index(step.Settings, schedule.Setting{Field: schedule.Volume, Value: schedule.Directory}); i >= 0 {
 			step.Settings[i].Value = schedule.NamedVolume // the nodes have no disks of their own
+		}
+		if i := slices.Index(step.Settings, schedule.Setting{Field: schedule.Volume, Value: schedule.SharedVolume}); i >= 0 {
+			step.Settings[i].Value = schedule.NamedVolume
 		}
 		if !slices.Contains(simulatedOnly, step.Op) {
 			s.Steps = append(s.Steps, step)

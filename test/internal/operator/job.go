@@ -58,6 +58,7 @@ func (o *Operator) jobSpec(s schedule.Service, after []string) swarm.ServiceSpec
 		TaskTemplate: swarm.TaskSpec{
 			ContainerSpec: &swarm.ContainerSpec{Image: o.Image(s), Env: []string{EnvRevision + "=" + s.String(), EnvJob + "=true"}},
 			RestartPolicy: &swarm.RestartPolicy{Condition: swarm.RestartPolicyConditionNone},
+			Placement:     &swarm.Placement{}, // as from a Compose file
 			ForceUpdate:   uint64(s[schedule.Force]),
 		},
 	}

@@ -55,6 +55,8 @@ func (o *Operator) Do(ctx context.Context, s schedule.Step) error {
 		return o.deployJob(ctx, s.Settings)
 	case schedule.RollBackJob:
 		return o.restore(ctx, JobName, 1)
+	case schedule.ComposeStop, schedule.ComposeStart:
+		return o.stopOrStart(ctx, s)
 	case schedule.Promote:
 		return post("/satl/v1/services/"+s.Service+"/promote", nil)
 	case schedule.Remove:

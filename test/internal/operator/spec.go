@@ -97,6 +97,9 @@ func serviceLabels(s schedule.Service) map[string]string {
 			labels[label] = value
 		}
 	}
+	if s[schedule.Volume] == schedule.SharedVolume {
+		labels["com.docker.stack.namespace"] = "sharers"
+	}
 	if s.Has(schedule.Canaries) {
 		set(schedule.Canaries, "satl.update.canaries", strconv.Itoa(s[schedule.Canaries]))
 		set(schedule.Standby, "satl.update.canary-traffic", "none")
@@ -153,6 +156,8 @@ func (o *Operator) template(name string, s schedule.Service) swarm.TaskSpec {
 	case schedule.Directory:
 		source := o.Disks + "/{{.Node.Hostname}}/srv/" + name + "-{{.Task.Slot}}"
 		c.Mounts = []mount.Mount{{Type: mount.TypeBind, Source: source, Target: DataPath, BindOptions: &mount.BindOptions{CreateMountpoint: true}}}
+	case schedule.SharedVolume:
+		c.Mounts = []mount.Mount{{Type: mount.TypeVolume, Source: "shared", Target: DataPath}}
 	case schedule.NamedVolume:
 		c.Mounts = []mount.Mount{{Type: mount.TypeVolume, Source: name + "-{{.Task.Slot}}", Target: DataPath}}
 	}

@@ -13,7 +13,10 @@
 //	crash web.1
 package schedule
 
-import "time"
+import (
+	"slices"
+	"time"
+)
 
 // Schedule is a cluster and what happens to it. It ends with an implicit Settle.
 type Schedule struct {
@@ -28,7 +31,7 @@ type Node int
 // Leader stands for the node that leads when the step is played.
 const Leader Node = -1
 
-// Services are the names that services can have. Seeds use the first two.
+// Services are the names that services can have. Seeds use the first two, and the next two for a SharedVolume.
 var Services = []string{"web", "db", "c1", "c2", "c3", "c4", "c5", "c6", "c7", "c8", "c9", "c10"}
 
 // Step is one command or fault. A step whose target does not exist has no effect.
@@ -109,6 +112,11 @@ const (
 
 	// Spike gives Service so many more clients that probes time out in its tasks' queues. Only the simulation plays it.
 	Spike
+
+	// ComposeStop writes what `satl compose stop` does, for Service or else for the job, and does not wait. ComposeStart
+	// undoes it, with Replicas. Only the simulation plays these two.
+	ComposeStop
+	ComposeStart
 )
 
 var opNames = []string{
@@ -120,12 +128,15 @@ var opNames = []string{
 	Crash: "crash", Fail: "fail", Hang: "hang", Busy: "busy", SlowPulls: "slow-pulls",
 	Unplug: "unplug", Cut: "cut", CutData: "cut-data", Freeze: "freeze", Stop: "stop", Kill: "kill", PowerOff: "power-off", Reboot: "reboot", Leave: "leave", Lose: "lose",
 	Flush: "flush", FullDisk: "full-disk", Readdress: "readdress", Try: "try", Run: "run", DeployJob: "deploy-job", RollBackJob: "roll-back-job", Spike: "spike",
+	ComposeStop: "compose-stop", ComposeStart: "compose-start",
 }
 
 func (o Op) String() string { return opNames[o] }
 
 // Command reports whether an operator performs the step, through the API.
-func (o Op) Command() bool { return Create <= o && o < Crash || o == DeployJob || o == RollBackJob }
+func (o Op) Command() bool {
+	return Create <= o && o < Crash || slices.Contains([]Op{DeployJob, RollBackJob, ComposeStop, ComposeStart}, o)
+}
 
 // OnTasks reports whether the step is a fault of tasks.
 func (o Op) OnTasks() bool { return Crash <= o && o <= Busy }

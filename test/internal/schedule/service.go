@@ -77,7 +77,8 @@ const (
 const (
 	NoVolume = iota
 	NamedVolume
-	Directory // a bind mount, whose source the node creates
+	Directory    // a bind mount, whose source the node creates
+	SharedVolume // one for all such services, which form a stack. Each has one replica, and is not Stacked
 )
 
 // The values of Migration.

@@ -45,6 +45,7 @@ const (
 	Unproven      Rule = "unproven"      // nor does a task that has not passed
 	Budget        Rule = "budget"        // MaxAttempts is not exceeded
 	OneWriter     Rule = "one-writer"    // of a volume
+	OneCopy       Rule = "one-copy"      // of a volume that the services of a stack share
 	KeepsData     Rule = "keeps-data"    // no task starts with an empty directory in the place of its data
 	Expected      Rule = "expected"      // see schedule.Expect
 	Target        Rule = "target"        // a failed update returns to a version that has worked

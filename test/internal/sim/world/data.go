@@ -50,3 +50,18 @@ func (p *process) lastWriter() (last *process) {
 	}
 	return last
 }
+
+// checkCopy requires that a process with the shared volume starts where all others have.
+func (p *process) checkCopy() {
+	if p.revision[schedule.Volume] != schedule.SharedVolume {
+		return
+	}
+	for _, s := range p.m.w.services {
+		for _, o := range s.processes {
+			wrote := o.revision[schedule.Volume] == schedule.SharedVolume && !o.started.IsZero()
+			if wrote && o.m != p.m && !o.givenUp() && !p.givenUp() {
+				p.m.w.broken(sim.OneCopy, "%v starts with another copy of the volume than %v", p, o)
+			}
+		}
+	}
+}

@@ -9,6 +9,7 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
+	"satld/internal/stopmark"
 	"satld/internal/storepeek"
 	"satld/swarmspec"
 	"satld/test/internal/operator"
@@ -33,6 +34,7 @@ type place struct {
 type job struct {
 	w       *world
 	spec    schedule.Service
+	stopped bool // by schedule.ComposeStop
 	version uint64
 	run     uint64
 	runs    map[uint64]time.Time // when each was started
@@ -78,7 +80,9 @@ func (j *job) asksForRun(next schedule.Service) bool {
 func (j *job) interval() time.Duration { return time.Duration(j.spec[schedule.Every]) * time.Minute }
 
 // late reports whether a scheduled run should have begun.
-func (j *job) late() bool { return j.interval() > 0 && !within(j.interval(), j.runs[j.run]) }
+func (j *job) late() bool {
+	return !j.stopped && j.interval() > 0 && !within(j.interval(), j.runs[j.run])
+}
 
 func (j *job) read(tx store.ReadTx, stored *api.Service) {
 	kept := map[place]int{}
@@ -104,8 +108,11 @@ func (j *job) read(tx store.ReadTx, stored *api.Service) {
 		j.w.broken(sim.Runs, "spec of the job: %v", err)
 	}
 	run, began := stored.JobStatus.JobIteration.Index, swarmspec.Time(stored.JobStatus.LastExecution)
+	wasStopped := j.stopped
+	j.stopped = stopmark.In(stored.Spec.Annotations.Labels, nil)
+	scheduled := j.interval() > 0 && (!wasStopped || !j.stopped)
 	added := run - j.run
-	if due := j.interval() > 0 && began.Sub(j.runs[j.run]) > j.interval()-time.Second; due {
+	if due := scheduled && began.Sub(j.runs[j.run]) > j.interval()-time.Second; due {
 		added -= min(added, 1)
 	}
 	if added > j.asked {

@@ -49,6 +49,7 @@ func (p *process) checkPort(port, want uint16) {
 func (s *service) checkStart(p *process) {
 	p.checkWriters()
 	p.checkData()
+	p.checkCopy()
 	s.w.readSpecs()
 	crashes := 0
 	for _, o := range s.processes {

@@ -23,6 +23,7 @@ type service struct {
 	waived            bool // a rollback or an update has done without a migration
 	proven            bool // an update has completed without a failure
 	held              bool // spec awaits its promotion
+	stopped           bool // it is global, and has the mark of schedule.ComposeStop
 	removing, removed bool
 	moved             time.Time // when a move or rollback of its volume last began
 	processes         []*process
@@ -119,6 +120,9 @@ func (w *world) nodesFor(spec schedule.Service) int {
 }
 
 func (s *service) replicas() int {
+	if s.stopped {
+		return 0
+	}
 	if s.spec.Has(schedule.Global) {
 		return s.w.nodesFor(s.spec)
 	}
@@ -157,7 +161,7 @@ func (s *service) mayStop(p *process) bool {
 	}
 	allAtOnce := spec.AllAtOnce(s.replicas() - s.vacancies())
 	switch {
-	case s.removing, p.m.outside, s.leavesAlone(p), !spec.Has(schedule.Global) && !spec.Has(schedule.Replicas), p.slot == 1 && within(patience, s.moved):
+	case s.removing, s.stopped, p.m.outside, s.leavesAlone(p), !spec.Has(schedule.Global) && !spec.Has(schedule.Replicas), p.slot == 1 && within(patience, s.moved):
 		return true
 	case allAtOnce && !s.held && !s.paused && (p.outdated || p.revision != spec.Revision()):
 		return true

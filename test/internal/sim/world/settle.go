@@ -59,6 +59,9 @@ func (w *world) unsettled() (why string) {
 		if s.removed && len(s.running()) > 0 {
 			return fmt.Sprintf("%v outlive their service", s.running())
 		}
+		if s.stopped && len(s.running()) > 0 {
+			return fmt.Sprintf("%v outlive the stop of their service", s.running())
+		}
 	}
 	for _, d := range status.Services {
 		if d.State == satl.Updating && (d.Job || !d.Rollout.Active() || !d.Rollout.Held) {

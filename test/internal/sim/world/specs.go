@@ -10,6 +10,7 @@ import (
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
 	"satld/internal/reason"
+	"satld/internal/stopmark"
 	"satld/internal/storepeek"
 	"satld/orchestrator"
 	"satld/swarmspec"
@@ -116,6 +117,7 @@ func (s *service) read(stored *api.Service) {
 	if err != nil {
 		s.w.broken(sim.Runs, "spec of %s: %v", s.name, err)
 	}
+	s.stopped = stopmark.In(nil, stored.Spec.Task.Placement.Constraints)
 	u := stored.UpdateStatus
 	s.showsPause = u != nil && u.State == api.UpdateStatus_PAUSED && !reason.CanariesHeld.In(u.Message)
 	s.rollsBack = u != nil && u.State >= api.UpdateStatus_ROLLBACK_STARTED

@@ -1,0 +1,62 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+package operator
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+
+	"github.com/docker/docker/api/types/swarm"
+
+	"satld/internal/stopmark"
+	"satld/test/internal/schedule"
+)
+
+// stopOrStart changes a spec as cmd/satl/compose_lifecycle.go does.
+func (o *Operator) stopOrStart(ctx context.Context, s schedule.Step) error {
+	stored, err := o.named(ctx, cmp.Or(s.Service, JobName))
+	if err != nil {
+		return err
+	}
+	spec := &stored.Spec
+	if s.Op == schedule.ComposeStop {
+		err = markStopped(spec)
+	} else {
+		err = markStarted(spec, uint64(schedule.Default.With(s.Settings...)[schedule.Replicas]))
+	}
+	if err != nil {
+		return err
+	}
+	return o.call(ctx, http.MethodPost, fmt.Sprintf("/services/%s/update?version=%d", stored.ID, stored.Version.Index), spec, nil)
+}
+
+func markStopped(spec *swarm.ServiceSpec) error {
+	switch p := spec.TaskTemplate.Placement; {
+	case spec.Mode.Replicated != nil:
+		*spec.Mode.Replicated.Replicas = 0
+	case spec.Labels["satl.update.canaries"] != "":
+		return errors.New("it is global and has canaries")
+	case spec.Mode.Global != nil:
+		p.Constraints = stopmark.StopGlobal(p.Constraints)
+	case spec.Labels["satl.schedule"] != "":
+		spec.Labels = stopmark.StopCron(spec.Labels)
+	default:
+		return errors.New("it runs only once")
+	}
+	return nil
+}
+
+func markStarted(spec *swarm.ServiceSpec, replicas uint64) error {
+	switch p := spec.TaskTemplate.Placement; {
+	case spec.Mode.Replicated != nil && *spec.Mode.Replicated.Replicas == 0:
+		*spec.Mode.Replicated.Replicas = replicas
+	case stopmark.In(spec.Labels, p.Constraints):
+		spec.Labels, p.Constraints = stopmark.StartCron(spec.Labels), stopmark.StartGlobal(p.Constraints)
+	default:
+		return errors.New("it is not stopped")
+	}
+	return nil
+}
