@@ -17,6 +17,7 @@ import (
 	"satld/internal/fault"
 	"satld/internal/oneoff"
 	"satld/internal/records"
+	"satld/internal/stopmark"
 	"satld/internal/storepeek"
 	"satld/orchestrator"
 	"satld/swarmspec"
@@ -152,6 +153,9 @@ func oneOffTask(s *api.Service, replica *api.Task, slot uint64) *api.Task {
 	t := &api.Task{
 		ID: identity.NewID(), ServiceID: s.ID, ServiceAnnotations: s.Spec.Annotations, Spec: *s.Spec.Task.Copy(), SpecVersion: s.SpecVersion,
 		Slot: slot, DesiredState: api.TaskStateRunning,
+	}
+	if p := t.Spec.Placement; p != nil { // a service is often stopped for such a command
+		p.Constraints = stopmark.StartGlobal(p.Constraints)
 	}
 	if s.JobStatus != nil {
 		t.JobIteration = &s.JobStatus.JobIteration

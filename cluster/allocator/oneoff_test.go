@@ -43,6 +43,7 @@ func TestPlaceOneOff(t *testing.T) {
 		"directory is down":        {mounts: directory, tasks: "b", down: "b", want: "is down"},
 		"global":                   {mounts: directory, global: true, tasks: "b c", req: oneoff.Request{Node: "b"}, want: "slot 0 on b"},
 		"global is down":           {mounts: directory, global: true, tasks: "b", down: "b", want: "is down"},
+		"global is stopped":        {global: true, tasks: "b", constraint: "node.id==stopped", want: "slot 0 on b"},
 	} {
 		s := &api.Service{ID: "db", Spec: api.ServiceSpec{
 			Annotations: api.Annotations{Name: "db"}, Mode: &api.ServiceSpec_Replicated{Replicated: &api.ReplicatedService{}},
