@@ -98,6 +98,9 @@ const surveyTime = 7 * time.Second
 
 // awaitsSurvey reports whether a node may yet find data in a source that is new to the cluster.
 func (b bind) awaitsSurvey(now time.Time) bool {
+	if stackOf(b.task) != "" { // often only the node with its file has the source
+		return b.beingSurveyed(now)
+	}
 	mayStartEmpty := !b.mount.ReadOnly || b.creates()
 	return mayStartEmpty && b.mayBeLocal() && b.beingSurveyed(now)
 }

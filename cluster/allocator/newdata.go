@@ -13,6 +13,7 @@ import (
 
 	"satld/cluster/internal/volumestate"
 	"satld/internal/hostdir"
+	"satld/internal/records"
 	"satld/orchestrator"
 	"satld/swarmspec"
 )
@@ -58,7 +59,7 @@ func (p *volumePlacer) followCreator(t *api.Task) placement {
 	return placement{}
 }
 
-// creators yields each volume of a task that no node has reported, with the stack's other first tasks that mount it.
+// creators yields each volume of a task that no node has reported, with the partners' tasks that mount it.
 func (p *volumePlacer) creators(t *api.Task) iter.Seq2[string, *api.Task] {
 	return func(yield func(string, *api.Task) bool) {
 		if !choosesNode(t) || len(p.nodes) == 1 {
@@ -68,7 +69,7 @@ func (p *volumePlacer) creators(t *api.Task) iter.Seq2[string, *api.Task] {
 			if len(p.volumes.Locations[name]) > 0 {
 				continue
 			}
-			for _, o := range p.firstTasks(p.othersInStack(t)) {
+			for _, o := range p.partnerTasks(t, p.othersInStack(t)) {
 				if slices.Contains(volumestate.NamesOf(o, nil), name) && !yield(name, o) {
 					return
 				}
@@ -100,8 +101,11 @@ func (p *volumePlacer) newDataOf(t *api.Task) (d newData, ok bool) {
 	return d, len(d.usable) > 1
 }
 
-// choosesNode reports whether these rules apply to a task. Further replicas have rules of their own.
-func choosesNode(t *api.Task) bool { return t.NodeID == "" && t.Slot <= 1 && stackOf(t) != "" }
+// choosesNode reports whether these rules apply to a task. By default, further replicas get volumes of their own.
+func choosesNode(t *api.Task) bool {
+	firstInStack := t.Slot <= 1 && stackOf(t) != ""
+	return t.NodeID == "" && (firstInStack || replicasShare(t))
+}
 
 func stackOf(t *api.Task) string { return t.ServiceAnnotations.Labels[swarmspec.LabelStack] }
 
@@ -196,17 +200,25 @@ func (d newData) preferred() []string {
 	return nodes
 }
 
-// firstTasks returns the tasks in the first slots of the models' services that have passed the allocator.
-func (p *volumePlacer) firstTasks(models []*api.Task) (tasks []*api.Task) {
+// partnerTasks returns the allocated tasks whose volumes t would share: those of the models' services, and its own replicas.
+func (p *volumePlacer) partnerTasks(t *api.Task, models []*api.Task) (tasks []*api.Task) {
+	services := map[string]bool{t.ServiceID: replicasShare(t)}
 	for _, model := range models {
-		tasks = slices.Concat(tasks, p.tasks[serviceSlot{model.ServiceID, 0}], p.tasks[slotOf(model)]) // jobs begin with slot 0
+		services[model.ServiceID] = true
 	}
+	for at, inSlot := range p.tasks {
+		shares := at.slot <= 1 || replicasShare(inSlot[0]) // jobs begin with slot 0
+		if services[at.service] && at != slotOf(t) && shares {
+			tasks = append(tasks, inSlot...)
+		}
+	}
+	slices.SortFunc(tasks, func(a, b *api.Task) int { return records.OldestFirst(b, a) })
 	return filter(tasks, func(o *api.Task) bool { return o.Status.State > api.TaskStateNew })
 }
 
-// allocated returns the first tasks of the other sharers that have not ended.
+// allocated returns the sharers' other tasks that have not ended.
 func (d newData) allocated() []*api.Task {
-	return filter(d.firstTasks(d.sharers[1:]), func(o *api.Task) bool {
+	return filter(d.partnerTasks(d.task, d.sharers[1:]), func(o *api.Task) bool {
 		return o.Status.State <= api.TaskStateRunning && o.DesiredState <= api.TaskStateCompleted
 	})
 }

@@ -10,6 +10,7 @@ import (
 
 	"satld/cluster/internal/volumestate"
 	"satld/internal/hostdir"
+	"satld/internal/volumeapi"
 	"satld/swarmspec"
 )
 
@@ -91,4 +92,25 @@ func TestNewDirectoryIsCreatedInItsParent(t *testing.T) {
 	s.expect(t, task, "runs on n2")
 	s.nodes[1].Spec.Availability = api.NodeAvailabilityDrain
 	s.expect(t, task, "anywhere")
+}
+
+func TestReplicasShareAVolume(t *testing.T) {
+	s := newBindSite()
+	app := s.withVolumes("app", "html")
+	app.Spec.Annotations.Labels[volumeapi.LabelShared] = "true"
+	first, second := s.task(app, 1), s.task(app, 2)
+	s.expect(t, second, "later")
+	first.NodeID, first.Status.State = "n2", api.TaskStateAssigned
+	s.expect(t, second, "stays on n2")
+	s.volumes.Locations = map[string][]volumestate.Location{"html": {{Volume: "html", NodeID: "n2"}}}
+	s.expect(t, second, "stays on n2")
+}
+
+func TestFirstReplicaReturnsToItsSharedVolume(t *testing.T) {
+	s := newBindSite()
+	s.volumes.Locations = map[string][]volumestate.Location{"html": {
+		{Volume: "html", NodeID: "n1", UsedBy: "shop_app", Slot: 2},
+		{Volume: "html", NodeID: "n2", UsedBy: "shop_cron", Slot: 1},
+	}}
+	s.expect(t, s.task(s.withVolumes("shop_app", "html"), 1), "stays on n2")
 }

@@ -19,6 +19,7 @@ import (
 	"satld/internal/records"
 	"satld/internal/storepeek"
 	"satld/internal/taskstate"
+	"satld/internal/volumeapi"
 	"satld/orchestrator"
 )
 
@@ -201,18 +202,35 @@ func (p *volumePlacer) choose(t *api.Task, candidates []volumestate.Location) (n
 		}
 	}
 	free := slices.DeleteFunc(slices.Clone(candidates), func(l volumestate.Location) bool { return p.taken[serviceVolume{t.ServiceID, l.Volume, l.NodeID}] })
+	if len(free) == 0 && replicasShare(t) {
+		free = candidates
+	}
 	if len(free) == 0 {
 		return ""
 	}
 	own := slices.DeleteFunc(slices.Clone(free), func(l volumestate.Location) bool { return l.UsedBy != t.ServiceAnnotations.Name })
-	if len(own) > 0 { // the others are not this service's data
-		free = own
-	}
 	if i := slices.IndexFunc(own, func(l volumestate.Location) bool { return l.Slot == t.Slot }); i >= 0 {
 		return own[i].NodeID
 	}
+	if i := slices.IndexFunc(free, func(l volumestate.Location) bool { return p.usedBySharer(t, l) }); i >= 0 {
+		return free[i].NodeID
+	}
+	if len(own) > 0 { // the others are not this service's data
+		free = own
+	}
 	usable := slices.IndexFunc(free, func(l volumestate.Location) bool { return p.unusable(t, l.Volume, l.NodeID) == "" })
 	return free[max(usable, 0)].NodeID
+}
+
+func replicasShare(t *api.Task) bool {
+	return t.ServiceAnnotations.Labels[volumeapi.LabelShared] == "true"
+}
+
+// usedBySharer reports whether a first replica has probably shared a volume with the service of its stack that used it last.
+func (p *volumePlacer) usedBySharer(t *api.Task, l volumestate.Location) bool {
+	ofStack := stackOf(t) != "" && strings.HasPrefix(l.UsedBy, stackOf(t)+"_")
+	firstOfBoth := t.Slot == 1 && l.Slot <= 1
+	return ofStack && firstOfBoth && orchestrator.Allows(orchestrator.SpecOf(t).Placement, p.nodes[l.NodeID])
 }
 
 // unusable returns why a node that has a volume or directory cannot run the task, and what to do, or "".

@@ -16,6 +16,7 @@ import (
 	"satld/internal/portaddr"
 	"satld/internal/preset"
 	"satld/internal/taskopts"
+	"satld/internal/volumeapi"
 	"satld/orchestrator"
 	"satld/swarmspec"
 	"satld/test/testutil"
@@ -60,6 +61,7 @@ func TestDocsListTheLabels(t *testing.T) {
 			{jobrun.LabelTimeout, "30m", "[stops a run](jobs.md#what-ends-a-run) of a job after this time; unset: no limit"},
 			{orchestrator.LabelOverdue, "6h", "a job that runs for longer is [a problem](health/status.md#deadlines), but is not stopped; unset: `1h`"},
 			{taskopts.LabelIgnored, "mac_address", "a deploy sets it, to list the [keys without effect](compose-keys.md#keys-without-effect)"},
+			{volumeapi.LabelShared, "true", "replicas run on one node and share their volumes; `satl compose` [sets it](compose-keys.md#keys-with-a-difference)"},
 			{swarmspec.LabelBindPlacement, "any", "lets tasks leave the node that has their [bind-mounted directories](volumes.md#bind-mounts)"},
 			{orchestrator.LabelRebalance, "true", "[moves tasks](scheduling.md#moving-tasks-back-to-a-node) to nodes that have fewer"},
 		},

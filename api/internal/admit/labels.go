@@ -26,6 +26,7 @@ import (
 	"satld/internal/portaddr"
 	"satld/internal/preset"
 	"satld/internal/taskopts"
+	"satld/internal/volumeapi"
 	"satld/jail"
 	"satld/orchestrator"
 	"satld/swarmspec"
@@ -41,7 +42,7 @@ const jailPrefix = "satl.jail."
 
 // ownPrefixes are the prefixes of satld's labels. Unknown labels with such a prefix
 // are refused.
-var ownPrefixes = []string{healthcheck.LabelPrefix, healthcheck.ReadyPrefix, apps.LabelPrefix, "satl.traffic.", "satl.publish.", "satl.dns.", "satl.bind.", "satl.schedule", "satl.start.", "satl.stop.", "satl.rebalance", "satl.update.", orchestrator.LabelOverdue, jobrun.LabelTimeout, orchestrator.LabelMaxDelay, orchestrator.LabelResetAfter, platform.ImageLabel, jailPrefix, preset.Label, taskopts.Label}
+var ownPrefixes = []string{healthcheck.LabelPrefix, healthcheck.ReadyPrefix, apps.LabelPrefix, "satl.traffic.", "satl.publish.", "satl.dns.", "satl.bind.", "satl.schedule", "satl.start.", "satl.stop.", "satl.rebalance", "satl.update.", orchestrator.LabelOverdue, jobrun.LabelTimeout, orchestrator.LabelMaxDelay, orchestrator.LabelResetAfter, platform.ImageLabel, jailPrefix, preset.Label, taskopts.Label, volumeapi.LabelShared}
 
 // serviceLabels maps each label of services to a function that returns what is wrong
 // with its value ("must be ..."), or "". Packages healthcheck and jail check the labels
@@ -49,6 +50,7 @@ var ownPrefixes = []string{healthcheck.LabelPrefix, healthcheck.ReadyPrefix, app
 var serviceLabels = map[string]func(value string) string{
 	preset.Label:                        checkPreset,
 	taskopts.LabelIgnored:               checkedTogether,
+	volumeapi.LabelShared:               checkBoolean,
 	labelFilled:                         checkedTogether,
 	healthcheck.LabelNotReady:           checkBoolean,
 	allocator.LabelNameVIP:              checkBoolean,
