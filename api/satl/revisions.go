@@ -40,7 +40,6 @@ const (
 type Preview struct {
 	Changes  []string // as those of a revision
 	Restarts bool     // tasks would be replaced
-	Warnings []string `json:",omitempty"` // about more access to the host
 }
 
 // RollbackService is the body of POST /satl/v1/services/{id}/rollback, which responds with a swarm.ServiceUpdateResponse.

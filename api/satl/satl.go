@@ -20,6 +20,11 @@ type Stack struct {
 	Services []swarm.ServiceSpec
 }
 
+// StackWarnings is the response to POST /satl/v1/stacks/warnings, whose body is a Stack.
+type StackWarnings struct {
+	Warnings []string // about the services' specs, as a deploy would print them
+}
+
 // WarningHeader has a warning for the user in a response whose body is an archive.
 const WarningHeader = "Satl-Warning"
 

@@ -120,7 +120,7 @@ func localContainer(ctx context.Context, docker command.Cli, s swarm.Service, sl
 	task := func(c container.Summary) string { return c.Labels["com.docker.swarm.task.name"] }
 	list = slices.DeleteFunc(list, func(c container.Summary) bool { return !strings.HasPrefix(task(c), name+".") })
 	if len(list) == 0 {
-		return "", fmt.Errorf("%s has no running container on this node: see 'satl compose ps'", name)
+		return "", fmt.Errorf("%s has no running container on this node: see 'satl compose ps', or use 'satl compose run', which works on any node", name)
 	}
 	return slices.MinFunc(list, func(a, b container.Summary) int {
 		return cmp.Or(cmp.Compare(len(task(a)), len(task(b))), cmp.Compare(task(a), task(b)))

@@ -17,6 +17,7 @@ import (
 	"satld/cmd/satl/compose"
 	"satld/cmd/satl/internal/deploy"
 	"satld/internal/preset"
+	"satld/internal/taskopts"
 )
 
 // newComposeUp returns `satl compose up`.
@@ -84,6 +85,12 @@ func (d deployment) composeStack(ctx context.Context, p *compose.Project) (deplo
 	for i, s := range deployed { // the project knows no shortened names
 		deployed[i].Spec.Name = p.Name + "_" + deploy.Key(s.Spec)
 	}
+	if err := checkKeepsOptions(p, deployed); err != nil {
+		return stack, err
+	}
+	if err := newDeployDaemon(d.docker).CheckExternalVolumes(ctx, p.Stack, deployed); err != nil {
+		return stack, err
+	}
 	daemon, err := api.Ping(ctx)
 	if err != nil {
 		return stack, err
@@ -93,9 +100,28 @@ func (d deployment) composeStack(ctx context.Context, p *compose.Project) (deplo
 	}
 	p.AdaptTo(daemon.OSType)
 	stack.Complete = p.Client(api, deployed).Complete
+	stack.ShareVolumes = true
 	stack.Secrets, stack.Configs = p.Content()
 	stack.Pull, err = d.provideImages(ctx, p, deployed)
 	return stack, err
+}
+
+// checkKeepsOptions returns a mistake in the file as an error if services would lose their options to it, such as their isolation.
+func checkKeepsOptions(p *compose.Project, deployed []swarm.Service) error {
+	for _, s := range p.Stack.Services {
+		i := slices.IndexFunc(deployed, func(d swarm.Service) bool { return d.Spec.Name == p.Name+"_"+s.Name })
+		if i < 0 {
+			continue
+		}
+		old := deployed[i].Spec
+		hadOptions := old.TaskTemplate.ContainerSpec.Labels[taskopts.Label] != ""
+		// In each network of its own, a service has its name as an alias.
+		wasOnHost := slices.ContainsFunc(old.TaskTemplate.Networks, func(n swarm.NetworkAttachmentConfig) bool { return len(n.Aliases) == 0 })
+		if hadOptions || wasOnHost && slices.Contains(taskopts.Ignored(s.Deploy.Labels), "network_mode") {
+			return p.Invalid
+		}
+	}
+	return nil
 }
 
 // addPresetToNew labels the services that will get the cluster's preset, so that they get its time to start and not Docker's.

@@ -856,6 +856,26 @@ paths:
           description: No Content
         default:
           $ref: '#/components/responses/Error'
+  /stacks/warnings:
+    post:
+      operationId: stackWarnings
+      tags: [stacks]
+      summary: List the warnings about a stack's services, and store nothing
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              $ref: '#/components/schemas/Stack'
+      responses:
+        "200":
+          description: OK
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/StackWarnings'
+        default:
+          $ref: '#/components/responses/Error'
   /status:
     get:
       operationId: status
@@ -2279,10 +2299,6 @@ components:
         Restarts:
           type: boolean
           description: tasks would be replaced
-        Warnings:
-          type: array
-          description: about more access to the host
-          items: {type: string}
     Probe:
       type: object
       description: Probe holds the effective settings of a probe.
@@ -2845,6 +2861,14 @@ components:
         Release:
           type: integer
           format: int64
+    StackWarnings:
+      type: object
+      description: StackWarnings is the response to POST /satl/v1/stacks/warnings, whose body is a Stack.
+      required: [Warnings]
+      properties:
+        Warnings:
+          anyOf: [{type: array, items: {type: string}}, {type: "null"}]
+          description: about the services' specs, as a deploy would print them
     Stall:
       type: object
       description: Stall is what may hold up a task whose probe times out.

@@ -9,7 +9,10 @@
 // The texts never change: stores on disk hold them, and nodes of older releases send them.
 package reason
 
-import "strings"
+import (
+	"regexp"
+	"strings"
+)
 
 // Reason is a cause that code branches on.
 type Reason int
@@ -47,6 +50,7 @@ const (
 	UAPIPortInUse    // wireguard-go answered wgctrl with Linux's EADDRINUSE
 	NoSpace          // a write failed with ENOSPC
 	BadCertificate   // crypto/tls does not trust a server
+	UnknownKey       // compose-go does not know a key, whose path precedes the text
 )
 
 // table has the text of each reason, and where in a message it stands.
@@ -81,6 +85,7 @@ var table = [...]struct {
 	UAPIPortInUse:    {"errno=-98", strings.HasSuffix},
 	NoSpace:          {"no space left on device", strings.Contains},
 	BadCertificate:   {"failed to verify certificate", strings.Contains},
+	UnknownKey:       {" false schema", strings.HasSuffix},
 }
 
 // String returns the text that a writer puts into its message.
@@ -105,3 +110,13 @@ func OfPull(message string) (r Reason, known bool) {
 // FilterWorks reports whether a node with this problem of its packet filter, or none, can serve. A blocked port must
 // not cost it all its clients, and the operator may have closed that port on purpose.
 func FilterWorks(problem string) bool { return problem == "" || PortsBlocked.In(problem) }
+
+var composeKey = regexp.MustCompile(`services(?:\.[^.\s]+|\[\S+?\])\.([\w-]+)`)
+
+// ComposeKey returns the key of a service that an error of compose-go is about, or "".
+func ComposeKey(message string) string {
+	if m := composeKey.FindStringSubmatch(message); m != nil {
+		return m[1]
+	}
+	return ""
+}

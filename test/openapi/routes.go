@@ -142,6 +142,10 @@ var routes = []route{
 	},
 
 	{
+		request: "POST /stacks/warnings", id: "stackWarnings", summary: "List the warnings about a stack's services, and store nothing",
+		in: jsonOf[satl.Stack](), out: jsonOf[satl.StackWarnings](), status: 200,
+	},
+	{
 		request: "POST /stacks/check", id: "checkStack", summary: "Check that networks and services can be created, and store nothing",
 		in: jsonOf[satl.Stack](), status: 204,
 	},

@@ -15,9 +15,9 @@ import (
 	"satld/jail/seccomp"
 )
 
-// HostAccessWarnings warns if keys of a Compose file give a service access to its host that it has not had. Releases
+// hostAccessWarnings warns if keys of a Compose file give a service access to its host that it has not had. Releases
 // before 0.5.0 ignore them, so the file may be unchanged. current is nil for a new service.
-func HostAccessWarnings(current *api.Service, next *api.ServiceSpec) []string {
+func hostAccessWarnings(current *api.Service, next *api.ServiceSpec) []string {
 	gained, how := hostAccess(next), "gets access to its host"
 	if current != nil {
 		had := hostAccess(&current.Spec)

@@ -61,7 +61,7 @@ func TestHostAccessWarnings(t *testing.T) {
 		`{"pid":"host","shm_size":1,"security_opt":["no-new-privileges"]}`:       "[]",
 		`{"pid":"host","privileged":true,"security_opt":["seccomp:unconfined"]}`: "[service web gets more access to its host than before: privileged, security_opt seccomp unconfined]",
 	} {
-		if got := fmt.Sprint(HostAccessWarnings(current, with(options))); got != want {
+		if got := fmt.Sprint(hostAccessWarnings(current, with(options))); got != want {
 			t.Errorf("%s: %s, want %s", options, got, want)
 		}
 	}

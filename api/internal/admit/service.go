@@ -66,25 +66,29 @@ func (k *Checker) Service(ctx context.Context, spec *swarm.ServiceSpec, current 
 	admitted.Warnings = append(admitted.Warnings, singleReplicaWarnings(spec, admitted.Probe.Settings.Profile)...)
 	admitted.Warnings = append(admitted.Warnings, canaryWarnings(spec, onHost)...)
 	admitted.Warnings = append(admitted.Warnings, k.encryptionWarnings(grpcSpec)...)
-	admitted.Warnings = append(admitted.Warnings, escape.Lines(HostAccessWarnings(current, grpcSpec))...)
+	admitted.Warnings = append(admitted.Warnings, escape.Lines(hostAccessWarnings(current, grpcSpec))...)
 	return grpcSpec, admitted, nil
 }
 
 // Preview returns a spec as Service would convert it, and changes nothing. Networks that do not exist yet keep their names.
-func (k *Checker) Preview(spec *swarm.ServiceSpec, current *api.Service) (*api.ServiceSpec, error) {
+func (k *Checker) Preview(spec *swarm.ServiceSpec, current *api.Service) (next *api.ServiceSpec, warnings []string, err error) {
 	k.ApplyPreset(spec, current)
-	if _, err := SpecWith(spec, k.Images); err != nil {
-		return nil, err
+	admitted, err := SpecWith(spec, k.Images)
+	if err != nil {
+		return nil, nil, err
 	}
 	attachments := taskNetworks(spec)
 	for i, at := range attachments {
 		if n, err := k.Networks.Find(at.Target, ""); err == nil {
 			attachments[i].Target = n.ID
 		} else if !errdefs.IsNotFound(err) {
-			return nil, err
+			return nil, nil, err
 		}
 	}
-	return storedSpec(spec)
+	if next, err = storedSpec(spec); err != nil {
+		return nil, nil, err
+	}
+	return next, append(admitted.Warnings, escape.Lines(hostAccessWarnings(current, next))...), nil
 }
 
 // taskNetworks moves the networks of a spec into its template, and returns them.

@@ -12,7 +12,6 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
-	"satld/api/internal/admit"
 	"satld/api/internal/httpx"
 	"satld/api/satl"
 	"satld/cluster/objects"
@@ -81,7 +80,7 @@ func (h *Handler) preview(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	admitted, err := h.Admit.Preview(&spec, current)
+	admitted, _, err := h.Admit.Preview(&spec, current)
 	if err != nil {
 		return err
 	}
@@ -102,7 +101,6 @@ func (h *Handler) preview(w http.ResponseWriter, r *http.Request) error {
 	return httpx.WriteJSON(w, http.StatusOK, satl.Preview{
 		Changes:  append([]string{}, revision.Changes(&current.Spec, next)...),
 		Restarts: restarts,
-		Warnings: admit.HostAccessWarnings(current, next),
 	})
 }
 

@@ -88,6 +88,7 @@ func (h *Handler) Routes(r httpx.Router) {
 	managers.Instead(h.Examiner.Stranded, asking.Serve(h.localStatus)).Get("/satl/v1/status", asking.Serve(h.status))
 	r.Post("/satl/v1/health/explain", h.healthExplain)
 	r.Post("/satl/v1/stacks/check", h.checkStack)
+	r.Post("/satl/v1/stacks/warnings", h.stackWarnings)
 	managers.Get("/satl/v1/stacks/{name}/releases", r.Reading.Serve(h.releases))
 	managers.Post("/satl/v1/stacks/{name}/deploy", h.deployStack)
 	managers.Post("/satl/v1/stacks/{name}/rollback", h.rollBackStack)
@@ -349,4 +350,24 @@ func (h *Handler) checkStack(w http.ResponseWriter, r *http.Request) error {
 		return err
 	}
 	return httpx.NoContent(w, h.Admit.Stack(stack))
+}
+
+func (h *Handler) stackWarnings(w http.ResponseWriter, r *http.Request) error {
+	var stack satl.Stack
+	if err := httpx.DecodeJSON(w, r, &stack); err != nil {
+		return err
+	}
+	deployed := make(map[string]*api.Service)
+	for _, s := range objects.Services(h.Cluster) {
+		deployed[s.Spec.Annotations.Name] = s
+	}
+	out := satl.StackWarnings{Warnings: []string{}}
+	for _, spec := range stack.Services {
+		_, warnings, err := h.Admit.Preview(&spec, deployed[spec.Name])
+		if err != nil {
+			return err
+		}
+		out.Warnings = append(out.Warnings, warnings...)
+	}
+	return httpx.WriteJSON(w, http.StatusOK, out)
 }

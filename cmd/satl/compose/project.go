@@ -15,6 +15,9 @@ import (
 	stacktypes "github.com/docker/cli/cli/compose/types"
 	"github.com/sirupsen/logrus"
 	"go.yaml.in/yaml/v3"
+
+	"satld/internal/reason"
+	"satld/internal/taskopts"
 )
 
 // Project is a Compose project as a stack.
@@ -23,6 +26,8 @@ type Project struct {
 	Stack *stacktypes.Config
 	// IsStackFile is set if `stack deploy` has read it as docker does. It then gets none of the defaults of Compose.
 	IsStackFile bool
+	// Invalid is why Compose refuses the file, if `compose` has read it as a stack file instead.
+	Invalid error
 
 	model     *types.Project      // also has what a stack file cannot express
 	annotated map[string][]string // see labelAnnotations
@@ -49,16 +54,26 @@ func (s *Source) load(ctx context.Context, services []string) (*Project, error) 
 		return s.translate(model)
 	}
 	// Some valid stack files are not valid for Compose, such as one with container_name and several replicas.
-	if len(files) > 1 || len(services) > 0 {
+	if len(files) > 1 || len(services) > 0 || aboutDroppedKey(err) {
 		return nil, err
 	}
 	stack, warnings, stackErr := s.loadStack(files[0].Content, nil)
 	if stackErr != nil {
 		return nil, err
 	}
+	p := &Project{Name: s.Name, Stack: stack, model: &types.Project{}, Invalid: err}
+	if p.CheckImages() != nil { // as one that builds them
+		return nil, err
+	}
 	logrus.Warnf("%v: the file is read as by 'satl stack deploy'", err)
 	warn(warnings)
-	return &Project{Name: s.Name, Stack: stack, model: &types.Project{}}, nil
+	return p, nil
+}
+
+// aboutDroppedKey reports whether an error of compose-go is about the value of a key that a stack file would drop.
+func aboutDroppedKey(err error) bool {
+	keys := append(taskopts.Keys(), "pull_policy", "platform")
+	return slices.Contains(keys, reason.ComposeKey(err.Error()))
 }
 
 // loadModel runs the steps of compose-go's loader one by one, because it refuses capital letters in a name.
@@ -77,6 +92,9 @@ func (s *Source) loadModel(ctx context.Context, services []string) (_ *types.Pro
 	details.Environment = details.Environment.Clone() // the loader sets its form of the name
 	file, err := loader.LoadModelWithContext(ctx, details, options...)
 	if err != nil {
+		if reason.UnknownKey.Caused(err) {
+			return nil, fmt.Errorf("%s is no key of Compose", strings.TrimSuffix(err.Error(), reason.UnknownKey.String()))
+		}
 		return nil, err
 	}
 	file["name"] = s.Name

@@ -68,6 +68,12 @@ func TestComposeKeys(t *testing.T) {
 	harness.WriteFile(t, file, strings.Replace(keysProject, "shm_size: 128mb", "pid: host", 1))
 	d.ExpectSatl(0, "keys_web gets more access to its host than before: pid host\n", compose+" up --dry-run")
 
+	harness.WriteFile(t, file, strings.Replace(keysProject, "store:shelf", "stoer:shelf", 1))
+	d.ExpectSatl(1, "nothing was deployed", compose+" up")
+
+	harness.WriteFile(t, file, strings.Replace(keysProject, "shm_size: 128mb", "volumes: ['old:/data']", 1)+"volumes: {old: {external: true}}")
+	d.ExpectSatl(1, "external volume old is on no node", compose+" up")
+
 	harness.WriteFile(t, file, strings.Replace(keysProject, "shm_size: 128mb", "volumes: ['./docker.sock:/var/run/docker.sock']", 1))
 	d.ExpectSatl(1, "satld's socket", compose+" up --wait-timeout 2m")
 	d.ExpectSatl(0, "", compose+" down")

@@ -206,6 +206,7 @@ func (a checkedAPI) callStacks() {
 	}
 	a.call(200, "POST /health/explain", spec("app:1"))
 	a.call(204, "POST /stacks/check", `{"Services": [`+spec("app:1")+`]}`)
+	a.call(200, "POST /stacks/warnings", `{"Services": [`+spec("app:1")+`]}`)
 	a.call(200, "POST /stacks/shop/deploy", `{"Services": [{"Spec": `+spec("app:1")+`}]}`)
 	a.await("GET /stacks/shop/releases", "", `"Outcome":"completed"`)
 	a.call(200, "POST /services/shop_app/preview", spec("app:2"))

@@ -15,6 +15,7 @@ import (
 	"net/http"
 	"slices"
 
+	"github.com/containerd/errdefs"
 	"github.com/docker/cli/cli/compose/convert"
 	composetypes "github.com/docker/cli/cli/compose/types"
 	"github.com/docker/docker/api/types/container"
@@ -62,9 +63,10 @@ type Stack struct {
 	Pull             map[string]PullPolicy              // by service
 
 	// Login is like Auth, but these credentials only find and fetch an image, and are not stored.
-	Login  func(image string) (string, error)
-	DryRun bool // planning pulls no image
-	Atomic bool // refuse a daemon that cannot roll the stack back
+	Login        func(image string) (string, error)
+	ShareVolumes bool // replicas share their named volumes
+	DryRun       bool // planning pulls no image
+	Atomic       bool // refuse a daemon that cannot roll the stack back
 }
 
 // Plan is a checked stack, compared with the cluster.
@@ -111,6 +113,9 @@ func NewPlan(ctx context.Context, d Daemon, stack Stack) (*Plan, error) {
 		spec := specs[name]
 		if stack.Complete != nil {
 			stack.Complete(&spec)
+		}
+		if stack.ShareVolumes {
+			shareVolumes(&spec)
 		}
 		stack.renameService(&spec, name)
 		checked.Services = append(checked.Services, spec)
@@ -196,9 +201,27 @@ func (p *Plan) Prepare(ctx context.Context) error {
 	return nil
 }
 
+// describeWarnings prints what the daemon would say about the services.
+func (p *Plan) describeWarnings(ctx context.Context) error {
+	var stack satl.Stack
+	for _, s := range p.Services {
+		stack.Services = append(stack.Services, p.spec(s))
+	}
+	var out satl.StackWarnings
+	err := p.daemon.Call(ctx, http.MethodPost, "/stacks/warnings", &stack, &out)
+	if errdefs.IsNotImplemented(err) { // before satld 0.5.0
+		return nil
+	}
+	p.daemon.printWarnings(out.Warnings)
+	return err
+}
+
 // Describe prints what the deploy would change.
 func (p *Plan) Describe(ctx context.Context) error {
 	d := p.daemon
+	if err := p.describeWarnings(ctx); err != nil {
+		return err
+	}
 	for _, s := range p.orphans {
 		d.say("Would remove service %s", s.Spec.Name)
 	}

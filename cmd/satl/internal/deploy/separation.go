@@ -3,12 +3,16 @@
 package deploy
 
 import (
+	"cmp"
 	"context"
+	"slices"
 	"strings"
 
 	"github.com/docker/docker/api/types/mount"
 	"github.com/docker/docker/api/types/network"
 	"github.com/docker/docker/api/types/swarm"
+
+	"satld/internal/volumeapi"
 )
 
 // warnOfSeparation warns about what tasks share on one machine, but not on several.
@@ -46,20 +50,38 @@ func separated(existing []network.Summary, planned []network.CreateRequest, spec
 		for _, m := range spec.TaskTemplate.ContainerSpec.Mounts {
 			if spreads(spec) && isPlainVolume(m) {
 				warnings = append(warnings, "the replicas of service "+spec.Name+" get a separate volume "+m.Source+
-					" on each node: to share one, constrain them to a node")
+					" on each node: to share one, give the service the label "+volumeapi.LabelShared+"=true")
 			}
 		}
 	}
 	return warnings
 }
 
-// spreads reports whether a service has several replicas, and says nothing about their nodes.
+// spreads reports whether a service has several replicas, and says nothing about their nodes or volumes.
 func spreads(spec swarm.ServiceSpec) bool {
-	if p := spec.TaskTemplate.Placement; p != nil && (len(p.Constraints) > 0 || p.MaxReplicas > 0) {
+	if p := spec.TaskTemplate.Placement; p != nil && len(p.Constraints) > 0 {
 		return false
 	}
-	r := spec.Mode.Replicated
-	return r != nil && r.Replicas != nil && *r.Replicas > 1
+	return mayShare(spec) && *cmp.Or(spec.Mode.Replicated.Replicas, new(uint64)) > 1
+}
+
+// mayShare reports whether a service is replicated, and neither asks for several nodes nor says what its replicas share.
+func mayShare(spec swarm.ServiceSpec) bool {
+	if p := spec.TaskTemplate.Placement; p != nil && (p.MaxReplicas > 0 || len(p.Preferences) > 0) {
+		return false
+	}
+	inHostMode := func(p swarm.PortConfig) bool { return p.PublishMode == swarm.PortConfigPublishModeHost }
+	if e := spec.EndpointSpec; e != nil && slices.ContainsFunc(e.Ports, inHostMode) {
+		return false
+	}
+	return spec.Mode.Replicated != nil && spec.Labels[volumeapi.LabelShared] == ""
+}
+
+// shareVolumes lets the replicas of a service share their volumes, as in Docker Compose.
+func shareVolumes(spec *swarm.ServiceSpec) {
+	if mayShare(*spec) && slices.ContainsFunc(spec.TaskTemplate.ContainerSpec.Mounts, isPlainVolume) {
+		spec.Labels[volumeapi.LabelShared] = "true"
+	}
 }
 
 // isPlainVolume reports whether a mount is a named volume without a template, a file server or a placement.

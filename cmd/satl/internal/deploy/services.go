@@ -193,6 +193,5 @@ func (p *Plan) describeService(ctx context.Context, s *Service) error {
 		d.say("Would leave service %s as it is", s.Name)
 	}
 	d.sayChanges(preview)
-	d.printWarnings(preview.Warnings)
 	return nil
 }

@@ -30,6 +30,34 @@ const (
 	releasePoll  = 200 * time.Millisecond
 )
 
+// CheckExternalVolumes returns an error if a project is about to mount an external volume that no node has. A task would
+// create it, and start without its data.
+func (d Daemon) CheckExternalVolumes(ctx context.Context, file *composetypes.Config, deployed []swarm.Service) error {
+	var wanted []string
+	for _, s := range file.Services {
+		for _, m := range s.Volumes {
+			v := file.Volumes[m.Source]
+			if v.External.External && !slices.ContainsFunc(deployed, func(d swarm.Service) bool { return mountsVolume(d, v.Name) }) {
+				wanted = append(wanted, v.Name)
+			}
+		}
+	}
+	if len(wanted) == 0 {
+		return nil
+	}
+	var volumes []satl.Volume
+	if err := d.Call(ctx, http.MethodGet, "/volumes", nil, &volumes); err != nil {
+		return fmt.Errorf("list volumes: %w", err)
+	}
+	for _, name := range wanted {
+		exists := slices.ContainsFunc(volumes, func(v satl.Volume) bool { return v.Name == name })
+		if !exists && !templateField.MatchString(name) {
+			return fmt.Errorf("external volume %s is on no node: import it, or create it with 'satl volume create %[1]s'", name)
+		}
+	}
+	return nil
+}
+
 // RemoveVolumes deletes the volumes that a removed stack has created and that its file declares, on all nodes.
 func (d Daemon) RemoveVolumes(ctx context.Context, stack string, declared map[string]composetypes.VolumeConfig) error {
 	var volumes []satl.Volume
