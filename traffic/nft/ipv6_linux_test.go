@@ -159,6 +159,7 @@ func TestCutIPv6(t *testing.T) {
 
 // On a kernel that refuses rules for IPv6, those for IPv4 still work.
 func TestKernelWithoutIPv6Rules(t *testing.T) {
+	nettest.Require(t) // its loopback interface must be up
 	if !platform.IPv6() {
 		t.Skip("SKIPPED: this host has no IPv6")
 	}
