@@ -30,12 +30,14 @@ services:
     security_opt: ["no-new-privileges:true"]
   edge: {<<: *app, network_mode: host, command: [/testapp, -addr, "127.0.0.1:0"]}
   alone: {<<: *app, network_mode: none}
+  built: {build: {dockerfile_inline: "FROM app:1\nENV A=1"}, command: [/testapp], volumes: ["data:/data"]}
 networks: {back: {driver: bridge}}
+volumes: {data: }
 `
 
-func TestComposeKeys(t *testing.T) {
+func TestCompose(t *testing.T) {
 	d := newDaemon(t, asChild)
-	file := filepath.Join(d.dir, "compose.yaml")
+	file := filepath.Join(t.TempDir(), "compose.yaml")
 	jailtest.Must(t, os.WriteFile(file, []byte(keysProject), 0o600))
 	compose := "compose -f " + file
 	for _, step := range []struct{ line, want string }{
@@ -45,7 +47,10 @@ func TestComposeKeys(t *testing.T) {
 		{compose + " exec -T edge sysctl security.jail.vnet", "vnet: 0"},
 		{compose + " exec -T alone sysctl security.jail.vnet", "vnet: 1"},
 		{"status keys_web", "privileged, security_opt"},
-		{compose + " down", "keys_back"},
+		{compose + " stop built", "keys_built"},
+		{compose + " start built", "serving"},
+		{compose + " restart built", "serving"},
+		{compose + " down -v", "Removing volume keys_data"},
 	} {
 		if out, code := d.satl(step.line); code != 0 || !strings.Contains(out, step.want) {
 			t.Fatalf("satl %s: exit code %d, want 0 and %q\n%s", step.line, code, step.want, out)
