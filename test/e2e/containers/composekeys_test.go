@@ -72,7 +72,7 @@ func TestComposeKeys(t *testing.T) {
 	d.ExpectSatl(1, "nothing was deployed", compose+" up")
 
 	harness.WriteFile(t, file, strings.Replace(keysProject, "shm_size: 128mb", "volumes: ['old:/data']", 1)+"volumes: {old: {external: true}}")
-	d.ExpectSatl(1, "external volume old is on no node", compose+" up")
+	d.ExpectSatl(0, "external volume old is on no node", compose+" up --dry-run")
 
 	harness.WriteFile(t, file, strings.Replace(keysProject, "shm_size: 128mb", "volumes: ['./docker.sock:/var/run/docker.sock']", 1))
 	d.ExpectSatl(1, "satld's socket", compose+" up --wait-timeout 2m")

@@ -30,8 +30,8 @@ const (
 	releasePoll  = 200 * time.Millisecond
 )
 
-// CheckExternalVolumes returns an error if a project is about to mount an external volume that no node has. A task would
-// create it, and start without its data.
+// CheckExternalVolumes warns if a project is about to mount an external volume that no node has. Docker Compose
+// refuses that, but files for earlier releases may rely on a task creating it.
 func (d Daemon) CheckExternalVolumes(ctx context.Context, file *composetypes.Config, deployed []swarm.Service) error {
 	var wanted []string
 	for _, s := range file.Services {
@@ -49,10 +49,10 @@ func (d Daemon) CheckExternalVolumes(ctx context.Context, file *composetypes.Con
 	if err := d.Call(ctx, http.MethodGet, "/volumes", nil, &volumes); err != nil {
 		return fmt.Errorf("list volumes: %w", err)
 	}
-	for _, name := range wanted {
+	for _, name := range slices.Compact(slices.Sorted(slices.Values(wanted))) {
 		exists := slices.ContainsFunc(volumes, func(v satl.Volume) bool { return v.Name == name })
 		if !exists && !templateField.MatchString(name) {
-			return fmt.Errorf("external volume %s is on no node: import it, or create it with 'satl volume create %[1]s'", name)
+			d.warn("external volume %s is on no node, so it is created empty", name)
 		}
 	}
 	return nil
