@@ -7,10 +7,14 @@ import "time"
 // Grace is how long an image that has arrived waits for its deploy.
 const Grace = 5 * time.Minute
 
+// returnTime is how long an image that exists nowhere else waits for its removed service, as between `down` and `up`.
+const returnTime = 24 * time.Hour
+
 // Entry is what a node remembers about one of its images.
 type Entry struct {
 	Used     time.Time // when it last arrived, had a container, or was Required
 	Claimed  time.Time `json:",omitzero"`  // see Ledger.Claim; zero once the deploy has followed
+	Orphaned time.Time `json:",omitzero"`  // when its service was removed, unless it was needed since
 	Reviewed bool      `json:",omitempty"` // Need is from after the last claim
 	Need     Need      `json:",omitempty"`
 	Deployed string    `json:",omitempty"` // the ID of the cluster that has needed it since the last claim
@@ -38,7 +42,9 @@ func (e Entry) after(r Review, need Need) Entry {
 		e.Claimed = time.Time{}
 	}
 	if need != Unneeded {
-		e.Deployed = r.Cluster
+		e.Deployed, e.Orphaned = r.Cluster, time.Time{}
+	} else if e.Need == Required { // an update would have left it in a revision
+		e.Orphaned = r.Asked
 	}
 	if r.Stale {
 		need = max(need, e.Need)
@@ -71,6 +77,8 @@ func (e Entry) Collectable(pullable bool, r Review, now time.Time) bool {
 		return false
 	case pullable:
 		return e.Need <= Pullable
+	case now.Sub(e.Orphaned) < returnTime:
+		return false
 	}
 	return r.Preset && e.retired() && e.Deployed == r.Cluster
 }

@@ -15,20 +15,22 @@ import (
 func TestWhatMayGo(t *testing.T) {
 	needs := map[string]Need{"unneeded": Unneeded, "pullable": Pullable, "listed": Listed, "required": Required}
 	for history, want := range map[string]struct{ pulled, built bool }{
-		"":                              {},
-		"claim wait":                    {},
-		"claim unneeded":                {},
-		"claim wait unneeded":           {pulled: true},
-		"claim wait required":           {},
-		"claim required listed":         {},
-		"claim required pullable":       {pulled: true},
-		"claim required unneeded":       {true, true},
-		"required restart unneeded":     {true, true},
-		"required stale unneeded":       {},
-		"required join unneeded":        {pulled: true},
-		"required no-preset unneeded":   {pulled: true},
-		"required claim wait unneeded":  {pulled: true},
-		"required claim overtaken wait": {},
+		"":                                 {},
+		"claim wait":                       {},
+		"claim unneeded":                   {},
+		"claim wait unneeded":              {pulled: true},
+		"claim wait required":              {},
+		"claim required listed":            {},
+		"claim required pullable":          {pulled: true},
+		"claim required listed unneeded":   {true, true},
+		"claim required unneeded wait":     {pulled: true},
+		"claim required unneeded day":      {true, true},
+		"required restart unneeded day":    {true, true},
+		"required stale unneeded":          {},
+		"required join unneeded day":       {pulled: true},
+		"required no-preset unneeded day":  {pulled: true},
+		"required claim wait unneeded day": {pulled: true},
+		"required claim overtaken wait":    {},
 	} {
 		path, now := filepath.Join(t.TempDir(), "use.json"), time.Now()
 		l, r := Open(path, slog.Default()), Review{Cluster: "a", Preset: true}
@@ -39,6 +41,8 @@ func TestWhatMayGo(t *testing.T) {
 				l.Claim("image", now)
 			case "wait":
 				now = now.Add(Grace)
+			case "day":
+				now = now.Add(returnTime)
 			case "stale":
 				r.Stale = true
 			case "join":
