@@ -23,6 +23,7 @@ import (
 type response struct {
 	http.ResponseWriter
 	started bool
+	duplex  bool // see RespondBeforeBody
 }
 
 func (w *response) WriteHeader(status int) {
@@ -55,6 +56,9 @@ func MarkStarted(w http.ResponseWriter) {
 // default net/http reads part of the body and then closes the connection, and clients
 // that send everything before they read would get an error.
 func RespondBeforeBody(w http.ResponseWriter) {
+	if w, ok := w.(*response); ok {
+		w.duplex = true
+	}
 	_ = http.NewResponseController(w).EnableFullDuplex() // HTTP/1 connections only
 }
 

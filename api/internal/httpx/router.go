@@ -140,6 +140,8 @@ func (rt Router) wrap(h HandlerFunc) http.HandlerFunc {
 		defer rt.recoverPanic(w, r)
 		if err := rt.call(w, r, h); err != nil {
 			rt.writeError(w, r, err)
+		} else if w.duplex { // if net/http reads the rest itself, it panics and drops the connection
+			DiscardBody(w, r)
 		}
 	}
 }

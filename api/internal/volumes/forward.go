@@ -72,9 +72,6 @@ func (h *Handler) send(w http.ResponseWriter, r *http.Request, nodeID string, la
 	}
 	httpx.RespondBeforeBody(w)
 	proxy.ServeHTTP(w, r)
-	if err == nil {
-		httpx.DiscardBody(w, r) // of an import that the node has refused
-	}
 	return err
 }
 
