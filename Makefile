@@ -62,7 +62,7 @@ demo:
 	@$(FREEBSD) || unshare --net --mount true || { echo "make demo needs to create namespaces; in a container, run it with --privileged" >&2; exit 1; }
 	@echo "Installing the tools that are missing"
 	@$(SETUP)
-	@echo "Building satld. The first build downloads and compiles its modules, which takes about 5 minutes on 2 cores"
+	@echo "Building satld. The first build downloads and compiles its modules, which takes a few minutes on 2 cores"
 	@$(MAKE) -s build
 	@scripts/demo
 
