@@ -13,11 +13,9 @@ import (
 
 	"github.com/moby/swarmkit/v2/api"
 
-	"satld/executor/internal/mounts"
 	"satld/executor/internal/stop"
 	"satld/internal/condition"
 	"satld/internal/fault"
-	"satld/internal/hostdir"
 	"satld/internal/loop"
 	"satld/swarmspec"
 )
@@ -162,23 +160,12 @@ func (d *shutdown) findServers(ctx context.Context, members []stop.Member, limit
 	for i := range members {
 		finding.Go(func() {
 			m, rec := &members[i], d.stopped[i].record()
-			if m.Data = keepsData(ctx, rec); m.Data {
+			if m.Data = rec.Inspect(ctx).Stores(); m.Data {
 				d.notePorts(ctx, rec, m)
 			}
 		})
 	}
 	finding.Wait()
-}
-
-// keepsData reports whether a container has a volume or a writable directory. Unlike swarmspec.HasData it needs no
-// leader, and counts data on a file server: a database stops after its clients wherever its files are.
-func keepsData(ctx context.Context, r Record) bool {
-	if len(r.Volumes()) > 0 {
-		return true
-	}
-	sources := mounts.WritableSources(r.Mounts)
-	found := new(hostdir.Inspector).Inspect(ctx, sources)
-	return slices.ContainsFunc(sources, func(source string) bool { return found[source].Kind != hostdir.File })
 }
 
 // notePorts notes on which ports a container listens, and to which it is connected.

@@ -33,7 +33,7 @@ func StopUnattended(ctx context.Context, stateDir string, rt jail.Runtime, limit
 	})
 	members := make([]stop.Member, len(records))
 	for i, r := range records {
-		members[i] = stop.Member{Data: keepsData(ctx, r), Grace: r.Grace()}
+		members[i] = stop.Member{Data: r.Inspect(ctx).Stores(), Grace: r.Grace()}
 	}
 	errs := make([]error, len(records))
 	for waves := stop.Waves(members); len(waves) > 0; waves = waves[1:] {

@@ -11,6 +11,7 @@ import (
 
 	"satld/internal/restart"
 	"satld/internal/taskstate"
+	"satld/internal/traits"
 	"satld/swarmspec"
 )
 
@@ -87,7 +88,7 @@ func (a absencePlanner) succeeds(o, t *api.Task) bool {
 
 // volumeTakenOver reports whether a later task may have written to a volume that an absent one has open.
 func volumeTakenOver(sl *slot, t *api.Task) bool {
-	return swarmspec.SharesVolume(t) && slices.ContainsFunc(sl.tasks, func(o *api.Task) bool {
+	return traits.OfTask(t).Roams() && slices.ContainsFunc(sl.tasks, func(o *api.Task) bool {
 		laterElsewhere := newestFirst(o, t) < 0 && o.NodeID != t.NodeID
 		mayHaveRun := o.DesiredState >= api.TaskStateRunning && o.Status.State >= api.TaskStateAssigned
 		return laterElsewhere && mayHaveRun

@@ -12,6 +12,7 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 
 	"satld/internal/taskstate"
+	"satld/internal/traits"
 	"satld/orchestrator/internal/placement"
 	"satld/swarmspec"
 )
@@ -140,7 +141,7 @@ func (b balancePlanner) begin() (changes []Change, next time.Time) {
 			return nil, time.Time{}
 		}
 		state := b.stateOf(t)
-		if swarmspec.HasData(t) || state.Volume.NodeID != "" {
+		if traits.OfTask(t).Pinned() || state.Volume.NodeID != "" {
 			return nil, time.Time{} // its mounts decide where it runs
 		}
 		failed := state.Rebalance.FailedAt

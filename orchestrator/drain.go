@@ -15,7 +15,7 @@ import (
 	"satld/internal/reason"
 	"satld/internal/restart"
 	"satld/internal/taskstate"
-	"satld/swarmspec"
+	"satld/internal/traits"
 )
 
 // windowShare limits the monitoring window of one move to 1/windowShare of the drain's
@@ -80,12 +80,7 @@ func (d drainPlanner) wantsStandIn(sl *slot, t *api.Task) bool {
 
 // overlaps reports whether a task and its stand-in may run at the same time.
 func (d drainPlanner) overlaps(t *api.Task) bool {
-	return !exclusive(t) && (d.replicas() > 1 || d.config().startFirst)
-}
-
-// exclusive reports whether a task has something that a stand-in must not use at the same time.
-func exclusive(t *api.Task) bool {
-	return swarmspec.HasData(t) || swarmspec.HasNamedVolume(t) || hasHostPort(t)
+	return traits.OfTask(t).AllowsStandIn() && (d.replicas() > 1 || d.config().startFirst)
 }
 
 // advance lets stand-ins take over, and removes those that failed or are not needed any more.

@@ -13,7 +13,7 @@ import (
 	"satld/internal/loop"
 	"satld/internal/storepeek"
 	"satld/internal/taskstate"
-	"satld/swarmspec"
+	"satld/internal/traits"
 )
 
 // LabelDrainDeadline is the node label that limits how long tasks keep running once the node
@@ -83,7 +83,7 @@ func (s *snapshot) mayLinger(t *api.Task) bool {
 // canMove reports whether another node could run a task. That node may be unavailable at the
 // moment, since an operator can change that before the deadline.
 func canMove(service *api.Service, t *api.Task, nodes map[string]*api.Node) bool {
-	if service.Spec.GetReplicated() == nil || swarmspec.HasData(t) {
+	if service.Spec.GetReplicated() == nil || traits.OfTask(t).Pinned() {
 		return false
 	}
 	for id, n := range nodes {
@@ -111,9 +111,6 @@ func vacating(tx store.ReadTx, nodes map[string]*api.Node) map[string]bool {
 	}
 	return busy
 }
-
-// hasHostPort reports whether a task publishes a port on its own node alone.
-func hasHostPort(t *api.Task) bool { return swarmspec.Publishes(t.Endpoint, api.PublishModeHost) }
 
 // markDraining returns the change that begins the deadline of a task.
 func markDraining(t *api.Task, now time.Time) Change {

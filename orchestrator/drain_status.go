@@ -14,7 +14,7 @@ import (
 	"satld/internal/loop"
 	"satld/internal/storepeek"
 	"satld/internal/taskstate"
-	"satld/swarmspec"
+	"satld/internal/traits"
 )
 
 // DrainStep is how far a task has come in leaving a draining node.
@@ -100,9 +100,9 @@ func drainStep(v View, t *api.Task) (step DrainStep, detail string) {
 		return DrainFinishing, "a job may run until the deadline"
 	case isGlobal(v.Service):
 		return DrainStaying, "a global service stops last"
-	case len(VolumeMounts(&t.Spec)) > 0:
+	case len(traits.OfTask(t).Volumes()) > 0:
 		return DrainStaying, "its volume is on this node, so it stops last"
-	case swarmspec.HasData(t):
+	case traits.OfTask(t).Pinned():
 		return DrainStaying, "its directory is on this node, so it stops last"
 	case !canMove(v.Service, t, v.Nodes):
 		return DrainStaying, "no other node can run it, so it stops last"

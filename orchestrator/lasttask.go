@@ -10,6 +10,7 @@ import (
 
 	"satld/internal/liveness"
 	"satld/internal/stopmark"
+	"satld/internal/traits"
 	"satld/swarmspec"
 )
 
@@ -167,7 +168,7 @@ func (s *snapshot) mayGoLast(t *api.Task) bool {
 		return true
 	}
 	if liveness.Absent(t) {
-		return swarmspec.SharesVolume(t)
+		return traits.OfTask(t).Roams()
 	}
 	drained := draining(s.Nodes[t.NodeID])
 	if drained && !s.drainEnd(t, s.now).After(s.now) {
@@ -180,7 +181,7 @@ func (s *snapshot) mayGoLast(t *api.Task) bool {
 		if s.replicas() == 1 && !(drainPlanner{s}).overlaps(t) {
 			return true // its stand-in can only start after it
 		}
-		if s.lingers(t) && !exclusive(t) {
+		if s.lingers(t) && traits.OfTask(t).AllowsStandIn() {
 			return false // its stand-in starts first
 		}
 	}
@@ -212,7 +213,7 @@ func (s *snapshot) replacesAllAtOnce(old *api.Task) bool {
 	if !s.rollout.Active() || s.canaries.holds {
 		return false
 	}
-	overlaps := config.startFirst && !hasHostPort(old)
+	overlaps := config.startFirst && !traits.OfTask(old).Has(traits.HostPort)
 	if overlaps || len(s.surplus) > 0 {
 		return false
 	}

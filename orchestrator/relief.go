@@ -11,6 +11,7 @@ import (
 	"satld/internal/preset"
 	"satld/internal/restart"
 	"satld/internal/taskstate"
+	"satld/internal/traits"
 )
 
 // reliefPlanner starts the successors of unhealthy tasks before these are stopped, if the service has the preset. Each is a
@@ -56,7 +57,7 @@ func (r reliefPlanner) awaitsRelief(sl *slot, t *api.Task) bool {
 
 // startsSuccessorFirst reports whether a task gets a stand-in if it is unhealthy.
 func (r reliefPlanner) startsSuccessorFirst(sl *slot, t *api.Task) bool {
-	mayOverlap := drainPlanner(r).config().startFirst && !exclusive(t)
+	mayOverlap := drainPlanner(r).config().startFirst && traits.OfTask(t).AllowsStandIn()
 	if !mayOverlap || !r.hasPreset() {
 		return false
 	}

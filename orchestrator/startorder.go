@@ -14,6 +14,7 @@ import (
 	"satld/internal/revision"
 	"satld/internal/rolloutstate"
 	"satld/internal/taskstate"
+	"satld/internal/traits"
 	"satld/swarmspec"
 )
 
@@ -89,10 +90,9 @@ func awaits(service *api.Service, own []*api.Task, node func(id string) *api.Nod
 // is a forecast for the next task, so it also holds before the first has run, and while one runs.
 func endsByDesign(service *api.Service, tasks []*api.Task) bool {
 	if restart.Always(&service.Spec.Task) {
-		return false
+		return false // which spares most services a look at all their tasks
 	}
-	completed := func(t *api.Task) bool { return t.Status.State == api.TaskStateCompleted }
-	return service.Spec.Task.Restart.Condition == api.RestartOnNone || slices.ContainsFunc(tasks, completed)
+	return traits.OfService(&service.Spec, tasks...).RunsOnce()
 }
 
 // hold makes a new task wait for other services. Only the first tasks of a service do: while

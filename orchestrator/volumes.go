@@ -12,6 +12,7 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 
 	"satld/internal/taskstate"
+	"satld/internal/traits"
 	"satld/swarmspec"
 )
 
@@ -80,7 +81,7 @@ func ErrorOf(t *api.Task) string {
 // volumeBusy reports whether a task that is stopping may still use the data of its successor t.
 // The successor then waits without a limit: two tasks could destroy the data.
 func volumeBusy(t, stopping *api.Task) bool {
-	return (t.NodeID == "" || t.NodeID == stopping.NodeID) && swarmspec.HasData(t)
+	return (t.NodeID == "" || t.NodeID == stopping.NodeID) && traits.OfTask(t).Pinned()
 }
 
 // afterOthers is the time at which a task starts that waits without a limit.

@@ -11,13 +11,14 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 
 	"satld/internal/taskstate"
+	"satld/internal/traits"
 	"satld/traffic"
 )
 
 // Service labels that make an update begin with canaries.
 const (
 	// LabelCanaries is how many new tasks start beside old ones before the update holds: a number, or "all".
-	LabelCanaries = "satl.update.canaries"
+	LabelCanaries = traits.LabelCanaries
 	// LabelCanaryTraffic is a CanaryTraffic.
 	LabelCanaryTraffic = "satl.update.canary-traffic"
 	// LabelPromoteAfter is how long the canaries must stay healthy for the update to continue by itself.

@@ -6,52 +6,34 @@ import (
 	"encoding/json"
 	"path"
 	"slices"
-	"strings"
 
 	"github.com/moby/swarmkit/v2/api"
 
-	"satld/internal/hostdir"
-	"satld/volume"
+	"satld/internal/traits"
 )
 
 // LabelBindPlacement is the service label that lets tasks leave the directories that they mount. Its only
 // value is volume.PlaceAnywhere.
-const LabelBindPlacement = "satl.bind.placement"
+const LabelBindPlacement = traits.LabelBindPlacement
 
 // Labels that the allocator sets on tasks with bind mounts.
 const (
 	// LabelDirectory names a directory with data that keeps the task on its node.
-	LabelDirectory = "satl.bind.data"
+	LabelDirectory = traits.LabelDirectory
 	// LabelInUse lists the sources that services keep data in, as a JSON array. The node must not create them.
 	LabelInUse = "satl.bind.in-use"
 	// LabelDisks lists the sources whose data is on a disk that is mounted there, in the same form.
 	LabelDisks = "satl.bind.disks"
 )
 
-// HasData reports whether a task has data on its node: in a volume, or in a directory that it or another
-// service writes to.
-func HasData(t *api.Task) bool {
-	return t.Annotations.Labels[LabelDirectory] != "" || len(VolumeMounts(&t.Spec)) > 0
-}
-
 // BindMounts returns the bind mounts of a task that may have data. Only a node knows whether they do.
-func BindMounts(spec *api.TaskSpec) (out []api.Mount) {
-	c := spec.GetContainer()
-	if c == nil {
-		return nil
-	}
-	for _, m := range c.Mounts {
-		endsWithTask := strings.Contains(m.Source, ".Task.ID") || strings.Contains(m.Source, ".Task.Name")
-		if m.Type == api.MountTypeBind && !hostdir.System(m.Source) && !endsWithTask {
-			out = append(out, m)
-		}
-	}
-	return out
+func BindMounts(spec *api.TaskSpec) []api.Mount {
+	return traits.Describe(traits.FromTemplate(spec), traits.Seen{}).Binds()
 }
 
 // LeavesDirectories reports whether a service with these labels may run without the data in its bind mounts.
 func LeavesDirectories(labels map[string]string) bool {
-	return labels[LabelBindPlacement] == volume.PlaceAnywhere
+	return traits.LeavesDirectories(labels)
 }
 
 // InUse reports whether a task's LabelInUse lists a source.

@@ -8,6 +8,8 @@ import (
 	"strconv"
 
 	"github.com/moby/swarmkit/v2/api"
+
+	"satld/internal/traits"
 )
 
 const (
@@ -99,10 +101,7 @@ func AttachmentAddr(at *api.NetworkAttachment) (netip.Prefix, bool) {
 }
 
 // IsHostNetwork reports whether a network represents the host's own network stack.
-func IsHostNetwork(n *api.Network) bool {
-	return n.Spec.DriverConfig != nil && n.Spec.DriverConfig.Name == "host" ||
-		n.DriverState != nil && n.DriverState.Name == "host"
-}
+func IsHostNetwork(n *api.Network) bool { return traits.IsHostNetwork(n) }
 
 // Publishes reports whether the endpoint of a service or a task, which may be nil, has a port
 // that is published in a mode.

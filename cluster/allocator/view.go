@@ -15,8 +15,8 @@ import (
 
 	"satld/cluster/internal/volumestate"
 	"satld/internal/storepeek"
+	"satld/internal/traits"
 	"satld/network"
-	"satld/orchestrator"
 	"satld/swarmspec"
 )
 
@@ -232,7 +232,7 @@ func (v *allocView) readAddressHolders(tx store.ReadTx) {
 	}
 }
 
-func hasVolumes(t *api.Task) bool { return len(orchestrator.VolumeMounts(&t.Spec)) > 0 }
+func hasVolumes(t *api.Task) bool { return len(traits.OfTask(t).Volumes()) > 0 }
 
 func hasBinds(t *api.Task) bool { return len(swarmspec.BindMounts(&t.Spec)) > 0 }
 

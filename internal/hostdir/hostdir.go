@@ -11,7 +11,7 @@ import (
 	"io"
 	"io/fs"
 	"os"
-	"path"
+	"path/filepath"
 	"slices"
 	"sync"
 	"syscall"
@@ -44,6 +44,8 @@ type Info struct {
 	Kind  Kind
 	Inode string `json:",omitempty"` // identifies a local directory until the machine restarts
 	Disk  bool   `json:",omitempty"` // the directory is the root of a local file system, such as a ZFS dataset
+
+	Resolved string `json:"-"` // where the path leads, if it has symbolic links
 }
 
 // Bare reports whether the path is what a disk leaves behind when it is not mounted.
@@ -54,16 +56,6 @@ const (
 	AdviceIfMissing   = "mount its disk or restore it. To start without the data, create the directory"
 	AdviceIfUnmounted = "its disk or dataset is not mounted. Mount it, or restore the files. To start without the data, remove the service and create it again"
 )
-
-// System reports whether a path belongs to the operating system, so that it is no application's data.
-func System(source string) bool {
-	source = path.Clean(source)
-	if below(source, "/dev/shm", "/run/media") {
-		return false
-	}
-	return source == "/" || below(source, "/dev", "/proc", "/sys", "/run", "/var/run", "/lib/modules",
-		"/etc/localtime", "/etc/timezone", "/etc/hosts", "/etc/ssl/certs", "/usr/share/zoneinfo")
-}
 
 // Temporary reports whether a restart of the machine may remove a clean path.
 func Temporary(source string) bool { return below(source, "/tmp", "/dev/shm") }
@@ -82,7 +74,13 @@ type Inspector struct {
 
 // Inspect describes paths. Those that fail or take too long are Unknown.
 func (in *Inspector) Inspect(ctx context.Context, paths []string) map[string]Info {
-	return in.each(ctx, paths, inspect)
+	return in.each(ctx, paths, func(source string) Info {
+		info := inspect(source)
+		if resolved, err := filepath.EvalSymlinks(source); err == nil && resolved != source { // Kind tells of an error
+			info.Resolved = resolved
+		}
+		return info
+	})
 }
 
 func (in *Inspector) each(ctx context.Context, paths []string, inspect func(string) Info) map[string]Info {

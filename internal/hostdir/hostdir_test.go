@@ -40,11 +40,3 @@ func TestLostFileServerDelaysOnce(t *testing.T) {
 		}
 	})
 }
-
-func TestSystem(t *testing.T) {
-	for source, want := range map[string]bool{"/": true, "/var/run/docker.sock": true, "/etc/localtime": true, "/runner": false, "/run/media/disk": false} {
-		if System(source) != want {
-			t.Errorf("System(%q) is not %v", source, want)
-		}
-	}
-}

@@ -6,6 +6,11 @@
 // Rules: docs/reference/health/preset.md.
 package preset
 
+import (
+	"slices"
+	"strings"
+)
+
 // Label selects the preset of a service. The same label of the cluster is the default.
 const Label = "satl.preset"
 
@@ -17,3 +22,15 @@ const (
 
 // In reports whether labels select the preset.
 func In(labels map[string]string) bool { return labels[Label] == Production }
+
+// LabelFilled lists the settings that the preset has written into a spec. Clients send them back with an update, which
+// may rule them out: start-first must not outlast the addition of a volume.
+const LabelFilled = Label + ".filled"
+
+// UpdateOrder is the name of start-first in LabelFilled.
+const UpdateOrder = "update-order"
+
+// Filled reports whether the preset has written a setting into the spec with these labels.
+func Filled(labels map[string]string, name string) bool {
+	return slices.Contains(strings.Split(labels[LabelFilled], ","), name)
+}

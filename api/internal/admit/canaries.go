@@ -10,6 +10,7 @@ import (
 
 	"satld/cluster/objects"
 	"satld/internal/fault"
+	"satld/internal/traits"
 	"satld/swarmspec"
 )
 
@@ -19,7 +20,7 @@ func checkedTogether(string) string { return "" }
 // admitCanaries checks the labels of canaries, and refuses services whose canaries could never start.
 func admitCanaries(spec *swarm.ServiceSpec) error {
 	c, err := swarmspec.CanariesOf(spec.Labels)
-	switch port := hostPort(spec); {
+	switch port := traits.FromRequest(spec).HostPort; {
 	case err != nil:
 		return fault.Invalid("%v", err)
 	case c.Count == 0:
@@ -47,19 +48,6 @@ func canariesOf(labels map[string]string) swarmspec.Canaries {
 	return c
 }
 
-// hostPort returns a fixed port of mode host that a service publishes, or 0.
-func hostPort(spec *swarm.ServiceSpec) uint32 {
-	if spec.EndpointSpec == nil {
-		return 0
-	}
-	for _, p := range spec.EndpointSpec.Ports {
-		if p.PublishMode == swarm.PortConfigPublishModeHost && p.PublishedPort != 0 {
-			return p.PublishedPort
-		}
-	}
-	return 0
-}
-
 // canaryWarnings warns about what hinders a canary beside the old task of its slot.
 func canaryWarnings(spec *swarm.ServiceSpec, onHost bool) (warnings []string) {
 	if canariesOf(spec.Labels).Count == 0 {
@@ -68,16 +56,17 @@ func canaryWarnings(spec *swarm.ServiceSpec, onHost bool) (warnings []string) {
 	warn := func(format string, args ...any) {
 		warnings = append(warnings, fmt.Sprintf("service %s: with label %s, ", spec.Name, swarmspec.LabelCanaries)+fmt.Sprintf(format, args...))
 	}
+	d := traits.OfRequest(spec)
 	if onHost {
 		warn("two tasks may run on one node, where they cannot listen on the same port of the host network")
-	} else if port := hostPort(spec); port != 0 {
-		warn("each canary needs a free node, because two tasks on one node cannot share port %d (mode host): without one it stays pending", port)
+	} else if port, held := d.Held(traits.HostPort); held {
+		warn("each canary needs a free node, because two tasks on one node cannot share port %s (mode host): without one it stays pending", port.Name)
 	}
-	if p := spec.TaskTemplate.Placement; p != nil && p.MaxReplicas > 0 {
-		warn("canaries count toward the limit of %d replicas per node: without room they stay pending", p.MaxReplicas)
+	if limit, held := d.Held(traits.NodeLimit); held {
+		warn("canaries count toward the limit of %s replicas per node: without room they stay pending", limit.Name)
 	}
-	if name := dataOf(spec); name != "" {
-		warn("an update runs two tasks with %s at the same time, which damages most databases", name)
+	if data, writes := d.Written(); writes {
+		warn("an update runs two tasks with %s at the same time, which damages most databases", dataName(data))
 	}
 	return warnings
 }

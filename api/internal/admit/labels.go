@@ -26,6 +26,7 @@ import (
 	"satld/internal/portaddr"
 	"satld/internal/preset"
 	"satld/internal/taskopts"
+	"satld/internal/traits"
 	"satld/internal/volumeapi"
 	"satld/jail"
 	"satld/orchestrator"
@@ -51,7 +52,7 @@ var serviceLabels = map[string]func(value string) string{
 	preset.Label:                        checkPreset,
 	taskopts.LabelIgnored:               checkedTogether,
 	volumeapi.LabelShared:               checkBoolean,
-	labelFilled:                         checkedTogether,
+	preset.LabelFilled:                  checkedTogether,
 	healthcheck.LabelNotReady:           checkBoolean,
 	allocator.LabelNameVIP:              checkBoolean,
 	healthcheck.LabelFailOpen:           checkBoolean,
@@ -272,9 +273,9 @@ func admitScheduling(spec *swarm.ServiceSpec) error {
 	if _, set := spec.Labels[orchestrator.LabelRebalance]; set && !replicated {
 		return fault.Invalid("label %s requires mode replicated", orchestrator.LabelRebalance)
 	}
-	if name := volumeOf(spec); name != "" && spec.Labels[orchestrator.LabelRebalance] == "true" {
-		return fault.Invalid("label %s cannot be used with volume %s, because tasks stay with their data: remove the label, or give the volume the label %s=%s",
-			orchestrator.LabelRebalance, name, volume.PlacementLabel, volume.PlaceAnywhere)
+	if data, pinned := traits.OfRequest(spec).Anchor(); pinned && spec.Labels[orchestrator.LabelRebalance] == "true" {
+		return fault.Invalid("label %s cannot be used with %s, because tasks stay with their data: remove the label, or give the volume the label %s=%s",
+			orchestrator.LabelRebalance, data, volume.PlacementLabel, volume.PlaceAnywhere)
 	}
 	return nil
 }

@@ -19,20 +19,11 @@ import (
 	"satld/internal/storepeek"
 )
 
-// labelFilled lists the settings that the preset has written into a spec. Clients send them back with an update, which
-// may rule them out: start-first must not outlast the addition of a volume.
-const labelFilled = preset.Label + ".filled"
-
 func checkPreset(value string) string {
 	if value == preset.Production || value == preset.None {
 		return ""
 	}
 	return fmt.Sprintf("must be %s or %s, not %q", preset.Production, preset.None, value)
-}
-
-// filledIn reports whether the preset has written a setting into the spec with these labels.
-func filledIn(labels map[string]string, name string) bool {
-	return slices.Contains(strings.Split(labels[labelFilled], ","), name)
 }
 
 // presetTarget is a spec, with what else decides about its defaults.
@@ -104,7 +95,7 @@ func (t presetTarget) apply() (warnings []string) {
 		}
 	}
 	if len(filled) > 0 {
-		putLabel(&t.Labels, labelFilled, strings.Join(filled, ","))
+		putLabel(&t.Labels, preset.LabelFilled, strings.Join(filled, ","))
 	}
 	if complete {
 		c.Healthcheck, _ = healthcheck.TightenSpec(c.Healthcheck, c.Labels)
@@ -121,15 +112,15 @@ func (t presetTarget) apply() (warnings []string) {
 
 // removeFilled leaves the spec with only the user's own settings.
 func (t presetTarget) removeFilled() {
-	if t.Labels[labelFilled] == "" {
+	if t.Labels[preset.LabelFilled] == "" {
 		return
 	}
 	for _, d := range presetDefaults {
-		if filledIn(t.Labels, d.name) {
+		if preset.Filled(t.Labels, d.name) {
 			d.remove(t.ServiceSpec)
 		}
 	}
-	delete(t.Labels, labelFilled)
+	delete(t.Labels, preset.LabelFilled)
 	if u := t.UpdateConfig; u != nil && *u == (swarm.UpdateConfig{Parallelism: 1}) {
 		t.UpdateConfig = nil
 	}

@@ -71,8 +71,8 @@ func TestPresetFillsWhatIsUnset(t *testing.T) {
 		service, shown := storeWithPreset(t, presetSpec(t, c.container, c.service), nil, production)
 		for want, names := range map[bool]string{true: c.has, false: c.lacks} {
 			for name := range strings.FieldsSeq(names) {
-				if filledIn(shown.Labels, name) != want {
-					t.Errorf("%s %s: filled %q; want %s: %t", c.container, c.service, shown.Labels[labelFilled], name, want)
+				if preset.Filled(shown.Labels, name) != want {
+					t.Errorf("%s %s: filled %q; want %s: %t", c.container, c.service, shown.Labels[preset.LabelFilled], name, want)
 				}
 			}
 		}
@@ -89,7 +89,7 @@ func TestPresetFollowsUpdates(t *testing.T) {
 	shown.TaskTemplate.ContainerSpec.Mounts = []mount.Mount{{Type: mount.TypeVolume, Source: "data", Target: "/data"}}
 	shown.TaskTemplate.RestartPolicy = &swarm.RestartPolicy{Condition: swarm.RestartPolicyConditionNone}
 	service, shown = storeWithPreset(t, shown, service, nil)
-	if startsFirst(shown.UpdateConfig) || startsFirst(shown.RollbackConfig) || !filledIn(shown.Labels, filledPatience) {
+	if startsFirst(shown.UpdateConfig) || startsFirst(shown.RollbackConfig) || !preset.Filled(shown.Labels, filledPatience) {
 		t.Errorf("with a volume: %v", &service.Spec)
 	}
 
@@ -120,7 +120,7 @@ func TestPresetOfClusterRestartsNothing(t *testing.T) {
 		t.Errorf("an update of something else: %v", &service.Spec)
 	}
 	shown.TaskTemplate.ContainerSpec.Image = "app:2"
-	if _, shown = storeWithPreset(t, shown, service, production); !preset.In(shown.Labels) || !filledIn(shown.Labels, "health-start-limit") {
+	if _, shown = storeWithPreset(t, shown, service, production); !preset.In(shown.Labels) || !preset.Filled(shown.Labels, "health-start-limit") {
 		t.Errorf("with a new image: %v", shown.Labels)
 	}
 }

@@ -3,18 +3,15 @@
 package admit
 
 import (
-	"slices"
 	"time"
 
-	"github.com/docker/docker/api/types/mount"
 	"github.com/docker/docker/api/types/swarm"
 
 	"satld/cluster/allocator"
 	"satld/healthcheck"
-	"satld/internal/hostdir"
-	"satld/internal/taskopts"
+	"satld/internal/preset"
+	"satld/internal/traits"
 	"satld/orchestrator"
-	"satld/swarmspec"
 )
 
 const (
@@ -26,6 +23,7 @@ const (
 
 	filledMonitor         = "update-monitor"
 	filledRollbackMonitor = "rollback-monitor"
+	filledRecovery        = "health-start-limit-data"
 	filledPatience        = "health-replace-after"
 )
 
@@ -41,13 +39,13 @@ var presetDefaults = []presetDefault{
 	{"eject", clusterAllows(healthcheck.LabelEject), serviceLabel(healthcheck.LabelEject, "true")},
 	{"dns-vip", presetTarget.wantsVirtualIP, serviceLabel(allocator.LabelNameVIP, "true")},
 	{"restart-max-delay", always, serviceLabel(orchestrator.LabelMaxDelay, "1m")},
-	{"update-order", presetTarget.mayOverlap, field(func(s *swarm.ServiceSpec) *string { return &rollout(&s.UpdateConfig).Order }, swarm.UpdateOrderStartFirst)},
+	{preset.UpdateOrder, presetTarget.mayOverlap, field(func(s *swarm.ServiceSpec) *string { return &rollout(&s.UpdateConfig).Order }, swarm.UpdateOrderStartFirst)},
 	{"update-failure-action", always, field(func(s *swarm.ServiceSpec) *string { return &rollout(&s.UpdateConfig).FailureAction }, swarm.UpdateFailureActionRollback)},
 	{filledMonitor, always, field(func(s *swarm.ServiceSpec) *time.Duration { return &rollout(&s.UpdateConfig).Monitor }, presetMonitor)},
 	{"rollback-order", presetTarget.updatesStartFirst, field(func(s *swarm.ServiceSpec) *string { return &rollout(&s.RollbackConfig).Order }, swarm.UpdateOrderStartFirst)},
 	{filledRollbackMonitor, presetTarget.updatesStartFirst, field(func(s *swarm.ServiceSpec) *time.Duration { return &rollout(&s.RollbackConfig).Monitor }, presetMonitor)},
 	{"health-inherit", presetTarget.lacksProbe, probeLabel(healthcheck.LabelInherit, "auto")},
-	{"health-start-limit-data", presetTarget.recoversData, probeLabel(labelStartLimit, "15m")},
+	{filledRecovery, presetTarget.recoversData, probeLabel(labelStartLimit, "15m")},
 	{"health-start-limit", presetTarget.replacesByCount, probeLabel(labelStartLimit, "5m")},
 	{"ready-start-limit", presetTarget.hasOnlyReadiness, probeLabel(healthcheck.ReadyPrefix+"start-limit", "5m")},
 	{filledPatience, presetTarget.isSoleWithData, probeLabel(labelReplaceAfter, "5m")},
@@ -134,29 +132,11 @@ func (t presetTarget) wantsVirtualIP() bool {
 	return clusterAllows(allocator.LabelNameVIP)(t)
 }
 
-// writes reports whether tasks can write to something that outlasts them. In doubt they can: a file may be a database.
-func (t presetTarget) writes() bool {
-	return slices.ContainsFunc(t.TaskTemplate.ContainerSpec.Mounts, func(m mount.Mount) bool {
-		if m.ReadOnly || m.Source == "" {
-			return false
-		}
-		if m.Type == mount.TypeBind {
-			return !hostdir.System(m.Source) && !swarmspec.LeavesDirectories(t.Labels)
-		}
-		return true
-	})
+func (t presetTarget) description() traits.Description {
+	return traits.Describe(traits.FromRequest(t.ServiceSpec), traits.Seen{HostNetwork: t.onHost})
 }
 
-// mayOverlap reports whether a task and its successor can run side by side.
-func (t presetTarget) mayOverlap() bool {
-	if p := t.TaskTemplate.Placement; p != nil && p.MaxReplicas > 0 {
-		return false // there may be no room for one more
-	}
-	if o, _ := taskopts.Of(t.TaskTemplate.ContainerSpec.Labels); len(o.Devices) > 0 { // admitOptions reports an error
-		return false // many devices take one user
-	}
-	return !t.writes() && !t.onHost && hostPort(t.ServiceSpec) == 0
-}
+func (t presetTarget) mayOverlap() bool { return t.description().Overlap == traits.Freely }
 
 func (t presetTarget) updatesStartFirst() bool { return startsFirst(t.UpdateConfig) }
 
@@ -184,7 +164,8 @@ func (t presetTarget) hasOnlyReadiness() bool {
 
 // recoversData reports whether a start may include the recovery from a crash. No database is updated start-first.
 func (t presetTarget) recoversData() bool {
-	return t.writes() && !t.updatesStartFirst() && t.replacesByCount()
+	_, writes := t.description().Written()
+	return writes && !t.updatesStartFirst() && t.replacesByCount()
 }
 
 func (t presetTarget) isSoleWithData() bool {
@@ -192,7 +173,7 @@ func (t presetTarget) isSoleWithData() bool {
 		return false
 	}
 	if t.hadPreset() && t.keepsMounts() { // scaling must not replace tasks
-		return filledIn(t.current.Spec.Annotations.Labels, filledPatience)
+		return preset.Filled(t.current.Spec.Annotations.Labels, filledPatience)
 	}
 	r := t.Mode.Replicated
 	return r == nil || r.Replicas == nil || *r.Replicas <= 1

@@ -147,26 +147,6 @@ func admitMounts(spec *swarm.ServiceSpec) error {
 	return nil
 }
 
-// volumeOf returns the first volume that keeps a service's tasks on its node, or "".
-func volumeOf(spec *swarm.ServiceSpec) string {
-	for _, m := range spec.TaskTemplate.ContainerSpec.Mounts {
-		if m.Type != mount.TypeVolume || m.Source == "" {
-			continue
-		}
-		var labels, options map[string]string
-		if o := m.VolumeOptions; o != nil {
-			labels = o.Labels
-			if o.DriverConfig != nil {
-				options = o.DriverConfig.Options
-			}
-		}
-		if volume.HoldsTasks(labels, options) {
-			return m.Source
-		}
-	}
-	return ""
-}
-
 // isTemplate reports whether the node expands a value.
 func isTemplate(value string) bool { return strings.Contains(value, "{{") }
 

@@ -12,6 +12,8 @@ import (
 	"github.com/moby/swarmkit/v2/api/defaults"
 
 	"satld/healthcheck"
+	"satld/internal/preset"
+	"satld/internal/traits"
 	"satld/orchestrator"
 	"satld/swarmspec"
 )
@@ -30,10 +32,10 @@ func specWarnings(spec *swarm.ServiceSpec, probe healthcheck.Policy) []string {
 		}
 	}
 	if probe.Probed {
-		if !filledIn(spec.Labels, filledMonitor) {
+		if !preset.Filled(spec.Labels, filledMonitor) {
 			note(monitorWarning(spec.Name, "update", spec.UpdateConfig, probe.Settings))
 		}
-		if !filledIn(spec.Labels, filledRollbackMonitor) {
+		if !preset.Filled(spec.Labels, filledRollbackMonitor) {
 			note(monitorWarning(spec.Name, "rollback", spec.RollbackConfig, probe.Settings))
 		}
 		note(startWarning(spec, probe.Settings))
@@ -171,12 +173,12 @@ const windowAdvice = "failures leave the window before they reach the limit, so 
 // orderWarning warns if order start-first cannot work because both tasks need the
 // same port of the host. The old task is then stopped first.
 func orderWarning(spec *swarm.ServiceSpec) string {
-	port := hostPort(spec)
-	if port == 0 || !startsFirst(spec.UpdateConfig) && !startsFirst(spec.RollbackConfig) {
+	port, held := traits.OfRequest(spec).Held(traits.HostPort)
+	if !held || !startsFirst(spec.UpdateConfig) && !startsFirst(spec.RollbackConfig) {
 		return ""
 	}
-	return fmt.Sprintf("service %s: order start-first needs a second free node, because two tasks on one node cannot share port %d (mode host): "+
-		"without one the old task is stopped first", spec.Name, port)
+	return fmt.Sprintf("service %s: order start-first needs a second free node, because two tasks on one node cannot share port %s (mode host): "+
+		"without one the old task is stopped first", spec.Name, port.Name)
 }
 
 // singleReplicaWarnings warns if a profile suggests that a bad version cannot go live, but the default order stops
@@ -187,7 +189,7 @@ func singleReplicaWarnings(spec *swarm.ServiceSpec, profile healthcheck.Profile)
 	case profile != healthcheck.Automatic && profile != healthcheck.Manual && profile != healthcheck.Gate:
 	case m.Global != nil, m.ReplicatedJob != nil, m.GlobalJob != nil, m.Replicated != nil && m.Replicated.Replicas != nil && *m.Replicated.Replicas != 1:
 	case spec.UpdateConfig != nil && spec.UpdateConfig.Order != "":
-	case dataOf(spec) != "", hostPort(spec) != 0, canariesOf(spec.Labels).Count > 0:
+	case traits.OfRequest(spec).Overlap != traits.Freely, canariesOf(spec.Labels).Count > 0:
 	default:
 		return []string{fmt.Sprintf("service %s has one replica and no update order: an update stops its task first, so a bad version takes it offline; "+
 			"use --update-order start-first, or order: start-first under deploy.update_config", spec.Name)}
@@ -197,12 +199,19 @@ func singleReplicaWarnings(spec *swarm.ServiceSpec, profile healthcheck.Profile)
 
 // sharedVolumeWarning warns if order start-first runs two tasks with the same data.
 func sharedVolumeWarning(spec *swarm.ServiceSpec) string {
-	name := dataOf(spec)
-	if name == "" || spec.Mode.ReplicatedJob != nil || spec.Mode.GlobalJob != nil || !startsFirst(spec.UpdateConfig) && !startsFirst(spec.RollbackConfig) {
+	data, writes := traits.OfRequest(spec).Written()
+	if !writes || isJob(spec) || !startsFirst(spec.UpdateConfig) && !startsFirst(spec.RollbackConfig) {
 		return ""
 	}
 	return fmt.Sprintf("service %s: with order start-first, an update runs two tasks with %s at the same time, which damages most databases: "+
-		"use stop-first", spec.Name, name)
+		"use stop-first, or :ro if they only read it", spec.Name, dataName(data))
+}
+
+func dataName(data traits.Data) string {
+	if data.IsVolume() {
+		return data.String()
+	}
+	return "the writable bind mount " + data.String()
 }
 
 func startsFirst(c *swarm.UpdateConfig) bool {

@@ -10,7 +10,7 @@ import (
 	"satld/api/satl"
 	"satld/internal/condition"
 	"satld/internal/preset"
-	"satld/swarmspec"
+	"satld/internal/traits"
 )
 
 // overloaded returns the problem of a task that has failed its probe while it was answering clients.
@@ -49,7 +49,7 @@ func (in Input) overloaded(t *api.Task) *satl.Problem {
 // addCapacity returns the advice for a service that has too little.
 func (in Input) addCapacity(t *api.Task) string {
 	r := in.Service.Spec.GetReplicated()
-	if r == nil || swarmspec.HasData(t) {
+	if r == nil || traits.OfTask(t).Pinned() {
 		return "Give it more workers or CPU, or less work."
 	}
 	more := r.Replicas + (r.Replicas+1)/2

@@ -11,7 +11,7 @@ import (
 	"github.com/moby/swarmkit/v2/template"
 
 	"satld/internal/records"
-	"satld/orchestrator"
+	"satld/internal/traits"
 )
 
 // The store has the volumes of each node and the holds as SwarmKit resources of these kinds.
@@ -132,7 +132,7 @@ func ForgetNodes(s *store.MemoryStore) error {
 // out those that depend on the node if n, the node of the task, is nil.
 func NamesOf(t *api.Task, n *api.Node) []string {
 	var names, shared []string
-	for _, m := range orchestrator.VolumeMounts(&t.Spec) {
+	for _, m := range traits.OfTask(t).Volumes() {
 		if !strings.Contains(m.Source, "{{") {
 			shared = append(shared, m.Source)
 			continue

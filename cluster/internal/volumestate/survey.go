@@ -69,7 +69,9 @@ func (s *surveyor) survey(ctx context.Context) *Survey {
 	found := s.inspector.Inspect(ctx, paths)
 	out, size := &Survey{Boot: s.boot}, 0
 	for _, p := range paths {
-		source := Source{p, found[p], slices.Sorted(slices.Values(writers[p]))}
+		info := found[p]
+		info.Resolved = "" // it is not stored, so it would always count as a change
+		source := Source{p, info, slices.Sorted(slices.Values(writers[p]))}
 		if size += source.size(); size > maxSurvey {
 			break
 		}

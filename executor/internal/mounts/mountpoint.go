@@ -12,7 +12,7 @@ import (
 	"github.com/docker/docker/api/types/container"
 	"github.com/docker/docker/api/types/mount"
 
-	"satld/internal/hostdir"
+	"satld/internal/traits"
 	"satld/jail"
 	"satld/volume"
 )
@@ -32,7 +32,7 @@ type MountPoint struct {
 }
 
 // MayBindData reports whether it is a bind mount whose source may have an application's data.
-func (m MountPoint) MayBindData() bool { return m.Type == mount.TypeBind && !hostdir.System(m.Source) }
+func (m MountPoint) MayBindData() bool { return m.Type == mount.TypeBind && !traits.System(m.Source) }
 
 // WritableSources returns the paths of the host in which a container with these mounts may keep data.
 func WritableSources(all []MountPoint) (sources []string) {

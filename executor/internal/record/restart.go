@@ -11,7 +11,7 @@ import (
 
 	"satld/internal/loop"
 	"satld/internal/restart"
-	"satld/swarmspec"
+	"satld/internal/traits"
 )
 
 // Docker's delays between the end of a container and its restart by its policy. Each is twice the
@@ -131,7 +131,7 @@ type alone struct {
 func (a *alone) Assign(t *api.Task) {
 	spec := t.Spec.GetContainer()
 	a.Policy, a.HasFiles, a.Inherited = nil, len(spec.Secrets)+len(spec.Configs) > 0, restart.TallyOf(t.Annotations.Labels)
-	if t.JobIteration == nil && t.DesiredState <= api.TaskStateRunning && !swarmspec.SharesVolume(t) {
+	if t.JobIteration == nil && t.DesiredState <= api.TaskStateRunning && !traits.OfTask(t).Roams() {
 		a.Policy = new(restart.PolicyOf(t))
 	}
 }

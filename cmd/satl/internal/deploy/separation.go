@@ -6,12 +6,11 @@ import (
 	"cmp"
 	"context"
 	"slices"
-	"strings"
 
-	"github.com/docker/docker/api/types/mount"
 	"github.com/docker/docker/api/types/network"
 	"github.com/docker/docker/api/types/swarm"
 
+	"satld/internal/traits"
 	"satld/internal/volumeapi"
 )
 
@@ -47,9 +46,9 @@ func separated(existing []network.Summary, planned []network.CreateRequest, spec
 		}
 	}
 	for _, spec := range specs {
-		for _, m := range spec.TaskTemplate.ContainerSpec.Mounts {
-			if spreads(spec) && isPlainVolume(m) {
-				warnings = append(warnings, "the replicas of service "+spec.Name+" get a separate volume "+m.Source+
+		for _, volume := range perNodeVolumes(&spec) {
+			if spreads(spec) {
+				warnings = append(warnings, "the replicas of service "+spec.Name+" get a separate "+volume.String()+
 					" on each node: to share one, give the service the label "+volumeapi.LabelShared+"=true")
 			}
 		}
@@ -79,17 +78,15 @@ func mayShare(spec swarm.ServiceSpec) bool {
 
 // shareVolumes lets the replicas of a service share their volumes, as in Docker Compose.
 func shareVolumes(spec *swarm.ServiceSpec) {
-	if mayShare(*spec) && slices.ContainsFunc(spec.TaskTemplate.ContainerSpec.Mounts, isPlainVolume) {
+	if mayShare(*spec) && len(perNodeVolumes(spec)) > 0 {
 		spec.Labels[volumeapi.LabelShared] = "true"
 	}
 }
 
-// isPlainVolume reports whether a mount is a named volume without a template, a file server or a placement.
-func isPlainVolume(m mount.Mount) bool {
-	if o := m.VolumeOptions; o != nil {
-		if o.Labels["satl.volume.placement"] != "" || o.DriverConfig != nil && o.DriverConfig.Options["device"] != "" {
-			return false
-		}
-	}
-	return m.Type == mount.TypeVolume && m.Source != "" && !strings.Contains(m.Source, "{{")
+// perNodeVolumes returns the volumes of which each node would create an empty one of its own.
+func perNodeVolumes(spec *swarm.ServiceSpec) []traits.Data {
+	return slices.DeleteFunc(traits.OfRequest(spec).Data, func(d traits.Data) bool {
+		created := d.Kind == traits.Volume && d.Device() == ""
+		return !created || d.Place != traits.OnNode || d.Sharing != traits.PerNode
+	})
 }

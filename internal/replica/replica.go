@@ -1,0 +1,117 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+// Package replica lets the replica of a Compose service outlast its tasks, as Docker's container outlasts its processes.
+//
+// `satl compose` gives the service an ID, and the orchestrator passes it to the tasks of one slot. The ID is their host name.
+// A node marks an unnamed volume with a Claim once such a task has changed it. The leader chooses among the
+// claims, and tells later tasks which Volumes to mount. An unchanged volume is removed with its container.
+//
+// Rules: docs/reference/compose.md.
+package replica
+
+import (
+	"crypto/rand"
+	"encoding/hex"
+	"encoding/json"
+	"maps"
+	"regexp"
+	"strings"
+
+	"github.com/moby/swarmkit/v2/api"
+)
+
+// These labels are satld's own records, and no settings.
+const (
+	// Label has the ID on a service or a task, and the Claim on a volume.
+	Label = "satl.replica"
+	// LabelVolumes has the Volumes of a task.
+	LabelVolumes = Label + ".volumes"
+)
+
+// ID identifies a replica. It has the form of a container's short ID, and is "" for tasks that have nothing in common.
+type ID string
+
+const idLength = 12
+
+var idPattern = regexp.MustCompile(`^[0-9a-f]{12}$`)
+
+// NewID returns a random ID.
+func NewID() ID {
+	raw := make([]byte, idLength/2)
+	_, _ = rand.Read(raw) // never fails
+	raw[0] |= 0xc0        // resolvers take a name of digits for an address
+	return ID(hex.EncodeToString(raw))
+}
+
+// OfContainer returns the ID with which a container keeps its default host name.
+func OfContainer(containerID string) ID { return parse(containerID[:min(len(containerID), idLength)]) }
+
+// In returns the ID in the labels of a service or a task.
+func In(labels map[string]string) ID { return parse(labels[Label]) }
+
+// Of returns the ID of a task.
+func Of(t *api.Task) ID { return In(t.Annotations.Labels) }
+
+func parse(text string) ID {
+	if text == "" || !idPattern.MatchString(text) {
+		return ""
+	}
+	return ID(text)
+}
+
+// Put returns labels with the ID, or without any for "". It does not change its argument.
+func (id ID) Put(labels map[string]string) map[string]string {
+	if In(labels) == id {
+		return labels
+	}
+	out := make(map[string]string, len(labels)+1)
+	maps.Copy(out, labels)
+	if id == "" {
+		delete(out, Label)
+	} else {
+		out[Label] = string(id)
+	}
+	return out
+}
+
+// Claim says that a task has changed an unnamed volume of its replica.
+type Claim struct {
+	Replica ID
+	TaskID  string
+	Target  string // in the container
+}
+
+// String returns the value of a volume's Label.
+func (c Claim) String() string { return string(c.Replica) + ":" + c.TaskID + ":" + c.Target }
+
+// ClaimIn returns the claim in the labels of a volume, or zero.
+func ClaimIn(labels map[string]string) Claim {
+	fields := strings.SplitN(labels[Label], ":", 3)
+	if len(fields) != 3 || parse(fields[0]) == "" {
+		return Claim{}
+	}
+	return Claim{ID(fields[0]), fields[1], fields[2]}
+}
+
+// Volumes has the names of a replica's unnamed volumes with data, by their targets.
+type Volumes map[string]string
+
+// VolumesOf returns those that the leader has given a task.
+func VolumesOf(t *api.Task) Volumes {
+	text := t.Annotations.Labels[LabelVolumes]
+	if text == "" {
+		return nil
+	}
+	var v Volumes
+	_ = json.Unmarshal([]byte(text), &v) // only String writes it
+	return v
+}
+
+// String returns the value of LabelVolumes, which is "" without volumes.
+func (v Volumes) String() string {
+	if len(v) == 0 {
+		return ""
+	}
+	text, _ := json.Marshal(v) // strings cannot fail
+	return string(text)
+}
