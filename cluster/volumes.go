@@ -5,6 +5,7 @@ package cluster
 import (
 	"context"
 	"fmt"
+	"os"
 	"time"
 
 	"github.com/containerd/errdefs"
@@ -128,4 +129,24 @@ func (m *membership) nudgeVolumes(nodeID string) {
 // report.
 func (n *Node) ReportVolumes(ctx context.Context) error {
 	return n.current.Load().volumes.Report(ctx, false)
+}
+
+// RecreateDeleted creates those of some directories again that tasks of this manager have written to, and that the user
+// has deleted. It returns their paths.
+func (n *Node) RecreateDeleted(ctx context.Context, paths []string) (_ []string, err error) {
+	var state volumestate.State
+	n.Store().View(func(tx store.ReadTx) { state, err = volumestate.Read(tx) })
+	if err != nil {
+		return nil, err
+	}
+	deleted := state.Directories[n.NodeID()].Deleted(ctx, paths)
+	if len(deleted) == 0 {
+		return nil, nil
+	}
+	for _, dir := range deleted {
+		if err := os.MkdirAll(dir, 0o755); err != nil {
+			return nil, fmt.Errorf("create the deleted directory %s again: %w", dir, err)
+		}
+	}
+	return deleted, n.ReportVolumes(ctx)
 }

@@ -51,8 +51,8 @@ func (v *containerVolumes) provideSources(ctx context.Context, c *Container) err
 		return nil
 	}
 	for _, m := range rec.Mounts {
-		if unmounted(ctx, c, m) {
-			return fmt.Errorf("directory %s with the task's data is empty: %s", m.Source, hostdir.AdviceIfUnmounted)
+		if err := checkMounted(ctx, c, m); err != nil {
+			return err
 		}
 		if !m.CreateSource {
 			continue
@@ -73,13 +73,22 @@ func (v *containerVolumes) provideSources(ctx context.Context, c *Container) err
 	return nil
 }
 
-// unmounted reports whether the source of a mount is the bare mount point of a disk with data.
-func unmounted(ctx context.Context, c *Container, m MountPoint) bool {
-	t := c.assignment()
-	if t == nil || !swarmspec.OnDisk(t, m.Source) {
-		return false
+// checkMounted returns an error if the disk with the data of a bind mount is away.
+func checkMounted(ctx context.Context, c *Container, m MountPoint) error {
+	t, source := c.assignment(), path.Clean(m.Source)
+	if t == nil || !m.MayBindData() {
+		return nil
 	}
-	return new(hostdir.Inspector).Inspect(ctx, []string{m.Source})[m.Source].Bare()
+	for disk := source; disk != path.Dir(disk); disk = path.Dir(disk) {
+		if !swarmspec.OnDisk(t, disk) || !new(hostdir.Inspector).Inspect(ctx, []string{source})[source].Unmounted(source, disk) {
+			continue
+		}
+		if disk == source {
+			return fmt.Errorf("directory %s with the task's data is empty: %s", m.Source, hostdir.AdviceIfUnmounted)
+		}
+		return fmt.Errorf("directory %s with the task's data is missing: %s", m.Source, hostdir.AdviceIfMissing)
+	}
+	return nil
 }
 
 // hadData reports whether a task or another one has kept data in the source of a mount.

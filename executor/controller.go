@@ -26,6 +26,7 @@ import (
 	"satld/internal/fault"
 	"satld/internal/loop"
 	"satld/internal/platform"
+	"satld/internal/replica"
 	"satld/swarmspec"
 )
 
@@ -128,6 +129,7 @@ func (c *controller) prepare(ctx context.Context) error {
 	if err := c.executor.specs.resolveMounts(&rec, nil); err != nil {
 		return err
 	}
+	inheritVolumes(&rec, replica.VolumesOf(c.task()))
 	ctr := newContainer(rec)
 	c.own(ctr)
 	if err := c.executor.records.save(ctr); err != nil {
@@ -203,7 +205,7 @@ func (c *controller) Start(ctx context.Context) error {
 	}
 	long := time.AfterFunc(longStartAfter-time.Since(ctr.record().Started), ctr.changed.Notify)
 	defer long.Stop()
-	return c.await(ctx, ctr, true)
+	return c.executor.volumes.watching(ctx, ctr, func() error { return c.await(ctx, ctr, true) })
 }
 
 // Wait returns when the task has ended: nil for exit code 0, otherwise an error. A task that
@@ -221,7 +223,7 @@ func (c *controller) Wait(ctx context.Context) error {
 		c.standby.Store(false)
 		ctr.changed.Notify()
 	}
-	return c.await(ctx, ctr, false)
+	return c.executor.volumes.watching(ctx, ctr, func() error { return c.await(ctx, ctr, false) })
 }
 
 // await waits until the task has ended and will not restart. If untilReady is set, it also returns when the task serves.
@@ -269,7 +271,8 @@ func (c *controller) halt(ctx context.Context, kill bool) error {
 	}
 	c.reportOverdue(ctr) // the label may have arrived while the daemon was away
 	ctr.change(func(r *Record) { r.Alone.Policy = nil })
-	return interrupted(ctx, c.executor.supervisor.halt(ctx, ctr, kill))
+	halt := func() error { return c.executor.supervisor.halt(ctx, ctr, kill) }
+	return interrupted(ctx, c.executor.volumes.watching(ctx, ctr, halt))
 }
 
 // Remove removes the container. The agent calls it only once, and cancels it when the node

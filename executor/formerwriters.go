@@ -6,50 +6,80 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"time"
 
-	"satld/executor/internal/mounts"
+	"github.com/moby/swarmkit/v2/api"
+
 	"satld/executor/internal/record"
 	"satld/internal/loop"
+	"satld/internal/traits"
 )
+
+// writerPoll is how soon a task notices that it need not wait for a writer that has not ended.
+const writerPoll = 250 * time.Millisecond
 
 // awaitFormerWriters waits until formerWriter finds none.
 func (c *controller) awaitFormerWriters(ctx context.Context, r Record) error {
 	defer c.waitFor(nil)
 	for ctx.Err() == nil {
-		writer, data := c.executor.registry.formerWriter(r)
+		writer, data := c.executor.registry.formerWriter(ctx, r)
 		if writer == nil {
 			break
 		}
 		c.waitFor(&wait{text: fmt.Sprintf("waiting for container %s of an earlier task to stop, which uses %s", record.ShortID(writer.id), data)})
 		_, done := writer.run()
-		loop.Wait(ctx, done, -1)
+		loop.Wait(ctx, done, writerPoll)
 	}
 	return ctx.Err()
 }
 
-// formerWriter returns the container that uses a volume or a writable bind mount of a task, if that is a predecessor that the leader cannot
-// know: one of a removed service with the same name, or from before this node left its cluster and joined again.
-func (reg *registry) formerWriter(r Record) (writer *Container, data string) {
-	volumes, sources := r.Volumes(), mounts.WritableSources(r.Mounts)
-	if len(volumes)+len(sources) == 0 {
-		return nil, ""
+// formerWriter returns a container that is leaving, and still writes to the data of a new task.
+func (reg *registry) formerWriter(ctx context.Context, r Record) (*Container, traits.Data) {
+	if len(r.Mounts) == 0 {
+		return nil, traits.Data{}
 	}
-	for _, c := range reg.all() {
-		o := c.record()
-		former := o.ServiceName == r.ServiceName && (o.ServiceID != r.ServiceID || o.NodeID != r.NodeID)
-		if !former || !o.State.Live() {
+	all := reg.all()
+	for _, c := range all {
+		if !c.precedes(r) {
 			continue
 		}
-		for _, own := range volumes {
-			if slices.ContainsFunc(o.Volumes(), func(m MountPoint) bool { return m.Name == own.Name }) {
-				return c, "volume " + own.Name
-			}
-		}
-		for _, source := range mounts.WritableSources(o.Mounts) {
-			if slices.Contains(sources, source) {
-				return c, source
+		old, own := c.record(), r.Inspect(ctx)
+		for _, data := range old.Inspect(ctx).Data {
+			if data.Writable() && own.Writes(data) && !sharedByDesign(ctx, all, r, old, data) {
+				return c, data
 			}
 		}
 	}
-	return nil, ""
+	return nil, traits.Data{}
+}
+
+// precedes reports whether a container's task runs, and is on its way out as a new one starts.
+func (c *Container) precedes(next Record) bool {
+	starting := c.starting.Load() // before the record, which is live by the time that this is cleared
+	old := c.record()
+	if old.TaskID == "" || old.ID == next.ID || !old.State.Live() && !starting {
+		return false
+	}
+	if old.ServiceID == next.ServiceID && old.NodeID == next.NodeID {
+		// The leader orders the tasks of a service, but may only just have learned of an unnamed volume.
+		return old.Replica == next.Replica && slices.ContainsFunc(next.Mounts, MountPoint.Kept)
+	}
+	if old.ServiceName == next.ServiceName {
+		return true // its service was removed, or this node has left its cluster since
+	}
+	t := c.assignment()
+	return old.Discarded || old.Phase.Stops() || t == nil || t.DesiredState > api.TaskStateCompleted
+}
+
+// sharedByDesign reports whether another task of the new one's service has had the data open beside the old one. So a web
+// server that restarts does not wait for a worker that takes minutes to stop.
+func sharedByDesign(ctx context.Context, all []*Container, next, old Record, data traits.Data) bool {
+	return next.ServiceID != old.ServiceID && slices.ContainsFunc(all, func(c *Container) bool {
+		sibling := c.record()
+		if sibling.ServiceID != next.ServiceID || sibling.Started.IsZero() {
+			return false
+		}
+		overlapped := sibling.State.Live() || !old.Started.IsZero() && sibling.Finished.After(old.Started)
+		return overlapped && sibling.Inspect(ctx).Writes(data)
+	})
 }

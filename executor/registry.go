@@ -123,7 +123,7 @@ func (reg *registry) find(ref string) (*Container, error) {
 		switch {
 		case rec.Name == ref:
 			return c, nil
-		case rec.TaskID != "" && rec.SlotName() == ref:
+		case rec.TaskID != "" && rec.SlotName() == ref, ref != "" && string(rec.Replica) == ref: // programs inspect their host name
 			bySlot = append(bySlot, c)
 		case rec.TaskID != "" && rec.ServiceName == ref && rec.State.Live():
 			byService = append(byService, c)

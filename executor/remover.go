@@ -262,6 +262,9 @@ func (r *remover) erase(ctx context.Context, c *Container, run string) error {
 	if err := r.deleteResources(ctx, c.id, run); err != nil {
 		return err
 	}
+	if err := r.volumes.claimChanged(ctx, c); err != nil {
+		return err
+	}
 	if err := r.volumes.removeAnonymous(ctx, c.record()); err != nil {
 		return err
 	}

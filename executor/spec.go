@@ -3,6 +3,8 @@
 package executor
 
 import (
+	"cmp"
+
 	"satld/executor/internal/files"
 	"satld/executor/internal/spec"
 	"satld/jail"
@@ -50,9 +52,10 @@ func (w *specWriter) runtimeSpec(r Record, root, netns string) (jail.Spec, error
 }
 
 // setHostname gives a container in the host's network or UTS namespace the host's name, as Docker
-// does, unless it has one of its own.
+// does, unless it has one of its own. Other tasks of a replica are named after that.
 func (w *specWriter) setHostname(r *Record) {
 	if (r.Host || r.HostConfig.UTSMode.IsHost()) && r.Config.Hostname == "" {
 		r.Config.Hostname = w.hostname
 	}
+	r.Config.Hostname = cmp.Or(r.Config.Hostname, string(r.Replica))
 }

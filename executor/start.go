@@ -117,6 +117,9 @@ func (s *supervisor) tryStart(ctx context.Context, c *Container, files []jail.Fi
 	if err := s.volumes.provideSources(ctx, c); err != nil {
 		return err
 	}
+	if err := s.volumes.notePristine(ctx, c); err != nil {
+		return err
+	}
 	rec, created, err := s.volumes.mount(ctx, c.record())
 	if err != nil {
 		return err
@@ -124,6 +127,9 @@ func (s *supervisor) tryStart(ctx context.Context, c *Container, files []jail.Fi
 	pid, err := s.createInRuntime(ctx, rec, root, netns, files)
 	created()
 	if err != nil {
+		return err
+	}
+	if err := s.volumes.notePristine(ctx, c); err != nil {
 		return err
 	}
 	if err := s.backends.announce(ctx, rec); err != nil {

@@ -37,6 +37,9 @@ func (s *snapshot) withDefaults(labels map[string]string) map[string]string {
 }
 
 func (r relabelPlanner) plan() (changes []Change, next time.Time) {
+	if changes = r.identifyExisting(); len(changes) > 0 {
+		return changes, time.Time{}
+	}
 	want, liveLabels := r.withDefaults(r.Service.Spec.Annotations.Labels), append(healthcheck.LiveLabels(), LabelMaxDelay, LabelResetAfter)
 	for _, sl := range r.slots {
 		for _, t := range sl.live() {

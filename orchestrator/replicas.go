@@ -5,13 +5,16 @@ package orchestrator
 import (
 	"cmp"
 	"maps"
+	"math"
 	"slices"
 	"time"
 
 	"github.com/moby/swarmkit/v2/api"
 
+	"satld/internal/replica"
 	"satld/internal/restart"
 	"satld/internal/taskstate"
+	"satld/internal/traits"
 	"satld/orchestrator/internal/placement"
 )
 
@@ -162,6 +165,9 @@ func (s *snapshot) candidateOf(sl *slot) *candidate {
 	}
 	if !s.outdated[c.best.ID] {
 		c.rank++
+	}
+	if replica.Of(c.best) != "" && traits.OfTask(c.best).MustStopFirst() {
+		c.rank = math.MaxInt // no other slot has its data
 	}
 	return c
 }

@@ -136,6 +136,7 @@ func (r rolloutPlanner) giveUp(why string) Change {
 	}
 	service.Spec, service.SpecVersion = *service.PreviousSpec, service.PreviousSpecVersion
 	service.PreviousSpec, service.PreviousSpecVersion = nil, nil
+	carryReplicaID(&r.Service.Spec, &service.Spec)
 	rollback := rolloutstate.State{Phase: rolloutstate.RollingBack, Trigger: rolloutstate.Automatic, Detail: why, StartedAt: r.now}
 	change := storeRollout(service, rollback)
 	change.revisions = r.concluding(service, revision.Failed, rollback.Message())

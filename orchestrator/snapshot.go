@@ -13,6 +13,7 @@ import (
 	"github.com/moby/swarmkit/v2/manager/constraint"
 	swarm "github.com/moby/swarmkit/v2/manager/orchestrator"
 
+	"satld/internal/replica"
 	"satld/internal/taskstate"
 )
 
@@ -44,6 +45,9 @@ func newSnapshot(v View, now time.Time) *snapshot {
 	if s.rollout.IsRollback() && slices.ContainsFunc(v.Tasks, s.predatesSpec) {
 		// The rollback returns to an update that was superseded before it could prove itself.
 		s.rollout.config.startFirst = s.rollout.config.startFirst || configOf(v.Service.Spec.Update, defaults.Service.Update).startFirst
+	}
+	if slices.ContainsFunc(v.Tasks, s.mustStopFirst) {
+		s.rollout.config.startFirst = false
 	}
 	s.canaries = s.canaryPhase()
 	if s.canaries.holds {
@@ -213,6 +217,7 @@ func (s *snapshot) inScope(sl *slot) bool {
 // when a later plan says so, otherwise at once.
 func (s *snapshot) newTask(key slotKey, wait bool) *api.Task {
 	t := s.taskOf(s.Service, key, wait)
+	s.identify(t, replica.In(s.Service.Spec.Annotations.Labels))
 	if s.canaries.holds {
 		taskstate.Update(t, func(state *taskstate.State) { state.Rollout.Canary = s.canaries.kind() })
 	}
@@ -239,6 +244,7 @@ func (s *snapshot) again(old *api.Task, key slotKey) *api.Task {
 	service.Spec.Task = *SpecOf(old).Copy()
 	service.SpecVersion = s.specVersionOf(old).Copy()
 	t := s.taskOf(service, key, true)
+	s.identify(t, cmp.Or(replica.Of(old), replica.In(old.ServiceAnnotations.Labels), replica.In(s.Service.Spec.Annotations.Labels)))
 	if old.Endpoint != nil {
 		t.Endpoint = old.Endpoint.Copy()
 	}

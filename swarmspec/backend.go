@@ -12,6 +12,7 @@ import (
 	"satld/healthcheck"
 	"satld/internal/condition"
 	"satld/internal/portaddr"
+	"satld/internal/replica"
 	"satld/network"
 	"satld/traffic"
 	"satld/traffic/redirect"
@@ -92,7 +93,7 @@ func RemoteBackend(t *api.Task) (b traffic.Backend, ok bool) {
 		return b, false // it cannot be running
 	}
 	b = traffic.Backend{
-		ContainerID: ContainerID(t.ID), Name: naming.Task(t), TaskID: t.ID,
+		ContainerID: ContainerID(t.ID), Name: naming.Task(t), TaskID: t.ID, Replica: string(replica.Of(t)),
 		ServiceID: t.ServiceID, ServiceName: t.ServiceAnnotations.Name, Slot: t.Slot,
 		NotReadyNames: labels[healthcheck.LabelNotReady] == "true", FailOpen: labels[healthcheck.LabelFailOpen] == "true",
 		KeepConnections: labels[healthcheck.LabelKeepConnections] == "true",

@@ -18,11 +18,11 @@ const LabelBindPlacement = traits.LabelBindPlacement
 
 // Labels that the allocator sets on tasks with bind mounts.
 const (
-	// LabelDirectory names a directory with data that keeps the task on its node.
+	// LabelDirectory names a directory or file with data that keeps the task on its node.
 	LabelDirectory = traits.LabelDirectory
 	// LabelInUse lists the sources that services keep data in, as a JSON array. The node must not create them.
 	LabelInUse = "satl.bind.in-use"
-	// LabelDisks lists the sources whose data is on a disk that is mounted there, in the same form.
+	// LabelDisks lists the mount points of the disks with data, which are sources or above these, in the same form.
 	LabelDisks = "satl.bind.disks"
 )
 

@@ -63,6 +63,9 @@ func newCatalogue() catalogue {
 func (c *catalogue) edit(r *record, sign int) {
 	c.byGroup.edit(r.group(), r, sign)
 	c.byName.edit(strings.ToLower(r.Name), r, sign)
+	if r.Replica != "" && !strings.HasPrefix(r.ContainerID, r.Replica) {
+		c.byName.edit(r.Replica, r, sign)
+	}
 	if len(r.ContainerID) >= shortID {
 		c.byName.edit(r.ContainerID[:shortID], r, sign)
 	}

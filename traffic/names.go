@@ -29,6 +29,7 @@ const shortID = 12
 //	tasks.SERVICE or .ALIAS   the same backends; with NotReadyNames also those that are starting
 //	canary.SERVICE or .ALIAS  its canaries that serve or are fit to; the name exists only while it has any
 //	CONTAINER, SERVICE.SLOT,
+//	the ID of its replica,
 //	12 characters of its ID   that container while its process runs
 //	any of these.NETWORK      the same, in that network only
 //
@@ -221,6 +222,7 @@ func (r *record) match(e Endpoint, name string) match {
 	case isTasks && isAlias(ofTasks): // a stack's service STACK_NAME has the alias NAME
 		return byTasksAlias
 	case strings.EqualFold(r.Name, name),
+		r.Replica != "" && r.Replica == name,
 		len(r.ContainerID) >= shortID && r.ContainerID[:shortID] == name,
 		service != "" && r.Slot > 0 && !r.Standby && name == service+"."+strconv.FormatUint(r.Slot, 10):
 		return byContainer

@@ -48,6 +48,7 @@ type Backend struct {
 	ContainerID   string            `json:",omitzero"` // unique
 	Name          string            `json:",omitzero"` // container name: web.1.<task id>, or the name given to run
 	TaskID        string            `json:",omitzero"` // empty for run
+	Replica       string            `json:",omitzero"` // the host name that the tasks of a Compose replica have in turn
 	ServiceID     string            `json:",omitzero"`
 	ServiceName   string            `json:",omitzero"`
 	Slot          uint64            `json:",omitzero"`

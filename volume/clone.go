@@ -14,6 +14,7 @@ import (
 	"satld/internal/atomicfile"
 	"satld/internal/fault"
 	"satld/internal/fstree"
+	"satld/internal/replica"
 )
 
 // composePrefix begins the labels of Compose and Docker. Compose would treat a clone with them as its own
@@ -35,6 +36,7 @@ func (s *Store) Clone(ctx context.Context, name, snapshot string, to Spec, freez
 	labels := make(map[string]string)
 	maps.Copy(labels, original.Labels)
 	maps.DeleteFunc(labels, func(key, _ string) bool { return key == LabelSchedule || strings.HasPrefix(key, composePrefix) })
+	delete(labels, replica.Label)
 	maps.Copy(labels, to.Labels)
 	to.Labels = labels
 	p := e.properties

@@ -12,6 +12,8 @@
 //     them with the directory, redirect them, and report which ones clients still use.
 //   - volumes.go: the node that has a task's volumes.
 //   - binds.go: the node that has the data of its bind mounts, which directories.go and firstuse.go find.
+//   - unnamed.go: the unnamed volumes that the replica of a Compose service keeps.
+//   - handover.go: the wait for another service that is giving the same data up.
 //
 // A pass reads only what a change concerns (view.go). A task that needs none of this is created as
 // PENDING (ahead.go).
@@ -170,6 +172,8 @@ func planAllocation(v allocView, now time.Time) allocPlan {
 				if placed := orchestrator.PlaceImage(t, freebsd); placed != t { // the first FreeBSD node has joined
 					plan.tasks = append(plan.tasks, placed)
 				}
+			} else if labelled := placer.withUnnamed(t); labelled != t && t.Status.State <= api.TaskStateRunning {
+				plan.tasks = append(plan.tasks, labelled)
 			} else if t.Status.State == api.TaskStateRunning { // an earlier update would interrupt its start
 				if labelled := placer.dirs.labelled(t); labelled != t {
 					plan.tasks = append(plan.tasks, labelled)
@@ -189,10 +193,11 @@ func planAllocation(v allocView, now time.Time) allocPlan {
 			}
 			continue
 		}
+		t = placer.withUnnamed(t)
 		if placer.undecided(t, now) {
 			continue
 		}
-		at := placer.placeTask(t)
+		at := placer.handover(t, placer.placeTask(t))
 		if at.wait = cmp.Or(at.wait, placer.stopping(t, at)); at.wait != "" {
 			if t.Status.Err != at.wait {
 				t = taskstate.With(t, func(state *taskstate.State) { state.Volume.Name = at.volume })

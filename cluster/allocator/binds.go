@@ -13,7 +13,7 @@ import (
 	"satld/cluster/internal/volumestate"
 	"satld/internal/hostdir"
 	"satld/internal/mounttable"
-	"satld/orchestrator"
+	"satld/internal/traits"
 	"satld/swarmspec"
 	"satld/volume"
 )
@@ -39,15 +39,19 @@ func (p *volumePlacer) placeByBinds(t *api.Task, at placement) placement {
 		dir := n.pathOn(n.nodes[0])
 		both := filter(n.nodes, func(id string) bool { return nodes == nil || slices.Contains(nodes, id) })
 		switch {
+		case n.tie == sameFile && slices.Contains(both, n.nodes[0]) && p.staysWithFile(t, n.nodes[0]):
+			nodes, at.volume = n.nodes[:1], cmp.Or(at.volume, dir)
+		case n.tie == sameFile && len(n.nodes) == len(p.nodes):
+			// Any node will do.
 		case n.tie == onlyCopy && (len(both) == 0 || p.unusable(t, dir, both[0]) != ""):
 			// Nothing says that this is data, so it is no reason to wait.
 		case len(both) > 0:
 			nodes, at.volume = both, cmp.Or(at.volume, dir)
-		case n.tie == othersData && n.kindOn(nodes[0]) == hostdir.Filled:
+		case n.tie == othersData && slices.Contains(n.nodesWith(hostdir.Filled, hostdir.File), nodes[0]):
 			// The node with the task's other data has a copy.
 		default:
-			return placement{volume: dir, wait: fmt.Sprintf("%s is on node %s, but directory %s is on node %s: move one to the other. %s",
-				orchestrator.DataName(at.volume), p.host(nodes[0]), dir, p.host(n.nodes[0]), orLeave)}
+			return placement{volume: dir, wait: fmt.Sprintf("%s is on node %s, but %s is on node %s: move one to the other. %s",
+				p.dataName(t, at.volume, nodes[0]), p.host(nodes[0]), p.dataName(t, dir, n.nodes[0]), p.host(n.nodes[0]), orLeave)}
 		}
 	}
 	if nodes == nil {
@@ -58,6 +62,16 @@ func (p *volumePlacer) placeByBinds(t *api.Task, at placement) placement {
 		return at
 	}
 	return cmp.Or(p.vanished(t, at.nodeID), at)
+}
+
+// staysWithFile reports whether a task returns to the node with its file, although others have the same. The last
+// report is seconds old, so what may be a database moves only if it must.
+func (p *volumePlacer) staysWithFile(t *api.Task, nodeID string) bool {
+	d := p.describe(t)
+	if !d.Single || d.Order == traits.ChosenStartFirst || !d.Has(traits.WritesPath) {
+		return false
+	}
+	return p.unusable(t, "", nodeID) == "" && !swarmspec.ShutsDown(p.nodes[nodeID])
 }
 
 // best returns one of several nodes that have a task's data: if possible one that can run it, then the one
@@ -82,15 +96,18 @@ func (p *volumePlacer) best(t *api.Task, nodes []string) string {
 // vanished returns a placement that waits if a directory with the task's data is missing on a node, or else zero.
 func (p *volumePlacer) vanished(t *api.Task, nodeID string) placement {
 	for _, b := range p.dirs.bindsOf(t) {
-		for _, u := range b.relied(nodeID) {
+		unmounted := filter(b.onDisks(nodeID), func(u volumestate.LocatedUse) bool { return p.volumes.Directories[nodeID].Unmounted(u.Use) })
+		for _, u := range slices.Concat(b.relied(nodeID), unmounted) {
 			if p.volumes.Directories[nodeID].Paths[u.Path].Kind != hostdir.Missing {
 				continue
 			}
-			advice := hostdir.AdviceIfMissing
+			kind, advice := "directory", hostdir.AdviceIfMissing
 			if u.Disk {
 				advice = hostdir.AdviceIfUnmounted
+			} else if u.File {
+				kind, advice = "file", "restore it. "+orLeave
 			}
-			wait := fmt.Sprintf("directory %s with the data of service %s is missing on node %s: %s", u.Path, u.Service, p.host(nodeID), advice)
+			wait := fmt.Sprintf("%s %s with the data of service %s is missing on node %s: %s", kind, u.Path, u.Service, p.host(nodeID), advice)
 			return placement{u.Path, nodeID, wait}
 		}
 	}
@@ -147,13 +164,12 @@ func (d *directories) inUse(t *api.Task) (sources []string) {
 	return sources
 }
 
-// disks returns the sources at which a task's node must have a disk mounted. After a reboot, it may not have reported them yet.
-func (d *directories) disks(t *api.Task) (sources []string) {
-	node := volumeNode(t)
+// disks returns where a task's node must have disks mounted. After a reboot, it may not have reported them yet.
+func (d *directories) disks(t *api.Task) (mountPoints []string) {
 	for _, b := range d.bindsOf(t) {
-		if slices.ContainsFunc(b.relied(node), func(u volumestate.LocatedUse) bool { return u.Disk && u.Path == b.pathOn(node) }) {
-			sources = append(sources, b.pathOn(node))
+		if uses := b.onDisks(volumeNode(t)); len(uses) > 0 {
+			mountPoints = append(mountPoints, uses[0].MountPoint())
 		}
 	}
-	return sources
+	return mountPoints
 }

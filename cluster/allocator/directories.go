@@ -44,6 +44,7 @@ type tie int
 const (
 	ownData    tie = iota // the replica has written there
 	othersData            // another replica or service has
+	sameFile              // any node will do on which the file has the same content
 	fileServer            // any node will do that has the file system mounted
 	onlyCopy              // no task has written to the source, but the other nodes lack it
 )
@@ -116,6 +117,10 @@ func (b bind) needFor(tie tie, uses ...volumestate.LocatedUse) (need, bool) {
 		n.tie, n.nodes = fileServer, filter(b.nodeIDs, func(id string) bool { return b.reaches(id, latest) })
 		return n, len(n.nodes) < len(b.nodeIDs)
 	}
+	if copies := b.state.Copies(uses[0]); len(copies) > 0 {
+		n.tie, n.nodes = sameFile, append([]string{uses[0].NodeID}, copies...)
+		return n, true
+	}
 	for _, u := range uses {
 		if !slices.Contains(n.nodes, u.NodeID) {
 			n.nodes = append(n.nodes, u.NodeID)
@@ -182,7 +187,7 @@ func (b bind) sees(u volumestate.LocatedUse) bool {
 	}
 	related := own.Service == u.Service || own.Stack != "" && own.Stack == u.Stack
 	nested := mounttable.IsBelow(own.Path, u.Path) || mounttable.IsBelow(u.Path, own.Path)
-	return related && nested && b.kindOn(u.NodeID) != hostdir.File
+	return related && nested && !u.File && b.kindOn(u.NodeID) != hostdir.File
 }
 
 // owns reports whether a use is that of the task's own replica.
@@ -216,7 +221,7 @@ func (b bind) followed(uses []volumestate.LocatedUse) []volumestate.LocatedUse {
 // A job may be a backup, which needs the original.
 func (b bind) readsCopies() bool {
 	provided := b.mount.ReadOnly && !b.creates()
-	return provided && b.task.JobIteration == nil && len(b.nodesWith(hostdir.Filled)) > 1
+	return provided && b.task.JobIteration == nil && len(b.nodesWith(hostdir.Filled, hostdir.File)) > 1
 }
 
 // spreads reports whether the replicas of the service are meant to have a directory on each node.
@@ -248,6 +253,14 @@ func (b bind) relied(nodeID string) []volumestate.LocatedUse {
 	return filter(b.uses, func(u volumestate.LocatedUse) bool {
 		there := u.Remote || u.NodeID == nodeID
 		return there && b.sees(u) && u.Needed(b.services[u.ServiceID])
+	})
+}
+
+// onDisks returns the uses that the mount sees on a node, and whose data is on a mounted disk. They count even after
+// their service was removed: a disk that is away is no sign that the user wants to start again.
+func (b bind) onDisks(nodeID string) []volumestate.LocatedUse {
+	return filter(b.uses, func(u volumestate.LocatedUse) bool {
+		return u.NodeID == nodeID && u.MountPoint() != "" && u.Path == b.pathOn(nodeID)
 	})
 }
 

@@ -14,9 +14,11 @@ import (
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
 	"satld/cluster/internal/volumestate"
+	"satld/internal/replica"
 	"satld/internal/storepeek"
 	"satld/internal/traits"
 	"satld/network"
+	"satld/orchestrator"
 	"satld/swarmspec"
 )
 
@@ -83,6 +85,7 @@ type allocView struct {
 	services   []*api.Service
 	tasks      []*api.Task     // those that the pass may change, and those that this depends on
 	bystanders []*api.Task     // further tasks with addresses in the networks, which the pass does not change
+	writers    []*api.Task     // those that may have data open, and whose service has changed or is gone
 	networks   []*api.Network  // those in the scope
 	unread     map[string]bool // IDs of the other networks
 	nodes      []*api.Node     // all, or none if the pass has neither tasks nor networks
@@ -105,11 +108,8 @@ func readAllocView(tx store.ReadTx, pool netip.Prefix, in scope) (v allocView, e
 	if placements {
 		v.readPlaced(tx)
 	}
-	v.readSharers(tx)
-	if placements || slices.ContainsFunc(v.tasks, hasBinds) {
-		v.readBindUsers(tx)
-	}
-	v.readVolumeUsers(tx)
+	v.readDataUsers(tx, placements)
+	v.readWriters(tx)
 	if in.full || len(v.tasks)+len(v.networks) > 0 {
 		v.nodes = slices.Collect(storepeek.EachNode(tx))
 	}
@@ -181,39 +181,41 @@ func (v *allocView) readPlaced(tx store.ReadTx) {
 	}
 }
 
-// readSharers adds the tasks with data of the stacks that have one without a node in v.tasks: see newData.
-func (v *allocView) readSharers(tx store.ReadTx) {
-	stacks := map[string]bool{}
-	for _, t := range v.tasks {
-		if t.NodeID == "" && stackOf(t) != "" && mayHaveData(t) {
+// readDataUsers adds the tasks of the services whose data bears on the pass.
+func (v *allocView) readDataUsers(tx store.ReadTx, placements bool) {
+	own, stacks := map[string]bool{}, map[string]bool{}
+	for _, t := range filter(v.tasks, mayHaveData) {
+		own[t.ServiceID] = true
+		if t.NodeID == "" && stackOf(t) != "" {
 			stacks[stackOf(t)] = true
 		}
 	}
+	binds := placements || slices.ContainsFunc(v.tasks, hasBinds) // any two services can share a directory
 	for _, s := range v.services {
-		if stacks[s.Spec.Annotations.Labels[swarmspec.LabelStack]] && mayHaveData(&api.Task{Spec: s.Spec.Task}) {
+		labels := s.Spec.Annotations.Labels
+		mayShare := stacks[labels[swarmspec.LabelStack]] && mayHaveData(&api.Task{Spec: s.Spec.Task}) // see newData
+		_, hasUnnamed := v.volumes.Unnamed[replica.In(labels)]
+		if own[s.ID] || mayShare || binds && serviceHasBinds(s) || placements && hasUnnamed {
 			v.tasks = slices.AppendSeq(v.tasks, storepeek.EachTaskOf(tx, s.ID))
 		}
 	}
 }
 
-// readVolumeUsers adds all tasks of the services that have one with volumes in v.tasks.
-func (v *allocView) readVolumeUsers(tx store.ReadTx) {
-	services := map[string]bool{}
-	for _, t := range v.tasks {
-		if !services[t.ServiceID] && hasVolumes(t) {
-			services[t.ServiceID] = true
-		}
+// readWriters reads v.writers, if a new task may have to wait for one.
+func (v *allocView) readWriters(tx store.ReadTx) {
+	if !slices.ContainsFunc(v.tasks, func(t *api.Task) bool { return t.Status.State == api.TaskStateNew && writesData(t) }) {
+		return
 	}
-	for id := range services {
-		v.tasks = slices.AppendSeq(v.tasks, storepeek.EachTaskOf(tx, id))
-	}
-}
-
-// readBindUsers adds the tasks with bind mounts, since those of different services can share a directory.
-func (v *allocView) readBindUsers(tx store.ReadTx) {
+	current := make(map[string]*api.Version)
 	for _, s := range v.services {
-		if serviceHasBinds(s) {
-			v.tasks = slices.AppendSeq(v.tasks, storepeek.EachTaskOf(tx, s.ID))
+		current[s.ID] = s.SpecVersion
+	}
+	for t := range storepeek.EachTask(tx) {
+		if t.Status.State > api.TaskStateRunning || !mayHaveRun(t) || !writesData(t) {
+			continue
+		}
+		if own, wanted := orchestrator.SpecVersion(t), current[t.ServiceID]; own == nil || wanted == nil || *own != *wanted {
+			v.writers = append(v.writers, t)
 		}
 	}
 }
@@ -236,7 +238,12 @@ func hasVolumes(t *api.Task) bool { return len(traits.OfTask(t).Volumes()) > 0 }
 
 func hasBinds(t *api.Task) bool { return len(swarmspec.BindMounts(&t.Spec)) > 0 }
 
-func mayHaveData(t *api.Task) bool { return hasVolumes(t) || hasBinds(t) }
+func mayHaveData(t *api.Task) bool { return replica.Of(t) != "" || len(traits.OfTask(t).Data) > 0 }
+
+func writesData(t *api.Task) bool {
+	_, writes := traits.OfTask(t).Written()
+	return writes
+}
 
 // awaitsDataLabel reports whether a task runs, and may be the first to write to a directory.
 func awaitsDataLabel(t *api.Task) bool {

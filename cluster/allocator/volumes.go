@@ -15,10 +15,12 @@ import (
 	"google.golang.org/grpc/status"
 
 	"satld/cluster/internal/volumestate"
+	"satld/internal/hostdir"
 	"satld/internal/liveness"
 	"satld/internal/records"
 	"satld/internal/storepeek"
 	"satld/internal/taskstate"
+	"satld/internal/traits"
 	"satld/internal/volumeapi"
 	"satld/orchestrator"
 )
@@ -32,6 +34,7 @@ type volumePlacer struct {
 	named   map[string]int              // how many nodes have a name
 	tasks   map[serviceSlot][]*api.Task // newest first
 	taken   map[serviceVolume]bool      // volumes with a task that runs, or will
+	writers []*api.Task                 // see allocView
 }
 
 type serviceSlot struct {
@@ -50,7 +53,7 @@ type placement struct {
 
 func newVolumePlacer(v allocView) *volumePlacer {
 	p := &volumePlacer{
-		volumes: v.volumes, nodes: make(map[string]*api.Node, len(v.nodes)), named: make(map[string]int),
+		volumes: v.volumes, writers: v.writers, nodes: make(map[string]*api.Node, len(v.nodes)), named: make(map[string]int),
 		tasks: make(map[serviceSlot][]*api.Task), taken: make(map[serviceVolume]bool),
 	}
 	for _, n := range v.nodes {
@@ -236,13 +239,13 @@ func (p *volumePlacer) usedBySharer(t *api.Task, l volumestate.Location) bool {
 // unusable returns why a node that has a volume or directory cannot run the task, and what to do, or "".
 func (p *volumePlacer) unusable(t *api.Task, name, nodeID string) string {
 	n, host := p.nodes[nodeID], p.host(nodeID)
-	on := fmt.Sprintf("%s is on node %s, which ", orchestrator.DataName(name), host)
+	on := fmt.Sprintf("%s is on node %s, which ", p.dataName(t, name, nodeID), host)
 	move := fmt.Sprintf(", or run `satl volume move %s NODE`", name)
 	restore := fmt.Sprintf("import a backup with `satl volume import --node NODE %s FILE`, "+
 		"then run `docker node rm --force %s`: the task begins with the backup, or else with an empty volume", name, host)
 	if path.IsAbs(name) {
 		move = ". " + orLeave
-		restore = fmt.Sprintf("restore the directory on another node, then run `docker node rm --force %s`. %s", host, orLeave)
+		restore = fmt.Sprintf("restore it on another node, then run `docker node rm --force %s`. %s", host, orLeave)
 	}
 	switch {
 	case n.Status.State == api.NodeStatus_DOWN:
@@ -258,13 +261,26 @@ func (p *volumePlacer) unusable(t *api.Task, name, nodeID string) string {
 	return ""
 }
 
+// dataName names a volume or a source of a task for messages.
+func (p *volumePlacer) dataName(t *api.Task, name, nodeID string) string {
+	if p.volumes.Directories[nodeID].Paths[name].Kind == hostdir.File {
+		return "file " + name
+	}
+	for _, data := range traits.OfTask(t).Data {
+		if data.IsVolume() && data.Mount.Source == name {
+			return data.String()
+		}
+	}
+	return orchestrator.DataName(name)
+}
+
 // stopping returns why a task that is to start at once must wait for an earlier one of its slot,
 // or "". That one may run on after its node was down, and two tasks could destroy the data.
 func (p *volumePlacer) stopping(t *api.Task, at placement) string {
 	for _, o := range p.tasks[slotOf(t)] {
 		if o.ID != t.ID && o.NodeID == at.nodeID && t.DesiredState >= api.TaskStateRunning &&
 			(o.DesiredState > api.TaskStateCompleted || liveness.Absent(o)) && o.Status.State >= api.TaskStateAssigned && o.Status.State <= api.TaskStateRunning {
-			return fmt.Sprintf("%s is still used on node %s by the previous task, which is stopping", orchestrator.DataName(at.volume), p.host(at.nodeID))
+			return fmt.Sprintf("%s is still used on node %s by the previous task, which is stopping", p.dataName(t, at.volume, at.nodeID), p.host(at.nodeID))
 		}
 	}
 	return ""
@@ -276,6 +292,9 @@ func (p *volumePlacer) lost(t *api.Task) string {
 	allocated := t.Status.State >= api.TaskStatePending && t.Status.State <= api.TaskStateRunning
 	if !allocated || t.DesiredState > api.TaskStateCompleted {
 		return ""
+	}
+	if p.lacksUnnamed(t) && taskstate.Of(t).Volume.LostReason == "" {
+		return "the previous task has written to an unnamed volume, which this task lacks"
 	}
 	if t.NodeID != "" && !slices.ContainsFunc(p.volumes.Holds, holds) {
 		return "" // no volume is held on its node
@@ -316,6 +335,7 @@ func NeededVolumes(s *store.MemoryStore, nodeID string) (_ map[string]string, er
 	var v allocView
 	s.View(func(tx store.ReadTx) {
 		v.nodes, v.tasks = slices.Collect(storepeek.EachNode(tx)), slices.Collect(storepeek.EachTask(tx))
+		v.services = slices.Collect(storepeek.EachService(tx))
 		v.volumes, err = volumestate.Read(tx)
 	})
 	if err != nil {
@@ -325,7 +345,7 @@ func NeededVolumes(s *store.MemoryStore, nodeID string) (_ map[string]string, er
 }
 
 func needs(v allocView, nodeID string) map[string]string {
-	p, needed := newVolumePlacer(v), make(map[string]string)
+	p, needed := newVolumePlacer(v), keptUnnamed(v)
 	for _, t := range v.tasks {
 		if t.DesiredState > api.TaskStateCompleted || t.Status.State > api.TaskStateRunning {
 			continue

@@ -11,6 +11,7 @@ import (
 	"io"
 	"io/fs"
 	"os"
+	"path"
 	"path/filepath"
 	"slices"
 	"sync"
@@ -42,8 +43,11 @@ func (k Kind) Directory() bool { return k.Local() || k == Remote }
 // Info describes a path.
 type Info struct {
 	Kind  Kind
-	Inode string `json:",omitempty"` // identifies a local directory until the machine restarts
+	Inode string `json:",omitempty"` // identifies a local directory or regular file until the machine restarts
 	Disk  bool   `json:",omitempty"` // the directory is the root of a local file system, such as a ZFS dataset
+	Mount string `json:",omitempty"` // the nearest mount point above a directory or a missing path, except for "/"
+	// Digest is that of a local file's content, if the file is small and has not just changed. Only Survey sets it.
+	Digest string `json:",omitempty"`
 
 	Resolved string `json:"-"` // where the path leads, if it has symbolic links
 }
@@ -51,10 +55,21 @@ type Info struct {
 // Bare reports whether the path is what a disk leaves behind when it is not mounted.
 func (i Info) Bare() bool { return i.Kind == Empty && !i.Disk }
 
+// LocalFile reports whether the path is a regular file of this machine.
+func (i Info) LocalFile() bool { return i.Kind == File && i.Inode != "" }
+
+// Unmounted reports whether a path lacks its data because nothing is mounted at disk, which is the path or one above it.
+func (i Info) Unmounted(source, disk string) bool {
+	if disk == source {
+		return i.Kind == Missing || i.Bare()
+	}
+	return i.Kind == Missing && disk != "" && below(source, disk) && !below(i.Mount, disk)
+}
+
 // What an operator can do if a directory with data is not there.
 const (
 	AdviceIfMissing   = "mount its disk or restore it. To start without the data, create the directory"
-	AdviceIfUnmounted = "its disk or dataset is not mounted. Mount it, or restore the files. To start without the data, remove the service and create it again"
+	AdviceIfUnmounted = "its disk or dataset is not mounted. Mount it, or restore the files. To start without the data, put any file into the directory"
 )
 
 // Temporary reports whether a restart of the machine may remove a clean path.
@@ -69,7 +84,8 @@ const inspectTimeout = 2 * time.Second
 
 // Inspector inspects paths. Its zero value is ready for use.
 type Inspector struct {
-	busy sync.Map // paths whose last inspection has not returned
+	busy  sync.Map // paths whose last inspection has not returned
+	files sync.Map // has a fileVersion for each file that Survey has seen
 }
 
 // Inspect describes paths. Those that fail or take too long are Unknown.
@@ -119,28 +135,46 @@ func inspect(source string) Info {
 	err := syscall.Stat(source, &st)
 	switch {
 	case errors.Is(err, fs.ErrNotExist), errors.Is(err, syscall.ENOTDIR):
-		return Info{Kind: Missing}
+		return Info{Kind: Missing, Mount: mountAbove(source)}
 	case err != nil:
 		return Info{Kind: Unknown}
-	case st.Mode&syscall.S_IFMT != syscall.S_IFDIR:
+	case st.Mode&syscall.S_IFMT != syscall.S_IFDIR && st.Mode&syscall.S_IFMT != syscall.S_IFREG:
 		return Info{Kind: File}
 	}
 	remote, err := onFileServer(source)
 	if err != nil {
 		return Info{Kind: Unknown}
 	}
-	if remote {
+	inode, isFile := fmt.Sprintf("%d:%d", st.Dev, st.Ino), st.Mode&syscall.S_IFMT == syscall.S_IFREG
+	switch {
+	case isFile && remote:
+		return Info{Kind: File}
+	case isFile:
+		return Info{Kind: File, Inode: inode}
+	case remote:
 		return Info{Kind: Remote}
 	}
 	var parent syscall.Stat_t
 	if err := syscall.Stat(source+"/..", &parent); err != nil { // not cleaned, because source may be a link
 		return Info{Kind: Unknown}
 	}
-	info := Info{Kind: Filled, Inode: fmt.Sprintf("%d:%d", st.Dev, st.Ino), Disk: st.Dev != parent.Dev}
+	info := Info{Kind: Filled, Inode: inode, Disk: st.Dev != parent.Dev, Mount: mountAbove(source)}
 	if isEmpty(source) {
 		info.Kind = Empty
 	}
 	return info
+}
+
+// mountAbove returns Info.Mount.
+func mountAbove(source string) string {
+	for dir := path.Dir(source); dir != path.Dir(dir); dir = path.Dir(dir) {
+		var own, parent syscall.Stat_t
+		exists := syscall.Stat(dir, &own) == nil && syscall.Stat(path.Dir(dir), &parent) == nil
+		if exists && own.Dev != parent.Dev {
+			return dir
+		}
+	}
+	return ""
 }
 
 // isEmpty reports whether a directory is known to have no entries.

@@ -12,6 +12,8 @@ import (
 	"strings"
 
 	"github.com/moby/swarmkit/v2/api"
+
+	"satld/internal/replica"
 )
 
 // maxNames is how many names a change lists, and maxName the length of each.
@@ -22,6 +24,11 @@ const maxNames, maxName = 6, 100
 func Changes(before, after *api.ServiceSpec) []string {
 	var d differ
 	a, b := before.Copy(), after.Copy()
+	alignReplicaIDs(a, b)
+	if id := replica.In(b.Annotations.Labels); id != replica.In(a.Annotations.Labels) {
+		d.add("other unnamed volumes")
+		a.Annotations.Labels = id.Put(a.Annotations.Labels)
+	}
 	x, y := cmp.Or(a.Task.GetContainer(), &api.ContainerSpec{}), cmp.Or(b.Task.GetContainer(), &api.ContainerSpec{})
 	if x.Image != y.Image {
 		d.add(imageChange(x.Image, y.Image))

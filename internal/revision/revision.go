@@ -8,6 +8,7 @@
 package revision
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"reflect"
@@ -17,6 +18,7 @@ import (
 	gogotypes "github.com/gogo/protobuf/types"
 	"github.com/moby/swarmkit/v2/api"
 
+	"satld/internal/replica"
 	"satld/internal/taskopts"
 )
 
@@ -158,7 +160,18 @@ func rollsBack(s *api.Service) bool {
 }
 
 // Same reports whether two specs belong to one revision.
-func Same(a, b *api.ServiceSpec) bool { return reflect.DeepEqual(essence(a), essence(b)) }
+func Same(a, b *api.ServiceSpec) bool {
+	x, y := essence(a), essence(b)
+	alignReplicaIDs(&x, &y)
+	return reflect.DeepEqual(x, y)
+}
+
+// alignReplicaIDs gives a spec without a replica.ID that of the other. Getting the first one changes nothing.
+func alignReplicaIDs(a, b *api.ServiceSpec) {
+	x, y := replica.In(a.Annotations.Labels), replica.In(b.Annotations.Labels)
+	a.Annotations.Labels = cmp.Or(x, y).Put(a.Annotations.Labels)
+	b.Annotations.Labels = cmp.Or(y, x).Put(b.Annotations.Labels)
+}
 
 // essence returns a shallow copy of a spec without its replicas, registry credentials and ignored keys.
 func essence(spec *api.ServiceSpec) api.ServiceSpec {

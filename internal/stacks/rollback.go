@@ -12,6 +12,7 @@ import (
 	"satld/internal/fault"
 	"satld/internal/revision"
 	"satld/internal/storepeek"
+	"satld/internal/traits"
 )
 
 // Rollback is what returns a stack to a release.
@@ -19,7 +20,7 @@ type Rollback struct {
 	To       uint64
 	Specs    []*api.ServiceSpec // copies
 	Added    []string           // services to remove, which others may use until they are back
-	InTheWay []string           // services to remove first, because they have a port of the release
+	InTheWay []string           // services to remove first, because they have a port or data of the release
 	Notes    []string           // why other services stay as they are
 }
 
@@ -81,11 +82,20 @@ func (s *Stack) planRemoval(p *Rollback, name string) {
 	switch {
 	case ends && runs:
 		p.Notes = append(p.Notes, fmt.Sprintf("service %s is not part of release %d, but is in the middle of a run: repeat the rollback later to remove it", name, p.To))
-	case slices.ContainsFunc(p.Specs, func(spec *api.ServiceSpec) bool { return sharePort(spec, &svc.Spec) }):
+	case slices.ContainsFunc(p.Specs, func(spec *api.ServiceSpec) bool { return sharePort(spec, &svc.Spec) || s.takesData(spec, &svc.Spec) }):
 		p.InTheWay = append(p.InTheWay, name)
 	default:
 		p.Added = append(p.Added, name)
 	}
+}
+
+// takesData reports whether a restored service returns to data that an added one has, as after a change of its name.
+func (s *Stack) takesData(restored, added *api.ServiceSpec) bool {
+	var before traits.Description
+	if svc, exists := s.live[restored.Annotations.Name]; exists {
+		before = traits.OfService(&svc.Spec)
+	}
+	return len(traits.OfService(restored).TakesFrom(traits.OfService(added), before)) > 0
 }
 
 func sharePort(a, b *api.ServiceSpec) bool {

@@ -51,7 +51,7 @@ func (d Description) TakesFrom(other, before Description) (taken []Data) {
 		return nil
 	}
 	for _, data := range other.Data {
-		hasSeveralWriters := data.Sharing == Shared && !other.Single
+		hasSeveralWriters := data.Sharing == Shared && !other.Single && !d.Single
 		if data.Exclusive() && !hasSeveralWriters && d.Writes(data) && !before.Writes(data) {
 			taken = append(taken, data)
 		}

@@ -11,12 +11,18 @@ import (
 
 	"github.com/docker/docker/api/types/mount"
 	"github.com/docker/docker/api/types/swarm"
+
+	"satld/internal/replica"
+	"satld/internal/traits"
 )
 
-// anonymousVolumeWarnings warns if a service of a stack has volumes without a name. Docker Compose passes these on
+// anonymousVolumeWarnings warns if a service of a stack has volumes without a name that it does not keep. Docker Compose passes these on
 // to the next container, so a file may rely on them. ofImage are the image's volumes, if they are known.
 func anonymousVolumeWarnings(spec *swarm.ServiceSpec, ofImage map[string]struct{}) []string {
 	if spec.Labels[stackLabel] == "" || isJob(spec) {
+		return nil
+	}
+	if replica.In(spec.Labels) != "" && traits.OfRequest(spec).Single {
 		return nil
 	}
 	anonymous := make(map[string]bool)

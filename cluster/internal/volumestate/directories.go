@@ -34,12 +34,14 @@ type Directories struct {
 	Uses   []Use
 }
 
-// Use says that a replica has had a directory mounted for writing. It outlasts the task and the service.
+// Use says that a replica has had a directory or a file mounted for writing. It outlasts the task and the service.
 type Use struct {
 	Replica
 	Path      string
 	Remote    bool   `json:",omitempty"` // the directory was on a file server
 	Disk      bool   `json:",omitempty"` // see hostdir.Info
+	Mount     string `json:",omitempty"` // likewise
+	File      bool   `json:",omitempty"`
 	Job       bool   `json:",omitempty"`
 	Stack     string `json:",omitempty"`
 	ServiceID string
@@ -81,6 +83,17 @@ func (u Use) Needed(s *api.Service) bool {
 		return slices.ContainsFunc(swarmspec.BindMounts(&spec.Task), func(m api.Mount) bool { return path.Clean(m.Source) == u.Source })
 	})
 }
+
+// MountPoint returns where the disk with the data was mounted, or "" for the root file system.
+func (u Use) MountPoint() string {
+	if u.Disk {
+		return u.Path
+	}
+	return u.Mount
+}
+
+// Unmounted reports whether the disk with the data of a use is away.
+func (d Directories) Unmounted(u Use) bool { return d.Paths[u.Path].Unmounted(u.Path, u.MountPoint()) }
 
 // SourceOn returns the path that a task would mount on a node.
 func SourceOn(m api.Mount, t *api.Task, n *api.Node) string {
@@ -132,12 +145,26 @@ func (s State) Shared(u LocatedUse) bool {
 	return u.Remote
 }
 
+// Copies returns the other nodes on which the file of a use has the same content.
+func (s State) Copies(u LocatedUse) (nodeIDs []string) {
+	digest := s.Directories[u.NodeID].Paths[u.Path].Digest
+	if digest == "" {
+		return nil
+	}
+	for _, id := range slices.Sorted(maps.Keys(s.Directories)) {
+		if id != u.NodeID && s.Directories[id].Paths[u.Path].Digest == digest {
+			nodeIDs = append(nodeIDs, id)
+		}
+	}
+	return nodeIDs
+}
+
 // LostWith returns the uses whose data the services would lose with a node.
 func LostWith(tx store.ReadTx, nodeID string) ([]LocatedUse, error) {
 	state, err := Read(tx)
 	return slices.DeleteFunc(state.Uses(), func(u LocatedUse) bool {
 		endsWithNode := u.Node != "" // the task of a global service gets no successor
-		onlyThere := u.NodeID == nodeID && !state.Shared(u)
+		onlyThere := u.NodeID == nodeID && !state.Shared(u) && len(state.Copies(u)) == 0
 		return endsWithNode || !onlyThere || !u.Needed(storepeek.Service(tx, u.ServiceID))
 	}), err
 }

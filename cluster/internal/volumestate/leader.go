@@ -5,7 +5,7 @@
 // starts, so a successor finds it however soon that task fails.
 //
 // The same reports describe the sources of bind mounts (survey.go). The leader records which replica
-// has written to which directory (uses.go).
+// has written to which directory (uses.go), and to which unnamed volume (unnamed.go).
 //
 // While a volume is moved or rolled back, the leader holds it: its tasks are replaced at no cost to
 // their budget, and their successors wait. One write ends the hold and decides where the volume is.
@@ -152,7 +152,7 @@ func (l *Leader) Receive(ctx context.Context, caller string, in Report) (Answer,
 		}
 		var surveyErr error
 		out.Sources, surveyErr = storeSurvey(tx, caller, in, time.Now())
-		return errors.Join(err, surveyErr, storeReport(tx, caller, in, arrived))
+		return errors.Join(err, surveyErr, storeReport(tx, caller, in, arrived), storeClaims(tx, caller, in.Volumes, time.Now()))
 	})
 	if err != nil {
 		return Answer{}, fmt.Errorf("store the volumes of node %s: %w", caller, err)

@@ -14,6 +14,7 @@ import (
 	"satld/internal/keylock"
 	"satld/internal/loop"
 	"satld/internal/platform"
+	"satld/internal/replica"
 	"satld/volume"
 )
 
@@ -54,7 +55,8 @@ type Report struct {
 // Reported is a volume in a report.
 type Reported struct {
 	Name     string
-	Anywhere bool `json:",omitempty"`
+	Anywhere bool          `json:",omitempty"`
+	Claim    replica.Claim `json:",omitzero"`
 }
 
 // Answer is the answer to a Report: moves that the node has to finish, and paths for its next Survey.
@@ -184,13 +186,15 @@ func (r *Reporter) send(ctx context.Context, always bool) error {
 // list returns the volumes to report. It is never nil. If there are too many, those that containers have
 // come first.
 func (r *Reporter) list() []Reported {
-	all := slices.DeleteFunc(r.volumes.List(), func(v volume.Volume) bool { return v.Anonymous() || volume.Elsewhere(v.Options) })
+	all := slices.DeleteFunc(r.volumes.List(), func(v volume.Volume) bool {
+		return v.Anonymous() && v.Labels[replica.Label] == "" || volume.Elsewhere(v.Options)
+	})
 	if r.truncated {
 		slices.SortStableFunc(all, func(a, b volume.Volume) int { return min(len(b.Users), 1) - min(len(a.Users), 1) })
 	}
 	out, size := []Reported{}, 0
 	for _, v := range all {
-		if size += len(v.Name) + volumeOverhead; size > maxVolumeReport {
+		if size += len(v.Name) + 2*len(v.Labels[replica.Label]) + volumeOverhead; size > maxVolumeReport {
 			if !r.truncated {
 				r.log.Warn("this node has too many volumes: tasks may not return to those that no container has", "reported", len(out))
 				r.truncated = true
@@ -198,7 +202,7 @@ func (r *Reporter) list() []Reported {
 			}
 			break
 		}
-		out = append(out, Reported{v.Name, v.Labels[volume.PlacementLabel] == volume.PlaceAnywhere})
+		out = append(out, Reported{v.Name, v.Labels[volume.PlacementLabel] == volume.PlaceAnywhere, replica.ClaimIn(v.Labels)})
 	}
 	return out
 }

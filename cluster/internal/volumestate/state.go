@@ -11,6 +11,7 @@ import (
 	"github.com/moby/swarmkit/v2/template"
 
 	"satld/internal/records"
+	"satld/internal/replica"
 	"satld/internal/traits"
 )
 
@@ -57,6 +58,7 @@ type State struct {
 	Holds     []StoredHold          // oldest first
 
 	Directories map[string]Directories // by node ID
+	Unnamed     map[replica.ID]Unnamed
 }
 
 // Held returns why tasks must not use a volume on a node now, or "".
@@ -94,9 +96,10 @@ func Read(tx store.ReadTx) (s State, err error) {
 	for _, h := range holds {
 		s.Add(h)
 	}
-	var directoriesErr error
+	var directoriesErr, unnamedErr error
 	s.Directories, directoriesErr = readDirectories(tx)
-	return s, errors.Join(err, holdsErr, directoriesErr)
+	s.Unnamed, unnamedErr = readUnnamed(tx)
+	return s, errors.Join(err, holdsErr, directoriesErr, unnamedErr)
 }
 
 // readHolds returns the holds in the store, oldest first, without removed nodes.
@@ -118,7 +121,7 @@ func ForgetNodes(s *store.MemoryStore) error {
 			}
 		}
 		holds, holdsErr := readHolds(tx)
-		err = errors.Join(err, holdsErr, forgetDirectories(tx))
+		err = errors.Join(err, holdsErr, forgetDirectories(tx), forgetUnnamed(tx))
 		for _, h := range holds {
 			if h.decided() && len(h.Unfinished) == 0 {
 				err = errors.Join(err, store.DeleteResource(tx, h.ID))

@@ -37,7 +37,9 @@ type Source struct {
 	Writers []string `json:",omitempty"` // tasks, by ID
 }
 
-func (s Source) size() int { return len(s.Path) + sourceOverhead + taskOverhead*len(s.Writers) }
+func (s Source) size() int {
+	return len(s.Path) + len(s.Mount) + len(s.Digest) + sourceOverhead + taskOverhead*len(s.Writers)
+}
 
 func (s Source) equal(o Source) bool {
 	return s.Path == o.Path && s.Info == o.Info && slices.Equal(s.Writers, o.Writers)
@@ -66,12 +68,10 @@ func (s *surveyor) survey(ctx context.Context) *Survey {
 			paths = append(paths, p)
 		}
 	}
-	found := s.inspector.Inspect(ctx, paths)
+	found := s.inspector.Survey(ctx, paths)
 	out, size := &Survey{Boot: s.boot}, 0
 	for _, p := range paths {
-		info := found[p]
-		info.Resolved = "" // it is not stored, so it would always count as a change
-		source := Source{p, info, slices.Sorted(slices.Values(writers[p]))}
+		source := Source{p, found[p], slices.Sorted(slices.Values(writers[p]))}
 		if size += source.size(); size > maxSurvey {
 			break
 		}

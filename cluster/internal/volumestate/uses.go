@@ -107,7 +107,7 @@ func (d *Directories) keepFindings(old Directories, paths []string) {
 	}
 }
 
-// addUses records the last task of each replica that has written to a directory.
+// addUses records the last task of each replica that has written to a directory or a file.
 func (d *Directories) addUses(tx store.ReadTx, writers map[string][]string, now time.Time) {
 	if len(writers) == 0 {
 		return
@@ -116,12 +116,13 @@ func (d *Directories) addUses(tx store.ReadTx, writers map[string][]string, now 
 	for _, t := range slices.SortedFunc(storepeek.EachTaskOn(tx, d.NodeID), records.OldestFirst) {
 		for _, m := range swarmspec.BindMounts(&t.Spec) {
 			u := UseOf(storepeek.Service(tx, t.ServiceID), t, m, node)
-			kind := d.Paths[u.Path].Kind
-			u.Remote, u.Disk, u.At = kind == hostdir.Remote, d.Paths[u.Path].Disk, usedAt(t, now).UnixNano()
+			info := d.Paths[u.Path]
+			u.Remote, u.File, u.At = info.Kind == hostdir.Remote, info.LocalFile(), usedAt(t, now).UnixNano()
+			u.Disk, u.Mount = info.Disk, info.Mount
 			if hostdir.Temporary(u.Path) {
 				u.Boot = d.Boot
 			}
-			wrote := kind.Directory() && slices.Contains(writers[u.Path], t.ID)
+			wrote := (info.Kind.Directory() || u.File) && slices.Contains(writers[u.Path], t.ID)
 			if wrote && u.At >= latest[u.Replica].At {
 				latest[u.Replica] = u
 			}
@@ -129,6 +130,7 @@ func (d *Directories) addUses(tx store.ReadTx, writers map[string][]string, now 
 	}
 	for _, known := range d.Uses {
 		if u := latest[known.Replica]; u.TaskID == known.TaskID || u.At < known.At {
+			known.Mount = cmp.Or(known.Mount, u.Mount) // release 0.5.0 recorded none
 			latest[known.Replica] = known
 		}
 	}
@@ -154,7 +156,7 @@ func (d *Directories) pruneUses(tx store.ReadTx, writers map[string][]string) {
 	former := 0
 	d.Uses = slices.DeleteFunc(d.Uses, func(u Use) bool {
 		kind := d.Paths[u.Path].Kind
-		if kind == hostdir.File {
+		if kind == hostdir.File && !u.File {
 			return true // the user has replaced a directory that was created for a missing file
 		}
 		if restarted := u.Boot != "" && u.Boot != d.Boot; restarted && kind == hostdir.Missing {
@@ -165,7 +167,8 @@ func (d *Directories) pruneUses(tx store.ReadTx, writers map[string][]string) {
 			return false
 		}
 		former++
-		return kind == hostdir.Missing || kind == hostdir.Empty || former > maxFormerUses
+		deleted := (kind == hostdir.Missing || kind == hostdir.Empty) && !d.Unmounted(u)
+		return deleted || former > maxFormerUses
 	})
 }
 

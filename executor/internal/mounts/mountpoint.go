@@ -12,6 +12,7 @@ import (
 	"github.com/docker/docker/api/types/container"
 	"github.com/docker/docker/api/types/mount"
 
+	"satld/internal/replica"
 	"satld/internal/traits"
 	"satld/jail"
 	"satld/volume"
@@ -29,7 +30,14 @@ type MountPoint struct {
 	// Unfilled means that the volume may not exist yet, or still has to be filled from the
 	// image. The container is not started before that is done.
 	Unfilled bool
+
+	// Claim is set instead of Anonymous on an unnamed volume with the data of a replica.
+	Claim    replica.Claim `json:",omitzero"`
+	Pristine []string      `json:",omitempty"` // see NotePristine
 }
+
+// Kept reports whether it is an unnamed volume that outlasts the container.
+func (m MountPoint) Kept() bool { return m.Claim.Replica != "" }
 
 // MayBindData reports whether it is a bind mount whose source may have an application's data.
 func (m MountPoint) MayBindData() bool { return m.Type == mount.TypeBind && !traits.System(m.Source) }
@@ -89,7 +97,10 @@ func (m MountPoint) VolumeSpec() volume.Spec {
 			spec.Driver, spec.Options = d.Name, d.Options
 		}
 	}
-	if m.Anonymous {
+	if m.Kept() {
+		spec.Labels[replica.Label] = m.Claim.String()
+	}
+	if m.Anonymous || m.Kept() {
 		spec.Labels[volume.AnonymousLabel] = ""
 	}
 	return spec

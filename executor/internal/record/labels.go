@@ -8,6 +8,7 @@ import (
 	"satld/healthcheck"
 	"satld/internal/condition"
 	"satld/internal/preset"
+	"satld/internal/replica"
 	"satld/internal/restart"
 	"satld/swarmspec"
 )
@@ -27,6 +28,7 @@ func Overdue(labels map[string]string) bool { return labels[labelReason] != "" }
 
 // SetTaskLabels applies the labels of the container's task.
 func (r *Record) SetTaskLabels(labels map[string]string) {
+	r.Replica = replica.In(labels)
 	r.Unready = labels[LabelReady] == "false"
 	r.Canary = swarmspec.CanaryTraffic(labels[swarmspec.LabelCanary])
 	r.InRollout = labels[labelRollout] != "" && labels[labelProven] == ""

@@ -18,6 +18,7 @@ import (
 	"satld/internal/condition"
 	"satld/internal/diskspace"
 	"satld/internal/program"
+	"satld/internal/replica"
 	"satld/swarmspec"
 	"satld/traffic/redirect"
 )
@@ -40,6 +41,8 @@ type Record struct {
 	NodeID      string
 	Slot        uint64
 	OneOff      bool `json:",omitempty"` // it runs a command of `service run`, and has no task
+
+	Replica replica.ID `json:",omitempty"`
 
 	Config         *container.Config
 	HostConfig     *container.HostConfig

@@ -1,0 +1,42 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+package allocator
+
+import (
+	"github.com/moby/swarmkit/v2/api"
+
+	"satld/internal/replica"
+	"satld/swarmspec"
+)
+
+// withUnnamed returns a task with the unnamed volumes of its replica, which then count like named ones. A task that is
+// already allocated gets only those that it has. It is a copy if they have changed.
+func (p *volumePlacer) withUnnamed(t *api.Task) *api.Task {
+	u, known := p.volumes.Unnamed[replica.Of(t)]
+	if !known || t.Status.State != api.TaskStateNew && !u.MountedBy(t) {
+		return t
+	}
+	if volumes := u.Volumes().String(); t.Annotations.Labels[replica.LabelVolumes] != volumes {
+		return withLabel(t, replica.LabelVolumes, volumes)
+	}
+	return t
+}
+
+// lacksUnnamed reports whether an earlier task of its replica has first written to a volume since a task was allocated.
+func (p *volumePlacer) lacksUnnamed(t *api.Task) bool {
+	u, known := p.volumes.Unnamed[replica.Of(t)]
+	return known && !u.MountedBy(t) && swarmspec.Time(t.Meta.CreatedAt).After(u.Since)
+}
+
+// keptUnnamed returns the unnamed volumes of all services, also of stopped ones, each with the name of its service.
+func keptUnnamed(v allocView) map[string]string {
+	kept := make(map[string]string)
+	for _, s := range v.services {
+		for _, spec := range swarmspec.Serving(s) {
+			for _, c := range v.volumes.Unnamed[replica.In(spec.Annotations.Labels)].Chosen {
+				kept[c.Name] = spec.Annotations.Name
+			}
+		}
+	}
+	return kept
+}

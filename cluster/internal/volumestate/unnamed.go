@@ -1,0 +1,141 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+package volumestate
+
+import (
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/moby/swarmkit/v2/api"
+	"github.com/moby/swarmkit/v2/manager/state/store"
+
+	"satld/internal/records"
+	"satld/internal/replica"
+	"satld/internal/storepeek"
+	"satld/internal/taskstate"
+	"satld/swarmspec"
+)
+
+// unnamedKind is the kind of the resources that hold an Unnamed.
+const unnamedKind = "satl.unnamed-volumes"
+
+func unnamedID(id replica.ID) string { return "unnamed-" + string(id) }
+
+// lastWrite is how long after the order to stop a task's first write still outranks that of its successor.
+const lastWrite = 10 * time.Minute
+
+// Unnamed says which unnamed volumes have the data of a replica.
+type Unnamed struct {
+	Replica replica.ID
+	Chosen  []Claimed
+	Since   time.Time // when the task was created that has claimed the last of them
+	Passed  []string  `json:",omitempty"` // volumes that tasks have changed without having those. They are not deleted
+}
+
+// Claimed is a volume that a task has changed.
+type Claimed struct {
+	Name string
+	replica.Claim
+}
+
+// Volumes returns what the replica's next task mounts.
+func (u Unnamed) Volumes() replica.Volumes {
+	volumes := make(replica.Volumes, len(u.Chosen))
+	for _, c := range u.Chosen {
+		volumes[c.Target] = c.Name
+	}
+	return volumes
+}
+
+// MountedBy reports whether a task has all chosen volumes.
+func (u Unnamed) MountedBy(t *api.Task) bool {
+	given := replica.VolumesOf(t)
+	return !slices.ContainsFunc(u.Chosen, func(c Claimed) bool { return c.TaskID != t.ID && given[c.Target] != c.Name })
+}
+
+func (u Unnamed) names() []string {
+	names := slices.Clone(u.Passed)
+	for _, c := range u.Chosen {
+		names = append(names, c.Name)
+	}
+	return names
+}
+
+// with returns the choice after a task has claimed a volume.
+//
+// Tasks overlap while their volumes are unchanged, so two can each change their own. The older task wins: Redis may first
+// write when it is stopped, and that file has all that it has served. But if its node was away for a week, the successor's data counts.
+func (u Unnamed) with(c Claimed, writer *api.Task, now time.Time) Unnamed {
+	created, state := swarmspec.Time(writer.Meta.CreatedAt), taskstate.Of(writer)
+	older := !created.IsZero() && created.Before(u.Since)
+	servedLately := writer.DesiredState <= api.TaskStateRunning || now.Sub(state.Stop.OrderedAt) < lastWrite
+	switch {
+	case u.MountedBy(writer) && u.Volumes()[c.Target] == "":
+		u.Chosen, u.Since = append(u.Chosen, c), created
+	case older && servedLately && !state.Absent:
+		u.Passed = u.names()
+		u.Chosen, u.Since = []Claimed{c}, created
+	default:
+		u.Passed = append(u.Passed, c.Name)
+	}
+	return u
+}
+
+// storeClaims decides about the new claims among the volumes of a node.
+func storeClaims(tx store.Tx, nodeID string, volumes []Reported, now time.Time) error {
+	for _, v := range volumes {
+		if v.Claim.Replica == "" {
+			continue
+		}
+		u := Unnamed{Replica: v.Claim.Replica}
+		if r := store.GetResource(tx, unnamedID(u.Replica)); r != nil {
+			if err := records.Decode(r, &u); err != nil {
+				return err
+			}
+		}
+		if slices.Contains(u.names(), v.Name) {
+			continue
+		}
+		writer := storepeek.Task(tx, v.Claim.TaskID)
+		if writer == nil {
+			writer = &api.Task{ID: v.Claim.TaskID}
+		} else if writer.NodeID != nodeID || replica.Of(writer) != u.Replica {
+			continue // a node speaks only for its own tasks
+		}
+		if err := records.Put(tx, unnamedKind, unnamedID(u.Replica), u.with(Claimed{v.Name, v.Claim}, writer, now)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func readUnnamed(tx store.ReadTx) (map[replica.ID]Unnamed, error) {
+	all, err := records.All[Unnamed](tx, unnamedKind)
+	byID := make(map[replica.ID]Unnamed, len(all))
+	for _, u := range all {
+		byID[u.Replica] = u
+	}
+	return byID, err
+}
+
+// forgetUnnamed deletes the choices of replicas that have neither a service nor a volume left.
+func forgetUnnamed(tx store.Tx) error {
+	unused, err := readUnnamed(tx)
+	if err != nil || len(unused) == 0 {
+		return err
+	}
+	for s := range storepeek.EachService(tx) {
+		delete(unused, replica.In(s.Spec.Annotations.Labels))
+	}
+	state, err := Read(tx)
+	if err != nil {
+		return err
+	}
+	for id, u := range unused {
+		if !slices.ContainsFunc(u.names(), func(name string) bool { return len(state.Locations[name]) > 0 }) {
+			err = errors.Join(err, store.DeleteResource(tx, unnamedID(id)))
+		}
+	}
+	return err
+}

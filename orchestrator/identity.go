@@ -1,0 +1,88 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+package orchestrator
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/moby/swarmkit/v2/api"
+
+	"satld/internal/replica"
+	"satld/internal/traits"
+	"satld/swarmspec"
+)
+
+// This file hands a service's replica.ID to the tasks of one slot, and from one spec to the next.
+
+// carryReplicaID keeps an update or a rollback from dropping the ID, and with it the data: the next spec may come from
+// another client, or be older than the ID. Only a spec that forces new tasks can bring another one.
+func carryReplicaID(old, next *api.ServiceSpec) {
+	before, wanted := replica.In(old.Annotations.Labels), replica.In(next.Annotations.Labels)
+	id := cmp.Or(before, wanted)
+	if old.Task.ForceUpdate != next.Task.ForceUpdate {
+		id = cmp.Or(wanted, before)
+	}
+	if !traits.OfService(next).KeepsReplica() {
+		id = ""
+	}
+	next.Annotations.Labels = id.Put(next.Annotations.Labels)
+}
+
+// identify gives a new task an ID, which may be "", if its slot is the one to have it.
+func (s *snapshot) identify(t *api.Task, id replica.ID) {
+	if id != "" && s.Service.Spec.GetReplicated() != nil && t.Slot != 0 && t.Slot == s.identifiedSlot() {
+		t.Annotations.Labels = id.Put(t.Annotations.Labels)
+	}
+}
+
+// identifiedSlot returns the number of the slot that has the ID. If none has, it is the next to be filled, or else the first.
+func (s *snapshot) identifiedSlot() uint64 {
+	var occupied []uint64
+	for _, sl := range s.slots {
+		if !s.occupied(sl) {
+			continue
+		}
+		if replica.Of(sl.last()) != "" {
+			return sl.key.number
+		}
+		occupied = append(occupied, sl.key.number)
+	}
+	if len(occupied) > 0 && uint64(len(occupied)) >= s.replicas() {
+		return occupied[0]
+	}
+	next := uint64(1)
+	for slices.Contains(occupied, next) {
+		next++
+	}
+	return next
+}
+
+// identifyExisting gives the ID to the tasks that are older than it, so that they keep their volumes without a restart.
+func (s *snapshot) identifyExisting() (changes []Change) {
+	id := replica.In(s.Service.Spec.Annotations.Labels)
+	if id == "" || isGlobal(s.Service) {
+		return nil
+	}
+	number := s.identifiedSlot()
+	for _, sl := range s.slots {
+		for _, t := range sl.live() {
+			if t.Slot != number || replica.Of(t) != "" {
+				continue
+			}
+			renewed := t.Spec.ForceUpdate != s.Service.Spec.Task.ForceUpdate && id != replica.OfContainer(swarmspec.ContainerID(t.ID))
+			if renewed {
+				continue // the ID is meant to leave its volumes behind
+			}
+			identified := t.Copy()
+			identified.Annotations.Labels = id.Put(t.Annotations.Labels)
+			changes = append(changes, Change{Reason: "task keeps its volumes", Update: []*api.Task{identified}})
+		}
+	}
+	return changes
+}
+
+// mustStopFirst reports whether an old task has data that rules out the preset's order.
+func (s *snapshot) mustStopFirst(t *api.Task) bool {
+	return s.outdated[t.ID] && replica.Of(t) != "" && traits.OfTask(t).MustStopFirst()
+}
