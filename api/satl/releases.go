@@ -46,6 +46,9 @@ type StackStatus struct {
 // DeployStack is the body of POST /satl/v1/stacks/{name}/deploy, which writes all of its services or none, and
 // responds with a StackDeployed. A deploy that waits for a migration sends one request for each step.
 type DeployStack struct {
+	// Missing has the directories beside the Compose file that it mounts, and that the client lacks. The daemon creates
+	// those again that its own tasks have used, unless their disk is not mounted.
+	Missing []string `json:",omitempty"`
 	// Deploy is "" in the first step, and then that of its response. The status is 409 if another deploy has come between.
 	Deploy   string            `json:",omitempty"`
 	Services []DeployedService `json:",omitempty"`
@@ -67,6 +70,8 @@ type StackDeployed struct {
 	Release  uint64            // the one that the deploy has made or retries; 0 if there is none
 	IDs      map[string]string // of the stack's services, by name
 	Warnings []string          `json:",omitempty"`
+	// Descriptions has those that are new or have changed, by the names of their services: see Diagnosis.Description.
+	Descriptions map[string]string `json:",omitempty"`
 }
 
 // RollbackStack is the body of POST /satl/v1/stacks/{name}/rollback, which responds with a StackRolledBack.

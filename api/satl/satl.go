@@ -18,11 +18,13 @@ import (
 type Stack struct {
 	Networks []network.CreateRequest
 	Services []swarm.ServiceSpec
+	Remove   []string `json:",omitempty"` // the services that the deploy removes first, by name
 }
 
 // StackWarnings is the response to POST /satl/v1/stacks/warnings, whose body is a Stack.
 type StackWarnings struct {
-	Warnings []string // about the services' specs, as a deploy would print them
+	Warnings     []string          // about the services' specs, as a deploy would print them
+	Descriptions map[string]string `json:",omitempty"` // as in StackDeployed
 }
 
 // WarningHeader has a warning for the user in a response whose body is an archive.

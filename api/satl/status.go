@@ -97,6 +97,8 @@ type Diagnosis struct {
 	Stable  uint64    // those of them that are not part of a crash loop
 	Desired uint64
 	Summary string // one line: the cause of Problem, or else the progress
+	// Description says in one line how updates treat the service and where its data keeps it, and why. A manager sets it only for selected services.
+	Description string `json:",omitempty"`
 
 	// Problem is why tasks do not serve. A broken service has one. So has one that is updating while the
 	// probes of a new task fail, which may still be a slow start.

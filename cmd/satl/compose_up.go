@@ -29,6 +29,7 @@ func newComposeUp(docker command.Cli, project inProject) *cobra.Command {
 	cmd.Flags().Bool("with-registry-auth", false, "Send your logins to registries along with the services, for nodes to pull with")
 	cmd.Flags().String("resolve-image", string(deploy.ResolveAlways), "When to ask registries for the digests of images: always, changed or never")
 	rebuild := cmd.Flags().Bool("build", false, "Build the images first, even if they exist")
+	renew := cmd.Flags().BoolP("renew-anon-volumes", "V", false, "Replace the tasks, and give them new anonymous volumes")
 	scale := cmd.Flags().StringToInt("scale", nil, "Replicas instead of those in the file, as `SERVICE=N`")
 	cmd.Flag("scale").DefValue = ""
 	flags := addDeployFlags(cmd)
@@ -45,6 +46,9 @@ func newComposeUp(docker command.Cli, project inProject) *cobra.Command {
 			docker: docker, flags: flags, wait: *wait || !*detach || flags.waits(),
 			prune: *prune, rebuild: *rebuild, otherName: source.NameWithoutEnvFile,
 		}
+		if *renew { // not those of dependencies, such as a database
+			d.renew = func(service string) bool { return len(args) == 0 || slices.Contains(args, service) }
+		}
 		return d.deployProject(cmd.Context(), p)
 	})
 	return cmd
@@ -60,6 +64,7 @@ func (d deployment) deployProject(ctx context.Context, p *compose.Project) error
 	if d.prune { // the services of inactive profiles stay
 		d.stack.Remove = func(service string) bool { return !p.Defines(service) }
 	}
+	d.stack.RemoveFlag = d.flags.removeFlag()
 	if goOn, err := d.ensureCluster(ctx); !goOn {
 		return err
 	}
@@ -100,7 +105,7 @@ func (d deployment) composeStack(ctx context.Context, p *compose.Project) (deplo
 	}
 	p.AdaptTo(daemon.OSType)
 	stack.Complete = p.Client(api, deployed).Complete
-	stack.ShareVolumes = true
+	stack.Compose, stack.Renew, stack.Missing = true, d.renew, p.MissingSources()
 	stack.Secrets, stack.Configs = p.Content()
 	stack.Pull, err = d.provideImages(ctx, p, deployed)
 	return stack, err

@@ -46,6 +46,14 @@ func (f *deployFlags) resolve() deploy.Resolve {
 	return deploy.Resolve(f.cmd.Flag("resolve-image").Value.String())
 }
 
+// removeFlag returns the flag with which the command removes services that have left the file.
+func (f *deployFlags) removeFlag() string {
+	if f.cmd.Flag("prune") != nil {
+		return "--prune"
+	}
+	return "--remove-orphans"
+}
+
 // waits reports whether a flag implies waiting for the services.
 func (f *deployFlags) waits() bool { return f.atomic || f.hasTimeout() }
 
@@ -74,6 +82,7 @@ type deployment struct {
 	docker      command.Cli
 	flags       *deployFlags
 	stack       deploy.Stack
+	renew       func(service string) bool
 	stages      []compose.Stage // nil for one with all services
 	wait, quiet bool
 	prune       bool   // remove the services that the file no longer has

@@ -212,6 +212,9 @@ func (p *page) addService(d satl.Diagnosis, now time.Time) {
 		p.addProblem(d.Problem)
 	}
 	p.add("  image: ", d.Image)
+	if d.Description != "" {
+		p.add("  handling: ", d.Description)
+	}
 	if d.RestartsLeft != nil {
 		p.add("  restarts: ", fmt.Sprintf("%d, %d left in the budget", d.Restarts, *d.RestartsLeft))
 	} else if d.Restarts > 0 {

@@ -27,8 +27,14 @@ func In(labels map[string]string) bool { return labels[Label] == Production }
 // may rule them out: start-first must not outlast the addition of a volume.
 const LabelFilled = Label + ".filled"
 
-// UpdateOrder is the name of start-first in LabelFilled.
-const UpdateOrder = "update-order"
+// Names in LabelFilled.
+const (
+	UpdateOrder = "update-order"
+	Recovery    = "health-start-limit-data"
+)
+
+// RecoveryLimit is how long a task with data may take to start.
+const RecoveryLimit = "15m"
 
 // Filled reports whether the preset has written a setting into the spec with these labels.
 func Filled(labels map[string]string, name string) bool {

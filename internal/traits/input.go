@@ -74,6 +74,13 @@ func SeenBy(tasks ...*api.Task) (seen Seen) {
 	return seen
 }
 
+// Current returns the tasks whose findings describe a service now: those that should run, or have completed.
+func Current(tasks []*api.Task) []*api.Task {
+	return slices.DeleteFunc(slices.Clone(tasks), func(t *api.Task) bool {
+		return t.DesiredState > api.TaskStateCompleted && t.Status.State != api.TaskStateCompleted
+	})
+}
+
 // FromTemplate reads the part of a spec that each task has.
 func FromTemplate(t *api.TaskSpec) Spec {
 	spec := Spec{Restart: t.Restart}

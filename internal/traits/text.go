@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"satld/internal/preset"
 )
 
 // mostNamed is how many mounts a line names.
@@ -42,6 +44,9 @@ func (h Hold) String() string {
 // String returns the conclusions in one line.
 func (d Description) String() string {
 	parts := []string{d.updatesText(), d.dataText()}
+	if d.Recovers {
+		parts = append(parts, "a new task gets "+preset.RecoveryLimit+" to start")
+	}
 	switch d.Lifetime {
 	case Job:
 		parts[0] = "it runs to its end, because it is a job"

@@ -25,6 +25,7 @@ type Description struct {
 	Order    Order
 	Lifetime Lifetime
 	Single   bool // it has at most one replica
+	Recovers bool // the preset gives its start the time of a database
 }
 
 // Hold is something that two tasks cannot safely have at the same time.
@@ -110,7 +111,7 @@ func Describe(spec Spec, seen Seen) Description {
 	if spec.PerNode > 0 {
 		hold(NodeLimit, strconv.FormatUint(spec.PerNode, 10), OnOtherNodes)
 	}
-	d.Order = d.orderOf(spec)
+	d.Order, d.Recovers = d.orderOf(spec), preset.Filled(spec.Labels, preset.Recovery)
 	return d
 }
 

@@ -39,10 +39,7 @@ type presetTarget struct {
 func (k *Checker) ApplyPreset(spec *swarm.ServiceSpec, current *api.Service) (warnings []string) {
 	t := presetTarget{ServiceSpec: spec, current: current, cluster: k.clusterLabels()}
 	if t.wanted() {
-		t.onHost = slices.ContainsFunc(taskNetworks(spec), func(at swarm.NetworkAttachmentConfig) bool {
-			n, err := k.Networks.Find(at.Target, "") // resolveNetworks reports an error
-			return err == nil && n.IsHost()
-		})
+		t.onHost = slices.ContainsFunc(taskNetworks(spec), func(at swarm.NetworkAttachmentConfig) bool { return k.isHostNetwork(at.Target) })
 	}
 	return t.apply()
 }

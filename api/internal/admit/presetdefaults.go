@@ -23,7 +23,6 @@ const (
 
 	filledMonitor         = "update-monitor"
 	filledRollbackMonitor = "rollback-monitor"
-	filledRecovery        = "health-start-limit-data"
 	filledPatience        = "health-replace-after"
 )
 
@@ -45,7 +44,7 @@ var presetDefaults = []presetDefault{
 	{"rollback-order", presetTarget.updatesStartFirst, field(func(s *swarm.ServiceSpec) *string { return &rollout(&s.RollbackConfig).Order }, swarm.UpdateOrderStartFirst)},
 	{filledRollbackMonitor, presetTarget.updatesStartFirst, field(func(s *swarm.ServiceSpec) *time.Duration { return &rollout(&s.RollbackConfig).Monitor }, presetMonitor)},
 	{"health-inherit", presetTarget.lacksProbe, probeLabel(healthcheck.LabelInherit, "auto")},
-	{filledRecovery, presetTarget.recoversData, probeLabel(labelStartLimit, "15m")},
+	{preset.Recovery, presetTarget.recoversData, probeLabel(labelStartLimit, preset.RecoveryLimit)},
 	{"health-start-limit", presetTarget.replacesByCount, probeLabel(labelStartLimit, "5m")},
 	{"ready-start-limit", presetTarget.hasOnlyReadiness, probeLabel(healthcheck.ReadyPrefix+"start-limit", "5m")},
 	{filledPatience, presetTarget.isSoleWithData, probeLabel(labelReplaceAfter, "5m")},

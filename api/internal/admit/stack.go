@@ -72,7 +72,7 @@ func (k *Checker) Stack(stack satl.Stack) error {
 			return fmt.Errorf("networks.%s: %w", strings.TrimPrefix(n.Name, n.Labels[stackLabel]+"_"), err)
 		}
 	}
-	ports, others := k.publishedByOthers(stack.Services), k.Together(stack.Services).serviceLabelsByName()
+	ports, others := k.publishedByOthers(stack), k.Together(stack.Services).serviceLabelsByName()
 	dependents := k.dependents(stack.Services...)
 	var specs []*api.ServiceSpec
 	for i := range stack.Services {
@@ -111,12 +111,12 @@ func (k *Checker) Stack(stack satl.Stack) error {
 }
 
 // publishedByOthers returns the names of the services in the cluster by the port that they
-// publish on every node, without those that the stack replaces.
-func (k *Checker) publishedByOthers(replaced []swarm.ServiceSpec) map[portKey]string {
+// publish on every node, without those that the stack replaces or removes.
+func (k *Checker) publishedByOthers(stack satl.Stack) map[portKey]string {
 	ports := make(map[portKey]string)
 	for _, s := range objects.Services(k.Cluster) {
 		name := s.Spec.Annotations.Name
-		if slices.ContainsFunc(replaced, func(r swarm.ServiceSpec) bool { return r.Name == name }) {
+		if slices.Contains(stack.Remove, name) || slices.ContainsFunc(stack.Services, func(r swarm.ServiceSpec) bool { return r.Name == name }) {
 			continue
 		}
 		var published []*api.PortConfig

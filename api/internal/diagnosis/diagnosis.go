@@ -26,6 +26,7 @@ import (
 	"satld/internal/loop"
 	"satld/internal/rolloutstate"
 	"satld/internal/taskstate"
+	"satld/internal/traits"
 	"satld/orchestrator"
 	"satld/swarmspec"
 )
@@ -44,6 +45,8 @@ type Input struct {
 
 	Required      map[string]string // see requiredBy
 	IgnoredLabels []string          // warnings about misspelled ones
+
+	local bool // made from this node's containers, which lack most of the spec
 }
 
 // Record is the record of a failed deploy.
@@ -129,8 +132,20 @@ func Of(in Input) satl.Diagnosis {
 	if d.Job {
 		d.Serving, d.Stable, d.Desired = 0, 0, 0
 	}
+	d.Description = in.description()
 	d.Notes = slices.Concat(in.portNotes(all), in.appNotes(), in.notes(d))
 	return d
+}
+
+// description returns satl.Diagnosis.Description.
+func (in Input) description() string {
+	switch {
+	case in.local:
+		return traits.Describe(traits.Spec{Mounts: in.Service.Spec.Task.GetContainer().Mounts}, traits.Seen{}).String()
+	case in.Selected:
+		return traits.OfService(&in.Service.Spec, traits.Current(in.Tasks)...).String()
+	}
+	return ""
 }
 
 // trouble is a problem of one slot, or of the service.

@@ -22,6 +22,7 @@ import (
 	"satld/internal/condition"
 	"satld/internal/fault"
 	"satld/internal/stacks"
+	"satld/internal/traits"
 )
 
 // member is a Cluster that knows when it last heard from a leader: see cluster.Node.Heard.
@@ -102,7 +103,7 @@ func localInputs(containers []executor.Snapshot, node *api.Node, lost, now time.
 		t := taskOf(c)
 		in, ok := services[c.ServiceID]
 		if !ok {
-			in = Input{Now: now, ServiceView: objects.ServiceView{Nodes: map[string]*api.Node{node.ID: node}, Service: &api.Service{
+			in = Input{Now: now, local: true, ServiceView: objects.ServiceView{Nodes: map[string]*api.Node{node.ID: node}, Service: &api.Service{
 				ID: c.ServiceID, Meta: t.Meta, SpecVersion: t.SpecVersion,
 				Spec: api.ServiceSpec{Annotations: t.ServiceAnnotations, Task: t.Spec, Mode: &api.ServiceSpec_Replicated{Replicated: &api.ReplicatedService{}}},
 			}}}
@@ -119,7 +120,7 @@ func localInputs(containers []executor.Snapshot, node *api.Node, lost, now time.
 
 // taskOf returns as much of a container's task as a diagnosis needs.
 func taskOf(c executor.Snapshot) *api.Task {
-	spec := &api.ContainerSpec{Image: c.Image, Labels: c.Config.Labels, CapabilityAdd: c.HostConfig.CapAdd}
+	spec := &api.ContainerSpec{Image: c.Image, Labels: c.Config.Labels, CapabilityAdd: c.HostConfig.CapAdd, Mounts: traits.Mounts(c.HostConfig.Mounts)}
 	if h := c.Config.Healthcheck; h != nil {
 		spec.Healthcheck = &api.HealthConfig{Test: h.Test}
 	}

@@ -361,13 +361,16 @@ func (h *Handler) stackWarnings(w http.ResponseWriter, r *http.Request) error {
 	for _, s := range objects.Services(h.Cluster) {
 		deployed[s.Spec.Annotations.Name] = s
 	}
-	out := satl.StackWarnings{Warnings: []string{}}
+	out := satl.StackWarnings{Warnings: []string{}, Descriptions: map[string]string{}}
 	for _, spec := range stack.Services {
-		_, warnings, err := h.Admit.Preview(&spec, deployed[spec.Name])
+		next, warnings, err := h.Admit.Preview(&spec, deployed[spec.Name])
 		if err != nil {
 			return err
 		}
 		out.Warnings = append(out.Warnings, warnings...)
+		if text := h.Admit.NewDescription(next, deployed[spec.Name]); text != "" {
+			out.Descriptions[spec.Name] = text
+		}
 	}
 	return httpx.WriteJSON(w, http.StatusOK, out)
 }

@@ -33,7 +33,15 @@ type deployer interface {
 	DeployStack(context.Context, stacks.Step) (stacks.Result, error)
 }
 
-var _ deployer = (*cluster.Node)(nil)
+// recreator is a Cluster that knows the directories of this node.
+type recreator interface {
+	RecreateDeleted(ctx context.Context, paths []string) ([]string, error)
+}
+
+var (
+	_ deployer  = (*cluster.Node)(nil)
+	_ recreator = (*cluster.Node)(nil)
+)
 
 var errNoReleases = fault.NotSupported("the leader of the cluster keeps no releases of stacks: upgrade all managers")
 
@@ -51,20 +59,42 @@ func (h *Handler) deployStack(w http.ResponseWriter, r *http.Request) error {
 		return err
 	}
 	specs, admitted := make([]*api.ServiceSpec, len(declared)), make([]admit.Result, len(declared))
+	descriptions := map[string]string{}
 	for i, s := range in.Services {
 		if specs[i], admitted[i], err = h.admitDeployed(r.Context(), h.Admit.Together(declared), s); err != nil {
 			return fmt.Errorf("service %s: %w", s.Spec.Name, err)
 		}
+		if text := h.Admit.NewDescription(specs[i], h.serviceNamed(s.Spec.Name)); text != "" {
+			descriptions[s.Spec.Name] = text
+		}
+	}
+	recreated, err := h.recreateDeleted(r.Context(), in.Missing)
+	if err != nil {
+		return err
 	}
 	out, err := h.writeStep(r.Context(), step, specs)
 	if err != nil {
 		return err
 	}
+	out.Warnings, out.Descriptions = recreated, descriptions
 	for i, a := range admitted {
 		h.logAdmission(declared[i].Name, a)
 		out.Warnings = append(out.Warnings, a.Warnings...)
 	}
 	return httpx.WriteJSON(w, http.StatusOK, out)
+}
+
+// recreateDeleted serves satl.DeployStack.Missing, and returns a warning for each directory that it creates.
+func (h *Handler) recreateDeleted(ctx context.Context, missing []string) (warnings []string, _ error) {
+	node, ok := h.Cluster.(recreator)
+	if !ok || len(missing) == 0 {
+		return nil, nil
+	}
+	created, err := node.RecreateDeleted(ctx, missing)
+	for _, dir := range created {
+		warnings = append(warnings, fmt.Sprintf("WARNING: directory %s was deleted, and is created again without its files: a task that keeps running sees it after a restart", dir))
+	}
+	return warnings, err
 }
 
 // declaredSpecs returns the specs of a request, if it is consistent.

@@ -12,15 +12,15 @@ import (
 // Deleted returns those of some paths that tasks have written to, and that are gone although their disk is mounted.
 // d must be of this node.
 func (d Directories) Deleted(ctx context.Context, paths []string) (deleted []string) {
-	for source, info := range new(hostdir.Inspector).Inspect(ctx, paths) {
+	for _, source := range paths {
 		i := slices.IndexFunc(d.Uses, func(u Use) bool { return u.Path == source })
-		if i < 0 || info.Kind != hostdir.Missing {
+		if i < 0 || d.Uses[i].File || d.Uses[i].Remote {
 			continue
 		}
-		if u := d.Uses[i]; !u.File && !u.Remote && !info.Unmounted(source, u.MountPoint()) {
+		info := new(hostdir.Inspector).Inspect(ctx, []string{source})[source]
+		if info.Kind == hostdir.Missing && !info.Unmounted(source, d.Uses[i].MountPoint()) {
 			deleted = append(deleted, source)
 		}
 	}
-	slices.Sort(deleted)
 	return deleted
 }

@@ -10,6 +10,7 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -155,3 +156,20 @@ func (c Client) Complete(spec *swarm.ServiceSpec) {
 
 // Content returns the content of the secrets and configs that have no file, by their names in the cluster.
 func (p *Project) Content() (secrets, configs map[string]string) { return p.secrets, p.configs }
+
+// MissingSources returns the directories below the project's that Docker Compose would create for its bind mounts.
+func (p *Project) MissingSources() (missing []string) {
+	for _, s := range p.model.Services {
+		for _, v := range s.Volumes {
+			beside := strings.HasPrefix(v.Source, p.model.WorkingDir+string(filepath.Separator))
+			if !beside || v.Bind == nil || !bool(v.Bind.CreateHostPath) {
+				continue
+			}
+			if _, err := os.Lstat(v.Source); errors.Is(err, fs.ErrNotExist) { // a dangling link may lead to a disk
+				missing = append(missing, v.Source)
+			}
+		}
+	}
+	slices.Sort(missing)
+	return slices.Compact(missing)
+}

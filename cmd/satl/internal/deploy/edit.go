@@ -44,10 +44,20 @@ func (p *Plan) editOne(ctx context.Context, s *Service, change func(*swarm.Servi
 		return err
 	}
 	s.Before, s.declared = &now, now.Spec
+	if !isScaledToZero(now.Spec) { // a project from release 0.5.0 must not lose its volumes to this change
+		if err := p.daemon.identify(ctx, &s.declared, &now); err != nil {
+			return err
+		}
+	}
 	change(&s.declared)
 	s.forced = s.declared.TaskTemplate.ForceUpdate != now.Spec.TaskTemplate.ForceUpdate
 	_, err = p.daemon.ServiceUpdate(ctx, s.ID, now.Version, s.declared, swarm.ServiceUpdateOptions{}) // its deploy has shown the warnings
 	return err
+}
+
+func isScaledToZero(spec swarm.ServiceSpec) bool {
+	r := spec.Mode.Replicated
+	return r != nil && r.Replicas != nil && *r.Replicas == 0
 }
 
 // StopOrder returns the services in groups, each before those that its services start after.

@@ -59,14 +59,17 @@ type Stack struct {
 	Complete         func(*swarm.ServiceSpec)           // adds what File cannot express
 	Auth             func(image string) (string, error) // returns the encoded credentials for an image's registry
 	Remove           func(service string) bool          // reports whether to remove a service that File lacks
+	RemoveFlag       string                             // the flag that sets Remove, for advice
+	Renew            func(service string) bool          // reports whether a service gets new anonymous volumes
+	Missing          []string                           // see satl.DeployStack
 	Defines          func(service string) bool          // reports whether the project has a service, even if File lacks it
 	Pull             map[string]PullPolicy              // by service
 
 	// Login is like Auth, but these credentials only find and fetch an image, and are not stored.
-	Login        func(image string) (string, error)
-	ShareVolumes bool // replicas share their named volumes
-	DryRun       bool // planning pulls no image
-	Atomic       bool // refuse a daemon that cannot roll the stack back
+	Login   func(image string) (string, error)
+	Compose bool // replicas share their named volumes, and a single one keeps its unnamed ones
+	DryRun  bool // planning pulls no image
+	Atomic  bool // refuse a daemon that cannot roll the stack back
 }
 
 // Plan is a checked stack, compared with the cluster.
@@ -80,8 +83,9 @@ type Plan struct {
 
 	secrets, configs *files
 
-	atomic bool
-	last   satl.StackDeployed // the result of the last step
+	missing []string
+	atomic  bool
+	last    satl.StackDeployed // the result of the last step
 }
 
 // Filter selects the objects of a stack.
@@ -114,12 +118,16 @@ func NewPlan(ctx context.Context, d Daemon, stack Stack) (*Plan, error) {
 		if stack.Complete != nil {
 			stack.Complete(&spec)
 		}
-		if stack.ShareVolumes {
+		if stack.Compose {
 			shareVolumes(&spec)
 		}
 		stack.renameService(&spec, name)
 		checked.Services = append(checked.Services, spec)
 	}
+	if err := p.planServices(ctx, checked.Services, stack); err != nil {
+		return nil, err
+	}
+	checked.Remove, p.missing = p.orphanNames(), stack.Missing
 	if err := d.Call(ctx, http.MethodPost, "/stacks/check", &checked, nil); err != nil {
 		return nil, err
 	}
@@ -133,9 +141,6 @@ func NewPlan(ctx context.Context, d Daemon, stack Stack) (*Plan, error) {
 		if err := f.choose(ctx); err != nil {
 			return nil, err
 		}
-	}
-	if err := p.planServices(ctx, checked.Services, stack.Remove); err != nil {
-		return nil, err
 	}
 	return p, p.pinImages(ctx, stack)
 }
@@ -213,6 +218,7 @@ func (p *Plan) describeWarnings(ctx context.Context) error {
 		return nil
 	}
 	p.daemon.printWarnings(out.Warnings)
+	p.daemon.printDescriptions(out.Descriptions)
 	return err
 }
 

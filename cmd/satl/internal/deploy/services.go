@@ -29,10 +29,11 @@ type Service struct {
 	declared swarm.ServiceSpec // refers to secrets and configs by their declared names
 	auth     string
 	forced   bool // its tasks are replaced although the spec is the same
+	renewed  bool // they are replaced to get new anonymous volumes
 	written  bool
 }
 
-func (p *Plan) planServices(ctx context.Context, specs []swarm.ServiceSpec, remove func(string) bool) error {
+func (p *Plan) planServices(ctx context.Context, specs []swarm.ServiceSpec, stack Stack) error {
 	deployed, err := p.daemon.ServiceList(ctx, swarm.ServiceListOptions{Filters: Filter(p.name)})
 	if err != nil {
 		return err
@@ -43,15 +44,26 @@ func (p *Plan) planServices(ctx context.Context, specs []swarm.ServiceSpec, remo
 		byName[spec.Name] = &Service{Name: spec.Name, declared: spec}
 		all = append(all, byName[spec.Name])
 	}
+	var staying []*swarm.Service
 	for _, old := range deployed {
 		if s := byName[old.Spec.Name]; s != nil {
 			s.ID, s.Before = old.ID, &old
-		} else if remove != nil && remove(Key(old.Spec)) {
+		} else if stack.Remove != nil && stack.Remove(Key(old.Spec)) {
 			p.orphans = append(p.orphans, old)
+		} else if stack.Defines == nil || !stack.Defines(Key(old.Spec)) {
+			staying = append(staying, &old)
 		}
 	}
 	p.Services = inStartOrder(p.name, all)
-	return nil
+	for _, orphan := range staying {
+		if err := p.checkOrphan(ctx, orphan, stack.RemoveFlag); err != nil {
+			return err
+		}
+	}
+	if !stack.Compose {
+		return nil
+	}
+	return p.identifyReplicas(ctx, stack.Renew)
 }
 
 // inStartOrder sets the After of services, and sorts them by it. A rollout waits for the run of a job only if that was written first.
@@ -102,7 +114,7 @@ func (p *Plan) spec(s *Service) swarm.ServiceSpec {
 	if s.Before != nil {
 		spec.TaskTemplate.ForceUpdate = s.Before.Spec.TaskTemplate.ForceUpdate
 	}
-	if s.forced {
+	if s.forced || s.renewed {
 		spec.TaskTemplate.ForceUpdate++
 	}
 	return spec

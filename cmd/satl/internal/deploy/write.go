@@ -5,6 +5,7 @@ package deploy
 import (
 	"context"
 	"fmt"
+	"maps"
 	"net/http"
 	"net/url"
 	"slices"
@@ -60,9 +61,7 @@ func (p *Plan) Write(ctx context.Context, services []*Service) error {
 
 func (p *Plan) writeTogether(ctx context.Context, services []*Service) error {
 	step := satl.DeployStack{Deploy: p.last.Deploy}
-	for _, s := range p.orphans {
-		step.Remove = append(step.Remove, s.Spec.Name)
-	}
+	step.Remove, step.Missing = p.orphanNames(), p.missing
 	for _, s := range services {
 		step.Services = append(step.Services, satl.DeployedService{Spec: p.spec(s), RegistryAuth: s.auth})
 	}
@@ -89,6 +88,7 @@ func (p *Plan) send(ctx context.Context, step satl.DeployStack) error {
 	}
 	p.last = result
 	p.daemon.printWarnings(result.Warnings)
+	p.daemon.printDescriptions(result.Descriptions)
 	return nil
 }
 
@@ -104,6 +104,12 @@ func (p *Plan) Conclude(ctx context.Context, failed []string) (_ satl.StackDeplo
 func (d Daemon) printWarnings(warnings []string) {
 	for _, warning := range warnings {
 		fmt.Fprintln(d.Err, escape.Line(warning))
+	}
+}
+
+func (d Daemon) printDescriptions(byService map[string]string) {
+	for _, name := range slices.Sorted(maps.Keys(byService)) {
+		d.say("Service %s: %s", name, byService[name])
 	}
 }
 

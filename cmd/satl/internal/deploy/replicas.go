@@ -1,0 +1,71 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+package deploy
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/docker/docker/api/types/filters"
+	"github.com/docker/docker/api/types/swarm"
+
+	"satld/internal/replica"
+	"satld/internal/traits"
+)
+
+// identifyReplicas gives the services of a Compose project their replica.ID. renew, which may be nil, selects those that get a new one.
+func (p *Plan) identifyReplicas(ctx context.Context, renew func(service string) bool) error {
+	for _, s := range p.Services {
+		before := s.Before
+		s.renewed = renew != nil && renew(s.Key()) && traits.OfRequest(&s.declared).Lifetime != traits.Job
+		if s.renewed {
+			before = nil
+		}
+		if err := p.daemon.identify(ctx, &s.declared, before); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// identify gives a spec the ID of the deployed service, which may be nil. A service with one replica gets its first ID.
+func (d Daemon) identify(ctx context.Context, spec *swarm.ServiceSpec, deployed *swarm.Service) error {
+	description := traits.OfRequest(spec)
+	if !description.KeepsReplica() {
+		return nil
+	}
+	var id replica.ID
+	if deployed != nil {
+		id = replica.In(deployed.Spec.Labels)
+	}
+	if id == "" && description.Single && deployed != nil {
+		tasks, err := d.liveTasks(ctx, deployed)
+		if err != nil {
+			return err
+		}
+		for _, t := range tasks {
+			if c := t.Status.ContainerStatus; c != nil { // its data may be stored under its host name
+				id = cmp.Or(id, replica.OfContainer(c.ContainerID))
+			}
+		}
+	}
+	if id == "" && description.Single {
+		id = replica.NewID()
+	}
+	spec.Labels = id.Put(spec.Labels)
+	return nil
+}
+
+// liveTasks returns the tasks of a service that run or are about to, oldest first.
+func (d Daemon) liveTasks(ctx context.Context, s *swarm.Service) ([]swarm.Task, error) {
+	tasks, err := d.TaskList(ctx, swarm.TaskListOptions{Filters: filters.NewArgs(filters.Arg("service", s.ID))})
+	if err != nil {
+		return nil, fmt.Errorf("list the tasks of service %s: %w", s.Spec.Name, err)
+	}
+	slices.SortFunc(tasks, func(a, b swarm.Task) int { return a.CreatedAt.Compare(b.CreatedAt) })
+	return slices.DeleteFunc(tasks, func(t swarm.Task) bool {
+		return t.DesiredState != swarm.TaskStateRunning && t.DesiredState != swarm.TaskStateReady
+	}), nil
+}
