@@ -202,25 +202,25 @@ func TestDatabaseTutorial(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	load := startRowLoad(s, strings.TrimSpace(string(password)))
+	load := s.StartRowLoad(strings.TrimSpace(string(password)), 5432)
 	page.Run("Crash")
-	load.check("a crash of the database")
+	load.Check("a crash of the database")
 	losesNoRequest(s, "8000", func() {
 		d.Kill()
-		load.check("a crash of the daemon")
+		load.Check("a crash of the daemon")
 		d.Start()
-		load.check("the next daemon has started")
+		load.Check("the next daemon has started")
 	})
 	page.Run("Update")
-	load.check("an update")
+	load.Check("an update")
 
-	_, before := load.position()
+	_, before := load.Position()
 	page.Next("Snapshot and rollback")
-	after, _ := load.position()
-	load.more("the snapshot")
+	after, _ := load.Position()
+	load.More("the snapshot")
 	page.Next("Snapshot and rollback")
-	load.rolledBack(before, after)
-	load.check("a rollback")
+	load.RolledBack(before, after)
+	load.Check("a rollback")
 
 	page.Run("Scheduled snapshots")
 	page.Run("Backup")
@@ -253,7 +253,7 @@ func TestDatabaseTutorial(t *testing.T) {
 		t.Errorf("the command before a snapshot has not run:\n%s", log)
 	}
 	page.Run("Move the database", "node2", nodeID)
-	load.check("a move")
+	load.Check("a move")
 	if running := s.Nodes[1].Docker("ps", "--format", "{{.Names}}"); !strings.HasPrefix(running, "shop_db.1.") {
 		t.Errorf("containers of the other node after the move: %s", running)
 	}

@@ -44,6 +44,8 @@ type Daemon struct {
 	Cgroup  string   // directory of the cgroup it starts in; "" is that of the tests
 
 	Programs string // directory of the programs it runs; "" is Bin
+
+	mountsOf string // directory in /proc of the process whose mount namespace it runs in; "" is that of the tests
 }
 
 // Program returns the path of the satld that the daemon runs.
@@ -153,7 +155,11 @@ func (d *Daemon) InNamespace(argv ...string) []string {
 	if d.Netns == "" {
 		return argv
 	}
-	return append([]string{"nsenter", "--net=" + NetnsDir + d.Netns, "--"}, argv...)
+	enter := []string{"nsenter", "--net=" + NetnsDir + d.Netns}
+	if d.mountsOf != "" {
+		enter = append(enter, "--mount="+d.mountsOf+"/ns/mnt")
+	}
+	return slices.Concat(enter, []string{"--"}, argv)
 }
 
 // Start runs the daemon and waits until it answers.
@@ -259,7 +265,7 @@ func (d *Daemon) destroy() {
 // leftovers lists what the daemon has left on the machine.
 func (d *Daemon) leftovers() []string {
 	var left []string
-	if data, err := os.ReadFile("/proc/self/mountinfo"); err == nil {
+	if data, err := os.ReadFile(cmp.Or(d.mountsOf, "/proc/self") + "/mountinfo"); err == nil {
 		for line := range strings.Lines(string(data)) {
 			if strings.Contains(line, d.Dir) {
 				left = append(left, "mount "+strings.TrimSpace(line))

@@ -21,6 +21,7 @@ import (
 	"github.com/vishvananda/netns"
 
 	"satld/internal/resolvconf"
+	"satld/test/testutil"
 )
 
 // NetnsDir holds the named network namespaces.
@@ -59,6 +60,30 @@ func NewSite(t *testing.T, n int, extra ...string) *Site {
 func (s *Site) AddNode(extra ...string) *Daemon {
 	s.T.Helper()
 	d := s.addMachine(extra...)
+	d.Start()
+	d.loadApp()
+	return d
+}
+
+// AddNodeWithDisk starts another node, which has its own, empty file system at dir. Its mount namespace
+// keeps a copy of the mounts that other tests have at that moment, until they remove the mount points.
+func (s *Site) AddNodeWithDisk(dir string) *Daemon {
+	s.T.Helper()
+	// This process keeps the namespace while the daemon restarts.
+	holder := exec.Command("unshare", "--mount", "sh", "-ec", `mount -t tmpfs -o mode=755 disk "$0"; echo disk is ready; exec sleep infinity`, dir)
+	output := new(testutil.Buffer)
+	holder.Stdout, holder.Stderr = output, output
+	if err := StartTied(holder); err != nil {
+		s.T.Fatal(err)
+	}
+	s.T.Cleanup(func() {
+		Signal(s.T, holder.Process.Pid, syscall.SIGKILL)
+		_ = holder.Wait() // reports the signal
+	})
+	output.Await(s.T, "disk is ready")
+
+	d := s.addMachine()
+	d.mountsOf = fmt.Sprint("/proc/", holder.Process.Pid)
 	d.Start()
 	d.loadApp()
 	return d

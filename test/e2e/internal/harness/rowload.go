@@ -1,9 +1,11 @@
 // SPDX-License-Identifier: BSD-2-Clause
 
-package guides
+package harness
 
 import (
 	"context"
+	"errors"
+	"fmt"
 	"net"
 	"slices"
 	"strconv"
@@ -13,34 +15,40 @@ import (
 
 	"github.com/jackc/pgx/v5/pgconn"
 
-	"satld/test/e2e/internal/harness"
 	"satld/test/testutil"
 )
 
-// rowLoad inserts the numbers 1, 2, 3 ... into a table of PostgreSQL through a published port,
+// RowLoad inserts the numbers 1, 2, 3 ... into a table of PostgreSQL through a published port,
 // each in its own transaction, and remembers which of them the server has confirmed. A number
 // whose outcome is unknown is not sent again.
-type rowLoad struct {
+type RowLoad struct {
 	t      *testing.T
 	config *pgconn.Config
 
 	mu        sync.Mutex
 	sent      int
 	confirmed []int
+	lastErr   error // of the latest attempt
 }
 
-// startRowLoad starts the load on port 5432 of the site's first node.
-func startRowLoad(s *harness.Site, password string) *rowLoad {
+// undefinedTable is PostgreSQL's error code for a table that does not exist.
+const undefinedTable = "42P01"
+
+// StartRowLoad starts the load on a port of the site's first node. If that fails, a connection tries the other ports.
+func (s *Site) StartRowLoad(password string, port uint16, otherPorts ...uint16) *RowLoad {
 	s.T.Helper()
-	config, err := pgconn.ParseConfig("host=" + s.Addr(0) + " port=5432 user=postgres sslmode=disable connect_timeout=5 password=" + password)
+	config, err := pgconn.ParseConfig(fmt.Sprintf("host=%s port=%d user=postgres sslmode=disable connect_timeout=5 password=%s", s.Addr(0), port, password))
 	if err != nil {
 		s.T.Fatal(err)
 	}
-	config.DialFunc = func(ctx context.Context, network, addr string) (net.Conn, error) {
-		return harness.DialIn(ctx, s.ClientNS(), network, addr)
+	for _, other := range otherPorts {
+		config.Fallbacks = append(config.Fallbacks, &pgconn.FallbackConfig{Host: config.Host, Port: other})
 	}
-	l := &rowLoad{t: s.T, config: config}
-	l.query("CREATE TABLE numbers (n int PRIMARY KEY)")
+	config.DialFunc = func(ctx context.Context, network, addr string) (net.Conn, error) {
+		return DialIn(ctx, s.ClientNS(), network, addr)
+	}
+	l := &RowLoad{t: s.T, config: config}
+	l.Query("CREATE TABLE numbers (n int PRIMARY KEY)")
 	ctx, stop := context.WithCancel(context.Background())
 	ended := make(chan struct{})
 	go func() {
@@ -48,6 +56,9 @@ func startRowLoad(s *harness.Site, password string) *rowLoad {
 		l.run(ctx)
 	}()
 	s.T.Cleanup(func() {
+		if err := l.err(); err != nil && s.T.Failed() {
+			s.T.Logf("the last insert: %v", err)
+		}
 		stop()
 		<-ended
 	})
@@ -55,7 +66,7 @@ func startRowLoad(s *harness.Site, password string) *rowLoad {
 }
 
 // run inserts numbers until ctx ends. After an error it connects again.
-func (l *rowLoad) run(ctx context.Context) {
+func (l *RowLoad) run(ctx context.Context) {
 	var conn *pgconn.PgConn
 	for ; ctx.Err() == nil; time.Sleep(30 * time.Millisecond) {
 		conn = l.insert(ctx, conn)
@@ -67,7 +78,7 @@ func (l *rowLoad) run(ctx context.Context) {
 
 // insert inserts the next number. It returns the connection for the next one, or nil after an
 // error.
-func (l *rowLoad) insert(ctx context.Context, conn *pgconn.PgConn) *pgconn.PgConn {
+func (l *RowLoad) insert(ctx context.Context, conn *pgconn.PgConn) *pgconn.PgConn {
 	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
 	defer cancel()
 	var err error
@@ -84,6 +95,7 @@ func (l *rowLoad) insert(ctx context.Context, conn *pgconn.PgConn) *pgconn.PgCon
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	l.lastErr = err
 	if err != nil {
 		if conn != nil {
 			_ = conn.Close(ctx)
@@ -94,8 +106,8 @@ func (l *rowLoad) insert(ctx context.Context, conn *pgconn.PgConn) *pgconn.PgCon
 	return conn
 }
 
-// query runs a statement on a connection of its own, and returns the first column as numbers.
-func (l *rowLoad) query(sql string) (out []int) {
+// Query runs a statement on a connection of its own, and returns the first column as numbers.
+func (l *RowLoad) Query(sql string) (out []int) {
 	l.t.Helper()
 	ctx, cancel := context.WithTimeout(l.t.Context(), testutil.Scaled(time.Minute))
 	defer cancel()
@@ -118,8 +130,8 @@ func (l *rowLoad) query(sql string) (out []int) {
 	return out
 }
 
-// position returns the last number that was sent, and the last confirmed one.
-func (l *rowLoad) position() (sent, confirmed int) {
+// Position returns the last number that was sent, and the last confirmed one.
+func (l *RowLoad) Position() (sent, confirmed int) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if len(l.confirmed) > 0 {
@@ -128,46 +140,57 @@ func (l *rowLoad) position() (sent, confirmed int) {
 	return l.sent, confirmed
 }
 
-// more waits until more rows are confirmed.
-func (l *rowLoad) more(after string) {
+// err returns the error of the latest attempt.
+func (l *RowLoad) err() error {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.lastErr
+}
+
+// More waits until more rows are confirmed.
+func (l *RowLoad) More(after string) {
 	l.t.Helper()
-	sent, _ := l.position()
-	harness.Eventually(l.t, time.Minute, "more rows are confirmed after "+after, func() bool {
-		_, confirmed := l.position()
+	sent, _ := l.Position()
+	Eventually(l.t, time.Minute, "more rows are confirmed after "+after, func() bool {
+		_, confirmed := l.Position()
+		var refusal *pgconn.PgError
+		if errors.As(l.err(), &refusal) && refusal.Code == undefinedTable {
+			l.t.Fatalf("all confirmed rows up to %d are lost after %s: %v", confirmed, after, refusal)
+		}
 		return confirmed > sent+20
 	})
 }
 
 // missing returns the confirmed rows that the table does not have.
-func (l *rowLoad) missing() []int {
+func (l *RowLoad) missing() []int {
 	l.t.Helper()
 	l.mu.Lock()
 	list := slices.Clone(l.confirmed)
 	l.mu.Unlock()
 	rows := map[int]bool{}
-	for _, n := range l.query("SELECT n FROM numbers") {
+	for _, n := range l.Query("SELECT n FROM numbers") {
 		rows[n] = true
 	}
 	return slices.DeleteFunc(list, func(n int) bool { return rows[n] })
 }
 
-// check waits until more rows are confirmed, and fails the test if a confirmed one is missing.
-func (l *rowLoad) check(after string) {
+// Check waits until more rows are confirmed, and fails the test if a confirmed one is missing.
+func (l *RowLoad) Check(after string) {
 	l.t.Helper()
-	l.more(after)
+	l.More(after)
 	if lost := l.missing(); len(lost) > 0 {
 		l.t.Fatalf("%d confirmed rows are lost after %s, the first is %d", len(lost), after, lost[0])
 	}
-	_, confirmed := l.position()
+	_, confirmed := l.Position()
 	l.t.Logf("%d rows, and none is lost after %s", confirmed, after)
 }
 
-// rolledBack checks the table after a rollback to a snapshot. The snapshot was taken after before
+// RolledBack checks the table after a rollback to a snapshot. The snapshot was taken after before
 // was confirmed, and before any number greater than after was sent. The table must be as it was at
 // one moment in between, except for new rows.
-func (l *rowLoad) rolledBack(before, after int) {
+func (l *RowLoad) RolledBack(before, after int) {
 	l.t.Helper()
-	l.more("the rollback")
+	l.More("the rollback")
 	lost := l.missing()
 	if len(lost) == 0 {
 		l.t.Fatal("the rollback removed no rows")
