@@ -20,6 +20,9 @@ type Release struct {
 	Target    bool // a rollback returns to it by default
 	Services  []ReleasedService
 	Removed   []string `json:",omitempty"` // the services that only the release before it has
+	// Files is set in the current release. It has the last Compose files that have deployed the stack, each with
+	// the services that it was the last to write.
+	Files map[string][]string `json:",omitempty"`
 }
 
 // ReleasedService is a service in a release.
@@ -56,6 +59,8 @@ type DeployStack struct {
 	Later    []string          `json:",omitempty"` // those of the steps to come
 	OneOff   []string          `json:",omitempty"` // those whose end a later step waits for
 	Failed   []string          `json:",omitempty"` // those of earlier steps that the client has given up on
+	// File is the path of the Compose file on the client's machine. It tells projects with the same name apart.
+	File string `json:",omitempty"`
 }
 
 // DeployedService is a service to create or update.

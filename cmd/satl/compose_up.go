@@ -42,9 +42,12 @@ func newComposeUp(docker command.Cli, project inProject) *cobra.Command {
 		if err != nil {
 			return err
 		}
+		if err := checkSharedName(cmd.Context(), docker, source, p, false); err != nil {
+			return fmt.Errorf("nothing was deployed: %w", err)
+		}
 		d := deployment{
 			docker: docker, flags: flags, wait: *wait || !*detach || flags.waits(),
-			prune: *prune, rebuild: *rebuild, otherName: source.NameWithoutEnvFile,
+			prune: *prune, rebuild: *rebuild, otherName: source.NameWithoutEnvFile, path: source.Checkout.File,
 		}
 		if *renew { // not those of dependencies, such as a database
 			d.renew = func(service string) bool { return len(args) == 0 || slices.Contains(args, service) }
@@ -60,7 +63,7 @@ func (d deployment) deployProject(ctx context.Context, p *compose.Project) error
 		return fmt.Errorf("nothing was deployed: %w", err)
 	}
 	d.stages = p.Stages()
-	d.stack = deploy.Stack{Name: p.Name, File: p.Stack, Resolve: d.flags.resolve(), Defines: p.Defines}
+	d.stack = deploy.Stack{Name: p.Name, File: p.Stack, Resolve: d.flags.resolve(), Defines: p.Defines, Path: d.path}
 	if d.prune { // the services of inactive profiles stay
 		d.stack.Remove = func(service string) bool { return !p.Defines(service) }
 	}

@@ -88,6 +88,7 @@ type deployment struct {
 	prune       bool   // remove the services that the file no longer has
 	rebuild     bool   // also build the images that exist
 	otherName   string // see warnOfOtherName
+	path        string // of the Compose file
 }
 
 func newDeployDaemon(docker command.Cli) deploy.Daemon {

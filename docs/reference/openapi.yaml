@@ -1595,6 +1595,9 @@ components:
           type: array
           description: those of earlier steps that the client has given up on
           items: {type: string}
+        File:
+          type: string
+          description: File is the path of the Compose file on the client's machine. It tells projects with the same name apart.
         Later:
           type: array
           description: those of the steps to come
@@ -2463,6 +2466,10 @@ components:
           format: date-time
         Current:
           type: boolean
+        Files:
+          type: object
+          description: Files is set in the current release. It has the last Compose files that have deployed the stack, each with the services that it was the last to write.
+          additionalProperties: {type: array, items: {type: string}}
         Number:
           type: integer
           format: int64

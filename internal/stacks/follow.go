@@ -31,6 +31,7 @@ type Step struct {
 	Returns uint64   // the release that a rollback returns to
 	Undoes  uint64   // the release that must be the current one, or 0 for any
 	Specs   [][]byte // as protocol buffers
+	File    string   // see satl.DeployStack
 	// The rest are names of services: see satl.DeployStack.
 	Remove, Later, OneOff, Failed []string
 }
@@ -61,6 +62,8 @@ func (s *Stack) Follow(step Step, written []string) Result {
 	}
 	if step.Returns != 0 {
 		written = slices.Collect(maps.Keys(s.live))
+	} else {
+		s.noteFile(step.File, written)
 	}
 	changed := s.changed(written)
 	r := s.releaseFor(step, len(changed) > 0)

@@ -50,6 +50,7 @@ type Stack struct {
 	Name     string
 	Writer   string     // the last deploy that has written
 	Releases []*Release // oldest first; none if the stack has no services
+	Files    []File     `json:",omitempty"` // oldest first
 
 	tx        store.ReadTx
 	revisions Revisions

@@ -70,7 +70,7 @@ func Read(tx store.ReadTx, revisions Revisions, name string, now time.Time) *Sta
 			// It is shown, and keeps no service from being deployed.
 			s.Releases = []*Release{{Number: 1, Outcome: revision.Failed, Reason: "its record cannot be read: " + err.Error()}}
 		} else if !s.survives() {
-			s.Writer, s.Releases = "", nil
+			s.Writer, s.Releases, s.Files = "", nil, nil
 		}
 	}
 	s.catchUp()

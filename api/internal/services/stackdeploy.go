@@ -43,6 +43,9 @@ var (
 	_ recreator = (*cluster.Node)(nil)
 )
 
+// longestPath is Linux's PATH_MAX.
+const longestPath = 4096
+
 var errNoReleases = fault.NotSupported("the leader of the cluster keeps no releases of stacks: upgrade all managers")
 
 func (h *Handler) deployStack(w http.ResponseWriter, r *http.Request) error {
@@ -52,7 +55,7 @@ func (h *Handler) deployStack(w http.ResponseWriter, r *http.Request) error {
 	}
 	step := stacks.Step{
 		Stack: httpx.PathVar(r, "name"), Deploy: cmp.Or(in.Deploy, identity.NewID()), After: in.Deploy,
-		Remove: in.Remove, Later: in.Later, OneOff: in.OneOff, Failed: in.Failed,
+		Remove: in.Remove, Later: in.Later, OneOff: in.OneOff, Failed: in.Failed, File: in.File,
 	}
 	declared, err := declaredSpecs(step.Stack, in)
 	if err != nil {
@@ -101,6 +104,9 @@ func (h *Handler) recreateDeleted(ctx context.Context, missing []string) (warnin
 func declaredSpecs(stack string, in satl.DeployStack) (specs []swarm.ServiceSpec, _ error) {
 	if err := limits.ObjectSpec.Check("the names of later services", int64(len(strings.Join(in.Later, " ")))); err != nil {
 		return nil, err
+	}
+	if len(in.File) > longestPath {
+		return nil, fault.Invalid("the path of the Compose file has more than %d bytes", longestPath)
 	}
 	names := slices.Concat(in.Remove, in.Later)
 	for _, s := range in.Services {

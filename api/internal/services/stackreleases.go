@@ -50,6 +50,12 @@ func renderRelease(s *stacks.Stack, r *stacks.Release) satl.Release {
 		Number: r.Number, CreatedAt: r.Created, Outcome: satl.Outcome(r.Outcome), Reason: fault.Line(r.Reason), Returns: r.Returns,
 		Current: r == s.Current(), Target: r == s.Target(),
 	}
+	if out.Current {
+		out.Files = map[string][]string{}
+		for _, f := range s.Files {
+			out.Files[f.Path] = append([]string{}, f.Services...)
+		}
+	}
 	before := s.Before(r)
 	if before == nil {
 		before = r

@@ -22,6 +22,7 @@ import (
 	"github.com/sirupsen/logrus"
 	"go.yaml.in/yaml/v3"
 
+	"satld/cmd/satl/internal/checkout"
 	"satld/internal/textfile"
 )
 
@@ -36,6 +37,8 @@ type Source struct {
 	Name string
 	// NameWithoutEnvFile is the name that the project would have if no env file were read.
 	NameWithoutEnvFile string
+	// Checkout says where the project is.
+	Checkout checkout.Checkout
 	// Scale overrides the replicas of services in Load.
 	Scale map[string]int
 
@@ -71,6 +74,7 @@ func (o Options) Find(stdin io.Reader) (*Source, error) {
 	if s.details.WorkingDir, err = found.GetWorkingDir(); err != nil {
 		return nil, err
 	}
+	s.Checkout = checkout.New(s.details.WorkingDir, cmp.Or(found.ConfigPaths...))
 	needsEnv := len(o.EnvFiles) > 0
 	for _, name := range found.ConfigPaths {
 		text, err := readFile(name, stdin)
@@ -130,6 +134,7 @@ func (s *Source) setName(flag string) error {
 	if normal := loader.NormalizeProjectName(name); !strings.EqualFold(normal, name) {
 		name = normal
 	}
+	s.Checkout.Named = given != "" || name != ""
 	name = cmp.Or(name, loader.NormalizeProjectName(filepath.Base(s.details.WorkingDir)))
 	s.Name, s.NameWithoutEnvFile = cmp.Or(given, name), cmp.Or(flag, os.Getenv(consts.ComposeProjectName), name)
 	if s.Name == "" {

@@ -65,6 +65,9 @@ type Stack struct {
 	Defines          func(service string) bool          // reports whether the project has a service, even if File lacks it
 	Pull             map[string]PullPolicy              // by service
 
+	// Path is that of the Compose file, which the cluster records.
+	Path string
+
 	// Login is like Auth, but these credentials only find and fetch an image, and are not stored.
 	Login   func(image string) (string, error)
 	Compose bool // replicas share their named volumes, and a single one keeps its unnamed ones
@@ -78,6 +81,7 @@ type Plan struct {
 
 	daemon   Daemon
 	name     string
+	path     string
 	orphans  []swarm.Service
 	networks []network.CreateRequest // those that are missing
 
@@ -96,7 +100,7 @@ func Filter(stack string) filters.Args {
 // NewPlan has the daemon check a stack, and finds what must change. It may pull images, but writes nothing else.
 func NewPlan(ctx context.Context, d Daemon, stack Stack) (*Plan, error) {
 	stack = stack.withValidNames()
-	p, namespace := &Plan{daemon: d, name: stack.Name, atomic: stack.Atomic}, convert.NewNamespace(stack.Name)
+	p, namespace := &Plan{daemon: d, name: stack.Name, path: stack.Path, atomic: stack.Atomic}, convert.NewNamespace(stack.Name)
 	secrets, configs, err := declaredFiles(d, stack)
 	if err != nil {
 		return nil, err

@@ -9,8 +9,6 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
-	"path"
-	"regexp"
 	"slices"
 	"time"
 
@@ -22,6 +20,7 @@ import (
 
 	"satld/api/satl"
 	"satld/internal/loop"
+	"satld/internal/volumename"
 )
 
 // Nodes remove the containers of ended tasks in the background, and these hold their volumes until then.
@@ -51,7 +50,7 @@ func (d Daemon) CheckExternalVolumes(ctx context.Context, file *composetypes.Con
 	}
 	for _, name := range slices.Compact(slices.Sorted(slices.Values(wanted))) {
 		exists := slices.ContainsFunc(volumes, func(v satl.Volume) bool { return v.Name == name })
-		if !exists && !templateField.MatchString(name) {
+		if !exists && !volumename.IsTemplate(name) {
 			d.warn("external volume %s is on no node, so it is created empty", name)
 		}
 	}
@@ -75,7 +74,7 @@ func (d Daemon) RemoveVolumes(ctx context.Context, stack string, declared map[st
 		switch {
 		case !own && !created:
 		case !own:
-			d.say("Keeping volume %s on %s: it is external, or no longer in the file", v.Name, v.Node)
+			d.say("Keeping volume %s on %s: it is external, or no service of the active profiles mounts it", v.Name, v.Node)
 		case v.Problem != "" && len(v.Labels) == 0: // its node does not answer
 			errs = append(errs, fmt.Errorf("remove volume %s on %s: %s", v.Name, v.Node, v.Problem))
 		case !created:
@@ -106,7 +105,7 @@ func (d Daemon) removeVolume(ctx context.Context, v satl.Volume) error {
 // declaresAsOwn reports whether a file declares a volume, and nowhere as external.
 func declaresAsOwn(stack string, declared map[string]composetypes.VolumeConfig, name string) (own bool) {
 	for key, v := range declared {
-		if !canName(cmp.Or(v.Name, stack+"_"+key), name) {
+		if !volumename.Matches(cmp.Or(v.Name, stack+"_"+key), name) {
 			continue
 		}
 		if v.External.External {
@@ -119,17 +118,6 @@ func declaresAsOwn(stack string, declared map[string]composetypes.VolumeConfig, 
 
 func mountsVolume(s swarm.Service, name string) bool {
 	return slices.ContainsFunc(s.Spec.TaskTemplate.ContainerSpec.Mounts, func(m mount.Mount) bool {
-		return m.Type == mount.TypeVolume && canName(serviceNameField.ReplaceAllLiteralString(m.Source, s.Spec.Name), name)
+		return m.Type == mount.TypeVolume && volumename.Matches(volumename.ForService(m.Source, s.Spec.Name), name)
 	})
-}
-
-var (
-	templateField    = regexp.MustCompile(`{{.*?}}`)
-	serviceNameField = regexp.MustCompile(`{{\s*\.Service\.Name\s*}}`)
-)
-
-// canName reports whether a source such as data-{{.Task.Slot}} can stand for a volume.
-func canName(source, volume string) bool {
-	matches, err := path.Match(templateField.ReplaceAllString(source, "*"), volume)
-	return err == nil && matches // an invalid pattern is no name of a volume
 }

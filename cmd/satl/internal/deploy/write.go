@@ -60,8 +60,7 @@ func (p *Plan) Write(ctx context.Context, services []*Service) error {
 }
 
 func (p *Plan) writeTogether(ctx context.Context, services []*Service) error {
-	step := satl.DeployStack{Deploy: p.last.Deploy}
-	step.Remove, step.Missing = p.orphanNames(), p.missing
+	step := satl.DeployStack{Deploy: p.last.Deploy, File: p.path, Remove: p.orphanNames(), Missing: p.missing}
 	for _, s := range services {
 		step.Services = append(step.Services, satl.DeployedService{Spec: p.spec(s), RegistryAuth: s.auth})
 	}

@@ -1,0 +1,37 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+package deploy
+
+import (
+	"cmp"
+
+	composetypes "github.com/docker/cli/cli/compose/types"
+	"github.com/docker/docker/api/types/mount"
+
+	"satld/internal/volumename"
+)
+
+// MountedVolumes returns the volumes of a file for RemoveVolumes. Docker Compose deletes only those that
+// a service of the active profiles mounts, so the others count as external. No template can then claim them.
+func MountedVolumes(stack string, file *composetypes.Config) map[string]composetypes.VolumeConfig {
+	volumes := map[string]composetypes.VolumeConfig{}
+	for _, s := range file.Services {
+		for _, m := range s.Volumes {
+			if v, declared := file.Volumes[m.Source]; declared && m.Type == string(mount.TypeVolume) {
+				name := cmp.Or(v.Name, stack+"_"+m.Source)
+				v.Name = volumename.ForService(name, serviceName(stack, s.Name))
+				volumes[v.Name] = v
+			}
+		}
+	}
+	for key, v := range file.Volumes {
+		v.Name = cmp.Or(v.Name, stack+"_"+key)
+		_, mounted := volumes[v.Name]
+		unused := !mounted && !volumename.PerService(v.Name)
+		if unused || v.External.External {
+			v.External.External = true
+			volumes[v.Name] = v
+		}
+	}
+	return volumes
+}
