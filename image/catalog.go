@@ -122,6 +122,7 @@ func (c *catalog) image(id string) Image {
 		RepoTags:    familiars(tags),
 		RepoDigests: familiars(digests),
 		Created:     cfg.parsed.Created.Time,
+		UserTagged:  slices.ContainsFunc(tags, func(tag string) bool { return !slices.Contains(c.index.Supplied, tag) }),
 		Size:        size,
 		LayerSizes:  sizes,
 		Config:      *cfg.parsed.DeepCopy(),
@@ -238,7 +239,7 @@ func (c *catalog) tag(ref, target string) error {
 			return x, err
 		}
 		tags := []string{name.String()}
-		return x.add(id, tags, nil).stamp(tags, time.Now()), nil
+		return x.add(id, tags, nil).stamp(tags, time.Now()).withSupplied(tags, false), nil
 	})
 }
 
@@ -258,6 +259,7 @@ func (c *catalog) add(images []namedImage) error {
 		err = c.update(func(x index) (index, error) {
 			for _, img := range images {
 				x = x.add(img.id, img.tags, img.digests).withParent(img.id, img.parent).stamp(img.tags, time.Now())
+				x = x.withSupplied(img.tags, true)
 			}
 			return x, nil
 		})

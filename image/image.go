@@ -18,6 +18,7 @@ type Image struct {
 	RepoDigests []string // "registry.example.com/nginx@sha256:<hex>"
 	Created     time.Time
 	Tagged      time.Time // when the tag by which it was found was last set; zero if unknown
+	UserTagged  bool      // it has a tag from Store.Tag that was not pushed, or one of unknown origin
 	Size        int64     // bytes of its unpacked layers
 	LayerSizes  []int64   // bytes of each layer, lowest first
 	Config      v1.ConfigFile

@@ -26,17 +26,21 @@ type index struct {
 	Digests map[string]string    // name@digest to ID
 	Parents map[string]string    // by ID: the image of the container that it was made from
 	Tagged  map[string]time.Time // by name:tag: when it was last set; nil or incomplete after earlier releases
+	// Supplied has the tags that came with their image, or were pushed. The others were set by Store.Tag,
+	// or by a release that did not record this.
+	Supplied []string
 }
 
 // indexFormat is the index on disk. Version increases when older programs could
 // not read it.
 type indexFormat struct {
-	Version int                  `json:"version"`
-	Images  []string             `json:"images"`
-	Tags    map[string]string    `json:"tags"`
-	Digests map[string]string    `json:"digests"`
-	Parents map[string]string    `json:"parents,omitempty"`
-	Tagged  map[string]time.Time `json:"tagged,omitempty"`
+	Version  int                  `json:"version"`
+	Images   []string             `json:"images"`
+	Tags     map[string]string    `json:"tags"`
+	Digests  map[string]string    `json:"digests"`
+	Parents  map[string]string    `json:"parents,omitempty"`
+	Tagged   map[string]time.Time `json:"tagged,omitempty"`
+	Supplied []string             `json:"supplied,omitempty"`
 }
 
 const indexVersion = 1
@@ -46,17 +50,21 @@ func newIndex() index {
 }
 
 func (x index) clone() index {
-	return index{Images: maps.Clone(x.Images), Tags: maps.Clone(x.Tags), Digests: maps.Clone(x.Digests), Parents: maps.Clone(x.Parents), Tagged: maps.Clone(x.Tagged)}
+	return index{
+		Images: maps.Clone(x.Images), Tags: maps.Clone(x.Tags), Digests: maps.Clone(x.Digests), Parents: maps.Clone(x.Parents),
+		Tagged: maps.Clone(x.Tagged), Supplied: slices.Clone(x.Supplied),
+	}
 }
 
 func (x index) encode() ([]byte, error) {
 	return json.MarshalIndent(indexFormat{
-		Version: indexVersion,
-		Images:  slices.Sorted(maps.Keys(x.Images)),
-		Tags:    x.Tags,
-		Digests: x.Digests,
-		Parents: x.Parents,
-		Tagged:  x.Tagged,
+		Version:  indexVersion,
+		Images:   slices.Sorted(maps.Keys(x.Images)),
+		Tags:     x.Tags,
+		Digests:  x.Digests,
+		Parents:  x.Parents,
+		Tagged:   x.Tagged,
+		Supplied: x.Supplied,
 	}, "", "\t")
 }
 
@@ -74,7 +82,7 @@ func decodeIndex(data []byte) (index, error) {
 		return index{}, fmt.Errorf("unknown version %d (this program supports %d)", f.Version, indexVersion)
 	}
 	x := newIndex()
-	x.Tagged = f.Tagged
+	x.Tagged, x.Supplied = f.Tagged, f.Supplied
 	for _, id := range f.Images {
 		if !isID(id) { // part of a file name
 			return index{}, &damageError{fmt.Errorf("%q is not an image ID", id)}
@@ -144,6 +152,15 @@ func (x index) stamp(tags []string, now time.Time) index {
 		times[name] = now.UTC()
 	}
 	x.Tagged = times
+	return x
+}
+
+// withSupplied records whether tags are Supplied, and forgets those that are gone.
+func (x index) withSupplied(tags []string, supplied bool) index {
+	x.Supplied = slices.DeleteFunc(slices.Clone(x.Supplied), func(name string) bool { return x.Tags[name] == "" || slices.Contains(tags, name) })
+	if supplied {
+		x.Supplied = append(x.Supplied, tags...)
+	}
 	return x
 }
 
@@ -233,7 +250,7 @@ func (x index) find(ref string) (id, name string, err error) {
 // ref is an ID, the image is deleted with all its names, which must belong to one
 // repository unless force is set. force also deletes an image that a stopped
 // container uses. Nothing deletes one that a running container uses, but force can
-// remove its last name.
+// remove its last name. An image that another was committed from only loses its names.
 func (x index) remove(ref string, force bool, users []user) (next index, untagged, deleted []string, err error) {
 	id, name, err := x.find(ref)
 	if err != nil {
@@ -241,6 +258,9 @@ func (x index) remove(ref string, force bool, users []user) (next index, untagge
 	}
 	tags, digests := x.names(id)
 	conflict := deleteConflict(id, force, users)
+	if slices.Contains(slices.Collect(maps.Values(x.Parents)), id) {
+		conflict = fault.Conflict("conflict: unable to delete %s (cannot be forced) - image has dependent child images", shortID(id))
+	}
 
 	if name == "" {
 		if conflict != nil {
@@ -258,7 +278,8 @@ func (x index) remove(ref string, force bool, users []user) (next index, untagge
 	}
 	next, untagged = x.unname(name), []string{name}
 	isSibling := func(n string) bool { return repository(n) == repository(name) }
-	if tags, digests = next.names(id); !slices.ContainsFunc(tags, isSibling) {
+	_, isTag := x.Tags[name]
+	if tags, digests = next.names(id); isTag && !slices.ContainsFunc(tags, isSibling) {
 		// A repository's last tag takes its digests with it.
 		for _, d := range digests {
 			if isSibling(d) {

@@ -73,23 +73,26 @@ func (s *Store) Push(ctx context.Context, ref string, auth Auth, progress Progre
 		return v1.Descriptor{}, pushError(ctx, named, err)
 	}
 	digest := canonicalName(named, desc.Digest)
-	if err := s.images.addDigest(images[0].id, digest); err != nil {
+	if err := s.images.notePush(images[0].id, named.String(), digest); err != nil {
 		return v1.Descriptor{}, fmt.Errorf("pushing %s: %w", reference.FamiliarString(named), err)
 	}
 	s.noteManifests(digest, Manifests{raw})
 	return *desc, nil
 }
 
-// addDigest records the digest under which a registry has an image, unless the image
+// notePush records the tag and digest under which a registry has an image, unless the image
 // was removed.
-func (c *catalog) addDigest(id, name string) error {
+func (c *catalog) notePush(id, tag, digest string) error {
 	c.edit.Lock()
 	defer c.edit.Unlock()
 	return c.update(func(x index) (index, error) {
 		if !x.Images[id] {
 			return x, nil
 		}
-		return x.add(id, nil, []string{name}), nil
+		if x.Tags[tag] == id {
+			x = x.withSupplied([]string{tag}, true)
+		}
+		return x.add(id, nil, []string{digest}), nil
 	})
 }
 

@@ -168,7 +168,7 @@ func TestPin(t *testing.T) {
 		t.Fatal(err)
 	}
 	manifest := "sha256:" + strings.Repeat("5", 64)
-	if err := s.images.addDigest(img.ID, "registry.example.com/shop@"+manifest); err != nil {
+	if err := s.images.notePush(img.ID, "registry.example.com/shop:2", "registry.example.com/shop@"+manifest); err != nil {
 		t.Fatal(err)
 	}
 	for ref, want := range map[string]string{

@@ -8,6 +8,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/containerd/errdefs"
+
 	"satld/image"
 	"satld/internal/imageuse"
 )
@@ -16,8 +18,11 @@ import (
 // of older revisions come last.
 func (o *Remover) Garbage(r imageuse.Review) []image.Image {
 	ledger, inUse := o.ledger(), Uses(o.Containers.List())
-	list := slices.DeleteFunc(o.Images.List(), func(img image.Image) bool {
-		return inUse[img.ID] > 0 || !ledger.Get(img.ID).Collectable(pullable(img), r, time.Now())
+	list := o.Images.List()
+	parents := Parents(list)
+	list = slices.DeleteFunc(list, func(img image.Image) bool {
+		held := inUse[img.ID] > 0 || parents[img.ID] || img.UserTagged
+		return held || !ledger.Get(img.ID).Collectable(pullable(img), r, time.Now())
 	})
 	slices.SortFunc(list, func(a, b image.Image) int {
 		x, y := ledger.Get(a.ID), ledger.Get(b.ID)
@@ -30,12 +35,19 @@ func (o *Remover) Garbage(r imageuse.Review) []image.Image {
 func (o *Remover) Collect(ctx context.Context, r imageuse.Review, img image.Image) error {
 	ledger := o.ledger()
 	defer ledger.Lock(img.ID)()
+	img, err := o.Images.Get(img.ID) // it may have got a tag
+	if errdefs.IsNotFound(err) {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
 	entry := ledger.Get(img.ID)
-	if !entry.Collectable(pullable(img), r, time.Now()) || Uses(o.Containers.List())[img.ID] > 0 {
+	if img.UserTagged || !entry.Collectable(pullable(img), r, time.Now()) || Uses(o.Containers.List())[img.ID] > 0 {
 		return nil
 	}
 	o.Log.Info("deleting unused image to free space", "image", img.ID, "names", slices.Concat(img.RepoTags, img.RepoDigests), "last_used", entry.Used)
 	// A tag may move to a new image at any time, so it goes by its ID. With several names, that takes force.
-	_, err := o.removeNamed(ctx, img, img.ID, true)
+	_, err = o.removeNamed(ctx, img, img.ID, true)
 	return err
 }

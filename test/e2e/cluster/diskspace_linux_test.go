@@ -136,6 +136,10 @@ func TestPulledImagesMakeWay(t *testing.T) {
 	s.manager.Docker("pull", scheduled)
 	s.manager.ExpectSatl(0, "", "service create -d --name yearly --mode replicated-job --preset production --label satl.schedule=@yearly "+scheduled+" true")
 	s.deploy(built, onManager)
+	tagged, ownTag := s.push(102, 1), harness.SiteRegistry+"/shop:before-upgrade"
+	s.manager.Docker("pull", tagged)
+	s.manager.Docker("tag", tagged, ownTag)
+	s.deploy(tagged, onManager)
 	var refs []string
 	for version := range 15 {
 		refs = append(refs, s.push(version, 10))
@@ -144,8 +148,15 @@ func TestPulledImagesMakeWay(t *testing.T) {
 	checkImages(s.manager, true, refs[11:]...)
 	s.deploy(s.push(15, 40), onManager) // more than is free
 	checkImages(s.manager, false, refs[:8]...)
-	checkImages(s.manager, true, refs[14], awaited, scheduled, built, "app:2")
+	checkImages(s.manager, true, refs[14], awaited, scheduled, built, ownTag, "app:2")
 	s.checkNeverShort()
+}
+
+func TestBuilderPruneKeepsImages(t *testing.T) {
+	s := newSmallCluster(t, memoryDisk)
+	built := s.build(s.manager, 1)
+	s.manager.ExpectSatl(0, "", "builder prune -af")
+	s.manager.Docker("run", "--rm", built, "test", "-s", "/data1")
 }
 
 func TestBuiltImagesMakeWayWithPreset(t *testing.T) {
