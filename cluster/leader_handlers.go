@@ -181,7 +181,7 @@ func (h *leaderHandlers) receiveUsed(_ context.Context, _ string, in allocator.U
 }
 
 func (h *leaderHandlers) neededVolumes(_ context.Context, caller string, _ struct{}) (map[string]string, error) {
-	return allocator.NeededVolumes(h.store, caller)
+	return readNeededVolumes(h.store, caller)
 }
 
 func (h *leaderHandlers) receiveKeys(_ context.Context, caller string, in keys.Report) error {

@@ -12,7 +12,6 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
-	"satld/cluster/allocator"
 	"satld/cluster/internal/rpc"
 	"satld/cluster/internal/volumestate"
 	"satld/internal/loop"
@@ -23,13 +22,14 @@ const nudgeTimeout = 2 * time.Second
 
 // NeededVolumes returns the volumes of this node that tasks run with, or are about to, each with the name
 // of a task. Between two tasks of a slot, no container may have the volume. Only the leader knows them.
+// The volumes of stopped services have "" for the task.
 func (n *Node) NeededVolumes(ctx context.Context) (map[string]string, error) {
 	ctx, cancel := context.WithTimeout(ctx, volumestate.Timeout)
 	defer cancel()
 	var needed map[string]string
 	err := n.current.Load().calls.AskLeader(ctx, rpc.CallGetNeeded, struct{}{}, &needed)
 	if err != nil && n.holdsWholeStore() { // with a full disk, it does not lead
-		return allocator.NeededVolumes(n.Store(), n.NodeID())
+		return readNeededVolumes(n.Store(), n.NodeID())
 	}
 	if err != nil {
 		return nil, fmt.Errorf("ask the leader which volumes tasks need: %w", err)

@@ -33,6 +33,7 @@ type Locations interface {
 	Active() bool
 	VolumeLocations() []cluster.VolumeLocation
 	// NeededVolumes returns the volumes of this node that tasks need, each with the name of a task.
+	// Those of stopped services have "": they can be removed, but are not pruned.
 	NeededVolumes(ctx context.Context) (map[string]string, error)
 }
 
@@ -176,7 +177,7 @@ func (c *Catalog) Remove(ctx context.Context, v volume.Volume) error {
 }
 
 // Prune removes the unused volumes of this node that match: only anonymous ones, unless named is set. Those
-// whose data is elsewhere stay, because that would free no space, and those whose record cannot be read.
+// with driver options stay, as in Docker, and those whose record cannot be read.
 // When ctx ends, it finishes the current one.
 func (c *Catalog) Prune(ctx context.Context, named bool, match func(volume.Volume) bool) (report volumetypes.PruneReport, err error) {
 	var needed map[string]string
@@ -189,7 +190,11 @@ func (c *Catalog) Prune(ctx context.Context, named bool, match func(volume.Volum
 	report.VolumesDeleted = []string{}
 	toEnd := context.WithoutCancel(ctx)
 	for _, v := range c.Volumes.List() {
-		if len(v.Users) > 0 || v.External() || errdefs.IsFailedPrecondition(v.Problem) || !named && !v.Anonymous() || !match(v) || needed[v.Name] != "" {
+		_, ofService := needed[v.Name]
+		inUse := ofService || len(v.Users) > 0
+		spared := len(v.Options) > 0 || errdefs.IsFailedPrecondition(v.Problem)
+		selected := (named || v.Anonymous()) && match(v)
+		if inUse || spared || !selected {
 			continue
 		}
 		if ctx.Err() != nil {

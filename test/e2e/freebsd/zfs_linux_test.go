@@ -128,10 +128,11 @@ func TestFewRunsOfZFS(t *testing.T) {
 		t.Errorf("volumes %+v", list)
 	}
 	r.docker("service", "rm", "web")
-	r.eventually("all volumes are removed", func() bool {
+	r.eventually("only the volumes with options are left, and are unused", func() bool {
 		r.docker("volume", "prune", "--all", "--force")
-		return r.docker("volume", "ls", "-q") == ""
+		return r.docker("volume", "ls", "-q", "--filter", "dangling=true") == "db1\ndb2"
 	})
+	r.docker("volume", "rm", "db1", "db2")
 }
 
 // An installation in the boot environment moves out of it with its service and data, although the move fails at its last step.
