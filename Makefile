@@ -140,8 +140,10 @@ upgrade-test: setup
 	$(WITH_TOOLS) $(GO) test -count=1 -timeout 60m -v ./test/e2e/cluster -run '^TestUpgrade$$' -rate 40 -releases "$$dirs"
 
 # The end-to-end tests that kill leaders, with more kills than in make test-long, and those that
-# fill a manager to its limits. Results are in docs/internals/measurements.md.
+# fill a manager to its limits. Results are in docs/internals/measurements.md. Before them, PostgreSQL goes
+# through 200 random deploys and faults on each kind of storage.
 soak: setup
+	$(WITH_TOOLS) $(GO) test -count=1 -timeout 90m -v ./test/e2e/database -steps 200
 	$(WITH_TOOLS) $(GO) test -count=1 -timeout 90m -parallel 1 -v ./test/e2e/cluster -run '^(TestYear|TestSoak|TestLostNode|TestHistory|TestSevenManagers|TestRebalance|TestLimitsFit)$$' \
 		-year 200 -seven -rebalance -all-limits -election 5s -rate 40 -kills 30 -lost 5 -history-kills 20 -history-operations 20000
 
