@@ -28,13 +28,13 @@ func (p *volumePlacer) lacksUnnamed(t *api.Task) bool {
 	return known && !u.MountedBy(t) && swarmspec.Time(t.Meta.CreatedAt).After(u.Since)
 }
 
-// keptUnnamed returns the unnamed volumes of all services, also of stopped ones, each with the name of its service.
+// keptUnnamed returns the unnamed volumes of all services, also of stopped ones, as keys.
 func keptUnnamed(v allocView) map[string]string {
 	kept := make(map[string]string)
 	for _, s := range v.services {
 		for _, spec := range swarmspec.Serving(s) {
 			for _, c := range v.volumes.Unnamed[replica.In(spec.Annotations.Labels)].Chosen {
-				kept[c.Name] = spec.Annotations.Name
+				kept[c.Name] = ""
 			}
 		}
 	}

@@ -330,7 +330,7 @@ func (p *volumePlacer) names(on []volumestate.Location) string {
 }
 
 // NeededVolumes returns the volumes of a node that tasks run with, or are about to, each with the
-// name of a task.
+// name of a task. The unnamed volumes of stopped services have "".
 func NeededVolumes(s *store.MemoryStore, nodeID string) (_ map[string]string, err error) {
 	var v allocView
 	s.View(func(tx store.ReadTx) {

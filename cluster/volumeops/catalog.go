@@ -20,6 +20,7 @@ import (
 	"satld/cluster/objects"
 	"satld/executor"
 	"satld/internal/fault"
+	"satld/internal/replica"
 	"satld/internal/volumeapi"
 	"satld/swarmspec"
 	"satld/volume"
@@ -181,17 +182,18 @@ func (c *Catalog) Remove(ctx context.Context, v volume.Volume) error {
 // When ctx ends, it finishes the current one.
 func (c *Catalog) Prune(ctx context.Context, named bool, match func(volume.Volume) bool) (report volumetypes.PruneReport, err error) {
 	var needed map[string]string
-	if named {
+	all, known := c.Volumes.List(), true
+	if named || slices.ContainsFunc(all, isClaimed) {
 		if needed, err = c.Cluster.NeededVolumes(ctx); err != nil {
 			c.Log.Warn("cannot tell which volumes tasks need; pruning only anonymous ones", "err", err)
-			named = false
+			named, known = false, false
 		}
 	}
 	report.VolumesDeleted = []string{}
 	toEnd := context.WithoutCancel(ctx)
-	for _, v := range c.Volumes.List() {
+	for _, v := range all {
 		_, ofService := needed[v.Name]
-		inUse := ofService || len(v.Users) > 0
+		inUse := ofService || len(v.Users) > 0 || !known && isClaimed(v)
 		spared := len(v.Options) > 0 || errdefs.IsFailedPrecondition(v.Problem)
 		selected := (named || v.Anonymous()) && match(v)
 		if inUse || spared || !selected {
@@ -213,12 +215,15 @@ func (c *Catalog) Prune(ctx context.Context, named bool, match func(volume.Volum
 	return report, nil
 }
 
+// isClaimed reports whether a volume may have the data of a Compose replica, although it is anonymous.
+func isClaimed(v volume.Volume) bool { return v.Labels[replica.Label] != "" }
+
 // checkNeeded returns an error if a task needs a volume, even if no container has it now.
 func (c *Catalog) checkNeeded(ctx context.Context, v volume.Volume) error {
 	if len(v.Users) > 0 { // which Remove reports
 		return nil
 	}
-	if v.Anonymous() || !volume.HoldsTasks(v.Labels, v.Options) || cmp.Or(v.Problem, c.Volumes.Check(ctx, v.Name)) != nil {
+	if v.Anonymous() && !isClaimed(v) || !volume.HoldsTasks(v.Labels, v.Options) || cmp.Or(v.Problem, c.Volumes.Check(ctx, v.Name)) != nil {
 		return nil // tasks lose nothing with it
 	}
 	needed, err := c.Cluster.NeededVolumes(ctx)

@@ -29,16 +29,23 @@ func checkSharedName(ctx context.Context, docker command.Cli, source *compose.So
 	if err != nil {
 		return fmt.Errorf("find out where project %s was deployed from: %w", source.Name, err)
 	}
+	advice := "give this one its own name with 'name:' or -p, or use '-p " + source.Name + "' if they are the same project"
+	if len(files) == 0 && deletesData { // as after a deploy by release 0.5.0
+		deployed, err := deployedImages(ctx, docker, source.Name, func(string) bool { return true })
+		if err == nil && checkout.Unrelated(deployed, declaredImages(p)) {
+			return fmt.Errorf("two projects share the name %s, and the other one is running: %s", source.Name, advice)
+		}
+		return err
+	}
 	for _, file := range slices.Sorted(maps.Keys(files)) {
 		if !source.Checkout.Differs(file) {
 			continue
 		}
-		deployed, err := deployedImages(ctx, docker, source.Name, files[file])
+		deployed, err := deployedImages(ctx, docker, source.Name, func(name string) bool { return slices.Contains(files[file], name) })
 		if err != nil {
 			return err
 		}
 		places := filepath.Dir(file) + " and " + source.Checkout.Dir
-		advice := "give this one its own name with 'name:' or -p, or use '-p " + source.Name + "' if they are the same project"
 		if deletesData || checkout.Unrelated(deployed, declaredImages(p)) {
 			return fmt.Errorf("two projects share the name %s, in %s: %s", source.Name, places, advice)
 		}
@@ -64,12 +71,12 @@ func deployedFiles(ctx context.Context, docker command.Cli, stack string) (map[s
 	return releases[len(releases)-1].Files, err
 }
 
-// deployedImages returns the images of the named services of a stack.
-func deployedImages(ctx context.Context, docker command.Cli, stack string, names []string) (checkout.Images, error) {
+// deployedImages returns the images of the selected services of a stack.
+func deployedImages(ctx context.Context, docker command.Cli, stack string, selected func(name string) bool) (checkout.Images, error) {
 	services, err := stackServices(ctx, docker, stack)
 	images := checkout.Images{}
 	for _, s := range services {
-		if slices.Contains(names, s.Spec.Name) {
+		if selected(s.Spec.Name) {
 			images[deploy.Key(s.Spec)] = s.Spec.TaskTemplate.ContainerSpec.Image
 		}
 	}

@@ -84,14 +84,9 @@ func (c bridgeWaiter) NetworkRemove(ctx context.Context, id string) error {
 
 // awaitTasksEnded waits until tasks have ended, except on nodes that are down.
 func awaitTasksEnded(ctx context.Context, docker command.Cli, which filters.Args) error {
-	return awaitNoTask(ctx, docker, which, mayRun)
-}
-
-// awaitNoTask waits until none of the tasks is pending, except on nodes that are down.
-func awaitNoTask(ctx context.Context, docker command.Cli, which filters.Args, pending func(swarm.Task) bool) error {
 	for {
 		tasks, err := docker.Client().TaskList(ctx, swarm.TaskListOptions{Filters: which})
-		if err != nil || !slices.ContainsFunc(tasks, pending) {
+		if err != nil || !slices.ContainsFunc(tasks, mayRun) {
 			return err
 		}
 		nodes, err := docker.Client().NodeList(ctx, swarm.NodeListOptions{})
@@ -102,7 +97,7 @@ func awaitNoTask(ctx context.Context, docker command.Cli, which filters.Args, pe
 		for _, n := range nodes {
 			down[n.ID] = n.Status.State == swarm.NodeStateDown
 		}
-		if !slices.ContainsFunc(tasks, func(t swarm.Task) bool { return pending(t) && !down[t.NodeID] }) {
+		if !slices.ContainsFunc(tasks, func(t swarm.Task) bool { return mayRun(t) && !down[t.NodeID] }) {
 			printLine(docker.Err(), "WARNING: tasks on a node that is down may run until it returns")
 			return nil
 		}

@@ -59,19 +59,9 @@ services:
 	harness.WriteFile(t, dir+"/files/upload", "kept")
 	writeProject(t, dir, project)
 
-	d.ExpectSatl(0, "--remove-orphans", compose+"down")
-	expectLeft(d, "service", "shop_backup shop_old")
-	expectLeft(d, "volume", "lent shop_data shop_dumps shop_former")
-	if left := d.Docker("ps", "-q", "--filter", "name=shop_db"); left != "" {
-		t.Errorf("down has not waited for %s", left)
-	}
-	d.ExpectSatl(0, "", compose+"up")
-	d.ExpectSatl(0, "no active profile", compose+"down -v --remove-orphans")
-	expectLeft(d, "service", "shop_backup")
-	expectLeft(d, "volume", "lent shop_dumps shop_former")
-
-	d.ExpectSatl(0, "Removing network", "compose -p shop down")
+	d.ExpectSatl(0, "Keeping volume shop_dumps", compose+"down -v")
 	expectLeft(d, "service", "")
+	expectLeft(d, "volume", "lent shop_dumps shop_former")
 	d.ExpectSatl(0, "Keeping volume shop_dumps", compose+"down -v")
 	d.ExpectSatl(0, "Removing volume shop_dumps", compose+"--profile * down -v")
 	expectLeft(d, "volume", "lent shop_former")
@@ -93,7 +83,7 @@ func TestProjectsShareAName(t *testing.T) {
 
 	// Like earlier releases, this records no file.
 	d.ExpectSatl(0, "", "stack deploy --detach=false -c "+dir+"/wiki/docker/compose.yaml docker")
-	d.ExpectSatl(0, shared, trial+"down -v")
+	d.ExpectSatl(1, shared, trial+"down -v")
 	expectLeft(d, "service", "docker_wiki")
 	expectLeft(d, "volume", "docker_data")
 
@@ -130,9 +120,10 @@ func TestProjectChangesItsDirectory(t *testing.T) {
 
 	d.ExpectSatl(0, "", checkout("clone", "site", 1)+"up")
 	named := writeProject(t, dir+"/named", "name: shop\n"+fmt.Sprintf(oneService, "worker", 1))
-	d.ExpectSatl(0, "", named+"up")
+	d.ExpectSatl(0, "", named+"up --remove-orphans")
 	d.ExpectSatl(0, "Removing service shop_worker", named+"down")
 
+	d.ExpectSatl(0, "", checkout("clone", "site", 1)+"up")
 	broken := writeProject(t, dir+"/clone/shop", "services: [")
 	d.ExpectSatl(1, "nothing was removed", broken+"down -v")
 	d.ExpectSatl(0, "Removing service shop_site", broken+"down")

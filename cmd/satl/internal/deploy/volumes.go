@@ -20,6 +20,7 @@ import (
 
 	"satld/api/satl"
 	"satld/internal/loop"
+	"satld/internal/replica"
 	"satld/internal/volumename"
 )
 
@@ -57,8 +58,21 @@ func (d Daemon) CheckExternalVolumes(ctx context.Context, file *composetypes.Con
 	return nil
 }
 
-// RemoveVolumes deletes the volumes that a removed stack has created and that its file declares, on all nodes.
-func (d Daemon) RemoveVolumes(ctx context.Context, stack string, declared map[string]composetypes.VolumeConfig) error {
+// Removed has the services of a removed stack.
+type Removed struct {
+	WithVolumes []swarm.Service
+	Spared      []swarm.Service // their volumes stay
+}
+
+// ownsUnnamed reports whether a volume is an unnamed one that goes with its service.
+func (r Removed) ownsUnnamed(v satl.Volume) bool {
+	id := replica.ClaimIn(v.Labels).Replica
+	return id != "" && slices.ContainsFunc(r.WithVolumes, func(s swarm.Service) bool { return replica.In(s.Spec.Labels) == id })
+}
+
+// RemoveVolumes deletes the volumes that a removed stack has created and that its file declares, and the unnamed ones of
+// its replicas, on all nodes.
+func (d Daemon) RemoveVolumes(ctx context.Context, stack string, declared map[string]composetypes.VolumeConfig, removed Removed) error {
 	var volumes []satl.Volume
 	if err := d.Call(ctx, http.MethodGet, "/volumes", nil, &volumes); err != nil {
 		return fmt.Errorf("list volumes: %w", err)
@@ -67,9 +81,13 @@ func (d Daemon) RemoveVolumes(ctx context.Context, stack string, declared map[st
 	if err != nil {
 		return err
 	}
+	others = append(others, removed.Spared...)
 	var errs []error
 	for _, v := range volumes {
 		created, own := v.Labels[convert.LabelNamespace] == stack, declaresAsOwn(stack, declared, v.Name)
+		if removed.ownsUnnamed(v) {
+			created, own = true, true
+		}
 		user := slices.IndexFunc(others, func(s swarm.Service) bool { return mountsVolume(s, v.Name) })
 		switch {
 		case !own && !created:

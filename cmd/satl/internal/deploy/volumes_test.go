@@ -43,7 +43,7 @@ func TestRemoveVolumes(t *testing.T) {
 		}
 		return nil
 	}}
-	if err := d.RemoveVolumes(t.Context(), "shop", declared); err == nil || !strings.Contains(err.Error(), "n0 is down") {
+	if err := d.RemoveVolumes(t.Context(), "shop", declared, Removed{}); err == nil || !strings.Contains(err.Error(), "n0 is down") {
 		t.Errorf("error: %v", err)
 	}
 	if want := []string{"shop_data?node=n1", "shop_data?node=n2", "slot-1?node=n1"}; !slices.Equal(removed, want) {
