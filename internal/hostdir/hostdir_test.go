@@ -17,7 +17,7 @@ func TestInspect(t *testing.T) {
 	}
 	for name, want := range map[string]Kind{"": Filled, "/empty": Empty, "/file": File, "/file/x": Missing, "/link": Missing} {
 		got := new(Inspector).Inspect(t.Context(), []string{dir + name})[dir+name]
-		if got.Kind != want || (got.Inode != "") != want.Local() {
+		if got.Kind != want || (got.Inode != "") != (want != Missing) {
 			t.Errorf("%s: got %+v, want kind %d", name, got, want)
 		}
 	}

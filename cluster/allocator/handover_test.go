@@ -1,0 +1,37 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+package allocator
+
+import (
+	"testing"
+
+	"github.com/moby/swarmkit/v2/api"
+)
+
+func TestHandover(t *testing.T) {
+	const waits = "/srv/shop/data is still used on node n2 by task db.1"
+	remove := func(s *bindSite) { s.services = s.services[1:] }
+	for name, c := range map[string]struct {
+		change func(*bindSite)
+		want   string
+	}{
+		"shared by design": {func(*bindSite) {}, "stays on n2"},
+		"removed":          {remove, waits},
+		"stopped": {func(s *bindSite) {
+			s.db.Spec.Mode = &api.ServiceSpec_Replicated{Replicated: new(api.ReplicatedService)}
+		}, waits},
+		"mount is dropped": {func(s *bindSite) { s.db.Spec.Task = api.TaskSpec{} }, waits},
+		"ran beside it":    {func(s *bindSite) { remove(s); s.running(s.services[0], "n2") }, "stays on n2"},
+		"reader":           {func(s *bindSite) { remove(s); mountOf(s.services[0]).ReadOnly = true }, "stays on n2"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := newBindSite()
+			s.found(missing, filled, missing)
+			s.wrote(s.db, "n2")
+			s.writers = []*api.Task{s.running(s.db, "n2")}
+			next := s.service("postgres")
+			c.change(s)
+			s.expect(t, s.task(next, 1), c.want)
+		})
+	}
+}

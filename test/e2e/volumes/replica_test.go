@@ -1,0 +1,129 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+package volumes
+
+import (
+	"fmt"
+	"testing"
+
+	"satld/test/e2e/internal/harness"
+)
+
+const (
+	keeper = `services:
+  db: {<<: *app, deploy: *quick, volumes: [/data], environment: {VERSION: "%d"}}
+  web: {<<: *app, deploy: *quick, depends_on: [db]}
+`
+	writeRows = "echo rows >/data/$HOSTNAME"
+	readRows  = "cat /data/$HOSTNAME"
+)
+
+func TestReplicaKeepsItsData(t *testing.T) {
+	s := newShop(t)
+	s.write(fmt.Sprintf(keeper, 1))
+	s.run("up", "Service shop_db: updates start the new task first")
+	s.exec("db", writeRows)
+	s.crash("db")
+	s.expect("db", readRows, "rows")
+	s.awaitStatus("db", "it stays on the node with the unnamed volume at /data")
+
+	host := s.exec("db", "hostname")
+	container, home := s.task("db")
+	if found := home.Docker("inspect", "-f", "{{.Id}}", host); found != container {
+		t.Errorf("the host name leads to container %s, want %s", found, container)
+	}
+	s.exec("web", "timeout 60 sh -c 'until ping -c1 -W1 "+host+"; do sleep 0.1; done'")
+
+	s.write(fmt.Sprintf(keeper, 2))
+	s.run("up", "updates interrupt it, because it has written to the unnamed volume at /data")
+	for _, command := range []string{"rollback", "restart db", "up --scale db=2", "up", "up -V web"} {
+		s.run(command, "")
+	}
+	s.expect("db", readRows, "rows")
+
+	s.run("stop", "")
+	awaitNoContainer(home)
+	home.Docker("volume", "prune", "-af")
+	s.run("start", "")
+	s.expect("db", readRows, "rows")
+	s.ExpectSatl(0, "", "volume move "+home.Docker("volume", "ls", "-q")+" "+harness.Node(t, s.other(home)))
+	s.expect("db", readRows, "rows")
+
+	s.run("up --renew-anon-volumes", "")
+	s.expect("db", "ls /data", "")
+	s.run("rollback", "")
+	s.expect("db", readRows, "rows")
+
+	s.run("down", "")
+	s.run("up", "")
+	s.expect("db", "ls /data; "+writeRows, "")
+	s.run("down -v", "Removing volume")
+	if n := s.unnamed(); n != 1 {
+		t.Errorf("%d volumes are left, want that of the first down", n)
+	}
+}
+
+// A stack's tasks lack the ID of a replica, as those of release 0.5.0 do.
+func TestRunningProjectKeepsItsData(t *testing.T) {
+	s := newShop(t)
+	const project = `services: {db: {image: "app:1", command: [sleep, "1000"], stop_signal: SIGKILL, deploy: *quick, volumes: [/data]}}`
+	s.write(project)
+	s.ExpectSatl(0, "each new task loses the files in /data", "stack deploy --detach=false --resolve-image never -c "+s.dir+"/compose.yaml shop")
+	s.exec("db", writeRows)
+	s.crash("db")
+	s.expect("db", "ls /data; "+writeRows, "")
+
+	before, _ := s.task("db")
+	s.run("up --resolve-image never", "")
+	s.awaitStatus("db", "unnamed volume at /data")
+	if after, _ := s.task("db"); after != before {
+		t.Error("the task was restarted")
+	}
+	s.crash("db")
+	s.expect("db", readRows, "rows")
+}
+
+func TestChosenStartFirstKeepsNoVolume(t *testing.T) {
+	s := newShop(t)
+	s.write(`services: {db: {<<: *app, volumes: [/data], deploy: {update_config: {order: start-first, monitor: 100ms}}}}`)
+	s.run("up", "each new task loses the files in /data")
+	s.exec("db", writeRows)
+	s.run("restart", "")
+	s.expect("db", "ls /data", "")
+}
+
+func TestUnchangedVolumeIsNoData(t *testing.T) {
+	s := newShop(t)
+	s.write(`services: {web: {<<: *app, image: web, build: ., deploy: *quick, tmpfs: [/assets/cache/tmp]}}`)
+	for _, version := range []string{"1", "2"} {
+		harness.WriteFile(t, s.dir+"/version", version)
+		harness.WriteFile(t, s.dir+"/Dockerfile", "FROM app:1\nCOPY version /assets/\nVOLUME /assets\n")
+		s.run("up --build", "")
+		s.expect("web", "cat /assets/version", version)
+	}
+	_, home := s.task("web")
+	s.Docker("node", "update", "--availability", "drain", harness.Node(t, home))
+	awaitTaskOn(s.Daemon, "shop_web", harness.Node(t, s.other(home)))
+	s.awaitStatus("web", "updates start the new task first")
+	if n := s.unnamed(); n != 0 {
+		t.Errorf("%d volumes are kept", n)
+	}
+}
+
+// Redis may write its first file when it is stopped, and by then its successor runs.
+func TestFirstWriteAtTheStopIsKept(t *testing.T) {
+	s := newShop(t)
+	s.write(`services:
+  db:
+    <<: *app
+    deploy: *quick
+    volumes: [/data]
+    stop_signal: SIGTERM
+    command: [sh, -c, "trap 'cat /tmp/memory >/data/dump; exit' TERM; touch /tmp/ready; sleep 1000 & wait"]
+`)
+	s.run("up", "")
+	s.exec("db", "until [ -e /tmp/ready ]; do sleep 0.1; done; echo rows >/tmp/memory")
+	s.run("restart", "")
+	s.awaitStatus("db", "unnamed volume at /data")
+	s.expect("db", "cat /data/dump", "rows")
+}

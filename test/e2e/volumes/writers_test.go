@@ -1,0 +1,45 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+package volumes
+
+import (
+	"fmt"
+	"testing"
+)
+
+func TestRenameHandsDataOver(t *testing.T) {
+	s := newShop(t)
+	const project = `volumes: {data: }
+services:
+  %s:
+    <<: *app
+    ports: ["8080:80"]
+    volumes: ["data:/data"]
+    stop_signal: SIGTERM
+    command: [sh, -c, "trap 'sleep 2; echo -n ] >>/data/log; exit' TERM; echo -n [ >>/data/log; sleep 1000 & wait"]
+`
+	const log = "until tail -c1 /data/log | grep -qF [; do sleep 0.1; done; cat /data/log"
+	s.write(fmt.Sprintf(project, "db"))
+	s.run("up", "")
+	s.write(fmt.Sprintf(project, "postgres"))
+	s.ExpectSatl(1, "beside service shop_db, which is no longer in the file: to replace that orphan, use --remove-orphans", s.compose+"up")
+	s.run("up --remove-orphans", "")
+	s.expect("postgres", log, "[][")
+	s.run("rollback", "")
+	s.expect("db", log, "[][][")
+}
+
+func TestSharerDoesNotWaitForAStop(t *testing.T) {
+	s := newShop(t)
+	s.write(`volumes: {uploads: }
+services:
+  web: {<<: *app, deploy: *quick, volumes: ["uploads:/uploads"]}
+  worker: {<<: *app, stop_signal: SIGTERM, stop_grace_period: 1h, volumes: ["uploads:/uploads"]}
+`)
+	s.run("up", "")
+	worker, node := s.task("worker")
+	s.Docker("service", "rm", "shop_worker")
+	s.crash("web")
+	s.run("restart web", "")
+	node.Docker("kill", worker) // fails unless it still runs
+}
