@@ -12,6 +12,8 @@ import (
 	"github.com/docker/docker/api/types/mount"
 	"github.com/docker/docker/api/types/swarm"
 
+	"satld/cluster/objects"
+	"satld/internal/fault"
 	"satld/internal/replica"
 	"satld/internal/traits"
 )
@@ -38,4 +40,18 @@ func anonymousVolumeWarnings(spec *swarm.ServiceSpec, ofImage map[string]struct{
 	}
 	targets := strings.Join(slices.Sorted(maps.Keys(anonymous)), ", ")
 	return []string{fmt.Sprintf("service %s: each new task loses the files in %s: to keep them, mount a named volume there", spec.Name, targets)}
+}
+
+// checkReplicaID refuses a copy of another service's replica.ID, with which both would write to the same volumes.
+func (k *Checker) checkReplicaID(spec *swarm.ServiceSpec) error {
+	id := replica.In(spec.Labels)
+	if id == "" {
+		return nil
+	}
+	for _, s := range objects.Services(k.Cluster) {
+		if other := s.Spec.Annotations; other.Name != spec.Name && replica.In(other.Labels) == id {
+			return fault.Conflict("label %s=%s belongs to service %s and its unnamed volumes: leave it out", replica.Label, id, other.Name)
+		}
+	}
+	return nil
 }

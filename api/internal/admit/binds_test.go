@@ -12,7 +12,7 @@ import (
 )
 
 func TestUpdateOrderWithBindMounts(t *testing.T) {
-	for source, data := range map[string]bool{"/srv/db": true, "/etc/nginx.conf": false, "/etc/localtime": false, "/var/run/docker.sock": false} {
+	for source, data := range map[string]bool{"/srv/db": true, "/srv/app.db": true, "/etc/localtime": false, "/var/run/docker.sock": false} {
 		spec := new(swarm.ServiceSpec)
 		spec.TaskTemplate.ContainerSpec = &swarm.ContainerSpec{Mounts: []mount.Mount{{Type: mount.TypeBind, Source: source, Target: source}}}
 		if advice := singleReplicaWarnings(spec, healthcheck.Automatic); (advice == nil) != data {

@@ -45,7 +45,7 @@ func (k *Checker) Service(ctx context.Context, spec *swarm.ServiceSpec, current 
 		}
 		admitted.Warnings = append(admitted.Warnings, warnings...)
 	}
-	if err := k.checkPortNodes(spec); err != nil {
+	if err := cmp.Or(k.checkPortNodes(spec), k.checkReplicaID(spec)); err != nil {
 		return nil, Result{}, err
 	}
 	admitted.Warnings = append(admitted.Warnings, k.addressWarnings(spec)...)

@@ -28,6 +28,7 @@ func TestReplicaKeepsItsData(t *testing.T) {
 	s.awaitStatus("db", "it stays on the node with the unnamed volume at /data")
 
 	host := s.exec("db", "hostname")
+	s.Refused("belongs to service shop_db", "service", "create", "-d", "--no-resolve-image", "--label", "satl.replica="+host, "app:1")
 	container, home := s.task("db")
 	if found := home.Docker("inspect", "-f", "{{.Id}}", host); found != container {
 		t.Errorf("the host name leads to container %s, want %s", found, container)
