@@ -15,6 +15,7 @@ import (
 	"satld/healthcheck"
 	"satld/internal/fault"
 	"satld/internal/limits"
+	"satld/internal/revision"
 	"satld/internal/storepeek"
 	"satld/orchestrator"
 	"satld/swarmspec"
@@ -137,6 +138,10 @@ func (w ServiceWriter) Create(ctx context.Context, spec *api.ServiceSpec, auth s
 // Update updates a service if it still has the version that the client saw. Without auth it keeps
 // the credentials of the spec that authFrom names.
 func (w ServiceWriter) Update(ctx context.Context, req *api.UpdateServiceRequest, version uint64, auth, authFrom string) error {
+	prepare := w.Prepare
+	if req.Rollback != api.UpdateServiceRequest_NONE {
+		prepare = w.prepareImage // tasks with the earlier spec may still run, so it keeps its own order
+	}
 	return Retry(ctx, func() error {
 		got, err := w.Cluster.Control().GetService(ctx, &api.GetServiceRequest{ServiceID: req.ServiceID})
 		if err != nil {
@@ -145,7 +150,7 @@ func (w ServiceWriter) Update(ctx context.Context, req *api.UpdateServiceRequest
 		if ServiceVersion(got.Service) != version {
 			return ErrStale
 		}
-		if err := w.Prepare(req.Spec, got.Service, auth, authFrom); err != nil {
+		if err := prepare(req.Spec, got.Service, auth, authFrom); err != nil {
 			return err
 		}
 		req.ServiceVersion = &got.Service.Meta.Version
@@ -154,8 +159,13 @@ func (w ServiceWriter) Update(ctx context.Context, req *api.UpdateServiceRequest
 	})
 }
 
-// Prepare gives a spec the image and the credentials with which Update would store it.
+// Prepare gives a spec the image, the credentials and the order of lists with which Update would store it.
 func (w ServiceWriter) Prepare(spec *api.ServiceSpec, current *api.Service, auth, authFrom string) error {
+	revision.KeepOrder(spec, current)
+	return w.prepareImage(spec, current, auth, authFrom)
+}
+
+func (w ServiceWriter) prepareImage(spec *api.ServiceSpec, current *api.Service, auth, authFrom string) error {
 	if err := keepAuth(spec, current, auth, authFrom); err != nil {
 		return err
 	}

@@ -43,7 +43,7 @@ func Changes(before, after *api.ServiceSpec) []string {
 		from.Replicas = to.Replicas
 	}
 	x.Image, x.PullOptions = y.Image, y.PullOptions
-	list(&d, "environment", &x.Env, &y.Env, func(variable string) string { name, _, _ := strings.Cut(variable, "="); return name })
+	list(&d, "environment", &x.Env, &y.Env, nameBefore("="))
 	list(&d, "secrets", &x.Secrets, &y.Secrets, func(s *api.SecretReference) string { return s.SecretName })
 	list(&d, "configs", &x.Configs, &y.Configs, func(c *api.ConfigReference) string { return c.ConfigName })
 	list(&d, "mounts", &x.Mounts, &y.Mounts, func(m api.Mount) string { return m.Target })
