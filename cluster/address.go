@@ -230,7 +230,7 @@ func (n *Node) resolve(ctx context.Context, a Addresses, managers []managerRecor
 	if r.listener != nil {
 		on = r.listener.Listener
 	}
-	if r.advertise, _, err = n.cfg.chooseAddr(ctx, clusterRecord{Advertise: r.given, Managers: managers}, on.Addr()); err != nil {
+	if r.advertise, _, err = n.cfg.chooseAddr(ctx, clusterRecord{Advertise: r.given, Managers: managers}, false, on.Addr()); err != nil {
 		return r, err
 	}
 	if r.dataPath, err = givenAddr(ctx, a.DataPathAddr); err != nil {

@@ -21,9 +21,6 @@ const (
 	// grows with the number of interfaces.
 	addressRest                    = 1000
 	minAddressPoll, maxAddressPoll = time.Second, 5 * time.Second
-	// followerPatience is how long a node that does not lead keeps an address that it still has. Two nodes
-	// that share two networks could otherwise trade places forever.
-	followerPatience = 8 * time.Second
 	// recordedPeers limits clusterRecord.Peers.
 	recordedPeers = 5
 )
@@ -43,8 +40,8 @@ func (c Config) machine() hostaddr.Machine {
 }
 
 // chooseAddr returns the address that a node with a record should advertise now. It also reports whether that
-// follows the machine's addresses, and is not fixed by an operator.
-func (c Config) chooseAddr(ctx context.Context, r clusterRecord, listening net.Addr) (addr string, follows bool, err error) {
+// follows the machine's addresses, and is not fixed by an operator. A settled node stays in its network.
+func (c Config) chooseAddr(ctx context.Context, r clusterRecord, settled bool, listening net.Addr) (addr string, follows bool, err error) {
 	want, follows, err := interfaceAddr(cmp.Or(r.Interface, r.Advertise, c.AdvertiseAddr))
 	if r.Interface != "" && !follows {
 		return r.lastAddr(listening) // a VPN may create its interface later
@@ -57,9 +54,25 @@ func (c Config) chooseAddr(ctx context.Context, r clusterRecord, listening net.A
 	}
 	addr, err = advertiseAddr(want, listening, func() (netip.Addr, error) {
 		follows = true
-		return c.machine().Choose(ctx, ipOf(r.Address), r.peerHosts())
+		return c.machineAddr(ctx, r, settled)
 	})
 	return addr, follows, err
+}
+
+// machineAddr is chooseAddr if no operator has named an address or an interface.
+func (c Config) machineAddr(ctx context.Context, r clusterRecord, settled bool) (netip.Addr, error) {
+	machine, last, peers := c.machine(), ipOf(r.Address), r.peerHosts()
+	if settled && len(peers) > 0 {
+		return machine.Follow(ctx, last, r.Location, peers)
+	}
+	hadPeers := last.IsGlobalUnicast() && last == r.Prefix.Addr()
+	if hadPeers && len(peers) == 0 {
+		// The next node should join over the same network.
+		if has, err := machine.Has(ctx, last); has || err != nil {
+			return last, err
+		}
+	}
+	return machine.Choose(ctx, last, peers)
 }
 
 // lastAddr is chooseAddr while the interface to advertise has no address.
@@ -88,11 +101,12 @@ func (m *membership) lacks(ctx context.Context, addr string) (bool, error) {
 type addressView struct {
 	record clusterRecord // with the advertised address and the current peers
 	best   string        // the address to advertise
+	fixed  bool          // by an operator
 	gone   bool          // the machine does not have the advertised one
 }
 
 // lookAtAddress compares the advertised address with those of the machine.
-func (m *membership) lookAtAddress(ctx context.Context, loaded bool) (addressView, error) {
+func (m *membership) lookAtAddress(ctx context.Context, loaded, settled bool) (addressView, error) {
 	v := addressView{record: m.record.get()}
 	v.record.Address = m.advertise
 	if loaded {
@@ -102,44 +116,42 @@ func (m *membership) lookAtAddress(ctx context.Context, loaded bool) (addressVie
 			v.record.Peers = append(v.record.Peers, hostOf(p.Addr))
 		}
 	}
-	best, follows, err := m.cfg.chooseAddr(ctx, v.record, m.listener.Addr())
+	best, follows, err := m.cfg.chooseAddr(ctx, v.record, settled, m.listener.Addr())
 	if err == nil && follows {
 		v.gone, err = m.lacks(ctx, m.advertise)
 	}
 	if err != nil {
 		return v, err
 	}
-	v.best = best
+	v.best, v.fixed = best, !follows
 	m.addressGone.Store(v.gone)
 	return v, nil
 }
 
 // watchAddress returns addressChanged when this node should advertise another address, or nil when ctx is done.
 func (m *membership) watchAddress(ctx context.Context) error {
-	lastRight, failing := time.Now(), false
-	var spare []netip.Addr
-	listed := false // only once, because it is slow with many interfaces
+	// The first manager is not settled: only its first peer shows which network the cluster uses.
+	settled := m.record.get().settled()
+	located, failing := false, false
 	for pause := time.Duration(0); loop.Sleep(ctx, pause); {
-		begun := time.Now()
-		v, err := m.lookAtAddress(ctx, loop.Closed(m.ready.loaded))
+		begun, loaded := time.Now(), loop.Closed(m.ready.loaded)
+		v, err := m.lookAtAddress(ctx, loaded, settled)
 		pause = min(max(addressRest*time.Since(begun), minAddressPoll), maxAddressPoll)
 
-		leads := m.raft != nil && m.raft.Leads()
 		switch {
 		case err != nil, ctx.Err() != nil:
-		case v.best == m.advertise && v.gone:
-			lastRight = begun // its next address must not be recorded as a spare one
-		case v.best == m.advertise:
-			lastRight = begun
-			if !listed {
-				spare, err = m.cfg.machine().Others(ipOf(m.advertise))
-				listed = err == nil
-			}
-			err = errors.Join(err, m.record.setAddress(m.advertise, spare, v.record.Peers))
-		case v.gone && begun.Sub(lastRight) < sparePatience && m.mayLeadNowhere(ctx, v):
-		case v.gone, leads, begun.Sub(lastRight) >= followerPatience:
+		case !loaded && len(v.record.peerHosts()) == 0:
+			// It may only seem to be alone, and would give up the address that it has just taken for its first peer.
+		case v.best != m.advertise:
 			m.log.Info("address changed", "from", m.advertise, "to", v.best)
 			return addressChanged{v.best}
+		case !v.gone:
+			settled = v.record.settled()
+			if settled && !located { // only once, because it is slow with many interfaces
+				located, err = m.recordLocation(v)
+			} else {
+				err = m.record.setAddress(m.advertise, v.record.Location, v.record.Peers)
+			}
 		}
 		if err != nil && !failing {
 			m.log.Warn("cannot keep track of this node's address; retrying", "err", err)
@@ -147,4 +159,20 @@ func (m *membership) watchAddress(ctx context.Context) error {
 		failing = err != nil
 	}
 	return nil
+}
+
+// recordLocation records the advertised address with its location, and reports whether it has done so.
+func (m *membership) recordLocation(v addressView) (bool, error) {
+	at, found, err := m.cfg.machine().Locate(ipOf(m.advertise))
+	if err != nil {
+		return false, err
+	}
+	if !found && !v.fixed {
+		return false, nil // it has just gone
+	}
+	if !found && v.record.Prefix.Addr() == ipOf(m.advertise) {
+		at = v.record.Location // it applies when the operator no longer fixes the address
+	}
+	err = m.record.setAddress(m.advertise, at, v.record.Peers)
+	return err == nil, err
 }

@@ -124,7 +124,7 @@ func openMembership(ctx context.Context, cfg Config, log *slog.Logger, listener 
 	if m.cloneOf != "" {
 		return m, m.openIsolated()
 	}
-	if _, err := m.lookAtAddress(ctx, false); err != nil {
+	if _, err := m.lookAtAddress(ctx, false, m.record.get().settled()); err != nil {
 		return nil, err
 	}
 	m.broker = connectionbroker.New(remotes.NewRemotes(m.record.managers()...))

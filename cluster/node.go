@@ -100,7 +100,8 @@ func (n *Node) open(ctx context.Context, ended error) error {
 	if err != nil {
 		return err
 	}
-	advertise, err := n.cfg.startAddr(ctx, record.get(), n.listener.Addr())
+	saved := record.get()
+	advertise, _, err := n.cfg.chooseAddr(ctx, saved, saved.settled(), n.listener.Addr())
 	if err != nil {
 		return err
 	}

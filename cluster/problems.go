@@ -21,7 +21,8 @@ func (n *Node) Problems() (lines []string) {
 		return []string{fmt.Sprintf("this machine is a clone of the node at %s, and runs no tasks. %s", m.cloneOf, m.cloneAdvice())}
 	}
 	if m.addressGone.Load() && len(m.record.get().peerHosts()) > 0 {
-		lines = append(lines, fmt.Sprintf("this machine does not have its address %s, and no other one leads to the cluster: check its network", hostOf(m.advertise)))
+		lines = append(lines, fmt.Sprintf("this machine does not have its address %s, nor another one in that network: "+
+			"check the network, or choose another one with satld's --advertise-addr", hostOf(m.advertise)))
 	}
 	expired, err := CertificateProblem(n.cfg.StateDir, time.Now())
 	if err != nil {

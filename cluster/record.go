@@ -7,7 +7,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"net/netip"
 	"os"
 	"path/filepath"
 	"slices"
@@ -15,6 +14,7 @@ import (
 
 	"github.com/moby/swarmkit/v2/api"
 
+	"satld/cluster/internal/hostaddr"
 	"satld/internal/atomicfile"
 )
 
@@ -35,8 +35,8 @@ type clusterRecord struct {
 	Interface string `json:"interface,omitempty"`
 	// Address is the address that the node has advertised last.
 	Address string `json:"address,omitempty"`
-	// Spare are the other addresses that the machine had at that time.
-	Spare []netip.Addr `json:"spare,omitempty"`
+	// Location is where the machine had that address.
+	hostaddr.Location
 	// Peers are the hosts of some other nodes, on a manager.
 	Peers []string `json:"peers,omitempty"`
 	// Listen is the address to listen on that was given at the join or init, if any.
@@ -70,6 +70,9 @@ func (r clusterRecord) peerHosts() (hosts []string) {
 	}
 	return hosts
 }
+
+// settled reports whether other nodes know this one at its recorded address.
+func (r clusterRecord) settled() bool { return r.Address != "" && len(r.peerHosts()) > 0 }
 
 type managerRecord struct {
 	ID   string `json:"id,omitempty"`
@@ -148,16 +151,16 @@ func (r *recordFile) setManagers(peers []api.Peer) error {
 }
 
 // setAddress records the node's addresses and peers if they changed. A node on its own needs neither.
-func (r *recordFile) setAddress(addr string, spare []netip.Addr, peers []string) error {
+func (r *recordFile) setAddress(addr string, at hostaddr.Location, peers []string) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	alone := len(r.data.peerHosts()) == 0
-	same := addr == r.data.Address && slices.Equal(spare, r.data.Spare)
+	same := addr == r.data.Address && at.Equal(r.data.Location)
 	if slices.Equal(peers, r.data.Peers) && (alone || same) {
 		return nil
 	}
 	next := r.data
-	next.Address, next.Spare, next.Peers = addr, spare, peers
+	next.Address, next.Location, next.Peers = addr, at, peers
 	return r.write(next)
 }
 

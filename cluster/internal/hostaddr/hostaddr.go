@@ -17,8 +17,10 @@ const lookupTimeout = 3 * time.Second
 
 // Routes knows the addresses and routes of a machine.
 type Routes interface {
-	// Addrs returns its addresses, in the order of its interfaces.
-	Addrs() ([]netip.Addr, error)
+	// Addrs returns its addresses with their prefix lengths, in the order of its interfaces.
+	Addrs() ([]netip.Prefix, error)
+	// Interface returns the name of the interface that has one of these, or "".
+	Interface(addr netip.Prefix) (string, error)
 	// Source returns the address from which it would reach a host. That is invalid if there is no route.
 	Source(ctx context.Context, host string) netip.Addr
 }
@@ -27,18 +29,39 @@ type Routes interface {
 type Kernel struct{}
 
 // Addrs implements Routes.
-func (Kernel) Addrs() ([]netip.Addr, error) {
+func (Kernel) Addrs() ([]netip.Prefix, error) {
 	all, err := net.InterfaceAddrs()
 	if err != nil {
 		return nil, fmt.Errorf("list the addresses of this machine: %w", err)
 	}
-	var addrs []netip.Addr
-	for _, a := range all {
-		if p, err := netip.ParsePrefix(a.String()); err == nil {
-			addrs = append(addrs, p.Addr())
+	return prefixes(all), nil
+}
+
+// Interface implements Routes.
+func (Kernel) Interface(addr netip.Prefix) (string, error) {
+	interfaces, err := net.Interfaces()
+	if err != nil {
+		return "", fmt.Errorf("list the interfaces of this machine: %w", err)
+	}
+	for _, ifi := range interfaces {
+		own, err := ifi.Addrs()
+		if err != nil {
+			return "", fmt.Errorf("list the addresses of interface %s: %w", ifi.Name, err)
+		}
+		if slices.Contains(prefixes(own), addr) {
+			return ifi.Name, nil
 		}
 	}
-	return addrs, nil
+	return "", nil
+}
+
+func prefixes(addrs []net.Addr) (all []netip.Prefix) {
+	for _, a := range addrs {
+		if p, err := netip.ParsePrefix(a.String()); err == nil {
+			all = append(all, p)
+		}
+	}
+	return all
 }
 
 // Source implements Routes. Connecting a UDP socket looks up the route, and sends nothing.
@@ -67,14 +90,16 @@ func (m Machine) Has(ctx context.Context, a netip.Addr) (bool, error) {
 	if a.IsLoopback() || m.Source(ctx, a.String()) == a {
 		return true, nil
 	}
-	addrs, err := m.Addrs()
+	addrs, err := m.ips()
 	return slices.Contains(addrs, a), err
 }
 
-// Others returns the addresses that the machine could advertise in place of one.
-func (m Machine) Others(chosen netip.Addr) ([]netip.Addr, error) {
+func (m Machine) ips() (ips []netip.Addr, _ error) {
 	addrs, err := m.Addrs()
-	return slices.DeleteFunc(addrs, func(a netip.Addr) bool { return a == chosen || !m.usable(a) }), err
+	for _, a := range addrs {
+		ips = append(ips, a.Addr())
+	}
+	return ips, err
 }
 
 // Choose returns the address from which the machine reaches its peers, or else its first one. It prefers IPv4,
@@ -97,7 +122,7 @@ func (m Machine) Choose(ctx context.Context, last netip.Addr, peers []string) (n
 	if len(sources) == 0 && unrouted && m.usable(last) {
 		return last, nil
 	}
-	addrs, err := m.Addrs()
+	addrs, err := m.ips()
 	if err != nil {
 		return last, err
 	}

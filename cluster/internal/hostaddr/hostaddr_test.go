@@ -9,17 +9,31 @@ import (
 	"testing"
 )
 
-// fakeRoutes lists a machine's addresses. A peer is named after the address that reaches it.
+// fakeRoutes lists a machine's addresses, each in a /24, as ADDRESS or ADDRESS@INTERFACE. A peer is named after
+// the address that reaches it.
 type fakeRoutes string
 
-func (r fakeRoutes) Addrs() (addrs []netip.Addr, _ error) {
-	for a := range strings.FieldsSeq(string(r)) {
-		addrs = append(addrs, netip.MustParseAddr(a))
+func (r fakeRoutes) Addrs() (addrs []netip.Prefix, _ error) {
+	for entry := range strings.FieldsSeq(string(r)) {
+		addr, _, _ := strings.Cut(entry, "@")
+		addrs = append(addrs, netip.MustParsePrefix(addr+"/24"))
 	}
 	return addrs, nil
 }
 
-func (fakeRoutes) Source(_ context.Context, host string) netip.Addr {
+func (r fakeRoutes) Interface(addr netip.Prefix) (string, error) {
+	for entry := range strings.FieldsSeq(string(r)) {
+		if name, found := strings.CutPrefix(entry, addr.Addr().String()+"@"); found {
+			return name, nil
+		}
+	}
+	return "", nil
+}
+
+func (r fakeRoutes) Source(_ context.Context, host string) netip.Addr {
+	if !strings.Contains(string(r), host) {
+		return netip.Addr{}
+	}
 	source, _ := netip.ParseAddr(host)
 	return source
 }

@@ -65,19 +65,36 @@ func (s webSite) awaitWhole() {
 
 func (s webSite) awaitAddresses() {
 	s.T.Helper()
-	const format = `{{.Status.State}} {{index .Description.Engine.Labels "satl.addr"}}{{with .ManagerStatus}} {{.Addr}}{{end}}`
 	for i := range s.members {
-		addr := " " + s.Addr(i) + ":2377"
-		harness.Eventually(s.T, time.Minute, fmt.Sprintf("n%d is ready at%s", i, addr), func() bool {
-			out, _, err := s.Nodes[0].Try("node", "inspect", "--format", format, fmt.Sprint("n", i))
-			return err == nil && strings.ReplaceAll(out, addr, "") == "ready\n"
-		})
-		harness.Eventually(s.T, time.Minute, fmt.Sprintf("n%d has saved its address", i), func() bool {
-			var saved struct{ Address string }
-			data, err := os.ReadFile(filepath.Join(s.Nodes[i].State, "cluster.json"))
-			return err == nil && json.Unmarshal(data, &saved) == nil && saved.Address == s.Addr(i)+":2377"
-		})
+		s.awaitAddress(i, s.Addr(i))
 	}
+}
+
+func (s webSite) awaitAddress(i int, host string) {
+	s.T.Helper()
+	const format = `{{.Status.State}} {{index .Description.Engine.Labels "satl.addr"}}{{with .ManagerStatus}} {{.Addr}}{{end}}`
+	addr := host + ":2377"
+	harness.Eventually(s.T, time.Minute, fmt.Sprintf("n%d is ready at %s", i, addr), func() bool {
+		out, _, err := s.Nodes[0].Try("node", "inspect", "--format", format, fmt.Sprint("n", i))
+		return err == nil && strings.ReplaceAll(out, " "+addr, "") == "ready\n"
+	})
+	harness.Eventually(s.T, time.Minute, fmt.Sprintf("n%d has saved its address", i), func() bool { return s.savedAddress(i).Address == addr })
+}
+
+// addressRecord is a part of cluster.json.
+type addressRecord struct {
+	Address string
+	Peers   []string
+}
+
+func (s webSite) savedAddress(i int) (saved addressRecord) {
+	s.T.Helper()
+	data, err := os.ReadFile(filepath.Join(s.Nodes[i].State, "cluster.json"))
+	if !os.IsNotExist(err) {
+		nettest.Must(s.T, err)
+		nettest.Must(s.T, json.Unmarshal(data, &saved))
+	}
+	return saved
 }
 
 // keepsTasks checks that no task is replaced during f.

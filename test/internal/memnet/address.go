@@ -25,12 +25,15 @@ func (n *Network) addr(host netip.Addr) netip.Addr {
 }
 
 // Addrs returns the addresses of the process's host.
-func (p *Process) Addrs() ([]netip.Addr, error) {
+func (p *Process) Addrs() ([]netip.Prefix, error) {
 	if addr := p.net.Addr(p.host); addr.IsValid() {
-		return []netip.Addr{addr}, nil
+		return []netip.Prefix{netip.PrefixFrom(addr, addr.BitLen())}, nil
 	}
 	return nil, nil
 }
+
+// Interface returns the name of the host's only interface.
+func (p *Process) Interface(netip.Prefix) (string, error) { return "eth0", nil }
 
 // Source returns the address from which the process reaches other hosts.
 func (p *Process) Source(context.Context, string) netip.Addr { return p.net.Addr(p.host) }
