@@ -57,7 +57,7 @@ var releasedLabels = map[string]string{
 	"satl.evicted":        "true",
 	"satl.misplaced":      "true",
 	"satl.shutdown.stays": "true",
-	// later
+	// bf36332
 	"satl.job.began":       "2026-03-04T05:06:10.0000005Z",
 	"satl.job.interrupted": "its node has stopped it",
 	"satl.job.timed-out":   "true",

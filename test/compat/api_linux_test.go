@@ -103,9 +103,26 @@ var (
 	ofHost = regexp.MustCompile(`^/info .*(Warnings|SecurityOptions|DriverStatus)\[\]|OSVersion|GitCommit|\.(memory_stats|blkio_stats|pids_stats)\.|percpu_usage`)
 )
 
-// fields returns a line for each field in the responses of a populated node, and another one for its
+// fields returns the fields that a populated node shows.
+func (n *node) fields(volumes bool) []string {
+	n.t.Helper()
+	n.await(is("true"), "apps", "--format", "{{.Healthy}}", "shop")
+	if volumes {
+		return n.fieldsOf(slices.Concat(shown, shownSinceVolumes)...)
+	}
+	return n.fieldsOf(shown...)
+}
+
+// historyFields gives a populated node a history, and returns the fields of that.
+func (n *node) historyFields() []string {
+	n.t.Helper()
+	n.populateHistory()
+	return n.fieldsOf("/satl/v1/stacks/blog/releases", "/satl/v1/services/blog_db/revisions", "/satl/v1/incidents?service=blog_db")
+}
+
+// fieldsOf returns a line for each field in the responses to requests, and another one for its
 // type unless it is null or an empty string. So a field that has lost its value is missing, too.
-func (n *node) fields(volumes bool) (lines []string) {
+func (n *node) fieldsOf(requests ...string) (lines []string) {
 	n.t.Helper()
 	var add func(path string, value any)
 	add = func(path string, value any) {
@@ -132,11 +149,7 @@ func (n *node) fields(volumes bool) (lines []string) {
 			lines = append(lines, path+" boolean")
 		}
 	}
-	task, requests := n.task(), shown
-	if volumes {
-		requests = slices.Concat(shown, shownSinceVolumes)
-	}
-	n.await(is("true"), "apps", "--format", "{{.Healthy}}", "shop")
+	task := n.task()
 	for _, path := range requests {
 		status, body := n.request(http.MethodGet, strings.Replace(path, "TASK", task, 1))
 		var doc any
@@ -181,8 +194,9 @@ func TestAPI(t *testing.T) {
 	if size := n.script("ps -a -f name=created --size --format {{.Size}}"); !strings.HasPrefix(size, "0B (virtual ") {
 		t.Errorf("a container that has never run has the size %q", size)
 	}
-	compare(t, "fields", "/version $.Version number", in(n.fields(true)))
+	fields := n.fields(true)
 	compare(t, "metrics", "satl_traffic_healthy counter", in(n.metrics(s)))
+	compare(t, "fields", "/version $.Version number", in(append(fields, n.historyFields()...)))
 }
 
 // As in release 9a80fcb, a node that has left its cluster accepts services and stacks.

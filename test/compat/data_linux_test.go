@@ -140,6 +140,7 @@ func TestStateOfRelease(t *testing.T) {
 		n.start()
 		sameContent(t, dir, "cluster", n.clusterContent())
 		n.checkRevisions()
+		n.checkHistory(dir)
 		sameContent(t, dir, "node", n.nodeContent(hasVolumes(t, dir)))
 	})
 }
@@ -155,6 +156,7 @@ func TestBackupOfRelease(t *testing.T) {
 		n.start()
 		sameContent(t, dir, "cluster", n.clusterContent())
 		n.checkRevisions()
+		n.checkHistory(dir)
 	})
 }
 

@@ -45,8 +45,12 @@ func TestRecord(t *testing.T) {
 		}
 		writeList(t, dir, "routes", s.routes())
 		n.populate(volumes)
-		writeList(t, dir, "fields", n.fields(volumes))
+		fields := n.fields(volumes)
 		writeList(t, dir, "metrics", n.metrics(s))
+		if hasHistory(t, dir) {
+			fields = append(fields, n.historyFields()...)
+		}
+		writeList(t, dir, "fields", fields)
 	})
 	t.Run("data", func(t *testing.T) { recordData(newNode(t, bin), dir) })
 }
@@ -57,6 +61,11 @@ func recordData(n *node, dir string) {
 	n.start()
 	n.extendCertificates()
 	n.populate(volumes)
+	if hasHistory(t, dir) {
+		n.populateHistory()
+		writeList(t, dir, "releases", n.releaseContent())
+		writeList(t, dir, "incidents", n.incidentContent())
+	}
 	writeList(t, dir, "cluster", n.clusterContent())
 
 	backup := "swarm backup backup"
