@@ -135,10 +135,15 @@ func NewPlan(ctx context.Context, d Daemon, stack Stack) (*Plan, error) {
 	if err := d.Call(ctx, http.MethodPost, "/stacks/check", &checked, nil); err != nil {
 		return nil, err
 	}
-	if err := p.planNetworks(ctx, checked.Networks, external); err != nil {
+	if err := p.checkExternalNetworks(ctx, external); err != nil {
 		return nil, err
 	}
-	if err := p.warnOfSeparation(ctx, checked.Services); err != nil {
+	existing, err := p.existingNetworks(ctx)
+	if err != nil {
+		return nil, err
+	}
+	p.networks = slices.DeleteFunc(checked.Networks, func(n network.CreateRequest) bool { return hasNetwork(existing, n.Name) })
+	if err := p.warnOfSeparation(ctx, existing, checked.Services); err != nil {
 		return nil, err
 	}
 	for _, f := range p.files() {
@@ -164,7 +169,7 @@ func usedNetworks(file *composetypes.Config) map[string]struct{} {
 	return used
 }
 
-func (p *Plan) planNetworks(ctx context.Context, own []network.CreateRequest, external []string) error {
+func (p *Plan) checkExternalNetworks(ctx context.Context, external []string) error {
 	for _, name := range external {
 		if !container.NetworkMode(name).IsUserDefined() {
 			continue
@@ -178,18 +183,15 @@ func (p *Plan) planNetworks(ctx context.Context, own []network.CreateRequest, ex
 				"create it with 'satl network create -d overlay --attachable %[1]s'", name, n.Scope)
 		}
 	}
-	exists, err := p.existingNetworks(ctx)
-	p.networks = slices.DeleteFunc(own, func(n network.CreateRequest) bool { return exists[n.Name] })
-	return err
+	return nil
 }
 
-func (p *Plan) existingNetworks(ctx context.Context) (map[string]bool, error) {
-	list, err := p.daemon.NetworkList(ctx, network.ListOptions{Filters: Filter(p.name)})
-	exists := map[string]bool{}
-	for _, n := range list {
-		exists[n.Name] = true
-	}
-	return exists, err
+func (p *Plan) existingNetworks(ctx context.Context) ([]network.Summary, error) {
+	return p.daemon.NetworkList(ctx, network.ListOptions{Filters: Filter(p.name)})
+}
+
+func hasNetwork(list []network.Summary, name string) bool {
+	return slices.ContainsFunc(list, func(n network.Summary) bool { return n.Name == name })
 }
 
 // Prepare creates the networks, secrets and configs that the services need.
@@ -197,7 +199,7 @@ func (p *Plan) Prepare(ctx context.Context) error {
 	for _, n := range p.networks {
 		p.daemon.say("Creating network %s", n.Name)
 		if _, err := p.daemon.NetworkCreate(ctx, n.Name, n.CreateOptions); err != nil {
-			if exists, _ := p.existingNetworks(ctx); !exists[n.Name] { // else another deploy was faster
+			if existing, _ := p.existingNetworks(ctx); !hasNetwork(existing, n.Name) { // else another deploy was faster
 				return fmt.Errorf("create network %s: %w", n.Name, err)
 			}
 		}

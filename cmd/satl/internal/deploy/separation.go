@@ -15,11 +15,7 @@ import (
 )
 
 // warnOfSeparation warns about what tasks share on one machine, but not on several.
-func (p *Plan) warnOfSeparation(ctx context.Context, specs []swarm.ServiceSpec) error {
-	existing, err := p.daemon.NetworkList(ctx, network.ListOptions{Filters: Filter(p.name)})
-	if err != nil {
-		return err
-	}
+func (p *Plan) warnOfSeparation(ctx context.Context, existing []network.Summary, specs []swarm.ServiceSpec) error {
 	warnings := separated(existing, p.networks, specs)
 	if len(warnings) == 0 {
 		return nil
