@@ -115,7 +115,9 @@ func TestScaleWhileBound(t *testing.T) {
 func TestDirectoryHoldsTasks(t *testing.T) {
 	simulate(t, 2, func(s *sim) {
 		s.down("n2")
-		s.create(movable(2))
+		spec := movable(2)
+		spec.Task.GetContainer().Mounts = []api.Mount{{Type: api.MountTypeBind, Source: "/srv/data", Target: "/data"}}
+		s.create(spec)
 		s.awaitServing("v1", 2)
 		for _, x := range s.serving() {
 			err := s.store.Update(func(tx store.Tx) error {

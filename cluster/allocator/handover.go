@@ -8,6 +8,7 @@ import (
 
 	"github.com/moby/swarmkit/v2/api"
 
+	"satld/internal/records"
 	"satld/internal/traits"
 	"satld/orchestrator"
 )
@@ -58,15 +59,8 @@ func (p *volumePlacer) stillWants(serviceID string, data traits.Data) bool {
 	return !stopped && traits.OfService(&s.Spec).Writes(data)
 }
 
-// hasWritten reports whether the last task of any slot of a service has already had data open.
+// hasWritten reports whether the last task of a service has already had data open.
 func (p *volumePlacer) hasWritten(serviceID string, data traits.Data) bool {
-	for slot, tasks := range p.tasks {
-		if slot.service != serviceID {
-			continue
-		}
-		if last := slices.IndexFunc(tasks, mayHaveRun); last >= 0 && traits.OfTask(tasks[last]).Writes(data) {
-			return true
-		}
-	}
-	return false
+	ran := filter(p.all, func(t *api.Task) bool { return t.ServiceID == serviceID && mayHaveRun(t) })
+	return len(ran) > 0 && traits.OfTask(slices.MaxFunc(ran, records.OldestFirst)).Writes(data)
 }

@@ -22,7 +22,12 @@ func TestHandover(t *testing.T) {
 		}, waits},
 		"mount is dropped": {func(s *bindSite) { s.db.Spec.Task = api.TaskSpec{} }, waits},
 		"ran beside it":    {func(s *bindSite) { remove(s); s.running(s.services[0], "n2") }, "stays on n2"},
-		"reader":           {func(s *bindSite) { remove(s); mountOf(s.services[0]).ReadOnly = true }, "stays on n2"},
+		"takes it back": {func(s *bindSite) {
+			remove(s)
+			s.running(s.services[0], "n2").Status = api.TaskStatus{State: api.TaskStateShutdown, RuntimeStatus: &api.TaskStatus_Container{Container: new(api.ContainerStatus)}}
+			s.running(s.services[0], "n2").Spec = api.TaskSpec{}
+		}, waits},
+		"reader": {func(s *bindSite) { remove(s); mountOf(s.services[0]).ReadOnly = true }, "stays on n2"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := newBindSite()

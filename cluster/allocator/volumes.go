@@ -35,6 +35,7 @@ type volumePlacer struct {
 	tasks   map[serviceSlot][]*api.Task // newest first
 	taken   map[serviceVolume]bool      // volumes with a task that runs, or will
 	writers []*api.Task                 // see allocView
+	all     []*api.Task                 // as the pass has read them, also those without data
 }
 
 type serviceSlot struct {
@@ -53,7 +54,7 @@ type placement struct {
 
 func newVolumePlacer(v allocView) *volumePlacer {
 	p := &volumePlacer{
-		volumes: v.volumes, writers: v.writers, nodes: make(map[string]*api.Node, len(v.nodes)), named: make(map[string]int),
+		volumes: v.volumes, writers: v.writers, all: v.tasks, nodes: make(map[string]*api.Node, len(v.nodes)), named: make(map[string]int),
 		tasks: make(map[serviceSlot][]*api.Task), taken: make(map[serviceVolume]bool),
 	}
 	for _, n := range v.nodes {

@@ -4,6 +4,7 @@ package volumes
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 )
 
@@ -27,6 +28,13 @@ services:
 	s.expect("postgres", log, "[][")
 	s.run("rollback", "")
 	s.expect("db", log, "[][][")
+
+	// A stopped orphan writes nothing, and may not start beside its successor later.
+	s.run("stop", "")
+	s.write(strings.Replace(fmt.Sprintf(project, "postgres"), "8080", "8081", 1))
+	s.run("up", "")
+	s.write(fmt.Sprintf(project, "db"))
+	s.ExpectSatl(1, "beside service shop_postgres", s.compose+"up")
 }
 
 func TestSharerDoesNotWaitForAStop(t *testing.T) {

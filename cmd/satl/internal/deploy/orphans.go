@@ -19,7 +19,7 @@ func (p *Plan) checkOrphan(ctx context.Context, orphan *swarm.Service, removeFla
 	old := traits.OfRequest(&orphan.Spec)
 	for _, s := range p.Services {
 		var before traits.Description
-		if s.Before != nil {
+		if s.Before != nil && !isScaledToZero(s.Before.Spec) {
 			before = traits.OfRequest(&s.Before.Spec)
 		}
 		next := traits.OfRequest(&s.declared)
