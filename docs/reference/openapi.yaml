@@ -1602,6 +1602,10 @@ components:
           type: array
           description: those of the steps to come
           items: {type: string}
+        Missing:
+          type: array
+          description: Missing has the directories beside the Compose file that it mounts, and that the client lacks. The daemon creates those again that its own tasks have used, unless their disk is not mounted.
+          items: {type: string}
         OneOff:
           type: array
           description: those whose end a later step waits for
@@ -1633,6 +1637,9 @@ components:
         Canaries:
           $ref: '#/components/schemas/Canaries'
           description: Canaries is set while an update waits for them. They count as Serving only up to Desired.
+        Description:
+          type: string
+          description: Description says in one line how updates treat the service and where its data keeps it, and why. A manager sets it only for selected services.
         Desired:
           type: integer
           format: int64
@@ -2796,6 +2803,10 @@ components:
       properties:
         Networks:
           anyOf: [{type: array, items: {$ref: '#/components/schemas/NetworkCreateRequest'}}, {type: "null"}]
+        Remove:
+          type: array
+          description: the services that the deploy removes first, by name
+          items: {type: string}
         Services:
           anyOf: [{type: array, items: {$ref: '#/components/schemas/ServiceSpec'}}, {type: "null"}]
     StackDeployed:
@@ -2805,6 +2816,10 @@ components:
       properties:
         Deploy:
           type: string
+        Descriptions:
+          type: object
+          description: 'Descriptions has those that are new or have changed, by the names of their services: see Diagnosis.Description.'
+          additionalProperties: {type: string}
         IDs:
           anyOf: [{type: object, additionalProperties: {type: string}}, {type: "null"}]
           description: of the stack's services, by name
@@ -2822,6 +2837,10 @@ components:
       properties:
         Deploy:
           type: string
+        Descriptions:
+          type: object
+          description: 'Descriptions has those that are new or have changed, by the names of their services: see Diagnosis.Description.'
+          additionalProperties: {type: string}
         IDs:
           anyOf: [{type: object, additionalProperties: {type: string}}, {type: "null"}]
           description: of the stack's services, by name
@@ -2873,6 +2892,10 @@ components:
       description: StackWarnings is the response to POST /satl/v1/stacks/warnings, whose body is a Stack.
       required: [Warnings]
       properties:
+        Descriptions:
+          type: object
+          description: as in StackDeployed
+          additionalProperties: {type: string}
         Warnings:
           anyOf: [{type: array, items: {type: string}}, {type: "null"}]
           description: about the services' specs, as a deploy would print them
