@@ -24,8 +24,14 @@ type witness struct {
 	fd   int // keeps the reports of servers that have ended
 }
 
-// witnessScript runs a server. $0 is the FIFO, and the arguments are the command.
-const witnessScript = `exec 9<>"$0"; flock -n 9 || echo "at $(date +%T), $(hostname) started $*" >&9; exec "$@"`
+// witnessScript runs a server. $0 is the FIFO, and the arguments are the command. A second server
+// takes the lock once it is free, so that an overlap in a deploy does not hide one in its rollback.
+const witnessScript = `exec 9<>"$0"
+if ! flock -n 9; then
+	echo "at $(date +%T), $(hostname) started $*" >&9
+	flock 9 &
+fi
+exec "$@"`
 
 // holdsLock returns 1 if the process that answers the query has inherited the lock.
 const holdsLock = `SELECT count(*) WHERE pg_read_file('/proc/self/fdinfo/9') LIKE '%FLOCK%'`
