@@ -67,19 +67,23 @@ func (c *Container) precedes(next Record) bool {
 	if old.ServiceName == next.ServiceName {
 		return true // its service was removed, or this node has left its cluster since
 	}
-	t := c.assignment()
-	return old.Discarded || old.Phase.Stops() || t == nil || t.DesiredState > api.TaskStateCompleted
+	return c.leaving()
 }
 
-// sharedByDesign reports whether another task of the new one's service has had the data open beside the old one. So a web
-// server that restarts does not wait for a worker that takes minutes to stop.
+// leaving reports whether a container's task was told to stop, or is not known to be wanted.
+func (c *Container) leaving() bool {
+	rec, t := c.record(), c.assignment()
+	return rec.Discarded || rec.Phase.Stops() || t == nil || t.DesiredState > api.TaskStateCompleted
+}
+
+// sharedByDesign reports whether two services are meant to write to data side by side: they have done so before, or the
+// old task has a successor with the same data. So a web server does not wait for a worker that takes minutes to stop.
 func sharedByDesign(ctx context.Context, all []*Container, next, old Record, data traits.Data) bool {
-	return next.ServiceID != old.ServiceID && slices.ContainsFunc(all, func(c *Container) bool {
-		sibling := c.record()
-		if sibling.ServiceID != next.ServiceID || sibling.Started.IsZero() {
-			return false
-		}
-		overlapped := sibling.State.Live() || !old.Started.IsZero() && sibling.Finished.After(old.Started)
-		return overlapped && sibling.Inspect(ctx).Writes(data)
+	return next.ServiceName != old.ServiceName && slices.ContainsFunc(all, func(c *Container) bool {
+		other := c.record()
+		overlapped := other.State.Live() || !old.Started.IsZero() && !other.Started.IsZero() && other.Finished.After(old.Started)
+		ranBeside := other.ServiceID == next.ServiceID && overlapped
+		succeeds := other.ServiceID == old.ServiceID && other.Created.After(old.Created) && !c.leaving()
+		return (ranBeside || succeeds) && other.Inspect(ctx).Writes(data)
 	})
 }

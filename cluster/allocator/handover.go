@@ -31,7 +31,7 @@ func (p *volumePlacer) handover(t *api.Task, at placement) placement {
 			if otherCopy || p.stillWants(o.ServiceID, data) || p.hasWritten(t.ServiceID, data) {
 				continue
 			}
-			wait := fmt.Sprintf("%s is still used on node %s by task %s, which has to end first", data, p.host(o.NodeID), orchestrator.Name(o))
+			wait := fmt.Sprintf("%s is still used on node %s by task %s, which has to end first. If it waits too, stop its service", data, p.host(o.NodeID), orchestrator.Name(o))
 			return placement{volume: data.Mount.Source, wait: wait}
 		}
 	}

@@ -67,7 +67,7 @@ func (d deployment) deployProject(ctx context.Context, p *compose.Project) error
 	if d.prune { // the services of inactive profiles stay
 		d.stack.Remove = func(service string) bool { return !p.Defines(service) }
 	}
-	d.stack.RemoveFlag = d.flags.removeFlag()
+	d.stack.RemoveFlag, d.stack.MountsOf = d.flags.removeFlag(), p.MountsOf
 	if goOn, err := d.ensureCluster(ctx); !goOn {
 		return err
 	}

@@ -5,7 +5,6 @@ package diagnosis
 import (
 	"fmt"
 	"maps"
-	"path"
 	"regexp"
 	"slices"
 	"strings"
@@ -32,7 +31,7 @@ func (in Input) placementProblem(t *api.Task) *satl.Problem {
 	}
 	p := &satl.Problem{Kind: satl.Placement, Cause: status, Advice: "See which nodes are ready and active with `satl node ls`."}
 	switch {
-	case t.Status.State == api.TaskStateNew && path.IsAbs(taskstate.Of(t).Volume.Name):
+	case t.Status.State == api.TaskStateNew && taskstate.Of(t).Volume.Name != "":
 		p.Advice = "The task waits for its data, and starts by itself once that is available."
 	case reason.InsufficientResources.In(t.Status.Err):
 		p.Cause, p.Evidence = "no node has room for what it reserves", []string{status}

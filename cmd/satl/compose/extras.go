@@ -173,3 +173,15 @@ func (p *Project) MissingSources() (missing []string) {
 	slices.Sort(missing)
 	return slices.Compact(missing)
 }
+
+// MountsOf returns the types and sources of what the file mounts into a service of any profile.
+func (p *Project) MountsOf(service string) (mounts []mount.Mount) {
+	for _, v := range p.model.AllServices()[service].Volumes {
+		m := mount.Mount{Type: mount.Type(v.Type), Source: v.Source, ReadOnly: v.ReadOnly}
+		if v.Type == types.VolumeTypeVolume {
+			m.Source = p.model.Volumes[v.Source].Name
+		}
+		mounts = append(mounts, m)
+	}
+	return mounts
+}

@@ -6,6 +6,9 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"time"
+
+	"satld/test/e2e/internal/harness"
 )
 
 func TestRenameHandsDataOver(t *testing.T) {
@@ -37,17 +40,39 @@ services:
 	s.ExpectSatl(1, "beside service shop_postgres", s.compose+"up")
 }
 
+func TestVolumeGoesToAnotherService(t *testing.T) {
+	s := newShop(t)
+	const project = `volumes: {one: , two: , three: }
+services:
+  a: {<<: *app, volumes: ["%s:/data"]}
+  b: {<<: *app, volumes: ["%s:/data"]}
+`
+	s.write(fmt.Sprintf(project, "one", "two"))
+	s.run("up", "")
+	s.exec("a", "echo rows >/data/file")
+	s.write(fmt.Sprintf(project, "three", "one"))
+	s.ExpectSatl(1, "beside service shop_a, which gives it up", s.compose+"up b")
+	s.run("up", "")
+	s.expect("b", "cat /data/file", "rows")
+}
+
 func TestSharerDoesNotWaitForAStop(t *testing.T) {
 	s := newShop(t)
-	s.write(`volumes: {uploads: }
+	const project = `volumes: {uploads: }
 services:
-  web: {<<: *app, deploy: *quick, volumes: ["uploads:/uploads"]}
+  %s: {<<: *app, deploy: *quick, volumes: ["uploads:/uploads"]}
   worker: {<<: *app, stop_signal: SIGTERM, stop_grace_period: 1h, volumes: ["uploads:/uploads"]}
-`)
+`
+	s.write(fmt.Sprintf(project, "web"))
 	s.run("up", "")
 	worker, node := s.task("worker")
+	s.run("restart -d worker", "")
+	harness.Eventually(t, time.Minute, "the worker is stopping", func() bool { return len(s.Running("shop_worker")) == 0 })
+	s.write(fmt.Sprintf(project, "front"))
+	s.run("up --remove-orphans front", "")
+
 	s.Docker("service", "rm", "shop_worker")
-	s.crash("web")
-	s.run("restart web", "")
+	s.crash("front")
+	s.run("restart front", "")
 	node.Docker("kill", worker) // fails unless it still runs
 }

@@ -13,28 +13,37 @@ import (
 	"satld/internal/traits"
 )
 
-// checkOrphan refuses to start a service on the data of one that has left the file and keeps running, if it looks like
-// that service under a new name. About any other it only warns: a project may be deployed from several files in turn.
-func (p *Plan) checkOrphan(ctx context.Context, orphan *swarm.Service, removeFlag string) error {
-	old := traits.OfRequest(&orphan.Spec)
+// checkStaying refuses to start a service on the data of one that keeps running although the file no longer gives it that
+// data. An orphan that does not look like the same service gets a warning only: a project may be deployed from several files in turn.
+func (p *Plan) checkStaying(ctx context.Context, stack Stack, other *swarm.Service) error {
+	old, key := traits.OfRequest(&other.Spec), Key(other.Spec)
+	defined := stack.MountsOf != nil && stack.Defines(key)
+	var inFile traits.Description
+	if defined {
+		inFile = traits.Describe(traits.Spec{Mounts: traits.Mounts(stack.MountsOf(key))}, traits.Seen{})
+	}
 	for _, s := range p.Services {
 		var before traits.Description
 		if s.Before != nil && !isScaledToZero(s.Before.Spec) {
 			before = traits.OfRequest(&s.Before.Spec)
 		}
 		next := traits.OfRequest(&s.declared)
-		taken := next.TakesFrom(old, before)
+		taken := slices.DeleteFunc(next.TakesFrom(old, before), inFile.Writes)
 		if len(taken) == 0 {
 			continue
 		}
-		if tasks, err := p.daemon.liveTasks(ctx, orphan); err != nil || len(tasks) == 0 {
+		if tasks, err := p.daemon.liveTasks(ctx, other); err != nil || len(tasks) == 0 {
 			return err
 		}
-		conflict := fmt.Sprintf("service %s would write to %s beside service %s, which is no longer in the file", s.Name, taken[0], orphan.Spec.Name)
-		if repositoryOf(s.declared) == repositoryOf(orphan.Spec) || mountsAlike(next, taken) {
-			return fmt.Errorf("%s: to replace that orphan, use %s. If the two share the data by design, deploy their files together", conflict, removeFlag)
+		conflict := fmt.Sprintf("service %s would write to %s beside service %s", s.Name, taken[0], other.Spec.Name)
+		if defined {
+			return fmt.Errorf("%s, which gives it up in the file: deploy both together", conflict)
 		}
-		p.daemon.warn("%s: to remove that orphan, use %s", conflict, removeFlag)
+		conflict += ", which is no longer in the file: to replace that orphan, use " + stack.RemoveFlag
+		if repositoryOf(s.declared) == repositoryOf(other.Spec) || mountsAlike(next, taken) {
+			return fmt.Errorf("%s. If the two share the data by design, deploy their files together", conflict)
+		}
+		p.daemon.warn("%s", conflict)
 	}
 	return nil
 }

@@ -20,6 +20,7 @@ import (
 	composetypes "github.com/docker/cli/cli/compose/types"
 	"github.com/docker/docker/api/types/container"
 	"github.com/docker/docker/api/types/filters"
+	"github.com/docker/docker/api/types/mount"
 	"github.com/docker/docker/api/types/network"
 	"github.com/docker/docker/api/types/swarm"
 	"github.com/docker/docker/client"
@@ -63,6 +64,7 @@ type Stack struct {
 	Renew            func(service string) bool          // reports whether a service gets new anonymous volumes
 	Missing          []string                           // see satl.DeployStack
 	Defines          func(service string) bool          // reports whether the project has a service, even if File lacks it
+	MountsOf         func(service string) []mount.Mount // returns the mounts of such a service
 	Pull             map[string]PullPolicy              // by service
 
 	// Path is that of the Compose file, which the cluster records.

@@ -50,13 +50,13 @@ func (p *Plan) planServices(ctx context.Context, specs []swarm.ServiceSpec, stac
 			s.ID, s.Before = old.ID, &old
 		} else if stack.Remove != nil && stack.Remove(Key(old.Spec)) {
 			p.orphans = append(p.orphans, old)
-		} else if stack.Defines == nil || !stack.Defines(Key(old.Spec)) {
+		} else {
 			staying = append(staying, &old)
 		}
 	}
 	p.Services = inStartOrder(p.name, all)
-	for _, orphan := range staying {
-		if err := p.checkOrphan(ctx, orphan, stack.RemoveFlag); err != nil {
+	for _, other := range staying {
+		if err := p.checkStaying(ctx, stack, other); err != nil {
 			return err
 		}
 	}
