@@ -38,7 +38,8 @@ func checkSharedName(ctx context.Context, docker command.Cli, source *compose.So
 		return err
 	}
 	for _, file := range slices.Sorted(maps.Keys(files)) {
-		if !source.Checkout.Differs(file) {
+		mayBeTrial := deletesData && source.Checkout.Beside(file) // which often begins as a copy
+		if !mayBeTrial && !source.Checkout.Differs(file) {
 			continue
 		}
 		deployed, err := deployedImages(ctx, docker, source.Name, func(name string) bool { return slices.Contains(files[file], name) })

@@ -116,6 +116,8 @@ func TestProjectChangesItsDirectory(t *testing.T) {
 	d.ExpectSatl(0, "", checkout("old", "web", 1)+"up")
 	nettest.Must(t, os.Rename(dir+"/old", dir+"/moved"))
 	d.ExpectSatl(0, "Removing service shop_web", checkout("moved", "site", 1)+"up --remove-orphans")
+	d.ExpectSatl(1, "two projects share the name", checkout("clone", "site", 1)+"down -v")
+	nettest.Must(t, os.RemoveAll(dir+"/moved"))
 	d.ExpectSatl(0, "Removing volume shop_data", checkout("clone", "site", 1)+"down -v")
 
 	d.ExpectSatl(0, "", checkout("clone", "site", 1)+"up")

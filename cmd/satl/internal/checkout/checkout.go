@@ -31,9 +31,8 @@ func New(dir, file string) Checkout {
 	return Checkout{Dir: dir, File: file}
 }
 
-// Differs reports whether the Compose file of an earlier deploy may be another project's: it is still there, in
-// another directory, and has other content.
-func (c Checkout) Differs(file string) bool {
+// Beside reports whether the Compose file of an earlier deploy is still there, in another directory.
+func (c Checkout) Beside(file string) bool {
 	if sameDirectory(c.Dir, filepath.Dir(file)) {
 		return false
 	}
@@ -41,15 +40,17 @@ func (c Checkout) Differs(file string) bool {
 	if errors.Is(err, fs.ErrPermission) {
 		return true // it is another user's
 	}
-	if err != nil || !info.Mode().IsRegular() {
-		return false // the checkout has moved, or is on another machine
+	return err == nil && info.Mode().IsRegular() // or else the checkout has moved, or is on another machine
+}
+
+// Differs reports whether a file is Beside this one, and has other content.
+func (c Checkout) Differs(file string) bool {
+	if !c.Beside(file) {
+		return false
 	}
-	own, err := os.ReadFile(c.File)
-	if err != nil || int64(len(own)) != info.Size() {
-		return true
-	}
+	own, ownErr := os.ReadFile(c.File)
 	other, err := os.ReadFile(file)
-	return err != nil || !bytes.Equal(own, other)
+	return ownErr != nil || err != nil || !bytes.Equal(own, other)
 }
 
 func sameDirectory(a, b string) bool {
