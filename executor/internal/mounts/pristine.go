@@ -47,14 +47,14 @@ func (m MountPoint) Changed(ctx context.Context, started time.Time) bool {
 	return err != nil
 }
 
-// fingerprint changes with the names in a tree, and with any write to a file. It ignores the attributes of
-// directories: an entrypoint's chown, or a temporary file that is gone again, leaves no data.
+// fingerprint changes with the names in a tree, and with any write to a file. It ignores owners, modes and the
+// times of directories: an entrypoint's chown, or a temporary file that is gone again, leaves no data.
 func fingerprint(ctx context.Context, dir string) (string, error) {
 	sum := sha256.New()
 	err := fstree.Walk(ctx, dir, func(e *fstree.Entry) error {
 		fmt.Fprintf(sum, "%q", e.Name)
 		if e.Kind() != unix.S_IFDIR {
-			fmt.Fprintln(sum, e.Size, e.Mtim.Nano(), e.Ctim.Nano())
+			fmt.Fprintln(sum, e.Ino, e.Size, e.Mtim.Nano())
 		}
 		return nil
 	})

@@ -100,7 +100,7 @@ func TestUnchangedVolumeIsNoData(t *testing.T) {
 		harness.WriteFile(t, s.dir+"/version", version)
 		harness.WriteFile(t, s.dir+"/Dockerfile", "FROM app:1\nCOPY version /assets/\nVOLUME /assets\n")
 		s.run("up --build", "")
-		s.expect("web", "cat /assets/version", version)
+		s.expect("web", "chown web /assets /assets/version; cat /assets/version", version)
 	}
 	_, home := s.task("web")
 	s.Docker("node", "update", "--availability", "drain", harness.Node(t, home))
