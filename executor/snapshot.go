@@ -58,7 +58,8 @@ type Snapshot struct {
 	OnlyInternal bool // all its networks are internal: Ports are reserved, but not published
 	Ports        []redirect.Port
 	Mounts       []container.MountPoint
-	Args         []string // path and arguments of the main process
+	Unnamed      map[string]string // the unnamed volumes that its replica keeps, by their targets
+	Args         []string          // path and arguments of the main process
 
 	// Health is nil if there is no probe.
 	Health   *healthcheck.Health
@@ -119,6 +120,7 @@ func (a *containerAPI) snapshot(c *Container) Snapshot {
 	for _, m := range r.Mounts {
 		s.Mounts = append(s.Mounts, m.MountPoint)
 	}
+	s.Unnamed = keptVolumes(r)
 	s.Health = health
 	s.Readiness, s.Outage = a.probes.readiness(c), r.Outage
 	policy := r.Probing()

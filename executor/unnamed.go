@@ -35,6 +35,20 @@ func inheritVolumes(r *Record, kept replica.Volumes) {
 	}
 }
 
+// keptVolumes returns the volumes that a container has inherited or claimed, or nil.
+func keptVolumes(r Record) replica.Volumes {
+	if r.Replica == "" {
+		return nil
+	}
+	kept := replica.Volumes{}
+	for _, m := range r.Mounts {
+		if m.Kept() {
+			kept[m.Destination] = m.Name
+		}
+	}
+	return kept
+}
+
 func keep(r Record, m *MountPoint) {
 	m.Anonymous, m.Pristine = false, nil
 	m.Claim = replica.Claim{Replica: r.Replica, TaskID: r.TaskID, Target: m.Destination}

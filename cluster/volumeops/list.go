@@ -48,7 +48,8 @@ func (c *Catalog) List(ctx context.Context) ([]volumeapi.Volume, error) {
 		wg.Go(func() { found[i] = c.volumesOf(ctx, n) })
 	}
 	wg.Wait()
-	volumes := withoutRemains(slices.Concat(found...), c.Cluster.VolumeLocations())
+	locations := c.Cluster.VolumeLocations()
+	volumes := withoutRemains(slices.Concat(found...), locations)
 	for _, t := range tasks {
 		volumes = addWaiter(volumes, t)
 	}
@@ -56,6 +57,7 @@ func (c *Catalog) List(ctx context.Context) ([]volumeapi.Volume, error) {
 		return cmp.Or(strings.Compare(a.Name, b.Name), strings.Compare(a.Node, b.Node), strings.Compare(a.NodeID, b.NodeID))
 	})
 	warnOfNamesakes(volumes)
+	warnOfPassed(volumes, locations)
 	return volumes, nil
 }
 
@@ -100,6 +102,19 @@ func warnOfNamesakes(volumes []volumeapi.Volume) {
 			}
 			v.Warnings = append(v.Warnings, fmt.Sprintf("node %s has another volume with this name: run `satl volume rm --node NODE %s` for the node whose data you do not need",
 				strings.Join(others, ", "), name))
+		}
+	}
+}
+
+// warnOfPassed adds a warning to the unnamed volumes that have data, but that their replica does not use.
+func warnOfPassed(volumes []volumeapi.Volume, locations []cluster.VolumeLocation) {
+	for _, l := range locations {
+		if !l.Passed {
+			continue
+		}
+		if i := slices.IndexFunc(volumes, func(v volumeapi.Volume) bool { return v.Name == l.Volume && v.NodeID == l.NodeID }); i >= 0 {
+			volumes[i].Warnings = append(volumes[i].Warnings,
+				"two tasks of one replica have each written to a volume, and the service goes on with the other one: export what you need from this one")
 		}
 	}
 }

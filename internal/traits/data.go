@@ -75,6 +75,20 @@ func dataOf(spec Spec, seen Seen) (all []Data) {
 	return all
 }
 
+func scratchOf(spec Spec, seen Seen) (targets []string) {
+	for _, target := range seen.ImageVolumes {
+		targets = append(targets, path.Join("/", target))
+	}
+	for _, m := range spec.Mounts {
+		targets = slices.DeleteFunc(targets, func(target string) bool { return target == path.Clean(m.Target) })
+		if m.Type == api.MountTypeVolume && m.Source == "" {
+			targets = append(targets, path.Clean(m.Target))
+		}
+	}
+	slices.Sort(targets)
+	return slices.DeleteFunc(targets, func(target string) bool { return seen.Unnamed[target] != "" })
+}
+
 func volumeData(m api.Mount, service map[string]string) Data {
 	d := Data{Mount: m, Kind: Volume}
 	if m.VolumeOptions != nil && !volumeapi.HoldsTasks(m.VolumeOptions.Labels, d.driverOptions()) {

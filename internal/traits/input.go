@@ -35,11 +35,12 @@ type Spec struct {
 
 // Seen is what a spec does not say. The zero value is that of a service that has not run.
 type Seen struct {
-	Home        string   // the source of a bind mount whose data only the task's node has
-	Files       []string // sources that are no directories
-	Unnamed     replica.Volumes
-	HostNetwork bool
-	Completed   bool // a task has exited with 0
+	Home         string   // the source of a bind mount whose data only the task's node has
+	Files        []string // sources that are no directories
+	Unnamed      replica.Volumes
+	ImageVolumes []string // their targets
+	HostNetwork  bool
+	Completed    bool // a task has exited with 0
 }
 
 // OfTask describes a task by its own copy of the spec.
@@ -54,7 +55,11 @@ func OfTask(t *api.Task) Description {
 
 // OfService describes a stored service. tasks are those whose findings count.
 func OfService(s *api.ServiceSpec, tasks ...*api.Task) Description {
-	return Describe(FromStore(s), SeenBy(tasks...))
+	seen := SeenBy(tasks...)
+	if replica.In(s.Annotations.Labels) == "" {
+		seen.Unnamed = nil // its next task does not get them
+	}
+	return Describe(FromStore(s), seen)
 }
 
 // OfRequest describes a spec of Docker's API that has not run.

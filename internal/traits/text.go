@@ -69,6 +69,9 @@ func (d Description) updatesText() string {
 		if data, writes := d.Written(); writes {
 			return "updates start the new task first, as configured, so two tasks can write to " + data.String()
 		}
+		if d.Keeps && len(d.Scratch) > 0 {
+			return "updates start the new task first, but interrupt it once it has written to " + strings.Join(d.Scratch, " or ")
+		}
 		return "updates start the new task first"
 	}
 	effect := "updates stop each task before its successor starts"

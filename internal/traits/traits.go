@@ -14,13 +14,16 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 
 	"satld/internal/preset"
+	"satld/internal/replica"
 	"satld/internal/taskopts"
 )
 
 // Description is what follows from a service's spec, and from what nodes have seen.
 type Description struct {
 	Data     []Data
-	Holds    []Hold // the reasons for Overlap
+	Scratch  []string // the targets of unnamed volumes without data
+	Keeps    bool     // these become data once a task changes them
+	Holds    []Hold   // the reasons for Overlap
 	Overlap  Overlap
 	Order    Order
 	Lifetime Lifetime
@@ -83,6 +86,7 @@ const (
 // Describe returns the description of a service. It is a pure function.
 func Describe(spec Spec, seen Seen) Description {
 	d := Description{Data: dataOf(spec, seen), Lifetime: lifetimeOf(spec, seen), Single: !spec.Several}
+	d.Scratch, d.Keeps = scratchOf(spec, seen), replica.In(spec.Labels) != ""
 	hold := func(kind HoldKind, name string, overlap Overlap) {
 		d.Holds, d.Overlap = append(d.Holds, Hold{kind, name}), max(d.Overlap, overlap)
 	}

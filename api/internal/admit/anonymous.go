@@ -5,41 +5,66 @@ package admit
 import (
 	"fmt"
 	"maps"
-	"path"
 	"slices"
 	"strings"
 
-	"github.com/docker/docker/api/types/mount"
 	"github.com/docker/docker/api/types/swarm"
+	"github.com/moby/swarmkit/v2/api"
+	"github.com/moby/swarmkit/v2/manager/state/store"
 
 	"satld/cluster/objects"
+	"satld/internal/escape"
 	"satld/internal/fault"
 	"satld/internal/replica"
+	"satld/internal/storepeek"
 	"satld/internal/traits"
 )
 
-// anonymousVolumeWarnings warns if a service of a stack has volumes without a name that it does not keep. Docker Compose passes these on
-// to the next container, so a file may rely on them. ofImage are the image's volumes, if they are known.
+// anonymousVolumeWarnings warns if a service of a stack has volumes without a name that it does not keep. Docker Compose
+// passes these on to the next container, so a file may rely on them. ofImage are the image's volumes, if they are known.
 func anonymousVolumeWarnings(spec *swarm.ServiceSpec, ofImage map[string]struct{}) []string {
 	if spec.Labels[stackLabel] == "" || isJob(spec) {
 		return nil
 	}
-	if replica.In(spec.Labels) != "" && traits.OfRequest(spec).Single {
+	d := traits.Describe(traits.FromRequest(spec), traits.Seen{ImageVolumes: slices.Collect(maps.Keys(ofImage))})
+	if len(d.Scratch) == 0 || d.Keeps && d.Single {
 		return nil
 	}
-	anonymous := make(map[string]bool)
-	for target := range ofImage {
-		anonymous[path.Join("/", target)] = true
-	}
-	for _, m := range spec.TaskTemplate.ContainerSpec.Mounts {
-		anonymous[path.Clean(m.Target)] = m.Type == mount.TypeVolume && m.Source == ""
-	}
-	maps.DeleteFunc(anonymous, func(_ string, is bool) bool { return !is })
-	if len(anonymous) == 0 {
+	return []string{fmt.Sprintf("service %s: each new task loses the files in %s: to keep them, mount a named volume there", spec.Name, strings.Join(d.Scratch, ", "))}
+}
+
+// LeftBehind warns of the unnamed volumes with data that a service no longer gets with its next spec, which is nil
+// for a removal. current is nil at creation.
+func (k *Checker) LeftBehind(next *api.ServiceSpec, current *api.Service) (warnings []string) {
+	if current == nil {
 		return nil
 	}
-	targets := strings.Join(slices.Sorted(maps.Keys(anonymous)), ", ")
-	return []string{fmt.Sprintf("service %s: each new task loses the files in %s: to keep them, mount a named volume there", spec.Name, targets)}
+	seen := traits.Seen{Unnamed: k.unnamedOf(current)}
+	var kept []api.Mount
+	if next != nil {
+		if d := traits.Describe(traits.FromStore(next), seen); d.KeepsReplica() {
+			kept = d.Volumes()
+		}
+	}
+	for _, data := range traits.Describe(traits.FromStore(&current.Spec), seen).Data {
+		if data.Kind != traits.Unnamed || slices.ContainsFunc(kept, func(m api.Mount) bool { return m.Source == data.Mount.Source }) {
+			continue
+		}
+		warnings = append(warnings, escape.Line(fmt.Sprintf("WARNING: service %s leaves its data in %s behind: a rollback returns to it, "+
+			"and `satl volume clone %s NAME` copies it to a named volume", current.Spec.Annotations.Name, data, data.Mount.Source)))
+	}
+	return warnings
+}
+
+// unnamedOf returns the unnamed volumes in which the tasks of a service keep data.
+func (k *Checker) unnamedOf(s *api.Service) (unnamed replica.Volumes) {
+	if replica.In(s.Spec.Annotations.Labels) == "" {
+		return nil
+	}
+	k.Cluster.Store().View(func(tx store.ReadTx) {
+		unnamed = traits.SeenBy(traits.Current(storepeek.TasksOf(tx, s.ID))...).Unnamed
+	})
+	return unnamed
 }
 
 // checkReplicaID refuses a copy of another service's replica.ID, with which both would write to the same volumes.

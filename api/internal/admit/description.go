@@ -3,13 +3,12 @@
 package admit
 
 import (
+	"maps"
 	"slices"
 
 	"github.com/moby/swarmkit/v2/api"
-	"github.com/moby/swarmkit/v2/manager/state/store"
 
 	"satld/internal/replica"
-	"satld/internal/storepeek"
 	"satld/internal/traits"
 )
 
@@ -22,9 +21,7 @@ func (k *Checker) NewDescription(next *api.ServiceSpec, current *api.Service) st
 	var unnamed replica.Volumes // only tasks find these, so no deploy has shown them
 	sameReplica := replica.In(next.Annotations.Labels) == replica.In(current.Spec.Annotations.Labels)
 	if sameReplica && !sameTasks(next, &current.Spec) {
-		k.Cluster.Store().View(func(tx store.ReadTx) {
-			unnamed = traits.SeenBy(traits.Current(storepeek.TasksOf(tx, current.ID))...).Unnamed
-		})
+		unnamed = k.unnamedOf(current)
 	}
 	if text := k.describe(next, unnamed); text != k.describe(&current.Spec, nil) {
 		return text
@@ -34,7 +31,9 @@ func (k *Checker) NewDescription(next *api.ServiceSpec, current *api.Service) st
 
 func (k *Checker) describe(spec *api.ServiceSpec, unnamed replica.Volumes) string {
 	onHost := slices.ContainsFunc(spec.Task.Networks, func(at *api.NetworkAttachmentConfig) bool { return k.isHostNetwork(at.Target) })
-	return traits.Describe(traits.FromStore(spec), traits.Seen{Unnamed: unnamed, HostNetwork: onHost}).String()
+	image, _ := imageConfig(spec.Task.GetContainer().Image, k.Images)
+	seen := traits.Seen{Unnamed: unnamed, ImageVolumes: slices.Collect(maps.Keys(image.Volumes)), HostNetwork: onHost}
+	return traits.Describe(traits.FromStore(spec), seen).String()
 }
 
 func (k *Checker) isHostNetwork(ref string) bool {

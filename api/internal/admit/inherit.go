@@ -14,11 +14,11 @@ import (
 
 // imageConfig returns the configuration of a service's image. known is false if images,
 // which may be nil, cannot tell: other nodes may have the image all the same.
-func imageConfig(spec *swarm.ServiceSpec, images Images) (config v1.Config, known bool) {
+func imageConfig(ref string, images Images) (config v1.Config, known bool) {
 	if images == nil {
 		return config, false
 	}
-	img, err := images.Get(spec.TaskTemplate.ContainerSpec.Image)
+	img, err := images.Get(ref)
 	if err != nil {
 		return config, false
 	}

@@ -155,7 +155,7 @@ func admitHealth(spec *swarm.ServiceSpec, images Images) (Result, error) {
 	if err != nil {
 		return Result{}, err
 	}
-	image, known := imageConfig(spec, images)
+	image, known := imageConfig(c.Image, images)
 	if inherits := probeSpec(spec).Inherits(); inherits && known {
 		probe = withImage(spec, image.Healthcheck, probe)
 	} else {

@@ -141,7 +141,7 @@ func Of(in Input) satl.Diagnosis {
 func (in Input) description() string {
 	switch {
 	case in.local:
-		return traits.Describe(traits.Spec{Mounts: in.Service.Spec.Task.GetContainer().Mounts}, traits.Seen{}).String()
+		return traits.Describe(traits.Spec{Mounts: in.Service.Spec.Task.GetContainer().Mounts}, traits.SeenBy(in.Tasks...)).String()
 	case in.Selected:
 		return traits.OfService(&in.Service.Spec, traits.Current(in.Tasks)...).String()
 	}

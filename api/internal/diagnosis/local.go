@@ -21,6 +21,7 @@ import (
 	"satld/healthcheck"
 	"satld/internal/condition"
 	"satld/internal/fault"
+	"satld/internal/replica"
 	"satld/internal/stacks"
 	"satld/internal/traits"
 )
@@ -134,6 +135,7 @@ func taskOf(c executor.Snapshot) *api.Task {
 		Spec:     api.TaskSpec{Runtime: &api.TaskSpec_Container{Container: spec}, Resources: &api.ResourceRequirements{Limits: &api.Resources{MemoryBytes: c.HostConfig.Memory}}},
 		Endpoint: &api.Endpoint{Spec: &api.EndpointSpec{}},
 	}
+	t.Annotations.Labels = map[string]string{replica.LabelVolumes: replica.Volumes(c.Unnamed).String()}
 	for _, p := range c.Ports {
 		if p.Proto == "tcp" {
 			t.Endpoint.Ports = append(t.Endpoint.Ports, &api.PortConfig{PublishedPort: uint32(p.Published), TargetPort: uint32(p.Target)})

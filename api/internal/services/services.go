@@ -357,20 +357,16 @@ func (h *Handler) stackWarnings(w http.ResponseWriter, r *http.Request) error {
 	if err := httpx.DecodeJSON(w, r, &stack); err != nil {
 		return err
 	}
-	deployed := make(map[string]*api.Service)
-	for _, s := range objects.Services(h.Cluster) {
-		deployed[s.Spec.Annotations.Name] = s
-	}
-	out := satl.StackWarnings{Warnings: []string{}, Descriptions: map[string]string{}}
+	var specs []*api.ServiceSpec
+	var warnings []string
 	for _, spec := range stack.Services {
-		next, warnings, err := h.Admit.Preview(&spec, deployed[spec.Name])
+		next, own, err := h.Admit.Preview(&spec, h.serviceNamed(spec.Name))
 		if err != nil {
 			return err
 		}
-		out.Warnings = append(out.Warnings, warnings...)
-		if text := h.Admit.NewDescription(next, deployed[spec.Name]); text != "" {
-			out.Descriptions[spec.Name] = text
-		}
+		specs, warnings = append(specs, next), append(warnings, own...)
 	}
+	out := h.effectsOf(specs, stack.Remove)
+	out.Warnings = append(out.Warnings, warnings...)
 	return httpx.WriteJSON(w, http.StatusOK, out)
 }

@@ -62,15 +62,12 @@ func (h *Handler) deployStack(w http.ResponseWriter, r *http.Request) error {
 		return err
 	}
 	specs, admitted := make([]*api.ServiceSpec, len(declared)), make([]admit.Result, len(declared))
-	descriptions := map[string]string{}
 	for i, s := range in.Services {
 		if specs[i], admitted[i], err = h.admitDeployed(r.Context(), h.Admit.Together(declared), s); err != nil {
 			return fmt.Errorf("service %s: %w", s.Spec.Name, err)
 		}
-		if text := h.Admit.NewDescription(specs[i], h.serviceNamed(s.Spec.Name)); text != "" {
-			descriptions[s.Spec.Name] = text
-		}
 	}
+	effects := h.effectsOf(specs, in.Remove)
 	recreated, err := h.recreateDeleted(r.Context(), in.Missing)
 	if err != nil {
 		return err
@@ -79,12 +76,28 @@ func (h *Handler) deployStack(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	out.Warnings, out.Descriptions = recreated, descriptions
+	out.Warnings, out.Descriptions = append(effects.Warnings, recreated...), effects.Descriptions
 	for i, a := range admitted {
 		h.logAdmission(declared[i].Name, a)
 		out.Warnings = append(out.Warnings, a.Warnings...)
 	}
 	return httpx.WriteJSON(w, http.StatusOK, out)
+}
+
+// effectsOf returns what a deploy means for the data and the updates of its services. It compares with the stored ones.
+func (h *Handler) effectsOf(specs []*api.ServiceSpec, removed []string) satl.StackWarnings {
+	out := satl.StackWarnings{Warnings: []string{}, Descriptions: map[string]string{}}
+	for _, name := range removed {
+		out.Warnings = append(out.Warnings, h.Admit.LeftBehind(nil, h.serviceNamed(name))...)
+	}
+	for _, spec := range specs {
+		current := h.serviceNamed(spec.Annotations.Name)
+		out.Warnings = append(out.Warnings, h.Admit.LeftBehind(spec, current)...)
+		if text := h.Admit.NewDescription(spec, current); text != "" {
+			out.Descriptions[spec.Annotations.Name] = text
+		}
+	}
+	return out
 }
 
 // recreateDeleted serves satl.DeployStack.Missing, and returns a warning for each directory that it creates.

@@ -50,6 +50,7 @@ type Location struct {
 	MovedFrom []string // the nodes that had the volume before, by ID
 	UsedBy    string   // the service whose task used it last, by name
 	Slot      uint64   // of that task
+	Passed    bool     // see Unnamed
 }
 
 // State is where the volumes of the cluster are, and which of them no task may use.
@@ -99,6 +100,7 @@ func Read(tx store.ReadTx) (s State, err error) {
 	var directoriesErr, unnamedErr error
 	s.Directories, directoriesErr = readDirectories(tx)
 	s.Unnamed, unnamedErr = readUnnamed(tx)
+	s.markPassed()
 	return s, errors.Join(err, holdsErr, directoriesErr, unnamedErr)
 }
 

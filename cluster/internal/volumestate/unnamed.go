@@ -65,7 +65,7 @@ func (u Unnamed) names() []string {
 // with returns the choice after a task has claimed a volume.
 //
 // Tasks overlap while their volumes are unchanged, so two can each change their own. The older task wins: Redis may first
-// write when it is stopped, and that file has all that it has served. But if its node was away for a week, the successor's data counts.
+// write when it is stopped, and that file has all that it has served. But after its node was away, it wins only if the successor has written nothing.
 func (u Unnamed) with(c Claimed, writer *api.Task, now time.Time) Unnamed {
 	created, state := swarmspec.Time(writer.Meta.CreatedAt), taskstate.Of(writer)
 	older := !created.IsZero() && created.Before(u.Since)
@@ -138,4 +138,15 @@ func forgetUnnamed(tx store.Tx) error {
 		}
 	}
 	return err
+}
+
+// markPassed sets Location.Passed.
+func (s State) markPassed() {
+	for _, u := range s.Unnamed {
+		for _, name := range u.Passed {
+			for i := range s.Locations[name] {
+				s.Locations[name][i].Passed = true
+			}
+		}
+	}
 }

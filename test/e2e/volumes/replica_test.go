@@ -4,7 +4,9 @@ package volumes
 
 import (
 	"fmt"
+	"strings"
 	"testing"
+	"time"
 
 	"satld/test/e2e/internal/harness"
 )
@@ -21,7 +23,7 @@ const (
 func TestReplicaKeepsItsData(t *testing.T) {
 	s := newShop(t)
 	s.write(fmt.Sprintf(keeper, 1))
-	s.run("up", "Service shop_db: updates start the new task first")
+	s.run("up", "Service shop_db: updates start the new task first, but interrupt it once it has written to /data")
 	s.exec("db", writeRows)
 	s.crash("db")
 	s.expect("db", readRows, "rows")
@@ -41,6 +43,10 @@ func TestReplicaKeepsItsData(t *testing.T) {
 		s.run(command, "")
 	}
 	s.expect("db", readRows, "rows")
+
+	s.write(strings.Replace(fmt.Sprintf(keeper, 2), "[/data]", `["./data:/data"]`, 1))
+	s.run("up --dry-run", "service shop_db leaves its data in the unnamed volume at /data behind")
+	s.write(fmt.Sprintf(keeper, 2))
 
 	s.run("stop", "")
 	awaitNoContainer(home)
@@ -127,4 +133,8 @@ func TestFirstWriteAtTheStopIsKept(t *testing.T) {
 	s.run("restart", "")
 	s.awaitStatus("db", "unnamed volume at /data")
 	s.expect("db", "cat /data/dump", "rows")
+	harness.Eventually(t, time.Minute, "the successor's own volume has a warning", func() bool {
+		out, _ := s.Satl("volume", "ls")
+		return strings.Contains(out, "two tasks of one replica")
+	})
 }

@@ -216,7 +216,7 @@ func (p *Plan) Prepare(ctx context.Context) error {
 
 // describeWarnings prints what the daemon would say about the services.
 func (p *Plan) describeWarnings(ctx context.Context) error {
-	var stack satl.Stack
+	stack := satl.Stack{Remove: p.orphanNames()}
 	for _, s := range p.Services {
 		stack.Services = append(stack.Services, p.spec(s))
 	}
