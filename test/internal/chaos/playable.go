@@ -14,7 +14,10 @@ var simulatedOnly = []schedule.Op{
 	schedule.Leave, schedule.Lose, schedule.Run, schedule.DeployJob, schedule.RollBackJob, schedule.ComposeStop, schedule.ComposeStart,
 }
 
-// Playable returns a schedule without those steps, a separate order of rollbacks, migrations, stacks, long requests, applications, wrong ports, and reservations for which services compete.
+// simulatedServices have an unnamed volume, or change their name.
+var simulatedServices = []string{schedule.Cache, schedule.FirstName, schedule.SecondName}
+
+// Playable returns a schedule without those steps and services, a separate order of rollbacks, migrations, stacks, long requests, applications, wrong ports, and reservations for which services compete.
 func Playable(s schedule.Schedule) schedule.Schedule {
 	steps := s.Steps
 	s.Steps = nil
@@ -31,7 +34,7 @@ func Playable(s schedule.Schedule) schedule.Schedule {
 		if i := slices.Index(step.Settings, schedule.Setting{Field: schedule.Volume, Value: schedule.SharedVolume}); i >= 0 {
 			step.Settings[i].Value = schedule.NamedVolume
 		}
-		if !slices.Contains(simulatedOnly, step.Op) {
+		if !slices.Contains(simulatedOnly, step.Op) && !slices.Contains(simulatedServices, step.Service) {
 			s.Steps = append(s.Steps, step)
 		}
 	}

@@ -17,6 +17,7 @@ import (
 	"github.com/docker/docker/api/types/swarm"
 
 	"satld/api/satl"
+	"satld/internal/replica"
 	"satld/test/internal/schedule"
 )
 
@@ -49,7 +50,7 @@ func (o *Operator) Do(ctx context.Context, s schedule.Step) error {
 			return &Refusal{http.StatusConflict, "the service exists"}
 		}
 		return o.deploy(ctx, "/services/create", s.Service, schedule.Default.With(s.Settings...))
-	case schedule.Update, schedule.Scale, schedule.Rollback:
+	case schedule.Update, schedule.Scale, schedule.Rollback, schedule.Rename:
 		return o.updateService(ctx, s)
 	case schedule.DeployJob:
 		return o.deployJob(ctx, s.Settings)
@@ -133,6 +134,9 @@ func (o *Operator) deploy(ctx context.Context, path, name string, s schedule.Ser
 		return o.deployStack(ctx, name, s)
 	}
 	spec := o.spec(name, s)
+	if err := o.identify(ctx, &spec, s); err != nil {
+		return err
+	}
 	if s.Has(schedule.Migration) {
 		job, err := o.migrate(ctx, name, s)
 		if err != nil {
@@ -144,6 +148,20 @@ func (o *Operator) deploy(ctx context.Context, path, name string, s schedule.Ser
 		return err
 	}
 	return o.call(ctx, http.MethodPost, path, spec, nil)
+}
+
+// identify gives a spec with an unnamed volume its replica ID, as cmd/satl/internal/deploy/replicas.go does.
+func (o *Operator) identify(ctx context.Context, spec *swarm.ServiceSpec, s schedule.Service) error {
+	if !s.Has(schedule.Unnamed) {
+		return nil
+	}
+	stored, err := o.named(ctx, spec.Name)
+	if notFound(err) {
+		spec.Labels = replica.NewID().Put(spec.Labels)
+		return nil
+	}
+	spec.Labels = replica.In(stored.Spec.Labels).Put(spec.Labels)
+	return err
 }
 
 // named returns the service with a name. The API also takes "db" for the start of another service's ID.
@@ -175,9 +193,11 @@ func (o *Operator) updateService(ctx context.Context, s schedule.Step) error {
 	switch s.Op {
 	case schedule.Scale:
 		*replicas = uint64(settings[schedule.Replicas])
+	case schedule.Rename:
+		return o.deployStack(ctx, schedule.OtherName(s.Service), settings, s.Service)
 	case schedule.Rollback:
 		if settings.Has(schedule.Stacked) {
-			return o.rollBackStack(ctx, s.Service, s.Task)
+			return o.rollBackStack(ctx, schedule.Original(s.Service), s.Task)
 		}
 		if s.Task > 0 {
 			return o.restore(ctx, stored.ID, s.Task)

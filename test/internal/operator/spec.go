@@ -61,6 +61,8 @@ func (o *Operator) spec(name string, s schedule.Service) swarm.ServiceSpec {
 	}
 	if s.Has(schedule.StopFirst) {
 		update.Order = swarm.UpdateOrderStopFirst
+	} else if s.Has(schedule.Unnamed) && s.Has(schedule.Preset) {
+		update.Order = ""
 	}
 	rollback := update
 	if s.Has(schedule.RollBackStopFirst) {
@@ -154,12 +156,15 @@ func (o *Operator) template(name string, s schedule.Service) swarm.TaskSpec {
 	}
 	switch s[schedule.Volume] {
 	case schedule.Directory:
-		source := o.Disks + "/{{.Node.Hostname}}/srv/" + name + "-{{.Task.Slot}}"
+		source := o.Disks + "/{{.Node.Hostname}}/srv/" + schedule.Original(name) + "-{{.Task.Slot}}"
 		c.Mounts = []mount.Mount{{Type: mount.TypeBind, Source: source, Target: DataPath, BindOptions: &mount.BindOptions{CreateMountpoint: true}}}
 	case schedule.SharedVolume:
 		c.Mounts = []mount.Mount{{Type: mount.TypeVolume, Source: "shared", Target: DataPath}}
 	case schedule.NamedVolume:
-		c.Mounts = []mount.Mount{{Type: mount.TypeVolume, Source: name + "-{{.Task.Slot}}", Target: DataPath}}
+		c.Mounts = []mount.Mount{{Type: mount.TypeVolume, Source: schedule.Original(name) + "-{{.Task.Slot}}", Target: DataPath}}
+	}
+	if s.Has(schedule.Unnamed) {
+		c.Mounts = []mount.Mount{{Type: mount.TypeVolume, Target: DataPath}}
 	}
 	placement := &swarm.Placement{MaxReplicas: uint64(s[schedule.PerNode])}
 	switch s[schedule.On] {

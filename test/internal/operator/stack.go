@@ -11,11 +11,14 @@ import (
 	"satld/test/internal/schedule"
 )
 
-// deployStack writes a service and its migration together, as the stack with the service's name.
-func (o *Operator) deployStack(ctx context.Context, name string, s schedule.Service) error {
-	var in satl.DeployStack
+// deployStack writes a service and its migration together, as the stack with the service's original name.
+func (o *Operator) deployStack(ctx context.Context, name string, s schedule.Service, remove ...string) error {
+	stack, in := schedule.Original(name), satl.DeployStack{Remove: remove}
 	spec := o.spec(name, s)
-	spec.Labels["com.docker.stack.namespace"] = name
+	spec.Labels["com.docker.stack.namespace"] = stack
+	if err := o.identify(ctx, &spec, s); err != nil {
+		return err
+	}
 	if s.Has(schedule.Migration) {
 		in.Services = append(in.Services, satl.DeployedService{Spec: o.migrationSpec(name, s)})
 		spec.Labels[labelAfter] = strings.TrimPrefix(spec.Labels[labelAfter]+","+MigrationName(name), ",")
@@ -24,10 +27,11 @@ func (o *Operator) deployStack(ctx context.Context, name string, s schedule.Serv
 		return err
 	}
 	in.Services = append(in.Services, satl.DeployedService{Spec: spec})
-	return o.call(ctx, http.MethodPost, "/satl/v1/stacks/"+name+"/deploy", in, nil)
+	return o.call(ctx, http.MethodPost, "/satl/v1/stacks/"+stack+"/deploy", in, nil)
 }
 
-// rollBackStack returns a stack to the release that lies some steps back, or for 0 to the default one. It removes no service.
+// rollBackStack returns a stack to the release that lies some steps back, or for 0 to the default one.
+// It removes only the services that are in the way.
 func (o *Operator) rollBackStack(ctx context.Context, name string, steps int) error {
 	path, in := "/satl/v1/stacks/"+name, satl.RollbackStack{KeepAdded: true}
 	if steps > 0 {

@@ -23,6 +23,53 @@ func (g *generator) addSharers() {
 	g.insertPair(create(Services[2]), create(Services[3]), 2)
 }
 
+// addReplica adds a service with an Unnamed volume.
+func (g *generator) addReplica() {
+	writes := pick(g, WrittenAtStart, WrittenAtStart, WrittenAtStop, WrittenAtStop, NeverWritten)
+	order := pick(g, Setting{Preset, 1}, Setting{StopFirst, 1})
+	g.addService(Cache, []Setting{{Unnamed, writes}, order}, Update, Update, Update, Scale, Scale)
+}
+
+// addRenames adds a service with data that changes its name. It is Slow, so that it still runs when its successor could start.
+func (g *generator) addRenames() {
+	data := Setting{Volume, pick(g, NamedVolume, Directory)}
+	g.addService(FirstName, []Setting{data, {App, Slow}, {StopFirst, 1}, {Stacked, 1}}, Rename, Rename, Rename, Rename, Rollback, Rollback)
+}
+
+// addService creates one more service, and puts steps for it after some of the waits. ops are drawn beside the usual ones.
+func (g *generator) addService(name string, settings []Setting, ops ...Op) {
+	steps := g.Steps
+	g.Steps, g.names, g.features, g.later = nil, []string{name}, []Field{Force}, nil
+	ops = append(ops, Update, Rollback, Crash, ComposeStop, Drain, pick(g, Kill, Reboot), pick(g, Unplug, PowerOff))
+	g.add(Step{Op: Create, Service: name, Settings: append(settings, Setting{OnFailure, pick(g, PauseUpdate, RollBackUpdate)})})
+	for _, step := range steps {
+		g.add(step)
+		if step.Op != Wait || g.oneIn(3) {
+			continue
+		}
+		g.add(g.later...)
+		g.later = nil
+		g.add(g.stepFor(name, pick(g, ops...)), Step{Op: Wait, For: g.seconds(0.1, 3, 12, 25)})
+	}
+	g.add(g.later...)
+}
+
+// stepFor draws a step for addService. The service always returns to one replica.
+func (g *generator) stepFor(name string, op Op) Step {
+	step := Step{Op: op, Service: name}
+	switch op {
+	case Rename:
+	case ComposeStop:
+		g.later = append(g.later, Step{Op: ComposeStart, Service: name})
+	case Scale:
+		step.Settings = []Setting{{Replicas, pick(g, 2, 3)}}
+		g.later = append(g.later, Step{Op: Scale, Service: name, Settings: []Setting{{Replicas, 1}}})
+	default:
+		step, _ = g.step(op) // these make sense in every cluster
+	}
+	return step
+}
+
 // insertPair adds two steps somewhere, with at most gap others between them.
 func (g *generator) insertPair(first, second Step, gap int) {
 	at := 1 + g.IntN(len(g.Steps))

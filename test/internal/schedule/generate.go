@@ -107,12 +107,18 @@ func Generate(seed uint64) Schedule {
 	if g.oneIn(4) {
 		g.addFaults(Readdress, 0.1, 4, 40)
 	}
-	// Neither number divides one of the simulation's fixed seeds, whose failed requests have ceilings.
+	// None of these selects one of the simulation's fixed seeds, whose failed requests have ceilings.
 	if seed%7 == 0 {
 		g.addStops()
 	}
 	if seed%11 == 0 {
 		g.addSharers()
+	}
+	switch seed % 13 {
+	case 0:
+		g.addRenames()
+	case 11, 12:
+		g.addReplica()
 	}
 	return g.Schedule
 }

@@ -32,7 +32,27 @@ type Node int
 const Leader Node = -1
 
 // Services are the names that services can have. Seeds use the first two, and the next two for a SharedVolume.
-var Services = []string{"web", "db", "c1", "c2", "c3", "c4", "c5", "c6", "c7", "c8", "c9", "c10"}
+var Services = []string{"web", "db", "c1", "c2", "c3", "c4", "c5", "c6", "c7", "c8", "c9", "c10", Cache, FirstName, SecondName}
+
+// Seeds give Cache an Unnamed volume. FirstName and SecondName have one stack and the same data: see Rename.
+const (
+	Cache      = "cache"
+	FirstName  = "pg"
+	SecondName = "postgres"
+)
+
+// OtherName returns what Rename makes of a name, or "".
+func OtherName(name string) string {
+	return map[string]string{FirstName: SecondName, SecondName: FirstName}[name]
+}
+
+// Original returns the name of a service before any Rename, which its stack and its data keep.
+func Original(name string) string {
+	if name == SecondName {
+		return FirstName
+	}
+	return name
+}
 
 // Step is one command or fault. A step whose target does not exist has no effect.
 type Step struct {
@@ -117,6 +137,10 @@ const (
 	// undoes it, with Replicas. Only the simulation plays these two.
 	ComposeStop
 	ComposeStart
+
+	// Rename deploys a Stacked service under its OtherName, with Settings changed, and removes it in the same write. In all
+	// steps, either name stands for the service that exists. Only the simulation plays it.
+	Rename
 )
 
 var opNames = []string{
@@ -128,14 +152,14 @@ var opNames = []string{
 	Crash: "crash", Fail: "fail", Hang: "hang", Busy: "busy", SlowPulls: "slow-pulls",
 	Unplug: "unplug", Cut: "cut", CutData: "cut-data", Freeze: "freeze", Stop: "stop", Kill: "kill", PowerOff: "power-off", Reboot: "reboot", Leave: "leave", Lose: "lose",
 	Flush: "flush", FullDisk: "full-disk", Readdress: "readdress", Try: "try", Run: "run", DeployJob: "deploy-job", RollBackJob: "roll-back-job", Spike: "spike",
-	ComposeStop: "compose-stop", ComposeStart: "compose-start",
+	ComposeStop: "compose-stop", ComposeStart: "compose-start", Rename: "rename",
 }
 
 func (o Op) String() string { return opNames[o] }
 
 // Command reports whether an operator performs the step, through the API.
 func (o Op) Command() bool {
-	return Create <= o && o < Crash || slices.Contains([]Op{DeployJob, RollBackJob, ComposeStop, ComposeStart}, o)
+	return Create <= o && o < Crash || slices.Contains([]Op{DeployJob, RollBackJob, ComposeStop, ComposeStart, Rename}, o)
 }
 
 // OnTasks reports whether the step is a fault of tasks.

@@ -13,6 +13,7 @@ const (
 	Readiness              // it has a readiness probe too
 	Unroute                // unhealthy tasks are only withdrawn
 	Volume                 // each slot has one, or a directory in its place
+	Unnamed                // instead it has a replica ID and an unnamed volume. Without StopFirst, it leaves its order to the Preset
 	Attempts               // MaxAttempts
 	Force                  // ForceUpdate
 	Port                   // added to the target port
@@ -81,6 +82,14 @@ const (
 	SharedVolume // one for all such services, which form a stack. Each has one replica, and is not Stacked
 )
 
+// The values of Unnamed, which say when a process writes to that volume.
+const (
+	NoUnnamed = iota
+	WrittenAtStart
+	WrittenAtStop // at its stop signal, as Redis does
+	NeverWritten
+)
+
 // The values of Migration.
 const (
 	NoMigration = iota
@@ -117,11 +126,12 @@ var fieldNames = []string{
 	Parallelism: "parallelism", OnFailure: "on-failure", Canaries: "canaries", Standby: "standby", PromoteAfter: "promote-after",
 	RequiresDB: "requires-db", AfterDB: "after-db", ReplaceParallelism: "replace-parallelism", DrainTime: "drain-time",
 	FailOpen: "fail-open", Eject: "eject", KeepConnections: "keep-connections", Rebalance: "rebalance", Note: "note", Stacked: "stacked",
-	Preset: "preset", AppHealth: "app-health", LongRequests: "long-requests", Every: "every", Timeout: "timeout", AfterWeb: "after-web",
+	Unnamed: "unnamed", Preset: "preset", AppHealth: "app-health", LongRequests: "long-requests", Every: "every", Timeout: "timeout", AfterWeb: "after-web",
 }
 
 var valueNames = [fields][]string{
 	App:       {Good: "good", Slow: "slow", WrongPort: "wrong-port", Crashing: "crashing", Broken: "broken", Missing: "missing"},
+	Unnamed:   {NoUnnamed: "none", WrittenAtStart: "written-at-start", WrittenAtStop: "written-at-stop", NeverWritten: "never-written"},
 	Migration: {NoMigration: "none", GoodMigration: "good", BadMigration: "bad"},
 	On:        {OnAny: "any", OnWorkers: "workers", OnLabelled: "labelled"},
 	Reserve:   {Nothing: "nothing", Little: "little", Much: "much"},

@@ -44,9 +44,10 @@ const (
 	Unpromoted    Rule = "unpromoted"    // a standby gets no traffic
 	Unproven      Rule = "unproven"      // nor does a task that has not passed
 	Budget        Rule = "budget"        // MaxAttempts is not exceeded
-	OneWriter     Rule = "one-writer"    // of a volume
+	OneWriter     Rule = "one-writer"    // of a volume or directory
 	OneCopy       Rule = "one-copy"      // of a volume that the services of a stack share
-	KeepsData     Rule = "keeps-data"    // no task starts with an empty directory in the place of its data
+	KeepsData     Rule = "keeps-data"    // no task starts with an empty directory or volume in the place of its data
+	KeepsName     Rule = "keeps-name"    // the tasks of a replica have one host name
 	Expected      Rule = "expected"      // see schedule.Expect
 	Target        Rule = "target"        // a failed update returns to a version that has worked
 	Migrated      Rule = "migrated"      // no version starts before its migration has completed

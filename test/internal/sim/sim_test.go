@@ -47,6 +47,7 @@ func TestCluster(t *testing.T) {
 		t.Run("script="+strings.TrimSuffix(filepath.Base(file), ".steps"), func(t *testing.T) { play(t, p, read(t, file), false, func(promise.Tally) {}) })
 	}
 	t.Run("failure", func(t *testing.T) { testFailure(t, p) })
+	t.Run("lost-name", func(t *testing.T) { testLostName(t, p) })
 	var sum seedTally
 	t.Cleanup(func() { sum.report(t) })
 	for _, seed := range selectedSeeds() {
@@ -68,6 +69,18 @@ func testFailure(t *testing.T, p Player) {
 	s, _, err = p.Shrink(t.Context(), s, r)
 	if err != nil || !strings.HasPrefix(s.String(), head+"create db volume=1\n") || strings.Contains(s.String(), "label") {
 		t.Errorf("shortened to\n%verror: %v", s, err)
+	}
+}
+
+// A start-first that the operator has chosen drops the replica's ID.
+func testLostName(t *testing.T, p Player) {
+	s, err := schedule.Parse("cluster managers=1 workers=0 seed=0\n" +
+		"create cache unnamed=written-at-start stop-first=1\nwait 10s\nupdate cache version=2 stop-first=0\n")
+	if err != nil {
+		t.Fatal(err)
+	}
+	if r, err := p.Play(t.Context(), s); err != nil || r.Broken != KeepsName {
+		t.Errorf("result %v, error %v, want %s", r, err, KeepsName)
 	}
 }
 

@@ -109,7 +109,9 @@ func (s *service) checkPlacement(tx store.ReadTx) {
 
 // hasRoomOn reports whether any task of the service could surely go to a machine.
 func (s *service) hasRoomOn(m *machine) bool {
-	limits := []schedule.Field{schedule.Global, schedule.Volume, schedule.PerNode, schedule.HostPort, schedule.Reserve}
-	limited := func(spec schedule.Service) bool { return !m.takes(spec) || slices.ContainsFunc(limits, spec.Has) }
+	limits := []schedule.Field{schedule.Global, schedule.PerNode, schedule.HostPort, schedule.Reserve}
+	limited := func(spec schedule.Service) bool {
+		return !m.takes(spec) || s.hasData(spec) || slices.ContainsFunc(limits, spec.Has)
+	}
 	return m.reported(m.disk.freed) && !m.spec.unready && !slices.ContainsFunc(s.specs, limited)
 }

@@ -87,7 +87,7 @@ func (c *client) awaitsRecovery(p *process) bool {
 // redirects reports whether the address of a process, or of an ended one, must lead to other tasks.
 // See docs/reference/addresses.md.
 func (s *service) redirects(p *process) bool {
-	if s.spec.Has(schedule.Volume) {
+	if s.hasData(s.spec) {
 		return false
 	}
 	keeps := slices.ContainsFunc(s.specs, func(c schedule.Service) bool { return c.Has(schedule.KeepConnections) })

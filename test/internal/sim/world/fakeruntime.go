@@ -47,7 +47,7 @@ func (r fakeRuntime) Create(_ context.Context, spec jail.Spec) (pid int, err err
 		env[name] = value
 	}
 	p := &process{
-		m: r.d.m, taskID: spec.TaskID, data: dataSource(spec), done: make(chan struct{}),
+		m: r.d.m, taskID: spec.TaskID, data: dataSource(spec), hostname: spec.Hostname, done: make(chan struct{}),
 		learnedBy: map[*machine]time.Time{}, knownTo: map[*machine]time.Time{},
 	}
 	if p.revision, err = schedule.ParseService(env[operator.EnvRevision]); err != nil {

@@ -26,6 +26,9 @@ type process struct {
 	demands  string           // the resources and placement of its task, which are not part of revision
 	addrs    []netip.Addr
 	data     string // the source of its mount at operator.DataPath
+	hostname string
+	planned  time.Time // when its task was created
+	adopted  bool      // its task has got the replica's ID after the host name
 
 	started, signalled time.Time
 	exit               jail.Exit
@@ -163,6 +166,9 @@ func (p *process) signal(kill bool) {
 		p.checkJustBusy()
 		p.observe()
 		p.signalled = time.Now()
+		if !kill && p.revision[schedule.Unnamed] == schedule.WrittenAtStop {
+			p.writeUnnamed()
+		}
 	}
 	if kill {
 		p.checkKill()

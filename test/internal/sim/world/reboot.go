@@ -78,7 +78,7 @@ func (s *service) leavesAlone(p *process) bool {
 	if since.IsZero() {
 		return false
 	}
-	if !within(shutdown.DefaultTimeout/3-time.Second, since) || !within(suspicion, p.m.led) || s.spec.Has(schedule.Global) || s.spec.Has(schedule.Volume) {
+	if !within(shutdown.DefaultTimeout/3-time.Second, since) || !within(suspicion, p.m.led) || s.spec.Has(schedule.Global) || s.hasData(s.spec) {
 		return true
 	}
 	if slices.ContainsFunc(s.processes, func(o *process) bool { return o.harmed.After(since) || o.crashed() && o.exit.At.After(since) }) {

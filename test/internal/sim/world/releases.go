@@ -50,3 +50,21 @@ func (w *world) answered(step schedule.Step) {
 		s.askedBack = false
 	}
 }
+
+// renamed reports whether a deploy or a rollback has replaced the service with one of its other name.
+func (s *service) renamed(tx store.ReadTx) bool {
+	name := schedule.OtherName(s.name)
+	if name == "" || storepeek.Service(tx, s.id) != nil {
+		return false
+	}
+	other := storepeek.ServiceNamed(tx, name)
+	return other != nil && other.Meta.Version.Index > s.version // or else this store is behind
+}
+
+// currentName returns the name that the service of a step has after all renames so far.
+func (w *world) currentName(name string) string {
+	if other := schedule.OtherName(name); other != "" && w.serviceNamed(other) != nil {
+		return other
+	}
+	return name
+}

@@ -51,6 +51,7 @@ func (s *service) checkStart(p *process) {
 	p.checkData()
 	p.checkCopy()
 	s.w.readSpecs()
+	p.checkReplica()
 	crashes := 0
 	for _, o := range s.processes {
 		if o == p || o.demands != p.demands || o.slot != p.slot || p.slot == 0 && o.m != p.m {
@@ -68,13 +69,12 @@ func (s *service) checkStart(p *process) {
 	}
 }
 
-// checkWriters looks for another process with the volume of one that starts, also in a removed service.
+// checkWriters looks for another process with the data of one that starts, also in a removed service.
 func (p *process) checkWriters() {
 	for _, s := range p.m.w.services {
 		for _, o := range s.running() {
-			same := s.name == p.service.name && o.slot == p.slot && o.revision.Has(schedule.Volume) && p.revision.Has(schedule.Volume)
 			givenUp := o.m != p.m && o.started.Before(o.m.left) // by the removal of its node
-			if o != p && same && !givenUp {
+			if o != p && p.sameData(o) && !givenUp {
 				s.w.broken(sim.OneWriter, "%v starts while %v runs", p, o)
 			}
 		}

@@ -33,6 +33,8 @@ type service struct {
 	doomed            bool      // the operator has tried to remove it
 	outage            *outage   // nil unless its clients fail
 
+	replica replicaState
+
 	placed map[string]bool // the IDs of its tasks that have got a node
 
 	askedBack    bool   // the operator waits for the answer to a rollback
@@ -83,6 +85,9 @@ func (s *service) announce(step schedule.Step) (refused func()) {
 
 // change records a new spec.
 func (s *service) change(spec schedule.Service) {
+	if s.spec[schedule.Replicas] > 1 {
+		s.replica.soleSince = time.Now()
+	}
 	if spec.Template() != s.spec.Template() {
 		for _, p := range s.processes {
 			p.outdated = true
@@ -159,9 +164,14 @@ func (s *service) mayStop(p *process) bool {
 	if s.rollsBack && older && spec.Has(schedule.RollBackStopFirst) {
 		spec[schedule.StopFirst] = 1
 	}
+	if s.replica.written() { // the preset's order gives way
+		spec[schedule.StopFirst] = 1
+	}
 	allAtOnce := spec.AllAtOnce(s.replicas() - s.vacancies())
 	switch {
 	case s.removing, s.stopped, p.m.outside, s.leavesAlone(p), !spec.Has(schedule.Global) && !spec.Has(schedule.Replicas), p.slot == 1 && within(patience, s.moved):
+		return true
+	case p.lacksData():
 		return true
 	case allAtOnce && !s.held && !s.paused && (p.outdated || p.revision != spec.Revision()):
 		return true
@@ -171,5 +181,5 @@ func (s *service) mayStop(p *process) bool {
 		return false
 	}
 	stuck := slices.ContainsFunc(s.specsOf(p), func(c schedule.Service) bool { return s.w.nodesFor(c) == 0 })
-	return stuck || allAtOnce || spec.Has(schedule.Global) || spec.Has(schedule.Volume) || !within(node.deadline-time.Second, node.drained)
+	return stuck || allAtOnce || spec.Has(schedule.Global) || s.hasData(spec) || !within(node.deadline-time.Second, node.drained)
 }

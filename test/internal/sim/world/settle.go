@@ -123,6 +123,9 @@ func (s *service) deviation(d satl.Diagnosis) string {
 	if serving < least || len(running)-kept > most {
 		return fmt.Sprintf("%d of %d replicas serve, and %v run", serving, least, running)
 	}
+	if least > 0 && s.replica.abandoned(running) {
+		return fmt.Sprintf("%v lack the data of %v", running, s.replica.last)
+	}
 	if d.Rollout.Active() && !holds {
 		return "its rollout does not end"
 	}
@@ -174,10 +177,10 @@ func (s *service) lacksRoom(spec schedule.Service) bool {
 	open := count(s.w.machines, func(m *machine) bool {
 		there := slices.DeleteFunc(slices.Collect(maps.Values(m.processes)), func(p *process) bool {
 			// A successor holds the room during its restart delay. Only volumes and crash loops make a service compete with itself.
-			return !p.exit.At.IsZero() && (!within(patience, p.exit.At) || p.service == s && !spec.Has(schedule.Volume) && spec.Works())
+			return !p.exit.At.IsZero() && (!within(patience, p.exit.At) || p.service == s && !s.hasData(spec) && spec.Works())
 		})
 		return m.takes(spec) && spec.Fits(count(there, func(p *process) bool { return p.service == s }), len(there)+m.waiting)
 	})
-	bound := spec.Has(schedule.Volume) || spec.Has(schedule.Global)
+	bound := s.hasData(spec) || spec.Has(schedule.Global)
 	return open == 0 || !spec.FitsAll(s.replicas(), s.w.nodesFor(spec)) || bound && open < len(s.w.machines)
 }

@@ -3,6 +3,7 @@
 package world
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -10,6 +11,7 @@ import (
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
 	"satld/internal/reason"
+	"satld/internal/replica"
 	"satld/internal/stopmark"
 	"satld/internal/storepeek"
 	"satld/orchestrator"
@@ -50,6 +52,7 @@ func (w *world) readSpecs() {
 			w.countWaiting(tx)
 			for _, s := range w.services {
 				s.checkPlacement(tx)
+				s.removing = s.removing || s.renamed(tx)
 				s.removed = s.removing && storepeek.Service(tx, s.id) == nil
 				for _, p := range s.processes {
 					p.read(tx)
@@ -109,6 +112,7 @@ func (s *service) read(stored *api.Service) {
 		return
 	}
 	s.name, s.version = stored.Spec.Annotations.Name, stored.Meta.Version.Index
+	s.replica.id = cmp.Or(s.replica.id, replica.In(stored.Spec.Annotations.Labels))
 	var replicas uint64
 	if mode := stored.Spec.GetReplicated(); mode != nil {
 		replicas = mode.Replicas
@@ -156,6 +160,7 @@ func (p *process) read(tx store.ReadTx) {
 		return
 	}
 	if t := storepeek.Task(tx, p.taskID); t != nil {
+		p.planned, p.adopted = swarmspec.Time(t.Meta.CreatedAt), replica.Of(t) != "" && string(replica.Of(t)) != p.hostname
 		if p.demands == "" {
 			spec := orchestrator.SpecOf(t)
 			p.demands = spec.Resources.String() + spec.Placement.String()

@@ -22,7 +22,7 @@ const patience = 30 * time.Second
 
 func (w *world) play(step schedule.Step) {
 	var m *machine
-	w.locked(func() { w.readSpecs(); w.step++; m = w.machineOf(step) })
+	w.locked(func() { w.readSpecs(); w.step++; step.Service = w.currentName(step.Service); m = w.machineOf(step) })
 	if step.Op.OnNode() {
 		if m == nil {
 			w.logf("%v: no such node now", step)
@@ -132,7 +132,7 @@ func (w *world) command(step schedule.Step) {
 	w.locked(func() { w.answered(step) })
 	if r, ok := errors.AsType[*operator.Refusal](err); ok && r.Status < http.StatusInternalServerError {
 		w.locked(refused)
-		if r.Status == http.StatusBadRequest && (step.Op == schedule.Create && !exists || step.Op == schedule.Update || step.Op == schedule.DeployJob) {
+		if r.Status == http.StatusBadRequest && (step.Op == schedule.Create && !exists || step.Op == schedule.Update || step.Op == schedule.Rename || step.Op == schedule.DeployJob) {
 			w.abort(err)
 		}
 	}

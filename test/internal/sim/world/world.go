@@ -109,6 +109,7 @@ func (w *world) check() {
 	w.job.check()
 	w.checkOneOffs()
 	for _, s := range w.services {
+		s.replica.observe()
 		s.release()
 		s.observeClients()
 		for _, m := range w.machines {
