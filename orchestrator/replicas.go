@@ -135,7 +135,7 @@ func (r replicaPlanner) empty(sl *slot) (changes []Change) {
 type candidate struct {
 	key  slotKey
 	best *api.Task // the fittest live task, or the last one that ended
-	rank int       // by the standing of its tasks, the fitness of best, whether its node stays, and whether it runs the current spec
+	rank int       // by the standing of its tasks, the fitness of best, whether its node stays, whether it has the replica ID, and whether it runs the current spec
 	nth  int       // how many better candidates are on the same node
 }
 
@@ -159,8 +159,11 @@ func (s *snapshot) candidateOf(sl *slot) *candidate {
 	for _, t := range slices.Concat(sl.tasks, sl.standIns) {
 		top = max(top, s.standing(t))
 	}
-	c.rank = 4 * (int(top)*(fitServing+1) + fit)
+	c.rank = 8 * (int(top)*(fitServing+1) + fit)
 	if !draining(s.Nodes[c.best.NodeID]) {
+		c.rank += 4
+	}
+	if replica.Of(c.best) != "" { // it has the host name, and may write its data only when it stops
 		c.rank += 2
 	}
 	if !s.outdated[c.best.ID] {
@@ -174,7 +177,7 @@ func (s *snapshot) candidateOf(sl *slot) *candidate {
 
 // surplusSlots returns the slots to remove from a replicated service that has
 // more than it should. Slots with failed tasks are removed first, then pending ones and those that an operator has withdrawn, then
-// starting, withdrawn and serving ones, these by their standing. Among equals those on draining nodes go first, then
+// starting, withdrawn and serving ones, these by their standing. Among equals those on draining nodes go first, then those without the replica ID, then
 // outdated tasks, then those that no node needs for its broken data paths, then those on the node with most tasks
 // of this service, then the newest.
 func (s *snapshot) surplusSlots() map[slotKey]bool {

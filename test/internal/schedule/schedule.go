@@ -73,7 +73,7 @@ type Op int
 const (
 	Wait   Op = iota
 	Settle    // waits until all faults have ended and all services have converged
-	Expect    // requires that exactly Replicas tasks of Version get the service's traffic
+	Expect    // requires that exactly Replicas tasks of Version get the service's traffic, and that a replica has its host name
 	// Alarm and Recovery wait for the webhook's next message, which must be of that kind and begin with
 	// Service, Node or the leader. A script with these steps may get no other message. Only the simulation plays them.
 	Alarm

@@ -150,6 +150,11 @@ func (w *world) awaitLeader() {
 
 func (w *world) expect(step schedule.Step) {
 	want := schedule.Default.With(step.Settings...)
+	for _, p := range w.tasksOf(step) {
+		if p.adopted {
+			w.broken(sim.KeepsName, "%v: %v has taken the place of the replica", step, p)
+		}
+	}
 	for _, m := range w.machines {
 		pool := m.pool(step.Service)
 		good := count(pool, func(p *process) bool {
