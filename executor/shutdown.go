@@ -66,6 +66,14 @@ func (d *shutdown) AwaitReported(ctx context.Context) {
 		t := c.assignment()
 		return t != nil && t.DesiredState <= api.TaskStateRunning && !c.record().Discarded
 	})
+	// A task with a stand-in may have first written at its stop, and the stand-in then lacks that data.
+	ctx, cancel := context.WithTimeout(ctx, electionTime)
+	defer cancel()
+	for _, c := range d.stopped {
+		if err := d.supervisor.volumes.reportChanged(ctx, c); err != nil {
+			d.supervisor.log.with(c.record()).Warn("cannot report unnamed volumes before the shutdown", "err", err)
+		}
+	}
 }
 
 // awaitLeader waits while any of the containers waits, and there is a leader.
