@@ -117,7 +117,8 @@ func stacked(s *api.Service) bool { return s.Spec.Annotations.Labels[swarmspec.L
 func outlasting(service *api.Service, tasks []*api.Task, node func(id string) *api.Node) []*api.Task {
 	r := rolloutOf(service)
 	updates := r.Phase == rolloutstate.NotBegun || r.Active()
-	stopsFirst := !r.config.startFirst && !wantsCanaries(&service.Spec) || traits.OfService(&service.Spec, tasks...).MustStopFirst()
+	overlaps := r.config.startFirst || wantsCanaries(&service.Spec)
+	stopsFirst := !overlaps || traits.OfService(&service.Spec, tasks...).MustStopFirst()
 	interrupts := updates && stopsFirst
 	return slices.DeleteFunc(slices.Clone(tasks), func(t *api.Task) bool {
 		if ended(t) {

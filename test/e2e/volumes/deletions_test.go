@@ -12,7 +12,6 @@ import (
 	"time"
 
 	"satld/test/e2e/internal/harness"
-	"satld/test/nettest"
 )
 
 const sleeper = `x-app: &app
@@ -26,7 +25,7 @@ const sleeper = `x-app: &app
 // writeProject writes a Compose file, and returns the start of a command line for it.
 func writeProject(t *testing.T, dir, text string) string {
 	t.Helper()
-	nettest.Must(t, os.MkdirAll(dir, 0o700))
+	must(t, os.MkdirAll(dir, 0o700))
 	harness.WriteFile(t, dir+"/compose.yaml", sleeper+text)
 	return "compose -f " + dir + "/compose.yaml "
 }
@@ -66,7 +65,7 @@ services:
 	d.ExpectSatl(0, "Removing volume shop_dumps", compose+"--profile * down -v")
 	expectLeft(d, "volume", "lent shop_former")
 	_, err := os.Stat(dir + "/files/upload")
-	nettest.Must(t, err)
+	must(t, err)
 }
 
 // oneService is a project with a service of some name and version.
@@ -114,10 +113,10 @@ func TestProjectChangesItsDirectory(t *testing.T) {
 	d.ExpectSatl(0, "Removing service shop_web", checkout("build3", "web", 3)+"down")
 
 	d.ExpectSatl(0, "", checkout("old", "web", 1)+"up")
-	nettest.Must(t, os.Rename(dir+"/old", dir+"/moved"))
+	must(t, os.Rename(dir+"/old", dir+"/moved"))
 	d.ExpectSatl(0, "Removing service shop_web", checkout("moved", "site", 1)+"up --remove-orphans")
 	d.ExpectSatl(1, "two projects share the name", checkout("clone", "site", 1)+"down -v")
-	nettest.Must(t, os.RemoveAll(dir+"/moved"))
+	must(t, os.RemoveAll(dir+"/moved"))
 	d.ExpectSatl(0, "Removing volume shop_data", checkout("clone", "site", 1)+"down -v")
 
 	d.ExpectSatl(0, "", checkout("clone", "site", 1)+"up")

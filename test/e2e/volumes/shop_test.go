@@ -94,3 +94,10 @@ func (s *shop) unnamed() (n int) {
 	}
 	return n
 }
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}

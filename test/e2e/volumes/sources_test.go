@@ -11,7 +11,6 @@ import (
 	"testing"
 
 	"satld/test/e2e/internal/harness"
-	"satld/test/nettest"
 )
 
 func TestTaskStaysWithItsFile(t *testing.T) {
@@ -50,7 +49,7 @@ func TestDeletedCheckoutDeploysAgain(t *testing.T) {
 	const project = `services: {web: {<<: *app, volumes: ["./logs:/logs"], environment: {VERSION: "%d"}}}`
 	s.write(fmt.Sprintf(project, 1))
 	s.run("up", "")
-	nettest.Must(t, os.RemoveAll(s.dir))
+	must(t, os.RemoveAll(s.dir))
 	s.write(fmt.Sprintf(project, 2))
 	s.run("up", "/logs was deleted, and is created again")
 	s.expect("web", "touch /logs/new; ls /logs", "new")
@@ -64,9 +63,9 @@ func TestUnmountedDiskWaitsAfterDown(t *testing.T) {
 			s := &shop{Daemon: site.Nodes[0], site: site, dir: t.TempDir() + "/shop"}
 			s.write(`services: {db: {<<: *app, deploy: *quick, volumes: ["` + source + `:/data"]}}`)
 			disk := s.dir + "/disk"
-			nettest.Must(t, os.Mkdir(disk, 0o755))
-			nettest.Must(t, exec.Command("mount", "-t", "tmpfs", "disk", disk).Run())
-			unmount := sync.OnceFunc(func() { nettest.Must(t, exec.Command("umount", "-l", disk).Run()) })
+			must(t, os.Mkdir(disk, 0o755))
+			must(t, exec.Command("mount", "-t", "tmpfs", "disk", disk).Run())
+			unmount := sync.OnceFunc(func() { must(t, exec.Command("umount", "-l", disk).Run()) })
 			defer unmount()
 			s.run("up", "")
 			s.exec("db", writeRows)
@@ -78,7 +77,7 @@ func TestUnmountedDiskWaitsAfterDown(t *testing.T) {
 			if entries, err := os.ReadDir(disk); err != nil || len(entries) > 0 {
 				t.Fatalf("the mount point has %v, %v", entries, err)
 			}
-			nettest.Must(t, os.Mkdir(disk+"/data", 0o755)) // as advised, to start without the data
+			must(t, os.Mkdir(disk+"/data", 0o755)) // as advised, to start without the data
 			s.task("db")
 		})
 	}
