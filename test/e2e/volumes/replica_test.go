@@ -127,9 +127,10 @@ func TestFirstWriteAtTheStopIsKept(t *testing.T) {
     volumes: [/data]
     stop_signal: SIGTERM
     command: [sh, -c, "trap 'cat /tmp/memory >/data/dump; exit' TERM; touch /tmp/ready; sleep 1000 & wait"]
+    healthcheck: {test: [CMD, test, -e, /tmp/ready], interval: 1s, timeout: 30s}
 `)
 	s.run("up", "")
-	s.exec("db", "until [ -e /tmp/ready ]; do sleep 0.1; done; echo rows >/tmp/memory")
+	s.exec("db", "echo rows >/tmp/memory")
 	s.run("restart", "")
 	s.awaitStatus("db", "unnamed volume at /data")
 	s.expect("db", "cat /data/dump", "rows")
