@@ -48,7 +48,7 @@ func (r *run) moveClients(ctx context.Context) {
 			if done, needed = false, time.Now(); withdrawn {
 				alone = time.Now()
 			}
-		case r.c.record().Load == condition.Busy && time.Since(needed) < load.Patience:
+		case r.mayHaveQueue() && time.Since(needed) < load.Patience:
 			// Its clients would overload the others, and never return.
 		case !done && time.Since(alone) >= traffic.RecoveryGrace:
 			if err := r.closeConnections(ctx); err != nil && ctx.Err() == nil {
@@ -57,6 +57,12 @@ func (r *run) moveClients(ctx context.Context) {
 			_, done = r.standing()
 		}
 	}
+}
+
+// mayHaveQueue reports whether the task is busy, or may be because the other tasks are.
+func (r *run) mayHaveQueue() bool {
+	choice := r.backends.choice(r.c.record())
+	return choice.Load == condition.Busy || choice.Load == condition.Stalled && !choice.BesideCalm
 }
 
 // standing reports whether the task is out of traffic for its health, and whether other tasks then have its share.

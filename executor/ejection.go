@@ -79,7 +79,8 @@ func (r *run) watchForFailure(ctx context.Context) {
 	for due := time.Now().Add(wait); loop.Sleep(ctx, time.Until(due)); {
 		begun := time.Now()
 		check, valid := l.check(ctx)
-		check.Overloaded = r.backends.standing(r.c.record()).Load.Overloaded()
+		choice := r.backends.choice(rec)
+		check.Overloaded = choice.Load.Overloaded() && !choice.BesideCalm
 		before := state
 		if wait = outlier.Every; valid {
 			state, wait = state.Step(check, time.Now())
@@ -168,16 +169,13 @@ func (l *lookout) checkNow(ctx context.Context, passed time.Time) (c outlier.Che
 
 // repeatProbe makes one attempt. With the preset, the task's load follows from its result as from that of the probe itself.
 func (l *lookout) repeatProbe(ctx context.Context, timeout time.Duration) probe.Result {
-	attempt := func() probe.Result { return l.probe.Attempt(ctx, timeout) }
-	watch := l.c.load.Load()
-	if watch == nil || !l.c.record().Preset {
-		return attempt()
+	result := l.probe.Attempt(ctx, timeout)
+	if watch := l.c.load.Load(); watch != nil && l.c.record().Preset && ctx.Err() == nil {
+		watch.addCheck(l.id, result)
 	}
-	result, examine := watch.observe(l.id, timeout, attempt)
-	examine(ctx)
 	return result
 }
 
 func failedCheck(why string, r probe.Result) outlier.Check {
-	return outlier.Check{Failure: why, Began: r.Start, Ended: r.End, Silent: load.SymptomOf(r) == load.TimedOut}
+	return outlier.Check{Failure: why, Began: r.Start, Ended: r.End, Silent: load.SymptomOf(r).Silent()}
 }

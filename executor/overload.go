@@ -4,6 +4,7 @@ package executor
 
 import (
 	"context"
+	"math"
 	"sync"
 	"time"
 
@@ -11,161 +12,195 @@ import (
 	"satld/healthcheck"
 	"satld/healthcheck/probe"
 	"satld/internal/condition"
-	"satld/internal/loop"
-	"satld/internal/sockets"
 )
 
-const (
-	// slowAttempt is the longest time after which a task's sockets are read during an attempt. Quick ones cost no reading.
-	slowAttempt = 2 * time.Second
-	// readingGap is the time between the two readings after an attempt that has failed at once.
-	readingGap = time.Second
-	// overloadShown is how long the status keeps an overload, so that it does not change with each probe.
-	overloadShown = 30 * time.Second
-)
+// overloadShown is how long the status keeps an overload, so that it does not change with each probe.
+const overloadShown = 30 * time.Second
 
 // loadWatch finds out whether a task is busy when its probes fail. See docs/reference/health/overload.md.
 type loadWatch struct {
 	*supervisor
 	c *Container
 
-	reading sync.Mutex // guards meter, and keeps its readings in order
-	meter   load.Meter
-
-	mu         sync.Mutex
-	gauge      load.Gauge
-	overloadAt time.Time // when a probe last failed while the task answered clients
+	mu          sync.Mutex
+	live, ready gaugedProbe // its first or only probe, and a readiness probe beside that
+	overloadAt  time.Time   // when a probe last showed an overload
+	stopped     bool
 }
 
-// around returns the healthcheck.Watch.Around of the probe with the monitor's ID id.
-func (w *loadWatch) around(id string, s healthcheck.Settings) func(context.Context, time.Duration, func() healthcheck.Result) healthcheck.Result {
+// gaugedProbe is a probe with what its results have shown.
+type gaugedProbe struct {
+	settings healthcheck.Settings
+	probe    probe.Probe
+	gauge    load.Gauge
+	late     *lateProbe // nil unless one runs
+}
+
+// lateProbe is an attempt that waits much longer than the others, beside them.
+type lateProbe struct {
+	abandon context.CancelFunc
+	ended   <-chan struct{}
+}
+
+// probeWithID returns the probe with an ID of the monitor.
+func (w *loadWatch) probeWithID(id string) *gaugedProbe {
+	if id == w.c.id {
+		return &w.live
+	}
+	return &w.ready
+}
+
+// around returns the healthcheck.Watch.Around of a probe.
+func (w *loadWatch) around(id string, s healthcheck.Settings, made probe.Probe) func(context.Context, time.Duration, func() healthcheck.Result) healthcheck.Result {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	p := w.probeWithID(id)
+	*p = gaugedProbe{settings: s, probe: made, gauge: load.Gauge{Readiness: s.Readiness, Timeout: s.Timeout}}
 	return func(ctx context.Context, timeout time.Duration, attempt func() healthcheck.Result) healthcheck.Result {
+		result := attempt()
 		rec := w.c.record()
-		if rec.TaskID == "" || !rec.Phase.Passed() || s.Action == healthcheck.None {
-			return attempt()
-		}
-		result, examine := w.observe(id, timeout, attempt)
-		symptom := load.SymptomOf(result)
-		if ctx.Err() != nil {
+		if ctx.Err() != nil || rec.TaskID == "" || s.Action == healthcheck.None {
 			return result
 		}
-		if s.ReplaceAfter == 0 && !result.Passed() {
-			result.Patience = w.patience(rec, id, result)
-		}
-		if !rec.Preset && symptom.NeedsEvidence() {
-			w.bg.Go(func() { w.showOverload(symptom, examine(w.bg.ctx)) }) // only for the status, so the verdict does not wait
+		if !rec.Phase.Passed() && !result.Passed() {
 			return result
 		}
-		result.Busy = examine(ctx)
-		w.showOverload(symptom, result.Busy)
+		w.mu.Lock()
+		p.gauge.Timeout = timeout
+		w.add(p, result)
+		busy := rec.Preset && p.gauge.Busy()
+		w.mu.Unlock()
+		switch {
+		case result.Passed():
+		case busy:
+			// Beside a calm task its failures count, so that it is withdrawn.
+			result.Busy, result.Patience = !w.backends.choice(rec).BesideCalm, math.MaxInt64
+		case s.ReplaceAfter == 0 && result.Phase != probe.PhaseConnect && w.willFailOpen(rec):
+			result.Patience = load.Patience // it may still serve, and nothing else does
+		}
 		return result
 	}
 }
 
-// patience returns the probe.Result.Patience of a failure.
-func (w *loadWatch) patience(rec Record, id string, failure healthcheck.Result) (d time.Duration) {
-	willFailOpen := rec.FailOpen && !w.backends.table.Availability(rec.ServiceName, rec.ID).Serves()
-	if willFailOpen && failure.Phase != probe.PhaseConnect {
-		d = load.Patience // it may still serve, and nothing else does
+func (w *loadWatch) willFailOpen(rec Record) bool {
+	return rec.FailOpen && !w.backends.table.Availability(rec.ServiceName, rec.ID).Serves()
+}
+
+// addCheck takes the result of a check for ejection that has repeated a probe.
+func (w *loadWatch) addCheck(id string, r probe.Result) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.add(w.probeWithID(id), r)
+}
+
+// add takes a result, and follows a timeout with a late probe. w.mu must be held.
+func (w *loadWatch) add(p *gaugedProbe, r probe.Result) {
+	rec := w.c.record()
+	if w.stopped || rec.State == Paused {
+		return
 	}
-	if !rec.Preset {
-		return d
+	if r.Passed() && p.late != nil {
+		p.late.abandon()
+	}
+	// By the specification, commands run one at a time.
+	mayOverlap := p.settings.Kind.Connects() || rec.Preset || rec.FailOpen
+	if load.SymptomOf(r) == load.TimedOut && mayOverlap {
+		p.gauge.AddTimeout(r)
+		w.probeLate(p)
+	} else {
+		p.gauge.Add(r)
+	}
+	w.publish(p, r)
+}
+
+// probeLate starts a late probe, unless one runs. w.mu must be held.
+func (w *loadWatch) probeLate(p *gaugedProbe) {
+	if p.late != nil {
+		return
+	}
+	ctx, abandon := context.WithCancel(w.bg.ctx)
+	ended := make(chan struct{})
+	p.late = &lateProbe{abandon: abandon, ended: ended}
+	timeout := max(load.Patience, p.gauge.Timeout)
+	w.bg.Go(func() {
+		defer close(ended)
+		defer abandon()
+		r := p.probe.Attempt(ctx, timeout)
+		w.mu.Lock()
+		defer w.mu.Unlock()
+		p.late = nil
+		if ctx.Err() == nil {
+			p.gauge.AddLate(r)
+			w.publish(p, r)
+		}
+	})
+}
+
+// abandonLate kills the late probes, and returns them. If last is set, no others follow. w may be nil.
+func (w *loadWatch) abandonLate(last bool) (killed []*lateProbe) {
+	if w == nil {
+		return nil
 	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	return max(d, w.gauge.Patience(id, failure))
-}
-
-// observe makes an attempt. examine records what its result says about the task's load, and reports whether the task is just busy.
-func (w *loadWatch) observe(id string, timeout time.Duration, attempt func() healthcheck.Result) (_ healthcheck.Result, examine func(context.Context) bool) {
-	first := time.AfterFunc(min(timeout/3, slowAttempt), func() { w.read(w.bg.ctx, w.meter.Begin) })
-	result := attempt()
-	quick, symptom := first.Stop(), load.SymptomOf(result)
-	return result, func(ctx context.Context) bool {
-		busy := symptom.NeedsEvidence() && w.answersClients(ctx, quick)
-		if ctx.Err() == nil {
-			w.setLoad(id, result, busy)
+	w.stopped = w.stopped || last
+	for _, late := range []*lateProbe{w.live.late, w.ready.late} {
+		if late != nil {
+			late.abandon()
+			killed = append(killed, late)
 		}
-		return busy
 	}
+	return killed
 }
 
-// answersClients reports whether the task has answered a client lately. quick means that the attempt had no first reading.
-func (w *loadWatch) answersClients(ctx context.Context, quick bool) bool {
-	if quick && w.read(ctx, w.meter.Begin) {
-		return true
+// end waits until no late probe runs, because a command would keep the task's root busy. w may be nil.
+func (w *loadWatch) end(ctx context.Context) error {
+	for _, late := range w.abandonLate(true) {
+		select {
+		case <-late.ended:
+		case <-ctx.Done():
+			return ctx.Err()
+		}
 	}
-	if quick && !loop.Sleep(ctx, readingGap) {
+	return nil
+}
+
+// spares reports whether an unhealthy task keeps running, because it may yet turn out to be busy. Its successor
+// need not wait for that. w may be nil.
+func (w *loadWatch) spares(rec Record) bool {
+	if w == nil || !rec.Preset || !rec.Phase.Passed() {
 		return false
 	}
-	return w.read(ctx, w.meter.Add)
-}
-
-// read passes the task's sockets to the meter, and reports whether the task is answering.
-func (w *loadWatch) read(ctx context.Context, add func(load.Reading)) bool {
-	w.reading.Lock()
-	defer w.reading.Unlock()
-	if r, ok := w.readSockets(ctx, w.c); ok {
-		add(r)
-	} else if ctx.Err() == nil {
-		w.meter.Miss(time.Now())
-	}
-	return w.meter.Answering(time.Now())
-}
-
-// readSockets samples the sockets of a task. Those of one in the host's network cannot be told from others.
-func (s *supervisor) readSockets(ctx context.Context, c *Container) (_ load.Reading, ok bool) {
-	rec := c.record()
-	if rec.Host {
-		return load.Reading{}, false
-	}
-	ctx, cancel := context.WithTimeout(ctx, sampleTimeout)
-	defer cancel()
-	sample, err := s.probes.sampler.Sockets(ctx, rec.RuntimeID())
-	if err != nil {
-		s.log.with(rec).Debug("cannot read the sockets of task", "err", err) // it may have just ended
-		return load.Reading{}, false
-	}
-	isClient := func(conn sockets.Conn) bool { return s.isClient(c, rec, conn) }
-	return load.Reading{Sample: sample, At: time.Now(), Probes: c.probesOpened.Load(), IsClient: isClient}, true
-}
-
-// setLoad brings Record.Load up to date after a result.
-func (w *loadWatch) setLoad(id string, result healthcheck.Result, answering bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.gauge.Add(id, result, answering)
-	rec, now := w.c.record(), w.gauge.Load()
+	patience := load.Patience
+	if s := w.live.settings; s.ReplaceAfter > 0 {
+		patience = min(patience, time.Duration(s.ReplaceAfter-1)*s.Interval)
+	}
+	return !w.live.gauge.Hopeless(time.Now(), patience)
+}
+
+// publish brings Record.Load and Record.Overload up to date after a result. w.mu must be held.
+func (w *loadWatch) publish(p *gaugedProbe, r probe.Result) {
+	rec, now := w.c.record(), load.Of(&w.live.gauge, &w.ready.gauge)
+	overload, works := p.gauge.Overload(r), r.Passed() || now == condition.Busy
+	if overload != condition.NoOverload {
+		w.overloadAt = time.Now()
+	} else if works && time.Since(w.overloadAt) < overloadShown {
+		overload = rec.Overload
+	}
 	if !rec.Preset && now.Overloaded() {
 		now = condition.Calm // nothing follows from it, so it is not worth a write
 	}
-	if now == rec.Load || rec.Phase.Stops() {
+	unchanged := now == rec.Load && overload == rec.Overload
+	if unchanged || rec.Phase.Stops() || !rec.State.Live() {
 		return
 	}
-	w.records.updateAsync(w.c, func(r *Record) { r.Load = now })
-	if rec.Preset {
+	w.records.updateAsync(w.c, func(r *Record) { r.Load, r.Overload = now, overload })
+	if rec.Preset && now != rec.Load {
 		w.bg.Go(func() { w.backends.update(w.bg.ctx, w.c) })
 	}
-}
-
-// showOverload brings Record.Overload up to date after the result of a probe.
-func (w *loadWatch) showOverload(s load.Symptom, busy bool) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	rec, overload := w.c.record(), condition.NoOverload
-	switch {
-	case busy && s == load.NotRun:
-		overload, w.overloadAt = condition.ProbeCannotRun, time.Now()
-	case busy:
-		overload, w.overloadAt = condition.ProbeTimesOut, time.Now()
-	case s == load.Passed && time.Since(w.overloadAt) < overloadShown:
-		return
-	}
-	if overload == rec.Overload || !rec.State.Live() {
-		return
-	}
-	w.records.updateAsync(w.c, func(r *Record) { r.Overload = overload })
-	if busy {
-		w.log.with(rec).Warn("task overloaded: it fails its probe, but answers clients")
+	if rec.Overload == condition.NoOverload && overload != condition.NoOverload {
+		w.log.with(rec).Warn("task overloaded: it passes its probe only late, or now and then")
 	}
 }

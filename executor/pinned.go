@@ -3,10 +3,12 @@
 package executor
 
 import (
+	"context"
 	"slices"
 	"time"
 
 	"satld/executor/internal/load"
+	"satld/internal/sockets"
 )
 
 // pinnedAfter is how long clients must have opened no connection until the status says that they miss the new tasks.
@@ -50,4 +52,21 @@ func (s *supervisor) notePinned(c *Container, g growth) growth {
 		c.change(func(r *Record) { r.Pinned = pinned })
 	}
 	return g
+}
+
+// readSockets samples the sockets of a task. Those of one in the host's network cannot be told from others.
+func (s *supervisor) readSockets(ctx context.Context, c *Container) (_ load.Reading, ok bool) {
+	rec := c.record()
+	if rec.Host {
+		return load.Reading{}, false
+	}
+	ctx, cancel := context.WithTimeout(ctx, sampleTimeout)
+	defer cancel()
+	sample, err := s.probes.sampler.Sockets(ctx, rec.RuntimeID())
+	if err != nil {
+		s.log.with(rec).Debug("cannot read the sockets of task", "err", err) // it may have just ended
+		return load.Reading{}, false
+	}
+	isClient := func(conn sockets.Conn) bool { return s.isClient(c, rec, conn) }
+	return load.Reading{Sample: sample, At: time.Now(), Probes: c.probesOpened.Load(), IsClient: isClient}, true
 }

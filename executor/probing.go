@@ -35,11 +35,12 @@ func (p *probes) start(c *Container, policy healthcheck.Policy, pid int, adopted
 	rec := c.record()
 	c.load.Store(load)
 	watch := func(id string, s healthcheck.Settings, v verdict, required func() healthcheck.Requirements) {
+		made := p.maker.NewProbe(s, p.target(c, rec, pid))
 		p.prober.Watch(healthcheck.Watch{
 			ID: id, TaskID: rec.TaskID, Service: rec.ServiceID, Started: rec.Started,
 			Adopted: adopted, Proved: adopted && !v.Pending && s.GatesRunning(), Withdrawn: adopted && v.Reason != "",
-			Settings: s, Probe: p.maker.NewProbe(s, p.target(c, rec, pid)), Changed: c.addVerdict, Failing: c.countFailing, Required: required,
-			Around: load.around(id, s),
+			Settings: s, Probe: made, Changed: c.addVerdict, Failing: c.countFailing, Required: required,
+			Around: load.around(id, s, made),
 		})
 	}
 	watch(c.id, policy.Settings, rec.Live, c.requirements)
@@ -55,6 +56,7 @@ func (p *probes) start(c *Container, policy healthcheck.Policy, pid int, adopted
 func (p *probes) pause(c *Container) {
 	p.prober.Pause(c.id)
 	p.prober.Pause(c.readyID())
+	c.load.Load().abandonLate(false)
 }
 
 // resume undoes pause.
@@ -110,7 +112,7 @@ func (p *probes) stop(c *Container) {
 	keep(c.id, &c.health)
 	keep(c.readyID(), &c.readiness)
 	err := p.bg.bounded(probeStopTimeout, func(ctx context.Context) error {
-		return errors.Join(p.prober.Remove(ctx, c.id), p.prober.Remove(ctx, c.readyID()))
+		return errors.Join(p.prober.Remove(ctx, c.id), p.prober.Remove(ctx, c.readyID()), c.load.Load().end(ctx))
 	})
 	if err != nil {
 		p.log.with(c.record()).Warn("probe still running", "err", err)

@@ -50,6 +50,8 @@ func (r *run) requestReplacement(rec Record) {
 	switch {
 	case !rec.Replaceable():
 		r.leaderless = time.Time{}
+	case r.c.load.Load().spares(rec):
+		r.askAgain = time.After(permissionInterval)
 	case !r.needsPermission(rec):
 		r.stopUnhealthy("task unhealthy: withdrawn, stopping")
 	case r.answer != nil, r.askAgain != nil:

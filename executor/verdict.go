@@ -41,7 +41,7 @@ func (s *supervisor) handleVerdicts(c *Container, all []healthcheck.Transition) 
 		t = s.decisive(rec, first)
 		rec.Live.Apply(t)
 		passes := t.To == healthcheck.Healthy || t.Health.Passes > 0
-		if passes || t.Health.Excused || t.Last.Busy {
+		if passes || t.Health.Excused || t.Last.Patience > 0 {
 			replaceable = false
 		}
 	}

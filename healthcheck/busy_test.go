@@ -15,7 +15,7 @@ func TestBusyAndPatience(t *testing.T) {
 	for i, step := range []struct{ busy, withdrawn, replaced bool }{
 		{busy: true}, {busy: true}, {}, {busy: true}, {},
 		{withdrawn: true}, {withdrawn: true}, {withdrawn: true, replaced: true},
-		{busy: true, withdrawn: true},
+		{busy: true},
 	} {
 		at := started.Add(time.Duration(i) * 10 * time.Second)
 		h = Fold(h, s, started, Result{Start: at, End: at, ExitCode: -1, Busy: step.busy, Patience: 30 * time.Second})

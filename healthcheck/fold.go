@@ -33,10 +33,8 @@ func Fold(h Health, s Settings, started time.Time, r Result) Health {
 	switch {
 	case h.final:
 		// It is replaced, whatever its probes say now.
-	case r.Passed():
+	case r.Passed(), r.Busy && !h.starting():
 		h.countPass(s)
-	case r.Busy && !h.starting():
-		h.endStreak()
 	case h.starting() && h.Excused:
 		h.FailingStreak, h.FailingSince, h.StartBound = 0, time.Time{}, time.Time{}
 	case h.starting() && r.Start.Sub(loop.Later(started, excusedUntil)) < s.StartPeriod:
@@ -68,11 +66,6 @@ func (h *Health) countPass(s Settings) {
 		h.Status, h.Withdrawn, h.Passes = Healthy, false, 0
 	}
 	h.EverHealthy, h.StartBound = true, time.Time{}
-	h.endStreak()
-}
-
-// endStreak forgets the failures of a container that has passed, or has turned out to be busy. Only a pass ends its withdrawal.
-func (h *Health) endStreak() {
 	h.FailingStreak, h.counted = 0, 0
 	h.ReplaceReason, h.FailingSince = "", time.Time{}
 }
@@ -100,8 +93,11 @@ func (h *Health) countFailure(s Settings, r Result) {
 	if !h.Required.ExcusedUntil.IsZero() {
 		failures = h.counted
 	}
-	patient := h.Required.patient(h.countedSince, r.End) || r.End.Sub(h.countedSince) < r.Patience
-	if patient || s.Action != Replace {
+	if r.Patience > 0 && r.End.Sub(h.countedSince) < r.Patience {
+		h.ReplaceReason = ""
+		return
+	}
+	if h.Required.patient(h.countedSince, r.End) || s.Action != Replace {
 		return
 	}
 	if failures >= s.replaceAfter() && h.ReplaceReason == "" {

@@ -50,8 +50,8 @@ func TestSuccessorOfUnhealthyTaskStartsFirst(t *testing.T) {
 	for state, may := range map[api.TaskState]bool{api.TaskStateStarting: false, api.TaskStateRunning: true, api.TaskStateFailed: true} {
 		standIn.Status.State = state
 		expectPermissions(t, "the stand-in is "+state.String(), v, may, false, false)
-		if changes, _ := Plan(v, epoch); len(changes) > 0 {
-			t.Errorf("the stand-in is %v: %+v", state, changes)
+		if changes, _ := Plan(v, epoch); (len(changes) > 0) != (state == api.TaskStateRunning) {
+			t.Errorf("the stand-in is %v: %+v; want the next one only if it serves", state, changes)
 		}
 	}
 
@@ -84,5 +84,5 @@ func TestFailOpenKeepsSomethingToRouteTo(t *testing.T) {
 	v.Tasks[1].Status.State, v.Tasks[2].Status.State = api.TaskStateStarting, api.TaskStateStarting
 	expectPermissions(t, "the others do not pass", v, false)
 	condition.Condition{Health: condition.Replaceable, Stalled: true}.Put(&v.Tasks[0].Status)
-	expectPermissions(t, "it answers no client", v, true)
+	expectPermissions(t, "it is stalled", v, true)
 }

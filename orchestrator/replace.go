@@ -103,7 +103,7 @@ func (s *snapshot) replaceLimit() int {
 	// Replacement may not cure a failure that all tasks share. So it begins with one, and speeds up as successors serve.
 	healthy := 0
 	for _, sl := range s.slots {
-		if slices.ContainsFunc(sl.live(), serving) {
+		if slices.ContainsFunc(sl.live(), serving) || slices.ContainsFunc(sl.standIns, serving) {
 			healthy++
 		}
 	}
@@ -114,6 +114,9 @@ func (s *snapshot) replaceLimit() int {
 func (s *snapshot) hasTurn() bool {
 	busy := 0
 	for _, sl := range s.slots {
+		if slices.ContainsFunc(sl.standIns, serving) {
+			continue // it has helped, even if the old task is kept a little longer
+		}
 		relieves := func(standIn *api.Task) bool { return reliefPlanner{s}.awaitsRelief(sl, sl.replacedBy(standIn)) }
 		if sl.underReplacement(s.now) || slices.ContainsFunc(sl.standIns, relieves) {
 			busy++

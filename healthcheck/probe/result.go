@@ -25,7 +25,7 @@ type Result struct {
 	Control bool // of a gate's control probe, which says nothing about health
 
 	// The task's node adds these to a failure, from what it knows of the task's load.
-	Busy     bool          `json:"-"` // the task answers its clients, so the failure does not count
+	Busy     bool          `json:"-"` // the task passes late, so this counts as a pass
 	Patience time.Duration `json:"-"` // how long the task must have failed until this result replaces it
 }
 

@@ -13,6 +13,8 @@ type Choice struct {
 	Address Stage
 	// Replaced is set if the task is left out, and a task within reach serves in its place.
 	Replaced bool
+	// BesideCalm is set if the task shows signs of load, and an endpoint that passes shows none.
+	BesideCalm bool
 	// Yields has the pools in which an endpoint gives way to better tasks. Only tasks of different versions
 	// differ in their pools, so it is usually nil.
 	Yields []Pool
@@ -22,7 +24,7 @@ type Choice struct {
 
 // Equal reports whether two choices are the same.
 func (c Choice) Equal(o Choice) bool {
-	sameClients := c.Address == o.Address && c.Replaced == o.Replaced
+	sameClients := c.Address == o.Address && c.Replaced == o.Replaced && c.BesideCalm == o.BesideCalm
 	samePools := c.Reason == o.Reason && slices.Equal(c.Yields, o.Yields) && slices.Equal(c.Keeps, o.Keeps)
 	return c.Standing == o.Standing && samePools && sameClients
 }

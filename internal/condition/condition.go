@@ -34,7 +34,7 @@ type Condition struct {
 	FileLimit  uint64        `json:",omitzero"` // of open files, while a process of it has no more
 	App        App           `json:",omitzero"`
 	Overload   Overload      `json:",omitzero"` // an ended task keeps it if it was stopped for its health
-	Stalled    bool          `json:",omitzero"` // it is unhealthy, its probes time out, and it answers no client
+	Stalled    bool          `json:",omitzero"` // it is unhealthy, its probes time out, and none passes late
 	NodeShort  bool          `json:",omitzero"` // its processes were killed because its node was short of memory, and not at its own limit
 
 	// These only give notes in the service's status.
@@ -93,7 +93,7 @@ const (
 	LimitsRefused          // it runs, and keeps its old limits
 )
 
-// Overload is how a task's probe has failed lately, although the task was answering its clients.
+// Overload is how a task's probe has failed lately, although it has also passed, late or now and then.
 type Overload int
 
 // The overloads.

@@ -38,63 +38,15 @@ const (
 // Only ownReason can leave a service without endpoints: the later rules compare tasks, and keep the best.
 func Pick(tasks []Candidate) []Choice {
 	choices := make([]Choice, len(tasks))
-	judged := excuseOverload(tasks)
-	for i, t := range judged {
+	for i, t := range tasks {
 		choices[i] = Choice{Standing: t.Standing, Reason: t.ownReason(), Address: t.Stop}
 	}
-	keepBest(judged, choices)
-	eject(judged, choices)
-	avoidUnhealthyApps(judged, choices)
-	for i, t := range tasks {
-		choices[i].Standing = t.Standing
-	}
+	keepBest(tasks, choices)
+	eject(tasks, choices)
+	avoidUnhealthyApps(tasks, choices)
 	moveClients(choices)
 	fillEmptyPools(tasks, choices)
 	return choices
-}
-
-// excuseOverload returns the tasks as the other rules see them: the overloaded ones that the service needs count as healthy.
-// It needs half of its tasks, and all if none has capacity to spare. Envoy calls that its panic threshold.
-func excuseOverload(tasks []Candidate) []Candidate {
-	if !slices.ContainsFunc(tasks, func(t Candidate) bool { return t.Load.Overloaded() }) {
-		return tasks
-	}
-	var running, passing, calm, shedding int
-	var reserve []int
-	for i, t := range tasks {
-		inReach := !t.Reach.NoAddress && !t.Reach.distance().probablyGone()
-		if !inReach || t.Traffic > Fallback {
-			continue
-		}
-		running++
-		if t.Load == Shedding {
-			shedding++
-		}
-		switch {
-		case t.Traffic == Serves && t.Checks == ChecksPass:
-			passing++
-			if !t.Load.Overloaded() {
-				calm++
-			}
-		case t.Load.Overloaded(), t.Traffic == Serves && t.Checks == InPenalty:
-			reserve = append(reserve, i)
-		}
-	}
-	slices.SortFunc(reserve, func(i, j int) int {
-		a, b := tasks[i], tasks[j]
-		return cmp.Or(cmp.Compare(a.Traffic, b.Traffic), cmp.Compare(a.Checks, b.Checks), cmp.Compare(b.Load, a.Load), cmp.Compare(a.ID, b.ID))
-	})
-	judged := slices.Clone(tasks)
-	for _, i := range reserve {
-		// A task that answers 503 while the others only queue is probably broken.
-		shedsAlone := tasks[i].Load == Shedding && 2*shedding <= running
-		if 2*passing >= running && (calm > 0 || shedsAlone) {
-			continue
-		}
-		judged[i].Traffic, judged[i].Checks = Serves, ChecksPass
-		passing++
-	}
-	return judged
 }
 
 // Traffic returns which connections the condition allows. The task's node reports the result to the others.
@@ -131,7 +83,7 @@ func (t Candidate) ownReason() Reason {
 		return ReasonStarting
 	case t.Traffic == Standby:
 		return ReasonStandby
-	case t.Traffic == Fallback && !t.FailOpen && t.Load != Stalled: // a stalled task may only have long requests
+	case t.Traffic == Fallback && !t.FailOpen && t.Load == Calm: // or else it may only be busy
 		return ReasonUnhealthy
 	case t.Traffic == Fallback && t.Reach.NoAddress:
 		return ReasonUnhealthy
@@ -250,16 +202,20 @@ func (t Candidate) reasonBeside(best Candidate, covered, pools int) Reason {
 	return t.Reach.reason()
 }
 
-// eject leaves out the tasks whose checks are worse than those of others, the worst first. It keeps at least
-// half of the tasks, and all if they fail alike, because the rest would only get more load.
+// eject leaves out the tasks that fail their checks, and then those in their penalty time. It keeps at least
+// half of the tasks, and all if all fail, because the rest would only get more load.
 func eject(tasks []Candidate, choices []Choice) {
 	checked := slices.DeleteFunc(picked(choices), func(i int) bool { return !choices[i].Available() || choices[i].Yields != nil })
 	left, least := len(checked), (len(checked)+1)/2
-	best := ChecksFail
-	for _, i := range checked {
-		best = min(best, tasks[i].Checks)
+	hasCalm := slices.ContainsFunc(checked, func(i int) bool { return tasks[i].Checks == ChecksPass && tasks[i].Load == Calm })
+	for i, t := range tasks {
+		choices[i].BesideCalm = hasCalm && t.Load != Calm
 	}
-	worse := slices.DeleteFunc(checked, func(i int) bool { return tasks[i].Checks == best })
+	// Without a calm task, the service needs all that work. Envoy calls that its panic threshold.
+	worse := slices.DeleteFunc(checked, func(i int) bool { return tasks[i].Checks == ChecksPass || !hasCalm && tasks[i].works() })
+	if len(worse) == left {
+		return
+	}
 	slices.SortFunc(worse, func(i, j int) int {
 		return cmp.Or(cmp.Compare(tasks[j].Checks, tasks[i].Checks), cmp.Compare(tasks[i].ID, tasks[j].ID))
 	})
@@ -275,6 +231,9 @@ func eject(tasks []Candidate, choices []Choice) {
 		choices[i].Reason = ReasonEjected
 	}
 }
+
+// works reports whether a task passes, even if late or in its penalty time.
+func (s Standing) works() bool { return s.Load == Busy || s.Checks == InPenalty }
 
 // countReplicas returns how many tasks would share this node's traffic if all were well.
 func countReplicas(tasks []Candidate) (n int) {
@@ -342,7 +301,7 @@ func moveClients(choices []Choice) {
 	}
 }
 
-// fillEmptyPools keeps a task that is only overloaded or in its penalty time in the pools that have no endpoint.
+// fillEmptyPools keeps a task that is only busy or in its penalty time in the pools that have no endpoint.
 // That happens while an update changes the service's networks or ports.
 func fillEmptyPools(tasks []Candidate, choices []Choice) {
 	if !slices.ContainsFunc(choices, Choice.resting) {
@@ -361,16 +320,10 @@ func fillEmptyPools(tasks []Candidate, choices []Choice) {
 	}
 }
 
-// resting reports whether a task is left out for its health, although it answers.
+// resting reports whether a task is left out for its health, although it works.
 func (c Choice) resting() bool {
-	switch c.Reason {
-	case ReasonEjected:
-		return c.Load.Overloaded() || c.Checks == InPenalty
-	case ReasonUnhealthy:
-		return c.Load.Overloaded() && !c.Reach.NoAddress
-	default:
-		return false
-	}
+	forHealth := c.Reason == ReasonEjected || c.Reason == ReasonUnhealthy
+	return forHealth && c.works() && !c.Reach.NoAddress
 }
 
 // picked returns the indexes of the tasks that no rule has left out so far.

@@ -100,9 +100,9 @@ func TestPick(t *testing.T) {
 		{"the other node is lost", "app, lost", []Reason{in, ReasonNodeSilent}},
 
 		{"a slow task among calm ones", "failing busy, , ", []Reason{ReasonEjected, in, in}},
-		{"overload leaves half", "unhealthy shedding, unhealthy shedding, ", []Reason{in, ReasonUnhealthy, in}},
-		{"one of two is half", "unhealthy shedding, ", []Reason{ReasonUnhealthy, in}},
-		{"none is calm", "unhealthy shedding, failing busy, shedding", []Reason{in, in, in}},
+		{"no panic beside a calm task", "unhealthy shedding, unhealthy busy, ", []Reason{ReasonUnhealthy, ReasonUnhealthy, in}},
+		{"all answer 503", "unhealthy shedding, unhealthy shedding", []Reason{in, in}},
+		{"none is calm", "failing busy, failing busy, busy", []Reason{in, in, in}},
 		{"only one answers 503", "failing shedding, failing busy, failing busy", []Reason{ReasonEjected, in, in}},
 		{"the calm one is lost", "unhealthy shedding, lost", []Reason{in, ReasonNodeSilent}},
 		{"overload ends a penalty", "penalty, busy, busy", []Reason{in, in, in}},
@@ -146,17 +146,28 @@ func TestTaskStaysOnlyWhereItIsNeeded(t *testing.T) {
 		"app":                 {{NetworkID: "all"}},
 		"no-path own-network": nil,
 
-		"penalty own-network":           {{NetworkID: "other"}},
-		"failing busy apart":            {{NetworkID: "other"}},
-		"unhealthy shedding own-port":   {{Proto: "udp"}},
-		"unhealthy shedding lost apart": nil,
-		"failing own-port":              nil,
+		"penalty own-network":       {{NetworkID: "other"}},
+		"failing busy apart":        {{NetworkID: "other"}},
+		"unhealthy busy own-port":   {{Proto: "udp"}},
+		"unhealthy busy lost apart": nil,
+		"failing own-port":          nil,
 	} {
 		tasks := candidates([]string{words, ""})
 		choice := Pick(tasks)[0]
 		got := slices.DeleteFunc(tasks[0].Member.Pools(), func(p Pool) bool { return !choice.In(p) })
 		if !slices.Equal(got, want) {
 			t.Errorf("%s: in %v, want %v", words, got, want)
+		}
+	}
+}
+
+func TestBesideCalm(t *testing.T) {
+	for tasks, want := range map[string]bool{
+		"failing busy, ": true, "unhealthy stalled, busy, ": true,
+		"busy": false, "busy, busy": false, "busy, failing": false, "busy, penalty": false, "busy, lost": false, "busy, starting": false,
+	} {
+		if got := Pick(candidates(strings.Split(tasks, ",")))[0].BesideCalm; got != want {
+			t.Errorf("%s: %t", tasks, got)
 		}
 	}
 }
@@ -202,19 +213,12 @@ func TestPickProperties(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		tasks := candidates(rapid.SliceOfN(description, 1, 6).Draw(t, "tasks"))
 		choices := Pick(tasks)
-		judged := excuseOverload(tasks)
-		for i, task := range tasks {
-			excusable := task.Traffic <= Fallback && task.Load.Overloaded() || task.Traffic == Serves && task.Checks == InPenalty
-			if judged[i].Standing != task.Standing && !excusable {
-				t.Fatalf("task %d is excused: %+v", i, task.Standing)
-			}
-		}
-		possible := slices.ContainsFunc(judged, func(c Candidate) bool { return c.ownReason() == Picked })
+		possible := slices.ContainsFunc(tasks, func(c Candidate) bool { return c.ownReason() == Picked })
 		if slices.ContainsFunc(choices, Choice.Picked) != possible {
 			t.Fatalf("a task could serve: %t, but got %+v", possible, choices)
 		}
 		for i, c := range choices {
-			if c.Picked() && judged[i].ownReason() != Picked {
+			if c.Picked() && tasks[i].ownReason() != Picked {
 				t.Fatalf("task %d is picked although it is %s", i, tasks[i].ownReason())
 			}
 			if tasks[i].Standing == (Standing{}) && !c.Picked() {

@@ -81,12 +81,12 @@ type Load int8
 // The loads.
 const (
 	Calm     Load = iota // it passes, or fails for another reason
-	Stalled              // probes time out, and it answers no client
-	Shedding             // it has answered a probe with 429 or 503 lately
-	Busy                 // lately a probe has been slow, or has timed out or could not run while it answered clients
+	Stalled              // probes time out or cannot run, and none passes
+	Shedding             // it answers its liveness probe only with 429 or 503
+	Busy                 // it passes late, or now and then
 )
 
-// Overloaded reports whether the task still works, but does not keep up.
+// Overloaded reports whether the task still answers, but does not keep up.
 func (l Load) Overloaded() bool { return l == Shedding || l == Busy }
 
 // Reach is how well a node reaches a task. The zero value is that of its own tasks.

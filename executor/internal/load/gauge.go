@@ -3,81 +3,128 @@
 package load
 
 import (
-	"math"
 	"time"
 
 	"satld/healthcheck/probe"
 	"satld/internal/condition"
 )
 
-// Patience is how long a task must fail without a break until it is replaced, if load can explain its last failure.
-// Servers such as gunicorn allow a request that long.
-const Patience = 30 * time.Second
+const (
+	// Patience is how long a late probe waits, how long a pass is evidence of success, and how long a task is kept
+	// without any. Servers such as gunicorn allow a request that long.
+	Patience = 30 * time.Second
+	// Memory is how long a busy task must pass in its usual time until it is calm.
+	Memory = 10 * time.Second
+	// queueing is how much longer than at its best a probe takes in a task that has no capacity to spare.
+	queueing = time.Second
+)
 
-// queueing is how much longer than at its best a probe takes in a task that has no capacity to spare.
-const queueing = time.Second
-
-// Gauge keeps what the last results of a task's probes say about its load.
+// Gauge keeps what the results of one probe say about the load of its task.
 type Gauge struct {
-	byProbe map[string]sign
-}
+	Readiness bool          // the task's answers are obeyed
+	Timeout   time.Duration // a pass that takes longer is late
 
-type sign struct {
 	load    condition.Load
-	at      time.Time
-	broken  bool
+	since   time.Time     // of a busy task, its last sign of load; of a failing one, its first unexplained failure
+	last    Symptom       // of the last result that was judged
+	wasLate bool          // that was the result of a late probe
 	fastest time.Duration // of all passes so far
 	passed  time.Time     // when the last one ended
 }
 
-// Add takes a result of one of the probes. answering is whether the task answers its clients.
-func (g *Gauge) Add(id string, r probe.Result, answering bool) {
-	if g.byProbe == nil {
-		g.byProbe = make(map[string]sign)
+// Add takes a result that no late probe follows.
+func (g *Gauge) Add(r probe.Result) {
+	s := SymptomOf(r)
+	if s == TurnedAway && g.Readiness {
+		s = Broken
 	}
-	s, took, last := SymptomOf(r), r.End.Sub(r.Start), g.byProbe[id]
-	if s == Passed && (last.fastest == 0 || took < last.fastest) {
-		last.fastest = took
-	}
-	if s == Passed {
-		last.passed = r.End
-	}
-	next := sign{at: r.End, fastest: last.fastest, passed: last.passed}
 	switch {
-	case s == Broken:
-		next.broken = true
-	case s == TurnedAway:
-		next.load = condition.Shedding
-	case s.NeedsEvidence() && answering:
-		next.load = condition.Busy
-	case s.NeedsEvidence():
-		next.load = condition.Stalled
-	case took >= last.fastest+queueing:
-		next.load = condition.Busy
-	case last.load.Overloaded() && r.End.Sub(last.at) < Memory:
-		next = last // an overloaded task passes now and then
+	case s == Passed:
+		g.addPass(r)
+	case s != Broken && g.Busy() && r.End.Sub(g.passed) < Patience:
+		g.since = r.End
+	default:
+		g.addFailure(s, r.End)
 	}
-	g.byProbe[id] = next
+	g.last, g.wasLate = s, false
 }
 
-// Patience returns how long a probe must have failed until a result replaces the task.
-func (g *Gauge) Patience(id string, r probe.Result) time.Duration {
+// AddTimeout takes a timeout while a late probe waits. What is known of the task holds until that probe ends.
+func (g *Gauge) AddTimeout(r probe.Result) {
 	switch {
-	case SymptomOf(r) == Broken:
-		return 0
-	case r.End.Sub(g.byProbe[id].passed) < Patience:
-		return math.MaxInt64 // the checks for ejection get through now and then
+	case g.load == condition.Busy:
+		g.since = r.End
+	case g.wasLate && g.last != Passed:
+	default:
+		g.Add(r)
 	}
-	return Patience
 }
 
-// Load returns the task's load. It is calm while a probe fails for another reason, so that nothing excuses that.
-func (g *Gauge) Load() (l condition.Load) {
-	for _, s := range g.byProbe {
-		if s.broken {
+// AddLate takes the result of a late probe.
+func (g *Gauge) AddLate(r probe.Result) {
+	g.Add(r)
+	g.wasLate = true
+}
+
+func (g *Gauge) addPass(r probe.Result) {
+	took := r.End.Sub(r.Start)
+	if g.passed.IsZero() || took < g.fastest {
+		g.fastest = took
+	}
+	g.passed = r.End
+	queued := took >= min(g.fastest+queueing, g.Timeout)
+	switch {
+	case queued, g.last.cannotWait():
+		g.load, g.since = condition.Busy, r.End
+	case g.load != condition.Busy, r.End.Sub(g.since) >= Memory:
+		g.load = condition.Calm
+	}
+}
+
+// addFailure records a failure that no pass explains.
+func (g *Gauge) addFailure(s Symptom, at time.Time) {
+	if g.last == Passed || g.load == condition.Busy {
+		g.since = at
+	}
+	switch s {
+	case Broken:
+		g.load = condition.Calm
+	case TurnedAway:
+		g.load = condition.Shedding
+	default:
+		g.load = condition.Stalled
+	}
+}
+
+// Busy reports whether the probe shows both load and success.
+func (g *Gauge) Busy() bool { return g.load == condition.Busy }
+
+// Hopeless reports whether the task is broken, or has given no evidence of success for a time.
+func (g *Gauge) Hopeless(now time.Time, patience time.Duration) bool {
+	doubted := g.load == condition.Stalled || g.load == condition.Shedding
+	return g.last == Broken || doubted && now.Sub(g.since) >= patience
+}
+
+// Overload returns what the last result, r, means for the task's status.
+func (g *Gauge) Overload(r probe.Result) condition.Overload {
+	switch s := SymptomOf(r); {
+	case !g.Busy():
+		return condition.NoOverload
+	case s == NotRun:
+		return condition.ProbeCannotRun
+	case s == GaveUp, r.End.Sub(r.Start) >= g.Timeout:
+		return condition.ProbeTimesOut
+	}
+	return condition.NoOverload
+}
+
+// Of returns the load of a task. It is calm while a probe fails for another reason, so that nothing excuses that.
+func Of(gauges ...*Gauge) (l condition.Load) {
+	for _, g := range gauges {
+		if g.last == Broken {
 			return condition.Calm
 		}
-		l = max(l, s.load)
+		l = max(l, g.load)
 	}
 	return l
 }

@@ -3,10 +3,22 @@
 package load
 
 import (
+	"net/netip"
 	"slices"
+	"time"
 
 	"satld/internal/sockets"
 )
+
+// Reading is a sample of a task's sockets.
+type Reading struct {
+	sockets.Sample
+	At       time.Time
+	Probes   int64 // how many connections its probes have opened so far
+	IsClient func(sockets.Conn) bool
+}
+
+type ends struct{ local, remote netip.AddrPort }
 
 // Pinned reports whether, between two readings, a task's clients have used the connections that they had, and opened
 // no other. A task that was added meanwhile then gets none of their requests.

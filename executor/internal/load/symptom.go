@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: BSD-2-Clause
 
-// Package load tells a busy task from a broken one. SymptomOf says whether load can explain a probe's failure, a Meter
-// whether the task answers its clients meanwhile, and a Gauge what follows from both. It does no I/O, and reads no clock.
+// Package load tells a busy task from a broken one. SymptomOf says whether load can explain a probe's failure, and a
+// Gauge whether passes support that. It does no I/O, and reads no clock.
 //
 // Rules: docs/reference/health/overload.md.
 package load
@@ -20,12 +20,16 @@ const (
 	Passed     Symptom = iota
 	Broken             // load does not explain the failure
 	TimedOut           // the probe may have waited behind requests
+	GaveUp             // the same, but by a time limit of its own
 	NotRun             // the task may lack the processes or memory for it
 	TurnedAway         // with 429 or 503
 )
 
-// NeedsEvidence reports whether only the task's sockets can tell if it still works.
-func (s Symptom) NeedsEvidence() bool { return s == TimedOut || s == NotRun }
+// Silent reports whether the probe has waited in vain.
+func (s Symptom) Silent() bool { return s == TimedOut || s == GaveUp }
+
+// cannotWait reports whether load may have ended the probe before its turn came. A busy task then passes now and then, and not late.
+func (s Symptom) cannotWait() bool { return s == GaveUp || s == NotRun || s == TurnedAway }
 
 // Exit codes of commands.
 const (
@@ -47,8 +51,10 @@ func SymptomOf(r probe.Result) Symptom {
 	switch {
 	case r.Passed():
 		return Passed
-	case r.Outcome == "timed_out", r.Phase == probe.PhaseRun, r.Outcome == probe.StatusStale:
+	case r.Outcome == "timed_out", r.Phase == probe.PhaseRun:
 		return TimedOut
+	case r.Outcome == probe.StatusStale:
+		return GaveUp
 	case r.Phase == probe.PhaseSetup, r.Phase == probe.PhaseStart:
 		return NotRun
 	case r.Outcome == "429", r.Outcome == "503":
@@ -62,7 +68,7 @@ func SymptomOf(r probe.Result) Symptom {
 func symptomOfExit(code int, output string) Symptom {
 	switch {
 	case code == curlTimedOut, code == timeLimit, code == terminated, saysTimedOut.MatchString(output):
-		return TimedOut
+		return GaveUp
 	case code == killed, saysNotRun.MatchString(output):
 		return NotRun
 	case saysTurnedAway.MatchString(output):

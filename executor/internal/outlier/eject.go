@@ -47,7 +47,7 @@ type Check struct {
 	// Began and Ended are when the failure was observed. That is earlier than the check if it only repeats a probe's result.
 	Began, Ended time.Time
 	Silent       bool // the failure is a timeout
-	Overloaded   bool // load explains the task's recent failures, so they cost no penalty
+	Overloaded   bool // so is its whole service, and its failures cost no penalty
 }
 
 // State is what the checks of a task have shown.

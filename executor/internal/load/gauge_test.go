@@ -1,0 +1,87 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+package load
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"satld/healthcheck/probe"
+	"satld/internal/condition"
+)
+
+// play gives a gauge one result every 8 s, and returns when the last has ended.
+func play(g *Gauge, results string) (now time.Time) {
+	g.Timeout, now = 3*time.Second, start
+	for word := range strings.FieldsSeq(results) {
+		now = now.Add(8 * time.Second)
+		outcome, late := strings.CutPrefix(word, "late-")
+		r := probe.Result{Start: now, End: now, Outcome: outcome, ExitCode: 1}
+		if outcome == "200" || outcome == "slow" {
+			r.ExitCode = 0
+		}
+		switch {
+		case late:
+			r.Start = now.Add(-8 * time.Second)
+			g.AddLate(r)
+		case outcome == "timed_out":
+			g.AddTimeout(r)
+		case outcome == "slow":
+			r.Start = now.Add(-2 * time.Second)
+			g.Add(r)
+		default:
+			g.Add(r)
+		}
+	}
+	return now
+}
+
+func TestGauge(t *testing.T) {
+	timeouts := strings.Repeat(" timed_out ", 4)
+	for _, c := range []struct {
+		name, results string
+		load          condition.Load
+		hopeless      bool
+	}{
+		{"nothing is known", "", condition.Calm, false},
+		{"a probe that is always slow", "slow slow", condition.Calm, false},
+		{"a queue forms", "200 slow", condition.Busy, false},
+		{"and may return", "200 slow 200", condition.Busy, false},
+		{"and is gone", "200 slow 200 200", condition.Calm, false},
+		{"a hiccup", "200 timed_out 200", condition.Calm, false},
+		{"the late probe waits", "200" + timeouts, condition.Stalled, false},
+		{"in vain", "200" + timeouts + "late-timed_out", condition.Stalled, true},
+		{"it passes", "timed_out late-200" + timeouts, condition.Busy, false},
+		{"it fails", "200 slow timed_out late-500 timed_out", condition.Calm, true},
+		{"one error before a spike", "200 500 timed_out", condition.Stalled, false},
+		{"the queue outgrows it", "late-200" + timeouts + "late-timed_out", condition.Stalled, false},
+		{"for a minute", "late-200" + timeouts + "late-timed_out" + timeouts, condition.Stalled, true},
+		{"load is shed", "200 503 200 503 503 503", condition.Busy, false},
+		{"and then nothing passes", "200 503 200 503 503 503 503", condition.Shedding, false},
+		{"only 503", "200 503 503 503 503 503", condition.Shedding, true},
+		{"errors now and then", "200 500 200", condition.Calm, false},
+	} {
+		var g Gauge
+		now := play(&g, c.results)
+		if load, hopeless := Of(&g), g.Hopeless(now, Patience); load != c.load || hopeless != c.hopeless {
+			t.Errorf("%s: load %d, hopeless %t", c.name, load, hopeless)
+		}
+	}
+}
+
+func TestLoadExcusesNoAnswerOfReadiness(t *testing.T) {
+	for results, want := range map[string]condition.Load{
+		"200 slow 503":                 condition.Calm,
+		"503 200 429":                  condition.Calm,
+		"timed_out late-503 timed_out": condition.Calm,
+		"timed_out late-200 timed_out": condition.Busy,
+	} {
+		live, ready := Gauge{}, Gauge{Readiness: true}
+		play(&live, "200 slow")
+		play(&ready, results)
+		if got := Of(&live, &ready); got != want || ready.Busy() != (want == condition.Busy) {
+			t.Errorf("%s: load %d, want %d", results, got, want)
+		}
+	}
+}
