@@ -6,6 +6,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/moby/swarmkit/v2/api"
@@ -39,13 +40,14 @@ func (reg *registry) formerWriter(ctx context.Context, r Record) (*Container, tr
 		return nil, traits.Data{}
 	}
 	all := reg.all()
+	own := sync.OnceValue(func() traits.Description { return r.Inspect(ctx) })
 	for _, c := range all {
 		if !c.precedes(r) {
 			continue
 		}
-		old, own := c.record(), r.Inspect(ctx)
+		old := c.record()
 		for _, data := range old.Inspect(ctx).Data {
-			if data.Writable() && own.Writes(data) && !sharedByDesign(ctx, all, r, old, data) {
+			if data.Writable() && own().Writes(data) && !sharedByDesign(ctx, all, r, old, data) {
 				return c, data
 			}
 		}

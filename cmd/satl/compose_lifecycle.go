@@ -218,8 +218,8 @@ func withoutOneTime(ctx context.Context, docker command.Cli, services []swarm.Se
 }
 
 func isStopped(spec swarm.ServiceSpec) bool {
-	if r := spec.Mode.Replicated; r != nil {
-		return r.Replicas != nil && *r.Replicas == 0
+	if spec.Mode.Replicated != nil {
+		return deploy.IsScaledToZero(spec)
 	}
 	return stopmark.In(spec.Labels, placementOf(&spec).Constraints)
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/moby/swarmkit/v2/api"
 
+	"satld/internal/mounttable"
 	"satld/internal/volumeapi"
 )
 
@@ -143,7 +144,7 @@ func System(source string) bool {
 }
 
 func below(source string, dirs ...string) bool {
-	return slices.ContainsFunc(dirs, func(dir string) bool { return strings.HasPrefix(source+"/", dir+"/") })
+	return slices.ContainsFunc(dirs, func(dir string) bool { return mounttable.IsBelow(dir, source) })
 }
 
 // IsVolume reports whether it is a volume, with or without a name.

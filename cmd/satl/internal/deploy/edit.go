@@ -44,7 +44,7 @@ func (p *Plan) editOne(ctx context.Context, s *Service, change func(*swarm.Servi
 		return err
 	}
 	s.Before, s.declared = &now, now.Spec
-	if !isScaledToZero(now.Spec) { // a project from release 0.5.0 must not lose its volumes to this change
+	if !IsScaledToZero(now.Spec) { // a project from release 0.5.0 must not lose its volumes to this change
 		if err := p.daemon.identify(ctx, &s.declared, &now); err != nil {
 			return err
 		}
@@ -55,7 +55,8 @@ func (p *Plan) editOne(ctx context.Context, s *Service, change func(*swarm.Servi
 	return err
 }
 
-func isScaledToZero(spec swarm.ServiceSpec) bool {
+// IsScaledToZero reports whether a service is replicated, and has no replicas.
+func IsScaledToZero(spec swarm.ServiceSpec) bool {
 	r := spec.Mode.Replicated
 	return r != nil && r.Replicas != nil && *r.Replicas == 0
 }

@@ -24,7 +24,7 @@ func (p *Plan) checkStaying(ctx context.Context, stack Stack, other *swarm.Servi
 	}
 	for _, s := range p.Services {
 		var before traits.Description
-		if s.Before != nil && !isScaledToZero(s.Before.Spec) {
+		if s.Before != nil && !IsScaledToZero(s.Before.Spec) {
 			before = traits.OfRequest(&s.Before.Spec)
 		}
 		next := traits.OfRequest(&s.declared)
