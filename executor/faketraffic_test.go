@@ -103,6 +103,7 @@ func (f *fakeTraffic) Choice(id string) (condition.Choice, bool) {
 	for _, other := range f.backends {
 		c.Replaced = c.Replaced || other.ContainerID != id && other.ServiceID == b.ServiceID && other.Serving && other.Process
 	}
+	c.BesideCalm = c.Replaced && c.Load != condition.Calm
 	return c, known
 }
 

@@ -11,26 +11,35 @@ import (
 	"testing"
 	"time"
 
+	"github.com/docker/docker/api/types/container"
+
 	"satld/test/loadgen"
 )
 
 // Three tasks with two workers each get 120 % of what they can do, for a minute.
 func TestOverload(t *testing.T) {
-	for name, keepAlive := range map[string]int{"new connections": 0, "kept connections": 200} {
+	for name, v := range map[string]struct {
+		keepAlive int
+		command   bool
+	}{"new connections": {}, "kept connections": {keepAlive: 200}, "a command as the probe": {command: true}} {
 		t.Run(name, func(t *testing.T) {
 			m := &mission{daemon: newDaemon(t, asChild)}
 			spec := webSpec(missionPort)
 			spec.Labels, spec.Mode.Replicated.Replicas = map[string]string{"satl.preset": "production"}, new(uint64(3))
 			c := spec.TaskTemplate.ContainerSpec
-			c.Command, c.Healthcheck = []string{"/testapp", "-workers=2", fmt.Sprint("-keep-alive=", keepAlive > 0)}, nil
-			c.Labels = map[string]string{"satl.health.http": "/health"}
+			c.Command, c.Healthcheck = []string{"/testapp", "-workers=2", fmt.Sprint("-keep-alive=", v.keepAlive > 0)}, nil
+			if v.command {
+				c.Healthcheck = &container.HealthConfig{Test: probeOf("/health").Test}
+			} else {
+				c.Labels = map[string]string{"satl.health.http": "/health"}
+			}
 			m.create(spec)
 			m.await("all tasks in the pool", func() bool { return len(m.pool()) == 3 })
 
 			const requests = 864
 			report := loadgen.Run(t.Context(), loadgen.Config{
 				Addr: fmt.Sprint("127.0.0.1:", missionPort), Path: "/?for=500ms", Every: time.Minute / requests, Most: requests,
-				Timeout: time.Minute, KeepAlive: keepAlive,
+				Timeout: time.Minute, KeepAlive: v.keepAlive,
 			})
 			t.Logf("load: %s", report)
 			if len(report.Failures) > 0 {

@@ -93,7 +93,7 @@ func TestStatusNamesThePresetAfterBusyTaskIsKilled(t *testing.T) {
 	createWorkers(d, 1, []string{harness.ProbePath, "--health-retries=3", "--restart-condition=none"})
 	defer overloadWorkers(d, 1, 0)()
 	d.AwaitTask(2*time.Minute, "web", "is killed", harness.Failed)
-	awaitStatus(d, "overloaded", "stopped for their health while they answered clients: 1", "satl service update --preset production web")
+	awaitStatus(d, "overloaded", "stopped for their health although they passed late: 1", "satl service update --preset production web")
 }
 
 func TestPresetReplacesDeadlockedTasksSuccessorFirst(t *testing.T) {

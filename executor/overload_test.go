@@ -1,0 +1,102 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+package executor
+
+import (
+	"context"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"satld/healthcheck"
+	"satld/healthcheck/probe"
+	"satld/internal/condition"
+	"satld/internal/loop"
+	"satld/internal/preset"
+	"satld/traffic"
+)
+
+// slowServer passes at once until a time, and then answers with a status after a delay.
+type slowServer struct {
+	from    time.Time
+	delay   time.Duration
+	status  string
+	waiting atomic.Int32
+	most    atomic.Int32 // that have waited at once
+}
+
+func (s *slowServer) NewProbe(healthcheck.Settings, probe.Target) probe.Probe { return s }
+
+func (s *slowServer) Attempt(ctx context.Context, timeout time.Duration) probe.Result {
+	r := probe.Result{Start: time.Now(), End: time.Now()}
+	if r.Start.Before(s.from) {
+		return r
+	}
+	s.most.Store(max(s.waiting.Add(1), s.most.Load()))
+	defer s.waiting.Add(-1)
+	loop.Sleep(ctx, min(s.delay, timeout))
+	r.End, r.Outcome = time.Now(), s.status
+	if s.delay > timeout {
+		r.Outcome = "timed_out"
+	}
+	if r.Outcome != "200" {
+		r.ExitCode = 1
+	}
+	return r
+}
+
+func TestLateProbe(t *testing.T) {
+	const (
+		serves    = "serves"
+		withdrawn = "withdrawn"
+		relieved  = "waits for a successor"
+		stopped   = "stopped"
+	)
+	for _, c := range []struct {
+		name, status       string
+		delay              time.Duration
+		noPreset, withCalm bool
+		want               [3]string // after 15 s, 40 s and 10 minutes
+		atOnce             int32
+	}{
+		{name: "a short queue", status: "200", delay: 5 * time.Second, want: [3]string{serves, serves, serves}, atOnce: 2},
+		{name: "a long one", status: "200", delay: 29 * time.Second, want: [3]string{relieved, serves, serves}, atOnce: 2},
+		{name: "beside a calm task", status: "200", delay: 20 * time.Second, withCalm: true, want: [3]string{relieved, withdrawn, withdrawn}, atOnce: 2},
+		{name: "slow errors", status: "500", delay: 5 * time.Second, want: [3]string{stopped, stopped, stopped}, atOnce: 2},
+		{name: "a deadlock", delay: time.Hour, want: [3]string{relieved, stopped, stopped}, atOnce: 2},
+		{name: "only 503", status: "503", want: [3]string{relieved, stopped, stopped}, atOnce: 1},
+		{name: "no preset", status: "200", delay: 5 * time.Second, noPreset: true, want: [3]string{stopped, stopped, stopped}, atOnce: 1},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			b := newBench(t, withLeader, func(b *bench) {
+				b.traffic.backends["other"] = traffic.Backend{ServiceID: "service1", ServiceName: "web", Serving: c.withCalm, Process: true}
+			})
+			defer b.close()
+			b.leader.may = true
+			server := &slowServer{from: time.Now().Add(time.Minute), delay: c.delay, status: c.status}
+			b.node.taskExecutor.probes.maker = server
+			labels := map[string]string{preset.Label: preset.Production}
+			if c.noPreset {
+				labels = nil
+			}
+			running(t, b, everySecond(2), labels)
+			var got [3]string
+			for i, after := range []time.Duration{15 * time.Second, 40 * time.Second, 10 * time.Minute} {
+				time.Sleep(time.Until(server.from.Add(after)))
+				now := b.node.List()[0].Condition
+				got[i] = map[condition.Verdict]string{condition.Passing: serves, condition.Failing: withdrawn, condition.Replaceable: relieved}[now.Health]
+				if now.Stop == condition.Live {
+					continue
+				}
+				got[i] = stopped
+				if server.waiting.Load() > 0 {
+					t.Errorf("%s: a probe has outlived its task", c.name)
+				}
+			}
+			if got != c.want || server.most.Load() != c.atOnce {
+				t.Errorf("%s: %q with %d probes at once, want %q and %d", c.name, got, server.most.Load(), c.want, c.atOnce)
+			}
+		})
+	}
+}
