@@ -34,18 +34,21 @@ func (c *Container) readyID() string { return c.id + "/ready" }
 func (p *probes) start(c *Container, policy healthcheck.Policy, pid int, adopted bool, load *loadWatch) {
 	rec := c.record()
 	c.load.Store(load)
-	watch := func(id string, s healthcheck.Settings, v verdict, required func() healthcheck.Requirements) {
+	watch := func(id string, s healthcheck.Settings, v verdict) healthcheck.Watch {
 		made := p.maker.NewProbe(s, p.target(c, rec, pid))
-		p.prober.Watch(healthcheck.Watch{
+		return healthcheck.Watch{
 			ID: id, TaskID: rec.TaskID, Service: rec.ServiceID, Started: rec.Started,
-			Adopted: adopted, Proved: adopted && !v.Pending && s.GatesRunning(), Withdrawn: adopted && v.Reason != "",
-			Settings: s, Probe: made, Changed: c.addVerdict, Failing: c.countFailing, Required: required,
+			Adopted: adopted, Proved: adopted && !v.Pending && !v.Waived && s.GatesRunning(), Withdrawn: adopted && v.Reason != "",
+			Settings: s, Probe: made, Changed: c.addVerdict, Failing: c.countFailing,
 			Around: load.around(id, s, made),
-		})
+		}
 	}
-	watch(c.id, policy.Settings, rec.Live, c.requirements)
+	live := watch(c.id, policy.Settings, rec.Live)
+	live.Required, live.Waived, live.FastestPass = c.requirements, rec.Live.Waived, rec.FastestPass
+	live.Current = func() healthcheck.Settings { return c.record().Probing().Settings }
+	p.prober.Watch(live)
 	if policy.Ready != nil {
-		watch(c.readyID(), policy.Ready.Settings, rec.Ready, nil)
+		p.prober.Watch(watch(c.readyID(), policy.Ready.Settings, rec.Ready))
 	}
 	if rec.State == Paused {
 		p.pause(c)
@@ -120,8 +123,11 @@ func (p *probes) stop(c *Container) {
 }
 
 // health returns the current or last health of a container. It returns nil only if there is no
-// probe or the container never ran: clients must not take "not probed yet" for "no probe".
+// probe, the probe is waived, or the container never ran: clients must not take "not probed yet" for "no probe".
 func (p *probes) health(c *Container) *healthcheck.Health {
+	if c.record().Live.Waived {
+		return nil
+	}
 	if h, ok := p.prober.Get(c.id); ok {
 		return &h
 	}

@@ -40,20 +40,21 @@ func (s *supervisor) handleVerdicts(c *Container, all []healthcheck.Transition) 
 	if len(first) > 0 {
 		t = s.decisive(rec, first)
 		rec.Live.Apply(t)
+		rec.FastestPass = t.Health.FastestPass
 		passes := t.To == healthcheck.Healthy || t.Health.Passes > 0
 		if passes || t.Health.Excused || t.Last.Patience > 0 {
 			replaceable = false
 		}
 	}
 	c.change(func(r *Record) {
-		r.Live, r.Ready = rec.Live, rec.Ready
+		r.Live, r.Ready, r.FastestPass = rec.Live, rec.Ready, rec.FastestPass
 		if r.Phase == record.PhaseStarting && !replaceable {
 			r.Reason = "" // even if it has yet to pass its readiness probe
 		}
 	})
-	switch why := cmp.Or(rec.Live.Reason, rec.Ready.Reason); {
+	switch why := cmp.Or(rec.NameProbe(rec.Live.Reason), rec.Ready.Reason); {
 	case t.Health.ReplaceReason != "":
-		s.replaceUnhealthy(c, t.Health.ReplaceReason)
+		s.replaceUnhealthy(c, rec.NameProbe(t.Health.ReplaceReason))
 	case replaceable:
 		s.records.saveAsync(c)
 	case why != "":
@@ -83,10 +84,10 @@ func (s *supervisor) handlePass(c *Container) {
 	before, entered := c.record(), false
 	s.noteRedirect(c) // so that its first status has the note
 	c.change(func(r *Record) { entered = r.Enter(record.PhaseServing, "") })
+	s.records.saveAsync(c) // a task that serves already may have lost its waiver
 	if !entered {
 		return
 	}
-	s.records.saveAsync(c)
 	if before.Reason != "" {
 		s.log.with(before).Info("task healthy again", "was", before.Reason)
 	}

@@ -48,6 +48,21 @@ func WorstReplace(s Settings, grace time.Duration) time.Duration {
 // it is replaced. It is the longest duration if the task is never replaced, and 0 if
 // nothing waits for a pass.
 func WorstStart(s Settings) time.Duration {
+	s.Timeout = s.longestTimeout()
+	worst := worstOwnStart(s)
+	if s.docker.retries == 0 || worst == 0 {
+		return worst
+	}
+	// The last retry may begin one cycle after Docker's. Without a start limit, further failures may follow.
+	cycles := 1
+	if s.StartLimit == 0 {
+		cycles += s.replaceAfter() - s.Retries
+	}
+	return max(worst, sum(s.dockerStart(s.Timeout), times(cycles, sum(s.StartInterval, s.Timeout)), s.Timeout))
+}
+
+// worstOwnStart is WorstStart without the time that Docker would allow.
+func worstOwnStart(s Settings) time.Duration {
 	first := NextDelay(Health{}, s)
 	switch {
 	case s.Action == None:

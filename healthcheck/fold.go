@@ -30,6 +30,10 @@ func Fold(h Health, s Settings, started time.Time, r Result) Health {
 	h.startOver = s.StartByPeriod && r.End.Sub(started) >= s.StartPeriod
 	excusedUntil := h.Required.ExcusedUntil
 	h.Excused = !r.Passed() && r.Start.Before(excusedUntil)
+	h.measure(r)
+	h.noteBroken(s, r)
+	h.revokeWaiver(s)
+	dockerWaits := h.starting() && r.Start.Before(h.dockerGivesUp(s, started))
 	switch {
 	case h.final:
 		// It is replaced, whatever its probes say now.
@@ -37,14 +41,24 @@ func Fold(h Health, s Settings, started time.Time, r Result) Health {
 		h.countPass(s)
 	case h.starting() && h.Excused:
 		h.FailingStreak, h.FailingSince, h.StartBound = 0, time.Time{}, time.Time{}
+	case h.starting() && s.guesses.Probe.Optional():
+		h.Waived, h.StartBound = h.waives(s, started, r), time.Time{}
 	case h.starting() && r.Start.Sub(loop.Later(started, excusedUntil)) < s.StartPeriod:
 		// Inside the grace period: logged, but not counted.
+	case dockerWaits && h.startLimited(s):
+		// The limit must not end the start before the next probe.
+		h.StartBound = loop.Later(h.startBound(s, started), r.End.Add(s.StartInterval).Add(DefaultInterval))
+	case dockerWaits && h.FailingStreak+1 >= s.Retries:
+		// The last retry is kept until Docker would use it.
 	case h.startLimited(s):
 		h.StartBound = h.startBound(s, started)
 		if h.Required.patient(loop.Later(h.FirstProbe, excusedUntil), r.End) {
 			break
 		}
 		h.controlDue = h.inGate(s) && h.Evidence.stableClientError(r) && r.Start.Sub(excusedUntil) >= (GateRun-1)*GateInterval
+		if s.guesses.StartLimit && h.isBroken(s, r) {
+			return h.failStart(fmt.Sprintf("%d probes in a row got an error that no slow start explains, %s", h.broken, lastProbe(r)), false)
+		}
 		if !h.StartBound.After(r.End) {
 			return expire(h, s)
 		}
@@ -65,7 +79,7 @@ func (h *Health) countPass(s Settings) {
 	} else {
 		h.Status, h.Withdrawn, h.Passes = Healthy, false, 0
 	}
-	h.EverHealthy, h.StartBound = true, time.Time{}
+	h.EverHealthy, h.Waived, h.StartBound = true, false, time.Time{}
 	h.FailingStreak, h.counted = 0, 0
 	h.ReplaceReason, h.FailingSince = "", time.Time{}
 }
@@ -100,8 +114,8 @@ func (h *Health) countFailure(s Settings, r Result) {
 	if h.Required.patient(h.countedSince, r.End) || s.Action != Replace {
 		return
 	}
-	if failures >= s.replaceAfter() && h.ReplaceReason == "" {
-		h.ReplaceReason = fmt.Sprintf("%v: %d/%d probes failed, %s", Unhealthy, failures, s.replaceAfter(), lastProbe(r))
+	if limit := h.replaceAfter(s, r); failures >= limit && h.ReplaceReason == "" {
+		h.ReplaceReason = fmt.Sprintf("%v: %d/%d probes failed, %s", Unhealthy, failures, limit, lastProbe(r))
 	}
 }
 
@@ -165,7 +179,7 @@ func NextDelay(h Health, s Settings) time.Duration {
 	switch {
 	case h.inGate(s):
 		wait, fixed = GateInterval, true
-	case !h.EverHealthy && !h.startOver:
+	case !h.EverHealthy && !h.startOver && !h.Waived:
 		wait = s.StartInterval
 		if len(h.Log) == 0 && s.First != 0 {
 			return s.First
@@ -180,7 +194,7 @@ func NextDelay(h Health, s Settings) time.Duration {
 // attemptTimeout returns the timeout of a probe that begins now.
 func attemptTimeout(h Health, s Settings, started, now time.Time) time.Duration {
 	if !h.inGate(s) {
-		return s.Timeout
+		return h.Timeout(s)
 	}
 	return min(GateTimeout, max(h.startBound(s, started).Sub(now), GateMinTimeout))
 }

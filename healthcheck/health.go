@@ -52,6 +52,13 @@ type Health struct {
 	Required Requirements // at the last result
 	Excused  bool         // the last probe failed during or shortly after an outage of a required service
 
+	FastestPass time.Duration // how long the fastest probe took that has passed; 0 if that is not known
+	Waived      bool          // it has never passed, but gets traffic, because its probe is only a guess
+
+	slowestFailure time.Duration // how long that took
+	broken         int           // failures in a row that no start or recovery explains
+	brokenSince    time.Time     // when the first of them began
+
 	counted      int       // the failures of FailingStreak since the last excuse
 	countedSince time.Time // when the first of them began
 
@@ -70,7 +77,7 @@ func (h Health) Late(now time.Time) time.Duration {
 	return 0
 }
 
-// Transition is a change of a container's Status, Withdrawn or ReplaceReason. A
+// Transition is a change of a container's Status, Withdrawn, Waived or ReplaceReason. A
 // receiver may miss some: the last one has the complete Health.
 type Transition struct {
 	ID      string // container ID

@@ -79,6 +79,9 @@ func (spec Spec) WithImage(image *v1.HealthConfig) (Spec, error) {
 	if l.inherit && l.profile != Off && noCommand {
 		return spec, fieldError(LabelInherit, "is true, but the image has no HEALTHCHECK with a command: add one, or remove the label")
 	}
+	if image != nil && spec.Guesses.StartLimit {
+		spec.Guesses.ImageStart = max(image.StartPeriod, 0)
+	}
 	spec.Healthcheck = Inherit(spec.Healthcheck, image, spec.Labels)
 	if !spec.Container {
 		spec.Healthcheck = spec.tightened(l)
@@ -91,6 +94,12 @@ func (spec Spec) Inherits() bool {
 	return slices.Contains([]string{"true", inheritAuto, inheritDocker}, spec.Labels[LabelInherit])
 }
 
+// UsesImageCommand reports whether a spec that has not been through WithImage gets the command of its probe from there.
+func (spec Spec) UsesImageCommand() bool {
+	l, err := parseLabels(spec.Labels)
+	return err == nil && l.inherit && !hasTest(spec.Healthcheck)
+}
+
 // hasTest reports whether a healthcheck, which may be nil, says what to run, or to run nothing.
 func hasTest(hc *container.HealthConfig) bool {
 	return hc != nil && len(hc.Test) > 0 && hc.Test[0] != ""
@@ -101,21 +110,12 @@ func hasTest(hc *container.HealthConfig) bool {
 func (spec Spec) tightened(l labelled) *container.HealthConfig {
 	hc := copyOf(spec.Healthcheck)
 	if spec.Labels[LabelInherit] == inheritDocker {
-		if l.profile == Docker && l.startLimit == 0 {
-			hc.StartPeriod = cmp.Or(hc.StartPeriod, dockerStartTime(hc))
-		}
 		return hc
 	}
 	if wanted := spec.TargetPort != 0 || l.optional; wanted && (l.profile == Docker || l.profile == Gate) {
 		tighten(hc, l.profile, hc.Retries != 0 || l.unroute != nil)
 	}
 	return hc
-}
-
-// dockerStartTime returns how long Docker lets a container start without a start period. satld probes a starting task
-// more often, so its retries would be used up sooner.
-func dockerStartTime(hc *container.HealthConfig) time.Duration {
-	return Sustained(Settings{Interval: cmp.Or(hc.Interval, DefaultInterval), Retries: cmp.Or(hc.Retries, DefaultRetries)})
 }
 
 // InheritHint returns what NoProbeWarning continues with if the image has a HEALTHCHECK, else "".

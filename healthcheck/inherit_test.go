@@ -87,14 +87,14 @@ func TestInheritAsDocker(t *testing.T) {
 		nil:                             {},
 		{Test: []string{"CMD", "true"}}: {30 * time.Second, 90 * time.Second},
 		{Test: []string{"CMD", "true"}, Interval: time.Minute, Retries: 5}: {time.Minute, 5 * time.Minute},
-		{Test: []string{"CMD", "true"}, StartPeriod: time.Hour}:            {30 * time.Second, time.Hour},
+		{Test: []string{"CMD", "true"}, StartPeriod: time.Hour}:            {30 * time.Second, time.Hour + 90*time.Second},
 	} {
 		spec, err := Spec{Labels: map[string]string{LabelInherit: "docker"}, TargetPort: 80}.WithImage(image)
 		if err != nil {
 			t.Fatal(err)
 		}
-		if p, err := Resolve(spec); err != nil || [2]time.Duration{p.Settings.Interval, p.Settings.StartPeriod} != want {
-			t.Errorf("image %v: %+v, %v; want the interval and start period %v", image, p, err, want)
+		if p, err := Resolve(spec); err != nil || [2]time.Duration{p.Settings.Interval, p.Settings.dockerStart(0)} != want {
+			t.Errorf("image %v: %+v, %v; want the interval and time to start %v", image, p, err, want)
 		}
 	}
 }

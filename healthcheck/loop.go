@@ -105,6 +105,9 @@ func (m *Monitor) start(c *watched, now time.Time) {
 	c.health.NextProbe = time.Time{}
 	c.publish()
 	ctx, kill := context.WithCancel(context.Background())
+	if c.Current != nil {
+		c.Settings = c.Current()
+	}
 	timeout := attemptTimeout(c.health, c.Settings, c.Started, now)
 	a := &attempt{
 		of: c, kill: kill, ended: make(chan struct{}), begun: now, hasSlot: true,
@@ -228,7 +231,11 @@ func (m *Monitor) report(c *watched, before Health) {
 	if failing := h.FailingStreak > 0; failing != (before.FailingStreak > 0) && c.Failing != nil {
 		c.Failing(failing)
 	}
-	if h.Status == before.Status && h.Withdrawn == before.Withdrawn && h.ReplaceReason == before.ReplaceReason {
+	if h.Waived && !before.Waived {
+		m.log.Warn("the image's HEALTHCHECK has never passed: task runs without it", "task_id", c.TaskID, "container", short(c.ID), "output", excerpt(last.Output))
+	}
+	sameTraffic := h.Withdrawn == before.Withdrawn && h.Waived == before.Waived
+	if h.Status == before.Status && sameTraffic && h.ReplaceReason == before.ReplaceReason {
 		return
 	}
 	t := Transition{

@@ -10,6 +10,7 @@ import (
 	"github.com/docker/docker/api/types/container"
 
 	"satld/healthcheck/probe"
+	"satld/internal/guess"
 )
 
 // Spec is what declares a task's probe.
@@ -18,6 +19,7 @@ type Spec struct {
 	Labels      map[string]string       // the container's; only those below LabelPrefix and ReadyPrefix count
 	TargetPort  uint16                  // the service's first target port, 0 without one; an HTTP probe's default
 	Container   bool                    // it belongs to a container of `run`, not to a task
+	Guesses     guess.Set               // which of these settings satld has chosen
 }
 
 // Policy is how a task is probed and what follows from the results. Resolve

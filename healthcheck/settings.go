@@ -12,6 +12,7 @@ import (
 	"github.com/docker/docker/api/types/container"
 
 	"satld/healthcheck/probe"
+	"satld/internal/guess"
 )
 
 // Settings are a probe's settings in effect, with defaults and profile applied.
@@ -44,6 +45,9 @@ type Settings struct {
 	Readiness    bool // it comes from the labels below ReadyPrefix, and its Action is Unroute
 
 	StartByPeriod bool // StartInterval applies only during StartPeriod
+
+	guesses guess.Set
+	docker  dockerTimes
 }
 
 // AtOnce is the Settings.First of a container that is probed without a wait.
@@ -142,6 +146,7 @@ func (spec Spec) resolve() (s Settings, ok bool, warnings []string, err error) {
 	if spec.Container {
 		s.startAsDocker(hc)
 	}
+	s.guesses, s.docker = spec.Guesses, spec.dockerTimes(s, l)
 	return s, true, warnings, nil
 }
 

@@ -8,6 +8,8 @@ import (
 	"github.com/docker/docker/api/types/container"
 	gogotypes "github.com/gogo/protobuf/types"
 	"github.com/moby/swarmkit/v2/api"
+
+	"satld/internal/guess"
 )
 
 // SpecOf returns what declares the probe of a task in the cluster's store.
@@ -16,7 +18,7 @@ func SpecOf(t *api.Task) Spec {
 	if c == nil {
 		return Spec{}
 	}
-	spec := Spec{Labels: c.Labels, TargetPort: targetPort(t.Endpoint)}
+	spec := Spec{Labels: c.Labels, TargetPort: targetPort(t.Endpoint), Guesses: guess.In(t.ServiceAnnotations.Labels)}
 	if h := c.Healthcheck; h != nil {
 		spec.Healthcheck = &container.HealthConfig{
 			Test:          h.Test,

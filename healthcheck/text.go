@@ -46,6 +46,9 @@ func (t Transition) Reason() string {
 	if t.Health.ReplaceReason != "" {
 		return t.Health.ReplaceReason
 	}
+	if t.Streak == 0 && t.Health.starting() { // see revokeWaiver
+		return fmt.Sprintf("%v: no probe has passed, %s", t.To, lastProbe(t.Last))
+	}
 	probes := "probes"
 	if t.Readiness {
 		probes = "readiness probes"

@@ -18,20 +18,25 @@ type Watch struct {
 	Service string    // whose share of the slots it uses; "" is a share of its own
 	Started time.Time // when the main process started
 
-	// Adopted containers are those of an earlier daemon. Proved and Withdrawn are
+	// Adopted containers are those of an earlier daemon. The fields below are
 	// what that daemon knew about them.
-	Adopted   bool
-	Proved    bool // it has passed, so that the rules for a start do not apply
-	Withdrawn bool // it is out of traffic, and stays so until it passes
+	Adopted     bool
+	Proved      bool          // it has passed, so that the rules for a start do not apply
+	Withdrawn   bool          // it is out of traffic, and stays so until it passes
+	Waived      bool          // see Health
+	FastestPass time.Duration // likewise
 
 	Settings Settings
 	Probe    probe.Probe
-	// Changed is called at each change of Status, Withdrawn or ReplaceReason, in
+	// Changed is called at each change of Status, Withdrawn, Waived or ReplaceReason, in
 	// order. The monitor's loop calls it, so it must not block. It is not called
 	// after Remove has returned.
 	Changed func(Transition)
 	// Failing is called like Changed, when FailingStreak leaves 0 and when it returns to 0.
 	Failing func(failing bool)
+	// Current returns the Settings before each attempt, because a task's labels say which are guesses. It must not
+	// block, and may be nil.
+	Current func() Settings
 	// Required is called before each result is judged, and must not block. It may be nil.
 	Required func() Requirements
 	// Around makes each attempt by calling attempt, and may add to its result. It may block, and may be nil.
@@ -61,6 +66,7 @@ func newWatched(w Watch, first time.Time) *watched {
 	c.health.Evidence.Readiness = w.Settings.Readiness
 	if w.Adopted {
 		c.health.proved, c.health.Withdrawn = w.Proved, w.Withdrawn
+		c.health.Waived, c.health.FastestPass = w.Waived, w.FastestPass
 		if probed := w.Started.Add(NextDelay(Health{}, w.Settings)); !w.Proved && probed.Before(first) {
 			c.health.FirstProbe = probed // by the earlier daemon: a restart does not extend the limit on the start
 		}

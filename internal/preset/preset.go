@@ -6,10 +6,7 @@
 // Rules: docs/reference/health/preset.md.
 package preset
 
-import (
-	"slices"
-	"strings"
-)
+import "strings"
 
 // Label selects the preset of a service. The same label of the cluster is the default.
 const Label = "satl.preset"
@@ -29,8 +26,14 @@ const LabelFilled = Label + ".filled"
 
 // Names in LabelFilled.
 const (
-	UpdateOrder = "update-order"
-	Recovery    = "health-start-limit-data"
+	UpdateOrder  = "update-order"
+	Recovery     = "health-start-limit-data"
+	StartLimit   = "health-start-limit"
+	ReplaceAfter = "health-replace-after"
+	Inherit      = "health-inherit"
+
+	// ComposeTimes is the only name in a service of `satl compose` without the preset. Its healthcheck was written for Docker's times.
+	ComposeTimes = "compose-times"
 )
 
 // RecoveryLimit is how long a task with data may take to start.
@@ -38,5 +41,10 @@ const RecoveryLimit = "15m"
 
 // Filled reports whether the preset has written a setting into the spec with these labels.
 func Filled(labels map[string]string, name string) bool {
-	return slices.Contains(strings.Split(labels[LabelFilled], ","), name)
+	for filled := range strings.SplitSeq(labels[LabelFilled], ",") {
+		if filled == name {
+			return true
+		}
+	}
+	return false
 }

@@ -71,6 +71,9 @@ func (t presetTarget) apply() (warnings []string) {
 	}
 	t.Labels = maps.Clone(t.Labels) // the other specs of a deploy see these
 	overlapped := startsFirst(t.UpdateConfig)
+	if !t.wanted() && t.Labels[preset.LabelFilled] == preset.ComposeTimes {
+		return nil
+	}
 	t.removeFilled()
 	if !t.wanted() {
 		return nil

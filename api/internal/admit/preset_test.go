@@ -89,7 +89,7 @@ func TestPresetFollowsUpdates(t *testing.T) {
 	shown.TaskTemplate.ContainerSpec.Mounts = []mount.Mount{{Type: mount.TypeVolume, Source: "data", Target: "/data"}}
 	shown.TaskTemplate.RestartPolicy = &swarm.RestartPolicy{Condition: swarm.RestartPolicyConditionNone}
 	service, shown = storeWithPreset(t, shown, service, nil)
-	if startsFirst(shown.UpdateConfig) || startsFirst(shown.RollbackConfig) || !preset.Filled(shown.Labels, filledPatience) {
+	if startsFirst(shown.UpdateConfig) || startsFirst(shown.RollbackConfig) || !preset.Filled(shown.Labels, preset.ReplaceAfter) {
 		t.Errorf("with a volume: %v", &service.Spec)
 	}
 

@@ -23,7 +23,6 @@ const (
 
 	filledMonitor         = "update-monitor"
 	filledRollbackMonitor = "rollback-monitor"
-	filledPatience        = "health-replace-after"
 )
 
 // presetDefault is a setting that the preset fills in. Stored specs have the names, so these never change.
@@ -43,11 +42,11 @@ var presetDefaults = []presetDefault{
 	{filledMonitor, always, field(func(s *swarm.ServiceSpec) *time.Duration { return &rollout(&s.UpdateConfig).Monitor }, presetMonitor)},
 	{"rollback-order", presetTarget.updatesStartFirst, field(func(s *swarm.ServiceSpec) *string { return &rollout(&s.RollbackConfig).Order }, swarm.UpdateOrderStartFirst)},
 	{filledRollbackMonitor, presetTarget.updatesStartFirst, field(func(s *swarm.ServiceSpec) *time.Duration { return &rollout(&s.RollbackConfig).Monitor }, presetMonitor)},
-	{"health-inherit", presetTarget.lacksProbe, probeLabel(healthcheck.LabelInherit, "auto")},
+	{preset.Inherit, presetTarget.lacksProbe, probeLabel(healthcheck.LabelInherit, "auto")},
 	{preset.Recovery, presetTarget.recoversData, probeLabel(labelStartLimit, preset.RecoveryLimit)},
-	{"health-start-limit", presetTarget.replacesByCount, probeLabel(labelStartLimit, "5m")},
+	{preset.StartLimit, presetTarget.replacesByCount, probeLabel(labelStartLimit, "5m")},
 	{"ready-start-limit", presetTarget.hasOnlyReadiness, probeLabel(healthcheck.ReadyPrefix+"start-limit", "5m")},
-	{filledPatience, presetTarget.isSoleWithData, probeLabel(labelReplaceAfter, "5m")},
+	{preset.ReplaceAfter, presetTarget.isSoleWithData, probeLabel(labelReplaceAfter, "5m")},
 }
 
 // setting is one value in a spec.
@@ -172,7 +171,7 @@ func (t presetTarget) isSoleWithData() bool {
 		return false
 	}
 	if t.hadPreset() && t.keepsMounts() { // scaling must not replace tasks
-		return preset.Filled(t.current.Spec.Annotations.Labels, filledPatience)
+		return preset.Filled(t.current.Spec.Annotations.Labels, preset.ReplaceAfter)
 	}
 	r := t.Mode.Replicated
 	return r == nil || r.Replicas == nil || *r.Replicas <= 1

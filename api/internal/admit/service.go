@@ -20,6 +20,7 @@ import (
 	"satld/healthcheck"
 	"satld/internal/escape"
 	"satld/internal/fault"
+	"satld/internal/guess"
 	"satld/internal/portaddr"
 	"satld/orchestrator"
 )
@@ -183,7 +184,7 @@ func EffectiveProbe(spec *swarm.ServiceSpec) (healthcheck.Policy, error) {
 // probeSpec returns what declares the probe of a service.
 func probeSpec(spec *swarm.ServiceSpec) healthcheck.Spec {
 	c := spec.TaskTemplate.ContainerSpec
-	return healthcheck.Spec{Healthcheck: c.Healthcheck, Labels: c.Labels, TargetPort: firstPort(spec)}
+	return healthcheck.Spec{Healthcheck: c.Healthcheck, Labels: c.Labels, TargetPort: firstPort(spec), Guesses: guess.In(spec.Labels)}
 }
 
 // firstPort returns the first target port of a service, or 0.

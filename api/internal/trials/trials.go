@@ -111,7 +111,7 @@ func (h *Handler) probesOf(svc *api.Service, changed *swarm.ServiceSpec) (spec h
 		}
 		warnings = admitted.Warnings
 	}
-	spec = healthcheck.SpecOf(&api.Task{Spec: stored.Task, Endpoint: &api.Endpoint{Spec: stored.Endpoint}})
+	spec = healthcheck.SpecOf(&api.Task{Spec: stored.Task, ServiceAnnotations: stored.Annotations, Endpoint: &api.Endpoint{Spec: stored.Endpoint}})
 	policy, err := healthcheck.Resolve(spec)
 	if err == nil && !policy.Probed {
 		err = fault.Invalid("there is no probe to try for service %s: name one, for example with --health-http, --health-tcp or --health-cmd", svc.Spec.Annotations.Name)

@@ -54,6 +54,7 @@ func (r Record) Condition(nodeUnready bool) condition.Condition {
 		c.App, c.Unprobed, c.Pinned = r.App, r.inheritsNothing(), r.Pinned
 		c.Stalled = c.Unhealthy() && r.Load == condition.Stalled
 	}
+	c.Waived = r.Live.Waived
 	c.NodeShort = r.NodeShort
 	if c.Stop == condition.Live || c.Health == condition.Replaceable {
 		c.Overload = r.Overload

@@ -59,6 +59,7 @@ func (r *Record) SetServiceLabels(labels map[string]string) error {
 	r.SetFailing(r.Failing)
 	r.FollowsApp = labels[healthcheck.LabelAppHealth] == "true"
 	r.Preset = preset.In(labels)
+	r.setGuesses(labels)
 	r.NotReadyNames = labels[healthcheck.LabelNotReady] == "true"
 	r.ReplaceLimited = labels[healthcheck.LabelReplaceParallelism] != ""
 	r.Requires, r.Stack = labels[healthcheck.LabelRequires], labels[swarmspec.LabelStack]

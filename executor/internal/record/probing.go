@@ -7,6 +7,7 @@ import (
 
 	"satld/healthcheck"
 	"satld/image"
+	"satld/internal/guess"
 	"satld/swarmspec"
 )
 
@@ -37,7 +38,29 @@ func (r Record) Probe() (healthcheck.Policy, error) {
 }
 
 func (r Record) probeSpec() healthcheck.Spec {
-	return healthcheck.Spec{Healthcheck: r.Config.Healthcheck, Labels: r.Config.Labels, TargetPort: r.ProbePort, Container: r.TaskID == ""}
+	return healthcheck.Spec{Healthcheck: r.Config.Healthcheck, Labels: r.Config.Labels, TargetPort: r.ProbePort, Container: r.TaskID == "", Guesses: r.Guesses}
+}
+
+// setGuesses applies what the labels of a task's service say about its probe.
+func (r *Record) setGuesses(labels map[string]string) {
+	guesses := guess.In(labels)
+	guesses.ImageStart = r.Guesses.ImageStart
+	if guesses == r.Guesses {
+		return
+	}
+	r.Guesses = guesses
+	if r.resolved != nil {
+		r.resolved = nil
+		r.FixProbing()
+	}
+}
+
+// NameProbe adds to the reason of a verdict that its probe is the image's, if it is.
+func (r Record) NameProbe(reason string) string {
+	if reason == "" || !r.ImageProbe && r.Guesses.Probe == guess.Chosen {
+		return reason
+	}
+	return reason + " (the image's HEALTHCHECK)"
 }
 
 // InheritHealthcheck completes the healthcheck from the image, if the container inherits, and checks the result.
@@ -46,7 +69,8 @@ func (r *Record) InheritHealthcheck(img image.Image) (healthcheck.Policy, error)
 	if err != nil {
 		return healthcheck.Policy{}, err
 	}
-	r.Config.Healthcheck = spec.Healthcheck
+	r.ImageProbe = r.TaskID != "" && r.probeSpec().UsesImageCommand()
+	r.Config.Healthcheck, r.Guesses = spec.Healthcheck, spec.Guesses
 	return r.Probe()
 }
 
@@ -67,11 +91,13 @@ func (r Record) Required() []string {
 type Verdict struct {
 	Pending bool   `json:",omitempty"` // the probe has yet to pass
 	Reason  string `json:",omitempty"` // why it has withdrawn the container
+	Waived  bool   `json:",omitempty"` // it admits the container without a pass
 }
 
 // Apply updates the verdict. The first reason stays, because a new one would begin a rollout's deadline again.
 func (v *Verdict) Apply(t healthcheck.Transition) {
-	v.Pending = v.Pending && !t.Health.EverHealthy
+	v.Waived = t.Health.Waived
+	v.Pending = v.Pending && !t.Health.EverHealthy && !v.Waived
 	if t.Health.Withdrawn {
 		v.Reason = cmp.Or(v.Reason, t.Reason())
 	} else {

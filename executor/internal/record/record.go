@@ -17,6 +17,7 @@ import (
 	"satld/healthcheck"
 	"satld/internal/condition"
 	"satld/internal/diskspace"
+	"satld/internal/guess"
 	"satld/internal/program"
 	"satld/internal/replica"
 	"satld/swarmspec"
@@ -66,6 +67,10 @@ type Record struct {
 	KeepConnections bool `json:",omitempty"` // service label satl.traffic.keep-connections
 	FollowsApp      bool `json:",omitempty"` // service label satl.traffic.app-health
 	Preset          bool `json:",omitempty"` // service label satl.preset
+
+	Guesses     guess.Set     `json:",omitzero"`  // about its probe
+	ImageProbe  bool          `json:",omitempty"` // the command of a task's probe is that of its image
+	FastestPass time.Duration `json:",omitempty"` // of that probe, as of its last verdict
 
 	State     State
 	Frozen    bool   // paused by a commit or snapshot, not by a client: the next daemon resumes it

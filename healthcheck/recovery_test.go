@@ -1,0 +1,125 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+package healthcheck
+
+import (
+	"strconv"
+	"testing"
+	"time"
+
+	"github.com/docker/docker/api/types/container"
+
+	"satld/healthcheck/probe"
+	"satld/internal/guess"
+)
+
+const (
+	curl500 = "curl: (22) The requested URL returned error: 500"
+	curl503 = "curl: (22) The requested URL returned error: 503"
+)
+
+var dataGuesses = guess.Set{Times: true, Tightened: true, StartLimit: true, ReplaceAfter: true}
+
+func printed(code int, output string) Result {
+	return Result{ExitCode: code, Phase: probe.PhaseExit, Output: output}
+}
+
+func withStatus(status int) Result {
+	return Result{ExitCode: 1, Phase: probe.PhaseStatus, Outcome: strconv.Itoa(status), Answer: &probe.Answer{Status: status}}
+}
+
+func failsBetween(from, to time.Duration, failure Result) behaviour {
+	return func(at time.Duration) (Result, time.Duration) {
+		if at >= from && at < to {
+			return failure, 0
+		}
+		return Result{}, 0
+	}
+}
+
+// withData returns the settings that the preset gives a single replica with data. Without a command, the probe is HTTP.
+func withData(t *testing.T, command string, guesses guess.Set) Settings {
+	t.Helper()
+	spec := Spec{Labels: labelsOf("start-limit=15m replace-after=5m"), TargetPort: 80, Guesses: guesses}
+	if command == "" {
+		spec.Labels[labelHTTP] = "/"
+	} else {
+		spec.Healthcheck = &container.HealthConfig{Test: []string{"CMD-SHELL", command}}
+	}
+	spec.Healthcheck, _ = TightenSpec(spec.Healthcheck, spec.Labels)
+	p, err := Resolve(spec)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return p.Settings
+}
+
+func TestMinutesAreForRecovery(t *testing.T) {
+	const dockers, limit = 90 * sec, 905 * sec // from the start
+	const soon, minutes = 65 * sec, 355 * sec  // if it fails after a minute
+	for _, c := range []struct {
+		command        string
+		failure        Result
+		atStart, later time.Duration
+	}{
+		{"", withStatus(500), dockers, soon},
+		{"", withStatus(404), dockers, soon},
+		{"", withStatus(502), limit, soon},
+		{"", withStatus(503), limit, minutes},
+		{"", Result{ExitCode: 1, Outcome: "refused"}, limit, soon},
+		{"", Result{ExitCode: -1, Outcome: "timed_out"}, limit, soon},
+		{"curl -f localhost", printed(22, curl500), dockers, soon},
+		{"curl -f localhost", printed(22, curl503), limit, minutes},
+		{"curl -sf localhost || exit 1", printed(1, ""), limit, soon},
+		{"curl -f localhost", Result{ExitCode: -1, Phase: probe.PhaseRun}, limit, soon},
+		{"wget -q localhost", printed(1, "wget: server returned error: HTTP/1.1 502 Bad Gateway"), limit, soon},
+		{"wget localhost", printed(8, "ERROR 500: Internal Server Error."), dockers, soon},
+		{"node check.js", printed(1, "connect ECONNREFUSED 127.0.0.1:80"), limit, soon},
+		{"pg_isready", printed(1, "/run/postgresql:5432 - rejecting connections"), limit, minutes},
+		{"pg_isready", Result{ExitCode: -1, Phase: probe.PhaseRun}, limit, minutes},
+		{"redis-cli -e ping", printed(1, "LOADING Redis is loading the dataset in memory"), limit, minutes},
+		{"redis-cli ping | grep PONG", printed(1, ""), limit, minutes},
+		{"redis-cli ping", printed(1, "Could not connect to Redis at 127.0.0.1:6379: Connection refused"), limit, soon},
+		{"mysqladmin ping", printed(1, `mysqladmin: connect to server failed (111 "Connection refused")`), limit, minutes},
+	} {
+		for guesses, want := range map[guess.Set][2]time.Duration{
+			dataGuesses:                    {c.atStart, c.later},
+			{Times: true, Tightened: true}: {limit, minutes}, // the user has set the same values
+		} {
+			s := withData(t, c.command, guesses)
+			atStart, _ := playOut(s, failsBetween(0, forever, c.failure), time.Hour)
+			later, _ := playOut(s, failsBetween(time.Minute, forever, c.failure), time.Hour)
+			if got := [2]time.Duration{atStart.replaced, later.replaced}; got != want {
+				t.Errorf("%q, %q, %+v: replaced after %v, want %v", c.command, c.failure.Outcome+c.failure.Output, guesses, got, want)
+			}
+		}
+	}
+}
+
+func TestOneErrorEndsNoRecovery(t *testing.T) {
+	for _, from := range []time.Duration{0, time.Minute} {
+		task := func(at time.Duration) (Result, time.Duration) {
+			if at == 3*time.Minute {
+				return withStatus(500), 0
+			}
+			return failsBetween(from, 4*time.Minute, withStatus(503))(at)
+		}
+		if f, h := playOut(withData(t, "", dataGuesses), task, time.Hour); h.Status != Healthy {
+			t.Errorf("recovering from %v: %+v", from, f)
+		}
+	}
+}
+
+// The record of an earlier release has no guesses. They arrive with the task, after its adoption.
+func TestGuessesArriveLater(t *testing.T) {
+	inBubble(t, func(t *testing.T, b *bench) {
+		corrected := withData(t, "curl localhost", dataGuesses)
+		b.Watch(Watch{
+			ID: "a", Adopted: true, Proved: true, Probe: always(7),
+			Settings: withData(t, "curl localhost", guess.Set{}), Current: func() Settings { return corrected },
+		})
+		if b.pass(10 * sec); b.health("a").ReplaceReason == "" {
+			t.Error("a dead site keeps the minutes for data")
+		}
+	})
+}
