@@ -31,9 +31,8 @@ type lookout struct {
 	others []string // the monitor's IDs of the probes that it does not repeat
 
 	// It repeats a probe that opens a connection, the readiness probe if it can.
-	probe   probe.Probe
-	id      string
-	timeout time.Duration
+	probe probe.Probe
+	id    string
 
 	// Without such a probe it reads the listening sockets, if it can.
 	sockets sockets.Ports
@@ -47,7 +46,7 @@ func (r *run) newLookout(rec Record) *lookout {
 		switch s := all[i]; {
 		case s.Action == healthcheck.None:
 		case s.Kind.Connects() && l.probe == nil:
-			l.probe, l.id, l.timeout = r.probes.maker.NewProbe(s, r.probes.target(r.c, rec, 0)), ids[i], s.Timeout
+			l.probe, l.id = r.probes.maker.NewProbe(s, r.probes.target(r.c, rec, 0)), ids[i]
 		default:
 			l.others = append(l.others, ids[i])
 		}
@@ -146,7 +145,7 @@ func (l *lookout) checkNow(ctx context.Context, passed time.Time) (c outlier.Che
 	switch {
 	case l.probe != nil:
 		h, _ := l.probes.prober.Get(l.id)
-		timeout := outlier.Timeout(l.timeout, h.Log)
+		timeout := outlier.Timeout(h.Timeout(l.settings()), h.Log)
 		result := l.repeatProbe(ctx, timeout)
 		if !result.Passed() {
 			c = failedCheck("a check failed ("+result.Outcome+")", result)
@@ -165,6 +164,15 @@ func (l *lookout) checkNow(ctx context.Context, passed time.Time) (c outlier.Che
 		}
 	}
 	return c, true
+}
+
+// settings returns the current ones of the probe that it repeats.
+func (l *lookout) settings() healthcheck.Settings {
+	policy := l.c.record().Probing()
+	if l.id == l.c.readyID() {
+		return policy.Ready.Settings
+	}
+	return policy.Settings
 }
 
 // repeatProbe makes one attempt. With the preset, the task's load follows from its result as from that of the probe itself.

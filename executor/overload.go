@@ -62,7 +62,7 @@ func (w *loadWatch) around(id string, s healthcheck.Settings, made probe.Probe) 
 		if ctx.Err() != nil || rec.TaskID == "" || s.Action == healthcheck.None {
 			return result
 		}
-		if !rec.Phase.Passed() && !result.Passed() {
+		if neverPassed := !rec.Phase.Passed() || rec.Live.Waived; neverPassed && !result.Passed() {
 			return result
 		}
 		w.mu.Lock()
