@@ -28,6 +28,7 @@
 //     clears Absent, removes the successors, and gives the task their Restart.Used and their Origin.SpecVersion.
 //  3. canaryPlanner stops outdated canaries, and changes the Rollout of the others: their traffic, and their promotion.
 //  4. relabelPlanner changes the service labels of running tasks in place, and gives them the ID of their replica.
+//     It also tells tasks whether the probe of their image has passed in the service.
 //  5. resizePlanner changes the limits and reservations of running tasks in place, and their Resize.
 //  6. restartPlanner stops each task that has ended or lost its node, or marks it as Absent. It creates one successor or
 //     promotes the stand-in, within the restart budget, and starts successors when they are due. It changes Restart,

@@ -30,6 +30,7 @@ type jobPlanner struct {
 func newJobPlanner(v View, now time.Time) jobPlanner {
 	states := decodeStates(v.Tasks)
 	j := jobPlanner{snapshot: &snapshot{View: v, taskStates: states, now: now, slots: slotsOf(v, states)}, run: jobrun.Of(v.Service, v.Tasks)}
+	j.probeFit = j.findProbeFit
 	j.deployEnd = sync.OnceValue(j.deployWait)
 	for _, t := range j.run.Tasks {
 		j.began = earliest(j.began, j.stateOf(t).Job.RunBeganAt)

@@ -40,6 +40,9 @@ func (r relabelPlanner) plan() (changes []Change, next time.Time) {
 	if changes = r.identifyExisting(); len(changes) > 0 {
 		return changes, time.Time{}
 	}
+	if changes = r.shareProbeFit(); len(changes) > 0 {
+		return changes, time.Time{}
+	}
 	want, liveLabels := r.withDefaults(r.Service.Spec.Annotations.Labels), append(healthcheck.LiveLabels(), LabelMaxDelay, LabelResetAfter)
 	for _, sl := range r.slots {
 		for _, t := range sl.live() {

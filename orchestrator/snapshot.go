@@ -13,6 +13,7 @@ import (
 	"github.com/moby/swarmkit/v2/manager/constraint"
 	swarm "github.com/moby/swarmkit/v2/manager/orchestrator"
 
+	"satld/internal/guess"
 	"satld/internal/replica"
 	"satld/internal/taskstate"
 )
@@ -36,11 +37,14 @@ type snapshot struct {
 	progress func() []*progress
 	// servingTasks is findServingTasks, computed in the same way.
 	servingTasks func() ([]*api.Task, standing)
+	// probeFit is findProbeFit, likewise.
+	probeFit func() guess.Fit
 }
 
 func newSnapshot(v View, now time.Time) *snapshot {
 	states := decodeStates(v.Tasks)
 	s := &snapshot{View: v, taskStates: states, now: now, slots: slotsOf(v, states), rollout: rolloutOf(v.Service), held: heldBy(v)}
+	s.probeFit = sync.OnceValue(s.findProbeFit)
 	s.outdated = s.findOutdated()
 	if s.rollout.IsRollback() && slices.ContainsFunc(v.Tasks, s.predatesSpec) {
 		// The rollback returns to an update that was superseded before it could prove itself.
@@ -227,6 +231,9 @@ func (s *snapshot) newTask(key slotKey, wait bool) *api.Task {
 func (s *snapshot) taskOf(service *api.Service, key slotKey, wait bool) *api.Task {
 	t := swarm.NewTask(s.Cluster, service, key.number, key.node)
 	t.Status.Timestamp, t.ServiceAnnotations.Labels = timestamp(s.now), s.withDefaults(t.ServiceAnnotations.Labels)
+	if labels := t.ServiceAnnotations.Labels; guess.FitIn(labels).Optional() {
+		t.ServiceAnnotations.Labels = s.probeFit().Put(labels)
+	}
 	if wait {
 		t.DesiredState = api.TaskStateReady
 	}

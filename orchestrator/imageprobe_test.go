@@ -1,0 +1,51 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+package orchestrator
+
+import (
+	"testing"
+	"time"
+
+	"github.com/moby/swarmkit/v2/api"
+
+	"satld/healthcheck"
+	"satld/internal/condition"
+	"satld/internal/guess"
+	"satld/internal/preset"
+)
+
+func TestTasksLearnWhetherTheImageProbeFits(t *testing.T) {
+	for reported, want := range map[*condition.Condition]guess.Fit{
+		{}:                          guess.Proved,
+		{Health: condition.Failing}: guess.Proved,
+		{Waived: true}:              guess.Waived,
+		{Unprobed: true}:            guess.Untried,
+		{Stop: condition.Draining}:  guess.Untried,
+		{Health: condition.Pending}: guess.Untried,
+	} {
+		v := View{Service: serviceOf(2), Nodes: upNodes("n1")}
+		v.Service.Spec.Annotations.Labels = map[string]string{preset.LabelFilled: preset.Inherit}
+		v.Service.Spec.Task.Runtime = &api.TaskSpec_Container{Container: &api.ContainerSpec{Labels: map[string]string{healthcheck.LabelInherit: "auto"}}}
+		v.Tasks = []*api.Task{taskAt(1, "n1", api.TaskStateRunning, time.Hour), taskAt(2, "n1", api.TaskStateStarting, time.Second)}
+		for _, task := range v.Tasks {
+			task.Spec, task.ServiceAnnotations = v.Service.Spec.Task, v.Service.Spec.Annotations
+		}
+		reported.Put(&v.Tasks[0].Status)
+		changes, _ := Plan(v, epoch)
+		for _, change := range changes {
+			v.Tasks[change.Update[0].Slot-1] = change.Update[0]
+		}
+		if again, _ := Plan(v, epoch); len(again) > 0 {
+			t.Errorf("%+v: further changes: %+v", reported, again)
+		}
+		v.Tasks = v.Tasks[1:] // the knowledge outlasts the task that has reported it
+		for _, task := range []*api.Task{v.Tasks[0], newSnapshot(v, epoch).newTask(slotKey{number: 1}, false)} {
+			if got := guess.FitIn(task.ServiceAnnotations.Labels); got != want {
+				t.Errorf("%+v: slot %d has the fit %d, want %d", reported, task.Slot, got, want)
+			}
+		}
+		if labels := v.Service.Spec.Annotations.Labels; labels[preset.LabelFilled] != preset.Inherit {
+			t.Errorf("%+v: the spec has changed: %v", reported, labels)
+		}
+	}
+}
