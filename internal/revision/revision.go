@@ -18,6 +18,7 @@ import (
 	gogotypes "github.com/gogo/protobuf/types"
 	"github.com/moby/swarmkit/v2/api"
 
+	"satld/internal/preset"
 	"satld/internal/replica"
 	"satld/internal/taskopts"
 )
@@ -173,13 +174,14 @@ func alignReplicaIDs(a, b *api.ServiceSpec) {
 	b.Annotations.Labels = cmp.Or(y, x).Put(b.Annotations.Labels)
 }
 
-// essence returns a shallow copy of a spec without its replicas, registry credentials and ignored keys.
+// essence returns a shallow copy of a spec without its replicas, registry credentials and the notes of a deploy.
 func essence(spec *api.ServiceSpec) api.ServiceSpec {
 	e := *spec
 	if e.Annotations.Labels[taskopts.LabelIgnored] != "" {
 		e.Annotations.Labels = maps.Clone(e.Annotations.Labels)
 		delete(e.Annotations.Labels, taskopts.LabelIgnored)
 	}
+	e.Annotations.Labels = withoutComposeTimes(e.Annotations.Labels)
 	if e.GetReplicated() != nil {
 		e.Mode = nil
 	}
@@ -189,6 +191,15 @@ func essence(spec *api.ServiceSpec) api.ServiceSpec {
 		e.Task.Runtime = &api.TaskSpec_Container{Container: &without}
 	}
 	return e
+}
+
+// withoutComposeTimes returns labels without preset.ComposeTimes, which an unchanged file adds to a service of an earlier release.
+func withoutComposeTimes(labels map[string]string) map[string]string {
+	if labels[preset.LabelFilled] == preset.ComposeTimes {
+		labels = maps.Clone(labels)
+		delete(labels, preset.LabelFilled)
+	}
+	return labels
 }
 
 // Restore is a value of api.UpdateServiceRequest.Rollback: the request's spec is that of an earlier revision.

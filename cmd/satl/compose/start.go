@@ -15,32 +15,33 @@ import (
 	"satld/internal/preset"
 )
 
-// Docker's defaults, and the longest wait between the first probes of a task.
+// Docker's defaults.
 const (
 	dockerInterval = 30 * time.Second
 	dockerRetries  = 3
-	startInterval  = 5 * time.Second
 )
 
-// allowStart gives a healthcheck without a start period as much time as Docker does. satld probes a starting task more
-// often, so its retries would be used up sooner. deployed is the service's current spec, or nil.
+// allowStart tells the daemon to give a healthcheck as much time as Docker does. deployed is the service's current spec, or nil.
 func allowStart(spec *swarm.ServiceSpec, deployed *swarm.ContainerSpec) {
-	c := spec.TaskTemplate.ContainerSpec
-	hc := c.Healthcheck
+	hc := spec.TaskTemplate.ContainerSpec.Healthcheck
 	if hc == nil || len(hc.Test) < 2 || preset.In(spec.Labels) {
 		return
 	}
-	interval, retries := cmp.Or(hc.Interval, dockerInterval), time.Duration(cmp.Or(hc.Retries, dockerRetries))
-	if hc.StartPeriod != 0 || hc.StartInterval != 0 || interval <= startInterval {
+	if spec.Labels == nil {
+		spec.Labels = map[string]string{}
+	}
+	spec.Labels[preset.LabelFilled] = preset.ComposeTimes
+	if hc.StartPeriod != 0 || deployed == nil || deployed.Healthcheck == nil {
 		return
 	}
-	if hasLabelBelow(c.Labels, "satl.health.") {
-		return // the file was written for satld
+	if hasLabelBelow(spec.TaskTemplate.ContainerSpec.Labels, "satl.health.") {
+		return // they may contradict a start period
 	}
-	if deployed != nil && deployed.Healthcheck != nil && deployed.Healthcheck.StartPeriod == 0 {
-		return // an unchanged file restarts nothing
+	// Release 0.5.0 wrote this start period instead. It stays, so that an unchanged file restarts nothing.
+	interval, retries := cmp.Or(hc.Interval, dockerInterval), time.Duration(cmp.Or(hc.Retries, dockerRetries))
+	if period := interval * min(retries, math.MaxInt64/interval); period == deployed.Healthcheck.StartPeriod {
+		hc.StartPeriod = period
 	}
-	hc.StartPeriod = interval * min(retries, math.MaxInt64/interval)
 }
 
 // warnOfProbeDefaults says once that the probe of a published service gets stricter defaults than in Docker Compose.

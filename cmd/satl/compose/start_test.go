@@ -8,6 +8,8 @@ import (
 
 	"github.com/docker/docker/api/types/container"
 	"github.com/docker/docker/api/types/swarm"
+
+	"satld/internal/guess"
 )
 
 func TestAllowStart(t *testing.T) {
@@ -18,14 +20,18 @@ func TestAllowStart(t *testing.T) {
 		file, deployed *swarm.ContainerSpec
 		want           time.Duration
 	}{
-		"a long interval":     {probed(time.Minute, 0), nil, 3 * time.Minute},
-		"the default":         {probed(0, 0), nil, 90 * time.Second},
+		"a long interval":     {probed(time.Minute, 0), nil, 0},
+		"the default":         {probed(0, 0), nil, 0},
 		"a short interval":    {probed(time.Second, 0), nil, 0},
 		"its own period":      {probed(time.Minute, time.Second), nil, time.Second},
 		"deployed with it":    {probed(time.Minute, 0), probed(time.Minute, 3*time.Minute), 3 * time.Minute},
 		"deployed without it": {probed(time.Minute, 0), probed(time.Minute, 0), 0},
 	} {
-		allowStart(&swarm.ServiceSpec{TaskTemplate: swarm.TaskSpec{ContainerSpec: c.file}}, c.deployed)
+		spec := &swarm.ServiceSpec{TaskTemplate: swarm.TaskSpec{ContainerSpec: c.file}}
+		allowStart(spec, c.deployed)
+		if got := guess.In(spec.Labels); got != (guess.Set{Times: true}) {
+			t.Errorf("%s: the daemon reads %+v", name, got)
+		}
 		if got := c.file.Healthcheck.StartPeriod; got != c.want {
 			t.Errorf("%s: start period %v, want %v", name, got, c.want)
 		}

@@ -1,0 +1,20 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+package revision
+
+import (
+	"testing"
+
+	"github.com/moby/swarmkit/v2/api"
+
+	"satld/internal/preset"
+)
+
+func TestComposeTimesMakeNoRevision(t *testing.T) {
+	before := &api.ServiceSpec{Annotations: api.Annotations{Labels: map[string]string{LabelStackImage: "app"}}}
+	after := before.Copy()
+	after.Annotations.Labels[preset.LabelFilled] = preset.ComposeTimes
+	if changes := Changes(before, after); !Same(before, after) || len(changes) > 0 {
+		t.Errorf("a new revision, with the changes %q", changes)
+	}
+}
