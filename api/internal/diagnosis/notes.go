@@ -75,6 +75,9 @@ func (in Input) notes(d satl.Diagnosis) (notes []satl.Note) {
 	if !d.Job && d.Desired > 0 && unprobed {
 		add(satl.NoProbe, "no probe: a task counts as healthy as long as it runs", in.addProbe())
 	}
+	if slices.ContainsFunc(in.Tasks, runsWaived) {
+		add(satl.NoProbe, waivedNote, in.waivedAdvice())
+	}
 	return notes
 }
 

@@ -112,6 +112,7 @@ func (in Input) probeFailure(t *api.Task, e healthcheck.Evidence) *satl.Problem 
 	case phase == probe.PhaseStart, phase == probe.PhaseExit, f.last.Result == "exit -1":
 		f.explainCommand(p)
 	}
+	f.nameImageProbe(p)
 	return withResources(in.withStall(ofReadiness(e, p), &t.Spec, e.Stall), e)
 }
 
