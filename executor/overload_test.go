@@ -61,7 +61,7 @@ func TestLateProbe(t *testing.T) {
 		atOnce             int32
 	}{
 		{name: "a short queue", status: "200", delay: 5 * time.Second, want: [3]string{serves, serves, serves}, atOnce: 2},
-		{name: "a long one", status: "200", delay: 29 * time.Second, want: [3]string{relieved, serves, serves}, atOnce: 2},
+		{name: "a long one", status: "200", delay: 28 * time.Second, want: [3]string{relieved, serves, serves}, atOnce: 2},
 		{name: "beside a calm task", status: "200", delay: 20 * time.Second, withCalm: true, want: [3]string{relieved, withdrawn, withdrawn}, atOnce: 2},
 		{name: "slow errors", status: "500", delay: 5 * time.Second, want: [3]string{stopped, stopped, stopped}, atOnce: 2},
 		{name: "a deadlock", delay: time.Hour, want: [3]string{relieved, stopped, stopped}, atOnce: 2},

@@ -44,7 +44,7 @@ func (g *Gauge) Add(r probe.Result) {
 	case s != Broken && g.Busy() && r.End.Sub(g.passed) < Patience:
 		g.since = r.End
 	default:
-		g.addFailure(s, r.End)
+		g.addFailure(s, r)
 	}
 	g.last, g.wasLate = s, false
 }
@@ -72,7 +72,8 @@ func (g *Gauge) addPass(r probe.Result) {
 		g.fastest = took
 	}
 	g.passed = r.End
-	queued := took >= min(g.fastest+queueing, g.Timeout)
+	usual := max(g.fastest+queueing, 2*g.fastest) // a slow probe varies more
+	queued := took >= min(usual, g.Timeout)
 	switch {
 	case queued, g.last.cannotWait():
 		g.load, g.since = condition.Busy, r.End
@@ -82,9 +83,11 @@ func (g *Gauge) addPass(r probe.Result) {
 }
 
 // addFailure records a failure that no pass explains.
-func (g *Gauge) addFailure(s Symptom, at time.Time) {
-	if g.last == Passed || g.load == condition.Busy {
-		g.since = at
+func (g *Gauge) addFailure(s Symptom, r probe.Result) {
+	if g.Busy() {
+		g.since = r.End
+	} else if g.last == Passed {
+		g.since = r.Start
 	}
 	switch s {
 	case Broken:

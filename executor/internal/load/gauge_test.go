@@ -85,3 +85,14 @@ func TestLoadExcusesNoAnswerOfReadiness(t *testing.T) {
 		}
 	}
 }
+
+func TestSlowProbeMayVary(t *testing.T) {
+	for took, busy := range map[time.Duration]bool{6 * time.Second: false, 9 * time.Second: true} {
+		g := Gauge{Timeout: 12 * time.Second}
+		g.Add(probe.Result{Start: start, End: start.Add(4 * time.Second)})
+		g.Add(probe.Result{Start: start, End: start.Add(took)})
+		if g.Busy() != busy {
+			t.Errorf("a pass in %v: busy %t", took, g.Busy())
+		}
+	}
+}
