@@ -152,6 +152,9 @@ var PostgresImage = packagesImage("postgres", "postgres:17")
 // SiteImage returns the path of an archive with Caddy, Python, gunicorn and psycopg2, caddy:2.
 var SiteImage = packagesImage("site", "caddy:2")
 
+// PHPImage returns the path of an archive with nginx and php-fpm, php:fpm. Only benchmarks use it.
+var PHPImage = packagesImage("php", "php:fpm")
+
 // packagesImage returns a function that makes an image from Debian's packages once, with scripts/make-KIND-image.
 func packagesImage(kind, tag string) func() (string, error) {
 	return once(kind, func() (string, error) {
