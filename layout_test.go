@@ -32,6 +32,7 @@ var layers = [][]string{
 	},
 	{"api/internal/notify"},
 	{"api/history", "api/internal/admit", "api/internal/diagnosis", "api/internal/httpx", "api/internal/hostfacts", "api/internal/incident"},
+	{"api/internal/served"},
 	{"dashboard"},
 	{"api/satl", "api/apps"},
 	{"cluster/storeevents"},

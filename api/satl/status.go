@@ -97,6 +97,8 @@ type Diagnosis struct {
 	Stable  uint64    // those of them that are not part of a crash loop
 	Desired uint64
 	Summary string // one line: the cause of Problem, or else the progress
+	// OutageSince is set while a service that has served has no serving task, unless the user has stopped it. A minute later it is down.
+	OutageSince time.Time `json:",omitzero"`
 	// Description says in one line how updates treat the service and where its data keeps it, and why. A manager sets it only for selected services.
 	Description string `json:",omitempty"`
 
@@ -145,7 +147,7 @@ const (
 	PortTaken     ProblemKind = "port-taken"     // a process of a host gets the clients of a published port
 	OpenFiles     ProblemKind = "open-files"     // a process of the task has used up its limit
 	AppUnhealthy  ProblemKind = "application"    // the status file that the task keeps for its application is not healthy
-	Overloaded    ProblemKind = "overloaded"     // the task fails its probe, although it answers clients
+	Overloaded    ProblemKind = "overloaded"     // the task's probe times out or cannot run, but passes late
 	Pulling       ProblemKind = "pull"           // the task still gets its image
 	Overdue       ProblemKind = "overdue"        // another wait has passed its deadline
 )

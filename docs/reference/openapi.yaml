@@ -1666,6 +1666,10 @@ components:
           type: array
           description: a healthy service can have them too
           items: {$ref: '#/components/schemas/Note'}
+        OutageSince:
+          type: string
+          format: date-time
+          description: OutageSince is set while a service that has served has no serving task, unless the user has stopped it. A minute later it is down.
         Problem:
           $ref: '#/components/schemas/Problem'
           description: Problem is why tasks do not serve. A broken service has one. So has one that is updating while the probes of a new task fail, which may still be a slow start.
@@ -2459,7 +2463,7 @@ components:
         - `port-taken`: a process of a host gets the clients of a published port
         - `open-files`: a process of the task has used up its limit
         - `application`: the status file that the task keeps for its application is not healthy
-        - `overloaded`: the task fails its probe, although it answers clients
+        - `overloaded`: the task's probe times out or cannot run, but passes late
         - `pull`: the task still gets its image
         - `overdue`: another wait has passed its deadline
       enum: [probe, probe-port, probe-command, readiness, required, out-of-memory, exit, image, start, constraint, placement, waiting, node, withdrawn, rollout-paused, published-port, port-taken, open-files, application, overloaded, pull, overdue]

@@ -48,6 +48,7 @@ func (in Input) isComing(tx store.ReadTx, svc *api.Service, known map[string]boo
 		return is
 	}
 	known[svc.ID] = false // for a cycle
+	// It gets no Served: a database that is down while it recovers is still coming.
 	other := Input{ServiceView: objects.ServiceView{Service: svc, Tasks: storepeek.TasksOf(tx, svc.ID), Nodes: in.Nodes}, Now: in.Now}
 	other.Coming = other.coming(tx, known)
 	d := Of(other)

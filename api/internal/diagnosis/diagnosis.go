@@ -17,6 +17,7 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 
 	"satld/api/apps"
+	"satld/api/internal/served"
 	"satld/api/satl"
 	"satld/cluster/objects"
 	"satld/executor"
@@ -43,6 +44,7 @@ type Input struct {
 	Coming   []string                        // the services and jobs that its tasks await, and that are on their way
 	Needs    []string                        // see satl.Diagnosis
 
+	Served        served.Record
 	Required      map[string]string // see requiredBy
 	IgnoredLabels []string          // warnings about misspelled ones
 
@@ -108,17 +110,24 @@ func Of(in Input) satl.Diagnosis {
 	lacking := in.lacksTasks(all, completed)
 	troubles := in.troubles(slots, canaries, d, lacking)
 	certain := slices.DeleteFunc(slices.Clone(troubles), func(t trouble) bool { return t.tentative })
+	d.OutageSince = in.outageSince(d, lacking)
+	outage := !d.OutageSince.IsZero()
 	switch {
 	case len(certain) > 0 && lasting == 0:
 		d.State, d.Since, d.Problem = satl.Down, slices.MaxFunc(certain, bySince).since, certain[0].explain()
 	case len(certain) > 0:
 		d.State, d.Since, d.Problem = satl.Degraded, slices.MinFunc(certain, bySince).since, certain[0].explain()
+	case outage && in.Now.Sub(d.OutageSince) >= outageLimit:
+		d.State, d.Since, d.Problem = satl.Down, d.OutageSince, in.outageProblem(slots, troubles)
 	case d.Rollout.Active():
 		d.State, d.Since = satl.Updating, d.Rollout.Started
 	case d.Serving < d.Desired, lacking:
 		d.State, d.Since = satl.Updating, in.startingSince(slots)
 	default:
 		d.State, d.Since = satl.Healthy, in.healthySince(slots)
+	}
+	if outage && d.State == satl.Down { // its present trouble may be only the last of several
+		d.Since = earlier(d.Since, d.OutageSince)
 	}
 	d.Also = in.otherProblem(d.Problem, certain)
 	if d.Problem == nil && len(troubles) > 0 {

@@ -17,6 +17,7 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
+	"satld/api/internal/served"
 	"satld/api/satl"
 	"satld/cluster"
 	"satld/cluster/nodeapi"
@@ -118,6 +119,10 @@ func (x Examiner) read(ids []string, now time.Time) (inputs []Input, nodes map[s
 				job.Coming = job.coming(tx, coming)
 			}
 			in.Required, in.IgnoredLabels = requiredBy(tx, svc), x.ignoredLabels(svc)
+			var err error
+			if in.Served, err = served.Of(tx, svc.ID); err != nil {
+				x.Log.Warn("cannot read whether service has served", "service", in.name(), "err", err)
+			}
 			inputs = append(inputs, in)
 		}
 	})

@@ -105,6 +105,14 @@ type observation struct {
 	deploys  []deploy
 }
 
+// lastUp returns the earliest start of an outage that this pass is the first to see. d is its service, or nil.
+func (o observation) lastUp(d *satl.Diagnosis) time.Time {
+	if d != nil && !d.OutageSince.IsZero() { // it may have counted as updating at first
+		return d.OutageSince
+	}
+	return cmp.Or(o.previous, o.At)
+}
+
 // advance brings the journal up to date, and returns the findings of the incidents that last.
 func (j *journal) advance(o observation) []Sighting {
 	services := make(map[satl.Subject]*satl.Diagnosis, len(o.Services))
@@ -160,7 +168,7 @@ func (j *journal) recordSighting(s Sighting, d *satl.Diagnosis, o observation) *
 		return e
 	}
 	if stored := j.before[j.latest[e.key]]; stored != nil && stored.open() { // it was not down at the last pass
-		s.Since = loop.Later(s.Since, cmp.Or(o.previous, j.now))
+		s.Since = loop.Later(s.Since, o.lastUp(d))
 	}
 	e.Down.start(loop.Later(s.Since, e.Active.Since))
 	return e

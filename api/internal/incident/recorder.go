@@ -11,6 +11,7 @@ import (
 
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
+	"satld/api/internal/served"
 	"satld/api/satl"
 	"satld/internal/loop"
 	"satld/internal/storepeek"
@@ -61,6 +62,9 @@ func (r *Recorder) Record(ctx context.Context, s satl.Status, gap Gap) ([]Sighti
 	found := j.advance(o)
 	if err := j.save(r.Store); err != nil {
 		return nil, fmt.Errorf("store incidents: %w", err)
+	}
+	if err := served.Save(r.Store, s, r.previous); err != nil {
+		return nil, fmt.Errorf("store which services serve: %w", err)
 	}
 	r.previous, r.settled, r.healthy = s.At, settled, make(map[string]time.Time, len(s.Services))
 	for _, d := range s.Services {

@@ -147,6 +147,20 @@ func TestOutageAcrossLeaders(t *testing.T) {
 	r.expect("1m0s+13m0s web was degraded, and was down for 2m0s: hangs: exit code 3", "1h13m55s+1m5s web was down: exit code 3")
 }
 
+func TestDowntimeIncludesTheMinuteBeforeDown(t *testing.T) {
+	r := newRig(t)
+	r.web.Desired = 2
+	r.set(satl.Degraded, 1, exits)
+	r.pass(time.Minute)
+	r.set(satl.Updating, 0, nil)
+	r.web.OutageSince = r.status.At
+	r.pass(time.Minute)
+	r.elect()
+	r.web.State, r.web.Problem = satl.Down, exits
+	r.pass(time.Minute)
+	r.expect("0s+3m0s web was degraded, and was down for 2m0s: exit code 3")
+}
+
 func TestRepeatedCrashes(t *testing.T) {
 	r := newRig(t)
 	for i := range 6 {

@@ -17,11 +17,15 @@ import (
 	"satld/internal/storepeek"
 )
 
+// expectIncidents compares the incidents other than deploys.
 func (r *rig) expectIncidents(want ...string) {
 	r.t.Helper()
 	list, err := r.n.Incidents(r.t.Context(), time.Now().Add(-24*time.Hour), nil)
 	var got []string
 	for _, in := range list.Incidents {
+		if in.Kind == satl.FindingDeploy {
+			continue
+		}
 		got = append(got, fmt.Sprintf("%s, %v: %s", in.Title, in.Duration.Round(time.Minute), in.Causes[0].Text))
 	}
 	if got = append(got, list.Warnings...); err != nil || strings.Join(got, "\n") != strings.Join(want, "\n") {

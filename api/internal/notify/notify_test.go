@@ -26,6 +26,7 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
+	"satld/api/internal/diagnosis"
 	"satld/api/satl"
 	"satld/internal/loop"
 	"satld/test/testutil"
@@ -53,6 +54,7 @@ type rig struct {
 	dir, boot string
 	log       bytes.Buffer
 	peers     []api.Peer
+	examiner  *diagnosis.Examiner // if set, it has the status
 
 	leader                 atomic.Value
 	down                   atomic.Bool
@@ -114,6 +116,9 @@ func (r *rig) start() {
 			s.At = time.Now()
 			return s, nil
 		},
+	}
+	if r.examiner != nil {
+		r.n.Status = r.examiner.Status
 	}
 	ctx, cancel := context.WithCancel(context.Background())
 	done := loop.Go(func() {

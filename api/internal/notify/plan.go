@@ -71,7 +71,8 @@ type planner struct {
 	after    time.Duration
 	mutes    mutes
 	tracks   map[ref]*track
-	lastNews time.Time // of a new finding
+	lastNews time.Time    // of a new finding
+	alarms   [2]time.Time // of the last two, the older first
 }
 
 // resume tells a new planner when incidents have ended, by ID, so that changes of leader delay no recovery.
@@ -209,7 +210,7 @@ func (p *planner) raise(l *ledger) bool {
 		if r.Kind == satl.FindingDisk { // once it is full, a manager can store no message
 			return p.tracks[r].present
 		}
-		return p.due(r)
+		return p.due(r) || p.outageDue(r)
 	})
 	if due < 0 {
 		return false
@@ -219,6 +220,7 @@ func (p *planner) raise(l *ledger) bool {
 	if home == 0 {
 		l.Open = append(l.Open, p.open(*l, news[0].Subject))
 		home, event = len(l.Open), satl.EventAlarm
+		p.alarms = [2]time.Time{p.alarms[1], p.now}
 	}
 	p.lastNews = p.now
 	l.Pending = p.tell(&l.Open[home-1], event, news)
@@ -259,6 +261,14 @@ func (p *planner) unexplained(in thread, m member) bool {
 }
 
 func (p *planner) due(r ref) bool { return p.tracks[r].present && p.tracks[r].lasted >= p.after }
+
+// outageDue reports whether a service has not served for long enough, including the time before it counted as down.
+// If many follow each other, the third waits, and takes the rest along.
+func (p *planner) outageDue(r ref) bool {
+	since, out := p.outages[r.Subject]
+	flood := p.now.Sub(p.alarms[0]) < p.after
+	return out && r.Kind == satl.FindingDown && p.now.Sub(since) >= p.after && !flood
+}
 
 // gone returns for how long a member has not been found.
 func (p *planner) gone(m member) time.Duration { return p.now.Sub(p.tracks[m.ref].seen) }

@@ -3,6 +3,8 @@
 package notify
 
 import (
+	"time"
+
 	"github.com/docker/docker/api/types/swarm"
 
 	"satld/api/internal/incident"
@@ -24,13 +26,14 @@ type view struct {
 	unsure  map[satl.Subject]bool  // on their way to a state: their findings neither last nor end
 	causes  map[satl.Subject][]ref // findings that would explain those of a service
 	current map[satl.Subject]string
-	serving map[satl.Subject]uint64 // tasks of the broken services
+	serving map[satl.Subject]uint64    // tasks of the broken services
+	outages map[satl.Subject]time.Time // see satl.Diagnosis.OutageSince
 }
 
 func newView() view {
 	return view{
 		found: map[ref]satl.Finding{}, unsure: map[satl.Subject]bool{}, causes: map[satl.Subject][]ref{},
-		current: map[satl.Subject]string{}, serving: map[satl.Subject]uint64{},
+		current: map[satl.Subject]string{}, serving: map[satl.Subject]uint64{}, outages: map[satl.Subject]time.Time{},
 	}
 }
 
@@ -83,6 +86,9 @@ func (v view) addService(d satl.Diagnosis) {
 		return
 	}
 	v.serving[subject] = d.Serving
+	if !d.OutageSince.IsZero() {
+		v.outages[subject] = d.OutageSince
+	}
 	for _, name := range d.Needs {
 		v.causes[subject] = append(v.causes[subject], ref{incident.Service(name), satl.FindingDown})
 	}

@@ -1,0 +1,148 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+package notify
+
+import (
+	"errors"
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/moby/swarmkit/v2/api"
+	"github.com/moby/swarmkit/v2/manager/state/store"
+	"github.com/moby/swarmkit/v2/protobuf/ptypes"
+
+	"satld/api/internal/diagnosis"
+	"satld/api/satl"
+	"satld/cluster"
+	"satld/cluster/peers"
+	"satld/internal/storepeek"
+	"satld/internal/taskstate"
+)
+
+func (r *rig) FailureReports(string) ([]cluster.FailureReport, error) { return nil, nil }
+
+// withDiagnosis runs a test in which the status comes from the store.
+func withDiagnosis(t *testing.T, test func(r *rig)) {
+	withRig(t, func(r *rig) {
+		r.examiner = &diagnosis.Examiner{Cluster: r, Log: r.n.Log, Observed: func(string) (v peers.Verdict) { return v }}
+		r.start()
+		test(r)
+	})
+}
+
+func (r *rig) write(change func(store.Tx) error) {
+	r.t.Helper()
+	if err := r.store.Update(change); err != nil {
+		r.t.Fatal(err)
+	}
+}
+
+// deploy stores a service that may take 15 minutes to start, with just these tasks: there is no history.
+func (r *rig) deploy(name string, tasks ...*api.Task) {
+	r.t.Helper()
+	now := ptypes.MustTimestampProto(time.Now())
+	container := &api.ContainerSpec{Labels: map[string]string{"satl.health.http": "/", "satl.health.http.port": "80", "satl.health.start-limit": "15m"}}
+	svc := &api.Service{ID: name, Meta: api.Meta{CreatedAt: now, UpdatedAt: now}, Spec: api.ServiceSpec{
+		Annotations: api.Annotations{Name: name}, Task: api.TaskSpec{Runtime: &api.TaskSpec_Container{Container: container}},
+		Mode: &api.ServiceSpec_Replicated{Replicated: &api.ReplicatedService{Replicas: uint64(len(tasks))}},
+	}}
+	r.write(func(tx store.Tx) (err error) {
+		for _, t := range storepeek.TasksOf(tx, name) {
+			err = errors.Join(err, store.DeleteTask(tx, t.ID))
+		}
+		for i, t := range tasks {
+			t.ID, t.Slot, t.ServiceID, t.NodeID = fmt.Sprint(name, i), uint64(i)+1, name, "n2"
+			t.Spec, t.Meta, t.Status.Timestamp = svc.Spec.Task, svc.Meta, now
+			err = errors.Join(err, store.CreateTask(tx, t))
+		}
+		if storepeek.Service(tx, name) == nil {
+			return errors.Join(err, store.CreateService(tx, svc))
+		}
+		return errors.Join(err, store.UpdateService(tx, svc))
+	})
+}
+
+func task(state api.TaskState) *api.Task {
+	return &api.Task{DesiredState: api.TaskStateRunning, Status: api.TaskStatus{State: state}}
+}
+
+// interrupt lets db serve, and then replaces its task by one that does not pass.
+func (r *rig) interrupt() {
+	r.deploy("db", task(api.TaskStateRunning))
+	r.expect(time.Minute, "")
+	r.deploy("db", task(api.TaskStateStarting))
+}
+
+const stillStarting = "no task serves yet: the new one is still starting"
+
+func TestAlarmAfterAMinuteWithoutAServingTask(t *testing.T) {
+	withDiagnosis(t, func(r *rig) {
+		r.interrupt()
+		r.expect(30*time.Second, "")
+		r.start()                                   // a new leader
+		r.deploy("db", task(api.TaskStateStarting)) // a rollback
+		r.expect(29*time.Second, "")
+		r.expect(time.Second+period, "", satl.EventAlarm)
+		r.expect(9*time.Minute, "")
+		r.deploy("db", task(api.TaskStateRunning))
+		r.expect(2*time.Minute, "", satl.EventRecovery)
+		r.expectIncidents("db was down, 10m0s: " + stillStarting)
+
+		r.write(func(tx store.Tx) error { return store.DeleteService(tx, "db") })
+		r.expect(period, "")
+		r.store.View(func(tx store.ReadTx) {
+			if left := storepeek.Resources(tx, "satl.served"); len(left) > 0 {
+				t.Errorf("the store has %v", left)
+			}
+		})
+	})
+}
+
+func TestLongerDelayCountsFromTheStartOfTheOutage(t *testing.T) {
+	withDiagnosis(t, func(r *rig) {
+		r.apply(Change{Webhook: &satl.Webhook{Receiver: receiver, After: 5 * time.Minute}})
+		r.interrupt()
+		r.expect(5*time.Minute-time.Second, "")
+		r.expect(time.Second+period, "", satl.EventAlarm)
+	})
+}
+
+func TestSlowStartsAndShortBreaksAreNoOutage(t *testing.T) {
+	withDiagnosis(t, func(r *rig) {
+		for range 2 { // the first deploy, and a start after a stop
+			r.deploy("db", task(api.TaskStateStarting))
+			r.expect(10*time.Minute, "")
+			for range 2 {
+				r.interrupt()
+				r.expect(50*time.Second, "")
+			}
+			r.deploy("db")
+			r.expect(period, "")
+		}
+		r.expectIncidents()
+	})
+}
+
+func TestNewClientWaitsForRecoveringDatabase(t *testing.T) {
+	withDiagnosis(t, func(r *rig) {
+		r.interrupt()
+		client := taskstate.With(task(api.TaskStateReady), func(s *taskstate.State) { s.Awaits = []string{"db"} })
+		client.DesiredState = api.TaskStateReady
+		r.deploy("web", client)
+		r.expect(10*time.Minute, "", satl.EventAlarm)
+		r.expectIncidents("db was down, 10m0s: " + stillStarting)
+	})
+}
+
+func TestSuccessiveOutagesShareAlarms(t *testing.T) {
+	withDiagnosis(t, func(r *rig) {
+		for _, state := range []api.TaskState{api.TaskStateRunning, api.TaskStateStarting} {
+			for i := range 10 {
+				r.deploy(fmt.Sprint("s", i), task(state))
+				r.expect(period, "")
+			}
+		}
+		r.expect(5*time.Minute, "", satl.EventAlarm, satl.EventAlarm, satl.EventAlarm)
+	})
+}
