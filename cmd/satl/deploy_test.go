@@ -59,6 +59,10 @@ func TestOutcomes(t *testing.T) {
 		s.tasks = tasks(now, "complete", "complete", "complete")
 		s.tasks[1].Slot, s.tasks[2].Slot = 1, 1
 	}
+	recovers := func(s *sight) {
+		s.tasks = tasks(earlier, "starting", "starting")
+		s.diagnosis.State, s.diagnosis.Problem = satl.Down, &satl.Problem{Kind: satl.ProbeFails}
+	}
 	accepted := func(s *sight) { s.service.UpdateStatus = &swarm.UpdateStatus{State: "completed", CompletedAt: &now} }
 	held := update("paused", reason.CanariesHeld.String())
 	type edits = []func(*sight)
@@ -76,6 +80,8 @@ func TestOutcomes(t *testing.T) {
 		"between crashes":                  {edits{problem(satl.Exits)}, pending},
 		"an operator has withdrawn a task": {edits{problem(satl.Withdrawn)}, serving},
 		"its port is not open yet":         {edits{refusing(satl.Updating)}, pending},
+		"down while it recovers":           {edits{recovers}, pending},
+		"the same in a rollout":            {edits{recovers, update("updating", "")}, pending},
 		"its port opens late":              {edits{slow, refusing(satl.Down)}, pending},
 		"its port stays closed":            {edits{refusing(satl.Down)}, broken},
 		"one of its ports is closed":       {edits{refusing(satl.Degraded), func(s *sight) { s.diagnosis.Serving = 2 }}, serving},

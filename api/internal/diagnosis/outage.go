@@ -54,16 +54,19 @@ func (in Input) hasServed() bool {
 }
 
 // lastServed returns about when the last task ceased to serve, or zero if the tasks do not tell.
-func (in Input) lastServed() (last time.Time) {
+func (in Input) lastServed() time.Time {
+	var last, replaced time.Time
 	for _, t := range in.Tasks {
 		switch ordered := taskstate.Of(t).Stop.OrderedAt; {
 		case !passed(t):
+			replaced = loop.Later(replaced, created(t))
 		case !ordered.IsZero():
 			last = loop.Later(last, ordered)
 		default:
 			last = loop.Later(last, entered(t))
 		}
 	}
+	last = cmp.Or(last, replaced) // without a history
 	if in.Now.Sub(last) > recordedWithin {
 		return time.Time{} // the task that served last is deleted, or its node is silent
 	}
