@@ -214,6 +214,24 @@ func (b *backends) update(ctx context.Context, c *Container) {
 	c.mu.Unlock()
 }
 
+// updateStanding publishes a change of a task's load or of its checks for ejection. Nothing depends on its
+// confirmation, and most such changes move no traffic. So it neither waits, nor ends the wait of an update.
+func (b *backends) updateStanding(ctx context.Context, c *Container) {
+	c.publishing.Lock()
+	defer c.publishing.Unlock()
+	c.mu.Lock()
+	rec, state := c.rec, c.published
+	c.mu.Unlock()
+	if state != added || b.condition(rec).Traffic() > condition.Fallback {
+		return // the update that gives it traffic has its standing
+	}
+	noWait, cancel := context.WithCancel(ctx)
+	cancel()
+	if err := b.traffic.Put(noWait, b.backend(rec)); err != nil && !errors.Is(err, context.Canceled) {
+		b.log.with(rec).Warn("cannot publish standing of task", "err", err)
+	}
+}
+
 // awaitConfirmed waits for the packet filter if the last update has given up on it: at most for
 // entryTimeout, and until the run is done. It returns an error only if ctx ends.
 func (b *backends) awaitConfirmed(ctx context.Context, c *Container) error {

@@ -7,6 +7,7 @@ import (
 	"reflect"
 	"slices"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/docker/docker/api/types/container"
@@ -189,6 +190,23 @@ func TestPublish(t *testing.T) {
 			t.Errorf("%s: calls %q, want %q; published state %d, want %d", c.name, calls, c.calls, ctr.published, c.shown)
 		}
 	}
+}
+
+func TestChangeOfLoadAwaitsNoPacketFilter(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := newBench(t)
+		defer b.close()
+		b.traffic.putStuck = true
+		for state, puts := range map[published]int{unpublished: 0, added: 1, withdrawn: 0, removed: 0} {
+			c := newContainer(servingRecord(nil))
+			c.published = state
+			before, begun := len(b.j.all()), time.Now()
+			b.node.taskExecutor.backends.updateStanding(t.Context(), c)
+			if calls := b.j.after(before); len(calls) != puts || time.Since(begun) > 0 || c.unconfirmed {
+				t.Errorf("state %d: calls %q after %v", state, calls, time.Since(begun))
+			}
+		}
+	})
 }
 
 // TestFailsOpen checks that, when a service fails open, traffic goes to its

@@ -92,7 +92,7 @@ func (r *run) watchForFailure(ctx context.Context) {
 				rec.SetFailing(state.Failing)
 				rec.InPenalty, rec.KeepsFailing = state.InPenalty, state.Lasting
 			})
-			r.backends.update(r.ctx, r.c)
+			r.backends.updateStanding(r.ctx, r.c)
 		}
 		// An ejection that a verdict has followed lasts until the task serves.
 		if now := r.backends.choice(rec).Reason == condition.ReasonEjected || ejected && r.c.record().Condition(false).Unhealthy(); now != ejected {

@@ -198,7 +198,7 @@ func (w *loadWatch) publish(p *gaugedProbe, r probe.Result) {
 	}
 	w.records.updateAsync(w.c, func(r *Record) { r.Load, r.Overload = now, overload })
 	if rec.Preset && now != rec.Load {
-		w.bg.Go(func() { w.backends.update(w.bg.ctx, w.c) })
+		w.bg.Go(func() { w.backends.updateStanding(w.bg.ctx, w.c) })
 	}
 	if rec.Overload == condition.NoOverload && overload != condition.NoOverload {
 		w.log.with(rec).Warn("task overloaded: it passes its probe only late, or now and then")
