@@ -36,6 +36,7 @@ type Condition struct {
 	Overload   Overload      `json:",omitzero"` // an ended task keeps it if it was stopped for its health
 	Stalled    bool          `json:",omitzero"` // it is unhealthy, its probes time out, and none passes late
 	NodeShort  bool          `json:",omitzero"` // its processes were killed because its node was short of memory, and not at its own limit
+	Starved    bool          `json:",omitzero"` // its probes are slow, and other work on its node keeps it or satld from the CPUs
 	Waived     bool          `json:",omitzero"` // it runs without the HEALTHCHECK of its image, which has never passed in its service
 
 	// These only give notes in the service's status.

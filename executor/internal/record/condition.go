@@ -55,6 +55,7 @@ func (r Record) Condition(nodeUnready bool) condition.Condition {
 		c.Stalled = c.Unhealthy() && r.Load == condition.Stalled
 	}
 	c.Waived = r.Live.Waived
+	c.Starved = r.Starved
 	c.NodeShort = r.NodeShort
 	if c.Stop == condition.Live || c.Health == condition.Replaceable {
 		c.Overload = r.Overload

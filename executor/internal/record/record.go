@@ -116,6 +116,7 @@ type Record struct {
 	// These explain what is wrong with a run.
 	Redirect  int              `json:",omitempty"` // see condition.Condition
 	OOMKills  int              `json:",omitempty"` // its processes that were killed for memory, at the last count while it ran
+	Starved   bool             `json:",omitempty"` // see condition.Condition
 	FileLimit uint64           `json:",omitempty"` // see condition.Condition
 	Defect    *program.Defect  `json:",omitempty"` // why its command could not be executed
 	Space     []diskspace.Disk `json:",omitempty"` // of its volumes when it crashed; never changed in place
@@ -175,7 +176,7 @@ func (r *Record) EndRun() {
 	r.InPenalty, r.App = false, condition.App{}
 	r.KeepsFailing, r.Pinned, r.Load, r.Overload = false, false, condition.Calm, condition.NoOverload
 	r.Signal, r.SignalAt, r.Closed = 0, time.Time{}, nil
-	r.Redirect, r.OOMKills, r.FileLimit, r.Defect, r.Space = 0, 0, 0, nil, nil
+	r.Redirect, r.OOMKills, r.FileLimit, r.Defect, r.Space, r.Starved = 0, 0, 0, nil, nil, false
 }
 
 // StoppedForShutdown reports whether satld stops the run, or has stopped it, because the machine shuts down.
