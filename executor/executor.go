@@ -149,7 +149,10 @@ func newExecutor(cfg Config) (*Executor, *adoption) {
 	operator := newOperatorState(dir)
 	backends := &backends{traffic: cfg.Traffic, table: optional[table](cfg.Traffic), networks: cfg.Networks, operator: operator, log: log}
 	probes := &probes{prober: cfg.Prober, maker: optional[probeMaker](cfg.Prober), runtime: cfg.Runtime, networks: cfg.Networks, sampler: optional[sampler](cfg.Networks), jailFirst: cfg.JailFirst, bg: bg, log: log}
-	reports := &reporter{dir: dir, runtime: cfg.Runtime, leader: cfg.Leader, probes: probes, space: optional[spaceMeter](cfg.Volumes), owners: optional[addressBook](cfg.Traffic), bg: bg, log: log}
+	reports := &reporter{
+		dir: dir, runtime: cfg.Runtime, leader: cfg.Leader, probes: probes, bg: bg, log: log,
+		space: optional[spaceMeter](cfg.Volumes), owners: optional[addressBook](cfg.Traffic), cpu: optional[cpuMeter](cfg.Runtime),
+	}
 	networkSetup := &networkSetup{networks: cfg.Networks, keeper: optional[addressKeeper](cfg.Networks), leader: cfg.Leader, registry: containers, records: records, bg: bg, log: log}
 	volumes := &containerVolumes{store: cfg.Volumes, lister: optional[volumeLister](cfg.Volumes), images: cfg.Images, leader: cfg.Leader, records: records, events: containerEvents, log: log}
 	dns := files.DNS{Resolver: cfg.Resolver, Jails: cfg.JailFirst}

@@ -10,6 +10,7 @@ import (
 	"satld/healthcheck"
 	"satld/healthcheck/probe"
 	"satld/internal/condition"
+	"satld/internal/cpuwait"
 	"satld/internal/diskspace"
 	"satld/internal/oom"
 	"satld/internal/sockets"
@@ -68,6 +69,9 @@ type (
 	fileCounter interface {
 		FileLimitReached(ctx context.Context, id string) uint64
 	}
+	cpuMeter interface {
+		CPUWait(id string) (cpuwait.Sample, error)
+	}
 	addressBook interface {
 		ServiceAt(addr netip.Addr) (name string, used bool)
 	}
@@ -89,6 +93,7 @@ var (
 	_ spaceMeter    = (*volume.Store)(nil)
 	_ oomCounter    = (*jail.Manager)(nil)
 	_ fileCounter   = (*jail.Manager)(nil)
+	_ cpuMeter      = (*jail.Manager)(nil)
 	_ addressBook   = (*traffic.Table)(nil)
 )
 
@@ -128,6 +133,7 @@ func (absent) Servers(context.Context, string, bool) ([]sockets.Server, error) {
 func (absent) Kept(string, network.Owner) netip.Addr             { return netip.Addr{} }
 func (absent) JailRemains(context.Context, string) (bool, error) { return false, nil }
 func (absent) FileLimitReached(context.Context, string) uint64   { return 0 }
+func (absent) CPUWait(string) (cpuwait.Sample, error)            { return cpuwait.Sample{}, nil }
 func (absent) ServiceAt(netip.Addr) (string, bool)               { return "", true }
 func (absent) MemoryKills([]string) map[string]oom.Kills         { return nil }
 func (absent) Measure(context.Context, string) diskspace.Disk    { return diskspace.Disk{} }

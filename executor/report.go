@@ -58,6 +58,7 @@ type reporter struct {
 	probes  *probes
 	space   spaceMeter
 	owners  addressBook
+	cpu     cpuMeter
 	bg      *background
 	log     logger
 }

@@ -44,12 +44,17 @@ func hangs(e healthcheck.Evidence) bool {
 
 // noteStall samples a task whose probe hangs, so that the evidence is there when the probe no longer waits.
 func (rep *reporter) noteStall(c *Container) {
-	for _, id := range []string{c.id, c.readyID()} {
-		if h, ok := rep.probes.prober.Get(id); ok && hangs(h.Evidence) {
-			rep.stall(c, c.record())
-			return
-		}
+	if rep.probeHangs(c) {
+		rep.stall(c, c.record())
 	}
+}
+
+// probeHangs reports whether any probe of a task hangs.
+func (rep *reporter) probeHangs(c *Container) bool {
+	return slices.ContainsFunc([]string{c.id, c.readyID()}, func(id string) bool {
+		h, ok := rep.probes.prober.Get(id)
+		return ok && hangs(h.Evidence)
+	})
 }
 
 // stall returns what may hold up a task. After its stop signal that is the last sample. Only Linux tells.

@@ -9,6 +9,7 @@ import (
 
 	"github.com/docker/docker/api/types/container"
 
+	"satld/internal/cpuwait"
 	"satld/jail/internal/oci"
 )
 
@@ -46,4 +47,16 @@ func (m *Manager) Usage(ctx context.Context, id string) (container.StatsResponse
 		return container.StatsResponse{}, rerr
 	}
 	return container.StatsResponse{}, fmt.Errorf("read the usage of container %s: %w", id, err)
+}
+
+// CPUWait returns how long a container has run, and has waited for a CPU. It starts no process.
+func (m *Manager) CPUWait(id string) (cpuwait.Sample, error) {
+	if err := oci.CheckID(id); err != nil {
+		return cpuwait.Sample{}, err
+	}
+	pid, err := m.dir.RunningPid(id)
+	if err != nil {
+		return cpuwait.Sample{}, err
+	}
+	return cpuWait(pid)
 }

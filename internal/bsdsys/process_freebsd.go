@@ -33,8 +33,9 @@ type Process struct {
 
 // States of a process.
 const (
-	stopped = 4 // SSTOP
-	zombie  = 5 // SZOMB
+	runnable = 2 // SRUN
+	stopped  = 4 // SSTOP
+	zombie   = 5 // SZOMB
 )
 
 // Started changes whenever the clock is set, because the kernel adds the current boot time.
@@ -91,12 +92,16 @@ func pidsOf(jid int, except ...uint8) (pids []int, err error) {
 	return pids, err
 }
 
-func (kernel) CPUTime(_ context.Context, jail string) (sum time.Duration, err error) {
+func (kernel) CPUTime(_ context.Context, jail string) (time.Duration, error) {
 	jid, err := jailGet(0, cString("name"), cString(jail))
 	if err != nil {
 		return 0, err
 	}
-	all, err := processesOf(int(jid))
+	return cpuTimeOf(int(jid))
+}
+
+func cpuTimeOf(jid int) (sum time.Duration, err error) {
+	all, err := processesOf(jid)
 	for _, p := range all {
 		sum += time.Duration(p.micros)*time.Microsecond + time.Duration(p.children.Nano())
 	}

@@ -1,0 +1,33 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+// Package cpuwait tells whether other work on its node keeps a container from the CPUs.
+package cpuwait
+
+import "time"
+
+// Sample is what the kernel has counted for a container.
+type Sample struct {
+	At   time.Time
+	Used time.Duration
+	// Waited is how long some of its threads were runnable while none ran. Only Linux counts that.
+	Waited time.Duration
+	// Queued stands in for Waited on FreeBSD: one of its threads is runnable, and the run queues are long.
+	Queued bool
+}
+
+// Starved reports whether a container has waited much and run little between two samples. limit is its own
+// limit in CPUs, or 0.
+//
+// In 5 s, a wait of 2 s for 20 ms of work is starvation, unless a limit of 0.01 explains it. A wait of 2 s
+// for 3 s of work is not: that container is part of the load.
+func Starved(before, now Sample, limit float64) bool {
+	elapsed, used, waited := now.At.Sub(before.At), now.Used-before.Used, now.Waited-before.Waited
+	if before.At.IsZero() || used < 0 { // there is no first sample of this run
+		return false
+	}
+	if before.Queued && now.Queued {
+		waited = elapsed - used
+	}
+	atOwnLimit := limit > 0 && used.Seconds() >= limit*waited.Seconds()/2
+	return waited > elapsed/4 && waited > 10*used && !atOwnLimit
+}

@@ -1,0 +1,10 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+package jail
+
+import (
+	"satld/internal/bsdsys"
+	"satld/internal/cpuwait"
+)
+
+func cpuWait(pid int) (cpuwait.Sample, error) { return bsdsys.CPUWait(pid) }
