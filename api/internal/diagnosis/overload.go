@@ -4,22 +4,59 @@ package diagnosis
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/moby/swarmkit/v2/api"
 
 	"satld/api/satl"
 	"satld/internal/condition"
+	"satld/internal/fault"
 	"satld/internal/preset"
 	"satld/internal/traits"
 )
 
-// overloaded returns the problem of a task that has failed its probe while it was answering clients.
+// overloaded returns the problem of a task that passes its probe only late.
 func (in Input) overloaded(t *api.Task) *satl.Problem {
-	p := &satl.Problem{Kind: satl.Overloaded, Cause: "overloaded: its probe times out, but it answers clients", Advice: in.addCapacity(t)}
-	if condition.Of(t).Overload == condition.ProbeCannotRun {
-		p.Cause = "overloaded: its probe cannot run, but it answers clients"
+	p := &satl.Problem{Kind: satl.Overloaded, Cause: "overloaded: its probe times out, but passes late", Advice: in.addCapacity(t), Evidence: in.latePasses()}
+	switch {
+	case in.starved(t):
+		in.blameNode(t, p)
+	case condition.Of(t).Overload == condition.ProbeCannotRun:
+		p.Cause = "overloaded: its probe cannot run at times, but passes in between"
 		p.Advice = "The probe's command needs a process and memory in the task. Raise --limit-pids or --limit-memory, or probe with --health-http."
+	case in.slowAlone(t):
+		p.Cause = "slow without traffic: its probe times out, but passes late"
+		p.Advice = fmt.Sprintf("Other tasks pass in time, so this one is withdrawn. It is not replaced while it passes. If it stays slow, see %s, or restart the tasks with %s.",
+			command("service", "logs", t.ID), command("service", "update", "--force", in.name()))
 	}
+	p.Advice += in.suggestPreset(t)
+	return p
+}
+
+// slowAlone reports whether the preset keeps a task running, but withdrawn, beside one that passes in time.
+func (in Input) slowAlone(t *api.Task) bool {
+	withdrawn := t.Status.State == api.TaskStateRunning && condition.Of(t).Unhealthy()
+	calm := func(o *api.Task) bool { return in.serves(o) && condition.Of(o).Overload == condition.NoOverload }
+	return withdrawn && preset.In(t.ServiceAnnotations.Labels) && slices.ContainsFunc(in.Tasks, calm)
+}
+
+// starved reports whether the node of a task has no CPU for it, or for another running task of its service.
+func (in Input) starved(t *api.Task) bool {
+	return slices.ContainsFunc(in.Tasks, func(o *api.Task) bool {
+		beside := o.NodeID == t.NodeID && o.Status.State == api.TaskStateRunning
+		return (o.ID == t.ID || beside) && condition.Of(o).Starved
+	})
+}
+
+// blameNode makes a problem that of a starved task.
+func (in Input) blameNode(t *api.Task, p *satl.Problem) {
+	p.Cause = fault.Line("its probe times out while node " + in.Host(t.NodeID) + " is short of CPU")
+	p.Evidence = append(p.Evidence, "its tasks there wait for a CPU much longer than they run")
+	p.Advice = "More tasks on that node will not help. Find what uses its CPUs with `satl stats` and top(1) there. Limit or move that, or give the node more CPUs."
+}
+
+// latePasses returns the evidence of an overload.
+func (in Input) latePasses() (evidence []string) {
 	var running, busy, killed int
 	for _, o := range in.Tasks {
 		c := condition.Of(o)
@@ -35,15 +72,20 @@ func (in Input) overloaded(t *api.Task) *satl.Problem {
 		}
 	}
 	if busy > 0 {
-		p.Evidence = append(p.Evidence, fmt.Sprintf("%d of %d running tasks have failed a probe while their sockets showed answers to clients", busy, running))
+		evidence = append(evidence, fmt.Sprintf("%d of %d running tasks have passed their probe only late", busy, running))
 	}
 	if killed > 0 {
-		p.Evidence = append(p.Evidence, fmt.Sprintf("tasks that were stopped for their health while they answered clients: %d", killed))
+		evidence = append(evidence, fmt.Sprintf("tasks that were stopped for their health although they passed late: %d", killed))
 	}
-	if !preset.In(t.ServiceAnnotations.Labels) {
-		p.Advice += " To keep satld from replacing busy tasks, run " + in.update("--preset", preset.Production) + "." + in.inFile("the label "+preset.Label)
+	return evidence
+}
+
+// suggestPreset returns a space and the advice for a task that may be busy, or "" if it has the preset.
+func (in Input) suggestPreset(t *api.Task) string {
+	if preset.In(t.ServiceAnnotations.Labels) {
+		return ""
 	}
-	return p
+	return " To keep satld from replacing busy tasks, run " + in.update("--preset", preset.Production) + "." + in.inFile("the label "+preset.Label)
 }
 
 // addCapacity returns the advice for a service that has too little.

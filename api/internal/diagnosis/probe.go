@@ -59,10 +59,14 @@ func (in Input) probeProblem(t *api.Task) *satl.Problem {
 			return in.probeFailure(t, *r.Gate)
 		}
 	}
-	return &satl.Problem{
+	p := &satl.Problem{
 		Kind: satl.ProbeFails, Cause: "its probe fails", Evidence: []string{fault.Line(t.Status.Err)},
 		Advice: fmt.Sprintf("Run it with %s to see its result.", command("health", "try", in.name())),
 	}
+	if condition.Of(t).Starved { // its node is too slow to send the evidence
+		in.blameNode(t, p)
+	}
+	return p
 }
 
 // failingProbe is a probe of a task whose last result is a failure.
@@ -94,6 +98,8 @@ func (in Input) probeFailure(t *api.Task, e healthcheck.Evidence) *satl.Problem 
 	switch phase := f.phase(); {
 	case phase == probe.PhaseSetup:
 		p.Cause, p.Advice = "its node cannot run its probe", "This says nothing about the application. See the probe's output, and the log of satld on that node."
+	case (timedOut || phase == probe.PhaseRun) && in.starved(t):
+		in.blameNode(t, p)
 	case phase == probe.PhaseConnect && timedOut:
 		p.Cause = fmt.Sprintf("its probe gets no connection to port %d in time", f.Port)
 		p.Advice = "The application may hang with a full queue of connections, or a packet filter may drop them."
@@ -183,6 +189,10 @@ func (f failingProbe) explainTimeout(p *satl.Problem) {
 		p.Advice += fmt.Sprintf(" See how long it takes with %s.", command("health", "try", f.in.name(), f.flag("timeout"), short(patient)))
 	}
 	p.Advice += f.longerStart()
+	if remedy := f.in.suggestPreset(f.task); remedy != "" && f.Kind == healthcheck.Exec && f.hasPassed() {
+		// Without the preset, no late probe tells whether it is only busy.
+		p.Advice += " It has passed before, so load may be the reason." + remedy
+	}
 }
 
 func (f failingProbe) explainStatus(p *satl.Problem) {
