@@ -133,6 +133,7 @@ func Open(ctx context.Context, cfg Config) (*Executor, error) {
 		return nil, fmt.Errorf("take over containers: %w", err)
 	}
 	adoption.renewSockets()
+	e.bg.Go(adoption.watchStarvation)
 	e.bg.Go(func() { adoption.watchTasks(optional[oomCounter](cfg.Runtime), optional[fileCounter](cfg.Runtime)) })
 	return e, nil
 }

@@ -23,6 +23,7 @@ import (
 type fakeRuntime struct {
 	listed []string // what List returns
 	jail.Runtime
+	runQueue
 	j  *journal
 	mu sync.Mutex
 	on map[string]*fakeProcess

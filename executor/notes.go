@@ -25,10 +25,9 @@ const fileLooks = 3
 func (s *supervisor) watchTasks(counter oomCounter, files fileCounter) {
 	var short map[*Container]bool // of open files, at the last look
 	var grown map[*Container]growth
-	var starved map[*Container]starvation
 	for look := 1; loop.Sleep(s.bg.ctx, noteInterval); look++ {
-		wasShort, hadGrown, wasStarved := short, grown, starved
-		short, grown, starved = make(map[*Container]bool), make(map[*Container]growth), make(map[*Container]starvation)
+		wasShort, hadGrown := short, grown
+		short, grown = make(map[*Container]bool), make(map[*Container]growth)
 		var ids []string
 		running := make(map[string]*Container)
 		for _, c := range s.registry.all() {
@@ -38,7 +37,6 @@ func (s *supervisor) watchTasks(counter oomCounter, files fileCounter) {
 			}
 			if rec.TaskID != "" {
 				s.noteRedirect(c)
-				starved[c] = s.noteStarvation(c, wasStarved[c])
 				s.reports.noteStall(c)
 				grown[c] = s.notePinned(c, hadGrown[c])
 				if look%fileLooks == 0 || wasShort[c] || rec.FileLimit > 0 {

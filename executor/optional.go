@@ -71,6 +71,7 @@ type (
 	}
 	cpuMeter interface {
 		CPUWait(id string) (cpuwait.Sample, error)
+		OwnCPUWait() (cpuwait.Threads, error)
 	}
 	addressBook interface {
 		ServiceAt(addr netip.Addr) (name string, used bool)
@@ -134,6 +135,7 @@ func (absent) Kept(string, network.Owner) netip.Addr             { return netip.
 func (absent) JailRemains(context.Context, string) (bool, error) { return false, nil }
 func (absent) FileLimitReached(context.Context, string) uint64   { return 0 }
 func (absent) CPUWait(string) (cpuwait.Sample, error)            { return cpuwait.Sample{}, nil }
+func (absent) OwnCPUWait() (cpuwait.Threads, error)              { return cpuwait.Threads{}, nil }
 func (absent) ServiceAt(netip.Addr) (string, bool)               { return "", true }
 func (absent) MemoryKills([]string) map[string]oom.Kills         { return nil }
 func (absent) Measure(context.Context, string) diskspace.Disk    { return diskspace.Disk{} }

@@ -22,11 +22,14 @@ func (q *runQueue) CPUWait(string) (cpuwait.Sample, error) {
 	return cpuwait.Sample{At: time.Now(), Queued: q.long.Load()}, nil
 }
 
+func (*runQueue) OwnCPUWait() (cpuwait.Threads, error) { return cpuwait.Threads{}, nil }
+
 func TestStarvationIsInTheCondition(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b, probes, queue := newBench(t, withLeader), new(hanging), new(runQueue)
+		b, probes := newBench(t, withLeader), new(hanging)
+		queue := &b.rt.runQueue
 		defer b.close()
-		b.node.taskExecutor.probes.maker, b.node.taskExecutor.reports.cpu = probes, queue
+		b.node.taskExecutor.probes.maker = probes
 		if err := prepared(t, b, webTask(everySecond(1000))).Start(t.Context()); err != nil {
 			t.Fatal(err)
 		}

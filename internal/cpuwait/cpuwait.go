@@ -31,3 +31,19 @@ func Starved(before, now Sample, limit float64) bool {
 	atOwnLimit := limit > 0 && used.Seconds() >= limit*waited.Seconds()/2
 	return waited > elapsed/4 && waited > 10*used && !atOwnLimit
 }
+
+// Threads is what the kernel has counted for the threads of a process, by their IDs.
+type Threads map[int]Sample
+
+// ThreadsStarved is Starved for a process. Its threads wait at the same time, and also for each other, so it needs more.
+func ThreadsStarved(before, now Threads) bool {
+	var elapsed, used, waited time.Duration
+	for id, is := range now {
+		if was, existed := before[id]; existed {
+			elapsed = is.At.Sub(was.At)
+			used += is.Used - was.Used
+			waited += is.Waited - was.Waited
+		}
+	}
+	return waited > elapsed && waited > 100*used
+}

@@ -35,3 +35,17 @@ func TestStarved(t *testing.T) {
 		}
 	}
 }
+
+func TestThreadsStarved(t *testing.T) {
+	before := Threads{1: {}, 2: {}, 3: {Used: time.Hour}} // the third one ends
+	for each, want := range map[Sample]bool{
+		{Used: 10 * time.Millisecond, Waited: 4 * time.Second}:  true,
+		{Used: 200 * time.Millisecond, Waited: 4 * time.Second}: false,
+		{Used: time.Millisecond, Waited: time.Second}:           false,
+	} {
+		each.At = each.At.Add(5 * time.Second)
+		if got := ThreadsStarved(before, Threads{1: each, 2: each}); got != want {
+			t.Errorf("%+v: %v", each, got)
+		}
+	}
+}

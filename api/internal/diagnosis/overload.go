@@ -51,7 +51,7 @@ func (in Input) starved(t *api.Task) bool {
 // blameNode makes a problem that of a starved task.
 func (in Input) blameNode(t *api.Task, p *satl.Problem) {
 	p.Cause = fault.Line("its probe times out while node " + in.Host(t.NodeID) + " is short of CPU")
-	p.Evidence = append(p.Evidence, "its tasks there wait for a CPU much longer than they run")
+	p.Evidence = append(p.Evidence, "its tasks or satld wait for a CPU much longer than they run")
 	p.Advice = "More tasks on that node will not help. Find what uses its CPUs with `satl stats` and top(1) there. Limit or move that, or give the node more CPUs."
 }
 

@@ -63,7 +63,7 @@ func (in Input) probeProblem(t *api.Task) *satl.Problem {
 		Kind: satl.ProbeFails, Cause: "its probe fails", Evidence: []string{fault.Line(t.Status.Err)},
 		Advice: fmt.Sprintf("Run it with %s to see its result.", command("health", "try", in.name())),
 	}
-	if condition.Of(t).Starved { // its node is too slow to send the evidence
+	if in.starved(t) { // its node is too slow to send the evidence
 		in.blameNode(t, p)
 	}
 	return p
