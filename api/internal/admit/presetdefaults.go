@@ -21,7 +21,7 @@ const (
 	// presetMonitor is enough for two failed probes of a published service.
 	presetMonitor = 15 * time.Second
 
-	filledMonitor         = "update-monitor"
+	filledMonitor         = preset.UpdateMonitor
 	filledRollbackMonitor = "rollback-monitor"
 )
 
@@ -36,9 +36,9 @@ type presetDefault struct {
 var presetDefaults = []presetDefault{
 	{"eject", clusterAllows(healthcheck.LabelEject), serviceLabel(healthcheck.LabelEject, "true")},
 	{"dns-vip", presetTarget.wantsVirtualIP, serviceLabel(allocator.LabelNameVIP, "true")},
-	{"restart-max-delay", always, serviceLabel(orchestrator.LabelMaxDelay, "1m")},
+	{preset.MaxDelay, always, serviceLabel(orchestrator.LabelMaxDelay, "1m")},
 	{preset.UpdateOrder, presetTarget.mayOverlap, field(func(s *swarm.ServiceSpec) *string { return &rollout(&s.UpdateConfig).Order }, swarm.UpdateOrderStartFirst)},
-	{"update-failure-action", always, field(func(s *swarm.ServiceSpec) *string { return &rollout(&s.UpdateConfig).FailureAction }, swarm.UpdateFailureActionRollback)},
+	{preset.FailureAction, always, field(func(s *swarm.ServiceSpec) *string { return &rollout(&s.UpdateConfig).FailureAction }, swarm.UpdateFailureActionRollback)},
 	{filledMonitor, always, field(func(s *swarm.ServiceSpec) *time.Duration { return &rollout(&s.UpdateConfig).Monitor }, presetMonitor)},
 	{"rollback-order", presetTarget.updatesStartFirst, field(func(s *swarm.ServiceSpec) *string { return &rollout(&s.RollbackConfig).Order }, swarm.UpdateOrderStartFirst)},
 	{filledRollbackMonitor, presetTarget.updatesStartFirst, field(func(s *swarm.ServiceSpec) *time.Duration { return &rollout(&s.RollbackConfig).Monitor }, presetMonitor)},
