@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"satld/internal/preset"
 	"satld/internal/restart"
 
 	"github.com/moby/swarmkit/v2/api"
@@ -116,4 +117,34 @@ func TestExcusedFailuresFailNoRollout(t *testing.T) {
 			t.Errorf("message %q", m)
 		}
 	})
+}
+
+// completesAfter returns the script of a task that starts and exits with 0 after d.
+func completesAfter(d time.Duration) func(*api.Task) script {
+	return func(t *api.Task) script {
+		s := good(t)
+		s.lives, s.complete = d, true
+		return s
+	}
+}
+
+func TestPresetBackoffIsForFailures(t *testing.T) {
+	for name, c := range map[string]struct {
+		filled string
+		script func(*api.Task) script
+		slowed bool
+	}{
+		"worker":               {preset.MaxDelay, completesAfter(20 * time.Second), false},
+		"crashes":              {preset.MaxDelay, failsAfter(20 * time.Second), true},
+		"the user's max-delay": {"", completesAfter(20 * time.Second), true},
+	} {
+		simulate(t, 1, func(s *sim) {
+			s.setScript(c.script)
+			s.create(simSpec(1, labels(LabelMaxDelay, "1m", preset.LabelFilled, c.filled)))
+			took := s.await(time.Hour, "ten runs", func() bool { return s.watch.made(1) > 10 })
+			if slowed := took > 10*23*time.Second; slowed != c.slowed {
+				t.Errorf("%s: ten runs took %v", name, took)
+			}
+		})
+	}
 }

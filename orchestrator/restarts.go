@@ -183,7 +183,7 @@ func (r restartPlanner) restart(sl *slot, t *api.Task) Change {
 	}
 	delay := policy.Delay
 	if counts {
-		delay, used = policy.DelayAfter(t.ID, used.InRow), used.Plus(policy, endedAt)
+		delay, used = policy.Next(t.ID, used, t.Status.State == api.TaskStateCompleted, endedAt)
 	}
 	successor := r.addSuccessor(&change, sl, old, used, loop.Later(endedAt, r.dueAt(t, r.now)).Add(delay))
 	if EndedByItself(t) {

@@ -57,3 +57,12 @@ func (p Policy) DelayAfter(taskID string, failures uint64) time.Duration {
 	h.Write([]byte(taskID))
 	return max(p.Delay, delay-time.Duration(float64(delay/jitterShare)*float64(h.Sum32())/(1<<32)))
 }
+
+// Next returns the delay after a task has completed or failed, and the tally with that restart. The
+// preset's back-off is only for failures, because many workers exit with 0 by design.
+func (p Policy) Next(taskID string, used Tally, completed bool, at time.Time) (time.Duration, Tally) {
+	if completed && p.PresetBackoff {
+		p.Backoff.Max = 0
+	}
+	return p.DelayAfter(taskID, used.InRow), used.Plus(p, at)
+}

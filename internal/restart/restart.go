@@ -13,6 +13,8 @@ import (
 	gogotypes "github.com/gogo/protobuf/types"
 	"github.com/moby/swarmkit/v2/api"
 	swarm "github.com/moby/swarmkit/v2/manager/orchestrator"
+
+	"satld/internal/preset"
 )
 
 // DefaultDelay is the restart delay of a spec that sets none, as in SwarmKit.
@@ -31,11 +33,14 @@ type Policy struct {
 	Max       uint64        // 0: unlimited
 	Window    time.Duration // 0: the lifetime of the spec version
 	Backoff   Backoff
+	// PresetBackoff is set if only the preset has chosen the back-off.
+	PresetBackoff bool `json:",omitempty"`
 }
 
 // PolicyOf returns the restart policy of a task.
 func PolicyOf(t *api.Task) Policy {
 	p := Policy{Condition: swarm.RestartCondition(t), Delay: DefaultDelay, Backoff: BackoffOf(t.ServiceAnnotations.Labels)}
+	p.PresetBackoff = preset.Filled(t.ServiceAnnotations.Labels, preset.MaxDelay)
 	r := t.Spec.Restart
 	if r == nil {
 		return p

@@ -151,7 +151,7 @@ func (r *Record) PlanAlone(now time.Time) bool {
 		if own.InRow = used.InRow; r.Phase.Passed() && now.Sub(r.Started) >= p.Backoff.ResetAfter {
 			own.InRow = 0
 		}
-		delay, own = p.DelayAfter(r.TaskID, own.InRow), own.Plus(*p, now)
+		delay, own = p.Next(r.TaskID, own, !r.Failed(), now)
 	}
 	r.Alone.Next, r.RestartAt, r.RestartDelay = own, now.Add(max(delay, electionTime)), 0
 	return true
