@@ -37,7 +37,7 @@ func (p *probes) start(c *Container, policy healthcheck.Policy, pid int, adopted
 	watch := func(id string, s healthcheck.Settings, v verdict) healthcheck.Watch {
 		made := p.maker.NewProbe(s, p.target(c, rec, pid))
 		return healthcheck.Watch{
-			ID: id, TaskID: rec.TaskID, Service: rec.ServiceID, Started: rec.Started,
+			ID: id, TaskID: rec.TaskID, Service: rec.ServiceID, Started: rec.Started, Proof: c.proof(),
 			Adopted: adopted, Proved: adopted && !v.Pending && !v.Waived && s.GatesRunning(), Withdrawn: adopted && v.Reason != "",
 			Settings: s, Probe: made, Changed: c.addVerdict, Failing: c.countFailing,
 			Around: load.around(id, s, made),

@@ -206,6 +206,7 @@ func (m *Monitor) fold(c *watched, r Result) {
 		m.log.Debug("health gate: control probe answered", "task_id", c.TaskID, "container", short(c.ID), "answered_by", string(c.health.Evidence.AnsweredBy))
 		return
 	}
+	c.foldProof(r)
 	m.metrics.probed(r)
 	if c.health.Excused {
 		m.metrics.excused.Inc()

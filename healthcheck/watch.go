@@ -37,6 +37,8 @@ type Watch struct {
 	// Current returns the Settings before each attempt, because a task's labels say which are guesses. It must not
 	// block, and may be nil.
 	Current func() Settings
+	// Proof may be nil.
+	Proof *Proof
 	// Required is called before each result is judged, and must not block. It may be nil.
 	Required func() Requirements
 	// Around makes each attempt by calling attempt, and may add to its result. It may block, and may be nil.
@@ -49,6 +51,7 @@ type Watch struct {
 type watched struct {
 	Watch
 	health     Health
+	proof      proofState
 	paused     bool
 	warnedFlap time.Time // when the last warning of flapping was logged
 	lane       *lane
@@ -102,7 +105,7 @@ func (c *watched) delay() time.Duration {
 	if c.health.controlDue {
 		return 0
 	}
-	return NextDelay(c.health, c.Settings)
+	return c.proofDelay(NextDelay(c.health, c.Settings))
 }
 
 // nextAttempt returns what the next attempt calls. That calls started when the probe runs.

@@ -39,6 +39,10 @@ type Condition struct {
 	Starved    bool          `json:",omitzero"` // its probes are slow, and other work on its node keeps it or satld from the CPUs
 	Waived     bool          `json:",omitzero"` // it runs without the HEALTHCHECK of its image, which has never passed in its service
 
+	// These are only set with the preset, from the task's first pass until its rollout has proven it.
+	Unconfirmed bool          `json:",omitzero"` // a probe has passed only once, or has failed since its last pass
+	Ran         time.Duration `json:",omitzero"` // until its process ended
+
 	// These only give notes in the service's status.
 	Redirect int  `json:",omitzero"` // the HTTP status of a redirect on which a probe passes
 	OOMKill  bool `json:",omitzero"` // the kernel has killed one of its processes for memory

@@ -56,11 +56,29 @@ func (r Record) Condition(nodeUnready bool) condition.Condition {
 	}
 	c.Waived = r.Live.Waived
 	c.Starved = r.Starved
+	if r.AwaitsProof() {
+		r.addProof(&c)
+	}
 	c.NodeShort = r.NodeShort
 	if c.Stop == condition.Live || c.Health == condition.Replaceable {
 		c.Overload = r.Overload
 	}
 	return c
+}
+
+// AwaitsProof reports whether the task has the preset, and has yet to prove its release.
+func (r Record) AwaitsProof() bool { return r.Preset && r.InRollout }
+
+// addProof adds what only the task's rollout needs to know. Other tasks save these writes to the store.
+func (r Record) addProof(c *condition.Condition) {
+	if !c.Passed() {
+		return
+	}
+	passesLate := r.Load == condition.Busy
+	c.Unconfirmed = c.Stop == condition.Live && r.Unconfirmed > 0 && !passesLate
+	if c.Stop == condition.Ended {
+		c.Ran = r.Finished.Sub(r.Started)
+	}
 }
 
 // cause returns why the last run has failed.

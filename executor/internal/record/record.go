@@ -138,6 +138,7 @@ type Record struct {
 
 	// These are not saved.
 	FailingProbes int    `json:"-"` // how many of its probes have a streak of failures, also below their thresholds
+	Unconfirmed   int    `json:"-"` // how many of its probes need another pass: see healthcheck.Proof
 	KeepsFailing  bool   `json:"-"` // it has failed the checks for ejection for long enough to lose its open connections
 	Pinned        bool   `json:"-"` // see condition.Condition
 	LimitsRefused string `json:"-"` // why the task keeps other limits than its spec has
@@ -170,7 +171,7 @@ func (r Record) EarlierRun() string {
 func (r *Record) EndRun() {
 	r.Phase, r.Reason, r.Killed, r.Error = PhaseStarting, "", false, ""
 	r.StopSignal, r.StopGrace, r.DrainBy, r.StopBy = 0, 0, time.Time{}, time.Time{}
-	r.InUse, r.HandedOver, r.FailingProbes = false, false, 0
+	r.InUse, r.HandedOver, r.FailingProbes, r.Unconfirmed = false, false, 0, 0
 	r.OOMKilled, r.NodeShort, r.SnapshotOf, r.CommandAt = false, false, nil, time.Time{}
 	r.Live, r.Ready, r.Outage, r.Failing = Verdict{}, Verdict{}, condition.Outage{}, ""
 	r.InPenalty, r.App = false, condition.App{}
