@@ -81,7 +81,7 @@ func (sl *slot) startDeadline(t *api.Task, now time.Time) (at time.Time, limit t
 		begin, limit = loop.Later(begin, since(t)), PrepareLimit
 	case t.Status.State == api.TaskStateStarting:
 		begin, limit = since(t), startLimit(t)
-	case condition.Of(t).Unhealthy():
+	case condition.Of(t).Unhealthy(), condition.Of(t).Unconfirmed && sl.sound(t):
 		begin, limit = since(t), WithdrawnLimit
 	default:
 		return time.Time{}, 0

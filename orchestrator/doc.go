@@ -74,6 +74,7 @@
 //
 // A task is live if it should run, whether or not it does, and is not absent. It is outdated if it runs an
 // older spec of its service. A new task is proven once it has served for the rollout's monitoring window.
+// With the preset its node must also have seen it pass again, and it stays watched until the update ends (rollout_preset.go).
 //
 // The rules are in docs/reference/health/rollouts.md, docs/reference/health/replacement.md and docs/reference/canaries.md.
 package orchestrator

@@ -23,6 +23,7 @@ type progress struct {
 	old        []*api.Task // live tasks of older specs
 	outdated   bool        // it has old tasks, or the last one ended and ran an older spec
 	attempted  bool        // the rollout created a task here
+	relapsed   bool        // the new task is proven, but unhealthy: see markRelapses
 	failure    *api.Task   // the task that failed in the rollout, or nil
 }
 
@@ -67,8 +68,8 @@ func (p *progress) awaitsProof() bool {
 }
 
 // inFlight reports whether the slot has a new task that is neither proven nor
-// failed.
-func (p *progress) inFlight() bool { return p.failure == nil && p.awaitsProof() }
+// failed, or that has relapsed.
+func (p *progress) inFlight() bool { return p.failure == nil && (p.awaitsProof() || p.relapsed) }
 
 // waits reports whether the new task waits for its volume. That can take days, so other slots are
 // updated meanwhile.

@@ -159,8 +159,8 @@ func (r restartPlanner) restart(sl *slot, t *api.Task) Change {
 	end := endOf(policy, t)
 	counts := !excused(t) || end != taskstate.NoEnd // a rollout must not go on from a slot that stays empty
 	if counts {
-		failed := r.recordOutcome(sl, old, didItsWork(t, policy))
-		if failed && newRolloutPlanner(r.snapshot).rollsBack(sl.key) {
+		failed := r.recordOutcome(sl, old, didItsWork(t, policy) || r.exitsByDesign(sl, t))
+		if failed && !r.firstCrashWithData(t) && newRolloutPlanner(r.snapshot).rollsBack(sl.key) {
 			return change // the rollback replaces the task
 		}
 	}
@@ -219,9 +219,10 @@ func didItsWork(t *api.Task, p restart.Policy) bool {
 		return false
 	}
 	// One that is never restarted and has a port was meant to keep serving.
-	publishes := t.Endpoint != nil && len(t.Endpoint.Ports) > 0
-	return p.Condition != api.RestartOnNone || !publishes
+	return p.Condition != api.RestartOnNone || !publishes(t)
 }
+
+func publishes(t *api.Task) bool { return t.Endpoint != nil && len(t.Endpoint.Ports) > 0 }
 
 // deferredEnd returns the last task of an empty slot, if it ended by itself while its node took no new task of a
 // global service. Otherwise it returns nil.
@@ -302,10 +303,11 @@ func (r restartPlanner) addSuccessor(change *Change, sl *slot, old *api.Task, us
 
 // recordOutcome marks a task that ended by itself as proven or failed, if a
 // rollout still watches its slot, and reports whether it failed. A task that was
-// meant to run once is proven when it completes.
+// meant to end is proven when it completes.
 func (r restartPlanner) recordOutcome(sl *slot, t *api.Task, completed bool) (failed bool) {
 	_, old := r.bySpec(sl)
-	watched := r.unproven(t) || len(old) > 0
+	failsLate := t.Status.State == api.TaskStateFailed && r.staysWatched(t)
+	watched := r.unproven(t) || len(old) > 0 || failsLate
 	if !watched || r.outdated[t.ID] {
 		return false
 	}
@@ -314,6 +316,11 @@ func (r restartPlanner) recordOutcome(sl *slot, t *api.Task, completed bool) (fa
 		return false
 	}
 	if !r.rollout.Active() {
+		return false
+	}
+	if r.firstCrashWithData(t) && endOf(restart.PolicyOf(t), t) == taskstate.NoEnd {
+		// Its successor decides, and so must not inherit a proof.
+		taskstate.Update(t, func(state *taskstate.State) { state.Rollout.ProvenAt = time.Time{} })
 		return false
 	}
 	taskstate.Update(t, func(state *taskstate.State) { state.Rollout.Fail(r.rollout.id) })

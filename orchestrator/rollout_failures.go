@@ -27,8 +27,12 @@ func (r rolloutPlanner) failOverdue() (changes []Change, next time.Time) {
 		if own.FailedIn == r.rollout.id && own.FailureReason != "" {
 			continue // it is marked already
 		}
-		if own.Unproven() && condition.Of(p.new).Restarts.Count > 0 {
+		if own.Unproven() && r.failedAlone(p.new) {
 			changes = append(changes, r.fail(p.new, "it failed while there was no leader, and was restarted by its node"))
+			continue
+		}
+		if r.keepsFlapping(p.new) {
+			changes = append(changes, r.fail(p.new, "it does not stay healthy for the monitor time: "+p.new.Status.Err))
 			continue
 		}
 		deadline, limit := p.startDeadline(p.new, r.now)
@@ -55,6 +59,9 @@ func overdue(t *api.Task, limit time.Duration) string {
 	text := fmt.Sprintf("still %s after %s", strings.ToLower(t.Status.State.String()), shortDuration(limit))
 	if t.Status.State == api.TaskStateStarting && t.Status.Err == "" {
 		return text + ": it has not passed its probes"
+	}
+	if condition.Of(t).Unconfirmed && t.Status.Err == "" {
+		return text + ": it has not passed its probes again"
 	}
 	if detail := cmp.Or(t.Status.Err, t.Status.Message); detail != "" {
 		text += ": " + detail
@@ -87,8 +94,7 @@ func (r rolloutPlanner) failures() (failed, total int, last *api.Task) {
 // rollsBack reports whether the rollout is rolled back if this slot fails too.
 func (r rolloutPlanner) rollsBack(key slotKey) bool {
 	config := r.rollout.config
-	updating := r.rollout.Active() && !r.rollout.IsRollback()
-	if !updating || config.action != api.UpdateConfig_ROLLBACK {
+	if !r.updating() || config.action != api.UpdateConfig_ROLLBACK {
 		return false
 	}
 	failed, total, _ := r.failures()
@@ -116,13 +122,14 @@ func (r rolloutPlanner) tooManyFailures() (change Change, tooMany bool) {
 	if !r.rollout.config.exceeds(failed, total) {
 		return Change{}, false
 	}
-	change = r.giveUp(fmt.Sprintf("due to failure or early termination of task %s: %s", last.ID, describe(last)))
+	change = r.giveUp(last)
 	change.Unchanged = []*api.Task{last}
 	return change, true
 }
 
-// giveUp takes the rollout's failure action.
-func (r rolloutPlanner) giveUp(why string) Change {
+// giveUp takes the rollout's failure action. last is the task that failed last.
+func (r rolloutPlanner) giveUp(last *api.Task) Change {
+	why := fmt.Sprintf("due to failure or early termination of task %s: %s", last.ID, describe(last))
 	service := r.withFallback()
 	if r.rollout.IsRollback() {
 		// A rollback is never rolled back.
@@ -133,6 +140,10 @@ func (r rolloutPlanner) giveUp(why string) Change {
 	}
 	if service.PreviousSpec == nil {
 		return storeRollout(service, r.rollout.Enter(rolloutstate.Paused, why+"; there is no previous spec to roll back to"))
+	}
+	if r.firstCrashWithData(last) {
+		// Its restart policy allows no second attempt.
+		return storeRollout(service, r.rollout.Enter(rolloutstate.Paused, why+"; one crash rolls back no service with data"))
 	}
 	service.Spec, service.SpecVersion = *service.PreviousSpec, service.PreviousSpecVersion
 	service.PreviousSpec, service.PreviousSpecVersion = nil, nil

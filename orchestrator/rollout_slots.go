@@ -9,6 +9,7 @@ import (
 
 	"github.com/moby/swarmkit/v2/api"
 
+	"satld/internal/condition"
 	"satld/internal/loop"
 	"satld/internal/reason"
 	"satld/internal/taskstate"
@@ -31,7 +32,7 @@ func (r rolloutPlanner) advance() (changes []Change, next time.Time) {
 		if serves && len(p.old) > 0 && !r.reaches(p.new) {
 			serves = false // its status may be from before a power cut
 		}
-		proven := serves && !proof.After(r.now)
+		proven := serves && !proof.After(r.now) || r.provenByExit(p)
 		if serves && !proven {
 			next = earliest(next, proof)
 		}
@@ -121,13 +122,16 @@ func (r rolloutPlanner) superseded(p *progress) (changes []Change) {
 }
 
 // provenAt returns when a task will have served for the monitoring window
-// without a break. ok is false if it does not serve now.
+// without a break. ok is false if it does not serve now, or needs another pass.
 func (r rolloutPlanner) provenAt(t *api.Task) (at time.Time, ok bool) {
 	if !r.sound(t) || t.DesiredState != api.TaskStateRunning {
 		return time.Time{}, false
 	}
 	if r.stateOf(t).Rollout.Promoted() {
 		return time.Time{}, true // it was watched as a canary
+	}
+	if condition.Of(t).Unconfirmed {
+		return time.Time{}, false
 	}
 	return loop.Later(since(t), r.Stepped).Add(r.rollout.config.window), true
 }

@@ -129,7 +129,7 @@ func (s *sim) step(t *api.Task) time.Duration {
 	s.mu.Unlock()
 
 	status := t.Status.Copy()
-	status.Err = ""
+	status.Err, status.AppliedBy = "", ""
 	var due time.Time
 	fail := func(state api.TaskState, text string) {
 		status.State, status.Err = state, text
@@ -172,6 +172,7 @@ func (s *sim) step(t *api.Task) time.Duration {
 		due = b.at.Add(b.script.lives)
 		if b.script.complete {
 			status.State, status.Message = api.TaskStateCompleted, "finished"
+			condition.Condition{Ran: b.script.lives}.Put(status)
 		} else {
 			fail(api.TaskStateFailed, b.script.err)
 		}

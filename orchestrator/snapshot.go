@@ -110,6 +110,7 @@ func (s *snapshot) rolloutProgress() (all []*progress) {
 			all = append(all, progressOf(sl, s))
 		}
 	}
+	s.markRelapses(all)
 	return all
 }
 
