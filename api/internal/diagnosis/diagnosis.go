@@ -47,6 +47,7 @@ type Input struct {
 	Served        served.Record
 	Required      map[string]string // see requiredBy
 	IgnoredLabels []string          // warnings about misspelled ones
+	Undone        uint64            // see undoneRevision
 
 	local bool // made from this node's containers, which lack most of the spec
 }
@@ -137,6 +138,7 @@ func Of(in Input) satl.Diagnosis {
 		in.adviseForStack(d.Problem)
 		in.adviseForStack(d.LastFailure)
 	}
+	in.adviseAfterRollback(d)
 	d.Summary = in.summary(d, completed)
 	if d.Job {
 		d.Serving, d.Stable, d.Desired = 0, 0, 0
