@@ -11,6 +11,7 @@ import (
 	"github.com/docker/docker/api/types/swarm"
 
 	"satld/api/satl"
+	"satld/internal/preset"
 	"satld/internal/rolloutstate"
 )
 
@@ -128,6 +129,8 @@ func (s sight) judge() outcome {
 	}
 	switch d := s.diagnosis; {
 	case d == nil || d.Problem == nil:
+	case s.acceptedWorker(d.Problem):
+		return outcome{result: serving, text: count(n, desired) + ", restarted after exit code 0"}
 	case d.State.Broken() && restart == swarm.RestartPolicyConditionAny && s.keepsCompleting():
 		return outcome{result: broken, text: "it does not keep running"}
 	case d.Problem.Kind == satl.PortClosed && d.Serving < d.Desired:
@@ -147,6 +150,21 @@ func (s sight) judge() outcome {
 // startedWithin reports whether any of the running tasks has run for less than d.
 func (s sight) startedWithin(d time.Duration, running []swarm.Task) bool {
 	return slices.ContainsFunc(running, func(t swarm.Task) bool { return s.now.Sub(t.Status.Timestamp) < d })
+}
+
+// acceptedWorker reports whether a problem is only the exit with 0 of a worker whose update has completed with the preset.
+// That update takes long enough for its first tasks to exit several times.
+func (s sight) acceptedWorker(p *satl.Problem) bool {
+	accepted := updateOf(&s.service).State == swarm.UpdateStateCompleted && preset.Filled(s.service.Spec.Labels, preset.FailureAction)
+	if !accepted || p.Kind != satl.Exits || restartCondition(s.service) != swarm.RestartPolicyConditionAny {
+		return false
+	}
+	return s.hasExited() && !slices.ContainsFunc(s.tasks, failed)
+}
+
+// hasExited reports whether any task has exited with 0.
+func (s sight) hasExited() bool {
+	return slices.ContainsFunc(s.tasks, func(t swarm.Task) bool { return t.Status.State == swarm.TaskStateComplete })
 }
 
 // keepsCompleting reports whether the tasks of a slot have exited with code 0 several times during the deploy, as a
@@ -209,6 +227,9 @@ func (s sight) serves() bool {
 // a program that crashes also runs for a moment.
 func (s sight) proven(running []swarm.Task) bool {
 	monitor := cmp.Or(cmp.Or(s.service.Spec.UpdateConfig, &swarm.UpdateConfig{}).Monitor, defaultMonitor)
+	if s.hasExited() && preset.Filled(s.service.Spec.Labels, preset.UpdateMonitor) {
+		monitor = defaultMonitor // a worker that exits by design may never run for the preset's time
+	}
 	if s.steadyFor >= monitor {
 		return true
 	}

@@ -13,6 +13,7 @@ import (
 
 	"satld/api/satl"
 	"satld/cmd/satl/internal/deploy"
+	"satld/internal/preset"
 	"satld/internal/reason"
 )
 
@@ -63,6 +64,12 @@ func TestOutcomes(t *testing.T) {
 		s.tasks = tasks(earlier, "starting", "starting")
 		s.diagnosis.State, s.diagnosis.Problem = satl.Down, &satl.Problem{Kind: satl.ProbeFails}
 	}
+	presetMonitor := func(s *sight) {
+		s.service.Spec.Labels = map[string]string{preset.LabelFilled: preset.FailureAction + "," + preset.UpdateMonitor}
+		s.service.Spec.UpdateConfig = &swarm.UpdateConfig{Monitor: 15 * time.Second}
+		s.tasks = tasks(now.Add(-6*time.Second), "running", "running")
+	}
+	hasExited := func(s *sight) { s.tasks = append(s.tasks, tasks(earlier, "complete")...) }
 	accepted := func(s *sight) { s.service.UpdateStatus = &swarm.UpdateStatus{State: "completed", CompletedAt: &now} }
 	held := update("paused", reason.CanariesHeld.String())
 	type edits = []func(*sight)
@@ -71,6 +78,10 @@ func TestOutcomes(t *testing.T) {
 		want  result
 	}{
 		"tasks have run for long":          {nil, serving},
+		"a server with the preset":         {edits{presetMonitor}, pending},
+		"a worker with the preset":         {edits{presetMonitor, hasExited}, serving},
+		"a worker after its update":        {edits{presetMonitor, migrates, problem(satl.Exits), accepted}, serving},
+		"crashes after its update":         {edits{presetMonitor, have("complete", "failed"), problem(satl.Exits), accepted}, pending},
 		"the rollout has not begun":        {edits{have()}, pending},
 		"tasks have just started":          {edits{young}, pending},
 		"and stay for the monitor time":    {edits{young, func(s *sight) { s.steadyFor = defaultMonitor }}, serving},
