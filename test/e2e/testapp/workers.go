@@ -25,7 +25,7 @@ var (
 )
 
 // pool is a server with a fixed capacity. A request takes as long as its parameter "for" says. While
-// /tmp/locked exists, the workers are deadlocked.
+// /tmp/locked exists, the workers are deadlocked. With /tmp/thrashing, they are slow.
 type pool struct {
 	host    string
 	started time.Time
@@ -93,6 +93,9 @@ func (p *pool) work(r *http.Request) {
 	takes, _ := time.ParseDuration(r.FormValue("for")) // a probe takes no time
 	if time.Since(p.started) < *workerStart/2 {
 		takes *= 2
+	}
+	if exists("/tmp/thrashing") {
+		takes += 4 * time.Second
 	}
 	time.Sleep(takes)
 }

@@ -76,8 +76,41 @@ var allOverloadCases = []overloadCase{
 		name: "deadlock", text: "one task is deadlocked", haproxy: true, goal: reaches(98),
 		server: modelServer(), replicas: 3, probe: httpProbe, load: spike(0.7, 0.7), event: after(calmTime, inTasks(1, "touch /tmp/locked")),
 	},
+	{
+		name: "burst", text: "5 s at 500 %",
+		server: modelServer(), replicas: 3, probe: commandProbe, load: burst(0.7, 5, 5*time.Second),
+	},
+	{
+		name: "own-timeout", text: "120 %, and wget gives up after 2 s",
+		server: modelServer(), replicas: 3, probe: []string{"--health-cmd=timeout 2 wget -qO /dev/null http://127.0.0.1/health"}, load: spike(0.7, 1.2),
+	},
+	{
+		name: "slow-task", text: "one task needs 4 s more for everything",
+		server: modelServer(), replicas: 3, probe: httpProbe, load: spike(0.7, 0.7), event: after(calmTime, inTasks(1, "touch /tmp/thrashing")),
+	},
+	{
+		name: "all-locked", text: "all tasks are deadlocked at 70 %",
+		server: modelServer(), replicas: 3, probe: httpProbe, load: spike(0.7, 0.7), event: after(calmTime, inTasks(3, "touch /tmp/locked")),
+	},
 
 	// Broken sites.
+	{
+		name: "stuck-503", text: "all tasks answer 503 until a restart",
+		server: gunicornShop, replicas: 2, probe: httpProbe, load: fewVisitors, event: inTasks(2, "touch /tmp/unavailable"),
+	},
+	{
+		name: "half-errors", text: "all tasks answer 500 half of the time",
+		server: gunicornShop, replicas: 2, probe: httpProbe, load: fewVisitors, event: inTasks(2, "touch /tmp/flaky"),
+	},
+	{
+		name: "pause", text: "all tasks hang for 20 s",
+		server: phpSite(time.Minute), replicas: 2, probe: commandProbe, load: fewVisitors,
+		event: inTasks(2, "touch /tmp/locked; (sleep 20; rm /tmp/locked) >/dev/null 2>&1 &"),
+	},
+	{
+		name: "crash-loop", text: "a site crashes every 30 s",
+		server: gunicornShop, replicas: 1, flags: []string{"--env=RELEASE=crashes"}, probe: httpProbe, load: fewVisitors, fromCreation: true,
+	},
 	{
 		name: "leak", text: "all tasks answer 500 after 5 s",
 		server: gunicornShop, replicas: 2, probe: httpProbe, load: fewVisitors, event: inTasks(2, "touch /tmp/leaked"),
@@ -105,6 +138,14 @@ var allOverloadCases = []overloadCase{
 	},
 
 	// One replica with data.
+	{
+		name: "data-hang", text: "data; php-fpm hangs",
+		server: phpSite(time.Minute), replicas: 1, flags: dataVolume, probe: commandProbe, load: fewVisitors, event: inTasks(1, "touch /tmp/locked"),
+	},
+	{
+		name: "data-503", text: "data; 503 until a restart",
+		server: gunicornShop, replicas: 1, flags: dataVolume, probe: httpProbe, load: fewVisitors, event: inTasks(1, "touch /tmp/unavailable"),
+	},
 	{
 		name: "data-500", text: "data; a release answers 500", goal: reportsOutage,
 		server: phpSite(time.Minute), replicas: 1, flags: dataVolume, probe: httpProbe, load: fewVisitors, event: release("fails"),

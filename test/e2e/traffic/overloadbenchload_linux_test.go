@@ -59,9 +59,11 @@ func steady(path string, rate float64, lasts time.Duration) visitors {
 }
 
 // spike returns a minute at the peak amid the usual load. Both are shares of the capacity.
-func spike(usual, peak float64) visitors {
+func spike(usual, peak float64) visitors { return burst(usual, peak, time.Minute) }
+
+func burst(usual, peak float64, lasts time.Duration) visitors {
 	return visitors{path: "/?for=500ms", phases: []loadPhase{
-		{usual * capacity, calmTime}, {peak * capacity, time.Minute}, {usual * capacity, 2 * time.Minute},
+		{usual * capacity, calmTime}, {peak * capacity, lasts}, {usual * capacity, 2 * time.Minute},
 	}}
 }
 
