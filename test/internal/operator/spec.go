@@ -64,6 +64,9 @@ func (o *Operator) spec(name string, s schedule.Service) swarm.ServiceSpec {
 	} else if s.Has(schedule.Unnamed) && s.Has(schedule.Preset) {
 		update.Order = ""
 	}
+	if s[schedule.Preset] == schedule.PresetWithTimes {
+		update.Monitor = 0
+	}
 	rollback := update
 	if s.Has(schedule.RollBackStopFirst) {
 		rollback.Order = swarm.UpdateOrderStopFirst
@@ -111,7 +114,9 @@ func serviceLabels(s schedule.Service) map[string]string {
 	set(schedule.Preset, "satl.preset", "production")
 	set(schedule.Preset, "satl.traffic.eject", "false")
 	set(schedule.Preset, "satl.dns.vip", "false")
-	set(schedule.Preset, "satl.restart.max-delay", "5s")
+	if s[schedule.Preset] == schedule.PresetRules {
+		labels["satl.restart.max-delay"] = "5s"
+	}
 	set(schedule.RequiresDB, "satl.health.requires", "db")
 	set(schedule.AfterDB, labelAfter, "db")
 	set(schedule.ReplaceParallelism, "satl.health.replace-parallelism", strconv.Itoa(s[schedule.ReplaceParallelism]))
@@ -151,7 +156,7 @@ func (o *Operator) template(name string, s schedule.Service) swarm.TaskSpec {
 	}
 	if s.Has(schedule.Unroute) {
 		c.Labels["satl.health.action"] = "unroute"
-	} else if s.Has(schedule.Preset) {
+	} else if s[schedule.Preset] == schedule.PresetRules {
 		c.Labels["satl.health.start-limit"] = "10s"
 	}
 	switch s[schedule.Volume] {

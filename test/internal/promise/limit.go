@@ -61,7 +61,7 @@ type Symptom int
 // The symptoms.
 const (
 	Errors Symptom = iota // it answers 503
-	Hangs
+	Hangs                 // or it fails only after the probe's timeout
 )
 
 // Ejection is the limit in docs/reference/health/broken-tasks.md: "1 s if it refuses connections or answers with

@@ -24,6 +24,24 @@ func (t *Tally) Add(o Tally) {
 	}
 }
 
+// Since returns what was counted after an earlier state of the tally.
+func (t Tally) Since(earlier Tally) Tally {
+	t.Sent -= earlier.Sent
+	for e, n := range earlier.Failed {
+		t.Failed[e] -= n
+	}
+	return t
+}
+
+// FailedPercent returns the share of the requests that failed, whatever their excuse.
+func (t Tally) FailedPercent() float64 {
+	var failed int
+	for _, n := range t.Failed {
+		failed += n
+	}
+	return 100 * float64(failed) / float64(max(1, t.Sent))
+}
+
 // Lost returns how many requests failed while a healthy task was reachable.
 func (t Tally) Lost() (lost int) {
 	for e := range excuses {

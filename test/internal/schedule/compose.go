@@ -26,7 +26,7 @@ func (g *generator) addSharers() {
 // addReplica adds a service with an Unnamed volume.
 func (g *generator) addReplica() {
 	writes := pick(g, WrittenAtStart, WrittenAtStart, WrittenAtStop, WrittenAtStop, NeverWritten)
-	order := pick(g, Setting{Preset, 1}, Setting{StopFirst, 1})
+	order := pick(g, Setting{Preset, PresetRules}, Setting{StopFirst, 1})
 	g.addService(Cache, []Setting{{Unnamed, writes}, order}, Update, Update, Update, Scale, Scale)
 }
 

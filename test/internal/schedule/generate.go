@@ -98,7 +98,7 @@ func Generate(seed uint64) Schedule {
 		g.createAllWith(Setting{AppHealth, 1})
 	}
 	if g.oneIn(5) {
-		g.createAllWith(Setting{Preset, 1})
+		g.createAllWith(Setting{Preset, PresetRules})
 		g.addSpikes()
 	}
 	if g.oneIn(4) {
@@ -120,7 +120,26 @@ func Generate(seed uint64) Schedule {
 	case 11, 12:
 		g.addReplica()
 	}
+	if seed%17 >= 13 {
+		g.addSlowErrors()
+	}
 	return g.Schedule
+}
+
+// addSlowErrors now and then lets one task of the first service fail slowly, or all, or those of a new version.
+func (g *generator) addSlowErrors() {
+	steps := g.Steps
+	g.Steps = nil
+	for _, step := range steps {
+		g.add(step)
+		if step.Op != Wait || !g.oneIn(5) {
+			continue
+		}
+		g.version++
+		release := Step{Op: Update, Service: Services[0], Settings: []Setting{{Version, g.version}, {App, Leaking}}}
+		fault := Step{Op: FailSlowly, Service: Services[0], Task: g.IntN(3), For: g.seconds(0, 0, 13, 70)}
+		g.add(pick(g, fault, fault, fault, release), Step{Op: Wait, For: g.seconds(1, 12, 40)})
+	}
 }
 
 // addFaults gives a node a fault now and then, for one of some times in seconds.

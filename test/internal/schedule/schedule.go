@@ -62,7 +62,7 @@ type Step struct {
 	// for a node, it selects that task's node.
 	Task       int
 	Node, Peer Node
-	For        time.Duration // how long a fault lasts
+	For        time.Duration // how long a fault lasts; without it, that of a task lasts until its process ends
 	Settings   []Setting
 }
 
@@ -141,6 +141,11 @@ const (
 	// Rename deploys a Stacked service under its OtherName, with Settings changed, and removes it in the same write. In all
 	// steps, either name stands for the service that exists. Only the simulation plays it.
 	Rename
+
+	// FailSlowly is like Fail, but clients and probes get 500 after 5 s, which is longer than a probe's timeout. Measure
+	// is a Wait whose requests are also counted by themselves. Only the simulation plays these two.
+	FailSlowly
+	Measure
 )
 
 var opNames = []string{
@@ -152,7 +157,7 @@ var opNames = []string{
 	Crash: "crash", Fail: "fail", Hang: "hang", Busy: "busy", SlowPulls: "slow-pulls",
 	Unplug: "unplug", Cut: "cut", CutData: "cut-data", Freeze: "freeze", Stop: "stop", Kill: "kill", PowerOff: "power-off", Reboot: "reboot", Leave: "leave", Lose: "lose",
 	Flush: "flush", FullDisk: "full-disk", Readdress: "readdress", Try: "try", Run: "run", DeployJob: "deploy-job", RollBackJob: "roll-back-job", Spike: "spike",
-	ComposeStop: "compose-stop", ComposeStart: "compose-start", Rename: "rename",
+	ComposeStop: "compose-stop", ComposeStart: "compose-start", Rename: "rename", FailSlowly: "fail-slowly", Measure: "measure",
 }
 
 func (o Op) String() string { return opNames[o] }
@@ -163,7 +168,7 @@ func (o Op) Command() bool {
 }
 
 // OnTasks reports whether the step is a fault of tasks.
-func (o Op) OnTasks() bool { return Crash <= o && o <= Busy }
+func (o Op) OnTasks() bool { return Crash <= o && o <= Busy || o == FailSlowly }
 
 // OnNode reports whether the step needs a node.
 func (o Op) OnNode() bool { return MoveVolume <= o && o <= Run && !o.OnTasks() }

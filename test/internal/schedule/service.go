@@ -66,12 +66,21 @@ const (
 
 // The values of App.
 const (
-	Good      = iota
-	Slow      // needs some seconds to start, and ignores its stop signal
-	WrongPort // passes its probes, but does not listen where its published port leads
-	Crashing  // exits before it answers
-	Broken    // answers 503
-	Missing   // is in no registry
+	Good       = iota
+	Slow       // needs some seconds to start, and ignores its stop signal
+	Leaking    // passes its probes once, and then fails as with FailSlowly until it ends
+	ShortLived // crashes after 30 s
+	WrongPort  // passes its probes, but does not listen where its published port leads
+	Crashing   // exits before it answers
+	Broken     // answers 503
+	Missing    // is in no registry
+)
+
+// The values of Preset.
+const (
+	NoPreset        = iota
+	PresetRules     // the start limit, the update's monitor and the restart delay stay as without it
+	PresetWithTimes // it fills these in too
 )
 
 // The values of Volume.
@@ -130,7 +139,7 @@ var fieldNames = []string{
 }
 
 var valueNames = [fields][]string{
-	App:       {Good: "good", Slow: "slow", WrongPort: "wrong-port", Crashing: "crashing", Broken: "broken", Missing: "missing"},
+	App:       {Good: "good", Slow: "slow", Leaking: "leaking", ShortLived: "short-lived", WrongPort: "wrong-port", Crashing: "crashing", Broken: "broken", Missing: "missing"},
 	Unnamed:   {NoUnnamed: "none", WrittenAtStart: "written-at-start", WrittenAtStop: "written-at-stop", NeverWritten: "never-written"},
 	Migration: {NoMigration: "none", GoodMigration: "good", BadMigration: "bad"},
 	On:        {OnAny: "any", OnWorkers: "workers", OnLabelled: "labelled"},
@@ -163,6 +172,9 @@ func (s Service) Has(f Field) bool { return s[f] != 0 }
 
 // Works reports whether the service's image can pass its probes, and so get traffic.
 func (s Service) Works() bool { return s[App] <= WrongPort }
+
+// FailsLater reports whether the service's image passes its probes only at first.
+func (s Service) FailsLater() bool { return s[App] == Leaking || s[App] == ShortLived }
 
 // Revision returns only the fields whose change always replaces the tasks.
 func (s Service) Revision() Service {

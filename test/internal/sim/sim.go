@@ -73,6 +73,7 @@ type Result struct {
 	Steps    int // how many were played
 	Trace    string
 	Requests promise.Tally
+	Measured promise.Tally // those during schedule.Measure
 }
 
 func (r Result) String() string { return fmt.Sprintf("%s: %s", r.Broken, r.Detail) }

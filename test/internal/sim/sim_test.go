@@ -39,15 +39,12 @@ func TestCluster(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	files, err := filepath.Glob(*scripts)
-	if err != nil || len(files) == 0 {
-		t.Fatalf("no scripts in %s: %v", *scripts, err)
-	}
-	for _, file := range files {
-		t.Run("script="+strings.TrimSuffix(filepath.Base(file), ".steps"), func(t *testing.T) { play(t, p, read(t, file), false, func(promise.Tally) {}) })
+	for _, file := range glob(t, *scripts) {
+		t.Run("script="+scriptName(file), func(t *testing.T) { play(t, p, read(t, file), false, func(promise.Tally) {}) })
 	}
 	t.Run("failure", func(t *testing.T) { testFailure(t, p) })
 	t.Run("lost-name", func(t *testing.T) { testLostName(t, p) })
+	testPreset(t, p)
 	var sum seedTally
 	t.Cleanup(func() { sum.report(t) })
 	for _, seed := range selectedSeeds() {
@@ -94,6 +91,16 @@ func selectedSeeds() (all []uint64) {
 	return all
 }
 
+func glob(t *testing.T, pattern string) []string {
+	files, err := filepath.Glob(pattern)
+	if err != nil || len(files) == 0 {
+		t.Fatalf("no scripts in %s: %v", pattern, err)
+	}
+	return files
+}
+
+func scriptName(file string) string { return strings.TrimSuffix(filepath.Base(file), ".steps") }
+
 func read(t *testing.T, file string) schedule.Schedule {
 	text, err := os.ReadFile(file)
 	if err != nil {
@@ -113,9 +120,15 @@ func play(t *testing.T, p Player, s schedule.Schedule, shrink bool, count func(p
 	if err == nil && shrink && r.Broken != "" && r.Broken != Runs {
 		s, r, err = p.Shrink(t.Context(), s, r)
 	}
-	switch {
-	case err != nil:
+	if err != nil {
 		t.Fatal(err)
+	}
+	report(t, s, r)
+}
+
+// report fails the test if a rule is broken.
+func report(t *testing.T, s schedule.Schedule, r Result) {
+	switch {
 	case r.Broken != "":
 		t.Errorf("%v\n\nAs a file in testdata, these steps are a test:\n\n%v\n%s", r, s, r.Trace)
 	case *trace:

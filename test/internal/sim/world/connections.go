@@ -60,8 +60,8 @@ func (s *service) keepConnection(m *machine) {
 		p.clients[m] = time.Time{}
 	case since.IsZero():
 		p.clients[m] = time.Now()
-	case within(0, p.hanging) && within(closing+silence, since):
-	case within(0, p.hanging) && !p.crowded.IsZero() && within(overloadMemory+closing+silence, since): // it still counts as busy
+	case within(0, p.timesOutUntil()) && within(closing+silence, since):
+	case within(0, p.timesOutUntil()) && !p.crowded.IsZero() && within(overloadMemory+closing+silence, since): // it still counts as busy
 	case !within(closing, since):
 		s.w.broken(sim.Connection, "the connection through %v to %v is still open, although %s", m.name, p, why)
 	}

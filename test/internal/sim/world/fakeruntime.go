@@ -13,9 +13,6 @@ import (
 	"github.com/containerd/errdefs"
 	"github.com/docker/docker/api/types/container"
 
-	"satld/healthcheck"
-	"satld/healthcheck/probe"
-	"satld/internal/loop"
 	"satld/jail"
 	"satld/test/internal/operator"
 	"satld/test/internal/schedule"
@@ -158,42 +155,4 @@ func (fakeRuntime) Usage(context.Context, string) (container.StatsResponse, erro
 
 func (fakeRuntime) Logs(context.Context, string, jail.LogQuery, func(jail.LogLine) error) error {
 	return nil
-}
-
-// prober is the monitor, with probes that ask a process instead of a socket.
-type prober struct {
-	*healthcheck.Monitor
-	d *daemon
-}
-
-func (p prober) NewProbe(s healthcheck.Settings, t probe.Target) probe.Probe {
-	if s.Path == operator.TrialPath {
-		return trialProbe{t.ContainerID, p.d.m}
-	}
-	return fakeProbe{t.ContainerID, s.Path, s.Port, p.d.m}
-}
-
-type fakeProbe struct {
-	id, path string
-	port     uint16
-	m        *machine
-}
-
-func (f fakeProbe) Attempt(ctx context.Context, timeout time.Duration) probe.Result {
-	r, takes := probe.Result{ExitCode: 1, Outcome: "503", Output: "status 503", By: probe.Application}, time.Millisecond
-	f.m.w.locked(func() { // also for a frozen daemon, whose timers would take a probe that is held up for a failure
-		p := f.m.processes[f.id]
-		p.checkPort(f.port, operator.ListenPort(p.revision))
-		switch live := f.path == operator.LivePath; {
-		case within(0, p.hanging), p.swamped():
-			r, takes = probe.Result{ExitCode: -1, Outcome: "timed_out", Output: "no answer", By: probe.Nothing}, timeout
-		case p.answers(), live && p.revision.Has(schedule.Readiness) && p.listening() && !within(0, p.failing):
-			r = probe.Result{Outcome: "200", By: probe.Application}
-			p.passedLive, p.passedReady = p.passedLive || live, p.passedReady || !live
-		}
-	})
-	r.Start = time.Now()
-	loop.Sleep(ctx, takes)
-	r.End = time.Now()
-	return r
 }

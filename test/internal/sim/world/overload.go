@@ -35,7 +35,7 @@ func (p *process) serveCrowd() {
 	if p.routed && within(0, p.service.spikeEnds) {
 		p.crowded = time.Now()
 	}
-	if p.swamped() {
+	if p.swamped() || p.routed && within(0, p.failingSlowly) { // an error is an answer too
 		p.crowdAnswers++
 	}
 }
@@ -45,7 +45,7 @@ func (p *process) swamped() bool { return within(backlog, p.crowded) && p.answer
 
 // crowdSockets returns a connection that stands for those of the spike. It does not prolong a drain.
 func (p *process) crowdSockets() []sockets.Conn {
-	if !within(overloadMemory, p.crowded) {
+	if !within(overloadMemory, p.crowded) && !within(0, p.failingSlowly) {
 		return nil
 	}
 	return []sockets.Conn{{

@@ -44,6 +44,7 @@ type process struct {
 	crowdAnswers int64
 
 	failing, hanging, busy  time.Time // until then
+	failingSlowly           time.Time // the same
 	harmed                  time.Time // when it last stopped answering
 	passedLive, passedReady bool
 	trials                  []bool // whether each trial of a probe has passed
@@ -102,7 +103,7 @@ func (p *process) listening() bool {
 
 // recovers returns when the last fault of the process ends.
 func (p *process) recovers() time.Time {
-	return slices.MaxFunc([]time.Time{p.failing, p.hanging, p.busy}, time.Time.Compare)
+	return slices.MaxFunc([]time.Time{p.failing, p.failingSlowly, p.hanging, p.busy}, time.Time.Compare)
 }
 
 // answers reports whether a request succeeds now, at the port on which the process listens.
@@ -124,7 +125,7 @@ func (p *process) healthy() bool { return p.answers() && p.passed() && !p.recove
 
 // symptom returns how the process has failed since it was last harmed.
 func (p *process) symptom() promise.Symptom {
-	if p.hanging.After(p.harmed) {
+	if p.timesOutUntil().After(p.harmed) {
 		return promise.Hangs
 	}
 	return promise.Errors
@@ -149,6 +150,9 @@ func (p *process) start() {
 	p.service.checkStart(p)
 	if p.revision[schedule.App] == schedule.Crashing {
 		p.endAfter(time.Second, 1, "crashes")
+	}
+	if p.revision[schedule.App] == schedule.ShortLived {
+		p.harmAfter(shortLife, schedule.Crash)
 	}
 }
 

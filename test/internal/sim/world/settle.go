@@ -144,6 +144,10 @@ func (s *service) explains(d satl.Diagnosis) bool {
 	if d.Problem.Job != "" && s.w.nodesFor(schedule.Default) == 0 {
 		return true // no node takes its migration
 	}
+	staysBroken := func(p *process) bool { return p.needsRestart() && p.revision.Has(schedule.Unroute) }
+	if slices.ContainsFunc(s.running(), staysBroken) {
+		return true // the operator wants no restart
+	}
 	specs := []schedule.Service{s.spec}
 	if d.Rollout.Paused() || d.Rollout.Active() || slices.ContainsFunc(s.running(), (*process).unready) { // some slots keep earlier specs
 		specs = s.specs
@@ -168,7 +172,7 @@ func (s *service) explains(d satl.Diagnosis) bool {
 			}
 		}
 		failures := s.w.refusals() + count(s.processes, func(p *process) bool { return p.crashed() || !p.recovers().IsZero() })
-		return !spec.Works() || spec.Has(schedule.Attempts) && failures > spec[schedule.Attempts]
+		return !spec.Works() || spec.FailsLater() || spec.Has(schedule.Attempts) && failures > spec[schedule.Attempts]
 	})
 }
 

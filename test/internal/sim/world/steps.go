@@ -36,6 +36,8 @@ func (w *world) play(step schedule.Step) {
 	switch {
 	case step.Op == schedule.Wait:
 		time.Sleep(step.For)
+	case step.Op == schedule.Measure:
+		w.measure(step.For)
 	case step.Op == schedule.Settle:
 		w.settle()
 	case step.Op == schedule.Expect:
@@ -57,6 +59,13 @@ func (w *world) play(step schedule.Step) {
 	}
 	w.locked(w.check)
 	time.Sleep(time.Millisecond) // or else tasks of two steps have the same age
+}
+
+func (w *world) measure(d time.Duration) {
+	var before promise.Tally
+	w.locked(func() { before = w.tally })
+	time.Sleep(d)
+	w.locked(func() { w.measured.Add(w.tally.Since(before)) })
 }
 
 func (w *world) machineOf(step schedule.Step) *machine {
@@ -173,35 +182,6 @@ func (w *world) lasts(step schedule.Step, end func()) {
 		w.logf("end of %v", step)
 		end()
 	})
-}
-
-func (w *world) harmTasks(step schedule.Step) {
-	until := time.Now().Add(step.For)
-	tasks := w.tasksOf(step)
-	for _, p := range tasks {
-		if p.answers() {
-			p.harmed = time.Now()
-		}
-		switch step.Op {
-		case schedule.Crash:
-			p.dropAll(promise.Crash)
-			p.end(1, "crashes")
-			continue
-		case schedule.Fail:
-			p.failing = loop.Later(p.failing, until)
-		case schedule.Hang:
-			p.hanging = loop.Later(p.hanging, until)
-		case schedule.Busy:
-			p.busy = loop.Later(p.busy, until)
-		}
-		w.logf("  %v stops answering", p)
-	}
-	for _, p := range tasks {
-		p.dropAll(promise.Failing)
-	}
-	if step.For > 0 {
-		w.lasts(step, func() {})
-	}
 }
 
 func (w *world) harmMachine(m *machine, step schedule.Step) {

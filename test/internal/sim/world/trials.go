@@ -120,7 +120,7 @@ func (f trialProbe) Attempt(ctx context.Context, timeout time.Duration) probe.Re
 	r, takes := probe.Result{Start: time.Now(), Output: fmt.Sprint("HTTP ", operator.TrialPasses), By: probe.Application}, time.Millisecond
 	f.m.w.locked(func() {
 		p := f.m.processes[f.id]
-		if within(0, p.hanging) {
+		if within(0, p.timesOutUntil()) {
 			r.ExitCode, r.Output, r.By, takes = -1, "no answer", probe.Nothing, timeout
 		} else if p.answers() {
 			r.ExitCode, r.Output = 1, fmt.Sprint("HTTP ", operator.TrialFails)

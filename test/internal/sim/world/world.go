@@ -48,6 +48,7 @@ type world struct {
 	failed   bool
 	step     int
 	tally    promise.Tally
+	measured promise.Tally // see schedule.Measure
 
 	rolesChanged time.Time
 	move         *move // nil unless a machine changes its address
@@ -84,7 +85,7 @@ func Play(s schedule.Schedule, cfg Config) sim.Result {
 		w.settleMessages()
 		w.locked(func() {
 			if !w.failed {
-				w.result <- sim.Result{Requests: w.tally}
+				w.result <- sim.Result{Requests: w.tally, Measured: w.measured}
 			}
 		})
 	}()
@@ -142,7 +143,7 @@ func (w *world) logf(format string, args ...any) {
 
 // broken ends the simulation; the caller holds the lock.
 func (w *world) broken(rule sim.Rule, format string, args ...any) {
-	if r := (sim.Result{Broken: rule, Detail: fmt.Sprintf(format, args...), Steps: w.step, Requests: w.tally}); !w.failed {
+	if r := (sim.Result{Broken: rule, Detail: fmt.Sprintf(format, args...), Steps: w.step, Requests: w.tally, Measured: w.measured}); !w.failed {
 		w.failed = true
 		w.logf("BROKEN %v", r)
 		w.logTasks()
