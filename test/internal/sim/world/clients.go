@@ -42,10 +42,9 @@ type client struct {
 	current []netip.Addr    // what the name resolves to now
 	outage  time.Time       // when that last had no serving task
 
-	sent         int
-	logged       promise.Excuse         // the last one in the trace; None while all targets answer
-	ejectable    map[*process]time.Time // since when each of its targets should be ejected
-	shortOfTasks time.Time              // see watchOverload
+	sent      int
+	logged    promise.Excuse         // the last one in the trace; None while all targets answer
+	ejectable map[*process]time.Time // since when each of its targets should be ejected
 }
 
 func (c *client) String() string {

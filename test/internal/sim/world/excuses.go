@@ -166,9 +166,6 @@ func (c *client) verdictDue(p *process) (promise.Excuse, time.Time) {
 	}
 	// A daemon that returns begins a new streak.
 	since := loop.Later(p.harmed, p.m.asleep)
-	if c.s.spec.Has(schedule.Preset) && p.symptom() == promise.Hangs && !p.crowded.IsZero() {
-		since = since.Add(overloadMemory) // its last answers still count
-	}
 	verdict := since.Add(promise.Withdrawal(p.revision, p.symptom()).Allowed())
 	ejectable, ok := c.ejectable[p]
 	if !ok {

@@ -99,13 +99,13 @@ func (f fakeNetworks) Sweep(_ context.Context, keep map[string]bool) error {
 
 // Sockets lets a drain see the requests of the simulated clients.
 func (f fakeNetworks) Sockets(_ context.Context, id string) (s sockets.Sample, err error) {
-	f.d.m.w.locked(func() { // also for a frozen daemon, because a probe may wait for it: see fakeProbe.Attempt
+	f.d.m.w.locked(func() { // also for a frozen daemon, which reads them without changing anything
 		p := f.d.m.processes[id]
 		if p == nil || f.d.dead {
 			err = errdefs.ErrNotFound.WithMessage("No such container: " + id)
 			return
 		}
-		s.Accepted, s.Conns = p.accepted, slices.Concat(p.connections(), p.requestSockets(), p.crowdSockets())
+		s.Accepted, s.Conns = p.accepted, slices.Concat(p.connections(), p.requestSockets())
 	})
 	return s, err
 }

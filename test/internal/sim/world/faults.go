@@ -29,7 +29,7 @@ func harm(tasks []*process, op schedule.Op, lasts time.Duration) {
 	until := time.Now().Add(lasts)
 	for _, p := range tasks {
 		if p.answers() {
-			p.harmed = time.Now()
+			p.harmed, p.harmedInStrain = time.Now(), p.strained()
 		}
 		switch op {
 		case schedule.Crash:

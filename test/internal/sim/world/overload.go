@@ -3,12 +3,10 @@
 package world
 
 import (
-	"net/netip"
 	"slices"
 	"time"
 
 	"satld/internal/loop"
-	"satld/internal/sockets"
 	"satld/test/internal/promise"
 	"satld/test/internal/schedule"
 	"satld/test/internal/sim"
@@ -19,7 +17,8 @@ const (
 	backlog = 4 * time.Second
 	// overloadMemory is how long a task counts as overloaded after a sign of it. See docs/reference/health/overload.md.
 	overloadMemory = 10 * time.Second
-	crowdPort      = 60000
+	// lateProbe is how long one probe waits after a timeout, and how long a pass is evidence of success.
+	lateProbe = 30 * time.Second
 )
 
 // spike begins to overload a service.
@@ -35,24 +34,10 @@ func (p *process) serveCrowd() {
 	if p.routed && within(0, p.service.spikeEnds) {
 		p.crowded = time.Now()
 	}
-	if p.swamped() || p.routed && within(0, p.failingSlowly) { // an error is an answer too
-		p.crowdAnswers++
-	}
 }
 
-// swamped reports whether the process answers clients, but has a longer queue than a probe waits for.
+// swamped reports whether the process answers clients, but has a longer queue than a regular probe waits for.
 func (p *process) swamped() bool { return within(backlog, p.crowded) && p.answers() }
-
-// crowdSockets returns a connection that stands for those of the spike. It does not prolong a drain.
-func (p *process) crowdSockets() []sockets.Conn {
-	if !within(overloadMemory, p.crowded) && !within(0, p.failingSlowly) {
-		return nil
-	}
-	return []sockets.Conn{{
-		Remote: netip.AddrPortFrom(p.m.addr, crowdPort), Inbound: true, Idle: time.Hour, Asked: time.Hour,
-		Received: 100 * p.crowdAnswers, Sent: 1000 * p.crowdAnswers,
-	}}
-}
 
 // checkJustBusy judges the first signal to a process that has never failed, and that nothing else has to stop.
 func (p *process) checkJustBusy() {
@@ -71,26 +56,46 @@ func (p *process) strained() bool {
 	return within(overloadMemory+recovery, last)
 }
 
-// watchOverload records until when the client's node may have needed tasks that fail: with the preset, it
-// keeps half of the tasks in traffic, and all if none is calm.
-func (c *client) watchOverload() {
-	if !c.s.spec.Has(schedule.Preset) {
-		return
+// seemsBusyUntil returns how long a process that broke under load may still count as busy. It is zero for any other.
+func (p *process) seemsBusyUntil() time.Time {
+	if !p.harmedInStrain || !p.service.spec.Has(schedule.Preset) {
+		return time.Time{}
 	}
-	running := slices.DeleteFunc(c.s.running(), func(p *process) bool { return !p.passed() })
-	calm := count(running, func(p *process) bool { return !p.strained() && c.countsOn(p) })
-	if 2*calm < len(running) {
-		c.shortOfTasks = time.Now()
+	nextResult := p.harmed.Add(promise.Return(p.revision).Promised)
+	until := nextResult.Add(lateProbe)
+	if within(0, p.failingSlowly) && !p.hanging.After(p.harmed) {
+		until = nextResult.Add(slowError) // the late probe gets the error
+	}
+	if p.revision.Has(schedule.Readiness) {
+		until = earlier(until, p.timesOutUntil()) // an answer of that probe is always obeyed
+	}
+	return until
+}
+
+// watchOverload records when the client's node last may have known no calm task.
+func (c *client) watchOverload() {
+	calm := func(p *process) bool { return !p.strained() && c.countsOn(p) }
+	if c.s.spec.Has(schedule.Preset) && !slices.ContainsFunc(c.s.processes, calm) {
+		c.s.lackedCalm[c.m] = time.Now()
 	}
 }
 
-// needs reports whether the node may keep a failing process in traffic, because it looks overloaded.
+// needs reports whether the node may keep a failing process in traffic. While that seems busy and no task is calm,
+// its own node counts none of its failures, and the client's does not eject it. The usual times begin afterwards.
 func (c *client) needs(p *process) bool {
-	if !p.listening() || !pending(promise.AtOnce, c.shortOfTasks) {
+	if !p.listening() {
 		return false
 	}
-	if within(0, p.hanging) {
-		return within(overloadMemory+promise.Withdrawal(p.revision, promise.Hangs).Allowed(), loop.Later(p.harmed, p.m.asleep))
+	sparedBy := func(m *machine) time.Time { return earlier(p.seemsBusyUntil(), c.s.lackedCalm[m]) }
+	if ejectable, ok := c.ejectable[p]; ok && !pending(promise.Ejection(p.symptom()), ejectable, sparedBy(c.m)) {
+		return false
 	}
-	return true // it answers 503
+	return !p.seemsBusyUntil().IsZero() && pending(promise.Withdrawal(p.revision, p.symptom()), p.harmed, sparedBy(p.m))
+}
+
+func earlier(a, b time.Time) time.Time {
+	if a.Before(b) {
+		return a
+	}
+	return b
 }

@@ -40,8 +40,8 @@ type process struct {
 	alone              time.Time              // when its own machine last had no other task in its pool
 	clients            map[*machine]time.Time // that keep a connection to it, and since when that should have ended
 
-	crowded      time.Time // when it last got requests of a spike
-	crowdAnswers int64
+	crowded        time.Time // when it last got requests of a spike
+	harmedInStrain bool      // it was strained when it was last harmed
 
 	failing, hanging, busy  time.Time // until then
 	failingSlowly           time.Time // the same

@@ -29,9 +29,10 @@ type service struct {
 	processes         []*process
 	clients           []*client
 	spikeEnds         time.Time
-	ejectsSince       time.Time // when an update last turned ejection on
-	doomed            bool      // the operator has tried to remove it
-	outage            *outage   // nil unless its clients fail
+	lackedCalm        map[*machine]time.Time // see watchOverload
+	ejectsSince       time.Time              // when an update last turned ejection on
+	doomed            bool                   // the operator has tried to remove it
+	outage            *outage                // nil unless its clients fail
 
 	replica replicaState
 
@@ -45,7 +46,7 @@ func (w *world) service(id string) *service {
 	if i := slices.IndexFunc(w.services, func(s *service) bool { return s.id == id }); i >= 0 {
 		return w.services[i]
 	}
-	s := &service{w: w, id: id, placed: map[string]bool{}}
+	s := &service{w: w, id: id, placed: map[string]bool{}, lackedCalm: map[*machine]time.Time{}}
 	w.services = append(w.services, s)
 	return s
 }
