@@ -53,6 +53,7 @@ func (f fakeProbe) Attempt(ctx context.Context, timeout time.Duration) probe.Res
 	r := probe.Result{Start: start, End: time.Now(), Outcome: strconv.Itoa(status), By: probe.Application}
 	if status != http.StatusOK {
 		r.ExitCode, r.Output = 1, "status "+r.Outcome
+		r.Phase, r.Answer = probe.PhaseStatus, &probe.Answer{Status: status}
 	}
 	return r
 }
