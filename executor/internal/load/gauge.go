@@ -24,12 +24,13 @@ type Gauge struct {
 	Readiness bool          // the task's answers are obeyed
 	Timeout   time.Duration // a pass that takes longer is late
 
-	load    condition.Load
-	since   time.Time     // of a busy task, its last sign of load; of a failing one, its first unexplained failure
-	last    Symptom       // of the last result that was judged
-	wasLate bool          // that was the result of a late probe
-	fastest time.Duration // of all passes so far
-	passed  time.Time     // when the last one ended
+	load     condition.Load
+	since    time.Time     // of a busy task, its last sign of load; of a failing one, its first unexplained failure
+	last     Symptom       // of the last result that was judged
+	wasLate  bool          // that was the result of a late probe
+	timeouts int           // in a row, for which a late probe still waits
+	fastest  time.Duration // of all passes so far
+	passed   time.Time     // when the last one ended
 }
 
 // Add takes a result that no late probe follows.
@@ -47,10 +48,14 @@ func (g *Gauge) Add(r probe.Result) {
 		g.addFailure(s, r)
 	}
 	g.last, g.wasLate = s, false
+	if s != TimedOut {
+		g.timeouts = 0
+	}
 }
 
 // AddTimeout takes a timeout while a late probe waits. What is known of the task holds until that probe ends.
 func (g *Gauge) AddTimeout(r probe.Result) {
+	g.timeouts++
 	switch {
 	case g.load == condition.Busy:
 		g.since = r.End
@@ -63,7 +68,7 @@ func (g *Gauge) AddTimeout(r probe.Result) {
 // AddLate takes the result of a late probe.
 func (g *Gauge) AddLate(r probe.Result) {
 	g.Add(r)
-	g.wasLate = true
+	g.wasLate, g.timeouts = true, 0
 }
 
 func (g *Gauge) addPass(r probe.Result) {
@@ -74,8 +79,10 @@ func (g *Gauge) addPass(r probe.Result) {
 	g.passed = r.End
 	usual := max(g.fastest+queueing, 2*g.fastest) // a slow probe varies more
 	queued := took >= min(usual, g.Timeout)
+	// The queue of an ejected task empties, and a new probe may then get in before the late one. One timeout is only a hiccup.
+	overtookLate := g.load == condition.Stalled && g.timeouts > 1
 	switch {
-	case queued, g.last.cannotWait():
+	case queued, overtookLate, g.last.cannotWait():
 		g.load, g.since = condition.Busy, r.End
 	case g.load != condition.Busy, r.End.Sub(g.since) >= Memory:
 		g.load = condition.Calm

@@ -50,6 +50,7 @@ func TestGauge(t *testing.T) {
 		{"and may return", "200 slow 200", condition.Busy, false},
 		{"and is gone", "200 slow 200 200", condition.Calm, false},
 		{"a hiccup", "200 timed_out 200", condition.Calm, false},
+		{"a pass overtakes the late probe", "200 timed_out timed_out 200", condition.Busy, false},
 		{"the late probe waits", "200" + timeouts, condition.Stalled, false},
 		{"in vain", "200" + timeouts + "late-timed_out", condition.Stalled, true},
 		{"it passes", "timed_out late-200" + timeouts, condition.Busy, false},
