@@ -62,7 +62,8 @@ func (r *run) moveClients(ctx context.Context) {
 // mayHaveQueue reports whether the task is busy, or may be because the other tasks are.
 func (r *run) mayHaveQueue() bool {
 	choice := r.backends.choice(r.c.record())
-	return choice.Load == condition.Busy || choice.Load == condition.Stalled && !choice.BesideCalm
+	inDoubt := choice.Load == condition.Stalled && !r.c.load.Load().lateFailed()
+	return choice.Load == condition.Busy || inDoubt && !choice.BesideCalm
 }
 
 // standing reports whether the task is out of traffic for its health, and whether other tasks then have its share.

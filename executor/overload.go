@@ -180,6 +180,16 @@ func (w *loadWatch) spares(rec Record) bool {
 	return !w.live.gauge.Hopeless(time.Now(), patience)
 }
 
+// lateFailed reports whether a late probe has shown that no queue explains the task's timeouts. w may be nil.
+func (w *loadWatch) lateFailed() bool {
+	if w == nil {
+		return false
+	}
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.live.gauge.LateFailed() || w.ready.gauge.LateFailed()
+}
+
 // publish brings Record.Load and Record.Overload up to date after a result. w.mu must be held.
 func (w *loadWatch) publish(p *gaugedProbe, r probe.Result) {
 	rec, now := w.c.record(), load.Of(&w.live.gauge, &w.ready.gauge)
