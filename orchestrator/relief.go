@@ -85,3 +85,14 @@ func (r reliefPlanner) relieved(sl *slot, standIn *api.Task) bool {
 	gaveUp := r.standInFailed(standIn) || findsNoNode(standIn) || reached(deadline, r.now)
 	return standIn.Status.State == api.TaskStateRunning || gaveUp
 }
+
+// delaySpentInDoubt returns how much of its restart delay an ended task has already waited for its late probe. That
+// time counts for a stand-in too. A delay other than the default stays, because it may be meant for a lock to expire.
+func delaySpentInDoubt(t *api.Task) time.Duration {
+	c := condition.Of(t)
+	stoppedInDoubt := c.Cause == condition.Unhealthy && c.Stalled
+	if stoppedInDoubt && restart.PolicyOf(t).Delay == DefaultDelay {
+		return DefaultDelay
+	}
+	return 0
+}

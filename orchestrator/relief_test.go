@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	gogotypes "github.com/gogo/protobuf/types"
 	"github.com/moby/swarmkit/v2/api"
 
 	"satld/healthcheck"
@@ -73,6 +74,24 @@ func TestUnhealthyTaskWithDataStopsFirst(t *testing.T) {
 		t.Errorf("changes %+v, want no second writer", changes)
 	}
 	expectPermissions(t, "with a volume", v, true)
+}
+
+func TestDoubtCountsAsTheDefaultDelay(t *testing.T) {
+	for _, c := range []struct {
+		stalled     bool
+		delay, want time.Duration
+	}{
+		{true, DefaultDelay, DefaultDelay},
+		{true, time.Minute, 0},
+		{false, DefaultDelay, 0},
+	} {
+		task := taskAt(1, "n1", api.TaskStateFailed, 0)
+		task.Spec.Restart = &api.RestartPolicy{Delay: gogotypes.DurationProto(c.delay)}
+		condition.Condition{Stop: condition.Ended, Cause: condition.Unhealthy, Stalled: c.stalled}.Put(&task.Status)
+		if got := delaySpentInDoubt(task); got != c.want {
+			t.Errorf("%+v: got %v", c, got)
+		}
+	}
 }
 
 func TestFailOpenKeepsSomethingToRouteTo(t *testing.T) {

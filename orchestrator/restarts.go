@@ -185,7 +185,7 @@ func (r restartPlanner) restart(sl *slot, t *api.Task) Change {
 	if counts {
 		delay, used = policy.Next(t.ID, used, t.Status.State == api.TaskStateCompleted, endedAt)
 	}
-	successor := r.addSuccessor(&change, sl, old, used, loop.Later(endedAt, r.dueAt(t, r.now)).Add(delay))
+	successor := r.addSuccessor(&change, sl, old, used, loop.Later(endedAt, r.dueAt(t, r.now)).Add(delay-delaySpentInDoubt(t)))
 	if EndedByItself(t) {
 		taskstate.Update(successor, func(state *taskstate.State) { state.Restart.FailingSince = FailingSince(t) })
 	}

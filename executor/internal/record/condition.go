@@ -63,6 +63,9 @@ func (r Record) Condition(nodeUnready bool) condition.Condition {
 	if c.Stop == condition.Live || c.Health == condition.Replaceable {
 		c.Overload = r.Overload
 	}
+	if r.Preset && c.Cause == condition.Unhealthy {
+		c.Stalled = r.Load == condition.Stalled // for the restart delay
+	}
 	return c
 }
 
