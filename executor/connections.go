@@ -61,9 +61,11 @@ func (r *run) moveClients(ctx context.Context) {
 
 // mayHaveQueue reports whether the task is busy, or may be because the other tasks are.
 func (r *run) mayHaveQueue() bool {
+	if r.c.load.Load().rulesOutQueue() {
+		return false
+	}
 	choice := r.backends.choice(r.c.record())
-	inDoubt := choice.Load == condition.Stalled && !r.c.load.Load().lateFailed()
-	return choice.Load == condition.Busy || inDoubt && !choice.BesideCalm
+	return choice.Load == condition.Busy || choice.Load == condition.Stalled && !choice.BesideCalm
 }
 
 // standing reports whether the task is out of traffic for its health, and whether other tasks then have its share.

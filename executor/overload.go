@@ -180,14 +180,14 @@ func (w *loadWatch) spares(rec Record) bool {
 	return !w.live.gauge.Hopeless(time.Now(), patience)
 }
 
-// lateFailed reports whether a late probe has shown that no queue explains the task's timeouts. w may be nil.
-func (w *loadWatch) lateFailed() bool {
+// rulesOutQueue reports whether a probe shows that the task's clients would wait in vain. w may be nil.
+func (w *loadWatch) rulesOutQueue() bool {
 	if w == nil {
 		return false
 	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	return w.live.gauge.LateFailed() || w.ready.gauge.LateFailed()
+	return w.live.gauge.RulesOutQueue() || w.ready.gauge.RulesOutQueue()
 }
 
 // publish brings Record.Load and Record.Overload up to date after a result. w.mu must be held.

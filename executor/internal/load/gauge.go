@@ -59,7 +59,7 @@ func (g *Gauge) AddTimeout(r probe.Result) {
 	switch {
 	case g.load == condition.Busy:
 		g.since = r.End
-	case g.LateFailed():
+	case g.lateFailed():
 	default:
 		g.Add(r)
 	}
@@ -109,8 +109,11 @@ func (g *Gauge) addFailure(s Symptom, r probe.Result) {
 // Busy reports whether the probe shows both load and success.
 func (g *Gauge) Busy() bool { return g.load == condition.Busy }
 
-// LateFailed reports whether the last late probe has failed or timed out, and no answer has followed.
-func (g *Gauge) LateFailed() bool { return g.wasLate && g.last != Passed }
+// lateFailed reports whether the last late probe has failed or timed out, and no answer has followed.
+func (g *Gauge) lateFailed() bool { return g.wasLate && g.last != Passed }
+
+// RulesOutQueue reports whether a client would wait in vain: the task turns probes away, or has failed the late one.
+func (g *Gauge) RulesOutQueue() bool { return g.last == TurnedAway || g.lateFailed() }
 
 // Hopeless reports whether the task is broken, or has given no evidence of success for a time.
 func (g *Gauge) Hopeless(now time.Time, patience time.Duration) bool {

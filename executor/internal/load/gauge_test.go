@@ -97,3 +97,17 @@ func TestSlowProbeMayVary(t *testing.T) {
 		}
 	}
 }
+
+func TestRulesOutQueue(t *testing.T) {
+	for results, want := range map[string]bool{
+		"200 timed_out timed_out":                false,
+		"200 timed_out late-200 timed_out":       false,
+		"200 timed_out late-timed_out timed_out": true,
+		"200 slow 503":                           true,
+	} {
+		var g Gauge
+		if play(&g, results); g.RulesOutQueue() != want {
+			t.Errorf("%s: want %t", results, want)
+		}
+	}
+}
