@@ -77,7 +77,7 @@ func (p *process) mayBeEjected() bool {
 		return true
 	}
 	known := promise.Withdrawal(p.revision, p.symptom()).Allowed()
-	return within(known, p.harmed) || within(known, p.m.asleep)
+	return within(known, p.harmed) || within(known, p.m.asleep) || within(known, p.sparedBy(p.m))
 }
 
 // countsOn reports whether the client's node must know that a process serves, even if that is still ejected.

@@ -80,17 +80,21 @@ func (c *client) watchOverload() {
 	}
 }
 
+// sparedBy returns until when a node may have overlooked the failures of the process.
+func (p *process) sparedBy(m *machine) time.Time {
+	return earlier(p.seemsBusyUntil(), p.service.lackedCalm[m])
+}
+
 // needs reports whether the node may keep a failing process in traffic. While that seems busy and no task is calm,
 // its own node counts none of its failures, and the client's does not eject it. The usual times begin afterwards.
 func (c *client) needs(p *process) bool {
 	if !p.listening() {
 		return false
 	}
-	sparedBy := func(m *machine) time.Time { return earlier(p.seemsBusyUntil(), c.s.lackedCalm[m]) }
-	if ejectable, ok := c.ejectable[p]; ok && !pending(promise.Ejection(p.symptom()), ejectable, sparedBy(c.m)) {
+	if ejectable, ok := c.ejectable[p]; ok && !pending(promise.Ejection(p.symptom()), ejectable, p.sparedBy(c.m)) {
 		return false
 	}
-	return !p.seemsBusyUntil().IsZero() && pending(promise.Withdrawal(p.revision, p.symptom()), p.harmed, sparedBy(p.m))
+	return !p.seemsBusyUntil().IsZero() && pending(promise.Withdrawal(p.revision, p.symptom()), p.harmed, p.sparedBy(p.m))
 }
 
 func earlier(a, b time.Time) time.Time {
