@@ -203,7 +203,7 @@ func (t Candidate) reasonBeside(best Candidate, covered, pools int) Reason {
 }
 
 // eject leaves out the tasks that fail their checks, and then those in their penalty time. It keeps at least
-// half of the tasks, and all if all fail, because the rest would only get more load.
+// half of the tasks, and all if all fail alike, because the rest would only get more load.
 func eject(tasks []Candidate, choices []Choice) {
 	checked := slices.DeleteFunc(picked(choices), func(i int) bool { return !choices[i].Available() || choices[i].Yields != nil })
 	left, least := len(checked), (len(checked)+1)/2
@@ -214,10 +214,14 @@ func eject(tasks []Candidate, choices []Choice) {
 	// Without a calm task, the service needs all that work. Envoy calls that its panic threshold.
 	worse := slices.DeleteFunc(checked, func(i int) bool { return tasks[i].Checks == ChecksPass || !hasCalm && tasks[i].works() })
 	if len(worse) == left {
+		// A spike may have just begun. A broken task gives way to those that are only in doubt.
+		worse = slices.DeleteFunc(worse, func(i int) bool { return tasks[i].Load != Calm })
+	}
+	if len(worse) == left {
 		return
 	}
 	slices.SortFunc(worse, func(i, j int) int {
-		return cmp.Or(cmp.Compare(tasks[j].Checks, tasks[i].Checks), cmp.Compare(tasks[i].ID, tasks[j].ID))
+		return cmp.Or(cmp.Compare(tasks[j].Checks, tasks[i].Checks), cmp.Compare(tasks[i].doubt(), tasks[j].doubt()), cmp.Compare(tasks[i].ID, tasks[j].ID))
 	})
 	replicas := countReplicas(tasks)
 	for _, i := range worse {
@@ -230,6 +234,14 @@ func eject(tasks []Candidate, choices []Choice) {
 		}
 		choices[i].Reason = ReasonEjected
 	}
+}
+
+// doubt orders failing tasks: those whose failures no load can explain come first.
+func (s Standing) doubt() int {
+	if s.Load == Calm {
+		return 0
+	}
+	return 1
 }
 
 // works reports whether a task passes, even if late or in its penalty time.
