@@ -42,13 +42,15 @@ func (r *run) moveClients(ctx context.Context) {
 	var alone time.Time  // when it was last withdrawn, and no other task served
 	needed := time.Now() // when no other task last had its share
 	done := false        // clients that still connect want this very task
+	queued := false      // it may still work off requests
 	for ok := true; ok; ok = loop.Sleep(ctx, 2*outlier.SampleEvery) {
+		queued = r.mayHaveQueue(queued)
 		switch withdrawn, replaced := r.standing(); {
 		case !replaced:
 			if done, needed = false, time.Now(); withdrawn {
 				alone = time.Now()
 			}
-		case r.mayHaveQueue() && time.Since(needed) < load.Patience:
+		case queued && time.Since(needed) < load.Patience:
 			// Its clients would overload the others, and never return.
 		case !done && time.Since(alone) >= traffic.RecoveryGrace:
 			if err := r.closeConnections(ctx); err != nil && ctx.Err() == nil {
@@ -59,13 +61,17 @@ func (r *run) moveClients(ctx context.Context) {
 	}
 }
 
-// mayHaveQueue reports whether the task is busy, or may be because the other tasks are.
-func (r *run) mayHaveQueue() bool {
+// mayHaveQueue reports whether the task is busy, or may be because the other tasks are. before is the last
+// result: a task that becomes calm later, such as its successor, says nothing about that queue.
+func (r *run) mayHaveQueue(before bool) bool {
 	if r.c.load.Load().rulesOutQueue() {
 		return false
 	}
 	choice := r.backends.choice(r.c.record())
-	return choice.Load == condition.Busy || choice.Load == condition.Stalled && !choice.BesideCalm
+	if choice.Load == condition.Stalled {
+		return before || !choice.BesideCalm
+	}
+	return choice.Load == condition.Busy
 }
 
 // standing reports whether the task is out of traffic for its health, and whether other tasks then have its share.

@@ -4,6 +4,7 @@ package executor
 
 import (
 	"context"
+	"net/netip"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -14,6 +15,7 @@ import (
 	"satld/internal/condition"
 	"satld/internal/loop"
 	"satld/internal/preset"
+	"satld/internal/sockets"
 	"satld/traffic"
 )
 
@@ -96,6 +98,32 @@ func TestLateProbe(t *testing.T) {
 			}
 			if got != c.want || server.most.Load() != c.atOnce {
 				t.Errorf("%s: %q with %d probes at once, want %q and %d", c.name, got, server.most.Load(), c.want, c.atOnce)
+			}
+		})
+	}
+}
+
+// A task that is slow beside a calm one is probably frozen. If it had no calm neighbour at first, a burst may have hit them all.
+func TestQueueOfTaskInDoubt(t *testing.T) {
+	client := netip.MustParseAddrPort("10.0.0.7:1")
+	for calmAfter, reset := range map[time.Duration]bool{0: true, 6 * time.Second: false} {
+		synctest.Test(t, func(t *testing.T) {
+			b := newBench(t, withLeader, func(b *bench) {
+				b.nets = &fakeNetworks{j: b.j, sockets: func() (sockets.Sample, error) {
+					return sockets.Sample{Conns: []sockets.Conn{{Remote: client, Inbound: true, Unread: 80}}}, nil
+				}}
+			})
+			defer b.close()
+			server := &slowServer{from: time.Now().Add(time.Minute), delay: 28 * time.Second, status: "200"}
+			b.node.taskExecutor.probes.maker = server
+			running(t, b, everySecond(2), map[string]string{preset.Label: preset.Production})
+			time.Sleep(time.Until(server.from.Add(calmAfter)))
+			b.traffic.mu.Lock()
+			b.traffic.backends["other"] = traffic.Backend{ServiceID: "service1", ServiceName: "web", Serving: true, Process: true}
+			b.traffic.mu.Unlock()
+			time.Sleep(time.Until(server.from.Add(server.delay)))
+			if got := b.j.at("drop "+client.String()) >= 0; got != reset {
+				t.Errorf("with a calm task after %v: reset %t", calmAfter, got)
 			}
 		})
 	}
