@@ -31,6 +31,7 @@ type Gauge struct {
 	timeouts int           // in a row, for which a late probe still waits
 	fastest  time.Duration // of all passes so far
 	passed   time.Time     // when the last one ended
+	full     time.Time     // when a probe last found no room in the queue
 }
 
 // Add takes a result that no late probe follows.
@@ -42,7 +43,7 @@ func (g *Gauge) Add(r probe.Result) {
 	switch {
 	case s == Passed:
 		g.addPass(r)
-	case s != Broken && g.Busy() && r.End.Sub(g.passed) < Patience:
+	case s != Broken && g.Busy() && r.End.Sub(g.passed) < g.passLasts():
 		g.since = r.End
 	default:
 		g.addFailure(s, r)
@@ -56,6 +57,9 @@ func (g *Gauge) Add(r probe.Result) {
 // AddTimeout takes a timeout while a late probe waits. What is known of the task holds until that probe ends.
 func (g *Gauge) AddTimeout(r probe.Result) {
 	g.timeouts++
+	if r.Phase == probe.PhaseConnect {
+		g.full = r.End
+	}
 	switch {
 	case g.load == condition.Busy:
 		g.since = r.End
@@ -69,6 +73,14 @@ func (g *Gauge) AddTimeout(r probe.Result) {
 func (g *Gauge) AddLate(r probe.Result) {
 	g.Add(r)
 	g.wasLate, g.timeouts = true, 0
+}
+
+// passLasts returns how long the last pass is evidence of success. A probe gets into a full queue only by chance.
+func (g *Gauge) passLasts() time.Duration {
+	if g.full.After(g.passed) {
+		return 3 * Patience
+	}
+	return Patience
 }
 
 func (g *Gauge) addPass(r probe.Result) {
@@ -110,7 +122,7 @@ func (g *Gauge) addFailure(s Symptom, r probe.Result) {
 func (g *Gauge) Busy() bool { return g.load == condition.Busy }
 
 // lateFailed reports whether the last late probe has failed or timed out, and no answer has followed.
-func (g *Gauge) lateFailed() bool { return g.wasLate && g.last != Passed }
+func (g *Gauge) lateFailed() bool { return g.wasLate && g.last != Passed && !g.Busy() }
 
 // RulesOutQueue reports whether a client would wait in vain: the task turns probes away, or has failed the late one.
 func (g *Gauge) RulesOutQueue() bool { return g.last == TurnedAway || g.lateFailed() }

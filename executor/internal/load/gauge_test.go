@@ -27,6 +27,9 @@ func play(g *Gauge, results string) (now time.Time) {
 			g.AddLate(r)
 		case outcome == "timed_out":
 			g.AddTimeout(r)
+		case outcome == "full":
+			r.Outcome, r.Phase = "timed_out", probe.PhaseConnect
+			g.AddTimeout(r)
 		case outcome == "slow":
 			r.Start = now.Add(-2 * time.Second)
 			g.Add(r)
@@ -58,6 +61,9 @@ func TestGauge(t *testing.T) {
 		{"one error before a spike", "200 500 timed_out", condition.Stalled, false},
 		{"the queue outgrows it", "late-200" + timeouts + "late-timed_out", condition.Stalled, false},
 		{"for a minute", "late-200" + timeouts + "late-timed_out" + timeouts, condition.Stalled, true},
+		{"a full queue", "late-200 full" + timeouts + "late-timed_out", condition.Busy, false},
+		{"that stays full", "late-200 full" + strings.Repeat(timeouts+"late-timed_out", 3), condition.Stalled, false},
+		{"a deadlock fills it too", "200 full" + timeouts + "late-timed_out", condition.Stalled, true},
 		{"load is shed", "200 503 200 503 503 503", condition.Busy, false},
 		{"and then nothing passes", "200 503 200 503 503 503 503", condition.Shedding, false},
 		{"only 503", "200 503 503 503 503 503", condition.Shedding, true},
