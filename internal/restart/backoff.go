@@ -5,6 +5,8 @@ package restart
 import (
 	"hash/fnv"
 	"time"
+
+	"satld/internal/preset"
 )
 
 // Service labels that make the restart delay grow.
@@ -17,6 +19,9 @@ const (
 
 // DefaultResetAfter applies to services without LabelResetAfter.
 const DefaultResetAfter = 10 * time.Minute
+
+// presetResetAfter is Docker's time for containers. A longer delay only adds to the outage of a task that serves between its crashes.
+const presetResetAfter = 10 * time.Second
 
 // jitterShare is the inverse of the part of a delay that chance may take off.
 const jitterShare = 4
@@ -37,7 +42,11 @@ func BackoffOf(labels map[string]string) Backoff {
 		}
 		return unset
 	}
-	return Backoff{Max: read(LabelMaxDelay, 0), ResetAfter: read(LabelResetAfter, DefaultResetAfter)}
+	resetAfter := DefaultResetAfter
+	if preset.Filled(labels, preset.MaxDelay) {
+		resetAfter = presetResetAfter
+	}
+	return Backoff{Max: read(LabelMaxDelay, 0), ResetAfter: read(LabelResetAfter, resetAfter)}
 }
 
 // Delay returns the longest restart delay after a number of earlier failures in a row.
