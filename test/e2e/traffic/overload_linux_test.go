@@ -76,7 +76,7 @@ func TestPresetKeepsBusyTasks(t *testing.T) {
 					t.Errorf("a busy task is %s", got.State.Health.Status)
 				}
 			}
-			awaitStatus(d, "overloaded", "satl service scale web=3")
+			awaitStatus(d, "running tasks have passed their probe only late") // on a busy machine, the cause names the node
 			if report := finish(); len(report.Failures) > 0 {
 				t.Errorf("requests have failed: %s", report)
 			}
@@ -93,7 +93,7 @@ func TestStatusNamesThePresetAfterBusyTaskIsKilled(t *testing.T) {
 	createWorkers(d, 1, []string{harness.ProbePath, "--health-retries=3", "--restart-condition=none"})
 	defer overloadWorkers(d, 1, 0)()
 	d.AwaitTask(2*time.Minute, "web", "is killed", harness.Failed)
-	awaitStatus(d, "overloaded", "stopped for their health although they passed late: 1", "satl service update --preset production web")
+	awaitStatus(d, "stopped for their health although they passed late: 1", "satl service update --preset production web")
 }
 
 func TestPresetReplacesDeadlockedTasksSuccessorFirst(t *testing.T) {

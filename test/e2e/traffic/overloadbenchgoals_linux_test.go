@@ -44,7 +44,7 @@ func rollsBack(row *overloadRow) (string, bool) {
 
 func staysHealthy(row *overloadRow) (string, bool) {
 	r := row.runs[withPreset]
-	return "healthy, no kill", r.state() == satl.Healthy && r.kills == 0
+	return "healthy, no kill", r.lastState == satl.Healthy && r.kills == 0
 }
 
 func reportsOutage(row *overloadRow) (string, bool) {

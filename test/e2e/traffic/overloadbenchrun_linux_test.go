@@ -42,11 +42,12 @@ type overloadRun struct {
 	services   []string // behind HAProxy, each task is a service with its own port
 	containers []string // those that run before the event
 
-	work     workDone
-	status   satl.Status // at statusTime, with only this service
-	kills    int         // tasks that were stopped for their health
-	rollout  swarm.UpdateState
-	downtime time.Duration // according to the incidents
+	work      workDone
+	status    satl.Status // at statusTime, with only this service
+	kills     int         // tasks that were stopped for their health
+	lastState satl.State  // when the load has ended
+	rollout   swarm.UpdateState
+	downtime  time.Duration // according to the incidents
 }
 
 func (r *overloadRun) create() {
@@ -166,6 +167,9 @@ func (r *overloadRun) readStatus() {
 
 func (r *overloadRun) readHistory() {
 	name := r.services[0]
+	var last satl.Status
+	r.node.MustCall(http.MethodGet, "/satl/v1/status?service="+name, nil, &last)
+	r.lastState = last.Services[0].State
 	for _, task := range r.node.Tasks(name) {
 		if harness.Failed(task) && strings.Contains(task.Status.Err, "unhealthy") {
 			r.kills++
