@@ -127,8 +127,6 @@ func tcpSocket(d *netlink.Socket, info *netlink.TCPInfo) Conn {
 	// If a query follows an answer at once, only the delayed acknowledgement of the query shows that it came last.
 	acknowledged := info.Last_data_sent == info.Last_data_recv && info.Last_ack_recv < info.Last_data_recv && info.Last_data_recv-info.Last_ack_recv <= longestAckDelay
 	s.Awaiting = d.State == netlink.TCP_ESTABLISHED && info.Data_segs_out > 0 && (info.Data_segs_in == 0 || info.Last_data_sent < info.Last_data_recv || acknowledged)
-	s.Sent, s.Received = int64(info.Bytes_sent-info.Bytes_retrans), int64(info.Bytes_received)
-	s.Segments = int64(info.Data_segs_out)
 	s.Asked = time.Duration(info.Last_data_recv) * time.Millisecond
 	switch d.State {
 	case netlink.TCP_ESTABLISHED, netlink.TCP_CLOSE_WAIT:
@@ -141,25 +139,18 @@ func tcpSocket(d *netlink.Socket, info *netlink.TCPInfo) Conn {
 
 // countTCP reads the TCP counters of the calling thread's namespace.
 func (s *Sample) countTCP() error {
-	tcp, err := counters("snmp", "Tcp:")
-	if err != nil {
-		return err
-	}
-	extended, err := counters("netstat", "TcpExt:")
+	tcp, err := counters("Tcp:")
 	if err != nil {
 		return err
 	}
 	s.Accepted, s.Opened = uint64(tcp["PassiveOpens"]), tcp["ActiveOpens"]
-	// The kernel counts a FIN as data. Each connection that has ended without a reset has sent one.
-	fins := tcp["PassiveOpens"] + tcp["ActiveOpens"] - tcp["CurrEstab"] - tcp["EstabResets"] - tcp["AttemptFails"]
-	s.Segments = extended["TCPOrigDataSent"] - fins
 	return nil
 }
 
 // counters returns a protocol's counters in the calling thread's namespace, by name. The file has two lines for each
 // protocol: names, then values.
-func counters(file, protocol string) (map[string]int64, error) {
-	path := "/proc/thread-self/net/" + file
+func counters(protocol string) (map[string]int64, error) {
+	const path = "/proc/thread-self/net/snmp"
 	data, err := os.ReadFile(path)
 	if err != nil {
 		return nil, err
@@ -184,7 +175,7 @@ func counters(file, protocol string) (map[string]int64, error) {
 
 // datagrams returns how many UDP datagrams the calling thread's namespace has received.
 func datagrams() (uint64, error) {
-	udp, err := counters("snmp", "Udp:")
+	udp, err := counters("Udp:")
 	if err != nil {
 		return 0, err
 	}

@@ -31,8 +31,6 @@ type netstatOutput struct {
 		TCP struct {
 			Accepted uint64 `json:"connections-accepts"`
 			Opened   int64  `json:"connection-requests"`
-			Segments int64  `json:"sent-data-packets"`
-			Bytes    int64  `json:"sent-data-bytes"`
 		}
 		UDP struct {
 			Delivered uint64 `json:"delivered-packets"`
@@ -89,7 +87,7 @@ func OfJail(ctx context.Context, run command.Runner, jail string) (Sample, error
 	}
 	if listens {
 		tcp := got.Statistics.TCP
-		sample.Accepted, sample.Opened, sample.Segments, sample.Bytes = tcp.Accepted, tcp.Opened, tcp.Segments, tcp.Bytes
+		sample.Accepted, sample.Opened = tcp.Accepted, tcp.Opened
 	}
 	if servesUDP {
 		sample.Datagrams = got.Statistics.UDP.Delivered

@@ -22,11 +22,8 @@ type Sample struct {
 	// Accepted counts the TCP connections that the stack has accepted so far. It is 0 if no TCP
 	// socket listens for other stacks.
 	Accepted uint64
-	// Opened counts the TCP connections that the stack has opened so far, and Segments those with new data that it
-	// has sent. Linux only allows an estimate of that, which can fall. They are 0 like Accepted.
-	Opened, Segments int64
-	// Bytes is the data in Segments. Only FreeBSD tells.
-	Bytes int64
+	// Opened counts the TCP connections that the stack has opened so far. It is 0 like Accepted.
+	Opened int64
 	// Datagrams counts the UDP datagrams that it has received so far. It is 0 if it has no UDP
 	// server, so that answers to its own queries do not look like clients.
 	Datagrams uint64
@@ -49,9 +46,6 @@ type Conn struct {
 
 	// Connecting means that the stack waits for the other end to accept it, and Awaiting that it sent the last data. FreeBSD tells neither.
 	Connecting, Awaiting bool
-
-	// Sent and Received are its bytes of data so far, and Segments has carried those sent. FreeBSD tells none.
-	Sent, Received, Segments int64
 
 	// cookie tells it from other sockets with its addresses.
 	cookie [2]uint32 //nolint:unused // only Linux has one
