@@ -30,6 +30,9 @@ func (a *audience) observe(s sockets.Sample, now time.Time) {
 	if !a.sampled.IsZero() && (s.Accepted > a.last.Accepted || s.Datagrams > a.last.Datagrams) {
 		a.arrived, a.used = now, now
 	}
+	if left := queued(s); left > 0 && left < queued(a.last) {
+		a.used = now // it works off a queue, whose requests may be older than answerTime
+	}
 	a.last, a.sampled = s, now
 	var own []time.Duration
 	for _, c := range s.Conns {
@@ -46,6 +49,16 @@ func (a *audience) observe(s sockets.Sample, now time.Time) {
 	if len(own) > a.ignored {
 		a.used = loop.Later(a.used, now.Add(-slices.Min(own)))
 	}
+}
+
+// queued returns how many clients wait for an answer.
+func queued(s sockets.Sample) (n int) {
+	for _, c := range s.Conns {
+		if c.Inbound && (c.Unanswered || c.Unread > 0) {
+			n++
+		}
+	}
+	return n
 }
 
 // miss notes a sample that has failed. It might have shown new clients.
