@@ -63,7 +63,7 @@ func (s *supervisor) handleExit(c *Container, id string, exit jail.Exit) {
 	if killed {
 		s.events.publish(rec, dockerevents.ActionOOM)
 	}
-	if !rec.Phase.Stops() && !rebooted && c.record().Outage.Service == "" && (exit.Code != 0 || !rec.Phase.Passed() || rec.Failure() != "") {
+	if !rec.Phase.Stops() && !rebooted && c.record().Outage.Service == "" && (exit.Code != 0 || rec.OwesPass() || rec.Failure() != "") {
 		s.reports.reportFailure(c, "")
 	}
 	// Clients inspect the container on this event, so it follows the change of state. It is

@@ -29,10 +29,13 @@ func reportedFit(t *api.Task) guess.Fit {
 	if container == nil || !(healthcheck.Spec{Labels: container.Labels}).Inherits() {
 		return guess.Chosen
 	}
+	c := condition.Of(t)
+	if t.Status.State == api.TaskStateCompleted && c.Health == condition.Pending {
+		return guess.Waived // a worker may never run for as long as the wait takes
+	}
 	if t.Status.State != api.TaskStateRunning || !condition.In(&t.Status) {
 		return guess.Untried
 	}
-	c := condition.Of(t)
 	switch {
 	case c.Waived:
 		return guess.Waived

@@ -49,3 +49,14 @@ func TestTasksLearnWhetherTheImageProbeFits(t *testing.T) {
 		}
 	}
 }
+
+func TestExitWithoutAPass(t *testing.T) {
+	for state, want := range map[api.TaskState]guess.Fit{api.TaskStateCompleted: guess.Waived, api.TaskStateFailed: guess.Untried} {
+		task := taskAt(1, "n1", state, time.Minute)
+		task.Spec.Runtime = &api.TaskSpec_Container{Container: &api.ContainerSpec{Labels: map[string]string{healthcheck.LabelInherit: "auto"}}}
+		condition.Condition{Health: condition.Pending, Stop: condition.Ended}.Put(&task.Status)
+		if got := reportedFit(task); got != want {
+			t.Errorf("%v: the fit %d, want %d", state, got, want)
+		}
+	}
+}

@@ -74,7 +74,7 @@ func (r Record) AwaitsProof() bool { return r.Preset && r.InRollout }
 
 // addProof adds what only the task's rollout needs to know. Other tasks save these writes to the store.
 func (r Record) addProof(c *condition.Condition) {
-	if !c.Passed() {
+	if r.OwesPass() {
 		return
 	}
 	passesLate := r.Load == condition.Busy

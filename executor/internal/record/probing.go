@@ -55,6 +55,9 @@ func (r *Record) setGuesses(labels map[string]string) {
 	}
 }
 
+// OwesPass reports whether the run has yet to pass a probe that is more than a guess.
+func (r Record) OwesPass() bool { return !r.Phase.Passed() && !r.Guesses.Probe.Optional() }
+
 // NameProbe adds to the reason of a verdict that its probe is the image's, if it is.
 func (r Record) NameProbe(reason string) string {
 	if reason == "" || !r.ImageProbe && r.Guesses.Probe == guess.Chosen {
