@@ -120,6 +120,7 @@ func Of(in Input) satl.Diagnosis {
 		d.State, d.Since, d.Problem = satl.Degraded, slices.MinFunc(certain, bySince).since, certain[0].explain()
 	case outage && in.Now.Sub(d.OutageSince) >= outageLimit:
 		d.State, d.Since, d.Problem = satl.Down, d.OutageSince, in.outageProblem(slots, troubles)
+		d.Problem.Advice += in.suggestRollback()
 	case d.Rollout.Active():
 		d.State, d.Since = satl.Updating, d.Rollout.Started
 	case d.Serving < d.Desired, lacking:

@@ -3,6 +3,7 @@
 package diagnosis
 
 import (
+	"strings"
 	"testing"
 	"time"
 
@@ -114,6 +115,17 @@ func TestStartOfOutage(t *testing.T) {
 		w.task(api.TaskStateReady, 1, 1)
 		if d := Of(w.Input); !d.OutageSince.Equal(ago(c.want)) || d.State.Broken() {
 			t.Errorf("%s: %s, outage for %v", name, d.State, now.Sub(d.OutageSince))
+		}
+	}
+}
+
+func TestOutageOfAnUpdateNamesTheRollback(t *testing.T) {
+	for state, want := range map[api.UpdateStatus_UpdateState]bool{api.UpdateStatus_UPDATING: true, api.UpdateStatus_ROLLBACK_STARTED: false} {
+		w := patientWorld(70)
+		w.Service.UpdateStatus = &api.UpdateStatus{State: state, StartedAt: stamp(70)}
+		w.Evidence[w.task(api.TaskStateStarting, 50, 50).ID] = refused()
+		if advice := Of(w.Input).Problem.Advice; strings.Contains(advice, "satl service rollback") != want {
+			t.Errorf("%v: %s", state, advice)
 		}
 	}
 }

@@ -66,3 +66,11 @@ func (in Input) rollbackFails(d satl.Diagnosis) bool {
 		return restored && (failed(t) || d.Problem.Kind == satl.ProbeFails)
 	})
 }
+
+// suggestRollback returns a space and the quick way out of an outage that an update still waits in, or "".
+func (in Input) suggestRollback() string {
+	if r := rolloutstate.Of(in.Service.UpdateStatus); !r.Active() || r.IsRollback() {
+		return ""
+	}
+	return " If the new version is broken and has not upgraded any data, end the wait with " + command("service", "rollback", in.name()) + "."
+}
