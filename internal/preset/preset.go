@@ -26,11 +26,14 @@ const LabelFilled = Label + ".filled"
 
 // Names in LabelFilled.
 const (
-	UpdateOrder  = "update-order"
-	Recovery     = "health-start-limit-data"
-	StartLimit   = "health-start-limit"
-	ReplaceAfter = "health-replace-after"
-	Inherit      = "health-inherit"
+	UpdateOrder   = "update-order"
+	Recovery      = "health-start-limit-data"
+	StartLimit    = "health-start-limit"
+	ReplaceAfter  = "health-replace-after"
+	Inherit       = "health-inherit"
+	MaxDelay      = "restart-max-delay"
+	FailureAction = "update-failure-action"
+	UpdateMonitor = "update-monitor"
 
 	// ComposeTimes is the only name in a service of `satl compose` without the preset. Its healthcheck was written for Docker's times.
 	ComposeTimes = "compose-times"

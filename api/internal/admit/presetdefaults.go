@@ -21,7 +21,6 @@ const (
 	// presetMonitor is enough for two failed probes of a published service.
 	presetMonitor = 15 * time.Second
 
-	filledMonitor         = preset.UpdateMonitor
 	filledRollbackMonitor = "rollback-monitor"
 )
 
@@ -39,7 +38,7 @@ var presetDefaults = []presetDefault{
 	{preset.MaxDelay, always, serviceLabel(orchestrator.LabelMaxDelay, "1m")},
 	{preset.UpdateOrder, presetTarget.mayOverlap, field(func(s *swarm.ServiceSpec) *string { return &rollout(&s.UpdateConfig).Order }, swarm.UpdateOrderStartFirst)},
 	{preset.FailureAction, always, field(func(s *swarm.ServiceSpec) *string { return &rollout(&s.UpdateConfig).FailureAction }, swarm.UpdateFailureActionRollback)},
-	{filledMonitor, always, field(func(s *swarm.ServiceSpec) *time.Duration { return &rollout(&s.UpdateConfig).Monitor }, presetMonitor)},
+	{preset.UpdateMonitor, always, field(func(s *swarm.ServiceSpec) *time.Duration { return &rollout(&s.UpdateConfig).Monitor }, presetMonitor)},
 	{"rollback-order", presetTarget.updatesStartFirst, field(func(s *swarm.ServiceSpec) *string { return &rollout(&s.RollbackConfig).Order }, swarm.UpdateOrderStartFirst)},
 	{filledRollbackMonitor, presetTarget.updatesStartFirst, field(func(s *swarm.ServiceSpec) *time.Duration { return &rollout(&s.RollbackConfig).Monitor }, presetMonitor)},
 	{preset.Inherit, presetTarget.lacksProbe, probeLabel(healthcheck.LabelInherit, "auto")},

@@ -32,7 +32,7 @@ func specWarnings(spec *swarm.ServiceSpec, probe healthcheck.Policy) []string {
 		}
 	}
 	if probe.Probed {
-		if !preset.Filled(spec.Labels, filledMonitor) {
+		if !preset.Filled(spec.Labels, preset.UpdateMonitor) {
 			note(monitorWarning(spec.Name, "update", spec.UpdateConfig, probe.Settings))
 		}
 		if !preset.Filled(spec.Labels, filledRollbackMonitor) {
