@@ -134,9 +134,11 @@ func TestPresetBackoffIsForFailures(t *testing.T) {
 		script func(*api.Task) script
 		slowed bool
 	}{
-		"worker":               {preset.MaxDelay, completesAfter(20 * time.Second), false},
-		"crashes":              {preset.MaxDelay, failsAfter(20 * time.Second), true},
-		"the user's max-delay": {"", completesAfter(20 * time.Second), true},
+		"worker":                {preset.MaxDelay, completesAfter(20 * time.Second), false},
+		"crashes":               {preset.MaxDelay, failsAfter(8 * time.Second), true},
+		"crashes after a while": {preset.MaxDelay, failsAfter(20 * time.Second), false},
+		"quick worker":          {preset.MaxDelay, completesAfter(8 * time.Second), false},
+		"the user's max-delay":  {"", completesAfter(20 * time.Second), true},
 	} {
 		simulate(t, 1, func(s *sim) {
 			s.setScript(c.script)
