@@ -91,7 +91,7 @@ func TestProductionSite(t *testing.T) {
 	page.Run("Release a new version")
 	// The rollout waits a minute and the timeouts of the liveness probe for the new proxy.
 	shows(t, page.Shell(`sed -i.good s/web:8000/web:8001/ Caddyfile
-		sed -i.good 's/timeout: 30s, start_period/timeout: 5s, start_period/' compose.yaml
+		sed -i.good 's/timeout: 30s, start_period/timeout: 5s, interval: 4s, retries: 3, start_period/' compose.yaml
 		satl compose up || echo "exit code $?"
 		mv Caddyfile.good Caddyfile
 		mv compose.yaml.good compose.yaml`), "rolled back", "502", "exit code 1")
