@@ -16,7 +16,7 @@ import (
 )
 
 var (
-	overload      = flag.Bool("overload", false, "also run TestOverload, which takes about 10 minutes and writes its table to stderr")
+	overload      = flag.Bool("overload", false, "also run TestOverload, which takes about 12 minutes and writes its table to stderr")
 	overloadCases = flag.String("overload-cases", "", "the cases of TestOverload, separated by commas; empty means all")
 )
 
