@@ -28,6 +28,7 @@ type Description struct {
 	Order    Order
 	Lifetime Lifetime
 	Single   bool // it has at most one replica
+	Members  bool // each replica has data of its own, so they may be one replicated database
 	Recovers bool // the preset gives its start the time of a database
 }
 
@@ -116,6 +117,7 @@ func Describe(spec Spec, seen Seen) Description {
 		hold(NodeLimit, strconv.FormatUint(spec.PerNode, 10), OnOtherNodes)
 	}
 	d.Order, d.Recovers = d.orderOf(spec), preset.Filled(spec.Labels, preset.Recovery)
+	d.Members = d.hasMembers(spec)
 	return d
 }
 

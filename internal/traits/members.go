@@ -1,0 +1,25 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+package traits
+
+import (
+	"slices"
+	"strings"
+)
+
+// hasMembers reports whether each slot writes to data that no other has. That of a global service belongs to its node.
+func (d Description) hasMembers(spec Spec) bool {
+	if spec.Job || spec.Global {
+		return false
+	}
+	return slices.ContainsFunc(d.Data, func(data Data) bool {
+		if !data.Exclusive() || endsWithTask(data.Mount.Source) {
+			return false
+		}
+		if data.Place == Anywhere && !data.OnFileServer() {
+			return false // a cache
+		}
+		aloneOnNode := spec.PerNode == 1 && data.Kind == Volume && data.Sharing != Shared
+		return aloneOnNode || strings.Contains(data.Mount.Source, ".Task.Slot")
+	})
+}
