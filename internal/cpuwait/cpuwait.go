@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: BSD-2-Clause
 
-// Package cpuwait tells whether other work on its node keeps a container from the CPUs.
+// Package cpuwait reports whether other work on its node keeps a container from the CPUs.
 package cpuwait
 
 import "time"

@@ -190,7 +190,7 @@ func (f failingProbe) explainTimeout(p *satl.Problem) {
 	}
 	p.Advice += f.longerStart()
 	if remedy := f.in.suggestPreset(f.task); remedy != "" && f.Kind == healthcheck.Exec && f.hasPassed() {
-		// Without the preset, no late probe tells whether it is only busy.
+		// Without the preset, no late probe reports whether it is only busy.
 		p.Advice += " It has passed before, so load may be the reason." + remedy
 	}
 }
