@@ -38,7 +38,7 @@ func (a absencePlanner) plan() (changes []Change, next time.Time) {
 func (a absencePlanner) decide(sl *slot, t *api.Task) (changes []Change, next time.Time) {
 	node, live := a.Nodes[t.NodeID], sl.live()
 	giveUp := func() ([]Change, time.Time) {
-		return []Change{{Reason: "absent task is replaced", Update: []*api.Task{stop(t, a.now)}, Unchanged: live}}, time.Time{}
+		return []Change{{Reason: forAbsence.String(), Update: []*api.Task{stop(t, a.now)}, Unchanged: live}}, time.Time{}
 	}
 	if a.cannotReturn(sl, t) {
 		return giveUp()
@@ -67,7 +67,7 @@ func (a absencePlanner) cannotReturn(sl *slot, t *api.Task) bool {
 	if gone || a.volumeLost(t) {
 		return true
 	}
-	replaced := slices.ContainsFunc(sl.live(), func(o *api.Task) bool { return a.succeeds(o, t) })
+	replaced := slices.ContainsFunc(sl.live(), func(o *api.Task) bool { return a.succeeds(sl, o, t) })
 	return replaced || volumeTakenOver(sl, t)
 }
 
@@ -77,8 +77,9 @@ func (a absencePlanner) alike(o, t *api.Task) bool {
 }
 
 // succeeds reports whether a live task does the work of an absent one.
-func (a absencePlanner) succeeds(o, t *api.Task) bool {
-	if !a.sound(o) || !a.reaches(o) {
+func (a absencePlanner) succeeds(sl *slot, o, t *api.Task) bool {
+	current, _ := replacement{a.snapshot, sl, forAbsence, t, o}.step()
+	if current != stepStop {
 		return false
 	}
 	onlyCanary := a.isCanary(o) && !a.isCanary(t)

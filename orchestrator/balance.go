@@ -12,7 +12,6 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 
 	"satld/internal/taskstate"
-	"satld/internal/traits"
 	"satld/orchestrator/internal/placement"
 	"satld/swarmspec"
 )
@@ -99,22 +98,17 @@ func (b balancePlanner) finish(sl *slot, t *api.Task) (change Change, next time.
 		}
 		return Change{Reason: "update ends the move", Update: []*api.Task{updated}, Unchanged: others}, time.Time{}
 	}
-	deadline, _ := sl.startDeadline(t, b.now)
-	lost := ended(t) || b.nodeLost(t)
-	stuck := b.waitsForVolume(t) || reached(deadline, b.now)
-	if lost || stuck {
+	current, next := replacement{b.snapshot, sl, forBalance, fittest(others), t}.step()
+	// Data that has turned up meanwhile rules the move out.
+	if current == stepFailed || current == stepStopFirst || b.waitsForVolume(t) {
 		change = Change{Reason: "task could not be moved", Update: []*api.Task{stop(endMove(t), b.now)}}
 		for _, o := range others {
 			change.Update = append(change.Update, taskstate.With(o, func(state *taskstate.State) { state.Rebalance.FailedAt = b.now }))
 		}
 		return change, time.Time{}
 	}
-	if !serving(t) {
-		return Change{}, deadline
-	}
-	proof := since(t).Add(b.rollout.config.window)
-	if proof.After(b.now) && slices.ContainsFunc(others, serving) {
-		return Change{}, proof
+	if current != stepStop {
+		return Change{}, next
 	}
 	change = Change{Reason: "task has moved", Update: []*api.Task{endMove(t)}}
 	for _, o := range others {
@@ -141,8 +135,8 @@ func (b balancePlanner) begin() (changes []Change, next time.Time) {
 			return nil, time.Time{}
 		}
 		state := b.stateOf(t)
-		if traits.OfTask(t).Pinned() || state.Volume.NodeID != "" {
-			return nil, time.Time{} // its mounts decide where it runs
+		if !b.mayOverlap(t, forBalance) || state.Volume.NodeID != "" {
+			return nil, time.Time{} // a better balance is not worth a stop
 		}
 		failed := state.Rebalance.FailedAt
 		if reached(failed, b.now) && failed.Add(moveRetry).After(b.now) {
@@ -220,6 +214,6 @@ func improves(own, all int) bool { return own >= 2 || own == 1 && all >= 2 }
 func (b balancePlanner) move(t *api.Task, to string) Change {
 	next := b.newTask(slotKey{number: t.Slot}, false)
 	bindToNode(next, to)
-	taskstate.Update(next, func(state *taskstate.State) { state.Rebalance = taskstate.Rebalance{Replaces: t.ID, NodeID: to} })
-	return Change{Reason: "task moves to another node", Create: []*api.Task{next}, Unchanged: []*api.Task{t}}
+	taskstate.Update(next, func(state *taskstate.State) { state.Rebalance.NodeID = to })
+	return replacement{b.snapshot, b.slotOf(t), forBalance, t, nil}.begin(next)
 }

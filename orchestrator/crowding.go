@@ -9,7 +9,6 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 
 	"satld/internal/loop"
-	"satld/internal/reason"
 	"satld/internal/taskstate"
 	"satld/orchestrator/internal/placement"
 )
@@ -127,7 +126,7 @@ func (s *snapshot) obstructs(t, waiting *api.Task) bool {
 	if boundElsewhere || !Allows(waiting.Spec.Placement, n) {
 		return false
 	}
-	lacksPort := pendingFor(waiting, reason.HostPortInUse) && sharesHostPort(t, waiting)
+	lacksPort := pendingFor(waiting, taskstate.PortInUse) && sharesHostPort(t, waiting)
 	return lacksPort || s.lacksRoomOf(waiting, t)
 }
 
@@ -136,5 +135,29 @@ func sharesHostPort(a, b *api.Task) bool {
 		return p.PublishMode == api.PublishModeHost && slices.ContainsFunc(b.Endpoint.Ports, func(q *api.PortConfig) bool {
 			return q.PublishMode == p.PublishMode && q.Protocol == p.Protocol && q.PublishedPort == p.PublishedPort
 		})
+	})
+}
+
+// lacksRoomOf reports whether a task finds no node for lack of a replica's place, or of resources that another one reserves.
+func (v View) lacksRoomOf(waiting, holder *api.Task) bool {
+	if pendingFor(waiting, taskstate.NodeLimitReached) {
+		return true
+	}
+	return pendingFor(waiting, taskstate.NoResources) && v.fitsInstead(waiting, holder)
+}
+
+// fitsInstead reports whether a task has room on the node of another once that has stopped.
+func (v View) fitsInstead(next, old *api.Task) bool {
+	return v.Nodes[old.NodeID] != nil && v.Free.copy().take(old.NodeID, growth(old, next))
+}
+
+// keepsSlotEmpty reports whether a stand-in that has not started holds what a slot without a running task waits for.
+func (s *snapshot) keepsSlotEmpty(standIn *api.Task) bool {
+	if standIn.DesiredState != api.TaskStateReady {
+		return false
+	}
+	return slices.ContainsFunc(s.slots, func(sl *slot) bool {
+		waiting := fittest(sl.live())
+		return waiting != nil && findsNoNode(waiting) && s.obstructs(standIn, waiting)
 	})
 }

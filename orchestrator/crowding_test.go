@@ -3,19 +3,14 @@
 package orchestrator
 
 import (
+	"cmp"
 	"slices"
 	"testing"
 	"time"
 
 	"github.com/moby/swarmkit/v2/api"
 
-	"satld/internal/reason"
-)
-
-const (
-	tooManyReplicas = "no suitable node (max replicas per node limit exceed)"
-	tooLittleMemory = "no suitable node (insufficient resources on 1 node)"
-	portInUse       = "no suitable node (host-mode port already in use on 1 node)"
+	"satld/internal/taskstate"
 )
 
 // rolloutView returns a stop-first update of all tasks but the first, which is old.
@@ -29,9 +24,9 @@ func rolloutView(state api.UpdateStatus_UpdateState, tasks ...*api.Task) View {
 	return View{Service: service, Tasks: tasks, Nodes: upNodes("n1", "n2")}
 }
 
-func pendingTask(slot uint64, why string) *api.Task {
+func pendingTask(slot uint64, why taskstate.Refusals) *api.Task {
 	t := taskAt(slot, "", api.TaskStatePending, time.Second)
-	t.Status.Err = why
+	refuse(t, why)
 	return t
 }
 
@@ -49,13 +44,13 @@ func TestFailedUpdateYieldsOnlyRoomThatHelps(t *testing.T) {
 	publish := func(t *api.Task, n uint32) {
 		t.Endpoint = &api.Endpoint{Ports: []*api.PortConfig{{PublishMode: api.PublishModeHost, PublishedPort: n}}}
 	}
-	for why, claim := range map[string]func(*api.Task, uint32){tooLittleMemory: reserve, portInUse: publish} {
+	for why, claim := range map[taskstate.Refusals]func(*api.Task, uint32){taskstate.NoResources: reserve, taskstate.PortInUse: publish} {
 		for wanted, yields := range map[uint32]bool{80: true, 81: false} {
 			old, next := pendingTask(1, why), taskAt(1, "n1", api.TaskStateStarting, time.Minute)
 			claim(old, wanted)
 			claim(next, 80)
 			if got := plansStop(rolloutView(api.UpdateStatus_PAUSED, old, next), epoch, next); got != yields {
-				t.Errorf("%s, wants %d: the new task stops: %t", why, wanted, got)
+				t.Errorf("refusal %d, wants %d: the new task stops: %t", why, wanted, got)
 			}
 		}
 	}
@@ -64,7 +59,7 @@ func TestFailedUpdateYieldsOnlyRoomThatHelps(t *testing.T) {
 func TestStalledSlotYieldsItsRoom(t *testing.T) {
 	prepared := taskAt(1, "n2", api.TaskStateReady, time.Second)
 	prepared.DesiredState = api.TaskStateReady
-	v := rolloutView(api.UpdateStatus_UPDATING, taskAt(1, "n1", api.TaskStateRunning, time.Hour), prepared, pendingTask(2, tooManyReplicas))
+	v := rolloutView(api.UpdateStatus_UPDATING, taskAt(1, "n1", api.TaskStateRunning, time.Hour), prepared, pendingTask(2, taskstate.NodeLimitReached))
 	if !plansStop(v, epoch, prepared) {
 		t.Error("the two slots wait for each other")
 	}
@@ -72,7 +67,9 @@ func TestStalledSlotYieldsItsRoom(t *testing.T) {
 
 func TestUnreportedStartIsSpared(t *testing.T) {
 	old := taskAt(1, "n1", api.TaskStateStarting, time.Minute)
-	v := rolloutView(api.UpdateStatus_UPDATING, old, pendingTask(1, tooManyReplicas), pendingTask(2, ""))
+	prepared := taskAt(1, "n2", api.TaskStateReady, time.Second)
+	prepared.DesiredState = api.TaskStateReady
+	v := rolloutView(api.UpdateStatus_UPDATING, old, prepared, taskAt(2, "", api.TaskStatePending, time.Second))
 	v.Service.Spec.Update.Parallelism = 1
 	node := v.Nodes["n1"]
 	node.Status.State, node.Meta.UpdatedAt = api.NodeStatus_UNKNOWN, timestamp(epoch)
@@ -96,7 +93,7 @@ func TestEvictionNeedsTheObstructingTask(t *testing.T) {
 		setLabel(holder, LabelRollout, "r")
 		setLabel(fresh, LabelRollout, "r")
 		old := taskAt(3, "", api.TaskStatePending, time.Minute)
-		old.Status.Err = "no suitable node (" + reason.MaxReplicasPerNode.String() + ")"
+		refuse(old, taskstate.NodeLimitReached)
 		withOlderSpec(old)
 		s := newSnapshot(View{Service: service, Tasks: []*api.Task{holder, fresh, old}, Nodes: nodes}, epoch)
 		if got := (crowdingPlanner{s}).displacingOld(); len(got) != want {
@@ -112,4 +109,10 @@ func TestHeadStartAfterEvictionWithoutNode(t *testing.T) {
 	if got, want := s.headStartEnd(), epoch.Add(headStart); !got.Equal(want) {
 		t.Errorf("the head start ends at %v, want %v", got, want)
 	}
+}
+
+// refuse records why a task gets no node, as the scheduler does.
+func refuse(t *api.Task, why taskstate.Refusals) {
+	t.Status.Err = cmp.Or(t.Status.Err, "no suitable node")
+	taskstate.Update(t, func(state *taskstate.State) { state.Placement.Refusals = why })
 }

@@ -4,23 +4,14 @@ package orchestrator
 
 import (
 	"cmp"
-	"math"
 	"slices"
 	"time"
 
 	"github.com/moby/swarmkit/v2/api"
-	"github.com/moby/swarmkit/v2/api/defaults"
 
-	"satld/internal/loop"
-	"satld/internal/reason"
 	"satld/internal/restart"
 	"satld/internal/taskstate"
-	"satld/internal/traits"
 )
-
-// windowShare limits the monitoring window of one move to 1/windowShare of the drain's
-// deadline, so that a long update delay does not use it up.
-const windowShare = 10
 
 // drainPlanner moves tasks away from draining nodes, as many at a time as the service's update
 // parallelism allows. Each gets a stand-in with the same spec on another node. Restarts and
@@ -42,13 +33,6 @@ func (d drainPlanner) plan() (changes []Change, next time.Time) {
 	}
 	changes, unplaced := d.markStaying()
 	return changes, earliest(earliest(next, unplaced), earliest(proof, retry))
-}
-
-// config returns the update configuration. It also applies after a rollback.
-func (d drainPlanner) config() rolloutConfig {
-	c := configOf(d.Service.Spec.Update, defaults.Service.Update)
-	c.parallelism = cmp.Or(c.parallelism, math.MaxInt)
-	return c
 }
 
 // mark records on tasks when their drain began. next is the first deadline.
@@ -78,49 +62,39 @@ func (d drainPlanner) wantsStandIn(sl *slot, t *api.Task) bool {
 	return canMove(d.Service, t, d.Nodes) && restartPlanner(d).mayHaveSuccessor(sl, t)
 }
 
-// overlaps reports whether a task and its stand-in may run at the same time.
-func (d drainPlanner) overlaps(t *api.Task) bool {
-	return traits.OfTask(t).AllowsStandIn() && (d.replicas() > 1 || d.config().startFirst)
+// leaving returns the replacement of a task on a draining node. standIn may be nil.
+func (d drainPlanner) leaving(sl *slot, old, standIn *api.Task) replacement {
+	if d.shutsDown(old) {
+		return replacement{d.snapshot, sl, forShutdown, old, standIn}
+	}
+	return replacement{d.snapshot, sl, forDrain, old, standIn}
 }
 
 // advance lets stand-ins take over, and removes those that failed or are not needed any more.
 // next is when another one may take over.
 func (d drainPlanner) advance() (changes []Change, next time.Time) {
-	config := d.config()
-	room := config.parallelism - d.slotsDown() // for tasks that stop before their stand-ins start
+	room := d.updateConfig().parallelism - d.slotsDown() // for tasks that stop before their stand-ins start
 	for _, sl := range d.slots {
 		for _, t := range sl.standIns {
 			old := sl.replacedBy(t)
-			lostNode := !ended(t) && d.nodeLost(t)
-			switch {
-			case reliefPlanner(d).awaitsRelief(sl, old): // it takes over when the old task ends
-			case !d.needsStandIn(sl, old, t):
+			if reliefPlanner(d).awaitsRelief(sl, old) {
+				continue // it takes over when the old task ends
+			}
+			if !d.needsStandIn(sl, old, t) {
 				changes = append(changes, Change{Reason: "stand-in is not needed", Update: []*api.Task{remove(t, d.now)}})
-			case lostNode && d.shutsDown(old): // a failure would end the node's wait, although another one may serve in time
-				changes = append(changes, Change{Reason: "stand-in has lost its node", Update: []*api.Task{remove(t, d.now)}})
-			case d.standInFailed(t):
-				changes = append(changes, d.fail(old, t))
-			case ended(t): // it has done its work
+				continue
+			}
+			current, at := d.leaving(sl, old, t).step()
+			next = earliest(next, at)
+			hasTurn := room > 0 && !d.shutsDown(old) // a node that shuts down has its own order
+			switch {
+			case current == stepFailed, d.keepsSlotEmpty(t):
+				changes = append(changes, d.fail(sl, old, t))
+			case current == stepStop:
 				changes = append(changes, d.takeOver(sl, old))
-			case d.shutsDown(old):
-				if d.sound(t) {
-					changes = append(changes, d.takeOver(sl, old))
-				}
-			case !d.overlaps(old):
-				// Without a free host port there is nothing to wait for.
-				prepared := t.Status.State == api.TaskStateReady || pendingFor(t, reason.HostPortInUse)
-				if prepared && room > 0 {
-					room--
-					changes = append(changes, d.takeOver(sl, old))
-				}
-			case d.sound(t):
-				window := min(config.window, drainLimit(d.Nodes[old.NodeID])/windowShare)
-				proof := loop.Later(since(t), d.Stepped).Add(window)
-				if proof.After(d.now) {
-					next = earliest(next, proof)
-				} else {
-					changes = append(changes, d.takeOver(sl, old))
-				}
+			case current == stepStopFirst && hasTurn && !d.spared(old):
+				room--
+				changes = append(changes, d.takeOver(sl, old))
 			}
 		}
 	}
@@ -133,7 +107,7 @@ func (d drainPlanner) needsStandIn(sl *slot, old, standIn *api.Task) bool {
 		return false
 	}
 	startsAtOnce := standIn.DesiredState == api.TaskStateRunning
-	return startsAtOnce == d.overlaps(old)
+	return startsAtOnce == d.leaving(sl, old, standIn).overlaps()
 }
 
 // slotsDown counts the slots that should have a running task and have none.
@@ -154,12 +128,23 @@ func (d drainPlanner) takeOver(sl *slot, old *api.Task) Change {
 }
 
 // fail removes a stand-in that failed. The old task keeps the reason.
-func (d drainPlanner) fail(old, t *api.Task) Change {
-	why := "its node became unavailable"
-	if ended(t) {
+func (d drainPlanner) fail(sl *slot, old, t *api.Task) Change {
+	var why string
+	switch {
+	case ended(t):
 		unnumbered := *t
 		unnumbered.Slot = 0
 		why = describe(&unnumbered)
+	case d.nodeLost(t) && d.shutsDown(old):
+		// A failure would end the node's wait, although another stand-in may serve in time.
+		return Change{Reason: "stand-in has lost its node", Update: []*api.Task{remove(t, d.now)}}
+	case d.nodeLost(t):
+		why = "its node became unavailable"
+	case d.keepsSlotEmpty(t):
+		why = evictedReason
+	default:
+		_, limit := sl.startDeadline(t, d.now)
+		why = overdue(t, limit)
 	}
 	old = taskstate.With(old, func(state *taskstate.State) { state.Drain.StandInFailedAt, state.Drain.StandInError = d.now, why })
 	return Change{Reason: "stand-in failed: " + why, Update: []*api.Task{old, remove(t, d.now)}}
@@ -169,8 +154,8 @@ func (d drainPlanner) fail(old, t *api.Task) Change {
 // that get no traffic. next is when a move that failed may be retried.
 func (d drainPlanner) begin() (changes []Change, next time.Time) {
 	lastFailure := func(t *api.Task) time.Time { return d.stateOf(t).Drain.StandInFailedAt }
-	room := d.config().parallelism
-	var waiting []*api.Task
+	room := d.updateConfig().parallelism
+	var waiting []replacement
 	for _, sl := range d.slots {
 		room -= len(sl.standIns)
 		if len(sl.standIns) > 0 {
@@ -185,26 +170,21 @@ func (d drainPlanner) begin() (changes []Change, next time.Time) {
 				next = earliest(next, retry)
 				continue
 			}
-			waiting = append(waiting, t)
+			waiting = append(waiting, d.leaving(sl, t, nil))
 			break
 		}
 	}
-	slices.SortStableFunc(waiting, func(a, b *api.Task) int {
-		return cmp.Or(lastFailure(a).Compare(lastFailure(b)), cmp.Compare(fitness(a), fitness(b)))
+	slices.SortStableFunc(waiting, func(a, b replacement) int {
+		return cmp.Or(lastFailure(a.old).Compare(lastFailure(b.old)), cmp.Compare(fitness(a.old), fitness(b.old)))
 	})
-	for _, old := range waiting {
+	for _, r := range waiting {
 		if len(changes) == maxFilled {
 			break
 		}
-		if len(changes) >= room && !d.shutsDown(old) {
+		if len(changes) >= room && r.cause != forShutdown {
 			continue // only a shutdown cannot wait for its turn
 		}
-		t := d.again(old, slotKey{number: old.Slot})
-		if d.overlaps(old) {
-			t.DesiredState = api.TaskStateRunning
-		}
-		taskstate.Update(t, func(state *taskstate.State) { state.Drain.StandsInFor = old.ID })
-		changes = append(changes, Change{Reason: "task leaves a draining node", Create: []*api.Task{t}, Unchanged: []*api.Task{old}})
+		changes = append(changes, r.begin(d.again(r.old, r.slot.key)))
 	}
 	return changes, next
 }

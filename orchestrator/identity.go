@@ -81,8 +81,3 @@ func (s *snapshot) identifyExisting() (changes []Change) {
 	}
 	return changes
 }
-
-// mustStopFirst reports whether an old task has data that rules out the preset's order.
-func (s *snapshot) mustStopFirst(t *api.Task) bool {
-	return s.outdated[t.ID] && replica.Of(t) != "" && traits.OfTask(t).MustStopFirst()
-}

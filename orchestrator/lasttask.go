@@ -178,7 +178,7 @@ func (s *snapshot) mayGoLast(t *api.Task) bool {
 		return true
 	}
 	if drained {
-		if s.replicas() == 1 && !(drainPlanner{s}).overlaps(t) {
+		if s.replicas() == 1 && !s.mayOverlap(t, forDrain) {
 			return true // its stand-in can only start after it
 		}
 		if s.lingers(t) && traits.OfTask(t).AllowsStandIn() {
@@ -213,8 +213,7 @@ func (s *snapshot) replacesAllAtOnce(old *api.Task) bool {
 	if !s.rollout.Active() || s.canaries.holds {
 		return false
 	}
-	overlaps := config.startFirst && !traits.OfTask(old).Has(traits.HostPort)
-	if overlaps || len(s.surplus) > 0 {
+	if len(s.surplus) > 0 {
 		return false
 	}
 	replicas := 0
@@ -227,6 +226,9 @@ func (s *snapshot) replacesAllAtOnce(old *api.Task) bool {
 		if len(sl.absent) > 0 && !s.inScope(sl) { // a global service keeps the replica of a silent node
 			replicas++
 		}
+	}
+	if config.startFirst && !traits.OfTask(old).Has(traits.HostPort) {
+		return replicas == 1 && slices.ContainsFunc(s.Tasks, s.waitsInPlace) // the preset's order has given way
 	}
 	return config.parallelism == 0 || config.parallelism >= replicas
 }

@@ -12,7 +12,6 @@ import (
 	"github.com/moby/swarmkit/v2/manager/scheduler"
 
 	"satld/internal/platform"
-	"satld/internal/reason"
 	"satld/internal/taskstate"
 )
 
@@ -99,7 +98,7 @@ func architecture(p *api.Platform) string {
 
 // platformWait explains why a task for Linux does not get a FreeBSD node, or returns "".
 func platformWait(t *api.Task) string {
-	if !pendingFor(t, reason.ConstraintsUnmet) || t.Spec.Placement == nil || !slices.ContainsFunc(t.Spec.Placement.Constraints, isOwn) {
+	if !pendingFor(t, taskstate.ConstraintsUnmet) || t.Spec.Placement == nil || !slices.ContainsFunc(t.Spec.Placement.Constraints, isOwn) {
 		return ""
 	}
 	return fmt.Sprintf("%s; the image is for %s, and FreeBSD nodes run it only with linux(4) loaded: run `service linux start` there",

@@ -102,6 +102,7 @@ func TestFirstFreeBSDNode(t *testing.T) {
 func TestNoLinuxulator(t *testing.T) {
 	task := PlaceImage(&api.Task{Spec: api.TaskSpec{Placement: &api.Placement{Platforms: taskstate.ParsePlatforms("linux/amd64")}}}, true)
 	task.Status = api.TaskStatus{State: api.TaskStatePending, Err: "no suitable node (scheduling constraints not satisfied on 1 node)"}
+	refuse(task, taskstate.ConstraintsUnmet)
 	if got := ErrorOf(task); !strings.Contains(got, "the image is for linux/amd64") || !strings.Contains(got, "service linux start") {
 		t.Errorf("error %q", got)
 	}

@@ -10,8 +10,6 @@ import (
 	"satld/internal/condition"
 	"satld/internal/preset"
 	"satld/internal/restart"
-	"satld/internal/taskstate"
-	"satld/internal/traits"
 )
 
 // reliefPlanner starts the successors of unhealthy tasks before these are stopped, if the service has the preset. Each is a
@@ -35,10 +33,8 @@ func (r reliefPlanner) plan() (changes []Change, next time.Time) {
 		if !r.hasTurn() {
 			return nil, earliest(next, r.now.Add(DefaultDelay)) // turns also end by deadlines
 		}
-		t := r.again(old, sl.key)
-		t.DesiredState = api.TaskStateRunning
-		taskstate.Update(t, func(state *taskstate.State) { state.Drain.StandsInFor = old.ID })
-		return []Change{{Reason: "task is unhealthy", Create: []*api.Task{t}, Unchanged: []*api.Task{old}}}, time.Time{}
+		relief := replacement{r.snapshot, sl, forRelief, old, nil}
+		return []Change{relief.begin(r.again(old, sl.key))}, time.Time{}
 	}
 	return nil, next
 }
@@ -57,8 +53,7 @@ func (r reliefPlanner) awaitsRelief(sl *slot, t *api.Task) bool {
 
 // startsSuccessorFirst reports whether a task gets a stand-in if it is unhealthy.
 func (r reliefPlanner) startsSuccessorFirst(sl *slot, t *api.Task) bool {
-	mayOverlap := drainPlanner(r).config().startFirst && traits.OfTask(t).AllowsStandIn()
-	if !mayOverlap || !r.hasPreset() {
+	if !r.mayOverlap(t, forRelief) || !r.hasPreset() {
 		return false
 	}
 	if t.Status.State != api.TaskStateRunning || !isLive(t) {
@@ -79,11 +74,11 @@ func (r reliefPlanner) startsSuccessorFirst(sl *slot, t *api.Task) bool {
 }
 
 // relieved reports whether an unhealthy task has no reason to wait for its stand-in any longer.
-func (r reliefPlanner) relieved(sl *slot, standIn *api.Task) bool {
+func (r reliefPlanner) relieved(sl *slot, old, standIn *api.Task) bool {
+	current, _ := replacement{r.snapshot, sl, forRelief, old, standIn}.step()
 	// One that fails or gets no node may need what the old task holds: a lock, or its room.
-	deadline, _ := sl.startDeadline(standIn, r.now)
-	gaveUp := r.standInFailed(standIn) || findsNoNode(standIn) || reached(deadline, r.now)
-	return standIn.Status.State == api.TaskStateRunning || gaveUp
+	gaveUp := current == stepFailed || findsNoNode(standIn) || withdrawn(standIn)
+	return current == stepStop || gaveUp
 }
 
 // delaySpentInDoubt returns how much of its restart delay an ended task has already waited for its late probe. That

@@ -56,7 +56,7 @@ func (s *snapshot) mayStopUnhealthy(sl *slot, t *api.Task) bool {
 		return s.hasTurn()
 	}
 	standIn := sl.standInFor(t)
-	return standIn != nil && relief.relieved(sl, standIn)
+	return standIn != nil && relief.relieved(sl, t, standIn)
 }
 
 // keepsUnhealthy reports whether the unhealthy tasks of the service may get traffic.

@@ -106,6 +106,9 @@ func waitsUntil(sl *slot, t *api.Task, now time.Time) time.Time {
 
 // blocked reports whether another live task keeps a waiting one from starting.
 func (r restartPlanner) blocked(sl *slot, t *api.Task) bool {
+	if r.waitsInPlace(t) && len(sl.live())+len(sl.standIns) > 1 {
+		return true
+	}
 	if r.rollout.config.startFirst {
 		return false
 	}
@@ -125,7 +128,7 @@ func (r restartPlanner) blocked(sl *slot, t *api.Task) bool {
 
 // start starts a task that waits in desired state READY.
 func start(sl *slot, t *api.Task) Change {
-	t = taskstate.With(t, func(state *taskstate.State) { state.Awaits = nil })
+	t = taskstate.With(t, func(state *taskstate.State) { state.Awaits, state.Placement.InPlace = nil, false })
 	t.DesiredState = api.TaskStateRunning
 	return Change{Reason: "restart is due", Update: []*api.Task{t}, Unchanged: sl.others(t)}
 }

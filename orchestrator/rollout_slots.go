@@ -9,9 +9,6 @@ import (
 
 	"github.com/moby/swarmkit/v2/api"
 
-	"satld/internal/condition"
-	"satld/internal/loop"
-	"satld/internal/reason"
 	"satld/internal/taskstate"
 )
 
@@ -28,20 +25,21 @@ func (r rolloutPlanner) advance() (changes []Change, next time.Time) {
 			changes = append(changes, superseded...)
 			continue
 		}
-		proof, serves := r.provenAt(p.new)
-		if serves && len(p.old) > 0 && !r.reaches(p.new) {
-			serves = false // its status may be from before a power cut
+		if !p.awaitsProof() {
+			continue
 		}
-		proven := serves && !proof.After(r.now) || r.provenByExit(p)
-		if serves && !proven {
-			next = earliest(next, proof)
+		current, at := r.stepIn(p)
+		next = earliest(next, at)
+		if current == stepShareRoom {
+			changes = append(changes, r.replacing(p).shareRoom())
+			continue
 		}
-		onTrial := r.unproven(p.new) && !proven
+		onTrial := r.unproven(p.new) && current != stepStop
 		disrupts := onTrial && best(p.old) >= fitRunning
 		if disrupts && room <= 0 {
 			continue // its old task serves until another slot is done
 		}
-		change := r.advanceSlot(p, proven)
+		change := r.advanceSlot(p, current)
 		if len(change.Update) == 0 {
 			continue
 		}
@@ -72,7 +70,8 @@ func (r rolloutPlanner) roomToDisrupt() int {
 }
 
 // advanceSlot records the proof of a slot's new task, and stops the old tasks that give way to it. The change may be empty.
-func (r rolloutPlanner) advanceSlot(p *progress, proven bool) (change Change) {
+func (r rolloutPlanner) advanceSlot(p *progress, current step) (change Change) {
+	proven := current == stepStop
 	if proven && r.unproven(p.new) {
 		marked := taskstate.With(p.new, func(state *taskstate.State) { state.Rollout.ProvenAt = r.now })
 		change = Change{Reason: "task is proven", Update: []*api.Task{marked}}
@@ -81,7 +80,8 @@ func (r rolloutPlanner) advanceSlot(p *progress, proven bool) (change Change) {
 		return change // old tasks stay until the promotion
 	}
 	for _, old := range p.old {
-		if proven || r.mayStopEarly(p.new, old) {
+		yields := current == stepStopFirst && !r.spared(old)
+		if proven || yields {
 			change.Reason = "old task is replaced"
 			change.Update = append(change.Update, stop(old, r.now))
 			change.Unchanged = []*api.Task{p.new}
@@ -90,15 +90,30 @@ func (r rolloutPlanner) advanceSlot(p *progress, proven bool) (change Change) {
 	return change
 }
 
-// mayStopEarly reports whether an old task yields to an unproven one, and is not the last that serves.
-func (r rolloutPlanner) mayStopEarly(next, old *api.Task) bool {
-	return r.yields(next, old) && !r.spared(old)
+// replacing returns the replacement in a slot.
+func (r rolloutPlanner) replacing(p *progress) replacement {
+	if r.canaries.holds {
+		return replacement{r.snapshot, p.slot, forCanary, fittest(p.old), p.new}
+	}
+	return replacement{r.snapshot, p.slot, forUpdate, fittest(p.old), p.new}
+}
+
+// stepIn returns the step of a slot that has a new task.
+func (r rolloutPlanner) stepIn(p *progress) (step, time.Time) {
+	if r.provenByExit(p) {
+		return stepStop, time.Time{}
+	}
+	return r.replacing(p).step()
 }
 
 // stalled reports whether a slot's old task would stop if it were not the last that serves. Other slots
 // are updated meanwhile, since only they can change that.
 func (r rolloutPlanner) stalled(p *progress) bool {
-	return p.new != nil && slices.ContainsFunc(p.old, func(old *api.Task) bool { return r.yields(p.new, old) && r.spared(old) })
+	if p.new == nil || !slices.ContainsFunc(p.old, r.spared) {
+		return false
+	}
+	current, _ := r.stepIn(p)
+	return current == stepStopFirst
 }
 
 // superseded stops the unproven tasks of earlier updates while the task that they were to replace still
@@ -113,67 +128,12 @@ func (r rolloutPlanner) superseded(p *progress) (changes []Change) {
 		if t == kept || !r.unproven(t) {
 			continue
 		}
-		waitsForNode := t.Status.State <= api.TaskStatePending
+		waitsForNode := t.Status.State <= api.TaskStatePending || r.waitsInPlace(t)
 		if stays != nil || waitsForNode {
 			changes = append(changes, Change{Reason: "update is superseded", Update: []*api.Task{stop(t, r.now)}, Unchanged: []*api.Task{kept}, reliesOn: stays})
 		}
 	}
 	return changes
-}
-
-// provenAt returns when a task will have served for the monitoring window
-// without a break. ok is false if it does not serve now, or needs another pass.
-func (r rolloutPlanner) provenAt(t *api.Task) (at time.Time, ok bool) {
-	if !r.sound(t) || t.DesiredState != api.TaskStateRunning {
-		return time.Time{}, false
-	}
-	if r.stateOf(t).Rollout.Promoted() {
-		return time.Time{}, true // it was watched as a canary
-	}
-	if condition.Of(t).Unconfirmed {
-		return time.Time{}, false
-	}
-	return loop.Later(since(t), r.Stepped).Add(r.rollout.config.window), true
-}
-
-// yields reports whether an old task stops before the new one is proven.
-//
-// With stop-first it does once the new task is prepared, with its image pulled
-// and its container created, so that a failure up to there costs nothing. It
-// also does if the new task waits for something that the old one holds; with
-// start-first only a host-mode port counts (case update-7).
-func (r rolloutPlanner) yields(next, old *api.Task) bool {
-	if pendingFor(next, reason.HostPortInUse) {
-		return true
-	}
-	if r.rollout.config.startFirst {
-		return false
-	}
-	if r.stateOf(next).Rollout.Promoted() {
-		return false // it is about to get traffic
-	}
-	if next.Status.State >= api.TaskStateReady {
-		return !ended(next) && !r.dueAt(next, r.now).After(r.now)
-	}
-	return r.lacksRoomOf(next, old)
-}
-
-// lacksRoomOf reports whether a task finds no node for lack of a replica's place, or of resources that another one reserves.
-func (v View) lacksRoomOf(waiting, holder *api.Task) bool {
-	if pendingFor(waiting, reason.MaxReplicasPerNode) {
-		return true
-	}
-	return pendingFor(waiting, reason.InsufficientResources) && v.fitsInstead(waiting, holder)
-}
-
-// pendingFor reports whether the scheduler finds no node for a task, for a reason among others.
-func pendingFor(t *api.Task, why reason.Reason) bool {
-	return t.Status.State == api.TaskStatePending && why.In(t.Status.Err)
-}
-
-// fitsInstead reports whether a task has room on the node of another once that has stopped.
-func (v View) fitsInstead(next, old *api.Task) bool {
-	return v.Nodes[old.NodeID] != nil && v.Free.copy().take(old.NodeID, growth(old, next))
 }
 
 // startSlots creates new tasks in as many further slots as the parallelism
@@ -214,12 +174,10 @@ func (r rolloutPlanner) startSlots() (changes []Change) {
 
 // startSlot creates the new task of a slot.
 func (r rolloutPlanner) startSlot(p *progress) Change {
-	startsBesideOld := r.rollout.config.startFirst && len(p.old) > 0
-	t := r.newTask(p.key, !startsBesideOld)
-	taskstate.Update(t, func(state *taskstate.State) { state.Rollout.ID = r.rollout.id })
+	change := r.replacing(p).begin(r.newTask(p.key, true))
 	stillWaits := len(r.stateOf(p.last()).Awaits) > 0
 	if stillWaits || endsByDesign(r.Service, r.Tasks) {
-		t = r.hold(t)
+		change.Create[0] = r.hold(change.Create[0])
 	}
-	return Change{Reason: "slot is updated", Create: []*api.Task{t}, Unchanged: p.tasks}
+	return change
 }

@@ -182,58 +182,6 @@ func TestTwoWaitingTasks(t *testing.T) {
 	}
 }
 
-// TestYields checks which old tasks are stopped before the new one has proved
-// itself (case update-7). None is stopped for resources that its node does
-// not have even then.
-func TestYields(t *testing.T) {
-	node := simNode("n1")
-	pending := func(err string, memory, cpus int64) *api.Task {
-		x := taskAt(1, "", api.TaskStatePending, 0)
-		x.Status.Err = err
-		if memory+cpus > 0 {
-			x.Spec.Resources = &api.ResourceRequirements{Reservations: &api.Resources{MemoryBytes: memory, NanoCPUs: cpus}}
-		}
-		return x
-	}
-	left := map[string]amount{"n1": {1000, 2e9}}
-	ready := taskAt(1, "n1", api.TaskStateReady, 0)
-	later := taskAt(1, "n1", api.TaskStateReady, 0)
-	setLabel(later, LabelDue, formatTime(epoch.Add(time.Second)))
-	failed := taskAt(1, "n1", api.TaskStateFailed, 0)
-	const port, room, most = "no suitable node (host-mode port already in use on 1 node)", "no suitable node (insufficient resources on 1 node)", "no suitable node (max replicas per node limit exceed)"
-	for name, c := range map[string]struct {
-		next                  *api.Task
-		stopFirst, startFirst bool
-	}{
-		"a host-mode port":                     {pending(port, 0, 0), true, true},
-		"it failed because of a port":          {failed, false, false},
-		"prepared":                             {ready, true, false},
-		"prepared, and not yet due":            {later, false, false},
-		"the node has its maximum of replicas": {pending(most, 0, 0), true, false},
-		"no resources, but none are reserved":  {pending(room, 0, 0), true, false},
-		"no resources until the old task ends": {pending(room, 1000, 2e9), true, false},
-		"more memory than the node has left":   {pending(room, 1001, 1), false, false},
-		"more CPUs than the node has left":     {pending(room, 1, 2e9+1), false, false},
-		"no node for another reason":           {pending("no suitable node (scheduling constraints not satisfied)", 0, 0), false, false},
-	} {
-		for _, order := range []api.UpdateConfig_UpdateOrder{api.UpdateConfig_STOP_FIRST, api.UpdateConfig_START_FIRST} {
-			service := serviceOf(1)
-			service.Spec.Update.Order = order
-			want := c.stopFirst
-			if order == api.UpdateConfig_START_FIRST {
-				want = c.startFirst
-			}
-			r := newRolloutPlanner(newSnapshot(View{Service: service, Nodes: map[string]*api.Node{"n1": node}, Free: left}, epoch))
-			if got := r.yields(c.next, taskAt(1, "n1", api.TaskStateRunning, time.Hour)); got != want {
-				t.Errorf("%s, order %v: yields is %t", name, order, got)
-			}
-		}
-	}
-	if newRolloutPlanner(newSnapshot(View{Service: serviceOf(1)}, epoch)).yields(pending(room, 0, 0), taskAt(1, "gone", api.TaskStateRunning, time.Hour)) {
-		t.Error("an old task on an unknown node yields")
-	}
-}
-
 // TestExceeds checks that a rollout continues while the share of failed slots
 // is within its limit.
 func TestExceeds(t *testing.T) {

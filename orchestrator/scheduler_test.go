@@ -12,7 +12,7 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
-	"satld/internal/reason"
+	"satld/internal/taskstate"
 )
 
 // No time passes in this test: every task is placed without a wait.
@@ -80,7 +80,7 @@ func TestWaitingTaskOutlivesItsSpecVersion(t *testing.T) {
 				s.change(change)
 				time.Sleep(time.Minute)
 				s.availability("n1", api.NodeAvailabilityActive)
-				s.await(time.Second, "the reason is current", func() bool { return pendingFor(s.tasks()[0], reason.ConstraintsUnmet) })
+				s.await(time.Second, "the reason is current", func() bool { return pendingFor(s.tasks()[0], taskstate.ConstraintsUnmet) })
 				s.newLeader()
 				time.Sleep(time.Minute)
 				s.labelNode("n1", "gpu", "true")

@@ -56,7 +56,7 @@ func (d drainPlanner) expectsStandIn(sl *slot, t *api.Task) bool {
 	if !d.stateOf(t).Drain.StandInFailedAt.IsZero() {
 		return false
 	}
-	return d.wantsStandIn(sl, t) && d.overlaps(t)
+	return d.wantsStandIn(sl, t) && d.mayOverlap(t, forShutdown)
 }
 
 // placementTime is how long the scheduler gets to find a node for a stand-in, after the nodes have last changed.

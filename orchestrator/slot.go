@@ -41,12 +41,8 @@ type slot struct {
 // slotsOf returns the slots that have tasks, by key.
 func slotsOf(v View, states taskStates) (slots []*slot) {
 	byKey := map[slotKey]*slot{}
-	global := perNode(v.Service)
 	for _, t := range v.Tasks {
-		key := slotKey{number: t.Slot}
-		if global {
-			key = slotKey{node: t.NodeID}
-		}
+		key := keyOf(v.Service, t)
 		sl := byKey[key]
 		if sl == nil {
 			sl = &slot{taskStates: states, key: key, stepped: v.Stepped, elected: v.elected}
@@ -114,4 +110,23 @@ func firstOf(tasks []*api.Task, matches func(*api.Task) bool) *api.Task {
 		return tasks[i]
 	}
 	return nil
+}
+
+// slotOf returns the slot of a task of the snapshot.
+func (s *snapshot) slotOf(t *api.Task) *slot {
+	i, _ := slices.BinarySearchFunc(s.slots, keyOf(s.Service, t), func(sl *slot, key slotKey) int { return sl.key.compare(key) })
+	return s.slots[i]
+}
+
+func keyOf(service *api.Service, t *api.Task) slotKey {
+	if perNode(service) {
+		return slotKey{node: t.NodeID}
+	}
+	return slotKey{number: t.Slot}
+}
+
+// fittest returns the task with the highest fitness, or nil if there is none.
+func fittest(tasks []*api.Task) *api.Task {
+	top := best(tasks)
+	return firstOf(tasks, func(t *api.Task) bool { return fitness(t) == top })
 }

@@ -50,7 +50,7 @@ func newSnapshot(v View, now time.Time) *snapshot {
 		// The rollback returns to an update that was superseded before it could prove itself.
 		s.rollout.config.startFirst = s.rollout.config.startFirst || configOf(v.Service.Spec.Update, defaults.Service.Update).startFirst
 	}
-	if slices.ContainsFunc(v.Tasks, s.mustStopFirst) {
+	if slices.ContainsFunc(v.Tasks, func(t *api.Task) bool { return s.outdated[t.ID] && s.mustStopFirst(t) }) {
 		s.rollout.config.startFirst = false
 	}
 	s.canaries = s.canaryPhase()

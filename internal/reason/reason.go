@@ -34,12 +34,8 @@ const (
 
 	// Of SwarmKit.
 
-	ConstraintsUnmet      // the scheduler finds no node; this and the next three may occur together
-	HostPortInUse         // nodes have the task's host port in use
-	MaxReplicasPerNode    // nodes have as many tasks of the service as they may
-	InsufficientResources // nodes lack what the task reserves
-	SequenceConflict      // a write was based on an outdated version
-	FingerprintMismatch   // a join token is for another root certificate
+	SequenceConflict    // a write was based on an outdated version
+	FingerprintMismatch // a join token is for another root certificate
 
 	// Of other libraries.
 
@@ -71,12 +67,8 @@ var table = [...]struct {
 	PortsBlocked:       {"pf drops connections to ", strings.HasPrefix},
 	NoMatchingManifest: {"no matching manifest", strings.Contains},
 
-	ConstraintsUnmet:      {"constraints", strings.Contains},
-	HostPortInUse:         {"host-mode port already in use", strings.Contains},
-	MaxReplicasPerNode:    {"max replicas per node", strings.Contains},
-	InsufficientResources: {"insufficient resources", strings.Contains},
-	SequenceConflict:      {"update out of sequence", strings.Contains},
-	FingerprintMismatch:   {"remote CA does not match fingerprint", strings.Contains},
+	SequenceConflict:    {"update out of sequence", strings.Contains},
+	FingerprintMismatch: {"remote CA does not match fingerprint", strings.Contains},
 
 	ConnectionFailed: {"connection error", strings.HasPrefix},
 	Canceled:         {"context canceled", strings.HasSuffix},

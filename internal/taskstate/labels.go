@@ -43,6 +43,9 @@ const (
 	labelMovedTo    = "satl.rebalance.node"
 	LabelMoveFailed = "satl.rebalance.failed"
 
+	labelRefusals = "satl.placement.refusals"
+	labelInPlace  = "satl.placement.in-place"
+
 	LabelPreviousLimits = "satl.limits.previous"
 	LabelRefusedLimits  = "satl.limits.refused"
 
@@ -152,6 +155,11 @@ func (s *State) decode(key, value string) {
 	case LabelMoveFailed:
 		s.Rebalance.FailedAt = parseTime(value)
 
+	case labelRefusals:
+		s.Placement.Refusals = parseRefusals(value)
+	case labelInPlace:
+		s.Placement.InPlace = value != ""
+
 	case LabelPreviousLimits:
 		s.Resize.Previous = parseLimits(value)
 	case LabelRefusedLimits:
@@ -227,6 +235,9 @@ func (s *State) encode() []label {
 		optional(LabelMoves, s.Rebalance.Replaces),
 		optional(labelMovedTo, s.Rebalance.NodeID),
 		optional(LabelMoveFailed, formatTime(s.Rebalance.FailedAt)),
+
+		optional(labelRefusals, formatCount(uint64(s.Placement.Refusals))),
+		optional(labelInPlace, formatFlag(s.Placement.InPlace)),
 
 		optional(LabelPreviousLimits, formatLimits(s.Resize.Previous)),
 		optional(LabelRefusedLimits, formatLimits(s.Resize.Refused)),

@@ -61,6 +61,9 @@ var releasedLabels = map[string]string{
 	"satl.job.began":       "2026-03-04T05:06:10.0000005Z",
 	"satl.job.interrupted": "its node has stopped it",
 	"satl.job.timed-out":   "true",
+	// 0.6.0
+	"satl.placement.refusals": "34",
+	"satl.placement.in-place": "true",
 }
 
 var releasedState = State{
@@ -79,6 +82,7 @@ var releasedState = State{
 	Volume:    Volume{Name: "data", NodeID: "n1", Hostname: "alpha", LostReason: "volume data is moving"},
 	Origin:    Origin{SpecVersion: &api.Version{}, PlatformsChanged: true, Platforms: []*api.Platform{{OS: "linux", Architecture: "amd64"}, {OS: "linux"}}},
 	Job:       Job{RunBeganAt: at(10), Interruption: "its node has stopped it", TimedOut: true},
+	Placement: Placement{Refusals: NoResources | PortInUse, InPlace: true},
 	Awaits:    []string{"db", "migrate"},
 	Absent:    true,
 }

@@ -23,6 +23,7 @@ type State struct {
 	Stop      Stop
 	Drain     Drain
 	Rebalance Rebalance
+	Placement Placement
 	Resize    Resize
 	Volume    Volume
 	Origin    Origin
@@ -139,6 +140,31 @@ type Rebalance struct {
 	// FailedAt is when a move of this task failed.
 	FailedAt time.Time
 }
+
+// Placement is what the scheduler and the orchestrator tell each other about a task that has not started.
+type Placement struct {
+	// Refusals are why the task gets no node.
+	Refusals Refusals
+	// InPlace lets it be prepared in the room of the other tasks of its slot. It starts only after them.
+	InPlace bool
+}
+
+// Refusals is a set of reasons why nodes cannot take a task.
+type Refusals uint64
+
+// The refusals. They are stored as a number, so their order never changes.
+const (
+	NodeUnavailable Refusals = 1 << iota
+	NoResources
+	NoPlugin
+	ConstraintsUnmet
+	WrongPlatform
+	PortInUse
+	NodeLimitReached
+)
+
+// Has reports whether the set has any of some refusals.
+func (r Refusals) Has(some Refusals) bool { return r&some != 0 }
 
 // Resize is the outcome of changes of a running task's limits. Each field may be nil.
 type Resize struct {

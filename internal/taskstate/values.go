@@ -130,3 +130,11 @@ func ParsePlatforms(text string) (all []*api.Platform) {
 	}
 	return all
 }
+
+func parseRefusals(value string) Refusals {
+	set, err := strconv.ParseUint(value, 10, 64)
+	if err != nil {
+		return 0
+	}
+	return Refusals(set)
+}

@@ -288,7 +288,7 @@ func TestOf(t *testing.T) {
 		"no room": {
 			func(w *world) {
 				w.constrain()
-				w.Tasks[0].Status.Err = "no suitable node (insufficient resources on 2 nodes)"
+				lackRoom(w.Tasks[0])
 			},
 			satl.Down, 50, "no node has room for what it reserves", "--reserve-memory",
 		},

@@ -30,19 +30,20 @@ func (in Input) placementProblem(t *api.Task) *satl.Problem {
 		return p
 	}
 	p := &satl.Problem{Kind: satl.Placement, Cause: status, Advice: "See which nodes are ready and active with `satl node ls`."}
+	refusals := taskstate.Of(t).Placement.Refusals
 	switch {
 	case t.Status.State == api.TaskStateNew && taskstate.Of(t).Volume.Name != "":
 		p.Advice = "The task waits for its data, and starts by itself once that is available."
-	case reason.InsufficientResources.In(t.Status.Err):
+	case refusals.Has(taskstate.NoResources):
 		p.Cause, p.Evidence = "no node has room for what it reserves", []string{status}
 		if r := t.Spec.Resources; r != nil && r.Reservations != nil {
 			p.Evidence = append(p.Evidence, fmt.Sprintf("it reserves %s of memory and %g CPUs",
 				units.BytesSize(float64(r.Reservations.MemoryBytes)), float64(r.Reservations.NanoCPUs)/1e9))
 		}
 		p.Advice = "Reserve less (--reserve-memory, --reserve-cpu), or add a node."
-	case reason.HostPortInUse.In(t.Status.Err):
+	case refusals.Has(taskstate.PortInUse):
 		p.Advice = "A node can run only one task with a port in host mode. Use fewer replicas, or publish the port in ingress mode."
-	case reason.MaxReplicasPerNode.In(t.Status.Err):
+	case refusals.Has(taskstate.NodeLimitReached):
 		p.Advice = "Use fewer replicas, raise --replicas-max-per-node, or add a node."
 	case reason.NoAddressLeft.In(t.Status.Err):
 		p.Advice = "Use fewer replicas, or replace the network by one with a larger --subnet."

@@ -16,6 +16,7 @@ import (
 	"satld/healthcheck/probe"
 	"satld/internal/condition"
 	"satld/internal/reason"
+	"satld/internal/taskstate"
 	"satld/orchestrator"
 	"satld/swarmspec"
 )
@@ -112,7 +113,7 @@ func TestEachWaitEnds(t *testing.T) {
 		{"down overdue: some of its tasks are not created", satl.Updating, minute, func(w *world) { w.Service.Meta.UpdatedAt = stamp(0) }},
 		{"degraded placement: no node has room for what it reserves", satl.Updating, minute, func(w *world) {
 			w.rollOut()
-			w.task(api.TaskStatePending, 0, 0).Status.Err = "no suitable node (insufficient resources on 2 nodes)"
+			lackRoom(w.task(api.TaskStatePending, 0, 0))
 		}},
 		{"degraded overdue: the rollout makes no progress", satl.Updating, 20 * minute, func(w *world) {
 			w.rollOut()
@@ -200,4 +201,9 @@ func TestMigrationThatIsRestarted(t *testing.T) {
 	if d := Of(w.Input); !strings.Contains(d.Problem.Advice, `restart: "no"`) || d.LastFailure.Advice != d.Problem.Advice {
 		t.Errorf("%+v, last failure %+v", d.Problem, d.LastFailure)
 	}
+}
+
+func lackRoom(t *api.Task) {
+	t.Status.Err = "no suitable node (insufficient resources on 2 nodes)"
+	taskstate.Update(t, func(state *taskstate.State) { state.Placement.Refusals = taskstate.NoResources })
 }

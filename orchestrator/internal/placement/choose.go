@@ -17,6 +17,7 @@ import (
 	"satld/internal/platform"
 	"satld/internal/reason"
 	"satld/internal/storepeek"
+	"satld/internal/taskstate"
 	"satld/swarmspec"
 )
 
@@ -75,25 +76,29 @@ type chooser struct {
 	filters    scheduler.Pipeline
 	spec       trial // zero if the candidates are for one task only
 	candidates []*candidate
-	why        string // if there are none
-	cuts       Cuts   // nil before the first task that can choose
+	service    string // the ID of theirs
+	shared     shared
+	why        refusal // if there are no candidates
+	cuts       Cuts    // nil before the first task that can choose
 }
 
 func newChooser(tx store.ReadTx, u *usage) *chooser {
 	c := &chooser{tx: tx, usage: u}
-	for _, f := range []scheduler.Filter{
-		new(readyFilter), new(scheduler.ResourceFilter), new(scheduler.PluginFilter), new(scheduler.ConstraintFilter),
-		new(scheduler.PlatformFilter), &portFilter{used: u.ports}, new(scheduler.MaxReplicasFilter),
-	} {
-		c.filters.AddFilter(f)
-	}
+	add := func(kind taskstate.Refusals, f scheduler.Filter) { c.filters.AddFilter(typedFilter{f, kind, &c.why}) }
+	add(taskstate.NodeUnavailable, new(readyFilter))
+	add(taskstate.NoResources, new(scheduler.ResourceFilter))
+	add(taskstate.NoPlugin, new(scheduler.PluginFilter))
+	add(taskstate.ConstraintsUnmet, new(scheduler.ConstraintFilter))
+	add(taskstate.WrongPlatform, new(scheduler.PlatformFilter))
+	add(taskstate.PortInUse, &portFilter{used: func(p hostPort) bool { return u.ports[p] > c.shared.ports[p] }})
+	add(taskstate.NodeLimitReached, new(scheduler.MaxReplicasFilter))
 	return c
 }
 
 // choose returns the best node for a task, or why it fits on none. The caller must add the task to the usage.
-func (c *chooser) choose(t *api.Task) (nodeID, why string) {
-	if t.SpecVersion == nil || c.spec != trialOf(t, t.NodeID) {
-		c.list(t)
+func (c *chooser) choose(t *api.Task, inPlace bool) (nodeID string, why refusal) {
+	if inPlace || t.SpecVersion == nil || c.spec != trialOf(t, t.NodeID) {
+		c.list(t, inPlace)
 	}
 	for len(c.candidates) > 0 {
 		c.strand(t)
@@ -104,10 +109,10 @@ func (c *chooser) choose(t *api.Task) (nodeID, why string) {
 			for _, tasks := range best.zones {
 				*tasks++
 			}
-			return best.node.ID, ""
+			return best.node.ID, refusal{}
 		}
 		if c.candidates = slices.DeleteFunc(c.candidates, func(o *candidate) bool { return o == best }); len(c.candidates) == 0 {
-			c.list(t) // for the reasons of all nodes
+			c.list(t, inPlace) // for the reasons of all nodes
 		}
 	}
 	return "", c.why
@@ -120,9 +125,8 @@ func (c *chooser) strand(t *api.Task) {
 		return
 	}
 	replaced := make(map[string]int)
-	inSlot, _ := store.FindTasks(c.tx, store.BySlot(t.ServiceID, t.Slot)) // tasks have this index
-	for _, o := range inSlot {
-		if o = c.usage.placed[o.ID]; o != nil && active(o) {
+	for _, o := range c.slotMates(t) {
+		if active(o) {
 			replaced[o.NodeID]++
 		}
 	}
@@ -139,8 +143,9 @@ func (c *chooser) strand(t *api.Task) {
 	}
 }
 
-func (c *chooser) list(t *api.Task) {
-	if c.spec, c.candidates = (trial{}), nil; t.SpecVersion != nil {
+func (c *chooser) list(t *api.Task, inPlace bool) {
+	c.service, c.shared, c.why = t.ServiceID, c.sharedFor(t, inPlace), refusal{}
+	if c.spec, c.candidates = (trial{}), nil; t.SpecVersion != nil && !inPlace {
 		c.spec = trialOf(t, t.NodeID)
 	}
 	var nodes []*api.Node
@@ -167,14 +172,18 @@ func (c *chooser) list(t *api.Task) {
 			c.candidates = append(c.candidates, one)
 		}
 	}
-	c.why = c.filters.Explain()
+	c.why.text = c.filters.Explain()
 }
 
 func (c *chooser) fits(n *api.Node) bool {
 	l := c.usage.loads[n.ID]
 	var free api.Resources // nodes have no generic ones
 	if n.Description != nil && n.Description.Resources != nil {
-		free.NanoCPUs, free.MemoryBytes = n.Description.Resources.NanoCPUs-l.cpus, n.Description.Resources.MemoryBytes-l.memory
+		free.NanoCPUs = n.Description.Resources.NanoCPUs - l.cpus + c.shared.cpus[n.ID]
+		free.MemoryBytes = n.Description.Resources.MemoryBytes - l.memory + c.shared.memory[n.ID]
+	}
+	if leaving := c.shared.replicas[n.ID]; leaving > 0 {
+		l.byService = map[string]int{c.service: l.byService[c.service] - leaving}
 	}
 	return c.filters.Process(&scheduler.NodeInfo{Node: n, ActiveTasksCountByService: l.byService, AvailableResources: &free})
 }
@@ -203,27 +212,4 @@ func labelOf(n *api.Node, descriptor string) string {
 		return swarmspec.EngineLabel(n, descriptor[len(constraint.EngineLabelPrefix):])
 	}
 	return ""
-}
-
-// readyFilter also refuses nodes that shut down.
-type readyFilter struct{ scheduler.ReadyFilter }
-
-func (f *readyFilter) Check(n *scheduler.NodeInfo) bool {
-	return f.ReadyFilter.Check(n) && !swarmspec.ShutsDown(n.Node)
-}
-
-// portFilter replaces the check of SwarmKit's filter, which reads a private field of NodeInfo.
-type portFilter struct {
-	scheduler.HostPortFilter
-	used map[hostPort]int
-	task *api.Task
-}
-
-func (f *portFilter) SetTask(t *api.Task) bool {
-	f.task = t
-	return f.HostPortFilter.SetTask(t)
-}
-
-func (f *portFilter) Check(n *scheduler.NodeInfo) bool {
-	return !slices.ContainsFunc(hostPorts(f.task, n.ID), func(p hostPort) bool { return f.used[p] > 0 })
 }

@@ -21,6 +21,7 @@ import (
 
 	"satld/internal/storepeek"
 	"satld/internal/storewatch"
+	"satld/internal/taskstate"
 )
 
 const (
@@ -94,16 +95,26 @@ func (p placer) reread(id string) (due bool) {
 }
 
 // decide returns new versions of the waiting tasks, and counts them as if they were written. Those that can
-// run on only one node come first, then the oldest.
+// run on only one node come first, then the oldest. Stand-ins come last, because their slots have a task.
 func (p placer) decide() (changed []*api.Task) {
 	queue := slices.SortedFunc(maps.Values(p.waiting), func(a, b *api.Task) int {
 		return cmp.Or(cmp.Compare(b.NodeID, a.NodeID), a.Meta.CreatedAt.Compare(b.Meta.CreatedAt), cmp.Compare(a.Slot, b.Slot), cmp.Compare(a.ID, b.ID))
 	})
+	var ordinary, standIns []*api.Task
+	for _, t := range queue {
+		if taskstate.Of(t).Drain.StandsInFor == "" {
+			ordinary = append(ordinary, t)
+		} else {
+			standIns = append(standIns, t)
+		}
+	}
 	p.store.View(func(tx store.ReadTx) {
 		c := newChooser(tx, p.usage)
-		for _, old := range queue {
+		for _, old := range append(ordinary, standIns...) {
 			t := *old
-			if place(&t, c); t.Status.State != old.Status.State || t.Status.Err != old.Status.Err {
+			place(&t, c)
+			sameStatus := t.Status.State == old.Status.State && t.Status.Err == old.Status.Err
+			if !sameStatus || !maps.Equal(t.Annotations.Labels, old.Annotations.Labels) {
 				t.Status.Timestamp = ptypes.MustTimestampProto(time.Now())
 				p.set(t.ID, &t)
 				changed = append(changed, &t)
@@ -119,15 +130,24 @@ func place(t *api.Task, c *chooser) {
 		t.Status.State, t.Status.Err = api.TaskStateShutdown, ""
 		return
 	}
-	switch node, why := c.choose(t); {
+	node, why := c.choose(t, false)
+	inPlace := node == "" && waitsInPlace(t)
+	if inPlace {
+		node, why = c.choose(t, true)
+	}
+	if result := (taskstate.Placement{Refusals: why.kinds, InPlace: inPlace}); result != taskstate.Of(t).Placement {
+		t.Annotations.Labels = maps.Clone(t.Annotations.Labels) // they are the store's
+		taskstate.Update(t, func(state *taskstate.State) { state.Placement = result })
+	}
+	switch {
 	case node != "" && t.NodeID != "":
 		t.Status = api.TaskStatus{State: api.TaskStateAssigned, Message: "scheduler confirmed task can run on preassigned node"}
 	case node != "":
 		t.NodeID, t.Status = node, api.TaskStatus{State: api.TaskStateAssigned, Message: "scheduler assigned task to node"}
 	case t.NodeID != "":
-		t.Status.Err = why
-	case why != "":
-		t.Status.Err = "no suitable node (" + why + ")"
+		t.Status.Err = why.text
+	case why.text != "":
+		t.Status.Err = "no suitable node (" + why.text + ")"
 	default:
 		t.Status.Err = "no suitable node"
 	}

@@ -15,6 +15,7 @@ const failureMemory = 5 * time.Minute
 // usage is what the tasks take of their nodes.
 type usage struct {
 	waiting, placed map[string]*api.Task // by ID
+	inPlace         map[string]*api.Task // those of placed that wait in the room of another
 	loads           map[string]load      // by node ID
 	ports           map[hostPort]int
 	failures        map[trial][]time.Time
@@ -47,7 +48,7 @@ func trialOf(t *api.Task, node string) trial {
 }
 
 func newUsage() *usage {
-	return &usage{map[string]*api.Task{}, map[string]*api.Task{}, map[string]load{}, map[hostPort]int{}, map[trial][]time.Time{}}
+	return &usage{map[string]*api.Task{}, map[string]*api.Task{}, map[string]*api.Task{}, map[string]load{}, map[hostPort]int{}, map[trial][]time.Time{}}
 }
 
 func active(t *api.Task) bool { return t.DesiredState <= api.TaskStateCompleted }
@@ -60,6 +61,7 @@ func (u *usage) set(id string, t *api.Task) bool {
 	}
 	delete(u.placed, id)
 	delete(u.waiting, id)
+	delete(u.inPlace, id)
 	switch {
 	case t == nil:
 	case t.Status.State < api.TaskStatePending:
@@ -69,6 +71,9 @@ func (u *usage) set(id string, t *api.Task) bool {
 	case t.Status.State <= api.TaskStateRunning:
 		u.placed[id] = t
 		u.count(t, 1)
+		if waitsInPlace(t) {
+			u.inPlace[id] = t
+		}
 		return old != nil && old.Status.State == t.Status.State || !active(t) // a start makes no room
 	case old != nil && (t.Status.State == api.TaskStateFailed || t.Status.State == api.TaskStateRejected):
 		k := trialOf(t, t.NodeID)
@@ -87,10 +92,9 @@ func (u *usage) count(t *api.Task, n int) {
 		l.tasks += n
 		add(l.byService, t.ServiceID, n)
 	}
-	if r := t.Spec.Resources; r != nil && r.Reservations != nil {
-		l.cpus += int64(n) * r.Reservations.NanoCPUs
-		l.memory += int64(n) * r.Reservations.MemoryBytes
-	}
+	cpus, memory := reservation(t)
+	l.cpus += int64(n) * cpus
+	l.memory += int64(n) * memory
 	if u.loads[t.NodeID] = l; l.tasks == 0 && l.cpus == 0 && l.memory == 0 {
 		delete(u.loads, t.NodeID)
 	}
