@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"satld/internal/condition"
+	"satld/internal/traits"
 )
 
 const (
@@ -35,7 +36,19 @@ func (r *run) mayRestartAlone(rec Record) bool {
 	if r.backends.failsOpen(rec) && rec.Load != condition.Stalled {
 		return false // it has clients, and every node would do the same
 	}
+	if r.mayLackQuorum(rec) && time.Since(r.leaderless) < traits.MemberPatience {
+		return false
+	}
 	return r.c.restartable() && rec.PlanAlone(time.Now())
+}
+
+// mayLackQuorum reports whether a member may only fail because the others are away, like the managers.
+func (r *run) mayLackQuorum(rec Record) bool {
+	t := r.c.assignment()
+	if t == nil || !rec.Preset || !rec.Phase.Passed() {
+		return false
+	}
+	return traits.OfTask(t).Members && !r.backends.table.Availability(rec.ServiceName, rec.ID).Serves()
 }
 
 // answer is the leader's answer to a request for a replacement.

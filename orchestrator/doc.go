@@ -34,7 +34,7 @@
 //     promotes the stand-in, within the restart budget, and starts successors when they are due. It changes Restart,
 //     Awaits and Stop.Misplaced. In Rollout it records whether a task that has ended was proven or has failed.
 //  7. crowdingPlanner stops new tasks that have the room which others need more, and sets Stop.Evicted.
-//  8. rolloutPlanner creates tasks of the new spec and stops outdated ones, some slots at a time, and changes their Rollout.
+//  8. rolloutPlanner creates tasks of the new spec and stops outdated ones, some slots at a time, and changes their Rollout and Placement.
 //     It is the only one that changes the service: the rollout's state, the outcome of its revision, the target of a
 //     rollback and, when it rolls back, the spec. It creates no task while a job holds it back (jobGate), and
 //     stops no old task in the canary phase.
@@ -46,7 +46,7 @@
 //  12. balancePlanner creates a task on a node that has fewer, if the service wants that. It then stops the old
 //     task or the new one, and changes Rebalance.
 //
-// The changes of every planner pass spareLast, which keeps them from stopping the last serving task.
+// The changes of every planner pass allowedStops, which keeps the last serving task (lasttask.go) and the quorum (members.go).
 //
 // # Planners of a job
 //
@@ -57,18 +57,37 @@
 //  3. planSlots creates the first task of further slots.
 //  4. planSchedule begins the next run when it is due. It is the only one that changes the service.
 //
-// # Rollouts and drains
+// # Replacements
 //
-// With start-first, the old task is stopped once the new one is proven. With stop-first, the new
-// task is prepared, the old one stopped, and the new one started, so an image that cannot be pulled
-// costs nothing. No more serving tasks are stopped at a time than the parallelism allows, including
-// those that a superseded rollout stopped. If the clock is set forward by minStep or more, the time
-// limits of rollouts begin again.
+// A planner says which task should go, why, and when it has its turn. One state machine (replacement.go) does the rest:
 //
-// A running task on a drained node gets a stand-in: a task of the same spec and slot on another
-// node, which restarts and rollouts do not see. It becomes the successor when it serves, or when
-// the old task ends, loses its node or reaches the deadline. Traffic ignores a node's
-// availability: a task serves until it is stopped. A node that shuts down counts as drained (shutdown.go).
+//	place    the scheduler finds a node for the successor, in an update also in the old task's room
+//	prepare  that node gets the image and checks all that the task needs; if the two cannot overlap, the old one stops now
+//	prove    the successor serves for a window, and its node answers
+//	stop     the old task stops, if allowedStops agrees
+//
+// A successor fails if it ends, loses its node or misses the deadline of a step. The cause (causes.go) decides only this:
+//
+//	cause      the two overlap                     window       if the successor fails     the old task goes anyway   mark
+//	update     with start-first, if there is room  monitor      the failure action         never                      Rollout.ID
+//	canary     always                              promotion    the failure action         never                      Rollout.ID, Canary
+//	drain      with start-first or other replicas  monitor (1)  another one after a delay  at the deadline (2)        Drain.StandsInFor
+//	shutdown   as in a drain                       none         its node stops waiting     when its node stops it     Drain.StandsInFor
+//	relief     with start-first                    none         the old task stops         in its turn, if stop-first Drain.StandsInFor
+//	rebalance  always, or it does not move         monitor      another one after an hour  never                      Rebalance.Replaces
+//	absence    always: nothing can stop it         none         the restart policy         if its volume is taken     Absent, on the old task
+//
+//	(1) At most a tenth of the deadline.
+//	(2) Earlier if it cannot move: it is global, its data is on the node, or all other nodes have its host port in use.
+//
+// The order is that of the service's description (package traits): data rules an overlap out, unless the user has chosen
+// start-first for updates. The marks differ because earlier releases read them.
+//
+// A successor with Drain.StandsInFor is a stand-in, which restarts and rollouts do not see. It also takes over when
+// the old task ends or loses its node. Traffic ignores a node's availability: a task serves until it is stopped.
+//
+// No more serving tasks are stopped at a time than the parallelism allows, including those that a superseded rollout
+// stopped. If the clock is set forward by minStep or more, the time limits begin again.
 //
 // # Terms
 //

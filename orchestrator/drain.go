@@ -24,7 +24,7 @@ func (d drainPlanner) plan() (changes []Change, next time.Time) {
 		return changes, time.Time{}
 	}
 	changes, proof := d.advance()
-	if len(d.spareLast(changes)) > 0 {
+	if len(d.allowedStops(changes)) > 0 {
 		return changes, time.Time{}
 	}
 	changes, retry := d.begin()
@@ -92,7 +92,7 @@ func (d drainPlanner) advance() (changes []Change, next time.Time) {
 				changes = append(changes, d.fail(sl, old, t))
 			case current == stepStop:
 				changes = append(changes, d.takeOver(sl, old))
-			case current == stepStopFirst && hasTurn && !d.spared(old):
+			case current == stepStopFirst && hasTurn && !d.mustStay(old):
 				room--
 				changes = append(changes, d.takeOver(sl, old))
 			}

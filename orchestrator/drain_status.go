@@ -68,6 +68,10 @@ func DrainOf(tx store.ReadTx, nodeID, leader string, now time.Time) (Drain, erro
 
 // add adds the tasks that a service has on a node.
 func (d *Drain) add(v View, nodeID string, now time.Time) {
+	var replicated *snapshot
+	if v.Service != nil && v.Service.Spec.GetReplicated() != nil {
+		replicated = newSnapshot(v, now)
+	}
 	for _, t := range v.Tasks {
 		if t.NodeID != nodeID || !occupies(t) {
 			continue
@@ -75,20 +79,29 @@ func (d *Drain) add(v View, nodeID string, now time.Time) {
 		row := DrainTask{ID: t.ID, Name: Name(t), Step: DrainStopping}
 		if v.Service != nil && t.DesiredState <= api.TaskStateCompleted && draining(v.Nodes[nodeID]) {
 			row.Step, row.Detail = drainStep(v, t)
+			if replicated != nil && replicated.holdsQuorum(t) {
+				row.Step = DrainWaiting
+				row.Detail = "to keep a majority of the members serving, it waits for " + replicated.missingMembers(t) +
+					", also after the deadline; --deadline 0s stops it anyway"
+			}
 			d.End = loop.Later(d.End, v.drainEnd(t, now))
 		}
 		d.Tasks = append(d.Tasks, row)
 	}
-	if v.Service == nil || v.Service.Spec.GetReplicated() == nil {
+	if replicated == nil {
 		return
 	}
-	for _, sl := range slotsOf(v, decodeStates(v.Tasks)) {
+	for _, sl := range replicated.slots {
 		live := sl.live()
 		if len(live) == 0 || best(live) >= fitRunning {
 			continue
 		}
 		if t := firstOf(sl.tasks, func(t *api.Task) bool { return t.NodeID == nodeID }); t != nil && ended(t) {
-			d.Vacant = append(d.Vacant, DrainTask{ID: t.ID, Name: Name(t), Step: DrainVacant, Detail: successorText(v, live[0])})
+			detail := successorText(v, live[0])
+			if q := replicated.quorum(); q.lost() && !q.stale {
+				detail = "no majority of the members serves, and " + detail
+			}
+			d.Vacant = append(d.Vacant, DrainTask{ID: t.ID, Name: Name(t), Step: DrainVacant, Detail: detail})
 		}
 	}
 }

@@ -103,7 +103,7 @@ func (s *snapshot) findServingTasks() (tasks []*api.Task, top standing) {
 	return tasks, top
 }
 
-// spareLast is the one check of all stops. It drops each change that would stop the last task that the
+// spareLast drops each change that would stop the last task that the
 // service relies on, unless the user has asked for that. The other stops of such tasks depend on one that stays.
 func (s *snapshot) spareLast(changes []Change) (allowed []Change) {
 	if !slices.ContainsFunc(changes, func(c Change) bool { return slices.ContainsFunc(c.Update, toldToStop) }) {

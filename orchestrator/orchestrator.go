@@ -188,15 +188,22 @@ func (o *Orchestrator) plan(ctx context.Context, v View) ([]Change, time.Time) {
 	return changes, earliest(next, again)
 }
 
-// confirm reports whether a task that the changes rely on is still there. Its machine may
+// confirm reports whether the tasks that the changes rely on are still there. A machine may
 // have been lost a moment ago.
 func (o *Orchestrator) confirm(ctx context.Context, changes []Change) bool {
-	i := slices.IndexFunc(changes, func(c Change) bool { return c.reliesOn != nil })
-	if i < 0 {
-		return true
+	var tasks []*api.Task
+	if i := slices.IndexFunc(changes, func(c Change) bool { return c.reliesOn != nil }); i >= 0 {
+		tasks = append(tasks, changes[i].reliesOn)
 	}
-	t := changes[i].reliesOn
-	return o.Liveness.Confirm(ctx, t.NodeID) && o.Liveness.Vouched(ctx, t.ID)
+	for _, c := range changes {
+		tasks = append(tasks, c.majority...)
+	}
+	for _, t := range tasks {
+		if !o.Liveness.Confirm(ctx, t.NodeID) || !o.Liveness.Vouched(ctx, t.ID) {
+			return false
+		}
+	}
+	return true
 }
 
 // settle plans and writes until nothing is left to do for a service. It returns

@@ -29,6 +29,8 @@ type Change struct {
 
 	// reliesOn is the task that keeps serving when the change stops others. Its node must answer first.
 	reliesOn *api.Task
+	// majority has the members that keep serving when the change stops one. Their nodes must answer too.
+	majority []*api.Task
 	// exhaustsBudget is set if the change leaves a slot empty, because its restart budget is exhausted.
 	exhaustsBudget bool
 	// revisions are saved with Service, unless they are nil.
@@ -62,13 +64,22 @@ func Plan(v View, now time.Time) (changes []Change, next time.Time) {
 		balancePlanner{s}.plan,
 	} {
 		changes, at := plan()
-		if changes = s.spareLast(changes); len(changes) > 0 {
+		if changes = s.allowedStops(changes); len(changes) > 0 {
 			return changes, time.Time{}
 		}
 		next = earliest(next, at)
 	}
+	if s.quorum().stale {
+		next = earliest(next, now.Add(reportTime))
+	}
 	return nil, next
 }
+
+// allowedStops is the one check of all stops. It drops the changes that would cost the quorum or the last serving task.
+func (s *snapshot) allowedStops(changes []Change) []Change { return s.spareLast(s.keepQuorum(changes)) }
+
+// mustStay reports whether allowedStops would drop a change that only stops t.
+func (s *snapshot) mustStay(t *api.Task) bool { return s.spared(t) || s.holdsQuorum(t) }
 
 // errChanged means that the store changed after the decision. Nothing was
 // written.
@@ -130,7 +141,7 @@ func (c Change) holds(tx store.ReadTx, v View) error {
 	if v.Service == nil && len(v.Tasks) > 0 && storepeek.Service(tx, v.Tasks[0].ServiceID) != nil {
 		return errChanged
 	}
-	for _, tasks := range [][]*api.Task{c.Update, c.Delete, c.Unchanged} {
+	for _, tasks := range [][]*api.Task{c.Update, c.Delete, c.Unchanged, c.majority} {
 		for _, t := range tasks {
 			now := storepeek.Task(tx, t.ID)
 			if now == nil || now.Meta.Version != t.Meta.Version {

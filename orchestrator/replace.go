@@ -48,6 +48,10 @@ func MayReplace(v View, taskID string, now time.Time) (may, grant bool) {
 }
 
 func (s *snapshot) mayStopUnhealthy(sl *slot, t *api.Task) bool {
+	if s.quorum().lost() {
+		userLimit := s.Service.Spec.Annotations.Labels[LabelParallelism] != ""
+		return s.mayRestartMember(sl, t) && (!userLimit || s.hasTurn())
+	}
 	if s.isLastFallback(t) {
 		return false
 	}

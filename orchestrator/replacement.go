@@ -46,6 +46,9 @@ func (r replacement) step() (step, time.Time) {
 		return stepFailed, time.Time{}
 	}
 	current, next := r.stepOfSuccessor()
+	if current == stepPlace && r.standsIn(r.next) {
+		return current, next // another one would do no better, and its cause has a deadline
+	}
 	switch current {
 	case stepPlace, stepPrepare, stepProve:
 		deadline, _ := r.slot.startDeadline(r.next, r.now)

@@ -176,7 +176,7 @@ func (s *snapshot) candidateOf(sl *slot) *candidate {
 }
 
 // surplusSlots returns the slots to remove from a replicated service that has
-// more than it should. Slots with failed tasks are removed first, then pending ones and those that an operator has withdrawn, then
+// more than it should. Of members, these are the highest. Otherwise slots with failed tasks are removed first, then pending ones and those that an operator has withdrawn, then
 // starting, withdrawn and serving ones, these by their standing. Among equals those on draining nodes go first, then those without the replica ID, then
 // outdated tasks, then those that no node needs for its broken data paths, then those on the node with most tasks
 // of this service, then the newest.
@@ -194,6 +194,9 @@ func (s *snapshot) surplusSlots() map[slotKey]bool {
 	if uint64(len(all)) <= wanted {
 		return nil
 	}
+	if s.hasMembers() {
+		return keysOf(all[wanted:]) // the others know them by their numbers
+	}
 	// The best come first. This order decides nth, which then refines it.
 	slices.SortFunc(all, func(a, b *candidate) int {
 		return cmp.Or(cmp.Compare(b.rank, a.rank), newestFirst(b.best, a.best), a.key.compare(b.key))
@@ -209,11 +212,15 @@ func (s *snapshot) surplusSlots() map[slotKey]bool {
 		return cmp.Or(cmp.Compare(b.rank, a.rank), cmp.Compare(a.nth, b.nth))
 	})
 	s.keepReachable(all, int(wanted)) //nolint:gosec // it is less than len(all)
-	surplus := map[slotKey]bool{}
-	for _, c := range all[wanted:] {
-		surplus[c.key] = true
+	return keysOf(all[wanted:])
+}
+
+func keysOf(candidates []*candidate) map[slotKey]bool {
+	keys := map[slotKey]bool{}
+	for _, c := range candidates {
+		keys[c.key] = true
 	}
-	return surplus
+	return keys
 }
 
 // keepReachable reorders candidates of equal rank, so that as many nodes as possible reach one of the first ones.

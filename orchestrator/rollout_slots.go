@@ -35,7 +35,7 @@ func (r rolloutPlanner) advance() (changes []Change, next time.Time) {
 			continue
 		}
 		onTrial := r.unproven(p.new) && current != stepStop
-		disrupts := onTrial && best(p.old) >= fitRunning
+		disrupts := onTrial && best(p.old) >= fitRunning && !r.updatesAtOnce(p)
 		if disrupts && room <= 0 {
 			continue // its old task serves until another slot is done
 		}
@@ -80,7 +80,7 @@ func (r rolloutPlanner) advanceSlot(p *progress, current step) (change Change) {
 		return change // old tasks stay until the promotion
 	}
 	for _, old := range p.old {
-		yields := current == stepStopFirst && !r.spared(old)
+		yields := current == stepStopFirst && !r.mustStay(old)
 		if proven || yields {
 			change.Reason = "old task is replaced"
 			change.Update = append(change.Update, stop(old, r.now))
@@ -106,14 +106,14 @@ func (r rolloutPlanner) stepIn(p *progress) (step, time.Time) {
 	return r.replacing(p).step()
 }
 
-// stalled reports whether a slot's old task would stop if it were not the last that serves. Other slots
+// stalled reports whether a slot's old task would stop if it were not the last that serves, or needed for the quorum. Other slots
 // are updated meanwhile, since only they can change that.
 func (r rolloutPlanner) stalled(p *progress) bool {
-	if p.new == nil || !slices.ContainsFunc(p.old, r.spared) {
+	if p.new == nil || !slices.ContainsFunc(p.old, r.mustStay) {
 		return false
 	}
 	current, _ := r.stepIn(p)
-	return current == stepStopFirst
+	return current == stepStopFirst || r.waitsForVolume(p.new) && slices.ContainsFunc(p.old, r.holdsQuorum)
 }
 
 // superseded stops the unproven tasks of earlier updates while the task that they were to replace still
@@ -150,7 +150,7 @@ func (r rolloutPlanner) startSlots() (changes []Change) {
 		case p.waits(), r.stalled(p):
 		case p.inFlight():
 			inFlight++
-		case p.notStarted() && p.disrupted():
+		case p.notStarted() && (p.disrupted() || r.updatesAtOnce(p)):
 			now = append(now, p)
 		case p.notStarted():
 			waiting = append(waiting, p)

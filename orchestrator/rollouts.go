@@ -81,19 +81,24 @@ func (r rolloutPlanner) planActive() (changes []Change, next time.Time) {
 	return r.announceStall(), next
 }
 
-// announceStall keeps the status of an update true to whether it waits at the last serving task.
+// announceStall keeps the status true to whether the rollout waits for members, or at the last serving task.
 func (r rolloutPlanner) announceStall() []Change {
+	state := r.rollout.Enter(rolloutstate.Updating, "")
 	if r.rollout.IsRollback() {
+		state = r.rollout.State
+		state.AwaitedMembers = ""
+	}
+	if i := slices.IndexFunc(r.progress, r.stalled); i >= 0 {
+		if member := firstOf(r.progress[i].old, r.holdsQuorum); member != nil {
+			state.AwaitedMembers = r.missingMembers(member)
+		} else if !r.rollout.IsRollback() {
+			state.Phase = rolloutstate.SparingLastTask
+		}
+	}
+	if state.Phase == r.rollout.Phase && state.AwaitedMembers == r.rollout.AwaitedMembers {
 		return nil
 	}
-	phase := rolloutstate.Updating
-	if slices.ContainsFunc(r.progress, r.stalled) {
-		phase = rolloutstate.SparingLastTask
-	}
-	if phase == r.rollout.Phase {
-		return nil
-	}
-	return []Change{r.announce(r.rollout.Enter(phase, ""))}
+	return []Change{r.announce(state)}
 }
 
 // mustBegin reports whether a rollout has to begin.

@@ -37,6 +37,9 @@ func (d drainPlanner) markStaying() (changes []Change, next time.Time) {
 			if !waits || d.stateOf(t).Drain.Stays {
 				continue
 			}
+			if d.awaitsMember(t) {
+				continue // the node limits this wait
+			}
 			if d.expectsStandIn(sl, t) {
 				unplaced := d.unplacedAt(sl.standInFor(t))
 				if !reached(unplaced, d.now) {

@@ -39,6 +39,8 @@ type snapshot struct {
 	servingTasks func() ([]*api.Task, standing)
 	// probeFit is findProbeFit, likewise.
 	probeFit func() guess.Fit
+	// quorum is findQuorum, likewise.
+	quorum func() quorum
 }
 
 func newSnapshot(v View, now time.Time) *snapshot {
@@ -66,6 +68,7 @@ func newSnapshot(v View, now time.Time) *snapshot {
 	}
 	s.surplus = s.surplusSlots()
 	s.servingTasks = sync.OnceValues(s.findServingTasks)
+	s.quorum = sync.OnceValue(s.findQuorum)
 	s.progress = sync.OnceValue(s.rolloutProgress)
 	return s
 }

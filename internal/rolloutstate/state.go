@@ -63,6 +63,8 @@ type State struct {
 	Job string
 	// Detail continues the message of the phase. It is for people: no decision depends on it.
 	Detail string
+	// AwaitedMembers names the replicas without which the next stop would cost the majority. It is for people too.
+	AwaitedMembers string
 }
 
 // Enter returns the state of the same rollout in another phase.

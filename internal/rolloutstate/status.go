@@ -49,6 +49,9 @@ var forms = []form{
 // jobSeparator stands between the name of a job and the detail.
 const jobSeparator = ": "
 
+// membersSeparator stands before State.AwaitedMembers. Earlier releases take both for part of the detail.
+const membersSeparator = "; to keep a majority of the members serving (unless its parallelism is 0), it waits for "
+
 // Of decodes the status of a service, which may be nil.
 func Of(status *api.UpdateStatus) State {
 	if status == nil {
@@ -67,6 +70,7 @@ func Parse(state, message string) State {
 
 func decode(state api.UpdateStatus_UpdateState, message string) State {
 	s := State{Phase: Unknown}
+	message, s.AwaitedMembers, _ = strings.Cut(message, membersSeparator)
 	for _, f := range forms {
 		if f.state != state {
 			continue
@@ -96,6 +100,9 @@ func (s State) Status() *api.UpdateStatus {
 func (s State) Message() string {
 	if s.HeldByJob() {
 		return s.form().prefix + s.Job + jobSeparator + s.Detail
+	}
+	if s.AwaitedMembers != "" {
+		return s.form().prefix + s.Detail + membersSeparator + s.AwaitedMembers
 	}
 	return s.form().prefix + s.Detail
 }

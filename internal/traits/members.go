@@ -5,7 +5,12 @@ package traits
 import (
 	"slices"
 	"strings"
+	"time"
 )
+
+// MemberPatience is how long an unhealthy member is kept while a lack of others may be the cause. It ends, because the
+// replicas may be independent after all.
+const MemberPatience = 10 * time.Minute
 
 // hasMembers reports whether each slot writes to data that no other has. That of a global service belongs to its node.
 func (d Description) hasMembers(spec Spec) bool {
