@@ -118,7 +118,7 @@ func (b *backends) failsOpen(r Record) bool {
 // backend returns the container as the traffic system sees it.
 func (b *backends) backend(r Record) traffic.Backend {
 	out := traffic.Backend{
-		ContainerID: r.ID, Name: r.Name, Replica: string(r.Replica),
+		ContainerID: r.ID, Name: r.Name, Replica: string(r.Replica), Hostname: r.TaskHostname,
 		TaskID: r.TaskID, ServiceID: r.ServiceID, ServiceName: r.ServiceName, Slot: r.Slot, NodeID: r.NodeID,
 		NotReadyNames: r.NotReadyNames, FailOpen: r.FailOpen, KeepConnections: r.KeepConnections,
 		Canary: r.Canary != swarmspec.NoCanary, Standby: r.Canary == swarmspec.CanaryStandby,

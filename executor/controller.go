@@ -110,6 +110,7 @@ func (c *controller) prepare(ctx context.Context) error {
 		rec.Jail = rec.TaskID
 	}
 	c.executor.specs.setHostname(&rec)
+	rec.TaskHostname = swarmspec.Hostname(c.task(), c.executor.description())
 	if err := c.executor.networkSetup.ensure(ctx, c.task().Networks); err != nil {
 		return err
 	}

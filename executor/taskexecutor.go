@@ -22,6 +22,7 @@ import (
 	"satld/internal/oom"
 	"satld/internal/platform"
 	"satld/internal/volumeapi"
+	"satld/swarmspec"
 )
 
 // taskExecutor runs the tasks that the cluster assigns to this node. It implements SwarmKit's
@@ -151,8 +152,10 @@ func (e *taskExecutor) SetNetworkBootstrapKeys([]*api.EncryptionKey) error { ret
 // updateLabels applies the labels of a task and its service, which may change while the task
 // runs. It reports whether the container must be published again.
 func (e *taskExecutor) updateLabels(c *Container, t *api.Task) bool {
+	hostname := swarmspec.Hostname(t, e.description())
 	c.mu.Lock()
 	before := c.rec
+	c.rec.TaskHostname = hostname // records of earlier releases lack it
 	err := c.rec.SetServiceLabels(t.ServiceAnnotations.Labels)
 	c.rec.SetTaskLabels(t.Annotations.Labels)
 	c.rec.Alone.Assign(t)

@@ -112,10 +112,11 @@ type Service struct {
 	VIP      bool     `json:",omitempty"` // it has a virtual IP in each network
 	Named    bool     `json:",omitempty"` // its name resolves to that
 	Distinct bool     `json:",omitempty"` // no task can stand in for another
+	BySlot   bool     `json:",omitempty"` // clients address its tasks one by one, even unhealthy ones
 }
 
 func (s Service) equal(o Service) bool {
-	return s.VIP == o.VIP && s.Named == o.Named && s.Distinct == o.Distinct && slices.Equal(s.Networks, o.Networks)
+	return s.VIP == o.VIP && s.Named == o.Named && s.Distinct == o.Distinct && s.BySlot == o.BySlot && slices.Equal(s.Networks, o.Networks)
 }
 
 // Releases reports whether a claim of the service is no longer needed. The zero value is a removed service.

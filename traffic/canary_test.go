@@ -23,7 +23,7 @@ func TestCanaryNames(t *testing.T) {
 	for name, want := range map[string]string{
 		"web":        "[10.88.0.2 10.88.0.3] true",
 		"tasks.web":  "[10.88.0.2 10.88.0.3] true",
-		"web.2":      "[10.88.0.2 10.88.0.3 10.88.0.6] true",
+		"web.2":      "[10.88.0.2 10.88.0.3] true",
 		"canary.web": "[10.88.0.3 10.88.0.4] true",
 		"Canary.WWW": "[10.88.0.3 10.88.0.4] true",
 		"canary.db":  "[] false",

@@ -66,6 +66,9 @@ func (c *catalogue) edit(r *record, sign int) {
 	if r.Replica != "" && !strings.HasPrefix(r.ContainerID, r.Replica) {
 		c.byName.edit(r.Replica, r, sign)
 	}
+	if r.Hostname.Name != "" {
+		c.byName.edit(r.Hostname.Name, r, sign)
+	}
 	if len(r.ContainerID) >= shortID {
 		c.byName.edit(r.ContainerID[:shortID], r, sign)
 	}
@@ -113,15 +116,24 @@ func (c *catalogue) named(s scope, name string) (found []*record) {
 			continue
 		}
 		found = append(found, c.byService[rest]...)
-		if s.everywhere {
-			for _, in := range c.byAlias[rest] {
-				found = append(found, in...)
-			}
-			continue
+		found = c.appendAliased(found, s, rest)
+	}
+	if alias, slot := cutSlot(name); slot > 0 {
+		found = c.appendAliased(found, s, alias)
+	}
+	return found
+}
+
+// appendAliased appends the backends that have an alias in a scope.
+func (c *catalogue) appendAliased(found []*record, s scope, alias string) []*record {
+	if s.everywhere {
+		for _, in := range c.byAlias[alias] {
+			found = append(found, in...)
 		}
-		for _, n := range s.networks {
-			found = append(found, c.byAlias[rest][n.ID]...)
-		}
+		return found
+	}
+	for _, n := range s.networks {
+		found = append(found, c.byAlias[alias][n.ID]...)
 	}
 	return found
 }

@@ -89,7 +89,7 @@ func (p *planner) setClaims(now *claimView) {
 	edit(old.claims, now.claims, -1)
 	edit(now.claims, old.claims, 1)
 	for id := range p.claimed {
-		if replaceable(old.services, id) != replaceable(now.services, id) {
+		if replaceable(old.services, id) != replaceable(now.services, id) || old.services[id].BySlot != now.services[id].BySlot {
 			p.groups[id] = true
 		}
 	}

@@ -223,7 +223,7 @@ func TestCatalogueAgreesWithScan(t *testing.T) {
 			serving, served := 0, false
 			for _, r := range s.records() {
 				for _, e := range r.Endpoints {
-					if _, visible := in.rank(e.NetworkID); visible && r.match(e, name) != noMatch && !slices.Contains(found, r) {
+					if _, visible := in.rank(e.NetworkID); visible && r.match(e, query{name: name}) != noMatch && !slices.Contains(found, r) {
 						t.Fatalf("%s is not found as %s", r.ContainerID, name)
 					}
 				}

@@ -49,6 +49,7 @@ type Backend struct {
 	Name          string            `json:",omitzero"` // container name: web.1.<task id>, or the name given to run
 	TaskID        string            `json:",omitzero"` // empty for run
 	Replica       string            `json:",omitzero"` // the host name that the tasks of a Compose replica have in turn
+	Hostname      Hostname          `json:",omitzero"`
 	ServiceID     string            `json:",omitzero"`
 	ServiceName   string            `json:",omitzero"`
 	Slot          uint64            `json:",omitzero"`

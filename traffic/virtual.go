@@ -61,6 +61,7 @@ func (r *record) broken() bool { return r.choice.Broken() && !r.KeepConnections 
 //   - So does the address of an ended task, unless the tasks are distinct. Then it refuses connections.
 //   - So does that of a task that is handed over, if it has a task to lead to.
 //   - So does that of a task that is withdrawn for its health, until it returns: a proxy may never resolve its name again.
+//     That does not apply if clients address the tasks by their slots.
 //   - These lead only to the task's successor while that serves. A proxy avoids an address for a while
 //     after a failed request, so one crash must not fail the requests to all of its addresses.
 func (v virtualView) plan() (out redirect.Virtual) {
@@ -86,6 +87,7 @@ func (v virtualView) plan() (out redirect.Virtual) {
 			key := poolKey{service: c.ServiceID, prefix: v.subnets[i].Prefix}
 			endpoints := serving[key]
 			diverted := held && v.diverted[holder.ContainerID].service != ""
+			mayDivert := held && !holder.KeepConnections && !v.services[c.ServiceID].BySlot
 			switch {
 			case held && holder.choice.Address == condition.Ended, !held && (c.VIP || c.Ended || v.removed[addr]):
 				out.Taken = append(out.Taken, a)
@@ -101,7 +103,7 @@ func (v virtualView) plan() (out redirect.Virtual) {
 				continue
 			case holder.choice.Address == condition.HandedOver:
 				out.Shared = append(out.Shared, a)
-			case holder.broken() && v.outages[c.ServiceID].IsZero(), diverted && !holder.KeepConnections:
+			case mayDivert && holder.choice.Broken() && v.outages[c.ServiceID].IsZero(), mayDivert && diverted:
 				out.Shared, out.Diverted = append(out.Shared, a), append(out.Diverted, a)
 			case diverted, v.watch && holder.choice.Address != condition.Live:
 				out.Watched = append(out.Watched, a)

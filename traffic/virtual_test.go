@@ -23,6 +23,7 @@ func TestPlanVirtual(t *testing.T) {
 		backends                           []Backend // the claim is on the address of task 2
 		claim                              network.Claim
 		distinct, removed, watch, returned bool
+		bySlot                             bool
 		want                               string
 	}{
 		{name: "virtual IP", backends: []Backend{task(3, serving), task(4), task(5, serving, service("db"))}, claim: network.Claim{Owner: web, VIP: true}, want: "taken -> [3]"},
@@ -35,6 +36,8 @@ func TestPlanVirtual(t *testing.T) {
 		{name: "the last is unhealthy", backends: []Backend{task(2, unhealthy)}, claim: network.Claim{Owner: web}, watch: true},
 		{name: "unhealthy, and keeps connections", backends: []Backend{task(2, unhealthy, func(b *Backend) { b.KeepConnections = true }), task(3, serving)}, claim: network.Claim{Owner: web}},
 		{name: "unhealthy and distinct", backends: []Backend{task(2, unhealthy), task(3, serving)}, claim: network.Claim{Owner: web}, distinct: true},
+		{name: "unhealthy, and addressed by its slot", backends: []Backend{task(2, unhealthy), task(3, serving)}, claim: network.Claim{Owner: web}, bySlot: true},
+		{name: "ended, and addressed by its slot", backends: []Backend{task(3, serving)}, claim: network.Claim{Owner: web, Ended: true}, bySlot: true, want: "taken -> [3]"},
 		{name: "has returned", backends: []Backend{task(2, serving), task(3, serving)}, claim: network.Claim{Owner: web}, returned: true, want: "watched"},
 		{name: "was unhealthy, and drains", backends: []Backend{task(2, stage(Draining)), task(3, serving)}, claim: network.Claim{Owner: web}, returned: true, want: "shared diverted -> [3]"},
 		{name: "draining", backends: []Backend{task(2, stage(Draining)), task(3, serving)}, claim: network.Claim{Owner: web}},
@@ -62,7 +65,7 @@ func TestPlanVirtual(t *testing.T) {
 		}
 		v := virtualView{
 			diverted: diverted, backends: pickAll(c.backends), subnets: []redirect.Subnet{{Bridge: "br", Prefix: netip.PrefixFrom(addr(2), 24).Masked()}},
-			claims: network.Claims{addr(2): c.claim}, services: map[string]network.Service{"s-web": {Distinct: c.distinct}},
+			claims: network.Claims{addr(2): c.claim}, services: map[string]network.Service{"s-web": {Distinct: c.distinct, BySlot: c.bySlot}},
 			removed: map[netip.Addr]bool{addr(2): c.removed}, watch: c.watch,
 		}.plan()
 		got := ""

@@ -44,6 +44,7 @@ func claimServices(services []*api.Service, networks []*api.Network, clusters []
 			VIP: vip, Named: vip && cmp.Or(labels[LabelNameVIP], named) == "true",
 			Distinct: !vip || labels[healthcheck.LabelNotReady] == "true" || hasOwnData(s.Spec.Task.GetContainer()),
 		}
+		setIdentity(&service, &s.Spec)
 		for _, e := range swarmspec.ServiceNames(s, func(id string) *api.Network { return byID[id] }).Endpoints {
 			service.Networks = append(service.Networks, e.NetworkID)
 		}

@@ -59,6 +59,10 @@ func (s *Server) answer(w dns.ResponseWriter, r *dns.Msg, at origin) {
 			reply = noSuchName(r) // after SERVFAIL, musl would wait for its whole timeout
 		} else if reply == nil {
 			reply, how = s.forward(ctx, r, at, overTCP), "forwarded"
+			shortenDenial(reply)
+		}
+		if own := s.fallBack(r, reply, at.Asker); own != nil {
+			reply, how = own, "local"
 		}
 		if reply.Rcode == dns.RcodeServerFailure {
 			how = "failed"
@@ -134,11 +138,16 @@ func (s *Server) local(r *dns.Msg, asker netip.Addr) *dns.Msg {
 			s.followUps.expect(asker, q, s.searchList(q, asker), time.Now())
 		}
 	}
+	return authoritative(r, answer)
+}
+
+// authoritative returns the reply for a name that exists here, with or without records.
+func authoritative(r *dns.Msg, answer []dns.RR) *dns.Msg {
 	reply := new(dns.Msg).SetReply(r)
 	reply.Authoritative, reply.RecursionAvailable = true, true
 	reply.Answer = answer
 	if len(answer) == 0 {
-		reply.Ns = []dns.RR{soa(q.Name)}
+		reply.Ns = []dns.RR{soa(r.Question[0].Name)}
 	}
 	return reply
 }

@@ -36,3 +36,9 @@ type Searcher interface {
 	// Search returns the asker's own search list, or nil if it has the host's.
 	Search(asker netip.Addr) []string
 }
+
+// Fallback is implemented by Names that have names which must not hide those of other servers.
+type Fallback interface {
+	// LookupExternal is like Names.Lookup, for a name that no other server has resolved.
+	LookupExternal(asker netip.Addr, name string) (addrs []netip.Addr, known bool)
+}

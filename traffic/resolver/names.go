@@ -48,6 +48,11 @@ func (n *names) Lookup(asker netip.Addr, name string) ([]netip.Addr, bool) {
 	return n.current().Lookup(asker, name)
 }
 
+// LookupExternal implements dns.Fallback.
+func (n *names) LookupExternal(asker netip.Addr, name string) ([]netip.Addr, bool) {
+	return n.current().LookupExternal(asker, name)
+}
+
 // Reverse implements dns.Names.
 func (n *names) Reverse(asker, addr netip.Addr) (string, bool) {
 	return n.current().Reverse(asker, addr)

@@ -22,9 +22,9 @@ type clusterView struct {
 	items   peers.Items
 	changed peers.Items // since the last call of take
 
-	nodes    map[string]viewedNode                 // those with an address
-	tasks    map[string]map[string]traffic.Backend // by node ID and task ID
-	nodeOf   map[string]string                     // by the ID of each of these tasks
+	nodes    map[string]viewedNode            // those with an address
+	tasks    map[string]map[string]viewedTask // by node ID and task ID
+	nodeOf   map[string]string                // by the ID of each of these tasks
 	services map[string]*api.Service
 	networks map[string]*api.Network
 	clusters []*api.Cluster
@@ -38,12 +38,31 @@ type clusterView struct {
 type viewedNode struct {
 	host      string
 	withdrawn bool // by an operator
+	// Templates of host names can read these.
+	hostname string
+	platform api.Platform
+}
+
+type viewedTask struct {
+	stored  *api.Task
+	backend traffic.Backend
+}
+
+func viewNode(node *api.Node, host string) viewedNode {
+	n := viewedNode{host: host, withdrawn: !swarmspec.Ready(node.Spec.Annotations)}
+	if d := node.Description; d != nil {
+		n.hostname = d.Hostname
+		if d.Platform != nil {
+			n.platform = *d.Platform
+		}
+	}
+	return n
 }
 
 // readClusterView reads the whole store.
 func readClusterView(tx store.ReadTx) *clusterView {
 	v := &clusterView{
-		items: peers.Items{}, changed: peers.Items{}, nodes: map[string]viewedNode{}, tasks: map[string]map[string]traffic.Backend{},
+		items: peers.Items{}, changed: peers.Items{}, nodes: map[string]viewedNode{}, tasks: map[string]map[string]viewedTask{},
 		nodeOf: map[string]string{}, services: map[string]*api.Service{}, networks: map[string]*api.Network{},
 		required: newRequiredServices(), claims: newClaimView(), keysChanged: true,
 	}
@@ -96,7 +115,7 @@ func (v *clusterView) setNode(id string, node *api.Node) {
 	before := v.nodes[id]
 	var peer, addresses peers.Value
 	if host, ok := swarmspec.DataPathOf(node); ok {
-		v.nodes[id] = viewedNode{host: host, withdrawn: !swarmspec.Ready(node.Spec.Annotations)}
+		v.nodes[id] = viewNode(node, host)
 		down := node.Status.State == api.NodeStatus_DOWN || node.Status.State == api.NodeStatus_DISCONNECTED
 		entry := nodeAddresses(node, host)
 		peer.Node = &peers.Peer{ID: id, Addr: swarmspec.EngineLabel(node, swarmspec.AddrLabel), Down: down}
@@ -108,8 +127,8 @@ func (v *clusterView) setNode(id string, node *api.Node) {
 	v.set(peers.KindEntry, nodeEntryPrefix+id, addresses)
 	if v.nodes[id] != before {
 		v.keysChanged = true
-		for taskID, b := range v.tasks[id] {
-			v.setEntry(id, taskID, b)
+		for taskID, t := range v.tasks[id] {
+			v.setEntry(id, taskID, t)
 		}
 	}
 }
@@ -136,15 +155,18 @@ func (v *clusterView) setTask(id string, t *api.Task) {
 	if !swarmspec.Ready(t.Annotations) {
 		b = b.Withheld()
 	}
-	put(v.tasks, t.NodeID, id, b)
+	viewed := viewedTask{t, b}
+	put(v.tasks, t.NodeID, id, viewed)
 	v.nodeOf[id] = t.NodeID
-	v.setEntry(t.NodeID, id, b)
+	v.setEntry(t.NodeID, id, viewed)
 }
 
 // setEntry sets the item of a task, which also depends on its node.
-func (v *clusterView) setEntry(nodeID, taskID string, b traffic.Backend) {
+func (v *clusterView) setEntry(nodeID, taskID string, t viewedTask) {
 	var value peers.Value
 	if node := v.nodes[nodeID]; node.host != "" {
+		b := t.backend
+		b.Hostname = swarmspec.Hostname(t.stored, &api.NodeDescription{Hostname: node.hostname, Platform: &node.platform})
 		if node.withdrawn {
 			b = b.Withheld()
 		}

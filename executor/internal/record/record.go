@@ -21,6 +21,7 @@ import (
 	"satld/internal/program"
 	"satld/internal/replica"
 	"satld/swarmspec"
+	"satld/traffic"
 	"satld/traffic/redirect"
 )
 
@@ -43,7 +44,8 @@ type Record struct {
 	Slot        uint64
 	OneOff      bool `json:",omitempty"` // it runs a command of `service run`, and has no task
 
-	Replica replica.ID `json:",omitempty"`
+	Replica      replica.ID       `json:",omitempty"`
+	TaskHostname traffic.Hostname `json:",omitzero"`
 
 	Config         *container.Config
 	HostConfig     *container.HostConfig

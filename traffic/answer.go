@@ -1,0 +1,98 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+package traffic
+
+import (
+	"net/netip"
+	"slices"
+
+	"satld/internal/condition"
+)
+
+// lookup resolves one reading of a name.
+func (t *Table) lookup(q query) (addrs []netip.Addr, known bool) {
+	m := t.find(q)
+	switch m.best.kind {
+	case byService, byAlias:
+		addrs = t.serviceAddrs(m)
+	case byTasks, byTasksAlias:
+		addrs = append(m.addrs(target.serves), m.addrs(target.listedUnready)...)
+	case byContainer:
+		addrs = m.addrs(target.alive)
+	case byCanary, byCanaryAlias:
+		addrs = m.addrs(target.fitCanary)
+	default:
+		// Tasks share a slot during a start-first update, and replicas can share a host name.
+		addrs = m.addrs(q.isAsker, target.serves, target.stays, target.runs)
+	}
+	slices.SortFunc(addrs, netip.Addr.Compare)
+	return slices.Compact(addrs), len(m.targets) > 0
+}
+
+// serviceAddrs returns the addresses for the name or an alias of a service.
+func (t *Table) serviceAddrs(m matches) (addrs []netip.Addr) {
+	if !slices.ContainsFunc(m.targets, target.serves) {
+		if addrs = m.addrs(m.isAsker, m.aliasIsHostname); addrs != nil {
+			return addrs
+		}
+	}
+	for _, to := range m.targets {
+		if vip := t.namedVIP(to.ServiceID, to.at.NetworkID); vip.IsValid() {
+			addrs = append(addrs, vip)
+		} else if to.serves() {
+			addrs = to.at.appendAddrs(addrs)
+		}
+	}
+	return addrs
+}
+
+// addrs returns the addresses of the targets that pass the first of the tests that any target passes.
+func (m *matches) addrs(tests ...func(target) bool) (addrs []netip.Addr) {
+	for _, passes := range tests {
+		for _, to := range m.targets {
+			if passes(to) {
+				addrs = to.at.appendAddrs(addrs)
+			}
+		}
+		if addrs != nil {
+			break
+		}
+	}
+	return addrs
+}
+
+func (q query) isAsker(to target) bool {
+	return q.asker != nil && q.asker.ContainerID == to.ContainerID && to.alive()
+}
+
+// aliasIsHostname reports whether the name is the host name of a running task, and not its service's own
+// name. In a Compose project, each fixed host name is also an alias.
+func (m *matches) aliasIsHostname(to target) bool {
+	return m.best.kind == byAlias && to.Hostname.Name == m.name && to.shortName() != m.name && to.stays()
+}
+
+func (to target) alive() bool { return to.choice.Alive() }
+
+// runs reports whether the task has a process, and is no canary without traffic.
+func (to target) runs() bool { return to.alive() && !to.Standby }
+
+// stays reports whether the task runs, and is neither stopping nor out of reach.
+func (to target) stays() bool { return to.runs() && to.choice.Address == condition.Live }
+
+func (to target) serves() bool { return !to.Standby && to.choice.In(to.at.pool()) }
+
+func (to target) fitCanary() bool {
+	return to.choice.Serves() || to.choice.Reason == condition.ReasonStandby
+}
+
+// listedUnready reports whether NotReadyNames lists a task that does not serve.
+func (to target) listedUnready() bool {
+	return to.NotReadyNames && !to.Standby && to.choice.Reason == condition.ReasonStarting
+}
+
+func (e Endpoint) appendAddrs(addrs []netip.Addr) []netip.Addr {
+	if e.Addr6.IsValid() {
+		return append(addrs, e.Addr, e.Addr6)
+	}
+	return append(addrs, e.Addr)
+}
