@@ -34,7 +34,7 @@ func TestRemoteBackends(t *testing.T) {
 	if addrs, known := table.Lookup(netip.MustParseAddr("10.89.1.2"), "web"); !known || len(addrs) != 2 {
 		t.Errorf("names %v %t", addrs, known)
 	}
-	if addrs, _ := table.Lookup(netip.MustParseAddr("10.89.1.2"), "web.2"); len(addrs) != 2 { // both of slot 2 run
+	if addrs, _ := table.Lookup(netip.MustParseAddr("10.89.1.2"), "web.2"); len(addrs) != 1 { // the other task of slot 2 starts
 		t.Errorf("the slot's name: %v", addrs)
 	}
 	if own, _ := table.LocalBackends(); len(own) != 1 {
