@@ -49,7 +49,8 @@ type Input struct {
 	IgnoredLabels []string          // warnings about misspelled ones
 	Undone        uint64            // see undoneRevision
 
-	local bool // made from this node's containers, which lack most of the spec
+	hidden bool // see hiddenFromPeers
+	local  bool // made from this node's containers, which lack most of the spec
 }
 
 // Record is the record of a failed deploy.

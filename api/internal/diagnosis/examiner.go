@@ -114,6 +114,7 @@ func (x Examiner) read(ids []string, now time.Time) (inputs []Input, nodes map[s
 			view := objects.ServiceView{Service: svc, Tasks: storepeek.TasksOf(tx, svc.ID), Nodes: nodes}
 			in := Input{ServiceView: view, Now: now, Selected: len(ids) > 0, Silent: silent}
 			in.Jobs, in.Needs = in.awaitedJobs(tx), needs(tx, svc)
+			in.hidden = in.hiddenFromPeers(storepeek.EachService(tx))
 			in.Undone = undoneRevision(tx, svc)
 			in.Coming = in.coming(tx, coming)
 			for _, job := range in.Jobs {

@@ -119,6 +119,7 @@ func (in Input) probeFailure(t *api.Task, e healthcheck.Evidence) *satl.Problem 
 		f.explainCommand(p)
 	}
 	f.nameImageProbe(p)
+	in.suggestNotReady(p)
 	return withResources(in.withStall(ofReadiness(e, p), &t.Spec, e.Stall), e)
 }
 

@@ -1,0 +1,84 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+package diagnosis
+
+import (
+	"fmt"
+	"iter"
+	"slices"
+	"strings"
+	"unicode"
+
+	"github.com/moby/swarmkit/v2/api"
+
+	"satld/api/satl"
+	"satld/healthcheck"
+	"satld/internal/software"
+	"satld/swarmspec"
+)
+
+// hiddenFromPeers reports whether the service's tasks seem to have peers that cannot resolve them before they
+// pass. all has the services of the cluster.
+func (in Input) hiddenFromPeers(all iter.Seq[*api.Service]) bool {
+	spec := &in.Service.Spec
+	_, decided := spec.Annotations.Labels[healthcheck.LabelNotReady]
+	if decided || in.Service.JobStatus != nil || spec.Task.GetContainer() == nil {
+		return false
+	}
+	if len(in.Tasks) == 0 || slices.ContainsFunc(in.Tasks, in.serves) {
+		return false
+	}
+	if replicated := spec.GetReplicated(); replicated == nil || replicated.Replicas > 1 {
+		return connectsTo(spec, spec)
+	}
+	for other := range all {
+		if other.ID != in.Service.ID && arePeers(spec, &other.Spec) {
+			return true
+		}
+	}
+	return false
+}
+
+// arePeers reports whether two services of a stack have the same image, and are numbered or name each other.
+func arePeers(a, b *api.ServiceSpec) bool {
+	other := b.Task.GetContainer()
+	if other == nil || other.Image != a.Task.GetContainer().Image {
+		return false
+	}
+	if a.Annotations.Labels[swarmspec.LabelStack] != b.Annotations.Labels[swarmspec.LabelStack] {
+		return false
+	}
+	if software.Unnumbered(a.Annotations.Name) == software.Unnumbered(b.Annotations.Name) {
+		return true // a file may have the addresses
+	}
+	return connectsTo(a, b) && connectsTo(b, a)
+}
+
+// connectsTo reports whether the command or environment of a service has NAME:PORT or tasks.NAME for another.
+func connectsTo(from, to *api.ServiceSpec) bool {
+	c := from.Task.GetContainer()
+	endsAddress := func(r rune) bool { return unicode.IsSpace(r) || strings.ContainsRune(`=,;/@"'[]`, r) }
+	for _, text := range slices.Concat(c.Command, c.Args, c.Env) {
+		for word := range strings.FieldsFuncSeq(text, endsAddress) {
+			host, _, hasPort := strings.Cut(word, ":")
+			if strings.HasSuffix(word, ":") {
+				continue // the scheme of a URL
+			}
+			name, ofTasks := strings.CutPrefix(host, "tasks.")
+			if (hasPort || ofTasks) && swarmspec.HasName(to, name) {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// suggestNotReady adds advice for a probe that may fail because the task waits for its peers.
+func (in Input) suggestNotReady(p *satl.Problem) {
+	if !in.hidden || p.Kind == satl.ProbeCommand {
+		return
+	}
+	advice := fmt.Sprintf("If it needs its peers to pass, they cannot meet: a service's name leads only to healthy tasks. Change that for each of their services: %s.%s",
+		in.update("--label-add", healthcheck.LabelNotReady+"=true"), in.inFile("that label under deploy.labels"))
+	p.Advice = strings.TrimSpace(advice + " " + p.Advice)
+}
