@@ -12,6 +12,7 @@ import (
 	"satld/executor/internal/stop"
 	"satld/healthcheck"
 	"satld/internal/condition"
+	"satld/internal/software"
 	"satld/network"
 	"satld/swarmspec"
 	"satld/traffic"
@@ -121,7 +122,8 @@ func (b *backends) backend(r Record) traffic.Backend {
 		ContainerID: r.ID, Name: r.Name, Replica: string(r.Replica), Hostname: r.TaskHostname,
 		TaskID: r.TaskID, ServiceID: r.ServiceID, ServiceName: r.ServiceName, Slot: r.Slot, NodeID: r.NodeID,
 		NotReadyNames: r.NotReadyNames, FailOpen: r.FailOpen, KeepConnections: r.KeepConnections,
-		Canary: r.Canary != swarmspec.NoCanary, Standby: r.Canary == swarmspec.CanaryStandby,
+		Software: software.Of(r.Image, r.Args),
+		Canary:   r.Canary != swarmspec.NoCanary, Standby: r.Canary == swarmspec.CanaryStandby,
 	}.With(b.standing(r))
 	if r.Config != nil {
 		if r.TaskID != "" {

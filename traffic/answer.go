@@ -14,7 +14,7 @@ func (t *Table) lookup(q query) (addrs []netip.Addr, known bool) {
 	m := t.find(q)
 	switch m.best.kind {
 	case byService, byAlias:
-		addrs = t.serviceAddrs(m)
+		addrs = t.serviceAddrs(&m)
 	case byTasks, byTasksAlias:
 		addrs = append(m.addrs(target.serves), m.addrs(target.listedUnready)...)
 	case byContainer:
@@ -27,23 +27,6 @@ func (t *Table) lookup(q query) (addrs []netip.Addr, known bool) {
 	}
 	slices.SortFunc(addrs, netip.Addr.Compare)
 	return slices.Compact(addrs), len(m.targets) > 0
-}
-
-// serviceAddrs returns the addresses for the name or an alias of a service.
-func (t *Table) serviceAddrs(m matches) (addrs []netip.Addr) {
-	if !slices.ContainsFunc(m.targets, target.serves) {
-		if addrs = m.addrs(m.isAsker, m.aliasIsHostname); addrs != nil {
-			return addrs
-		}
-	}
-	for _, to := range m.targets {
-		if vip := t.namedVIP(to.ServiceID, to.at.NetworkID); vip.IsValid() {
-			addrs = append(addrs, vip)
-		} else if to.serves() {
-			addrs = to.at.appendAddrs(addrs)
-		}
-	}
-	return addrs
 }
 
 // addrs returns the addresses of the targets that pass the first of the tests that any target passes.
@@ -65,19 +48,15 @@ func (q query) isAsker(to target) bool {
 	return q.asker != nil && q.asker.ContainerID == to.ContainerID && to.alive()
 }
 
-// aliasIsHostname reports whether the name is the host name of a running task, and not its service's own
-// name. In a Compose project, each fixed host name is also an alias.
-func (m *matches) aliasIsHostname(to target) bool {
-	return m.best.kind == byAlias && to.Hostname.Name == m.name && to.shortName() != m.name && to.stays()
-}
-
 func (to target) alive() bool { return to.choice.Alive() }
 
 // runs reports whether the task has a process, and is no canary without traffic.
 func (to target) runs() bool { return to.alive() && !to.Standby }
 
-// stays reports whether the task runs, and is neither stopping nor out of reach.
-func (to target) stays() bool { return to.runs() && to.choice.Address == condition.Live }
+// leaves reports whether the task is stopping or out of reach.
+func (r *record) leaves() bool { return r.choice.Address != condition.Live }
+
+func (to target) stays() bool { return to.runs() && !to.leaves() }
 
 func (to target) serves() bool { return !to.Standby && to.choice.In(to.at.pool()) }
 
@@ -87,7 +66,8 @@ func (to target) fitCanary() bool {
 
 // listedUnready reports whether NotReadyNames lists a task that does not serve.
 func (to target) listedUnready() bool {
-	return to.NotReadyNames && !to.Standby && to.choice.Reason == condition.ReasonStarting
+	unready := to.choice.Reason == condition.ReasonStarting || to.choice.Broken()
+	return to.NotReadyNames && unready && to.stays() && !to.at.Nameless
 }
 
 func (e Endpoint) appendAddrs(addrs []netip.Addr) []netip.Addr {

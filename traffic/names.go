@@ -22,8 +22,8 @@ const shortID = 12
 
 // Lookup implements dns.Names. These names exist:
 //
-//	SERVICE, an alias         the service's endpoints, or its virtual IP
-//	tasks.SERVICE or .ALIAS   the same backends; with NotReadyNames also those that are starting
+//	SERVICE, an alias         the service's endpoints, or its virtual IP; see serviceAddrs
+//	tasks.SERVICE or .ALIAS   the same backends; with NotReadyNames also those that are starting or unhealthy
 //	canary.SERVICE or .ALIAS  its canaries that serve or are fit to; the name exists only while it has any
 //	SERVICE.SLOT, ALIAS.SLOT,
 //	a task's host name        that task while its process runs; of several, those that serve
@@ -37,8 +37,6 @@ const shortID = 12
 // application has precedence, then a service before an alias and an alias before a
 // container. A host name counts only if nothing else has that name.
 // An asker that is no backend, such as the host, sees all networks at once.
-//
-// While a service has no endpoint, its name leads each of its tasks to itself, so that a probe can use the name.
 func (t *Table) Lookup(asker netip.Addr, name string) (addrs []netip.Addr, known bool) {
 	name = strings.ToLower(strings.TrimSuffix(name, "."))
 	name = t.linked(asker, name)

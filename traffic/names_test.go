@@ -73,7 +73,7 @@ func TestNames(t *testing.T) {
 		{host, "fedcba98765", "-"},
 		{host, "loose", "10.88.0.10 10.88.0.110"},
 		{host, "db", "10.88.0.6"},
-		{host, "tasks.db", "10.88.0.5 10.88.0.6"},
+		{host, "tasks.db", "10.88.0.5 10.88.0.6 10.88.0.8"},
 		{host, "postgres", "10.88.0.6"},
 		{host, "tasks.Postgres", "10.88.0.5 10.88.0.6"},
 		{host, "tasks.www", "10.88.0.2"},

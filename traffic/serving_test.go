@@ -21,6 +21,8 @@ type servingRow struct {
 	NotReady bool     `yaml:"not-ready"` // satl.dns.not-ready
 	// Pool has the tasks that the published port and the name SERVICE lead to.
 	Pool []int `yaml:"pool"`
+	// ServiceName has those that the name SERVICE leads to, if it differs.
+	ServiceName []int `yaml:"service-name"`
 	// TasksName has those that the name tasks.SERVICE leads to, if it differs.
 	TasksName []int `yaml:"tasks-name"`
 }
@@ -49,6 +51,10 @@ func TestServing(t *testing.T) {
 				_ = tab.Withdraw(done, b.ContainerID)
 			}
 		}
+		serviceName := row.ServiceName
+		if serviceName == nil {
+			serviceName = row.Pool
+		}
 		tasksName := row.TasksName
 		if tasksName == nil {
 			tasksName = row.Pool
@@ -61,7 +67,7 @@ func TestServing(t *testing.T) {
 		if !exists || !slices.Equal(got, want) {
 			t.Errorf("the pool has %v (exists: %t), want %v", got, exists, want)
 		}
-		for name, numbers := range map[string][]int{"web": row.Pool, "tasks.web": tasksName} {
+		for name, numbers := range map[string][]int{"web": serviceName, "tasks.web": tasksName} {
 			var want []netip.Addr
 			for _, n := range numbers {
 				want = append(want, addr(byte(n)))

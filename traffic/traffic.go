@@ -29,6 +29,7 @@ import (
 	"net/netip"
 	"time"
 
+	"satld/internal/software"
 	"satld/traffic/redirect"
 )
 
@@ -59,10 +60,12 @@ type Backend struct {
 	Ports         []redirect.Port   `json:",omitzero"`
 	Links         map[string]string `json:",omitempty"` // names of containers by the aliases that only this one resolves
 	Search        []string          `json:"-"`          // its own search domains, if it does not have the host's
-	NotReadyNames bool              `json:",omitzero"`  // service label satl.dns.not-ready=true: tasks.<service> lists it while it starts
+	NotReadyNames bool              `json:",omitzero"`  // service label satl.dns.not-ready=true: names list it while it starts or is unhealthy
 	FailOpen      bool              `json:",omitzero"`  // service label satl.traffic.fail-open=true
 	// KeepConnections is the service label satl.traffic.keep-connections=true: its address leads to it while it is withdrawn.
 	KeepConnections bool `json:",omitzero"`
+	// Software is what a container of this node runs. In a result of Config.Known, it is what the service's peers run.
+	Software software.ID `json:",omitzero"`
 	// Detection is the longest time until its probes withdraw it if it hangs. Of a task on another node, it
 	// is known only if its service is required by another.
 	Detection time.Duration `json:",omitempty"`

@@ -57,7 +57,7 @@ func (r *record) broken() bool { return r.choice.Broken() && !r.KeepConnections 
 
 // plan decides where the addresses that services have claimed lead:
 //
-//   - A virtual IP leads to the serving tasks of its service in that network.
+//   - A virtual IP leads to the serving tasks of its service in that network, or else to those that NotReadyNames lists.
 //   - So does the address of an ended task, unless the tasks are distinct. Then it refuses connections.
 //   - So does that of a task that is handed over, if it has a task to lead to.
 //   - So does that of a task that is withdrawn for its health, until it returns: a proxy may never resolve its name again.
@@ -190,6 +190,7 @@ func (v virtualView) tasks() (holders map[netip.Addr]*record, serving map[poolKe
 			}
 		}
 	}
+	unready := make(map[poolKey][]netip.Addr)
 	for _, b := range v.backends {
 		slot := network.SlotOf(b.Slot, b.NodeID)
 		for _, e := range b.Endpoints {
@@ -205,8 +206,16 @@ func (v virtualView) tasks() (holders map[netip.Addr]*record, serving map[poolKe
 						}
 						serving[key] = pool
 					}
+					if key := (poolKey{b.ServiceID, "", s.Prefix}); (target{b, e}).listedUnready() {
+						unready[key] = append(unready[key], a)
+					}
 				}
 			}
+		}
+	}
+	for key, addrs := range unready {
+		if len(serving[key]) == 0 {
+			serving[key] = addrs
 		}
 	}
 	return holders, serving

@@ -28,6 +28,8 @@ func TestPlanVirtual(t *testing.T) {
 	}{
 		{name: "virtual IP", backends: []Backend{task(3, serving), task(4), task(5, serving, service("db"))}, claim: network.Claim{Owner: web, VIP: true}, want: "taken -> [3]"},
 		{name: "virtual IP of distinct tasks", backends: []Backend{task(3, serving)}, claim: network.Claim{Owner: web, VIP: true}, distinct: true, want: "taken -> [3]"},
+		{name: "not-ready, and none serves", backends: []Backend{task(3, notReady), task(4, notReady, unhealthy)}, claim: network.Claim{Owner: web, VIP: true}, want: "taken -> [3 4]"},
+		{name: "not-ready, and one serves", backends: []Backend{task(3, notReady), task(4, notReady, serving)}, claim: network.Claim{Owner: web, VIP: true}, want: "taken -> [4]"},
 		{name: "fails open", backends: []Backend{task(3, unhealthy, failOpen)}, claim: network.Claim{Owner: web, VIP: true}, want: "taken -> [3]"},
 		{name: "not started yet", backends: []Backend{task(3, serving)}, claim: network.Claim{Owner: web}},
 		{name: "withdrawn by an operator", backends: []Backend{task(2), task(3, serving)}, claim: network.Claim{Owner: web}, watch: true},

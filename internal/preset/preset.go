@@ -30,6 +30,7 @@ const (
 	Recovery      = "health-start-limit-data"
 	StartLimit    = "health-start-limit"
 	ReplaceAfter  = "health-replace-after"
+	NameVIP       = "dns-vip"
 	Inherit       = "health-inherit"
 	MaxDelay      = "restart-max-delay"
 	FailureAction = "update-failure-action"

@@ -11,12 +11,12 @@
       - {tasks: [serving, starting, unhealthy, withdrawn, ended], pool: [1]}
 - id: gate-dns-3
   fault: Replicas that need each other to become healthy cannot find each other before.
-  expect: satl.dns.not-ready lists starting tasks too, under tasks.SERVICE only.
+  expect: satl.dns.not-ready lists starting and unhealthy tasks too, under SERVICE only while none serves.
   tables:
     serving:
       - {tasks: [starting, starting, starting], pool: []}
-      - {tasks: [starting, starting, starting], not-ready: true, pool: [], tasks-name: [1, 2, 3]}
-      - {tasks: [serving, starting, unhealthy, withdrawn, ended], not-ready: true, pool: [1], tasks-name: [1, 2]}
+      - {tasks: [starting, starting, starting], not-ready: true, pool: [], service-name: [1, 2, 3], tasks-name: [1, 2, 3]}
+      - {tasks: [serving, starting, unhealthy, withdrawn, ended], not-ready: true, pool: [1], tasks-name: [1, 2, 3]}
 - id: gate-dns-4
   fault: Names resolve to tasks that are gone, and later to another service's.
   expect: Answers are correct within a second, live at most 5 s, and an address is not reused before.

@@ -34,7 +34,7 @@ type presetDefault struct {
 // presetDefaults is the table of docs/reference/health/preset.md.
 var presetDefaults = []presetDefault{
 	{"eject", clusterAllows(healthcheck.LabelEject), serviceLabel(healthcheck.LabelEject, "true")},
-	{"dns-vip", presetTarget.wantsVirtualIP, serviceLabel(allocator.LabelNameVIP, "true")},
+	{preset.NameVIP, presetTarget.wantsVirtualIP, serviceLabel(allocator.LabelNameVIP, "true")},
 	{preset.MaxDelay, always, serviceLabel(orchestrator.LabelMaxDelay, "1m")},
 	{preset.UpdateOrder, presetTarget.mayOverlap, field(func(s *swarm.ServiceSpec) *string { return &rollout(&s.UpdateConfig).Order }, swarm.UpdateOrderStartFirst)},
 	{preset.FailureAction, always, field(func(s *swarm.ServiceSpec) *string { return &rollout(&s.UpdateConfig).FailureAction }, swarm.UpdateFailureActionRollback)},

@@ -225,8 +225,7 @@ func TestTrafficFollowsHealth(t *testing.T) {
 }
 
 // Tasks whose probe needs their peers find each other while they start if the
-// service has the label satl.dns.not-ready. Without the label, and under the
-// plain service name, only serving tasks resolve.
+// service has the label satl.dns.not-ready. Without the label, only serving tasks resolve.
 func TestPeersFindEachOther(t *testing.T) {
 	harness.Parallel(t)
 	d := harness.Loaded(t)
@@ -261,13 +260,13 @@ func TestPeersFindEachOther(t *testing.T) {
 	if n := len(d.Running("lone")); n != 0 {
 		t.Errorf("%d tasks of lone run, want none as their peers do not resolve", n)
 	}
-	for _, name := range []string{"lone", "tasks.lone", "byname"} {
+	for _, name := range []string{"lone", "tasks.lone"} {
 		if addrs := d.Resolve(name); len(addrs) != 0 {
 			t.Errorf("%s resolves to tasks that do not serve: %v", name, addrs)
 		}
 	}
-	if addrs := d.Resolve("tasks.byname"); len(addrs) != 3 {
-		t.Errorf("tasks.byname resolves to %v, want its three starting tasks", addrs)
+	for _, name := range []string{"byname", "tasks.byname"} {
+		harness.Eventually(t, 30*time.Second, name+" resolves to its three starting tasks", func() bool { return len(d.Resolve(name)) == 3 })
 	}
 	// A starting task resolves other services and itself.
 	c, _ := d.FindContainer("lone.1")
