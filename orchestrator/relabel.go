@@ -14,7 +14,7 @@ import (
 )
 
 // relabelPlanner keeps healthcheck.LiveLabels and those of the back-off up to date in running tasks, whose
-// copy of them counts. It leaves starting tasks for later, because an update interrupts their start.
+// copy of them counts. It usually leaves starting tasks for later, because an update interrupts their start.
 type relabelPlanner struct{ *snapshot }
 
 // withDefaults returns the labels of a service, with the cluster's defaults for those that it lacks.
@@ -47,7 +47,9 @@ func (r relabelPlanner) plan() (changes []Change, next time.Time) {
 	for _, sl := range r.slots {
 		for _, t := range sl.live() {
 			stale := func(key string) bool { return t.ServiceAnnotations.Labels[key] != want[key] }
-			if t.Status.State != api.TaskStateRunning || !slices.ContainsFunc(liveLabels, stale) {
+			// A task that waits for its peers may never finish its start without that label.
+			due := t.Status.State == api.TaskStateRunning || t.Status.State == api.TaskStateStarting && stale(healthcheck.LabelNotReady)
+			if !due || !slices.ContainsFunc(liveLabels, stale) {
 				continue
 			}
 			labels := make(map[string]string)
