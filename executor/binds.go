@@ -51,14 +51,11 @@ func (v *containerVolumes) provideSources(ctx context.Context, c *Container) err
 		return nil
 	}
 	for _, m := range rec.Mounts {
-		if err := checkMounted(ctx, c, m); err != nil {
+		if err := checkData(ctx, c, m); err != nil {
 			return err
 		}
 		if !m.CreateSource {
 			continue
-		}
-		if _, err := os.Stat(m.Source); errors.Is(err, fs.ErrNotExist) && hadData(c, m) {
-			return fmt.Errorf("directory %s with the task's data is missing: %s", m.Source, hostdir.AdviceIfMissing)
 		}
 		if err := createSource(m.Source); err != nil {
 			return err
@@ -69,6 +66,17 @@ func (v *containerVolumes) provideSources(ctx context.Context, c *Container) err
 		if err := v.leader.ReportVolumes(ctx); err != nil {
 			v.log.with(rec).Warn("cannot report bind mounts; will retry", "err", err)
 		}
+	}
+	return nil
+}
+
+// checkData returns an error if a task would get an empty directory in the place of its data.
+func checkData(ctx context.Context, c *Container, m MountPoint) error {
+	if err := checkMounted(ctx, c, m); err != nil || !m.CreateSource {
+		return err
+	}
+	if _, err := os.Stat(m.Source); errors.Is(err, fs.ErrNotExist) && hadData(c, m) {
+		return fmt.Errorf("directory %s with the task's data is missing: %s", m.Source, hostdir.AdviceIfMissing)
 	}
 	return nil
 }

@@ -27,6 +27,7 @@ import (
 	"satld/internal/loop"
 	"satld/internal/platform"
 	"satld/internal/replica"
+	"satld/jail"
 	"satld/swarmspec"
 )
 
@@ -85,9 +86,12 @@ func (c *controller) own(ctr *Container) {
 
 func (c *controller) log() *slog.Logger { return c.executor.log.With("task_id", c.task().ID) }
 
-// Prepare pulls the image, creates the networks, and records the container.
+// Prepare pulls the image, creates the networks, and records the container. It also checks that a successor can start.
 func (c *controller) Prepare(ctx context.Context) error {
 	err := c.prepare(ctx)
+	if err == nil || errors.Is(err, exec.ErrTaskPrepared) { // the check may have been interrupted
+		err = cmp.Or(c.preflight(ctx), err)
+	}
 	if err != nil && !errors.Is(err, exec.ErrTaskPrepared) && ctx.Err() == nil {
 		c.log().Warn("cannot prepare task", "err", err)
 	}
@@ -193,7 +197,8 @@ func (c *controller) Start(ctx context.Context) error {
 		if err := c.awaitFormerWriters(ctx, rec); err != nil {
 			return err
 		}
-		if err := c.startWithFiles(ctx, ctr); err != nil {
+		start := func(files []jail.File) error { return c.executor.supervisor.start(ctx, ctr, files) }
+		if err := c.withFiles(ctx, start); err != nil {
 			if errors.Is(err, errShuttingDown) {
 				<-ctx.Done() // the leader replaces the task, or the next daemon starts it
 			}

@@ -3,6 +3,7 @@
 package executor
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -258,4 +259,10 @@ func (f *fakeRuntime) RunProbe(ctx context.Context, id string, argv []string, ou
 	}
 	_, err = io.WriteString(out, text)
 	return code, err
+}
+
+func (f *fakeRuntime) Check(ctx context.Context, _ jail.Spec) error {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return cmp.Or(ctx.Err(), f.failCreate)
 }

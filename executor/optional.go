@@ -63,6 +63,9 @@ type (
 	jailRuntime interface {
 		JailRemains(ctx context.Context, id string) (bool, error)
 	}
+	specChecker interface {
+		Check(ctx context.Context, spec jail.Spec) error
+	}
 	oomCounter interface {
 		MemoryKills(ids []string) map[string]oom.Kills
 	}
@@ -92,6 +95,7 @@ var (
 	_ addressKeeper = (*network.Manager)(nil)
 	_ volumeLister  = (*volume.Store)(nil)
 	_ spaceMeter    = (*volume.Store)(nil)
+	_ specChecker   = (*jail.Manager)(nil)
 	_ oomCounter    = (*jail.Manager)(nil)
 	_ fileCounter   = (*jail.Manager)(nil)
 	_ cpuMeter      = (*jail.Manager)(nil)
@@ -141,3 +145,4 @@ func (absent) MemoryKills([]string) map[string]oom.Kills         { return nil }
 func (absent) Measure(context.Context, string) diskspace.Disk    { return diskspace.Disk{} }
 func (absent) Disks() []diskspace.Disk                           { return nil }
 func (absent) List() []volume.Volume                             { return nil }
+func (absent) Check(context.Context, jail.Spec) error            { return nil }

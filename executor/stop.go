@@ -95,7 +95,7 @@ func (s *supervisor) halt(ctx context.Context, c *Container, kill bool) error {
 		return err
 	}
 	created, err := s.preventStart(ctx, c)
-	if created && len(c.record().Volumes()) > 0 { // filling them has mounted its root
+	if rec := c.record(); created && (rec.Root != "" || len(rec.Volumes()) > 0) { // its preparation has mounted its root
 		s.bg.Go(func() { s.remover.cleanUp(c, c.runtimeID()) })
 	}
 	if created || err != nil {

@@ -19,9 +19,9 @@ import (
 // has sent the full set. After that, the secret or config is considered removed.
 const dependencyTimeout = 5 * time.Second
 
-// startWithFiles starts the task's container with its secrets and configs. Tasks with large
+// withFiles calls use with the task's secrets and configs. Tasks with large
 // templates take turns, so that their output does not add up.
-func (c *controller) startWithFiles(ctx context.Context, ctr *Container) error {
+func (c *controller) withFiles(ctx context.Context, use func([]jail.File) error) error {
 	var size int64
 	err := c.awaitFiles(ctx, func(spec *api.ContainerSpec, given *taskDependencies) error {
 		_, size = storelimits.FilesSize(spec, c.task().ServiceAnnotations.Labels, storelimits.Dependencies{
@@ -43,7 +43,7 @@ func (c *controller) startWithFiles(ctx context.Context, ctr *Container) error {
 	if err != nil {
 		return err
 	}
-	return c.executor.supervisor.start(ctx, ctr, files)
+	return use(files)
 }
 
 // files returns the task's secrets and configs with their contents.

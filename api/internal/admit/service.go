@@ -51,6 +51,7 @@ func (k *Checker) Service(ctx context.Context, spec *swarm.ServiceSpec, current 
 	}
 	admitted.Warnings = append(admitted.Warnings, k.addressWarnings(spec)...)
 	admitted.Warnings = append(admitted.Warnings, k.releaseWarnings(spec)...)
+	admitted.Warnings = append(admitted.Warnings, k.deviceWarnings(spec)...)
 	onHost, err := k.resolveNetworks(ctx, spec)
 	if err != nil {
 		return nil, Result{}, err
@@ -89,6 +90,7 @@ func (k *Checker) Preview(spec *swarm.ServiceSpec, current *api.Service) (next *
 	if next, err = storedSpec(spec); err != nil {
 		return nil, nil, err
 	}
+	admitted.Warnings = append(admitted.Warnings, k.deviceWarnings(spec)...)
 	return next, append(admitted.Warnings, escape.Lines(hostAccessWarnings(current, next))...), nil
 }
 

@@ -23,6 +23,8 @@ type Host interface {
 	// SealMemory is called when the files in dir are written and mounted in the container. It
 	// unmounts dir if those mounts are enough. Otherwise CleanUp does that.
 	SealMemory(ctx context.Context, dir string) error
+	// Check returns an error if the system lacks something that a container needs. It changes nothing.
+	Check(ctx context.Context, spec Spec) error
 	// Prepare is called before a container is created. It returns an error for options that
 	// the system does not support, and records what CleanUp needs. It may complete config, the bundle.
 	Prepare(ctx context.Context, spec Spec, config *specs.Spec) error

@@ -5,6 +5,7 @@ package ocijail
 import (
 	"fmt"
 	"io/fs"
+	"os"
 	"path"
 	"regexp"
 	"slices"
@@ -39,6 +40,12 @@ func checkDevices(spec oci.Spec) error {
 		}
 	}
 	return nil
+}
+
+// FindDevices returns an error if the host lacks a device of a jail.
+func FindDevices(spec oci.Spec) error {
+	_, err := deviceRules(os.DirFS("/dev"), spec)
+	return err
 }
 
 // deviceRules returns the rules of devfs(8) that show a jail's devices. dev is the host's /dev.

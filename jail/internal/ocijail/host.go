@@ -76,9 +76,8 @@ func (h *freebsdHost) Creating() (done func()) { return func() {} }
 
 func (h *freebsdHost) SecurityOptions() []string { return nil }
 
-// Prepare implements oci.Host. It returns an error if any jail has the name, even a dying one,
-// because commands that take a name could find the old jail.
-func (h *freebsdHost) Prepare(ctx context.Context, spec oci.Spec, config *specs.Spec) error {
+// Check implements oci.Host.
+func (h *freebsdHost) Check(ctx context.Context, spec oci.Spec) error {
 	if err := h.release.supports(ctx, spec); err != nil {
 		return err
 	}
@@ -86,6 +85,20 @@ func (h *freebsdHost) Prepare(ctx context.Context, spec oci.Spec, config *specs.
 		if err := h.RunsLinux(ctx); err != nil {
 			return err
 		}
+	}
+	for _, m := range spec.Mounts {
+		if _, err := checkSource(m); err != nil {
+			return err
+		}
+	}
+	return FindDevices(spec)
+}
+
+// Prepare implements oci.Host. It returns an error if any jail has the name, even a dying one,
+// because commands that take a name could find the old jail.
+func (h *freebsdHost) Prepare(ctx context.Context, spec oci.Spec, config *specs.Spec) error {
+	if err := h.Check(ctx, spec); err != nil {
+		return err
 	}
 	j, ok, err := lookUpJail(ctx, spec.ID)
 	if err != nil {

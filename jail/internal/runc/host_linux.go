@@ -276,6 +276,9 @@ func (h linuxHost) Prepare(_ context.Context, spec oci.Spec, _ *specs.Spec) erro
 	return nil
 }
 
+// Check implements oci.Host. On Linux, the driver finds what is missing.
+func (linuxHost) Check(context.Context, oci.Spec) error { return nil }
+
 // addRootFiles creates the files that Docker adds to each container's root, unless the image has
 // them: programs look for /.dockerenv to find out whether they run in a container, and df(1)
 // reads /etc/mtab.
