@@ -6,10 +6,10 @@ import (
 	"net/http"
 	"regexp"
 	"slices"
-	"strconv"
 	"time"
 
 	"satld/healthcheck/probe"
+	"satld/internal/probeoutput"
 )
 
 // This file keeps the preset's minutes for tasks that may be starting or recovering.
@@ -19,12 +19,9 @@ import (
 // steadyErrors is how long a starting task must answer with errors until it counts as broken.
 const steadyErrors = 30 * time.Second
 
-// Commands often end in "|| exit 1", so that their exit code says nothing.
 var (
-	printedStatus = regexp.MustCompile(`(?:returned error: |ERROR |HTTP Error |HTTP/[\d.]+ )([45]\d\d)\b`) // by curl, wget and Python
-	plainClient   = regexp.MustCompile(`\b(curl|wget|fetch|nc)\b|https?://`)
-	refusal       = regexp.MustCompile(`(?i)connection refused|ECONNREFUSED|\b(curl|wget): `)
-	mysqlClient   = regexp.MustCompile(`(?i)mysql|mariadb`)
+	plainClient = regexp.MustCompile(`\b(curl|wget|fetch|nc)\b|https?://`)
+	mysqlClient = regexp.MustCompile(`(?i)mysql|mariadb`)
 )
 
 // httpStatus returns the status that a failed probe has got or printed, or 0.
@@ -32,12 +29,7 @@ func httpStatus(r Result) int {
 	if r.Answer != nil {
 		return r.Answer.Status
 	}
-	m := printedStatus.FindStringSubmatch(r.Output)
-	if m == nil {
-		return 0
-	}
-	status, _ := strconv.Atoi(m[1]) // it has three digits
-	return status
+	return probeoutput.HTTPStatus(r.Output)
 }
 
 // asksToWait reports whether an HTTP status comes from a server that is not ready, or from a proxy in front of one.
@@ -66,7 +58,7 @@ func mayBeRecovering(s Settings, r Result) bool {
 		return r.Outcome == probe.NotServing
 	case slices.ContainsFunc(s.Argv, plainClient.MatchString):
 		return false
-	case refusal.MatchString(r.Output):
+	case probeoutput.Refused(r.Output):
 		return mysqlClient.MatchString(r.Output) // PostgreSQL and Redis listen while they recover, but MySQL does not
 	}
 	return true

@@ -7,9 +7,10 @@
 package load
 
 import (
-	"regexp"
+	"net/http"
 
 	"satld/healthcheck/probe"
+	"satld/internal/probeoutput"
 )
 
 // Symptom is what the result of a probe says about load.
@@ -39,13 +40,6 @@ const (
 	terminated   = 143 // SIGTERM, as from BusyBox's timeout
 )
 
-// Commands often end in "|| exit 1", so that only their output tells why they have failed.
-var (
-	saysTimedOut   = regexp.MustCompile(`(?im)timed out|^Terminated$`)
-	saysNotRun     = regexp.MustCompile(`(?i)can(not|'t) fork|fork: (retry|resource)`)
-	saysTurnedAway = regexp.MustCompile(`(?i)(error:?|HTTP/[\d.]+) (429|503)\b`)
-)
-
 // SymptomOf classifies a result.
 func SymptomOf(r probe.Result) Symptom {
 	switch {
@@ -66,12 +60,13 @@ func SymptomOf(r probe.Result) Symptom {
 }
 
 func symptomOfExit(code int, output string) Symptom {
+	status := probeoutput.HTTPStatus(output)
 	switch {
-	case code == curlTimedOut, code == timeLimit, code == terminated, saysTimedOut.MatchString(output):
+	case code == curlTimedOut, code == timeLimit, code == terminated, probeoutput.TimedOut(output):
 		return GaveUp
-	case code == killed, saysNotRun.MatchString(output):
+	case code == killed, probeoutput.CannotFork(output):
 		return NotRun
-	case saysTurnedAway.MatchString(output):
+	case status == http.StatusTooManyRequests, status == http.StatusServiceUnavailable:
 		return TurnedAway
 	}
 	return Broken

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"satld/internal/condition"
+	"satld/internal/guess"
 )
 
 func TestUnconfirmed(t *testing.T) {
@@ -22,6 +23,20 @@ func TestUnconfirmed(t *testing.T) {
 		change(&r)
 		if r.Condition(false).Unconfirmed {
 			t.Errorf("%s: it is unconfirmed", name)
+		}
+	}
+}
+
+func TestOwesPass(t *testing.T) {
+	for fit, owes := range map[guess.Fit]bool{guess.Chosen: true, guess.Proved: true, guess.Untried: false, guess.Waived: false} {
+		r := Record{Phase: PhaseStarting, Guesses: guess.Set{Probe: fit}}
+		if r.OwesPass() != owes {
+			t.Errorf("fit %d: a starting run owes a pass: %t", fit, !owes)
+		}
+		for _, r.Phase = range []Phase{PhaseServing, PhaseUnhealthy} {
+			if r.OwesPass() {
+				t.Errorf("fit %d: a run owes a pass in phase %v", fit, r.Phase)
+			}
 		}
 	}
 }
