@@ -140,6 +140,8 @@ func Of(in Input) satl.Diagnosis {
 		in.adviseForStack(d.Problem)
 		in.adviseForStack(d.LastFailure)
 	}
+	in.adviseOnOverlap(d.LastFailure)
+	in.adviseOnOverlap(d.Problem)
 	in.adviseAfterRollback(d)
 	d.Summary = in.summary(d, completed)
 	if d.Job {

@@ -1,0 +1,39 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+package diagnosis
+
+import (
+	"slices"
+
+	"github.com/moby/swarmkit/v2/api"
+
+	"satld/api/satl"
+	"satld/internal/traits"
+)
+
+// adviseOnOverlap adds stop-first to the advice for a new task that has failed while its predecessor ran.
+func (in Input) adviseOnOverlap(p *satl.Problem) {
+	if p == nil || !slices.Contains([]satl.ProblemKind{satl.Exits, satl.ProbeFails, satl.NotReady}, p.Kind) {
+		return
+	}
+	if in.Service.UpdateStatus == nil || !in.ranBesideOld(p) {
+		return
+	}
+	d := traits.OfService(&in.Service.Spec)
+	if !d.Single && d.Overlap == traits.Freely {
+		return // its replicas run side by side anyway
+	}
+	p.Advice += " The old task was still running. If the two cannot run at once, as with a lock, run " +
+		in.update("--update-order", "stop-first") + " and deploy again." + in.inFile("deploy.update_config.order")
+}
+
+// ranBesideOld reports whether the slot of a problem's task has an older one that still runs.
+func (in Input) ranBesideOld(p *satl.Problem) bool {
+	before := p.At
+	if i := slices.IndexFunc(in.Tasks, func(t *api.Task) bool { return t.ID == p.TaskID }); i >= 0 {
+		before = created(in.Tasks[i])
+	}
+	return slices.ContainsFunc(in.Tasks, func(t *api.Task) bool {
+		return t.Status.State == api.TaskStateRunning && created(t).Before(before) && in.taskName(t.Slot, t.NodeID) == p.Task
+	})
+}
