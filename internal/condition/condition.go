@@ -39,6 +39,9 @@ type Condition struct {
 	Starved    bool          `json:",omitzero"` // its probes are slow, and other work on its node keeps it or satld from the CPUs
 	Waived     bool          `json:",omitzero"` // it runs without the HEALTHCHECK of its image, which has never passed in its service
 
+	// NoListener means that a task with the preset has no socket on which clients could reach it. False may mean unknown.
+	NoListener bool `json:",omitzero"`
+
 	// These are only set with the preset, from the task's first pass until its rollout has proven it.
 	Unconfirmed bool          `json:",omitzero"` // a probe has passed only once, or has failed since its last pass
 	Ran         time.Duration `json:",omitzero"` // until its process ended

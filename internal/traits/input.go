@@ -10,6 +10,7 @@ import (
 	"github.com/docker/docker/api/types/swarm"
 	"github.com/moby/swarmkit/v2/api"
 
+	"satld/internal/condition"
 	"satld/internal/replica"
 )
 
@@ -42,6 +43,7 @@ type Seen struct {
 	ImageVolumes []string // their targets
 	HostNetwork  bool
 	Completed    bool // a task has exited with 0
+	NoListener   bool // see the function
 }
 
 // OfTask describes a task by its own copy of the spec.
@@ -61,7 +63,21 @@ func OfService(s *api.ServiceSpec, tasks ...*api.Task) Description {
 	if replica.In(s.Annotations.Labels) == "" {
 		seen.Unnamed = nil // its next task does not get them
 	}
-	return Describe(FromStore(s), seen)
+	spec := FromStore(s)
+	seen.NoListener = !spec.Several && NoListener(tasks...)
+	return Describe(spec, seen)
+}
+
+// NoListener reports whether a task is known to listen on no port, and no other running one may have clients.
+func NoListener(tasks ...*api.Task) (known bool) {
+	for _, t := range tasks {
+		if condition.Of(t).NoListener {
+			known = true
+		} else if t.Status.State == api.TaskStateRunning {
+			return false
+		}
+	}
+	return known
 }
 
 // OfRequest describes a spec of Docker's API that has not run.

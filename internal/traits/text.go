@@ -78,6 +78,9 @@ func (d Description) updatesText() string {
 	if d.Single {
 		effect = "updates interrupt it"
 	}
+	if d.NoClients {
+		return effect + ", because it listens on no port, so a second copy would help no client"
+	}
 	if d.Overlap == Freely {
 		return effect + ", because its update order is stop-first"
 	}

@@ -30,6 +30,9 @@ type Description struct {
 	Single   bool // it has at most one replica
 	Members  bool // each replica has data of its own, so they may be one replicated database
 	Recovers bool // the preset gives its start the time of a database
+	// NoClients means that the preset stops a single replica first because nothing can connect to it. An overlap would
+	// save no request, and would run a bot or a scheduler twice.
+	NoClients bool
 }
 
 // Hold is something that two tasks cannot safely have at the same time.
@@ -117,6 +120,9 @@ func Describe(spec Spec, seen Seen) Description {
 		hold(NodeLimit, strconv.FormatUint(spec.PerNode, 10), OnOtherNodes)
 	}
 	d.Order, d.Recovers = d.orderOf(spec), preset.Filled(spec.Labels, preset.Recovery)
+	if d.Order == PresetStartFirst && d.Single && seen.NoListener {
+		d.Order, d.NoClients = StopFirst, true
+	}
 	d.Members = d.hasMembers(spec)
 	return d
 }

@@ -7,8 +7,10 @@ import (
 	"slices"
 
 	"github.com/moby/swarmkit/v2/api"
+	"github.com/moby/swarmkit/v2/manager/state/store"
 
 	"satld/internal/replica"
+	"satld/internal/storepeek"
 	"satld/internal/traits"
 )
 
@@ -16,23 +18,28 @@ import (
 // same. current is the service to update, nil at creation.
 func (k *Checker) NewDescription(next *api.ServiceSpec, current *api.Service) string {
 	if current == nil {
-		return k.describe(next, nil)
+		return k.describe(next, traits.Seen{})
 	}
-	var unnamed replica.Volumes // only tasks find these, so no deploy has shown them
+	var seen traits.Seen // only tasks find this, so no deploy has shown it
 	sameReplica := replica.In(next.Annotations.Labels) == replica.In(current.Spec.Annotations.Labels)
 	if sameReplica && !sameTasks(next, &current.Spec) {
-		unnamed = k.unnamedOf(current)
+		seen.Unnamed = k.unnamedOf(current)
 	}
-	if text := k.describe(next, unnamed); text != k.describe(&current.Spec, nil) {
+	if !sameTasks(next, &current.Spec) {
+		k.Cluster.Store().View(func(tx store.ReadTx) {
+			seen.NoListener = traits.NoListener(traits.Current(storepeek.TasksOf(tx, current.ID))...)
+		})
+	}
+	if text := k.describe(next, seen); text != k.describe(&current.Spec, traits.Seen{}) {
 		return text
 	}
 	return ""
 }
 
-func (k *Checker) describe(spec *api.ServiceSpec, unnamed replica.Volumes) string {
+func (k *Checker) describe(spec *api.ServiceSpec, seen traits.Seen) string {
 	onHost := slices.ContainsFunc(spec.Task.Networks, func(at *api.NetworkAttachmentConfig) bool { return k.isHostNetwork(at.Target) })
 	image, _ := imageConfig(spec.Task.GetContainer().Image, k.Images)
-	seen := traits.Seen{Unnamed: unnamed, ImageVolumes: slices.Collect(maps.Keys(image.Volumes)), HostNetwork: onHost}
+	seen.ImageVolumes, seen.HostNetwork = slices.Collect(maps.Keys(image.Volumes)), onHost
 	return traits.Describe(traits.FromStore(spec), seen).String()
 }
 

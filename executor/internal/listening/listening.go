@@ -93,3 +93,19 @@ func reach(p redirect.Port, servers []sockets.Server) (b condition.Binding, open
 	}
 	return b, false
 }
+
+// Reachable returns the servers that other tasks can reach, and reports whether one is certainly no client's
+// socket. before is the previous result: a UDP socket on a high port only counts once it has lasted.
+func Reachable(servers, before []sockets.Server) (reachable []sockets.Server, certain bool) {
+	for _, s := range servers {
+		if s.Addr.Addr().IsLoopback() {
+			continue
+		}
+		reachable = append(reachable, s)
+		mayBeClient := s.Proto == "udp" && s.Addr.Port() >= firstTemporary[s.Proto]
+		if !mayBeClient || slices.Contains(before, s) {
+			certain = true
+		}
+	}
+	return reachable, certain
+}

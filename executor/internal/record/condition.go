@@ -55,6 +55,7 @@ func (r Record) Condition(nodeUnready bool) condition.Condition {
 		c.Stalled = c.Unhealthy() && r.Load == condition.Stalled
 	}
 	c.Waived = r.Live.Waived
+	c.NoListener = r.NoListener // also during its stop, so that the order of its replacement stays
 	c.Starved = r.Starved
 	if r.AwaitsProof() {
 		r.addProof(&c)

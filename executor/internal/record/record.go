@@ -114,6 +114,7 @@ type Record struct {
 	Overload    condition.Overload `json:",omitempty"`
 	App         condition.App      `json:",omitzero"`
 	Closed      *condition.Ports   `json:",omitempty"` // its published ports that accept no clients
+	NoListener  bool               `json:",omitempty"` // see condition.Condition
 
 	// These explain what is wrong with a run.
 	Redirect  int              `json:",omitempty"` // see condition.Condition
@@ -178,7 +179,7 @@ func (r *Record) EndRun() {
 	r.Live, r.Ready, r.Outage, r.Failing = Verdict{}, Verdict{}, condition.Outage{}, ""
 	r.InPenalty, r.App = false, condition.App{}
 	r.KeepsFailing, r.Pinned, r.Load, r.Overload = false, false, condition.Calm, condition.NoOverload
-	r.Signal, r.SignalAt, r.Closed = 0, time.Time{}, nil
+	r.Signal, r.SignalAt, r.Closed, r.NoListener = 0, time.Time{}, nil, false
 	r.Redirect, r.OOMKills, r.FileLimit, r.Defect, r.Space, r.Starved = 0, 0, 0, nil, nil, false
 }
 
