@@ -145,3 +145,23 @@ func TestContainerInAnOverlay(t *testing.T) {
 		b.close()
 	})
 }
+
+func TestStartRestoresNetwork(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b, task, n := newBench(t), webTask(nil), overlayNetwork("overlay1")
+		defer b.close()
+		node := &api.Node{Attachments: []*api.NetworkAttachment{{Network: n, Addresses: []string{"10.89.16.2/24"}}}}
+		if err := b.node.Configure(t.Context(), node); err != nil {
+			t.Fatal(err)
+		}
+		task.Networks = []*api.NetworkAttachment{{Network: n, Addresses: []string{"10.89.16.3/24"}}}
+		c := prepared(t, b, task)
+		if err := b.nets.Remove(t.Context(), n.ID); err != nil {
+			t.Fatal(err)
+		}
+		err := c.Start(t.Context())
+		if _, exists := b.nets.Get(n.ID); err != nil || !exists {
+			t.Errorf("the start returns %v, and the network exists: %t", err, exists)
+		}
+	})
+}

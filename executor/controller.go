@@ -197,7 +197,12 @@ func (c *controller) Start(ctx context.Context) error {
 		if err := c.awaitFormerWriters(ctx, rec); err != nil {
 			return err
 		}
-		start := func(files []jail.File) error { return c.executor.supervisor.start(ctx, ctr, files) }
+		start := func(files []jail.File) error {
+			if err := c.executor.networkSetup.restore(ctx, c.task().Networks); err != nil {
+				return err
+			}
+			return c.executor.supervisor.start(ctx, ctr, files)
+		}
 		if err := c.withFiles(ctx, start); err != nil {
 			if errors.Is(err, errShuttingDown) {
 				<-ctx.Done() // the leader replaces the task, or the next daemon starts it

@@ -178,6 +178,17 @@ func (m *networkSetup) ensure(ctx context.Context, attachments []*api.NetworkAtt
 	return nil
 }
 
+// restore creates the networks of a task that were removed since its preparation began: only a started one holds them.
+func (m *networkSetup) restore(ctx context.Context, attachments []*api.NetworkAttachment) error {
+	return m.ensure(ctx, slices.DeleteFunc(slices.Clone(attachments), func(a *api.NetworkAttachment) bool {
+		if a.Network == nil {
+			return true
+		}
+		_, exists := m.networks.Get(a.Network.ID)
+		return exists
+	}))
+}
+
 // networkOf returns the bridge network of a task. It has the subnet that the node which created it has picked.
 func networkOf(n *api.Network) (network.Network, error) {
 	allocated := n.Copy()

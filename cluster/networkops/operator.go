@@ -218,7 +218,7 @@ func (o *Operator) namesIn(id string) string {
 //
 // `docker stack rm` removes services and then their networks, whose tasks may still be
 // stopping. The store refuses to remove a network in use, so dropOverlay retries for up to
-// orphanWait. If a task is still attached to the bridge, Sweep removes the bridge later.
+// orphanWait. If a task is still attached to the bridge, the executor removes the bridge later.
 func (o *Operator) dropOverlay(ctx context.Context, id string) error {
 	for until := time.Now().Add(orphanWait); ; {
 		err := o.cluster.RemoveNetwork(ctx, id)
@@ -252,9 +252,15 @@ func (o *Operator) removeBridge(ctx context.Context, id string) {
 
 // Sweep removes this node's bridges whose network is no longer in the store. Bridges
 // in use are left for a later sweep.
+//
+// This manager's store may lag behind what the leader has sent to its executor. So Sweep spares the networks of
+// prepared tasks, and leaves overlay networks to the executor, as on a worker.
 func (o *Operator) Sweep(ctx context.Context) {
 	if !o.cluster.Manager() {
 		return // workers have no store; their manager tells them about overlay networks
+	}
+	if o.cluster.Loaded(ctx) != nil {
+		return // the store has only its last snapshot so far
 	}
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -270,10 +276,19 @@ func (o *Operator) Sweep(ctx context.Context) {
 		return // a new cluster gets this node's networks when it is created
 	}
 	for _, n := range o.bridges.List() {
-		if !known[n.ID] && ctx.Err() == nil {
+		orphaned := n.VNI == 0 && !known[n.ID]
+		if orphaned && !o.awaitsTask(n.ID) && ctx.Err() == nil {
 			o.removeBridge(ctx, n.ID)
 		}
 	}
+}
+
+// awaitsTask reports whether a task on this node is about to start in a network.
+func (o *Operator) awaitsTask(id string) bool {
+	return slices.ContainsFunc(o.containers.List(), func(c executor.Snapshot) bool {
+		prepared := c.TaskID != "" && c.State == executor.Created && !c.Stopping
+		return prepared && slices.ContainsFunc(c.Endpoints, func(e executor.Endpoint) bool { return e.NetworkID == id })
+	})
 }
 
 const (
