@@ -82,6 +82,7 @@ func newRoot(docker *command.DockerCli) (root *cobra.Command, options *cliflags.
 	addWaitTimeout(root, docker)
 	addRollbackTarget(root, docker)
 	leaveOrderUnset(root, docker)
+	markOrderChosen(root, docker)
 	pinServiceImages(root, docker)
 	addLabelFlags(root, docker)
 	groupServiceFlags(root, docker)

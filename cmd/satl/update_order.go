@@ -4,6 +4,8 @@ package main
 
 import (
 	"context"
+	"slices"
+	"strings"
 
 	"github.com/docker/cli/cli/command"
 	"github.com/docker/docker/api/types/swarm"
@@ -50,4 +52,28 @@ func (c withoutOrder) hasPreset(ctx context.Context, spec swarm.ServiceSpec) boo
 		return preset.In(spec.Labels)
 	}
 	return clusterHasPreset(ctx, c)
+}
+
+// markOrderChosen makes the order of `service update --update-order` the user's. The daemon sees no
+// change if the preset has filled in the same one, and would still overrule it.
+func markOrderChosen(root *cobra.Command, docker *command.DockerCli) {
+	runBefore(find(root, "service update"), func(cmd *cobra.Command, _ []string) error {
+		if !cmd.Flags().Changed("update-order") {
+			return nil
+		}
+		return docker.Apply(command.WithAPIClient(withChosenOrder{docker.Client()}))
+	})
+}
+
+type withChosenOrder struct{ client.APIClient }
+
+// ServiceUpdate implements client.ServiceAPIClient.
+func (c withChosenOrder) ServiceUpdate(ctx context.Context, id string, v swarm.Version, spec swarm.ServiceSpec, o swarm.ServiceUpdateOptions) (swarm.ServiceUpdateResponse, error) {
+	others := slices.DeleteFunc(strings.Split(spec.Labels[preset.LabelFilled], ","), func(filled string) bool { return filled == preset.UpdateOrder })
+	if value := strings.Join(others, ","); value != "" {
+		spec.Labels[preset.LabelFilled] = value
+	} else {
+		delete(spec.Labels, preset.LabelFilled)
+	}
+	return c.APIClient.ServiceUpdate(ctx, id, v, spec, o)
 }

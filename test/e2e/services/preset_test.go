@@ -4,6 +4,7 @@ package services
 
 import (
 	"path/filepath"
+	"strings"
 	"testing"
 	"time"
 
@@ -44,4 +45,34 @@ func TestPresetFlags(t *testing.T) {
 	if tasks := d.Tasks("site_dump"); len(tasks) > 0 {
 		t.Errorf("the job has run at its creation: %+v", tasks)
 	}
+}
+
+func TestPresetOverlapsNoBot(t *testing.T) {
+	harness.Parallel(t)
+	d := harness.Loaded(t)
+	d.ExpectSatl(0, "", "service create -d --no-resolve-image --preset production --stop-grace-period 1s --entrypoint sleep --name bot app:1 9999")
+	awaitFinding := func() {
+		harness.Eventually(t, time.Minute, "the node finds no listener", func() bool {
+			out, _ := d.Satl("status", "bot")
+			return strings.Contains(out, "listens on no port")
+		})
+	}
+	awaitFinding()
+	old := d.ContainersBySlot("bot", 1)[1]
+	d.ExpectSatl(0, "", "service update -q --no-resolve-image --force --update-monitor 1s bot")
+	timeOf := func(id, field string) time.Time {
+		at, err := time.Parse(time.RFC3339Nano, strings.TrimSpace(d.Docker("inspect", "-f", "{{.State."+field+"}}", id)))
+		if err != nil {
+			t.Fatal(err)
+		}
+		return at
+	}
+	ended, started := timeOf(old, "FinishedAt"), timeOf(d.ContainersBySlot("bot", 1)[1], "StartedAt")
+	if ended.IsZero() || started.Before(ended) {
+		t.Errorf("the new task has started at %v, and the old one ended at %v", started, ended)
+	}
+
+	awaitFinding()
+	d.ExpectSatl(0, "", "service update -d --no-resolve-image --update-order start-first bot")
+	d.ExpectSatl(0, "updates start the new task first", "status bot")
 }
