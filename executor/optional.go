@@ -145,4 +145,3 @@ func (absent) MemoryKills([]string) map[string]oom.Kills         { return nil }
 func (absent) Measure(context.Context, string) diskspace.Disk    { return diskspace.Disk{} }
 func (absent) Disks() []diskspace.Disk                           { return nil }
 func (absent) List() []volume.Volume                             { return nil }
-func (absent) Check(context.Context, jail.Spec) error            { return nil }

@@ -113,7 +113,11 @@ func (s *supervisor) checkStart(ctx context.Context, c *Container, files []jail.
 	if err != nil {
 		return err
 	}
-	if err := optional[specChecker](s.runtime).Check(ctx, planned); err != nil {
+	checker, known := s.runtime.(specChecker)
+	if !known {
+		return nil // another runtime, such as a simulated one, may not run programs from the root
+	}
+	if err := checker.Check(ctx, planned); err != nil {
 		return err
 	}
 	defect, err := preflight.Check(planned)
