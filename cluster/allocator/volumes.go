@@ -28,14 +28,15 @@ import (
 // volumePlacer decides which node a task must run on because of its volumes and bind mounts. It reads
 // nothing but its fields.
 type volumePlacer struct {
-	volumes volumestate.State
-	dirs    *directories
-	nodes   map[string]*api.Node
-	named   map[string]int              // how many nodes have a name
-	tasks   map[serviceSlot][]*api.Task // newest first
-	taken   map[serviceVolume]bool      // volumes with a task that runs, or will
-	writers []*api.Task                 // see allocView
-	all     []*api.Task                 // as the pass has read them, also those without data
+	volumes  volumestate.State
+	dirs     *directories
+	services []*api.Service
+	nodes    map[string]*api.Node
+	named    map[string]int              // how many nodes have a name
+	tasks    map[serviceSlot][]*api.Task // newest first
+	taken    map[serviceVolume]bool      // volumes with a task that runs, or will
+	writers  []*api.Task                 // see allocView
+	all      []*api.Task                 // as the pass has read them, also those without data
 }
 
 type serviceSlot struct {
@@ -54,7 +55,8 @@ type placement struct {
 
 func newVolumePlacer(v allocView) *volumePlacer {
 	p := &volumePlacer{
-		volumes: v.volumes, writers: v.writers, all: v.tasks, nodes: make(map[string]*api.Node, len(v.nodes)), named: make(map[string]int),
+		volumes: v.volumes, services: v.services, writers: v.writers, all: v.tasks,
+		nodes: make(map[string]*api.Node, len(v.nodes)), named: make(map[string]int),
 		tasks: make(map[serviceSlot][]*api.Task), taken: make(map[serviceVolume]bool),
 	}
 	for _, n := range v.nodes {
@@ -250,6 +252,9 @@ func (p *volumePlacer) unusable(t *api.Task, name, nodeID string) string {
 	}
 	switch {
 	case n.Status.State == api.NodeStatus_DOWN:
+		if p.mayReplicate(t) {
+			restore = volumestate.ReplaceMember
+		}
 		return on + "is down: start it. If it is lost, " + restore
 	case n.Spec.Availability == api.NodeAvailabilityDrain:
 		return on + "is drained: activate it" + move
@@ -260,6 +265,11 @@ func (p *volumePlacer) unusable(t *api.Task, name, nodeID string) string {
 		return on + "the service's placement constraints exclude: change them" + move
 	}
 	return ""
+}
+
+// mayReplicate reports whether other tasks of a task's service may have copies of its data.
+func (p *volumePlacer) mayReplicate(t *api.Task) bool {
+	return slices.ContainsFunc(p.services, func(s *api.Service) bool { return s.ID == t.ServiceID && volumestate.MayReplicate(s) })
 }
 
 // dataName names a volume or a source of a task for messages.

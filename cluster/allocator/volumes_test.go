@@ -129,6 +129,28 @@ func TestVolumePlacement(t *testing.T) {
 	})
 }
 
+func TestAdviceForLostVolume(t *testing.T) {
+	for name, c := range map[string]struct {
+		source   string
+		replicas uint64
+		member   bool
+	}{
+		"members":                  {"data{{.Task.Slot}}", 3, true},
+		"a single replica":         {"data{{.Task.Slot}}", 1, false},
+		"replicas with one volume": {"data1", 3, false},
+	} {
+		row := placementRow{Nodes: map[string]string{"n1": "down", "n2": "up"}, Has: map[string]string{"data1": "n1"}, Mounts: []string{c.source}}
+		x, v := row.task("new", 1, 100), row.view(t)
+		mode := &api.ServiceSpec_Replicated{Replicated: &api.ReplicatedService{Replicas: c.replicas}}
+		v.services = []*api.Service{{ID: x.ServiceID, Spec: api.ServiceSpec{Task: x.Spec, Mode: mode}}}
+		wait := newVolumePlacer(v).place(x).wait
+		citesGuide, advisesImport := strings.Contains(wait, "replicated-database.md"), strings.Contains(wait, "volume import")
+		if citesGuide != c.member || advisesImport == c.member {
+			t.Errorf("%s: %s", name, wait)
+		}
+	}
+}
+
 // Between two tasks of a slot no container has the volume, but it must not be removed.
 func TestNeededVolumes(t *testing.T) {
 	row := placementRow{Nodes: map[string]string{"n1": "", "n2": ""}, Has: map[string]string{"data": "n1", "logs": "n2"}}

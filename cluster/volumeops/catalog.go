@@ -134,10 +134,11 @@ func (c *Catalog) HostOf(id string) string {
 
 // CheckRemoval returns an error if services would lose volumes or directories with a node.
 func (c *Catalog) CheckRemoval(nodeID string) error {
-	var lost []string
+	var lost, services []string
 	for _, l := range c.Cluster.VolumeLocations() {
 		if l.NodeID == nodeID && l.UsedBy != "" && !l.Anywhere && len(objects.ServicesNamed(c.Cluster, l.UsedBy)) > 0 {
 			lost = append(lost, fmt.Sprintf("%s (%s)", l.Volume, l.UsedBy))
+			services = append(services, l.UsedBy)
 		}
 	}
 	if len(lost) == 0 {
@@ -145,7 +146,22 @@ func (c *Catalog) CheckRemoval(nodeID string) error {
 	}
 	slices.Sort(lost)
 	return fault.Conflict("node %s has volumes of services: %s: start it and run `satl volume move`, or import backups on another node. "+
-		"Use --force to give them up: without a backup, the services start with empty volumes", nodeID, strings.Join(lost, ", "))
+		"Use --force to give them up: without a backup, the services start with empty volumes%s", nodeID, strings.Join(lost, ", "), c.exceptMembers(services))
+}
+
+// exceptMembers returns a sentence that excepts services with members from the advice to restore a backup, or "".
+func (c *Catalog) exceptMembers(services []string) string {
+	var names []string
+	for _, name := range services {
+		if slices.ContainsFunc(objects.ServicesNamed(c.Cluster, name), volumestate.MayReplicate) {
+			names = append(names, name)
+		}
+	}
+	if len(names) == 0 {
+		return ""
+	}
+	slices.Sort(names)
+	return fmt.Sprintf(". But for %s, %s", strings.Join(slices.Compact(names), ", "), volumestate.ReplaceMember)
 }
 
 // checkDirectories returns an error if services would lose the data in their bind mounts with a node.
@@ -155,13 +171,14 @@ func (c *Catalog) checkDirectories(nodeID string) (err error) {
 	if err != nil || len(uses) == 0 {
 		return err
 	}
-	var lost []string
+	var lost, services []string
 	for _, u := range uses {
 		lost = append(lost, fmt.Sprintf("%s (%s)", u.Path, u.Service))
+		services = append(services, u.Service)
 	}
 	slices.Sort(lost)
 	return fault.Conflict("node %s has directories of services: %s: restore them on another node, and then use --force. "+
-		"Without a copy, the services start with empty directories", nodeID, strings.Join(slices.Compact(lost), ", "))
+		"Without a copy, the services start with empty directories%s", nodeID, strings.Join(slices.Compact(lost), ", "), c.exceptMembers(services))
 }
 
 // Remove deletes a volume of this node that no container has and no task needs. The end of ctx does

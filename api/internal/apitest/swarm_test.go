@@ -168,6 +168,23 @@ func TestRemoveNodeWithVolumes(t *testing.T) {
 	f.must(t, 200, "DELETE", "/nodes/old?force=1", "")
 }
 
+func TestRemoveNodeWithMember(t *testing.T) {
+	f := newFixture(t)
+	f.addNode(t, "old", "old", api.NodeStatus_DOWN, nil)
+	container := &api.ContainerSpec{Mounts: []api.Mount{{Type: api.MountTypeVolume, Source: "{{.Service.Name}}{{.Task.Slot}}", Target: "/data"}}}
+	for name, replicas := range map[string]uint64{"etcd": 3, "single": 1} {
+		f.cluster.update(t, func(tx store.Tx) error {
+			return store.CreateService(tx, &api.Service{ID: name, Spec: api.ServiceSpec{
+				Annotations: api.Annotations{Name: name},
+				Task:        api.TaskSpec{Runtime: &api.TaskSpec_Container{Container: container}},
+				Mode:        &api.ServiceSpec_Replicated{Replicated: &api.ReplicatedService{Replicas: replicas}},
+			}})
+		})
+		f.cluster.locations = append(f.cluster.locations, cluster.VolumeLocation{Volume: name + "1", NodeID: "old", UsedBy: name})
+	}
+	f.refused(t, 409, "But for etcd, replace the member as in docs/guides/replicated-database.md", "DELETE", "/nodes/old", "")
+}
+
 func TestSwarm(t *testing.T) {
 	f := newFixture(t)
 	sw := into[swarm.Swarm](t, f.must(t, 200, "GET", "/swarm", ""))
