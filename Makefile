@@ -6,6 +6,7 @@
 # make test-long    all other tests
 # make test-quick   the tests that need no root, in under 3 minutes
 # make upgrade-test upgrades a node and a cluster from each release, under load
+# make replicated-test  etcd, Patroni and Redis through deploys, drains, reboots and lost nodes
 # make simulate     random operations and faults on SEEDS simulated clusters
 # make sweep        the simulations and the property tests with new seeds
 # make chaos        random operations and faults on real clusters, for CHAOS_TIME
@@ -41,7 +42,7 @@ WITH_TOOLS = scripts/test-tools && PATH="$$PWD/bin/tools:$$PATH"
 # A change must not pass or fail by luck. make sweep tries other seeds.
 FIXED_SEED = RAPID_SEED=$${RAPID_SEED:-1}
 
-.PHONY: all build setup setup-race demo vet lint vulncheck test test-long test-quick test-race test-race-e2e fuzz upgrade-test soak simulate sweep sweep-orchestrator sweep-properties chaos clients bench install package release clean
+.PHONY: all build setup setup-race demo vet lint vulncheck test test-long test-quick test-race test-race-e2e fuzz upgrade-test replicated-test soak simulate sweep sweep-orchestrator sweep-properties chaos clients bench install package release clean
 
 all: build
 
@@ -138,6 +139,11 @@ upgrade-test: setup
 			$(GO) -C "$$src/$$r" build -ldflags "-s -w -X main.version=$$r" -o "$$out/" ./cmd/satld ./cmd/satl ./cmd/satl-init; } || exit; \
 	done && \
 	$(WITH_TOOLS) $(GO) test -count=1 -timeout 60m -v ./test/e2e/cluster -run '^TestUpgrade$$' -rate 40 -releases "$$dirs"
+
+# Databases that replicate themselves, on three nodes. A failed test leaves its logs in bin/replicated.
+replicated-test: setup
+	mkdir -p $(BIN)/replicated
+	$(WITH_TOOLS) $(GO) test -count=1 -timeout 90m -parallel 2 -v -artifacts -outputdir $(ABS_BIN)/replicated ./test/e2e/replicated -run '$(RUN)' -full
 
 # The end-to-end tests that kill leaders, with more kills than in make test-long, and those that
 # fill a manager to its limits. Results are in docs/internals/measurements.md. Before them, PostgreSQL goes

@@ -107,3 +107,18 @@ add_busybox() {
 		[ -e "$root/usr/bin/$applet" ] || [ -e "$root/usr/sbin/$applet" ] || ln -s busybox "$root/usr/bin/$applet"
 	done
 }
+
+# add_postgres ROOT: adds PostgreSQL and its user, and sets programs to the directory of its programs.
+add_postgres() {
+	local root=$1 server version client
+	server=$(apt-cache depends --important postgresql | awk '$1 == "Depends:" && !seen++ { print $2 }')
+	version=${server#postgresql-}
+	unneeded+=('usr/lib/postgresql/*/lib/'{bitcode,'llvmjit*'} usr/share/zoneinfo/{posix,right} 'usr/share/postgresql/*/man' etc/init.d)
+	# LLVM only serves the compiler of queries, and is larger than everything else.
+	client=postgresql-client-$version
+	# shellcheck disable=SC2046 # several names
+	unpack "$root" "$server" "$client" tzdata $( (libraries "$server" ^libllvm; libraries "$client") | sort -u)
+	programs=/usr/lib/postgresql/$version/bin
+	echo 'postgres:x:999:999:postgres:/var/lib/postgresql:/bin/sh' >>"$root/etc/passwd"
+	echo 'postgres:x:999:' >>"$root/etc/group"
+}

@@ -152,6 +152,9 @@ var PostgresImage = packagesImage("postgres", "postgres:17")
 // SiteImage returns the path of an archive with Caddy, Python, gunicorn and psycopg2, caddy:2.
 var SiteImage = packagesImage("site", "caddy:2")
 
+// ReplicatedImage returns the path of an archive with etcd, Patroni, PostgreSQL and Redis, debian:12.
+var ReplicatedImage = packagesImage("replicated", "debian:12")
+
 // PHPImage returns the path of an archive with nginx and php-fpm, php:fpm. Only benchmarks use it.
 var PHPImage = packagesImage("php", "php:fpm")
 

@@ -66,6 +66,7 @@ type Tutorial struct {
 	T         *testing.T
 	d         *Daemon
 	Dir       string
+	Limit     time.Duration // of one step, on an idle machine
 	env       []string
 	functions string            // those that earlier steps have defined
 	Sections  map[string][]Step // the steps that were not run yet
@@ -78,7 +79,7 @@ func ReadTutorial(d *Daemon, page string) *Tutorial {
 	if err != nil {
 		d.T.Fatal(err)
 	}
-	t := &Tutorial{T: d.T, d: d, Dir: filepath.Join(d.Dir, "tutorial"), Sections: map[string][]Step{}, env: append(os.Environ(),
+	t := &Tutorial{T: d.T, d: d, Limit: 2 * time.Minute, Dir: filepath.Join(d.Dir, "tutorial"), Sections: map[string][]Step{}, env: append(os.Environ(),
 		"PATH="+Bin+":"+os.Getenv("PATH"), "SATL_HOST="+d.Sock, "DOCKER_CONFIG="+filepath.Join(d.Dir, "docker-config"), "no_proxy=*")}
 	if err := os.MkdirAll(t.Dir, 0o755); err != nil {
 		d.T.Fatal(err)
@@ -128,7 +129,7 @@ var oneLineFunction = regexp.MustCompile(`(?m)^\w+\(\) \{.*\}\n`)
 // earlier commands have defined in one line.
 func (p *Tutorial) Shell(commands string) string {
 	p.T.Helper()
-	ctx, cancel := context.WithTimeout(p.T.Context(), testutil.Scaled(2*time.Minute))
+	ctx, cancel := context.WithTimeout(p.T.Context(), testutil.Scaled(p.Limit))
 	defer cancel()
 	argv := p.d.InNamespace("sh", "-ec", p.functions+commands)
 	p.functions += strings.Join(oneLineFunction.FindAllString(commands, -1), "")

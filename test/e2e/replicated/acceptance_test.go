@@ -1,0 +1,105 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+package replicated
+
+import (
+	"flag"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"satld/test/e2e/internal/harness"
+)
+
+var fullFlag = flag.Bool("full", false, "take the databases through all operations and faults, as make replicated-test does")
+
+func requireFull(t *testing.T) {
+	t.Helper()
+	if !*fullFlag {
+		t.Skip("needs -full: make replicated-test runs it")
+	}
+	harness.Parallel(t)
+}
+
+// newRelease is a command that changes every service of the guide.
+const newRelease = `echo "ENV RELEASE=$$" >>Dockerfile; satl compose up --build`
+
+func TestPatroniThroughMaintenance(t *testing.T) {
+	requireFull(t)
+	c := deployGuide(t)
+	c.plannedStep("a deploy", func() { c.page.Shell(newRelease) })
+	c.drainInTurn()
+	c.rebootInTurn()
+}
+
+func TestPatroniThroughFaults(t *testing.T) {
+	requireFull(t)
+	c := deployGuide(t)
+	c.plannedStep("the guide's second deploy", func() { c.page.Run("Deploy") })
+	c.page.Run("Connect")
+	c.plannedStep("the guide's drain", c.maintainNode)
+	c.loseInTurn()
+	c.coldStart()
+	c.step("the replacement of node3", c.replaceNode)
+	for title := range c.page.Sections {
+		t.Errorf("the section %q has not run", title)
+	}
+}
+
+// With node3 away, a drain and a deploy wait and name its member. They go on when it is back.
+func TestPlannedStepsWaitForMember(t *testing.T) {
+	requireFull(t)
+	c := deployGuide(t)
+	manager := c.Nodes[0]
+	missing := fmt.Sprint("db_etcd.", c.slotOn(2, "db_etcd"))
+	for _, absence := range []struct {
+		name       string
+		begin, end func()
+	}{
+		{"drained", func() { c.page.Shell("satl node drain node3") }, func() { c.setAvailability(2, "active") }},
+		{"down", func() { c.cutPower(2); c.awaitStatus(0, "which is down") }, func() { c.boot(2) }},
+	} {
+		c.plannedStep("a drain while node3 is "+absence.name, func() {
+			absence.begin()
+			output, _ := manager.Background(filepath.Join(harness.Bin, "satl"), "node", "drain", "node2")
+			output.Await(t, missing)
+			c.awaitWrites()
+			absence.end()
+			harness.Eventually(t, 3*time.Minute, "the drain ends", func() bool { return strings.Contains(output.String(), "can be stopped") })
+			t.Log(output)
+			c.awaitWrites()
+			c.setAvailability(1, "active")
+		})
+		c.plannedStep("a deploy while node3 is "+absence.name, func() {
+			absence.begin()
+			c.page.Shell(`sed -i "s/RETENTION: /&1/" compose.yaml`)
+			output, _ := manager.Background(filepath.Join(harness.Bin, "satl"), "compose", "-f", filepath.Join(c.page.Dir, "compose.yaml"), "up")
+			harness.Eventually(t, time.Minute, "the update names "+missing, func() bool {
+				state, message := manager.UpdateStatus("db_etcd")
+				return state == "updating" && strings.Contains(message, missing)
+			})
+			c.awaitWrites()
+			absence.end()
+			manager.AwaitUpdate(5*time.Minute, "db_etcd", "completed")
+			t.Log(output)
+		})
+	}
+}
+
+func TestSentinel(t *testing.T) {
+	requireFull(t)
+	c := startCluster(t, "cache_redis1", "cache_redis2", "cache_redis3", "cache_sentinel")
+	file, err := os.ReadFile("testdata/sentinel.yaml")
+	must(t, err)
+	harness.WriteFile(t, filepath.Join(c.page.Dir, "compose.yaml"), string(file))
+	c.page.Shell("satl compose up")
+	c.startLoads(&load{t: t, db: redis{c.startClient("cache_default")}, mayLose: true})
+	c.plannedStep("a deploy", func() { c.page.Shell(`sed -i 's/RELEASE: "1"/RELEASE: "2"/' compose.yaml; satl compose up`) })
+	c.drainInTurn()
+	c.rebootInTurn()
+	c.loseInTurn()
+	c.coldStart()
+}
