@@ -89,17 +89,38 @@ func TestPlannedStepsWaitForMember(t *testing.T) {
 	}
 }
 
-func TestSentinel(t *testing.T) {
-	requireFull(t)
+// deploySentinel starts Redis with the given .env file, and writes to it.
+func deploySentinel(t *testing.T, env string) *cluster {
 	c := startCluster(t, "cache_redis1", "cache_redis2", "cache_redis3", "cache_sentinel")
 	file, err := os.ReadFile("testdata/sentinel.yaml")
 	must(t, err)
 	harness.WriteFile(t, filepath.Join(c.page.Dir, "compose.yaml"), string(file))
+	harness.WriteFile(t, filepath.Join(c.page.Dir, ".env"), env)
 	c.page.Shell("satl compose up")
 	c.startLoads(&load{t: t, db: redis{c.startClient("cache_default")}, mayLose: true})
+	return c
+}
+
+// The sentinels learn the replicas' addresses from the primary, which must see the real ones.
+func TestSentinelFailsOverByAddress(t *testing.T) {
+	requireFull(t)
+	c := deploySentinel(t, "NAMES=")
+	c.cutPower(0)
+	c.awaitWrites()
+}
+
+// Each new task has a new address, so only announced names outlast restarts.
+func TestSentinelThroughMaintenance(t *testing.T) {
+	requireFull(t)
+	c := deploySentinel(t, "NAMES=yes")
 	c.plannedStep("a deploy", func() { c.page.Shell(`sed -i 's/RELEASE: "1"/RELEASE: "2"/' compose.yaml; satl compose up`) })
 	c.drainInTurn()
 	c.rebootInTurn()
+}
+
+func TestSentinelThroughFaults(t *testing.T) {
+	requireFull(t)
+	c := deploySentinel(t, "NAMES=yes")
 	c.loseInTurn()
 	c.coldStart()
 }

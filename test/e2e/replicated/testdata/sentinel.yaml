@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: BSD-2-Clause
-# Redis as Compose files usually have it: a service for each server, and replicas that do not announce a name.
+# Redis as Compose files usually have it: a service for each server. If NAMES is yes, the servers
+# announce their names. Otherwise the sentinels know them by their addresses.
 name: cache
 
 x-redis: &redis
@@ -12,17 +13,17 @@ x-redis: &redis
 services:
   redis1:
     <<: *redis
-    command: redis-server --protected-mode no --appendonly yes
+    command: redis-server --protected-mode no --appendonly yes ${NAMES:+--replica-announce-ip redis1}
     volumes: ["redis1:/data"]
     deploy: {placement: {constraints: [node.hostname==node1]}}
   redis2:
     <<: *redis
-    command: redis-server --protected-mode no --appendonly yes --replicaof redis1 6379
+    command: redis-server --protected-mode no --appendonly yes --replicaof redis1 6379 ${NAMES:+--replica-announce-ip redis2}
     volumes: ["redis2:/data"]
     deploy: {placement: {constraints: [node.hostname==node2]}}
   redis3:
     <<: *redis
-    command: redis-server --protected-mode no --appendonly yes --replicaof redis1 6379
+    command: redis-server --protected-mode no --appendonly yes --replicaof redis1 6379 ${NAMES:+--replica-announce-ip redis3}
     volumes: ["redis3:/data"]
     deploy: {placement: {constraints: [node.hostname==node3]}}
   sentinel:
@@ -34,6 +35,7 @@ services:
       - |
         [ -e sentinel.conf ] || cat >sentinel.conf <<END
         sentinel resolve-hostnames yes
+        sentinel announce-hostnames ${NAMES:-no}
         sentinel monitor main redis1 6379 2
         sentinel down-after-milliseconds main 5000
         sentinel failover-timeout main 10000
