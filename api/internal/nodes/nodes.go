@@ -140,11 +140,13 @@ func (h *Handler) update(w http.ResponseWriter, r *http.Request) error {
 }
 
 func (h *Handler) remove(_ http.ResponseWriter, r *http.Request) error {
-	n, err := objects.FindNode(r.Context(), h.Cluster, httpx.PathVar(r, "id"))
+	n, err := afterDemotion(r.Context(), func() (*api.Node, error) {
+		return objects.FindNode(r.Context(), h.Cluster, httpx.PathVar(r, "id"))
+	})
 	if err != nil {
 		return err
 	}
-	if n.ManagerStatus != nil || n.Role == api.NodeRoleManager {
+	if isManager(n) {
 		return fault.Invalid("node %s is a cluster manager and is a member of the raft cluster. It must be demoted to worker before removal", n.ID)
 	}
 	force := httpx.QueryBool(r, "force")
