@@ -24,6 +24,7 @@ func (v Violation) String() string { return fmt.Sprintf("%s: %s", v.Rule, v.Deta
 // Judge applies the rules to a history whose requests have all ended.
 func Judge(h *History) (tally promise.Tally, broken []Violation) {
 	tally.Sent = len(h.Requests)
+	limits := limiter{h, map[client]promise.Stopwatch{}}
 	for _, r := range h.Requests {
 		report := func(rule sim.Rule, what string) {
 			broken = append(broken, Violation{r.From, rule, fmt.Sprintf("%s at %v: %s", r.Service, r.Node, what)})
@@ -40,7 +41,7 @@ func Judge(h *History) (tally promise.Tally, broken []Violation) {
 		if r.Err == nil {
 			continue
 		}
-		excuse, err := h.excuse(r)
+		excuse, err := limits.excuse(r)
 		tally.Failed[excuse]++
 		if err != nil {
 			report(sim.Request, err.Error())

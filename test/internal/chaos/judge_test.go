@@ -81,6 +81,17 @@ func TestJudge(t *testing.T) {
 			s.refuse(at + sec)
 		}
 	}
+	longStop := func(at Time) func(*story) {
+		return func(s *story) {
+			b := s.task(3, 0)
+			s.reach(s.a, 59*sec, nil)
+			s.reach(b, 60*sec, nil)
+			crash(b, 60*sec)
+			s.a.Signalled = 200 * sec
+			s.refuse(62 * sec)
+			s.refuse(at)
+		}
+	}
 	crashes := func(n Time) func(*story) {
 		return func(s *story) {
 			s.want(0, schedule.Service{schedule.Attempts: 1})
@@ -139,6 +150,8 @@ func TestJudge(t *testing.T) {
 		{"stop after a loss is known", func(s *story) { lost(70 * sec)(s); s.stop(s.a, 68*sec) }, promise.None, sim.Request},
 		{"an order waits for the manager's return", lateOrder(210 * sec), promise.NoHealthyTask, ""},
 		{"stop long after the manager's return", lateOrder(230 * sec), promise.None, sim.Request},
+		{"the other task crashes during a drain", longStop(80 * sec), promise.None, ""},
+		{"that drain does not end", longStop(90 * sec), promise.Stopping, sim.Request},
 		{"last task stopped", stopped(schedule.Service{schedule.Replicas: 1}), promise.None, sim.Request},
 		{"stop-first", stopped(schedule.Service{schedule.Replicas: 1, schedule.StopFirst: 1}), promise.NoHealthyTask, ""},
 		{"scaled to 0", stopped(schedule.Service{}), promise.NoHealthyTask, ""},

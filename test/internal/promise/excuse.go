@@ -2,6 +2,8 @@
 
 package promise
 
+import "satld/test/internal/schedule"
+
 // Excuse is why a request was allowed to fail. docs/internals/simulation.md has the conditions of each.
 type Excuse int
 
@@ -23,15 +25,19 @@ const (
 	NewTask
 	Reconnecting
 	Moving
-
-	// The manual lists these as limits.
-	NoDaemon
 	NoManager
+
+	// The manual gives these their time.
 	Stopping
 	CachedName
-	WrongPort
 	LongRequest
 	Overload
+
+	// Known issues. They last as long as their cause, so each has steps that show it: see Steps.
+	NoDaemon
+	CutOff
+	Stranded
+	WrongPort
 
 	// No healthy task is reachable. These must stay last.
 	NoHealthyTask
@@ -53,7 +59,9 @@ var excuseNames = [excuses]string{
 	NewTask:       "task has just begun to serve",
 	Reconnecting:  "nodes reconnect",
 	Moving:        "a node changes its address",
-	NoDaemon:      "client on a node without satld",
+	NoDaemon:      "a node stays without satld",
+	CutOff:        "a node stays without a manager",
+	Stranded:      "no remaining task is in reach",
 	NoManager:     "new task unknown without a manager",
 	Stopping:      "healthy task was told to stop",
 	CachedName:    "cached address is not redirected",
@@ -68,3 +76,48 @@ func (e Excuse) String() string { return excuseNames[e] }
 
 // Avoidable reports whether a healthy task was reachable.
 func (e Excuse) Avoidable() bool { return e < NoHealthyTask }
+
+// KnownIssue reports whether e is a fault of satld that docs/reference/known-issues.md lists.
+func (e Excuse) KnownIssue() bool { return e.Steps() != "" }
+
+// Steps returns the file in the simulation's testdata/known that shows a known issue, or "".
+func (e Excuse) Steps() string { return knownIssues[e] }
+
+var knownIssues = [excuses]string{
+	NoDaemon:  "without-satld.steps",
+	CutOff:    "without-manager.steps",
+	Stranded:  "scale-down-behind-broken-path.steps",
+	WrongPort: "wrong-port-beside-right.steps",
+}
+
+// KnownIssues returns all known issues.
+func KnownIssues() (all []Excuse) {
+	for e := range excuses {
+		if e.KnownIssue() {
+			all = append(all, e)
+		}
+	}
+	return all
+}
+
+// Limit returns the longest time for which a client of a service may need the excuse after one event.
+func (e Excuse) Limit(spec schedule.Service) Limit {
+	return [excuses]Limit{
+		Crash:        AtOnce,
+		Failing:      Withdrawal(spec, Hangs),
+		NotEjected:   Ejection(Hangs),
+		LostMachine:  MachineLoss,
+		BrokenLink:   LinkLoss,
+		BrokenPath:   PathLoss,
+		SilentNode:   LinkLoss,
+		Recovering:   Return(spec),
+		NewTask:      AtOnce,
+		Reconnecting: Repair,
+		Moving:       NewAddress.then(Repair),
+		NoManager:    ManagerSwitch,
+		Stopping:     Drain,
+		CachedName:   NameTTL,
+		LongRequest:  Grace(spec),
+		Overload:     Return(spec).then(LateProbe).then(Withdrawal(spec, Hangs)),
+	}[e]
+}

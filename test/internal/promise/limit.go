@@ -5,6 +5,7 @@
 package promise
 
 import (
+	"cmp"
 	"time"
 
 	"satld/test/internal/schedule"
@@ -22,6 +23,11 @@ func (l Limit) Allowed() time.Duration { return l.With(0) }
 // With adds the slack of a busy machine to Allowed. The result is at most twice the promise.
 func (l Limit) With(slack time.Duration) time.Duration {
 	return min(l.Promised+l.margin+slack, 2*l.Promised)
+}
+
+// then returns the limit of two reactions, one after the other.
+func (l Limit) then(next Limit) Limit {
+	return Limit{l.Promised + next.Promised, l.margin + next.margin}
 }
 
 // The promises of docs/reference/cluster.md.
@@ -53,7 +59,18 @@ var (
 	DiskReport = Limit{Promised: 25 * time.Second}
 	// NameTTL, in docs/reference/dns.md: "with a TTL of at most 5 s".
 	NameTTL = Limit{Promised: 5 * time.Second}
+	// Drain, in docs/reference/health/stopping.md: "but for at most 20 s". The hand-over follows.
+	Drain = Limit{20 * time.Second, 3 * time.Second}
+	// LateProbe, in docs/reference/health/overload.md: "one more probe waits for up to 30 s".
+	LateProbe = Limit{Promised: 30 * time.Second}
+	// AfterOutage, in docs/reference/known-issues.md: "satld waits 10 seconds before it resets connections".
+	AfterOutage = Limit{Promised: 10 * time.Second}
 )
+
+// Grace is the time from a task's stop signal to SIGKILL.
+func Grace(spec schedule.Service) Limit {
+	return Limit{Promised: time.Duration(cmp.Or(spec[schedule.Grace], 10)) * time.Second}
+}
 
 // Symptom is how a task fails.
 type Symptom int

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"satld/test/internal/schedule"
 )
@@ -31,6 +32,10 @@ func TestManualHasThePromises(t *testing.T) {
 		{Repair, "cluster.md", "Traffic returns within %v seconds of a repair"},
 		{Reset, "health/broken-tasks.md", "reset the connections to its tasks within %v seconds"},
 		{ManagerSwitch, "known-issues.md", "can take %v seconds to switch"},
+		{NewAddress, "cluster.md", "use the new address within %v seconds"},
+		{Drain, "health/stopping.md", "but for at most %v s"},
+		{LateProbe, "health/overload.md", "waits for up to %v s"},
+		{AfterOutage, "known-issues.md", "waits %v seconds before it resets"},
 		{NameTTL, "dns.md", "a TTL of at most %v s"},
 		{Ejection(Errors), "health/broken-tasks.md", "%v s if it refuses connections or answers with errors"},
 		{Ejection(Hangs), "health/broken-tasks.md", "%v s if it hangs"},
@@ -48,6 +53,35 @@ func TestExcusesAreDocumented(t *testing.T) {
 	for e := None + 1; e < excuses; e++ {
 		if e.String() == "" || !strings.Contains(page, e.String()) {
 			t.Errorf("docs/internals/simulation.md lacks excuse %d, %q", e, e)
+		}
+	}
+}
+
+func TestEveryExcuseExpires(t *testing.T) {
+	for e := None + 1; e.Avoidable(); e++ {
+		if e.KnownIssue() {
+			continue
+		}
+		limit := e.Limit(schedule.Default).Allowed()
+		if limit <= 0 || limit > time.Minute {
+			t.Errorf("%q has the limit %v, want at most a minute from the manual", e, limit)
+		}
+		var watch Stopwatch
+		expired := func(at, event time.Duration) bool {
+			return watch.Expired(Use{Excuse: e, At: time.Hour + at, Event: time.Hour + event, Specs: []schedule.Service{schedule.Default}})
+		}
+		got := []bool{expired(1, 0), expired(limit+1, 0), expired(limit+2, 0), expired(limit+3, limit)}
+		if want := []bool{false, false, true, false}; !slices.Equal(got, want) {
+			t.Errorf("%q has expired at first, at its limit, later, and after a new event: %v, want %v", e, got, want)
+		}
+	}
+}
+
+func TestKnownIssuesAreListed(t *testing.T) {
+	page := read(t, "docs/reference/known-issues.md")
+	for _, e := range KnownIssues() {
+		if !strings.Contains(page, e.Steps()) {
+			t.Errorf("docs/reference/known-issues.md lacks %q, with %s", e, e.Steps())
 		}
 	}
 }

@@ -62,6 +62,13 @@ func (t Tally) Above(ceilings Counts) (above []Excuse) {
 	return above
 }
 
+func (e Excuse) title() string {
+	if e.KnownIssue() {
+		return "known: " + e.String()
+	}
+	return e.String()
+}
+
 // String returns a table, without the excuses that no request has needed.
 func (t Tally) String() string {
 	var table strings.Builder
@@ -71,7 +78,7 @@ func (t Tally) String() string {
 	section := func(avoidable bool) {
 		for e := range excuses {
 			if e.Avoidable() == avoidable && t.Failed[e] > 0 {
-				row("  "+e.String(), t.Failed[e])
+				row("  "+e.title(), t.Failed[e])
 			}
 		}
 	}

@@ -44,12 +44,24 @@ func TestCluster(t *testing.T) {
 	}
 	t.Run("failure", func(t *testing.T) { testFailure(t, p) })
 	t.Run("lost-name", func(t *testing.T) { testLostName(t, p) })
+	for _, issue := range promise.KnownIssues() {
+		t.Run("known="+scriptName(issue.Steps()), func(t *testing.T) { testKnownIssue(t, p, issue) })
+	}
 	testPreset(t, p)
 	var sum seedTally
 	t.Cleanup(func() { sum.report(t) })
 	for _, seed := range selectedSeeds() {
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) { play(t, p, schedule.Generate(seed), *shrink, sum.add) })
 	}
+}
+
+// The judges must stop accepting an issue once it is fixed.
+func testKnownIssue(t *testing.T, p Player, issue promise.Excuse) {
+	play(t, p, read(t, filepath.Join("testdata/known", issue.Steps())), false, func(requests promise.Tally) {
+		if requests.Failed[issue] == 0 {
+			t.Errorf("no request is lost to %q: remove that issue", issue)
+		}
+	})
 }
 
 // With start-first, the operator asks for two tasks on one volume.

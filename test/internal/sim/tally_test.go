@@ -25,6 +25,8 @@ var ceilings = promise.Counts{
 	promise.Moving:       600,
 	promise.NoDaemon:     500,
 	promise.NoManager:    60,
+	promise.CutOff:       60,
+	promise.Stranded:     40,
 	promise.Stopping:     40,
 	promise.CachedName:   20,
 	promise.WrongPort:    180,

@@ -43,6 +43,7 @@ type client struct {
 	outage  time.Time       // when that last had no serving task
 
 	sent      int
+	stopwatch promise.Stopwatch
 	logged    promise.Excuse         // the last one in the trace; None while all targets answer
 	ejectable map[*process]time.Time // since when each of its targets should be ejected
 }
@@ -210,6 +211,7 @@ func (c *client) ask() {
 func (c *client) fail(t target, chosen bool) {
 	w := c.s.w
 	excuse, healthy := c.excuse(t)
+	excuse = c.limit(excuse)
 	if excuse == promise.None {
 		w.tally.Failed[excuse]++
 		w.broken(sim.Request, "%v %s, although %v is healthy", c, c.describe(t), healthy)
@@ -217,9 +219,6 @@ func (c *client) fail(t target, chosen bool) {
 	}
 	if !chosen {
 		return
-	}
-	if w.move != nil && (excuse == promise.Reconnecting || excuse == promise.NoManager) {
-		excuse = promise.Moving
 	}
 	w.tally.Failed[excuse]++
 	if excuse.Avoidable() && excuse != c.logged {

@@ -9,7 +9,6 @@ import (
 	"satld/internal/loop"
 	"satld/test/internal/promise"
 	"satld/test/internal/schedule"
-	"satld/traffic"
 )
 
 // pending reports whether satld still has time to react to the last of some events.
@@ -17,17 +16,17 @@ func pending(l promise.Limit, events ...time.Time) bool {
 	return within(l.Allowed(), slices.MaxFunc(events, time.Time.Compare))
 }
 
-// excuse returns why a request may fail at a target. If there is no excuse, it also returns a task that should have got the request.
+// excuse returns why a request may fail at a target. It also returns a task that could have answered, if there is one.
 func (c *client) excuse(t target) (promise.Excuse, *process) {
 	healthy := slices.DeleteFunc(slices.Clone(c.s.processes), func(p *process) bool { return !c.couldUse(p) })
 	if len(healthy) == 0 {
 		return promise.NoHealthyTask, nil
 	}
 	if !c.m.awake() {
-		return promise.NoDaemon, nil // checkRelays judges these routes
+		return promise.NoDaemon, healthy[0] // checkRelays judges these routes
 	}
 	if e := c.excuseTarget(t); e != promise.None {
-		return e, nil
+		return e, healthy[0]
 	}
 	// The node knows that the target is broken, so it must be unaware of every healthy task.
 	var e promise.Excuse
@@ -36,7 +35,7 @@ func (c *client) excuse(t target) (promise.Excuse, *process) {
 			return e, p
 		}
 	}
-	return e, nil
+	return e, healthy[0]
 }
 
 // couldUse reports whether a process is healthy, the client reaches it, and the operator wants it in traffic.
@@ -81,7 +80,7 @@ func (c *client) awaitsRecovery(p *process) bool {
 	if p == nil || !p.listening() {
 		return false
 	}
-	return c.m.carries(p.m) && within(traffic.RecoveryGrace, c.outage)
+	return c.m.carries(p.m) && pending(promise.AfterOutage, c.outage)
 }
 
 // redirects reports whether the address of a process, or of an ended one, must lead to other tasks.
@@ -189,6 +188,8 @@ func (c *client) excuseOmission(p *process, t target) promise.Excuse {
 		return promise.NoManager
 	case c.mayHaveLeft(p):
 		return promise.Stopping
+	case c.strandedBy(p):
+		return promise.Stranded
 	case !p.m.awake() && !c.hasLastResort(p, t):
 		return promise.SilentNode
 	case p.m.awake() && pending(promise.Repair, p.m.asleep) && !c.hasLastResort(p, t):
@@ -242,16 +243,10 @@ func (c *client) mayHaveLeft(p *process) bool {
 	return !p.ordered.IsZero() && s.seemedCovered(p, p.ordered)
 }
 
-// missesSuccessor reports whether a process serves, so that others may stop, but not for this client.
+// missesSuccessor reports whether a process serves, so that others may stop, but the client's node cannot know that.
 func (c *client) missesSuccessor(p *process) bool {
 	if !p.routed || !p.answers() || !c.m.reaches(p.m) {
 		return false
-	}
-	if !c.m.carries(p.m) {
-		return true // "A broken path moves no task", and keeps none either.
-	}
-	if !c.servedBy(p) {
-		return true // its version has another network or port
 	}
 	// A node without a manager cannot learn of a successor, and a rollout cannot wait for it without end.
 	return p.knownTo[c.m].IsZero() && c.m.lacksManager()

@@ -17,8 +17,6 @@ const (
 	backlog = 4 * time.Second
 	// overloadMemory is how long a task counts as overloaded after a sign of it. See docs/reference/health/overload.md.
 	overloadMemory = 10 * time.Second
-	// lateProbe is how long one probe waits after a timeout, and how long a pass is evidence of success.
-	lateProbe = 30 * time.Second
 )
 
 // spike begins to overload a service.
@@ -62,7 +60,7 @@ func (p *process) seemsBusyUntil() time.Time {
 		return time.Time{}
 	}
 	nextResult := p.harmed.Add(promise.Return(p.revision).Promised)
-	until := nextResult.Add(lateProbe)
+	until := nextResult.Add(promise.LateProbe.Promised)
 	if within(0, p.failingSlowly) && !p.hanging.After(p.harmed) {
 		until = nextResult.Add(slowError) // the late probe gets the error
 	}

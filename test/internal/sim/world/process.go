@@ -65,6 +65,9 @@ type process struct {
 	specs       int                    // the length of service.specs when it was created
 	outdated    bool                   // the service's task spec has changed since its creation
 	released    bool                   // see service.release
+
+	surplus       bool // its order to stop has also removed it, as a scale-down does
+	wronglyChosen bool // see service.hadAlternative
 }
 
 func (p *process) String() string {

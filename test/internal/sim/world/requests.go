@@ -41,13 +41,25 @@ func (p *process) accept(c *client) {
 	first := slices.MinFunc(p.workers[:], time.Time.Compare)
 	begins := loop.Later(now, first)
 	if begins.Sub(now) > longestQueue {
-		p.m.w.tally.Failed[promise.Overload]++
+		c.overflow(p)
 		return
 	}
 	p.workers[slices.Index(p.workers[:], first)] = begins.Add(takes)
 	p.accepted++
 	from := netip.AddrPortFrom(c.m.addr, idlePort+1+uint16(p.accepted%50000))
 	p.requests = append(p.inFlight(), request{from: from, m: c.m, sent: now, begins: begins, ends: begins.Add(takes)})
+}
+
+// overflow judges a request for which the queue of a process is too long.
+func (c *client) overflow(p *process) {
+	excuse := promise.NoHealthyTask
+	if slices.ContainsFunc(c.s.processes, func(o *process) bool { return o != p && c.countsOn(o) }) {
+		excuse = c.limit(promise.Overload)
+	}
+	c.s.w.tally.Failed[excuse]++
+	if excuse == promise.None {
+		c.s.w.broken(sim.Request, "%v keeps overloading %v, although another task is healthy", c, p)
+	}
 }
 
 // inFlight returns the requests that await their answers.
@@ -103,12 +115,8 @@ func (p *process) requestSockets() (conns []sockets.Conn) {
 	return conns
 }
 
-// The times of docs/reference/health/stopping.md.
-const (
-	drainLimit   = 20 * time.Second
-	answerLimit  = 10 * time.Second // for which a request that awaits its answer keeps a task in use
-	defaultGrace = 10 * time.Second
-)
+// answerLimit is how long a request that awaits its answer keeps a task in use.
+const answerLimit = 10 * time.Second
 
 // checkDrained judges the first signal to a process. A healthy task drains while it is in use, if another one serves.
 func (p *process) checkDrained() {
@@ -123,7 +131,7 @@ func (p *process) checkDrained() {
 	if p.routed {
 		withdrawn = time.Now()
 	}
-	if !within(drainLimit, withdrawn) || p.alone.After(withdrawn.Add(-tick)) {
+	if !within(promise.Drain.Promised, withdrawn) || p.alone.After(withdrawn.Add(-tick)) {
 		return
 	}
 	for _, r := range p.inFlight() {
@@ -135,10 +143,7 @@ func (p *process) checkDrained() {
 
 // checkKill judges SIGKILL, and fails the requests that it ends.
 func (p *process) checkKill() {
-	grace := defaultGrace
-	if p.revision.Has(schedule.Grace) {
-		grace = time.Duration(p.revision[schedule.Grace]) * time.Second
-	}
+	grace := promise.Grace(p.revision).Promised
 	if !within(grace-tick, p.signalled) {
 		p.dropAll(promise.LongRequest)
 		return

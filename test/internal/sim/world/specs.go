@@ -54,9 +54,7 @@ func (w *world) readSpecs() {
 				s.checkPlacement(tx)
 				s.removing = s.removing || s.renamed(tx)
 				s.removed = s.removing && storepeek.Service(tx, s.id) == nil
-				for _, p := range s.processes {
-					p.read(tx)
-				}
+				s.readOrders(tx)
 			}
 		})
 	}
@@ -155,10 +153,20 @@ func (s *service) checkTarget(stored *api.Service) {
 	}
 }
 
-func (p *process) read(tx store.ReadTx) {
-	if !p.ordered.IsZero() {
-		return
+// readOrders reads the tasks of the service, and judges the new orders to stop.
+func (s *service) readOrders(tx store.ReadTx) {
+	live := slices.DeleteFunc(slices.Clone(s.processes), func(p *process) bool { return !p.ordered.IsZero() })
+	for _, p := range live {
+		p.read(tx)
 	}
+	for _, p := range live {
+		if !p.ordered.IsZero() && p.running() {
+			p.wronglyChosen = s.hadAlternative(p)
+		}
+	}
+}
+
+func (p *process) read(tx store.ReadTx) {
 	if t := storepeek.Task(tx, p.taskID); t != nil {
 		p.planned, p.adopted = swarmspec.Time(t.Meta.CreatedAt), replica.Of(t) != "" && string(replica.Of(t)) != p.hostname
 		if p.demands == "" {
@@ -166,7 +174,7 @@ func (p *process) read(tx store.ReadTx) {
 			p.demands = spec.Resources.String() + spec.Placement.String()
 		}
 		if p.heldBack = !swarmspec.Ready(t.Annotations); t.DesiredState > api.TaskStateRunning {
-			p.ordered = time.Now()
+			p.ordered, p.surplus = time.Now(), t.DesiredState == api.TaskStateRemove
 		}
 	}
 }

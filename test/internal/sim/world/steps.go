@@ -32,6 +32,7 @@ func (w *world) play(step schedule.Step) {
 	}
 	if step.Op != schedule.Wait {
 		w.logf("%v", step)
+		w.disturb()
 	}
 	switch {
 	case step.Op == schedule.Wait:
@@ -180,9 +181,14 @@ func (w *world) lasts(step schedule.Step, end func()) {
 	w.faults.Go(func() {
 		time.Sleep(step.For)
 		w.logf("end of %v", step)
+		w.disturb()
 		end()
+		w.disturb()
 	})
 }
+
+// disturb lets the limits of all excuses begin again.
+func (w *world) disturb() { w.locked(func() { w.disturbed = time.Now() }) }
 
 func (w *world) harmMachine(m *machine, step schedule.Step) {
 	switch {

@@ -50,6 +50,7 @@ type world struct {
 	tally    promise.Tally
 	measured promise.Tally // see schedule.Measure
 
+	disturbed    time.Time // by the last step, or the end of a fault
 	rolesChanged time.Time
 	move         *move // nil unless a machine changes its address
 	receiver     receiver
