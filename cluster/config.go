@@ -72,10 +72,11 @@ type Config struct {
 	// Sockets replaces those of this machine in a simulation, and also its addresses if it implements hostaddr.Routes. It may be nil.
 	Sockets Sockets
 
-	reports        *peers.ReportSequence // of this run of the daemon
-	shutdown       chan struct{}         // closed by Node.AnnounceShutdown
-	compact        uint64                // log entries per snapshot, for tests; 0 is raft's default
-	proposeTimeout time.Duration         // of a write, for tests; 0 is raft's default
+	reports        *peers.ReportSequence   // of this run of the daemon
+	paths          *peertraffic.PathMemory // likewise
+	shutdown       chan struct{}           // closed by Node.AnnounceShutdown
+	compact        uint64                  // log entries per snapshot, for tests; 0 is raft's default
+	proposeTimeout time.Duration           // of a write, for tests; 0 is raft's default
 }
 
 // Executor runs a node's tasks and receives their secrets and configs.

@@ -20,6 +20,7 @@ import (
 
 	"satld/cluster/internal/clones"
 	"satld/cluster/internal/failures"
+	"satld/cluster/internal/peertraffic"
 	"satld/cluster/internal/rpc"
 	"satld/cluster/peers"
 	"satld/internal/loop"
@@ -58,6 +59,7 @@ func Open(ctx context.Context, cfg Config) (*Node, error) {
 	if cfg.Executor == nil || cfg.StateDir == "" || cfg.ListenAddr == "" {
 		return nil, errors.New("cluster: Executor, StateDir and ListenAddr are required")
 	}
+	cfg.paths = new(peertraffic.PathMemory)
 	cfg.reports = peers.NewReportSequence(swarmid.NewID())
 	cfg.reports.Overlay = cfg.Overlay
 	cfg.shutdown = make(chan struct{})

@@ -8,6 +8,7 @@
 package peertraffic
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -63,6 +64,7 @@ type Config struct {
 	Settings peers.Settings
 	Reach    func(peers.Reach) // gets the overlay addresses on other nodes; may be nil
 	Tunnels  Tunnels           // nil: data paths are not checked
+	Memory   *PathMemory       // optional
 	Conns    Conns
 	Sockets  rpc.Sockets // nil: those of this machine
 	Remotes  remotes.Remotes
@@ -106,7 +108,7 @@ func New(cfg Config) *Exchange {
 	t.absences.init()
 	t.Observer = &peers.Observer{Settings: cfg.Settings, Self: cfg.Self, Log: cfg.Log, Ask: t.poll}
 	t.Confirmer, t.detector = t.newConfirmer(), t.newDetector()
-	t.Paths = &PathChecker{exchange: t, Reported: make(chan struct{}, 1)}
+	t.Paths = newPathChecker(t, cmp.Or(cfg.Memory, new(PathMemory)))
 	if cfg.Manager {
 		t.directory = &peers.Directory{Boot: identity.NewID()} // a cursor into the last membership's directory means nothing here
 	} else {

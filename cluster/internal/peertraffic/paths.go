@@ -44,6 +44,7 @@ type path struct {
 // is a network sure to be set up, and only there is traffic to move.
 type PathChecker struct {
 	exchange *Exchange
+	memory   *PathMemory
 	states   map[path]datapath.State // without the zero ones; belongs to run
 	failing  bool                    // the last round could not send its probes
 
@@ -79,7 +80,6 @@ func (c *PathChecker) Warnings() (lines []string) {
 
 // run checks until ctx is done.
 func (c *PathChecker) run(ctx context.Context) error {
-	c.states = make(map[path]datapath.State)
 	// A new daemon does not know what the last one has found, so it begins as soon as it knows the nodes.
 	if page, changed := c.exchange.Applied.Get(); page.Nodes == nil {
 		loop.Wait(ctx, changed, -1)
@@ -287,6 +287,7 @@ func (c *PathChecker) publish(tasks map[path][]datapath.Target, kindOf func(stri
 			faults[f] = append(faults[f], p.node)
 		}
 	}
+	c.memory.keep(c.states, losses)
 	problems := datapath.Problems(faults)
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -74,7 +74,8 @@ func (v measuredVolumes) Disks() []diskspace.Disk {
 
 // reported reports whether the leader must know what has been true of the machine's disk since a time.
 func (m *machine) reported(since time.Time) bool {
-	return m.awake() && m.leaving.IsZero() && !m.spec.down && !pending(promise.DiskReport, since, m.unled, m.lostManager, m.roleChanged)
+	events := append([]time.Time{since, m.unled, m.lostManager}, m.roleChanges...)
+	return m.awake() && m.leaving.IsZero() && !m.spec.down && !pending(promise.DiskReport, events...)
 }
 
 func (m *machine) knownFull() bool { return m.disk.full() && m.reported(m.disk.filled) }

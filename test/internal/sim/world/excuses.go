@@ -145,8 +145,15 @@ func (c *client) excuseBrokenLink(p *process) promise.Excuse {
 
 // excuseBrokenPath allows for a limit of the manual: "satld tests a path only while a task is serving at its other end".
 func (c *client) excuseBrokenPath(p *process) promise.Excuse {
-	testsBegan := loop.Later(c.m.roleChanged, p.m.roleChanged)
-	if pending(promise.PathLoss, c.m.carried[p.m], c.m.apart[p.m], c.m.asleep, p.m.asleep, p.returned, p.learnedBy[c.m], testsBegan) {
+	events := []time.Time{c.m.carried[p.m], c.m.apart[p.m], c.m.asleep, p.m.asleep, p.returned, p.learnedBy[c.m]}
+	begun := slices.MaxFunc(events, time.Time.Compare)
+	// A new role interrupts a test, but undoes no verdict.
+	for _, changed := range slices.SortedFunc(slices.Values(slices.Concat(c.m.roleChanges, p.m.roleChanges)), time.Time.Compare) {
+		if changed.Sub(begun) < promise.PathLoss.Allowed() {
+			begun = loop.Later(begun, changed)
+		}
+	}
+	if pending(promise.PathLoss, begun) {
 		return promise.BrokenPath
 	}
 	return promise.None

@@ -56,7 +56,7 @@ type machine struct {
 	unledSince time.Time // the start of the last such period
 
 	wasManager  bool // when its daemon last ran
-	roleChanged time.Time
+	roleChanges []time.Time
 
 	managers    int       // how many it reaches
 	lostManager time.Time // when that number last fell, or the search for a manager could begin
@@ -112,7 +112,7 @@ func (m *machine) observe() {
 		m.unmanaged = now
 	}
 	if m.awake() && m.manages() != m.wasManager {
-		m.wasManager, m.roleChanged = m.manages(), now
+		m.wasManager, m.roleChanges = m.manages(), append(m.roleChanges, now)
 	}
 	if !m.awake() || !m.reachesLeader() || m.seeksLeader() {
 		if !within(reconnection, m.unled) {
