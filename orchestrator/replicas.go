@@ -15,7 +15,6 @@ import (
 	"satld/internal/restart"
 	"satld/internal/taskstate"
 	"satld/internal/traits"
-	"satld/orchestrator/internal/placement"
 )
 
 // maxFilled bounds how many slots one plan fills. The next plan follows at once,
@@ -178,8 +177,8 @@ func (s *snapshot) candidateOf(sl *slot) *candidate {
 // surplusSlots returns the slots to remove from a replicated service that has
 // more than it should. Of members, these are the highest. Otherwise slots with failed tasks are removed first, then pending ones and those that an operator has withdrawn, then
 // starting, withdrawn and serving ones, these by their standing. Among equals those on draining nodes go first, then those without the replica ID, then
-// outdated tasks, then those that no node needs for its broken data paths, then those on the node with most tasks
-// of this service, then the newest.
+// outdated tasks, then those on the node with most tasks of this service, then the newest. keepNeeded overrules
+// that for a task on which clients depend.
 func (s *snapshot) surplusSlots() map[slotKey]bool {
 	if isGlobal(s.Service) {
 		return nil
@@ -211,7 +210,7 @@ func (s *snapshot) surplusSlots() map[slotKey]bool {
 	slices.SortStableFunc(all, func(a, b *candidate) int {
 		return cmp.Or(cmp.Compare(b.rank, a.rank), cmp.Compare(a.nth, b.nth))
 	})
-	s.keepReachable(all, int(wanted)) //nolint:gosec // it is less than len(all)
+	s.keepNeeded(all, int(wanted)) //nolint:gosec // it is less than len(all)
 	return keysOf(all[wanted:])
 }
 
@@ -221,25 +220,6 @@ func keysOf(candidates []*candidate) map[slotKey]bool {
 		keys[c.key] = true
 	}
 	return keys
-}
-
-// keepReachable reorders candidates of equal rank, so that as many nodes as possible reach one of the first ones.
-func (s *snapshot) keepReachable(all []*candidate, kept int) {
-	cuts := placement.CutsOf(slices.Collect(maps.Values(s.Nodes)))
-	var hosts []string
-	for i := 0; i < kept && len(cuts) > 0 && len(all[i].best.Networks) > 0; i++ {
-		best, fewest := i, cuts.Stranded(hosts, all[i].best.NodeID)
-		for j := i + 1; j < len(all) && all[j].rank == all[i].rank && fewest > 0; j++ {
-			if n := cuts.Stranded(hosts, all[j].best.NodeID); n < fewest {
-				best, fewest = j, n
-			}
-		}
-		chosen := all[best]
-		copy(all[i+1:], all[i:best])
-		if all[i], hosts = chosen, append(hosts, chosen.best.NodeID); fewest == 0 {
-			return
-		}
-	}
 }
 
 // planOrphans removes the tasks of a deleted service. Those whose node is gone or

@@ -1,0 +1,95 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+package orchestrator
+
+import (
+	"maps"
+	"slices"
+
+	"github.com/moby/swarmkit/v2/api"
+
+	"satld/internal/replica"
+	"satld/orchestrator/internal/placement"
+)
+
+// coverage says which clients a set of tasks leaves out. A client needs a task in its own network, on a
+// node to which its data path works.
+type coverage struct {
+	cuts     placement.Cuts
+	hosts    []string // the nodes of the set
+	networks []string // in which a task serves, but none of the set
+}
+
+// gapsWith returns how many nodes and networks have no task if the set gets one more.
+func (c *coverage) gapsWith(t *api.Task) (gaps int) {
+	if len(t.Networks) > 0 {
+		gaps = c.cuts.Stranded(c.hosts, t.NodeID)
+	}
+	for _, id := range c.networks {
+		if !inNetwork(t, id) {
+			gaps++
+		}
+	}
+	return gaps
+}
+
+func (c *coverage) add(t *api.Task) {
+	c.hosts = append(c.hosts, t.NodeID)
+	c.networks = slices.DeleteFunc(c.networks, func(id string) bool { return inNetwork(t, id) })
+}
+
+func inNetwork(t *api.Task, id string) bool {
+	return slices.ContainsFunc(t.Spec.Networks, func(n *api.NetworkAttachmentConfig) bool { return n.Target == id })
+}
+
+// keepNeeded reorders the candidates of a scale-down, so that as many clients as possible reach one of the first ones.
+func (s *snapshot) keepNeeded(all []*candidate, kept int) {
+	covered := coverage{cuts: placement.CutsOf(slices.Collect(maps.Values(s.Nodes)))}
+	for _, n := range s.Service.Spec.Task.Networks {
+		if slices.ContainsFunc(all, func(c *candidate) bool { return s.servesIn(c.best, n.Target) }) {
+			covered.networks = append(covered.networks, n.Target)
+		}
+	}
+	for i := range kept {
+		best, fewest := i, covered.gapsWith(all[i].best)
+		for j := i + 1; j < len(all) && fewest > 0; j++ {
+			if gaps := covered.gapsWith(all[j].best); gaps < fewest && s.mayStayInstead(all[j], all[i], i == 0) {
+				best, fewest = j, gaps
+			}
+		}
+		chosen := all[best]
+		copy(all[i+1:], all[i:best])
+		all[i] = chosen
+		if fewest == 0 {
+			return
+		}
+		covered.add(chosen.best)
+	}
+}
+
+// mayStayInstead reports whether a candidate may take the place of one that ranks before it. The first
+// one that stays must be as dependable as any.
+func (s *snapshot) mayStayInstead(c, better *candidate, first bool) bool {
+	if c.rank == better.rank {
+		return true
+	}
+	if replica.Of(better.best) != "" || draining(s.Nodes[c.best.NodeID]) {
+		return false
+	}
+	if first {
+		return s.standing(c.best) == dependable
+	}
+	return s.standing(c.best) >= onTrial
+}
+
+func (s *snapshot) servesIn(t *api.Task, networkID string) bool {
+	return inNetwork(t, networkID) && s.standing(t) >= onTrial
+}
+
+// lastInNetwork reports whether only this task serves in one of the service's networks, as after an update that added it.
+func (s *snapshot) lastInNetwork(t *api.Task) bool {
+	return slices.ContainsFunc(s.Service.Spec.Task.Networks, func(n *api.NetworkAttachmentConfig) bool {
+		other := func(o *api.Task) bool { return o.ID != t.ID && s.servesIn(o, n.Target) }
+		return s.servesIn(t, n.Target) && !slices.ContainsFunc(s.Tasks, other)
+	})
+}
