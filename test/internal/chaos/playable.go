@@ -15,8 +15,8 @@ var simulatedOnly = []schedule.Op{
 	schedule.FailSlowly, schedule.Measure,
 }
 
-// simulatedServices have an unnamed volume, or change their name.
-var simulatedServices = []string{schedule.Cache, schedule.FirstName, schedule.SecondName}
+// simulatedServices have an unnamed volume, change their name, or need the preset.
+var simulatedServices = []string{schedule.Cache, schedule.FirstName, schedule.SecondName, schedule.Members}
 
 // simulatedApp reports whether a setting names an application that the tasks of this package cannot play.
 func simulatedApp(c schedule.Setting) bool {
@@ -42,6 +42,9 @@ func Playable(s schedule.Schedule) schedule.Schedule {
 		}
 		if i := slices.Index(step.Settings, schedule.Setting{Field: schedule.Volume, Value: schedule.SharedVolume}); i >= 0 {
 			step.Settings[i].Value = schedule.NamedVolume
+		}
+		if step.Op == schedule.Drain && step.For == schedule.DefaultDeadline {
+			continue // it is for schedule.Members
 		}
 		if !slices.Contains(simulatedOnly, step.Op) && !slices.Contains(simulatedServices, step.Service) {
 			s.Steps = append(s.Steps, step)

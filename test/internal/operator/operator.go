@@ -77,7 +77,11 @@ func (o *Operator) Do(ctx context.Context, s schedule.Step) error {
 	case schedule.MoveVolume:
 		return post("/satl/v1/volumes/"+s.Service+"-1/move", satl.MoveVolume{Node: s.Node.String()})
 	case schedule.Drain:
-		return post(fmt.Sprintf("/satl/v1/nodes/%v/drain", s.Node), satl.DrainNode{Deadline: &s.For})
+		var drain satl.DrainNode
+		if s.For != schedule.DefaultDeadline {
+			drain.Deadline = &s.For
+		}
+		return post(fmt.Sprintf("/satl/v1/nodes/%v/drain", s.Node), drain)
 	case schedule.Ready, schedule.Unready:
 		return post(fmt.Sprintf("/satl/v1/nodes/%v/%v", s.Node, s.Op), nil)
 	default:

@@ -36,6 +36,13 @@ func (g *generator) addRenames() {
 	g.addService(FirstName, []Setting{data, {App, Slow}, {StopFirst, 1}, {Stacked, 1}}, Rename, Rename, Rename, Rename, Rollback, Rollback)
 }
 
+// addMembers adds a service that must keep its quorum.
+func (g *generator) addMembers() {
+	data := Setting{Volume, pick(g, NamedVolume, NamedVolume, Directory)}
+	settings := []Setting{data, {Replicas, pick(g, 3, 3, 5)}, {Preset, PresetRules}, {StopFirst, 1}, {Parallelism, pick(g, 1, 1, 2)}}
+	g.addService(Members, settings, Update, Update, Drain, Drain, Scale, Fail, Hang)
+}
+
 // addService creates one more service, and puts steps for it after some of the waits. ops are drawn beside the usual ones.
 func (g *generator) addService(name string, settings []Setting, ops ...Op) {
 	steps := g.Steps
@@ -54,14 +61,23 @@ func (g *generator) addService(name string, settings []Setting, ops ...Op) {
 	g.add(g.later...)
 }
 
-// stepFor draws a step for addService. The service always returns to one replica.
+// stepFor draws a step for addService. Each service but Members returns to one replica.
 func (g *generator) stepFor(name string, op Op) Step {
 	step := Step{Op: op, Service: name}
 	switch op {
 	case Rename:
 	case ComposeStop:
 		g.later = append(g.later, Step{Op: ComposeStart, Service: name})
+	case Drain:
+		step, _ = g.step(op)
+		if name == Members {
+			step.For = DefaultDeadline
+		}
 	case Scale:
+		if name == Members {
+			step.Settings = []Setting{{Replicas, pick(g, 2, 3, 3, 4, 5)}}
+			break
+		}
 		step.Settings = []Setting{{Replicas, pick(g, 2, 3)}}
 		g.later = append(g.later, Step{Op: Scale, Service: name, Settings: []Setting{{Replicas, 1}}})
 	default:

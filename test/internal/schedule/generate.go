@@ -123,6 +123,9 @@ func Generate(seed uint64) Schedule {
 	if seed%17 >= 13 {
 		g.addSlowErrors()
 	}
+	if seed%19 >= 16 {
+		g.addMembers()
+	}
 	return g.Schedule
 }
 

@@ -32,7 +32,7 @@ type Node int
 const Leader Node = -1
 
 // Services are the names that services can have. Seeds use the first two, and the next two for a SharedVolume.
-var Services = []string{"web", "db", "c1", "c2", "c3", "c4", "c5", "c6", "c7", "c8", "c9", "c10", Cache, FirstName, SecondName}
+var Services = []string{"web", "db", "c1", "c2", "c3", "c4", "c5", "c6", "c7", "c8", "c9", "c10", Cache, FirstName, SecondName, Members}
 
 // Seeds give Cache an Unnamed volume. FirstName and SecondName have one stack and the same data: see Rename.
 const (
@@ -40,6 +40,12 @@ const (
 	FirstName  = "pg"
 	SecondName = "postgres"
 )
+
+// Members is the service to which seeds give the Preset, three or more replicas, and data in each slot.
+const Members = "etcd"
+
+// DefaultDeadline is that of a drain in the manual. A Drain for this time names none.
+const DefaultDeadline = 5 * time.Minute
 
 // OtherName returns what Rename makes of a name, or "".
 func OtherName(name string) string {

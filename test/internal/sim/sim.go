@@ -35,6 +35,8 @@ const (
 	Request       Rule = "request"       // no request fails while a healthy task exists
 	Connection    Rule = "connection"    // an open one leaves a broken task, and no other
 	LastTask      Rule = "last-task"     // satld does not stop the last serving task
+	Quorum        Rule = "quorum"        // nor a member that its majority needs
+	HighestSlot   Rule = "highest-slot"  // nor, in a scale-down, one in a lower slot
 	Drained       Rule = "drained"       // nor a healthy one that is in use
 	Graceful      Rule = "graceful"      // nor does it kill one with open requests before its grace period is over
 	Irreplaceable Rule = "irreplaceable" // nor an unhealthy one while there is no leader

@@ -28,6 +28,7 @@ type nodeSpec struct {
 	worker, labelled, unready bool
 	drained                   time.Time // since when; zero unless it is
 	deadline                  time.Duration
+	ownDeadline               bool // the operator has named it
 }
 
 // readSpecs takes the specs from the managers' stores, because the outcome of a command may be unknown,
@@ -97,8 +98,10 @@ func (w *world) readNode(n *api.Node) {
 		if spec.drained = m.spec.drained; spec.drained.IsZero() {
 			spec.drained = time.Now()
 		}
+		label := labels[orchestrator.LabelDrainDeadline]
+		spec.ownDeadline = label != ""
 		var err error
-		if spec.deadline, err = time.ParseDuration(labels[orchestrator.LabelDrainDeadline]); err != nil {
+		if spec.deadline, err = time.ParseDuration(cmp.Or(label, schedule.DefaultDeadline.String())); err != nil {
 			w.broken(sim.Runs, "deadline of %v: %v", m.name, err)
 		}
 	}
@@ -162,6 +165,8 @@ func (s *service) readOrders(tx store.ReadTx) {
 	for _, p := range live {
 		if !p.ordered.IsZero() && p.running() {
 			p.wronglyChosen = s.hadAlternative(p)
+			s.checkQuorum(p)
+			s.checkRemovedSlot(p)
 		}
 	}
 }
