@@ -87,6 +87,9 @@ func (s *service) leavesAlone(p *process) bool {
 	return slices.ContainsFunc(s.specsOf(p), func(c schedule.Service) bool {
 		return c.Has(schedule.HostPort) || c.Has(schedule.StopFirst) && s.replicas() == 1 || !slices.ContainsFunc(s.w.machines, func(m *machine) bool {
 			there := count(s.running(), func(o *process) bool { return o.m == m })
+			if m.disk.freed.After(since) {
+				return false // it is full, or was when the successor came
+			}
 			return m.takes(c) && m.leaving.IsZero() && m.awake() && !m.spec.down && c.Fits(there, 2) // others may have the memory
 		})
 	})
