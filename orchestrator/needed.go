@@ -86,10 +86,13 @@ func (s *snapshot) servesIn(t *api.Task, networkID string) bool {
 	return inNetwork(t, networkID) && s.standing(t) >= onTrial
 }
 
-// lastInNetwork reports whether only this task serves in one of the service's networks, as after an update that added it.
-func (s *snapshot) lastInNetwork(t *api.Task) bool {
-	return slices.ContainsFunc(s.Service.Spec.Task.Networks, func(n *api.NetworkAttachmentConfig) bool {
-		other := func(o *api.Task) bool { return o.ID != t.ID && s.servesIn(o, n.Target) }
-		return s.servesIn(t, n.Target) && !slices.ContainsFunc(s.Tasks, other)
-	})
+// lastInNetworks returns the tasks that serve alone in one of the service's networks, as after an update that added it.
+func (s *snapshot) lastInNetworks() (last []*api.Task) {
+	for _, n := range s.Service.Spec.Task.Networks {
+		serves := func(t *api.Task) bool { return s.servesIn(t, n.Target) }
+		if i := slices.IndexFunc(s.Tasks, serves); i >= 0 && !slices.ContainsFunc(s.Tasks[i+1:], serves) {
+			last = append(last, s.Tasks[i])
+		}
+	}
+	return last
 }

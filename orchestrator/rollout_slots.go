@@ -128,6 +128,10 @@ func (r rolloutPlanner) superseded(p *progress) (changes []Change) {
 		if t == kept || !r.unproven(t) {
 			continue
 		}
+		mayNeedRoom := p.new != nil && findsNoNode(p.new)
+		if r.rollout.Active() && !mayNeedRoom && slices.Contains(r.lastInNetworks(), t) {
+			continue // it stops with the other old task
+		}
 		waitsForNode := t.Status.State <= api.TaskStatePending || r.waitsInPlace(t)
 		if stays != nil || waitsForNode {
 			changes = append(changes, Change{Reason: "update is superseded", Update: []*api.Task{stop(t, r.now)}, Unchanged: []*api.Task{kept}, reliesOn: stays})
@@ -137,8 +141,8 @@ func (r rolloutPlanner) superseded(p *progress) (changes []Change) {
 }
 
 // startSlots creates new tasks in as many further slots as the parallelism
-// allows, beginning with the slots that serve least, then those on draining nodes.
-// Slots that are disrupted already do not wait.
+// allows, beginning with the slots that serve least, then those on draining nodes. The only task in a
+// network goes last. Slots that are disrupted already do not wait.
 func (r rolloutPlanner) startSlots() (changes []Change) {
 	if !r.headStartEnd().IsZero() {
 		return nil
@@ -156,9 +160,13 @@ func (r rolloutPlanner) startSlots() (changes []Change) {
 			waiting = append(waiting, p)
 		}
 	}
+	needed := r.lastInNetworks()
 	rank := func(p *progress) int {
 		if slices.ContainsFunc(p.old, r.lingers) {
 			return 2*best(p.old) - 1
+		}
+		if slices.Contains(needed, fittest(p.old)) {
+			return 2*best(p.old) + 1
 		}
 		return 2 * best(p.old)
 	}
