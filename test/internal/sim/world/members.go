@@ -4,7 +4,6 @@ package world
 
 import (
 	"slices"
-	"time"
 
 	"satld/test/internal/schedule"
 	"satld/test/internal/sim"
@@ -60,7 +59,7 @@ func (s *service) overrulesQuorum(p *process) bool {
 	case p.outdated && s.spec.AllAtOnce(s.replicas()):
 		return true
 	}
-	return node.ownDeadline && !within(node.deadline-time.Second, node.drained)
+	return !node.drained.IsZero() && node.deadline == 0
 }
 
 // checkRemovedSlot judges a new order to stop a process: a scale-down removes only the members above the new number.

@@ -28,7 +28,6 @@ type nodeSpec struct {
 	worker, labelled, unready bool
 	drained                   time.Time // since when; zero unless it is
 	deadline                  time.Duration
-	ownDeadline               bool // the operator has named it
 }
 
 // readSpecs takes the specs from the managers' stores, because the outcome of a command may be unknown,
@@ -99,7 +98,6 @@ func (w *world) readNode(n *api.Node) {
 			spec.drained = time.Now()
 		}
 		label := labels[orchestrator.LabelDrainDeadline]
-		spec.ownDeadline = label != ""
 		var err error
 		if spec.deadline, err = time.ParseDuration(cmp.Or(label, schedule.DefaultDeadline.String())); err != nil {
 			w.broken(sim.Runs, "deadline of %v: %v", m.name, err)
