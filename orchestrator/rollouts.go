@@ -11,6 +11,7 @@ import (
 
 	"satld/internal/revision"
 	"satld/internal/rolloutstate"
+	"satld/swarmspec"
 )
 
 // rolloutPlanner moves slots to the current spec, some at a time, and waits
@@ -75,10 +76,21 @@ func (r rolloutPlanner) planActive() (changes []Change, next time.Time) {
 	if len(changes) > 0 {
 		return changes, next
 	}
-	if !slices.ContainsFunc(r.progress, (*progress).unfinished) {
+	if !slices.ContainsFunc(r.progress, (*progress).unfinished) && !r.awaitsReboot() {
 		return []Change{r.complete()}, next
 	}
 	return r.announceStall(), next
+}
+
+// awaitsReboot reports whether a global service's rollout has lost its last slot to a node's shutdown.
+func (r rolloutPlanner) awaitsReboot() bool {
+	if !isGlobal(r.Service) || len(r.progress) > 0 {
+		return false
+	}
+	return slices.ContainsFunc(r.slots, func(sl *slot) bool {
+		n := r.Nodes[sl.key.node]
+		return swarmspec.ShutsDown(n) && !isDown(n)
+	})
 }
 
 // announceStall keeps the status true to whether the rollout waits for members, or at the last serving task.
