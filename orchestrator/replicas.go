@@ -37,6 +37,9 @@ func (r replicaPlanner) plan() (changes []Change, next time.Time) {
 			changes = append(changes, r.empty(sl)...)
 		case r.occupied(sl):
 			occupied++
+			if r.lacksOld(sl) {
+				changes = append(changes, r.fill(sl, sl.key))
+			}
 		}
 	}
 	wanted := min(r.replicas(), occupied+maxFilled)
