@@ -274,6 +274,8 @@ func (in Input) troubleOf(s slot, rollsOut bool) trouble {
 		return failing
 	case running && (!Ready(t, in.Nodes[t.NodeID]) || c.Traffic() != condition.Serves && c.Traffic() != condition.Standby):
 		return of(status, in.withdrawn)
+	case awaits && t.Status.State <= api.TaskStatePending && in.awaitsFailedJob(t): // a node would not help
+		return of(created(t), in.waiting)
 	case t.Status.State <= api.TaskStatePending && orchestrator.ErrorOf(t) != "":
 		unplaced := of(created(t), in.placementProblem) // the scheduler renews the status with each new reason
 		early := in.Now.Sub(created(t)) < orchestrator.PendingLimit

@@ -112,6 +112,10 @@ func (in Input) unmetConstraints(spec *api.TaskSpec) *satl.Problem {
 	return p
 }
 
+func (in Input) awaitsFailedJob(t *api.Task) bool {
+	return slices.ContainsFunc(taskstate.Of(t).Awaits, func(name string) bool { return in.jobFailure(name) != nil })
+}
+
 func (in Input) waiting(t *api.Task) *satl.Problem {
 	awaited := taskstate.Of(t).Awaits
 	for _, name := range awaited {
