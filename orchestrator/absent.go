@@ -47,7 +47,7 @@ func (a absencePlanner) decide(sl *slot, t *api.Task) (changes []Change, next ti
 		return nil, time.Time{} // it may still serve
 	}
 	// Its node is back.
-	successors := slices.DeleteFunc(slices.Clone(live), func(o *api.Task) bool { return !a.alike(o, t) })
+	successors := slices.DeleteFunc(slices.Clone(live), func(o *api.Task) bool { return !a.alike(o, t) && !a.wouldShareData(o, t) })
 	started := best(successors) >= fitStarting
 	if started && fitness(t) < best(successors) {
 		return giveUp()
@@ -74,6 +74,13 @@ func (a absencePlanner) cannotReturn(sl *slot, t *api.Task) bool {
 // alike reports whether two tasks play the same part in their slot.
 func (a absencePlanner) alike(o, t *api.Task) bool {
 	return a.isCanary(o) == a.isCanary(t) && a.isOutdated(o) == a.outdated[t.ID]
+}
+
+// wouldShareData reports whether a task of another spec may start on an absent task's data as soon as it gets the
+// node. That permission cannot be taken back, and the rollout may have to wait before it stops the old task.
+func (a absencePlanner) wouldShareData(o, t *api.Task) bool {
+	released := o.DesiredState == api.TaskStateRunning && o.Status.State < api.TaskStateAssigned
+	return released && volumeBusy(o, t) && !a.rollout.config.startFirst
 }
 
 // succeeds reports whether a live task does the work of an absent one.
