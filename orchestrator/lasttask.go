@@ -247,7 +247,10 @@ func (s *snapshot) expectsRelief(t *api.Task) bool {
 			return false
 		}
 		waitsForStop := o.Slot == t.Slot && o.DesiredState != api.TaskStateRunning
-		if findsNoNode(o) || waitsForStop {
+		// The task's own successor gives its room up to another slot.
+		inTheWay := func(next *api.Task) bool { return next != t && next.Slot == t.Slot && s.obstructs(next, o) }
+		hopeless := findsNoNode(o) && (o.Slot == t.Slot || !slices.ContainsFunc(s.Tasks, inTheWay))
+		if hopeless || waitsForStop {
 			return false
 		}
 		return !draining(s.Nodes[o.NodeID]) && !s.misplaced(o)
