@@ -180,7 +180,27 @@ func (s *service) mayStop(p *process) bool {
 		return true
 	case node.drained.IsZero():
 		return false
+	case p.revision.Has(schedule.HostPort) && s.othersExhausted(p):
+		return true // it cannot overlap with its successor, and waiting cannot help
 	}
 	stuck := slices.ContainsFunc(s.specsOf(p), func(c schedule.Service) bool { return s.w.nodesFor(c) == 0 })
 	return stuck || allAtOnce || spec.Has(schedule.Global) || s.hasData(spec) || !within(node.deadline-time.Second, node.drained)
+}
+
+// othersExhausted reports whether crashes have spent the restart budget of every slot but that of a process.
+func (s *service) othersExhausted(p *process) bool {
+	if !s.spec.Has(schedule.Attempts) || len(s.running()) > 1 {
+		return false
+	}
+	crashes, exhausted := map[int]int{}, 0
+	for _, o := range s.processes {
+		if o.slot == p.slot || !o.crashed() || o.revision != s.spec.Revision() {
+			continue
+		}
+		crashes[o.slot]++
+		if crashes[o.slot] == s.spec[schedule.Attempts]+1 {
+			exhausted++
+		}
+	}
+	return exhausted >= s.replicas()-1
 }
