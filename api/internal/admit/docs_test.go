@@ -49,7 +49,7 @@ func TestDocsListTheLabels(t *testing.T) {
 			{healthcheck.LabelRequires, "db,cache", "failures [do not count](health/required-services.md) while one of these services is down; also a container label"},
 			{orchestrator.LabelMaxDelay, "5m", "the restart delay [doubles](health/replacement.md) with each failure in a row, up to this; at most " + maxBackoff.String()},
 			{orchestrator.LabelResetAfter, "2m", "how long a task must run for that to begin again; unset: " + orchestrator.DefaultResetAfter.String()},
-			{healthcheck.LabelNotReady, "true", "`tasks.NAME` also lists starting tasks, for clusters whose members must find each other first"},
+			{healthcheck.LabelNotReady, "true", "the service's names [also lead to starting and unhealthy tasks](dns.md#peers-that-must-meet-before-they-are-healthy), for clusters whose members must find each other first"},
 			{allocator.LabelNameVIP, "true", "the name resolves to the [virtual IP](addresses.md#virtual-ips)"},
 			{portaddr.Label, "127.0.0.1:5432:5432", "publishes these ports, separated by commas, [only on their addresses](addresses.md#ports-on-one-address); a change replaces the tasks"},
 			{orchestrator.LabelProxyProtocol, "v2", "tells tasks their [clients' addresses](../guides/ports.md#client-addresses); a change replaces the tasks"},
