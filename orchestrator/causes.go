@@ -10,6 +10,7 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 	"github.com/moby/swarmkit/v2/api/defaults"
 
+	"satld/internal/condition"
 	"satld/internal/replica"
 	"satld/internal/taskstate"
 	"satld/internal/traits"
@@ -85,7 +86,7 @@ func (s *snapshot) mustStopFirst(t *api.Task) bool {
 	if replica.Of(t) == "" && s.replicas() != 1 {
 		return false // nothing does, and large services are spared the work
 	}
-	overruled := s.updateConfig().startFirst && traits.OfService(&s.Service.Spec, t).Order == traits.StopFirst
+	overruled := s.updateConfig().startFirst && condition.Describe(&s.Service.Spec, t).Order == traits.StopFirst
 	return overruled || traits.OfTask(t).MustStopFirst()
 }
 

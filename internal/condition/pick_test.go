@@ -18,8 +18,8 @@ type pools []Pool
 
 func (p pools) Pools() []Pool { return p }
 
-// traits are the words in which the tests describe a task. Without any, it serves.
-var traits = map[string]func(*Candidate){
+// quirks are the words in which the tests describe a task. Without any, it serves.
+var quirks = map[string]func(*Candidate){
 	"ended":       func(c *Candidate) { c.Traffic, c.Stop = NoProcess, Ended },
 	"draining":    func(c *Candidate) { c.Traffic, c.Stop = Excluded, Draining },
 	"announced":   func(c *Candidate) { c.Stop = Draining },
@@ -51,7 +51,7 @@ func candidates(descriptions []string) []Candidate {
 	for i, words := range descriptions {
 		tasks[i] = Candidate{ID: fmt.Sprint(i), Member: pools{{NetworkID: "all"}, {Proto: "tcp"}}}
 		for word := range strings.FieldsSeq(words) {
-			traits[word](&tasks[i])
+			quirks[word](&tasks[i])
 		}
 	}
 	return tasks
@@ -205,7 +205,7 @@ func TestPickMovesClients(t *testing.T) {
 
 func TestPickProperties(t *testing.T) {
 	var words []string
-	for word := range traits {
+	for word := range quirks {
 		words = append(words, word)
 	}
 	slices.Sort(words)

@@ -10,7 +10,6 @@ import (
 	"github.com/docker/docker/api/types/swarm"
 	"github.com/moby/swarmkit/v2/api"
 
-	"satld/internal/condition"
 	"satld/internal/replica"
 )
 
@@ -43,7 +42,7 @@ type Seen struct {
 	ImageVolumes []string // their targets
 	HostNetwork  bool
 	Completed    bool // a task has exited with 0
-	NoListener   bool // see the function
+	NoListener   bool // see condition.NoListener
 }
 
 // OfTask describes a task by its own copy of the spec.
@@ -57,27 +56,18 @@ func OfTask(t *api.Task) Description {
 	return Describe(spec, SeenBy(t))
 }
 
-// OfService describes a stored service. tasks are those whose findings count.
+// OfService describes a stored service. tasks are those whose findings count. condition.Describe adds what their status says.
 func OfService(s *api.ServiceSpec, tasks ...*api.Task) Description {
+	return Describe(FromStore(s), SeenIn(s, tasks...))
+}
+
+// SeenIn is SeenBy for the tasks of a stored service.
+func SeenIn(s *api.ServiceSpec, tasks ...*api.Task) Seen {
 	seen := SeenBy(tasks...)
 	if replica.In(s.Annotations.Labels) == "" {
 		seen.Unnamed = nil // its next task does not get them
 	}
-	spec := FromStore(s)
-	seen.NoListener = !spec.Several && NoListener(tasks...)
-	return Describe(spec, seen)
-}
-
-// NoListener reports whether a task is known to listen on no port, and no other running one may have clients.
-func NoListener(tasks ...*api.Task) (known bool) {
-	for _, t := range tasks {
-		if condition.Of(t).NoListener {
-			known = true
-		} else if t.Status.State == api.TaskStateRunning {
-			return false
-		}
-	}
-	return known
+	return seen
 }
 
 // OfRequest describes a spec of Docker's API that has not run.

@@ -9,6 +9,7 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
+	"satld/internal/condition"
 	"satld/internal/replica"
 	"satld/internal/storepeek"
 	"satld/internal/traits"
@@ -27,7 +28,7 @@ func (k *Checker) NewDescription(next *api.ServiceSpec, current *api.Service) st
 	}
 	if !sameTasks(next, &current.Spec) {
 		k.Cluster.Store().View(func(tx store.ReadTx) {
-			seen.NoListener = traits.NoListener(traits.Current(storepeek.TasksOf(tx, current.ID))...)
+			seen.NoListener = condition.NoListener(traits.Current(storepeek.TasksOf(tx, current.ID))...)
 		})
 	}
 	if text := k.describe(next, seen); text != k.describe(&current.Spec, traits.Seen{}) {

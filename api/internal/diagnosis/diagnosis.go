@@ -158,7 +158,7 @@ func (in Input) description() string {
 	case in.local:
 		return traits.Describe(traits.Spec{Mounts: in.Service.Spec.Task.GetContainer().Mounts}, traits.SeenBy(in.Tasks...)).String()
 	case in.Selected:
-		return traits.OfService(&in.Service.Spec, traits.Current(in.Tasks)...).String()
+		return condition.Describe(&in.Service.Spec, traits.Current(in.Tasks)...).String()
 	}
 	return ""
 }
