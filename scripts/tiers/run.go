@@ -76,10 +76,12 @@ func packagesOf(s *step, tests []test) []string {
 
 // command returns a step's go command. It has no flag for the compiler, so it shares the cache with make build.
 func (r *runner) command(s *step, packages []string) (*exec.Cmd, error) {
+	timeout := "30m"
 	niceness, wrapper := "0", "env -u GOGC "+s.env
 	switch {
 	case s.priority == low:
 		niceness = "19"
+		timeout = "60m" // it gets little CPU time until the other steps have ended
 	case s.priority == lowBuild && canRaisePriority():
 		niceness, wrapper = "19", "nice -n -19 "+wrapper
 	}
@@ -93,7 +95,7 @@ func (r *runner) command(s *step, packages []string) (*exec.Cmd, error) {
 	// make vet runs vet. Binaries without symbols link faster, and the Go tools are faster with fewer collections.
 	args := []string{
 		"-n", niceness, "go", "test", "-json", "-exec", wrapper, "-vet=off", "-ldflags", "-s -w",
-		"-count=1", "-timeout", "30m", "-artifacts", "-outputdir", r.logs,
+		"-count=1", "-timeout", timeout, "-artifacts", "-outputdir", r.logs,
 	}
 	cmd := exec.Command("nice", slices.Concat(args, strings.Fields(s.flags), packages)...)
 	cmd.Env, cmd.Stderr = append(os.Environ(), "GOGC=400"), os.Stderr
