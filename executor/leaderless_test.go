@@ -11,7 +11,9 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 
 	"satld/internal/condition"
+	"satld/internal/preset"
 	"satld/internal/restart"
+	"satld/internal/traits"
 )
 
 // Without a leader an unhealthy task that may not be restarted is withdrawn and probed, also by the next daemon. It serves if it
@@ -205,4 +207,27 @@ func TestSweep(t *testing.T) {
 			}
 		}
 	})
+}
+
+// Without the managers, the other members are probably away too, and a restart would not help.
+func TestMemberWithoutLeader(t *testing.T) {
+	for source, isMember := range map[string]bool{"data{{.Task.Slot}}": true, "data": false} {
+		leaderless(t, source, func(t *testing.T, b *bench, task *api.Task) {
+			task.ServiceAnnotations.Labels = map[string]string{preset.Label: preset.Production}
+			task.Spec.GetContainer().Mounts = []api.Mount{{Type: api.MountTypeVolume, Source: source, Target: "/data"}}
+			bad := failingSwitch(b)
+			if err := prepared(t, b, task).Start(t.Context()); err != nil {
+				t.Fatal(err)
+			}
+			bad.Store(true)
+			time.Sleep(traits.MemberPatience)
+			if kept := b.j.at("kill 15") < 0; kept != isMember {
+				t.Errorf("kept: %t", kept)
+			}
+			time.Sleep(2 * time.Minute)
+			if b.j.at("kill 15") < 0 {
+				t.Error("it is never restarted")
+			}
+		})
+	}
 }

@@ -70,7 +70,7 @@ func TestBackoffSpreadsTasks(t *testing.T) {
 	p := restart.Policy{Delay: time.Second, Backoff: Backoff{Max: 100 * time.Second}}
 	fifths := map[time.Duration]int{}
 	for range 1000 {
-		id := (&snapshot{}).taskOf(&api.Service{}, slotKey{}, false).ID
+		id := (&snapshot{}).taskOf(&api.Service{}, slotKey{}).ID
 		fifths[(p.Backoff.Max-p.DelayAfter(id, 1<<63))/(5*time.Second)]++
 	}
 	for fifth := range time.Duration(5) {

@@ -212,7 +212,7 @@ func improves(own, all int) bool { return own >= 2 || own == 1 && all >= 2 }
 
 // move creates a task on another node that will take over from t.
 func (b balancePlanner) move(t *api.Task, to string) Change {
-	next := b.newTask(slotKey{number: t.Slot}, false)
+	next := b.newTask(slotKey{number: t.Slot})
 	bindToNode(next, to)
 	taskstate.Update(next, func(state *taskstate.State) { state.Rebalance.NodeID = to })
 	return replacement{b.snapshot, b.slotOf(t), forBalance, t, nil}.begin(next)

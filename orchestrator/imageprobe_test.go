@@ -39,7 +39,7 @@ func TestTasksLearnWhetherTheImageProbeFits(t *testing.T) {
 			t.Errorf("%+v: further changes: %+v", reported, again)
 		}
 		v.Tasks = v.Tasks[1:] // the knowledge outlasts the task that has reported it
-		for _, task := range []*api.Task{v.Tasks[0], newSnapshot(v, epoch).newTask(slotKey{number: 1}, false)} {
+		for _, task := range []*api.Task{v.Tasks[0], newSnapshot(v, epoch).newTask(slotKey{number: 1})} {
 			if got := guess.FitIn(task.ServiceAnnotations.Labels); got != want {
 				t.Errorf("%+v: slot %d has the fit %d, want %d", reported, task.Slot, got, want)
 			}

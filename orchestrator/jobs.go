@@ -126,7 +126,7 @@ func (j jobPlanner) usable(key jobrun.Key) bool { return !j.global() || j.accept
 
 // newAttempt returns a waiting task of the job's present spec.
 func (j jobPlanner) newAttempt(key jobrun.Key) *api.Task {
-	t := j.taskOf(j.Service, slotKey{number: key.Number, node: key.Node}, true)
+	t := j.taskOf(j.Service, slotKey{number: key.Number, node: key.Node})
 	t.JobIteration = &api.Version{Index: jobrun.Number(j.Service)}
 	taskstate.Update(t, func(state *taskstate.State) { state.Job.RunBeganAt = j.began })
 	return t

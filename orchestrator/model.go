@@ -37,7 +37,7 @@ func (s *snapshot) findModel() *api.Task {
 	}
 	previous := shallow(s.Service)
 	previous.Spec, previous.SpecVersion = *spec, version
-	model := s.taskOf(previous, slotKey{}, true)
+	model := s.taskOf(previous, slotKey{})
 	if !IsOutdated(model, s.Service, nil) {
 		return nil
 	}

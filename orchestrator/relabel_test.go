@@ -20,7 +20,7 @@ func TestClusterDefaultOfEjection(t *testing.T) {
 		if c.service != "" {
 			service.Spec.Annotations.Labels[label] = c.service
 		}
-		if got := s.taskOf(service, slotKey{}, false).ServiceAnnotations.Labels[label]; got != c.want || service.Spec.Annotations.Labels[label] != c.service {
+		if got := s.taskOf(service, slotKey{}).ServiceAnnotations.Labels[label]; got != c.want || service.Spec.Annotations.Labels[label] != c.service {
 			t.Errorf("%+v: the task has %q, and the service %v", c, got, service.Spec.Annotations.Labels)
 		}
 	}

@@ -153,5 +153,5 @@ func pendingFor(t *api.Task, kinds taskstate.Refusals) bool {
 
 // waitsInPlace reports whether a task starts only after the others of its slot, because it needs their room.
 func (states taskStates) waitsInPlace(t *api.Task) bool {
-	return t.DesiredState == api.TaskStateReady && states.stateOf(t).Placement.InPlace
+	return states.stateOf(t).Placement.Waits(t)
 }

@@ -110,7 +110,7 @@ func (r replicaPlanner) taskFor(sl *slot) *api.Task {
 		// The new spec has failed, or is not promoted yet.
 		return r.again(r.model, sl.key)
 	}
-	t := r.newTask(sl.key, true)
+	t := r.newTask(sl.key)
 	used := restartPlanner(r).deferredTally(sl)
 	leftUnproven := sl.last() != nil && r.unproven(sl.last())
 	taskstate.Update(t, func(state *taskstate.State) {

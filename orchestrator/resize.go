@@ -13,6 +13,7 @@ import (
 	"satld/internal/condition"
 	"satld/internal/storepeek"
 	"satld/internal/taskstate"
+	"satld/orchestrator/internal/placement"
 )
 
 // resizePlanner gives running tasks new limits and reservations, so that a spec that changes nothing
@@ -104,10 +105,8 @@ type amount struct{ bytes, nanoCPUs int64 }
 func (a amount) minus(b amount) amount { return amount{a.bytes - b.bytes, a.nanoCPUs - b.nanoCPUs} }
 
 func reserved(spec *api.TaskSpec) amount {
-	if spec.Resources == nil || spec.Resources.Reservations == nil {
-		return amount{}
-	}
-	return amount{spec.Resources.Reservations.MemoryBytes, spec.Resources.Reservations.NanoCPUs}
+	cpus, memory := placement.Reservation(spec)
+	return amount{bytes: memory, nanoCPUs: cpus}
 }
 
 // growth returns by how much a task reserves more than before.

@@ -182,7 +182,7 @@ func (r rolloutPlanner) startSlots() (changes []Change) {
 
 // startSlot creates the new task of a slot.
 func (r rolloutPlanner) startSlot(p *progress) Change {
-	change := r.replacing(p).begin(r.newTask(p.key, true))
+	change := r.replacing(p).begin(r.newTask(p.key))
 	stillWaits := len(r.stateOf(p.last()).Awaits) > 0
 	if stillWaits || endsByDesign(r.Service, r.Tasks) {
 		change.Create[0] = r.hold(change.Create[0])

@@ -221,10 +221,9 @@ func (s *snapshot) inScope(sl *slot) bool {
 	return !isGlobal(s.Service) || s.accepts(n) && Allows(s.Service.Spec.Task.Placement, n)
 }
 
-// newTask creates a task of the service's spec in a slot. With wait it starts
-// when a later plan says so, otherwise at once.
-func (s *snapshot) newTask(key slotKey, wait bool) *api.Task {
-	t := s.taskOf(s.Service, key, wait)
+// newTask creates a task of the service's spec in a slot. It starts when a plan says so.
+func (s *snapshot) newTask(key slotKey) *api.Task {
+	t := s.taskOf(s.Service, key)
 	s.identify(t, replica.In(s.Service.Spec.Annotations.Labels))
 	if s.canaries.holds {
 		taskstate.Update(t, func(state *taskstate.State) { state.Rollout.Canary = s.canaries.kind() })
@@ -232,15 +231,13 @@ func (s *snapshot) newTask(key slotKey, wait bool) *api.Task {
 	return t
 }
 
-func (s *snapshot) taskOf(service *api.Service, key slotKey, wait bool) *api.Task {
+func (s *snapshot) taskOf(service *api.Service, key slotKey) *api.Task {
 	t := swarm.NewTask(s.Cluster, service, key.number, key.node)
 	t.Status.Timestamp, t.ServiceAnnotations.Labels = timestamp(s.now), s.withDefaults(t.ServiceAnnotations.Labels)
 	if labels := t.ServiceAnnotations.Labels; guess.FitIn(labels).Optional() {
 		t.ServiceAnnotations.Labels = s.probeFit().Put(labels)
 	}
-	if wait {
-		t.DesiredState = api.TaskStateReady
-	}
+	t.DesiredState = api.TaskStateReady
 	return t
 }
 
@@ -248,13 +245,13 @@ func (s *snapshot) taskOf(service *api.Service, key slotKey, wait bool) *api.Tas
 // differ from the service's spec, because a restart is not an update.
 func (s *snapshot) again(old *api.Task, key slotKey) *api.Task {
 	if !s.outdated[old.ID] {
-		return s.newTask(key, true)
+		return s.newTask(key)
 	}
 	service := s.Service.Copy()
 	service.Spec.Annotations = *old.ServiceAnnotations.Copy()
 	service.Spec.Task = *SpecOf(old).Copy()
 	service.SpecVersion = s.specVersionOf(old).Copy()
-	t := s.taskOf(service, key, true)
+	t := s.taskOf(service, key)
 	s.identify(t, cmp.Or(replica.Of(old), replica.In(old.ServiceAnnotations.Labels), replica.In(s.Service.Spec.Annotations.Labels)))
 	if old.Endpoint != nil {
 		t.Endpoint = old.Endpoint.Copy()

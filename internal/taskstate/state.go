@@ -149,6 +149,9 @@ type Placement struct {
 	InPlace bool
 }
 
+// Waits reports whether InPlace still applies to its task, which the leader of an earlier release may have started.
+func (p Placement) Waits(t *api.Task) bool { return p.InPlace && t.DesiredState == api.TaskStateReady }
+
 // Refusals is a set of reasons why nodes cannot take a task.
 type Refusals uint64
 

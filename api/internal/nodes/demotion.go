@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/moby/swarmkit/v2/api"
+
+	"satld/internal/loop"
 )
 
 const (
@@ -29,10 +31,8 @@ func afterDemotion(ctx context.Context, read func() (*api.Node, error)) (*api.No
 		if !beingDemoted || !time.Now().Before(deadline) {
 			return n, nil
 		}
-		select {
-		case <-ctx.Done():
+		if !loop.Sleep(ctx, demotionPoll) {
 			return nil, ctx.Err()
-		case <-time.After(demotionPoll):
 		}
 	}
 }

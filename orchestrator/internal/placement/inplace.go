@@ -6,7 +6,6 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 
 	"satld/internal/storepeek"
-	"satld/internal/taskstate"
 )
 
 // shared is what the usage counts twice, because tasks of one slot will have it one after the other.
@@ -34,7 +33,7 @@ func (c *chooser) sharedFor(t *api.Task, inPlace bool) shared {
 	}
 	if inPlace {
 		for _, o := range c.slotMates(t) {
-			cpus, memory := reservation(o)
+			cpus, memory := Reservation(&o.Spec)
 			release(o, cpus, memory)
 			for _, p := range hostPorts(o, o.NodeID) {
 				s.ports[p]++
@@ -46,8 +45,8 @@ func (c *chooser) sharedFor(t *api.Task, inPlace bool) shared {
 			if counted[next.ID] || counted[old.ID] || c.usage.inPlace[old.ID] != nil {
 				continue
 			}
-			oldCPUs, oldMemory := reservation(old)
-			cpus, memory := reservation(next)
+			oldCPUs, oldMemory := Reservation(&old.Spec)
+			cpus, memory := Reservation(&next.Spec)
 			release(old, min(cpus, oldCPUs), min(memory, oldMemory))
 			break
 		}
@@ -69,14 +68,10 @@ func (c *chooser) slotMates(t *api.Task) (mates []*api.Task) {
 	return mates
 }
 
-func reservation(t *api.Task) (cpus, memory int64) {
-	if r := t.Spec.Resources; r != nil && r.Reservations != nil {
+// Reservation returns what a task of a spec reserves on its node.
+func Reservation(spec *api.TaskSpec) (cpus, memory int64) {
+	if r := spec.Resources; r != nil && r.Reservations != nil {
 		return r.Reservations.NanoCPUs, r.Reservations.MemoryBytes
 	}
 	return 0, 0
-}
-
-// waitsInPlace also reads the desired state, because the leader of an earlier release may have started the task.
-func waitsInPlace(t *api.Task) bool {
-	return t.DesiredState == api.TaskStateReady && taskstate.Of(t).Placement.InPlace
 }

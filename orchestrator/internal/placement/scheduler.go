@@ -131,11 +131,12 @@ func place(t *api.Task, c *chooser) {
 		return
 	}
 	node, why := c.choose(t, false)
-	inPlace := node == "" && waitsInPlace(t)
+	before := taskstate.Of(t).Placement
+	inPlace := node == "" && before.Waits(t)
 	if inPlace {
 		node, why = c.choose(t, true)
 	}
-	if result := (taskstate.Placement{Refusals: why.kinds, InPlace: inPlace}); result != taskstate.Of(t).Placement {
+	if result := (taskstate.Placement{Refusals: why.kinds, InPlace: inPlace}); result != before {
 		t.Annotations.Labels = maps.Clone(t.Annotations.Labels) // they are the store's
 		taskstate.Update(t, func(state *taskstate.State) { state.Placement = result })
 	}

@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/moby/swarmkit/v2/api"
+
+	"satld/internal/taskstate"
 )
 
 // failureMemory is how long a task's failure counts against its node.
@@ -71,7 +73,7 @@ func (u *usage) set(id string, t *api.Task) bool {
 	case t.Status.State <= api.TaskStateRunning:
 		u.placed[id] = t
 		u.count(t, 1)
-		if waitsInPlace(t) {
+		if taskstate.Of(t).Placement.Waits(t) {
 			u.inPlace[id] = t
 		}
 		return old != nil && old.Status.State == t.Status.State || !active(t) // a start makes no room
@@ -92,7 +94,7 @@ func (u *usage) count(t *api.Task, n int) {
 		l.tasks += n
 		add(l.byService, t.ServiceID, n)
 	}
-	cpus, memory := reservation(t)
+	cpus, memory := Reservation(&t.Spec)
 	l.cpus += int64(n) * cpus
 	l.memory += int64(n) * memory
 	if u.loads[t.NodeID] = l; l.tasks == 0 && l.cpus == 0 && l.memory == 0 {
