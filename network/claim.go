@@ -77,6 +77,25 @@ func (c Claim) WarnReclaimed(log *slog.Logger, addr netip.Addr, next Owner, now 
 	}
 }
 
+// LastOf returns the address that a slot has in a network, or had last. It is invalid if there is none.
+func (c Claims) LastOf(networkID string, o Owner) (last netip.Addr) {
+	later := func(a, b netip.Addr) bool {
+		if c[a].Ended != c[b].Ended {
+			return c[b].Ended
+		}
+		return cmp.Or(c[a].Since.Compare(c[b].Since), a.Compare(b)) > 0
+	}
+	for a, claim := range c {
+		if claim.NetworkID != networkID || claim.Owner != o {
+			continue
+		}
+		if !last.IsValid() || later(a, last) {
+			last = a
+		}
+	}
+	return last
+}
+
 // Excess returns the spare addresses beyond a network's limit.
 func (c Claims) Excess(networkID string, now time.Time) []netip.Addr {
 	spare := c.Spare(networkID, now)
@@ -113,10 +132,13 @@ type Service struct {
 	Named    bool     `json:",omitempty"` // its name resolves to that
 	Distinct bool     `json:",omitempty"` // no task can stand in for another
 	BySlot   bool     `json:",omitempty"` // clients address its tasks one by one, even unhealthy ones
+	// KeepsAddresses gives a task the addresses that its slot had last.
+	KeepsAddresses bool `json:",omitempty"`
 }
 
 func (s Service) equal(o Service) bool {
-	return s.VIP == o.VIP && s.Named == o.Named && s.Distinct == o.Distinct && s.BySlot == o.BySlot && slices.Equal(s.Networks, o.Networks)
+	sameIdentity := s.Distinct == o.Distinct && s.BySlot == o.BySlot && s.KeepsAddresses == o.KeepsAddresses
+	return s.VIP == o.VIP && s.Named == o.Named && sameIdentity && slices.Equal(s.Networks, o.Networks)
 }
 
 // Releases reports whether a claim of the service is no longer needed. The zero value is a removed service.

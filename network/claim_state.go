@@ -30,7 +30,11 @@ func (s *state) ended(c Claim, leased bool) bool {
 func (s *state) ofCluster(c Claim) bool { return c.ServiceID != "" && s.Networks[c.NetworkID].VNI != 0 }
 
 // kept returns the address that a plain container had last in a network, under its ID or else its name.
+// For a task it returns that of its slot, if its service keeps addresses.
 func (s *state) kept(networkID string, o Owner) (addr netip.Addr) {
+	if s.Services[o.ServiceID].KeepsAddresses {
+		return s.claims().LastOf(networkID, o)
+	}
 	if o.ContainerID == "" {
 		return addr
 	}

@@ -65,6 +65,37 @@ func TestPlainContainerKeepsItsAddress(t *testing.T) {
 	}
 }
 
+func TestReplicaKeepsItsAddress(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newFakeLinks()
+		m := open(t, t.TempDir(), f)
+		setClaims(t, m, ClusterClaims{Services: map[string]Service{"db": {Networks: []string{DefaultID}, KeepsAddresses: true}}})
+		slot := Owner{ServiceID: "db", Slot: "1"}
+		want := attachFor(t, m, "a", slot)
+		detach(t, m, "a")
+		if got := attachFor(t, m, "other", Owner{ServiceID: "db", Slot: "2"}); got == want {
+			t.Errorf("another slot has %s", got)
+		}
+		if got := attachFor(t, m, "b", slot); got != want {
+			t.Errorf("the successor has %s, want %s", got, want)
+		}
+
+		f.dying = map[string]bool{"b": true}
+		if err := m.vacate(t.Context(), want, true); err != nil || len(m.Attachments("b")) == 0 {
+			t.Errorf("late news of the first task's end has disconnected its successor: %v", err)
+		}
+		f.dying = nil
+
+		time.AfterFunc(time.Second, func() { detach(t, m, "b") })
+		if got := attachFor(t, m, "c", slot); got != want {
+			t.Errorf("after a slow detach: %s, want %s", got, want)
+		}
+		if got := attachFor(t, m, "d", slot); got == want {
+			t.Errorf("two running tasks have %s", got)
+		}
+	})
+}
+
 // In a small subnet, the address that a client still uses outlasts any number of updates.
 func TestUsedAddressIsReclaimedLast(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

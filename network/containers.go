@@ -71,6 +71,9 @@ func (c *containers) lease(ctx context.Context, containerID string, places []Pla
 			if err := c.vacate(ctx, addr, false); err != nil {
 				return nil, nil, false, err
 			}
+			if p.Owner.ServiceID != "" && !p.Addr.IsValid() { // an assigned address is awaited below
+				c.awaitDetach(ctx, addr)
+			}
 		}
 	}
 	for begun := time.Now(); ; {
@@ -94,12 +97,26 @@ func (c *containers) lease(ctx context.Context, containerID string, places []Pla
 	}
 }
 
+// awaitDetach gives a task's predecessor a moment to release an address: its end is reported first.
+func (c *containers) awaitDetach(ctx context.Context, addr netip.Addr) {
+	const limit, poll = 5 * time.Second, 20 * time.Millisecond
+	for begun := time.Now(); time.Since(begun) < limit; {
+		if _, _, held := c.file.get().holder(addr); !held || !loop.Sleep(ctx, poll) {
+			return
+		}
+	}
+}
+
 // vacate frees an address that an ended container still holds. Unless the caller knows that it has ended,
 // the system is asked.
 func (c *containers) vacate(ctx context.Context, addr netip.Addr, ended bool) error {
-	holder, a, held := c.file.get().holder(addr)
+	known := c.file.get()
+	holder, a, held := known.holder(addr)
 	if !held {
 		return nil
+	}
+	if ended && time.Since(known.Released[addr]) < reuseDelay {
+		return nil // the caller may mean the previous holder, whose successor has kept the address
 	}
 	if vacated, err := c.links.vacate(ctx, holder, wire{Attachment: a}, ended); !vacated {
 		return err

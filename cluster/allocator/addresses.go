@@ -21,21 +21,26 @@ import (
 
 // addressPool allocates addresses of one overlay network.
 type addressPool struct {
-	subnet netip.Prefix
-	used   map[netip.Addr]bool
-	recent map[netip.Addr]bool // of tasks that ended: reused only when no other is free
-	claims network.Claims
-	spare  []netip.Addr // claimed ones that can be reclaimed, in that order
-	now    time.Time    // of the pass
-	last   netip.Addr   // allocated last; the search continues after it, so that cached DNS answers do not lead to new tasks
+	networkID string
+	subnet    netip.Prefix
+	used      map[netip.Addr]bool
+	recent    map[netip.Addr]bool // of tasks that ended: reused only when no other is free
+	claims    network.Claims
+	spare     []netip.Addr // claimed ones that can be reclaimed, in that order
+	now       time.Time    // of the pass
+	last      netip.Addr   // allocated last; the search continues after it, so that cached DNS answers do not lead to new tasks
 
-	stopping map[string]bool // IDs of the services with a task that is being stopped
+	stopping map[string]bool            // IDs of the services with a task that is being stopped
+	holders  map[netip.Addr][]*api.Task // those that have not ended
 }
 
 // newAddressPool returns the pool of a network in which nodes and tasks have
 // their addresses.
 func newAddressPool(n *api.Network, subnet netip.Prefix, nodes []*api.Node, tasks []*api.Task) *addressPool {
-	a := &addressPool{subnet: subnet, used: map[netip.Addr]bool{}, recent: map[netip.Addr]bool{}, stopping: map[string]bool{}}
+	a := &addressPool{
+		networkID: n.ID, subnet: subnet, used: map[netip.Addr]bool{}, recent: map[netip.Addr]bool{},
+		stopping: map[string]bool{}, holders: map[netip.Addr][]*api.Task{},
+	}
 	up := make(map[string]bool, len(nodes))
 	for _, node := range nodes {
 		up[node.ID] = node.Status.State == api.NodeStatus_READY
@@ -53,6 +58,9 @@ func newAddressPool(n *api.Network, subnet netip.Prefix, nodes []*api.Node, task
 			}
 			live := t.Status.State <= api.TaskStateRunning
 			addr, ok := a.markUsed(at, live)
+			if ok && live {
+				a.holders[addr] = append(a.holders[addr], t)
+			}
 			if ok && live && t.DesiredState > api.TaskStateRunning && t.ServiceID != "" && up[t.NodeID] {
 				a.stopping[t.ServiceID] = true
 			}
@@ -65,8 +73,8 @@ func newAddressPool(n *api.Network, subnet netip.Prefix, nodes []*api.Node, task
 }
 
 // respect makes the pool give the addresses that a service has claimed to others only when no other is free.
-func (a *addressPool) respect(networkID string, claims network.Claims, now time.Time) {
-	a.claims, a.spare, a.now = claims, claims.Spare(networkID, now), now
+func (a *addressPool) respect(claims network.Claims, now time.Time) {
+	a.claims, a.spare, a.now = claims, claims.Spare(a.networkID, now), now
 }
 
 // MarkUsed marks the address of an attachment as used and returns it.
@@ -181,7 +189,7 @@ func planOverlays(v allocView, claims overlayClaims, now time.Time) (p overlayPl
 		}
 		subnet, _, _ := swarmspec.OverlayOf(n)
 		p.pools[n.ID] = newAddressPool(n, subnet, nodes, tasks[n.ID])
-		p.pools[n.ID].respect(n.ID, claims[n.ID], now)
+		p.pools[n.ID].respect(claims[n.ID], now)
 		overlays = append(overlays, n)
 	}
 	for _, node := range nodes {

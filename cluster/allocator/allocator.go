@@ -10,6 +10,7 @@
 //     these (network.OverlayAddr6). A container of `run` asks for its address (containers.go).
 //   - claims.go: virtual IPs, and addresses that stay with a service after their task. Nodes get
 //     them with the directory, redirect them, and report which ones clients still use.
+//   - identity.go: the replicas that keep their addresses from task to task.
 //   - volumes.go: the node that has a task's volumes.
 //   - binds.go: the node that has the data of its bind mounts, which directories.go and firstuse.go find.
 //   - unnamed.go: the unnamed volumes that the replica of a Compose service keeps.
@@ -40,6 +41,7 @@ import (
 	"satld/internal/revision"
 	"satld/internal/storewatch"
 	"satld/internal/taskstate"
+	"satld/internal/traits"
 	"satld/orchestrator"
 	"satld/raft"
 )
@@ -218,6 +220,9 @@ func planAllocation(v allocView, now time.Time) allocPlan {
 		}
 		if len(t.Networks) == 0 {
 			t.Networks = attachments(t, s, networks)
+		}
+		if s != nil && at.nodeID != "" && keepsAddresses(&s.Spec, traits.OfService(&s.Spec, placer.dirs.labelled(t)), v.claimants[s.ID].Named) {
+			inheritAddresses(t, at.nodeID, overlays.pools)
 		}
 		if full := takeAddresses(t, overlays.pools); full != "" {
 			if why := reason.NoAddressLeft.String() + full; t.Status.Err != why {

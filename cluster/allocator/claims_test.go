@@ -106,7 +106,7 @@ func TestOwnAddressIsAwaited(t *testing.T) {
 		for _, a := range []string{"10.1.1.4", "10.1.1.5", "10.1.1.6"} {
 			claims[netip.MustParseAddr(a)] = network.Claim{NetworkID: n.ID, VIP: true}
 		}
-		pool.respect(n.ID, claims, now)
+		pool.respect(claims, now)
 		if got, ok := pool.allocate("web"); ok == c.waits || ok && got.Addr() != theirs {
 			t.Errorf("%s: got %s, %t", name, got, ok)
 		}
@@ -152,7 +152,7 @@ func TestBusyServiceReusesItsOwnAddresses(t *testing.T) {
 		for range 40 {
 			now = now.Add(pause)
 			pool := newAddressPool(n, subnet, nil, nil)
-			pool.respect(n.ID, claims, now)
+			pool.respect(claims, now)
 			for range 8 {
 				got, ok := pool.allocate("busy")
 				if !ok || got.Addr() == learned || slices.Contains(old, got.Addr()) {

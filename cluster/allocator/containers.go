@@ -76,7 +76,7 @@ func attachContainer(s *store.MemoryStore, nodeID string, in Attachment, granted
 			return err
 		}
 		pool := newAddressPool(network, subnet, slices.Collect(storepeek.EachNode(tx)), slices.Collect(storepeek.EachTask(tx)))
-		pool.respect(network.ID, claims[network.ID], time.Now())
+		pool.respect(claims[network.ID], time.Now())
 		if in.Address.IsValid() {
 			if c := pool.claims[in.Address]; c.VIP {
 				return status.Errorf(codes.FailedPrecondition, "address %s in network %s is the virtual IP of service %s", in.Address, name, c.ServiceID)

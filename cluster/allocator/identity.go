@@ -3,12 +3,16 @@
 package allocator
 
 import (
+	"net/netip"
+	"slices"
 	"strings"
 
 	"github.com/moby/swarmkit/v2/api"
 
+	"satld/internal/software"
 	"satld/internal/traits"
 	"satld/network"
+	"satld/swarmspec"
 )
 
 // setIdentity records how far the address of a task must lead to that very task.
@@ -17,11 +21,55 @@ func setIdentity(service *network.Service, spec *api.ServiceSpec) {
 	if c == nil {
 		return
 	}
-	d := traits.Describe(traits.FromStore(spec), traits.Seen{})
-	members := d.Members && !d.Single
-	service.BySlot = members || strings.Contains(c.Hostname, ".Task.Slot")
-	if members && service.Named {
+	d := traits.OfService(spec)
+	service.BySlot = d.MayReplicate() || strings.Contains(c.Hostname, ".Task.Slot")
+	if d.MayReplicate() && service.Named {
 		// Proxies have the virtual IP, so none depends on the addresses of ended tasks.
 		service.Distinct = true
 	}
+	service.KeepsAddresses = keepsAddresses(spec, d, service.Named)
+}
+
+// keepsAddresses reports whether each replica passes its addresses on to its next task, because peers may know it by
+// them. Such an address leads to a task that is still starting, so other clients must have the virtual IP. Redis
+// turns them away by itself while it loads.
+func keepsAddresses(spec *api.ServiceSpec, d traits.Description, named bool) bool {
+	if d.Lifetime == traits.Job || !d.Pinned() || !d.Stores() {
+		return false
+	}
+	if !d.Single && !d.Members {
+		return false
+	}
+	rollbackOverlaps := spec.Rollback != nil && spec.Rollback.Order == api.UpdateConfig_START_FIRST && !d.MustStopFirst()
+	if d.Order != traits.StopFirst || rollbackOverlaps {
+		return false
+	}
+	c := spec.Task.GetContainer()
+	return named || software.Of(c.Image, slices.Concat(c.Command, c.Args)).Redis
+}
+
+// inheritAddresses gives a task the addresses that its slot had last. The task goes to the node with its data.
+func inheritAddresses(t *api.Task, nodeID string, pools map[string]*addressPool) {
+	for _, at := range t.Networks {
+		pool := pools[at.Network.ID]
+		if _, has := swarmspec.AttachmentAddr(at); has || pool == nil {
+			continue
+		}
+		if addr, ok := pool.inherit(t, nodeID); ok {
+			at.Addresses = []string{addr.String()}
+		}
+	}
+}
+
+// inherit returns the last address of a task's slot. The old task may still have it, but only on the same node:
+// there, the new one starts after it has ended.
+func (a *addressPool) inherit(t *api.Task, nodeID string) (netip.Prefix, bool) {
+	addr := a.claims.LastOf(a.networkID, network.Owner{ServiceID: t.ServiceID, Slot: network.SlotOf(t.Slot, t.NodeID)})
+	reclaimed := a.claims[addr].Ended && a.used[addr] // earlier in this pass
+	elsewhere := slices.ContainsFunc(a.holders[addr], func(o *api.Task) bool { return volumeNode(o) != nodeID })
+	if !addr.IsValid() || reclaimed || elsewhere {
+		return netip.Prefix{}, false
+	}
+	a.used[addr] = true
+	return netip.PrefixFrom(addr, a.subnet.Bits()), true
 }

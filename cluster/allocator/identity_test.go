@@ -3,9 +3,13 @@
 package allocator
 
 import (
+	"net/netip"
 	"testing"
+	"time"
 
 	"github.com/moby/swarmkit/v2/api"
+
+	"satld/network"
 )
 
 func TestAddressesOfMembers(t *testing.T) {
@@ -29,6 +33,74 @@ func TestAddressesOfMembers(t *testing.T) {
 		}}, nil, nil)
 		if got.BySlot != c.bySlot || got.Distinct != c.distinct {
 			t.Errorf("%s: %+v", name, got)
+		}
+	}
+}
+
+// database returns a service with one replica, a volume and a name that resolves to its virtual IP.
+func database() *api.Service {
+	container := &api.ContainerSpec{Image: "db", Mounts: []api.Mount{{Type: api.MountTypeVolume, Source: "data", Target: "/data"}}}
+	return &api.Service{ID: "db", Spec: api.ServiceSpec{
+		Annotations: api.Annotations{Name: "db", Labels: map[string]string{LabelNameVIP: "true"}},
+		Mode:        &api.ServiceSpec_Replicated{Replicated: &api.ReplicatedService{Replicas: 1}},
+		Task:        api.TaskSpec{Runtime: &api.TaskSpec_Container{Container: container}},
+	}}
+}
+
+func TestWhichReplicasKeepAddresses(t *testing.T) {
+	startFirst := &api.UpdateConfig{Order: api.UpdateConfig_START_FIRST}
+	for name, c := range map[string]struct {
+		change func(*api.ServiceSpec)
+		keeps  bool
+	}{
+		"one replica with data": {func(*api.ServiceSpec) {}, true},
+		"members": {func(s *api.ServiceSpec) {
+			s.GetReplicated().Replicas, s.Task.Placement = 3, &api.Placement{MaxReplicas: 1}
+		}, true},
+		"replicas that share a volume": {func(s *api.ServiceSpec) { s.GetReplicated().Replicas = 3 }, false},
+		"no data":                      {func(s *api.ServiceSpec) { s.Task.GetContainer().Mounts = nil }, false},
+		"a read-only volume":           {func(s *api.ServiceSpec) { s.Task.GetContainer().Mounts[0].ReadOnly = true }, false},
+		"start-first":                  {func(s *api.ServiceSpec) { s.Update = startFirst }, false},
+		"start-first rollbacks":        {func(s *api.ServiceSpec) { s.Rollback = startFirst }, false},
+		"clients without a virtual IP": {func(s *api.ServiceSpec) { s.Annotations.Labels = nil }, false},
+		"the same with Redis":          {func(s *api.ServiceSpec) { s.Annotations.Labels, s.Task.GetContainer().Image = nil, "redis:7" }, true},
+	} {
+		s := database()
+		c.change(&s.Spec)
+		if got := Claimant(s, nil, nil).KeepsAddresses; got != c.keeps {
+			t.Errorf("%s: %t", name, got)
+		}
+	}
+}
+
+func TestSuccessorInheritsAddress(t *testing.T) {
+	n, now := overlay("net", "10.1.1.0/24"), time.Unix(1e9, 0)
+	last, earlier := netip.MustParsePrefix("10.1.1.7/24"), netip.MustParseAddr("10.1.1.9")
+	owner := network.Owner{ServiceID: "db", Slot: "1"}
+	for name, c := range map[string]struct {
+		old      api.TaskState
+		node     string // of the successor
+		slot     uint64
+		inherits bool
+	}{
+		"an update":                           {api.TaskStateRunning, "n1", 1, true},
+		"a crash":                             {api.TaskStateFailed, "n1", 1, true},
+		"a moved volume":                      {api.TaskStateShutdown, "n2", 1, true},
+		"the old task may run on a lost node": {api.TaskStateRunning, "n2", 1, false},
+		"another slot":                        {api.TaskStateFailed, "n1", 2, false},
+	} {
+		old := &api.Task{
+			ServiceID: "db", Slot: 1, NodeID: "n1", Status: api.TaskStatus{State: c.old},
+			Networks: []*api.NetworkAttachment{{Network: n, Addresses: []string{last.String()}}},
+		}
+		claim := network.Claim{NetworkID: n.ID, Owner: owner}
+		if c.old > api.TaskStateRunning {
+			claim.Ended, claim.Since = true, now
+		}
+		pool := newAddressPool(n, last.Masked(), nil, []*api.Task{old})
+		pool.respect(network.Claims{last.Addr(): claim, earlier: {NetworkID: n.ID, Owner: owner, Ended: true, Since: now.Add(-time.Hour)}}, now)
+		if got, ok := pool.inherit(&api.Task{ServiceID: "db", Slot: c.slot}, c.node); ok != c.inherits || ok && got != last {
+			t.Errorf("%s: %s, %t", name, got, ok)
 		}
 	}
 }

@@ -269,7 +269,7 @@ func (p *volumePlacer) unusable(t *api.Task, name, nodeID string) string {
 
 // mayReplicate reports whether other tasks of a task's service may have copies of its data.
 func (p *volumePlacer) mayReplicate(t *api.Task) bool {
-	return slices.ContainsFunc(p.services, func(s *api.Service) bool { return s.ID == t.ServiceID && volumestate.MayReplicate(s) })
+	return slices.ContainsFunc(p.services, func(s *api.Service) bool { return s.ID == t.ServiceID && traits.OfService(&s.Spec).MayReplicate() })
 }
 
 // dataName names a volume or a source of a task for messages.

@@ -12,6 +12,7 @@ import (
 
 	"github.com/containerd/errdefs"
 	volumetypes "github.com/docker/docker/api/types/volume"
+	"github.com/moby/swarmkit/v2/api"
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
 	"satld/cluster"
@@ -21,6 +22,7 @@ import (
 	"satld/executor"
 	"satld/internal/fault"
 	"satld/internal/replica"
+	"satld/internal/traits"
 	"satld/internal/volumeapi"
 	"satld/swarmspec"
 	"satld/volume"
@@ -153,7 +155,7 @@ func (c *Catalog) CheckRemoval(nodeID string) error {
 func (c *Catalog) exceptMembers(services []string) string {
 	var names []string
 	for _, name := range services {
-		if slices.ContainsFunc(objects.ServicesNamed(c.Cluster, name), volumestate.MayReplicate) {
+		if slices.ContainsFunc(objects.ServicesNamed(c.Cluster, name), mayReplicate) {
 			names = append(names, name)
 		}
 	}
@@ -296,3 +298,5 @@ func (c *Catalog) usersOf(v volume.Volume) []volumeapi.VolumeUser {
 	}
 	return users
 }
+
+func mayReplicate(s *api.Service) bool { return traits.OfService(&s.Spec).MayReplicate() }

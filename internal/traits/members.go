@@ -28,3 +28,6 @@ func (d Description) hasMembers(spec Spec) bool {
 		return aloneOnNode || strings.Contains(data.Mount.Source, ".Task.Slot")
 	})
 }
+
+// MayReplicate reports whether there are several members, which may have copies of each other's data.
+func (d Description) MayReplicate() bool { return d.Members && !d.Single }

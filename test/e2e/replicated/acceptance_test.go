@@ -101,26 +101,28 @@ func deploySentinel(t *testing.T, env string) *cluster {
 	return c
 }
 
-// The sentinels learn the replicas' addresses from the primary, which must see the real ones.
-func TestSentinelFailsOverByAddress(t *testing.T) {
-	requireFull(t)
-	c := deploySentinel(t, "NAMES=")
-	c.cutPower(0)
-	c.awaitWrites()
+// eachSentinel runs a test with sentinels that know the servers by address, as is the default, and by name.
+func eachSentinel(t *testing.T, test func(*cluster)) {
+	t.Parallel()
+	for name, env := range map[string]string{"addresses": "NAMES=", "names": "NAMES=yes"} {
+		t.Run(name, func(t *testing.T) {
+			requireFull(t)
+			test(deploySentinel(t, env))
+		})
+	}
 }
 
-// Each new task has a new address, so only announced names outlast restarts.
 func TestSentinelThroughMaintenance(t *testing.T) {
-	requireFull(t)
-	c := deploySentinel(t, "NAMES=yes")
-	c.plannedStep("a deploy", func() { c.page.Shell(`sed -i 's/RELEASE: "1"/RELEASE: "2"/' compose.yaml; satl compose up`) })
-	c.drainInTurn()
-	c.rebootInTurn()
+	eachSentinel(t, func(c *cluster) {
+		c.plannedStep("a deploy", func() { c.page.Shell(`sed -i 's/RELEASE: "1"/RELEASE: "2"/' compose.yaml; satl compose up`) })
+		c.drainInTurn()
+		c.rebootInTurn()
+	})
 }
 
 func TestSentinelThroughFaults(t *testing.T) {
-	requireFull(t)
-	c := deploySentinel(t, "NAMES=yes")
-	c.loseInTurn()
-	c.coldStart()
+	eachSentinel(t, func(c *cluster) {
+		c.loseInTurn()
+		c.coldStart()
+	})
 }
