@@ -113,7 +113,7 @@ func serviceLabels(s schedule.Service) map[string]string {
 	// The other fields overrule the preset, so that they mean the same with it.
 	set(schedule.Preset, "satl.preset", "production")
 	set(schedule.Preset, "satl.traffic.eject", "false")
-	set(schedule.Preset, "satl.dns.vip", "false")
+	set(schedule.Preset, "satl.dns.vip", strconv.FormatBool(s.Has(schedule.Volume) || s.Has(schedule.Unnamed))) // these keep their addresses
 	if s[schedule.Preset] == schedule.PresetRules {
 		labels["satl.restart.max-delay"] = "5s"
 	}

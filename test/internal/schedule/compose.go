@@ -27,7 +27,7 @@ func (g *generator) addSharers() {
 func (g *generator) addReplica() {
 	writes := pick(g, WrittenAtStart, WrittenAtStart, WrittenAtStop, WrittenAtStop, NeverWritten)
 	order := pick(g, Setting{Preset, PresetRules}, Setting{StopFirst, 1})
-	g.addService(Cache, []Setting{{Unnamed, writes}, order}, Update, Update, Update, Scale, Scale)
+	g.addService(Cache, []Setting{{Unnamed, writes}, order, {Network, 1}}, Update, Update, Update, Scale, Scale)
 }
 
 // addRenames adds a service with data that changes its name. It is Slow, so that it still runs when its successor could start.
@@ -39,7 +39,7 @@ func (g *generator) addRenames() {
 // addMembers adds a service that must keep its quorum.
 func (g *generator) addMembers() {
 	data := Setting{Volume, pick(g, NamedVolume, NamedVolume, Directory)}
-	settings := []Setting{data, {Replicas, pick(g, 3, 3, 5)}, {Preset, PresetRules}, {StopFirst, 1}, {Parallelism, pick(g, 1, 1, 2)}}
+	settings := []Setting{data, {Replicas, pick(g, 3, 3, 5)}, {Preset, PresetRules}, {StopFirst, 1}, {Parallelism, pick(g, 1, 1, 2)}, {Network, 1}}
 	g.addService(Members, settings, Update, Update, Drain, Drain, Scale, Fail, Hang)
 }
 

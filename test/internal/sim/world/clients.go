@@ -134,7 +134,11 @@ func (c *client) learn(addrs []netip.Addr) {
 		p := c.m.processAt(a)
 		return p != nil && p.answers() && !p.recovering()
 	}
-	if !slices.ContainsFunc(addrs, serves) {
+	tasks := addrs
+	if vip := c.m.claims.virtualIP(c.s.id, c.network.ID); slices.Contains(addrs, vip) {
+		tasks = c.m.redirect(vip)
+	}
+	if !slices.ContainsFunc(tasks, serves) {
 		c.outage = time.Now()
 	}
 	if len(c.known) == 0 || time.Now().After(c.expires) {

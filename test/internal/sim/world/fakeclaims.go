@@ -70,8 +70,15 @@ func (m *machine) hasLeased(addr netip.Addr) bool {
 	return false
 }
 
-// NamedVIP returns none, because no service has the label satl.dns.vip.
-func (fakeClaims) NamedVIP(string, string) netip.Addr { return netip.Addr{} }
+func (f fakeClaims) NamedVIP(serviceID, networkID string) (vip netip.Addr) {
+	m := f.d.m
+	m.w.locked(func() {
+		if m.claims.Services[serviceID].Named {
+			vip = m.claims.virtualIP(serviceID, networkID)
+		}
+	})
+	return vip
+}
 
 func (fakeClaims) Take(context.Context, []netip.Addr, []netip.Addr) error { return nil }
 func (fakeClaims) Used([]netip.Addr)                                      {}

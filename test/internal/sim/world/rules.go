@@ -38,6 +38,16 @@ func (p *process) checkSpec(spec jail.Spec) {
 	}
 }
 
+// checkAddresses judges a process that may have inherited the addresses of another.
+func (p *process) checkAddresses() {
+	for _, o := range p.m.processes {
+		shared := slices.ContainsFunc(o.addrs, func(a netip.Addr) bool { return slices.Contains(p.addrs, a) })
+		if o != p && shared && o.listening() {
+			p.m.w.broken(sim.AsSpecified, "%v starts with an address of %v", p, o)
+		}
+	}
+}
+
 // checkPort judges the port at which a probe or a client arrives.
 func (p *process) checkPort(port, want uint16) {
 	if port != want {
@@ -50,6 +60,7 @@ func (s *service) checkStart(p *process) {
 	p.checkWriters()
 	p.checkData()
 	p.checkCopy()
+	p.checkAddresses()
 	s.w.readSpecs()
 	p.checkReplica()
 	crashes := 0
