@@ -29,6 +29,7 @@ func (l losses) update(changes map[string]change, now time.Time) (flows []redire
 		case c.now == nil || c.now.choice.Address == condition.Ended && !c.now.choice.Lost(): // it has not come back
 		case !c.now.choice.Lost():
 			delete(l, id)
+		case !hasProcess(c.old) && !hasProcess(c.now): // it may be waiting for the address of a task that is in use
 		case c.old == nil || !c.old.choice.Lost():
 			l[id] = loss{c.now, now.Add(lostAfter)}
 		}
@@ -50,6 +51,8 @@ func (l losses) update(changes map[string]change, now time.Time) (flows []redire
 	}
 	return flows, addrs
 }
+
+func hasProcess(r *record) bool { return r != nil && r.choice.Traffic != condition.NoProcess }
 
 // next returns when the first task is due, or limit if that is earlier.
 func (l losses) next(limit time.Time) time.Time {

@@ -61,15 +61,24 @@ func inheritAddresses(t *api.Task, nodeID string, pools map[string]*addressPool)
 	}
 }
 
-// inherit returns the last address of a task's slot. The old task may still have it, but only on the same node:
-// there, the new one starts after it has ended.
+// inherit returns the last address of a task's slot. An old task may still have it, if that is on the same node and ends first.
 func (a *addressPool) inherit(t *api.Task, nodeID string) (netip.Prefix, bool) {
 	addr := a.claims.LastOf(a.networkID, network.Owner{ServiceID: t.ServiceID, Slot: network.SlotOf(t.Slot, t.NodeID)})
 	reclaimed := a.claims[addr].Ended && a.used[addr] // earlier in this pass
-	elsewhere := slices.ContainsFunc(a.holders[addr], func(o *api.Task) bool { return volumeNode(o) != nodeID })
-	if !addr.IsValid() || reclaimed || elsewhere {
+	mayOverlap := slices.ContainsFunc(a.holders[addr], func(o *api.Task) bool { return volumeNode(o) != nodeID || !endsBefore(o, t) })
+	if !addr.IsValid() || reclaimed || mayOverlap {
 		return netip.Prefix{}, false
 	}
 	a.used[addr] = true
 	return netip.PrefixFrom(addr, a.subnet.Bits()), true
+}
+
+// endsBefore reports whether a task of a stop-first service ends before the next one of its slot starts.
+func endsBefore(old, next *api.Task) bool {
+	if old.DesiredState > api.TaskStateRunning {
+		return true
+	}
+	// The orchestrator takes the order from the old task, which may lack the unnamed volume of the next.
+	sameOrder := traits.OfTask(old).MustStopFirst() || !traits.OfTask(next).MustStopFirst()
+	return next.DesiredState == api.TaskStateReady && sameOrder
 }

@@ -99,7 +99,14 @@ func TestSuccessorInheritsAddress(t *testing.T) {
 		}
 		pool := newAddressPool(n, last.Masked(), nil, []*api.Task{old})
 		pool.respect(network.Claims{last.Addr(): claim, earlier: {NetworkID: n.ID, Owner: owner, Ended: true, Since: now.Add(-time.Hour)}}, now)
-		if got, ok := pool.inherit(&api.Task{ServiceID: "db", Slot: c.slot}, c.node); ok != c.inherits || ok && got != last {
+		next := &api.Task{ServiceID: "db", Slot: c.slot, DesiredState: api.TaskStateRunning}
+		if c.old == api.TaskStateRunning {
+			if got, ok := pool.inherit(next, c.node); ok {
+				t.Errorf("%s: a task that starts at once gets %s", name, got)
+			}
+		}
+		next.DesiredState = api.TaskStateReady
+		if got, ok := pool.inherit(next, c.node); ok != c.inherits || ok && got != last {
 			t.Errorf("%s: %s, %t", name, got, ok)
 		}
 	}
