@@ -106,15 +106,15 @@ func (w *loadWatch) add(p *gaugedProbe, r probe.Result) {
 	mayOverlap := p.settings.Kind.Connects() || rec.Preset || rec.FailOpen
 	if load.SymptomOf(r) == load.TimedOut && mayOverlap {
 		p.gauge.AddTimeout(r)
-		w.probeLate(p)
+		w.probeLate(p, p.gauge.AddLate)
 	} else {
 		p.gauge.Add(r)
 	}
 	w.publish(p, r)
 }
 
-// probeLate starts a late probe, unless one runs. w.mu must be held.
-func (w *loadWatch) probeLate(p *gaugedProbe) {
+// probeLate starts a late probe, unless one runs, and passes its result to add. w.mu must be held.
+func (w *loadWatch) probeLate(p *gaugedProbe, add func(probe.Result)) {
 	if p.late != nil {
 		return
 	}
@@ -129,9 +129,15 @@ func (w *loadWatch) probeLate(p *gaugedProbe) {
 		w.mu.Lock()
 		defer w.mu.Unlock()
 		p.late = nil
-		if ctx.Err() == nil {
-			p.gauge.AddLate(r)
-			w.publish(p, r)
+		if ctx.Err() != nil {
+			return
+		}
+		add(r)
+		w.publish(p, r)
+		wasBusy := w.c.record().Preset && time.Since(w.overloadAt) < overloadShown
+		if wasBusy && p.gauge.LateError(r) {
+			// Each timeout now counts as that error, and only a late probe can show that it has ended.
+			w.probeLate(p, p.gauge.AddRepeated)
 		}
 	})
 }

@@ -75,6 +75,20 @@ func (g *Gauge) AddLate(r probe.Result) {
 	g.wasLate, g.timeouts = true, 0
 }
 
+// LateError reports whether the result that was just added is an error for which no regular probe would have waited.
+func (g *Gauge) LateError(r probe.Result) bool {
+	return g.last == Broken && r.End.Sub(r.Start) >= g.Timeout
+}
+
+// AddRepeated takes the result of a late probe that has followed a late error. A prompt answer explains no timeout.
+func (g *Gauge) AddRepeated(r probe.Result) {
+	if r.End.Sub(r.Start) < g.Timeout {
+		g.Add(r)
+		return
+	}
+	g.AddLate(r)
+}
+
 // passLasts returns how long the last pass is evidence of success. A probe gets into a full queue only by chance.
 func (g *Gauge) passLasts() time.Duration {
 	if g.full.After(g.passed) {

@@ -93,6 +93,20 @@ func TestLoadExcusesNoAnswerOfReadiness(t *testing.T) {
 	}
 }
 
+func TestRepeatedLateProbe(t *testing.T) {
+	for took, want := range map[time.Duration]condition.Load{time.Millisecond: condition.Stalled, 6 * time.Second: condition.Calm} {
+		g := Gauge{Readiness: true}
+		now := play(&g, "late-200 timed_out late-503")
+		r := probe.Result{Start: now, End: now.Add(took), Outcome: "503", ExitCode: 1}
+		g.AddRepeated(r)
+		again := g.LateError(r)
+		play(&g, "timed_out")
+		if got := Of(&g); got != want || again != (want == condition.Calm) {
+			t.Errorf("a timeout after an error in %v: load %d, want %d; probed again: %t", took, got, want, again)
+		}
+	}
+}
+
 func TestSlowProbeMayVary(t *testing.T) {
 	for took, busy := range map[time.Duration]bool{6 * time.Second: false, 9 * time.Second: true} {
 		g := Gauge{Timeout: 12 * time.Second}
