@@ -11,10 +11,14 @@ func (n *Node) Heard() (at time.Time, overdue bool) {
 	if m.cloneOf != "" {
 		return time.Time{}, true
 	}
-	if t := m.agent; t != nil {
-		if a := t.running.Load(); a != nil {
-			return a.Heard()
-		}
+	if m.agent == nil {
+		return time.Time{}, false
+	}
+	if !m.unheardSince.IsZero() && !m.agent.registered.Load() {
+		return m.unheardSince, true
+	}
+	if a := m.agent.running.Load(); a != nil {
+		return a.Heard()
 	}
 	return time.Time{}, false
 }

@@ -79,12 +79,14 @@ type membership struct {
 
 	keeper *keys.Keeper
 
-	locked      bool        // this manager needs the unlock key; see openLocked
-	cloneOf     string      // the address of the original, if this machine is a clone; see runClone
-	addressGone atomic.Bool // the machine does not have the advertised address
-	moved       time.Time   // when this membership began, if the last one had another address
-	closing     sync.Once
-	closed      chan struct{}
+	locked  bool   // this manager needs the unlock key; see openLocked
+	cloneOf string // the address of the original, if this machine is a clone; see runClone
+	// unheardSince is set if the node had no leader when its address changed, to when it last heard from one.
+	unheardSince time.Time
+	addressGone  atomic.Bool // the machine does not have the advertised address
+	moved        time.Time   // when this membership began, if the last one had another address
+	closing      sync.Once
+	closed       chan struct{}
 }
 
 // openMembership opens the node that the state directory describes. With an empty directory,

@@ -123,6 +123,11 @@ func (n *Node) open(ctx context.Context, ended error) error {
 	if n.unlock = nil; !m.locked {
 		n.cfg.ForceNewCluster = false // it applies only once
 	}
+	if changed.to != "" {
+		if at, overdue := n.Heard(); overdue {
+			m.unheardSince = at
+		}
+	}
 	n.current.Store(m)
 	return nil
 }

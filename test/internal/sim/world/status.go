@@ -91,7 +91,7 @@ func (w *world) watchStatus() {
 		w.locked(func() {
 			for _, l := range looks {
 				w.checkDisksTold(l)
-				tooRecent := within(stranding/2, l.status.Leaderless) && !l.m.moving() // at a new address, it counts from 0 as after a restart
+				tooRecent := within(stranding/2, l.status.Leaderless)
 				if l.m.stranded() && (l.err != nil || len(l.status.Problems) == 0 || tooRecent || l.status.Leaderless.IsZero()) {
 					w.broken(sim.Told, "%v has no leader, and its status says %q, %v", l.m.name, l.status.Problems, l.err)
 				}
