@@ -45,6 +45,27 @@ func TestScaleDownLeavesReachableTasks(t *testing.T) {
 	}
 }
 
+func TestScaleDownAwaitsRepair(t *testing.T) {
+	for name, c := range map[string]struct {
+		change  func(View)
+		removed int
+	}{
+		"one task stays for n3": {func(View) {}, 2},
+		"the path works":        {func(v View) { v.Nodes["n3"].Description = nil }, 3},
+		"the time is over":      {func(v View) { v.Service.Meta.UpdatedAt = timestamp(epoch.Add(-repairPatience)) }, 3},
+		"n3 is drained":         {func(v View) { v.Nodes["n3"].Spec.Availability = api.NodeAvailabilityDrain }, 3},
+		"scaled to 0":           {func(v View) { v.Service.Spec.GetReplicated().Replicas = 0 }, 4},
+	} {
+		v := besideCut(t, 1, "n1", "n2", "n3", "n3")
+		v.Service.Meta.UpdatedAt = timestamp(epoch)
+		c.change(v)
+		changes, next := replicaPlanner{newSnapshot(v, epoch)}.plan()
+		if waits := c.removed < 3; len(changes) != c.removed || next.IsZero() == waits {
+			t.Errorf("%s: %d tasks are removed, want %d; the next look is at %v", name, len(changes), c.removed, next)
+		}
+	}
+}
+
 func TestRebalanceStrandsNoNode(t *testing.T) {
 	for idle, moves := range map[string]int{"n2": 1, "n3": 0} {
 		v := besideCut(t, 1, "n1")

@@ -41,8 +41,8 @@
 //  9. drainPlanner creates and removes stand-ins for tasks on draining nodes, and changes Drain. When a stand-in
 //     may take over, it replaces the old task as restartPlanner does.
 //  10. reliefPlanner creates stand-ins for the unhealthy tasks of a service with the preset.
-//  11. replicaPlanner creates tasks in empty slots, and removes those of surplus slots. For a global service it
-//     stops the tasks of nodes that are not eligible, and deletes those of removed nodes.
+//  11. replicaPlanner creates tasks in empty slots, and removes those of surplus slots (see awaitingRepair). For a
+//     global service it stops the tasks of nodes that are not eligible, and deletes those of removed nodes.
 //  12. balancePlanner creates a task on a node that has fewer, if the service wants that. It then stops the old
 //     task or the new one, and changes Rebalance.
 //

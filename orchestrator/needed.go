@@ -5,12 +5,26 @@ package orchestrator
 import (
 	"maps"
 	"slices"
+	"time"
 
 	"github.com/moby/swarmkit/v2/api"
 
 	"satld/internal/replica"
+	"satld/internal/storepeek"
 	"satld/orchestrator/internal/placement"
+	"satld/swarmspec"
 )
+
+// repairPatience is how long a scale-down waits for a broken data path. It has to end, because clients wait for it.
+const repairPatience = 5 * time.Minute
+
+// cuts returns the broken data paths. Only the client's end may know of one, and View.Nodes can lack a node without tasks.
+func (v View) cuts() placement.Cuts {
+	if v.tx != nil {
+		return placement.CutsOf(storepeek.Nodes(v.tx))
+	}
+	return placement.CutsOf(slices.Collect(maps.Values(v.Nodes)))
+}
 
 // coverage says which clients a set of tasks leaves out. A client needs a task in its own network, on a
 // node to which its data path works.
@@ -44,7 +58,7 @@ func inNetwork(t *api.Task, id string) bool {
 
 // keepNeeded reorders the candidates of a scale-down, so that as many clients as possible reach one of the first ones.
 func (s *snapshot) keepNeeded(all []*candidate, kept int) {
-	covered := coverage{cuts: placement.CutsOf(slices.Collect(maps.Values(s.Nodes)))}
+	covered := coverage{cuts: s.cuts()}
 	for _, n := range s.Service.Spec.Task.Networks {
 		if slices.ContainsFunc(all, func(c *candidate) bool { return s.servesIn(c.best, n.Target) }) {
 			covered.networks = append(covered.networks, n.Target)
@@ -80,6 +94,42 @@ func (s *snapshot) mayStayInstead(c, better *candidate, first bool) bool {
 		return s.standing(c.best) == dependable
 	}
 	return s.standing(c.best) >= onTrial
+}
+
+// awaitingRepair returns the surplus slots that stay for now, because some node has a data path to no other.
+func (s *snapshot) awaitingRepair() map[slotKey]bool {
+	waited := s.now.Sub(swarmspec.Time(s.Service.Meta.UpdatedAt)).Abs()
+	if len(s.surplus) == 0 || waited >= repairPatience || s.hasMembers() {
+		return nil
+	}
+	var hosts []string
+	for _, t := range s.Tasks {
+		if s.standing(t) >= onTrial && !s.surplus[slotKey{number: t.Slot}] {
+			hosts = append(hosts, t.NodeID)
+		}
+	}
+	if len(hosts) == 0 {
+		return nil // spareLast decides
+	}
+	cuts, waiting := s.cuts(), map[slotKey]bool{}
+	for _, sl := range s.slots {
+		if !s.surplus[sl.key] {
+			continue
+		}
+		if t := firstOf(sl.tasks, s.mayAwaitRepair); t != nil && cuts.Needed(hosts, t.NodeID) {
+			waiting[sl.key], hosts = true, append(hosts, t.NodeID)
+		}
+	}
+	return waiting
+}
+
+// mayAwaitRepair reports whether a task serves in an overlay network, and only the scale-down wants it to stop.
+func (s *snapshot) mayAwaitRepair(t *api.Task) bool {
+	if len(t.Networks) == 0 || s.standing(t) < onTrial {
+		return false
+	}
+	mustLeave := draining(s.Nodes[t.NodeID]) || s.nodeLost(t)
+	return !mustLeave && !s.outdated[t.ID] && !s.isCanary(t)
 }
 
 func (s *snapshot) servesIn(t *api.Task, networkID string) bool {

@@ -28,11 +28,16 @@ func (r replicaPlanner) plan() (changes []Change, next time.Time) {
 	if isGlobal(r.Service) {
 		return r.planGlobal(), time.Time{}
 	}
+	waiting := r.awaitingRepair()
+	if len(waiting) > 0 {
+		next = r.now.Add(reportTime) // the report of a node without tasks causes no look
+	}
 	byNumber := map[uint64]*slot{}
 	occupied := uint64(0)
 	for _, sl := range r.slots {
 		byNumber[sl.key.number] = sl
 		switch {
+		case waiting[sl.key]:
 		case r.surplus[sl.key]:
 			changes = append(changes, r.empty(sl)...)
 		case r.occupied(sl):
@@ -51,7 +56,7 @@ func (r replicaPlanner) plan() (changes []Change, next time.Time) {
 		changes = append(changes, r.fill(sl, slotKey{number: number}))
 		occupied++
 	}
-	return changes, time.Time{}
+	return changes, next
 }
 
 // planGlobal keeps one task of a global service on each eligible node.

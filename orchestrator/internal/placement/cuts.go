@@ -54,3 +54,8 @@ func (c Cuts) Stranded(hosts []string, more string) (n int) {
 	}
 	return n
 }
+
+// Needed reports whether some node reaches none of hosts, which must not be empty, but reaches one more.
+func (c Cuts) Needed(hosts []string, more string) bool {
+	return c.Stranded(hosts, more) < c.Stranded(hosts[1:], hosts[0])
+}
