@@ -33,7 +33,7 @@ const (
 	LongRequest
 	Overload
 
-	// Known issues. They last as long as their cause, so each has steps that show it: see Steps.
+	// Known issues. Each has steps that show it: see Steps.
 	NoDaemon
 	CutOff
 	Stranded
@@ -86,7 +86,7 @@ func (e Excuse) Steps() string { return knownIssues[e] }
 var knownIssues = [excuses]string{
 	NoDaemon:  "without-satld.steps",
 	CutOff:    "without-manager.steps",
-	Stranded:  "scale-down-behind-broken-path.steps",
+	Stranded:  "stop-first-behind-broken-path.steps",
 	WrongPort: "wrong-port-beside-right.steps",
 }
 
@@ -100,7 +100,8 @@ func KnownIssues() (all []Excuse) {
 	return all
 }
 
-// Limit returns the longest time for which a client of a service may need the excuse after one event.
+// Limit returns the longest time for which a client of a service may need the excuse after one event. For NoDaemon,
+// CutOff and WrongPort, that event is the end of the schedule's fault.
 func (e Excuse) Limit(spec schedule.Service) Limit {
 	return [excuses]Limit{
 		Crash:        AtOnce,
@@ -119,5 +120,9 @@ func (e Excuse) Limit(spec schedule.Service) Limit {
 		CachedName:   NameTTL,
 		LongRequest:  Grace(spec),
 		Overload:     Return(spec).then(LateProbe).then(Withdrawal(spec, Hangs)),
+		NoDaemon:     Withdrawal(spec, Hangs),
+		CutOff:       Repair.then(ManagerSwitch),
+		Stranded:     Drain,
+		WrongPort:    StopNotice,
 	}[e]
 }

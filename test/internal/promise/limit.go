@@ -61,6 +61,11 @@ var (
 	NameTTL = Limit{Promised: 5 * time.Second}
 	// Drain, in docs/reference/health/stopping.md: "but for at most 20 s". The hand-over follows.
 	Drain = Limit{20 * time.Second, 3 * time.Second}
+	// StopNotice, in docs/reference/known-issues.md: a node without a manager "delays each planned stop on other
+	// nodes by up to 30 seconds".
+	StopNotice = Limit{30 * time.Second, time.Second}
+	// ScaleDownWait, on the same page: a scale-down "waits up to 5 minutes for the repair".
+	ScaleDownWait = Limit{Promised: 5 * time.Minute}
 	// LateProbe, in docs/reference/health/overload.md: "one more probe waits for up to 30 s".
 	LateProbe = Limit{Promised: 30 * time.Second}
 	// AfterOutage, in docs/reference/known-issues.md: "satld waits 10 seconds before it resets connections".

@@ -32,6 +32,7 @@ func TestManualHasThePromises(t *testing.T) {
 		{Repair, "cluster.md", "Traffic returns within %v seconds of a repair"},
 		{Reset, "health/broken-tasks.md", "reset the connections to its tasks within %v seconds"},
 		{ManagerSwitch, "known-issues.md", "can take %v seconds to switch"},
+		{StopNotice, "known-issues.md", "on other nodes by up to %v seconds"},
 		{NewAddress, "cluster.md", "use the new address within %v seconds"},
 		{Drain, "health/stopping.md", "but for at most %v s"},
 		{LateProbe, "health/overload.md", "waits for up to %v s"},
@@ -59,9 +60,6 @@ func TestExcusesAreDocumented(t *testing.T) {
 
 func TestEveryExcuseExpires(t *testing.T) {
 	for e := None + 1; e.Avoidable(); e++ {
-		if e.KnownIssue() {
-			continue
-		}
 		limit := e.Limit(schedule.Default).Allowed()
 		if limit <= 0 || limit > time.Minute {
 			t.Errorf("%q has the limit %v, want at most a minute from the manual", e, limit)

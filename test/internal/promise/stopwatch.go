@@ -26,7 +26,7 @@ type Use struct {
 // Expired records a use, and reports whether the client has needed that excuse for longer than its limit.
 func (s *Stopwatch) Expired(u Use) bool {
 	e := u.Excuse
-	if e == None || e.KnownIssue() || !e.Avoidable() {
+	if e == None || !e.Avoidable() {
 		return false
 	}
 	if s.begun[e] <= u.Event {

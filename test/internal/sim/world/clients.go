@@ -218,7 +218,7 @@ func (c *client) ask() {
 func (c *client) fail(t target, chosen bool) {
 	w := c.s.w
 	excuse, healthy := c.excuse(t)
-	excuse = c.limit(excuse)
+	excuse = c.limit(excuse, t)
 	if excuse == promise.None {
 		w.tally.Failed[excuse]++
 		w.broken(sim.Request, "%v %s, although %v is healthy", c, c.describe(t), healthy)

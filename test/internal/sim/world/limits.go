@@ -8,34 +8,76 @@ import (
 
 	"satld/internal/loop"
 	"satld/test/internal/promise"
+	"satld/test/internal/schedule"
 )
 
-// limit returns an excuse while it is within its time. After that it returns the known issue that prolongs it, or promise.None.
-func (c *client) limit(e promise.Excuse) promise.Excuse {
+// limit returns the excuse for a target while it is within its time. After that it returns the known issue that prolongs
+// it, or promise.None.
+func (c *client) limit(e promise.Excuse, t target) promise.Excuse {
 	w := c.s.w
 	if w.move != nil && (e == promise.Reconnecting || e == promise.NoManager) {
 		e = promise.Moving
 	}
-	use := promise.Use{Excuse: e, At: time.Since(w.begun), Event: c.lastEvent().Sub(w.begun), Specs: c.s.specs}
-	if !c.stopwatch.Expired(use) {
+	event := c.lastEvent()
+	if e == promise.NoDaemon {
+		event = loop.Later(event, c.m.asleep)
+	}
+	if e == promise.WrongPort && t.p.stillWanted() {
+		event = time.Now()
+	}
+	if !c.stopwatch.Expired(promise.Use{Excuse: e, At: time.Since(w.begun), Event: event.Sub(w.begun), Specs: c.s.specs}) {
 		return e
 	}
-	awaitsDaemon := e == promise.SilentNode || e == promise.Recovering
-	if awaitsDaemon && slices.ContainsFunc(c.s.running(), func(p *process) bool { return !p.m.awake() }) {
-		return promise.NoDaemon
+	issue := c.prolongedBy(e, t)
+	if issue == promise.None {
+		w.logf("    %v has outlasted its excuse: %v", c, e)
 	}
-	awaitsManager := e == promise.NoManager || e == promise.Moving || e == promise.Stopping
-	if awaitsManager && slices.ContainsFunc(w.machines, c.missesNewsThrough) {
-		return promise.CutOff
+	return issue
+}
+
+// prolongedBy returns the known issue for which an excuse outlasts its limit, or promise.None. Its fault must be
+// on the node of the client, of the target or of a task that could have answered.
+func (c *client) prolongedBy(e promise.Excuse, t target) promise.Excuse {
+	var hosts []*machine
+	for _, p := range c.s.processes {
+		if p == t.p || c.couldUse(p) {
+			hosts = append(hosts, p.m)
+		}
 	}
-	w.logf("    %v has outlasted its excuse: %v", c, e)
+	switch e {
+	case promise.SilentNode, promise.Recovering:
+		if slices.ContainsFunc(c.s.processes, func(p *process) bool { return c.couldUse(p) && !p.m.awake() }) {
+			return promise.NoDaemon
+		}
+	case promise.NoManager, promise.Moving, promise.Stopping, promise.Stranded, promise.WrongPort:
+		cutOff := func(m *machine) bool { return m.lacksManager() && pending(promise.CutOff.Limit(c.s.spec), m.hindered) }
+		if cutOff(c.m) || slices.ContainsFunc(hosts, cutOff) {
+			return promise.CutOff
+		}
+	}
 	return promise.None
 }
 
-// missesNewsThrough reports whether a machine lacks a manager, and has the client or a task of its service.
-func (c *client) missesNewsThrough(m *machine) bool {
-	hasTask := slices.ContainsFunc(c.s.running(), func(p *process) bool { return p.m == m })
-	return m.lacksManager() && (m == c.m || hasTask)
+// faultHidesLeader reports whether a fault of the schedule can keep the machine from a leader. It does not ask
+// whether there is one, so an election that takes too long excuses nothing.
+func (m *machine) faultHidesLeader() bool {
+	if !m.awake() || m.seeksLeader() {
+		return true
+	}
+	managers := slices.DeleteFunc(slices.Clone(m.w.machines), func(o *machine) bool { return !o.wasManager })
+	return slices.ContainsFunc(managers, func(o *machine) bool {
+		return !o.awake() || !m.reaches(o) || count(managers, o.reaches) < len(managers)
+	})
+}
+
+// stillWanted reports whether a process with a wrong port runs at the operator's wish, or awaits its turn in a rollout.
+func (p *process) stillWanted() bool {
+	s := p.service
+	if !p.ordered.IsZero() {
+		return false
+	}
+	keptByNode := s.spec.Has(schedule.Global) && !p.m.spec.active
+	return s.spec[schedule.App] == schedule.WrongPort || s.unfinished || keptByNode
 }
 
 // lastEvent returns when satld last got something new to react to for the client.

@@ -49,6 +49,7 @@ type machine struct {
 	// When each of these was last the case.
 	asleep, woken, led, unled, unready, left, unmanaged time.Time
 	informed                                            time.Time              // it did not lack a manager
+	hindered                                            time.Time              // see faultHidesLeader
 	alone, linked                                       time.Time              // it reached no other machine, or some
 	separated, carried                                  map[*machine]time.Time // by the link or the data path, or by neither
 	apart, together                                     map[*machine]time.Time
@@ -130,6 +131,9 @@ func (m *machine) observe() {
 		m.lostManager = now
 	}
 	m.managers = managers
+	if m.faultHidesLeader() {
+		m.hindered = now
+	}
 	if !m.lacksManager() {
 		m.informed = now
 	}

@@ -25,7 +25,7 @@ func (c *client) strandedBy(p *process) bool {
 func (c *client) canReach(p *process) bool { return c.m.carries(p.m) && c.servedBy(p) }
 
 // hadAlternative reports whether clients depend on a process that was just told to stop, while the leader
-// could have chosen one on which none depends.
+// could have waited, or chosen one on which none depends.
 func (s *service) hadAlternative(p *process) bool {
 	if s.hasData(s.spec) || s.spec.Has(schedule.Canaries) || !s.pathsKnown() {
 		return false
@@ -34,7 +34,22 @@ func (s *service) hadAlternative(p *process) bool {
 	if slices.ContainsFunc(tasks, (*process).inDoubt) || !s.dependsOn(p, tasks) {
 		return false
 	}
+	if s.couldWait(p, tasks) {
+		return true
+	}
 	return slices.ContainsFunc(tasks, func(o *process) bool { return s.couldStopInstead(o, p) && !s.dependsOn(o, tasks) })
+}
+
+// couldWait reports whether a scale-down has stopped the only one of some tasks to which a client has a data path, before its time.
+func (s *service) couldWait(p *process, tasks []*process) bool {
+	emptiesSlot := p.surplus && count(s.running(), func(o *process) bool { return o.slot == p.slot }) == 1
+	upToDate := !p.outdated && p.revision == s.spec.Revision()
+	if !emptiesSlot || !upToDate || !within(promise.ScaleDownWait.Promised-tick, s.changed) {
+		return false
+	}
+	return slices.ContainsFunc(s.clients, func(c *client) bool {
+		return c.canReach(p) && count(tasks, func(o *process) bool { return c.m.carries(o.m) }) == 1
+	})
 }
 
 // inDoubt reports whether the leader may rank a process by more than who reaches it.

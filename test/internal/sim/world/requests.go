@@ -54,7 +54,7 @@ func (p *process) accept(c *client) {
 func (c *client) overflow(p *process) {
 	excuse := promise.NoHealthyTask
 	if slices.ContainsFunc(c.s.processes, func(o *process) bool { return o != p && c.countsOn(o) }) {
-		excuse = c.limit(promise.Overload)
+		excuse = c.limit(promise.Overload, target{p: p})
 	}
 	c.s.w.tally.Failed[excuse]++
 	if excuse == promise.None {

@@ -19,6 +19,7 @@ type service struct {
 	changed           time.Time          // by the last command or rollback
 	paused            bool               // a failure had paused its update when it was last scaled
 	showsPause        bool               // the store says that a failure has paused it
+	unfinished        bool               // the store says that a rollout is under way, held or paused
 	rollsBack         bool
 	waived            bool // a rollback or an update has done without a migration
 	proven            bool // an update has completed without a failure

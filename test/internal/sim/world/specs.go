@@ -123,6 +123,7 @@ func (s *service) read(stored *api.Service) {
 	s.stopped = stopmark.In(nil, stored.Spec.Task.Placement.Constraints)
 	u := stored.UpdateStatus
 	s.showsPause = u != nil && u.State == api.UpdateStatus_PAUSED && !reason.CanariesHeld.In(u.Message)
+	s.unfinished = u != nil && u.State != api.UpdateStatus_COMPLETED && u.State != api.UpdateStatus_ROLLBACK_COMPLETED
 	s.rollsBack = u != nil && u.State >= api.UpdateStatus_ROLLBACK_STARTED
 	s.waived = s.waived || s.rollsBack || s.spec.Has(schedule.Migration) && !spec.Has(schedule.Migration)
 	if u != nil {
