@@ -58,6 +58,7 @@ func (p *process) harmAfter(d time.Duration, op schedule.Op) {
 		p.m.w.locked(func() {
 			if p.listening() {
 				harm([]*process{p}, op, forever)
+				p.observe() // as after a step: a stop may be judged before the next tick
 			}
 		})
 	})
