@@ -26,7 +26,10 @@ const (
 )
 
 // addressChanged ends a membership. The next one advertises the new address.
-type addressChanged struct{ to string }
+type addressChanged struct {
+	to      string
+	vacated string // the last one, if no original of this machine has answered there
+}
 
 func (e addressChanged) Error() string { return "this node's address changed to " + e.to }
 
@@ -144,7 +147,7 @@ func (m *membership) watchAddress(ctx context.Context) error {
 			// It may only seem to be alone, and would give up the address that it has just taken for its first peer.
 		case v.best != m.advertise:
 			m.log.Info("address changed", "from", m.advertise, "to", v.best)
-			return addressChanged{v.best}
+			return m.leaveAddress(ctx, v)
 		case !v.gone:
 			settled = v.record.settled()
 			if settled && !located { // only once, because it is slow with many interfaces
@@ -159,6 +162,16 @@ func (m *membership) watchAddress(ctx context.Context) error {
 		failing = err != nil
 	}
 	return nil
+}
+
+// leaveAddress asks for an original at the old address while this membership still runs. Usually nothing answers, and
+// between two memberships the node would notice no lost machine or task for all of that wait.
+func (m *membership) leaveAddress(ctx context.Context, v addressView) addressChanged {
+	changed := addressChanged{to: v.best}
+	if v.gone && len(v.record.peerHosts()) > 0 && !m.clones.IsCloneOf(ctx, m.advertise) {
+		changed.vacated = m.advertise
+	}
+	return changed
 }
 
 // recordLocation records the advertised address with its location, and reports whether it has done so.

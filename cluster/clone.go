@@ -33,7 +33,7 @@ func (m *membership) findOriginal(ctx context.Context) (string, error) {
 	if err != nil || !elsewhere {
 		return "", err
 	}
-	if m.clones.IsCloneOf(ctx, record.Address) {
+	if record.Address != m.cfg.vacated && m.clones.IsCloneOf(ctx, record.Address) {
 		return record.Address, nil
 	}
 	if record.Address != m.advertise {

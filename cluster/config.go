@@ -74,6 +74,7 @@ type Config struct {
 
 	reports        *peers.ReportSequence   // of this run of the daemon
 	paths          *peertraffic.PathMemory // likewise
+	vacated        string                  // see addressChanged
 	shutdown       chan struct{}           // closed by Node.AnnounceShutdown
 	compact        uint64                  // log entries per snapshot, for tests; 0 is raft's default
 	proposeTimeout time.Duration           // of a write, for tests; 0 is raft's default

@@ -203,7 +203,7 @@ func (m *membership) connect(joined bool) (err error) {
 	m.traffic = peertraffic.New(peertraffic.Config{
 		Self: self, Host: cmp.Or(m.record.get().DataPath, hostOf(m.advertise)), Table: cfg.Traffic, Reports: cfg.reports, Settings: cfg.NodeHealth, Reach: cfg.Reach,
 		Conns: m.conns, Sockets: cfg.Sockets, Remotes: m.broker.Remotes(), Managers: m.managers.otherAddrs, Store: m.store, Manager: m.raft != nil, Log: log,
-		File: dirsOf(cfg.StateDir).routes, Tunnels: cfg.Tunnels, Memory: cfg.paths,
+		File: dirsOf(cfg.StateDir).routes, Tunnels: cfg.Tunnels, Memory: cfg.paths, Moved: !m.moved.IsZero(),
 		Stale: func() bool { leader, _ := m.raft.Leader(); return leader == "" || m.quorum.Behind() },
 	})
 	m.ready = &readiness{self: self, raft: m.raft, calls: m.calls, applied: applied, loaded: make(chan struct{})}

@@ -116,7 +116,9 @@ func (n *Node) open(ctx context.Context, ended error) error {
 	if last := n.current.Load(); last != nil && !last.locked {
 		n.unlock = append(n.unlock, last.id.File.UnlockKey())
 	}
-	m, err := openMembership(withLogger(ctx, n.log), n.cfg, n.log, n.listener.Next(), advertise, clone.Original, n.unlock)
+	cfg := n.cfg
+	cfg.vacated = changed.vacated
+	m, err := openMembership(withLogger(ctx, n.log), cfg, n.log, n.listener.Next(), advertise, clone.Original, n.unlock)
 	if err != nil {
 		return err
 	}

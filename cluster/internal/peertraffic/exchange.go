@@ -65,6 +65,7 @@ type Config struct {
 	Reach    func(peers.Reach) // gets the overlay addresses on other nodes; may be nil
 	Tunnels  Tunnels           // nil: data paths are not checked
 	Memory   *PathMemory       // optional
+	Moved    bool              // this node has just got another address
 	Conns    Conns
 	Sockets  rpc.Sockets // nil: those of this machine
 	Remotes  remotes.Remotes

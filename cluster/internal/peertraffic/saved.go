@@ -21,6 +21,9 @@ const (
 	// restoreAfter is how long a node that starts waits for a current directory before it uses the saved one.
 	// Meanwhile the packet filter keeps the rules of the last daemon.
 	restoreAfter = time.Second
+	// restoreAfterMove takes its place at a new address. The leader has yet to learn of that, and no lost
+	// machine is found without a directory.
+	restoreAfterMove = 100 * time.Millisecond
 	// The pause after a write is restFactor times as long as its encoding, which grows with the cluster.
 	restFactor                = 100
 	shortestRest, longestRest = 250 * time.Millisecond, 5 * time.Second
@@ -83,7 +86,11 @@ func (t *Exchange) withVerdicts(page peers.Page) peers.Page {
 // restore makes the observer begin with the saved directory if no current one arrives, and reports whether
 // it did. A manager does not pass that on to workers, which may know more.
 func (t *Exchange) restore(ctx context.Context) bool {
-	bounded, cancel := context.WithTimeout(ctx, restoreAfter)
+	wait := restoreAfter
+	if t.Moved {
+		wait = restoreAfterMove
+	}
+	bounded, cancel := context.WithTimeout(ctx, wait)
 	defer cancel()
 	if t.File == "" {
 		return false
