@@ -176,7 +176,9 @@ func (s *snapshot) candidateOf(sl *slot) *candidate {
 	if !s.outdated[c.best.ID] {
 		c.rank++
 	}
-	if replica.Of(c.best) != "" && traits.OfTask(c.best).MustStopFirst() {
+	// A successor gets the volumes only after its creation, so the tasks before it count too.
+	hasData := func(t *api.Task) bool { return replica.Of(t) == replica.Of(c.best) && traits.OfTask(t).MustStopFirst() }
+	if replica.Of(c.best) != "" && slices.ContainsFunc(sl.tasks, hasData) {
 		c.rank = math.MaxInt // no other slot has its data
 	}
 	return c

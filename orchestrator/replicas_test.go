@@ -10,6 +10,8 @@ import (
 
 	"github.com/moby/swarmkit/v2/api"
 	"github.com/moby/swarmkit/v2/manager/state/store"
+
+	"satld/internal/replica"
 )
 
 var epoch = time.Unix(1_700_000_000, 0)
@@ -292,5 +294,17 @@ func TestTaskCreatedDuringRollout(t *testing.T) {
 		if next := planReplicas(v)[0].Create[0]; label(next, LabelRollout) != "" {
 			t.Errorf("%s, task removed: planned %+v", c.name, next)
 		}
+	}
+}
+
+func TestScaleDownKeepsDataDuringRestart(t *testing.T) {
+	id := replica.NewID()
+	crashed, successor := taskAt(1, "n1", api.TaskStateFailed, time.Minute), taskAt(1, "", api.TaskStateNew, 0)
+	crashed.DesiredState, successor.DesiredState, successor.ID = api.TaskStateShutdown, api.TaskStateReady, "successor"
+	crashed.Annotations.Labels = id.Put(map[string]string{replica.LabelVolumes: replica.Volumes{"/data": "volume"}.String()})
+	successor.Annotations.Labels = id.Put(nil)
+	v := View{Service: serviceOf(1), Nodes: upNodes("n1"), Tasks: []*api.Task{crashed, successor, taskAt(2, "n1", api.TaskStateRunning, time.Hour)}}
+	if surplus := newSnapshot(v, epoch).surplus; !surplus[slotKey{number: 2}] {
+		t.Errorf("surplus slots: %v, want the one without the data", surplus)
 	}
 }
