@@ -117,7 +117,7 @@ func (w *world) resolveNames() {
 				if c.way != byName || !c.m.awake() {
 					continue
 				}
-				table, asker, name := c.m.daemon.table, c.addr, s.name+"."+c.network.Name
+				table, asker, name := c.m.daemon.table, c.addr, c.name()
 				lookups = append(lookups, func() {
 					addrs, _ := table.Lookup(asker, name)
 					w.locked(func() { c.learn(addrs) })
@@ -128,6 +128,16 @@ func (w *world) resolveNames() {
 	for _, lookup := range lookups {
 		lookup()
 	}
+}
+
+// name returns what the client asks DNS for. It has only borrowed a task's address, and a task may resolve its own
+// service to itself even while it is out of traffic. "tasks." lists the same endpoints without that rule.
+func (c *client) name() string {
+	name := c.s.name + "." + c.network.Name
+	if p := c.m.processAt(c.addr); p != nil && p.service == c.s && !p.routed {
+		return "tasks." + name
+	}
+	return name
 }
 
 // learn records what the name resolves to. The client keeps an answer with addresses for its whole TTL.
