@@ -83,9 +83,6 @@ func (c *client) canRun() bool {
 		return false
 	}
 	for _, p := range c.m.processes {
-		if c.way == byName && p.service == c.s && c.m.claims.Services[c.s.id].Named {
-			continue // it would be a peer, which gets the addresses of members even if these are lost
-		}
 		if i := slices.IndexFunc(p.addrs, c.network.Subnet.Contains); i >= 0 && p.listening() {
 			c.addr = p.addrs[i]
 			return true

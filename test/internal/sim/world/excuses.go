@@ -132,7 +132,11 @@ func (c *client) excuseSilentNode(p *process) promise.Excuse {
 func (c *client) excuseBrokenLink(p *process) promise.Excuse {
 	unplugged := p.m.isolated() && !c.m.isolated()
 	if unplugged || p.m.off {
-		if pending(promise.MachineLoss, p.m.linked, c.m.alone, c.m.asleep) {
+		changed := c.m.alone // when the client's machine last lost or regained all others
+		if c.m.isolated() {
+			changed = c.m.linked
+		}
+		if pending(promise.MachineLoss, p.m.linked, changed, c.m.asleep) {
 			return promise.LostMachine
 		}
 		return promise.None

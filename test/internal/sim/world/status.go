@@ -90,6 +90,7 @@ func (w *world) watchStatus() {
 		}
 		w.locked(func() {
 			for _, l := range looks {
+				l.m.observe() // the answer may have waited for an election, which no tick has seen yet
 				w.checkDisksTold(l)
 				tooRecent := within(stranding/2, l.status.Leaderless)
 				if l.m.stranded() && (l.err != nil || len(l.status.Problems) == 0 || tooRecent || l.status.Leaderless.IsZero()) {
