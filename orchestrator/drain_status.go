@@ -131,7 +131,7 @@ func drainStep(v View, t *api.Task) (step DrainStep, detail string) {
 
 // successorText describes the task that follows one of a draining node.
 func successorText(v View, t *api.Task) string {
-	text := "its successor is " + strings.ToLower(t.Status.State.String())
+	text := "its successor is " + strings.ToLower(max(t.Status.State, api.TaskStatePending).String()) // "new" would not say that it waits
 	if n := v.Nodes[t.NodeID]; n != nil && n.Description != nil {
 		text += " on " + n.Description.Hostname
 	}

@@ -69,6 +69,7 @@ func (k *Checker) Service(ctx context.Context, spec *swarm.ServiceSpec, current 
 	admitted.Warnings = append(admitted.Warnings, canaryWarnings(spec, onHost)...)
 	admitted.Warnings = append(admitted.Warnings, k.encryptionWarnings(grpcSpec)...)
 	admitted.Warnings = append(admitted.Warnings, escape.Lines(hostAccessWarnings(current, grpcSpec))...)
+	admitted.Warnings = append(admitted.Warnings, majorityWarnings(current, grpcSpec)...)
 	return grpcSpec, admitted, nil
 }
 
@@ -91,6 +92,7 @@ func (k *Checker) Preview(spec *swarm.ServiceSpec, current *api.Service) (next *
 		return nil, nil, err
 	}
 	admitted.Warnings = append(admitted.Warnings, k.deviceWarnings(spec)...)
+	admitted.Warnings = append(admitted.Warnings, majorityWarnings(current, next)...)
 	return next, append(admitted.Warnings, escape.Lines(hostAccessWarnings(current, next))...), nil
 }
 
