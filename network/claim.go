@@ -78,6 +78,7 @@ func (c Claim) WarnReclaimed(log *slog.Logger, addr netip.Addr, next Owner, now 
 }
 
 // LastOf returns the address that a slot has in a network, or had last. It is invalid if there is none.
+// An owner without a slot stands for all slots of its service.
 func (c Claims) LastOf(networkID string, o Owner) (last netip.Addr) {
 	later := func(a, b netip.Addr) bool {
 		if c[a].Ended != c[b].Ended {
@@ -86,7 +87,10 @@ func (c Claims) LastOf(networkID string, o Owner) (last netip.Addr) {
 		return cmp.Or(c[a].Since.Compare(c[b].Since), a.Compare(b)) > 0
 	}
 	for a, claim := range c {
-		if claim.NetworkID != networkID || claim.Owner != o {
+		if claim.NetworkID != networkID || claim.ServiceID != o.ServiceID || claim.VIP {
+			continue
+		}
+		if o.Slot != "" && claim.Slot != o.Slot {
 			continue
 		}
 		if !last.IsValid() || later(a, last) {

@@ -34,6 +34,28 @@ func (t *Table) serviceAddrs(m *matches) (addrs []netip.Addr) {
 			addrs = to.at.appendAddrs(addrs)
 		}
 	}
+	if addrs == nil {
+		return t.lastAddrs(m)
+	}
+	return addrs
+}
+
+// lastAddrs returns, for Redis and Sentinel, the address of a peer that does not serve. Like the virtual IP that it
+// stands for, it always resolves. A Sentinel that cannot resolve the primary during a failover records that server
+// twice, and then refuses its own configuration at the next start.
+func (t *Table) lastAddrs(m *matches) (addrs []netip.Addr) {
+	if m.asker == nil || !m.asker.Software.Redis {
+		return nil
+	}
+	for _, to := range m.targets {
+		if m.fromService(to.record) || !t.fromPeer(m.query, to) {
+			continue
+		}
+		claims := t.currentClaims(false).claims
+		if last := claims.LastOf(to.at.NetworkID, network.Owner{ServiceID: to.ServiceID}); last.IsValid() {
+			addrs = Endpoint{Addr: last, Addr6: claims[last].Addr6}.appendAddrs(addrs)
+		}
+	}
 	return addrs
 }
 

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"satld/internal/software"
+	"satld/network"
 )
 
 func TestWhoGetsTheVirtualIP(t *testing.T) {
@@ -43,4 +44,22 @@ func TestWhoGetsTheVirtualIP(t *testing.T) {
 
 func TestSuccessorResolvesItsSlotToItself(t *testing.T) {
 	expectName(t, table(t, task(1, serving), task(2, inSlot(1))), 2, "web.1", 2)
+}
+
+func TestSentinelResolvesAPrimaryThatIsAway(t *testing.T) {
+	const peer, client, kept = 50, 51, 7
+	for image, want := range map[string][]byte{"redis": {kept}, "shop": nil} {
+		runs := func(b *Backend) { b.Software = software.Of(image, nil) }
+		tab := Snapshot{
+			Backends: []Backend{task(peer, service("other"), runs), task(client, service("proxy"))},
+			Services: map[string][]Backend{"web": {task(0, runs)}},
+		}.Table()
+		tab.cfg.Addresses = &fakeAddresses{claims: network.Claims{
+			addr(kept): {NetworkID: "front", Owner: network.Owner{ServiceID: "s-web", Slot: "1"}, Ended: true},
+			addr(100):  {NetworkID: "front", Owner: network.Owner{ServiceID: "s-web"}, VIP: true},
+		}}
+		tab.forgetClaims()
+		expectName(t, tab, peer, "web", want...)
+		expectName(t, tab, client, "web")
+	}
 }

@@ -114,6 +114,7 @@ func eachSentinel(t *testing.T, test func(*cluster)) {
 
 func TestSentinelThroughMaintenance(t *testing.T) {
 	eachSentinel(t, func(c *cluster) {
+		c.step("a crash of the primary", func() { c.page.Shell("satl kill cache_redis1") })
 		c.plannedStep("a deploy", func() { c.page.Shell(`sed -i 's/RELEASE: "1"/RELEASE: "2"/' compose.yaml; satl compose up`) })
 		c.drainInTurn()
 		c.rebootInTurn()

@@ -81,7 +81,7 @@ func (r redis) read(ctx context.Context, slot int) ([]string, error) {
 	return r.call(ctx, fmt.Sprintf("redis%d:6379", slot), "SMEMBERS numbers")
 }
 
-// Each sentinel must reach both replicas and both other sentinels.
+// Each sentinel must reach both replicas and both other sentinels, and know each only once.
 func (r redis) canFailOver(ctx context.Context) error {
 	for slot := 1; slot <= members; slot++ {
 		for list, healthyFlags := range map[string]string{"replicas": "slave", "sentinels": "sentinel"} {
@@ -89,13 +89,16 @@ func (r redis) canFailOver(ctx context.Context) error {
 			if err != nil {
 				return err
 			}
-			healthy := 0
+			healthy, known := 0, 0
 			for i := 0; i+1 < len(fields); i += 2 {
+				if fields[i] == "flags" {
+					known++
+				}
 				if fields[i] == "flags" && fields[i+1] == healthyFlags {
 					healthy++
 				}
 			}
-			if healthy < members-1 {
+			if healthy != members-1 || known != healthy {
 				return fmt.Errorf("sentinel%d reaches %d %s: %s", slot, healthy, list, fields)
 			}
 		}
