@@ -69,11 +69,13 @@ func (s *service) checkRemovedSlot(p *process) {
 	}
 }
 
-// fewestReplicasFor returns the lowest number of replicas since a process was created.
+// fewestReplicasFor returns the lowest number of replicas since the task of a process was created.
 func (s *service) fewestReplicasFor(p *process) int {
 	fewest := s.replicas()
-	for _, spec := range s.specs[p.specs:] {
-		fewest = min(fewest, spec[schedule.Replicas])
+	for i, spec := range s.specs {
+		if !s.specTimes[i].Before(p.planned) {
+			fewest = min(fewest, spec[schedule.Replicas])
+		}
 	}
 	return fewest
 }

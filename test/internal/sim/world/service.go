@@ -16,6 +16,7 @@ type service struct {
 	version           uint64 // in the store
 	spec              schedule.Service
 	specs             []schedule.Service // all so far
+	specTimes         []time.Time        // when each was read
 	changed           time.Time          // by the last command or rollback
 	paused            bool               // a failure had paused its update when it was last scaled
 	showsPause        bool               // the store says that a failure has paused it
@@ -105,6 +106,7 @@ func (s *service) change(spec schedule.Service) {
 	hasCanaries := spec.Has(schedule.Canaries) && !s.rollsBack // a rollback may name a revision that was never promoted
 	s.held = s.held && hasCanaries && !spec.Has(schedule.PromoteAfter)
 	s.spec, s.specs, s.changed = spec, append(s.specs, spec), time.Now()
+	s.specTimes = append(s.specTimes, s.changed)
 }
 
 // unpromoted reports whether a process runs the version that awaits its promotion.
