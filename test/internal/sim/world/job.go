@@ -38,6 +38,7 @@ type job struct {
 	version uint64
 	run     uint64
 	runs    map[uint64]time.Time // when each was started
+	counted time.Time            // since when the schedule counts; schedule.ComposeStart moves that
 	places  map[string]place     // by task ID
 
 	asked      uint64 // runs that the operator has asked for, and that have not been seen
@@ -81,7 +82,7 @@ func (j *job) interval() time.Duration { return time.Duration(j.spec[schedule.Ev
 
 // late reports whether a scheduled run should have begun.
 func (j *job) late() bool {
-	return !j.stopped && j.interval() > 0 && !within(j.interval(), j.runs[j.run])
+	return !j.stopped && j.interval() > 0 && !within(j.interval(), j.counted)
 }
 
 func (j *job) read(tx store.ReadTx, stored *api.Service) {
@@ -112,14 +113,17 @@ func (j *job) read(tx store.ReadTx, stored *api.Service) {
 	j.stopped = stopmark.In(stored.Spec.Annotations.Labels, nil)
 	scheduled := j.interval() > 0 && (!wasStopped || !j.stopped)
 	added := run - j.run
-	if due := scheduled && began.Sub(j.runs[j.run]) > j.interval()-time.Second; due {
+	if due := scheduled && began.Sub(j.counted) > j.interval()-time.Second; due {
 		added -= min(added, 1)
 	}
 	if added > j.asked {
 		j.w.broken(sim.JobDue, "run %d is neither due nor asked for", run)
 	}
 	j.asked -= added
-	j.version, j.run, j.runs[run] = stored.Meta.Version.Index, run, began
+	j.version, j.run, j.counted = stored.Meta.Version.Index, run, began
+	if j.runs[run].IsZero() {
+		j.runs[run] = began
+	}
 }
 
 // start runs a process of the job.
