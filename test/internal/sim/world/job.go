@@ -74,9 +74,13 @@ func (j *job) asksForRun(next schedule.Service) bool {
 		return false
 	case next != j.spec, j.rolledBack, next.Has(schedule.Timeout):
 		return true
+	case j.w.refusals() > 0 && slices.ContainsFunc(j.w.machines, j.wasFullInRun):
+		return true // a full disk has failed an attempt before it had a process
 	}
 	return slices.ContainsFunc(j.processes, func(p *process) bool { return p.exit.Code != 0 || p.givenUp() })
 }
+
+func (j *job) wasFullInRun(m *machine) bool { return m.disk.freed.After(j.runs[j.run]) }
 
 func (j *job) interval() time.Duration { return time.Duration(j.spec[schedule.Every]) * time.Minute }
 
