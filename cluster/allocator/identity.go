@@ -78,6 +78,9 @@ func endsBefore(old, next *api.Task) bool {
 	if old.DesiredState > api.TaskStateRunning {
 		return true
 	}
+	if next.DesiredState > api.TaskStateRunning {
+		return true // it never starts, and an address of its own would become the slot's last
+	}
 	// The orchestrator takes the order from the old task, which may lack the unnamed volume of the next.
 	sameOrder := traits.OfTask(old).MustStopFirst() || !traits.OfTask(next).MustStopFirst()
 	return next.DesiredState == api.TaskStateReady && sameOrder

@@ -105,6 +105,11 @@ func TestSuccessorInheritsAddress(t *testing.T) {
 				t.Errorf("%s: a task that starts at once gets %s", name, got)
 			}
 		}
+		// A successor is removed when the old task's node returns.
+		next.DesiredState = api.TaskStateRemove
+		if !endsBefore(old, next) {
+			t.Errorf("%s: a cancelled task would get another address", name)
+		}
 		next.DesiredState = api.TaskStateReady
 		if got, ok := pool.inherit(next, c.node); ok != c.inherits || ok && got != last {
 			t.Errorf("%s: %s, %t", name, got, ok)

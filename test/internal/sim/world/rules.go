@@ -46,6 +46,20 @@ func (p *process) checkAddresses() {
 			p.m.w.broken(sim.AsSpecified, "%v starts with an address of %v", p, o)
 		}
 	}
+	n, attached := p.m.networkOf(p.revision)
+	if !attached || p.service.name != schedule.Members || p.revision[schedule.Volume] != schedule.NamedVolume {
+		return
+	}
+	for _, o := range slices.Backward(p.service.processes) {
+		if o == p || o.slot != p.slot {
+			continue
+		}
+		lost := slices.ContainsFunc(o.addrs, func(a netip.Addr) bool { return n.Subnet.Contains(a) && !slices.Contains(p.addrs, a) })
+		if lost && o.m == p.m {
+			p.m.w.broken(sim.AsSpecified, "%v lacks the address of %v", p, o)
+		}
+		return
+	}
 }
 
 // checkPort judges the port at which a probe or a client arrives.
