@@ -61,20 +61,20 @@ func inheritAddresses(t *api.Task, nodeID string, pools map[string]*addressPool)
 	}
 }
 
-// inherit returns the last address of a task's slot. An old task may still have it, if that is on the same node and ends first.
+// inherit returns the last address of a task's slot. An old task may still have it, if both take turns on one node.
 func (a *addressPool) inherit(t *api.Task, nodeID string) (netip.Prefix, bool) {
 	addr := a.claims.LastOf(a.networkID, network.Owner{ServiceID: t.ServiceID, Slot: network.SlotOf(t.Slot, t.NodeID)})
-	reclaimed := a.claims[addr].Ended && a.used[addr] // earlier in this pass
-	mayOverlap := slices.ContainsFunc(a.holders[addr], func(o *api.Task) bool { return volumeNode(o) != nodeID || !endsBefore(o, t) })
+	reclaimed := a.used[addr] && len(a.holders[addr]) == 0 // by another slot, earlier in this pass
+	mayOverlap := slices.ContainsFunc(a.holders[addr], func(o *api.Task) bool { return volumeNode(o) != nodeID || !takeTurns(o, t) })
 	if !addr.IsValid() || reclaimed || mayOverlap {
 		return netip.Prefix{}, false
 	}
-	a.used[addr] = true
+	a.used[addr], a.holders[addr] = true, append(a.holders[addr], t)
 	return netip.PrefixFrom(addr, a.subnet.Bits()), true
 }
 
-// endsBefore reports whether a task of a stop-first service ends before the next one of its slot starts.
-func endsBefore(old, next *api.Task) bool {
+// takeTurns reports whether two tasks in one slot of a stop-first service never run at the same time.
+func takeTurns(old, next *api.Task) bool {
 	if old.DesiredState > api.TaskStateRunning {
 		return true
 	}
@@ -83,5 +83,6 @@ func endsBefore(old, next *api.Task) bool {
 	}
 	// The orchestrator takes the order from the old task, which may lack the unnamed volume of the next.
 	sameOrder := traits.OfTask(old).MustStopFirst() || !traits.OfTask(next).MustStopFirst()
-	return next.DesiredState == api.TaskStateReady && sameOrder
+	oneWaits := old.DesiredState == api.TaskStateReady || next.DesiredState == api.TaskStateReady
+	return oneWaits && sameOrder
 }

@@ -107,12 +107,15 @@ func TestSuccessorInheritsAddress(t *testing.T) {
 		}
 		// A successor is removed when the old task's node returns.
 		next.DesiredState = api.TaskStateRemove
-		if !endsBefore(old, next) {
+		if !takeTurns(old, next) {
 			t.Errorf("%s: a cancelled task would get another address", name)
 		}
 		next.DesiredState = api.TaskStateReady
-		if got, ok := pool.inherit(next, c.node); ok != c.inherits || ok && got != last {
-			t.Errorf("%s: %s, %t", name, got, ok)
+		next.NodeID = c.node
+		for _, cause := range []string{"a restart", "an update in the same pass"} {
+			if got, ok := pool.inherit(next.Copy(), c.node); ok != c.inherits || ok && got != last {
+				t.Errorf("%s, %s: %s, %t", name, cause, got, ok)
+			}
 		}
 	}
 }
