@@ -221,7 +221,7 @@ func planAllocation(v allocView, now time.Time) allocPlan {
 		if len(t.Networks) == 0 {
 			t.Networks = attachments(t, s, networks)
 		}
-		if s != nil && at.nodeID != "" && keepsAddresses(&s.Spec, traits.OfService(&s.Spec, placer.dirs.labelled(t)), v.claimants[s.ID].Named) {
+		if s != nil && mayHaveData(t) && keepsAddresses(&s.Spec, traits.OfService(&s.Spec, placer.dirs.labelled(t)), v.claimants[s.ID].Named) {
 			inheritAddresses(t, at.nodeID, overlays.pools)
 		}
 		if full := takeAddresses(t, overlays.pools); full != "" {

@@ -48,7 +48,7 @@ func keepsAddresses(spec *api.ServiceSpec, d traits.Description, named bool) boo
 	return named || software.Of(c.Image, slices.Concat(c.Command, c.Args)).Redis
 }
 
-// inheritAddresses gives a task the addresses that its slot had last. The task goes to the node with its data.
+// inheritAddresses gives a task the addresses that its slot had last. nodeID has its data, or is "" if that is lost.
 func inheritAddresses(t *api.Task, nodeID string, pools map[string]*addressPool) {
 	for _, at := range t.Networks {
 		pool := pools[at.Network.ID]
@@ -65,7 +65,9 @@ func inheritAddresses(t *api.Task, nodeID string, pools map[string]*addressPool)
 func (a *addressPool) inherit(t *api.Task, nodeID string) (netip.Prefix, bool) {
 	addr := a.claims.LastOf(a.networkID, network.Owner{ServiceID: t.ServiceID, Slot: network.SlotOf(t.Slot, t.NodeID)})
 	reclaimed := a.used[addr] && len(a.holders[addr]) == 0 // by another slot, earlier in this pass
-	mayOverlap := slices.ContainsFunc(a.holders[addr], func(o *api.Task) bool { return volumeNode(o) != nodeID || !takeTurns(o, t) })
+	mayOverlap := slices.ContainsFunc(a.holders[addr], func(o *api.Task) bool {
+		return nodeID == "" || volumeNode(o) != nodeID || !takeTurns(o, t)
+	})
 	if !addr.IsValid() || reclaimed || mayOverlap {
 		return netip.Prefix{}, false
 	}

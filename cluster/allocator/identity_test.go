@@ -83,11 +83,12 @@ func TestSuccessorInheritsAddress(t *testing.T) {
 		slot     uint64
 		inherits bool
 	}{
-		"an update":                           {api.TaskStateRunning, "n1", 1, true},
-		"a crash":                             {api.TaskStateFailed, "n1", 1, true},
-		"a moved volume":                      {api.TaskStateShutdown, "n2", 1, true},
-		"the old task may run on a lost node": {api.TaskStateRunning, "n2", 1, false},
-		"another slot":                        {api.TaskStateFailed, "n1", 2, false},
+		"an update":                             {api.TaskStateRunning, "n1", 1, true},
+		"a crash":                               {api.TaskStateFailed, "n1", 1, true},
+		"a moved volume":                        {api.TaskStateShutdown, "n2", 1, true},
+		"the old task may run on a lost node":   {api.TaskStateRunning, "n2", 1, false},
+		"the same without a place for the next": {api.TaskStateRunning, "", 1, false},
+		"another slot":                          {api.TaskStateFailed, "n1", 2, false},
 	} {
 		old := &api.Task{
 			ServiceID: "db", Slot: 1, NodeID: "n1", Status: api.TaskStatus{State: c.old},
