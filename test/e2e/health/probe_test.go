@@ -86,6 +86,9 @@ func killedAtTimeout(t *testing.T, d *harness.Daemon, name string, hc *container
 			if slices.ContainsFunc(all, func(q harness.Proc) bool { return q.Pid == p.Ppid }) || zombie(p) {
 				continue
 			}
+			if p.Args == "" {
+				continue // it has exited while the list was read, so its child may be listed as an orphan
+			}
 			live++
 			if first[p.Pid].IsZero() {
 				first[p.Pid] = now
