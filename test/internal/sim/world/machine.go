@@ -192,6 +192,7 @@ func (m *machine) losePower() {
 		for _, p := range s.processes {
 			m.saved[p] = loop.Later(m.saved[p], p.knownTo[m])
 			delete(p.knownTo, m)
+			delete(p.clients, m)
 		}
 	}
 	clear(m.leases)

@@ -48,6 +48,7 @@ func (w *world) answered(step schedule.Step) {
 	w.readSpecs()
 	if s := w.serviceNamed(step.Service); s != nil {
 		s.askedBack = false
+		s.release() // the next command may undo this one before a tick
 	}
 }
 
