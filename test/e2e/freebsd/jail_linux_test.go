@@ -59,7 +59,7 @@ func TestDyingJailsDoNotDelayTasks(t *testing.T) {
 
 // checkRemovedJailsUntouched checks in the log of commands that no jail was
 // entered after its removal and that no name was used twice. A probe that was
-// due when a jail ended unexpectedly may come too late; it must be refused.
+// due when a jail ended unexpectedly may come too late; it must be refused, unless satld has killed it first.
 func (r *testHost) checkRemovedJailsUntouched() {
 	r.t.Helper()
 	removed := make(map[string]bool)
@@ -77,7 +77,8 @@ func (r *testHost) checkRemovedJailsUntouched() {
 			}
 			made[name] = true
 		case c.Tool == "ocijail" && slices.Contains(c.Args, "exec"):
-			if name := c.Args[slices.Index(c.Args, "exec")+1]; removed[name] && c.Exit != 1 {
+			const refused, killed = 1, -1
+			if name := c.Args[slices.Index(c.Args, "exec")+1]; removed[name] && c.Exit != refused && c.Exit != killed {
 				r.t.Errorf("a removed jail was entered (exit %d): %s", c.Exit, line)
 			}
 		}
