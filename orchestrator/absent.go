@@ -80,7 +80,9 @@ func (a absencePlanner) alike(o, t *api.Task) bool {
 // node. That permission cannot be taken back, and the rollout may have to wait before it stops the old task.
 func (a absencePlanner) wouldShareData(o, t *api.Task) bool {
 	released := o.DesiredState == api.TaskStateRunning && o.Status.State < api.TaskStateAssigned
-	return released && volumeBusy(o, t) && !a.rollout.config.startFirst
+	follows := o.NodeID == "" && traits.OfTask(t).Pinned() // it learns of a directory only when it is allocated
+	sameData := volumeBusy(o, t) || follows
+	return released && sameData && !a.rollout.config.startFirst
 }
 
 // succeeds reports whether a live task does the work of an absent one.
