@@ -117,7 +117,7 @@ func TestUnchangedVolumeIsNoData(t *testing.T) {
 	}
 }
 
-// Redis may write its first file when it is stopped, and by then its successor runs.
+// Redis may write its first file when it is stopped, and by then its successor runs. It listens, or else the preset would stop it first.
 func TestFirstWriteAtTheStopIsKept(t *testing.T) {
 	s := newShop(t)
 	s.write(`services:
@@ -126,7 +126,7 @@ func TestFirstWriteAtTheStopIsKept(t *testing.T) {
     deploy: *quick
     volumes: [/data]
     stop_signal: SIGTERM
-    command: [sh, -c, "trap 'cat /tmp/memory >/data/dump; exit' TERM; touch /tmp/ready; sleep 1000 & wait"]
+    command: [sh, -c, "trap 'cat /tmp/memory >/data/dump; exit' TERM; httpd -p 80 && touch /tmp/ready; sleep 1000 & wait"]
     healthcheck: {test: [CMD, test, -e, /tmp/ready], interval: 1s, timeout: 30s}
 `)
 	s.run("up", "")
