@@ -27,6 +27,10 @@ const (
 	drainPatience = time.Minute
 )
 
+// noDeadlineWarning keeps the way out of one emergency from causing the next.
+const noDeadlineWarning = "WARNING: later drains of this node also stop all tasks at once, even if that costs a quorum. " +
+	"After this one, run 'satl node update --label-rm satl.drain.deadline %s'\n"
+
 // newDrain returns `satl node drain`.
 func newDrain(docker command.Cli) *cobra.Command {
 	cmd := &cobra.Command{
@@ -53,6 +57,9 @@ run 'satl node update --availability active NODE'.`,
 		var drain satl.NodeDrain
 		if err := call(cmd.Context(), docker, http.MethodPost, objectPath("nodes", args[0], "/drain"), in, &drain); err != nil {
 			return err
+		}
+		if in.Deadline != nil && *in.Deadline == 0 {
+			fmt.Fprintf(docker.Err(), noDeadlineWarning, printable(drain.Node))
 		}
 		if !*detach {
 			err := followDrain(cmd.Context(), docker.Err(), drain, func(ctx context.Context) (next satl.NodeDrain, err error) {

@@ -50,4 +50,11 @@ func TestNodeDrain(t *testing.T) {
 	if code != 0 || !strings.Contains(out, "WARNING: web.1 does not run yet") || !strings.Contains(out, "no majority without it") {
 		t.Errorf("satl node drain with a deadline exits with %d:\n%s", code, out)
 	}
+	const undo = "--label-rm satl.drain.deadline"
+	if strings.Contains(out, undo) {
+		t.Errorf("a deadline that keeps quorums has a warning:\n%s", out)
+	}
+	if out, code = manager.Satl("node", "drain", "--deadline", "0s", own); code != 0 || !strings.Contains(out, undo) {
+		t.Errorf("satl node drain --deadline 0s exits with %d, and must say how to undo it:\n%s", code, out)
+	}
 }
