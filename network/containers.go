@@ -71,7 +71,8 @@ func (c *containers) lease(ctx context.Context, containerID string, places []Pla
 			if err := c.vacate(ctx, addr, false); err != nil {
 				return nil, nil, false, err
 			}
-			if p.Owner.ServiceID != "" && !p.Addr.IsValid() { // an assigned address is awaited below
+			// A task can do without its kept address. For an assigned one it waits longer, below.
+			if p.Owner.ServiceID != "" && addr.IsValid() && !p.Addr.IsValid() {
 				c.awaitDetach(ctx, addr)
 			}
 		}

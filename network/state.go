@@ -128,14 +128,15 @@ func (s *state) lease(containerID string, places []Place, now time.Time) (at []A
 			at = append(at, a)
 			continue
 		}
-		addr, wait, err := s.choose(n, containerID, place, taken, now)
+		kept := s.kept(n.ID, place.Owner)
+		addr, wait, err := s.choose(n, containerID, place, kept, taken, now)
 		if err != nil || wait > 0 {
 			return nil, wait, err
 		}
 		if n.VNI != 0 {
 			place.Addr6 = n.addr6(addr)
 		}
-		if old := s.Claims[addr].Addr6; addr == s.kept(n.ID, place.Owner) && !place.Addr6.IsValid() && !taken[old] {
+		if old := s.Claims[addr].Addr6; addr == kept && !place.Addr6.IsValid() && !taken[old] {
 			place.Addr6 = old
 		}
 		addr6, err := s.chooseIPv6(n.Network, place.Addr6, taken)
@@ -148,7 +149,7 @@ func (s *state) lease(containerID string, places []Place, now time.Time) (at []A
 			NetworkID: n.ID, Addr: netip.PrefixFrom(addr, n.Subnet.Bits()), Addr6: addr6, Gateway: n.Gateway,
 			Gateway6: n.Gateway6, MAC: cmp.Or(place.MAC, macOf(addr)), Interface: name, LinkLocal: place.LinkLocal,
 		})
-		if !place.Addr.IsValid() && addr != s.kept(n.ID, place.Owner) {
+		if !place.Addr.IsValid() && addr != kept {
 			n.Cursor = addr
 			s.Networks[n.ID] = n
 		}
@@ -171,10 +172,10 @@ func freeInterface(used map[string]bool) string {
 	}
 }
 
-// choose returns the wanted address if it can be used in the network, or the
-// next free one if none is wanted. An error with a wait may pass.
-func (s *state) choose(n networkRecord, containerID string, place Place, taken map[netip.Addr]bool, now time.Time) (addr netip.Addr, wait time.Duration, err error) {
-	wanted, kept := place.Addr, s.kept(n.ID, place.Owner)
+// choose returns the wanted address if it can be used in the network. If none is wanted,
+// it returns the kept one, or else the next free one. An error with a wait may pass.
+func (s *state) choose(n networkRecord, containerID string, place Place, kept netip.Addr, taken map[netip.Addr]bool, now time.Time) (addr netip.Addr, wait time.Duration, err error) {
+	wanted := place.Addr
 	switch {
 	case place.MAC != "" && n.VNI != 0:
 		return netip.Addr{}, 0, fmt.Errorf("network %s is an overlay, where other nodes derive MAC addresses from IP addresses: a custom one is not supported: %w", n.Name, errdefs.ErrInvalidArgument)

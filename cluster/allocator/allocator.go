@@ -234,7 +234,7 @@ func planAllocation(v allocView, now time.Time) allocPlan {
 		if at.nodeID != "" && t.NodeID == "" {
 			orchestrator.BindToVolume(t, at.volume, at.nodeID, placer.host(at.nodeID))
 		}
-		t = placer.dirs.labelled(t)
+		t = placer.dirs.labelled(t) // only now is its node known
 		t.Status = allocated(now)
 		placer.update(t)
 		plan.tasks = append(plan.tasks, t)

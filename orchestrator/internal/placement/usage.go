@@ -73,7 +73,7 @@ func (u *usage) set(id string, t *api.Task) bool {
 	case t.Status.State <= api.TaskStateRunning:
 		u.placed[id] = t
 		u.count(t, 1)
-		if taskstate.Of(t).Placement.Waits(t) {
+		if t.DesiredState == api.TaskStateReady && taskstate.Of(t).Placement.InPlace { // most tasks need no decoding
 			u.inPlace[id] = t
 		}
 		return old != nil && old.Status.State == t.Status.State || !active(t) // a start makes no room
