@@ -90,6 +90,9 @@ func (s *service) leavesAlone(p *process) bool {
 			if m.disk.freed.After(since) {
 				return false // it is full, or was when the successor came
 			}
+			if m.isolated() {
+				return false // no task can reach it, although the leader may still call it ready
+			}
 			return m.takes(c) && m.leaving.IsZero() && m.awake() && !m.spec.down && c.Fits(there, 2) // others may have the memory
 		})
 	})
