@@ -55,15 +55,23 @@ func keep(r Record, m *MountPoint) {
 }
 
 // mayClaim reports whether a container has volumes that its replica keeps once they have changed.
-func mayClaim(r Record) bool {
-	return r.Replica != "" && slices.ContainsFunc(r.Mounts, func(m MountPoint) bool { return m.Anonymous })
+func mayClaim(r Record) bool { return r.Replica != "" && hasAnonymous(r) }
+
+func hasAnonymous(r Record) bool {
+	return slices.ContainsFunc(r.Mounts, func(m MountPoint) bool { return m.Anonymous })
 }
 
 // notePristine records the state of such volumes before the first start. It is called before and after the runtime
 // has created mount points in them, because a jail's are removed with it.
 func (v *containerVolumes) notePristine(ctx context.Context, c *Container) error {
 	rec := c.record()
-	if !mayClaim(rec) || !rec.Started.IsZero() {
+	// Any task of the service becomes its replica if a scale-down leaves only that one.
+	t := c.assignment()
+	mayBecomeReplica := t != nil && replica.In(t.ServiceAnnotations.Labels) != ""
+	if rec.Replica == "" && !mayBecomeReplica {
+		return nil
+	}
+	if !hasAnonymous(rec) || !rec.Started.IsZero() {
 		return nil
 	}
 	mounts := slices.Clone(rec.Mounts)
