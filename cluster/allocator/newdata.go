@@ -80,11 +80,25 @@ func (p *volumePlacer) creators(t *api.Task) iter.Seq2[string, *api.Task] {
 
 // undecided reports whether a new task has to wait a moment, until it is known where its data is or belongs.
 func (p *volumePlacer) undecided(t *api.Task, now time.Time) bool {
-	if p.dirs.undecided(t, now) {
+	if p.dirs.undecided(t, now) || p.awaitsOwnSlot(t) {
 		return true
 	}
 	d, ok := p.newDataOf(t)
 	return ok && (d.awaitsSurvey(now) || d.awaitsScheduler())
+}
+
+// awaitsOwnSlot reports whether another task of the slot is about to get the node on which it creates their volume.
+func (p *volumePlacer) awaitsOwnSlot(t *api.Task) bool {
+	if !slices.ContainsFunc(p.tasks[slotOf(t)], beingScheduled) {
+		return false
+	}
+	return len(volumestate.NamesOf(t, nil)) > 0 && p.placeByVolumes(t) == placement{}
+}
+
+// beingScheduled reports whether the scheduler is free to choose a task's node, and has not tried yet.
+func beingScheduled(t *api.Task) bool {
+	waits := t.Status.State == api.TaskStatePending && t.DesiredState <= api.TaskStateCompleted
+	return waits && volumeNode(t) == "" && t.Status.Err == ""
 }
 
 // newDataOf returns the choice for a task, if there is one to make.
@@ -225,7 +239,7 @@ func (d newData) allocated() []*api.Task {
 
 // awaitsScheduler reports whether a sharer's task is about to get its node.
 func (d newData) awaitsScheduler() bool {
-	return slices.ContainsFunc(d.allocated(), func(o *api.Task) bool { return volumeNode(o) == "" && o.Status.Err == "" })
+	return slices.ContainsFunc(d.allocated(), beingScheduled)
 }
 
 // awaitsSurvey reports whether the nodes have yet to say which of them have the sharers' files.

@@ -114,3 +114,20 @@ func TestFirstReplicaReturnsToItsSharedVolume(t *testing.T) {
 	}}
 	s.expect(t, s.task(s.withVolumes("shop_app", "html"), 1), "stays on n2")
 }
+
+// A restart and an update can each have a task in the slot before its volume exists.
+func TestTasksOfASlotCreateOneVolume(t *testing.T) {
+	s := newBindSite()
+	db := s.withVolumes("pg", "data")
+	restarted, updated := s.task(db, 1), s.task(db, 1)
+	s.expect(t, updated, "later")
+	if other := s.after(s.task(db, 2)); !beingScheduled(other) {
+		t.Errorf("the task of another slot waits: %v", other)
+	}
+	restarted.Status = api.TaskStatus{State: api.TaskStatePending, Err: "no suitable node"}
+	if got := s.after(updated); !beingScheduled(got) {
+		t.Errorf("the update waits for a task that fits nowhere: %v", got)
+	}
+	restarted.NodeID, restarted.Status = "n2", api.TaskStatus{State: api.TaskStateAssigned}
+	s.expect(t, updated, "stays on n2")
+}
