@@ -69,7 +69,7 @@
 // A successor fails if it ends, loses its node or misses the deadline of a step. The cause (causes.go) decides only this:
 //
 //	cause      the two overlap                     window       if the successor fails     the old task goes anyway   mark
-//	update     with start-first, if there is room  monitor      the failure action         never                      Rollout.ID
+//	update     with start-first, if there is room  monitor      the failure action         never (3)                  Rollout.ID
 //	canary     always                              promotion    the failure action         never                      Rollout.ID, Canary
 //	drain      with start-first or other replicas  monitor (1)  another one after a delay  at the deadline (2)        Drain.StandsInFor
 //	shutdown   as in a drain                       none         its node stops waiting     when its node stops it     Drain.StandsInFor
@@ -79,6 +79,7 @@
 //
 //	(1) At most a tenth of the deadline.
 //	(2) Earlier if it cannot move: it is global, its data is on the node, or all other nodes have its host port in use.
+//	(3) With stop-first, at once if it has yet to get a node and create its data.
 //
 // The order is that of the service's description (package traits): data rules an overlap out, unless the user has chosen
 // start-first for updates. The marks differ because earlier releases read them.

@@ -187,5 +187,11 @@ func (r rolloutPlanner) startSlot(p *progress) Change {
 	if stillWaits || endsByDesign(r.Service, r.Tasks) {
 		change.Create[0] = r.hold(change.Create[0])
 	}
+	for _, old := range p.old {
+		if !r.rollout.config.startFirst && awaitsFirstNode(old) {
+			// Once there is room, each of the two could get a node of its own, and create the data there.
+			change.Update = append(change.Update, stop(old, r.now))
+		}
+	}
 	return change
 }

@@ -84,5 +84,11 @@ func volumeBusy(t, stopping *api.Task) bool {
 	return (t.NodeID == "" || t.NodeID == stopping.NodeID) && traits.OfTask(t).Pinned()
 }
 
+// awaitsFirstNode reports whether the scheduler has yet to choose the node on which a task creates its data.
+func awaitsFirstNode(t *api.Task) bool {
+	unbound := t.NodeID == "" && taskstate.Of(t).Volume.NodeID == ""
+	return t.Status.State == api.TaskStatePending && unbound && traits.OfTask(t).Pinned()
+}
+
 // afterOthers is the time at which a task starts that waits without a limit.
 var afterOthers = time.Date(9000, 1, 1, 0, 0, 0, 0, time.UTC)
