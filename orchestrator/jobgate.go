@@ -117,7 +117,21 @@ func (s *snapshot) nextToReplace() (old *api.Task, begun bool) {
 			old = p.old[len(p.old)-1]
 		}
 	}
+	if old == nil && !begun {
+		old = s.leavingForOtherNodes()
+	}
 	return old, begun
+}
+
+// leavingForOtherNodes returns an old task of a global service that its update moves to other nodes, or nil.
+func (s *snapshot) leavingForOtherNodes() *api.Task {
+	updates := s.rollout.Phase == rolloutstate.NotBegun || s.rollout.Active()
+	if !updates || !isGlobal(s.Service) || s.stopped() {
+		return nil
+	}
+	return firstOf(s.Tasks, func(t *api.Task) bool {
+		return s.outdated[t.ID] && isLive(t) && s.Nodes[t.NodeID] != nil && s.breaksConstraints(t)
+	})
 }
 
 // gateOf returns how one job affects an update that has yet to replace old.

@@ -82,6 +82,9 @@ func (r replicaPlanner) planGlobal() (changes []Change) {
 		if !r.accepts(r.Nodes[id]) {
 			continue
 		}
+		if r.gate.closed() && r.model != nil && !r.modelFits(slotKey{node: id}) {
+			continue // only the new spec allows this node, and that waits for a job
+		}
 		sl := byNode[id]
 		empty := sl == nil || !r.occupied(sl)
 		if empty && sl != nil && restartPlanner(r).spentUnnoticed(sl) {

@@ -115,7 +115,7 @@ func (r rolloutPlanner) announceStall() []Change {
 
 // mustBegin reports whether a rollout has to begin.
 func (r rolloutPlanner) mustBegin() bool {
-	if r.canaries.holds || slices.ContainsFunc(r.progress, (*progress).notStarted) {
+	if r.updateIsHeld() || slices.ContainsFunc(r.progress, (*progress).notStarted) {
 		return true
 	}
 	// Each update clears the status. It also watches the tasks that a superseded one left unproven.
