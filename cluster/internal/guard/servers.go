@@ -50,7 +50,7 @@ func Register(s *rpc.Servers, a *rpc.Access, q *rpc.Quorum, nodes dispatch.Nodes
 	agents, broker := dispatcherServer{dispatcher}, logServer{l.Logs, a.Store, newLogFlow()}
 	healthy := health.NewHealthServer()
 	healthy.SetServingStatus("Raft", api.HealthCheckResponse_SERVING)
-	auth, forward := a.Authorize, ca.WithMetadataForwardTLSInfo
+	auth, forward := a.Authorize, forwardOnce
 
 	for _, to := range []*grpc.Server{s.Managers, s.Workers, s.Anonymous} {
 		api.RegisterCAServer(to, api.NewRaftProxyCAServer(api.NewAuthenticatedWrapperCAServer(l.CA, auth), q, nil, forward))
