@@ -39,7 +39,12 @@ func (w *world) reboot(m *machine, step schedule.Step) {
 		})
 		d.stop()
 		var plug func()
-		w.locked(func() { d.detach(); plug = m.unplug(); m.losePower(); m.leaving = time.Time{} })
+		w.locked(func() {
+			d.detach()
+			plug = m.unplug()
+			m.losePower()
+			m.leaving, w.disturbed = time.Time{}, time.Now()
+		})
 		w.lasts(step, func() {
 			w.locked(func() { plug(); m.off = false })
 			if err := m.startDaemon(); err != nil {
