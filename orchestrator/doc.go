@@ -72,7 +72,7 @@
 //	update     with start-first, if there is room  monitor      the failure action         never (3)                  Rollout.ID
 //	canary     always                              promotion    the failure action         never                      Rollout.ID, Canary
 //	drain      with start-first or other replicas  monitor (1)  another one after a delay  at the deadline (2)        Drain.StandsInFor
-//	shutdown   as in a drain                       none         its node stops waiting     when its node stops it     Drain.StandsInFor
+//	shutdown   as in a drain                       none         one more at once           when its node stops it     Drain.StandsInFor
 //	relief     with start-first                    none         the old task stops         in its turn, if stop-first Drain.StandsInFor
 //	rebalance  always, or it does not move         monitor      another one after an hour  never                      Rebalance.Replaces
 //	absence    always: nothing can stop it         none         the restart policy         if its volume is taken     Absent, on the old task

@@ -136,7 +136,7 @@ func (d drainPlanner) fail(sl *slot, old, t *api.Task) Change {
 		unnumbered.Slot = 0
 		why = describe(&unnumbered)
 	case d.nodeLost(t) && d.shutsDown(old):
-		// A failure would end the node's wait, although another stand-in may serve in time.
+		// A failure could end the node's wait, although another stand-in may serve in time.
 		return Change{Reason: "stand-in has lost its node", Update: []*api.Task{remove(t, d.now)}}
 	case d.nodeLost(t):
 		why = "its node became unavailable"
@@ -146,7 +146,12 @@ func (d drainPlanner) fail(sl *slot, old, t *api.Task) Change {
 		_, limit := sl.startDeadline(t, d.now)
 		why = overdue(t, limit)
 	}
-	old = taskstate.With(old, func(state *taskstate.State) { state.Drain.StandInFailedAt, state.Drain.StandInError = d.now, why })
+	old = taskstate.With(old, func(state *taskstate.State) {
+		if d.shutsDown(old) && !state.Drain.StandInFailedAt.IsZero() {
+			state.Drain.Stays = true // the first failure may have been the fault of one node
+		}
+		state.Drain.StandInFailedAt, state.Drain.StandInError = d.now, why
+	})
 	return Change{Reason: "stand-in failed: " + why, Update: []*api.Task{old, remove(t, d.now)}}
 }
 
@@ -166,7 +171,8 @@ func (d drainPlanner) begin() (changes []Change, next time.Time) {
 				continue
 			}
 			retry := lastFailure(t).Add(max(restart.PolicyOf(t).Delay, DefaultDelay))
-			if retry.After(d.now) {
+			nodeWaits := d.shutsDown(t) && !d.stateOf(t).Drain.Stays
+			if retry.After(d.now) && !nodeWaits {
 				next = earliest(next, retry)
 				continue
 			}

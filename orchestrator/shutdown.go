@@ -54,11 +54,8 @@ func (d drainPlanner) markStaying() (changes []Change, next time.Time) {
 	return changes, next
 }
 
-// expectsStandIn reports whether a stand-in may serve before a task stops, and none has failed at that.
+// expectsStandIn reports whether a stand-in may serve before a task stops.
 func (d drainPlanner) expectsStandIn(sl *slot, t *api.Task) bool {
-	if !d.stateOf(t).Drain.StandInFailedAt.IsZero() {
-		return false
-	}
 	return d.wantsStandIn(sl, t) && d.mayOverlap(t, forShutdown)
 }
 

@@ -79,9 +79,17 @@ func (u *usage) set(id string, t *api.Task) bool {
 		return old != nil && old.Status.State == t.Status.State || !active(t) // a start makes no room
 	case old != nil && (t.Status.State == api.TaskStateFailed || t.Status.State == api.TaskStateRejected):
 		k := trialOf(t, t.NodeID)
-		u.failures[k] = append(u.failures[k], time.Now())
+		u.failures[k] = append(u.failures[k], slices.Repeat([]time.Time{time.Now()}, blame(t))...)
 	}
 	return true
+}
+
+// blame returns as how many failures the end of a task counts against its node.
+func blame(t *api.Task) int {
+	if t.Status.State == api.TaskStateRejected && taskstate.Of(t).Drain.StandsInFor != "" {
+		return manyFailures // its spec runs on another node, so the fault is this one's
+	}
+	return 1
 }
 
 // count adds a task to its node, or with -1 subtracts it.
