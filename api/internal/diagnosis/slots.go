@@ -96,6 +96,10 @@ func (in Input) slotOf(tasks []*api.Task) (s slot, ok bool) {
 		s.failed = tasks[i+1]
 		began = cmp.Or(began, orchestrator.FailingSince(s.failed))
 	}
+	if s.failed != nil && rejected(s.failed) && awaitsTurn(s.task, in.Now) {
+		s.failed = nil // its node has accepted it, so that cause is gone
+		return s, true
+	}
 	if s.failed != nil && interrupted(s.failed) {
 		began = cmp.Or(began, failedAt(s.failed))
 	}
@@ -146,6 +150,12 @@ func failed(t *api.Task) bool {
 
 // rejected reports whether a task has failed before its start, as for a missing image. A successor that starts is past that.
 func rejected(t *api.Task) bool { return t.Status.State == api.TaskStateRejected }
+
+// awaitsTurn reports whether a task is prepared, and waits for more than its restart delay.
+func awaitsTurn(t *api.Task, now time.Time) bool {
+	prepared := t.Status.State == api.TaskStateReady && t.DesiredState == api.TaskStateReady
+	return prepared && taskstate.Of(t).Restart.DueAt.Before(now)
+}
 
 // overdue returns why a rollout has given up on a task that has not failed by itself, or "".
 func overdue(t *api.Task) string {

@@ -1,0 +1,37 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+package diagnosis
+
+import (
+	"testing"
+	"time"
+
+	"github.com/moby/swarmkit/v2/api"
+
+	"satld/internal/taskstate"
+)
+
+func TestPreparedTaskEndsRejections(t *testing.T) {
+	var in Input
+	in.Service, in.Now = &api.Service{}, time.Now()
+	for name, c := range map[string]struct {
+		before, state api.TaskState
+		due           time.Duration
+		failing       bool
+	}{
+		"it waits for its turn":      {api.TaskStateRejected, api.TaskStateReady, -time.Minute, false},
+		"it waits for its delay":     {api.TaskStateRejected, api.TaskStateReady, time.Minute, true},
+		"it is not prepared yet":     {api.TaskStateRejected, api.TaskStatePreparing, -time.Minute, true},
+		"the one before has crashed": {api.TaskStateFailed, api.TaskStateReady, -time.Minute, true},
+	} {
+		before := &api.Task{Slot: 1, DesiredState: api.TaskStateShutdown, Status: api.TaskStatus{State: c.before}}
+		next := &api.Task{Slot: 1, DesiredState: api.TaskStateReady, Status: api.TaskStatus{State: c.state}}
+		taskstate.Update(next, func(state *taskstate.State) {
+			state.Restart.FailingSince, state.Restart.DueAt = in.Now.Add(-time.Hour), in.Now.Add(c.due)
+		})
+		s, _ := in.slotOf([]*api.Task{next, before})
+		if s.failingSince.IsZero() == c.failing || (s.failed != nil) != c.failing {
+			t.Errorf("%s: failing since %v because of %v, want failing: %t", name, s.failingSince, s.failed, c.failing)
+		}
+	}
+}
