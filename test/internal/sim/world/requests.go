@@ -131,7 +131,8 @@ func (p *process) checkDrained() {
 	if p.routed {
 		withdrawn = time.Now()
 	}
-	if !within(promise.Drain.Promised, withdrawn) || p.alone.After(withdrawn.Add(-tick)) {
+	alone := p.alone.After(withdrawn.Add(-tick)) || !s.coveredOnItsNode(p) // also since the last tick
+	if !within(promise.Drain.Promised, withdrawn) || alone {
 		return
 	}
 	for _, r := range p.inFlight() {
