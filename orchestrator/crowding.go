@@ -27,7 +27,9 @@ func (c crowdingPlanner) plan() (changes []Change, next time.Time) {
 	var tasks []*api.Task
 	switch {
 	case c.model != nil:
-		tasks = c.displacingOld()
+		if tasks = c.displacingOld(); len(tasks) == 0 && c.rollout.Paused() {
+			tasks = c.blockingOwnSlot()
+		}
 	case c.rollout.Active():
 		tasks = c.blockingRollout()
 	default:
@@ -91,6 +93,23 @@ func (c crowdingPlanner) displacingOld() (tasks []*api.Task) {
 	inTheWay := func(t *api.Task) bool { return c.obstructs(t, waiting) && !c.spared(t) }
 	if !slices.ContainsFunc(tasks, inTheWay) {
 		return nil
+	}
+	return tasks
+}
+
+// blockingOwnSlot returns the prepared tasks that have the room of the very task behind which they wait, even an unproven one.
+func (c crowdingPlanner) blockingOwnSlot() (tasks []*api.Task) {
+	for _, sl := range c.slots {
+		live := sl.live()
+		waiting := firstOf(live, func(t *api.Task) bool { return t.DesiredState == api.TaskStateRunning && findsNoNode(t) })
+		if waiting == nil {
+			continue
+		}
+		for _, t := range live {
+			if t.DesiredState == api.TaskStateReady && c.unproven(t) && c.obstructs(t, waiting) {
+				tasks = append(tasks, t)
+			}
+		}
 	}
 	return tasks
 }

@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/moby/swarmkit/v2/api"
+
+	"satld/internal/taskstate"
 )
 
 // TestRoom checks how many slots may have their old, serving task stopped at a
@@ -83,6 +85,27 @@ func TestRoom(t *testing.T) {
 		}
 		if !slices.Equal(got, c.want) {
 			t.Errorf("%s: the old tasks of slots %v are stopped, want %v", c.name, got, c.want)
+		}
+	}
+}
+
+// Two updates have failed. The second one's task cannot start while the rollout is paused.
+func TestPausedTaskGivesRoomToItsPredecessor(t *testing.T) {
+	for refusal, wantStop := range map[taskstate.Refusals]bool{taskstate.NodeLimitReached: true, taskstate.NodeUnavailable: false} {
+		old := taskAt(1, "", api.TaskStatePending, time.Hour)
+		old.ID, old.DesiredState, old.Status.Err = "old", api.TaskStateRunning, "no suitable node"
+		withOlderSpec(old)
+		setLabel(old, LabelRollout, "earlier")
+		taskstate.Update(old, func(state *taskstate.State) { state.Placement.Refusals = refusal })
+		next := taskAt(1, "n1", api.TaskStateReady, time.Minute)
+		next.DesiredState = api.TaskStateReady
+		setLabel(next, LabelRollout, "later")
+		service := serviceOf(1)
+		service.UpdateStatus = &api.UpdateStatus{State: api.UpdateStatus_PAUSED, StartedAt: timestamp(epoch)}
+
+		changes, _ := crowdingPlanner{newSnapshot(View{Service: service, Tasks: []*api.Task{old, next}, Nodes: upNodes("n1")}, epoch)}.plan()
+		if stopped := len(changes) == 1 && changes[0].Update[0].ID == next.ID; stopped != wantStop {
+			t.Errorf("refusal %v: changes %v, want the new task stopped: %t", refusal, changes, wantStop)
 		}
 	}
 }
