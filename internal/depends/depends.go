@@ -1,0 +1,86 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+// Package depends reads what a service depends on from its labels, and puts services in that order.
+//
+// Rules: docs/reference/compose.md.
+package depends
+
+import (
+	"slices"
+	"strconv"
+	"strings"
+)
+
+// Labels of a service. Both have items that are separated by commas.
+const (
+	// LabelAfter has the names of services that must be Healthy.
+	LabelAfter = "satl.start.after"
+	// LabelCompose is Docker Compose's form of depends_on, with items such as db:service_started:false.
+	LabelCompose = "com.docker.compose.depends_on"
+)
+
+// optional follows Docker's three fields for required: false, which they cannot express.
+const optional = "optional"
+
+// Condition is what a service waits for.
+type Condition int
+
+// The conditions of depends_on.
+const (
+	Started Condition = iota
+	Healthy
+	Completed
+)
+
+var conditionNames = []string{"service_started", "service_healthy", "service_completed_successfully"}
+
+func (c Condition) String() string { return conditionNames[c] }
+
+// ParseCondition returns the condition with a name. An unknown one is Started, which waits least.
+func ParseCondition(name string) Condition {
+	return Condition(max(slices.Index(conditionNames, name), 0))
+}
+
+// Dependency is a service that another one starts after, and stops before.
+type Dependency struct {
+	Name      string // may lack the prefix of the stack
+	Condition Condition
+	Restart   bool // its client restarts with it
+	Optional  bool // its client starts even if it fails
+}
+
+// Of returns the dependencies in the labels of a service, each once.
+func Of(labels map[string]string) (all []Dependency) {
+	for _, item := range items(labels[LabelCompose]) {
+		name, rest, _ := strings.Cut(item, ":")
+		condition, rest, _ := strings.Cut(rest, ":")
+		restart, rest, _ := strings.Cut(rest, ":")
+		all = append(all, Dependency{name, ParseCondition(condition), restart == "true", rest == optional})
+	}
+	for _, name := range items(labels[LabelAfter]) {
+		if i := slices.IndexFunc(all, func(d Dependency) bool { return d.Name == name }); i >= 0 {
+			all[i].Condition, all[i].Optional = max(all[i].Condition, Healthy), false
+		} else {
+			all = append(all, Dependency{Name: name, Condition: Healthy})
+		}
+	}
+	return all
+}
+
+func items(list string) []string {
+	return strings.FieldsFunc(list, func(r rune) bool { return r == ',' || r == ' ' })
+}
+
+// Format returns the value of LabelCompose.
+func Format(all []Dependency) string {
+	var list []string
+	for _, d := range all {
+		item := d.Name + ":" + d.Condition.String() + ":" + strconv.FormatBool(d.Restart)
+		if d.Optional {
+			item += ":" + optional
+		}
+		list = append(list, item)
+	}
+	slices.Sort(list)
+	return strings.Join(list, ",")
+}
