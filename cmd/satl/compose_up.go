@@ -7,10 +7,8 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/docker/cli/cli/command"
-	composetypes "github.com/docker/cli/cli/compose/types"
 	"github.com/docker/docker/api/types/swarm"
 	"github.com/spf13/cobra"
 
@@ -145,19 +143,6 @@ func stackServices(ctx context.Context, docker command.Cli, stack string) ([]swa
 	return docker.Client().ServiceList(ctx, swarm.ServiceListOptions{Filters: deploy.Filter(stack)})
 }
 
-// checkProject returns an error if a service has no image, or cannot complete although others wait for that.
-func checkProject(p *compose.Project) error {
-	stages := p.Stages()
-	for _, s := range p.Stack.Services {
-		for _, stage := range stages {
-			if slices.Contains(stage.After, s.Name) && !canComplete(s.Deploy) {
-				return fmt.Errorf("services.%s: others wait until it has completed, so it cannot be global, always restart, or have a failure_action other than continue", s.Name)
-			}
-		}
-	}
-	return p.CheckImages()
-}
-
 // warnOfOtherName warns if a new project is deployed already, under the name that it has without env files.
 func warnOfOtherName(ctx context.Context, docker command.Cli, name, other string) error {
 	if other == name || other == "" {
@@ -168,12 +153,4 @@ func warnOfOtherName(ctx context.Context, docker command.Cli, name, other string
 		fmt.Fprintf(docker.Err(), "WARNING: an env file names the project %s, which gets volumes of its own: to update the stack %s instead, use -p %[2]s\n", name, other)
 	}
 	return err
-}
-
-func isJob(d composetypes.DeployConfig) bool { return strings.HasSuffix(d.Mode, "-job") }
-
-// canComplete reports whether a service in a Stage's After can end.
-func canComplete(d composetypes.DeployConfig) bool {
-	p := d.RestartPolicy
-	return isJob(d) || d.Mode != "global" && d.UpdateConfig.FailureAction == "continue" && p != nil && (p.Condition == "none" || p.Condition == "on-failure")
 }

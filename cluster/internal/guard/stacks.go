@@ -5,18 +5,13 @@ package guard
 import (
 	"context"
 	"errors"
-	"fmt"
-	"slices"
 	"time"
 
 	"github.com/moby/swarmkit/v2/api"
 	"github.com/moby/swarmkit/v2/manager/state/store"
-	"google.golang.org/grpc/status"
 
 	"satld/cluster/internal/failures"
 	"satld/internal/fault"
-	"satld/internal/jobrun"
-	"satld/internal/limits"
 	"satld/internal/revision"
 	"satld/internal/stacks"
 	"satld/internal/storepeek"
@@ -73,92 +68,6 @@ func (l limited) deployStack(ctx context.Context, step stacks.Step) (result stac
 		return stack.Save(tx)
 	})
 	return result, w.removed, err
-}
-
-// stackWriter writes the services of a step.
-type stackWriter struct {
-	stacks.Step
-	tx      store.Tx
-	now     time.Time
-	specs   []*api.ServiceSpec
-	names   []string // of specs
-	removed []string // IDs
-}
-
-func (w *stackWriter) writeAll(ctx context.Context) error {
-	for _, name := range slices.Concat(w.Remove, w.names) {
-		if old := storepeek.ServiceNamed(w.tx, name); old != nil && stacks.Of(&old.Spec) != w.Stack {
-			return fault.Conflict("service %s already exists, and is not part of stack %s", name, w.Stack)
-		}
-	}
-	for _, name := range w.Remove {
-		if old := storepeek.ServiceNamed(w.tx, name); old != nil {
-			if err := deleteFromStack(w.tx, old); err != nil {
-				return fmt.Errorf("remove service %s: %w", name, err)
-			}
-			w.removed = append(w.removed, old.ID)
-		}
-	}
-	if w.Returns != 0 {
-		w.keepReplicas()
-	}
-	if err := limits.CheckServices(w.tx, w.specs...); err != nil {
-		return err
-	}
-	for _, spec := range w.specs {
-		err := w.write(ctx, spec)
-		if refusal, ok := status.FromError(err); err != nil && ok {
-			// SwarmKit refuses a change of the mode as unimplemented, which would pass for an older leader.
-			err = fault.Invalid("%s", refusal.Message())
-		}
-		if err != nil {
-			return fmt.Errorf("service %s: %w", spec.Annotations.Name, err)
-		}
-	}
-	return nil
-}
-
-func (w *stackWriter) keepReplicas() {
-	for _, spec := range w.specs {
-		old := storepeek.ServiceNamed(w.tx, spec.Annotations.Name)
-		if old == nil {
-			continue
-		}
-		if from, to := old.Spec.GetReplicated(), spec.GetReplicated(); from != nil && to != nil {
-			to.Replicas = from.Replicas
-		}
-	}
-}
-
-// write creates or updates a service, after SwarmKit has done so in a copy of what it reads.
-func (w *stackWriter) write(ctx context.Context, spec *api.ServiceSpec) error {
-	old := storepeek.ServiceNamed(w.tx, spec.Annotations.Name)
-	snapshot := referable(w.tx, old, spec)
-	for _, other := range snapshot.Services {
-		// A port may move between the services of a step. The allocator hands it over.
-		if i := slices.Index(w.names, other.Spec.Annotations.Name); i >= 0 && w.specs[i] != spec {
-			other.Endpoint, other.Spec.Endpoint = nil, w.specs[i].Endpoint
-		}
-	}
-	if old == nil {
-		created, err := rehearse(ctx, snapshot, api.ControlServer.CreateService, &api.CreateServiceRequest{Spec: spec})
-		if err != nil {
-			return err
-		}
-		if w.Returns != 0 && created.Service.JobStatus != nil {
-			created.Service.UpdateStatus = jobrun.Kept(true, w.now) // a rollback runs no job
-		}
-		return store.CreateService(w.tx, created.Service)
-	}
-	r := &api.UpdateServiceRequest{ServiceID: old.ID, ServiceVersion: &old.Meta.Version, Spec: spec}
-	if w.Returns != 0 {
-		r.Rollback = revision.Restore
-	}
-	updated, err := rehearse(ctx, snapshot, api.ControlServer.UpdateService, r)
-	if err != nil {
-		return err
-	}
-	return orchestrator.StoreUpdate(w.tx, updated.Service, r.Rollback, w.now)
 }
 
 // deleteFromStack deletes a service, and keeps its spec for a rollback: one that was never updated has no stored revision.
