@@ -5,7 +5,6 @@ package deploy
 import (
 	"context"
 	"fmt"
-	"slices"
 
 	"github.com/docker/docker/api/types/swarm"
 
@@ -19,7 +18,7 @@ func NewEdit(d Daemon, stack string, services []swarm.Service) *Plan {
 	for _, s := range services {
 		all = append(all, &Service{Name: s.Spec.Name, ID: s.ID, Before: &s, declared: s.Spec})
 	}
-	p.Services = inStartOrder(stack, all)
+	p.setServices(all)
 	return p
 }
 
@@ -63,16 +62,8 @@ func IsScaledToZero(spec swarm.ServiceSpec) bool {
 
 // StopOrder returns the services in groups, each before those that its services start after.
 func (p *Plan) StopOrder() (groups [][]*Service) {
-	group := map[*Service]int{}
-	for _, s := range slices.Backward(p.Services) {
-		n := group[s]
-		if n == len(groups) {
-			groups = append(groups, nil)
-		}
-		groups[n] = append(groups[n], s)
-		for _, other := range s.After {
-			group[other] = max(group[other], n+1)
-		}
+	for _, names := range p.graph.StopOrder() {
+		groups = append(groups, p.named(names...))
 	}
 	return groups
 }

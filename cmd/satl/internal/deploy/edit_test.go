@@ -22,7 +22,7 @@ func TestStopOrder(t *testing.T) {
 		}
 		got = append(got, "|")
 	}
-	if want := "shop_mail shop_web | shop_api | shop_db |"; strings.Join(got, " ") != want {
+	if want := "shop_web shop_mail | shop_api | shop_db |"; strings.Join(got, " ") != want {
 		t.Errorf("got %s, want %s", got, want)
 	}
 }

@@ -26,6 +26,7 @@ import (
 	"github.com/docker/docker/client"
 
 	"satld/api/satl"
+	"satld/internal/depends"
 	"satld/internal/escape"
 )
 
@@ -62,6 +63,7 @@ type Stack struct {
 	Remove           func(service string) bool          // reports whether to remove a service that File lacks
 	RemoveFlag       string                             // the flag that sets Remove, for advice
 	Renew            func(service string) bool          // reports whether a service gets new anonymous volumes
+	Recreate         func(service string) bool          // reports whether a service gets new tasks even if it is unchanged
 	Missing          []string                           // see satl.DeployStack
 	Defines          func(service string) bool          // reports whether the project has a service, even if File lacks it
 	MountsOf         func(service string) []mount.Mount // returns the mounts of such a service
@@ -84,6 +86,7 @@ type Plan struct {
 	daemon   Daemon
 	name     string
 	path     string
+	graph    depends.Graph
 	orphans  []swarm.Service
 	networks []network.CreateRequest // those that are missing
 

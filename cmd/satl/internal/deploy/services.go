@@ -7,11 +7,11 @@ import (
 	"fmt"
 	"net/http"
 	"slices"
-	"strings"
 
 	"github.com/docker/docker/api/types/swarm"
 
 	"satld/api/satl"
+	"satld/internal/depends"
 	"satld/internal/escape"
 )
 
@@ -26,11 +26,12 @@ type Service struct {
 	Before *swarm.Service // before this deploy; nil if it is new
 	OneOff bool           // a later step waits for its end
 
-	declared swarm.ServiceSpec // refers to secrets and configs by their declared names
-	auth     string
-	forced   bool // its tasks are replaced although the spec is the same
-	renewed  bool // they are replaced to get new anonymous volumes
-	written  bool
+	declared  swarm.ServiceSpec // refers to secrets and configs by their declared names
+	auth      string
+	forced    bool // its tasks are replaced although the spec is the same
+	renewed   bool // they are replaced to get new anonymous volumes
+	recreated bool // they are replaced on request
+	written   bool
 }
 
 func (p *Plan) planServices(ctx context.Context, specs []swarm.ServiceSpec, stack Stack) error {
@@ -48,13 +49,14 @@ func (p *Plan) planServices(ctx context.Context, specs []swarm.ServiceSpec, stac
 	for _, old := range deployed {
 		if s := byName[old.Spec.Name]; s != nil {
 			s.ID, s.Before = old.ID, &old
+			s.recreated = stack.Recreate != nil && stack.Recreate(s.Key())
 		} else if stack.Remove != nil && stack.Remove(Key(old.Spec)) {
 			p.orphans = append(p.orphans, old)
 		} else {
 			staying = append(staying, &old)
 		}
 	}
-	p.Services = inStartOrder(p.name, all)
+	p.setServices(all)
 	for _, other := range staying {
 		if err := p.checkStaying(ctx, stack, other); err != nil {
 			return err
@@ -66,35 +68,27 @@ func (p *Plan) planServices(ctx context.Context, specs []swarm.ServiceSpec, stac
 	return p.identifyReplicas(ctx, stack.Renew)
 }
 
-// inStartOrder sets the After of services, and sorts them by it. A rollout waits for the run of a job only if that was written first.
-func inStartOrder(stack string, services []*Service) (sorted []*Service) {
-	byName := map[string]*Service{}
+// setServices puts services into the plan, in the start order. A rollout waits for the run of a job only if that was written first.
+func (p *Plan) setServices(services []*Service) {
+	labels := map[string]map[string]string{}
 	for _, s := range services {
-		byName[s.Name] = s
+		labels[s.Name] = s.declared.Labels
 	}
-	placed := map[*Service]bool{}
-	var place func(*Service)
-	place = func(s *Service) {
-		if placed[s] {
-			return
-		}
-		placed[s] = true
-		for name := range strings.SplitSeq(s.declared.Labels[labelAfter], ",") {
-			name = strings.TrimSpace(name)
-			for _, other := range []*Service{byName[stack+"_"+name], byName[name]} {
-				if other != nil {
-					s.After = append(s.After, other)
-					place(other)
-					break
-				}
-			}
-		}
-		sorted = append(sorted, s)
-	}
+	p.graph, p.Services = depends.NewGraph(p.name, labels), services
+	p.Services = p.named(p.graph.StartOrder()...)
 	for _, s := range services {
-		place(s)
+		for _, d := range p.graph[s.Name] {
+			s.After = append(s.After, p.named(d.Name)...)
+		}
 	}
-	return sorted
+}
+
+// named returns services of the plan, in the order of their names.
+func (p *Plan) named(names ...string) (services []*Service) {
+	for _, name := range names {
+		services = append(services, p.Services[slices.IndexFunc(p.Services, func(s *Service) bool { return s.Name == name })])
+	}
+	return services
 }
 
 // spec returns the spec to send, with the versions of its secrets and configs.
@@ -114,7 +108,7 @@ func (p *Plan) spec(s *Service) swarm.ServiceSpec {
 	if s.Before != nil {
 		spec.TaskTemplate.ForceUpdate = s.Before.Spec.TaskTemplate.ForceUpdate
 	}
-	if s.forced || s.renewed {
+	if s.forced || s.renewed || s.recreated {
 		spec.TaskTemplate.ForceUpdate++
 	}
 	return spec
