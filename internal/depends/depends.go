@@ -49,14 +49,20 @@ type Dependency struct {
 	Optional  bool // its client starts even if it fails
 }
 
-// Of returns the dependencies in the labels of a service, each once.
-func Of(labels map[string]string) (all []Dependency) {
-	for _, item := range items(labels[LabelCompose]) {
+// Parse returns the dependencies in a value of LabelCompose.
+func Parse(value string) (all []Dependency) {
+	for _, item := range items(value) {
 		name, rest, _ := strings.Cut(item, ":")
 		condition, rest, _ := strings.Cut(rest, ":")
 		restart, rest, _ := strings.Cut(rest, ":")
 		all = append(all, Dependency{name, ParseCondition(condition), restart == "true", rest == optional})
 	}
+	return all
+}
+
+// Of returns the dependencies in the labels of a service, each once.
+func Of(labels map[string]string) []Dependency {
+	all := Parse(labels[LabelCompose])
 	for _, name := range items(labels[LabelAfter]) {
 		if i := slices.IndexFunc(all, func(d Dependency) bool { return d.Name == name }); i >= 0 {
 			all[i].Condition, all[i].Optional = max(all[i].Condition, Healthy), false

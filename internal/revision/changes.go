@@ -25,7 +25,7 @@ func Changes(before, after *api.ServiceSpec) []string {
 	var d differ
 	a, b := before.Copy(), after.Copy()
 	alignReplicaIDs(a, b)
-	a.Annotations.Labels, b.Annotations.Labels = withoutComposeTimes(a.Annotations.Labels), withoutComposeTimes(b.Annotations.Labels)
+	a.Annotations.Labels, b.Annotations.Labels = withoutNotes(a.Annotations.Labels), withoutNotes(b.Annotations.Labels)
 	if id := replica.In(b.Annotations.Labels); id != replica.In(a.Annotations.Labels) {
 		d.add("other unnamed volumes")
 		a.Annotations.Labels = id.Put(a.Annotations.Labels)

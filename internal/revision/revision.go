@@ -18,6 +18,7 @@ import (
 	gogotypes "github.com/gogo/protobuf/types"
 	"github.com/moby/swarmkit/v2/api"
 
+	"satld/internal/depends"
 	"satld/internal/preset"
 	"satld/internal/replica"
 	"satld/internal/taskopts"
@@ -177,11 +178,7 @@ func alignReplicaIDs(a, b *api.ServiceSpec) {
 // essence returns a shallow copy of a spec without its replicas, registry credentials and the notes of a deploy.
 func essence(spec *api.ServiceSpec) api.ServiceSpec {
 	e := *spec
-	if e.Annotations.Labels[taskopts.LabelIgnored] != "" {
-		e.Annotations.Labels = maps.Clone(e.Annotations.Labels)
-		delete(e.Annotations.Labels, taskopts.LabelIgnored)
-	}
-	e.Annotations.Labels = withoutComposeTimes(e.Annotations.Labels)
+	e.Annotations.Labels = withoutNotes(e.Annotations.Labels)
 	if e.GetReplicated() != nil {
 		e.Mode = nil
 	}
@@ -193,13 +190,24 @@ func essence(spec *api.ServiceSpec) api.ServiceSpec {
 	return e
 }
 
-// withoutComposeTimes returns labels without preset.ComposeTimes, which an unchanged file adds to a service of an earlier release.
-func withoutComposeTimes(labels map[string]string) map[string]string {
-	if labels[preset.LabelFilled] == preset.ComposeTimes {
-		labels = maps.Clone(labels)
-		delete(labels, preset.LabelFilled)
+// withoutNotes returns labels without those that change no task, and that differ between releases of the client
+// for an unchanged file.
+func withoutNotes(labels map[string]string) map[string]string {
+	for name, value := range labels {
+		if isNote(name, value) {
+			labels = maps.Clone(labels)
+			maps.DeleteFunc(labels, isNote)
+			break
+		}
 	}
 	return labels
+}
+
+func isNote(label, value string) bool {
+	if label == preset.LabelFilled {
+		return value == preset.ComposeTimes
+	}
+	return label == taskopts.LabelIgnored || label == depends.LabelCompose
 }
 
 // Restore is a value of api.UpdateServiceRequest.Rollback: the request's spec is that of an earlier revision.

@@ -11,11 +11,11 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/compose-spec/compose-go/v2/types"
 	"github.com/google/shlex"
 	"github.com/mattn/go-shellwords"
 	"github.com/sirupsen/logrus"
 
+	"satld/internal/depends"
 	"satld/internal/platform"
 	"satld/internal/taskopts"
 )
@@ -24,6 +24,7 @@ var commandKeys = []string{"services.*.command", "services.*.entrypoint"}
 
 // guardValues handles values that compose-go would damage when it makes a model of a file.
 func guardValues(file mapping) error {
+	labelDependencies(file) // it forgets those on services that are not selected
 	// It takes a variable or label x-NAME for an extension, except in a list.
 	for _, pattern := range []string{"services.*.environment", "*.*.labels", "services.*.deploy.labels"} {
 		each(file, pattern, func(parent mapping, key, _ string) {
@@ -148,10 +149,9 @@ func (p *Project) asStackKeys(file mapping) {
 	for _, name := range p.model.ServiceNames() {
 		service := section(section(file, "services"), name)
 		service["ports"] = stackPorts(p.model.Services[name])
-		for other, on := range p.model.Services[name].DependsOn {
-			if on.Condition == types.ServiceConditionCompletedSuccessfully { // see Stages
-				delete(section(service, "depends_on"), other)
-			}
+		delete(service, "depends_on")
+		for _, other := range p.healthyFirst(p.model.Services[name]) {
+			addToLabel(section(service, "deploy"), depends.LabelAfter, other)
 		}
 	}
 }
@@ -167,11 +167,6 @@ func (p *Project) dropAdapted(file mapping) {
 		}
 		if s.Labels[platform.ImageLabel] != "" {
 			delete(service, "platform")
-		}
-		for _, link := range s.Links { // compose-go has made a dependency of it
-			if other, _, _ := strings.Cut(link, ":"); s.DependsOn[other].Condition == types.ServiceConditionStarted {
-				delete(section(service, "depends_on"), other)
-			}
 		}
 	}
 }

@@ -4,12 +4,15 @@ package compose
 
 import (
 	"cmp"
+	"fmt"
 	"maps"
 	"slices"
 	"strings"
 
 	"github.com/compose-spec/compose-go/v2/types"
 	stacktypes "github.com/docker/cli/cli/compose/types"
+
+	"satld/internal/depends"
 )
 
 // Stage is a group of services that are deployed together. The daemon's start order cannot wait for the end of a
@@ -18,6 +21,61 @@ type Stage struct {
 	After    []string                   // services that must have completed
 	Services []stacktypes.ServiceConfig // each after its dependencies
 }
+
+// labelDependencies copies the depends_on of a normalized file, which includes links, to depends.LabelCompose.
+// Specs are derived from that label, so they are the same whichever services a command selects.
+func labelDependencies(file mapping) {
+	each(file, "services.*.depends_on", func(service mapping, key, _ string) {
+		var all []depends.Dependency
+		for name, value := range section(service, key) {
+			on, _ := value.(mapping)
+			all = append(all, depends.Dependency{
+				Name:      name,
+				Condition: depends.ParseCondition(fmt.Sprint(on["condition"])),
+				Restart:   fmt.Sprint(on["restart"]) == "true",
+				Optional:  fmt.Sprint(on["required"]) == "false",
+			})
+		}
+		if len(all) > 0 {
+			labelsOf(section(service, "deploy"))[depends.LabelCompose] = depends.Format(all)
+		}
+	})
+}
+
+// dependenciesOf returns what labelDependencies has stored.
+func dependenciesOf(s types.ServiceConfig) []depends.Dependency {
+	if s.Deploy == nil {
+		return nil
+	}
+	return depends.Parse(s.Deploy.Labels[depends.LabelCompose])
+}
+
+// healthyFirst returns the sorted names of the services that must be healthy before s starts.
+func (p *Project) healthyFirst(s types.ServiceConfig) (names []string) {
+	for _, d := range dependenciesOf(s) {
+		other, defined := p.model.AllServices()[d.Name]
+		runs := defined && other.GetScale() > 0
+		if runs && d.Condition == depends.Healthy && !d.Optional {
+			names = append(names, d.Name)
+		}
+	}
+	slices.Sort(names)
+	return names
+}
+
+// awaited returns the dependencies on a service that have a condition, from the services of all profiles.
+func (p *Project) awaited(name string, condition depends.Condition) (all []depends.Dependency) {
+	for _, client := range p.model.AllServices() {
+		for _, d := range dependenciesOf(client) {
+			if d.Name == name && d.Condition == condition {
+				all = append(all, d)
+			}
+		}
+	}
+	return all
+}
+
+func required(d depends.Dependency) bool { return !d.Optional }
 
 // prepareOrder removes dependencies on services that will not run, and lets services end that others wait for.
 func (p *Project) prepareOrder() {
@@ -28,9 +86,10 @@ func (p *Project) prepareOrder() {
 				delete(s.DependsOn, name)
 			case !on.Required:
 				s.DependsOn[name] = types.ServiceDependency{Condition: types.ServiceConditionStarted}
-			case on.Condition == types.ServiceConditionCompletedSuccessfully:
-				p.model.Services[name] = runOnce(other)
 			}
+		}
+		if s.GetScale() > 0 && slices.ContainsFunc(p.awaited(s.Name, depends.Completed), required) {
+			p.model.Services[s.Name] = runOnce(s)
 		}
 	}
 }

@@ -14,6 +14,8 @@ import (
 	stackloader "github.com/docker/cli/cli/compose/loader"
 	"github.com/docker/cli/cli/compose/template"
 	"go.yaml.in/yaml/v3"
+
+	"satld/internal/depends"
 )
 
 // mapping is a part of a parsed Compose file.
@@ -134,10 +136,7 @@ func dropBuild(service mapping) (warning string, err error) {
 	return "build" + onlyInProjects, nil
 }
 
-// labelAfter is the service label for the start order.
-const labelAfter = "satl.start.after"
-
-// dependenciesAsOrder replaces depends_on by labelAfter. Only service_healthy waits, because a service that
+// dependenciesAsOrder replaces depends_on by depends.LabelAfter. Only service_healthy waits, because a service that
 // merely has to be started may need this one to become healthy.
 func dependenciesAsOrder(service, services mapping) (warning string, err error) {
 	const noEffect = "depends_on has no effect without a condition such as service_healthy, or with required: false"
@@ -155,7 +154,7 @@ func dependenciesAsOrder(service, services mapping) (warning string, err error) 
 		case services[name] == nil:
 			return "", fmt.Errorf("depends_on.%s: the file has no such service", name)
 		default:
-			addToLabel(section(service, "deploy"), labelAfter, name)
+			addToLabel(section(service, "deploy"), depends.LabelAfter, name)
 		}
 	}
 	return warning, nil

@@ -12,6 +12,7 @@ import (
 	"github.com/docker/docker/api/types/swarm"
 	"github.com/sirupsen/logrus"
 
+	"satld/internal/depends"
 	"satld/internal/preset"
 )
 
@@ -91,12 +92,7 @@ func (p *Project) awaitsHealthOf(s *types.ServiceConfig) bool {
 	if s.Deploy != nil && strings.HasSuffix(s.Deploy.Mode, "-job") {
 		return false // it waits for the job's end, and the image's probe is probably meant for a server
 	}
-	for _, other := range p.model.AllServices() {
-		if other.DependsOn[s.Name].Condition == types.ServiceConditionHealthy {
-			return true
-		}
-	}
-	return false
+	return len(p.awaited(s.Name, depends.Healthy)) > 0
 }
 
 func hasLabelBelow(labels map[string]string, prefix string) bool {

@@ -12,6 +12,8 @@ import (
 	"github.com/docker/cli/cli/compose/convert"
 	composetypes "github.com/docker/cli/cli/compose/types"
 	"github.com/docker/docker/api/types/swarm"
+
+	"satld/internal/depends"
 )
 
 const (
@@ -95,7 +97,8 @@ func (s Stack) renameService(spec *swarm.ServiceSpec, key string) {
 	if name := serviceName(s.Name, key); name != spec.Name {
 		spec.Name, spec.Labels[labelKey] = name, key
 	}
-	s.renameListed(spec.Labels, labelAfter)
+	s.renameListed(spec.Labels, depends.LabelAfter)
+	s.renameListed(spec.Labels, depends.LabelCompose)
 	s.renameListed(spec.Labels, labelRequires)
 	s.renameListed(spec.TaskTemplate.ContainerSpec.Labels, labelRequires)
 }
@@ -106,9 +109,10 @@ func (s Stack) renameListed(labels map[string]string, label string) {
 	}
 	items := strings.Split(labels[label], ",")
 	for i, item := range items {
-		key := strings.TrimSpace(item)
+		item = strings.TrimSpace(item)
+		key, _, _ := strings.Cut(item, ":") // a condition may follow
 		if name := serviceName(s.Name, key); name != s.Name+"_"+key && s.Defines(key) {
-			items[i] = name
+			items[i] = name + item[len(key):]
 		}
 	}
 	labels[label] = strings.Join(items, ",")
