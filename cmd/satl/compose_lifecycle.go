@@ -18,6 +18,7 @@ import (
 	"satld/cmd/satl/compose"
 	"satld/cmd/satl/internal/deploy"
 	"satld/internal/loop"
+	"satld/internal/progress"
 	"satld/internal/stopmark"
 )
 
@@ -99,13 +100,13 @@ func deployedServices(ctx context.Context, docker command.Cli, stack string, nam
 func withoutOneTime(ctx context.Context, docker command.Cli, services []swarm.Service) (lasting []swarm.Service, _ error) {
 	for _, s := range services {
 		once := s.JobStatus != nil && s.Spec.Labels[labelSchedule] == ""
-		if s.JobStatus == nil && restartCondition(s) != swarm.RestartPolicyConditionAny {
+		if s.JobStatus == nil && progress.RestartCondition(s) != swarm.RestartPolicyConditionAny {
 			all, err := docker.Client().TaskList(ctx, swarm.TaskListOptions{Filters: filters.NewArgs(filters.Arg("service", s.ID))})
 			if err != nil {
 				return nil, err
 			}
-			tasks, desired := sight{service: s, tasks: all}.slots()
-			once = completed(tasks, &desired)
+			tasks, desired := progress.Sight{Service: s, Tasks: all}.Slots()
+			once = progress.Completed(tasks, &desired)
 		}
 		if once {
 			printLine(docker.Out(), "Leaving service %s as it is: it runs only once", s.Spec.Name)

@@ -18,7 +18,7 @@ import (
 	"satld/api/satl"
 	"satld/cmd/satl/internal/deploy"
 	"satld/internal/loop"
-	"satld/internal/rolloutstate"
+	"satld/internal/progress"
 )
 
 // outageLimit is how long a deploy waits for a daemon that does not answer. That covers a restart or an election.
@@ -26,16 +26,11 @@ const outageLimit = time.Minute
 
 // watched is a service that a deploy waits for.
 type watched struct {
-	*deploy.Service
-	outcome
-	toEnd bool // a later stage waits until it has completed
-
-	seen        sight
-	version     swarm.Version // the last one that is known to have the deploy's spec
-	written     time.Time
-	steadySince time.Time
-	problem     *satl.Problem // the last one
-	shown       string
+	progress.Service
+	planned *deploy.Service
+	version swarm.Version // the last one that is known to have the deploy's spec
+	written time.Time
+	shown   string
 }
 
 // deployWatch follows the services of a deploy, and prints each change of their states.
@@ -52,12 +47,15 @@ type deployWatch struct {
 func newDeployWatch(d deployment, daemon deploy.Daemon, plan *deploy.Plan, deadline time.Time) *deployWatch {
 	w := &deployWatch{deployment: d, daemon: daemon, plan: plan, failures: newFailures(d.docker), deadline: deadline}
 	for _, s := range plan.Services {
-		w.services = append(w.services, &watched{Service: s})
+		w.services = append(w.services, &watched{Service: progress.Service{Name: s.Name, Outcome: progress.Outcome{Result: satl.ResultSkipped}}, planned: s})
 	}
 	return w
 }
 
-func isPending(s *watched) bool { return s.result == pending }
+// named returns a service of the plan.
+func (w *deployWatch) named(name string) *watched {
+	return w.services[slices.IndexFunc(w.services, func(s *watched) bool { return s.Name == name })]
+}
 
 // await waits until each of the services has a result, and reports whether all have succeeded.
 func (w *deployWatch) await(ctx context.Context, services []*watched) bool {
@@ -81,15 +79,15 @@ func (w *deployWatch) await(ctx context.Context, services []*watched) bool {
 			out.interrupt(w.docker.Err(), news)
 		}
 		// An atomic deploy is lost with its first failure, and must not spread further.
-		lost := w.flags.atomic && slices.ContainsFunc(w.services, func(s *watched) bool { return s.result == broken })
-		waiting := !lost && slices.ContainsFunc(services, isPending)
+		lost := w.flags.atomic && slices.ContainsFunc(w.services, func(s *watched) bool { return s.Result == satl.ResultFailed })
+		waiting := !lost && slices.ContainsFunc(services, (*watched).Pending)
 		switch {
 		case !waiting && all && err == nil:
-			return !lost && !slices.ContainsFunc(services, func(s *watched) bool { return !s.result.succeeded() })
+			return !lost && !slices.ContainsFunc(services, func(s *watched) bool { return !s.Result.Succeeded() })
 		case !w.deadline.IsZero() && time.Now().After(w.deadline) && (waiting || all), time.Since(answered) > outageLimit:
 			for _, s := range w.services {
-				if isPending(s) {
-					s.result = timedOut
+				if s.Pending() {
+					s.Result = satl.ResultTimedOut
 				}
 			}
 			return false
@@ -112,17 +110,17 @@ func (w *deployWatch) poll(ctx context.Context, all bool) (news string, _ error)
 	var due []*watched
 	var ids []string
 	for _, s := range w.services {
-		i := slices.IndexFunc(current, func(c swarm.Service) bool { return c.ID == s.ID })
+		i := slices.IndexFunc(current, func(c swarm.Service) bool { return c.ID == s.planned.ID })
 		switch {
-		case s.result == skipped:
+		case s.Result == satl.ResultSkipped:
 		case i < 0:
-			s.outcome = outcome{result: broken, text: "it was removed", whole: true}
-		case isPending(s), all && s.result.succeeded():
-			s.seen = sight{before: s.Before, service: current[i], toEnd: s.toEnd}
+			s.Outcome = progress.Outcome{Result: satl.ResultFailed, Text: "it was removed", Whole: true}
+		case s.Pending(), all && s.Result.Succeeded():
+			s.Seen = progress.Sight{Before: s.planned.Before, Service: current[i], ToEnd: s.planned.OneOff}
 			due = append(due, s)
 			fallthrough
 		default:
-			ids = append(ids, s.ID)
+			ids = append(ids, s.planned.ID)
 		}
 	}
 	if len(ids) == 0 {
@@ -134,9 +132,9 @@ func (w *deployWatch) poll(ctx context.Context, all bool) (news string, _ error)
 	}
 	read := time.Now()
 	for _, s := range due {
-		s.seen.waited = read.Sub(s.written)
-		if i := slices.IndexFunc(status.Services, func(d satl.Diagnosis) bool { return d.ID == s.ID }); i >= 0 {
-			s.seen.diagnosis, s.seen.now = &status.Services[i], status.At
+		s.Seen.Waited = read.Sub(s.written)
+		if i := slices.IndexFunc(status.Services, func(d satl.Diagnosis) bool { return d.ID == s.planned.ID }); i >= 0 {
+			s.Seen.Diagnosis, s.Seen.Now = &status.Services[i], status.At
 		}
 		if err := w.judge(ctx, s); err != nil {
 			return "", err
@@ -144,9 +142,12 @@ func (w *deployWatch) poll(ctx context.Context, all bool) (news string, _ error)
 	}
 	news = w.failures.newsOf(ctx, status)
 	for _, s := range w.services {
-		s.problem = cmp.Or(w.failures.problems[s.ID], s.problem)
-		if w.failBlocked(s); s.whole {
-			s.problem = nil
+		s.Problem = cmp.Or(w.failures.problems[s.planned.ID], s.Problem)
+		for _, other := range s.planned.After {
+			s.FailBlocked(&w.named(other.Name).Service)
+		}
+		if s.Whole {
+			s.Problem = nil
 		}
 	}
 	return news, nil
@@ -154,10 +155,10 @@ func (w *deployWatch) poll(ctx context.Context, all bool) (news string, _ error)
 
 // judge renews the outcome of a service.
 func (w *deployWatch) judge(ctx context.Context, s *watched) (err error) {
-	service, state := s.seen.service, updateOf(&s.seen.service).State
-	if service.Version != s.version && !s.seen.rolledBack() {
+	service := s.Seen.Service
+	if service.Version != s.version && !s.Seen.RolledBack() {
 		// An update does not return its version, and scaling raises it too. So compare the specs to detect another deploy.
-		preview, err := w.plan.Preview(ctx, s.Service)
+		preview, err := w.plan.Preview(ctx, s.planned)
 		old := errdefs.IsNotImplemented(err)
 		switch {
 		case err != nil && !old && !errdefs.IsInvalidArgument(err):
@@ -166,70 +167,42 @@ func (w *deployWatch) judge(ctx context.Context, s *watched) (err error) {
 			if w.rollbackHasBegun(ctx, s) {
 				return nil
 			}
-			s.outcome = outcome{result: broken, text: "another update has replaced this one", whole: true}
+			s.Outcome = progress.Outcome{Result: satl.ResultFailed, Text: "another update has replaced this one", Whole: true}
 			return nil
 		}
 		s.version = service.Version
 	}
-	if service.JobStatus != nil || state == swarm.UpdateStateRollbackCompleted { // the daemon may refuse to list their current tasks
-		s.seen.tasks, err = w.daemon.TaskList(ctx, swarm.TaskListOptions{Filters: filters.NewArgs(filters.Arg("service", s.ID))})
-	} else {
-		s.seen.tasks, err = currentTasks(ctx, w.daemon, s.ID)
+	before := s.Outcome
+	err = s.Judge(func(upToDate bool) ([]swarm.Task, error) {
+		if upToDate {
+			return currentTasks(ctx, w.daemon, s.planned.ID)
+		}
+		return w.daemon.TaskList(ctx, swarm.TaskListOptions{Filters: filters.NewArgs(filters.Arg("service", s.planned.ID))})
+	})
+	if s.Raw && w.rollbackHasBegun(ctx, s) {
+		s.Outcome = progress.Outcome{Result: satl.ResultPending, Text: before.Text}
 	}
-	switch {
-	case errdefs.IsConflict(err) && (state == swarm.UpdateStateRollbackStarted || w.rollbackHasBegun(ctx, s)):
-		return nil
-	case errdefs.IsConflict(err): // it will never converge
-		s.outcome = outcome{result: broken, text: strings.TrimPrefix(err.Error(), "Error response from daemon: "), raw: true}
-		return nil
-	case err != nil:
-		return err
-	}
-	if s.steady {
-		s.seen.steadyFor = time.Since(s.steadySince)
-	} else {
-		s.steadySince = time.Now()
-	}
-	s.outcome = s.seen.judge()
-	return nil
+	return err
 }
 
 // rollbackHasBegun reports whether a rollback has overtaken a poll. The next poll then handles it.
 func (w *deployWatch) rollbackHasBegun(ctx context.Context, s *watched) bool {
-	now, _, err := w.daemon.ServiceInspectWithRaw(ctx, s.ID, swarm.ServiceInspectOptions{})
-	begun := err == nil && sight{before: s.Before, service: now}.rolledBack()
+	now, _, err := w.daemon.ServiceInspectWithRaw(ctx, s.planned.ID, swarm.ServiceInspectOptions{})
+	begun := err == nil && progress.Sight{Before: s.planned.Before, Service: now}.RolledBack()
 	if begun {
-		s.result = pending
+		s.Result = satl.ResultPending
 	}
 	return begun
-}
-
-// failBlocked ends the wait for a service that only waits for a failed one, and for a job that is retried
-// without end although it has paused an update.
-func (w *deployWatch) failBlocked(s *watched) {
-	for _, other := range w.services {
-		if !slices.Contains(s.After, other.Service) {
-			continue
-		}
-		d, job := s.seen.diagnosis, other.seen.service.JobStatus != nil
-		retried := restartCondition(other.seen.service) != swarm.RestartPolicyConditionNone // or else it is about to give up
-		switch dead := job || other.seen.diagnosis != nil && other.seen.diagnosis.Serving == 0; {
-		case isPending(s) && other.result == broken && dead && d != nil && d.Problem != nil && d.Problem.Kind == satl.Waiting && d.Serving == 0:
-			s.outcome = outcome{result: broken, text: "it waits for " + other.Name, whole: true}
-		case isPending(other) && job && retried && other.problem != nil && s.result == broken && phaseOf(&s.seen.service) == rolloutstate.PausedByJob:
-			other.outcome = outcome{result: broken, text: "it keeps failing"}
-		}
-	}
 }
 
 // show prints the states that have changed. On a terminal, each service has one line that is overwritten.
 func (w *deployWatch) show(out *bars) {
 	for _, s := range w.services {
-		text := s.text
-		if !isPending(s) {
-			text = s.result.String() + ": " + text
+		text := s.Text
+		if !s.Pending() {
+			text = string(s.Result) + ": " + text
 		}
-		if w.quiet || s.text == "" || text == s.shown {
+		if w.quiet || s.Text == "" || text == s.shown {
 			continue
 		}
 		s.shown = text
@@ -253,12 +226,12 @@ func (w *deployWatch) summarize(ctx context.Context) error {
 	var bad []string
 	late := false
 	for _, s := range w.services {
-		summary.add(fmt.Sprintf("%-*s  %-9s  ", width, s.Name, s.result), w.details(ctx, s))
-		if s.result != broken && s.result != timedOut {
+		summary.add(fmt.Sprintf("%-*s  %-9s  ", width, s.Name, s.Result), w.details(ctx, s))
+		if s.Result != satl.ResultFailed && s.Result != satl.ResultTimedOut {
 			continue
 		}
-		bad, late = append(bad, s.Name), late || s.result == timedOut
-		if p := s.problem; p != nil && p.Job == "" { // a job has a line of its own
+		bad, late = append(bad, s.Name), late || s.Result == satl.ResultTimedOut
+		if p := s.Problem; p != nil && p.Job == "" { // a job has a line of its own
 			for _, e := range p.Evidence {
 				summary.add("  seen: ", e)
 			}
@@ -288,29 +261,29 @@ func (w *deployWatch) summarize(ctx context.Context) error {
 
 // details returns the rest of a service's line in the summary.
 func (w *deployWatch) details(ctx context.Context, s *watched) string {
-	message := updateOf(&s.seen.service).Message
+	message := progress.UpdateOf(&s.Seen.Service).Message
 	switch {
-	case s.result == skipped:
+	case s.Result == satl.ResultSkipped:
 		return "not deployed: it comes after a service that has not completed"
-	case s.result == pending:
-		return s.text
-	case s.result == broken && s.problem != nil && (s.raw || s.problem.Kind == satl.RolloutPaused):
-		return s.problem.Cause
-	case !s.result.succeeded() && s.problem != nil:
-		return s.text + ": " + s.problem.Cause
-	case s.result == broken && s.seen.service.UpdateStatus != nil && strings.Contains(message, s.text):
+	case s.Result == satl.ResultPending:
+		return s.Text
+	case s.Result == satl.ResultFailed && s.Problem != nil && (s.Raw || s.Problem.Kind == satl.RolloutPaused):
+		return s.Problem.Cause
+	case !s.Result.Succeeded() && s.Problem != nil:
+		return s.Text + ": " + s.Problem.Cause
+	case s.Result == satl.ResultFailed && s.Seen.Service.UpdateStatus != nil && strings.Contains(message, s.Text):
 		return message
-	case !s.result.succeeded():
-		return s.text
+	case !s.Result.Succeeded():
+		return s.Text
 	}
-	text := s.text
+	text := s.Text
 	if w.outage == nil {
-		revisions, _ := w.daemon.Revisions(ctx, s.ID) // an older daemon has none
+		revisions, _ := w.daemon.Revisions(ctx, s.planned.ID) // an older daemon has none
 		if i := slices.IndexFunc(revisions, func(r satl.Revision) bool { return r.Current }); i >= 0 {
 			text = fmt.Sprintf("revision %d, %s", revisions[i].Number, text)
 		}
 	}
-	if s.result != holding && s.Before != nil && s.Before.Version == s.seen.service.Version {
+	if s.Result != satl.ResultHolding && s.planned.Before != nil && s.planned.Before.Version == s.Seen.Service.Version {
 		text += ", unchanged"
 	}
 	return text

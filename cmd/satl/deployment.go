@@ -20,7 +20,11 @@ import (
 	"satld/api/satl"
 	"satld/cmd/satl/compose"
 	"satld/cmd/satl/internal/deploy"
+	"satld/internal/progress"
 )
+
+// labelSchedule is the service label of a cron job.
+const labelSchedule = "satl.schedule"
 
 // deployFlags are the flags that `stack deploy` and `compose up` share.
 type deployFlags struct {
@@ -180,7 +184,7 @@ func (d deployment) finish(ctx context.Context, w *deployWatch, complete bool) e
 func (d deployment) fail(ctx context.Context, w *deployWatch, cause error) error {
 	var failed []string
 	for _, s := range w.services {
-		ownFault, givenUp := s.result == broken && !s.whole, s.result == timedOut && d.flags.atomic
+		ownFault, givenUp := s.Result == satl.ResultFailed && !s.Whole, s.Result == satl.ResultTimedOut && d.flags.atomic
 		if ownFault || givenUp {
 			failed = append(failed, s.Name)
 		}
@@ -221,13 +225,13 @@ func (d deployment) writeServices(ctx context.Context, w *deployWatch, write fun
 		d.stages = make([]compose.Stage, 1)
 	}
 	for _, s := range w.services {
-		s.OneOff = slices.ContainsFunc(d.stages, func(stage compose.Stage) bool { return slices.Contains(stage.After, s.Key()) })
+		s.planned.OneOff = slices.ContainsFunc(d.stages, func(stage compose.Stage) bool { return slices.Contains(stage.After, s.planned.Key()) })
 	}
 	for _, stage := range d.stages {
 		var first []*watched
 		for _, s := range w.services {
-			if slices.Contains(stage.After, s.Key()) {
-				s.toEnd, first = true, append(first, s)
+			if slices.Contains(stage.After, s.planned.Key()) {
+				first = append(first, s)
 			}
 		}
 		if len(first) > 0 && !w.await(ctx, first) {
@@ -235,9 +239,9 @@ func (d deployment) writeServices(ctx context.Context, w *deployWatch, write fun
 		}
 		var step []*deploy.Service
 		for _, s := range w.services {
-			if together || slices.ContainsFunc(stage.Services, func(c composetypes.ServiceConfig) bool { return c.Name == s.Key() }) {
-				s.written, s.outcome = time.Now(), outcome{result: pending}
-				step = append(step, s.Service)
+			if together || slices.ContainsFunc(stage.Services, func(c composetypes.ServiceConfig) bool { return c.Name == s.planned.Key() }) {
+				s.written, s.Outcome = time.Now(), progress.Outcome{Result: satl.ResultPending}
+				step = append(step, s.planned)
 			}
 		}
 		if err := write(ctx, step); err != nil {

@@ -13,13 +13,14 @@ import (
 	"github.com/docker/docker/api/types/swarm"
 
 	"satld/api/satl"
+	"satld/internal/progress"
 )
 
 const (
 	failurePoll = 500 * time.Millisecond
 	// patience is how long a command waits before it mentions what is normal during a start: probes that
 	// do not pass yet, and the wait for another service.
-	patience = 10 * time.Second
+	patience = progress.Patience
 )
 
 // failures follows the diagnoses of the services that a command waits for.

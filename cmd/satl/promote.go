@@ -13,6 +13,7 @@ import (
 	"github.com/docker/docker/api/types/swarm"
 	"github.com/spf13/cobra"
 
+	"satld/internal/progress"
 	"satld/internal/rolloutstate"
 )
 
@@ -58,7 +59,7 @@ func promote(ctx context.Context, docker command.Cli, name string) error {
 // prints how to go on.
 func (w waiter) reportHold(ctx context.Context, name string) bool {
 	service, _, err := w.client.ServiceInspectWithRaw(ctx, name, swarm.ServiceInspectOptions{})
-	if err != nil || phaseOf(&service) != rolloutstate.AwaitingPromotion {
+	if err != nil || progress.PhaseOf(&service) != rolloutstate.AwaitingPromotion {
 		return false
 	}
 	fmt.Fprintf(w.Err(), "service %s: %s\n", service.Spec.Name, printable(service.UpdateStatus.Message))

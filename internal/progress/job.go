@@ -1,22 +1,24 @@
 // SPDX-License-Identifier: BSD-2-Clause
 
-package main
+package progress
 
 import (
 	"cmp"
 
 	"github.com/docker/docker/api/types/swarm"
+
+	"satld/api/satl"
 )
 
 // judgeJob is judge for a job.
-func (s sight) judgeJob() outcome {
+func (s Sight) judgeJob() Outcome {
 	if o, ok := s.judgeKeptJob(); ok {
 		return o
 	}
 	var done, open uint64
 	var failure *swarm.Task
 	run, nodes := s.awaitedRun(), map[string]bool{}
-	for _, t := range s.tasks {
+	for _, t := range s.Tasks {
 		if t.JobIteration == nil || t.JobIteration.Index != run {
 			continue
 		}
@@ -35,26 +37,26 @@ func (s sight) judgeJob() outcome {
 		nodes[t.NodeID] = true
 	}
 	wanted := max(uint64(len(nodes)), 1)
-	if r := s.service.Spec.Mode.ReplicatedJob; r != nil {
+	if r := s.Service.Spec.Mode.ReplicatedJob; r != nil {
 		wanted = *cmp.Or(r.TotalCompletions, r.MaxConcurrent, &wanted)
 	}
 	switch {
 	case done >= wanted:
-		return outcome{result: finished, text: count(wanted, wanted)}
+		return Outcome{Result: satl.ResultCompleted, Text: count(wanted, wanted)}
 	case open == 0 && failure != nil:
-		return outcome{result: broken, text: failure.Status.Err, raw: true}
+		return Outcome{Result: satl.ResultFailed, Text: failure.Status.Err, Raw: true}
 	}
-	return outcome{result: pending, text: count(done, wanted) + " completed"}
+	return Outcome{Result: satl.ResultPending, Text: count(done, wanted) + " completed"}
 }
 
 // awaitedRun returns the number of the run that decides a job's deploy. For a new cron job that is its first:
 // if each run lasts until the next is due, the current one never has ended.
-func (s sight) awaitedRun() uint64 {
-	run := s.service.JobStatus.JobIteration.Index
-	if s.before != nil || s.service.Spec.Labels[labelSchedule] == "" {
+func (s Sight) awaitedRun() uint64 {
+	run := s.Service.JobStatus.JobIteration.Index
+	if s.Before != nil || s.Service.Spec.Labels[labelSchedule] == "" {
 		return run
 	}
-	for _, t := range s.tasks {
+	for _, t := range s.Tasks {
 		if t.JobIteration != nil {
 			run = min(run, t.JobIteration.Index)
 		}
@@ -63,13 +65,13 @@ func (s sight) awaitedRun() uint64 {
 }
 
 // judgeKeptJob returns the outcome of a job that the deploy did not start, and whose last run is not its concern.
-func (s sight) judgeKeptJob() (_ outcome, ok bool) {
-	schedule, update := s.service.Spec.Labels[labelSchedule], updateOf(&s.service)
+func (s Sight) judgeKeptJob() (_ Outcome, ok bool) {
+	schedule, update := s.Service.Spec.Labels[labelSchedule], UpdateOf(&s.Service)
 	switch {
-	case s.before == nil && update.CompletedAt == nil: // else the preset has skipped its first run
-		return outcome{}, false
+	case s.Before == nil && update.CompletedAt == nil: // else the preset has skipped its first run
+		return Outcome{}, false
 	case schedule != "":
-		return outcome{result: scheduled, text: schedule}, !s.toEnd
+		return Outcome{Result: satl.ResultScheduled, Text: schedule}, !s.ToEnd
 	}
-	return outcome{result: finished, text: "not run again"}, update.CompletedAt != nil
+	return Outcome{Result: satl.ResultCompleted, Text: "not run again"}, update.CompletedAt != nil
 }

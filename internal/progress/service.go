@@ -1,0 +1,112 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+package progress
+
+import (
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/containerd/errdefs"
+	"github.com/docker/docker/api/types/swarm"
+
+	"satld/api/satl"
+	"satld/internal/rolloutstate"
+)
+
+// startLag is how long a created container may take to start. Its node reports nothing more until a probe has passed.
+const startLag = time.Second
+
+// Service follows a service from one Sight to the next.
+type Service struct {
+	Name string
+	Outcome
+	Seen    Sight
+	Problem *satl.Problem // the last one
+
+	steadySince time.Time
+}
+
+// Pending reports whether the service has no result yet.
+func (s *Service) Pending() bool { return s.Result == satl.ResultPending }
+
+// Judge adds the tasks to Seen, and renews the outcome. list returns all tasks of the service, or those that are up to date.
+func (s *Service) Judge(list func(upToDate bool) ([]swarm.Task, error)) (err error) {
+	state := UpdateOf(&s.Seen.Service).State
+	mayBeRefused := s.Seen.Service.JobStatus != nil || state == swarm.UpdateStateRollbackCompleted
+	s.Seen.Tasks, err = list(!mayBeRefused)
+	switch {
+	case errdefs.IsConflict(err) && state == swarm.UpdateStateRollbackStarted: // it has just ended
+		return nil
+	case errdefs.IsConflict(err): // it will never converge
+		s.Outcome = Outcome{Result: satl.ResultFailed, Text: strings.TrimPrefix(err.Error(), "Error response from daemon: "), Raw: true}
+		return nil
+	case err != nil:
+		return err
+	}
+	if s.Steady {
+		s.Seen.SteadyFor = time.Since(s.steadySince)
+	} else {
+		s.steadySince = time.Now()
+	}
+	s.Outcome = s.Seen.judge()
+	return nil
+}
+
+// FailBlocked ends the wait for a service that only waits for a failed dependency, and for a dependency that is
+// retried without end although it has paused the service's update.
+func (s *Service) FailBlocked(dependency *Service) {
+	job := dependency.Seen.Service.JobStatus != nil
+	dead := dependency.Result == satl.ResultFailed && (job || dependency.Seen.servesNothing())
+	if dead && s.Pending() && s.Seen.waits() {
+		s.Outcome = Outcome{Result: satl.ResultFailed, Text: "it waits for " + dependency.Name, Whole: true}
+		return
+	}
+	retried := job && RestartCondition(dependency.Seen.Service) != swarm.RestartPolicyConditionNone // or else it is about to give up
+	failing := dependency.Pending() && dependency.Problem != nil
+	paused := s.Result == satl.ResultFailed && PhaseOf(&s.Seen.Service) == rolloutstate.PausedByJob
+	if retried && failing && paused {
+		dependency.Outcome = Outcome{Result: satl.ResultFailed, Text: "it keeps failing"}
+	}
+}
+
+func (s Sight) servesNothing() bool { return s.Diagnosis != nil && s.Diagnosis.Serving == 0 }
+
+// waits reports whether the start order holds back all tasks.
+func (s Sight) waits() bool {
+	return s.servesNothing() && s.Diagnosis.Problem != nil && s.Diagnosis.Problem.Kind == satl.Waiting
+}
+
+// Started reports whether a process of the deployed version runs, or has ended since the deploy.
+func (s Sight) Started() bool {
+	return slices.ContainsFunc(s.Tasks, func(t swarm.Task) bool {
+		switch t.Status.State {
+		case swarm.TaskStateStarting, swarm.TaskStateRunning:
+			wanted := t.DesiredState == swarm.TaskStateRunning || t.DesiredState == swarm.TaskStateComplete
+			hasProcess := t.Status.State == swarm.TaskStateRunning || s.Now.Sub(t.Status.Timestamp) > startLag
+			return wanted && hasProcess
+		case swarm.TaskStateComplete, swarm.TaskStateFailed:
+			return t.Status.Timestamp.After(s.Now.Add(-s.Waited))
+		}
+		return false
+	})
+}
+
+// Healthy reports whether a task of the deployed version serves, and no rollout is about to stop another.
+func (s Sight) Healthy() bool {
+	if s.Service.JobStatus != nil || s.RolledBack() {
+		return false
+	}
+	tasks, desired := s.Slots()
+	serving := uint64(len(runningOf(tasks)))
+	switch UpdateOf(&s.Service).State {
+	case "", swarm.UpdateStateCompleted, swarm.UpdateStateRollbackCompleted:
+		return serving > 0
+	}
+	return serving >= max(desired, 1)
+}
+
+// Stuck reports whether the service is broken by a problem of its own. It may still recover.
+func (s Sight) Stuck() bool {
+	return s.Waited > Patience && s.Diagnosis != nil && s.Diagnosis.State.Broken() && !s.waits()
+}
