@@ -9,6 +9,7 @@ import (
 	"satld/api/internal/admit"
 	"satld/api/internal/builds"
 	"satld/api/internal/containers"
+	"satld/api/internal/deploywatch"
 	"satld/api/internal/diagnosis"
 	"satld/api/internal/hostfacts"
 	"satld/api/internal/httpx"
@@ -36,8 +37,8 @@ import (
 )
 
 // routes mounts the handlers of all resources. It returns the handler for clients, and that for the
-// requests that managers forward to this node. It gives the notifier its source of diagnoses.
-func routes(cfg Config, notifier *notify.Notifier) (clients, forwarded http.Handler) {
+// requests that managers forward to this node. It gives the notifier and the watcher their source of diagnoses.
+func routes(cfg Config, notifier *notify.Notifier, watcher *deploywatch.Watcher) (clients, forwarded http.Handler) {
 	c, log, events := cfg.Cluster, cfg.Logger, cfg.Events
 	gate := access.Gate{Cluster: c, LoadTimeout: cfg.ReadyTimeout, LeaderTimeout: cfg.LeaderTimeout}
 	joiner := networkops.Joiner{Catalog: cfg.NetworkOps.Catalog, Gate: gate}
@@ -65,6 +66,7 @@ func routes(cfg Config, notifier *notify.Notifier) (clients, forwarded http.Hand
 		Containers: cfg.Containers, Apps: cfg.Apps, AskPeer: cfg.PeerHealth, Observed: cfg.Observed, Choice: cfg.Choice, Examiner: examiner, Evidence: cfg.Evidence, Log: log,
 		DeletedTask: lg.Sources.Deleted, Annotate: notifier.Annotate,
 	}
+	watcher.Services, watcher.Status = svc, examiner.Status
 	mon := &monitoring.Handler{Cluster: c, Containers: cfg.Containers, Recorder: cfg.History, Deploys: cfg.Deploys, Examiner: examiner, Log: log}
 	try := &trials.Handler{Cluster: c, Gate: gate, Images: cfg.Images, Try: cfg.TryProbes}
 	once := &oneoffs.Handler{Cluster: c, Gate: gate, CopyImage: cfg.VolumeOps.CopyImage, Create: cfg.CreateOneOff, Grant: cfg.GrantAddress}

@@ -19,9 +19,11 @@ import (
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
+	"golang.org/x/sync/errgroup"
 
 	"satld/api/history"
 	"satld/api/internal/admit"
+	"satld/api/internal/deploywatch"
 	"satld/api/internal/notify"
 	"satld/api/internal/services"
 	"satld/api/satl"
@@ -138,6 +140,7 @@ type Server struct {
 	cfg                Config
 	handler, forwarded http.Handler
 	notifier           *notify.Notifier
+	watcher            *deploywatch.Watcher
 }
 
 // New returns a server. Serve makes it listen.
@@ -146,7 +149,8 @@ func New(cfg Config) *Server {
 	cfg.makeParts()
 	s := &Server{cfg: cfg}
 	s.notifier = &notify.Notifier{Cluster: cfg.Cluster, NodeName: cfg.NodeName, StateDir: cfg.Root, Boot: platform.BootID(), Transport: cfg.Webhooks, Log: cfg.Logger}
-	s.handler, s.forwarded = routes(cfg, s.notifier)
+	s.watcher = &deploywatch.Watcher{Cluster: cfg.Cluster, Log: cfg.Logger}
+	s.handler, s.forwarded = routes(cfg, s.notifier, s.watcher)
 	return s
 }
 
@@ -189,7 +193,13 @@ func (s *Server) LocalHealth(serviceID string) []satl.TaskHealth {
 }
 
 // Notify sends the cluster's notifications and heartbeats until ctx is done.
-func (s *Server) Notify(ctx context.Context) error { return s.notifier.Run(ctx) }
+// It also carries out deploys, because programs that embed an earlier Server start no other loop.
+func (s *Server) Notify(ctx context.Context) error {
+	g, ctx := errgroup.WithContext(ctx)
+	g.Go(func() error { return s.notifier.Run(ctx) })
+	g.Go(func() error { return s.watcher.Run(ctx) })
+	return g.Wait()
+}
 
 // Forwarded returns the handler for the requests of clients that managers forward to this node.
 func (s *Server) Forwarded() http.Handler { return s.forwarded }

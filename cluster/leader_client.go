@@ -15,9 +15,11 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"satld/api/satl"
 	"satld/cluster/allocator"
 	"satld/cluster/internal/keys"
 	"satld/cluster/internal/rpc"
+	"satld/internal/deploys"
 	"satld/internal/loop"
 	"satld/internal/stacks"
 	"satld/network/wireguard"
@@ -93,6 +95,12 @@ func (l leaderClient) Promote(ctx context.Context, serviceID string) error {
 func (l leaderClient) DeployStack(ctx context.Context, step stacks.Step) (result stacks.Result, err error) {
 	err = l.calls().AskLeader(ctx, rpc.CallDeployStack, step, &result)
 	return result, err
+}
+
+// RunDeploy begins or continues a deploy, on a manager. With a leader of an earlier release, the code is Unimplemented.
+func (l leaderClient) RunDeploy(ctx context.Context, in deploys.Request) (out satl.DeployStatus, err error) {
+	err = l.calls().AskLeader(ctx, rpc.CallRunDeploy, in, &out)
+	return out, err
 }
 
 // CreateNetwork creates a network and updates it to what was stored. If it has no ID, it gets

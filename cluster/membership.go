@@ -241,6 +241,7 @@ func (m *membership) connectManager(access *rpc.Access, applied rpc.AppliedIndex
 		up:       make(chan struct{}),
 	}
 	m.calls.Handlers[rpc.CallDeployStack] = m.leadership.services.DeployStack
+	m.calls.Handlers[rpc.CallRunDeploy] = m.leadership.services.RunDeploy
 	m.ready.leaderUp, m.agent.leaderUp = m.leadership.up, m.leadership.up
 	m.agent.loaded = m.ready.loaded
 	m.joiner = &raftJoiner{

@@ -44,10 +44,12 @@ type StackStatus struct {
 	// Ahead and Behind are set if the stack is half released, to the services that have the release and those that do not.
 	Ahead  []string `json:",omitempty"`
 	Behind []string `json:",omitempty"`
+	// Held has the services that a running deploy has not reached yet.
+	Held []string `json:",omitempty"`
 }
 
 // DeployStack is the body of POST /satl/v1/stacks/{name}/deploy, which writes all of its services or none, and
-// responds with a StackDeployed. A deploy that waits for a migration sends one request for each step.
+// responds with a StackDeployed. A deploy that waits for a migration sends one request for each step. StartDeploy needs only one.
 type DeployStack struct {
 	// Missing has the directories beside the Compose file that it mounts, and that the client lacks. The daemon creates
 	// those again that its own tasks have used, unless their disk is not mounted.
@@ -86,6 +88,8 @@ type RollbackStack struct {
 	After string `json:",omitempty"`
 	// KeepAdded leaves the services that the release lacks to a second request: others may use them until they are back.
 	KeepAdded bool `json:",omitempty"`
+	// Finish asks the leader to restore the services in the order of their dependencies, and to spare the client that second request.
+	Finish bool `json:",omitempty"`
 }
 
 // StackRolledBack is the result of a RollbackStack. The lists have names of services.
@@ -95,4 +99,5 @@ type StackRolledBack struct {
 	Restored []string `json:",omitempty"`
 	Removed  []string `json:",omitempty"`
 	Kept     []string `json:",omitempty"` // because of KeepAdded
+	Finishes bool     `json:",omitempty"` // the leader knows Finish, and Deploy has a DeployStatus
 }

@@ -6,7 +6,6 @@ import (
 	"cmp"
 	"context"
 	"slices"
-	"time"
 
 	"github.com/docker/cli/cli/command"
 	"github.com/docker/docker/api/types/swarm"
@@ -92,27 +91,14 @@ func addEditFlags(cmd *cobra.Command) *deployFlags {
 
 // edit changes deployed services, and waits for them as a deploy does.
 func (d deployment) edit(ctx context.Context, services []swarm.Service, verb string, change func(*swarm.ServiceSpec)) error {
-	var deadline time.Time
-	if d.flags.timeout > 0 {
-		deadline = time.Now().Add(time.Duration(d.flags.timeout))
+	if len(services) == 0 {
+		return nil
 	}
-	daemon := newDeployDaemon(d.docker)
-	plan := deploy.NewEdit(daemon, d.stack.Name, services)
-	w := newDeployWatch(d, daemon, plan, deadline)
-	complete, err := d.writeServices(ctx, w, func(ctx context.Context, step []*deploy.Service) error {
-		return plan.Edit(ctx, step, verb, change)
-	})
-	if err != nil {
+	d.wait = !isSet(d.flags.cmd, "detach") || d.flags.waits()
+	w := newDeployWatch(d)
+	plan := deploy.NewEdit(w.daemon, d.stack.Name, services)
+	if err := plan.AnnounceRestart(ctx, verb, change); err != nil {
 		return cmp.Or(context.Cause(ctx), err)
 	}
-	if complete {
-		if isSet(d.flags.cmd, "detach") && !d.flags.waits() {
-			return nil
-		}
-		w.await(ctx, w.services)
-	}
-	if ctx.Err() != nil {
-		return context.Cause(ctx)
-	}
-	return w.summarize(ctx)
+	return w.carryOut(ctx, plan, func(context.Context) {})
 }

@@ -4,6 +4,7 @@ package main
 
 import (
 	"fmt"
+	"net/http"
 	"strings"
 	"testing"
 
@@ -24,6 +25,7 @@ func crashingShop() map[string]any {
 	return map[string]any{
 		"GET /services": []swarm.Service{web}, "GET /networks": []string{}, "GET /secrets": []string{}, "GET /configs": []string{}, "GET /tasks": []string{},
 		"POST /satl/v1/stacks/check": nil, "POST /networks/create": struct{}{},
+		"POST /satl/v1/stacks/shop/deploys": http.StatusNotImplemented, // its leader is of release 0.5.0
 		"POST /satl/v1/stacks/shop/deploy":  satl.StackDeployed{Deploy: "a", Release: 2, IDs: map[string]string{"shop_web": "id"}},
 		"POST /satl/v1/services/id/preview": satl.Preview{}, "GET /images/app:latest/json": struct{}{},
 		"GET /satl/v1/status": statusOf(0, satl.Diagnosis{ID: "id", Name: "shop_web", State: satl.Down, Problem: problem}),

@@ -5,10 +5,8 @@ package main
 import (
 	"cmp"
 	"context"
-	"encoding/json"
-	"fmt"
+	"errors"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/containerd/errdefs"
@@ -24,32 +22,57 @@ import (
 // outageLimit is how long a deploy waits for a daemon that does not answer. That covers a restart or an election.
 const outageLimit = time.Minute
 
+// firstPoll is the first pause between two polls. Most services start within a moment.
+const firstPoll = 100 * time.Millisecond
+
 // watched is a service that a deploy waits for.
 type watched struct {
 	progress.Service
 	planned *deploy.Service
-	version swarm.Version // the last one that is known to have the deploy's spec
-	written time.Time
-	shown   string
+
+	version   swarm.Version // the last one that is known to have the deploy's spec
+	written   time.Time     // zero until it is
+	started   bool          // it has had a process
+	concluded bool          // the outcome is the leader's, and final
+	shown     string
 }
 
 // deployWatch follows the services of a deploy, and prints each change of their states.
 type deployWatch struct {
 	deployment
-	daemon   deploy.Daemon
-	plan     *deploy.Plan
-	services []*watched
-	failures *failures
-	deadline time.Time // zero without a limit
-	outage   error     // why the daemon's answers are missing
+	daemon    deploy.Daemon
+	plan      *deploy.Plan
+	services  []*watched
+	failures  *failures
+	deadline  time.Time // zero without a limit
+	outage    error     // why the daemon's answers are missing
+	status    satl.DeployStatus
+	asked     time.Time // when the request for status was sent
+	abandoned bool      // the client has stopped waiting for a dependency that may still recover
 }
 
-func newDeployWatch(d deployment, daemon deploy.Daemon, plan *deploy.Plan, deadline time.Time) *deployWatch {
-	w := &deployWatch{deployment: d, daemon: daemon, plan: plan, failures: newFailures(d.docker), deadline: deadline}
-	for _, s := range plan.Services {
-		w.services = append(w.services, &watched{Service: progress.Service{Name: s.Name, Outcome: progress.Outcome{Result: satl.ResultSkipped}}, planned: s})
+func newDeployWatch(d deployment) *deployWatch {
+	w := &deployWatch{deployment: d, daemon: newDeployDaemon(d.docker)}
+	if d.flags.timeout > 0 {
+		w.deadline = time.Now().Add(time.Duration(d.flags.timeout))
 	}
 	return w
+}
+
+// limit returns a context that outlasts the deadline. That ends only the wait, so that a short one leaves no half of a stack.
+func (w *deployWatch) limit(ctx context.Context) (context.Context, context.CancelFunc) {
+	if w.deadline.IsZero() {
+		return context.WithCancel(ctx)
+	}
+	return context.WithDeadlineCause(ctx, w.deadline.Add(outageLimit), errors.New("the outcome of the deploy is unknown: satld has not answered in time"))
+}
+
+func (w *deployWatch) watch(plan *deploy.Plan) {
+	w.plan, w.failures = plan, newFailures(w.docker)
+	for _, s := range plan.Services {
+		unwritten := progress.Service{Name: s.Name, Outcome: progress.Outcome{Result: satl.ResultSkipped}}
+		w.services = append(w.services, &watched{Service: unwritten, planned: s})
+	}
 }
 
 // named returns a service of the plan.
@@ -57,17 +80,17 @@ func (w *deployWatch) named(name string) *watched {
 	return w.services[slices.IndexFunc(w.services, func(s *watched) bool { return s.Name == name })]
 }
 
-// await waits until each of the services has a result, and reports whether all have succeeded.
-func (w *deployWatch) await(ctx context.Context, services []*watched) bool {
+// await polls until no service is awaited any more, the deploy has ended, or the time is up.
+func (w *deployWatch) await(ctx context.Context, awaited func(*watched) bool) {
 	out := &bars{out: w.docker.Out()}
 	defer out.Close()
-	answered := time.Now()
+	answered, pause := time.Now(), firstPoll
 	// A service that serves is left alone while others are pending, and checked again at the end. That last
 	// poll also gets the cause of a failure that came between the status and the tasks of the one before.
 	for all := false; ; {
 		news, err := w.poll(ctx, all)
 		if ctx.Err() != nil {
-			return false
+			return
 		}
 		if err == nil {
 			answered = time.Now()
@@ -78,21 +101,22 @@ func (w *deployWatch) await(ctx context.Context, services []*watched) bool {
 		if w.show(out); news != "" {
 			out.interrupt(w.docker.Err(), news)
 		}
-		// An atomic deploy is lost with its first failure, and must not spread further.
-		lost := w.flags.atomic && slices.ContainsFunc(w.services, func(s *watched) bool { return s.Result == satl.ResultFailed })
-		waiting := !lost && slices.ContainsFunc(services, (*watched).Pending)
+		open := slices.ContainsFunc(w.services, func(s *watched) bool { return !s.concluded && awaited(s) })
+		waiting := w.undecided() || open && !w.lost()
+		late := !w.deadline.IsZero() && time.Now().After(w.deadline) && !w.undecided()
 		switch {
 		case !waiting && all && err == nil:
-			return !lost && !slices.ContainsFunc(services, func(s *watched) bool { return !s.Result.Succeeded() })
-		case !w.deadline.IsZero() && time.Now().After(w.deadline) && (waiting || all), time.Since(answered) > outageLimit:
+			return
+		case late && (waiting || all), time.Since(answered) > outageLimit:
 			for _, s := range w.services {
 				if s.Pending() {
 					s.Result = satl.ResultTimedOut
 				}
 			}
-			return false
+			return
 		case waiting || err != nil:
-			loop.Sleep(ctx, failurePoll)
+			loop.Sleep(ctx, pause)
+			pause = min(pause+firstPoll/2, failurePoll)
 		}
 		all = !waiting
 	}
@@ -107,12 +131,23 @@ func (w *deployWatch) poll(ctx context.Context, all bool) (news string, _ error)
 	if err != nil {
 		return "", err
 	}
+	if news, err = w.judgeAll(ctx, current, all); err != nil {
+		return "", err
+	}
+	// This comes last, because services that the leader has just undone would look like failures.
+	return news, w.askLeader(ctx, len(current) > 0)
+}
+
+func (w *deployWatch) judgeAll(ctx context.Context, current []swarm.Service, all bool) (news string, _ error) {
 	var due []*watched
 	var ids []string
 	for _, s := range w.services {
 		i := slices.IndexFunc(current, func(c swarm.Service) bool { return c.ID == s.planned.ID })
 		switch {
-		case s.Result == satl.ResultSkipped:
+		case s.written.IsZero():
+		case s.concluded && i >= 0:
+			s.Seen.Service = current[i]
+		case s.concluded:
 		case i < 0:
 			s.Outcome = progress.Outcome{Result: satl.ResultFailed, Text: "it was removed", Whole: true}
 		case s.Pending(), all && s.Result.Succeeded():
@@ -142,6 +177,10 @@ func (w *deployWatch) poll(ctx context.Context, all bool) (news string, _ error)
 	}
 	news = w.failures.newsOf(ctx, status)
 	for _, s := range w.services {
+		if s.concluded {
+			continue
+		}
+		s.started = s.started || s.Seen.Started()
 		s.Problem = cmp.Or(w.failures.problems[s.planned.ID], s.Problem)
 		for _, other := range s.planned.After {
 			s.FailBlocked(&w.named(other.Name).Service)
@@ -193,98 +232,4 @@ func (w *deployWatch) rollbackHasBegun(ctx context.Context, s *watched) bool {
 		s.Result = satl.ResultPending
 	}
 	return begun
-}
-
-// show prints the states that have changed. On a terminal, each service has one line that is overwritten.
-func (w *deployWatch) show(out *bars) {
-	for _, s := range w.services {
-		text := s.Text
-		if !s.Pending() {
-			text = string(s.Result) + ": " + text
-		}
-		if w.quiet || s.Text == "" || text == s.shown {
-			continue
-		}
-		s.shown = text
-		line := page{screen: screenOf(w.docker.Out())}
-		line.addAtMost(1, s.Name+": ", text)
-		if !w.docker.Out().IsTerminal() {
-			out.interrupt(w.docker.Out(), line.String())
-			continue
-		}
-		message, _ := json.Marshal(progressMessage{ID: s.Name, Status: strings.TrimPrefix(line.lines[0], s.Name+": ")}) // it has only strings
-		_, _ = out.Write(message)                                                                                       // the summary follows all the same
-	}
-}
-
-// summarize prints a line for each service, with the causes of failures, and returns an error unless all have succeeded.
-func (w *deployWatch) summarize(ctx context.Context) error {
-	summary, width := page{screen: screenOf(w.docker.Out())}, 0
-	for _, s := range w.services {
-		width = max(width, len(s.Name))
-	}
-	var bad []string
-	late := false
-	for _, s := range w.services {
-		summary.add(fmt.Sprintf("%-*s  %-9s  ", width, s.Name, s.Result), w.details(ctx, s))
-		if s.Result != satl.ResultFailed && s.Result != satl.ResultTimedOut {
-			continue
-		}
-		bad, late = append(bad, s.Name), late || s.Result == satl.ResultTimedOut
-		if p := s.Problem; p != nil && p.Job == "" { // a job has a line of its own
-			for _, e := range p.Evidence {
-				summary.add("  seen: ", e)
-			}
-			for _, line := range p.Console {
-				summary.add("  log:  ", line)
-			}
-			if p.Advice != "" {
-				summary.add("  try:  ", p.Advice)
-			}
-		}
-	}
-	if len(summary.lines) > 0 {
-		fmt.Fprint(w.docker.Out(), "\n", summary.String())
-	}
-	switch names := strings.Join(bad, " "); {
-	case w.outage != nil:
-		return fmt.Errorf("the outcome of the deploy is unknown: %w", w.outage)
-	case late && w.flags.atomic:
-		return fmt.Errorf("the deploy has not succeeded within %s: %s", &w.flags.timeout, names)
-	case late:
-		return fmt.Errorf("the deploy has not succeeded within %s; it continues in the background, see: satl status %s", &w.flags.timeout, names)
-	case len(bad) > 0:
-		return fmt.Errorf("the deploy has failed, see: satl status %s", names)
-	}
-	return nil
-}
-
-// details returns the rest of a service's line in the summary.
-func (w *deployWatch) details(ctx context.Context, s *watched) string {
-	message := progress.UpdateOf(&s.Seen.Service).Message
-	switch {
-	case s.Result == satl.ResultSkipped:
-		return "not deployed: it comes after a service that has not completed"
-	case s.Result == satl.ResultPending:
-		return s.Text
-	case s.Result == satl.ResultFailed && s.Problem != nil && (s.Raw || s.Problem.Kind == satl.RolloutPaused):
-		return s.Problem.Cause
-	case !s.Result.Succeeded() && s.Problem != nil:
-		return s.Text + ": " + s.Problem.Cause
-	case s.Result == satl.ResultFailed && s.Seen.Service.UpdateStatus != nil && strings.Contains(message, s.Text):
-		return message
-	case !s.Result.Succeeded():
-		return s.Text
-	}
-	text := s.Text
-	if w.outage == nil {
-		revisions, _ := w.daemon.Revisions(ctx, s.planned.ID) // an older daemon has none
-		if i := slices.IndexFunc(revisions, func(r satl.Revision) bool { return r.Current }); i >= 0 {
-			text = fmt.Sprintf("revision %d, %s", revisions[i].Number, text)
-		}
-	}
-	if s.Result != satl.ResultHolding && s.planned.Before != nil && s.planned.Before.Version == s.Seen.Service.Version {
-		text += ", unchanged"
-	}
-	return text
 }

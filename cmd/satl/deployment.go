@@ -7,20 +7,15 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"strconv"
 	"time"
 
-	"github.com/containerd/errdefs"
 	"github.com/docker/cli/cli/command"
-	composetypes "github.com/docker/cli/cli/compose/types"
 	"github.com/docker/docker/api/types/swarm"
 	"github.com/spf13/cobra"
 
-	"satld/api/satl"
 	"satld/cmd/satl/compose"
 	"satld/cmd/satl/internal/deploy"
-	"satld/internal/progress"
 )
 
 // labelSchedule is the service label of a cron job.
@@ -87,7 +82,7 @@ type deployment struct {
 	flags       *deployFlags
 	stack       deploy.Stack
 	renew       func(service string) bool
-	stages      []compose.Stage // nil for one with all services
+	stages      []compose.Stage // for a leader that cannot carry out a deploy; nil for one with all services
 	wait, quiet bool
 	prune       bool   // remove the services that the file no longer has
 	rebuild     bool   // also build the images that exist
@@ -118,20 +113,10 @@ func (d deployment) ensureCluster(ctx context.Context) (goOn bool, _ error) {
 	return true, nil
 }
 
-func (d deployment) run(ctx context.Context) (err error) {
+func (d deployment) run(ctx context.Context) error {
 	if d.flags.atomic && !d.flags.hasTimeout() {
 		d.flags.timeout = timeLimit(atomicTimeout)
 	}
-	undoing := ctx // a rollback has a time limit of its own
-	var deadline time.Time
-	if d.flags.timeout > 0 { // it ends only the wait, so that a short one leaves no half of a stack
-		deadline = time.Now().Add(time.Duration(d.flags.timeout))
-		var cancel context.CancelFunc
-		ctx, cancel = context.WithDeadlineCause(ctx, deadline.Add(outageLimit), errors.New("the outcome of the deploy is unknown: satld has not answered in time"))
-		defer cancel()
-	}
-	defer func() { err = cmp.Or(context.Cause(ctx), err) }() // a deploy that a signal has ended is no success
-	daemon := newDeployDaemon(d.docker)
 	d.stack.Atomic = d.flags.atomic
 	for i := range d.stack.File.Services {
 		addPreset(&d.stack.File.Services[i], d.flags.preset.text)
@@ -140,113 +125,33 @@ func (d deployment) run(ctx context.Context) (err error) {
 	if isSet(d.flags.cmd, "with-registry-auth") {
 		d.stack.Auth = d.stack.Login
 	}
-	plan, err := deploy.NewPlan(ctx, daemon, d.stack)
-	if err != nil {
-		return fmt.Errorf("nothing was deployed: %w", err)
+	w := newDeployWatch(d)
+	limited, cancel := w.limit(ctx)
+	defer cancel()
+	plan, err := d.prepare(limited, w.daemon)
+	if err != nil || d.flags.dryRun {
+		return cmp.Or(context.Cause(limited), err)
 	}
-	if d.flags.dryRun {
-		return plan.Describe(ctx)
-	}
-	w := newDeployWatch(d, daemon, plan, deadline)
-	if err := plan.Prepare(ctx); err != nil {
-		return err
-	}
-	complete, err := d.writeServices(ctx, w, plan.Write)
-	if err == nil {
-		err = d.finish(ctx, w, complete)
-	}
-	unknown := ctx.Err() != nil || w.outage != nil
+	err = w.carryOut(limited, plan, plan.RemoveUnused)
+	unknown := limited.Err() != nil || w.outage != nil
 	if err == nil || unknown {
 		return err
 	}
-	ctx = undoing
-	return d.fail(ctx, w, err)
+	err = w.fail(ctx, err) // a rollback has a time limit of its own
+	return cmp.Or(context.Cause(ctx), err)
 }
 
-// finish waits for the written services if that is wanted, and reports their results.
-func (d deployment) finish(ctx context.Context, w *deployWatch, complete bool) error {
-	if complete && d.wait {
-		w.await(ctx, w.services)
-	}
-	if ctx.Err() != nil {
-		return ctx.Err()
-	}
-	if w.outage == nil {
-		w.plan.RemoveUnused(ctx)
-	}
-	if complete && !d.wait {
-		return nil
-	}
-	return w.summarize(ctx)
-}
-
-// fail records that the deploy has failed, and with --atomic rolls it back. It returns the cause with what came of that.
-func (d deployment) fail(ctx context.Context, w *deployWatch, cause error) error {
-	var failed []string
-	for _, s := range w.services {
-		ownFault, givenUp := s.Result == satl.ResultFailed && !s.Whole, s.Result == satl.ResultTimedOut && d.flags.atomic
-		if ownFault || givenUp {
-			failed = append(failed, s.Name)
-		}
-	}
-	if len(failed) == 0 && !d.flags.atomic {
-		return cause
-	}
-	limited, cancel := context.WithTimeout(ctx, statusTimeout)
-	defer cancel()
-	deployed, err := w.plan.Conclude(limited, failed)
-	if !d.flags.atomic {
-		if err != nil && !errdefs.IsConflict(err) { // else the release is no longer this deploy's
-			return fmt.Errorf("%w\nthe release was not marked as failed: %w", cause, err)
-		}
-		return cause
-	}
+// prepare does all that comes before the first service is written.
+func (d deployment) prepare(ctx context.Context, daemon deploy.Daemon) (*deploy.Plan, error) {
+	plan, err := deploy.NewPlan(ctx, daemon, d.stack)
 	if err != nil {
-		return fmt.Errorf("%w\nnothing was rolled back: %w", cause, err)
+		return nil, fmt.Errorf("nothing was deployed: %w", err)
 	}
-	if deployed.Deploy == "" {
-		return cause // it has failed at its first write
+	if d.flags.dryRun {
+		return plan, plan.Describe(ctx)
 	}
-	if deployed.Release == 0 {
-		return fmt.Errorf("%w\nnothing was rolled back: the stack has no current release from this deploy", cause)
+	if err := plan.Prepare(ctx); err != nil {
+		return nil, err
 	}
-	fmt.Fprintln(d.docker.Out())
-	back := stackRollback{docker: d.docker, stack: d.stack.Name, timeout: d.flags.timeout}
-	if err := back.run(ctx, satl.RollbackStack{After: deployed.Deploy}); err != nil {
-		return fmt.Errorf("%w\nthe stack is not rolled back: %w", cause, err)
-	}
-	return fmt.Errorf("%w\nthe stack was rolled back", cause)
-}
-
-// writeServices writes the services stage by stage. complete is false if a stage's precondition has failed.
-func (d deployment) writeServices(ctx context.Context, w *deployWatch, write func(context.Context, []*deploy.Service) error) (complete bool, _ error) {
-	together := d.stages == nil
-	if together {
-		d.stages = make([]compose.Stage, 1)
-	}
-	for _, s := range w.services {
-		s.planned.OneOff = slices.ContainsFunc(d.stages, func(stage compose.Stage) bool { return slices.Contains(stage.After, s.planned.Key()) })
-	}
-	for _, stage := range d.stages {
-		var first []*watched
-		for _, s := range w.services {
-			if slices.Contains(stage.After, s.planned.Key()) {
-				first = append(first, s)
-			}
-		}
-		if len(first) > 0 && !w.await(ctx, first) {
-			return false, nil
-		}
-		var step []*deploy.Service
-		for _, s := range w.services {
-			if together || slices.ContainsFunc(stage.Services, func(c composetypes.ServiceConfig) bool { return c.Name == s.planned.Key() }) {
-				s.written, s.Outcome = time.Now(), progress.Outcome{Result: satl.ResultPending}
-				step = append(step, s.planned)
-			}
-		}
-		if err := write(ctx, step); err != nil {
-			return false, err
-		}
-	}
-	return true, nil
+	return plan, plan.Announce(ctx)
 }

@@ -87,11 +87,12 @@ const stillStarts = "is still starting"
 
 // currentProblem returns what keeps a service from converging, or has since began, and how to announce it.
 func currentProblem(d satl.Diagnosis, began time.Time) (p *satl.Problem, verb string) {
-	switch p, last := d.Problem, d.LastFailure; {
-	case p != nil && d.State.Broken() && p.Kind != satl.Waiting && p.Kind != satl.RolloutPaused:
+	p = progress.ProblemSince(d, began)
+	switch {
+	case progress.HasOwnProblem(d):
 		return p, "is " + string(d.State)
-	case last != nil && last.At.After(began):
-		return last, "had a failure"
+	case p != d.Problem:
+		return p, "had a failure"
 	default:
 		return p, stillStarts
 	}

@@ -83,7 +83,7 @@ func TestFirstDeploymentPrintsWarnings(t *testing.T) {
 	d, _ := answering(t, map[string]any{
 		"GET /info": system.Info{Swarm: swarm.Info{ControlAvailable: true}}, "GET /services": []swarm.Service{}, "GET /networks": []string{},
 		"POST /satl/v1/stacks/check": nil, "POST /networks/create": struct{}{},
-		"POST /satl/v1/stacks/shop/deploy": satl.StackDeployed{Warnings: []string{"it has no healthcheck"}},
+		"POST /satl/v1/stacks/shop/deploys": satl.DeployStarted{StackWarnings: satl.StackWarnings{Warnings: []string{"it has no healthcheck"}}},
 	})
 	expect(t, d, 0, nil, []string{"it has no healthcheck\n"}, "compose", "up", "-d")
 	expect(t, d, 0, nil, []string{"it has no healthcheck\n"}, "stack", "deploy", "-d", "shop")

@@ -54,7 +54,7 @@ type stackRollback struct {
 }
 
 func (b stackRollback) run(ctx context.Context, in satl.RollbackStack) error {
-	in.KeepAdded = !b.detach
+	in.KeepAdded, in.Finish = !b.detach, true
 	begun, err := b.send(ctx, in)
 	if err != nil {
 		return err
@@ -66,10 +66,43 @@ func (b stackRollback) run(ctx context.Context, in satl.RollbackStack) error {
 		printLine(b.docker.Out(), "Stack %s returns to release %s in the background", b.stack, fmt.Sprint(begun.Returns))
 		return nil
 	}
-	if err := b.await(ctx, begun); err != nil {
+	return b.finish(ctx, begun)
+}
+
+// watch follows the rollback with which the leader undoes a deploy.
+func (b stackRollback) watch(ctx context.Context, id string) error {
+	status, err := b.status(ctx, id)
+	if err != nil {
+		return fmt.Errorf("the outcome of the rollback is unknown: %w", err)
+	}
+	begun := satl.StackRolledBack{Returns: status.Returns, Finishes: true}
+	begun.Deploy, begun.Release, begun.IDs = id, status.Release, map[string]string{}
+	for _, s := range status.Services {
+		if s.Remove {
+			begun.Kept = append(begun.Kept, s.Name)
+		} else {
+			begun.Restored, begun.IDs[s.Name] = append(begun.Restored, s.Name), s.ID
+		}
+	}
+	b.announce(nil, begun.Restored)
+	for _, note := range status.Notes {
+		printLine(b.docker.Err(), "WARNING: %s", note)
+	}
+	return b.finish(ctx, begun)
+}
+
+// finish waits until the stack is back.
+func (b stackRollback) finish(ctx context.Context, begun satl.StackRolledBack) error {
+	err := b.await(ctx, begun)
+	if begun.Finishes && ctx.Err() != nil {
+		printLine(b.docker.Err(), "The rollback continues in the background. See: satl status %s", b.stack)
+	}
+	if err != nil {
 		return err
 	}
-	if len(begun.Kept) > 0 {
+	if begun.Finishes {
+		b.announce(begun.Kept, nil)
+	} else if len(begun.Kept) > 0 { // a leader before satld 0.6.0 leaves these to the client
 		if err := b.awaitDrained(ctx); err != nil {
 			return err
 		}
@@ -77,32 +110,48 @@ func (b stackRollback) run(ctx context.Context, in satl.RollbackStack) error {
 			return err
 		}
 	}
-	printLine(b.docker.Out(), "Stack %s is back at release %s", b.stack, fmt.Sprint(begun.Returns))
+	if begun.Returns == 0 {
+		printLine(b.docker.Out(), "The services of this deploy are back at their earlier revisions")
+	} else {
+		printLine(b.docker.Out(), "Stack %s is back at release %s", b.stack, fmt.Sprint(begun.Returns))
+	}
 	return nil
+}
+
+func (b stackRollback) status(ctx context.Context, id string) (satl.DeployStatus, error) {
+	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
+	defer cancel()
+	return newDeployDaemon(b.docker).Deploy(ctx, b.stack, id)
 }
 
 func (b stackRollback) send(ctx context.Context, in satl.RollbackStack) (out satl.StackRolledBack, err error) {
 	ctx, cancel := context.WithTimeoutCause(ctx, outageLimit, errors.New("the outcome of the rollback is unknown: satld has not answered in time"))
 	defer cancel()
 	err = call(ctx, b.docker, http.MethodPost, objectPath("stacks", b.stack, "/rollback"), in, &out)
-	for _, name := range out.Removed {
+	b.announce(out.Removed, out.Restored)
+	return out, err
+}
+
+func (b stackRollback) announce(removed, restored []string) {
+	for _, name := range removed {
 		printLine(b.docker.Out(), "Removing service %s", name)
 	}
-	for _, name := range out.Restored {
+	for _, name := range restored {
 		printLine(b.docker.Out(), "Rolling back service %s", name)
 	}
-	return out, err
 }
 
 // await waits until the release of a rollback has completed, and meanwhile prints why its tasks fail.
 func (b stackRollback) await(ctx context.Context, begun satl.StackRolledBack) error {
 	var restored []changed
 	for _, name := range begun.Restored {
-		restored = append(restored, changed{id: begun.IDs[name]})
+		if id := begun.IDs[name]; id != "" { // else it is created later
+			restored = append(restored, changed{id: id})
+		}
 	}
 	causes, start, answered := newFailures(b.docker), time.Now(), time.Now()
 	for {
-		current, err := b.current(ctx)
+		current, err := b.current(ctx, begun)
 		if err == nil {
 			answered = time.Now()
 		}
@@ -114,6 +163,8 @@ func (b stackRollback) await(ctx context.Context, begun satl.StackRolledBack) er
 			return err
 		case err != nil && time.Since(answered) > outageLimit:
 			return fmt.Errorf("the outcome of the rollback is unknown: %w", err)
+		case errdefs.IsConflict(err):
+			return fmt.Errorf("the rollback has not succeeded: %w", err)
 		case current.Number < begun.Release: // no answer, or an outdated one
 		case current.Number > begun.Release:
 			return fmt.Errorf("release %d has replaced the rollback, see: satl stack versions %s", current.Number, b.stack)
@@ -123,7 +174,7 @@ func (b stackRollback) await(ctx context.Context, begun satl.StackRolledBack) er
 			return nil
 		}
 		if b.timeout > 0 && time.Since(start) > time.Duration(b.timeout) {
-			return fmt.Errorf("the rollback has not completed within %s; it continues in the background, finish it with: satl stack rollback %s", &b.timeout, b.stack)
+			return fmt.Errorf("the rollback has not completed within %s; it continues in the background, wait for it with: satl stack rollback %s", &b.timeout, b.stack)
 		}
 		if !loop.Sleep(ctx, failurePoll) {
 			return ctx.Err()
@@ -131,7 +182,17 @@ func (b stackRollback) await(ctx context.Context, begun satl.StackRolledBack) er
 	}
 }
 
-func (b stackRollback) current(ctx context.Context) (satl.Release, error) {
+// current returns the current release, or none while the leader has more to write.
+func (b stackRollback) current(ctx context.Context, begun satl.StackRolledBack) (satl.Release, error) {
+	if begun.Finishes {
+		status, err := b.status(ctx, begun.Deploy)
+		if err != nil || status.State == satl.DeployRunning {
+			return satl.Release{}, err
+		}
+		if status.State == satl.DeploySuperseded {
+			return satl.Release{}, errdefs.ErrConflict.WithMessage(status.Reason)
+		}
+	}
 	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
 	defer cancel()
 	releases, err := newDeployDaemon(b.docker).Releases(ctx, b.stack)

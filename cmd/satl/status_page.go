@@ -34,6 +34,11 @@ func statusPage(s screen, status satl.Status, selected bool) page {
 	for _, warning := range status.Warnings {
 		head.add("warning  ", warning)
 	}
+	for _, stack := range status.Stacks {
+		if len(stack.Held) > 0 {
+			head.add("deploy   ", fmt.Sprintf("stack %s: not reached yet: %s", stack.Name, strings.Join(stack.Held, ", ")))
+		}
+	}
 	if selected {
 		for _, stack := range status.Stacks {
 			head.add("", strings.TrimSuffix(fmt.Sprintf("stack %s: release %d, %s: %s", stack.Name, stack.Release, stack.Outcome, stack.Reason), ": "))

@@ -58,7 +58,7 @@ func (s *Service) Judge(list func(upToDate bool) ([]swarm.Task, error)) (err err
 func (s *Service) FailBlocked(dependency *Service) {
 	job := dependency.Seen.Service.JobStatus != nil
 	dead := dependency.Result == satl.ResultFailed && (job || dependency.Seen.servesNothing())
-	if dead && s.Pending() && s.Seen.waits() {
+	if dead && s.Pending() && s.Seen.Waits() {
 		s.Outcome = Outcome{Result: satl.ResultFailed, Text: "it waits for " + dependency.Name, Whole: true}
 		return
 	}
@@ -72,8 +72,8 @@ func (s *Service) FailBlocked(dependency *Service) {
 
 func (s Sight) servesNothing() bool { return s.Diagnosis != nil && s.Diagnosis.Serving == 0 }
 
-// waits reports whether the start order holds back all tasks.
-func (s Sight) waits() bool {
+// Waits reports whether the start order holds back all tasks.
+func (s Sight) Waits() bool {
 	return s.servesNothing() && s.Diagnosis.Problem != nil && s.Diagnosis.Problem.Kind == satl.Waiting
 }
 
@@ -108,5 +108,27 @@ func (s Sight) Healthy() bool {
 
 // Stuck reports whether the service is broken by a problem of its own. It may still recover.
 func (s Sight) Stuck() bool {
-	return s.Waited > Patience && s.Diagnosis != nil && s.Diagnosis.State.Broken() && !s.waits()
+	if s.Waited < Patience || s.Diagnosis == nil {
+		return false
+	}
+	firstTry := slices.ContainsFunc(s.Tasks, comesUp) && !slices.ContainsFunc(s.Tasks, failed) // a slow start counts as down too
+	return s.Diagnosis.State.Broken() && !s.Waits() && !firstTry
+}
+
+// comesUp reports whether a node is about to start a task, or probes it for the first time.
+func comesUp(t swarm.Task) bool {
+	return t.Status.State == swarm.TaskStatePreparing || t.Status.State == swarm.TaskStateReady || t.Status.State == swarm.TaskStateStarting
+}
+
+// ProblemSince returns what keeps a service from converging, or has since a time, or nil.
+func ProblemSince(d satl.Diagnosis, since time.Time) *satl.Problem {
+	if !HasOwnProblem(d) && d.LastFailure != nil && d.LastFailure.At.After(since) {
+		return d.LastFailure
+	}
+	return d.Problem
+}
+
+// HasOwnProblem reports whether a service is broken, and its problem is more than the consequence of another.
+func HasOwnProblem(d satl.Diagnosis) bool {
+	return d.Problem != nil && d.State.Broken() && d.Problem.Kind != satl.Waiting && d.Problem.Kind != satl.RolloutPaused
 }

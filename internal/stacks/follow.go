@@ -29,12 +29,16 @@ type Step struct {
 	// earlier one, and there is no lock that a killed client could leave behind.
 	After   string
 	Returns uint64   // the release that a rollback returns to
+	Undo    bool     `json:"-"` // see Release.Undo
 	Undoes  uint64   // the release that must be the current one, or 0 for any
 	Specs   [][]byte // as protocol buffers
 	File    string   // see satl.DeployStack
 	// The rest are names of services: see satl.DeployStack.
 	Remove, Later, OneOff, Failed []string
 }
+
+// RollsBack reports whether the step restores earlier specs.
+func (s Step) RollsBack() bool { return s.Returns != 0 || s.Undo }
 
 // Result is the result of a Step.
 type Result struct {
@@ -60,13 +64,13 @@ func (s *Stack) Follow(step Step, written []string) Result {
 	for name, svc := range s.live {
 		result.IDs[name] = svc.ID
 	}
-	if step.Returns != 0 {
+	if step.RollsBack() {
 		written = slices.Collect(maps.Keys(s.live))
 	} else {
 		s.noteFile(step.File, written)
 	}
 	changed := s.changed(written)
-	r := s.releaseFor(step, len(changed) > 0)
+	r := s.releaseFor(step, len(written) > 0, len(changed) > 0)
 	if r == nil {
 		return result
 	}
@@ -91,7 +95,7 @@ func (s *Stack) Follow(step Step, written []string) Result {
 }
 
 // releaseFor returns the release that a step belongs to, or nil if it needs none.
-func (s *Stack) releaseFor(step Step, changes bool) *Release {
+func (s *Stack) releaseFor(step Step, writes, changes bool) *Release {
 	current := s.Current()
 	if current != nil {
 		repeatsRollback := step.Returns != 0 && step.Returns == current.Returns
@@ -99,13 +103,13 @@ func (s *Stack) releaseFor(step Step, changes bool) *Release {
 			return current
 		}
 	}
-	if changes || step.Returns != 0 {
+	if changes || step.RollsBack() {
 		r := s.begin(s.now)
-		r.Returns = step.Returns
+		r.Returns, r.Undo = step.Returns, step.Undo
 		return r
 	}
 	unfinished := current != nil && current.Outcome != revision.Completed
-	isLast := len(step.Specs) > 0 && len(step.Later) == 0
+	isLast := writes && len(step.Later) == 0
 	if unfinished && isLast {
 		return current // the same file again is a retry
 	}

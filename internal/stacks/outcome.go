@@ -9,6 +9,7 @@ import (
 
 	"github.com/moby/swarmkit/v2/api"
 
+	"satld/internal/deploys"
 	"satld/internal/jobrun"
 	"satld/internal/loop"
 	"satld/internal/records"
@@ -56,7 +57,7 @@ func (s *Stack) outcomeOf(name string) revision.Outcome {
 	if own == nil {
 		return revision.Superseded
 	}
-	ends, rollback := m.OneOff || isJob(own.Spec), r.Returns != 0
+	ends, rollback := m.OneOff || isJob(own.Spec), r.rollsBack()
 	switch {
 	case ends && rollback, ends && !m.Changed, jobrun.Scheduled(own.Spec):
 		return revision.Completed // its runs are not part of this release
@@ -70,9 +71,16 @@ func (s *Stack) outcomeOf(name string) revision.Outcome {
 	return own.Outcome
 }
 
-// interrupted reports whether the next step of the current release is overdue. A deploy sends it once its migrations have ended.
+// interrupted reports whether the current release will get no further step.
 func (s *Stack) interrupted() bool {
+	if len(s.Running) > 0 {
+		return false
+	}
 	r := s.Current()
+	if _, err := deploys.Get(s.tx, s.Name, r.Deploy); err == nil {
+		return true
+	}
+	// A client that sends the steps itself does so once its migrations have ended.
 	due := r.Written
 	for _, m := range r.Services {
 		if !m.OneOff {
@@ -120,7 +128,7 @@ func (s *Stack) ahead() []string {
 // novelties returns the services in which the current release differs from the one that the stack is leaving.
 func (s *Stack) novelties() []string {
 	r, from := s.Current(), s.Target()
-	if from == nil || r.Returns != 0 {
+	if from == nil || r.rollsBack() {
 		from = s.Before(r)
 	}
 	if from == nil {

@@ -3,12 +3,15 @@
 package stacks
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
 
 	"github.com/moby/swarmkit/v2/api"
+	"github.com/moby/swarmkit/v2/identity"
 
+	"satld/internal/deploys"
 	"satld/internal/fault"
 	"satld/internal/revision"
 	"satld/internal/storepeek"
@@ -36,16 +39,7 @@ func (s *Stack) PlanRollback(number uint64) (Rollback, error) {
 		if spec == nil {
 			return Rollback{}, fault.Conflict("cannot return to release %d: revision %d of service %s is no longer kept", p.To, target.Services[name].Revision, name)
 		}
-		svc, exists := s.live[name]
-		same, oneOff := exists && equivalent(spec, &svc.Spec), target.Services[name].OneOff
-		switch {
-		case same && (oneOff || isJob(spec)):
-		case same && svc.history.Current().Outcome != revision.Failed:
-		case oneOff && !isJob(spec):
-			p.Notes = append(p.Notes, fmt.Sprintf("service %s is left as it is: it runs once, and a rollback would run it again", name))
-		default:
-			p.Specs = append(p.Specs, spec.Copy())
-		}
+		s.planReturn(&p, spec, target.Services[name].OneOff)
 	}
 	for _, name := range slices.Sorted(maps.Keys(s.live)) {
 		if _, ok := target.Services[name]; !ok {
@@ -53,6 +47,70 @@ func (s *Stack) PlanRollback(number uint64) (Rollback, error) {
 		}
 	}
 	return p, nil
+}
+
+// planReturn decides about a service that should have an earlier spec.
+func (s *Stack) planReturn(p *Rollback, spec *api.ServiceSpec, oneOff bool) {
+	name := spec.Annotations.Name
+	svc, exists := s.live[name]
+	same := exists && equivalent(spec, &svc.Spec)
+	switch {
+	case same && (oneOff || isJob(spec)):
+	case same && svc.history.Current().Outcome != revision.Failed:
+	case oneOff && !isJob(spec):
+		p.Notes = append(p.Notes, fmt.Sprintf("service %s is left as it is: it runs once, and a rollback would run it again", name))
+	default:
+		p.Specs = append(p.Specs, spec.Copy())
+	}
+}
+
+// PlanUndo plans the return of the services that a deploy has changed, and of no other. To is 0 unless a release has the result.
+func (s *Stack) PlanUndo(d *deploys.Deploy) (p Rollback, _ error) {
+	if d.Base == 0 || s.Current() == nil {
+		return p, fault.Conflict("stack %s has no earlier release", s.Name)
+	}
+	if !slices.ContainsFunc(d.Items, (*deploys.Item).Applied) {
+		return p, fault.Conflict("the deploy has changed no service")
+	}
+	result := map[string]*api.ServiceSpec{}
+	for name, svc := range s.live {
+		result[name] = &svc.Spec
+	}
+	var added []string
+	for _, it := range d.Items {
+		switch {
+		case !it.Applied():
+		case !it.Before.Absent:
+			result[it.Name] = it.Before.Spec.ServiceSpec
+			wasOneOff := s.last(func(r *Release) bool { return r.Number == d.Base && r.Services[it.Name].OneOff }) != nil
+			s.planReturn(&p, it.Before.Spec.ServiceSpec, it.OneOff || wasOneOff)
+		case result[it.Name] != nil:
+			delete(result, it.Name)
+			added = append(added, it.Name)
+		}
+	}
+	if r := s.last(func(r *Release) bool { return r.Number <= d.Base && s.consistsOf(r, result) }); r != nil {
+		p.To = cmp.Or(r.Returns, r.Number)
+	}
+	for _, name := range added {
+		s.planRemoval(&p, name)
+	}
+	return p, nil
+}
+
+func (s *Stack) consistsOf(r *Release, specs map[string]*api.ServiceSpec) bool {
+	differs := func(name string) bool { return !equivalent(s.Spec(r, name), specs[name]) }
+	return len(r.Services) == len(specs) && !slices.ContainsFunc(r.Names(), differs)
+}
+
+// Deploy returns the deploy that carries out a rollback. With keepAdded, it removes the added services last.
+func (p Rollback) Deploy(stack string, keepAdded bool) *deploys.Deploy {
+	d := &deploys.Deploy{ID: identity.NewID(), Stack: stack, Kind: deploys.Rollback, Returns: p.To, Notes: p.Notes}
+	d.Add(p.Specs, p.InTheWay)
+	for _, name := range p.Added {
+		d.Items = append(d.Items, &deploys.Item{Name: name, Remove: true, Last: keepAdded})
+	}
+	return d
 }
 
 func (s *Stack) chooseTarget(number uint64) (*Release, error) {
@@ -81,21 +139,23 @@ func (s *Stack) planRemoval(p *Rollback, name string) {
 	})
 	switch {
 	case ends && runs:
-		p.Notes = append(p.Notes, fmt.Sprintf("service %s is not part of release %d, but is in the middle of a run: repeat the rollback later to remove it", name, p.To))
-	case slices.ContainsFunc(p.Specs, func(spec *api.ServiceSpec) bool { return sharePort(spec, &svc.Spec) || s.takesData(spec, &svc.Spec) }):
+		p.Notes = append(p.Notes, fmt.Sprintf("service %s was added since, but is in the middle of a run: remove it later", name))
+	case slices.ContainsFunc(p.Specs, func(spec *api.ServiceSpec) bool {
+		return sharePort(spec, &svc.Spec) || len(s.takenData(spec, &svc.Spec)) > 0
+	}):
 		p.InTheWay = append(p.InTheWay, name)
 	default:
 		p.Added = append(p.Added, name)
 	}
 }
 
-// takesData reports whether a restored service returns to data that an added one has, as after a change of its name.
-func (s *Stack) takesData(restored, added *api.ServiceSpec) bool {
+// takenData returns the data of another service that a service gains with its next spec, as after a change of its name.
+func (s *Stack) takenData(next, other *api.ServiceSpec) []traits.Data {
 	var before traits.Description
-	if svc, exists := s.live[restored.Annotations.Name]; exists {
+	if svc, exists := s.live[next.Annotations.Name]; exists {
 		before = traits.OfService(&svc.Spec)
 	}
-	return len(traits.OfService(restored).TakesFrom(traits.OfService(added), before)) > 0
+	return traits.OfService(next).TakesFrom(traits.OfService(other), before)
 }
 
 func sharePort(a, b *api.ServiceSpec) bool {

@@ -16,6 +16,7 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
+	"satld/internal/deploys"
 	"satld/internal/revision"
 	"satld/internal/stopmark"
 )
@@ -37,10 +38,13 @@ type Release struct {
 	Outcome  revision.Outcome
 	Reason   string            `json:",omitempty"` // why it failed
 	Returns  uint64            `json:",omitempty"` // the release that this one is a rollback to
+	Undo     bool              `json:",omitempty"` // it undoes one deploy, which need not lead back to any release
 	Deploy   string            `json:",omitempty"` // see Step.Deploy; "" if its services were written one by one
 	Pending  []string          `json:",omitempty"` // the services that its deploy has not reached
 	Services map[string]Member // by name
 }
+
+func (r *Release) rollsBack() bool { return r.Returns != 0 || r.Undo }
 
 // Names returns the names of the release's services, sorted.
 func (r *Release) Names() []string { return slices.Sorted(maps.Keys(r.Services)) }
@@ -51,6 +55,8 @@ type Stack struct {
 	Writer   string     // the last deploy that has written
 	Releases []*Release // oldest first; none if the stack has no services
 	Files    []File     `json:",omitempty"` // oldest first
+
+	Running []*deploys.Deploy `json:"-"` // oldest first
 
 	tx        store.ReadTx
 	revisions Revisions

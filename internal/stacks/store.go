@@ -15,6 +15,7 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
+	"satld/internal/deploys"
 	"satld/internal/limits"
 	"satld/internal/records"
 	"satld/internal/revision"
@@ -61,6 +62,7 @@ type Revisions func(tx store.ReadTx, serviceID string) revision.History
 // Read returns a stack with the present outcome of its current release. It is valid until tx ends.
 func Read(tx store.ReadTx, revisions Revisions, name string, now time.Time) *Stack {
 	s := &Stack{Name: name, tx: tx, revisions: revisions, now: now}
+	s.Running, _ = deploys.Running(tx, name) // the leader logs one that cannot be read, which must block no other
 	s.readServices()
 	if len(s.live) == 0 {
 		return s
@@ -135,10 +137,11 @@ func drop(tx store.Tx, id string) error {
 	return errors.Join(revision.Pins{}.Save(tx, id), store.DeleteResource(tx, id))
 }
 
-// Sweep deletes the releases of stacks that are gone.
+// Sweep deletes the releases and deploys of stacks that are gone.
 func Sweep(tx store.Tx) (err error) {
-	exists := map[string]bool{}
-	for _, name := range Names(tx) {
+	names, exists := Names(tx), map[string]bool{}
+	err = deploys.Sweep(tx, names)
+	for _, name := range names {
 		exists[resourceID(name)] = true
 	}
 	for _, r := range slices.Collect(storepeek.EachResource(tx, idPrefix)) {
@@ -155,10 +158,11 @@ type Fallback struct {
 	Needed       bool // the stack's current release has not completed
 }
 
-// Fallbacks returns the services of each stack's Target.
+// Fallbacks returns the services of each stack's Target, and those that a running deploy may yet write.
 func Fallbacks(tx store.ReadTx, revisions Revisions) (all []Fallback) {
 	for _, stack := range Names(tx) {
 		s := Read(tx, revisions, stack, time.Now())
+		all = append(all, s.planned()...)
 		target := s.Target()
 		if target == nil {
 			continue
@@ -166,6 +170,19 @@ func Fallbacks(tx store.ReadTx, revisions Revisions) (all []Fallback) {
 		for _, name := range target.Names() {
 			if spec := s.Spec(target, name); spec != nil {
 				all = append(all, Fallback{&api.Service{ID: target.Services[name].ID, Spec: *spec}, s.Current().Outcome != revision.Completed})
+			}
+		}
+	}
+	return all
+}
+
+func (s *Stack) planned() (all []Fallback) {
+	for _, d := range s.Running {
+		for _, it := range d.Items {
+			for _, spec := range []*api.ServiceSpec{it.Spec.ServiceSpec, it.Before.Spec.ServiceSpec} {
+				if spec != nil {
+					all = append(all, Fallback{&api.Service{ID: it.Known.ID, Spec: *spec}, true})
+				}
 			}
 		}
 	}

@@ -61,6 +61,7 @@ var variables = map[string]string{
 	"node":     "A hostname, an ID or a unique prefix of an ID.",
 	"task":     "A name such as web.1, an ID or a unique prefix of an ID.",
 	"stack":    "The name of a stack.",
+	"deploy":   "The ID of a deploy.",
 	"app":      "The name of an application.",
 	"volume":   "The name of a volume.",
 	"snapshot": "The name of a snapshot.",
@@ -153,6 +154,15 @@ var routes = []route{
 		request: "POST /stacks/{stack}/deploy", id: "deployStack", summary: "Create, update and remove services in one transaction",
 		details: "Each service needs the label com.docker.stack.namespace, with the stack's name.",
 		in:      jsonOf[satl.DeployStack](), status: 200, out: jsonOf[satl.StackDeployed](),
+	},
+	{
+		request: "POST /stacks/{stack}/deploys", id: "startDeploy", summary: "Have the leader deploy services in the order of their dependencies",
+		details: "Each service needs the label com.docker.stack.namespace, with the stack's name.",
+		in:      jsonOf[satl.StartDeploy](), status: 200, out: jsonOf[satl.DeployStarted](),
+	},
+	{
+		request: "GET /stacks/{stack}/deploys/{deploy}", id: "inspectDeploy", summary: "Return a running deploy, or one of the last ten",
+		status: 200, out: jsonOf[satl.DeployStatus](),
 	},
 	{
 		request: "GET /stacks/{stack}/releases", id: "listReleases", summary: "List the releases, oldest first",

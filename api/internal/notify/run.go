@@ -11,6 +11,7 @@ import (
 
 	"github.com/moby/swarmkit/v2/api"
 
+	"satld/api/internal/managing"
 	"satld/api/satl"
 	"satld/internal/loop"
 	"satld/internal/storewatch"
@@ -29,24 +30,15 @@ const (
 
 // Run records incidents, and sends messages and heartbeats, until ctx is done.
 func (n *Notifier) Run(ctx context.Context) error {
-	for ctx.Err() == nil {
-		ended := n.Cluster.Ended()
-		member, cancel := context.WithCancel(ctx)
-		waiting := loop.Go(func() { loop.Wait(member, ended, -1); cancel() })
-		// A node that has joined as a manager is one only when it has caught up.
-		manages := loop.Until(member, period, func() bool { return n.Cluster.Manager() && !n.Cluster.Locked() })
-		if manages && n.Cluster.Loaded(member) == nil {
-			var loops sync.WaitGroup
-			s := n.newSender()
-			loops.Go(func() { n.repeat(member, s.pass) })
-			loops.Go(func() { n.repeat(member, (&beater{Notifier: n}).pass) })
-			loops.Wait()
-			s.checkMark(s.mark.Close(time.Now()))
-		}
-		<-waiting
+	managing.Run(ctx, n.Cluster, func(ctx context.Context) {
+		var loops sync.WaitGroup
+		s := n.newSender()
+		loops.Go(func() { n.repeat(ctx, s.pass) })
+		loops.Go(func() { n.repeat(ctx, (&beater{Notifier: n}).pass) })
+		loops.Wait()
+		s.checkMark(s.mark.Close(time.Now()))
 		n.update(func(s *State) { *s = State{} })
-		loop.Sleep(ctx, 100*time.Millisecond) // until the next store is open
-	}
+	})
 	return nil
 }
 

@@ -91,6 +91,8 @@ func (h *Handler) Routes(r httpx.Router) {
 	r.Post("/satl/v1/stacks/warnings", h.stackWarnings)
 	managers.Get("/satl/v1/stacks/{name}/releases", r.Reading.Serve(h.releases))
 	managers.Post("/satl/v1/stacks/{name}/deploy", h.deployStack)
+	managers.Post("/satl/v1/stacks/{name}/deploys", h.startDeploy)
+	managers.Get("/satl/v1/stacks/{name}/deploys/{id}", r.Reading.Serve(h.inspectDeploy))
 	managers.Post("/satl/v1/stacks/{name}/rollback", h.rollBackStack)
 
 	local := r.WhileLoading() // verdicts come from this node alone

@@ -57,31 +57,44 @@ func (h *Handler) deployStack(w http.ResponseWriter, r *http.Request) error {
 		Stack: httpx.PathVar(r, "name"), Deploy: cmp.Or(in.Deploy, identity.NewID()), After: in.Deploy,
 		Remove: in.Remove, Later: in.Later, OneOff: in.OneOff, Failed: in.Failed, File: in.File,
 	}
-	declared, err := declaredSpecs(step.Stack, in)
+	var out satl.StackDeployed
+	effects, err := h.admitStack(r.Context(), step.Stack, in, func(specs []*api.ServiceSpec) (err error) {
+		out, err = h.writeStep(r.Context(), step, specs)
+		return err
+	})
 	if err != nil {
 		return err
+	}
+	out.Warnings, out.Descriptions = effects.Warnings, effects.Descriptions
+	return httpx.WriteJSON(w, http.StatusOK, out)
+}
+
+// admitStack calls write with the admitted specs of a request, and returns what the user should know about them.
+func (h *Handler) admitStack(ctx context.Context, stack string, in satl.DeployStack, write func([]*api.ServiceSpec) error) (out satl.StackWarnings, _ error) {
+	declared, err := declaredSpecs(stack, in)
+	if err != nil {
+		return out, err
 	}
 	specs, admitted := make([]*api.ServiceSpec, len(declared)), make([]admit.Result, len(declared))
 	for i, s := range in.Services {
-		if specs[i], admitted[i], err = h.admitDeployed(r.Context(), h.Admit.Together(declared), s); err != nil {
-			return fmt.Errorf("service %s: %w", s.Spec.Name, err)
+		if specs[i], admitted[i], err = h.admitDeployed(ctx, h.Admit.Together(declared), s); err != nil {
+			return out, fmt.Errorf("service %s: %w", s.Spec.Name, err)
 		}
 	}
-	effects := h.effectsOf(specs, in.Remove)
-	recreated, err := h.recreateDeleted(r.Context(), in.Missing)
+	out = h.effectsOf(specs, in.Remove)
+	recreated, err := h.recreateDeleted(ctx, in.Missing)
 	if err != nil {
-		return err
+		return out, err
 	}
-	out, err := h.writeStep(r.Context(), step, specs)
-	if err != nil {
-		return err
+	if err := write(specs); err != nil {
+		return out, err
 	}
-	out.Warnings, out.Descriptions = append(effects.Warnings, recreated...), effects.Descriptions
+	out.Warnings = append(out.Warnings, recreated...)
 	for i, a := range admitted {
 		h.logAdmission(declared[i].Name, a)
 		out.Warnings = append(out.Warnings, a.Warnings...)
 	}
-	return httpx.WriteJSON(w, http.StatusOK, out)
+	return out, nil
 }
 
 // effectsOf returns what a deploy means for the data and the updates of its services. It compares with the stored ones.
@@ -177,66 +190,4 @@ func (h *Handler) writeStep(ctx context.Context, step stacks.Step, specs []*api.
 		err = errNoReleases
 	}
 	return satl.StackDeployed{Deploy: step.Deploy, Release: result.Release, IDs: result.IDs}, err
-}
-
-func (h *Handler) rollBackStack(w http.ResponseWriter, r *http.Request) error {
-	var in satl.RollbackStack
-	if err := httpx.DecodeOptionalJSON(w, r, &in); err != nil {
-		return err
-	}
-	step := stacks.Step{Stack: httpx.PathVar(r, "name"), Deploy: identity.NewID(), After: in.After}
-	var plan stacks.Rollback
-	err := h.viewStack(step.Stack, func(s *stacks.Stack) (err error) {
-		if err := s.Admit(step); err != nil {
-			return err
-		}
-		step.After, step.Undoes = s.Writer, s.Current().Number // the plan is valid for no other state
-		plan, err = s.PlanRollback(in.Release)
-		return err
-	})
-	if err != nil {
-		return err
-	}
-	out := satl.StackRolledBack{Returns: plan.To, Removed: plan.InTheWay, Kept: plan.Added}
-	if !in.KeepAdded {
-		out.Removed, out.Kept = append(out.Removed, out.Kept...), nil
-	}
-	step.Returns, step.Remove = plan.To, out.Removed
-	if err = h.admitRestored(r.Context(), plan.Specs); err == nil {
-		out.StackDeployed, err = h.writeStep(r.Context(), step, plan.Specs)
-	}
-	if err != nil {
-		return fmt.Errorf("return stack %s to release %d: %w", step.Stack, plan.To, err)
-	}
-	out.Warnings = plan.Notes
-	for _, spec := range plan.Specs {
-		out.Restored = append(out.Restored, spec.Annotations.Name)
-	}
-	return httpx.WriteJSON(w, http.StatusOK, out)
-}
-
-// admitRestored checks that earlier specs would be admitted today, and renews their credentials.
-func (h *Handler) admitRestored(ctx context.Context, specs []*api.ServiceSpec) error {
-	var shown []swarm.ServiceSpec
-	for _, spec := range specs {
-		s, err := renderService(&api.Service{Spec: *spec.Copy()})
-		if err != nil {
-			return err
-		}
-		shown = append(shown, s.Spec)
-	}
-	for i, spec := range specs {
-		current := h.serviceNamed(spec.Annotations.Name)
-		if _, _, err := h.Admit.Together(shown).Service(ctx, &shown[i], current); err != nil {
-			return fmt.Errorf("service %s: %w", spec.Annotations.Name, err)
-		}
-		if current == nil {
-			continue
-		}
-		container := spec.Task.GetContainer()
-		if auth := restoredAuth(container, current.Spec.Task.GetContainer()); auth != "" {
-			container.PullOptions = &api.ContainerSpec_PullOptions{RegistryAuth: auth}
-		}
-	}
-	return nil
 }

@@ -94,6 +94,7 @@ func addStack(status *satl.Status, s *stacks.Stack) {
 	ahead, behind := s.Halves()
 	status.Stacks = append(status.Stacks, satl.StackStatus{
 		Name: s.Name, Release: r.Number, Outcome: satl.Outcome(r.Outcome), Reason: fault.Line(r.Reason), Ahead: ahead, Behind: behind,
+		Held: s.Held(),
 	})
 	if len(ahead) == 0 {
 		return

@@ -32,18 +32,9 @@ func (h *Handler) listTasks(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	found, err := h.findTasks(r.Context(), f, args.Contains("_up-to-date"))
+	tasks, err := h.renderTasks(r.Context(), f, args.Contains("_up-to-date"))
 	if err != nil {
 		return err
-	}
-	tasks := make([]swarm.Task, 0, len(found))
-	view := h.newTaskView(args.Contains("_up-to-date"))
-	for _, t := range found {
-		shown, err := view.render(t, time.Now())
-		if err != nil {
-			return err
-		}
-		tasks = append(tasks, shown)
 	}
 	if args.Contains("_up-to-date") && len(f.ServiceIDs) == 1 {
 		if err := h.showCause(r.Context(), f.ServiceIDs[0], tasks); err != nil {
@@ -51,6 +42,23 @@ func (h *Handler) listTasks(w http.ResponseWriter, r *http.Request) error {
 		}
 	}
 	return httpx.WriteList(w, tasks)
+}
+
+func (h *Handler) renderTasks(ctx context.Context, f *api.ListTasksRequest_Filters, upToDate bool) ([]swarm.Task, error) {
+	found, err := h.findTasks(ctx, f, upToDate)
+	if err != nil {
+		return nil, err
+	}
+	tasks := make([]swarm.Task, 0, len(found))
+	view := h.newTaskView(upToDate)
+	for _, t := range found {
+		shown, err := view.render(t, time.Now())
+		if err != nil {
+			return nil, err
+		}
+		tasks = append(tasks, shown)
+	}
+	return tasks, nil
 }
 
 func (h *Handler) findTasks(ctx context.Context, f *api.ListTasksRequest_Filters, upToDate bool) ([]*api.Task, error) {

@@ -38,6 +38,7 @@ type Services struct {
 	CA          *CAServer
 	Logs        *logbroker.LogBroker
 	DeployStack rpc.Call
+	RunDeploy   rpc.Call
 }
 
 // Register adds SwarmKit's services, which managers serve. unlockKey returns the key that
@@ -46,7 +47,7 @@ func Register(s *rpc.Servers, a *rpc.Access, q *rpc.Quorum, nodes dispatch.Nodes
 	authority := &CAServer{Server: ca.NewServer(a.Store, a.Sec), store: a.Store, unlockKey: unlockKey}
 	dispatcher := &dispatch.Dispatcher{Store: a.Store, Self: a.Sec.ClientTLSCreds.NodeID(), Managers: q.FollowManagers, Nodes: nodes, Log: log}
 	ctl := newControl(q, a.Sec, log)
-	l := Services{dispatcher, authority, logbroker.New(a.Store), rpc.Handle(rpc.ManagerOnly, ctl.deployStack)}
+	l := Services{dispatcher, authority, logbroker.New(a.Store), rpc.Handle(rpc.ManagerOnly, ctl.deployStack), rpc.Handle(rpc.ManagerOnly, ctl.runDeploy)}
 	agents, broker := dispatcherServer{dispatcher}, logServer{l.Logs, a.Store, newLogFlow()}
 	healthy := health.NewHealthServer()
 	healthy.SetServingStatus("Raft", api.HealthCheckResponse_SERVING)

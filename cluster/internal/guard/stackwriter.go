@@ -45,7 +45,7 @@ func (w *stackWriter) writeAll(ctx context.Context) error {
 			w.removed = append(w.removed, old.ID)
 		}
 	}
-	if w.Returns != 0 {
+	if w.RollsBack() {
 		w.keepReplicas()
 	}
 	if err := limits.CheckServices(w.tx, w.specs...); err != nil {
@@ -91,13 +91,13 @@ func (w *stackWriter) write(ctx context.Context, spec *api.ServiceSpec) error {
 		if err != nil {
 			return err
 		}
-		if w.Returns != 0 && created.Service.JobStatus != nil {
+		if w.RollsBack() && created.Service.JobStatus != nil {
 			created.Service.UpdateStatus = jobrun.Kept(true, w.now) // a rollback runs no job
 		}
 		return store.CreateService(w.tx, created.Service)
 	}
 	r := &api.UpdateServiceRequest{ServiceID: old.ID, ServiceVersion: &old.Meta.Version, Spec: spec}
-	if w.Returns != 0 {
+	if w.RollsBack() {
 		r.Rollback = revision.Restore
 	}
 	updated, err := rehearse(ctx, snapshot, api.ControlServer.UpdateService, r)

@@ -72,6 +72,7 @@ const (
 	CallReportUsed      = "report-used"
 	CallPromote         = "promote"
 	CallDeployStack     = "deploy-stack"
+	CallRunDeploy       = "run-deploy"
 	CallCheckJoiner     = "check-joiner"
 	CallAnnounce        = "announce"
 	CallIdentify        = "identify"
@@ -101,6 +102,7 @@ var leaderCalls = map[string]bool{
 	CallReportUsed:      true,
 	CallPromote:         false,
 	CallDeployStack:     false,
+	CallRunDeploy:       false,
 	CallCheckJoiner:     false,
 }
 

@@ -242,7 +242,10 @@ func (c *cluster) deploy(t *testing.T, text, secret string, resolve Resolve) (st
 		err = p.Prepare(t.Context())
 	}
 	if err == nil {
-		err = p.Write(t.Context(), p.Services)
+		err = p.Announce(t.Context())
+	}
+	if err == nil {
+		err = p.WriteStep(t.Context(), p.Services)
 	}
 	if err == nil {
 		p.RemoveUnused(t.Context())
@@ -440,7 +443,7 @@ func TestAtomicNeedsReleases(t *testing.T) {
 		t.Fatal(err)
 	}
 	p.atomic = true
-	if err := p.Write(t.Context(), p.Services); !errdefs.IsNotImplemented(err) || len(c.writes) > 0 {
+	if err := p.WriteStep(t.Context(), p.Services); !errdefs.IsNotImplemented(err) || len(c.writes) > 0 {
 		t.Errorf("got %v, and wrote %q", err, c.writes)
 	}
 }
@@ -454,7 +457,7 @@ func TestSecretOfALaterDeployStays(t *testing.T) {
 		t.Fatal(err)
 	}
 	earlier.RemoveUnused(t.Context())
-	if err := later.Write(t.Context(), later.Services); err != nil {
+	if err := later.WriteStep(t.Context(), later.Services); err != nil {
 		t.Error(err)
 	}
 }

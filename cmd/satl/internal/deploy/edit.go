@@ -37,7 +37,28 @@ func (p *Plan) Edit(ctx context.Context, services []*Service, verb string, chang
 	return nil
 }
 
+// AnnounceRestart is like Edit for all services, but leaves the writes to Submit.
+func (p *Plan) AnnounceRestart(ctx context.Context, verb string, change func(*swarm.ServiceSpec)) error {
+	p.restarts = true
+	for _, s := range p.Services {
+		p.daemon.say("%s service %s", verb, s.Name)
+		if err := p.change(ctx, s, change); err != nil {
+			return fmt.Errorf("update service %s: %w", s.Name, err)
+		}
+	}
+	return nil
+}
+
 func (p *Plan) editOne(ctx context.Context, s *Service, change func(*swarm.ServiceSpec)) error {
+	if err := p.change(ctx, s, change); err != nil {
+		return err
+	}
+	_, err := p.daemon.ServiceUpdate(ctx, s.ID, s.Before.Version, s.declared, swarm.ServiceUpdateOptions{}) // its deploy has shown the warnings
+	return err
+}
+
+// change declares the present spec of a service, with a change.
+func (p *Plan) change(ctx context.Context, s *Service, change func(*swarm.ServiceSpec)) error {
 	now, _, err := p.daemon.ServiceInspectWithRaw(ctx, s.ID, swarm.ServiceInspectOptions{})
 	if err != nil {
 		return err
@@ -50,8 +71,7 @@ func (p *Plan) editOne(ctx context.Context, s *Service, change func(*swarm.Servi
 	}
 	change(&s.declared)
 	s.forced = s.declared.TaskTemplate.ForceUpdate != now.Spec.TaskTemplate.ForceUpdate
-	_, err = p.daemon.ServiceUpdate(ctx, s.ID, now.Version, s.declared, swarm.ServiceUpdateOptions{}) // its deploy has shown the warnings
-	return err
+	return nil
 }
 
 // IsScaledToZero reports whether a service is replicated, and has no replicas.

@@ -92,9 +92,10 @@ type Plan struct {
 
 	secrets, configs *files
 
-	missing []string
-	atomic  bool
-	last    satl.StackDeployed // the result of the last step
+	missing  []string
+	atomic   bool
+	restarts bool               // see satl.StartDeploy
+	last     satl.StackDeployed // the result of the last step
 }
 
 // Filter selects the objects of a stack.

@@ -21,16 +21,17 @@ const labelAfter = "satl.start.after"
 // Service is a service of the stack.
 type Service struct {
 	Name   string
-	ID     string         // "" until it exists
-	After  []*Service     // those of the stack that it waits for
-	Before *swarm.Service // before this deploy; nil if it is new
-	OneOff bool           // a later step waits for its end
+	ID     string               // "" until it exists
+	After  []depends.Dependency // those in the plan, by their full names
+	Before *swarm.Service       // before this deploy; nil if it is new
+	OneOff bool                 // another service waits for its end
 
 	declared  swarm.ServiceSpec // refers to secrets and configs by their declared names
 	auth      string
 	forced    bool // its tasks are replaced although the spec is the same
 	renewed   bool // they are replaced to get new anonymous volumes
 	recreated bool // they are replaced on request
+	replaced  bool // they are replaced for any reason
 	written   bool
 }
 
@@ -77,8 +78,11 @@ func (p *Plan) setServices(services []*Service) {
 	p.graph, p.Services = depends.NewGraph(p.name, labels), services
 	p.Services = p.named(p.graph.StartOrder()...)
 	for _, s := range services {
-		for _, d := range p.graph[s.Name] {
-			s.After = append(s.After, p.named(d.Name)...)
+		s.After = p.graph[s.Name]
+		for _, d := range s.After {
+			if d.Condition == depends.Completed {
+				p.named(d.Name)[0].OneOff = true
+			}
 		}
 	}
 }
@@ -121,6 +125,19 @@ func (p *Plan) Preview(ctx context.Context, s *Service) (preview satl.Preview, e
 	return preview, err
 }
 
+// foresee is Preview before the write, in the start order. It first decides whether the service restarts with a dependency.
+func (p *Plan) foresee(ctx context.Context, s *Service) (satl.Preview, error) {
+	preview, err := p.Preview(ctx, s)
+	follows := slices.ContainsFunc(s.After, func(d depends.Dependency) bool { return d.Restart && p.named(d.Name)[0].replaced })
+	lasts := !s.OneOff && s.Before.JobStatus == nil
+	if err == nil && follows && lasts && !preview.Restarts {
+		s.recreated = true
+		preview, err = p.Preview(ctx, s)
+	}
+	s.replaced = preview.Restarts
+	return preview, err
+}
+
 // Revisions returns the kept revisions of a service.
 func (d Daemon) Revisions(ctx context.Context, id string) (revisions []satl.Revision, err error) {
 	err = d.Call(ctx, http.MethodGet, "/services/"+id+"/revisions", nil, &revisions)
@@ -135,7 +152,7 @@ func (p *Plan) announce(ctx context.Context, s *Service) (err error) {
 		return nil
 	}
 	d.say("Updating service %s (id: %s)", s.Name, s.ID)
-	if preview, previewErr := p.Preview(ctx, s); previewErr == nil { // an older daemon has none, and the update reports any other error
+	if preview, previewErr := p.foresee(ctx, s); previewErr == nil { // an older daemon has none, and the update reports any other error
 		d.sayChanges(preview)
 		s.forced, err = d.needsForce(ctx, s, preview)
 	}
@@ -174,7 +191,7 @@ func (p *Plan) describeService(ctx context.Context, s *Service) error {
 		d.say("Would create service %s", s.Name)
 		return nil
 	}
-	preview, err := p.Preview(ctx, s)
+	preview, err := p.foresee(ctx, s)
 	if err != nil {
 		return fmt.Errorf("preview the update of service %s: %w", s.Name, err)
 	}

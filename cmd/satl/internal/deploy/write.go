@@ -9,15 +9,12 @@ import (
 	"net/http"
 	"net/url"
 	"slices"
+	"time"
 
-	"github.com/containerd/errdefs"
-	"github.com/docker/cli/cli/compose/convert"
 	"github.com/docker/docker/api/types/swarm"
 
 	"satld/api/satl"
 	"satld/internal/escape"
-	"satld/internal/reason"
-	"satld/internal/taskopts"
 )
 
 func stackPath(stack, rest string) string { return "/stacks/" + url.PathEscape(stack) + rest }
@@ -28,10 +25,15 @@ func (d Daemon) Releases(ctx context.Context, stack string) (releases []satl.Rel
 	return releases, err
 }
 
-// Write creates or updates services in one step, and removes the orphans in the first. It also sends
-// unchanged services: the daemon then retries what has failed.
-func (p *Plan) Write(ctx context.Context, services []*Service) error {
-	// Pulling images and earlier steps may have taken long.
+// Deploy returns the status of a deploy that the leader carries out.
+func (d Daemon) Deploy(ctx context.Context, stack, id string) (status satl.DeployStatus, err error) {
+	err = d.Call(ctx, http.MethodGet, stackPath(stack, "/deploys/"+url.PathEscape(id)), nil, &status)
+	return status, err
+}
+
+// Announce prints what the deploy is going to write.
+func (p *Plan) Announce(ctx context.Context) error {
+	// Pulling images may have taken long.
 	deployed, err := p.daemon.ServiceList(ctx, swarm.ServiceListOptions{Filters: Filter(p.name)})
 	if err != nil {
 		return err
@@ -39,8 +41,8 @@ func (p *Plan) Write(ctx context.Context, services []*Service) error {
 	for _, s := range p.orphans {
 		p.daemon.say("Removing service %s", s.Spec.Name)
 	}
-	for _, s := range services {
-		s.ID, s.Before, s.written = "", nil, true
+	for _, s := range p.Services {
+		s.ID, s.Before = "", nil
 		if i := slices.IndexFunc(deployed, func(d swarm.Service) bool { return d.Spec.Name == s.Name }); i >= 0 {
 			s.ID, s.Before = deployed[i].ID, &deployed[i]
 		}
@@ -48,36 +50,29 @@ func (p *Plan) Write(ctx context.Context, services []*Service) error {
 			return fmt.Errorf("deploy service %s: %w", s.Name, err)
 		}
 	}
-	err = p.writeTogether(ctx, services)
-	if errdefs.IsNotImplemented(err) {
-		if p.atomic {
-			return fmt.Errorf("no service was changed: --atomic needs satld 0.5.0 on all managers: %w", err)
-		}
-		err = p.writeEach(ctx, services)
-	}
-	p.orphans = nil
-	return err
+	return nil
 }
 
-func (p *Plan) writeTogether(ctx context.Context, services []*Service) error {
-	step := satl.DeployStack{Deploy: p.last.Deploy, File: p.path, Remove: p.orphanNames(), Missing: p.missing}
-	for _, s := range services {
-		step.Services = append(step.Services, satl.DeployedService{Spec: p.spec(s), RegistryAuth: s.auth})
+// Submit hands the whole deploy to the leader. It also sends unchanged services: the leader then retries what has
+// failed. timeout counts only if the deploy is atomic. An earlier leader causes errdefs.ErrNotImplemented.
+func (p *Plan) Submit(ctx context.Context, timeout time.Duration) (satl.DeployStatus, error) {
+	in := satl.StartDeploy{File: p.path, Remove: p.orphanNames(), Missing: p.missing, Atomic: p.atomic, Restart: p.restarts}
+	if p.atomic {
+		in.Timeout = timeout
 	}
 	for _, s := range p.Services {
-		if !s.written {
-			step.Later = append(step.Later, s.Name)
-		} else if s.OneOff {
-			step.OneOff = append(step.OneOff, s.Name)
-		}
+		in.Services = append(in.Services, satl.DeployedService{Spec: p.spec(s), RegistryAuth: s.auth})
 	}
-	if err := p.send(ctx, step); err != nil {
-		return err
+	var out satl.DeployStarted
+	if err := p.daemon.Call(ctx, http.MethodPost, stackPath(p.name, "/deploys"), &in, &out); err != nil {
+		return satl.DeployStatus{}, err
 	}
-	for _, s := range services {
-		s.ID = p.last.IDs[s.Name]
+	if !p.restarts { // else it has no release, and an earlier deploy has shown the warnings
+		p.last.Deploy = out.ID
+		p.daemon.printWarnings(out.Warnings)
+		p.daemon.printDescriptions(out.Descriptions)
 	}
-	return nil
+	return out.DeployStatus, nil
 }
 
 func (p *Plan) send(ctx context.Context, step satl.DeployStack) error {
@@ -110,55 +105,4 @@ func (d Daemon) printDescriptions(byService map[string]string) {
 	for _, name := range slices.Sorted(maps.Keys(byService)) {
 		d.say("Service %s: %s", name, byService[name])
 	}
-}
-
-// writeEach writes a step through Docker's API, for satld before 0.5.0.
-func (p *Plan) writeEach(ctx context.Context, services []*Service) error {
-	for _, s := range p.orphans {
-		if err := p.daemon.ServiceRemove(ctx, s.ID); err != nil && !errdefs.IsNotFound(err) {
-			return fmt.Errorf("remove service %s: %w", s.Spec.Name, err)
-		}
-	}
-	for _, s := range services {
-		if s.declared.TaskTemplate.ContainerSpec.Labels[taskopts.Label] != "" {
-			p.daemon.warn("service %s: keys such as shm_size and devices have no effect before satld 0.5.0", s.Name)
-		}
-		err := p.writeOne(ctx, s)
-		for try := 1; try < attempts && p.overtaken(ctx, s, err); try++ {
-			err = p.writeOne(ctx, s)
-		}
-		if err != nil {
-			return fmt.Errorf("deploy service %s: %w", s.Name, err)
-		}
-	}
-	return nil
-}
-
-// overtaken reports whether another deploy has caused the error of a write. It then renews the service's Before.
-func (p *Plan) overtaken(ctx context.Context, s *Service, writeErr error) bool {
-	if !errdefs.IsConflict(writeErr) && !reason.SequenceConflict.Caused(writeErr) {
-		return false
-	}
-	now, _, err := p.daemon.ServiceInspectWithRaw(ctx, s.Name, swarm.ServiceInspectOptions{})
-	if err != nil || now.Spec.Labels[convert.LabelNamespace] != p.name {
-		return false
-	}
-	if s.Before != nil && now.Version == s.Before.Version {
-		return false
-	}
-	s.ID, s.Before, s.forced = now.ID, &now, false // that deploy has retried it
-	return true
-}
-
-func (p *Plan) writeOne(ctx context.Context, s *Service) error {
-	d := p.daemon
-	if s.Before == nil {
-		created, err := d.ServiceCreate(ctx, p.spec(s), swarm.ServiceCreateOptions{EncodedRegistryAuth: s.auth})
-		s.ID = created.ID
-		d.printWarnings(created.Warnings)
-		return err
-	}
-	updated, err := d.ServiceUpdate(ctx, s.ID, s.Before.Version, p.spec(s), swarm.ServiceUpdateOptions{EncodedRegistryAuth: s.auth})
-	d.printWarnings(updated.Warnings)
-	return err
 }

@@ -1,0 +1,90 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+package services
+
+import (
+	"context"
+	"net/http"
+
+	"github.com/docker/docker/api/types/swarm"
+	"github.com/moby/swarmkit/v2/api"
+	"github.com/moby/swarmkit/v2/identity"
+	"github.com/moby/swarmkit/v2/manager/state/store"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"satld/api/internal/httpx"
+	"satld/api/satl"
+	"satld/cluster"
+	"satld/internal/deploys"
+	"satld/internal/fault"
+)
+
+// deployRunner is a Cluster whose leader carries out deploys.
+type deployRunner interface {
+	RunDeploy(context.Context, deploys.Request) (satl.DeployStatus, error)
+}
+
+var _ deployRunner = (*cluster.Node)(nil)
+
+var errNoDeploys = fault.NotSupported("the leader of the cluster cannot carry out a deploy: upgrade all managers")
+
+func (h *Handler) startDeploy(w http.ResponseWriter, r *http.Request) (err error) {
+	var in satl.StartDeploy
+	if err := httpx.DecodeJSON(w, r, &in); err != nil {
+		return err
+	}
+	switch {
+	case in.Timeout < 0:
+		return fault.Invalid("the Timeout of a deploy must not be negative")
+	case in.Timeout > 0 && !in.Atomic:
+		return fault.Invalid("only an Atomic deploy has a Timeout")
+	case in.Restart && in.Atomic:
+		return fault.Invalid("a Restart cannot be Atomic")
+	}
+	d := &deploys.Deploy{ID: identity.NewID(), Stack: httpx.PathVar(r, "name"), File: in.File, Atomic: in.Atomic, Timeout: in.Timeout}
+	if in.Restart {
+		d.Kind = deploys.Restart
+	}
+	var out satl.DeployStarted
+	all := satl.DeployStack{Services: in.Services, Remove: in.Remove, Missing: in.Missing, File: in.File}
+	out.StackWarnings, err = h.admitStack(r.Context(), d.Stack, all, func(specs []*api.ServiceSpec) (err error) {
+		d.Add(specs, in.Remove)
+		out.DeployStatus, err = h.RunDeploy(r.Context(), deploys.Request{Deploy: d})
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	return httpx.WriteJSON(w, http.StatusOK, out)
+}
+
+func (h *Handler) inspectDeploy(w http.ResponseWriter, r *http.Request) (err error) {
+	var d *deploys.Deploy
+	h.Cluster.Store().View(func(tx store.ReadTx) { d, err = deploys.Get(tx, httpx.PathVar(r, "name"), httpx.PathVar(r, "id")) })
+	if err != nil {
+		return err
+	}
+	return httpx.WriteJSON(w, http.StatusOK, d.Status())
+}
+
+// RunDeploy has the leader begin or continue a deploy.
+func (h *Handler) RunDeploy(ctx context.Context, in deploys.Request) (satl.DeployStatus, error) {
+	leader, ok := h.Cluster.(deployRunner)
+	if !ok {
+		return satl.DeployStatus{}, errNoDeploys
+	}
+	out, err := leader.RunDeploy(ctx, in)
+	if status.Code(err) == codes.Unimplemented {
+		err = errNoDeploys
+	}
+	return out, err
+}
+
+// Render returns a service as clients see it.
+func (*Handler) Render(svc *api.Service) (swarm.Service, error) { return renderService(svc) }
+
+// TasksOf returns the tasks of a service as clients see them.
+func (h *Handler) TasksOf(ctx context.Context, serviceID string, upToDate bool) ([]swarm.Task, error) {
+	return h.renderTasks(ctx, &api.ListTasksRequest_Filters{ServiceIDs: []string{serviceID}}, upToDate)
+}

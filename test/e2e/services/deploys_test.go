@@ -1,0 +1,163 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+package services
+
+import (
+	"fmt"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"satld/test/e2e/internal/harness"
+	"satld/test/testutil"
+)
+
+// notingService notes its start in a journal, and crashes if its version begins with "bad". It is slow to become healthy.
+const notingService = `
+  %[1]s:
+    image: app:1
+    command: [sh, -c, "echo %[1]s$$V >>/data/runs; case $$V in bad*) exit 3;; esac; sleep 1; echo +%[1]s$$V >>/data/runs; exec /app"]
+    environment: {V: "%[2]s"}
+    volumes: ["%[3]s:/data"]
+    labels: {satl.health.http: /health, satl.health.port: "80"}
+    healthcheck: {start_period: 1m, start_interval: 100ms, timeout: 30s}
+    deploy: {update_config: {monitor: 100ms}, rollback_config: {monitor: 100ms}}
+    depends_on: {%[4]s}`
+
+// gatedMigration ends when the test creates a file with the name of its version.
+const gatedMigration = `
+  migrate:
+    image: app:1
+    command: [sh, -c, "until [ -e /data/%[1]s ]; do sleep 0.1; done; echo migrate%[1]s >>/data/runs"]
+    volumes: ["%[2]s:/data"]`
+
+const (
+	afterDB        = "db: {condition: service_healthy}"
+	afterMigration = "migrate: {condition: service_completed_successfully}"
+)
+
+// notingProject is the project shop, whose services share a journal.
+type notingProject struct {
+	*harness.Daemon
+	data string
+}
+
+func (p notingProject) service(name, version, dependencies string) string {
+	return fmt.Sprintf(notingService, name, version, p.data, dependencies)
+}
+
+func (p notingProject) compose(command string) string {
+	return "compose -f " + filepath.Join(p.data, "compose.yaml") + " " + command
+}
+
+// up writes the file, and returns the command that deploys it.
+func (p notingProject) up(services ...string) string {
+	harness.WriteFile(p.T, filepath.Join(p.data, "compose.yaml"), "name: shop\nservices:"+strings.Join(services, ""))
+	return p.compose("up --resolve-image never")
+}
+
+// expectJournal compares the journal, and empties it.
+func (p notingProject) expectJournal(want string) {
+	p.T.Helper()
+	expectRuns(p.T, p.data, want)
+	harness.WriteFile(p.T, filepath.Join(p.data, "runs"), "")
+}
+
+func TestOneOrderOfDependencies(t *testing.T) {
+	harness.Parallel(t)
+	p := notingProject{harness.NewSite(t, 1).Nodes[0], harness.ControlDir(t)}
+	up := func(db, app string) string { return p.up(p.service("db", db, ""), p.service("app", app, afterDB)) }
+	p.ExpectSatl(0, "", up("1", "1"))
+	p.expectJournal("db1 +db1 app1 +app1")
+	p.ExpectSatl(0, "", up("2", "2"))
+	p.expectJournal("db2 +db2 app2 +app2")
+	p.ExpectSatl(0, "", p.compose("restart"))
+	p.expectJournal("db2 +db2 app2 +app2")
+	p.ExpectSatl(0, "back at release 1", p.compose("rollback"))
+	p.expectJournal("db1 +db1 app1 +app1")
+	p.ExpectSatl(0, "", p.compose("stop"))
+	p.ExpectSatl(0, "", p.compose("start"))
+	p.expectJournal("db1 +db1 app1 +app1")
+	p.ExpectSatl(0, "", up("3", "1"))
+	p.expectJournal("db3 +db3")
+	p.ExpectSatl(0, "", p.up(p.service("db", "4", ""), p.service("app", "1", "db: {condition: service_healthy, restart: true}")))
+	p.expectJournal("db4 +db4 app1 +app1")
+
+	p.ExpectSatl(1, "not deployed: it comes after shop_db", up("bad", "5")+" -d")
+	expectVersion(p.Daemon, "1", "shop_app")
+	p.ExpectSatl(0, "", up("6", "6")+" -d")
+	p.ExpectSatl(0, "", p.compose("exec app grep app6 /data/runs"))
+}
+
+// interrupt runs satl until it has printed a text, and then sends it SIGTERM. It returns all of its output.
+func (p notingProject) interrupt(line, after string) string {
+	p.T.Helper()
+	var out testutil.Buffer
+	cmd := exec.CommandContext(p.T.Context(), filepath.Join(harness.Bin, "satl"), strings.Fields("-H unix://"+p.Sock+" "+line)...)
+	cmd.Stdout, cmd.Stderr = &out, &out
+	if err := harness.StartTied(cmd); err != nil {
+		p.T.Fatal(err)
+	}
+	harness.Eventually(p.T, time.Minute, "satl prints "+after, func() bool { return strings.Contains(out.String(), after) })
+	harness.Signal(p.T, cmd.Process.Pid, syscall.SIGTERM)
+	if err := cmd.Wait(); err == nil {
+		p.T.Error("the interrupted command has succeeded")
+	}
+	return out.String()
+}
+
+func (p notingProject) awaitReleases(want string) {
+	p.T.Helper()
+	harness.Eventually(p.T, 2*time.Minute, "the releases are "+want, func() bool {
+		out, _ := p.Satl(strings.Fields(p.compose("versions --format {{.Number}},{{.Outcome}}"))...)
+		return slices.Equal(strings.Fields(out), strings.Fields(want))
+	})
+}
+
+// A deploy goes on to its end, or is undone, without its client and across a restart of the leader.
+func TestLeaderFinishesADeploy(t *testing.T) {
+	harness.Parallel(t)
+	p := notingProject{harness.NewSite(t, 1).Nodes[0], harness.ControlDir(t)}
+	up := func(version, web string) string {
+		return p.up(fmt.Sprintf(gatedMigration, version, p.data), p.service("worker", version, ""), p.service("web", web, afterMigration)) + " --atomic"
+	}
+	const waiting = "shop_web: waiting for shop_migrate"
+	harness.Touch(t, p.data, "1")
+	p.ExpectSatl(0, "", up("1", "1"))
+
+	if out := p.interrupt(up("2", "2"), waiting); !strings.Contains(out, "continues in the background, and is rolled back if it fails") {
+		t.Errorf("the client does not say what follows:\n%s", out)
+	}
+	p.ExpectSatl(0, "not reached yet: shop_web", "status shop")
+	harness.Touch(t, p.data, "2")
+	p.awaitReleases("2,completed 1,completed")
+	expectVersion(p.Daemon, "2", "shop_web", "shop_worker")
+
+	p.interrupt(up("3", "bad"), waiting)
+	p.Kill()
+	p.Start()
+	harness.Touch(t, p.data, "3")
+	p.awaitReleases("4,completed 3,failed 2,completed 1,completed")
+	expectVersion(p.Daemon, "2", "shop_web", "shop_worker")
+}
+
+func TestAtomicUndoesOnlyItsOwnDeploy(t *testing.T) {
+	harness.Parallel(t)
+	p := notingProject{harness.NewSite(t, 1).Nodes[0], harness.ControlDir(t)}
+	p.ExpectSatl(0, "", p.up(p.service("db", "1", ""), p.service("web", "1", afterDB), p.service("exporter", "1", "")))
+	others := p.service("db", "2", "") + p.service("queue", "2", "") + p.service("exporter", "bad", "")
+	p.ExpectSatl(1, "shop_exporter  failed", p.up(others, p.service("web", "1", afterDB)))
+	out, code := p.Satl(strings.Fields(p.up(others, p.service("web", "bad", afterDB), p.service("cache", "3", "")) + " --atomic web cache")...)
+	for _, want := range []string{"exit code 3", "Removing service shop_cache", "the stack was rolled back"} {
+		if code != 1 || !strings.Contains(out, want) {
+			t.Errorf("exit %d, want 1 and %q:\n%s", code, want, out)
+		}
+	}
+	expectVersion(p.Daemon, "1", "shop_web")
+	expectVersion(p.Daemon, "2", "shop_db", "shop_queue")
+	p.ExpectSatl(2, "not found", "status shop_cache")
+}
