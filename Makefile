@@ -10,7 +10,7 @@
 # make simulate     random operations and faults on SEEDS simulated clusters
 # make sweep        the simulations and the property tests with new seeds
 # make chaos        random operations and faults on real clusters, for CHAOS_TIME
-# make clients      Docker's clients on satld and, if it is installed, on dockerd
+# make clients      Docker's clients on satld and on dockerd, and satl compose against Docker Compose
 # make test-race    the tests of PACKAGES with the race detector
 # make fuzz         every fuzz target for FUZZTIME
 # make vet          gofmt and go vet for both platforms; builds the client for macOS and Windows
@@ -184,10 +184,16 @@ chaos: setup
 DOCKER_PY  ?= https://github.com/docker/docker-py
 LAZYDOCKER ?= https://github.com/jesseduffield/lazydocker
 RUN ?= .
+# TestDifferential plays SEQUENCES seeds from FIRST_SEED, and spends up to SHORTEN on each that fails.
+FIRST_SEED ?= 1
+SEQUENCES  ?= 6
+SHORTEN    ?= 5m
 clients: setup
 	mkdir -p $(BIN)/clients
+	dockerd=$$(scripts/dockerd) && PATH="$$PATH:$${dockerd%/*}" && \
 	$(WITH_TOOLS) $(GO) test -count=1 -timeout 3h -v -artifacts -outputdir $(ABS_BIN)/clients ./test/clients -run '$(RUN)' \
-		-full -docker-py '$(DOCKER_PY)' -lazydocker '$(LAZYDOCKER)' -engines satld$$(command -v dockerd >/dev/null && echo ,dockerd)
+		-full -docker-py '$(DOCKER_PY)' -lazydocker '$(LAZYDOCKER)' -engines satld,dockerd \
+		-seed $(FIRST_SEED) -sequences $(SEQUENCES) -shorten $(SHORTEN) $(CLIENTS_FLAGS)
 
 bench: setup build
 	bench/run

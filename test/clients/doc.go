@@ -13,4 +13,7 @@
 // everything on both engines and prints a comparison. Each test of a client must pass
 // on satld, with or without dockerd, unless known.txt lists it. A suite that cannot run fails.
 // To run some of docker-py's tests, set RUN=TestDockerPy and PYTEST_ADDOPTS='-k NAME'.
+//
+// TestDifferential and TestRecordedSequences compare `satl compose` with Docker Compose; see
+// docs/internals/testing.md.
 package clients

@@ -64,7 +64,7 @@ func startEngine(t *testing.T, name string) *engine {
 	return e
 }
 
-// startEngineInMemory is like startEngine, for a daemon that only builds. Each step of a build unmounts
+// startEngineInMemory is like startEngine, for a daemon with many builds or short-lived containers. Each unmounts
 // an overlay, which on a disk waits for the writes of all other tests.
 func startEngineInMemory(t *testing.T, name string) *engine {
 	t.Helper()

@@ -19,6 +19,8 @@ import (
 	"github.com/google/go-containerregistry/pkg/v1/empty"
 	"github.com/google/go-containerregistry/pkg/v1/mutate"
 	"github.com/google/go-containerregistry/pkg/v1/tarball"
+
+	"satld/test/clients/internal/sequence"
 )
 
 // files builds a layer.
@@ -206,5 +208,27 @@ func images(programs string) (map[string]v1.Image, error) {
 			list[name] = img
 		}
 	}
-	return list, nil
+	return list, addWitnesses(list, programs)
+}
+
+// addWitnesses adds the images of the differential test, which differ in the file /version.
+func addWitnesses(list map[string]v1.Image, programs string) error {
+	program := newFiles()
+	program.program("witness", filepath.Join(programs, "witness"))
+	shared, err := program.layer()
+	if err != nil {
+		return err
+	}
+	for _, tag := range sequence.Images {
+		version := newFiles()
+		version.file("version", "image"+tag+"\n")
+		own, err := version.layer()
+		if err != nil {
+			return err
+		}
+		if list["witness:"+tag], err = mutate.AppendLayers(list["busybox:1"], shared, own); err != nil {
+			return err
+		}
+	}
+	return nil
 }

@@ -15,6 +15,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -113,7 +114,7 @@ func unsupported() string {
 		}
 	}
 	if len(missing) > 0 {
-		return "not installed: " + strings.Join(missing, ", ") + " (scripts/debian-setup installs them, except for dockerd)"
+		return "not installed: " + strings.Join(missing, ", ") + " (scripts/debian-setup installs them, and scripts/dockerd unpacks dockerd)"
 	}
 	return ""
 }
@@ -127,18 +128,18 @@ func build(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	standin, err := testutil.Build("satld/test/clients/standin")
+	standin, err := testutil.Build("satld/test/clients/standin", "satld/test/clients/internal/witness")
 	if err != nil {
 		return err
 	}
 	err = os.Mkdir(programs, 0o755)
-	for name, dir := range map[string]string{"satld": product, "satl": product, "satl-init": product, "standin": standin} {
+	for name, dir := range map[string]string{"satld": product, "satl": product, "satl-init": product, "standin": standin, "witness": standin} {
 		err = cmp.Or(err, os.Symlink(filepath.Join(dir, name), filepath.Join(programs, name)))
 	}
 	if err != nil {
 		return err
 	}
-	if selected("TestCompose") {
+	if selected("TestCompose") || *recordSteps || slices.Contains(engineNames(), "dockerd") {
 		findCompose(ctx, programs)
 	}
 	return nil

@@ -1,0 +1,108 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+package sequence
+
+import (
+	"slices"
+	"strings"
+)
+
+// reason is why satl may differ from Docker. There are no others.
+type reason string
+
+const (
+	specification reason = "SatL's specification"
+	severalNodes  reason = "several nodes"
+	release       reason = "earlier releases"
+	noLoss        reason = "no lost request or data"
+)
+
+// intention is a row of docs/reference/compose-differences.md.
+type intention struct {
+	when, docker, satl string
+	reason             reason
+	// covers reports whether a difference is this one. It is nil if no fact of a sequence shows it.
+	covers func(evidence) bool
+}
+
+var intended = []intention{
+	{"`up` without `-d`", "stays attached, and prints the logs", "waits until the services are healthy, and exits", release, nil},
+	{"a container becomes unhealthy", "leaves it running", "takes it out of traffic, and replaces it", specification, nil},
+	{"a container starts again, after `stop`, `restart` or a crash", "keeps its files", "creates a new one, so only volumes and bind mounts keep their files", specification, newContainer},
+	{"a service without `restart` crashes", "leaves it stopped", "restarts it, unless you write `restart: \"no\"`", release, restartsByDefault},
+	{"a service has completed, and is unchanged", "runs it again with each `up`, `start`, `restart`, or `run` of a client", "runs it again only if you name it in `restart`", release, completesOnce},
+	{"a migration fails during `up`", "has already stopped the services that changed", "keeps the old version of its clients serving", noLoss, survivesMigration},
+	{"`down` without names", "leaves orphans and the services of inactive profiles running", "removes them too, and keeps their named volumes", release, removesWholeStack},
+	{"a tag has moved, and there is no `pull_policy`", "keeps the local image", "asks the registry with each `up`, and gives all nodes that image", severalNodes, nil},
+}
+
+// newContainer covers the marks that Docker has from before satl's container started.
+func newContainer(e evidence) bool {
+	return e.Aspect == Files && strings.HasSuffix(e.Docker, e.Satl)
+}
+
+func restartsByDefault(e evidence) bool {
+	if e.Aspect != Started && e.Aspect != Runs {
+		return false
+	}
+	crashed := e.step.Verb == Crash && e.step.Args[0] == e.Subject
+	return crashed && e.service.restart == "" && e.Satl == e.before.satl.Get(Runs, e.Subject)
+}
+
+func completesOnce(e evidence) bool {
+	if e.Aspect != Started || e.service.role == server || e.service.fails() {
+		return false
+	}
+	if e.step.Is("restart") && slices.Contains(e.step.Args, e.Subject) {
+		return false
+	}
+	return e.Satl == "" && e.Docker == e.before.lastStarted[e.Subject]
+}
+
+func survivesMigration(e evidence) bool {
+	if e.Aspect != Started && e.Aspect != Runs {
+		return false
+	}
+	p := e.before.project
+	if !e.step.Is("up") || !slices.ContainsFunc(p.Services, (*Service).fails) || e.service.fails() {
+		return false
+	}
+	if p.waitsForFailure(e.service) {
+		return e.Aspect == Runs && e.Satl == e.before.satl.Get(Runs, e.Subject)
+	}
+	// How far the other services get before the failure is a race, but satl must leave none down.
+	wentDown := e.before.satl.Get(Runs, e.Subject) != "" && e.satl.Get(Runs, e.Subject) == ""
+	return !wentDown
+}
+
+func removesWholeStack(e evidence) bool {
+	return e.Aspect == Runs && e.Satl == "" && e.before.project.isWholeDown(e.step)
+}
+
+// isWholeDown reports whether a step is down without the name of a service.
+func (p *Project) isWholeDown(step Step) bool {
+	return step.Is("down") && !slices.ContainsFunc(step.Args, func(arg string) bool { return p.service(arg) != nil })
+}
+
+func (s *Service) fails() bool { return s.role == migration && s.code != "0" }
+
+// waitsForFailure reports whether a service depends on a failing migration, directly or not.
+func (p *Project) waitsForFailure(s *Service) bool {
+	return slices.ContainsFunc(s.needs, func(need dependency) bool {
+		other := p.service(need.on)
+		return other.fails() || p.waitsForFailure(other)
+	})
+}
+
+// Leftovers are the services that have outlasted a down with Docker. They get no more marks, because
+// satl has removed them, and could not write the same.
+type Leftovers map[string]bool
+
+// Update adds the leftovers of a step.
+func (l Leftovers) Update(p *Project, step Step) {
+	for key := range step.Docker {
+		if key.Aspect == Runs && p.isWholeDown(step) {
+			l[key.Subject] = true
+		}
+	}
+}
