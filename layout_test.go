@@ -27,7 +27,7 @@ var layers = [][]string{
 	{"api/wire", "apps", "dns", "events", "forward", "mesh", "nft", "platform", "redirect"}, // aliases under former paths
 	{"api"},
 	{
-		"api/internal/builds", "api/internal/containers", "api/internal/images", "api/internal/logs", "api/internal/networks", "api/internal/nodes", "api/internal/oneoffs",
+		"api/internal/builds", "api/internal/containers", "api/internal/images", "api/internal/logs", "api/internal/networks", "api/internal/nodes", "api/internal/oneoffs", "api/internal/processes",
 		"api/internal/monitoring", "api/internal/notifications", "api/internal/secrets", "api/internal/services", "api/internal/swarm", "api/internal/system", "api/internal/trials", "api/internal/volumes",
 	},
 	{"api/internal/notify"},

@@ -21,6 +21,7 @@ import (
 	"satld/api/internal/notifications"
 	"satld/api/internal/notify"
 	"satld/api/internal/oneoffs"
+	"satld/api/internal/processes"
 	"satld/api/internal/secrets"
 	"satld/api/internal/services"
 	"satld/api/internal/swarm"
@@ -69,7 +70,10 @@ func routes(cfg Config, notifier *notify.Notifier, watcher *deploywatch.Watcher)
 	watcher.Services, watcher.Status = svc, examiner.Status
 	mon := &monitoring.Handler{Cluster: c, Containers: cfg.Containers, Recorder: cfg.History, Deploys: cfg.Deploys, Examiner: examiner, Log: log}
 	try := &trials.Handler{Cluster: c, Gate: gate, Images: cfg.Images, Try: cfg.TryProbes}
-	once := &oneoffs.Handler{Cluster: c, Gate: gate, CopyImage: cfg.VolumeOps.CopyImage, Create: cfg.CreateOneOff, Grant: cfg.GrantAddress}
+	once := &oneoffs.Handler{
+		Cluster: c, Gate: gate, Admit: checker, Writer: svc.Writer, CopyImage: cfg.VolumeOps.CopyImage, Create: cfg.CreateOneOff, Grant: cfg.GrantAddress,
+	}
+	procs := &processes.Handler{Cluster: c, Containers: cfg.Containers, OverrideStop: cfg.OverrideStop}
 	networkUsers := networks.Users{Cluster: c, Containers: cfg.Containers, Log: log}
 	sys := &system.Handler{
 		Cluster: c, Containers: cfg.Containers, Images: cfg.Images, Registries: cfg.Registries, Events: events,
@@ -83,7 +87,7 @@ func routes(cfg Config, notifier *notify.Notifier, watcher *deploywatch.Watcher)
 	r := httpx.NewRouter(gate, cfg.Version, log)
 	for _, h := range []interface{ Routes(httpx.Router) }{
 		&system.Machine{Ports: cfg.Ports, Shutdown: cfg.Shutdown},
-		svc, sys, ct, i, b, v, mon, lg, hooks, try, once, // sys takes the OPTIONS requests of all later ones
+		svc, sys, ct, i, b, v, mon, lg, hooks, try, once, procs, // sys takes the OPTIONS requests of all later ones
 		&networks.Handler{Networks: cfg.NetworkOps, Joiner: joiner, Containers: cfg.Containers, Users: networkUsers, Admit: checker, Log: log},
 		&nodes.Handler{Cluster: c, Volumes: cfg.VolumeCatalog},
 		&secrets.Handler{Cluster: c},
@@ -100,6 +104,7 @@ func routes(cfg Config, notifier *notify.Notifier, watcher *deploywatch.Watcher)
 	hooks.NodeRoutes(node)
 	try.NodeRoutes(node)
 	once.NodeRoutes(node)
+	procs.NodeRoutes(node)
 	networkUsers.NodeRoutes(node)
 	if cfg.Metrics == nil {
 		return r, node

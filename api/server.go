@@ -30,6 +30,7 @@ import (
 	"satld/cluster/networkops"
 	"satld/cluster/peers"
 	"satld/cluster/volumeops"
+	"satld/executor"
 	"satld/healthcheck"
 	"satld/internal/condition"
 	"satld/internal/events"
@@ -91,6 +92,8 @@ type Config struct {
 	// an address in an overlay network. Both may be nil.
 	CreateOneOff func(ctx context.Context, o oneoff.Order) (oneoff.Container, error)
 	GrantAddress func(ctx context.Context, nodeID, networkID, containerID string) error
+	// OverrideStop changes how a task of this node is stopped. It may be nil.
+	OverrideStop func(containerID string, o executor.StopOverride) error
 
 	// History and Deploys have the last hour of services. The caller runs them; nil records nothing.
 	History *history.Recorder

@@ -41,6 +41,8 @@ type Container struct {
 	starting   atomic.Bool // a start is under way
 	oomEvents  sync.Mutex  // gives a kill for memory one event, before that of the exit
 
+	override atomic.Pointer[StopOverride] // nil if no client has set one
+
 	attaching atomic.Int32  // clients that wait for the next run
 	signalled atomic.Bool   // this run has got its stop signal
 	removing  atomic.Bool   // a failed removal is being retried

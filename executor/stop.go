@@ -107,7 +107,7 @@ func (s *supervisor) halt(ctx context.Context, c *Container, kill bool) error {
 	rec := c.record()
 	o := plannedStop(rec)
 	o.Announce = s.backends.condition(rec).Traffic() == condition.Serves
-	return s.stop(ctx, c, o)
+	return s.stop(ctx, c, c.override.Load().apply(o, time.Now()))
 }
 
 // preventStart keeps a created container from starting. created is false if it has started

@@ -26,15 +26,21 @@ import (
 // PlanOneOff returns the order for a one-off command of a service, with its node. self is the ID of this node,
 // and req.Node is an ID too. It writes nothing, so any manager can call it.
 func PlanOneOff(s *store.MemoryStore, serviceID, self string, req oneoff.Request) (o oneoff.Order, err error) {
-	s.View(func(tx store.ReadTx) { o, err = planOneOff(tx, serviceID, self, req) })
+	var service *api.Service
+	s.View(func(tx store.ReadTx) { service = store.GetService(tx, serviceID) })
+	if service == nil {
+		return o, fault.NotFound("service %s not found", serviceID)
+	}
+	return PlanOneOffAs(s, service, self, req)
+}
+
+// PlanOneOffAs is PlanOneOff for a service that the store may lack, or have with another spec.
+func PlanOneOffAs(s *store.MemoryStore, service *api.Service, self string, req oneoff.Request) (o oneoff.Order, err error) {
+	s.View(func(tx store.ReadTx) { o, err = planOneOff(tx, service, self, req) })
 	return o, err
 }
 
-func planOneOff(tx store.ReadTx, serviceID, self string, req oneoff.Request) (oneoff.Order, error) {
-	s := store.GetService(tx, serviceID)
-	if s == nil {
-		return oneoff.Order{}, fault.NotFound("service %s not found", serviceID)
-	}
+func planOneOff(tx store.ReadTx, s *api.Service, self string, req oneoff.Request) (oneoff.Order, error) {
 	volumes, err := volumestate.Read(tx)
 	if err != nil {
 		return oneoff.Order{}, err
@@ -95,6 +101,9 @@ func placeOneOff(v allocView, s *api.Service, self string, req oneoff.Request) (
 	elsewhere := req.Node != "" && req.Node != home
 	ownCommand := len(req.Command)+len(req.Entrypoint) == 0
 	startsServer := ownCommand && s.JobStatus == nil
+	if req.Spec != nil { // the tools and migrations of a Compose file have their commands there
+		startsServer = startsServer && replica != nil && replica.Status.State <= api.TaskStateRunning
+	}
 	switch {
 	case req.Slot > 1 && !hasRun:
 		return nil, fault.NotFound("service %s has no replica %d", name, req.Slot)
@@ -117,7 +126,7 @@ func placeOneOff(v allocView, s *api.Service, self string, req oneoff.Request) (
 		}
 		t.NodeID = id
 		if hasRun && !createsSources(replica, id) {
-			createNoSources(t)
+			createNoSources(t, v.services, p.dirs.inUse(t))
 		}
 		return t, nil
 	}
@@ -181,10 +190,18 @@ func createsSources(replica *api.Task, nodeID string) bool {
 	return replica.Status.State < api.TaskStateRunning && replica.Annotations.Labels[swarmspec.LabelInUse] == ""
 }
 
-// createNoSources makes a missing source of a bind mount an error, instead of an empty directory.
-func createNoSources(t *api.Task) {
+// createNoSources makes a missing source of a bind mount an error, instead of an empty directory. A source
+// that is new in a Compose file is still created.
+func createNoSources(t *api.Task, deployed []*api.Service, inUse []string) {
+	for _, s := range deployed {
+		if c := s.Spec.Task.GetContainer(); c != nil {
+			for _, m := range c.Mounts {
+				inUse = append(inUse, m.Source)
+			}
+		}
+	}
 	for _, m := range t.Spec.GetContainer().Mounts {
-		if m.BindOptions != nil {
+		if m.BindOptions != nil && slices.Contains(inUse, m.Source) {
 			m.BindOptions.CreateMountpoint = false
 		}
 	}

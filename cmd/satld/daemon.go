@@ -319,7 +319,7 @@ func (d *daemon) openAPI() {
 		Builder: d.builder, ImageUse: d.imageUse, Registries: d.host.registries, Ports: d.ports, Shutdown: d.shutDown,
 		TrafficStatus: func() string { return d.host.trafficStatus(d.traffic) }, Warnings: d.warnings, FilterProblem: d.host.filterProblem,
 		SecurityOptions: d.host.runtime.SecurityOptions(), Observed: c.Verdict, Choice: d.traffic.Choice, Evidence: d.exec.Evidence, TryProbes: d.exec.TryProbes,
-		CreateOneOff: d.exec.CreateOneOff, GrantAddress: c.GrantAddress,
+		CreateOneOff: d.exec.CreateOneOff, GrantAddress: c.GrantAddress, OverrideStop: d.exec.OverrideStop,
 		Version: version, EngineVersion: d.cfg.EngineVersion, Commit: cmp.Or(commit, release.Commit()), Root: d.cfg.StateDir, NodeName: d.hostname,
 		NetworkName: d.cfg.NetworkName, NetworkPool: d.host.networks.Pools().Network, Runtime: d.cfg.Runtime, Redirect: d.cfg.Redirect,
 		Debug: d.cfg.LogLevel == "debug", Metrics: d.metrics, History: &d.history, Deploys: &d.deploys, Logger: d.log,

@@ -11,6 +11,7 @@ import (
 	"errors"
 	"io"
 
+	"github.com/docker/docker/api/types/swarm"
 	"github.com/moby/swarmkit/v2/api"
 )
 
@@ -26,7 +27,14 @@ type Request struct {
 
 	Slot uint64 // the replica whose data the command gets
 	Node string // where it runs, by name or ID
+
+	// Spec replaces the settings of the service with its name, which need not exist. The path then has "-" for the service.
+	Spec *swarm.ServiceSpec `json:",omitempty"`
 }
+
+// FromSpec stands for the service in the path of a Request with a Spec. Earlier releases would ignore the
+// Spec, but answer "not found" to this name.
+const FromSpec = "-"
 
 // Size is the size of a terminal, in characters.
 type Size struct{ Rows, Columns uint16 }

@@ -141,6 +141,20 @@ var routes = []route{
 		request: "POST /tasks/{task}/ready", id: "setTaskReady", summary: "Let a task return to traffic",
 		status: 200,
 	},
+	{
+		request: "GET /tasks/{task}/top", id: "listTaskProcesses", summary: "List the processes of a task on any node",
+		status: 200, out: jsonOf[satl.Processes](),
+	},
+	{
+		request: "POST /tasks/{task}/signal", id: "signalTask", summary: "Send a signal to a task on any node",
+		details: "The status is 409 if the task does not run.",
+		in:      jsonOf[satl.TaskSignal](), status: 200,
+	},
+	{
+		request: "POST /tasks/{task}/stop-override", id: "overrideTaskStop", summary: "Change for a while how a task would be stopped",
+		details: "A stop that has begun can only get shorter.",
+		in:      jsonOf[satl.StopOverride](), status: 200,
+	},
 
 	{
 		request: "POST /stacks/warnings", id: "stackWarnings", summary: "List the warnings about a stack's services, and store nothing",

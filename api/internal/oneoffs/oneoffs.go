@@ -5,6 +5,7 @@
 package oneoffs
 
 import (
+	"cmp"
 	"context"
 	"io"
 	"net/http"
@@ -12,6 +13,8 @@ import (
 	"strings"
 
 	"github.com/containerd/errdefs"
+	"github.com/moby/swarmkit/v2/api"
+	"github.com/moby/swarmkit/v2/identity"
 
 	"satld/api/internal/admit"
 	"satld/api/internal/httpx"
@@ -37,6 +40,8 @@ type Cluster interface {
 type Handler struct {
 	Cluster   Cluster
 	Gate      access.Gate
+	Admit     *admit.Checker
+	Writer    objects.ServiceWriter
 	CopyImage func(ctx context.Context, nodeID, ref string) error
 	// Create creates a container on this node, and Grant gives that of any node an address in an overlay
 	// network. If they are nil, there are no routes.
@@ -66,6 +71,9 @@ func (h *Handler) run(w http.ResponseWriter, r *http.Request) error {
 		return err
 	}
 	order, err := h.plan(r.Context(), httpx.PathVar(r, "id"), req)
+	if req.Spec != nil && errdefs.IsNotFound(err) { // see oneoff.FromSpec
+		return fault.Conflict("%v", err)
+	}
 	if err != nil {
 		return err
 	}
@@ -106,9 +114,8 @@ func check(req oneoff.Request) error {
 func (h *Handler) plan(ctx context.Context, name string, req oneoff.Request) (oneoff.Order, error) {
 	ctx, cancel := context.WithTimeout(ctx, httpx.ControlTimeout)
 	defer cancel()
-	service, err := objects.FindService(ctx, h.Cluster, name)
-	if err != nil {
-		return oneoff.Order{}, err
+	if req.Spec != nil && name != oneoff.FromSpec {
+		return oneoff.Order{}, fault.Invalid("a request with a spec needs %q for the service in its path", oneoff.FromSpec)
 	}
 	if req.Node != "" {
 		node, err := objects.FindNode(ctx, h.Cluster, req.Node)
@@ -117,7 +124,32 @@ func (h *Handler) plan(ctx context.Context, name string, req oneoff.Request) (on
 		}
 		req.Node = node.ID
 	}
+	if req.Spec != nil {
+		return h.planFromSpec(ctx, req)
+	}
+	service, err := objects.FindService(ctx, h.Cluster, name)
+	if err != nil {
+		return oneoff.Order{}, err
+	}
 	return allocator.PlanOneOff(h.Cluster.Store(), service.ID, h.Cluster.NodeID(), req)
+}
+
+// planFromSpec checks the spec of a request as for a deploy, and returns the order for a node.
+func (h *Handler) planFromSpec(ctx context.Context, req oneoff.Request) (oneoff.Order, error) {
+	service := &api.Service{ID: identity.NewID()}
+	var deployed *api.Service
+	if found := objects.ServicesNamed(h.Cluster, req.Spec.Name); len(found) > 0 {
+		deployed, service = found[0], found[0].Copy()
+	}
+	spec, _, err := h.Admit.Service(ctx, req.Spec, deployed) // the warnings are about running it as a service
+	if err != nil {
+		return oneoff.Order{}, err
+	}
+	if err := h.Writer.Prepare(spec, cmp.Or(deployed, &api.Service{Spec: *spec}), "", ""); err != nil {
+		return oneoff.Order{}, err
+	}
+	service.Spec = *spec
+	return allocator.PlanOneOffAs(h.Cluster.Store(), service, h.Cluster.NodeID(), req)
 }
 
 // create has a node create the container, and returns the connection that owns it.

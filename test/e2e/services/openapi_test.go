@@ -157,6 +157,9 @@ func (a checkedAPI) callServices() {
 	a.await("GET /services/sick/versions", "", `"probe_sequence"`)
 	a.await("POST /services/web/health/try", `{"Tasks": ["web.1"]}`, `"Passed":true`)
 	a.call(101, "POST /services/web/run", `{"Command": ["true"], "Terminal": {"Rows": 24, "Columns": 80}}`)
+	a.call(200, "GET /tasks/web.1/top", "")
+	a.call(200, "POST /tasks/web.1/signal", `{"Signal": "WINCH"}`)
+	a.call(200, "POST /tasks/web.1/stop-override", `{"For": 0}`)
 	a.call(404, "GET /services/no-such", "")
 }
 
