@@ -8,7 +8,6 @@ import (
 	"github.com/docker/cli/cli"
 	"github.com/docker/cli/cli/command"
 	"github.com/spf13/cobra"
-	"go.yaml.in/yaml/v3"
 
 	"satld/cmd/satl/compose"
 )
@@ -20,7 +19,7 @@ type projectCommand func(cmd *cobra.Command, source *compose.Source, args []stri
 type inProject func(projectCommand) func(*cobra.Command, []string) error
 
 // newCompose returns `satl compose`. As in SatL, it runs a project as a stack.
-func newCompose(root *cobra.Command, docker *command.DockerCli) *cobra.Command {
+func newCompose(docker *command.DockerCli) *cobra.Command {
 	var o compose.Options
 	group := &cobra.Command{
 		Use:   "compose",
@@ -44,34 +43,17 @@ func newCompose(root *cobra.Command, docker *command.DockerCli) *cobra.Command {
 		}
 	}
 
-	ps := &cobra.Command{Use: "ps [OPTIONS]", Short: "List the tasks of the project"}
-	ps.Flags().Bool("no-trunc", false, "Do not truncate output")
-	ps.Flags().BoolP("quiet", "q", false, "Only display task IDs")
-	ps.RunE = project(func(cmd *cobra.Command, source *compose.Source, _ []string) error {
-		return runOther(cmd, find(root, "stack ps"), []string{source.Name},
-			"no-trunc="+cmd.Flag("no-trunc").Value.String(), "quiet="+cmd.Flag("quiet").Value.String())
-	})
-	config := &cobra.Command{Use: "config [OPTIONS]", Short: "Check the file and print it with all variables replaced"}
-	quiet := config.Flags().BoolP("quiet", "q", false, "Only check the file")
-	config.RunE = project(func(cmd *cobra.Command, source *compose.Source, _ []string) error {
-		p, err := source.Load(cmd.Context(), nil)
-		if err != nil || *quiet {
-			return err
-		}
-		return printStack(docker, p)
-	})
-	group.AddCommand(forProject(project, newStackVersions(docker)), forProject(project, newStackRollback(docker)))
-	ps.Args, config.Args = cli.NoArgs, cli.NoArgs
-	group.AddCommand(ps, config, newComposeUp(docker, project), newComposeExec(docker, project), newComposeLogs(docker, project, flags.Lookup("file")))
-	group.AddCommand(newComposeRun(docker, project), newComposeDown(docker, project), newComposeBuild(docker, project), newComposePull(docker, project))
-	group.AddCommand(newComposeStop(docker, project), newComposeStart(docker, project), newComposeRestart(docker, project))
+	file := flags.Lookup("file")
+	group.AddCommand(
+		newComposeUp(docker, project), newComposeDown(docker, project), newComposeRemove(docker, project, file),
+		newComposeStop(docker, project), newComposeKill(docker, project), newComposeStart(docker, project), newComposeRestart(docker, project),
+		forProject(project, newStackVersions(docker)), forProject(project, newStackRollback(docker)),
+		newComposeBuild(docker, project), newComposePull(docker, project), newComposeImages(docker, project),
+		newComposeRun(docker, project), newComposeExec(docker, project), newComposeCopy(docker, project),
+		newComposePS(docker, project), newComposeTop(docker, project), newComposeLogs(docker, project, file),
+		newComposeConfig(docker, project), newComposeList(docker), newComposeVersion(docker, file),
+	)
 	return group
-}
-
-func printStack(docker command.Cli, p *compose.Project) error {
-	out := yaml.NewEncoder(docker.Out())
-	out.SetIndent(2)
-	return out.Encode(p.Stack)
 }
 
 // runOther runs a command of docker's with flags such as "detach=false".

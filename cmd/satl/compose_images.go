@@ -61,7 +61,7 @@ func loadImages(ctx context.Context, source *compose.Source, services []string) 
 	if err != nil {
 		return nil, err
 	}
-	return projectimage.List(p, services)
+	return projectimage.List(p, services, projectimage.Options{})
 }
 
 // recipesOf returns one recipe for each name.
@@ -109,9 +109,15 @@ func (b projectBuilder) build(ctx context.Context, r projectimage.Recipe) error 
 	return err
 }
 
+// addPullFlags adds the flags about pulls that `up` and `run` share.
+func addPullFlags(cmd *cobra.Command, o *projectimage.Options) {
+	cmd.Flags().Func("pull", "The `policy` for all images, instead of pull_policy: always, missing or never", o.SetPull)
+	cmd.Flags().BoolVar(&o.QuietPull, "quiet-pull", false, "Do not say which images are pulled")
+}
+
 // provideImages builds what a deploy needs, and returns the pull policies of its services.
-func (d deployment) provideImages(ctx context.Context, p *compose.Project, deployed []swarm.Service) (map[string]deploy.PullPolicy, error) {
-	images, err := projectimage.List(p, nil)
+func (d deployment) provideImages(ctx context.Context, p *compose.Project, deployed []swarm.Service, o projectimage.Options) (map[string]deploy.PullPolicy, error) {
+	images, err := projectimage.List(p, nil, o)
 	if err != nil {
 		return nil, err
 	}
@@ -130,12 +136,16 @@ func (d deployment) provideImages(ctx context.Context, p *compose.Project, deplo
 	}
 	policies := map[string]deploy.PullPolicy{}
 	for i, image := range images {
-		policies[image.Service] = image.Pull
-		if built[image.Name] { // perhaps by another service
-			policies[image.Service] = deploy.PullPolicy{Never: true}
-		} else if actions[i] == projectimage.Missing {
-			return nil, fmt.Errorf("services.%s: this node has no image %s, and pull_policy forbids pulling it", image.Service, image.Name)
+		switch missing := actions[i] == projectimage.Missing; {
+		case built[image.Name]: // perhaps by another service
+			image.Pull = deploy.PullPolicy{Never: true}
+		case missing && image.CanBuild():
+			return nil, fmt.Errorf("services.%s: this node has no image %s, and --no-build forbids building it", image.Service, image.Name)
+		case missing:
+			return nil, fmt.Errorf("services.%s: this node has no image %s, and --pull or pull_policy forbids pulling it", image.Service, image.Name)
 		}
+		image.Pull.Quiet = o.QuietPull
+		policies[image.Service] = image.Pull
 	}
 	recipes, err := recipesOf(toBuild)
 	if err != nil {

@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/docker/cli/cli/command"
@@ -15,8 +16,10 @@ import (
 	"github.com/docker/docker/api/types/swarm"
 	"github.com/spf13/cobra"
 
+	"satld/api/satl"
 	"satld/cmd/satl/compose"
 	"satld/cmd/satl/internal/deploy"
+	"satld/cmd/satl/internal/lifecycle"
 	"satld/internal/loop"
 	"satld/internal/progress"
 	"satld/internal/stopmark"
@@ -28,48 +31,77 @@ const labelCanaries = "satl.update.canaries"
 // newComposeStop returns `satl compose stop`.
 func newComposeStop(docker command.Cli, project inProject) *cobra.Command {
 	cmd := &cobra.Command{Use: "stop [OPTIONS] [SERVICE...]", Short: "Stop the tasks of the project, and keep its services and volumes"}
+	timeout := addStopTimeout(cmd)
 	cmd.RunE = project(func(cmd *cobra.Command, source *compose.Source, args []string) error {
 		ctx := cmd.Context()
-		services, err := deployedServices(ctx, docker, source.Name, args)
+		selected, err := selectNamed(ctx, docker, source, args)
 		if err != nil {
 			return err
 		}
-		if services, err = withoutOneTime(ctx, docker, services); err != nil {
-			return err
-		}
-		for _, s := range services {
-			if s.Spec.Mode.Global != nil && s.Spec.Labels[labelCanaries] != "" { // its old tasks would wait for a promotion
-				return fmt.Errorf("nothing was stopped: service %s is global and has canaries: name the other services, or use 'satl compose down'", s.Spec.Name)
-			}
-		}
-		plan := deploy.NewEdit(newDeployDaemon(docker), source.Name, services)
-		for _, group := range plan.StopOrder() {
-			if err := stopServices(ctx, docker, plan, group); err != nil {
-				return cmp.Or(context.Cause(ctx), err)
-			}
-		}
-		return nil
+		return timeout.during(ctx, selected, func() error { return stopProject(ctx, docker, selected) })
 	})
 	return cmd
 }
 
-func stopServices(ctx context.Context, docker command.Cli, plan *deploy.Plan, services []*deploy.Service) error {
-	if err := plan.Edit(ctx, services, "Stopping", markStopped); err != nil {
+// newComposeKill returns `satl compose kill`.
+func newComposeKill(docker command.Cli, project inProject) *cobra.Command {
+	cmd := &cobra.Command{Use: "kill [OPTIONS] [SERVICE...]", Short: "Stop the tasks of the project with SIGKILL, or send them another signal"}
+	signal := cmd.Flags().StringP("signal", "s", "SIGKILL", "Signal to send")
+	orphans := cmd.Flags().Bool("remove-orphans", false, "Include the services that the file or its active profiles lack")
+	cmd.RunE = project(func(cmd *cobra.Command, source *compose.Source, args []string) error {
+		ctx := cmd.Context()
+		selected, _, err := selectActive(ctx, docker, source, args, false)
+		if err != nil {
+			return err
+		}
+		if *orphans && len(args) == 0 {
+			selected.Has = nil
+		}
+		if slices.Contains([]string{"SIGKILL", "KILL", "9"}, strings.ToUpper(*signal)) { // as in Docker, no restart follows
+			err := selected.WithStopOverride(ctx, satl.StopOverride{Kill: true}, func() error { return stopProject(ctx, docker, selected) })
+			if err != nil {
+				return err
+			}
+		}
+		return selected.Signal(ctx, *signal) // after a stop, only the runs of jobs are left
+	})
+	return cmd
+}
+
+// stopProject stops the selected services, clients first.
+func stopProject(ctx context.Context, docker command.Cli, selected lifecycle.Project) error {
+	services, err := selected.Services(ctx)
+	if err != nil {
 		return err
 	}
+	if len(services) == 0 {
+		printLine(docker.Err(), "WARNING: project %s has nothing to stop", selected.Name)
+	}
 	for _, s := range services {
-		if s.Before.JobStatus != nil { // a run that has begun finishes
-			continue
-		}
-		err := awaitToldToStop(ctx, docker, s.ID)
-		if err == nil {
-			err = awaitTasksEnded(ctx, docker, filters.NewArgs(filters.Arg("service", s.ID)))
-		}
-		if err != nil {
-			return fmt.Errorf("wait for the tasks of service %s: %w", s.Name, err)
+		if s.Spec.Mode.Global != nil && s.Spec.Labels[labelCanaries] != "" { // its old tasks would wait for a promotion
+			return fmt.Errorf("nothing was stopped: service %s is global and has canaries: name the other services, or use 'satl compose down'", s.Spec.Name)
 		}
 	}
-	return nil
+	err = selected.InStopOrder(ctx, func(group []swarm.Service) error { return stopServices(ctx, docker, selected, group) })
+	return cmp.Or(context.Cause(ctx), err)
+}
+
+func stopServices(ctx context.Context, docker command.Cli, p lifecycle.Project, services []swarm.Service) error {
+	services, err := withoutOneTime(ctx, docker, services)
+	if err != nil {
+		return err
+	}
+	plan := deploy.NewEdit(p.Daemon, p.Name, services)
+	if err := plan.Edit(ctx, plan.Services, "Stopping", markStopped); err != nil {
+		return err
+	}
+	services = slices.DeleteFunc(services, func(s swarm.Service) bool { return s.JobStatus != nil }) // a run that has begun finishes
+	for _, s := range services {
+		if err := awaitToldToStop(ctx, docker, s.ID); err != nil {
+			return fmt.Errorf("wait for the tasks of service %s: %w", s.Spec.Name, err)
+		}
+	}
+	return p.AwaitEnded(ctx, lifecycle.TaskOf(services))
 }
 
 // awaitToldToStop waits until the leader has acted on the stop of a service. Until then, a task may still start.

@@ -33,6 +33,7 @@ func newComposeLogs(docker command.Cli, project inProject, file *pflag.Flag) *co
 		cmd.Flags().AddFlag(theirs.Flag(name))
 	}
 	cmd.Flags().Var(file.Value, file.Name, file.Usage) // here -f is --follow
+	cmd.Flags().Bool("no-color", false, "Add no colors, which is also the default")
 	raw := cmd.Flags().Bool("no-log-prefix", false, "Do not print the task's name before each line")
 	cmd.RunE = project(func(cmd *cobra.Command, source *compose.Source, args []string) error {
 		services, err := selectServices(cmd.Context(), docker, source.Name, args)

@@ -139,7 +139,17 @@ func TestComposeCommandsWithoutACluster(t *testing.T) {
 		{"up --scale db=-1", 1, []string{"negative"}},
 		{"up --scale other=1", 1, []string{"cannot scale other"}},
 		{"start", 1, []string{"use 'satl compose up'"}},
-		{"stop db", 1, []string{"no deployed service db"}},
+		{"stop db", 0, []string{"nothing to stop"}},
+		{"stop other", 1, []string{"no deployed service other"}},
+		{"down other", 1, []string{"no deployed service other"}},
+		{"up --pull never db", 1, []string{"forbids pulling"}},
+		{"up --pull often", 125, []string{"must be always, missing or never"}},
+		{"up --pull always --resolve-image never", 1, []string{"contradict"}},
+		{"up --no-build web", 1, []string{"--no-build forbids"}},
+		{"up --no-build --build", 1, []string{"contradict"}},
+		{"ps --status odd", 125, []string{"created, running or exited"}},
+		{"cp db:/a web:/b", 1, []string{"exactly one"}},
+		{"cp db:/a b", 1, []string{"no container of db"}},
 	} {
 		expect(t, d, c.code, nil, c.stderr, strings.Fields("compose "+c.line)...)
 	}

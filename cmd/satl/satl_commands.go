@@ -16,7 +16,7 @@ import (
 
 // addSatLCommands adds the commands and flags that SatL has and docker does not.
 func addSatLCommands(root *cobra.Command, docker *command.DockerCli) {
-	root.AddCommand(newCompose(root, docker), newCA(root))
+	root.AddCommand(newCompose(docker), newCA(root))
 	swarm := find(root, "swarm")
 	swarm.Aliases = append(swarm.Aliases, "cluster")
 

@@ -17,7 +17,6 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"satld/cmd/satl/compose"
 	"satld/internal/oneoff"
 )
 
@@ -31,31 +30,17 @@ type runOptions struct {
 
 // newServiceRun returns `satl service run`.
 func newServiceRun(docker command.Cli) *cobra.Command {
-	cmd, o := newRunCommand()
+	cmd, o := newRunCommand("Run a command once with a deployed service's image, settings and data")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		return runStatus(o.run(cmd, docker, args[0], args[1:]))
 	}
 	return cmd
 }
 
-// newComposeRun returns `satl compose run`.
-func newComposeRun(docker command.Cli, project inProject) *cobra.Command {
-	cmd, o := newRunCommand()
-	cmd.Flags().Bool("no-deps", false, "Has no effect: other services are never started")
-	cmd.RunE = project(func(cmd *cobra.Command, source *compose.Source, args []string) error {
-		services, err := selectServices(cmd.Context(), docker, source.Name, args[:1])
-		if err != nil {
-			return runStatus(oneoff.Exit{}, cmp.Or(context.Cause(cmd.Context()), err))
-		}
-		return runStatus(o.run(cmd, docker, services[0].ID, args[1:]))
-	})
-	return cmd
-}
-
-func newRunCommand() (*cobra.Command, *runOptions) {
+func newRunCommand(short string) (*cobra.Command, *runOptions) {
 	cmd := &cobra.Command{
 		Use:   "run [OPTIONS] SERVICE [COMMAND] [ARG...]",
-		Short: "Run a command once with a deployed service's image, settings and data",
+		Short: short,
 		Args:  cli.RequiresMinArgs(1),
 	}
 	o, flags := &runOptions{env: opts.NewListOpts(opts.ValidateEnv)}, cmd.Flags()

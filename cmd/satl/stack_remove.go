@@ -5,19 +5,17 @@ package main
 import (
 	"context"
 	"fmt"
-	"slices"
 	"time"
 
 	"github.com/containerd/errdefs"
 	"github.com/docker/cli/cli/command"
 	"github.com/docker/cli/cli/compose/convert"
-	"github.com/docker/docker/api/types/filters"
 	"github.com/docker/docker/api/types/network"
 	"github.com/docker/docker/api/types/swarm"
 	"github.com/docker/docker/client"
 	"github.com/spf13/cobra"
 
-	"satld/cmd/satl/internal/deploy"
+	"satld/cmd/satl/internal/lifecycle"
 	"satld/internal/loop"
 )
 
@@ -47,7 +45,7 @@ func awaitStackRemoval(rm *cobra.Command, docker *command.DockerCli) {
 			return err
 		}
 		for _, stack := range stacks {
-			if err := awaitTasksEnded(cmd.Context(), docker, deploy.Filter(stack)); err != nil {
+			if err := awaitTasksEnded(cmd.Context(), docker, stack); err != nil {
 				return fmt.Errorf("wait for the tasks of stack %s: %w", stack, err)
 			}
 		}
@@ -70,7 +68,7 @@ func (c bridgeWaiter) NetworkRemove(ctx context.Context, id string) error {
 	if n.Driver != network.NetworkBridge {
 		return c.APIClient.NetworkRemove(ctx, id)
 	}
-	if err := awaitTasksEnded(ctx, c.docker, deploy.Filter(n.Labels[convert.LabelNamespace])); err != nil {
+	if err := awaitTasksEnded(ctx, c.docker, n.Labels[convert.LabelNamespace]); err != nil {
 		return err
 	}
 	for start := time.Now(); ; {
@@ -82,32 +80,10 @@ func (c bridgeWaiter) NetworkRemove(ctx context.Context, id string) error {
 	}
 }
 
-// awaitTasksEnded waits until tasks have ended, except on nodes that are down.
-func awaitTasksEnded(ctx context.Context, docker command.Cli, which filters.Args) error {
-	for {
-		tasks, err := docker.Client().TaskList(ctx, swarm.TaskListOptions{Filters: which})
-		if err != nil || !slices.ContainsFunc(tasks, mayRun) {
-			return err
-		}
-		nodes, err := docker.Client().NodeList(ctx, swarm.NodeListOptions{})
-		if err != nil {
-			return err
-		}
-		down := map[string]bool{}
-		for _, n := range nodes {
-			down[n.ID] = n.Status.State == swarm.NodeStateDown
-		}
-		if !slices.ContainsFunc(tasks, func(t swarm.Task) bool { return mayRun(t) && !down[t.NodeID] }) {
-			printLine(docker.Err(), "WARNING: tasks on a node that is down may run until it returns")
-			return nil
-		}
-		if !loop.Sleep(ctx, removalPoll) {
-			return ctx.Err()
-		}
-	}
+// awaitTasksEnded waits until the tasks of a stack have ended, except on nodes that are down.
+func awaitTasksEnded(ctx context.Context, docker command.Cli, stack string) error {
+	return deployedProject(docker, stack).AwaitEnded(ctx, mayRun)
 }
 
 // mayRun reports whether a task may have a process.
-func mayRun(t swarm.Task) bool {
-	return t.Status.State == swarm.TaskStateStarting || t.Status.State == swarm.TaskStateRunning
-}
+func mayRun(t swarm.Task) bool { return lifecycle.StateOf(t) == lifecycle.Running }

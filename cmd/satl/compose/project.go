@@ -167,7 +167,7 @@ func (p *Project) Model() *types.Project { return p.model }
 // Defines reports whether the files have a service, in any profile.
 func (p *Project) Defines(name string) bool {
 	_, disabled := p.model.DisabledServices[name]
-	return disabled || slices.ContainsFunc(p.Stack.Services, func(s stacktypes.ServiceConfig) bool { return s.Name == name })
+	return disabled || p.Selects(name)
 }
 
 func warn(warnings []string) {

@@ -92,6 +92,9 @@ func (o Options) Find(stdin io.Reader) (*Source, error) {
 	return s, s.setName(o.Name)
 }
 
+// HasFile reports whether the project has a Compose file.
+func (s *Source) HasFile() bool { return len(s.details.ConfigFiles) > 0 }
+
 // list splits a variable such as COMPOSE_PROFILES.
 func list(value string) (items []string) {
 	for item := range strings.SplitSeq(value, ",") {

@@ -118,9 +118,9 @@ func TestServiceRun(t *testing.T) {
 		expect(7, "a {{.X}} web /var sesamefastrows", "--rm", "-it", "-e", "B={{.X}}", "-u", "web", "-w", "/var", "--entrypoint", "sh -c", "shop_db", "--",
 			"echo $A $B $(whoami) $PWD $(cat /run/secrets/password /settings /data/table); exit 7")
 		file := filepath.Join(t.TempDir(), "compose.yaml")
-		harness.WriteFile(t, file, "name: shop\nservices: {db: {image: 'app:1'}}\n")
+		harness.WriteFile(t, file, "name: shop\nservices: {db: {image: 'app:1', volumes: ['data:/data']}}\nvolumes: {data: {external: true}}\n")
 		manager.ExpectSatl(0, "rows", "compose -f "+file+" run --rm --no-deps -T db cat /data/table")
-		manager.ExpectSatl(125, "no deployed service web", "compose -f "+file+" run web true")
+		manager.ExpectSatl(125, "no such service: web", "compose -f "+file+" run web true")
 	})
 	step("errors", func(*testing.T) {
 		expect(127, "missing", "shop_db", "missing")

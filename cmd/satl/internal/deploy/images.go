@@ -73,9 +73,13 @@ func (p *Plan) pinImages(ctx context.Context, stack Stack) error {
 		if err := q.apply(); err != nil {
 			return err
 		}
-		if !stack.DryRun {
-			q.fetch(ctx)
+		if stack.DryRun {
+			continue
 		}
+		if stack.Compose {
+			q.fetchTag(ctx)
+		}
+		q.fetch(ctx)
 	}
 	return ctx.Err()
 }

@@ -230,7 +230,7 @@ func (q *search) needsRegistry(u *use) bool {
 }
 
 func (q *search) candidatesOf(u *use) candidates {
-	c := candidates{name: q.name, node: q.node, deployed: u.deployed, strict: q.strict, hasPolicy: u.policy != PullPolicy{}}
+	c := candidates{name: q.name, node: q.node, deployed: u.deployed, strict: q.strict, hasPolicy: u.policy.limits()}
 	if u.asks {
 		c.registry, c.failure = q.registry, q.failure
 	}
@@ -276,8 +276,20 @@ func (q *search) pull(ctx context.Context) error {
 	if img, err := q.inspect(ctx, q.registry.ref); err != nil || img.ID != "" {
 		return err
 	}
-	fmt.Fprintf(q.daemon.Err, "Pulling image %s with your login\n", q.name)
-	progress, err := q.daemon.ImagePull(ctx, q.registry.ref, image.PullOptions{RegistryAuth: q.pullAuth, Platform: q.uses[0].task.ContainerSpec.Labels[platform.ImageLabel]})
+	return q.pullAs(ctx, q.registry.ref)
+}
+
+// pullAs pulls the image by its tag or its digest.
+func (q *search) pullAs(ctx context.Context, ref string) error {
+	message := "Pulling image " + q.name
+	if q.pullAuth != "" {
+		message += " with your login"
+	}
+	if !q.uses[0].policy.Quiet {
+		fmt.Fprintln(q.daemon.Err, message)
+	}
+	options := image.PullOptions{RegistryAuth: cmp.Or(q.pullAuth, q.auth), Platform: q.uses[0].task.ContainerSpec.Labels[platform.ImageLabel]}
+	progress, err := q.daemon.ImagePull(ctx, ref, options)
 	if err != nil {
 		return err
 	}

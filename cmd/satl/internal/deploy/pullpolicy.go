@@ -10,8 +10,15 @@ import (
 // PullPolicy limits when a deploy asks the registry for a service's image. The zero value leaves that to Resolve.
 type PullPolicy struct {
 	Never  bool
+	Always bool          // like the zero value, but the daemon's node pulls the tag
+	Quiet  bool          // a pull prints nothing
 	MaxAge time.Duration // how long the node's image or the deployed one is good enough
 }
+
+// limits reports whether the policy can keep a deploy from asking the registry.
+func (p PullPolicy) limits() bool { return p.Never || p.MaxAge > 0 }
+
+func (p PullPolicy) isSet() bool { return p.Always || p.limits() }
 
 // PullMissing asks only if there is no image yet.
 var PullMissing = PullPolicy{MaxAge: math.MaxInt64}

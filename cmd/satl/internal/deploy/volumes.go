@@ -62,6 +62,7 @@ func (d Daemon) CheckExternalVolumes(ctx context.Context, file *composetypes.Con
 type Removed struct {
 	WithVolumes []swarm.Service
 	Spared      []swarm.Service // their volumes stay
+	Partial     bool            // the command was not about the other volumes of the stack
 }
 
 // ownsUnnamed reports whether a volume is an unnamed one that goes with its service.
@@ -90,7 +91,7 @@ func (d Daemon) RemoveVolumes(ctx context.Context, stack string, declared map[st
 		}
 		user := slices.IndexFunc(others, func(s swarm.Service) bool { return mountsVolume(s, v.Name) })
 		switch {
-		case !own && !created:
+		case !own && !created, !own && removed.Partial:
 		case !own:
 			d.say("Keeping volume %s on %s: it is external, or no service of the active profiles mounts it", v.Name, v.Node)
 		case v.Problem != "" && len(v.Labels) == 0: // its node does not answer

@@ -7,6 +7,7 @@ package projectimage
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"slices"
 
@@ -24,25 +25,52 @@ type Image struct {
 
 	config  types.ServiceConfig
 	project *types.Project
+	noBuild bool
+}
+
+// Options are the flags of a command about images.
+type Options struct {
+	Pull        string // replaces each pull_policy
+	DefaultPull string // replaces a missing one
+	NoBuild     bool
+	QuietPull   bool
+}
+
+// SetPull sets Pull to a value of the flag --pull.
+func (o *Options) SetPull(value string) error {
+	switch value {
+	case types.PullPolicyAlways, types.PullPolicyMissing, types.PullPolicyIfNotPresent, types.PullPolicyNever, types.PullPolicyBuild:
+		o.Pull = value
+	case "policy":
+		o.Pull = ""
+	default:
+		return errors.New("must be always, missing or never")
+	}
+	return nil
+}
+
+// AvoidsPulls reports whether a service of any profile has a pull_policy that prefers the node's image.
+func AvoidsPulls(p *compose.Project, service string) bool {
+	policy := p.Model().AllServices()[service].PullPolicy
+	return policy != "" && policy != types.PullPolicyAlways
 }
 
 // List returns the images of the named services, or of all. Each comes after those of its dependencies, which may be its base.
-func List(p *compose.Project, services []string) (images []Image, _ error) {
-	for _, stage := range p.Stages() {
-		for _, s := range stage.Services {
-			if len(services) > 0 && !slices.Contains(services, s.Name) {
-				continue
-			}
-			config := p.Model().Services[s.Name]
-			policy, err := pullPolicy(config)
-			if err != nil {
-				return nil, fmt.Errorf("services.%s.pull_policy: %w", s.Name, err)
-			}
-			images = append(images, Image{
-				Service: s.Name, Name: deploy.FullName(s.Image), Platform: s.Labels[platform.ImageLabel],
-				Pull: policy, config: config, project: p.Model(),
-			})
+func List(p *compose.Project, services []string, o Options) (images []Image, _ error) {
+	for _, s := range p.InStartOrder() {
+		if len(services) > 0 && !slices.Contains(services, s.Name) {
+			continue
 		}
+		config := p.Model().Services[s.Name]
+		config.PullPolicy = cmp.Or(o.Pull, config.PullPolicy, o.DefaultPull)
+		policy, err := pullPolicy(config)
+		if err != nil {
+			return nil, fmt.Errorf("services.%s.pull_policy: %w", s.Name, err)
+		}
+		images = append(images, Image{
+			Service: s.Name, Name: deploy.FullName(s.Image), Platform: s.Labels[platform.ImageLabel],
+			Pull: policy, config: config, project: p.Model(), noBuild: o.NoBuild,
+		})
 	}
 	return images, nil
 }
@@ -52,6 +80,8 @@ func pullPolicy(s types.ServiceConfig) (deploy.PullPolicy, error) {
 		return deploy.PullPolicy{Never: true}, nil
 	}
 	switch s.PullPolicy {
+	case types.PullPolicyAlways:
+		return deploy.PullPolicy{Always: true}, nil
 	case types.PullPolicyNever, types.PullPolicyBuild:
 		return deploy.PullPolicy{Never: true}, nil
 	case types.PullPolicyMissing, types.PullPolicyIfNotPresent:
@@ -81,17 +111,20 @@ const (
 // Choose returns what a deploy does for the image. rebuild is the flag --build.
 func (i Image) Choose(has deploy.Presence, rebuild bool) Action {
 	exists := has.OnNode || has.Deployed
-	if !i.CanBuild() {
+	prefersBuilt := i.CanBuild() && has.Built && !i.Pull.Always
+	if i.noBuild && prefersBuilt {
+		return UseBuilt
+	}
+	if i.noBuild || !i.CanBuild() {
 		if i.Pull.Never && !exists {
 			return Missing
 		}
 		return Resolve
 	}
-	prefersRegistry := i.config.PullPolicy == types.PullPolicyAlways && !i.Pull.Never
 	switch {
 	case rebuild, i.config.PullPolicy == types.PullPolicyBuild:
 		return Build
-	case has.Built && !prefersRegistry:
+	case prefersBuilt:
 		return UseBuilt
 	case i.Pull.Never && !has.OnNode:
 		return Build

@@ -22,7 +22,7 @@ func imageWith(t *testing.T, keys string) Image {
 	if err != nil {
 		t.Fatal(err)
 	}
-	images, err := List(p, nil)
+	images, err := List(p, nil, Options{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -53,7 +53,7 @@ func TestChoose(t *testing.T) {
 
 func TestPullPolicies(t *testing.T) {
 	for value, want := range map[string]deploy.PullPolicy{
-		"always": {}, "never": {Never: true}, "missing": deploy.PullMissing, "if_not_present": deploy.PullMissing,
+		"always": {Always: true}, "never": {Never: true}, "missing": deploy.PullMissing, "if_not_present": deploy.PullMissing,
 		"daily": {MaxAge: 24 * time.Hour}, "every_1d2h": {MaxAge: 26 * time.Hour}, "refresh, pull_refresh_after: 1h": {MaxAge: time.Hour},
 	} {
 		if got := imageWith(t, "image: app, pull_policy: "+value).Pull; got != want {
