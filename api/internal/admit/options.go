@@ -5,6 +5,7 @@ package admit
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"path"
 	"reflect"
 	"slices"
@@ -18,6 +19,7 @@ import (
 	"satld/executor"
 	"satld/internal/fault"
 	"satld/internal/taskopts"
+	"satld/jail"
 	"satld/jail/cgroup"
 )
 
@@ -38,18 +40,45 @@ func admitOptions(spec *swarm.ServiceSpec) (warnings []string, err error) {
 	if asked.CgroupParent != "" {
 		asked.CgroupParent = path.Join("/", asked.CgroupParent)
 	}
-	kept := asked.Filter(func(key string, one taskopts.Options) bool {
-		problem := checkTaskOptions(spec, one)
-		if !errdefs.IsNotImplemented(problem) {
-			err = cmp.Or(err, under(key, problem))
-			return true
-		}
+	ignore := func(key string, problem error) {
 		warnings = append(warnings, fmt.Sprintf("service %s: %s has no effect: %v", spec.Name, key, problem))
 		spec.Labels = taskopts.AddIgnored(spec.Labels, key)
-		return false
+	}
+	sysctls := spec.TaskTemplate.ContainerSpec.Sysctls
+	for _, name := range slices.Sorted(maps.Keys(sysctls)) {
+		// In a namespace of the host, it would change the host.
+		if problem := jail.CheckSysctls(map[string]string{name: ""}, false, asked.IPC.IsHost(), asked.UTS.IsHost()); problem != nil {
+			delete(sysctls, name)
+			ignore("sysctls."+name, problem)
+		}
+	}
+	kept := asked.Filter(func(key string, one taskopts.Options) bool {
+		problem := checkTaskOptions(spec, one)
+		if problem == nil {
+			return true
+		}
+		if errdefs.IsNotImplemented(problem) || dispensable(one) {
+			ignore(key, problem)
+			return false
+		}
+		err = cmp.Or(err, under(key, problem))
+		return true
 	})
 	kept.Put(labels)
 	return warnings, cmp.Or(err, checkTaskOptions(spec, kept)) // some contradict each other
+}
+
+// dispensable reports whether an option that `docker run` refuses here can be dropped without weakening isolation.
+// Files have such values because Podman, or Docker on another kernel, runs them.
+func dispensable(one taskopts.Options) bool {
+	tunes := one.CPUShares != 0 || one.MemorySwap != 0 || one.MemorySwappiness != nil
+	isDefault := one.PID == "private" || one.UTS == "private"
+	userNS, _, _ := strings.Cut(string(one.UserNS), ":")
+	unmasks := slices.ContainsFunc(one.SecurityOpt, func(option string) bool {
+		name, _ := executor.SecurityOption(option)
+		return name == "unmask"
+	})
+	return tunes || isDefault || unmasks || userNS == "keep-id"
 }
 
 // checkTaskOptions returns an error if the tasks of a service cannot have some options.

@@ -24,7 +24,13 @@ func TestOptions(t *testing.T) {
 		{system: "linux", options: `{"pid":"container:db","network_mode":"service:vpn"}`, ignored: "network_mode,pid"},
 		{system: "linux", options: `{"shm_size":-1}`, refused: "services.web.shm_size: SHM size"},
 		{system: "linux", options: `{"ipc":"all"}`, refused: "services.web.ipc: Invalid IPC mode"},
-		{system: "linux", options: `{"memswap_limit":99999999}`, refused: "set the Memory limit"},
+		{system: "linux", options: `{"memswap_limit":99999999}`, ignored: "memswap_limit"},
+		{system: "linux", options: `{"cpu_shares":1,"mem_swappiness":200}`, ignored: "cpu_shares,mem_swappiness"},
+		{system: "linux", options: `{"userns_mode":"keep-id","pid":"private","uts":"private"}`, ignored: "pid,userns_mode,uts"},
+		{system: "linux", options: `{"userns_mode":"keep-id:uid=999"}`, ignored: "userns_mode"},
+		{system: "linux", options: `{"userns_mode":"auto"}`, refused: "invalid user namespace mode"},
+		{system: "linux", options: `{"security_opt":["unmask=ALL","no-new-privileges"]}`, kept: `{"security_opt":["no-new-privileges"]}`, ignored: "security_opt"},
+		{system: "linux", options: `{"security_opt":["mask=/proc/cpuinfo"]}`, refused: "invalid security option"},
 		{system: "linux", options: `{"security_opt":["secomp=unconfined"]}`, refused: "invalid security option"},
 		{system: "linux", options: `{"devices":[{"PathOnHost":"/dev/x","CgroupPermissions":"all"}]}`, refused: "bad mode"},
 		{system: "linux", options: `{"uts":"host","domainname":"a"}`, refused: "conflicting options"},
@@ -45,6 +51,14 @@ func TestOptions(t *testing.T) {
 		if kept != c.kept || ignored != c.ignored || len(result.Warnings) != len(taskopts.Ignored(spec.Labels)) {
 			t.Errorf("%+v: kept %s, ignored %q, warnings %q", c, kept, ignored, result.Warnings)
 		}
+	}
+}
+
+func TestSysctlsOfTheHostsNamespacesAreDropped(t *testing.T) {
+	spec := specOf(t, inContainer(`"Labels":{"satl.options":"{\"ipc\":\"host\"}"},"Sysctls":{"kernel.shmmax":"1","net.a":"1"}`))
+	result, err := Spec(spec)
+	if kept := fmt.Sprint(spec.TaskTemplate.ContainerSpec.Sysctls); err != nil || kept != "map[net.a:1]" || !strings.Contains(fmt.Sprint(result.Warnings), "kernel.shmmax") {
+		t.Errorf("kept %s, warnings %q, error %v", kept, result.Warnings, err)
 	}
 }
 

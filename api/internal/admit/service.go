@@ -17,6 +17,7 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 	"github.com/moby/swarmkit/v2/manager/constraint"
 
+	"satld/cluster/networkops"
 	"satld/healthcheck"
 	"satld/internal/escape"
 	"satld/internal/fault"
@@ -266,19 +267,13 @@ func (k *Checker) resolveNetworks(ctx context.Context, spec *swarm.ServiceSpec) 
 		if err != nil {
 			return false, err
 		}
-		switch {
-		case n.IsNone():
-			return false, fault.NotSupported("services without a network are not supported")
-		case seen[n.ID]:
+		if seen[n.ID] {
 			return false, fault.Invalid("network %s is listed twice", n.Name)
-		case n.IsHost() && len(t.Networks) > 1:
-			return false, fault.Invalid("the host network cannot be combined with other networks")
-		case n.IsHost():
-			onHost = true
-			if err := admitOnHost(spec); err != nil {
-				return false, err
-			}
 		}
+		if err := admitAttachment(spec, n); err != nil {
+			return false, inStack(spec, under("networks", err))
+		}
+		onHost = onHost || n.IsHost()
 		seen[n.ID] = true
 		attachment.Target = n.ID
 		if n.Predefined {
@@ -288,6 +283,19 @@ func (k *Checker) resolveNetworks(ctx context.Context, spec *swarm.ServiceSpec) 
 		}
 	}
 	return onHost, nil
+}
+
+// admitAttachment returns an error if a service cannot be in a network.
+func admitAttachment(spec *swarm.ServiceSpec, n *networkops.Network) error {
+	switch {
+	case n.IsNone():
+		return fault.NotSupported("services without a network are not supported")
+	case !n.IsHost():
+		return nil
+	case len(spec.TaskTemplate.Networks) > 1:
+		return fault.Invalid("the host network cannot be combined with other networks")
+	}
+	return admitOnHost(spec)
 }
 
 // admitOnHost refuses what tasks cannot have in the host network. Their ports of mode host are
@@ -304,7 +312,7 @@ func admitOnHost(spec *swarm.ServiceSpec) error {
 	}
 	c, h := asContainer(spec.TaskTemplate.ContainerSpec)
 	h.NetworkMode = dockernet.NetworkHost
-	return inStack(spec, checkOptions(c, h))
+	return checkOptions(c, h)
 }
 
 // storedSpec converts an admitted spec for the store, with the options of mounts that Docker's

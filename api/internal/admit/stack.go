@@ -99,7 +99,11 @@ func (k *Checker) Stack(stack satl.Stack) error {
 			if planned[n.Target] {
 				continue
 			}
-			if _, err := k.Networks.Find(n.Target, ""); err != nil {
+			found, err := k.Networks.Find(n.Target, "")
+			if err == nil {
+				err = admitAttachment(spec, found)
+			}
+			if err != nil {
 				return inStack(spec, under("networks", err))
 			}
 		}

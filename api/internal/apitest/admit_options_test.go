@@ -105,5 +105,7 @@ func TestOptionsOfTasks(t *testing.T) {
 			t.Errorf("%s: warnings %q, want %q", spec, all, warning)
 		}
 	}
-	newFixture(t).refused(t, http.StatusBadRequest, "not allowed in host network namespace", "POST", "/services/create", fmt.Sprintf(onHost, `,"Sysctls":{"net.a":"1"}`))
+	f, withSysctl := newFixture(t), fmt.Sprintf(onHost, `,"Sysctls":{"net.a":"1"}`)
+	f.refused(t, http.StatusBadRequest, "not allowed in host network namespace", "POST", "/services/create", withSysctl)
+	f.refused(t, http.StatusBadRequest, "not allowed in host network namespace", "POST", "/satl/v1/stacks/check", `{"Services":[`+withSysctl+`]}`)
 }

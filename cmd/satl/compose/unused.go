@@ -3,10 +3,13 @@
 package compose
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
+	"github.com/compose-spec/compose-go/v2/types"
 	stacktypes "github.com/docker/cli/cli/compose/types"
+	"github.com/sirupsen/logrus"
 
 	"satld/internal/taskopts"
 )
@@ -46,4 +49,11 @@ func dropUnused(file mapping) (warnings []string) {
 func noteIgnored(service mapping, warning string) {
 	key, _, _ := strings.Cut(warning, " ")
 	addToLabel(section(service, "deploy"), taskopts.LabelIgnored, key)
+}
+
+// warnIgnored warns that a key of a model's service has no effect, and keeps that visible in its status.
+func warnIgnored(s *types.ServiceConfig, key, when string) {
+	logrus.Warnf("services.%s.%s has no effect %s", s.Name, key, when)
+	s.Deploy = cmp.Or(s.Deploy, &types.DeployConfig{})
+	s.Deploy.Labels = taskopts.AddIgnored(s.Deploy.Labels, key)
 }
